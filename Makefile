@@ -16,10 +16,10 @@ endif
 LIBRARY_PACKAGES = $(shell sed -n 's/^HF_LIBRARY(.*\[\([^]]*\)\])$$/\1/p' configure.ac)
 BUILD_PACKAGES = gcc libc6-dev make autoconf $(LIBRARY_PACKAGES)
 TEST_PACKAGES = libcmocka-dev python3 python3-pytest python3-requests curl systemd valgrind \
-	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux
+	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography
 NSPAWN_PACKAGES = $(TEST_PACKAGES) binutils debootstrap python3-yaml systemd-container
 TIDY_PACKAGES = python3 clang-format
-BENCH_PACKAGES = python3 python3-pytest python3-requests wrk
+BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
 
@@ -91,7 +91,7 @@ endef
 define fuzz
 $(1)/tests/fuzz/$(2): $(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))) $(1)/libtests.a $(1)/libworker.a $(1)/libcommon.a
 	$$(link) $$(FLAGS_$(1)) $(filter -%,$(3)) $$^ \
-		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(INIH_LIBS)
+		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(INIH_LIBS) $$(OPENSSL_LIBS)
 FUZZ_$(1) += $(1)/tests/fuzz/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))))
 endef
@@ -111,11 +111,11 @@ $(1)/obj/%.o: %.c config.mk
 $(call library,$(1),libcommon.a,$(SOURCES_common))
 $(call library,$(1),libtests.a,$(SOURCES_tests))
 $(call library,$(1),libworker.a,$(filter-out worker/main.c,$(SOURCES_worker)))
-$(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(INIH_LIBS) $$(SYSTEMD_LIBS))
-$(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NNG_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(XXHASH_LIBS))
+$(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(INIH_LIBS) $$(SYSTEMD_LIBS) $$(OPENSSL_LIBS))
+$(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NNG_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS))
 $(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART),$$(XXHASH_LIBS) -lm)
 $(call program,$(1),tests/raft-script,$(SOURCES_raft) $(filter worker/raft/%,$(HEART)),)
-$(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -lm)
+$(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)
 $(call program,$(1),linear,$(SOURCES_linear),)
 $(call program,$(1),etc/print_conf,etc/print_conf.c,$$(INIH_LIBS))
 $(call program,$(1),etc/print_man,etc/print_man.c,$$(INIH_LIBS))
@@ -246,8 +246,8 @@ system: $(filter build/holdfast% build/linear build/tests/system/%,$(PROGRAMS_bu
 	@tests/run system
 
 .PHONY: nemesis
-nemesis: $(filter build/holdfast% build/linear build/tests/nemesis/%,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## what is done to nodes while clients record histories, for MINUTES=n (20); SEED=n repeats what was drawn; takes root
-	@tests/nemesis/run $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED))
+nemesis: $(filter build/holdfast% build/linear build/tests/nemesis/%,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## what is done to nodes while clients record histories, for MINUTES=n (20); SEED=n repeats what was drawn; TLS=yes|no for all clusters; takes root
+	@tests/nemesis/run $(if $(MINUTES),--minutes $(MINUTES)) $(if $(TLS),--tls $(TLS)) $(if $(SEED),--seed $(SEED))
 
 .PHONY: power
 power: $(filter build/holdfast%,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## real nodes under simulated power loss, CUTS=n (200), and killed in KILLS=n calls (60); SEED=n draws the same

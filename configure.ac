@@ -41,6 +41,7 @@ HF_LIBRARY([NNG], [nng/nng.h], [nng_strerror], [-lnng], [libnng-dev])
 HF_LIBRARY([DB], [db.h], [db_env_create], [-ldb], [libdb-dev])
 HF_LIBRARY([JANSSON], [jansson.h], [json_loadb], [-ljansson], [libjansson-dev])
 HF_LIBRARY([CURL], [curl/curl.h], [curl_easy_perform], [-lcurl], [libcurl4-openssl-dev])
+HF_LIBRARY([OPENSSL], [openssl/ssl.h], [SSL_get0_peer_certificate], [-lssl -lcrypto], [libssl-dev])
 HF_LIBRARY([INIH], [ini.h], [ini_parse_file], [-linih], [libinih-dev])
 HF_LIBRARY([SYSTEMD], [systemd/sd-daemon.h], [sd_notify], [-lsystemd], [libsystemd-dev])
 HF_LIBRARY([XXHASH], [xxhash.h], [XXH3_128bits], [-lxxhash], [libxxhash-dev])
@@ -59,13 +60,14 @@ NNG_LIBS = $NNG_LIBS
 DB_LIBS = $DB_LIBS
 JANSSON_LIBS = $JANSSON_LIBS
 CURL_LIBS = $CURL_LIBS
+OPENSSL_LIBS = $OPENSSL_LIBS
 INIH_LIBS = $INIH_LIBS
 SYSTEMD_LIBS = $SYSTEMD_LIBS
 XXHASH_LIBS = $XXHASH_LIBS
 END
 ], [
 CC='$CC' AR='$AR' CFLAGS='$CFLAGS' CPPFLAGS='$CPPFLAGS' LDFLAGS='$LDFLAGS'
-EVENT_LIBS='$EVENT_LIBS' HTTP_PARSER_LIBS='$HTTP_PARSER_LIBS' NNG_LIBS='$NNG_LIBS' DB_LIBS='$DB_LIBS'
+EVENT_LIBS='$EVENT_LIBS' HTTP_PARSER_LIBS='$HTTP_PARSER_LIBS' NNG_LIBS='$NNG_LIBS' DB_LIBS='$DB_LIBS' OPENSSL_LIBS='$OPENSSL_LIBS'
 JANSSON_LIBS='$JANSSON_LIBS' CURL_LIBS='$CURL_LIBS' INIH_LIBS='$INIH_LIBS' SYSTEMD_LIBS='$SYSTEMD_LIBS' XXHASH_LIBS='$XXHASH_LIBS'
 ])
 AC_OUTPUT

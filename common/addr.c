@@ -105,6 +105,14 @@ static struct place place_of(const struct addr *a)
 	return p;
 }
 
+bool addr_is_loopback(const struct addr *a)
+{
+	struct place p = place_of(a);
+
+	return (p.kind == PLACE_IPV4 && ntohl(p.in.s_addr) >> 24 == IN_LOOPBACKNET) ||
+	       (p.kind == PLACE_IPV6 && IN6_IS_ADDR_LOOPBACK(&p.in6));
+}
+
 static bool is_all_ipv4(const struct place *p)
 {
 	return p->kind == PLACE_IPV4 && p->in.s_addr == htonl(INADDR_ANY);
@@ -243,4 +251,62 @@ bool addr_next_member(struct bytes *list, struct bytes *id, struct bytes *addres
 	*id = split(&member, '=');
 	*address = trim_address(member);
 	return true;
+}
+
+bool endpoint_parse(struct bytes text, struct endpoint *out)
+{
+	static const struct {
+		const char *prefix;
+		enum endpoint_kind kind;
+	} schemes[] = {
+		{ "http://", ENDPOINT_PLAIN },
+		{ "https://", ENDPOINT_TLS },
+		{ "tls://", ENDPOINT_TLS },
+		{ "unix:", ENDPOINT_UNIX },
+	};
+
+	*out = (struct endpoint){ .bare = text };
+	/* First, because "unix:8080" is a host with a port. */
+	if (addr_parse(text, &out->addr))
+		return true;
+	for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
+		struct bytes prefix = bytes_text(schemes[i].prefix);
+
+		if (!bytes_begins(text, prefix))
+			continue;
+		out->kind = schemes[i].kind;
+		out->has_scheme = true;
+		out->bare = bytes_of(text.data + prefix.size, text.size - prefix.size);
+		return out->kind == ENDPOINT_UNIX ? bytes_begins(out->bare, bytes_text("/"))
+						  : addr_parse(out->bare, &out->addr);
+	}
+	return false;
+}
+
+bool endpoint_next(struct bytes *list, struct endpoint *out)
+{
+	struct bytes text;
+
+	return addr_next(list, &text) && endpoint_parse(text, out);
+}
+
+const char *endpoint_scheme(const struct endpoint *e)
+{
+	return e->kind == ENDPOINT_TLS ? "https" : "http";
+}
+
+char *endpoint_url(const char *text)
+{
+	struct endpoint e;
+
+	if (!endpoint_parse(bytes_text(text), &e))
+		return xstrdup(text);
+	return xasprintf("%s://%.*s", endpoint_scheme(&e), (int)e.bare.size, e.bare.data);
+}
+
+bool endpoint_same(struct bytes a, struct bytes b)
+{
+	struct endpoint x, y;
+
+	return endpoint_parse(a, &x) && endpoint_parse(b, &y) && bytes_equal(x.bare, y.bare);
 }

@@ -16,6 +16,28 @@ struct addr {
 /* False if the text is not an address. */
 bool addr_parse(struct bytes text, struct addr *out);
 
+/* An address for HTTP: HOST:PORT, perhaps after http://, https:// or tls://, or else unix:PATH. */
+struct endpoint {
+	enum endpoint_kind { ENDPOINT_PLAIN, ENDPOINT_TLS, ENDPOINT_UNIX } kind;
+	bool has_scheme;
+	struct bytes bare; /* the text without its scheme; borrowed */
+	struct addr addr; /* empty for a Unix socket */
+};
+
+/* False if the text is not an endpoint. */
+bool endpoint_parse(struct bytes text, struct endpoint *out);
+/* Takes the next endpoint of a list that conf_set() has checked; otherwise like addr_next(). */
+bool endpoint_next(struct bytes *list, struct endpoint *out);
+/* "http" or "https". Static memory. */
+const char *endpoint_scheme(const struct endpoint *e);
+/* Returns SCHEME://HOST:PORT, which the caller frees. A text that is not an endpoint is copied. */
+char *endpoint_url(const char *text);
+/* Are both texts endpoints with the same HOST:PORT, whatever their schemes? */
+bool endpoint_same(struct bytes a, struct bytes b);
+
+/* Can only this machine reach the address? Doesn't ask the resolver: of all names only "localhost" counts. */
+bool addr_is_loopback(const struct addr *a);
+
 /* Finds the first socket address. If the host is a name, this asks the resolver and may block. An IP address or an
  * empty host never blocks; an empty host is the IPv6 wildcard, which accepts IPv4, too, or on a machine without IPv6
  * the IPv4 one. ERR_NOT_FOUND if there is none. */

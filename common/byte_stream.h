@@ -8,8 +8,8 @@
 
 /*
  * A connected byte stream over a non-blocking descriptor. HTTP connections and the channels between nodes read and
- * write through it, so they don't depend on the transport. A plain socket is one kind of stream. Another kind, such as
- * TLS, needs another table of operations.
+ * write through it, so they don't depend on the transport. A plain socket is one kind of stream, and TLS another
+ * (worker/tls/tls_stream.h).
  *
  * The owner watches the descriptor for the events that byte_stream_wants() returns.
  */
@@ -30,9 +30,9 @@ struct byte_stream_ops {
 	bool (*is_lost)(const struct byte_stream *s);
 };
 
-/* Readers must pass a buffer of at least this size, which holds the data of any TLS record. Otherwise a stream would
+/* Readers must pass a buffer of at least this size, which holds the data of two TLS records. Otherwise a stream would
  * have to keep the rest of a record, and no event of the descriptor would report that rest. */
-#define BYTE_STREAM_READ_LEAST ((size_t)16 * 1024)
+#define BYTE_STREAM_READ_LEAST ((size_t)32 * 1024)
 
 /* Makes a stream of a plain socket that is connected or connecting. Takes over the descriptor. */
 struct byte_stream *byte_stream_socket(int fd);
@@ -41,7 +41,8 @@ struct byte_stream *byte_stream_socket(int fd);
  * nothing to read yet. */
 ssize_t byte_stream_read(struct byte_stream *s, void *to, size_t size);
 /* Returns the number of bytes written, which may be fewer than the parts have; -1 with errno, which is EAGAIN when
- * nothing can be written yet. Never raises SIGPIPE. */
+ * nothing can be written yet. Never raises SIGPIPE. The next call must begin with the bytes that were not written,
+ * because TLS may have sent a part of their record. */
 ssize_t byte_stream_write(struct byte_stream *s, const struct iovec *parts, int count);
 /* Tells the peer that nothing more will be written. */
 void byte_stream_shut(struct byte_stream *s);

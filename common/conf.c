@@ -1,3 +1,4 @@
+#define _GNU_SOURCE /* vasprintf */
 #include <stdlib.h>
 #include <string.h>
 
@@ -111,6 +112,32 @@ void conf_put_origin(const struct conf *c, const struct conf_option *o, struct b
 		buf_printf(to, "%s: ", origin);
 }
 
+enum err conf_refuse(
+    const struct conf *c, struct buf *why, const char *section, const char *name, const char *format, ...)
+{
+	const struct conf_type *type;
+	va_list ap;
+	char *text;
+
+	va_start(ap, format);
+	if (vasprintf(&text, format, ap) == -1)
+		abort();
+	va_end(ap);
+	conf_put_origin(c, conf_find(section, name, &type), why);
+	buf_printf(why, "[%s] %s: %s", section, name, text);
+	free(text);
+	return ERR_BAD_REQUEST;
+}
+
+struct conf_file *conf_file_of(const struct conf *c, const struct conf_option *o)
+{
+	const struct row *r = row_of(o);
+
+	if (r->type != &conf_type_file && r->type != &conf_type_key)
+		return NULL;
+	return (struct conf_file *)((uintptr_t)c + r->offset);
+}
+
 void conf_put_value(const struct conf *c, const struct conf_option *o, struct buf *to)
 {
 	show_field(c, row_of(o), to);
@@ -121,7 +148,8 @@ void conf_free(struct conf *c)
 	if (c == NULL)
 		return;
 	for (size_t i = 0; i < ROW_COUNT; i++) {
-		rows[i].type->release(option_field_of(c, &rows[i]));
+		if (rows[i].type->release != NULL)
+			rows[i].type->release(option_field_of(c, &rows[i]));
 		free(c->origins[i]);
 	}
 	free(c);
@@ -222,14 +250,19 @@ void conf_print(const struct conf *c, struct buf *to)
 	}
 }
 
-void conf_encode(const struct conf *c, struct buf *to)
+void conf_encode(const struct conf *c, const char *files_of, struct buf *to)
 {
 	struct buf text = { 0 };
 
 	for (size_t i = 0; i < ROW_COUNT; i++) {
+		const struct conf_file *file = conf_file_of(c, &rows[i].option);
+		bool wanted = files_of == NULL || strcmp(files_of, rows[i].option.section) == 0;
+
 		buf_clear(&text);
 		show_field(c, &rows[i], &text);
 		wire_put_bytes(to, buf_bytes(&text));
+		if (file != NULL)
+			wire_put_bytes(to, wanted ? buf_bytes(&file->content) : (struct bytes){ 0 });
 	}
 	buf_free(&text);
 }
@@ -243,9 +276,12 @@ enum err conf_decode(struct bytes from, struct conf **out)
 
 	*out = NULL;
 	for (size_t i = 0; i < ROW_COUNT && e == ERR_OK; i++) {
+		struct conf_file *file = conf_file_of(c, &rows[i].option);
 		char *text = bytes_dup_text(wire_get_bytes(&r));
 
 		e = rows[i].type->read(option_field_of(c, &rows[i]), text, &rows[i].option, &why);
+		if (file != NULL)
+			buf_append(&file->content, wire_get_bytes(&r));
 		free(text);
 	}
 	buf_free(&why);
@@ -260,8 +296,11 @@ enum err conf_decode(struct bytes from, struct conf **out)
 static bool fields_equal(const struct conf *a, const struct conf *b, const struct row *r)
 {
 	struct buf left = { 0 }, right = { 0 };
+	const struct conf_file *x = conf_file_of(a, &r->option), *y = conf_file_of(b, &r->option);
 	bool equal;
 
+	if (x != NULL && !bytes_equal(buf_bytes(&x->content), buf_bytes(&y->content)))
+		return false;
 	show_field(a, r, &left);
 	show_field(b, r, &right);
 	equal = bytes_equal(buf_bytes(&left), buf_bytes(&right));

@@ -25,7 +25,9 @@ typedef uint64_t conf_size;
 typedef bool conf_bool;
 typedef char *conf_addr;
 typedef char *conf_members;
-typedef char *conf_addresses;
+typedef char *conf_url;
+typedef char *conf_urls;
+typedef char *conf_listeners;
 typedef enum log_level conf_level;
 
 /* What a node that doesn't lead does with requests of the dialects. */
@@ -51,6 +53,24 @@ typedef unsigned conf_dialects;
 enum repair_wish { REPAIR_AUTO, REPAIR_YES, REPAIR_NO };
 typedef enum repair_wish conf_repair;
 
+/* A file that an option names. The supervisor reads it (daemon/credentials.h), and the workers get its content with the
+ * configuration. So they need no access to it, and a reload changes all files or none. */
+struct conf_file {
+	char *path; /* empty: the option is not set */
+	struct buf content; /* empty: not set, or not read */
+};
+typedef struct conf_file conf_file;
+typedef struct conf_file conf_key;
+
+enum peer_protect { PROTECT_AUTO, PROTECT_OFFER, PROTECT_REQUIRE };
+typedef enum peer_protect conf_protect;
+
+enum tls_clients { CLIENTS_NO, CLIENTS_ASK, CLIENTS_REQUIRE };
+typedef enum tls_clients conf_clients;
+
+enum tls_protocol { PROTOCOL_1_2, PROTOCOL_1_3 };
+typedef enum tls_protocol conf_protocol;
+
 enum {
 	CONF_OPTIONS = 0 /* the number of options */
 #define OPT(section, name, type, preset, min, max, effect, doc) +1
@@ -68,6 +88,8 @@ struct conf {
 
 /* The limit for socket paths in the run directory (sun_path has 107 bytes). */
 #define CONF_SOCKET_PATH_MAX 100
+/* The most addresses in [http] listen. */
+#define CONF_LISTENERS_MAX 8
 
 /* A configuration with all defaults; the caller frees it. conf_free() accepts NULL. */
 struct conf *conf_new(void);
@@ -88,6 +110,8 @@ enum err conf_read(struct conf *c, const char *path, struct buf *why);
 /* Fills in options that depend on others or on the machine (id, data, run, advertised addresses, number of workers),
  * and then checks that the options fit together. Call it once, after the last conf_set(). */
 enum err conf_complete(struct conf *c, struct buf *why);
+/* Returns a warning if strangers on other machines could pose as nodes, else NULL. Static memory. */
+const char *conf_exposure(const struct conf *c);
 
 /* Writes all options in the order of the table, each with its meaning as a comment. conf_read() can read the result,
  * and gives an equal configuration. */
@@ -95,8 +119,8 @@ void conf_print(const struct conf *c, struct buf *to);
 bool conf_equal(const struct conf *a, const struct conf *b);
 
 /* For messages between processes of the same build. ERR_MALFORMED if the bytes don't come from conf_encode(). The
- * caller frees *out. */
-void conf_encode(const struct conf *c, struct buf *to);
+ * caller frees *out. The message has the content of the files of the section `files_of`; NULL: of all sections. */
+void conf_encode(const struct conf *c, const char *files_of, struct buf *to);
 enum err conf_decode(struct bytes from, struct conf **out);
 
 /* What a changed option requires when the supervisor reloads the configuration; explained in option.def. */
@@ -113,11 +137,16 @@ const struct conf_option *conf_option(size_t n);
 const struct conf_option *conf_difference(const struct conf *a, const struct conf *b, size_t *n);
 /* Appends the option's value as text. */
 void conf_put_value(const struct conf *c, const struct conf_option *o, struct buf *to);
+/* The field of an option that names a file; NULL for other options. */
+struct conf_file *conf_file_of(const struct conf *c, const struct conf_option *o);
 /* Where an option was set. Setting copies the text; NULL means that the option has its default. */
 void conf_set_origin(struct conf *c, const struct conf_option *o, const char *origin);
 const char *conf_origin(const struct conf *c, const struct conf_option *o);
 /* Appends where the option was set, and a colon; nothing if it has its default. */
 void conf_put_origin(const struct conf *c, const struct conf_option *o, struct buf *to);
+/* Appends to *why where the option was set, its name, and what is wrong with it. Returns ERR_BAD_REQUEST. */
+enum err conf_refuse(const struct conf *c, struct buf *why, const char *section, const char *name,
+    const char *format, ...) __attribute__((format(printf, 5, 6)));
 /* The Levenshtein distance of two words. Only the first 127 bytes of b count. */
 unsigned conf_distance(const char *a, const char *b);
 /* Appends the most similar option, as "[section] name". */

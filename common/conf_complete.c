@@ -1,6 +1,5 @@
 #define _GNU_SOURCE
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -107,12 +106,53 @@ static char *listed_address(const struct conf *c)
 	return NULL;
 }
 
+/* Finds the first listener of this kind, and with this port unless that is NULL. */
+static bool find_listener(
+    const struct conf *c, enum endpoint_kind kind, const char *port, struct endpoint *out)
+{
+	struct bytes list = bytes_text(c->http_listen);
+
+	while (endpoint_next(&list, out))
+		if (out->kind == kind && (port == NULL || strcmp(out->addr.port, port) == 0))
+			return true;
+	return false;
+}
+
+/* TLS comes first, so that a redirect does not lead a client from TLS to plain text. */
+static bool find_advertised(const struct conf *c, const char *port, struct endpoint *out)
+{
+	return find_listener(c, ENDPOINT_TLS, port, out) || find_listener(c, ENDPOINT_PLAIN, port, out);
+}
+
+/* Afterwards an address without a scheme is a plain one. */
+static enum err fill_http_advertise(struct conf *c, struct buf *why)
+{
+	struct endpoint given, listener;
+	bool is_given = endpoint_parse(bytes_text(c->http_advertise), &given);
+	char *listens, *address;
+	enum err e;
+
+	if (is_given && given.has_scheme)
+		return ERR_OK;
+	if (!(is_given && find_advertised(c, given.addr.port, &listener)) &&
+	    !find_advertised(c, NULL, &listener))
+		return is_given ? ERR_OK
+				: conf_refuse(c, why, "http", "listen",
+				      "other nodes cannot reach a Unix socket: add HOST:PORT, or set [http] "
+				      "advertise");
+	listens = bytes_dup_text(listener.bare);
+	address = is_given ? xstrdup(c->http_advertise) : addr_reachable(listens);
+	e = set_and_free(c, "http", "advertise",
+	    xasprintf("%s%s", listener.kind == ENDPOINT_TLS ? "https://" : "", address), why);
+	free(address);
+	free(listens);
+	return e;
+}
+
 static enum err fill_addresses(struct conf *c, struct buf *why)
 {
-	enum err e = ERR_OK;
+	enum err e = fill_http_advertise(c, why);
 
-	if (c->http_advertise[0] == '\0')
-		e = set_and_free(c, "http", "advertise", addr_reachable(c->http_listen), why);
 	if (e == ERR_OK && c->peer_advertise[0] == '\0') {
 		char *listed = listed_address(c);
 
@@ -154,24 +194,6 @@ static bool is_named_twice(struct bytes list, struct bytes wanted)
 	return times > 1;
 }
 
-/* Appends where the option was set, its name, and what is wrong. */
-__attribute__((format(printf, 5, 6))) static enum err refuse(
-    const struct conf *c, struct buf *why, const char *section, const char *name, const char *format, ...)
-{
-	const struct conf_type *type;
-	va_list ap;
-	char *text;
-
-	va_start(ap, format);
-	if (vasprintf(&text, format, ap) == -1)
-		abort();
-	va_end(ap);
-	conf_put_origin(c, conf_find(section, name, &type), why);
-	buf_printf(why, "[%s] %s: %s", section, name, text);
-	free(text);
-	return ERR_BAD_REQUEST;
-}
-
 static enum err check_members(const struct conf *c, struct buf *why)
 {
 	struct bytes list = bytes_text(c->cluster_members), whole = list, id, address;
@@ -180,11 +202,12 @@ static enum err check_members(const struct conf *c, struct buf *why)
 
 	free(own);
 	if (whole.size > 0 && !listed)
-		return refuse(c, why, "cluster", "members", "this node, %s, is not among them", c->node_id);
+		return conf_refuse(
+		    c, why, "cluster", "members", "this node, %s, is not among them", c->node_id);
 	while (addr_next_member(&list, &id, &address))
 		if (is_named_twice(whole, id) || is_named_twice(whole, address))
-			return refuse(c, why, "cluster", "members", "%.*s=%.*s is listed twice", (int)id.size,
-			    id.data, (int)address.size, address.data);
+			return conf_refuse(c, why, "cluster", "members", "%.*s=%.*s is listed twice",
+			    (int)id.size, id.data, (int)address.size, address.data);
 	return ERR_OK;
 }
 
@@ -199,7 +222,7 @@ static enum err check_own_entry(const struct conf *c, struct buf *why)
 	if (own != NULL && c->peer_advertise[0] == '\0' && addr_parse(bytes_text(own), &listed) &&
 	    addr_parse(bytes_text(c->peer_listen), &listens) && listens.host[0] != '\0' &&
 	    strcmp(listed.port, listens.port) != 0)
-		e = refuse(c, why, "cluster", "members",
+		e = conf_refuse(c, why, "cluster", "members",
 		    "this node, %s, is listed at %s and [peer] listen is %s: correct the list, or set [peer] "
 		    "advertise to the address at which the others reach it",
 		    c->node_id, own, c->peer_listen);
@@ -211,20 +234,20 @@ static enum err check_node_id(const struct conf *c, struct buf *why)
 {
 	if (c->node_id[0] != '\0' && c->node_id[strcspn(c->node_id, " =,/")] == '\0')
 		return ERR_OK;
-	return refuse(c, why, "node", "id",
+	return conf_refuse(c, why, "node", "id",
 	    "\"%s\" is not a valid name: it must not be empty or contain blanks or = , /", c->node_id);
 }
 
 static enum err check_advertised(const struct conf *c, struct buf *why)
 {
-	struct addr http, peer;
+	struct endpoint e;
 
-	addr_parse(bytes_text(c->http_advertise), &http);
-	addr_parse(bytes_text(c->peer_advertise), &peer);
-	if (http.host[0] != '\0' && peer.host[0] != '\0')
-		return ERR_OK;
-	return refuse(
-	    c, why, http.host[0] ? "peer" : "http", "advertise", "it needs a host that others can reach");
+	/* An address that is not set gets a host later. */
+	if (endpoint_parse(bytes_text(c->http_advertise), &e) && e.addr.host[0] == '\0')
+		return conf_refuse(c, why, "http", "advertise", "it needs a host that others can reach");
+	if (endpoint_parse(bytes_text(c->peer_advertise), &e) && e.addr.host[0] == '\0')
+		return conf_refuse(c, why, "peer", "advertise", "it needs a host that others can reach");
+	return ERR_OK;
 }
 
 /* For example: PORT ([http] listen = :4001) */
@@ -236,13 +259,29 @@ static void put_listener(const struct conf *c, const char *section, const char *
 	buf_printf(to, "%s ([%s] listen = %s)", origin == NULL ? "the default" : origin, section, address);
 }
 
+/* Would listening on `e` prevent listening on an endpoint of the list? */
+static bool collides(const struct endpoint *e, struct bytes list)
+{
+	struct endpoint other;
+
+	while (endpoint_next(&list, &other))
+		if (e->kind == ENDPOINT_UNIX ? bytes_equal(e->bare, other.bare)
+					     : addr_overlap(&e->addr, &other.addr))
+			return true;
+	return false;
+}
+
 static enum err check_listeners(const struct conf *c, struct buf *why)
 {
-	struct addr http, peer;
+	struct bytes rest = bytes_text(c->http_listen);
+	struct endpoint e;
 
-	addr_parse(bytes_text(c->http_listen), &http);
-	addr_parse(bytes_text(c->peer_listen), &peer);
-	if (!addr_overlap(&http, &peer))
+	while (endpoint_next(&rest, &e))
+		if (collides(&e, rest))
+			return conf_refuse(c, why, "http", "listen", "two of the listeners need %.*s",
+			    (int)e.bare.size, e.bare.data);
+	endpoint_parse(bytes_text(c->peer_listen), &e);
+	if (!collides(&e, bytes_text(c->http_listen)))
 		return ERR_OK;
 	put_listener(c, "http", c->http_listen, why);
 	buf_append_text(why, " and ");
@@ -255,20 +294,91 @@ static enum err check_listeners(const struct conf *c, struct buf *why)
 static enum err check_relations(const struct conf *c, struct buf *why)
 {
 	if (c->raft_election.ns < span_times(c->raft_heartbeat, 3).ns)
-		return refuse(c, why, "raft", "election", "it must be at least three times [raft] heartbeat");
+		return conf_refuse(
+		    c, why, "raft", "election", "it must be at least three times [raft] heartbeat");
 	if (c->cluster_join[0] != '\0' && c->cluster_new_cluster)
-		return refuse(c, why, "cluster", "join", "it can't be combined with new_cluster");
+		return conf_refuse(c, why, "cluster", "join", "it can't be combined with new_cluster");
 	if (c->limits_value > c->http_body_max)
-		return refuse(c, why, "limits", "value", "it must not exceed [http] body_max");
+		return conf_refuse(c, why, "limits", "value", "it must not exceed [http] body_max");
 	if (c->limits_request_bytes < 2 * c->http_body_max)
-		return refuse(c, why, "limits", "request_bytes", "it must be at least twice [http] body_max");
+		return conf_refuse(
+		    c, why, "limits", "request_bytes", "it must be at least twice [http] body_max");
 	if (c->state_cache < CACHE_LEAST)
-		return refuse(c, why, "state", "cache", "it must be at least 1MiB, or 0");
+		return conf_refuse(c, why, "state", "cache", "it must be at least 1MiB, or 0");
 	if (!sockets_fit(c->node_run))
-		return refuse(c, why, "node", "run",
+		return conf_refuse(c, why, "node", "run",
 		    "sockets in %s would have paths over %d bytes; name a shorter directory", c->node_run,
 		    CONF_SOCKET_PATH_MAX);
 	return ERR_OK;
+}
+
+static bool is_file_set(const struct conf_file *f)
+{
+	return f->path[0] != '\0';
+}
+
+static bool has_peer_tls(const struct conf *c)
+{
+	return is_file_set(&c->peer_secret_file) || is_file_set(&c->peer_tls_certificate);
+}
+
+/* An option that would have no effect is a mistake too: the operator would believe in a protection that is not there. */
+static enum err check_tls_options(const struct conf *c, struct buf *why)
+{
+	struct endpoint e;
+	const bool listens = find_listener(c, ENDPOINT_TLS, NULL, &e),
+		   asks = c->http_tls_clients != CLIENTS_NO;
+	const bool http = is_file_set(&c->http_tls_certificate), http_key = is_file_set(&c->http_tls_key);
+	const bool client_ca = is_file_set(&c->http_tls_client_ca);
+	const bool peer = is_file_set(&c->peer_tls_certificate), peer_key = is_file_set(&c->peer_tls_key);
+	const bool peer_ca = is_file_set(&c->peer_tls_ca), names = c->peer_tls_names[0] != '\0';
+	const bool cluster = is_file_set(&c->cluster_tls_certificate),
+		   cluster_key = is_file_set(&c->cluster_tls_key);
+	const struct {
+		const char *section, *name;
+		bool wrong;
+		const char *why;
+	} rules[] = {
+		{ "http", "listen", listens && !(http && http_key),
+		    "tls:// needs [http] tls_certificate and tls_key" },
+		{ "http", "listen", !listens && (http || http_key || asks),
+		    "TLS options are set, but no address begins with tls://" },
+		{ "http", "tls_clients", asks && !client_ca, "it needs [http] tls_client_ca" },
+		{ "http", "tls_client_ca", client_ca && !asks,
+		    "it needs [http] tls_clients = ask or require" },
+		{ "peer", "secret_file", is_file_set(&c->peer_secret_file) && peer,
+		    "it can't be combined with [peer] tls_certificate" },
+		{ "peer", "tls_certificate", peer && !(peer_key && peer_ca),
+		    "it needs [peer] tls_key and tls_ca" },
+		{ "peer", "tls_certificate", !peer && (peer_key || peer_ca || names),
+		    "it is missing, and the other tls_ options of [peer] need it" },
+		{ "peer", "protect", c->peer_protect != PROTECT_AUTO && !has_peer_tls(c),
+		    "it needs [peer] secret_file or tls_certificate" },
+		{ "cluster", "join",
+		    c->cluster_join[0] != '\0' && c->cluster_members[0] == '\0' && peer && !names,
+		    "a node that joins does not know the members' names yet: set [peer] tls_names" },
+		{ "cluster", "tls_certificate", cluster != cluster_key,
+		    "set it together with [cluster] tls_key" },
+	};
+
+	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
+		if (rules[i].wrong)
+			return conf_refuse(c, why, rules[i].section, rules[i].name, "%s", rules[i].why);
+	return ERR_OK;
+}
+
+const char *conf_exposure(const struct conf *c)
+{
+	struct addr a;
+
+	if (c->peer_protect == PROTECT_OFFER)
+		return "the peer port is not protected yet: [peer] protect is offer, which stops no active "
+		       "attacker; "
+		       "set it to require when all nodes speak TLS";
+	if (has_peer_tls(c) || (addr_parse(bytes_text(c->peer_listen), &a) && addr_is_loopback(&a)))
+		return NULL;
+	return "the peer port is not protected: whoever reaches it can read and change all data, and remove "
+	       "members; set [peer] secret_file";
 }
 
 enum err conf_complete(struct conf *c, struct buf *why)
@@ -280,11 +390,11 @@ enum err conf_complete(struct conf *c, struct buf *why)
 	if ((e = fill_data(c, why)) != ERR_OK || (e = fill_run(c, why)) != ERR_OK)
 		return e;
 	if ((e = check_members(c, why)) != ERR_OK || (e = check_own_entry(c, why)) != ERR_OK ||
-	    (e = fill_addresses(c, why)) != ERR_OK)
+	    (e = check_advertised(c, why)) != ERR_OK || (e = fill_addresses(c, why)) != ERR_OK)
 		return e;
 	fill_workers(c);
 	fill_cache(c);
-	if ((e = check_advertised(c, why)) != ERR_OK || (e = check_listeners(c, why)) != ERR_OK)
+	if ((e = check_listeners(c, why)) != ERR_OK || (e = check_tls_options(c, why)) != ERR_OK)
 		return e;
 	return check_relations(c, why);
 }

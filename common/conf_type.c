@@ -96,11 +96,6 @@ static enum err read_quantity(uint64_t *field, const char *text, const struct un
 	return ERR_OK;
 }
 
-static void release_nothing(void *field)
-{
-	(void)field;
-}
-
 static enum err read_number(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
 	return read_quantity(field, text, no_units, "a whole number", o, why);
@@ -111,7 +106,7 @@ static void show_number(const void *field, struct buf *to)
 	show_quantity(*(const conf_number *)field, no_units, to);
 }
 
-const struct conf_type conf_type_number = { read_number, show_number, release_nothing, false };
+const struct conf_type conf_type_number = { read_number, show_number, NULL, false };
 
 static enum err read_bytes(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
@@ -124,7 +119,7 @@ static void show_bytes(const void *field, struct buf *to)
 	show_quantity(*(const conf_bytes *)field, byte_units, to);
 }
 
-const struct conf_type conf_type_bytes = { read_bytes, show_bytes, release_nothing, false };
+const struct conf_type conf_type_bytes = { read_bytes, show_bytes, NULL, false };
 
 /* Larger values are reduced instead of refused: earlier versions accepted them, and an upgraded node must start with
  * its old file. */
@@ -140,7 +135,7 @@ static enum err read_size(void *field, const char *text, const struct conf_optio
 	return read_bytes(field, text, o, why);
 }
 
-const struct conf_type conf_type_size = { read_size, show_bytes, release_nothing, false };
+const struct conf_type conf_type_size = { read_size, show_bytes, NULL, false };
 
 static enum err read_span(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
@@ -158,7 +153,7 @@ static void show_span(const void *field, struct buf *to)
 	show_quantity((uint64_t)((const conf_span *)field)->ns, span_units, to);
 }
 
-const struct conf_type conf_type_span = { read_span, show_span, release_nothing, false };
+const struct conf_type conf_type_span = { read_span, show_span, NULL, false };
 
 static enum err read_silence(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
@@ -176,205 +171,7 @@ static void show_silence(const void *field, struct buf *to)
 		show_span(field, to);
 }
 
-const struct conf_type conf_type_silence = { read_silence, show_silence, release_nothing, false };
-
-struct word {
-	const char *text;
-	unsigned value;
-};
-
-static const struct word bool_words[] = {
-	{ "yes", true }, /* the first word of each value is the one that is shown */
-	{ "no", false },
-	{ "true", true },
-	{ "false", false },
-	{ "on", true },
-	{ "off", false },
-	{ "1", true },
-	{ "0", false },
-	{ NULL, 0 },
-};
-
-static const struct word level_words[] = {
-	{ "error", LOG_LEVEL_ERROR },
-	{ "warn", LOG_LEVEL_WARN },
-	{ "info", LOG_LEVEL_INFO },
-	{ "debug", LOG_LEVEL_DEBUG },
-	{ NULL, 0 },
-};
-
-static const struct word repair_words[] = {
-	{ "auto", REPAIR_AUTO },
-	{ "yes", REPAIR_YES },
-	{ "no", REPAIR_NO },
-	{ NULL, 0 },
-};
-
-static const struct word follower_words[] = {
-	{ "as-documented", FOLLOWER_AS_DOCUMENTED },
-	{ "forward", FOLLOWER_FORWARD },
-	{ "redirect", FOLLOWER_REDIRECT },
-	{ NULL, 0 },
-};
-
-static const struct word *find_word(const struct word *words, const char *text)
-{
-	while (words->text != NULL && strcasecmp(words->text, text) != 0)
-		words++;
-	return words->text == NULL ? NULL : words;
-}
-
-static void show_word(const struct word *words, unsigned value, struct buf *to)
-{
-	while (words->value != value)
-		words++;
-	buf_append_text(to, words->text);
-}
-
-static enum err read_bool(void *field, const char *text, const struct conf_option *o, struct buf *why)
-{
-	const struct word *w = find_word(bool_words, text);
-
-	(void)o;
-	if (w == NULL) {
-		buf_printf(why, "\"%s\" is neither yes nor no", text);
-		return ERR_BAD_REQUEST;
-	}
-	*(conf_bool *)field = w->value;
-	return ERR_OK;
-}
-
-static void show_bool(const void *field, struct buf *to)
-{
-	show_word(bool_words, *(const conf_bool *)field, to);
-}
-
-const struct conf_type conf_type_bool = { read_bool, show_bool, release_nothing, false };
-
-static enum err read_level(void *field, const char *text, const struct conf_option *o, struct buf *why)
-{
-	const struct word *w = find_word(level_words, text);
-
-	(void)o;
-	if (w == NULL) {
-		buf_printf(why, "\"%s\" is none of error, warn, info, debug", text);
-		return ERR_BAD_REQUEST;
-	}
-	*(conf_level *)field = (enum log_level)w->value;
-	return ERR_OK;
-}
-
-static void show_level(const void *field, struct buf *to)
-{
-	show_word(level_words, *(const conf_level *)field, to);
-}
-
-const struct conf_type conf_type_level = { read_level, show_level, release_nothing, false };
-
-static enum err read_repair(void *field, const char *text, const struct conf_option *o, struct buf *why)
-{
-	const struct word *w = find_word(repair_words, text);
-
-	(void)o;
-	if (w == NULL) {
-		buf_printf(why, "\"%s\" is none of auto, yes, no", text);
-		return ERR_BAD_REQUEST;
-	}
-	*(conf_repair *)field = (enum repair_wish)w->value;
-	return ERR_OK;
-}
-
-static void show_repair(const void *field, struct buf *to)
-{
-	show_word(repair_words, *(const conf_repair *)field, to);
-}
-
-const struct conf_type conf_type_repair = { read_repair, show_repair, release_nothing, false };
-
-static enum err read_follower(void *field, const char *text, const struct conf_option *o, struct buf *why)
-{
-	const struct word *w = find_word(follower_words, text);
-
-	(void)o;
-	if (w == NULL) {
-		buf_printf(why, "\"%s\" is none of as-documented, forward, redirect", text);
-		return ERR_BAD_REQUEST;
-	}
-	*(conf_follower *)field = (enum on_follower)w->value;
-	return ERR_OK;
-}
-
-static void show_follower(const void *field, struct buf *to)
-{
-	show_word(follower_words, *(const conf_follower *)field, to);
-}
-
-const struct conf_type conf_type_follower = { read_follower, show_follower, release_nothing, false };
-
-static const struct word dialect_words[] = {
-#define DIALECT(NAME, name) { name, DIALECT_##NAME },
-#include "common/dialect.def"
-#undef DIALECT
-	{ NULL, 0 },
-};
-
-#define LIST_BLANKS ", \t"
-
-/* Adds one word of the list to *set. */
-static bool take_dialect(const char *at, size_t size, unsigned *set)
-{
-	for (const struct word *w = dialect_words; w->text != NULL; w++)
-		if (strlen(w->text) == size && strncasecmp(w->text, at, size) == 0) {
-			*set |= w->value;
-			return true;
-		}
-	return false;
-}
-
-static enum err read_dialects(void *field, const char *text, const struct conf_option *o, struct buf *why)
-{
-	const char *at = text + strspn(text, LIST_BLANKS);
-	unsigned set = 0;
-	size_t size;
-
-	(void)o;
-	if (strcasecmp(text, "all") == 0 || strcasecmp(text, "none") == 0) {
-		*(conf_dialects *)field = strcasecmp(text, "all") == 0 ? DIALECTS_ALL : 0;
-		return ERR_OK;
-	}
-	do {
-		size = strcspn(at, LIST_BLANKS);
-		if (!take_dialect(at, size, &set)) {
-			buf_printf(why, "\"%.*s\" is none of", (int)size, at);
-			for (const struct word *w = dialect_words; w->text != NULL; w++)
-				buf_printf(why, " %s,", w->text);
-			buf_append_text(why, " and all and none stand alone");
-			return ERR_BAD_REQUEST;
-		}
-		at += size;
-		at += strspn(at, LIST_BLANKS);
-	} while (*at != '\0');
-	*(conf_dialects *)field = set;
-	return ERR_OK;
-}
-
-static void show_dialects(const void *field, struct buf *to)
-{
-	unsigned set = *(const conf_dialects *)field;
-	const char *between = "";
-
-	if (set == DIALECTS_ALL || set == 0) {
-		buf_append_text(to, set == 0 ? "none" : "all");
-		return;
-	}
-	for (const struct word *w = dialect_words; w->text != NULL; w++)
-		if ((set & w->value) != 0) {
-			buf_printf(to, "%s%s", between, w->text);
-			between = ", ";
-		}
-}
-
-const struct conf_type conf_type_dialects = { read_dialects, show_dialects, release_nothing, false };
+const struct conf_type conf_type_silence = { read_silence, show_silence, NULL, false };
 
 /* Refuses what a configuration file can't represent: blanks at the ends are trimmed there, and a semicolon after a
  * blank begins a comment. */
@@ -426,6 +223,18 @@ static void release_text(void *field)
 
 const struct conf_type conf_type_text = { read_text, show_text, release_text, false };
 
+static void release_file(void *field)
+{
+	struct conf_file *f = field;
+
+	release_text(&f->path);
+	buf_free(&f->content);
+}
+
+_Static_assert(offsetof(struct conf_file, path) == 0, "the path is read and shown like a text");
+const struct conf_type conf_type_file = { read_text, show_text, release_file, false };
+const struct conf_type conf_type_key = { read_text, show_text, release_file, false };
+
 static enum err read_addr(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
 	bool may_be_empty = strcmp(o->min, "0") == 0;
@@ -443,29 +252,74 @@ static enum err read_addr(void *field, const char *text, const struct conf_optio
 
 const struct conf_type conf_type_addr = { read_addr, show_text, release_text, false };
 
-static enum err read_addresses(void *field, const char *text, const struct conf_option *o, struct buf *why)
+/* Reads a list of `least` to `most` endpoints that `fits` accepts. `form` describes such a list. */
+static enum err read_endpoints(void *field, const char *text, size_t least, size_t most,
+    bool (*fits)(const struct endpoint *e), const char *form, struct buf *why)
 {
-	struct bytes list = bytes_text(text), address;
+	struct bytes list = bytes_text(text), one;
 	struct buf canonical = { 0 };
-	enum err e = ERR_OK;
-	struct addr a;
+	struct endpoint e;
+	size_t count = 0;
+	bool good = true;
 
-	(void)o;
-	while (e == ERR_OK && addr_next(&list, &address)) {
-		if (!addr_parse(address, &a) || a.host[0] == '\0') {
-			buf_printf(why, "\"%s\" is not a list like host1:8080, host2:8080", text);
-			e = ERR_BAD_REQUEST;
-		}
-		buf_printf(
-		    &canonical, "%s%.*s", canonical.size > 0 ? ", " : "", (int)address.size, address.data);
+	while (good && addr_next(&list, &one)) {
+		good = endpoint_parse(one, &e) && fits(&e);
+		buf_printf(&canonical, "%s%.*s", count++ > 0 ? ", " : "", (int)one.size, one.data);
 	}
-	if (e == ERR_OK)
+	good = good && count >= least && count <= most;
+	if (good)
 		replace_text(field, xstrdup(buf_text(&canonical)));
+	else
+		buf_printf(why, "\"%s\" is not %s", text, form);
 	buf_free(&canonical);
-	return e;
+	return good ? ERR_OK : ERR_BAD_REQUEST;
 }
 
-const struct conf_type conf_type_addresses = { read_addresses, show_text, release_text, true };
+static bool has_port(const struct endpoint *e)
+{
+	return e->kind != ENDPOINT_UNIX;
+}
+
+static enum err read_url(void *field, const char *text, const struct conf_option *o, struct buf *why)
+{
+	(void)o;
+	return read_endpoints(
+	    field, text, 0, 1, has_port, "an address like host:8080 or https://host:8443", why);
+}
+
+const struct conf_type conf_type_url = { read_url, show_text, release_text, false };
+
+static bool has_host(const struct endpoint *e)
+{
+	return e->addr.host[0] != '\0';
+}
+
+static enum err read_urls(void *field, const char *text, const struct conf_option *o, struct buf *why)
+{
+	(void)o;
+	return read_endpoints(
+	    field, text, 0, SIZE_MAX, has_host, "a list like host1:8080, https://host2:8443", why);
+}
+
+const struct conf_type conf_type_urls = { read_urls, show_text, release_text, true };
+
+static bool can_listen(const struct endpoint *e)
+{
+	return has_port(e) || e->bare.size <= CONF_SOCKET_PATH_MAX;
+}
+
+static enum err read_listeners(void *field, const char *text, const struct conf_option *o, struct buf *why)
+{
+	(void)o;
+	if (check_line(text, why) != ERR_OK)
+		return ERR_BAD_REQUEST;
+	return read_endpoints(field, text, 1, CONF_LISTENERS_MAX, can_listen,
+	    "an address like 10.0.0.1:8080, [::1]:8080, tls://:8443 or unix:/PATH (up to 100 bytes), or a "
+	    "list of up to 8",
+	    why);
+}
+
+const struct conf_type conf_type_listeners = { read_listeners, show_text, release_text, false };
 
 static bool is_id(struct bytes id)
 {

@@ -26,6 +26,7 @@ enum metric_axis {
 	AXIS_VERSION,
 	AXIS_WORKER,
 	AXIS_ROLE,
+	AXIS_CERTIFICATE,
 	AXIS_ROUTE,
 	AXIS_CODE,
 	AXIS_PROCESS,
@@ -43,6 +44,10 @@ enum metric_cells {
 	METRIC_CELLS_PROCESS = 1, /* each slot is a series */
 	METRIC_CELLS_ROUTE = METRIC_ROUTES,
 	METRIC_CELLS_ROUTE_CODE = METRIC_ROUTES * METRIC_CODES,
+	METRIC_CELLS_CERTIFICATE = 0
+#define CERTIFICATE(section, name, own) +1
+#include "common/certificate.def"
+#undef CERTIFICATE
 };
 
 enum metric_worker { METRIC_CONSENSUS, METRIC_HTTP };

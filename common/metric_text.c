@@ -14,6 +14,7 @@ static const size_t axis_cap[AXIS_COUNT] = {
 	[AXIS_VERSION] = METRIC_CELLS_VERSION,
 	[AXIS_WORKER] = METRIC_CELLS_WORKER,
 	[AXIS_ROLE] = METRIC_CELLS_ROLE,
+	[AXIS_CERTIFICATE] = METRIC_CELLS_CERTIFICATE,
 	[AXIS_ROUTE] = METRIC_ROUTES,
 	[AXIS_CODE] = METRIC_CODES,
 	[AXIS_PROCESS] = 1,
@@ -63,6 +64,9 @@ struct metric_words *metric_words_new(void)
 	add_one(w, AXIS_WORKER, "worker", "http");
 	for (int role = ROLE_UNFORMED; role < METRIC_CELLS_ROLE; role++)
 		add_one(w, AXIS_ROLE, "role", node_role_name((enum node_role)role));
+#define CERTIFICATE(section, name, own) add_one(w, AXIS_CERTIFICATE, "option", #section "_" #name);
+#include "common/certificate.def"
+#undef CERTIFICATE
 	return w;
 }
 
@@ -201,7 +205,7 @@ static void put_histogram(
 
 static bool is_shown(const struct metric_row *row, uint64_t count)
 {
-	return count > 0 || row->axes[0] != AXIS_ROUTE;
+	return count > 0 || (row->axes[0] != AXIS_ROUTE && row->axes[0] != AXIS_CERTIFICATE);
 }
 
 static void put_cell(struct buf *to, const struct metric_board *b, const struct metric_row *row, size_t cell,

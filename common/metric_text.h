@@ -6,11 +6,11 @@
 
 /*
  * Writes a board in the text format of Prometheus 0.0.4: for each row of metric.def the sums over all slots. Series
- * of routes and codes are shown after their first request, all others always.
+ * of routes and codes are shown after their first request, those of certificates if the option is set, all others always.
  */
 #define METRIC_TEXT_TYPE "text/plain; version=0.0.4; charset=utf-8"
 
-/* The words for the axes. Those for AXIS_WORKER and AXIS_ROLE are built in. */
+/* The words for the axes. Those for AXIS_WORKER, AXIS_ROLE and AXIS_CERTIFICATE are built in. */
 struct metric_words;
 
 struct metric_words *metric_words_new(void);

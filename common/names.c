@@ -55,6 +55,15 @@ bool address_numeric(const char *text, struct address *out)
 	return true;
 }
 
+struct address address_far(int fd)
+{
+	struct address a = { .size = sizeof(a.storage) };
+
+	if (getpeername(fd, (struct sockaddr *)&a.storage, &a.size) == -1)
+		a.size = 0;
+	return a;
+}
+
 const char *address_text(const struct sockaddr_storage *a, socklen_t size, char out[ADDRESS_TEXT_BYTES])
 {
 	char host[46], port[6];

@@ -27,6 +27,9 @@ struct addresses {
 /* Converts a numeric "host:port"; false if it isn't one. Never blocks. */
 bool address_numeric(const char *text, struct address *out);
 
+/* The far end of a connected socket; of size 0 if it is unknown. */
+struct address address_far(int fd);
+
 /* "192.0.2.1:9001" or "[2001:db8::1]:9001", for log lines. Returns `out`, or a text that says that the address is
  * unknown. */
 #define ADDRESS_TEXT_BYTES 64

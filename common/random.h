@@ -1,6 +1,7 @@
 #ifndef COMMON_RANDOM_H
 #define COMMON_RANDOM_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 /*
@@ -16,5 +17,7 @@ uint64_t random_next(struct random *r);
 uint64_t random_below(struct random *r, uint64_t limit);
 /* 64 unpredictable bits from the kernel; ends the process if there are none. */
 uint64_t random_secret(void);
+/* Likewise fills up to 256 bytes, for keys. */
+void random_secret_bytes(void *to, size_t size);
 
 #endif

@@ -4,11 +4,16 @@
 #include "common/random.h"
 
 /* In a file of its own, so that a program that must be repeatable can link another source. */
+void random_secret_bytes(void *to, size_t size)
+{
+	if (getrandom(to, size, 0) != (ssize_t)size)
+		abort();
+}
+
 uint64_t random_secret(void)
 {
 	uint64_t v;
 
-	if (getrandom(&v, sizeof(v), 0) != sizeof(v))
-		abort();
+	random_secret_bytes(&v, sizeof(v));
 	return v;
 }

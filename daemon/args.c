@@ -129,6 +129,8 @@ static bool take_command(struct scan *s)
 	}
 	if (c->what == ARGS_RESTORE)
 		s->offline.file = value_of(s);
+	if (c->what == ARGS_MAKE_SECRET)
+		s->offline.secret = value_of(s);
 	s->recovers |= c->what == ARGS_RECOVER;
 	s->what = c->what;
 	return true;
@@ -139,6 +141,9 @@ static void check_commands(const struct scan *s)
 {
 	if (s->offline.file != NULL && s->recovers)
 		refuse(EX_USAGE, "--restore and --recover-alone can't be combined");
+	if (s->offline.secret != NULL &&
+	    (s->offline.file != NULL || s->recovers || s->what == ARGS_TEST || s->what == ARGS_PRINT))
+		refuse(EX_USAGE, "--make-secret can't be combined with another command");
 	if (s->offline.yes && !s->recovers)
 		refuse(EX_USAGE, "--yes can only be used with --recover-alone");
 }
@@ -235,6 +240,11 @@ static enum err name_after_peer(struct conf *c, struct buf *why)
 	return e;
 }
 
+static bool needs_conf(enum args_what what)
+{
+	return what != ARGS_MAKE_SECRET && what != ARGS_HELP && what != ARGS_VERSION && what != ARGS_BUILD;
+}
+
 /* Flags win over variables, and variables over files. But a flag may name the file, so the flags are read both before
  * and after the files. */
 static enum err read_all(struct scan *s, char **argv, struct conf *c, struct buf *why)
@@ -248,7 +258,7 @@ static enum err read_all(struct scan *s, char **argv, struct conf *c, struct buf
 	scan(s, argv, from_flags);
 	conf_free(from_flags);
 	check_commands(s);
-	if (s->what == ARGS_HELP || s->what == ARGS_VERSION || s->what == ARGS_BUILD)
+	if (!needs_conf(s->what))
 		return ERR_OK;
 	if ((e = read_files(s, c, why)) != ERR_OK)
 		return e;
@@ -270,7 +280,7 @@ enum args_what args_read(char **argv, struct conf **conf, struct args_offline *o
 	if (e != ERR_OK)
 		refuse(e == ERR_PERMISSION ? EX_NOPERM : EX_CONFIG, "%s", buf_text(&why));
 	buf_free(&why);
-	if (s.what == ARGS_HELP || s.what == ARGS_VERSION || s.what == ARGS_BUILD) {
+	if (!needs_conf(s.what)) {
 		conf_free(c);
 		c = NULL;
 	}

@@ -15,21 +15,23 @@ enum args_what {
 	ARGS_RESTORE,
 	ARGS_RECOVER,
 	ARGS_YES, /* used together with ARGS_RECOVER */
+	ARGS_MAKE_SECRET,
 	ARGS_HELP,
 	ARGS_VERSION,
 	ARGS_BUILD
 };
 
-/* Flags for work on a data directory that no node uses (daemon/offline.h). Borrows from argv. */
+/* Flags for work without a running node. Borrows from argv. */
 struct args_offline {
 	const char *file; /* the backup to restore; "-": standard input */
+	const char *secret; /* the file for --make-secret */
 	bool yes; /* --yes: don't ask */
 };
 
 /* Reads the command line, the environment, and the file or directory that is named there or belongs to the
  * installation, and completes *conf, which the caller frees. A mistake ends the process with one line on stderr: 64
- * for an unknown flag or a wrong combination, 78 for a wrong value. *conf is NULL for ARGS_HELP, ARGS_VERSION and
- * ARGS_BUILD. Never returns ARGS_YES. */
+ * for an unknown flag or a wrong combination, 78 for a wrong value. *conf is NULL for ARGS_MAKE_SECRET, ARGS_HELP,
+ * ARGS_VERSION and ARGS_BUILD. Never returns ARGS_YES. */
 enum args_what args_read(char **argv, struct conf **conf, struct args_offline *offline);
 /* Reads everything again. On a mistake appends a sentence to *why, and *conf is NULL. The caller frees *conf. */
 enum err args_reload(char **argv, struct conf **conf, struct buf *why);

@@ -29,6 +29,7 @@ static const struct command commands[] = {
 	    "conf.d/NAME.conf (" ARGS_CONF_PATH ", if it exists)" },
 	{ "t", "test", NULL, ARGS_TEST, "check the configuration and exit" },
 	{ "T", "print", NULL, ARGS_PRINT, "print the whole configuration as a file and exit" },
+	{ "", "make-secret", "FILE", ARGS_MAKE_SECRET, "write a new secret for [peer] secret_file and exit" },
 	{ "", "restore", "FILE", ARGS_RESTORE,
 	    "make a new cluster of this node alone, in the empty directory DATA, from\n                      "
 	    "the backup FILE, - for standard input, and exit" },

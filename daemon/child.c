@@ -87,6 +87,17 @@ static const struct ipc_handlers handlers = {
 	.gone = on_child_gone,
 };
 
+/* HTTP workers parse the input of strangers, so they never get the keys of the peer port. */
+static void encode_conf_for(const struct child *c, struct buf *to)
+{
+	conf_encode(c->env->conf, c->role == IPC_HTTP ? "http" : NULL, to);
+}
+
+static struct bytes ticket_key_of(const struct child *c)
+{
+	return bytes_of(&c->env->ticket_key, sizeof(c->env->ticket_key));
+}
+
 static void send_config(struct child *c)
 {
 	struct buf options = { 0 };
@@ -96,9 +107,11 @@ static void send_config(struct child *c)
 		.number = c->number,
 		.start_us = (uint64_t)c->env->start.ns / 1000,
 		.slot = c->slot,
+		.ticket_key = ticket_key_of(c),
+		.tls_sockets = c->env->tls_sockets,
 	};
 
-	conf_encode(c->env->conf, &options);
+	encode_conf_for(c, &options);
 	m.options = buf_bytes(&options);
 	ipc_send_config(c->ipc, &m);
 	buf_free(&options);
@@ -194,8 +207,9 @@ void child_reload(struct child *c)
 
 	if (c->ipc == NULL)
 		return;
-	conf_encode(c->env->conf, &options);
-	ipc_send_reload(c->ipc, &(struct ipc_reload){ .options = buf_bytes(&options) });
+	encode_conf_for(c, &options);
+	ipc_send_reload(
+	    c->ipc, &(struct ipc_reload){ .options = buf_bytes(&options), .ticket_key = ticket_key_of(c) });
 	buf_free(&options);
 }
 

@@ -6,6 +6,7 @@
 #include "common/conf.h"
 #include "common/ipc.h"
 #include "common/metric.h"
+#include "common/tls.h"
 #include "daemon/restart.h"
 #include "daemon/user.h"
 
@@ -28,6 +29,8 @@ struct child_env {
 	const struct conf *conf;
 	const int *sockets; /* for the HTTP workers */
 	size_t socket_count;
+	uint64_t tls_sockets; /* bit n: sockets[n] speaks TLS */
+	struct tls_ticket_key ticket_key;
 	int lock; /* for the consensus worker */
 	struct user user; /* the user for the workers */
 	struct metric_board *board;

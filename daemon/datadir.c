@@ -12,6 +12,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/addr.h"
 #include "common/log.h"
 #include "common/mem.h"
 #include "daemon/workers.h"
@@ -92,32 +93,45 @@ static bool make_directory(const char *path, const char *what, const struct user
 
 /* The names of a node's own files in its data directory, up to the first dot or dash (state.0, state-damaged-...),
  * and the directory of a new filesystem. */
-static bool is_own_data(const char *name)
+static bool is_own_data(const char *name, const struct conf *c)
 {
 	static const char *const own[] = { "lock", "run", "identity", "log", "state", "ballast", "repair",
 		"unfinished", "lost+found" };
 	size_t size = strcspn(name, ".-");
 
+	(void)c;
 	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
 		if (strlen(own[i]) == size && memcmp(own[i], name, size) == 0)
 			return true;
 	return false;
 }
 
-static bool is_own_socket(const char *name)
+static bool is_own_socket(const char *name, const struct conf *c)
 {
+	struct bytes list = bytes_text(c->http_listen);
+	struct endpoint e;
+
+	while (endpoint_next(&list, &e)) {
+		const uint8_t *slash = memrchr(e.bare.data, '/', e.bare.size),
+			      *end = e.bare.data + e.bare.size;
+
+		if (slash != NULL &&
+		    bytes_equal(bytes_of(slash + 1, (size_t)(end - slash - 1)), bytes_text(name)))
+			return true;
+	}
 	return fnmatch("http-*.sock", name, 0) == 0;
 }
 
 /* Refuses a directory that contains other files. If a path was mistyped, root could otherwise take over a system
  * directory and make it private. Missing and unreadable directories are handled later. */
-static void refuse_foreign(const char *path, const char *what, bool (*is_own)(const char *name))
+static void refuse_foreign(const char *path, const char *what,
+    bool (*is_own)(const char *name, const struct conf *c), const struct conf *c)
 {
 	DIR *d = opendir(path);
 	const struct dirent *e;
 
 	while (d != NULL && (e = readdir(d)) != NULL)
-		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && !is_own(e->d_name))
+		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && !is_own(e->d_name, c))
 			fatalx(EX_CANTCREAT,
 			    "%s cannot be the %s directory: it holds \"%s\", which is not Holdfast's; "
 			    "nothing in it was touched; name a directory that is empty or does not exist",
@@ -216,7 +230,7 @@ int datadir_open(const char *path, const struct user *u)
 
 	/* With an identity it is certainly a node's directory. */
 	if (access(identity, F_OK) == -1)
-		refuse_foreign(path, "data", is_own_data);
+		refuse_foreign(path, "data", is_own_data, NULL);
 	free(identity);
 	sync_name(path, make_private_dir(path, "data", u));
 	name = xasprintf("%s/lock", path);
@@ -243,10 +257,10 @@ bool datadir_lock(int fd, const char *path, bool last)
 	return false;
 }
 
-bool rundir_make(const char *path, const struct user *u)
+bool rundir_make(const struct conf *c, const struct user *u)
 {
-	refuse_foreign(path, "run", is_own_socket);
-	return make_private_dir(path, "run", u);
+	refuse_foreign(c->node_run, "run", is_own_socket, c);
+	return make_private_dir(c->node_run, "run", u);
 }
 
 void rundir_clear(const struct conf *c, bool made, const struct user *u)

@@ -26,7 +26,7 @@ bool datadir_lock(int fd, const char *path, bool last);
 
 /* Creates the run directory (mode 0700) if necessary, and then returns true. Ends the process with 73 if it can't be
  * created or belongs to another user. */
-bool rundir_make(const char *path, const struct user *u);
+bool rundir_make(const struct conf *c, const struct user *u);
 /* Removes the sockets in the run directory, and the directory itself if rundir_make() has created it. */
 void rundir_clear(const struct conf *c, bool made, const struct user *u);
 

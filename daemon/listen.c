@@ -3,10 +3,13 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/stat.h>
+#include <sys/un.h>
 #include <sysexits.h>
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
+#include "common/addr.h"
 #include "common/log.h"
 #include "daemon/listen.h"
 
@@ -60,13 +63,40 @@ static int bind_socket(int fd, const struct address *a, bool first)
 	return 0;
 }
 
-static int close_listeners(int fds[LISTEN_MAX], size_t count)
+static int close_listeners(int fds[LISTEN_SOCKETS], size_t count)
 {
 	int error = errno;
 
 	while (count > 0)
 		close(fds[--count]);
 	return error;
+}
+
+static bool is_unix_listener(int fd)
+{
+	return sd_is_socket(fd, AF_UNIX, SOCK_STREAM, 1) > 0;
+}
+
+bool listen_needs_tls(int fd, const struct conf *c)
+{
+	struct address own = { .size = sizeof(own.storage) };
+	struct bytes list = bytes_text(c->http_listen);
+	char text[ADDRESS_TEXT_BYTES];
+	bool plain = false;
+	struct endpoint e;
+	struct addr a;
+
+	if (is_unix_listener(fd) || c->http_tls_certificate.path[0] == '\0')
+		return false;
+	if (getsockname(fd, (struct sockaddr *)&own.storage, &own.size) == -1 ||
+	    !addr_parse(bytes_text(address_text(&own.storage, own.size, text)), &a))
+		return true;
+	while (endpoint_next(&list, &e)) {
+		if (e.kind == ENDPOINT_TLS && addr_overlap(&e.addr, &a))
+			return true;
+		plain |= e.kind == ENDPOINT_PLAIN && addr_overlap(&e.addr, &a);
+	}
+	return !plain;
 }
 
 size_t listen_take_over(int fds[LISTEN_MAX])
@@ -79,18 +109,21 @@ size_t listen_take_over(int fds[LISTEN_MAX])
 	for (int i = 0; i < count; i++) {
 		int fd = SD_LISTEN_FDS_START + i, flags = fcntl(fd, F_GETFL);
 
-		if (sd_is_socket_inet(fd, AF_UNSPEC, SOCK_STREAM, 1, 0) <= 0)
+		if (sd_is_socket_inet(fd, AF_UNSPEC, SOCK_STREAM, 1, 0) > 0)
+			set_for_connections(fd);
+		else if (!is_unix_listener(fd))
 			fatalx(EX_CONFIG,
-			    "socket %d of those that systemd has passed does not listen on a TCP port", i);
+			    "socket %d of those that systemd has passed does not listen on a TCP port or a "
+			    "Unix socket",
+			    i);
 		if (flags == -1 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) == -1)
 			fatal(EX_OSERR, "cannot make a socket non-blocking");
-		set_for_connections(fd);
 		fds[i] = fd;
 	}
 	return (size_t)count;
 }
 
-int listen_open(const struct address *a, int fds[LISTEN_MAX])
+int listen_open(const struct address *a, int fds[LISTEN_SOCKETS])
 {
 	for (size_t i = 0; i < LISTEN_SOCKETS; i++) {
 		if ((fds[i] = open_socket(a)) == -1)
@@ -102,4 +135,49 @@ int listen_open(const struct address *a, int fds[LISTEN_MAX])
 		if (listen(fds[i], SOMAXCONN) == -1)
 			return close_listeners(fds, LISTEN_SOCKETS);
 	return 0;
+}
+
+/* Is this a socket that a killed process has left behind? */
+static bool is_abandoned(const struct sockaddr_un *a)
+{
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	struct stat st;
+	bool abandoned = lstat(a->sun_path, &st) == 0 && S_ISSOCK(st.st_mode) &&
+			 connect(fd, (const struct sockaddr *)a, sizeof(*a)) == -1 && errno == ECONNREFUSED;
+
+	close(fd);
+	return abandoned;
+}
+
+int listen_open_unix(const char *path, const struct user *u)
+{
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	struct sockaddr_un a = { .sun_family = AF_UNIX };
+	mode_t mask = umask(0117);
+
+	snprintf(a.sun_path, sizeof(a.sun_path), "%s", path);
+	/* As the user, because the path may lead over a link that the user has made (user.h). */
+	user_become(u);
+	if (is_abandoned(&a))
+		unlink(path);
+	if (fd == -1 || bind(fd, (const struct sockaddr *)&a, sizeof(a)) == -1 ||
+	    listen(fd, SOMAXCONN) == -1) {
+		if (errno == EADDRINUSE)
+			fatalx(EX_TEMPFAIL,
+			    "cannot listen on unix:%s ([http] listen): another process listens there, or "
+			    "another file has that name",
+			    path);
+		fatal(errno == EACCES ? EX_NOPERM : EX_CONFIG, "cannot listen on unix:%s ([http] listen)",
+		    path);
+	}
+	user_return(u);
+	umask(mask);
+	return fd;
+}
+
+void listen_remove_unix(const char *path, const struct user *u)
+{
+	user_become(u);
+	unlink(path);
+	user_return(u);
 }

@@ -1,22 +1,32 @@
 #ifndef DAEMON_LISTEN_H
 #define DAEMON_LISTEN_H
 
+#include "common/conf.h"
 #include "common/names.h"
+#include "daemon/user.h"
 
 /*
  * The listening sockets for HTTP. They are opened once and stay open as long as the node runs, because closing one
  * resets the connections that wait in it.
  */
 #define LISTEN_SOCKETS 8
-#define LISTEN_MAX 64
+#define LISTEN_MAX (CONF_LISTENERS_MAX * LISTEN_SOCKETS)
 
 /* Opens LISTEN_SOCKETS sockets on one address (with SO_REUSEPORT, so the kernel distributes connections among them).
  * They are non-blocking and close-on-exec, with TCP_NODELAY and keep-alive for all connections. Returns 0 or an
  * errno. */
-int listen_open(const struct address *a, int fds[LISTEN_MAX]);
+int listen_open(const struct address *a, int fds[LISTEN_SOCKETS]);
 
-/* Takes the listening TCP sockets that systemd has passed (sd_listen_fds(3)), at most LISTEN_MAX; then the configured
- * address is only advertised. Returns their number; 0 if there are none. Other sockets end the process with 78. */
+/* Opens one Unix socket for the user and its group, and returns it. Replaces a socket on which nobody listens, but no
+ * other file. Errors end the process with 75 (in use), 77 (not permitted) or 78. */
+int listen_open_unix(const char *path, const struct user *u);
+void listen_remove_unix(const char *path, const struct user *u);
+
+/* Takes the listening TCP and Unix sockets that systemd has passed (sd_listen_fds(3)), at most LISTEN_MAX. Then
+ * [http] listen is not opened. Returns their number; 0 if there are none. Other sockets end the process with 78. */
 size_t listen_take_over(int fds[LISTEN_MAX]);
+
+/* Must such a socket speak TLS? If [http] listen has a tls:// address, all TCP sockets do that it does not name as plain. */
+bool listen_needs_tls(int fd, const struct conf *c);
 
 #endif

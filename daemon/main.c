@@ -1,4 +1,5 @@
 #define _GNU_SOURCE
+#include <err.h>
 #include <fcntl.h>
 #include <linux/close_range.h>
 #include <signal.h>
@@ -8,6 +9,7 @@
 
 #include "config.h"
 #include "daemon/args.h"
+#include "daemon/credentials.h"
 #include "daemon/offline.h"
 #include "daemon/supervisor.h"
 
@@ -36,6 +38,17 @@ static void print_conf(const struct conf *c)
 	buf_free(&text);
 }
 
+static void must_read_credentials(struct conf *c)
+{
+	struct buf why = { 0 };
+	enum err e = credentials_read(c, NULL, &why);
+
+	if (e == ERR_OK)
+		return;
+	warnx("%s", buf_text(&why));
+	_exit(e == ERR_PERMISSION ? EX_NOPERM : EX_CONFIG);
+}
+
 static int run_node(struct conf *c, char **argv)
 {
 	signal(SIGPIPE, SIG_IGN);
@@ -54,7 +67,10 @@ int main(int argc, char **argv)
 
 	(void)argc;
 	tidy_descriptors();
-	switch (what = args_read(argv, &c, &offline)) {
+	what = args_read(argv, &c, &offline);
+	if (what == ARGS_RUN || what == ARGS_TEST || what == ARGS_RECOVER)
+		must_read_credentials(c);
+	switch (what) {
 	case ARGS_RUN:
 		return run_node(c, argv);
 	case ARGS_TEST:
@@ -67,6 +83,9 @@ int main(int argc, char **argv)
 	case ARGS_RECOVER:
 	case ARGS_YES:
 		offline_run(c, what, &offline);
+	case ARGS_MAKE_SECRET:
+		credentials_make_secret(offline.secret);
+		break;
 	case ARGS_HELP:
 		args_print_help(stdout);
 		break;

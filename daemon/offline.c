@@ -32,7 +32,7 @@ static int write_conf(const struct conf *c)
 	struct buf options = { 0 };
 	int fd = memfd_create("holdfast-conf", MFD_CLOEXEC);
 
-	conf_encode(c, &options);
+	conf_encode(c, NULL, &options);
 	if (fd == -1 || write(fd, options.data, options.size) != (ssize_t)options.size)
 		fatal(EX_OSERR, "cannot pass the configuration to the worker");
 	buf_free(&options);

@@ -1,3 +1,4 @@
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "common/log.h"
@@ -6,12 +7,18 @@
 #include "daemon/opening.h"
 #include "daemon/spawn.h"
 
+static void count_socket(struct opening *o, bool tls)
+{
+	o->env->tls_sockets |= (uint64_t)tls << o->env->socket_count++;
+}
+
 static int open_sockets(void *arg, const struct address *a)
 {
 	struct opening *o = arg;
-	int error = listen_open(a, o->sockets);
+	int error = listen_open(a, &o->sockets[o->env->socket_count]);
 
-	o->env->socket_count = error == 0 ? LISTEN_SOCKETS : 0;
+	for (int i = 0; i < LISTEN_SOCKETS && error == 0; i++)
+		count_socket(o, o->listeners[o->opened].kind == ENDPOINT_TLS);
 	return error;
 }
 
@@ -21,13 +28,16 @@ static void say_waiting(void *arg, const char *what)
 	notify_status(what);
 }
 
+static void open_listeners(struct opening *o);
+
 static void on_http_bound(void *arg)
 {
 	struct opening *o = arg;
 
 	binding_free(o->binding);
 	o->binding = NULL;
-	o->over(o->arg);
+	o->opened++;
+	open_listeners(o);
 }
 
 static const struct binding_events events = {
@@ -36,14 +46,37 @@ static const struct binding_events events = {
 	.over = on_http_bound,
 };
 
+static void open_listeners(struct opening *o)
+{
+	for (; o->opened < o->count; o->opened++) {
+		const struct opening_listener *l = &o->listeners[o->opened];
+
+		if (l->kind != ENDPOINT_UNIX) {
+			o->binding = binding_new(o->env->loop, l->where, "[http] listen", &events, o);
+			return;
+		}
+		o->sockets[o->env->socket_count] = listen_open_unix(l->where, &o->env->user);
+		count_socket(o, false);
+	}
+	o->over(o->arg);
+}
+
 static void get_sockets(struct opening *o)
 {
-	o->env->socket_count = listen_take_over(o->sockets);
-	if (o->env->socket_count == 0) {
-		o->binding =
-		    binding_new(o->env->loop, o->env->conf->http_listen, "[http] listen", &events, o);
+	struct bytes list = bytes_text(o->env->conf->http_listen);
+	size_t passed = listen_take_over(o->sockets);
+	struct endpoint e;
+
+	if (passed == 0) {
+		/* Copies, because a reload may free the configuration while a listener is waited for. */
+		while (endpoint_next(&list, &e))
+			o->listeners[o->count++] =
+			    (struct opening_listener){ e.kind, bytes_dup_text(e.bare) };
+		open_listeners(o);
 		return;
 	}
+	for (size_t i = 0; i < passed; i++)
+		count_socket(o, listen_needs_tls(o->sockets[i], o->env->conf));
 	log_info("http clients are served on sockets passed by systemd sockets=%zu", o->env->socket_count);
 	o->over(o->arg);
 }
@@ -62,7 +95,7 @@ static void try_lock(void *arg)
 		return;
 	}
 	o->locked = true;
-	o->run_made = rundir_make(o->env->conf->node_run, &o->env->user);
+	o->run_made = rundir_make(o->env->conf, &o->env->user);
 	get_sockets(o);
 }
 
@@ -83,6 +116,11 @@ void opening_fini(struct opening *o)
 
 	binding_free(o->binding);
 	loop_timer_free(o->again);
+	for (size_t i = 0; i < o->count; i++) {
+		if (i < o->opened && o->listeners[i].kind == ENDPOINT_UNIX)
+			listen_remove_unix(o->listeners[i].where, &env->user);
+		free(o->listeners[i].where);
+	}
 	if (o->locked)
 		rundir_clear(env->conf, o->run_made, &env->user);
 	for (size_t i = 0; i < env->socket_count; i++)

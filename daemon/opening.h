@@ -1,6 +1,7 @@
 #ifndef DAEMON_OPENING_H
 #define DAEMON_OPENING_H
 
+#include "common/addr.h"
 #include "common/binding.h"
 #include "daemon/child.h"
 #include "daemon/listen.h"
@@ -20,6 +21,11 @@ struct opening {
 	struct instant until; /* for the lock */
 	bool told; /* the wait for the lock was logged */
 	bool locked, run_made; /* this node has the lock; it has created the run directory */
+	struct opening_listener {
+		enum endpoint_kind kind;
+		char *where; /* HOST:PORT or a path */
+	} listeners[CONF_LISTENERS_MAX];
+	size_t count, opened; /* of the listeners, which are opened in order */
 	struct binding *binding; /* NULL: not begun yet, or done */
 };
 

@@ -1,12 +1,19 @@
 #include "daemon/reload.h"
 
+#include <string.h>
+
 static void put_change(
     const struct conf *from, const struct conf *to, const struct conf_option *o, struct buf *told)
 {
+	const struct conf_file *file = conf_file_of(to, o);
+
 	buf_printf(told, "%s[%s] %s = ", told->size > 0 ? ", " : "", o->section, o->name);
 	conf_put_value(to, o, told);
 	buf_append_text(told, " (");
-	conf_put_value(from, o, told);
+	if (file != NULL && strcmp(file->path, conf_file_of(from, o)->path) == 0)
+		buf_append_text(told, "new content");
+	else
+		conf_put_value(from, o, told);
 	buf_append_text(told, ")");
 }
 

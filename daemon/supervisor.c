@@ -10,7 +10,9 @@
 
 #include "config.h"
 #include "common/process.h"
+#include "common/random.h"
 #include "daemon/args.h"
+#include "daemon/credentials.h"
 #include "daemon/workers.h"
 #include "daemon/notify.h"
 #include "daemon/opening.h"
@@ -22,6 +24,8 @@
 #define STATUS_BYTES 128
 /* How much more time systemd is asked for, while a start or stop makes progress. */
 #define EXTENSION span_ms(30000)
+/* How often the key of session tickets is replaced, and certificates that expire are logged. */
+#define TLS_UPKEEP span_ms(6 * 3600 * 1000)
 
 enum phase { OPENING, RUNNING, STOPPING_HTTP, STOPPING_CONSENSUS, KILLING };
 
@@ -42,6 +46,7 @@ struct supervisor {
 	int status; /* the exit status */
 	struct loop_timer *check;
 	struct instant check_due;
+	struct loop_timer *tls_upkeep;
 };
 
 /* The status line of a running node for systemd. */
@@ -134,6 +139,32 @@ static void on_stop_signal(void *arg, int number)
 	}
 }
 
+/* --- keys and certificates --- */
+
+/* Whoever gets a ticket key can decrypt the TLS 1.2 sessions of its time, so none is kept for long. The workers get the
+ * new one with their next configuration. */
+static void keep_up_tls(struct supervisor *s)
+{
+	random_secret_bytes(&s->env.ticket_key, sizeof(s->env.ticket_key));
+	credentials_report(s->conf, s->env.metrics);
+	loop_timer_set(s->tls_upkeep, instant_add(loop_now(s->loop), TLS_UPKEEP));
+}
+
+static void on_tls_upkeep(void *arg)
+{
+	struct supervisor *s = arg;
+
+	keep_up_tls(s);
+	if (s->phase == RUNNING)
+		workers_reload(&s->workers, false, false);
+}
+
+static void log_exposure(const struct conf *c)
+{
+	if (conf_exposure(c) != NULL)
+		log_warnx("%s", conf_exposure(c));
+}
+
 /* --- another configuration --- */
 
 /* Takes the configuration. */
@@ -146,6 +177,8 @@ static void go_over(struct supervisor *s, struct conf *conf, const struct reload
 	log_set_level(conf->log_level);
 	if (s->phase == OPENING)
 		return; /* the workers aren't started yet, and will get it then */
+	log_exposure(conf);
+	keep_up_tls(s);
 	workers_reload(&s->workers, plan->replace_http, plan->replace_consensus);
 	report_ready(s);
 }
@@ -169,6 +202,7 @@ static void reload_conf(struct supervisor *s)
 	if (s->started)
 		notify_reloading();
 	if (args_reload(s->argv, &conf, &told) != ERR_OK ||
+	    credentials_read(conf, s->conf, &told) != ERR_OK ||
 	    reload_plan(s->conf, conf, &plan, &told) != ERR_OK) {
 		refuse_reload(s, &told);
 		conf_free(conf);
@@ -337,6 +371,8 @@ static void on_opened(void *arg)
 	log_info("node %s starts version=%s data=%s", c->node_id, PACKAGE_VERSION, c->node_data);
 	log_where("clients are served on", c->http_listen, c->http_advertise);
 	log_where("other nodes connect to", c->peer_listen, c->peer_advertise);
+	log_exposure(c);
+	keep_up_tls(s);
 	workers_start(&s->workers);
 }
 
@@ -376,6 +412,7 @@ int supervise(struct conf *conf, char **argv)
 	s.env.generation = (uint64_t)s.env.start.ns / 1000;
 	s.watched = notify_watchdog(&s.watchdog);
 	s.check = loop_timer_new(s.loop, on_check, &s);
+	s.tls_upkeep = loop_timer_new(s.loop, on_tls_upkeep, &s);
 	workers_init(&s.workers, &s.env);
 	open_metrics(&s);
 	open_node(&s);
@@ -385,6 +422,7 @@ int supervise(struct conf *conf, char **argv)
 	log_info("stopped status=%d", s.status);
 	close_node(&s);
 	loop_timer_free(s.check);
+	loop_timer_free(s.tls_upkeep);
 	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
 		loop_signal_free(signals[i]);
 	loop_free(s.loop);

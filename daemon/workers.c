@@ -1,4 +1,5 @@
 #include "daemon/workers.h"
+#include "daemon/listen.h"
 #include "daemon/socket_shares.h"
 
 /* How much longer a worker may take than it should, before it is killed. */
@@ -149,13 +150,23 @@ static void set_http_workers(struct workers *k)
 	child_set_http_workers(&k->consensus);
 }
 
+/* The sockets of one address follow each other, so repeating a share gives each worker a part of every address. */
+static uint64_t share_of_all(unsigned sockets, unsigned workers, unsigned n)
+{
+	uint64_t share = socket_share(sockets < LISTEN_SOCKETS ? sockets : LISTEN_SOCKETS, workers, n);
+
+	for (unsigned s = LISTEN_SOCKETS; s < sockets; s++)
+		share |= (share >> s % LISTEN_SOCKETS & 1) << s;
+	return share;
+}
+
 static void deal_sockets(struct workers *k)
 {
 	unsigned serving = (unsigned)count_workers(k, is_serving), n = 0;
 
 	for (unsigned i = 0; i < WORKERS_HTTP_MAX; i++)
 		if (is_serving(&k->http[i]))
-			child_accept(&k->http[i], socket_share((unsigned)k->env->socket_count, serving, n++));
+			child_accept(&k->http[i], share_of_all((unsigned)k->env->socket_count, serving, n++));
 }
 
 static void start_missing(struct workers *k)

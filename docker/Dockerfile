@@ -15,7 +15,7 @@ FROM debian:12
 # The libraries that the programs load, and curl for the check below.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends curl \
-        libcurl4 libdb5.3 libevent-core-2.1-7 libhttp-parser2.9 libinih1 libjansson4 libnng1 libsystemd0 libxxhash0 \
+        libcurl4 libdb5.3 libevent-core-2.1-7 libhttp-parser2.9 libinih1 libjansson4 libnng1 libssl3 libsystemd0 libxxhash0 \
     && rm -rf /var/lib/apt/lists/*
 RUN useradd --system --user-group --home-dir /var/lib/holdfast --shell /usr/sbin/nologin holdfast \
     && install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast

@@ -52,7 +52,14 @@ static const char *type_text(const char *type)
 		{ "bool", "The word yes or no" },
 		{ "addr", "HOST:PORT, [IPV6]:PORT or :PORT" },
 		{ "members", "ID=HOST:PORT, ID=HOST:PORT ..." },
-		{ "addresses", "HOST:PORT, HOST:PORT ..." },
+		{ "url", "HOST:PORT, http://HOST:PORT or https://HOST:PORT" },
+		{ "urls", "HOST:PORT, https://HOST:PORT ..." },
+		{ "listeners", "HOST:PORT, tls://HOST:PORT, unix:PATH ..." },
+		{ "file", "A file, which is read again on SIGHUP" },
+		{ "key", "A file that other users cannot read, which is read again on SIGHUP" },
+		{ "protect", "One of auto, offer, require" },
+		{ "clients", "One of no, ask, require" },
+		{ "protocol", "One of 1.2, 1.3" },
 		{ "level", "One of error, warn, info, debug" },
 		{ "repair", "One of auto, yes, no" },
 		{ "dialects", "The word all or none, or names: m2, hraft ..." },
@@ -212,6 +219,9 @@ static void print_8_beginning(void)
 	      ".B \\-\\-recover\\-alone\n"
 	      ".RB [ \\-\\-yes ]\n"
 	      ".I data\n"
+	      ".br\n"
+	      ".B holdfastd\n"
+	      ".BI \\-\\-make\\-secret \" file\"\n"
 	      ".SH DESCRIPTION\n"
 	      "Runs a node in the foreground. A supervisor starts one consensus worker and several HTTP "
 	      "workers, and "
@@ -230,6 +240,9 @@ static void print_8_beginning(void)
 	      ".TP\n.BR \\-h \", \" \\-\\-help\nExplain every option and exit.\n"
 	      ".TP\n.B \\-\\-version\nPrint the version and exit.\n"
 	      ".TP\n.B \\-V\nPrint the version and how the program was built, and exit.\n"
+	      ".TP\n.BI \\-\\-make\\-secret \" file\"\n"
+	      "Write a new secret for [peer] secret_file, with mode 0600, and exit.\n"
+	      "The file must not exist.\n"
 	      ".TP\n.BI \\-\\-restore \" file\"\n"
 	      "Make a new cluster of this node alone from a backup (GET /v1/backup), and exit.\n"
 	      ".I data\n"

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <sysexits.h>
 #include <time.h>
@@ -154,12 +155,13 @@ static void name_process(const struct worker *w)
 	log_open(name);
 }
 
-static void take_sent_conf(struct worker *w, struct bytes options)
+static void take_sent_conf(struct worker *w, struct bytes options, struct bytes ticket_key)
 {
-	if (conf_decode(options, &life.conf) != ERR_OK)
+	if (conf_decode(options, &life.conf) != ERR_OK || ticket_key.size != sizeof(w->ticket_key))
 		fatalx(EX_SOFTWARE,
 		    "the configuration cannot be read; supervisor and worker are of different builds");
 	w->conf = life.conf;
+	memcpy(&w->ticket_key, ticket_key.data, ticket_key.size);
 	log_set_level(w->conf->log_level);
 }
 
@@ -169,9 +171,10 @@ static void on_config(void *arg, const struct ipc_config *m)
 
 	if (w->role != NULL)
 		fatalx(EX_SOFTWARE, "a second configuration came");
-	take_sent_conf(w, m->options);
+	take_sent_conf(w, m->options, m->ticket_key);
 	w->generation = m->generation;
 	w->number = m->number;
+	w->tls_sockets = m->tls_sockets;
 	w->started = (struct instant){ (int64_t)m->start_us * 1000 };
 	w->role = find_role(m->role);
 	name_process(w);
@@ -186,9 +189,9 @@ static void on_reload(void *arg, const struct ipc_reload *m)
 
 	if (w->role == NULL || life.stopping)
 		return;
-	take_sent_conf(w, m->options);
+	take_sent_conf(w, m->options, m->ticket_key);
 	if (w->role->reload != NULL)
-		w->role->reload(w);
+		w->role->reload(w, before);
 	conf_free(before);
 }
 

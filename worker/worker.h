@@ -5,6 +5,7 @@
 #include "common/ipc.h"
 #include "common/loop.h"
 #include "common/metric.h"
+#include "common/tls.h"
 
 /*
  * The life of any worker. It is started by the supervisor alone, with one end of a socketpair and, if it serves
@@ -24,6 +25,8 @@ struct worker {
 	const int
 	    *sockets; /* inherited listening sockets: non-blocking, close-on-exec; the worker's for life */
 	size_t socket_count;
+	uint64_t tls_sockets; /* bit n: sockets[n] speaks TLS */
+	struct tls_ticket_key ticket_key; /* changes together with `conf` */
 	struct metric_board *board; /* the node's metrics */
 	struct metrics *metrics; /* this process's slot of it */
 	void *role_state; /* the role's own */
@@ -47,7 +50,7 @@ struct worker_role {
 	void (*http_workers)(struct worker *w, uint64_t numbers);
 	/* w->conf is another one: those of its options that the role can take over at once have effect from now on. The
 	 * one before is gone when this returns. */
-	void (*reload)(struct worker *w);
+	void (*reload)(struct worker *w, const struct conf *before);
 	/* Finish what is under way, take nothing new, then worker_exit(w, 0). Connections that are idle may stay open
 	 * so long for their next request. The supervisor waits that long, limits_request, and a little more. Comes
 	 * once; but after a call with time for idle connections it may come again, with none. */

@@ -16,6 +16,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 sys.path.insert(0, os.path.join(ROOT, "tests", "common"))
 
 # pylint: disable=wrong-import-position
+from credentials import Protection  # noqa: E402
 from nodes import BUILD, Nodes  # noqa: E402
 from under_load import wait_equal  # noqa: E402
 
@@ -39,13 +40,14 @@ def percentile(values, share):
 class Cluster:
     """Nodes in a directory of the tree's filesystem, gone at the end."""
 
-    def __init__(self, count=3, **options):
+    def __init__(self, count=3, tls=None, **options):
         self.count, self.options = count, options
         os.makedirs(BUILD, exist_ok=True)
         self.nodes = Nodes(tempfile.mkdtemp(prefix="bench-", dir=BUILD))
+        self.protect = Protection(self.nodes, tls) if tls else lambda node: node
 
     def __enter__(self):
-        self.all = self.nodes.cluster(self.count, http_workers=str(max(1, (os.cpu_count() or 1) // 2)), **self.options)
+        self.all = self.nodes.cluster(self.count, self.protect, http_workers=str(max(1, (os.cpu_count() or 1) // 2)), **self.options)
         wait_equal(self.all)
         return self
 
@@ -77,6 +79,17 @@ def sync_cost(directory):
     return took
 
 
+def cpu_seconds(node):
+    """Of all its processes so far."""
+    ticks = 0
+    for pid in node.pids():
+        with open(f"/proc/{pid}/stat", encoding="ascii", errors="replace") as f:
+            stat = f.read()
+        # utime and stime are fields 14 and 15; the name in field 2 may have spaces.
+        ticks += sum(map(int, stat[stat.rindex(")") + 2 :].split()[11:13]))
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
 def show_machine(directory):
     took = sync_cost(directory)
     print(
@@ -92,7 +105,7 @@ def show_machine(directory):
 def wrk(leader, what, connections, seconds, keys=KEYS):
     done = subprocess.run(
         ["wrk", "-t", str(min(2, connections)), "-c", str(connections), "-d", f"{seconds}s", "--timeout", "10s"]
-        + ["-s", "tests/bench/wrk.lua", leader.url, "--", what, str(VALUE_BYTES), str(keys)],
+        + ["-s", "tests/bench/wrk.lua", f"https://{leader.https}" if leader.https else leader.url, "--", what, str(VALUE_BYTES), str(keys)],
         capture_output=True,
         text=True,
         check=True,

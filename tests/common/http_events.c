@@ -46,6 +46,6 @@ static const struct dialect events = {
 };
 
 const struct service http_services[] = {
-	[LISTENER_HTTP] = { "http", { &native, &events } },
-	{ .scheme = NULL },
+	[LISTENER_HTTP] = { { &native, &events } },
+	{ { NULL } },
 };

@@ -121,6 +121,7 @@ class Node:
         self.http = f"127.0.0.1:{free_port()}"
         self.peer = f"127.0.0.1:{free_port()}"
         self.url = f"http://{self.http}"
+        self.https = None  # HOST:PORT of a second listener, which speaks TLS (credentials.py)
         self.log_path = self.data + ".log"
         self.options = {"http-workers": "1", **options}  # names as in [section] name, "section-name"
         self.program = program
@@ -129,7 +130,8 @@ class Node:
         self.seen = 0  # how much of the log belongs to earlier starts
 
     def command(self):
-        flags = ["--id", self.id, "--data", self.data, "--http", self.http, "--peer", self.peer]
+        listen = f"{self.http}, tls://{self.https}" if self.https else self.http
+        flags = ["--id", self.id, "--data", self.data, "--http", listen, "--peer", self.peer]
         for name, value in self.options.items():
             flags += [f"--{name}", str(value)]
         return [self.program, *flags]
@@ -191,6 +193,12 @@ class Node:
     def signal(self, number, name=None):
         """Sends a signal to one worker or to the supervisor."""
         os.kill(self.workers()[name] if name else self.process.pid, number)
+
+    def hang_up(self):
+        """Sends SIGHUP, and returns what the supervisor says about the reload."""
+        seen = len(self.log())
+        self.signal(signal.SIGHUP)
+        return wait_until(lambda: re.search(r"the configuration was (?:not )?reloaded.*\n", self.log()[seen:]), "an answer to HUP")[0]
 
     def kill(self, name=None):
         """Kills (-9) one worker or the supervisor. Returns its pid when it has ended."""

@@ -99,7 +99,18 @@ static void on_unreachable(void *arg, uint64_t incarnation)
 	m->unreachable++;
 }
 
+static enum hello_verdict on_identify(
+    void *arg, const struct peer_hello *hello, const struct peer_evidence *e)
+{
+	const struct member *m = arg;
+
+	(void)hello;
+	(void)e;
+	return m->identifies;
+}
+
 static const struct peer_events events = {
+	.identify = on_identify,
 	.hello = on_hello,
 	.forgot = on_forgot,
 	.refused = on_refused,

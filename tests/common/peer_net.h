@@ -24,6 +24,7 @@ struct member {
 	/* It says of another life that this is what that one has forgotten; 0: nothing. */
 	uint64_t forgot_term;
 	uint64_t judged; /* the last run of a node that it was asked about */
+	enum hello_verdict identifies; /* what it says about the identity of any node */
 	unsigned calls; /* the number of events */
 };
 

@@ -62,7 +62,8 @@ class Load:
         Load.made += 1
         self.history = os.path.join(nodes.directory, f"load-{Load.made}") if history else ""
         command = [os.path.join(BUILD, "holdfast-load"), "--json", "--history", self.history]
-        command += ["--nodes", ",".join(n.http for n in over), "--timeout", "1500", *arguments]
+        command += ["--nodes", ",".join(n.https or n.http for n in over), "--timeout", "1500", *arguments]
+        command += ["--tls"] if over[0].https else []
         self.process = subprocess.Popen(
             command,
             stdin=subprocess.DEVNULL,

@@ -60,7 +60,7 @@ static void check_message(const struct conf *c)
 	struct buf message = { 0 };
 	struct conf *there;
 
-	conf_encode(c, &message);
+	conf_encode(c, NULL, &message);
 	assert(conf_decode(buf_bytes(&message), &there) == ERR_OK);
 	assert(conf_equal(c, there));
 	conf_free(there);

@@ -16,7 +16,7 @@
  * a Content-Length: so what the parser took for a body is what the connection skipped, and nothing was smuggled. What a
  * dialect makes of a request, the consensus worker's check passes.
  */
-static const struct service service = { "http", { &native, &m2, &shared_key, &raft_kv_example } };
+static const struct service service = { { &native, &m2, &shared_key, &raft_kv_example } };
 static const struct limits limits = { 64, 512, 4096 };
 
 #define TURNS_MOST 20000
@@ -145,7 +145,7 @@ static void on_request(void *arg, struct exchange *x, const struct request *q)
 	say_plainly(q);
 	op->limits = &limits;
 	op->spoken = DIALECTS_ALL;
-	op->scheme = x->service->scheme;
+	op->scheme = "http";
 	e = dialect_parse(&m, q, op);
 	if (e == ERR_OK)
 		see_operation(&m, op);

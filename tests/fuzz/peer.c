@@ -137,7 +137,8 @@ static struct buf hear(struct bytes what, size_t most)
 	int fds[2];
 
 	assert(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds) == 0);
-	h.channel = channel_accepted(loop, fds[0], span_ms(60000), &events, &h);
+	h.channel = channel_accepted(
+	    loop, fds[0], &(struct channel_options){ .timeout = span_ms(60000) }, &events, &h);
 	while (what.size > 0 && h.channel != NULL) {
 		size_t size = 1 + (size_t)random_below(&r, most);
 		ssize_t sent = send(fds[1], what.data, size < what.size ? size : what.size, MSG_NOSIGNAL);

@@ -312,7 +312,7 @@ struct client *client_new(struct run *r, unsigned number)
 	struct client *c = xcalloc(1, sizeof(*c));
 
 	c->run = r;
-	c->conn = conn_new(r->loop, &handlers, c);
+	c->conn = conn_new(r->loop, r->options.tls, &handlers, c);
 	c->timeout = loop_timer_new(r->loop, on_timeout, c);
 	c->target = number % r->target_count;
 	c->reads_only = number >= r->options.connections - r->options.readers;

@@ -1,9 +1,11 @@
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
+#include <event2/bufferevent_ssl.h>
 #include <event2/event.h>
 #include <http_parser.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -18,7 +20,7 @@ struct conn {
 	struct bufferevent *stream; /* NULL: not connected */
 	struct loop_timer *failed; /* rings when connecting failed at once */
 	struct sockaddr_storage to;
-	bool connected, waiting;
+	bool tls, connected, waiting;
 	http_parser parser;
 	struct buf field, value, body;
 	bool value_seen, complete;
@@ -186,11 +188,12 @@ static void on_failed(void *arg)
 	lose(arg);
 }
 
-struct conn *conn_new(struct loop *l, const struct conn_handlers *handlers, void *arg)
+struct conn *conn_new(struct loop *l, bool tls, const struct conn_handlers *handlers, void *arg)
 {
 	struct conn *c = xcalloc(1, sizeof(*c));
 
 	c->loop = l;
+	c->tls = tls;
 	c->handlers = handlers;
 	c->arg = arg;
 	c->failed = loop_timer_new(l, on_failed, c);
@@ -209,10 +212,22 @@ void conn_free(struct conn *c)
 	free(c);
 }
 
+static struct bufferevent *new_stream(const struct conn *c)
+{
+	const int options = BEV_OPT_CLOSE_ON_FREE | BEV_OPT_DEFER_CALLBACKS;
+	static SSL_CTX *ctx;
+
+	if (!c->tls)
+		return bufferevent_socket_new(loop_base(c->loop), -1, options);
+	if (ctx == NULL)
+		ctx = SSL_CTX_new(TLS_client_method());
+	return bufferevent_openssl_socket_new(
+	    loop_base(c->loop), -1, SSL_new(ctx), BUFFEREVENT_SSL_CONNECTING, options);
+}
+
 static void connect_to(struct conn *c, socklen_t to_size)
 {
-	c->stream =
-	    bufferevent_socket_new(loop_base(c->loop), -1, BEV_OPT_CLOSE_ON_FREE | BEV_OPT_DEFER_CALLBACKS);
+	c->stream = new_stream(c);
 	bufferevent_setcb(c->stream, on_readable, NULL, on_event, c);
 	bufferevent_enable(c->stream, EV_READ | EV_WRITE);
 	http_parser_init(&c->parser, HTTP_RESPONSE);

@@ -27,7 +27,7 @@ struct conn_handlers {
 };
 
 struct conn;
-struct conn *conn_new(struct loop *l, const struct conn_handlers *handlers, void *arg);
+struct conn *conn_new(struct loop *l, bool tls, const struct conn_handlers *handlers, void *arg);
 /* Accepts NULL. */
 void conn_free(struct conn *c);
 /* Sends a request to that address, over the connection that there is if it leads there. Never calls a handler. */

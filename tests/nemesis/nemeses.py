@@ -277,6 +277,23 @@ def addresses_change(world, dice, seconds):
     assert known == {n.id: n.peer for n in world.all}, f"the cluster knows {known}"
 
 
+@nemesis("process", goes_on=True)
+def keys_rotate(world, _dice, seconds):
+    """The secret or the authority is replaced, so every connection is made again several times. In a plain cluster the
+    nodes only reload."""
+
+    def reload(node):
+        if node.is_up() and node.workers():  # before that, HUP would end it
+            node.process.send_signal(signal.SIGHUP)
+        time.sleep(seconds / 3 / len(world.all))
+
+    if world.tls:
+        world.protect.rotate(world.all, reload)
+    else:
+        for node in world.all * 3:
+            reload(node)
+
+
 # --- network ---
 
 

@@ -20,6 +20,7 @@ import time
 import requests
 
 import nodes
+from credentials import Protection
 from log_pipe import LogPipe
 from nodes import BUILD, is_alive, wait_until
 
@@ -162,9 +163,12 @@ class Clone(Node):
 
     def __init__(self, world, member):
         options = {name: value for name, value in member.options.items() if name != "members"}
-        options["join"] = ", ".join(n.http for n in world.all)
+        options["join"] = ", ".join(f"https://{n.https}" if n.https else n.http for n in world.all)
+        if world.tls == "certificates":
+            options["peer-tls-names"] = ", ".join(n.id for n in world.all)
         super().__init__(world, "clone", options, member.program)
         self.member = member
+        world.protect(self)
 
     def command(self):
         return [self.member.id if word == self.id and before == "--id" else word
@@ -179,7 +183,8 @@ class Clone(Node):
 
 
 class World(nodes.Nodes):
-    def __init__(self, count):
+    def __init__(self, count, tls=None):
+        """tls: None, or one of Protection.KINDS."""
         run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
         run("mount", "-t", "tmpfs", "-o", "mode=1777", "tmpfs", "/dev/shm")  # where a killed libfaketime leaves something
         os.mkdir(DIRECTORY)
@@ -198,7 +203,10 @@ class World(nodes.Nodes):
         # A request is given up before its client gives up, so that what is answered then is in the histories. Logs are
         # cut within seconds, and an image takes its time.
         small = {"log_segment": "128KiB", "log_budget": "512KiB", "raft_image_rate": "4MiB"}
-        self.cluster(count, limits_request="1s", **small)
+        self.tls = tls
+        self.protect = Protection(self, tls) if tls else lambda node: node
+        names = {"peer_tls_names": "clone"} if tls == "certificates" else {}
+        self.cluster(count, self.protect, **names, limits_request="1s", **small)
 
     def node(self, node_id="n1", program=None, **options):
         options = {name.replace("_", "-"): value for name, value in options.items()}

@@ -21,7 +21,7 @@ from nodes import BUILD, ROOT, children_of, wait_until
 PLACE = os.path.join(BUILD, "nspawn")
 TREE = os.path.join(PLACE, "root")
 # Beside what the programs link: systemd itself, and what the tests use in the machine.
-PACKAGES = ["systemd", "curl", "procps"]
+PACKAGES = ["systemd", "curl", "procps", "openssl"]
 HIERARCHIES = ["/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified"]
 BOOT_SECONDS = 90
 TURN_OFF = signal.SIGTERM  # systemd-nspawn passes it on as an orderly end

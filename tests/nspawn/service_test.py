@@ -6,6 +6,7 @@ import signal
 
 import pytest
 
+import documents
 from nodes import wait_until
 
 URL = "http://127.0.0.1:8080"
@@ -93,6 +94,26 @@ def test_a_reload_takes_over_what_is_right_and_refuses_what_is_wrong(service, ma
     assert service.show("ActiveState") == "active"
     assert (service.show("MainPID"), service.worker("consensus")) == before
     assert service.put("two").endswith(" 201")
+
+
+def test_keys_that_only_root_can_read_come_as_credentials(service, machine):
+    """With the two files of the document."""
+    text = documents.section(documents.read("docs", "SECURITY.md"), "With LoadCredential")
+    unit, conf = re.findall(r"```ini\n(.*?)```", text, re.DOTALL)
+    machine.must("install -d -m 700 /etc/credstore; rm -f /etc/credstore/*; holdfastd --make-secret /etc/credstore/holdfast.secret")
+    machine.must(
+        "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=holdfast -addext subjectAltName=IP:127.0.0.1"
+        " -keyout /etc/credstore/holdfast.key -out /etc/holdfast/http.crt; chmod 644 /etc/holdfast/http.crt"
+    )
+    machine.write("/etc/systemd/system/holdfast.service.d/keys.conf", unit)
+    service.configure("10", conf)
+    machine.must("systemctl daemon-reload")
+    seen = len(service.log())
+    service("start")
+    assert service.put("one", "--cacert /etc/holdfast/http.crt https://127.0.0.1:8443").endswith(" 201")
+    assert service.put("two", "--unix-socket /run/holdfast/http http://localhost").endswith(" 200")
+    service("reload")
+    service.wait_log("the configuration was reloaded changes=0", seen)
 
 
 def test_a_wrong_configuration_is_not_started_over_and_over(service, machine):

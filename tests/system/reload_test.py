@@ -47,12 +47,7 @@ class Configured:
         return self
 
     def hang_up(self):
-        """HUP; what the supervisor says of it."""
-        said = len(self.node.log())
-        self.node.signal(signal.SIGHUP)
-        return wait_until(
-            lambda: re.search(r"the configuration was (?:not )?reloaded.*\n", self.node.log()[said:]), "an answer to HUP"
-        )[0]
+        return self.node.hang_up()
 
     def reload(self, **changes):
         """HUP with these changes, and waits until all workers that are wanted, and no others, are there."""

@@ -11,6 +11,7 @@ import subprocess
 import pytest
 import requests
 
+from credentials import Authority, with_https
 from nodes import BUILD, ROOT, wait_until
 
 
@@ -236,6 +237,19 @@ def test_sockets_of_systemd_take_the_place_of_own_ones(nodes):
         with pytest.raises(requests.ConnectionError):
             requests.get(n.url + "/livez", timeout=10)
         assert n.stop() == 0
+
+
+def test_sockets_of_systemd_speak_tls_unless_they_are_listed_as_plain(nodes):
+    n, authority = nodes.node(), Authority(nodes)
+    with bound() as plain, bound() as secure, bound() as unlisted:
+        sockets = [plain, secure, unlisted]
+        n.http, n.https, other = (f"127.0.0.1:{s.getsockname()[1]}" for s in sockets)
+        for s in sockets:
+            s.listen()
+        launch_with_sockets(with_https(n, authority), sockets)
+        n.wait_workers()
+        for url in (f"http://{n.http}", f"https://{n.https}", f"https://{other}"):
+            assert requests.get(url + "/livez", verify=authority.path, timeout=10).status_code == 200
 
 
 @pytest.mark.parametrize("kind", ["not listening", "datagrams"])

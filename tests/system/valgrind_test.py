@@ -9,9 +9,11 @@ import shutil
 import pytest
 import requests
 
-from nodes import PATIENCE, ROOT, Node
+import forger
+from credentials import Protection
+from nodes import PATIENCE, ROOT, Node, wait_until
 from raw_http import ask, get
-from under_load import Load
+from under_load import Load, is_ready
 
 OPTIONS = ["--trace-children=yes", "--leak-check=full", "--show-leak-kinds=definite", "--errors-for-leak-kinds=definite"]
 # In turn, or a thread of a library that is to free something may not run before the end.
@@ -76,7 +78,27 @@ def test_nothing_is_lost_after_10000_requests_and_a_stop(nodes):
     load = Load(nodes, [n], *f"--connections 8 --count {REQUESTS} --keys 300 --reads 30 --cas 15 --deletes 10 --tokens".split(), "--timeout", "30000")
     figures = load.finish()
     assert figures["writes"]["ok"] + figures["reads"]["ok"] == REQUESTS, figures
-    found = w.stop()
+    assert_clean(w.stop())
+
+
+@pytest.mark.parametrize("kind", Protection.KINDS)
+def test_nothing_is_lost_with_tls(nodes, kind):
+    protect = Protection(nodes, kind)
+    options = {"raft_election": "5s", "http_header_timeout": "1m"} | ({"peer_tls_names": "*"} if kind == "certificates" else {})
+    other = protect(nodes.node("n2", **options)).start()
+    w = Watched(nodes, join=f"https://{other.https}", **options)
+    protect(w.node)
+    n = w.start()
+    wait_until(lambda: is_ready(n), "the join", SLOWER * PATIENCE)
+    protect.rotate([other, n], Node.hang_up)
+    for address in (n.https, n.peer):
+        with forger.half_handshakes(address, 2, forger.client_hello()), forger.half_handshakes(address, 1, get("/")):
+            figures = Load(nodes, [n], *"--connections 2 --count 100 --value-size 40000 --tokens --timeout 30000".split()).finish()
+            assert figures["writes"]["ok"] == 100, figures
+    assert_clean(w.stop())
+
+
+def assert_clean(found):
     for command, lost, errors, report in found:
         print(f"{command}: definitely lost: {lost} bytes, {errors} errors")
         assert (lost, errors) == (0, 0), report

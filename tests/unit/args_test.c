@@ -1,4 +1,4 @@
-/* links: daemon/args.c daemon/args_names.c common/conf.c common/conf_type.c common/conf_file.c common/conf_complete.c common/memory.c common/addr.c common/wire.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/clock.c -linih */
+/* links: daemon/args.c daemon/args_names.c common/conf.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/addr.c common/wire.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/clock.c -linih */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <setjmp.h>
@@ -280,11 +280,11 @@ static void what_is_wrong_is_said_and_ends_it(void **state)
 		    "holdfastd: --restore and --recover-alone can't be combined\n" },
 		{ "/a /b", 64, "holdfastd: \"/b\" is not expected here: the data directory is /a already\n" },
 		{ "--port http", 78,
-		    "holdfastd: --port: [http] listen: \":http\" is not an address like 10.0.0.1:9000, "
-		    "[::1]:9000 or :9000\n" },
+		    "holdfastd: --port: [http] listen: \":http\" is not an address like 10.0.0.1:8080, "
+		    "[::1]:8080, tls://:8443 or unix:/PATH (up to 100 bytes), or a list of up to 8\n" },
 		{ "PORT=0 -id n1", 78,
-		    "holdfastd: PORT: [http] listen: \":0\" is not an address like 10.0.0.1:9000, [::1]:9000 "
-		    "or :9000\n" },
+		    "holdfastd: PORT: [http] listen: \":0\" is not an address like 10.0.0.1:8080, "
+		    "[::1]:8080, tls://:8443 or unix:/PATH (up to 100 bytes), or a list of up to 8\n" },
 		{ "-join=:8080", 78,
 		    "holdfastd: -join=:8080: [cluster] join: \":8080\" is not a list like host1:8080, "
 		    "host2:8080\n" },

@@ -1,4 +1,4 @@
-/* links: common/conf.c common/conf_type.c common/conf_file.c common/conf_complete.c common/memory.c common/addr.c common/wire.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/clock.c -linih */
+/* links: common/conf.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/addr.c common/wire.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/clock.c -linih */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -164,7 +164,8 @@ static void what_is_wrong_is_said(void **state)
 	    "node", "id", "a;b", "[node] id: it must not contain semicolons or control characters");
 	assert_complaint("node", "id", " a", "[node] id: it must not begin or end with a blank");
 	assert_complaint("http", "listen", "here",
-	    "[http] listen: \"here\" is not an address like 10.0.0.1:9000, [::1]:9000 or :9000");
+	    "[http] listen: \"here\" is not an address like 10.0.0.1:8080, [::1]:8080, tls://:8443 or "
+	    "unix:/PATH (up to 100 bytes), or a list of up to 8");
 	assert_complaint("cluster", "members", "n1=:9000",
 	    "[cluster] members: \"n1=:9000\" is not a list like n1=host1:9000, n2=host2:9000");
 }
@@ -338,7 +339,7 @@ static void what_is_encoded_decodes_as_equal(void **state)
 	struct buf encoded = { 0 };
 
 	(void)state;
-	conf_encode(c, &encoded);
+	conf_encode(c, NULL, &encoded);
 	assert_int_equal(conf_decode(buf_bytes(&encoded), &again), ERR_OK);
 	assert_true(conf_equal(c, again));
 	assert_false(conf_equal(c, preset));

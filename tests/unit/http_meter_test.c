@@ -9,7 +9,7 @@
 #include "tests/common/child.h"
 #include "worker/http_worker/meter.h"
 
-static const struct service services[] = { { "http", { &native } }, { .scheme = NULL } };
+static const struct service services[] = { { { &native } }, { { NULL } } };
 static struct metric_board *board;
 static struct metrics *own;
 static struct meter *meter;

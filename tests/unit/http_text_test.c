@@ -372,7 +372,7 @@ static void ambiguous_heads_are_refused(void **state)
 		{ HEAD("GET a HTTP/1.1\r\nHost: h") },
 		{ HEAD("GET * HTTP/1.1\r\nHost: h") },
 		{ HEAD("GET http://h HTTP/1.1\r\nHost: h") },
-		{ HEAD("GET https://h/ HTTP/1.1\r\nHost: h") },
+		{ HEAD("GET ftp://h/ HTTP/1.1\r\nHost: h") },
 		{ HEAD("GET /#a HTTP/1.1\r\nHost: h") },
 		{ HEAD("CONNECT h:80 HTTP/1.1\r\nHost: h") },
 		{ HEAD("GET / HTTP/1.1\r\nHost: h\r\nExpect: tea") },

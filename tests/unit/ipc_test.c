@@ -119,8 +119,8 @@ static void send_config(struct end *e, uint64_t generation, size_t size)
 	uint8_t *options = xmalloc(size);
 
 	memset(options, (int)generation, size);
-	ipc_send_config(
-	    e->ipc, &(struct ipc_config){ generation, IPC_HTTP, 7, UINT64_MAX, 3, bytes_of(options, size) });
+	ipc_send_config(e->ipc, &(struct ipc_config){ generation, IPC_HTTP, 7, UINT64_MAX, 3,
+				    bytes_of(options, size), { 0 }, 0 });
 	free(options);
 }
 
@@ -218,10 +218,10 @@ static void the_longest_message_fits_into_a_packet(void **state)
 	(void)state;
 	open_both(&supervisor, &worker);
 	/* generation, role, number, start_us and the length of the options */
-	send_config(&supervisor, 0, IPC_PAIR_BYTES_MAX - 29);
-	send_config(&supervisor, 1, IPC_PAIR_BYTES_MAX - 29);
+	send_config(&supervisor, 0, IPC_PAIR_BYTES_MAX - 41);
+	send_config(&supervisor, 1, IPC_PAIR_BYTES_MAX - 41);
 	loop_wait_for(loop, &worker.config, 2);
-	assert_int_equal(worker.bytes, 2 * (IPC_PAIR_BYTES_MAX - 29));
+	assert_int_equal(worker.bytes, 2 * (IPC_PAIR_BYTES_MAX - 41));
 	ipc_close(supervisor.ipc);
 	ipc_close(worker.ipc);
 }

@@ -49,14 +49,13 @@ static void ask_about_cluster(struct cluster_search *s, enum join_purpose purpos
 	const struct replica_view v = replica_view(s->replica);
 
 	s->purpose = purpose;
-	s->join = join_start(s->worker->loop, s->worker->conf,
-	    &(struct join_wish){ .purpose = purpose,
-		.addresses = addresses,
-		.incarnation = v.incarnation,
-		.cluster = v.cluster,
-		.seed = random_secret(),
-		.hooks = &hooks,
-		.arg = s });
+	s->join = join_start(s->worker, &(struct join_wish){ .purpose = purpose,
+					    .addresses = addresses,
+					    .incarnation = v.incarnation,
+					    .cluster = v.cluster,
+					    .seed = random_secret(),
+					    .hooks = &hooks,
+					    .arg = s });
 }
 
 /* The options about clusters are meant for a node's first start. At a later start, the node only checks that it

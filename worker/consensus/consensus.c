@@ -3,6 +3,7 @@
 #include <sysexits.h>
 
 #include "config.h"
+#include "common/addr.h"
 #include "common/binding.h"
 #include "common/lane_thread.h"
 #include "common/log.h"
@@ -215,7 +216,7 @@ static void on_recovery_progress(void *arg, const char *doing, uint64_t done, ui
 static enum err try_replica(struct consensus *c, enum replica_part *damaged)
 {
 	const struct conf *conf = c->worker->conf;
-	char *http = xasprintf("http://%s", conf->http_advertise);
+	char *http = endpoint_url(conf->http_advertise);
 	enum err e;
 	const struct replica_options o = {
 		.id = conf->node_id,
@@ -347,10 +348,20 @@ static void start_consensus(struct worker *w)
 	c->binding = binding_new(w->loop, w->conf->peer_listen, "[peer] listen", &binding_events, c);
 }
 
+static void reload_consensus(struct worker *w, const struct conf *before)
+{
+	struct consensus *c = w->role_state;
+
+	/* Otherwise the network is opened later, with the new configuration. */
+	if (c->binding == NULL)
+		network_reload(&c->network, before);
+}
+
 const struct worker_role consensus_role = {
 	.name = "consensus",
 	.number = IPC_CONSENSUS,
 	.start = start_consensus,
 	.http_workers = on_http_worker_numbers,
+	.reload = reload_consensus,
 	.stop = stop_consensus,
 };

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "common/addr.h"
 #include "common/log.h"
 #include "worker/consensus/http_client.h"
 
@@ -31,14 +32,14 @@ static void must_curl(CURLcode e)
 
 void http_client_init(void)
 {
-	must_curl(curl_global_init(CURL_GLOBAL_NOTHING));
+	must_curl(curl_global_init(CURL_GLOBAL_SSL));
 }
 
 static void set_up(
     CURL *handle, const char *url, struct curl_slist *headers, const char *body, struct buf *answer)
 {
 	SET(handle, CURLOPT_URL, url);
-	SET(handle, CURLOPT_PROTOCOLS_STR, "http");
+	SET(handle, CURLOPT_PROTOCOLS_STR, "http,https");
 	SET(handle, CURLOPT_PROXY, ""); /* ignore proxies in the environment */
 	SET(handle, CURLOPT_NOSIGNAL, 1L); /* signals are unsafe in a process with several threads */
 	SET(handle, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
@@ -49,6 +50,66 @@ static void set_up(
 	}
 	SET(handle, CURLOPT_WRITEFUNCTION, take_body_part);
 	SET(handle, CURLOPT_WRITEDATA, answer);
+}
+
+struct http_client_tls http_client_tls_of(const struct conf *c)
+{
+	bool has_authorities = c->cluster_tls_ca.path[0] != '\0';
+	/* The other nodes most likely require a certificate if this one does. */
+	bool shows_own = c->cluster_tls_certificate.path[0] == '\0' && c->http_tls_clients == CLIENTS_REQUIRE;
+	const conf_file *authorities = has_authorities ? &c->cluster_tls_ca : &c->http_tls_certificate;
+	const conf_file *certificate = shows_own ? &c->http_tls_certificate : &c->cluster_tls_certificate;
+	const conf_key *key = shows_own ? &c->http_tls_key : &c->cluster_tls_key;
+
+	return (struct http_client_tls){
+		.authorities = blob_new(buf_bytes(&authorities->content)),
+		.certificate = blob_new(buf_bytes(&certificate->content)),
+		.key = blob_new(buf_bytes(&key->content)),
+		.trusts_system = !has_authorities,
+	};
+}
+
+void http_client_tls_free(struct http_client_tls *t)
+{
+	blob_unref(t->authorities);
+	blob_unref(t->certificate);
+	blob_unref(t->key);
+}
+
+static void set_pem(CURL *handle, CURLoption option, struct blob *pem)
+{
+	struct curl_blob borrowed = { pem->data, pem->size, CURL_BLOB_NOCOPY };
+
+	if (pem->size > 0)
+		SET(handle, option, &borrowed);
+}
+
+static void set_up_tls(CURL *handle, const struct http_client_tls *t)
+{
+	SET(handle, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+	/* This replaces the system's file of authorities, but not its directory. */
+	set_pem(handle, CURLOPT_CAINFO_BLOB, t->authorities);
+	if (!t->trusts_system)
+		SET(handle, CURLOPT_CAPATH, NULL);
+	set_pem(handle, CURLOPT_SSLCERT_BLOB, t->certificate);
+	set_pem(handle, CURLOPT_SSLKEY_BLOB, t->key);
+}
+
+/* `said` is libcurl's own text. Returns NULL if the error has nothing to do with TLS. */
+static const char *tls_problem_of(CURLcode e, const char *said, struct http_client_answer *out)
+{
+	const char *advice;
+
+	if (e == CURLE_PEER_FAILED_VERIFICATION)
+		advice = "its certificate must name that host, and its authority must be in [cluster] tls_ca";
+	else if (e == CURLE_SSL_CONNECT_ERROR)
+		advice = "is this an HTTP address that speaks TLS?";
+	else if (e == CURLE_RECV_ERROR || e == CURLE_SEND_ERROR)
+		advice = "does it accept this node's [cluster] tls_certificate?";
+	else
+		return NULL;
+	snprintf(out->detail, sizeof(out->detail), "%s; %s", said, advice);
+	return out->detail;
 }
 
 static const char *problem_of(CURLcode e)
@@ -63,12 +124,14 @@ static const char *problem_of(CURLcode e)
 	return curl_easy_strerror(e);
 }
 
-void http_client_request(
-    struct http_client_answer *out, const char *address, const char *path, const char *body)
+void http_client_request(struct http_client_answer *out, const struct http_client_tls *tls,
+    const char *address, const char *path, const char *body)
 {
 	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
 	CURL *handle = curl_easy_init();
-	char *url = xasprintf("http://%s%s", address, path);
+	char *origin = endpoint_url(address), *url = xasprintf("%s%s", origin, path);
+	bool secure = bytes_begins(bytes_text(url), bytes_text("https:"));
+	char said[CURL_ERROR_SIZE] = "";
 	CURLcode e;
 
 	if (handle == NULL || headers == NULL)
@@ -77,11 +140,14 @@ void http_client_request(
 	out->problem = NULL;
 	buf_clear(&out->body);
 	set_up(handle, url, headers, body, &out->body);
-	if ((e = curl_easy_perform(handle)) != CURLE_OK)
-		out->problem = problem_of(e);
-	else
+	set_up_tls(handle, tls);
+	SET(handle, CURLOPT_ERRORBUFFER, said);
+	if ((e = curl_easy_perform(handle)) == CURLE_OK)
 		curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &out->status);
+	else if (!secure || (out->problem = tls_problem_of(e, said, out)) == NULL)
+		out->problem = problem_of(e);
 	curl_easy_cleanup(handle);
 	curl_slist_free_all(headers);
 	free(url);
+	free(origin);
 }

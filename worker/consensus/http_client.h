@@ -1,7 +1,7 @@
 #ifndef WORKER_CONSENSUS_HTTP_CLIENT_H
 #define WORKER_CONSENSUS_HTTP_CLIENT_H
 
-#include "common/buf.h"
+#include "common/conf.h"
 
 /*
  * Sends one HTTP request to another node, using libcurl. This blocks until the answer or a timeout, so call it on a
@@ -9,15 +9,25 @@
  */
 struct http_client_answer {
 	long status; /* HTTP status; 0: there was no answer */
-	const char *problem; /* why there was no answer, in static memory; NULL: there was one */
+	const char *problem; /* why there was no answer, valid until the next request; NULL: there was one */
+	char detail[400]; /* memory for `problem` */
 	struct buf body; /* free it with buf_free() */
 };
 
+/* Copies of the files that requests to https:// addresses need, so that a reload can't take them from a lane. */
+struct http_client_tls {
+	struct blob *authorities, *certificate, *key; /* each may be empty */
+	bool trusts_system; /* besides `authorities` */
+};
+struct http_client_tls http_client_tls_of(const struct conf *c);
+/* Accepts zeroed memory. */
+void http_client_tls_free(struct http_client_tls *t);
+
 /* Call it before the first request, and never on two threads at once. */
 void http_client_init(void);
-/* Sends GET http://ADDRESSPATH or, with a JSON body, POST. `path` begins with a slash. Sets all fields of *out, and
- * reuses the memory of its body. */
-void http_client_request(
-    struct http_client_answer *out, const char *address, const char *path, const char *body);
+/* Sends GET or, with a JSON body, POST. `address` is HOST:PORT, perhaps with a scheme, and `path` begins with a slash.
+ * Sets all fields of *out, and reuses the memory of its body. */
+void http_client_request(struct http_client_answer *out, const struct http_client_tls *tls,
+    const char *address, const char *path, const char *body);
 
 #endif

@@ -18,7 +18,7 @@
 
 /* An address to ask. */
 struct seed {
-	char *address; /* HOST:PORT */
+	char *address; /* HOST:PORT, perhaps with a scheme */
 	char *told; /* the last answer that was logged; NULL: none */
 	bool agrees; /* the node there has said that it belongs to this node's cluster */
 };
@@ -26,7 +26,8 @@ struct seed {
 struct join {
 	struct job job; /* the only one; it belongs to the lane while `asking` */
 	struct lane *lane;
-	struct loop *loop;
+	const struct worker *worker;
+	struct http_client_tls tls; /* of the request in progress */
 	struct loop_timer *timer;
 	struct random random;
 	struct join_wish wish;
@@ -50,9 +51,9 @@ static void on_turn(void *arg, struct jobs *jobs)
 
 	(void)jobs; /* j->job is the only one */
 	if (j->looks)
-		http_client_request(&j->asked, address, "/v1/status", NULL);
+		http_client_request(&j->asked, &j->tls, address, "/v1/status", NULL);
 	else
-		http_client_request(&j->asked, address, "/v1/members", j->body);
+		http_client_request(&j->asked, &j->tls, address, "/v1/members", j->body);
 }
 
 /* --- answers --- */
@@ -132,14 +133,16 @@ static char *judge_join_answer(const struct join *j, bool *in_use)
 /* Returns the body of POST /v1/members. The caller frees it. */
 static char *request_body(const struct conf *c)
 {
-	json_t *document = json_pack(
-	    "{s:s, s:s, s:s}", "id", c->node_id, "peer", c->peer_advertise, "http", c->http_advertise);
+	char *http = endpoint_url(c->http_advertise);
+	json_t *document =
+	    json_pack("{s:s, s:s, s:s}", "id", c->node_id, "peer", c->peer_advertise, "http", http);
 	char *text;
 
 	if (document != NULL && c->cluster_replace)
 		json_object_set_new(document, "replace", json_true());
 	text = document == NULL ? NULL : json_dumps(document, JSON_COMPACT);
 	json_decref(document);
+	free(http);
 	if (text == NULL)
 		fatalx(EX_CONFIG, "[node] id of a node that joins must be UTF-8");
 	return text;
@@ -173,12 +176,13 @@ static void on_time(void *arg)
 		return;
 	}
 	j->asking = true;
+	j->tls = http_client_tls_of(j->worker->conf);
 	lane_submit(j->lane, &j->job);
 }
 
 static void ask_in(struct join *j, int64_t ms)
 {
-	loop_timer_set(j->timer, instant_add(loop_now(j->loop), span_ms(ms)));
+	loop_timer_set(j->timer, instant_add(loop_now(j->worker->loop), span_ms(ms)));
 }
 
 /* Half of the pause is random, so that nodes that were started together don't all ask at the same time. */
@@ -333,6 +337,7 @@ static void on_join_done(void *arg, struct job *job)
 
 	(void)job;
 	j->asking = false;
+	http_client_tls_free(&j->tls);
 	if (j->ending) {
 		ask_in(j, 0); /* on_time() frees it: a lane must not be freed from its own callback */
 		return;
@@ -355,13 +360,22 @@ static void on_join_done(void *arg, struct job *job)
 
 /* --- the start and the end --- */
 
+static bool is_own_http(const struct conf *c, struct bytes address)
+{
+	struct bytes list = bytes_text(c->http_listen), listener;
+
+	while (addr_next(&list, &listener))
+		if (endpoint_same(address, listener))
+			return true;
+	return endpoint_same(address, bytes_text(c->http_advertise));
+}
+
 static void take_seeds(struct join *j, const struct conf *c)
 {
 	struct bytes list = bytes_text(j->wish.addresses), address;
 
 	while (addr_next(&list, &address)) {
-		if (bytes_equal(address, bytes_text(c->http_advertise)) ||
-		    bytes_equal(address, bytes_text(c->http_listen)))
+		if (is_own_http(c, address))
 			continue;
 		j->seeds = xreallocarray(j->seeds, j->count + 1, sizeof(*j->seeds));
 		j->seeds[j->count++] = (struct seed){ .address = bytes_dup_text(address) };
@@ -376,12 +390,13 @@ static void check_seeds(const struct join *j)
 		    "first node with --bootstrap, once");
 }
 
-struct join *join_start(struct loop *l, const struct conf *c, const struct join_wish *wish)
+struct join *join_start(const struct worker *w, const struct join_wish *wish)
 {
+	const struct conf *c = w->conf;
 	struct join *j = xcalloc(1, sizeof(*j));
 
 	http_client_init();
-	j->loop = l;
+	j->worker = w;
 	j->wish = *wish;
 	j->random.state = wish->seed;
 	j->pause_ms = PAUSE_LEAST_MS;
@@ -391,8 +406,8 @@ struct join *join_start(struct loop *l, const struct conf *c, const struct join_
 	take_seeds(j, c);
 	check_seeds(j);
 	j->wish.addresses = NULL;
-	j->timer = loop_timer_new(l, on_time, j);
-	j->lane = lane_thread_new(l, "join", (struct lane_work){ on_turn, on_join_done, j });
+	j->timer = loop_timer_new(w->loop, on_time, j);
+	j->lane = lane_thread_new(w->loop, "join", (struct lane_work){ on_turn, on_join_done, j });
 	lane_thread_waits_outside(j->lane);
 	if (wish->purpose != JOIN_COMPARE)
 		log_info("looking for a cluster at %s", wish->addresses);

@@ -1,9 +1,8 @@
 #ifndef WORKER_CONSENSUS_JOIN_H
 #define WORKER_CONSENSUS_JOIN_H
 
-#include "common/conf.h"
-#include "common/loop.h"
 #include "worker/replica/replica.h"
+#include "worker/worker.h"
 
 /*
  * Asks the addresses in [cluster] join over HTTP, one after the other, until join_end(). It skips this node's own
@@ -36,7 +35,7 @@ struct join_hooks {
 
 struct join_wish {
 	enum join_purpose purpose;
-	const char *addresses; /* HOST:PORT, HOST:PORT ...; copied by join_start() */
+	const char *addresses; /* as in [cluster] join; copied by join_start() */
 	uint64_t incarnation, cluster; /* of this node */
 	uint64_t seed; /* for the random part of the pauses */
 	const struct join_hooks *hooks;
@@ -45,9 +44,9 @@ struct join_wish {
 
 struct join;
 
-/* Begins to ask in the next turn. Does not keep the configuration. JOIN_ADD without an address to ask ends the
+/* Begins to ask in the next turn. The worker must outlive it. JOIN_ADD without an address to ask ends the
  * process. */
-struct join *join_start(struct loop *l, const struct conf *c, const struct join_wish *wish);
+struct join *join_start(const struct worker *w, const struct join_wish *wish);
 /* JOIN_COMPARE: while this node knows no leader, it keeps asking all addresses, because the members may have
  * moved. */
 void join_set_leaderless(struct join *j, bool leaderless);

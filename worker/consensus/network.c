@@ -1,7 +1,20 @@
+#include <string.h>
+
 #include "common/random.h"
 #include "worker/consensus/network.h"
+#include "worker/consensus/roster.h"
 #include "worker/peer/channel.h"
 #include "worker/peer/peer.h"
+#include "worker/raft/raft.h"
+
+static enum hello_verdict on_identify(
+    void *arg, const struct peer_hello *hello, const struct peer_evidence *e)
+{
+	const struct network *n = arg;
+	const struct raft *raft = replica_raft(n->replica);
+
+	return roster_identify(n->worker->conf, raft == NULL ? NULL : raft_config(raft), hello, e);
+}
 
 static void on_peer_hello(void *arg, const struct peer_hello *hello, const struct bytes *dialed)
 {
@@ -60,6 +73,7 @@ static void on_unreachable(void *arg, uint64_t incarnation)
 }
 
 static const struct peer_events network_events = {
+	.identify = on_identify,
 	.hello = on_peer_hello,
 	.forgot = on_forgot,
 	.refused = on_peer_refused,
@@ -70,6 +84,13 @@ static const struct peer_events network_events = {
 	.unreachable = on_unreachable,
 };
 
+static void protect_network(struct network *n)
+{
+	const struct conf *c = n->worker->conf;
+
+	peer_protect(n->transport, tls_for_peers(c), c->peer_protect == PROTECT_OFFER);
+}
+
 void network_open(struct network *n, struct worker *w, int listener)
 {
 	struct peer_options o = peer_options_preset();
@@ -77,12 +98,30 @@ void network_open(struct network *n, struct worker *w, int listener)
 	o.seed = random_secret();
 	n->worker = w;
 	n->transport = peer_open(w->loop, listener, &o, &network_events, n);
+	protect_network(n);
+	handshakes_count(w->metrics->peer_tls_handshakes_total, w->metrics->peer_tls_failures_total);
+}
+
+void network_reload(struct network *n, const struct conf *before)
+{
+	const struct conf_option *o;
+	bool changed = false;
+	size_t next = 0;
+
+	/* The options of [peer] that take effect at once are those about its protection. */
+	while ((o = conf_difference(before, n->worker->conf, &next)) != NULL)
+		changed |= strcmp(o->section, "peer") == 0 && o->effect == CONF_LIVE;
+	if (changed)
+		protect_network(n);
 }
 
 void network_count_traffic(struct network *n)
 {
 	const struct channel_traffic t = channel_traffic();
+	const struct peer_connections open = peer_connections(n->transport);
 
+	metric_set(n->worker->metrics->peer_tls_connections, open.tls);
+	metric_set(n->worker->metrics->peer_plain_connections, open.plain);
 	metric_add(n->worker->metrics->peer_received_bytes_total, t.received - n->received);
 	metric_add(n->worker->metrics->peer_sent_bytes_total, t.sent - n->sent);
 	n->received = t.received;

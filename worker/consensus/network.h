@@ -16,7 +16,9 @@ struct network {
 /* Takes over the listening socket. There are no connections before the replica sets its first hello. `n` must not be
  * moved. */
 void network_open(struct network *n, struct worker *w, int listener);
-/* Adds the bytes that were received and sent since the last call to the metrics. */
+/* Takes over the secret or the certificates of the worker's new configuration, if they have changed. */
+void network_reload(struct network *n, const struct conf *before);
+/* Updates the metrics of connections and of their bytes. */
 void network_count_traffic(struct network *n);
 
 #endif

@@ -43,8 +43,7 @@ __attribute__((noreturn)) static void refuse(enum replica_part part, const char 
 static char *ask_others(const struct repair *r, enum replica_part part)
 {
 	struct repair_known k;
-	struct spare_check q = { r->conf->node_id, r->conf->http_advertise, 0, 0, { 0 },
-		r->conf->cluster_join };
+	struct spare_check q = { .conf = r->conf };
 	char *join, *why;
 
 	if (r->conf->node_repair == REPAIR_NO)

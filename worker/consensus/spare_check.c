@@ -22,6 +22,7 @@ struct surveyed {
 struct survey {
 	bool out; /* this node is no longer a member, so asking again is useless */
 	const struct spare_check *q;
+	struct http_client_tls tls;
 	struct surveyed list[ADDRESSES_MAX];
 	size_t count;
 };
@@ -34,7 +35,8 @@ static void add_address(struct survey *o, struct bytes address)
 
 	if (bytes_begins(address, scheme))
 		address = bytes_of(address.data + scheme.size, address.size - scheme.size);
-	if (address.size == 0 || o->count == ADDRESSES_MAX || bytes_equal(address, bytes_text(o->q->http)))
+	if (address.size == 0 || o->count == ADDRESSES_MAX ||
+	    endpoint_same(address, bytes_text(o->q->conf->http_advertise)))
 		return;
 	for (size_t i = 0; i < o->count; i++)
 		if (bytes_equal(address, bytes_text(o->list[i].address)))
@@ -45,11 +47,11 @@ static void add_address(struct survey *o, struct bytes address)
 static void add_known(struct survey *o)
 {
 	struct raft_members all = raft_members_of(o->q->members);
-	struct bytes more = bytes_text(o->q->more), address;
+	struct bytes more = bytes_text(o->q->conf->cluster_join), address;
 	struct raft_member m;
 
 	while (raft_members_next(&all, &m))
-		if ((m.roles & RAFT_GONE) == 0 && !bytes_equal(m.id, bytes_text(o->q->id)))
+		if ((m.roles & RAFT_GONE) == 0 && !bytes_equal(m.id, bytes_text(o->q->conf->node_id)))
 			add_address(o, m.http);
 	while (addr_next(&more, &address))
 		add_address(o, address);
@@ -83,7 +85,7 @@ static void ask_one(struct survey *o, size_t i, struct http_client_answer *asked
 	size_t n;
 	json_t *m;
 
-	http_client_request(asked, x->address, "/v1/status?timeout=1s", NULL);
+	http_client_request(asked, &o->tls, x->address, "/v1/status?timeout=1s", NULL);
 	json_decref(x->said);
 	x->said = asked->status != 200
 		      ? NULL
@@ -149,7 +151,7 @@ static char *count_voters(struct survey *o, const json_t *leader)
 
 	json_array_foreach(members, n, m)
 	{
-		bool me = is_text(m, "id", o->q->id);
+		bool me = is_text(m, "id", o->q->conf->node_id);
 
 		o->out = me && o->q->incarnation != 0 && !is_hex(m, "incarnation", o->q->incarnation);
 		if (o->out)
@@ -197,7 +199,7 @@ static char *list_members(const struct survey *o)
 	char *text;
 	size_t n;
 
-	json_array_foreach(members, n, m) if (!is_text(m, "id", o->q->id))
+	json_array_foreach(members, n, m) if (!is_text(m, "id", o->q->conf->node_id))
 	    add_address(&found, bytes_text(text_in(m, "http")));
 	for (size_t i = 0; i < found.count; i++) {
 		buf_printf(&b, "%s%s", i > 0 ? ", " : "", found.list[i].address);
@@ -215,6 +217,7 @@ static void free_others(struct survey *o)
 		free(o->list[i].problem);
 		json_decref(o->list[i].said);
 	}
+	http_client_tls_free(&o->tls);
 	free(o);
 }
 
@@ -226,6 +229,7 @@ bool spare_check_passes(const struct spare_check *q, struct span timeout, char *
 
 	http_client_init();
 	o->q = q;
+	o->tls = http_client_tls_of(q->conf);
 	add_known(o);
 	for (;;) {
 		ask_all(o);

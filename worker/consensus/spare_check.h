@@ -1,8 +1,7 @@
 #ifndef WORKER_CONSENSUS_SPARE_CHECK_H
 #define WORKER_CONSENSUS_SPARE_CHECK_H
 
-#include "common/clock.h"
-#include "common/mem.h"
+#include "common/conf.h"
 
 /*
  * Checks whether the other members can do without this node. That takes a leader that a majority has confirmed, and a
@@ -10,14 +9,13 @@
  * and must not be quarantined. Then a majority still has everything that this node has lost.
  */
 struct spare_check {
-	const char *id, *http; /* of this node, which is not asked itself */
+	const struct conf *conf; /* of this node; the addresses in [cluster] join are asked too */
 	uint64_t cluster, incarnation; /* of this node; 0: no longer known */
 	struct bytes members; /* an encoded configuration, perhaps outdated; may be empty */
-	const char *more; /* further addresses to ask: HOST:PORT, HOST:PORT ... */
 };
 
 /* Blocks, and repeats the questions until the check passes or `timeout` is over. If it passes, returns true and sets
- * *join to the HTTP addresses of the other members: HOST:PORT, HOST:PORT ... Otherwise returns false and sets *why to
+ * *join to the HTTP addresses of the other members, as in [cluster] join. Otherwise returns false and sets *why to
  * the reason. The caller frees *join or *why. */
 bool spare_check_passes(const struct spare_check *q, struct span timeout, char **join, char **why);
 

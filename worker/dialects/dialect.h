@@ -21,6 +21,7 @@ struct about {
 	const struct metric_words *words;
 	const struct dialect *const *dialects; /* those of the listener; ends with NULL */
 	unsigned spoken; /* the dialects that are switched on: enum dialect_bit */
+	const char *exposure; /* conf_exposure() */
 };
 
 /* An answer to be rendered. It comes from the consensus worker, or from this process in its place. Borrowed. */
@@ -78,7 +79,6 @@ struct dialect {
 
 /* The dialects that a listener serves. */
 struct service {
-	const char *scheme; /* "http": the scheme of its URLs */
 	const struct dialect *dialects[DIALECTS_MAX + 1]; /* ends with NULL */
 };
 

@@ -377,7 +377,7 @@ static const struct check *first_failure(const struct status_node *n)
 	return NULL;
 }
 
-static void put_checks(const struct status_node *n, struct buf *to)
+static void put_checks(const struct status_node *n, const char *exposure, struct buf *to)
 {
 	for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
 		const struct check *c = &checks[i];
@@ -388,6 +388,8 @@ static void put_checks(const struct status_node *n, struct buf *to)
 		    (const char *)text.data);
 	}
 	put_warnings(to, n);
+	if (exposure != NULL)
+		buf_printf(to, "warn security: %s\n", exposure);
 }
 
 void native_render_readyz(const struct answer *a, struct response *out)
@@ -396,7 +398,7 @@ void native_render_readyz(const struct answer *a, struct response *out)
 	struct bytes why = failed != NULL ? say_bad(failed, &a->status) : bytes_text("");
 
 	if (a->note->verbose)
-		put_checks(&a->status, &out->own);
+		put_checks(&a->status, a->about->exposure, &out->own);
 	else if (failed != NULL)
 		buf_printf(&out->own, "not ready: %.*s\n", (int)why.size, (const char *)why.data);
 	if (failed == NULL)

@@ -121,21 +121,10 @@ static enum err check_member_id(struct operation *op, struct bytes id)
 	return ERR_OK;
 }
 
-/* Returns the address without "SCHEME://", if it begins with that. */
-static struct bytes skip_scheme(struct bytes http, const char *scheme)
-{
-	size_t word = strlen(scheme), size = word + 3;
-
-	if (http.size > size && memcmp(http.data, scheme, word) == 0 &&
-	    memcmp(http.data + word, "://", 3) == 0)
-		return bytes_of(http.data + size, http.size - size);
-	return http;
-}
-
 enum err operation_add_member(
     struct operation *op, struct bytes id, struct bytes peer, struct bytes http, unsigned how)
 {
-	struct bytes bare = skip_scheme(http, op->scheme);
+	struct endpoint at;
 	char whole[ADDRESS_BYTES_MAX + 16];
 	struct member_change c = { .kind = MEMBER_ADD,
 		.wait = (how & ADD_WAIT) != 0,
@@ -149,12 +138,11 @@ enum err operation_add_member(
 		return e;
 	if (!addr_parse(peer, &addr) || addr.host[0] == '\0')
 		return operation_refuse(op, ERR_BAD_REQUEST, "the peer address must be HOST:PORT");
-	if (bare.size > 0 &&
-	    (bare.size > ADDRESS_BYTES_MAX || !addr_parse(bare, &addr) || addr.host[0] == '\0'))
-		return operation_refuse(op, ERR_BAD_REQUEST, "the HTTP address must be HOST:PORT");
-	if (bare.size > 0) {
-		snprintf(
-		    whole, sizeof(whole), "%s://%.*s", op->scheme, (int)bare.size, (const char *)bare.data);
+	if (http.size > 0) {
+		if (!endpoint_parse(http, &at) || at.addr.host[0] == '\0')
+			return operation_refuse(op, ERR_BAD_REQUEST, "the HTTP address must be HOST:PORT");
+		snprintf(whole, sizeof(whole), "%s://%.*s", at.has_scheme ? endpoint_scheme(&at) : op->scheme,
+		    (int)at.bare.size, (const char *)at.bare.data);
 		c.http = bytes_text(whole);
 	}
 	op->kind = REQUEST_CHANGE;

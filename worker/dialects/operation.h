@@ -45,7 +45,7 @@ struct operation {
 	const struct limits *limits; /* borrowed */
 	enum on_follower on_follower; /* [http] on_follower */
 	unsigned spoken; /* the dialects that are switched on: enum dialect_bit */
-	const char *scheme; /* "http": added to HTTP addresses of members that lack a scheme; borrowed */
+	const char *scheme; /* of [http] advertise; for HTTP addresses of members that lack one; borrowed */
 
 	enum request_kind kind;
 	enum read_level level;

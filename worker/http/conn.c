@@ -25,6 +25,18 @@ void conn_die(struct conn *c)
 	c->deadline = INSTANT_NEVER;
 }
 
+void conn_end(struct conn *c)
+{
+	conn_io_shut(&c->io);
+	conn_die(c);
+}
+
+void conn_report_empty(struct server_core *s)
+{
+	if (s->stopping && s->count + s->arriving == 0)
+		s->handlers->empty(s->arg);
+}
+
 void conn_free(struct conn *c)
 {
 	struct server_core *s = c->server;
@@ -36,9 +48,8 @@ void conn_free(struct conn *c)
 	buf_free(&c->body);
 	TAILQ_REMOVE(&s->conns, c, link);
 	free(c);
-	/* Last, because the handler may end the process. */
-	if (--s->count == 0 && s->stopping)
-		s->handlers->empty(s->arg);
+	s->count--;
+	conn_report_empty(s);
 }
 
 bool conn_charge(struct conn *c)
@@ -69,7 +80,7 @@ static void end_sent_answer(struct conn *c)
 		conn_become_idle(c);
 	} else if (c->io.at_end) {
 		/* The client sends nothing more, so there will be no unread input. */
-		conn_die(c);
+		conn_end(c);
 	} else {
 		conn_io_shut(&c->io);
 		c->phase = CONN_LINGER;

@@ -13,6 +13,7 @@
  * An HTTP/1.1 connection, for the files of this folder only. Each file calls only those below it:
  *
  *   server.c       listening sockets and the list of connections
+ *   arrivals.c     connections of TLS listeners, until their handshake has ended
  *   conn_events.c  reacts to arriving bytes, a closed connection, a deadline, a stop
  *   conn_answer.c  the operations of the connection's exchange
  *   conn_input.c   parses requests from the bytes that have arrived
@@ -65,6 +66,7 @@ struct server_core {
 
 	TAILQ_HEAD(, conn) conns;
 	size_t count;
+	size_t arriving; /* connections whose TLS handshake has not ended; not in `conns` or `count` */
 	size_t buffered; /* bytes of incomplete bodies and unsent answers, of all connections */
 	size_t unsent; /* the answers' part of `buffered` */
 	uint64_t cut_off; /* see struct server_traffic */
@@ -112,6 +114,11 @@ void conn_become_idle(struct conn *c);
 void conn_set_deadline(struct conn *c, struct span s);
 /* Marks the connection as dead. conn_work() frees it, which is running already or must be called next. */
 void conn_die(struct conn *c);
+/* Like conn_die(), for a connection whose last answer is complete. A TLS client can tell this end from a broken
+ * connection. */
+void conn_end(struct conn *c);
+/* Calls empty() if the server is stopping and has no connection left. Call it last: that may end the process. */
+void conn_report_empty(struct server_core *s);
 /* Closes the connection, removes it from the server's list and frees it. Calls no handler except empty(). */
 void conn_free(struct conn *c);
 /* Updates the server's count of buffered bytes. False when all connections together exceed the limit. */

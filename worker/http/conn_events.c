@@ -142,7 +142,9 @@ static void expire_conn(struct conn *c)
 	if (c->phase == CONN_HEAD) {
 		c->server->cut_off++;
 		conn_refuse_unread(c, ERR_SLOW_REQUEST, "the head of the request did not arrive in time");
-	} else
+	} else if (c->phase == CONN_IDLE)
+		conn_end(c);
+	else
 		conn_die(c);
 	conn_work(c);
 }
@@ -166,7 +168,7 @@ void conn_look_after(struct conn *c)
 void conn_stop(struct conn *c)
 {
 	if (c->phase == CONN_IDLE && conn_io_input(&c->io).size == 0)
-		conn_die(c);
+		conn_end(c);
 	conn_work(c);
 }
 

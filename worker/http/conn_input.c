@@ -133,7 +133,7 @@ static bool take_head(struct conn *c)
 
 	if (in.size == 0) {
 		if (c->io.at_end)
-			conn_die(c);
+			conn_end(c);
 		return false;
 	}
 	if (c->phase == CONN_IDLE) {

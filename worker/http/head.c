@@ -108,14 +108,23 @@ static enum method method_of(unsigned method)
 	return METHOD_OTHER;
 }
 
+static bool skip_target_scheme(struct bytes *target, const char *scheme)
+{
+	size_t size = strlen(scheme);
+
+	if (target->size <= size || !text_is(bytes_of(target->data, size), scheme))
+		return false;
+	*target = bytes_of(target->data + size, target->size - size);
+	return true;
+}
+
 /* Splits "/path?query" or "http://host/path?query" into path and query. */
 static int split_target(struct parse *p)
 {
 	struct bytes target = p->target;
 	const uint8_t *mark;
 
-	if (target.size > 7 && text_is(bytes_of(target.data, 7), "http://")) {
-		target = bytes_of(target.data + 7, target.size - 7);
+	if (skip_target_scheme(&target, "http://") || skip_target_scheme(&target, "https://")) {
 		if ((mark = memchr(target.data, '/', target.size)) == NULL)
 			return refuse_parse(p, ERR_BAD_REQUEST, "the target of the request has no path");
 		target.size -= (size_t)(mark - target.data);

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/log.h"
-#include "worker/http/conn.h"
+#include "worker/http/arrivals.h"
 
 /* The most connections accepted from one listener in a turn of the loop. */
 #define ACCEPT_TURN 64
@@ -30,6 +30,9 @@ struct server {
 	struct server_core core;
 	struct listener *listeners; /* in the order in which they were added */
 	uint64_t mask;
+	uint64_t tls_mask; /* the listeners that speak TLS */
+	struct tls *tls;
+	struct arrivals arrivals;
 	struct loop_timer *retry; /* set after accept() has failed, most likely for lack of descriptors */
 	struct loop_timer *sweep;
 	uint64_t accepted;
@@ -50,8 +53,8 @@ static void schedule_sweep(struct server *s)
 {
 	const struct server_core *core = &s->core;
 
-	loop_timer_set(
-	    s->sweep, core->count > 0 ? instant_add(loop_now(core->loop), core->sweep_every) : INSTANT_NEVER);
+	loop_timer_set(s->sweep,
+	    server_connections(s) > 0 ? instant_add(loop_now(core->loop), core->sweep_every) : INSTANT_NEVER);
 }
 
 /* Calls `visit` for every connection. `visit` may free that connection, but no other. */
@@ -72,6 +75,7 @@ static void sweep_conns(void *arg)
 	struct server *s = arg;
 
 	for_each(s, conn_look_after);
+	arrivals_look_after(&s->arrivals);
 	schedule_sweep(s);
 }
 
@@ -85,6 +89,31 @@ static struct span sweep_span(const struct server_options *o)
 	if (least > span_ms(1000).ns)
 		least = span_ms(1000).ns;
 	return (struct span){ least < span_ms(5).ns ? span_ms(5).ns : least };
+}
+
+static void serve_stream(struct server *s, struct byte_stream *stream, const struct service *service)
+{
+	struct conn *c = conn_open(&s->core, stream, service);
+	char text[160];
+
+	if (s->core.count <= s->core.options.connections_max)
+		return;
+	snprintf(text, sizeof(text),
+	    "this process has %zu connections, its limit ([http] connections_max); connect "
+	    "later, or to another node",
+	    s->core.options.connections_max);
+	conn_turn_away(c, ERR_BUSY, text);
+}
+
+static void on_arrived(void *arg, struct byte_stream *stream, const struct service *service)
+{
+	struct server *s = arg;
+
+	if (tls_stream_is(stream))
+		serve_stream(s, stream, service);
+	else
+		conn_turn_away(conn_open(&s->core, stream, service), ERR_BAD_REQUEST,
+		    "this port speaks TLS: use https://");
 }
 
 struct server *server_new(
@@ -101,6 +130,8 @@ struct server *server_new(
 	s->core.sweep_every = sweep_span(o);
 	s->sweep = loop_timer_new(l, sweep_conns, s);
 	s->retry = loop_timer_new(l, on_accept_retry, s);
+	s->arrivals = (struct arrivals){ .server = &s->core, .arrived = on_arrived, .arg = s };
+	arrivals_init(&s->arrivals);
 	return s;
 }
 
@@ -121,6 +152,8 @@ void server_free(struct server *s)
 		return;
 	s->core.stopping = false; /* so that conn_free() does not call empty() */
 	for_each(s, conn_free);
+	arrivals_fini(&s->arrivals);
+	tls_unref(s->tls);
 	free_listeners(s);
 	loop_timer_free(s->sweep);
 	loop_timer_free(s->retry);
@@ -136,7 +169,7 @@ size_t server_unsent(const struct server *s)
 
 size_t server_connections(const struct server *s)
 {
-	return s->core.count;
+	return s->core.count + s->core.arriving;
 }
 
 struct server_traffic server_traffic(const struct server *s)
@@ -147,32 +180,29 @@ struct server_traffic server_traffic(const struct server *s)
 	    struct server_traffic){ s->accepted, core->cut_off, core->traffic.received, core->traffic.sent };
 }
 
-static void turn_away(struct server *s, struct conn *c)
+static void take_client(struct server *s, int fd, const struct service *service, bool tls)
 {
-	char text[160];
+	const struct server_core *core = &s->core;
+	size_t before = server_connections(s);
 
-	snprintf(text, sizeof(text),
-	    "this process has %zu connections, its limit ([http] connections_max); connect "
-	    "later, or to another node",
-	    s->core.options.connections_max);
-	conn_turn_away(c, ERR_BUSY, text);
+	/* Unfinished handshakes give way, so that they cannot keep clients out. */
+	if (core->stopping ||
+	    (before >= core->options.connections_max + REFUSED_MAX && !arrivals_drop_oldest(&s->arrivals))) {
+		close(fd);
+		return;
+	}
+	s->accepted++;
+	if (tls)
+		arrivals_add(&s->arrivals, fd, s->tls, service);
+	else
+		serve_stream(s, byte_stream_socket(fd), service);
+	if (before == 0)
+		schedule_sweep(s);
 }
 
 void server_take(struct server *s, int fd, const struct service *service)
 {
-	const struct server_core *core = &s->core;
-	struct conn *c;
-
-	if (core->stopping || core->count >= core->options.connections_max + REFUSED_MAX) {
-		close(fd);
-		return;
-	}
-	c = conn_open(&s->core, byte_stream_socket(fd), service);
-	s->accepted++;
-	if (core->count == 1)
-		schedule_sweep(s);
-	if (core->count > core->options.connections_max)
-		turn_away(s, c);
+	take_client(s, fd, service, false);
 }
 
 /* Returns false if no client is waiting, or if accepting failed. */
@@ -181,7 +211,7 @@ static bool accept_one(struct listener *l)
 	int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
 	if (fd != -1) {
-		server_take(l->server, fd, l->service);
+		take_client(l->server, fd, l->service, (l->server->tls_mask & l->bit) != 0);
 		return true;
 	}
 	if (errno == EINTR || errno == ECONNABORTED)
@@ -225,6 +255,13 @@ void server_accept(struct server *s, uint64_t mask)
 	watch_listeners(s, true);
 }
 
+void server_set_tls(struct server *s, uint64_t mask, struct tls *t)
+{
+	tls_unref(s->tls);
+	s->tls = t;
+	s->tls_mask = mask;
+}
+
 void server_pause(struct server *s, bool paused)
 {
 	struct conn *c, *next;
@@ -253,13 +290,14 @@ void server_drain(struct server *s)
 {
 	s->core.stopping = true;
 	watch_listeners(s, false);
-	if (s->core.count == 0)
-		s->core.handlers->empty(s->core.arg);
+	conn_report_empty(&s->core);
 }
 
 void server_stop(struct server *s)
 {
 	if (!s->core.stopping)
 		server_drain(s);
+	while (arrivals_drop_oldest(&s->arrivals))
+		;
 	for_each(s, conn_stop);
 }

@@ -21,7 +21,8 @@ struct server;
 
 struct server_options {
 	size_t connections_max; /* further connections get 503 and are closed */
-	struct span header; /* from the first byte of a request to the end of its head */
+	struct span
+	    header; /* from the first byte of a request to the end of its head; also for a TLS handshake */
 	struct span idle; /* between two requests */
 	struct span silence; /* the longest time in which a client sends no byte of a body, or takes none */
 	uint64_t rate; /* the lowest rate of both in bytes per second (pace.h); 0: no limit */
@@ -70,7 +71,11 @@ void server_free(struct server *s);
 void server_listen(struct server *s, const int *sockets, size_t count, const struct service *service);
 /* Accepts only from the sockets whose bits are set. The first socket that was added has bit 0. */
 void server_accept(struct server *s, uint64_t mask);
-/* Adds a connection. Takes over the connected, non-blocking socket. */
+/* The sockets whose bits are set speak TLS, with these settings for new connections. Takes over the reference, which
+ * may be NULL if no bit is set. */
+struct tls;
+void server_set_tls(struct server *s, uint64_t mask, struct tls *t);
+/* Adds a plain connection. Takes over the connected, non-blocking socket. */
 void server_take(struct server *s, int fd, const struct service *service);
 
 /* While the server is paused, it begins only those requests for which passes() returns true. The others wait, most of
@@ -82,6 +87,7 @@ void server_set_times(struct server *s, const struct server_options *o);
 void server_drain(struct server *s);
 /* Like server_drain(), but also closes idle connections at once. */
 void server_stop(struct server *s);
+/* Includes those whose TLS handshake has not ended. */
 size_t server_connections(const struct server *s);
 /* Returns how many bytes of answers wait for their clients. */
 size_t server_unsent(const struct server *s);

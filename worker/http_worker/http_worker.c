@@ -2,9 +2,11 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "common/addr.h"
 #include "common/log.h"
 #include "config.h"
 #include "worker/http_worker/requests.h"
+#include "worker/tls/handshakes.h"
 
 /* Start, reload and stop of an HTTP worker, and its metrics. */
 
@@ -77,14 +79,26 @@ static struct server_options options_of(const struct conf *conf)
 	};
 }
 
-static void set_limits(struct http *h, const struct conf *conf)
+static void take_live_options(struct http *h, const struct conf *conf)
 {
+	struct endpoint advertised;
+
 	assert(conf->limits_key <= KV_KEY_BYTES_MAX && conf->limits_value <= KV_VALUE_BYTES_MAX);
 	h->limits.key_bytes = (size_t)conf->limits_key;
 	h->limits.value_bytes = (size_t)conf->limits_value;
 	h->limits.body_bytes = (size_t)conf->http_body_max;
 	h->operation.on_follower = conf->http_on_follower;
 	h->operation.spoken = conf->http_dialects;
+	endpoint_parse(bytes_text(conf->http_advertise), &advertised);
+	h->operation.scheme = endpoint_scheme(&advertised);
+	h->exposure = conf_exposure(conf);
+}
+
+static void take_http_tls(struct http *h)
+{
+	const struct worker *w = h->worker;
+
+	server_set_tls(h->server, w->tls_sockets, tls_for_http(w->conf, &w->ticket_key));
 }
 
 static void open_server(struct http *h, const struct conf *conf)
@@ -93,6 +107,9 @@ static void open_server(struct http *h, const struct conf *conf)
 
 	h->server = server_new(h->worker->loop, &o, &server_handlers, h);
 	server_listen(h->server, h->worker->sockets, h->worker->socket_count, &http_services[LISTENER_HTTP]);
+	take_http_tls(h);
+	handshakes_count(
+	    h->worker->metrics->http_tls_handshakes_total, h->worker->metrics->http_tls_failures_total);
 }
 
 static void start_http(struct worker *w)
@@ -103,7 +120,7 @@ static void start_http(struct worker *w)
 
 	w->role_state = h;
 	h->worker = w;
-	set_limits(h, w->conf);
+	take_live_options(h, w->conf);
 	h->operation.limits = &h->limits;
 	h->flights = flights_new((size_t)w->conf->http_connections_max + CONNECTIONS_SPARE);
 	h->meter = meter_new(http_services, w->metrics, PACKAGE_VERSION);
@@ -158,13 +175,15 @@ static void stop_http(struct worker *w, struct span idle)
 	server_drain(h->server);
 }
 
-static void reload_http(struct worker *w)
+static void reload_http(struct worker *w, const struct conf *before)
 {
 	struct http *h = w->role_state;
 	struct server_options o = options_of(w->conf);
 
-	set_limits(h, w->conf);
+	(void)before;
+	take_live_options(h, w->conf);
 	server_set_times(h->server, &o);
+	take_http_tls(h);
 }
 
 const struct worker_role http_role = {

@@ -85,7 +85,7 @@ struct meter *meter_new(const struct service *services, struct metrics *own, con
 	*m = (struct meter){ .own = own, .words = metric_words_new() };
 	add_words(m, AXIS_VERSION, versions, 1);
 	add_route(m, "other", "none");
-	for (; services->scheme != NULL; services++)
+	for (; services->dialects[0] != NULL; services++)
 		for (const struct dialect *const *d = services->dialects; *d != NULL; d++)
 			add_dialect(m, *d);
 #define CODE(status, reason) add_code(m, #status);

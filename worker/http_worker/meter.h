@@ -10,7 +10,7 @@
  */
 struct meter;
 
-/* `services` ends with scheme NULL. Borrows everything but the version. `own` is this process's slot of the board. */
+/* `services` ends with an empty one. Borrows everything but the version. `own` is this process's slot of the board. */
 struct meter *meter_new(const struct service *services, struct metrics *own, const char *version);
 /* Accepts NULL. */
 void meter_free(struct meter *m);

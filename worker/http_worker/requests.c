@@ -29,6 +29,7 @@ static struct about about_this(const struct http *h, const struct service *servi
 		.words = meter_words(h->meter),
 		.dialects = service->dialects,
 		.spoken = h->operation.spoken,
+		.exposure = h->exposure,
 	};
 }
 
@@ -200,7 +201,6 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	struct operation *op = &h->operation;
 	enum err e;
 
-	op->scheme = x->service->scheme;
 	e = dialect_parse(&m, q, op);
 	if (e == ERR_OK && !is_local(&m)) {
 		submit_request(h, x, &m, q->method, op);

@@ -25,6 +25,7 @@ struct http {
 	struct server_traffic traffic; /* the part that was already added to the metrics */
 	struct loop_timer *sweep, *drain_over, *last_moment;
 	struct limits limits;
+	const char *exposure; /* conf_exposure() */
 	struct operation operation; /* reused for every request, like the response */
 	struct response response;
 	struct buf piece; /* the rendered piece of a stream; reused for every piece */
@@ -39,7 +40,7 @@ enum listener_kind {
 	LISTENER_HTTP, /* [http] listen */
 };
 
-/* Indexed by enum listener_kind. The last element has scheme NULL. */
+/* Indexed by enum listener_kind. The last element has no dialects. */
 extern const struct service http_services[]; /* services.c */
 
 #endif

@@ -2,6 +2,6 @@
 
 /* One line for each kind of listener. Its first dialect also renders the errors of requests without a route. */
 const struct service http_services[] = {
-	[LISTENER_HTTP] = { "http", { &native, &m2, &shared_key, &raft_kv_example } },
-	{ .scheme = NULL },
+	[LISTENER_HTTP] = { { &native, &m2, &shared_key, &raft_kv_example } },
+	{ { NULL } },
 };

@@ -4,6 +4,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/addr.h"
 #include "common/log.h"
 #include "worker/offline/offline.h"
 #include "worker/replica/replica.h"
@@ -38,7 +39,7 @@ static struct conf *take_inherited_conf(void)
 
 static struct offline open_directory(const struct conf *c)
 {
-	struct offline o = { .conf = c, .http = xasprintf("http://%s", c->http_advertise) };
+	struct offline o = { .conf = c, .http = endpoint_url(c->http_advertise) };
 	struct store_options state = {
 		.data_dir = c->node_data,
 		.cache_bytes = c->state_cache,

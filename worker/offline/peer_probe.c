@@ -7,7 +7,7 @@
 struct probe_run {
 	struct loop *loop;
 	struct names *names;
-	struct span timeout;
+	struct channel_options channel;
 	size_t left; /* names and connections that are under way */
 };
 
@@ -49,10 +49,9 @@ static void set_reason(struct peer_probe *to, const char *why)
 
 static void on_probe_connected(void *arg, struct channel *c)
 {
-	struct attempt *a = arg;
 	struct peer_hello hello = prober;
 
-	a->to->connected = true;
+	(void)arg;
 	hello.incarnation = (random_secret() >> 1) | 1;
 	hello.boot = random_secret();
 	channel_greet(c, &hello);
@@ -74,6 +73,8 @@ static void on_probe_over(void *arg, struct channel *c)
 {
 	struct attempt *a = arg;
 
+	/* Also if the handshake has failed: a member with another secret is alive all the same. */
+	a->to->connected |= channel_was_connected(c);
 	if (!a->to->greeted)
 		set_reason(a->to, channel_reason(c));
 	channel_close(c);
@@ -94,19 +95,23 @@ static void on_found(void *arg, const struct addresses *found, const char *probl
 		set_reason(a->to, problem);
 	for (size_t i = 0; problem == NULL && i < found->count; i++)
 		channel_dial(
-		    a->run->loop, &found->list[i], a->run->timeout, &events, begin_attempt(a->run, a->to));
+		    a->run->loop, &found->list[i], &a->run->channel, &events, begin_attempt(a->run, a->to));
 	end_attempt(a);
 }
 
-void peer_probe_run(struct peer_probe *list, size_t count, struct span timeout)
+void peer_probe_run(const struct conf *c, struct peer_probe *list, size_t count, struct span timeout)
 {
-	struct probe_run r = { .loop = loop_new(), .timeout = timeout };
+	struct probe_run r = { .loop = loop_new(),
+		.channel = { .timeout = timeout, .tls = tls_for_peers(c) } };
 
+	r.channel.handshakes = handshakes_new(r.loop);
 	r.names = names_new(r.loop);
 	for (size_t i = 0; i < count; i++)
 		names_ask(r.names, list[i].address, on_found, begin_attempt(&r, &list[i]));
 	if (r.left > 0)
 		loop_run(r.loop);
+	handshakes_free(r.channel.handshakes);
+	tls_unref(r.channel.tls);
 	names_free(r.names);
 	loop_free(r.loop);
 }

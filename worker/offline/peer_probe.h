@@ -1,8 +1,7 @@
 #ifndef WORKER_OFFLINE_PEER_PROBE_H
 #define WORKER_OFFLINE_PEER_PROBE_H
 
-#include "common/clock.h"
-#include "common/mem.h"
+#include "common/conf.h"
 
 /*
  * Finds out which nodes answer at given peer addresses, from a process that is not a node itself.
@@ -16,9 +15,9 @@ struct peer_probe {
 	char *why; /* why it was not reached; NULL: no reason known */
 };
 
-/* Dials all of them at once, and blocks until each has said hello or timed out. Free the results with
- * peer_probe_free(). */
-void peer_probe_run(struct peer_probe *list, size_t count, struct span timeout);
+/* Dials all of them at once, with the secret or certificate of the configuration. Blocks until each has said hello or
+ * timed out. Free the results with peer_probe_free(). */
+void peer_probe_run(const struct conf *c, struct peer_probe *list, size_t count, struct span timeout);
 void peer_probe_free(struct peer_probe *list, size_t count);
 
 #endif

@@ -93,7 +93,7 @@ int recovery_check_others(const struct recovery *r)
 		    "this node is alone in its cluster already: there is nothing to recover; start it");
 	printf("asking the other members, for at most %d s\n", PATIENCE_MS / 1000);
 	fflush(stdout);
-	peer_probe_run(list, count, span_ms(PATIENCE_MS));
+	peer_probe_run(r->o->conf, list, count, span_ms(PATIENCE_MS));
 	for (size_t i = 0; i < count; i++) {
 		show_answer(r, &who[i], &list[i]);
 		fflush(stdout);

@@ -34,13 +34,16 @@
 #define READY_BYTES ((size_t)64 * 1024)
 #define NOTSENT_BYTES (64 * 1024)
 
-enum phase { PHASE_CONNECT, PHASE_MAGIC, PHASE_HELLO, PHASE_FRAMES, PHASE_OVER };
+enum phase { PHASE_CONNECT, PHASE_HANDSHAKE, PHASE_MAGIC, PHASE_HELLO, PHASE_FRAMES, PHASE_OVER };
 
 struct channel {
 	struct loop *loop;
 	struct loop_io *io;
 	struct loop_timer *timer; /* the deadline of the hello; after the end, calls `over` */
-	struct byte_stream *stream; /* NULL: no socket could be created */
+	struct byte_stream *stream; /* NULL: there is no socket, or the handshake has it */
+	struct handshake *handshake; /* NULL outside PHASE_HANDSHAKE */
+	struct channel_options options;
+	bool dialed, connected;
 	enum phase phase;
 	struct buf in;
 	struct frame_parts parts;
@@ -86,6 +89,7 @@ static unsigned next_steps(const struct channel *c)
 	switch (c->phase) {
 	case PHASE_CONNECT:
 		return STREAM_WRITE;
+	case PHASE_HANDSHAKE:
 	case PHASE_OVER:
 		return 0;
 	case PHASE_MAGIC:
@@ -118,6 +122,8 @@ void channel_fail(struct channel *c, const char *format, ...)
 	vsnprintf(c->reason, sizeof(c->reason), format, ap);
 	va_end(ap);
 	c->phase = PHASE_OVER;
+	handshake_cancel(c->handshake);
+	c->handshake = NULL;
 	if (c->stream != NULL)
 		watch_channel(c);
 	/* The owner frees the channel in `over`, and the caller may still use it. So `over` waits for the next
@@ -133,6 +139,9 @@ static void on_channel_timer(void *arg)
 	case PHASE_CONNECT:
 		channel_fail(c, "no connection in time");
 		break;
+	case PHASE_HANDSHAKE:
+		channel_fail(c, "no TLS handshake in time");
+		break;
 	case PHASE_MAGIC:
 	case PHASE_HELLO:
 		channel_fail(c, "no hello in time");
@@ -147,12 +156,19 @@ static void on_channel_timer(void *arg)
 
 static void fail_by_errno(struct channel *c, int error)
 {
-	channel_fail(c, "%s", strerror(error));
+	channel_fail(c, "%s", tls_stream_error(c->stream, error));
 }
 
 static struct bytes unread(const struct channel *c, size_t from)
 {
 	return bytes_of(c->in.data + from, c->in.size - from);
+}
+
+/* The far end learns from the magic whether this node speaks TLS. A new socket always has room for it. */
+static void refuse_with_magic(struct channel *c, const char *magic, const char *why)
+{
+	byte_stream_write(c->stream, &(struct iovec){ (void *)(uintptr_t)magic, FRAME_MAGIC_BYTES }, 1);
+	channel_fail(c, "%s", why);
 }
 
 /* Compares whatever has arrived, so that a client with another protocol is refused at its first wrong byte. */
@@ -161,12 +177,20 @@ static size_t take_magic(struct channel *c)
 	struct bytes in = unread(c, 0);
 	size_t size = in.size < FRAME_MAGIC_BYTES ? in.size : FRAME_MAGIC_BYTES;
 
-	if (memcmp(in.data, FRAME_MAGIC, size) != 0)
-		channel_fail(c, "the other side speaks another protocol");
-	else if (size == FRAME_MAGIC_BYTES) {
+	if (memcmp(in.data, FRAME_MAGIC, size) == 0) {
+		if (size < FRAME_MAGIC_BYTES)
+			return 0;
 		c->phase = PHASE_HELLO;
 		return size;
 	}
+	if (c->dialed && memcmp(in.data, FRAME_MAGIC_TLS, size) == 0)
+		channel_fail(c, "the other side requires TLS: this node needs the cluster's [peer] "
+				"secret_file or a tls_certificate");
+	else if (c->options.tls == NULL && tls_stream_begins(in.data[0]))
+		refuse_with_magic(c, FRAME_MAGIC,
+		    "the other side speaks TLS, and this node has no [peer] secret_file or tls_certificate");
+	else
+		channel_fail(c, "the other side speaks another protocol");
 	return 0;
 }
 
@@ -277,6 +301,59 @@ static void read_channel(struct channel *c)
 	watch_channel(c);
 }
 
+static void on_channel_readable(void *arg);
+static void on_channel_writable(void *arg);
+
+static void attach_stream(struct channel *c, struct byte_stream *stream)
+{
+	c->stream = stream;
+	c->watched = STREAM_READ;
+	c->io = loop_io_new(c->loop, stream->fd, on_channel_readable, on_channel_writable, c);
+	watch_channel(c);
+}
+
+static void begin_hellos(struct channel *c)
+{
+	c->phase = PHASE_MAGIC;
+	watch_channel(c);
+	if (c->dialed)
+		c->events->connected(c->arg, c);
+}
+
+static void on_peer_handshake(void *arg, struct byte_stream *stream, const char *problem)
+{
+	struct channel *c = arg;
+
+	c->handshake = NULL;
+	if (stream == NULL) {
+		channel_fail(c, "%s", problem != NULL ? problem : "closed by the other side");
+		return;
+	}
+	attach_stream(c, stream);
+	if (tls_stream_is(stream) || c->options.accepts_plain)
+		begin_hellos(c);
+	else
+		refuse_with_magic(
+		    c, FRAME_MAGIC_TLS, "the other side does not speak TLS, and this node requires it");
+}
+
+static void begin_connection(struct channel *c)
+{
+	const struct channel_options *o = &c->options;
+
+	c->connected = true;
+	if (o->tls == NULL) {
+		begin_hellos(c);
+		return;
+	}
+	c->phase = PHASE_HANDSHAKE;
+	loop_io_free(c->io);
+	c->io = NULL;
+	c->handshake = (c->dialed ? handshake_dial : handshake_accept)(
+	    o->handshakes, c->stream, o->tls, on_peer_handshake, c);
+	c->stream = NULL;
+}
+
 static void finish_connecting(struct channel *c)
 {
 	int error = 0;
@@ -288,9 +365,7 @@ static void finish_connecting(struct channel *c)
 		fail_by_errno(c, error);
 		return;
 	}
-	c->phase = PHASE_MAGIC;
-	watch_channel(c);
-	c->events->connected(c->arg, c);
+	begin_connection(c);
 }
 
 /* An encrypting stream may have to read before it can write, and the other way round. So byte_stream_wants() tells
@@ -342,7 +417,7 @@ static bool make_ready(struct channel *c)
 
 void channel_flush(struct channel *c)
 {
-	while (c->phase > PHASE_CONNECT && c->phase != PHASE_OVER && !c->blocked && make_ready(c)) {
+	while (c->phase >= PHASE_MAGIC && c->phase != PHASE_OVER && !c->blocked && make_ready(c)) {
 		const struct iovec ready = { c->out.data + c->sent, c->out.size - c->sent };
 		ssize_t put = byte_stream_write(c->stream, &ready, 1);
 
@@ -386,57 +461,47 @@ void channel_greet(struct channel *c, const struct peer_hello *hello)
 	channel_flush(c);
 }
 
-static struct channel *new_channel(struct loop *l, int fd, enum phase phase, struct span timeout,
-    const struct channel_events *events, void *arg)
+static struct channel *new_channel(struct loop *l, int fd, const struct address *far,
+    const struct channel_options *o, const struct channel_events *events, void *arg)
 {
 	struct channel *c = xcalloc(1, sizeof(*c));
+	char text[ADDRESS_TEXT_BYTES];
 
 	c->loop = l;
-	c->phase = phase;
+	c->options = *o;
+	tls_ref(o->tls);
 	c->events = events;
 	c->arg = arg;
+	snprintf(c->far, sizeof(c->far), "%s", address_text(&far->storage, far->size, text));
 	c->timer = loop_timer_new(l, on_channel_timer, c);
-	loop_timer_set(c->timer, instant_add(loop_now(l), timeout));
+	loop_timer_set(c->timer, instant_add(loop_now(l), o->timeout));
 	if (fd != -1) {
-		c->stream = byte_stream_socket(fd);
-		c->watched = STREAM_READ;
-		c->io = loop_io_new(l, fd, on_channel_readable, on_channel_writable, c);
 		tune(fd);
-		watch_channel(c);
+		attach_stream(c, byte_stream_socket(fd));
 	}
 	return c;
 }
 
-static void set_far(struct channel *c, const struct sockaddr_storage *a, socklen_t size)
-{
-	char text[ADDRESS_TEXT_BYTES];
-
-	snprintf(c->far, sizeof(c->far), "%s", address_text(a, size, text));
-}
-
 struct channel *channel_accepted(
-    struct loop *l, int fd, struct span timeout, const struct channel_events *events, void *arg)
+    struct loop *l, int fd, const struct channel_options *o, const struct channel_events *events, void *arg)
 {
-	struct channel *c = new_channel(l, fd, PHASE_MAGIC, timeout, events, arg);
-	struct sockaddr_storage a = { 0 };
-	socklen_t size = sizeof(a);
+	const struct address far = address_far(fd);
+	struct channel *c = new_channel(l, fd, &far, o, events, arg);
 
-	if (getpeername(fd, (struct sockaddr *)&a, &size) == -1)
-		size = 0;
-	set_far(c, &a, size);
+	begin_connection(c);
 	return c;
 }
 
-struct channel *channel_dial(struct loop *l, const struct address *to, struct span timeout,
+struct channel *channel_dial(struct loop *l, const struct address *to, const struct channel_options *o,
     const struct channel_events *events, void *arg)
 {
 	const struct sockaddr *a = (const struct sockaddr *)&to->storage;
 	int fd = socket(a->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), error = errno;
-	struct channel *c = new_channel(l, fd, PHASE_CONNECT, timeout, events, arg);
+	struct channel *c = new_channel(l, fd, to, o, events, arg);
 
-	set_far(c, &to->storage, to->size);
+	c->dialed = true;
 	if (fd == -1) {
-		fail_by_errno(c, error);
+		channel_fail(c, "%s", strerror(error));
 		return c;
 	}
 	if (connect(fd, a, to->size) == -1 && errno != EINPROGRESS)
@@ -450,7 +515,9 @@ void channel_close(struct channel *c)
 		return;
 	loop_io_free(c->io);
 	loop_timer_free(c->timer);
+	handshake_cancel(c->handshake);
 	byte_stream_close(c->stream);
+	tls_unref(c->options.tls);
 	buf_free(&c->in);
 	buf_free(&c->out);
 	send_queues_free(&c->send_queues);
@@ -461,6 +528,21 @@ void channel_close(struct channel *c)
 const char *channel_reason(const struct channel *c)
 {
 	return c->reason;
+}
+
+bool channel_was_connected(const struct channel *c)
+{
+	return c->connected;
+}
+
+bool channel_is_protected(const struct channel *c)
+{
+	return c->stream != NULL && tls_stream_is(c->stream);
+}
+
+struct x509_st *channel_certificate(const struct channel *c)
+{
+	return tls_stream_certificate(c->stream);
 }
 
 const char *channel_far(const struct channel *c)

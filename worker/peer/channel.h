@@ -4,10 +4,11 @@
 #include "common/loop.h"
 #include "common/names.h"
 #include "worker/base/transport.h"
+#include "worker/tls/handshakes.h"
 
 /*
- * One connection between two nodes, dialed or accepted. It exchanges magic and hello, carries frames, and reports its
- * end. The owner decides which nodes to accept, and handles the frames.
+ * One connection between two nodes, dialed or accepted. After the TLS handshake, if any, it exchanges magic and hello,
+ * carries frames, and reports its end. The owner decides which nodes to accept, and handles the frames.
  *
  * Each traffic class has a queue (enum traffic_class). Urgent frames go first. While log entries and bulk frames both
  * wait, log entries get four fifths of the bytes. Long frames go in pieces if the far end speaks version 2, so an
@@ -30,11 +31,17 @@ struct channel_events {
 	void (*over)(void *arg, struct channel *c);
 };
 
-/* Takes over the connected socket. The connection fails if no hello arrives within `timeout`. */
+struct channel_options {
+	struct span timeout; /* for connecting, the handshake and the hello together */
+	struct tls *tls; /* NULL: plain text. The channel takes a reference */
+	struct handshakes *handshakes; /* with `tls`; must outlive the channel */
+	bool accepts_plain; /* with `tls`: an accepted connection may do without it */
+};
+
+/* Takes over the connected socket. */
 struct channel *channel_accepted(
-    struct loop *l, int fd, struct span timeout, const struct channel_events *events, void *arg);
-/* Connects. The connection fails if it is not established, or no hello arrives, within `timeout`. */
-struct channel *channel_dial(struct loop *l, const struct address *to, struct span timeout,
+    struct loop *l, int fd, const struct channel_options *o, const struct channel_events *events, void *arg);
+struct channel *channel_dial(struct loop *l, const struct address *to, const struct channel_options *o,
     const struct channel_events *events, void *arg);
 /* Closes at once and without events. Unsent frames are lost. Accepts NULL. */
 void channel_close(struct channel *c);
@@ -60,6 +67,12 @@ struct channel_traffic channel_traffic(void);
 void channel_fail(struct channel *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Why the connection ended; valid until channel_close(). */
 const char *channel_reason(const struct channel *c);
+/* Has anything accepted the connection, whatever came of it? */
+bool channel_was_connected(const struct channel *c);
+/* Is a TLS handshake complete? */
+bool channel_is_protected(const struct channel *c);
+/* The far end's verified certificate, or NULL; after its hello. Valid until channel_close(). */
+struct x509_st *channel_certificate(const struct channel *c);
 /* The far end's address, for log lines; valid until channel_close(). */
 const char *channel_far(const struct channel *c);
 

@@ -3,8 +3,9 @@
 
 #include <sys/queue.h>
 
+#include "common/log_limit.h"
 #include "common/random.h"
-#include "worker/peer/log_limit.h"
+#include "worker/peer/channel.h"
 #include "worker/peer/peer.h"
 
 /* The TCP transport, as its files share it. peer.c implements the interface (peer.h). inbound.c has the connections
@@ -19,6 +20,10 @@ struct peer {
 	struct loop_batch *flush;
 	struct random random;
 	struct log_limit refusals; /* limits log lines about nodes that are not in `nodes` */
+
+	struct channel_options channel; /* for new connections; owns `tls` and `handshakes` */
+	struct loop_timer *renew; /* ends the next connection with outdated protection */
+	struct span renew_pause;
 
 	bool spoken; /* `hello` was set */
 	struct peer_hello hello; /* borrows from hello_bytes */

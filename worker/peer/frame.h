@@ -12,6 +12,8 @@
  * misses the damage of about one in ten million damaged segments.
  */
 #define FRAME_MAGIC "holdfast"
+/* A node that requires TLS sends this instead to one that dials in plain text, so that both can log the reason. */
+#define FRAME_MAGIC_TLS "holdTLS!"
 #define FRAME_MAGIC_BYTES 8
 #define FRAME_HEAD_BYTES 8
 

@@ -65,6 +65,13 @@ const char *hello_verdict_text(enum hello_verdict v)
 	case HELLO_COPY:
 		return "has the same incarnation and start as another process: one of the two data "
 		       "directories is a COPY, which must never be started; wipe it";
+	case HELLO_IMPOSTOR:
+		return "claims the incarnation of a member with another id";
+	case HELLO_UNNAMED:
+		return "has a certificate that names neither this member nor any of [peer] tls_names";
+	case HELLO_DIVERTED:
+		return "is not the member that was dialed, and does not claim that address: the connection "
+		       "was diverted";
 	}
 	return "?";
 }
@@ -72,4 +79,9 @@ const char *hello_verdict_text(enum hello_verdict v)
 bool hello_verdict_shared(enum hello_verdict v)
 {
 	return v == HELLO_VERSION || v == HELLO_FOREIGN || v == HELLO_SELF || v == HELLO_FORGOT;
+}
+
+bool hello_verdict_disbelieves(enum hello_verdict v)
+{
+	return v == HELLO_IMPOSTOR || v == HELLO_UNNAMED || v == HELLO_DIVERTED;
 }

@@ -17,6 +17,10 @@ enum hello_verdict {
 	HELLO_RIVAL, /* it claims a later start than the process that this node has dialed */
 	HELLO_FORGOT, /* its log lacks acknowledged entries: its disk was set back to an earlier copy */
 	HELLO_COPY, /* another process has the same start: the data directory was copied */
+	/* The node is not who it claims to be. hello_check() cannot know that; identify() in struct peer_events does. */
+	HELLO_IMPOSTOR, /* its incarnation is that of a member with another id */
+	HELLO_UNNAMED, /* its certificate has no accepted name */
+	HELLO_DIVERTED, /* the connection was meant for another member */
 };
 
 /* The latest process of an incarnation that said hello; zeros if there was none. A node raises and syncs its start
@@ -46,5 +50,8 @@ const char *hello_verdict_text(enum hello_verdict v);
 /* Does this node answer the refused one with its hello? It does if the other side can find the reason from that
  * hello. A process on a copied directory can't, and gets no answer. */
 bool hello_verdict_shared(enum hello_verdict v);
+
+/* Does this verdict mean that the hello says nothing about who is at the address? */
+bool hello_verdict_disbelieves(enum hello_verdict v);
 
 #endif

@@ -53,7 +53,7 @@ static void on_inbound_hello(void *arg, struct channel *c, const struct peer_hel
 	struct inbound *g = arg;
 	struct peer *p = g->peer;
 	struct peer_hello reply;
-	enum hello_verdict v = peer_node_judge(p, hello, channel_far(c), &reply);
+	enum hello_verdict v = peer_node_judge(p, hello, c, NULL, &reply);
 
 	g->name = bytes_dup_text(hello->id);
 	if (v == HELLO_WELCOME || hello_verdict_shared(v))
@@ -150,7 +150,7 @@ static void add_inbound(struct peer *p, int fd)
 	g->peer = p;
 	TAILQ_INSERT_TAIL(&p->inbound, g, entry);
 	p->inbound_count++;
-	g->channel = channel_accepted(p->loop, fd, p->options.hello, &accepted_events, g);
+	g->channel = channel_accepted(p->loop, fd, &p->channel, &accepted_events, g);
 }
 
 /* Errors that are not handled here, such as ECONNABORTED, concern a single connection. */

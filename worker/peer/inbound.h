@@ -11,6 +11,7 @@ struct inbound {
 	struct channel *channel;
 	struct peer_node *node; /* NULL before its hello is accepted, and once it is replaced */
 	char *name; /* the id in its hello, for the log; NULL before that */
+	bool outdated; /* it began before the last peer_protect() */
 };
 
 void inbound_open(struct peer *p);

@@ -50,6 +50,9 @@ static void say_connected(struct outbound *l, const struct peer_hello *hello)
 	free(l->name);
 	l->name = bytes_dup_text(hello->id);
 	l->start = hello->start;
+	if (l->tls_problem != NULL && log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
+		log_warnx("the connection to node %s at %s is in plain text: %s", l->name, l->address,
+		    l->tls_problem);
 	if (again)
 		log_debug("connected to node %s at %s again", l->name, l->address);
 	else if (log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
@@ -86,8 +89,9 @@ static void on_outbound_hello(void *arg, struct channel *c, const struct peer_he
 	struct peer_hello unsaid; /* the dialing side has already sent its hello */
 	enum hello_verdict v;
 
-	l->incarnation = hello->incarnation;
-	v = peer_node_judge(p, hello, l->address, &unsaid);
+	v = peer_node_judge(p, hello, c, l->address, &unsaid);
+	if (!hello_verdict_disbelieves(v))
+		l->incarnation = hello->incarnation;
 	if (v != HELLO_WELCOME) {
 		/* Use the longest pause, because the reason for a refusal seldom goes away quickly. */
 		l->retry = p->options.retry_most;
@@ -131,14 +135,31 @@ static void go_down(struct outbound *l)
 	p->events->unreachable(p->arg, n->incarnation);
 }
 
+/* Has this attempt failed with TLS, which is optional? */
+static bool may_fall_back(const struct outbound *l)
+{
+	return l->peer->channel.accepts_plain && l->tls_problem == NULL && l->node == NULL && !l->removed &&
+	       !l->refused && !l->retired && channel_was_connected(l->channel);
+}
+
+static void open_channel(struct outbound *l);
+
 static void on_outbound_over(void *arg, struct channel *c)
 {
 	struct outbound *l = arg;
 
+	if (may_fall_back(l)) {
+		l->tls_problem = xstrdup(channel_reason(c));
+		channel_close(c);
+		open_channel(l);
+		return;
+	}
 	if (l->node != NULL)
 		go_down(l);
-	else if (!l->removed && !l->refused)
-		log_unreachable(l, channel_reason(c));
+	else if (!l->removed && !l->refused && !l->retired)
+		log_unreachable(l, l->tls_problem != NULL ? l->tls_problem : channel_reason(c));
+	free(l->tls_problem);
+	l->tls_problem = NULL;
 	channel_close(c);
 	l->channel = NULL;
 	if (l->removed)
@@ -153,13 +174,21 @@ static const struct channel_events dialed_events = {
 	.over = on_outbound_over,
 };
 
+/* Dials the address that dial() has chosen. */
+static void open_channel(struct outbound *l)
+{
+	struct channel_options o = l->peer->channel;
+
+	if (l->tls_problem != NULL)
+		o.tls = NULL;
+	l->greeted = l->refused = l->retired = l->outdated = false;
+	l->channel = channel_dial(l->peer->loop, &l->addresses.list[l->next - 1], &o, &dialed_events, l);
+}
+
 static void dial(struct outbound *l)
 {
-	const struct address *to = &l->addresses.list[l->next];
-
 	l->next++;
-	l->greeted = l->refused = false;
-	l->channel = channel_dial(l->peer->loop, to, l->peer->options.hello, &dialed_events, l);
+	open_channel(l);
 }
 
 static void on_outbound_addresses(void *arg, const struct addresses *found, const char *problem)
@@ -235,6 +264,7 @@ void outbound_free(struct outbound *l)
 	free(l->name);
 	free(l->complaint);
 	free(l->lost);
+	free(l->tls_problem);
 	free(l);
 }
 
@@ -254,11 +284,18 @@ void outbound_nudge(struct outbound *l)
 		loop_timer_set(l->again, loop_now(l->peer->loop));
 }
 
+void outbound_retire(struct outbound *l, const char *why)
+{
+	l->retired = true;
+	l->retry = l->peer->options.retry_least;
+	channel_fail(l->channel, "%s", why);
+}
+
 void outbound_renew(struct outbound *l, const char *why)
 {
 	l->retry = l->peer->options.retry_least;
 	if (l->channel == NULL)
 		outbound_nudge(l);
 	else if (l->greeted) /* a connection that is still being established will carry the new hello */
-		channel_fail(l->channel, "%s", why);
+		outbound_retire(l, why);
 }

@@ -16,6 +16,9 @@ struct outbound {
 	struct channel *channel; /* NULL: not connected */
 	bool greeted; /* this node has said hello on it */
 	bool refused; /* this node refused the other one, and has logged that */
+	bool retired; /* outbound_retire() has ended the connection */
+	bool outdated; /* the connection began before the last peer_protect() */
+	char *tls_problem; /* why optional TLS has just failed, so that this attempt is plain; else NULL */
 	bool removed; /* the address is no longer needed: free this when the connection ends */
 	struct peer_node *node; /* NULL before its hello is accepted, and once it is replaced */
 	uint64_t incarnation; /* of the node that last answered at this address; 0: none */
@@ -37,6 +40,8 @@ void outbound_free(struct outbound *l);
 void outbound_remove(struct outbound *l);
 /* Dials without waiting for the end of the pause, because the node is likely to answer. */
 void outbound_nudge(struct outbound *l);
+/* Ends the connection, which must exist, for a reason of this node's own, and dials again. `why` is for the log. */
+void outbound_retire(struct outbound *l, const char *why);
 /* Ends a connection that has carried an outdated hello, and dials again. `why` is for the log. */
 void outbound_renew(struct outbound *l, const char *why);
 

@@ -13,6 +13,10 @@
 #include "worker/peer/peer_node.h"
 
 #define LISTEN_BACKLOG 128
+/* After a change of the protection, one connection ends at a time. The pause lets it come back before the next one
+ * ends, so a leader keeps its majority. With many connections the pause is shorter. */
+#define RENEW_PAUSE_MS 100
+#define RENEW_ALL_MS 1000
 
 static struct peer *peer_of(struct transport *t)
 {
@@ -121,6 +125,83 @@ static void flush_channels(void *arg)
 	}
 }
 
+static const char protection_changed[] = "this node's secret or certificates have changed";
+
+/* Returns false if there is none. */
+static bool end_one_outdated(struct peer *p)
+{
+	struct outbound *l;
+	struct inbound *g;
+
+	TAILQ_FOREACH (g, &p->inbound, entry) {
+		if (g->outdated) {
+			channel_fail(g->channel, "%s", protection_changed);
+			return true;
+		}
+	}
+	TAILQ_FOREACH (l, &p->outbound, entry) {
+		if (l->outdated && l->channel != NULL) {
+			outbound_retire(l, protection_changed);
+			return true;
+		}
+	}
+	return false;
+}
+
+static void renew_connections(void *arg)
+{
+	struct peer *p = arg;
+
+	if (end_one_outdated(p))
+		loop_timer_set(p->renew, instant_add(loop_now(p->loop), p->renew_pause));
+}
+
+void peer_protect(struct transport *t, struct tls *tls, bool optional)
+{
+	struct peer *p = peer_of(t);
+	int64_t count = (int64_t)p->inbound_count;
+	struct outbound *l;
+	struct inbound *g;
+
+	tls_unref(p->channel.tls);
+	p->channel.tls = tls;
+	p->channel.accepts_plain = optional;
+	TAILQ_FOREACH (g, &p->inbound, entry)
+		g->outdated = true;
+	TAILQ_FOREACH (l, &p->outbound, entry) {
+		l->outdated = true;
+		outbound_nudge(l);
+		count++;
+	}
+	p->renew_pause =
+	    span_ms(count * RENEW_PAUSE_MS > RENEW_ALL_MS ? RENEW_ALL_MS / count : RENEW_PAUSE_MS);
+	/* At a random moment, because an operator may reload all nodes at once. */
+	loop_timer_set(p->renew,
+	    instant_add(loop_now(p->loop), span_ms((int64_t)random_below(&p->random, RENEW_PAUSE_MS))));
+}
+
+static void count_connection(const struct channel *c, struct peer_connections *sum)
+{
+	if (channel_is_protected(c))
+		sum->tls++;
+	else
+		sum->plain++;
+}
+
+struct peer_connections peer_connections(struct transport *t)
+{
+	struct peer_connections sum = { 0 };
+	const struct peer_node *n;
+
+	TAILQ_FOREACH (n, &peer_of(t)->nodes, entry) {
+		if (n->inbound != NULL)
+			count_connection(n->inbound->channel, &sum);
+		if (n->outbound != NULL)
+			count_connection(n->outbound->channel, &sum);
+	}
+	return sum;
+}
+
 struct peer_options peer_options_preset(void)
 {
 	return (struct peer_options){
@@ -161,6 +242,8 @@ struct transport *peer_open(
 	p->arg = arg;
 	p->listener = listener;
 	p->random.state = o->seed;
+	p->channel = (struct channel_options){ .timeout = o->hello, .handshakes = handshakes_new(l) };
+	p->renew = loop_timer_new(l, renew_connections, p);
 	p->names = names_new(l);
 	p->flush = loop_batch_new(l, flush_channels, p);
 	TAILQ_INIT(&p->outbound);
@@ -181,6 +264,9 @@ void peer_close(struct transport *t)
 	while ((l = TAILQ_FIRST(&p->outbound)) != NULL)
 		outbound_free(l);
 	peer_nodes_free(p);
+	handshakes_free(p->channel.handshakes);
+	tls_unref(p->channel.tls);
+	loop_timer_free(p->renew);
 	names_free(p->names);
 	loop_batch_free(p->flush);
 	buf_free(&p->hello_bytes);

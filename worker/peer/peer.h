@@ -5,10 +5,14 @@
 #include "common/loop.h"
 #include "common/names.h"
 #include "worker/base/transport.h"
+#include "worker/peer/hello.h"
+#include "worker/tls/tls_stream.h"
 
 /*
- * The transport between real nodes: TCP. Each node dials every other one. It sends on the connections that it dialed,
- * and receives on those that it accepted. Both ends begin with a hello, the dialer first. A node refuses connections
+ * The transport between real nodes: TCP, with or without TLS. Each node dials every other one. It sends on the
+ * connections that it dialed, and receives on those that it accepted.
+ *
+ * Both ends begin with a hello, the dialer first. A node refuses connections
  * for the reasons in hello.h, and closes a connection at the first invalid byte. It dials again when a dialed
  * connection ends.
  *
@@ -16,7 +20,19 @@
  * set_peers() ends a connection, the event comes in a later turn. Frames sent during a turn leave at its end, after
  * the calls of loop_at_turn_end().
  */
+
+/* What this node knows about a connection without believing its hello. Borrowed. */
+struct peer_evidence {
+	const char *dialed; /* the address; NULL: the other node has dialed */
+	bool authentic; /* the other node has the secret, or a certificate of a trusted authority */
+	struct x509_st *certificate; /* or NULL */
+};
+
 struct peer_events {
+	/* Is the node who its hello says? Returns HELLO_WELCOME or the reason for a refusal. Comes before any other event
+	 * about that hello. */
+	enum hello_verdict (*identify)(
+	    void *arg, const struct peer_hello *hello, const struct peer_evidence *e);
 	/* This node has accepted the hello of another one. `dialed` is the address if this node dialed, else NULL.
 	 * Both are borrowed for the call. If the connection replaces another in the same direction, the end of that
 	 * one is reported first. */
@@ -55,6 +71,19 @@ int peer_listen(const struct address *a, int *out);
  * must stay valid. */
 struct transport *peer_open(
     struct loop *l, int listener, const struct peer_options *o, const struct peer_events *events, void *arg);
+
+/* New connections use these TLS settings, or plain text if `tls` is NULL. Takes over the reference. If TLS is
+ * `optional`, this node accepts plain connections too, and dials in plain text where TLS has just failed.
+ *
+ * All existing connections end within about a second, one after the other, and are dialed again. So none outlives the
+ * secret or authority that it rests on. */
+void peer_protect(struct transport *t, struct tls *tls, bool optional);
+
+/* The connections with an accepted hello, in both directions. */
+struct peer_connections {
+	size_t plain, tls;
+};
+struct peer_connections peer_connections(struct transport *t);
 
 /* Closes all connections without events. Waits for a name lookup in progress, which may take seconds, so a process
  * that is about to exit need not call it. Accepts NULL. */

@@ -31,16 +31,19 @@ static void log_refusal(struct peer *p, struct log_limit *log_limit, const struc
 	    h->cluster);
 }
 
-enum hello_verdict peer_node_judge(
-    struct peer *p, const struct peer_hello *hello, const char *far, struct peer_hello *reply)
+enum hello_verdict peer_node_judge(struct peer *p, const struct peer_hello *hello, const struct channel *c,
+    const char *dialed, struct peer_hello *reply)
 {
+	const struct peer_evidence evidence = { dialed, channel_is_protected(c), channel_certificate(c) };
+	const char *far = dialed != NULL ? dialed : channel_far(c);
 	struct peer_node *n = peer_node_find(p, hello->incarnation);
 	struct hello_known known = n == NULL ? (struct hello_known){ 0 } : n->known;
 	enum hello_verdict v;
 
 	known.lives = n != NULL && n->outbound != NULL;
 	known.connected = n != NULL && n->inbound != NULL;
-	v = hello_check(&p->hello, hello, known);
+	if ((v = p->events->identify(p->arg, hello, &evidence)) == HELLO_WELCOME)
+		v = hello_check(&p->hello, hello, known);
 	*reply = p->hello;
 	if (hello_is_other_life(v, hello, known) && p->events->forgot(p->arg, hello, reply))
 		v = HELLO_FORGOT;

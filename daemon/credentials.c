@@ -1,0 +1,187 @@
+#include "daemon/credentials.h"
+
+#include <err.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stddef.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "common/random.h"
+#include "common/tls.h"
+
+#define DAY_S (24 * 60 * 60)
+#define WARNING_S (14 * DAY_S)
+#define DATE_BYTES 32
+
+static const struct certificate_option {
+	const char *section, *name;
+	size_t offset;
+	bool own;
+} certificates[METRIC_CELLS_CERTIFICATE] = {
+#define CERTIFICATE(section, name, own) { #section, #name, offsetof(struct conf, section##_##name), own },
+#include "common/certificate.def"
+#undef CERTIFICATE
+};
+
+static const struct conf_file *certificate_file(const struct conf *c, const struct certificate_option *o)
+{
+	return (const struct conf_file *)((uintptr_t)c + o->offset);
+}
+
+static const char *date_text(time_t t, char out[static DATE_BYTES])
+{
+	struct tm tm;
+
+	strftime(out, DATE_BYTES, "%Y-%m-%d %H:%M UTC", gmtime_r(&t, &tm));
+	return out;
+}
+
+/* --- reading --- */
+
+/* PostgreSQL's rule: only root may share a key with a group, and only for reading. Debian's group ssl-cert works like
+ * that, and a credential of systemd looks like it. */
+static bool is_private(const struct stat *st)
+{
+	return (st->st_mode & (st->st_uid == 0 ? 037 : 077)) == 0;
+}
+
+/* Reads one byte more than `most` if there is one. Returns false and sets errno on errors. */
+static bool read_content(int fd, size_t most, struct buf *to)
+{
+	uint8_t *room = buf_reserve(to, most + 1);
+	ssize_t n;
+
+	while ((n = read(fd, room + to->size, most + 1 - to->size)) > 0)
+		to->size += (size_t)n;
+	return n == 0;
+}
+
+static enum err read_credential(struct conf *c, const struct conf_option *o, size_t most, struct buf *why)
+{
+	struct conf_file *f = conf_file_of(c, o);
+	/* Without O_NONBLOCK a named pipe would stop the supervisor. */
+	int fd = open(f->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+	enum err e = ERR_BAD_REQUEST;
+	struct stat st;
+
+	if (fd == -1 || fstat(fd, &st) == -1 ||
+	    (S_ISREG(st.st_mode) && !read_content(fd, most, &f->content))) {
+		if (errno == EACCES)
+			e = ERR_PERMISSION;
+		conf_refuse(c, why, o->section, o->name, "cannot read %s: %s", f->path, strerror(errno));
+	} else if (!S_ISREG(st.st_mode)) {
+		conf_refuse(c, why, o->section, o->name, "%s is not a regular file", f->path);
+	} else if (strcmp(o->type, "key") == 0 && !is_private(&st)) {
+		e = ERR_PERMISSION;
+		conf_refuse(c, why, o->section, o->name,
+		    "other users have access to %s (mode %04o); run chmod 600 on it", f->path,
+		    st.st_mode & 07777);
+	} else if (f->content.size > most) {
+		conf_refuse(c, why, o->section, o->name,
+		    "%s is too large: the limit for all keys and certificates together is %zu KiB", f->path,
+		    CREDENTIALS_BYTES_MAX / 1024);
+	} else
+		e = ERR_OK;
+	if (fd != -1)
+		close(fd);
+	return e;
+}
+
+/* A new certificate that is not valid now would cut off a node that works. An unchanged one must not prevent other
+ * changes. */
+static enum err check_replacements(const struct conf *c, const struct conf *running, struct buf *why)
+{
+	char from[DATE_BYTES], until[DATE_BYTES];
+	time_t now = time(NULL);
+
+	for (size_t i = 0; i < METRIC_CELLS_CERTIFICATE; i++) {
+		const struct certificate_option *o = &certificates[i];
+		const struct conf_file *f = certificate_file(c, o), *old = certificate_file(running, o);
+		const struct tls_validity v = tls_validity(f);
+
+		if (o->own && v.until != 0 && (now < v.from || now > v.until) &&
+		    !bytes_equal(buf_bytes(&f->content), buf_bytes(&old->content)))
+			return conf_refuse(c, why, o->section, o->name,
+			    "%s is not valid now, only from %s to %s", f->path, date_text(v.from, from),
+			    date_text(v.until, until));
+	}
+	return ERR_OK;
+}
+
+enum err credentials_read(struct conf *c, const struct conf *running, struct buf *why)
+{
+	size_t left = CREDENTIALS_BYTES_MAX;
+	const struct conf_option *o;
+	enum err e;
+
+	for (size_t n = 0; (o = conf_option(n)) != NULL; n++) {
+		const struct conf_file *f = conf_file_of(c, o);
+
+		if (f == NULL || f->path[0] == '\0')
+			continue;
+		if ((e = read_credential(c, o, left, why)) != ERR_OK)
+			return e;
+		left -= f->content.size;
+	}
+	if ((e = tls_check(c, why)) != ERR_OK || running == NULL)
+		return e;
+	return check_replacements(c, running, why);
+}
+
+/* --- expiry --- */
+
+static void log_validity(const struct certificate_option *o, const char *path, struct tls_validity v)
+{
+	char date[DATE_BYTES];
+	time_t now = time(NULL);
+
+	if (now > v.until)
+		log_errorx("a certificate in %s ([%s] %s) expired on %s; replace it, and reload the node",
+		    path, o->section, o->name, date_text(v.until, date));
+	else if (now < v.from)
+		log_errorx("a certificate in %s ([%s] %s) is not valid before %s; check the clock", path,
+		    o->section, o->name, date_text(v.from, date));
+	else if (v.until - now <= WARNING_S)
+		log_warnx("a certificate in %s ([%s] %s) expires on %s; replace it, and reload the node "
+			  "days_left=%d",
+		    path, o->section, o->name, date_text(v.until, date), (int)((v.until - now) / DAY_S));
+}
+
+void credentials_report(const struct conf *c, struct metrics *m)
+{
+	for (size_t i = 0; i < METRIC_CELLS_CERTIFICATE; i++) {
+		const struct conf_file *f = certificate_file(c, &certificates[i]);
+		const struct tls_validity v = tls_validity(f);
+
+		metric_set(&m->certificate_expiry_time_seconds[i], v.until > 0 ? (uint64_t)v.until : 0);
+		if (f->path[0] != '\0')
+			log_validity(&certificates[i], f->path, v);
+	}
+}
+
+/* --- --make-secret --- */
+
+void credentials_make_secret(const char *path)
+{
+	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	uint8_t secret[TLS_SECRET_BYTES];
+	struct buf line = { 0 };
+
+	if (fd == -1 && errno == EEXIST)
+		errx(EX_CANTCREAT, "%s exists, and is not overwritten: name another file", path);
+	if (fd == -1)
+		err(EX_CANTCREAT, "cannot create %s", path);
+	random_secret_bytes(secret, sizeof(secret));
+	for (size_t i = 0; i < sizeof(secret); i++)
+		buf_printf(&line, "%02x", secret[i]);
+	buf_append_text(&line, "\n");
+	if (write(fd, line.data, line.size) != (ssize_t)line.size || fsync(fd) == -1) {
+		unlink(path);
+		err(EX_CANTCREAT, "cannot write %s", path);
+	}
+	close(fd);
+	buf_free(&line);
+}

@@ -1,0 +1,23 @@
+#ifndef DAEMON_CREDENTIALS_H
+#define DAEMON_CREDENTIALS_H
+
+#include "common/conf.h"
+#include "common/metric.h"
+
+/* The secrets, keys and certificates of a node, as files. Only the supervisor opens them. */
+
+/* The limit for all files of a configuration together, which travel to a worker in one message. */
+#define CREDENTIALS_BYTES_MAX ((size_t)96 * 1024)
+
+/* Reads the files that the configuration names into it, and checks them. For a reload, `running` is the configuration
+ * in use, else NULL. On an error appends a sentence to *why. ERR_PERMISSION: a file cannot be read, or others can read
+ * a key; ERR_BAD_REQUEST: any other mistake. */
+enum err credentials_read(struct conf *c, const struct conf *running, struct buf *why);
+
+/* Sets the metrics of the certificates, and logs those that are not valid now or expire within 14 days. */
+void credentials_report(const struct conf *c, struct metrics *m);
+
+/* Writes a new secret to a file that must not exist, with mode 0600. An error ends the process with 73. */
+void credentials_make_secret(const char *path);
+
+#endif

@@ -1,0 +1,112 @@
+/* links: tests/common/tls_case.c tests/common/peer_net.c worker/peer/ common/names.c worker/base/transport.c common/addr.c common/byte_stream.c common/loop.c common/lane.c common/lane_thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/random.c worker/tls/ common/tls.c common/tls_secrets.c common/conf.c common/conf_type.c common/conf_type_word.c common/metric.c common/log_limit.c -levent_core -lssl -lcrypto */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "tests/common/peer_net.h"
+#include "tests/common/tls_case.h"
+
+static void protect(struct member *m, const char *secrets, bool optional)
+{
+	peer_protect(m->transport, secrets == NULL ? NULL : tls_case_secrets(secrets), optional);
+}
+
+static bool has_outcome(void)
+{
+	return A->dialed > 0 || A->refused > 0 || A->unanswered[0] != '\0';
+}
+
+/* A dials B. */
+static void meet(const char *of_a, bool a_optional, const char *of_b, bool b_optional)
+{
+	protect(net_open(0), of_a, a_optional);
+	protect(net_open(1), of_b, b_optional);
+	net_speak(A);
+	net_speak(B);
+	net_dial(A, B);
+	net_await(has_outcome);
+}
+
+static void who_connects_to_whom(void **state)
+{
+	static const struct {
+		const char *a;
+		bool a_optional;
+		const char *b;
+		bool b_optional;
+		size_t plain, tls;
+	} cases[] = {
+		{ "1", false, "1", false, 0, 1 },
+		{ "1", false, "21", false, 0, 1 },
+		{ "21", false, "1", false, 0, 0 },
+		{ NULL, false, "1", false, 0, 0 },
+		{ "1", false, NULL, false, 0, 0 },
+		{ NULL, false, "1", true, 1, 0 },
+		{ "1", true, NULL, false, 1, 0 },
+		{ "1", true, "1", true, 0, 1 },
+		{ "1", true, "2", true, 1, 0 },
+		{ "1", true, "2", false, 0, 0 },
+		{ "1", false, "2", true, 0, 0 },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		meet(cases[i].a, cases[i].a_optional, cases[i].b, cases[i].b_optional);
+		assert_int_equal(peer_connections(A->transport).plain, cases[i].plain);
+		assert_int_equal(peer_connections(A->transport).tls, cases[i].tls);
+		assert_int_equal(B->accepted, cases[i].plain + cases[i].tls);
+		net_close(A);
+		net_close(B);
+	}
+}
+
+static bool is_shut_out(void)
+{
+	return B->lost == 1 && strstr(A->unanswered, "secret") != NULL;
+}
+
+static void an_accepted_connection_ends_with_its_secret(void **state)
+{
+	(void)state;
+	meet("1", false, "21", false);
+	protect(B, "2", false);
+	net_await(is_shut_out);
+}
+
+static void a_dialed_connection_ends_with_its_secret(void **state)
+{
+	(void)state;
+	meet("1", false, "1", false);
+	protect(A, "2", false);
+	net_await(is_shut_out);
+}
+
+static void a_node_with_a_false_identity_is_told_nothing(void **state)
+{
+	(void)state;
+	net_speak(net_open(0));
+	net_speak(net_open(1));
+	B->identifies = HELLO_UNNAMED;
+	net_dial(A, B);
+	net_await(has_outcome);
+	assert_int_equal(A->dialed + A->refused + B->accepted + B->judged, 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(who_connects_to_whom, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    an_accepted_connection_ends_with_its_secret, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_dialed_connection_ends_with_its_secret, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_node_with_a_false_identity_is_told_nothing, net_setup, net_teardown),
+	};
+
+	return cmocka_run_group_tests_name("peer_tls", tests, NULL, NULL);
+}
