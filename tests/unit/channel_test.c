@@ -1,4 +1,4 @@
-/* links: tests/common/peer_net.c worker/peer/ common/names.c worker/base/transport.c common/addr.c common/byte_stream.c common/loop.c common/lane.c common/lane_thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/random.c -levent_core */
+/* links: tests/common/peer_net.c worker/peer/ common/names.c worker/base/transport.c common/addr.c common/byte_stream.c common/loop.c common/lane.c common/lane_thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/crc.c common/log.c common/log_limit.c common/err.c common/random.c -levent_core */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>

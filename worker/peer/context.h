@@ -4,7 +4,7 @@
 #include <sys/queue.h>
 
 #include "common/random.h"
-#include "worker/peer/log_limit.h"
+#include "common/log_limit.h"
 #include "worker/peer/peer.h"
 
 /* The TCP transport, as its files share it. peer.c implements the interface (peer.h). inbound.c has the connections

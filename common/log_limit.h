@@ -1,5 +1,5 @@
-#ifndef WORKER_PEER_LOG_LIMIT_H
-#define WORKER_PEER_LOG_LIMIT_H
+#ifndef COMMON_LOG_LIMIT_H
+#define COMMON_LOG_LIMIT_H
 
 #include <stdbool.h>
 

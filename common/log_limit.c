@@ -1,4 +1,4 @@
-#include "worker/peer/log_limit.h"
+#include "common/log_limit.h"
 
 #define LOG_LIMIT_MS 60000
 
