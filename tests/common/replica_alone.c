@@ -44,6 +44,7 @@ static bool keep_frame(struct transport *t, uint64_t to, struct bytes frame)
 {
 	struct alone *a = alone_of(t);
 
+	assert(frame.size <= PEER_FRAME_BYTES_TAKEN); /* as channel_send() does */
 	if (a->deaf)
 		return false;
 	assert(a->frame_count < ALONE_KEPT_MAX);
@@ -51,8 +52,14 @@ static bool keep_frame(struct transport *t, uint64_t to, struct bytes frame)
 	return true;
 }
 
+static size_t say_peer_unsent(struct transport *t, uint64_t to)
+{
+	(void)to;
+	return alone_of(t)->peer_unsent;
+}
+
 static const struct transport_ops transport_ops = {
-	.set_hello = hear_hello, .set_peers = hear_peers, .send = keep_frame
+	.set_hello = hear_hello, .set_peers = hear_peers, .send = keep_frame, .unsent = say_peer_unsent
 };
 
 static void submit(struct lane *lane, struct job *job)

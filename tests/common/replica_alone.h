@@ -65,6 +65,7 @@ struct alone {
 	char peers[256]; /* the addresses that it dials, each followed by a blank */
 	uint32_t client; /* the HTTP worker of the next requests; 0: ALONE_CLIENT */
 	size_t unsent; /* bytes of answers that the clients of ALONE_CLIENT have not received yet */
+	size_t peer_unsent; /* bytes that are queued for each other node */
 	bool deaf; /* all connections are silent */
 	bool state_waits; /* the state lane works only in alone_state_turn() */
 	bool log_waits; /* the log lane works only in alone_log_turn() */

@@ -101,6 +101,8 @@ static void open_letter(struct cluster *c, const struct letter *l)
 		abort();
 	if (n->raft != NULL) {
 		tell_message(c, "", &m);
+		if (raft_find_lie(n->raft, &m) != NULL)
+			abort(); /* all letters come from correct cores */
 		raft_receive(n->raft, &m, n->now);
 		raft_message_free(&m);
 		node_ready(c, n);

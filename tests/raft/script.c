@@ -23,6 +23,7 @@
  *	deliver [FROM] [TO] [TYPE]	letters on their way arrive, 0 for any node
  *	repeat [FROM] [TO] [TYPE]	the same, but the letters stay on their way too
  *	drop [FROM] [TO] [TYPE]
+ *	forge FROM TO TERM	TO gets a heartbeat that FROM never sent
  *	settle [IDS]		everything moves among these nodes until nothing does
  *	cut FROM TO | join FROM TO	letters this way are lost, those on their way too; or arrive again
  *	stall I | resume I	I's disk completes nothing but by persist; or as before
@@ -332,6 +333,22 @@ static void cmd_transfer(struct cluster *c, const struct words *w)
 		buf_printf(c->out, "%s\n", err_name(e));
 }
 
+static void cmd_forge(struct cluster *c, const struct words *w)
+{
+	struct raft_message m = { .type = RAFT_HEARTBEAT,
+		.from = number(w, 1, 0),
+		.to = number(w, 2, 0),
+		.term = number(w, 3, 0) };
+	struct node *n = cluster_node(c, m.to);
+	const char *lie = raft_find_lie(n->raft, &m);
+
+	if (lie != NULL)
+		buf_printf(c->out, "refused: %s\n", lie);
+	else
+		raft_receive(n->raft, &m, n->now);
+	node_ready(c, n);
+}
+
 static void cmd_unfit(struct cluster *c, const struct words *w)
 {
 	struct node *n = cluster_node(c, number(w, 1, 0));
@@ -527,6 +544,7 @@ static const struct {
 	{ "remove", cmd_remove },
 	{ "read", cmd_read },
 	{ "transfer", cmd_transfer },
+	{ "forge", cmd_forge },
 	{ "unfit", cmd_unfit },
 	{ "fit", cmd_unfit },
 	{ "full", cmd_room },

@@ -268,6 +268,7 @@ def test_a_cluster_has_one_leader_and_the_same_indexes(nodes):
         assert m.value("holdfast_log_sync_seconds_count") >= 1
         assert m.value("holdfast_log_sync_entries_sum") >= 20
         assert m.value("holdfast_peer_sent_bytes_total") > 0
+        assert m.value("holdfast_peer_refused_messages_total") == 0
         assert m.value("holdfast_peer_received_bytes_total") > 0
         assert m.value("holdfast_log_bytes") > 0
         assert m.value("holdfast_requests_in_flight") == 0

@@ -33,6 +33,7 @@ struct scene {
 	size_t count;
 	struct raft_pos pos;
 	uint64_t number;
+	void (*falsify)(struct drive *d); /* changes the state before its last entry; may be NULL */
 };
 
 static void put_member(struct buf *b, uint64_t incarnation, const char *id, const char *peer)
@@ -74,6 +75,8 @@ static void make_pieces(struct scene *s, uint64_t term, bool members, unsigned l
 	}
 	if (level > 0)
 		drive_raise(&d, level);
+	if (s->falsify != NULL)
+		s->falsify(&d);
 	kv_changes_clear(d.changes);
 	assert_int_equal(
 	    kv_write_changes(d.kv, term, kv_meta(d.kv)->applied_index + 1, d.time_ms, d.changes), ERR_OK);
@@ -625,6 +628,70 @@ static void d10_write_that_may_be_in_the_image_is_not_tried_again(void **state)
 	}
 }
 
+static void assert_false_image_is_refused(void (*falsify)(struct drive *d), uint64_t term, size_t committed)
+{
+	struct scene s = { .a = alone_follower_of(LIST, 2), .number = 7, .falsify = falsify };
+
+	make_pieces(&s, term, true, 0);
+	s.a->log_waits = true; /* so the entries are committed, but not applied */
+	alone_append(s.a, 2, 2, (struct raft_pos){ 1, 1 }, committed);
+	send(&s, 0, s.count);
+	s.a->log_waits = false;
+	alone_pass(s.a, 0);
+	assert_int_equal(alone_restart(s.a), ERR_OK);
+	assert_said(&s, IMAGE_REFUSED, 0);
+	end(&s);
+}
+
+static void spoil_members(struct drive *d)
+{
+	assert_int_equal(kv_move(d->kv, 2, 1000, bytes_text("nobody"), 0), ERR_OK);
+}
+
+static void move_to(struct drive *d, uint64_t index, unsigned level)
+{
+	struct buf members = { 0 };
+
+	raft_config_begin(&members, level);
+	raft_config_put(&members, level, &(struct raft_member){ .incarnation = 2, .roles = RAFT_VOTER });
+	assert_int_equal(kv_move(d->kv, 2, index, buf_bytes(&members), 0), ERR_OK);
+	buf_free(&members);
+}
+
+static void use_up_indexes(struct drive *d)
+{
+	move_to(d, UINT64_MAX - 1, 0);
+}
+
+static void raise_members_alone(struct drive *d)
+{
+	move_to(d, 1000, 99);
+}
+
+static void false_image_with_unreadable_members(void **state)
+{
+	(void)state;
+	assert_false_image_is_refused(spoil_members, 2, 0);
+}
+
+static void false_image_at_the_last_index(void **state)
+{
+	(void)state;
+	assert_false_image_is_refused(use_up_indexes, 2, 0);
+}
+
+static void false_image_with_members_of_an_unknown_level(void **state)
+{
+	(void)state;
+	assert_false_image_is_refused(raise_members_alone, 2, 0);
+}
+
+static void false_image_against_committed_entries(void **state)
+{
+	(void)state;
+	assert_false_image_is_refused(NULL, 1, 2 * KEYS);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -646,6 +713,10 @@ int main(void)
 		cmocka_unit_test(s2_switch_that_was_not_taken_over_leaves_no_state_open),
 		cmocka_unit_test(node_that_stops_in_the_switch_closes_no_state_that_is_written),
 		cmocka_unit_test(d10_write_that_may_be_in_the_image_is_not_tried_again),
+		cmocka_unit_test(false_image_with_unreadable_members),
+		cmocka_unit_test(false_image_at_the_last_index),
+		cmocka_unit_test(false_image_with_members_of_an_unknown_level),
+		cmocka_unit_test(false_image_against_committed_entries),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -130,10 +130,8 @@ static void c8_entries_that_do_not_follow_each_other_are_not_taken(void **state)
 		m.append.prev_index = 3;
 		add_entry_to(&m.append.entries, wrong[i][0].term, wrong[i][0].index);
 		add_entry_to(&m.append.entries, wrong[i][1].term, wrong[i][1].index);
-		raft_receive(r, &m, at_ms(1000));
+		assert_non_null(raft_find_lie(r, &m));
 		raft_message_free(&m);
-		assert_int_equal(raft_view(r).last.index, 3);
-		assert_int_equal(drain(r, at_ms(1000)), 0);
 	}
 	raft_free(r);
 }

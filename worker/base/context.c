@@ -72,6 +72,12 @@ bool takes_part(const struct replica *r)
 	return r->raft != NULL && r->removed == NULL;
 }
 
+bool is_known_member(const struct replica *r, uint64_t incarnation)
+{
+	return raft_config_has(raft_config(r->raft), incarnation) ||
+	       raft_config_has(raft_config_committed(r->raft), incarnation);
+}
+
 bool leads(const struct replica *r)
 {
 	return r->raft != NULL && raft_view(r->raft).role == RAFT_LEADER;

@@ -3,6 +3,7 @@
 
 #include <stdatomic.h>
 
+#include "common/log_limit.h"
 #include "worker/base/options.h"
 #include "worker/datadir/identity.h"
 #include "worker/kv/kv.h"
@@ -43,6 +44,8 @@ struct replica {
 	struct instant led_since; /* when this node was last elected (replica/replica.c) */
 	bool hello_due; /* what this node says about itself has changed (members/hello.c) */
 	bool peers_due; /* the list of peers to dial may have changed (members/hello.c) */
+	const char *last_lie; /* why a message was last refused; NULL: none was (base/lies.c) */
+	struct log_limit lie_lines, doubt_lines; /* base/lies.c */
 
 	/* On disk. */
 	struct wal *wal; /* the log; used on the log lane, and closed after that lane has ended */
@@ -81,6 +84,7 @@ struct replica {
 	struct formation *formation;
 	struct visit *visit;
 	struct leaderless *leaderless;
+	struct removal *removal;
 	struct membership *membership;
 	struct level_watch *level_watch;
 	struct other_clusters *other_clusters;
@@ -111,6 +115,9 @@ bool send_frame(struct replica *r, uint64_t to);
 
 /* Does this node take part in raft? A removed node keeps its log, but stays silent. */
 bool takes_part(const struct replica *r);
+/* Is it a member of the newest or the committed configuration? Another node may be one that this node does not know
+ * yet. This node must have a cluster. */
+bool is_known_member(const struct replica *r, uint64_t incarnation);
 /* Is this node the leader? */
 bool leads(const struct replica *r);
 

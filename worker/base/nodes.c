@@ -121,6 +121,7 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 		n->reachable = true;
 	} else {
 		n->connected = true;
+		n->sends_for = hello->cluster;
 		set_node_text(&n->dialed_me, hello->dialed);
 	}
 }

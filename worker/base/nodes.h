@@ -17,6 +17,9 @@ struct node {
 	bool removed; /* it knows that it is no longer a member */
 	bool reachable; /* the connection that this node dialed is open */
 	bool connected; /* the connection that this node accepted is open */
+	/* The cluster in the hello of that connection, on which its frames arrive. `cluster` may come from an older hello
+	 * that was delayed on the other connection. */
+	uint64_t sends_for;
 	struct instant heard; /* its last frame while there was no leader (members/outage.c) */
 	uint64_t boot; /* from its last hello */
 	/* How much of the log it has acknowledged to this leader, and in which term (members/rollback.c). */

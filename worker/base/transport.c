@@ -5,6 +5,18 @@
 #define WIRE_PREFIX peer
 #include "common/wire_define.h"
 
+const char *peer_type_name(enum peer_type type)
+{
+	switch (type) {
+#define MSG(NAME, name, number, fields)                                                                      \
+	case PEER_##NAME:                                                                                    \
+		return #NAME;
+#include "worker/base/transport.def"
+#undef MSG
+	}
+	return NULL;
+}
+
 void transport_set_hello(struct transport *t, const struct peer_hello *hello)
 {
 	t->ops->set_hello(t, hello);

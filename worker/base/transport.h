@@ -21,6 +21,9 @@ enum peer_type {
 #undef MSG
 };
 
+/* "GONE" etc., for logs; static memory. NULL if this version does not know the type. */
+const char *peer_type_name(enum peer_type type);
+
 /* The receiver's answer about an image. */
 enum image_state {
 	IMAGE_UNDER_WAY = 0,
@@ -40,6 +43,8 @@ enum image_state {
 /* Nodes accept longer frames than they send. The log of a single node of an earlier version may contain operations of
  * up to 16 MiB, which a node that is added later must receive. */
 #define PEER_FRAME_BYTES_TAKEN (17 * 1024 * 1024)
+/* Of a node's id, of each of its addresses, and of its build. Options and HTTP requests allow less. */
+#define PEER_TEXT_BYTES_MAX 512
 
 /*
  * Frames of one class keep their order; those of different classes may overtake each other. So urgent frames never

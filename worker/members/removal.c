@@ -5,10 +5,33 @@
 
 #include "common/log.h"
 #include "common/member.h"
+#include "worker/base/lies.h"
 #include "worker/base/nodes.h"
 #include "worker/base/work.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/request.h"
+
+/* In election timeouts after a doubtful GONE. A leader that has lost its majority has stepped down after the first
+ * time. An election that was under way is over after the second. */
+#define STILL_LEADS_ELECTIONS 3
+#define DOUBT_ELECTIONS 5
+
+/* A GONE that this node does not believe yet. */
+struct removal {
+	uint64_t from; /* 0: there is none */
+	uint64_t revision;
+	struct instant since;
+};
+
+void removal_init(struct replica *r)
+{
+	r->removal = xcalloc(1, sizeof(*r->removal));
+}
+
+void removal_fini(struct replica *r)
+{
+	free(r->removal);
+}
 
 /* ---- on the members ---- */
 
@@ -122,8 +145,45 @@ void removal_leave(struct replica *r, uint64_t index)
 void on_gone(struct replica *r, uint64_t from, const struct peer_gone *m)
 {
 	const struct node *a = node_find(r, from);
+	uint64_t leader;
 
 	if (r->raft == NULL || a == NULL || a->cluster != r->identity.cluster)
 		return;
-	removal_leave(r, m->revision);
+	leader = raft_view(r->raft).leader;
+	if (is_known_member(r, from) && (leader == 0 || leader == from))
+		removal_leave(r, m->revision);
+	else if (r->removal->from == 0)
+		*r->removal = (struct removal){ from, m->revision, r->now };
+}
+
+static struct instant after_gone(const struct replica *r, int elections)
+{
+	return instant_add(r->removal->since, span_times(r->o.election, elections));
+}
+
+/* No leader sends to a node after its removal is committed, but a message may still have been on its way. */
+static bool is_still_counted_on(const struct replica *r)
+{
+	if (leads(r))
+		return instant_passed(after_gone(r, STILL_LEADS_ELECTIONS), r->now);
+	return instant_passed(after_gone(r, 1), raft_view(r->raft).heard);
+}
+
+void removal_turn(struct replica *r)
+{
+	struct removal *doubt = r->removal;
+
+	if (doubt->from == 0)
+		return;
+	if (is_still_counted_on(r)) {
+		lies_doubt(r, doubt->from, "GONE", "the leader still treats this node as a member");
+		doubt->from = 0;
+	} else if (instant_passed(removal_deadline(r), r->now)) {
+		removal_leave(r, doubt->revision);
+	}
+}
+
+struct instant removal_deadline(const struct replica *r)
+{
+	return r->removal->from == 0 ? INSTANT_NEVER : after_gone(r, DOUBT_ELECTIONS);
 }

@@ -8,6 +8,8 @@
  * members tell such a node. It saves that durably, and stays silent in raft from then on. It goes on serving clients
  * by passing their requests to the members that it knows.
  */
+void removal_init(struct replica *r);
+void removal_fini(struct replica *r);
 
 /* Has a committed configuration removed this incarnation? */
 bool removal_is_gone(const struct replica *r, uint64_t incarnation);
@@ -21,6 +23,10 @@ void removal_tick(struct replica *r);
 void removal_note(struct replica *r, uint64_t index);
 /* This node was removed. It never takes part in raft again, and saves that durably. */
 void removal_leave(struct replica *r, uint64_t index);
+/* Believes a member at once, unless another node leads. Any other sender is believed only if no leader is heard in
+ * the next few election timeouts, which removal_turn() watches (docs/decisions/0027). */
 void on_gone(struct replica *r, uint64_t from, const struct peer_gone *m);
+void removal_turn(struct replica *r);
+struct instant removal_deadline(const struct replica *r);
 
 #endif

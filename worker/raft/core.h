@@ -93,6 +93,8 @@ struct raft {
 	enum quorum_vote votes[RAFT_MEMBERS_MAX]; /* parallel to the configuration's members */
 	struct instant stood; /* when the votes of this candidacy were requested */
 	uint64_t vote_ticket; /* a candidate's own vote counts when this ticket is durable (D2) */
+	uint64_t term_limit; /* no message raises the term beyond this */
+	struct instant term_limit_until;
 
 	/* Leading. */
 	struct progress *peers; /* all members except this node */

@@ -11,6 +11,9 @@ struct raft_pos {
 	uint64_t term, index;
 };
 
+/* No term, index or start counter gets this far by counting. The room above it keeps sums from overflowing. */
+#define RAFT_COUNTER_MAX (UINT64_MAX / 2)
+
 /* Used on disk and between nodes, so numbers are never reused. A node that meets an unknown type stops; skipping the
  * entry would make its state differ from the others. */
 enum entry_type {

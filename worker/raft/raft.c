@@ -114,6 +114,21 @@ struct instant raft_deadline(const struct raft *r)
 	return r->election_at;
 }
 
+/* Takes the message's term, or a step towards it; then the message counts as lost, and the result is false. So a liar
+ * can't use up the terms. Refusing a distant term would shut out for good a node that a liar has pushed ahead. */
+static bool approach_term(struct raft *r, const struct raft_message *m, uint64_t leader, struct instant now)
+{
+	if (instant_passed(r->term_limit_until, now)) {
+		r->term_limit = r->hard.term + RAFT_TERM_STEP;
+		r->term_limit_until = instant_add(now, r->o.election);
+	}
+	if (m->term <= r->term_limit)
+		become_follower(r, m->term, leader, now);
+	else if (r->term_limit > r->hard.term)
+		become_follower(r, r->term_limit, 0, now);
+	return r->hard.term == m->term;
+}
+
 /* Handles a message with a higher term than this node's (§3.3). False if the message is to be ignored. */
 static bool take_term(struct raft *r, const struct raft_message *m, struct instant now)
 {
@@ -121,26 +136,21 @@ static bool take_term(struct raft *r, const struct raft_message *m, struct insta
 	case RAFT_PREVOTE:
 		return true;
 	case RAFT_PREVOTE_ANSWER: /* a grant repeats the requested term; only a refusal carries a real one (E3) */
-		if (!m->prevote_answer.granted)
-			become_follower(r, m->term, 0, now);
-		return true;
+		return m->prevote_answer.granted || approach_term(r, m, 0, now);
 	case RAFT_VOTE: /* a node that hears a leader ignores candidates (§4.2.3), unless the leader itself wants the election */
 		if (leader_is_heard(r, now) && !m->vote.transfer)
 			return false;
-		become_follower(r, m->term, 0, now);
-		return true;
+		return approach_term(r, m, 0, now);
 	case RAFT_APPEND:
 	case RAFT_HEARTBEAT:
-		become_follower(r, m->term, m->from, now);
-		return true;
+		return approach_term(r, m, m->from, now);
 	case RAFT_VOTE_ANSWER:
 	case RAFT_APPEND_ANSWER:
 	case RAFT_HEARTBEAT_ANSWER:
 	case RAFT_READ:
 	case RAFT_READ_ANSWER:
 	case RAFT_TIMEOUT_NOW:
-		become_follower(r, m->term, 0, now);
-		return true;
+		return approach_term(r, m, 0, now);
 	}
 	return false;
 }

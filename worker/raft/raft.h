@@ -34,6 +34,11 @@
  */
 struct raft;
 
+/* Messages raise a node's term by at most this much in one election timeout (docs/decisions/0027). */
+#define RAFT_TERM_STEP (UINT64_C(1) << 24)
+/* While this many reads wait for a leader's confirmation, it ignores those of other nodes, as if they had been lost. */
+#define RAFT_READS_MAX 65536
+
 struct raft_options {
 	uint64_t self; /* this node's incarnation */
 	uint64_t start; /* its start counter */
@@ -80,7 +85,13 @@ void raft_free(struct raft *r);
 void raft_tick(struct raft *r, struct instant now);
 struct instant raft_deadline(const struct raft *r);
 
-/* Handles a message from m->from; borrowed. Messages for other nodes and from unknown ones are harmless. */
+/* Why no correct node can have sent this message, in static memory; NULL if one may have. */
+const char *raft_find_lie(const struct raft *r, const struct raft_message *m);
+/* The same for any message that only the leader of `term` sends. */
+const char *raft_find_leader_lie(const struct raft *r, uint64_t from, uint64_t term);
+
+/* Handles a message from m->from; borrowed. It must have passed raft_find_lie(), and its configurations must be
+ * readable. Messages for other nodes are ignored. */
 void raft_receive(struct raft *r, const struct raft_message *m, struct instant now);
 
 /* Appends an entry with this data to the leader's log; takes a reference. The position doesn't tell the outcome yet:
@@ -165,6 +176,9 @@ struct raft_image {
 	/* In which its sender led, so everything in it was committed by then; at least pos.term (asserted). */
 	uint64_t term;
 };
+
+/* As raft_find_lie(). An image must pass this before raft_install(). */
+const char *raft_find_image_lie(const struct raft *r, const struct raft_image *image);
 
 /*
  * Replaces the state by an image that is complete and durable, but not in use yet. Returns false and does nothing if

@@ -51,7 +51,7 @@ enum err raft_read(struct raft *r, uint64_t number)
 
 void on_read(struct raft *r, const struct raft_message *m)
 {
-	if (r->role == RAFT_LEADER && m->term == r->hard.term)
+	if (r->role == RAFT_LEADER && m->term == r->hard.term && r->read_count < RAFT_READS_MAX)
 		take_read(r, m->from, m->read.start, m->read.number);
 }
 

@@ -222,20 +222,6 @@ static size_t find_new(const struct raft *r, const struct entries *list)
 	return i;
 }
 
-static bool entries_are_sound(const struct raft_append *a, uint64_t term)
-{
-	struct raft_pos at = { a->prev_term, a->prev_index };
-
-	for (size_t i = 0; i < a->entries.count; i++) {
-		struct raft_pos next = a->entries.data[i].pos;
-
-		if (next.index != at.index + 1 || next.term < at.term || next.term > term)
-			return false;
-		at = next;
-	}
-	return true;
-}
-
 static void answer_append(struct raft *r, uint64_t to, uint64_t index)
 {
 	promise(r, RAFT_APPEND_ANSWER, to)->append_answer =
@@ -257,9 +243,6 @@ void on_append(struct raft *r, const struct raft_message *m, struct instant now)
 	size_t i, count;
 
 	accept_leader(r, m, now);
-	/* No correct leader sends this. */
-	if (!entries_are_sound(a, m->term))
-		return;
 	/* A delayed append: everything in it is committed, so it equals the leader's log. */
 	if (verified < r->log.commit) {
 		answer_append(r, m->from, r->log.commit);
@@ -287,9 +270,6 @@ void on_append(struct raft *r, const struct raft_message *m, struct instant now)
 
 static void on_append_accepted(struct raft *r, struct progress *p, uint64_t index)
 {
-	/* No correct follower acknowledges more than this leader has. */
-	if (index > r->log.last.index)
-		return;
 	if (index > p->match) {
 		p->match = index;
 		count_commit(r);
@@ -353,8 +333,7 @@ void on_heartbeat_answer(struct raft *r, const struct raft_message *m, struct in
 {
 	struct progress *p = progress_of(r, m->from);
 
-	if (r->role != RAFT_LEADER || p == NULL || m->term != r->hard.term ||
-	    m->heartbeat_answer.round > r->round)
+	if (r->role != RAFT_LEADER || p == NULL || m->term != r->hard.term)
 		return;
 	p->heard = now;
 	note_space(r, p, m->heartbeat_answer.space, now);

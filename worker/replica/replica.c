@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "worker/base/entry_times.h"
 #include "worker/base/feature_level.h"
+#include "worker/base/lies.h"
 #include "worker/base/nodes.h"
 #include "worker/base/answer_streams.h"
 #include "worker/base/work.h"
@@ -106,6 +107,7 @@ static const struct part {
 	{ formation_init, formation_fini },
 	{ visit_init, visit_fini },
 	{ addresses_init, addresses_fini },
+	{ removal_init, removal_fini },
 	{ membership_init, membership_fini },
 	{ level_raise_init, level_raise_fini },
 	{ other_clusters_init, other_clusters_fini },
@@ -274,22 +276,31 @@ void replica_hint(struct replica *r, const struct bytes *peers, size_t count, st
 	addresses_take_hints(r, peers, count);
 }
 
+/* `what` is NULL for an unknown type, which a correct node of a later version may send. */
+static void drop_unreadable(struct replica *r, uint64_t from, const char *what)
+{
+	if (what == NULL)
+		lies_doubt(r, from, "unknown", "this version does not know its type");
+	else
+		lies_refuse(r, from, what, "it is malformed");
+}
+
 static void on_raft(struct replica *r, uint64_t from, struct bytes rest)
 {
 	struct raft_message m;
+	bool readable = raft_message_get(rest, &m);
+	const char *what = raft_type_name(m.type), *lie;
 
-	/* An append with entries that this version doesn't know is dropped: this node could not apply them. */
-	if (raft_message_get(rest, &m) && m.from == from) {
+	if (!readable) {
+		drop_unreadable(r, from, what[0] == '?' ? NULL : what);
+	} else if ((lie = lies_in_raft(r, from, &m)) != NULL) {
+		lies_refuse(r, from, what, lie);
+	} else if (removal_is_gone(r, from)) {
 		/* A removed node may not know it yet. It is told instead of answered. */
-		if (removal_is_gone(r, from))
-			removal_tell(r, from);
-		else if (r->raft != NULL && r->removed == NULL &&
-			 (m.type != RAFT_APPEND || level_knows(r, &m.append.entries))) {
-			rollback_note(r, &m);
-			raft_receive(r->raft, &m, r->now);
-		}
-	} else {
-		log_warnx("a raft message is malformed from=%016" PRIx64 " size=%zu", from, rest.size);
+		removal_tell(r, from);
+	} else if (takes_part(r) && (m.type != RAFT_APPEND || level_knows(r, &m.append.entries))) {
+		rollback_note(r, &m);
+		raft_receive(r->raft, &m, r->now);
 	}
 	raft_message_free(&m);
 }
@@ -297,11 +308,16 @@ static void on_raft(struct replica *r, uint64_t from, struct bytes rest)
 void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes frame, struct instant now)
 {
 	struct reader reader = reader_of(frame);
-	uint8_t type = wire_get_u8(&reader);
+	enum peer_type type = (enum peer_type)wire_get_u8(&reader);
+	const char *lie = lies_in_frame(r, incarnation, frame);
 
 	r->now = now;
+	if (lie != NULL) {
+		lies_refuse(r, incarnation, peer_type_name(type), lie);
+		return;
+	}
 	outage_heard(r, incarnation);
-	switch ((enum peer_type)type) {
+	switch (type) {
 	case PEER_RAFT:
 		on_raft(r, incarnation, bytes_of(reader.at, reader.left));
 		return;
@@ -338,7 +354,7 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 	case PEER_PIECE:
 		break;
 	}
-	log_warnx("a frame is malformed from=%016" PRIx64 " type=%u size=%zu", incarnation, type, frame.size);
+	drop_unreadable(r, incarnation, peer_type_name(type));
 }
 
 void replica_tick(struct replica *r, struct instant now)
@@ -366,7 +382,7 @@ struct instant replica_deadline(const struct replica *r)
 		at = instant_least(at, deadlines[i](r));
 	if (!takes_part(r))
 		return at;
-	at = instant_least(at, raft_deadline(r->raft));
+	at = instant_least(at, instant_least(raft_deadline(r->raft), removal_deadline(r)));
 	return instant_least(at, instant_least(agreement_deadline(r), image_send_deadline(r)));
 }
 
@@ -457,6 +473,7 @@ void replica_flush(struct replica *r, struct instant now)
 	 * the one that makes another node lead. */
 	if (takes_part(r)) {
 		membership_turn(r);
+		removal_turn(r);
 		agreement_turn(r);
 		run_raft(r);
 		image_send_turn(r);
@@ -482,6 +499,7 @@ struct replica_view replica_view(const struct replica *r)
 		.removed = r->removed != NULL,
 		.leaderless = addresses_are_lost(r),
 		.quarantined = r->quarantined != NULL,
+		.last_lie = r->last_lie,
 		.requests = r->pendings->count + answer_count(r) + health_count(r) + answer_streams_count(r),
 	};
 	struct raft_view v;

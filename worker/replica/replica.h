@@ -87,6 +87,7 @@ struct replica_view {
 	bool leaderless; /* it is a member, but has known no leader for some time */
 	bool quarantined; /* its own state is not trusted and not used for answers */
 	size_t requests; /* unanswered ones, including those of other nodes */
+	const char *last_lie; /* why another node's message was last refused; static; NULL: none was */
 };
 struct replica_view replica_view(const struct replica *r);
 struct raft;

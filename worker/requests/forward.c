@@ -52,6 +52,7 @@ void forward_whole(struct replica *r, struct pending *p, uint64_t whom, enum rea
 	}
 	wire_put_u8(&r->frame, PEER_ASK);
 	peer_ask_put(&r->frame, &m);
+	p->passed_to = whom;
 	p->asked = r->now;
 	pending_move(r->pendings, p, send_frame(r, whom) ? stage : STAGE_ROUTE);
 }

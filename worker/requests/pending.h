@@ -43,6 +43,7 @@ struct pending {
 	uint64_t id; /* chosen by the client */
 	uint64_t remote; /* the node that passed it on; 0: a client of this node */
 	uint64_t remote_start;
+	uint64_t passed_to; /* STAGE_ASKED, STAGE_PASSED: the node that is to answer */
 	enum request_kind kind;
 	enum read_level level;
 	enum stage stage;

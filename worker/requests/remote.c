@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "common/log.h"
 #include "worker/base/feature_level.h"
+#include "worker/base/lies.h"
 #include "worker/base/nodes.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/forward.h"
@@ -15,6 +15,8 @@
 #include "worker/requests/transfer.h"
 
 #define CLIENT_REMOTE UINT32_MAX
+/* How far the answers that are queued for one node may exceed the limit for results, which only holds back reads. */
+#define UNSENT_SLACK (128 * 1024 * 1024)
 
 /* The last write that a node has forwarded to this leader, and the term in which it did. */
 struct forwarder {
@@ -95,11 +97,7 @@ void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m)
 	struct blob *data;
 	enum err e;
 
-	if (!kv_command_get(&reader, &c) || c.origin_incarnation != from || c.origin_number != m->number) {
-		log_warnx("dropped a malformed forwarded write from=%016llx", (unsigned long long)from);
-		return;
-	}
-	if (r->raft == NULL)
+	if (r->raft == NULL || !kv_command_get(&reader, &c))
 		return;
 	/* Nodes of earlier versions accept larger operations. */
 	if (c.txn.size > KV_TXN_BYTES_MAX) {
@@ -228,6 +226,11 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 	 * answer would be a guess. */
 	if (a == NULL || !is_passed_on(m) || is_old_ask(a, m))
 		return;
+	/* Answers are queued without a limit, so a node that does not read them gets no more. */
+	if (transport_unsent(r->env.transport, from) > r->o.result_bytes + UNSENT_SLACK) {
+		lies_doubt(r, from, "ASK", "the sender does not read its answers");
+		return;
+	}
 	if (m->relayed != 0 && relay_is_outside(r)) {
 		refuse_relayed(r, from, m, a->start);
 		return;
@@ -251,13 +254,14 @@ void on_tell(struct replica *r, uint64_t from, const struct peer_tell *m)
 {
 	struct pending *p = pending_find(r->pendings, m->number);
 
-	(void)from;
 	reads_note_told(r);
 	/* The answer may be for an earlier run or attempt, or may have come too late. */
 	if (m->start != r->identity.start || p == NULL ||
 	    (p->stage != STAGE_ASKED && p->stage != STAGE_PASSED))
 		return;
-	if (m->error == ERR_OK) {
+	if (from != p->passed_to) {
+		lies_refuse(r, from, "TELL", "another node was asked");
+	} else if (m->error == ERR_OK) {
 		answer_result(r, p, m->result, m->revision);
 	} else if (is_asked_elsewhere(p, m)) {
 		pending_move(r->pendings, p, STAGE_ROUTE);

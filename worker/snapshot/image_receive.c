@@ -6,6 +6,7 @@
 
 #include "common/log.h"
 #include "worker/base/feature_level.h"
+#include "worker/base/lies.h"
 #include "worker/base/work.h"
 #include "worker/kv/image.h"
 #include "worker/storage/compaction.h"
@@ -13,6 +14,8 @@
 
 /* How much is written between two syncs. A single sync at the end would take as long as the whole transfer. */
 #define SYNC_BYTES (64 * 1024 * 1024)
+/* While this much waits for the image lane, pieces count as lost. A correct sender's window is much smaller. */
+#define WAITING_BYTES_MAX (32 * 1024 * 1024)
 
 /* A state that is being built from an image. Used by the image lane until it is complete. */
 struct incoming {
@@ -39,6 +42,7 @@ struct image_receiver {
 	uint64_t from, number; /* identify the image */
 	uint64_t next, written; /* the next piece to take; pieces before `written` are on disk */
 	struct incoming *in;
+	size_t waiting_bytes; /* of all work on the lane, also that of abandoned images */
 	uint64_t done_from, done_number, done_index; /* the last image that was completed */
 };
 
@@ -147,9 +151,11 @@ static void free_incoming(struct replica *r, struct incoming *in)
 
 static void free_receive(struct replica *r, struct work *work)
 {
-	(void)r;
-	buf_free(&((struct receive_work *)work)->frames);
-	free(work);
+	struct receive_work *w = (struct receive_work *)work;
+
+	r->image_receiver->waiting_bytes -= sizeof(*w) + w->frames.size;
+	buf_free(&w->frames);
+	free(w);
 }
 
 static void free_drop(struct replica *r, struct work *work)
@@ -188,6 +194,7 @@ static void submit_receive(
 
 	w->in = in;
 	buf_append(&w->frames, frames);
+	r->image_receiver->waiting_bytes += sizeof(*w) + frames.size;
 	work_submit(r->image_lane, kind, &w->work);
 }
 
@@ -297,6 +304,10 @@ void on_image(struct replica *r, uint64_t from, const struct peer_image *m)
 	v = raft_view(r->raft);
 	if (v.leader != from || v.term != m->term)
 		return;
+	if (g->waiting_bytes > WAITING_BYTES_MAX) {
+		lies_doubt(r, from, "IMAGE", "too many pieces wait for the disk");
+		return;
+	}
 	if ((from != g->from || m->number != g->number) && !take_up_image(r, from, m))
 		return;
 	/* Not the expected piece: the acknowledgement tells the sender where to continue. */
@@ -329,10 +340,12 @@ static void install_image(struct replica *r)
 {
 	struct image_receiver *g = r->image_receiver;
 	struct incoming *in = g->in;
+	const char *lie = lies_in_image(r, &in->image);
 
-	/* No correct leader has entries of a later term than its own. */
-	if (in->image.pos.term > in->image.term) {
-		give_up_image(r, ERR_DAMAGED);
+	if (lie != NULL) {
+		lies_refuse(r, g->from, "IMAGE", lie);
+		refuse_image(r, g->from, g->number);
+		abandon_image(r);
 	} else if (raft_install(r->raft, &in->image, r->now)) {
 		g->phase = RECEIVING_INSTALLS;
 	} else {
