@@ -114,11 +114,41 @@ static void golden_bytes(void **state)
 	buf_free(&b);
 }
 
+static void texts_and_counters_have_limits(void **state)
+{
+	const struct peer_hello mine = { .incarnation = MINE };
+	const struct peer_hello good = { .incarnation = 222, .start = 1, .id = bytes_text("n2") };
+	const struct hello_known unknown = { .start = 0 };
+	struct peer_hello h;
+	struct bytes *texts[] = { &h.id, &h.peer, &h.http, &h.build, &h.dialed };
+	uint64_t *counters[] = { &h.start, &h.last_term, &h.last_index, &h.opened_term, &h.opened_index,
+		&h.forgot_term, &h.forgot_index };
+	char text[PEER_TEXT_BYTES_MAX + 1];
+
+	(void)state;
+	memset(text, 'x', sizeof(text));
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+		h = good;
+		*texts[i] = bytes_of(text, PEER_TEXT_BYTES_MAX);
+		assert_int_equal(hello_check(&mine, &h, unknown), HELLO_WELCOME);
+		texts[i]->size++;
+		assert_int_equal(hello_check(&mine, &h, unknown), HELLO_MALFORMED);
+		*texts[i] = bytes_of("n2\0x", 4);
+		assert_int_equal(hello_check(&mine, &h, unknown), HELLO_MALFORMED);
+	}
+	for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++) {
+		h = good;
+		*counters[i] = UINT64_MAX - 1;
+		assert_int_equal(hello_check(&mine, &h, unknown), HELLO_MALFORMED);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(d13_m12_who_is_welcome),
 		cmocka_unit_test(golden_bytes),
+		cmocka_unit_test(texts_and_counters_have_limits),
 	};
 
 	return cmocka_run_group_tests_name("hello", tests, NULL, NULL);

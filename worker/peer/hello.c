@@ -1,7 +1,23 @@
 #include "worker/peer/hello.h"
 
+#include <string.h>
+
+#include "worker/raft/message.h"
+
 static bool malformed(const struct peer_hello *h)
 {
+	const struct bytes texts[] = { h->id, h->peer, h->http, h->build, h->dialed };
+	const uint64_t counters[] = { h->start, h->last_term, h->last_index, h->opened_term, h->opened_index,
+		h->forgot_term, h->forgot_index };
+
+	/* Texts are kept as strings, so one with a NUL would later pass for a shorter one. */
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+		if (texts[i].size > PEER_TEXT_BYTES_MAX ||
+		    (texts[i].size > 0 && memchr(texts[i].data, '\0', texts[i].size) != NULL))
+			return true;
+	for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
+		if (counters[i] > RAFT_COUNTER_MAX)
+			return true;
 	return h->incarnation == 0 || h->id.size == 0 || h->version_least > h->version_most;
 }
 
