@@ -1,4 +1,5 @@
 #include <assert.h>
+#include <sysexits.h>
 
 #include "tests/common/replica_alone.h"
 #include "tests/fuzz/common/fuzz.h"
@@ -9,14 +10,13 @@
  * frames as they come, raft messages, requests, kills. The core checks its invariants at every step; each request is
  * answered once, within its time. A kill finds on the disk what it may find.
  *
- * The others may say anything but what breaks the promises of their own log: a node that hears two leaders of one term, or
- * that something committed was never so, ends by design, so such messages are not delivered (is_a_lie).
+ * The others may say anything. The node may end for two reasons only, both by design (docs/decisions/0027): it meets
+ * something of a later version, or a hello says that its disk was set back.
  */
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define OPS_MOST 60
 #define KILLS_MOST 2
 #define REQUEST_MS 5000
-#define TERM_JUMP_MOST 100
 
 enum op {
 	OP_FRAME,
@@ -40,8 +40,8 @@ struct play {
 	uint64_t forgotten; /* and those up to here by a process that was killed */
 	uint64_t cancelled[OPS_MOST];
 	size_t cancelled_count;
-	uint64_t claimed_term, claimed_by; /* the highest term in which another said that it leads */
 	unsigned kills;
+	bool set_back; /* a hello has ended the node */
 };
 
 static uint64_t someone(struct play *p)
@@ -49,75 +49,13 @@ static uint64_t someone(struct play *p)
 	return 2 + fuzz_byte(&p->input) % 2;
 }
 
-/* --- what no node says --- */
-
-static bool contradicts(const struct raft *r, struct raft_pos pos)
-{
-	return pos.index <= raft_view(r).commit && raft_term_at(r, pos.index) != 0 &&
-	       raft_term_at(r, pos.index) != pos.term;
-}
-
-static bool is_no_entry(const struct raft *r, const struct entry *e)
-{
-	struct raft_config c;
-	bool known;
-
-	if (contradicts(r, e->pos) || e->type < ENTRY_NOOP || e->type > ENTRY_WRITE)
-		return true;
-	if (e->type != ENTRY_CONFIG)
-		return false;
-	if (!raft_config_get(&c, e->pos.index, e->data))
-		return true;
-	known = c.level <= FEATURE_LEVEL_MOST; /* else the node stops, as it should */
-	raft_config_free(&c);
-	return !known;
-}
-
-static bool is_false_append(const struct raft *r, const struct raft_append *a)
-{
-	struct raft_pos prev = { a->prev_term, a->prev_index };
-
-	if (contradicts(r, prev))
-		return true;
-	for (size_t i = 0; i < a->entries.count; i++)
-		if (is_no_entry(r, &a->entries.data[i]))
-			return true;
-	return false;
-}
-
-static bool is_a_lie(struct play *p, const struct raft_message *m)
-{
-	const struct raft *r = replica_raft(p->alone->replica);
-	struct raft_view v;
-
-	if (r == NULL)
-		return m->term > TERM_JUMP_MOST;
-	v = raft_view(r);
-	if (m->term > v.term + TERM_JUMP_MOST)
-		return true;
-	if (m->type != RAFT_APPEND && m->type != RAFT_HEARTBEAT)
-		return false;
-	if (m->term == v.term && v.role == RAFT_LEADER)
-		return true;
-	if (m->term < p->claimed_term || (m->term == p->claimed_term && m->from != p->claimed_by))
-		return true;
-	if (m->type == RAFT_APPEND && is_false_append(r, &m->append))
-		return true;
-	p->claimed_term = m->term;
-	p->claimed_by = m->from;
-	return false;
-}
-
-/* --- what happens --- */
-
 static void take_raft(struct play *p, struct bytes from)
 {
 	struct raft_message m;
 
 	if (raft_message_get(from, &m)) {
 		m.from = someone(p);
-		if (!is_a_lie(p, &m))
-			alone_raft(p->alone, &m);
+		alone_raft(p->alone, &m);
 	}
 	raft_message_free(&m);
 }
@@ -126,6 +64,7 @@ static void take_frame(struct play *p, struct bytes frame)
 {
 	struct alone *a = p->alone;
 
+	/* The input can't know this node's incarnation, which a raft message must name. */
 	if (frame.size > 0 && frame.data[0] == PEER_RAFT) {
 		take_raft(p, bytes_of(frame.data + 1, frame.size - 1));
 		return;
@@ -162,8 +101,12 @@ static void greet(struct play *p)
 
 	if (!peer_hello_get(&r, &hello) || hello.incarnation == 0 || hello.incarnation == a->self)
 		return;
+	/* The input can't know the cluster, and hellos of other clusters never get here. */
+	if (hello.cluster != 0 && replica_raft(a->replica) != NULL)
+		hello.cluster = replica_view(a->replica).cluster;
 	address = hello.peer;
 	replica_on_hello(a->replica, &hello, (fuzz_byte(&p->input) & 1) != 0 ? &address : NULL, a->now);
+	p->set_back = a->died && hello.forgot_term != 0;
 	alone_pass(a, 0);
 }
 
@@ -279,9 +222,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if ((fuzz_byte(&p.input) & 1) == 0)
 		alone_form(p.alone);
 	alone_clear(p.alone);
-	for (int i = 0; i < OPS_MOST && p.input.size > 0; i++)
+	p.alone->may_die = true;
+	for (int i = 0; i < OPS_MOST && p.input.size > 0 && !p.alone->died; i++)
 		happen(&p);
-	check_answers(&p);
+	if (p.alone->died) {
+		assert(p.alone->status == EX_CONFIG || p.set_back);
+	} else {
+		p.alone->may_die = false;
+		check_answers(&p);
+		alone_kill(p.alone); /* nothing that it has saved keeps it from starting */
+	}
 	alone_free(p.alone);
 	return 0;
 }

@@ -464,9 +464,13 @@ static bool relays(struct replica_view v)
 void laws_on_turn(struct universe *u, struct node *n)
 {
 	const struct raft *r = replica_raft(n->replica);
+	struct replica_view shown = replica_view(n->replica);
 	struct raft_view v;
 
-	if (relays(replica_view(n->replica)))
+	/* A sabotage makes liars of honest nodes, and is there to try the other laws. */
+	if (shown.last_lie != NULL && u->sabotage == SABOTAGE_NONE)
+		universe_fail(u, "n%d has refused an honest message: %s", n->number + 1, shown.last_lie);
+	if (relays(shown))
 		n->relayed = u->now;
 	if (r == NULL)
 		return;

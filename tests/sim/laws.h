@@ -19,6 +19,7 @@
  *	states are equal at equal indexes, and only grow in one life	(tables)
  *	the feature level rises at one index, never falls, and is one that
  *	all members have announced and the node knows	(tables, views)
+ *	no message is taken for a lie, because all nodes are honest	(views)
  */
 struct universe;
 struct node;
