@@ -431,7 +431,8 @@ static void node_without_a_leader_believes_a_stranger_in_the_end(void **state)
 	end(a, 0);
 }
 
-static void stranger_does_not_declare_a_working_disk_set_back(void **state)
+/* The sender may be a leader that was added after the copy was made, so this is never doubted. */
+static void unknown_node_is_believed_about_a_disk_that_was_set_back(void **state)
 {
 	struct alone *a = follower();
 	struct peer_hello h = { .cluster = cluster_of(a),
@@ -443,9 +444,6 @@ static void stranger_does_not_declare_a_working_disk_set_back(void **state)
 
 	(void)state;
 	a->may_die = true;
-	replica_on_hello(a->replica, &h, &h.peer, a->now);
-	assert_int_equal(a->status, 0);
-	pass(a, 1500, 0);
 	replica_on_hello(a->replica, &h, &h.peer, a->now);
 	assert_true(a->died);
 	alone_free(a);
@@ -569,7 +567,7 @@ int main(void)
 		cmocka_unit_test(follower_is_removed_only_by_its_leader),
 		cmocka_unit_test(leader_with_a_majority_is_not_removed),
 		cmocka_unit_test(node_without_a_leader_believes_a_stranger_in_the_end),
-		cmocka_unit_test(stranger_does_not_declare_a_working_disk_set_back),
+		cmocka_unit_test(unknown_node_is_believed_about_a_disk_that_was_set_back),
 		cmocka_unit_test(huge_founding_is_not_saved),
 		cmocka_unit_test(nobody_speaks_for_another_cluster),
 		cmocka_unit_test(waiting_reads_are_bounded),

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "common/log.h"
-#include "worker/base/lies.h"
 #include "worker/base/nodes.h"
 
 /* ---- on the leader ---- */
@@ -46,12 +45,6 @@ bool rollback_has_forgotten(struct replica *r, const struct peer_hello *hello, s
 
 /* ---- on the member ---- */
 
-/* A single voter always has a leader, also if it is a copy from before the others were added. */
-static bool works_with_others(const struct replica *r)
-{
-	return raft_view(r->raft).leader != 0 && raft_config(r->raft)->quorum.incoming.count > 1;
-}
-
 void rollback_hear(struct replica *r, const struct peer_hello *hello)
 {
 	struct raft_pos accepted = { hello->forgot_term, hello->forgot_index };
@@ -59,12 +52,6 @@ void rollback_hear(struct replica *r, const struct peer_hello *hello)
 	if (r->failed || hello->cluster != r->identity.cluster || hello->forgot_boot == r->identity.boot ||
 	    raft_pos_compare(r->opened_at, accepted) >= 0)
 		return;
-	/* A real leader that this node does not know says it again with each connection. */
-	if (!is_known_member(r, hello->incarnation) && works_with_others(r)) {
-		lies_doubt(r, hello->incarnation, "HELLO",
-		    "it says that this node's disk was set back, but the sender is no known member");
-		return;
-	}
 	log_errorx("this data directory was set back to an earlier copy: its log lacks entries that this "
 		   "node has acknowledged to %.*s; unless this node repairs itself, start it with --join on "
 		   "an empty data directory acknowledged=%" PRIu64 " in_term=%" PRIu64 " last=%" PRIu64

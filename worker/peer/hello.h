@@ -9,7 +9,7 @@
  */
 enum hello_verdict {
 	HELLO_WELCOME,
-	HELLO_MALFORMED, /* it has no incarnation, no id, or an invalid range of versions */
+	HELLO_MALFORMED, /* it has no incarnation, no id, or a field beyond its limits */
 	HELLO_VERSION, /* the nodes have no protocol version in common */
 	HELLO_FOREIGN, /* the nodes belong to different clusters */
 	HELLO_SELF, /* this process has dialed its own address */
