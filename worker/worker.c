@@ -16,6 +16,7 @@
 
 #define FIRST_INHERITED 3 /* SD_LISTEN_FDS_START */
 #define SOCKETS_MAX 64 /* the bits of ACCEPT */
+#define DESCRIPTORS_READY 16384 /* 128 KiB in the kernel */
 #define PROGRESS_TOLD_MS 250
 #define PROGRESS_LOGGED_MS 3000
 #define TAKE_MS 5000
@@ -119,6 +120,18 @@ static void raise_descriptor_limit(void)
 	limit.rlim_cur = limit.rlim_max;
 	if (setrlimit(RLIMIT_NOFILE, &limit) == -1)
 		log_warn("cannot raise the limit of open files");
+}
+
+/* Once a process has several threads, the kernel stops the caller for many milliseconds each time it enlarges the table
+ * of descriptors. A burst of connections would delay all others then, so the table gets its size now. */
+static void enlarge_descriptor_table(void)
+{
+	long most = sysconf(_SC_OPEN_MAX);
+	int fd = fcntl(
+	    STDERR_FILENO, F_DUPFD_CLOEXEC, (most < DESCRIPTORS_READY ? (int)most : DESCRIPTORS_READY) - 1);
+
+	if (fd != -1)
+		close(fd);
 }
 
 static void stop_worker(struct worker *w, struct span idle)
@@ -364,6 +377,7 @@ void worker_run(const struct worker_role *const *roles)
 	signal(SIGHUP, SIG_IGN);
 	signal(SIGPIPE, SIG_IGN);
 	raise_descriptor_limit();
+	enlarge_descriptor_table();
 	w->loop = loop_new();
 	w->supervisor = ipc_open_pair(w->loop, take_channel(), IPC_HTTP, &handlers, w);
 	loop_signal_new(w->loop, SIGTERM, on_term, w);
