@@ -287,7 +287,7 @@ static void what_is_wrong_is_said_and_ends_it(void **state)
 		    "[::1]:8080, tls://:8443 or unix:/PATH (up to 100 bytes), or a list of up to 8\n" },
 		{ "-join=:8080", 78,
 		    "holdfastd: -join=:8080: [cluster] join: \":8080\" is not a list like host1:8080, "
-		    "host2:8080\n" },
+		    "https://host2:8443\n" },
 		{ "-join a:1 --new-cluster", 78,
 		    "holdfastd: -join: [cluster] join: it can't be combined with new_cluster\n" },
 	};

@@ -123,6 +123,13 @@ static BIO *new_bio(struct tls_stream *t)
 
 /* --- the stream --- */
 
+/* OpenSSL would blame the next call for an error of another connection. Looking is cheaper than clearing. */
+static void forget_old_errors(void)
+{
+	if (ERR_peek_error() != 0)
+		ERR_clear_error();
+}
+
 /* Notes why a call of OpenSSL has not succeeded, unless it only waits for input. */
 static void note_stop(struct tls_stream *t, int result)
 {
@@ -146,7 +153,7 @@ int tls_stream_shake(struct byte_stream *s)
 	struct tls_stream *t = tls_stream_of(s);
 	int result;
 
-	ERR_clear_error();
+	forget_old_errors();
 	flush_encrypted(t);
 	if ((result = SSL_do_handshake(t->ssl)) == 1)
 		return 0;
@@ -158,7 +165,7 @@ static void shut_tls(struct byte_stream *s)
 {
 	struct tls_stream *t = tls_stream_of(s);
 
-	ERR_clear_error();
+	forget_old_errors();
 	if (t->error == 0)
 		SSL_shutdown(t->ssl);
 	t->shut = true;
@@ -172,7 +179,7 @@ static size_t decrypt_records(struct tls_stream *t, struct bytes in, uint8_t *to
 	size_t total = 0, n;
 	int result = 1;
 
-	ERR_clear_error();
+	forget_old_errors();
 	t->fetched = &in;
 	while (in.size > 0 && (result = SSL_read_ex(t->ssl, to + total, size - total, &n)) == 1)
 		total += n;
@@ -252,7 +259,7 @@ static ssize_t write_tls(struct byte_stream *s, const struct iovec *parts, int c
 	struct bytes record;
 	size_t total = 0;
 
-	ERR_clear_error();
+	forget_old_errors();
 	while (t->error == 0 && flush_encrypted(t)) {
 		total += t->encrypted;
 		t->encrypted = 0;
