@@ -125,13 +125,13 @@ static bool covers(const struct place *p, const struct place *other)
 	return p->kind == PLACE_ALL || (is_all_ipv4(p) && other->kind != PLACE_IPV6);
 }
 
-bool addr_overlap(const struct addr *a, const struct addr *b)
+bool addr_includes(const struct addr *a, const struct addr *b)
 {
 	struct place p = place_of(a), q = place_of(b);
 
 	if (strtoul(a->port, NULL, 10) != strtoul(b->port, NULL, 10))
 		return false;
-	if (covers(&p, &q) || covers(&q, &p))
+	if (covers(&p, &q))
 		return true;
 	if (p.kind != q.kind)
 		return false;
@@ -146,6 +146,11 @@ bool addr_overlap(const struct addr *a, const struct addr *b)
 		return strcasecmp(a->host, b->host) == 0;
 	}
 	return false;
+}
+
+bool addr_overlap(const struct addr *a, const struct addr *b)
+{
+	return addr_includes(a, b) || addr_includes(b, a);
 }
 
 static char *text_of_ipv4(const struct sockaddr *address)

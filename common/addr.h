@@ -48,6 +48,9 @@ enum err addr_resolve(const struct addr *a, struct sockaddr_storage *out, sockle
  * 127.0.0.1. */
 bool addr_overlap(const struct addr *a, const struct addr *b);
 
+/* Does listening on `a` include all that `b` stands for? Compares like addr_overlap(). */
+bool addr_includes(const struct addr *a, const struct addr *b);
+
 /* Returns the address at which others can reach a listener on `text`. A wildcard is replaced by the address of the
  * default route, or else the first one that is not a loopback, or else 127.0.0.1. The caller frees it. */
 char *addr_reachable(const char *text);

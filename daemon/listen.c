@@ -94,7 +94,7 @@ bool listen_needs_tls(int fd, const struct conf *c)
 	while (endpoint_next(&list, &e)) {
 		if (e.kind == ENDPOINT_TLS && addr_overlap(&e.addr, &a))
 			return true;
-		plain |= e.kind == ENDPOINT_PLAIN && addr_overlap(&e.addr, &a);
+		plain |= e.kind == ENDPOINT_PLAIN && addr_includes(&e.addr, &a);
 	}
 	return !plain;
 }

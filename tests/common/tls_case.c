@@ -1,7 +1,8 @@
 #include "tests/common/tls_case.h"
 
 #include <assert.h>
-#include <openssl/x509.h>
+#include <openssl/x509v3.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct tls *tls_case_secrets(const char *digits)
@@ -25,7 +26,12 @@ X509 *tls_case_certificate(const char *name, EVP_PKEY **key)
 {
 	EVP_PKEY *made = EVP_EC_gen("P-256");
 	X509 *x = X509_new();
+	char *dns = xasprintf("DNS:%s", name);
+	X509_EXTENSION *names = X509V3_EXT_conf_nid(NULL, NULL, NID_subject_alt_name, dns);
 
+	X509_add_ext(x, names, -1);
+	X509_EXTENSION_free(names);
+	free(dns);
 	X509_NAME_add_entry_by_txt(
 	    X509_get_subject_name(x), "CN", MBSTRING_ASC, (const uint8_t *)name, -1, -1, 0);
 	X509_set_issuer_name(x, X509_get_subject_name(x));

@@ -252,6 +252,15 @@ def test_sockets_of_systemd_speak_tls_unless_they_are_listed_as_plain(nodes):
             assert requests.get(url + "/livez", verify=authority.path, timeout=10).status_code == 200
 
 
+def test_a_socket_for_all_addresses_is_not_plain_because_one_address_is(nodes):
+    n, authority = nodes.node(), Authority(nodes)
+    with socket.create_server(("0.0.0.0", 0)) as s:
+        n.http = f"127.0.0.1:{s.getsockname()[1]}"
+        launch_with_sockets(with_https(n, authority), [s])
+        n.wait_workers()
+        assert "use https://" in requests.get(f"http://{n.http}/livez", timeout=10).text
+
+
 @pytest.mark.parametrize("kind", ["not listening", "datagrams"])
 def test_a_socket_of_systemd_that_is_of_no_use_is_refused(nodes, kind):
     n = nodes.node()

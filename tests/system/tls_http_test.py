@@ -1,6 +1,8 @@
 """Listeners for HTTP: with TLS, on a Unix socket, several at once; and the requests of nodes to each other."""
 
+import hmac
 import os
+import re
 import socket
 import ssl
 import stat
@@ -10,12 +12,13 @@ import warnings
 
 import pytest
 import requests
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 import forger
 from credentials import Authority, Protection, with_https, write_private
 from forger import dial, read_to_end
 from metric_text import scrape
-from nodes import PATIENCE, wait_until
+from nodes import PATIENCE, read_text, wait_until
 from raw_http import get, put, read_answer
 from under_load import is_ready, leader_of, status, wait_equal
 
@@ -79,6 +82,26 @@ def test_a_client_that_reads_nothing_is_cut_off(nodes, authority):
     node = with_https(nodes.node(http_body_timeout="1s"), authority).start()
     with connect(node, authority.client()) as s:
         s.sendall(put("/v1/kv/a", bytes(1 << 20)) + get("/v1/kv/a") * 50)
+        wait_until(lambda: scrape(node).value("holdfast_http_slow_clients_total") == 1, "the cut")
+
+
+def seal(secret, number, content):
+    """A record of TLS 1.3 with AES-128-GCM (RFC 8446 §5.2, §7.3). The last byte of `content` is its type."""
+
+    def expand(label, size):
+        return hmac.digest(secret, bytes([0, size, 6 + len(label)]) + b"tls13 " + label + b"\0\1", "sha256")[:size]
+
+    head = b"\x17\3\3" + (len(content) + 16).to_bytes(2)
+    return head + AESGCM(expand(b"key", 16)).encrypt((int.from_bytes(expand(b"iv", 12)) ^ number).to_bytes(12), content, head)
+
+
+def test_half_a_key_update_does_not_hold_a_connection_for_ever(nodes, authority):
+    node = with_https(nodes.node(http_body_timeout="500ms"), authority).start()
+    context = authority.client()
+    context.keylog_filename = nodes.directory + "/keys"
+    with connect(node, context) as s:
+        secret = bytes.fromhex(re.search(r"CLIENT_TRAFFIC_SECRET_0 \w+ (\w+)", read_text(context.keylog_filename))[1])
+        os.write(s.fileno(), seal(secret, 0, get("/livez") + b"\x17") + seal(secret, 1, b"\x18\0\0\1\x16"))
         wait_until(lambda: scrape(node).value("holdfast_http_slow_clients_total") == 1, "the cut")
 
 

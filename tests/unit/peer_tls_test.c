@@ -3,7 +3,9 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -96,9 +98,56 @@ static void a_node_with_a_false_identity_is_told_nothing(void **state)
 	assert_int_equal(A->dialed + A->refused + B->accepted + B->judged, 0);
 }
 
+/* A node that starts listens long before it accepts. */
+static void a_slow_node_is_not_dialed_in_plain_text(void **state)
+{
+	struct peer_options o = net_quick();
+	int listener = net_listen(), fd;
+	uint8_t first;
+
+	(void)state;
+	o.hello = span_ms(100);
+	protect(net_open_on(0, net_listen(), &o), "1", true);
+	net_speak(A);
+	net_dial(A, net_open_on(1, listener, &o));
+	net_await(has_outcome);
+	while ((fd = accept(listener, NULL, NULL)) != -1) {
+		assert_true(recv(fd, &first, 1, MSG_DONTWAIT) != 1 || tls_stream_begins(first));
+		close(fd);
+	}
+}
+
+static bool has_dialed_twice(void)
+{
+	return A->dialed >= 2;
+}
+
+static void a_replaced_connection_is_no_failure_of_tls(void **state)
+{
+	struct bytes both[2];
+	char *alias;
+
+	(void)state;
+	meet("1", true, "1", true);
+	alias = xasprintf("localhost%s", strchr(B->address, ':'));
+	both[0] = bytes_text(B->address);
+	both[1] = bytes_text(alias);
+	transport_set_peers(A->transport, both, 2);
+	net_await(has_dialed_twice);
+	A->unanswered[0] = '\0';
+	net_turn_for(200);
+	assert_string_equal(A->unanswered, "");
+	assert_int_equal(peer_connections(A->transport).tls, 1);
+	free(alias);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+		    a_slow_node_is_not_dialed_in_plain_text, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_replaced_connection_is_no_failure_of_tls, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(who_connects_to_whom, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(
 		    an_accepted_connection_ends_with_its_secret, net_setup, net_teardown),

@@ -82,6 +82,16 @@ static void a_certificate_names_the_member_or_is_listed(void **state)
 	assert_int_equal(shows("adb.example", "n4", 9), HELLO_UNNAMED);
 }
 
+static void a_common_name_does_not_count(void **state)
+{
+	X509 *x = tls_case_certificate("n2", NULL);
+
+	(void)state;
+	X509_EXTENSION_free(X509_delete_ext(x, 0));
+	assert_false(tls_certificate_names(x, bytes_text("n2")));
+	X509_free(x);
+}
+
 static enum hello_verdict answers(const char *dialed, const char *id, const char *claimed)
 {
 	const struct peer_hello hello = {
@@ -104,6 +114,7 @@ static void another_node_must_claim_the_address_that_was_dialed(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_common_name_does_not_count),
 		cmocka_unit_test_setup_teardown(
 		    a_certificate_names_the_member_or_is_listed, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(

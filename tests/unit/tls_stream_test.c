@@ -201,9 +201,22 @@ static void a_server_that_ignores_the_secret_is_refused(void **state)
 	SSL_CTX_free(ctx);
 }
 
+/* OpenSSL skips any number of these messages, and would keep the thread for as long as they come. */
+static void a_handshake_does_not_read_for_ever(void **state)
+{
+	static const uint8_t hello_request[] = { 22, 3, 3, 0, 4, 0, 0, 0, 0 };
+
+	(void)state;
+	for (int i = 0; i < 5000; i++)
+		buf_append(&carried, bytes_of(hello_request, sizeof(hello_request)));
+	assert_int_equal(shake(tls_connection(settings)), EPROTO);
+	assert_non_null(strstr(tls_stream_error(near, EPROTO), "pieces"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_handshake_does_not_read_for_ever, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 		    all_bytes_arrive_in_any_pieces_and_across_key_updates, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(

@@ -105,7 +105,8 @@ void network_open(struct network *n, struct worker *w, int listener)
 void network_reload(struct network *n, const struct conf *before)
 {
 	const struct conf_option *o;
-	bool changed = false;
+	/* With `offer`, a reload is how an operator gives plain connections another try. */
+	bool changed = before->peer_protect == PROTECT_OFFER && peer_connections(n->transport).plain > 0;
 	size_t next = 0;
 
 	/* The options of [peer] that take effect at once are those about its protection. */

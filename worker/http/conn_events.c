@@ -109,8 +109,9 @@ static bool is_client_waited_for(const struct conn *c, uint64_t *bytes)
 	if ((c->phase == CONN_PIECES || c->phase == CONN_WRITING) && unsent > 0) {
 		*bytes = conn_io_taken(&c->io);
 		/* If the client has acknowledged everything that the kernel was given, this process is late, not the
-		 * client. */
-		return *bytes < c->io.given - unsent;
+		 * client. But TLS may be unable to write until the client has sent the rest of a key update. */
+		return *bytes < c->io.given - unsent ||
+		       byte_stream_wants(c->io.stream, STREAM_WRITE) == STREAM_READ;
 	}
 	return false;
 }

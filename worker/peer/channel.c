@@ -43,7 +43,7 @@ struct channel {
 	struct byte_stream *stream; /* NULL: there is no socket, or the handshake has it */
 	struct handshake *handshake; /* NULL outside PHASE_HANDSHAKE */
 	struct channel_options options;
-	bool dialed, connected;
+	bool dialed, connected, timed_out;
 	enum phase phase;
 	struct buf in;
 	struct frame_parts parts;
@@ -135,6 +135,7 @@ static void on_channel_timer(void *arg)
 {
 	struct channel *c = arg;
 
+	c->timed_out |= c->phase < PHASE_FRAMES;
 	switch (c->phase) {
 	case PHASE_CONNECT:
 		channel_fail(c, "no connection in time");
@@ -533,6 +534,11 @@ const char *channel_reason(const struct channel *c)
 bool channel_was_connected(const struct channel *c)
 {
 	return c->connected;
+}
+
+bool channel_timed_out(const struct channel *c)
+{
+	return c->timed_out;
 }
 
 bool channel_is_protected(const struct channel *c)

@@ -69,6 +69,8 @@ void channel_fail(struct channel *c, const char *format, ...) __attribute__((for
 const char *channel_reason(const struct channel *c);
 /* Has anything accepted the connection, whatever came of it? */
 bool channel_was_connected(const struct channel *c);
+/* Has the connection ended because its time was over? */
+bool channel_timed_out(const struct channel *c);
 /* Is a TLS handshake complete? */
 bool channel_is_protected(const struct channel *c);
 /* The far end's verified certificate, or NULL; after its hello. Valid until channel_close(). */

@@ -77,7 +77,7 @@ static void replace_outbound(struct peer *p, struct peer_node *n)
 
 	n->outbound = NULL;
 	old->node = NULL;
-	channel_fail(old->channel, "another address leads to the same node");
+	outbound_retire(old, "another address leads to the same node");
 	p->events->unreachable(p->arg, n->incarnation);
 }
 
@@ -135,11 +135,12 @@ static void go_down(struct outbound *l)
 	p->events->unreachable(p->arg, n->incarnation);
 }
 
-/* Has this attempt failed with TLS, which is optional? */
+/* Has this attempt failed with TLS, which is optional? A node that is only slow gets another try with TLS. */
 static bool may_fall_back(const struct outbound *l)
 {
 	return l->peer->channel.accepts_plain && l->tls_problem == NULL && l->node == NULL && !l->removed &&
-	       !l->refused && !l->retired && channel_was_connected(l->channel);
+	       !l->refused && !l->retired && channel_was_connected(l->channel) &&
+	       !channel_timed_out(l->channel);
 }
 
 static void open_channel(struct outbound *l);
@@ -174,7 +175,6 @@ static const struct channel_events dialed_events = {
 	.over = on_outbound_over,
 };
 
-/* Dials the address that dial() has chosen. */
 static void open_channel(struct outbound *l)
 {
 	struct channel_options o = l->peer->channel;
@@ -182,12 +182,12 @@ static void open_channel(struct outbound *l)
 	if (l->tls_problem != NULL)
 		o.tls = NULL;
 	l->greeted = l->refused = l->retired = l->outdated = false;
-	l->channel = channel_dial(l->peer->loop, &l->addresses.list[l->next - 1], &o, &dialed_events, l);
+	l->channel = channel_dial(l->peer->loop, &l->to, &o, &dialed_events, l);
 }
 
 static void dial(struct outbound *l)
 {
-	l->next++;
+	l->to = l->addresses.list[l->next++];
 	open_channel(l);
 }
 

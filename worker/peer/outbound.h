@@ -12,6 +12,7 @@ struct outbound {
 	bool numeric;
 	struct addresses addresses; /* the result of the last lookup */
 	size_t next; /* index of the address to dial next */
+	struct address to; /* the one that was dialed last */
 	struct lookup *lookup; /* NULL: no lookup is in progress */
 	struct channel *channel; /* NULL: not connected */
 	bool greeted; /* this node has said hello on it */

@@ -15,6 +15,8 @@
 #define FETCH_BYTES ((size_t)128 * 1024)
 /* More than a handshake sends. Only a far end that provokes answers and reads none gets beyond it. */
 #define UNSENT_BYTES_MAX ((size_t)128 * 1024)
+/* The most reads of a handshake. A usual one takes about ten. */
+#define PIECES_MAX 512
 
 struct tls_stream {
 	struct byte_stream stream;
@@ -24,6 +26,7 @@ struct tls_stream {
 	struct bytes *fetched; /* during a read: the input that OpenSSL has not taken yet; else NULL */
 	struct buf unsent; /* OpenSSL's output that the socket has not taken yet */
 	size_t encrypted; /* bytes of the owner's data in a record that was not reported as written yet */
+	unsigned pieces; /* reads of the handshake, or of the current write */
 	bool ended; /* the far end has sent close_notify */
 	bool shut; /* this end sends nothing after `unsent` */
 	int error; /* once it is set, all calls fail with this errno */
@@ -37,6 +40,19 @@ static struct tls_stream *tls_stream_of(const struct byte_stream *s)
 
 /* --- OpenSSL's access to the socket --- */
 
+/* OpenSSL skips some records without any limit, so a stranger could keep the thread for ever. */
+static ssize_t read_handshake_piece(struct tls_stream *t, void *to, size_t size)
+{
+	ssize_t n = byte_stream_read(t->socket, to, size);
+
+	if (n <= 0 || ++t->pieces <= PIECES_MAX)
+		return n;
+	snprintf(t->reason, sizeof(t->reason), "the TLS handshake came in more than %d pieces, the limit",
+	    PIECES_MAX);
+	errno = EPROTO;
+	return -1;
+}
+
 static int read_for_openssl(BIO *bio, char *to, int size)
 {
 	struct tls_stream *t = BIO_get_data(bio);
@@ -44,7 +60,7 @@ static int read_for_openssl(BIO *bio, char *to, int size)
 	ssize_t n = -1;
 
 	if (in == NULL) {
-		n = byte_stream_read(t->socket, to, (size_t)size);
+		n = read_handshake_piece(t, to, (size_t)size);
 	} else if (in->size == 0) {
 		errno = EAGAIN;
 	} else {
@@ -260,6 +276,7 @@ static ssize_t write_tls(struct byte_stream *s, const struct iovec *parts, int c
 	size_t total = 0;
 
 	forget_old_errors();
+	t->pieces = 0;
 	while (t->error == 0 && flush_encrypted(t)) {
 		total += t->encrypted;
 		t->encrypted = 0;
@@ -352,9 +369,9 @@ struct x509_st *tls_stream_certificate(const struct byte_stream *s)
 
 bool tls_certificate_names(struct x509_st *certificate, struct bytes name)
 {
+	const unsigned flags = X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT;
 	char *text = bytes_dup_text(name);
-	bool named = name.size > 0 && (X509_check_host(certificate, text, name.size,
-					   X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1 ||
+	bool named = name.size > 0 && (X509_check_host(certificate, text, name.size, flags, NULL) == 1 ||
 					  X509_check_ip_asc(certificate, text, 0) == 1);
 
 	free(text);

@@ -31,7 +31,7 @@ const char *tls_stream_error(const struct byte_stream *s, int error);
 struct x509_st;
 struct x509_st *tls_stream_certificate(const struct byte_stream *s);
 /* Is the certificate valid for this host name or IP address (RFC 6125)? A name that begins with a dot stands for all
- * names in that domain. */
+ * names in that domain. Only subject alternative names count. */
 bool tls_certificate_names(struct x509_st *certificate, struct bytes name);
 
 #endif
