@@ -112,8 +112,9 @@ def test_keys_that_only_root_can_read_come_as_credentials(service, machine):
     service("start")
     assert service.put("one", "--cacert /etc/holdfast/http.crt https://127.0.0.1:8443").endswith(" 201")
     assert service.put("two", "--unix-socket /run/holdfast/http http://localhost").endswith(" 200")
+    machine.must("rm /etc/credstore/holdfast.secret; holdfastd --make-secret /etc/credstore/holdfast.secret")
     service("reload")
-    service.wait_log("the configuration was reloaded changes=0", seen)
+    service.wait_log(r"the configuration was reloaded changes=1: .*/secret \(new content\)", seen)
 
 
 def test_a_wrong_configuration_is_not_started_over_and_over(service, machine):
