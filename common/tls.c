@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "common/addr.h"
 #include "common/tls_secrets.h"
 
 /* Elliptic curves only: a stranger who chose a large finite-field group could make a handshake far more expensive. */
@@ -221,6 +222,53 @@ struct ssl_st *tls_connection(struct tls *t)
 
 /* --- between nodes --- */
 
+/* A name that begins with a dot stands for all names in that domain. */
+static bool has_alternative_name(struct x509_st *certificate, struct bytes name)
+{
+	const unsigned flags = X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT;
+	char *text = bytes_dup_text(name);
+	bool named = name.size > 0 && (X509_check_host(certificate, text, name.size, flags, NULL) == 1 ||
+					  X509_check_ip_asc(certificate, text, 0) == 1);
+
+	free(text);
+	return named;
+}
+
+bool tls_names_any(struct x509_st *certificate, const char *names)
+{
+	struct bytes list = bytes_text(names), name;
+
+	while (addr_next(&list, &name)) {
+		if (bytes_begins(name, bytes_text("*.")))
+			name = bytes_of(name.data + 1, name.size - 1);
+		if (bytes_equal(name, bytes_text("*")) || has_alternative_name(certificate, name))
+			return true;
+	}
+	return false;
+}
+
+bool tls_names_node(struct x509_st *certificate, struct bytes id, struct bytes peer)
+{
+	struct addr a;
+
+	return has_alternative_name(certificate, id) ||
+	       (addr_parse(peer, &a) && has_alternative_name(certificate, bytes_text(a.host)));
+}
+
+static enum err check_own_name(const struct loading *l)
+{
+	X509 *own = SSL_CTX_get0_certificate(l->ctx);
+	const struct conf *c = l->conf;
+
+	if (tls_names_node(own, bytes_text(c->node_id), bytes_text(c->peer_advertise)) ||
+	    tls_names_any(own, c->peer_tls_names))
+		return ERR_OK;
+	return conf_refuse(c, l->why, "peer", "tls_certificate",
+	    "other nodes would refuse %s: its subjectAltName must have the id %s, the host of %s, or one of "
+	    "[peer] tls_names",
+	    c->peer_tls_certificate.path, c->node_id, c->peer_advertise);
+}
+
 /* Finds a certificate that nodes with the same authorities would refuse. Its time is not checked here: a node must start
  * even if its clock is not set yet. */
 static enum err check_own_certificate(const struct loading *l, int purpose)
@@ -250,7 +298,8 @@ static enum err load_peer_certificates(const struct loading *l)
 
 	if ((e = load_certificate(l, &c->peer_tls_certificate, &c->peer_tls_key)) != ERR_OK ||
 	    (e = load_authorities(l, "tls_ca", &c->peer_tls_ca)) != ERR_OK ||
-	    (e = check_own_certificate(l, X509_PURPOSE_SSL_SERVER)) != ERR_OK)
+	    (e = check_own_certificate(l, X509_PURPOSE_SSL_SERVER)) != ERR_OK ||
+	    (e = check_own_name(l)) != ERR_OK)
 		return e;
 	return check_own_certificate(l, X509_PURPOSE_SSL_CLIENT);
 }

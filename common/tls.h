@@ -42,6 +42,12 @@ struct ssl_st *tls_connection(struct tls *t);
 #define TLS_REASON_BYTES 160
 void tls_explain(const struct tls *t, const struct ssl_st *ssl, char *out);
 
+/* Does the certificate name this node's id, or the host of its peer address? Only subject alternative names count. */
+struct x509_st;
+bool tls_names_node(struct x509_st *certificate, struct bytes id, struct bytes peer);
+/* Does it have any name of a list like [peer] tls_names? */
+bool tls_names_any(struct x509_st *certificate, const char *names);
+
 /* The time in which all certificates of a PEM file are valid. Both are 0 if there is no certificate. */
 struct tls_validity {
 	time_t from, until;

@@ -38,11 +38,14 @@ static void print_conf(const struct conf *c)
 	buf_free(&text);
 }
 
-static void must_read_credentials(struct conf *c)
+/* A test is as strict as a reload in which every certificate is new. */
+static void must_read_credentials(struct conf *c, bool tests)
 {
+	struct conf *running = tests ? conf_new() : NULL;
 	struct buf why = { 0 };
-	enum err e = credentials_read(c, NULL, &why);
+	enum err e = credentials_read(c, running, &why);
 
+	conf_free(running);
 	if (e == ERR_OK)
 		return;
 	warnx("%s", buf_text(&why));
@@ -69,7 +72,7 @@ int main(int argc, char **argv)
 	tidy_descriptors();
 	what = args_read(argv, &c, &offline);
 	if (what == ARGS_RUN || what == ARGS_TEST || what == ARGS_RECOVER)
-		must_read_credentials(c);
+		must_read_credentials(c, what == ARGS_TEST);
 	switch (what) {
 	case ARGS_RUN:
 		return run_node(c, argv);

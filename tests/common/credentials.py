@@ -84,6 +84,8 @@ def with_certificate(node, authority, *also_trusted, name=None, **how):
     own = authority.issue(name or node.id, path=node.data + ".peer", **how)
     trusted = write_private(node.data + ".ca", "".join(a.pem for a in (authority, *also_trusted)))
     node.options.update({"peer-tls-certificate": own, "peer-tls-key": own, "peer-tls-ca": trusted})
+    if name:
+        node.options["peer-tls-names"] = name  # otherwise the node would not start
     return node
 
 

@@ -212,6 +212,7 @@ def incarnations(world):
 def ask_clone(world, clone, end):
     """Clients that know no other node. Why it came to nothing; what they were told is judged."""
     load = Load(world, [clone], "--connections", "3", "--value-size", "64", *WORKLOADS["register"])
+    load.wait_writes(1)  # the clone has yet to connect to the members
     time.sleep(max(1.0, end - time.monotonic()))
     load.process.terminate()
     load.process.communicate(timeout=120)

@@ -165,7 +165,7 @@ class Clone(Node):
         options = {name: value for name, value in member.options.items() if name != "members"}
         options["join"] = ", ".join(f"https://{n.https}" if n.https else n.http for n in world.all)
         if world.tls == "certificates":
-            options["peer-tls-names"] = ", ".join(n.id for n in world.all)
+            options["peer-tls-names"] += "".join(f", {n.id}" for n in world.all)
         super().__init__(world, "clone", options, member.program)
         self.member = member
         world.protect(self)

@@ -69,6 +69,8 @@ def test_mistakes_are_named(nodes):
         (peer() + " --peer-secret-file " + file(secret), "can't be combined"),
         (peer() + " --join 127.0.0.1:1", r"set \[peer\] tls_names"),
         (peer(key=a.issue("n1")), "is not the key of"),
+        (peer(*[a.issue("www")] * 2), "other nodes would refuse .* the id n1"),
+        (peer(*[a.issue("n1", days=-1)] * 2), "is not valid now"),
         (peer(key=a.path), "has no private key"),
         (peer(ca=file(a.pem + a.pem[:200])), "or a damaged one"),
         (peer(ca=Authority(nodes).path), "must be signed by an authority"),
@@ -115,3 +117,14 @@ def test_the_recipe_works(nodes):
     environment = {**os.environ, **nodes.environment(), "PATH": f"{BUILD}:{os.environ['PATH']}"}
     done = subprocess.run(["bash", "-ec", script], cwd=nodes.directory, env=environment, capture_output=True, text=True, timeout=4 * PATIENCE, check=False)
     assert re.search(r'\{"revision":\d+\}hello$', done.stdout), done
+
+
+def test_the_recipe_for_an_authority_works(nodes):
+    recipe = documents.section(documents.read("docs", "SECURITY.md"), "With your own authority")
+    script, conf = re.findall(r"```\w+\n(.*?)```", recipe, re.DOTALL)
+    subprocess.run(["bash", "-ec", script], cwd=nodes.directory, capture_output=True, timeout=PATIENCE, check=True)
+    node = nodes.node(config=write_private(nodes.directory + "/conf", conf.replace("/etc/holdfast", nodes.directory)))
+    node.https = f"127.0.0.1:{free_port()}"
+    node.start()
+    command = f"curl -sS --cacert ca.crt --cert app.crt --key app.key --connect-to ::{node.https} https://10.0.0.1/livez --noproxy *"
+    assert subprocess.check_output(command.split(), cwd=nodes.directory, timeout=PATIENCE) == b"live\n"

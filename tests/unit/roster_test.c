@@ -88,7 +88,7 @@ static void a_common_name_does_not_count(void **state)
 
 	(void)state;
 	X509_EXTENSION_free(X509_delete_ext(x, 0));
-	assert_false(tls_certificate_names(x, bytes_text("n2")));
+	assert_false(tls_names_any(x, "n2"));
 	X509_free(x);
 }
 

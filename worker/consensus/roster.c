@@ -34,34 +34,14 @@ static void fill_roster(struct roster *r, const struct conf *c, const struct raf
 		enrol(r, id, peer, config == NULL);
 }
 
-static bool has_listed_name(struct x509_st *certificate, const char *names)
-{
-	struct bytes list = bytes_text(names), name;
-
-	while (addr_next(&list, &name)) {
-		if (bytes_begins(name, bytes_text("*.")))
-			name = bytes_of(name.data + 1, name.size - 1);
-		if (bytes_equal(name, bytes_text("*")) || tls_certificate_names(certificate, name))
-			return true;
-	}
-	return false;
-}
-
-static bool has_name_of(struct x509_st *certificate, const struct known_node *n)
-{
-	struct addr a;
-
-	return tls_certificate_names(certificate, n->id) ||
-	       (addr_parse(n->peer, &a) && tls_certificate_names(certificate, bytes_text(a.host)));
-}
-
 /* A known id needs that node's own certificate. Any known node may use an unknown id, as --recover-alone does. */
 static bool has_known_name(const struct roster *r, struct x509_st *certificate, struct bytes id)
 {
 	bool id_known = false, names_any = false;
 
 	for (size_t i = 0; i < r->count; i++) {
-		bool same = bytes_equal(r->list[i].id, id), named = has_name_of(certificate, &r->list[i]);
+		bool same = bytes_equal(r->list[i].id, id),
+		     named = tls_names_node(certificate, r->list[i].id, r->list[i].peer);
 
 		if (same && named)
 			return true;
@@ -94,7 +74,7 @@ enum hello_verdict roster_identify(const struct conf *c, const struct raft_confi
 	struct raft_member m;
 
 	fill_roster(&r, c, config);
-	if (e->certificate != NULL && !has_listed_name(e->certificate, c->peer_tls_names) &&
+	if (e->certificate != NULL && !tls_names_any(e->certificate, c->peer_tls_names) &&
 	    !has_known_name(&r, e->certificate, hello->id))
 		return HELLO_UNNAMED;
 	if (config != NULL && raft_config_find(config, hello->incarnation, &m) &&

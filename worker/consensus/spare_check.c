@@ -182,7 +182,7 @@ static char *judge_answers(struct survey *o)
 		return count_voters(o, leader);
 	if (o->count == 0)
 		return xstrdup("it knows no other node to ask");
-	buf_append_text(&b, "there is no leader");
+	buf_append_text(&b, "no leader has answered");
 	for (size_t i = 0; i < o->count; i++)
 		buf_printf(&b, "%s %s: %s", i == 0 ? ";" : ",", o->list[i].address,
 		    o->list[i].problem != NULL ? o->list[i].problem : text_in(o->list[i].said, "role"));

@@ -130,7 +130,8 @@ char *outage_describe_wait(const struct replica *r)
 {
 	if (waits_to_join(r))
 		return xasprintf(
-		    "this node has not been added yet to the cluster that it was told to join; if there is "
+		    "this node has not been added yet to the cluster that it was told to join, and its log "
+		    "says why; if there is "
 		    "no cluster yet, start the first node, and only that one, once with --bootstrap");
 	return waits_for_list(r) ? describe_unformed(r) : NULL;
 }

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -365,15 +364,4 @@ const char *tls_stream_error(const struct byte_stream *s, int error)
 struct x509_st *tls_stream_certificate(const struct byte_stream *s)
 {
 	return tls_stream_is(s) ? SSL_get0_peer_certificate(tls_stream_of(s)->ssl) : NULL;
-}
-
-bool tls_certificate_names(struct x509_st *certificate, struct bytes name)
-{
-	const unsigned flags = X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT;
-	char *text = bytes_dup_text(name);
-	bool named = name.size > 0 && (X509_check_host(certificate, text, name.size, flags, NULL) == 1 ||
-					  X509_check_ip_asc(certificate, text, 0) == 1);
-
-	free(text);
-	return named;
 }

@@ -28,10 +28,6 @@ bool tls_stream_is(const struct byte_stream *s);
 const char *tls_stream_error(const struct byte_stream *s, int error);
 
 /* The verified certificate of the far end, valid until the stream is closed; NULL if it has shown none. */
-struct x509_st;
 struct x509_st *tls_stream_certificate(const struct byte_stream *s);
-/* Is the certificate valid for this host name or IP address (RFC 6125)? A name that begins with a dot stands for all
- * names in that domain. Only subject alternative names count. */
-bool tls_certificate_names(struct x509_st *certificate, struct bytes name);
 
 #endif
