@@ -123,7 +123,10 @@ def test_older_versions_are_refused(nodes, authority, least, refused):
 def test_renegotiation_is_refused(nodes, authority):
     node = with_https(nodes.node(), authority).start()
     command = ["openssl", "s_client", "-tls1_2", "-connect", node.https]
-    assert "no renegotiation" in subprocess.run(command, input="R\n", capture_output=True, text=True, timeout=PATIENCE, check=False).stderr
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, bufsize=0) as client:
+        client.stdin.write(b"R\n")  # its input stays open, so only the refusal ends it
+        client.wait(PATIENCE)
+        assert b"no renegotiation" in client.stderr.read()
 
 
 def test_alpn_chooses_http_1_1_or_refuses(nodes, authority):

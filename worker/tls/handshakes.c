@@ -74,6 +74,15 @@ static void move_handshake(struct handshake *h, enum stage stage)
 	list_handshake(h, stage);
 }
 
+/* Closing with unread input resets the connection, and the far end may then miss the alert that says why. */
+static void close_refused(struct byte_stream *s)
+{
+	uint8_t unread[4096];
+
+	recv(s->fd, unread, sizeof(unread), MSG_DONTWAIT);
+	byte_stream_close(s);
+}
+
 static void end_handshake(struct handshake *h, bool good, const char *problem)
 {
 	unlist_handshake(h);
@@ -84,7 +93,7 @@ static void end_handshake(struct handshake *h, bool good, const char *problem)
 		h->done(h->arg, good ? h->stream : NULL, problem);
 	/* Only now, because the stream holds the text of the problem. */
 	if (!good)
-		byte_stream_close(h->stream);
+		close_refused(h->stream);
 	tls_unref(h->tls);
 	free(h);
 }
