@@ -375,6 +375,32 @@ static void c11_kill_9_at_any_time_leaves_one_moment_of_the_history(void **state
 	munmap(w, sizeof(*w));
 }
 
+/* Replacing a short record takes a single log record. Recovery overlooked the transaction if a checkpoint began at that
+ * record, and no other change followed. */
+static void a_checkpoint_does_not_make_a_single_uncommitted_change_survive_kill_9(void **state)
+{
+	struct table *t = store_enter();
+	pid_t child;
+	int status;
+
+	(void)state;
+	put(t, "a", "old");
+	assert_int_equal(table_commit(t), ERR_OK);
+	store_leave(t);
+	if ((child = fork()) == 0) {
+		if (store_try(&t) == ERR_OK && table_put(t, TABLE_KEYS, T("a"), T("new")) == ERR_OK &&
+		    table_checkpoint(t) == ERR_OK)
+			raise(SIGKILL);
+		_exit(1);
+	}
+	assert_int_not_equal(child, -1);
+	assert_int_equal(waitpid(child, &status, 0), child);
+	assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
+	t = store_enter();
+	expect_record(t, "a", "old");
+	store_leave(t);
+}
+
 static void turn_a_byte_of_each_page(void)
 {
 	char path[96];
@@ -576,6 +602,7 @@ int main(void)
 		TEST(a_scan_that_begins_between_keys_skips_no_long_record),
 		TEST(c12_the_same_log_gives_the_same_state_on_any_table),
 		TEST(c11_kill_9_at_any_time_leaves_one_moment_of_the_history),
+		TEST(a_checkpoint_does_not_make_a_single_uncommitted_change_survive_kill_9),
 		TEST(damage_is_found_by_its_checksum),
 		TEST(d14_no_log_file_is_relied_upon_before_its_name_is_durable),
 		TEST(a_damaged_head_of_a_log_file_is_found_and_no_crash),

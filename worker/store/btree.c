@@ -60,13 +60,17 @@ static enum err btree_get(struct table *t, enum kv_table table, struct bytes key
 	return ERR_OK;
 }
 
+/* The first log record of a transaction must change nothing, because of a bug in Berkeley DB 5.3 (__db_apprec). A
+ * checkpoint tells recovery to start at the first record of the open transaction. Recovery looks for transactions only
+ * after that record, and undoes nothing if it finds none. An uncommitted change in that record would survive a crash. */
 static enum err begin_txn(struct environment *s)
 {
 	int error;
 
 	if (s->txn != NULL || !s->has_log)
 		return ERR_OK;
-	error = s->env->txn_begin(s->env, NULL, &s->txn, 0);
+	if ((error = s->env->txn_begin(s->env, NULL, &s->txn, 0)) == 0)
+		error = s->env->log_printf(s->env, s->txn, "begin");
 	return error == 0 ? ERR_OK : handles_fail(s, "begin a transaction", error);
 }
 
