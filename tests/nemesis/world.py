@@ -23,6 +23,7 @@ import nodes
 from credentials import Protection
 from log_pipe import LogPipe
 from nodes import BUILD, is_alive, wait_until
+from under_load import status
 
 INSIDE = "HOLDFAST_NEMESIS_WORLD"
 UNSHARE = ["unshare", "--net", "--pid", "--mount", "--mount-proc", "--fork", "--kill-child", "--"]
@@ -60,8 +61,8 @@ def enter():
         signal.signal(signal.SIGINT, signal.SIG_IGN)  # the inner one sums up what it has
         for number in (signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, on_signal)
-        status = inner.wait()
-    return ended[0] if ended else status
+        code = inner.wait()
+    return ended[0] if ended else code
 
 
 def run(*command, text=None):
@@ -112,14 +113,11 @@ class Node(nodes.Node):
         return self.process is not None and self.process.poll() is None
 
     def be_there(self):
-        """It is, or starts now if it was right to end."""
-        try:
-            self.wait_workers()
-        except AssertionError:
-            if self.is_up() or not self.may_end:
-                raise
-            self.launch()
-            self.wait_workers()
+        """It answers, or starts now if it was right to end. A stalled log may have lost the line that a new worker is ready."""
+        wait_until(lambda: not self.is_up() or status(self), f"an answer of {self.id}")
+        if not self.is_up():
+            assert self.may_end, f"{self.id} ended with status {self.process.returncode}:\n{self.log()}"
+            self.start()
         self.may_end = False
 
     def set_clock(self, seconds):
