@@ -219,8 +219,12 @@ static struct bufferevent *new_stream(const struct conn *c)
 
 	if (!c->tls)
 		return bufferevent_socket_new(loop_base(c->loop), -1, options);
-	if (ctx == NULL)
+	if (ctx == NULL) {
 		ctx = SSL_CTX_new(TLS_client_method());
+		/* A system may prefer P-384, which costs seven times as much. Clients that connect again after each
+		 * timeout would then keep a slow machine busy with handshakes alone. */
+		SSL_CTX_set1_groups_list(ctx, "X25519");
+	}
 	return bufferevent_openssl_socket_new(
 	    loop_base(c->loop), -1, SSL_new(ctx), BUFFEREVENT_SSL_CONNECTING, options);
 }
