@@ -187,6 +187,16 @@ def test_a_refused_reload_leaves_even_a_new_worker_with_the_old_certificate(node
     assert is_served(node, authority.client())
 
 
+def test_nothing_is_computed_for_a_client_that_has_given_up(nodes, authority):
+    node = with_https(nodes.node(), authority).start()
+    node.freeze()
+    wait_until(lambda: "(stopped)" in read_text(f"/proc/{node.workers()['http 0']}/status"), "the worker to stand still")
+    with forger.half_handshakes(node.https, 1, forger.client_hello()) as (s,):
+        s.shutdown(socket.SHUT_WR)
+        node.thaw()
+        assert read_to_end(s) == b""
+
+
 def test_a_handshake_has_a_deadline(nodes, authority):
     node = with_https(nodes.node(http_header_timeout="300ms"), authority).start()
     for sent in (b"", forger.client_hello()[:20], forger.client_hello()):

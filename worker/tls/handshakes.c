@@ -1,6 +1,8 @@
+#define _GNU_SOURCE /* POLLRDHUP */
 #include "worker/tls/handshakes.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 
@@ -174,13 +176,24 @@ static struct handshake *next_queued(struct handshakes *all)
 				: TAILQ_LAST(&all->in[STAGE_QUEUED], handshake_list);
 }
 
+/* Under overload, clients give up and connect again. Work for their old connections would prolong the overload. */
+static void admit_handshake(struct handshake *h)
+{
+	struct pollfd p = { .fd = h->stream->fd, .events = POLLRDHUP };
+
+	if (poll(&p, 1, 0) == 1)
+		end_handshake(h, false, "the other side closed the connection before the TLS handshake");
+	else
+		begin_handshake(h, false);
+}
+
 static void admit_handshakes(void *arg)
 {
 	struct handshakes *all = arg;
 
 	while (all->count[STAGE_QUEUED] > 0 && all->count[STAGE_RUNNING] < RUNNING_MOST) {
 		if (all->count[STAGE_RUNNING] + all->count[STAGE_WAITING] < HANDSHAKES_BEGUN_MAX)
-			begin_handshake(next_queued(all), false);
+			admit_handshake(next_queued(all));
 		else if (!drop_stalled(all))
 			return;
 	}
