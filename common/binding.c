@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/un.h>
 #include <sysexits.h>
 
 #include "common/addr.h"
@@ -34,8 +35,17 @@ struct binding {
 	char told[REASON_BYTES]; /* the reason for waiting that was last logged; empty: none */
 };
 
+static bool is_socket_path(const struct binding *b)
+{
+	return b->where[0] == '/';
+}
+
 __attribute__((noreturn)) static void refuse(const struct binding *b, int error)
 {
+	if (error == EADDRINUSE && is_socket_path(b))
+		fatalx(EX_TEMPFAIL,
+		    "cannot listen on %s (%s): another process listens there, or another file has that name",
+		    b->where, b->option);
 	if (error == EADDRINUSE)
 		fatalx(EX_TEMPFAIL,
 		    "cannot listen on %s (%s): another process has the port; stop it, or choose another port",
@@ -157,11 +167,24 @@ static bool is_address_known(struct binding *b)
 	return b->found.count > 0;
 }
 
+static struct address address_of_path(const char *path)
+{
+	struct sockaddr_un un = { .sun_family = AF_UNIX };
+	struct address a = { .size = sizeof(un) };
+
+	snprintf(un.sun_path, sizeof(un.sun_path), "%s", path);
+	memcpy(&a.storage, &un, sizeof(un));
+	return a;
+}
+
 static void try_now(void *arg)
 {
 	struct binding *b = arg;
 
-	if (is_address_known(b))
+	if (is_socket_path(b)) {
+		b->found = (struct addresses){ { address_of_path(b->where) }, 1 };
+		attempt(b);
+	} else if (is_address_known(b))
 		attempt(b);
 	else
 		b->lookup = names_ask(b->names, b->where, on_binding_addresses, b);

@@ -19,8 +19,8 @@ struct binding_events {
 	void (*over)(void *arg);
 };
 
-/* The first attempt is made in the next turn. `where` must be an address for addr_parse(), and `option` is the name
- * of the option it comes from. Copies `where`, borrows the rest. */
+/* The first attempt is made in the next turn. `where` must be an address for addr_parse(), or the absolute path of a
+ * Unix socket. `option` is the name of the option it comes from. Copies `where`, borrows the rest. */
 struct binding *binding_new(
     struct loop *l, const char *where, const char *option, const struct binding_events *events, void *arg);
 /* Accepts NULL. If the resolver is still working, which may take long, the memory is not freed before the process

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <sysexits.h>
@@ -63,7 +64,7 @@ static int bind_socket(int fd, const struct address *a, bool first)
 	return 0;
 }
 
-static int close_listeners(int fds[LISTEN_SOCKETS], size_t count)
+static int close_listeners(const int *fds, size_t count)
 {
 	int error = errno;
 
@@ -149,30 +150,25 @@ static bool is_abandoned(const struct sockaddr_un *a)
 	return abandoned;
 }
 
-int listen_open_unix(const char *path, const struct user *u)
+int listen_open_unix(const struct address *a, const struct user *u, int *out)
 {
-	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	struct sockaddr_un a = { .sun_family = AF_UNIX };
-	mode_t mask = umask(0117);
+	struct sockaddr_un un;
+	int error = 0;
+	mode_t mask;
 
-	snprintf(a.sun_path, sizeof(a.sun_path), "%s", path);
+	if ((*out = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) == -1)
+		return errno;
+	memcpy(&un, &a->storage, sizeof(un));
+	mask = umask(0117);
 	/* As the user, because the path may lead over a link that the user has made (user.h). */
 	user_become(u);
-	if (is_abandoned(&a))
-		unlink(path);
-	if (fd == -1 || bind(fd, (const struct sockaddr *)&a, sizeof(a)) == -1 ||
-	    listen(fd, SOMAXCONN) == -1) {
-		if (errno == EADDRINUSE)
-			fatalx(EX_TEMPFAIL,
-			    "cannot listen on unix:%s ([http] listen): another process listens there, or "
-			    "another file has that name",
-			    path);
-		fatal(errno == EACCES ? EX_NOPERM : EX_CONFIG, "cannot listen on unix:%s ([http] listen)",
-		    path);
-	}
+	if (is_abandoned(&un))
+		unlink(un.sun_path);
+	if (bind(*out, (const struct sockaddr *)&un, sizeof(un)) == -1 || listen(*out, SOMAXCONN) == -1)
+		error = close_listeners(out, 1);
 	user_return(u);
 	umask(mask);
-	return fd;
+	return error;
 }
 
 void listen_remove_unix(const char *path, const struct user *u)

@@ -17,9 +17,9 @@
  * errno. */
 int listen_open(const struct address *a, int fds[LISTEN_SOCKETS]);
 
-/* Opens one Unix socket for the user and its group, and returns it. Replaces a socket on which nobody listens, but no
- * other file. Errors end the process with 75 (in use), 77 (not permitted) or 78. */
-int listen_open_unix(const char *path, const struct user *u);
+/* Opens one Unix socket for the user and its group. Replaces a socket on which nobody listens, but no other file.
+ * Returns 0 or an errno. */
+int listen_open_unix(const struct address *a, const struct user *u, int *out);
 void listen_remove_unix(const char *path, const struct user *u);
 
 /* Takes the listening TCP and Unix sockets that systemd has passed (sd_listen_fds(3)), at most LISTEN_MAX. Then

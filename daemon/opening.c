@@ -15,10 +15,12 @@ static void count_socket(struct opening *o, bool tls)
 static int open_sockets(void *arg, const struct address *a)
 {
 	struct opening *o = arg;
-	int error = listen_open(a, &o->sockets[o->env->socket_count]);
+	enum endpoint_kind kind = o->listeners[o->opened].kind;
+	int *fds = &o->sockets[o->env->socket_count], count = kind == ENDPOINT_UNIX ? 1 : LISTEN_SOCKETS;
+	int error = kind == ENDPOINT_UNIX ? listen_open_unix(a, &o->env->user, fds) : listen_open(a, fds);
 
-	for (int i = 0; i < LISTEN_SOCKETS && error == 0; i++)
-		count_socket(o, o->listeners[o->opened].kind == ENDPOINT_TLS);
+	for (int i = 0; i < count && error == 0; i++)
+		count_socket(o, kind == ENDPOINT_TLS);
 	return error;
 }
 
@@ -48,17 +50,11 @@ static const struct binding_events events = {
 
 static void open_listeners(struct opening *o)
 {
-	for (; o->opened < o->count; o->opened++) {
-		const struct opening_listener *l = &o->listeners[o->opened];
-
-		if (l->kind != ENDPOINT_UNIX) {
-			o->binding = binding_new(o->env->loop, l->where, "[http] listen", &events, o);
-			return;
-		}
-		o->sockets[o->env->socket_count] = listen_open_unix(l->where, &o->env->user);
-		count_socket(o, false);
-	}
-	o->over(o->arg);
+	if (o->opened < o->count)
+		o->binding =
+		    binding_new(o->env->loop, o->listeners[o->opened].where, "[http] listen", &events, o);
+	else
+		o->over(o->arg);
 }
 
 static void get_sockets(struct opening *o)

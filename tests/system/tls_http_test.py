@@ -246,6 +246,14 @@ def test_a_unix_socket_outlives_a_crash_and_replaces_no_other_file(nodes):
     assert node.launch().wait_exit() == 75 and os.path.isfile(path)
 
 
+def test_a_unix_socket_that_a_dying_process_still_has_is_waited_for(nodes):
+    node, path = nodes.node(), nodes.directory + "/http"
+    node.http += f", unix:{path}"
+    with socket.create_server(path, family=socket.AF_UNIX):
+        node.launch().wait_log("waiting up to 5 s")
+    node.wait_workers()
+
+
 @pytest.mark.parametrize("kind", Protection.KINDS)
 def test_nodes_join_redirect_and_repair_over_tls(nodes, kind):
     protect = Protection(nodes, kind)
