@@ -156,6 +156,36 @@ static enum err mem_scan(struct table *table, enum kv_table number, struct bytes
 	return ERR_OK;
 }
 
+static struct node *find_below(struct mem_table *t, enum kv_table table, struct bytes below)
+{
+	struct node *above = find_at_or_above(t, below.size == 0 ? table + 1 : table, below);
+
+	return above == NULL ? TAILQ_LAST(&t->order, nodes) : TAILQ_PREV(above, nodes, link);
+}
+
+static enum err mem_scan_back(struct table *t, enum kv_table table, struct bytes below,
+    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
+{
+	struct node *n = find_below((struct mem_table *)t, table, below);
+
+	while (n != NULL && n->place.table == table && visit(arg, n->place.key, n->record))
+		n = TAILQ_PREV(n, nodes, link);
+	return ERR_OK;
+}
+
+static enum err mem_count(
+    struct table *t, enum kv_table table, struct bytes from, struct bytes to, uint64_t *count)
+{
+	struct node *n = find_at_or_above((struct mem_table *)t, table, from);
+
+	while (
+	    n != NULL && n->place.table == table && (to.size == 0 || bytes_compare(n->place.key, to) < 0)) {
+		++*count;
+		n = TAILQ_NEXT(n, link);
+	}
+	return ERR_OK;
+}
+
 static void take_back(struct mem_table *t, const struct undo *u)
 {
 	if (u->now != NULL) {
@@ -207,6 +237,8 @@ static const struct table_ops mem_ops = {
 	.put = mem_put,
 	.remove = mem_remove,
 	.scan = mem_scan,
+	.scan_back = mem_scan_back,
+	.count = mem_count,
 	.commit = mem_commit,
 	.flush = mem_flush,
 	.checkpoint = mem_flush,

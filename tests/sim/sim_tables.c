@@ -50,6 +50,18 @@ static enum err sim_scan(struct table *t, enum kv_table table, struct bytes from
 	return dead(t) ? ERR_IO : table_scan(table_of(t)->inside, table, from, visit, arg);
 }
 
+static enum err sim_scan_back(struct table *t, enum kv_table table, struct bytes below,
+    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
+{
+	return dead(t) ? ERR_IO : table_scan_back(table_of(t)->inside, table, below, visit, arg);
+}
+
+static enum err sim_count(
+    struct table *t, enum kv_table table, struct bytes from, struct bytes to, uint64_t *count)
+{
+	return dead(t) ? ERR_IO : table_count(table_of(t)->inside, table, from, to, count);
+}
+
 /* What was committed is read back as the next start would read it. */
 static void tell_laws(
     struct sim_table *t, void (*law)(struct universe *u, struct node *n, const struct kv_meta *meta))
@@ -87,8 +99,8 @@ static enum err sim_checkpoint(struct table *t)
 	return dead(t) ? ERR_IO : table_checkpoint(table_of(t)->inside);
 }
 
-static const struct table_ops table_ops = { sim_get, sim_put, sim_remove, sim_scan, sim_commit, sim_flush,
-	sim_checkpoint };
+static const struct table_ops table_ops = { sim_get, sim_put, sim_remove, sim_scan, sim_scan_back, sim_count,
+	sim_commit, sim_flush, sim_checkpoint };
 
 /* ---- the tables ---- */
 

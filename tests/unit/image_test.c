@@ -193,13 +193,25 @@ static enum err count_scan(struct table *t, enum kv_table table, struct bytes fr
 	return table_scan(c->inside, table, from, count_visit, c);
 }
 
+static enum err count_scan_back(struct table *t, enum kv_table table, struct bytes below,
+    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
+{
+	return table_scan_back(((struct counting *)t)->inside, table, below, visit, arg);
+}
+
+static enum err count_keys(
+    struct table *t, enum kv_table table, struct bytes from, struct bytes to, uint64_t *count)
+{
+	return table_count(((struct counting *)t)->inside, table, from, to, count);
+}
+
 static enum err count_commit(struct table *t)
 {
 	return table_commit(((struct counting *)t)->inside);
 }
 
-static const struct table_ops counting_ops = { count_get, count_put, count_remove, count_scan, count_commit,
-	count_commit, count_commit };
+static const struct table_ops counting_ops = { count_get, count_put, count_remove, count_scan,
+	count_scan_back, count_keys, count_commit, count_commit, count_commit };
 
 #define SLICE 4096
 #define VISITS_MOST 400 /* what a slice may look at in either table */

@@ -177,6 +177,121 @@ static void scans_give_every_record_in_order(void **state)
 	buf_free(&record);
 }
 
+static uint64_t count_of(struct table *t, enum kv_table table, struct bytes from, struct bytes to)
+{
+	uint64_t count = 77;
+
+	assert_int_equal(table_count(t, table, from, to, &count), ERR_OK);
+	return count;
+}
+
+static bool join_two(void *arg, struct bytes key, struct bytes record)
+{
+	struct buf *out = arg;
+
+	buf_append(out, key);
+	buf_append(out, record);
+	return out->size < 4;
+}
+
+static void expect_two_below(struct table *t, const char *below, const char *want)
+{
+	struct buf got = { 0 };
+
+	assert_int_equal(table_scan_back(t, TABLE_KEYS, T(below), join_two, &got), ERR_OK);
+	assert_string_equal(buf_text(&got), want);
+	buf_free(&got);
+}
+
+static void ranges_include_their_beginning_and_not_their_end(void **state)
+{
+	struct table *t = store_enter();
+
+	(void)state;
+	assert_int_equal(count_of(t, TABLE_KEYS, T(""), T("")), 0);
+	expect_two_below(t, "", "");
+	put(t, "b", "1");
+	put(t, "d", "2");
+	put(t, "f", "3");
+	assert_int_equal(count_of(t, TABLE_KEYS, T(""), T("")), 3);
+	assert_int_equal(count_of(t, TABLE_KEYS, T("b"), T("f")), 2);
+	assert_int_equal(count_of(t, TABLE_KEYS, T("c"), T("z")), 2);
+	assert_int_equal(count_of(t, TABLE_KEYS, T("d"), T("d")), 0);
+	assert_int_equal(count_of(t, TABLE_KEYS, T("f"), T("b")), 0);
+	expect_two_below(t, "", "f3d2");
+	expect_two_below(t, "f", "d2b1");
+	expect_two_below(t, "c", "b1");
+	expect_two_below(t, "b", "");
+	store_leave(t);
+}
+
+/* One key in 16 is too long for a page. */
+static struct bytes draw_key(struct random *r, char key[static 2048])
+{
+	unsigned n = (unsigned)random_below(r, 1500);
+
+	snprintf(key, 2048, "%-*u", n % 16 == 0 ? 2000 : 60, n);
+	return T(key);
+}
+
+static void expect_same_range(struct table *t, struct table *model, struct random *r)
+{
+	char one[2048], two[2048];
+	enum kv_table table = (enum kv_table)random_below(r, 4);
+	struct bytes from = random_below(r, 4) == 0 ? T("") : draw_key(r, one);
+	struct bytes to = random_below(r, 4) == 0 ? T("") : draw_key(r, two);
+	struct buf is = { 0 }, want = { 0 };
+
+	assert_int_equal(count_of(t, table, from, to), count_of(model, table, from, to));
+	assert_int_equal(table_scan_back(t, table, to, collect, &is), ERR_OK);
+	table_scan_back(model, table, to, collect, &want);
+	assert_true(bytes_equal(buf_bytes(&is), buf_bytes(&want)));
+	buf_free(&is);
+	buf_free(&want);
+}
+
+static void compare_ranges_while_keys_change(struct table *t)
+{
+	static const uint8_t zeros[9000];
+	struct table *model = mem_table_new();
+	struct random r = { 14 };
+	struct buf got = { 0 };
+	char text[2048];
+
+	for (int i = 0; i < 12000; i++) {
+		enum kv_table table = (enum kv_table)random_below(&r, 3);
+		struct bytes key = draw_key(&r, text);
+		struct bytes record = bytes_of(zeros, random_below(&r, i % 20 == 0 ? sizeof(zeros) : 400));
+
+		if (i < 6000) {
+			assert_int_equal(table_put(t, table, key, record), ERR_OK);
+			table_put(model, table, key, record);
+		} else if (table_get(model, table, key, &got) == ERR_OK) {
+			assert_int_equal(table_remove(t, table, key), ERR_OK);
+			table_remove(model, table, key);
+		}
+		if (i % 70 == 0)
+			assert_int_equal(table_commit(t), ERR_OK);
+		if (i % 30 == 0)
+			expect_same_range(t, model, &r);
+	}
+	buf_free(&got);
+	mem_table_free(model);
+}
+
+/* A scratch table has no record numbers. */
+static void counts_and_backward_scans_agree_with_a_model(void **state)
+{
+	struct table *t = store_enter(), *scratch;
+
+	(void)state;
+	compare_ranges_while_keys_change(t);
+	assert_int_equal(tables_scratch(store_tables, &scratch), ERR_OK);
+	compare_ranges_while_keys_change(scratch);
+	tables_drop(store_tables, scratch);
+	store_leave(t);
+}
+
 /* Entry `index` of one endless history, the same whoever asks. Time runs so that tokens expire. */
 /* A record that is longer than what is read at first is asked for again: a page of a list began too late by as many
  * keys as it was asked for again. */
@@ -229,6 +344,8 @@ static void expect_same_state(struct drive *a, struct drive *b)
 	for (enum kv_table table = TABLE_META; table <= TABLE_ACCESS; table++) {
 		drive_dump(a->table, table, &one);
 		drive_dump(b->table, table, &two);
+		assert_int_equal(
+		    count_of(a->table, table, T(""), T("")), count_of(b->table, table, T(""), T("")));
 	}
 	assert_true(bytes_equal(buf_bytes(&one), buf_bytes(&two)));
 	drive_check_hash(a);
@@ -600,6 +717,8 @@ int main(void)
 		TEST(a_directory_that_is_not_there_is_an_error),
 		TEST(scans_give_every_record_in_order),
 		TEST(a_scan_that_begins_between_keys_skips_no_long_record),
+		TEST(ranges_include_their_beginning_and_not_their_end),
+		TEST(counts_and_backward_scans_agree_with_a_model),
 		TEST(c12_the_same_log_gives_the_same_state_on_any_table),
 		TEST(c11_kill_9_at_any_time_leaves_one_moment_of_the_history),
 		TEST(a_checkpoint_does_not_make_a_single_uncommitted_change_survive_kill_9),

@@ -21,6 +21,21 @@ enum err table_scan(struct table *t, enum kv_table table, struct bytes from,
 	return t->ops->scan(t, table, from, visit, arg);
 }
 
+enum err table_scan_back(struct table *t, enum kv_table table, struct bytes below,
+    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
+{
+	return t->ops->scan_back(t, table, below, visit, arg);
+}
+
+enum err table_count(
+    struct table *t, enum kv_table table, struct bytes from, struct bytes to, uint64_t *count)
+{
+	*count = 0;
+	if (to.size > 0 && bytes_compare(to, from) <= 0)
+		return ERR_OK;
+	return t->ops->count(t, table, from, to, count);
+}
+
 enum err table_commit(struct table *t)
 {
 	return t->ops->commit(t);

@@ -34,6 +34,9 @@ struct table_ops {
 	enum err (*remove)(struct table *, enum kv_table, struct bytes key);
 	enum err (*scan)(struct table *, enum kv_table, struct bytes from,
 	    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg);
+	enum err (*scan_back)(struct table *, enum kv_table, struct bytes below,
+	    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg);
+	enum err (*count)(struct table *, enum kv_table, struct bytes from, struct bytes to, uint64_t *count);
 	enum err (*commit)(struct table *);
 	enum err (*flush)(struct table *);
 	enum err (*checkpoint)(struct table *);
@@ -49,6 +52,13 @@ enum err table_remove(struct table *t, enum kv_table table, struct bytes key);
  * borrowed for the call. `visit` must not change the table. */
 enum err table_scan(struct table *t, enum kv_table table, struct bytes from,
     bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg);
+/* The same in descending order, from the last key below `below`; if that is empty, from the table's last key. */
+enum err table_scan_back(struct table *t, enum kv_table table, struct bytes below,
+    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg);
+/* Counts the keys in [from, to), including changes since the last commit. An empty `to` is the end of the table. It
+ * reads no records. */
+enum err table_count(
+    struct table *t, enum kv_table table, struct bytes from, struct bytes to, uint64_t *count);
 /* Makes all changes since the last commit one atomic unit. After a crash either all of them exist or none, and no later
  * unit without the earlier ones. A commit alone is not durable. */
 enum err table_commit(struct table *t);

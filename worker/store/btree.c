@@ -140,6 +140,16 @@ static bool visit_all(const DBT *data, enum kv_table table,
 	}
 }
 
+/* `error` is that of the cursor's last move. It is no error to have moved past an end of the btree. */
+static enum err close_cursor(struct environment *s, DBC *cursor, const char *doing, int error)
+{
+	int closing = cursor->close(cursor);
+
+	if (error == 0 || error == DB_NOTFOUND)
+		error = closing;
+	return error == 0 ? ERR_OK : handles_fail(s, doing, error);
+}
+
 static enum err btree_scan(struct table *t, enum kv_table table, struct bytes from,
     bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
 {
@@ -147,7 +157,7 @@ static enum err btree_scan(struct table *t, enum kv_table table, struct bytes fr
 	DBT data;
 	uint32_t where = DB_SET_RANGE, size = BULK_BYTES_MIN;
 	DBC *cursor;
-	int error, closing;
+	int error;
 
 	make_key(s, table, from);
 	if ((error = s->db->cursor(s->db, s->txn, &cursor, 0)) != 0)
@@ -157,12 +167,122 @@ static enum err btree_scan(struct table *t, enum kv_table table, struct bytes fr
 		where = DB_NEXT;
 		size = size < BULK_BYTES_MAX ? size * 2 : size;
 	}
-	closing = cursor->close(cursor);
 	if (s->bulk.cap > 4 * BULK_BYTES_MAX)
 		buf_free(&s->bulk);
-	if (error == 0 || error == DB_NOTFOUND)
-		error = closing;
-	return error == 0 ? ERR_OK : handles_fail(s, "scan", error);
+	return close_cursor(s, cursor, "scan", error);
+}
+
+/* Moves a cursor without reading the record. The cursor owns *key until it moves again. */
+static int move_cursor(DBC *cursor, DBT *key, uint32_t where)
+{
+	DBT nothing = { .flags = DB_DBT_USERMEM | DB_DBT_PARTIAL };
+
+	return cursor->get(cursor, key, &nothing, where);
+}
+
+/* Moves a cursor to the last key of the btree below s->key. DB_NOTFOUND: there is none. */
+static int move_below(struct environment *s, DBC *cursor, DBT *key)
+{
+	int error;
+
+	*key = (DBT){ .data = s->key.data, .size = (uint32_t)s->key.size };
+	error = move_cursor(cursor, key, DB_SET_RANGE);
+	if (error != 0 && error != DB_NOTFOUND)
+		return error;
+	return move_cursor(cursor, key, error == 0 ? DB_PREV : DB_LAST);
+}
+
+/* An empty upper bound is the end of the table, where the next one begins. */
+static void make_upper_bound(struct environment *s, enum kv_table table, struct bytes bound)
+{
+	make_key(s, bound.size == 0 ? table + 1 : table, bound);
+}
+
+/* Berkeley DB cannot read in bulk backwards. */
+static enum err btree_scan_back(struct table *t, enum kv_table table, struct bytes below,
+    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
+{
+	struct environment *s = handles_enter(t);
+	DBT key, data = { 0 };
+	DBC *cursor;
+	int error;
+
+	if ((error = s->db->cursor(s->db, s->txn, &cursor, 0)) != 0)
+		return handles_fail(s, "begin a scan", error);
+	make_upper_bound(s, table, below);
+	if ((error = move_below(s, cursor, &key)) == 0)
+		error = cursor->get(cursor, &key, &data, DB_CURRENT);
+	while (error == 0 && *(uint8_t *)key.data == table &&
+	       visit(arg, bytes_of((uint8_t *)key.data + 1, key.size - 1), bytes_of(data.data, data.size)))
+		error = cursor->get(cursor, &key, &data, DB_PREV);
+	return close_cursor(s, cursor, "scan", error);
+}
+
+/* Finds how many keys of the btree are below s->key. Record numbers begin at 1. */
+static int count_below(struct environment *s, DBC *cursor, db_recno_t *count)
+{
+	DBT key, number = { .data = count, .ulen = sizeof(*count), .flags = DB_DBT_USERMEM };
+	int error = move_below(s, cursor, &key);
+
+	*count = 0;
+	if (error == 0)
+		return cursor->get(cursor, &key, &number, DB_GET_RECNO);
+	return error == DB_NOTFOUND ? 0 : error;
+}
+
+static int count_by_numbers(struct environment *s, DBC *cursor, enum kv_table table, struct bytes from,
+    struct bytes to, uint64_t *count)
+{
+	db_recno_t below_from, below_to;
+	int error;
+
+	make_key(s, table, from);
+	if ((error = count_below(s, cursor, &below_from)) != 0)
+		return error;
+	make_upper_bound(s, table, to);
+	if ((error = count_below(s, cursor, &below_to)) == 0)
+		*count = below_to - below_from;
+	return error;
+}
+
+static int count_by_scan(struct environment *s, DBC *cursor, enum kv_table table, struct bytes from,
+    struct bytes to, uint64_t *count)
+{
+	DBT key;
+	int error;
+
+	make_upper_bound(s, table, to);
+	error = move_below(s, cursor, &key);
+	make_key(s, table, from);
+	while (error == 0 && bytes_compare(bytes_of(key.data, key.size), buf_bytes(&s->key)) >= 0) {
+		++*count;
+		error = move_cursor(cursor, &key, DB_PREV);
+	}
+	return error;
+}
+
+static bool btree_is_counted(struct table *t)
+{
+	DB *db = handles_enter(t)->db;
+	uint32_t flags;
+
+	return db->get_flags(db, &flags) == 0 && (flags & DB_RECNUM) != 0;
+}
+
+static enum err btree_count(
+    struct table *t, enum kv_table table, struct bytes from, struct bytes to, uint64_t *count)
+{
+	struct environment *s = handles_enter(t);
+	DBC *cursor;
+	int error;
+
+	if ((error = s->db->cursor(s->db, s->txn, &cursor, 0)) != 0)
+		return handles_fail(s, "begin a count", error);
+	if (btree_is_counted(t))
+		error = count_by_numbers(s, cursor, table, from, to, count);
+	else
+		error = count_by_scan(s, cursor, table, from, to, count);
+	return close_cursor(s, cursor, "count", error);
 }
 
 static enum err btree_commit(struct table *t)
@@ -286,6 +406,8 @@ const struct table_ops btree_ops = {
 	.put = btree_put,
 	.remove = btree_remove,
 	.scan = btree_scan,
+	.scan_back = btree_scan_back,
+	.count = btree_count,
 	.commit = btree_commit,
 	.flush = btree_flush,
 	.checkpoint = btree_checkpoint,

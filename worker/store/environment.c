@@ -80,14 +80,16 @@ static enum err open_with_log(struct environment *s, const struct environment_si
 	return error == 0 ? ERR_OK : handles_fail(s, "recover", error);
 }
 
-/* `file` NULL: a temporary table. */
+/* `file` NULL: a temporary table. Only a new file is given DB_RECNUM. An existing one tells Berkeley DB itself whether
+ * it has record numbers, and asking for them where there are none would fail like damage does. */
 static enum err open_tables(struct environment *s, const char *file, uint32_t flags)
 {
+	uint32_t numbers = file != NULL && (flags & DB_CREATE) != 0 ? DB_RECNUM : 0;
 	int error = db_create(&s->db, s->env, 0);
 
 	if (error != 0)
 		return handles_fail(s, "make a table", error);
-	if ((error = s->db->set_flags(s->db, DB_CHKSUM)) != 0 ||
+	if ((error = s->db->set_flags(s->db, DB_CHKSUM | numbers)) != 0 ||
 	    (error = s->db->set_pagesize(s->db, PAGE_BYTES)) != 0)
 		return handles_fail(s, "configure a table", error);
 	error = s->db->open(s->db, NULL, file, NULL, DB_BTREE, flags | DB_THREAD, 0600);
