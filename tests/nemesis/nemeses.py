@@ -12,9 +12,9 @@ from typing import Callable
 
 import requests
 
-from nodes import PATIENCE, is_alive
+from nodes import PATIENCE, is_alive, wait_until
 from under_load import Load, status
-from workloads import LEAST_DURING, WORKLOADS, Verdict, clock_us, count, judge_files
+from workloads import LEAST_DURING, WORKLOADS, judge_files
 from world import Clone, kill_at_once
 
 HOUR = 3600
@@ -210,17 +210,14 @@ def incarnations(world):
 
 
 def ask_clone(world, clone, end):
-    """Clients that know no other node. Why it came to nothing; what they were told is judged."""
+    """Clients that know no other node. What they were told is judged."""
     load = Load(world, [clone], "--connections", "3", "--value-size", "64", *WORKLOADS["register"])
-    load.wait_writes(1)  # the clone has yet to connect to the members
+    load.wait_writes(LEAST_DURING)  # the clone has yet to connect to the members
     time.sleep(max(1.0, end - time.monotonic()))
     load.process.terminate()
     load.process.communicate(timeout=120)
-    verdict = Verdict()
-    count(load.history, 0, clock_us(), verdict)
     flaws = judge_files(load.history)
     assert not flaws, f"through the clone: {flaws}"
-    return None if verdict.operations >= LEAST_DURING else f"{verdict.operations} operations through the clone"
 
 
 @nemesis("process", goes_on=True)
@@ -231,12 +228,12 @@ def clone_of_a_member(world, dice, seconds):
     try:
         clone.launch()
         clone.wait_log(f"the id {clone.member.id} is in use by the member at {clone.member.peer}")
-        nothing = ask_clone(world, clone, end)
+        ask_clone(world, clone, end)
         after = incarnations(world)
         if not before or not after:
             return "nobody says who the members are"
         assert before == after, f"the members were {before} and are {after}"
-        return nothing
+        return None
     finally:
         clone.vanish()
 
@@ -459,20 +456,30 @@ def disk_is_broken(world, dice, seconds):
 
 
 def keep_full(victims, seconds):
-    """No process ends for that, whatever of the reserve is taken, too."""
-    end = time.monotonic() + seconds
-    lives = {n.id: (n.process, n.workers().get("consensus")) for n in victims}
-    while time.monotonic() < end:
+    """Until each has said that it is full, and then for `seconds`. No process ends for that, whatever of the reserve is
+    taken, too."""
+    lives = {n: (n.process, n.workers().get("consensus")) for n in victims}
+    silent = set(victims)  # have not said it yet
+
+    def is_killed(node):
+        return node.process is not lives[node][0] or not node.is_up()
+
+    def fill_and_ask():
+        """A node checks its disk only once a second, and may free space by itself: no single moment tells."""
         for node in victims:
             node.fill_up()
         time.sleep(0.1)
-    said = [s["full"] for n in victims if n.is_up() and (s := status(n))]
-    for node in victims:
-        process, worker = lives[node.id]
-        killed = node.process is not process or not node.is_up()
-        assert killed or worker is None or is_alive(worker), f"{node.id} ended for want of space"
+        silent.difference_update([n for n in silent if (s := status(n)) and s["full"]])
+        return all(map(is_killed, silent))  # by another nemesis; it may be unable to start on a full disk
+
+    wait_until(fill_and_ask, f"{', '.join(n.id for n in victims)} to report a full disk")
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        fill_and_ask()
+    for node, (_, worker) in lives.items():
+        assert is_killed(node) or worker is None or is_alive(worker), f"{node.id} ended for want of space"
         node.recover()
-    return None if all(said) else "nobody was full"
+    return f"{', '.join(sorted(n.id for n in silent))} ended before reporting a full disk" if silent else None
 
 
 @nemesis("disk", goes_on=True)
@@ -510,7 +517,7 @@ def clocks_jump(world, dice, seconds):
     told = [t for n in world.all if (t := told_time(n))]
     for node in world.all:
         node.set_clock(0)
-    return None if all(abs(t - time.time()) > HOUR / 2 for t in told) else "the clocks did not jump"
+    return None if told and all(abs(t - time.time()) > HOUR / 2 for t in told) else "the clocks did not jump"
 
 
 @nemesis("clock", goes_on=True)

@@ -29,6 +29,7 @@ INSIDE = "HOLDFAST_NEMESIS_WORLD"
 UNSHARE = ["unshare", "--net", "--pid", "--mount", "--mount-proc", "--fork", "--kill-child", "--"]
 DIRECTORY = "/run/hf"
 DISK_BYTES = 512 << 20  # of each node
+FILLER_BYTES = 32 << 20  # left free when a disk is shrunk: more than its node writes meanwhile
 PEERS = "10.77.0.0/28"  # the nodes; the clients are outside of it
 CLIENTS = "10.77.0.254/24"
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
@@ -135,6 +136,10 @@ class Node(nodes.Node):
         for path in (self.sickness, self.filler()):
             if os.path.exists(path):
                 os.unlink(path)
+        self.resize_disk(DISK_BYTES)
+
+    def resize_disk(self, size):
+        run("mount", "-o", f"remount,size={size}", self.data)
 
     def filler(self):
         return os.path.join(self.data, "filler")
@@ -142,9 +147,13 @@ class Node(nodes.Node):
     def fill_up(self):
         """Somebody else takes what is left of its disk."""
         self.may_end = True
+        # The disk is memory, and a virtual machine can take ten seconds to allocate all of it. Shrinking is immediate.
+        disk = shutil.disk_usage(self.data)
+        if disk.free > FILLER_BYTES:
+            self.resize_disk(disk.used + FILLER_BYTES)
         fd = os.open(self.filler(), os.O_WRONLY | os.O_CREAT, 0o600)
         try:
-            size, step = os.fstat(fd).st_size, DISK_BYTES
+            size, step = os.fstat(fd).st_size, 1 << 20
             while step >= 4096:
                 try:
                     os.posix_fallocate(fd, size, step)
