@@ -45,6 +45,7 @@ HF_LIBRARY([OPENSSL], [openssl/ssl.h], [SSL_get0_peer_certificate], [-lssl -lcry
 HF_LIBRARY([INIH], [ini.h], [ini_parse_file], [-linih], [libinih-dev])
 HF_LIBRARY([SYSTEMD], [systemd/sd-daemon.h], [sd_notify], [-lsystemd], [libsystemd-dev])
 HF_LIBRARY([XXHASH], [xxhash.h], [XXH3_128bits], [-lxxhash], [libxxhash-dev])
+HF_LIBRARY([TREE], [bsd/sys/tree.h], [RB_NFIND], [], [libbsd-dev])
 HF_LIBRARY([UTHASH], [uthash.h], [HASH_FIND], [], [uthash-dev])
 
 AC_CONFIG_COMMANDS([config.mk], [cat >config.mk <<END

@@ -9,6 +9,9 @@
  * old sender doesn't know it, it reads as 0 or empty. So LATER works only if the message reaches to the end of the
  * data, not if several messages follow each other.
  *
+ * WHEN(condition, type, name) declares a field that travels only if the condition holds. The condition is about earlier
+ * fields of the message `m`. Otherwise the field reads as 0 or empty.
+ *
  * Define WIRE_TABLE "the/table.def" and WIRE_PREFIX before; both are undefined afterwards. Fields of type bytes are
  * borrowed in both directions.
  */
@@ -16,6 +19,7 @@
 
 #define F(type, name) wire_##type name;
 #define LATER(type, name) wire_##type name;
+#define WHEN(condition, type, name) wire_##type name;
 #define MSG(NAME, name, mark, fields)                                                                        \
 	struct WIRE_NAME(WIRE_PREFIX, name) {                                                                \
 		fields                                                                                       \
@@ -23,10 +27,12 @@
 #include WIRE_TABLE
 #undef F
 #undef LATER
+#undef WHEN
 #undef MSG
 
 #define F(type, name)
 #define LATER(type, name)
+#define WHEN(condition, type, name)
 #define MSG(NAME, name, mark, fields)                                                                        \
 	void WIRE_NAME(WIRE_PREFIX, name##_put)(                                                             \
 	    struct buf * b, const struct WIRE_NAME(WIRE_PREFIX, name) * m);                                  \
@@ -34,6 +40,7 @@
 #include WIRE_TABLE
 #undef F
 #undef LATER
+#undef WHEN
 #undef MSG
 
 #undef WIRE_TABLE

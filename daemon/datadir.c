@@ -95,8 +95,8 @@ static bool make_directory(const char *path, const char *what, const struct user
  * and the directory of a new filesystem. */
 static bool is_own_data(const char *name, const struct conf *c)
 {
-	static const char *const own[] = { "lock", "run", "identity", "log", "state", "ballast", "repair",
-		"unfinished", "lost+found" };
+	static const char *const own[] = { "lock", "run", "identity", "log", "state", "window", "ballast",
+		"repair", "unfinished", "lost+found" };
 	size_t size = strcspn(name, ".-");
 
 	(void)c;

@@ -133,7 +133,7 @@ def bench_checkpoints(keys, seconds, rate):
 
 LOOKS = 20  # at the disk, in a run
 MIB = 2**20
-BUDGETS = (256 + 1024) * MIB  # [log] budget and image_budget by default
+BUDGETS = (256 + 1024 + 256) * MIB  # [log] budget and image_budget, and [window] memory, by default
 
 
 def file_bytes(directory, pattern):
@@ -150,7 +150,7 @@ def file_bytes(directory, pattern):
 def look(node):
     """Bytes of its log, of the state, of the state's own log, and of all that is not put by for a full disk."""
     parts = [file_bytes(node.data, p) for p in ("log/*", "state.*/state.db", "state.*/log.*")]
-    return [*parts, sum(parts)]
+    return [*parts, sum(parts) + file_bytes(node.data, "window/*")]
 
 
 def show_disk(seconds, count, seen):

@@ -1,16 +1,19 @@
 """Reads backup files (worker/kv/image.h), independently of the code that writes them.
 
     b = read_backup(data)       Damaged where frames, order or checksums are not right
-    b.index, b.cluster, b.keys  {key: Record}, the state as of that index
+    b.revision, b.keys          {key: Record}, the state as of that revision
     check_backup(b, history)    against what clients of holdfast-load were told
 """
 
 import collections
+import ctypes
 import struct
 
 FORMAT = 1
 FORMAT_LEVEL = 2  # of a state above feature level 0: its head says the level
+FORMAT_REVISION = 3  # from feature level 2 on: and the revision
 HEAD, RECORD, END = 1, 2, 3
+META = 0
 KEYS = 1  # the table of keys (worker/kv/table.h)
 SETTINGS = 3
 
@@ -45,6 +48,19 @@ def crc32c(crc, data):
     for byte in data:
         crc = table[(crc ^ byte) & 0xFF] ^ crc >> 8
     return crc ^ 0xFFFFFFFF
+
+
+class Hash(ctypes.Structure):
+    _fields_ = [("low", ctypes.c_uint64), ("high", ctypes.c_uint64)]
+
+
+def hash_record(table, key, record):
+    """What a record adds to the hash of a state (worker/kv/hash.h)."""
+    data = struct.pack("<BI", table, len(key)) + key + record
+    xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_128bits
+    xxh3.restype = Hash
+    found = xxh3(data, ctypes.c_size_t(len(data)))
+    return found.high << 64 | found.low
 
 
 class Reader:
@@ -92,22 +108,28 @@ def read_record(data):
 
 class Backup:
     def __init__(self):
-        self.cluster = self.term = self.index = self.time_ms = self.tokens = self.hash = self.level = None
+        self.cluster = self.term = self.index = self.revision = self.time_ms = self.tokens = self.hash = self.level = None
         self.tables = collections.defaultdict(dict)  # number -> {key: bytes of the record}
         self.keys = {}
         self.records = self.bytes = 0
         self.last = (0, b"")  # table and key
         self.ended = False
 
+    def status_hash(self):
+        """The hash that /v1/status shows for this state, which covers the revision too."""
+        total = self.hash + hash_record(META, b"revision", struct.pack("<Q", self.revision))
+        return f"{total % 2**128:032x}"
+
     def take_head(self, r):
         demand(self.index is None, "a second head")
         form = r.number("B")
-        demand(form in (FORMAT, FORMAT_LEVEL), "another format")
+        demand(form in (FORMAT, FORMAT_LEVEL, FORMAT_REVISION), "another format")
         self.cluster, self.term, self.index, self.time_ms, self.tokens = (r.number("Q") for _ in range(5))
         low, high = r.number("Q"), r.number("Q")
-        self.hash = f"{high:016x}{low:016x}"
-        self.level = r.number("H") if form == FORMAT_LEVEL else 0
-        demand((form == FORMAT_LEVEL) == (self.level > 0), "a format that is not that of its level")
+        self.hash = high << 64 | low
+        self.level = r.number("H") if form >= FORMAT_LEVEL else 0
+        self.revision = r.number("Q") if form >= FORMAT_REVISION else self.index
+        demand(form == {0: FORMAT, 1: FORMAT_LEVEL}.get(self.level, FORMAT_REVISION), "a format that is not that of its level")
 
     def take_record(self, r):
         table, key, record = r.number("B"), r.bytes(), r.bytes()
@@ -176,17 +198,17 @@ def written(history):
 
 
 def check_backup(backup, history):
-    """Checks for every key of the history that the backup has the last write that was acknowledged up to its index, and none
+    """Checks for every key of the history that the backup has the last write that was acknowledged up to its revision, and none
     after it. Returns the number of keys for which that is certain."""
     known, unknown = written(history)
     sure = 0
     for key in known.keys() | unknown.keys():
         there = backup.keys.get(key.encode())
         value = there and there.value.decode().rstrip(".")
-        before = [w for w in known[key] if w[0] <= backup.index]
+        before = [w for w in known[key] if w[0] <= backup.revision]
         last = max(before, default=(0, None), key=lambda w: w[0])
         if there:
-            assert there.modify <= backup.index, f"{key}: written at {there.modify}, behind the backup's {backup.index}"
+            assert there.modify <= backup.revision, f"{key}: written at {there.modify}, behind the backup's {backup.revision}"
             assert there.modify >= last[0], f"{key}: as of {there.modify}, and {last[0]} was acknowledged"
         if (there.modify if there else 0) > last[0]:
             assert value in unknown[key], f"{key}: {value} at {there.modify} is not what was written last"

@@ -128,3 +128,98 @@ void kv_random_read(struct random *r, struct buf *out)
 {
 	add_txn(r, out, false, 1);
 }
+
+/* --- feature level 2: a txn of the earlier levels is copied, with random changes --- */
+
+struct variation {
+	struct random *r;
+	uint64_t revision;
+	bool writes;
+};
+
+static uint64_t pick_revision(const struct variation *v)
+{
+	uint64_t back = random_below(v->r, 1 + random_below(v->r, KV_RANDOM_PAST));
+
+	return back < v->revision ? v->revision - back : 1;
+}
+
+static void vary_guard(const struct variation *v, struct kv_guard g, struct buf *out)
+{
+	char key[KEY_ROOM], to[KEY_ROOM];
+	uint8_t value = (uint8_t)random_next(v->r);
+
+	if (random_below(v->r, 4) > 0) {
+		g.kind = GUARD_COMPARE;
+		g.target = (uint8_t)(TARGET_CREATE + random_below(v->r, TARGET_VALUE));
+		g.relation = (uint8_t)(RELATION_EQUAL + random_below(v->r, RELATION_GREATER));
+		g.scope = (uint8_t)random_below(v->r, SCOPE_INTERVAL + 1);
+		g.number = g.target == TARGET_VALUE    ? 0
+			   : g.target <= TARGET_MODIFY ? pick_revision(v)
+						       : random_below(v->r, 3);
+		g.value = bytes_of(&value, g.target == TARGET_VALUE ? random_below(v->r, 2) : 0);
+	}
+	if (g.scope == SCOPE_PREFIX)
+		g.key = pick_prefix(v->r, key);
+	if (g.scope == SCOPE_INTERVAL)
+		g.to = pick_prefix(v->r, to);
+	kv_guard_put(out, &g);
+}
+
+static void vary_txn(const struct variation *v, struct bytes txn, struct buf *out);
+
+static void vary_step(const struct variation *v, struct kv_step s, struct buf *out)
+{
+	static const uint8_t flags[] = {
+		[STEP_PUT] = KV_PREVIOUS,
+		[STEP_DELETE] = KV_PREVIOUS,
+		[STEP_DELETE_RANGE] = KV_PREVIOUS | KV_INTERVAL,
+		[STEP_GET] = KV_REVISION,
+		[STEP_RANGE] = KV_REVERSE | KV_INTERVAL | KV_REVISION,
+		[STEP_COUNT] = KV_INTERVAL | KV_REVISION,
+	};
+	struct buf nested = { 0 };
+	char to[KEY_ROOM];
+
+	if (s.kind == STEP_RANGE && random_below(v->r, 3) == 0)
+		s = (struct kv_step){ .kind = STEP_COUNT, .key = s.key };
+	s.flags |= (uint8_t)(flags[s.kind] & random_next(v->r) & (v->writes ? ~(unsigned)KV_REVISION : ~0U));
+	s.to = random_below(v->r, 2) == 0 ? pick_key(v->r, to) : pick_prefix(v->r, to);
+	s.revision = pick_revision(v);
+	if (s.kind == STEP_TXN) {
+		vary_txn(v, s.value, &nested);
+		s.value = buf_bytes(&nested);
+	}
+	kv_step_put(out, &s);
+	buf_free(&nested);
+}
+
+static void vary_txn(const struct variation *v, struct bytes encoded, struct buf *out)
+{
+	struct buf guards = { 0 }, steps = { 0 }, otherwise = { 0 };
+	struct reader r = reader_of(encoded);
+	struct kv_guard g;
+	struct kv_step s;
+	struct kv_txn txn;
+
+	kv_txn_get(&r, &txn);
+	for (r = reader_of(txn.guards); kv_guard_get(&r, &g);)
+		vary_guard(v, g, &guards);
+	for (r = reader_of(txn.steps); kv_step_get(&r, &s);)
+		vary_step(v, s, &steps);
+	for (r = reader_of(txn.otherwise); kv_step_get(&r, &s);)
+		vary_step(v, s, &otherwise);
+	kv_txn_put(out, &(struct kv_txn){ buf_bytes(&guards), buf_bytes(&steps), buf_bytes(&otherwise) });
+	buf_free(&guards);
+	buf_free(&steps);
+	buf_free(&otherwise);
+}
+
+void kv_random_txn(struct random *r, uint64_t revision, bool writes, struct buf *out)
+{
+	struct buf plain = { 0 };
+
+	add_txn(r, &plain, writes, 1);
+	vary_txn(&(struct variation){ r, revision, writes }, buf_bytes(&plain), out);
+	buf_free(&plain);
+}

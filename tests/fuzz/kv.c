@@ -2,7 +2,7 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/kv/kv.h"
+#include "worker/kv/window.h"
 
 /*
  * The state machine: a list of commands and operations, each behind a byte that says what is done with it. Whatever they
@@ -11,6 +11,7 @@
  */
 #define ENTRIES_MOST 64
 #define RAISES 240 /* a byte from this one on raises the feature level */
+#define WINDOW_BYTES 16384
 #define STEP_MS 1000
 
 static void check_command(struct bytes from)
@@ -49,6 +50,7 @@ static void start(struct machine *m)
 	m->table = mem_table_new();
 	m->changes = kv_changes_new();
 	assert(kv_open(&m->kv, m->table) == ERR_OK);
+	window_set_limit(kv_window(m->kv), WINDOW_BYTES);
 }
 
 static void apply(struct machine *m, struct bytes command, struct kv_result *result)
@@ -62,6 +64,7 @@ static void apply(struct machine *m, struct bytes command, struct kv_result *res
 		for (size_t i = 0; i < kv_changes_count(m->changes); i++) /* expired tokens may go */
 			assert(kv_changes_at(m->changes, i).table == TABLE_TOKENS);
 	assert(kv_write_changes(m->kv, 1, index, time_ms, m->changes) == ERR_OK);
+	assert(result->replayed || result->revision == kv_meta(m->kv)->revision);
 	if (index % 3 == 0)
 		assert(kv_commit(m->kv) == ERR_OK);
 }
@@ -86,10 +89,12 @@ static void read_txn(struct machine *m, struct bytes txn)
 	enum err e = kv_txn_check(txn, false, kv_meta(m->kv)->level);
 	struct kv_result result;
 
+	if (e != ERR_OK && kv_txn_check(txn, false, FEATURE_LEVEL_MOST) == ERR_OK)
+		e = kv_meta(m->kv)->applied_index == 0 ? ERR_OK : ERR_VERSION;
 	assert(kv_read(m->kv, txn, &m->results) == ERR_OK);
 	check_result(bytes_of(m->results.data + at, m->results.size - at), &result);
 	assert(e == ERR_OK || result.error == e);
-	assert(result.revision == kv_meta(m->kv)->applied_index);
+	assert(result.revision == kv_meta(m->kv)->revision);
 }
 
 static void raise_level(struct machine *m, struct bytes members)
@@ -130,6 +135,7 @@ static void stop(struct machine *m)
 	assert(kv_open(&m->kv, m->table) == ERR_OK);
 	assert(kv_meta(m->kv)->hash.high == before.hash.high && kv_meta(m->kv)->hash.low == before.hash.low);
 	assert(kv_meta(m->kv)->tokens == before.tokens && kv_meta(m->kv)->level == before.level);
+	assert(kv_meta(m->kv)->revision == before.revision && kv_meta(m->kv)->compacted == before.compacted);
 	kv_close(m->kv);
 	kv_changes_free(m->changes);
 	mem_table_free(m->table);

@@ -1,3 +1,4 @@
+#define _GNU_SOURCE /* memmem */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -194,6 +195,13 @@ static uint64_t revision_of(const struct answer *a)
 	return strtoull((const char *)a->body.data + sizeof(begin) - 1, NULL, 10);
 }
 
+static bool has_deleted(const struct answer *a)
+{
+	static const char said[] = "\"deleted\":1";
+
+	return a->body.size > 0 && memmem(a->body.data, a->body.size, said, sizeof(said) - 1) != NULL;
+}
+
 static void on_again_answered(struct client *c, const struct answer *a, uint64_t revision)
 {
 	struct run *r = c->run;
@@ -223,7 +231,7 @@ static void on_written(struct client *c, const struct answer *a)
 	work_heard(&r->work, &c->op, revision);
 	figures_on_ok(&r->figures, true, instant_between(c->due, clock_now()), clock_now());
 	record(c, a->status == 412 ? "fail" : "ok",
-	    a->status == 412 || *c->op.value == '\0' ? NULL : c->op.value, revision, 0, a);
+	    a->status == 412 || *c->op.value == '\0' ? NULL : c->op.value, revision, has_deleted(a), a);
 	c->revision = revision;
 	c->status = a->status;
 	if (c->force_again)

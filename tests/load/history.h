@@ -28,7 +28,8 @@
  *		  are no value of ours stand as ?HEX.
  *	revision  of the ok of a write: the revision it took effect at; of a get: the key's modify revision; of the
  *		  invoke of a cas: the revision that the key must have, - where there must be no such key.
- *	version	  of a get and final: how often the key was written since it was created.
+ *	version	  of a get and final: how often the key was written since it was created. Of the ok of a delete:
+ *		  1 if it found the key. Otherwise it changed nothing, and has the revision of the change before it.
  *	token	  the Idempotency-Key
  *	node	  that was asked or answered, HOST:PORT
  *	status	  of HTTP; 0 when there was no answer

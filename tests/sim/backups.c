@@ -143,10 +143,12 @@ static void check_image(struct universe *u, struct node *n)
 
 	if (e == ERR_OK)
 		e = image_load_end(l);
-	if (e != ERR_OK || !image_load_head(l, &head) || head.index != b->index ||
+	/* A node without entries says revision 1. */
+	if (e != ERR_OK || !image_load_head(l, &head) ||
+	    (head.index == 0 ? 1 : head.revision) != b->revision ||
 	    head.cluster != replica_view(n->replica).cluster)
 		universe_fail(u, "n%d gave a backup as of %" PRIu64 " that does not load: %s %s",
-		    n->number + 1, b->index, err_text(e), image_load_why(l));
+		    n->number + 1, b->revision, err_text(e), image_load_why(l));
 	if (!b->misled && !n->rotten)
 		laws_on_backup(u, n, head.index, &head.hash);
 	image_load_free(l);
@@ -159,8 +161,8 @@ static void finish(struct universe *u, struct node *n)
 
 	b->on = false;
 	check_image(u, n);
-	story_tell(u, n->number, "gave the backup %" PRIu64 " as of %" PRIu64 ", %zu bytes", b->id, b->index,
-	    b->image.size);
+	story_tell(u, n->number, "gave the backup %" PRIu64 " as of %" PRIu64 ", %zu bytes", b->id,
+	    b->revision, b->image.size);
 	u->deeds.backups++;
 	b->left &= ~((uint64_t)1 << n->number);
 }
@@ -200,7 +202,7 @@ void backups_on_answer(struct universe *u, struct node *n, const struct ipc_answ
 		take_slice(u, n, a);
 	} else {
 		b->begun = true;
-		b->index = a->revision;
+		b->revision = a->revision;
 		give_credit(u);
 	}
 }

@@ -21,7 +21,7 @@ struct backups {
 	bool begun; /* its first answer came */
 	int node;
 	unsigned life;
-	uint64_t index;
+	uint64_t revision;
 	int64_t credit; /* less what came for it */
 	bool misled; /* the node had a state that went wrong */
 	struct buf image;

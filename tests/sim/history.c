@@ -134,6 +134,29 @@ static void took_effect(struct universe *u, uint32_t number, uint64_t revision)
 	o->revision = revision;
 }
 
+static bool deleted_nothing(const struct op *o, const struct kv_result *r)
+{
+	struct reader steps = reader_of(r->steps);
+	struct kv_step_result step;
+
+	return o->kind == OP_DELETE && kv_step_result_get(&steps, &step) && step.count == 0;
+}
+
+/* It has only seen that the key is absent, like a linearizable read. */
+static void took_no_effect(struct universe *u, uint32_t number, uint64_t revision)
+{
+	struct op *o = &u->history.ops[number];
+
+	if (o->revision != 0 && o->revision != revision)
+		universe_fail(u, "%s was applied twice, at %" PRIu64 " and at %" PRIu64, describe(u, number),
+		    o->revision, revision);
+	if (revision < o->told_before)
+		universe_fail(u, "%s found no key at %" PRIu64 ", but %" PRIu64 " was known when it began",
+		    describe(u, number), revision, o->told_before);
+	o->missed = true;
+	o->revision = revision;
+}
+
 void history_on_written(struct universe *u, uint32_t number, const struct kv_result *r)
 {
 	struct op *o = &u->history.ops[number];
@@ -155,7 +178,10 @@ void history_on_written(struct universe *u, uint32_t number, const struct kv_res
 	}
 	if (r->revision == 0)
 		universe_fail(u, "%s is told no revision", describe(u, number));
-	took_effect(u, number, r->revision);
+	if (deleted_nothing(o, r))
+		took_no_effect(u, number, r->revision);
+	else
+		took_effect(u, number, r->revision);
 	o->outcome = OP_DONE;
 	tell(&u->history, r->revision);
 }
@@ -292,7 +318,7 @@ void history_check_state(struct universe *u, struct node *n)
 
 	if (kv_open(&kv, sim_tables_look(&n->tables)) != ERR_OK)
 		universe_fail(u, "n%d: its state cannot be opened", n->number + 1);
-	c.as_of = kv_meta(kv)->applied_index;
+	c.as_of = kv_meta(kv)->revision;
 	while (read_page(&c, kv))
 		;
 	check_unique(&c);
@@ -332,7 +358,7 @@ static void gather_effects(const struct history *h, struct effects *e)
 	for (uint32_t i = 0; i < h->count; i++) {
 		const struct op *o = &h->ops[i];
 
-		if (!o->on_register || o->kind == OP_READ)
+		if (!o->on_register || o->kind == OP_READ || o->missed)
 			continue;
 		if (o->revision != 0)
 			e->list[e->count++] = (struct effect){ o->key, i, o->revision };
@@ -403,9 +429,9 @@ void history_check_reads(struct universe *u)
 
 		if (!o->on_register)
 			continue;
-		if (o->kind == OP_READ && o->outcome == OP_DONE)
+		if ((o->kind == OP_READ || o->missed) && o->outcome == OP_DONE)
 			check_seen(u, &e, i, o->modify, o->revision);
-		else if (o->conditional && o->outcome == OP_DONE)
+		if (o->conditional && o->outcome == OP_DONE)
 			check_seen(u, &e, i, o->expected, o->revision - 1);
 	}
 	check_end(u, &e);

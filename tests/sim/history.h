@@ -36,6 +36,7 @@ struct op {
 	enum read_level level; /* of a read */
 	bool on_register, token, conditional;
 	bool limited; /* a delete that says how many keys: feature level 1 */
+	bool missed; /* a delete that found no key, and so made no revision */
 	bool unsure; /* an attempt was left without an answer */
 	bool in_the_end; /* a register has its value when all is over */
 	int client;

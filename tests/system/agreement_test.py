@@ -77,9 +77,9 @@ def test_a_state_that_rots_unseen_is_taken_out_of_use_and_replaced(nodes):
     load = Load(nodes, cluster, "--connections", "64", "--keys", "1000", "--count", "70000")
     load.finish()
     said = wait_until(lambda: (s := status(bad)) and s["quarantined"], "the quarantine")
-    assert "as of revision 65536 " in said
-    bad.wait_log("this node is quarantined: its state as of revision 65536 had the hash")
-    assert status(leader_of(others))["agreed"]["revision"] == 65536
+    assert "as of index 65536 " in said
+    bad.wait_log("this node is quarantined: its state as of index 65536 had the hash")
+    assert status(leader_of(others))["agreed"]["index"] == 65536
     expect_quarantine(bad, others)
     bad.kill_all()
     bad.start()
@@ -122,4 +122,4 @@ def test_two_states_that_differ_stop_writes_until_one_is_taken_out(nodes):
     assert requests.put(url(good, 1), data=VALUE, timeout=TIMEOUT).ok
     assert read(good, 1, "linearizable").content == VALUE
     # The point, or where they came to rest behind it.
-    assert status(good)["disputed"] is None and status(good)["agreed"]["revision"] >= 65536
+    assert status(good)["disputed"] is None and status(good)["agreed"]["index"] >= 65536

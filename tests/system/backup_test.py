@@ -18,9 +18,9 @@ def backup_of(node):
     assert answer.status_code == 200, answer.text
     backup = read_backup(answer.content, sums=len(answer.content) < 4 << 20)
     assert answer.headers["Content-Type"] == "application/octet-stream"
-    assert int(answer.headers["Holdfast-Revision"]) == backup.index
+    assert int(answer.headers["Holdfast-Revision"]) == backup.revision
     assert answer.headers["Holdfast-Cluster"] == f"{backup.cluster:016x}" == status(node)["cluster"]
-    name = f"holdfast-{backup.cluster:016x}-{backup.index}.backup"
+    name = f"holdfast-{backup.cluster:016x}-{backup.revision}.backup"
     assert answer.headers["Content-Disposition"] == f'attachment; filename="{name}"'
     return backup
 
@@ -48,21 +48,21 @@ def test_under_load_it_is_the_state_as_of_its_revision(nodes):
         reader = SlowReader(node)
         load.wait_writes(300)  # while the first slices wait for their reader
         backups.append(read_backup(reader.rest()))
-        assert backups[-1].index == int(reader.headers["holdfast-revision"])
+        assert backups[-1].revision == int(reader.headers["holdfast-revision"])
         reader.close()
         backups.append(backup_of(node))
     load.wait_writes(300)
     load.stop()
-    last = status(leader)["applied"]
+    last = status(leader)["revision"]
     for backup in backups:
-        assert is_filled(backup, 2) and backup.index < last
+        assert is_filled(backup, 2) and backup.revision < last
         sure = check_backup(backup, load.history)
-        print(f"revision {backup.index} of {last}: {len(backup.keys)} keys, {sure} of the load's are sure")
+        print(f"revision {backup.revision} of {last}: {len(backup.keys)} keys, {sure} of the load's are sure")
         assert sure > 300
 
 
 def test_a_slow_reader_costs_the_others_nothing_and_little_memory(nodes):
-    n1 = nodes.node("n1", http_body_timeout="60s", raft_cache="1MiB", state_cache="4MiB").start()
+    n1 = nodes.node("n1", http_body_timeout="60s", raft_cache="1MiB", state_cache="4MiB", window_memory="64KiB").start()
     fill(n1, 16)
     fill(n1, 16)
     requests.get(n1.url + "/v1/backup", timeout=PATIENCE)  # what every reader needs once
@@ -84,7 +84,7 @@ def test_a_slow_reader_costs_the_others_nothing_and_little_memory(nodes):
         # What is put aside has a cache of 8 MiB; 16 MiB were.
         assert grown["consensus"] < 12 * WINDOW_BYTES
     backup = read_backup(reader.rest(), sums=False)
-    assert backup.index == int(reader.headers["holdfast-revision"]) and is_filled(backup, 16)
+    assert backup.revision == int(reader.headers["holdfast-revision"]) and is_filled(backup, 16)
     assert all(record.version == 2 for key, record in backup.keys.items() if key.startswith(b"fill/"))
     reader.close()
     wait_until(lambda: scrape(n1).value("holdfast_http_streams") == 0, "the end of the stream to be counted")
@@ -151,7 +151,7 @@ def test_a_node_without_a_cluster_has_none(nodes):
     assert answer.status_code == 409 and answer.json()["code"] == "conflict"
     requests.put(n1.url + "/v1/kv/a", data=b"1", timeout=PATIENCE)
     head = requests.head(n1.url + "/v1/backup", timeout=PATIENCE)
-    assert head.status_code == 200 and head.headers["Holdfast-Revision"] == str(status(n1)["applied"])
+    assert head.status_code == 200 and head.headers["Holdfast-Revision"] == str(status(n1)["revision"])
     backup = backup_of(n1)
     assert {key: record.value for key, record in backup.keys.items()} == {b"a": b"1"}
-    assert backup.hash == status(n1)["hash"]
+    assert backup.status_hash() == status(n1)["hash"]

@@ -14,6 +14,7 @@ VERDICTS = {
     "good": None,
     "good_overwritten": None,
     "good_created": None,
+    "good_idle_delete": None,
     "stale_read": "stale",
     "stale_read_overwritten": "stale",
     "stale_read_after_read": "stale",
@@ -25,10 +26,12 @@ VERDICTS = {
     "refused_and_done": "never",
     "condition_ignored": "condition",
     "created_over_another": "condition",
+    "idle_delete_of_a_key": "condition",
+    "idle_delete_in_the_past": "order",
     "order": "order",
 }
 # What only revisions and versions show is no business of registers.
-INVISIBLE = {"applied_twice_unseen", "order"}
+INVISIBLE = {"applied_twice_unseen", "idle_delete_of_a_key", "idle_delete_in_the_past", "order"}
 
 
 def check(*arguments):

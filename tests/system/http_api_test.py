@@ -194,8 +194,8 @@ def check_limits(c):
     expect_error(c.get("/v1/kv/" + "k" * 4097), 414, "key_too_long")
     expect_error(c.put("/v1/kv/" + "k" * 4097, b"1"), 414, "key_too_long", "no")
     assert c.put("/v1/kv/" + "k" * 4096, b"1").status_code == 201
-    expect_error(c.put("/v1/kv/a", b"v" * (1 << 20) + b"v"), 413, "too_large", "no")
-    assert c.put("/v1/kv/a", b"v" * (1 << 20)).status_code == 201
+    expect_error(c.put("/v1/kv/a", b"v" * (1536 << 10) + b"v"), 413, "too_large", "no")
+    assert c.put("/v1/kv/a", b"v" * (1536 << 10)).status_code == 201
     # Before the head is whole it is not known to be a read.
     expect_error(c.get("/v1/kv/a", X="y" * 40000), 431, "header_too_large", "no")
     expect_error(c("POST", "/v1/batch", b" " * (3 << 20)), 413, "too_large", "no")

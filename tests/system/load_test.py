@@ -23,22 +23,24 @@ class Store:
         self.fault = fault
         self.lock = threading.Lock()
         self.random = random.Random(1)
-        self.revision = 0
+        self.revision = 1
         self.keys = {}  # key: (value, revision, version)
         self.before = {}  # what a key was before its last write
-        self.tokens = {}  # token: (status, revision)
+        self.tokens = {}  # token: (status, revision, deleted)
 
     def apply(self, key, value, token, condition):
-        """Returns (status, revision, replayed)."""
+        """Returns (status, revision, deleted, replayed)."""
         with self.lock:
             if token in self.tokens and self.fault != "applies twice":
                 return *self.tokens[token], True
             present = self.keys.get(key)
             if condition and (present is None or present[1] != condition) and self.fault != "ignores conditions":
-                answer = (412, present[1] if present else 0)
+                answer = (412, present[1] if present else 0, False)
+            elif value is None and present is None:
+                answer = (200, self.revision, False)
             else:
                 self.revision += 1
-                answer = (201 if value is not None and present is None else 200, self.revision)
+                answer = (201 if present is None else 200, self.revision, value is None)
                 self.before[key] = present
                 if value is None:
                     self.keys.pop(key, None)
@@ -80,7 +82,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.hang_up()
             return
         condition = self.headers.get("If-Match", '"0"')
-        status, revision, replayed = self.store.apply(
+        status, revision, deleted, replayed = self.store.apply(
             self.path, value, self.headers.get("Idempotency-Key"), int(condition.strip('"'))
         )
         if chance < self.drops:
@@ -89,7 +91,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         headers = {"ETag": f'"{revision}"'} if revision and value is not None else {}
         if replayed:
             headers["Holdfast-Replayed"] = "true"
-        self.answer(status, b'{"revision":%d}' % revision, **headers)
+        self.answer(status, b'{"revision":%d,"deleted":%d}' % (revision, deleted), **headers)
 
     def do_PUT(self):
         self.write(self.rfile.read(int(self.headers["Content-Length"])))

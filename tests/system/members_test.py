@@ -175,7 +175,7 @@ def test_a_removed_node_that_is_started_again_says_everywhere_what_to_do(nodes):
     removed.options["join"] = leader.http
     removed.start()
     remedy = "to add it again, stop it, empty its data directory and start it with --join"
-    said = removed.wait_log("error: (this node was removed from its cluster .*) revision=")[1]
+    said = removed.wait_log("error: (this node was removed from its cluster .*) index=")[1]
     assert remedy in said and "[cluster] join are only asked" not in removed.log()
     assert status(removed)["problem"] == said
     answer = requests.get(f"{removed.url}/readyz", timeout=PATIENCE)

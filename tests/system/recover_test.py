@@ -40,7 +40,7 @@ def left_alone(nodes, keys=20):
         answer = put((a, b, c)[i % 3], f"k{i}", str(i))
         assert answer.ok
         written[f"k{i}"] = (str(i), answer.json()["revision"])
-    wait_until(lambda: status(a)["applied"] >= max(r for _, r in written.values()), "n1 to have all of it")
+    wait_until(lambda: status(a)["revision"] >= max(r for _, r in written.values()), "n1 to have all of it")
     for n in (a, b, c):
         n.kill_all()
     return a, b, c, written
@@ -60,8 +60,8 @@ def test_m9_m12_the_last_of_three_goes_on_alone(nodes):
     print(said)  # the transcript
     assert code == 0
     assert f"node n1 of the cluster {old}" in said and "Connection refused" in said
-    new = re.search(r"n1 is the new cluster ([0-9a-f]{16}), which goes on after revision (\d+)", said)
-    assert new[1] != old and int(new[2]) >= last + AHEAD
+    new = re.search(r"n1 is the new cluster ([0-9a-f]{16})\n", said)
+    assert new[1] != old and f"its revision rises by {AHEAD}," in said
     kept = re.search(r"remove (log\.before-recovery-\w+) and (identity\.before-recovery-\w+) from", said)
     assert all(os.path.exists(os.path.join(a.data, name)) for name in kept.groups())
     a.start()
@@ -69,7 +69,7 @@ def test_m9_m12_the_last_of_three_goes_on_alone(nodes):
     assert status(a)["cluster"] == new[1]
     assert [m["id"] for m in status(a)["members"]] == ["n1"]
     has_all(a, written)
-    assert put(a, "k0", "new").json()["revision"] > int(new[2])
+    assert put(a, "k0", "new").json()["revision"] == last + AHEAD + 1
     a.kill_all()
     for n in (a, b, c):  # those that were given up come back
         n.start()
@@ -174,7 +174,7 @@ def test_killed_in_any_step_it_is_repeated(nodes):
         assert leader_of([a]) is a
         assert [m["id"] for m in status(a)["members"]] == ["n1"]
         has_all(a, written)
-        assert put(a, "again", "1").json()["revision"] > AHEAD
+        assert put(a, "again", "1").json()["revision"] == max(r for _, r in written.values()) + AHEAD + 1
         a.kill_all()
     print(f"{calls - before} calls, killed in each {every}th; {taken_up} continued an interrupted one")
     assert taken_up > 1

@@ -123,7 +123,7 @@ def test_s7_backup_under_load_is_restored_elsewhere(nodes):
     follower = next(n for n in (a, b, c) if n is not leader_of([a, b, c]))
     taken, writers = written_under_load((a, b, c), lambda: backup_of(follower))
     revision, old = int(taken.headers["Holdfast-Revision"]), taken.headers["Holdfast-Cluster"]
-    last = wait_equal((a, b, c))[0]["applied"]
+    last = wait_equal((a, b, c))[0]["revision"]
     assert last > revision
     m1 = nodes.node("m1")
     path = os.path.join(nodes.directory, "backup")
@@ -141,7 +141,7 @@ def test_s7_backup_under_load_is_restored_elsewhere(nodes):
     print(f"{compared} keys as of revision {revision}, of {last} in the end: as written down")
     assert status(m1)["cluster"] == told[4] and [m["id"] for m in status(m1)["members"]] == ["m1"]
     # None of the revisions that the old cluster has given out since.
-    assert requests.put(f"{m1.url}/v1/kv/new", data="1", timeout=PATIENCE).json()["revision"] > revision + AHEAD > last
+    assert requests.put(f"{m1.url}/v1/kv/new", data="1", timeout=PATIENCE).json()["revision"] == revision + AHEAD + 1 > last
     cluster = grow(nodes, m1, "m2", "m3")
     wait_equal(cluster)
     assert {**found, "new": None}.keys() == content(cluster[2]).keys()

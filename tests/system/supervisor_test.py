@@ -317,11 +317,11 @@ def test_a_limit_over_what_a_node_takes_is_lowered_with_a_warning(nodes, fake):
     assert (ran.returncode, ran.stdout) == (0, "the configuration is good\n")
     said = [line.split("warning: ")[1] for line in ran.stderr.splitlines()]
     assert said == [
-        f"{path}:2: [limits] value: 8MiB is too large; 1MiB is used instead",
+        f"{path}:2: [limits] value: 8MiB is too large; 1536KiB is used instead",
         "--limits-key=16KiB: [limits] key: 16KiB is too large; 4KiB is used instead",
     ]
     printed = run(fake, "-c", path, "-T").stdout
-    assert "\nvalue = 1MiB\n" in printed
+    assert "\nvalue = 1536KiB\n" in printed
 
 
 def test_flags_win_over_the_file(nodes, fake):

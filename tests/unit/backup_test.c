@@ -258,13 +258,27 @@ static void without_a_place_for_what_changes_there_is_none(void **state)
 
 		mem_tables_set_error(a->tables, errors[i]);
 		ask(a, 1);
-		credit(a, 1, PLENTY);
-		assert_true(a->stream_over);
-		assert_int_equal(a->stream_error, ERR_BUSY);
+		assert_int_equal(alone_answered(a, 1)->error, ERR_BUSY);
 		mem_tables_set_error(a->tables, ERR_OK);
 		expect_next(a);
 		alone_free(a);
 	}
+}
+
+static void a_backup_that_cannot_begin_is_refused_in_time(void **state)
+{
+	struct alone *a = with_state(1);
+
+	(void)state;
+	a->state_waits = true;
+	ask(a, 1);
+	assert_null(alone_answered(a, 1));
+	alone_pass(a, 5000);
+	assert_non_null(alone_answered(a, 1));
+	assert_int_equal(alone_answered(a, 1)->error, ERR_TIMEOUT);
+	a->state_waits = false;
+	expect_next(a);
+	alone_free(a);
 }
 
 static void a_change_that_cannot_be_put_aside_ends_it_alone(void **state)
@@ -310,6 +324,7 @@ int main(void)
 		cmocka_unit_test(one_that_ended_leaves_nothing_to_the_next),
 		cmocka_unit_test(a_state_that_is_replaced_breaks_it_off),
 		cmocka_unit_test(without_a_place_for_what_changes_there_is_none),
+		cmocka_unit_test(a_backup_that_cannot_begin_is_refused_in_time),
 		cmocka_unit_test(a_change_that_cannot_be_put_aside_ends_it_alone),
 		cmocka_unit_test(a_node_without_a_state_has_none),
 	};

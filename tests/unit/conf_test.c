@@ -129,7 +129,7 @@ static void key_and_value_are_not_larger_than_the_state_takes(void **state)
 	(void)state;
 	assert_lowered("key", "4KiB", "");
 	assert_lowered("key", "16KiB", "[limits] key: 16KiB is too large; 4KiB is used instead");
-	assert_lowered("value", "8MiB", "[limits] value: 8MiB is too large; 1MiB is used instead");
+	assert_lowered("value", "8MiB", "[limits] value: 8MiB is too large; 1536KiB is used instead");
 }
 
 static void what_is_wrong_is_said(void **state)

@@ -86,7 +86,7 @@ static void put_guard(struct golden *g, const struct kv_guard *guard)
 	buf_printf(&g->made, "= guard %s", kinds[guard->kind]);
 	put_bytes(&g->made, "key", guard->key);
 	if (guard->kind == GUARD_MODIFY)
-		buf_printf(&g->made, " modify=%llu", (unsigned long long)guard->modify);
+		buf_printf(&g->made, " modify=%llu", (unsigned long long)guard->number);
 	buf_append_text(&g->made, "\n");
 }
 
@@ -103,8 +103,8 @@ static void put_step(struct golden *g, const struct kv_step *s)
 	if (s->after.size > 0)
 		put_bytes(&g->made, "after", s->after);
 	if (s->kind == STEP_RANGE)
-		buf_printf(&g->made, " limit=%u keys_only=%u", s->limit, s->keys_only);
-	if (s->kind == STEP_DELETE_PREFIX && s->limit > 0)
+		buf_printf(&g->made, " limit=%u keys_only=%u", s->limit, s->flags & KV_KEYS_ONLY);
+	if (s->kind == STEP_DELETE_RANGE && s->limit > 0)
 		buf_printf(&g->made, " limit=%u", s->limit);
 	buf_append_text(&g->made, "\n");
 }

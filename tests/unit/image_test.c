@@ -546,7 +546,12 @@ static void what_makes_no_sense_is_refused_though_its_checksums_are_right(void *
 
 	(void)state;
 	expect_made(&m, ERR_OK, "");
-	m.head.format = IMAGE_FORMAT_LEVEL + 1;
+	m.head.format = IMAGE_FORMAT_REVISION;
+	expect_made(&m, ERR_DAMAGED, "frame 1: its format does not belong to its feature level");
+	m.head.level = FEATURE_LEVEL_REVISIONS;
+	m.head.revision = m.head.index + 1;
+	expect_made(&m, ERR_DAMAGED, "frame 1: its revision is impossible");
+	m.head.format = IMAGE_FORMAT_REVISION + 1;
 	expect_made(&m, ERR_VERSION, "frame 1: the format is not known");
 	m = make();
 	m.records[1].key = T("a");

@@ -8,7 +8,7 @@
 
 #include "tests/common/mem_table.h"
 #include "worker/kv/hash.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image_frame.h"
 #include "worker/kv/record.h"
 
 /*
@@ -55,6 +55,29 @@ static void operations_look_as_ever(void **state)
 			       .txn = T("x") });
 	expect_hex("000100000000000000020000000000000003000000000000000400000000"
 		   "00000001000000740100000078");
+}
+
+static void level_2_looks_as_ever(void **state)
+{
+	(void)state;
+	kv_guard_put(&b, &(struct kv_guard){ GUARD_COMPARE, T("a"), 0, TARGET_VALUE, RELATION_LESS,
+			     SCOPE_INTERVAL, T("b"), T("v") });
+	expect_hex("040100000061000000000000000005030201000000620100000076");
+	kv_step_put(&b, &(struct kv_step){ .kind = STEP_COUNT,
+			    .key = T("a"),
+			    .flags = KV_INTERVAL | KV_REVISION,
+			    .to = T("b"),
+			    .revision = 9 });
+	expect_hex("0701000000610000000000000000000000000000000018010000006209000000"
+		   "00000000");
+	meta_record_put(&b, &(struct kv_meta){ 1, 9, 3, 4, { 6, 5 }, 2, 7, 0 });
+	expect_hex("0301000000000000000900000000000000030000000000000004000000000000"
+		   "00050000000000000006000000000000000700000000000000");
+	image_frame_head_put(
+	    &b, &(struct image_frame_head){ (uint8_t)image_format_of(2), 8, 1, 9, 3, 4, 5, 6, 2, 7 });
+	expect_hex("0308000000000000000100000000000000090000000000000003000000000000"
+		   "0004000000000000000500000000000000060000000000000002000700000000"
+		   "000000");
 }
 
 static void results_look_as_ever(void **state)
@@ -223,6 +246,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(operations_look_as_ever),
+		cmocka_unit_test(level_2_looks_as_ever),
 		cmocka_unit_test(results_look_as_ever),
 		cmocka_unit_test(records_look_as_ever),
 		cmocka_unit_test(images_look_as_ever),

@@ -58,7 +58,7 @@ static void pages_end_at_1000_keys_and_at_2_mib(void **state)
 	step = drive_step(drive_read(&d, &steps), 0);
 	assert_int_equal(step.count, KV_PAGE_KEYS_MAX);
 	assert_int_equal(step.more, 1);
-	buf_extend(&value, KV_VALUE_BYTES_MAX);
+	buf_extend(&value, kv_limits(0)->value_bytes);
 	for (char key[] = "v1"; key[1] <= '3'; key[1]++) {
 		kv_put_step(&steps, T(key), buf_bytes(&value), NONE);
 		write_steps();
@@ -77,7 +77,7 @@ static void a_result_is_bounded(void **state)
 	struct buf value = { 0 };
 
 	(void)state;
-	buf_extend(&value, KV_VALUE_BYTES_MAX);
+	buf_extend(&value, kv_limits(0)->value_bytes);
 	kv_put_step(&steps, T("big"), buf_bytes(&value), NONE);
 	write_steps();
 	buf_free(&value);
@@ -125,7 +125,7 @@ static void a_delete_by_prefix_is_bounded_in_bytes(void **state)
 {
 	(void)state;
 	for (unsigned i = 0; i < 16; i++)
-		put_numbered(i, i + 1, KV_VALUE_BYTES_MAX);
+		put_numbered(i, i + 1, kv_limits(0)->value_bytes);
 	kv_delete_prefix_step(&steps, T("n"));
 	assert_int_equal(write_steps()->error, ERR_TOO_LARGE);
 	assert_int_equal(d.result.present, 16);
@@ -140,10 +140,10 @@ static void limits_hold_at_their_edge(void **state)
 	struct buf value = { 0 }, key = { 0 };
 
 	(void)state;
-	buf_extend(&value, KV_VALUE_BYTES_MAX + 1);
+	buf_extend(&value, kv_limits(0)->value_bytes + 1);
 	buf_extend(&key, KV_KEY_BYTES_MAX + 1);
-	kv_put_step(&steps, bytes_of(key.data, KV_KEY_BYTES_MAX), bytes_of(value.data, KV_VALUE_BYTES_MAX),
-	    bytes_of(value.data, KV_CONTENT_TYPE_BYTES_MAX));
+	kv_put_step(&steps, bytes_of(key.data, KV_KEY_BYTES_MAX),
+	    bytes_of(value.data, kv_limits(0)->value_bytes), bytes_of(value.data, KV_CONTENT_TYPE_BYTES_MAX));
 	assert_int_equal(write_steps()->error, ERR_OK);
 	kv_put_step(&steps, buf_bytes(&key), NONE, NONE);
 	assert_int_equal(write_steps()->error, ERR_KEY_TOO_LONG);
@@ -174,7 +174,7 @@ static void what_a_step_does_not_take_is_refused(void **state)
 		    .key = { (const uint8_t *)"k", 1 },
 		    .value = { (const uint8_t *)"v", 1 } },
 		{ .kind = STEP_GET, .key = { (const uint8_t *)"k", 1 }, .limit = 1 },
-		{ .kind = STEP_RANGE, .keys_only = 2 },
+		{ .kind = STEP_RANGE, .flags = KV_PREVIOUS },
 		{ .kind = STEP_TXN, .value = { (const uint8_t *)"v", 1 } },
 	};
 
@@ -215,8 +215,8 @@ static void operation_over_its_size_is_not_proposed_and_is_applied_where_a_log_h
 	struct buf txn = { 0 }, value = { 0 };
 
 	(void)state;
-	buf_extend(&value, KV_VALUE_BYTES_MAX);
-	for (int i = 0; i <= KV_TXN_BYTES_MAX / KV_VALUE_BYTES_MAX; i++)
+	buf_extend(&value, kv_limits(0)->value_bytes);
+	for (size_t i = 0; i <= KV_TXN_BYTES_MAX / kv_limits(0)->value_bytes; i++)
 		kv_put_step(&steps, T("k"), buf_bytes(&value), NONE);
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
 	assert_int_equal(kv_txn_check(buf_bytes(&txn), true, FEATURE_LEVEL_MOST), ERR_TOO_LARGE);

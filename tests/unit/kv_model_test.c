@@ -10,6 +10,7 @@
 #include "tests/common/kv_drive.h"
 #include "tests/common/kv_random.h"
 #include "tests/common/mem_table.h"
+#include "worker/kv/window.h"
 
 /*
  * The same operations done a second time in the plainest way, on an array of all the keys there are, and the same
@@ -23,16 +24,22 @@ struct model_key {
 	char name[8];
 	bool there;
 	uint64_t create, modify, version;
-	uint8_t value[3000];
-	size_t value_size;
+	size_t value_at, value_size; /* in `values` */
 	char content_type[16];
 };
 
 static struct model_key model[KEYS];
+static struct model_key past[KV_RANDOM_PAST][KEYS]; /* by revision */
+static struct model_key *compared; /* the keys that guards see */
+static struct buf values;
+static bool has_changed;
 
 static void model_start(void)
 {
 	memset(model, 0, sizeof(model));
+	compared = model;
+	buf_clear(&values);
+	buf_extend(&values, 1);
 	for (int i = 0; i < KEYS; i++)
 		snprintf(model[i].name, sizeof(model[i].name), "%c/%02d", 'a' + i / NUMBERS, i % NUMBERS);
 }
@@ -40,6 +47,11 @@ static void model_start(void)
 static struct bytes name_of(const struct model_key *k)
 {
 	return bytes_text(k->name);
+}
+
+static struct bytes value_of(const struct model_key *k)
+{
+	return bytes_of(values.data + k->value_at, k->value_size);
 }
 
 static struct model_key *model_find(struct bytes key)
@@ -64,8 +76,9 @@ static void model_put(const struct kv_step *s, uint64_t index, struct kv_step_re
 	k->modify = index;
 	k->version++;
 	k->value_size = s->value.size;
-	if (s->value.size > 0)
-		memcpy(k->value, s->value.data, s->value.size);
+	k->value_at = values.size;
+	buf_append(&values, s->value);
+	has_changed = true;
 	memset(k->content_type, 0, sizeof(k->content_type));
 	if (s->content_type.size > 0)
 		memcpy(k->content_type, s->content_type.data, s->content_type.size);
@@ -79,41 +92,44 @@ static void tell(const struct model_key *k, bool keys_only, struct buf *out)
 			       .modify = k->modify,
 			       .version = k->version,
 			       .content_type = bytes_text(k->content_type),
-			       .value = bytes_of(k->value, keys_only ? 0 : k->value_size),
+			       .value = keys_only ? bytes_text("") : value_of(k),
 			   });
 }
 
+static bool is_in(const struct model_key *k, enum kv_scope scope, struct bytes key, struct bytes to)
+{
+	if (!k->there)
+		return false;
+	if (scope == SCOPE_INTERVAL)
+		return bytes_compare(name_of(k), key) >= 0 &&
+		       (to.size == 0 || bytes_compare(name_of(k), to) < 0);
+	return bytes_begins(
+	    name_of(k), key); /* all keys are equally long, so this is right for SCOPE_KEY too */
+}
+
+/* Does any step but PUT and TXN. */
 static void model_range(const struct kv_step *s, struct kv_step_result *said, struct buf *out)
 {
-	for (int i = 0; i < KEYS; i++) {
-		const struct model_key *k = &model[i];
+	struct model_key *keys = s->revision == 0 ? model : past[s->revision % KV_RANDOM_PAST];
+	int direction = (s->flags & KV_REVERSE) != 0 ? -1 : 1;
 
-		if (!k->there || !bytes_begins(name_of(k), s->key) ||
-		    (s->after.size > 0 && bytes_compare(name_of(k), s->after) <= 0))
+	for (int i = 0; i < KEYS; i++) {
+		struct model_key *k = &keys[direction > 0 ? i : KEYS - 1 - i];
+
+		if (!is_in(k, (s->flags & KV_INTERVAL) != 0 ? SCOPE_INTERVAL : SCOPE_PREFIX, s->key, s->to) ||
+		    (s->after.size > 0 && bytes_compare(name_of(k), s->after) * direction <= 0))
 			continue;
 		if (s->limit > 0 && said->count == s->limit) {
 			said->more = 1;
 			break;
 		}
-		tell(k, s->keys_only != 0, out);
-		said->count++;
-	}
-}
-
-static void model_delete(const struct kv_step *s, struct kv_step_result *said)
-{
-	for (int i = 0; i < KEYS; i++) {
-		bool meant = s->kind == STEP_DELETE ? bytes_equal(name_of(&model[i]), s->key)
-						    : bytes_begins(name_of(&model[i]), s->key);
-
-		if (meant && model[i].there) {
-			if (s->limit > 0 && said->count == s->limit) {
-				said->more = 1;
-				return;
-			}
-			model[i].there = false;
-			said->count++;
+		if (s->kind == STEP_GET || s->kind == STEP_RANGE || (s->flags & KV_PREVIOUS) != 0)
+			tell(k, (s->flags & KV_KEYS_ONLY) != 0, out);
+		if (s->kind == STEP_DELETE || s->kind == STEP_DELETE_RANGE) {
+			k->there = false;
+			has_changed = true;
 		}
+		said->count++;
 	}
 }
 
@@ -124,37 +140,45 @@ static void model_step(const struct kv_step *s, uint64_t index, struct buf *out)
 	struct kv_step_result said = { .kind = s->kind };
 	struct buf records = { 0 };
 
-	switch ((enum kv_step_kind)s->kind) {
-	case STEP_PUT:
+	if (s->kind == STEP_PUT && (s->flags & KV_PREVIOUS) != 0 && model_find(s->key)->there)
+		tell(model_find(s->key), false, &records);
+	if (s->kind == STEP_PUT)
 		model_put(s, index, &said);
-		break;
-	case STEP_DELETE:
-	case STEP_DELETE_PREFIX:
-		model_delete(s, &said);
-		break;
-	case STEP_GET:
-		said.count = model_find(s->key)->there;
-		if (said.count > 0)
-			tell(model_find(s->key), false, &records);
-		break;
-	case STEP_RANGE:
-		model_range(s, &said, &records);
-		break;
-	case STEP_TXN:
+	else if (s->kind == STEP_TXN)
 		model_txn(s->value, index, &records);
-		break;
-	}
+	else
+		model_range(s, &said, &records);
 	said.records = buf_bytes(&records);
 	kv_step_result_put(out, &said);
 	buf_free(&records);
 }
 
+static bool model_holds(const struct kv_guard *g, const struct model_key *k)
+{
+	uint64_t numbers[] = { [TARGET_CREATE] = k->create, k->modify, k->version, 0 };
+	int64_t order;
+
+	if (g->kind != GUARD_COMPARE)
+		return g->kind == GUARD_MODIFY ? k->modify == g->number
+					       : k->there == (g->kind == GUARD_EXISTS);
+	if (g->target == TARGET_VALUE && !k->there)
+		return false;
+	order = g->target == TARGET_VALUE ? bytes_compare(value_of(k), g->value)
+					  : (int64_t)(numbers[g->target] - g->number);
+	return (bool[]){ [RELATION_EQUAL] = order == 0, order != 0, (order < 0), (order > 0) }[g->relation];
+}
+
 static bool model_guard(const struct kv_guard *g, uint64_t *present)
 {
-	const struct model_key *k = model_find(g->key);
-
-	*present = k->there ? k->modify : 0;
-	return g->kind == GUARD_MODIFY ? *present == g->modify : k->there == (g->kind == GUARD_EXISTS);
+	*present = 0;
+	for (int i = 0; i < KEYS; i++) {
+		if (!is_in(&compared[i], (enum kv_scope)g->scope, g->key, g->to))
+			continue;
+		*present = compared[i].modify;
+		if (!model_holds(g, &compared[i]))
+			return false;
+	}
+	return *present != 0 || model_holds(g, &(struct model_key){ 0 });
 }
 
 static void model_txn(struct bytes encoded, uint64_t index, struct buf *out)
@@ -219,7 +243,7 @@ static void expect_model(struct drive *d)
 		if (k->there) {
 			assert_true(got.create == k->create && got.modify == k->modify);
 			assert_true(got.version == k->version);
-			assert_true(bytes_equal(got.value, bytes_of(k->value, k->value_size)));
+			assert_true(bytes_equal(got.value, value_of(k)));
 		}
 	}
 }
@@ -257,6 +281,58 @@ static void random_commands_do_what_the_plainest_way_does(void **state)
 	drive_stop(&d);
 	mem_table_free(d.table);
 	buf_free(&command);
+	buf_free(&want);
+}
+
+/* Returns the revision afterwards. */
+static uint64_t write_both(struct drive *d, uint64_t revision, struct bytes txn, struct buf *want)
+{
+	has_changed = false;
+	model_txn(txn, revision + 1, want);
+	if (!has_changed) {
+		buf_clear(want);
+		model_txn(txn, revision, want);
+	}
+	buf_clear(&d->command);
+	kv_command_put(&d->command, &(struct kv_command){ .txn = txn });
+	drive_command(d, buf_bytes(&d->command), false);
+	return revision + has_changed;
+}
+
+static void random_transactions_and_reads_of_the_past_match_the_model(void **state)
+{
+	struct random r = { 5 };
+	struct buf txn = { 0 }, want = { 0 };
+	uint64_t revision = 1;
+	struct drive d;
+
+	(void)state;
+	model_start();
+	drive_start(&d, mem_table_new());
+	drive_raise(&d, FEATURE_LEVEL_REVISIONS);
+	window_set_limit(kv_window(d.kv), UINT64_MAX);
+	for (int i = 0; i < 40000; i++) {
+		compared = memcpy(past[revision % KV_RANDOM_PAST], model, sizeof(model));
+		buf_clear(&txn);
+		buf_clear(&want);
+		buf_clear(&d.out);
+		kv_random_txn(&r, revision, i % 2 == 0, &txn);
+		if (i % 2 == 0) {
+			revision = write_both(&d, revision, buf_bytes(&txn), &want);
+		} else {
+			model_txn(buf_bytes(&txn), revision, &want);
+			assert_int_equal(kv_read(d.kv, buf_bytes(&txn), &d.out), ERR_OK);
+		}
+		assert_true(bytes_equal(buf_bytes(&d.out), buf_bytes(&want)));
+		if (revision > KV_RANDOM_PAST)
+			window_drop_below(kv_window(d.kv), revision - KV_RANDOM_PAST + 2);
+	}
+	assert_in_range(revision, 5000, 15000);
+	expect_model(&d);
+	drive_check_hash(&d);
+	drive_stop(&d);
+	mem_table_free(d.table);
+	buf_free(&txn);
 	buf_free(&want);
 }
 
@@ -306,6 +382,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(random_commands_do_what_the_plainest_way_does),
+		cmocka_unit_test(random_transactions_and_reads_of_the_past_match_the_model),
 		cmocka_unit_test(random_bytes_are_refused_and_harm_nothing),
 	};
 

@@ -221,14 +221,14 @@ static void a_refusal_is_not_remembered(void **state)
 	struct buf value = { 0 };
 
 	(void)state;
-	buf_extend(&value, KV_VALUE_BYTES_MAX + 1);
+	buf_extend(&value, kv_limits(0)->value_bytes + 1);
 	kv_put_step(&steps, T("k"), buf_bytes(&value), NONE);
 	assert_int_equal(drive_write(&d, T("t"), NULL, &steps, NULL)->error, ERR_TOO_LARGE);
 	assert_int_equal(kv_meta(d.kv)->tokens, 0);
 	for (unsigned i = 0; i < 16; i++) {
 		char key[] = { 'b', (char)('a' + i) };
 
-		kv_put_step(&steps, bytes_of(key, 2), bytes_of(value.data, KV_VALUE_BYTES_MAX), NONE);
+		kv_put_step(&steps, bytes_of(key, 2), bytes_of(value.data, kv_limits(0)->value_bytes), NONE);
 		drive_write(&d, NONE, NULL, &steps, NULL);
 	}
 	kv_delete_prefix_step(&steps, T("b"));

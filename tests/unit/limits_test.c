@@ -45,7 +45,7 @@ static void make_long_guarded_key(void)
 
 static void make_long_value(void)
 {
-	kv_put_step(&steps, bytes_text("k"), fill(KV_VALUE_BYTES_MAX + 1), NONE);
+	kv_put_step(&steps, bytes_text("k"), fill(kv_limits(0)->value_bytes + 1), NONE);
 }
 
 static void make_long_content_type(void)
@@ -81,8 +81,8 @@ static void make_deep(void)
 /* 7 values of 1 MiB, and what stands around them. */
 static void make_large(void)
 {
-	for (int i = 0; i < KV_TXN_BYTES_MAX / KV_VALUE_BYTES_MAX; i++)
-		kv_put_step(&steps, bytes_text("k"), fill(KV_VALUE_BYTES_MAX), NONE);
+	for (size_t i = 0; i < KV_TXN_BYTES_MAX / kv_limits(0)->value_bytes; i++)
+		kv_put_step(&steps, bytes_text("k"), fill(kv_limits(0)->value_bytes), NONE);
 }
 
 static void make_nothing(void)
@@ -220,7 +220,7 @@ static void leader_with_too_many_writes_refuses_without_a_number(void **state)
 	alone_clear(a);
 	while (id < 100 && (id == 0 || alone_answered(a, id) == NULL)) {
 		alone_clear(a);
-		alone_write_bytes(a, ++id, "k", KV_VALUE_BYTES_MAX);
+		alone_write_bytes(a, ++id, "k", kv_limits(0)->value_bytes);
 		alone_pass(a, 0);
 	}
 	assert_int_equal(
@@ -230,7 +230,7 @@ static void leader_with_too_many_writes_refuses_without_a_number(void **state)
 		&own, &limit),
 	    2);
 	assert_int_equal(limit, 64 << 20);
-	assert_in_range(own, KV_VALUE_BYTES_MAX, KV_VALUE_BYTES_MAX + 1000);
+	assert_in_range(own, kv_limits(0)->value_bytes, kv_limits(0)->value_bytes + 1000);
 	alone_free(a);
 }
 

@@ -42,9 +42,10 @@ static enum err note_part(void *arg, const struct txn_part *p)
 	    p->guard != NULL  ? "guard"
 	    : p->step != NULL ? "step"
 			      : "txn",
-	    accesses[p->access], p->prefix ? "prefix " : "", (int)p->key.size, (const char *)p->key.data);
-	if (p->after.size > 0)
-		buf_printf(&seen, " after %.*s", (int)p->after.size, (const char *)p->after.data);
+	    accesses[p->access], p->scope == SCOPE_PREFIX ? "prefix " : "", (int)p->key.size,
+	    (const char *)p->key.data);
+	if (p->scope == SCOPE_INTERVAL)
+		buf_printf(&seen, " to %.*s", (int)p->to.size, (const char *)p->to.data);
 	buf_printf(&seen, "\n");
 	return ERR_OK;
 }
@@ -67,6 +68,9 @@ static void every_kind_of_step_is_visited_with_what_it_does(void **state)
 	kv_get_step(&steps, T("e"));
 	kv_range_step(&steps, T("f/"), T("f/3"), 10, true);
 	kv_range_step(&steps, NONE, NONE, 0, false);
+	kv_step_put(&steps,
+	    &(struct kv_step){ .kind = STEP_COUNT, .key = T("g"), .flags = KV_INTERVAL, .to = T("h") });
+	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = 3 });
 	assert_int_equal(txn_walk(make_txn(&txn, NONE, buf_bytes(&steps), NONE), note_part, &seen), ERR_OK);
 	assert_string_equal(buf_text(&seen), "1 txn - \n"
 					     "1 step write a\n"
@@ -74,8 +78,10 @@ static void every_kind_of_step_is_visited_with_what_it_does(void **state)
 					     "1 step write prefix c/\n"
 					     "1 step write prefix d/\n"
 					     "1 step read e\n"
-					     "1 step read prefix f/ after f/3\n"
-					     "1 step read prefix \n");
+					     "1 step read prefix f/\n"
+					     "1 step read prefix \n"
+					     "1 step read g to h\n"
+					     "1 step write prefix \n");
 	buf_free(&steps);
 	buf_free(&txn);
 }

@@ -69,6 +69,7 @@ struct replica {
 	struct maintenance *maintenance;
 	struct space *space;
 	struct compaction *compaction;
+	struct retention *retention;
 	struct scan *scan;
 	struct answer_streams *answer_streams;
 	struct backup *backup;

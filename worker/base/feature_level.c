@@ -102,10 +102,15 @@ unsigned level_now(const struct replica *r)
  * proposed now. An operation that no level allows passes here and is refused when it is applied. */
 bool level_lacks(const struct replica *r, struct bytes txn)
 {
-	unsigned level = level_now(r);
+	return kv_txn_check(txn, true, level_now(r)) != ERR_OK &&
+	       kv_txn_check(txn, true, r->o.level_most) == ERR_OK;
+}
 
-	return kv_txn_check(txn, true, level) == ERR_BAD_REQUEST &&
-	       kv_txn_level(txn, true, level, r->o.level_most) > level;
+bool level_is_beyond(const struct replica *r, uint64_t incarnation, unsigned level)
+{
+	const struct node *a = level == 0 || incarnation == 0 ? NULL : node_find(r, incarnation);
+
+	return a != NULL && a->level < level;
 }
 
 /* A configuration of level 0 doesn't contain the members' levels, so their last hello to this node counts. From level

@@ -22,6 +22,8 @@ void level_stop_at_image(struct replica *r, const char *why);
 unsigned level_now(const struct replica *r);
 /* Does the operation need a higher level than the cluster has? */
 bool level_lacks(const struct replica *r, struct bytes txn);
+/* Has this node said that its version doesn't know the level? It would drop a request that needs it. */
+bool level_is_beyond(const struct replica *r, uint64_t incarnation, unsigned level);
 /* The highest level that a member knows, as far as this node has been told. */
 unsigned level_announced(const struct replica *r, const struct raft_member *m);
 /* Appends, as part of a sentence, which members have not announced that they know this level. */

@@ -78,8 +78,8 @@ static const char *find_gone_lie(const struct replica *r, const struct peer_gone
 	c = raft_config_committed(r->raft);
 	/* A node that has lost its state may have lost the later configurations with it. */
 	known = r->quarantined != NULL ? c->index : raft_view(r->raft).commit;
-	if (m->revision <= known && raft_config_has(c, r->identity.incarnation))
-		return "this node has committed that revision, and is still a member";
+	if (m->index <= known && raft_config_has(c, r->identity.incarnation))
+		return "this node has committed that index, and is still a member";
 	return NULL;
 }
 

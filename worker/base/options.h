@@ -76,6 +76,9 @@ struct replica_options {
 	/* Bytes of results that the state lane produces before the loop takes them; 0: the default. */
 	size_t lane_bytes;
 	uint64_t cache_bytes; /* entries kept in memory for lagging followers */
+	/* The limits of the window of recent changes (worker/kv/window.h); 0: the default. */
+	struct span window_age;
+	uint64_t window_memory;
 	uint64_t image_rate; /* bytes per second for an image to another node; 0: unlimited */
 	/* Limits for the entries in one message, on their way to one follower, and uncommitted; 0: the default. */
 	size_t message_bytes_max, window_bytes_max, uncommitted_bytes_max;

@@ -239,6 +239,8 @@ static enum err try_replica(struct consensus *c, enum replica_part *damaged)
 		.request_bytes_max = conf->limits_request_bytes,
 		.result_bytes = conf->limits_result_bytes,
 		.cache_bytes = conf->raft_cache,
+		.window_age = conf->window_age,
+		.window_memory = conf->window_memory,
 		.image_rate = conf->raft_image_rate,
 		.level_most = FEATURE_LEVEL_MOST,
 	};

@@ -161,6 +161,23 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 		    KV_DELETE_BYTES_MAX / MIB, (unsigned long long)r->present, KV_DELETE_KEYS_MAX,
 		    KV_DELETE_BYTES_MAX / MIB);
 		break;
+	case BOUND_VISIT_BYTES:
+		buf_printf(why,
+		    "the operation reads more than %d MiB in ranges, the limit; ask for less at a time",
+		    KV_TXN_VISIT_BYTES_MAX / MIB);
+		break;
+	case BOUND_TOKEN_RESULT:
+		buf_printf(why,
+		    "the answer would have more than %d bytes, the limit for a request with an "
+		    "Idempotency-Key; ask for less at a time, or leave the header out",
+		    KV_TOKEN_RESULT_BYTES_MAX);
+		break;
+	case BOUND_UNDOS:
+		buf_printf(why,
+		    "the steps must undo more than %d changes to reach their revisions, the limit; ask for "
+		    "less at a time",
+		    KV_TXN_UNDOS_MAX);
+		break;
 	case BOUND_UNSAID:
 		break;
 	}

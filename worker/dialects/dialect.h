@@ -29,7 +29,7 @@ struct answer {
 	enum err error; /* the answer's error or, if that is ERR_OK, its result's */
 	enum applied applied; /* of a write that failed */
 	struct bytes text; /* a sentence about the error; empty: use err_text() */
-	uint64_t revision; /* the applied index of the node that answered */
+	uint64_t revision; /* of the node that answered */
 	uint64_t age_ms; /* the age of a stale read; UINT64_MAX: not known */
 	struct kv_result result; /* WRITE, READ; also set if the error is the result's */
 	struct status_node status; /* STATUS, TRANSFER */

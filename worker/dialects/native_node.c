@@ -171,8 +171,8 @@ static json_t *agreed_json(const struct status_node *n)
 {
 	if (n->agreed == 0)
 		return json_null();
-	return json_pack("{s:o, s:o}", "revision", number_json(n->agreed), "hash",
-	    hex_json(n->agreed_high, &n->agreed_low));
+	return json_pack(
+	    "{s:o, s:o}", "index", number_json(n->agreed), "hash", hex_json(n->agreed_high, &n->agreed_low));
 }
 
 void native_render_status(const struct answer *a, struct response *out)
@@ -182,6 +182,7 @@ void native_render_status(const struct answer *a, struct response *out)
 
 	add_place(document, n);
 	json_object_set_new(document, "warnings", warnings_json(n));
+	json_object_set_new(document, "revision", number_json(a->revision));
 	json_object_set_new(document, "commit", number_json(n->commit));
 	json_object_set_new(document, "applied", number_json(n->applied));
 	json_object_set_new(

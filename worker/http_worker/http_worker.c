@@ -119,6 +119,7 @@ static void start_http(struct worker *w)
 	enum err e;
 
 	w->role_state = h;
+	h->revision = 1;
 	h->worker = w;
 	take_live_options(h, w->conf);
 	h->operation.limits = &h->limits;

@@ -31,7 +31,7 @@ struct http {
 	struct buf piece; /* the rendered piece of a stream; reused for every piece */
 	uint64_t received; /* bytes of results from the current consensus worker */
 	struct ipc_holds told; /* the last HOLDS message that was sent */
-	uint64_t revision; /* the highest applied index that an answer has named */
+	uint64_t revision; /* the highest one that an answer has named */
 	size_t streams; /* the number of streams that have begun and not ended */
 	bool here; /* the consensus worker is connected and takes requests */
 };

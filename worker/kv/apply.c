@@ -2,8 +2,8 @@
 
 #include "worker/kv/check.h"
 #include "worker/kv/hash.h"
-#include "worker/kv/level.h"
-#include "worker/kv/record.h"
+#include "worker/kv/settings.h"
+#include "worker/kv/meta.h"
 #include "worker/kv/run.h"
 #include "worker/kv/tokens.h"
 
@@ -20,24 +20,6 @@ static enum err check_command(const struct kv *kv, struct bytes encoded, struct 
 	if (!reader_done(&r) || out->flags != 0 || out->token.size > kv->limits->token_bytes)
 		return ERR_BAD_REQUEST;
 	return check_rules(out->txn, true, kv->meta.level);
-}
-
-/* Runs the txn. If it exceeds a limit, drops all its changes and returns the refusal alone. The changes of the token
- * sweep are dropped too, but the next command makes them again. */
-static enum err do_or_refuse(struct kv *kv, uint64_t index, struct bytes txn, struct kv_changes *changes,
-    struct buf *result, bool *done)
-{
-	struct kv_result refused;
-	size_t start = result->size;
-	enum err e = run_txn(kv, index, txn, changes, result, &refused);
-
-	*done = e == ERR_OK;
-	if (e != ERR_TOO_LARGE)
-		return e;
-	kv_changes_clear(changes);
-	result->size = start;
-	kv_result_put(result, &refused);
-	return ERR_OK;
 }
 
 static enum err repeat_first_result(struct bytes first, struct buf *result)
@@ -67,12 +49,12 @@ static enum err apply_once(struct kv *kv, struct token_use *use, struct bytes tx
 	if (e == ERR_NOT_FOUND && alive >= kv->tokens_max)
 		e = ERR_TOKENS_FULL;
 	if (e == ERR_TOKEN_REUSED || e == ERR_TOKENS_FULL) {
-		refuse_command(result, use->index, e);
+		refuse_command(result, meta_next_revision(&kv->meta, false), e);
 		return ERR_OK;
 	}
 	if (e != ERR_NOT_FOUND)
 		return e;
-	e = do_or_refuse(kv, use->index, txn, changes, result, &done);
+	e = run_txn(kv, txn, changes, true, result, &done);
 	if (e != ERR_OK || !done)
 		return e;
 	return tokens_remember(kv, use, bytes_of(result->data + start, result->size - start), changes);
@@ -89,14 +71,14 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
 	assert(index == kv->meta.applied_index + 1);
 	kv_changes_clear(changes);
 	if ((e = check_command(kv, encoded, &command)) != ERR_OK) {
-		refuse_command(result, index, e);
+		refuse_command(result, meta_next_revision(&kv->meta, false), e);
 		return ERR_OK;
 	}
 	/* Sweep first: the number of tokens that remain decides whether there is room for this one. */
 	if ((e = tokens_sweep(kv, time_ms, changes, &alive)) != ERR_OK)
 		return e;
 	if (command.token.size == 0)
-		return do_or_refuse(kv, index, command.txn, changes, result, &done);
+		return run_txn(kv, command.txn, changes, false, result, &done);
 	struct token_use use = {
 		.principal = command.principal,
 		.token = command.token,
@@ -122,7 +104,7 @@ enum err kv_apply_members(
 		return e;
 	members_record_put(&changes->bytes, &(struct members_record){ index, members });
 	changes_end(changes);
-	return state_level_change(kv, level, changes);
+	return setting_raise(kv, SETTING_LEVEL, &(uint64_t){ level }, changes);
 }
 
 enum err kv_members(struct kv *kv, uint64_t *index, struct buf *members)
@@ -131,7 +113,7 @@ enum err kv_members(struct kv *kv, uint64_t *index, struct buf *members)
 	struct bytes record;
 	enum err e;
 
-	kv->view.changes = NULL; /* read what is written, without changes in progress */
+	view_present(&kv->view, NULL); /* read what is written, without changes in progress */
 	e = view_get(&kv->view, TABLE_MEMBERS, bytes_text(members_key), &record);
 	if (e != ERR_OK || (e = members_record_get(record, &found)) != ERR_OK)
 		return e;
@@ -140,21 +122,23 @@ enum err kv_members(struct kv *kv, uint64_t *index, struct buf *members)
 	return ERR_OK;
 }
 
-enum err kv_read(struct kv *kv, struct bytes txn, struct buf *result)
+static enum err check_read(const struct kv *kv, struct bytes txn)
 {
-	uint64_t revision = kv->meta.applied_index;
-	size_t start = result->size;
-	struct kv_result refused;
 	enum err e = check_rules(txn, false, kv->meta.level);
 
-	if (e != ERR_OK) {
-		refuse_command(result, revision, e);
-		return ERR_OK;
-	}
-	e = run_txn(kv, revision, txn, NULL, result, &refused);
-	if (e != ERR_TOO_LARGE)
+	if (e == ERR_OK || check_rules(txn, false, FEATURE_LEVEL_MOST) != ERR_OK)
 		return e;
-	result->size = start;
-	kv_result_put(result, &refused);
+	/* A state has no level before its first entry, and is empty at any. */
+	return kv->meta.applied_index == 0 ? ERR_OK : ERR_VERSION;
+}
+
+enum err kv_read(struct kv *kv, struct bytes txn, struct buf *result)
+{
+	enum err e = check_read(kv, txn);
+	bool done;
+
+	if (e == ERR_OK)
+		return run_txn(kv, txn, NULL, false, result, &done);
+	refuse_command(result, kv->meta.revision, e);
 	return ERR_OK;
 }

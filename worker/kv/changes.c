@@ -62,7 +62,8 @@ static int compare_key(
 	return bytes_compare(borrow(c, item->key_at, item->key_size), key);
 }
 
-size_t changes_seek(const struct kv_changes *c, enum kv_table table, struct bytes key)
+/* Returns the place in the order of the first key at or above `key`. */
+static size_t seek_change(const struct kv_changes *c, enum kv_table table, struct bytes key)
 {
 	size_t low = 0, high = c->order_count;
 
@@ -77,7 +78,8 @@ size_t changes_seek(const struct kv_changes *c, enum kv_table table, struct byte
 	return low;
 }
 
-bool changes_peek(const struct kv_changes *c, size_t place, enum kv_table table, struct kv_change *out)
+/* Gets the change at a place in the order. False if there is none, or it belongs to another table. */
+static bool peek_change(const struct kv_changes *c, size_t place, enum kv_table table, struct kv_change *out)
 {
 	if (place >= c->order_count || c->items[c->order[place]].table != table)
 		return false;
@@ -87,7 +89,41 @@ bool changes_peek(const struct kv_changes *c, size_t place, enum kv_table table,
 
 bool changes_find(const struct kv_changes *c, enum kv_table table, struct bytes key, struct kv_change *out)
 {
-	return changes_peek(c, changes_seek(c, table, key), table, out) && bytes_equal(out->key, key);
+	return peek_change(c, seek_change(c, table, key), table, out) && bytes_equal(out->key, key);
+}
+
+bool changes_find_in(const struct kv_changes *c, struct range range, bool reverse, struct bytes *key)
+{
+	struct kv_change change;
+	size_t place;
+
+	if (reverse)
+		place = seek_change(c, range.to.size > 0 ? TABLE_KEYS : TABLE_KEYS + 1, range.to) - 1;
+	else
+		place = seek_change(c, TABLE_KEYS, range.from);
+	if (!peek_change(c, place, TABLE_KEYS, &change))
+		return false;
+	*key = change.key;
+	return range_has(range, change.key);
+}
+
+bool changes_have_key(const struct kv_changes *c)
+{
+	/* No table with changes comes before this one. */
+	return c->order_count > 0 && c->items[c->order[0]].table == TABLE_KEYS;
+}
+
+int64_t changes_growth(const struct kv_changes *c, struct range range)
+{
+	int64_t growth = 0;
+
+	for (size_t i = 0; i < c->count; i++) {
+		struct kv_change change = kv_changes_at(c, i);
+
+		if (change.table == TABLE_KEYS && range_has(range, change.key))
+			growth += (change.new_record.size > 0) - (change.old_record.size > 0);
+	}
+	return growth;
 }
 
 /* If the entry has changed this key before, the new change reuses the key, and its old record is the new record of the
@@ -96,7 +132,7 @@ static bool continue_known(struct kv_changes *c, enum kv_table table, struct byt
 {
 	const struct change *latest;
 
-	c->draft_place = changes_seek(c, table, key);
+	c->draft_place = seek_change(c, table, key);
 	c->draft_known = false;
 	if (c->draft_place == c->order_count)
 		return false;

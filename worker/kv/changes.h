@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_CHANGES_H
 #define WORKER_KV_CHANGES_H
 
-#include "worker/kv/kv.h"
+#include "worker/kv/range.h"
 
 /*
  * The list of changes as the files of the state machine see it. Keys and records are in one buffer and are named by
@@ -9,7 +9,8 @@
  * of a key.
  *
  * A change takes two steps. changes_begin() finds the old record. The caller then appends the new record to `bytes`, or
- * nothing to delete the key, and calls changes_end(). Pointers into `bytes` are valid until something is appended.
+ * nothing to delete the key, and calls changes_end(). Without that call nothing changes. Pointers into `bytes` are valid
+ * until something is appended.
  */
 struct change {
 	enum kv_table table;
@@ -40,10 +41,12 @@ void changes_begin_known(struct kv_changes *c, enum kv_table table, struct bytes
  * an absent key is no change. */
 void changes_end(struct kv_changes *c);
 
-/* Returns the place in the order of the first key at or above `key`. */
-size_t changes_seek(const struct kv_changes *c, enum kv_table table, struct bytes key);
-/* Gets the latest change at a place in the order. False if the table has no more changed keys. */
-bool changes_peek(const struct kv_changes *c, size_t place, enum kv_table table, struct kv_change *out);
+/* Has a key of TABLE_KEYS changed? */
+bool changes_have_key(const struct kv_changes *c);
+/* Finds the first changed key of a range of TABLE_KEYS, or with `reverse` the last. */
+bool changes_find_in(const struct kv_changes *c, struct range range, bool reverse, struct bytes *key);
+/* Returns by how many keys the changes let a range of TABLE_KEYS grow. */
+int64_t changes_growth(const struct kv_changes *c, struct range range);
 /* Gets the latest change of a key. False if there is none. */
 bool changes_find(const struct kv_changes *c, enum kv_table table, struct bytes key, struct kv_change *out);
 

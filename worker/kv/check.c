@@ -3,7 +3,7 @@
 #include "worker/kv/txn_walk.h"
 
 /* The optional fields that a kind of step may use. */
-enum field { VALUE = 1, CONTENT_TYPE = 2, AFTER = 4, LIMIT = 8, KEYS_ONLY = 16 };
+enum field { KEY = 1, VALUE = 2, CONTENT_TYPE = 4, AFTER = 8, LIMIT = 16 };
 
 /* A row applies from its feature level on, until a later row for the same kind. So the rows of a kind must be sorted by
  * level. */
@@ -11,14 +11,22 @@ static const struct step_rule {
 	enum kv_step_kind kind;
 	unsigned level;
 	unsigned fields;
+	unsigned flags; /* enum kv_step_flag */
 } rules[] = {
-	{ STEP_PUT, 0, VALUE | CONTENT_TYPE },
-	{ STEP_DELETE, 0, 0 },
-	{ STEP_DELETE_PREFIX, 0, 0 },
-	{ STEP_GET, 0, 0 },
-	{ STEP_RANGE, 0, AFTER | LIMIT | KEYS_ONLY },
-	{ STEP_TXN, 0, VALUE },
-	{ STEP_DELETE_PREFIX, 1, LIMIT },
+	{ STEP_PUT, 0, KEY | VALUE | CONTENT_TYPE, 0 },
+	{ STEP_DELETE, 0, KEY, 0 },
+	{ STEP_DELETE_RANGE, 0, KEY, 0 },
+	{ STEP_GET, 0, KEY, 0 },
+	{ STEP_RANGE, 0, KEY | AFTER | LIMIT, KV_KEYS_ONLY },
+	{ STEP_TXN, 0, VALUE, 0 },
+	{ STEP_DELETE_RANGE, 1, KEY | LIMIT, 0 },
+	{ STEP_PUT, 2, KEY | VALUE | CONTENT_TYPE, KV_PREVIOUS },
+	{ STEP_DELETE, 2, KEY, KV_PREVIOUS },
+	{ STEP_DELETE_RANGE, 2, KEY | LIMIT, KV_PREVIOUS | KV_INTERVAL },
+	{ STEP_GET, 2, KEY, KV_REVISION },
+	{ STEP_RANGE, 2, KEY | AFTER | LIMIT, KV_KEYS_ONLY | KV_REVERSE | KV_INTERVAL | KV_REVISION },
+	{ STEP_COUNT, 2, KEY, KV_INTERVAL | KV_REVISION },
+	{ STEP_COMPACT, 2, 0, KV_REVISION },
 };
 
 /* The limit that an operation exceeds. `sent` is 0 if the check stopped counting at the limit. */
@@ -49,8 +57,35 @@ static enum err check_key(struct check *c, struct bytes key, bool may_be_empty)
 	return key.size == 0 && !may_be_empty ? ERR_BAD_REQUEST : ERR_OK;
 }
 
-static enum err check_guard(struct check *c, const struct kv_guard *g)
+static enum err check_scope(struct check *c, const struct txn_part *part)
 {
+	enum err e = check_key(c, part->key, part->scope != SCOPE_KEY);
+
+	return e != ERR_OK ? e : check_key(c, part->to, true);
+}
+
+static enum err check_value_size(struct check *c, struct bytes value)
+{
+	if (value.size > c->limits->value_bytes)
+		return note_excess(c, ERR_TOO_LARGE, "a value", "bytes", value.size, c->limits->value_bytes);
+	return ERR_OK;
+}
+
+static bool is_compare(const struct kv_guard *g)
+{
+	if (g->target < TARGET_CREATE || g->target > TARGET_VALUE || g->relation < RELATION_EQUAL ||
+	    g->relation > RELATION_GREATER || g->scope > SCOPE_INTERVAL)
+		return false;
+	if (g->scope != SCOPE_INTERVAL && g->to.size > 0)
+		return false;
+	return g->target == TARGET_VALUE ? g->number == 0 : g->value.size == 0;
+}
+
+static enum err check_guard(struct check *c, const struct txn_part *part)
+{
+	const struct kv_guard *g = part->guard;
+	enum err e;
+
 	if (++c->guards > c->limits->txn_steps)
 		return note_excess(c, ERR_TOO_LARGE, "the operation", "conditions", 0, c->limits->txn_steps);
 	switch ((enum kv_guard_kind)g->kind) {
@@ -58,7 +93,11 @@ static enum err check_guard(struct check *c, const struct kv_guard *g)
 		return check_key(c, g->key, false);
 	case GUARD_ABSENT:
 	case GUARD_EXISTS:
-		return g->modify != 0 ? ERR_BAD_REQUEST : check_key(c, g->key, false);
+		return g->number != 0 ? ERR_BAD_REQUEST : check_key(c, g->key, false);
+	case GUARD_COMPARE:
+		if (c->level < FEATURE_LEVEL_REVISIONS || !is_compare(g))
+			return ERR_BAD_REQUEST;
+		return (e = check_scope(c, part)) != ERR_OK ? e : check_value_size(c, g->value);
 	}
 	return ERR_BAD_REQUEST;
 }
@@ -66,8 +105,7 @@ static enum err check_guard(struct check *c, const struct kv_guard *g)
 static unsigned fields_said(const struct kv_step *s)
 {
 	return (s->value.size > 0 ? VALUE : 0U) | (s->content_type.size > 0 ? CONTENT_TYPE : 0U) |
-	       (s->after.size > 0 ? AFTER : 0U) | (s->limit > 0 ? LIMIT : 0U) |
-	       (s->keys_only > 0 ? KEYS_ONLY : 0U);
+	       (s->after.size > 0 ? AFTER : 0U) | (s->limit > 0 ? LIMIT : 0U) | (s->key.size > 0 ? KEY : 0U);
 }
 
 static const struct step_rule *find_rule(uint8_t kind, unsigned level)
@@ -85,16 +123,21 @@ static enum err check_sizes(struct check *c, const struct txn_part *part)
 	const struct kv_step *s = part->step;
 	enum err e;
 
-	if ((e = check_key(c, s->key, part->prefix)) != ERR_OK ||
-	    (e = check_key(c, s->after, true)) != ERR_OK)
+	if ((e = check_scope(c, part)) != ERR_OK || (e = check_key(c, s->after, true)) != ERR_OK ||
+	    (e = check_value_size(c, s->value)) != ERR_OK)
 		return e;
-	if (s->value.size > c->limits->value_bytes)
-		return note_excess(
-		    c, ERR_TOO_LARGE, "a value", "bytes", s->value.size, c->limits->value_bytes);
 	if (s->content_type.size > c->limits->content_type_bytes)
 		return note_excess(c, ERR_TOO_LARGE, "a content type", "bytes", s->content_type.size,
 		    c->limits->content_type_bytes);
 	return ERR_OK;
+}
+
+/* A write must not read the past: each node has a window of its own, so the results would differ. */
+static bool is_revision_allowed(const struct check *c, const struct kv_step *s)
+{
+	if (s->kind == STEP_COMPACT)
+		return s->revision > 0;
+	return (s->flags & KV_REVISION) == 0 || (s->revision > 0 && !c->writes);
 }
 
 static enum err check_step(struct check *c, const struct txn_part *part)
@@ -106,12 +149,11 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 		return note_excess(c, ERR_TOO_LARGE, "the operation", "steps", 0, c->limits->txn_steps);
 	if (rule == NULL || (part->access == ACCESS_WRITE && !c->writes))
 		return ERR_BAD_REQUEST;
-	if ((fields_said(s) & ~rule->fields) != 0 || s->keys_only > 1)
+	if ((fields_said(s) & ~rule->fields) != 0 || (s->flags & ~rule->flags) != 0 ||
+	    !is_revision_allowed(c, s))
 		return ERR_BAD_REQUEST;
 	/* The value is the nested txn. It has no size limit of its own, and the walk visits its parts next. */
-	if (s->kind == STEP_TXN)
-		return s->key.size > 0 ? ERR_BAD_REQUEST : ERR_OK;
-	return check_sizes(c, part);
+	return s->kind == STEP_TXN ? ERR_OK : check_sizes(c, part);
 }
 
 /* The first error becomes the result, which must be the same on every node. So the order of these checks is part of the
@@ -121,7 +163,7 @@ static enum err check_part(void *arg, const struct txn_part *part)
 	struct check *c = arg;
 
 	if (part->guard != NULL)
-		return check_guard(c, part->guard);
+		return check_guard(c, part);
 	if (part->step != NULL)
 		return check_step(c, part);
 	if (part->depth > c->limits->txn_depth)
@@ -172,8 +214,10 @@ void kv_txn_excess(struct bytes txn, bool writes, unsigned level, struct buf *wh
 
 unsigned kv_txn_level(struct bytes txn, bool writes, unsigned level, unsigned most)
 {
+	enum err e = ERR_BAD_REQUEST;
+
 	for (unsigned l = level; l <= most; l++)
-		if (kv_txn_check(txn, writes, l) != ERR_BAD_REQUEST)
+		if ((e = kv_txn_check(txn, writes, l)) == ERR_OK)
 			return l;
-	return level;
+	return e == ERR_BAD_REQUEST ? level : most;
 }

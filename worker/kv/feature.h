@@ -11,7 +11,9 @@
  */
 
 /* The highest level that this program knows: the last row of the table. */
-#define FEATURE_LEVEL_MOST 1
+#define FEATURE_LEVEL_MOST 2
+/* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
+#define FEATURE_LEVEL_REVISIONS 2
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);
@@ -22,10 +24,11 @@ struct kv_limits {
 	size_t key_bytes, value_bytes, content_type_bytes, token_bytes;
 	size_t delete_keys, delete_bytes; /* of one operation */
 	size_t page_keys, page_bytes;
+	size_t page_visit_bytes; /* a page ends when this much was read for it */
 	size_t txn_steps; /* and the same number of guards, nested ones included */
 	size_t txn_depth;
-	size_t txn_visits; /* records that its RANGE and DELETE_PREFIX steps look at */
-	size_t result_bytes;
+	size_t txn_visits, txn_visit_bytes; /* records that it looks at in ranges */
+	size_t result_bytes, token_result_bytes;
 	uint64_t tokens, token_life_ms;
 };
 

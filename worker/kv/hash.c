@@ -43,3 +43,14 @@ void hash_subtract(struct kv_hash *sum, enum kv_table table, struct bytes key, s
 	sum->high -= h.high64 + (sum->low < h.low64 ? 1 : 0);
 	sum->low -= h.low64;
 }
+
+struct kv_hash kv_state_hash(const struct kv_meta *m)
+{
+	struct kv_hash sum = m->hash;
+	uint8_t revision[8];
+
+	wire_store_u64(revision, m->revision);
+	if (m->level >= FEATURE_LEVEL_REVISIONS)
+		hash_add(&sum, TABLE_META, bytes_text("revision"), bytes_of(revision, sizeof(revision)));
+	return sum;
+}

@@ -34,6 +34,7 @@ struct image_head {
 	uint64_t term, index, time_ms, tokens, cluster;
 	struct kv_hash hash;
 	unsigned level; /* the feature level of the state */
+	uint64_t revision;
 };
 
 /* Returns how many of these bytes are whole frames, for callers that read a file. Bytes that cannot begin a frame count

@@ -4,7 +4,7 @@
 #include "common/crc.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/image_frame.h"
-#include "worker/kv/level.h"
+#include "worker/kv/settings.h"
 #include "worker/kv/meta.h"
 #include "worker/kv/tokens.h"
 
@@ -101,20 +101,25 @@ size_t image_frames_whole(struct bytes b)
 static enum err load_head(struct image_load *l, struct reader *r)
 {
 	struct image_frame_head h;
-	unsigned level = 0;
+	bool whole = image_frame_head_get(r, &h);
 
-	if (!image_frame_head_get(r, &h))
-		return report_image_damage(l, "the head is cut short");
-	if (h.format != IMAGE_FORMAT_PLAIN && h.format != IMAGE_FORMAT_LEVEL)
+	/* First of all, because the head of a later format may have any length. */
+	if (h.format > IMAGE_FORMAT_REVISION)
 		return refuse_frames(l, ERR_VERSION, "the format is not known: upgrade");
-	if (h.format == IMAGE_FORMAT_LEVEL)
-		level = wire_get_u16(r);
+	if (!whole)
+		return report_image_damage(l, "the head is cut short");
 	if (!reader_done(r))
 		return report_image_damage(l, "the head is too long");
-	if (level > l->level_most)
-		return refuse_image_level(l, level);
+	if (h.level > l->level_most)
+		return refuse_image_level(l, h.level);
+	if (h.format != image_format_of(h.level))
+		return report_image_damage(l, "its format does not belong to its feature level");
+	if (h.format < IMAGE_FORMAT_REVISION)
+		h.revision = h.index;
+	else if (h.revision == 0 || h.revision > h.index)
+		return report_image_damage(l, "its revision is impossible");
 	l->head = (struct image_head){ h.term, h.index, h.time_ms, h.tokens, h.cluster,
-		{ .high = h.hash_high, .low = h.hash_low }, level };
+		{ .high = h.hash_high, .low = h.hash_low }, h.level, h.revision };
 	l->has_head = true;
 	return ERR_OK;
 }
@@ -243,16 +248,17 @@ enum err image_load_end(struct image_load *l)
 		.tokens = l->head.tokens,
 		.hash = l->hash,
 		.level = l->head.level,
+		.revision = l->head.revision,
 	};
 	struct buf scratch = { 0 };
-	unsigned level;
+	uint64_t level;
 	enum err e;
 
 	if (!l->has_end)
 		return report_image_damage(l, "the end is missing");
 	if (l->hash.high != l->head.hash.high || l->hash.low != l->head.hash.low)
 		return report_image_damage(l, "the hash differs from the one in its head");
-	e = state_level_read(l->table, &scratch, &level);
+	e = setting_read(l->table, &scratch, SETTING_LEVEL, &level);
 	if (e == ERR_DAMAGED || e == ERR_VERSION)
 		e = report_image_damage(l, "the feature level cannot be read");
 	else if (e == ERR_OK && level != l->head.level)

@@ -114,12 +114,19 @@ static void end_image_frame(struct image_scan *s, struct buf *out, size_t at)
 	wire_store_u32(out->data + at + 4, s->crc);
 }
 
+enum image_format image_format_of(unsigned level)
+{
+	if (level >= FEATURE_LEVEL_REVISIONS)
+		return IMAGE_FORMAT_REVISION;
+	return level > 0 ? IMAGE_FORMAT_LEVEL : IMAGE_FORMAT_PLAIN;
+}
+
 static void put_image_head(struct image_scan *s, struct buf *out)
 {
 	size_t at = begin_image_frame(out, IMAGE_HEAD);
 
 	image_frame_head_put(out, &(struct image_frame_head){
-				      .format = s->meta.level > 0 ? IMAGE_FORMAT_LEVEL : IMAGE_FORMAT_PLAIN,
+				      .format = (uint8_t)image_format_of(s->meta.level),
 				      .cluster = s->cluster,
 				      .term = s->meta.applied_term,
 				      .index = s->meta.applied_index,
@@ -127,9 +134,9 @@ static void put_image_head(struct image_scan *s, struct buf *out)
 				      .tokens = s->meta.tokens,
 				      .hash_low = s->meta.hash.low,
 				      .hash_high = s->meta.hash.high,
+				      .level = (uint16_t)s->meta.level,
+				      .revision = s->meta.revision,
 				  });
-	if (s->meta.level > 0)
-		wire_put_u16(out, (uint16_t)s->meta.level);
 	end_image_frame(s, out, at);
 	s->head_sent = true;
 }

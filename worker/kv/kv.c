@@ -3,7 +3,7 @@
 
 #include "worker/kv/hash.h"
 #include "worker/kv/image_scan.h"
-#include "worker/kv/level.h"
+#include "worker/kv/settings.h"
 #include "worker/kv/meta.h"
 #include "worker/kv/tokens.h"
 
@@ -28,8 +28,12 @@ enum err kv_open(struct kv **out, struct table *t)
 
 	kv->table = t;
 	kv->view.table = t;
-	if ((e = meta_load(t, &kv->scratch, &kv->meta)) != ERR_OK || (e = state_level_load(kv)) != ERR_OK ||
-	    (e = load_marks(kv)) != ERR_OK) {
+	e = meta_load(t, &kv->scratch, &kv->meta);
+	/* A state without entries is as empty as a new cluster. */
+	if (kv->meta.revision == 0)
+		kv->meta.revision = 1;
+	kv->view.window = kv->window = window_new(kv->meta.revision);
+	if (e != ERR_OK || (e = settings_load(kv)) != ERR_OK || (e = load_marks(kv)) != ERR_OK) {
 		kv_close(kv);
 		kv = NULL;
 	}
@@ -44,6 +48,9 @@ void kv_close(struct kv *kv)
 	assert(kv->scan == NULL);
 	free(kv->quarantine);
 	view_fini(&kv->view);
+	window_free(kv->window);
+	buf_free(&kv->range_end);
+	buf_free(&kv->page_start);
 	buf_free(&kv->scratch);
 	free(kv);
 }
@@ -51,6 +58,11 @@ void kv_close(struct kv *kv)
 const struct kv_meta *kv_meta(const struct kv *kv)
 {
 	return &kv->meta;
+}
+
+struct window *kv_window(struct kv *kv)
+{
+	return kv->window;
 }
 
 static enum err write_change(struct kv *kv, const struct kv_change *change)
@@ -69,8 +81,20 @@ static enum err write_change(struct kv *kv, const struct kv_change *change)
 	if (is)
 		hash_add(&kv->meta.hash, change->table, change->key, change->new_record);
 	if (change->table == TABLE_SETTINGS)
-		return state_level_note_change(kv, change);
+		return settings_load(kv);
 	return change->table == TABLE_TOKENS ? tokens_note_change(kv, change) : ERR_OK;
+}
+
+static void advance_revision(struct kv *kv, uint64_t time_ms, const struct kv_changes *changes)
+{
+	bool changes_key = changes_have_key(changes);
+
+	kv->meta.revision = meta_next_revision(&kv->meta, changes_key);
+	/* The window needs revisions without gaps, and old records that can be trusted. */
+	if (kv->meta.level < FEATURE_LEVEL_REVISIONS || kv->quarantine != NULL)
+		window_reset(kv->window, kv->meta.revision);
+	else if (changes_key)
+		window_record(kv->window, time_ms, changes);
 }
 
 enum err kv_write_changes(
@@ -78,6 +102,8 @@ enum err kv_write_changes(
 {
 	assert(index == kv->meta.applied_index + 1);
 	kv->unwritten = true;
+	/* Before the changes are written: one of them may raise the feature level. */
+	advance_revision(kv, time_ms, changes);
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change change = kv_changes_at(changes, i);
 		enum err e = write_change(kv, &change);
@@ -98,6 +124,8 @@ enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes memb
 	enum err e;
 
 	assert(index > kv->meta.applied_index && term >= kv->meta.applied_term);
+	kv->meta.revision += index - kv->meta.applied_index;
+	window_reset(kv->window, kv->meta.revision);
 	/* The functions below accept only the entry that follows the applied index. */
 	kv->meta.applied_index = index - 1;
 	if ((e = kv_apply_members(kv, index, members, level, changes)) == ERR_OK &&
@@ -152,6 +180,7 @@ enum err kv_quarantine(struct kv *kv, struct bytes why)
 		return e;
 	free(kv->quarantine);
 	kv->quarantine = bytes_dup_text(why);
+	window_reset(kv->window, kv->meta.revision);
 	return ERR_OK;
 }
 

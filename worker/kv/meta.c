@@ -20,6 +20,15 @@ enum err meta_store(struct table *t, struct buf *scratch, const struct kv_meta *
 	return table_put(t, TABLE_META, bytes_text(meta_key), buf_bytes(scratch));
 }
 
+/* The level is the one before the entry. So the entry that raises it sets the revision to its index, on all nodes alike,
+ * and the first entry of a new cluster sets it to 1. */
+uint64_t meta_next_revision(const struct kv_meta *meta, bool changes_key)
+{
+	if (meta->level < FEATURE_LEVEL_REVISIONS)
+		return meta->applied_index + 1;
+	return meta->revision + changes_key;
+}
+
 enum err mark_load(
     struct table *t, struct buf *scratch, const char *key, struct mark_record *mark, bool *there)
 {

@@ -8,6 +8,8 @@
 /* How far the state has come. *meta is left unchanged if the table has no record of it. */
 enum err meta_load(struct table *t, struct buf *scratch, struct kv_meta *meta);
 enum err meta_store(struct table *t, struct buf *scratch, const struct kv_meta *meta);
+/* The revision that the state will have after the next entry, which does or does not change a key. */
+uint64_t meta_next_revision(const struct kv_meta *meta, bool changes_key);
 
 /* Marks of the whole state, by their keys. */
 #define MARK_COPY "image" /* it came by an image, and kv_confirm() has not been called since */

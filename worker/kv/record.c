@@ -2,6 +2,7 @@
 
 #define FORMAT 1
 #define FORMAT_LEVEL 2 /* of the meta record, above feature level 0 */
+#define FORMAT_REVISION 3 /* of the meta record, from FEATURE_LEVEL_REVISIONS on */
 
 enum attribute { ATTRIBUTE_END = 0, ATTRIBUTE_CONTENT_TYPE = 1 };
 
@@ -195,13 +196,17 @@ enum err setting_record_get(struct bytes from, struct setting_record *out)
 
 void meta_record_put(struct buf *b, const struct kv_meta *m)
 {
-	wire_put_u8(b, m->level > 0 ? FORMAT_LEVEL : FORMAT);
+	bool counts = m->level >= FEATURE_LEVEL_REVISIONS;
+
+	wire_put_u8(b, counts ? FORMAT_REVISION : m->level > 0 ? FORMAT_LEVEL : FORMAT);
 	wire_put_u64(b, m->applied_term);
 	wire_put_u64(b, m->applied_index);
 	wire_put_u64(b, m->time_ms);
 	wire_put_u64(b, m->tokens);
 	wire_put_u64(b, m->hash.low);
 	wire_put_u64(b, m->hash.high);
+	if (counts)
+		wire_put_u64(b, m->revision);
 }
 
 enum err meta_record_get(struct bytes from, struct kv_meta *out)
@@ -212,15 +217,17 @@ enum err meta_record_get(struct bytes from, struct kv_meta *out)
 	*out = (struct kv_meta){ 0 };
 	if (r.bad)
 		return ERR_DAMAGED;
-	if (format != FORMAT && format != FORMAT_LEVEL)
+	if (format < FORMAT || format > FORMAT_REVISION)
 		return ERR_VERSION;
-	out->level = format == FORMAT_LEVEL; /* at least 1; TABLE_SETTINGS has the number */
+	/* The least level of that format; TABLE_SETTINGS has the number. */
+	out->level = format == FORMAT_REVISION ? FEATURE_LEVEL_REVISIONS : format == FORMAT_LEVEL;
 	out->applied_term = wire_get_u64(&r);
 	out->applied_index = wire_get_u64(&r);
 	out->time_ms = wire_get_u64(&r);
 	out->tokens = wire_get_u64(&r);
 	out->hash.low = wire_get_u64(&r);
 	out->hash.high = wire_get_u64(&r);
+	out->revision = format == FORMAT_REVISION ? wire_get_u64(&r) : out->applied_index;
 	return end_record(&r);
 }
 

@@ -57,7 +57,7 @@ enum err setting_record_get(struct bytes from, struct setting_record *out);
 
 /* TABLE_META: format and the numbers of kv_meta in their order, 8 bytes each, the hash's low half first. Above feature
  * level 0 the format has another number, at which the first version stops. It would otherwise report that level's
- * configurations as damage. */
+ * configurations as damage. From FEATURE_LEVEL_REVISIONS on, a third format ends with the revision. */
 void meta_record_put(struct buf *b, const struct kv_meta *m);
 enum err meta_record_get(struct bytes from, struct kv_meta *out);
 

@@ -1,78 +1,71 @@
+#include "worker/kv/run.h"
+
 #include <assert.h>
 #include <string.h>
 
-#include "worker/kv/record.h"
-#include "worker/kv/run.h"
+#include "worker/kv/guards.h"
+#include "worker/kv/meta.h"
+#include "worker/kv/settings.h"
+#include "worker/kv/txn_walk.h"
 
-/* A txn that is being run. Nested txns count against the same limits. */
+/* A txn that is being run. */
 struct run {
 	struct kv *kv;
 	const struct kv_limits *limits;
 	struct view *view;
 	struct kv_changes *changes;
-	uint64_t revision;
+	uint64_t revision; /* of the state afterwards, assuming that a write changes a key */
 	struct buf *out;
 	size_t out_start;
-	unsigned visits, deleted;
-	enum kv_bound bound; /* the limit that was exceeded */
-	uint64_t too_many; /* which deleted key exceeded it, counted from 1; 0: it was another limit */
-	size_t deleted_bytes;
+	struct budget budget;
 };
 
 static enum err do_txn(struct run *r, struct bytes encoded);
 
-static enum err meet_bound(struct run *r, enum kv_bound bound)
+/* Appends a record to the result of a step. */
+static enum err tell_record(struct run *r, const struct kv_step *s, struct bytes key, struct bytes encoded)
 {
-	r->bound = bound;
-	return ERR_TOO_LARGE;
-}
-
-static enum err find_record(struct run *r, struct bytes key, struct record *out)
-{
-	struct bytes found;
-	enum err e = view_get(r->view, TABLE_KEYS, key, &found);
+	struct record record;
+	enum err e = record_get(encoded, &record);
+	struct kv_record told = {
+		.key = key,
+		.create = record.create,
+		.modify = record.modify,
+		.version = record.version,
+		.content_type = record.content_type,
+		.value = (s->flags & KV_KEYS_ONLY) != 0 ? (struct bytes){ NULL, 0 } : record.value,
+	};
 
 	if (e == ERR_OK)
-		e = record_get(found, out);
+		kv_record_put(r->out, &told);
 	return e;
 }
 
-static bool holds(const struct kv_guard *g, bool exists, uint64_t modify)
+static struct range range_of_step(struct run *r, const struct kv_step *s)
 {
-	switch ((enum kv_guard_kind)g->kind) {
-	case GUARD_MODIFY:
-		return modify == g->modify;
-	case GUARD_ABSENT:
-		return !exists;
-	case GUARD_EXISTS:
-		return exists;
-	}
-	assert(!"a checked guard");
+	return range_of(step_scope(s), s->key, s->to, &r->kv->range_end);
 }
 
-/* Stops at the first guard that does not hold, and describes it in *head. */
-static enum err evaluate_guards(struct run *r, struct bytes guards, struct kv_result *head, bool *failed)
+/* A step that scans a range. */
+struct walk {
+	struct run *run;
+	const struct kv_step *step;
+	struct kv_step_result *said;
+	enum err e;
+};
+
+/* --- steps that write --- */
+
+static enum err tell_previous(struct run *r, const struct kv_step *s, struct bytes key, struct bytes old)
 {
-	struct reader reader = reader_of(guards);
+	return (s->flags & KV_PREVIOUS) != 0 && old.size > 0 ? tell_record(r, s, key, old) : ERR_OK;
+}
 
-	*failed = false;
-	for (uint32_t i = 0; reader.left > 0; i++) {
-		struct kv_guard g;
-		struct record record = { 0 };
-		enum err e;
+static enum err begin_key_change(struct run *r, const struct kv_step *s, struct bytes *old)
+{
+	enum err e = changes_begin(r->changes, r->kv->table, TABLE_KEYS, s->key, old);
 
-		kv_guard_get(&reader, &g);
-		e = find_record(r, g.key, &record);
-		if (e != ERR_OK && e != ERR_NOT_FOUND)
-			return e;
-		if (!holds(&g, e == ERR_OK, record.modify)) {
-			*failed = true;
-			head->failed_guard = i;
-			head->present = record.modify;
-			return ERR_OK;
-		}
-	}
-	return ERR_OK;
+	return e != ERR_OK ? e : tell_previous(r, s, s->key, *old);
 }
 
 static enum err do_put(struct run *r, const struct kv_step *s, struct kv_step_result *said)
@@ -81,7 +74,7 @@ static enum err do_put(struct run *r, const struct kv_step *s, struct kv_step_re
 	struct bytes old;
 	enum err e;
 
-	if ((e = changes_begin(r->changes, r->kv->table, TABLE_KEYS, s->key, &old)) != ERR_OK ||
+	if ((e = begin_key_change(r, s, &old)) != ERR_OK ||
 	    (old.size > 0 && (e = record_get(old, &record)) != ERR_OK))
 		return e;
 	said->count = old.size == 0;
@@ -97,7 +90,7 @@ static enum err do_put(struct run *r, const struct kv_step *s, struct kv_step_re
 static enum err do_delete(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	struct bytes old;
-	enum err e = changes_begin(r->changes, r->kv->table, TABLE_KEYS, s->key, &old);
+	enum err e = begin_key_change(r, s, &old);
 
 	if (e == ERR_OK) {
 		said->count = old.size > 0;
@@ -106,121 +99,146 @@ static enum err do_delete(struct run *r, const struct kv_step *s, struct kv_step
 	return e;
 }
 
-struct deletion {
-	struct run *run;
-	struct kv_step_result *said;
-	uint64_t limit; /* 0: none */
-	enum err e;
-};
-
 static bool on_delete(void *arg, struct bytes key, struct bytes record)
 {
-	struct deletion *d = arg;
-	struct run *r = d->run;
+	struct walk *w = arg;
+	struct run *r = w->run;
 
 	/* The scan goes one key beyond the limit of the step, to tell whether more are left. */
-	if (d->limit > 0 && d->said->count == d->limit) {
-		d->said->more = 1;
+	if (w->step->limit > 0 && w->said->count == w->step->limit) {
+		w->said->more = 1;
 		return false;
 	}
-	r->deleted_bytes += key.size + record.size;
-	if (++r->deleted > r->limits->delete_keys)
-		d->e = meet_bound(r, BOUND_DELETE_KEYS);
-	else if (r->deleted_bytes > r->limits->delete_bytes)
-		d->e = meet_bound(r, BOUND_DELETE_BYTES);
-	else if (++r->visits > r->limits->txn_visits)
-		d->e = meet_bound(r, BOUND_VISITS);
-	if (d->e != ERR_OK) {
-		r->too_many = r->deleted;
+	if ((w->e = budget_delete(&r->budget, r->kv, key.size + record.size)) != ERR_OK ||
+	    (w->e = tell_previous(r, w->step, key, record)) != ERR_OK)
 		return false;
-	}
 	changes_begin_known(r->changes, TABLE_KEYS, key, record);
 	changes_end(r->changes);
-	d->said->count++;
+	w->said->count++;
 	return true;
 }
 
-static enum err do_delete_prefix(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+static enum err do_delete_range(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
-	struct deletion d = { r, said, s->limit, ERR_OK };
-	enum err e = view_scan(r->view, TABLE_KEYS, s->key, (struct bytes){ NULL, 0 }, on_delete, &d);
+	struct walk w = { r, s, said, ERR_OK };
+	enum err e = view_scan(r->view, range_of_step(r, s), false, on_delete, &w);
 
-	return e == ERR_OK ? d.e : e;
+	return e == ERR_OK ? w.e : e;
 }
 
-static struct kv_record told(struct bytes key, const struct record *record, bool keys_only)
+static enum err do_compact(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
-	return (struct kv_record){
-		.key = key,
-		.create = record->create,
-		.modify = record->modify,
-		.version = record->version,
-		.content_type = record->content_type,
-		.value = keys_only ? (struct bytes){ NULL, 0 } : record->value,
-	};
+	said->count = s->revision;
+	return setting_raise(r->kv, SETTING_COMPACTED, &said->count, r->changes);
 }
+
+/* --- steps that read --- */
 
 static enum err do_get(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
-	struct record record;
-	enum err e = find_record(r, s->key, &record);
+	struct bytes record;
+	enum err e = view_get(r->view, TABLE_KEYS, s->key, &record);
 
-	if (e == ERR_NOT_FOUND)
-		return ERR_OK;
 	if (e != ERR_OK)
-		return e;
-	struct kv_record record_told = told(s->key, &record, false);
-	kv_record_put(r->out, &record_told);
+		return e == ERR_NOT_FOUND ? ERR_OK : e;
 	said->count = 1;
-	return ERR_OK;
+	return tell_record(r, s, s->key, record);
 }
 
 struct page {
-	struct run *run;
-	struct kv_step_result *said;
-	uint64_t limit;
-	bool keys_only;
+	struct walk walk;
+	uint64_t limit, skipped;
 	size_t start; /* of the page in run->out */
-	enum err e;
+	uint64_t scanned_before; /* view->scanned_bytes when the page began */
 };
+
+static bool has_scanned_enough(const struct page *p)
+{
+	const struct run *r = p->walk.run;
+
+	return r->view->scanned_bytes - p->scanned_before > r->limits->page_visit_bytes;
+}
+
+/* Leaves out a key that did not exist at the revision. False: the page ends at this key, so that writes need not wait
+ * for a long search. */
+static bool skip_key(struct page *p, struct bytes key)
+{
+	if (++p->skipped < KV_PAGE_SKIPS_MAX && !has_scanned_enough(p))
+		return true;
+	kv_record_put(p->walk.run->out, &(struct kv_record){ .key = key });
+	return false;
+}
 
 /* Appends the record to see how long the page becomes, and removes it again if the page is too long. The first record
  * of a page always stays, so that a client that continues after the last key makes progress. */
-static bool on_page(void *arg, struct bytes key, struct bytes bytes)
+static bool add_to_page(struct page *p, struct bytes key, struct bytes record)
+{
+	struct walk *w = &p->walk;
+	struct buf *out = w->run->out;
+	size_t before = out->size;
+
+	if (w->said->count == p->limit || (w->e = tell_record(w->run, w->step, key, record)) != ERR_OK)
+		return false;
+	if (w->said->count > 0 &&
+	    (out->size - p->start > w->run->limits->page_bytes || has_scanned_enough(p))) {
+		out->size = before;
+		return false;
+	}
+	w->said->count++;
+	return true;
+}
+
+static bool on_page(void *arg, struct bytes key, struct bytes record)
 {
 	struct page *p = arg;
-	struct buf *out = p->run->out;
-	size_t before = out->size;
-	struct record record;
+	struct walk *w = &p->walk;
 
-	if ((p->e = record_get(bytes, &record)) != ERR_OK)
+	if ((w->e = budget_visit(&w->run->budget, w->run->kv)) != ERR_OK)
 		return false;
-	if (++p->run->visits > p->run->limits->txn_visits) {
-		p->e = meet_bound(p->run, BOUND_VISITS);
-		return false;
-	}
-	if (p->said->count < p->limit) {
-		struct kv_record record_told = told(key, &record, p->keys_only);
-
-		kv_record_put(out, &record_told);
-		if (p->said->count == 0 || out->size - p->start <= p->run->limits->page_bytes) {
-			p->said->count++;
-			return true;
-		}
-		out->size = before;
-	}
-	p->said->more = 1;
+	if (record.size == 0 ? skip_key(p, key) : add_to_page(p, key, record))
+		return true;
+	w->said->more = 1;
 	return false;
 }
 
 static enum err do_range(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
-	bool own = s->limit > 0 && s->limit < r->limits->page_keys;
-	struct page p = { r, said, own ? s->limit : r->limits->page_keys, s->keys_only != 0, r->out->size,
-		ERR_OK };
-	enum err e = view_scan(r->view, TABLE_KEYS, s->key, s->after, on_page, &p);
+	bool own = s->limit > 0 && s->limit < r->limits->page_keys, reverse = (s->flags & KV_REVERSE) != 0;
+	struct page p = {
+		.walk = { r, s, said, ERR_OK },
+		.limit = own ? s->limit : r->limits->page_keys,
+		.start = r->out->size,
+		.scanned_before = r->view->scanned_bytes,
+	};
+	struct range rest = range_after(range_of_step(r, s), s->after, reverse, &r->kv->page_start);
+	enum err e = view_scan(r->view, rest, reverse, on_page, &p);
 
-	return e == ERR_OK ? p.e : e;
+	return e == ERR_OK ? p.walk.e : e;
+}
+
+/* --- txns --- */
+
+uint64_t kv_floor(const struct kv *kv)
+{
+	uint64_t base = window_extent(kv->window).base;
+
+	return base > kv->meta.compacted ? base : kv->meta.compacted;
+}
+
+/* Lets the view show what the step asks for. */
+static enum err aim_view(struct run *r, const struct kv_step *s)
+{
+	uint64_t present = r->kv->meta.revision;
+
+	if (s->revision > present)
+		return ERR_FUTURE;
+	if (s->revision == 0 || s->revision == present || s->kind == STEP_COMPACT)
+		view_present(r->view, r->changes);
+	else if (s->revision >= kv_floor(r->kv))
+		view_past(r->view, s->revision);
+	else
+		return ERR_COMPACTED;
+	return ERR_OK;
 }
 
 static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_result *said)
@@ -230,14 +248,18 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 		return do_put(r, s, said);
 	case STEP_DELETE:
 		return do_delete(r, s, said);
-	case STEP_DELETE_PREFIX:
-		return do_delete_prefix(r, s, said);
+	case STEP_DELETE_RANGE:
+		return do_delete_range(r, s, said);
 	case STEP_GET:
 		return do_get(r, s, said);
 	case STEP_RANGE:
 		return do_range(r, s, said);
 	case STEP_TXN:
 		return do_txn(r, s->value);
+	case STEP_COUNT:
+		return view_count(r->view, range_of_step(r, s), &said->count);
+	case STEP_COMPACT:
+		return do_compact(r, s, said);
 	}
 	assert(!"a checked step");
 }
@@ -259,7 +281,7 @@ static enum err do_step(struct run *r, const struct kv_step *s)
 
 	kv_step_result_put(r->out, &said);
 	content_at = r->out->size;
-	if ((e = do_kind(r, s, &said)) != ERR_OK)
+	if ((e = aim_view(r, s)) != ERR_OK || (e = do_kind(r, s, &said)) != ERR_OK)
 		return e;
 	/* Not earlier: the steps of a nested txn use the same buffer. */
 	buf_clear(head);
@@ -267,8 +289,8 @@ static enum err do_step(struct run *r, const struct kv_step *s)
 	memcpy(r->out->data + at, head->data, head->size);
 	close_last_field(r->out, content_at);
 	if (r->out->size - r->out_start > r->limits->result_bytes)
-		return meet_bound(r, BOUND_RESULT);
-	return ERR_OK;
+		return budget_exceed(&r->budget, BOUND_RESULT);
+	return budget_check_view(&r->budget, r->kv);
 }
 
 static enum err do_txn(struct run *r, struct bytes encoded)
@@ -281,8 +303,11 @@ static enum err do_txn(struct run *r, struct bytes encoded)
 	enum err e;
 
 	kv_txn_get(&reader, &txn);
-	/* All guards come first: they must not see the changes of the steps. */
-	if ((e = evaluate_guards(r, txn.guards, &head, &failed)) != ERR_OK)
+	/* The table does not change while a txn runs. So without the changes, nested guards see the state before it. */
+	view_present(r->view, r->kv->meta.level >= FEATURE_LEVEL_REVISIONS ? NULL : r->changes);
+	e = guards_evaluate(r->kv, &r->budget, txn.guards, &head);
+	failed = e == ERR_CONDITION;
+	if (e != ERR_OK && !failed)
 		return e;
 	if (failed && txn.otherwise.size == 0)
 		head.error = ERR_CONDITION;
@@ -290,38 +315,72 @@ static enum err do_txn(struct run *r, struct bytes encoded)
 	kv_result_put(r->out, &head);
 	content_at = r->out->size;
 	reader = reader_of(!failed ? txn.steps : txn.otherwise);
-	while (e == ERR_OK && reader.left > 0) {
+	while (reader.left > 0) {
 		struct kv_step step;
 
 		kv_step_get(&reader, &step);
-		e = do_step(r, &step);
+		if ((e = do_step(r, &step)) != ERR_OK)
+			return e;
 	}
 	close_last_field(r->out, content_at);
-	return e;
+	return ERR_OK;
 }
 
-enum err run_txn(struct kv *kv, uint64_t revision, struct bytes txn, struct kv_changes *changes,
-    struct buf *result, struct kv_result *refused)
+/* Sets the revision of the encoded result at this offset, and of all nested ones. */
+static void correct_revision(struct buf *out, size_t at, uint64_t revision)
 {
-	enum err e;
+	struct reader reader = reader_of(bytes_of(out->data + at, out->size - at));
+	struct kv_step_result step;
+	struct kv_result result;
 
+	kv_result_get(&reader, &result);
+	wire_store_u64(out->data + at + sizeof(result.error), revision);
+	reader = reader_of(result.steps);
+	while (reader.left > 0 && kv_step_result_get(&reader, &step))
+		if (step.kind == STEP_TXN)
+			correct_revision(out, (size_t)(step.records.data - out->data), revision);
+}
+
+/* The changes of the token sweep are dropped too, but the next command makes them again. */
+static void refuse_txn(struct run *r, enum err e)
+{
+	struct kv_result refusal = {
+		.error = (uint16_t)e,
+		.revision = r->revision,
+		.failed_guard = r->budget.exceeded,
+		.present = e == ERR_COMPACTED ? kv_floor(r->kv) : r->budget.too_many,
+	};
+
+	if (r->changes != NULL)
+		kv_changes_clear(r->changes);
+	r->out->size = r->out_start;
+	kv_result_put(r->out, &refusal);
+}
+
+enum err run_txn(struct kv *kv, struct bytes txn, struct kv_changes *changes, bool for_token,
+    struct buf *result, bool *done)
+{
 	struct run r = {
 		.kv = kv,
 		.limits = kv->limits,
 		.view = &kv->view,
 		.changes = changes,
-		.revision = revision,
+		.revision = changes == NULL ? kv->meta.revision : meta_next_revision(&kv->meta, true),
 		.out = result,
 		.out_start = result->size,
 	};
+	enum err e;
 
-	kv->view.changes = changes;
+	kv->view.scanned_bytes = kv->view.undos = 0;
 	e = do_txn(&r, txn);
-	*refused = (struct kv_result){
-		.error = ERR_TOO_LARGE,
-		.revision = revision,
-		.failed_guard = r.bound,
-		.present = r.too_many,
-	};
-	return e;
+	if (e == ERR_OK && for_token && result->size - r.out_start > r.limits->token_result_bytes)
+		e = budget_exceed(&r.budget, BOUND_TOKEN_RESULT);
+	*done = e == ERR_OK;
+	if (e == ERR_TOO_LARGE || e == ERR_COMPACTED || e == ERR_FUTURE)
+		refuse_txn(&r, e);
+	else if (e != ERR_OK)
+		return e;
+	if (changes != NULL && !changes_have_key(changes))
+		correct_revision(result, r.out_start, meta_next_revision(&kv->meta, false));
+	return ERR_OK;
 }

@@ -3,10 +3,10 @@
 
 #include "worker/kv/state.h"
 
-/* Runs a txn that was checked, and appends its encoded kv_result. Without `changes` (NULL) it only reads.
- * ERR_TOO_LARGE: it exceeded a limit. The caller then drops the result and changes so far, and answers *refused
- * instead. Any other error is the table's. */
-enum err run_txn(struct kv *kv, uint64_t revision, struct bytes txn, struct kv_changes *changes,
-    struct buf *result, struct kv_result *refused);
+/* Runs a txn that was checked, and appends its encoded kv_result. Without `changes` (NULL) it only reads. If the txn is
+ * refused, *done is false, the result is the refusal alone, and `changes` is cleared. `for_token`: the result will be kept,
+ * so it has a lower limit. The error returned is the table's. */
+enum err run_txn(struct kv *kv, struct bytes txn, struct kv_changes *changes, bool for_token,
+    struct buf *result, bool *done);
 
 #endif

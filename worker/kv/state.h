@@ -17,7 +17,9 @@ struct kv {
 	bool is_copy; /* the state came by an image and is not confirmed yet */
 	uint64_t copied_index; /* the index of that image */
 	char *quarantine; /* why the state must not be trusted; NULL: it may be */
+	struct window *window;
 	struct view view; /* for the entry being applied */
+	struct buf range_end, page_start; /* for the bounds of a range */
 	struct buf scratch;
 };
 

@@ -129,7 +129,7 @@ enum err tokens_find(struct kv *kv, struct token_use *use, struct kv_changes *ch
 	struct bytes record;
 	enum err e;
 
-	kv->view.changes = changes;
+	view_present(&kv->view, changes);
 	e = view_get(&kv->view, TABLE_TOKENS, make_token_key(&key, use), &record);
 	use->absent = e == ERR_NOT_FOUND;
 	if (e != ERR_OK || (e = token_record_get(record, &found)) != ERR_OK)

@@ -18,38 +18,48 @@ static enum err walk_guards(struct walk *w, struct bytes guards)
 
 		if (!kv_guard_get(&r, &g))
 			return ERR_BAD_REQUEST;
-		e = w->visit(
-		    w->arg, &(struct txn_part){
-				.access = ACCESS_READ, .key = g.key, .depth = w->depth, .guard = &g });
+		e = w->visit(w->arg, &(struct txn_part){ .access = ACCESS_READ,
+					 .scope = (enum kv_scope)g.scope,
+					 .key = g.key,
+					 .to = g.to,
+					 .depth = w->depth,
+					 .guard = &g });
 	}
 	return e;
 }
 
+enum kv_scope step_scope(const struct kv_step *s)
+{
+	if (s->kind == STEP_PUT || s->kind == STEP_DELETE || s->kind == STEP_GET || s->kind == STEP_TXN)
+		return SCOPE_KEY;
+	return (s->flags & KV_INTERVAL) != 0 ? SCOPE_INTERVAL : SCOPE_PREFIX;
+}
+
 static struct txn_part describe_step(const struct walk *w, const struct kv_step *s)
 {
-	struct txn_part part = { .key = s->key, .after = s->after, .depth = w->depth, .step = s };
+	struct txn_part part = {
+		.scope = step_scope(s), .key = s->key, .to = s->to, .depth = w->depth, .step = s
+	};
 
 	switch ((enum kv_step_kind)s->kind) {
 	case STEP_PUT:
 	case STEP_DELETE:
+	case STEP_DELETE_RANGE:
 		part.access = ACCESS_WRITE;
-		return part;
-	case STEP_DELETE_PREFIX:
-		part.access = ACCESS_WRITE;
-		part.prefix = true;
 		return part;
 	case STEP_GET:
-		part.access = ACCESS_READ;
-		return part;
 	case STEP_RANGE:
+	case STEP_COUNT:
 		part.access = ACCESS_READ;
-		part.prefix = true;
 		return part;
 	case STEP_TXN:
 		return part;
+	case STEP_COMPACT:
+		break;
 	}
-	/* The kind is unknown, so assume the most: it writes every key. */
-	return (struct txn_part){ .access = ACCESS_WRITE, .prefix = true, .depth = w->depth, .step = s };
+	/* A compaction concerns every key. Of an unknown kind, assume the same. */
+	return (
+	    struct txn_part){ .access = ACCESS_WRITE, .scope = SCOPE_PREFIX, .depth = w->depth, .step = s };
 }
 
 static enum err walk_steps(struct walk *w, struct bytes steps)

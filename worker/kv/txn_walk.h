@@ -13,8 +13,8 @@ enum access {
 
 struct txn_part {
 	enum access access;
-	bool prefix; /* to all keys that begin with `key` and come after `after`; else to `key` alone */
-	struct bytes key, after;
+	enum kv_scope scope;
+	struct bytes key, to;
 	unsigned depth; /* of the txn that it is in; the outermost is 1 */
 	/* The decoded guard or step. Both are NULL where a txn begins, which is then well-formed itself. */
 	const struct kv_guard *guard;
@@ -26,5 +26,8 @@ struct txn_part {
  * step of an unknown kind counts as a write to every key. ERR_BAD_REQUEST: the txn is malformed from here on. If nobody
  * has checked the txn yet, `visit` must limit the depth, because each level takes some stack. */
 enum err txn_walk(struct bytes txn, enum err (*visit)(void *arg, const struct txn_part *part), void *arg);
+
+/* Tells how the `key` and `to` of a step are meant. */
+enum kv_scope step_scope(const struct kv_step *s);
 
 #endif

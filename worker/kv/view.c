@@ -3,101 +3,134 @@
 void view_fini(struct view *v)
 {
 	buf_free(&v->record);
-	buf_free(&v->from);
+	buf_free(&v->extra);
+	buf_free(&v->room);
+}
+
+void view_present(struct view *v, struct kv_changes *changes)
+{
+	v->changes = changes;
+	v->revision = 0;
+}
+
+void view_past(struct view *v, uint64_t revision)
+{
+	v->changes = NULL;
+	v->revision = revision;
+}
+
+/* Turns the written record of a key into the one that the view shows. Empty bytes stand for "absent". */
+static enum err adjust_record(struct view *v, enum kv_table table, struct bytes key, struct bytes *record)
+{
+	struct kv_change change;
+
+	if (v->revision != 0)
+		return window_rewind(v->window, v->revision, key, record, &v->undos);
+	if (v->changes != NULL && changes_find(v->changes, table, key, &change))
+		*record = change.new_record;
+	return ERR_OK;
 }
 
 enum err view_get(struct view *v, enum kv_table table, struct bytes key, struct bytes *record)
 {
-	struct kv_change change;
 	enum err e;
 
-	if (v->changes != NULL && changes_find(v->changes, table, key, &change)) {
-		*record = change.new_record;
-		return record->size == 0 ? ERR_NOT_FOUND : ERR_OK;
-	}
 	buf_clear(&v->record);
-	e = table_get(v->table, table, key, &v->record);
+	if ((e = table_get(v->table, table, key, &v->record)) != ERR_OK && e != ERR_NOT_FOUND)
+		return e;
 	*record = buf_bytes(&v->record);
-	return e;
+	if ((e = adjust_record(v, table, key, record)) != ERR_OK)
+		return e;
+	return record->size == 0 ? ERR_NOT_FOUND : ERR_OK;
 }
 
-/* Merges two sorted sequences. on_view_record() gets the table's records and first visits the changes with lower
- * keys. */
+/* A scan merges the keys of the table with extra keys, which the table may lack: those that the entry has changed, or
+ * those that the window has seen deleted. view->extra is the next extra key; empty: there is none. */
 struct scan {
-	const struct kv_changes *changes;
-	enum kv_table table;
-	struct bytes prefix;
-	size_t place; /* of the next change in the order */
-	bool stopped;
+	struct view *view;
+	struct range range;
+	bool reverse, stopped;
 	bool (*visit)(void *arg, struct bytes key, struct bytes record);
 	void *arg;
+	enum err e;
 };
 
-static bool next_change(const struct scan *s, struct kv_change *out)
+/* Copies the key, because a change by `visit` may move the list of changes. */
+static void next_extra(struct scan *s)
 {
-	return s->changes != NULL && changes_peek(s->changes, s->place, s->table, out) &&
-	       bytes_begins(out->key, s->prefix);
+	struct view *v = s->view;
+	struct range rest = range_after(s->range, buf_bytes(&v->extra), s->reverse, &v->room);
+	struct bytes key;
+	bool found = v->revision != 0
+			 ? window_find_deleted(v->window, rest, s->reverse, &key)
+			 : v->changes != NULL && changes_find_in(v->changes, rest, s->reverse, &key);
+
+	buf_clear(&v->extra);
+	if (found)
+		buf_append(&v->extra, key);
 }
 
-static void visit_change(struct scan *s, const struct kv_change *change)
+static void visit_key(struct scan *s, struct bytes key, struct bytes record)
 {
-	if (change->new_record.size > 0 && !s->visit(s->arg, change->key, change->new_record))
+	struct view *v = s->view;
+
+	v->scanned_bytes += key.size + record.size;
+	if ((s->e = adjust_record(v, TABLE_KEYS, key, &record)) != ERR_OK)
 		s->stopped = true;
-	s->place++;
+	else if (record.size > 0 || v->revision != 0)
+		s->stopped = !s->visit(s->arg, key, record);
+	if (bytes_equal(key, buf_bytes(&v->extra)))
+		next_extra(s);
 }
 
-/* `visit` may have changed this key. Skip that change, or the key would be visited twice. */
-static void visit_record(struct scan *s, struct bytes key, struct bytes record)
+/* Visits the extra keys that come before `key`, or all of them if it is NULL. */
+static void visit_extras(struct scan *s, const struct bytes *key)
 {
-	struct kv_change change;
+	while (!s->stopped && s->view->extra.size > 0) {
+		struct bytes extra = buf_bytes(&s->view->extra);
 
-	if (!s->visit(s->arg, key, record))
-		s->stopped = true;
-	if (next_change(s, &change) && bytes_equal(change.key, key))
-		s->place++;
+		if (key != NULL &&
+		    (s->reverse ? bytes_compare(*key, extra) : bytes_compare(extra, *key)) >= 0)
+			return;
+		visit_key(s, extra, (struct bytes){ NULL, 0 });
+	}
 }
 
 static bool on_view_record(void *arg, struct bytes key, struct bytes record)
 {
 	struct scan *s = arg;
-	struct kv_change change;
 
-	if (!bytes_begins(key, s->prefix))
+	if (!range_has(s->range, key))
 		return false;
-	while (!s->stopped && next_change(s, &change)) {
-		int order = bytes_compare(change.key, key);
-
-		if (order > 0)
-			break;
-		visit_change(s, &change);
-		if (order == 0)
-			return !s->stopped;
-	}
+	visit_extras(s, &key);
 	if (!s->stopped)
-		visit_record(s, key, record);
+		visit_key(s, key, record);
 	return !s->stopped;
 }
 
-enum err view_scan(struct view *v, enum kv_table table, struct bytes prefix, struct bytes after,
+enum err view_scan(struct view *v, struct range range, bool reverse,
     bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
 {
-	struct scan s = { v->changes, table, prefix, 0, false, visit, arg };
-	struct kv_change change;
+	struct scan s = { .view = v, .range = range, .reverse = reverse, .visit = visit, .arg = arg };
 	enum err e;
 
-	buf_clear(&v->from);
-	if (after.size == 0 || bytes_compare(after, prefix) < 0) {
-		buf_append(&v->from, prefix);
-	} else {
-		/* The least key after `after` is `after` with a zero byte appended. */
-		buf_append(&v->from, after);
-		buf_extend(&v->from, 1);
-	}
-	if (v->changes != NULL)
-		s.place = changes_seek(v->changes, table, buf_bytes(&v->from));
-	if ((e = table_scan(v->table, table, buf_bytes(&v->from), on_view_record, &s)) != ERR_OK)
+	buf_clear(&v->extra);
+	next_extra(&s);
+	e = reverse ? table_scan_back(v->table, TABLE_KEYS, range.to, on_view_record, &s)
+		    : table_scan(v->table, TABLE_KEYS, range.from, on_view_record, &s);
+	if (e != ERR_OK)
 		return e;
-	while (!s.stopped && next_change(&s, &change))
-		visit_change(&s, &change);
-	return ERR_OK;
+	visit_extras(&s, NULL);
+	return s.e;
+}
+
+enum err view_count(struct view *v, struct range range, uint64_t *count)
+{
+	enum err e = table_count(v->table, TABLE_KEYS, range.from, range.to, count);
+
+	if (e == ERR_OK && v->revision != 0)
+		*count -= (uint64_t)window_growth(v->window, v->revision, range, &v->undos);
+	else if (e == ERR_OK && v->changes != NULL)
+		*count += (uint64_t)changes_growth(v->changes, range);
+	return e;
 }

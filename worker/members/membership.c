@@ -489,14 +489,13 @@ static void tell_difference(const struct raft_config *was, const struct raft_con
 
 		if (!raft_config_find(is, is->members[i], &m) || (known && old.roles == m.roles))
 			continue;
-		log_info("member %.*s at %.*s is a %s incarnation=%016" PRIx64 " revision=%" PRIu64,
+		log_info("member %.*s at %.*s is a %s incarnation=%016" PRIx64 " index=%" PRIu64,
 		    (int)m.id.size, (const char *)m.id.data, (int)m.peer.size, (const char *)m.peer.data,
 		    m.roles & RAFT_LEARNER ? "learner" : "voter", m.incarnation, is->index);
 	}
 	for (size_t i = 0; i < was->count; i++)
 		if (!raft_config_has(is, was->members[i]) && raft_config_find(was, was->members[i], &old))
-			log_info("member %.*s at %.*s was removed incarnation=%016" PRIx64
-				 " revision=%" PRIu64,
+			log_info("member %.*s at %.*s was removed incarnation=%016" PRIx64 " index=%" PRIu64,
 			    (int)old.id.size, (const char *)old.id.data, (int)old.peer.size,
 			    (const char *)old.peer.data, old.incarnation, is->index);
 }

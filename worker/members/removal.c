@@ -19,7 +19,7 @@
 /* A GONE that this node does not believe yet. */
 struct removal {
 	uint64_t from; /* 0: there is none */
-	uint64_t revision;
+	uint64_t index;
 	struct instant since;
 };
 
@@ -78,7 +78,7 @@ void removal_note(struct replica *r, uint64_t index)
 		      ", or replaced by another %s: to add it again, stop it, empty its data directory and "
 		      "start it with --join; until then it passes requests on to the members that it knows",
 		r->identity.cluster, r->identity.id);
-	log_errorx("%s revision=%" PRIu64, r->removed, index);
+	log_errorx("%s index=%" PRIu64, r->removed, index);
 }
 
 /* Answers clients that asked this node for its own removal: it is done. */
@@ -151,9 +151,9 @@ void on_gone(struct replica *r, uint64_t from, const struct peer_gone *m)
 		return;
 	leader = raft_view(r->raft).leader;
 	if (is_known_member(r, from) && (leader == 0 || leader == from))
-		removal_leave(r, m->revision);
+		removal_leave(r, m->index);
 	else if (r->removal->from == 0)
-		*r->removal = (struct removal){ from, m->revision, r->now };
+		*r->removal = (struct removal){ from, m->index, r->now };
 }
 
 static struct instant after_gone(const struct replica *r, int elections)
@@ -179,7 +179,7 @@ void removal_turn(struct replica *r)
 		lies_doubt(r, doubt->from, "GONE", "the leader still treats this node as a member");
 		doubt->from = 0;
 	} else if (instant_passed(removal_deadline(r), r->now)) {
-		removal_leave(r, doubt->revision);
+		removal_leave(r, doubt->index);
 	}
 }
 

@@ -168,14 +168,6 @@ static enum err load(struct table *t, const char *name, struct image_head *head)
 
 /* --- the state --- */
 
-static bool count_key(void *arg, struct bytes key, struct bytes record)
-{
-	(void)key;
-	(void)record;
-	++*(uint64_t *)arg;
-	return true;
-}
-
 /* Loads the backup and moves the state to where the new cluster begins. All of that must be done before it is
  * put in force. */
 static enum err fill(
@@ -191,8 +183,7 @@ static enum err fill(
 		return e;
 	e = new_cluster_move_state(r, kv);
 	kv_close(kv);
-	*keys = 0;
-	return e != ERR_OK ? e : table_scan(t, TABLE_KEYS, bytes_text(""), count_key, keys);
+	return e != ERR_OK ? e : table_count(t, TABLE_KEYS, bytes_text(""), bytes_text(""), keys);
 }
 
 static enum err make_state(
@@ -244,7 +235,8 @@ int restore(struct offline *o, const char *name)
 		printf("restored keys=%" PRIu64 " as of revision=%" PRIu64 " of the cluster %016" PRIx64 "\n"
 		       "node %s is the new cluster %016" PRIx64 ", which goes on after revision=%" PRIu64
 		       "\n",
-		    keys, head.index, head.cluster, c->node_id, r.next.cluster, r.base.index);
+		    keys, head.revision, head.cluster, c->node_id, r.next.cluster,
+		    head.revision + NEW_CLUSTER_AHEAD);
 	} else {
 		log_errorx("nothing was restored: %s; no node can start in %s until a restore succeeds or "
 			   "the directory is emptied",

@@ -96,7 +96,7 @@ static void mark_state(struct replica *r, const char *why)
 
 static void quarantine(struct replica *r, const struct state_hash *mine, const struct state_hash *right)
 {
-	char *why = xasprintf("its state as of revision %" PRIu64 " had the hash %016" PRIx64 "%016" PRIx64
+	char *why = xasprintf("its state as of index %" PRIu64 " had the hash %016" PRIx64 "%016" PRIx64
 			      ", that of a majority of the voters had %016" PRIx64 "%016" PRIx64,
 	    mine->index, mine->hash.high, mine->hash.low, right->hash.high, right->hash.low);
 
@@ -182,7 +182,7 @@ static void set_disputed(struct replica *r, uint64_t index)
 {
 	if (index != 0 && r->disputed == 0)
 		log_errorx("THE STATES OF THE VOTERS DIFFER and no majority of all voters has the same: no "
-			   "writes are taken, and no reads but stale ones, until one has revision=%" PRIu64,
+			   "writes are taken, and no reads but stale ones, until one has index=%" PRIu64,
 		    index);
 	else if (index == 0 && r->disputed != 0)
 		log_info("the voters' states no longer differ without a majority: writes are taken again");
@@ -401,7 +401,7 @@ static void lead_comparison(struct replica *r)
  * comes. But then all nodes have applied up to the same index, and what they hold there can be compared. */
 static void note_at_rest(struct replica *r)
 {
-	struct state_hash p = { .index = r->meta.applied_index, .hash = r->meta.hash };
+	struct state_hash p = { .index = r->meta.applied_index, .hash = kv_state_hash(&r->meta) };
 
 	if (r->disputed != 0 && p.index > state_hashes_last(&r->agreement->noted).index)
 		agreement_note(r, p);

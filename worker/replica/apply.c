@@ -15,6 +15,7 @@
 #include "worker/snapshot/scan.h"
 #include "worker/storage/compaction.h"
 #include "worker/storage/maintenance.h"
+#include "worker/storage/retention.h"
 
 struct applier {
 	/* Used on the state lane only: */
@@ -81,8 +82,8 @@ static void note_hash(const struct replica *r, struct apply_work *w, const struc
 	const struct kv_meta *meta = kv_meta(r->kv);
 
 	if (agreement_is_due(r, e))
-		state_hashes_add(
-		    &w->hashes, (struct state_hash){ .index = meta->applied_index, .hash = meta->hash });
+		state_hashes_add(&w->hashes,
+		    (struct state_hash){ .index = meta->applied_index, .hash = kv_state_hash(meta) });
 }
 
 static enum err run_apply(struct replica *r, struct work *work)
@@ -120,7 +121,7 @@ static enum err run_switch(struct replica *r, struct work *work)
 	w->kv = old;
 	w->switched = true;
 	w->meta = *kv_meta(r->kv);
-	return e;
+	return e != ERR_OK ? e : retention_restart(r);
 }
 
 enum err apply_finish(struct replica *r)
@@ -131,7 +132,7 @@ enum err apply_finish(struct replica *r)
 	/* Reads alone change nothing, and a commit costs a write to the disk. */
 	if (!a->uncommitted)
 		return ERR_OK;
-	if ((e = kv_commit(r->kv)) != ERR_OK)
+	if ((e = retention_save(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
 		return e;
 	metric_observe_span(r->metrics->apply_seconds, instant_between(a->began, lane_now(r)));
 	metric_observe_count(r->metrics->apply_entries, a->entries);
@@ -182,14 +183,14 @@ static void answer_write(struct replica *r, const struct apply_work *w, const st
 	if (p == NULL || p->stage != STAGE_WRITTEN)
 		return;
 	p->index = o->index;
-	answer_result(r, p, bytes_of(w->results.data + o->from, o->size), r->meta.applied_index);
+	answer_result(r, p, bytes_of(w->results.data + o->from, o->size), r->meta.revision);
 }
 
 static void take_apply(struct replica *r, struct work *work)
 {
 	struct apply_work *w = (struct apply_work *)work;
 
-	/* The meta data first: answers carry the applied index. */
+	/* The meta data first: answers carry the revision. */
 	take_meta(r, &w->meta);
 	for (size_t i = 0; i < w->hashes.count; i++)
 		agreement_note(r, w->hashes.list[i]);

@@ -48,11 +48,18 @@ static void take_probe(struct replica *r, uint32_t client, const struct ipc_requ
 	free(limit);
 }
 
+static void take_backup(struct replica *r, uint32_t client, const struct ipc_request *q)
+{
+	struct request request = { .time = span_ms(q->time_ms) };
+	const char *why;
+	enum err e = backup_ask(r, client, q->id, request_deadline(r, &request), &why);
+
+	if (e != ERR_OK)
+		answer_at_turn_end(r, &(struct prompt){ client, q->id, e, false, why });
+}
+
 void replica_request(struct replica *r, uint32_t client, const struct ipc_request *q, struct instant now)
 {
-	const char *why;
-	enum err e;
-
 	r->now = now;
 	switch ((enum request_kind)q->kind) {
 	case REQUEST_WRITE:
@@ -68,8 +75,7 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 		take_probe(r, client, q);
 		return;
 	case REQUEST_BACKUP:
-		if ((e = backup_ask(r, client, q->id, &why)) != ERR_OK)
-			answer_at_turn_end(r, &(struct prompt){ client, q->id, e, false, why });
+		take_backup(r, client, q);
 		return;
 	}
 	answer_at_turn_end(r, &(struct prompt){ client, q->id, ERR_BAD_REQUEST, false, NULL });

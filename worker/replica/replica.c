@@ -42,6 +42,7 @@
 #include "worker/snapshot/scan.h"
 #include "worker/storage/compaction.h"
 #include "worker/storage/maintenance.h"
+#include "worker/storage/retention.h"
 #include "worker/storage/space.h"
 
 /* Opens and closes a replica, runs its turns, and passes on what arrives from the network. */
@@ -93,6 +94,7 @@ static const struct part {
 	{ space_init, space_fini },
 	{ maintenance_init, maintenance_fini },
 	{ compaction_init, compaction_fini },
+	{ retention_init, retention_fini },
 	{ scan_init, scan_fini },
 	{ answer_streams_init, answer_streams_fini },
 	{ backup_init, backup_fini },
@@ -146,7 +148,7 @@ enum err replica_open(
 		parts[i].init(r);
 	/* The ballast is created last: a start that finds damage must not write to the disk. */
 	if ((e = new_cluster_check(env->disk)) != ERR_OK || (e = start_open(r)) != ERR_OK ||
-	    (e = space_look(r)) != ERR_OK) {
+	    (e = retention_open(r)) != ERR_OK || (e = space_look(r)) != ERR_OK) {
 		replica_close(r);
 		return e;
 	}
@@ -367,6 +369,7 @@ void replica_tick(struct replica *r, struct instant now)
 		membership_tick(r);
 	request_expire(r);
 	request_again(r);
+	backup_tick(r);
 	formation_tick(r);
 	outage_tick(r);
 }
@@ -375,7 +378,7 @@ struct instant replica_deadline(const struct replica *r)
 {
 	struct instant (*const deadlines[])(const struct replica *) = { requests_deadline,
 		maintenance_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
-		persist_deadline, formation_deadline };
+		persist_deadline, formation_deadline, retention_deadline, backup_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -480,7 +483,7 @@ void replica_flush(struct replica *r, struct instant now)
 	}
 	/* After run_raft(), which has submitted the entries that these reads must see. */
 	reads_turn(r);
-	backup_turn(r);
+	retention_turn(r);
 	health_answer(r);
 	answer_turn(r);
 	gauges_turn(r);
@@ -494,6 +497,7 @@ struct replica_view replica_view(const struct replica *r)
 		.incarnation = r->identity.incarnation,
 		.cluster = r->identity.phase >= IDENTITY_FORMED ? r->identity.cluster : 0,
 		.applied = r->meta.applied_index,
+		.revision = r->meta.revision,
 		.level = r->meta.level,
 		.visits = r->visits_why != NULL,
 		.removed = r->removed != NULL,

@@ -79,7 +79,7 @@ struct instant replica_deadline(const struct replica *r);
 void replica_flush(struct replica *r, struct instant now);
 
 struct replica_view {
-	uint64_t incarnation, cluster, term, leader, commit, applied, last;
+	uint64_t incarnation, cluster, term, leader, commit, applied, last, revision;
 	unsigned level; /* the feature level of its state */
 	bool leads;
 	bool visits; /* it is no member, and passes its requests on (replica_visit()) */

@@ -6,6 +6,7 @@
 #include "worker/members/membership.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/forward.h"
+#include "worker/requests/past.h"
 #include "worker/requests/proposal.h"
 #include "worker/requests/redirect.h"
 #include "worker/requests/relay.h"
@@ -59,11 +60,22 @@ static void route_to_leader(struct replica *r, struct pending *p, const struct r
 		pending_move(r->pendings, p, STAGE_APPLIED);
 	} else if (p->remote != 0 && v->role != RAFT_LEADER) {
 		answer_error(r, p, ERR_NOT_LEADER, APPLIED_NO, "");
+	} else if (v->role != RAFT_LEADER && level_is_beyond(r, v->leader, p->needs)) {
+		refuse_for_level(r, p);
 	} else if (v->role != RAFT_LEADER && v->leader != 0) {
 		forward_whole(r, p, v->leader, LEVEL_LEADER, false);
 	} else {
 		pending_move(r->pendings, p, STAGE_ROUTE);
 	}
+}
+
+/* A read below this node's floor. Linearizable, because the leader may have applied
+ * less than this node, for example no compaction yet. */
+static void route_past(struct replica *r, struct pending *p, const struct raft_view *v)
+{
+	forward_whole(r, p, v->leader, LEVEL_LINEARIZABLE, false);
+	if (p->stage != STAGE_QUEUED)
+		p->floor_term = v->term;
 }
 
 /* A node without a cluster answers reads from its empty state, and its first write forms a cluster. Two cases must
@@ -128,6 +140,8 @@ static void route_one(struct replica *r, struct pending *p, const struct raft_vi
 		membership_route(r, p, v);
 	else if (p->kind == REQUEST_WRITE)
 		route_write(r, p, v);
+	else if (past_is_due(p, v))
+		route_past(r, p, v);
 	else if (p->level == LEVEL_STALE) {
 		p->known = r->now;
 		pending_move(r->pendings, p, STAGE_APPLIED);

@@ -158,6 +158,7 @@ void status_put(struct replica *r, struct buf *out)
 	struct status_node s = { .role = ROLE_UNFORMED };
 	struct buf members = { 0 }, warnings = { 0 };
 	struct state_hash agreed = agreement_last(r);
+	struct kv_hash hash = kv_state_hash(&r->meta);
 	struct raft_view v;
 
 	if (r->raft != NULL) {
@@ -175,8 +176,8 @@ void status_put(struct replica *r, struct buf *out)
 	s.cluster = r->identity.cluster;
 	s.start = r->identity.start;
 	s.applied = r->meta.applied_index;
-	s.hash_high = r->meta.hash.high;
-	s.hash_low = r->meta.hash.low;
+	s.hash_high = hash.high;
+	s.hash_low = hash.low;
 	s.leader_age_ms = leader_age_ms(r);
 	s.log_bytes = r->wal == NULL ? 0 : wal_disk_bytes(r->wal);
 	s.requests = r->pendings->count;

@@ -46,7 +46,7 @@ void answer_turn(struct replica *r)
 			.id = p->id,
 			.error = (uint16_t)p->error,
 			.unled = p->unled,
-			.revision = r->meta.applied_index,
+			.revision = r->meta.revision,
 			.text = bytes_text(p->text),
 		};
 
@@ -117,7 +117,7 @@ void answer_error(struct replica *r, struct pending *p, enum err e, enum applied
 		.id = p->id,
 		.error = (uint16_t)e,
 		.applied = (uint8_t)applied,
-		.revision = r->meta.applied_index,
+		.revision = r->meta.revision,
 		.text = bytes_text(text),
 	    });
 }
@@ -134,6 +134,6 @@ void answer_status(struct replica *r, struct pending *p)
 	struct buf status = { 0 };
 
 	r->put_status(r, &status);
-	answer_result(r, p, buf_bytes(&status), r->meta.applied_index);
+	answer_result(r, p, buf_bytes(&status), r->meta.revision);
 	buf_free(&status);
 }

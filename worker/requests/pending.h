@@ -62,8 +62,11 @@ struct pending {
 	struct instant full_deadline; /* replaces `deadline` when that is known */
 	bool accepted; /* CHANGE: a leader has written it to its log */
 	bool told_before; /* CHANGE: a former leader was asked, and may have begun it */
-	/* WRITE: the feature level that it needs and that the state had not reached; 0: none */
+	/* WRITE, READ: the feature level that it needs and that the state had not reached; 0: none */
 	unsigned needs;
+	/* READ of a revision below this node's floor (past.h): */
+	uint64_t floor; /* that floor; 0: it is no such read */
+	uint64_t floor_term; /* the leader of this term was asked; UINT64_MAX: no leader may be asked */
 	uint64_t newcomer; /* CHANGE: the incarnation to be added; 0: not known yet */
 	struct blob *data; /* WRITE: the command; READ: the txn; TRANSFER: an id; CHANGE: a member_change */
 	TAILQ_ENTRY(pending) in_stage, in_queue;

@@ -7,6 +7,8 @@
 #include "worker/base/work.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/attempt.h"
+#include "worker/requests/past.h"
+#include "worker/requests/proposal.h"
 
 /* The bound on results that the state lane has produced and the loop has not taken yet. */
 #define LANE_BYTES_MAX ((size_t)4 * 1024 * 1024)
@@ -120,7 +122,8 @@ bool reads_is_big(struct bytes txn)
 	if (!kv_txn_get(&whole, &t))
 		return true;
 	steps = reader_of(t.steps);
-	return !kv_step_get(&steps, &s) || s.kind != STEP_GET || steps.left > 0 || t.otherwise.size > 0;
+	return !kv_step_get(&steps, &s) || s.kind != STEP_GET || s.revision != 0 || steps.left > 0 ||
+	       t.guards.size > 0 || t.otherwise.size > 0;
 }
 
 /* --- accounts --- */
@@ -263,8 +266,8 @@ static void gather_ready(struct replica *r)
 	for (p = pending_first(r->pendings, STAGE_APPLIED); p != NULL; p = next) {
 		next = TAILQ_NEXT(p, in_stage);
 		/* Submitted is enough, it need not be applied: the lane works in order, so the read runs after those
-		 * entries. */
-		if (p->index > r->submitted || p->min_revision > r->submitted)
+		 * entries. But which revision they make is known only when they are applied. */
+		if (p->index > r->submitted || p->min_revision > r->meta.revision)
 			continue;
 		pending_move(r->pendings, p, STAGE_QUEUED);
 		enqueue(&account_of(r, p)->queues[p->big ? QUEUE_BIG : QUEUE_SMALL], p);
@@ -337,6 +340,18 @@ static void put_back(struct replica *r, struct pending *p)
 	TAILQ_INSERT_HEAD(q, p, in_queue);
 }
 
+static void answer_read(struct replica *r, struct pending *p, struct bytes encoded)
+{
+	struct reader reader = reader_of(encoded);
+	struct kv_result result;
+
+	kv_result_get(&reader, &result);
+	if (result.error == ERR_VERSION)
+		refuse_for_level(r, p);
+	else if (!past_tries_again(r, p, &result))
+		answer_result(r, p, encoded, result.revision);
+}
+
 static void take_reads(struct replica *r, struct work *work)
 {
 	struct read_work *w = (struct read_work *)work;
@@ -346,8 +361,7 @@ static void take_reads(struct replica *r, struct work *work)
 		const struct outcome *o = &w->outcomes[i];
 
 		if (!o->undone && (p = find_reading(r, o)) != NULL && may_answer(r, p))
-			answer_result(
-			    r, p, bytes_of(w->results.data + o->from, o->size), r->meta.applied_index);
+			answer_read(r, p, bytes_of(w->results.data + o->from, o->size));
 	}
 	/* From the last to the first, because each goes to the head of its queue: so they keep their order. */
 	for (size_t i = w->count; i-- > 0;)

@@ -10,7 +10,7 @@
  *
  * Each requester, an HTTP worker or another node, has an account of the results that it has not received yet. With n
  * accounts in use, each may hold an n-th of the budget, so slow clients of one worker do not hold up another. A read
- * is big if it lists records or has several steps. Big reads wait while their account is used up. A read of a single
+ * is big unless it just gets one present record. Big reads wait while their account is used up. A read of a single
  * record may exceed the limit by a quarter, and the state lane does it first, so it waits for one job of big reads at
  * most.
  *
@@ -23,7 +23,7 @@ void reads_fini(struct replica *r);
 /* The client has gone, and none of its reads waits any more. */
 void reads_forget(struct replica *r, uint32_t client);
 
-/* Does it do more than get one record? */
+/* Does it do more than get one present record? */
 bool reads_is_big(struct bytes txn);
 
 /* Call it once a turn before requests are routed. Updates the accounts, and routes queued reads that may now ask

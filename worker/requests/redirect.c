@@ -30,7 +30,7 @@ static void answer_redirect(struct replica *r, struct pending *p, struct bytes h
 	struct ipc_answer a = { .id = p->id,
 		.error = ERR_NOT_LEADER,
 		.applied = APPLIED_NO,
-		.revision = r->meta.applied_index,
+		.revision = r->meta.revision,
 		.result = http };
 
 	answer_by(r, p, &a);

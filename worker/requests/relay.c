@@ -1,7 +1,9 @@
 #include "worker/requests/relay.h"
 
+#include "worker/base/feature_level.h"
 #include "worker/base/nodes.h"
 #include "worker/requests/forward.h"
+#include "worker/requests/proposal.h"
 
 bool relay_is_outside(const struct replica *r)
 {
@@ -39,7 +41,9 @@ void relay_route(struct replica *r, struct pending *p, const struct raft_view *v
 			: v->role == RAFT_LEADER ? 0
 						 : v->leader;
 
-	if (whom != 0)
+	if (level_is_beyond(r, whom, p->needs))
+		refuse_for_level(r, p);
+	else if (whom != 0)
 		forward_whole(r, p, whom, LEVEL_LINEARIZABLE, true);
 	else
 		pending_move(r->pendings, p, STAGE_ROUTE);

@@ -7,6 +7,7 @@
 #include "worker/base/nodes.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/forward.h"
+#include "worker/requests/past.h"
 #include "worker/requests/proposal.h"
 #include "worker/requests/reads.h"
 #include "worker/requests/relay.h"
@@ -240,6 +241,9 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 	p->remote = from;
 	p->remote_start = a->start;
 	p->id = m->number;
+	/* The sender takes this node for the leader. Asking another leader could lead in a circle. */
+	if (m->relayed == 0)
+		p->floor_term = UINT64_MAX;
 }
 
 /* May the request go to another node? A read always may; any other kind only if it was certainly not executed. */
@@ -262,7 +266,7 @@ void on_tell(struct replica *r, uint64_t from, const struct peer_tell *m)
 	if (from != p->passed_to) {
 		lies_refuse(r, from, "TELL", "another node was asked");
 	} else if (m->error == ERR_OK) {
-		answer_result(r, p, m->result, m->revision);
+		past_answer(r, p, m->result, m->revision);
 	} else if (is_asked_elsewhere(p, m)) {
 		pending_move(r->pendings, p, STAGE_ROUTE);
 	} else {

@@ -51,14 +51,14 @@ static bool is_change(struct bytes operation)
 }
 
 /* An operation may need a higher feature level than this node's state has: the node lags, or the level is about to
- * rise. It is let in with the level that it needs, and route_write() decides. */
+ * rise. It is let in with the level that it needs, and is refused later if that level has not come. */
 static enum err check_operation(const struct replica *r, const struct request *q, unsigned *needs)
 {
 	bool writes = q->kind == REQUEST_WRITE;
 	enum err e = kv_txn_check(q->operation, writes, r->meta.level);
 	unsigned level;
 
-	if (e != ERR_BAD_REQUEST)
+	if (e == ERR_OK)
 		return e;
 	level = kv_txn_level(q->operation, writes, r->meta.level, r->o.level_most);
 	if (level == r->meta.level)

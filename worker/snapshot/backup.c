@@ -14,9 +14,9 @@
 struct backup {
 	struct answer_stream stream;
 	struct scan_user user;
-	bool told; /* the first answer was sent */
 	uint64_t bytes;
 	struct instant begun;
+	struct instant deadline; /* for the first answer */
 };
 
 static void log_backup_end(const struct replica *r, const char *what, const char *why)
@@ -25,6 +25,18 @@ static void log_backup_end(const struct replica *r, const char *what, const char
 
 	log_info("%s%s revision=%" PRIu64 " bytes=%" PRIu64 " after=%" PRId64 "ms", what, why,
 	    b->stream.revision, b->bytes, span_to_ms(instant_between(b->begun, r->now)));
+}
+
+static void on_backup_begun(struct replica *r, struct scan_user *u, uint64_t revision)
+{
+	struct buf status = { 0 };
+
+	(void)u;
+	log_info("a backup begins revision=%" PRIu64, revision);
+	r->backup->stream.revision = revision;
+	r->put_status(r, &status);
+	answer_stream_begin(r, &r->backup->stream, buf_bytes(&status));
+	buf_free(&status);
 }
 
 static void on_backup_slice(struct replica *r, struct scan_user *u, struct bytes frames, bool last)
@@ -63,7 +75,7 @@ static const struct answer_stream_kind backup_stream = { feed_backup, on_backup_
 void backup_init(struct replica *r)
 {
 	r->backup = xcalloc(1, sizeof(*r->backup));
-	r->backup->user = (struct scan_user){ on_backup_slice, on_backup_broken };
+	r->backup->user = (struct scan_user){ on_backup_slice, on_backup_broken, on_backup_begun };
 }
 
 void backup_fini(struct replica *r)
@@ -71,7 +83,8 @@ void backup_fini(struct replica *r)
 	free(r->backup);
 }
 
-enum err backup_ask(struct replica *r, uint32_t client, uint64_t id, const char **why)
+enum err backup_ask(
+    struct replica *r, uint32_t client, uint64_t id, struct instant deadline, const char **why)
 {
 	struct backup *b = r->backup;
 
@@ -92,23 +105,25 @@ enum err backup_ask(struct replica *r, uint32_t client, uint64_t id, const char 
 	if (!scan_begin(r, &b->user))
 		return ERR_BUSY;
 	answer_stream_open(r, &b->stream, &backup_stream, client, id);
-	b->stream.revision = scan_index(r);
-	b->told = false;
+	b->stream.revision = r->meta.revision;
 	b->bytes = 0;
 	b->begun = r->now;
-	log_info("a backup begins revision=%" PRIu64, b->stream.revision);
+	b->deadline = deadline;
 	return ERR_OK;
 }
 
-void backup_turn(struct replica *r)
+struct instant backup_deadline(const struct replica *r)
 {
-	struct backup *b = r->backup;
-	struct buf status = { 0 };
+	const struct backup *b = r->backup;
 
-	if (!answer_stream_is_open(&b->stream) || b->told)
+	return answer_stream_is_open(&b->stream) && !b->stream.begun ? b->deadline : INSTANT_NEVER;
+}
+
+void backup_tick(struct replica *r)
+{
+	if (!instant_passed(backup_deadline(r), r->now))
 		return;
-	b->told = true;
-	r->put_status(r, &status);
-	answer_stream_begin(r, &b->stream, buf_bytes(&status));
-	buf_free(&status);
+	scan_end(r, &r->backup->user);
+	answer_stream_break(r, &r->backup->stream, ERR_TIMEOUT,
+	    "this node did not begin the backup in time: it or its disk may be overloaded; repeat it later");
 }

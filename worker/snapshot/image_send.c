@@ -67,7 +67,7 @@ void image_send_init(struct replica *r)
 {
 	struct image_sender *s = r->image_sender = xcalloc(1, sizeof(*s));
 
-	s->user = (struct scan_user){ on_slice, on_broken };
+	s->user = (struct scan_user){ on_slice, on_broken, NULL };
 	STAILQ_INIT(&s->pieces);
 	s->held_up = INSTANT_NEVER;
 }

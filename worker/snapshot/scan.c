@@ -24,6 +24,7 @@ struct scan {
 struct scan_work {
 	struct work work;
 	uint64_t number, index; /* of the scan; the index that it sees */
+	uint64_t revision; /* that it sees */
 	size_t bytes; /* the size that was asked for */
 	struct buf frames;
 	bool more; /* there is more to read */
@@ -42,6 +43,7 @@ static enum err run_begin(struct replica *r, struct work *work)
 
 	if ((w->spoilt = e != ERR_OK))
 		return ERR_OK;
+	w->revision = kv_meta(r->kv)->revision;
 	e = image_scan_begin(&s->image, r->kv, s->aside, r->identity.cluster);
 	assert(e != ERR_OK || image_scan_index(s->image) == w->index);
 	return e;
@@ -87,7 +89,11 @@ static bool is_good(struct replica *r, const struct scan_work *w)
 
 static void take_begin(struct replica *r, struct work *work)
 {
-	is_good(r, (struct scan_work *)work);
+	struct scan_work *w = (struct scan_work *)work;
+	struct scan_user *u = r->scan->user;
+
+	if (is_good(r, w) && u->begun != NULL)
+		u->begun(r, u, w->revision);
 }
 
 static void take_slice(struct replica *r, struct work *work);

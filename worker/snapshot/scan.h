@@ -16,6 +16,8 @@ struct scan_user {
 	/* The scan ended early: the state was replaced or quarantined, or changed records could not be saved. `why`
 	 * is a sentence without its full stop, in static memory. */
 	void (*broken)(struct replica *r, struct scan_user *u, const char *why);
+	/* The state lane has begun the scan, which sees this revision. May be NULL. */
+	void (*begun)(struct replica *r, struct scan_user *u, uint64_t revision);
 };
 
 /* A good size for a slice. Entries wait while it is read. */

@@ -1,0 +1,237 @@
+/*
+ * Reads of revisions that a node does not have.
+ *
+ * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/requests/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
+ *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
+ *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c common/member.c
+ *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+/* cmocka wants these before it. */
+#include <cmocka.h>
+
+#include "common/log.h"
+#include "tests/common/replica_alone.h"
+#include "worker/base/context.h"
+#include "worker/kv/window.h"
+
+#define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
+#define LEADER 2
+
+static struct alone *a;
+
+static void put_txn(struct buf *out, const struct kv_step *step)
+{
+	struct buf steps = { 0 };
+
+	kv_step_put(&steps, step);
+	kv_txn_put(out, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	buf_free(&steps);
+}
+
+static void replicate(const struct kv_step *step)
+{
+	struct buf txn = { 0 }, command = { 0 };
+
+	put_txn(&txn, step);
+	kv_command_put(&command, &(struct kv_command){ .txn = buf_bytes(&txn) });
+	alone_append_one(a, LEADER, ENTRY_WRITE, blob_new(buf_bytes(&command)));
+	buf_free(&txn);
+	buf_free(&command);
+}
+
+static void replicate_put(void)
+{
+	replicate(&(struct kv_step){ .kind = STEP_PUT, .key = bytes_text("k") });
+}
+
+static void follow_at(unsigned level)
+{
+	a = alone_new(LIST);
+	a->level_most = FEATURE_LEVEL_MOST;
+	a->level_said = level;
+	alone_kill(a);
+	alone_form(a);
+	alone_append(a, LEADER, 2, alone_view(a).last, 1);
+	for (int i = 0; i < 9; i++)
+		replicate_put();
+}
+
+/* A follower at revision 10, with the floor at 5. */
+static int setup(void **state)
+{
+	(void)state;
+	follow_at(FEATURE_LEVEL_MOST);
+	window_drop_below(kv_window(a->replica->kv), 6);
+	alone_clear(a);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	alone_free(a);
+	return 0;
+}
+
+static void ask(enum read_level level, uint64_t revision, uint64_t min_revision)
+{
+	struct ipc_request q = {
+		.id = 1, .kind = REQUEST_READ, .level = level, .time_ms = 5000, .min_revision = min_revision
+	};
+	struct buf txn = { 0 };
+
+	put_txn(&txn, &(struct kv_step){ .kind = STEP_COUNT, .flags = KV_REVISION, .revision = revision });
+	q.operation = buf_bytes(&txn);
+	alone_forget_answers(a);
+	alone_clear(a);
+	replica_request(a->replica, ALONE_CLIENT, &q, a->now);
+	alone_pass(a, 1);
+	buf_free(&txn);
+}
+
+static void leader_tells(enum err e, uint64_t floor)
+{
+	struct buf result = { 0 }, frame = { 0 };
+	struct peer_ask asked = { 0 };
+
+	assert_int_equal(alone_sent(a, PEER_ASK), 1);
+	assert_null(alone_answered(a, 1));
+	for (size_t i = 0; i < a->frame_count; i++) {
+		struct reader r = reader_of(blob_bytes(a->frames[i].bytes));
+
+		if (wire_get_u8(&r) == PEER_ASK)
+			peer_ask_get(&r, &asked);
+	}
+	kv_result_put(&result, &(struct kv_result){ .error = e, .revision = 10, .present = floor });
+	wire_put_u8(&frame, PEER_TELL);
+	peer_tell_put(&frame, &(struct peer_tell){ .start = a->replica->identity.start,
+				  .number = asked.number,
+				  .revision = 10,
+				  .result = buf_bytes(&result) });
+	alone_receive(a, LEADER, &frame);
+	buf_free(&result);
+}
+
+static void expect_result(enum err e, uint64_t floor)
+{
+	struct kv_result result;
+	struct reader r;
+
+	assert_non_null(alone_answered(a, 1));
+	r = reader_of(blob_bytes(alone_answered(a, 1)->result));
+	assert_true(kv_result_get(&r, &result));
+	assert_int_equal(result.error, e);
+	assert_int_equal(result.present, floor);
+}
+
+static void the_leader_answers_below_the_floor(void **state)
+{
+	(void)state;
+	ask(LEVEL_STALE, 5, 0);
+	expect_result(ERR_OK, 0);
+	ask(LEVEL_STALE, 4, 0);
+	leader_tells(ERR_OK, 0);
+	expect_result(ERR_OK, 0);
+}
+
+static void a_refusal_names_the_lower_of_both_floors(void **state)
+{
+	(void)state;
+	ask(LEVEL_STALE, 2, 0);
+	leader_tells(ERR_COMPACTED, 3);
+	expect_result(ERR_COMPACTED, 3);
+	ask(LEVEL_STALE, 2, 0);
+	leader_tells(ERR_COMPACTED, 8);
+	expect_result(ERR_COMPACTED, 5);
+}
+
+static void a_silent_leader_is_asked_once(void **state)
+{
+	(void)state;
+	ask(LEVEL_STALE, 2, 0);
+	for (int i = 0; i < 40; i++) {
+		alone_append(a, LEADER, 2, alone_view(a).last, 0);
+		alone_pass(a, 100);
+	}
+	assert_int_equal(alone_sent(a, PEER_ASK), 1);
+	expect_result(ERR_COMPACTED, 5);
+}
+
+static void nobody_is_asked_below_a_compaction(void **state)
+{
+	(void)state;
+	replicate(&(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = 7 });
+	ask(LEVEL_STALE, 6, 0);
+	expect_result(ERR_COMPACTED, 7);
+}
+
+static void a_follower_that_may_lag_calls_no_revision_future(void **state)
+{
+	(void)state;
+	ask(LEVEL_STALE, 11, 0);
+	assert_null(alone_answered(a, 1));
+	assert_int_not_equal(alone_asked(a), 0);
+}
+
+static void min_revision_waits_for_a_change_not_for_an_entry(void **state)
+{
+	(void)state;
+	ask(LEVEL_STALE, 10, 11);
+	alone_append(a, LEADER, 2, alone_view(a).last, 5);
+	assert_null(alone_answered(a, 1));
+	replicate_put();
+	expect_result(ERR_OK, 0);
+}
+
+static void the_window_survives_a_kill_and_ages_without_writes(void **state)
+{
+	(void)state;
+	alone_kill(a);
+	assert_in_range(kv_floor(a->replica->kv), 1, 5);
+	a->replica->o.window_age = span_ms(3000);
+	a->deaf = true;
+	for (int i = 0; i < 5; i++) {
+		assert_true(i > 2 || kv_floor(a->replica->kv) <= 5);
+		alone_pass(a, 1000);
+	}
+	assert_int_equal(kv_floor(a->replica->kv), 10);
+}
+
+/* A leader of an earlier version would drop the question. */
+static void a_cluster_of_a_lower_level_says_what_it_lacks(void **state)
+{
+	(void)state;
+	alone_free(a);
+	follow_at(1);
+	for (int i = 0; i < 2; i++) {
+		ask(i == 0 ? LEVEL_STALE : LEVEL_LEADER, 10, 0);
+		assert_non_null(alone_answered(a, 1));
+		assert_int_equal(alone_answered(a, 1)->error, ERR_VERSION);
+		assert_non_null(strstr(alone_answered(a, 1)->text, "needs feature level 2"));
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(the_leader_answers_below_the_floor, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_refusal_names_the_lower_of_both_floors, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_silent_leader_is_asked_once, setup, teardown),
+		cmocka_unit_test_setup_teardown(nobody_is_asked_below_a_compaction, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_follower_that_may_lag_calls_no_revision_future, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    min_revision_waits_for_a_change_not_for_an_entry, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    the_window_survives_a_kill_and_ages_without_writes, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_cluster_of_a_lower_level_says_what_it_lacks, setup, teardown),
+	};
+
+	log_set_level(LOG_LEVEL_ERROR);
+	return cmocka_run_group_tests_name("past", tests, NULL, NULL);
+}

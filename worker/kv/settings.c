@@ -1,0 +1,54 @@
+#include "worker/kv/settings.h"
+
+#include "worker/kv/record.h"
+
+static enum err decode_setting(struct bytes encoded, uint64_t *value)
+{
+	struct setting_record record = { 0 };
+	enum err e = encoded.size == 0 ? ERR_OK : setting_record_get(encoded, &record);
+
+	*value = record.value;
+	return e;
+}
+
+enum err setting_read(struct table *t, struct buf *scratch, const char *name, uint64_t *value)
+{
+	enum err e;
+
+	buf_clear(scratch);
+	e = table_get(t, TABLE_SETTINGS, bytes_text(name), scratch);
+	return e == ERR_OK || e == ERR_NOT_FOUND ? decode_setting(buf_bytes(scratch), value) : e;
+}
+
+enum err setting_raise(struct kv *kv, const char *name, uint64_t *value, struct kv_changes *changes)
+{
+	struct bytes old;
+	uint64_t was;
+	enum err e;
+
+	if ((e = changes_begin(changes, kv->table, TABLE_SETTINGS, bytes_text(name), &old)) != ERR_OK ||
+	    (e = decode_setting(old, &was)) != ERR_OK)
+		return e;
+	if (was >= *value) {
+		*value = was;
+		return ERR_OK;
+	}
+	setting_record_put(&changes->bytes, &(struct setting_record){ *value });
+	changes_end(changes);
+	return ERR_OK;
+}
+
+enum err settings_load(struct kv *kv)
+{
+	uint64_t level;
+	enum err e;
+
+	if ((e = setting_read(kv->table, &kv->scratch, SETTING_LEVEL, &level)) != ERR_OK ||
+	    (e = setting_read(kv->table, &kv->scratch, SETTING_COMPACTED, &kv->meta.compacted)) != ERR_OK)
+		return e;
+	kv->meta.level = (unsigned)level;
+	kv->limits = kv_limits(kv->meta.level);
+	kv->tokens_max = kv->limits->tokens;
+	window_drop_below(kv->window, kv->meta.compacted);
+	return ERR_OK;
+}

@@ -1,0 +1,17 @@
+#ifndef WORKER_KV_SETTINGS_H
+#define WORKER_KV_SETTINGS_H
+
+#include "worker/kv/state.h"
+
+/* TABLE_SETTINGS: numbers that are the same on all nodes, and only rise. kv_meta has a copy of each. */
+#define SETTING_LEVEL "level"
+#define SETTING_COMPACTED "compacted"
+
+/* Reads a setting from the table; 0 if it has none. */
+enum err setting_read(struct table *t, struct buf *scratch, const char *name, uint64_t *value);
+/* Raises a setting to *value, as a change of the entry being applied. If it is higher already, sets *value to it. */
+enum err setting_raise(struct kv *kv, const char *name, uint64_t *value, struct kv_changes *changes);
+/* Puts the written settings into effect. Call it at the start, and after a change of TABLE_SETTINGS was written. */
+enum err settings_load(struct kv *kv);
+
+#endif

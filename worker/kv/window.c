@@ -1,0 +1,369 @@
+#define _GNU_SOURCE /* qsort_r() */
+#include "worker/kv/window.h"
+
+#include <assert.h>
+#include <bsd/sys/tree.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "worker/kv/fifo.h"
+#include "worker/kv/record.h"
+
+#define WIRE_TABLE "worker/kv/window.def"
+#define WIRE_PREFIX window
+#include "common/wire_define.h"
+
+#define RING_SLOTS_LEAST 16
+/* After a large revision, a buffer above this size is freed instead of kept. */
+#define DRAFT_BYTES_MAX ((size_t)4 * 1024 * 1024)
+
+/* A deletion, in the tree. */
+struct tombstone {
+	RB_ENTRY(tombstone) node;
+	struct bytes key;
+	uint64_t revision; /* 0: not in the tree, because its revision has deleted the same key before */
+};
+
+/* One revision. The tombstones are followed by the offsets of the changes, and those by the encoded changes. */
+struct kept {
+	uint64_t time_ms;
+	uint32_t size, count; /* of the changes */
+	uint32_t creations, deletions; /* among them */
+	struct tombstone tombstones[];
+};
+
+struct window {
+	uint64_t base, newest, changes, limit;
+	struct kept **ring; /* by revision, modulo `slots` */
+	size_t slots; /* a power of two, or 0 */
+	struct fifo memory;
+	RB_HEAD(tombstones, tombstone) deleted;
+	struct buf draft;
+};
+
+static int compare_tombstones(const struct tombstone *a, const struct tombstone *b)
+{
+	int order = bytes_compare(a->key, b->key);
+
+	return order != 0 ? order : (a->revision > b->revision) - (a->revision < b->revision);
+}
+
+RB_GENERATE_INTERNAL(tombstones, tombstone, node, compare_tombstones, __attribute__((unused)) static)
+
+/* --- one revision --- */
+
+static size_t size_of_kept(const struct kept *k)
+{
+	return sizeof(*k) + k->deletions * sizeof(struct tombstone) + k->count * sizeof(uint32_t) + k->size;
+}
+
+/* Sorted by key. The changes of one key stay in their order. */
+static uint32_t *offsets_of(struct kept *k)
+{
+	return (uint32_t *)(k->tombstones + k->deletions);
+}
+
+static uint8_t *changes_of(struct kept *k)
+{
+	return (uint8_t *)(offsets_of(k) + k->count);
+}
+
+static struct window_change change_at(struct kept *k, uint32_t offset)
+{
+	struct reader r = reader_of(bytes_of(changes_of(k) + offset, k->size - offset));
+	struct window_change c;
+
+	window_change_get(&r, &c);
+	return c;
+}
+
+static int compare_offsets(const void *left, const void *right, void *k)
+{
+	uint32_t a = *(const uint32_t *)left, b = *(const uint32_t *)right;
+	int order = bytes_compare(change_at(k, a).key, change_at(k, b).key);
+
+	return order != 0 ? order : (a > b) - (a < b);
+}
+
+/* Finds the first change of a key, which has its record from before the revision. */
+static bool find_first_change(struct kept *k, struct bytes key, struct window_change *out)
+{
+	uint32_t low = 0, high = k->count - 1;
+
+	while (low < high) {
+		uint32_t middle = low + (high - low) / 2;
+
+		if (bytes_compare(change_at(k, offsets_of(k)[middle]).key, key) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	*out = change_at(k, offsets_of(k)[low]);
+	return bytes_equal(out->key, key);
+}
+
+/* Fills in the numbers of a revision. False if it is malformed. */
+static bool measure_revision(const struct window_revision *revision, struct kept *out)
+{
+	struct reader r = reader_of(revision->changes);
+	struct window_change c;
+
+	*out = (struct kept){ .time_ms = revision->time_ms, .size = (uint32_t)r.left };
+	do {
+		if (!window_change_get(&r, &c) || c.key.size == 0 || c.deletes > (c.old_record.size > 0))
+			return false;
+		out->count++;
+		out->creations += c.old_record.size == 0;
+		out->deletions += c.deletes;
+	} while (r.left > 0);
+	return true;
+}
+
+/* --- growing and shrinking --- */
+
+static struct kept *kept_at(const struct window *w, uint64_t revision)
+{
+	assert(revision > w->base && revision <= w->newest);
+	return w->ring[revision & (w->slots - 1)];
+}
+
+static void resize_ring(struct window *w, size_t slots)
+{
+	struct kept **ring = xreallocarray(NULL, slots, sizeof(struct kept *));
+
+	for (uint64_t revision = w->newest; revision > w->base; revision--)
+		ring[revision & (slots - 1)] = kept_at(w, revision);
+	free(w->ring);
+	w->ring = ring;
+	w->slots = slots;
+}
+
+void window_reset(struct window *w, uint64_t revision)
+{
+	fifo_clear(&w->memory);
+	free(w->ring);
+	*w = (struct window){ .base = revision, .newest = revision, .limit = w->limit, .draft = w->draft };
+}
+
+struct window *window_new(uint64_t revision)
+{
+	struct window *w = xcalloc(1, sizeof(*w));
+
+	window_reset(w, revision);
+	return w;
+}
+
+void window_free(struct window *w)
+{
+	if (w == NULL)
+		return;
+	window_reset(w, 0);
+	buf_free(&w->draft);
+	free(w);
+}
+
+struct window_extent window_extent(const struct window *w)
+{
+	return (struct window_extent){ w->base, w->newest, w->changes,
+		w->memory.bytes + w->slots * sizeof(struct kept *) };
+}
+
+static void drop_oldest_revision(struct window *w)
+{
+	struct kept *k = kept_at(w, w->base + 1);
+
+	for (uint32_t i = 0; i < k->deletions; i++)
+		if (k->tombstones[i].revision != 0)
+			RB_REMOVE(tombstones, &w->deleted, &k->tombstones[i]);
+	w->changes -= k->count;
+	fifo_pop(&w->memory, size_of_kept(k));
+	if (++w->base == w->newest)
+		window_reset(w, w->newest);
+	else if (w->slots > RING_SLOTS_LEAST && w->newest - w->base < w->slots / 4)
+		resize_ring(w, w->slots / 2);
+}
+
+static void keep_window_limit(struct window *w)
+{
+	while (window_extent(w).bytes > w->limit)
+		drop_oldest_revision(w);
+}
+
+void window_set_limit(struct window *w, uint64_t bytes)
+{
+	w->limit = bytes;
+	keep_window_limit(w);
+}
+
+void window_drop_below(struct window *w, uint64_t revision)
+{
+	while (w->base < w->newest && w->base + 1 < revision)
+		drop_oldest_revision(w);
+}
+
+void window_drop_older(struct window *w, uint64_t time_ms)
+{
+	while (w->base < w->newest && kept_at(w, w->base + 1)->time_ms < time_ms)
+		drop_oldest_revision(w);
+}
+
+/* Makes the offsets and tombstones of the newest revision. */
+static void index_changes(struct window *w, struct kept *k)
+{
+	struct reader r = reader_of(bytes_of(changes_of(k), k->size));
+	struct tombstone *t = k->tombstones;
+	struct window_change c;
+
+	for (uint32_t i = 0; i < k->count; i++) {
+		offsets_of(k)[i] = k->size - (uint32_t)r.left;
+		window_change_get(&r, &c);
+		if (!c.deletes)
+			continue;
+		*t = (struct tombstone){ .key = c.key, .revision = w->newest };
+		if (RB_INSERT(tombstones, &w->deleted, t) != NULL)
+			t->revision = 0;
+		t++;
+	}
+	if (k->count > 1)
+		qsort_r(offsets_of(k), k->count, sizeof(uint32_t), compare_offsets, k);
+}
+
+bool window_append(struct window *w, const struct window_revision *revision)
+{
+	struct kept head, *k;
+
+	if (revision->number != w->newest + 1 || !measure_revision(revision, &head))
+		return false;
+	if (w->newest - w->base == w->slots)
+		resize_ring(w, w->slots == 0 ? RING_SLOTS_LEAST : w->slots * 2);
+	k = fifo_push(&w->memory, size_of_kept(&head));
+	*k = head;
+	memcpy(changes_of(k), revision->changes.data, k->size);
+	w->ring[++w->newest & (w->slots - 1)] = k;
+	w->changes += k->count;
+	index_changes(w, k);
+	keep_window_limit(w);
+	return true;
+}
+
+/* Encodes the changes of keys. Gives up if the window could not keep them. */
+static bool draft_changes(struct window *w, const struct kv_changes *changes)
+{
+	buf_clear(&w->draft);
+	for (size_t i = 0; i < kv_changes_count(changes); i++) {
+		struct kv_change c = kv_changes_at(changes, i);
+
+		if (c.table == TABLE_KEYS)
+			window_change_put(&w->draft,
+			    &(struct window_change){ c.new_record.size == 0, c.key, c.old_record });
+		if (w->draft.size > w->limit || w->draft.size > WINDOW_REVISION_BYTES_MAX)
+			return false;
+	}
+	return true;
+}
+
+void window_record(struct window *w, uint64_t time_ms, const struct kv_changes *changes)
+{
+	uint64_t number = w->newest + 1;
+
+	if (!draft_changes(w, changes) ||
+	    !window_append(w, &(struct window_revision){ number, time_ms, buf_bytes(&w->draft) }))
+		window_reset(w, number);
+	if (w->draft.cap > DRAFT_BYTES_MAX)
+		buf_free(&w->draft);
+}
+
+/* --- reading --- */
+
+struct window_revision window_at(const struct window *w, uint64_t revision)
+{
+	struct kept *k = kept_at(w, revision);
+
+	return (struct window_revision){ revision, k->time_ms, bytes_of(changes_of(k), k->size) };
+}
+
+/* Returns the first tombstone at or after (key, revision), or NULL. */
+static struct tombstone *seek_tombstone(const struct window *w, struct bytes key, uint64_t revision)
+{
+	struct tombstone wanted = { .key = key, .revision = revision };
+	struct tombstones tree = w->deleted; /* the library takes no constant tree */
+
+	return RB_NFIND(tombstones, &tree, &wanted);
+}
+
+enum err window_rewind(
+    const struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos)
+{
+	const struct tombstone *t = seek_tombstone(w, key, revision + 1);
+	uint64_t known = w->newest; /* *record is as of this revision */
+	struct window_change c;
+	struct record r;
+	enum err e;
+
+	assert(revision >= w->base && revision <= w->newest);
+	/* Begin before the key's first deletion after `revision`. From there back, the chain is unbroken. */
+	if (t != NULL && bytes_equal(t->key, key)) {
+		find_first_change(kept_at(w, t->revision), key, &c);
+		*record = c.old_record;
+		known = t->revision - 1;
+	}
+	while (record->size > 0) {
+		if ((e = record_get(*record, &r)) != ERR_OK || r.modify <= revision)
+			return e;
+		if (r.create > revision)
+			break;
+		if (r.modify > known || !find_first_change(kept_at(w, r.modify), key, &c))
+			return ERR_COMPACTED;
+		*record = c.old_record;
+		known = r.modify - 1;
+		++*undos;
+	}
+	*record = (struct bytes){ NULL, 0 };
+	return ERR_OK;
+}
+
+/* Returns the last tombstone before the end of a range, or NULL. */
+static struct tombstone *last_tombstone(const struct window *w, struct range range)
+{
+	struct tombstone *beyond = range.to.size == 0 ? NULL : seek_tombstone(w, range.to, 0);
+	struct tombstones tree = w->deleted;
+
+	return beyond == NULL ? RB_MAX(tombstones, &tree) : RB_PREV(tombstones, &tree, beyond);
+}
+
+bool window_find_deleted(const struct window *w, struct range range, bool reverse, struct bytes *key)
+{
+	const struct tombstone *t = reverse ? last_tombstone(w, range) : seek_tombstone(w, range.from, 0);
+
+	if (t == NULL)
+		return false;
+	*key = t->key;
+	return range_has(range, t->key);
+}
+
+static int64_t growth_of(struct kept *k, struct range range)
+{
+	int64_t growth = 0;
+
+	for (uint32_t i = 0; i < k->count; i++) {
+		struct window_change c = change_at(k, offsets_of(k)[i]);
+
+		if (range_has(range, c.key))
+			growth += (c.old_record.size == 0) - c.deletes;
+	}
+	return growth;
+}
+
+int64_t window_growth(const struct window *w, uint64_t revision, struct range range, uint64_t *undos)
+{
+	int64_t growth = 0;
+
+	for (uint64_t later = revision + 1; later <= w->newest; later++) {
+		struct kept *k = kept_at(w, later);
+
+		if (k->creations > 0 || k->deletions > 0)
+			growth += growth_of(k, range);
+		*undos += k->count;
+	}
+	return growth;
+}

@@ -1,0 +1,252 @@
+#include "worker/storage/window_files.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/crc.h"
+
+#define DIRECTORY "window"
+#define FORMAT 1
+#define NAME_DIGITS 16
+/* A file that was almost full, and the largest revision. */
+#define READ_BYTES_MAX (2 * WINDOW_FILE_BYTES_MAX + WINDOW_REVISION_BYTES_MAX)
+
+struct window_files {
+	struct window_files_options o;
+	bool has_directory;
+	uint64_t *bases; /* of all files, rising */
+	size_t count;
+	uint64_t saved; /* the newest revision that needs no saving */
+	struct disk_file *file; /* the last one, while it takes revisions; else NULL */
+	uint64_t size; /* of that file */
+	uint32_t crc;
+	struct buf unwritten;
+};
+
+struct window_path {
+	char text[sizeof(DIRECTORY "/") + NAME_DIGITS];
+};
+
+static const char *path_of_base(uint64_t base, struct window_path *path)
+{
+	snprintf(path->text, sizeof(path->text), DIRECTORY "/%016" PRIx64, base);
+	return path->text;
+}
+
+static void put_window_head(struct buf *to, struct window_owner owner, uint64_t base)
+{
+	wire_put_u32(to, FORMAT);
+	wire_put_u64(to, owner.cluster);
+	wire_put_u64(to, owner.incarnation);
+	wire_put_u64(to, base);
+}
+
+struct window_files *window_files_new(const struct window_files_options *o)
+{
+	struct window_files *f = xcalloc(1, sizeof(*f));
+
+	f->o = *o;
+	return f;
+}
+
+void window_files_free(struct window_files *f)
+{
+	disk_close(&f->file);
+	buf_free(&f->unwritten);
+	free(f->bases);
+	free(f);
+}
+
+/* --- the list of files --- */
+
+static void note_base(struct window_files *f, uint64_t base)
+{
+	size_t i = f->count++;
+
+	f->bases = xreallocarray(f->bases, f->count, sizeof(*f->bases));
+	for (; i > 0 && f->bases[i - 1] > base; i--)
+		f->bases[i] = f->bases[i - 1];
+	f->bases[i] = base;
+}
+
+static void on_window_name(void *arg, const char *name)
+{
+	if (strspn(name, "0123456789abcdef") == NAME_DIGITS && name[NAME_DIGITS] == '\0')
+		note_base(arg, strtoull(name, NULL, 16));
+}
+
+static enum err list_window_files(struct window_files *f)
+{
+	enum err e = disk_find(f->o.disk, "", DIRECTORY, &f->has_directory);
+
+	disk_close(&f->file);
+	f->count = 0;
+	return e == ERR_OK && f->has_directory ? disk_list(f->o.disk, DIRECTORY, on_window_name, f) : e;
+}
+
+static enum err remove_window_file(struct window_files *f, size_t i)
+{
+	struct window_path path;
+	enum err e;
+
+	if (i == f->count - 1)
+		disk_close(&f->file);
+	e = disk_unlink(f->o.disk, path_of_base(f->bases[i], &path));
+	f->count--;
+	memmove(f->bases + i, f->bases + i + 1, (f->count - i) * sizeof(*f->bases));
+	return e == ERR_NOT_FOUND ? ERR_OK : e;
+}
+
+/* Removes the files whose revisions have all left the window. */
+static enum err remove_passed_files(struct window_files *f, const struct window *w)
+{
+	enum err e = ERR_OK;
+
+	while (
+	    e == ERR_OK && f->count > 0 && (f->count > 1 ? f->bases[1] : f->saved) <= window_extent(w).base)
+		e = remove_window_file(f, 0);
+	return e;
+}
+
+/* Removes the files that begin at `base` or later, durably: they may come from a state that was replaced as corrupt. */
+static enum err remove_later_files(struct window_files *f, uint64_t base)
+{
+	enum err e = list_window_files(f);
+
+	while (e == ERR_OK && f->count > 0 && f->bases[f->count - 1] >= base)
+		e = remove_window_file(f, f->count - 1);
+	return e == ERR_OK && f->has_directory ? disk_sync_dir(f->o.disk, DIRECTORY) : e;
+}
+
+enum err window_files_clear(struct window_files *f, uint64_t revision)
+{
+	f->saved = revision;
+	return remove_later_files(f, 0);
+}
+
+/* --- loading --- */
+
+static bool read_revision(struct reader *r, uint32_t *crc, struct window_revision *out)
+{
+	const uint8_t *begin = r->at;
+
+	if (!window_revision_get(r, out))
+		return false;
+	*crc = crc32c(*crc, bytes_of(begin, (size_t)(r->at - begin)));
+	return wire_get_u32(r) == *crc && !r->bad;
+}
+
+/* Adds the revisions of a file, up to `last` or to the first that is damaged. */
+static void load_revisions(struct window *w, struct bytes head, struct bytes content, uint64_t last)
+{
+	struct reader r = reader_of(content);
+	struct window_revision revision;
+	uint32_t crc = crc32c(0, head);
+
+	if (!bytes_equal(wire_get_raw(&r, head.size), head))
+		return;
+	while (read_revision(&r, &crc, &revision) && revision.number <= last) {
+		uint64_t next = window_extent(w).newest + 1;
+
+		/* Nothing can be undone across a gap. */
+		if (revision.number > next)
+			window_reset(w, revision.number - 1);
+		if (revision.number >= next && !window_append(w, &revision))
+			return;
+	}
+}
+
+enum err window_files_load(struct window_files *f, struct window_owner owner, struct window *w)
+{
+	struct buf head = { 0 }, content = { 0 };
+	struct window_path path;
+	enum err e;
+
+	/* Revisions beyond the state's are made again when the log is replayed. */
+	f->saved = window_extent(w).newest;
+	if ((e = remove_later_files(f, f->saved)) != ERR_OK)
+		return e;
+	window_reset(w, 1);
+	for (size_t i = 0; i < f->count; i++) {
+		buf_clear(&head);
+		buf_clear(&content);
+		put_window_head(&head, owner, f->bases[i]);
+		if (disk_read_whole(f->o.disk, path_of_base(f->bases[i], &path), READ_BYTES_MAX, &content) ==
+		    ERR_OK)
+			load_revisions(w, buf_bytes(&head), buf_bytes(&content), f->saved);
+		if (f->o.progress != NULL)
+			f->o.progress(f->o.progress_arg, i + 1, f->count);
+	}
+	buf_free(&head);
+	buf_free(&content);
+	/* Undoing begins at the state, so files that end before it are of no use. */
+	if (window_extent(w).newest != f->saved)
+		window_reset(w, f->saved);
+	return remove_passed_files(f, w);
+}
+
+/* --- saving; by the disk's own functions, because disk_write() and the like would ask for the reserved space --- */
+
+static enum err begin_window_file(struct window_files *f, struct window_owner owner)
+{
+	struct disk *d = f->o.disk;
+	struct window_path path;
+	enum err e;
+
+	if (!f->has_directory && (e = d->ops->make_dir(d, DIRECTORY)) != ERR_OK)
+		return e;
+	f->has_directory = true;
+	if ((e = d->ops->open(d, path_of_base(f->saved, &path), DISK_CREATE, &f->file)) != ERR_OK)
+		return e;
+	note_base(f, f->saved);
+	put_window_head(&f->unwritten, owner, f->saved);
+	f->crc = crc32c(0, buf_bytes(&f->unwritten));
+	f->size = 0;
+	return ERR_OK;
+}
+
+static void put_next_revision(struct window_files *f, const struct window *w)
+{
+	struct window_revision revision = window_at(w, ++f->saved);
+	size_t begin = f->unwritten.size;
+
+	window_revision_put(&f->unwritten, &revision);
+	f->crc = crc32c(f->crc, bytes_of(f->unwritten.data + begin, f->unwritten.size - begin));
+	wire_put_u32(&f->unwritten, f->crc);
+}
+
+/* Appends as many revisions as the last file takes, in one write. */
+static enum err append_revisions(struct window_files *f, struct window_owner owner, const struct window *w)
+{
+	uint64_t newest = window_extent(w).newest;
+	enum err e;
+
+	buf_clear(&f->unwritten);
+	if (f->file == NULL && (e = begin_window_file(f, owner)) != ERR_OK)
+		return e;
+	do
+		put_next_revision(f, w);
+	while (f->saved < newest && f->size + f->unwritten.size < f->o.file_bytes);
+	e = f->o.disk->ops->write(f->file, f->size, buf_bytes(&f->unwritten));
+	f->size += f->unwritten.size;
+	if (f->size >= f->o.file_bytes) {
+		disk_close(&f->file);
+		buf_free(&f->unwritten);
+	}
+	return e;
+}
+
+enum err window_files_save(struct window_files *f, struct window_owner owner, const struct window *w)
+{
+	struct window_extent extent = window_extent(w);
+	enum err e = remove_passed_files(f, w);
+
+	/* Revisions have left the window before they were saved. All files are gone then, so none gets a gap. */
+	if (f->saved < extent.base)
+		f->saved = extent.base;
+	while (e == ERR_OK && f->saved < extent.newest)
+		e = append_revisions(f, owner, w);
+	return e;
+}
