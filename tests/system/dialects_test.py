@@ -152,7 +152,7 @@ def test_what_is_refused_before_it_is_read_says_whether_it_is_a_write(cluster):
     for method, path, applied in (
         ("POST", "/set", "no"), ("GET", "/set", "no"), ("POST", "/get", None), ("POST", "/key", "no"), ("GET", "/join", "no")
     ):
-        head = f"{method} {path} HTTP/1.1\r\nHost: h\r\nContent-Length: 3000000\r\n\r\n"
+        head = f"{method} {path} HTTP/1.1\r\nHost: h\r\nContent-Length: 4000000\r\n\r\n"
         status, headers, _ = raw_http.ask(cluster.follower, head.encode())
         assert (status, headers.get("holdfast-applied")) == (413, applied), (method, path)
 

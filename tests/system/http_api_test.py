@@ -198,7 +198,7 @@ def check_limits(c):
     assert c.put("/v1/kv/a", b"v" * (1536 << 10)).status_code == 201
     # Before the head is whole it is not known to be a read.
     expect_error(c.get("/v1/kv/a", X="y" * 40000), 431, "header_too_large", "no")
-    expect_error(c("POST", "/v1/batch", b" " * (3 << 20)), 413, "too_large", "no")
+    expect_error(c("POST", "/v1/batch", b" " * (4 << 20)), 413, "too_large", "no")
     expect_error(c.get("/v1/nothing"), 404, "not_found")
     refused = c("POST", "/v1/kv/a", b"")
     expect_error(refused, 405, "method", "no")

@@ -79,12 +79,32 @@ static void put_bytes(struct buf *to, const char *name, struct bytes b)
 
 /* --- the operation --- */
 
+static void put_txn(struct golden *g, struct bytes txn);
+
+static void put_compare(struct golden *g, const struct kv_guard *guard)
+{
+	static const char *const scopes[] = { "key", "prefix", "interval" };
+	static const char *const targets[] = { "?", "create", "modify", "version", "lease", "value" };
+	static const char *const relations[] = { "?", "=", "!=", "<", ">" };
+
+	if (guard->to.size > 0)
+		put_bytes(&g->made, "to", guard->to);
+	buf_printf(&g->made, " scope=%s %s %s", scopes[guard->scope], targets[guard->target],
+	    relations[guard->relation]);
+	if (guard->target == TARGET_VALUE)
+		put_bytes(&g->made, "bytes", guard->value);
+	else
+		buf_printf(&g->made, " %llu", (unsigned long long)guard->number);
+}
+
 static void put_guard(struct golden *g, const struct kv_guard *guard)
 {
-	static const char *const kinds[] = { "?", "modify", "absent", "exists" };
+	static const char *const kinds[] = { "?", "modify", "absent", "exists", "compare" };
 
 	buf_printf(&g->made, "= guard %s", kinds[guard->kind]);
 	put_bytes(&g->made, "key", guard->key);
+	if (guard->kind == GUARD_COMPARE)
+		put_compare(g, guard);
 	if (guard->kind == GUARD_MODIFY)
 		buf_printf(&g->made, " modify=%llu", (unsigned long long)guard->number);
 	buf_append_text(&g->made, "\n");
@@ -92,10 +112,25 @@ static void put_guard(struct golden *g, const struct kv_guard *guard)
 
 static void put_step(struct golden *g, const struct kv_step *s)
 {
-	static const char *const kinds[] = { "?", "put", "delete", "delete_prefix", "get", "range", "txn" };
+	static const char *const kinds[] = { "?", "put", "delete", "delete_range", "get", "range", "txn",
+		"count", "compact" };
 
 	buf_printf(&g->made, "= step %s", kinds[s->kind]);
+	if (s->kind == STEP_TXN) {
+		buf_append_text(&g->made, "\n");
+		put_txn(g, s->value);
+		buf_append_text(&g->made, "= end\n");
+		return;
+	}
 	put_bytes(&g->made, "key", s->key);
+	if ((s->flags & KV_INTERVAL) != 0)
+		put_bytes(&g->made, "to", s->to);
+	if ((s->flags & KV_REVISION) != 0)
+		buf_printf(&g->made, " revision=%llu", (unsigned long long)s->revision);
+	if ((s->flags & KV_REVERSE) != 0)
+		buf_append_text(&g->made, " reverse");
+	if ((s->flags & KV_PREVIOUS) != 0)
+		buf_append_text(&g->made, " previous");
 	if (s->kind == STEP_PUT)
 		put_bytes(&g->made, "value", s->value);
 	if (s->content_type.size > 0)
@@ -109,24 +144,32 @@ static void put_step(struct golden *g, const struct kv_step *s)
 	buf_append_text(&g->made, "\n");
 }
 
-static void put_txn(struct golden *g)
+static void put_steps(struct golden *g, struct bytes steps)
 {
-	struct reader r = reader_of(buf_bytes(&g->op.txn)), inside;
+	struct kv_step s;
+
+	for (struct reader r = reader_of(steps); r.left > 0;) {
+		assert_true(kv_step_get(&r, &s));
+		put_step(g, &s);
+	}
+}
+
+static void put_txn(struct golden *g, struct bytes txn)
+{
+	struct reader r = reader_of(txn), inside;
 	struct kv_txn t;
 	struct kv_guard guard;
-	struct kv_step s;
 
 	kv_txn_get(&r, &t);
 	assert_true(reader_done(&r));
-	assert_int_equal(t.otherwise.size, 0);
 	for (inside = reader_of(t.guards); inside.left > 0;) {
 		assert_true(kv_guard_get(&inside, &guard));
 		put_guard(g, &guard);
 	}
-	for (inside = reader_of(t.steps); inside.left > 0;) {
-		assert_true(kv_step_get(&inside, &s));
-		put_step(g, &s);
-	}
+	put_steps(g, t.steps);
+	if (t.otherwise.size > 0)
+		buf_append_text(&g->made, "= else\n");
+	put_steps(g, t.otherwise);
 }
 
 static bool is_local(const struct golden *g)
@@ -176,7 +219,7 @@ static void put_operation(struct golden *g)
 		put_change(g);
 	buf_append_text(&g->made, "\n");
 	if ((op->kind == REQUEST_WRITE || op->kind == REQUEST_READ) && !is_local(g))
-		put_txn(g);
+		put_txn(g, buf_bytes(&op->txn));
 }
 
 /* --- the response --- */
@@ -279,6 +322,7 @@ static void take_result_line(struct golden *g, const char *line)
 	g->kv.error = take_error(g, line, "error");
 	g->kv.revision = take_number(g, line, "revision");
 	g->kv.replayed = (uint8_t)take_number(g, line, "replayed");
+	g->kv.otherwise = (uint8_t)take_number(g, line, "otherwise");
 	g->kv.failed_guard = (uint32_t)take_number(g, line, "failed_guard");
 	g->kv.present = take_number(g, line, "present");
 }
@@ -294,6 +338,14 @@ static void take_step_line(struct golden *g, const char *line)
 
 	kv_step_result_put(&g->steps, &s);
 	buf_clear(&g->records);
+}
+
+/* The result so far becomes the content of the next step, which is the first of an outer result. */
+static void nest_result(struct golden *g)
+{
+	g->kv.steps = buf_bytes(&g->steps);
+	kv_result_put(&g->records, &g->kv);
+	buf_clear(&g->steps);
 }
 
 static void take_record_line(struct golden *g, const char *line)
@@ -390,6 +442,8 @@ static void take_answer_line(struct golden *g, const char *line)
 		take_result_line(g, line);
 	else if (strncmp(line, "step", 4) == 0)
 		take_step_line(g, line);
+	else if (strcmp(line, "nest") == 0)
+		nest_result(g);
 	else if (strncmp(line, "record", 6) == 0)
 		take_record_line(g, line);
 	else if (strncmp(line, "member", 6) == 0)
@@ -547,6 +601,19 @@ static void lists_and_batches_are_json(void **state)
 	check_file("tests/http/native_json.txt");
 }
 
+static void ranges_and_the_past_are_asked_for_in_the_query(void **state)
+{
+	(void)state;
+	check_file("tests/http/native_ranges.txt");
+}
+
+static void transactions_compare_and_branch(void **state)
+{
+	(void)state;
+	check_file("tests/http/native_txn.txt");
+	check_file("tests/http/native_txn_refused.txt");
+}
+
 static void a_node_says_how_it_is(void **state)
 {
 	(void)state;
@@ -619,6 +686,8 @@ int main(void)
 		cmocka_unit_test(a_dialect_that_is_switched_off_is_not_found),
 		cmocka_unit_test(keys_are_put_got_and_deleted),
 		cmocka_unit_test(lists_and_batches_are_json),
+		cmocka_unit_test(ranges_and_the_past_are_asked_for_in_the_query),
+		cmocka_unit_test(transactions_compare_and_branch),
 		cmocka_unit_test(a_node_says_how_it_is),
 		cmocka_unit_test(members_are_asked_for),
 		cmocka_unit_test(a_backup_is_a_stream),

@@ -25,6 +25,8 @@ static const struct sample {
 	{ "PUT", "/v1/kv/*", "", "v" },
 	{ "DELETE", "/v1/kv", "prefix=p", "" },
 	{ "POST", "/v1/batch", "", "[{\"delete\":{\"key\":\"k\"}}]" },
+	{ "POST", "/v1/txn", "", "{\"then\":[{\"delete\":{\"key\":\"k\"}}]}" },
+	{ "POST", "/v1/compact", "", "{\"revision\":2}" },
 	{ "POST", "/v1/members", "", "{\"id\":\"n\",\"peer\":\"h:1\"}" },
 	{ "any", "/set", "key=k&val=v", "" },
 	{ "any", "/get", "key=k", "" },
@@ -39,6 +41,17 @@ static const struct sample {
 	{ "any", "/remove", "id=n", "" },
 	{ "POST", "/keys/*/", "", "{\"value\":\"v\"}" },
 	{ "POST", "/cluster/join/", "", "{\"address\":\"h:1\"}" },
+};
+
+/* Parameters that do not go with the sample above are tried with another one. */
+static const struct {
+	const char *parameters;
+	struct sample sample;
+} other_samples[] = {
+	{ "from", { "DELETE", "/v1/kv", "from=a&to=z", "" } },
+	{ "to", { "DELETE", "/v1/kv", "to=z&from=a", "" } },
+	{ "level min_revision revision",
+	    { "POST", "/v1/txn", "", "{\"then\":[{\"get\":{\"key\":\"k\"}}]}" } },
 };
 
 /* Each with a value that a route understands that honours it. */
@@ -64,6 +77,11 @@ static const char *const parameters[][2] = {
 	{ "min_revision", "7" },
 	{ "timeout", "3s" },
 	{ "prefix", "q" },
+	{ "from", "b" },
+	{ "to", "y" },
+	{ "reverse", "1" },
+	{ "count", "1" },
+	{ "revision", "3" },
 	{ "after", "a" },
 	{ "limit", "3" },
 	{ "keys", "1" },
@@ -72,7 +90,6 @@ static const char *const parameters[][2] = {
 	{ "levle", "stale" },
 	{ "prefx", "q" },
 	{ "Prefix", "q" },
-	{ "revision", "3" },
 	{ "ttl", "1s" },
 	{ "", "1" },
 };
@@ -95,7 +112,7 @@ static void put_operation(struct buf *to, const struct operation *op)
 {
 	buf_printf(to, "%d %d %llu %llu %d %d %d %d %llu ", op->kind, op->level,
 	    (unsigned long long)op->time_ms, (unsigned long long)op->min_revision, op->note.stale,
-	    op->note.verbose, op->note.keys_only, op->note.any, (unsigned long long)op->note.revision);
+	    op->note.verbose, op->note.shape.keys_only, op->note.any, (unsigned long long)op->note.revision);
 	buf_append(to, op->token);
 	buf_append_text(to, " ");
 	buf_append(to, buf_bytes(&op->txn));
@@ -155,11 +172,15 @@ static struct outcome ask_with(const struct http_client_answer *a, const char *q
 	return o;
 }
 
+static bool is_sample_of(const struct sample *s, const struct route *row)
+{
+	return strcmp(s->method, method_name(row->method)) == 0 && strcmp(s->pattern, row->pattern) == 0;
+}
+
 static struct sample sample_of(const struct route *row)
 {
 	for (size_t i = 0; i < sizeof(samples) / sizeof(samples[0]); i++)
-		if (strcmp(samples[i].method, method_name(row->method)) == 0 &&
-		    strcmp(samples[i].pattern, row->pattern) == 0)
+		if (is_sample_of(&samples[i], row))
 			return samples[i];
 	return (struct sample){ "", "", "", "" };
 }
@@ -258,25 +279,33 @@ static bool honours_parameter(const struct route *r, const char *name)
 	return false;
 }
 
+static void check_parameter(struct http_client_answer a, const char *name, const char *value)
+{
+	char once[128], twice[256];
+	const char *rest;
+
+	for (size_t i = 0; i < sizeof(other_samples) / sizeof(other_samples[0]); i++)
+		if (is_sample_of(&other_samples[i].sample, a.row) &&
+		    strstr(other_samples[i].parameters, name) != NULL)
+			a.sample = other_samples[i].sample;
+	/* If the sample begins with this parameter, the new value replaces it. */
+	rest = a.sample.query;
+	if (*name != '\0' && strncmp(rest, name, strlen(name)) == 0)
+		rest += strcspn(rest, "&");
+	snprintf(once, sizeof(once), "%s&%s=%s", rest, name, value);
+	snprintf(twice, sizeof(twice), "%s&%s=%s", once, name, value);
+	if (!honours_parameter(a.row, name)) {
+		expect_named(&a, name, ask_with(&a, once, ""));
+		return;
+	}
+	expect_different(&a, name, ask_with(&a, once, ""));
+	expect_named(&a, name, ask_with(&a, twice, ""));
+}
+
 static void check_parameters(const struct http_client_answer *a)
 {
-	for (size_t i = 0; i < PARAMETERS; i++) {
-		const char *name = parameters[i][0];
-		bool there = strncmp(a->sample.query, name, strlen(name)) == 0 && *name != '\0';
-		char once[128], twice[256];
-
-		snprintf(once, sizeof(once), "%s%s%s=%s", there ? "" : a->sample.query, there ? "" : "&",
-		    name, parameters[i][1]);
-		snprintf(twice, sizeof(twice), "%s&%s=%s", once, name, parameters[i][1]);
-		if (a->dialect->open)
-			continue;
-		if (!honours_parameter(a->row, name)) {
-			expect_named(a, name, ask_with(a, once, ""));
-			continue;
-		}
-		expect_different(a, name, ask_with(a, once, ""));
-		expect_named(a, name, ask_with(a, twice, ""));
-	}
+	for (size_t i = 0; i < PARAMETERS && !a->dialect->open; i++)
+		check_parameter(*a, parameters[i][0], parameters[i][1]);
 }
 
 static void no_route_of_ours_ignores_a_parameter(void **state)

@@ -153,11 +153,12 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 		    KV_TXN_VISITS_MAX);
 		break;
 	case BOUND_DELETE_KEYS:
-		buf_printf(why, "the prefix has more than %d keys, " DELETE_BOUNDS, KV_DELETE_KEYS_MAX,
-		    KV_DELETE_KEYS_MAX, KV_DELETE_BYTES_MAX / MIB);
+		buf_printf(why, "the request would delete more than %d keys, " DELETE_BOUNDS,
+		    KV_DELETE_KEYS_MAX, KV_DELETE_KEYS_MAX, KV_DELETE_BYTES_MAX / MIB);
 		break;
 	case BOUND_DELETE_BYTES:
-		buf_printf(why, "the prefix has more than %d MiB in the first %llu keys, " DELETE_BOUNDS,
+		buf_printf(why,
+		    "the request would delete more than %d MiB in the first %llu keys, " DELETE_BOUNDS,
 		    KV_DELETE_BYTES_MAX / MIB, (unsigned long long)r->present, KV_DELETE_KEYS_MAX,
 		    KV_DELETE_BYTES_MAX / MIB);
 		break;

@@ -123,7 +123,7 @@ void dialect_render(const struct match *m, enum request_kind kind, const struct 
 void dialect_render_local(const struct match *m, const struct note *note, uint64_t revision,
     const struct about *about, struct response *out);
 /* Renders an error that this process found. `applied` tells whether a write may have been applied. `revision` is the
- * last applied index that the consensus worker has reported. */
+ * last revision that the consensus worker has reported. */
 void dialect_refuse(const struct match *m, const struct note *note, enum err e, enum applied applied,
     struct bytes text, uint64_t revision, struct response *out);
 

@@ -130,14 +130,31 @@ static enum err take_after(struct operation *op, struct bytes value)
 	return take_query_bytes(op, value, &op->after);
 }
 
+static enum err take_from(struct operation *op, struct bytes value)
+{
+	return take_query_bytes(op, value, &op->key);
+}
+
+static enum err take_to(struct operation *op, struct bytes value)
+{
+	return take_query_bytes(op, value, &op->to);
+}
+
+static enum err take_positive(struct operation *op, struct bytes value, const char *name, uint64_t *number)
+{
+	if (!text_number(value, number) || *number == 0)
+		return operation_refuse(op, ERR_BAD_REQUEST, "%s must be a decimal number, at least 1", name);
+	return ERR_OK;
+}
+
 static enum err take_limit(struct operation *op, struct bytes value)
 {
-	uint64_t limit;
+	return take_positive(op, value, "limit", &op->parameters.extent.limit);
+}
 
-	if (!text_number(value, &limit) || limit == 0)
-		return operation_refuse(op, ERR_BAD_REQUEST, "limit must be a decimal number, at least 1");
-	op->parameters.limit = limit < UINT32_MAX ? (uint32_t)limit : UINT32_MAX;
-	return ERR_OK;
+static enum err take_revision(struct operation *op, struct bytes value)
+{
+	return take_positive(op, value, "revision", &op->note.shape.as_of);
 }
 
 static enum err take_switch(struct operation *op, struct bytes value, const char *name, bool *on)
@@ -152,7 +169,17 @@ static enum err take_switch(struct operation *op, struct bytes value, const char
 
 static enum err take_keys(struct operation *op, struct bytes value)
 {
-	return take_switch(op, value, "keys", &op->note.keys_only);
+	return take_switch(op, value, "keys", &op->note.shape.keys_only);
+}
+
+static enum err take_count(struct operation *op, struct bytes value)
+{
+	return take_switch(op, value, "count", &op->note.shape.count);
+}
+
+static enum err take_reverse(struct operation *op, struct bytes value)
+{
+	return take_switch(op, value, "reverse", &op->parameters.extent.reverse);
 }
 
 static enum err take_verbose(struct operation *op, struct bytes value)

@@ -5,8 +5,9 @@
 /* Headers and parameters that several routes honour. */
 #define CONDITIONS (HEADER_IF_MATCH | HEADER_IF_NONE_MATCH)
 #define TOKEN HEADER_IDEMPOTENCY_KEY
-#define READS (PARAMETER_LEVEL | PARAMETER_MIN_REVISION | PARAMETER_TIMEOUT)
-#define PAGES (PARAMETER_PREFIX | PARAMETER_AFTER | PARAMETER_LIMIT | PARAMETER_KEYS)
+#define READS (PARAMETER_LEVEL | PARAMETER_MIN_REVISION | PARAMETER_REVISION | PARAMETER_TIMEOUT)
+#define RANGES (PARAMETER_PREFIX | PARAMETER_FROM | PARAMETER_TO | PARAMETER_LIMIT)
+#define PAGES (RANGES | PARAMETER_AFTER | PARAMETER_REVERSE | PARAMETER_KEYS | PARAMETER_COUNTED)
 
 static const struct route routes[] = {
 	{ METHOD_GET, "/", "Show this list.", ROUTE_LOCAL, 0, 0, .parse = native_parse_index,
@@ -20,11 +21,16 @@ static const struct route routes[] = {
 	    .parse = native_parse_delete, .render = native_render_delete },
 	{ METHOD_GET, "/v1/kv", "List keys, in pages.", 0, 0, READS | PAGES, .parse = native_parse_list,
 	    .render = native_render_list },
-	{ METHOD_DELETE, "/v1/kv", "Delete all keys that begin with a prefix.", ROUTE_WRITE, TOKEN,
-	    PARAMETER_TIMEOUT | PARAMETER_PREFIX | PARAMETER_LIMIT, .parse = native_parse_delete_prefix,
-	    .render = native_render_delete },
+	{ METHOD_DELETE, "/v1/kv", "Delete all keys of a prefix or an interval.", ROUTE_WRITE, TOKEN,
+	    PARAMETER_TIMEOUT | RANGES, .parse = native_parse_delete_range,
+	    .render = native_render_delete_range },
 	{ METHOD_POST, "/v1/batch", "Put and delete several keys, all or nothing.", ROUTE_WRITE | ROUTE_BODY,
 	    TOKEN, PARAMETER_TIMEOUT, .parse = native_parse_batch, .render = native_render_batch },
+	{ METHOD_POST, "/v1/txn", "Compare keys, then read or change keys, all at one revision.",
+	    ROUTE_WRITE | ROUTE_BODY, TOKEN, READS, .parse = native_parse_txn, .render = native_render_txn,
+	    .error = native_txn_error },
+	{ METHOD_POST, "/v1/compact", "Forget the past before a revision.", ROUTE_WRITE | ROUTE_BODY, TOKEN,
+	    PARAMETER_TIMEOUT, .parse = native_parse_compact, .render = native_render_compact },
 	{ METHOD_GET, "/v1/status", "Show the status of this node.", 0, 0, PARAMETER_TIMEOUT,
 	    .parse = native_parse_status, .render = native_render_status },
 	{ METHOD_GET, "/v1/members", "List the members of the cluster.", 0, 0, PARAMETER_TIMEOUT,

@@ -14,14 +14,24 @@ void native_render_put(const struct answer *a, struct response *out);
 enum err native_parse_get(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_get(const struct answer *a, struct response *out);
 enum err native_parse_delete(const struct request *q, struct bytes rest, struct operation *op);
-enum err native_parse_delete_prefix(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_delete(const struct answer *a, struct response *out);
+enum err native_parse_delete_range(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_delete_range(const struct answer *a, struct response *out);
 enum err native_parse_list(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_list(const struct answer *a, struct response *out);
 
 /* native_batch.c */
 enum err native_parse_batch(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_batch(const struct answer *a, struct response *out);
+
+/* native_txn.c */
+enum err native_parse_txn(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_txn(const struct answer *a, struct response *out);
+void native_txn_error(const struct answer *a, struct response *out);
+
+/* native_compact.c */
+enum err native_parse_compact(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_compact(const struct answer *a, struct response *out);
 
 /* native_node.c: the status of a node, and its leader. */
 enum err native_parse_status(const struct request *q, struct bytes rest, struct operation *op);

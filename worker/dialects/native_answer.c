@@ -80,6 +80,10 @@ void native_error(const struct answer *a, struct response *out)
 	}
 	if (a->error == ERR_CONDITION)
 		add_condition(document, a, out);
+	if (a->error == ERR_COMPACTED)
+		json_object_set_new(document, "oldest", json_integer((json_int_t)a->result.present));
+	if (a->error == ERR_FUTURE)
+		json_object_set_new(document, "revision", json_integer((json_int_t)a->result.revision));
 	if (err_http(a->error) == 503)
 		response_header(out, "Retry-After", "1");
 	native_finish_document(document, a, err_http(a->error), out);

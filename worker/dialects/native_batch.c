@@ -1,7 +1,7 @@
 #include "worker/dialects/json_body.h"
+#include "worker/dialects/json_field.h"
 #include "worker/dialects/native.h"
-#include "worker/dialects/native_answer.h"
-#include "worker/http/text.h"
+#include "worker/dialects/native_result.h"
 
 /* A batch that is being parsed: a JSON array of steps, each with put or delete, and optionally "if". */
 struct batch {
@@ -14,24 +14,6 @@ struct batch {
 static enum err refuse_batch(const struct batch *b, const char *why)
 {
 	return operation_refuse(b->op, ERR_BAD_REQUEST, "%s", why);
-}
-
-/* Appends to `to` the text in the member `name`, or the base64 in `name64`. Exactly one of them must exist. */
-static enum err take_bytes(
-    struct batch *b, json_t *object, const char *name, const char *name64, struct buf *to)
-{
-	json_t *text = json_object_get(object, name), *encoded = json_object_get(object, name64);
-
-	buf_clear(to);
-	if ((text != NULL) == (encoded != NULL))
-		return operation_refuse(b->op, ERR_BAD_REQUEST, "it needs either %s or %s", name, name64);
-	if (!json_is_string(text != NULL ? text : encoded))
-		return operation_refuse(b->op, ERR_BAD_REQUEST, "%s must be a string", name);
-	if (text != NULL)
-		buf_append(to, bytes_of(json_string_value(text), json_string_length(text)));
-	else if (!text_base64_decode(bytes_of(json_string_value(encoded), json_string_length(encoded)), to))
-		return operation_refuse(b->op, ERR_BAD_REQUEST, "%s is not base64", name64);
-	return ERR_OK;
 }
 
 static enum err take_condition(struct batch *b, size_t step, json_t *condition)
@@ -67,16 +49,13 @@ static enum err take_step(struct batch *b, size_t number, json_t *step)
 		return refuse_batch(b, "a step must be an object with put or delete, and optionally if");
 	if (json_object_size(inside) != (put != NULL ? 2 : 1))
 		return refuse_batch(b, "put must have a key and a value, delete a key, and nothing else");
-	if ((e = take_bytes(b, inside, "key", "key64", &b->op->key)) != ERR_OK ||
-	    (e = operation_check_key(b->op, buf_bytes(&b->op->key), false)) != ERR_OK ||
-	    (e = take_condition(b, number, condition)) != ERR_OK)
+	if ((e = field_key(b->op, inside)) != ERR_OK || (e = take_condition(b, number, condition)) != ERR_OK)
 		return e;
 	if (put == NULL) {
 		kv_delete_step(&b->steps, buf_bytes(&b->op->key));
 		return ERR_OK;
 	}
-	if ((e = take_bytes(b, inside, "value", "value64", &b->value)) != ERR_OK ||
-	    (e = operation_check_value(b->op, b->value.size)) != ERR_OK)
+	if ((e = field_value(b->op, inside, &b->value)) != ERR_OK)
 		return e;
 	kv_put_step(&b->steps, buf_bytes(&b->op->key), buf_bytes(&b->value), (struct bytes){ 0 });
 	return ERR_OK;
@@ -133,26 +112,21 @@ enum err native_parse_batch(const struct request *q, struct bytes rest, struct o
 	return e;
 }
 
-static json_t *step_json(const struct kv_step_result *step)
-{
-	json_t *object = json_object();
-
-	if (step->kind == STEP_PUT)
-		json_object_set_new(object, "created", json_boolean(step->count == 1));
-	else
-		json_object_set_new(object, "deleted", json_integer((json_int_t)step->count));
-	return object;
-}
-
 void native_render_batch(const struct answer *a, struct response *out)
 {
-	json_t *document = json_object(), *results = json_array();
-	struct reader r = reader_of(a->result.steps);
+	struct reader results = reader_of(a->result.steps), ahead = results;
 	struct kv_step_result step;
+	bool good = true;
 
-	while (r.left > 0 && kv_step_result_get(&r, &step))
-		json_array_append_new(results, step_json(&step));
-	json_object_set_new(document, "revision", json_integer((json_int_t)a->result.revision));
-	json_object_set_new(document, "results", results);
-	native_finish_document(document, a, 200, out);
+	native_begin_body(out, a->result.revision);
+	buf_append_text(&out->own, "\"results\":[");
+	for (size_t i = 0; good && ahead.left > 0; i++) {
+		buf_append_text(&out->own, i == 0 ? "{" : ",{");
+		good = kv_step_result_get(&ahead, &step) &&
+		       native_put_result(&out->own, step.kind == STEP_PUT ? STEP_PUT : STEP_DELETE,
+			   &a->note->shape, &results);
+		buf_append_text(&out->own, "}");
+	}
+	buf_append_text(&out->own, "]");
+	native_end_body(a, good, out);
 }

@@ -1,6 +1,8 @@
 #include "worker/dialects/native.h"
 
 #include "worker/dialects/native_answer.h"
+#include "worker/dialects/native_range.h"
+#include "worker/dialects/native_result.h"
 #include "worker/http/text.h"
 
 static enum err take_key(struct operation *op, struct bytes rest)
@@ -104,40 +106,50 @@ enum err native_parse_delete(const struct request *q, struct bytes rest, struct 
 	return ERR_OK;
 }
 
-void native_render_delete(const struct answer *a, struct response *out)
+static void render_only_step(const struct answer *a, enum kv_step_kind kind, struct response *out)
 {
-	struct kv_step_result step;
+	const struct shape *shape = &a->note->shape;
+	struct reader results = reader_of(a->result.steps);
 
-	if (!native_first_step(a, &step)) {
-		native_render_malformed(a, out);
-		return;
-	}
-	buf_append_text(&out->own, "{\"revision\":");
-	text_put_number(&out->own, a->result.revision);
-	buf_append_text(&out->own, ",\"deleted\":");
-	text_put_number(&out->own, step.count);
-	if (a->note->limited)
-		buf_append_text(&out->own, step.more != 0 ? ",\"more\":true" : ",\"more\":false");
-	buf_append_text(&out->own, "}");
-	native_finish_json(a, 200, out);
+	native_begin_body(out, shape->as_of != 0 ? shape->as_of : a->result.revision);
+	native_end_body(a, native_put_result(&out->own, kind, shape, &results), out);
 }
 
-enum err native_parse_delete_prefix(const struct request *q, struct bytes rest, struct operation *op)
+void native_render_delete(const struct answer *a, struct response *out)
 {
-	uint32_t limit = op->parameters.limit;
+	render_only_step(a, STEP_DELETE, out);
+}
+
+static enum err take_query_scope(struct operation *op)
+{
+	struct parameters *p = &op->parameters;
+
+	return native_range_scope(op, (p->seen & PARAMETER_PREFIX) != 0,
+	    (p->seen & (PARAMETER_FROM | PARAMETER_TO)) != 0, &p->extent.scope);
+}
+
+enum err native_parse_delete_range(const struct request *q, struct bytes rest, struct operation *op)
+{
+	enum err e;
 
 	(void)q;
 	(void)rest;
 	op->kind = REQUEST_WRITE;
-	if ((op->parameters.seen & PARAMETER_PREFIX) == 0)
-		return operation_refuse(
-		    op, ERR_BAD_REQUEST, "the parameter prefix is missing; an empty prefix means all keys");
-	op->note.limited = limit > 0;
+	if ((op->parameters.seen & (PARAMETER_PREFIX | PARAMETER_FROM | PARAMETER_TO)) == 0)
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "the parameter prefix is missing, or from and to; an empty prefix means all keys");
+	if ((e = take_query_scope(op)) != ERR_OK)
+		return e;
+	op->note.shape.more = op->parameters.extent.limit > 0;
 	operation_begin_steps(op);
-	kv_delete_first_step(
-	    &op->txn, buf_bytes(&op->key), limit < KV_DELETE_KEYS_MAX ? limit : KV_DELETE_KEYS_MAX);
+	e = native_add_delete(&op->txn, op, &op->note.shape, &op->parameters.extent);
 	operation_end(op);
-	return ERR_OK;
+	return e;
+}
+
+void native_render_delete_range(const struct answer *a, struct response *out)
+{
+	render_only_step(a, STEP_DELETE_RANGE, out);
 }
 
 /* If-None-Match of a read compares weakly (RFC 9110 §13.1.2), because a compressing proxy turns "N" into W/"N". */
@@ -167,7 +179,7 @@ enum err native_parse_get(const struct request *q, struct bytes rest, struct ope
 	if ((e = take_key(op, rest)) != ERR_OK || (e = take_known_revision(op, q)) != ERR_OK)
 		return e;
 	operation_begin_steps(op);
-	kv_get_step(&op->txn, buf_bytes(&op->key));
+	native_add_get(&op->txn, op, &op->note.shape);
 	operation_end(op);
 	return ERR_OK;
 }
@@ -213,76 +225,20 @@ void native_render_get(const struct answer *a, struct response *out)
 
 enum err native_parse_list(const struct request *q, struct bytes rest, struct operation *op)
 {
-	uint32_t limit = op->parameters.limit;
+	enum err e;
 
 	(void)q;
 	(void)rest;
 	op->kind = REQUEST_READ;
-	if (limit == 0 || limit > KV_PAGE_KEYS_MAX)
-		limit = KV_PAGE_KEYS_MAX;
+	if ((e = take_query_scope(op)) != ERR_OK)
+		return e;
 	operation_begin_steps(op);
-	kv_range_step(&op->txn, buf_bytes(&op->key), buf_bytes(&op->after), limit, op->note.keys_only);
+	native_add_list(&op->txn, op, &op->note.shape, &op->parameters.extent);
 	operation_end(op);
 	return ERR_OK;
 }
 
-/* Appends "name":text if the bytes are UTF-8, else "name64":base64. */
-static void put_bytes(struct buf *to, const char *name, struct bytes value)
-{
-	size_t before = to->size;
-
-	buf_printf(to, "\"%s\":", name);
-	if (text_put_json(to, value))
-		return;
-	to->size = before;
-	buf_printf(to, "\"%s64\":\"", name);
-	text_put_base64(to, value);
-	buf_append_text(to, "\"");
-}
-
-static void put_json_number(struct buf *to, const char *before, uint64_t number)
-{
-	buf_append_text(to, before);
-	text_put_number(to, number);
-}
-
-static void put_json_record(struct buf *to, const struct kv_record *r, bool keys_only)
-{
-	buf_append_text(to, "{");
-	put_bytes(to, "key", r->key);
-	buf_append_text(to, ",");
-	if (!keys_only) {
-		put_bytes(to, "value", r->value);
-		buf_append_text(to, ",");
-	}
-	put_json_number(to, "\"create\":", r->create);
-	put_json_number(to, ",\"modify\":", r->modify);
-	put_json_number(to, ",\"version\":", r->version);
-	buf_append_text(to, "}");
-}
-
-/* This does not use jansson, which blocked the worker for 22 ms with a page of 2 MiB. */
 void native_render_list(const struct answer *a, struct response *out)
 {
-	struct kv_record record = { 0 };
-	struct kv_step_result step = { 0 };
-	struct buf *to = &out->own;
-	const char *between = "";
-	struct reader r;
-
-	native_first_step(a, &step);
-	r = reader_of(step.records);
-	put_json_number(to, "{\"revision\":", a->result.revision);
-	buf_append_text(to, ",\"keys\":[");
-	for (; r.left > 0 && kv_record_get(&r, &record); between = ",") {
-		buf_append_text(to, between);
-		put_json_record(to, &record, a->note->keys_only);
-	}
-	buf_append_text(to, "],");
-	if (step.more != 0)
-		put_bytes(to, "next", record.key);
-	else
-		buf_append_text(to, "\"next\":null");
-	buf_append_text(to, "}");
-	native_finish_json(a, 200, out);
+	render_only_step(a, STEP_RANGE, out);
 }

@@ -26,6 +26,7 @@ void operation_clear(struct operation *op)
 		.scheme = op->scheme,
 		.txn = op->txn,
 		.key = op->key,
+		.to = op->to,
 		.after = op->after,
 		.why = op->why };
 
@@ -33,6 +34,7 @@ void operation_clear(struct operation *op)
 	*op = kept;
 	buf_clear(&op->txn);
 	buf_clear(&op->key);
+	buf_clear(&op->to);
 	buf_clear(&op->after);
 	buf_clear(&op->why);
 }
@@ -42,6 +44,7 @@ void operation_free(struct operation *op)
 	operation_clear(op);
 	buf_free(&op->txn);
 	buf_free(&op->key);
+	buf_free(&op->to);
 	buf_free(&op->after);
 	buf_free(&op->why);
 }
@@ -109,7 +112,7 @@ void operation_begin_steps(struct operation *op)
 void operation_end(struct operation *op)
 {
 	end_section(op);
-	begin_section(op); /* `otherwise`: no dialect uses it */
+	begin_section(op); /* `otherwise` stays empty */
 	end_section(op);
 }
 

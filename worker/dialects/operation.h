@@ -16,16 +16,31 @@ struct limits {
 	size_t key_bytes, value_bytes, body_bytes;
 };
 
+/* What the result of a step shows. Results do not repeat what was asked. */
+struct shape {
+	uint64_t as_of; /* the revision that is read; 0: the present */
+	bool keys_only; /* a list has no values */
+	bool count; /* a list has the number of keys in its range */
+	bool more; /* a delete tells whether keys remain */
+	bool previous; /* a put or delete has the records that it replaced */
+};
+
+/* How a step goes through its keys. */
+struct extent {
+	enum kv_scope scope;
+	uint64_t limit; /* 0: none */
+	bool reverse;
+};
+
 struct note {
 	bool write; /* errors tell whether the request was applied */
 	bool stale; /* the answer has its age */
 	bool verbose; /* the answer has details */
-	bool keys_only; /* the list has no values */
-	bool limited; /* the answer to a delete tells whether keys remain */
 	bool any; /* GET, If-None-Match: * */
 	bool html; /* the answer is a page for browsers */
 	bool explain; /* errors have a text, even if those of the dialect have none */
 	uint64_t revision; /* GET, If-None-Match: "N"; 0: none */
+	struct shape shape; /* as the query asks for it */
 	struct blob *list; /* data of the dialect, or NULL; owned */
 	struct blob *target; /* path and query for a redirect to the leader; NULL: no redirect; owned */
 };
@@ -35,7 +50,7 @@ void note_fini(struct note *n);
 /* Parameters of the query (parameter.def). */
 struct parameters {
 	unsigned seen; /* the parameters that the query has: enum parameter_bit */
-	uint32_t limit; /* 0: none */
+	struct extent extent;
 	bool wait; /* answer when the new member is a voter */
 };
 
@@ -58,7 +73,7 @@ struct operation {
 	struct note note; /* a copy takes over its memory; then zero it here */
 
 	size_t section; /* the offset in txn of the length of the current section */
-	struct buf key, after; /* keys and prefixes, decoded from the request */
+	struct buf key, to, after; /* keys and prefixes, decoded from the request */
 	struct buf why; /* a sentence about the error; empty: use err_text() */
 };
 

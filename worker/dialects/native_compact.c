@@ -1,0 +1,38 @@
+#include "worker/dialects/json_body.h"
+#include "worker/dialects/json_field.h"
+#include "worker/dialects/native.h"
+#include "worker/dialects/native_answer.h"
+#include "worker/dialects/native_result.h"
+
+enum err native_parse_compact(const struct request *q, struct bytes rest, struct operation *op)
+{
+	struct kv_step step = { .kind = STEP_COMPACT, .flags = KV_REVISION };
+	json_t *document = json_body(q->body, 0, op);
+	enum err e;
+
+	(void)rest;
+	if (document == NULL)
+		return ERR_BAD_REQUEST;
+	if (json_object_size(document) != 1 || json_object_get(document, "revision") == NULL)
+		e = operation_refuse(op, ERR_BAD_REQUEST, "the body must be {\"revision\":N}");
+	else
+		e = field_positive(op, document, "revision", &step.revision);
+	json_decref(document);
+	if (e != ERR_OK)
+		return e;
+	op->kind = REQUEST_WRITE;
+	operation_begin_steps(op);
+	kv_step_put(&op->txn, &step);
+	operation_end(op);
+	return ERR_OK;
+}
+
+void native_render_compact(const struct answer *a, struct response *out)
+{
+	struct kv_step_result step = { 0 };
+	bool good = native_first_step(a, &step);
+
+	native_begin_body(out, a->result.revision);
+	buf_printf(&out->own, "\"oldest\":%llu", (unsigned long long)step.count);
+	native_end_body(a, good, out);
+}

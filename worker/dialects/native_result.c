@@ -1,0 +1,149 @@
+#include "worker/dialects/native_result.h"
+
+#include "worker/dialects/native_answer.h"
+#include "worker/http/text.h"
+
+/* Appends "name":text if the bytes are UTF-8, else "name64":base64. */
+static void put_bytes(struct buf *to, const char *name, struct bytes value)
+{
+	size_t before = to->size;
+
+	buf_printf(to, "\"%s\":", name);
+	if (text_put_json(to, value))
+		return;
+	to->size = before;
+	buf_printf(to, "\"%s64\":\"", name);
+	text_put_base64(to, value);
+	buf_append_text(to, "\"");
+}
+
+static void put_json_number(struct buf *to, const char *before, uint64_t number)
+{
+	buf_append_text(to, before);
+	text_put_number(to, number);
+}
+
+static void put_json_record(struct buf *to, const struct kv_record *r, bool keys_only)
+{
+	put_bytes(to, "key", r->key);
+	if (!keys_only) {
+		buf_append_text(to, ",");
+		put_bytes(to, "value", r->value);
+	}
+	put_json_number(to, ",\"create\":", r->create);
+	put_json_number(to, ",\"modify\":", r->modify);
+	put_json_number(to, ",\"version\":", r->version);
+}
+
+/* Takes the next record, and appends all that a GET of its key would tell. */
+static bool put_whole_record(struct buf *to, struct reader *records)
+{
+	struct kv_record record;
+
+	if (!kv_record_get(records, &record))
+		return false;
+	put_json_record(to, &record, false);
+	if (record.content_type.size > 0) {
+		buf_append_text(to, ",");
+		put_bytes(to, "content_type", record.content_type);
+	}
+	return true;
+}
+
+/* A range has an array of previous records. A single key has one record, or null. */
+static bool put_previous(struct buf *to, const struct kv_step_result *step)
+{
+	struct reader r = reader_of(step->records);
+	bool many = step->kind == STEP_DELETE_RANGE;
+
+	buf_append_text(to, many ? ",\"previous\":[" : ",\"previous\":");
+	for (size_t i = 0; r.left > 0 && (many || i == 0); i++) {
+		buf_append_text(to, i == 0 ? "{" : ",{");
+		if (!put_whole_record(to, &r))
+			return false;
+		buf_append_text(to, "}");
+	}
+	if (many)
+		buf_append_text(to, "]");
+	else if (step->records.size == 0)
+		buf_append_text(to, "null");
+	return reader_done(&r);
+}
+
+static bool put_written(struct buf *to, const struct shape *shape, const struct kv_step_result *step)
+{
+	if (step->kind == STEP_PUT)
+		buf_append_text(to, step->count == 1 ? "\"created\":true" : "\"created\":false");
+	else
+		put_json_number(to, "\"deleted\":", step->count);
+	if (shape->more)
+		buf_append_text(to, step->more != 0 ? ",\"more\":true" : ",\"more\":false");
+	return !shape->previous || put_previous(to, step);
+}
+
+static bool put_found(struct buf *to, const struct kv_step_result *step)
+{
+	struct reader r = reader_of(step->records);
+
+	buf_append_text(to, step->count == 0 ? "\"found\":false" : "\"found\":true,");
+	return step->count == 0 || put_whole_record(to, &r);
+}
+
+static bool put_key_page(struct buf *to, const struct shape *shape, const struct kv_step_result *step)
+{
+	struct reader r = reader_of(step->records);
+	struct kv_record record = { 0 };
+
+	buf_append_text(to, "\"keys\":[");
+	/* A record of version 0 is no key. It only marks where a page of the past ends. */
+	for (size_t i = 0; r.left > 0 && kv_record_get(&r, &record) && record.version != 0; i++) {
+		buf_append_text(to, i == 0 ? "{" : ",{");
+		put_json_record(to, &record, shape->keys_only);
+		buf_append_text(to, "}");
+	}
+	buf_append_text(to, "],");
+	if (step->more != 0)
+		put_bytes(to, "next", record.key);
+	else
+		buf_append_text(to, "\"next\":null");
+	return reader_done(&r);
+}
+
+static bool put_key_count(struct buf *to, struct reader *results)
+{
+	struct kv_step_result step;
+
+	if (!kv_step_result_get(results, &step) || step.kind != STEP_COUNT)
+		return false;
+	put_json_number(to, ",\"count\":", step.count);
+	return true;
+}
+
+bool native_put_result(
+    struct buf *to, enum kv_step_kind kind, const struct shape *shape, struct reader *results)
+{
+	struct kv_step_result step;
+
+	if (!kv_step_result_get(results, &step) || step.kind != kind)
+		return false;
+	if (kind == STEP_GET)
+		return put_found(to, &step);
+	if (kind == STEP_RANGE)
+		return put_key_page(to, shape, &step) && (!shape->count || put_key_count(to, results));
+	return put_written(to, shape, &step);
+}
+
+void native_begin_body(struct response *out, uint64_t revision)
+{
+	put_json_number(&out->own, "{\"revision\":", revision);
+	buf_append_text(&out->own, ",");
+}
+
+void native_end_body(const struct answer *a, bool good, struct response *out)
+{
+	buf_append_text(&out->own, "}");
+	if (good)
+		native_finish_json(a, 200, out);
+	else
+		native_render_malformed(a, out);
+}
