@@ -41,7 +41,8 @@ enum request_kind {
 	REQUEST_PROBE, /* the status, but only when it is known whether reads are served */
 	REQUEST_TRANSFER,
 	REQUEST_CHANGE,
-	REQUEST_BACKUP
+	REQUEST_BACKUP,
+	REQUEST_WATCH /* worker/requests/watch.h describes the answers */
 };
 
 /* Explained in docs/HTTP.md. */

@@ -79,9 +79,11 @@ void answer_stream_send(struct replica *r, struct answer_stream *s, struct bytes
 
 void answer_stream_break(struct replica *r, struct answer_stream *s, enum err e, const char *why)
 {
-	struct ipc_answer a = {
-		.id = s->key[1], .error = (uint16_t)e, .revision = s->revision, .text = bytes_text(why)
-	};
+	struct ipc_answer a = { .id = s->key[1],
+		.error = (uint16_t)e,
+		.revision = s->revision,
+		.floor = s->floor,
+		.text = bytes_text(why) };
 
 	forget_stream(r, s);
 	r->env.answer(r->env.arg, (uint32_t)s->key[0], &a);

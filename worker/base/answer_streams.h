@@ -29,6 +29,7 @@ struct answer_stream {
 	const struct answer_stream_kind *kind; /* NULL: the stream is closed */
 	uint64_t key[2]; /* the client, and the id of its request */
 	uint64_t revision; /* sent with each answer */
+	uint64_t floor; /* sent with an error */
 	int64_t credit; /* in bytes; negative after a piece that was larger than the credit */
 	bool begun; /* the first answer was sent */
 	bool busy; /* feed() was called, and its piece has not been sent yet */

@@ -78,6 +78,7 @@ struct replica {
 	struct pendings *pendings;
 	struct prompts *prompts;
 	struct reads *reads;
+	struct watches *watches;
 	struct throttle *throttle;
 	struct forwarders *forwarders;
 	struct health *health;

@@ -94,6 +94,7 @@ static void stop_consensus(struct worker *w, struct span idle)
 		worker_exit(w, EX_OK);
 	c->stopping = true;
 	cluster_search_end(&c->search);
+	replica_suspend_watches(c->replica);
 	http_workers_pause(c->http_workers);
 	if (replica_transfer(c->replica, consensus_now(c)) == ERR_OK)
 		c->transfer_until = instant_add(consensus_now(c), w->conf->raft_election);

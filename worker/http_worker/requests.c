@@ -91,6 +91,7 @@ static bool is_sent_once(const struct flight *f)
 	case REQUEST_STATUS:
 	case REQUEST_PROBE:
 	case REQUEST_BACKUP:
+	case REQUEST_WATCH:
 		return false;
 	case REQUEST_WRITE:
 	case REQUEST_TRANSFER:

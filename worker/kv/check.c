@@ -1,5 +1,6 @@
 #include "worker/kv/check.h"
 
+#include "worker/kv/events.h"
 #include "worker/kv/txn_walk.h"
 
 /* The optional fields that a kind of step may use. */
@@ -27,6 +28,7 @@ static const struct step_rule {
 	{ STEP_RANGE, 2, KEY | AFTER | LIMIT, KV_KEYS_ONLY | KV_REVERSE | KV_INTERVAL | KV_REVISION },
 	{ STEP_COUNT, 2, KEY, KV_INTERVAL | KV_REVISION },
 	{ STEP_COMPACT, 2, 0, KV_REVISION },
+	{ STEP_EVENTS, 2, VALUE | LIMIT, 0 },
 };
 
 /* The limit that an operation exceeds. `sent` is 0 if the check stopped counting at the limit. */
@@ -135,6 +137,8 @@ static enum err check_sizes(struct check *c, const struct txn_part *part)
 /* A write must not read the past: each node has a window of its own, so the results would differ. */
 static bool is_revision_allowed(const struct check *c, const struct kv_step *s)
 {
+	if (s->kind == STEP_EVENTS)
+		return !c->writes && watch_is_valid(s->value);
 	if (s->kind == STEP_COMPACT)
 		return s->revision > 0;
 	return (s->flags & KV_REVISION) == 0 || (s->revision > 0 && !c->writes);

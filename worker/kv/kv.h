@@ -42,6 +42,16 @@ enum kv_step_kind {
 	STEP_TXN = 6, /* nested; its own guards */
 	STEP_COUNT = 7, /* the keys of a range */
 	STEP_COMPACT = 8, /* no node answers reads below `revision` any more */
+	/* Only in a read. `value` is a kv_watch; the result's `records` is a kv_events of about `limit` bytes. With a limit of 0
+	 * it has no events, and only shows that the position is still in the window. */
+	STEP_EVENTS = 9,
+};
+enum kv_watch_flag {
+	WATCH_PUTS = 1 << 0,
+	WATCH_DELETES = 1 << 1,
+	WATCH_PREVIOUS = 1 << 2, /* with the replaced records */
+	WATCH_RESUMED =
+	    1 << 3, /* the stream began under an earlier consensus worker, and `revision` is not 0 */
 };
 enum kv_step_flag {
 	KV_KEYS_ONLY = 1 << 0, /* RANGE: leave values out */
@@ -91,6 +101,7 @@ enum kv_bound {
 #define KV_RESULT_BYTES_MAX (4 * 1024 * 1024)
 #define KV_TOKEN_BYTES_MAX 256
 #define KV_TOKEN_RESULT_BYTES_MAX (64 * 1024)
+#define KV_WATCH_RANGES_MAX 100
 #define KV_TOKENS_MAX 1000000
 #define KV_TOKEN_LIFE_MS (10 * 60 * 1000)
 
@@ -212,5 +223,14 @@ void kv_get_step(struct buf *steps, struct bytes key);
 void kv_range_step(
     struct buf *steps, struct bytes prefix, struct bytes after, uint32_t limit, bool keys_only);
 void kv_guard(struct buf *guards, enum kv_guard_kind kind, struct bytes key, uint64_t modify);
+
+/* An event, decoded. */
+struct watch_event {
+	struct kv_record record, previous; /* version 0: a deletion; no previous record */
+	uint32_t number;
+	bool last; /* of the events of its revision, which is record.modify */
+};
+/* Takes the first event off piece->events, and borrows its bytes. False: there is none, or it is malformed. */
+bool kv_events_next(struct kv_events *piece, struct watch_event *out);
 
 #endif

@@ -43,3 +43,18 @@ void kv_guard(struct buf *guards, enum kv_guard_kind kind, struct bytes key, uin
 {
 	kv_guard_put(guards, &(struct kv_guard){ .kind = (uint8_t)kind, .key = key, .number = modify });
 }
+
+bool kv_events_next(struct kv_events *piece, struct watch_event *out)
+{
+	struct reader r = reader_of(piece->events);
+	struct kv_event head, next;
+
+	*out = (struct watch_event){ 0 };
+	if (!kv_event_get(&r, &head) || !kv_record_get(&r, &out->record) ||
+	    (head.has_previous && !kv_record_get(&r, &out->previous)))
+		return false;
+	piece->events = bytes_of(r.at, r.left);
+	out->number = head.number;
+	out->last = kv_event_get(&r, &next) ? next.number == 1 : out->record.modify <= piece->revision;
+	return true;
+}

@@ -8,10 +8,11 @@ struct range {
 	struct bytes from, to;
 };
 
-/* The range of a prefix or an interval. It may borrow from `room`, which is overwritten. */
+/* The range of a key, a prefix or an interval. It may borrow from `room`, which is overwritten. */
 struct range range_of(enum kv_scope scope, struct bytes key, struct bytes to, struct buf *room);
 /* The part of a range that a scan reaches after `key`; all of it if `key` is empty. `room` as above, but another one. */
 struct range range_after(struct range r, struct bytes key, bool reverse, struct buf *room);
+bool range_ends_after(struct range r, struct bytes key);
 bool range_has(struct range r, struct bytes key);
 
 #endif

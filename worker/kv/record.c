@@ -110,6 +110,24 @@ enum err record_get(struct bytes from, struct record *out)
 	return end_record(&r);
 }
 
+enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, struct buf *out)
+{
+	struct record record;
+	enum err e = record_get(encoded, &record);
+	struct kv_record told = {
+		.key = key,
+		.create = record.create,
+		.modify = record.modify,
+		.version = record.version,
+		.content_type = record.content_type,
+		.value = key_only ? (struct bytes){ NULL, 0 } : record.value,
+	};
+
+	if (e == ERR_OK)
+		kv_record_put(out, &told);
+	return e;
+}
+
 void token_record_put(struct buf *b, const struct token_record *r)
 {
 	wire_put_u8(b, FORMAT);

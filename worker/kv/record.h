@@ -22,6 +22,8 @@ struct record {
 };
 void record_put(struct buf *b, const struct record *r);
 enum err record_get(struct bytes from, struct record *out);
+/* Appends an encoded record as the kv_record that clients get. */
+enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, struct buf *out);
 
 /* TABLE_TOKENS under (1, principal, token): format, time, index, hash of the operation, first result. */
 struct token_record {

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "worker/kv/events.h"
 #include "worker/kv/guards.h"
 #include "worker/kv/meta.h"
 #include "worker/kv/settings.h"
@@ -22,25 +23,6 @@ struct run {
 
 static enum err do_txn(struct run *r, struct bytes encoded);
 
-/* Appends a record to the result of a step. */
-static enum err tell_record(struct run *r, const struct kv_step *s, struct bytes key, struct bytes encoded)
-{
-	struct record record;
-	enum err e = record_get(encoded, &record);
-	struct kv_record told = {
-		.key = key,
-		.create = record.create,
-		.modify = record.modify,
-		.version = record.version,
-		.content_type = record.content_type,
-		.value = (s->flags & KV_KEYS_ONLY) != 0 ? (struct bytes){ NULL, 0 } : record.value,
-	};
-
-	if (e == ERR_OK)
-		kv_record_put(r->out, &told);
-	return e;
-}
-
 static struct range range_of_step(struct run *r, const struct kv_step *s)
 {
 	return range_of(step_scope(s), s->key, s->to, &r->kv->range_end);
@@ -58,7 +40,7 @@ struct walk {
 
 static enum err tell_previous(struct run *r, const struct kv_step *s, struct bytes key, struct bytes old)
 {
-	return (s->flags & KV_PREVIOUS) != 0 && old.size > 0 ? tell_record(r, s, key, old) : ERR_OK;
+	return (s->flags & KV_PREVIOUS) != 0 && old.size > 0 ? record_tell(key, old, false, r->out) : ERR_OK;
 }
 
 static enum err begin_key_change(struct run *r, const struct kv_step *s, struct bytes *old)
@@ -142,7 +124,7 @@ static enum err do_get(struct run *r, const struct kv_step *s, struct kv_step_re
 	if (e != ERR_OK)
 		return e == ERR_NOT_FOUND ? ERR_OK : e;
 	said->count = 1;
-	return tell_record(r, s, s->key, record);
+	return record_tell(s->key, record, false, r->out);
 }
 
 struct page {
@@ -176,8 +158,9 @@ static bool add_to_page(struct page *p, struct bytes key, struct bytes record)
 	struct walk *w = &p->walk;
 	struct buf *out = w->run->out;
 	size_t before = out->size;
+	bool keys_only = (w->step->flags & KV_KEYS_ONLY) != 0;
 
-	if (w->said->count == p->limit || (w->e = tell_record(w->run, w->step, key, record)) != ERR_OK)
+	if (w->said->count == p->limit || (w->e = record_tell(key, record, keys_only, out)) != ERR_OK)
 		return false;
 	if (w->said->count > 0 &&
 	    (out->size - p->start > w->run->limits->page_bytes || has_scanned_enough(p))) {
@@ -258,6 +241,8 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 		return do_txn(r, s->value);
 	case STEP_COUNT:
 		return view_count(r->view, range_of_step(r, s), &said->count);
+	case STEP_EVENTS:
+		return events_read(r->view, kv_floor(r->kv), s->value, s->limit, r->out);
 	case STEP_COMPACT:
 		return do_compact(r, s, said);
 	}

@@ -50,6 +50,7 @@ static struct txn_part describe_step(const struct walk *w, const struct kv_step 
 	case STEP_GET:
 	case STEP_RANGE:
 	case STEP_COUNT:
+	case STEP_EVENTS:
 		part.access = ACCESS_READ;
 		return part;
 	case STEP_TXN:

@@ -24,7 +24,7 @@ struct tombstone {
 	uint64_t revision; /* 0: not in the tree, because its revision has deleted the same key before */
 };
 
-/* One revision. The tombstones are followed by the offsets of the changes, and those by the encoded changes. */
+/* One revision. The tombstones are followed by offsets_of(), links_of() and changes_of(). */
 struct kept {
 	uint64_t time_ms;
 	uint32_t size, count; /* of the changes */
@@ -54,7 +54,8 @@ RB_GENERATE_INTERNAL(tombstones, tombstone, node, compare_tombstones, __attribut
 
 static size_t size_of_kept(const struct kept *k)
 {
-	return sizeof(*k) + k->deletions * sizeof(struct tombstone) + k->count * sizeof(uint32_t) + k->size;
+	return sizeof(*k) + k->deletions * sizeof(struct tombstone) + 2 * sizeof(uint32_t) * k->count +
+	       k->size;
 }
 
 /* Sorted by key. The changes of one key stay in their order. */
@@ -63,9 +64,15 @@ static uint32_t *offsets_of(struct kept *k)
 	return (uint32_t *)(k->tombstones + k->deletions);
 }
 
+/* At the place of a key's first offset: how many revisions later its record was replaced; 0: it is still in the table. */
+static uint32_t *links_of(struct kept *k)
+{
+	return offsets_of(k) + k->count;
+}
+
 static uint8_t *changes_of(struct kept *k)
 {
-	return (uint8_t *)(offsets_of(k) + k->count);
+	return (uint8_t *)(links_of(k) + k->count);
 }
 
 static struct window_change change_at(struct kept *k, uint32_t offset)
@@ -85,21 +92,29 @@ static int compare_offsets(const void *left, const void *right, void *k)
 	return order != 0 ? order : (a > b) - (a < b);
 }
 
-/* Finds the first change of a key, which has its record from before the revision. */
-static bool find_first_change(struct kept *k, struct bytes key, struct window_change *out)
+/* Finds the first change of a key that is encoded at `offset` or later. Returns its place among the offsets; k->count if
+ * there is none. */
+static uint32_t find_change(struct kept *k, struct bytes key, uint32_t offset, struct window_change *out)
 {
 	uint32_t low = 0, high = k->count - 1;
 
 	while (low < high) {
 		uint32_t middle = low + (high - low) / 2;
+		int order = bytes_compare(change_at(k, offsets_of(k)[middle]).key, key);
 
-		if (bytes_compare(change_at(k, offsets_of(k)[middle]).key, key) < 0)
+		if (order < 0 || (order == 0 && offsets_of(k)[middle] < offset))
 			low = middle + 1;
 		else
 			high = middle;
 	}
 	*out = change_at(k, offsets_of(k)[low]);
-	return bytes_equal(out->key, key);
+	return bytes_equal(out->key, key) && offsets_of(k)[low] >= offset ? low : k->count;
+}
+
+/* The first change of a key has its record from before the revision. */
+static bool find_first_change(struct kept *k, struct bytes key, struct window_change *out)
+{
+	return find_change(k, key, 0, out) < k->count;
 }
 
 /* Fills in the numbers of a revision. False if it is malformed. */
@@ -207,7 +222,23 @@ void window_drop_older(struct window *w, uint64_t time_ms)
 		drop_oldest_revision(w);
 }
 
-/* Makes the offsets and tombstones of the newest revision. */
+/* Tells the revision that wrote the old record of a change where that record is now: in the newest revision. */
+static void link_writer(struct window *w, const struct window_change *c)
+{
+	struct window_change written;
+	struct record old;
+	struct kept *k;
+	uint32_t place;
+
+	if (c->old_record.size == 0 || record_get(c->old_record, &old) != ERR_OK || old.modify <= w->base ||
+	    old.modify >= w->newest)
+		return;
+	k = kept_at(w, old.modify);
+	if ((place = find_change(k, c->key, 0, &written)) < k->count)
+		links_of(k)[place] = (uint32_t)(w->newest - old.modify);
+}
+
+/* Makes the offsets, links and tombstones of the newest revision. */
 static void index_changes(struct window *w, struct kept *k)
 {
 	struct reader r = reader_of(bytes_of(changes_of(k), k->size));
@@ -217,6 +248,8 @@ static void index_changes(struct window *w, struct kept *k)
 	for (uint32_t i = 0; i < k->count; i++) {
 		offsets_of(k)[i] = k->size - (uint32_t)r.left;
 		window_change_get(&r, &c);
+		links_of(k)[i] = 0;
+		link_writer(w, &c);
 		if (!c.deletes)
 			continue;
 		*t = (struct tombstone){ .key = c.key, .revision = w->newest };
@@ -280,6 +313,23 @@ struct window_revision window_at(const struct window *w, uint64_t revision)
 	struct kept *k = kept_at(w, revision);
 
 	return (struct window_revision){ revision, k->time_ms, bytes_of(changes_of(k), k->size) };
+}
+
+bool window_find_written(
+    const struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record)
+{
+	struct kept *k = kept_at(w, revision);
+	struct window_change next;
+
+	if (find_change(k, key, (uint32_t)end, &next) == k->count) {
+		uint32_t later = links_of(k)[find_change(k, key, 0, &next)];
+
+		if (later == 0)
+			return false;
+		find_first_change(kept_at(w, revision + later), key, &next);
+	}
+	*record = next.old_record;
+	return true;
 }
 
 /* Returns the first tombstone at or after (key, revision), or NULL. */

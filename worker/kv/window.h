@@ -51,6 +51,10 @@ void window_drop_older(struct window *w, uint64_t time_ms);
 
 /* Returns a revision after `base`, up to `newest`. */
 struct window_revision window_at(const struct window *w, uint64_t revision);
+/* Finds the record that a put has written. `end` is the offset at which the put ends in the changes of its revision. False:
+ * the record has not been replaced, so it is in the table. */
+bool window_find_written(
+    const struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record);
 /* Turns the present record of a key into its record as of `revision`, which is from `base` to `newest`. Empty bytes stand
  * for "absent". Adds the number of changes that it undid to *undos. ERR_COMPACTED: the record does not belong to this
  * history, so the state is corrupt; the comparison of hashes deals with that. Also the errors of record_get(). */

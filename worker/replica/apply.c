@@ -10,6 +10,7 @@
 #include "worker/replica/state_hashes.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/request.h"
+#include "worker/requests/watch.h"
 #include "worker/snapshot/image_receive.h"
 #include "worker/snapshot/image_send.h"
 #include "worker/snapshot/scan.h"
@@ -39,6 +40,8 @@ struct apply_work {
 	struct buf results;
 	struct kv_meta meta; /* after the last entry */
 	struct state_hashes hashes; /* noted on the way */
+	bool watched; /* there are watches, which want the feed */
+	struct feed feed;
 };
 
 /* Replaces the state in use by one that came as an image. */
@@ -101,6 +104,8 @@ static enum err run_apply(struct replica *r, struct work *work)
 
 		if (e != ERR_OK)
 			return e;
+		if (w->watched)
+			feed_add(&w->feed, kv_meta(r->kv)->revision, a->changes);
 		keep_outcome(r, w, &w->entries.data[i], from);
 		note_hash(r, w, &w->entries.data[i]);
 	}
@@ -196,6 +201,7 @@ static void take_apply(struct replica *r, struct work *work)
 		agreement_note(r, w->hashes.list[i]);
 	for (size_t i = 0; i < w->outcome_count; i++)
 		answer_write(r, w, &w->outcomes[i]);
+	watches_feed(r, &w->feed);
 	take_progress(r);
 }
 
@@ -206,6 +212,7 @@ static void free_apply(struct replica *r, struct work *work)
 	(void)r;
 	entries_free(&w->entries);
 	free(w->outcomes);
+	feed_free(&w->feed);
 	buf_free(&w->results);
 	free(w);
 }
@@ -220,6 +227,7 @@ static void take_state_switch(struct replica *r, struct work *work)
 	r->table = w->table;
 	w->table = NULL;
 	agreement_replaced(r);
+	watches_feed(r, &(struct feed){ 0 });
 	take_progress(r);
 }
 
@@ -255,6 +263,7 @@ void apply_committed(struct replica *r, const struct raft_ready *rd)
 		entries_add(&w->entries, &rd->committed[i]);
 		maintenance_note_applied(r, entry_bytes(&rd->committed[i]));
 	}
+	w->watched = watches_count(r) > 0;
 	work_submit(r->state_lane, &apply_kind, &w->work);
 }
 

@@ -8,6 +8,7 @@
 #include "worker/requests/health.h"
 #include "worker/requests/reads.h"
 #include "worker/requests/request.h"
+#include "worker/requests/watch.h"
 #include "worker/snapshot/backup.h"
 
 /* Requests of a replica's clients. In the consensus worker these are the HTTP workers. */
@@ -74,6 +75,10 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 	case REQUEST_PROBE:
 		take_probe(r, client, q);
 		return;
+	case REQUEST_WATCH:
+		if (watches_ask(r, client, q) != ERR_OK)
+			break;
+		return;
 	case REQUEST_BACKUP:
 		take_backup(r, client, q);
 		return;
@@ -84,6 +89,11 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes)
 {
 	answer_streams_credit(r, client, id, bytes);
+}
+
+void replica_suspend_watches(struct replica *r)
+{
+	watches_suspend(r);
 }
 
 void replica_cancel(struct replica *r, uint32_t client, uint64_t id)

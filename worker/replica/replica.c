@@ -36,6 +36,7 @@
 #include "worker/requests/request.h"
 #include "worker/requests/throttle.h"
 #include "worker/requests/transfer.h"
+#include "worker/requests/watch.h"
 #include "worker/snapshot/backup.h"
 #include "worker/snapshot/image_receive.h"
 #include "worker/snapshot/image_send.h"
@@ -103,6 +104,7 @@ static const struct part {
 	{ requests_init, requests_fini },
 	{ answer_init, answer_fini },
 	{ reads_init, reads_fini },
+	{ watches_init, watches_fini },
 	{ throttle_init, throttle_fini },
 	{ remote_init, remote_fini },
 	{ health_init, health_fini },
@@ -378,7 +380,7 @@ struct instant replica_deadline(const struct replica *r)
 {
 	struct instant (*const deadlines[])(const struct replica *) = { requests_deadline,
 		maintenance_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
-		persist_deadline, formation_deadline, retention_deadline, backup_deadline };
+		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -470,6 +472,7 @@ void replica_flush(struct replica *r, struct instant now)
 	/* Writes and reads that have waited go before the new ones. */
 	throttle_turn(r);
 	reads_begin_turn(r);
+	watches_turn(r);
 	route_new(r);
 	health_question(r);
 	/* Asked only once: a leader that learns here that it was removed must still send its last messages, among them
@@ -504,7 +507,8 @@ struct replica_view replica_view(const struct replica *r)
 		.leaderless = addresses_are_lost(r),
 		.quarantined = r->quarantined != NULL,
 		.last_lie = r->last_lie,
-		.requests = r->pendings->count + answer_count(r) + health_count(r) + answer_streams_count(r),
+		.requests = r->pendings->count + answer_count(r) + health_count(r) + answer_streams_count(r) -
+			    watches_count(r),
 	};
 	struct raft_view v;
 

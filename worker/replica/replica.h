@@ -29,6 +29,9 @@ void replica_close(struct replica *r);
 void replica_request(struct replica *r, uint32_t client, const struct ipc_request *q, struct instant now);
 /* The client can take this many more bytes of the stream that answers the request. */
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
+/* Call it before a stop. Tells all watches their positions, and forgets them. Their clients resume them from there with
+ * the next consensus worker. */
+void replica_suspend_watches(struct replica *r);
 /* The client does not want an answer any more. */
 void replica_cancel(struct replica *r, uint32_t client, uint64_t id);
 /* Forgets all requests of this client. */
@@ -86,7 +89,7 @@ struct replica_view {
 	bool removed; /* it knows that it is no longer a member */
 	bool leaderless; /* it is a member, but has known no leader for some time */
 	bool quarantined; /* its own state is not trusted and not used for answers */
-	size_t requests; /* unanswered ones, including those of other nodes */
+	size_t requests; /* unanswered ones, including those of other nodes; no watches, which never end */
 	const char *last_lie; /* why another node's message was last refused; static; NULL: none was */
 };
 struct replica_view replica_view(const struct replica *r);

@@ -101,6 +101,8 @@ void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 {
 	if (p->remote != 0) {
 		tell_asker(r, p, a);
+	} else if (p->take != NULL) {
+		p->take(r, p->take_arg, a);
 	} else {
 		/* An answer to another node (TELL) has no fields for these. */
 		a->unled = p->unled;

@@ -34,6 +34,7 @@ enum stage {
 	STAGE_COUNT
 };
 
+struct replica;
 TAILQ_HEAD(pending_list, pending);
 
 struct pending {
@@ -69,6 +70,10 @@ struct pending {
 	uint64_t floor_term; /* the leader of this term was asked; UINT64_MAX: no leader may be asked */
 	uint64_t newcomer; /* CHANGE: the incarnation to be added; 0: not known yet */
 	struct blob *data; /* WRITE: the command; READ: the txn; TRANSFER: an id; CHANGE: a member_change */
+	/* For a request that the replica has made on behalf of the client: gets the answer in its place. It must not add or
+	 * free requests. NULL: the client gets the answer. */
+	void (*take)(struct replica *r, void *arg, const struct ipc_answer *a);
+	void *take_arg;
 	TAILQ_ENTRY(pending) in_stage, in_queue;
 	LIST_ENTRY(pending) in_wheel;
 	UT_hash_handle by_number, by_client;

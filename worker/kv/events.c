@@ -1,0 +1,174 @@
+#include "worker/kv/events.h"
+
+#include "worker/kv/record.h"
+
+#define PIECE_HEAD_BYTES 16 /* a kv_events without events */
+/* Of a piece from the window. With one more event of any size, it is still a possible result. */
+#define PIECE_BYTES_MAX ((size_t)256 * 1024)
+/* Writes wait while the window is searched. A piece takes no further revision after this many comparisons of keys. */
+#define COMPARISONS_MAX 10000
+
+static bool are_keys_valid(const struct kv_keys *k)
+{
+	return k->scope <= SCOPE_INTERVAL && (k->scope != SCOPE_KEY || k->key.size > 0) &&
+	       k->key.size <= KV_KEY_BYTES_MAX &&
+	       k->to.size <= (k->scope == SCOPE_INTERVAL ? KV_KEY_BYTES_MAX : 0);
+}
+
+size_t watch_count_ranges(const struct kv_watch *w)
+{
+	struct kv_keys k;
+	size_t count = 0;
+
+	for (struct reader r = reader_of(w->keys); r.left > 0; count++)
+		if (!kv_keys_get(&r, &k) || !are_keys_valid(&k))
+			return 0;
+	return count;
+}
+
+bool watch_is_valid(struct bytes encoded)
+{
+	struct reader r = reader_of(encoded);
+	struct kv_watch w;
+
+	kv_watch_get(&r, &w);
+	if (!reader_done(&r) || w.flags >= 2 * WATCH_RESUMED)
+		return false;
+	if (w.revision == 0 && (w.part != 0 || (w.flags & WATCH_RESUMED) != 0))
+		return false;
+	return watch_count_ranges(&w) > 0 && watch_count_ranges(&w) <= KV_WATCH_RANGES_MAX;
+}
+
+static bool is_among(const struct kv_keys *k, struct bytes key)
+{
+	if (k->scope == SCOPE_INTERVAL)
+		return range_has((struct range){ k->key, k->to }, key);
+	return k->scope == SCOPE_KEY ? bytes_equal(key, k->key) : bytes_begins(key, k->key);
+}
+
+static bool wants_change(const struct kv_watch *w, struct bytes key, bool deletes)
+{
+	struct kv_keys k;
+
+	if ((w->flags & (deletes ? WATCH_DELETES : WATCH_PUTS)) == 0)
+		return false;
+	for (struct reader r = reader_of(w->keys); r.left > 0 && kv_keys_get(&r, &k);)
+		if (is_among(&k, key))
+			return true;
+	return false;
+}
+
+/* --- pieces --- */
+
+struct event_piece piece_begin(const struct kv_watch *watch, size_t bytes, struct buf *out)
+{
+	buf_extend(out, PIECE_HEAD_BYTES);
+	return (struct event_piece){ .watch = *watch, .out = out, .start = out->size, .bytes = bytes };
+}
+
+bool piece_offer(struct event_piece *p, uint64_t revision, struct bytes key, bool deletes)
+{
+	if (revision <= p->watch.revision || !wants_change(&p->watch, key, deletes))
+		return false;
+	p->number = revision == p->revision ? p->number + 1 : 1;
+	p->revision = revision;
+	if (revision == p->watch.revision + 1 && p->number <= p->watch.part)
+		return false;
+	/* Only an event that is due can end a piece. So a position inside a revision always has another event behind it. */
+	p->full = p->out->size - p->start >= p->bytes;
+	return !p->full;
+}
+
+enum err piece_add(struct event_piece *p, const struct kv_change *c)
+{
+	struct kv_event head = { p->number,
+		(p->watch.flags & WATCH_PREVIOUS) != 0 && c->old_record.size > 0 };
+	size_t before = p->out->size;
+	enum err e = ERR_OK;
+
+	kv_event_put(p->out, &head);
+	if (c->new_record.size == 0)
+		kv_record_put(p->out, &(struct kv_record){ .key = c->key, .modify = p->revision });
+	else
+		e = record_tell(c->key, c->new_record, false, p->out);
+	if (e == ERR_OK && head.has_previous)
+		e = record_tell(c->key, c->old_record, false, p->out);
+	if (e != ERR_OK) {
+		p->out->size = before;
+		p->full = true;
+	}
+	return e;
+}
+
+void piece_end(struct event_piece *p, uint64_t revision)
+{
+	uint8_t *head = p->out->data + p->start - PIECE_HEAD_BYTES;
+	uint32_t part = 0;
+
+	if (p->full) {
+		revision = p->revision - 1;
+		part = p->number - 1;
+	} else if (revision <= p->watch.revision) {
+		/* The watcher may come from a node that is ahead of this one. */
+		revision = p->watch.revision;
+		part = p->watch.part;
+	}
+	wire_store_u64(head, revision);
+	wire_store_u32(head + 8, part);
+	wire_store_u32(head + 12, (uint32_t)(p->out->size - p->start));
+}
+
+/* --- from the window --- */
+
+/* ERR_COMPACTED as in window_rewind(): a corrupt state lacks the record. */
+static enum err find_new_record(struct view *v, uint64_t revision, size_t end, struct kv_change *c)
+{
+	struct record record;
+	enum err e = ERR_OK;
+
+	if (!window_find_written(v->window, revision, c->key, end, &c->new_record))
+		e = view_get(v, TABLE_KEYS, c->key, &c->new_record);
+	if (e == ERR_OK)
+		e = record_get(c->new_record, &record);
+	return e == ERR_NOT_FOUND || (e == ERR_OK && record.modify != revision) ? ERR_COMPACTED : e;
+}
+
+static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t revision)
+{
+	struct bytes all = window_at(v->window, revision).changes;
+	struct reader r = reader_of(all);
+	struct window_change kept;
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && !p->full && r.left > 0 && window_change_get(&r, &kept)) {
+		struct kv_change c = { .key = kept.key, .old_record = kept.old_record };
+
+		v->undos++;
+		if (!piece_offer(p, revision, kept.key, kept.deletes))
+			continue;
+		if (kept.deletes || (e = find_new_record(v, revision, all.size - r.left, &c)) == ERR_OK)
+			e = piece_add(p, &c);
+	}
+	return e;
+}
+
+enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_t bytes, struct buf *out)
+{
+	uint64_t newest = window_extent(v->window).newest, done, undos_most;
+	struct reader r = reader_of(encoded);
+	struct event_piece p;
+	struct kv_watch watch;
+	enum err e = ERR_OK;
+
+	kv_watch_get(&r, &watch);
+	if (watch.revision == 0)
+		watch.revision = newest;
+	if (watch.revision < floor)
+		return ERR_COMPACTED;
+	undos_most = v->undos + (bytes == 0 ? 0 : COMPARISONS_MAX / watch_count_ranges(&watch));
+	p = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, out);
+	for (done = watch.revision; e == ERR_OK && !p.full && done < newest && v->undos < undos_most; done++)
+		e = offer_revision(&p, v, done + 1);
+	piece_end(&p, done);
+	return e;
+}

@@ -1,0 +1,556 @@
+#include "worker/requests/watch.h"
+
+#include <stdlib.h>
+
+#include "worker/base/answer_streams.h"
+#include "worker/kv/events.h"
+#include "worker/kv/range_tree.h"
+#include "worker/requests/answer.h"
+#include "worker/requests/request.h"
+#include "worker/storage/space.h"
+
+#define SWEEP_MS 100
+/* The most watches that read the window at a time. */
+#define READING_MAX 64
+/* The loop must stay responsive. Watches that would need more comparisons than this for one feed read the window instead. */
+#define FEED_COMPARISONS_MAX 1000000
+/* Live events stop when this fraction of the budget for results waits for their HTTP worker. */
+#define BACKLOG_PART 16
+#define LEADERLESS_ELECTIONS 2
+
+enum watch_stage {
+	WATCH_NEW,
+	WATCH_OPENING, /* its first read is under way */
+	WATCH_LIVE, /* its ranges are in the tree */
+	WATCH_STALLED, /* behind; waits for credit, or after a failed read for the next sweep */
+	WATCH_QUEUED, /* behind; waits for its turn to read */
+	WATCH_READING, /* behind; a read is under way */
+	WATCH_STAGES
+};
+
+struct watch {
+	struct answer_stream stream;
+	enum watch_stage stage;
+	TAILQ_ENTRY(watch) in_stage;
+	struct kv_watch wants; /* while it is live, update_position() brings the position up to date */
+	enum read_level level;
+	struct span time; /* for the first read */
+	struct instant sent; /* when its last piece was */
+	bool has_request; /* a read waits in r->pendings, under the client's id */
+	/* While a feed is handed out: the first and the last change in its ranges. */
+	bool touched;
+	size_t first, last;
+	STAILQ_ENTRY(watch) in_touched;
+	struct blob *encoded; /* `wants` and the ranges borrow from it */
+	size_t range_count;
+	struct watched_range {
+		struct range_node node;
+		struct blob *end;
+	} ranges[];
+};
+
+struct watches {
+	TAILQ_HEAD(, watch) stages[WATCH_STAGES];
+	size_t count, reading;
+	struct range_tree live;
+	uint64_t revision; /* live watches have all events up to here */
+	uint64_t slowest; /* the lowest position that the last sweep saw */
+	struct instant sweep_at;
+	struct instant led_at; /* when this node last had a leader that can send it entries */
+	struct buf piece;
+};
+
+/* --- stages --- */
+
+static void update_position(const struct watches *all, struct watch *w)
+{
+	if (w->stage == WATCH_LIVE && w->wants.revision < all->revision) {
+		w->wants.revision = all->revision;
+		w->wants.part = 0;
+	}
+}
+
+static void unlink_watch(struct watches *all, struct watch *w)
+{
+	TAILQ_REMOVE(&all->stages[w->stage], w, in_stage);
+	all->reading -= w->stage == WATCH_READING;
+	for (size_t i = 0; w->stage == WATCH_LIVE && i < w->range_count; i++)
+		range_tree_remove(&all->live, &w->ranges[i].node);
+}
+
+static void move_watch(struct watches *all, struct watch *w, enum watch_stage stage)
+{
+	unlink_watch(all, w);
+	w->stage = stage;
+	TAILQ_INSERT_TAIL(&all->stages[stage], w, in_stage);
+	all->reading += stage == WATCH_READING;
+	for (size_t i = 0; stage == WATCH_LIVE && i < w->range_count; i++)
+		range_tree_add(&all->live, &w->ranges[i].node);
+}
+
+static void queue_watch(struct watches *all, struct watch *w)
+{
+	move_watch(all, w, w->stream.credit > 0 ? WATCH_QUEUED : WATCH_STALLED);
+}
+
+/* The seam between window and feed: the next feed begins right after all->revision. */
+static void continue_watch(struct watches *all, struct watch *w)
+{
+	if (w->wants.revision >= all->revision)
+		move_watch(all, w, WATCH_LIVE);
+	else
+		queue_watch(all, w);
+}
+
+static void fall_behind(struct replica *r, struct watch *w)
+{
+	update_position(r->watches, w);
+	queue_watch(r->watches, w);
+	metric_add(r->metrics->watch_returns_total, 1);
+}
+
+/* --- beginning and end --- */
+
+static void free_watch(struct watches *all, struct watch *w)
+{
+	unlink_watch(all, w);
+	all->count--;
+	for (size_t i = 0; i < w->range_count; i++)
+		blob_unref(w->ranges[i].end);
+	blob_unref(w->encoded);
+	free(w);
+}
+
+static uint32_t client_of(const struct watch *w)
+{
+	return (uint32_t)w->stream.key[0];
+}
+
+static void drop_watch_read(struct replica *r, const struct watch *w)
+{
+	if (w->has_request)
+		pending_free(r->pendings, pending_find_client(r->pendings, client_of(w), w->stream.key[1]));
+}
+
+static void end_watch(struct replica *r, struct watch *w, enum err e, const char *why)
+{
+	drop_watch_read(r, w);
+	w->stream.revision = r->meta.revision;
+	answer_stream_break(r, &w->stream, e, why);
+	free_watch(r->watches, w);
+}
+
+static void on_watch_credit(struct replica *r, struct answer_stream *s)
+{
+	struct watch *w = (struct watch *)s;
+
+	if (w->stage == WATCH_STALLED)
+		queue_watch(r->watches, w);
+}
+
+/* Its read was cancelled with it, because both have the same id. */
+static void on_watch_cancelled(struct replica *r, struct answer_stream *s)
+{
+	free_watch(r->watches, (struct watch *)s);
+}
+
+static const struct answer_stream_kind watch_stream = { on_watch_credit, on_watch_cancelled };
+
+static struct watch *new_watch(struct bytes operation)
+{
+	struct blob *encoded = blob_new(operation);
+	struct reader reader = reader_of(blob_bytes(encoded));
+	struct buf room = { 0 };
+	struct kv_watch wants;
+	struct kv_keys k;
+	struct watch *w;
+
+	kv_watch_get(&reader, &wants);
+	w = xcalloc(1, sizeof(*w) + watch_count_ranges(&wants) * sizeof(w->ranges[0]));
+	w->encoded = encoded;
+	w->wants = wants;
+	for (reader = reader_of(wants.keys); kv_keys_get(&reader, &k);) {
+		struct watched_range *range = &w->ranges[w->range_count++];
+
+		range->end = blob_new(range_of((enum kv_scope)k.scope, k.key, k.to, &room).to);
+		range->node = (struct range_node){ .range = { k.key, blob_bytes(range->end) }, .owner = w };
+	}
+	buf_free(&room);
+	return w;
+}
+
+enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_request *q)
+{
+	struct watches *all = r->watches;
+	struct watch *w;
+
+	if (!watch_is_valid(q->operation))
+		return ERR_BAD_REQUEST;
+	w = new_watch(q->operation);
+	w->level = (enum read_level)q->level;
+	w->time = span_ms(q->time_ms);
+	answer_stream_open(r, &w->stream, &watch_stream, client, q->id);
+	TAILQ_INSERT_TAIL(&all->stages[WATCH_NEW], w, in_stage);
+	if (all->count++ == 0) {
+		all->revision = r->meta.revision;
+		all->led_at = r->now;
+	}
+	return ERR_OK;
+}
+
+void watches_init(struct replica *r)
+{
+	r->watches = xcalloc(1, sizeof(*r->watches));
+	r->watches->live.serial = r->env.seed;
+	for (int i = 0; i < WATCH_STAGES; i++)
+		TAILQ_INIT(&r->watches->stages[i]);
+}
+
+void watches_fini(struct replica *r)
+{
+	struct watch *w;
+
+	for (int i = 0; i < WATCH_STAGES; i++)
+		while ((w = TAILQ_FIRST(&r->watches->stages[i])) != NULL)
+			free_watch(r->watches, w);
+	buf_free(&r->watches->piece);
+	free(r->watches);
+}
+
+size_t watches_count(const struct replica *r)
+{
+	return r->watches->count;
+}
+
+/* --- sending --- */
+
+static void send_to_watcher(struct replica *r, struct watch *w, struct bytes piece)
+{
+	w->sent = r->now;
+	if (w->stream.revision < r->meta.revision)
+		w->stream.revision = r->meta.revision;
+	if (w->stream.begun)
+		answer_stream_send(r, &w->stream, piece, false);
+	else
+		answer_stream_begin(r, &w->stream, piece);
+}
+
+static void send_position(struct replica *r, struct watch *w)
+{
+	struct buf *piece = &r->watches->piece;
+
+	buf_clear(piece);
+	kv_events_put(piece, &(struct kv_events){ .revision = w->wants.revision, .part = w->wants.part });
+	send_to_watcher(r, w, buf_bytes(piece));
+}
+
+static void mark_progress(struct replica *r, struct watch *w)
+{
+	update_position(r->watches, w);
+	if (w->stream.begun && w->stream.credit > 0 && w->wants.part == 0)
+		send_position(r, w);
+}
+
+/* Moves the watch behind an encoded kv_events, and sends it unless it says nothing else. False: it is malformed. */
+static bool deliver_piece(struct replica *r, struct watch *w, struct bytes encoded)
+{
+	struct reader reader = reader_of(encoded);
+	struct watch_event event;
+	struct kv_events piece;
+	uint64_t count = 0;
+
+	if (!kv_events_get(&reader, &piece) || piece.revision == 0 || piece.revision < w->wants.revision)
+		return false;
+	while (kv_events_next(&piece, &event))
+		count++;
+	if (piece.events.size > 0)
+		return false;
+	w->wants.revision = piece.revision;
+	w->wants.part = piece.part;
+	metric_add(r->metrics->watch_events_total, count);
+	if (count > 0 || !w->stream.begun)
+		send_to_watcher(r, w, encoded);
+	return true;
+}
+
+/* --- from the window --- */
+
+static void fail_watch_read(struct replica *r, struct watch *w, enum err e, struct bytes text)
+{
+	char *why = bytes_dup_text(text);
+
+	if (w->stream.begun && (e == ERR_BUSY || e == ERR_TIMEOUT || e == ERR_NO_LEADER))
+		move_watch(r->watches, w, WATCH_STALLED);
+	else
+		end_watch(r, w, e, why);
+	free(why);
+}
+
+/* The result may come from another node, so nothing in it is taken for granted. */
+static enum err take_watch_result(struct replica *r, struct watch *w, struct bytes encoded)
+{
+	struct reader reader = reader_of(encoded);
+	struct kv_step_result step;
+	struct kv_result result;
+
+	if (kv_result_get(&reader, &result) && result.error == ERR_COMPACTED) {
+		w->stream.floor = result.present;
+		return ERR_COMPACTED;
+	}
+	w->stream.revision = result.revision;
+	reader = reader_of(result.steps);
+	return kv_step_result_get(&reader, &step) && deliver_piece(r, w, step.records) ? ERR_OK
+										       : ERR_INTERNAL;
+}
+
+static void take_watch_read(struct replica *r, void *arg, const struct ipc_answer *a)
+{
+	struct watch *w = arg;
+	enum err e = a->error != ERR_OK ? (enum err)a->error : take_watch_result(r, w, a->result);
+
+	w->has_request = false;
+	if (e == ERR_OK)
+		continue_watch(r->watches, w);
+	else
+		fail_watch_read(r, w, e, a->text);
+}
+
+static void put_watch_read(const struct watch *w, uint32_t bytes, struct buf *txn)
+{
+	struct buf wants = { 0 }, steps = { 0 };
+
+	kv_watch_put(&wants, &w->wants);
+	kv_step_put(
+	    &steps, &(struct kv_step){ .kind = STEP_EVENTS, .value = buf_bytes(&wants), .limit = bytes });
+	kv_txn_put(txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	buf_free(&wants);
+	buf_free(&steps);
+}
+
+/* As an ordinary read, it waits for the client's share of memory, and asks the leader for what this node lacks. */
+static void read_for_watch(struct replica *r, struct watch *w, struct request q, uint32_t bytes)
+{
+	struct buf txn = { 0 }, why = { 0 };
+	struct pending *p;
+	enum err e;
+
+	put_watch_read(w, bytes, &txn);
+	q.kind = REQUEST_READ;
+	q.operation = buf_bytes(&txn);
+	if ((p = request_take(r, client_of(w), w->stream.key[1], &q, &e)) != NULL) {
+		p->take = take_watch_read;
+		p->take_arg = w;
+		w->has_request = true;
+	} else {
+		request_put_limit(r, &q, e, &why);
+		fail_watch_read(r, w, e, buf_bytes(&why));
+	}
+	buf_free(&txn);
+	buf_free(&why);
+}
+
+static void open_watch(struct replica *r, struct watch *w)
+{
+	if ((w->wants.flags & WATCH_RESUMED) != 0) {
+		send_position(r, w);
+		continue_watch(r->watches, w);
+	} else {
+		move_watch(r->watches, w, WATCH_OPENING);
+		read_for_watch(r, w, (struct request){ .level = w->level, .time = w->time }, 0);
+	}
+}
+
+static uint32_t credit_of(const struct watch *w)
+{
+	return w->stream.credit <= 0           ? 0
+	       : w->stream.credit < UINT32_MAX ? (uint32_t)w->stream.credit
+					       : UINT32_MAX;
+}
+
+static struct watch *next_to_read(const struct watches *all)
+{
+	return all->reading < READING_MAX ? TAILQ_FIRST(&all->stages[WATCH_QUEUED]) : NULL;
+}
+
+/* --- from the feed --- */
+
+struct handout {
+	STAILQ_HEAD(, watch) touched;
+	size_t at; /* the change that is being matched */
+	size_t comparisons;
+};
+
+static void touch_watch(void *arg, void *owner)
+{
+	struct handout *h = arg;
+	struct watch *w = owner;
+
+	if (!w->touched) {
+		w->touched = true;
+		w->first = h->at;
+		STAILQ_INSERT_TAIL(&h->touched, w, in_touched);
+	}
+	w->last = h->at;
+}
+
+/* Credit alone is no bound: thousands of watches may want the same large value. */
+static bool is_backed_up(const struct replica *r, const struct watch *w)
+{
+	struct unsent u = { 0 };
+
+	if (r->env.unsent != NULL)
+		r->env.unsent(r->env.arg, client_of(w), &u);
+	return u.here > r->o.result_bytes / BACKLOG_PART;
+}
+
+static void hand_to_watch(struct replica *r, struct watch *w, const struct feed *f, struct handout *h)
+{
+	struct watches *all = r->watches;
+
+	w->touched = false;
+	h->comparisons += (w->last - w->first + 1) * w->range_count;
+	update_position(all, w);
+	if (h->comparisons <= FEED_COMPARISONS_MAX && !is_backed_up(r, w)) {
+		buf_clear(&all->piece);
+		feed_read(f, w->first, w->last, &w->wants, credit_of(w), &all->piece);
+		deliver_piece(r, w, buf_bytes(&all->piece));
+	}
+	if (w->wants.revision < f->last)
+		fall_behind(r, w);
+}
+
+/* False: it gave up before it had matched all changes. */
+static bool hand_out_feed(struct replica *r, const struct feed *f)
+{
+	struct handout h = { .touched = STAILQ_HEAD_INITIALIZER(h.touched) };
+	struct watch *w;
+
+	for (; h.at < f->count && h.comparisons <= FEED_COMPARISONS_MAX; h.at++)
+		h.comparisons += range_tree_find(&r->watches->live, feed_key(f, h.at), touch_watch, &h);
+	STAILQ_FOREACH (w, &h.touched, in_touched)
+		hand_to_watch(r, w, f, &h);
+	return h.at == f->count;
+}
+
+void watches_feed(struct replica *r, const struct feed *f)
+{
+	struct watches *all = r->watches;
+	bool whole = f->first == all->revision + 1 && f->last == r->meta.revision && r->quarantined == NULL;
+	struct watch *w;
+
+	if (all->revision != r->meta.revision && !(whole && hand_out_feed(r, f)))
+		while ((w = TAILQ_FIRST(&all->stages[WATCH_LIVE])) != NULL)
+			fall_behind(r, w);
+	all->revision = r->meta.revision;
+}
+
+/* --- all watches --- */
+
+/* `visit` may end the watch, or move it to a later stage. */
+static void visit_watches(struct replica *r, void (*visit)(struct replica *r, struct watch *w))
+{
+	struct watch *w, *next;
+
+	for (int stage = 0; stage < WATCH_STAGES; stage++)
+		for (w = TAILQ_FIRST(&r->watches->stages[stage]); w != NULL; w = next) {
+			next = TAILQ_NEXT(w, in_stage);
+			visit(r, w);
+		}
+}
+
+static void suspend_watch(struct replica *r, struct watch *w)
+{
+	mark_progress(r, w);
+	drop_watch_read(r, w);
+	answer_streams_cancel(r, client_of(w), w->stream.key[1]);
+}
+
+void watches_suspend(struct replica *r)
+{
+	visit_watches(r, suspend_watch);
+}
+
+/* Events from a corrupt state may have been wrong, so the client must not build on them. */
+static void end_quarantined(struct replica *r, struct watch *w)
+{
+	bool has_events = w->stream.begun || (w->wants.flags & WATCH_RESUMED) != 0;
+
+	w->stream.floor = r->meta.revision;
+	end_watch(r, w, has_events ? ERR_COMPACTED : ERR_QUARANTINED,
+	    "this node's state is not trusted (see /v1/status): read the keys and watch them on another "
+	    "node");
+}
+
+static void end_outside(struct replica *r, struct watch *w)
+{
+	end_watch(r, w, ERR_FOREIGN,
+	    "this node is no member of the cluster, so it learns of no changes: watch on a member");
+}
+
+/* A node without a cluster misses nothing. A follower with a full disk gets no entries. */
+static bool is_led(const struct replica *r)
+{
+	if (r->raft == NULL || leads(r))
+		return true;
+	return raft_view(r->raft).leader != 0 && space_of(r)->left == RAFT_SPACE_ENOUGH &&
+	       leader_age_ms(r) < LEADERLESS_ELECTIONS * (uint64_t)span_to_ms(r->o.election);
+}
+
+static void sweep_watch(struct replica *r, struct watch *w)
+{
+	struct watches *all = r->watches;
+	bool cut_off =
+	    instant_passed(instant_add(all->led_at, span_times(r->o.election, LEADERLESS_ELECTIONS)), r->now);
+
+	if (!w->stream.begun)
+		return;
+	if (cut_off && w->level != LEVEL_STALE) {
+		end_watch(r, w, ERR_NO_LEADER,
+		    "this node has no leader, or no disk space for its entries: resume on another node");
+		return;
+	}
+	if (instant_passed(instant_add(w->sent, span_ms(w->wants.progress_ms)), r->now))
+		mark_progress(r, w);
+	if (w->stage != WATCH_LIVE && w->wants.revision < all->slowest)
+		all->slowest = w->wants.revision;
+	if (w->stage == WATCH_STALLED && w->stream.credit > 0)
+		queue_watch(all, w);
+}
+
+static void sweep_watches(struct replica *r)
+{
+	struct watches *all = r->watches;
+
+	if (all->count > 0 && is_led(r))
+		all->led_at = r->now;
+	all->slowest = all->revision;
+	visit_watches(r, sweep_watch);
+	metric_set(r->metrics->watch_lag_revisions, all->revision - all->slowest);
+	all->sweep_at = instant_add(r->now, span_ms(SWEEP_MS));
+}
+
+void watches_turn(struct replica *r)
+{
+	struct watches *all = r->watches;
+	struct watch *w;
+
+	if (r->quarantined != NULL)
+		visit_watches(r, end_quarantined);
+	if (r->removed != NULL || r->visits_why != NULL)
+		visit_watches(r, end_outside);
+	while ((w = TAILQ_FIRST(&all->stages[WATCH_NEW])) != NULL)
+		open_watch(r, w);
+	if (instant_passed(all->sweep_at, r->now))
+		sweep_watches(r);
+	while ((w = next_to_read(all)) != NULL) {
+		move_watch(all, w, WATCH_READING);
+		read_for_watch(
+		    r, w, (struct request){ .level = LEVEL_STALE, .time = r->o.request }, credit_of(w));
+	}
+	metric_set(r->metrics->watches, all->count);
+}
+
+struct instant watches_deadline(const struct replica *r)
+{
+	return r->watches->count == 0 ? INSTANT_NEVER : r->watches->sweep_at;
+}
