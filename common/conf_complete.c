@@ -184,6 +184,22 @@ static void fill_cache(struct conf *c)
 		c->state_cache = CACHE_DEFAULT_MAX;
 }
 
+static bool has_default(const struct conf *c, const char *section, const char *name)
+{
+	const struct conf_type *type;
+
+	return conf_origin(c, conf_find(section, name, &type)) == NULL;
+}
+
+/* A default yields to a limit that is set. Otherwise a version with larger defaults would refuse a working file. */
+static void fit_default_sizes(struct conf *c)
+{
+	if (has_default(c, "http", "body_max") && c->http_body_max > c->limits_request_bytes / 2)
+		c->http_body_max = c->limits_request_bytes / 2;
+	if (has_default(c, "limits", "value") && c->limits_value > c->http_body_max)
+		c->limits_value = c->http_body_max;
+}
+
 static bool is_named_twice(struct bytes list, struct bytes wanted)
 {
 	struct bytes id, address;
@@ -394,6 +410,7 @@ enum err conf_complete(struct conf *c, struct buf *why)
 		return e;
 	fill_workers(c);
 	fill_cache(c);
+	fit_default_sizes(c);
 	if ((e = check_listeners(c, why)) != ERR_OK || (e = check_tls_options(c, why)) != ERR_OK)
 		return e;
 	return check_relations(c, why);

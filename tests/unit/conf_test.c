@@ -11,6 +11,7 @@
 
 #include "common/addr.h"
 #include "common/conf.h"
+#include "common/conf_type.h"
 #include "worker/kv/kv.h"
 
 /* Sets one option of a fresh configuration; what is wrong with it, or "". The caller frees it. */
@@ -433,12 +434,46 @@ static void two_addresses_overlap_where_only_one_can_be_listened_on(void **state
 	assert_false(overlap("n1.example:80", "n2.example:80"));
 }
 
+/* Completes a configuration with these sizes, as if from a file. NULL leaves the default. */
+static void assert_sizes(
+    const char *value, const char *body_max, const char *request_bytes, const char *expected)
+{
+	const char *options[][3] = { { "node", "id", "n1" }, { "limits", "value", value },
+		{ "http", "body_max", body_max }, { "limits", "request_bytes", request_bytes } };
+	const struct conf_type *type;
+	struct conf *c = conf_new();
+	struct buf said = { 0 };
+
+	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+		if (options[i][2] == NULL)
+			continue;
+		assert_int_equal(conf_set(c, options[i][0], options[i][1], options[i][2], &said), ERR_OK);
+		conf_set_origin(c, conf_find(options[i][0], options[i][1], &type), "file");
+	}
+	if (conf_complete(c, &said) == ERR_OK)
+		buf_printf(&said, "%u KiB in %u KiB", (unsigned)(c->limits_value / 1024),
+		    (unsigned)(c->http_body_max / 1024));
+	assert_string_equal(buf_text(&said), expected);
+	buf_free(&said);
+	conf_free(c);
+}
+
+static void larger_defaults_do_not_refuse_an_older_configuration(void **state)
+{
+	(void)state;
+	assert_sizes(NULL, NULL, NULL, "1536 KiB in 3072 KiB");
+	assert_sizes(NULL, "1MiB", NULL, "1024 KiB in 1024 KiB");
+	assert_sizes(NULL, NULL, "4MiB", "1536 KiB in 2048 KiB");
+	assert_sizes("1MiB", "512KiB", NULL, "file: [limits] value: it must not exceed [http] body_max");
+	assert_sizes(
+	    NULL, "3MiB", "4MiB", "file: [limits] request_bytes: it must be at least twice [http] body_max");
+}
+
 static void options_must_agree(void **state)
 {
 	(void)state;
 	assert_disagree(
 	    "raft", "election", "299ms", "[raft] election: it must be at least three times [raft] heartbeat");
-	assert_disagree("http", "body_max", "512KiB", "[limits] value: it must not exceed [http] body_max");
 	assert_disagree("peer", "listen", ":8080",
 	    "the default ([http] listen = 127.0.0.1:8080) and the default ([peer] listen = :8080) are the "
 	    "same port of this machine: HTTP clients and the other nodes need one each; change either");
@@ -501,6 +536,7 @@ int main(void)
 		cmocka_unit_test(completing_fills_in_what_follows),
 		cmocka_unit_test(a_deep_data_directory_has_its_sockets_aside),
 		cmocka_unit_test(two_addresses_overlap_where_only_one_can_be_listened_on),
+		cmocka_unit_test(larger_defaults_do_not_refuse_an_older_configuration),
 		cmocka_unit_test(options_must_agree),
 		cmocka_unit_test(addresses_are_taken_apart),
 	};
