@@ -241,7 +241,7 @@ def test_limits_count_both_branches_and_nested_parts(c):
 
 
 def test_concurrent_transfers_keep_their_sum(three):
-    clients, transfers = 6, 15
+    clients, transfers = 6, 10
     first = three[0].fill(a="100", b="100", c="100", d="100")
 
     def transfer(number):

@@ -94,6 +94,8 @@ static bool put_key_page(struct buf *to, const struct shape *shape, const struct
 	struct reader r = reader_of(step->records);
 	struct kv_record record = { 0 };
 
+	if (step->more != 0 && r.left == 0)
+		return false;
 	buf_append_text(to, "\"keys\":[");
 	/* A record of version 0 is no key. It only marks where a page of the past ends. */
 	for (size_t i = 0; r.left > 0 && kv_record_get(&r, &record) && record.version != 0; i++) {
@@ -101,12 +103,14 @@ static bool put_key_page(struct buf *to, const struct shape *shape, const struct
 		put_json_record(to, &record, shape->keys_only);
 		buf_append_text(to, "}");
 	}
+	if (!reader_done(&r))
+		return false;
 	buf_append_text(to, "],");
 	if (step->more != 0)
 		put_bytes(to, "next", record.key);
 	else
 		buf_append_text(to, "\"next\":null");
-	return reader_done(&r);
+	return true;
 }
 
 static bool put_key_count(struct buf *to, struct reader *results)
