@@ -54,6 +54,7 @@ static void ask(struct universe *u, struct node *n)
 	b->node = n->number;
 	b->life = n->life;
 	b->credit = 0;
+	b->due = instant_add(node_now(n), span_ms(q.time_ms));
 	b->misled = n->rotten;
 	buf_clear(&b->image);
 	story_tell(u, n->number, "is asked for the backup %" PRIu64, b->id);
@@ -123,6 +124,9 @@ static bool may_happen(const struct universe *u, enum err e)
 	case ERR_BUSY:
 	case ERR_CONFLICT:
 		return true;
+	case ERR_TIMEOUT:
+		return !u->backups.begun &&
+		       instant_passed(u->backups.due, node_now(&u->nodes[u->backups.node]));
 	case ERR_FOREIGN:
 		return u->plan.faults[FAULT_MEMBERS] || u->plan.faults[FAULT_WIPE] ||
 		       u->plan.faults[FAULT_COPY];
@@ -131,6 +135,17 @@ static bool may_happen(const struct universe *u, enum err e)
 	default:
 		return false;
 	}
+}
+
+/* Each backup is about as likely as any other to be the one that is restored. */
+static void keep_image(struct universe *u)
+{
+	struct backups *b = &u->backups;
+
+	if (b->kept != NULL && random_below(dice(u), u->deeds.backups + 1) != 0)
+		return;
+	blob_unref(b->kept);
+	b->kept = blob_new(buf_bytes(&b->image));
 }
 
 static void check_image(struct universe *u, struct node *n)
@@ -149,8 +164,11 @@ static void check_image(struct universe *u, struct node *n)
 	    head.cluster != replica_view(n->replica).cluster)
 		universe_fail(u, "n%d gave a backup as of %" PRIu64 " that does not load: %s %s",
 		    n->number + 1, b->revision, err_text(e), image_load_why(l));
-	if (!b->misled && !n->rotten)
+	if (!b->misled && !n->rotten) {
 		laws_on_backup(u, n, head.index, &head.hash);
+		if (u->plan.faults[FAULT_RESTORE] && head.index > 0)
+			keep_image(u);
+	}
 	image_load_free(l);
 	mem_table_free(t);
 }
@@ -216,6 +234,7 @@ void backups_start(struct universe *u)
 void backups_fini(struct universe *u)
 {
 	buf_free(&u->backups.image);
+	blob_unref(u->backups.kept);
 }
 
 void backups_heal(struct universe *u)

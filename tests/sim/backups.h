@@ -22,9 +22,11 @@ struct backups {
 	int node;
 	unsigned life;
 	uint64_t revision;
+	struct instant due; /* of the first answer, by the node's clock */
 	int64_t credit; /* less what came for it */
 	bool misled; /* the node had a state that went wrong */
 	struct buf image;
+	struct blob *kept; /* one of them, if the plan has a restore; or NULL */
 	bool resting; /* nobody wants one */
 	bool ending; /* all is healed: no one is given up, and `left` has who is still to give one */
 	uint64_t left; /* bit n: node n */

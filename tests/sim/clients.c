@@ -59,6 +59,7 @@ static void draw_register_op(struct universe *u, struct client *c, struct op *o)
 	o->conditional = o->kind != OP_READ && dice_chance(r, u->plan.conditions);
 	o->expected = c->seen_modify[o->key];
 	o->limited = o->kind == OP_DELETE && u->plan.limits > 0 && dice_chance(r, u->plan.limits);
+	o->needs = o->limited;
 	/* Without a key to delete the condition would be that there is none. */
 	if (o->kind == OP_DELETE && o->expected == 0)
 		o->conditional = false;
@@ -72,7 +73,10 @@ static uint32_t begin_op(struct universe *u, uint64_t number)
 	draw_level(u, &o);
 	o.token = dice_chance(r, u->plan.tokens);
 	o.value_size = (uint32_t)dice_skewed(r, 8, u->plan.value_most);
-	if (is_prober(number)) {
+	if (u->plan.restored ||
+	    (!is_prober(number) && !client_of(u, number)->hasty && dice_chance(r, u->plan.txns))) {
+		txns_draw(u, &o);
+	} else if (is_prober(number)) {
 		int probe = client_of(u, number)->probes;
 
 		o.token = true;
@@ -149,6 +153,10 @@ static void put_operation(const struct op *o, uint32_t number, struct buf *out)
 {
 	struct buf key = { 0 }, value = { 0 }, guards = { 0 }, steps = { 0 };
 
+	if (o->txn != NULL) {
+		buf_append(out, blob_bytes(o->txn));
+		return;
+	}
 	op_key(o, &key);
 	if (o->conditional)
 		kv_guard(
@@ -167,6 +175,8 @@ static void put_operation(const struct op *o, uint32_t number, struct buf *out)
 	case OP_READ:
 		kv_get_step(&steps, buf_bytes(&key));
 		break;
+	case OP_TXN:
+		assert(!"drawn as a whole");
 	}
 	kv_txn_put(out, &(struct kv_txn){ .guards = buf_bytes(&guards), .steps = buf_bytes(&steps) });
 	buf_free(&key);
@@ -196,12 +206,13 @@ static void on_request(struct universe *u, const struct event *e)
 	char token[16];
 	struct ipc_request q = { .id = e->a,
 		.kind = o->kind == OP_READ ? REQUEST_READ : REQUEST_WRITE,
-		.level = (uint8_t)o->level };
+		.level = (uint8_t)o->level,
+		.min_revision = o->min_revision };
 	int64_t wait_ms = span_to_ms(u->plan.request);
 
 	if (u->sabotage == SABOTAGE_READ)
 		q.level = LEVEL_STALE;
-	snprintf(token, sizeof(token), "t%08" PRIu32, a->op);
+	snprintf(token, sizeof(token), "%c%08" PRIu32, u->plan.restored ? 'r' : 't', a->op);
 	if (o->token && o->kind != OP_READ)
 		q.token = bytes_text(token);
 	q.leader_only =
@@ -209,6 +220,8 @@ static void on_request(struct universe *u, const struct event *e)
 	q.time_ms = (uint32_t)dice_between(&u->clients.dice, (uint64_t)wait_ms / 4, (uint64_t)wait_ms);
 	put_operation(o, a->op, &operation);
 	q.operation = buf_bytes(&operation);
+	a->applied = n->window.index;
+	a->floor = n->window.floor;
 	a->due = instant_add(instant_add(node_now(n), span_ms(q.time_ms)), ANSWER_SLACK);
 	story_note(u, n->number,
 	    "is asked request %" PRIu64 ": operation %" PRIu64 ", kind %" PRIu64 ", level %" PRIu64
@@ -237,7 +250,7 @@ static void finish(struct universe *u, uint64_t number)
 
 	c->busy = false;
 	c->ask = 0;
-	c->hasty = !is_prober(number) && o->kind != OP_READ && o->outcome == OP_DONE &&
+	c->hasty = !is_prober(number) && o->txn == NULL && o->kind != OP_READ && o->outcome == OP_DONE &&
 		   dice_chance(&u->clients.dice, u->plan.hasty);
 	if (c->hasty)
 		ring(u, number, span_us(10));
@@ -251,6 +264,12 @@ static void try_again(struct universe *u, uint64_t number)
 	ring(u, number, short_while(u));
 }
 
+/* A transaction does not wait for an upgrade. */
+static uint32_t tries_most(const struct universe *u, const struct op *o)
+{
+	return o->txn != NULL && o->needs > u->laws.level ? 2 : 50;
+}
+
 /* The attempt came to nothing: with a token, or when it certainly had no effect, it may be made again. */
 static void fail_attempt(struct universe *u, uint64_t number, bool unsure)
 {
@@ -258,11 +277,16 @@ static void fail_attempt(struct universe *u, uint64_t number, bool unsure)
 
 	o->unsure = o->unsure || unsure;
 	o->ended = u->now;
-	if (o->kind != OP_READ && (o->token || !unsure) && (is_prober(number) || o->tries < 50)) {
+	if (o->kind != OP_READ && (o->token || !unsure) &&
+	    (is_prober(number) || o->tries < tries_most(u, o))) {
 		try_again(u, number);
 		return;
 	}
 	o->outcome = o->kind != OP_READ && o->unsure ? OP_UNKNOWN : OP_REFUSED;
+	if (o->outcome == OP_REFUSED && o->index != 0)
+		universe_fail(u,
+		    "operation %" PRIu32 " took effect, but was answered as certainly not applied",
+		    client_of(u, number)->op);
 	u->deeds.unknown += o->outcome == OP_UNKNOWN;
 	u->deeds.refused += o->outcome == OP_REFUSED;
 	finish(u, number);
@@ -285,9 +309,9 @@ static bool may_happen(const struct universe *u, const struct node *n, const str
 	case ERR_DISPUTED:
 		return u->plan.faults[FAULT_ROT];
 	case ERR_VERSION:
-		return o->limited && u->plan.faults[FAULT_UPGRADE];
-	case ERR_BAD_REQUEST: /* its program has never heard of a limit */
-		return o->limited && n->level_most == 0;
+		return o->needs > u->plan.old_level && u->plan.faults[FAULT_UPGRADE];
+	case ERR_BAD_REQUEST: /* its program is too old to know of it */
+		return o->needs > n->level_most;
 	default:
 		return false;
 	}
@@ -303,18 +327,22 @@ static void take_result(
 	if (!kv_result_get(&reader, &r) || !reader_done(&reader))
 		universe_fail(
 		    u, "n%d answers request %" PRIu64 " with a malformed result", n->number + 1, answer->id);
-	if (r.error != ERR_OK && (r.error != ERR_CONDITION || o->kind == OP_READ))
+	if (o->txn == NULL && r.error != ERR_OK && (r.error != ERR_CONDITION || o->kind == OP_READ))
 		universe_fail(u, "n%d answers request %" PRIu64 " with a result %s", n->number + 1,
 		    answer->id, err_name((enum err)r.error));
 	if (o->limited)
 		upgrade_on_limited(u, n, r.revision);
 	u->deeds.replayed += r.replayed;
+	if (o->txn != NULL)
+		results_on_answer(u, a, answer->result);
+	else if (o->kind == OP_READ)
+		history_on_read(u, n, a->op, &r);
+	else
+		history_on_written(u, a->op, &r);
 	if (o->kind == OP_READ) {
 		u->deeds.reads++;
-		history_on_read(u, n, a->op, &r);
 	} else {
 		u->deeds.acked++;
-		history_on_written(u, a->op, &r);
 		nemesis_on_moment(u, n, MOMENT_ACKED);
 	}
 	if (o->on_register && !is_prober(a->client)) {

@@ -6,8 +6,9 @@
 
 /*
  * Those who use the cluster, one operation at a time each: unique keys that are put once, and a few registers that
- * all of them put, change under a condition, delete and read. They give up, try again at another node, cancel. A
- * request gets one answer, in time, unless its node died; what the answers say goes into the history.
+ * all of them put, change under a condition, delete and read; and transactions (txns.h). They give up, try again at
+ * another node, cancel. A request gets one answer, in time, unless its node died; what the answers say goes
+ * into the history.
  *
  * Beside the ordinary clients each node has a prober, which after healing asks it for one of everything, again and
  * again until it is given.
@@ -23,6 +24,7 @@ struct ask {
 	bool answered;
 	bool cancelled; /* then it may still be answered, once */
 	struct instant due; /* by the node's clock */
+	uint64_t applied, floor; /* of the node, when the request reached it */
 };
 
 struct client {

@@ -18,6 +18,7 @@ uint32_t history_begin(struct universe *u, const struct op *from)
 	*o = *from;
 	o->begun = u->now;
 	o->told_before = h->told;
+	o->compacted_before = h->compacted;
 	if (!o->on_register)
 		o->key = o->kind == OP_PUT ? (uint32_t)h->count : o->key;
 	return (uint32_t)h->count++;
@@ -25,6 +26,8 @@ uint32_t history_begin(struct universe *u, const struct op *from)
 
 void history_fini(struct history *h)
 {
+	for (size_t i = 0; i < h->count; i++)
+		blob_unref(h->ops[i].txn);
 	free(h->ops);
 	free(h->by_revision);
 }
@@ -57,7 +60,7 @@ void op_value(const struct op *o, uint32_t number, struct buf *out)
 static const char *describe(const struct universe *u, uint32_t number)
 {
 	static char text[160];
-	static const char *const kinds[] = { "put", "delete", "read" };
+	static const char *const kinds[] = { "put", "delete", "read", "transaction" };
 	const struct op *o = &u->history.ops[number];
 
 	snprintf(text, sizeof(text), "operation %" PRIu32 " (%s of %s%" PRIu32 "%s by client %d)", number,
@@ -219,6 +222,24 @@ static void check_record(struct universe *u, const struct kv_record *record, uin
 	took_effect(u, writer, record->modify);
 }
 
+void history_check_age(struct universe *u, struct node *n, uint32_t number, uint64_t revision)
+{
+	const struct op *o = &u->history.ops[number];
+
+	if (o->level == LEVEL_LINEARIZABLE && revision < o->told_before)
+		universe_fail(u,
+		    "%s is linearizable and saw %" PRIu64 ", but %" PRIu64 " was known when it began",
+		    describe(u, number), revision, o->told_before);
+	/* A node that passes its requests on answers from the states of several others, which may differ in age.
+	 * A transaction may be answered by the leader, too. */
+	if (o->level == LEVEL_STALE && o->txn == NULL && o->begun.ns > n->relayed.ns) {
+		if (revision < n->told_revision)
+			universe_fail(u, "n%d goes back in time, from %" PRIu64 " to %" PRIu64, n->number + 1,
+			    n->told_revision, revision);
+		n->told_revision = revision;
+	}
+}
+
 void history_on_read(struct universe *u, struct node *n, uint32_t number, const struct kv_result *r)
 {
 	struct op *o = &u->history.ops[number];
@@ -232,17 +253,7 @@ void history_on_read(struct universe *u, struct node *n, uint32_t number, const 
 	o->modify = found ? record.modify : 0;
 	if (found)
 		check_record(u, &record, r->revision);
-	if (o->level == LEVEL_LINEARIZABLE && r->revision < o->told_before)
-		universe_fail(u,
-		    "%s is linearizable and saw %" PRIu64 ", but %" PRIu64 " was known when it began",
-		    describe(u, number), r->revision, o->told_before);
-	/* A node that passes its requests on answers from the states of several others, which may differ in age. */
-	if (o->level == LEVEL_STALE && o->begun.ns > n->relayed.ns) {
-		if (r->revision < n->told_revision)
-			universe_fail(u, "n%d goes back in time, from %" PRIu64 " to %" PRIu64, n->number + 1,
-			    n->told_revision, r->revision);
-		n->told_revision = r->revision;
-	}
+	history_check_age(u, n, number, r->revision);
 	tell(&u->history, r->revision);
 }
 
@@ -264,10 +275,12 @@ static void check_page(struct census *c, const struct kv_step_result *step)
 	for (uint64_t i = 0; i < step->count; i++) {
 		if (!kv_record_get(&records, &record))
 			universe_fail(c->u, "n%d: a page of its state is malformed", c->node->number + 1);
-		check_record(c->u, &record, c->as_of);
-		c->seen[writer_of(c->u, &record)] = true;
 		buf_clear(&c->after);
 		buf_append(&c->after, record.key);
+		if (bytes_compare(record.key, bytes_text(TXNS_PREFIX)) >= 0)
+			continue;
+		check_record(c->u, &record, c->as_of);
+		c->seen[writer_of(c->u, &record)] = true;
 	}
 }
 

@@ -21,7 +21,7 @@ struct universe;
 struct node;
 struct kv_result;
 
-enum op_kind { OP_PUT, OP_DELETE, OP_READ };
+enum op_kind { OP_PUT, OP_DELETE, OP_READ, OP_TXN };
 enum op_outcome {
 	OP_OPEN,
 	OP_DONE,
@@ -48,6 +48,14 @@ struct op {
 	uint64_t expected; /* the condition's revision; 0: absent */
 	uint64_t revision; /* of the write's effect, or of the state that was read; 0: not known */
 	uint64_t modify; /* what a read or a condition found: the key's revision, 0: absent */
+	unsigned needs; /* the feature level that it may need */
+
+	/* of a transaction (txns.h), which results.c judges: OP_TXN if it may write, else OP_READ */
+	struct blob *txn; /* NULL: it is none */
+	uint64_t as_of, min_revision;
+	uint64_t compacted_before; /* like told_before */
+	uint64_t index; /* of the entry by which it took effect; 0: none */
+	bool too_early; /* an entry of it was refused for a future revision */
 };
 
 struct history {
@@ -56,6 +64,7 @@ struct history {
 	uint32_t *by_revision; /* the write that made it, plus 1; 0: not known */
 	size_t revision_cap;
 	uint64_t told; /* the highest revision that anybody was told of */
+	uint64_t compacted; /* the highest compaction that an acknowledged transaction made or came after */
 };
 
 /* Begins an operation and returns its number; valid until the next: *out. */
@@ -71,6 +80,8 @@ void op_value(const struct op *o, uint32_t number, struct buf *out);
 /* An answer without an error came. */
 void history_on_written(struct universe *u, uint32_t number, const struct kv_result *r);
 void history_on_read(struct universe *u, struct node *n, uint32_t number, const struct kv_result *r);
+/* A read was answered by a state of this revision: is that recent enough for its level? */
+void history_check_age(struct universe *u, struct node *n, uint32_t number, uint64_t revision);
 
 /* In the end: the state of one node against the history; learns what took effect although nobody was told. */
 void history_check_state(struct universe *u, struct node *n);

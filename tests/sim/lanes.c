@@ -51,6 +51,7 @@ static void on_work(struct universe *u, const struct event *e)
 	l->work.turn(l->work.arg, &l->running);
 	n->in_lane = false;
 	universe_add(u, (struct span){ (int64_t)e->b }, &done_kind, e->node, e->a, 0, NULL);
+	windows_on_work(n);
 	node_check_disk(n);
 }
 

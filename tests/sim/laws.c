@@ -255,6 +255,8 @@ void laws_on_frame(struct universe *u, struct node *from, struct bytes frame)
 
 static struct law_index *index_at(struct laws *l, uint64_t index)
 {
+	/* A restored cluster has laws of its own, and no index below its beginning but 0. */
+	index %= MODEL_RESTORE_STEP;
 	if (index >= l->index_cap) {
 		size_t cap = l->index_cap == 0 ? 4096 : l->index_cap;
 
@@ -279,7 +281,6 @@ static void check_hash(struct universe *u, struct node *n, uint64_t index, const
 	i->hash = *hash;
 }
 
-/* There is one level more than 0 in a universe. */
 static void check_level(struct universe *u, struct node *n, const struct kv_meta *meta)
 {
 	struct laws *l = &u->laws;
@@ -307,9 +308,10 @@ void laws_on_commit(struct universe *u, struct node *n, const struct kv_meta *me
 		universe_fail(u,
 		    "n%d applied %" PRIu64 ".%" PRIu64 ", which was committed with term %" PRIu64,
 		    n->number + 1, meta->applied_term, meta->applied_index, i->term);
-	u->deeds.applied += meta->applied_index - n->applied;
+	u->deeds.applied += (meta->applied_index - n->applied) % MODEL_RESTORE_STEP;
 	n->applied = meta->applied_index;
 	n->lost = n->lost && meta->applied_index == 0;
+	results_on_state(u, n, meta);
 	if (n->rotten)
 		return;
 	check_level(u, n, meta);
@@ -328,6 +330,7 @@ void laws_on_adopt(struct universe *u, struct node *n, const struct kv_meta *met
 	if (n->rotten)
 		n->told_revision = 0;
 	n->rotten = false;
+	n->window.image_revision = meta->revision;
 	u->deeds.images += meta->applied_index > 0;
 	laws_on_commit(u, n, meta);
 }
@@ -336,7 +339,9 @@ void laws_on_adopt(struct universe *u, struct node *n, const struct kv_meta *met
 static void check_committed(
     struct universe *u, struct node *n, const struct raft *r, const struct raft_view *v)
 {
-	for (uint64_t index = n->commit + 1; index <= v->commit; index++) {
+	uint64_t from = n->commit + 1 < v->first ? v->first - 1 : n->commit + 1;
+
+	for (uint64_t index = from; index <= v->commit; index++) {
 		struct law_index *i = index_at(&u->laws, index);
 		uint64_t term = raft_term_at(r, index);
 
@@ -455,12 +460,6 @@ static void check_members(struct universe *u, struct node *n, const struct raft 
 	n->config.data = NULL;
 }
 
-/* Does this node answer from the states of others? */
-static bool relays(struct replica_view v)
-{
-	return v.quarantined || v.visits || v.removed;
-}
-
 void laws_on_turn(struct universe *u, struct node *n)
 {
 	const struct raft *r = replica_raft(n->replica);
@@ -470,8 +469,12 @@ void laws_on_turn(struct universe *u, struct node *n)
 	/* A sabotage makes liars of honest nodes, and is there to try the other laws. */
 	if (shown.last_lie != NULL && u->sabotage == SABOTAGE_NONE)
 		universe_fail(u, "n%d has refused an honest message: %s", n->number + 1, shown.last_lie);
-	if (relays(shown))
+	if (node_relays(n))
 		n->relayed = u->now;
+	if (shown.leader != n->leader || shown.term != n->term)
+		n->leader_since = u->now;
+	n->leader = shown.leader;
+	n->term = shown.term;
 	if (r == NULL)
 		return;
 	v = raft_view(r);

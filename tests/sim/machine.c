@@ -300,6 +300,7 @@ bool strike_full(struct universe *u)
 		return false;
 	sim_disk_set_free(n->disk, dice_chance(dice(u), 500000) ? 0 : random_below(dice(u), 8 << 20));
 	length = dice_span_skewed(dice(u), span_ms(100), span_ms(8000));
+	n->window.harmed = true;
 	n->full_until = instant_add(u->now, length);
 	universe_add(u, length, &empty_kind, NOBODY, (uint64_t)n->number, 0, NULL);
 	return true;
@@ -318,6 +319,59 @@ bool strike_flip(struct universe *u)
 	return crash(u, n, false) && sim_disk_flip(n->disk);
 }
 
+/* ---- window files ---- */
+
+static void on_mishap(const struct mishap *m)
+{
+	static const enum sim_case deaths[] = { [CALL_CREATE] = CASE_DEATH_CREATE,
+		[CALL_WRITE] = CASE_DEATH_WRITE,
+		[CALL_REMOVE] = CASE_DEATH_REMOVE };
+	struct node *n = m->arg;
+	enum fault f = m->error == ERR_OK ? FAULT_WINDOW_DEATH : FAULT_WINDOW_ERROR;
+
+	story_tell(n->universe, n->number, "nemesis: %s", fault_text(f));
+	nemesis_count(n->universe, f);
+	n->died_in_window = f == FAULT_WINDOW_DEATH;
+	if (n->died_in_window)
+		n->universe->deeds.cases[deaths[m->call]]++;
+	else
+		n->window.harmed = true;
+}
+
+/* A node that is down meets it in its next life, perhaps while it loads the files. */
+static bool set_mishap(struct universe *u, enum err error)
+{
+	struct node *n = nemesis_victim(u);
+	struct mishap m = { .error = error, .happened = on_mishap, .arg = n };
+
+	m.call = (enum window_call)random_below(dice(u), WINDOW_CALLS);
+	m.calls = dice_skewed(dice(u), 1, m.call == CALL_WRITE ? 32 : 4);
+	sim_disk_set_mishap(n->disk, m);
+	return false; /* counts when it has come */
+}
+
+bool strike_window_death(struct universe *u)
+{
+	return set_mishap(u, ERR_OK);
+}
+
+bool strike_window_error(struct universe *u)
+{
+	return set_mishap(u, dice_chance(dice(u), 500000) ? ERR_IO : ERR_NO_SPACE);
+}
+
+void machine_on_crash(struct node *n)
+{
+	struct universe *u = n->universe;
+
+	if (!u->plan.faults[FAULT_WINDOW_DAMAGE] || u->nemesis.stopped || dice_chance(dice(u), 500000) ||
+	    !sim_disk_damage_window(n->disk))
+		return;
+	story_tell(u, n->number, "nemesis: %s", fault_text(FAULT_WINDOW_DAMAGE));
+	nemesis_count(u, FAULT_WINDOW_DAMAGE);
+	n->window.harmed = true;
+}
+
 static const struct event_kind spring_kind = { "spring", on_spring },
 			       transfer_kind = { "hand over", on_transfer },
 			       empty_kind = { "empty", on_empty };
@@ -332,6 +386,7 @@ void machines_heal(struct universe *u)
 		n->fuse = 0;
 		sim_disk_set_fuse(n->disk, 0);
 		sim_disk_set_error(n->disk, 0);
+		sim_disk_set_mishap(n->disk, (struct mishap){ 0 });
 		sim_disk_set_free(n->disk, UINT64_MAX);
 		if (!node_up(n))
 			node_restart_later(n, span_ms(100));

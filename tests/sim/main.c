@@ -28,6 +28,12 @@ struct totals {
 	uint64_t recovery_ms, recovery_most_ms; /* from the healing to the end */
 };
 
+static const char *const case_texts[] = {
+#define CASE(NAME, text) text,
+#include "tests/sim/case.def"
+#undef CASE
+};
+
 static void usage(void)
 {
 	static const char text[] =
@@ -197,6 +203,8 @@ static void print_totals(const struct totals *t)
 		    t->recovery_ms / t->held, t->recovery_most_ms);
 	for (int f = 0; f < FAULTS; f++)
 		printf("# fault: %" PRIu64 " %s\n", d->faults[f], fault_text((enum fault)f));
+	for (int c = 0; c < CASES; c++)
+		printf("# case: %" PRIu64 " %s\n", d->cases[c], case_texts[c]);
 }
 
 /* What is drawn often enough to happen in so many universes has happened. */
@@ -208,6 +216,12 @@ static bool faults_happened(const struct arguments *a, const struct totals *t)
 		if (a->universes < ALL_FAULTS_IN || (a->without >> f & 1) != 0 || t->deeds.faults[f] > 0)
 			continue;
 		printf("# never: %s\n", fault_text((enum fault)f));
+		all = false;
+	}
+	for (int c = 0; c < CASES; c++) {
+		if (a->universes < ALL_FAULTS_IN || a->without != 0 || t->deeds.cases[c] > 0)
+			continue;
+		printf("# never: %s\n", case_texts[c]);
 		all = false;
 	}
 	return all;

@@ -40,6 +40,8 @@ static bool (*const strikes[FAULTS])(struct universe *u) = {
 	[FAULT_SET_BACK] = strike_set_back,
 	[FAULT_UPGRADE] = strike_upgrade,
 	[FAULT_MOVE] = strike_move,
+	[FAULT_WINDOW_DEATH] = strike_window_death,
+	[FAULT_WINDOW_ERROR] = strike_window_error,
 };
 
 void nemesis_count(struct universe *u, enum fault f)

@@ -85,6 +85,10 @@ bool strike_disk_error(struct universe *u);
 bool strike_flip(struct universe *u);
 bool strike_rot(struct universe *u);
 bool strike_lost(struct universe *u);
+bool strike_window_death(struct universe *u);
+bool strike_window_error(struct universe *u);
+/* A process has ended. Its window files may be damaged before the next one starts. */
+void machine_on_crash(struct node *n);
 void trap_on_moment(struct universe *u, const struct node *n, enum moment m);
 void machines_heal(struct universe *u);
 

@@ -490,7 +490,7 @@ static bool sim_send(struct transport *transport, uint64_t incarnation, struct b
 		if (!l->dialed_up || l->far != incarnation)
 			continue;
 		if (l->in_flight + frame.size > QUEUE_BYTES_MAX)
-			return false;
+			break;
 		laws_on_frame(u, n, frame);
 		if (l->broken || (u->sabotage == SABOTAGE_HASH && frame.data[0] == PEER_HASH))
 			return true;
@@ -500,6 +500,8 @@ static bool sim_send(struct transport *transport, uint64_t incarnation, struct b
 			send_loosely(u, n->number, to, blob_new(frame));
 		return true;
 	}
+	if (incarnation == n->leader)
+		n->leader_since = u->now;
 	return false;
 }
 

@@ -85,7 +85,8 @@ static bool bury(struct node *n)
 	}
 	if (!dead && !sim_disk_failed(n->disk))
 		universe_fail(n->universe, "n%d gave up on a sound disk: %s", n->number + 1, n->doomed);
-	nemesis_count(n->universe, !dead ? FAULT_DISK_ERROR : n->burning ? FAULT_SWEEP : FAULT_TORN);
+	if (!dead || !n->died_in_window)
+		nemesis_count(n->universe, !dead ? FAULT_DISK_ERROR : n->burning ? FAULT_SWEEP : FAULT_TORN);
 	node_crash(n, dice_chance(&n->dice, 500000));
 	node_restart_later(n, dice_span_skewed(&n->dice, span_ms(20), span_ms(3000)));
 	return true;
@@ -257,7 +258,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.id = n->id,
 		.peer = n->address,
 		.http = n->http,
-		.build = n->level_most > 0 ? "1.1" : "1.0",
+		.build = n->level_most > p->old_level ? "1.1" : "1.0",
 		.level_most = n->level_most,
 		.election = p->election,
 		.heartbeat = p->heartbeat,
@@ -273,6 +274,8 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.message_bytes_max = p->message_bytes,
 		.window_bytes_max = p->window_bytes,
 		.uncommitted_bytes_max = p->uncommitted_bytes,
+		.window_age = p->window_age[n->number],
+		.window_memory = p->window_memory[n->number],
 		.hash_every = p->hash_every,
 		.state_lost = n->losing ? "the simulation has lost it" : NULL,
 	};
@@ -292,7 +295,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 static void begin_life(struct node *n)
 {
 	n->life++;
-	n->turn_open = n->in_request = n->in_lane = n->outdated = false;
+	n->turn_open = n->in_request = n->in_lane = n->outdated = n->died_in_window = false;
 	n->announced = n->announced > n->level_most ? n->announced : n->level_most;
 	n->doomed = NULL;
 	n->tick_at = n->paused_until = n->hung_until = (struct instant){ 0 };
@@ -333,6 +336,7 @@ bool node_start(struct node *n)
 	begin_life(n);
 	u->story.speaker = n->number;
 	story_tell(u, n->number, "starts, life %u", n->life);
+	windows_before_start(n);
 	if ((e = open_replica(n, &damaged)) != ERR_OK) {
 		n->replica = NULL;
 		/* Without any room, and nothing put by yet, it says so and ends. */
@@ -354,6 +358,7 @@ bool node_start(struct node *n)
 	}
 	sim_disk_unflip_never(n->disk);
 	u->deeds.restarts += n->life > 1;
+	windows_on_start(n);
 	node_touch(n);
 	return n->replica != NULL;
 }
@@ -366,6 +371,7 @@ void node_crash(struct node *n, bool power)
 	story_tell(u, n->number, "%s, %" PRIu64 " bytes and %zu commits were not synced",
 	    power ? "loses its power" : "is killed", unsynced,
 	    mem_table_volatile(sim_tables_look(&n->tables)));
+	windows_on_crash(n, power);
 	sim_disk_die(n->disk);
 	if (n->replica != NULL)
 		replica_close(n->replica);
@@ -376,6 +382,7 @@ void node_crash(struct node *n, bool power)
 	net_detach(u, n, power);
 	sim_disk_revive(n->disk, power);
 	sim_tables_crash(&n->tables, power);
+	machine_on_crash(n);
 	u->deeds.crashes++;
 }
 
@@ -402,6 +409,7 @@ void node_wipe(struct node *n)
 	n->announced = 0;
 	n->full_until = n->universe->now;
 	n->wiped = true;
+	n->window = (struct window_watch){ 0 };
 	n->rotten = false;
 	net_forget(n->universe, n);
 }
@@ -433,6 +441,7 @@ void node_set_back(struct node *n)
 	n->copy = NULL;
 	n->state_copy = NULL;
 	n->set_back = true;
+	n->window.image_revision = 0;
 }
 
 void node_name(struct node *n, const struct node *as)
@@ -444,6 +453,13 @@ void node_name(struct node *n, const struct node *as)
 bool node_misleads(const struct node *n)
 {
 	return n->rotten && node_up(n) && !replica_view(n->replica).quarantined;
+}
+
+bool node_relays(const struct node *n)
+{
+	struct replica_view v = replica_view(n->replica);
+
+	return v.quarantined || v.visits || v.removed;
 }
 
 bool node_serves(const struct node *n)
@@ -520,7 +536,7 @@ void sim_nodes_init(struct universe *u)
 			sim_disk_lie(n->disk);
 		sim_tables_init(&n->tables, n);
 		n->unlisted = i >= u->plan.members;
-		n->level_most = u->plan.faults[FAULT_UPGRADE] ? 0 : FEATURE_LEVEL_MOST;
+		n->level_most = u->plan.faults[FAULT_UPGRADE] ? u->plan.old_level : FEATURE_LEVEL_MOST;
 		lanes_init(n);
 		node_restart_later(
 		    n, u->plan.together ? span_ms(1) : dice_span_skewed(&n->dice, span_us(1), span_ms(300)));

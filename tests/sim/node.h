@@ -5,6 +5,7 @@
 #include "common/random.h"
 #include "tests/sim/net.h"
 #include "tests/sim/sim_tables.h"
+#include "tests/sim/windows.h"
 #include "worker/kv/kv.h"
 #include "worker/raft/config.h"
 #include "worker/replica/replica.h"
@@ -75,10 +76,13 @@ struct node {
 	uint64_t fuse; /* the disk call of its next life that it dies in; 0: none */
 	uint64_t sweeps; /* how often that was asked for */
 	bool burning; /* the fuse of its life is that one */
+	bool died_in_window; /* in a call on a window file */
 	int64_t clock_offset_ns;
 
 	/* as last seen, for the laws */
-	uint64_t incarnation, first, commit, applied, led_term, told_revision;
+	uint64_t incarnation, first, commit, applied, led_term, told_revision, leader, term;
+	struct instant leader_since; /* it has known that leader in that term, and could send to it */
+	struct window_watch window;
 	struct raft_config config; /* of the leader, copied without its data */
 };
 
@@ -101,6 +105,8 @@ void node_set_back(struct node *n);
 void node_name(struct node *n, const struct node *as);
 /* What it answers may be wrong, for it does not know yet that its state is: whatever asks it bears that. */
 bool node_misleads(const struct node *n);
+/* It runs, and answers from the states of others. */
+bool node_relays(const struct node *n);
 /* It may be asked for keys: one that has no cluster, nor a list of others, would form one of its own. */
 bool node_serves(const struct node *n);
 /* Stops one that runs, for as long or until all is healed, unless it is stopped: what comes for it waits. By `clock_too`

@@ -7,6 +7,8 @@
 
 /* An entry of a client's write without its value, about. */
 #define ENTRY_BYTES 128
+/* What a transaction adds to that, on average. */
+#define TXN_BYTES 192
 
 struct fault_row {
 	const char *name, *text;
@@ -101,6 +103,25 @@ static void draw_results(struct plan *p)
 	p->taken_per_second = dice_skewed(&own, 256 * 1024, 4 * 1024 * 1024);
 }
 
+/* Likewise. A window may be too small for a single change, or hold the whole universe. */
+static void draw_past(struct plan *p)
+{
+	struct random own = { p->seed ^ 0x70617374000000 };
+	bool quiet = memchr(p->faults, true, sizeof(p->faults)) == NULL;
+
+	p->txns = dice_skewed(&own, 50000, 500000);
+	p->compactions = dice_chance(&own, 500000) ? 0 : dice_skewed(&own, 2000, 100000);
+	p->old_level = dice_chance(&own, 400000);
+	for (int n = 0; n < NODES_MAX; n++) {
+		p->window_age[n] = dice_span_skewed(&own, span_ms(200), span_ms(600000));
+		p->window_memory[n] = dice_skewed(&own, 256, 4 * 1024 * 1024);
+	}
+	p->faults[FAULT_WINDOW_DEATH] = !quiet && dice_chance(&own, 200000);
+	p->faults[FAULT_WINDOW_ERROR] = !quiet && dice_chance(&own, 200000);
+	p->faults[FAULT_WINDOW_DAMAGE] = !quiet && dice_chance(&own, 400000);
+	p->faults[FAULT_RESTORE] = dice_chance(&own, 200000);
+}
+
 /* Between two faults there must be time to elect somebody now and then. */
 static void draw_quiet(struct plan *p, struct random *r)
 {
@@ -147,10 +168,11 @@ static void draw_clients(struct plan *p, struct random *r)
 static void quicken(struct plan *p)
 {
 	int64_t askers = p->clients + p->nodes, loads = p->requests_max;
+	size_t entry = ENTRY_BYTES + (p->value_most > TXN_BYTES ? p->value_most : TXN_BYTES);
 	struct span most;
 
-	if (p->window_bytes > 0 && p->window_bytes / (p->value_most + ENTRY_BYTES) < (uint64_t)loads)
-		loads = 1 + (int64_t)(p->window_bytes / (p->value_most + ENTRY_BYTES));
+	if (p->window_bytes > 0 && p->window_bytes / entry < (uint64_t)loads)
+		loads = 1 + (int64_t)(p->window_bytes / entry);
 	most.ns = p->request.ns / (8 * askers) * loads;
 	if (p->latency_most.ns > most.ns)
 		p->latency_most = most;
@@ -202,7 +224,7 @@ static void draw_clone(struct plan *p, struct random *r)
 				 dice_chance(r, 500000);
 }
 
-/* Nodes begin with a program that knows feature level 0, and get one that knows more while everything else goes wrong. Some
+/* Nodes begin with a program that knows feature level 0 or 1, and get one that knows more while everything else goes wrong. Some
  * deletes say a limit, which no cluster of level 0 knows. */
 static void draw_upgrade(struct plan *p, struct random *r)
 {
@@ -254,6 +276,24 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_move(p, &r);
 	draw_set_back(p, &r);
 	draw_results(p);
+	draw_past(p);
+}
+
+/* The other nodes are added, and so get the state by image. The clients send transactions only: the history of the other
+ * keys has ended. */
+void plan_restore(struct plan *p)
+{
+	static const enum fault unfit[] = { FAULT_WIPE, FAULT_COPY, FAULT_ROT, FAULT_LOST, FAULT_CLONE,
+		FAULT_SET_BACK, FAULT_UPGRADE, FAULT_MOVE, FAULT_RESTORE };
+
+	for (size_t i = 0; i < sizeof(unfit) / sizeof(unfit[0]); i++)
+		p->faults[unfit[i]] = false;
+	p->faults[FAULT_MEMBERS] = p->nodes > 1;
+	p->restored = true;
+	p->seed = ~p->seed;
+	p->length.ns /= 6;
+	p->members = 1;
+	p->message_bytes = p->window_bytes = 0;
 }
 
 void plan_command(const struct plan *p, struct buf *out)

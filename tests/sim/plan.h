@@ -29,6 +29,8 @@ struct plan {
 	struct span length; /* the time with faults; healing comes after it */
 	uint64_t without; /* what plan_drop() switched off */
 	bool together; /* all nodes start at one moment */
+	bool restored; /* the first node begins with a backup */
+	unsigned old_level; /* the feature level that the programs know before an upgrade */
 	int nodes;
 	int members; /* of the list, the first ones; the others have to be added */
 	bool faults[FAULTS];
@@ -42,6 +44,8 @@ struct plan {
 	size_t lane_bytes;
 	uint64_t result_bytes, taken_per_second; /* taken: of results, by the clients of a node; 0: at once */
 	int drift_ppm[NODES_MAX];
+	struct span window_age[NODES_MAX];
+	uint64_t window_memory[NODES_MAX];
 
 	/* network */
 	struct span latency_least, latency_most, delay_most, overtake_most, lag_most;
@@ -57,6 +61,7 @@ struct plan {
 	int clients;
 	struct span think_most;
 	uint64_t tokens, registers, reads, conditions, deletes, limits, cancels; /* in a million */
+	uint64_t txns, compactions; /* in a million operations, and in a million writing steps of those */
 	uint64_t hasty; /* who was acknowledged a write reads it at once, somewhere */
 	int register_keys;
 	size_t value_most;
@@ -64,6 +69,8 @@ struct plan {
 };
 
 void plan_draw(struct plan *p, uint64_t seed, struct span length);
+/* Turns it into the short plan for the cluster that is restored afterwards. */
+void plan_restore(struct plan *p);
 /* Switches the faults off whose bits are set. */
 void plan_drop(struct plan *p, uint64_t without);
 /* The command that repeats it. */

@@ -21,6 +21,7 @@ struct sim_disk {
 	size_t change_count, change_cap;
 	uint64_t fuse; /* calls until it dies; 0: none */
 	uint64_t error; /* calls until one fails; 0: none */
+	struct mishap mishap;
 	bool dead, failed, lies;
 	struct inode *flipped; /* or NULL; and where */
 	uint64_t flipped_at;
@@ -32,6 +33,7 @@ struct sim_disk {
 struct sim_file {
 	struct disk_file file;
 	struct inode *inode;
+	bool of_window;
 };
 
 static struct sim_disk *disk_of(struct disk *d)
@@ -91,14 +93,35 @@ static enum strength strength(struct sim_disk *d)
 	return HALF;
 }
 
+static bool is_of_window(const char *path)
+{
+	return strncmp(path, SIM_DISK_WINDOW, strlen(SIM_DISK_WINDOW)) == 0;
+}
+
+static enum strength strength_for(struct sim_disk *d, bool of_window, enum window_call call)
+{
+	struct mishap *m = &d->mishap;
+
+	if (d->dead || !of_window)
+		return strength(d);
+	if (m->calls == 0 || m->call != call || --m->calls > 0)
+		return WHOLE;
+	d->dead = m->error == ERR_OK;
+	d->failed = d->failed || call == CALL_REMOVE;
+	m->happened(m);
+	return HALF;
+}
+
 /* A call that cannot have half an effect has it or not. */
 static bool takes_effect(struct sim_disk *d, enum strength s)
 {
 	return s == WHOLE || (s == HALF && dice_chance(&d->dice, 500000));
 }
 
-static enum err outcome(enum strength s)
+static enum err outcome(const struct sim_disk *d, enum strength s)
 {
+	if (s == HALF && !d->dead)
+		return d->mishap.error;
 	return s == WHOLE ? ERR_OK : ERR_IO;
 }
 
@@ -107,7 +130,7 @@ bool sim_disk_changes(struct disk *disk, enum err *e)
 	struct sim_disk *d = disk_of(disk);
 	enum strength s = strength(d);
 
-	*e = outcome(s);
+	*e = outcome(d, s);
 	return takes_effect(d, s);
 }
 
@@ -126,10 +149,10 @@ static enum err sim_open(struct disk *disk, const char *path, enum disk_open how
 			return ERR_EXISTS;
 		if (!names_have_parent(&d->now, path))
 			return ERR_NOT_FOUND;
-		if (takes_effect(d, s = strength(d)))
+		if (takes_effect(d, s = strength_for(d, is_of_window(path), CALL_CREATE)))
 			change_names(d, NULL, path, inode = xcalloc(1, sizeof(*inode)));
 		if (s != WHOLE)
-			return ERR_IO;
+			return outcome(d, s);
 	} else {
 		if (name == NULL || name->inode == NULL)
 			return ERR_NOT_FOUND;
@@ -138,6 +161,7 @@ static enum err sim_open(struct disk *disk, const char *path, enum disk_open how
 	f = xmalloc(sizeof(*f));
 	f->file.disk = disk;
 	f->inode = inode_ref(inode);
+	f->of_window = is_of_window(path);
 	*out = &f->file;
 	return ERR_OK;
 }
@@ -188,13 +212,12 @@ static enum err sim_write(struct disk_file *f, uint64_t offset, struct bytes fro
 
 	if (!d->dead && !take_room(d, inode_of(f), offset + from.size))
 		return ERR_NO_SPACE;
-	s = strength(d);
-
+	s = strength_for(d, ((struct sim_file *)f)->of_window, CALL_WRITE);
 	if (s == HALF)
 		from.size = inode_torn_size(&d->dice, offset, from.size);
 	if (s == WHOLE || s == HALF)
 		inode_write(inode_of(f), offset, from);
-	return outcome(s);
+	return outcome(d, s);
 }
 
 static enum err sim_sync(struct disk_file *f)
@@ -206,7 +229,7 @@ static enum err sim_sync(struct disk_file *f)
 		inode_fail_sync(inode_of(f));
 	else if (takes_effect(d, s) && !d->lies)
 		inode_sync(inode_of(f));
-	return outcome(s);
+	return outcome(d, s);
 }
 
 static enum err sim_size(struct disk_file *f, uint64_t *out)
@@ -256,7 +279,7 @@ static enum err sim_rename(struct disk *disk, const char *from, const char *to)
 	assert(name->inode != NULL); /* nobody renames a directory */
 	if (takes_effect(d, s = strength(d)))
 		change_names(d, from, to, name->inode);
-	return outcome(s);
+	return outcome(d, s);
 }
 
 static enum err sim_unlink(struct disk *disk, const char *path)
@@ -269,11 +292,11 @@ static enum err sim_unlink(struct disk *disk, const char *path)
 		return ERR_IO;
 	if ((name = names_find(&d->now, path)) == NULL)
 		return ERR_NOT_FOUND;
-	if (takes_effect(d, s = strength(d))) {
+	if (takes_effect(d, s = strength_for(d, is_of_window(path), CALL_REMOVE))) {
 		give_room(d, name->inode == NULL ? 0 : name->inode->content.size);
 		change_names(d, path, NULL, NULL);
 	}
-	return outcome(s);
+	return outcome(d, s);
 }
 
 static enum err sim_make_dir(struct disk *disk, const char *path)
@@ -287,9 +310,9 @@ static enum err sim_make_dir(struct disk *disk, const char *path)
 		return ERR_OK;
 	if (!names_have_parent(&d->now, path))
 		return ERR_NOT_FOUND;
-	if (takes_effect(d, s = strength(d)))
+	if (takes_effect(d, s = strength_for(d, is_of_window(path), CALL_CREATE)))
 		change_names(d, NULL, path, NULL);
-	return outcome(s);
+	return outcome(d, s);
 }
 
 static bool change_in(const struct change *c, const char *dir)
@@ -307,7 +330,7 @@ static enum err sim_sync_dir(struct disk *disk, const char *path)
 		return ERR_IO;
 	if (!names_have_dir(&d->now, path))
 		return ERR_NOT_FOUND;
-	if (takes_effect(d, s = strength(d)) && !d->lies) {
+	if (takes_effect(d, s = strength_for(d, is_of_window(path), CALL_REMOVE)) && !d->lies) {
 		for (size_t n = 0; n < d->change_count; n++) {
 			if (!change_in(&d->changes[n], path)) {
 				d->changes[left++] = d->changes[n];
@@ -318,7 +341,7 @@ static enum err sim_sync_dir(struct disk *disk, const char *path)
 		}
 		d->change_count = left;
 	}
-	return outcome(s);
+	return outcome(d, s);
 }
 
 static enum err sim_list(
@@ -501,6 +524,43 @@ void sim_disk_unflip_never(struct disk *disk)
 {
 	inode_unref(disk_of(disk)->flipped);
 	disk_of(disk)->flipped = NULL;
+}
+
+void sim_disk_set_mishap(struct disk *d, struct mishap m)
+{
+	disk_of(d)->mishap = m;
+}
+
+static const struct name *any_window_file(struct sim_disk *d)
+{
+	const struct name *chosen = NULL;
+	uint64_t seen = 0;
+
+	for (size_t n = 0; n < d->now.count; n++)
+		if (path_lies_in(d->now.list[n].path, SIM_DISK_WINDOW) && random_below(&d->dice, ++seen) == 0)
+			chosen = &d->now.list[n];
+	return chosen;
+}
+
+bool sim_disk_damage_window(struct disk *disk)
+{
+	struct sim_disk *d = disk_of(disk);
+	const struct name *name = any_window_file(d);
+	uint64_t how = random_below(&d->dice, 4), at;
+
+	if (name == NULL)
+		return false;
+	if (how == 0 || name->inode->content.size == 0) {
+		change_names(d, name->path, NULL, NULL);
+		return true;
+	}
+	inode_sync(name->inode);
+	at = random_below(&d->dice, name->inode->content.size);
+	if (how == 1)
+		inode_resize(name->inode, at);
+	else
+		name->inode->content.data[at] ^= (uint8_t)dice_between(&d->dice, 1, 255);
+	return true;
 }
 
 void sim_disk_die(struct disk *d)

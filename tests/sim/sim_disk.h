@@ -49,6 +49,27 @@ bool sim_disk_unflip(struct disk *d);
 /* It does no harm: it stays as it is. */
 void sim_disk_unflip_never(struct disk *d);
 
+/* Calls on the files in this directory do not count for the fuse and the error above. There are so many that they would
+ * draw those away from the log. They have mishaps of their own. */
+#define SIM_DISK_WINDOW "window"
+
+/* Creating includes the directory. Removing includes its sync. */
+enum window_call { CALL_CREATE, CALL_WRITE, CALL_REMOVE, WINDOW_CALLS };
+
+struct mishap {
+	enum window_call call;
+	uint64_t calls; /* it happens in this one of that kind, from now on and across restarts; 0: never */
+	/* The call fails with this, after half its effect. Only a failed removal counts for sim_disk_failed(). ERR_OK: the
+	 * disk dies instead. */
+	enum err error;
+	void (*happened)(const struct mishap *m);
+	void *arg;
+};
+
+void sim_disk_set_mishap(struct disk *d, struct mishap m);
+/* Removes a window file, cuts it short, or flips bits in it. False when there is none. No file may be open. */
+bool sim_disk_damage_window(struct disk *d);
+
 /* Somebody else fills the filesystem: so many bytes are left for files to grow by; UINT64_MAX: no end to it, as at
  * first. */
 void sim_disk_set_free(struct disk *d, uint64_t bytes);

@@ -80,9 +80,9 @@ void universe_fail(struct universe *u, const char *format, ...)
 	vsnprintf(why, sizeof(why), format, ap);
 	va_end(ap);
 	story_print(&u->story);
-	printf("# seed %" PRIu64 " failed after %.6f simulated seconds: %s\n", u->plan.seed,
+	printf("# seed %" PRIu64 " failed after %.6f simulated seconds: %s\n", u->drawn.seed,
 	    (double)u->now.ns / 1e9, why);
-	plan_command(&u->plan, &command);
+	plan_command(&u->drawn, &command);
 	printf("# to see it again: %s\n", buf_text(&command));
 	fflush(stdout);
 	if (u->on_fail != NULL)

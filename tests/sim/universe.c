@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/crc.h"
+#include "tests/sim/restore.h"
 #include "tests/sim/universe.h"
 
 #define SECOND span_ms(1000)
@@ -167,8 +168,11 @@ static bool given(struct universe *u)
 	return backups_ended(u);
 }
 
-static void end_well(struct universe *u)
+/* The time with faults, and the recovery from them. */
+static void live(struct universe *u)
 {
+	while (!instant_passed((struct instant){ u->plan.length.ns }, u->now))
+		step(u);
 	nemesis_heal(u);
 	backups_heal(u);
 	u->healed = true;
@@ -182,6 +186,10 @@ static void end_well(struct universe *u)
 	run_until(u, all_equal, "the nodes have not come to one state");
 	backups_end(u);
 	run_until(u, given, "some node has not given a backup");
+}
+
+static void check_history(struct universe *u)
+{
 	for (int i = 0; i < u->plan.nodes; i++)
 		if (laws_member(u, &u->nodes[i]))
 			history_check_state(u, &u->nodes[i]);
@@ -196,11 +204,12 @@ static void begin(struct universe *u, const struct plan *p, enum sabotage sabota
 	memset(u, 0, sizeof(*u));
 	universe_running = u;
 	u->on_fail = on_fail;
-	u->plan = *p;
+	u->drawn = u->plan = *p;
 	u->sabotage = sabotage;
 	u->story.aloud = aloud;
 	u->dice.state = p->seed;
 	u->secrets = random_next(&u->dice);
+	model_init(&u->model);
 	net_init(u);
 	sim_nodes_init(u);
 	clients_start(u);
@@ -210,15 +219,38 @@ static void begin(struct universe *u, const struct plan *p, enum sabotage sabota
 	universe_add(u, SECOND, &watch_kind, NOBODY, 0, 0, NULL);
 }
 
+/* All machines and clients are lost. A new cluster begins with one of the backups, and only the model remembers. */
+static void begin_restored(struct universe *u)
+{
+	struct blob *backup = blob_ref(u->backups.kept);
+	struct plan drawn = u->drawn, next = drawn;
+	struct model model = u->model;
+	struct deeds deeds;
+
+	model_init(&u->model);
+	universe_free(u);
+	deeds = u->deeds;
+	plan_restore(&next);
+	begin(u, &next, u->sabotage, u->story.aloud);
+	model_fini(&u->model);
+	u->model = model;
+	u->deeds = deeds;
+	u->drawn = drawn;
+	restore_node(&u->nodes[0], blob_bytes(backup));
+	nemesis_count(u, FAULT_RESTORE);
+	blob_unref(backup);
+}
+
 void universe_run(struct universe *u, const struct plan *p, enum sabotage sabotage, bool aloud)
 {
-	struct instant end = { p->length.ns };
-
 	begin(u, p, sabotage, aloud);
-	while (!instant_passed(end, u->now))
-		step(u);
-	end_well(u);
+	live(u);
+	check_history(u);
 	u->deeds.simulated_ms = (uint64_t)span_to_ms((struct span){ u->now.ns });
+	if (u->backups.kept != NULL && universe_idle(u) == NULL) {
+		begin_restored(u);
+		live(u);
+	}
 }
 
 /* Until somebody leads; the time that it took. */
@@ -248,7 +280,7 @@ struct span universe_time_to_leader(struct universe *u, const struct plan *p)
 
 const char *universe_idle(const struct universe *u)
 {
-	uint64_t seconds = (uint64_t)span_to_ms(u->plan.length) / 1000;
+	uint64_t seconds = (uint64_t)span_to_ms(u->drawn.length) / 1000;
 
 	if (u->deeds.acked < seconds)
 		return "too few writes were acknowledged";
@@ -264,6 +296,7 @@ void universe_free(struct universe *u)
 	sim_nodes_fini(u);
 	net_fini(u);
 	laws_fini(&u->laws);
+	model_fini(&u->model);
 	clients_fini(u);
 	backups_fini(u);
 	history_fini(&u->history);

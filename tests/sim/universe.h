@@ -9,7 +9,9 @@
 #include "tests/sim/net.h"
 #include "tests/sim/node.h"
 #include "tests/sim/plan.h"
+#include "tests/sim/results.h"
 #include "tests/sim/story.h"
+#include "tests/sim/txns.h"
 #include "tests/sim/upgrade.h"
 
 /*
@@ -18,13 +20,20 @@
  * universe, event by event.
  */
 
+enum sim_case {
+#define CASE(NAME, text) CASE_##NAME,
+#include "tests/sim/case.def"
+#undef CASE
+	CASES
+};
+
 /* What a universe did, for the totals; plain numbers, so that it can be sent through a pipe. */
 struct deeds {
 	uint64_t simulated_ms, events, frames, elections, crashes, restarts, turns, refused_damage;
 	uint64_t asked, acked, reads, unknown, refused, retried, replayed, conditions;
 	uint64_t applied, compactions, images, backups, writes_lost, writes_torn, names_lost, commits_lost;
 	uint64_t judged, undecided; /* operations on registers by the search for a linearization; universes */
-	uint64_t faults[FAULTS];
+	uint64_t faults[FAULTS], cases[CASES];
 	uint64_t trace; /* a hash of all events */
 };
 
@@ -41,7 +50,8 @@ enum sabotage {
 };
 
 struct universe {
-	struct plan plan;
+	struct plan drawn; /* by the seed */
+	struct plan plan; /* in force: the healing and a restore change it */
 	enum sabotage sabotage;
 	struct random dice;
 	uint64_t secrets; /* state of what random_secret() gives */
@@ -52,6 +62,7 @@ struct universe {
 	struct node nodes[NODES_MAX];
 	struct net net;
 	struct laws laws;
+	struct model model;
 	struct clients clients;
 	struct history history;
 	struct nemesis nemesis;

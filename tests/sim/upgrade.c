@@ -17,9 +17,9 @@ bool strike_upgrade(struct universe *u)
 	struct node *n = nemesis_any_node(u);
 	bool back = n->level_most == FEATURE_LEVEL_MOST;
 
-	if (back && (u->laws.level > 0 || dice_chance(&u->nemesis.dice, 700000)))
+	if (back && (u->laws.level > u->plan.old_level || dice_chance(&u->nemesis.dice, 700000)))
 		return false;
-	replace_program(n, back ? 0 : FEATURE_LEVEL_MOST);
+	replace_program(n, back ? u->plan.old_level : FEATURE_LEVEL_MOST);
 	return true;
 }
 

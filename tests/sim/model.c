@@ -1,0 +1,192 @@
+#include "tests/sim/model.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <uthash.h>
+
+#include "worker/raft/config.h"
+
+struct model_token {
+	struct blob *result;
+	UT_hash_handle hh;
+};
+
+/* Makes room for one more. The capacity is always a power of two. */
+static void *grow(void *list, size_t count, size_t size)
+{
+	return (count & (count - 1)) != 0 ? list : xreallocarray(list, count == 0 ? 1 : 2 * count, size);
+}
+
+/* ---- keys ---- */
+
+size_t model_seek(const struct model *m, struct bytes key)
+{
+	size_t low = 0, high = m->key_count;
+
+	while (low < high) {
+		size_t middle = (low + high) / 2;
+
+		if (bytes_compare(m->keys[middle].name, key) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+void model_add(struct model *m, const struct kv_record *version)
+{
+	size_t i = model_seek(m, version->key);
+	struct model_key *k;
+
+	if (i == m->key_count || !bytes_equal(m->keys[i].name, version->key)) {
+		m->keys = grow(m->keys, m->key_count, sizeof(*m->keys));
+		memmove(m->keys + i + 1, m->keys + i, (m->key_count++ - i) * sizeof(*m->keys));
+		m->keys[i] = (struct model_key){ .name = version->key };
+	}
+	k = &m->keys[i];
+	k->versions = grow(k->versions, k->count, sizeof(*k->versions));
+	k->versions[k->count++] = *version;
+}
+
+void model_undo(struct model *m, uint64_t revision)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < m->key_count; i++) {
+		struct model_key k = m->keys[i];
+
+		while (k.count > 0 && k.versions[k.count - 1].modify > revision)
+			k.count--;
+		if (k.count > 0)
+			m->keys[kept++] = k;
+		else
+			free(k.versions);
+	}
+	m->key_count = kept;
+}
+
+/* ---- points ---- */
+
+const struct model_point *model_last(const struct model *m)
+{
+	return &m->points[m->point_count - 1];
+}
+
+const struct model_point *model_at_index(const struct model *m, uint64_t index)
+{
+	uint64_t i = index < MODEL_RESTORE_STEP ? index : index - MODEL_RESTORE_STEP + 1;
+
+	return i < m->point_count && m->points[i].index == index ? &m->points[i] : NULL;
+}
+
+const struct model_point *model_at_revision(const struct model *m, uint64_t revision)
+{
+	size_t low = 0, high = m->point_count - 1;
+
+	while (low < high) {
+		size_t middle = (low + high) / 2;
+
+		if (m->points[middle].revision < revision)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return m->points[low].revision == revision ? &m->points[low] : NULL;
+}
+
+static void add_point(struct model *m, const struct model_point *p)
+{
+	m->points = grow(m->points, m->point_count, sizeof(*m->points));
+	m->points[m->point_count++] = *p;
+}
+
+/* ---- entries ---- */
+
+static void replay(const struct model_token *t, struct buf *result)
+{
+	struct reader reader = reader_of(blob_bytes(t->result));
+	struct kv_result first;
+
+	kv_result_get(&reader, &first);
+	first.replayed = 1;
+	kv_result_put(result, &first);
+}
+
+static void apply_write(struct model *m, struct model_point *next, struct buf *result)
+{
+	struct reader reader = reader_of(blob_bytes(next->entry));
+	struct model_token *t;
+	struct kv_command c;
+
+	kv_command_get(&reader, &c);
+	HASH_FIND(hh, m->tokens, c.token.data, (unsigned)c.token.size, t);
+	if (t != NULL) {
+		replay(t, result);
+	} else if (model_write(m, c.txn, next, result) && c.token.size > 0) {
+		t = xcalloc(1, sizeof(*t));
+		t->result = blob_new(buf_bytes(result));
+		HASH_ADD_KEYPTR(hh, m->tokens, c.token.data, (unsigned)c.token.size, t);
+	}
+}
+
+void model_apply(struct model *m, const struct entry *e)
+{
+	struct model_point next = *model_last(m);
+	struct buf result = { 0 };
+
+	next.index++;
+	next.time_ms = e->time_ms;
+	next.entry = e->type == ENTRY_WRITE ? blob_ref(e->data) : NULL;
+	if (next.level < FEATURE_LEVEL_REVISIONS)
+		next.revision = next.counted_from = next.index;
+	if (e->type == ENTRY_WRITE)
+		apply_write(m, &next, &result);
+	else if (e->type == ENTRY_CONFIG && raft_members_of(blob_bytes(e->data)).level > next.level)
+		next.level = raft_members_of(blob_bytes(e->data)).level;
+	next.result = blob_new(buf_bytes(&result));
+	add_point(m, &next);
+	buf_free(&result);
+}
+
+/* All tokens go: the clients of a restored cluster use other ones. */
+static void forget_after(struct model *m, uint64_t index)
+{
+	struct model_token *t, *next;
+
+	HASH_ITER (hh, m->tokens, t, next) {
+		HASH_DEL(m->tokens, t);
+		blob_unref(t->result);
+		free(t);
+	}
+	for (; model_last(m)->index > index; m->point_count--) {
+		blob_unref(model_last(m)->entry);
+		blob_unref(model_last(m)->result);
+	}
+	model_undo(m, model_last(m)->revision);
+}
+
+void model_restore(struct model *m, uint64_t index)
+{
+	struct model_point next = *model_at_index(m, index);
+
+	forget_after(m, index);
+	next.index += MODEL_RESTORE_STEP;
+	next.counted_from = next.revision += MODEL_RESTORE_STEP;
+	next.level = FEATURE_LEVEL_MOST;
+	next.entry = next.result = NULL;
+	add_point(m, &next);
+}
+
+void model_init(struct model *m)
+{
+	*m = (struct model){ 0 };
+	add_point(m, &(struct model_point){ .revision = 1, .counted_from = 1 });
+}
+
+void model_fini(struct model *m)
+{
+	forget_after(m, 0);
+	free(m->keys);
+	free(m->points);
+}

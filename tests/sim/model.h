@@ -1,0 +1,70 @@
+#ifndef TESTS_SIM_MODEL_H
+#define TESTS_SIM_MODEL_H
+
+#include "worker/kv/kv.h"
+#include "worker/raft/entry.h"
+
+/*
+ * What the log means: every version of every key, kept for ever. It shares only the encodings with worker/kv. It knows no
+ * size limits and its tokens never expire, because the clients stay far from both.
+ */
+
+/* How far a restore moves index and revision. */
+#define MODEL_RESTORE_STEP (UINT64_C(1) << 30)
+
+struct model_key {
+	struct bytes name;
+	struct kv_record *versions; /* oldest first; a deletion has version 0 */
+	size_t count;
+};
+
+/* The state after one entry. */
+struct model_point {
+	uint64_t index, time_ms, revision, compacted;
+	unsigned level;
+	uint64_t counted_from; /* no node knows the past before this revision */
+	uint64_t changes, replaced_bytes; /* of all entries so far; the bytes of keys and old values */
+	struct blob *entry; /* keys and versions borrow from it */
+	struct blob *result; /* an encoded kv_result; empty if the entry is no write */
+};
+
+struct model {
+	struct model_key *keys; /* sorted */
+	size_t key_count;
+	struct model_point *points; /* from index 0 on */
+	size_t point_count;
+	struct model_token *tokens;
+};
+
+void model_init(struct model *m);
+void model_fini(struct model *m);
+
+/* Applies the entry that follows the last point. */
+void model_apply(struct model *m, const struct entry *e);
+/* Forgets the entries after this index, and goes on as a cluster that was restored from there. Once only. */
+void model_restore(struct model *m, uint64_t index);
+
+/* Points are valid until the model changes. */
+const struct model_point *model_last(const struct model *m);
+/* NULL: there is no such entry. */
+const struct model_point *model_at_index(const struct model *m, uint64_t index);
+/* Returns the entry that made this revision, or NULL. */
+const struct model_point *model_at_revision(const struct model *m, uint64_t revision);
+
+/* Returns the position of the first key that is not below this one. */
+size_t model_seek(const struct model *m, struct bytes key);
+/* Adds the newest version of a key. Borrows its bytes. */
+void model_add(struct model *m, const struct kv_record *version);
+/* Forgets the versions after this revision. */
+void model_undo(struct model *m, uint64_t revision);
+
+/* ---- model_txn.c ---- */
+
+/* Runs a write; `result` must be empty. `next` begins as the point of an entry that changes nothing. False: the write is
+ * refused. */
+bool model_write(struct model *m, struct bytes txn, struct model_point *next, struct buf *result);
+/* Likewise for a read on a node that is at `revision` and has forgotten nothing. Returns the oldest revision
+ * that the read needs. */
+uint64_t model_read(struct model *m, struct bytes txn, uint64_t revision, struct buf *result);
+
+#endif

@@ -1,0 +1,48 @@
+#include "tests/sim/restore.h"
+
+#include "tests/sim/universe.h"
+#include "worker/datadir/new_cluster.h"
+#include "worker/kv/image.h"
+
+static void must(const struct node *n, enum err e)
+{
+	if (e != ERR_OK)
+		universe_fail(n->universe, "a backup cannot be restored: %s", err_text(e));
+}
+
+static void fill_state(struct node *n, struct table *t, struct bytes backup, struct new_cluster *c)
+{
+	struct image_load *load = image_load_begin(t, FEATURE_LEVEL_MOST);
+	struct universe *u = n->universe;
+	struct image_head head;
+	struct kv *kv;
+
+	must(n, image_load_frames(load, backup));
+	must(n, image_load_end(load));
+	image_load_head(load, &head);
+	image_load_free(load);
+	new_cluster_begin_beyond(c, (struct raft_pos){ head.term, head.index }, head.time_ms);
+	must(n, kv_open(&kv, t));
+	must(n, new_cluster_move_state(c, kv));
+	kv_close(kv);
+	model_restore(&u->model, head.index);
+	u->deeds.cases[head.level < FEATURE_LEVEL_REVISIONS ? CASE_RESTORE_OLD : CASE_RESTORE]++;
+}
+
+void restore_node(struct node *n, struct bytes backup)
+{
+	struct new_cluster c = new_cluster_plan(NEW_CLUSTER_RESTORE, n->id, n->address, n->http);
+	struct tables *tables = &n->tables.tables;
+	struct table *empty, *t;
+
+	story_tell(n->universe, n->number, "is restored from a backup; the time begins again");
+	must(n, new_cluster_note(&c, n->disk));
+	must(n, tables_open(tables, &empty));
+	must(n, tables_make(tables, &t));
+	fill_state(n, t, backup, &c);
+	must(n, tables_adopt(tables, t));
+	tables_close(tables, t);
+	tables_drop(tables, empty);
+	must(n, new_cluster_finish(&c, n->disk, n->universe->plan.segment_bytes));
+	new_cluster_free(&c);
+}

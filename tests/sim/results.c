@@ -1,0 +1,250 @@
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "tests/sim/universe.h"
+#include "worker/datadir/apply_entry.h"
+
+static struct kv_result decode(struct bytes encoded)
+{
+	struct reader reader = reader_of(encoded);
+	struct kv_result r;
+
+	kv_result_get(&reader, &r);
+	return r;
+}
+
+/* ---- entries ---- */
+
+void results_on_state(struct universe *u, const struct node *n, const struct kv_meta *meta)
+{
+	const struct model_point *p = model_at_index(&u->model, meta->applied_index);
+
+	if (p == NULL)
+		universe_fail(u, "n%d has a state as of %" PRIu64 ", which nobody has applied", n->number + 1,
+		    meta->applied_index);
+	if (meta->revision != p->revision)
+		universe_fail(u, "n%d has revision %" PRIu64 " at index %" PRIu64 ", the model has %" PRIu64,
+		    n->number + 1, meta->revision, p->index, p->revision);
+	if (meta->level != p->level || meta->compacted != p->compacted)
+		universe_fail(u, "n%d has another feature level or compaction at %" PRIu64 " than the model",
+		    n->number + 1, p->index);
+}
+
+static void note_write(struct universe *u, const struct model_point *was, const struct model_point *p)
+{
+	struct reader reader = reader_of(blob_bytes(p->entry));
+	struct kv_result r = decode(blob_bytes(p->result));
+	struct kv_command c;
+	uint32_t number;
+	struct op *o;
+
+	if (!kv_command_get(&reader, &c) || !txns_number(c.txn, &number) || r.replayed)
+		return;
+	if (number >= u->history.count || u->history.ops[number].outcome == OP_REFUSED)
+		universe_fail(u, "operation %" PRIu32 " is applied, but was refused or never made", number);
+	o = &u->history.ops[number];
+	if (o->index != 0)
+		universe_fail(u,
+		    "operation %" PRIu32 " took effect twice, at the indexes %" PRIu64 " and %" PRIu64,
+		    number, o->index, p->index);
+	if (r.error == ERR_FUTURE) {
+		o->too_early = true;
+		u->deeds.cases[CASE_TXN_REFUSED]++;
+		return;
+	}
+	o->index = p->index;
+	u->deeds.cases[p->changes > was->changes ? CASE_TXN_CHANGED : CASE_TXN_UNCHANGED]++;
+	u->deeds.cases[CASE_TXN_OLD] += p->level < FEATURE_LEVEL_REVISIONS;
+	u->deeds.cases[CASE_COMPACTION] += p->compacted > was->compacted;
+}
+
+static void advance_model(struct universe *u, const struct entry *e)
+{
+	struct model_point was = *model_last(&u->model);
+	const struct model_point *p;
+
+	model_apply(&u->model, e);
+	p = model_last(&u->model);
+	if (e->type == ENTRY_WRITE)
+		note_write(u, &was, p);
+	if (was.index > 0 && was.level < FEATURE_LEVEL_REVISIONS && p->level >= FEATURE_LEVEL_REVISIONS)
+		u->deeds.cases[was.level == 0 ? CASE_UPGRADE_FROM_0 : CASE_UPGRADE_FROM_1]++;
+}
+
+/* The linker sends the replicas' calls here. Frames would not do: a cluster of one node sends none. */
+__typeof__(apply_entry) __real_apply_entry, __wrap_apply_entry;
+
+enum err __wrap_apply_entry(
+    struct kv *kv, const struct entry *e, struct kv_changes *changes, struct buf *result)
+{
+	struct universe *u = universe_running;
+	const struct node *n = &u->nodes[u->story.speaker];
+	size_t from = result->size;
+	enum err error = __real_apply_entry(kv, e, changes, result);
+
+	if (error != ERR_OK)
+		return error;
+	if (e->pos.index == model_last(&u->model)->index + 1)
+		advance_model(u, e);
+	results_on_state(u, n, kv_meta(kv));
+	if (!bytes_equal(bytes_of(result->data + from, result->size - from),
+		blob_bytes(model_at_index(&u->model, e->pos.index)->result)))
+		universe_fail(u, "n%d applies %" PRIu64 " with another result than the model", n->number + 1,
+		    e->pos.index);
+	return ERR_OK;
+}
+
+/* ---- writes ---- */
+
+/* Apart from whether it is repeated. */
+static bool is_same_result(struct kv_result a, struct kv_result b)
+{
+	return a.error == b.error && a.revision == b.revision && a.otherwise == b.otherwise &&
+	       a.failed_guard == b.failed_guard && a.present == b.present && bytes_equal(a.steps, b.steps);
+}
+
+static void check_written(struct universe *u, const struct ask *a, struct kv_result r)
+{
+	const struct op *o = &u->history.ops[a->op];
+	const struct model_point *p = model_at_index(&u->model, o->index);
+
+	if (r.error == ERR_FUTURE && o->too_early)
+		return;
+	if (o->index == 0 || !is_same_result(r, decode(blob_bytes(p->result))))
+		universe_fail(u, "operation %" PRIu32 " is told a result (%s) that no entry of it had", a->op,
+		    err_name((enum err)r.error));
+	u->history.compacted = MAX(u->history.compacted, p->compacted);
+}
+
+/* ---- reads ---- */
+
+uint64_t results_check_read(struct universe *u, const struct node *n, struct bytes txn, struct bytes result)
+{
+	struct kv_result r = decode(result);
+	const struct model_point *p = model_at_revision(&u->model, r.revision);
+	struct buf expected = { 0 };
+	uint64_t oldest = model_read(&u->model, txn, r.revision, &expected);
+
+	if (p == NULL)
+		universe_fail(
+		    u, "n%d answers at revision %" PRIu64 ", which no entry made", n->number + 1, r.revision);
+	if (r.error == ERR_COMPACTED) {
+		if (oldest >= r.present || r.present > r.revision)
+			universe_fail(u,
+			    "n%d at %" PRIu64 " refuses to read %" PRIu64 " and names the floor %" PRIu64,
+			    n->number + 1, r.revision, oldest, r.present);
+	} else if (!bytes_equal(result, buf_bytes(&expected))) {
+		universe_fail(u,
+		    "n%d at %" PRIu64 " reads %" PRIu64 " with another result (%s) than the model",
+		    n->number + 1, r.revision, oldest, err_name((enum err)r.error));
+	} else if (oldest < MAX(p->compacted, p->counted_from)) {
+		universe_fail(u, "n%d reads %" PRIu64 ", where no node may read below %" PRIu64,
+		    n->number + 1, oldest, MAX(p->compacted, p->counted_from));
+	}
+	buf_free(&expected);
+	return oldest;
+}
+
+/* Has the node used its own state, in one life, since the operation began? */
+static bool was_on_its_own(const struct node *n, const struct op *o)
+{
+	return node_up(n) && n->window.opened.ns < o->begun.ns && n->relayed.ns < o->begun.ns &&
+	       !node_relays(n);
+}
+
+/* The leader that the node must have asked and heard, or NULL. */
+static const struct node *steady_leader(const struct universe *u, const struct node *n, const struct op *o)
+{
+	if (n->leader == 0 || n->leader != replica_view(n->replica).leader ||
+	    n->leader_since.ns >= o->begun.ns)
+		return NULL;
+	/* A leader is asked once, and given an election timeout to answer, by a clock that may be fast. */
+	if (instant_between(o->begun, u->now).ns > u->plan.election.ns / 20 * 19)
+		return NULL;
+	for (int i = 0; i < u->plan.nodes; i++)
+		if (u->nodes[i].incarnation == n->leader && was_on_its_own(&u->nodes[i], o))
+			return &u->nodes[i];
+	return NULL;
+}
+
+static void check_refusal(struct universe *u, const struct node *n, const struct op *o, uint64_t floor)
+{
+	const struct node *leader = steady_leader(u, n, o);
+
+	u->deeds.cases[CASE_COMPACTED]++;
+	if (!was_on_its_own(n, o))
+		return;
+	if (o->level != LEVEL_LEADER && floor > n->window.floor)
+		universe_fail(u, "n%d names the floor %" PRIu64 ", but its own is %" PRIu64, n->number + 1,
+		    floor, n->window.floor);
+	if (leader != NULL && floor > MAX(leader->window.floor, model_last(&u->model)->compacted))
+		universe_fail(u, "n%d names the floor %" PRIu64 ", but its leader's is %" PRIu64,
+		    n->number + 1, floor, leader->window.floor);
+}
+
+/* The compaction that the answer must respect. */
+static uint64_t known_compaction(const struct universe *u, const struct ask *a, const struct op *o)
+{
+	if (o->level == LEVEL_LINEARIZABLE)
+		return o->compacted_before;
+	if (o->level == LEVEL_STALE && was_on_its_own(&u->nodes[a->node], o))
+		return model_at_index(&u->model, a->applied)->compacted;
+	return 0;
+}
+
+static void count_past(struct universe *u, const struct ask *a, const struct op *o)
+{
+	static const enum sim_case by_level[] = { [LEVEL_LINEARIZABLE] = CASE_PAST_LINEARIZABLE,
+		[LEVEL_LEADER] = CASE_PAST_LEADER,
+		[LEVEL_STALE] = CASE_PAST_STALE };
+	const struct node *n = &u->nodes[a->node];
+	uint64_t *cases = u->deeds.cases;
+
+	cases[by_level[o->level]]++;
+	cases[CASE_PAST_RELAYED] += node_relays(n);
+	cases[CASE_PAST_AFTER_RESTORE] += u->plan.restored;
+	if (o->level == LEVEL_LEADER || !was_on_its_own(n, o))
+		return;
+	cases[CASE_PAST_FROM_LEADER] += o->as_of < a->floor;
+	cases[CASE_PAST_FROM_FILES] += o->as_of >= n->window.floor && o->as_of < n->window.opened_revision;
+	cases[CASE_PAST_AFTER_IMAGE] += n->window.image_revision > 1;
+}
+
+static void check_answered_read(struct universe *u, const struct ask *a, struct bytes result)
+{
+	const struct op *o = &u->history.ops[a->op];
+	const struct node *n = &u->nodes[a->node];
+	struct kv_result r = decode(result);
+	uint64_t oldest = results_check_read(u, n, blob_bytes(o->txn), result);
+
+	if (r.revision < o->min_revision)
+		universe_fail(u, "operation %" PRIu32 " has min_revision %" PRIu64 " and saw %" PRIu64, a->op,
+		    o->min_revision, r.revision);
+	if (r.error == ERR_FUTURE && o->as_of <= o->told_before)
+		universe_fail(u,
+		    "operation %" PRIu32 " is told that %" PRIu64 " is future, but %" PRIu64 " was known",
+		    a->op, o->as_of, o->told_before);
+	history_check_age(u, &u->nodes[a->node], a->op, r.revision);
+	if ((r.error == ERR_COMPACTED ? r.present : oldest) < known_compaction(u, a, o))
+		universe_fail(u, "the answer to operation %" PRIu32 " ignores the compaction at %" PRIu64,
+		    a->op, known_compaction(u, a, o));
+	u->deeds.cases[CASE_FUTURE] += r.error == ERR_FUTURE;
+	u->deeds.cases[CASE_MIN_REVISION] +=
+	    o->min_revision > model_at_index(&u->model, a->applied)->revision;
+	if (r.error == ERR_COMPACTED)
+		check_refusal(u, n, o, r.present);
+	else if (oldest < r.revision)
+		count_past(u, a, o);
+}
+
+void results_on_answer(struct universe *u, const struct ask *a, struct bytes result)
+{
+	struct op *o = &u->history.ops[a->op];
+
+	if (o->kind == OP_READ)
+		check_answered_read(u, a, result);
+	else
+		check_written(u, a, decode(result));
+	o->outcome = OP_DONE;
+	u->history.told = MAX(u->history.told, decode(result).revision);
+}

@@ -1,0 +1,196 @@
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "tests/sim/sim_disk.h"
+#include "tests/sim/universe.h"
+#include "worker/base/context.h"
+
+/* A window may need twice the bytes of its keys and old values, because its blocks have unused ends. In addition it may need
+ * this much for each change, and this much once. */
+#define CHANGE_BYTES 192
+#define SPARE_BYTES 256
+#define PROBE_ENTRIES 200
+
+/* ---- what it answers ---- */
+
+/* Lists the registers and the transactions' keys, and counts the latter. */
+static void put_probe(uint64_t revision, struct buf *txn)
+{
+	struct kv_step s = {
+		.kind = STEP_RANGE, .key = bytes_text("r/"), .flags = KV_REVISION, .revision = revision
+	};
+	struct buf steps = { 0 };
+
+	kv_step_put(&steps, &s);
+	s.key = bytes_text(TXNS_PREFIX);
+	kv_step_put(&steps, &s);
+	s.kind = STEP_COUNT;
+	kv_step_put(&steps, &s);
+	kv_txn_put(txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	buf_free(&steps);
+}
+
+static void probe_at(struct node *n, uint64_t revision)
+{
+	struct buf txn = { 0 }, result = { 0 };
+	uint64_t floor = n->window.floor;
+	struct reader reader;
+	struct kv_result r;
+	enum err e;
+
+	put_probe(revision, &txn);
+	e = kv_read(n->replica->kv, buf_bytes(&txn), &result);
+	reader = reader_of(buf_bytes(&result));
+	if (e != ERR_OK || !kv_result_get(&reader, &r))
+		universe_fail(
+		    n->universe, "n%d cannot read %" PRIu64 ": %s", n->number + 1, revision, err_text(e));
+	if (revision < floor ? r.error != ERR_COMPACTED || r.present != floor : r.error != ERR_OK)
+		universe_fail(n->universe,
+		    "n%d has the floor %" PRIu64 " and reads %" PRIu64 " with %s (%" PRIu64 ")",
+		    n->number + 1, floor, revision, err_name((enum err)r.error), r.present);
+	results_check_read(n->universe, n, buf_bytes(&txn), buf_bytes(&result));
+	buf_free(&txn);
+	buf_free(&result);
+}
+
+static void probe(struct node *n)
+{
+	const struct kv_meta *meta = kv_meta(n->replica->kv);
+
+	n->window.probed = meta->applied_index;
+	if (meta->level < FEATURE_LEVEL_REVISIONS || node_dies(n))
+		return;
+	probe_at(n, n->window.floor);
+	probe_at(n, dice_between(&n->dice, n->window.floor, meta->revision));
+	if (n->window.floor > 1)
+		probe_at(n, n->window.floor - 1);
+	n->universe->deeds.cases[CASE_PROBE]++;
+}
+
+/* ---- how long it is ---- */
+
+/* Without entries, a node continues the log time by its own clock, which may be fast. */
+static bool is_aged(const struct node *n, const struct model_point *dropped, const struct model_point *now)
+{
+	int64_t idle_ms = span_to_ms(instant_between(n->window.index_since, n->universe->now));
+
+	return (int64_t)(now->time_ms - dropped->time_ms) + idle_ms + idle_ms / 20 + 1 >=
+	       span_to_ms(n->universe->plan.window_age[n->number]);
+}
+
+static bool is_crowded_out(
+    const struct node *n, const struct model_point *dropped, const struct model_point *now)
+{
+	const struct model_point *before = dropped - 1;
+
+	return 2 * (now->replaced_bytes - before->replaced_bytes) +
+		   (now->changes - before->changes) * CHANGE_BYTES + SPARE_BYTES >
+	       n->universe->plan.window_memory[n->number];
+}
+
+static void check_floor(struct node *n, uint64_t floor)
+{
+	struct universe *u = n->universe;
+	const struct model_point *now = model_at_index(&u->model, kv_meta(n->replica->kv)->applied_index);
+	const struct model_point *dropped = model_at_revision(&u->model, floor);
+
+	if (dropped == NULL || dropped > now || floor < now->counted_from)
+		universe_fail(u, "n%d has the impossible floor %" PRIu64, n->number + 1, floor);
+	if (now->replaced_bytes - dropped->replaced_bytes > u->plan.window_memory[n->number])
+		universe_fail(u, "n%d has a window that exceeds its memory", n->number + 1);
+	if (floor <= MAX(n->window.floor, n->window.image_revision) ||
+	    floor <= MAX(now->compacted, now->counted_from) || kv_quarantined(n->replica->kv) != NULL)
+		return;
+	if (is_aged(n, dropped, now))
+		u->deeds.cases[CASE_DROP_AGE]++;
+	else if (is_crowded_out(n, dropped, now))
+		u->deeds.cases[CASE_DROP_MEMORY]++;
+	else
+		universe_fail(u, "n%d raises its floor from %" PRIu64 " to %" PRIu64 " without a reason",
+		    n->number + 1, n->window.floor, floor);
+}
+
+static void look(struct node *n)
+{
+	struct window_watch *w = &n->window;
+	uint64_t floor = kv_floor(n->replica->kv), index = kv_meta(n->replica->kv)->applied_index;
+
+	if (floor == w->floor && index == w->index)
+		return;
+	check_floor(n, floor);
+	if (index != w->index)
+		w->index_since = n->universe->now;
+	w->floor = floor;
+	w->index = index;
+}
+
+void windows_on_work(struct node *n)
+{
+	if (node_dies(n))
+		return;
+	look(n);
+	if (n->window.index >= n->window.probed + PROBE_ENTRIES)
+		probe(n);
+}
+
+/* ---- from one life to the next ---- */
+
+static void check_file(void *arg, const char *name)
+{
+	struct node *n = arg;
+
+	if (strtoull(name, NULL, 16) < n->window.image_revision)
+		universe_fail(n->universe,
+		    "n%d still has the window file %s from before its image of revision %" PRIu64,
+		    n->number + 1, name, n->window.image_revision);
+}
+
+void windows_before_start(struct node *n)
+{
+	struct kv *kv;
+
+	if (n->losing)
+		n->window.image_revision = 0;
+	if (n->window.image_revision == 0 || kv_open(&kv, sim_tables_look(&n->tables)) != ERR_OK)
+		return;
+	/* While nothing is applied to an image, the start removes the files. */
+	if (!kv_is_image(kv))
+		n->disk->ops->list(n->disk, SIM_DISK_WINDOW, check_file, n);
+	kv_close(kv);
+}
+
+static void count_start(const struct node *n, uint64_t floor, uint64_t revision)
+{
+	uint64_t *cases = n->universe->deeds.cases;
+
+	if (kv_quarantined(n->replica->kv) != NULL)
+		cases[CASE_START_QUARANTINED]++;
+	else if (!n->window.harmed)
+		cases[CASE_START_WHOLE] += floor < revision;
+	else if (floor > n->window.floor)
+		cases[floor < revision ? CASE_START_SHORTER : CASE_START_EMPTY]++;
+}
+
+void windows_on_start(struct node *n)
+{
+	struct window_watch *w = &n->window;
+	uint64_t floor = kv_floor(n->replica->kv);
+
+	w->opened = w->index_since = n->universe->now;
+	w->opened_revision = kv_meta(n->replica->kv)->revision;
+	count_start(n, floor, w->opened_revision);
+	if (w->harmed)
+		w->floor = floor;
+	w->harmed = node_is_filled(n);
+	look(n);
+	probe(n);
+}
+
+void windows_on_crash(struct node *n, bool power)
+{
+	/* A turn that died before its commit may have removed files already. */
+	if (node_up(n))
+		n->window.floor = kv_floor(n->replica->kv);
+	n->window.harmed = n->window.harmed || power;
+}

@@ -1,0 +1,34 @@
+#ifndef TESTS_SIM_WINDOWS_H
+#define TESTS_SIM_WINDOWS_H
+
+#include "common/clock.h"
+#include "worker/kv/kv.h"
+
+/*
+ * The laws of each node's window, seen inside its replica.
+ *
+ *	a read at the floor equals the model, and a read below it is refused
+ *	the floor rises only for a reason: age, memory, a compaction, an image, a quarantine
+ *	a restart is no reason, unless the files have suffered: by a loss of power, damage, an error or a full disk
+ *	the window holds no more than its memory allows
+ *	no file from before an image outlives it, not even after a loss of power
+ */
+struct node;
+
+struct window_watch {
+	uint64_t floor, index; /* as last seen */
+	struct instant index_since;
+	uint64_t probed; /* the index at which it was last read */
+	struct instant opened; /* when this life began */
+	uint64_t opened_revision;
+	uint64_t image_revision; /* of the last image; 0: none */
+	bool harmed; /* the files have suffered since they were loaded */
+};
+
+/* The process is about to start, has started, has done a turn of a lane, is about to end. */
+void windows_before_start(struct node *n);
+void windows_on_start(struct node *n);
+void windows_on_work(struct node *n);
+void windows_on_crash(struct node *n, bool power);
+
+#endif
