@@ -122,6 +122,7 @@ $(call program,$(1),etc/print_man,etc/print_man.c,$$(INIH_LIBS))
 $(call program,$(1),tests/bench/ipc,tests/bench/ipc.c,$$(EVENT_LIBS) $$(NNG_LIBS))
 $(call program,$(1),tests/nemesis/delay,tests/nemesis/delay.c,-lnetfilter_queue)
 $(call program,$(1),tests/system/tool/rot,tests/system/tool/rot.c $(filter worker/kv/%,$(HEART)) $(wildcard worker/store/*.c),$$(DB_LIBS) $$(XXHASH_LIBS))
+$(call program,$(1),tests/system/tool/uncount,tests/system/tool/uncount.c $(filter worker/kv/%,$(HEART)) $(wildcard worker/store/*.c),$$(DB_LIBS) $$(XXHASH_LIBS))
 # What stands in for a worker in the tests of the supervisor.
 $(foreach c,$(wildcard tests/system/*.c),
 $(call program,$(1),$(c:%.c=%),$(c) worker/worker.c,$$(EVENT_LIBS) $$(NNG_LIBS)))
@@ -250,7 +251,7 @@ nemesis: $(filter build/holdfast% build/linear build/tests/nemesis/%,$(PROGRAMS_
 	@tests/nemesis/run $(if $(MINUTES),--minutes $(MINUTES)) $(if $(TLS),--tls $(TLS)) $(if $(SEED),--seed $(SEED))
 
 .PHONY: power
-power: $(filter build/holdfast%,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## real nodes under simulated power loss, CUTS=n (200), and killed in KILLS=n calls (60); SEED=n draws the same
+power: $(filter build/holdfast% %/uncount,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## real nodes under simulated power loss, CUTS=n (200), and killed in KILLS=n calls (60); SEED=n draws the same
 	@tests/power/run --cuts $(or $(CUTS),200) --kills $(or $(KILLS),60) $(if $(SEED),--seed $(SEED))
 
 .PHONY: sanitized

@@ -38,6 +38,7 @@ struct mem_table {
 	uint64_t durable; /* units before this one are durable */
 	enum err commit_fails; /* the error of the next commit; ERR_OK: it succeeds */
 	bool puts_fail;
+	struct table_facts facts;
 };
 
 static int compare(const void *a, const void *b)
@@ -232,6 +233,11 @@ static enum err mem_flush(struct table *table)
 	return ERR_OK;
 }
 
+static struct table_facts mem_facts(struct table *table)
+{
+	return ((struct mem_table *)table)->facts;
+}
+
 static const struct table_ops mem_ops = {
 	.get = mem_get,
 	.put = mem_put,
@@ -242,6 +248,7 @@ static const struct table_ops mem_ops = {
 	.commit = mem_commit,
 	.flush = mem_flush,
 	.checkpoint = mem_flush,
+	.facts = mem_facts,
 };
 
 struct table *mem_table_new(void)
@@ -249,6 +256,7 @@ struct table *mem_table_new(void)
 	struct mem_table *t = xcalloc(1, sizeof(*t));
 
 	t->table.ops = &mem_ops;
+	t->facts.counted = true;
 	TAILQ_INIT(&t->order);
 	return &t->table;
 }
@@ -256,6 +264,11 @@ struct table *mem_table_new(void)
 void mem_table_take_back(struct table *table)
 {
 	take_back_open((struct mem_table *)table);
+}
+
+void mem_table_uncount(struct table *table, uint64_t bytes)
+{
+	((struct mem_table *)table)->facts = (struct table_facts){ false, bytes };
 }
 
 void mem_table_fail_puts(struct table *table)

@@ -29,6 +29,9 @@ void mem_table_fail_commit(struct table *t);
 /* The same, but with ERR_DAMAGED. */
 void mem_table_find_damage(struct table *t);
 
+/* From now on it says that it has no record numbers, and this size. */
+void mem_table_uncount(struct table *t, uint64_t bytes);
+
 /* From now on every put fails with ERR_IO. */
 void mem_table_fail_puts(struct table *t);
 

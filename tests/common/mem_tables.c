@@ -82,6 +82,12 @@ static enum err mem_make(struct tables *ts, struct table **out)
 	return ERR_OK;
 }
 
+static enum err mem_prepare(struct tables *ts, struct table *t)
+{
+	assert(find(mem_of(ts), t) != NULL);
+	return table_flush(t);
+}
+
 static enum err mem_adopt(struct tables *ts, struct table *t)
 {
 	struct mem_tables *m = mem_of(ts);
@@ -137,6 +143,7 @@ static const struct tables_ops mem_ops = {
 	.exist = mem_exists,
 	.open = mem_open,
 	.make = mem_make,
+	.prepare = mem_prepare,
 	.adopt = mem_adopt,
 	.drop = mem_drop,
 	.close = mem_close,

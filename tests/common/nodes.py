@@ -236,6 +236,10 @@ class Node:
         self.process.send_signal(signal.SIGTERM)
         return self.wait_exit()
 
+    def uncount(self):
+        """Takes the record numbers from its state, so that the next start rebuilds it. The node must not be running."""
+        subprocess.run([os.path.join(BUILD, "tests/system/tool/uncount"), self.data], check=True)
+
     def ports_are_free(self):
         return all(is_free(int(address.rsplit(":", 1)[1])) for address in (self.http, self.peer))
 

@@ -271,6 +271,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.cache_bytes = p->cache_bytes,
 		.result_bytes = p->result_bytes,
 		.lane_bytes = p->lane_bytes,
+		.rebuild_bytes = p->rebuild_bytes,
 		.message_bytes_max = p->message_bytes,
 		.window_bytes_max = p->window_bytes,
 		.uncommitted_bytes_max = p->uncommitted_bytes,

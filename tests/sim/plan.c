@@ -122,6 +122,14 @@ static void draw_past(struct plan *p)
 	p->faults[FAULT_RESTORE] = dice_chance(&own, 200000);
 }
 
+/* Likewise. Small slices make a rebuild last long enough to be hit by faults. */
+static void draw_rebuild(struct plan *p)
+{
+	struct random own = { p->seed ^ 0x72656275696c64 };
+
+	p->rebuild_bytes = dice_chance(&own, 300000) ? (size_t)dice_skewed(&own, 256, 64 * 1024) : 0;
+}
+
 /* Between two faults there must be time to elect somebody now and then. */
 static void draw_quiet(struct plan *p, struct random *r)
 {
@@ -277,6 +285,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_set_back(p, &r);
 	draw_results(p);
 	draw_past(p);
+	draw_rebuild(p);
 }
 
 /* The other nodes are added, and so get the state by image. The clients send transactions only: the history of the other

@@ -15,6 +15,7 @@ struct sim_table {
 	struct table table;
 	struct table *inside;
 	struct sim_tables *of;
+	bool rebuilt; /* it was prepared, which an image is not, and is not adopted yet */
 };
 
 static struct sim_table *table_of(struct table *t)
@@ -99,8 +100,13 @@ static enum err sim_checkpoint(struct table *t)
 	return dead(t) ? ERR_IO : table_checkpoint(table_of(t)->inside);
 }
 
+static struct table_facts sim_facts(struct table *t)
+{
+	return table_facts(table_of(t)->inside);
+}
+
 static const struct table_ops table_ops = { sim_get, sim_put, sim_remove, sim_scan, sim_scan_back, sim_count,
-	sim_commit, sim_flush, sim_checkpoint };
+	sim_commit, sim_flush, sim_checkpoint, sim_facts };
 
 /* ---- the tables ---- */
 
@@ -113,7 +119,7 @@ static enum err give(struct tables *ts, struct table *inside, struct table **out
 {
 	struct sim_table *t = xmalloc(sizeof(*t));
 
-	*t = (struct sim_table){ { &table_ops }, inside, tables_of(ts) };
+	*t = (struct sim_table){ { &table_ops }, inside, tables_of(ts), false };
 	*out = &t->table;
 	return ERR_OK;
 }
@@ -136,7 +142,12 @@ static bool exist(struct tables *ts)
 
 static enum err open_state(struct tables *ts, struct table **out)
 {
-	return obtain(ts, tables_open, out);
+	enum err e = obtain(ts, tables_open, out);
+
+	/* In every life, so that rebuilds meet states of all sizes and faults of all kinds. */
+	if (e == ERR_OK && tables_of(ts)->node->universe->plan.rebuild_bytes > 0)
+		mem_table_uncount(table_of(*out)->inside, 0);
+	return e;
 }
 
 static enum err make(struct tables *ts, struct table **out)
@@ -149,22 +160,67 @@ static enum err scratch(struct tables *ts, struct table **out)
 	return obtain(ts, tables_scratch, out);
 }
 
+static enum err prepare(struct tables *ts, struct table *t)
+{
+	table_of(t)->rebuilt = true;
+	return dead(t) ? ERR_IO : tables_prepare(tables_of(ts)->inside, table_of(t)->inside);
+}
+
+static bool dump_record(void *arg, struct bytes key, struct bytes record)
+{
+	wire_put_bytes(arg, key);
+	wire_put_bytes(arg, record);
+	return true;
+}
+
+/* A rebuilt state equals the one that it replaces, with its position and its marks. */
+static void check_rebuilt(struct sim_tables *s, struct table *rebuilt)
+{
+	struct buf is = { 0 }, was = { 0 };
+
+	for (enum kv_table number = 0; number <= TABLE_ACCESS; number++) {
+		table_scan(rebuilt, number, (struct bytes){ NULL, 0 }, dump_record, &is);
+		table_scan(sim_tables_look(s), number, (struct bytes){ NULL, 0 }, dump_record, &was);
+		if (!bytes_equal(buf_bytes(&is), buf_bytes(&was)))
+			universe_fail(s->node->universe, "n%d: a rebuild has changed table %d",
+			    s->node->number + 1, number);
+	}
+	s->node->universe->deeds.rebuilds++;
+	buf_free(&is);
+	buf_free(&was);
+}
+
 static enum err adopt(struct tables *ts, struct table *t)
 {
 	struct sim_tables *s = tables_of(ts);
 	enum err e;
 
 	if (sim_disk_changes(s->node->disk, &e)) {
+		if (table_of(t)->rebuilt)
+			check_rebuilt(s, table_of(t)->inside);
 		tables_adopt(s->inside, table_of(t)->inside);
-		tell_laws(table_of(t), laws_on_adopt);
+		tell_laws(table_of(t), table_of(t)->rebuilt ? laws_on_commit : laws_on_adopt);
+		table_of(t)->rebuilt = false;
 	}
 	return e;
+}
+
+/* TABLE_META is copied last. After that, only a wrong hash keeps a rebuilt state from being adopted. */
+static bool was_found_wrong(struct table *t)
+{
+	const struct bytes all = { NULL, 0 };
+	uint64_t count;
+
+	return table_of(t)->rebuilt && table_count(t, TABLE_META, all, all, &count) == ERR_OK && count > 0;
 }
 
 static void drop(struct tables *ts, struct table *t)
 {
 	struct sim_tables *s = tables_of(ts);
 
+	if (was_found_wrong(t))
+		universe_fail(
+		    s->node->universe, "n%d: a rebuilt state has a wrong hash", s->node->number + 1);
 	if (sim_disk_dead(s->node->disk))
 		tables_close(s->inside, table_of(t)->inside);
 	else
@@ -188,8 +244,8 @@ static enum err set_aside(struct tables *ts, const char *suffix)
 	return e == ERR_OK ? done : e;
 }
 
-static const struct tables_ops tables_ops = { exist, open_state, make, adopt, drop, close_table, scratch,
-	set_aside };
+static const struct tables_ops tables_ops = { exist, open_state, make, prepare, adopt, drop, close_table,
+	scratch, set_aside };
 
 void sim_tables_init(struct sim_tables *s, struct node *n)
 {

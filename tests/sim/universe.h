@@ -32,6 +32,7 @@ struct deeds {
 	uint64_t simulated_ms, events, frames, elections, crashes, restarts, turns, refused_damage;
 	uint64_t asked, acked, reads, unknown, refused, retried, replayed, conditions;
 	uint64_t applied, compactions, images, backups, writes_lost, writes_torn, names_lost, commits_lost;
+	uint64_t rebuilds;
 	uint64_t judged, undecided; /* operations on registers by the search for a linearization; universes */
 	uint64_t faults[FAULTS], cases[CASES];
 	uint64_t trace; /* a hash of all events */

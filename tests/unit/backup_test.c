@@ -314,9 +314,37 @@ static void a_node_without_a_state_has_none(void **state)
 	alone_free(a);
 }
 
+static void backup_goes_on_in_a_rebuilt_state(void **state)
+{
+	struct alone *a = with_state(20);
+	uint64_t index;
+
+	(void)state;
+	/* The first attempt fails, so the second one comes in the middle of the backup. */
+	mem_table_uncount(mem_tables_in_force(a->tables), 0);
+	mem_tables_set_error(a->tables, ERR_NO_SPACE);
+	alone_kill(a);
+	mem_tables_set_error(a->tables, ERR_OK);
+	alone_pass(a, 2000);
+	index = replica_view(a->replica).applied;
+	ask(a, 1);
+	credit(a, 1, VALUE_BYTES);
+	alone_write(a, 2, "key8");
+	assert_int_equal(mem_tables_adopted(a->tables), 0);
+	alone_pass(a, 3000);
+	assert_int_equal(mem_tables_adopted(a->tables), 1);
+	assert_false(a->stream_over);
+	alone_write(a, 3, "key9");
+	credit(a, 1, PLENTY);
+	expect_image(a, index, 20);
+	expect_no_scan(a);
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(backup_goes_on_in_a_rebuilt_state),
 		cmocka_unit_test(a_backup_is_the_state_as_of_its_revision),
 		cmocka_unit_test(nothing_is_read_without_credit),
 		cmocka_unit_test(there_is_one_at_a_time),

@@ -18,9 +18,11 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_drive.h"
+#include "tests/common/mem_table.h"
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "worker/kv/image.h"
+#include "worker/storage/rebuild.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define KEYS 300
@@ -231,6 +233,56 @@ static void image_takes_the_place_of_state_and_log(void **state)
 	alone_kill(s.a);
 	assert_int_equal(replica_view(s.a->replica).applied, s.pos.index + 3);
 	assert_int_equal(alone_view(s.a).first, s.pos.index + 1);
+	end(&s);
+}
+
+/* The follower has just begun to rebuild its state, and its state lane waits. */
+static struct scene begin_rebuilding(void)
+{
+	struct scene s = begin();
+
+	mem_table_uncount(mem_tables_in_force(s.a->tables), 0);
+	s.a->state_waits = true;
+	alone_kill(s.a);
+	alone_append(s.a, 2, 2, alone_view(s.a).last, 0);
+	return s;
+}
+
+static void image_ends_a_rebuild_at_any_step_before_its_switch(void **state)
+{
+	(void)state;
+	for (int steps = 0; steps < 3; steps++) {
+		struct scene s = begin_rebuilding();
+
+		for (int i = 0; i < steps; i++)
+			alone_state_turn(s.a);
+		send(&s, 0, s.count);
+		assert_said(&s, IMAGE_DONE, s.pos.index);
+		s.a->state_waits = false;
+		alone_pass(s.a, 0);
+		assert_taken_over(&s);
+		alone_pass(s.a, 6000);
+		assert_int_equal(mem_tables_adopted(s.a->tables), 1);
+		assert_true(rebuild_deadline(s.a->replica).ns == INSTANT_NEVER.ns);
+		end(&s);
+	}
+}
+
+/* Otherwise a slow state lane would put the old records in force after the image. */
+static void image_waits_for_the_switch_of_a_rebuild(void **state)
+{
+	struct scene s = begin_rebuilding();
+
+	(void)state;
+	for (int i = 0; i < 10 && !rebuild_is_switching(s.a->replica); i++)
+		alone_state_turn(s.a);
+	send(&s, 0, s.count);
+	assert_int_equal(mem_tables_adopted(s.a->tables), 0);
+	s.a->state_waits = false;
+	alone_pass(s.a, 0);
+	send(&s, 0, s.count);
+	assert_int_equal(mem_tables_adopted(s.a->tables), 2);
+	assert_taken_over(&s);
 	end(&s);
 }
 
@@ -696,6 +748,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(image_takes_the_place_of_state_and_log),
+		cmocka_unit_test(image_ends_a_rebuild_at_any_step_before_its_switch),
+		cmocka_unit_test(image_waits_for_the_switch_of_a_rebuild),
 		cmocka_unit_test(image_without_members_is_refused),
 		cmocka_unit_test(image_ends_a_quarantine),
 		cmocka_unit_test(quarantine_begins_while_an_image_is_put_in_force),

@@ -210,8 +210,13 @@ static enum err count_commit(struct table *t)
 	return table_commit(((struct counting *)t)->inside);
 }
 
+static struct table_facts count_facts(struct table *t)
+{
+	return table_facts(((struct counting *)t)->inside);
+}
+
 static const struct table_ops counting_ops = { count_get, count_put, count_remove, count_scan,
-	count_scan_back, count_keys, count_commit, count_commit, count_commit };
+	count_scan_back, count_keys, count_commit, count_commit, count_commit, count_facts };
 
 #define SLICE 4096
 #define VISITS_MOST 400 /* what a slice may look at in either table */

@@ -275,6 +275,25 @@ static void d14_a_state_is_synced_before_the_link_names_it(void **state)
 		free(disk.unsynced[i]);
 }
 
+static void d14_changes_of_a_prepared_state_are_synced_before_the_link_names_it(void **state)
+{
+	struct table *old = store_enter(), *new = make();
+
+	(void)state;
+	disk.watched = true;
+	fill(new, "new", 3000);
+	assert_int_equal(tables_prepare(store_tables, new), ERR_OK);
+	assert_int_equal(disk.renamed, 1);
+	fill(new, "newer", 10);
+	assert_int_equal(tables_adopt(store_tables, new), ERR_OK);
+	assert_int_equal(disk.renamed, 2);
+	assert_int_equal(disk.too_early, 0);
+	tables_drop(store_tables, old);
+	store_leave(new);
+	for (size_t i = 0; i < FILES_MAX; i++)
+		free(disk.unsynced[i]);
+}
+
 /* The process ends then; the next one finds the old state or the new. */
 static void a_sync_that_fails_leaves_the_old_state_or_the_new(void **state)
 {
@@ -680,6 +699,7 @@ int main(void)
 		TEST(an_adopted_state_takes_the_place_of_the_other),
 		TEST(what_was_not_adopted_is_gone),
 		TEST(d14_a_state_is_synced_before_the_link_names_it),
+		TEST(d14_changes_of_a_prepared_state_are_synced_before_the_link_names_it),
 		TEST(a_sync_that_fails_leaves_the_old_state_or_the_new),
 		TEST(s2_kill_9_at_any_time_leaves_a_whole_state),
 		TEST(a_scratch_table_takes_little_memory_and_leaves_nothing),

@@ -287,6 +287,7 @@ static void counts_and_backward_scans_agree_with_a_model(void **state)
 	(void)state;
 	compare_ranges_while_keys_change(t);
 	assert_int_equal(tables_scratch(store_tables, &scratch), ERR_OK);
+	assert_false(table_facts(scratch).counted);
 	compare_ranges_while_keys_change(scratch);
 	tables_drop(store_tables, scratch);
 	store_leave(t);
@@ -445,6 +446,7 @@ static void expect_history(struct drive *model, uint64_t seed, uint64_t committe
 
 	drive_start(&d, store_enter());
 	assert_true(kv_meta(d.kv)->applied_index >= committed);
+	assert_true(table_facts(d.table).counted);
 	while (kv_meta(model->kv)->applied_index < kv_meta(d.kv)->applied_index)
 		drive_entry(model, seed, false);
 	assert_int_equal(kv_commit(model->kv), ERR_OK);
@@ -489,6 +491,89 @@ static void c11_kill_9_at_any_time_leaves_one_moment_of_the_history(void **state
 	assert_true(kv_meta(model.kv)->applied_index > 50);
 	drive_stop(&model);
 	mem_table_free(model.table);
+	munmap(w, sizeof(*w));
+}
+
+#define NUMBERED_KEYS 4000U
+
+/* Long keys make a deep tree. */
+static struct bytes numbered_key(unsigned n, char key[static 256])
+{
+	snprintf(key, 256, "%0200u", n);
+	return T(key);
+}
+
+/* Fills and empties ranges of keys, so that pages split and vanish, until it is killed. */
+static void reshape_tree(struct witness *w, struct random *r)
+{
+	struct buf got = { 0 };
+	struct table *t;
+	pthread_t thread;
+	char text[256];
+
+	setenv("CMOCKA_TEST_ABORT", "1", 1);
+	t = store_enter();
+	assert_int_equal(pthread_create(&thread, NULL, maintain, t), 0);
+	for (;; w->applied++) {
+		unsigned first = (unsigned)random_below(r, NUMBERED_KEYS - 400);
+
+		for (unsigned n = first; n < first + 400; n++) {
+			struct bytes key = numbered_key(n, text);
+
+			if (w->applied % 2 == 0)
+				put(t, text, "1");
+			else if (table_get(t, TABLE_KEYS, key, &got) == ERR_OK)
+				assert_int_equal(table_remove(t, TABLE_KEYS, key), ERR_OK);
+		}
+		if (random_below(r, 3) == 0)
+			assert_int_equal(table_commit(t), ERR_OK);
+	}
+}
+
+/* Returns how many keys there are. */
+static uint64_t check_record_numbers(void)
+{
+	struct table *t = store_enter();
+	struct buf got = { 0 };
+	uint64_t below = 0;
+	char text[256];
+
+	for (unsigned n = 0; n < NUMBERED_KEYS; n++) {
+		struct bytes key = numbered_key(n, text);
+
+		assert_int_equal(count_of(t, TABLE_KEYS, T(""), key), below);
+		below += table_get(t, TABLE_KEYS, key, &got) == ERR_OK;
+	}
+	buf_free(&got);
+	store_leave(t);
+	return below;
+}
+
+static void record_numbers_are_right_after_kill_9(void **state)
+{
+	struct witness *w = mmap(NULL, sizeof(*w), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	struct random r = { 9 };
+	uint64_t seen = 0;
+
+	(void)state;
+	assert_ptr_not_equal(w, MAP_FAILED);
+	for (int round = 0; round < 15; round++) {
+		pid_t child;
+		int status;
+
+		w->applied = 0;
+		if ((child = fork()) == 0)
+			reshape_tree(w, &r);
+		assert_int_not_equal(child, -1);
+		for (int i = 0; i < 10000 && w->applied < 6; i++)
+			usleep(1000);
+		usleep((useconds_t)random_below(&r, 15000));
+		kill(child, SIGKILL);
+		assert_int_equal(waitpid(child, &status, 0), child);
+		assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
+		seen += check_record_numbers();
+	}
+	assert_true(seen > NUMBERED_KEYS);
 	munmap(w, sizeof(*w));
 }
 
@@ -721,6 +806,7 @@ int main(void)
 		TEST(counts_and_backward_scans_agree_with_a_model),
 		TEST(c12_the_same_log_gives_the_same_state_on_any_table),
 		TEST(c11_kill_9_at_any_time_leaves_one_moment_of_the_history),
+		TEST(record_numbers_are_right_after_kill_9),
 		TEST(a_checkpoint_does_not_make_a_single_uncommitted_change_survive_kill_9),
 		TEST(damage_is_found_by_its_checksum),
 		TEST(d14_no_log_file_is_relied_upon_before_its_name_is_durable),

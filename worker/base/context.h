@@ -70,6 +70,7 @@ struct replica {
 	struct space *space;
 	struct compaction *compaction;
 	struct retention *retention;
+	struct rebuild *rebuild;
 	struct scan *scan;
 	struct answer_streams *answer_streams;
 	struct backup *backup;

@@ -75,6 +75,7 @@ struct replica_options {
 	uint64_t result_bytes; /* bytes of results on their way to clients; 0: the default */
 	/* Bytes of results that the state lane produces before the loop takes them; 0: the default. */
 	size_t lane_bytes;
+	size_t rebuild_bytes; /* what a rebuild of the state reads at a time; 0: the default */
 	uint64_t cache_bytes; /* entries kept in memory for lagging followers */
 	/* The limits of the window of recent changes (worker/kv/window.h); 0: the default. */
 	struct span window_age;

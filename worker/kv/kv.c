@@ -5,6 +5,7 @@
 #include "worker/kv/image_scan.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/meta.h"
+#include "worker/kv/mirror.h"
 #include "worker/kv/tokens.h"
 
 static enum err load_marks(struct kv *kv)
@@ -45,7 +46,7 @@ void kv_close(struct kv *kv)
 {
 	if (kv == NULL)
 		return;
-	assert(kv->scan == NULL);
+	assert(kv->scan == NULL && kv->mirror == NULL);
 	free(kv->quarantine);
 	view_fini(&kv->view);
 	window_free(kv->window);
@@ -72,6 +73,8 @@ static enum err write_change(struct kv *kv, const struct kv_change *change)
 
 	if (kv->scan != NULL)
 		image_scan_put_aside(kv->scan, change);
+	if (kv->mirror != NULL)
+		mirror_note(kv->mirror, change);
 	e = is ? table_put(kv->table, change->table, change->key, change->new_record)
 	       : table_remove(kv->table, change->table, change->key);
 	if (e != ERR_OK)

@@ -50,3 +50,8 @@ enum err table_checkpoint(struct table *t)
 {
 	return t->ops->checkpoint(t);
 }
+
+struct table_facts table_facts(struct table *t)
+{
+	return t->ops->facts(t);
+}

@@ -28,6 +28,11 @@ struct table {
 	const struct table_ops *ops;
 };
 
+struct table_facts {
+	bool counted; /* it has record numbers; without them table_count() walks over all keys of the range */
+	uint64_t bytes; /* its approximate size on disk */
+};
+
 struct table_ops {
 	enum err (*get)(struct table *, enum kv_table, struct bytes key, struct buf *record);
 	enum err (*put)(struct table *, enum kv_table, struct bytes key, struct bytes record);
@@ -40,6 +45,7 @@ struct table_ops {
 	enum err (*commit)(struct table *);
 	enum err (*flush)(struct table *);
 	enum err (*checkpoint)(struct table *);
+	struct table_facts (*facts)(struct table *);
 };
 
 /* Appends the record of `key` to *record. It also finds records that were put since the last commit. ERR_NOT_FOUND is
@@ -66,5 +72,6 @@ enum err table_commit(struct table *t);
 enum err table_flush(struct table *t);
 /* Writes changed pages to the table's file, so that the next start has less of the store's log to replay. */
 enum err table_checkpoint(struct table *t);
+struct table_facts table_facts(struct table *t);
 
 #endif

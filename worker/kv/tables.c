@@ -15,6 +15,11 @@ enum err tables_make(struct tables *ts, struct table **out)
 	return ts->ops->make(ts, out);
 }
 
+enum err tables_prepare(struct tables *ts, struct table *t)
+{
+	return ts->ops->prepare(ts, t);
+}
+
 enum err tables_adopt(struct tables *ts, struct table *t)
 {
 	return ts->ops->adopt(ts, t);

@@ -7,9 +7,9 @@
  * Whole states: one is in force, others are built beside it and then replace it. store/ keeps them on disk; the
  * simulator has its own implementation.
  *
- * One thread at a time calls these functions, but drop and close may run at the same time as any other. table.h says
- * how each table is used. After a crash only the state in force remains. If the crash came during tables_adopt(), that
- * is either the old state or the new one.
+ * One thread at a time calls these functions, but scratch, drop and close may run at the same time as any other.
+ * table.h says how each table is used. After a crash only the state in force remains. If the crash came during
+ * tables_adopt(), that is either the old state or the new one.
  */
 struct tables {
 	const struct tables_ops *ops;
@@ -19,6 +19,7 @@ struct tables_ops {
 	bool (*exist)(struct tables *);
 	enum err (*open)(struct tables *, struct table **out);
 	enum err (*make)(struct tables *, struct table **out);
+	enum err (*prepare)(struct tables *, struct table *t);
 	enum err (*adopt)(struct tables *, struct table *t);
 	void (*drop)(struct tables *, struct table *t);
 	void (*close)(struct tables *, struct table *t);
@@ -35,6 +36,9 @@ enum err tables_open(struct tables *ts, struct table **out);
  * disk space that is reserved for the state in force, and fails with ERR_NO_SPACE instead. Its errors need not end the
  * process. Checkpoints make its content durable early, which shortens tables_adopt(). */
 enum err tables_make(struct tables *ts, struct table **out);
+/* Does the slow part of tables_adopt() ahead, once at most. `t` can still be changed, and table_flush() works on it from
+ * now on. It then takes memory and reserved space as the state in force does. After an error it can only be dropped. */
+enum err tables_prepare(struct tables *ts, struct table *t);
 /* Makes all commits of `t` (from tables_make()) durable, and then puts it in force. The previous state can still be
  * read until it is dropped. After an error, either of the two may be in force at the next start. */
 enum err tables_adopt(struct tables *ts, struct table *t);

@@ -43,6 +43,7 @@
 #include "worker/snapshot/scan.h"
 #include "worker/storage/compaction.h"
 #include "worker/storage/maintenance.h"
+#include "worker/storage/rebuild.h"
 #include "worker/storage/retention.h"
 #include "worker/storage/space.h"
 
@@ -96,6 +97,7 @@ static const struct part {
 	{ maintenance_init, maintenance_fini },
 	{ compaction_init, compaction_fini },
 	{ retention_init, retention_fini },
+	{ rebuild_init, rebuild_fini },
 	{ scan_init, scan_fini },
 	{ answer_streams_init, answer_streams_fini },
 	{ backup_init, backup_fini },
@@ -154,6 +156,7 @@ enum err replica_open(
 		replica_close(r);
 		return e;
 	}
+	rebuild_start(r);
 	start_lanes(r);
 	hello_turn(r);
 	*out = r;
@@ -380,7 +383,8 @@ struct instant replica_deadline(const struct replica *r)
 {
 	struct instant (*const deadlines[])(const struct replica *) = { requests_deadline,
 		maintenance_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
-		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline };
+		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline,
+		rebuild_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -469,6 +473,7 @@ void replica_flush(struct replica *r, struct instant now)
 	if (r->raft != NULL)
 		note_leader(r);
 	compaction_turn(r, image_send_keeps(r), image_receive_is_on(r));
+	rebuild_turn(r, image_receive_is_on(r));
 	/* Writes and reads that have waited go before the new ones. */
 	throttle_turn(r);
 	reads_begin_turn(r);

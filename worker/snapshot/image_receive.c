@@ -10,6 +10,7 @@
 #include "worker/base/work.h"
 #include "worker/kv/image.h"
 #include "worker/storage/compaction.h"
+#include "worker/storage/rebuild.h"
 #include "worker/storage/space.h"
 
 /* How much is written between two syncs. A single sync at the end would take as long as the whole transfer. */
@@ -277,7 +278,7 @@ static bool take_up_image(struct replica *r, uint64_t from, const struct peer_im
 
 	/* No answer: the leader asks again in a moment. A quarantined node's log may be just being compacted beyond
 	 * the image's index. */
-	if (g->phase == RECEIVING_INSTALLS || compaction_is_out(r))
+	if (g->phase == RECEIVING_INSTALLS || compaction_is_out(r) || rebuild_is_switching(r))
 		return false;
 	if (from == g->done_from && m->number == g->done_number) {
 		say_done(r);

@@ -43,7 +43,7 @@ const struct space_view *space_of(const struct replica *r);
 /* Call it once a turn. Takes over the result of a check, and begins the next when it is due. */
 void space_turn(struct replica *r);
 struct instant space_deadline(const struct replica *r);
-/* This many bytes were written to the log. */
+/* This many bytes were written to the log, or by a rebuild of the state. */
 void space_written(struct replica *r, uint64_t bytes);
 
 #endif

@@ -1,6 +1,7 @@
 #include <assert.h>
 #include <db.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "common/mem.h"
 #include "worker/store/btree.h"
@@ -261,9 +262,8 @@ static int count_by_scan(struct environment *s, DBC *cursor, enum kv_table table
 	return error;
 }
 
-static bool btree_is_counted(struct table *t)
+static bool has_record_numbers(DB *db)
 {
-	DB *db = handles_enter(t)->db;
 	uint32_t flags;
 
 	return db->get_flags(db, &flags) == 0 && (flags & DB_RECNUM) != 0;
@@ -278,7 +278,7 @@ static enum err btree_count(
 
 	if ((error = s->db->cursor(s->db, s->txn, &cursor, 0)) != 0)
 		return handles_fail(s, "begin a count", error);
-	if (btree_is_counted(t))
+	if (has_record_numbers(s->db))
 		error = count_by_numbers(s, cursor, table, from, to, count);
 	else
 		error = count_by_scan(s, cursor, table, from, to, count);
@@ -401,6 +401,17 @@ static enum err btree_checkpoint(struct table *t)
 	return error == 0 ? ERR_OK : handles_fail(s, "remove old log files", error);
 }
 
+static struct table_facts btree_facts(struct table *t)
+{
+	struct environment *s = handles_enter(t);
+	struct stat st;
+
+	return (struct table_facts){
+		.counted = has_record_numbers(s->db),
+		.bytes = fstat(s->pages, &st) == 0 ? (uint64_t)st.st_size : 0,
+	};
+}
+
 const struct table_ops btree_ops = {
 	.get = btree_get,
 	.put = btree_put,
@@ -411,4 +422,5 @@ const struct table_ops btree_ops = {
 	.commit = btree_commit,
 	.flush = btree_flush,
 	.checkpoint = btree_checkpoint,
+	.facts = btree_facts,
 };

@@ -251,6 +251,11 @@ enum err environment_start(struct table *t, const struct environment_size *size)
 	return btree_note_checkpoint(handles_enter(t));
 }
 
+bool environment_is_started(const struct table *t)
+{
+	return ((const struct environment *)t)->has_log;
+}
+
 const char *environment_home(const struct table *t)
 {
 	return ((const struct environment *)t)->home;

@@ -22,6 +22,7 @@ enum err environment_make(struct table **out, const char *home);
 /* Makes the content of a new state durable. From then on it has a log, and commits are transactions. After an error it
  * can only be closed. */
 enum err environment_start(struct table *t, const struct environment_size *size);
+bool environment_is_started(const struct table *t);
 /* Makes a table without a directory. If its cache is full, the rest goes to an unnamed file in `dir`. */
 enum err environment_scratch(struct table **out, const char *dir);
 /* Closes a state; uncommitted changes are lost. Accepts NULL. */

@@ -48,10 +48,15 @@ static uint64_t number_of_state(const struct table *t)
 	return strtoull(strrchr(home, '.') + 1, NULL, 10);
 }
 
+static enum err store_prepare(struct tables *ts, struct table *t)
+{
+	return environment_start(t, &store_of(ts)->size);
+}
+
 static enum err store_adopt(struct tables *ts, struct table *t)
 {
 	struct store *s = store_of(ts);
-	enum err e = environment_start(t, &s->size);
+	enum err e = environment_is_started(t) ? table_flush(t) : store_prepare(ts, t);
 
 	/* The state must be durable before the link names it. */
 	if (e == ERR_OK && (e = state_dir_link(s->data_dir, number_of_state(t))) == ERR_OK)
@@ -163,6 +168,7 @@ static const struct tables_ops store_ops = {
 	.exist = store_exists,
 	.open = store_open,
 	.make = store_make,
+	.prepare = store_prepare,
 	.adopt = store_adopt,
 	.drop = store_drop,
 	.close = store_close,
