@@ -21,7 +21,8 @@ DOCUMENTS = ["README.md", "docs/HTTP.md"]
 # What is another in each run, by what stands before it; what an expected output may have in its place.
 VARIES = re.compile(
     r"(?P<revision>(?<=\"revision\":)\d+|(?<=\"revision\": )\d+|(?<=ETag: \")\d+)"
-    r"|(?P<number>(?<=\"oldest\":)\d+|(?<=\"create\":)\d+|(?<=\"modify\":)\d+|(?<=\"term\": )\d+|(?<=Revision: )\d+|(?<=-Length: )\d+)"
+    r"|(?P<number>(?<=\nid: )\d+|(?<=\"present\":)\d+|"
+    r"(?<=\"oldest\":)\d+|(?<=\"create\":)\d+|(?<=\"modify\":)\d+|(?<=\"term\": )\d+|(?<=Revision: )\d+|(?<=-Length: )\d+)"
     r"|(?P<date>(?<=Date: ).*)"
     r"|(?P<id>\b[0-9a-f]{16}(?:-\d+)?\b)"
     r"|(?P<version>(?<=version\":\")[^\"]+|(?<=version=\")[^\"]+|(?<=\"build\":\")[^\"]+)"
@@ -64,7 +65,7 @@ class Cluster:
     def here(self, command):
         for i, n in enumerate(self.nodes, 1):
             command = command.replace(f"127.0.0.1:800{i}", n.http).replace(f"127.0.0.1:900{i}", n.peer)
-        named = r'(?<=Match: ")\d+|(?<=revision=)\d+|(?<="revision": )\d+|(?<="modify": )\d+'
+        named = r'(?<=Match: ")\d+|(?<=revision=)\d+|(?<=since=)\d+|(?<="revision": )\d+|(?<="modify": )\d+'
         return re.sub(named, lambda m: self.revisions[m[0]], command)
 
     def there(self, output):

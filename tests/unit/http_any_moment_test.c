@@ -1,4 +1,4 @@
-/* links: tests/common/http_role.c tests/common/http_events.c worker/http_worker/http_worker.c worker/http_worker/requests.c worker/http_worker/streams.c worker/http_worker/flight.c worker/http_worker/meter.c worker/http/ worker/dialects/ worker/kv/op.c common/conf.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/addr.c common/ipc.c common/ipc_stream.c common/ipc_link.c common/metric.c common/metric_text.c common/status.c common/member.c common/byte_stream.c common/loop.c common/lane.c common/lane_thread.c common/clock.c common/wire.c common/crc.c common/buf.c common/mem.c common/err.c common/log.c common/random.c worker/tls/ common/tls.c common/tls_secrets.c common/names.c common/log_limit.c -levent_core -lhttp_parser -ljansson -lnng -linih -lssl -lcrypto */
+/* links: tests/common/http_role.c worker/http_worker/services.c worker/http_worker/http_worker.c worker/http_worker/requests.c worker/http_worker/streams.c worker/http_worker/watching.c worker/http_worker/flight.c worker/http_worker/meter.c worker/http/ worker/dialects/ worker/kv/op.c common/conf.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/addr.c common/ipc.c common/ipc_stream.c common/ipc_link.c common/metric.c common/metric_text.c common/status.c common/member.c common/byte_stream.c common/loop.c common/lane.c common/lane_thread.c common/clock.c common/wire.c common/crc.c common/buf.c common/mem.c common/err.c common/log.c common/random.c worker/tls/ common/tls.c common/tls_secrets.c common/names.c common/log_limit.c -levent_core -lhttp_parser -ljansson -lnng -linih -lssl -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -122,6 +122,22 @@ static void start_other_consensus(void)
 
 /* --- the consensus worker's answers --- */
 
+static void put_some_events(const struct asked *a, struct bytes value, struct buf *out)
+{
+	struct kv_events piece = { .revision = 7 };
+	struct buf events = { 0 };
+
+	if (a->begun && !chance(4)) {
+		piece.part = chance(2);
+		piece.revision -= piece.part;
+		kv_event_put(&events, &(struct kv_event){ .number = 1 });
+		kv_record_put(&events, &(struct kv_record){ .modify = 7, .version = 1, .value = value });
+	}
+	piece.events = buf_bytes(&events);
+	kv_events_put(out, &piece);
+	buf_free(&events);
+}
+
 static void answer(struct asked *a)
 {
 	static uint8_t bytes[300 * 1024];
@@ -134,17 +150,19 @@ static void answer(struct asked *a)
 	if (chance(8) && !(w.no_more && a->begun)) {
 		m.error = ERR_BUSY;
 		m.text = bytes_text("no");
+	} else if (a->kind == REQUEST_WATCH) {
+		put_some_events(a, bytes_of(bytes, chance(4) ? sizeof(bytes) : 100), &status);
+		m.result = buf_bytes(&status);
+		m.more = 1;
+		a->credit -= a->begun ? (int64_t)status.size : 0;
 	} else if (a->begun) {
 		m.more = !w.no_more && !chance(6);
-		bytes[0] = chance(5) ? '-' : 'x';
 		m.result = bytes_of(bytes, random_below(&w.r, chance(4) ? sizeof(bytes) : 100));
 		a->credit -= (int64_t)m.result.size;
 	} else if (a->kind == REQUEST_BACKUP || a->kind == REQUEST_STATUS) {
 		status_node_put(&status, &(struct status_node){ .cluster = 1 });
 		m.result = buf_bytes(&status);
 		m.more = a->kind == REQUEST_BACKUP;
-	} else if (a->kind == REQUEST_READ && chance(2)) {
-		m.more = 1;
 	}
 	ipc_send_answer(w.ipc, &m);
 	buf_free(&status);
@@ -166,7 +184,8 @@ static const char *const requests[] = {
 	"GET /livez HTTP/1.1\r\nHost: h\r\n\r\n",
 	"GET /nowhere HTTP/1.1\r\nHost: h\r\n\r\n",
 	"GET /v1/status HTTP/1.1\r\nHost: h\r\n\r\n",
-	"GET /events HTTP/1.1\r\nHost: h\r\n\r\n",
+	"GET /v1/watch?wait=50ms HTTP/1.1\r\nHost: h\r\n\r\n",
+	"GET /v1/watch HTTP/1.1\r\nHost: h\r\n\r\n",
 	"PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 5\r\n\r\nvalue",
 	"PUT /v1/kv/a HTTP/1.1\r\nHost: h\r\nContent-Length: 99999999\r\n\r\n",
 	"GET /v1/backup HTTP/1.0\r\n\r\n",

@@ -35,13 +35,13 @@ static void what_is_kept_is_counted(void **state)
 	(void)state;
 	flight_keep(t, a, bytes_text("token"), bytes_text("operation"));
 	flight_keep(t, b, bytes_text(""), bytes_text("read"));
-	assert_int_equal(flights_kept(t), 18);
+	assert_int_equal(flights_kept(t, REQUEST_READ), 18);
 	assert_int_equal(a->token_bytes, 5);
 	flight_drop_kept(t, a);
-	assert_int_equal(flights_kept(t), 4);
+	assert_int_equal(flights_kept(t, REQUEST_READ), 4);
 	flights_remove(t, a);
 	flights_remove(t, b);
-	assert_int_equal(flights_kept(t), 0);
+	assert_int_equal(flights_kept(t, REQUEST_READ), 0);
 	flights_free(t);
 }
 
@@ -51,14 +51,15 @@ static void credit_is_what_is_neither_owed_nor_unsent(void **state)
 	struct flight *f = flights_add(t);
 
 	(void)state;
-	assert_int_equal(flight_credit(f, 0), FLIGHT_WINDOW_BYTES);
-	assert_int_equal(flight_credit(f, 0), 0);
+	assert_int_equal(flight_credit(f, FLIGHT_WINDOW_BYTES, 0), FLIGHT_WINDOW_BYTES);
+	assert_int_equal(flight_credit(f, FLIGHT_WINDOW_BYTES, 0), 0);
 	/* What came waits for the client: there is no room yet. */
 	flight_received(f, FLIGHT_WINDOW_BYTES / 2);
-	assert_int_equal(flight_credit(f, FLIGHT_WINDOW_BYTES / 2), 0);
+	assert_int_equal(flight_credit(f, FLIGHT_WINDOW_BYTES, FLIGHT_WINDOW_BYTES / 2), 0);
 	/* A little is not worth a message. */
-	assert_int_equal(flight_credit(f, FLIGHT_WINDOW_BYTES / 4 + 1), 0);
-	assert_int_equal(flight_credit(f, FLIGHT_WINDOW_BYTES / 4), FLIGHT_WINDOW_BYTES / 4);
+	assert_int_equal(flight_credit(f, FLIGHT_WINDOW_BYTES, FLIGHT_WINDOW_BYTES / 4 + 1), 0);
+	assert_int_equal(
+	    flight_credit(f, FLIGHT_WINDOW_BYTES, FLIGHT_WINDOW_BYTES / 4), FLIGHT_WINDOW_BYTES / 4);
 	flights_free(t);
 }
 
@@ -68,17 +69,17 @@ static void a_piece_larger_than_its_credit_is_made_up_for(void **state)
 {
 	struct flights *t = flights_new(1);
 	struct flight *f = flights_add(t);
-	int64_t balance = flight_credit(f, 0);
+	int64_t balance = flight_credit(f, FLIGHT_WINDOW_BYTES, 0);
 
 	(void)state;
 	flight_received(f, 3 * FLIGHT_WINDOW_BYTES);
 	balance -= 3 * (int64_t)FLIGHT_WINDOW_BYTES;
 	/* The client reads it slowly. */
 	for (size_t unsent = 3 * FLIGHT_WINDOW_BYTES; unsent >= FLIGHT_WINDOW_BYTES; unsent -= 1024) {
-		balance += flight_credit(f, unsent);
+		balance += flight_credit(f, FLIGHT_WINDOW_BYTES, unsent);
 		assert_true(balance <= 0);
 	}
-	balance += flight_credit(f, 0);
+	balance += flight_credit(f, FLIGHT_WINDOW_BYTES, 0);
 	assert_int_equal(balance, FLIGHT_WINDOW_BYTES);
 	flights_free(t);
 }

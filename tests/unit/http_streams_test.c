@@ -1,4 +1,4 @@
-/* links: tests/common/http_role.c tests/common/http_events.c worker/http_worker/http_worker.c worker/http_worker/requests.c worker/http_worker/streams.c worker/http_worker/flight.c worker/http_worker/meter.c worker/http/ worker/dialects/ worker/kv/op.c common/conf.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/addr.c common/ipc.c common/ipc_stream.c common/ipc_link.c common/metric.c common/metric_text.c common/status.c common/member.c common/byte_stream.c common/loop.c common/lane.c common/lane_thread.c common/clock.c common/wire.c common/crc.c common/buf.c common/mem.c common/err.c common/log.c worker/tls/ common/tls.c common/tls_secrets.c common/names.c common/log_limit.c -levent_core -lhttp_parser -ljansson -lnng -linih -lssl -lcrypto */
+/* links: tests/common/http_role.c worker/http_worker/services.c worker/http_worker/http_worker.c worker/http_worker/requests.c worker/http_worker/streams.c worker/http_worker/watching.c worker/http_worker/flight.c worker/http_worker/meter.c worker/http/ worker/dialects/ worker/kv/op.c common/conf.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/addr.c common/ipc.c common/ipc_stream.c common/ipc_link.c common/metric.c common/metric_text.c common/status.c common/member.c common/byte_stream.c common/loop.c common/lane.c common/lane_thread.c common/clock.c common/wire.c common/crc.c common/buf.c common/mem.c common/err.c common/log.c worker/tls/ common/tls.c common/tls_secrets.c common/names.c common/log_limit.c -levent_core -lhttp_parser -ljansson -lnng -linih -lssl -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "tests/common/http_role.h"
 #include "worker/http_worker/role.h"
 
-/* Answers that are streams: backups, and /events (tests/common/http_events.c). */
+/* Answers that are streams: backups. */
 
 static void begin_backup(struct fixture *f, uint64_t id)
 {
@@ -224,111 +224,6 @@ static void a_stream_of_which_nothing_comes_ends(void **state)
 	close(fd);
 }
 
-/* Sends the first answer to /events, as of this revision. */
-static void begin_events(struct fixture *f, uint64_t id, uint64_t revision)
-{
-	struct kv_result result = { .revision = revision };
-	struct buf encoded = { 0 };
-
-	kv_result_put(&encoded, &result);
-	ipc_send_answer(f->consensus,
-	    &(struct ipc_answer){ .id = id, .more = 1, .revision = revision, .result = buf_bytes(&encoded) });
-	buf_free(&encoded);
-}
-
-static void give_event(struct fixture *f, uint64_t id, const char *text, uint64_t revision)
-{
-	ipc_send_answer(f->consensus,
-	    &(struct ipc_answer){ .id = id, .more = 1, .revision = revision, .result = bytes_text(text) });
-}
-
-static void pieces_are_rendered_by_their_route(void **state)
-{
-	struct fixture *f = *state;
-	struct buf heard = { 0 };
-	int fd;
-
-	start_consensus(f);
-	fd = ask(f, "GET /events");
-	expect_seen(f, "READ ");
-	begin_events(f, f->ids[0], 5);
-	expect_heard(f, fd, &heard, "\r\n\r\n", false);
-	give_event(f, f->ids[0], "one", 6);
-	give_event(f, f->ids[0], "-two", 7);
-	give_event(f, f->ids[0], "three", 8);
-	expect_heard(f, fd, &heard, "5\r\n<one>\r\n7\r\n<three>", false);
-	buf_free(&heard);
-	reset(fd);
-	expect_seen(f, "READ CANCEL ");
-}
-
-static void a_stream_that_resumes_goes_on_with_a_new_consensus_worker(void **state)
-{
-	struct fixture *f = *state;
-	struct buf heard = { 0 };
-	int fd;
-
-	start_consensus(f);
-	fd = ask(f, "GET /events");
-	expect_seen(f, "READ ");
-	begin_events(f, f->ids[0], 5);
-	give_event(f, f->ids[0], "one", 6);
-	expect_heard(f, fd, &heard, "<one>", false);
-	kill_consensus(f);
-	f->credit = 0;
-	start_consensus(f);
-	expect_seen(f, "READ READ ");
-	assert_int_equal(f->min_revision, 6);
-	assert_int_equal(f->credit, 0);
-	/* The client already has a head, so it gets nothing of the second one. */
-	begin_events(f, f->ids[1], 9);
-	expect_credit(f, FLIGHT_WINDOW_BYTES);
-	kill_consensus(f);
-	start_consensus(f);
-	expect_seen(f, "READ READ READ ");
-	assert_int_equal(f->min_revision, 6);
-	begin_events(f, f->ids[2], 9);
-	give_event(f, f->ids[2], "two", 7);
-	expect_heard(f, fd, &heard, "5\r\n<one>\r\n5\r\n<two>", false);
-	assert_int_equal(f->worker.metrics->http_broken_streams_total[0].value, 0);
-	buf_free(&heard);
-	reset(fd);
-	expect_seen(f, "READ READ READ CANCEL ");
-}
-
-static void set_request_limit(struct fixture *f, const char *limit)
-{
-	struct buf why = { 0 };
-
-	assert_int_equal(
-	    conf_set((struct conf *)(uintptr_t)f->worker.conf, "limits", "request", limit, &why), ERR_OK);
-	buf_free(&why);
-}
-
-static void it_may_be_silent_but_not_without_a_consensus_worker(void **state)
-{
-	struct fixture *f = *state;
-	struct buf heard = { 0 };
-	struct instant until;
-	int fd;
-
-	start_consensus(f);
-	fd = ask(f, "GET /events");
-	expect_seen(f, "READ ");
-	set_request_limit(f, "50ms");
-	begin_events(f, f->ids[0], 5);
-	until = instant_add(clock_now(), span_ms(1000));
-	while (!instant_passed(until, clock_now()))
-		turn(f);
-	give_event(f, f->ids[0], "one", 6);
-	expect_heard(f, fd, &heard, "<one>", false);
-	kill_consensus(f);
-	expect_heard(f, fd, &heard, "<one>", true);
-	assert_int_equal(f->worker.metrics->http_broken_streams_total[0].value, 1);
-	buf_free(&heard);
-	close(fd);
-}
-
 static void many_streams_have_each_its_own_credit(void **state)
 {
 	struct fixture *f = *state;
@@ -337,16 +232,16 @@ static void many_streams_have_each_its_own_credit(void **state)
 
 	start_consensus(f);
 	for (size_t i = 0; i < 4; i++) {
-		fds[i] = ask(f, "GET /events");
+		fds[i] = ask(f, "GET /v1/backup");
 		for (int n = 0; n < PATIENCE_TURNS && f->count == i; n++)
 			turn(f);
-		begin_events(f, f->ids[i], 5);
+		begin_backup(f, f->ids[i]);
 		expect_credit(f, (i + 1) * FLIGHT_WINDOW_BYTES);
 	}
 	assert_int_equal(f->worker.metrics->http_streams[0].value, 4);
 	for (size_t i = 4; i-- > 0;) {
-		give_event(f, f->ids[i], "one", 6);
-		expect_heard(f, fds[i], &heard[i], "<one>", false);
+		give_piece(f, f->ids[i], bytes_text("one"), true);
+		expect_heard(f, fds[i], &heard[i], "one", false);
 		buf_free(&heard[i]);
 		close(fds[i]);
 	}
@@ -364,9 +259,6 @@ int main(void)
 		CASE(a_backup_that_fails_has_no_end),
 		CASE(a_client_that_leaves_its_backup_cancels_it),
 		CASE(a_stream_of_which_nothing_comes_ends),
-		CASE(pieces_are_rendered_by_their_route),
-		CASE(a_stream_that_resumes_goes_on_with_a_new_consensus_worker),
-		CASE(it_may_be_silent_but_not_without_a_consensus_worker),
 		CASE(many_streams_have_each_its_own_credit),
 	};
 

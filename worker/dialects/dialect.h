@@ -42,9 +42,6 @@ enum route_flag {
 	ROUTE_VALUE = 2, /* the body is a value, with the limit of values */
 	ROUTE_LOCAL = 4, /* rendered at once, without asking the consensus worker */
 	ROUTE_BODY = 8, /* a request may have a body */
-	/* The answer is an endless stream. It may be silent for any time, and continues when the consensus worker is
-	 * replaced. */
-	ROUTE_RESUMES = 16,
 };
 
 struct route {
@@ -61,9 +58,6 @@ struct route {
 	/* Renders an answer with an error. NULL: use the dialect's function. */
 	void (*error)(const struct answer *a, struct response *out);
 	unsigned dialects; /* the route exists if one of these is switched on: enum dialect_bit; 0: always */
-	/* Translates a piece of a streamed answer for the client, and appends the result, which may be empty. NULL:
-	 * send pieces unchanged. */
-	void (*render_piece)(const struct note *note, struct bytes piece, struct buf *out);
 };
 
 struct dialect {
@@ -119,7 +113,7 @@ enum err dialect_refuse_silent(struct operation *op, unsigned dialects);
  * node, the response is a 307 in every dialect. */
 void dialect_render(const struct match *m, enum request_kind kind, const struct note *note,
     const struct ipc_answer *from, const struct about *about, struct response *out);
-/* Renders the answer of a route with ROUTE_LOCAL. */
+/* Renders the answer of a route with ROUTE_LOCAL, or the head of a watch, which needs no `about`. */
 void dialect_render_local(const struct match *m, const struct note *note, uint64_t revision,
     const struct about *about, struct response *out);
 /* Renders an error that this process found. `applied` tells whether a write may have been applied. `revision` is the

@@ -79,7 +79,7 @@ enum err meaning_take_headers(struct operation *op, const struct request *q, uns
 
 /* --- parameters --- */
 
-static enum err take_level(struct operation *op, struct bytes value)
+static enum err take_query_level(struct operation *op, struct bytes value)
 {
 	if (bytes_equal(value, bytes_text("linearizable")))
 		op->level = LEVEL_LINEARIZABLE;
@@ -93,14 +93,14 @@ static enum err take_level(struct operation *op, struct bytes value)
 	return ERR_OK;
 }
 
-static enum err take_min_revision(struct operation *op, struct bytes value)
+static enum err take_query_min_revision(struct operation *op, struct bytes value)
 {
 	if (!text_number(value, &op->min_revision))
 		return operation_refuse(op, ERR_BAD_REQUEST, "min_revision must be a decimal number");
 	return ERR_OK;
 }
 
-static enum err take_timeout(struct operation *op, struct bytes value)
+static enum err take_query_timeout(struct operation *op, struct bytes value)
 {
 	if (!text_span_ms(value, &op->time_ms))
 		return operation_refuse(
@@ -108,8 +108,9 @@ static enum err take_timeout(struct operation *op, struct bytes value)
 	return ERR_OK;
 }
 
-static enum err take_query_bytes(struct operation *op, struct bytes value, struct buf *to)
+enum err meaning_take_key(struct operation *op, struct bytes value, struct buf *to)
 {
+	buf_clear(to);
 	if (!text_percent_decode(value, true, to))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "in the query a %% is not followed by two hexadecimal digits");
@@ -120,24 +121,24 @@ static enum err take_query_bytes(struct operation *op, struct bytes value, struc
 	return ERR_OK;
 }
 
-static enum err take_prefix(struct operation *op, struct bytes value)
+static enum err take_query_prefix(struct operation *op, struct bytes value)
 {
-	return take_query_bytes(op, value, &op->key);
+	return meaning_take_key(op, value, &op->key);
 }
 
-static enum err take_after(struct operation *op, struct bytes value)
+static enum err take_query_after(struct operation *op, struct bytes value)
 {
-	return take_query_bytes(op, value, &op->after);
+	return meaning_take_key(op, value, &op->after);
 }
 
-static enum err take_from(struct operation *op, struct bytes value)
+static enum err take_query_from(struct operation *op, struct bytes value)
 {
-	return take_query_bytes(op, value, &op->key);
+	return meaning_take_key(op, value, &op->key);
 }
 
-static enum err take_to(struct operation *op, struct bytes value)
+static enum err take_query_to(struct operation *op, struct bytes value)
 {
-	return take_query_bytes(op, value, &op->to);
+	return meaning_take_key(op, value, &op->to);
 }
 
 static enum err take_positive(struct operation *op, struct bytes value, const char *name, uint64_t *number)
@@ -147,12 +148,12 @@ static enum err take_positive(struct operation *op, struct bytes value, const ch
 	return ERR_OK;
 }
 
-static enum err take_limit(struct operation *op, struct bytes value)
+static enum err take_query_limit(struct operation *op, struct bytes value)
 {
 	return take_positive(op, value, "limit", &op->parameters.extent.limit);
 }
 
-static enum err take_revision(struct operation *op, struct bytes value)
+static enum err take_query_revision(struct operation *op, struct bytes value)
 {
 	return take_positive(op, value, "revision", &op->note.shape.as_of);
 }
@@ -167,31 +168,64 @@ static enum err take_switch(struct operation *op, struct bytes value, const char
 	return ERR_OK;
 }
 
-static enum err take_keys(struct operation *op, struct bytes value)
+static enum err take_query_keys(struct operation *op, struct bytes value)
 {
 	return take_switch(op, value, "keys", &op->note.shape.keys_only);
 }
 
-static enum err take_count(struct operation *op, struct bytes value)
+static enum err take_query_count(struct operation *op, struct bytes value)
 {
 	return take_switch(op, value, "count", &op->note.shape.count);
 }
 
-static enum err take_reverse(struct operation *op, struct bytes value)
+static enum err take_query_reverse(struct operation *op, struct bytes value)
 {
 	return take_switch(op, value, "reverse", &op->parameters.extent.reverse);
 }
 
-static enum err take_verbose(struct operation *op, struct bytes value)
+static enum err take_query_verbose(struct operation *op, struct bytes value)
 {
 	return take_switch(op, value, "verbose", &op->note.verbose);
 }
 
-static enum err take_wait(struct operation *op, struct bytes value)
+static enum err take_query_key(struct operation *op, struct bytes value)
 {
-	if (!bytes_equal(value, bytes_text("voter")))
-		return operation_refuse(op, ERR_BAD_REQUEST, "wait must be voter");
-	op->parameters.wait = true;
+	return meaning_take_key(op, value, &op->key);
+}
+
+static enum err take_query_previous(struct operation *op, struct bytes value)
+{
+	return take_switch(op, value, "previous", &op->note.watcher.previous);
+}
+
+static enum err take_query_range(struct operation *op, struct bytes value)
+{
+	(void)value;
+	op->parameters.ranges++;
+	return ERR_OK;
+}
+
+static enum err take_query_wait(struct operation *op, struct bytes value)
+{
+	op->parameters.wait = value;
+	return ERR_OK;
+}
+
+static enum err take_query_since(struct operation *op, struct bytes value)
+{
+	op->parameters.since = value;
+	return ERR_OK;
+}
+
+static enum err take_query_only(struct operation *op, struct bytes value)
+{
+	op->parameters.only = value;
+	return ERR_OK;
+}
+
+static enum err take_query_progress(struct operation *op, struct bytes value)
+{
+	op->parameters.progress = value;
 	return ERR_OK;
 }
 
@@ -199,7 +233,7 @@ static const struct {
 	const char *name;
 	enum err (*take)(struct operation *op, struct bytes value);
 } parameters[] = {
-#define PARAMETER(NAME, name) { #name, take_##name },
+#define PARAMETER(NAME, name) { #name, take_query_##name },
 #include "worker/dialects/parameter.def"
 #undef PARAMETER
 };
@@ -244,7 +278,7 @@ static enum err take_parameter(struct operation *op, unsigned takes, struct byte
 	for (size_t n = 0; n < PARAMETER_COUNT; n++) {
 		if ((takes & 1u << n) == 0 || !bytes_equal(name, bytes_text(parameters[n].name)))
 			continue;
-		if ((op->parameters.seen & 1u << n) != 0)
+		if ((op->parameters.seen & 1u << n) != 0 && n != PARAMETER_NUMBER_RANGE)
 			return operation_refuse(
 			    op, ERR_BAD_REQUEST, "the query has %s twice; give it once", parameters[n].name);
 		op->parameters.seen |= 1u << n;

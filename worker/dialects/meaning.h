@@ -40,8 +40,10 @@ const char *parameter_name(size_t n);
 /* Returns ERR_BAD_REQUEST if the request has a header of header.def that is not in `takes`. If Idempotency-Key is in
  * `takes`, sets op->token to it. The route itself handles the other headers in `takes`. */
 enum err meaning_take_headers(struct operation *op, const struct request *q, unsigned takes);
-/* Parses the parameters of the query into `op`. Each must be in `takes`, and may occur only once. Errors:
+/* Parses the parameters of the query into `op`. Each must be in `takes`, and only `range` may be repeated. Errors:
  * ERR_BAD_REQUEST, ERR_KEY_TOO_LONG. */
 enum err meaning_take_query(struct operation *op, const struct request *q, unsigned takes);
+/* Decodes a key or prefix of the query into `to`, with the same errors. */
+enum err meaning_take_key(struct operation *op, struct bytes value, struct buf *to);
 
 #endif

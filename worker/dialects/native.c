@@ -8,6 +8,8 @@
 #define READS (PARAMETER_LEVEL | PARAMETER_MIN_REVISION | PARAMETER_REVISION | PARAMETER_TIMEOUT)
 #define RANGES (PARAMETER_PREFIX | PARAMETER_FROM | PARAMETER_TO | PARAMETER_LIMIT)
 #define PAGES (RANGES | PARAMETER_AFTER | PARAMETER_REVERSE | PARAMETER_KEYS | PARAMETER_COUNTED)
+#define WATCHED (PARAMETER_KEY | PARAMETER_PREFIX | PARAMETER_FROM | PARAMETER_TO | PARAMETER_RANGE)
+#define EVENTS (PARAMETER_SINCE | PARAMETER_PREVIOUS | PARAMETER_ONLY | PARAMETER_PROGRESS | PARAMETER_WAIT)
 
 static const struct route routes[] = {
 	{ METHOD_GET, "/", "Show this list.", ROUTE_LOCAL, 0, 0, .parse = native_parse_index,
@@ -29,6 +31,9 @@ static const struct route routes[] = {
 	{ METHOD_POST, "/v1/txn", "Compare keys, then read or change keys, all at one revision.",
 	    ROUTE_WRITE | ROUTE_BODY, TOKEN, READS, .parse = native_parse_txn, .render = native_render_txn,
 	    .error = native_txn_error },
+	{ METHOD_GET, "/v1/watch", "Follow the changes of keys.", 0, 0,
+	    PARAMETER_LEVEL | PARAMETER_TIMEOUT | WATCHED | EVENTS, .parse = native_parse_watch,
+	    .render = native_render_watch, .error = native_watch_error },
 	{ METHOD_POST, "/v1/compact", "Forget the past before a revision.", ROUTE_WRITE | ROUTE_BODY, TOKEN,
 	    PARAMETER_TIMEOUT, .parse = native_parse_compact, .render = native_render_compact },
 	{ METHOD_GET, "/v1/status", "Show the status of this node.", 0, 0, PARAMETER_TIMEOUT,

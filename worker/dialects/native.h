@@ -29,6 +29,11 @@ enum err native_parse_txn(const struct request *q, struct bytes rest, struct ope
 void native_render_txn(const struct answer *a, struct response *out);
 void native_txn_error(const struct answer *a, struct response *out);
 
+/* native_watch.c */
+enum err native_parse_watch(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_watch(const struct answer *a, struct response *out);
+void native_watch_error(const struct answer *a, struct response *out);
+
 /* native_compact.c */
 enum err native_parse_compact(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_compact(const struct answer *a, struct response *out);

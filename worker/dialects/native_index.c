@@ -1,81 +1,21 @@
 #include <string.h>
 
+#include "worker/dialects/accept.h"
 #include "worker/dialects/json_body.h"
 #include "worker/dialects/native.h"
 #include "worker/dialects/native_answer.h"
-#include "worker/http/text.h"
 
 /*
  * GET / lists the routes of this listener, as JSON or as a page for browsers. GET /version is here, too.
  */
-
-/* --- Accept --- */
-
-#define WEIGHT_MOST 1000
-
-/* Returns the weight in parameters such as ";q=0.8", in thousandths (RFC 9110 §12.4.2); 1000 if there is none. */
-static unsigned weight_of(struct bytes parameters)
-{
-	unsigned weight = 0, unit = WEIGHT_MOST;
-	struct bytes q;
-
-	for (; parameters.size > 0; parameters = bytes_of(parameters.data + 1, parameters.size - 1))
-		if (parameters.size >= 3 && text_is(bytes_of(parameters.data, 2), "q="))
-			break;
-	if (parameters.size == 0)
-		return WEIGHT_MOST;
-	q = bytes_of(parameters.data + 2, parameters.size - 2);
-	for (size_t i = 0; i < q.size && unit > 0; i++) {
-		if (q.data[i] >= '0' && q.data[i] <= '9') {
-			weight += unit * (unsigned)(q.data[i] - '0');
-			unit /= 10;
-		} else if (q.data[i] != '.')
-			break;
-	}
-	return weight < WEIGHT_MOST ? weight : WEIGHT_MOST;
-}
-
-/* Removes the first element of the list, and splits it into its media type and the parameters after it. */
-static bool take_range(struct bytes *list, struct bytes *type, struct bytes *parameters)
-{
-	size_t size = 0, semicolon;
-
-	if (list->size == 0)
-		return false;
-	while (size < list->size && list->data[size] != ',')
-		size++;
-	for (semicolon = 0; semicolon < size && list->data[semicolon] != ';';)
-		semicolon++;
-	*type = text_trim(bytes_of(list->data, semicolon));
-	*parameters = bytes_of(list->data + semicolon, size - semicolon);
-	if (size < list->size)
-		size++;
-	*list = bytes_of(list->data + size, list->size - size);
-	return true;
-}
-
-/* Browsers name text/html, and give everything else a lower weight. Clients that accept anything get JSON. */
-static bool prefers_html(const struct request *q)
-{
-	const struct bytes *accept = request_header(q, "accept");
-	struct bytes list = accept != NULL ? *accept : (struct bytes){ 0 }, type, parameters;
-	unsigned html = 0, json = 0;
-
-	while (take_range(&list, &type, &parameters)) {
-		if (text_is(type, "text/html"))
-			html = weight_of(parameters);
-		else if (text_is(type, "application/json"))
-			json = weight_of(parameters);
-	}
-	return html > json;
-}
 
 /* --- the index --- */
 
 enum err native_parse_index(const struct request *q, struct bytes rest, struct operation *op)
 {
 	(void)rest;
-	op->note.html = prefers_html(q);
+	/* Browsers name text/html, and give everything else a lower weight. Clients that accept anything get JSON. */
+	op->note.html = accept_prefers(q, "text/html", "application/json");
 	return ERR_OK;
 }
 

@@ -14,7 +14,8 @@ static enum err take_member(json_t *document, struct operation *op)
 {
 	json_t *id = json_object_get(document, "id"), *peer = json_object_get(document, "peer"),
 	       *http = json_object_get(document, "http"), *replace = json_object_get(document, "replace");
-	unsigned how = (op->parameters.wait ? ADD_WAIT : 0) | (json_is_true(replace) ? ADD_REPLACE : 0);
+	unsigned how =
+	    (op->parameters.wait.size > 0 ? ADD_WAIT : 0) | (json_is_true(replace) ? ADD_REPLACE : 0);
 
 	if (!json_is_string(id) || !json_is_string(peer) || (http != NULL && !json_is_string(http)) ||
 	    (replace != NULL && !json_is_boolean(replace)) ||
@@ -33,6 +34,9 @@ enum err native_parse_add_member(const struct request *q, struct bytes rest, str
 	enum err e;
 
 	(void)rest;
+	if ((op->parameters.seen & PARAMETER_WAIT) != 0 &&
+	    !bytes_equal(op->parameters.wait, bytes_text("voter")))
+		return operation_refuse(op, ERR_BAD_REQUEST, "wait must be voter");
 	if ((document = json_body(q->body, 0, op)) == NULL)
 		return ERR_BAD_REQUEST;
 	e = take_member(document, op);

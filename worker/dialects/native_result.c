@@ -6,18 +6,21 @@
 /* Appends "name":text if the bytes are UTF-8, else "name64":base64. */
 static void put_bytes(struct buf *to, const char *name, struct bytes value)
 {
-	size_t before = to->size;
+	size_t named;
 
-	buf_printf(to, "\"%s\":", name);
+	buf_append_text(to, "\"");
+	buf_append_text(to, name);
+	named = to->size;
+	buf_append_text(to, "\":");
 	if (text_put_json(to, value))
 		return;
-	to->size = before;
-	buf_printf(to, "\"%s64\":\"", name);
+	to->size = named;
+	buf_append_text(to, "64\":\"");
 	text_put_base64(to, value);
 	buf_append_text(to, "\"");
 }
 
-static void put_json_number(struct buf *to, const char *before, uint64_t number)
+void native_put_number(struct buf *to, const char *before, uint64_t number)
 {
 	buf_append_text(to, before);
 	text_put_number(to, number);
@@ -30,23 +33,27 @@ static void put_json_record(struct buf *to, const struct kv_record *r, bool keys
 		buf_append_text(to, ",");
 		put_bytes(to, "value", r->value);
 	}
-	put_json_number(to, ",\"create\":", r->create);
-	put_json_number(to, ",\"modify\":", r->modify);
-	put_json_number(to, ",\"version\":", r->version);
+	native_put_number(to, ",\"create\":", r->create);
+	native_put_number(to, ",\"modify\":", r->modify);
+	native_put_number(to, ",\"version\":", r->version);
 }
 
-/* Takes the next record, and appends all that a GET of its key would tell. */
+void native_put_record(struct buf *to, const struct kv_record *r)
+{
+	put_json_record(to, r, r->version == 0);
+	if (r->content_type.size > 0) {
+		buf_append_text(to, ",");
+		put_bytes(to, "content_type", r->content_type);
+	}
+}
+
 static bool put_whole_record(struct buf *to, struct reader *records)
 {
 	struct kv_record record;
 
 	if (!kv_record_get(records, &record))
 		return false;
-	put_json_record(to, &record, false);
-	if (record.content_type.size > 0) {
-		buf_append_text(to, ",");
-		put_bytes(to, "content_type", record.content_type);
-	}
+	native_put_record(to, &record);
 	return true;
 }
 
@@ -75,7 +82,7 @@ static bool put_written(struct buf *to, const struct shape *shape, const struct 
 	if (step->kind == STEP_PUT)
 		buf_append_text(to, step->count == 1 ? "\"created\":true" : "\"created\":false");
 	else
-		put_json_number(to, "\"deleted\":", step->count);
+		native_put_number(to, "\"deleted\":", step->count);
 	if (shape->more)
 		buf_append_text(to, step->more != 0 ? ",\"more\":true" : ",\"more\":false");
 	return !shape->previous || put_previous(to, step);
@@ -119,7 +126,7 @@ static bool put_key_count(struct buf *to, struct reader *results)
 
 	if (!kv_step_result_get(results, &step) || step.kind != STEP_COUNT)
 		return false;
-	put_json_number(to, ",\"count\":", step.count);
+	native_put_number(to, ",\"count\":", step.count);
 	return true;
 }
 
@@ -139,7 +146,7 @@ bool native_put_result(
 
 void native_begin_body(struct response *out, uint64_t revision)
 {
-	put_json_number(&out->own, "{\"revision\":", revision);
+	native_put_number(&out->own, "{\"revision\":", revision);
 	buf_append_text(&out->own, ",");
 }
 

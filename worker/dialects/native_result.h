@@ -12,6 +12,11 @@
 bool native_put_result(
     struct buf *to, enum kv_step_kind kind, const struct shape *shape, struct reader *results);
 
+/* Appends, likewise, all that a GET of the key would tell. The record of a deletion has no value. */
+void native_put_record(struct buf *to, const struct kv_record *r);
+/* Appends the text, then the number. */
+void native_put_number(struct buf *to, const char *before, uint64_t number);
+
 /* Begins a body with {"revision":N, and a comma. */
 void native_begin_body(struct response *out, uint64_t revision);
 /* Closes that body and completes the response. If the results were not `good`, it becomes an internal error. */

@@ -3,6 +3,7 @@
 
 #include "common/conf.h"
 #include "common/ipc.h"
+#include "worker/dialects/watcher.h"
 #include "worker/http/message.h"
 #include "worker/kv/kv.h"
 
@@ -41,6 +42,7 @@ struct note {
 	bool explain; /* errors have a text, even if those of the dialect have none */
 	uint64_t revision; /* GET, If-None-Match: "N"; 0: none */
 	struct shape shape; /* as the query asks for it */
+	struct watcher watcher;
 	struct blob *list; /* data of the dialect, or NULL; owned */
 	struct blob *target; /* path and query for a redirect to the leader; NULL: no redirect; owned */
 };
@@ -51,7 +53,9 @@ void note_fini(struct note *n);
 struct parameters {
 	unsigned seen; /* the parameters that the query has: enum parameter_bit */
 	struct extent extent;
-	bool wait; /* answer when the new member is a voter */
+	/* The route parses these itself. They are borrowed from the request, and still encoded. */
+	struct bytes wait, since, only, progress;
+	size_t ranges; /* how many `range` parameters it has yet to parse */
 };
 
 /* Begin with zeroed memory, and set the first four fields. The struct is reused for all requests: operation_clear()
@@ -68,7 +72,7 @@ struct operation {
 	uint64_t min_revision;
 	bool leader_only; /* a node that does not lead refuses the request, or redirects it */
 	struct bytes token; /* borrowed from the request */
-	struct buf txn; /* WRITE, READ: kv_txn; TRANSFER: the next leader's id; CHANGE: member_change */
+	struct buf txn; /* the `operation` of a request in common/ipc.def */
 	struct parameters parameters;
 	struct note note; /* a copy takes over its memory; then zero it here */
 

@@ -15,6 +15,7 @@ void conn_set_deadline(struct conn *c, struct span s)
 void conn_become_idle(struct conn *c)
 {
 	c->phase = CONN_IDLE;
+	c->exchange.endless = false;
 	c->search = (struct head_search){ 0 };
 	conn_set_deadline(c, c->server->options.idle);
 }
@@ -37,11 +38,25 @@ void conn_report_empty(struct server_core *s)
 		s->handlers->empty(s->arg);
 }
 
+static void set_backlog(struct conn *c, size_t bytes)
+{
+	struct server_core *s = c->server;
+	bool has_read = bytes < c->backlog;
+
+	if (has_read)
+		TAILQ_REMOVE(&s->backlogged, c, in_backlog);
+	if (bytes > 0 && (has_read || c->backlog == 0))
+		TAILQ_INSERT_TAIL(&s->backlogged, c, in_backlog);
+	s->backlog = s->backlog - c->backlog + bytes;
+	c->backlog = bytes;
+}
+
 void conn_free(struct conn *c)
 {
 	struct server_core *s = c->server;
 
 	conn_io_close(&c->io);
+	set_backlog(c, 0);
 	s->buffered -= c->charged;
 	s->unsent -= c->charged_unsent;
 	buf_free(&c->head);
@@ -57,6 +72,10 @@ bool conn_charge(struct conn *c)
 	struct server_core *s = c->server;
 	size_t unsent = conn_io_unsent(&c->io), holds = c->body.size + unsent;
 
+	if (c->exchange.endless) {
+		set_backlog(c, unsent);
+		return true;
+	}
 	s->unsent = s->unsent - c->charged_unsent + unsent;
 	c->charged_unsent = unsent;
 	s->buffered = s->buffered - c->charged + holds;

@@ -53,8 +53,10 @@ struct conn {
 	const char *body_option; /* the option that sets body_max */
 	size_t charged; /* this connection's part of server->buffered */
 	size_t charged_unsent; /* and of server->unsent */
+	size_t backlog; /* and of server->backlog */
+	TAILQ_ENTRY(conn) in_backlog; /* while that is not 0 */
 	struct pace pace; /* how fast the client sends the body, or takes the answer */
-	bool chunk_begun; /* the first piece of the answer was sent */
+	bool chunk_begun; /* a chunk was sent without its final CRLF */
 };
 
 /* The part of the server that its connections use. */
@@ -69,6 +71,8 @@ struct server_core {
 	size_t arriving; /* connections whose TLS handshake has not ended; not in `conns` or `count` */
 	size_t buffered; /* bytes of incomplete bodies and unsent answers, of all connections */
 	size_t unsent; /* the answers' part of `buffered` */
+	size_t backlog; /* unsent bytes of endless exchanges; no part of `buffered` */
+	TAILQ_HEAD(, conn) backlogged; /* their connections; the one whose client has read last is last */
 	uint64_t cut_off; /* see struct server_traffic */
 	struct conn_io_traffic traffic;
 	struct span sweep_every; /* how often conn_look_after() is called for each connection */
@@ -90,6 +94,8 @@ struct conn *conn_open(struct server_core *s, struct byte_stream *stream, const 
 void conn_turn_away(struct conn *c, enum err e, const char *why);
 /* Checks deadlines and the client's speed, and ends the connection if necessary. Called regularly. */
 void conn_look_after(struct conn *c);
+/* Ends the connection of a client that is too slow. */
+void conn_end_slow(struct conn *c, enum pace_found found);
 /* Continues a connection that was held while the server was paused. */
 void conn_release(struct conn *c);
 /* Closes the connection now if it is idle, otherwise after its next answer. */

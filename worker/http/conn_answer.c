@@ -1,6 +1,7 @@
 #include <assert.h>
 
 #include "worker/http/conn.h"
+#include "worker/http/text.h"
 
 /*
  * The operations of an exchange on an HTTP/1.1 connection. An answer in pieces is sent in chunks (RFC 9112 §7.1). An
@@ -44,9 +45,26 @@ static bool begin_pieces(struct exchange *x, const struct response *r)
 	c->closing = c->closing || s->stopping || !c->framing.keep_alive || !is_chunked(c);
 	c->chunk_begun = false;
 	c->phase = CONN_PIECES;
-	conn_io_set_low(&c->io, SERVER_PIECES_LOW);
+	/* server_shed() must learn of every bit of progress. */
+	conn_io_set_low(&c->io, x->endless ? SIZE_MAX : SERVER_PIECES_LOW);
 	server_compose(s, c, r);
 	return send_or_end(c, buf_bytes(&s->out), (struct bytes){ 0 });
+}
+
+/* Some clients pass a chunk on only when they have its final CRLF, and the next piece may not come for long. */
+static bool send_whole_chunk(struct conn *c, struct bytes piece)
+{
+	struct buf *out = &c->server->out;
+	size_t zeros = 0;
+
+	text_put_hex64(out, piece.size);
+	while (out->data[zeros] == '0')
+		zeros++;
+	buf_consume(out, zeros);
+	buf_append_text(out, "\r\n");
+	buf_append(out, piece);
+	buf_append_text(out, "\r\n");
+	return send_or_end(c, buf_bytes(out), (struct bytes){ 0 });
 }
 
 static bool send_chunk(struct exchange *x, struct bytes piece)
@@ -56,6 +74,8 @@ static bool send_chunk(struct exchange *x, struct bytes piece)
 
 	assert(c->phase == CONN_PIECES && piece.size > 0);
 	buf_clear(out);
+	if (is_chunked(c) && x->endless)
+		return send_whole_chunk(c, piece);
 	/* The CRLF after a chunk is sent with the next one, so that each piece takes one system call. */
 	if (is_chunked(c))
 		buf_printf(out, "%s%zx\r\n", c->chunk_begun ? "\r\n" : "", piece.size);

@@ -106,7 +106,7 @@ static bool is_client_waited_for(const struct conn *c, uint64_t *bytes)
 		*bytes = c->body.size;
 		return true;
 	}
-	if ((c->phase == CONN_PIECES || c->phase == CONN_WRITING) && unsent > 0) {
+	if (((c->phase == CONN_PIECES && !c->exchange.endless) || c->phase == CONN_WRITING) && unsent > 0) {
 		*bytes = conn_io_taken(&c->io);
 		/* If the client has acknowledged everything that the kernel was given, this process is late, not the
 		 * client. But TLS may be unable to write until the client has sent the rest of a key update. */
@@ -128,7 +128,7 @@ static enum pace_found look_at_pace(struct conn *c)
 	return PACE_GOOD;
 }
 
-static void end_slow(struct conn *c, enum pace_found found)
+void conn_end_slow(struct conn *c, enum pace_found found)
 {
 	c->server->cut_off++;
 	if (c->phase == CONN_BODY)
@@ -150,16 +150,22 @@ static void expire_conn(struct conn *c)
 	conn_work(c);
 }
 
+/* Only a write would show whether the client has closed its socket or just its sending side, and none may be due for long. */
+static bool has_left_endless(const struct conn *c)
+{
+	return c->io.at_end && c->exchange.endless && (c->phase == CONN_BUSY || c->phase == CONN_PIECES);
+}
+
 void conn_look_after(struct conn *c)
 {
 	enum pace_found found = look_at_pace(c);
 
 	/* The socket is not read any more after the client has closed its sending side, and while the buffer is full. So
 	 * no event reports a lost connection. */
-	if ((c->io.at_end || c->io.full) && conn_io_is_lost(&c->io))
+	if (has_left_endless(c) || ((c->io.at_end || c->io.full) && conn_io_is_lost(&c->io)))
 		on_conn_lost(c);
 	else if (found != PACE_GOOD)
-		end_slow(c, found);
+		conn_end_slow(c, found);
 	else if (instant_passed(c->deadline, loop_now(c->server->loop)))
 		expire_conn(c);
 }

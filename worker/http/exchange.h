@@ -21,6 +21,10 @@ struct exchange {
 	const struct exchange_ops *ops;
 	const struct service *service; /* the service of the listener that accepted the client */
 	uint64_t tag; /* set by the code that answers; gone() and flows() pass it back */
+	/* The code that answers sets this, before it sends anything, if the answer may take for ever. Then the client may take
+	 * the pieces as slowly as it likes, and only server_shed() limits the unsent bytes. A client that closes its sending
+	 * side is gone. */
+	bool endless;
 };
 
 struct exchange_ops {

@@ -126,6 +126,7 @@ struct server *server_new(
 	s->core.handlers = handlers;
 	s->core.arg = arg;
 	TAILQ_INIT(&s->core.conns);
+	TAILQ_INIT(&s->core.backlogged);
 	s->core.date_second = -1;
 	s->core.sweep_every = sweep_span(o);
 	s->sweep = loop_timer_new(l, sweep_conns, s);
@@ -165,6 +166,16 @@ void server_free(struct server *s)
 size_t server_unsent(const struct server *s)
 {
 	return s->core.unsent;
+}
+
+void server_shed(struct server *s, size_t bytes_max)
+{
+	struct conn *c;
+
+	/* The last one stays, or an event above the limit could never be sent. */
+	while (
+	    s->core.backlog > bytes_max && (c = TAILQ_FIRST(&s->core.backlogged))->backlog < s->core.backlog)
+		conn_end_slow(c, PACE_SILENT);
 }
 
 size_t server_connections(const struct server *s)

@@ -29,7 +29,8 @@ struct server_options {
 	size_t buffered_max; /* the most bytes of incomplete bodies and unsent answers, for all connections */
 };
 
-/* flows() is called when at most this many bytes of an answer in pieces are unsent. */
+/* flows() is called when at most this many bytes of an answer in pieces are unsent. For an endless exchange it is
+ * called whenever the client has taken some. */
 #define SERVER_PIECES_LOW ((size_t)512 * 1024)
 
 /* The maximum size of a request's head. */
@@ -89,8 +90,11 @@ void server_drain(struct server *s);
 void server_stop(struct server *s);
 /* Includes those whose TLS handshake has not ended. */
 size_t server_connections(const struct server *s);
-/* Returns how many bytes of answers wait for their clients. */
+/* Returns how many bytes of answers wait for their clients, without those of endless exchanges. */
 size_t server_unsent(const struct server *s);
+/* Cuts off endless exchanges until their unsent bytes fit the limit, or belong to a single one. It begins with the client
+ * that has not read for the longest time. Must not be called from within a handler. */
+void server_shed(struct server *s, size_t bytes_max);
 
 /* Totals since the start. */
 struct server_traffic {

@@ -1,6 +1,5 @@
 #include "worker/http/text.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 static uint8_t lower(uint8_t c)
@@ -272,5 +271,8 @@ bool text_base64_decode(struct bytes text, struct buf *to)
 
 void text_put_hex64(struct buf *to, uint64_t value)
 {
-	buf_printf(to, "%016" PRIx64, value);
+	uint8_t *digits = buf_extend(to, 16);
+
+	for (size_t i = 16; i-- > 0; value >>= 4)
+		digits[i] = (uint8_t) "0123456789abcdef"[value & 15];
 }

@@ -5,16 +5,14 @@
 
 #include "common/wire.h"
 
-/* Smaller amounts of credit are not worth a message. */
-#define CREDIT_LEAST ((int64_t)FLIGHT_WINDOW_BYTES / 4)
-
 /* A slot keeps a buffer up to this size for its next request. Larger buffers are freed. */
 #define KEPT_CAP 1024
 
 struct flights {
 	struct flight *slots;
 	uint32_t *vacant; /* a stack, so that the next request gets a slot that is still in the CPU's cache */
-	size_t max, touched, vacant_count, count, kept; /* touched: slots that were ever used */
+	size_t max, touched, vacant_count, count; /* touched: slots that were ever used */
+	size_t kept[2]; /* of other requests, and of watches */
 };
 
 struct flights *flights_new(size_t max)
@@ -35,6 +33,7 @@ void flights_free(struct flights *t)
 	for (size_t i = 0; i < t->touched; i++) {
 		note_fini(&t->slots[i].note);
 		buf_free(&t->slots[i].kept);
+		buf_free(&t->slots[i].watch.text);
 	}
 	free(t->slots);
 	free(t->vacant);
@@ -71,6 +70,7 @@ void flights_remove(struct flights *t, struct flight *f)
 	assert(f->used);
 	flight_drop_kept(t, f);
 	note_fini(&f->note);
+	buf_free(&f->watch.text);
 	f->used = false;
 	f->exchange = NULL;
 	t->vacant[t->vacant_count++] = (uint32_t)slot_of(f->id);
@@ -98,22 +98,22 @@ void flight_keep(struct flights *t, struct flight *f, struct bytes token, struct
 	buf_append(&f->kept, token);
 	buf_append(&f->kept, operation);
 	f->token_bytes = token.size;
-	t->kept += f->kept.size;
+	t->kept[f->kind == REQUEST_WATCH] += f->kept.size;
 }
 
 void flight_drop_kept(struct flights *t, struct flight *f)
 {
-	t->kept -= f->kept.size;
+	t->kept[f->kind == REQUEST_WATCH] -= f->kept.size;
 	buf_clear(&f->kept);
 	if (f->kept.cap > KEPT_CAP)
 		buf_free(&f->kept);
 }
 
-uint32_t flight_credit(struct flight *f, size_t unsent)
+uint32_t flight_credit(struct flight *f, size_t window, size_t unsent)
 {
-	int64_t room = (int64_t)FLIGHT_WINDOW_BYTES - (int64_t)unsent - f->stream.owed;
+	int64_t room = (int64_t)window - (int64_t)unsent - f->stream.owed;
 
-	if (room < CREDIT_LEAST)
+	if (room < (int64_t)window / 4)
 		return 0;
 	f->stream.owed += room;
 	return (uint32_t)room;
@@ -126,7 +126,7 @@ void flight_received(struct flight *f, size_t size)
 	f->stream.owed -= (int64_t)size;
 }
 
-size_t flights_kept(const struct flights *t)
+size_t flights_kept(const struct flights *t, enum request_kind kind)
 {
-	return t->kept;
+	return t->kept[kind == REQUEST_WATCH];
 }

@@ -10,7 +10,8 @@
  * ends if it is answered by one. Slots are reused without allocation. The id of a request contains its slot and a
  * counter of the slot's uses, so a late answer is never taken for the answer to a newer request.
  *
- * Each stream has a window of FLIGHT_WINDOW_BYTES. The credit that the consensus worker has not used yet and the bytes
+ * Each stream has a window: FLIGHT_WINDOW_BYTES, or [http] watch_buffer for a watch.
+ * The credit that the consensus worker has not used yet and the bytes
  * that the client has not taken yet must fit into it. So a slow client costs little memory.
  */
 #define FLIGHT_WINDOW_BYTES ((size_t)1024 * 1024)
@@ -24,15 +25,22 @@ struct flight {
 	struct note note;
 	enum request_kind kind;
 	enum read_level level;
-	uint64_t min_revision; /* for a stream: the revision up to which the client has received it */
+	uint64_t min_revision;
 	bool leader_only;
 	bool head_only; /* the method is HEAD */
 	struct {
 		bool begun; /* the client has got the head of a stream, which has not ended yet */
-		bool resumes; /* waits for the first answer of a new consensus worker, which continues it */
 		/* Credit in bytes that the consensus worker has not used yet; negative after a piece that was larger. */
 		int64_t owed;
 	} stream;
+	struct {
+		bool open; /* it has had its first answer */
+		bool
+		    suspended; /* waits for the first answer of a new consensus worker, which is due at `until` */
+		struct span opening; /* the time that the first answer took */
+		struct instant poll_until;
+		struct buf text; /* rendered in this turn, and not written yet */
+	} watch;
 	struct instant begun;
 	struct instant until; /* when the answer is due; for a stream: when its next piece is due */
 	/* Token and operation, one after the other, for sending the request later or again. Empty for a write that was
@@ -61,13 +69,13 @@ struct flight *flights_next(const struct flights *t, size_t *at);
 void flight_keep(struct flights *t, struct flight *f, struct bytes token, struct bytes operation);
 /* Returns the credit in bytes to give now, and counts it as owed. `unsent` bytes of the stream wait for the client.
  * Returns 0 if the credit would be too small to be worth a message. */
-uint32_t flight_credit(struct flight *f, size_t unsent);
+uint32_t flight_credit(struct flight *f, size_t window, size_t unsent);
 /* Notes that the consensus worker has sent this many bytes of the stream. */
 void flight_received(struct flight *f, size_t size);
 
 /* Drops the copy that flight_keep() made. */
 void flight_drop_kept(struct flights *t, struct flight *f);
-/* The total size of these copies, in bytes. */
-size_t flights_kept(const struct flights *t);
+/* The total size of these copies, in bytes. Watches keep theirs for any time, so they have a total of their own. */
+size_t flights_kept(const struct flights *t, enum request_kind kind);
 
 #endif

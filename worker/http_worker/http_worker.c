@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "config.h"
 #include "worker/http_worker/requests.h"
+#include "worker/http_worker/watching.h"
 #include "worker/tls/handshakes.h"
 
 /* Start, reload and stop of an HTTP worker, and its metrics. */
@@ -30,9 +31,8 @@ static void tell_holds(struct http *h)
 }
 
 /* Updates the metrics once a turn, which is cheaper than with every request. */
-static void count_turn(void *arg)
+static void count_turn(struct http *h)
 {
-	struct http *h = arg;
 	struct metrics *m = h->worker->metrics;
 	struct server_traffic t = server_traffic(h->server);
 
@@ -41,11 +41,20 @@ static void count_turn(void *arg)
 	metric_add(m->http_received_bytes_total, t.received - h->traffic.received);
 	metric_add(m->http_sent_bytes_total, t.sent - h->traffic.sent);
 	metric_set(m->http_connections, server_connections(h->server));
-	metric_set(m->http_requests_in_flight, flights_count(h->flights));
+	metric_set(m->http_requests_in_flight, flights_count(h->flights) - h->watches);
 	metric_set(m->http_streams, h->streams);
 	metric_set(m->http_waiting_bytes, ipc_waiting(h->ipc));
 	h->traffic = t;
 	tell_holds(h);
+}
+
+static void end_http_turn(void *arg)
+{
+	struct http *h = arg;
+
+	watching_flush(h);
+	server_shed(h->server, (size_t)h->worker->conf->http_watch_memory);
+	count_turn(h);
 }
 
 static void on_empty(void *arg)
@@ -130,7 +139,7 @@ static void start_http(struct worker *w)
 		fatalx(EX_CONFIG, "cannot dial the consensus worker at %s: %s", path, err_text(e));
 	free(path);
 	open_server(h, w->conf);
-	loop_at_turn_end(w->loop, count_turn, h);
+	loop_at_turn_end(w->loop, end_http_turn, h);
 	worker_ready(w);
 }
 
@@ -167,13 +176,15 @@ static void stop_http(struct worker *w, struct span idle)
 	/* Late enough for a request that begins at the very end of the drain period to use its full time. */
 	loop_timer_set(h->last_moment,
 	    instant_add(instant_add(drained, w->conf->limits_request), span_ms(REQUESTS_SLACK_MS)));
-	if (idle.ns == 0) {
+	if (idle.ns == 0)
 		server_stop(h->server);
-		return;
+	else {
+		h->drain_over = loop_timer_new(w->loop, on_drain_over, h);
+		loop_timer_set(h->drain_over, drained);
+		server_drain(h->server);
 	}
-	h->drain_over = loop_timer_new(w->loop, on_drain_over, h);
-	loop_timer_set(h->drain_over, drained);
-	server_drain(h->server);
+	/* Last, so that their connections are closed, and the clients come back to another worker. */
+	watching_stop(h);
 }
 
 static void reload_http(struct worker *w, const struct conf *before)

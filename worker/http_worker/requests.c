@@ -5,11 +5,12 @@
 #include "common/log.h"
 #include "config.h"
 #include "worker/http_worker/streams.h"
+#include "worker/http_worker/watching.h"
 
 /* While more bytes than this wait to be sent to the consensus worker, the server begins no further requests. */
 #define WAITING_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
-/* The limit for all copies of requests that are kept for sending them later or again. */
+/* The limit for all copies of requests that are kept for sending them later or again. Watches have as much again. */
 #define KEPT_BYTES_MAX ((size_t)32 * 1024 * 1024)
 
 #define SWEEP_MS 100
@@ -141,7 +142,7 @@ static void refuse_to_keep(struct http *h, struct flight *f, size_t bytes)
 	snprintf(text, sizeof(text),
 	    "%zu bytes of requests are waiting for the consensus worker, and this one has %zu, the limit is "
 	    "%zu; repeat it later",
-	    flights_kept(h->flights), bytes, KEPT_BYTES_MAX);
+	    flights_kept(h->flights, f->kind), bytes, KEPT_BYTES_MAX);
 	answer_flight_error(h, f, ERR_BUSY, APPLIED_NO, text);
 }
 
@@ -156,7 +157,7 @@ static void submit_request(
 	f->head_only = method == METHOD_HEAD;
 	if (h->here && is_sent_once(f))
 		send_flight(h, f, op->token, txn);
-	else if (flights_kept(h->flights) + op->token.size + txn.size > KEPT_BYTES_MAX)
+	else if (flights_kept(h->flights, f->kind) + op->token.size + txn.size > KEPT_BYTES_MAX)
 		refuse_to_keep(h, f, op->token.size + txn.size);
 	else {
 		flight_keep(h->flights, f, op->token, txn);
@@ -226,6 +227,10 @@ void request_gone(void *arg, uint64_t tag)
 	/* Never NULL: requests without a flight are answered before request_begin() returns. */
 	struct flight *f = flights_find(h->flights, tag);
 
+	if (watching_has(f)) {
+		watching_drop(h, f);
+		return;
+	}
 	if (f->sent)
 		cancel(h, f);
 	if (f->stream.begun)
@@ -237,8 +242,12 @@ void request_gone(void *arg, uint64_t tag)
 void request_flows(void *arg, uint64_t tag)
 {
 	struct http *h = arg;
+	struct flight *f = flights_find(h->flights, tag);
 
-	stream_feed(h, flights_find(h->flights, tag));
+	if (watching_has(f))
+		watching_feed(h, f);
+	else
+		stream_feed(h, f);
 }
 
 void request_refuse(void *arg, const struct exchange *x, const struct request *q, enum err e,
@@ -263,7 +272,7 @@ static void take_answer(struct http *h, struct flight *f, const struct ipc_answe
 	dialect_render(&f->match, f->kind, &f->note, a, &about, &h->response);
 	count_response(h, f, a);
 	if (h->response.stream && !f->head_only) {
-		stream_begin(h, f, a->revision);
+		stream_begin(h, f);
 		return;
 	}
 	/* The client gets no stream, for example because its method is HEAD. */
@@ -285,7 +294,9 @@ static void on_answer(void *arg, const struct ipc_answer *a)
 		return;
 	if (a->revision > h->revision)
 		h->revision = a->revision;
-	if (f->stream.begun)
+	if (watching_has(f) || (f->kind == REQUEST_WATCH && a->error == ERR_OK && !f->head_only))
+		watching_take(h, f, a);
+	else if (f->stream.begun)
 		stream_take(h, f, a);
 	else
 		take_answer(h, f, a);
@@ -317,10 +328,11 @@ static void on_consensus_gone(void *arg)
 	/* Set this first: answering a client may begin its next request, which must wait for the successor. */
 	h->here = false;
 	while ((f = flights_next(h->flights, &at)) != NULL) {
-		if (f->stream.begun) {
-			if (stream_suspend(h, f))
-				f->sent = false;
-		} else if (f->sent && is_sent_once(f)) {
+		if (watching_has(f))
+			watching_suspend(h, f);
+		else if (f->stream.begun)
+			stream_break(h, f, "the consensus worker is gone");
+		else if (f->sent && is_sent_once(f)) {
 			answer_flight_error(h, f, ERR_RESTARTED, APPLIED_UNKNOWN, "");
 			lost++;
 		} else
@@ -377,7 +389,9 @@ static void sweep_flights(void *arg)
 	while ((f = flights_next(h->flights, &at)) != NULL) {
 		struct span slack = span_ms(f->sent ? REQUESTS_SLACK_MS : 0);
 
-		if (instant_passed(instant_add(f->until, slack), http_now(h)))
+		if (watching_has(f))
+			watching_look_after(h, f);
+		else if (instant_passed(instant_add(f->until, slack), http_now(h)))
 			expire_flight(h, f);
 	}
 	if (flights_count(h->flights) > 0)

@@ -12,6 +12,7 @@
  *   http_worker.c  start, reload and stop of the worker, and its metrics
  *   requests.c     takes requests, and answers each of them once
  *   streams.c      answers that are streams
+ *   watching.c     answers to watches
  *   flight.c       the table of requests in flight
  *
  * services.c lists which dialects each kind of listener serves.
@@ -28,11 +29,13 @@ struct http {
 	const char *exposure; /* conf_exposure() */
 	struct operation operation; /* reused for every request, like the response */
 	struct response response;
-	struct buf piece; /* the rendered piece of a stream; reused for every piece */
+	struct buf unwritten; /* the ids of the watches that have got text in this turn */
 	uint64_t received; /* bytes of results from the current consensus worker */
 	struct ipc_holds told; /* the last HOLDS message that was sent */
 	uint64_t revision; /* the highest one that an answer has named */
 	size_t streams; /* the number of streams that have begun and not ended */
+	size_t watches; /* the same for watches, which do not count as streams */
+	bool stopping;
 	bool here; /* the consensus worker is connected and takes requests */
 };
 

@@ -2,11 +2,6 @@
 
 #include "common/log.h"
 
-static bool may_resume(const struct flight *f)
-{
-	return (f->match.route->flags & ROUTE_RESUMES) != 0;
-}
-
 /* Call it before ending the exchange, which may begin the connection's next request: that needs the slot. */
 static void end_stream(struct http *h, struct flight *f, bool whole)
 {
@@ -24,15 +19,11 @@ void stream_drop(struct http *h, struct flight *f)
 void stream_feed(struct http *h, struct flight *f)
 {
 	struct instant late = instant_add(loop_now(h->worker->loop), h->worker->conf->limits_request);
-	uint32_t bytes;
+	uint32_t bytes = flight_credit(f, FLIGHT_WINDOW_BYTES, exchange_unsent(f->exchange));
 
-	/* A suspended stream gets credit only after the first answer of the next consensus worker. */
-	if (!f->sent || f->stream.resumes)
-		return;
-	bytes = flight_credit(f, exchange_unsent(f->exchange));
 	/* While the consensus worker has credit, its next piece is due like any answer. Without credit the stream waits
 	 * for the client, and the server decides whether that one is too slow. */
-	f->until = f->stream.owed > 0 && !may_resume(f) ? late : INSTANT_NEVER;
+	f->until = f->stream.owed > 0 ? late : INSTANT_NEVER;
 	if (bytes > 0)
 		ipc_send_credit(h->ipc, &(struct ipc_credit){ f->id, bytes });
 }
@@ -44,9 +35,8 @@ static void cancel_stream(struct http *h, struct flight *f)
 	end_stream(h, f, false);
 }
 
-void stream_begin(struct http *h, struct flight *f, uint64_t revision)
+void stream_begin(struct http *h, struct flight *f)
 {
-	f->min_revision = revision;
 	h->streams++;
 	f->stream.begun = true;
 	if (exchange_begin(f->exchange, &h->response))
@@ -70,18 +60,6 @@ void stream_break(struct http *h, struct flight *f, const char *why)
 	break_stream(h, f, bytes_text(why));
 }
 
-bool stream_suspend(struct http *h, struct flight *f)
-{
-	if (!may_resume(f)) {
-		stream_break(h, f, "the consensus worker is gone");
-		return false;
-	}
-	f->stream.resumes = true;
-	f->stream.owed = 0;
-	f->until = instant_add(loop_now(h->worker->loop), h->worker->conf->limits_request);
-	return true;
-}
-
 static void finish_stream(struct http *h, struct flight *f)
 {
 	struct exchange *exchange = f->exchange;
@@ -90,45 +68,15 @@ static void finish_stream(struct http *h, struct flight *f)
 	exchange_finish(exchange);
 }
 
-static struct bytes render_piece(struct http *h, const struct flight *f, struct bytes piece)
+void stream_take(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
-	if (f->match.route->render_piece == NULL || piece.size == 0)
-		return piece;
-	buf_clear(&h->piece);
-	f->match.route->render_piece(&f->note, piece, &h->piece);
-	return buf_bytes(&h->piece);
-}
-
-static void take_stream_piece(struct http *h, struct flight *f, const struct ipc_answer *a)
-{
-	struct bytes piece = render_piece(h, f, a->result);
-
-	if (piece.size > 0 && !exchange_piece(f->exchange, piece)) {
+	flight_received(f, a->result.size);
+	if (a->error != ERR_OK)
+		break_stream(h, f, a->text.size > 0 ? a->text : bytes_text(err_text((enum err)a->error)));
+	else if (a->result.size > 0 && !exchange_piece(f->exchange, a->result))
 		cancel_stream(h, f);
-		return;
-	}
-	f->min_revision = a->revision;
-	if (a->more != 0)
+	else if (a->more != 0)
 		stream_feed(h, f);
 	else
 		finish_stream(h, f);
-}
-
-void stream_take(struct http *h, struct flight *f, const struct ipc_answer *a)
-{
-	struct ipc_answer head = *a;
-
-	if (a->error != ERR_OK) {
-		break_stream(h, f, a->text.size > 0 ? a->text : bytes_text(err_text((enum err)a->error)));
-		return;
-	}
-	/* The new consensus worker begins with a head again, which the client already has. Keep the client's revision:
-	 * it has not got the changes up to the revision of this head yet. */
-	if (f->stream.resumes) {
-		head.result = (struct bytes){ 0 };
-		head.revision = f->min_revision;
-		f->stream.resumes = false;
-	}
-	flight_received(f, head.result.size);
-	take_stream_piece(h, f, &head);
 }
