@@ -2,15 +2,22 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
+import time
 
 import requests
 
-from nodes import BUILD, ROOT, wait_until
+from nodes import BUILD, PATIENCE, ROOT, wait_until
 
 FINISH_SECONDS = 600  # the end of waiting for a load that has a hundred thousand writes to do
 CHECK_HISTORY = os.path.join(ROOT, "tests", "load", "check-history")
+
+
+def clock_us():
+    """The clock of the histories."""
+    return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1000
 
 
 def status(node):
@@ -20,6 +27,12 @@ def status(node):
         return answer.json() if answer.status_code == 200 else None
     except (requests.RequestException, ValueError):
         return None
+
+
+def metric_of(node, name):
+    """The value of holdfast_NAME, which has no labels."""
+    text = requests.get(node.url + "/metrics", timeout=PATIENCE).text
+    return float(re.search(rf"^holdfast_{name} (\S+)", text, re.MULTILINE)[1])
 
 
 def is_ready(node):

@@ -11,6 +11,7 @@ import pytest
 import requests
 
 from nodes import wait_until
+from past import Compacted, list_at
 from under_load import Load, check_history, leader_of, status, wait_equal
 
 FILLER = "lost+found"  # a new filesystem has one, so that an empty node takes the directory
@@ -210,3 +211,21 @@ def test_a_full_follower_catches_up_when_it_has_room(nodes, small):
     empty(full)
     wait_room(full)
     wait_equal(made)
+
+
+def test_the_files_of_the_window_give_way_before_the_node_is_full(nodes, small):
+    node = small(nodes.node(log_segment=SEGMENT)).start()
+    first, *_ = (put(node, "k", b"%d" % i * 10000).json()["revision"] for i in range(10))
+    window = os.path.join(node.data, "window")
+    assert os.listdir(window)
+    fill(node, leave=10 * MIB)
+    node.wait_log("the window is kept in memory only, so a restart will lose it: disk space is short")
+    last = put(node, "k").json()["revision"]
+    assert not os.listdir(window) and "the filesystem is full" not in node.log()
+    assert [k.value for k in list_at(node, "k", first)] == ["0" * 10000]
+    empty(node)
+    assert node.stop() == 0
+    assert put(node.start(), "k", b"2").ok and os.listdir(window)
+    assert [k.value for k in list_at(node, "k", last)] == ["1"]
+    with pytest.raises(Compacted):
+        list_at(node, "k", last - 1)
