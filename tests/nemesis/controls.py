@@ -5,6 +5,7 @@ A judge that accepts one of these would accept anything.
 
 import dataclasses
 
+from transfers import flaws_of
 from workloads import judge_files
 
 
@@ -89,3 +90,19 @@ def accepted(history):
         found += [f"{judge} accepts a history {lie.__name__}" for judge in ("check-history", "linear")
                   if not any(flaw.startswith(f"{judge}: status 1") for flaw in flaws)]
     return found
+
+
+def accepted_of_transfers(events):
+    """The same for a history of transfers. Each lie is one more event."""
+    opening, *_, last = sorted((e for e in events if e.get("succeeded")), key=lambda e: e["revision"])
+    listed = next(e for e in events if e["kind"] == "list" and e["keys"] and e["revision"] < last["revision"])
+    counted = next(e for e in events if e["kind"] == "count")
+    lies = {
+        "a list of an earlier revision": listed | {"revision": last["revision"]},
+        "a list of a later revision": listed | {"revision": opening["revision"] - 1},
+        "a list that lacks a key": listed | {"keys": listed["keys"][1:]},
+        "a count that is off by one": counted | {"count": counted["count"] + 1},
+        "a transfer that ignores its compares": last | {"revision": max(e["revision"] for e in events) + 1},
+        "a transfer that fails for no reason": last | {"revision": last["revision"] - 1, "succeeded": False},
+    }
+    return flaws_of(events) + [f"the judge of transfers accepts {name}" for name, lie in lies.items() if not flaws_of([*events, lie])]

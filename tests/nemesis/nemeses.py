@@ -14,7 +14,7 @@ import requests
 
 from nodes import PATIENCE, is_alive, wait_until
 from under_load import Load, status
-from workloads import LEAST_DURING, WORKLOADS, judge_files
+from workloads import LEAST_DURING, LOADS, judge_files
 from world import Clone, kill_at_once
 
 HOUR = 3600
@@ -211,7 +211,7 @@ def incarnations(world):
 
 def ask_clone(world, clone, end):
     """Clients that know no other node. What they were told is judged."""
-    load = Load(world, [clone], "--connections", "3", "--value-size", "64", *WORKLOADS["register"])
+    load = Load(world, [clone], "--connections", "3", "--value-size", "64", *LOADS["register"])
     load.wait_writes(LEAST_DURING)  # the clone has yet to connect to the members
     time.sleep(max(1.0, end - time.monotonic()))
     load.process.terminate()

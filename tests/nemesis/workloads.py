@@ -2,15 +2,16 @@
 
 Each workload is holdfast-load with a history (tests/load/history.h), judged when all is over by check-history, which
 knows what each violation is, reads every node at the end, and takes revisions at their word; and by the checker of
-linearizability (tests/linear), which takes nothing at its word.
+linearizability (tests/linear), which takes nothing at its word. Only the transfers have clients and a judge of their
+own (transfers.py).
 """
 
 import os
 import re
 import subprocess
-import time
 
 from nodes import BUILD
+from transfers import Transfers
 from under_load import CHECK_HISTORY, Load
 
 LINEAR = os.path.join(BUILD, "linear")
@@ -19,11 +20,12 @@ LINEAR = os.path.join(BUILD, "linear")
 # "Consistency"). The election timeout, and as much again for what lies in the buffers of a slow machine.
 LEADER_STALE_US = 1000000
 
+WARM = 20  # acknowledged writes before and after the nemesis
 LEAST = 60  # acknowledged operations, without which a run has shown nothing
 LEAST_DURING = 20  # of them while the nemesis acts, where a majority can go on
 
 REGISTERS = ["--stay", "--keys", "8", "--reads", "40", "--cas", "20", "--creates", "5", "--deletes", "5"]
-WORKLOADS = {
+LOADS = {
     # Registers, every client with its own node: whoever is cut off goes on asking.
     "register": [*REGISTERS, "--rate", "400"],
     "leader reads": [*REGISTERS, "--rate", "200", "--level", "leader"],
@@ -32,12 +34,8 @@ WORKLOADS = {
     # The version of a key counts its writes: it is exact in the end, however often each one was sent, and where.
     "counter": ["--tokens", "--retry", "60", "--keys", "3", "--reads", "20", "--cas", "20", "--rate", "200"],
 }
+WORKLOADS = [*LOADS, "transfers"]
 SETS = ("set",)  # no registers: keys that are written once
-
-
-def clock_us():
-    """The clock of the histories."""
-    return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1000
 
 
 class Verdict:
@@ -49,21 +47,6 @@ class Verdict:
 
     def __str__(self):
         return "WRONG" if self.flaws else "thin" if self.thin else "ok"
-
-
-def begin(world, name):
-    """Three clients on each node, one of which only reads: the others wait for a write as soon as it is cut off."""
-    crowd = ["--connections", str(3 * len(world.all)), "--readers", str(len(world.all))]
-    return Load(world, world.all, *crowd, "--value-size", "64", *WORKLOADS[name])
-
-
-def end(load, verdict):
-    """It comes to its end by itself, and has seen nothing that must not be."""
-    out, err = load.process.communicate(timeout=120)
-    # 1 with nothing said: no operation succeeded, which is thin, not wrong.
-    if load.process.returncode != 0 and err:
-        verdict.flaws.append(f"holdfast-load: status {load.process.returncode}: {err.strip()}")
-    return out
 
 
 def count(history, since_us, until_us, verdict):
@@ -117,14 +100,43 @@ def is_exact(history):
         return re.search(r"^\d+ \d+ info (put|cas)", f.read(), re.MULTILINE) is None
 
 
-def judge(world, name, load, verdict, since_us, until_us, goes_on):
-    """Fills in the verdict. goes_on: a majority could work all the time between since and until."""
-    count(load.history, since_us, until_us, verdict)
-    if verdict.operations < LEAST:
-        verdict.thin = f"{verdict.operations} operations in all"
-    elif goes_on and verdict.during < LEAST_DURING:
-        verdict.thin = f"{verdict.during} operations while the nemesis acted"
-    history = relaxed(load.history, LEADER_STALE_US) if name == "leader reads" else load.history
-    verdict.flaws += judge_files(history, world.all, linear=name not in SETS)
-    if name in ("set", "counter") and not is_exact(load.history):
-        verdict.flaws.append("a write that is sent until it is answered has no answer")
+class Recorded(Load):
+    """Three clients on each node, one of which only reads: the others wait for a write as soon as it is cut off."""
+
+    def __init__(self, world, name):
+        self.name, self.nodes = name, world.all
+        crowd = ["--connections", str(3 * len(world.all)), "--readers", str(len(world.all))]
+        super().__init__(world, world.all, *crowd, "--value-size", "64", *LOADS[name])
+
+    def warm_up(self):
+        self.wait_writes(WARM)
+
+    def ask_to_end(self):
+        self.process.terminate()
+
+    def end(self, verdict):
+        """It comes to its end by itself, and has seen nothing that must not be."""
+        _, err = self.process.communicate(timeout=120)
+        # 1 with nothing said: no operation succeeded, which is thin, not wrong.
+        if self.process.returncode != 0 and err:
+            verdict.flaws.append(f"holdfast-load: status {self.process.returncode}: {err.strip()}")
+
+    def kill(self):
+        self.process.kill()
+        self.process.communicate()
+
+    def judge(self, verdict, since_us, until_us, goes_on):
+        """Fills in the verdict. goes_on: a majority could work all the time between since and until."""
+        count(self.history, since_us, until_us, verdict)
+        if verdict.operations < LEAST:
+            verdict.thin = f"{verdict.operations} operations in all"
+        elif goes_on and verdict.during < LEAST_DURING:
+            verdict.thin = f"{verdict.during} operations while the nemesis acted"
+        history = relaxed(self.history, LEADER_STALE_US) if self.name == "leader reads" else self.history
+        verdict.flaws += judge_files(history, self.nodes, linear=self.name not in SETS)
+        if self.name in ("set", "counter") and not is_exact(self.history):
+            verdict.flaws.append("a write that is sent until it is answered has no answer")
+
+
+def begin(world, name):
+    return Recorded(world, name) if name in LOADS else Transfers(world)

@@ -208,8 +208,8 @@ class World(nodes.Nodes):
         self.stopped = 0  # packets that were dropped or delayed
         self.lost = []  # nodes on an empty disk, that have to be added again
         # A request is given up before its client gives up, so that what is answered then is in the histories. Logs are
-        # cut within seconds, and an image takes its time.
-        small = {"log_segment": "128KiB", "log_budget": "512KiB", "raft_image_rate": "4MiB"}
+        # cut within seconds, as is the window, and an image takes its time.
+        small = {"log_segment": "128KiB", "log_budget": "512KiB", "raft_image_rate": "4MiB", "window_memory": "512KiB"}
         self.tls = tls
         self.protect = Protection(self, tls) if tls else lambda node: node
         names = {"peer_tls_names": "clone"} if tls == "certificates" else {}
