@@ -1,17 +1,20 @@
 """What must be true of nodes that start from what a power failure has left: they start, they say no damage, and all
-that was acknowledged before the cut is there and nothing that was begun after it."""
+that was acknowledged before the cut is there and nothing that was begun after it. Reads of the past are right or 410."""
 
 import glob
 import os
+import re
 import shutil
 import subprocess
 
 import requests
 
 from nodes import wait_until
-from under_load import CHECK_HISTORY, status, wait_equal
+from past import Compacted, Model, count_at, list_at
+from under_load import CHECK_HISTORY, metric_of, status, wait_equal
 
 TOKENS_TRIED = 3  # of each history, the last that were acknowledged
+REVISIONS_TRIED = 4  # across what the files held, and as many across the whole window
 
 
 def truncate(path, to, time_us):
@@ -52,11 +55,15 @@ def check_tokens(path, node):
             yield f"{node.id}: {key} with token {token} had revision {revision}, now: {answer.status_code} {answer.text}"
 
 
+def changes_of_batch(number):
+    """Each writes its number to three keys and moves a fourth."""
+    return {f"batch/{k}": str(number) for k in ("a", "b", "c", f"at/{number}")} | {f"batch/at/{number - 1}": None}
+
+
 def check_batches(batches, time_us, node):
-    """batches: (number, sent, acknowledged) with times in microseconds, or None. Each writes its number to three keys
-    and moves a fourth."""
-    sent = [n for n, begun, _ in batches if begun <= time_us]
-    known = [n for n, _, ended in batches if ended is not None and ended < time_us]
+    """batches: (number, sent, acknowledged, revision) with times in microseconds; the last two may be None."""
+    sent = [n for n, begun, _, _ in batches if begun <= time_us]
+    known = [n for n, _, ended, _ in batches if ended is not None and ended < time_us]
     keys = requests.get(f"{node.url}/v1/kv?prefix=batch/", timeout=30).json()["keys"]
     found = {k["key"]: int(k["value"]) for k in keys}
     numbers = set(found.values())
@@ -68,6 +75,37 @@ def check_batches(batches, time_us, node):
         yield f"{node.id}: half a batch: {found}"
     if n not in sent or n < max(known, default=0):
         yield f"{node.id}: batch {n} is there, up to {max(known, default=0)} were acknowledged, up to {max(sent, default=0)} sent"
+
+
+def spread(first, last):
+    return {first + (last - first) * i // (REVISIONS_TRIED - 1) for i in range(REVISIONS_TRIED)}
+
+
+def check_past(batches, time_us, node, tally):
+    """Up to the last acknowledged batch, the batches' keys are known at every revision. Nobody may write meanwhile."""
+    model = Model()
+    for number, _, ended, revision in batches:
+        if ended is not None and ended < time_us:
+            model.note(revision, changes_of_batch(number))
+    known = max(model.changes, default=0)
+    floor = int(metric_of(node, "window_floor"))
+    # Later revisions were made again from the log.
+    opened = re.search(r"the window is open floor=\d+ revision=(\d+)", node.log())
+    loaded = int(opened[1]) if opened else 0
+    tried = {floor - 1} | spread(floor, known) | spread(floor, max(floor, loaded - 1))
+    for revision in sorted(r for r in tried if 1 <= r <= known):
+        try:
+            found = list_at(node, "batch/", revision, limit=3), count_at(node, "batch/", revision)
+        except Compacted:
+            tally["compacted"] += 1
+            if revision >= floor:
+                yield f"{node.id}: revision {revision} is refused, but the floor is {floor}"
+            continue
+        tally["answered"] += 1
+        tally["from files"] += floor <= revision < loaded
+        wanted = model.at(revision)
+        if found != (wanted, len(wanted)):
+            yield f"{node.id}: revision {revision} had {wanted}, and is listed and counted as {found}"
 
 
 def launch(nodes):
@@ -103,8 +141,8 @@ def check_replay(node, before):
     return []
 
 
-def d14_nothing_acknowledged_is_lost(nodes, histories, batches, time_us):
-    """Starts the nodes on what is left; the complaints, none when all is well."""
+def d14_nothing_acknowledged_is_lost(nodes, histories, batches, time_us, tally):
+    """Starts the nodes on what is left; the complaints, none when all is well. Counts reads of the past in `tally`."""
     found = []
     try:
         launch(nodes)
@@ -115,6 +153,7 @@ def d14_nothing_acknowledged_is_lost(nodes, histories, batches, time_us):
             for history in histories:
                 found += check_history(history, node)
             found += check_batches(batches, time_us, node)
+            found += check_past(batches, time_us, node, tally)
         for history in histories:
             found += check_tokens(history, nodes[-1])
         if len(nodes) == 1 and seen[0]["first"] == 1:
