@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "common"))
 
 # pylint: disable=wrong-import-position
 from credentials import Protection  # noqa: E402
-from nodes import BUILD, Nodes  # noqa: E402
+from nodes import BUILD, Nodes, read_text  # noqa: E402
 from under_load import wait_equal  # noqa: E402
 
 VALUE_BYTES = 256
@@ -90,6 +90,10 @@ def cpu_seconds(node):
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
+def peak_mib(node):
+    return sum(int(read_text(f"/proc/{pid}/status").split("VmHWM:")[1].split()[0]) for pid in node.pids()) / 1024
+
+
 def show_machine(directory):
     took = sync_cost(directory)
     print(
@@ -116,11 +120,11 @@ def wrk(leader, what, connections, seconds, keys=KEYS):
 # --- many keys ---
 
 
-def fill_part(node, prefix, numbers):
+def fill_part(node, prefix, numbers, value_bytes):
     """Every key of these in batches; a batch that is refused for now is sent again."""
     host, port = node.http.split(":")
     connection = http.client.HTTPConnection(host, int(port), timeout=60)
-    value = "v".ljust(VALUE_BYTES, ".")  # as holdfast-load would have put it
+    value = "v".ljust(value_bytes, ".")  # as holdfast-load would have put it
     for first in numbers:
         steps = ",".join(f'{{"put":{{"key":"{prefix}{first + i:08d}","value":"{value}"}}}}' for i in range(BATCH))
         status = 503
@@ -133,10 +137,10 @@ def fill_part(node, prefix, numbers):
             raise RuntimeError(f"a batch was answered {status}")
 
 
-def fill(node, first, last, prefix="bench/", clients=4):
+def fill(node, first, last, prefix="bench/", clients=4, value_bytes=VALUE_BYTES):
     """Keys of these numbers are there, in a multiple of BATCH."""
     parts = [range(first + c * BATCH, last, clients * BATCH) for c in range(clients)]
-    threads = [threading.Thread(target=fill_part, args=(node, prefix, part)) for part in parts]
+    threads = [threading.Thread(target=fill_part, args=(node, prefix, part, value_bytes)) for part in parts]
     for t in threads:
         t.start()
     for t in threads:

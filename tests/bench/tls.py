@@ -5,10 +5,9 @@ import socket
 import statistics
 import time
 
-from machine import Cluster, cpu_seconds, fill, show_machine, wrk  # first: the path of tests/common comes with it
+from machine import Cluster, cpu_seconds, fill, peak_mib, show_machine, wrk  # first: the path of tests/common comes with it
 
 import forger
-from nodes import read_text
 from under_load import Load, leader_of
 
 ROUNDS = 3
@@ -54,10 +53,6 @@ def count_visits(node, context, resumes, seconds):
         session = visit(node, context, session if resumes else None)
         count += 1
     return count
-
-
-def peak_mib(node):
-    return sum(int(read_text(f"/proc/{pid}/status").split("VmHWM:")[1].split()[0]) for pid in node.pids()) / 1024
 
 
 def bench_handshakes(seconds):
