@@ -8,6 +8,7 @@
 #include "worker/requests/request.h"
 #include "worker/snapshot/image_send.h"
 #include "worker/snapshot/scan.h"
+#include "worker/storage/retention.h"
 
 #define HASH_EVERY 65536
 
@@ -135,10 +136,13 @@ void agreement_replaced(struct replica *r)
 	log_info("this node's state is trusted again: it was replaced by another member's state");
 }
 
+/* Confirming commits the entries of this turn, so the window's files come first. */
 static enum err run_confirm(struct replica *r, struct work *work)
 {
+	enum err e = retention_save(r);
+
 	(void)work;
-	return kv_confirm(r->kv);
+	return e != ERR_OK ? e : kv_confirm(r->kv);
 }
 
 static const struct work_kind confirm_kind = { run_confirm, NULL, work_free, PART_STATE, "the state" };
