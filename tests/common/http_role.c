@@ -38,14 +38,16 @@ void worker_exit(struct worker *w, int status)
 static void on_consensus_request(void *arg, const struct ipc_request *q)
 {
 	static const char *const kinds[] = { "WRITE", "READ", "STATUS", "PROBE", "TRANSFER", "CHANGE",
-		"BACKUP" };
+		"BACKUP", "WATCH" };
+	struct reader operation = reader_of(q->operation);
 	struct fixture *f = arg;
 
 	buf_printf(&f->seen, "%s ", kinds[q->kind]);
 	assert_true(f->count < 16);
 	f->ids[f->count++] = q->id;
 	f->time_ms = q->time_ms;
-	f->min_revision = q->min_revision;
+	if (q->kind == REQUEST_WATCH)
+		assert_true(kv_watch_get(&operation, &f->watch));
 	f->leader_only = q->leader_only != 0;
 }
 
@@ -223,4 +225,37 @@ void expect(struct fixture *f, int fd, const char *first, const char *second)
 		fail_msg("neither %s nor %s in %s", first, second, buf_text(&heard));
 	buf_free(&heard);
 	close(fd);
+}
+
+void expect_heard(struct fixture *f, int fd, struct buf *heard, const char *last, bool closed)
+{
+	size_t size = strlen(last);
+	ssize_t n = -1;
+
+	for (int i = 0; i < PATIENCE_TURNS; i++) {
+		bool there = heard->size >= size && memcmp(heard->data + heard->size - size, last, size) == 0;
+
+		if (there && (!closed || n == 0))
+			return;
+		n = recv(fd, buf_reserve(heard, 65536), 65536, MSG_DONTWAIT);
+		heard->size += n > 0 ? (size_t)n : 0;
+		turn(f);
+	}
+	fail_msg("%s is not the end of %s", last, buf_text(heard));
+}
+
+void expect_credit(struct fixture *f, uint64_t wanted)
+{
+	for (int i = 0; i < PATIENCE_TURNS && f->credit < wanted; i++)
+		turn(f);
+	assert_int_equal(f->credit, wanted);
+}
+
+void set_option(struct fixture *f, const char *section, const char *name, const char *value)
+{
+	struct buf why = { 0 };
+
+	assert_int_equal(
+	    conf_set((struct conf *)(uintptr_t)f->worker.conf, section, name, value, &why), ERR_OK);
+	buf_free(&why);
 }

@@ -24,7 +24,7 @@ struct fixture {
 	uint64_t ids[16]; /* of the requests, in order */
 	size_t count;
 	uint32_t time_ms; /* this and the next two: from the last request */
-	uint64_t min_revision;
+	struct kv_watch watch; /* its keys are not valid */
 	bool leader_only;
 	uint64_t credit; /* the sum of all credit */
 	struct ipc_holds holds; /* the last such message */
@@ -45,6 +45,7 @@ extern bool exited;
 /* Setup and teardown of a case. */
 int open_fixture(void **state);
 int close_fixture(void **state);
+void set_option(struct fixture *f, const char *section, const char *name, const char *value);
 /* Runs the loop for a millisecond. */
 void turn(struct fixture *f);
 
@@ -54,6 +55,8 @@ void start_consensus(struct fixture *f);
 void kill_consensus(struct fixture *f);
 /* Runs the loop until the consensus worker has received exactly these messages since the start of the case. */
 void expect_seen(struct fixture *f, const char *wanted);
+/* The same for the sum of credit. */
+void expect_credit(struct fixture *f, uint64_t wanted);
 
 /* --- a client --- */
 
@@ -63,5 +66,7 @@ int ask(struct fixture *f, const char *line);
 void reset(int fd);
 /* Waits for an answer, checks that it contains both texts, and closes the socket. */
 void expect(struct fixture *f, int fd, const char *first, const char *second);
+/* Runs the loop until the input of the client ends with `last`. `closed`: and until the connection has ended. */
+void expect_heard(struct fixture *f, int fd, struct buf *heard, const char *last, bool closed);
 
 #endif

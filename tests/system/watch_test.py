@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 
+from documents import read, section
 from image_test import SMALL, counter, leave_behind
 from nodes import PATIENCE, wait_until
 from reload_test import Configured
@@ -68,7 +69,7 @@ def test_a_fresh_node_is_watched_before_its_first_write(nodes, form):
 
 
 def test_keys_and_filters_choose_the_events_and_progress_passes_the_others(nodes):
-    n = nodes.node().start()
+    n = leader_of(nodes.cluster(1))
     put_all(n, ["a", "ab", "b", "c,:", "d"])
     last = delete(n, prefix="d")
     for query, keys in [
@@ -124,7 +125,7 @@ def test_a_watch_resumes_inside_a_revision_on_another_node_and_ends_without_a_le
 
 def test_thousands_of_streams_outlive_their_consensus_worker(nodes):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    n = nodes.node(limits_request="30s").start()
+    n = leader_of(nodes.cluster(1, limits_request="30s"))
     revisions = [put(n, "k")]
     streams = [Stream(n.http, key="k", since=0) for _ in range(2000)]
     revisions.append(put(n, "k"))
@@ -156,6 +157,16 @@ def test_workers_that_are_replaced_or_stopped_lose_nothing_and_wait_for_no_watch
         assert rest_of(w.stream)[-1]["type"] == "reconnect"
 
 
+def test_the_documented_python_client_outlives_its_http_worker(nodes):
+    example = {}
+    exec(section(read("docs/HTTP.md"), "JSON lines").split("```")[1].removeprefix("python"), example)
+    n = leader_of(nodes.cluster(1))
+    changes = example["changes"]([n.url], "k", 0)
+    assert put(n, "k") == next(changes)["modify"]
+    n.kill("http 0")
+    assert put(n, "k") == next(changes)["modify"]
+
+
 def test_a_watcher_goes_on_at_a_node_that_took_an_image(nodes):
     cluster = nodes.cluster(3, **SMALL)
     first = put(leader_of(cluster), "first")
@@ -167,7 +178,7 @@ def test_a_watcher_goes_on_at_a_node_that_took_an_image(nodes):
 
 
 def test_readers_that_stop_delay_no_read_and_later_get_everything_or_compacted(nodes):
-    n = nodes.node(http_body_timeout="500ms", limits_result_bytes="1MiB", http_watch_buffer="1MiB").start()
+    n = leader_of(nodes.cluster(1, http_body_timeout="500ms", limits_result_bytes="1MiB", http_watch_buffer="1MiB"))
     with Stream(n.http) as early, Stream(n.http) as late:
         revisions = [put(n, "k", LARGE) for _ in range(FLOOD)]
         time.sleep(1.5)
@@ -183,7 +194,7 @@ def test_readers_that_stop_delay_no_read_and_later_get_everything_or_compacted(n
 
 
 def test_beyond_watch_memory_the_reader_that_stopped_first_is_disconnected(nodes):
-    n = nodes.node(http_watch_memory="1MiB", http_watch_buffer="1MiB").start()
+    n = leader_of(nodes.cluster(1, http_watch_memory="1MiB", http_watch_buffer="1MiB"))
     with Stream(n.http, key="a") as first, Stream(n.http, key="b") as second:
         revisions = [put(n, key, LARGE) for key in "ab" for _ in range(FLOOD)]
         wait_until(lambda: counter(n, "http_slow_clients_total") == 1, "the cut")

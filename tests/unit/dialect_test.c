@@ -195,15 +195,32 @@ static void put_change(struct golden *g)
 		buf_append_text(&g->made, " replace");
 }
 
+static void put_watch(struct golden *g)
+{
+	static const char *const scopes[] = { "key", "prefix", "from" };
+	struct reader r = reader_of(buf_bytes(&g->op.txn));
+	struct kv_watch w;
+	struct kv_keys k;
+
+	assert_true(kv_watch_get(&r, &w) && reader_done(&r));
+	buf_printf(&g->made, " revision=%llu part=%u flags=%u progress_ms=%u", (unsigned long long)w.revision,
+	    w.part, w.flags, w.progress_ms);
+	for (r = reader_of(w.keys); kv_keys_get(&r, &k);) {
+		put_bytes(&g->made, scopes[k.scope], k.key);
+		if (k.to.size > 0)
+			put_bytes(&g->made, "to", k.to);
+	}
+}
+
 static void put_operation(struct golden *g)
 {
 	static const char *const kinds[] = { "write", "read", "status", "probe", "transfer", "change",
-		"backup" };
+		"backup", "watch" };
 	static const char *const levels[] = { "linearizable", "leader", "stale" };
 	const struct operation *op = &g->op;
 
 	buf_printf(&g->made, "= %s", is_local(g) ? "local" : kinds[op->kind]);
-	if (op->kind == REQUEST_READ)
+	if (op->kind == REQUEST_READ || op->kind == REQUEST_WATCH)
 		buf_printf(&g->made, " level=%s", levels[op->level]);
 	if (op->leader_only)
 		buf_append_text(&g->made, " leader_only");
@@ -217,6 +234,8 @@ static void put_operation(struct golden *g)
 		put_bytes(&g->made, "id", buf_bytes(&op->txn));
 	if (op->kind == REQUEST_CHANGE && op->txn.size > 0)
 		put_change(g);
+	if (op->kind == REQUEST_WATCH)
+		put_watch(g);
 	buf_append_text(&g->made, "\n");
 	if ((op->kind == REQUEST_WRITE || op->kind == REQUEST_READ) && !is_local(g))
 		put_txn(g, buf_bytes(&op->txn));
@@ -424,6 +443,29 @@ static void take_status_line(struct golden *g, const char *line)
 	};
 }
 
+/* "event" and its records come before their "piece", which is rendered at once. So are "end" and "fail". */
+static void take_watch_line(struct golden *g, const char *line)
+{
+	struct watcher *w = &g->op.note.watcher;
+	struct buf text = { 0 }, piece = { 0 };
+
+	kv_events_put(&piece, &(struct kv_events){ take_number(g, line, "revision"),
+				  (uint32_t)take_number(g, line, "part"), buf_bytes(&g->records) });
+	buf_clear(&g->records);
+	if (strcmp(line, "end") == 0)
+		watcher_end(w, &text);
+	else if (strncmp(line, "fail", 4) == 0)
+		watcher_fail(w, take_error(g, line, "error"), take_bytes(g, line, "text"),
+		    take_number(g, line, "floor"), &text);
+	else if (!watcher_take(w, buf_bytes(&piece), 99, &text))
+		buf_append_text(&g->made, "! malformed\n");
+	buf_append_text(&g->made, "! |");
+	put_escaped(&g->made, buf_bytes(&text));
+	buf_append_text(&g->made, w->complete ? "\n! complete\n" : "\n");
+	buf_free(&text);
+	buf_free(&piece);
+}
+
 /* "answer" comes first; what it holds follows, records before their step. */
 static void take_answer_line(struct golden *g, const char *line)
 {
@@ -432,6 +474,7 @@ static void take_answer_line(struct golden *g, const char *line)
 			.error = take_error(g, line, "error"),
 			.applied = take_number(g, line, "unknown") != 0 ? APPLIED_UNKNOWN : APPLIED_NO,
 			.revision = take_number(g, line, "applied"),
+			.floor = take_number(g, line, "floor"),
 			.age_ms = take_number(g, line, "age_ms"),
 			.more = (uint8_t)take_number(g, line, "more"),
 			.text = take_bytes(g, line, "text"),
@@ -450,6 +493,11 @@ static void take_answer_line(struct golden *g, const char *line)
 		take_member_line(g, line);
 	else if (strncmp(line, "status", 6) == 0)
 		take_status_line(g, line);
+	else if (strncmp(line, "event", 5) == 0)
+		kv_event_put(&g->records, &(struct kv_event){ (uint32_t)take_number(g, line, "number"),
+					      (uint8_t)take_number(g, line, "previous") });
+	else if (strncmp(line, "piece", 5) == 0 || strncmp(line, "fail", 4) == 0 || strcmp(line, "end") == 0)
+		take_watch_line(g, line);
 	else
 		fail_msg("no such line: %s", line);
 }
@@ -574,6 +622,7 @@ static void check_file(const char *path)
 	for (char *at = rest; (line = strsep(&at, "\n")) != NULL && at != NULL;)
 		take_line(&g, line);
 	close_part(&g, '\0');
+	forget_answer(&g);
 	free(rest);
 	if (getenv("UPDATE") != NULL)
 		write_file(path, buf_bytes(&g.made));
@@ -612,6 +661,12 @@ static void transactions_compare_and_branch(void **state)
 	(void)state;
 	check_file("tests/http/native_txn.txt");
 	check_file("tests/http/native_txn_refused.txt");
+}
+
+static void watches_have_three_forms(void **state)
+{
+	(void)state;
+	check_file("tests/http/native_watch.txt");
 }
 
 static void a_node_says_how_it_is(void **state)
@@ -688,6 +743,7 @@ int main(void)
 		cmocka_unit_test(lists_and_batches_are_json),
 		cmocka_unit_test(ranges_and_the_past_are_asked_for_in_the_query),
 		cmocka_unit_test(transactions_compare_and_branch),
+		cmocka_unit_test(watches_have_three_forms),
 		cmocka_unit_test(a_node_says_how_it_is),
 		cmocka_unit_test(members_are_asked_for),
 		cmocka_unit_test(a_backup_is_a_stream),

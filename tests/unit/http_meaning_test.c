@@ -87,6 +87,12 @@ static const char *const parameters[][2] = {
 	{ "keys", "1" },
 	{ "verbose", "" },
 	{ "wait", "voter" },
+	{ "key", "k" },
+	{ "range", "key:k" },
+	{ "since", "5.1" },
+	{ "previous", "1" },
+	{ "only", "put" },
+	{ "progress", "1s" },
 	{ "levle", "stale" },
 	{ "prefx", "q" },
 	{ "Prefix", "q" },
@@ -288,6 +294,8 @@ static void check_parameter(struct http_client_answer a, const char *name, const
 		if (is_sample_of(&other_samples[i].sample, a.row) &&
 		    strstr(other_samples[i].parameters, name) != NULL)
 			a.sample = other_samples[i].sample;
+	if (strcmp(name, "wait") == 0 && strcmp(a.row->pattern, "/v1/watch") == 0)
+		value = "3s";
 	/* If the sample begins with this parameter, the new value replaces it. */
 	rest = a.sample.query;
 	if (*name != '\0' && strncmp(rest, name, strlen(name)) == 0)
@@ -299,7 +307,11 @@ static void check_parameter(struct http_client_answer a, const char *name, const
 		return;
 	}
 	expect_different(&a, name, ask_with(&a, once, ""));
-	expect_named(&a, name, ask_with(&a, twice, ""));
+	if (strcmp(name, "range") == 0) {
+		a.sample.query = once;
+		expect_different(&a, name, ask_with(&a, twice, ""));
+	} else
+		expect_named(&a, name, ask_with(&a, twice, ""));
 }
 
 static void check_parameters(const struct http_client_answer *a)

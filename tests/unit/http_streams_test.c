@@ -31,31 +31,6 @@ static void give_piece(struct fixture *f, uint64_t id, struct bytes piece, bool 
 	    f->consensus, &(struct ipc_answer){ .id = id, .more = more, .revision = 7, .result = piece });
 }
 
-/* Runs the loop until the input of the client ends with `last`. `closed`: and until the connection has ended. */
-static void expect_heard(struct fixture *f, int fd, struct buf *heard, const char *last, bool closed)
-{
-	size_t size = strlen(last);
-	ssize_t n = -1;
-
-	for (int i = 0; i < PATIENCE_TURNS; i++) {
-		bool there = heard->size >= size && memcmp(heard->data + heard->size - size, last, size) == 0;
-
-		if (there && (!closed || n == 0))
-			return;
-		n = recv(fd, buf_reserve(heard, 65536), 65536, MSG_DONTWAIT);
-		heard->size += n > 0 ? (size_t)n : 0;
-		turn(f);
-	}
-	fail_msg("%s is not the end of %s", last, buf_text(heard));
-}
-
-static void expect_credit(struct fixture *f, uint64_t wanted)
-{
-	for (int i = 0; i < PATIENCE_TURNS && f->credit < wanted; i++)
-		turn(f);
-	assert_int_equal(f->credit, wanted);
-}
-
 static void a_backup_comes_as_a_stream(void **state)
 {
 	struct fixture *f = *state;
@@ -208,19 +183,17 @@ static void a_client_that_leaves_its_backup_cancels_it(void **state)
 static void a_stream_of_which_nothing_comes_ends(void **state)
 {
 	struct fixture *f = *state;
-	struct buf heard = { 0 }, why = { 0 };
+	struct buf heard = { 0 };
 	int fd;
 
 	start_consensus(f);
 	fd = ask(f, "GET /v1/backup");
 	expect_seen(f, "BACKUP ");
-	assert_int_equal(
-	    conf_set((struct conf *)(uintptr_t)f->worker.conf, "limits", "request", "50ms", &why), ERR_OK);
+	set_option(f, "limits", "request", "50ms");
 	begin_backup(f, f->ids[0]);
 	expect_heard(f, fd, &heard, "\r\n\r\n", true);
 	expect_seen(f, "BACKUP CANCEL ");
 	buf_free(&heard);
-	buf_free(&why);
 	close(fd);
 }
 
