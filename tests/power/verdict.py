@@ -129,6 +129,8 @@ def check_replay(node, before):
     """The state is a function of the log: without the state, a log that was never cut leads to the same one."""
     if node.stop() != 0:
         return [f"{node.id} does not stop as asked"]
+    if os.path.exists(os.path.join(node.data, "log", "begins")):
+        return []  # it has been cut since `before`
     for path in glob.glob(os.path.join(node.data, "state*")):
         if os.path.islink(path):
             os.unlink(path)

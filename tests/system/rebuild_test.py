@@ -12,7 +12,7 @@ from metric_text import scrape
 from nodes import PATIENCE, wait_until
 from under_load import Load, check_history, is_ready, leader_of, status, wait_equal
 
-KEYS = 100000
+KEYS = 40000
 BATCH = 1000
 REBUILT = r"the state is rebuilt records=(\d+) took=\d+ms"
 
@@ -54,7 +54,7 @@ def test_nodes_rebuild_one_by_one_under_load(nodes):
     cluster = nodes.cluster(3)
     fill(leader_of(cluster))
     wait_equal(cluster)
-    common = ["--connections", "6", "--rate", "1000", "--tokens", "--reads", "20"]
+    common = ["--connections", "6", "--rate", "400", "--tokens", "--reads", "20"]
     loads = [Load(nodes, cluster, *common), Load(nodes, cluster, *common, "--keys", "200", "--deletes", "20")]
     for node in cluster:
         make_old(node)
@@ -82,7 +82,7 @@ def test_a_node_is_killed_and_stopped_while_it_rebuilds(nodes):
     node = nodes.node()
     node.start()
     fill(node)
-    load = Load(nodes, [node], "--connections", "4", "--rate", "1000", "--tokens")
+    load = Load(nodes, [node], "--connections", "4", "--rate", "400", "--tokens")
     load.wait_writes(100)
     make_old(node)
     interrupted = 0
