@@ -137,14 +137,16 @@ static bool may_happen(const struct universe *u, enum err e)
 	}
 }
 
-/* Each backup is about as likely as any other to be the one that is restored. */
-static void keep_image(struct universe *u)
+/* Each backup is about as likely as any other to be the one that is restored. Those from before an upgrade are rare, so
+ * no later one takes their place. */
+static void keep_image(struct universe *u, unsigned level)
 {
 	struct backups *b = &u->backups;
 
-	if (b->kept != NULL && random_below(dice(u), u->deeds.backups + 1) != 0)
+	if (b->kept != NULL && (random_below(dice(u), u->deeds.backups + 1) != 0 || level > b->kept_level))
 		return;
 	blob_unref(b->kept);
+	b->kept_level = level;
 	b->kept = blob_new(buf_bytes(&b->image));
 }
 
@@ -167,7 +169,7 @@ static void check_image(struct universe *u, struct node *n)
 	if (!b->misled && !n->rotten) {
 		laws_on_backup(u, n, head.index, &head.hash);
 		if (u->plan.faults[FAULT_RESTORE] && head.index > 0)
-			keep_image(u);
+			keep_image(u, head.level);
 	}
 	image_load_free(l);
 	mem_table_free(t);

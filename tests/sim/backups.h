@@ -27,6 +27,7 @@ struct backups {
 	bool misled; /* the node had a state that went wrong */
 	struct buf image;
 	struct blob *kept; /* one of them, if the plan has a restore; or NULL */
+	unsigned kept_level;
 	bool resting; /* nobody wants one */
 	bool ending; /* all is healed: no one is given up, and `left` has who is still to give one */
 	uint64_t left; /* bit n: node n */
