@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/crc.h"
 #include "worker/kv/fifo.h"
 #include "worker/kv/record.h"
 
@@ -24,7 +25,15 @@ struct tombstone {
 	uint64_t revision; /* 0: not in the tree, because its revision has deleted the same key before */
 };
 
-/* One revision. The tombstones are followed by offsets_of(), links_of() and changes_of(). */
+/* Finds a change within its revision. Locators are sorted by hash, key and offset. The hash comes first, so that a search
+ * need not fetch keys from all over the revision. */
+struct locator {
+	uint32_t hash, offset;
+	/* In the first locator of a key: how many revisions later its record was replaced; 0: it is still in the table. */
+	uint32_t link;
+};
+
+/* One revision. The tombstones are followed by a locator for each change, and those by the encoded changes. */
 struct kept {
 	uint64_t time_ms;
 	uint32_t size, count; /* of the changes */
@@ -54,25 +63,18 @@ RB_GENERATE_INTERNAL(tombstones, tombstone, node, compare_tombstones, __attribut
 
 static size_t size_of_kept(const struct kept *k)
 {
-	return sizeof(*k) + k->deletions * sizeof(struct tombstone) + 2 * sizeof(uint32_t) * k->count +
+	return sizeof(*k) + k->deletions * sizeof(struct tombstone) + k->count * sizeof(struct locator) +
 	       k->size;
 }
 
-/* Sorted by key. The changes of one key stay in their order. */
-static uint32_t *offsets_of(struct kept *k)
+static struct locator *locators_of(struct kept *k)
 {
-	return (uint32_t *)(k->tombstones + k->deletions);
-}
-
-/* At the place of a key's first offset: how many revisions later its record was replaced; 0: it is still in the table. */
-static uint32_t *links_of(struct kept *k)
-{
-	return offsets_of(k) + k->count;
+	return (struct locator *)(k->tombstones + k->deletions);
 }
 
 static uint8_t *changes_of(struct kept *k)
 {
-	return (uint8_t *)(links_of(k) + k->count);
+	return (uint8_t *)(locators_of(k) + k->count);
 }
 
 static struct window_change change_at(struct kept *k, uint32_t offset)
@@ -84,37 +86,44 @@ static struct window_change change_at(struct kept *k, uint32_t offset)
 	return c;
 }
 
-static int compare_offsets(const void *left, const void *right, void *k)
+static int compare_locator(
+    struct kept *k, const struct locator *a, const struct locator *b, struct bytes key_of_b)
 {
-	uint32_t a = *(const uint32_t *)left, b = *(const uint32_t *)right;
-	int order = bytes_compare(change_at(k, a).key, change_at(k, b).key);
+	int order = (a->hash > b->hash) - (a->hash < b->hash);
 
-	return order != 0 ? order : (a > b) - (a < b);
+	if (order == 0)
+		order = bytes_compare(change_at(k, a->offset).key, key_of_b);
+	return order != 0 ? order : (a->offset > b->offset) - (a->offset < b->offset);
 }
 
-/* Finds the first change of a key that is encoded at `offset` or later. Returns its place among the offsets; k->count if
- * there is none. */
-static uint32_t find_change(struct kept *k, struct bytes key, uint32_t offset, struct window_change *out)
+static int sort_locators(const void *a, const void *b, void *k)
 {
-	uint32_t low = 0, high = k->count - 1;
+	return compare_locator(k, a, b, change_at(k, ((const struct locator *)b)->offset).key);
+}
+
+/* Finds the first change of a key that is encoded at `offset` or later. NULL: there is none. */
+static struct locator *find_change(
+    struct kept *k, struct bytes key, uint32_t offset, struct window_change *out)
+{
+	const struct locator wanted = { .hash = crc32c(0, key), .offset = offset };
+	struct locator *low = locators_of(k), *high = low + k->count - 1;
 
 	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-		int order = bytes_compare(change_at(k, offsets_of(k)[middle]).key, key);
+		struct locator *middle = low + (high - low) / 2;
 
-		if (order < 0 || (order == 0 && offsets_of(k)[middle] < offset))
+		if (compare_locator(k, middle, &wanted, key) < 0)
 			low = middle + 1;
 		else
 			high = middle;
 	}
-	*out = change_at(k, offsets_of(k)[low]);
-	return bytes_equal(out->key, key) && offsets_of(k)[low] >= offset ? low : k->count;
+	*out = change_at(k, low->offset);
+	return bytes_equal(out->key, key) && low->offset >= offset ? low : NULL;
 }
 
 /* The first change of a key has its record from before the revision. */
 static bool find_first_change(struct kept *k, struct bytes key, struct window_change *out)
 {
-	return find_change(k, key, 0, out) < k->count;
+	return find_change(k, key, 0, out) != NULL;
 }
 
 /* Fills in the numbers of a revision. False if it is malformed. */
@@ -227,18 +236,16 @@ static void link_writer(struct window *w, const struct window_change *c)
 {
 	struct window_change written;
 	struct record old;
-	struct kept *k;
-	uint32_t place;
+	struct locator *writer;
 
 	if (c->old_record.size == 0 || record_get(c->old_record, &old) != ERR_OK || old.modify <= w->base ||
 	    old.modify >= w->newest)
 		return;
-	k = kept_at(w, old.modify);
-	if ((place = find_change(k, c->key, 0, &written)) < k->count)
-		links_of(k)[place] = (uint32_t)(w->newest - old.modify);
+	if ((writer = find_change(kept_at(w, old.modify), c->key, 0, &written)) != NULL)
+		writer->link = (uint32_t)(w->newest - old.modify);
 }
 
-/* Makes the offsets, links and tombstones of the newest revision. */
+/* Makes the locators and tombstones of the newest revision. */
 static void index_changes(struct window *w, struct kept *k)
 {
 	struct reader r = reader_of(bytes_of(changes_of(k), k->size));
@@ -246,9 +253,10 @@ static void index_changes(struct window *w, struct kept *k)
 	struct window_change c;
 
 	for (uint32_t i = 0; i < k->count; i++) {
-		offsets_of(k)[i] = k->size - (uint32_t)r.left;
+		uint32_t offset = k->size - (uint32_t)r.left;
+
 		window_change_get(&r, &c);
-		links_of(k)[i] = 0;
+		locators_of(k)[i] = (struct locator){ .hash = crc32c(0, c.key), .offset = offset };
 		link_writer(w, &c);
 		if (!c.deletes)
 			continue;
@@ -258,7 +266,7 @@ static void index_changes(struct window *w, struct kept *k)
 		t++;
 	}
 	if (k->count > 1)
-		qsort_r(offsets_of(k), k->count, sizeof(uint32_t), compare_offsets, k);
+		qsort_r(locators_of(k), k->count, sizeof(struct locator), sort_locators, k);
 }
 
 bool window_append(struct window *w, const struct window_revision *revision)
@@ -321,8 +329,8 @@ bool window_find_written(
 	struct kept *k = kept_at(w, revision);
 	struct window_change next;
 
-	if (find_change(k, key, (uint32_t)end, &next) == k->count) {
-		uint32_t later = links_of(k)[find_change(k, key, 0, &next)];
+	if (find_change(k, key, (uint32_t)end, &next) == NULL) {
+		uint32_t later = find_change(k, key, 0, &next)->link;
 
 		if (later == 0)
 			return false;
@@ -393,11 +401,11 @@ bool window_find_deleted(const struct window *w, struct range range, bool revers
 
 static int64_t growth_of(struct kept *k, struct range range)
 {
+	struct reader r = reader_of(bytes_of(changes_of(k), k->size));
+	struct window_change c;
 	int64_t growth = 0;
 
-	for (uint32_t i = 0; i < k->count; i++) {
-		struct window_change c = change_at(k, offsets_of(k)[i]);
-
+	while (r.left > 0 && window_change_get(&r, &c)) {
 		if (range_has(range, c.key))
 			growth += (c.old_record.size == 0) - c.deletes;
 	}
