@@ -2,7 +2,6 @@
 
 #include "worker/kv/record.h"
 
-#define PIECE_HEAD_BYTES 16 /* a kv_events without events */
 /* Of a piece from the window. With one more event of any size, it is still a possible result. */
 #define PIECE_BYTES_MAX ((size_t)256 * 1024)
 /* Writes wait while the window is searched. A piece takes no further revision after this many comparisons of keys. */

@@ -13,6 +13,8 @@ bool watch_is_valid(struct bytes encoded);
 /* Returns 0 if a range is not valid. */
 size_t watch_count_ranges(const struct kv_watch *w);
 
+#define PIECE_HEAD_BYTES 16 /* a kv_events without events */
+
 /* A kv_events that is being encoded. */
 struct event_piece {
 	struct kv_watch watch; /* with the position before the piece */

@@ -246,8 +246,11 @@ static void send_position(struct replica *r, struct watch *w)
 
 static void mark_progress(struct replica *r, struct watch *w)
 {
+	/* The piece that is being read needs some credit too. */
+	int64_t reserved = w->stage == WATCH_READING ? PIECE_HEAD_BYTES : 0;
+
 	update_position(r->watches, w);
-	if (w->stream.begun && w->stream.credit > 0 && w->wants.part == 0)
+	if (w->stream.begun && w->stream.credit > reserved && w->wants.part == 0)
 		send_position(r, w);
 }
 
@@ -279,7 +282,8 @@ static void fail_watch_read(struct replica *r, struct watch *w, enum err e, stru
 {
 	char *why = bytes_dup_text(text);
 
-	if (w->stream.begun && (e == ERR_BUSY || e == ERR_TIMEOUT || e == ERR_NO_LEADER))
+	/* ERR_FULL comes from a node that was asked as the leader, and has given that up. */
+	if (w->stream.begun && (e == ERR_FULL || e == ERR_BUSY || e == ERR_TIMEOUT || e == ERR_NO_LEADER))
 		move_watch(r->watches, w, WATCH_STALLED);
 	else
 		end_watch(r, w, e, why);

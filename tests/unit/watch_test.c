@@ -1,0 +1,328 @@
+/*
+ * The limits of watches, and answers that no honest node gives. The simulator checks their events.
+ *
+ * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/requests/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
+ *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
+ *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c common/member.c
+ *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+/* cmocka wants these before it. */
+#include <cmocka.h>
+
+#include "common/log.h"
+#include "tests/common/replica_alone.h"
+#include "worker/base/context.h"
+#include "worker/kv/window.h"
+
+#define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
+#define LEADER 2
+#define WATCHES 1100
+#define PLENTY (1 << 24)
+
+static struct alone *a;
+static size_t backlog;
+/* By the id of the watch. */
+static struct seen {
+	uint64_t revision, events;
+	int64_t credit;
+	enum err error;
+} seen[WATCHES];
+
+static void note_answer(void *arg, uint32_t client, const struct ipc_answer *answer)
+{
+	struct reader r = reader_of(answer->result);
+	struct seen *s = &seen[answer->id];
+	struct kv_events piece;
+	struct watch_event e;
+
+	(void)arg;
+	(void)client;
+	assert_int_equal(s->error, ERR_OK);
+	if ((s->error = (enum err)answer->error) != ERR_OK)
+		return;
+	if (s->revision != 0) {
+		assert_true(s->credit > 0);
+		s->credit -= (int64_t)answer->result.size;
+	}
+	assert_true(kv_events_get(&r, &piece));
+	s->revision = piece.revision;
+	while (kv_events_next(&piece, &e))
+		s->events++;
+}
+
+static void say_backlog(void *arg, uint32_t client, struct unsent *out)
+{
+	(void)arg;
+	(void)client;
+	out->all = out->here = backlog;
+}
+
+/* One revision that puts the keys k0, k1 and so on. */
+static void replicate_puts(int count, size_t value_bytes)
+{
+	static const uint8_t zeros[1 << 20];
+	struct buf steps = { 0 }, txn = { 0 }, command = { 0 };
+	char key[16];
+
+	for (int i = 0; i < count; i++) {
+		snprintf(key, sizeof(key), "k%d", i);
+		kv_put_step(&steps, bytes_text(key), bytes_of(zeros, value_bytes), bytes_text(""));
+	}
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	kv_command_put(&command, &(struct kv_command){ .txn = buf_bytes(&txn) });
+	alone_append_one(a, LEADER, ENTRY_WRITE, blob_new(buf_bytes(&command)));
+	buf_free(&steps);
+	buf_free(&txn);
+	buf_free(&command);
+}
+
+/* A follower at revision 10, with the floor at 5. */
+static int setup(void **state)
+{
+	(void)state;
+	a = alone_new(LIST);
+	a->level_most = a->level_said = FEATURE_LEVEL_MOST;
+	alone_kill(a);
+	alone_form(a);
+	alone_append(a, LEADER, 2, alone_view(a).last, 1);
+	for (int i = 0; i < 9; i++)
+		replicate_puts(1, 0);
+	window_drop_below(kv_window(a->replica->kv), 6);
+	a->replica->env.answer = note_answer;
+	a->replica->env.unsent = say_backlog;
+	backlog = 0;
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	alone_free(a);
+	return 0;
+}
+
+static void grant(uint64_t id, uint32_t bytes)
+{
+	seen[id].credit += bytes;
+	replica_credit(a->replica, ALONE_CLIENT, id, bytes);
+	alone_pass(a, 0);
+}
+
+/* Resumes a watch that names the same prefix `ranges` times. */
+static void watch(uint64_t id, uint64_t since, const char *prefix, int ranges, uint32_t credit)
+{
+	struct ipc_request q = { .id = id, .kind = REQUEST_WATCH, .level = LEVEL_STALE, .time_ms = 5000 };
+	struct buf keys = { 0 }, operation = { 0 };
+
+	for (int i = 0; i < ranges; i++)
+		kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = bytes_text(prefix) });
+	kv_watch_put(&operation, &(struct kv_watch){ .revision = since,
+				     .flags = WATCH_PUTS | WATCH_RESUMED,
+				     .progress_ms = 200,
+				     .keys = buf_bytes(&keys) });
+	q.operation = buf_bytes(&operation);
+	seen[id] = (struct seen){ 0 };
+	replica_request(a->replica, ALONE_CLIENT, &q, a->now);
+	grant(id, credit);
+	buf_free(&keys);
+	buf_free(&operation);
+}
+
+static void expect_seen(uint64_t id, uint64_t revision, uint64_t events)
+{
+	assert_int_equal(seen[id].error, ERR_OK);
+	assert_int_equal(seen[id].revision, revision);
+	assert_int_equal(seen[id].events, events);
+}
+
+static uint64_t returns(void)
+{
+	return a->replica->metrics->watch_returns_total->value;
+}
+
+static void w5_a_feed_that_is_too_costly_to_match_is_read_from_the_window(void **state)
+{
+	(void)state;
+	for (uint64_t id = 1; id <= 12; id++)
+		watch(id, 10, "k", KV_WATCH_RANGES_MAX, PLENTY);
+	/* The matching ends before this key. */
+	watch(13, 10, "k999", 1, PLENTY);
+	replicate_puts(1000, 0);
+	assert_int_equal(returns(), 13);
+	for (uint64_t id = 1; id <= 13; id++)
+		expect_seen(id, 11, id <= 12 ? 1000 : 1);
+}
+
+static void a_feed_serves_only_as_many_watches_as_it_can_afford(void **state)
+{
+	(void)state;
+	for (uint64_t id = 1; id <= 7; id++)
+		watch(id, 10, "k", KV_WATCH_RANGES_MAX, PLENTY);
+	replicate_puts(1000, 0);
+	assert_in_range(returns(), 1, 6);
+	for (uint64_t id = 1; id <= 7; id++)
+		expect_seen(id, 11, 1000);
+}
+
+static void records_that_the_feed_lacks_come_from_the_window(void **state)
+{
+	(void)state;
+	replicate_puts(6, 1 << 20);
+	watch(1, 11, "k", 1, PLENTY);
+	replicate_puts(6, 1 << 20);
+	assert_int_equal(returns(), 1);
+	expect_seen(1, 12, 6);
+}
+
+static void watches_that_are_behind_leave_room_for_other_requests(void **state)
+{
+	(void)state;
+	a->state_waits = true;
+	for (uint64_t id = 1; id < WATCHES; id++)
+		watch(id, 5, "k", 1, PLENTY);
+	assert_int_equal(replica_view(a->replica).requests, 64);
+	a->state_waits = false;
+	alone_pass(a, 0);
+	for (uint64_t id = 1; id < WATCHES; id++)
+		expect_seen(id, 10, 5);
+}
+
+static void a_backed_up_http_worker_gets_no_events(void **state)
+{
+	(void)state;
+	watch(1, 9, "k", 1, PLENTY);
+	backlog = a->replica->o.result_bytes;
+	replicate_puts(1, 0);
+	expect_seen(1, 10, 1);
+	backlog = 0;
+	alone_pass(a, 100);
+	expect_seen(1, 11, 2);
+}
+
+static void a_progress_mark_leaves_credit_for_the_piece_that_is_being_read(void **state)
+{
+	(void)state;
+	a->state_waits = true;
+	watch(1, 5, "k", 1, 10);
+	alone_pass(a, 200);
+	a->state_waits = false;
+	alone_pass(a, 0);
+	expect_seen(1, 6, 1);
+}
+
+/* Answers the last question with this piece, less `cut` bytes at the end of the result. */
+static void leader_tells(enum err e, struct kv_events piece, size_t cut)
+{
+	struct buf records = { 0 }, steps = { 0 }, result = { 0 }, frame = { 0 };
+	struct peer_ask asked = { 0 };
+
+	for (size_t i = 0; i < a->frame_count; i++) {
+		struct reader r = reader_of(blob_bytes(a->frames[i].bytes));
+
+		if (wire_get_u8(&r) == PEER_ASK)
+			peer_ask_get(&r, &asked);
+	}
+	kv_events_put(&records, &piece);
+	kv_step_result_put(
+	    &steps, &(struct kv_step_result){ .kind = STEP_EVENTS, .records = buf_bytes(&records) });
+	kv_result_put(&result, &(struct kv_result){ .revision = 10, .steps = buf_bytes(&steps) });
+	wire_put_u8(&frame, PEER_TELL);
+	peer_tell_put(&frame, &(struct peer_tell){ .start = a->replica->identity.start,
+				  .number = asked.number,
+				  .error = e,
+				  .revision = 10,
+				  .result = bytes_of(result.data, result.size - cut) });
+	alone_receive(a, LEADER, &frame);
+	buf_free(&records);
+	buf_free(&steps);
+	buf_free(&result);
+}
+
+static void a_malformed_piece_from_the_leader_ends_the_watch(void **state)
+{
+	const struct {
+		struct kv_events piece;
+		size_t cut;
+	} wrong[] = { { { .revision = 0 }, 0 }, { { .revision = 2 }, 0 }, { { .revision = 5 }, 20 },
+		{ { .revision = 5, .events = bytes_text("no event") }, 0 } };
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+		watch(1, 3, "k", 1, PLENTY);
+		leader_tells(ERR_OK, wrong[i].piece, wrong[i].cut);
+		assert_int_equal(seen[1].error, ERR_INTERNAL);
+		assert_int_equal(seen[1].revision, 3);
+	}
+	watch(1, 3, "k", 1, PLENTY);
+	leader_tells(ERR_OK, (struct kv_events){ .revision = 5 }, 0);
+	expect_seen(1, 10, 5);
+}
+
+static void the_full_disk_of_a_former_leader_ends_no_watch(void **state)
+{
+	(void)state;
+	watch(1, 3, "k", 1, PLENTY);
+	leader_tells(ERR_FULL, (struct kv_events){ 0 }, 0);
+	alone_pass(a, 100);
+	leader_tells(ERR_OK, (struct kv_events){ .revision = 5 }, 0);
+	expect_seen(1, 10, 5);
+}
+
+static void a_malformed_watch_is_refused(void **state)
+{
+	(void)state;
+	watch(1, 10, "k", 0, PLENTY);
+	watch(2, 10, "k", KV_WATCH_RANGES_MAX + 1, PLENTY);
+	watch(3, 0, "k", 1, PLENTY);
+	for (int id = 1; id <= 3; id++)
+		assert_int_equal(seen[id].error, ERR_BAD_REQUEST);
+}
+
+static void metrics_show_a_slow_watch_until_it_is_gone(void **state)
+{
+	const struct metrics *m = a->replica->metrics;
+
+	(void)state;
+	watch(1, 10, "k", 1, PLENTY);
+	watch(2, 10, "k", 1, 1);
+	for (int i = 0; i < 4; i++)
+		replicate_puts(1, 0);
+	alone_pass(a, 100);
+	assert_int_equal(m->watches->value, 2);
+	assert_int_equal(m->watch_events_total->value, 5);
+	assert_int_equal(m->watch_lag_revisions->value, 3);
+	assert_int_equal(returns(), 1);
+	replica_forget(a->replica, ALONE_CLIENT);
+	alone_pass(a, 100);
+	assert_int_equal(m->watches->value, 0);
+	assert_int_equal(m->watch_lag_revisions->value, 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+		    w5_a_feed_that_is_too_costly_to_match_is_read_from_the_window, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_feed_serves_only_as_many_watches_as_it_can_afford, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    records_that_the_feed_lacks_come_from_the_window, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    watches_that_are_behind_leave_room_for_other_requests, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_backed_up_http_worker_gets_no_events, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_progress_mark_leaves_credit_for_the_piece_that_is_being_read, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_malformed_piece_from_the_leader_ends_the_watch, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    the_full_disk_of_a_former_leader_ends_no_watch, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_malformed_watch_is_refused, setup, teardown),
+		cmocka_unit_test_setup_teardown(metrics_show_a_slow_watch_until_it_is_gone, setup, teardown),
+	};
+
+	log_set_level(LOG_LEVEL_ERROR);
+	return cmocka_run_group_tests_name("watch", tests, NULL, NULL);
+}
