@@ -34,6 +34,31 @@ size_t model_seek(const struct model *m, struct bytes key)
 	return low;
 }
 
+size_t model_changes_until(const struct model *m, uint64_t revision)
+{
+	size_t low = 0, high = m->change_count;
+
+	while (low < high) {
+		size_t middle = (low + high) / 2;
+
+		if (m->changes[middle].record.modify <= revision)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+static void add_change(struct model *m, const struct model_key *k, const struct kv_record *version)
+{
+	struct model_change c = { .record = *version };
+
+	if (k->count > 0 && k->versions[k->count - 1].version > 0)
+		c.previous = k->versions[k->count - 1];
+	m->changes = grow(m->changes, m->change_count, sizeof(*m->changes));
+	m->changes[m->change_count++] = c;
+}
+
 void model_add(struct model *m, const struct kv_record *version)
 {
 	size_t i = model_seek(m, version->key);
@@ -45,6 +70,7 @@ void model_add(struct model *m, const struct kv_record *version)
 		m->keys[i] = (struct model_key){ .name = version->key };
 	}
 	k = &m->keys[i];
+	add_change(m, k, version);
 	k->versions = grow(k->versions, k->count, sizeof(*k->versions));
 	k->versions[k->count++] = *version;
 }
@@ -64,6 +90,7 @@ void model_undo(struct model *m, uint64_t revision)
 			free(k.versions);
 	}
 	m->key_count = kept;
+	m->change_count = model_changes_until(m, revision);
 }
 
 /* ---- points ---- */
@@ -188,5 +215,6 @@ void model_fini(struct model *m)
 {
 	forget_after(m, 0);
 	free(m->keys);
+	free(m->changes);
 	free(m->points);
 }

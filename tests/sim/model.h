@@ -18,6 +18,10 @@ struct model_key {
 	size_t count;
 };
 
+struct model_change {
+	struct kv_record record, previous; /* `previous` is zeroed if the key was absent */
+};
+
 /* The state after one entry. */
 struct model_point {
 	uint64_t index, time_ms, revision, compacted;
@@ -31,6 +35,8 @@ struct model_point {
 struct model {
 	struct model_key *keys; /* sorted */
 	size_t key_count;
+	struct model_change *changes; /* in the order in which they were made */
+	size_t change_count;
 	struct model_point *points; /* from index 0 on */
 	size_t point_count;
 	struct model_token *tokens;
@@ -57,9 +63,13 @@ size_t model_seek(const struct model *m, struct bytes key);
 void model_add(struct model *m, const struct kv_record *version);
 /* Forgets the versions after this revision. */
 void model_undo(struct model *m, uint64_t revision);
+/* Counts the changes up to this revision. */
+size_t model_changes_until(const struct model *m, uint64_t revision);
 
 /* ---- model_txn.c ---- */
 
+/* For a name that is not below `key`. */
+bool model_is_within(struct bytes name, enum kv_scope scope, struct bytes key, struct bytes to);
 /* Runs a write; `result` must be empty. `next` begins as the point of an entry that changes nothing. False: the write is
  * refused. */
 bool model_write(struct model *m, struct bytes txn, struct model_point *next, struct buf *result);

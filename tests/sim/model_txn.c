@@ -30,8 +30,7 @@ static const struct kv_record *version_at(const struct model_key *k, uint64_t re
 	return NULL;
 }
 
-/* For a name that is not below `key`. */
-static bool is_within(struct bytes name, enum kv_scope scope, struct bytes key, struct bytes to)
+bool model_is_within(struct bytes name, enum kv_scope scope, struct bytes key, struct bytes to)
 {
 	if (scope == SCOPE_INTERVAL)
 		return to.size == 0 || bytes_compare(name, to) < 0;
@@ -45,8 +44,8 @@ static struct found find(
 {
 	struct found f = { 0 };
 
-	for (size_t i = model_seek(m, key); i < m->key_count && is_within(m->keys[i].name, scope, key, to);
-	     i++) {
+	for (size_t i = model_seek(m, key);
+	     i < m->key_count && model_is_within(m->keys[i].name, scope, key, to); i++) {
 		const struct kv_record *r = version_at(&m->keys[i], revision);
 
 		if (r != NULL)

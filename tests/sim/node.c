@@ -120,6 +120,7 @@ static void end_turn(struct node *n)
 	if (bury(n))
 		return;
 	laws_on_turn(u, n);
+	watchers_on_turn(u, n);
 	set_tick(n);
 }
 
@@ -157,7 +158,7 @@ static void on_tick(struct universe *u, const struct event *e)
 
 /* ---- life ---- */
 
-/* All clients of a node are those of one HTTP worker, and take what it has for them at one rate. */
+/* Except for watchers, all clients of a node are those of one HTTP worker, and take what it has for them at one rate. */
 static size_t unsent_of(struct node *n)
 {
 	const struct universe *u = n->universe;
@@ -175,7 +176,10 @@ static size_t unsent_of(struct node *n)
 
 static void on_unsent(void *arg, uint32_t client, struct unsent *out)
 {
-	(void)client;
+	if (watchers_use(client)) {
+		out->all = out->here = watchers_unsent(arg, client);
+		return;
+	}
 	out->all = unsent_of(arg);
 	out->here = out->all / 8;
 }
@@ -184,10 +188,14 @@ static void on_answer(void *arg, uint32_t client, const struct ipc_answer *answe
 {
 	struct node *n = arg;
 
-	n->unsent = unsent_of(n) + answer->result.size;
 	if (n->in_request)
 		universe_fail(n->universe, "n%d answers request %" PRIu64 " from within replica_request()",
 		    n->number + 1, answer->id);
+	if (watchers_use(client)) {
+		watchers_on_answer(n->universe, n, answer);
+		return;
+	}
+	n->unsent = unsent_of(n) + answer->result.size;
 	if (client == CHURN_CLIENT) {
 		churn_on_answer(n->universe, n, answer);
 		return;
@@ -379,6 +387,7 @@ void node_crash(struct node *n, bool power)
 	n->replica = NULL;
 	ballast_end(n);
 	clients_on_crash(u, n);
+	watchers_on_loss(u, n);
 	n->life++; /* whatever is on its way to it does not arrive */
 	net_detach(u, n, power);
 	sim_disk_revive(n->disk, power);

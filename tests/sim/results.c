@@ -167,11 +167,10 @@ static const struct node *steady_leader(const struct universe *u, const struct n
 	return NULL;
 }
 
-static void check_refusal(struct universe *u, const struct node *n, const struct op *o, uint64_t floor)
+void results_check_floor(struct universe *u, const struct node *n, const struct op *o, uint64_t floor)
 {
 	const struct node *leader = steady_leader(u, n, o);
 
-	u->deeds.cases[CASE_COMPACTED]++;
 	if (!was_on_its_own(n, o))
 		return;
 	if (o->level != LEVEL_LEADER && floor > n->window.floor)
@@ -228,11 +227,12 @@ static void check_answered_read(struct universe *u, const struct ask *a, struct 
 	if ((r.error == ERR_COMPACTED ? r.present : oldest) < known_compaction(u, a, o))
 		universe_fail(u, "the answer to operation %" PRIu32 " ignores the compaction at %" PRIu64,
 		    a->op, known_compaction(u, a, o));
+	u->deeds.cases[CASE_COMPACTED] += r.error == ERR_COMPACTED;
 	u->deeds.cases[CASE_FUTURE] += r.error == ERR_FUTURE;
 	u->deeds.cases[CASE_MIN_REVISION] +=
 	    o->min_revision > model_at_index(&u->model, a->applied)->revision;
 	if (r.error == ERR_COMPACTED)
-		check_refusal(u, n, o, r.present);
+		results_check_floor(u, n, o, r.present);
 	else if (oldest < r.revision)
 		count_past(u, a, o);
 }

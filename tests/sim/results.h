@@ -21,5 +21,7 @@ void results_on_state(struct universe *u, const struct node *n, const struct kv_
 void results_on_answer(struct universe *u, const struct ask *a, struct bytes result);
 /* Compares the result of a read with the model. Returns the oldest revision that the read needs. */
 uint64_t results_check_read(struct universe *u, const struct node *n, struct bytes txn, struct bytes result);
+/* The node has refused a read as compacted. May it name this floor? Uses only the level and the beginning of the read. */
+void results_check_floor(struct universe *u, const struct node *n, const struct op *o, uint64_t floor);
 
 #endif

@@ -21,7 +21,7 @@ static bool one_in(struct draft *d, uint64_t n)
 }
 
 /* Keys that are prefixes and direct successors of each other, and prefixes that end in the highest byte. */
-static struct bytes draw_key(struct draft *d)
+struct bytes txns_key(struct random *dice)
 {
 #define KEY(text)                                                                                            \
 	{                                                                                                    \
@@ -31,17 +31,17 @@ static struct bytes draw_key(struct draft *d)
 		KEY("a\xff"), KEY("a\xff\xff"), KEY("b"), KEY("ba"), KEY("bb"), KEY("c"), KEY("\xff") };
 #undef KEY
 
-	return keys[random_below(d->dice, sizeof(keys) / sizeof(keys[0]))];
+	return keys[random_below(dice, sizeof(keys) / sizeof(keys[0]))];
 }
 
 static struct bytes draw_start(struct draft *d)
 {
-	return one_in(d, 3) ? bytes_text(TXNS_PREFIX) : draw_key(d);
+	return one_in(d, 3) ? bytes_text(TXNS_PREFIX) : txns_key(d->dice);
 }
 
 static struct bytes draw_end(struct draft *d)
 {
-	return one_in(d, 3) ? bytes_text("") : draw_key(d);
+	return one_in(d, 3) ? bytes_text("") : txns_key(d->dice);
 }
 
 static struct bytes draw_value(struct draft *d)
@@ -78,6 +78,11 @@ static uint64_t draw_revision(struct draft *d)
 	}
 }
 
+uint64_t txns_revision(struct universe *u, struct random *dice)
+{
+	return draw_revision(&(struct draft){ .u = u, .dice = dice });
+}
+
 /* ---- guards ---- */
 
 /* A record that the guard is likely to meet, so that it holds about as often as not. */
@@ -107,7 +112,7 @@ static void draw_compare(struct draft *d, const struct kv_record *r, struct kv_g
 
 static void draw_guard(struct draft *d, struct buf *out)
 {
-	struct kv_guard g = { .kind = GUARD_COMPARE, .key = draw_key(d) };
+	struct kv_guard g = { .kind = GUARD_COMPARE, .key = txns_key(d->dice) };
 	struct kv_record r = likely_record(&d->u->model, g.key);
 
 	if (d->plain || one_in(d, 5))
@@ -172,7 +177,7 @@ static void draw_range(struct draft *d, struct kv_step *s, struct buf *room)
 	if (has_limit && (foreign || one_in(d, 2)))
 		s->limit = (uint32_t)dice_between(d->dice, 1, 4);
 	if (s->kind == STEP_RANGE && one_in(d, 3))
-		s->after = draw_key(d);
+		s->after = txns_key(d->dice);
 }
 
 static void draw_step(struct draft *d, struct buf *out)
@@ -190,7 +195,7 @@ static void draw_step(struct draft *d, struct buf *out)
 		/* fall through */
 	case STEP_DELETE:
 	case STEP_GET:
-		s.key = draw_key(d);
+		s.key = txns_key(d->dice);
 		break;
 	case STEP_DELETE_RANGE:
 	case STEP_RANGE:

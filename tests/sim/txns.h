@@ -1,6 +1,7 @@
 #ifndef TESTS_SIM_TXNS_H
 #define TESTS_SIM_TXNS_H
 
+#include "common/random.h"
 #include "tests/sim/history.h"
 
 /*
@@ -11,6 +12,10 @@
 
 /* Fills in the operation that will get the next number. */
 void txns_draw(struct universe *u, struct op *o);
+/* Draws one of their keys, in static memory. */
+struct bytes txns_key(struct random *dice);
+/* Draws a revision as their reads do. */
+uint64_t txns_revision(struct universe *u, struct random *dice);
 /* Finds the number of the operation in an encoded write. False: it was not drawn here. */
 bool txns_number(struct bytes txn, uint32_t *number);
 

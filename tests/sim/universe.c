@@ -184,6 +184,7 @@ static void live(struct universe *u)
 	clients_stop(u);
 	run_until(u, quiet, "some client is not served");
 	run_until(u, all_equal, "the nodes have not come to one state");
+	run_until(u, watchers_are_current, "some watcher has not reached the present");
 	backups_end(u);
 	run_until(u, given, "some node has not given a backup");
 }
@@ -216,6 +217,7 @@ static void begin(struct universe *u, const struct plan *p, enum sabotage sabota
 	nemesis_start(u);
 	churn_start(u);
 	backups_start(u);
+	watchers_start(u);
 	universe_add(u, SECOND, &watch_kind, NOBODY, 0, 0, NULL);
 }
 

@@ -13,6 +13,7 @@
 #include "tests/sim/story.h"
 #include "tests/sim/txns.h"
 #include "tests/sim/upgrade.h"
+#include "tests/sim/watchers.h"
 
 /*
  * One seed, one universe: nodes that are real replicas on simulated disks, tables, lanes, clocks and wires, clients
@@ -69,6 +70,7 @@ struct universe {
 	struct nemesis nemesis;
 	struct churn churn;
 	struct backups backups;
+	struct watchers watchers;
 	struct deeds deeds;
 	struct story story;
 };
