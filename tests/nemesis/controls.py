@@ -5,7 +5,8 @@ A judge that accepts one of these would accept anything.
 
 import dataclasses
 
-from transfers import flaws_of
+from transfers import ACCOUNTS, flaws_of
+from watches import CHANGES, Judge
 from workloads import judge_files
 
 
@@ -106,3 +107,27 @@ def accepted_of_transfers(events):
         "a transfer that fails for no reason": last | {"revision": last["revision"] - 1, "succeeded": False},
     }
     return flaws_of(events) + [f"the judge of transfers accepts {name}" for name, lie in lies.items() if not flaws_of([*events, lie])]
+
+
+def accepted_of_watches(witness, transfers):
+    """The same for a watcher that got the opening of the accounts and two transfers. Each lie must break its own law."""
+    over, start = witness.events[:2]
+    got = [e for e in witness.events if e["type"] in CHANGES]
+    opening, later = got[:ACCOUNTS], got[ACCOUNTS:]
+    lies = {
+        "ordered": [*got, got[0]],
+        "unique": [*got, got[-1]],
+        "reliable": [*opening, *later[2:]],
+        "atomic": [*opening[:-1], *later],
+        "resumable": [opening[0], start | {"id": opening[0]["id"]}, *later],
+        "bookmarkable": [*opening, {"type": "progress", "id": later[1]["id"]}],
+        "previous": [*opening, later[0] | {"previous": None}],
+        "filtered": [opening[0] | {"key": "another"}],
+        "no future": [*got, {"type": "progress", "id": str(1 << 40)}],
+        "compacted": [over | {"oldest": int(start["id"])}],
+        "from now": [over | {"id": None}, start],
+    }
+    found = [f"the judge of watches misses a lie against the law: {law}" for law, lie in lies.items()
+             if not str(Judge(witness, transfers).flaw_of([over, start, *lie])).startswith(law)]
+    flaw = Judge(witness, transfers).flaw_of(witness.events)
+    return [flaw] if flaw else found

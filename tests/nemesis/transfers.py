@@ -140,10 +140,15 @@ def is_right(event, model):
     return event["succeeded"] == all(before.get(key, 0) == modify for key, modify in event["expected"].items())
 
 
-def flaws_of(events):
+def model_of(events):
     model = Model()
     for event in events:
         if event.get("succeeded"):
             model.note(event["revision"], event["changes"])
+    return model
+
+
+def flaws_of(events):
+    model = model_of(events)
     wrong = [e for e in events if e["kind"] != "compacted" and not is_right(e, model)]
     return [f"{json.dumps(e)}, but that revision had {json.dumps(model.at(e['revision']))}" for e in wrong]

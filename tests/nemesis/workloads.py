@@ -2,8 +2,8 @@
 
 Each workload is holdfast-load with a history (tests/load/history.h), judged when all is over by check-history, which
 knows what each violation is, reads every node at the end, and takes revisions at their word; and by the checker of
-linearizability (tests/linear), which takes nothing at its word. Only the transfers have clients and a judge of their
-own (transfers.py).
+linearizability (tests/linear), which takes nothing at its word. Only transfers.py and watches.py have clients and judges
+of their own.
 """
 
 import os
@@ -13,6 +13,7 @@ import subprocess
 from nodes import BUILD
 from transfers import Transfers
 from under_load import CHECK_HISTORY, Load
+from watches import Watches
 
 LINEAR = os.path.join(BUILD, "linear")
 
@@ -34,7 +35,7 @@ LOADS = {
     # The version of a key counts its writes: it is exact in the end, however often each one was sent, and where.
     "counter": ["--tokens", "--retry", "60", "--keys", "3", "--reads", "20", "--cas", "20", "--rate", "200"],
 }
-WORKLOADS = [*LOADS, "transfers"]
+WORKLOADS = [*LOADS, "transfers", "watches"]
 SETS = ("set",)  # no registers: keys that are written once
 
 
@@ -138,5 +139,8 @@ class Recorded(Load):
             verdict.flaws.append("a write that is sent until it is answered has no answer")
 
 
-def begin(world, name):
+def begin(world, name, begun):
+    """begun: the workloads before it, by name."""
+    if name == "watches":
+        return Watches(world, begun["transfers"])
     return Recorded(world, name) if name in LOADS else Transfers(world)
