@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 
+from documents import python_example
 from nodes import PATIENCE, wait_until
 
 VALUE_MAX = 1536 * 1024
@@ -130,10 +131,26 @@ def test_steps_see_earlier_steps_but_compares_do_not(c):
     assert names(c.list()) == "an"
 
 
+def test_swapped_ends_are_refused(c):
+    ends = {"from": "z", "to": "a"}
+    answers = [c.ask(method, "/v1/kv", 400, params=ends) for method in ("GET", "DELETE")]
+    answers += [c.post({"then": [{step: ends}]}, 400) for step in ("list", "delete")]
+    answers.append(c.post({"if": [{**ends, "exists": False}]}, 400))
+    assert all("low end" in answer.text for answer in answers)
+
+
+def test_the_documented_transfer_loses_no_update(c):
+    transfer = python_example("docs/HTTP.md", "Compare and swap")["transfer"]
+    c.fill(a="20", b="0")
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda _: transfer(c.node.url, "a", "b", 1), range(12)))
+    assert [key["value"] for key in c.list()["keys"]] == ["8", "12"]
+
+
 def test_intervals_now_and_in_the_past(c):
     def check(suffix):
         for query, expected in {
-            "from=b&to=d": ("bc", None, 2), "from=d": ("de", None, 2), "to=b": ("a", None, 1), "from=d&to=b": ("", None, 0),
+            "from=b&to=d": ("bc", None, 2), "from=d": ("de", None, 2), "to=b": ("a", None, 1), "from=d&to=d": ("", None, 0),
             "reverse=1&limit=2": ("ed", "d", 5), "from=b&reverse=1&after=d": ("cb", None, 4), "after=d": ("e", None, 5),
         }.items():
             page = c.list(query + "&count=1" + suffix)
@@ -143,7 +160,7 @@ def test_intervals_now_and_in_the_past(c):
     check("")
     for query in ("", "from=", "to=", "from=&to=", "from=a", "to=z", "from=a&to=", "from=&to=z", "prefix=&from=a&to=b"):
         c.ask("DELETE", "/v1/kv?" + query, 400)
-    assert c.ask("DELETE", "/v1/kv?from=d&to=b").json() == {"revision": old, "deleted": 0}
+    assert c.ask("DELETE", "/v1/kv?from=d&to=d").json() == {"revision": old, "deleted": 0}
     assert c.ask("DELETE", "/v1/kv?from=b&to=d").json() == {"revision": old + 1, "deleted": 2}
     c.fill(f="")
     assert names(c.list()) == "adef"

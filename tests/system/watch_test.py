@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 
-from documents import read, section
+from documents import python_example
 from image_test import SMALL, counter, leave_behind
 from nodes import PATIENCE, wait_until
 from reload_test import Configured
@@ -157,14 +157,25 @@ def test_workers_that_are_replaced_or_stopped_lose_nothing_and_wait_for_no_watch
         assert rest_of(w.stream)[-1]["type"] == "reconnect"
 
 
-def test_the_documented_python_client_outlives_its_http_worker(nodes):
-    example = {}
-    exec(section(read("docs/HTTP.md"), "JSON lines").split("```")[1].removeprefix("python"), example)
+def test_the_documented_cache_is_whole_after_pages_a_lost_worker_and_a_compaction(nodes):
+    states = python_example("docs/HTTP.md", "JSON lines")["states"]
     n = leader_of(nodes.cluster(1))
-    changes = example["changes"]([n.url], "k", 0)
-    assert put(n, "k") == next(changes)["modify"]
+    put_all(n, [f"k+{i}" for i in range(999)])
+    put(n, "k%FE")  # ends the first page
+    put(n, "k%FF")
+    cache = states([n.url], "k")
+    assert len(next(cache)) == 1001
+    delete(n, prefix="k+")
+    assert next(cache) == {b"k\xfe": b"v", b"k\xff": b"v"}
     n.kill("http 0")
-    assert put(n, "k") == next(changes)["modify"]
+    put_all(n, ["k1", "k2"])
+    assert len(next(cache)) == 4
+    n.kill("http 0")
+    delete(n, prefix="k")
+    revision_of(requests.post(f"{n.url}/v1/compact", json={"revision": put(n, "k")}, timeout=PATIENCE))
+    assert next(cache) == {b"k": b"v"}
+    with pytest.raises(ValueError):
+        next(states([n.url], "k" * 5000))
 
 
 def test_a_watcher_goes_on_at_a_node_that_took_an_image(nodes):

@@ -109,9 +109,10 @@ enum err field_range(struct operation *op, json_t *object, enum kv_scope *scope)
 
 	if ((e = native_range_scope(op, has_bytes(object, "prefix"), has_interval(object), scope)) !=
 		ERR_OK ||
-	    (e = field_bound(op, object, *scope == SCOPE_PREFIX ? "prefix" : "from", &op->key)) != ERR_OK)
+	    (e = field_bound(op, object, *scope == SCOPE_PREFIX ? "prefix" : "from", &op->key)) != ERR_OK ||
+	    (e = field_bound(op, object, "to", &op->to)) != ERR_OK)
 		return e;
-	return field_bound(op, object, "to", &op->to);
+	return native_range_check_order(op);
 }
 
 enum err field_key_or_range(struct operation *op, json_t *object, enum kv_scope *scope)

@@ -7,7 +7,7 @@
 enum err native_parse_compact(const struct request *q, struct bytes rest, struct operation *op)
 {
 	struct kv_step step = { .kind = STEP_COMPACT, .flags = KV_REVISION };
-	json_t *document = json_body(q->body, 0, op);
+	json_t *document = q->body.size > 0 ? json_body(q->body, 0, op) : json_null();
 	enum err e;
 
 	(void)rest;

@@ -123,9 +123,10 @@ void native_render_delete(const struct answer *a, struct response *out)
 static enum err take_query_scope(struct operation *op)
 {
 	struct parameters *p = &op->parameters;
-
-	return native_range_scope(op, (p->seen & PARAMETER_PREFIX) != 0,
+	enum err e = native_range_scope(op, (p->seen & PARAMETER_PREFIX) != 0,
 	    (p->seen & (PARAMETER_FROM | PARAMETER_TO)) != 0, &p->extent.scope);
+
+	return e != ERR_OK ? e : native_range_check_order(op);
 }
 
 enum err native_parse_delete_range(const struct request *q, struct bytes rest, struct operation *op)

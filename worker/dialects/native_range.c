@@ -8,6 +8,15 @@ enum err native_range_scope(struct operation *op, bool prefix, bool interval, en
 	return ERR_OK;
 }
 
+enum err native_range_check_order(struct operation *op)
+{
+	/* As an empty range, swapped ends would satisfy a compare that is meant to guard the keys between them. */
+	if (op->to.size > 0 && bytes_compare(buf_bytes(&op->key), buf_bytes(&op->to)) > 0)
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "from is above to; from is the low end, also with reverse");
+	return ERR_OK;
+}
+
 static struct kv_step make_step(
     enum kv_step_kind kind, const struct operation *op, const struct shape *shape, enum kv_scope scope)
 {

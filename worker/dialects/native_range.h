@@ -11,6 +11,8 @@
 /* Chooses the scope of a range by the bounds that the request has. Without any, it is the empty prefix. Error:
  * ERR_BAD_REQUEST. */
 enum err native_range_scope(struct operation *op, bool prefix, bool interval, enum kv_scope *scope);
+/* Error: ERR_BAD_REQUEST if op->key lies above op->to, unless that end is open. */
+enum err native_range_check_order(struct operation *op);
 
 /* Each appends to `steps`. */
 void native_add_get(struct buf *steps, const struct operation *op, const struct shape *shape);

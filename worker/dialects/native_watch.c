@@ -3,6 +3,7 @@
 #include "worker/dialects/accept.h"
 #include "worker/dialects/native.h"
 #include "worker/dialects/native_answer.h"
+#include "worker/dialects/native_range.h"
 #include "worker/http/text.h"
 
 /* GET /v1/watch: the request, and the head of the answer. watcher.c makes the body. */
@@ -22,7 +23,8 @@ static bool query_has(const struct operation *op, unsigned parameters)
 static enum err add_watched(struct operation *op, enum kv_scope scope, struct buf *keys)
 {
 	kv_keys_put(keys, &(struct kv_keys){ (uint8_t)scope, buf_bytes(&op->key), buf_bytes(&op->to) });
-	return scope == SCOPE_KEY ? operation_check_key(op, buf_bytes(&op->key), true) : ERR_OK;
+	return scope == SCOPE_KEY ? operation_check_key(op, buf_bytes(&op->key), true)
+				  : native_range_check_order(op);
 }
 
 /* If the next `range` of the query is KIND:KEY, moves the query past it and sets *key, which is still encoded. */
@@ -154,7 +156,7 @@ static enum err parse_watch_span(struct operation *op, const char *name, struct 
 
 	if (!text_span_ms(text, &ms) || ms > WATCH_SPAN_MS_MAX)
 		return operation_refuse(
-		    op, ERR_BAD_REQUEST, "%s must be a duration such as 500ms or 30s, at most 60m", name);
+		    op, ERR_BAD_REQUEST, "%s must be a duration such as 500ms or 30s, from 1ms to 60m", name);
 	*out = (uint32_t)ms;
 	return ERR_OK;
 }
