@@ -16,7 +16,7 @@
 
 #define FIRST_INHERITED 3 /* SD_LISTEN_FDS_START */
 #define SOCKETS_MAX 64 /* the bits of ACCEPT */
-#define DESCRIPTORS_READY 16384 /* 128 KiB in the kernel */
+#define DESCRIPTORS_READY 32768 /* 256 KiB in the kernel */
 #define PROGRESS_TOLD_MS 250
 #define PROGRESS_LOGGED_MS 3000
 #define TAKE_MS 5000
@@ -110,7 +110,7 @@ static int take_channel(void)
 	return fd;
 }
 
-/* Ten thousand connections do not fit into the usual soft limit. */
+/* Thousands of connections do not fit into the usual soft limit. */
 static void raise_descriptor_limit(void)
 {
 	struct rlimit limit;

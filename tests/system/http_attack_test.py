@@ -97,7 +97,7 @@ def victim(nodes):
     """One node, one HTTP worker, little patience."""
     # The sanitizers keep what was freed; then a worker's size says nothing.
     sanitizers = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=4:thread_local_quarantine_size_kb=64"
-    options = {"http_header_timeout": "1s", "http_body_timeout": "1s", "http_workers": "1"}
+    options = {"http_header_timeout": "1s", "http_body_timeout": "1s", "http_workers": "1", "http_connections_max": "10000"}
     return nodes.node("n1", **options).start(ASAN_OPTIONS=sanitizers.lstrip(":"))
 
 

@@ -55,6 +55,8 @@ void conn_free(struct conn *c)
 {
 	struct server_core *s = c->server;
 
+	if (c->io.held)
+		TAILQ_REMOVE(&s->held, c, in_held);
 	conn_io_close(&c->io);
 	set_backlog(c, 0);
 	s->buffered -= c->charged;

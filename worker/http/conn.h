@@ -35,6 +35,7 @@ enum conn_phase {
 
 struct conn {
 	TAILQ_ENTRY(conn) link;
+	TAILQ_ENTRY(conn) in_held;
 	struct server_core *server;
 	struct conn_io io;
 	struct exchange exchange; /* reused for every request */
@@ -67,6 +68,7 @@ struct server_core {
 	void *arg;
 
 	TAILQ_HEAD(, conn) conns;
+	TAILQ_HEAD(, conn) held; /* those that wait for the end of a pause */
 	size_t count;
 	size_t arriving; /* connections whose TLS handshake has not ended; not in `conns` or `count` */
 	size_t buffered; /* bytes of incomplete bodies and unsent answers, of all connections */

@@ -181,8 +181,7 @@ void conn_stop(struct conn *c)
 
 void conn_release(struct conn *c)
 {
-	if (!c->io.held)
-		return;
+	TAILQ_REMOVE(&c->server->held, c, in_held);
 	conn_io_hold(&c->io, false);
 	if (c->phase == CONN_HEAD)
 		conn_set_deadline(c, c->server->options.header);

@@ -7,15 +7,11 @@
 
 _Static_assert(SERVER_HEAD_BYTES_MAX < CONN_IO_BYTES_AGAIN, "reading must not stop within a head");
 
-/* A connection keeps a body buffer up to this size for its next request. */
-#define BODY_CAP_KEPT ((size_t)16 * 1024)
-
+/* The buffers are not kept for the next request, which may be a watch that stays for days. */
 static void release_body(struct conn *c)
 {
-	buf_clear(&c->head);
-	buf_clear(&c->body);
-	if (c->body.cap > BODY_CAP_KEPT)
-		buf_free(&c->body);
+	buf_free(&c->head);
+	buf_free(&c->body);
 	conn_charge(c);
 }
 
@@ -47,6 +43,7 @@ static void begin_body(struct conn *c, struct bytes head)
 static void hold_conn(struct conn *c)
 {
 	conn_io_hold(&c->io, true);
+	TAILQ_INSERT_TAIL(&c->server->held, c, in_held);
 	c->deadline = INSTANT_NEVER;
 	c->search = (struct head_search){ 0 };
 }

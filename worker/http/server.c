@@ -127,6 +127,7 @@ struct server *server_new(
 	s->core.arg = arg;
 	TAILQ_INIT(&s->core.conns);
 	TAILQ_INIT(&s->core.backlogged);
+	TAILQ_INIT(&s->core.held);
 	s->core.date_second = -1;
 	s->core.sweep_every = sweep_span(o);
 	s->sweep = loop_timer_new(l, sweep_conns, s);
@@ -275,16 +276,12 @@ void server_set_tls(struct server *s, uint64_t mask, struct tls *t)
 
 void server_pause(struct server *s, bool paused)
 {
-	struct conn *c, *next;
-
 	if (s->core.paused == paused)
 		return;
 	s->core.paused = paused;
 	/* A request that begins here may pause the server again. Then the remaining connections stay held. */
-	for (c = TAILQ_FIRST(&s->core.conns); c != NULL && !s->core.paused; c = next) {
-		next = TAILQ_NEXT(c, link);
-		conn_release(c);
-	}
+	while (!s->core.paused && !TAILQ_EMPTY(&s->core.held))
+		conn_release(TAILQ_FIRST(&s->core.held));
 }
 
 void server_set_times(struct server *s, const struct server_options *o)

@@ -1,6 +1,8 @@
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "common/addr.h"
 #include "common/log.h"
@@ -11,8 +13,13 @@
 
 /* Start, reload and stop of an HTTP worker, and its metrics. */
 
+#define CONNECTIONS_DEFAULT 30000
+
 /* Connections beyond [http] connections_max exist for a moment, until the server has refused them. */
 #define CONNECTIONS_SPARE 256
+
+/* Descriptors for listeners, for the worker's own use, and for the connections that the server is refusing. */
+#define DESCRIPTORS_SPARE 256
 
 static bool differs_much(uint64_t a, uint64_t b)
 {
@@ -76,10 +83,28 @@ static const struct server_handlers server_handlers = {
 	.empty = on_empty,
 };
 
+/* A worker that ran out of descriptors could neither refuse a client nor dial a new consensus worker. */
+static size_t fit_connections(const struct conf *conf)
+{
+	size_t wanted = conf->http_connections_max != 0 ? (size_t)conf->http_connections_max : CONNECTIONS_DEFAULT;
+	size_t files = (size_t)sysconf(_SC_OPEN_MAX);
+	size_t fit = files > DESCRIPTORS_SPARE ? files - DESCRIPTORS_SPARE : 1;
+	char text[256];
+
+	if (wanted <= fit)
+		return wanted;
+	snprintf(text, sizeof(text), "this worker accepts only %zu connections, because the limit of open files is %zu: for %zu "
+		"([http] connections_max), raise it to %zu (LimitNOFILE, ulimit -Hn)", fit, files, wanted, wanted + DESCRIPTORS_SPARE);
+	if (conf->http_connections_max != 0)
+		log_warnx("%s", text);
+	else
+		log_info("%s", text);
+	return fit;
+}
+
 static struct server_options options_of(const struct conf *conf)
 {
 	return (struct server_options){
-		.connections_max = (size_t)conf->http_connections_max,
 		.header = conf->http_header_timeout,
 		.idle = conf->http_idle_timeout,
 		.silence = conf->http_body_timeout,
@@ -114,6 +139,8 @@ static void open_server(struct http *h, const struct conf *conf)
 {
 	struct server_options o = options_of(conf);
 
+	o.connections_max = fit_connections(conf);
+	h->flights = flights_new(o.connections_max + CONNECTIONS_SPARE);
 	h->server = server_new(h->worker->loop, &o, &server_handlers, h);
 	server_listen(h->server, h->worker->sockets, h->worker->socket_count, &http_services[LISTENER_HTTP]);
 	take_http_tls(h);
@@ -132,7 +159,6 @@ static void start_http(struct worker *w)
 	h->worker = w;
 	take_live_options(h, w->conf);
 	h->operation.limits = &h->limits;
-	h->flights = flights_new((size_t)w->conf->http_connections_max + CONNECTIONS_SPARE);
 	h->meter = meter_new(http_services, w->metrics, PACKAGE_VERSION);
 	requests_start(h);
 	if ((e = ipc_dial(&h->ipc, w->loop, path, w->generation, &requests_ipc_handlers, h)) != ERR_OK)
