@@ -40,7 +40,8 @@ struct conn {
 	struct conn_io io;
 	struct exchange exchange; /* reused for every request */
 	enum conn_phase phase;
-	struct instant deadline;
+	struct instant
+	    deadline; /* during an endless answer: the next check whether the client is still there */
 	bool working; /* conn_work() is running, further up the stack */
 	bool closing; /* close the connection after this answer */
 	bool head_only;

@@ -23,16 +23,6 @@ static void on_conn_sent(void *arg)
 	conn_work(c);
 }
 
-/* The client has closed its sending side. It still gets the answers to its requests. */
-static void on_conn_ended(void *arg)
-{
-	struct conn *c = arg;
-
-	if (c->phase == CONN_LINGER)
-		conn_die(c);
-	conn_work(c);
-}
-
 static void on_conn_lost(void *arg)
 {
 	struct conn *c = arg;
@@ -40,6 +30,26 @@ static void on_conn_lost(void *arg)
 	if (c->phase == CONN_BUSY || c->phase == CONN_PIECES)
 		c->server->handlers->gone(c->server->arg, c->exchange.tag);
 	conn_die(c);
+	conn_work(c);
+}
+
+/* Only a write would show whether the client has closed its socket or just its sending side, and none may be due for long. */
+static bool has_left_endless(const struct conn *c)
+{
+	return c->io.at_end && c->exchange.endless && (c->phase == CONN_BUSY || c->phase == CONN_PIECES);
+}
+
+/* The client has closed its sending side. It still gets the answers to its requests. */
+static void on_conn_ended(void *arg)
+{
+	struct conn *c = arg;
+
+	if (has_left_endless(c)) {
+		on_conn_lost(c);
+		return;
+	}
+	if (c->phase == CONN_LINGER)
+		conn_die(c);
 	conn_work(c);
 }
 
@@ -138,6 +148,15 @@ void conn_end_slow(struct conn *c, enum pace_found found)
 	conn_work(c);
 }
 
+/* An endless answer has no pace that would show a dead client. This takes a system call, so not every sweep does it. */
+static void check_endless(struct conn *c)
+{
+	if (conn_io_is_unanswered(&c->io, c->server->options.silence))
+		cut_off(c);
+	else
+		conn_set_deadline(c, c->server->options.silence);
+}
+
 static void expire_conn(struct conn *c)
 {
 	if (c->phase == CONN_HEAD) {
@@ -145,15 +164,11 @@ static void expire_conn(struct conn *c)
 		conn_refuse_unread(c, ERR_SLOW_REQUEST, "the head of the request did not arrive in time");
 	} else if (c->phase == CONN_IDLE)
 		conn_end(c);
+	else if (c->phase == CONN_PIECES)
+		check_endless(c);
 	else
 		conn_die(c);
 	conn_work(c);
-}
-
-/* Only a write would show whether the client has closed its socket or just its sending side, and none may be due for long. */
-static bool has_left_endless(const struct conn *c)
-{
-	return c->io.at_end && c->exchange.endless && (c->phase == CONN_BUSY || c->phase == CONN_PIECES);
 }
 
 void conn_look_after(struct conn *c)

@@ -19,6 +19,9 @@
 /* The most blocks of the output buffer that one call writes. */
 #define WRITE_PARTS 8
 
+/* A client's machine is gone when it has ignored this many probes or retransmissions. */
+#define UNANSWERED_TRIES 3
+
 /* Call it after each operation on the stream, which may change the events that the stream waits for. */
 static void watch_stream(struct conn_io *io)
 {
@@ -272,4 +275,19 @@ void conn_io_shut(struct conn_io *io)
 bool conn_io_is_lost(const struct conn_io *io)
 {
 	return byte_stream_is_lost(io->stream);
+}
+
+/* The kernel sends no keep-alives while it has output, and retries that for a quarter of an hour. TCP_USER_TIMEOUT would
+ * shorten this, but it also ends the connection of a live client whose buffer is full. */
+bool conn_io_is_unanswered(const struct conn_io *io, struct span silence)
+{
+	struct tcp_info t;
+	socklen_t size = sizeof(t);
+
+	if (getsockopt(io->stream->fd, IPPROTO_TCP, TCP_INFO, &t, &size) == -1 ||
+	    t.tcpi_last_ack_recv < span_to_ms(silence))
+		return false;
+	/* A machine without room for a retransmission drops it too, but it answers. The times are ages. */
+	return t.tcpi_probes >= UNANSWERED_TRIES ||
+	       (t.tcpi_retransmits >= UNANSWERED_TRIES && t.tcpi_last_ack_recv > t.tcpi_last_data_sent);
 }

@@ -77,5 +77,8 @@ uint64_t conn_io_taken(const struct conn_io *io);
 /* Tells the client that no more will be sent. */
 void conn_io_shut(struct conn_io *io);
 bool conn_io_is_lost(const struct conn_io *io);
+/* True when the client's machine has been silent for this long, although the kernel has asked it repeatedly. The machine of a
+ * client that merely does not read still answers. */
+bool conn_io_is_unanswered(const struct conn_io *io, struct span silence);
 
 #endif

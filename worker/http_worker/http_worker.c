@@ -86,15 +86,18 @@ static const struct server_handlers server_handlers = {
 /* A worker that ran out of descriptors could neither refuse a client nor dial a new consensus worker. */
 static size_t fit_connections(const struct conf *conf)
 {
-	size_t wanted = conf->http_connections_max != 0 ? (size_t)conf->http_connections_max : CONNECTIONS_DEFAULT;
+	size_t wanted =
+	    conf->http_connections_max != 0 ? (size_t)conf->http_connections_max : CONNECTIONS_DEFAULT;
 	size_t files = (size_t)sysconf(_SC_OPEN_MAX);
 	size_t fit = files > DESCRIPTORS_SPARE ? files - DESCRIPTORS_SPARE : 1;
 	char text[256];
 
 	if (wanted <= fit)
 		return wanted;
-	snprintf(text, sizeof(text), "this worker accepts only %zu connections, because the limit of open files is %zu: for %zu "
-		"([http] connections_max), raise it to %zu (LimitNOFILE, ulimit -Hn)", fit, files, wanted, wanted + DESCRIPTORS_SPARE);
+	snprintf(text, sizeof(text),
+	    "this worker accepts only %zu connections, because the limit of open files is %zu: for %zu "
+	    "([http] connections_max), raise it to %zu (LimitNOFILE, ulimit -Hn)",
+	    fit, files, wanted, wanted + DESCRIPTORS_SPARE);
 	if (conf->http_connections_max != 0)
 		log_warnx("%s", text);
 	else
