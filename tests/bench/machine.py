@@ -41,13 +41,13 @@ class Cluster:
     """Nodes in a directory of the tree's filesystem, gone at the end."""
 
     def __init__(self, count=3, tls=None, **options):
-        self.count, self.options = count, options
+        self.count, self.options = count, {"http_workers": max(1, (os.cpu_count() or 1) // 2), **options}
         os.makedirs(BUILD, exist_ok=True)
         self.nodes = Nodes(tempfile.mkdtemp(prefix="bench-", dir=BUILD))
         self.protect = Protection(self.nodes, tls) if tls else lambda node: node
 
     def __enter__(self):
-        self.all = self.nodes.cluster(self.count, self.protect, http_workers=str(max(1, (os.cpu_count() or 1) // 2)), **self.options)
+        self.all = self.nodes.cluster(self.count, self.protect, **self.options)
         wait_equal(self.all)
         return self
 
