@@ -18,6 +18,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 /* cmocka wants these before it. */
 #include <cmocka.h>
@@ -289,6 +290,42 @@ static void counts_and_backward_scans_agree_with_a_model(void **state)
 	assert_int_equal(tables_scratch(store_tables, &scratch), ERR_OK);
 	assert_false(table_facts(scratch).counted);
 	compare_ranges_while_keys_change(scratch);
+	tables_drop(store_tables, scratch);
+	store_leave(t);
+}
+
+/* The keys are the numbers of five digits. Returns the CPU time. */
+static clock_t count_numbered(struct table *t, unsigned from, unsigned to, uint64_t expected)
+{
+	clock_t began = clock();
+	char low[16], high[16];
+
+	snprintf(low, sizeof(low), "%05u", from);
+	snprintf(high, sizeof(high), "%05u", to);
+	assert_int_equal(count_of(t, TABLE_KEYS, T(low), T(high)), expected);
+	return clock() - began;
+}
+
+static void counts_without_record_numbers_share_one_scan(void **state)
+{
+	struct table *t = store_enter(), *scratch;
+	clock_t first, others = 0;
+	char key[16];
+
+	(void)state;
+	assert_int_equal(tables_scratch(store_tables, &scratch), ERR_OK);
+	for (unsigned i = 0; i < 50000; i++) {
+		snprintf(key, sizeof(key), "%05u", i);
+		put(scratch, key, "1");
+	}
+	first = count_numbered(scratch, 0, 50000, 50000);
+	for (unsigned i = 0; i < 300; i++)
+		others += count_numbered(scratch, i, 50000 - 7 * i, 50000 - 8 * i);
+	assert_true(others < 30 * first);
+	assert_int_equal(table_remove(scratch, TABLE_KEYS, T("25000")), ERR_OK);
+	count_numbered(scratch, 0, 50000, 49999);
+	put(scratch, "25000", "1");
+	count_numbered(scratch, 0, 50000, 50000);
 	tables_drop(store_tables, scratch);
 	store_leave(t);
 }
@@ -803,6 +840,7 @@ int main(void)
 		TEST(scans_give_every_record_in_order),
 		TEST(a_scan_that_begins_between_keys_skips_no_long_record),
 		TEST(ranges_include_their_beginning_and_not_their_end),
+		TEST(counts_without_record_numbers_share_one_scan),
 		TEST(counts_and_backward_scans_agree_with_a_model),
 		TEST(c12_the_same_log_gives_the_same_state_on_any_table),
 		TEST(c11_kill_9_at_any_time_leaves_one_moment_of_the_history),

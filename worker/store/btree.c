@@ -17,6 +17,9 @@
 /* btree_get() first reads into a buffer of this size. Most records fit, and a longer one is read a second time. */
 #define GUESS_BYTES 1024U
 
+/* A count may have to scan this many keys again at each end of its range. */
+#define STRETCH_KEYS_MAX 256
+
 static DBT make_key(struct environment *s, enum kv_table table, struct bytes key)
 {
 	buf_clear(&s->key);
@@ -86,6 +89,7 @@ static enum err btree_put(struct table *t, enum kv_table table, struct bytes key
 		return e;
 	data.data = (void *)(uintptr_t)record.data;
 	data.size = (uint32_t)record.size;
+	stretches_clear(&s->stretches);
 	error = s->db->put(s->db, s->txn, &k, &data, 0);
 	return error == 0 ? ERR_OK : handles_fail(s, "write", error);
 }
@@ -99,6 +103,7 @@ static enum err btree_remove(struct table *t, enum kv_table table, struct bytes 
 
 	if (e != ERR_OK)
 		return e;
+	stretches_clear(&s->stretches);
 	error = s->db->del(s->db, s->txn, &k, 0);
 	assert(error != DB_NOTFOUND);
 	return error == 0 ? ERR_OK : handles_fail(s, "delete", error);
@@ -246,6 +251,34 @@ static int count_by_numbers(struct environment *s, DBC *cursor, enum kv_table ta
 	return error;
 }
 
+/* Counts down from the cursor's key towards s->key: one new stretch, and the known ones that follow it. Leaves the cursor
+ * at the first key that it has not counted. */
+static int count_stretch(struct environment *s, DBC *cursor, DBT *key, uint64_t *count)
+{
+	struct bytes at = bytes_of(key->data, key->size), least = buf_bytes(&s->key);
+	uint64_t scanned = 0, skipped = 0;
+	int error;
+
+	buf_clear(&s->found);
+	buf_append(&s->found, at);
+	while (scanned < STRETCH_KEYS_MAX && (skipped = stretches_skip(&s->stretches, &at, least)) == 0) {
+		scanned++;
+		++*count;
+		if ((error = move_cursor(cursor, key, DB_PREV)) != 0)
+			return error;
+		at = bytes_of(key->data, key->size);
+		if (bytes_compare(at, least) < 0)
+			return 0;
+	}
+	if (scanned > 0)
+		stretches_add(&s->stretches, buf_bytes(&s->found), bytes_of(key->data, key->size), scanned);
+	if (skipped == 0)
+		return 0;
+	*count += skipped;
+	*key = (DBT){ .data = (void *)(uintptr_t)at.data, .size = (uint32_t)at.size };
+	return move_cursor(cursor, key, DB_SET);
+}
+
 static int count_by_scan(struct environment *s, DBC *cursor, enum kv_table table, struct bytes from,
     struct bytes to, uint64_t *count)
 {
@@ -255,10 +288,8 @@ static int count_by_scan(struct environment *s, DBC *cursor, enum kv_table table
 	make_upper_bound(s, table, to);
 	error = move_below(s, cursor, &key);
 	make_key(s, table, from);
-	while (error == 0 && bytes_compare(bytes_of(key.data, key.size), buf_bytes(&s->key)) >= 0) {
-		++*count;
-		error = move_cursor(cursor, &key, DB_PREV);
-	}
+	while (error == 0 && bytes_compare(bytes_of(key.data, key.size), buf_bytes(&s->key)) >= 0)
+		error = count_stretch(s, cursor, &key, count);
 	return error;
 }
 

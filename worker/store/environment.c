@@ -276,6 +276,7 @@ void environment_close(struct table *t)
 	buf_free(&s->key);
 	buf_free(&s->found);
 	buf_free(&s->bulk);
+	stretches_clear(&s->stretches);
 	free(s->complaint);
 	free(s->home);
 	free(s);

@@ -4,6 +4,7 @@
 #include <db.h>
 
 #include "worker/store/environment.h"
+#include "worker/store/stretches.h"
 
 /* The open Berkeley DB handles of one state, and the errors that Berkeley DB reports about it. environment.c opens and
  * closes them; btree.c reads and writes through them. */
@@ -21,6 +22,7 @@ struct environment {
 	struct buf key; /* table number and key */
 	struct buf found; /* the last key that a scan has found */
 	struct buf bulk; /* records that a scan has read ahead */
+	struct stretches stretches; /* only without record numbers */
 	char *home; /* NULL: none */
 	enum err flushed; /* the result of log syncs during a checkpoint */
 	uint32_t checkpoint_file; /* the log file that was written to when the checkpoint began */
