@@ -296,6 +296,33 @@ static void large_values_come_with_the_level_and_count_when_scanned(void **state
 	expect_bound(write_steps(), BOUND_VISIT_BYTES);
 }
 
+static const struct kv_result *delete_again_and_again(void)
+{
+	put_many(0, 1000, 0);
+	for (int i = 0; i < KV_TXN_VISITS_MAX / 1000 + 1; i++)
+		kv_delete_prefix_step(&steps, T("n"));
+	return write_steps();
+}
+
+static void keys_that_a_txn_has_deleted_count_as_visits(void **state)
+{
+	(void)state;
+	assert_int_equal(delete_again_and_again()->error, ERR_OK);
+	begin_counting();
+	expect_bound(delete_again_and_again(), BOUND_VISITS);
+}
+
+static void replaced_records_count_as_read(void **state)
+{
+	const unsigned keys = KV_TXN_VISIT_BYTES_MAX / KV_VALUE_BYTES_MAX + 1;
+
+	(void)state;
+	begin_counting();
+	for (unsigned i = 0; i < keys; i++)
+		put_many(i, i + 1, KV_VALUE_BYTES_MAX);
+	expect_bound(put_many(0, keys, 0), BOUND_VISIT_BYTES);
+}
+
 static const struct kv_result *delete_with_token(void)
 {
 	kv_step_put(
@@ -335,6 +362,8 @@ int main(void)
 		TEST(a_page_of_the_past_ends_among_many_later_keys),
 		TEST(compares_and_counts_cannot_search_without_end),
 		TEST(large_values_come_with_the_level_and_count_when_scanned),
+		TEST(keys_that_a_txn_has_deleted_count_as_visits),
+		TEST(replaced_records_count_as_read),
 		TEST(an_answer_too_large_for_its_token_changes_nothing),
 	};
 

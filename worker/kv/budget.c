@@ -8,6 +8,10 @@ enum err budget_exceed(struct budget *b, enum kv_bound bound)
 
 enum err budget_check_view(struct budget *b, const struct kv *kv)
 {
+	uint64_t hidden = kv->meta.level >= FEATURE_LEVEL_REVISIONS ? kv->view.hidden : 0;
+
+	if (b->visits + hidden > kv->limits->txn_visits)
+		return budget_exceed(b, BOUND_VISITS);
 	if (kv->view.scanned_bytes > kv->limits->txn_visit_bytes)
 		return budget_exceed(b, BOUND_VISIT_BYTES);
 	/* A page and its count must be possible in a window of any size. Each undoes a change at most once. */
@@ -18,8 +22,8 @@ enum err budget_check_view(struct budget *b, const struct kv *kv)
 
 enum err budget_visit(struct budget *b, const struct kv *kv)
 {
-	return ++b->visits > kv->limits->txn_visits ? budget_exceed(b, BOUND_VISITS)
-						    : budget_check_view(b, kv);
+	b->visits++;
+	return budget_check_view(b, kv);
 }
 
 enum err budget_delete(struct budget *b, const struct kv *kv, size_t bytes)

@@ -47,6 +47,8 @@ static enum err begin_key_change(struct run *r, const struct kv_step *s, struct 
 {
 	enum err e = changes_begin(r->changes, r->kv->table, TABLE_KEYS, s->key, old);
 
+	/* The changes keep every old record in memory. */
+	r->view->scanned_bytes += old->size;
 	return e != ERR_OK ? e : tell_previous(r, s, s->key, *old);
 }
 
@@ -356,7 +358,7 @@ enum err run_txn(struct kv *kv, struct bytes txn, struct kv_changes *changes, bo
 	};
 	enum err e;
 
-	kv->view.scanned_bytes = kv->view.undos = 0;
+	kv->view.scanned_bytes = kv->view.undos = kv->view.hidden = 0;
 	e = do_txn(&r, txn);
 	if (e == ERR_OK && for_token && result->size - r.out_start > r.limits->token_result_bytes)
 		e = budget_exceed(&r.budget, BOUND_TOKEN_RESULT);

@@ -79,6 +79,8 @@ static void visit_key(struct scan *s, struct bytes key, struct bytes record)
 		s->stopped = true;
 	else if (record.size > 0 || v->revision != 0)
 		s->stopped = !s->visit(s->arg, key, record);
+	else
+		v->hidden++;
 	if (bytes_equal(key, buf_bytes(&v->extra)))
 		next_extra(s);
 }

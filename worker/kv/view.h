@@ -11,8 +11,9 @@ struct view {
 	const struct window *window;
 	struct kv_changes *changes; /* NULL: none */
 	uint64_t revision; /* 0: the present */
-	/* What the view has cost; the caller resets both. */
+	/* What the view has cost; the caller resets these. */
 	uint64_t scanned_bytes, undos;
+	uint64_t hidden; /* keys that scans have passed, because the changes delete them */
 	struct buf record, extra, room; /* kept to reuse their memory */
 };
 
