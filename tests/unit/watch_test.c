@@ -190,6 +190,35 @@ static void watches_that_are_behind_leave_room_for_other_requests(void **state)
 		expect_seen(id, 10, 5);
 }
 
+/* With so many ranges, a read ends after 100 changes. */
+static void a_watch_that_is_behind_does_not_chase_changes_of_other_keys(void **state)
+{
+	(void)state;
+	watch(1, 5, "other", KV_WATCH_RANGES_MAX, 0);
+	watch(2, 5, "k100", KV_WATCH_RANGES_MAX, 0);
+	for (int i = 0; i < 5; i++)
+		replicate_puts(i == 3 ? 101 : 100, 0);
+	grant(2, PLENTY);
+	expect_seen(2, 14, 1);
+	a->state_waits = true;
+	grant(1, PLENTY);
+	alone_state_turn(a);
+	alone_pass(a, 200);
+	expect_seen(1, 15, 0);
+}
+
+static void w5_a_watch_that_is_behind_skips_no_feed_that_was_not_matched(void **state)
+{
+	(void)state;
+	for (uint64_t id = 1; id <= 12; id++)
+		watch(id, 11, "k", KV_WATCH_RANGES_MAX, 0);
+	watch(13, 5, "k999", KV_WATCH_RANGES_MAX, 0);
+	replicate_puts(100, 0);
+	replicate_puts(1000, 0);
+	grant(13, PLENTY);
+	expect_seen(13, 12, 1);
+}
+
 static void a_backed_up_http_worker_gets_no_events(void **state)
 {
 	(void)state;
@@ -312,6 +341,10 @@ int main(void)
 		    records_that_the_feed_lacks_come_from_the_window, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    watches_that_are_behind_leave_room_for_other_requests, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_watch_that_is_behind_does_not_chase_changes_of_other_keys, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    w5_a_watch_that_is_behind_skips_no_feed_that_was_not_matched, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_backed_up_http_worker_gets_no_events, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_progress_mark_leaves_credit_for_the_piece_that_is_being_read, setup, teardown),

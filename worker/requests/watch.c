@@ -21,7 +21,7 @@
 enum watch_stage {
 	WATCH_NEW,
 	WATCH_OPENING, /* its first read is under way */
-	WATCH_LIVE, /* its ranges are in the tree */
+	WATCH_LIVE, /* gets its events from the feed */
 	WATCH_STALLED, /* behind; waits for credit, or after a failed read for the next sweep */
 	WATCH_QUEUED, /* behind; waits for its turn to read */
 	WATCH_READING, /* behind; a read is under way */
@@ -37,6 +37,8 @@ struct watch {
 	struct span time; /* for the first read */
 	struct instant sent; /* when its last piece was */
 	bool has_request; /* a read waits in r->pendings, under the client's id */
+	bool in_tree; /* always while it is live; while it is behind, until a feed touches it */
+	uint64_t quiet_after; /* behind and in the tree: no feed after this revision has touched it */
 	/* While a feed is handed out: the first and the last change in its ranges. */
 	bool touched;
 	size_t first, last;
@@ -52,8 +54,9 @@ struct watch {
 struct watches {
 	TAILQ_HEAD(, watch) stages[WATCH_STAGES];
 	size_t count, reading;
-	struct range_tree live;
+	struct range_tree tree;
 	uint64_t revision; /* live watches have all events up to here */
+	uint64_t matched_after; /* every change after this revision was looked up in the tree */
 	uint64_t slowest; /* the lowest position that the last sweep saw */
 	struct instant sweep_at;
 	struct instant led_at; /* when this node last had a leader that can send it entries */
@@ -70,12 +73,27 @@ static void update_position(const struct watches *all, struct watch *w)
 	}
 }
 
+static void enter_tree(struct watches *all, struct watch *w)
+{
+	if (w->in_tree)
+		return;
+	for (size_t i = 0; i < w->range_count; i++)
+		range_tree_add(&all->tree, &w->ranges[i].node);
+	w->in_tree = true;
+	w->quiet_after = all->revision;
+}
+
+static void leave_tree(struct watches *all, struct watch *w)
+{
+	for (size_t i = 0; w->in_tree && i < w->range_count; i++)
+		range_tree_remove(&all->tree, &w->ranges[i].node);
+	w->in_tree = false;
+}
+
 static void unlink_watch(struct watches *all, struct watch *w)
 {
 	TAILQ_REMOVE(&all->stages[w->stage], w, in_stage);
 	all->reading -= w->stage == WATCH_READING;
-	for (size_t i = 0; w->stage == WATCH_LIVE && i < w->range_count; i++)
-		range_tree_remove(&all->live, &w->ranges[i].node);
 }
 
 static void move_watch(struct watches *all, struct watch *w, enum watch_stage stage)
@@ -84,8 +102,6 @@ static void move_watch(struct watches *all, struct watch *w, enum watch_stage st
 	w->stage = stage;
 	TAILQ_INSERT_TAIL(&all->stages[stage], w, in_stage);
 	all->reading += stage == WATCH_READING;
-	for (size_t i = 0; stage == WATCH_LIVE && i < w->range_count; i++)
-		range_tree_add(&all->live, &w->ranges[i].node);
 }
 
 static void queue_watch(struct watches *all, struct watch *w)
@@ -93,10 +109,11 @@ static void queue_watch(struct watches *all, struct watch *w)
 	move_watch(all, w, w->stream.credit > 0 ? WATCH_QUEUED : WATCH_STALLED);
 }
 
-/* The seam between window and feed: the next feed begins right after all->revision. */
+/* The seam between window and feed: a watch need not read the revisions whose feeds had nothing for it. */
 static void continue_watch(struct watches *all, struct watch *w)
 {
-	if (w->wants.revision >= all->revision)
+	enter_tree(all, w);
+	if (w->wants.revision >= w->quiet_after && w->wants.revision >= all->matched_after)
 		move_watch(all, w, WATCH_LIVE);
 	else
 		queue_watch(all, w);
@@ -105,6 +122,7 @@ static void continue_watch(struct watches *all, struct watch *w)
 static void fall_behind(struct replica *r, struct watch *w)
 {
 	update_position(r->watches, w);
+	w->quiet_after = r->meta.revision;
 	queue_watch(r->watches, w);
 	metric_add(r->metrics->watch_returns_total, 1);
 }
@@ -114,6 +132,7 @@ static void fall_behind(struct replica *r, struct watch *w)
 static void free_watch(struct watches *all, struct watch *w)
 {
 	unlink_watch(all, w);
+	leave_tree(all, w);
 	all->count--;
 	for (size_t i = 0; i < w->range_count; i++)
 		blob_unref(w->ranges[i].end);
@@ -201,7 +220,7 @@ enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_reques
 void watches_init(struct replica *r)
 {
 	r->watches = xcalloc(1, sizeof(*r->watches));
-	r->watches->live.serial = r->env.seed;
+	r->watches->tree.serial = r->env.seed;
 	for (int i = 0; i < WATCH_STAGES; i++)
 		TAILQ_INIT(&r->watches->stages[i]);
 }
@@ -412,6 +431,11 @@ static void hand_to_watch(struct replica *r, struct watch *w, const struct feed 
 	struct watches *all = r->watches;
 
 	w->touched = false;
+	/* Clients that have stopped reading must not make every feed costly. */
+	if (w->stage != WATCH_LIVE) {
+		leave_tree(all, w);
+		return;
+	}
 	h->comparisons += (w->last - w->first + 1) * w->range_count;
 	update_position(all, w);
 	if (h->comparisons <= FEED_COMPARISONS_MAX && !is_backed_up(r, w)) {
@@ -430,7 +454,7 @@ static bool hand_out_feed(struct replica *r, const struct feed *f)
 	struct watch *w;
 
 	for (; h.at < f->count && h.comparisons <= FEED_COMPARISONS_MAX; h.at++)
-		h.comparisons += range_tree_find(&r->watches->live, feed_key(f, h.at), touch_watch, &h);
+		h.comparisons += range_tree_find(&r->watches->tree, feed_key(f, h.at), touch_watch, &h);
 	STAILQ_FOREACH (w, &h.touched, in_touched)
 		hand_to_watch(r, w, f, &h);
 	return h.at == f->count;
@@ -442,9 +466,11 @@ void watches_feed(struct replica *r, const struct feed *f)
 	bool whole = f->first == all->revision + 1 && f->last == r->meta.revision && r->quarantined == NULL;
 	struct watch *w;
 
-	if (all->revision != r->meta.revision && !(whole && hand_out_feed(r, f)))
+	if (all->revision != r->meta.revision && !(whole && hand_out_feed(r, f))) {
+		all->matched_after = r->meta.revision;
 		while ((w = TAILQ_FIRST(&all->stages[WATCH_LIVE])) != NULL)
 			fall_behind(r, w);
+	}
 	all->revision = r->meta.revision;
 }
 
