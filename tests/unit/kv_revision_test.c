@@ -292,6 +292,9 @@ static void large_values_come_with_the_level_and_count_when_scanned(void **state
 	kv_range_step(&steps, NONE, NONE, 0, true);
 	page = drive_step(drive_read(&d, &steps), 0);
 	assert_true(page.count == KV_PAGE_VISIT_BYTES_MAX / KV_VALUE_BYTES_MAX && page.more == 1);
+	for (int i = 0; i <= KV_TXN_VISIT_BYTES_MAX / KV_VALUE_BYTES_MAX; i++)
+		kv_guard(&guards, GUARD_EXISTS, T("n000000"), 0);
+	expect_bound(write_steps(), BOUND_VISIT_BYTES);
 	compare_all(TARGET_MODIFY, 4);
 	expect_bound(write_steps(), BOUND_VISIT_BYTES);
 }

@@ -134,6 +134,29 @@ static void the_lane_makes_no_more_than_the_loop_has_room_for(void **state)
 	alone_free(a);
 }
 
+static struct instant slow_clock(void)
+{
+	static struct instant now;
+
+	return now = instant_add(now, span_ms(100));
+}
+
+static void slow_reads_with_small_results_let_writes_in_between(void **state)
+{
+	struct alone *a = begin();
+
+	(void)state;
+	a->replica->env.clock = slow_clock;
+	a->state_waits = true;
+	for (uint64_t id = 1; id <= 10; id++)
+		alone_list(a, id, LEVEL_STALE);
+	for (uint64_t done = 1; done <= 10; done++) {
+		alone_state_turn(a);
+		assert_int_equal(answered(a, 1, 10), done);
+	}
+	alone_free(a);
+}
+
 static void gets_that_the_lane_has_no_room_for_are_done_next(void **state)
 {
 	struct alone *a = begin();
@@ -298,6 +321,7 @@ int main(void)
 		cmocka_unit_test(a_list_that_waits_in_vain_is_answered_in_time),
 		cmocka_unit_test(readers_of_one_worker_do_not_hold_up_another),
 		cmocka_unit_test(the_lane_makes_no_more_than_the_loop_has_room_for),
+		cmocka_unit_test(slow_reads_with_small_results_let_writes_in_between),
 		cmocka_unit_test(gets_that_the_lane_has_no_room_for_are_done_next),
 		cmocka_unit_test(a_get_waits_for_one_turn_of_lists_at_most),
 		cmocka_unit_test(lists_whose_client_goes_are_forgotten),

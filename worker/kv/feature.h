@@ -28,7 +28,7 @@ struct kv_limits {
 	size_t txn_steps; /* and the same number of guards, nested ones included */
 	size_t txn_depth;
 	size_t txn_visits; /* records that it looks at in ranges */
-	size_t txn_visit_bytes; /* of those, and of the records that it replaces */
+	size_t txn_visit_bytes; /* of those, and of the records that it compares, gets or replaces */
 	size_t result_bytes, token_result_bytes;
 	uint64_t tokens, token_life_ms;
 };

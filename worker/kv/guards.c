@@ -105,7 +105,9 @@ static enum err try_guard(struct trial *t)
 		    on_compared, t);
 	else if ((e = view_get(v, TABLE_KEYS, g->key, &record)) == ERR_OK)
 		try_record(t, record);
-	return e == ERR_OK || e == ERR_NOT_FOUND ? t->e : e;
+	if (e == ERR_OK || e == ERR_NOT_FOUND)
+		e = budget_check_view(t->budget, t->kv);
+	return e == ERR_OK ? t->e : e;
 }
 
 enum err guards_evaluate(struct kv *kv, struct budget *budget, struct bytes guards, struct kv_result *head)

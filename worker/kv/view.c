@@ -39,6 +39,7 @@ enum err view_get(struct view *v, enum kv_table table, struct bytes key, struct 
 	if ((e = table_get(v->table, table, key, &v->record)) != ERR_OK && e != ERR_NOT_FOUND)
 		return e;
 	*record = buf_bytes(&v->record);
+	v->scanned_bytes += record->size;
 	if ((e = adjust_record(v, table, key, record)) != ERR_OK)
 		return e;
 	return record->size == 0 ? ERR_NOT_FOUND : ERR_OK;

@@ -14,6 +14,8 @@
 #define LANE_BYTES_MAX ((size_t)4 * 1024 * 1024)
 /* The most big reads in one job. Those that the lane can't do come back. */
 #define JOB_READS_MAX 64
+/* A job of big reads begins no further one after this time, because writes wait behind it. */
+#define JOB_MS 2
 /* The most big reads that other nodes are asked for at a time. */
 #define ASKS_MAX 16
 /* This fraction of the budget may wait in this process. The rest may wait in the HTTP workers. */
@@ -36,7 +38,7 @@ struct read_account {
 struct outcome {
 	uint64_t number; /* the request's */
 	struct blob *txn;
-	bool undone; /* not read, because there was no space for its result */
+	bool undone; /* not read, because there was no time, or no space for its result */
 	size_t from, size;
 };
 
@@ -286,6 +288,8 @@ static bool has_lane_room(const struct replica *r)
 static enum err run_reads(struct replica *r, struct work *work)
 {
 	struct read_work *w = (struct read_work *)work;
+	struct instant until = w->big ? instant_add(lane_now(r), span_ms(JOB_MS)) : INSTANT_NEVER;
+	bool late = false;
 	enum err e = ERR_OK;
 
 	for (size_t i = 0; e == ERR_OK && i < w->count; i++) {
@@ -293,12 +297,13 @@ static enum err run_reads(struct replica *r, struct work *work)
 
 		/* The check is before each read, not after: a result larger than the bound is read when nothing else
 		 * waits. */
-		if ((o->undone = !has_lane_room(r)))
+		if ((o->undone = late || !has_lane_room(r)))
 			continue;
 		o->from = w->results.size;
 		e = kv_read(r->kv, blob_bytes(o->txn), &w->results);
 		o->size = w->results.size - o->from;
 		atomic_fetch_add(&r->reads->lane_bytes, o->size);
+		late = w->big && instant_passed(until, lane_now(r));
 	}
 	return e;
 }
