@@ -187,6 +187,30 @@ static void a_long_search_is_cut_into_pieces(void **state)
 	assert_int_equal(read_window(&w, 0)->error, ERR_BAD_REQUEST);
 }
 
+/* The feed does not skip, so it tells what is right. */
+static void a_watch_of_few_keys_skips_only_what_does_not_concern_it(void **state)
+{
+	struct buf want = { 0 }, seen = { 0 };
+	struct kv_watch w = watch_prefix("b/07", ALL_EVENTS), fed;
+	struct random r = { 3 };
+
+	(void)state;
+	fed = w = watch_prefix("c/1", ALL_EVENTS);
+	for (int round = 0; round < 20; round++) {
+		for (int i = 0; i < 100; i++)
+			write_randomly(&r);
+		while (w.revision < feed.last)
+			take_piece(&w, false, 1, &seen);
+	}
+	assert_true(take_piece(&fed, true, UINT32_MAX, &want) > 100);
+	assert_true(bytes_equal(buf_bytes(&seen), buf_bytes(&want)));
+	for (int i = 0; i < 12000; i++)
+		drive_put(&d, i == 6000 ? "b/07" : "k", "v");
+	assert_int_equal(take_piece(&w, false, 1000, NULL), 1);
+	buf_free(&want);
+	buf_free(&seen);
+}
+
 static void large_values_that_the_feed_leaves_out_come_from_the_window(void **state)
 {
 	struct kv_watch w = watch_prefix("", ALL_EVENTS);
@@ -264,6 +288,8 @@ static void the_tree_does_not_look_at_every_range(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+		    a_watch_of_few_keys_skips_only_what_does_not_concern_it, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    pieces_of_any_size_from_window_and_feed_give_every_change_once, setup, teardown),
 		cmocka_unit_test_setup_teardown(

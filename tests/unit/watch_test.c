@@ -148,8 +148,9 @@ static void w5_a_feed_that_is_too_costly_to_match_is_read_from_the_window(void *
 	(void)state;
 	for (uint64_t id = 1; id <= 12; id++)
 		watch(id, 10, "k", KV_WATCH_RANGES_MAX, PLENTY);
-	/* The matching ends before this key. */
+	/* The feed has become too costly before this key. */
 	watch(13, 10, "k999", 1, PLENTY);
+	watch(14, 10, "unconcerned", 1, PLENTY);
 	replicate_puts(1000, 0);
 	assert_int_equal(returns(), 13);
 	for (uint64_t id = 1; id <= 13; id++)

@@ -6,6 +6,9 @@
 #define PIECE_BYTES_MAX ((size_t)256 * 1024)
 /* Writes wait while the window is searched. A piece takes no further revision after this many comparisons of keys. */
 #define COMPARISONS_MAX 10000
+/* A probe gives up after this many ranges and keys, or bytes of records. */
+#define PROBE_VISITS_MAX 64
+#define PROBE_BYTES_MAX ((size_t)2 * 1024 * 1024)
 
 static bool are_keys_valid(const struct kv_keys *k)
 {
@@ -151,6 +154,68 @@ static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t r
 	return e;
 }
 
+/* Asks the keys of a watch when they changed next. Most watches have few keys that seldom change. When thousands of them come
+ * from a dead node, each would otherwise search all changes since its last progress mark. */
+struct probe {
+	const struct window *window;
+	struct range range;
+	uint64_t since, until; /* no key has changed between these */
+	size_t visits, bytes;
+};
+
+static bool probe_goes_on(struct probe *p)
+{
+	if (++p->visits > PROBE_VISITS_MAX || p->bytes > PROBE_BYTES_MAX)
+		p->until = p->since;
+	return p->until > p->since;
+}
+
+static bool probe_key(void *arg, struct bytes key, struct bytes record)
+{
+	struct probe *p = arg;
+	uint64_t until;
+
+	p->bytes += record.size;
+	if (!range_has(p->range, key))
+		return false;
+	if ((until = window_unchanged_until(p->window, p->since, key, record)) < p->until)
+		p->until = until;
+	return probe_goes_on(p);
+}
+
+static void probe_deleted(struct probe *p, struct buf *room)
+{
+	const struct bytes none = { NULL, 0 };
+	struct bytes key = none;
+
+	while (window_find_deleted(p->window, range_after(p->range, key, false, room), false, &key))
+		if (!probe_key(p, key, none))
+			return;
+}
+
+/* Raises *revision over revisions that certainly have nothing for the watch. */
+static enum err skip_unchanged(struct view *v, const struct kv_watch *w, uint64_t *revision)
+{
+	struct probe p = {
+		.window = v->window, .since = *revision, .until = window_extent(v->window).newest
+	};
+	struct reader r = reader_of(w->keys);
+	struct buf end = { 0 };
+	struct kv_keys k;
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && kv_keys_get(&r, &k) && probe_goes_on(&p)) {
+		p.range = range_of((enum kv_scope)k.scope, k.key, k.to, &end);
+		e = table_scan(v->table, TABLE_KEYS, p.range.from, probe_key, &p);
+		probe_deleted(&p, &v->room);
+	}
+	v->scanned_bytes += p.bytes;
+	if (p.until > *revision)
+		*revision = p.until;
+	buf_free(&end);
+	return e;
+}
+
 enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_t bytes, struct buf *out)
 {
 	uint64_t newest = window_extent(v->window).newest, done, undos_most;
@@ -166,7 +231,10 @@ enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_
 		return ERR_COMPACTED;
 	undos_most = v->undos + (bytes == 0 ? 0 : COMPARISONS_MAX / watch_count_ranges(&watch));
 	p = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, out);
-	for (done = watch.revision; e == ERR_OK && !p.full && done < newest && v->undos < undos_most; done++)
+	done = watch.revision;
+	if (bytes > 0)
+		e = skip_unchanged(v, &watch, &done);
+	for (; e == ERR_OK && !p.full && done < newest && v->undos < undos_most; done++)
 		e = offer_revision(&p, v, done + 1);
 	piece_end(&p, done);
 	return e;

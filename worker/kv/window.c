@@ -15,6 +15,7 @@
 #include "common/wire_define.h"
 
 #define RING_SLOTS_LEAST 16
+#define PROBE_UNDOS_MAX 16 /* for window_unchanged_until() */
 /* After a large revision, a buffer above this size is freed instead of kept. */
 #define DRAFT_BYTES_MAX ((size_t)4 * 1024 * 1024)
 
@@ -349,22 +350,31 @@ static struct tombstone *seek_tombstone(const struct window *w, struct bytes key
 	return RB_NFIND(tombstones, &tree, &wanted);
 }
 
+/* If the key was deleted after `revision`, goes back to before the first such deletion. From there back, the chain is
+ * unbroken. Returns the revision as of which *record is. */
+static uint64_t undo_deletion(
+    const struct window *w, uint64_t revision, struct bytes key, struct bytes *record)
+{
+	const struct tombstone *t = seek_tombstone(w, key, revision + 1);
+	struct window_change c;
+
+	if (t != NULL && bytes_equal(t->key, key)) {
+		find_first_change(kept_at(w, t->revision), key, &c);
+		*record = c.old_record;
+		return t->revision - 1;
+	}
+	return w->newest;
+}
+
 enum err window_rewind(
     const struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos)
 {
-	const struct tombstone *t = seek_tombstone(w, key, revision + 1);
-	uint64_t known = w->newest; /* *record is as of this revision */
+	uint64_t known = undo_deletion(w, revision, key, record); /* *record is as of this revision */
 	struct window_change c;
 	struct record r;
 	enum err e;
 
 	assert(revision >= w->base && revision <= w->newest);
-	/* Begin before the key's first deletion after `revision`. From there back, the chain is unbroken. */
-	if (t != NULL && bytes_equal(t->key, key)) {
-		find_first_change(kept_at(w, t->revision), key, &c);
-		*record = c.old_record;
-		known = t->revision - 1;
-	}
 	while (record->size > 0) {
 		if ((e = record_get(*record, &r)) != ERR_OK || r.modify <= revision)
 			return e;
@@ -378,6 +388,26 @@ enum err window_rewind(
 	}
 	*record = (struct bytes){ NULL, 0 };
 	return ERR_OK;
+}
+
+uint64_t window_unchanged_until(
+    const struct window *w, uint64_t revision, struct bytes key, struct bytes record)
+{
+	uint64_t until = undo_deletion(w, revision, key, &record);
+	struct window_change c;
+	struct record r;
+
+	for (int undos = 0; record.size > 0; undos++) {
+		if (undos == PROBE_UNDOS_MAX || record_get(record, &r) != ERR_OK || r.modify > until)
+			return revision;
+		if (r.modify <= revision)
+			break;
+		if (!find_first_change(kept_at(w, r.modify), key, &c))
+			return revision;
+		record = c.old_record;
+		until = r.modify - 1;
+	}
+	return until;
 }
 
 /* Returns the last tombstone before the end of a range, or NULL. */

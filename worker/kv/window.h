@@ -60,6 +60,10 @@ bool window_find_written(
  * history, so the state is corrupt; the comparison of hashes deals with that. Also the errors of record_get(). */
 enum err window_rewind(
     const struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos);
+/* Returns the last revision at which a key, given with its present record, was still as at `revision`. If it has changed
+ * often, that takes too long to find, and the result is `revision`. */
+uint64_t window_unchanged_until(
+    const struct window *w, uint64_t revision, struct bytes key, struct bytes record);
 /* Finds the first key of the range, or with `reverse` the last, that a revision in the window has deleted. */
 bool window_find_deleted(const struct window *w, struct range range, bool reverse, struct bytes *key);
 /* Returns how many more keys the range has now than it had at `revision`. *undos as above. */

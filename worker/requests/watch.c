@@ -56,7 +56,6 @@ struct watches {
 	size_t count, reading;
 	struct range_tree tree;
 	uint64_t revision; /* live watches have all events up to here */
-	uint64_t matched_after; /* every change after this revision was looked up in the tree */
 	uint64_t slowest; /* the lowest position that the last sweep saw */
 	struct instant sweep_at;
 	struct instant led_at; /* when this node last had a leader that can send it entries */
@@ -113,18 +112,33 @@ static void queue_watch(struct watches *all, struct watch *w)
 static void continue_watch(struct watches *all, struct watch *w)
 {
 	enter_tree(all, w);
-	if (w->wants.revision >= w->quiet_after && w->wants.revision >= all->matched_after)
+	if (w->wants.revision >= w->quiet_after)
 		move_watch(all, w, WATCH_LIVE);
 	else
 		queue_watch(all, w);
 }
 
+/* The watch does not get the rest of this feed. It leaves the tree, so that it costs the next feeds nothing. */
 static void fall_behind(struct replica *r, struct watch *w)
 {
+	leave_tree(r->watches, w);
+	if (w->stage != WATCH_LIVE)
+		return;
 	update_position(r->watches, w);
-	w->quiet_after = r->meta.revision;
 	queue_watch(r->watches, w);
 	metric_add(r->metrics->watch_returns_total, 1);
+}
+
+/* `visit` may end the watch, or move it to a later stage. */
+static void visit_watches(struct replica *r, void (*visit)(struct replica *r, struct watch *w))
+{
+	struct watch *w, *next;
+
+	for (int stage = 0; stage < WATCH_STAGES; stage++)
+		for (w = TAILQ_FIRST(&r->watches->stages[stage]); w != NULL; w = next) {
+			next = TAILQ_NEXT(w, in_stage);
+			visit(r, w);
+		}
 }
 
 /* --- beginning and end --- */
@@ -430,63 +444,56 @@ static void hand_to_watch(struct replica *r, struct watch *w, const struct feed 
 {
 	struct watches *all = r->watches;
 
-	w->touched = false;
-	/* Clients that have stopped reading must not make every feed costly. */
-	if (w->stage != WATCH_LIVE) {
-		leave_tree(all, w);
+	if (w->stage == WATCH_LIVE)
+		h->comparisons += (w->last - w->first + 1) * w->range_count;
+	if (w->stage != WATCH_LIVE || h->comparisons > FEED_COMPARISONS_MAX || is_backed_up(r, w)) {
+		fall_behind(r, w);
 		return;
 	}
-	h->comparisons += (w->last - w->first + 1) * w->range_count;
 	update_position(all, w);
-	if (h->comparisons <= FEED_COMPARISONS_MAX && !is_backed_up(r, w)) {
-		buf_clear(&all->piece);
-		feed_read(f, w->first, w->last, &w->wants, credit_of(w), &all->piece);
-		deliver_piece(r, w, buf_bytes(&all->piece));
-	}
+	buf_clear(&all->piece);
+	feed_read(f, w->first, w->last, &w->wants, credit_of(w), &all->piece);
+	deliver_piece(r, w, buf_bytes(&all->piece));
 	if (w->wants.revision < f->last)
 		fall_behind(r, w);
 }
 
-/* False: it gave up before it had matched all changes. */
-static bool hand_out_feed(struct replica *r, const struct feed *f)
+static void hand_to_touched(struct replica *r, const struct feed *f, struct handout *h)
 {
-	struct handout h = { .touched = STAILQ_HEAD_INITIALIZER(h.touched) };
 	struct watch *w;
 
-	for (; h.at < f->count && h.comparisons <= FEED_COMPARISONS_MAX; h.at++)
+	STAILQ_FOREACH (w, &h->touched, in_touched) {
+		w->touched = false;
+		hand_to_watch(r, w, f, h);
+	}
+	STAILQ_INIT(&h->touched);
+}
+
+static void hand_out_feed(struct replica *r, const struct feed *f)
+{
+	struct handout h = { .touched = STAILQ_HEAD_INITIALIZER(h.touched) };
+
+	for (; h.at < f->count; h.at++) {
 		h.comparisons += range_tree_find(&r->watches->tree, feed_key(f, h.at), touch_watch, &h);
-	STAILQ_FOREACH (w, &h.touched, in_touched)
-		hand_to_watch(r, w, f, &h);
-	return h.at == f->count;
+		/* From now on a watch falls behind at its first change, so the rest of the feed is cheap to match. */
+		if (h.comparisons > FEED_COMPARISONS_MAX)
+			hand_to_touched(r, f, &h);
+	}
+	hand_to_touched(r, f, &h);
 }
 
 void watches_feed(struct replica *r, const struct feed *f)
 {
 	struct watches *all = r->watches;
-	bool whole = f->first == all->revision + 1 && f->last == r->meta.revision && r->quarantined == NULL;
-	struct watch *w;
 
-	if (all->revision != r->meta.revision && !(whole && hand_out_feed(r, f))) {
-		all->matched_after = r->meta.revision;
-		while ((w = TAILQ_FIRST(&all->stages[WATCH_LIVE])) != NULL)
-			fall_behind(r, w);
-	}
+	if (f->first == all->revision + 1 && f->last == r->meta.revision && r->quarantined == NULL)
+		hand_out_feed(r, f);
+	else if (all->revision != r->meta.revision)
+		visit_watches(r, fall_behind);
 	all->revision = r->meta.revision;
 }
 
 /* --- all watches --- */
-
-/* `visit` may end the watch, or move it to a later stage. */
-static void visit_watches(struct replica *r, void (*visit)(struct replica *r, struct watch *w))
-{
-	struct watch *w, *next;
-
-	for (int stage = 0; stage < WATCH_STAGES; stage++)
-		for (w = TAILQ_FIRST(&r->watches->stages[stage]); w != NULL; w = next) {
-			next = TAILQ_NEXT(w, in_stage);
-			visit(r, w);
-		}
-}
 
 static void suspend_watch(struct replica *r, struct watch *w)
 {
