@@ -204,11 +204,12 @@ def test_readers_that_stop_delay_no_read_and_later_get_everything_or_compacted(n
         assert (answer.status_code, answer.json()["oldest"]) == (410, revisions[-1])
 
 
-def test_beyond_watch_memory_the_reader_that_stopped_first_is_disconnected(nodes):
-    n = leader_of(nodes.cluster(1, http_watch_memory="1MiB", http_watch_buffer="1MiB"))
-    with Stream(n.http, key="a") as first, Stream(n.http, key="b") as second:
-        revisions = [put(n, key, LARGE) for key in "ab" for _ in range(FLOOD)]
+def test_beyond_watch_memory_only_the_reader_that_has_stopped_is_disconnected(nodes):
+    n = leader_of(nodes.cluster(1, http_watch_memory="1MiB", http_watch_buffer="4MiB"))
+    with Stream(n.http, key="a") as stopped:
+        revisions = [put(n, "a", LARGE) for _ in range(FLOOD)]
+        with Stream(n.http, key="a", since=revisions[0] - 1) as reading:
+            assert column(reading.changes(FLOOD), "modify") == revisions
         wait_until(lambda: counter(n, "http_slow_clients_total") == 1, "the cut")
         with pytest.raises(BROKEN):
-            rest_of(first)
-        assert column(second.changes(FLOOD), "modify") == revisions[FLOOD:]
+            rest_of(stopped)

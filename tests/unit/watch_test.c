@@ -24,6 +24,7 @@
 
 static struct alone *a;
 static size_t backlog;
+static bool watches_full;
 /* By the id of the watch. */
 static struct seen {
 	uint64_t revision, events;
@@ -58,6 +59,7 @@ static void say_backlog(void *arg, uint32_t client, struct unsent *out)
 	(void)arg;
 	(void)client;
 	out->all = out->here = backlog;
+	out->watches_full = watches_full;
 }
 
 /* One revision that puts the keys k0, k1 and so on. */
@@ -230,6 +232,13 @@ static void a_backed_up_http_worker_gets_no_events(void **state)
 	backlog = 0;
 	alone_pass(a, 100);
 	expect_seen(1, 11, 2);
+	watches_full = true;
+	replicate_puts(1, 0);
+	alone_pass(a, 100);
+	expect_seen(1, 11, 2);
+	watches_full = false;
+	alone_pass(a, 100);
+	expect_seen(1, 12, 3);
 }
 
 static void a_progress_mark_leaves_credit_for_the_piece_that_is_being_read(void **state)

@@ -47,6 +47,7 @@ struct replica_env {
 
 struct unsent {
 	size_t all, here; /* the bytes of all results, and of those that are still in this process */
+	bool watches_full; /* the client has no room for more events */
 };
 
 /* Borrowed for replica_open(). */

@@ -24,6 +24,7 @@ struct http_worker {
 	uint64_t answered,
 	    received; /* bytes of results: sent to this process, and reported by it as received */
 	uint64_t unsent; /* bytes that it has reported as waiting for its own clients */
+	bool watches_full; /* it has reported that it has no room for more events */
 };
 
 struct http_workers {
@@ -95,6 +96,7 @@ static void on_holds(void *arg, const struct ipc_holds *m)
 
 	d->received = m->received;
 	d->unsent = m->unsent;
+	d->watches_full = m->watches_full != 0;
 }
 
 static void on_paused(void *arg, const struct ipc_paused *m)
@@ -130,7 +132,7 @@ static void on_here(void *arg, uint64_t generation)
 	/* Each process gets a new client number. It numbers its requests from the start, so an answer to its
 	 * predecessor could otherwise match one of them. */
 	d->client = ++d->all->visitors << HTTP_WORKER_BITS | number;
-	d->paused = false;
+	d->paused = d->watches_full = false;
 	d->answered = d->received = d->unsent = 0;
 	if (d->all->pausing)
 		ask_to_pause(d);
@@ -179,6 +181,7 @@ void http_workers_unsent(const struct http_workers *ds, uint32_t client, struct 
 
 	if (d->client != client)
 		return;
+	out->watches_full = d->watches_full;
 	out->here = beyond_step(d->answered - d->received);
 	out->all = out->here + beyond_step(d->unsent);
 }

@@ -164,7 +164,7 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 		break;
 	case BOUND_VISIT_BYTES:
 		buf_printf(why,
-		    "the operation scans or replaces more than %d MiB, the limit; ask for less at a time",
+		    "the operation reads or replaces more than %d MiB, the limit; ask for less at a time",
 		    KV_TXN_VISIT_BYTES_MAX / MIB);
 		break;
 	case BOUND_TOKEN_RESULT:

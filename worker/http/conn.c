@@ -45,8 +45,10 @@ static void set_backlog(struct conn *c, size_t bytes)
 
 	if (has_read)
 		TAILQ_REMOVE(&s->backlogged, c, in_backlog);
-	if (bytes > 0 && (has_read || c->backlog == 0))
+	if (bytes > 0 && (has_read || c->backlog == 0)) {
 		TAILQ_INSERT_TAIL(&s->backlogged, c, in_backlog);
+		c->backlog_moved = loop_now(s->loop);
+	}
 	s->backlog = s->backlog - c->backlog + bytes;
 	c->backlog = bytes;
 }

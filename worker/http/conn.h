@@ -57,6 +57,7 @@ struct conn {
 	size_t charged_unsent; /* and of server->unsent */
 	size_t backlog; /* and of server->backlog */
 	TAILQ_ENTRY(conn) in_backlog; /* while that is not 0 */
+	struct instant backlog_moved; /* when it began, or last became smaller */
 	struct pace pace; /* how fast the client sends the body, or takes the answer */
 	bool chunk_begun; /* a chunk was sent without its final CRLF */
 };

@@ -45,8 +45,10 @@ static bool begin_pieces(struct exchange *x, const struct response *r)
 	c->closing = c->closing || s->stopping || !c->framing.keep_alive || !is_chunked(c);
 	c->chunk_begun = false;
 	c->phase = CONN_PIECES;
-	if (x->endless)
+	if (x->endless) {
 		conn_set_deadline(c, s->options.silence);
+		conn_io_limit_kernel(&c->io);
+	}
 	/* server_shed() must learn of every bit of progress. */
 	conn_io_set_low(&c->io, x->endless ? SIZE_MAX : SERVER_PIECES_LOW);
 	server_compose(s, c, r);

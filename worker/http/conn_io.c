@@ -291,3 +291,11 @@ bool conn_io_is_unanswered(const struct conn_io *io, struct span silence)
 	return t.tcpi_probes >= UNANSWERED_TRIES ||
 	       (t.tcpi_retransmits >= UNANSWERED_TRIES && t.tcpi_last_ack_recv > t.tcpi_last_data_sent);
 }
+
+/* It fails on a Unix socket, whose buffer is small anyway. */
+void conn_io_limit_kernel(const struct conn_io *io)
+{
+	const int bytes = 64 * 1024;
+
+	setsockopt(io->stream->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
+}

@@ -81,4 +81,8 @@ bool conn_io_is_lost(const struct conn_io *io);
  * client that merely does not read still answers. */
 bool conn_io_is_unanswered(const struct conn_io *io, struct span silence);
 
+/* From now on the kernel holds little output that it has not sent. It would otherwise take megabytes for a client that has
+ * stopped reading, and hide the progress of a slow one. */
+void conn_io_limit_kernel(const struct conn_io *io);
+
 #endif

@@ -17,6 +17,9 @@
 
 #define ACCEPT_RETRY_MS 100
 
+/* A client that has taken nothing for this long has stopped reading. */
+#define STOPPED_MS 3000
+
 struct listener {
 	struct listener *next;
 	struct server *server;
@@ -169,14 +172,22 @@ size_t server_unsent(const struct server *s)
 	return s->core.unsent;
 }
 
+size_t server_backlog(const struct server *s)
+{
+	return s->core.backlog;
+}
+
+/* A client that reads stays. Otherwise it would come back for the same event, and push out another one. */
 void server_shed(struct server *s, size_t bytes_max)
 {
-	struct conn *c;
+	while (s->core.backlog > bytes_max) {
+		struct conn *c = TAILQ_FIRST(&s->core.backlogged);
 
-	/* The last one stays, or an event above the limit could never be sent. */
-	while (
-	    s->core.backlog > bytes_max && (c = TAILQ_FIRST(&s->core.backlogged))->backlog < s->core.backlog)
+		if (!instant_passed(
+			instant_add(c->backlog_moved, span_ms(STOPPED_MS)), loop_now(s->core.loop)))
+			return;
 		conn_end_slow(c, PACE_SILENT);
+	}
 }
 
 size_t server_connections(const struct server *s)

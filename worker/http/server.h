@@ -92,8 +92,10 @@ void server_stop(struct server *s);
 size_t server_connections(const struct server *s);
 /* Returns how many bytes of answers wait for their clients, without those of endless exchanges. */
 size_t server_unsent(const struct server *s);
-/* Cuts off endless exchanges until their unsent bytes fit the limit, or belong to a single one. It begins with the client
- * that has not read for the longest time. Must not be called from within a handler. */
+/* Returns how many bytes of endless exchanges wait for their clients. */
+size_t server_backlog(const struct server *s);
+/* While that is above the limit, cuts off those whose clients have stopped reading, beginning with the one that stopped
+ * first. Must not be called from within a handler. */
 void server_shed(struct server *s, size_t bytes_max);
 
 /* Totals since the start. */

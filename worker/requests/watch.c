@@ -22,7 +22,7 @@ enum watch_stage {
 	WATCH_NEW,
 	WATCH_OPENING, /* its first read is under way */
 	WATCH_LIVE, /* gets its events from the feed */
-	WATCH_STALLED, /* behind; waits for credit, or after a failed read for the next sweep */
+	WATCH_STALLED, /* behind; waits for credit, or for the next sweep if it could not read */
 	WATCH_QUEUED, /* behind; waits for its turn to read */
 	WATCH_READING, /* behind; a read is under way */
 	WATCH_STAGES
@@ -430,14 +430,21 @@ static void touch_watch(void *arg, void *owner)
 	w->last = h->at;
 }
 
-/* Credit alone is no bound: thousands of watches may want the same large value. */
-static bool is_backed_up(const struct replica *r, const struct watch *w)
+static struct unsent unsent_for(const struct replica *r, const struct watch *w)
 {
 	struct unsent u = { 0 };
 
 	if (r->env.unsent != NULL)
 		r->env.unsent(r->env.arg, client_of(w), &u);
-	return u.here > r->o.result_bytes / BACKLOG_PART;
+	return u;
+}
+
+/* Credit alone is no bound: thousands of watches may want the same large value. */
+static bool is_backed_up(const struct replica *r, const struct watch *w)
+{
+	struct unsent u = unsent_for(r, w);
+
+	return u.watches_full || u.here > r->o.result_bytes / BACKLOG_PART;
 }
 
 static void hand_to_watch(struct replica *r, struct watch *w, const struct feed *f, struct handout *h)
@@ -580,9 +587,10 @@ void watches_turn(struct replica *r)
 	if (instant_passed(all->sweep_at, r->now))
 		sweep_watches(r);
 	while ((w = next_to_read(all)) != NULL) {
-		move_watch(all, w, WATCH_READING);
-		read_for_watch(
-		    r, w, (struct request){ .level = LEVEL_STALE, .time = r->o.request }, credit_of(w));
+		move_watch(all, w, unsent_for(r, w).watches_full ? WATCH_STALLED : WATCH_READING);
+		if (w->stage == WATCH_READING)
+			read_for_watch(r, w, (struct request){ .level = LEVEL_STALE, .time = r->o.request },
+			    credit_of(w));
 	}
 	metric_set(r->metrics->watches, all->count);
 }
