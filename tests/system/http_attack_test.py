@@ -371,14 +371,17 @@ def test_reader_that_does_not_read_is_cut_off(victim, bystander, capsys):
     before, memory = descriptors(victim), resident_bytes(victim)
     with bystander.during("readers that do not read"):
         idle = [connect(victim, receive_bytes=4096) for _ in range(readers)]
+        hangups = select.poll()
         for s in idle:
             s.sendall(get("/v1/kv?prefix=big/") * lists)
+            hangups.register(s, select.POLLHUP)
         most = 0
 
         def are_cut_off():
             nonlocal most
             most = max(most, resident_bytes(victim) - memory)
-            return descriptors(victim) <= before
+            # `before` may include a connection that was closing. Then the count alone would overlook the last reader.
+            return len(hangups.poll(0)) == readers and descriptors(victim) <= before
 
         wait_until(lambda: descriptors(victim) > before, "the connections")
         wait_until(are_cut_off, "the end of the readers")
