@@ -244,12 +244,13 @@ static void count_visit(void *arg, void *owner)
 	((struct member *)owner)->visits++;
 }
 
-/* A `to` of 0 stands for no end. */
+/* A `to` of 0 stands for no end. Every seventh other one gets a zero byte, so some ranges are single keys. */
 static void add_member(struct range_tree *t, struct member *m, unsigned from, unsigned to)
 {
 	snprintf(m->from, sizeof(m->from), "%05u", from);
 	snprintf(m->to, sizeof(m->to), "%05u", to);
 	m->node = (struct range_node){ .range = { T(m->from), T(to == 0 ? "" : m->to) }, .owner = m };
+	m->node.range.to.size += to % 7 == 1;
 	range_tree_add(t, &m->node);
 }
 

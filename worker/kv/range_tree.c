@@ -55,22 +55,35 @@ static void split_tree(
 	}
 }
 
+static size_t bucket_of_key(struct bytes key)
+{
+	return hash_bytes(key).low % RANGE_TREE_BUCKETS;
+}
+
+static struct range_node **root_for(struct range_tree *t, struct range r)
+{
+	bool is_one_key =
+	    r.to.size == r.from.size + 1 && r.to.data[r.from.size] == 0 && bytes_begins(r.to, r.from);
+
+	return is_one_key ? &t->buckets[bucket_of_key(r.from)] : &t->root;
+}
+
 void range_tree_add(struct range_tree *t, struct range_node *n)
 {
-	struct range_node *low, *high;
+	struct range_node **root = root_for(t, n->range), *low, *high;
 
 	n->serial = ++t->serial;
 	n->priority = hash_bytes(bytes_of(&n->serial, sizeof(n->serial))).low;
-	split_tree(t->root, n, &low, &high);
-	t->root = join_trees(join_trees(low, with_children(n, NULL, NULL)), high);
+	split_tree(*root, n, &low, &high);
+	*root = join_trees(join_trees(low, with_children(n, NULL, NULL)), high);
 }
 
 void range_tree_remove(struct range_tree *t, struct range_node *n)
 {
-	struct range_node *low, *high;
+	struct range_node **root = root_for(t, n->range), *low, *high;
 
-	split_tree(t->root, n, &low, &high);
-	t->root = join_trees(low, high);
+	split_tree(*root, n, &low, &high);
+	*root = join_trees(low, high);
 }
 
 static size_t find_around(
@@ -91,5 +104,6 @@ static size_t find_around(
 size_t range_tree_find(
     const struct range_tree *t, struct bytes key, void (*visit)(void *arg, void *owner), void *arg)
 {
-	return find_around(t->root, key, visit, arg);
+	return find_around(t->root, key, visit, arg) +
+	       find_around(t->buckets[bucket_of_key(key)], key, visit, arg);
 }

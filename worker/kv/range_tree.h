@@ -16,8 +16,12 @@ struct range_node {
 	uint64_t serial, priority;
 };
 
+#define RANGE_TREE_BUCKETS 8192
+
 struct range_tree {
 	struct range_node *root;
+	/* Ranges of one key are the most common. They have small trees by its hash, which saves some forty cache misses. */
+	struct range_node *buckets[RANGE_TREE_BUCKETS];
 	uint64_t
 	    serial; /* of the last node; begin with a random number, so that clients cannot unbalance the tree */
 };
