@@ -5,6 +5,7 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_drive.h"
+#include "tests/common/kv_steps.h"
 #include "worker/kv/hash.h"
 
 void drive_start(struct drive *d, struct table *t)

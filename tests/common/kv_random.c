@@ -1,6 +1,7 @@
 #include <stdio.h>
 
 #include "tests/common/kv_random.h"
+#include "tests/common/kv_steps.h"
 
 #define KEY_ROOM 24
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/common/kv_steps.h"
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "common/status.h"

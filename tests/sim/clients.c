@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/common/kv_steps.h"
 #include "tests/sim/universe.h"
 
 /* An ordinary one is patient for at most this much longer than the node. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/common/kv_steps.h"
 #include "tests/sim/universe.h"
 
 uint32_t history_begin(struct universe *u, const struct op *from)

@@ -13,6 +13,7 @@
 #include "common/crc.h"
 #include "tests/common/image_copy.h"
 #include "tests/common/kv_random.h"
+#include "tests/common/kv_steps.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/image_frame.h"

@@ -6,6 +6,7 @@
 /* cmocka wants these before it. */
 #include <cmocka.h>
 
+#include "tests/common/kv_steps.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/image_frame.h"

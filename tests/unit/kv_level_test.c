@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_case.h"
+#include "tests/common/kv_steps.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/image_frame.h"
 

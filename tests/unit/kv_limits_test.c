@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_case.h"
+#include "tests/common/kv_steps.h"
 #include "tests/common/mem_table.h"
 
 static void nesting_is_bounded(void **state)

@@ -13,6 +13,7 @@
 
 #include "tests/common/image_copy.h"
 #include "tests/common/kv_case.h"
+#include "tests/common/kv_steps.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/record.h"
 #include "worker/kv/window.h"

@@ -11,6 +11,7 @@
 
 #include "common/random.h"
 #include "tests/common/kv_case.h"
+#include "tests/common/kv_steps.h"
 #include "tests/common/mem_table.h"
 
 static void a_put_creates_and_then_modifies(void **state)

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_drive.h"
+#include "tests/common/kv_steps.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/state.h"
 

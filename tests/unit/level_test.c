@@ -19,6 +19,7 @@
 
 #include "common/log.h"
 #include "common/member.h"
+#include "tests/common/kv_steps.h"
 #include "tests/common/replica_alone.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"

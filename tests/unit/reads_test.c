@@ -16,6 +16,7 @@
 #include <cmocka.h>
 
 #include "common/log.h"
+#include "tests/common/kv_steps.h"
 #include "tests/common/replica_alone.h"
 #include "worker/base/context.h"
 #include "worker/requests/reads.h"

@@ -5,6 +5,7 @@
 /* cmocka wants these before it. */
 #include <cmocka.h>
 
+#include "tests/common/kv_steps.h"
 #include "worker/kv/txn_walk.h"
 
 #define T(text) bytes_text(text)

@@ -15,28 +15,9 @@ void kv_delete_step(struct buf *steps, struct bytes key)
 	kv_step_put(steps, &(struct kv_step){ .kind = STEP_DELETE, .key = key });
 }
 
-void kv_delete_prefix_step(struct buf *steps, struct bytes prefix)
-{
-	kv_step_put(steps, &(struct kv_step){ .kind = STEP_DELETE_RANGE, .key = prefix });
-}
-
-void kv_delete_first_step(struct buf *steps, struct bytes prefix, uint32_t limit)
-{
-	kv_step_put(steps, &(struct kv_step){ .kind = STEP_DELETE_RANGE, .key = prefix, .limit = limit });
-}
-
 void kv_get_step(struct buf *steps, struct bytes key)
 {
 	kv_step_put(steps, &(struct kv_step){ .kind = STEP_GET, .key = key });
-}
-
-void kv_range_step(struct buf *steps, struct bytes prefix, struct bytes after, uint32_t limit, bool keys_only)
-{
-	kv_step_put(steps, &(struct kv_step){ .kind = STEP_RANGE,
-			       .key = prefix,
-			       .after = after,
-			       .limit = limit,
-			       .flags = keys_only ? KV_KEYS_ONLY : 0 });
 }
 
 void kv_guard(struct buf *guards, enum kv_guard_kind kind, struct bytes key, uint64_t modify)
