@@ -42,7 +42,8 @@ enum request_kind {
 	REQUEST_TRANSFER,
 	REQUEST_CHANGE,
 	REQUEST_BACKUP,
-	REQUEST_WATCH /* worker/requests/watch.h describes the answers */
+	REQUEST_WATCH, /* worker/requests/watch.h describes the answers */
+	REQUEST_LOCK /* worker/requests/waiters.h */
 };
 
 /* Explained in docs/HTTP.md. */

@@ -16,6 +16,7 @@ extern struct buf guards, steps, otherwise;
 /* For cmocka. */
 int case_setup(void **state);
 int case_teardown(void **state);
+#define TEST(name) cmocka_unit_test_setup_teardown(name, case_setup, case_teardown)
 
 /* Applies the transaction in guards, steps and otherwise, and clears them. */
 const struct kv_result *write_steps(void);

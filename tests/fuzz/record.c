@@ -24,6 +24,7 @@
 
 TRY(record, value)
 TRY(token_record, result)
+TRY(claim_record, value)
 TRY(age_record, token_key)
 TRY(members_record, members)
 
@@ -47,6 +48,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	try_token_record(from);
 	try_age_record(from);
 	try_members_record(from);
+	try_claim_record(from);
+	lease_record_get(from, &(struct lease_record){ 0 });
 	try_meta(from);
 	return 0;
 }

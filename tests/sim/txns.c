@@ -207,8 +207,7 @@ static void draw_step(struct draft *d, struct buf *out)
 		draw_txn(d, &(struct buf){ 0 }, &room);
 		s.value = buf_bytes(&room);
 		break;
-	case STEP_COMPACT:
-	case STEP_EVENTS:
+	default:
 		break;
 	}
 	kv_step_put(out, &s);

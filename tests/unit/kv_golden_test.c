@@ -81,6 +81,29 @@ static void level_2_looks_as_ever(void **state)
 		   "000000");
 }
 
+static void level_3_looks_as_ever(void **state)
+{
+	(void)state;
+	kv_step_put(&b, &(struct kv_step){ .kind = STEP_LOCK,
+			    .flags = KV_EXTENDED,
+			    .options = 1,
+			    .lease = 2,
+			    .ttl_ms = 3,
+			    .number = 4,
+			    .wait_ms = 5,
+			    .delay_ms = 6 });
+	expect_hex("12000000000000000000000000000000000000000020"
+		   "0100020000000000000003000000000000000400000000000000"
+		   "0500000006000000");
+	kv_record_put(&b, &(struct kv_record){ .version = 1, .lease = 2 });
+	expect_hex("0000000000000000000000000000000000000000"
+		   "010000000000008000000000000000000200000000000000");
+	kv_lease_put(&b, &(struct kv_lease){ 1, 2, 3, 1 });
+	expect_hex("01000000000000000200000000000000030000000000000001");
+	kv_lock_put(&b, &(struct kv_lock){ 1, 2, T("v"), 1, 3, 4 });
+	expect_hex("010000000000000002000000000000000100000076010300000004000000");
+}
+
 static void results_look_as_ever(void **state)
 {
 	(void)state;
@@ -130,7 +153,7 @@ static void records_look_as_ever(void **state)
 	expect_hex("01e8074b");
 	members_record_put(&b, &(struct members_record){ 7, T("M") });
 	expect_hex("01074d");
-	setting_record_put(&b, &(struct setting_record){ 300 });
+	number_record_put(&b, &(struct number_record){ 300 });
 	expect_hex("01ac02");
 	meta_record_put(&b, &(struct kv_meta){ .applied_term = 1,
 				.applied_index = 2,
@@ -248,6 +271,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(operations_look_as_ever),
 		cmocka_unit_test(level_2_looks_as_ever),
+		cmocka_unit_test(level_3_looks_as_ever),
 		cmocka_unit_test(results_look_as_ever),
 		cmocka_unit_test(records_look_as_ever),
 		cmocka_unit_test(images_look_as_ever),

@@ -259,7 +259,6 @@ static void an_image_of_level_0_has_the_format_of_the_first_version(void **state
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, case_setup, case_teardown)
 		TEST(c12_limited_delete_at_level_0_is_what_the_first_version_made_of_it),
 		TEST(from_level_1_on_a_limited_delete_takes_the_first_keys_and_says_if_there_are_more),
 		TEST(a_limited_delete_does_not_look_at_what_it_leaves),

@@ -229,7 +229,6 @@ static void operation_over_its_size_is_not_proposed_and_is_applied_where_a_log_h
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, case_setup, case_teardown)
 		TEST(nesting_is_bounded),
 		TEST(pages_end_at_1000_keys_and_at_2_mib),
 		TEST(a_result_is_bounded),

@@ -347,8 +347,6 @@ static void an_answer_too_large_for_its_token_changes_nothing(void **state)
 	assert_true(delete_with_token()->replayed);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, case_setup, case_teardown)
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {

@@ -387,7 +387,6 @@ static void an_entry_that_does_not_follow_is_a_bug(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, case_setup, case_teardown)
 		TEST(a_put_creates_and_then_modifies),
 		TEST(an_empty_value_is_a_value),
 		TEST(a_delete_says_what_it_did),

@@ -294,6 +294,15 @@ static void what_the_leader_is_at_is_not_asked_again_while_answers_come(void **s
 	alone_free(a);
 }
 
+static bool is_big(struct bytes txn)
+{
+	struct pending p = { .data = blob_new(txn) };
+
+	reads_classify(&p);
+	blob_unref(p.data);
+	return p.big;
+}
+
 static void what_gets_one_record_is_small(void **state)
 {
 	struct buf steps = { 0 }, txn = { 0 };
@@ -301,16 +310,16 @@ static void what_gets_one_record_is_small(void **state)
 	(void)state;
 	kv_get_step(&steps, bytes_text("key"));
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
-	assert_false(reads_is_big(buf_bytes(&txn)));
+	assert_false(is_big(buf_bytes(&txn)));
 	kv_get_step(&steps, bytes_text("key"));
 	buf_clear(&txn);
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
-	assert_true(reads_is_big(buf_bytes(&txn)));
+	assert_true(is_big(buf_bytes(&txn)));
 	buf_clear(&steps);
 	buf_clear(&txn);
 	kv_range_step(&steps, bytes_text("key"), bytes_text(""), 1, true);
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
-	assert_true(reads_is_big(buf_bytes(&txn)));
+	assert_true(is_big(buf_bytes(&txn)));
 	buf_free(&steps);
 	buf_free(&txn);
 }

@@ -29,7 +29,8 @@ static struct window_revision make_revision(uint64_t number)
 	snprintf(old, sizeof(old), "%llu", (unsigned long long)number);
 	buf_clear(&changes);
 	window_change_put(
-	    &changes, &(struct window_change){ number % 3 == 0, bytes_text("k"), bytes_text(old) });
+	    &changes, &(struct window_change){
+			  .kind = number % 3 == 0, .key = bytes_text("k"), .old_record = bytes_text(old) });
 	return (struct window_revision){ number, number * 10, buf_bytes(&changes) };
 }
 

@@ -77,16 +77,20 @@ void answer_stream_send(struct replica *r, struct answer_stream *s, struct bytes
 		feed_if_due(r, s);
 }
 
-void answer_stream_break(struct replica *r, struct answer_stream *s, enum err e, const char *why)
+void answer_stream_end(struct replica *r, struct answer_stream *s, struct ipc_answer a)
 {
-	struct ipc_answer a = { .id = s->key[1],
-		.error = (uint16_t)e,
-		.revision = s->revision,
-		.floor = s->floor,
-		.text = bytes_text(why) };
-
+	a.id = s->key[1];
 	forget_stream(r, s);
 	r->env.answer(r->env.arg, (uint32_t)s->key[0], &a);
+}
+
+void answer_stream_break(struct replica *r, struct answer_stream *s, enum err e, const char *why)
+{
+	struct ipc_answer a = {
+		.error = (uint16_t)e, .revision = s->revision, .floor = s->floor, .text = bytes_text(why)
+	};
+
+	answer_stream_end(r, s, a);
 }
 
 static void cancel_stream_of_client(struct replica *r, struct answer_stream *s)

@@ -47,6 +47,8 @@ bool answer_stream_is_open(const struct answer_stream *s);
 void answer_stream_begin(struct replica *r, struct answer_stream *s, struct bytes first);
 /* Sends a piece and subtracts its size from the credit. `last` closes the stream. */
 void answer_stream_send(struct replica *r, struct answer_stream *s, struct bytes piece, bool last);
+/* Closes the stream with this answer, whose id it sets. */
+void answer_stream_end(struct replica *r, struct answer_stream *s, struct ipc_answer a);
 /* Closes the stream with an error, which tells the client that the answer is incomplete. */
 void answer_stream_break(struct replica *r, struct answer_stream *s, enum err e, const char *why);
 

@@ -80,6 +80,8 @@ struct replica {
 	struct prompts *prompts;
 	struct reads *reads;
 	struct watches *watches;
+	struct waiters *waiters;
+	struct reaper *reaper;
 	struct throttle *throttle;
 	struct forwarders *forwarders;
 	struct health *health;
@@ -124,7 +126,7 @@ bool is_known_member(const struct replica *r, uint64_t incarnation);
 /* Is this node the leader? */
 bool leads(const struct replica *r);
 
-/* The time for measurements on lanes. Always 0 if the caller passed no clock. */
+/* The time on lanes. Always 0 if the caller passed no clock. */
 struct instant lane_now(const struct replica *r);
 
 #endif

@@ -41,7 +41,7 @@ struct replica_env {
 	enum replica_part *damaged;
 	uint64_t seed; /* for random timeouts */
 	struct metrics *metrics; /* what the replica counts; may be NULL */
-	/* For measurements on lanes, called from their threads. NULL: the time stands still. */
+	/* The time on lanes, called from their threads. NULL: the time stands still. */
 	struct instant (*clock)(void);
 };
 

@@ -179,6 +179,13 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 		    "less at a time",
 		    KV_TXN_UNDOS_MAX);
 		break;
+	case BOUND_LEASES:
+		buf_printf(why, "the cluster has %d leases, the limit; revoke some, or wait until they end",
+		    KV_LEASES_MAX);
+		break;
+	case BOUND_WAITERS:
+		buf_printf(why, "%d clients wait for this lock, the limit; ask again later", KV_WAITERS_MAX);
+		break;
 	case BOUND_UNSAID:
 		break;
 	}

@@ -93,6 +93,7 @@ static bool is_sent_once(const struct flight *f)
 	case REQUEST_PROBE:
 	case REQUEST_BACKUP:
 	case REQUEST_WATCH:
+	case REQUEST_LOCK:
 		return false;
 	case REQUEST_WRITE:
 	case REQUEST_TRANSFER:

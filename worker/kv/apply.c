@@ -36,8 +36,9 @@ static enum err repeat_first_result(struct bytes first, struct buf *result)
 }
 
 static enum err apply_once(struct kv *kv, struct token_use *use, struct bytes txn, uint64_t alive,
-    struct kv_changes *changes, struct buf *result)
+    const struct run_entry *entry, struct buf *result)
 {
+	struct kv_changes *changes = entry->changes;
 	size_t start = result->size;
 	struct bytes first;
 	bool done;
@@ -54,7 +55,7 @@ static enum err apply_once(struct kv *kv, struct token_use *use, struct bytes tx
 	}
 	if (e != ERR_NOT_FOUND)
 		return e;
-	e = run_txn(kv, txn, changes, true, result, &done);
+	e = run_txn(kv, txn, entry, result, &done);
 	if (e != ERR_OK || !done)
 		return e;
 	return tokens_remember(kv, use, bytes_of(result->data + start, result->size - start), changes);
@@ -77,8 +78,9 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
 	/* Sweep first: the number of tokens that remain decides whether there is room for this one. */
 	if ((e = tokens_sweep(kv, time_ms, changes, &alive)) != ERR_OK)
 		return e;
-	if (command.token.size == 0)
-		return run_txn(kv, command.txn, changes, false, result, &done);
+	struct run_entry entry = { changes, index, time_ms, command.principal, command.token.size > 0 };
+	if (!entry.for_token)
+		return run_txn(kv, command.txn, &entry, result, &done);
 	struct token_use use = {
 		.principal = command.principal,
 		.token = command.token,
@@ -86,7 +88,7 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
 		.index = index,
 		.time_ms = time_ms,
 	};
-	return apply_once(kv, &use, command.txn, alive, changes, result);
+	return apply_once(kv, &use, command.txn, alive, &entry, result);
 }
 
 static const char members_key[] = "members";
@@ -138,7 +140,7 @@ enum err kv_read(struct kv *kv, struct bytes txn, struct buf *result)
 	bool done;
 
 	if (e == ERR_OK)
-		return run_txn(kv, txn, NULL, false, result, &done);
+		return run_txn(kv, txn, &(struct run_entry){ 0 }, result, &done);
 	refuse_command(result, kv->meta.revision, e);
 	return ERR_OK;
 }

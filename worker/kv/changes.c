@@ -29,6 +29,7 @@ void kv_changes_clear(struct kv_changes *c)
 	buf_clear(&c->bytes);
 	c->count = 0;
 	c->order_count = 0;
+	c->makes_revision = false;
 }
 
 size_t kv_changes_count(const struct kv_changes *c)
@@ -92,35 +93,35 @@ bool changes_find(const struct kv_changes *c, enum kv_table table, struct bytes 
 	return peek_change(c, seek_change(c, table, key), table, out) && bytes_equal(out->key, key);
 }
 
-bool changes_find_in(const struct kv_changes *c, struct range range, bool reverse, struct bytes *key)
+bool changes_find_in(
+    const struct kv_changes *c, enum kv_table table, struct range range, bool reverse, struct bytes *key)
 {
 	struct kv_change change;
 	size_t place;
 
 	if (reverse)
-		place = seek_change(c, range.to.size > 0 ? TABLE_KEYS : TABLE_KEYS + 1, range.to) - 1;
+		place = seek_change(c, range.to.size > 0 ? table : table + 1, range.to) - 1;
 	else
-		place = seek_change(c, TABLE_KEYS, range.from);
-	if (!peek_change(c, place, TABLE_KEYS, &change))
+		place = seek_change(c, table, range.from);
+	if (!peek_change(c, place, table, &change))
 		return false;
 	*key = change.key;
 	return range_has(range, change.key);
 }
 
-bool changes_have_key(const struct kv_changes *c)
+bool changes_make_revision(const struct kv_changes *c)
 {
-	/* No table with changes comes before this one. */
-	return c->order_count > 0 && c->items[c->order[0]].table == TABLE_KEYS;
+	return c->makes_revision;
 }
 
-int64_t changes_growth(const struct kv_changes *c, struct range range)
+int64_t changes_growth(const struct kv_changes *c, enum kv_table table, struct range range)
 {
 	int64_t growth = 0;
 
 	for (size_t i = 0; i < c->count; i++) {
 		struct kv_change change = kv_changes_at(c, i);
 
-		if (change.table == TABLE_KEYS && range_has(range, change.key))
+		if (change.table == table && range_has(range, change.key))
 			growth += (change.new_record.size > 0) - (change.old_record.size > 0);
 	}
 	return growth;
@@ -200,4 +201,5 @@ void changes_end(struct kv_changes *c)
 		insert_in_order(c, c->draft_place);
 	c->order[c->draft_place] = (uint32_t)c->count;
 	c->items[c->count++] = c->draft;
+	c->makes_revision |= table_has_revisions(c->draft.table);
 }

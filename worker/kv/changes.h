@@ -25,6 +25,7 @@ struct kv_changes {
 	size_t count, cap;
 	uint32_t *order; /* the latest change of each key */
 	size_t order_count, order_cap;
+	bool makes_revision;
 	struct change draft; /* between begin and end */
 	size_t draft_place; /* where it belongs in the order */
 	bool draft_known; /* the order has this key already */
@@ -41,12 +42,13 @@ void changes_begin_known(struct kv_changes *c, enum kv_table table, struct bytes
  * an absent key is no change. */
 void changes_end(struct kv_changes *c);
 
-/* Has a key of TABLE_KEYS changed? */
-bool changes_have_key(const struct kv_changes *c);
-/* Finds the first changed key of a range of TABLE_KEYS, or with `reverse` the last. */
-bool changes_find_in(const struct kv_changes *c, struct range range, bool reverse, struct bytes *key);
-/* Returns by how many keys the changes let a range of TABLE_KEYS grow. */
-int64_t changes_growth(const struct kv_changes *c, struct range range);
+/* Has a key or a lock changed? */
+bool changes_make_revision(const struct kv_changes *c);
+/* Finds the first changed key of a range, or with `reverse` the last. */
+bool changes_find_in(
+    const struct kv_changes *c, enum kv_table table, struct range range, bool reverse, struct bytes *key);
+/* Returns by how many keys the changes let a range grow. */
+int64_t changes_growth(const struct kv_changes *c, enum kv_table table, struct range range);
 /* Gets the latest change of a key. False if there is none. */
 bool changes_find(const struct kv_changes *c, enum kv_table table, struct bytes key, struct kv_change *out);
 

@@ -4,7 +4,17 @@
 #include "worker/kv/txn_walk.h"
 
 /* The optional fields that a kind of step may use. */
-enum field { KEY = 1, VALUE = 2, CONTENT_TYPE = 4, AFTER = 8, LIMIT = 16 };
+enum field {
+	KEY = 1,
+	VALUE = 2,
+	CONTENT_TYPE = 4,
+	AFTER = 8,
+	LIMIT = 16,
+	LEASE = 32,
+	TTL = 64,
+	NUMBER = 128,
+	WAIT_OR_DELAY = 256
+};
 
 /* A row applies from its feature level on, until a later row for the same kind. So the rows of a kind must be sorted by
  * level. */
@@ -13,22 +23,39 @@ static const struct step_rule {
 	unsigned level;
 	unsigned fields;
 	unsigned flags; /* enum kv_step_flag */
+	unsigned needed; /* the fields that it must use */
+	unsigned options; /* enum kv_option */
 } rules[] = {
-	{ STEP_PUT, 0, KEY | VALUE | CONTENT_TYPE, 0 },
-	{ STEP_DELETE, 0, KEY, 0 },
-	{ STEP_DELETE_RANGE, 0, KEY, 0 },
-	{ STEP_GET, 0, KEY, 0 },
-	{ STEP_RANGE, 0, KEY | AFTER | LIMIT, KV_KEYS_ONLY },
-	{ STEP_TXN, 0, VALUE, 0 },
-	{ STEP_DELETE_RANGE, 1, KEY | LIMIT, 0 },
-	{ STEP_PUT, 2, KEY | VALUE | CONTENT_TYPE, KV_PREVIOUS },
-	{ STEP_DELETE, 2, KEY, KV_PREVIOUS },
-	{ STEP_DELETE_RANGE, 2, KEY | LIMIT, KV_PREVIOUS | KV_INTERVAL },
-	{ STEP_GET, 2, KEY, KV_REVISION },
-	{ STEP_RANGE, 2, KEY | AFTER | LIMIT, KV_KEYS_ONLY | KV_REVERSE | KV_INTERVAL | KV_REVISION },
-	{ STEP_COUNT, 2, KEY, KV_INTERVAL | KV_REVISION },
-	{ STEP_COMPACT, 2, 0, KV_REVISION },
-	{ STEP_EVENTS, 2, VALUE | LIMIT, 0 },
+	{ STEP_PUT, 0, KEY | VALUE | CONTENT_TYPE, 0, 0, 0 },
+	{ STEP_DELETE, 0, KEY, 0, 0, 0 },
+	{ STEP_DELETE_RANGE, 0, KEY, 0, 0, 0 },
+	{ STEP_GET, 0, KEY, 0, 0, 0 },
+	{ STEP_RANGE, 0, KEY | AFTER | LIMIT, KV_KEYS_ONLY, 0, 0 },
+	{ STEP_TXN, 0, VALUE, 0, 0, 0 },
+	{ STEP_DELETE_RANGE, 1, KEY | LIMIT, 0, 0, 0 },
+	{ STEP_PUT, 2, KEY | VALUE | CONTENT_TYPE, KV_PREVIOUS, 0, 0 },
+	{ STEP_DELETE, 2, KEY, KV_PREVIOUS, 0, 0 },
+	{ STEP_DELETE_RANGE, 2, KEY | LIMIT, KV_PREVIOUS | KV_INTERVAL, 0, 0 },
+	{ STEP_GET, 2, KEY, KV_REVISION, 0, 0 },
+	{ STEP_RANGE, 2, KEY | AFTER | LIMIT, KV_KEYS_ONLY | KV_REVERSE | KV_INTERVAL | KV_REVISION, 0, 0 },
+	{ STEP_COUNT, 2, KEY, KV_INTERVAL | KV_REVISION, 0, 0 },
+	{ STEP_COMPACT, 2, 0, KV_REVISION, 0, 0 },
+	{ STEP_EVENTS, 2, VALUE | LIMIT, 0, 0, 0 },
+	{ STEP_PUT, 3, KEY | VALUE | CONTENT_TYPE | LEASE | TTL, KV_PREVIOUS | KV_EXTENDED, 0,
+	    KV_SEQUENTIAL },
+	{ STEP_GRANT, 3, LEASE, KV_EXTENDED, TTL, KV_DETACH },
+	{ STEP_RENEW, 3, 0, KV_EXTENDED, LEASE, 0 },
+	{ STEP_REVOKE, 3, NUMBER, KV_EXTENDED, LEASE, KV_UNCLEAN },
+	{ STEP_GET_LEASE, 3, AFTER | LIMIT, KV_EXTENDED, LEASE, 0 },
+	{ STEP_LIST_LEASES, 3, LEASE | LIMIT, KV_EXTENDED, 0, 0 },
+	{ STEP_TIME_LEFT, 3, KEY, 0, 0, 0 },
+	{ STEP_REFRESH, 3, KEY, KV_EXTENDED, TTL, 0 },
+	{ STEP_EXPIRE, 3, 0, 0, 0, 0 },
+	{ STEP_LOCK, 3, KEY | VALUE | TTL | NUMBER | WAIT_OR_DELAY, KV_EXTENDED, LEASE, 0 },
+	{ STEP_UNLOCK, 3, KEY, KV_EXTENDED, NUMBER, 0 },
+	{ STEP_PROCLAIM, 3, KEY | VALUE, KV_EXTENDED, NUMBER, 0 },
+	{ STEP_WITHDRAW, 3, KEY | NUMBER, KV_EXTENDED, LEASE, KV_ABANDON },
+	{ STEP_GET_LOCK, 3, KEY | LEASE, KV_EXTENDED, 0, 0 },
 };
 
 /* The limit that an operation exceeds. `sent` is 0 if the check stopped counting at the limit. */
@@ -41,7 +68,7 @@ struct check {
 	unsigned level;
 	const struct kv_limits *limits;
 	bool writes;
-	unsigned steps, guards; /* seen so far, nested ones included */
+	unsigned steps, guards, locks; /* seen so far, nested ones included */
 	struct excess excess; /* set when a limit was exceeded */
 };
 
@@ -100,6 +127,12 @@ static enum err check_guard(struct check *c, const struct txn_part *part)
 		if (c->level < FEATURE_LEVEL_REVISIONS || !is_compare(g))
 			return ERR_BAD_REQUEST;
 		return (e = check_scope(c, part)) != ERR_OK ? e : check_value_size(c, g->value);
+	case GUARD_LOCK:
+	case GUARD_FENCE:
+		if (c->level < FEATURE_LEVEL_LEASES || g->number == 0 ||
+		    (g->kind == GUARD_FENCE && part->depth > 1))
+			return ERR_BAD_REQUEST;
+		return check_key(c, g->key, false);
 	}
 	return ERR_BAD_REQUEST;
 }
@@ -107,7 +140,9 @@ static enum err check_guard(struct check *c, const struct txn_part *part)
 static unsigned fields_said(const struct kv_step *s)
 {
 	return (s->value.size > 0 ? VALUE : 0U) | (s->content_type.size > 0 ? CONTENT_TYPE : 0U) |
-	       (s->after.size > 0 ? AFTER : 0U) | (s->limit > 0 ? LIMIT : 0U) | (s->key.size > 0 ? KEY : 0U);
+	       (s->after.size > 0 ? AFTER : 0U) | (s->limit > 0 ? LIMIT : 0U) | (s->key.size > 0 ? KEY : 0U) |
+	       (s->lease > 0 ? LEASE : 0U) | (s->ttl_ms > 0 ? TTL : 0U) | (s->number > 0 ? NUMBER : 0U) |
+	       (s->wait_ms > 0 || s->delay_ms > 0 ? WAIT_OR_DELAY : 0U);
 }
 
 static const struct step_rule *find_rule(uint8_t kind, unsigned level)
@@ -131,14 +166,38 @@ static enum err check_sizes(struct check *c, const struct txn_part *part)
 	if (s->content_type.size > c->limits->content_type_bytes)
 		return note_excess(c, ERR_TOO_LARGE, "a content type", "bytes", s->content_type.size,
 		    c->limits->content_type_bytes);
+	if ((s->options & KV_SEQUENTIAL) != 0 && s->key.size + KV_SEQUENCE_DIGITS > c->limits->key_bytes)
+		return note_excess(c, ERR_KEY_TOO_LONG, "a key", "bytes", s->key.size + KV_SEQUENCE_DIGITS,
+		    c->limits->key_bytes);
+	if ((s->kind == STEP_LOCK || s->kind == STEP_PROCLAIM) && s->value.size > KV_LOCK_VALUE_BYTES_MAX)
+		return note_excess(
+		    c, ERR_TOO_LARGE, "the value of a lock", "bytes", s->value.size, KV_LOCK_VALUE_BYTES_MAX);
 	return ERR_OK;
+}
+
+static bool follows_rule(const struct kv_step *s, const struct step_rule *rule)
+{
+	return (fields_said(s) & ~rule->fields) == rule->needed && (s->flags & ~rule->flags) == 0 &&
+	       (s->options & ~rule->options) == 0;
+}
+
+static bool are_times_allowed(const struct check *c, const struct txn_part *part)
+{
+	const struct kv_step *s = part->step;
+
+	if (part->timed && c->writes && s->kind != STEP_RENEW)
+		return false;
+	if (s->ttl_ms != 0 && (s->ttl_ms < KV_TTL_MS_LEAST || (s->kind == STEP_PUT && s->lease != 0)))
+		return false;
+	return s->ttl_ms <= KV_TTL_MS_MAX && s->wait_ms <= KV_LOCK_WAIT_MS_MAX &&
+	       s->delay_ms <= KV_LOCK_DELAY_MS_MAX;
 }
 
 /* A write must not read the past: each node has a window of its own, so the results would differ. */
 static bool is_revision_allowed(const struct check *c, const struct kv_step *s)
 {
 	if (s->kind == STEP_EVENTS)
-		return !c->writes && watch_is_valid(s->value);
+		return !c->writes && watch_is_valid(s->value) && watch_level(s->value) <= c->level;
 	if (s->kind == STEP_COMPACT)
 		return s->revision > 0;
 	return (s->flags & KV_REVISION) == 0 || (s->revision > 0 && !c->writes);
@@ -153,8 +212,11 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 		return note_excess(c, ERR_TOO_LARGE, "the operation", "steps", 0, c->limits->txn_steps);
 	if (rule == NULL || (part->access == ACCESS_WRITE && !c->writes))
 		return ERR_BAD_REQUEST;
-	if ((fields_said(s) & ~rule->fields) != 0 || (s->flags & ~rule->flags) != 0 ||
-	    !is_revision_allowed(c, s))
+	if (!follows_rule(s, rule) || !is_revision_allowed(c, s) || !are_times_allowed(c, part) ||
+	    s->lease > KV_LEASE_ID_MAX)
+		return ERR_BAD_REQUEST;
+	/* With two, one revision could grant a lock twice, and both grants would have the same token. */
+	if (s->kind == STEP_LOCK && ++c->locks > 1)
 		return ERR_BAD_REQUEST;
 	/* The value is the nested txn. It has no size limit of its own, and the walk visits its parts next. */
 	return s->kind == STEP_TXN ? ERR_OK : check_sizes(c, part);

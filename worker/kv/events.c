@@ -34,11 +34,25 @@ bool watch_is_valid(struct bytes encoded)
 	struct kv_watch w;
 
 	kv_watch_get(&r, &w);
-	if (!reader_done(&r) || w.flags >= 2 * WATCH_RESUMED)
+	if (!reader_done(&r) || w.flags >= 2 * WATCH_LOCKS)
 		return false;
 	if (w.revision == 0 && (w.part != 0 || (w.flags & WATCH_RESUMED) != 0))
 		return false;
 	return watch_count_ranges(&w) > 0 && watch_count_ranges(&w) <= KV_WATCH_RANGES_MAX;
+}
+
+static enum kv_table watched_table(const struct kv_watch *w)
+{
+	return (w->flags & WATCH_LOCKS) != 0 ? TABLE_LOCKS : TABLE_KEYS;
+}
+
+unsigned watch_level(struct bytes encoded)
+{
+	struct reader r = reader_of(encoded);
+	struct kv_watch w;
+
+	kv_watch_get(&r, &w);
+	return watched_table(&w) == TABLE_LOCKS ? FEATURE_LEVEL_LEASES : FEATURE_LEVEL_REVISIONS;
 }
 
 static bool is_among(const struct kv_keys *k, struct bytes key)
@@ -68,8 +82,11 @@ struct event_piece piece_begin(const struct kv_watch *watch, size_t bytes, struc
 	return (struct event_piece){ .watch = *watch, .out = out, .start = out->size, .bytes = bytes };
 }
 
-bool piece_offer(struct event_piece *p, uint64_t revision, struct bytes key, bool deletes)
+bool piece_offer(
+    struct event_piece *p, uint64_t revision, enum kv_table table, struct bytes key, bool deletes)
 {
+	if (table != watched_table(&p->watch))
+		return false;
 	if (revision <= p->watch.revision || !wants_change(&p->watch, key, deletes))
 		return false;
 	p->number = revision == p->revision ? p->number + 1 : 1;
@@ -143,12 +160,14 @@ static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t r
 	enum err e = ERR_OK;
 
 	while (e == ERR_OK && !p->full && r.left > 0 && window_change_get(&r, &kept)) {
-		struct kv_change c = { .key = kept.key, .old_record = kept.old_record };
+		struct kv_change c = { kept.kind == WINDOW_LOCK ? TABLE_LOCKS : TABLE_KEYS, kept.key,
+			kept.old_record, kept.new_record };
+		bool complete = kept.kind != WINDOW_PUT;
 
 		v->undos++;
-		if (!piece_offer(p, revision, kept.key, kept.deletes))
+		if (!piece_offer(p, revision, c.table, c.key, complete && c.new_record.size == 0))
 			continue;
-		if (kept.deletes || (e = find_new_record(v, revision, all.size - r.left, &c)) == ERR_OK)
+		if (complete || (e = find_new_record(v, revision, all.size - r.left, &c)) == ERR_OK)
 			e = piece_add(p, &c);
 	}
 	return e;
@@ -232,7 +251,7 @@ enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_
 	undos_most = v->undos + (bytes == 0 ? 0 : COMPARISONS_MAX / watch_count_ranges(&watch));
 	p = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, out);
 	done = watch.revision;
-	if (bytes > 0)
+	if (bytes > 0 && watched_table(&watch) == TABLE_KEYS)
 		e = skip_unchanged(v, &watch, &done);
 	for (; e == ERR_OK && !p.full && done < newest && v->undos < undos_most; done++)
 		e = offer_revision(&p, v, done + 1);

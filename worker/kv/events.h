@@ -10,6 +10,8 @@
 
 /* Is this an encoded kv_watch within its limits? The functions below need a valid one. */
 bool watch_is_valid(struct bytes encoded);
+/* The feature level that an encoded watch needs. */
+unsigned watch_level(struct bytes encoded);
 /* Returns 0 if a range is not valid. */
 size_t watch_count_ranges(const struct kv_watch *w);
 
@@ -29,7 +31,8 @@ struct event_piece {
 struct event_piece piece_begin(const struct kv_watch *watch, size_t bytes, struct buf *out);
 /* Offer the changes in order until the piece is full. Within a revision, leave out none that the watch wants. True: the
  * change is due, so call piece_add(). */
-bool piece_offer(struct event_piece *p, uint64_t revision, struct bytes key, bool deletes);
+bool piece_offer(
+    struct event_piece *p, uint64_t revision, enum kv_table table, struct bytes key, bool deletes);
 /* Returns the errors of record_get(). After an error the piece is full. */
 enum err piece_add(struct event_piece *p, const struct kv_change *change);
 /* Ends the piece. Unless it is full, the changes up to this revision were offered. */

@@ -11,9 +11,10 @@
  */
 
 /* The highest level that this program knows: the last row of the table. */
-#define FEATURE_LEVEL_MOST 2
+#define FEATURE_LEVEL_MOST 3
 /* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
 #define FEATURE_LEVEL_REVISIONS 2
+#define FEATURE_LEVEL_LEASES 3
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

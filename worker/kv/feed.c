@@ -4,7 +4,7 @@
 
 #define FEED_RECORD_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
-/* A change is: key, revision, whether it deletes, old record, new record. Both records are empty if they were left out. */
+/* A change is: key, revision, table, whether it deletes, old record, new record. Both records are empty if they were left out. */
 
 void feed_free(struct feed *f)
 {
@@ -17,7 +17,7 @@ void feed_add(struct feed *f, uint64_t revision, const struct kv_changes *change
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);
 
-		if (c.table != TABLE_KEYS)
+		if (!table_has_revisions(c.table))
 			continue;
 		if (f->count++ == 0)
 			f->first = revision;
@@ -25,6 +25,7 @@ void feed_add(struct feed *f, uint64_t revision, const struct kv_changes *change
 		wire_put_u64(&f->offsets, f->changes.size);
 		wire_put_bytes(&f->changes, c.key);
 		wire_put_u64(&f->changes, revision);
+		wire_put_u8(&f->changes, (uint8_t)c.table);
 		wire_put_u8(&f->changes, c.new_record.size == 0);
 		if (f->changes.size > FEED_RECORD_BYTES_MAX)
 			c.old_record.size = c.new_record.size = 0;
@@ -56,11 +57,12 @@ void feed_read(
 	for (size_t i = from; i <= to && !p.full; i++) {
 		struct kv_change c = { .key = wire_get_bytes(&r) };
 		uint64_t revision = wire_get_u64(&r);
+		enum kv_table table = (enum kv_table)wire_get_u8(&r);
 		bool deletes = wire_get_u8(&r) != 0;
 
 		c.old_record = wire_get_bytes(&r);
 		c.new_record = wire_get_bytes(&r);
-		if (!piece_offer(&p, revision, c.key, deletes))
+		if (!piece_offer(&p, revision, table, c.key, deletes))
 			continue;
 		/* A damaged record ends the piece too. The state lane reports it when it reads the window. */
 		if (c.old_record.size == 0 && c.new_record.size == 0)

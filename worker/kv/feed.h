@@ -3,7 +3,7 @@
 
 #include "worker/kv/kv.h"
 
-/* A copy of the changes of keys that some entries have made, on its way from the state lane to the watches. It has all keys,
+/* A copy of the changes of keys and locks that some entries have made, on its way from the state lane to the watches. It has all keys,
  * but only the first few MiB of records. Zeroed memory is an empty feed. */
 struct feed {
 	uint64_t first, last; /* the revisions that it has; 0: none */

@@ -4,10 +4,18 @@
 
 #include "worker/kv/record.h"
 
+static bool is_about_lock(const struct kv_guard *g)
+{
+	return g->kind == GUARD_LOCK || g->kind == GUARD_FENCE;
+}
+
 /* The other kinds of guards are short forms of a compare. */
 static struct kv_guard as_compare(struct kv_guard g)
 {
-	if (g.kind != GUARD_COMPARE) {
+	if (is_about_lock(&g)) {
+		g.target = TARGET_CREATE;
+		g.relation = RELATION_EQUAL;
+	} else if (g.kind != GUARD_COMPARE) {
 		g.target = g.kind == GUARD_MODIFY ? TARGET_MODIFY : TARGET_VERSION;
 		g.relation = g.kind == GUARD_EXISTS ? RELATION_GREATER : RELATION_EQUAL;
 	}
@@ -61,7 +69,7 @@ struct trial {
 	struct kv *kv;
 	struct budget *budget;
 	struct kv_guard guard;
-	uint64_t modify; /* of the last record tried */
+	uint64_t present; /* the modify revision or the token of the last record tried */
 	enum err e; /* ERR_CONDITION: the guard does not hold for that record */
 };
 
@@ -71,7 +79,7 @@ static void try_record(struct trial *t, struct bytes encoded)
 
 	if (encoded.size > 0 && (t->e = record_get(encoded, &record)) != ERR_OK)
 		return;
-	t->modify = record.modify;
+	t->present = is_about_lock(&t->guard) ? record.create : record.modify;
 	t->e = holds(&t->guard, &record) ? ERR_OK : ERR_CONDITION;
 }
 
@@ -101,29 +109,45 @@ static enum err try_guard(struct trial *t)
 	/* This outcome stands if no key is found. */
 	try_record(t, record);
 	if (g->scope != SCOPE_KEY)
-		e = view_scan(v, range_of((enum kv_scope)g->scope, g->key, g->to, &t->kv->range_end), false,
-		    on_compared, t);
-	else if ((e = view_get(v, TABLE_KEYS, g->key, &record)) == ERR_OK)
+		e = view_scan(v, TABLE_KEYS,
+		    range_of((enum kv_scope)g->scope, g->key, g->to, &t->kv->range_end), false, on_compared,
+		    t);
+	else if ((e = view_get(v, is_about_lock(g) ? TABLE_LOCKS : TABLE_KEYS, g->key, &record)) == ERR_OK)
 		try_record(t, record);
 	if (e == ERR_OK || e == ERR_NOT_FOUND)
 		e = budget_check_view(t->budget, t->kv);
 	return e == ERR_OK ? t->e : e;
 }
 
-enum err guards_evaluate(struct kv *kv, struct budget *budget, struct bytes guards, struct kv_result *head)
+/* Evaluates either the fences or the other guards. */
+static enum err try_guards(
+    struct kv *kv, struct budget *budget, struct bytes guards, bool fences, struct kv_result *head)
 {
 	struct reader reader = reader_of(guards);
+	uint32_t number = 0;
 	enum err e = ERR_OK;
 
-	for (uint32_t i = 0; e == ERR_OK && reader.left > 0; i++) {
+	while (e == ERR_OK && reader.left > 0) {
 		struct trial t = { .kv = kv, .budget = budget };
 
 		kv_guard_get(&reader, &t.guard);
+		if ((t.guard.kind == GUARD_FENCE) != fences)
+			continue;
 		t.guard = as_compare(t.guard);
 		if ((e = try_guard(&t)) == ERR_CONDITION) {
-			head->failed_guard = i;
-			head->present = t.modify;
+			head->failed_guard = number;
+			head->present = t.present;
 		}
+		number++;
 	}
 	return e;
+}
+
+enum err guards_evaluate(struct kv *kv, struct budget *budget, struct bytes guards, struct kv_result *head)
+{
+	enum err e = try_guards(kv, budget, guards, true, head);
+
+	if (e != ERR_OK)
+		return e == ERR_CONDITION ? ERR_FENCE : e;
+	return try_guards(kv, budget, guards, false, head);
 }

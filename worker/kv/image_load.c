@@ -136,7 +136,7 @@ static enum err load_record(struct image_load *l, const struct image_frame_recor
 {
 	enum kv_table table = (enum kv_table)m->table;
 
-	if (m->key.size > KV_KEY_BYTES_MAX || m->record.size == 0)
+	if (m->key.size > KV_TABLE_KEY_BYTES_MAX || m->record.size == 0)
 		return report_image_damage(l, "the size of a record is impossible");
 	if (!is_in_order(l, table, m->key))
 		return report_image_damage(l, "records are not in the order of tables and keys");

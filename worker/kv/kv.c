@@ -1,7 +1,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "worker/kv/expiry.h"
 #include "worker/kv/hash.h"
+#include "worker/kv/timers.h"
 #include "worker/kv/image_scan.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/meta.h"
@@ -29,6 +31,7 @@ enum err kv_open(struct kv **out, struct table *t)
 
 	kv->table = t;
 	kv->view.table = t;
+	kv->timers = timers_new();
 	e = meta_load(t, &kv->scratch, &kv->meta);
 	/* A state without entries is as empty as a new cluster. */
 	if (kv->meta.revision == 0)
@@ -52,6 +55,8 @@ void kv_close(struct kv *kv)
 	window_free(kv->window);
 	buf_free(&kv->range_end);
 	buf_free(&kv->page_start);
+	timers_free(kv->timers);
+	buf_free(&kv->row_key);
 	buf_free(&kv->scratch);
 	free(kv);
 }
@@ -85,12 +90,26 @@ static enum err write_change(struct kv *kv, const struct kv_change *change)
 		hash_add(&kv->meta.hash, change->table, change->key, change->new_record);
 	if (change->table == TABLE_SETTINGS)
 		return settings_load(kv);
+	if (change->table == TABLE_LEASES)
+		return timers_note_change(kv->timers, change);
 	return change->table == TABLE_TOKENS ? tokens_note_change(kv, change) : ERR_OK;
+}
+
+static enum err write_all_changes(struct kv *kv, const struct kv_changes *changes)
+{
+	enum err e = ERR_OK;
+
+	for (size_t i = 0; e == ERR_OK && i < kv_changes_count(changes); i++) {
+		struct kv_change change = kv_changes_at(changes, i);
+
+		e = write_change(kv, &change);
+	}
+	return e;
 }
 
 static void advance_revision(struct kv *kv, uint64_t time_ms, const struct kv_changes *changes)
 {
-	bool changes_key = changes_have_key(changes);
+	bool changes_key = changes_make_revision(changes);
 
 	kv->meta.revision = meta_next_revision(&kv->meta, changes_key);
 	/* The window needs revisions without gaps, and old records that can be trusted. */
@@ -103,22 +122,36 @@ static void advance_revision(struct kv *kv, uint64_t time_ms, const struct kv_ch
 enum err kv_write_changes(
     struct kv *kv, uint64_t term, uint64_t index, uint64_t time_ms, const struct kv_changes *changes)
 {
+	enum err e;
+
 	assert(index == kv->meta.applied_index + 1);
 	kv->unwritten = true;
 	/* Before the changes are written: one of them may raise the feature level. */
 	advance_revision(kv, time_ms, changes);
-	for (size_t i = 0; i < kv_changes_count(changes); i++) {
-		struct kv_change change = kv_changes_at(changes, i);
-		enum err e = write_change(kv, &change);
-
-		if (e != ERR_OK)
-			return e;
-	}
+	if ((e = write_all_changes(kv, changes)) != ERR_OK)
+		return e;
 	kv->meta.applied_term = term;
 	kv->meta.applied_index = index;
 	if (time_ms > kv->meta.time_ms)
 		kv->meta.time_ms = time_ms;
 	return ERR_OK;
+}
+
+static enum err restart_leases(struct kv *kv, uint64_t index, struct kv_changes *changes)
+{
+	const struct run_entry entry = { .changes = changes, .index = index, .time_ms = kv->meta.time_ms };
+	uint64_t lease = 0;
+	enum err e;
+
+	do {
+		struct run r = run_begin(kv, &entry, NULL);
+
+		kv_changes_clear(changes);
+		lease = expiry_restart_next(&r, lease);
+		buf_free(&r.vacated);
+		e = r.error != ERR_OK ? r.error : write_all_changes(kv, changes);
+	} while (e == ERR_OK && lease != 0);
+	return e;
 }
 
 enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level)
@@ -131,7 +164,8 @@ enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes memb
 	window_reset(kv->window, kv->meta.revision);
 	/* The functions below accept only the entry that follows the applied index. */
 	kv->meta.applied_index = index - 1;
-	if ((e = kv_apply_members(kv, index, members, level, changes)) == ERR_OK &&
+	if ((e = restart_leases(kv, index, changes)) == ERR_OK &&
+	    (e = kv_apply_members(kv, index, members, level, changes)) == ERR_OK &&
 	    (e = kv_write_changes(kv, term, index, kv->meta.time_ms, changes)) == ERR_OK)
 		e = kv_commit(kv);
 	kv_changes_free(changes);

@@ -19,6 +19,10 @@ enum kv_guard_kind {
 	/* Every key in the scope satisfies "target relation operand". An empty range counts as one absent key. The numbers
 	 * of an absent key are 0, so "version > 0" asks whether it exists. Every comparison of its value is false. */
 	GUARD_COMPARE = 4,
+	GUARD_LOCK = 5, /* the token `number` holds the lock `key` */
+	/* The same, but if it fails, the result is FENCE and no branch runs. Only in the outermost txn. Fences are evaluated
+	 * first wherever they stand, and do not count in `failed_guard`. */
+	GUARD_FENCE = 6,
 };
 enum kv_target {
 	TARGET_CREATE = 1,
@@ -34,7 +38,7 @@ enum kv_scope {
 	SCOPE_INTERVAL = 2, /* [key, to); with an empty `to`, all keys from `key` on */
 };
 enum kv_step_kind {
-	STEP_PUT = 1,
+	STEP_PUT = 1, /* with `lease` or `ttl_ms`, or else the key becomes permanent */
 	STEP_DELETE = 2,
 	STEP_DELETE_RANGE = 3,
 	STEP_GET = 4,
@@ -45,6 +49,40 @@ enum kv_step_kind {
 	/* Only in a read. `value` is a kv_watch; the result's `records` is a kv_events of about `limit` bytes. With a limit of 0
 	 * it has no events, and only shows that the position is still in the window. */
 	STEP_EVENTS = 9,
+
+	/* Leases and times to live (docs/decisions/0032). `records` begins with a kv_lease where one is named. A *timed* step
+	 * needs the leader's clock, so a read that has one runs on the leader. */
+	STEP_GRANT = 10, /* `ttl_ms`, and `lease` unless apply is to choose the id. A kv_lease */
+	STEP_RENEW = 11, /* `lease`. A kv_lease. Send it as a read; timed */
+	/* `lease`. `count` keys went, and `more` go later. The leader gives the index that last wrote the lease as `number`, and
+	 * then the step may do nothing. */
+	STEP_REVOKE = 12,
+	/* `lease`, `after`, `limit`. A kv_lease, and a page of `count` records that have only a key. Only in a read; timed */
+	STEP_GET_LEASE = 13,
+	STEP_LIST_LEASES =
+	    14, /* `limit`. A page of `count` kv_lease above the id `lease`. Only in a read; timed */
+	/* `key`. If it has a lease or a time to live, `more` is 1, and `count` ms are left. Only in a read; timed */
+	STEP_TIME_LEFT = 15,
+	/* `key`, `ttl_ms`. If the key has a time to live, sets a new one without a revision or an event; `count` is 1 then */
+	STEP_REFRESH = 16,
+	STEP_EXPIRE = 17, /* carries out some of the deadlines that the entry's log time has passed */
+
+	/* Locks (docs/decisions/0033). `key` is the name. `records` is a kv_lock as of after the step, but before the next waiter
+	 * gets the lock. `count` is 1 if the step's `lease` holds it. */
+	/* `lease`, `value`, `wait_ms`, `delay_ms`; `number` is a ticket for WITHDRAW. With `ttl_ms`, the lease is made for this
+	 * lock and ends with it. At most one in an operation. Send it as REQUEST_LOCK (worker/requests/waiters.h). */
+	STEP_LOCK = 18,
+	STEP_UNLOCK = 19, /* `number` is the token */
+	STEP_PROCLAIM = 20, /* sets the `value`; `number` is the token */
+	STEP_WITHDRAW = 21, /* `lease` stops waiting, if its last LOCK had the ticket `number` */
+	STEP_GET_LOCK = 22, /* `lease` is optional */
+};
+enum kv_option {
+	KV_SEQUENTIAL =
+	    1 << 0, /* PUT: append the revision to the key, as KV_SEQUENCE_DIGITS decimal digits */
+	KV_DETACH = 1 << 1, /* GRANT: the keys outlive the lease */
+	KV_UNCLEAN = 1 << 2, /* REVOKE: its locks stay free for their delays */
+	KV_ABANDON = 1 << 3, /* WITHDRAW: also release the lock, if it was granted to a lease of its own */
 };
 enum kv_watch_flag {
 	WATCH_PUTS = 1 << 0,
@@ -52,6 +90,8 @@ enum kv_watch_flag {
 	WATCH_PREVIOUS = 1 << 2, /* with the replaced records */
 	WATCH_RESUMED =
 	    1 << 3, /* the stream began under an earlier consensus worker, and `revision` is not 0 */
+	/* The keys are names of locks. A grant or a new value is a put whose `create` is the token. A release is a deletion. */
+	WATCH_LOCKS = 1 << 4,
 };
 enum kv_step_flag {
 	KV_KEYS_ONLY = 1 << 0, /* RANGE: leave values out */
@@ -59,6 +99,7 @@ enum kv_step_flag {
 	KV_REVERSE = 1 << 2, /* RANGE: the highest key first */
 	KV_INTERVAL = 1 << 3, /* DELETE_RANGE, RANGE, COUNT: SCOPE_INTERVAL instead of SCOPE_PREFIX */
 	KV_REVISION = 1 << 4, /* GET, RANGE, COUNT of a read: as of `revision`. COMPACT always has it */
+	KV_EXTENDED = 1 << 5, /* the step has the fields from `options` on */
 };
 
 /* The limit to which a TOO_LARGE result refers. In messages between nodes: never reused. */
@@ -71,11 +112,23 @@ enum kv_bound {
 	BOUND_VISIT_BYTES = 5, /* KV_TXN_VISIT_BYTES_MAX */
 	BOUND_TOKEN_RESULT = 6, /* KV_TOKEN_RESULT_BYTES_MAX */
 	BOUND_UNDOS = 7, /* KV_TXN_UNDOS_MAX */
+	BOUND_LEASES = 8, /* KV_LEASES_MAX */
+	BOUND_WAITERS = 9, /* KV_WAITERS_MAX */
 };
 
 #define WIRE_TABLE "worker/kv/kv.def"
 #define WIRE_PREFIX kv
 #include "common/wire_declare.h"
+
+/* A key, as a read returns it. Its codec is like those of kv.def. */
+struct kv_record {
+	struct bytes key;
+	uint64_t create, modify, version;
+	struct bytes content_type, value;
+	uint64_t lease; /* 0: none */
+};
+void kv_record_put(struct buf *b, const struct kv_record *m);
+bool kv_record_get(struct reader *r, struct kv_record *m);
 
 /* Limits that apply enforces, as of FEATURE_LEVEL_MOST. Apply itself takes them from kv_limits(), because a limit may
  * change with a feature level, never with the program's version. */
@@ -105,6 +158,25 @@ enum kv_bound {
 #define KV_TOKENS_MAX 1000000
 #define KV_TOKEN_LIFE_MS (10 * 60 * 1000)
 
+/* These are the same at all levels that have leases. To change one, move it to kv_limits() first. */
+#define KV_TABLE_KEY_BYTES_MAX (KV_KEY_BYTES_MAX + 32) /* a key or a name, and some numbers */
+#define KV_SEQUENCE_DIGITS 20
+#define KV_TTL_MS_LEAST 1000
+#define KV_TTL_MS_MAX (UINT64_C(366) * 24 * 60 * 60 * 1000)
+#define KV_LEASE_ID_MAX ((uint64_t)INT64_MAX)
+#define KV_LEASES_MAX 1000000
+/* A lease with more keys or bytes than this ends in several parts. */
+#define KV_PART_KEYS_MAX 1000
+#define KV_PART_BYTES_MAX (16 * 1024 * 1024)
+/* From this time to live on, a lease also has a bound in log time. A renewal that moves the bound adds the slack. */
+#define KV_LONG_LEASE_MS (10 * 60 * 1000)
+#define KV_LONG_LEASE_SLACK_MS (5 * 60 * 1000)
+#define KV_LOCK_VALUE_BYTES_MAX 4096
+#define KV_LOCK_WAIT_MS_MAX (24 * 60 * 60 * 1000)
+#define KV_LOCK_DELAY_MS_MAX (60 * 60 * 1000)
+#define KV_WAITERS_MAX 10000 /* of one lock */
+#define KV_WAITING_TTL_MS_MAX 5000 /* the time to live of a lock's own lease, until the lock is granted */
+
 /* One change of one record; empty bytes stand for "no record". Borrowed from the list of changes. */
 struct kv_change {
 	enum kv_table table;
@@ -133,7 +205,7 @@ struct kv_meta {
 	uint64_t tokens; /* in the table of tokens */
 	struct kv_hash hash;
 	unsigned level; /* the feature level; stored in TABLE_SETTINGS, the same on all nodes */
-	uint64_t revision; /* of the last change of a key; at least 1 */
+	uint64_t revision; /* of the last change of a key or a lock; at least 1 */
 	uint64_t compacted; /* no node reads below this revision; stored in TABLE_SETTINGS */
 };
 
@@ -164,6 +236,9 @@ void kv_txn_excess(struct bytes txn, bool writes, unsigned level, struct buf *wh
  * if the operation exceeds a limit there, else `level`. */
 unsigned kv_txn_level(struct bytes txn, bool writes, unsigned level, unsigned most);
 
+/* Has this checked operation a timed step? */
+bool kv_txn_is_timed(struct bytes txn);
+
 /* Applies one command (kv_command, encoded) as of index and log time. The state does not change yet: `changes`, which
  * is cleared first, lists the changes to make, and an encoded kv_result is appended to `result`. A malformed command,
  * or one with a step that the state's feature level does not have, results in BAD_REQUEST and no changes, on every node
@@ -173,8 +248,8 @@ unsigned kv_txn_level(struct bytes txn, bool writes, unsigned level, unsigned mo
  * If a guard fails and its txn has no other steps, the result of that txn is CONDITION; the steps around a nested txn
  * still count. If a limit is exceeded anywhere, nothing changes.
  *
- * A token is remembered with the results OK and CONDITION. A refusal (BAD_REQUEST, KEY_TOO_LONG, TOO_LARGE, FUTURE,
- * TOKEN_REUSED, TOKENS_FULL) applied nothing and is not remembered, so a repeated request is evaluated again. Each
+ * A token is remembered with the results OK, CONDITION and FENCE. Any other error is a refusal.
+ * It applied nothing and is not remembered, so a repeated request is evaluated again. Each
  * command removes a few expired tokens, through the changes. Expired tokens that still exist count as absent. */
 enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struct bytes command,
     struct kv_changes *changes, struct buf *result);
@@ -205,7 +280,8 @@ enum err kv_quarantine(struct kv *kv, struct bytes why);
 /* Says why the state must not be trusted; NULL if it may be. Borrowed. */
 const char *kv_quarantined(const struct kv *kv);
 /* Moves the state ahead to another position of the log, as if the entries between had changed nothing but the members
- * and the feature level. The revision moves as far as the index, and the window begins there. Commits. */
+ * and the feature level. The revision moves as far as the index, and the window begins there. All locks are released,
+ * and leases have their whole time again. Commits. */
 enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level);
 
 /* Runs the reading steps of `txn` (encoded) on the written state, and appends an encoded kv_result. A page of a RANGE ends

@@ -4,6 +4,34 @@
 #define WIRE_PREFIX kv
 #include "common/wire_define.h"
 
+/* Records follow each other, and the first versions had no lease. So this bit of the version announces one. */
+#define HAS_LEASE (UINT64_C(1) << 63)
+
+void kv_record_put(struct buf *b, const struct kv_record *m)
+{
+	wire_put_bytes(b, m->key);
+	wire_put_u64(b, m->create);
+	wire_put_u64(b, m->modify);
+	wire_put_u64(b, m->version | (m->lease != 0 ? HAS_LEASE : 0));
+	wire_put_bytes(b, m->content_type);
+	wire_put_bytes(b, m->value);
+	if (m->lease != 0)
+		wire_put_u64(b, m->lease);
+}
+
+bool kv_record_get(struct reader *r, struct kv_record *m)
+{
+	m->key = wire_get_bytes(r);
+	m->create = wire_get_u64(r);
+	m->modify = wire_get_u64(r);
+	m->version = wire_get_u64(r);
+	m->content_type = wire_get_bytes(r);
+	m->value = wire_get_bytes(r);
+	m->lease = (m->version & HAS_LEASE) != 0 ? wire_get_u64(r) : 0;
+	m->version &= ~HAS_LEASE;
+	return !r->bad;
+}
+
 void kv_put_step(struct buf *steps, struct bytes key, struct bytes value, struct bytes content_type)
 {
 	kv_step_put(steps,

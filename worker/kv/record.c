@@ -4,7 +4,7 @@
 #define FORMAT_LEVEL 2 /* of the meta record, above feature level 0 */
 #define FORMAT_REVISION 3 /* of the meta record, from FEATURE_LEVEL_REVISIONS on */
 
-enum attribute { ATTRIBUTE_END = 0, ATTRIBUTE_CONTENT_TYPE = 1 };
+enum attribute { ATTRIBUTE_END = 0, ATTRIBUTE_CONTENT_TYPE = 1, ATTRIBUTE_EXPIRES = 2 };
 
 static void put_varint(struct buf *b, uint64_t v)
 {
@@ -76,6 +76,10 @@ void record_put(struct buf *b, const struct record *r)
 		put_varint(b, r->content_type.size);
 		buf_append(b, r->content_type);
 	}
+	if (r->expires) {
+		wire_put_u8(b, ATTRIBUTE_EXPIRES);
+		put_varint(b, 0);
+	}
 	wire_put_u8(b, ATTRIBUTE_END);
 	buf_append(b, r->value);
 }
@@ -89,6 +93,7 @@ static void get_attributes(struct reader *r, struct record *out)
 
 		if (tag == ATTRIBUTE_CONTENT_TYPE)
 			out->content_type = content;
+		out->expires |= tag == ATTRIBUTE_EXPIRES;
 	}
 }
 
@@ -121,6 +126,7 @@ enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, stru
 		.version = record.version,
 		.content_type = record.content_type,
 		.value = key_only ? (struct bytes){ NULL, 0 } : record.value,
+		.lease = record.lease,
 	};
 
 	if (e == ERR_OK)
@@ -194,18 +200,72 @@ enum err members_record_get(struct bytes from, struct members_record *out)
 	return end_record(&r);
 }
 
-void setting_record_put(struct buf *b, const struct setting_record *r)
+void lease_record_put(struct buf *b, const struct lease_record *r)
+{
+	wire_put_u8(b, FORMAT);
+	put_varint(b, r->ttl_ms);
+	put_varint(b, r->until_ms);
+	put_varint(b, r->written);
+	put_varint(b, r->owner);
+	put_varint(b, r->flags);
+}
+
+enum err lease_record_get(struct bytes from, struct lease_record *out)
+{
+	struct reader r = reader_of(from);
+	enum err e;
+
+	*out = (struct lease_record){ 0 };
+	if (!record_begins(&r, &e))
+		return e;
+	out->ttl_ms = get_varint(&r);
+	out->until_ms = get_varint(&r);
+	out->written = get_varint(&r);
+	out->owner = get_varint(&r);
+	out->flags = get_varint(&r);
+	return end_record(&r);
+}
+
+void claim_record_put(struct buf *b, const struct claim_record *r)
+{
+	wire_put_u8(b, FORMAT);
+	put_varint(b, r->arrival);
+	put_varint(b, r->ticket);
+	put_varint(b, r->delay_ms);
+	put_varint(b, r->principal);
+	wire_put_u8(b, r->own);
+	buf_append(b, r->value);
+}
+
+enum err claim_record_get(struct bytes from, struct claim_record *out)
+{
+	struct reader r = reader_of(from);
+	enum err e;
+
+	*out = (struct claim_record){ 0 };
+	if (!record_begins(&r, &e))
+		return e;
+	out->arrival = get_varint(&r);
+	out->ticket = get_varint(&r);
+	out->delay_ms = get_varint(&r);
+	out->principal = get_varint(&r);
+	out->own = wire_get_u8(&r) != 0;
+	out->value = get_rest(&r);
+	return end_record(&r);
+}
+
+void number_record_put(struct buf *b, const struct number_record *r)
 {
 	wire_put_u8(b, FORMAT);
 	put_varint(b, r->value);
 }
 
-enum err setting_record_get(struct bytes from, struct setting_record *out)
+enum err number_record_get(struct bytes from, struct number_record *out)
 {
 	struct reader r = reader_of(from);
 	enum err e;
 
-	*out = (struct setting_record){ 0 };
+	*out = (struct number_record){ 0 };
 	if (!record_begins(&r, &e))
 		return e;
 	out->value = get_varint(&r);

@@ -12,13 +12,15 @@
  */
 
 /* TABLE_KEYS: format, create, modify, version, lease, flags, attributes as (tag u8, size, bytes) up to tag 0, value.
- * New attributes get new tags; a reader skips tags that it does not know. */
+ * New attributes get new tags; a reader skips tags that it does not know. TABLE_LOCKS has the same records, with the
+ * token as `create`. */
 struct record {
 	uint64_t create, modify, version;
-	uint64_t lease; /* 0: none yet */
+	uint64_t lease; /* 0: none */
 	uint64_t flags; /* 0 */
 	struct bytes content_type;
 	struct bytes value;
+	bool expires; /* the key has a ROW_KEY_DEADLINE */
 };
 void record_put(struct buf *b, const struct record *r);
 enum err record_get(struct bytes from, struct record *out);
@@ -50,12 +52,40 @@ struct members_record {
 void members_record_put(struct buf *b, const struct members_record *r);
 enum err members_record_get(struct bytes from, struct members_record *out);
 
-/* TABLE_SETTINGS: format, value. */
-struct setting_record {
+/* TABLE_LEASES, ROW_LEASE: format, and these in their order. */
+struct lease_record {
+	uint64_t ttl_ms;
+	uint64_t until_ms; /* a long lease ends at this log time at the latest; 0: it is short */
+	uint64_t written; /* the index of the last entry that wrote this record */
+	uint64_t owner; /* the principal that made it */
+	uint64_t flags; /* enum lease_flag */
+};
+enum lease_flag {
+	LEASE_DETACHES = 1 << 0,
+	LEASE_WAITS = 1 << 1, /* it was made for a lock that it does not hold yet */
+	LEASE_ENDED = 1 << 2, /* but some of its keys or locks are left */
+	LEASE_UNCLEAN = 1 << 3, /* how it ended */
+};
+void lease_record_put(struct buf *b, const struct lease_record *r);
+enum err lease_record_get(struct bytes from, struct lease_record *out);
+
+/* TABLE_LEASES, ROW_CLAIM: format, and these in their order. */
+struct claim_record {
+	uint64_t arrival; /* the index at which the lease began to wait; 0: it holds the lock */
+	uint64_t ticket, delay_ms;
+	uint64_t principal; /* that asked last */
+	bool own; /* the lease was made for this lock */
+	struct bytes value; /* while it waits */
+};
+void claim_record_put(struct buf *b, const struct claim_record *r);
+enum err claim_record_get(struct bytes from, struct claim_record *out);
+
+/* TABLE_SETTINGS, and the other rows of TABLE_LEASES: format, value. */
+struct number_record {
 	uint64_t value;
 };
-void setting_record_put(struct buf *b, const struct setting_record *r);
-enum err setting_record_get(struct bytes from, struct setting_record *out);
+void number_record_put(struct buf *b, const struct number_record *r);
+enum err number_record_get(struct bytes from, struct number_record *out);
 
 /* TABLE_META: format and the numbers of kv_meta in their order, 8 bytes each, the hash's low half first. Above feature
  * level 0 the format has another number, at which the first version stops. It would otherwise report that level's

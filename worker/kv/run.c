@@ -1,25 +1,19 @@
 #include "worker/kv/run.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "worker/kv/events.h"
+#include "worker/kv/expiry.h"
 #include "worker/kv/guards.h"
+#include "worker/kv/lease_steps.h"
+#include "worker/kv/lifetimes.h"
+#include "worker/kv/lock_steps.h"
+#include "worker/kv/locks.h"
 #include "worker/kv/meta.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/txn_walk.h"
-
-/* A txn that is being run. */
-struct run {
-	struct kv *kv;
-	const struct kv_limits *limits;
-	struct view *view;
-	struct kv_changes *changes;
-	uint64_t revision; /* of the state afterwards, assuming that a write changes a key */
-	struct buf *out;
-	size_t out_start;
-	struct budget budget;
-};
 
 static enum err do_txn(struct run *r, struct bytes encoded);
 
@@ -66,9 +60,25 @@ static enum err do_put(struct run *r, const struct kv_step *s, struct kv_step_re
 	record.version++;
 	record.content_type = s->content_type;
 	record.value = s->value;
+	record.lease = s->lease;
+	record.expires = s->ttl_ms != 0;
 	record_put(&r->changes->bytes, &record);
 	changes_end(r->changes);
-	return ERR_OK;
+	lifetimes_put(r, s);
+	return r->error;
+}
+
+static enum err do_sequential_put(struct run *r, struct kv_step s, struct kv_step_result *said)
+{
+	struct buf key = { 0 };
+	enum err e;
+
+	buf_append(&key, s.key);
+	buf_printf(&key, "%0*" PRIu64, KV_SEQUENCE_DIGITS, r->revision);
+	s.key = buf_bytes(&key);
+	e = do_put(r, &s, said);
+	buf_free(&key);
+	return e;
 }
 
 static enum err do_delete(struct run *r, const struct kv_step *s, struct kv_step_result *said)
@@ -105,7 +115,7 @@ static bool on_delete(void *arg, struct bytes key, struct bytes record)
 static enum err do_delete_range(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	struct walk w = { r, s, said, ERR_OK };
-	enum err e = view_scan(r->view, range_of_step(r, s), false, on_delete, &w);
+	enum err e = view_scan(r->view, TABLE_KEYS, range_of_step(r, s), false, on_delete, &w);
 
 	return e == ERR_OK ? w.e : e;
 }
@@ -188,15 +198,15 @@ static bool on_page(void *arg, struct bytes key, struct bytes record)
 
 static enum err do_range(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
-	bool own = s->limit > 0 && s->limit < r->limits->page_keys, reverse = (s->flags & KV_REVERSE) != 0;
+	bool reverse = (s->flags & KV_REVERSE) != 0;
 	struct page p = {
 		.walk = { r, s, said, ERR_OK },
-		.limit = own ? s->limit : r->limits->page_keys,
+		.limit = run_page_keys(r, s),
 		.start = r->out->size,
 		.scanned_before = r->view->scanned_bytes,
 	};
 	struct range rest = range_after(range_of_step(r, s), s->after, reverse, &r->kv->page_start);
-	enum err e = view_scan(r->view, rest, reverse, on_page, &p);
+	enum err e = view_scan(r->view, TABLE_KEYS, rest, reverse, on_page, &p);
 
 	return e == ERR_OK ? p.walk.e : e;
 }
@@ -230,7 +240,8 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 {
 	switch ((enum kv_step_kind)s->kind) {
 	case STEP_PUT:
-		return do_put(r, s, said);
+		return (s->options & KV_SEQUENTIAL) != 0 ? do_sequential_put(r, *s, said)
+							 : do_put(r, s, said);
 	case STEP_DELETE:
 		return do_delete(r, s, said);
 	case STEP_DELETE_RANGE:
@@ -242,11 +253,37 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 	case STEP_TXN:
 		return do_txn(r, s->value);
 	case STEP_COUNT:
-		return view_count(r->view, range_of_step(r, s), &said->count);
+		return view_count(r->view, TABLE_KEYS, range_of_step(r, s), &said->count);
 	case STEP_EVENTS:
 		return events_read(r->view, kv_floor(r->kv), s->value, s->limit, r->out);
 	case STEP_COMPACT:
 		return do_compact(r, s, said);
+	case STEP_GRANT:
+		return step_grant(r, s);
+	case STEP_RENEW:
+		return step_renew(r, s);
+	case STEP_REVOKE:
+		return step_revoke(r, s, said);
+	case STEP_GET_LEASE:
+		return step_get_lease(r, s, said);
+	case STEP_LIST_LEASES:
+		return step_list_leases(r, s, said);
+	case STEP_TIME_LEFT:
+		return step_time_left(r, s, said);
+	case STEP_REFRESH:
+		return step_refresh(r, s, said);
+	case STEP_EXPIRE:
+		return step_expire(r);
+	case STEP_LOCK:
+		return step_lock(r, s, said);
+	case STEP_UNLOCK:
+		return step_unlock(r, s, said);
+	case STEP_PROCLAIM:
+		return step_proclaim(r, s, said);
+	case STEP_WITHDRAW:
+		return step_withdraw(r, s, said);
+	case STEP_GET_LOCK:
+		return step_get_lock(r, s, said);
 	}
 	assert(!"a checked step");
 }
@@ -268,7 +305,8 @@ static enum err do_step(struct run *r, const struct kv_step *s)
 
 	kv_step_result_put(r->out, &said);
 	content_at = r->out->size;
-	if ((e = aim_view(r, s)) != ERR_OK || (e = do_kind(r, s, &said)) != ERR_OK)
+	if ((e = aim_view(r, s)) != ERR_OK || (e = do_kind(r, s, &said)) != ERR_OK ||
+	    (e = lifetimes_follow(r)) != ERR_OK)
 		return e;
 	/* Not earlier: the steps of a nested txn use the same buffer. */
 	buf_clear(head);
@@ -293,11 +331,13 @@ static enum err do_txn(struct run *r, struct bytes encoded)
 	/* The table does not change while a txn runs. So without the changes, nested guards see the state before it. */
 	view_present(r->view, r->kv->meta.level >= FEATURE_LEVEL_REVISIONS ? NULL : r->changes);
 	e = guards_evaluate(r->kv, &r->budget, txn.guards, &head);
-	failed = e == ERR_CONDITION;
+	failed = e == ERR_CONDITION || e == ERR_FENCE;
 	if (e != ERR_OK && !failed)
 		return e;
+	if (e == ERR_FENCE)
+		txn.otherwise.size = 0;
 	if (failed && txn.otherwise.size == 0)
-		head.error = ERR_CONDITION;
+		head.error = (uint16_t)e;
 	head.otherwise = failed && txn.otherwise.size > 0;
 	kv_result_put(r->out, &head);
 	content_at = r->out->size;
@@ -335,7 +375,9 @@ static void refuse_txn(struct run *r, enum err e)
 		.error = (uint16_t)e,
 		.revision = r->revision,
 		.failed_guard = r->budget.exceeded,
-		.present = e == ERR_COMPACTED ? kv_floor(r->kv) : r->budget.too_many,
+		.present = e == ERR_COMPACTED    ? kv_floor(r->kv)
+			   : e == ERR_NOT_HOLDER ? r->holder
+						 : r->budget.too_many,
 	};
 
 	if (r->changes != NULL)
@@ -344,30 +386,30 @@ static void refuse_txn(struct run *r, enum err e)
 	kv_result_put(r->out, &refusal);
 }
 
-enum err run_txn(struct kv *kv, struct bytes txn, struct kv_changes *changes, bool for_token,
-    struct buf *result, bool *done)
+static bool is_refusal(enum err e)
 {
-	struct run r = {
-		.kv = kv,
-		.limits = kv->limits,
-		.view = &kv->view,
-		.changes = changes,
-		.revision = changes == NULL ? kv->meta.revision : meta_next_revision(&kv->meta, true),
-		.out = result,
-		.out_start = result->size,
-	};
+	return e == ERR_TOO_LARGE || e == ERR_COMPACTED || e == ERR_FUTURE || e == ERR_NO_LEASE ||
+	       e == ERR_LEASE_EXISTS || e == ERR_NOT_HOLDER || e == ERR_ENDING || e == ERR_NEEDS_ENTRY;
+}
+
+enum err run_txn(
+    struct kv *kv, struct bytes txn, const struct run_entry *entry, struct buf *result, bool *done)
+{
+	struct run r = run_begin(kv, entry, result);
 	enum err e;
 
-	kv->view.scanned_bytes = kv->view.undos = kv->view.hidden = 0;
-	e = do_txn(&r, txn);
-	if (e == ERR_OK && for_token && result->size - r.out_start > r.limits->token_result_bytes)
+	if (run_ok(&r, do_txn(&r, txn)))
+		locks_hand_over(&r);
+	buf_free(&r.vacated);
+	e = r.error;
+	if (e == ERR_OK && entry->for_token && result->size - r.out_start > r.limits->token_result_bytes)
 		e = budget_exceed(&r.budget, BOUND_TOKEN_RESULT);
 	*done = e == ERR_OK;
-	if (e == ERR_TOO_LARGE || e == ERR_COMPACTED || e == ERR_FUTURE)
+	if (is_refusal(e))
 		refuse_txn(&r, e);
 	else if (e != ERR_OK)
 		return e;
-	if (changes != NULL && !changes_have_key(changes))
+	if (r.changes != NULL && !changes_make_revision(r.changes))
 		correct_revision(result, r.out_start, meta_next_revision(&kv->meta, false));
 	return ERR_OK;
 }

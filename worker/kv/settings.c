@@ -4,8 +4,8 @@
 
 static enum err decode_setting(struct bytes encoded, uint64_t *value)
 {
-	struct setting_record record = { 0 };
-	enum err e = encoded.size == 0 ? ERR_OK : setting_record_get(encoded, &record);
+	struct number_record record = { 0 };
+	enum err e = encoded.size == 0 ? ERR_OK : number_record_get(encoded, &record);
 
 	*value = record.value;
 	return e;
@@ -33,7 +33,7 @@ enum err setting_raise(struct kv *kv, const char *name, uint64_t *value, struct 
 		*value = was;
 		return ERR_OK;
 	}
-	setting_record_put(&changes->bytes, &(struct setting_record){ *value });
+	number_record_put(&changes->bytes, &(struct number_record){ *value });
 	changes_end(changes);
 	return ERR_OK;
 }

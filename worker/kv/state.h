@@ -21,7 +21,8 @@ struct kv {
 	struct window *window;
 	struct view view; /* for the entry being applied */
 	struct buf range_end, page_start; /* for the bounds of a range */
-	struct buf scratch;
+	struct timers *timers;
+	struct buf row_key, scratch;
 };
 
 #endif

@@ -1,5 +1,10 @@
 #include "worker/kv/table.h"
 
+bool table_has_revisions(enum kv_table table)
+{
+	return table == TABLE_KEYS || table == TABLE_LOCKS;
+}
+
 enum err table_get(struct table *t, enum kv_table table, struct bytes key, struct buf *record)
 {
 	return t->ops->get(t, table, key, record);

@@ -19,10 +19,13 @@ enum kv_table {
 	TABLE_TOKENS = 2,
 	TABLE_SETTINGS = 3,
 	TABLE_MEMBERS = 4,
-	TABLE_LEASES = 5, /* reserved */
-	TABLE_SESSIONS = 6, /* reserved */
+	TABLE_LEASES = 5, /* rows.h */
+	TABLE_LOCKS = 6, /* those that are held, by name */
 	TABLE_ACCESS = 7, /* reserved */
 };
+
+/* Do changes of this table move the revision, and can they be watched? */
+bool table_has_revisions(enum kv_table table);
 
 struct table {
 	const struct table_ops *ops;

@@ -28,39 +28,62 @@ static enum err walk_guards(struct walk *w, struct bytes guards)
 	return e;
 }
 
+/* What each kind of step concerns. Without `one`, it has a range of keys, or no key at all. */
+static const struct step_nature {
+	enum access access;
+	bool one, timed;
+} natures[] = {
+	/* Of an unknown kind, assume that it writes every key. */
+	[0] = { .access = ACCESS_WRITE },
+	[STEP_PUT] = { ACCESS_WRITE, .one = true },
+	[STEP_DELETE] = { ACCESS_WRITE, .one = true },
+	[STEP_DELETE_RANGE] = { .access = ACCESS_WRITE },
+	[STEP_GET] = { ACCESS_READ, .one = true },
+	[STEP_RANGE] = { .access = ACCESS_READ },
+	[STEP_TXN] = { ACCESS_NONE, .one = true },
+	[STEP_COUNT] = { .access = ACCESS_READ },
+	[STEP_COMPACT] = { .access = ACCESS_WRITE },
+	[STEP_EVENTS] = { .access = ACCESS_READ },
+	[STEP_GRANT] = { .access = ACCESS_WRITE },
+	[STEP_RENEW] = { ACCESS_READ, .timed = true },
+	[STEP_REVOKE] = { .access = ACCESS_WRITE },
+	[STEP_GET_LEASE] = { ACCESS_READ, .timed = true },
+	[STEP_LIST_LEASES] = { ACCESS_READ, .timed = true },
+	[STEP_TIME_LEFT] = { ACCESS_READ, .one = true, .timed = true },
+	[STEP_REFRESH] = { ACCESS_WRITE, .one = true },
+	[STEP_EXPIRE] = { .access = ACCESS_WRITE },
+	[STEP_LOCK] = { ACCESS_WRITE, .one = true },
+	[STEP_UNLOCK] = { ACCESS_WRITE, .one = true },
+	[STEP_PROCLAIM] = { ACCESS_WRITE, .one = true },
+	[STEP_WITHDRAW] = { ACCESS_WRITE, .one = true },
+	[STEP_GET_LOCK] = { ACCESS_READ, .one = true },
+};
+
+static const struct step_nature *nature_of(const struct kv_step *s)
+{
+	return &natures[s->kind < sizeof(natures) / sizeof(natures[0]) ? s->kind : 0];
+}
+
 enum kv_scope step_scope(const struct kv_step *s)
 {
-	if (s->kind == STEP_PUT || s->kind == STEP_DELETE || s->kind == STEP_GET || s->kind == STEP_TXN)
+	if (nature_of(s)->one)
 		return SCOPE_KEY;
 	return (s->flags & KV_INTERVAL) != 0 ? SCOPE_INTERVAL : SCOPE_PREFIX;
 }
 
 static struct txn_part describe_step(const struct walk *w, const struct kv_step *s)
 {
+	const struct step_nature *n = nature_of(s);
 	struct txn_part part = {
-		.scope = step_scope(s), .key = s->key, .to = s->to, .depth = w->depth, .step = s
+		.access = n->access, .scope = SCOPE_PREFIX, .timed = n->timed, .depth = w->depth, .step = s
 	};
 
-	switch ((enum kv_step_kind)s->kind) {
-	case STEP_PUT:
-	case STEP_DELETE:
-	case STEP_DELETE_RANGE:
-		part.access = ACCESS_WRITE;
-		return part;
-	case STEP_GET:
-	case STEP_RANGE:
-	case STEP_COUNT:
-	case STEP_EVENTS:
-		part.access = ACCESS_READ;
-		return part;
-	case STEP_TXN:
-		return part;
-	case STEP_COMPACT:
-		break;
+	if (n != &natures[0]) {
+		part.scope = step_scope(s);
+		part.key = s->key;
+		part.to = s->to;
 	}
-	/* A compaction concerns every key. Of an unknown kind, assume the same. */
-	return (
-	    struct txn_part){ .access = ACCESS_WRITE, .scope = SCOPE_PREFIX, .depth = w->depth, .step = s };
+	return part;
 }
 
 static enum err walk_steps(struct walk *w, struct bytes steps)
@@ -104,4 +127,15 @@ enum err txn_walk(struct bytes txn, enum err (*visit)(void *arg, const struct tx
 	struct walk w = { visit, arg, 0 };
 
 	return walk_txn(&w, txn);
+}
+
+static enum err stop_at_timed(void *arg, const struct txn_part *part)
+{
+	(void)arg;
+	return part->timed ? ERR_EXISTS : ERR_OK;
+}
+
+bool kv_txn_is_timed(struct bytes txn)
+{
+	return txn_walk(txn, stop_at_timed, NULL) == ERR_EXISTS;
 }

@@ -15,6 +15,7 @@ struct txn_part {
 	enum access access;
 	enum kv_scope scope;
 	struct bytes key, to;
+	bool timed; /* in a read, it needs the leader's clock */
 	unsigned depth; /* of the txn that it is in; the outermost is 1 */
 	/* The decoded guard or step. Both are NULL where a txn begins, which is then well-formed itself. */
 	const struct kv_guard *guard;

@@ -49,6 +49,7 @@ enum err view_get(struct view *v, enum kv_table table, struct bytes key, struct 
  * those that the window has seen deleted. view->extra is the next extra key; empty: there is none. */
 struct scan {
 	struct view *view;
+	enum kv_table table;
 	struct range range;
 	bool reverse, stopped;
 	bool (*visit)(void *arg, struct bytes key, struct bytes record);
@@ -62,9 +63,9 @@ static void next_extra(struct scan *s)
 	struct view *v = s->view;
 	struct range rest = range_after(s->range, buf_bytes(&v->extra), s->reverse, &v->room);
 	struct bytes key;
-	bool found = v->revision != 0
-			 ? window_find_deleted(v->window, rest, s->reverse, &key)
-			 : v->changes != NULL && changes_find_in(v->changes, rest, s->reverse, &key);
+	bool found = v->revision != 0 ? window_find_deleted(v->window, rest, s->reverse, &key)
+				      : v->changes != NULL &&
+					    changes_find_in(v->changes, s->table, rest, s->reverse, &key);
 
 	buf_clear(&v->extra);
 	if (found)
@@ -76,7 +77,7 @@ static void visit_key(struct scan *s, struct bytes key, struct bytes record)
 	struct view *v = s->view;
 
 	v->scanned_bytes += key.size + record.size;
-	if ((s->e = adjust_record(v, TABLE_KEYS, key, &record)) != ERR_OK)
+	if ((s->e = adjust_record(v, s->table, key, &record)) != ERR_OK)
 		s->stopped = true;
 	else if (record.size > 0 || v->revision != 0)
 		s->stopped = !s->visit(s->arg, key, record);
@@ -111,29 +112,31 @@ static bool on_view_record(void *arg, struct bytes key, struct bytes record)
 	return !s->stopped;
 }
 
-enum err view_scan(struct view *v, struct range range, bool reverse,
+enum err view_scan(struct view *v, enum kv_table table, struct range range, bool reverse,
     bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
 {
-	struct scan s = { .view = v, .range = range, .reverse = reverse, .visit = visit, .arg = arg };
+	struct scan s = {
+		.view = v, .table = table, .range = range, .reverse = reverse, .visit = visit, .arg = arg
+	};
 	enum err e;
 
 	buf_clear(&v->extra);
 	next_extra(&s);
-	e = reverse ? table_scan_back(v->table, TABLE_KEYS, range.to, on_view_record, &s)
-		    : table_scan(v->table, TABLE_KEYS, range.from, on_view_record, &s);
+	e = reverse ? table_scan_back(v->table, table, range.to, on_view_record, &s)
+		    : table_scan(v->table, table, range.from, on_view_record, &s);
 	if (e != ERR_OK)
 		return e;
 	visit_extras(&s, NULL);
 	return s.e;
 }
 
-enum err view_count(struct view *v, struct range range, uint64_t *count)
+enum err view_count(struct view *v, enum kv_table table, struct range range, uint64_t *count)
 {
-	enum err e = table_count(v->table, TABLE_KEYS, range.from, range.to, count);
+	enum err e = table_count(v->table, table, range.from, range.to, count);
 
 	if (e == ERR_OK && v->revision != 0)
 		*count -= (uint64_t)window_growth(v->window, v->revision, range, &v->undos);
 	else if (e == ERR_OK && v->changes != NULL)
-		*count += (uint64_t)changes_growth(v->changes, range);
+		*count += (uint64_t)changes_growth(v->changes, table, range);
 	return e;
 }

@@ -27,15 +27,15 @@ void view_past(struct view *v, uint64_t revision);
 /* Borrows the record of a key until the next call or change. ERR_NOT_FOUND, or the table's error. */
 enum err view_get(struct view *v, enum kv_table table, struct bytes key, struct bytes *record);
 
-/* Visits the records of a range of TABLE_KEYS in key order, or in reverse, until `visit` returns false. Key and record are
+/* Visits the records of a range in key order, or in reverse, until `visit` returns false. Key and record are
  * borrowed for the call. `visit` may change this key, but no other, and must not use the record after that.
  *
  * A view of the past also visits keys that existed only at other times, with an empty record. There may be millions of
  * them, so the caller must be able to stop among them. */
-enum err view_scan(struct view *v, struct range range, bool reverse,
+enum err view_scan(struct view *v, enum kv_table table, struct range range, bool reverse,
     bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg);
 
-/* Counts the keys in a range of TABLE_KEYS. */
-enum err view_count(struct view *v, struct range range, uint64_t *count);
+/* Counts the keys in a range. */
+enum err view_count(struct view *v, enum kv_table table, struct range range, uint64_t *count);
 
 #endif

@@ -37,7 +37,8 @@ struct locator {
 /* One revision. The tombstones are followed by a locator for each change, and those by the encoded changes. */
 struct kept {
 	uint64_t time_ms;
-	uint32_t size, count; /* of the changes */
+	uint32_t size; /* of all changes */
+	uint32_t count; /* of those of keys */
 	uint32_t creations, deletions; /* among them */
 	struct tombstone tombstones[];
 };
@@ -109,6 +110,8 @@ static struct locator *find_change(
 	const struct locator wanted = { .hash = crc32c(0, key), .offset = offset };
 	struct locator *low = locators_of(k), *high = low + k->count - 1;
 
+	if (k->count == 0)
+		return NULL;
 	while (low < high) {
 		struct locator *middle = low + (high - low) / 2;
 
@@ -135,11 +138,14 @@ static bool measure_revision(const struct window_revision *revision, struct kept
 
 	*out = (struct kept){ .time_ms = revision->time_ms, .size = (uint32_t)r.left };
 	do {
-		if (!window_change_get(&r, &c) || c.key.size == 0 || c.deletes > (c.old_record.size > 0))
+		if (!window_change_get(&r, &c) || c.key.size == 0 || c.kind > WINDOW_LOCK ||
+		    (c.kind != WINDOW_PUT && c.old_record.size == 0 && c.new_record.size == 0))
 			return false;
+		if (c.kind == WINDOW_LOCK)
+			continue;
 		out->count++;
 		out->creations += c.old_record.size == 0;
-		out->deletions += c.deletes;
+		out->deletions += c.kind == WINDOW_DELETE;
 	} while (r.left > 0);
 	return true;
 }
@@ -253,13 +259,15 @@ static void index_changes(struct window *w, struct kept *k)
 	struct tombstone *t = k->tombstones;
 	struct window_change c;
 
-	for (uint32_t i = 0; i < k->count; i++) {
+	for (uint32_t i = 0; i < k->count;) {
 		uint32_t offset = k->size - (uint32_t)r.left;
 
 		window_change_get(&r, &c);
-		locators_of(k)[i] = (struct locator){ .hash = crc32c(0, c.key), .offset = offset };
+		if (c.kind == WINDOW_LOCK)
+			continue;
+		locators_of(k)[i++] = (struct locator){ .hash = crc32c(0, c.key), .offset = offset };
 		link_writer(w, &c);
-		if (!c.deletes)
+		if (c.kind != WINDOW_DELETE)
 			continue;
 		*t = (struct tombstone){ .key = c.key, .revision = w->newest };
 		if (RB_INSERT(tombstones, &w->deleted, t) != NULL)
@@ -288,16 +296,19 @@ bool window_append(struct window *w, const struct window_revision *revision)
 	return true;
 }
 
-/* Encodes the changes of keys. Gives up if the window could not keep them. */
+/* Encodes the changes of keys and locks. Gives up if the window could not keep them. */
 static bool draft_changes(struct window *w, const struct kv_changes *changes)
 {
 	buf_clear(&w->draft);
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);
+		uint8_t kind = c.table == TABLE_LOCKS   ? WINDOW_LOCK
+			       : c.new_record.size == 0 ? WINDOW_DELETE
+							: WINDOW_PUT;
 
-		if (c.table == TABLE_KEYS)
-			window_change_put(&w->draft,
-			    &(struct window_change){ c.new_record.size == 0, c.key, c.old_record });
+		if (table_has_revisions(c.table))
+			window_change_put(
+			    &w->draft, &(struct window_change){ kind, c.key, c.old_record, c.new_record });
 		if (w->draft.size > w->limit || w->draft.size > WINDOW_REVISION_BYTES_MAX)
 			return false;
 	}
@@ -436,8 +447,8 @@ static int64_t growth_of(struct kept *k, struct range range)
 	int64_t growth = 0;
 
 	while (r.left > 0 && window_change_get(&r, &c)) {
-		if (range_has(range, c.key))
-			growth += (c.old_record.size == 0) - c.deletes;
+		if (c.kind != WINDOW_LOCK && range_has(range, c.key))
+			growth += (c.old_record.size == 0) - (c.kind == WINDOW_DELETE);
 	}
 	return growth;
 }

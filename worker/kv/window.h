@@ -11,8 +11,13 @@
  * The window is an undo log (docs/decisions/0029). A change has only the record that it replaced. A record names the
  * revision that wrote it, and that revision has the record before. So the versions of a key form a chain, which begins in
  * the table. A deletion breaks the chain, so deletions are also kept in a tree, by key and revision.
+ *
+ * Nobody reads a lock as of the past. Its changes are here only for watches, so they have both records and no index.
  */
 struct window;
+
+/* Numbers are on disk: never reused. */
+enum window_change_kind { WINDOW_PUT = 0, WINDOW_DELETE = 1, WINDOW_LOCK = 2 };
 
 #define WIRE_TABLE "worker/kv/window.def"
 #define WIRE_PREFIX window
@@ -36,7 +41,7 @@ struct window_extent window_extent(const struct window *w);
 
 /* Sets the most memory to use. Beyond it, the oldest revisions are dropped. */
 void window_set_limit(struct window *w, uint64_t bytes);
-/* Adds the next revision: those of the changes that belong to TABLE_KEYS. There must be one. Copies. */
+/* Adds the next revision: the changes of keys and locks. There must be one. Copies. */
 void window_record(struct window *w, uint64_t time_ms, const struct kv_changes *changes);
 /* Adds a revision that window_at() once returned. Copies. False: it is malformed, or not the next one. */
 bool window_append(struct window *w, const struct window_revision *revision);

@@ -283,6 +283,9 @@ const struct raft_config *raft_config_committed(const struct raft *r);
  * to lead. An entry that is proposed now will hardly be applied sooner. 0 on other nodes, and if nothing waits. */
 struct span raft_backlog(const struct raft *r, struct instant now);
 
+/* On a leader, the log time that an entry would get now. */
+uint64_t raft_time_ms(const struct raft *r, struct instant now);
+
 /* Does this node lead, and has a majority confirmed that since an election timeout ago? The time counts from when the
  * leader asked, not from when the answers arrived. */
 bool raft_confirmed(const struct raft *r, struct instant now);

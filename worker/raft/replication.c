@@ -23,10 +23,18 @@ static bool is_crowded(const struct raft *r)
 	return r->log.bytes > r->o.cache_bytes + r->o.uncommitted_bytes_max + CROWD_SLACK;
 }
 
+uint64_t raft_time_ms(const struct raft *r, struct instant now)
+{
+	int64_t led_ms = span_to_ms(instant_between(r->led_since, now));
+	uint64_t time_ms = r->led_from_ms + (uint64_t)(led_ms > 0 ? led_ms : 0);
+
+	/* Log time never falls, even if an earlier leader's clock was faster. */
+	return time_ms < r->log.last_time_ms ? r->log.last_time_ms : time_ms;
+}
+
 enum err raft_propose(
     struct raft *r, enum entry_type type, struct blob *data, struct instant now, struct raft_pos *pos)
 {
-	int64_t led_ms = span_to_ms(instant_between(r->led_since, now));
 	struct entry e = { { r->hard.term, r->log.last.index + 1 }, 0, type, data };
 
 	/* During a transfer nothing is added, because the target must catch up (T1). */
@@ -36,10 +44,7 @@ enum err raft_propose(
 		return ERR_FULL;
 	if (r->log.unapplied_bytes + entry_bytes(&e) > r->o.uncommitted_bytes_max || is_crowded(r)) /* C14 */
 		return ERR_BUSY;
-	e.time_ms = r->led_from_ms + (uint64_t)(led_ms > 0 ? led_ms : 0);
-	/* Log time never falls, even if an earlier leader's clock was faster. */
-	if (e.time_ms < r->log.last_time_ms)
-		e.time_ms = r->log.last_time_ms;
+	e.time_ms = raft_time_ms(r, now);
 	*pos = e.pos;
 	add_entry(r, &e);
 	return ERR_OK;

@@ -4,12 +4,17 @@
 #include <stdlib.h>
 
 #include "common/log.h"
+#include "worker/base/leader_clock.h"
 #include "worker/base/work.h"
 #include "worker/datadir/apply_entry.h"
+#include "worker/kv/locks.h"
+#include "worker/kv/timers.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/state_hashes.h"
 #include "worker/requests/answer.h"
+#include "worker/requests/reaper.h"
 #include "worker/requests/request.h"
+#include "worker/requests/waiters.h"
 #include "worker/requests/watch.h"
 #include "worker/snapshot/image_receive.h"
 #include "worker/snapshot/image_send.h"
@@ -42,6 +47,9 @@ struct apply_work {
 	struct state_hashes hashes; /* noted on the way */
 	bool watched; /* there are watches, which want the feed */
 	struct feed feed;
+	struct leader_clock clock;
+	bool survey_outdated;
+	struct buf woken; /* locks_list_affected() */
 };
 
 /* Replaces the state in use by one that came as an image. */
@@ -98,6 +106,7 @@ static enum err run_apply(struct replica *r, struct work *work)
 		a->began = lane_now(r);
 	a->uncommitted = true;
 	a->entries += w->entries.count;
+	leader_clock_set(r, &w->clock);
 	for (size_t i = 0; i < w->entries.count; i++) {
 		size_t from = w->results.size;
 		enum err e = apply_entry(r->kv, &w->entries.data[i], a->changes, &w->results);
@@ -106,10 +115,12 @@ static enum err run_apply(struct replica *r, struct work *work)
 			return e;
 		if (w->watched)
 			feed_add(&w->feed, kv_meta(r->kv)->revision, a->changes);
+		locks_list_affected(a->changes, &w->woken);
 		keep_outcome(r, w, &w->entries.data[i], from);
 		note_hash(r, w, &w->entries.data[i]);
 	}
 	w->meta = *kv_meta(r->kv);
+	w->survey_outdated = kv_survey_is_outdated(r->kv);
 	return ERR_OK;
 }
 
@@ -202,6 +213,9 @@ static void take_apply(struct replica *r, struct work *work)
 	for (size_t i = 0; i < w->outcome_count; i++)
 		answer_write(r, w, &w->outcomes[i]);
 	watches_feed(r, &w->feed);
+	waiters_wake(r, buf_bytes(&w->woken));
+	if (w->survey_outdated)
+		reaper_note_change(r);
 	take_progress(r);
 }
 
@@ -213,6 +227,7 @@ static void free_apply(struct replica *r, struct work *work)
 	entries_free(&w->entries);
 	free(w->outcomes);
 	feed_free(&w->feed);
+	buf_free(&w->woken);
 	buf_free(&w->results);
 	free(w);
 }
@@ -264,6 +279,7 @@ void apply_committed(struct replica *r, const struct raft_ready *rd)
 		maintenance_note_applied(r, entry_bytes(&rd->committed[i]));
 	}
 	w->watched = watches_count(r) > 0;
+	w->clock = leader_clock_read(r);
 	work_submit(r->state_lane, &apply_kind, &w->work);
 }
 

@@ -8,6 +8,7 @@
 #include "worker/requests/health.h"
 #include "worker/requests/reads.h"
 #include "worker/requests/request.h"
+#include "worker/requests/waiters.h"
 #include "worker/requests/watch.h"
 #include "worker/snapshot/backup.h"
 
@@ -77,6 +78,10 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 		return;
 	case REQUEST_WATCH:
 		if (watches_ask(r, client, q) != ERR_OK)
+			break;
+		return;
+	case REQUEST_LOCK:
+		if (waiters_ask(r, client, q) != ERR_OK)
 			break;
 		return;
 	case REQUEST_BACKUP:

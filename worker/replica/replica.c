@@ -32,10 +32,12 @@
 #include "worker/requests/forward.h"
 #include "worker/requests/health.h"
 #include "worker/requests/reads.h"
+#include "worker/requests/reaper.h"
 #include "worker/requests/remote.h"
 #include "worker/requests/request.h"
 #include "worker/requests/throttle.h"
 #include "worker/requests/transfer.h"
+#include "worker/requests/waiters.h"
 #include "worker/requests/watch.h"
 #include "worker/snapshot/backup.h"
 #include "worker/snapshot/image_receive.h"
@@ -107,6 +109,8 @@ static const struct part {
 	{ answer_init, answer_fini },
 	{ reads_init, reads_fini },
 	{ watches_init, watches_fini },
+	{ waiters_init, waiters_fini },
+	{ reaper_init, reaper_fini },
 	{ throttle_init, throttle_fini },
 	{ remote_init, remote_fini },
 	{ health_init, health_fini },
@@ -384,7 +388,7 @@ struct instant replica_deadline(const struct replica *r)
 	struct instant (*const deadlines[])(const struct replica *) = { requests_deadline,
 		maintenance_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
 		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline,
-		rebuild_deadline };
+		rebuild_deadline, waiters_deadline, reaper_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -423,6 +427,7 @@ static void take_read_index(struct replica *r, const struct raft_read_done *done
 {
 	request_read_done(r, done);
 	health_read_done(r, done);
+	reaper_read_done(r, done);
 }
 
 /* The order is part of the algorithm (raft/raft.h). Messages don't wait for the disk, promises do. Fetches are submitted
@@ -478,7 +483,9 @@ void replica_flush(struct replica *r, struct instant now)
 	throttle_turn(r);
 	reads_begin_turn(r);
 	watches_turn(r);
+	waiters_turn(r);
 	route_new(r);
+	reaper_propose(r);
 	health_question(r);
 	/* Asked only once: a leader that learns here that it was removed must still send its last messages, among them
 	 * the one that makes another node lead. */
@@ -491,6 +498,7 @@ void replica_flush(struct replica *r, struct instant now)
 	}
 	/* After run_raft(), which has submitted the entries that these reads must see. */
 	reads_turn(r);
+	reaper_survey(r);
 	retention_turn(r);
 	health_answer(r);
 	answer_turn(r);
@@ -513,7 +521,7 @@ struct replica_view replica_view(const struct replica *r)
 		.quarantined = r->quarantined != NULL,
 		.last_lie = r->last_lie,
 		.requests = r->pendings->count + answer_count(r) + health_count(r) + answer_streams_count(r) -
-			    watches_count(r),
+			    watches_count(r) - waiters_count(r),
 	};
 	struct raft_view v;
 

@@ -89,7 +89,8 @@ struct replica_view {
 	bool removed; /* it knows that it is no longer a member */
 	bool leaderless; /* it is a member, but has known no leader for some time */
 	bool quarantined; /* its own state is not trusted and not used for answers */
-	size_t requests; /* unanswered ones, including those of other nodes; no watches, which never end */
+	size_t
+	    requests; /* unanswered ones, including those of other nodes; no watches and no waits for locks */
 	const char *last_lie; /* why another node's message was last refused; static; NULL: none was */
 };
 struct replica_view replica_view(const struct replica *r);

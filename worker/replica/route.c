@@ -50,20 +50,27 @@ static uint64_t known_commit(const struct replica *r, const struct raft_view *v)
 	return raft_term_at(r->raft, v->commit) == v->term ? v->commit : v->last.index;
 }
 
-/* A read of level "leader". */
+/* For a read that only the leader can answer. A node that took this one for the leader must find the right one itself. */
+static void ask_leader(struct replica *r, struct pending *p, const struct raft_view *v)
+{
+	if (p->remote != 0 && !p->relayed)
+		answer_error(r, p, ERR_NOT_LEADER, APPLIED_NO, "");
+	else if (level_is_beyond(r, v->leader, p->needs))
+		refuse_for_level(r, p);
+	else if (v->leader != 0)
+		forward_whole(r, p, v->leader, p->level, false);
+	else
+		pending_move(r->pendings, p, STAGE_ROUTE);
+}
+
+/* A read of level "leader", on the leader. */
 static void route_to_leader(struct replica *r, struct pending *p, const struct raft_view *v)
 {
-	if (v->role == RAFT_LEADER && raft_confirmed(r->raft, r->now)) {
+	if (raft_confirmed(r->raft, r->now)) {
 		p->index = known_commit(r, v);
 		p->known = r->now;
 		p->term = v->term;
 		pending_move(r->pendings, p, STAGE_APPLIED);
-	} else if (p->remote != 0 && v->role != RAFT_LEADER) {
-		answer_error(r, p, ERR_NOT_LEADER, APPLIED_NO, "");
-	} else if (v->role != RAFT_LEADER && level_is_beyond(r, v->leader, p->needs)) {
-		refuse_for_level(r, p);
-	} else if (v->role != RAFT_LEADER && v->leader != 0) {
-		forward_whole(r, p, v->leader, LEVEL_LEADER, false);
 	} else {
 		pending_move(r->pendings, p, STAGE_ROUTE);
 	}
@@ -118,6 +125,23 @@ static bool is_disputed(const struct replica *r, const struct pending *p)
 	       (p->kind == REQUEST_WRITE || (p->kind == REQUEST_READ && p->level != LEVEL_STALE));
 }
 
+static void route_read(struct replica *r, struct pending *p, const struct raft_view *v)
+{
+	if (past_is_due(p, v)) {
+		route_past(r, p, v);
+	} else if (p->level == LEVEL_STALE) {
+		p->known = r->now;
+		pending_move(r->pendings, p, STAGE_APPLIED);
+	} else if (v->role != RAFT_LEADER && (p->level == LEVEL_LEADER || p->timed)) {
+		ask_leader(r, p, v);
+	} else if (p->level == LEVEL_LEADER) {
+		route_to_leader(r, p, v);
+	} else {
+		p->term = v->term;
+		pending_move(r->pendings, p, STAGE_INDEX);
+	}
+}
+
 static void route_one(struct replica *r, struct pending *p, const struct raft_view *v)
 {
 	/* The order of these tests matters: a relayed request must not reach the branches that use this node's own
@@ -140,15 +164,8 @@ static void route_one(struct replica *r, struct pending *p, const struct raft_vi
 		membership_route(r, p, v);
 	else if (p->kind == REQUEST_WRITE)
 		route_write(r, p, v);
-	else if (past_is_due(p, v))
-		route_past(r, p, v);
-	else if (p->level == LEVEL_STALE) {
-		p->known = r->now;
-		pending_move(r->pendings, p, STAGE_APPLIED);
-	} else if (p->level == LEVEL_LEADER)
-		route_to_leader(r, p, v);
 	else
-		pending_move(r->pendings, p, STAGE_INDEX);
+		route_read(r, p, v);
 }
 
 /* One question to raft for all reads that arrived since the last one. A read must not join a question that is already

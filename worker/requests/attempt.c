@@ -27,12 +27,19 @@ struct blob *attempt_command(struct replica *r, struct bytes token, struct bytes
 	return make_command(&c);
 }
 
+struct blob *attempt_own_command(struct replica *r, struct bytes operation)
+{
+	struct blob *command = attempt_command(r, (struct bytes){ NULL, 0 }, operation);
+
+	pending_number(r->pendings);
+	return command;
+}
+
 /* The next attempt gets a new number, because the leader drops numbers that it has seen. */
 static void renew_attempt(struct replica *r, struct pending *p)
 {
 	struct reader reader = reader_of(blob_bytes(p->data));
 	struct kv_command c;
-	struct blob *old = p->data;
 
 	pending_renumber(r->pendings, p);
 	if (p->kind != REQUEST_WRITE)
@@ -40,14 +47,20 @@ static void renew_attempt(struct replica *r, struct pending *p)
 	kv_command_get(&reader, &c);
 	assert(reader_done(&reader));
 	c.origin_number = p->number;
-	p->data = make_command(&c);
-	blob_unref(old);
+	pending_set_data(r->pendings, p, make_command(&c));
 }
 
 void attempt_again(struct replica *r, struct pending *p)
 {
 	renew_attempt(r, p);
 	pending_move(r->pendings, p, STAGE_NEW);
+}
+
+void attempt_as_write(struct replica *r, struct pending *p)
+{
+	pending_set_data(r->pendings, p, attempt_command(r, (struct bytes){ NULL, 0 }, blob_bytes(p->data)));
+	p->kind = REQUEST_WRITE;
+	attempt_again(r, p);
 }
 
 void attempt_all(struct replica *r, enum stage from, enum stage to)

@@ -70,6 +70,13 @@ void pending_renumber(struct pendings *s, struct pending *p)
 	HASH_ADD(by_number, s->by_number, number, sizeof(p->number), p);
 }
 
+void pending_set_data(struct pendings *s, struct pending *p, struct blob *data)
+{
+	s->bytes = s->bytes - p->data->size + data->size;
+	blob_unref(p->data);
+	p->data = data;
+}
+
 void pending_set_deadline(struct pendings *s, struct pending *p, struct instant deadline)
 {
 	LIST_REMOVE(p, in_wheel);

@@ -14,6 +14,7 @@
  * 	a read	stale:		APPLIED -> QUEUED -> READING
  * 		leader:		NEW -> APPLIED -> QUEUED -> READING on the leader; on others ASKED, sometimes QUEUED before that
  * 		linearizable:	INDEX -> INDEXING -> APPLIED -> QUEUED -> READING
+ * 		timed:		like linearizable on the leader; on others ASKED
  * 	a leadership transfer	NEW -> TRANSFER, answered when another node leads
  * 	a change of members	NEW -> CHANGING, answered when this node knows that it is committed
  */
@@ -33,6 +34,10 @@ enum stage {
 	STAGE_CHANGING, /* the leader of `term` was asked for the change */
 	STAGE_COUNT
 };
+
+/* The `client` of requests that other nodes have passed on, and of those that the replica makes by itself. */
+#define CLIENT_REMOTE UINT32_MAX
+#define CLIENT_SELF (UINT32_MAX - 1)
 
 struct replica;
 TAILQ_HEAD(pending_list, pending);
@@ -55,7 +60,10 @@ struct pending {
 	uint64_t term, index, batch,
 	    min_revision; /* index: a read waits for it to be applied, a CHANGE for a configuration */
 	bool unled; /* at least once it could not be routed, usually because there was no leader */
-	bool big; /* READ: see reads_is_big() */
+	bool big; /* READ: see reads.h */
+	bool timed; /* READ: see kv_txn_is_timed(). It runs on the leader of `term` */
+	bool prompt; /* READ: a renewal or a look at a lock; see reads.h */
+	bool relayed; /* `remote` cannot use its own state, and does not take this node for the leader */
 	bool may_ask; /* READ: its turn to ask another node has come; valid in this turn */
 	struct pending_list *queued_in; /* QUEUED: the queue that it is in; NULL: none */
 	/* Only the leader may execute it, and it is not known yet whether this node leads. */
@@ -106,6 +114,8 @@ struct pending *pending_new(
 uint64_t pending_number(struct pendings *s);
 /* Gives the request a new number, so that late messages about the former attempt don't reach it. */
 void pending_renumber(struct pendings *s, struct pending *p);
+/* Takes `data`, and drops the former. */
+void pending_set_data(struct pendings *s, struct pending *p, struct blob *data);
 void pending_set_deadline(struct pendings *s, struct pending *p, struct instant deadline);
 void pending_move(struct pendings *s, struct pending *p, enum stage stage);
 void pending_free(struct pendings *s, struct pending *p);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "worker/base/leader_clock.h"
 #include "worker/base/work.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/attempt.h"
@@ -23,7 +24,7 @@
 /* Small reads may exceed an account's limit by this fraction. */
 #define SMALL_PART 4
 
-enum read_queue { QUEUE_SMALL, QUEUE_BIG, QUEUE_ASK, QUEUE_COUNT };
+enum read_queue { QUEUE_PROMPT, QUEUE_SMALL, QUEUE_BIG, QUEUE_ASK, QUEUE_COUNT };
 
 struct read_account {
 	TAILQ_ENTRY(read_account) entry;
@@ -44,7 +45,8 @@ struct outcome {
 
 struct read_work {
 	struct work work;
-	bool big;
+	bool big, prompt;
+	struct leader_clock clock;
 	struct outcome *outcomes;
 	size_t count, cap;
 	struct buf results;
@@ -115,17 +117,26 @@ void reads_forget(struct replica *r, uint32_t client)
 		free_account(r, a);
 }
 
-bool reads_is_big(struct bytes txn)
+void reads_classify(struct pending *p)
 {
-	struct reader whole = reader_of(txn), steps;
+	struct reader whole = reader_of(blob_bytes(p->data)), steps;
+	struct kv_step first, last;
 	struct kv_txn t;
-	struct kv_step s;
+	bool plain, single;
 
-	if (!kv_txn_get(&whole, &t))
-		return true;
+	kv_txn_get(&whole, &t);
 	steps = reader_of(t.steps);
-	return !kv_step_get(&steps, &s) || s.kind != STEP_GET || s.revision != 0 || steps.left > 0 ||
-	       t.guards.size > 0 || t.otherwise.size > 0;
+	plain = kv_step_get(&steps, &first) && t.guards.size == 0 && t.otherwise.size == 0;
+	single = steps.left == 0;
+	if (plain && single && first.kind == STEP_GET && first.revision == 0)
+		return;
+	if (plain && (first.kind == STEP_RENEW || first.kind == STEP_GET_LOCK))
+		p->prompt =
+		    single || (kv_step_get(&steps, &last) && last.kind == STEP_RENEW && steps.left == 0);
+	p->big = !p->prompt;
+	p->timed = kv_txn_is_timed(blob_bytes(p->data));
+	if (p->timed)
+		p->level = LEVEL_LINEARIZABLE;
 }
 
 /* --- accounts --- */
@@ -145,7 +156,7 @@ static struct unsent unsent_of(const struct replica *r, const struct read_accoun
 
 	if (a->remote != 0)
 		u.here = u.all = transport_unsent(r->env.transport, a->remote);
-	else if (r->env.unsent != NULL)
+	else if (r->env.unsent != NULL && a->client != CLIENT_SELF)
 		r->env.unsent(r->env.arg, a->client, &u);
 	return u;
 }
@@ -193,7 +204,7 @@ static struct pending *next_of(struct replica *r, enum read_queue queue)
 	TAILQ_FOREACH (a, &r->reads->accounts, entry) {
 		struct pending *p = TAILQ_FIRST(&a->queues[queue]);
 
-		if (p == NULL || !(p->big ? a->takes_big : a->takes_small))
+		if (p == NULL || !(p->prompt || (p->big ? a->takes_big : a->takes_small)))
 			continue;
 		/* The account goes to the end of the round. */
 		TAILQ_REMOVE(&r->reads->accounts, a, entry);
@@ -249,7 +260,7 @@ bool reads_may_ask(struct replica *r, struct pending *p)
 	bool takes = p->big ? a->takes_big && may_ask_more(r) : a->takes_small;
 
 	/* Reads that queue already go first, else a steady stream of new ones would starve them. */
-	if (p->may_ask || (takes && TAILQ_EMPTY(&a->queues[QUEUE_ASK]))) {
+	if (p->prompt || p->may_ask || (takes && TAILQ_EMPTY(&a->queues[QUEUE_ASK]))) {
 		/* From now on it is counted by big_asked instead. */
 		r->reads->asks -= p->may_ask && p->big;
 		return true;
@@ -272,7 +283,10 @@ static void gather_ready(struct replica *r)
 		if (p->index > r->submitted || p->min_revision > r->meta.revision)
 			continue;
 		pending_move(r->pendings, p, STAGE_QUEUED);
-		enqueue(&account_of(r, p)->queues[p->big ? QUEUE_BIG : QUEUE_SMALL], p);
+		enqueue(&account_of(r, p)->queues[p->prompt ? QUEUE_PROMPT
+						  : p->big  ? QUEUE_BIG
+							    : QUEUE_SMALL],
+		    p);
 	}
 }
 
@@ -292,12 +306,13 @@ static enum err run_reads(struct replica *r, struct work *work)
 	bool late = false;
 	enum err e = ERR_OK;
 
+	leader_clock_set(r, &w->clock);
 	for (size_t i = 0; e == ERR_OK && i < w->count; i++) {
 		struct outcome *o = &w->outcomes[i];
 
 		/* The check is before each read, not after: a result larger than the bound is read when nothing else
 		 * waits. */
-		if ((o->undone = late || !has_lane_room(r)))
+		if ((o->undone = late || !(w->prompt || has_lane_room(r))))
 			continue;
 		o->from = w->results.size;
 		e = kv_read(r->kv, blob_bytes(o->txn), &w->results);
@@ -315,6 +330,11 @@ static bool may_answer(struct replica *r, struct pending *p)
 {
 	/* The state was quarantined while the lane read it. */
 	if (r->quarantined != NULL) {
+		attempt_again(r, p);
+		return false;
+	}
+	/* The read round and the timers must have been those of one leader. */
+	if (p->timed && leader_clock_read(r).term != p->term) {
 		attempt_again(r, p);
 		return false;
 	}
@@ -351,8 +371,14 @@ static void answer_read(struct replica *r, struct pending *p, struct bytes encod
 	struct kv_result result;
 
 	kv_result_get(&reader, &result);
+	if (p->prompt && p->timed && result.error == ERR_OK)
+		metric_add(r->metrics->lease_renewals_total, 1);
 	if (result.error == ERR_VERSION)
 		refuse_for_level(r, p);
+	else if (result.error == ERR_ENDING) /* the end may still be lost with this leader */
+		pending_move(r->pendings, p, STAGE_ROUTE);
+	else if (result.error == ERR_NEEDS_ENTRY)
+		attempt_as_write(r, p);
 	else if (!past_tries_again(r, p, &result))
 		answer_result(r, p, encoded, result.revision);
 }
@@ -416,6 +442,8 @@ static void submit_reads(struct replica *r, enum read_queue queue, size_t most)
 	if (w == NULL)
 		return;
 	w->big = queue == QUEUE_BIG;
+	w->prompt = queue == QUEUE_PROMPT;
+	w->clock = leader_clock_read(r);
 	r->reads->big_out |= w->big;
 	work_submit(r->state_lane, &read_kind, &w->work);
 }
@@ -425,6 +453,7 @@ void reads_turn(struct replica *r)
 	/* Small reads go first, and only one job of big ones is on the lane at a time. So a small read waits for one
 	 * such job at most. */
 	gather_ready(r);
+	submit_reads(r, QUEUE_PROMPT, SIZE_MAX);
 	submit_reads(r, QUEUE_SMALL, SIZE_MAX);
 	if (!r->reads->big_out)
 		submit_reads(r, QUEUE_BIG, JOB_READS_MAX);

@@ -14,6 +14,9 @@
  * record may exceed the limit by a quarter, and the state lane does it first, so it waits for one job of big reads at
  * most.
  *
+ * Renewals and looks at a lock are *prompt*. Their results are tiny, and they wait for no account, because a lease must not
+ * end for the sake of a slow reader.
+ *
  * The lane stops reading when the results that the loop has not taken yet reach a bound of their own. The remaining
  * reads come back and are next. A result larger than that bound is read when no other result waits. Other nodes are
  * asked for only a few big reads at a time, because the size of their results is unknown until they arrive.
@@ -23,8 +26,8 @@ void reads_fini(struct replica *r);
 /* The client has gone, and none of its reads waits any more. */
 void reads_forget(struct replica *r, uint32_t client);
 
-/* Does it do more than get one present record? */
-bool reads_is_big(struct bytes txn);
+/* Sets `big`, `prompt` and `timed` of a new read. A timed read is always linearizable. */
+void reads_classify(struct pending *p);
 
 /* Call it once a turn before requests are routed. Updates the accounts, and routes queued reads that may now ask
  * another node. */

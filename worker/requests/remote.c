@@ -15,7 +15,6 @@
 #include "worker/requests/throttle.h"
 #include "worker/requests/transfer.h"
 
-#define CLIENT_REMOTE UINT32_MAX
 /* How far the answers that are queued for one node may exceed the limit for results, which only holds back reads. */
 #define UNSENT_SLACK (128 * 1024 * 1024)
 
@@ -180,6 +179,7 @@ static bool is_passed_on(const struct peer_ask *m)
 	case REQUEST_PROBE:
 	case REQUEST_BACKUP:
 	case REQUEST_WATCH:
+	case REQUEST_LOCK:
 		break;
 	}
 	return false;
@@ -242,6 +242,7 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 	p->remote = from;
 	p->remote_start = a->start;
 	p->id = m->number;
+	p->relayed = m->relayed != 0;
 	/* The sender takes this node for the leader. Asking another leader could lead in a circle. */
 	if (m->relayed == 0)
 		p->floor_term = UINT64_MAX;

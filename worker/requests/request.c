@@ -101,7 +101,8 @@ struct pending *request_take(
 	p->kind = q->kind;
 	p->level = q->level;
 	p->min_revision = q->min_revision;
-	p->big = p->kind == REQUEST_READ && reads_is_big(q->operation);
+	if (p->kind == REQUEST_READ)
+		reads_classify(p);
 	if (q->leader_only)
 		redirect_begin(r, p);
 	return p;
@@ -128,6 +129,25 @@ void request_put_limit(const struct replica *r, const struct request *q, enum er
 	else if (e == ERR_TOO_LARGE || e == ERR_KEY_TOO_LONG)
 		kv_txn_excess(q->operation, writes,
 		    kv_txn_level(q->operation, writes, r->meta.level, r->o.level_most), why);
+}
+
+void request_make(struct replica *r, uint32_t client, uint64_t id, const struct request *q,
+    void (*take)(struct replica *r, void *arg, const struct ipc_answer *a), void *arg)
+{
+	struct buf why = { 0 };
+	enum err e;
+	struct pending *p = request_take(r, client, id, q, &e);
+
+	if (p != NULL) {
+		p->take = take;
+		p->take_arg = arg;
+		return;
+	}
+	request_put_limit(r, q, e, &why);
+	take(r, arg,
+	    &(struct ipc_answer){
+		.error = (uint16_t)e, .revision = r->meta.revision, .text = buf_bytes(&why) });
+	buf_free(&why);
 }
 
 /* The answer to a later question is good for earlier ones, too: its index was taken after they were asked. */

@@ -30,6 +30,9 @@ void requests_fini(struct replica *r);
 /* Adds the request to the waiting ones; copies it. On failure returns NULL and sets *e. */
 struct pending *request_take(
     struct replica *r, uint32_t client, uint64_t id, const struct request *q, enum err *e);
+/* Makes a request for a part of the replica. `take` gets the answer (struct pending); a refusal, within this call. */
+void request_make(struct replica *r, uint32_t client, uint64_t id, const struct request *q,
+    void (*take)(struct replica *r, void *arg, const struct ipc_answer *a), void *arg);
 /* If a limit caused error `e`, appends which limit, its value, and how much was asked for. */
 void request_put_limit(const struct replica *r, const struct request *q, enum err e, struct buf *why);
 /* The time at which the request is answered at the latest. */

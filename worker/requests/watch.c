@@ -367,23 +367,14 @@ static void put_watch_read(const struct watch *w, uint32_t bytes, struct buf *tx
 /* As an ordinary read, it waits for the client's share of memory, and asks the leader for what this node lacks. */
 static void read_for_watch(struct replica *r, struct watch *w, struct request q, uint32_t bytes)
 {
-	struct buf txn = { 0 }, why = { 0 };
-	struct pending *p;
-	enum err e;
+	struct buf txn = { 0 };
 
 	put_watch_read(w, bytes, &txn);
 	q.kind = REQUEST_READ;
 	q.operation = buf_bytes(&txn);
-	if ((p = request_take(r, client_of(w), w->stream.key[1], &q, &e)) != NULL) {
-		p->take = take_watch_read;
-		p->take_arg = w;
-		w->has_request = true;
-	} else {
-		request_put_limit(r, &q, e, &why);
-		fail_watch_read(r, w, e, buf_bytes(&why));
-	}
+	w->has_request = true;
+	request_make(r, client_of(w), w->stream.key[1], &q, take_watch_read, w);
 	buf_free(&txn);
-	buf_free(&why);
 }
 
 static void open_watch(struct replica *r, struct watch *w)

@@ -35,7 +35,7 @@ struct scan_work {
 /* ---- on the state lane ---- */
 
 /* An error of the scratch table ends only the scan. It must not end the node. */
-static enum err run_begin(struct replica *r, struct work *work)
+static enum err run_scan_begin(struct replica *r, struct work *work)
 {
 	struct scan_work *w = (struct scan_work *)work;
 	struct scan *s = r->scan;
@@ -55,7 +55,7 @@ static enum err run_slice(struct replica *r, struct work *work)
 	struct image_scan *s = r->scan->image;
 	enum err e;
 
-	/* run_begin() has failed. */
+	/* run_scan_begin() has failed. */
 	if (s == NULL)
 		return ERR_OK;
 	e = image_scan_read(s, w->bytes, &w->frames, &w->more);
@@ -115,7 +115,8 @@ static void free_scan_work(struct replica *r, struct work *work)
 	free(w);
 }
 
-static const struct work_kind begin_kind = { run_begin, take_begin, free_scan_work, PART_STATE, "the state" };
+static const struct work_kind begin_kind = { run_scan_begin, take_begin, free_scan_work, PART_STATE,
+	"the state" };
 static const struct work_kind slice_kind = { run_slice, take_slice, free_scan_work, PART_STATE, "the state" };
 static const struct work_kind end_kind = { run_end, take_end, free_scan_work, PART_STATE, "the state" };
 

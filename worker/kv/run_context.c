@@ -1,0 +1,72 @@
+#include "worker/kv/run_context.h"
+
+#include "worker/kv/meta.h"
+
+struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *result)
+{
+	view_present(&kv->view, entry->changes);
+	kv->view.scanned_bytes = kv->view.undos = kv->view.hidden = 0;
+	return (struct run){
+		.kv = kv,
+		.limits = kv->limits,
+		.view = &kv->view,
+		.changes = entry->changes,
+		.index = entry->index,
+		.time_ms = entry->time_ms,
+		.principal = entry->principal,
+		.revision = entry->changes == NULL ? kv->meta.revision : meta_next_revision(&kv->meta, true),
+		.out = result,
+		.out_start = result == NULL ? 0 : result->size,
+	};
+}
+
+size_t run_page_keys(const struct run *r, const struct kv_step *s)
+{
+	return s->limit > 0 && s->limit < r->limits->page_keys ? s->limit : r->limits->page_keys;
+}
+
+bool run_ok(struct run *r, enum err e)
+{
+	if (r->error == ERR_OK)
+		r->error = e;
+	return r->error == ERR_OK;
+}
+
+bool run_read(struct run *r, enum kv_table table, struct bytes key, struct bytes *record)
+{
+	enum err e = r->error != ERR_OK ? r->error : view_get(r->view, table, key, record);
+
+	return e != ERR_NOT_FOUND && run_ok(r, e);
+}
+
+bool run_read_record(struct run *r, enum kv_table table, struct bytes key, struct record *out)
+{
+	struct bytes encoded = { NULL, 0 };
+
+	*out = (struct record){ 0 };
+	return run_read(r, table, key, &encoded) && run_ok(r, record_get(encoded, out));
+}
+
+void run_write(struct run *r, enum kv_table table, struct bytes key, struct bytes record)
+{
+	struct bytes old;
+
+	if (r->error != ERR_OK || !run_ok(r, changes_begin(r->changes, r->kv->table, table, key, &old)))
+		return;
+	buf_append(&r->changes->bytes, record);
+	changes_end(r->changes);
+}
+
+void run_delete(struct run *r, enum kv_table table, struct bytes key)
+{
+	run_write(r, table, key, (struct bytes){ NULL, 0 });
+}
+
+void run_write_version(struct run *r, enum kv_table table, struct bytes key, struct record record)
+{
+	record.modify = r->revision;
+	record.version++;
+	buf_clear(&r->kv->scratch);
+	record_put(&r->kv->scratch, &record);
+	run_write(r, table, key, buf_bytes(&r->kv->scratch));
+}
