@@ -106,7 +106,7 @@ def check_what_is_not_honoured(c):
     for headers in ({"If-None-Match": "*"}, {"If-Match": '"1"'}, {"Content-Encoding": "gzip"}, {"X-HTTP-Method-Override": "GET"}):
         said = expect_error(c("POST", "/v1/batch", batch, headers), 400, "bad_request", "no")
         assert list(headers)[0] in said["error"]
-    for headers in ({"If-Unmodified-Since": "Tue, 15 Nov 1994 12:45:26 GMT"}, {"Content-Range": "bytes 0-2/9"}, {"Holdfast-Fence": "l=1"}):
+    for headers in ({"If-Unmodified-Since": "Tue, 15 Nov 1994 12:45:26 GMT"}, {"Content-Range": "bytes 0-2/9"}, {"Holdfast-Unless": "l=1"}):
         expect_error(c("PUT", "/v1/kv/h", b"new", headers), 400, "bad_request", "no")
     expect_error(c.delete("/v1/kv?prefx="), 400, "bad_request", "no")
     expect_error(c("DELETE", "/v1/kv?prefix=h", b"limit=1"), 400, "bad_request", "no")

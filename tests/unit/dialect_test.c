@@ -77,6 +77,12 @@ static void put_bytes(struct buf *to, const char *name, struct bytes b)
 	buf_append_text(to, "\"");
 }
 
+static void put_nonzero(struct buf *to, const char *name, uint64_t number)
+{
+	if (number != 0)
+		buf_printf(to, " %s=%llu", name, (unsigned long long)number);
+}
+
 /* --- the operation --- */
 
 static void put_txn(struct golden *g, struct bytes txn);
@@ -99,12 +105,14 @@ static void put_compare(struct golden *g, const struct kv_guard *guard)
 
 static void put_guard(struct golden *g, const struct kv_guard *guard)
 {
-	static const char *const kinds[] = { "?", "modify", "absent", "exists", "compare" };
+	static const char *const kinds[] = { "?", "modify", "absent", "exists", "compare", "lock", "fence" };
 
 	buf_printf(&g->made, "= guard %s", kinds[guard->kind]);
 	put_bytes(&g->made, "key", guard->key);
 	if (guard->kind == GUARD_COMPARE)
 		put_compare(g, guard);
+	if (guard->kind == GUARD_LOCK || guard->kind == GUARD_FENCE)
+		put_nonzero(&g->made, "token", guard->number);
 	if (guard->kind == GUARD_MODIFY)
 		buf_printf(&g->made, " modify=%llu", (unsigned long long)guard->number);
 	buf_append_text(&g->made, "\n");
@@ -113,7 +121,8 @@ static void put_guard(struct golden *g, const struct kv_guard *guard)
 static void put_step(struct golden *g, const struct kv_step *s)
 {
 	static const char *const kinds[] = { "?", "put", "delete", "delete_range", "get", "range", "txn",
-		"count", "compact" };
+		"count", "compact", "events", "grant", "renew", "revoke", "get_lease", "list_leases",
+		"time_left", "refresh", "expire", "lock", "unlock", "proclaim", "withdraw", "get_lock" };
 
 	buf_printf(&g->made, "= step %s", kinds[s->kind]);
 	if (s->kind == STEP_TXN) {
@@ -131,7 +140,7 @@ static void put_step(struct golden *g, const struct kv_step *s)
 		buf_append_text(&g->made, " reverse");
 	if ((s->flags & KV_PREVIOUS) != 0)
 		buf_append_text(&g->made, " previous");
-	if (s->kind == STEP_PUT)
+	if (s->kind == STEP_PUT || s->value.size > 0)
 		put_bytes(&g->made, "value", s->value);
 	if (s->content_type.size > 0)
 		put_bytes(&g->made, "content_type", s->content_type);
@@ -139,8 +148,15 @@ static void put_step(struct golden *g, const struct kv_step *s)
 		put_bytes(&g->made, "after", s->after);
 	if (s->kind == STEP_RANGE)
 		buf_printf(&g->made, " limit=%u keys_only=%u", s->limit, s->flags & KV_KEYS_ONLY);
-	if (s->kind == STEP_DELETE_RANGE && s->limit > 0)
-		buf_printf(&g->made, " limit=%u", s->limit);
+	else
+		put_nonzero(&g->made, "limit", s->limit);
+	if ((s->flags & KV_EXTENDED) != 0)
+		buf_append_text(&g->made, " extended");
+	put_nonzero(&g->made, "options", s->options);
+	put_nonzero(&g->made, "lease", s->lease);
+	put_nonzero(&g->made, "ttl_ms", s->ttl_ms);
+	put_nonzero(&g->made, "number", s->number);
+	put_nonzero(&g->made, "delay_ms", s->delay_ms);
 	buf_append_text(&g->made, "\n");
 }
 
@@ -215,7 +231,7 @@ static void put_watch(struct golden *g)
 static void put_operation(struct golden *g)
 {
 	static const char *const kinds[] = { "write", "read", "status", "probe", "transfer", "change",
-		"backup", "watch" };
+		"backup", "watch", "lock" };
 	static const char *const levels[] = { "linearizable", "leader", "stale" };
 	const struct operation *op = &g->op;
 
@@ -228,6 +244,7 @@ static void put_operation(struct golden *g)
 		buf_printf(&g->made, " min_revision=%llu", (unsigned long long)op->min_revision);
 	if (op->time_ms != 0)
 		buf_printf(&g->made, " time_ms=%llu", (unsigned long long)op->time_ms);
+	put_nonzero(&g->made, "wait_ms", op->wait_ms);
 	if (op->token.size > 0)
 		put_bytes(&g->made, "token", op->token);
 	if (op->kind == REQUEST_TRANSFER && op->txn.size > 0)
@@ -237,7 +254,8 @@ static void put_operation(struct golden *g)
 	if (op->kind == REQUEST_WATCH)
 		put_watch(g);
 	buf_append_text(&g->made, "\n");
-	if ((op->kind == REQUEST_WRITE || op->kind == REQUEST_READ) && !is_local(g))
+	if ((op->kind == REQUEST_WRITE || op->kind == REQUEST_READ || op->kind == REQUEST_LOCK) &&
+	    !is_local(g))
 		put_txn(g, buf_bytes(&op->txn));
 }
 
@@ -281,6 +299,7 @@ static void parse_request(struct golden *g)
 	g->op.limits = &limits;
 	g->op.spoken = g->spoken;
 	g->op.scheme = "http";
+	g->op.random = 776;
 	e = dialect_parse(&g->match, &q, &g->op);
 	if (e == ERR_OK) {
 		put_operation(g);
@@ -376,9 +395,36 @@ static void take_record_line(struct golden *g, const char *line)
 		.version = take_number(g, line, "version"),
 		.content_type = take_bytes(g, line, "type"),
 		.value = take_bytes(g, line, "value"),
+		.lease = take_number(g, line, "lease"),
 	};
 
 	kv_record_put(&g->records, &r);
+}
+
+static void take_lease_line(struct golden *g, const char *line)
+{
+	struct kv_lease lease = {
+		.id = take_number(g, line, "id"),
+		.ttl_ms = take_number(g, line, "ttl_ms"),
+		.left_ms = take_number(g, line, "left_ms"),
+		.detaches = (uint8_t)take_number(g, line, "detaches"),
+	};
+
+	kv_lease_put(&g->records, &lease);
+}
+
+static void take_lock_line(struct golden *g, const char *line)
+{
+	struct kv_lock lock = {
+		.token = take_number(g, line, "token"),
+		.lease = take_number(g, line, "lease"),
+		.value = take_bytes(g, line, "value"),
+		.delayed = (uint8_t)take_number(g, line, "delayed"),
+		.waiters = (uint32_t)take_number(g, line, "waiters"),
+		.place = (uint32_t)take_number(g, line, "place"),
+	};
+
+	kv_lock_put(&g->records, &lock);
 }
 
 static void take_member_line(struct golden *g, const char *line)
@@ -489,6 +535,10 @@ static void take_answer_line(struct golden *g, const char *line)
 		nest_result(g);
 	else if (strncmp(line, "record", 6) == 0)
 		take_record_line(g, line);
+	else if (strncmp(line, "lease", 5) == 0)
+		take_lease_line(g, line);
+	else if (strncmp(line, "lock", 4) == 0)
+		take_lock_line(g, line);
 	else if (strncmp(line, "member", 6) == 0)
 		take_member_line(g, line);
 	else if (strncmp(line, "status", 6) == 0)
@@ -509,7 +559,7 @@ static void render_answer(struct golden *g)
 
 	g->kv.steps = buf_bytes(&g->steps);
 	g->status.members = buf_bytes(&g->members);
-	if (g->op.kind != REQUEST_READ && g->op.kind != REQUEST_WRITE)
+	if (g->op.kind != REQUEST_READ && g->op.kind != REQUEST_WRITE && g->op.kind != REQUEST_LOCK)
 		status_node_put(&g->result, &g->status);
 	else
 		kv_result_put(&g->result, &g->kv);

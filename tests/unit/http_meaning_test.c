@@ -18,7 +18,7 @@
 static const struct dialect *const dialects[] = { &native, &m2, &shared_key, &raft_kv_example, NULL };
 static const struct limits limits = { 64, 64, 1024 };
 
-/* A request that a row takes. Without a sample the pattern is the path, with k for its '*'. */
+/* A request that a row takes. Without a sample the pattern is the path, with 7 for its '*'. */
 static const struct sample {
 	const char *method, *pattern, *query, *body;
 } samples[] = {
@@ -26,6 +26,10 @@ static const struct sample {
 	{ "DELETE", "/v1/kv", "prefix=p", "" },
 	{ "POST", "/v1/batch", "", "[{\"delete\":{\"key\":\"k\"}}]" },
 	{ "POST", "/v1/txn", "", "{\"then\":[{\"delete\":{\"key\":\"k\"}}]}" },
+	{ "POST", "/v1/leases", "", "{\"ttl\":\"1s\"}" },
+	{ "POST", "/v1/locks/*", "", "{\"ttl\":\"1s\"}" },
+	{ "PUT", "/v1/locks/*", "token=5", "v" },
+	{ "DELETE", "/v1/locks/*", "token=5", "" },
 	{ "POST", "/v1/compact", "", "{\"revision\":2}" },
 	{ "POST", "/v1/members", "", "{\"id\":\"n\",\"peer\":\"h:1\"}" },
 	{ "any", "/set", "key=k&val=v", "" },
@@ -82,7 +86,7 @@ static const char *const parameters[][2] = {
 	{ "reverse", "1" },
 	{ "count", "1" },
 	{ "revision", "3" },
-	{ "after", "a" },
+	{ "after", "5" },
 	{ "limit", "3" },
 	{ "keys", "1" },
 	{ "verbose", "" },
@@ -93,10 +97,13 @@ static const char *const parameters[][2] = {
 	{ "previous", "1" },
 	{ "only", "put" },
 	{ "progress", "1s" },
+	{ "ttl", "1s" },
+	{ "lease", "8" },
+	{ "lock", "l" },
+	{ "token", "6" },
 	{ "levle", "stale" },
 	{ "prefx", "q" },
 	{ "Prefix", "q" },
-	{ "ttl", "1s" },
 	{ "", "1" },
 };
 #define PARAMETERS (sizeof(parameters) / sizeof(parameters[0]))
@@ -171,7 +178,7 @@ static struct outcome ask_with(const struct http_client_answer *a, const char *q
 
 	buf_printf(&text, "%s %.*s", a->method, (int)star, a->row->pattern);
 	if (a->row->pattern[star] == '*')
-		buf_printf(&text, "k%s", a->row->pattern + star + 1);
+		buf_printf(&text, "7%s", a->row->pattern + star + 1);
 	buf_printf(&text, "?%s HTTP/1.1\r\nHost: h\r\n%s\r\n", query, lines);
 	o = ask(a->row, a->method, buf_bytes(&text), bytes_text(body));
 	buf_free(&text);
@@ -252,6 +259,13 @@ static bool honours_header(const struct route *r, const char *name)
 	return false;
 }
 
+/* A renewal may be repeated anyway, and a redirect writes nothing. */
+static bool needs_no_header(const struct route *r, const char *name)
+{
+	return (strcmp(r->pattern, "/v1/leases/*/renew") == 0 && strcmp(name, "Idempotency-Key") == 0) ||
+	       (strcmp(r->pattern, "/keys/*") == 0 && strcmp(name, "Holdfast-Fence") == 0);
+}
+
 static void check_headers(const struct http_client_answer *a)
 {
 	for (size_t i = 0; i < HEADERS; i++) {
@@ -265,6 +279,8 @@ static void check_headers(const struct http_client_answer *a)
 			expect_named(a, name, ask_with(a, a->sample.query, once));
 			continue;
 		}
+		if (needs_no_header(a->row, name))
+			continue;
 		expect_different(a, name, ask_with(a, a->sample.query, once));
 		expect_named(a, name, ask_with(a, a->sample.query, twice));
 		expect_named(a, name, ask_with(a, a->sample.query, empty));
@@ -296,6 +312,8 @@ static void check_parameter(struct http_client_answer a, const char *name, const
 			a.sample = other_samples[i].sample;
 	if (strcmp(name, "wait") == 0 && strcmp(a.row->pattern, "/v1/watch") == 0)
 		value = "3s";
+	if (strcmp(name, "ttl") == 0 && a.row->method == METHOD_GET)
+		value = "1";
 	/* If the sample begins with this parameter, the new value replaces it. */
 	rest = a.sample.query;
 	if (*name != '\0' && strncmp(rest, name, strlen(name)) == 0)

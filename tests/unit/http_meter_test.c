@@ -64,7 +64,7 @@ static void every_route_and_code_has_its_series(void **state)
 	m = match_of(METHOD_GET, "/nowhere");
 	meter_answered(meter, &m, 404, span_ms(1));
 	assert_shown("\nholdfast_http_requests_total{method=\"other\",route=\"none\",code=\"404\"} 1\n");
-#define CODE(status, reason) meter_refused(meter, &m, status);
+#define CODE(status, reason) meter_count(meter, &m, status);
 #include "worker/http/code.def"
 #undef CODE
 	assert_shown("\nholdfast_http_requests_total{method=\"other\",route=\"none\",code=\"404\"} 2\n");
@@ -76,7 +76,7 @@ static void a_code_that_is_not_in_the_table_is_another(void **state)
 	struct match m = match_of(METHOD_PUT, "/v1/kv/a");
 
 	(void)state;
-	meter_refused(meter, &m, 299);
+	meter_count(meter, &m, 299);
 	assert_shown("\nholdfast_http_requests_total{method=\"PUT\",route=\"/v1/kv/*\",code=\"other\"} 1\n");
 }
 
@@ -85,7 +85,7 @@ static void what_is_refused_is_not_timed(void **state)
 	struct match m = match_of(METHOD_PUT, "/v1/kv/a");
 
 	(void)state;
-	meter_refused(meter, &m, 400);
+	meter_count(meter, &m, 400);
 	meter_answered(meter, &m, 200, span_ms(3));
 	assert_shown("\nholdfast_http_request_seconds_count{method=\"PUT\",route=\"/v1/kv/*\"} 1\n");
 	assert_shown("\nholdfast_http_request_seconds_sum{method=\"PUT\",route=\"/v1/kv/*\"} 0.003\n");

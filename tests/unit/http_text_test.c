@@ -45,7 +45,7 @@ static void numbers_are_printed(void **state)
 
 static void spans_have_a_unit(void **state)
 {
-	static const char *const bad[] = { "", "5", "0s", "s", "1h", "1.5s", "-1s", "307445734561825861m",
+	static const char *const bad[] = { "", "5", "0s", "s", "1w", "1.5s", "-1s", "307445734561825861m",
 		"1 s" };
 	uint64_t ms;
 
@@ -53,6 +53,8 @@ static void spans_have_a_unit(void **state)
 	assert_true(text_span_ms(text("250ms"), &ms) && ms == 250);
 	assert_true(text_span_ms(text("2s"), &ms) && ms == 2000);
 	assert_true(text_span_ms(text("3m"), &ms) && ms == 180000);
+	assert_true(text_span_ms(text("2h"), &ms) && ms == 7200000);
+	assert_true(text_span_ms(text("366d"), &ms) && ms == 31622400000);
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
 		assert_false(text_span_ms(text(bad[i]), &ms));
 }

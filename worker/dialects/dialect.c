@@ -98,6 +98,12 @@ enum err dialect_parse(const struct match *m, const struct request *q, struct op
 		return operation_refuse(op, ERR_NOT_FOUND, "there is no such path; GET / lists them");
 	if ((e = take_meaning(m, q, op)) != ERR_OK || (e = m->route->parse(q, m->rest, op)) != ERR_OK)
 		return e;
+	/* A local route only redirects the write, and the client repeats the header there. */
+	if ((m->route->headers & HEADER_FENCE) != 0 && (m->route->flags & ROUTE_LOCAL) == 0 &&
+	    (e = meaning_add_fence(op, q)) != ERR_OK) {
+		op->note.explain = true;
+		return e;
+	}
 	/* An operation can be longer than the JSON body that it was made from, so it has a limit of its own. */
 	if (op->txn.size > KV_TXN_BYTES_MAX)
 		return operation_refuse(op, ERR_TOO_LARGE, "the operation has %zu bytes, the limit is %d",
@@ -114,6 +120,9 @@ static void render_error(const struct match *m, const struct answer *a, struct r
 		m->route->error(a, out);
 	else
 		m->dialect->error(a, out);
+	/* A header, because the errors of some dialects have no body. */
+	if (a->error == ERR_FENCE)
+		response_header_number(out, "Holdfast-Token", a->result.present);
 }
 
 /* Redirects the client to the leader. Returns false if no leader is known, or if its address is not valid in a
@@ -231,7 +240,7 @@ void dialect_render(const struct match *m, enum request_kind kind, const struct 
 	response_clear(out);
 	if (kind == REQUEST_WATCH)
 		a.result.present = from->floor; /* as in the result of a compacted read */
-	else if (a.error == ERR_OK && kind != REQUEST_READ && kind != REQUEST_WRITE)
+	else if (a.error == ERR_OK && kind != REQUEST_READ && kind != REQUEST_WRITE && kind != REQUEST_LOCK)
 		take_status(&a, from->result);
 	else if (a.error == ERR_OK)
 		take_result(&a, from->result);

@@ -31,7 +31,7 @@ struct answer {
 	struct bytes text; /* a sentence about the error; empty: use err_text() */
 	uint64_t revision; /* of the node that answered */
 	uint64_t age_ms; /* the age of a stale read; UINT64_MAX: not known */
-	struct kv_result result; /* WRITE, READ; also set if the error is the result's */
+	struct kv_result result; /* WRITE, READ, LOCK; also set if the error is the result's */
 	struct status_node status; /* STATUS, TRANSFER */
 	const struct note *note;
 	const struct about *about;

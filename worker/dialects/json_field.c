@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "worker/dialects/json_body.h"
 #include "worker/dialects/native_range.h"
 #include "worker/http/text.h"
 
@@ -33,6 +34,20 @@ enum err field_check_names(struct operation *op, json_t *object, const char *nam
 			    strlen(name) <= NAME_BYTES_MAX ? name : "with the long name", names);
 	}
 	return ERR_OK;
+}
+
+enum err field_take_body(struct operation *op, struct bytes body, const char *names,
+    enum err (*take)(struct operation *op, json_t *object))
+{
+	json_t *object = body.size > 0 ? json_body(body, JSON_ALLOW_NUL, op) : json_object();
+	enum err e;
+
+	if (object == NULL)
+		return ERR_BAD_REQUEST;
+	if ((e = field_check_names(op, object, names)) != ERR_OK || (e = take(op, object)) != ERR_OK)
+		operation_refuse(op, e, "the body: %s", buf_text(&op->why));
+	json_decref(object);
+	return e;
 }
 
 struct bytes field_text(json_t *string)
@@ -88,12 +103,17 @@ enum err field_value(struct operation *op, json_t *object, struct buf *to)
 	return e != ERR_OK ? e : operation_check_value(op, to->size);
 }
 
+enum err field_optional(struct operation *op, json_t *object, const char *name, struct buf *to)
+{
+	buf_clear(to);
+	return has_bytes(object, name) ? take_bytes(op, object, name, to) : ERR_OK;
+}
+
 enum err field_bound(struct operation *op, json_t *object, const char *name, struct buf *to)
 {
 	enum err e;
 
-	buf_clear(to);
-	if (has_bytes(object, name) && (e = take_bytes(op, object, name, to)) != ERR_OK)
+	if ((e = field_optional(op, object, name, to)) != ERR_OK)
 		return e;
 	return to->size == 0 ? ERR_OK : operation_check_key(op, buf_bytes(to), false);
 }

@@ -16,6 +16,9 @@
 
 /* Checks that this is an object, and that its members are among `names`, a list such as "if, then, else". */
 enum err field_check_names(struct operation *op, json_t *object, const char *names);
+/* Parses a body that is such an object, and lends it to `take`. An empty body counts as an empty object. */
+enum err field_take_body(struct operation *op, struct bytes body, const char *names,
+    enum err (*take)(struct operation *op, json_t *object));
 
 /* Borrows the bytes of a string; empty for anything else. */
 struct bytes field_text(json_t *string);
@@ -26,7 +29,9 @@ enum err field_decode(struct operation *op, json_t *string, const char *name, bo
 enum err field_key(struct operation *op, json_t *object);
 enum err field_value(struct operation *op, json_t *object, struct buf *to);
 
-/* Sets `to` to a bound of a range. It is empty if the member is absent. */
+/* Sets `to` to the bytes of a member. It is empty if the member is absent. */
+enum err field_optional(struct operation *op, json_t *object, const char *name, struct buf *to);
+/* The same for a bound of a range, which has the limit of keys. */
 enum err field_bound(struct operation *op, json_t *object, const char *name, struct buf *to);
 /* Takes prefix, or from and to, into op->key and op->to. Without them the range has all keys. */
 enum err field_range(struct operation *op, json_t *object, enum kv_scope *scope);

@@ -27,7 +27,7 @@ static bool says_nothing(size_t n, struct bytes value)
 	return n == HEADER_NUMBER_CONTENT_ENCODING && text_is(value, "identity");
 }
 
-/* Holdfast-* headers are refused. A later version may have such a condition, which this one must not ignore. */
+/* Unknown Holdfast-* headers are refused. A later version may have such a condition, which this one must not ignore. */
 static bool is_our_own(struct bytes name)
 {
 	static const char prefix[] = "holdfast-";
@@ -37,7 +37,7 @@ static bool is_our_own(struct bytes name)
 
 static enum err check_header(struct operation *op, const struct header *h, unsigned takes)
 {
-	if (is_our_own(h->name))
+	if (is_our_own(h->name) && !text_is(h->name, headers[HEADER_NUMBER_FENCE].name))
 		return operation_refuse(op, ERR_BAD_REQUEST,
 		    "the header %.*s is not known to this version, so it cannot be honoured; leave it out",
 		    (int)(h->name.size < NAME_SHOWN_MAX ? h->name.size : NAME_SHOWN_MAX),
@@ -74,6 +74,38 @@ enum err meaning_take_headers(struct operation *op, const struct request *q, uns
 		e = check_header(op, &q->headers[i], takes);
 	if (e == ERR_OK && (takes & HEADER_IDEMPOTENCY_KEY) != 0)
 		e = take_token(op, q);
+	return e;
+}
+
+/* The last '=' ends the name, which may contain others. */
+static bool parse_fence(struct bytes text, struct buf *name, uint64_t *token)
+{
+	size_t at = text.size;
+
+	while (at > 0 && text.data[at - 1] != '=')
+		at--;
+	return at > 0 && text_percent_decode(bytes_of(text.data, at - 1), false, name) &&
+	       text_number(bytes_of(text.data + at, text.size - at), token) && *token > 0;
+}
+
+enum err meaning_add_fence(struct operation *op, const struct request *q)
+{
+	const char *header = headers[HEADER_NUMBER_FENCE].name;
+	const struct bytes *text = request_header(q, header);
+	struct kv_guard fence = { .kind = GUARD_FENCE };
+	enum err e;
+
+	if (text == NULL)
+		return ERR_OK;
+	buf_clear(&op->key);
+	if (request_header_count(q, header) > 1 || !parse_fence(*text, &op->key, &fence.number))
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "%s must be one NAME=TOKEN: the percent-encoded name of a lock, and a decimal number, at "
+		    "least 1",
+		    header);
+	fence.key = buf_bytes(&op->key);
+	if ((e = operation_check_lock(op, fence.key, false)) == ERR_OK)
+		operation_insert_guard(op, &fence);
 	return e;
 }
 
@@ -158,7 +190,7 @@ static enum err take_query_revision(struct operation *op, struct bytes value)
 	return take_positive(op, value, "revision", &op->note.shape.as_of);
 }
 
-static enum err take_switch(struct operation *op, struct bytes value, const char *name, bool *on)
+enum err meaning_take_switch(struct operation *op, struct bytes value, const char *name, bool *on)
 {
 	uint64_t number = 1;
 
@@ -170,22 +202,22 @@ static enum err take_switch(struct operation *op, struct bytes value, const char
 
 static enum err take_query_keys(struct operation *op, struct bytes value)
 {
-	return take_switch(op, value, "keys", &op->note.shape.keys_only);
+	return meaning_take_switch(op, value, "keys", &op->note.shape.keys_only);
 }
 
 static enum err take_query_count(struct operation *op, struct bytes value)
 {
-	return take_switch(op, value, "count", &op->note.shape.count);
+	return meaning_take_switch(op, value, "count", &op->note.shape.count);
 }
 
 static enum err take_query_reverse(struct operation *op, struct bytes value)
 {
-	return take_switch(op, value, "reverse", &op->parameters.extent.reverse);
+	return meaning_take_switch(op, value, "reverse", &op->parameters.extent.reverse);
 }
 
 static enum err take_query_verbose(struct operation *op, struct bytes value)
 {
-	return take_switch(op, value, "verbose", &op->note.verbose);
+	return meaning_take_switch(op, value, "verbose", &op->note.verbose);
 }
 
 static enum err take_query_key(struct operation *op, struct bytes value)
@@ -195,7 +227,7 @@ static enum err take_query_key(struct operation *op, struct bytes value)
 
 static enum err take_query_previous(struct operation *op, struct bytes value)
 {
-	return take_switch(op, value, "previous", &op->note.watcher.previous);
+	return meaning_take_switch(op, value, "previous", &op->note.watcher.previous);
 }
 
 static enum err take_query_range(struct operation *op, struct bytes value)
@@ -227,6 +259,31 @@ static enum err take_query_progress(struct operation *op, struct bytes value)
 {
 	op->parameters.progress = value;
 	return ERR_OK;
+}
+
+static enum err take_query_ttl(struct operation *op, struct bytes value)
+{
+	op->parameters.ttl = value;
+	return ERR_OK;
+}
+
+static enum err take_query_lease(struct operation *op, struct bytes value)
+{
+	op->parameters.lease = value;
+	return ERR_OK;
+}
+
+static enum err take_query_lock(struct operation *op, struct bytes value)
+{
+	enum err e = meaning_take_key(op, value, &op->key);
+
+	op->note.watcher.locks = true;
+	return e != ERR_OK ? e : operation_check_lock(op, buf_bytes(&op->key), true);
+}
+
+static enum err take_query_token(struct operation *op, struct bytes value)
+{
+	return take_positive(op, value, "token", &op->parameters.token);
 }
 
 static const struct {

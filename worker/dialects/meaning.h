@@ -40,10 +40,14 @@ const char *parameter_name(size_t n);
 /* Returns ERR_BAD_REQUEST if the request has a header of header.def that is not in `takes`. If Idempotency-Key is in
  * `takes`, sets op->token to it. The route itself handles the other headers in `takes`. */
 enum err meaning_take_headers(struct operation *op, const struct request *q, unsigned takes);
+/* If the request has a Holdfast-Fence, adds it to the complete kv_txn of `op`. Errors: ERR_BAD_REQUEST, ERR_TOO_LARGE. */
+enum err meaning_add_fence(struct operation *op, const struct request *q);
 /* Parses the parameters of the query into `op`. Each must be in `takes`, and only `range` may be repeated. Errors:
  * ERR_BAD_REQUEST, ERR_KEY_TOO_LONG. */
 enum err meaning_take_query(struct operation *op, const struct request *q, unsigned takes);
 /* Decodes a key or prefix of the query into `to`, with the same errors. */
 enum err meaning_take_key(struct operation *op, struct bytes value, struct buf *to);
+/* Parses the value of a parameter that is 1 or 0; an empty one is 1. Error: ERR_BAD_REQUEST. */
+enum err meaning_take_switch(struct operation *op, struct bytes value, const char *name, bool *on);
 
 #endif

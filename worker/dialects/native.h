@@ -34,6 +34,28 @@ enum err native_parse_watch(const struct request *q, struct bytes rest, struct o
 void native_render_watch(const struct answer *a, struct response *out);
 void native_watch_error(const struct answer *a, struct response *out);
 
+/* native_lease.c */
+enum err native_parse_grant(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_grant(const struct answer *a, struct response *out);
+enum err native_parse_renew(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_renew(const struct answer *a, struct response *out);
+enum err native_parse_get_lease(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_get_lease(const struct answer *a, struct response *out);
+enum err native_parse_list_leases(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_list_leases(const struct answer *a, struct response *out);
+enum err native_parse_revoke(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_revoke(const struct answer *a, struct response *out);
+
+/* native_lock.c */
+enum err native_parse_lock(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_lock(const struct answer *a, struct response *out);
+void native_lock_error(const struct answer *a, struct response *out);
+enum err native_parse_get_lock(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_proclaim(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_lock_state(const struct answer *a, struct response *out);
+enum err native_parse_unlock(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_unlock(const struct answer *a, struct response *out);
+
 /* native_compact.c */
 enum err native_parse_compact(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_compact(const struct answer *a, struct response *out);

@@ -82,6 +82,8 @@ void native_error(const struct answer *a, struct response *out)
 		add_condition(document, a, out);
 	if (a->error == ERR_COMPACTED)
 		json_object_set_new(document, "oldest", json_integer((json_int_t)a->result.present));
+	if (a->error == ERR_FENCE || a->error == ERR_NOT_HOLDER)
+		json_object_set_new(document, "token", json_integer((json_int_t)a->result.present));
 	if (a->error == ERR_FUTURE)
 		json_object_set_new(document, "revision", json_integer((json_int_t)a->result.revision));
 	if (err_http(a->error) == 503)

@@ -1,6 +1,7 @@
 #include "worker/dialects/json_body.h"
 #include "worker/dialects/json_field.h"
 #include "worker/dialects/native.h"
+#include "worker/dialects/native_life.h"
 #include "worker/dialects/native_result.h"
 
 /* A batch that is being parsed: a JSON array of steps, each with put or delete, and optionally "if". */
@@ -39,26 +40,36 @@ static enum err take_condition(struct batch *b, size_t step, json_t *condition)
 	return ERR_OK;
 }
 
+static enum err take_batch_put(struct batch *b, json_t *put)
+{
+	struct kv_step step = { .kind = STEP_PUT, .key = buf_bytes(&b->op->key) };
+	enum err e;
+
+	if ((e = field_value(b->op, put, &b->value)) != ERR_OK ||
+	    (e = life_of_object(b->op, put, &step)) != ERR_OK)
+		return e;
+	step.value = buf_bytes(&b->value);
+	kv_step_put(&b->steps, &step);
+	return ERR_OK;
+}
+
 static enum err take_step(struct batch *b, size_t number, json_t *step)
 {
 	json_t *put = json_object_get(step, "put"), *delete = json_object_get(step, "delete");
 	json_t *condition = json_object_get(step, "if"), *inside = put != NULL ? put : delete;
+	const char *names = put != NULL ? FIELDS_KEY ", value, value64, ttl, lease" : FIELDS_KEY;
 	enum err e;
 
 	if (json_object_size(step) != (condition != NULL ? 2 : 1) || (put != NULL) == (delete != NULL))
 		return refuse_batch(b, "a step must be an object with put or delete, and optionally if");
-	if (json_object_size(inside) != (put != NULL ? 2 : 1))
-		return refuse_batch(b, "put must have a key and a value, delete a key, and nothing else");
-	if ((e = field_key(b->op, inside)) != ERR_OK || (e = take_condition(b, number, condition)) != ERR_OK)
+	if ((e = field_check_names(b->op, inside, names)) != ERR_OK ||
+	    (e = field_key(b->op, inside)) != ERR_OK || (e = take_condition(b, number, condition)) != ERR_OK)
 		return e;
 	if (put == NULL) {
 		kv_delete_step(&b->steps, buf_bytes(&b->op->key));
 		return ERR_OK;
 	}
-	if ((e = field_value(b->op, inside, &b->value)) != ERR_OK)
-		return e;
-	kv_put_step(&b->steps, buf_bytes(&b->op->key), buf_bytes(&b->value), (struct bytes){ 0 });
-	return ERR_OK;
+	return take_batch_put(b, put);
 }
 
 static enum err take_steps(struct batch *b, json_t *steps)

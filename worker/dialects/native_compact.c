@@ -20,10 +20,7 @@ enum err native_parse_compact(const struct request *q, struct bytes rest, struct
 	json_decref(document);
 	if (e != ERR_OK)
 		return e;
-	op->kind = REQUEST_WRITE;
-	operation_begin_steps(op);
-	kv_step_put(&op->txn, &step);
-	operation_end(op);
+	operation_of_step(op, REQUEST_WRITE, &step);
 	return ERR_OK;
 }
 

@@ -94,6 +94,22 @@ static enum err take_comparison(struct operation *op, json_t *compare, struct kv
 	return e != ERR_OK ? e : operation_check_value(op, value->size);
 }
 
+static enum err take_lock_compare(struct operation *op, json_t *compare, struct buf *guards)
+{
+	uint64_t token = 0;
+	enum err e;
+
+	if ((e = field_check_names(op, compare, "lock, lock64, token")) != ERR_OK ||
+	    (e = field_optional(op, compare, "lock", &op->key)) != ERR_OK ||
+	    (e = operation_check_lock(op, buf_bytes(&op->key), false)) != ERR_OK ||
+	    (e = field_positive(op, compare, "token", &token)) != ERR_OK)
+		return e;
+	if (token == 0)
+		return operation_refuse(op, ERR_BAD_REQUEST, "it needs the token that must hold the lock");
+	kv_guard(guards, GUARD_LOCK, buf_bytes(&op->key), token);
+	return ERR_OK;
+}
+
 enum err native_take_compare(struct operation *op, json_t *compare, struct buf *guards)
 {
 	struct kv_guard g = { .kind = GUARD_COMPARE };
@@ -101,8 +117,8 @@ enum err native_take_compare(struct operation *op, json_t *compare, struct buf *
 	enum kv_scope scope;
 	enum err e;
 
-	if (json_object_get(compare, "lock") != NULL)
-		return operation_refuse(op, ERR_BAD_REQUEST, "this version has no locks to compare");
+	if (json_object_get(compare, "lock") != NULL || json_object_get(compare, "lock64") != NULL)
+		return take_lock_compare(op, compare, guards);
 	if ((e = field_check_names(op, compare, FIELDS_KEY ", " FIELDS_RANGE ", " TARGETS)) == ERR_OK &&
 	    (e = field_key_or_range(op, compare, &scope)) == ERR_OK &&
 	    (e = take_comparison(op, compare, &g, &value)) == ERR_OK) {

@@ -1,6 +1,9 @@
 #include "worker/dialects/native.h"
 
+#include <stdio.h>
+
 #include "worker/dialects/native_answer.h"
+#include "worker/dialects/native_life.h"
 #include "worker/dialects/native_range.h"
 #include "worker/dialects/native_result.h"
 #include "worker/http/text.h"
@@ -67,15 +70,19 @@ static enum err begin_write(const struct request *q, struct bytes rest, struct o
 enum err native_parse_put(const struct request *q, struct bytes rest, struct operation *op)
 {
 	const struct bytes *type = request_header(q, "content-type");
+	struct kv_step put = { .kind = STEP_PUT, .value = q->body };
 	enum err e;
 
 	if ((e = operation_check_value(op, q->body.size)) != ERR_OK ||
-	    (e = begin_write(q, rest, op)) != ERR_OK)
+	    (e = life_of_query(op, &put)) != ERR_OK || (e = begin_write(q, rest, op)) != ERR_OK)
 		return e;
 	if (type != NULL && type->size > KV_CONTENT_TYPE_BYTES_MAX)
 		return operation_refuse(op, ERR_BAD_REQUEST,
 		    "the Content-Type has %zu bytes, the limit is %d", type->size, KV_CONTENT_TYPE_BYTES_MAX);
-	kv_put_step(&op->txn, buf_bytes(&op->key), q->body, type != NULL ? *type : (struct bytes){ 0 });
+	put.key = buf_bytes(&op->key);
+	if (type != NULL)
+		put.content_type = *type;
+	kv_step_put(&op->txn, &put);
 	operation_end(op);
 	return ERR_OK;
 }
@@ -172,15 +179,31 @@ static enum err take_known_revision(struct operation *op, const struct request *
 	return ERR_OK;
 }
 
+static enum err take_time_left(struct operation *op)
+{
+	enum err e = ERR_OK;
+
+	if ((op->parameters.seen & PARAMETER_TTL) != 0)
+		e = meaning_take_switch(op, op->parameters.ttl, "ttl of a GET", &op->note.time_left);
+	if (op->note.time_left && (op->level == LEVEL_STALE || op->note.shape.as_of != 0))
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "ttl=1 asks the leader about the present; leave out level=stale and revision");
+	return e;
+}
+
 enum err native_parse_get(const struct request *q, struct bytes rest, struct operation *op)
 {
 	enum err e;
 
 	op->kind = REQUEST_READ;
-	if ((e = take_key(op, rest)) != ERR_OK || (e = take_known_revision(op, q)) != ERR_OK)
+	if ((e = take_key(op, rest)) != ERR_OK || (e = take_known_revision(op, q)) != ERR_OK ||
+	    (e = take_time_left(op)) != ERR_OK)
 		return e;
 	operation_begin_steps(op);
 	native_add_get(&op->txn, op, &op->note.shape);
+	if (op->note.time_left)
+		kv_step_put(
+		    &op->txn, &(struct kv_step){ .kind = STEP_TIME_LEFT, .key = buf_bytes(&op->key) });
 	operation_end(op);
 	return ERR_OK;
 }
@@ -189,6 +212,18 @@ static void render_absent(const struct answer *a, struct response *out)
 {
 	buf_append_text(&out->own, "{\"error\":\"there is no such key\",\"code\":\"not_found\"}");
 	native_finish_json(a, 404, out);
+}
+
+static void add_time_left(const struct answer *a, struct response *out)
+{
+	struct reader r = reader_of(a->result.steps);
+	struct kv_step_result get, left;
+	char text[32];
+
+	if (!kv_step_result_get(&r, &get) || !kv_step_result_get(&r, &left) || left.more == 0)
+		return;
+	snprintf(text, sizeof(text), "%llums", (unsigned long long)left.count);
+	response_header(out, "Holdfast-TTL", text);
 }
 
 void native_render_get(const struct answer *a, struct response *out)
@@ -212,6 +247,10 @@ void native_render_get(const struct answer *a, struct response *out)
 	}
 	native_headers(a, out);
 	response_etag(out, record.modify);
+	if (record.lease != 0)
+		response_header_number(out, "Holdfast-Lease", record.lease);
+	if (a->note->time_left)
+		add_time_left(a, out);
 	if (a->note->any || a->note->revision == record.modify) {
 		out->status = 304;
 		return;

@@ -17,6 +17,12 @@ enum err native_range_check_order(struct operation *op)
 	return ERR_OK;
 }
 
+uint32_t native_page_limit(const struct extent *extent)
+{
+	return extent->limit > 0 && extent->limit < KV_PAGE_KEYS_MAX ? (uint32_t)extent->limit
+								     : KV_PAGE_KEYS_MAX;
+}
+
 static struct kv_step make_step(
     enum kv_step_kind kind, const struct operation *op, const struct shape *shape, enum kv_scope scope)
 {
@@ -45,8 +51,7 @@ void native_add_list(
 	struct kv_step count = make_step(STEP_COUNT, op, shape, extent->scope);
 
 	page.after = buf_bytes(&op->after);
-	page.limit = extent->limit > 0 && extent->limit < KV_PAGE_KEYS_MAX ? (uint32_t)extent->limit
-									   : KV_PAGE_KEYS_MAX;
+	page.limit = native_page_limit(extent);
 	if (shape->keys_only)
 		page.flags |= KV_KEYS_ONLY;
 	if (extent->reverse)

@@ -13,6 +13,8 @@
 enum err native_range_scope(struct operation *op, bool prefix, bool interval, enum kv_scope *scope);
 /* Error: ERR_BAD_REQUEST if op->key lies above op->to, unless that end is open. */
 enum err native_range_check_order(struct operation *op);
+/* Returns the `limit` of a step that reads a page. */
+uint32_t native_page_limit(const struct extent *extent);
 
 /* Each appends to `steps`. */
 void native_add_get(struct buf *steps, const struct operation *op, const struct shape *shape);

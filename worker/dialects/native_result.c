@@ -3,8 +3,7 @@
 #include "worker/dialects/native_answer.h"
 #include "worker/http/text.h"
 
-/* Appends "name":text if the bytes are UTF-8, else "name64":base64. */
-static void put_bytes(struct buf *to, const char *name, struct bytes value)
+void native_put_bytes(struct buf *to, const char *name, struct bytes value)
 {
 	size_t named;
 
@@ -26,16 +25,42 @@ void native_put_number(struct buf *to, const char *before, uint64_t number)
 	text_put_number(to, number);
 }
 
+void native_put_id(struct buf *to, const char *before, uint64_t id)
+{
+	buf_append_text(to, before);
+	native_put_number(to, "\"", id);
+	buf_append_text(to, "\"");
+}
+
+void native_put_holder(struct buf *to, uint64_t token, uint64_t lease, struct bytes value)
+{
+	native_put_number(to, ",\"token\":", token);
+	native_put_id(to, ",\"lease\":", lease);
+	buf_append_text(to, ",");
+	native_put_bytes(to, "value", value);
+}
+
+void native_end_page(struct buf *to, bool more, struct bytes last)
+{
+	buf_append_text(to, "],");
+	if (more)
+		native_put_bytes(to, "next", last);
+	else
+		buf_append_text(to, "\"next\":null");
+}
+
 static void put_json_record(struct buf *to, const struct kv_record *r, bool keys_only)
 {
-	put_bytes(to, "key", r->key);
+	native_put_bytes(to, "key", r->key);
 	if (!keys_only) {
 		buf_append_text(to, ",");
-		put_bytes(to, "value", r->value);
+		native_put_bytes(to, "value", r->value);
 	}
 	native_put_number(to, ",\"create\":", r->create);
 	native_put_number(to, ",\"modify\":", r->modify);
 	native_put_number(to, ",\"version\":", r->version);
+	if (r->lease != 0)
+		native_put_id(to, ",\"lease\":", r->lease);
 }
 
 void native_put_record(struct buf *to, const struct kv_record *r)
@@ -43,7 +68,7 @@ void native_put_record(struct buf *to, const struct kv_record *r)
 	put_json_record(to, r, r->version == 0);
 	if (r->content_type.size > 0) {
 		buf_append_text(to, ",");
-		put_bytes(to, "content_type", r->content_type);
+		native_put_bytes(to, "content_type", r->content_type);
 	}
 }
 
@@ -112,11 +137,7 @@ static bool put_key_page(struct buf *to, const struct shape *shape, const struct
 	}
 	if (!reader_done(&r))
 		return false;
-	buf_append_text(to, "],");
-	if (step->more != 0)
-		put_bytes(to, "next", record.key);
-	else
-		buf_append_text(to, "\"next\":null");
+	native_end_page(to, step->more != 0, record.key);
 	return true;
 }
 

@@ -16,6 +16,14 @@ bool native_put_result(
 void native_put_record(struct buf *to, const struct kv_record *r);
 /* Appends the text, then the number. */
 void native_put_number(struct buf *to, const char *before, uint64_t number);
+/* The same for the id of a lease. It is a string, because many parsers of JSON round large numbers. */
+void native_put_id(struct buf *to, const char *before, uint64_t id);
+/* Appends "name":text if the bytes are UTF-8, else "name64":base64. */
+void native_put_bytes(struct buf *to, const char *name, struct bytes value);
+/* Appends a comma, and the members that describe the holder of a lock. */
+void native_put_holder(struct buf *to, uint64_t token, uint64_t lease, struct bytes value);
+/* Closes an array of keys, and appends the member "next". */
+void native_end_page(struct buf *to, bool more, struct bytes last);
 
 /* Begins a body with {"revision":N, and a comma. */
 void native_begin_body(struct response *out, uint64_t revision);

@@ -1,5 +1,6 @@
 #include "worker/dialects/native_step.h"
 
+#include "worker/dialects/native_life.h"
 #include "worker/dialects/native_range.h"
 
 /* A GET sends the content type back as a header. */
@@ -26,18 +27,16 @@ enum err native_take_put(struct operation *op, json_t *put, struct buf *steps, s
 	struct buf value = { 0 };
 	enum err e;
 
-	if (json_object_get(put, "ttl") != NULL || json_object_get(put, "lease") != NULL)
-		return operation_refuse(
-		    op, ERR_BAD_REQUEST, "keys do not expire in this version; leave out ttl and lease");
-	if ((e = field_check_names(op, put, FIELDS_KEY ", value, value64, content_type, previous")) ==
-		ERR_OK &&
+	if ((e = field_check_names(
+		 op, put, FIELDS_KEY ", value, value64, ttl, lease, content_type, previous")) == ERR_OK &&
 	    (e = field_key(op, put)) == ERR_OK && (e = field_value(op, put, &value)) == ERR_OK &&
+	    (e = life_of_object(op, put, &step)) == ERR_OK &&
 	    (e = take_content_type(op, put, &step.content_type)) == ERR_OK &&
 	    (e = field_switch(op, put, "previous", &o->shape.previous)) == ERR_OK) {
 		o->kind = STEP_PUT;
 		step.key = buf_bytes(&op->key);
 		step.value = buf_bytes(&value);
-		step.flags = o->shape.previous ? KV_PREVIOUS : 0;
+		step.flags |= o->shape.previous ? KV_PREVIOUS : 0;
 		kv_step_put(steps, &step);
 	}
 	buf_free(&value);

@@ -75,13 +75,18 @@ static enum err add_next_range(struct operation *op, struct bytes *query, struct
 static enum err parse_watched(struct operation *op, struct bytes query, struct buf *keys)
 {
 	bool key = query_has(op, PARAMETER_KEY), interval = query_has(op, PARAMETER_FROM | PARAMETER_TO);
+	bool lock = query_has(op, PARAMETER_LOCK);
 	enum err e = ERR_OK;
 
-	if (key + interval + query_has(op, PARAMETER_PREFIX) + query_has(op, PARAMETER_RANGE) > 1)
+	if (key + lock + interval + query_has(op, PARAMETER_PREFIX) + query_has(op, PARAMETER_RANGE) > 1)
 		return operation_refuse(
-		    op, ERR_BAD_REQUEST, "give either key, or prefix, or from and to, or range");
+		    op, ERR_BAD_REQUEST, "give either key, or prefix, or from and to, or range, or lock");
 	if (!query_has(op, PARAMETER_RANGE))
-		return add_watched(op, key ? SCOPE_KEY : interval ? SCOPE_INTERVAL : SCOPE_PREFIX, keys);
+		return add_watched(op,
+		    key || lock ? SCOPE_KEY
+		    : interval  ? SCOPE_INTERVAL
+				: SCOPE_PREFIX,
+		    keys);
 	for (size_t count = 0; e == ERR_OK && op->parameters.ranges > 0; count++) {
 		if (count == KV_WATCH_RANGES_MAX)
 			return operation_refuse(op, ERR_TOO_LARGE,
@@ -131,6 +136,9 @@ static enum err parse_watch_filter(struct operation *op, struct kv_watch *wants)
 {
 	struct buf only = { 0 };
 
+	if (op->note.watcher.locks && query_has(op, PARAMETER_ONLY))
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "only is for keys; a watch of a lock has all its events");
 	if (!query_has(op, PARAMETER_ONLY))
 		wants->flags = WATCH_PUTS | WATCH_DELETES;
 	else if (text_percent_decode(op->parameters.only, true, &only)) {
@@ -147,6 +155,8 @@ static enum err parse_watch_filter(struct operation *op, struct kv_watch *wants)
 		return operation_refuse(op, ERR_BAD_REQUEST, "only must be put, delete, or put,delete");
 	if (op->note.watcher.previous)
 		wants->flags |= WATCH_PREVIOUS;
+	if (op->note.watcher.locks)
+		wants->flags |= WATCH_LOCKS;
 	return ERR_OK;
 }
 

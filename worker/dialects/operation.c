@@ -24,6 +24,7 @@ void operation_clear(struct operation *op)
 		.on_follower = op->on_follower,
 		.spoken = op->spoken,
 		.scheme = op->scheme,
+		.random = op->random,
 		.txn = op->txn,
 		.key = op->key,
 		.to = op->to,
@@ -63,15 +64,25 @@ enum err operation_refuse(struct operation *op, enum err e, const char *format, 
 	return e;
 }
 
-enum err operation_check_key(struct operation *op, struct bytes key, bool in_path)
+static enum err check_key_size(struct operation *op, const char *what, struct bytes key, bool in_path)
 {
 	if (key.size == 0)
-		return operation_refuse(op, ERR_BAD_REQUEST, "the key is empty");
+		return operation_refuse(op, ERR_BAD_REQUEST, "%s is empty", what);
 	if (key.size > op->limits->key_bytes)
 		return operation_refuse(op, in_path ? ERR_KEY_TOO_LONG : ERR_TOO_LARGE,
-		    "the key has %zu bytes, the limit is %zu ([limits] key)", key.size,
+		    "%s has %zu bytes, the limit is %zu ([limits] key)", what, key.size,
 		    op->limits->key_bytes);
 	return ERR_OK;
+}
+
+enum err operation_check_key(struct operation *op, struct bytes key, bool in_path)
+{
+	return check_key_size(op, "the key", key, in_path);
+}
+
+enum err operation_check_lock(struct operation *op, struct bytes name, bool in_path)
+{
+	return check_key_size(op, "the name of the lock", name, in_path);
 }
 
 enum err operation_check_value(struct operation *op, size_t size)
@@ -114,6 +125,28 @@ void operation_end(struct operation *op)
 	end_section(op);
 	begin_section(op); /* `otherwise` stays empty */
 	end_section(op);
+}
+
+void operation_of_step(struct operation *op, enum request_kind kind, const struct kv_step *step)
+{
+	op->kind = kind;
+	operation_begin_steps(op);
+	kv_step_put(&op->txn, step);
+	operation_end(op);
+}
+
+void operation_insert_guard(struct operation *op, const struct kv_guard *guard)
+{
+	struct buf before = op->txn;
+	struct reader r = reader_of(buf_bytes(&before));
+
+	op->txn = (struct buf){ 0 };
+	operation_begin_guards(op);
+	kv_guard_put(&op->txn, guard);
+	buf_append(&op->txn, wire_get_bytes(&r));
+	end_section(op);
+	buf_append(&op->txn, wire_get_raw(&r, r.left));
+	buf_free(&before);
 }
 
 static enum err check_member_id(struct operation *op, struct bytes id)

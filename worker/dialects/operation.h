@@ -40,6 +40,8 @@ struct note {
 	bool any; /* GET, If-None-Match: * */
 	bool html; /* the answer is a page for browsers */
 	bool explain; /* errors have a text, even if those of the dialect have none */
+	bool time_left; /* GET, ?ttl=1 */
+	bool orphaned; /* a consensus worker has got the request, and has ended without an answer */
 	uint64_t revision; /* GET, If-None-Match: "N"; 0: none */
 	struct shape shape; /* as the query asks for it */
 	struct watcher watcher;
@@ -53,22 +55,25 @@ void note_fini(struct note *n);
 struct parameters {
 	unsigned seen; /* the parameters that the query has: enum parameter_bit */
 	struct extent extent;
+	uint64_t token;
 	/* The route parses these itself. They are borrowed from the request, and still encoded. */
-	struct bytes wait, since, only, progress;
+	struct bytes wait, since, only, progress, ttl, lease;
 	size_t ranges; /* how many `range` parameters it has yet to parse */
 };
 
-/* Begin with zeroed memory, and set the first four fields. The struct is reused for all requests: operation_clear()
+/* Begin with zeroed memory, and set the first five fields. The struct is reused for all requests: operation_clear()
  * keeps these fields and the buffers. */
 struct operation {
 	const struct limits *limits; /* borrowed */
 	enum on_follower on_follower; /* [http] on_follower */
 	unsigned spoken; /* the dialects that are switched on: enum dialect_bit */
 	const char *scheme; /* of [http] advertise; for HTTP addresses of members that lack one; borrowed */
+	uint64_t random; /* a REQUEST_LOCK uses it up, for the id of a lease */
 
 	enum request_kind kind;
 	enum read_level level;
 	uint64_t time_ms; /* the time for an answer; 0: the longest allowed */
+	uint32_t wait_ms; /* LOCK: the time to wait for the lock, in addition */
 	uint64_t min_revision;
 	bool leader_only; /* a node that does not lead refuses the request, or redirects it */
 	struct bytes token; /* borrowed from the request */
@@ -91,6 +96,8 @@ enum err operation_refuse(struct operation *op, enum err e, const char *format, 
 /* Errors: ERR_BAD_REQUEST for an empty key. For one that is too long, ERR_KEY_TOO_LONG if it comes from the path,
  * else ERR_TOO_LARGE. */
 enum err operation_check_key(struct operation *op, struct bytes key, bool in_path);
+/* The same for the name of a lock. */
+enum err operation_check_lock(struct operation *op, struct bytes name, bool in_path);
 /* Error: ERR_TOO_LARGE. */
 enum err operation_check_value(struct operation *op, size_t size);
 
@@ -99,6 +106,10 @@ enum err operation_check_value(struct operation *op, size_t size);
 void operation_begin_guards(struct operation *op);
 void operation_begin_steps(struct operation *op);
 void operation_end(struct operation *op);
+/* Makes the whole operation, of this one step. */
+void operation_of_step(struct operation *op, enum request_kind kind, const struct kv_step *step);
+/* Puts another guard before those of a complete operation. */
+void operation_insert_guard(struct operation *op, const struct kv_guard *guard);
 
 /* Make the operation a change of members (common/member.h). If the id is empty, the new member's own id is used.
  * `http` may lack its scheme; if it is empty, the new member's own address is used. Errors: ERR_BAD_REQUEST,

@@ -48,20 +48,39 @@ static void open_notice(const struct watcher *w, const char *type, const char *r
 	native_put_number(out, "\"revision\":", w->revision);
 }
 
+static const char *name_of_change(const struct watcher *w, const struct kv_record *r)
+{
+	if (w->locks)
+		return r->version != 0 ? "held" : "free";
+	return r->version != 0 ? "put" : "delete";
+}
+
+static void put_event_record(const struct watcher *w, const struct kv_record *r, struct buf *out)
+{
+	if (!w->locks) {
+		native_put_record(out, r);
+		return;
+	}
+	native_put_bytes(out, "lock", r->key);
+	if (r->version != 0)
+		native_put_holder(out, r->create, r->lease, r->value);
+	native_put_number(out, ",\"modify\":", r->modify);
+}
+
 static void put_change_event(struct watcher *w, const struct watch_event *e, struct buf *out)
 {
 	w->revision = e->last ? e->record.modify : e->record.modify - 1;
 	w->part = e->last ? 0 : e->number;
 	w->marks = 0;
-	open_event(w, e->record.version != 0 ? "put" : "delete", out);
+	open_event(w, name_of_change(w, &e->record), out);
 	if (w->form != WATCHER_SSE) {
 		native_put_number(out, "\"revision\":", e->record.modify);
 		buf_append_text(out, e->last ? ",\"last\":true," : ",");
 	}
-	native_put_record(out, &e->record);
+	put_event_record(w, &e->record, out);
 	if (e->previous.version != 0) {
 		buf_append_text(out, ",\"previous\":{");
-		native_put_record(out, &e->previous);
+		put_event_record(w, &e->previous, out);
 		buf_append_text(out, "}");
 	} else if (w->previous)
 		buf_append_text(out, ",\"previous\":null");

@@ -74,17 +74,15 @@ void conn_free(struct conn *c)
 bool conn_charge(struct conn *c)
 {
 	struct server_core *s = c->server;
-	size_t unsent = conn_io_unsent(&c->io), holds = c->body.size + unsent;
+	size_t unsent = c->exchange.endless ? 0 : conn_io_unsent(&c->io), holds = c->body.size + unsent;
 
-	if (c->exchange.endless) {
-		set_backlog(c, unsent);
-		return true;
-	}
+	if (c->exchange.endless)
+		set_backlog(c, conn_io_unsent(&c->io));
 	s->unsent = s->unsent - c->charged_unsent + unsent;
 	c->charged_unsent = unsent;
 	s->buffered = s->buffered - c->charged + holds;
 	c->charged = holds;
-	return s->buffered <= s->options.buffered_max;
+	return c->exchange.endless || s->buffered <= s->options.buffered_max;
 }
 
 bool conn_send(struct conn *c, struct bytes head, struct bytes body)

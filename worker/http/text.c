@@ -48,7 +48,8 @@ bool text_span_ms(struct bytes text, uint64_t *out)
 	static const struct {
 		const char *unit;
 		uint64_t ms;
-	} units[] = { { "ms", 1 }, { "s", 1000 }, { "m", 60 * 1000 } };
+	} units[] = { { "ms", 1 }, { "s", 1000 }, { "m", 60 * 1000 }, { "h", 60 * 60 * 1000 },
+		{ "d", 24 * 60 * 60 * 1000 } };
 	size_t digits = 0;
 	uint64_t count;
 

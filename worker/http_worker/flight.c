@@ -8,11 +8,13 @@
 /* A slot keeps a buffer up to this size for its next request. Larger buffers are freed. */
 #define KEPT_CAP 1024
 
+enum kept_total { KEPT_WATCHES, KEPT_LOCKS, KEPT_OTHERS, KEPT_TOTALS };
+
 struct flights {
 	struct flight *slots;
 	uint32_t *vacant; /* a stack, so that the next request gets a slot that is still in the CPU's cache */
 	size_t max, touched, vacant_count, count; /* touched: slots that were ever used */
-	size_t kept[2]; /* of other requests, and of watches */
+	size_t kept[KEPT_TOTALS];
 };
 
 struct flights *flights_new(size_t max)
@@ -93,17 +95,22 @@ struct flight *flights_next(const struct flights *t, size_t *at)
 	return NULL;
 }
 
+static enum kept_total total_of_kind(enum request_kind kind)
+{
+	return kind == REQUEST_WATCH ? KEPT_WATCHES : kind == REQUEST_LOCK ? KEPT_LOCKS : KEPT_OTHERS;
+}
+
 void flight_keep(struct flights *t, struct flight *f, struct bytes token, struct bytes operation)
 {
 	buf_append(&f->kept, token);
 	buf_append(&f->kept, operation);
 	f->token_bytes = token.size;
-	t->kept[f->kind == REQUEST_WATCH] += f->kept.size;
+	t->kept[total_of_kind(f->kind)] += f->kept.size;
 }
 
 void flight_drop_kept(struct flights *t, struct flight *f)
 {
-	t->kept[f->kind == REQUEST_WATCH] -= f->kept.size;
+	t->kept[total_of_kind(f->kind)] -= f->kept.size;
 	buf_clear(&f->kept);
 	if (f->kept.cap > KEPT_CAP)
 		buf_free(&f->kept);
@@ -128,5 +135,5 @@ void flight_received(struct flight *f, size_t size)
 
 size_t flights_kept(const struct flights *t, enum request_kind kind)
 {
-	return t->kept[kind == REQUEST_WATCH];
+	return t->kept[total_of_kind(kind)];
 }

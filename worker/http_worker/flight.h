@@ -41,6 +41,7 @@ struct flight {
 		struct instant poll_until;
 		struct buf text; /* rendered in this turn, and not written yet */
 	} watch;
+	uint32_t wait_ms; /* for a lock, from `begun` on; 0: the client is no waiter */
 	struct instant begun;
 	struct instant until; /* when the answer is due; for a stream: when its next piece is due */
 	/* Token and operation, one after the other, for sending the request later or again. Empty for a write that was
@@ -75,7 +76,7 @@ void flight_received(struct flight *f, size_t size);
 
 /* Drops the copy that flight_keep() made. */
 void flight_drop_kept(struct flights *t, struct flight *f);
-/* The total size of these copies, in bytes. Watches keep theirs for any time, so they have a total of their own. */
+/* The total size of these copies, in bytes. Watches and requests for locks keep theirs for long, so each has its own total. */
 size_t flights_kept(const struct flights *t, enum request_kind kind);
 
 #endif

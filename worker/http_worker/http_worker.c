@@ -215,7 +215,7 @@ static void stop_http(struct worker *w, struct span idle)
 		server_drain(h->server);
 	}
 	/* Last, so that their connections are closed, and the clients come back to another worker. */
-	watching_stop(h);
+	requests_stop(h);
 }
 
 static void reload_http(struct worker *w, const struct conf *before)

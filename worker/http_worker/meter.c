@@ -115,7 +115,7 @@ static size_t row_of_route(const struct meter *m, const struct match *match)
 	return m->dialects[i].first + (size_t)(match->route - match->dialect->routes);
 }
 
-void meter_refused(struct meter *m, const struct match *match, int status)
+void meter_count(struct meter *m, const struct match *match, int status)
 {
 	size_t cell = row_of_route(m, match) * METRIC_CODES + code_of(status);
 
@@ -124,7 +124,7 @@ void meter_refused(struct meter *m, const struct match *match, int status)
 
 void meter_answered(struct meter *m, const struct match *match, int status, struct span took)
 {
-	meter_refused(m, match, status);
+	meter_count(m, match, status);
 	metric_observe_span(&m->own->http_request_seconds[row_of_route(m, match)], took);
 }
 

@@ -17,8 +17,8 @@ void meter_free(struct meter *m);
 
 /* Counts an answer. `took` is the time since the request was complete. */
 void meter_answered(struct meter *m, const struct match *match, int status, struct span took);
-/* Counts the refusal of a connection or of an incomplete request, which has no duration. */
-void meter_refused(struct meter *m, const struct match *match, int status);
+/* Counts an answer without its duration: the refusal of a connection or of an incomplete request, or the end of a wait. */
+void meter_count(struct meter *m, const struct match *match, int status);
 /* Counts and logs a slow request. Only ten a second are logged. A request that had to wait for a leader is logged at
  * debug level only, because the node itself reports that it has no leader. `a` is NULL if the consensus worker did not
  * answer. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/log.h"
+#include "common/random.h"
 #include "config.h"
 #include "worker/http_worker/streams.h"
 #include "worker/http_worker/watching.h"
@@ -10,7 +11,7 @@
 /* While more bytes than this wait to be sent to the consensus worker, the server begins no further requests. */
 #define WAITING_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
-/* The limit for all copies of requests that are kept for sending them later or again. Watches have as much again. */
+/* The limit for all copies of requests that are kept for sending them later or again. Watches and locks each have as much again. */
 #define KEPT_BYTES_MAX ((size_t)32 * 1024 * 1024)
 
 #define SWEEP_MS 100
@@ -40,6 +41,11 @@ static void count_response(struct http *h, const struct flight *f, const struct 
 {
 	struct span took = instant_between(f->begun, http_now(h));
 
+	/* The time of a waiter says nothing about this node. */
+	if (f->wait_ms > 0) {
+		meter_count(h->meter, &f->match, h->response.status);
+		return;
+	}
 	meter_answered(h->meter, &f->match, h->response.status, took);
 	if (took.ns >= h->worker->conf->log_slow.ns)
 		meter_slow(h->meter, &f->match, h->response.status, took, a, http_now(h));
@@ -57,21 +63,23 @@ static void answer_flight_error(
 	exchange_answer(exchange, &h->response);
 }
 
-/* Returns how much longer the client will wait, at least 1 ms. */
-static uint32_t flight_time_left_ms(const struct http *h, const struct flight *f)
+/* Returns at least 1, because 0 has another meaning in a request. */
+static uint32_t flight_ms_between(struct instant from, struct instant to)
 {
-	int64_t ms = span_to_ms(instant_between(http_now(h), f->until));
+	int64_t ms = span_to_ms(instant_between(from, to));
 
 	return ms < 1 ? 1 : (uint32_t)ms;
 }
 
 static void send_flight(struct http *h, struct flight *f, struct bytes token, struct bytes operation)
 {
+	struct instant now = http_now(h), wait_until = instant_add(f->begun, span_ms(f->wait_ms));
 	struct ipc_request q = {
 		.id = f->id,
 		.kind = (uint8_t)f->kind,
 		.level = (uint8_t)f->level,
-		.time_ms = flight_time_left_ms(h, f),
+		.time_ms = flight_ms_between(instant_passed(wait_until, now) ? now : wait_until, f->until),
+		.wait_ms = f->wait_ms > 0 ? flight_ms_between(now, wait_until) : 0,
 		.min_revision = f->min_revision,
 		.leader_only = f->leader_only,
 		.token = token,
@@ -93,7 +101,7 @@ static bool is_sent_once(const struct flight *f)
 	case REQUEST_PROBE:
 	case REQUEST_BACKUP:
 	case REQUEST_WATCH:
-	case REQUEST_LOCK:
+	case REQUEST_LOCK: /* the same lease gets the same token or place */
 		return false;
 	case REQUEST_WRITE:
 	case REQUEST_TRANSFER:
@@ -129,7 +137,10 @@ static struct flight *add_flight(
 	f->min_revision = op->min_revision;
 	f->leader_only = op->leader_only;
 	f->begun = http_now(h);
-	f->until = instant_add(f->begun, span_ms((int64_t)time_ms));
+	f->until = instant_add(f->begun, span_ms((int64_t)time_ms + op->wait_ms));
+	f->wait_ms = op->wait_ms;
+	/* A waiter that has closed its connection must leave the line before it gets the lock. */
+	x->endless = f->wait_ms > 0;
 	x->tag = f->id;
 	if (flights_count(h->flights) == 1)
 		loop_timer_set(h->sweep, instant_add(http_now(h), span_ms(SWEEP_MS)));
@@ -147,6 +158,12 @@ static void refuse_to_keep(struct http *h, struct flight *f, size_t bytes)
 	answer_flight_error(h, f, ERR_BUSY, APPLIED_NO, text);
 }
 
+static void dismiss_waiter(struct http *h, struct flight *f)
+{
+	answer_flight_error(h, f, ERR_RESTARTED, f->sent ? APPLIED_UNKNOWN : APPLIED_NO,
+	    "this HTTP worker is stopping; ask for the lock again");
+}
+
 /* Keeps a copy of a read, so that it can be sent again to a new consensus worker. A write is kept only until it is
  * sent. */
 static void submit_request(
@@ -156,7 +173,11 @@ static void submit_request(
 	struct bytes txn = buf_bytes(&op->txn);
 
 	f->head_only = method == METHOD_HEAD;
-	if (h->here && is_sent_once(f))
+	if (f->kind == REQUEST_LOCK)
+		op->random = random_secret();
+	if (h->stopping && f->wait_ms > 0)
+		dismiss_waiter(h, f);
+	else if (h->here && is_sent_once(f))
 		send_flight(h, f, op->token, txn);
 	else if (flights_kept(h->flights, f->kind) + op->token.size + txn.size > KEPT_BYTES_MAX)
 		refuse_to_keep(h, f, op->token.size + txn.size);
@@ -259,7 +280,7 @@ void request_refuse(void *arg, const struct exchange *x, const struct request *q
 	struct note note = { .write = match_is_write(&m, q->method) };
 
 	dialect_refuse(&m, &note, e, APPLIED_NO, why, h->revision, out);
-	meter_refused(h->meter, &m, out->status);
+	meter_count(h->meter, &m, out->status);
 }
 
 /* --- handlers of the connection to the consensus worker --- */
@@ -336,8 +357,10 @@ static void on_consensus_gone(void *arg)
 		else if (f->sent && is_sent_once(f)) {
 			answer_flight_error(h, f, ERR_RESTARTED, APPLIED_UNKNOWN, "");
 			lost++;
-		} else
+		} else {
+			f->note.orphaned |= f->sent;
 			f->sent = false;
+		}
 	}
 	log_warnx("the consensus worker is gone unknown=%zu waiting=%zu", lost, flights_count(h->flights));
 	/* The messages that the server was paused for were dropped with the connection. */
@@ -402,4 +425,21 @@ static void sweep_flights(void *arg)
 void requests_start(struct http *h)
 {
 	h->sweep = loop_timer_new(h->worker->loop, sweep_flights, h);
+	h->operation.random = random_secret();
+}
+
+void requests_stop(struct http *h)
+{
+	struct flight *f;
+	size_t at = 0;
+
+	h->stopping = true;
+	watching_stop(h);
+	while ((f = flights_next(h->flights, &at)) != NULL) {
+		if (f->wait_ms == 0)
+			continue;
+		if (f->sent)
+			cancel(h, f);
+		dismiss_waiter(h, f);
+	}
 }

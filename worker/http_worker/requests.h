@@ -14,6 +14,8 @@
 
 /* Makes the timer that ends requests whose time is over. */
 void requests_start(struct http *h);
+/* Sends away the clients that would hold up a stop, now and from now on: watchers, and those that wait for a lock. */
+void requests_stop(struct http *h);
 
 /* The handlers of the server, as described in struct server_handlers. `arg` is the struct http. */
 size_t request_body_max(void *arg, const struct exchange *x, const struct request *q, const char **option);

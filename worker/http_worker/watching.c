@@ -135,7 +135,6 @@ void watching_stop(struct http *h)
 	struct flight *f;
 	size_t at = 0;
 
-	h->stopping = true;
 	while ((f = flights_next(h->flights, &at)) != NULL) {
 		/* A poll whose body has begun ends by itself. */
 		if (!watching_has(f) || f->note.watcher.poll_revision != 0)

@@ -27,7 +27,7 @@ void watching_drop(struct http *h, struct flight *f);
 
 /* Writes the text of this turn. */
 void watching_flush(struct http *h);
-/* Tells all watchers to ask again, and later ones as soon as they have a position. */
+/* Tells all watchers to ask again. While h->stopping, later ones are told as soon as they have a position. */
 void watching_stop(struct http *h);
 
 #endif
