@@ -38,7 +38,7 @@ void worker_exit(struct worker *w, int status)
 static void on_consensus_request(void *arg, const struct ipc_request *q)
 {
 	static const char *const kinds[] = { "WRITE", "READ", "STATUS", "PROBE", "TRANSFER", "CHANGE",
-		"BACKUP", "WATCH" };
+		"BACKUP", "WATCH", "LOCK" };
 	struct reader operation = reader_of(q->operation);
 	struct fixture *f = arg;
 
@@ -46,6 +46,7 @@ static void on_consensus_request(void *arg, const struct ipc_request *q)
 	assert_true(f->count < 16);
 	f->ids[f->count++] = q->id;
 	f->time_ms = q->time_ms;
+	f->wait_ms = q->wait_ms;
 	if (q->kind == REQUEST_WATCH)
 		assert_true(kv_watch_get(&operation, &f->watch));
 	f->leader_only = q->leader_only != 0;
@@ -185,15 +186,27 @@ int close_fixture(void **state)
 
 /* --- a client --- */
 
-int ask(struct fixture *f, const char *line)
+void ask_again(int fd, const char *line, const char *body)
+{
+	char text[512];
+	int size = snprintf(text, sizeof(text), "%s HTTP/1.1\r\nHost: h\r\nContent-Length: %zu\r\n\r\n%s",
+	    line, strlen(body), body);
+
+	assert_int_equal(send(fd, text, (size_t)size, MSG_NOSIGNAL), size);
+}
+
+int ask_with_body(struct fixture *f, const char *line, const char *body)
 {
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	char text[512];
-	int size = snprintf(text, sizeof(text), "%s HTTP/1.1\r\nHost: h\r\n\r\n", line);
 
 	assert_int_equal(connect(fd, (struct sockaddr *)&f->address, sizeof(f->address)), 0);
-	assert_int_equal(send(fd, text, (size_t)size, MSG_NOSIGNAL), size);
+	ask_again(fd, line, body);
 	return fd;
+}
+
+int ask(struct fixture *f, const char *line)
+{
+	return ask_with_body(f, line, "");
 }
 
 void reset(int fd)

@@ -23,7 +23,7 @@ struct fixture {
 	    seen; /* the messages to the consensus worker, in order: "WRITE ", "READ ", "CANCEL " ... */
 	uint64_t ids[16]; /* of the requests, in order */
 	size_t count;
-	uint32_t time_ms; /* this and the next two: from the last request */
+	uint32_t time_ms, wait_ms; /* these and the next two: from the last request */
 	struct kv_watch watch; /* its keys are not valid */
 	bool leader_only;
 	uint64_t credit; /* the sum of all credit */
@@ -62,6 +62,9 @@ void expect_credit(struct fixture *f, uint64_t wanted);
 
 /* Sends a request with this first line, such as "GET /path". Returns the socket, which the caller closes. */
 int ask(struct fixture *f, const char *line);
+int ask_with_body(struct fixture *f, const char *line, const char *body);
+/* Sends another request on that socket. */
+void ask_again(int fd, const char *line, const char *body);
 /* Closes the socket with a reset. An ordinary close would look as if the client still waited for its answer. */
 void reset(int fd);
 /* Waits for an answer, checks that it contains both texts, and closes the socket. */

@@ -32,6 +32,11 @@ static const struct http_client_answer {
 	{ METHOD_GET, "/readyz", "", "" },
 	{ METHOD_GET, "/readyz", "verbose=1", "" },
 	{ METHOD_GET, "/leader", "", "" },
+	{ METHOD_GET, "/v1/kv/k", "ttl=1", "" },
+	{ METHOD_GET, "/v1/leases/7", "", "" },
+	{ METHOD_GET, "/v1/leases", "", "" },
+	{ METHOD_POST, "/v1/locks/l", "", "{\"ttl\":\"1s\"}" },
+	{ METHOD_GET, "/v1/locks/l", "", "" },
 };
 
 static bool is_json(const char *head)

@@ -1,6 +1,6 @@
 """What the documents show is what happens.
 
-The curl examples of README.md and docs/HTTP.md are run in their order against three nodes, and print what stands behind
+The curl examples of DOCUMENTS are run in their order against three nodes, and print what stands behind
 them. In an expected output a line "..." stands for any lines, and dates, ids, times and revisions may differ. A revision that
 a later example names is the one that the earlier example got.
 
@@ -16,12 +16,12 @@ import requests
 from documents import examples, read, section
 from nodes import wait_until
 
-DOCUMENTS = ["README.md", "docs/HTTP.md"]
+DOCUMENTS = ["README.md", "docs/HTTP.md", "docs/LOCKS.md"]
 
 # What is another in each run, by what stands before it; what an expected output may have in its place.
 VARIES = re.compile(
-    r"(?P<revision>(?<=\"revision\":)\d+|(?<=\"revision\": )\d+|(?<=ETag: \")\d+)"
-    r"|(?P<number>(?<=\nid: )\d+|(?<=\"present\":)\d+|"
+    r"(?P<revision>(?<=\"revision\":)\d+|(?<=\"revision\": )\d+|(?<=ETag: \")\d+|(?<=token\":)[1-9]\d*)"
+    r"|(?P<number>(?<=\nid: )\d+|(?<=\"present\":)\d+|(?<=\"left\":\")\d+|(?<=TTL: )\d+|(?<=\"lease\":\")\d{19}|"
     r"(?<=\"oldest\":)\d+|(?<=\"create\":)\d+|(?<=\"modify\":)\d+|(?<=\"term\": )\d+|(?<=Revision: )\d+|(?<=-Length: )\d+)"
     r"|(?P<date>(?<=Date: ).*)"
     r"|(?P<id>\b[0-9a-f]{16}(?:-\d+)?\b)"
@@ -66,6 +66,7 @@ class Cluster:
         for i, n in enumerate(self.nodes, 1):
             command = command.replace(f"127.0.0.1:800{i}", n.http).replace(f"127.0.0.1:900{i}", n.peer)
         named = r'(?<=Match: ")\d+|(?<=revision=)\d+|(?<=since=)\d+|(?<="revision": )\d+|(?<="modify": )\d+'
+        named += r"|(?<=token=)\d+|(?<=Fence: job=)\d+"
         return re.sub(named, lambda m: self.revisions[m[0]], command)
 
     def there(self, output):

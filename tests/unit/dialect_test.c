@@ -719,6 +719,14 @@ static void watches_have_three_forms(void **state)
 	check_file("tests/http/native_watch.txt");
 }
 
+static void leases_hold_keys_and_locks(void **state)
+{
+	(void)state;
+	check_file("tests/http/native_leases.txt");
+	check_file("tests/http/native_locks.txt");
+	check_file("tests/http/fences.txt");
+}
+
 static void a_node_says_how_it_is(void **state)
 {
 	(void)state;
@@ -794,6 +802,7 @@ int main(void)
 		cmocka_unit_test(ranges_and_the_past_are_asked_for_in_the_query),
 		cmocka_unit_test(transactions_compare_and_branch),
 		cmocka_unit_test(watches_have_three_forms),
+		cmocka_unit_test(leases_hold_keys_and_locks),
 		cmocka_unit_test(a_node_says_how_it_is),
 		cmocka_unit_test(members_are_asked_for),
 		cmocka_unit_test(a_backup_is_a_stream),

@@ -1,0 +1,36 @@
+"""A client of the native API that checks the status of each answer."""
+
+import requests
+
+from nodes import PATIENCE
+from under_load import leader_of
+
+
+class Api:
+    def __init__(self, node):
+        self.node = node
+
+    def ask(self, line, body=None, status=200, **headers):
+        """`line` is "METHOD /path". A body that is no string is sent as JSON. Headers have _ for each -."""
+        method, path = line.split()
+        content = {"data" if isinstance(body, str) else "json": body}
+        headers = {name.replace("_", "-"): value for name, value in headers.items()}
+        answer = requests.request(method, self.node.url + path, headers=headers, timeout=PATIENCE, **content)
+        assert answer.status_code == status, answer.text[:500]
+        return answer
+
+    def __call__(self, *request, **more):
+        return self.ask(*request, **more).json()
+
+    def grant(self, ttl="1m", **more):
+        return self("POST /v1/leases", {"ttl": ttl, **more}, 201)["lease"]
+
+    def keys(self):
+        return {record["key"]: record for record in self("GET /v1/kv")["keys"]}
+
+
+def followers(nodes, **options):
+    """Starts three nodes, and returns clients of the two that do not lead."""
+    cluster = nodes.cluster(3, **options)
+    leader = leader_of(cluster)
+    return [Api(node) for node in cluster if node is not leader]

@@ -1,0 +1,112 @@
+/* links: tests/common/http_role.c worker/http_worker/ worker/http/ worker/dialects/ worker/kv/op.c common/conf.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/addr.c common/ipc.c common/ipc_stream.c common/ipc_link.c common/metric.c common/metric_text.c common/status.c common/member.c common/byte_stream.c common/loop.c common/lane.c common/lane_thread.c common/clock.c common/random_secret.c common/wire.c common/crc.c common/buf.c common/mem.c common/err.c common/log.c worker/tls/ common/tls.c common/tls_secrets.c common/names.c common/log_limit.c -levent_core -lhttp_parser -ljansson -lnng -linih -lssl -lcrypto */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "tests/common/http_role.h"
+#include "worker/http_worker/role.h"
+
+/* How an HTTP worker treats clients that wait for a lock. */
+
+#define HOUR_MS 3600000
+#define LONG_WAIT "{\"ttl\":\"5s\",\"wait\":\"1h\"}"
+
+static int ask_lock(struct fixture *f, const char *body)
+{
+	int fd = ask_with_body(f, "POST /v1/locks/l", body);
+
+	start_consensus(f);
+	expect_seen(f, "LOCK ");
+	return fd;
+}
+
+static void replace_consensus(struct fixture *f)
+{
+	kill_consensus(f);
+	for (int i = 0; i < 20; i++)
+		turn(f);
+	start_consensus(f);
+	expect_seen(f, "LOCK LOCK ");
+}
+
+static void refuse_last(struct fixture *f)
+{
+	ipc_send_answer(f->consensus,
+	    &(struct ipc_answer){ .id = f->ids[f->count - 1], .error = ERR_BUSY, .applied = APPLIED_NO });
+}
+
+static void the_first_worker_knows_that_nothing_was_applied(void **state)
+{
+	struct fixture *f = *state;
+	int fd = ask_lock(f, LONG_WAIT);
+
+	refuse_last(f);
+	expect(f, fd, "503", "Holdfast-Applied: no");
+}
+
+static void the_next_worker_gets_the_rest_of_the_wait_and_cannot_know(void **state)
+{
+	struct fixture *f = *state;
+	int fd = ask_lock(f, LONG_WAIT);
+
+	replace_consensus(f);
+	assert_in_range(f->wait_ms, HOUR_MS - LIMIT_MS, HOUR_MS - 20);
+	assert_int_equal(f->time_ms, LIMIT_MS);
+	refuse_last(f);
+	expect(f, fd, "503", "Holdfast-Applied: unknown");
+}
+
+/* Without a wait the next worker would not withdraw the waiter. */
+static void a_wait_that_is_over_is_still_a_wait(void **state)
+{
+	struct fixture *f = *state;
+	int fd = ask_lock(f, "{\"lease\":\"7\",\"wait\":\"5ms\"}");
+
+	replace_consensus(f);
+	assert_int_equal(f->wait_ms, 1);
+	assert_in_range(f->time_ms, 1, LIMIT_MS - 15);
+	close(fd);
+}
+
+static void a_waiter_takes_no_room_from_reads_and_leaves_by_a_plain_close(void **state)
+{
+	struct fixture *f = *state;
+	const struct http *h = f->worker.role_state;
+	int fd = ask_lock(f, LONG_WAIT);
+
+	assert_int_equal(flights_kept(h->flights, REQUEST_READ), 0);
+	close(fd);
+	expect_seen(f, "LOCK CANCEL ");
+	assert_int_equal(flights_kept(h->flights, REQUEST_LOCK), 0);
+}
+
+static void a_draining_worker_sends_old_and_new_waiters_away(void **state)
+{
+	struct fixture *f = *state;
+	int late = ask(f, "GET /livez"), fd = ask_lock(f, LONG_WAIT);
+	struct buf heard = { 0 };
+
+	expect_heard(f, late, &heard, "live\n", false);
+	http_role.stop(&f->worker, span_ms(LIMIT_MS));
+	expect(f, fd, "503", "Holdfast-Applied: unknown");
+	expect_seen(f, "LOCK CANCEL ");
+	ask_again(late, "POST /v1/locks/l", LONG_WAIT);
+	expect(f, late, "Connection: close", "Holdfast-Applied: no");
+	buf_free(&heard);
+}
+
+int main(void)
+{
+#define CASE(name) cmocka_unit_test_setup_teardown(name, open_fixture, close_fixture)
+	const struct CMUnitTest tests[] = {
+		CASE(the_first_worker_knows_that_nothing_was_applied),
+		CASE(the_next_worker_gets_the_rest_of_the_wait_and_cannot_know),
+		CASE(a_wait_that_is_over_is_still_a_wait),
+		CASE(a_waiter_takes_no_room_from_reads_and_leaves_by_a_plain_close),
+		CASE(a_draining_worker_sends_old_and_new_waiters_away),
+	};
+
+	return cmocka_run_group_tests_name("http_waiter", tests, NULL, NULL);
+}
