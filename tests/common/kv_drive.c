@@ -82,7 +82,12 @@ const struct kv_result *drive_write(
 	clear(steps);
 	clear(otherwise);
 	buf_clear(&d->command);
-	kv_command_put(&d->command, &(struct kv_command){ .token = token, .txn = buf_bytes(&d->txn) });
+	kv_command_put(
+	    &d->command, &(struct kv_command){ .flags = d->caller.generation != 0 ? KV_GENERATION : 0,
+			     .principal = d->caller.principal,
+			     .generation = d->caller.generation,
+			     .token = token,
+			     .txn = buf_bytes(&d->txn) });
 	return drive_command(d, buf_bytes(&d->command), true);
 }
 
@@ -105,7 +110,7 @@ const struct kv_result *drive_read(struct drive *d, struct buf *steps)
 	kv_txn_put(&d->txn, &txn);
 	buf_clear(steps);
 	buf_clear(&d->out);
-	assert_int_equal(kv_read(d->kv, buf_bytes(&d->txn), &d->out), ERR_OK);
+	assert_int_equal(kv_read(d->kv, d->caller, buf_bytes(&d->txn), &d->out), ERR_OK);
 	return decode(d);
 }
 

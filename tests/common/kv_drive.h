@@ -12,6 +12,7 @@ struct drive {
 	struct kv *kv;
 	struct kv_changes *changes;
 	uint64_t time_ms;
+	struct kv_caller caller;
 	struct buf txn, command, out;
 	struct kv_result result; /* of the last entry or read; borrows from out */
 };

@@ -5,6 +5,7 @@
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/image_frame.h"
+#include "worker/kv/principals.h"
 
 /*
  * An image from a follower or a file: bytes as they are; or payloads that get their sizes and checksums; or records
@@ -105,6 +106,18 @@ static void scan(struct kv *kv, struct buf *out)
 	mem_table_free(aside);
 }
 
+/* The loader does not look into records. A state with unreadable principals must then fail to open. */
+static bool has_readable_principals(struct table *t)
+{
+	struct principals *all = principals_new();
+	enum err e = principals_load(all, t);
+	struct kv *kv;
+
+	principals_free(all);
+	assert(e == ERR_OK || kv_open(&kv, t) == e);
+	return e == ERR_OK;
+}
+
 static void try_again(struct table *t)
 {
 	struct table *other = mem_table_new();
@@ -139,7 +152,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		add_payloads(&i, input);
 	else
 		add_records(&i, input);
-	if (load(t, buf_bytes(&i.frames)) == ERR_OK)
+	if (load(t, buf_bytes(&i.frames)) == ERR_OK && has_readable_principals(t))
 		try_again(t);
 	mem_table_free(t);
 	buf_free(&i.frames);

@@ -91,7 +91,7 @@ static void read_txn(struct machine *m, struct bytes txn)
 
 	if (e != ERR_OK && kv_txn_check(txn, false, FEATURE_LEVEL_MOST) == ERR_OK)
 		e = kv_meta(m->kv)->applied_index == 0 ? ERR_OK : ERR_VERSION;
-	assert(kv_read(m->kv, txn, &m->results) == ERR_OK);
+	assert(kv_read(m->kv, CALLER_NODE, txn, &m->results) == ERR_OK);
 	check_result(bytes_of(m->results.data + at, m->results.size - at), &result);
 	assert(e == ERR_OK || result.error == e);
 	assert(result.revision == kv_meta(m->kv)->revision);

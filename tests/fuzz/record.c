@@ -50,6 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	try_members_record(from);
 	try_claim_record(from);
 	lease_record_get(from, &(struct lease_record){ 0 });
+	principal_record_get(from, &(struct kv_principal){ 0 });
 	try_meta(from);
 	return 0;
 }

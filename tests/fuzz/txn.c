@@ -65,7 +65,7 @@ static void run(struct kv *kv, struct kv_changes *changes, const struct operatio
 
 	assert(kv_txn_check(txn, op->kind == REQUEST_WRITE, FEATURE_LEVEL_MOST) == ERR_OK);
 	if (op->kind == REQUEST_READ) {
-		assert(kv_read(kv, txn, result) == ERR_OK);
+		assert(kv_read(kv, CALLER_NODE, txn, result) == ERR_OK);
 		return;
 	}
 	assert(kv_txn_check(txn, false, FEATURE_LEVEL_MOST) != ERR_OK);

@@ -295,7 +295,7 @@ static bool read_page(struct census *c, struct kv *kv)
 
 	kv_range_step(&steps, (struct bytes){ NULL, 0 }, buf_bytes(&c->after), KV_PAGE_KEYS_MAX, false);
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
-	sound = kv_read(kv, buf_bytes(&txn), &result) == ERR_OK;
+	sound = kv_read(kv, CALLER_NODE, buf_bytes(&txn), &result) == ERR_OK;
 	reader = reader_of(buf_bytes(&result));
 	sound = sound && kv_result_get(&reader, &r) && r.error == ERR_OK;
 	if (sound) {

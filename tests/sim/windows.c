@@ -40,7 +40,7 @@ static void probe_at(struct node *n, uint64_t revision)
 	enum err e;
 
 	put_probe(revision, &txn);
-	e = kv_read(n->replica->kv, buf_bytes(&txn), &result);
+	e = kv_read(n->replica->kv, CALLER_NODE, buf_bytes(&txn), &result);
 	reader = reader_of(buf_bytes(&result));
 	if (e != ERR_OK || !kv_result_get(&reader, &r))
 		universe_fail(

@@ -213,6 +213,8 @@ static void pages_leave_out_ended_leases(void **state)
 	write_step(STEP(REVOKE, .lease = 255));
 	let_pass(2000);
 	read_step(STEP(LIST_LEASES, .limit = 1));
+	assert_int_equal(drive_step(&d.result, 0).count, 0);
+	read_step(STEP(LIST_LEASES, .lease = told_lease().id, .limit = 1));
 	assert_int_equal(told_lease().id, 256);
 	assert_int_equal(told_lease().left_ms, 7000);
 	assert_true(drive_step(&d.result, 0).more);

@@ -321,7 +321,7 @@ static void random_transactions_and_reads_of_the_past_match_the_model(void **sta
 			revision = write_both(&d, revision, buf_bytes(&txn), &want);
 		} else {
 			model_txn(buf_bytes(&txn), revision, &want);
-			assert_int_equal(kv_read(d.kv, buf_bytes(&txn), &d.out), ERR_OK);
+			assert_int_equal(kv_read(d.kv, CALLER_NODE, buf_bytes(&txn), &d.out), ERR_OK);
 		}
 		assert_true(bytes_equal(buf_bytes(&d.out), buf_bytes(&want)));
 		if (revision > KV_RANDOM_PAST)
@@ -346,7 +346,7 @@ static void apply_anything(struct drive *d, struct bytes bytes)
 		memcpy(exact, bytes.data, bytes.size);
 	drive_command(d, bytes_of(exact, bytes.size), false);
 	buf_clear(&d->out);
-	assert_int_equal(kv_read(d->kv, bytes_of(exact, bytes.size), &d->out), ERR_OK);
+	assert_int_equal(kv_read(d->kv, CALLER_NODE, bytes_of(exact, bytes.size), &d->out), ERR_OK);
 	free(exact);
 }
 

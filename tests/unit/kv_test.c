@@ -330,12 +330,12 @@ static void damaged_records_are_the_tables_error(void **state)
 	table_put(d.table, TABLE_KEYS, T("new"), T("\x09"));
 	kv_get_step(&steps, T("bad"));
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
-	assert_int_equal(kv_read(d.kv, buf_bytes(&txn), &out), ERR_DAMAGED);
+	assert_int_equal(kv_read(d.kv, CALLER_NODE, buf_bytes(&txn), &out), ERR_DAMAGED);
 	buf_clear(&steps);
 	buf_clear(&txn);
 	kv_range_step(&steps, T("new"), NONE, 0, false);
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
-	assert_int_equal(kv_read(d.kv, buf_bytes(&txn), &out), ERR_VERSION);
+	assert_int_equal(kv_read(d.kv, CALLER_NODE, buf_bytes(&txn), &out), ERR_VERSION);
 	table_put(d.table, TABLE_META, T("applied"), T("\x01"));
 	assert_int_equal(kv_open(&kv, d.table), ERR_DAMAGED);
 	assert_null(kv);

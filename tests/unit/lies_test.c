@@ -313,7 +313,7 @@ static void huge_address_does_not_reach_the_log(void **state)
 	alone_hello_as(a, 4, "n4", "n4:1", 0, true);
 	member_change_put(&b, &(struct member_change){
 				  .kind = MEMBER_ADD, .peer = bytes_text("n4:1"), .http = filler(MIB / 2) });
-	SAY(a, 2, CHANGE, change, 2, 1, 1000, buf_bytes(&b));
+	SAY(a, 2, CHANGE, change, .term = 2, 1, 1000, buf_bytes(&b));
 	SAY(a, 4, ASK, ask, .number = 1, .kind = REQUEST_CHANGE, .operation = buf_bytes(&b));
 	buf_free(&b);
 	assert_int_equal(alone_view(a).last.index, 2);

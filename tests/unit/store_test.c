@@ -399,8 +399,8 @@ static void expect_same_read(struct drive *a, struct drive *b, struct random *r)
 	kv_random_read(r, &txn);
 	buf_clear(&a->out);
 	buf_clear(&b->out);
-	assert_int_equal(kv_read(a->kv, buf_bytes(&txn), &a->out), ERR_OK);
-	assert_int_equal(kv_read(b->kv, buf_bytes(&txn), &b->out), ERR_OK);
+	assert_int_equal(kv_read(a->kv, CALLER_NODE, buf_bytes(&txn), &a->out), ERR_OK);
+	assert_int_equal(kv_read(b->kv, CALLER_NODE, buf_bytes(&txn), &b->out), ERR_OK);
 	assert_true(bytes_equal(buf_bytes(&a->out), buf_bytes(&b->out)));
 	buf_free(&txn);
 }

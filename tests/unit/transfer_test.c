@@ -192,7 +192,7 @@ static void follower_passes_on_what_the_leader_says(void **state)
 
 static void tell(struct alone *a, uint64_t term, const char *member)
 {
-	struct peer_transfer m = { term, 7, bytes_text(member) };
+	struct peer_transfer m = { .term = term, .number = 7, .id = bytes_text(member) };
 	struct buf frame = { 0 };
 
 	wire_put_u8(&frame, PEER_TRANSFER);

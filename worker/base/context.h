@@ -29,6 +29,8 @@ struct replica {
 	/* The term and the last entry with which this run began (replica/start.c). */
 	struct raft_pos opened_at;
 	struct kv_meta meta; /* as of the last apply that the loop has taken over (replica/apply.c) */
+	struct principals *principals; /* likewise (requests/gate.c) */
+	uint64_t principals_version; /* rises whenever they change */
 	uint64_t submitted; /* the last index submitted to the state lane (replica/apply.c) */
 	/* Why this node is no longer a member; NULL: it is one, or never was (members/removal.c). */
 	char *removed;
@@ -80,6 +82,7 @@ struct replica {
 	struct prompts *prompts;
 	struct reads *reads;
 	struct watches *watches;
+	struct gate *gate;
 	struct waiters *waiters;
 	struct reaper *reaper;
 	struct throttle *throttle;

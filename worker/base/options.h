@@ -81,6 +81,7 @@ struct replica_options {
 	/* The limits of the window of recent changes (worker/kv/window.h); 0: the default. */
 	struct span window_age;
 	uint64_t window_memory;
+	struct span access_grace; /* how old this node's knowledge of the principals may be; 0: the default */
 	uint64_t image_rate; /* bytes per second for an image to another node; 0: unlimited */
 	/* Limits for the entries in one message, on their way to one follower, and uncommitted; 0: the default. */
 	size_t message_bytes_max, window_bytes_max, uncommitted_bytes_max;

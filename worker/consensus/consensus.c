@@ -242,6 +242,7 @@ static enum err try_replica(struct consensus *c, enum replica_part *damaged)
 		.cache_bytes = conf->raft_cache,
 		.window_age = conf->window_age,
 		.window_memory = conf->window_memory,
+		.access_grace = conf->access_grace,
 		.image_rate = conf->raft_image_rate,
 		.level_most = FEATURE_LEVEL_MOST,
 	};

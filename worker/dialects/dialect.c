@@ -195,6 +195,9 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 	case BOUND_WAITERS:
 		buf_printf(why, "%d clients wait for this lock, the limit; ask again later", KV_WAITERS_MAX);
 		break;
+	case BOUND_PRINCIPALS:
+		buf_printf(why, "the cluster has %d principals, the limit; delete some", KV_PRINCIPALS_MAX);
+		break;
 	case BOUND_UNSAID:
 		break;
 	}

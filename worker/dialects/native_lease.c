@@ -165,6 +165,7 @@ void native_render_list_leases(const struct answer *a, struct response *out)
 {
 	struct kv_step_result step;
 	struct reader records = begin_lease_body(a, &step, out);
+	struct kv_lease left_out;
 	uint64_t last = 0;
 
 	buf_append_text(&out->own, "\"leases\":[");
@@ -173,6 +174,8 @@ void native_render_list_leases(const struct answer *a, struct response *out)
 		last = put_json_lease(&out->own, &records, true);
 		buf_append_text(&out->own, "}");
 	}
+	if (records.left > 0 && kv_lease_get(&records, &left_out))
+		last = left_out.id;
 	if (step.more != 0)
 		native_put_id(&out->own, "],\"next\":", last);
 	else

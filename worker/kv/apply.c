@@ -14,12 +14,34 @@ static void refuse_command(struct buf *result, uint64_t revision, enum err e)
 
 static enum err check_command(const struct kv *kv, struct bytes encoded, struct kv_command *out)
 {
+	unsigned known_flags = kv->meta.level >= FEATURE_LEVEL_ACCESS ? KV_GENERATION : 0;
 	struct reader r = reader_of(encoded);
 
 	kv_command_get(&r, out);
-	if (!reader_done(&r) || out->flags != 0 || out->token.size > kv->limits->token_bytes)
+	if (!reader_done(&r) || (out->flags & ~known_flags) != 0 || out->token.size > kv->limits->token_bytes)
 		return ERR_BAD_REQUEST;
 	return check_rules(out->txn, true, kv->meta.level);
+}
+
+/* If the caller may not run the txn, appends the refusal and returns false. */
+static bool admit_caller(
+    struct kv *kv, struct kv_caller caller, struct bytes txn, struct permit *permit, struct buf *result)
+{
+	enum err e = permit_for(kv->principals, caller, &kv->needs, permit);
+
+	if (e != ERR_OK || (e = permit_txn(permit, txn, false)) != ERR_OK)
+		permit_put_refusal(permit, e, kv->meta.revision, result);
+	return e == ERR_OK;
+}
+
+/* If the grants have changed since, a list in the first result may have keys that the caller can no longer read. */
+static enum err permit_repetition(
+    const struct kv *kv, const struct permit *p, struct bytes txn, uint64_t first_index)
+{
+	if (p->limited == NULL ||
+	    (p->limited->is.written < first_index && principals_enforced(kv->principals) < first_index))
+		return ERR_OK;
+	return permit_txn(p, txn, true);
 }
 
 static enum err repeat_first_result(struct bytes first, struct buf *result)
@@ -44,8 +66,12 @@ static enum err apply_once(struct kv *kv, struct token_use *use, struct bytes tx
 	bool done;
 	enum err e = tokens_find(kv, use, changes, &first);
 
-	if (e == ERR_OK)
+	if (e == ERR_OK && (e = permit_repetition(kv, &entry->permit, txn, use->first_index)) == ERR_OK)
 		return repeat_first_result(first, result);
+	if (permit_is_refusal(e)) {
+		permit_put_refusal(&entry->permit, e, kv->meta.revision, result);
+		return ERR_OK;
+	}
 	/* Only a new token needs room; a repeated request was answered above. */
 	if (e == ERR_NOT_FOUND && alive >= kv->tokens_max)
 		e = ERR_TOKENS_FULL;
@@ -65,6 +91,7 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
     struct kv_changes *changes, struct buf *result)
 {
 	struct kv_command command;
+	struct permit permit;
 	uint64_t alive;
 	bool done;
 	enum err e;
@@ -75,10 +102,15 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
 		refuse_command(result, meta_next_revision(&kv->meta, false), e);
 		return ERR_OK;
 	}
+	/* Before the token: a revoked principal does not get its first answer again. */
+	if (!admit_caller(kv, (struct kv_caller){ command.principal, command.generation }, command.txn,
+		&permit, result))
+		return ERR_OK;
 	/* Sweep first: the number of tokens that remain decides whether there is room for this one. */
 	if ((e = tokens_sweep(kv, time_ms, changes, &alive)) != ERR_OK)
 		return e;
-	struct run_entry entry = { changes, index, time_ms, command.principal, command.token.size > 0 };
+	struct run_entry entry = { changes, index, time_ms, command.principal, command.token.size > 0,
+		permit };
 	if (!entry.for_token)
 		return run_txn(kv, command.txn, &entry, result, &done);
 	struct token_use use = {
@@ -134,13 +166,15 @@ static enum err check_read(const struct kv *kv, struct bytes txn)
 	return kv->meta.applied_index == 0 ? ERR_OK : ERR_VERSION;
 }
 
-enum err kv_read(struct kv *kv, struct bytes txn, struct buf *result)
+enum err kv_read(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result)
 {
+	struct run_entry entry = { 0 };
 	enum err e = check_read(kv, txn);
 	bool done;
 
-	if (e == ERR_OK)
-		return run_txn(kv, txn, &(struct run_entry){ 0 }, result, &done);
-	refuse_command(result, kv->meta.revision, e);
+	if (e != ERR_OK)
+		refuse_command(result, kv->meta.revision, e);
+	else if (admit_caller(kv, caller, txn, &entry.permit, result))
+		return run_txn(kv, txn, &entry, result, &done);
 	return ERR_OK;
 }

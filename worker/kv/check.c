@@ -1,5 +1,6 @@
 #include "worker/kv/check.h"
 
+#include "worker/kv/access_steps.h"
 #include "worker/kv/events.h"
 #include "worker/kv/txn_walk.h"
 
@@ -56,6 +57,12 @@ static const struct step_rule {
 	{ STEP_PROCLAIM, 3, KEY | VALUE, KV_EXTENDED, NUMBER, 0 },
 	{ STEP_WITHDRAW, 3, KEY | NUMBER, KV_EXTENDED, LEASE, KV_ABANDON },
 	{ STEP_GET_LOCK, 3, KEY | LEASE, KV_EXTENDED, 0, 0 },
+	{ STEP_PUT_PRINCIPAL, 4, KEY | VALUE, KV_EXTENDED, 0, KV_NEW_TOKEN },
+	{ STEP_DELETE_PRINCIPAL, 4, KEY, 0, 0, 0 },
+	{ STEP_SET_ACCESS, 4, NUMBER, KV_EXTENDED, 0, 0 },
+	{ STEP_GET_ACCESS, 4, 0, 0, 0, 0 },
+	{ STEP_GET_PRINCIPAL, 4, KEY, 0, 0, 0 },
+	{ STEP_LIST_PRINCIPALS, 4, AFTER | LIMIT, 0, 0, 0 },
 };
 
 /* The limit that an operation exceeds. `sent` is 0 if the check stopped counting at the limit. */
@@ -68,7 +75,7 @@ struct check {
 	unsigned level;
 	const struct kv_limits *limits;
 	bool writes;
-	unsigned steps, guards, locks; /* seen so far, nested ones included */
+	unsigned steps, guards, locks, access_changes; /* seen so far, nested ones included */
 	struct excess excess; /* set when a limit was exceeded */
 };
 
@@ -217,6 +224,10 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 		return ERR_BAD_REQUEST;
 	/* With two, one revision could grant a lock twice, and both grants would have the same token. */
 	if (s->kind == STEP_LOCK && ++c->locks > 1)
+		return ERR_BAD_REQUEST;
+	/* Such a step sees the principals as they were before the entry. */
+	if (s->kind >= STEP_PUT_PRINCIPAL && s->kind <= STEP_SET_ACCESS &&
+	    (++c->access_changes > 1 || !access_change_is_valid(s)))
 		return ERR_BAD_REQUEST;
 	/* The value is the nested txn. It has no size limit of its own, and the walk visits its parts next. */
 	return s->kind == STEP_TXN ? ERR_OK : check_sizes(c, part);

@@ -3,16 +3,12 @@
 #include <assert.h>
 
 #include "worker/kv/record.h"
-
-static bool is_about_lock(const struct kv_guard *g)
-{
-	return g->kind == GUARD_LOCK || g->kind == GUARD_FENCE;
-}
+#include "worker/kv/txn_walk.h"
 
 /* The other kinds of guards are short forms of a compare. */
 static struct kv_guard as_compare(struct kv_guard g)
 {
-	if (is_about_lock(&g)) {
+	if (guard_is_about_lock(&g)) {
 		g.target = TARGET_CREATE;
 		g.relation = RELATION_EQUAL;
 	} else if (g.kind != GUARD_COMPARE) {
@@ -79,7 +75,7 @@ static void try_record(struct trial *t, struct bytes encoded)
 
 	if (encoded.size > 0 && (t->e = record_get(encoded, &record)) != ERR_OK)
 		return;
-	t->present = is_about_lock(&t->guard) ? record.create : record.modify;
+	t->present = guard_is_about_lock(&t->guard) ? record.create : record.modify;
 	t->e = holds(&t->guard, &record) ? ERR_OK : ERR_CONDITION;
 }
 
@@ -112,7 +108,8 @@ static enum err try_guard(struct trial *t)
 		e = view_scan(v, TABLE_KEYS,
 		    range_of((enum kv_scope)g->scope, g->key, g->to, &t->kv->range_end), false, on_compared,
 		    t);
-	else if ((e = view_get(v, is_about_lock(g) ? TABLE_LOCKS : TABLE_KEYS, g->key, &record)) == ERR_OK)
+	else if ((e = view_get(v, guard_is_about_lock(g) ? TABLE_LOCKS : TABLE_KEYS, g->key, &record)) ==
+		 ERR_OK)
 		try_record(t, record);
 	if (e == ERR_OK || e == ERR_NOT_FOUND)
 		e = budget_check_view(t->budget, t->kv);

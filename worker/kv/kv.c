@@ -31,13 +31,15 @@ enum err kv_open(struct kv **out, struct table *t)
 
 	kv->table = t;
 	kv->view.table = t;
+	kv->principals = principals_new();
 	kv->timers = timers_new();
 	e = meta_load(t, &kv->scratch, &kv->meta);
 	/* A state without entries is as empty as a new cluster. */
 	if (kv->meta.revision == 0)
 		kv->meta.revision = 1;
 	kv->view.window = kv->window = window_new(kv->meta.revision);
-	if (e != ERR_OK || (e = settings_load(kv)) != ERR_OK || (e = load_marks(kv)) != ERR_OK) {
+	if (e != ERR_OK || (e = settings_load(kv)) != ERR_OK || (e = load_marks(kv)) != ERR_OK ||
+	    (e = principals_load(kv->principals, t)) != ERR_OK) {
 		kv_close(kv);
 		kv = NULL;
 	}
@@ -55,6 +57,8 @@ void kv_close(struct kv *kv)
 	window_free(kv->window);
 	buf_free(&kv->range_end);
 	buf_free(&kv->page_start);
+	principals_free(kv->principals);
+	buf_free(&kv->needs);
 	timers_free(kv->timers);
 	buf_free(&kv->row_key);
 	buf_free(&kv->scratch);
@@ -64,6 +68,11 @@ void kv_close(struct kv *kv)
 const struct kv_meta *kv_meta(const struct kv *kv)
 {
 	return &kv->meta;
+}
+
+const struct principals *kv_principals(const struct kv *kv)
+{
+	return kv->principals;
 }
 
 struct window *kv_window(struct kv *kv)
@@ -90,6 +99,8 @@ static enum err write_change(struct kv *kv, const struct kv_change *change)
 		hash_add(&kv->meta.hash, change->table, change->key, change->new_record);
 	if (change->table == TABLE_SETTINGS)
 		return settings_load(kv);
+	if (change->table == TABLE_ACCESS)
+		return principals_set(kv->principals, change->key, change->new_record);
 	if (change->table == TABLE_LEASES)
 		return timers_note_change(kv->timers, change);
 	return change->table == TABLE_TOKENS ? tokens_note_change(kv, change) : ERR_OK;

@@ -59,8 +59,9 @@ enum kv_step_kind {
 	STEP_REVOKE = 12,
 	/* `lease`, `after`, `limit`. A kv_lease, and a page of `count` records that have only a key. Only in a read; timed */
 	STEP_GET_LEASE = 13,
-	STEP_LIST_LEASES =
-	    14, /* `limit`. A page of `count` kv_lease above the id `lease`. Only in a read; timed */
+	/* `limit`. A page of `count` kv_lease above the id `lease`. If the page ends at a lease that is left out, one more follows,
+	 * which has only that id. Only in a read; timed */
+	STEP_LIST_LEASES = 14,
 	/* `key`. If it has a lease or a time to live, `more` is 1, and `count` ms are left. Only in a read; timed */
 	STEP_TIME_LEFT = 15,
 	/* `key`, `ttl_ms`. If the key has a time to live, sets a new one without a revision or an event; `count` is 1 then */
@@ -76,13 +77,27 @@ enum kv_step_kind {
 	STEP_PROCLAIM = 20, /* sets the `value`; `number` is the token */
 	STEP_WITHDRAW = 21, /* `lease` stops waiting, if its last LOCK had the ticket `number` */
 	STEP_GET_LOCK = 22, /* `lease` is optional */
+
+	/* Access control (docs/decisions/0034). An operation has at most one of the first three. */
+	/* `key` is the name, and `value` a kv_principal with only `admin`, `digest`, `certificate` and `grants`. `count` is 1 if the
+	 * principal is new; `more` is 1 if it has got the digest. `records` is the kv_principal. */
+	STEP_PUT_PRINCIPAL = 23,
+	STEP_DELETE_PRINCIPAL = 24, /* `key`. KV_ANONYMOUS only loses its grants */
+	STEP_SET_ACCESS = 25, /* `number` is 1 to switch it on, or 0 */
+	STEP_GET_ACCESS = 26, /* `count` is 1 if it is on */
+	STEP_GET_PRINCIPAL = 27, /* `key`. A kv_principal */
+	STEP_LIST_PRINCIPALS = 28, /* `after`, `limit`. A page of `count` kv_principal */
 };
+enum kv_realm { REALM_KEYS = 0, REALM_LOCKS = 1 };
+enum kv_right { RIGHT_READ = 1 << 0, RIGHT_WRITE = 1 << 1 };
+enum kv_command_flag { KV_GENERATION = 1 << 0 };
 enum kv_option {
 	KV_SEQUENTIAL =
 	    1 << 0, /* PUT: append the revision to the key, as KV_SEQUENCE_DIGITS decimal digits */
 	KV_DETACH = 1 << 1, /* GRANT: the keys outlive the lease */
 	KV_UNCLEAN = 1 << 2, /* REVOKE: its locks stay free for their delays */
 	KV_ABANDON = 1 << 3, /* WITHDRAW: also release the lock, if it was granted to a lease of its own */
+	KV_NEW_TOKEN = 1 << 4, /* PUT_PRINCIPAL: an existing principal gets the digest, too */
 };
 enum kv_watch_flag {
 	WATCH_PUTS = 1 << 0,
@@ -114,13 +129,33 @@ enum kv_bound {
 	BOUND_UNDOS = 7, /* KV_TXN_UNDOS_MAX */
 	BOUND_LEASES = 8, /* KV_LEASES_MAX */
 	BOUND_WAITERS = 9, /* KV_WAITERS_MAX */
+	BOUND_PRINCIPALS = 10, /* KV_PRINCIPALS_MAX */
 };
 
 #define WIRE_TABLE "worker/kv/kv.def"
 #define WIRE_PREFIX kv
 #include "common/wire_declare.h"
 
-/* A key, as a read returns it. Its codec is like those of kv.def. */
+/* The next two messages are like those of kv.def. Their codecs are written by hand, because a field came later. */
+
+/* enum kv_step_kind describes the results of the later kinds. */
+struct kv_step_result {
+	uint8_t kind; /* of the step */
+	/* PUT: 1 if the key is new. DELETE, DELETE_RANGE: keys deleted. GET, RANGE: records. COUNT: keys. COMPACT: the highest
+	 * revision up to which anybody has compacted. */
+	uint64_t count;
+	/* RANGE: the next page begins after the last key in `records`. DELETE_RANGE with a limit: there are keys after the last
+	 * one deleted. */
+	uint8_t more;
+	/* GET, RANGE, KV_PREVIOUS: records. TXN: an encoded result. A page of the past may end at a key that did not exist then.
+	 * That key follows the `count` records, in a record of version 0. */
+	struct bytes records;
+	bool partial; /* RANGE, COUNT: the caller may read only a part of the range */
+};
+void kv_step_result_put(struct buf *b, const struct kv_step_result *m);
+bool kv_step_result_get(struct reader *r, struct kv_step_result *m);
+
+/* A key, as a read returns it. */
 struct kv_record {
 	struct bytes key;
 	uint64_t create, modify, version;
@@ -177,6 +212,35 @@ bool kv_record_get(struct reader *r, struct kv_record *m);
 #define KV_WAITERS_MAX 10000 /* of one lock */
 #define KV_WAITING_TTL_MS_MAX 5000 /* the time to live of a lock's own lease, until the lock is granted */
 
+/* Likewise for access control. */
+#define KV_PRINCIPALS_MAX 100000
+#define KV_NAME_BYTES_MAX 64
+#define KV_DIGEST_BYTES 32
+#define KV_CERTIFICATE_BYTES_MAX 256
+#define KV_GRANTS_MAX 100
+#define KV_GRANT_BYTES_MAX (16 * 1024) /* of all prefixes of one principal */
+#define KV_ANONYMOUS "anonymous" /* has the number 0, and can have only grants */
+
+/* A name has letters, digits and ". _ - @", and begins with a letter or a digit. */
+bool kv_name_is_valid(struct bytes name);
+
+/* Who makes a request. Zeroed memory is the anonymous caller. */
+struct kv_caller {
+	uint64_t principal, generation;
+};
+#define PRINCIPAL_NODE UINT64_MAX /* a member itself, which may do everything */
+#define CALLER_NODE ((struct kv_caller){ PRINCIPAL_NODE, 0 })
+
+/* What a client has shown: one of these as a byte, and its data. Empty: nothing. Sent between nodes: never reused. */
+enum credential_kind {
+	CREDENTIAL_TOKEN = 1, /* the SHA-256 of the token */
+	CREDENTIAL_CERTIFICATE =
+	    2, /* the names of a verified certificate, each as wire bytes; the first known one counts */
+	CREDENTIAL_NODE = 3, /* no data; never from a client */
+};
+#define CREDENTIAL_OF_NODE bytes_of("\3", 1)
+#define CREDENTIAL_BYTES_MAX 4096
+
 /* One change of one record; empty bytes stand for "no record". Borrowed from the list of changes. */
 struct kv_change {
 	enum kv_table table;
@@ -222,6 +286,8 @@ void kv_close(struct kv *kv);
 const struct kv_meta *kv_meta(const struct kv *kv);
 /* The recent past of the keys (window.h), borrowed. It keeps nothing until the caller gives it memory. */
 struct window *kv_window(struct kv *kv);
+/* Who may do what (principals.h), as of the last kv_write_changes(). Borrowed. */
+const struct principals *kv_principals(const struct kv *kv);
 /* The oldest revision that this node can read. */
 uint64_t kv_floor(const struct kv *kv);
 
@@ -287,7 +353,7 @@ enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes memb
 /* Runs the reading steps of `txn` (encoded) on the written state, and appends an encoded kv_result. A page of a RANGE ends
  * at its limit or at one of KV_PAGE_*. The error returned is the table's; a refusal is in the result. VERSION: the state's
  * feature level is too low. COMPACTED, FUTURE: a step's revision is below this node's floor, or above its revision. */
-enum err kv_read(struct kv *kv, struct bytes txn, struct buf *result);
+enum err kv_read(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result);
 
 /* Builders for code that turns a request into an operation. Each appends one encoded step or guard. */
 void kv_put_step(struct buf *steps, struct bytes key, struct bytes value, struct bytes content_type);

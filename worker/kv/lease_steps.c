@@ -70,6 +70,8 @@ enum err step_revoke(struct run *r, const struct kv_step *s, struct kv_step_resu
 
 	if (s->number == 0 ? !lease_require(r, s->lease, &lease) : !is_still_due(r, s, &lease))
 		return r->error;
+	if (!run_ok(r, permit_lease(&r->permit, lease.owner)))
+		return r->error;
 	if ((s->options & KV_UNCLEAN) != 0 && (lease.flags & LEASE_ENDED) == 0)
 		lease.flags |= LEASE_UNCLEAN;
 	said->count = expiry_end_lease(r, s->lease, lease);
@@ -89,7 +91,8 @@ enum err step_get_lease(struct run *r, const struct kv_step *s, struct kv_step_r
 	tell_lease(r, s->lease, &lease);
 	list = rows_list(r, (struct row){ ROW_ATTACHED, s->lease, s->after }, run_page_keys(r, s));
 	for (; r->out->size - start < r->limits->page_bytes && rows_next(&list, &row); said->count++)
-		kv_record_put(r->out, &(struct kv_record){ .key = row.name });
+		if (run_ok(r, permit_key_name(&r->permit, row.name)))
+			kv_record_put(r->out, &(struct kv_record){ .key = row.name });
 	said->more = rows_remain(&list);
 	buf_free(&list.keys);
 	return r->error;
@@ -97,20 +100,22 @@ enum err step_get_lease(struct run *r, const struct kv_step *s, struct kv_step_r
 
 enum err step_list_leases(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
-	struct row row = lease_row(s->lease);
+	struct row_list list = rows_list(
+	    r, lease_row(s->lease), r->permit.limited == NULL ? run_page_keys(r, s) : KV_PAGE_SKIPS_MAX);
 	struct lease_record lease;
+	struct row row = { 0 };
+	bool shown = true;
 
-	/* Leases that have ended are left out. But the client needs one lease to continue after. */
-	do {
-		struct row_list list = rows_list(r, lease_row(row.number), run_page_keys(r, s));
-
-		while (rows_next(&list, &row))
-			if (lease_is_alive(r, row.number, &lease)) {
-				tell_lease(r, row.number, &lease);
-				said->count++;
-			}
-		said->more = list.more;
-		buf_free(&list.keys);
-	} while (said->more && said->count == 0);
+	while (said->count < run_page_keys(r, s) && rows_next(&list, &row)) {
+		shown =
+		    lease_is_alive(r, row.number, &lease) && permit_lease(&r->permit, lease.owner) == ERR_OK;
+		if (shown)
+			tell_lease(r, row.number, &lease);
+		said->count += shown;
+	}
+	said->more = rows_remain(&list);
+	if (said->more && !shown)
+		kv_lease_put(r->out, &(struct kv_lease){ .id = row.number });
+	buf_free(&list.keys);
 	return r->error;
 }

@@ -19,7 +19,10 @@ bool lease_is_alive(struct run *r, uint64_t id, struct lease_record *out)
 
 bool lease_require(struct run *r, uint64_t id, struct lease_record *out)
 {
-	return run_ok(r, lease_is_alive(r, id, out) ? ERR_OK : ERR_NO_LEASE);
+	if (!lease_is_alive(r, id, out))
+		return run_ok(r, ERR_NO_LEASE);
+	/* A client must not lose the leases that it made before it got a token. */
+	return out->owner == 0 || run_ok(r, permit_lease(&r->permit, out->owner));
 }
 
 uint64_t lease_life_ms(const struct lease_record *lease)

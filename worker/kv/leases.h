@@ -9,7 +9,7 @@ struct row lease_row(uint64_t id);
 /* Also finds a lease that has ended, but is not removed yet. */
 bool lease_read(struct run *r, uint64_t id, struct lease_record *out);
 bool lease_is_alive(struct run *r, uint64_t id, struct lease_record *out);
-/* The same, but if it is not, the txn fails with ERR_NO_LEASE. */
+/* The same, but if it is not, the txn fails with ERR_NO_LEASE. It also fails if the caller may not use the lease. */
 bool lease_require(struct run *r, uint64_t id, struct lease_record *out);
 
 /* `flags` is an enum lease_flag. The txn may fail with ERR_LEASE_EXISTS or ERR_TOO_LARGE. */

@@ -87,8 +87,14 @@ static void grant_to_first_waiter(struct run *r, struct bytes name)
 
 		/* A lease that ends in parts keeps its claims until the last part. */
 		if (lease_is_alive(r, at.number, &lease) && claim_read(r, at, &claim)) {
-			lock_grant(r, at, claim);
-			return;
+			if (permit_keeps_waiter(r->kv->principals, claim.principal, name)) {
+				lock_grant(r, at, claim);
+				return;
+			}
+			if (claim_drop(r, at, false)) {
+				lease.flags |= LEASE_ENDED;
+				lease_update(r, at.number, lease);
+			}
 		}
 		row_delete(r, waiter);
 	}

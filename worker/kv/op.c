@@ -4,6 +4,29 @@
 #define WIRE_PREFIX kv
 #include "common/wire_define.h"
 
+enum { STEP_HAS_MORE = 1 << 0, STEP_IS_PARTIAL = 1 << 1 };
+
+void kv_step_result_put(struct buf *b, const struct kv_step_result *m)
+{
+	wire_put_u8(b, m->kind);
+	wire_put_u64(b, m->count);
+	wire_put_u8(b, (uint8_t)((m->more ? STEP_HAS_MORE : 0) | (m->partial ? STEP_IS_PARTIAL : 0)));
+	wire_put_bytes(b, m->records);
+}
+
+bool kv_step_result_get(struct reader *r, struct kv_step_result *m)
+{
+	uint8_t bits;
+
+	m->kind = wire_get_u8(r);
+	m->count = wire_get_u64(r);
+	bits = wire_get_u8(r);
+	m->more = (bits & STEP_HAS_MORE) != 0;
+	m->partial = (bits & STEP_IS_PARTIAL) != 0;
+	m->records = wire_get_bytes(r);
+	return !r->bad;
+}
+
 /* Records follow each other, and the first versions had no lease. So this bit of the version announces one. */
 #define HAS_LEASE (UINT64_C(1) << 63)
 
@@ -30,6 +53,18 @@ bool kv_record_get(struct reader *r, struct kv_record *m)
 	m->lease = (m->version & HAS_LEASE) != 0 ? wire_get_u64(r) : 0;
 	m->version &= ~HAS_LEASE;
 	return !r->bad;
+}
+
+bool kv_name_is_valid(struct bytes name)
+{
+	for (size_t i = 0; i < name.size; i++) {
+		uint8_t c = name.data[i];
+		bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+
+		if (!plain && (i == 0 || (c != '.' && c != '_' && c != '-' && c != '@')))
+			return false;
+	}
+	return name.size > 0 && name.size <= KV_NAME_BYTES_MAX;
 }
 
 void kv_put_step(struct buf *steps, struct bytes key, struct bytes value, struct bytes content_type)

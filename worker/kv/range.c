@@ -43,3 +43,10 @@ bool range_has(struct range r, struct bytes key)
 {
 	return bytes_compare(key, r.from) >= 0 && range_ends_after(r, key);
 }
+
+bool range_intersect(struct range a, struct range b, struct range *out)
+{
+	out->from = bytes_compare(a.from, b.from) > 0 ? a.from : b.from;
+	out->to = a.to.size > 0 && range_ends_after(b, a.to) ? a.to : b.to;
+	return range_ends_after(*out, out->from);
+}

@@ -15,4 +15,7 @@ struct range range_after(struct range r, struct bytes key, bool reverse, struct 
 bool range_ends_after(struct range r, struct bytes key);
 bool range_has(struct range r, struct bytes key);
 
+/* Finds the keys that are in both ranges. False: there are none. */
+bool range_intersect(struct range a, struct range b, struct range *out);
+
 #endif

@@ -254,6 +254,23 @@ enum err claim_record_get(struct bytes from, struct claim_record *out)
 	return end_record(&r);
 }
 
+void principal_record_put(struct buf *b, const struct kv_principal *r)
+{
+	wire_put_u8(b, FORMAT);
+	kv_principal_put(b, r);
+}
+
+enum err principal_record_get(struct bytes from, struct kv_principal *out)
+{
+	struct reader r = reader_of(from);
+	enum err e;
+
+	if (!record_begins(&r, &e))
+		return e;
+	kv_principal_get(&r, out);
+	return end_record(&r);
+}
+
 void number_record_put(struct buf *b, const struct number_record *r)
 {
 	wire_put_u8(b, FORMAT);

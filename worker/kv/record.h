@@ -80,7 +80,11 @@ struct claim_record {
 void claim_record_put(struct buf *b, const struct claim_record *r);
 enum err claim_record_get(struct bytes from, struct claim_record *out);
 
-/* TABLE_SETTINGS, and the other rows of TABLE_LEASES: format, value. */
+/* TABLE_ACCESS under the name: format, the kv_principal. */
+void principal_record_put(struct buf *b, const struct kv_principal *r);
+enum err principal_record_get(struct bytes from, struct kv_principal *out);
+
+/* TABLE_SETTINGS, and the other rows of TABLE_LEASES and TABLE_ACCESS: format, value. */
 struct number_record {
 	uint64_t value;
 };

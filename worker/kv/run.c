@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "worker/kv/access_steps.h"
 #include "worker/kv/events.h"
 #include "worker/kv/expiry.h"
 #include "worker/kv/guards.h"
@@ -196,6 +197,20 @@ static bool on_page(void *arg, struct bytes key, struct bytes record)
 	return false;
 }
 
+static const struct coverage *readable_keys(const struct run *r)
+{
+	static struct range all_keys;
+	static const struct coverage everything = { .ranges = &all_keys, .count = 1 };
+
+	return r->permit.limited == NULL ? &everything : &r->permit.limited->reads[REALM_KEYS];
+}
+
+/* Each piece of a partial range costs a search, even if it is empty. */
+static enum err charge_piece(struct run *r, const struct kv_step_result *said)
+{
+	return said->partial ? budget_visit(&r->budget, r->kv) : ERR_OK;
+}
+
 static enum err do_range(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	bool reverse = (s->flags & KV_REVERSE) != 0;
@@ -205,10 +220,34 @@ static enum err do_range(struct run *r, const struct kv_step *s, struct kv_step_
 		.start = r->out->size,
 		.scanned_before = r->view->scanned_bytes,
 	};
-	struct range rest = range_after(range_of_step(r, s), s->after, reverse, &r->kv->page_start);
-	enum err e = view_scan(r->view, TABLE_KEYS, rest, reverse, on_page, &p);
+	struct range all = range_of_step(r, s),
+		     rest = range_after(all, s->after, reverse, &r->kv->page_start), piece;
+	const struct coverage *c = readable_keys(r);
+	enum err e = ERR_OK;
 
+	said->partial = !coverage_has_all(c, all);
+	for (size_t i = 0; i < c->count && e == ERR_OK && p.walk.e == ERR_OK && !said->more; i++)
+		if (range_intersect(c->ranges[reverse ? c->count - 1 - i : i], rest, &piece) &&
+		    (e = charge_piece(r, said)) == ERR_OK)
+			e = view_scan(r->view, TABLE_KEYS, piece, reverse, on_page, &p);
 	return e == ERR_OK ? p.walk.e : e;
+}
+
+static enum err do_count(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	struct range all = range_of_step(r, s), piece;
+	const struct coverage *c = readable_keys(r);
+	enum err e = ERR_OK;
+
+	said->partial = !coverage_has_all(c, all);
+	for (size_t i = 0; i < c->count && e == ERR_OK; i++) {
+		uint64_t count = 0;
+
+		if (range_intersect(c->ranges[i], all, &piece) && (e = charge_piece(r, said)) == ERR_OK)
+			e = view_count(r->view, TABLE_KEYS, piece, &count);
+		said->count += count;
+	}
+	return e;
 }
 
 /* --- txns --- */
@@ -253,7 +292,7 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 	case STEP_TXN:
 		return do_txn(r, s->value);
 	case STEP_COUNT:
-		return view_count(r->view, TABLE_KEYS, range_of_step(r, s), &said->count);
+		return do_count(r, s, said);
 	case STEP_EVENTS:
 		return events_read(r->view, kv_floor(r->kv), s->value, s->limit, r->out);
 	case STEP_COMPACT:
@@ -284,6 +323,19 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 		return step_withdraw(r, s, said);
 	case STEP_GET_LOCK:
 		return step_get_lock(r, s, said);
+	case STEP_PUT_PRINCIPAL:
+		return step_put_principal(r, s, said);
+	case STEP_DELETE_PRINCIPAL:
+		return step_delete_principal(r, s);
+	case STEP_SET_ACCESS:
+		return step_set_access(r, s);
+	case STEP_GET_ACCESS:
+		said->count = principals_enforced(r->kv->principals) != 0;
+		return ERR_OK;
+	case STEP_GET_PRINCIPAL:
+		return step_get_principal(r, s);
+	case STEP_LIST_PRINCIPALS:
+		return step_list_principals(r, s, said);
 	}
 	assert(!"a checked step");
 }
@@ -383,13 +435,18 @@ static void refuse_txn(struct run *r, enum err e)
 	if (r->changes != NULL)
 		kv_changes_clear(r->changes);
 	r->out->size = r->out_start;
-	kv_result_put(r->out, &refusal);
+	if (permit_is_refusal(e))
+		permit_put_refusal(&r->permit, e, r->revision, r->out);
+	else
+		kv_result_put(r->out, &refusal);
 }
 
 static bool is_refusal(enum err e)
 {
 	return e == ERR_TOO_LARGE || e == ERR_COMPACTED || e == ERR_FUTURE || e == ERR_NO_LEASE ||
-	       e == ERR_LEASE_EXISTS || e == ERR_NOT_HOLDER || e == ERR_ENDING || e == ERR_NEEDS_ENTRY;
+	       e == ERR_LEASE_EXISTS || e == ERR_NOT_HOLDER || e == ERR_ENDING || e == ERR_NEEDS_ENTRY ||
+	       permit_is_refusal(e) || e == ERR_NO_PRINCIPAL || e == ERR_NO_ADMIN ||
+	       e == ERR_CREDENTIAL_IN_USE;
 }
 
 enum err run_txn(

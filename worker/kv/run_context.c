@@ -14,6 +14,7 @@ struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *r
 		.index = entry->index,
 		.time_ms = entry->time_ms,
 		.principal = entry->principal,
+		.permit = entry->permit,
 		.revision = entry->changes == NULL ? kv->meta.revision : meta_next_revision(&kv->meta, true),
 		.out = result,
 		.out_start = result == NULL ? 0 : result->size,

@@ -2,13 +2,15 @@
 #define WORKER_KV_RUN_CONTEXT_H
 
 #include "worker/kv/budget.h"
+#include "worker/kv/permit.h"
 #include "worker/kv/record.h"
 
-/* The entry that a write belongs to. For a read, all of it is zero. */
+/* The entry that a write belongs to. A read has only the permit. */
 struct run_entry {
 	struct kv_changes *changes;
 	uint64_t index, time_ms, principal;
 	bool for_token; /* the result will be kept, so it has a lower limit */
+	struct permit permit; /* the txn has passed permit_txn() */
 };
 
 /*
@@ -23,6 +25,7 @@ struct run {
 	struct view *view;
 	struct kv_changes *changes; /* NULL: a read */
 	uint64_t index, time_ms, principal;
+	struct permit permit;
 	uint64_t revision; /* of the state afterwards, assuming that a write changes a key */
 	struct buf *out;
 	size_t out_start;

@@ -22,6 +22,8 @@ struct kv {
 	struct view view; /* for the entry being applied */
 	struct buf range_end, page_start; /* for the bounds of a range */
 	struct timers *timers;
+	struct principals *principals;
+	struct buf needs; /* of a struct permit */
 	struct buf row_key, scratch;
 };
 

@@ -21,7 +21,7 @@ enum kv_table {
 	TABLE_MEMBERS = 4,
 	TABLE_LEASES = 5, /* rows.h */
 	TABLE_LOCKS = 6, /* those that are held, by name */
-	TABLE_ACCESS = 7, /* reserved */
+	TABLE_ACCESS = 7, /* principals.h */
 };
 
 /* Do changes of this table move the revision, and can they be watched? */

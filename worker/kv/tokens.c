@@ -139,6 +139,7 @@ enum err tokens_find(struct kv *kv, struct token_use *use, struct kv_changes *ch
 	if (found.operation.high != use->operation.high || found.operation.low != use->operation.low)
 		return ERR_TOKEN_REUSED;
 	*first = found.result;
+	use->first_index = found.index;
 	return ERR_OK;
 }
 

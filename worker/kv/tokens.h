@@ -9,6 +9,7 @@ struct token_use {
 	struct bytes token;
 	struct kv_hash operation;
 	uint64_t index, time_ms;
+	uint64_t first_index; /* set by tokens_find(): of the first use */
 	bool absent; /* set by tokens_find(): there is no record */
 };
 /* Removes a few expired tokens. *alive is the number of tokens that remain in the table. */

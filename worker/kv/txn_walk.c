@@ -8,6 +8,11 @@ struct walk {
 
 static enum err walk_txn(struct walk *w, struct bytes txn);
 
+bool guard_is_about_lock(const struct kv_guard *g)
+{
+	return g->kind == GUARD_LOCK || g->kind == GUARD_FENCE;
+}
+
 static enum err walk_guards(struct walk *w, struct bytes guards)
 {
 	struct reader r = reader_of(guards);
@@ -19,6 +24,7 @@ static enum err walk_guards(struct walk *w, struct bytes guards)
 		if (!kv_guard_get(&r, &g))
 			return ERR_BAD_REQUEST;
 		e = w->visit(w->arg, &(struct txn_part){ .access = ACCESS_READ,
+					 .subject = guard_is_about_lock(&g) ? SUBJECT_LOCKS : SUBJECT_KEYS,
 					 .scope = (enum kv_scope)g.scope,
 					 .key = g.key,
 					 .to = g.to,
@@ -31,32 +37,39 @@ static enum err walk_guards(struct walk *w, struct bytes guards)
 /* What each kind of step concerns. Without `one`, it has a range of keys, or no key at all. */
 static const struct step_nature {
 	enum access access;
+	enum subject subject;
 	bool one, timed;
 } natures[] = {
 	/* Of an unknown kind, assume that it writes every key. */
 	[0] = { .access = ACCESS_WRITE },
-	[STEP_PUT] = { ACCESS_WRITE, .one = true },
-	[STEP_DELETE] = { ACCESS_WRITE, .one = true },
-	[STEP_DELETE_RANGE] = { .access = ACCESS_WRITE },
-	[STEP_GET] = { ACCESS_READ, .one = true },
-	[STEP_RANGE] = { .access = ACCESS_READ },
-	[STEP_TXN] = { ACCESS_NONE, .one = true },
-	[STEP_COUNT] = { .access = ACCESS_READ },
-	[STEP_COMPACT] = { .access = ACCESS_WRITE },
-	[STEP_EVENTS] = { .access = ACCESS_READ },
-	[STEP_GRANT] = { .access = ACCESS_WRITE },
-	[STEP_RENEW] = { ACCESS_READ, .timed = true },
-	[STEP_REVOKE] = { .access = ACCESS_WRITE },
-	[STEP_GET_LEASE] = { ACCESS_READ, .timed = true },
-	[STEP_LIST_LEASES] = { ACCESS_READ, .timed = true },
-	[STEP_TIME_LEFT] = { ACCESS_READ, .one = true, .timed = true },
-	[STEP_REFRESH] = { ACCESS_WRITE, .one = true },
-	[STEP_EXPIRE] = { .access = ACCESS_WRITE },
-	[STEP_LOCK] = { ACCESS_WRITE, .one = true },
-	[STEP_UNLOCK] = { ACCESS_WRITE, .one = true },
-	[STEP_PROCLAIM] = { ACCESS_WRITE, .one = true },
-	[STEP_WITHDRAW] = { ACCESS_WRITE, .one = true },
-	[STEP_GET_LOCK] = { ACCESS_READ, .one = true },
+	[STEP_PUT] = { ACCESS_WRITE, SUBJECT_KEYS, true, false },
+	[STEP_DELETE] = { ACCESS_WRITE, SUBJECT_KEYS, true, false },
+	[STEP_DELETE_RANGE] = { ACCESS_WRITE, SUBJECT_KEYS, false, false },
+	[STEP_GET] = { ACCESS_READ, SUBJECT_KEYS, true, false },
+	[STEP_RANGE] = { ACCESS_READ, SUBJECT_KEYS, false, false },
+	[STEP_TXN] = { ACCESS_NONE, SUBJECT_CLUSTER, true, false },
+	[STEP_COUNT] = { ACCESS_READ, SUBJECT_KEYS, false, false },
+	[STEP_COMPACT] = { ACCESS_WRITE, SUBJECT_CLUSTER, false, false },
+	[STEP_EVENTS] = { ACCESS_READ, SUBJECT_EVENTS, false, false },
+	[STEP_GRANT] = { ACCESS_WRITE, SUBJECT_LEASES, false, false },
+	[STEP_RENEW] = { ACCESS_READ, SUBJECT_LEASES, false, true },
+	[STEP_REVOKE] = { ACCESS_WRITE, SUBJECT_LEASES, false, false },
+	[STEP_GET_LEASE] = { ACCESS_READ, SUBJECT_LEASES, false, true },
+	[STEP_LIST_LEASES] = { ACCESS_READ, SUBJECT_LEASES, false, true },
+	[STEP_TIME_LEFT] = { ACCESS_READ, SUBJECT_KEYS, true, true },
+	[STEP_REFRESH] = { ACCESS_WRITE, SUBJECT_KEYS, true, false },
+	[STEP_EXPIRE] = { ACCESS_WRITE, SUBJECT_CLUSTER, false, false },
+	[STEP_LOCK] = { ACCESS_WRITE, SUBJECT_LOCKS, true, false },
+	[STEP_UNLOCK] = { ACCESS_WRITE, SUBJECT_LOCKS, true, false },
+	[STEP_PROCLAIM] = { ACCESS_WRITE, SUBJECT_LOCKS, true, false },
+	[STEP_WITHDRAW] = { ACCESS_WRITE, SUBJECT_LOCKS, true, false },
+	[STEP_GET_LOCK] = { ACCESS_READ, SUBJECT_LOCKS, true, false },
+	[STEP_PUT_PRINCIPAL] = { ACCESS_WRITE, SUBJECT_CLUSTER, true, false },
+	[STEP_DELETE_PRINCIPAL] = { ACCESS_WRITE, SUBJECT_CLUSTER, true, false },
+	[STEP_SET_ACCESS] = { ACCESS_WRITE, SUBJECT_CLUSTER, false, false },
+	[STEP_GET_ACCESS] = { ACCESS_READ, SUBJECT_CLUSTER, false, false },
+	[STEP_GET_PRINCIPAL] = { ACCESS_READ, SUBJECT_CLUSTER, true, false },
+	[STEP_LIST_PRINCIPALS] = { ACCESS_READ, SUBJECT_CLUSTER, false, false },
 };
 
 static const struct step_nature *nature_of(const struct kv_step *s)
@@ -74,9 +87,12 @@ enum kv_scope step_scope(const struct kv_step *s)
 static struct txn_part describe_step(const struct walk *w, const struct kv_step *s)
 {
 	const struct step_nature *n = nature_of(s);
-	struct txn_part part = {
-		.access = n->access, .scope = SCOPE_PREFIX, .timed = n->timed, .depth = w->depth, .step = s
-	};
+	struct txn_part part = { .access = n->access,
+		.subject = n->subject,
+		.scope = SCOPE_PREFIX,
+		.timed = n->timed,
+		.depth = w->depth,
+		.step = s };
 
 	if (n != &natures[0]) {
 		part.scope = step_scope(s);

@@ -11,8 +11,12 @@ enum access {
 	ACCESS_WRITE,
 };
 
+/* What a part concerns. The first is for admins, so a kind of step that nobody has thought about is closed. */
+enum subject { SUBJECT_CLUSTER, SUBJECT_KEYS, SUBJECT_LOCKS, SUBJECT_LEASES, SUBJECT_EVENTS };
+
 struct txn_part {
 	enum access access;
+	enum subject subject;
 	enum kv_scope scope;
 	struct bytes key, to;
 	bool timed; /* in a read, it needs the leader's clock */
@@ -28,6 +32,7 @@ struct txn_part {
  * has checked the txn yet, `visit` must limit the depth, because each level takes some stack. */
 enum err txn_walk(struct bytes txn, enum err (*visit)(void *arg, const struct txn_part *part), void *arg);
 
+bool guard_is_about_lock(const struct kv_guard *g);
 /* Tells how the `key` and `to` of a step are meant. */
 enum kv_scope step_scope(const struct kv_step *s);
 

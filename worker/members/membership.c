@@ -13,6 +13,7 @@
 #include "worker/members/removal.h"
 #include "worker/members/replace.h"
 #include "worker/requests/answer.h"
+#include "worker/requests/gate.h"
 
 #define DIAL_MS 2000
 
@@ -104,7 +105,7 @@ static void ask_leader_for_change(struct replica *r, struct pending *p, const st
 {
 	int64_t left_ms = span_to_ms(instant_between(r->now, p->deadline));
 	struct peer_change m = { v->term, p->number, (uint32_t)(left_ms > 0 ? left_ms : 0),
-		blob_bytes(p->data) };
+		blob_bytes(p->data), gate_vouch(r, p) };
 
 	wire_put_u8(&r->frame, PEER_CHANGE);
 	peer_change_put(&r->frame, &m);
@@ -254,9 +255,10 @@ void on_change(struct replica *r, uint64_t from, const struct peer_change *m)
 	if (!member_change_get(&reader, &c) || r->raft == NULL)
 		return;
 	v = raft_view(r->raft);
-	e = v.role == RAFT_LEADER && v.term == m->term
-		? take_change(r, from, m->number, m->what, instant_add(r->now, span_ms(m->time_ms)))
-		: ERR_NOT_LEADER;
+	e = v.role == RAFT_LEADER && v.term == m->term ? gate_check_admin(r, from, m->credential)
+						       : ERR_NOT_LEADER;
+	if (e == ERR_OK)
+		e = take_change(r, from, m->number, m->what, instant_add(r->now, span_ms(m->time_ms)));
 	if (e != ERR_OK)
 		answer_change(r, &refused,
 		    &(struct peer_changed){ .error = (uint16_t)e,

@@ -12,6 +12,7 @@
 #include "worker/replica/agreement.h"
 #include "worker/replica/state_hashes.h"
 #include "worker/requests/answer.h"
+#include "worker/requests/gate.h"
 #include "worker/requests/reaper.h"
 #include "worker/requests/request.h"
 #include "worker/requests/waiters.h"
@@ -50,6 +51,7 @@ struct apply_work {
 	struct leader_clock clock;
 	bool survey_outdated;
 	struct buf woken; /* locks_list_affected() */
+	struct buf access; /* gate_copy_changes() */
 };
 
 /* Replaces the state in use by one that came as an image. */
@@ -58,6 +60,7 @@ struct switch_work {
 	struct table *table;
 	struct kv *kv; /* the new state machine; once the work has run, the old one */
 	struct kv_meta meta;
+	struct principals *principals; /* a copy for the loop */
 	bool switched;
 };
 
@@ -116,6 +119,7 @@ static enum err run_apply(struct replica *r, struct work *work)
 		if (w->watched)
 			feed_add(&w->feed, kv_meta(r->kv)->revision, a->changes);
 		locks_list_affected(a->changes, &w->woken);
+		gate_copy_changes(a->changes, &w->access);
 		keep_outcome(r, w, &w->entries.data[i], from);
 		note_hash(r, w, &w->entries.data[i]);
 	}
@@ -136,6 +140,7 @@ static enum err run_switch(struct replica *r, struct work *work)
 	r->kv = w->kv;
 	w->kv = old;
 	w->switched = true;
+	w->principals = principals_copy(kv_principals(r->kv));
 	w->meta = *kv_meta(r->kv);
 	return e != ERR_OK ? e : retention_restart(r);
 }
@@ -194,12 +199,14 @@ static void take_progress(struct replica *r)
 static void answer_write(struct replica *r, const struct apply_work *w, const struct outcome *o)
 {
 	struct pending *p = pending_find(r->pendings, o->number);
+	struct bytes result = bytes_of(w->results.data + o->from, o->size);
 
 	/* The request may be over: its time was up, or its client has left. */
 	if (p == NULL || p->stage != STAGE_WRITTEN)
 		return;
 	p->index = o->index;
-	answer_result(r, p, bytes_of(w->results.data + o->from, o->size), r->meta.revision);
+	if (!gate_takes_refusal(r, p, result))
+		answer_result(r, p, result, r->meta.revision);
 }
 
 static void take_apply(struct replica *r, struct work *work)
@@ -208,6 +215,10 @@ static void take_apply(struct replica *r, struct work *work)
 
 	/* The meta data first: answers carry the revision. */
 	take_meta(r, &w->meta);
+	if (w->access.size > 0) {
+		gate_take_changes(r, buf_bytes(&w->access));
+		watches_recheck(r);
+	}
 	for (size_t i = 0; i < w->hashes.count; i++)
 		agreement_note(r, w->hashes.list[i]);
 	for (size_t i = 0; i < w->outcome_count; i++)
@@ -228,6 +239,7 @@ static void free_apply(struct replica *r, struct work *work)
 	free(w->outcomes);
 	feed_free(&w->feed);
 	buf_free(&w->woken);
+	buf_free(&w->access);
 	buf_free(&w->results);
 	free(w);
 }
@@ -242,6 +254,9 @@ static void take_state_switch(struct replica *r, struct work *work)
 	r->table = w->table;
 	w->table = NULL;
 	agreement_replaced(r);
+	gate_take_principals(r, w->principals);
+	w->principals = NULL;
+	watches_recheck(r);
 	watches_feed(r, &(struct feed){ 0 });
 	take_progress(r);
 }
@@ -254,6 +269,7 @@ static void free_switch(struct replica *r, struct work *work)
 	struct table *unused = w->table;
 
 	kv_close(w->kv);
+	principals_free(w->principals);
 	/* The switch has run, so the new table is in use. replica_close() closes that one. */
 	if (unused != NULL && w->switched) {
 		unused = r->table;

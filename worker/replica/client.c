@@ -4,13 +4,14 @@
 
 #include "worker/base/context.h"
 #include "worker/base/answer_streams.h"
+#include "worker/replica/local.h"
 #include "worker/requests/answer.h"
+#include "worker/requests/gate.h"
 #include "worker/requests/health.h"
 #include "worker/requests/reads.h"
 #include "worker/requests/request.h"
 #include "worker/requests/waiters.h"
 #include "worker/requests/watch.h"
-#include "worker/snapshot/backup.h"
 
 /* Requests of a replica's clients. In the consensus worker these are the HTTP workers. */
 
@@ -20,44 +21,23 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 		.level = (enum read_level)q->level,
 		.time = span_ms(q->time_ms),
 		.min_revision = q->min_revision,
+		.credential = q->credential,
 		.token = q->token,
 		.operation = q->operation,
 		.leader_only = q->leader_only != 0 };
 	struct buf limit = { 0 };
 	enum err e;
 
+	if (local_serves(request.kind) && gate_is_open(r, q)) {
+		local_serve(r, request.kind, client, q->id, request_deadline(r, &request));
+		return;
+	}
 	if (request_take(r, client, q->id, &request, &e) != NULL)
 		return;
 	request_put_limit(r, &request, e, &limit);
 	/* Not now: env.answer() must not be called from within replica_request(). */
 	answer_at_turn_end(r, &(struct prompt){ client, q->id, e, false, buf_text(&limit) });
 	buf_free(&limit);
-}
-
-static void take_probe(struct replica *r, uint32_t client, const struct ipc_request *q)
-{
-	struct request request = { .time = span_ms(q->time_ms) };
-	char *limit;
-
-	if (health_count(r) < r->o.requests_max) {
-		health_ask(r, client, q->id, request_deadline(r, &request));
-		return;
-	}
-	limit = xasprintf("%zu questions for the health of this node wait, the limit is %u ([limits] "
-			  "requests); repeat it later",
-	    health_count(r), (unsigned)r->o.requests_max);
-	answer_at_turn_end(r, &(struct prompt){ client, q->id, ERR_BUSY, false, limit });
-	free(limit);
-}
-
-static void take_backup(struct replica *r, uint32_t client, const struct ipc_request *q)
-{
-	struct request request = { .time = span_ms(q->time_ms) };
-	const char *why;
-	enum err e = backup_ask(r, client, q->id, request_deadline(r, &request), &why);
-
-	if (e != ERR_OK)
-		answer_at_turn_end(r, &(struct prompt){ client, q->id, e, false, why });
 }
 
 void replica_request(struct replica *r, uint32_t client, const struct ipc_request *q, struct instant now)
@@ -68,13 +48,10 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 	case REQUEST_READ:
 	case REQUEST_TRANSFER:
 	case REQUEST_CHANGE:
-		take_request(r, client, q);
-		return;
 	case REQUEST_STATUS:
-		answer_at_turn_end(r, &(struct prompt){ .client = client, .id = q->id });
-		return;
 	case REQUEST_PROBE:
-		take_probe(r, client, q);
+	case REQUEST_BACKUP:
+		take_request(r, client, q);
 		return;
 	case REQUEST_WATCH:
 		if (watches_ask(r, client, q) != ERR_OK)
@@ -83,9 +60,6 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 	case REQUEST_LOCK:
 		if (waiters_ask(r, client, q) != ERR_OK)
 			break;
-		return;
-	case REQUEST_BACKUP:
-		take_backup(r, client, q);
 		return;
 	}
 	answer_at_turn_end(r, &(struct prompt){ client, q->id, ERR_BAD_REQUEST, false, NULL });

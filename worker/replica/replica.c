@@ -30,6 +30,7 @@
 #include "worker/replica/status.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/forward.h"
+#include "worker/requests/gate.h"
 #include "worker/requests/health.h"
 #include "worker/requests/reads.h"
 #include "worker/requests/reaper.h"
@@ -109,6 +110,7 @@ static const struct part {
 	{ answer_init, answer_fini },
 	{ reads_init, reads_fini },
 	{ watches_init, watches_fini },
+	{ gate_init, gate_fini },
 	{ waiters_init, waiters_fini },
 	{ reaper_init, reaper_fini },
 	{ throttle_init, throttle_fini },
@@ -388,7 +390,7 @@ struct instant replica_deadline(const struct replica *r)
 	struct instant (*const deadlines[])(const struct replica *) = { requests_deadline,
 		maintenance_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
 		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline,
-		rebuild_deadline, waiters_deadline, reaper_deadline };
+		rebuild_deadline, waiters_deadline, reaper_deadline, gate_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -421,6 +423,7 @@ static void note_leader(struct replica *r)
 	transfer_leader_changed(r);
 	throttle_leader_changed(r);
 	request_leader_changed(r);
+	gate_leader_changed(r);
 }
 
 static void take_read_index(struct replica *r, const struct raft_read_done *done)
@@ -428,6 +431,7 @@ static void take_read_index(struct replica *r, const struct raft_read_done *done
 	request_read_done(r, done);
 	health_read_done(r, done);
 	reaper_read_done(r, done);
+	gate_read_done(r, done);
 }
 
 /* The order is part of the algorithm (raft/raft.h). Messages don't wait for the disk, promises do. Fetches are submitted
@@ -484,7 +488,9 @@ void replica_flush(struct replica *r, struct instant now)
 	reads_begin_turn(r);
 	watches_turn(r);
 	waiters_turn(r);
+	gate_release(r);
 	route_new(r);
+	gate_question(r);
 	reaper_propose(r);
 	health_question(r);
 	/* Asked only once: a leader that learns here that it was removed must still send its last messages, among them

@@ -4,8 +4,10 @@
 #include "worker/members/formation.h"
 #include "worker/members/member_list.h"
 #include "worker/members/membership.h"
+#include "worker/replica/local.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/forward.h"
+#include "worker/requests/gate.h"
 #include "worker/requests/past.h"
 #include "worker/requests/proposal.h"
 #include "worker/requests/redirect.h"
@@ -142,10 +144,24 @@ static void route_read(struct replica *r, struct pending *p, const struct raft_v
 	}
 }
 
+static void route_local(struct replica *r, struct pending *p)
+{
+	if (!gate_passes(r, p))
+		return;
+	local_serve(r, p->kind, p->client, p->id, p->deadline);
+	pending_free(r->pendings, p);
+}
+
 static void route_one(struct replica *r, struct pending *p, const struct raft_view *v)
 {
 	/* The order of these tests matters: a relayed request must not reach the branches that use this node's own
 	 * state, and only a member has a raft core. */
+	if (local_serves(p->kind)) {
+		route_local(r, p);
+		return;
+	}
+	if (!relay_is_due(r, p) && !gate_passes(r, p))
+		return;
 	if (p->leader_only && !redirect_may_go_on(r, p, v))
 		return;
 	if (is_disputed(r, p)) {

@@ -6,12 +6,14 @@
 #include "common/log.h"
 #include "worker/base/feature_level.h"
 #include "worker/base/log_files.h"
+#include "worker/kv/principals.h"
 #include "worker/members/formation.h"
 #include "worker/members/removal.h"
 #include "worker/members/visit.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/apply.h"
 #include "worker/replica/gauges.h"
+#include "worker/requests/gate.h"
 #include "worker/requests/request.h"
 #include "worker/snapshot/scan.h"
 #include "worker/storage/maintenance.h"
@@ -225,7 +227,8 @@ static enum err set_state_lost(struct replica *r)
 	if (r->o.state_lost == NULL)
 		return ERR_OK;
 	if ((e = kv_quarantine(r->kv, bytes_text(r->o.state_lost))) == ERR_OK)
-		agreement_open(r);
+		gate_take_principals(r, principals_copy(kv_principals(r->kv)));
+	agreement_open(r);
 	return e;
 }
 

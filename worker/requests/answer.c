@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "worker/kv/principals.h"
 #include "worker/requests/timing.h"
 
 struct prompts {
@@ -89,16 +90,28 @@ size_t answer_count(const struct replica *r)
 
 static void tell_asker(struct replica *r, const struct pending *p, const struct ipc_answer *a)
 {
-	struct peer_tell m = { p->remote_start, p->id, a->error, a->revision, a->result, a->applied,
-		a->text };
+	struct peer_tell m = { p->remote_start, p->id, a->error, a->revision, a->result, a->applied, a->text,
+		a->principal };
 
 	wire_put_u8(&r->frame, PEER_TELL);
 	peer_tell_put(&r->frame, &m);
 	send_frame(r, p->remote);
 }
 
+static struct bytes name_of_caller(const struct replica *r, const struct pending *p)
+{
+	const struct principal *caller =
+	    p->stranger ? NULL : principal_by_number(r->principals, p->caller.principal);
+
+	return caller == NULL ? (struct bytes){ NULL, 0 } : caller->is.name;
+}
+
 void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 {
+	/* The node to which a request was relayed knows the name better. */
+	if (p->stage != STAGE_PASSED && a->principal.size == 0 &&
+	    (p->kind != REQUEST_READ || a->error != ERR_OK))
+		a->principal = name_of_caller(r, p);
 	if (p->remote != 0) {
 		tell_asker(r, p, a);
 	} else if (p->take != NULL) {

@@ -4,17 +4,22 @@
 
 /* Encodes into the final blob, which log, peers and state share. Encoding into a buffer would copy each value once
  * more. */
-static struct blob *make_command(const struct kv_command *c)
+static struct blob *make_command(struct kv_command *c, struct kv_caller caller)
 {
-	struct blob *blob = blob_alloc(1 + 4 * 8 + 4 + c->token.size + 4 + c->txn.size);
+	struct blob *blob =
+	    blob_alloc(1 + (caller.generation != 0 ? 5U : 4U) * 8 + 4 + c->token.size + 4 + c->txn.size);
 	struct buf b = { .data = blob->data, .cap = blob->size };
 
+	c->flags = caller.generation != 0 ? KV_GENERATION : 0;
+	c->principal = caller.principal;
+	c->generation = caller.generation;
 	kv_command_put(&b, c);
 	assert(b.data == blob->data && b.size == blob->size);
 	return blob;
 }
 
-struct blob *attempt_command(struct replica *r, struct bytes token, struct bytes operation)
+struct blob *attempt_command(
+    struct replica *r, struct kv_caller caller, struct bytes token, struct bytes operation)
 {
 	struct kv_command c = {
 		.origin_incarnation = r->identity.incarnation,
@@ -24,12 +29,12 @@ struct blob *attempt_command(struct replica *r, struct bytes token, struct bytes
 		.txn = operation,
 	};
 
-	return make_command(&c);
+	return make_command(&c, caller);
 }
 
 struct blob *attempt_own_command(struct replica *r, struct bytes operation)
 {
-	struct blob *command = attempt_command(r, (struct bytes){ NULL, 0 }, operation);
+	struct blob *command = attempt_command(r, CALLER_NODE, (struct bytes){ NULL, 0 }, operation);
 
 	pending_number(r->pendings);
 	return command;
@@ -47,7 +52,7 @@ static void renew_attempt(struct replica *r, struct pending *p)
 	kv_command_get(&reader, &c);
 	assert(reader_done(&reader));
 	c.origin_number = p->number;
-	pending_set_data(r->pendings, p, make_command(&c));
+	pending_set_data(r->pendings, p, make_command(&c, p->caller));
 }
 
 void attempt_again(struct replica *r, struct pending *p)
@@ -58,7 +63,8 @@ void attempt_again(struct replica *r, struct pending *p)
 
 void attempt_as_write(struct replica *r, struct pending *p)
 {
-	pending_set_data(r->pendings, p, attempt_command(r, (struct bytes){ NULL, 0 }, blob_bytes(p->data)));
+	pending_set_data(
+	    r->pendings, p, attempt_command(r, p->caller, (struct bytes){ NULL, 0 }, blob_bytes(p->data)));
 	p->kind = REQUEST_WRITE;
 	attempt_again(r, p);
 }

@@ -39,7 +39,8 @@ void forward_whole(struct replica *r, struct pending *p, uint64_t whom, enum rea
 		.kind = (uint8_t)p->kind,
 		.level = (uint8_t)level,
 		.min_revision = p->min_revision,
-		.relayed = relayed };
+		.relayed = relayed,
+		.credential = blob_bytes(p->credential) };
 	struct reader command = reader_of(m.operation);
 	struct kv_command c;
 

@@ -114,6 +114,7 @@ void pending_free(struct pendings *s, struct pending *p)
 	s->count--;
 	s->bytes -= p->data->size;
 	blob_unref(p->data);
+	blob_unref(p->credential);
 	TAILQ_INSERT_HEAD(&s->free, p, in_stage);
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/clock.h"
 #include "common/ipc.h"
+#include "worker/kv/kv.h"
 
 /*
  * The requests that wait in a replica. Each one is in exactly one stage and gets exactly one answer.
@@ -21,6 +22,7 @@
 enum stage {
 	STAGE_NEW, /* is routed in this turn */
 	STAGE_ROUTE, /* could not be routed; retried when the leader changes, and periodically */
+	STAGE_GATED, /* waits until this node knows the present principals (gate.h) */
 	STAGE_HELD, /* a write that the leader has not proposed yet because it is throttled */
 	STAGE_WRITTEN, /* proposed here or forwarded to the leader, in `term` */
 	STAGE_ASKED, /* a read that was passed to another node as a whole */
@@ -50,6 +52,11 @@ struct pending {
 	uint64_t remote; /* the node that passed it on; 0: a client of this node */
 	uint64_t remote_start;
 	uint64_t passed_to; /* STAGE_ASKED, STAGE_PASSED: the node that is to answer */
+	struct blob *credential; /* NULL: none */
+	struct kv_caller caller;
+	bool stranger; /* its token is unknown */
+	uint64_t identified_at; /* the version of the principals as of which these two are */
+	bool caught_up; /* this node has applied all that was committed when the request arrived */
 	enum request_kind kind;
 	enum read_level level;
 	enum stage stage;

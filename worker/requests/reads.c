@@ -8,6 +8,7 @@
 #include "worker/base/work.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/attempt.h"
+#include "worker/requests/gate.h"
 #include "worker/requests/past.h"
 #include "worker/requests/proposal.h"
 
@@ -38,6 +39,7 @@ struct read_account {
 /* The result of one read: a slice of read_work.results. */
 struct outcome {
 	uint64_t number; /* the request's */
+	struct kv_caller caller;
 	struct blob *txn;
 	bool undone; /* not read, because there was no time, or no space for its result */
 	size_t from, size;
@@ -315,7 +317,7 @@ static enum err run_reads(struct replica *r, struct work *work)
 		if ((o->undone = late || !(w->prompt || has_lane_room(r))))
 			continue;
 		o->from = w->results.size;
-		e = kv_read(r->kv, blob_bytes(o->txn), &w->results);
+		e = kv_read(r->kv, o->caller, blob_bytes(o->txn), &w->results);
 		o->size = w->results.size - o->from;
 		atomic_fetch_add(&r->reads->lane_bytes, o->size);
 		late = w->big && instant_passed(until, lane_now(r));
@@ -328,8 +330,8 @@ static enum err run_reads(struct replica *r, struct work *work)
 /* May this node still answer from its state? If not, the read is routed again. */
 static bool may_answer(struct replica *r, struct pending *p)
 {
-	/* The state was quarantined while the lane read it. */
-	if (r->quarantined != NULL) {
+	/* The state was quarantined while the lane read it, or has become too old. */
+	if (r->quarantined != NULL || (p->level == LEVEL_STALE && !gate_is_current(r))) {
 		attempt_again(r, p);
 		return false;
 	}
@@ -370,6 +372,8 @@ static void answer_read(struct replica *r, struct pending *p, struct bytes encod
 	struct reader reader = reader_of(encoded);
 	struct kv_result result;
 
+	if (gate_takes_refusal(r, p, encoded))
+		return;
 	kv_result_get(&reader, &result);
 	if (p->prompt && p->timed && result.error == ERR_OK)
 		metric_add(r->metrics->lease_renewals_total, 1);
@@ -425,7 +429,8 @@ static void add_read_work(struct replica *r, struct read_work *w, struct pending
 		w->cap = w->cap == 0 ? 16 : w->cap * 2;
 		w->outcomes = xreallocarray(w->outcomes, w->cap, sizeof(*w->outcomes));
 	}
-	w->outcomes[w->count++] = (struct outcome){ .number = p->number, .txn = blob_ref(p->data) };
+	w->outcomes[w->count++] =
+	    (struct outcome){ .number = p->number, .caller = p->caller, .txn = blob_ref(p->data) };
 	pending_move(r->pendings, p, STAGE_READING);
 }
 

@@ -7,6 +7,7 @@
 #include "worker/base/nodes.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/forward.h"
+#include "worker/requests/gate.h"
 #include "worker/requests/past.h"
 #include "worker/requests/proposal.h"
 #include "worker/requests/reads.h"
@@ -79,6 +80,9 @@ static struct span time_here(const struct replica *r, uint32_t said_ms)
 /* Why the leader must not propose this write now; ERR_OK if it may. */
 static enum err check_proposal(const struct replica *r, const struct kv_command *c, struct span left)
 {
+	/* Only a member may name a principal. This error makes a node that has just been removed relay the write instead. */
+	if (c->principal != 0 && !is_known_member(r, c->origin_incarnation))
+		return ERR_NOT_LEADER;
 	if (proposal_is_vain(r, left))
 		return ERR_BUSY;
 	if (r->disputed != 0)
@@ -219,6 +223,7 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 		.level = (enum read_level)m->level,
 		.time = time_here(r, m->time_ms),
 		.min_revision = m->min_revision,
+		.credential = gate_believe(r, from, m->credential),
 		.token = m->token,
 		.operation = m->operation };
 	struct pending *p;
@@ -256,6 +261,21 @@ static bool is_asked_elsewhere(const struct pending *p, const struct peer_tell *
 	return m->error == ERR_NOT_LEADER && m->applied == APPLIED_NO;
 }
 
+static void answer_as_told(struct replica *r, struct pending *p, const struct peer_tell *m)
+{
+	struct ipc_answer a = { .id = p->id, .revision = m->revision, .principal = m->principal };
+
+	if (m->error == ERR_OK) {
+		a.result = m->result;
+	} else {
+		a.error = m->error < ERR_COUNT ? m->error : ERR_INTERNAL;
+		a.applied = m->applied == APPLIED_NO ? APPLIED_NO : APPLIED_UNKNOWN;
+		a.revision = r->meta.revision;
+		a.text = m->text;
+	}
+	answer_by(r, p, &a);
+}
+
 void on_tell(struct replica *r, uint64_t from, const struct peer_tell *m)
 {
 	struct pending *p = pending_find(r->pendings, m->number);
@@ -267,15 +287,11 @@ void on_tell(struct replica *r, uint64_t from, const struct peer_tell *m)
 		return;
 	if (from != p->passed_to) {
 		lies_refuse(r, from, "TELL", "another node was asked");
-	} else if (m->error == ERR_OK) {
+	} else if (m->error == ERR_OK && p->kind == REQUEST_READ) {
 		past_answer(r, p, m->result, m->revision);
 	} else if (is_asked_elsewhere(p, m)) {
 		pending_move(r->pendings, p, STAGE_ROUTE);
 	} else {
-		char *text = bytes_dup_text(m->text);
-
-		answer_error(r, p, m->error < ERR_COUNT ? (enum err)m->error : ERR_INTERNAL,
-		    m->applied == APPLIED_NO ? APPLIED_NO : APPLIED_UNKNOWN, text);
-		free(text);
+		answer_as_told(r, p, m);
 	}
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/member.h"
+#include "worker/kv/principals.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/attempt.h"
 #include "worker/requests/reads.h"
@@ -74,11 +75,11 @@ static enum err admit_request(const struct replica *r, const struct request *q, 
 		return ERR_BUSY;
 	if (q->token.size > KV_TOKEN_BYTES_MAX)
 		return ERR_TOO_LARGE;
-	if (q->kind == REQUEST_TRANSFER)
-		return ERR_OK;
+	if (q->credential.size > CREDENTIAL_BYTES_MAX)
+		return ERR_BAD_REQUEST;
 	if (q->kind == REQUEST_CHANGE)
 		return is_change(q->operation) ? ERR_OK : ERR_BAD_REQUEST;
-	return check_operation(r, q, needs);
+	return q->kind == REQUEST_WRITE || q->kind == REQUEST_READ ? check_operation(r, q, needs) : ERR_OK;
 }
 
 struct instant request_deadline(const struct replica *r, const struct request *q)
@@ -90,12 +91,19 @@ struct pending *request_take(
     struct replica *r, uint32_t client, uint64_t id, const struct request *q, enum err *e)
 {
 	struct pending *p;
+	struct kv_caller caller;
+	bool known = principals_identify(r->principals, q->credential, &caller);
 	unsigned needs = 0;
 
 	if ((*e = admit_request(r, q, &needs)) != ERR_OK)
 		return NULL;
 	p = pending_new(r->pendings, client, id, request_deadline(r, q),
-	    q->kind == REQUEST_WRITE ? attempt_command(r, q->token, q->operation) : blob_new(q->operation));
+	    q->kind == REQUEST_WRITE ? attempt_command(r, caller, q->token, q->operation)
+				     : blob_new(q->operation));
+	p->credential = q->credential.size > 0 ? blob_new(q->credential) : NULL;
+	p->caller = caller;
+	p->stranger = !known;
+	p->identified_at = r->principals_version;
 	p->begun = r->now;
 	p->needs = needs;
 	p->kind = q->kind;
@@ -326,6 +334,7 @@ static void expire_request(struct replica *r, struct pending *p)
 		answer_error(r, p, ERR_TIMEOUT, APPLIED_UNKNOWN, "");
 		break;
 	case STAGE_NEW:
+	case STAGE_GATED:
 	case STAGE_ROUTE:
 		if (p->kind == REQUEST_CHANGE && p->term != 0) { /* a former leader may have begun it */
 			answer_error(r, p, ERR_TIMEOUT, APPLIED_UNKNOWN, "");

@@ -20,7 +20,7 @@ struct request {
 	enum read_level level;
 	struct span time; /* how long the requester waits */
 	uint64_t min_revision;
-	struct bytes token, operation;
+	struct bytes credential, token, operation;
 	bool leader_only; /* if another node leads, refuse or redirect it (redirect.h) */
 };
 

@@ -5,6 +5,7 @@
 #include "common/log.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/forward.h"
+#include "worker/requests/gate.h"
 
 static bool is_asked_for(const struct pending *p, const struct raft_member *leader)
 {
@@ -52,7 +53,7 @@ static enum err transfer_to(struct replica *r, struct bytes id)
 
 static void ask_leader_to_transfer(struct replica *r, struct pending *p, const struct raft_view *v)
 {
-	struct peer_transfer m = { v->term, p->number, blob_bytes(p->data) };
+	struct peer_transfer m = { v->term, p->number, blob_bytes(p->data), gate_vouch(r, p) };
 
 	wire_put_u8(&r->frame, PEER_TRANSFER);
 	peer_transfer_put(&r->frame, &m);
@@ -107,8 +108,9 @@ void on_transfer(struct replica *r, uint64_t from, const struct peer_transfer *m
 	if (r->raft == NULL)
 		return;
 	v = raft_view(r->raft);
-	e = v.role == RAFT_LEADER && v.term == m->term ? transfer_to(r, m->id) : ERR_NOT_LEADER;
-	if (e != ERR_OK)
+	e = v.role == RAFT_LEADER && v.term == m->term ? gate_check_admin(r, from, m->credential)
+						       : ERR_NOT_LEADER;
+	if (e != ERR_OK || (e = transfer_to(r, m->id)) != ERR_OK)
 		send_refuse(r, from, m->term, m->number, e);
 }
 

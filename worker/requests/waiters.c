@@ -17,6 +17,7 @@ struct waiter {
 	struct answer_stream stream; /* closed when the client is answered or gone */
 	RB_ENTRY(waiter) by_lease, by_time;
 	uint64_t serial;
+	struct blob *credential;
 	struct blob *operation; /* the next two borrow from it */
 	struct bytes guards;
 	struct kv_step ask;
@@ -78,6 +79,7 @@ static void wake_waiter(struct replica *r, struct waiter *w)
 static void free_waiter(struct waiters *all, struct waiter *w)
 {
 	RB_REMOVE(waiter_leases, &all->all, w);
+	blob_unref(w->credential);
 	blob_unref(w->operation);
 	free(w);
 }
@@ -120,6 +122,7 @@ enum err waiters_ask(struct replica *r, uint32_t client, const struct ipc_reques
 		free(w);
 		return ERR_BAD_REQUEST;
 	}
+	w->credential = blob_new(q->credential);
 	w->serial = pending_number(r->pendings);
 	w->ask.number = make_ticket(r, w->serial);
 	w->ask.wait_ms = q->wait_ms;
@@ -283,6 +286,8 @@ static void act_for_waiter(struct replica *r, struct waiter *w)
 
 	put_waiter_txn(w, &s, &txn);
 	q.operation = buf_bytes(&txn);
+	/* The client may have lost its grant. But nobody believes a node that is no member. */
+	q.credential = w->abandons && takes_part(r) ? CREDENTIAL_OF_NODE : blob_bytes(w->credential);
 	w->doing = s.kind;
 	w->has_asked = true;
 	w->woken = false;

@@ -6,6 +6,7 @@
 #include "worker/kv/events.h"
 #include "worker/kv/range_tree.h"
 #include "worker/requests/answer.h"
+#include "worker/requests/gate.h"
 #include "worker/requests/request.h"
 #include "worker/storage/space.h"
 
@@ -43,6 +44,7 @@ struct watch {
 	bool touched;
 	size_t first, last;
 	STAILQ_ENTRY(watch) in_touched;
+	struct blob *credential;
 	struct blob *encoded; /* `wants` and the ranges borrow from it */
 	size_t range_count;
 	struct watched_range {
@@ -129,7 +131,7 @@ static void fall_behind(struct replica *r, struct watch *w)
 	metric_add(r->metrics->watch_returns_total, 1);
 }
 
-/* `visit` may end the watch, or move it to a later stage. */
+/* `visit` may end the watch, or move it to another stage. */
 static void visit_watches(struct replica *r, void (*visit)(struct replica *r, struct watch *w))
 {
 	struct watch *w, *next;
@@ -151,6 +153,7 @@ static void free_watch(struct watches *all, struct watch *w)
 	for (size_t i = 0; i < w->range_count; i++)
 		blob_unref(w->ranges[i].end);
 	blob_unref(w->encoded);
+	blob_unref(w->credential);
 	free(w);
 }
 
@@ -220,6 +223,7 @@ enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_reques
 	if (!watch_is_valid(q->operation))
 		return ERR_BAD_REQUEST;
 	w = new_watch(q->operation);
+	w->credential = blob_new(q->credential);
 	w->level = (enum read_level)q->level;
 	w->time = span_ms(q->time_ms);
 	answer_stream_open(r, &w->stream, &watch_stream, client, q->id);
@@ -371,6 +375,7 @@ static void read_for_watch(struct replica *r, struct watch *w, struct request q,
 
 	put_watch_read(w, bytes, &txn);
 	q.kind = REQUEST_READ;
+	q.credential = blob_bytes(w->credential);
 	q.operation = buf_bytes(&txn);
 	w->has_request = true;
 	request_make(r, client_of(w), w->stream.key[1], &q, take_watch_read, w);
@@ -379,12 +384,17 @@ static void read_for_watch(struct replica *r, struct watch *w, struct request q,
 
 static void open_watch(struct replica *r, struct watch *w)
 {
-	if ((w->wants.flags & WATCH_RESUMED) != 0) {
+	bool resumed = (w->wants.flags & WATCH_RESUMED) != 0;
+	struct request q = { .level = w->level, .time = w->time };
+
+	if (resumed || w->stream.begun)
+		q = (struct request){ .level = LEVEL_LINEARIZABLE, .time = r->o.request };
+	if (resumed && !w->stream.begun && gate_permits_watch(r, blob_bytes(w->credential), &w->wants)) {
 		send_position(r, w);
 		continue_watch(r->watches, w);
 	} else {
 		move_watch(r->watches, w, WATCH_OPENING);
-		read_for_watch(r, w, (struct request){ .level = w->level, .time = w->time }, 0);
+		read_for_watch(r, w, q, 0);
 	}
 }
 
@@ -505,6 +515,23 @@ void watches_suspend(struct replica *r)
 	visit_watches(r, suspend_watch);
 }
 
+/* The watch gets no more events, and begins again with a linearizable read. That read ends it, unless this node only lags. */
+static void recheck_watch(struct replica *r, struct watch *w)
+{
+	if (w->stage == WATCH_NEW || gate_permits_watch(r, blob_bytes(w->credential), &w->wants))
+		return;
+	update_position(r->watches, w);
+	leave_tree(r->watches, w);
+	drop_watch_read(r, w);
+	w->has_request = false;
+	move_watch(r->watches, w, WATCH_NEW);
+}
+
+void watches_recheck(struct replica *r)
+{
+	visit_watches(r, recheck_watch);
+}
+
 /* Events from a corrupt state may have been wrong, so the client must not build on them. */
 static void end_quarantined(struct replica *r, struct watch *w)
 {
@@ -542,6 +569,10 @@ static void sweep_watch(struct replica *r, struct watch *w)
 	if (cut_off && w->level != LEVEL_STALE) {
 		end_watch(r, w, ERR_NO_LEADER,
 		    "this node has no leader, or no disk space for its entries: resume on another node");
+		return;
+	}
+	if (gate_ends_watches(r)) {
+		end_watch(r, w, ERR_NO_LEADER, GATE_OUTDATED);
 		return;
 	}
 	if (instant_passed(instant_add(w->sent, span_ms(w->wants.progress_ms)), r->now))

@@ -28,6 +28,8 @@ size_t watches_count(const struct replica *r);
 /* Call it whenever r->meta has been updated, with the changes that led there. If the feed lacks some, as after an image, the
  * watches look for them in the window. */
 void watches_feed(struct replica *r, const struct feed *f);
+/* Call it when the principals have changed, before watches_feed(). Ends the watches that are no longer granted. */
+void watches_recheck(struct replica *r);
 /* Sends a progress mark to every watch that can take one, and then drops all watches without an answer. */
 void watches_suspend(struct replica *r);
 

@@ -1,0 +1,47 @@
+#include "worker/replica/local.h"
+
+#include <stdlib.h>
+
+#include "worker/requests/answer.h"
+#include "worker/requests/health.h"
+#include "worker/snapshot/backup.h"
+
+bool local_serves(enum request_kind kind)
+{
+	return kind == REQUEST_STATUS || kind == REQUEST_PROBE || kind == REQUEST_BACKUP;
+}
+
+static void take_probe(struct replica *r, uint32_t client, uint64_t id, struct instant deadline)
+{
+	char *limit;
+
+	if (health_count(r) < r->o.requests_max) {
+		health_ask(r, client, id, deadline);
+		return;
+	}
+	limit = xasprintf("%zu questions for the health of this node wait, the limit is %u ([limits] "
+			  "requests); repeat it later",
+	    health_count(r), (unsigned)r->o.requests_max);
+	answer_at_turn_end(r, &(struct prompt){ client, id, ERR_BUSY, false, limit });
+	free(limit);
+}
+
+static void take_backup(struct replica *r, uint32_t client, uint64_t id, struct instant deadline)
+{
+	const char *why;
+	enum err e = backup_ask(r, client, id, deadline, &why);
+
+	if (e != ERR_OK)
+		answer_at_turn_end(r, &(struct prompt){ client, id, e, false, why });
+}
+
+void local_serve(
+    struct replica *r, enum request_kind kind, uint32_t client, uint64_t id, struct instant deadline)
+{
+	if (kind == REQUEST_PROBE)
+		take_probe(r, client, id, deadline);
+	else if (kind == REQUEST_BACKUP)
+		take_backup(r, client, id, deadline);
+	else
+		answer_at_turn_end(r, &(struct prompt){ .client = client, .id = id });
+}
