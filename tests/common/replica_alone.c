@@ -684,3 +684,23 @@ void alone_clear(struct alone *a)
 		blob_unref(a->frames[i].bytes);
 	a->frame_count = 0;
 }
+
+void alone_put_txn(struct buf *out, const struct kv_step *step)
+{
+	struct buf steps = { 0 };
+
+	kv_step_put(&steps, step);
+	kv_txn_put(out, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	buf_free(&steps);
+}
+
+void alone_replicate(struct alone *a, uint64_t leader, const struct kv_step *step)
+{
+	struct buf txn = { 0 }, command = { 0 };
+
+	alone_put_txn(&txn, step);
+	kv_command_put(&command, &(struct kv_command){ .principal = PRINCIPAL_NODE, .txn = buf_bytes(&txn) });
+	alone_append_one(a, leader, ENTRY_WRITE, blob_new(buf_bytes(&command)));
+	buf_free(&txn);
+	buf_free(&command);
+}

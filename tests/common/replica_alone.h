@@ -134,6 +134,10 @@ void alone_append(struct alone *a, uint64_t leader, uint64_t term, struct raft_p
 
 /* The leader sends one entry after the last one, which is committed at once. Takes the reference to the data. */
 void alone_append_one(struct alone *a, uint64_t leader, enum entry_type type, struct blob *data);
+/* Appends an operation of one step. */
+void alone_put_txn(struct buf *out, const struct kv_step *step);
+/* The leader sends and commits such an operation of its own. */
+void alone_replicate(struct alone *a, uint64_t leader, const struct kv_step *step);
 /* Another node forwards a write without effect, from this run of it and with this number. */
 void alone_forward(struct alone *a, uint64_t from, uint64_t start, uint64_t term, uint64_t number);
 /* The same with this operation and all other fields of the frame. */

@@ -23,29 +23,9 @@
 
 static struct alone *a;
 
-static void put_txn(struct buf *out, const struct kv_step *step)
-{
-	struct buf steps = { 0 };
-
-	kv_step_put(&steps, step);
-	kv_txn_put(out, &(struct kv_txn){ .steps = buf_bytes(&steps) });
-	buf_free(&steps);
-}
-
-static void replicate(const struct kv_step *step)
-{
-	struct buf txn = { 0 }, command = { 0 };
-
-	put_txn(&txn, step);
-	kv_command_put(&command, &(struct kv_command){ .txn = buf_bytes(&txn) });
-	alone_append_one(a, LEADER, ENTRY_WRITE, blob_new(buf_bytes(&command)));
-	buf_free(&txn);
-	buf_free(&command);
-}
-
 static void replicate_put(void)
 {
-	replicate(&(struct kv_step){ .kind = STEP_PUT, .key = bytes_text("k") });
+	alone_replicate(a, LEADER, &(struct kv_step){ .kind = STEP_PUT, .key = bytes_text("k") });
 }
 
 static void follow_at(unsigned level)
@@ -84,7 +64,8 @@ static void ask(enum read_level level, uint64_t revision, uint64_t min_revision)
 	};
 	struct buf txn = { 0 };
 
-	put_txn(&txn, &(struct kv_step){ .kind = STEP_COUNT, .flags = KV_REVISION, .revision = revision });
+	alone_put_txn(
+	    &txn, &(struct kv_step){ .kind = STEP_COUNT, .flags = KV_REVISION, .revision = revision });
 	q.operation = buf_bytes(&txn);
 	alone_forget_answers(a);
 	alone_clear(a);
@@ -164,7 +145,8 @@ static void a_silent_leader_is_asked_once(void **state)
 static void nobody_is_asked_below_a_compaction(void **state)
 {
 	(void)state;
-	replicate(&(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = 7 });
+	alone_replicate(
+	    a, LEADER, &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = 7 });
 	ask(LEVEL_STALE, 6, 0);
 	expect_result(ERR_COMPACTED, 7);
 }

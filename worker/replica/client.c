@@ -4,6 +4,7 @@
 
 #include "worker/base/context.h"
 #include "worker/base/answer_streams.h"
+#include "worker/kv/principals.h"
 #include "worker/replica/local.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/gate.h"
@@ -29,7 +30,10 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 	enum err e;
 
 	if (local_serves(request.kind) && gate_is_open(r, q)) {
-		local_serve(r, request.kind, client, q->id, request_deadline(r, &request));
+		struct kv_caller caller;
+
+		principals_identify(r->principals, q->credential, &caller);
+		local_serve(r, request.kind, client, q->id, caller, request_deadline(r, &request));
 		return;
 	}
 	if (request_take(r, client, q->id, &request, &e) != NULL)

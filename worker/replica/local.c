@@ -26,22 +26,23 @@ static void take_probe(struct replica *r, uint32_t client, uint64_t id, struct i
 	free(limit);
 }
 
-static void take_backup(struct replica *r, uint32_t client, uint64_t id, struct instant deadline)
+static void take_backup(
+    struct replica *r, uint32_t client, uint64_t id, struct kv_caller caller, struct instant deadline)
 {
 	const char *why;
-	enum err e = backup_ask(r, client, id, deadline, &why);
+	enum err e = backup_ask(r, client, id, caller, deadline, &why);
 
 	if (e != ERR_OK)
 		answer_at_turn_end(r, &(struct prompt){ client, id, e, false, why });
 }
 
-void local_serve(
-    struct replica *r, enum request_kind kind, uint32_t client, uint64_t id, struct instant deadline)
+void local_serve(struct replica *r, enum request_kind kind, uint32_t client, uint64_t id,
+    struct kv_caller caller, struct instant deadline)
 {
 	if (kind == REQUEST_PROBE)
 		take_probe(r, client, id, deadline);
 	else if (kind == REQUEST_BACKUP)
-		take_backup(r, client, id, deadline);
+		take_backup(r, client, id, caller, deadline);
 	else
 		answer_at_turn_end(r, &(struct prompt){ .client = client, .id = id });
 }

@@ -5,6 +5,7 @@
 
 #include "common/log.h"
 #include "worker/base/answer_streams.h"
+#include "worker/kv/permit.h"
 #include "worker/snapshot/scan.h"
 
 /*
@@ -14,6 +15,7 @@
 struct backup {
 	struct answer_stream stream;
 	struct scan_user user;
+	struct kv_caller caller;
 	uint64_t bytes;
 	struct instant begun;
 	struct instant deadline; /* for the first answer */
@@ -27,11 +29,28 @@ static void log_backup_end(const struct replica *r, const char *what, const char
 	    b->stream.revision, b->bytes, span_to_ms(instant_between(b->begun, r->now)));
 }
 
+/* The scan begins behind the entries and images that were on the state lane, and those may have changed the principals. */
+static bool refuse_backup_if_revoked(struct replica *r)
+{
+	struct buf needs = { 0 };
+	struct permit permit;
+	enum err e = permit_for(r->principals, r->backup->caller, &needs, &permit);
+
+	if (e != ERR_OK || (e = permit_admin(&permit)) != ERR_OK) {
+		scan_end(r, &r->backup->user);
+		answer_stream_break(r, &r->backup->stream, e, buf_text(&needs));
+	}
+	buf_free(&needs);
+	return e != ERR_OK;
+}
+
 static void on_backup_begun(struct replica *r, struct scan_user *u, uint64_t revision)
 {
 	struct buf status = { 0 };
 
 	(void)u;
+	if (refuse_backup_if_revoked(r))
+		return;
 	log_info("a backup begins revision=%" PRIu64, revision);
 	r->backup->stream.revision = revision;
 	r->put_status(r, &status);
@@ -83,8 +102,8 @@ void backup_fini(struct replica *r)
 	free(r->backup);
 }
 
-enum err backup_ask(
-    struct replica *r, uint32_t client, uint64_t id, struct instant deadline, const char **why)
+enum err backup_ask(struct replica *r, uint32_t client, uint64_t id, struct kv_caller caller,
+    struct instant deadline, const char **why)
 {
 	struct backup *b = r->backup;
 
@@ -106,6 +125,7 @@ enum err backup_ask(
 		return ERR_BUSY;
 	answer_stream_open(r, &b->stream, &backup_stream, client, id);
 	b->stream.revision = r->meta.revision;
+	b->caller = caller;
 	b->bytes = 0;
 	b->begun = r->now;
 	b->deadline = deadline;
