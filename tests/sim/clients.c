@@ -293,7 +293,7 @@ static void fail_attempt(struct universe *u, uint64_t number, bool unsure)
 	finish(u, number);
 }
 
-static bool may_happen(const struct universe *u, const struct node *n, const struct op *o, enum err e)
+bool clients_may_get(const struct universe *u, const struct node *n, unsigned needs, enum err e)
 {
 	switch (e) {
 	case ERR_NOT_LEADER:
@@ -310,9 +310,9 @@ static bool may_happen(const struct universe *u, const struct node *n, const str
 	case ERR_DISPUTED:
 		return u->plan.faults[FAULT_ROT];
 	case ERR_VERSION:
-		return o->needs > u->plan.old_level && u->plan.faults[FAULT_UPGRADE];
+		return needs > u->plan.old_level && u->plan.faults[FAULT_UPGRADE];
 	case ERR_BAD_REQUEST: /* its program is too old to know of it */
-		return o->needs > n->level_most;
+		return needs > n->level_most;
 	default:
 		return false;
 	}
@@ -360,7 +360,7 @@ static void take_result(
 static void take_error(
     struct universe *u, struct node *n, const struct ask *a, const struct ipc_answer *answer)
 {
-	if (!may_happen(u, n, &u->history.ops[a->op], (enum err)answer->error))
+	if (!clients_may_get(u, n, u->history.ops[a->op].needs, (enum err)answer->error))
 		universe_fail(u, "n%d answers request %" PRIu64 " with %s: %.*s", n->number + 1, answer->id,
 		    err_name((enum err)answer->error), (int)answer->text.size,
 		    (const char *)answer->text.data);

@@ -51,6 +51,8 @@ struct clients {
 void clients_start(struct universe *u);
 void clients_fini(struct universe *u);
 void clients_on_answer(struct universe *u, struct node *n, uint32_t client, const struct ipc_answer *a);
+/* May this node give this error to a request that needs this feature level? */
+bool clients_may_get(const struct universe *u, const struct node *n, unsigned needs, enum err e);
 /* A node died with what was asked of it. */
 void clients_on_crash(struct universe *u, struct node *n);
 /* Fails the universe where a request waits longer than it may. */

@@ -278,7 +278,7 @@ static void check_page(struct census *c, const struct kv_step_result *step)
 			universe_fail(c->u, "n%d: a page of its state is malformed", c->node->number + 1);
 		buf_clear(&c->after);
 		buf_append(&c->after, record.key);
-		if (bytes_compare(record.key, bytes_text(TXNS_PREFIX)) >= 0)
+		if (bytes_compare(record.key, bytes_text(MODEL_LEASED)) >= 0)
 			continue;
 		check_record(c->u, &record, c->as_of);
 		c->seen[writer_of(c->u, &record)] = true;

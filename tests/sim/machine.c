@@ -220,6 +220,19 @@ bool strike_suspend(struct universe *u)
 	return stop(u, true);
 }
 
+bool strike_jump(struct universe *u)
+{
+	struct node *n = nemesis_victim(u);
+	int64_t ms = (int64_t)dice_skewed(dice(u), 20, 10000);
+
+	if (!node_up(n) || n->paused_until.ns + span_ms(1).ns > u->now.ns || replica_raft(n->replica) == NULL)
+		return false;
+	if (raft_view(replica_raft(n->replica)).role != RAFT_FOLLOWER)
+		u->leases.jumped_ms += ms;
+	node_jump(n, span_ms(ms));
+	return true;
+}
+
 static void on_transfer(struct universe *u, const struct event *e)
 {
 	struct node *n = &u->nodes[e->node];

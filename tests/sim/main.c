@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/sim/long_times.h"
 #include "tests/sim/runner.h"
 #include "tests/sim/self_test.h"
 #include "tests/sim/shrink.h"
@@ -19,7 +20,7 @@ struct arguments {
 	uint64_t seed, universes;
 	int64_t seconds;
 	uint64_t without;
-	bool seed_given, aloud, self_test, shrink;
+	bool seed_given, aloud, self_test, long_times, shrink;
 };
 
 struct totals {
@@ -40,7 +41,7 @@ static void usage(void)
 	    "usage: sim [--seed N] [--universes N] [--seconds S] [--without FAULTS | --only FAULTS] "
 	    "[--verbose]\n"
 	    "       sim --shrink --seed N [--seconds S] [--without FAULTS | --only FAULTS]\n"
-	    "       sim --self-test\n"
+	    "       sim --self-test | --long-times\n"
 	    "  Runs N universes (1 with --seed, else 200) of S simulated seconds (60), the first with the\n"
 	    "  seed N (1), each further one with the next. FAULTS leaves out some of those that a seed "
 	    "draws:\n"
@@ -93,6 +94,8 @@ static void parse(struct arguments *a, char **argv)
 			a->aloud = true;
 		else if (strcmp(*argv, "--self-test") == 0)
 			a->self_test = true;
+		else if (strcmp(*argv, "--long-times") == 0)
+			a->long_times = true;
 		else if (strcmp(*argv, "--shrink") == 0)
 			a->shrink = true;
 		else if (strcmp(*argv, "--universes") == 0)
@@ -237,6 +240,8 @@ int main(int argc, char **argv)
 	parse(&a, argv);
 	if (a.self_test)
 		return self_test() > 0 ? 1 : 0;
+	if (a.long_times)
+		return long_times() > 0 ? 1 : 0;
 	if (a.shrink)
 		return shrink(&(struct run){
 			   .seed = a.seed, .length = span_ms(a.seconds * 1000), .without = a.without })

@@ -11,13 +11,30 @@ struct model_token {
 	UT_hash_handle hh;
 };
 
-/* Makes room for one more. The capacity is always a power of two. */
-static void *grow(void *list, size_t count, size_t size)
+void *model_grow(void *list, size_t count, size_t size)
 {
 	return (count & (count - 1)) != 0 ? list : xreallocarray(list, count == 0 ? 1 : 2 * count, size);
 }
 
+const void *model_keep(struct model *m, struct bytes b)
+{
+	m->kept = model_grow(m->kept, m->kept_count, sizeof(*m->kept));
+	return m->kept[m->kept_count++] = memcpy(xmalloc(b.size), b.data, b.size);
+}
+
 /* ---- keys ---- */
+
+bool model_is_lock(struct bytes name)
+{
+	return name.size > 0 && name.data[0] == MODEL_LOCK[0];
+}
+
+bool model_same_record(const struct kv_record *a, const struct kv_record *b)
+{
+	return a->create == b->create && a->modify == b->modify && a->version == b->version &&
+	       a->lease == b->lease && bytes_equal(a->key, b->key) && bytes_equal(a->value, b->value) &&
+	       bytes_equal(a->content_type, b->content_type);
+}
 
 size_t model_seek(const struct model *m, struct bytes key)
 {
@@ -55,7 +72,7 @@ static void add_change(struct model *m, const struct model_key *k, const struct 
 
 	if (k->count > 0 && k->versions[k->count - 1].version > 0)
 		c.previous = k->versions[k->count - 1];
-	m->changes = grow(m->changes, m->change_count, sizeof(*m->changes));
+	m->changes = model_grow(m->changes, m->change_count, sizeof(*m->changes));
 	m->changes[m->change_count++] = c;
 }
 
@@ -65,13 +82,13 @@ void model_add(struct model *m, const struct kv_record *version)
 	struct model_key *k;
 
 	if (i == m->key_count || !bytes_equal(m->keys[i].name, version->key)) {
-		m->keys = grow(m->keys, m->key_count, sizeof(*m->keys));
+		m->keys = model_grow(m->keys, m->key_count, sizeof(*m->keys));
 		memmove(m->keys + i + 1, m->keys + i, (m->key_count++ - i) * sizeof(*m->keys));
 		m->keys[i] = (struct model_key){ .name = version->key };
 	}
 	k = &m->keys[i];
 	add_change(m, k, version);
-	k->versions = grow(k->versions, k->count, sizeof(*k->versions));
+	k->versions = model_grow(k->versions, k->count, sizeof(*k->versions));
 	k->versions[k->count++] = *version;
 }
 
@@ -124,7 +141,7 @@ const struct model_point *model_at_revision(const struct model *m, uint64_t revi
 
 static void add_point(struct model *m, const struct model_point *p)
 {
-	m->points = grow(m->points, m->point_count, sizeof(*m->points));
+	m->points = model_grow(m->points, m->point_count, sizeof(*m->points));
 	m->points[m->point_count++] = *p;
 }
 
@@ -202,6 +219,7 @@ void model_restore(struct model *m, uint64_t index)
 	next.counted_from = next.revision += MODEL_RESTORE_STEP;
 	next.level = FEATURE_LEVEL_MOST;
 	next.entry = next.result = NULL;
+	model_restore_items(m, &next);
 	add_point(m, &next);
 }
 
@@ -214,6 +232,9 @@ void model_init(struct model *m)
 void model_fini(struct model *m)
 {
 	forget_after(m, 0);
+	while (m->kept_count > 0)
+		free(m->kept[--m->kept_count]);
+	free(m->kept);
 	free(m->keys);
 	free(m->changes);
 	free(m->points);

@@ -12,6 +12,32 @@
 /* How far a restore moves index and revision. */
 #define MODEL_RESTORE_STEP (UINT64_C(1) << 30)
 
+/* A lock is kept like a key, so its name must begin with this, and no key may. */
+#define MODEL_LOCK "!"
+/* Only keys from this one on may have a lease. */
+#define MODEL_LEASED "w"
+
+enum item_kind { ITEM_NONE, ITEM_LEASE, ITEM_CLAIM, ITEM_TTL, ITEM_DELAY };
+
+/* A lease, a lease's claim to a lock, a key's time to live, or a lock's delay. */
+struct model_item {
+	enum item_kind kind;
+	uint64_t lease;
+	struct bytes name;
+	uint64_t written, until_ms; /* the index that last set its time; its deadline or bound */
+	bool waits; /* a claim, or a lease that was made for it */
+	bool ended; /* a lease that has parts left, or a waiter that was passed for that reason */
+
+	/* of a lease */
+	bool detaches, unclean;
+	uint64_t born, ttl_ms;
+
+	/* of a claim */
+	bool own;
+	uint64_t ticket, delay_ms;
+	struct bytes value;
+};
+
 struct model_key {
 	struct bytes name;
 	struct kv_record *versions; /* oldest first; a deletion has version 0 */
@@ -28,6 +54,8 @@ struct model_point {
 	unsigned level;
 	uint64_t counted_from; /* no node knows the past before this revision */
 	uint64_t changes, replaced_bytes; /* of all entries so far; the bytes of keys and old values */
+	const struct model_item *items; /* oldest first */
+	size_t item_count;
 	struct blob *entry; /* keys and versions borrow from it */
 	struct blob *result; /* an encoded kv_result; empty if the entry is no write */
 };
@@ -40,6 +68,9 @@ struct model {
 	struct model_point *points; /* from index 0 on */
 	size_t point_count;
 	struct model_token *tokens;
+	void **kept;
+	size_t kept_count;
+	uint64_t chosen_id; /* for a grant without an id: any unused one is right, so the caller sets it */
 };
 
 void model_init(struct model *m);
@@ -66,8 +97,30 @@ void model_undo(struct model *m, uint64_t revision);
 /* Counts the changes up to this revision. */
 size_t model_changes_until(const struct model *m, uint64_t revision);
 
+/* Returns a copy that lives as long as the model. */
+const void *model_keep(struct model *m, struct bytes b);
+/* Makes room for one more in a list. The capacity is always a power of two. */
+void *model_grow(void *list, size_t count, size_t size);
+bool model_is_lock(struct bytes name);
+bool model_same_record(const struct kv_record *a, const struct kv_record *b);
+
+/* ---- model_leases.c ---- */
+
+/* Both return NULL if there is none. */
+const struct model_item *model_item(
+    const struct model_point *p, enum item_kind kind, uint64_t lease, struct bytes name);
+const struct model_item *model_live_lease(const struct model_point *p, uint64_t id);
+/* How long a lease lasts without a renewal. */
+uint64_t model_life_ms(const struct model_item *lease);
+/* Does it end at `until_ms`? */
+bool model_has_deadline(const struct model_item *i);
+/* Does to the items of this point what a restore does. */
+void model_restore_items(struct model *m, struct model_point *next);
+
 /* ---- model_txn.c ---- */
 
+/* The record of a key or a lock. If there was none, it has only the key. */
+struct kv_record model_get(const struct model *m, struct bytes key, uint64_t revision);
 /* For a name that is not below `key`. */
 bool model_is_within(struct bytes name, enum kv_scope scope, struct bytes key, struct bytes to);
 /* Runs a write; `result` must be empty. `next` begins as the point of an entry that changes nothing. False: the write is

@@ -1,14 +1,6 @@
-#include "tests/sim/model.h"
+#include <inttypes.h>
 
-/* A transaction that the model runs. */
-struct trial {
-	struct model *model;
-	struct model_point point; /* after it; its steps see this revision */
-	uint64_t before; /* the revision of the state that it found */
-	uint64_t guarded; /* the revision that its guards see */
-	uint64_t oldest; /* the lowest revision that a step has read */
-	bool future; /* a step has named a revision above `before` */
-};
+#include "tests/sim/model_trial.h"
 
 /* Records, as an array in a buffer. */
 struct found {
@@ -28,6 +20,14 @@ static const struct kv_record *version_at(const struct model_key *k, uint64_t re
 		if (k->versions[i].modify <= revision)
 			return k->versions[i].version > 0 ? &k->versions[i] : NULL;
 	return NULL;
+}
+
+struct kv_record model_get(const struct model *m, struct bytes key, uint64_t revision)
+{
+	size_t i = model_seek(m, key);
+	const struct kv_record *r = i < m->key_count ? version_at(&m->keys[i], revision) : NULL;
+
+	return r != NULL && bytes_equal(r->key, key) ? *r : (struct kv_record){ .key = key };
 }
 
 bool model_is_within(struct bytes name, enum kv_scope scope, struct bytes key, struct bytes to)
@@ -60,11 +60,14 @@ static struct found find(
 
 static bool satisfies(const struct kv_record *r, const struct kv_guard *g)
 {
-	const uint64_t numbers[TARGET_VALUE] = {
-		[TARGET_CREATE] = r->create, [TARGET_MODIFY] = r->modify, [TARGET_VERSION] = r->version
-	};
+	const uint64_t numbers[TARGET_VALUE] = { [TARGET_CREATE] = r->create,
+		[TARGET_MODIFY] = r->modify,
+		[TARGET_VERSION] = r->version,
+		[TARGET_LEASE] = r->lease };
 	int64_t difference;
 
+	if (g->kind == GUARD_LOCK || g->kind == GUARD_FENCE)
+		return r->create == g->number;
 	if (g->kind == GUARD_MODIFY)
 		return r->modify == g->number;
 	if (g->kind != GUARD_COMPARE)
@@ -88,11 +91,12 @@ static bool guard_holds(const struct trial *t, const struct kv_guard *g, uint64_
 
 	for (size_t i = 0; holds && i < f.count; i++)
 		if (!(holds = satisfies(&f.list[i], g)))
-			*present = f.list[i].modify;
+			*present = model_is_lock(g->key) ? f.list[i].create : f.list[i].modify;
 	buf_free(&f.memory);
 	return holds;
 }
 
+/* The clients send a fence only as the one guard of a txn without other steps. */
 static bool guards_hold(const struct trial *t, struct bytes guards, struct kv_result *result)
 {
 	struct reader reader = reader_of(guards);
@@ -102,6 +106,7 @@ static bool guards_hold(const struct trial *t, struct bytes guards, struct kv_re
 
 		if (!kv_guard_get(&reader, &g) || !guard_holds(t, &g, &result->present)) {
 			result->failed_guard = i;
+			result->error = g.kind == GUARD_FENCE ? ERR_FENCE : ERR_CONDITION;
 			return false;
 		}
 	}
@@ -110,22 +115,52 @@ static bool guards_hold(const struct trial *t, struct bytes guards, struct kv_re
 
 /* ---- steps ---- */
 
-/* Puts or deletes one key. */
-static void replace(struct trial *t, const struct kv_step *s, struct kv_record old, struct buf *records)
+void trial_refuse(struct trial *t, enum err e, uint64_t present)
 {
-	struct kv_record now = { .key = old.key, .modify = t->point.revision };
+	if (t->refusal.error == ERR_OK)
+		t->refusal = (struct kv_result){ .error = (uint16_t)e, .present = present };
+}
 
-	if (s->kind == STEP_PUT) {
-		now.create = old.version > 0 ? old.create : now.modify;
-		now.version = old.version + 1;
-		now.content_type = s->content_type;
-		now.value = s->value;
-	}
-	if (old.version > 0 && (s->flags & KV_PREVIOUS) != 0)
-		kv_record_put(records, &old);
+struct kv_record trial_get(const struct trial *t, struct bytes key)
+{
+	return model_get(t->model, key, t->point.revision);
+}
+
+static void add_version(struct trial *t, struct kv_record old, struct kv_record now)
+{
+	now.modify = t->point.revision;
 	model_add(t->model, &now);
 	t->point.changes++;
 	t->point.replaced_bytes += old.key.size + old.content_type.size + old.value.size;
+}
+
+void trial_put(struct trial *t, struct kv_record record)
+{
+	struct kv_record old = trial_get(t, record.key);
+
+	record.create = old.version > 0 ? old.create : t->point.revision;
+	record.version = old.version + 1;
+	add_version(t, old, record);
+}
+
+void trial_delete(struct trial *t, struct bytes key)
+{
+	add_version(t, trial_get(t, key), (struct kv_record){ .key = key });
+}
+
+/* Puts or deletes one key. */
+static void replace(struct trial *t, const struct kv_step *s, struct kv_record old, struct buf *records)
+{
+	if (old.version > 0 && (s->flags & KV_PREVIOUS) != 0)
+		kv_record_put(records, &old);
+	if (s->kind == STEP_PUT)
+		trial_put(t, (struct kv_record){ .key = old.key,
+				 .content_type = s->content_type,
+				 .value = s->value,
+				 .lease = s->lease });
+	else
+		trial_delete(t, old.key);
+	trial_set_lifetime(t, s, old.key);
 }
 
 /* Lists or deletes the records, as far as the step goes. */
@@ -178,18 +213,33 @@ static void try_on_keys(
 	buf_free(&f.memory);
 }
 
-static void try_step(struct trial *t, const struct kv_step *s, struct buf *out)
+static void append_revision(struct trial *t, struct bytes *key)
+{
+	struct buf name = { 0 };
+
+	buf_append(&name, *key);
+	buf_printf(&name, "%020" PRIu64, t->point.revision);
+	*key = bytes_of(model_keep(t->model, buf_bytes(&name)), name.size);
+	buf_free(&name);
+}
+
+static void try_step(struct trial *t, struct kv_step *s, struct buf *out)
 {
 	struct kv_step_result said = { .kind = s->kind };
 	struct buf records = { 0 };
 
-	t->future = t->future || s->revision > t->before;
+	if (s->revision > t->before)
+		trial_refuse(t, ERR_FUTURE, 0);
+	if ((s->options & KV_SEQUENTIAL) != 0)
+		append_revision(t, &s->key);
 	if (s->kind == STEP_TXN) {
 		try_txn(t, s->value, &records);
 	} else if (s->kind == STEP_COMPACT) {
 		if (s->revision > t->point.compacted)
 			t->point.compacted = s->revision;
 		said.count = t->point.compacted;
+	} else if (s->kind >= STEP_GRANT) {
+		trial_lease_step(t, s, &said, &records);
 	} else {
 		try_on_keys(t, s, &said, &records);
 	}
@@ -213,7 +263,7 @@ static void try_txn(struct trial *t, struct bytes encoded, struct buf *out)
 	if (!guards_hold(t, txn.guards, &result)) {
 		reader = reader_of(txn.otherwise);
 		result.otherwise = reader.left > 0;
-		result.error = result.otherwise ? ERR_OK : ERR_CONDITION;
+		result.error = result.otherwise ? ERR_OK : result.error;
 	}
 	while (reader.left > 0 && kv_step_get(&reader, &step))
 		try_step(t, &step, &steps);
@@ -222,40 +272,51 @@ static void try_txn(struct trial *t, struct bytes encoded, struct buf *out)
 	buf_free(&steps);
 }
 
-static void refuse_future(uint64_t revision, struct buf *result)
+static bool put_refusal(struct trial *t, uint64_t revision, struct buf *result)
 {
+	if (t->refusal.error == ERR_OK)
+		return false;
+	t->refusal.revision = revision;
 	buf_clear(result);
-	kv_result_put(result, &(struct kv_result){ .error = ERR_FUTURE, .revision = revision });
+	kv_result_put(result, &t->refusal);
+	return true;
+}
+
+static struct trial try_write(
+    struct model *m, struct bytes txn, const struct model_point *next, uint64_t revision, struct buf *result)
+{
+	struct trial t = { .model = m, .point = *next, .before = model_last(m)->revision };
+
+	t.point.revision = revision;
+	t.guarded = next->level >= FEATURE_LEVEL_REVISIONS ? t.before : t.before + 1;
+	buf_clear(result);
+	trial_load_items(&t);
+	try_txn(&t, txn, result);
+	trial_finish(&t);
+	return t;
 }
 
 bool model_write(struct model *m, struct bytes txn, struct model_point *next, struct buf *result)
 {
-	struct trial t = { .model = m, .point = *next, .before = model_last(m)->revision };
+	struct trial t = try_write(m, txn, next, model_last(m)->revision + 1, result);
 
-	t.point.revision = t.before + 1;
-	t.guarded = next->level >= FEATURE_LEVEL_REVISIONS ? t.before : t.point.revision;
-	try_txn(&t, txn, result);
-	if (t.future) {
+	if (put_refusal(&t, next->revision, result)) {
 		model_undo(m, t.before);
-		refuse_future(next->revision, result);
 		return false;
 	}
 	/* It has changed no key, so once more without a new revision. */
-	if (t.point.changes == next->changes) {
-		t.point = *next;
-		buf_clear(result);
-		try_txn(&t, txn, result);
-	}
+	if (t.point.changes == next->changes)
+		t = try_write(m, txn, next, next->revision, result);
 	*next = t.point;
 	return true;
 }
 
 uint64_t model_read(struct model *m, struct bytes txn, uint64_t revision, struct buf *result)
 {
-	struct trial t = { m, { .revision = revision }, revision, revision, revision, false };
+	struct trial t = { m, { .revision = revision }, .before = revision, .guarded = revision,
+		.oldest = revision };
 
 	try_txn(&t, txn, result);
-	if (t.future)
-		refuse_future(revision, result);
+	put_refusal(&t, revision, result);
 	return t.oldest;
 }

@@ -42,6 +42,7 @@ static bool (*const strikes[FAULTS])(struct universe *u) = {
 	[FAULT_MOVE] = strike_move,
 	[FAULT_WINDOW_DEATH] = strike_window_death,
 	[FAULT_WINDOW_ERROR] = strike_window_error,
+	[FAULT_JUMP] = strike_jump,
 };
 
 void nemesis_count(struct universe *u, enum fault f)
@@ -94,7 +95,8 @@ static const struct event_kind strike_kind = { "strike", on_strike };
 void nemesis_start(struct universe *u)
 {
 	u->nemesis.dice = dice_fork(&u->dice);
-	u->nemesis.next = random_next(&u->nemesis.dice) % FAULTS;
+	/* Not by the number of faults, so that a new one leaves the seeds without it as they are. */
+	u->nemesis.next = random_next(&u->nemesis.dice) % (FAULT_RESTORE + 1);
 	u->nemesis.trap.fault = FAULTS;
 	universe_add(u, dice_span_skewed(&u->nemesis.dice, span_ms(1), span_ms(4000)), &strike_kind, NOBODY,
 	    0, 0, NULL);
@@ -104,7 +106,7 @@ void nemesis_heal(struct universe *u)
 {
 	story_tell(u, NOBODY, "everything is healed");
 	u->nemesis.stopped = true;
-	u->plan.lose = u->plan.duplicate = u->plan.reorder = u->plan.delay = u->plan.cancels = 0;
+	plan_heal(&u->plan);
 	partition_heal(u);
 	machines_heal(u);
 	upgrade_heal(u);

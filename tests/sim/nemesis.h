@@ -78,6 +78,7 @@ bool strike_sweep(struct universe *u);
 bool strike_all_down(struct universe *u);
 bool strike_pause(struct universe *u);
 bool strike_suspend(struct universe *u);
+bool strike_jump(struct universe *u);
 bool strike_slow_disk(struct universe *u);
 bool strike_full(struct universe *u);
 bool strike_hang(struct universe *u);

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sysexits.h>
 
 #include "tests/common/mem_table.h"
@@ -30,9 +31,16 @@ static int64_t rate(const struct node *n)
 
 struct instant node_now(const struct node *n)
 {
-	__int128 passed = (__int128)n->universe->now.ns * rate(n) / 1000000;
+	__int128 passed = (__int128)MAX(n->universe->now.ns, n->clock_stands_until.ns) * rate(n) / 1000000;
 
 	return (struct instant){ n->clock_offset_ns + (int64_t)passed };
+}
+
+static struct instant lane_clock(void)
+{
+	const struct universe *u = universe_running;
+
+	return u->story.speaker == NOBODY ? u->now : node_now(&u->nodes[u->story.speaker]);
 }
 
 static int64_t by_clock(const struct node *n, struct span s)
@@ -62,6 +70,8 @@ static void set_tick(struct node *n)
 	if (deadline.ns == INSTANT_NEVER.ns)
 		return;
 	at = instant_add(u->now, until(n, deadline));
+	if (u->plan.timer_grain.ns > 0)
+		at.ns = roundup(at.ns, u->plan.timer_grain.ns);
 	if (n->tick_at.ns > u->now.ns && n->tick_at.ns <= at.ns)
 		return;
 	n->tick_at = at;
@@ -114,6 +124,8 @@ static void end_turn(struct node *n)
 	struct universe *u = n->universe;
 
 	n->turn_open = false;
+	if (n->paused_until.ns > u->now.ns)
+		n->turned_asleep = u->now;
 	moves_tell(u, n);
 	replica_flush(n->replica, node_now(n));
 	u->deeds.turns++;
@@ -196,6 +208,10 @@ static void on_answer(void *arg, uint32_t client, const struct ipc_answer *answe
 		return;
 	}
 	n->unsent = unsent_of(n) + answer->result.size;
+	if (tenants_use(client)) {
+		tenants_on_answer(n->universe, client, answer);
+		return;
+	}
 	if (client == CHURN_CLIENT) {
 		churn_on_answer(n->universe, n, answer);
 		return;
@@ -260,6 +276,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.fatal = on_fatal,
 		.arg = n,
 		.damaged = damaged,
+		.clock = lane_clock,
 		.seed = random_next(&n->dice),
 	};
 	struct replica_options o = {
@@ -307,7 +324,7 @@ static void begin_life(struct node *n)
 	n->turn_open = n->in_request = n->in_lane = n->outdated = n->died_in_window = false;
 	n->announced = n->announced > n->level_most ? n->announced : n->level_most;
 	n->doomed = NULL;
-	n->tick_at = n->paused_until = n->hung_until = (struct instant){ 0 };
+	n->tick_at = n->paused_until = n->clock_stands_until = n->hung_until = (struct instant){ 0 };
 	n->first = n->commit = n->applied = n->led_term = n->told_revision = 0;
 	n->config = (struct raft_config){ 0 };
 	n->clock_offset_ns = (int64_t)dice_between(&n->dice, 1000000000, 1000000000000);
@@ -387,6 +404,7 @@ void node_crash(struct node *n, bool power)
 	n->replica = NULL;
 	ballast_end(n);
 	clients_on_crash(u, n);
+	tenants_on_crash(u, n);
 	watchers_on_loss(u, n);
 	n->life++; /* whatever is on its way to it does not arrive */
 	net_detach(u, n, power);
@@ -500,11 +518,25 @@ void node_pause(struct node *n, struct span length, bool clock_too)
 	if (length.ns > left_ns)
 		length.ns = left_ns;
 	n->paused_until = instant_add(u->now, length);
-	if (clock_too)
+	if (clock_too) {
 		n->clock_offset_ns -= by_clock(n, length);
+		n->clock_stands_until = n->paused_until;
+	}
 	story_note(u, n->number,
 	    clock_too ? "is stopped with its clock for %" PRIu64 " ms" : "is stopped for %" PRIu64 " ms",
 	    (uint64_t[6]){ (uint64_t)span_to_ms(length) });
+}
+
+/* To the node it is a pause that takes no time for the others. */
+void node_jump(struct node *n, struct span length)
+{
+	n->clock_offset_ns += length.ns;
+	n->jumped = n->paused_until = n->universe->now;
+	n->window.index_since.ns -= length.ns;
+	story_note(n->universe, n->number, "has its clock jump by %" PRIu64 " ms",
+	    (uint64_t[6]){ (uint64_t)span_to_ms(length) });
+	replica_tick(n->replica, node_now(n));
+	node_touch(n);
 }
 
 struct node *node_leading(struct universe *u)

@@ -78,6 +78,8 @@ struct node {
 	bool burning; /* the fuse of its life is that one */
 	bool died_in_window; /* in a call on a window file */
 	int64_t clock_offset_ns;
+	struct instant clock_stands_until, jumped;
+	struct instant turned_asleep; /* its last turn while it was stopped; some clients do not wait */
 
 	/* as last seen, for the laws */
 	uint64_t incarnation, first, commit, applied, led_term, told_revision, leader, term;
@@ -112,6 +114,8 @@ bool node_serves(const struct node *n);
 /* Stops one that runs, for as long or until all is healed, unless it is stopped: what comes for it waits. By `clock_too`
  * its clock does not see that time pass. */
 void node_pause(struct node *n, struct span length, bool clock_too);
+/* Moves the clock of one that runs ahead. */
+void node_jump(struct node *n, struct span length);
 
 bool node_up(const struct node *n);
 /* Its filesystem has been filled by somebody else, and not emptied yet. */

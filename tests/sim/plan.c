@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 
 #include "tests/sim/plan.h"
 
@@ -170,17 +171,22 @@ static void draw_clients(struct plan *p, struct random *r)
 	p->impatient = dice_chance(r, 300000);
 }
 
+/* How many entries a window lets a leader send in one round trip, at least. */
+static int64_t window_entries(const struct plan *p)
+{
+	return 1 + (int64_t)(p->window_bytes / (ENTRY_BYTES + MAX(p->value_most, TXN_BYTES)));
+}
+
 /* A narrow window makes a round trip of each of its loads, and so do few requests at a time. What all clients and probers
  * ask must get through in a quarter of the time that a request has, as disks take theirs too: else every attempt comes too
  * late, its repetition makes the others late, and nobody is ever served however whole the cluster is. */
 static void quicken(struct plan *p)
 {
-	int64_t askers = p->clients + p->nodes, loads = p->requests_max;
-	size_t entry = ENTRY_BYTES + (p->value_most > TXN_BYTES ? p->value_most : TXN_BYTES);
+	int64_t askers = p->clients + p->tenants + p->nodes, loads = p->requests_max;
 	struct span most;
 
-	if (p->window_bytes > 0 && p->window_bytes / entry < (uint64_t)loads)
-		loads = 1 + (int64_t)(p->window_bytes / entry);
+	if (p->window_bytes > 0)
+		loads = MIN(loads, window_entries(p));
 	most.ns = p->request.ns / (8 * askers) * loads;
 	if (p->latency_most.ns > most.ns)
 		p->latency_most = most;
@@ -232,7 +238,7 @@ static void draw_clone(struct plan *p, struct random *r)
 				 dice_chance(r, 500000);
 }
 
-/* Nodes begin with a program that knows feature level 0 or 1, and get one that knows more while everything else goes wrong. Some
+/* Nodes begin with a program that knows an old feature level, and get one that knows more while everything else goes wrong. Some
  * deletes say a limit, which no cluster of level 0 knows. */
 static void draw_upgrade(struct plan *p, struct random *r)
 {
@@ -258,6 +264,23 @@ static void draw_set_back(struct plan *p, struct random *r)
 				    p->members == p->nodes && dice_chance(r, 600000);
 }
 
+/* Two seeds in five have them, and none of the seeds that were kept for earlier bugs. */
+static void draw_tenants(struct plan *p)
+{
+	struct random own = { p->seed ^ 0x6c6561736573 };
+
+	if (p->seed % 5 >= 2)
+		return;
+	p->tenants = (int)dice_between(&own, 3, 6);
+	p->large_leases = dice_chance(&own, 200000);
+	p->faults[FAULT_JUMP] = dice_chance(&own, 300000);
+	p->faults[FAULT_STALL] = dice_chance(&own, 500000);
+	if (dice_chance(&own, 700000))
+		p->old_level = 2;
+	/* The tenants take the place of some clients, so that the universe costs about the same. */
+	p->clients = MAX(2, p->clients - 2);
+}
+
 void plan_draw(struct plan *p, uint64_t seed, struct span length)
 {
 	struct random r = { seed * 2 + 1 };
@@ -276,7 +299,6 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	p->sweep_from = dice_skewed(&r, 1, 200);
 	draw_clients(p, &r);
 	draw_members(p, &r);
-	quicken(p);
 	draw_rot(p, &r);
 	draw_lost(p, &r);
 	draw_clone(p, &r);
@@ -286,6 +308,20 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_results(p);
 	draw_past(p);
 	draw_rebuild(p);
+	draw_tenants(p);
+	quicken(p);
+}
+
+/* A follower may have missed all that the clients wrote. To catch up in time while they go on, it must get entries several
+ * times as fast as they come. A narrow window allows that only with short round trips, so the healing shortens them. */
+void plan_heal(struct plan *p)
+{
+	int64_t times = 2 + p->length.ns / PLAN_RECOVERY.ns, write_ns = p->think_most.ns / 2 / p->clients;
+	int64_t trip_ns = window_entries(p) * write_ns / times;
+
+	p->lose = p->duplicate = p->reorder = p->delay = p->cancels = 0;
+	if (p->window_bytes > 0)
+		p->latency_most.ns = MAX(p->latency_least.ns, MIN(p->latency_most.ns, trip_ns / 2));
 }
 
 /* The other nodes are added, and so get the state by image. The clients send transactions only: the history of the other
@@ -309,6 +345,10 @@ void plan_command(const struct plan *p, struct buf *out)
 {
 	const char *between = " --only ";
 
+	if (p->idle) {
+		buf_append_text(out, "build/tests/sim --long-times");
+		return;
+	}
 	if (p->without == 0 && p->length.ns == PLAN_LENGTH.ns) {
 		buf_printf(out, "make sim SEED=%" PRIu64, p->seed);
 		return;
@@ -342,9 +382,11 @@ void plan_tell(const struct plan *p, struct buf *out)
 	const char *between = "";
 
 	buf_printf(out,
-	    "%d nodes, election %d ms, %d clients, values to %zu, segments %d KiB, logs to %d KiB, %s; ",
-	    p->nodes, (int)span_to_ms(p->election), p->clients, p->value_most, (int)(p->segment_bytes / 1024),
-	    (int)(p->log_budget / 1024), p->in_order ? "in order" : "any order");
+	    "%d nodes, election %d ms, %d clients, %d tenants, values to %zu, segments %d KiB, logs to %d "
+	    "KiB, %s; ",
+	    p->nodes, (int)span_to_ms(p->election), p->clients, p->tenants, p->value_most,
+	    (int)(p->segment_bytes / 1024), (int)(p->log_budget / 1024),
+	    p->in_order ? "in order" : "any order");
 	for (int f = 0; f < FAULTS; f++) {
 		if (!p->faults[f])
 			continue;

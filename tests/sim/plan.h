@@ -23,12 +23,16 @@ bool fault_find(const char *name, enum fault *out);
 
 #define NODES_MAX 7
 #define PLAN_LENGTH span_ms(60000) /* unless another is asked for */
+/* After healing every kind of request is answered by every node, and all states are equal, within this. */
+#define PLAN_RECOVERY span_ms(15000)
 
 struct plan {
 	uint64_t seed;
 	struct span length; /* the time with faults; healing comes after it */
 	uint64_t without; /* what plan_drop() switched off */
 	bool together; /* all nodes start at one moment */
+	bool idle; /* there are only the nodes */
+	struct span timer_grain; /* their timers ring only at multiples of it; 0: at once */
 	bool restored; /* the first node begins with a backup */
 	unsigned old_level; /* the feature level that the programs know before an upgrade */
 	int nodes;
@@ -60,7 +64,8 @@ struct plan {
 	uint64_t sweep_from; /* the first disk call to die at in turn */
 
 	/* clients */
-	int clients;
+	int clients, tenants;
+	bool large_leases;
 	struct span think_most;
 	uint64_t tokens, registers, reads, conditions, deletes, limits, cancels; /* in a million */
 	uint64_t txns, compactions; /* in a million operations, and in a million writing steps of those */
@@ -73,6 +78,8 @@ struct plan {
 void plan_draw(struct plan *p, uint64_t seed, struct span length);
 /* Turns it into the short plan for the cluster that is restored afterwards. */
 void plan_restore(struct plan *p);
+/* Turns it into the plan for the time after the faults. */
+void plan_heal(struct plan *p);
 /* Switches the faults off whose bits are set. */
 void plan_drop(struct plan *p, uint64_t without);
 /* The command that repeats it. */

@@ -26,6 +26,7 @@ static void fill_state(struct node *n, struct table *t, struct bytes backup, str
 	must(n, new_cluster_move_state(c, kv));
 	kv_close(kv);
 	model_restore(&u->model, head.index);
+	lease_laws_on_restore(u);
 	u->deeds.cases[head.level < FEATURE_LEVEL_REVISIONS ? CASE_RESTORE_OLD : CASE_RESTORE]++;
 }
 

@@ -3,6 +3,7 @@
 
 #include "tests/sim/universe.h"
 #include "worker/datadir/apply_entry.h"
+#include "worker/kv/record.h"
 
 static struct kv_result decode(struct bytes encoded)
 {
@@ -58,15 +59,66 @@ static void note_write(struct universe *u, const struct model_point *was, const 
 	u->deeds.cases[CASE_COMPACTION] += p->compacted > was->compacted;
 }
 
-static void advance_model(struct universe *u, const struct entry *e)
+static struct kv_record decode_stored(struct bytes key, struct bytes encoded, uint64_t revision)
+{
+	struct record r = { .modify = revision };
+
+	if (encoded.size > 0)
+		record_get(encoded, &r);
+	return (struct kv_record){ key, r.create, r.modify, r.version, r.content_type, r.value, r.lease };
+}
+
+/* No result shows which keys have expired, or who has got a lock. */
+static void check_changes(struct universe *u, const struct kv_changes *changes)
+{
+	const struct model *m = &u->model;
+	const struct model_point *p = model_last(m);
+	size_t at = m->change_count - (p->changes - p[-1].changes);
+	bool same = true;
+
+	for (size_t i = 0; i < kv_changes_count(changes); i++) {
+		struct kv_change c = kv_changes_at(changes, i);
+		struct kv_record was, is;
+
+		if (c.table != TABLE_KEYS && c.table != TABLE_LOCKS)
+			continue;
+		was = decode_stored(c.key, c.old_record, 0);
+		is = decode_stored(c.key, c.new_record, p->revision);
+		lock_laws_on_change(u, &was, &is);
+		same = same && at < m->change_count && model_same_record(&is, &m->changes[at++].record);
+	}
+	if (!same || at != m->change_count)
+		universe_fail(u, "entry %" PRIu64 " makes other changes than in the model", p->index);
+}
+
+/* If the first step is a grant. */
+static uint64_t granted_id(struct bytes result)
+{
+	struct reader reader = reader_of(decode(result).steps);
+	struct kv_step_result step;
+	struct kv_lease lease;
+
+	kv_step_result_get(&reader, &step);
+	reader = reader_of(step.records);
+	kv_lease_get(&reader, &lease);
+	return lease.id;
+}
+
+static void advance_model(
+    struct universe *u, const struct entry *e, const struct kv_changes *changes, struct bytes result)
 {
 	struct model_point was = *model_last(&u->model);
 	const struct model_point *p;
 
+	u->model.chosen_id = granted_id(result);
 	model_apply(&u->model, e);
 	p = model_last(&u->model);
-	if (e->type == ENTRY_WRITE)
+	if (e->type == ENTRY_WRITE) {
 		note_write(u, &was, p);
+		check_changes(u, changes);
+		lease_laws_on_write(u, e->pos);
+	}
+	u->deeds.cases[CASE_UPGRADE_FROM_2] += was.level == 2 && p->level > 2;
 	if (was.index > 0 && was.level < FEATURE_LEVEL_REVISIONS && p->level >= FEATURE_LEVEL_REVISIONS)
 		u->deeds.cases[was.level == 0 ? CASE_UPGRADE_FROM_0 : CASE_UPGRADE_FROM_1]++;
 }
@@ -85,7 +137,7 @@ enum err __wrap_apply_entry(
 	if (error != ERR_OK)
 		return error;
 	if (e->pos.index == model_last(&u->model)->index + 1)
-		advance_model(u, e);
+		advance_model(u, e, changes, bytes_of(result->data + from, result->size - from));
 	results_on_state(u, n, kv_meta(kv));
 	if (!bytes_equal(bytes_of(result->data + from, result->size - from),
 		blob_bytes(model_at_index(&u->model, e->pos.index)->result)))
@@ -156,7 +208,7 @@ static bool was_on_its_own(const struct node *n, const struct op *o)
 static const struct node *steady_leader(const struct universe *u, const struct node *n, const struct op *o)
 {
 	if (n->leader == 0 || n->leader != replica_view(n->replica).leader ||
-	    n->leader_since.ns >= o->begun.ns)
+	    n->leader_since.ns >= o->begun.ns || n->jumped.ns >= o->begun.ns)
 		return NULL;
 	/* A leader is asked once, and given an election timeout to answer, by a clock that may be fast. */
 	if (instant_between(o->begun, u->now).ns > u->plan.election.ns / 20 * 19)

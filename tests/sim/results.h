@@ -8,6 +8,7 @@
  * Compares the nodes with the model. The model gets each entry when the first node applies it.
  *
  *	every entry gives the model's result, revision, feature level and compaction mark, on every node
+ *	the first node that applies an entry makes the model's changes of keys and locks, in the same order
  *	a transaction takes effect once, and its client is told that result
  *	a read equals the model, at a revision that is no older than its level and its min_revision allow
  *	no read is answered below a compaction that its node must know, or from before an upgrade or a restore

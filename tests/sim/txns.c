@@ -95,9 +95,10 @@ static struct kv_record likely_record(const struct model *m, struct bytes key)
 
 static void draw_compare(struct draft *d, const struct kv_record *r, struct kv_guard *g)
 {
-	const uint64_t numbers[TARGET_VALUE] = {
-		[TARGET_CREATE] = r->create, [TARGET_MODIFY] = r->modify, [TARGET_VERSION] = r->version
-	};
+	const uint64_t numbers[TARGET_VALUE] = { [TARGET_CREATE] = r->create,
+		[TARGET_MODIFY] = r->modify,
+		[TARGET_VERSION] = r->version,
+		[TARGET_LEASE] = r->lease };
 
 	g->target = (uint8_t)dice_between(d->dice, TARGET_CREATE, TARGET_VALUE);
 	g->relation = (uint8_t)dice_between(d->dice, RELATION_EQUAL, RELATION_GREATER);

@@ -6,8 +6,6 @@
 #include "tests/sim/universe.h"
 
 #define SECOND span_ms(1000)
-/* After healing every kind of request is answered by every node, and all states are equal, within this. */
-#define RECOVERY span_ms(15000)
 
 static const struct event_kind watch_kind;
 
@@ -79,7 +77,7 @@ static bool reaches(struct universe *u, struct event *e)
 	return false;
 }
 
-static void step(struct universe *u)
+void universe_step(struct universe *u)
 {
 	struct event e;
 
@@ -132,13 +130,13 @@ static bool all_equal(struct universe *u)
 
 static void run_until(struct universe *u, bool (*done)(struct universe *), const char *what)
 {
-	struct instant limit = instant_add(u->now, RECOVERY);
+	struct instant limit = instant_add(u->now, PLAN_RECOVERY);
 
 	while (!done(u)) {
 		if (instant_passed(limit, u->now))
 			universe_fail(u, "%d seconds after everything was healed %s",
-			    (int)(span_to_ms(RECOVERY) / 1000), what);
-		step(u);
+			    (int)(span_to_ms(PLAN_RECOVERY) / 1000), what);
+		universe_step(u);
 	}
 }
 
@@ -172,7 +170,7 @@ static bool given(struct universe *u)
 static void live(struct universe *u)
 {
 	while (!instant_passed((struct instant){ u->plan.length.ns }, u->now))
-		step(u);
+		universe_step(u);
 	nemesis_heal(u);
 	backups_heal(u);
 	u->healed = true;
@@ -183,6 +181,7 @@ static void live(struct universe *u)
 	run_until(u, probed, "some node does not serve");
 	clients_stop(u);
 	run_until(u, quiet, "some client is not served");
+	run_until(u, tenants_are_gone, "some lease, waiter or deadline lives on");
 	run_until(u, all_equal, "the nodes have not come to one state");
 	run_until(u, watchers_are_current, "some watcher has not reached the present");
 	backups_end(u);
@@ -198,7 +197,7 @@ static void check_history(struct universe *u)
 	registers_check(u);
 }
 
-static void begin(struct universe *u, const struct plan *p, enum sabotage sabotage, bool aloud)
+void universe_begin(struct universe *u, const struct plan *p, enum sabotage sabotage, bool aloud)
 {
 	void (*on_fail)(struct universe *, const char *) = u->on_fail;
 
@@ -213,11 +212,15 @@ static void begin(struct universe *u, const struct plan *p, enum sabotage sabota
 	model_init(&u->model);
 	net_init(u);
 	sim_nodes_init(u);
+	u->nemesis.stopped = p->idle;
+	if (p->idle)
+		return;
 	clients_start(u);
 	nemesis_start(u);
 	churn_start(u);
 	backups_start(u);
 	watchers_start(u);
+	tenants_start(u);
 	universe_add(u, SECOND, &watch_kind, NOBODY, 0, 0, NULL);
 }
 
@@ -227,15 +230,17 @@ static void begin_restored(struct universe *u)
 	struct blob *backup = blob_ref(u->backups.kept);
 	struct plan drawn = u->drawn, next = drawn;
 	struct model model = u->model;
+	struct lock_laws locks = u->locks;
 	struct deeds deeds;
 
 	model_init(&u->model);
 	universe_free(u);
 	deeds = u->deeds;
 	plan_restore(&next);
-	begin(u, &next, u->sabotage, u->story.aloud);
+	universe_begin(u, &next, u->sabotage, u->story.aloud);
 	model_fini(&u->model);
 	u->model = model;
+	u->locks = locks;
 	u->deeds = deeds;
 	u->drawn = drawn;
 	restore_node(&u->nodes[0], blob_bytes(backup));
@@ -245,7 +250,7 @@ static void begin_restored(struct universe *u)
 
 void universe_run(struct universe *u, const struct plan *p, enum sabotage sabotage, bool aloud)
 {
-	begin(u, p, sabotage, aloud);
+	universe_begin(u, p, sabotage, aloud);
 	live(u);
 	check_history(u);
 	u->deeds.simulated_ms = (uint64_t)span_to_ms((struct span){ u->now.ns });
@@ -255,29 +260,28 @@ void universe_run(struct universe *u, const struct plan *p, enum sabotage sabota
 	}
 }
 
-/* Until somebody leads; the time that it took. */
-static struct span until_led(struct universe *u)
+struct span universe_until_led(struct universe *u, struct span most)
 {
 	struct instant from = u->now;
 
 	while (node_leading(u) == NULL) {
-		if (instant_between(from, u->now).ns > RECOVERY.ns)
+		if (instant_between(from, u->now).ns > most.ns)
 			universe_fail(u, "nobody leads");
-		step(u);
+		universe_step(u);
 	}
 	return instant_between(from, u->now);
 }
 
 struct span universe_time_to_leader(struct universe *u, const struct plan *p)
 {
-	begin(u, p, SABOTAGE_NONE, false);
+	universe_begin(u, p, SABOTAGE_NONE, false);
 	u->nemesis.stopped = true;
-	until_led(u);
+	universe_until_led(u, PLAN_RECOVERY);
 	for (int i = 0; i < p->nodes; i++) {
 		node_crash(&u->nodes[i], true);
 		node_restart_later(&u->nodes[i], span_ms(1));
 	}
-	return until_led(u);
+	return universe_until_led(u, PLAN_RECOVERY);
 }
 
 const char *universe_idle(const struct universe *u)
@@ -300,6 +304,8 @@ void universe_free(struct universe *u)
 	laws_fini(&u->laws);
 	model_fini(&u->model);
 	clients_fini(u);
+	tenants_fini(u);
+	lease_laws_fini(&u->leases);
 	backups_fini(u);
 	history_fini(&u->history);
 	events_fini(&u->events);

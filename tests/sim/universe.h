@@ -11,6 +11,7 @@
 #include "tests/sim/plan.h"
 #include "tests/sim/results.h"
 #include "tests/sim/story.h"
+#include "tests/sim/tenants.h"
 #include "tests/sim/txns.h"
 #include "tests/sim/upgrade.h"
 #include "tests/sim/watchers.h"
@@ -71,6 +72,9 @@ struct universe {
 	struct churn churn;
 	struct backups backups;
 	struct watchers watchers;
+	struct tenants tenants;
+	struct lease_laws leases;
+	struct lock_laws locks;
 	struct deeds deeds;
 	struct story story;
 };
@@ -83,6 +87,11 @@ void universe_run(struct universe *u, const struct plan *p, enum sabotage sabota
 /* Without faults: forms a cluster, cuts the power of all nodes, starts them all at one moment, and returns the time from
  * there until one leads. */
 struct span universe_time_to_leader(struct universe *u, const struct plan *p);
+/* For a test that runs a universe by itself, one event at a time. */
+void universe_begin(struct universe *u, const struct plan *p, enum sabotage sabotage, bool aloud);
+void universe_step(struct universe *u);
+/* Runs until somebody leads, and returns the time that it took. Fails beyond `most`. */
+struct span universe_until_led(struct universe *u, struct span most);
 /* Why it does not count although nothing was wrong; NULL when it counts. */
 const char *universe_idle(const struct universe *u);
 void universe_free(struct universe *u);

@@ -6,7 +6,7 @@
 #include "common/clock.h"
 
 /*
- * Versions that differ: nodes begin with a program that knows feature level 0 or 1. Their operator gives them one
+ * Versions that differ: nodes begin with a program that knows feature level 0, 1 or 2. Their operator gives them one
  * that knows the highest, one by one, and sometimes the old one back while the level has not risen. A program that stops
  * because it does not know what the cluster does is replaced, too.
  */

@@ -18,6 +18,8 @@ static bool is_wanted(const struct watcher *w, const struct kv_record *r)
 {
 	if ((w->flags & (r->version == 0 ? WATCH_DELETES : WATCH_PUTS)) == 0)
 		return false;
+	if (model_is_lock(r->key) != ((w->flags & WATCH_LOCKS) != 0))
+		return false;
 	for (const struct kv_keys *k = w->ranges; k < w->ranges + w->range_count; k++)
 		if (bytes_compare(r->key, k->key) >= 0 &&
 		    model_is_within(r->key, (enum kv_scope)k->scope, k->key, k->to))
@@ -50,13 +52,6 @@ static bool is_before(struct watch_position a, struct watch_position b)
 	return a.revision != b.revision ? a.revision < b.revision : a.part < b.part;
 }
 
-static bool is_same_record(const struct kv_record *a, const struct kv_record *b)
-{
-	return a->create == b->create && a->modify == b->modify && a->version == b->version &&
-	       bytes_equal(a->key, b->key) && bytes_equal(a->value, b->value) &&
-	       bytes_equal(a->content_type, b->content_type);
-}
-
 /* ---- events ---- */
 
 /* Returns the change that the event must show. */
@@ -84,10 +79,10 @@ static void check_event(struct universe *u, struct watcher *w, const struct watc
 
 	watch_law(u, w, is_wanted(w, &e->record), "filtered: an event was not asked for");
 	due = check_place(u, w, e);
-	watch_law(u, w, is_same_record(&e->record, &due->record),
+	watch_law(u, w, model_same_record(&e->record, &due->record),
 	    "reliable: an event has another record than was written");
 	watch_law(u, w,
-	    is_same_record(&e->previous, (w->flags & WATCH_PREVIOUS) != 0 ? &due->previous : &none),
+	    model_same_record(&e->previous, (w->flags & WATCH_PREVIOUS) != 0 ? &due->previous : &none),
 	    "previous: an event has another record than was replaced");
 	w->event = (struct watch_position){ revision - 1, e->number };
 	watch_law(u, w, e->last == (due_change(&u->model, w, w->event, revision) == NULL),

@@ -1,4 +1,5 @@
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "tests/sim/universe.h"
 #include "tests/sim/watch_laws.h"
@@ -73,6 +74,11 @@ static void draw_watcher(struct universe *u, struct watcher *w)
 	w->client = WATCH_CLIENT + (uint32_t)random_below(r, WATCH_CLIENTS);
 	w->flags = once_in(u, 2) ? WATCH_PUTS | WATCH_DELETES : once_in(u, 2) ? WATCH_PUTS : WATCH_DELETES;
 	w->flags |= once_in(u, 2) ? WATCH_PREVIOUS : 0;
+	if (u->plan.tenants > 0 && model_last(&u->model)->level >= FEATURE_LEVEL_LEASES && once_in(u, 3)) {
+		w->flags |= WATCH_LOCKS;
+		w->ranges[0] =
+		    (struct kv_keys){ .scope = SCOPE_KEY, .key = tenant_lock_name(random_below(r, LOCKS)) };
+	}
 	w->level = (enum read_level)random_below(r, 3);
 	w->progress = span_ms((int64_t)dice_skewed(r, 50, 2000));
 	w->credit_most = dice_skewed(r, 32, 1 << 20);
@@ -191,7 +197,9 @@ static void on_connect(struct universe *u, const struct event *e)
 	struct node *n = &u->nodes[random_below(&u->watchers.dice, (uint64_t)u->plan.nodes)];
 	struct watcher *w = &u->watchers.list[e->a];
 
-	if (!node_serves(n) || !is_awake(n) || n->level_most < FEATURE_LEVEL_REVISIONS ||
+	if (!node_serves(n) || !is_awake(n) ||
+	    n->level_most <
+		MAX(FEATURE_LEVEL_REVISIONS, u->plan.tenants > 0 ? model_last(&u->model)->level : 0) ||
 	    (u->clients.stopped && !laws_member(u, n))) {
 		connect_later(u, w);
 		return;
@@ -348,7 +356,7 @@ static void count_piece(
 	} else if (events == 0) {
 		cases[CASE_WATCH_MARK]++;
 	} else {
-		cases[CASE_WATCH_EVENT] += events;
+		cases[(w->flags & WATCH_LOCKS) != 0 ? CASE_WATCH_LOCK : CASE_WATCH_EVENT] += events;
 		cases[CASE_WATCH_SPLIT] += w->at.part > 0;
 		cases[CASE_WATCH_BACKED_UP] += watchers_unsent(w->node, w->client) > 0;
 		cases[CASE_WATCH_IMAGE] += w->event.revision < w->node->window.image_revision;
@@ -384,7 +392,7 @@ static void check_times(struct universe *u, struct watcher *w)
 {
 	struct instant now = node_now(w->node);
 
-	/* A backup's client can give a stopped machine a turn, while its clock is set back. */
+	/* A backup's client can give a stopped machine a turn. */
 	if (!is_awake(w->node)) {
 		w->silent_since = w->unled_since = INSTANT_NEVER;
 		return;

@@ -1,0 +1,45 @@
+#ifndef TESTS_SIM_MODEL_TRIAL_H
+#define TESTS_SIM_MODEL_TRIAL_H
+
+#include "tests/sim/model.h"
+
+#define MODEL_ITEMS_MAX 512
+#define MODEL_FREED_MAX 16
+
+/* A transaction that the model runs. */
+struct trial {
+	struct model *model;
+	struct model_point point; /* after it; its steps see this revision */
+	uint64_t before; /* the revision of the state that it found */
+	uint64_t guarded; /* the revision that its guards see */
+	uint64_t oldest; /* the lowest revision that a step has read */
+	struct kv_result refusal; /* the first one */
+	struct model_item *items; /* of a write. They never move; one that has gone is an ITEM_NONE */
+	size_t item_count;
+	size_t ended; /* keys and claims that have gone with their leases */
+	struct bytes freed[MODEL_FREED_MAX]; /* names of locks */
+	size_t freed_count;
+};
+
+/* ---- model_txn.c ---- */
+
+void trial_refuse(struct trial *t, enum err e, uint64_t present);
+/* The record of a key or a lock. If there is none, it has only the key. */
+struct kv_record trial_get(const struct trial *t, struct bytes key);
+/* Writes the next version of a key or a lock. */
+void trial_put(struct trial *t, struct kv_record record);
+void trial_delete(struct trial *t, struct bytes key);
+
+/* ---- model_leases.c ---- */
+
+/* Copies the items of the trial's point into static memory. */
+void trial_load_items(struct trial *t);
+/* Hands over the locks that were freed, and gives the point its items. */
+void trial_finish(struct trial *t);
+/* This step has put or deleted this key. */
+void trial_set_lifetime(struct trial *t, const struct kv_step *s, struct bytes key);
+/* Runs a step from STEP_GRANT on. */
+void trial_lease_step(
+    struct trial *t, const struct kv_step *s, struct kv_step_result *said, struct buf *records);
+
+#endif
