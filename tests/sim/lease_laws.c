@@ -175,6 +175,17 @@ static void check_passed(struct universe *u, const struct model_item *i, const s
 	u->deeds.cases[CASE_DEADLINE_INHERITED] += from->pos.term != by->pos.term;
 }
 
+/* Both times are rounded. */
+static void check_log_time(struct universe *u, const struct proposal *by, uint64_t time_ms)
+{
+	struct lease_laws *l = &u->leases;
+	int64_t ahead_ms = (int64_t)time_ms - by->fast_ms;
+
+	lease_law(u, 0, !l->has_written || ahead_ms <= l->ahead_ms + 2, "early: log time leaps ahead");
+	l->has_written = true;
+	l->ahead_ms = ahead_ms;
+}
+
 static struct kv_step first_step_of(const struct model_point *p)
 {
 	struct reader reader = reader_of(blob_bytes(p->entry));
@@ -213,6 +224,7 @@ void lease_laws_on_write(struct universe *u, struct raft_pos pos)
 	bool reaps = step.kind == STEP_EXPIRE || (step.kind == STEP_REVOKE && step.number != 0);
 
 	by->applied = true;
+	check_log_time(u, by, p->time_ms);
 	count_step(u, was, &step);
 	for (size_t k = 0; k < was->item_count; k++) {
 		const struct model_item *i = &was->items[k], *is = model_item(p, i->kind, i->lease, i->name);

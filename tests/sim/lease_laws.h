@@ -8,7 +8,7 @@
  * When leases and deadlines may end. The model judges what an end does. A failure begins with the name of its law.
  *
  *	early		no end is proposed before the time to live has passed since the last acknowledged renewal was sent,
- *			or since the entry that set the time
+ *			or since the entry that set the time; log time never runs faster than the clocks
  *	renewed		no renewal is acknowledged of a lease whose end was committed before, or refused of a live one
  *	overtaken	a leader does not end a lease instead of taking a renewal that had reached it in time
  *	bound		a long lease's bound in log time covers every acknowledged renewal
@@ -57,6 +57,8 @@ struct lease_laws {
 	size_t proposal_count;
 	uint64_t base; /* the index of a restore */
 	int64_t jumped_ms;
+	bool has_written;
+	int64_t ahead_ms; /* log time minus fast time, at the last write */
 	struct instant healthy_since;
 	int64_t healthy_ms; /* the sum for deadlines */
 	uint64_t term, lasts[2]; /* the leader's; the end of its log at the last two checkups */

@@ -52,6 +52,26 @@ static void terms_are_known_of_what_left_memory_too(void **state)
 	raft_log_fini(&l);
 }
 
+/* A leader that was cut off may have stamped its last entry an hour later than its successor stamps the next. */
+static void d8_log_time_does_not_keep_the_time_of_a_cut_entry(void **state)
+{
+	struct entry e = { { 6, 13 }, 3600000, ENTRY_WRITE, blob_new(bytes_text("data")) };
+	struct raft_log l = new_log();
+
+	(void)state;
+	raft_log_add(&l, &e);
+	raft_log_truncate(&l, 13);
+	assert_int_equal(l.last_time_ms, 0);
+	raft_log_add(&l, &e);
+	raft_log_truncate(&l, 10);
+	e.pos = (struct raft_pos){ 7, 10 };
+	e.time_ms = 5;
+	raft_log_add(&l, &e);
+	assert_int_equal(l.last_time_ms, 5);
+	blob_unref(e.data);
+	raft_log_fini(&l);
+}
+
 static void cut_takes_what_was_durable_back(void **state)
 {
 	struct raft_log l = new_log();
@@ -225,6 +245,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(terms_are_known_of_what_left_memory_too),
+		cmocka_unit_test(d8_log_time_does_not_keep_the_time_of_a_cut_entry),
 		cmocka_unit_test(cut_takes_what_was_durable_back),
 		cmocka_unit_test(backs_off_to_the_last_position_that_may_agree),
 		cmocka_unit_test(only_what_is_applied_leaves_memory),

@@ -112,9 +112,8 @@ void raft_log_add(struct raft_log *l, const struct entry *e)
 	blob_ref(e->data);
 	l->bytes += entry_bytes(e);
 	l->unapplied_bytes += entry_bytes(e);
-	if (e->time_ms > l->last_time_ms)
-		/* Only forward: entries of a new leader may have an older time. */
-		l->last_time_ms = e->time_ms;
+	/* After a truncation it may fall. As a leader, this node would otherwise leap ahead and pass deadlines early. */
+	l->last_time_ms = e->time_ms;
 }
 
 void raft_log_truncate(struct raft_log *l, uint64_t index)
@@ -128,6 +127,9 @@ void raft_log_truncate(struct raft_log *l, uint64_t index)
 	while (l->run_count > 0 && l->runs[l->run_count - 1].first >= index)
 		l->run_count--;
 	l->last.term = raft_log_term(l, index - 1);
+	/* If memory is empty, it has room for the replacing entry, and that sets the time. */
+	if (index > l->first)
+		l->last_time_ms = slot(l, index - 1)->time_ms;
 	if (l->handed >= index)
 		l->handed = index - 1;
 	if (l->durable >= index)
