@@ -4,7 +4,12 @@ A judge that accepts one of these would accept anything.
 """
 
 import dataclasses
+import os
+import signal
 
+import contest
+import lifetimes
+from nodes import PATIENCE, wait_until
 from transfers import ACCOUNTS, flaws_of
 from watches import CHANGES, Judge
 from workloads import judge_files
@@ -131,3 +136,38 @@ def accepted_of_watches(witness, transfers):
              if not str(Judge(witness, transfers).flaw_of([over, start, *lie])).startswith(law)]
     flaw = Judge(witness, transfers).flaw_of(witness.events)
     return [flaw] if flaw else found
+
+
+def accepted_of_lifetimes(load):
+    """The same for leases, or keys with a time to live, that nobody renews any more."""
+    life = load.lives[0]
+    load.wait_gone([life])
+    load.kill()
+    seen = load.looks[-1].answered
+    overdue = seen + lifetimes.TIMEOUT + life.ttl + lifetimes.LATE + 0.01
+    lies = [
+        ("early", dataclasses.replace(life, sent=seen - life.ttl + 0.01), load.looks),
+        ("early", dataclasses.replace(life, refused=life.sent + life.ttl - 0.01), load.looks),
+        ("late", life, [*load.looks, lifetimes.Look(overdue, overdue, seen, [life.key])]),
+    ]
+    found = [f"the judge of {load.name} accepts an end that is {law}" for law, lived, looks in lies
+             if not any(flaw.startswith(law) for flaw in lifetimes.flaws_of([lived], looks, load.healed))]
+    return lifetimes.flaws_of(load.lives, load.looks, load.healed) + found
+
+
+def accepted_of_locks(world, unfenced):
+    """These clients send no fence, so a paused holder really writes too late. The other laws get a lie each."""
+    unfenced.ask_to_end()
+    pid = contest.strike_holder(world, signal.SIGSTOP, PATIENCE)
+    unfenced.warm_up()
+    os.kill(pid, signal.SIGCONT)
+    wait_until(lambda: any(f.startswith("fenced") for f in contest.flaws_of(unfenced.events())), "the judge to find a late write")
+    events = unfenced.events()
+    grant = next(g for g in contest.of_kind(events, "grant") if g["queued"])
+    lies = {
+        "unique": grant,
+        "fair": grant | {"token": grant["token"] - 1, "asked": grant["time"], "queued": None},
+        "kept": {"kind": "lost", "time": grant["time"], "promised": grant["time"] + 0.01},
+    }
+    return [f"the judge of locks misses a lie against the law: {law}" for law, lie in lies.items()
+            if not any(flaw.startswith(law) for flaw in contest.flaws_of([*events, lie]))]

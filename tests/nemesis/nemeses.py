@@ -1,6 +1,7 @@
 """What is done to a cluster. Each nemesis acts for a while and leaves the world healed, as far as it can itself:
 World.heal() comes after it."""
 
+import contextlib
 import dataclasses
 import email.utils
 import itertools
@@ -12,6 +13,7 @@ from typing import Callable
 
 import requests
 
+from contest import pause_holder
 from nodes import PATIENCE, is_alive, wait_until
 from under_load import Load, status
 from workloads import LEAST_DURING, LOADS, judge_files
@@ -127,6 +129,26 @@ def pause_leaders_in_turn(world, dice, seconds):
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         pause([leader_of(world)], dice.uniform(0.5, 1.5))
+
+
+@nemesis("process", goes_on=True)
+def pause_an_http_worker(world, _dice, seconds):
+    """The leader's. Its consensus worker goes on, ends leases, and grants locks to waiters that cannot hear of it."""
+    leader = leader_of(world)
+    pid = leader.workers().get("http 0")
+    if pid is None:
+        return f"{leader.id} has no HTTP worker"
+    with contextlib.suppress(ProcessLookupError):  # the supervisor may replace it
+        os.kill(pid, signal.SIGSTOP)
+        time.sleep(seconds)
+        os.kill(pid, signal.SIGCONT)
+    return None
+
+
+@nemesis("client", goes_on=True)
+def pause_the_holder(world, _dice, seconds):
+    """It wakes up when its lock is long gone, and writes."""
+    return None if pause_holder(world, seconds) else "nobody held the lock"
 
 
 # --- logs that are cut, and images ---
@@ -569,7 +591,7 @@ def stalled_log(world, dice, seconds):
 
 def draw(dice):
     """The names of one to three, of different kinds."""
-    kinds = dice.sample(["process", "network", "disk", "clock", "backup", "log"], dice.choice([1, 1, 1, 2, 2, 3]))
+    kinds = dice.sample(["process", "network", "disk", "clock", "backup", "log", "client"], dice.choice([1, 1, 1, 2, 2, 3]))
     if "process" in kinds and "log" in kinds:  # that a node is up again is seen by a line of its log
         kinds.remove("log")
     return [dice.choice([name for name, n in NEMESES.items() if n.kind == kind]) for kind in kinds]

@@ -2,14 +2,16 @@
 
 Each workload is holdfast-load with a history (tests/load/history.h), judged when all is over by check-history, which
 knows what each violation is, reads every node at the end, and takes revisions at their word; and by the checker of
-linearizability (tests/linear), which takes nothing at its word. Only transfers.py and watches.py have clients and judges
-of their own.
+linearizability (tests/linear), which takes nothing at its word. transfers.py, watches.py, lifetimes.py and locks.py have
+clients and judges of their own.
 """
 
 import os
 import re
 import subprocess
 
+from lifetimes import Deadlines, Leases
+from locks import Locks
 from nodes import BUILD
 from transfers import Transfers
 from under_load import CHECK_HISTORY, Load
@@ -35,7 +37,8 @@ LOADS = {
     # The version of a key counts its writes: it is exact in the end, however often each one was sent, and where.
     "counter": ["--tokens", "--retry", "60", "--keys", "3", "--reads", "20", "--cas", "20", "--rate", "200"],
 }
-WORKLOADS = [*LOADS, "transfers", "watches"]
+OTHERS = {"transfers": Transfers, "locks": Locks, "leases": Leases, "ttl keys": Deadlines}
+WORKLOADS = [*LOADS, "transfers", "watches", "locks", "leases", "ttl keys"]
 SETS = ("set",)  # no registers: keys that are written once
 
 
@@ -143,4 +146,4 @@ def begin(world, name, begun):
     """begun: the workloads before it, by name."""
     if name == "watches":
         return Watches(world, begun["transfers"])
-    return Recorded(world, name) if name in LOADS else Transfers(world)
+    return Recorded(world, name) if name in LOADS else OTHERS[name](world)
