@@ -1,4 +1,4 @@
--- wrk -s wrk.lua URL -- put|get SIZE KEYS: single keys at random; the figures as one line of JSON.
+-- wrk -s wrk.lua URL -- put|get|renew SIZE KEYS: single keys or leases at random; the figures as one line of JSON.
 
 local threads = {}
 
@@ -12,9 +12,13 @@ function init(args)
 	method = args[1] == "put" and "PUT" or "GET"
 	body = method == "PUT" and "v" .. string.rep(".", tonumber(args[2]) - 1) or nil
 	keys = tonumber(args[3])
+	renews = args[1] == "renew"
 end
 
 function request()
+	if renews then
+		return wrk.format("POST", string.format("/v1/leases/%d/renew", math.random(1, keys)), nil, "")
+	end
 	return wrk.format(method, string.format("/v1/kv/bench/%08d", math.random(0, keys - 1)), nil, body)
 end
 
