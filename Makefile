@@ -301,6 +301,7 @@ INSTALLED = build/holdfastd:/usr/sbin/holdfastd:755 \
 	systemd/sysusers.conf:/usr/lib/sysusers.d/holdfast.conf:644 \
 	systemd/tmpfiles.conf:/usr/lib/tmpfiles.d/holdfast.conf:644 \
 	LICENSE:/usr/share/doc/holdfast/copyright:644 \
+	etc/examples/with-lock:/usr/share/doc/holdfast/examples/with-lock:755 \
 	$(foreach f,$(wildcard etc/examples/*/*.conf),$(f):$(f:etc/%=/usr/share/doc/holdfast/%):644)
 CONF = $(DESTDIR)/etc/holdfast/holdfast.conf
 

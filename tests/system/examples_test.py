@@ -90,5 +90,6 @@ def test_they_are_installed_and_uninstalled(tmp_path):
     assert sorted(str(f.relative_to(place)) for f in place.glob("*/*")) == FILES
     for name in FILES:
         assert (place / name).read_bytes() == open(os.path.join(EXAMPLES, name), "rb").read()
+    assert os.access(place / "with-lock", os.X_OK)
     subprocess.run([*make, "uninstall"], env=environment, check=True)
     assert not (tmp_path / "usr/share/doc/holdfast").exists()

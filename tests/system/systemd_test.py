@@ -349,6 +349,7 @@ def test_install_and_uninstall(tmp_path):
         "/usr/sbin/holdfastd",
         "/usr/share/doc/holdfast/copyright",
         *(f"/usr/share/doc/holdfast/examples/{way}/n{i}.conf" for way in ("join", "static") for i in (1, 2, 3)),
+        "/usr/share/doc/holdfast/examples/with-lock",
         "/usr/share/man/man5/holdfast.conf.5",
         "/usr/share/man/man8/holdfastd.8",
     ]
