@@ -34,6 +34,10 @@ typedef enum log_level conf_level;
 enum on_follower { FOLLOWER_AS_DOCUMENTED, FOLLOWER_FORWARD, FOLLOWER_REDIRECT };
 typedef enum on_follower conf_follower;
 
+/* Who may ask for health and metrics while access control is on? */
+enum probes_rule { PROBES_OPEN, PROBES_PROTECTED };
+typedef enum probes_rule conf_probes;
+
 /* The dialects that are served, as a set of bits. */
 enum dialect_number {
 #define DIALECT(NAME, name) DIALECT_NUMBER_##NAME,

@@ -44,6 +44,12 @@ static const struct word follower_words[] = {
 	{ NULL, 0 },
 };
 
+static const struct word probes_words[] = {
+	{ "open", PROBES_OPEN },
+	{ "protected", PROBES_PROTECTED },
+	{ NULL, 0 },
+};
+
 static const struct word protect_words[] = {
 	{ "auto", PROTECT_AUTO },
 	{ "offer", PROTECT_OFFER },
@@ -151,6 +157,19 @@ static void show_follower(const void *field, struct buf *to)
 }
 
 const struct conf_type conf_type_follower = { read_follower, show_follower, NULL, false };
+
+static enum err read_probes(void *field, const char *text, const struct conf_option *o, struct buf *why)
+{
+	(void)o;
+	return read_choice(field, text, probes_words, why);
+}
+
+static void show_probes(const void *field, struct buf *to)
+{
+	show_word(probes_words, *(const conf_probes *)field, to);
+}
+
+const struct conf_type conf_type_probes = { read_probes, show_probes, NULL, false };
 
 static enum err read_protect(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {

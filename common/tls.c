@@ -365,6 +365,7 @@ static enum err make_for_http(
 	l.ctx = t->ctx;
 	/* Otherwise each idle connection would keep two buffers of 16 KiB. */
 	SSL_CTX_set_mode(t->ctx, SSL_MODE_RELEASE_BUFFERS);
+	SSL_CTX_set_options(t->ctx, SSL_OP_CLEANSE_PLAINTEXT); /* requests carry tokens */
 	SSL_CTX_set_alpn_select_cb(t->ctx, select_protocol, NULL);
 	e = load_certificate(&l, &c->http_tls_certificate, &c->http_tls_key);
 	if (c->http_tls_clients == CLIENTS_NO) {

@@ -118,11 +118,29 @@ static void put_guard(struct golden *g, const struct kv_guard *guard)
 	buf_append_text(&g->made, "\n");
 }
 
+static void put_principal(struct golden *g, struct bytes value)
+{
+	struct reader r = reader_of(value);
+	struct kv_principal p;
+	struct kv_grant grant;
+
+	assert_true(kv_principal_get(&r, &p) && reader_done(&r));
+	put_nonzero(&g->made, "admin", p.admin);
+	put_bytes(&g->made, "digest", p.digest);
+	put_bytes(&g->made, "certificate", p.certificate);
+	for (r = reader_of(p.grants); kv_grant_get(&r, &grant);) {
+		put_bytes(&g->made, grant.realm == REALM_KEYS ? "keys" : "locks", grant.prefix);
+		put_nonzero(&g->made, "rights", grant.rights);
+	}
+}
+
 static void put_step(struct golden *g, const struct kv_step *s)
 {
 	static const char *const kinds[] = { "?", "put", "delete", "delete_range", "get", "range", "txn",
 		"count", "compact", "events", "grant", "renew", "revoke", "get_lease", "list_leases",
-		"time_left", "refresh", "expire", "lock", "unlock", "proclaim", "withdraw", "get_lock" };
+		"time_left", "refresh", "expire", "lock", "unlock", "proclaim", "withdraw", "get_lock",
+		"put_principal", "delete_principal", "set_access", "get_access", "get_principal",
+		"list_principals" };
 
 	buf_printf(&g->made, "= step %s", kinds[s->kind]);
 	if (s->kind == STEP_TXN) {
@@ -140,7 +158,9 @@ static void put_step(struct golden *g, const struct kv_step *s)
 		buf_append_text(&g->made, " reverse");
 	if ((s->flags & KV_PREVIOUS) != 0)
 		buf_append_text(&g->made, " previous");
-	if (s->kind == STEP_PUT || s->value.size > 0)
+	if (s->kind == STEP_PUT_PRINCIPAL)
+		put_principal(g, s->value);
+	else if (s->kind == STEP_PUT || s->value.size > 0)
 		put_bytes(&g->made, "value", s->value);
 	if (s->content_type.size > 0)
 		put_bytes(&g->made, "content_type", s->content_type);
@@ -300,7 +320,9 @@ static void parse_request(struct golden *g)
 	g->op.spoken = g->spoken;
 	g->op.scheme = "http";
 	g->op.random = 776;
+	memset(&g->op.new_digest, 'd', sizeof(g->op.new_digest));
 	e = dialect_parse(&g->match, &q, &g->op);
+	g->op.note.new_token = xstrdup("hf_new");
 	if (e == ERR_OK) {
 		put_operation(g);
 		return;
@@ -372,6 +394,7 @@ static void take_step_line(struct golden *g, const char *line)
 		.count = take_number(g, line, "count"),
 		.more = (uint8_t)take_number(g, line, "more"),
 		.records = buf_bytes(&g->records),
+		.partial = take_number(g, line, "partial") != 0,
 	};
 
 	kv_step_result_put(&g->steps, &s);
@@ -427,6 +450,18 @@ static void take_lock_line(struct golden *g, const char *line)
 	kv_lock_put(&g->records, &lock);
 }
 
+static void take_principal_line(struct golden *g, const char *line)
+{
+	struct kv_principal p = {
+		.name = take_bytes(g, line, "name"),
+		.admin = (uint8_t)take_number(g, line, "admin"),
+		.certificate = take_bytes(g, line, "certificate"),
+		.grants = take_bytes(g, line, "grants"),
+	};
+
+	kv_principal_put(&g->records, &p);
+}
+
 static void take_member_line(struct golden *g, const char *line)
 {
 	struct status_member m = {
@@ -453,6 +488,7 @@ static void take_status_line(struct golden *g, const char *line)
 		.http = take_bytes(g, line, "http"),
 		.incarnation = take_number(g, line, "incarnation"),
 		.cluster = take_number(g, line, "cluster"),
+		.access = (uint8_t)take_number(g, line, "access"),
 		.start = take_number(g, line, "start"),
 		.role = (uint8_t)take_number(g, line, "role"),
 		.term = take_number(g, line, "term"),
@@ -539,6 +575,8 @@ static void take_answer_line(struct golden *g, const char *line)
 		take_lease_line(g, line);
 	else if (strncmp(line, "lock", 4) == 0)
 		take_lock_line(g, line);
+	else if (strncmp(line, "principal", 9) == 0)
+		take_principal_line(g, line);
 	else if (strncmp(line, "member", 6) == 0)
 		take_member_line(g, line);
 	else if (strncmp(line, "status", 6) == 0)
@@ -727,6 +765,13 @@ static void leases_hold_keys_and_locks(void **state)
 	check_file("tests/http/fences.txt");
 }
 
+static void principals_are_managed_and_denied(void **state)
+{
+	(void)state;
+	check_file("tests/http/native_access.txt");
+	check_file("tests/http/denials.txt");
+}
+
 static void a_node_says_how_it_is(void **state)
 {
 	(void)state;
@@ -803,6 +848,7 @@ int main(void)
 		cmocka_unit_test(transactions_compare_and_branch),
 		cmocka_unit_test(watches_have_three_forms),
 		cmocka_unit_test(leases_hold_keys_and_locks),
+		cmocka_unit_test(principals_are_managed_and_denied),
 		cmocka_unit_test(a_node_says_how_it_is),
 		cmocka_unit_test(members_are_asked_for),
 		cmocka_unit_test(a_backup_is_a_stream),

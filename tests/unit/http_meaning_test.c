@@ -31,6 +31,7 @@ static const struct sample {
 	{ "PUT", "/v1/locks/*", "token=5", "v" },
 	{ "DELETE", "/v1/locks/*", "token=5", "" },
 	{ "POST", "/v1/compact", "", "{\"revision\":2}" },
+	{ "PUT", "/v1/access", "", "{\"enabled\":true}" },
 	{ "POST", "/v1/members", "", "{\"id\":\"n\",\"peer\":\"h:1\"}" },
 	{ "any", "/set", "key=k&val=v", "" },
 	{ "any", "/get", "key=k", "" },

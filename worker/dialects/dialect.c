@@ -1,5 +1,12 @@
 #include "worker/dialects/dialect.h"
 
+#include "worker/dialects/denial.h"
+
+bool match_has(const struct match *m, enum route_flag flag)
+{
+	return m->route != NULL && (m->route->flags & flag) != 0;
+}
+
 bool match_is_write(const struct match *m, enum method method)
 {
 	if (m->route != NULL)
@@ -116,10 +123,16 @@ enum err dialect_parse(const struct match *m, const struct request *q, struct op
 
 static void render_error(const struct match *m, const struct answer *a, struct response *out)
 {
-	if (m->route != NULL && m->route->error != NULL && !a->note->explain)
+	/* The errors of some routes have a fixed status, which would hide a refusal. */
+	if (m->route != NULL && m->route->error != NULL && !a->note->explain && err_http(a->error) != 401 &&
+	    err_http(a->error) != 403)
 		m->route->error(a, out);
 	else
 		m->dialect->error(a, out);
+	if (a->error == ERR_UNAUTHENTICATED) {
+		response_header(out, "WWW-Authenticate", "Bearer realm=\"holdfast\"");
+		response_header(out, "WWW-Authenticate", "Basic realm=\"holdfast\"");
+	}
 	/* A header, because the errors of some dialects have no body. */
 	if (a->error == ERR_FENCE)
 		response_header_number(out, "Holdfast-Token", a->result.present);
@@ -249,6 +262,11 @@ void dialect_render(const struct match *m, enum request_kind kind, const struct 
 		take_result(&a, from->result);
 	if (a.error == ERR_TOO_LARGE && a.text.size == 0) {
 		put_excess(&why, &a.result);
+		a.text = buf_bytes(&why);
+	}
+	if (denial_is(a.error)) {
+		a.needs = a.text;
+		denial_put_sentence(a.error, a.needs, &why);
 		a.text = buf_bytes(&why);
 	}
 	out->stream = a.error == ERR_OK && from->more != 0;

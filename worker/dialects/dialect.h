@@ -29,6 +29,7 @@ struct answer {
 	enum err error; /* the answer's error or, if that is ERR_OK, its result's */
 	enum applied applied; /* of a write that failed */
 	struct bytes text; /* a sentence about the error; empty: use err_text() */
+	struct bytes needs; /* of a denial (denial.h) */
 	uint64_t revision; /* of the node that answered */
 	uint64_t age_ms; /* the age of a stale read; UINT64_MAX: not known */
 	struct kv_result result; /* WRITE, READ, LOCK; also set if the error is the result's */
@@ -42,6 +43,8 @@ enum route_flag {
 	ROUTE_VALUE = 2, /* the body is a value, with the limit of values */
 	ROUTE_LOCAL = 4, /* rendered at once, without asking the consensus worker */
 	ROUTE_BODY = 8, /* a request may have a body */
+	ROUTE_PROBE = 16, /* [http] probes says who may ask */
+	ROUTE_TOKEN = 32, /* needs a new token: operation.new_digest and note.new_token */
 };
 
 struct route {
@@ -96,6 +99,8 @@ const char *route_allow(unsigned methods);
  * (static memory). */
 size_t route_body_max(const struct match *m, const struct limits *limits, const char **option);
 
+/* Is there a route, and does it have this flag? */
+bool match_has(const struct match *m, enum route_flag flag);
 /* Returns true if an error must tell whether the request was applied. */
 bool match_is_write(const struct match *m, enum method method);
 

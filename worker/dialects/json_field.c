@@ -55,6 +55,11 @@ struct bytes field_text(json_t *string)
 	return bytes_of(json_string_value(string), json_string_length(string));
 }
 
+bool field_is(json_t *string, const char *word)
+{
+	return bytes_equal(field_text(string), bytes_text(word));
+}
+
 enum err field_decode(struct operation *op, json_t *string, const char *name, bool base64, struct buf *to)
 {
 	buf_clear(to);

@@ -22,6 +22,7 @@ enum err field_take_body(struct operation *op, struct bytes body, const char *na
 
 /* Borrows the bytes of a string; empty for anything else. */
 struct bytes field_text(json_t *string);
+bool field_is(json_t *string, const char *word);
 /* Sets `to` to the bytes of a string. `name` is for errors. */
 enum err field_decode(struct operation *op, json_t *string, const char *name, bool base64, struct buf *to);
 

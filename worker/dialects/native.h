@@ -64,8 +64,6 @@ void native_render_compact(const struct answer *a, struct response *out);
 enum err native_parse_status(const struct request *q, struct bytes rest, struct operation *op);
 /* Also asks for the status, but the answer waits until the node knows whether it can serve reads. */
 enum err native_parse_probe(const struct request *q, struct bytes rest, struct operation *op);
-/* For routes with ROUTE_LOCAL. */
-enum err native_parse_local(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_status(const struct answer *a, struct response *out);
 void native_render_members(const struct answer *a, struct response *out);
 enum err native_parse_transfer(const struct request *q, struct bytes rest, struct operation *op);
@@ -80,6 +78,17 @@ void native_health_error(const struct answer *a, struct response *out);
 /* native_members.c: changes of members. */
 enum err native_parse_add_member(const struct request *q, struct bytes rest, struct operation *op);
 enum err native_parse_remove_member(const struct request *q, struct bytes rest, struct operation *op);
+
+/* native_access.c: principals, and the switch of access control. */
+enum err native_parse_put_principal(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_get_principal(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_delete_principal(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_get_access(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_set_access(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_principal(const struct answer *a, struct response *out);
+void native_render_delete_principal(const struct answer *a, struct response *out);
+void native_render_get_access(const struct answer *a, struct response *out);
+void native_render_set_access(const struct answer *a, struct response *out);
 
 /* native_backup.c: a streamed answer. */
 enum err native_parse_backup(const struct request *q, struct bytes rest, struct operation *op);

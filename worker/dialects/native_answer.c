@@ -72,6 +72,9 @@ void native_error(const struct answer *a, struct response *out)
 	/* The sentence may come from another node and not be UTF-8, which JSON can't hold. */
 	json_object_set_new(document, "error", text != NULL ? text : json_string(err_text(a->error)));
 	json_object_set_new(document, "code", json_string(err_name(a->error)));
+	if (a->needs.size > 0)
+		json_object_set_new(
+		    document, "needs", json_stringn((const char *)a->needs.data, a->needs.size));
 	if (a->note->write) {
 		const char *applied = a->applied == APPLIED_NO ? "no" : "unknown";
 

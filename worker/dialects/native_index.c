@@ -13,10 +13,10 @@
 
 enum err native_parse_index(const struct request *q, struct bytes rest, struct operation *op)
 {
-	(void)rest;
 	/* Browsers name text/html, and give everything else a lower weight. Clients that accept anything get JSON. */
 	op->note.html = accept_prefers(q, "text/html", "application/json");
-	return ERR_OK;
+	/* The list is for those who may see the status. */
+	return native_parse_status(q, rest, op);
 }
 
 static json_t *names_of(unsigned bits, const char *(*name)(size_t n))

@@ -10,9 +10,9 @@
 
 static enum err take_lease_end(struct operation *op, json_t *end, struct kv_step *step)
 {
-	if (bytes_equal(field_text(end), bytes_text("detach")))
+	if (field_is(end, "detach"))
 		step->options = KV_DETACH;
-	else if (end != NULL && !bytes_equal(field_text(end), bytes_text("delete")))
+	else if (end != NULL && !field_is(end, "delete"))
 		return operation_refuse(op, ERR_BAD_REQUEST, "end must be delete or detach");
 	return ERR_OK;
 }

@@ -22,14 +22,6 @@ enum err native_parse_probe(const struct request *q, struct bytes rest, struct o
 	return e;
 }
 
-enum err native_parse_local(const struct request *q, struct bytes rest, struct operation *op)
-{
-	(void)q;
-	(void)rest;
-	(void)op;
-	return ERR_OK;
-}
-
 static json_t *text_json(struct bytes text)
 {
 	json_t *made = json_stringn(text.size > 0 ? (const char *)text.data : "", text.size);
@@ -203,6 +195,7 @@ void native_render_status(const struct answer *a, struct response *out)
 	json_object_set_new(document, "ballast_whole", number_json(n->ballast_whole));
 	json_object_set_new(document, "feature_level", number_json(n->level));
 	json_object_set_new(document, "feature_level_most", number_json(n->level_most));
+	json_object_set_new(document, "access", json_boolean(n->access != 0));
 	json_object_set_new(document, "members", members_json(n));
 	json_object_set_new(document, "uptime_ms", number_json(a->about->uptime_ms));
 	json_object_set_new(document, "version", json_string(a->about->version));
@@ -338,7 +331,8 @@ static bool is_agreed_upon(const struct status_node *n)
 
 /* Causes come before their effects, because the first check that fails is shown as the reason. */
 static const struct check checks[] = {
-	{ "place", "this node has its place in the cluster", "", has_place, say_place },
+	{ "place", "this node has its place in the cluster",
+	    "this node has no place in the cluster; see /readyz?verbose", has_place, say_place },
 	{ "trust", "its state is trusted",
 	    "this node is quarantined: its state is not trusted and waits to be replaced", is_trusted, NULL },
 	{ "agreement", "the state is not in dispute",
@@ -369,6 +363,12 @@ static struct bytes say_bad(const struct check *c, const struct status_node *n)
 	return c->says != NULL ? c->says(n) : bytes_text(c->bad);
 }
 
+/* Strangers may see this, and a text that varies names nodes and addresses. */
+static struct bytes say_openly(const struct check *c, const struct status_node *n)
+{
+	return n->access != 0 ? bytes_text(c->bad) : say_bad(c, n);
+}
+
 /* Returns NULL if every check holds. */
 static const struct check *first_failure(const struct status_node *n)
 {
@@ -396,7 +396,7 @@ static void put_checks(const struct status_node *n, const char *exposure, struct
 void native_render_readyz(const struct answer *a, struct response *out)
 {
 	const struct check *failed = first_failure(&a->status);
-	struct bytes why = failed != NULL ? say_bad(failed, &a->status) : bytes_text("");
+	struct bytes why = failed != NULL ? say_openly(failed, &a->status) : bytes_text("");
 
 	if (a->note->verbose)
 		put_checks(&a->status, a->about->exposure, &out->own);
@@ -423,7 +423,8 @@ void native_render_health(const struct answer *a, struct response *out)
 {
 	const struct check *failed = first_failure(&a->status);
 
-	put_health(failed == NULL, failed != NULL ? say_bad(failed, &a->status) : bytes_text(""), &out->own);
+	put_health(
+	    failed == NULL, failed != NULL ? say_openly(failed, &a->status) : bytes_text(""), &out->own);
 	if (failed != NULL)
 		response_header(out, "Retry-After", "1");
 	native_finish_json(a, failed == NULL ? 200 : 503, out);

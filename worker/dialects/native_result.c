@@ -138,6 +138,8 @@ static bool put_key_page(struct buf *to, const struct shape *shape, const struct
 	if (!reader_done(&r))
 		return false;
 	native_end_page(to, step->more != 0, record.key);
+	if (step->partial)
+		buf_append_text(to, ",\"partial\":true");
 	return true;
 }
 

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/addr.h"
@@ -13,6 +14,9 @@
 
 void note_fini(struct note *n)
 {
+	if (n->new_token != NULL)
+		explicit_bzero(n->new_token, strlen(n->new_token));
+	free(n->new_token);
 	blob_unref(n->list);
 	blob_unref(n->target);
 	*n = (struct note){ 0 };
@@ -25,6 +29,7 @@ void operation_clear(struct operation *op)
 		.spoken = op->spoken,
 		.scheme = op->scheme,
 		.random = op->random,
+		.new_digest = op->new_digest,
 		.txn = op->txn,
 		.key = op->key,
 		.to = op->to,

@@ -41,10 +41,12 @@ struct note {
 	bool html; /* the answer is a page for browsers */
 	bool explain; /* errors have a text, even if those of the dialect have none */
 	bool time_left; /* GET, ?ttl=1 */
+	bool enables; /* PUT /v1/access switches it on */
 	bool orphaned; /* a consensus worker has got the request, and has ended without an answer */
 	uint64_t revision; /* GET, If-None-Match: "N"; 0: none */
 	struct shape shape; /* as the query asks for it */
 	struct watcher watcher;
+	char *new_token; /* ROUTE_TOKEN: set by the caller after parsing; owned, and wiped at the end */
 	struct blob *list; /* data of the dialect, or NULL; owned */
 	struct blob *target; /* path and query for a redirect to the leader; NULL: no redirect; owned */
 };
@@ -61,7 +63,7 @@ struct parameters {
 	size_t ranges; /* how many `range` parameters it has yet to parse */
 };
 
-/* Begin with zeroed memory, and set the first five fields. The struct is reused for all requests: operation_clear()
+/* Begin with zeroed memory, and set the first six fields. The struct is reused for all requests: operation_clear()
  * keeps these fields and the buffers. */
 struct operation {
 	const struct limits *limits; /* borrowed */
@@ -69,6 +71,9 @@ struct operation {
 	unsigned spoken; /* the dialects that are switched on: enum dialect_bit */
 	const char *scheme; /* of [http] advertise; for HTTP addresses of members that lack one; borrowed */
 	uint64_t random; /* a REQUEST_LOCK uses it up, for the id of a lease */
+	struct {
+		uint8_t bytes[KV_DIGEST_BYTES];
+	} new_digest; /* of a new token; a route with ROUTE_TOKEN uses it up */
 
 	enum request_kind kind;
 	enum read_level level;

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "worker/dialects/denial.h"
 #include "worker/dialects/plain.h"
 #include "worker/http/text.h"
 
@@ -17,6 +18,7 @@ static void error(const struct answer *a, struct response *out)
 	buf_printf(&out->own, "{\"code\":\"%s\",\"error\":", err_name(a->error));
 	if (!text_put_json(&out->own, buf_bytes(&reason)))
 		text_put_json(&out->own, bytes_text(err_text(a->error)));
+	denial_put_needs(a->needs, &out->own);
 	buf_append_text(&out->own, "}");
 	buf_free(&reason);
 	out->status = err_http(a->error);

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "worker/dialects/denial.h"
 #include "worker/dialects/native_result.h"
 #include "worker/http/text.h"
 
@@ -191,12 +192,14 @@ void watcher_end(struct watcher *w, struct buf *out)
 void watcher_fail(struct watcher *w, enum err e, struct bytes text, uint64_t oldest, struct buf *out)
 {
 	assert(w->form != WATCHER_POLL);
-	open_notice(w, err_name(e), RETRY_USUAL, out);
+	open_notice(w, err_name(denial_is(e) ? ERR_FORBIDDEN : e), RETRY_USUAL, out);
 	buf_append_text(out, ",\"error\":");
-	if (text.size == 0 || !text_put_json(out, text))
+	if (denial_is(e) || text.size == 0 || !text_put_json(out, text))
 		text_put_json(out, bytes_text(err_text(e)));
 	buf_append_text(out, ",\"code\":");
 	text_put_json(out, bytes_text(err_name(e)));
+	if (denial_is(e))
+		denial_put_needs(text, out);
 	if (e == ERR_COMPACTED)
 		native_put_number(out, ",\"oldest\":", oldest);
 	close_event(w, out);

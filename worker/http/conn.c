@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* The connection stays open for reading this long after its last answer. The kernel resets a connection that is closed
  * with unread input, and the client could lose the answer. */
@@ -63,6 +64,7 @@ void conn_free(struct conn *c)
 	set_backlog(c, 0);
 	s->buffered -= c->charged;
 	s->unsent -= c->charged_unsent;
+	buf_free(&c->exchange.names);
 	buf_free(&c->head);
 	buf_free(&c->body);
 	TAILQ_REMOVE(&s->conns, c, link);
@@ -127,8 +129,12 @@ void conn_give_answer(struct conn *c, const struct response *r)
 	assert(c->phase == CONN_BUSY && (!r->stream || c->head_only));
 	c->closing = c->closing || s->stopping || !c->framing.keep_alive;
 	server_compose(s, c, r);
+	c->io.secret = r->secret;
 	if (conn_send(c, buf_bytes(&s->out), bodyless ? (struct bytes){ 0 } : r->body))
 		conn_end_answer(c);
+	/* The caller cannot do this: the next request may reuse the response before exchange_answer() returns. */
+	if (r->secret)
+		explicit_bzero(r->own.data, r->own.size);
 }
 
 void conn_refuse(struct conn *c, const struct request *q, enum err e, struct bytes why)

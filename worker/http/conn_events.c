@@ -1,6 +1,7 @@
 #include <stdio.h>
 
 #include "worker/http/conn.h"
+#include "worker/tls/client_names.h"
 
 /* Events of a connection: from its client, from timers, and from the server. Each handler calls conn_work() last, which
  * may free the connection. */
@@ -66,6 +67,7 @@ struct conn *conn_open(struct server_core *s, struct byte_stream *stream, const 
 
 	c->server = s;
 	c->exchange = (struct exchange){ .ops = &conn_exchange_ops, .service = service };
+	client_names_put(stream, &c->exchange.names);
 	conn_become_idle(c);
 	conn_io_open(&c->io, s->loop, stream, &io_events, c, &s->traffic);
 	TAILQ_INSERT_TAIL(&s->conns, c, link);

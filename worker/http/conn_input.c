@@ -74,9 +74,15 @@ static void begin_request(struct conn *c, struct bytes in, size_t head_size)
 	c->body_max = s->handlers->body_max(s->arg, &c->exchange, q, &c->body_option);
 	if (c->framing.body_bytes > c->body_max) {
 		refuse_large(c, q);
-	} else if (s->paused && !s->handlers->passes(s->arg, &c->exchange, q)) {
+		return;
+	}
+	if (s->paused && !s->handlers->passes(s->arg, &c->exchange, q)) {
 		hold_conn(c);
-	} else if (!c->framing.chunked && c->framing.body_bytes <= in.size - head_size) {
+		return;
+	}
+	/* Not earlier, because a held head is parsed again. Not later, because begin_body() copies the head. */
+	c->exchange.authorization = authorization_take(q);
+	if (!c->framing.chunked && c->framing.body_bytes <= in.size - head_size) {
 		/* The common case. The request points into the input, so the input is dropped only afterwards. */
 		size_t body_size = (size_t)c->framing.body_bytes;
 

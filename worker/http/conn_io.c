@@ -4,6 +4,8 @@
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
@@ -40,7 +42,7 @@ static void watch_stream(struct conn_io *io)
 static void check_full(struct conn_io *io)
 {
 	size_t most = io->full ? CONN_IO_BYTES_AGAIN : CONN_IO_BYTES_MAX;
-	bool full = evbuffer_get_length(io->in) >= most;
+	bool full = io->in.size >= most;
 
 	io->full = full;
 	watch_stream(io);
@@ -75,7 +77,8 @@ static void read_input(struct conn_io *io)
 	ssize_t n = byte_stream_read(io->stream, room, sizeof(room));
 
 	if (n > 0) {
-		evbuffer_add(io->in, room, (size_t)n);
+		inbox_add(&io->in, bytes_of(room, (size_t)n));
+		explicit_bzero(room, (size_t)n);
 		check_full(io);
 		io->events->received(io->arg);
 	} else if (n == 0)
@@ -124,7 +127,6 @@ void conn_io_open(struct conn_io *io, struct loop *l, struct byte_stream *stream
     const struct conn_io_events *events, void *arg, struct conn_io_traffic *traffic)
 {
 	*io = (struct conn_io){ .stream = stream, .events = events, .arg = arg, .traffic = traffic };
-	io->in = evbuffer_new();
 	io->out = evbuffer_new();
 	io->watch = loop_io_new(l, stream->fd, on_stream_readable, on_stream_writable, io);
 	io->watched = STREAM_READ;
@@ -135,7 +137,7 @@ void conn_io_close(struct conn_io *io)
 {
 	loop_io_free(io->watch);
 	byte_stream_close(io->stream);
-	evbuffer_free(io->in);
+	inbox_drop(&io->in, io->in.size);
 	evbuffer_free(io->out);
 }
 
@@ -149,14 +151,12 @@ void conn_io_reset(struct conn_io *io)
 
 struct bytes conn_io_input(struct conn_io *io)
 {
-	size_t size = evbuffer_get_length(io->in);
-
-	return size > 0 ? bytes_of(evbuffer_pullup(io->in, -1), size) : (struct bytes){ 0 };
+	return inbox_bytes(&io->in);
 }
 
 void conn_io_drop(struct conn_io *io, size_t size)
 {
-	evbuffer_drain(io->in, size);
+	inbox_drop(&io->in, size);
 	check_full(io);
 	io->traffic->received += size;
 }
@@ -182,14 +182,12 @@ static void read_body(struct conn_io *io, uint64_t size, struct buf *to)
 
 void conn_io_take(struct conn_io *io, uint64_t size, struct buf *to)
 {
-	size_t have = evbuffer_get_length(io->in);
+	size_t have = io->in.size;
 
 	if (have > size)
 		have = (size_t)size;
-	evbuffer_remove(io->in, buf_reserve(to, have), have);
-	check_full(io);
-	to->size += have;
-	io->traffic->received += have;
+	buf_append(to, bytes_of(conn_io_input(io).data, have));
+	conn_io_drop(io, have);
 	read_body(io, size - have, to);
 }
 
@@ -208,13 +206,30 @@ void conn_io_acknowledge(struct conn_io *io)
 	setsockopt(io->stream->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on));
 }
 
+static void wipe_queued(const void *data, size_t size, void *copy)
+{
+	(void)data;
+	explicit_bzero(copy, size);
+	free(copy);
+}
+
+static void queue_output(struct conn_io *io, const uint8_t *data, size_t size)
+{
+	if (io->secret) {
+		void *copy = memcpy(xmalloc(size), data, size);
+
+		evbuffer_add_reference(io->out, copy, size, wipe_queued, copy);
+	} else
+		evbuffer_add(io->out, data, size);
+}
+
 static void queue_from(struct conn_io *io, struct bytes part, size_t *sent)
 {
 	size_t skip = *sent < part.size ? *sent : part.size;
 
 	*sent -= skip;
 	if (part.size > skip)
-		evbuffer_add(io->out, part.data + skip, part.size - skip);
+		queue_output(io, part.data + skip, part.size - skip);
 }
 
 /* Nearly every answer fits into the socket's buffer. So try to write at once, without a copy and without an event. */

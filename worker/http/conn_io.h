@@ -4,6 +4,7 @@
 #include "common/buf.h"
 #include "common/byte_stream.h"
 #include "common/loop.h"
+#include "worker/http/inbox.h"
 
 /*
  * Buffered input and output of one connection. The input buffer is bounded. The output buffer holds the bytes that the
@@ -37,13 +38,15 @@ struct conn_io_traffic {
 struct conn_io {
 	struct byte_stream *stream;
 	struct loop_io *watch;
-	struct evbuffer *in, *out;
+	struct inbox in;
+	struct evbuffer *out;
 	const struct conn_io_events *events;
 	void *arg;
 	struct conn_io_traffic *traffic;
 	unsigned watched; /* enum byte_stream_event: the events that the loop watches */
 	size_t low; /* see conn_io_set_low() */
 	uint64_t given; /* bytes passed to conn_io_send() so far */
+	bool secret; /* set by the owner: copies of the output are wiped after use */
 	bool held; /* the owner has stopped reading */
 	bool full; /* reading has stopped because the buffer is full */
 	bool at_end; /* the client has closed its sending side */

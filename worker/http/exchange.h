@@ -1,7 +1,7 @@
 #ifndef WORKER_HTTP_EXCHANGE_H
 #define WORKER_HTTP_EXCHANGE_H
 
-#include "worker/http/message.h"
+#include "worker/http/authorization.h"
 
 /*
  * One request and its answer. An exchange hides the connection and its framing from the code that answers. An HTTP/1.1
@@ -20,6 +20,8 @@ struct service;
 struct exchange {
 	const struct exchange_ops *ops;
 	const struct service *service; /* the service of the listener that accepted the client */
+	struct authorization authorization; /* of the request; set before request() is called */
+	struct buf names; /* in the client's certificate (worker/tls/client_names.h) */
 	uint64_t tag; /* set by the code that answers; gone() and flows() pass it back */
 	/* The code that answers sets this, before it sends anything, if the answer may take for ever. Then the client may take
 	 * the pieces as slowly as it likes, and only server_shed() limits the unsent bytes. A client that closes its sending

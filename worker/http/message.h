@@ -45,6 +45,7 @@ struct response {
 	struct buf head; /* header lines, each with its CRLF; the server adds framing and date */
 	struct bytes body; /* borrowed; must stay valid until the response has been sent */
 	struct buf own; /* a buffer for the body, see response_own_body() */
+	bool secret; /* exchange_answer() wipes `own`, and its copies once they are sent */
 	bool stream; /* the body follows in pieces (exchange_begin()) */
 };
 

@@ -5,6 +5,7 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "config.h"
+#include "worker/http_worker/credential.h"
 #include "worker/http_worker/streams.h"
 #include "worker/http_worker/watching.h"
 
@@ -71,6 +72,11 @@ static uint32_t flight_ms_between(struct instant from, struct instant to)
 	return ms < 1 ? 1 : (uint32_t)ms;
 }
 
+static bool is_open_probe(const struct http *h, const struct match *m)
+{
+	return match_has(m, ROUTE_PROBE) && h->worker->conf->http_probes == PROBES_OPEN;
+}
+
 static void send_flight(struct http *h, struct flight *f, struct bytes token, struct bytes operation)
 {
 	struct instant now = http_now(h), wait_until = instant_add(f->begun, span_ms(f->wait_ms));
@@ -82,6 +88,8 @@ static void send_flight(struct http *h, struct flight *f, struct bytes token, st
 		.wait_ms = f->wait_ms > 0 ? flight_ms_between(now, wait_until) : 0,
 		.min_revision = f->min_revision,
 		.leader_only = f->leader_only,
+		.open = is_open_probe(h, &f->match) && !f->note.verbose,
+		.credential = credential_of(f->exchange),
 		.token = token,
 		.operation = operation,
 	};
@@ -195,9 +203,19 @@ static struct match find_route(const struct http *h, const struct exchange *x, c
 	return route_find(x->service->dialects, h->operation.spoken, q->method, q->path);
 }
 
-static bool is_local(const struct match *m)
+/* Only the consensus worker knows the principals. So a protected probe asks it for the status, just to be judged. */
+static bool is_local(const struct http *h, const struct match *m)
 {
-	return m->route != NULL && (m->route->flags & ROUTE_LOCAL) != 0;
+	return match_has(m, ROUTE_LOCAL) && (!match_has(m, ROUTE_PROBE) || is_open_probe(h, m));
+}
+
+static enum err parse_operation(const struct match *m, const struct request *q, struct operation *op)
+{
+	char *token = match_has(m, ROUTE_TOKEN) ? credential_new_token(op->new_digest.bytes) : NULL;
+	enum err e = dialect_parse(m, q, op);
+
+	op->note.new_token = token;
+	return e;
 }
 
 size_t request_body_max(void *arg, const struct exchange *x, const struct request *q, const char **option)
@@ -214,7 +232,7 @@ bool request_passes(void *arg, const struct exchange *x, const struct request *q
 	struct http *h = arg;
 	struct match m = find_route(h, x, q);
 
-	return is_local(&m);
+	return is_local(h, &m);
 }
 
 void request_begin(void *arg, struct exchange *x, const struct request *q)
@@ -225,8 +243,8 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	struct operation *op = &h->operation;
 	enum err e;
 
-	e = dialect_parse(&m, q, op);
-	if (e == ERR_OK && !is_local(&m)) {
+	e = parse_operation(&m, q, op);
+	if (e == ERR_OK && !is_local(h, &m)) {
 		submit_request(h, x, &m, q->method, op);
 		return;
 	}

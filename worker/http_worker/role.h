@@ -13,6 +13,7 @@
  *   requests.c     takes requests, and answers each of them once
  *   streams.c      answers that are streams
  *   watching.c     answers to watches
+ *   credential.c   what a client has shown, and new tokens
  *   flight.c       the table of requests in flight
  *
  * services.c lists which dialects each kind of listener serves.

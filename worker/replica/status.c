@@ -6,6 +6,7 @@
 #include "common/status.h"
 #include "worker/base/feature_level.h"
 #include "worker/base/nodes.h"
+#include "worker/kv/principals.h"
 #include "worker/members/formation.h"
 #include "worker/members/member_list.h"
 #include "worker/members/other_clusters.h"
@@ -195,6 +196,7 @@ void status_put(struct replica *r, struct buf *out)
 		s.quarantined = bytes_text(r->quarantined);
 	s.level = (uint16_t)r->meta.level;
 	s.level_most = (uint16_t)r->o.level_most;
+	s.access = principals_enforced(r->principals) != 0;
 	s.members = buf_bytes(&members);
 	other_clusters_put_warnings(r, &warnings);
 	s.warnings = buf_bytes(&warnings);

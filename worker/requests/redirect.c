@@ -1,5 +1,6 @@
 #include "worker/requests/redirect.h"
 
+#include "worker/kv/principals.h"
 #include "worker/requests/answer.h"
 
 /* How long a node without a leader waits for one before it answers that it doesn't lead. */
@@ -7,6 +8,9 @@
 
 void redirect_begin(struct replica *r, struct pending *p)
 {
+	/* Clients drop their Authorization header at a redirect to another host. */
+	if (principals_enforced(r->principals) != 0)
+		return;
 	p->leader_only = true;
 	p->full_deadline = p->deadline;
 	pending_set_deadline(

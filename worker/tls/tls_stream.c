@@ -231,10 +231,10 @@ static ssize_t read_tls(struct byte_stream *s, void *to, size_t size)
 }
 
 /* Returns the data of the record that begins `skip` bytes into the parts. Short parts are joined, so that the head and
- * the body of an answer take one record and one system call. Valid until the next call. */
-static struct bytes gather_record(const struct iovec *parts, int count, size_t skip)
+ * the body of an answer take one record and one system call. */
+static struct bytes gather_record(
+    const struct iovec *parts, int count, size_t skip, uint8_t joined[RECORD_BYTES])
 {
-	static uint8_t joined[RECORD_BYTES];
 	size_t size = 0;
 
 	for (int i = 0; i < count && size < RECORD_BYTES; i++) {
@@ -270,18 +270,23 @@ static void look_for_alert(struct tls_stream *t)
 /* Data counts as written only when the socket has all of its record. So an owner with nothing unsent may close. */
 static ssize_t write_tls(struct byte_stream *s, const struct iovec *parts, int count)
 {
+	static uint8_t joined[RECORD_BYTES];
 	struct tls_stream *t = tls_stream_of(s);
 	struct bytes record;
 	size_t total = 0;
+	int result;
 
 	forget_old_errors();
 	t->pieces = 0;
 	while (t->error == 0 && flush_encrypted(t)) {
 		total += t->encrypted;
 		t->encrypted = 0;
-		if ((record = gather_record(parts, count, total)).size == 0)
+		if ((record = gather_record(parts, count, total, joined)).size == 0)
 			return (ssize_t)total;
-		if (SSL_write_ex(t->ssl, record.data, record.size, &t->encrypted) != 1) {
+		result = SSL_write_ex(t->ssl, record.data, record.size, &t->encrypted);
+		if (record.data == joined) /* an answer may have a new token */
+			explicit_bzero(joined, record.size);
+		if (result != 1) {
 			note_stop(t, 0);
 			break;
 		}

@@ -1,0 +1,54 @@
+#include "worker/http/authorization.h"
+
+#include <string.h>
+
+#include "worker/http/text.h"
+
+/* Returns the bytes after the first `mark`; empty if there is none. */
+static struct bytes behind_mark(struct bytes text, char mark)
+{
+	const uint8_t *at = text.size > 0 ? memchr(text.data, mark, text.size) : NULL;
+
+	return at != NULL ? bytes_of(at + 1, text.size - (size_t)(at + 1 - text.data)) : (struct bytes){ 0 };
+}
+
+/* RFC 7617 §2. The user's name is ignored. */
+static void hash_password(struct bytes encoded, uint8_t digest[DIGEST_BYTES])
+{
+	struct buf pair = { 0 };
+	struct bytes password;
+
+	buf_reserve(&pair, encoded.size); /* growing would leave copies */
+	if (text_base64_decode(encoded, &pair) && (password = behind_mark(buf_bytes(&pair), ':')).size > 0)
+		digest_compute(password, digest);
+	explicit_bzero(pair.data, pair.cap);
+	buf_free(&pair);
+}
+
+static void hash_authorization(struct bytes value, uint8_t digest[DIGEST_BYTES])
+{
+	struct bytes rest = behind_mark(value, ' '), scheme = bytes_of(value.data, value.size - rest.size);
+
+	if (text_is(scheme, "bearer "))
+		digest_compute(text_trim(rest), digest);
+	else if (text_is(scheme, "basic "))
+		hash_password(text_trim(rest), digest);
+}
+
+struct authorization authorization_take(struct request *q)
+{
+	struct authorization a = { 0 };
+
+	for (const struct header *h = q->headers; h < q->headers + q->header_count; h++) {
+		if (!text_is(h->name, "authorization"))
+			continue;
+		if (a.given)
+			memset(a.digest, 0, sizeof(a.digest));
+		else
+			hash_authorization(h->value, a.digest);
+		a.given = true;
+		if (h->value.size > 0)
+			memset((void *)(uintptr_t)h->value.data, '*', h->value.size);
+	}
+	return a;
+}

@@ -1,0 +1,17 @@
+#ifndef WORKER_HTTP_AUTHORIZATION_H
+#define WORKER_HTTP_AUTHORIZATION_H
+
+#include "worker/http/message.h"
+#include "worker/tls/digest.h"
+
+/* What remains of the Authorization header: "Bearer TOKEN", or Basic with the token as the password. */
+struct authorization {
+	bool given;
+	/* Of the token. If the header is malformed, repeated or of another scheme, it is all zeros, which matches no token. */
+	uint8_t digest[DIGEST_BYTES];
+};
+
+/* Overwrites the values of these headers in the memory that the request borrows. The head stays well-formed. */
+struct authorization authorization_take(struct request *q);
+
+#endif
