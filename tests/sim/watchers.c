@@ -56,7 +56,8 @@ static struct watch_position draw_position(struct universe *u, const struct watc
 	struct watch_position at = { 0 };
 	uint32_t events;
 
-	if (once_in(u, 3))
+	/* In the end it must not spend its time on one compacted position after the other. */
+	if (once_in(u, 3) || u->clients.stopped)
 		return at;
 	at.revision = txns_revision(u, &u->watchers.dice);
 	if ((events = watch_laws_count(u, w, at.revision + 1)) > 0)
