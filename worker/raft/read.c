@@ -86,19 +86,16 @@ void start_read_round(struct raft *r)
 {
 	bool any = false;
 
-	/* A limit on unanswered rounds: reads that come in the meantime share the next one. */
-	if (r->round - r->round_confirmed >= READ_ROUNDS_OUT)
-		return;
-	for (size_t i = 0; i < r->read_count; i++)
-		if (r->reads[i].round == 0 && r->reads[i].index != 0)
-			any = true;
-	if (!any)
-		return;
-	/* The reads get the number of the next round before its heartbeats are sent, because these are what they wait
-	 * for. */
-	for (size_t i = 0; i < r->read_count; i++)
+	/* The reads wait for the next round, even if that is a regular heartbeat. On a slow network, those alone can keep
+	 * the limit below exhausted. */
+	for (size_t i = 0; i < r->read_count; i++) {
 		if (r->reads[i].round == 0 && r->reads[i].index != 0)
 			r->reads[i].round = r->round + 1;
+		any = any || r->reads[i].round > r->round;
+	}
+	/* A limit on unanswered rounds: reads that come in the meantime share the next one. */
+	if (!any || r->round - r->round_confirmed >= READ_ROUNDS_OUT)
+		return;
 	send_heartbeats(r);
 	confirm_reads(r);
 }
