@@ -20,6 +20,7 @@ TEST_PACKAGES = libcmocka-dev python3 python3-pytest python3-requests curl syste
 NSPAWN_PACKAGES = $(TEST_PACKAGES) binutils debootstrap python3-yaml systemd-container
 TIDY_PACKAGES = python3 clang-format
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk
+BROWSER_PACKAGES = $(TEST_PACKAGES) chromium
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
 
@@ -245,6 +246,11 @@ soak: $(filter build/tests/sim,$(PROGRAMS_build)) | packages-test ## the simulat
 .PHONY: system
 system: $(filter build/holdfast% build/linear build/tests/system/%,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## the tests with real processes
 	@tests/run system
+
+.PHONY: browser
+browser: build/holdfastd build/holdfast-worker ## pages of other sites attack a node in Chromium
+	@$(PACKAGES) $(BROWSER_PACKAGES)
+	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/system/in_chromium.py
 
 .PHONY: nemesis
 nemesis: $(filter build/holdfast% build/linear build/tests/nemesis/%,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## what is done to nodes while clients record histories, for MINUTES=n (20); SEED=n repeats what was drawn; TLS=yes|no for all clusters; takes root

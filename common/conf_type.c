@@ -303,6 +303,28 @@ static enum err read_urls(void *field, const char *text, const struct conf_optio
 
 const struct conf_type conf_type_urls = { read_urls, show_text, release_text, true };
 
+/* An origin with a path or a wildcard would never match. */
+static bool is_origin(struct bytes origin)
+{
+	const char *text = (const char *)origin.data; /* a part of a string */
+	size_t scheme = strncmp(text, "http://", 7) == 0 ? 7 : strncmp(text, "https://", 8) == 0 ? 8 : 0;
+
+	return scheme > 0 && origin.size > scheme && scheme + strcspn(text + scheme, "/*?#@ ") >= origin.size;
+}
+
+static enum err read_origins(void *field, const char *text, const struct conf_option *o, struct buf *why)
+{
+	for (struct bytes list = bytes_text(text), one; addr_next(&list, &one);)
+		if (one.size == 0 || !is_origin(one)) {
+			buf_append_text(
+			    why, "it must be a list like https://app.example, http://localhost:3000");
+			return ERR_BAD_REQUEST;
+		}
+	return read_text(field, text, o, why);
+}
+
+const struct conf_type conf_type_origins = { read_origins, show_text, release_text, true };
+
 static bool can_listen(const struct endpoint *e)
 {
 	return has_port(e) || e->bare.size <= CONF_SOCKET_PATH_MAX;

@@ -51,10 +51,11 @@ void expect(struct fixture *f, int fd, const char *wanted);
 /* Runs the loop until the server has closed the connection without sending more. Closes the socket. */
 void expect_end(struct fixture *f, int fd);
 
-#define NO_STORE "Cache-Control: no-store\r\n"
-#define OK(size, body) "HTTP/1.1 200 OK\r\n" NO_STORE "Content-Length: " size "\r\n\r\n" body
+#define FIXED_HEADERS                                                                                        \
+	"Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n"
+#define OK(size, body) "HTTP/1.1 200 OK\r\n" FIXED_HEADERS "Content-Length: " size "\r\n\r\n" body
 #define CLOSING(status, size, body)                                                                          \
-	"HTTP/1.1 " status "\r\n" NO_STORE "Content-Length: " size "\r\nConnection: close\r\n\r\n" body
+	"HTTP/1.1 " status "\r\n" FIXED_HEADERS "Content-Length: " size "\r\nConnection: close\r\n\r\n" body
 #define REFUSED CLOSING("400 Bad Request", "11", "bad_request")
 
 #endif

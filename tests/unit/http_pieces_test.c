@@ -12,7 +12,7 @@
 
 /* Answers whose bodies come in pieces. */
 
-#define CHUNKED "HTTP/1.1 200 OK\r\n" NO_STORE "Transfer-Encoding: chunked\r\n"
+#define CHUNKED "HTTP/1.1 200 OK\r\n" FIXED_HEADERS "Transfer-Encoding: chunked\r\n"
 #define PIECE_BYTES ((size_t)64 * 1024)
 /* More than any socket takes. */
 #define PIECES_MANY 64
@@ -98,7 +98,7 @@ static void an_old_client_gets_them_up_to_the_end_of_its_connection(void **state
 	give(f, "one");
 	give(f, "two");
 	exchange_finish(f->later);
-	expect(f, fd, "HTTP/1.1 200 OK\r\n" NO_STORE "Connection: close\r\n\r\nonetwo");
+	expect(f, fd, "HTTP/1.1 200 OK\r\n" FIXED_HEADERS "Connection: close\r\n\r\nonetwo");
 	expect_end(f, fd);
 	close_fixture(f);
 }

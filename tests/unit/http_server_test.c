@@ -26,7 +26,7 @@ static void requests_are_answered_in_order(void **state)
 	    bytes_text("\r\nGET /b HTTP/1.1\r\nHost: h\r\n\r\nPUT /c HTTP/1.1\r\nHost: h\r\nContent-Length: "
 		       "2\r\n\r\nxyGET /none HTTP/1.1\r\nHost: h\r\n\r\nGET /d HTTP/1.1\r\nHost: h\r\n\r\n"));
 	expect(f, fd,
-	    OK("5", "GET/b") OK("7", "PUT/cxy") "HTTP/1.1 304 Not Modified\r\n" NO_STORE
+	    OK("5", "GET/b") OK("7", "PUT/cxy") "HTTP/1.1 304 Not Modified\r\n" FIXED_HEADERS
 						"\r\n" OK("5", "GET/d"));
 	close(fd);
 	close_fixture(f);
@@ -316,8 +316,8 @@ static void a_client_decides_how_long_it_stays(void **state)
 
 	(void)state;
 	say(fd, bytes_text("GET /a HTTP/1.0\r\nConnection: keep-alive\r\n\r\n"));
-	expect(
-	    f, fd, "HTTP/1.1 200 OK\r\n" NO_STORE "Content-Length: 5\r\nConnection: keep-alive\r\n\r\nGET/a");
+	expect(f, fd,
+	    "HTTP/1.1 200 OK\r\n" FIXED_HEADERS "Content-Length: 5\r\nConnection: keep-alive\r\n\r\nGET/a");
 	say(fd, bytes_text("GET /a HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n"));
 	expect(f, fd, CLOSING("200 OK", "5", "GET/a"));
 	expect_end(f, fd);

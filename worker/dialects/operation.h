@@ -42,6 +42,7 @@ struct note {
 	bool explain; /* errors have a text, even if those of the dialect have none */
 	bool time_left; /* GET, ?ttl=1 */
 	bool enables; /* PUT /v1/access switches it on */
+	bool foreign_host; /* as in struct ipc_request; set by the caller after parsing */
 	bool orphaned; /* a consensus worker has got the request, and has ended without an answer */
 	uint64_t revision; /* GET, If-None-Match: "N"; 0: none */
 	struct shape shape; /* as the query asks for it */

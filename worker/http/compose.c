@@ -43,6 +43,8 @@ void server_compose(struct server_core *s, const struct conn *c, const struct re
 	put_date(s);
 	/* Without this header a cache could answer reads by itself, and even writes such as m2's GET /set. */
 	buf_append_text(out, "Cache-Control: no-store\r\n");
+	/* Whoever can store a value must not be able to run a script as this origin. */
+	buf_append_text(out, "X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n");
 	if (r->stream) {
 		if (!c->framing.http_1_0)
 			buf_append_text(out, "Transfer-Encoding: chunked\r\n");
@@ -55,6 +57,7 @@ void server_compose(struct server_core *s, const struct conn *c, const struct re
 		buf_append_text(out, "Connection: close\r\n");
 	else if (c->framing.http_1_0)
 		buf_append_text(out, "Connection: keep-alive\r\n");
+	buf_append(out, buf_bytes(&c->exchange.head));
 	buf_append(out, buf_bytes(&r->head));
 	buf_append_text(out, "\r\n");
 }

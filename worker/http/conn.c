@@ -17,6 +17,7 @@ void conn_become_idle(struct conn *c)
 {
 	c->phase = CONN_IDLE;
 	c->exchange.endless = false;
+	buf_free(&c->exchange.head);
 	c->search = (struct head_search){ 0 };
 	conn_set_deadline(c, c->server->options.idle);
 }
@@ -65,6 +66,7 @@ void conn_free(struct conn *c)
 	s->buffered -= c->charged;
 	s->unsent -= c->charged_unsent;
 	buf_free(&c->exchange.names);
+	buf_free(&c->exchange.head);
 	buf_free(&c->head);
 	buf_free(&c->body);
 	TAILQ_REMOVE(&s->conns, c, link);

@@ -1,7 +1,9 @@
 #include <assert.h>
+#include <netinet/in.h>
 
 #include "worker/http/conn.h"
 #include "worker/http/text.h"
+#include "worker/tls/tls_stream.h"
 
 /*
  * The operations of an exchange on an HTTP/1.1 connection. An answer in pieces is sent in chunks (RFC 9112 §7.1). An
@@ -120,6 +122,23 @@ static size_t unsent_of_conn(const struct exchange *x)
 	return conn_io_unsent(&conn_of(x)->io);
 }
 
+static bool is_conn_plain_loopback(const struct exchange *x)
+{
+	const struct byte_stream *stream = conn_of(x)->io.stream;
+	union {
+		struct sockaddr any;
+		struct sockaddr_in v4;
+		struct sockaddr_in6 v6;
+	} own;
+	socklen_t size = sizeof(own);
+
+	if (tls_stream_is(stream) || getsockname(stream->fd, &own.any, &size) == -1)
+		return false;
+	if (own.any.sa_family == AF_INET)
+		return ntohl(own.v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+	return own.any.sa_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&own.v6.sin6_addr);
+}
+
 const struct exchange_ops conn_exchange_ops = {
 	.answer = answer_conn,
 	.begin = begin_pieces,
@@ -127,4 +146,5 @@ const struct exchange_ops conn_exchange_ops = {
 	.finish = finish_pieces,
 	.break_off = break_pieces,
 	.unsent = unsent_of_conn,
+	.is_plain_loopback = is_conn_plain_loopback,
 };

@@ -29,3 +29,8 @@ size_t exchange_unsent(const struct exchange *x)
 {
 	return x->ops->unsent(x);
 }
+
+bool exchange_is_plain_loopback(const struct exchange *x)
+{
+	return x->ops->is_plain_loopback(x);
+}

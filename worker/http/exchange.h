@@ -22,6 +22,7 @@ struct exchange {
 	const struct service *service; /* the service of the listener that accepted the client */
 	struct authorization authorization; /* of the request; set before request() is called */
 	struct buf names; /* in the client's certificate (worker/tls/client_names.h) */
+	struct buf head; /* header lines for any answer to this request; the code that answers may add some */
 	uint64_t tag; /* set by the code that answers; gone() and flows() pass it back */
 	/* The code that answers sets this, before it sends anything, if the answer may take for ever. Then the client may take
 	 * the pieces as slowly as it likes, and only server_shed() limits the unsent bytes. A client that closes its sending
@@ -36,6 +37,7 @@ struct exchange_ops {
 	void (*finish)(struct exchange *x);
 	void (*break_off)(struct exchange *x);
 	size_t (*unsent)(const struct exchange *x);
+	bool (*is_plain_loopback)(const struct exchange *x);
 };
 
 /* Sends a complete answer. Borrows the response for the call. */
@@ -53,5 +55,7 @@ void exchange_finish(struct exchange *x);
 void exchange_break(struct exchange *x);
 /* Returns how many bytes of the answer wait in this process for the client to take them. */
 size_t exchange_unsent(const struct exchange *x);
+/* Has the client connected to a loopback address, without TLS? May take a system call. */
+bool exchange_is_plain_loopback(const struct exchange *x);
 
 #endif

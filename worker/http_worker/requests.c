@@ -5,6 +5,7 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "config.h"
+#include "worker/http_worker/browsers.h"
 #include "worker/http_worker/credential.h"
 #include "worker/http_worker/streams.h"
 #include "worker/http_worker/watching.h"
@@ -89,6 +90,7 @@ static void send_flight(struct http *h, struct flight *f, struct bytes token, st
 		.min_revision = f->min_revision,
 		.leader_only = f->leader_only,
 		.open = is_open_probe(h, &f->match) && !f->note.verbose,
+		.foreign_host = f->note.foreign_host,
 		.credential = credential_of(f->exchange),
 		.token = token,
 		.operation = operation,
@@ -243,7 +245,14 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	struct operation *op = &h->operation;
 	enum err e;
 
-	e = parse_operation(&m, q, op);
+	browsers_share(h->worker->conf, q, &x->head);
+	if (browsers_preflight(h->worker->conf, q, &h->response)) {
+		meter_count(h->meter, &m, h->response.status);
+		exchange_answer(x, &h->response);
+		return;
+	}
+	if ((e = parse_operation(&m, q, op)) == ERR_OK)
+		e = browsers_check(h->worker->conf, x, q, op);
 	if (e == ERR_OK && !is_local(h, &m)) {
 		submit_request(h, x, &m, q->method, op);
 		return;
@@ -298,6 +307,7 @@ void request_refuse(void *arg, const struct exchange *x, const struct request *q
 	struct note note = { .write = match_is_write(&m, q->method) };
 
 	dialect_refuse(&m, &note, e, APPLIED_NO, why, h->revision, out);
+	browsers_share(h->worker->conf, q, &out->head);
 	meter_count(h->meter, &m, out->status);
 }
 

@@ -13,6 +13,7 @@
  *   requests.c     takes requests, and answers each of them once
  *   streams.c      answers that are streams
  *   watching.c     answers to watches
+ *   browsers.c     what web pages may do
  *   credential.c   what a client has shown, and new tokens
  *   flight.c       the table of requests in flight
  *

@@ -5,6 +5,7 @@
 #include "worker/base/context.h"
 #include "worker/base/answer_streams.h"
 #include "worker/kv/principals.h"
+#include "worker/kv/principals.h"
 #include "worker/replica/local.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/gate.h"
@@ -47,6 +48,11 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 void replica_request(struct replica *r, uint32_t client, const struct ipc_request *q, struct instant now)
 {
 	r->now = now;
+	if (q->foreign_host && principals_enforced(r->principals) == 0) {
+		answer_at_turn_end(
+		    r, &(struct prompt){ .client = client, .id = q->id, .error = ERR_FOREIGN_HOST });
+		return;
+	}
 	switch ((enum request_kind)q->kind) {
 	case REQUEST_WRITE:
 	case REQUEST_READ:

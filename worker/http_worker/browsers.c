@@ -1,0 +1,58 @@
+#include "worker/http_worker/browsers.h"
+
+#include "common/addr.h"
+#include "worker/http/origin.h"
+
+void browsers_share(const struct conf *conf, const struct request *q, struct buf *head)
+{
+	const struct bytes *origin = origin_trusted(q, conf->http_origins);
+
+	if (origin == NULL)
+		return;
+	buf_append_text(head, "Access-Control-Allow-Origin: ");
+	buf_append(head, *origin);
+	buf_append_text(head, "\r\nAccess-Control-Expose-Headers: *\r\n");
+}
+
+bool browsers_preflight(const struct conf *conf, const struct request *q, struct response *out)
+{
+	if (q->method != METHOD_OTHER || request_header(q, "access-control-request-method") == NULL ||
+	    origin_trusted(q, conf->http_origins) == NULL)
+		return false;
+	response_clear(out);
+	out->status = 200;
+	response_header(out, "Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE");
+	response_header(out, "Access-Control-Allow-Headers", "Authorization, *");
+	response_header(out, "Access-Control-Max-Age", "600");
+	return true;
+}
+
+static bool listens_on_loopback(const struct conf *conf)
+{
+	struct endpoint e;
+
+	for (struct bytes list = bytes_text(conf->http_listen); endpoint_next(&list, &e);)
+		if (e.kind == ENDPOINT_PLAIN && addr_is_loopback(&e.addr))
+			return true;
+	return false;
+}
+
+/* Other listeners have names that this node cannot know. With TLS the browser checks the name. */
+static bool may_be_rebound(const struct conf *conf, const struct exchange *x, const struct request *q)
+{
+	struct bytes name = origin_public_host(q);
+
+	return name.size > 0 && !origin_has_host(conf->http_advertise, name) &&
+	       !origin_has_host(conf->http_origins, name) && listens_on_loopback(conf) &&
+	       exchange_is_plain_loopback(x);
+}
+
+enum err browsers_check(
+    const struct conf *conf, const struct exchange *x, const struct request *q, struct operation *op)
+{
+	/* Some dialects write by GET, and a renewal is a POST that counts as a read. */
+	if (!op->note.write && (q->method == METHOD_GET || q->method == METHOD_HEAD))
+		return ERR_OK;
+	op->note.foreign_host = may_be_rebound(conf, x, q);
+	return origin_is_foreign(q, conf->http_origins) ? ERR_CROSS_SITE : ERR_OK;
+}
