@@ -61,6 +61,15 @@ def test_no_route_serves_a_stranger_or_a_principal_without_grants(nodes):
     assert admin("GET /v1/status")["access"] is True
 
 
+def test_a_restarted_node_gives_strangers_no_backup(nodes):
+    node = nodes.node().start()
+    admin = Api(node).protect()
+    node.stop()
+    node.start()
+    Api(node)("GET /v1/backup", status=401)
+    admin("GET /v1/kv")
+
+
 def test_probes_can_be_protected(nodes):
     anybody = Api(nodes.node(http_probes="protected").start())
     anybody.ask("GET /metrics")

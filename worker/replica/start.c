@@ -227,8 +227,7 @@ static enum err set_state_lost(struct replica *r)
 	if (r->o.state_lost == NULL)
 		return ERR_OK;
 	if ((e = kv_quarantine(r->kv, bytes_text(r->o.state_lost))) == ERR_OK)
-		gate_take_principals(r, principals_copy(kv_principals(r->kv)));
-	agreement_open(r);
+		agreement_open(r);
 	return e;
 }
 
@@ -275,6 +274,7 @@ static enum err open_state(struct replica *r)
 	if (e != ERR_OK || (e = kv_open(&r->kv, r->table)) != ERR_OK)
 		return e;
 	r->meta = *kv_meta(r->kv);
+	gate_take_principals(r, principals_copy(kv_principals(r->kv)));
 	agreement_open(r);
 	return level_check_state(r, r->meta.level);
 }
