@@ -16,7 +16,7 @@ import requests
 from documents import examples, read, section
 from nodes import wait_until
 
-DOCUMENTS = ["README.md", "docs/HTTP.md", "docs/LOCKS.md"]
+DOCUMENTS = ["README.md", "docs/HTTP.md", "docs/LOCKS.md", "docs/ACCESS.md"]
 
 # What is another in each run, by what stands before it; what an expected output may have in its place.
 VARIES = re.compile(
