@@ -53,3 +53,8 @@ struct instant instant_least(struct instant a, struct instant b)
 {
 	return a.ns <= b.ns ? a : b;
 }
+
+uint32_t instant_seconds_until(struct instant t, struct instant now)
+{
+	return instant_passed(t, now) ? 0 : (uint32_t)((t.ns - now.ns - 1) / span_ms(1000).ns + 1);
+}

@@ -34,6 +34,8 @@ struct instant instant_add(struct instant t, struct span s);
 struct span instant_between(struct instant from, struct instant to);
 /* True when `t` is at or before `now`. */
 bool instant_passed(struct instant t, struct instant now);
+/* Rounded up; 0 if `t` has passed. */
+uint32_t instant_seconds_until(struct instant t, struct instant now);
 struct instant instant_least(struct instant a, struct instant b);
 
 #endif

@@ -319,6 +319,10 @@ static enum err check_relations(const struct conf *c, struct buf *why)
 	if (c->limits_request_bytes < 2 * c->http_body_max)
 		return conf_refuse(
 		    c, why, "limits", "request_bytes", "it must be at least twice [http] body_max");
+	if (c->audit_journal && c->audit_file[0] != '\0')
+		return conf_refuse(c, why, "audit", "journal", "it can't be combined with [audit] file");
+	if (c->audit_required && !c->audit_journal && c->audit_file[0] == '\0')
+		return conf_refuse(c, why, "audit", "required", "it needs [audit] file or journal");
 	if (c->state_cache < CACHE_LEAST)
 		return conf_refuse(c, why, "state", "cache", "it must be at least 1MiB, or 0");
 	if (!sockets_fit(c->node_run))

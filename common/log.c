@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -57,8 +58,7 @@ static bool is_journal(void)
 	       fstat(STDERR_FILENO, &s) == 0 && s.st_dev == device && s.st_ino == inode;
 }
 
-/* RFC 3339: 2026-12-01T01:02:03.123+00:00 */
-static size_t put_time(char *line, size_t room)
+size_t log_put_time(char line[LOG_TIME_BYTES])
 {
 	struct timespec now;
 	struct tm tm;
@@ -68,17 +68,20 @@ static size_t put_time(char *line, size_t room)
 	clock_gettime(CLOCK_REALTIME, &now);
 	localtime_r(&now.tv_sec, &tm);
 	minutes = tm.tm_gmtoff / 60;
-	size = strftime(line, room, "%Y-%m-%dT%H:%M:%S", &tm);
-	return size + (size_t)snprintf(line + size, room - size, ".%03ld%c%02ld:%02ld ",
+	size = strftime(line, LOG_TIME_BYTES, "%Y-%m-%dT%H:%M:%S", &tm);
+	return size + (size_t)snprintf(line + size, LOG_TIME_BYTES - size, ".%03ld%c%02ld:%02ld",
 			  now.tv_nsec / 1000000, minutes < 0 ? '-' : '+', labs(minutes) / 60,
 			  labs(minutes) % 60);
 }
 
 static size_t put_line_head(char *line, size_t room, enum log_level level)
 {
+	bool journal = is_journal();
 	size_t size =
-	    is_journal() ? (size_t)snprintf(line, room, "%s", levels[level].priority) : put_time(line, room);
+	    journal ? (size_t)snprintf(line, room, "%s", levels[level].priority) : log_put_time(line);
 
+	if (!journal)
+		line[size++] = ' ';
 	return size + (size_t)snprintf(line + size, room - size,
 			  "%s[%d] %s: ", process_name[0] ? process_name : "holdfast", (int)getpid(),
 			  levels[level].word);
@@ -130,6 +133,15 @@ static bool write_text(const char *text, size_t size)
 	if (written > 0)
 		atomic_store(&is_cut, (size_t)written < size - skipped);
 	return written == (ssize_t)(size - skipped);
+}
+
+bool log_pass_line(const char *text, size_t size)
+{
+	char line[LINE_MAX_BYTES] = "\n";
+
+	assert(size < sizeof(line));
+	memcpy(line + 1, text, size);
+	return write_text(line, size + 1);
 }
 
 static void lose_lines(uint64_t lines)

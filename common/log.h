@@ -1,6 +1,9 @@
 #ifndef COMMON_LOG_H
 #define COMMON_LOG_H
 
+#include <stdbool.h>
+#include <stddef.h>
+
 /*
  * Writes log lines to stderr, from where the journal or a terminal gets them. A line has a sentence first, and then
  * facts as name=value:
@@ -34,6 +37,12 @@ void log_count_lost(struct metric_counter *total);
 /* Reports lost lines if there are any and there is space. Call it periodically, because the next log line may be far
  * away. */
 void log_tell_lost(void);
+
+/* Writes a line as it is. It has less than 4 KiB, with its line feed. False: there is no space now; it is not counted as lost. */
+bool log_pass_line(const char *text, size_t size);
+/* Writes the time of day as in RFC 3339, 2026-12-01T01:02:03.123+00:00, and returns its length. */
+#define LOG_TIME_BYTES 64
+size_t log_put_time(char line[LOG_TIME_BYTES]);
 
 void log_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void log_errorx(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -49,7 +49,8 @@ static void names_are_the_codes_of_json_answers(void **state)
 /* What is refused now and may be taken a moment later: a slow client, a change of members behind another one. */
 static bool passes_by_itself(enum err e)
 {
-	return e == ERR_SLOW_REQUEST || e == ERR_HELD || e == ERR_CHANGING || e == ERR_NO_QUORUM;
+	return e == ERR_SLOW_REQUEST || e == ERR_HELD || e == ERR_CHANGING || e == ERR_NO_QUORUM ||
+	       e == ERR_LIMITED;
 }
 
 /* A client that follows `retry` must neither repeat what can never work nor give up on what may. */

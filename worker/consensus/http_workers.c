@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/log.h"
+#include "worker/consensus/rates.h"
 #include "worker/kv/kv.h"
 
 /* Refuse an HTTP worker's requests while more bytes of answers than this wait for it. */
@@ -33,6 +34,7 @@ struct http_workers {
 	void (*drained)(void *arg);
 	void *arg;
 	struct http_worker of[HTTP_WORKERS_MAX];
+	struct rates rates;
 	uint32_t visitors; /* connections since the start */
 	bool pausing;
 };
@@ -66,13 +68,56 @@ static void refuse_another(struct http_worker *d, uint64_t id)
 	ipc_send_answer(d->ipc, &a);
 }
 
+static void refuse_for_rate(struct http_worker *d, uint64_t id, struct bytes name, struct rate_verdict v)
+{
+	struct ipc_answer a = { .id = id, .error = ERR_LIMITED, .retry_s = v.retry_s, .principal = name };
+	struct metrics *m = d->all->worker->metrics;
+	const char *what = v.by_bytes ? "bytes" : "requests";
+	char text[160];
+
+	snprintf(text, sizeof(text),
+	    "this principal is over its %" PRIu64 " %s a second ([limits] principal_%s); repeat it later",
+	    v.by_bytes ? d->all->rates.bytes : d->all->rates.requests, what, what);
+	a.text = bytes_text(text);
+	a.revision = replica_view(d->all->replica).revision;
+	metric_add(v.by_bytes ? m->limited_by_bytes_total : m->limited_by_requests_total, 1);
+	ipc_send_answer(d->ipc, &a);
+}
+
+/* If not, the request was answered. */
+static bool is_within_rates(struct http_worker *d, const struct ipc_request *m)
+{
+	const struct worker *w = d->all->worker;
+	struct rates *rates = &d->all->rates;
+	const struct kv_principal *p;
+	struct rate_verdict v;
+
+	rates_set(rates, w->conf->limits_principal_requests, w->conf->limits_principal_bytes);
+	if ((rates->requests == 0 && rates->bytes == 0) ||
+	    (p = replica_identify(d->all->replica, m->credential)) == NULL)
+		return true;
+	v = rates_take(rates, p->number, d->client, m, loop_now(w->loop));
+	if (v.retry_s > 0)
+		refuse_for_rate(d, m->id, p->name, v);
+	return v.retry_s == 0;
+}
+
+static void tell_caller(struct http_worker *d, const struct ipc_request *m)
+{
+	const struct kv_principal *p = replica_identify(d->all->replica, m->credential);
+
+	ipc_send_caller(d->ipc, &(struct ipc_caller){ m->id, p != NULL ? p->name : bytes_text("") });
+}
+
 static void on_worker_request(void *arg, const struct ipc_request *m)
 {
 	struct http_worker *d = arg;
 
+	if (m->audited)
+		tell_caller(d, m);
 	if (ipc_waiting(d->ipc) > WAITING_BYTES_MAX)
 		refuse_another(d, m->id);
-	else
+	else if (is_within_rates(d, m))
 		replica_request(d->all->replica, d->client, m, loop_now(d->all->worker->loop));
 }
 
@@ -87,6 +132,7 @@ static void on_cancel(void *arg, const struct ipc_cancel *m)
 {
 	struct http_worker *d = arg;
 
+	rates_cancel(&d->all->rates, d->client, m->id);
 	replica_cancel(d->all->replica, d->client, m->id);
 }
 
@@ -115,6 +161,7 @@ static void ask_to_pause(struct http_worker *d)
 
 static void forget_client(struct http_worker *d)
 {
+	rates_forget(&d->all->rates, d->client);
 	replica_forget(d->all->replica, d->client);
 	d->client = 0;
 }
@@ -165,6 +212,7 @@ void http_workers_answer(struct http_workers *ds, uint32_t client, const struct 
 
 	if (d->client != client)
 		return;
+	rates_answer(&ds->rates, client, a, loop_now(ds->worker->loop));
 	d->answered += a->result.size;
 	ipc_send_answer(d->ipc, a);
 }

@@ -121,8 +121,24 @@ enum err dialect_parse(const struct match *m, const struct request *q, struct op
 	return ERR_OK;
 }
 
+/* The client needs the name of the option, even in dialects whose errors have no text. */
+static void render_limit(const struct match *m, struct answer a, struct response *out)
+{
+	struct note note = *a.note;
+
+	note.explain = true;
+	a.note = &note;
+	m->dialect->error(&a, out);
+	if (a.error == ERR_LIMITED)
+		response_header_number(out, "Retry-After", note.retry_s > 0 ? note.retry_s : 1);
+}
+
 static void render_error(const struct match *m, const struct answer *a, struct response *out)
 {
+	if (a->error == ERR_LIMITED || a->error == ERR_UNAUDITED) {
+		render_limit(m, *a, out);
+		return;
+	}
 	/* The errors of some routes have a fixed status, which would hide a refusal. */
 	if (m->route != NULL && m->route->error != NULL && !a->note->explain && err_http(a->error) != 401 &&
 	    err_http(a->error) != 403)

@@ -44,6 +44,7 @@ struct note {
 	bool enables; /* PUT /v1/access switches it on */
 	bool foreign_host; /* as in struct ipc_request; set by the caller after parsing */
 	bool orphaned; /* a consensus worker has got the request, and has ended without an answer */
+	uint32_t retry_s; /* ERR_LIMITED: for Retry-After; 0: one second */
 	uint64_t revision; /* GET, If-None-Match: "N"; 0: none */
 	struct shape shape; /* as the query asks for it */
 	struct watcher watcher;

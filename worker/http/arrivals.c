@@ -2,15 +2,13 @@
 
 #include <stdlib.h>
 
-#include "common/names.h"
-
 struct arrival {
 	TAILQ_ENTRY(arrival) link;
 	struct arrivals *all;
 	struct handshake *handshake;
 	const struct service *service;
 	struct instant since;
-	struct address far; /* for the log; a socket that was reset no longer knows it */
+	struct source source;
 };
 
 static void forget_arrival(struct arrival *a)
@@ -18,6 +16,7 @@ static void forget_arrival(struct arrival *a)
 	struct server_core *s = a->all->server;
 
 	TAILQ_REMOVE(&a->all->list, a, link);
+	sources_remove(&s->sources, &a->source);
 	free(a);
 	s->arriving--;
 	conn_report_empty(s);
@@ -27,26 +26,30 @@ static void on_client_handshake(void *arg, struct byte_stream *stream, const cha
 {
 	struct arrival *a = arg;
 	struct arrivals *all = a->all;
-	char far[ADDRESS_TEXT_BYTES];
+	struct buf far = { 0 };
 
 	if (stream != NULL)
-		all->arrived(all->arg, stream, a->service);
+		all->arrived(all->arg, stream, a->service, a->source);
 	else if (problem != NULL &&
-		 log_limit_allows(&all->failures, loop_now(all->server->loop), LOG_LIMIT_CHANGES))
-		log_info("the TLS handshake with the client at %s failed: %s",
-		    address_text(&a->far.storage, a->far.size, far), problem);
+		 log_limit_allows(&all->failures, loop_now(all->server->loop), LOG_LIMIT_CHANGES)) {
+		source_put(&far, &a->source);
+		log_info("the TLS handshake with the client at %s failed: %s", buf_text(&far), problem);
+		buf_free(&far);
+	}
 	forget_arrival(a);
 }
 
-void arrivals_add(struct arrivals *all, int fd, struct tls *t, const struct service *service)
+void arrivals_add(
+    struct arrivals *all, int fd, struct tls *t, const struct service *service, struct source source)
 {
 	struct arrival *a = xmalloc(sizeof(*a));
 
 	*a = (struct arrival){
-		.all = all, .service = service, .since = loop_now(all->server->loop), .far = address_far(fd)
+		.all = all, .service = service, .since = loop_now(all->server->loop), .source = source
 	};
 	a->handshake = handshake_accept(all->handshakes, byte_stream_socket(fd), t, on_client_handshake, a);
 	TAILQ_INSERT_TAIL(&all->list, a, link);
+	sources_add(&all->server->sources, &source);
 	all->server->arriving++;
 }
 

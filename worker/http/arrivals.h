@@ -10,7 +10,8 @@
 struct arrivals {
 	struct server_core *server;
 	/* Takes over the stream, which is a plain one if the client does not speak TLS. */
-	void (*arrived)(void *arg, struct byte_stream *stream, const struct service *service);
+	void (*arrived)(
+	    void *arg, struct byte_stream *stream, const struct service *service, struct source source);
 	void *arg;
 
 	struct handshakes *handshakes;
@@ -24,7 +25,8 @@ void arrivals_init(struct arrivals *all);
 void arrivals_fini(struct arrivals *all);
 
 /* Takes over the connected, non-blocking socket. */
-void arrivals_add(struct arrivals *all, int fd, struct tls *t, const struct service *service);
+void arrivals_add(
+    struct arrivals *all, int fd, struct tls *t, const struct service *service, struct source source);
 /* Closes those whose time is over. Called regularly. */
 void arrivals_look_after(struct arrivals *all);
 /* Closes the oldest. False if there is none. */

@@ -70,6 +70,7 @@ void conn_free(struct conn *c)
 	buf_free(&c->head);
 	buf_free(&c->body);
 	TAILQ_REMOVE(&s->conns, c, link);
+	sources_remove(&s->sources, &c->exchange.source);
 	free(c);
 	s->count--;
 	conn_report_empty(s);

@@ -72,6 +72,7 @@ struct server_core {
 	TAILQ_HEAD(, conn) conns;
 	TAILQ_HEAD(, conn) held; /* those that wait for the end of a pause */
 	size_t count;
+	struct sources sources; /* counts the arriving connections, too */
 	size_t arriving; /* connections whose TLS handshake has not ended; not in `conns` or `count` */
 	size_t buffered; /* bytes of incomplete bodies and unsent answers, of all connections */
 	size_t unsent; /* the answers' part of `buffered` */
@@ -93,7 +94,8 @@ struct server_core {
 /* --- conn_events.c; after any of these calls the connection may be freed --- */
 
 /* Takes over the stream and puts the connection on the server's list. */
-struct conn *conn_open(struct server_core *s, struct byte_stream *stream, const struct service *service);
+struct conn *conn_open(
+    struct server_core *s, struct byte_stream *stream, const struct service *service, struct source source);
 /* Refuses a new connection: sends an error before any request, and closes. */
 void conn_turn_away(struct conn *c, enum err e, const char *why);
 /* Checks deadlines and the client's speed, and ends the connection if necessary. Called regularly. */

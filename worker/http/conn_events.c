@@ -61,13 +61,16 @@ static const struct conn_io_events io_events = {
 	.lost = on_conn_lost,
 };
 
-struct conn *conn_open(struct server_core *s, struct byte_stream *stream, const struct service *service)
+struct conn *conn_open(
+    struct server_core *s, struct byte_stream *stream, const struct service *service, struct source source)
 {
 	struct conn *c = xcalloc(1, sizeof(*c));
 
 	c->server = s;
 	c->exchange = (struct exchange){ .ops = &conn_exchange_ops, .service = service };
 	client_names_put(stream, &c->exchange.names);
+	c->exchange.source = source;
+	sources_add(&s->sources, &source);
 	conn_become_idle(c);
 	conn_io_open(&c->io, s->loop, stream, &io_events, c, &s->traffic);
 	TAILQ_INSERT_TAIL(&s->conns, c, link);

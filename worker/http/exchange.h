@@ -2,6 +2,7 @@
 #define WORKER_HTTP_EXCHANGE_H
 
 #include "worker/http/authorization.h"
+#include "worker/http/source.h"
 
 /*
  * One request and its answer. An exchange hides the connection and its framing from the code that answers. An HTTP/1.1
@@ -23,6 +24,7 @@ struct exchange {
 	struct authorization authorization; /* of the request; set before request() is called */
 	struct buf names; /* in the client's certificate (worker/tls/client_names.h) */
 	struct buf head; /* header lines for any answer to this request; the code that answers may add some */
+	struct source source;
 	uint64_t tag; /* set by the code that answers; gone() and flows() pass it back */
 	/* The code that answers sets this, before it sends anything, if the answer may take for ever. Then the client may take
 	 * the pieces as slowly as it likes, and only server_shed() limits the unsent bytes. A client that closes its sending

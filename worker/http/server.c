@@ -38,7 +38,7 @@ struct server {
 	struct arrivals arrivals;
 	struct loop_timer *retry; /* set after accept() has failed, most likely for lack of descriptors */
 	struct loop_timer *sweep;
-	uint64_t accepted;
+	uint64_t accepted, limited;
 };
 
 static void watch_listeners(struct server *s, bool on)
@@ -94,11 +94,20 @@ static struct span sweep_span(const struct server_options *o)
 	return (struct span){ least < span_ms(5).ns ? span_ms(5).ns : least };
 }
 
-static void serve_stream(struct server *s, struct byte_stream *stream, const struct service *service)
+static void serve_stream(
+    struct server *s, struct byte_stream *stream, const struct service *service, struct source source)
 {
-	struct conn *c = conn_open(&s->core, stream, service);
+	struct conn *c = conn_open(&s->core, stream, service, source);
 	char text[160];
 
+	if (source.excess) {
+		snprintf(text, sizeof(text),
+		    "this address has %zu connections to this process, the limit ([limits] "
+		    "address_connections)",
+		    s->core.sources.connections_max);
+		conn_turn_away(c, ERR_LIMITED, text);
+		return;
+	}
 	if (s->core.count <= s->core.options.connections_max)
 		return;
 	snprintf(text, sizeof(text),
@@ -108,14 +117,15 @@ static void serve_stream(struct server *s, struct byte_stream *stream, const str
 	conn_turn_away(c, ERR_BUSY, text);
 }
 
-static void on_arrived(void *arg, struct byte_stream *stream, const struct service *service)
+static void on_arrived(
+    void *arg, struct byte_stream *stream, const struct service *service, struct source source)
 {
 	struct server *s = arg;
 
 	if (tls_stream_is(stream))
-		serve_stream(s, stream, service);
+		serve_stream(s, stream, service, source);
 	else
-		conn_turn_away(conn_open(&s->core, stream, service), ERR_BAD_REQUEST,
+		conn_turn_away(conn_open(&s->core, stream, service, source), ERR_BAD_REQUEST,
 		    "this port speaks TLS: use https://");
 }
 
@@ -126,6 +136,7 @@ struct server *server_new(
 
 	s->core.loop = l;
 	s->core.options = *o;
+	s->core.sources.connections_max = o->address_connections_max;
 	s->core.handlers = handlers;
 	s->core.arg = arg;
 	TAILQ_INIT(&s->core.conns);
@@ -199,42 +210,48 @@ struct server_traffic server_traffic(const struct server *s)
 {
 	const struct server_core *core = &s->core;
 
-	return (
-	    struct server_traffic){ s->accepted, core->cut_off, core->traffic.received, core->traffic.sent };
+	return (struct server_traffic){ s->accepted, core->cut_off, core->traffic.received,
+		core->traffic.sent, s->limited };
 }
 
-static void take_client(struct server *s, int fd, const struct service *service, bool tls)
+static void take_client(
+    struct server *s, int fd, const struct service *service, struct source source, bool tls)
 {
 	const struct server_core *core = &s->core;
 	size_t before = server_connections(s);
+	bool answered = sources_judge(&core->sources, &source);
 
+	s->limited += source.excess;
 	/* Unfinished handshakes give way, so that they cannot keep clients out. */
-	if (core->stopping ||
+	if (core->stopping || !answered ||
 	    (before >= core->options.connections_max + REFUSED_MAX && !arrivals_drop_oldest(&s->arrivals))) {
 		close(fd);
 		return;
 	}
 	s->accepted++;
 	if (tls)
-		arrivals_add(&s->arrivals, fd, s->tls, service);
+		arrivals_add(&s->arrivals, fd, s->tls, service, source);
 	else
-		serve_stream(s, byte_stream_socket(fd), service);
+		serve_stream(s, byte_stream_socket(fd), service, source);
 	if (before == 0)
 		schedule_sweep(s);
 }
 
 void server_take(struct server *s, int fd, const struct service *service)
 {
-	take_client(s, fd, service, false);
+	take_client(s, fd, service, (struct source){ 0 }, false);
 }
 
 /* Returns false if no client is waiting, or if accepting failed. */
 static bool accept_one(struct listener *l)
 {
-	int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	/* Only accept() tells the address of a client that has already reset its connection. */
+	struct sockaddr_storage far = { 0 };
+	socklen_t size = sizeof(far);
+	int fd = accept4(l->fd, (struct sockaddr *)&far, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
 	if (fd != -1) {
-		take_client(l->server, fd, l->service, (l->server->tls_mask & l->bit) != 0);
+		take_client(l->server, fd, l->service, source_of(&far), (l->server->tls_mask & l->bit) != 0);
 		return true;
 	}
 	if (errno == EINTR || errno == ECONNABORTED)

@@ -27,6 +27,7 @@ struct server_options {
 	struct span silence; /* the longest time in which a client sends no byte of a body, or takes none */
 	uint64_t rate; /* the lowest rate of both in bytes per second (pace.h); 0: no limit */
 	size_t buffered_max; /* the most bytes of incomplete bodies and unsent answers, for all connections */
+	size_t address_connections_max; /* further ones from one network (source.h) get 429; 0: no limit */
 };
 
 /* flows() is called when at most this many bytes of an answer in pieces are unsent. For an endless exchange it is
@@ -104,6 +105,7 @@ struct server_traffic {
 	uint64_t cut_off; /* connections that were ended because the client sent or read too slowly */
 	uint64_t received; /* bytes of requests that were parsed */
 	uint64_t sent; /* bytes of answers, including those that are still unsent */
+	uint64_t limited; /* connections beyond address_connections_max */
 };
 struct server_traffic server_traffic(const struct server *s);
 

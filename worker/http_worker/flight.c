@@ -34,6 +34,7 @@ void flights_free(struct flights *t)
 		return;
 	for (size_t i = 0; i < t->touched; i++) {
 		note_fini(&t->slots[i].note);
+		free(t->slots[i].audit);
 		buf_free(&t->slots[i].kept);
 		buf_free(&t->slots[i].watch.text);
 	}
@@ -73,6 +74,8 @@ void flights_remove(struct flights *t, struct flight *f)
 	flight_drop_kept(t, f);
 	note_fini(&f->note);
 	buf_free(&f->watch.text);
+	free(f->audit);
+	f->audit = NULL;
 	f->used = false;
 	f->exchange = NULL;
 	t->vacant[t->vacant_count++] = (uint32_t)slot_of(f->id);

@@ -27,6 +27,8 @@ struct flight {
 	enum read_level level;
 	uint64_t min_revision;
 	bool leader_only;
+	bool delayed; /* its token is not valid, and it gets that answer at `until` */
+	struct audit_entry *audit; /* audit.h; one allocation, or NULL; owned */
 	bool head_only; /* the method is HEAD */
 	struct {
 		bool begun; /* the client has got the head of a stream, which has not ended yet */

@@ -49,6 +49,7 @@ static void count_turn(struct http *h)
 	metric_add(m->http_slow_clients_total, t.cut_off - h->traffic.cut_off);
 	metric_add(m->http_received_bytes_total, t.received - h->traffic.received);
 	metric_add(m->http_sent_bytes_total, t.sent - h->traffic.sent);
+	metric_add(m->limited_by_connections_total, t.limited - h->traffic.limited);
 	metric_set(m->http_connections, server_connections(h->server));
 	metric_set(m->http_requests_in_flight, flights_count(h->flights) - h->watches);
 	metric_set(m->http_streams, h->streams);
@@ -72,7 +73,7 @@ static void on_empty(void *arg)
 
 	/* The process ends before the end of this turn, which would have counted it. */
 	count_turn(h);
-	worker_exit(h->worker, 0);
+	audit_exit(h->audit, h->worker, h->flights);
 }
 
 static const struct server_handlers server_handlers = {
@@ -115,6 +116,7 @@ static struct server_options options_of(const struct conf *conf)
 		.silence = conf->http_body_timeout,
 		.rate = conf->http_min_rate,
 		.buffered_max = (size_t)conf->limits_request_bytes,
+		.address_connections_max = (size_t)conf->limits_address_connections,
 	};
 }
 
@@ -130,6 +132,8 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->operation.spoken = conf->http_dialects;
 	endpoint_parse(bytes_text(conf->http_advertise), &advertised);
 	h->operation.scheme = endpoint_scheme(&advertised);
+	h->guesses.failures_max = conf->limits_address_failures;
+	h->guesses.ban = conf->limits_address_ban;
 	h->exposure = conf_exposure(conf);
 }
 
@@ -165,6 +169,7 @@ static void start_http(struct worker *w)
 	take_live_options(h, w->conf);
 	h->operation.limits = &h->limits;
 	h->meter = meter_new(http_services, w->metrics, PACKAGE_VERSION);
+	h->audit = audit_new(w);
 	requests_start(h);
 	if ((e = ipc_dial(&h->ipc, w->loop, path, w->generation, &requests_ipc_handlers, h)) != ERR_OK)
 		fatalx(EX_CONFIG, "cannot dial the consensus worker at %s: %s", path, err_text(e));
@@ -187,7 +192,7 @@ static void on_last_moment(void *arg)
 	struct http *h = arg;
 
 	log_info("stopped with open connections count=%zu", server_connections(h->server));
-	worker_exit(h->worker, 0);
+	audit_exit(h->audit, h->worker, h->flights);
 }
 
 static void on_drain_over(void *arg)
@@ -225,6 +230,7 @@ static void reload_http(struct worker *w, const struct conf *before)
 
 	(void)before;
 	take_live_options(h, w->conf);
+	audit_reopen(h->audit);
 	server_set_times(h->server, &o);
 	take_http_tls(h);
 }

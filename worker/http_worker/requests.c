@@ -59,6 +59,7 @@ static void answer_flight_error(
 {
 	struct exchange *exchange = f->exchange;
 
+	audit_error(h->audit, f, e, applied);
 	dialect_refuse(&f->match, &f->note, e, applied, bytes_text(text), h->revision, &h->response);
 	count_response(h, f, NULL);
 	flights_remove(h->flights, f);
@@ -92,6 +93,8 @@ static void send_flight(struct http *h, struct flight *f, struct bytes token, st
 		.open = is_open_probe(h, &f->match) && !f->note.verbose,
 		.foreign_host = f->note.foreign_host,
 		.credential = credential_of(f->exchange),
+		.audited = f->audit != NULL,
+		.again = f->note.orphaned || watching_has(f),
 		.token = token,
 		.operation = operation,
 	};
@@ -174,6 +177,27 @@ static void dismiss_waiter(struct http *h, struct flight *f)
 	    "this HTTP worker is stopping; ask for the lock again");
 }
 
+/* Returns true if it has answered. A ban also covers valid tokens, or guessing could go on. */
+static bool refuse_at_entry(struct http *h, struct flight *f, struct bytes operation)
+{
+	bool auditable = audit_begin(h->audit, f, operation);
+
+	if (f->exchange->authorization.given && (!is_open_probe(h, &f->match) || f->note.verbose))
+		f->note.retry_s = guesses_ban_s(&h->guesses, &f->exchange->source, http_now(h));
+	if (f->note.retry_s > 0) {
+		metric_add(h->worker->metrics->limited_by_failures_total, 1);
+		answer_flight_error(h, f, ERR_LIMITED, APPLIED_NO,
+		    "too many invalid tokens came from this address ([limits] address_failures); repeat it "
+		    "later");
+		return true;
+	}
+	if (!auditable) {
+		metric_add(h->worker->metrics->audit_refusals_total, 1);
+		answer_flight_error(h, f, ERR_UNAUDITED, APPLIED_NO, "");
+	}
+	return !auditable;
+}
+
 /* Keeps a copy of a read, so that it can be sent again to a new consensus worker. A write is kept only until it is
  * sent. */
 static void submit_request(
@@ -185,6 +209,8 @@ static void submit_request(
 	f->head_only = method == METHOD_HEAD;
 	if (f->kind == REQUEST_LOCK)
 		op->random = random_secret();
+	if (refuse_at_entry(h, f, txn))
+		return;
 	if (h->stopping && f->wait_ms > 0)
 		dismiss_waiter(h, f);
 	else if (h->here && is_sent_once(f))
@@ -261,6 +287,7 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 		dialect_render_local(&m, &op->note, h->revision, &about, &h->response);
 	else
 		dialect_refuse(&m, &op->note, e, APPLIED_NO, buf_bytes(&op->why), h->revision, &h->response);
+	audit_turned_away(h->audit, x, &m, op, e);
 	meter_answered(h->meter, &m, h->response.status, span_ms(0));
 	exchange_answer(x, &h->response);
 }
@@ -280,7 +307,7 @@ void request_gone(void *arg, uint64_t tag)
 		watching_drop(h, f);
 		return;
 	}
-	if (f->sent)
+	if (!audit_hung_up(h->audit, f) && f->sent)
 		cancel(h, f);
 	if (f->stream.begun)
 		stream_drop(h, f);
@@ -308,6 +335,7 @@ void request_refuse(void *arg, const struct exchange *x, const struct request *q
 
 	dialect_refuse(&m, &note, e, APPLIED_NO, why, h->revision, out);
 	browsers_share(h->worker->conf, q, &out->head);
+	audit_turned_away(h->audit, x, &m, NULL, e);
 	meter_count(h->meter, &m, out->status);
 }
 
@@ -319,6 +347,7 @@ static void take_answer(struct http *h, struct flight *f, const struct ipc_answe
 	struct exchange *exchange = f->exchange;
 	struct about about = about_this(h, exchange->service);
 
+	f->note.retry_s = a->retry_s;
 	dialect_render(&f->match, f->kind, &f->note, a, &about, &h->response);
 	count_response(h, f, a);
 	if (h->response.stream && !f->head_only) {
@@ -333,6 +362,32 @@ static void take_answer(struct http *h, struct flight *f, const struct ipc_answe
 	exchange_answer(exchange, &h->response);
 }
 
+/* Counts an invalid token. Returns true if its answer has to wait. */
+static bool delay_guess(struct http *h, struct flight *f, const struct ipc_answer *a)
+{
+	struct span delay;
+
+	if (a->error != ERR_UNAUTHENTICATED || a->text.size > 0)
+		return false;
+	metric_add(h->worker->metrics->invalid_tokens_total, 1);
+	if ((delay = guesses_fail(&h->guesses, &f->exchange->source, http_now(h))).ns == 0)
+		return false;
+	flight_drop_kept(h->flights, f);
+	f->sent = false;
+	f->delayed = true;
+	f->until = instant_add(http_now(h), delay);
+	/* The delay must not count as a slow request. */
+	f->begun = instant_add(f->begun, delay);
+	return true;
+}
+
+static void on_caller(void *arg, const struct ipc_caller *m)
+{
+	struct http *h = arg;
+
+	audit_caller(h->audit, flights_find(h->flights, m->id), m);
+}
+
 static void on_answer(void *arg, const struct ipc_answer *a)
 {
 	struct http *h = arg;
@@ -340,6 +395,7 @@ static void on_answer(void *arg, const struct ipc_answer *a)
 
 	/* Late answers count too: the consensus worker has charged them. */
 	h->received += a->result.size;
+	audit_answer(h->audit, f, a);
 	if (f == NULL)
 		return;
 	if (a->revision > h->revision)
@@ -348,7 +404,7 @@ static void on_answer(void *arg, const struct ipc_answer *a)
 		watching_take(h, f, a);
 	else if (f->stream.begun)
 		stream_take(h, f, a);
-	else
+	else if (!delay_guess(h, f, a))
 		take_answer(h, f, a);
 }
 
@@ -365,7 +421,7 @@ static void on_consensus_here(void *arg, uint64_t generation)
 	h->received = 0;
 	h->told = (struct ipc_holds){ 0 };
 	while ((f = flights_next(h->flights, &at)) != NULL)
-		if (!f->sent)
+		if (!f->sent && !f->delayed)
 			send_kept(h, f);
 }
 
@@ -390,6 +446,7 @@ static void on_consensus_gone(void *arg)
 			f->sent = false;
 		}
 	}
+	audit_give_up(h->audit);
 	log_warnx("the consensus worker is gone unknown=%zu waiting=%zu", lost, flights_count(h->flights));
 	/* The messages that the server was paused for were dropped with the connection. */
 	server_pause(h->server, false);
@@ -414,6 +471,7 @@ static void on_requests_drained(void *arg)
 
 const struct ipc_handlers requests_ipc_handlers = {
 	.answer = on_answer,
+	.caller = on_caller,
 	.pause = on_pause,
 	.here = on_consensus_here,
 	.gone = on_consensus_gone,
@@ -426,6 +484,9 @@ static void expire_flight(struct http *h, struct flight *f)
 		cancel(h, f);
 	if (f->stream.begun)
 		stream_break(h, f, "the next piece did not come in time");
+	else if (f->delayed)
+		take_answer(
+		    h, f, &(struct ipc_answer){ .error = ERR_UNAUTHENTICATED, .revision = h->revision });
 	else if (f->sent)
 		answer_flight_error(h, f, ERR_TIMEOUT, APPLIED_UNKNOWN, "");
 	else

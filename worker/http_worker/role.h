@@ -1,7 +1,9 @@
 #ifndef WORKER_HTTP_WORKER_ROLE_H
 #define WORKER_HTTP_WORKER_ROLE_H
 
+#include "worker/http_worker/audit.h"
 #include "worker/http_worker/flight.h"
+#include "worker/http_worker/guesses.h"
 #include "worker/http_worker/meter.h"
 #include "worker/worker.h"
 
@@ -15,6 +17,8 @@
  *   watching.c     answers to watches
  *   browsers.c     what web pages may do
  *   credential.c   what a client has shown, and new tokens
+ *   audit.c        the audit log, with audit_line.c, audit_queue.c and audit_file.c
+ *   guesses.c      invalid tokens by address
  *   flight.c       the table of requests in flight
  *
  * services.c lists which dialects each kind of listener serves.
@@ -25,6 +29,8 @@ struct http {
 	struct ipc *ipc;
 	struct flights *flights;
 	struct meter *meter;
+	struct audit *audit; /* NULL: off */
+	struct guesses guesses;
 	struct server_traffic traffic; /* the part that was already added to the metrics */
 	struct loop_timer *sweep, *drain_over, *last_moment;
 	struct limits limits;

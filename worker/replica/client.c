@@ -75,6 +75,17 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 	answer_at_turn_end(r, &(struct prompt){ client, q->id, ERR_BAD_REQUEST, false, NULL });
 }
 
+const struct kv_principal *replica_identify(const struct replica *r, struct bytes credential)
+{
+	const struct principal *p = NULL;
+	struct kv_caller caller;
+
+	if (principals_identify(r->principals, credential, &caller) ||
+	    principals_enforced(r->principals) == 0)
+		p = principal_by_number(r->principals, caller.principal);
+	return p == NULL ? NULL : &p->is;
+}
+
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes)
 {
 	answer_streams_credit(r, client, id, bytes);

@@ -27,6 +27,10 @@ void replica_close(struct replica *r);
  * that begins within that time. `client` is the caller's number for the requester, and is passed back with the
  * answer. Borrows the fields for the call. */
 void replica_request(struct replica *r, uint32_t client, const struct ipc_request *q, struct instant now);
+/* Returns the principal that a credential stands for, as far as this node knows, borrowed until the next call of the replica.
+ * NULL: access control is on, and the token is not known. */
+struct kv_principal;
+const struct kv_principal *replica_identify(const struct replica *r, struct bytes credential);
 /* The client can take this many more bytes of the stream that answers the request. */
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
 /* Call it before a stop. Tells all watches their positions, and forgets them. Their clients resume them from there with
