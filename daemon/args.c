@@ -17,6 +17,7 @@ struct scan {
 	const char *path;
 	struct args_offline offline;
 	bool recovers; /* --recover-alone was given */
+	bool resets; /* --reset-access was given */
 	const char *data; /* the positional argument; NULL: none yet */
 	bool bound; /* the peer address was set by --bind or BIND */
 	bool given[CONF_OPTIONS]; /* the options that this layer has set so far */
@@ -132,6 +133,7 @@ static bool take_command(struct scan *s)
 	if (c->what == ARGS_MAKE_SECRET)
 		s->offline.secret = value_of(s);
 	s->recovers |= c->what == ARGS_RECOVER;
+	s->resets |= c->what == ARGS_RESET_ACCESS;
 	s->what = c->what;
 	return true;
 }
@@ -144,6 +146,8 @@ static void check_commands(const struct scan *s)
 	if (s->offline.secret != NULL &&
 	    (s->offline.file != NULL || s->recovers || s->what == ARGS_TEST || s->what == ARGS_PRINT))
 		refuse(EX_USAGE, "--make-secret can't be combined with another command");
+	if (s->resets && (s->offline.file != NULL || s->recovers || s->offline.secret != NULL))
+		refuse(EX_USAGE, "--reset-access can't be combined with another command");
 	if (s->offline.yes && !s->recovers)
 		refuse(EX_USAGE, "--yes can only be used with --recover-alone");
 }

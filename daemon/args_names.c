@@ -37,6 +37,9 @@ static const struct command commands[] = {
 	    "if the other members are lost for good: make a new cluster of this node\n                      "
 	    "alone from what is in DATA, and exit; asks first" },
 	{ "", "yes", NULL, ARGS_YES, "answer yes to that question" },
+	{ "", "reset-access", NULL, ARGS_RESET_ACCESS,
+	    "print a new admin token and exit; it becomes valid when the stopped node\n                      "
+	    "in DATA runs again" },
 	{ "h", "help", NULL, ARGS_HELP, "this text" },
 	{ "", "version", NULL, ARGS_VERSION, "the version" },
 	{ "V", "", NULL, ARGS_BUILD, "the version, and how it was built" },

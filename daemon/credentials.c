@@ -1,5 +1,6 @@
 #include "daemon/credentials.h"
 
+#include <ctype.h>
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -111,6 +112,23 @@ static enum err check_replacements(const struct conf *c, const struct conf *runn
 	return ERR_OK;
 }
 
+/* The token goes into a header. The message must not quote it. */
+static enum err check_token_file(const struct conf *c, struct buf *why)
+{
+	const struct conf_file *f = &c->cluster_token_file;
+	size_t size = 0, end = f->content.size;
+
+	while (end > 0 && (f->content.data[end - 1] == '\n' || f->content.data[end - 1] == '\r'))
+		end--;
+	while (
+	    size < end && (isalnum(f->content.data[size]) || memchr("_-", f->content.data[size], 2) != NULL))
+		size++;
+	if (f->path[0] == '\0' || (size > 0 && size == end))
+		return ERR_OK;
+	return conf_refuse(
+	    c, why, "cluster", "token_file", "%s must hold one token and nothing else", f->path);
+}
+
 enum err credentials_read(struct conf *c, const struct conf *running, struct buf *why)
 {
 	size_t left = CREDENTIALS_BYTES_MAX;
@@ -126,7 +144,7 @@ enum err credentials_read(struct conf *c, const struct conf *running, struct buf
 			return e;
 		left -= f->content.size;
 	}
-	if ((e = tls_check(c, why)) != ERR_OK || running == NULL)
+	if ((e = check_token_file(c, why)) != ERR_OK || (e = tls_check(c, why)) != ERR_OK || running == NULL)
 		return e;
 	return check_replacements(c, running, why);
 }

@@ -85,6 +85,7 @@ int main(int argc, char **argv)
 	case ARGS_RESTORE:
 	case ARGS_RECOVER:
 	case ARGS_YES:
+	case ARGS_RESET_ACCESS:
 		offline_run(c, what, &offline);
 	case ARGS_MAKE_SECRET:
 		credentials_make_secret(offline.secret);

@@ -53,8 +53,8 @@ static int take_lock(const char *data, const struct user *u)
 void offline_run(struct conf *c, enum args_what what, const struct args_offline *o)
 {
 	bool restores = what == ARGS_RESTORE;
-	const char *argv[] = { "holdfast-worker", restores ? "restore" : "recover-alone",
-		restores ? o->file : (o->yes ? "yes" : NULL), NULL };
+	const char *work = restores ? "restore" : what == ARGS_RECOVER ? "recover-alone" : "reset-access";
+	const char *argv[] = { "holdfast-worker", work, restores ? o->file : (o->yes ? "yes" : NULL), NULL };
 	struct user user;
 	int lock;
 

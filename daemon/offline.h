@@ -4,11 +4,11 @@
 #include "daemon/args.h"
 
 /*
- * Work on the data directory of a node that is not running: --restore and --recover-alone. This program only takes
- * the lock, and then becomes holdfast-worker (worker/offline/offline.h), running as the workers' user.
+ * Work on the data directory of a node that is not running: --restore, --recover-alone and --reset-access. This program
+ * only takes the lock, and then becomes holdfast-worker (worker/offline/offline.h), running as the workers' user.
  */
 
-/* `what` is ARGS_RESTORE or ARGS_RECOVER. Ends with the worker's exit status, or before that with 66 (the backup or
+/* `what` is one of these three. Ends with the worker's exit status, or before that with 66 (the backup or
  * directory doesn't exist), 73, 75 (the directory is in use) or 77. */
 void offline_run(struct conf *c, enum args_what what, const struct args_offline *o) __attribute__((noreturn));
 

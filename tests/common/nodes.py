@@ -27,6 +27,13 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 SANITIZED = os.path.basename(BUILD) == "asan"
 PATIENCE = 30.0  # seconds: the end of any waiting; nothing is asserted about how long it took
+TOKEN = "HOLDFAST_TOKEN"  # the variable with the token that clients show by default (principals.py)
+
+
+def bearer(token=None):
+    """The headers that show this token, or the default one."""
+    token = os.environ.get(TOKEN) if token is None else token
+    return {"Authorization": f"Bearer {token}"} if token else {}
 
 
 def wait_until(condition, what="the condition", seconds=PATIENCE):
@@ -321,6 +328,7 @@ class Nodes:
         return [pid for pid in found if is_alive(pid)]
 
     def clean_up(self):
+        os.environ.pop(TOKEN, None)
         kill_those(self.left_over())
         for node in self.all:
             if node.process is not None:

@@ -11,7 +11,7 @@ import collections
 
 import requests
 
-from nodes import PATIENCE
+from nodes import PATIENCE, bearer
 
 Key = collections.namedtuple("Key", "key value create modify version")
 
@@ -31,7 +31,7 @@ def body_of(answer):
 
 def page_at(node, prefix, revision, session=requests, patience=PATIENCE, **query):
     """One page. Revision None: the present."""
-    answer = session.get(node.url + "/v1/kv", params={"prefix": prefix, "revision": revision, **query}, timeout=patience)
+    answer = session.get(node.url + "/v1/kv", params={"prefix": prefix, "revision": revision, **query}, headers=bearer(), timeout=patience)
     if answer.status_code == 410:
         said = answer.json()
         assert said["code"] == "compacted" and said["oldest"] > revision, f"{answer.url}: {said}"

@@ -9,6 +9,8 @@ import json
 import select
 import time
 
+from nodes import bearer
+
 
 class Unanswered(Exception):
     """No answer, or a status of 500 or more. The request may still take effect."""
@@ -41,7 +43,7 @@ class Roaming:
 
     def send(self, method, path, body=None, headers=None):
         with self.moving_on_failure():
-            self.connection.request(method, path, None if body is None else json.dumps(body), headers or {})
+            self.connection.request(method, path, None if body is None else json.dumps(body), bearer() | (headers or {}))
 
     def has_answer(self, seconds):
         return bool(select.select([self.connection.sock], [], [], seconds)[0])

@@ -9,7 +9,7 @@ import time
 
 import requests
 
-from nodes import BUILD, PATIENCE, ROOT, wait_until
+from nodes import BUILD, PATIENCE, ROOT, bearer, wait_until
 
 FINISH_SECONDS = 600  # the end of waiting for a load that has a hundred thousand writes to do
 CHECK_HISTORY = os.path.join(ROOT, "tests", "load", "check-history")
@@ -23,7 +23,7 @@ def clock_us():
 def status(node):
     """GET /v1/status, or None while the node does not answer."""
     try:
-        answer = requests.get(node.url + "/v1/status", timeout=2)
+        answer = requests.get(node.url + "/v1/status", headers=bearer(), timeout=2)
         return answer.json() if answer.status_code == 200 else None
     except (requests.RequestException, ValueError):
         return None

@@ -15,7 +15,7 @@ import json
 import time
 import urllib.parse
 
-from nodes import PATIENCE
+from nodes import PATIENCE, bearer
 
 ACCEPT = {"sse": "text/event-stream", "lines": "application/x-ndjson"}
 BROKEN = (OSError, http.client.HTTPException)
@@ -49,11 +49,11 @@ class Client(contextlib.AbstractContextManager):
 class Stream(Client):
     """Raises Refused, or one of BROKEN, also after `silence` seconds without a byte."""
 
-    def __init__(self, address, form="sse", last_id=None, silence=PATIENCE, **query):
+    def __init__(self, address, form="sse", last_id=None, silence=PATIENCE, token=None, **query):
         self.form = form
         self.blocks, self.rest = iter(()), b""
         self.connection = http.client.HTTPConnection(address, timeout=silence)
-        headers = {"Accept": ACCEPT[form]} | ({} if last_id is None else {"Last-Event-ID": last_id})
+        headers = {"Accept": ACCEPT[form]} | bearer(token) | ({} if last_id is None else {"Last-Event-ID": last_id})
         try:
             self.connection.request("GET", "/v1/watch?" + urllib.parse.urlencode(query, doseq=True), headers=headers)
             self.response = self.connection.getresponse()

@@ -65,7 +65,7 @@ static void set(struct options *o, int index, const char *value)
 
 static void help(void)
 {
-	printf("holdfast-load --nodes HOST:PORT,... [--OPTION VALUE]...\n\n");
+	printf("[HOLDFAST_TOKEN=TOKEN] holdfast-load --nodes HOST:PORT,... [--OPTION VALUE]...\n\n");
 #define OPT(name, type, value, doc) printf("  --%-12s %s\n", #name, doc);
 #include "tests/load/options.def"
 #undef OPT

@@ -132,11 +132,14 @@ void work_request(const struct work *w, const struct op *o, struct buf *out)
 		[OP_CAS] = "PUT",
 		[OP_CREATE] = "PUT",
 	};
+	const char *bearer = getenv("HOLDFAST_TOKEN");
 
 	buf_printf(out, "%s /v1/kv/%s%08" PRIu64, methods[o->kind], w->prefix, o->key);
 	if (o->kind == OP_GET)
 		buf_printf(out, "?level=%s", w->options->level);
 	buf_append_text(out, " HTTP/1.1\r\nHost: holdfast\r\n");
+	if (bearer != NULL && *bearer != '\0')
+		buf_printf(out, "Authorization: Bearer %s\r\n", bearer);
 	if (*o->token != '\0')
 		buf_printf(out, "Idempotency-Key: %s\r\n", o->token);
 	if (o->kind == OP_CAS)

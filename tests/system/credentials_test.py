@@ -113,10 +113,13 @@ def test_the_recipe_works(nodes):
     recipe = documents.section(documents.read("docs", "SECURITY.md"), "A protected cluster in ten lines")
     script = re.search(r"```sh\n(.*?)```", recipe, re.DOTALL)[1]
     assert len(script.splitlines()) <= 10
+    script += re.search(r"```sh\n(.*?)```", documents.section(recipe, "Give each client its rights"), re.DOTALL)[1]
     script = script.replace("8443", str(free_port())).replace("9000", str(free_port()))
     environment = {**os.environ, **nodes.environment(), "PATH": f"{BUILD}:{os.environ['PATH']}"}
     done = subprocess.run(["bash", "-ec", script], cwd=nodes.directory, env=environment, capture_output=True, text=True, timeout=4 * PATIENCE, check=False)
-    assert re.search(r'\{"revision":\d+\}hello$', done.stdout), done
+    print(script, done.stdout, sep="\n")
+    assert re.match(r'\{"revision":\d+\}hello', done.stdout), done
+    assert done.stdout.endswith(re.search(r"```text\n(.*?)```", recipe, re.DOTALL)[1]), done
 
 
 def test_the_recipe_for_an_authority_works(nodes):

@@ -8,6 +8,7 @@
 #include "common/lane_thread.h"
 #include "common/log.h"
 #include "common/random.h"
+#include "worker/consensus/admin_reset.h"
 #include "worker/consensus/cluster_search.h"
 #include "worker/consensus/http_workers.h"
 #include "worker/consensus/network.h"
@@ -35,6 +36,7 @@ struct consensus {
 	struct replica *replica;
 	struct repair repair;
 	struct cluster_search search;
+	struct admin_reset *admin_reset; /* NULL: none was asked for */
 	struct loop_timer *begin, *deadline, *stop_limit;
 	struct instant armed; /* the time that `deadline` is set to */
 	struct http_workers *http_workers; /* NULL until the replica is open */
@@ -94,6 +96,7 @@ static void stop_consensus(struct worker *w, struct span idle)
 		worker_exit(w, EX_OK);
 	c->stopping = true;
 	cluster_search_end(&c->search);
+	admin_reset_stop(c->admin_reset);
 	replica_suspend_watches(c->replica);
 	http_workers_pause(c->http_workers);
 	if (replica_transfer(c->replica, consensus_now(c)) == ERR_OK)
@@ -114,7 +117,10 @@ static void on_replica_answer(void *arg, uint32_t client, const struct ipc_answe
 {
 	const struct consensus *c = arg;
 
-	http_workers_answer(c->http_workers, client, answer);
+	if (client == ADMIN_RESET_CLIENT)
+		admin_reset_answer(c->admin_reset, answer);
+	else
+		http_workers_answer(c->http_workers, client, answer);
 }
 
 static void on_unsent(void *arg, uint32_t client, struct unsent *out)
@@ -332,6 +338,7 @@ static void on_peer_bound(void *arg)
 	ballast_set_patient(c->ballast, true);
 	c->begin = loop_timer_new(w->loop, begin_serving, c);
 	loop_timer_set(c->begin, loop_now(w->loop));
+	c->admin_reset = admin_reset_start(w->loop, c->disk, c->replica);
 }
 
 static const struct binding_events binding_events = {

@@ -1,5 +1,6 @@
 #include <curl/curl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sysexits.h>
 
 #include "common/addr.h"
@@ -52,7 +53,7 @@ static void set_up(
 	SET(handle, CURLOPT_WRITEDATA, answer);
 }
 
-struct http_client_tls http_client_tls_of(const struct conf *c)
+struct http_client_keys http_client_keys_of(const struct conf *c)
 {
 	bool has_authorities = c->cluster_tls_ca.path[0] != '\0';
 	/* The other nodes most likely require a certificate if this one does. */
@@ -60,20 +61,24 @@ struct http_client_tls http_client_tls_of(const struct conf *c)
 	const conf_file *authorities = has_authorities ? &c->cluster_tls_ca : &c->http_tls_certificate;
 	const conf_file *certificate = shows_own ? &c->http_tls_certificate : &c->cluster_tls_certificate;
 	const conf_key *key = shows_own ? &c->http_tls_key : &c->cluster_tls_key;
+	char *token = bytes_dup_text(buf_bytes(&c->cluster_token_file.content));
 
-	return (struct http_client_tls){
+	token[strcspn(token, "\r\n")] = '\0';
+	return (struct http_client_keys){
 		.authorities = blob_new(buf_bytes(&authorities->content)),
 		.certificate = blob_new(buf_bytes(&certificate->content)),
 		.key = blob_new(buf_bytes(&key->content)),
 		.trusts_system = !has_authorities,
+		.token = token,
 	};
 }
 
-void http_client_tls_free(struct http_client_tls *t)
+void http_client_keys_free(struct http_client_keys *t)
 {
 	blob_unref(t->authorities);
 	blob_unref(t->certificate);
 	blob_unref(t->key);
+	free(t->token);
 }
 
 static void set_pem(CURL *handle, CURLoption option, struct blob *pem)
@@ -84,7 +89,7 @@ static void set_pem(CURL *handle, CURLoption option, struct blob *pem)
 		SET(handle, option, &borrowed);
 }
 
-static void set_up_tls(CURL *handle, const struct http_client_tls *t)
+static void set_up_tls(CURL *handle, const struct http_client_keys *t)
 {
 	SET(handle, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
 	/* This replaces the system's file of authorities, but not its directory. */
@@ -93,6 +98,26 @@ static void set_up_tls(CURL *handle, const struct http_client_tls *t)
 		SET(handle, CURLOPT_CAPATH, NULL);
 	set_pem(handle, CURLOPT_SSLCERT_BLOB, t->certificate);
 	set_pem(handle, CURLOPT_SSLKEY_BLOB, t->key);
+}
+
+static void set_up_token(CURL *handle, const char *token)
+{
+	if (token[0] == '\0')
+		return;
+	SET(handle, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+	SET(handle, CURLOPT_XOAUTH2_BEARER, token);
+}
+
+static const char *denial_of(long status, const char *token)
+{
+	if (status != 401 && status != 403)
+		return NULL;
+	if (token[0] == '\0')
+		return "its access control refuses this node: name a file with an admin's token in [cluster] "
+		       "token_file";
+	return status == 401
+		   ? "it does not know the token in [cluster] token_file: put an admin's token there"
+		   : "the principal of [cluster] token_file may not do this: make it an admin";
 }
 
 /* `said` is libcurl's own text. Returns NULL if the error has nothing to do with TLS. */
@@ -124,7 +149,7 @@ static const char *problem_of(CURLcode e)
 	return curl_easy_strerror(e);
 }
 
-void http_client_request(struct http_client_answer *out, const struct http_client_tls *tls,
+void http_client_request(struct http_client_answer *out, const struct http_client_keys *keys,
     const char *address, const char *path, const char *body)
 {
 	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
@@ -140,12 +165,14 @@ void http_client_request(struct http_client_answer *out, const struct http_clien
 	out->problem = NULL;
 	buf_clear(&out->body);
 	set_up(handle, url, headers, body, &out->body);
-	set_up_tls(handle, tls);
+	set_up_tls(handle, keys);
+	set_up_token(handle, keys->token);
 	SET(handle, CURLOPT_ERRORBUFFER, said);
 	if ((e = curl_easy_perform(handle)) == CURLE_OK)
 		curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &out->status);
 	else if (!secure || (out->problem = tls_problem_of(e, said, out)) == NULL)
 		out->problem = problem_of(e);
+	out->denial = denial_of(out->status, keys->token);
 	curl_easy_cleanup(handle);
 	curl_slist_free_all(headers);
 	free(url);

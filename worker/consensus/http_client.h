@@ -10,24 +10,26 @@
 struct http_client_answer {
 	long status; /* HTTP status; 0: there was no answer */
 	const char *problem; /* why there was no answer, valid until the next request; NULL: there was one */
+	const char *denial; /* if access control has refused the request: what to do; static. Else NULL */
 	char detail[400]; /* memory for `problem` */
 	struct buf body; /* free it with buf_free() */
 };
 
-/* Copies of the files that requests to https:// addresses need, so that a reload can't take them from a lane. */
-struct http_client_tls {
+/* Copies of the files that requests need, so that a reload can't take them from a lane. */
+struct http_client_keys {
 	struct blob *authorities, *certificate, *key; /* each may be empty */
 	bool trusts_system; /* besides `authorities` */
+	char *token; /* may be empty */
 };
-struct http_client_tls http_client_tls_of(const struct conf *c);
+struct http_client_keys http_client_keys_of(const struct conf *c);
 /* Accepts zeroed memory. */
-void http_client_tls_free(struct http_client_tls *t);
+void http_client_keys_free(struct http_client_keys *t);
 
 /* Call it before the first request, and never on two threads at once. */
 void http_client_init(void);
 /* Sends GET or, with a JSON body, POST. `address` is HOST:PORT, perhaps with a scheme, and `path` begins with a slash.
  * Sets all fields of *out, and reuses the memory of its body. */
-void http_client_request(struct http_client_answer *out, const struct http_client_tls *tls,
+void http_client_request(struct http_client_answer *out, const struct http_client_keys *keys,
     const char *address, const char *path, const char *body);
 
 #endif

@@ -27,7 +27,7 @@ struct join {
 	struct job job; /* the only one; it belongs to the lane while `asking` */
 	struct lane *lane;
 	const struct worker *worker;
-	struct http_client_tls tls; /* of the request in progress */
+	struct http_client_keys keys; /* of the request in progress */
 	struct loop_timer *timer;
 	struct random random;
 	struct join_wish wish;
@@ -51,9 +51,9 @@ static void on_turn(void *arg, struct jobs *jobs)
 
 	(void)jobs; /* j->job is the only one */
 	if (j->looks)
-		http_client_request(&j->asked, &j->tls, address, "/v1/status", NULL);
+		http_client_request(&j->asked, &j->keys, address, "/v1/status", NULL);
 	else
-		http_client_request(&j->asked, &j->tls, address, "/v1/members", j->body);
+		http_client_request(&j->asked, &j->keys, address, "/v1/members", j->body);
 }
 
 /* --- answers --- */
@@ -79,6 +79,8 @@ static char *explain_join_answer(const struct join *j)
 
 	if (j->asked.problem != NULL)
 		text = xstrdup(j->asked.problem);
+	else if (j->asked.denial != NULL)
+		text = xstrdup(j->asked.denial);
 	else if (sentence != NULL)
 		text = xstrdup(sentence);
 	else
@@ -103,11 +105,12 @@ static bool names_me(const struct join *j)
 	return found;
 }
 
+/* `code` NULL: any code of an error. */
 static bool has_code(const struct join *j, const char *code)
 {
 	json_t *document = document_of(&j->asked);
 	const char *said = json_string_value(json_object_get(document, "code"));
-	bool equal = said != NULL && strcmp(said, code) == 0;
+	bool equal = said != NULL && (code == NULL || strcmp(said, code) == 0);
 
 	json_decref(document);
 	return equal;
@@ -176,7 +179,7 @@ static void on_time(void *arg)
 		return;
 	}
 	j->asking = true;
-	j->tls = http_client_tls_of(j->worker->conf);
+	j->keys = http_client_keys_of(j->worker->conf);
 	lane_submit(j->lane, &j->job);
 }
 
@@ -192,21 +195,27 @@ static void rest_between_asking(struct join *j, int64_t most_ms)
 	j->pause_ms = j->pause_ms * 2 < most_ms ? j->pause_ms * 2 : most_ms;
 }
 
+/* Is this another answer than the last one of this address? Remembers it. */
+static bool is_news_from(struct seed *s, const char *said)
+{
+	if (s->told != NULL && strcmp(s->told, said) == 0)
+		return false;
+	free(s->told);
+	s->told = xstrdup(said);
+	return true;
+}
+
 /* --- JOIN_ADD --- */
 
 static void log_join_answer(struct seed *s, const char *why)
 {
-	const char *said = why != NULL ? why : "";
-
-	if (s->told != NULL && strcmp(s->told, said) == 0)
+	if (!is_news_from(s, why != NULL ? why : ""))
 		return;
 	if (why == NULL)
 		log_info("the cluster of %s adds this node", s->address);
 	else
 		log_warnx(
 		    "%s does not add this node to its cluster, and is asked again: %s", s->address, why);
-	free(s->told);
-	s->told = xstrdup(said);
 }
 
 /* Asks all addresses one after the other, and pauses only after the last. */
@@ -271,14 +280,29 @@ static uint64_t cluster_said(const struct join *j)
 	return cluster;
 }
 
+static void log_untold_cluster(struct join *j)
+{
+	struct seed *s = &j->seeds[j->next];
+	char *why = explain_join_answer(j);
+
+	if (is_news_from(s, why))
+		log_warnx("%s does not tell its cluster, and is asked again: %s", s->address, why);
+	free(why);
+}
+
 static void on_place_to_found(struct join *j)
 {
-	if (cluster_said(j) != 0) {
+	/* Only a cluster can have access control. */
+	if (cluster_said(j) != 0 || j->asked.denial != NULL) {
 		log_info("%s belongs to a cluster: this node joins that one and founds none",
 		    j->seeds[j->next].address);
 		j->wish.purpose = JOIN_ADD;
 		j->looks = false;
 		ask_in(j, 0);
+	} else if (j->asked.status == 429 || has_code(j, NULL)) {
+		/* A limit or a timeout may hide a denial. */
+		log_untold_cluster(j);
+		rest_between_asking(j, PAUSE_MOST_MS);
 	} else if (++j->next < j->count) {
 		ask_in(j, 0);
 	} else {
@@ -327,6 +351,8 @@ static void on_place_to_compare(struct join *j)
 		pass_on_peers(j);
 	else if (cluster != 0)
 		j->wish.hooks->other_cluster(j->wish.arg, s->address, cluster);
+	else if (j->asked.denial != NULL)
+		log_untold_cluster(j);
 	if (find_next_to_compare(j))
 		rest_between_asking(j, j->leaderless ? PAUSE_MOST_MS : COMPARE_PAUSE_MOST_MS);
 }
@@ -337,7 +363,7 @@ static void on_join_done(void *arg, struct job *job)
 
 	(void)job;
 	j->asking = false;
-	http_client_tls_free(&j->tls);
+	http_client_keys_free(&j->keys);
 	if (j->ending) {
 		ask_in(j, 0); /* on_time() frees it: a lane must not be freed from its own callback */
 		return;

@@ -14,7 +14,8 @@ enum join_purpose {
 	 * not make the node a member: the leader does, over the connections between nodes. */
 	JOIN_ADD,
 	/* A node that may found a cluster first sends GET /v1/status to all addresses. If one of them belongs to a
-	 * cluster, the node asks to be added to it. If none does, or none answers, it may found one. */
+	 * cluster, the node asks to be added to it. If none does, or none answers, it may found one. A node that
+	 * denies access has a cluster. One that answers with another error is asked again. */
 	JOIN_FOUND,
 	/* A member checks that the addresses belong to its own cluster. It asks each one at least once a minute until
 	 * it confirms that. */

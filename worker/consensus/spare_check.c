@@ -22,9 +22,10 @@ struct surveyed {
 struct survey {
 	bool out; /* this node is no longer a member, so asking again is useless */
 	const struct spare_check *q;
-	struct http_client_tls tls;
+	struct http_client_keys keys;
 	struct surveyed list[ADDRESSES_MAX];
 	size_t count;
+	size_t denials; /* in the last round */
 };
 
 /* --- the addresses --- */
@@ -85,14 +86,16 @@ static void ask_one(struct survey *o, size_t i, struct http_client_answer *asked
 	size_t n;
 	json_t *m;
 
-	http_client_request(asked, &o->tls, x->address, "/v1/status?timeout=1s", NULL);
+	http_client_request(asked, &o->keys, x->address, "/v1/status?timeout=1s", NULL);
 	json_decref(x->said);
 	x->said = asked->status != 200
 		      ? NULL
 		      : json_loadb((const char *)asked->body.data, asked->body.size, 0, NULL);
+	o->denials += asked->denial != NULL;
 	free(x->problem);
 	x->problem =
-	    x->said != NULL ? NULL
+	    x->said != NULL         ? NULL
+	    : asked->denial != NULL ? xstrdup(asked->denial)
 	    : asked->problem != NULL
 		? xstrdup(asked->problem)
 		: xasprintf("it answered with status %ld, but not as a Holdfast node", asked->status);
@@ -104,6 +107,7 @@ static void ask_all(struct survey *o)
 {
 	struct http_client_answer asked = { 0 };
 
+	o->denials = 0;
 	/* The list grows during the loop, because each answer may name further members. */
 	for (size_t i = 0; i < o->count; i++)
 		ask_one(o, i, &asked);
@@ -217,7 +221,7 @@ static void free_others(struct survey *o)
 		free(o->list[i].problem);
 		json_decref(o->list[i].said);
 	}
-	http_client_tls_free(&o->tls);
+	http_client_keys_free(&o->keys);
 	free(o);
 }
 
@@ -229,12 +233,13 @@ bool spare_check_passes(const struct spare_check *q, struct span timeout, char *
 
 	http_client_init();
 	o->q = q;
-	o->tls = http_client_tls_of(q->conf);
+	o->keys = http_client_keys_of(q->conf);
 	add_known(o);
 	for (;;) {
 		ask_all(o);
 		*why = judge_answers(o);
-		if (*why == NULL || o->out || o->count == 0 || instant_passed(until, clock_now()))
+		/* Waiting does not help if there is nobody to ask, or if all deny access. */
+		if (*why == NULL || o->out || o->denials == o->count || instant_passed(until, clock_now()))
 			break;
 		free(*why);
 		nanosleep(&pause, NULL);

@@ -6,7 +6,4 @@
 /* Returns what the client has shown (enum credential_kind). A token goes before a certificate. Valid until the next call. */
 struct bytes credential_of(const struct exchange *x);
 
-/* Makes a token of 256 random bits. The caller wipes and frees it. */
-char *credential_new_token(uint8_t digest[DIGEST_BYTES]);
-
 #endif

@@ -9,6 +9,7 @@
 #include "worker/http_worker/credential.h"
 #include "worker/http_worker/streams.h"
 #include "worker/http_worker/watching.h"
+#include "worker/tls/access_token.h"
 
 /* While more bytes than this wait to be sent to the consensus worker, the server begins no further requests. */
 #define WAITING_BYTES_MAX ((size_t)8 * 1024 * 1024)
@@ -239,7 +240,7 @@ static bool is_local(const struct http *h, const struct match *m)
 
 static enum err parse_operation(const struct match *m, const struct request *q, struct operation *op)
 {
-	char *token = match_has(m, ROUTE_TOKEN) ? credential_new_token(op->new_digest.bytes) : NULL;
+	char *token = match_has(m, ROUTE_TOKEN) ? access_token_new(op->new_digest.bytes) : NULL;
 	enum err e = dialect_parse(m, q, op);
 
 	op->note.new_token = token;

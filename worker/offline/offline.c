@@ -68,6 +68,8 @@ void offline_run(char **argv)
 		status = restore(&o, word);
 	else if (strcmp(what, "recover-alone") == 0)
 		status = recover_alone(&o, word != NULL);
+	else if (strcmp(what, "reset-access") == 0)
+		status = reset_access(&o);
 	else
 		fatalx(EX_SOFTWARE, "there is no such work as \"%s\"", what);
 	store_free(o.tables);

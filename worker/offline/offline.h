@@ -6,8 +6,8 @@
 #include "worker/kv/tables.h"
 
 /*
- * Work on the data directory of a stopped node: --restore and --recover-alone. The supervisor replaces itself
- * with holdfast-worker, which inherits the lock, the standard streams, and the configuration in the
+ * Work on the data directory of a stopped node: --restore, --recover-alone and --reset-access. The supervisor
+ * replaces itself with holdfast-worker, which inherits the lock, the standard streams, and the configuration in the
  * descriptor that HOLDFAST_CONF names. Log lines go to stderr; messages and questions to the operator go to
  * stdout.
  */
@@ -29,5 +29,7 @@ int restore(struct offline *o, const char *name);
 /* recover.c: makes this node a cluster of its own, after all other members of the old one were lost. `yes`:
  * does not ask. Returns as above. */
 int recover_alone(struct offline *o, bool yes);
+/* reset_access.c: leaves a note with a new admin token (admin_note.h). Prints only the token to stdout. Returns as above. */
+int reset_access(struct offline *o);
 
 #endif
