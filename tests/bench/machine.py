@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.join(ROOT, "tests", "common"))
 
 # pylint: disable=wrong-import-position
 from credentials import Protection  # noqa: E402
-from nodes import BUILD, Nodes, read_text  # noqa: E402
+from nodes import BUILD, Nodes, bearer, read_text  # noqa: E402
 from under_load import wait_equal  # noqa: E402
 
 VALUE_BYTES = 256
@@ -109,6 +109,7 @@ def show_machine(directory):
 def wrk(leader, what, connections, seconds, keys=KEYS):
     done = subprocess.run(
         ["wrk", "-t", str(min(2, connections)), "-c", str(connections), "-d", f"{seconds}s", "--timeout", "10s"]
+        + [f"-H{name}: {value}" for name, value in bearer().items()]
         + ["-s", "tests/bench/wrk.lua", f"https://{leader.https}" if leader.https else leader.url, "--", what, str(VALUE_BYTES), str(keys)],
         capture_output=True,
         text=True,
