@@ -6,6 +6,8 @@ import uuid
 
 import requests
 
+from nodes import bearer
+
 LIMIT_SECONDS = 60  # beyond this it has failed; within 10 s is what is wanted, on a machine that has the time
 TRY_SECONDS = 2
 
@@ -32,7 +34,7 @@ def kinds(node):
 
 def succeeds(node, method, path, headers, body):
     try:
-        answer = requests.request(method, node.url + path, headers=headers, data=body, timeout=TRY_SECONDS)
+        answer = requests.request(method, node.url + path, headers=bearer() | headers, data=body, timeout=TRY_SECONDS)
     except requests.RequestException:
         return False
     # A try that was not answered may have created the key: the next one finds it there.

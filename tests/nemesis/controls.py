@@ -9,6 +9,7 @@ import signal
 
 import contest
 import lifetimes
+import revocations
 from nodes import PATIENCE, wait_until
 from transfers import ACCOUNTS, flaws_of
 from watches import CHANGES, Judge
@@ -171,3 +172,10 @@ def accepted_of_locks(world, unfenced):
     }
     return [f"the judge of locks misses a lie against the law: {law}" for law, lie in lies.items()
             if not any(flaw.startswith(law) for flaw in contest.flaws_of([*events, lie]))]
+
+
+def accepted_of_revocations(load):
+    """Every answer is turned into its opposite."""
+    load.warm_up()
+    found = revocations.flaws_of([dataclasses.replace(use, refused=not use.refused) for use in load.uses])
+    return [f"no token was found {law}" for law in ("revived", "refused") if not any(flaw.startswith(law) for flaw in found)]

@@ -190,7 +190,7 @@ def backups(world, dice, seconds):
     whole, end = 0, time.monotonic() + seconds
     while time.monotonic() < end:
         try:
-            with requests.get(f"{dice.choice(world.all).url}/v1/backup", stream=True, timeout=5) as answer:
+            with requests.get(f"{dice.choice(world.all).url}/v1/backup", stream=True, headers=world.as_admin(), timeout=5) as answer:
                 whole += answer.status_code == 200 and sum(map(len, answer.iter_content(1 << 16))) > 0
         except requests.RequestException:
             time.sleep(0.05)
@@ -213,7 +213,7 @@ def member_goes_and_comes(world, dice, seconds):
     """Removed, whoever it is; when it has served for a while without being a member it comes back on an empty disk."""
     node = dice.choice(world.all)
     try:
-        requests.delete(f"{dice.choice(world.all).url}/v1/members/{node.id}", timeout=5)
+        requests.delete(f"{dice.choice(world.all).url}/v1/members/{node.id}", headers=world.as_admin(), timeout=5)
     except requests.RequestException:
         pass  # it may have been begun all the same
     time.sleep(seconds)
@@ -224,9 +224,9 @@ def incarnations(world):
     """{id: incarnation} of the members, as somebody says who is there; None when nobody answers."""
     for node in world.all:
         try:
-            answer = requests.get(node.url + "/v1/members", timeout=2)
+            answer = requests.get(node.url + "/v1/members", headers=world.as_admin(), timeout=2)
             return {m["id"]: m["incarnation"] for m in answer.json()["members"]}
-        except (requests.RequestException, ValueError):
+        except (requests.RequestException, ValueError, KeyError):
             continue
     return None
 
@@ -277,9 +277,9 @@ def peers_known(world):
     """{id: peer address} of the members, as somebody says who is there; None when nobody answers."""
     for node in world.all:
         try:
-            answer = requests.get(node.url + "/v1/members", timeout=2)
+            answer = requests.get(node.url + "/v1/members", headers=world.as_admin(), timeout=2)
             return {m["id"]: m["peer"] for m in answer.json()["members"]}
-        except (requests.RequestException, ValueError):
+        except (requests.RequestException, ValueError, KeyError):
             continue
     return None
 
@@ -569,7 +569,7 @@ def make_lines(world, dice):
         if node.is_up() and node.workers():  # before that, HUP would end it
             node.process.send_signal(signal.SIGHUP)
     try:
-        requests.post(f"{dice.choice(world.all).url}/v1/leader", json={"id": dice.choice(world.all).id}, timeout=2)
+        requests.post(f"{dice.choice(world.all).url}/v1/leader", json={"id": dice.choice(world.all).id}, headers=world.as_admin(), timeout=2)
     except requests.RequestException:
         pass  # all that matters is that somebody tried
 

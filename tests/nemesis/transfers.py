@@ -16,7 +16,7 @@ import uuid
 
 import requests
 
-from nodes import wait_until
+from nodes import bearer, wait_until
 from past import Compacted, Listing, Model, body_of, count_at, steps_of
 from under_load import clock_us
 
@@ -55,7 +55,7 @@ class Transfers:
             node = next(turns)
             assert not self.killed
             try:
-                return node, body_of(session.post(node.url + "/v1/txn", json=txn, headers=token, timeout=TIMEOUT))
+                return node, body_of(session.post(node.url + "/v1/txn", json=txn, headers=bearer() | token, timeout=TIMEOUT))
             except requests.RequestException:
                 time.sleep(PAUSE / 4)
                 return None

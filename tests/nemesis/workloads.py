@@ -2,8 +2,8 @@
 
 Each workload is holdfast-load with a history (tests/load/history.h), judged when all is over by check-history, which
 knows what each violation is, reads every node at the end, and takes revisions at their word; and by the checker of
-linearizability (tests/linear), which takes nothing at its word. transfers.py, watches.py, lifetimes.py and locks.py have
-clients and judges of their own.
+linearizability (tests/linear), which takes nothing at its word. transfers.py, watches.py, lifetimes.py, locks.py and
+revocations.py have clients and judges of their own.
 """
 
 import os
@@ -13,6 +13,7 @@ import subprocess
 from lifetimes import Deadlines, Leases
 from locks import Locks
 from nodes import BUILD
+from revocations import Revocations
 from transfers import Transfers
 from under_load import CHECK_HISTORY, Load
 from watches import Watches
@@ -37,8 +38,8 @@ LOADS = {
     # The version of a key counts its writes: it is exact in the end, however often each one was sent, and where.
     "counter": ["--tokens", "--retry", "60", "--keys", "3", "--reads", "20", "--cas", "20", "--rate", "200"],
 }
-OTHERS = {"transfers": Transfers, "locks": Locks, "leases": Leases, "ttl keys": Deadlines}
-WORKLOADS = [*LOADS, "transfers", "watches", "locks", "leases", "ttl keys"]
+OTHERS = {"transfers": Transfers, "locks": Locks, "leases": Leases, "ttl keys": Deadlines, "revocations": Revocations}
+WORKLOADS = [*LOADS, "transfers", "watches", "locks", "leases", "ttl keys", "revocations"]
 SETS = ("set",)  # no registers: keys that are written once
 
 

@@ -20,10 +20,11 @@ import time
 import requests
 
 import nodes
-from credentials import Protection
+from credentials import Protection, write_private
 from log_pipe import LogPipe
-from nodes import BUILD, is_alive, wait_until
-from under_load import status
+from nodes import BUILD, bearer, is_alive, wait_until
+from principals import Access
+from under_load import leader_of, status
 
 INSIDE = "HOLDFAST_NEMESIS_WORLD"
 UNSHARE = ["unshare", "--net", "--pid", "--mount", "--mount-proc", "--fork", "--kill-child", "--"]
@@ -190,7 +191,7 @@ class Clone(Node):
 
 
 class World(nodes.Nodes):
-    def __init__(self, count, tls=None):
+    def __init__(self, count, tls=None, access=False):
         """tls: None, or one of Protection.KINDS."""
         run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
         run("mount", "-t", "tmpfs", "-o", "mode=1777", "tmpfs", "/dev/shm")  # where a killed libfaketime leaves something
@@ -214,6 +215,13 @@ class World(nodes.Nodes):
         self.protect = Protection(self, tls) if tls else lambda node: node
         names = {"peer_tls_names": "clone"} if tls == "certificates" else {}
         self.cluster(count, self.protect, **names, limits_request="1s", **small)
+        self.access = Access(leader_of(self.all)).switch(True) if access else None
+        for node in self.all if access else []:
+            node.options["cluster-token-file"] = write_private(node.data + ".token", self.access.admin)  # from its next start on
+
+    def as_admin(self):
+        """The headers for an operator's requests. Workloads show a token that is no admin's."""
+        return bearer(self.access.admin) if self.access else {}
 
     def node(self, node_id="n1", program=None, **options):
         options = {name.replace("_", "-"): value for name, value in options.items()}
@@ -308,7 +316,7 @@ class World(nodes.Nodes):
         end = time.monotonic() + nodes.PATIENCE * 2
         while time.monotonic() < end:
             try:
-                if requests.request(method, next(others).url + path, timeout=5, **fields).status_code in (200, 404):
+                if requests.request(method, next(others).url + path, headers=self.as_admin(), timeout=5, **fields).status_code in (200, 404):
                     return True
             except requests.RequestException:
                 pass
