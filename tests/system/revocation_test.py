@@ -81,9 +81,8 @@ def test_what_a_revoked_token_gets(nodes):
     assert [k["key"] for k in admin("GET", "/v1/kv")["keys"]] == ["app/k", "app/once", "app/secret"]
 
 
-@pytest.mark.parametrize("change, status, keeps_grant", [(None, 401, False), ({"grants": []}, 403, False), (grants("") | {"token": "new"}, 401, True)])
-def test_a_waiter_is_refused_and_leaves_the_lock_free(nodes, change, status, keeps_grant):
-    """A place in line belongs to the principal. So after a new token it can get the lock, until its node withdraws it."""
+@pytest.mark.parametrize("change, status", [(None, 401), ({"grants": []}, 403), (grants("") | {"token": "new"}, 401)])
+def test_a_waiter_is_refused_and_leaves_the_lock_free(nodes, change, status):
     access, node = guarded([nodes.node().start()])
     busy = access.ask("POST", "/v1/locks/l", {"ttl": "1m"})
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -96,7 +95,7 @@ def test_a_waiter_is_refused_and_leaves_the_lock_free(nodes, change, status, kee
     wait_until(lambda: not access.ask("GET", "/v1/locks/l")["held"], "a free lock")
     was_granted = access.ask("GET", "/v1/locks/l")["revision"] > released
     print(f"\n{(now() - revoked) * 1000:6.0f} ms  waiter: {status}, and the lock is free; granted meanwhile: {was_granted}")
-    assert keeps_grant or not was_granted
+    assert not was_granted
 
 
 @pytest.mark.parametrize("cut_off", [False, True], ids=["hung disk", "cut off"])

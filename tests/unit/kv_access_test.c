@@ -272,9 +272,8 @@ static void a_lease_belongs_to_its_maker(void **state)
 	expect_needs(read_step(STEP(RENEW, .lease = 3)), "a grant to write");
 }
 
-static void a_waiter_without_its_grant_gets_no_lock(void **state)
+static void expect_no_lock_after(const char *prefix, uint16_t options)
 {
-	(void)state;
 	lead(1);
 	switch_on();
 	allow(REALM_LOCKS, RIGHT_WRITE, "");
@@ -282,11 +281,19 @@ static void a_waiter_without_its_grant_gets_no_lock(void **state)
 	for (uint64_t id = 1; id <= 2; id++)
 		assert_int_equal(
 		    write_step(STEP(LOCK, .key = T("l"), .lease = id, .ttl_ms = 1000, .wait_ms = 1)), ERR_OK);
-	become("app");
+	allow(REALM_LOCKS, RIGHT_WRITE, prefix);
+	put_principal("app", (struct kv_principal){ 0 }, options);
 	administer(STEP(REVOKE, .lease = 1));
 	d.caller = CALLER_NODE;
 	reap();
 	assert_int_equal(count_records(TABLE_LOCKS) + count_records(TABLE_LEASES), 0);
+}
+
+static void a_waiter_without_its_grant_or_token_gets_no_lock(void **state)
+{
+	(void)state;
+	expect_no_lock_after("other", 0);
+	expect_no_lock_after("", KV_NEW_TOKEN);
 }
 
 static void results_have_no_digest(void **state)
@@ -317,7 +324,7 @@ int main(void)
 		TEST(a_repeated_answer_shows_nothing_that_is_no_longer_granted),
 		TEST(a_certificate_names_one_principal),
 		TEST(a_lease_belongs_to_its_maker),
-		TEST(a_waiter_without_its_grant_gets_no_lock),
+		TEST(a_waiter_without_its_grant_or_token_gets_no_lock),
 		TEST(results_have_no_digest),
 	};
 

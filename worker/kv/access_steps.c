@@ -60,7 +60,8 @@ static enum err check_new_principal(
 	if (!next->admin && is_last_admin(all, old))
 		return ERR_NO_ADMIN;
 	/* An operator who has lost the admin's token must get one even then. */
-	if (old == NULL && principals_count(all) >= KV_PRINCIPALS_MAX && r->principal != PRINCIPAL_NODE)
+	if (old == NULL && principals_count(all) >= KV_PRINCIPALS_MAX &&
+	    r->caller.principal != PRINCIPAL_NODE)
 		return budget_exceed(&r->budget, BOUND_PRINCIPALS);
 	return ERR_OK;
 }

@@ -91,7 +91,7 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
     struct kv_changes *changes, struct buf *result)
 {
 	struct kv_command command;
-	struct permit permit;
+	struct run_entry entry = { .changes = changes, .index = index, .time_ms = time_ms };
 	uint64_t alive;
 	bool done;
 	enum err e;
@@ -102,15 +102,14 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
 		refuse_command(result, meta_next_revision(&kv->meta, false), e);
 		return ERR_OK;
 	}
+	entry.caller = (struct kv_caller){ command.principal, command.generation };
+	entry.for_token = command.token.size > 0;
 	/* Before the token: a revoked principal does not get its first answer again. */
-	if (!admit_caller(kv, (struct kv_caller){ command.principal, command.generation }, command.txn,
-		&permit, result))
+	if (!admit_caller(kv, entry.caller, command.txn, &entry.permit, result))
 		return ERR_OK;
 	/* Sweep first: the number of tokens that remain decides whether there is room for this one. */
 	if ((e = tokens_sweep(kv, time_ms, changes, &alive)) != ERR_OK)
 		return e;
-	struct run_entry entry = { changes, index, time_ms, command.principal, command.token.size > 0,
-		permit };
 	if (!entry.for_token)
 		return run_txn(kv, command.txn, &entry, result, &done);
 	struct token_use use = {

@@ -52,7 +52,8 @@ void lease_create(struct run *r, uint64_t id, uint64_t ttl_ms, uint64_t flags)
 		run_ok(r, budget_exceed(&r->budget, BOUND_LEASES));
 	else /* without slack, because many long leases are never renewed */
 		write_lease(r, id,
-		    (struct lease_record){ .ttl_ms = ttl_ms, .owner = r->principal, .flags = flags }, 0);
+		    (struct lease_record){ .ttl_ms = ttl_ms, .owner = r->caller.principal, .flags = flags },
+		    0);
 }
 
 void lease_update(struct run *r, uint64_t id, struct lease_record lease)

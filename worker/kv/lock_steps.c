@@ -47,7 +47,7 @@ static void make_claim(struct run *r, const struct kv_step *s)
 {
 	struct claim_record claim = { .ticket = s->number,
 		.delay_ms = s->delay_ms,
-		.principal = r->principal,
+		.caller = r->caller,
 		.own = s->ttl_ms != 0,
 		.value = s->value };
 	uint32_t waiters = count_waiters(r, s->key, 0);
@@ -83,7 +83,7 @@ enum err step_lock(struct run *r, const struct kv_step *s, struct kv_step_result
 	} else if (s->wait_ms != 0 || claim.arrival == 0) {
 		/* This request takes the claim over, so a late withdrawal of the one before does nothing. */
 		claim.ticket = s->number;
-		claim.principal = r->principal;
+		claim.caller = r->caller;
 		claim_write(r, claim_row_of(s), &claim);
 		limit_wait(r, s, &claim);
 	}

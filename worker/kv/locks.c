@@ -87,7 +87,7 @@ static void grant_to_first_waiter(struct run *r, struct bytes name)
 
 		/* A lease that ends in parts keeps its claims until the last part. */
 		if (lease_is_alive(r, at.number, &lease) && claim_read(r, at, &claim)) {
-			if (permit_keeps_waiter(r->kv->principals, claim.principal, name)) {
+			if (permit_keeps_waiter(r->kv->principals, claim.caller, name)) {
 				lock_grant(r, at, claim);
 				return;
 			}

@@ -183,11 +183,11 @@ enum err permit_key_name(const struct permit *p, struct bytes key)
 	return deny(p, "a grant for each key of the lease");
 }
 
-bool permit_keeps_waiter(const struct principals *all, uint64_t principal, struct bytes lock)
+bool permit_keeps_waiter(const struct principals *all, struct kv_caller caller, struct bytes lock)
 {
-	const struct principal *p = principal_by_number(all, principal);
+	struct buf needs = { 0 }; /* stays empty */
+	struct permit p;
 
-	if (principals_enforced(all) == 0 || principal == PRINCIPAL_NODE)
-		return true;
-	return p != NULL && (p->is.admin || coverage_has_key(&p->writes[REALM_LOCKS], lock));
+	return permit_for(all, caller, &needs, &p) == ERR_OK &&
+	       (p.limited == NULL || coverage_has_key(&p.limited->writes[REALM_LOCKS], lock));
 }

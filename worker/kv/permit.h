@@ -31,8 +31,8 @@ enum err permit_lease(const struct permit *p, uint64_t owner);
 /* Either right allows the caller to learn the name of a key. */
 enum err permit_key_name(const struct permit *p, struct bytes key);
 
-/* May this principal get a lock for which it has asked earlier? */
-bool permit_keeps_waiter(const struct principals *all, uint64_t principal, struct bytes lock);
+/* May this caller get a lock for which it has asked earlier? */
+bool permit_keeps_waiter(const struct principals *all, struct kv_caller caller, struct bytes lock);
 bool permit_is_refusal(enum err e);
 /* Appends a refusal as a kv_result. */
 void permit_put_refusal(const struct permit *p, enum err e, uint64_t revision, struct buf *result);

@@ -6,6 +6,8 @@
 
 enum attribute { ATTRIBUTE_END = 0, ATTRIBUTE_CONTENT_TYPE = 1, ATTRIBUTE_EXPIRES = 2 };
 
+enum claim_bit { CLAIM_OWN = 1 << 0, CLAIM_GENERATION = 1 << 1 };
+
 static void put_varint(struct buf *b, uint64_t v)
 {
 	uint8_t *at = buf_reserve(b, 10); /* 64 bits, 7 in each byte */
@@ -232,14 +234,18 @@ void claim_record_put(struct buf *b, const struct claim_record *r)
 	put_varint(b, r->arrival);
 	put_varint(b, r->ticket);
 	put_varint(b, r->delay_ms);
-	put_varint(b, r->principal);
-	wire_put_u8(b, r->own);
+	put_varint(b, r->caller.principal);
+	wire_put_u8(
+	    b, (uint8_t)((r->own ? CLAIM_OWN : 0) | (r->caller.generation != 0 ? CLAIM_GENERATION : 0)));
+	if (r->caller.generation != 0)
+		put_varint(b, r->caller.generation);
 	buf_append(b, r->value);
 }
 
 enum err claim_record_get(struct bytes from, struct claim_record *out)
 {
 	struct reader r = reader_of(from);
+	uint8_t bits;
 	enum err e;
 
 	*out = (struct claim_record){ 0 };
@@ -248,8 +254,10 @@ enum err claim_record_get(struct bytes from, struct claim_record *out)
 	out->arrival = get_varint(&r);
 	out->ticket = get_varint(&r);
 	out->delay_ms = get_varint(&r);
-	out->principal = get_varint(&r);
-	out->own = wire_get_u8(&r) != 0;
+	out->caller.principal = get_varint(&r);
+	bits = wire_get_u8(&r);
+	out->own = (bits & CLAIM_OWN) != 0;
+	out->caller.generation = (bits & CLAIM_GENERATION) != 0 ? get_varint(&r) : 0;
 	out->value = get_rest(&r);
 	return end_record(&r);
 }

@@ -73,7 +73,7 @@ enum err lease_record_get(struct bytes from, struct lease_record *out);
 struct claim_record {
 	uint64_t arrival; /* the index at which the lease began to wait; 0: it holds the lock */
 	uint64_t ticket, delay_ms;
-	uint64_t principal; /* that asked last */
+	struct kv_caller caller; /* that asked last; its generation, unless 0, is written after `own` */
 	bool own; /* the lease was made for this lock */
 	struct bytes value; /* while it waits */
 };

@@ -13,7 +13,7 @@ struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *r
 		.changes = entry->changes,
 		.index = entry->index,
 		.time_ms = entry->time_ms,
-		.principal = entry->principal,
+		.caller = entry->caller,
 		.permit = entry->permit,
 		.revision = entry->changes == NULL ? kv->meta.revision : meta_next_revision(&kv->meta, true),
 		.out = result,

@@ -8,7 +8,8 @@
 /* The entry that a write belongs to. A read has only the permit. */
 struct run_entry {
 	struct kv_changes *changes;
-	uint64_t index, time_ms, principal;
+	uint64_t index, time_ms;
+	struct kv_caller caller;
 	bool for_token; /* the result will be kept, so it has a lower limit */
 	struct permit permit; /* the txn has passed permit_txn() */
 };
@@ -24,7 +25,8 @@ struct run {
 	const struct kv_limits *limits;
 	struct view *view;
 	struct kv_changes *changes; /* NULL: a read */
-	uint64_t index, time_ms, principal;
+	uint64_t index, time_ms;
+	struct kv_caller caller;
 	struct permit permit;
 	uint64_t revision; /* of the state afterwards, assuming that a write changes a key */
 	struct buf *out;

@@ -5,7 +5,6 @@
 #include "worker/base/context.h"
 #include "worker/base/answer_streams.h"
 #include "worker/kv/principals.h"
-#include "worker/kv/principals.h"
 #include "worker/replica/local.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/gate.h"

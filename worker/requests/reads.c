@@ -274,6 +274,11 @@ bool reads_may_ask(struct replica *r, struct pending *p)
 
 /* --- reads that this node's own state answers --- */
 
+static struct pending_list *lane_queue_of(struct replica *r, const struct pending *p)
+{
+	return &account_of(r, p)->queues[p->prompt ? QUEUE_PROMPT : p->big ? QUEUE_BIG : QUEUE_SMALL];
+}
+
 static void gather_ready(struct replica *r)
 {
 	struct pending *p, *next;
@@ -285,10 +290,7 @@ static void gather_ready(struct replica *r)
 		if (p->index > r->submitted || p->min_revision > r->meta.revision)
 			continue;
 		pending_move(r->pendings, p, STAGE_QUEUED);
-		enqueue(&account_of(r, p)->queues[p->prompt ? QUEUE_PROMPT
-						  : p->big  ? QUEUE_BIG
-							    : QUEUE_SMALL],
-		    p);
+		enqueue(lane_queue_of(r, p), p);
 	}
 }
 
@@ -360,7 +362,7 @@ static struct pending *find_reading(const struct replica *r, const struct outcom
 /* The lane has not done this read. It goes to the head of its queue, so that it keeps its turn. */
 static void put_back(struct replica *r, struct pending *p)
 {
-	struct pending_list *q = &account_of(r, p)->queues[p->big ? QUEUE_BIG : QUEUE_SMALL];
+	struct pending_list *q = lane_queue_of(r, p);
 
 	pending_move(r->pendings, p, STAGE_QUEUED);
 	p->queued_in = q;
