@@ -5,9 +5,11 @@ import signal
 import socket
 import time
 
+import requests
+
 from api_client import followers
 from metric_text import scrape
-from nodes import wait_until
+from nodes import PATIENCE, wait_until
 from raw_http import connect, head, read_answer
 from watcher import Stream
 
@@ -122,6 +124,20 @@ def test_waiters_leave_with_their_connection_or_lease_and_the_others_keep_their_
     for waiter in staying:
         revision = release(a, token)["revision"]
         assert (token := outcome(waiter)["token"]) == revision
+
+
+def test_a_holder_that_asks_again_in_vain_keeps_its_lock(nodes):
+    a, _ = followers(nodes)
+    granted = a(f"POST {LOCK}", {"ttl": "1h"})
+    others = [node for node in nodes.all if node is not a.node]
+    for node in others:
+        node.freeze()
+    again = requests.post(f"{a.node.url}{LOCK}?timeout=100ms", json={"lease": granted["lease"]}, timeout=PATIENCE)
+    for node in others:
+        node.thaw()
+    assert again.status_code in (503, 504)
+    a("PUT /v1/kv/k", "follows the withdrawal in the log", 201)
+    release(a, granted["token"])
 
 
 def test_a_waiter_outlasts_its_consensus_worker_but_does_not_hold_up_a_stop(nodes):

@@ -246,7 +246,8 @@ static struct kv_step next_waiter_step(const struct replica *r, const struct wai
 	if (w->abandons || (w->has_asked && instant_passed(w->wait_until, r->now))) {
 		s.kind = STEP_WITHDRAW;
 		s.number = w->ask.number;
-		s.options = w->abandons ? KV_ABANDON : 0;
+		/* A client that names the lease may know that it holds the lock, even if the lease was made for it. */
+		s.options = w->abandons && w->ask.ttl_ms != 0 ? KV_ABANDON : 0;
 	} else if (!w->in_line) {
 		s = w->ask;
 		if (s.wait_ms > 0)
