@@ -108,6 +108,14 @@ static void set_up_token(CURL *handle, const char *token)
 	SET(handle, CURLOPT_XOAUTH2_BEARER, token);
 }
 
+static struct curl_slist *make_node_headers(void)
+{
+	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
+
+	/* Otherwise a name that leads to a loopback listener would be taken for DNS rebinding. */
+	return curl_slist_append(headers, "Sec-Holdfast-Client: node");
+}
+
 static const char *denial_of(long status, const char *token)
 {
 	if (status != 401 && status != 403)
@@ -152,7 +160,7 @@ static const char *problem_of(CURLcode e)
 void http_client_request(struct http_client_answer *out, const struct http_client_keys *keys,
     const char *address, const char *path, const char *body)
 {
-	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
+	struct curl_slist *headers = make_node_headers();
 	CURL *handle = curl_easy_init();
 	char *origin = endpoint_url(address), *url = xasprintf("%s%s", origin, path);
 	bool secure = bytes_begins(bytes_text(url), bytes_text("https:"));

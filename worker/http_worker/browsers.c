@@ -37,14 +37,15 @@ static bool listens_on_loopback(const struct conf *conf)
 	return false;
 }
 
-/* Other listeners have names that this node cannot know. With TLS the browser checks the name. */
+/* Other listeners have names that this node cannot know. With TLS the browser checks the name. No page can send a header
+ * that begins with "Sec-" (Fetch Standard, "forbidden request-header"). */
 static bool may_be_rebound(const struct conf *conf, const struct exchange *x, const struct request *q)
 {
 	struct bytes name = origin_public_host(q);
 
-	return name.size > 0 && !origin_has_host(conf->http_advertise, name) &&
-	       !origin_has_host(conf->http_origins, name) && listens_on_loopback(conf) &&
-	       exchange_is_plain_loopback(x);
+	return name.size > 0 && request_header(q, "sec-holdfast-client") == NULL &&
+	       !origin_has_host(conf->http_advertise, name) && !origin_has_host(conf->http_origins, name) &&
+	       listens_on_loopback(conf) && exchange_is_plain_loopback(x);
 }
 
 enum err browsers_check(
