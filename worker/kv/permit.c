@@ -18,6 +18,16 @@ enum err permit_for(
 	return ERR_OK;
 }
 
+enum err permit_for_credential(
+    const struct principals *all, struct bytes credential, struct buf *needs, struct permit *out)
+{
+	struct kv_caller caller;
+	bool known = principals_identify(all, credential, &caller);
+	enum err e = permit_for(all, caller, needs, out);
+
+	return known || principals_enforced(all) == 0 ? e : ERR_UNAUTHENTICATED;
+}
+
 /* --- refusals --- */
 
 bool permit_is_refusal(enum err e)

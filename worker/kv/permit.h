@@ -20,6 +20,10 @@ struct permit {
 enum err permit_for(
     const struct principals *all, struct kv_caller caller, struct buf *needs, struct permit *out);
 
+/* Fails for an unknown token. */
+enum err permit_for_credential(
+    const struct principals *all, struct bytes credential, struct buf *needs, struct permit *out);
+
 /* Checks both branches of a checked txn, at all depths. A list or a count needs a grant for some of its range, or with `whole`
  * for all of it. */
 enum err permit_txn(const struct permit *p, struct bytes txn, bool whole);

@@ -205,7 +205,7 @@ static void answer_write(struct replica *r, const struct apply_work *w, const st
 	if (p == NULL || p->stage != STAGE_WRITTEN)
 		return;
 	p->index = o->index;
-	if (!gate_takes_refusal(r, p, result))
+	if (!gate_takes_result(r, p, result))
 		answer_result(r, p, result, r->meta.revision);
 }
 

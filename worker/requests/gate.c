@@ -172,19 +172,9 @@ void gate_leader_changed(struct replica *r)
 
 /* --- verdicts --- */
 
-static enum err permit_caller(struct replica *r, struct kv_caller caller, bool stranger, struct permit *out)
-{
-	enum err e = permit_for(r->principals, caller, &r->gate->needs, out);
-
-	return stranger && is_enforced(r) ? ERR_UNAUTHENTICATED : e;
-}
-
 static enum err permit_credential(struct replica *r, struct bytes credential, struct permit *out)
 {
-	struct kv_caller caller;
-	bool known = principals_identify(r->principals, credential, &caller);
-
-	return permit_caller(r, caller, !known, out);
+	return permit_for_credential(r->principals, credential, &r->gate->needs, out);
 }
 
 static bool is_for_admins(enum request_kind kind)
@@ -192,15 +182,18 @@ static bool is_for_admins(enum request_kind kind)
 	return kind == REQUEST_CHANGE || kind == REQUEST_TRANSFER || kind == REQUEST_BACKUP;
 }
 
+/* Access control is on, and the caller was identified with the present principals. */
 static enum err judge_request(struct replica *r, const struct pending *p)
 {
 	struct reader reader = reader_of(blob_bytes(p->data));
 	struct kv_command command;
 	struct permit permit;
-	enum err e = permit_caller(r, p->caller, p->stranger, &permit);
+	enum err e;
 
 	/* The state lane checks a read, at the index at which it runs. */
-	if (e != ERR_OK || p->kind == REQUEST_READ)
+	if (p->kind == REQUEST_READ && !p->stranger)
+		return ERR_OK;
+	if ((e = permit_credential(r, blob_bytes(p->credential), &permit)) != ERR_OK)
 		return e;
 	if (p->kind != REQUEST_WRITE)
 		return is_for_admins(p->kind) ? permit_admin(&permit) : permit_status(&permit);
@@ -237,6 +230,19 @@ static bool must_catch_up(const struct replica *r, const struct pending *p, enum
 	return !needs_no_leader || raft_view(r->raft).leader != 0;
 }
 
+/* The state remembers the caller of an idempotent write, a lease or a waiter, also while access control is off. If a lagging
+ * node took a new token for anonymous, a repetition at another node would be applied again. */
+static bool must_know_stranger(const struct replica *r, const struct pending *p)
+{
+	struct reader reader = reader_of(blob_bytes(p->data));
+	struct kv_command c;
+
+	if (!p->stranger || p->caught_up || p->kind != REQUEST_WRITE || !can_catch_up(r))
+		return false;
+	kv_command_get(&reader, &c);
+	return c.token.size > 0 || kv_txn_check(c.txn, true, FEATURE_LEVEL_LEASES - 1) != ERR_OK;
+}
+
 bool gate_passes(struct replica *r, struct pending *p)
 {
 	/* A former leader may have begun a change of members. */
@@ -245,6 +251,10 @@ bool gate_passes(struct replica *r, struct pending *p)
 
 	if (identify_again(r, p))
 		return false;
+	if (must_know_stranger(r, p)) {
+		pending_move(r->pendings, p, STAGE_GATED);
+		return false;
+	}
 	/* A quarantined node cannot judge an admin, so the leader does. */
 	if (!is_enforced(r) || (r->quarantined != NULL && !leads(r) &&
 				   (p->kind == REQUEST_CHANGE || p->kind == REQUEST_TRANSFER)))
@@ -271,17 +281,18 @@ bool gate_is_open(struct replica *r, const struct ipc_request *q)
 	       (permit_credential(r, q->credential, &permit) == ERR_OK && permit_status(&permit) == ERR_OK);
 }
 
-bool gate_takes_refusal(struct replica *r, struct pending *p, struct bytes encoded)
+bool gate_takes_result(struct replica *r, struct pending *p, struct bytes encoded)
 {
 	struct reader reader = reader_of(encoded);
 	struct kv_step_result lack;
 	struct kv_result result;
+	bool refused = kv_result_get(&reader, &result) && permit_is_refusal((enum err)result.error);
 
-	if (!kv_result_get(&reader, &result) || !permit_is_refusal((enum err)result.error))
-		return false;
-	/* The request may have passed before this node knew its principal. Nothing of it was applied. */
-	if (identify_again(r, p))
+	/* The request may have passed as anonymous, before this node knew its principal. A list may then be too short. */
+	if ((refused || p->kind == REQUEST_READ) && identify_again(r, p))
 		return true;
+	if (!refused)
+		return false;
 	reader = reader_of(result.steps);
 	kv_step_result_get(&reader, &lack);
 	answer_by(r, p,

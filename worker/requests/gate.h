@@ -25,8 +25,8 @@ void gate_take_changes(struct replica *r, struct bytes copy);
 bool gate_passes(struct replica *r, struct pending *p);
 /* May a STATUS, PROBE or BACKUP be served at once? If not, it must wait for gate_passes(). */
 bool gate_is_open(struct replica *r, const struct ipc_request *q);
-/* Call it with the encoded result of an operation. True: it was a refusal, and the request was answered or is routed again. */
-bool gate_takes_refusal(struct replica *r, struct pending *p, struct bytes result);
+/* Call it with the encoded result of an operation. True: the request was refused, or is routed again under another caller. */
+bool gate_takes_result(struct replica *r, struct pending *p, struct bytes result);
 bool gate_permits_watch(struct replica *r, struct bytes credential, const struct kv_watch *watch);
 
 /* Always true while access control is off. */

@@ -374,7 +374,7 @@ static void answer_read(struct replica *r, struct pending *p, struct bytes encod
 	struct reader reader = reader_of(encoded);
 	struct kv_result result;
 
-	if (gate_takes_refusal(r, p, encoded))
+	if (gate_takes_result(r, p, encoded))
 		return;
 	kv_result_get(&reader, &result);
 	if (p->prompt && p->timed && result.error == ERR_OK)

@@ -15,7 +15,7 @@
 struct backup {
 	struct answer_stream stream;
 	struct scan_user user;
-	struct kv_caller caller;
+	struct buf credential;
 	uint64_t bytes;
 	struct instant begun;
 	struct instant deadline; /* for the first answer */
@@ -34,7 +34,7 @@ static bool refuse_backup_if_revoked(struct replica *r)
 {
 	struct buf needs = { 0 };
 	struct permit permit;
-	enum err e = permit_for(r->principals, r->backup->caller, &needs, &permit);
+	enum err e = permit_for_credential(r->principals, buf_bytes(&r->backup->credential), &needs, &permit);
 
 	if (e != ERR_OK || (e = permit_admin(&permit)) != ERR_OK) {
 		scan_end(r, &r->backup->user);
@@ -99,10 +99,11 @@ void backup_init(struct replica *r)
 
 void backup_fini(struct replica *r)
 {
+	buf_free(&r->backup->credential);
 	free(r->backup);
 }
 
-enum err backup_ask(struct replica *r, uint32_t client, uint64_t id, struct kv_caller caller,
+enum err backup_ask(struct replica *r, uint32_t client, uint64_t id, struct bytes credential,
     struct instant deadline, const char **why)
 {
 	struct backup *b = r->backup;
@@ -125,7 +126,8 @@ enum err backup_ask(struct replica *r, uint32_t client, uint64_t id, struct kv_c
 		return ERR_BUSY;
 	answer_stream_open(r, &b->stream, &backup_stream, client, id);
 	b->stream.revision = r->meta.revision;
-	b->caller = caller;
+	buf_clear(&b->credential);
+	buf_append(&b->credential, credential);
 	b->bytes = 0;
 	b->begun = r->now;
 	b->deadline = deadline;

@@ -9,7 +9,7 @@ void backup_fini(struct replica *r);
 
 /* Begins a backup for this HTTP worker. Its answers are sent in later turns, as credit allows. On failure returns an
  * error, and sets *why to a text in static memory. */
-enum err backup_ask(struct replica *r, uint32_t client, uint64_t id, struct kv_caller caller,
+enum err backup_ask(struct replica *r, uint32_t client, uint64_t id, struct bytes credential,
     struct instant deadline, const char **why);
 /* Refuses a backup that the state lane has not begun by its deadline. */
 void backup_tick(struct replica *r);
