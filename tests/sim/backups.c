@@ -58,6 +58,7 @@ static void ask(struct universe *u, struct node *n)
 	b->misled = n->rotten;
 	buf_clear(&b->image);
 	story_tell(u, n->number, "is asked for the backup %" PRIu64, b->id);
+	q.credential = users_admin_credential(u);
 	n->in_request = true;
 	replica_request(n->replica, BACKUP_CLIENT, &q, node_now(n));
 	n->in_request = false;
@@ -127,6 +128,8 @@ static bool may_happen(const struct universe *u, enum err e)
 	case ERR_TIMEOUT:
 		return !u->backups.begun &&
 		       instant_passed(u->backups.due, node_now(&u->nodes[u->backups.node]));
+	case ERR_NO_LEADER:
+		return !u->backups.begun && u->plan.access_grace.ns > 0;
 	case ERR_FOREIGN:
 		return u->plan.faults[FAULT_MEMBERS] || u->plan.faults[FAULT_WIPE] ||
 		       u->plan.faults[FAULT_COPY];

@@ -113,6 +113,7 @@ static void on_change(struct universe *u, const struct event *e)
 	q.time_ms = (uint32_t)dice_between(dice(u), 500, 3000);
 	story_tell(u, n->number, "is asked to %s n%d, within %" PRIu32 " ms",
 	    c->kind == MEMBER_ADD ? "add" : "remove", c->subject + 1, q.time_ms);
+	q.credential = users_admin_credential(u);
 	n->in_request = true;
 	replica_request(n->replica, CHURN_CLIENT, &q, node_now(n));
 	n->in_request = false;

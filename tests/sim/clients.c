@@ -72,7 +72,7 @@ static uint32_t begin_op(struct universe *u, uint64_t number)
 	struct op o = { .client = (int)number };
 
 	draw_level(u, &o);
-	o.token = dice_chance(r, u->plan.tokens);
+	o.token = dice_chance(r, u->plan.tokens) && !users_await_admin(u);
 	o.value_size = (uint32_t)dice_skewed(r, 8, u->plan.value_most);
 	if (u->plan.restored ||
 	    (!is_prober(number) && !client_of(u, number)->hasty && dice_chance(r, u->plan.txns))) {
@@ -228,6 +228,7 @@ static void on_request(struct universe *u, const struct event *e)
 	    "is asked request %" PRIu64 ": operation %" PRIu64 ", kind %" PRIu64 ", level %" PRIu64
 	    ", within %" PRIu64 " ms",
 	    (uint64_t[6]){ e->a, a->op, o->kind, q.level, q.time_ms });
+	q.credential = users_admin_credential(u);
 	n->in_request = true;
 	if (u->sabotage == SABOTAGE_TWICE && q.kind == REQUEST_WRITE && q.token.size == 0)
 		ask_twice(u, n, &q);

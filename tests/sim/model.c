@@ -8,6 +8,7 @@
 
 struct model_token {
 	struct blob *result;
+	uint64_t index;
 	UT_hash_handle hh;
 };
 
@@ -157,21 +158,41 @@ static void replay(const struct model_token *t, struct buf *result)
 	kv_result_put(result, &first);
 }
 
+static enum err judge_write(
+    const struct model_access *a, const struct kv_principal *p, struct bytes txn, const struct model_token *t)
+{
+	return model_judge(
+	    a, p, txn, t != NULL && p != NULL && (t->index < p->written || t->index < a->since));
+}
+
 static void apply_write(struct model *m, struct model_point *next, struct buf *result)
 {
 	struct reader reader = reader_of(blob_bytes(next->entry));
+	const struct kv_principal *p;
+	struct buf name = { 0 };
 	struct model_token *t;
 	struct kv_command c;
+	enum err e;
 
 	kv_command_get(&reader, &c);
-	HASH_FIND(hh, m->tokens, c.token.data, (unsigned)c.token.size, t);
-	if (t != NULL) {
+	p = model_by_caller(next->access, (struct kv_caller){ c.principal, c.generation });
+	wire_put_u64(&name, c.principal);
+	buf_append(&name, c.token);
+	HASH_FIND(hh, m->tokens, name.data, (unsigned)name.size, t);
+	if ((e = judge_write(next->access, p, c.txn, t)) != ERR_OK) {
+		kv_result_put(
+		    result, &(struct kv_result){ .error = (uint16_t)e, .revision = next->revision });
+	} else if (t != NULL) {
 		replay(t, result);
-	} else if (model_write(m, c.txn, next, result) && c.token.size > 0) {
+	} else if (model_write(m, model_viewer(next->access, p), c.txn, next, result) && c.token.size > 0) {
+		const void *kept = model_keep(m, buf_bytes(&name));
+
 		t = xcalloc(1, sizeof(*t));
 		t->result = blob_new(buf_bytes(result));
-		HASH_ADD_KEYPTR(hh, m->tokens, c.token.data, (unsigned)c.token.size, t);
+		t->index = next->index;
+		HASH_ADD_KEYPTR(hh, m->tokens, kept, (unsigned)name.size, t);
 	}
+	buf_free(&name);
 }
 
 void model_apply(struct model *m, const struct entry *e)
@@ -226,7 +247,7 @@ void model_restore(struct model *m, uint64_t index)
 void model_init(struct model *m)
 {
 	*m = (struct model){ 0 };
-	add_point(m, &(struct model_point){ .revision = 1, .counted_from = 1 });
+	add_point(m, &(struct model_point){ .revision = 1, .counted_from = 1, .access = &model_no_access });
 }
 
 void model_fini(struct model *m)

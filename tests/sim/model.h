@@ -48,6 +48,13 @@ struct model_change {
 	struct kv_record record, previous; /* `previous` is zeroed if the key was absent */
 };
 
+/* The first two are anonymous and an admin that stays. */
+#define MODEL_PRINCIPALS 5
+struct model_access {
+	uint64_t since; /* the index at which it was switched on; 0: it is off */
+	struct kv_principal list[MODEL_PRINCIPALS]; /* one without a name does not exist */
+};
+
 /* The state after one entry. */
 struct model_point {
 	uint64_t index, time_ms, revision, compacted;
@@ -56,6 +63,7 @@ struct model_point {
 	uint64_t changes, replaced_bytes; /* of all entries so far; the bytes of keys and old values */
 	const struct model_item *items; /* oldest first */
 	size_t item_count;
+	const struct model_access *access;
 	struct blob *entry; /* keys and versions borrow from it */
 	struct blob *result; /* an encoded kv_result; empty if the entry is no write */
 };
@@ -117,6 +125,22 @@ bool model_has_deadline(const struct model_item *i);
 /* Does to the items of this point what a restore does. */
 void model_restore_items(struct model *m, struct model_point *next);
 
+/* ---- model_access.c. Principals with grants use only keys and prefixes. ---- */
+
+extern const struct model_access model_no_access;
+/* Static memory. */
+struct bytes model_principal_name(size_t place);
+/* These return NULL for an unknown token or caller. */
+const struct kv_principal *model_by_credential(const struct model_access *a, struct bytes credential);
+const struct kv_principal *model_by_caller(const struct model_access *a, struct kv_caller caller);
+/* Returns the principal if its grants limit it, else NULL. */
+const struct kv_principal *model_viewer(const struct model_access *a, const struct kv_principal *p);
+/* Has it this right on all keys that begin with `prefix`? */
+bool model_grants(const struct kv_principal *p, enum kv_right right, struct bytes prefix);
+/* May it run the txn? `whole`: its lists must not be partial. */
+enum err model_judge(
+    const struct model_access *a, const struct kv_principal *p, struct bytes txn, bool whole);
+
 /* ---- model_txn.c ---- */
 
 /* The record of a key or a lock. If there was none, it has only the key. */
@@ -125,9 +149,11 @@ struct kv_record model_get(const struct model *m, struct bytes key, uint64_t rev
 bool model_is_within(struct bytes name, enum kv_scope scope, struct bytes key, struct bytes to);
 /* Runs a write; `result` must be empty. `next` begins as the point of an entry that changes nothing. False: the write is
  * refused. */
-bool model_write(struct model *m, struct bytes txn, struct model_point *next, struct buf *result);
+bool model_write(struct model *m, const struct kv_principal *viewer, struct bytes txn,
+    struct model_point *next, struct buf *result);
 /* Likewise for a read on a node that is at `revision` and has forgotten nothing. Returns the oldest revision
  * that the read needs. */
-uint64_t model_read(struct model *m, struct bytes txn, uint64_t revision, struct buf *result);
+uint64_t model_read(struct model *m, const struct kv_principal *viewer, struct bytes txn, uint64_t revision,
+    struct buf *result);
 
 #endif

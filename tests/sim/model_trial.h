@@ -19,6 +19,7 @@ struct trial {
 	size_t ended; /* keys and claims that have gone with their leases */
 	struct bytes freed[MODEL_FREED_MAX]; /* names of locks */
 	size_t freed_count;
+	const struct kv_principal *viewer; /* lists and counts see only what it may read; NULL: everything */
 };
 
 /* ---- model_txn.c ---- */
@@ -40,6 +41,12 @@ void trial_finish(struct trial *t);
 void trial_set_lifetime(struct trial *t, const struct kv_step *s, struct bytes key);
 /* Runs a step from STEP_GRANT on. */
 void trial_lease_step(
+    struct trial *t, const struct kv_step *s, struct kv_step_result *said, struct buf *records);
+
+/* ---- model_access.c ---- */
+
+/* Runs a step from STEP_PUT_PRINCIPAL on. */
+void trial_access_step(
     struct trial *t, const struct kv_step *s, struct kv_step_result *said, struct buf *records);
 
 #endif

@@ -5,7 +5,7 @@
 /* Records, as an array in a buffer. */
 struct found {
 	struct buf memory;
-	const struct kv_record *list;
+	struct kv_record *list;
 	size_t count;
 };
 
@@ -51,9 +51,19 @@ static struct found find(
 		if (r != NULL)
 			buf_append(&f.memory, bytes_of(r, sizeof(*r)));
 	}
-	f.list = (const struct kv_record *)f.memory.data;
+	f.list = (struct kv_record *)f.memory.data;
 	f.count = f.memory.size / sizeof(*f.list);
 	return f;
+}
+
+static void keep_readable(const struct kv_principal *p, struct found *f)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < f->count; i++)
+		if (model_grants(p, RIGHT_READ, f->list[i].key))
+			f->list[kept++] = f->list[i];
+	f->count = kept;
 }
 
 /* ---- guards ---- */
@@ -200,6 +210,10 @@ static void try_on_keys(
 	uint64_t revision = s->revision != 0 ? s->revision : t->point.revision;
 	struct found f = find(t->model, revision, scope_of(s), s->key, s->to);
 
+	if (t->viewer != NULL && (s->kind == STEP_RANGE || s->kind == STEP_COUNT)) {
+		said->partial = !model_grants(t->viewer, RIGHT_READ, s->key);
+		keep_readable(t->viewer, &f);
+	}
 	if (revision < t->oldest)
 		t->oldest = revision;
 	if (s->kind == STEP_PUT) {
@@ -238,6 +252,8 @@ static void try_step(struct trial *t, struct kv_step *s, struct buf *out)
 		if (s->revision > t->point.compacted)
 			t->point.compacted = s->revision;
 		said.count = t->point.compacted;
+	} else if (s->kind >= STEP_PUT_PRINCIPAL) {
+		trial_access_step(t, s, &said, &records);
 	} else if (s->kind >= STEP_GRANT) {
 		trial_lease_step(t, s, &said, &records);
 	} else {
@@ -282,10 +298,10 @@ static bool put_refusal(struct trial *t, uint64_t revision, struct buf *result)
 	return true;
 }
 
-static struct trial try_write(
-    struct model *m, struct bytes txn, const struct model_point *next, uint64_t revision, struct buf *result)
+static struct trial try_write(struct model *m, const struct kv_principal *viewer, struct bytes txn,
+    const struct model_point *next, uint64_t revision, struct buf *result)
 {
-	struct trial t = { .model = m, .point = *next, .before = model_last(m)->revision };
+	struct trial t = { .model = m, .viewer = viewer, .point = *next, .before = model_last(m)->revision };
 
 	t.point.revision = revision;
 	t.guarded = next->level >= FEATURE_LEVEL_REVISIONS ? t.before : t.before + 1;
@@ -296,9 +312,10 @@ static struct trial try_write(
 	return t;
 }
 
-bool model_write(struct model *m, struct bytes txn, struct model_point *next, struct buf *result)
+bool model_write(struct model *m, const struct kv_principal *viewer, struct bytes txn,
+    struct model_point *next, struct buf *result)
 {
-	struct trial t = try_write(m, txn, next, model_last(m)->revision + 1, result);
+	struct trial t = try_write(m, viewer, txn, next, model_last(m)->revision + 1, result);
 
 	if (put_refusal(&t, next->revision, result)) {
 		model_undo(m, t.before);
@@ -306,15 +323,16 @@ bool model_write(struct model *m, struct bytes txn, struct model_point *next, st
 	}
 	/* It has changed no key, so once more without a new revision. */
 	if (t.point.changes == next->changes)
-		t = try_write(m, txn, next, next->revision, result);
+		t = try_write(m, viewer, txn, next, next->revision, result);
 	*next = t.point;
 	return true;
 }
 
-uint64_t model_read(struct model *m, struct bytes txn, uint64_t revision, struct buf *result)
+uint64_t model_read(struct model *m, const struct kv_principal *viewer, struct bytes txn, uint64_t revision,
+    struct buf *result)
 {
 	struct trial t = { m, { .revision = revision }, .before = revision, .guarded = revision,
-		.oldest = revision };
+		.oldest = revision, .viewer = viewer };
 
 	try_txn(&t, txn, result);
 	put_refusal(&t, revision, result);

@@ -212,6 +212,10 @@ static void on_answer(void *arg, uint32_t client, const struct ipc_answer *answe
 		tenants_on_answer(n->universe, client, answer);
 		return;
 	}
+	if (client == USER_CLIENT) {
+		users_on_answer(n->universe, answer);
+		return;
+	}
 	if (client == CHURN_CLIENT) {
 		churn_on_answer(n->universe, n, answer);
 		return;
@@ -302,6 +306,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.uncommitted_bytes_max = p->uncommitted_bytes,
 		.window_age = p->window_age[n->number],
 		.window_memory = p->window_memory[n->number],
+		.access_grace = p->access_grace,
 		.hash_every = p->hash_every,
 		.state_lost = n->losing ? "the simulation has lost it" : NULL,
 	};

@@ -281,6 +281,16 @@ static void draw_tenants(struct plan *p)
 	p->clients = MAX(2, p->clients - 2);
 }
 
+/* Up to three seeds in ten have it, one of them with tenants, who would sit out an upgrade.
+ * A rotten state would break its laws. */
+static void draw_access(struct plan *p)
+{
+	struct random own = { p->seed ^ 0x616363657373 };
+
+	if ((p->seed % 5 == 3 || (p->seed % 10 == 0 && !p->faults[FAULT_UPGRADE])) && !p->faults[FAULT_ROT])
+		p->access_grace = dice_span(&own, span_ms(1000), span_ms(3000));
+}
+
 void plan_draw(struct plan *p, uint64_t seed, struct span length)
 {
 	struct random r = { seed * 2 + 1 };
@@ -309,6 +319,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_past(p);
 	draw_rebuild(p);
 	draw_tenants(p);
+	draw_access(p);
 	quicken(p);
 }
 

@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "tests/sim/access_laws.h"
 #include "tests/sim/universe.h"
 #include "worker/datadir/apply_entry.h"
 #include "worker/kv/record.h"
@@ -39,7 +40,8 @@ static void note_write(struct universe *u, const struct model_point *was, const 
 	uint32_t number;
 	struct op *o;
 
-	if (!kv_command_get(&reader, &c) || !txns_number(c.txn, &number) || r.replayed)
+	if (!kv_command_get(&reader, &c) || !txns_number(c.txn, &number) || r.replayed ||
+	    access_is_refusal(r.error))
 		return;
 	if (number >= u->history.count || u->history.ops[number].outcome == OP_REFUSED)
 		universe_fail(u, "operation %" PRIu32 " is applied, but was refused or never made", number);
@@ -113,6 +115,7 @@ static void advance_model(
 	u->model.chosen_id = granted_id(result);
 	model_apply(&u->model, e);
 	p = model_last(&u->model);
+	access_laws_on_entry(u);
 	if (e->type == ENTRY_WRITE) {
 		note_write(u, &was, p);
 		check_changes(u, changes);
@@ -121,6 +124,15 @@ static void advance_model(
 	u->deeds.cases[CASE_UPGRADE_FROM_2] += was.level == 2 && p->level > 2;
 	if (was.index > 0 && was.level < FEATURE_LEVEL_REVISIONS && p->level >= FEATURE_LEVEL_REVISIONS)
 		u->deeds.cases[was.level == 0 ? CASE_UPGRADE_FROM_0 : CASE_UPGRADE_FROM_1]++;
+}
+
+/* The model does not spell out what a caller lacks. */
+static bool is_modelled(struct bytes result, struct bytes modelled)
+{
+	struct kv_result r = decode(result), m = decode(modelled);
+
+	return access_is_refusal(m.error) ? r.error == m.error && r.revision == m.revision
+					  : bytes_equal(result, modelled);
 }
 
 /* The linker sends the replicas' calls here. Frames would not do: a cluster of one node sends none. */
@@ -139,7 +151,7 @@ enum err __wrap_apply_entry(
 	if (e->pos.index == model_last(&u->model)->index + 1)
 		advance_model(u, e, changes, bytes_of(result->data + from, result->size - from));
 	results_on_state(u, n, kv_meta(kv));
-	if (!bytes_equal(bytes_of(result->data + from, result->size - from),
+	if (!is_modelled(bytes_of(result->data + from, result->size - from),
 		blob_bytes(model_at_index(&u->model, e->pos.index)->result)))
 		universe_fail(u, "n%d applies %" PRIu64 " with another result than the model", n->number + 1,
 		    e->pos.index);
@@ -175,7 +187,7 @@ uint64_t results_check_read(struct universe *u, const struct node *n, struct byt
 	struct kv_result r = decode(result);
 	const struct model_point *p = model_at_revision(&u->model, r.revision);
 	struct buf expected = { 0 };
-	uint64_t oldest = model_read(&u->model, txn, r.revision, &expected);
+	uint64_t oldest = model_read(&u->model, NULL, txn, r.revision, &expected);
 
 	if (p == NULL)
 		universe_fail(

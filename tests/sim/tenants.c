@@ -160,6 +160,7 @@ static void on_tenant_arrival(struct universe *u, const struct event *e)
 	    "is asked by a tenant: request %" PRIu64 ", step %" PRIu64 ", lease %" PRIu64 ", ttl %" PRIu64
 	    ", wait %" PRIu64,
 	    (uint64_t[6]){ t->id, t->step.kind, t->step.lease, t->step.ttl_ms, t->step.wait_ms });
+	q.credential = users_admin_credential(u);
 	n->in_request = true;
 	replica_request(n->replica, client_number(u, t), &q, node_now(n));
 	n->in_request = false;
@@ -214,7 +215,7 @@ static void on_tenant_wake(struct universe *u, const struct event *e)
 		return;
 	if (t->node != NULL) {
 		lose_patience(u, t);
-	} else if (!node_serves(n) || n->level_most < FEATURE_LEVEL_LEASES) {
+	} else if (!node_serves(n) || n->level_most < FEATURE_LEVEL_LEASES || users_await_admin(u)) {
 		wake_tenant(u, t, some_ms(u, 200));
 	} else {
 		if (t->operation == NULL)

@@ -206,6 +206,8 @@ void universe_begin(struct universe *u, const struct plan *p, enum sabotage sabo
 	u->on_fail = on_fail;
 	u->drawn = u->plan = *p;
 	u->sabotage = sabotage;
+	if (sabotage != SABOTAGE_NONE) /* it is there to try other laws */
+		u->plan.access_grace.ns = 0;
 	u->story.aloud = aloud;
 	u->dice.state = p->seed;
 	u->secrets = random_next(&u->dice);
@@ -221,6 +223,7 @@ void universe_begin(struct universe *u, const struct plan *p, enum sabotage sabo
 	backups_start(u);
 	watchers_start(u);
 	tenants_start(u);
+	users_start(u);
 	universe_add(u, SECOND, &watch_kind, NOBODY, 0, 0, NULL);
 }
 
@@ -305,6 +308,7 @@ void universe_free(struct universe *u)
 	model_fini(&u->model);
 	clients_fini(u);
 	tenants_fini(u);
+	users_fini(u);
 	lease_laws_fini(&u->leases);
 	backups_fini(u);
 	history_fini(&u->history);

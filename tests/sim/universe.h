@@ -14,6 +14,7 @@
 #include "tests/sim/tenants.h"
 #include "tests/sim/txns.h"
 #include "tests/sim/upgrade.h"
+#include "tests/sim/users.h"
 #include "tests/sim/watchers.h"
 
 /*
@@ -73,6 +74,7 @@ struct universe {
 	struct backups backups;
 	struct watchers watchers;
 	struct tenants tenants;
+	struct users users;
 	struct lease_laws leases;
 	struct lock_laws locks;
 	struct deeds deeds;

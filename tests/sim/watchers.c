@@ -5,6 +5,7 @@
 #include "tests/sim/watch_laws.h"
 #include "worker/base/context.h"
 #include "worker/kv/events.h"
+#include "worker/requests/gate.h"
 
 /* A node looks at the times of its watches this often. */
 #define SWEEP span_ms(100)
@@ -181,6 +182,7 @@ static void request_watch(struct universe *u, const struct watcher *w, bool resu
 	    ", resumed %" PRIu64,
 	    (uint64_t[6]){ w->id, w->at.revision, w->at.part, w->level, resumed });
 	u->deeds.cases[CASE_WATCH_RESUMED] += resumed;
+	q.credential = users_admin_credential(u);
 	w->node->in_request = true;
 	replica_request(w->node->replica, w->client, &q, node_now(w->node));
 	w->node->in_request = false;
@@ -334,6 +336,9 @@ static void take_watch_end(struct universe *u, struct watcher *w, const struct i
 	if (a->error == ERR_COMPACTED) {
 		check_compacted(u, w, a->floor);
 		w->range_count = 0;
+	} else if (bytes_equal(a->text, bytes_text(GATE_OUTDATED))) {
+		watch_law(
+		    u, w, u->plan.access_grace.ns > 0, "no leader: a grace ends without access control");
 	} else if (a->error == ERR_NO_LEADER && w->begun) {
 		watch_law(u, w, w->level != LEVEL_STALE, "no leader: a stale stream is ended");
 		watch_law(

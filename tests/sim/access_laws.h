@@ -1,0 +1,24 @@
+#ifndef TESTS_SIM_ACCESS_LAWS_H
+#define TESTS_SIM_ACCESS_LAWS_H
+
+#include "tests/sim/universe.h"
+
+/*
+ * What a user may be answered. results.c has compared each entry with the model already, so no node applies a write that is
+ * not granted at its index.
+ *
+ *	a write is applied under the principal of its credential
+ *	a read shows exactly what was granted at one index; if it is linearizable, at an index from after it was sent
+ *	with access control on, a stale read is of a state that was the newest within the grace
+ *	a watch gets no event from after the last index at which it was granted
+ *	a request is refused only if it lacked a right at some index; unless it is stale, at one from after it was sent
+ *
+ * Anybody may also get what anonymous would get, because a node that lags may not know a credential yet.
+ */
+
+bool access_is_refusal(unsigned error);
+/* The model has applied another entry. */
+void access_laws_on_entry(struct universe *u);
+void access_laws_on_answer(struct universe *u, const struct user *user, const struct ipc_answer *a);
+
+#endif

@@ -1,0 +1,275 @@
+#include "tests/sim/access_laws.h"
+
+#define ADMIN 1 /* its place among the principals */
+
+static const struct event_kind user_wake_kind, user_ask_kind, user_leave_kind;
+static const uint8_t admin_credential[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN };
+
+struct bytes users_admin_credential(const struct universe *u)
+{
+	return bytes_of(admin_credential, u->plan.access_grace.ns > 0 ? sizeof(admin_credential) : 0);
+}
+
+bool users_await_admin(const struct universe *u)
+{
+	return u->plan.access_grace.ns > 0 && !model_last(&u->model)->access->list[ADMIN].admin;
+}
+
+/* ---- drawing requests ---- */
+
+static uint8_t pick(struct universe *u, uint8_t choices)
+{
+	return (uint8_t)random_below(&u->users.dice, choices);
+}
+
+static struct bytes pick_user_key(struct universe *u)
+{
+	static const char *const keys[] = { "z", "z", "za", "za", "zaa", "zab", "zb", "zba" };
+
+	return bytes_text(keys[pick(u, 8)]);
+}
+
+static void put_single_step(const struct kv_step *s, struct buf *txn)
+{
+	struct buf steps = { 0 };
+
+	kv_step_put(&steps, s);
+	kv_txn_put(txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	buf_free(&steps);
+}
+
+static void draw_principal(struct universe *u, size_t place, struct buf *out)
+{
+	uint8_t digest[KV_DIGEST_BYTES] = { 0 };
+	struct kv_principal p = { .admin = place == ADMIN,
+		.digest = { digest, place == 0 ? 0 : sizeof(digest) } };
+	struct buf grants = { 0 };
+
+	if (place > ADMIN)
+		wire_store_u64(digest, random_next(&u->users.dice));
+	if (place > ADMIN && pick(u, 4) > 0)
+		p.certificate = model_principal_name(place);
+	/* Anonymous gets no right to write, because the model does not know who owns a lease. */
+	for (int i = pick(u, place == 0 ? 2 : 6); i > 0; i--) {
+		struct kv_grant g = { .prefix = pick_user_key(u) };
+
+		g.realm = pick(u, 8) == 0 ? REALM_LOCKS : REALM_KEYS;
+		g.rights = place == 0 ? RIGHT_READ : (uint8_t)(1 + pick(u, 3));
+		kv_grant_put(&grants, &g);
+	}
+	p.grants = buf_bytes(&grants);
+	kv_principal_put(out, &p);
+	buf_free(&grants);
+}
+
+static void draw_admin_request(struct universe *u, struct user *user)
+{
+	size_t place = users_await_admin(u) ? ADMIN : pick(u, MODEL_PRINCIPALS);
+	struct kv_step s = { STEP_PUT_PRINCIPAL, model_principal_name(place), .flags = KV_EXTENDED };
+	bool on = model_last(&u->model)->access->since != 0;
+	struct buf value = { 0 };
+
+	if (!users_await_admin(u) && pick(u, on ? 50 : 2) == 0) {
+		s = (struct kv_step){ STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = !on };
+	} else if (pick(u, 5) == 0) {
+		s = (struct kv_step){ STEP_DELETE_PRINCIPAL, .key = s.key };
+	} else {
+		draw_principal(u, place, &value);
+		s.value = buf_bytes(&value);
+		s.options = place > ADMIN && pick(u, 2) == 0 ? KV_NEW_TOKEN : 0;
+	}
+	buf_clear(&user->txn);
+	put_single_step(&s, &user->txn);
+	buf_free(&value);
+}
+
+static void draw_user_txn(struct universe *u, bool writes, int depth, struct buf *out);
+
+static void draw_user_step(struct universe *u, bool writes, int depth, struct buf *out)
+{
+	static const uint8_t kinds[] = { STEP_GET, STEP_RANGE, STEP_COUNT, STEP_PUT, STEP_PUT, STEP_PUT,
+		STEP_DELETE, STEP_DELETE_RANGE };
+	struct kv_step s = { .kind = kinds[pick(u, writes ? 8 : 3)] };
+	struct buf nested = { 0 };
+
+	s.key = pick_user_key(u);
+	if (s.kind == STEP_RANGE) {
+		s.flags = pick(u, 2) ? KV_REVERSE : 0;
+		s.limit = pick(u, 4);
+	} else if (s.kind <= STEP_DELETE_RANGE && pick(u, 4) == 0) {
+		s.flags = KV_PREVIOUS;
+	}
+	if (depth < 3 && pick(u, 5) == 0) {
+		draw_user_txn(u, writes, depth + 1, &nested);
+		s = (struct kv_step){ STEP_TXN, .value = buf_bytes(&nested) };
+	}
+	kv_step_put(out, &s);
+	buf_free(&nested);
+}
+
+static void draw_user_txn(struct universe *u, bool writes, int depth, struct buf *out)
+{
+	struct buf guards = { 0 }, steps = { 0 }, otherwise = { 0 };
+
+	draw_user_step(u, writes, depth, &steps);
+	if (pick(u, 5) == 0) {
+		kv_guard(&guards, GUARD_EXISTS, pick_user_key(u), 0);
+		draw_user_step(u, writes, depth, &otherwise);
+	}
+	kv_txn_put(out, &(struct kv_txn){ buf_bytes(&guards), buf_bytes(&steps), buf_bytes(&otherwise) });
+	buf_free(&guards);
+	buf_free(&steps);
+	buf_free(&otherwise);
+}
+
+/* A token is used as soon as one node has applied it. */
+static void draw_credential(struct universe *u, struct user *user)
+{
+	const struct kv_principal *p =
+	    &model_last(&u->model)->access->list[ADMIN + 1 + pick(u, MODEL_PRINCIPALS - ADMIN - 1)];
+
+	buf_clear(&user->credential);
+	/* No certificate counts from a node that is no member. */
+	if (p->name.size > 0 && pick(u, 4) == 0 && !u->drawn.faults[FAULT_MEMBERS] &&
+	    !u->drawn.faults[FAULT_WIPE] && !u->drawn.faults[FAULT_COPY] && !u->plan.restored) {
+		wire_put_u8(&user->credential, CREDENTIAL_CERTIFICATE);
+		wire_put_bytes(&user->credential, p->name);
+	} else if (p->name.size > 0) {
+		wire_put_u8(&user->credential, CREDENTIAL_TOKEN);
+		buf_append(&user->credential, p->digest);
+	}
+}
+
+static void draw_user_request(struct universe *u, struct user *user)
+{
+	if (pick(u, 3) == 0)
+		draw_credential(u, user);
+	/* The same write again, perhaps as another principal. */
+	if (user->once != 0 && pick(u, 2) == 0)
+		return;
+	user->kind = user == &u->users.list[1] ? REQUEST_WATCH : pick(u, 2) ? REQUEST_READ : REQUEST_WRITE;
+	user->level = user->kind == REQUEST_WRITE ? LEVEL_LINEARIZABLE : (enum read_level)pick(u, 3);
+	user->once = user->kind == REQUEST_WRITE && pick(u, 2) ? random_next(&u->users.dice) : 0;
+	user->prefix = pick_user_key(u);
+	buf_clear(&user->txn);
+	if (user->kind == REQUEST_WATCH)
+		put_single_step(&(struct kv_step){ STEP_RANGE, .key = user->prefix }, &user->txn);
+	else
+		draw_user_txn(u, user->kind == REQUEST_WRITE, 1, &user->txn);
+}
+
+/* ---- asking ---- */
+
+static struct user *find_user(struct universe *u, uint64_t id)
+{
+	for (struct user *user = u->users.list; user < u->users.list + USERS; user++)
+		if (user->id == id)
+			return user;
+	return NULL;
+}
+
+static void rest_user(struct universe *u, struct user *user)
+{
+	user->node = NULL;
+	user->streams = false;
+	user->id = ++u->users.ids;
+	universe_add(u,
+	    dice_span_skewed(&u->users.dice, span_ms(2), span_ms(user == u->users.list ? 1000 : 200)),
+	    &user_wake_kind, NOBODY, 0, user->id, NULL);
+}
+
+static void on_user_wake(struct universe *u, const struct event *e)
+{
+	struct node *n = &u->nodes[pick(u, (uint8_t)u->plan.nodes)];
+	struct user *user = find_user(u, e->b);
+
+	if (user == NULL || (user->node == NULL && u->healed))
+		return;
+	if (user->node != NULL)
+		universe_add(
+		    u, span_us(0), &user_leave_kind, user->node->number, USER_CLIENT, user->id, NULL);
+	if (user->node != NULL || !node_serves(n) || n->level_most < FEATURE_LEVEL_ACCESS ||
+	    model_last(&u->model)->level < FEATURE_LEVEL_ACCESS) {
+		rest_user(u, user);
+		return;
+	}
+	if (user == u->users.list)
+		draw_admin_request(u, user);
+	else
+		draw_user_request(u, user);
+	user->node = n;
+	user->sent = u->now;
+	user->sent_point = u->model.point_count - 1;
+	universe_add(u, span_us(0), &user_ask_kind, n->number, USER_CLIENT, user->id, NULL);
+	universe_add(u, dice_span_skewed(&u->users.dice, span_ms(200), span_ms(3000)), &user_wake_kind,
+	    NOBODY, 0, user->id, NULL);
+}
+
+static void on_user_ask(struct universe *u, const struct event *e)
+{
+	struct ipc_request q = { .id = e->b, .time_ms = (uint32_t)span_to_ms(u->plan.request) };
+	const struct user *user = find_user(u, e->b);
+	struct node *n = &u->nodes[e->node];
+	struct buf keys = { 0 }, watch = { 0 };
+
+	if (user == NULL || u->healed)
+		return;
+	kv_keys_put(&keys, &(struct kv_keys){ SCOPE_PREFIX, .key = user->prefix });
+	kv_watch_put(
+	    &watch, &(struct kv_watch){
+			.flags = WATCH_PUTS | WATCH_DELETES, .progress_ms = 1000, .keys = buf_bytes(&keys) });
+	q.kind = (uint8_t)user->kind;
+	q.level = (uint8_t)user->level;
+	q.credential = buf_bytes(&user->credential);
+	q.token = bytes_of(&user->once, user->once != 0 ? sizeof(user->once) : 0);
+	q.operation = buf_bytes(user->kind == REQUEST_WATCH ? &watch : &user->txn);
+	story_tell(u, n->number, "is asked by a user: request %llu, kind %u, level %u",
+	    (unsigned long long)q.id, q.kind, q.level);
+	n->in_request = true;
+	replica_request(n->replica, USER_CLIENT, &q, node_now(n));
+	n->in_request = false;
+	replica_credit(n->replica, USER_CLIENT, q.id, 1 << 20);
+	buf_free(&keys);
+	buf_free(&watch);
+	node_touch(n);
+}
+
+static void on_user_leave(struct universe *u, const struct event *e)
+{
+	replica_cancel(u->nodes[e->node].replica, USER_CLIENT, e->b);
+	node_touch(&u->nodes[e->node]);
+}
+
+static const struct event_kind user_wake_kind = { "user", on_user_wake },
+			       user_ask_kind = { "user asks", on_user_ask },
+			       user_leave_kind = { "user leaves", on_user_leave };
+
+void users_on_answer(struct universe *u, const struct ipc_answer *a)
+{
+	struct user *user = find_user(u, a->id);
+
+	if (user == NULL)
+		return;
+	access_laws_on_answer(u, user, a);
+	user->streams = true;
+	if (!a->more)
+		rest_user(u, user);
+}
+
+void users_start(struct universe *u)
+{
+	u->users.dice.state = u->plan.seed ^ 0x7573657273;
+	u->users.list[0].kind = REQUEST_WRITE;
+	buf_append(&u->users.list[0].credential, users_admin_credential(u));
+	for (int i = 0; i < USERS && u->plan.access_grace.ns > 0; i++)
+		rest_user(u, &u->users.list[i]);
+}
+
+void users_fini(struct universe *u)
+{
+	for (int i = 0; i < USERS; i++) {
+		buf_free(&u->users.list[i].credential);
+		buf_free(&u->users.list[i].txn);
+	}
+	buf_free(&u->users.applied_at);
+}

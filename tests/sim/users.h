@@ -1,0 +1,47 @@
+#ifndef TESTS_SIM_USERS_H
+#define TESTS_SIM_USERS_H
+
+#include "common/ipc.h"
+#include "tests/sim/dice.h"
+
+/*
+ * Clients under access control. The first user is the admin: it switches access control on and off, and makes, changes and
+ * deletes principals. The others show those principals' tokens and certificates, also revoked ones, and write, read and watch a
+ * few keys of their own. access_laws.h judges the answers. All other clients of the universe show the admin's token.
+ */
+struct universe;
+struct node;
+
+#define USERS 4
+#define USER_CLIENT 6000
+
+struct user {
+	uint64_t id; /* of its request, and of its timer */
+	struct node *node; /* NULL: no request is under way */
+	enum request_kind kind;
+	enum read_level level;
+	struct buf credential;
+	struct buf txn; /* of a watch: a list of its prefix */
+	struct bytes prefix; /* of a watch */
+	uint64_t once; /* its idempotency token; 0: none */
+	bool streams;
+	struct instant sent;
+	size_t sent_point; /* the last one of the model at that time */
+};
+
+struct users {
+	struct random dice;
+	struct user list[USERS];
+	uint64_t ids;
+	struct buf applied_at; /* a struct instant for each point of the model */
+};
+
+void users_start(struct universe *u);
+void users_fini(struct universe *u);
+void users_on_answer(struct universe *u, const struct ipc_answer *a);
+/* Static memory; empty in a universe without access control. */
+struct bytes users_admin_credential(const struct universe *u);
+/* Until the admin exists its token counts as anonymous, so idempotency tokens and waiters would change their owner. */
+bool users_await_admin(const struct universe *u);
+
+#endif
