@@ -67,6 +67,16 @@ def write_long_lines(node, count):
             yield read_answer(stream)[0]
 
 
+def test_lines_tell_who_has_got_a_lock_and_name_leases_and_members(nodes):
+    a = Audited(nodes)
+    lease = a("POST /v1/locks/l", {"ttl": "1m"})["lease"]
+    a.expect(keys=[{"do": "lock", "lock": "l", "lease": lease}], outcome="ok")
+    a("POST /v1/locks/l", {"ttl": "1m"}, 409)
+    a.expect(outcome="failed", code="held")
+    a("DELETE /v1/members/n1", None, 409)
+    a.expect(member="n1", outcome="failed")
+
+
 def test_changes_backups_and_refusals_get_one_line_each(nodes):
     a = Audited(nodes)
     root, app = a.protect()

@@ -57,7 +57,7 @@ static void nested_writes_are_listed_without_values(void **state)
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&outer) });
 	audit_put_keys(&line, REQUEST_WRITE, buf_bytes(&txn));
 	assert_string_equal(buf_text(&line),
-	    ",\"keys\":[{\"do\":\"put\",\"key\":\"\\\"\"},{\"do\":\"delete\",\"prefix_base64\":\"/w==\"}]");
+	    ",\"keys\":[{\"do\":\"put\",\"key\":\"\\\"\"},{\"do\":\"delete\",\"prefix64\":\"/w==\"}]");
 }
 
 int main(void)

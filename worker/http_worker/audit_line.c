@@ -38,7 +38,7 @@ static void put_audit_bytes(struct buf *to, const char *name, struct bytes text)
 	buf_printf(to, ",\"%s\":", name);
 	if (!text_put_json(to, text)) {
 		to->size = before;
-		buf_printf(to, ",\"%s_base64\":\"", name);
+		buf_printf(to, ",\"%s64\":\"", name);
 		text_put_base64(to, text);
 		buf_append_text(to, "\"");
 	}
@@ -61,7 +61,7 @@ static void put_audit_subject(struct buf *to, const struct txn_part *p)
 	if (p->scope == SCOPE_INTERVAL)
 		put_audit_bytes(to, "to", p->to);
 	if (p->step != NULL && p->step->lease != 0)
-		buf_printf(to, ",\"lease\":\"%016" PRIx64 "\"", p->step->lease);
+		buf_printf(to, ",\"lease\":\"%" PRIu64 "\"", p->step->lease);
 }
 
 static const char *word_of_part(const struct txn_part *p)
@@ -163,6 +163,14 @@ bool audit_is_refusal(enum err e)
 	return status == 401 || status == 403 || status == 429 || e == ERR_UNAUDITED;
 }
 
+static bool is_lock_granted(const struct kv_result *result)
+{
+	struct reader r = reader_of(result->steps);
+	struct kv_step_result step;
+
+	return kv_step_result_get(&r, &step) && step.count > 0;
+}
+
 void audit_put_outcome(struct buf *to, enum request_kind kind, const struct ipc_answer *a)
 {
 	struct kv_result result = { .error = a->error, .revision = a->revision };
@@ -173,6 +181,8 @@ void audit_put_outcome(struct buf *to, enum request_kind kind, const struct ipc_
 	if (a->error == ERR_OK && !unknown && (kind == REQUEST_WRITE || kind == REQUEST_LOCK))
 		unknown = !kv_result_get(&r, &result);
 	e = result.error < ERR_COUNT ? (enum err)result.error : ERR_INTERNAL;
+	if (kind == REQUEST_LOCK && e == ERR_OK && !unknown && !is_lock_granted(&result))
+		e = ERR_HELD;
 	buf_printf(to, ",\"outcome\":\"%s\"",
 	    unknown               ? "unknown"
 	    : e == ERR_OK         ? "ok"
