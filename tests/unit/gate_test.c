@@ -73,6 +73,7 @@ static void ask(const char *name, enum request_kind kind, enum read_level level)
 		.level = level,
 		.time_ms = 5000,
 		.credential = credential_of(name),
+		.token = bytes_text(kind == REQUEST_WRITE ? "once" : ""),
 		.operation = buf_bytes(&txn) },
 	    a->now);
 	alone_pass(a, 1);
@@ -124,6 +125,16 @@ static void a_new_token_waits_for_an_index_from_after_its_request(void **state)
 	assert_null(alone_answered(a, 1));
 	add_admin("new");
 	expect(ERR_OK);
+}
+
+static void an_idempotent_write_waits_for_its_principal_before_the_switch(void **state)
+{
+	(void)state;
+	ask("new", REQUEST_WRITE, 0);
+	assert_int_equal(alone_sent(a, PEER_FORWARD), 0);
+	give_index(1);
+	add_admin("new");
+	assert_int_equal(alone_sent(a, PEER_FORWARD), 1);
 }
 
 static void a_read_from_before_the_switch_is_repeated_under_its_principal(void **state)
@@ -196,6 +207,8 @@ static void only_a_member_can_vouch_for_an_admin(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+		    an_idempotent_write_waits_for_its_principal_before_the_switch, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_refused_write_does_not_reach_the_log, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_new_token_waits_for_an_index_from_after_its_request, setup, teardown),
