@@ -8,7 +8,6 @@ import pytest
 from guarded import ask, guarded, put
 from hung_disk_test import SHIM
 from nodes import wait_until
-from principals import grants
 from roaming import now
 from under_load import wait_equal
 from watcher import Stream
@@ -81,7 +80,7 @@ def test_what_a_revoked_token_gets(nodes):
     assert [k["key"] for k in admin("GET", "/v1/kv")["keys"]] == ["app/k", "app/once", "app/secret"]
 
 
-@pytest.mark.parametrize("change, status", [(None, 401), ({"grants": []}, 403), (grants("") | {"token": "new"}, 401)])
+@pytest.mark.parametrize("change, status", [(None, 401), ({"grants": []}, 403), ({"token": "new"}, 401)])
 def test_a_waiter_is_refused_and_leaves_the_lock_free(nodes, change, status):
     access, node = guarded([nodes.node().start()])
     busy = access.ask("POST", "/v1/locks/l", {"ttl": "1m"})
@@ -116,3 +115,12 @@ def test_a_node_that_misses_the_revocation_stops_within_the_grace(nodes, cut_off
     assert s.tell("watch", end_of(watch)) == "no_leader"
     assert now() < s.revoked + GRACE + SLACK
     s.sickness.unlink()
+
+
+def test_a_new_token_alone_keeps_the_grants(nodes):
+    access, node = guarded([nodes.node().start()])
+    old = access.principal("app", "app/")
+    new = access.ask("PUT", "/v1/access/app", {"token": "new"})["token"]
+    assert (put(node, old), put(node, new)) == (401, 200)
+    assert ask(node, access.admin, "PUT /v1/access/nobody", {"token": "new"}).status_code == 404
+    assert access.ask("PUT", "/v1/access/admin", {"token": "new"})["admin"]

@@ -33,11 +33,11 @@ static enum err take_certificate_name(struct operation *op, json_t *member, stru
 	return ERR_OK;
 }
 
-static void make_principal_step(struct operation *op, const struct kv_principal *p, bool new_token)
+static void make_principal_step(struct operation *op, const struct kv_principal *p, uint16_t options)
 {
 	struct kv_step step = { .kind = STEP_PUT_PRINCIPAL,
 		.flags = KV_EXTENDED,
-		.options = new_token ? KV_NEW_TOKEN : 0,
+		.options = options,
 		.key = buf_bytes(&op->key) };
 	struct buf value = { 0 };
 
@@ -67,7 +67,10 @@ static enum err take_principal_body(struct operation *op, json_t *body)
 		return operation_refuse(op, ERR_BAD_REQUEST, KV_ANONYMOUS " can have only grants");
 	p.admin = admin;
 	p.grants = buf_bytes(&op->after);
-	make_principal_step(op, &p, token != NULL);
+	make_principal_step(op, &p,
+	    token == NULL                 ? 0
+	    : json_object_size(body) == 1 ? KV_TOKEN_ONLY
+					  : KV_NEW_TOKEN);
 	return ERR_OK;
 }
 

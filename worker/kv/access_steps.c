@@ -73,8 +73,15 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 	struct kv_principal next;
 
 	said->count = old == NULL;
-	said->more = old == NULL || (s->options & KV_NEW_TOKEN) != 0;
+	said->more = old == NULL || (s->options & (KV_NEW_TOKEN | KV_TOKEN_ONLY)) != 0;
 	kv_principal_get(&reader, &next);
+	if ((s->options & KV_TOKEN_ONLY) != 0) {
+		if (old == NULL)
+			return ERR_NO_PRINCIPAL;
+		next.admin = old->is.admin;
+		next.certificate = old->is.certificate;
+		next.grants = old->is.grants;
+	}
 	next.name = s->key;
 	next.number = next.written = r->index;
 	next.generation = 1;

@@ -98,6 +98,7 @@ enum kv_option {
 	KV_UNCLEAN = 1 << 2, /* REVOKE: its locks stay free for their delays */
 	KV_ABANDON = 1 << 3, /* WITHDRAW: also release the lock, if it was granted to a lease of its own */
 	KV_NEW_TOKEN = 1 << 4, /* PUT_PRINCIPAL: an existing principal gets the digest, too */
+	KV_TOKEN_ONLY = 1 << 5, /* PUT_PRINCIPAL: it must exist, and gets only the digest */
 };
 enum kv_watch_flag {
 	WATCH_PUTS = 1 << 0,
