@@ -67,6 +67,17 @@ def test_it_is_ready_when_start_returns(service):
     assert service.show("StatusText") == "at work, with 1 http workers"
 
 
+def test_the_sandbox_lets_it_write_the_audit_log(service, machine):
+    service.configure("audit", "[audit]\nfile = /var/log/holdfast/audit.log\nrequired = yes\n")
+    service("start")
+    assert service.put("one").endswith(" 201")
+    wait_until(lambda: '"outcome":"ok"' in machine.must("cat /var/log/holdfast/audit.log"), "a line in the file")
+    service.configure("audit", "[audit]\njournal = yes\n")
+    service("restart")
+    assert service.put("two").endswith(" 200")
+    service.wait_log('"outcome":"ok"', 0)
+
+
 def test_it_runs_as_its_user_in_directories_of_its_own(service, machine):
     service("start")
     pid = service.show("MainPID")
