@@ -197,7 +197,7 @@ def test_a_denial_permits_no_repair(nodes):
 def test_with_lock_passes_its_token_in_no_argument(nodes):
     access, node = guarded([nodes.node().start()])
     token, spy = access.principal("app", "app/"), pathlib.Path(nodes.directory, "curl")
-    spy.write_text('#!/bin/sh\n{ echo "$@"; env; } >&2\nPATH=${PATH#*:} exec curl "$@"\n')
+    spy.write_text('#!/bin/sh\n{ echo "$@"; env; } >>"$0.seen"\nPATH=${PATH#*:} exec curl "$@"\n')
     spy.chmod(0o700)
 
     def run(**more):
@@ -206,4 +206,5 @@ def test_with_lock_passes_its_token_in_no_argument(nodes):
 
     assert run().returncode == 69
     done = run(HOLDFAST_TOKEN_FILE=write_private(node.data + ".token", token + "\n"))
-    assert (done.returncode, done.stdout) == (0, "in") and "/renew" in done.stderr and token not in done.stderr
+    seen = spy.with_suffix(".seen").read_text() + done.stderr
+    assert (done.returncode, done.stdout) == (0, "in") and "/renew" in seen and token not in seen

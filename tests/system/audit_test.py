@@ -42,7 +42,7 @@ class Audited(Api):
         made = []
         for name, body in ("root", {"admin": True}), ("app", {"grants": [{"prefix": "app/", "allow": ["read", "write"]}]}):
             made.append({"Authorization": "Bearer " + self(f"PUT /v1/access/{name}", body, 201)["token"]})
-            self.expect(principal="anonymous", keys=[{"do": "put", "principal": name}])
+            self.expect(principal="anonymous", keys=[{"do": "put", "principal": name} | ({"admin": True} if name == "root" else {})])
         self("PUT /v1/access", {"enabled": True}, **made[0])
         self.expect(keys=[{"do": "enable"}])
         return made
@@ -75,6 +75,11 @@ def test_lines_tell_who_has_got_a_lock_and_name_leases_and_members(nodes):
     a.expect(outcome="failed", code="held")
     a("DELETE /v1/members/n1", None, 409)
     a.expect(member="n1", outcome="failed")
+
+
+def test_readyz_warns_of_a_file_that_cannot_be_written(nodes):
+    a = Audited(nodes, prepare=os.mkdir)
+    wait_until(lambda: "warn audit" in a.ask("GET /readyz?verbose").text, "the warning")
 
 
 def test_changes_backups_and_refusals_get_one_line_each(nodes):

@@ -22,6 +22,7 @@ struct about {
 	const struct dialect *const *dialects; /* those of the listener; ends with NULL */
 	unsigned spoken; /* the dialects that are switched on: enum dialect_bit */
 	const char *exposure; /* conf_exposure() */
+	bool audit_stuck;
 };
 
 /* An answer to be rendered. It comes from the consensus worker, or from this process in its place. Borrowed. */

@@ -37,6 +37,13 @@ static bool is_our_own(struct bytes name)
 
 static enum err check_header(struct operation *op, const struct header *h, unsigned takes)
 {
+	/* Answers have these. Leaving one out would make an unfenced write or a permanent key. */
+	if (text_is(h->name, "holdfast-token") || text_is(h->name, "holdfast-ttl") ||
+	    text_is(h->name, "holdfast-lease"))
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "only answers have the header %.*s; a write takes Holdfast-Fence: NAME=TOKEN, ?ttl= or "
+		    "?lease=",
+		    (int)h->name.size, (const char *)h->name.data);
 	if (is_our_own(h->name) && !text_is(h->name, headers[HEADER_NUMBER_FENCE].name))
 		return operation_refuse(op, ERR_BAD_REQUEST,
 		    "the header %.*s is not known to this version, so it cannot be honoured; leave it out",

@@ -1,3 +1,5 @@
+#include <string.h>
+
 #include "worker/dialects/native.h"
 #include "worker/dialects/native_answer.h"
 #include "worker/dialects/native_life.h"
@@ -43,6 +45,9 @@ static enum err ask_about_lease(
 {
 	enum err e = life_parse_lease(op, id, "the lease", &step.lease);
 
+	if (id.size > 0 && memchr(id.data, '/', id.size) != NULL)
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "to renew a lease, send POST /v1/leases/ID/renew");
 	step.flags = KV_EXTENDED;
 	if (e == ERR_OK)
 		operation_of_step(op, kind, &step);

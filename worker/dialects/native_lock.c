@@ -98,8 +98,8 @@ static enum err ask_as_holder(struct operation *op, struct bytes rest, struct kv
 	if (e != ERR_OK)
 		return e;
 	if ((step.number = op->parameters.token) == 0)
-		return operation_refuse(
-		    op, ERR_BAD_REQUEST, "the parameter token is missing; the grant of the lock has it");
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "the parameter token is missing; POST takes the lock, and answers with it");
 	return ask_about_lock(op, REQUEST_WRITE, step);
 }
 

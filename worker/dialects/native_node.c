@@ -378,7 +378,7 @@ static const struct check *first_failure(const struct status_node *n)
 	return NULL;
 }
 
-static void put_checks(const struct status_node *n, const char *exposure, struct buf *to)
+static void put_checks(const struct status_node *n, const struct about *about, struct buf *to)
 {
 	for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
 		const struct check *c = &checks[i];
@@ -389,8 +389,11 @@ static void put_checks(const struct status_node *n, const char *exposure, struct
 		    (const char *)text.data);
 	}
 	put_warnings(to, n);
-	if (exposure != NULL)
-		buf_printf(to, "warn security: %s\n", exposure);
+	if (about->audit_stuck)
+		buf_append_text(
+		    to, "warn audit: the audit log cannot be written; see the log of this node\n");
+	if (about->exposure != NULL)
+		buf_printf(to, "warn security: %s\n", about->exposure);
 }
 
 void native_render_readyz(const struct answer *a, struct response *out)
@@ -399,7 +402,7 @@ void native_render_readyz(const struct answer *a, struct response *out)
 	struct bytes why = failed != NULL ? say_openly(failed, &a->status) : bytes_text("");
 
 	if (a->note->verbose)
-		put_checks(&a->status, a->about->exposure, &out->own);
+		put_checks(&a->status, a->about, &out->own);
 	else if (failed != NULL)
 		buf_printf(&out->own, "not ready: %.*s\n", (int)why.size, (const char *)why.data);
 	if (failed == NULL)

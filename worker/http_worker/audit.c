@@ -45,6 +45,11 @@ void audit_reopen(struct audit *au)
 		audit_queue_reopen(au->queue);
 }
 
+bool audit_is_stuck(const struct audit *au)
+{
+	return au != NULL && !audit_queue_keeps_up(au->queue);
+}
+
 /* --- entries --- */
 
 static bool is_always_audited(enum request_kind kind)

@@ -14,6 +14,8 @@ struct audit;
 /* NULL if it is off. It lives as long as the process. */
 struct audit *audit_new(struct worker *w);
 void audit_reopen(struct audit *au);
+/* Do its lines fail to be written? */
+bool audit_is_stuck(const struct audit *au);
 /* Writes the lines of all unanswered requests, and ends the process, at once or in a later turn. */
 void audit_exit(struct audit *au, struct worker *w, struct flights *flights);
 

@@ -46,6 +46,17 @@ static void put_audit_bytes(struct buf *to, const char *name, struct bytes text)
 		buf_printf(to, ",\"%s_bytes\":%zu", name, whole);
 }
 
+static void put_principal_change(struct buf *to, const struct kv_step *s)
+{
+	struct reader r = reader_of(s->value);
+	struct kv_principal p;
+
+	if (kv_principal_get(&r, &p) && p.admin)
+		buf_append_text(to, ",\"admin\":true");
+	if ((s->options & (KV_NEW_TOKEN | KV_TOKEN_ONLY)) != 0)
+		buf_append_text(to, ",\"new_token\":true");
+}
+
 static void put_audit_subject(struct buf *to, const struct txn_part *p)
 {
 	if (p->subject == SUBJECT_CLUSTER && p->scope == SCOPE_KEY)
@@ -60,6 +71,8 @@ static void put_audit_subject(struct buf *to, const struct txn_part *p)
 		    p->key);
 	if (p->scope == SCOPE_INTERVAL)
 		put_audit_bytes(to, "to", p->to);
+	if (p->step != NULL && p->step->kind == STEP_PUT_PRINCIPAL)
+		put_principal_change(to, p->step);
 	if (p->step != NULL && p->step->lease != 0)
 		buf_printf(to, ",\"lease\":\"%" PRIu64 "\"", p->step->lease);
 }

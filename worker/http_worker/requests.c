@@ -35,6 +35,7 @@ static struct about about_this(const struct http *h, const struct service *servi
 		.dialects = service->dialects,
 		.spoken = h->operation.spoken,
 		.exposure = h->exposure,
+		.audit_stuck = audit_is_stuck(h->audit),
 	};
 }
 
