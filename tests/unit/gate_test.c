@@ -186,6 +186,8 @@ static void a_cut_off_node_shows_its_state_only_within_the_grace(void **state)
 	alone_pass(a, 100);
 	ask("root", REQUEST_READ, LEVEL_STALE);
 	expect(ERR_NO_LEADER);
+	ask("new", REQUEST_READ, LEVEL_STALE);
+	expect(ERR_NO_LEADER);
 	ask("root", REQUEST_BACKUP, 0);
 	expect(ERR_NO_LEADER);
 	ask("root", REQUEST_STATUS, 0);

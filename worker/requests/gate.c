@@ -259,8 +259,7 @@ bool gate_passes(struct replica *r, struct pending *p)
 	if (!is_enforced(r) || (r->quarantined != NULL && !leads(r) &&
 				   (p->kind == REQUEST_CHANGE || p->kind == REQUEST_TRANSFER)))
 		return true;
-	if ((e = judge_request(r, p)) == ERR_OK && shows_own_state(p) && !gate_is_current(r))
-		e = ERR_NO_LEADER;
+	e = shows_own_state(p) && !gate_is_current(r) ? ERR_NO_LEADER : judge_request(r, p);
 	if (must_catch_up(r, p, e))
 		pending_move(r->pendings, p, STAGE_GATED);
 	else if (e != ERR_OK)
