@@ -171,3 +171,18 @@ def test_a_certificate_stands_for_its_principal(nodes):
     assert delete("10.0.0.1") == 403
     assert delete("app.example\0.evil.example") == 401
     assert delete("app.example", auth=("", "hf_guessed")) == 401
+
+
+def test_the_pages_of_a_lease_do_not_spell_a_hidden_key(nodes):
+    anybody = Api(nodes.node().start())
+    lease = anybody.grant()
+    for key in "a/", "b/1", "hidden", "z/1":
+        anybody(f"PUT /v1/kv/{key}?lease={lease}", "v", 201)
+    admin = anybody.protect()
+    app = Api(admin.node, admin.principal("app", "read,write keys a/", "read keys b/", "write keys z/"))
+    for page in "", "after=hiddem", "after=hidden", "limit=1":
+        assert needs(app, f"GET /v1/leases/{lease}?{page}") == "a grant for each key of the lease"
+    admin("PUT /v1/access/anonymous", {"grants": [{"prefix": "", "allow": ["write"]}]})
+    assert len(anybody(f"GET /v1/leases/{lease}")["keys"]) == 4
+    admin("DELETE /v1/kv/hidden")
+    assert len(app(f"GET /v1/leases/{lease}")["keys"]) == 3

@@ -79,6 +79,25 @@ enum err step_revoke(struct run *r, const struct kv_step *s, struct kv_step_resu
 	return r->error;
 }
 
+/* Either right allows the caller to learn the name of a key. */
+static uint64_t count_hidden_keys(struct run *r, uint64_t lease)
+{
+	struct coverage shown;
+	uint64_t hidden;
+
+	if (r->permit.limited == NULL)
+		return 0;
+	shown = coverage_of(r->permit.limited->is.grants, REALM_KEYS, RIGHT_READ | RIGHT_WRITE);
+	hidden = rows_count(r, (struct row){ .kind = ROW_ATTACHED, .number = lease });
+	for (size_t i = 0; i < shown.count; i++) {
+		hidden -= rows_count(r, (struct row){ ROW_ATTACHED, lease, shown.ranges[i].from });
+		if (shown.ranges[i].to.size > 0)
+			hidden += rows_count(r, (struct row){ ROW_ATTACHED, lease, shown.ranges[i].to });
+	}
+	coverage_free(&shown);
+	return hidden;
+}
+
 enum err step_get_lease(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	size_t start = r->out->size;
@@ -88,11 +107,13 @@ enum err step_get_lease(struct run *r, const struct kv_step *s, struct kv_step_r
 
 	if (!lease_require(r, s->lease, &lease))
 		return r->error;
+	/* If only this page were judged, a client could spell a hidden key by trying values of `after`. */
+	if (!run_ok(r, permit_lease_keys(&r->permit, count_hidden_keys(r, s->lease))))
+		return r->error;
 	tell_lease(r, s->lease, &lease);
 	list = rows_list(r, (struct row){ ROW_ATTACHED, s->lease, s->after }, run_page_keys(r, s));
 	for (; r->out->size - start < r->limits->page_bytes && rows_next(&list, &row); said->count++)
-		if (run_ok(r, permit_key_name(&r->permit, row.name)))
-			kv_record_put(r->out, &(struct kv_record){ .key = row.name });
+		kv_record_put(r->out, &(struct kv_record){ .key = row.name });
 	said->more = rows_remain(&list);
 	buf_free(&list.keys);
 	return r->error;

@@ -185,12 +185,9 @@ enum err permit_lease(const struct permit *p, uint64_t owner)
 								    : deny(p, "ownership of the lease");
 }
 
-enum err permit_key_name(const struct permit *p, struct bytes key)
+enum err permit_lease_keys(const struct permit *p, uint64_t hidden)
 {
-	if (p->limited == NULL || coverage_has_key(&p->limited->reads[REALM_KEYS], key) ||
-	    coverage_has_key(&p->limited->writes[REALM_KEYS], key))
-		return ERR_OK;
-	return deny(p, "a grant for each key of the lease");
+	return hidden == 0 ? ERR_OK : deny(p, "a grant for each key of the lease");
 }
 
 bool permit_keeps_waiter(const struct principals *all, struct kv_caller caller, struct bytes lock)

@@ -32,8 +32,8 @@ enum err permit_admin(const struct permit *p);
 /* The status is for every principal, but for the anonymous one only if it has a grant. */
 enum err permit_status(const struct permit *p);
 enum err permit_lease(const struct permit *p, uint64_t owner);
-/* Either right allows the caller to learn the name of a key. */
-enum err permit_key_name(const struct permit *p, struct bytes key);
+/* `hidden` counts the keys of a lease for which the caller has no right. */
+enum err permit_lease_keys(const struct permit *p, uint64_t hidden);
 
 /* May this caller get a lock for which it has asked earlier? */
 bool permit_keeps_waiter(const struct principals *all, struct kv_caller caller, struct bytes lock);
