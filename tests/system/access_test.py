@@ -186,3 +186,12 @@ def test_the_pages_of_a_lease_do_not_spell_a_hidden_key(nodes):
     assert len(anybody(f"GET /v1/leases/{lease}")["keys"]) == 4
     admin("DELETE /v1/kv/hidden")
     assert len(app(f"GET /v1/leases/{lease}")["keys"]) == 3
+
+
+def test_a_reader_cannot_fill_the_log_with_empty_writes(nodes):
+    admin = Api(nodes.node().start()).protect()
+    reader = Api(admin.node, admin.principal("reader", "read keys a/"))
+    before = admin("GET /v1/status")["last"]
+    for _ in range(20):
+        reader.ask("POST /key", {})
+    assert admin("GET /v1/status")["last"] < before + 20

@@ -21,7 +21,8 @@ enum err hraft_take_map(json_t *object, struct operation *op)
 	const char *name;
 	json_t *value;
 
-	op->kind = REQUEST_WRITE;
+	/* An empty map needs no grant to write, so it must not reach the log. */
+	op->kind = json_object_size(object) > 0 ? REQUEST_WRITE : REQUEST_READ;
 	if (json_object_size(object) > KV_TXN_STEPS_MAX)
 		return operation_refuse(op, ERR_TOO_LARGE, "the object has %zu members, the limit is %d",
 		    json_object_size(object), KV_TXN_STEPS_MAX);
