@@ -296,6 +296,22 @@ static void a_waiter_without_its_grant_or_token_gets_no_lock(void **state)
 	expect_no_lock_after("", KV_NEW_TOKEN);
 }
 
+static void a_release_takes_nothing_else_from_another_principal(void **state)
+{
+	(void)state;
+	lead(1);
+	switch_on();
+	for (uint64_t id = 1; id <= 3; id++)
+		administer(STEP(LOCK, .key = bytes_of("lll", id), .lease = id, .ttl_ms = 1000));
+	administer(STEP(PUT, .key = T("k"), .lease = 1));
+	administer(STEP(LOCK, .key = T("other"), .lease = 2));
+	allow(REALM_LOCKS, RIGHT_WRITE, "l");
+	become("app");
+	for (uint64_t id = 1; id <= 3; id++)
+		assert_int_equal(write_step(STEP(UNLOCK, .key = bytes_of("lll", id), .number = id + 1)),
+		    id < 3 ? ERR_FORBIDDEN : ERR_OK);
+}
+
 static void results_have_no_digest(void **state)
 {
 	struct kv_principal p;
@@ -325,6 +341,7 @@ int main(void)
 		TEST(a_certificate_names_one_principal),
 		TEST(a_lease_belongs_to_its_maker),
 		TEST(a_waiter_without_its_grant_or_token_gets_no_lock),
+		TEST(a_release_takes_nothing_else_from_another_principal),
 		TEST(results_have_no_digest),
 	};
 

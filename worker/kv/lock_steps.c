@@ -90,11 +90,20 @@ enum err step_lock(struct run *r, const struct kv_step *s, struct kv_step_result
 	return step_get_lock(r, s, said);
 }
 
+static bool is_lease_bare(struct run *r, uint64_t id)
+{
+	return rows_next_number(r, (struct row){ .kind = ROW_ATTACHED, .number = id }) == 0 &&
+	       rows_next_number(r, (struct row){ .kind = ROW_CLAIM, .number = id }) == 0;
+}
+
 static void give_up_claim(struct run *r, struct row at)
 {
 	struct lease_record lease;
 
-	if (claim_drop(r, at, false) && lease_is_alive(r, at.number, &lease))
+	if (!claim_drop(r, at, false) || !lease_is_alive(r, at.number, &lease))
+		return;
+	/* A grant on this lock gives no right to the other keys and locks of its holder. */
+	if (r->permit.limited == NULL || is_lease_bare(r, at.number) || lease_require(r, at.number, &lease))
 		expiry_end_lease(r, at.number, lease);
 }
 
