@@ -49,6 +49,7 @@ SOURCES_common := $(wildcard common/*.c)
 SOURCES_tests := $(wildcard tests/common/*.c)
 SOURCES_daemon := $(wildcard daemon/*.c)
 SOURCES_worker := $(wildcard worker/*.c worker/*/*.c)
+SOURCES_ctl := $(wildcard ctl/*.c) worker/http/text.c
 SOURCES_sim := $(wildcard tests/sim/*.c)
 SOURCES_raft := $(wildcard tests/raft/*.c)
 SOURCES_load := $(wildcard tests/load/*.c)
@@ -114,6 +115,7 @@ $(call library,$(1),libtests.a,$(SOURCES_tests))
 $(call library,$(1),libworker.a,$(filter-out worker/main.c,$(SOURCES_worker)))
 $(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(INIH_LIBS) $$(SYSTEMD_LIBS) $$(OPENSSL_LIBS))
 $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NNG_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS))
+$(call program,$(1),holdfastctl,$(SOURCES_ctl),$$(CURL_LIBS) $$(JANSSON_LIBS) $$(INIH_LIBS))
 $(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART),$$(XXHASH_LIBS) -lm $(foreach f,apply_entry kv_survey raft_propose timers_renew,-Xlinker --wrap=$(f)))
 $(call program,$(1),tests/raft-script,$(SOURCES_raft) $(filter worker/raft/%,$(HEART)),)
 $(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)
@@ -174,8 +176,12 @@ $(foreach b,build build/asan build/cover,$(foreach t,$(UNIT_LINKS),$(eval \
 
 # --- targets ---
 
+COMPLETIONS = $(addprefix build/completion/,bash zsh fish)
+$(COMPLETIONS): build/holdfastctl
+	@mkdir -p $(@D); $< --config /dev/null completion $(@F) >$@
+
 .PHONY: all
-all: $(filter build/holdfastd build/holdfast-worker,$(PROGRAMS_build)) ## build/holdfastd and build/holdfast-worker
+all: $(filter build/holdfastd build/holdfast-worker build/holdfastctl,$(PROGRAMS_build)) $(COMPLETIONS) ## build/holdfastd, build/holdfast-worker and build/holdfastctl
 
 .PHONY: help
 help: ## this list
@@ -278,11 +284,14 @@ etc/holdfast.conf: build/etc/print_conf
 docs/holdfast.conf.5 docs/holdfastd.8: build/etc/print_man
 	@build/etc/print_man $(subst .,,$(suffix $@)) >$@
 
+docs/holdfastctl.1: build/holdfastctl
+	@$< --config /dev/null manual >$@
+
 .PHONY: generate
-generate: etc/holdfast.conf docs/holdfast.conf.5 docs/holdfastd.8 ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
+generate: docs/holdfastctl.1 etc/holdfast.conf docs/holdfast.conf.5 docs/holdfastd.8 ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
 
 .PHONY: tidy
-tidy: build/etc/print_conf build/etc/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting
+tidy: build/holdfastctl build/etc/print_conf build/etc/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting
 	@tests/run tidy
 
 .PHONY: format
@@ -300,6 +309,11 @@ demo: all packages-demo ## three nodes on this machine, to try with curl; Ctrl-C
 # What is installed, as FROM:TO:MODE. holdfastd looks for its worker beside itself and in /usr/libexec/holdfast.
 INSTALLED = build/holdfastd:/usr/sbin/holdfastd:755 \
 	build/holdfast-worker:/usr/libexec/holdfast/holdfast-worker:755 \
+	build/holdfastctl:/usr/bin/holdfastctl:755 \
+	build/completion/bash:/usr/share/bash-completion/completions/holdfastctl:644 \
+	build/completion/zsh:/usr/share/zsh/vendor-completions/_holdfastctl:644 \
+	build/completion/fish:/usr/share/fish/vendor_completions.d/holdfastctl.fish:644 \
+	docs/holdfastctl.1:/usr/share/man/man1/holdfastctl.1:644 \
 	docs/holdfast.conf.5:/usr/share/man/man5/holdfast.conf.5:644 \
 	docs/holdfastd.8:/usr/share/man/man8/holdfastd.8:644 \
 	systemd/holdfast.service:/usr/lib/systemd/system/holdfast.service:644 \
@@ -309,14 +323,14 @@ INSTALLED = build/holdfastd:/usr/sbin/holdfastd:755 \
 	LICENSE:/usr/share/doc/holdfast/copyright:644 \
 	etc/examples/with-lock:/usr/share/doc/holdfast/examples/with-lock:755 \
 	$(foreach f,$(wildcard etc/examples/*/*.conf),$(f):$(f:etc/%=/usr/share/doc/holdfast/%):644)
-CONF = $(DESTDIR)/etc/holdfast/holdfast.conf
+CONF = $(DESTDIR)/etc/holdfast
 
 .PHONY: install
 install: all ## into DESTDIR: programs, units, manual, examples; a configuration that is there is left as it is
 	@set -e; for f in $(INSTALLED); do \
 		set -- $$(echo "$$f" | tr : ' '); install -D -m "$$3" "$$1" "$(DESTDIR)$$2"; done
 	@install -d "$(DESTDIR)/etc/holdfast/conf.d"
-	@test -e "$(CONF)" || install -m 644 etc/holdfast.conf "$(CONF)"
+	@set -e; for f in holdfast.conf client.conf; do test -e "$(CONF)/$$f" || install -m 644 etc/$$f "$(CONF)"; done
 
 .PHONY: uninstall
 uninstall: ## out of DESTDIR; configuration and data stay

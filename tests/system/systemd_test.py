@@ -340,18 +340,24 @@ def test_install_and_uninstall(tmp_path):
     done = make("install", f"DESTDIR={there}")
     assert done.returncode == 0, done.stderr
     assert files_below(there) == [
+        "/etc/holdfast/client.conf",
         "/etc/holdfast/holdfast.conf",
+        "/usr/bin/holdfastctl",
         "/usr/lib/systemd/system/holdfast.service",
         "/usr/lib/systemd/system/holdfast@.service",
         "/usr/lib/sysusers.d/holdfast.conf",
         "/usr/lib/tmpfiles.d/holdfast.conf",
         "/usr/libexec/holdfast/holdfast-worker",
         "/usr/sbin/holdfastd",
+        "/usr/share/bash-completion/completions/holdfastctl",
         "/usr/share/doc/holdfast/copyright",
         *(f"/usr/share/doc/holdfast/examples/{way}/n{i}.conf" for way in ("join", "static") for i in (1, 2, 3)),
         "/usr/share/doc/holdfast/examples/with-lock",
+        "/usr/share/fish/vendor_completions.d/holdfastctl.fish",
+        "/usr/share/man/man1/holdfastctl.1",
         "/usr/share/man/man5/holdfast.conf.5",
         "/usr/share/man/man8/holdfastd.8",
+        "/usr/share/zsh/vendor-completions/_holdfastctl",
     ]
     conf = there / "etc/holdfast"
     tested = subprocess.run([there / "usr/sbin/holdfastd", "-c", conf, "-t"], capture_output=True, text=True, check=False)
@@ -360,4 +366,4 @@ def test_install_and_uninstall(tmp_path):
     assert make("install", f"DESTDIR={there}").returncode == 0
     assert (conf / "holdfast.conf").read_text() == "[node]\nid = mine\n"
     assert make("uninstall", f"DESTDIR={there}").returncode == 0
-    assert files_below(there) == ["/etc/holdfast/holdfast.conf"]
+    assert files_below(there) == ["/etc/holdfast/client.conf", "/etc/holdfast/holdfast.conf"]

@@ -1,0 +1,41 @@
+#ifndef CTL_CATALOG_H
+#define CTL_CATALOG_H
+
+#include "common/buf.h"
+
+/* The rows of ctl/option.def and command.def. */
+
+enum option_id {
+#define OPTION(NAME, ...) OPT_##NAME,
+#include "ctl/option.def"
+#undef OPTION
+	OPTIONS
+};
+
+enum option_kind { KIND_SWITCH, KIND_TEXT, KIND_PATH, KIND_NUMBER, KIND_TIME, KIND_CHOICE };
+
+struct option_row {
+	const char *name;
+	char letter; /* 0: none */
+	enum option_kind kind;
+	const char *value, *preset, *meaning;
+};
+
+struct command {
+	const char *name, *arguments;
+	size_t least, most;
+	uint64_t options; /* a bit for each option of its own */
+	const char *summary, *details;
+};
+
+extern const struct option_row option_rows[OPTIONS];
+extern const struct command commands[]; /* ends with a row without a name */
+
+/* Iterates over the options of `c`, or with NULL over the common ones. Begin with *o = NULL. */
+bool catalog_next_option(const struct command *c, const struct option_row **o);
+/* Appends "-e, --endpoints LIST". */
+void catalog_put_option(const struct option_row *o, struct buf *to);
+/* For "lease grant" in the group "lease", returns "grant". NULL if the command is not in the group. */
+const char *catalog_subcommand(const struct command *c, const char *group);
+
+#endif

@@ -1,0 +1,104 @@
+#include "ctl/doc.h"
+
+#include "ctl/options.h"
+#include "ctl/output.h"
+#include "worker/http/text.h"
+
+json_t *doc_parse(struct bytes text)
+{
+	return json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
+}
+
+const char *doc_text(const json_t *object, const char *name)
+{
+	const char *text = json_string_value(json_object_get(object, name));
+
+	return text != NULL ? text : "";
+}
+
+long long doc_number(const json_t *object, const char *name)
+{
+	return json_integer_value(json_object_get(object, name));
+}
+
+bool doc_is(const json_t *object, const char *name)
+{
+	return json_is_true(json_object_get(object, name));
+}
+
+bool doc_has(const json_t *object, const char *name)
+{
+	const json_t *value = json_object_get(object, name);
+
+	return value != NULL && !json_is_null(value);
+}
+
+json_t *doc_at(const json_t *object, const char *name, size_t i)
+{
+	return json_array_get(json_object_get(object, name), i);
+}
+
+bool doc_bytes(const json_t *object, const char *name, struct buf *to)
+{
+	const json_t *value = json_object_get(object, name);
+	char name64[32];
+
+	buf_clear(to);
+	if (json_is_string(value)) {
+		buf_append(to, bytes_of(json_string_value(value), json_string_length(value)));
+		return true;
+	}
+	snprintf(name64, sizeof(name64), "%s64", name);
+	value = json_object_get(object, name64);
+	return json_is_string(value) &&
+	       text_base64_decode(bytes_of(json_string_value(value), json_string_length(value)), to);
+}
+
+void doc_set_bytes(json_t *object, const char *name, struct bytes b)
+{
+	json_t *text = json_stringn(b.size > 0 ? (const char *)b.data : "", b.size);
+	struct buf encoded = { 0 };
+	char name64[32];
+
+	if (text != NULL) {
+		json_object_set_new(object, name, text);
+		return;
+	}
+	snprintf(name64, sizeof(name64), "%s64", name);
+	text_put_base64(&encoded, b);
+	json_object_set_new(object, name64, json_string(buf_text(&encoded)));
+	buf_free(&encoded);
+}
+
+static int append_dumped(const char *text, size_t size, void *to)
+{
+	buf_append(to, bytes_of(text, size));
+	return 0;
+}
+
+void doc_put(const json_t *doc, struct buf *to)
+{
+	json_dump_callback(doc, append_dumped, to, JSON_COMPACT);
+}
+
+void doc_print(FILE *to, const json_t *doc)
+{
+	json_dumpf(doc, to, JSON_COMPACT | JSON_REAL_PRECISION(9));
+	fputc('\n', to);
+}
+
+int doc_report(json_t *doc, const char *format, ...)
+{
+	va_list args;
+
+	if (option_wants_json()) {
+		doc_print(stdout, doc);
+	} else {
+		va_start(args, format);
+		vprintf(format, args);
+		va_end(args);
+		putchar('\n');
+	}
+	json_decref(doc);
+	return EXIT_OK;
+}

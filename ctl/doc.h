@@ -1,0 +1,32 @@
+#ifndef CTL_DOC_H
+#define CTL_DOC_H
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "common/buf.h"
+
+/* JSON documents of the API. The readers accept NULL, and give "", 0 or false for a missing or mistyped member. */
+
+/* NULL if the text is not JSON. The caller owns the result. */
+json_t *doc_parse(struct bytes text);
+const char *doc_text(const json_t *object, const char *name);
+long long doc_number(const json_t *object, const char *name);
+bool doc_is(const json_t *object, const char *name);
+/* Is the member there, and not null? */
+bool doc_has(const json_t *object, const char *name);
+/* Element `i` of the array `name`; NULL after the last. Borrows. */
+json_t *doc_at(const json_t *object, const char *name, size_t i);
+
+/* Bytes stand as text in NAME, or as base64 in NAME64. doc_bytes() replaces *to; false if neither is there and valid. */
+bool doc_bytes(const json_t *object, const char *name, struct buf *to);
+void doc_set_bytes(json_t *object, const char *name, struct bytes b);
+
+/* Appends the compact form. */
+void doc_put(const json_t *doc, struct buf *to);
+/* Prints the compact form as a line. */
+void doc_print(FILE *to, const json_t *doc);
+/* Prints the document with --output json, and otherwise the line for people. Takes the document. Returns EXIT_OK. */
+int doc_report(json_t *doc, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+#endif

@@ -1,0 +1,58 @@
+#include "ctl/grid.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct grid_cell {
+	char *text;
+	enum colour colour;
+	size_t width; /* in a heading: that of the column */
+};
+
+struct grid grid_new(const char *headings)
+{
+	struct grid g = { 0 };
+
+	for (size_t size; (size = strcspn(headings, " ")) > 0; headings += size + (headings[size] == ' ')) {
+		g.columns++;
+		grid_add(&g, COLOUR_BOLD, "%.*s", (int)size, headings);
+	}
+	return g;
+}
+
+void grid_add(struct grid *g, enum colour colour, const char *format, ...)
+{
+	struct grid_cell *heading;
+	char text[32768];
+	va_list args;
+
+	va_start(args, format);
+	if (vsnprintf(text, sizeof(text), format, args) == 0)
+		strcpy(text, "-");
+	va_end(args);
+	g->cells = xreallocarray(g->cells, g->count + 1, sizeof(*g->cells));
+	g->cells[g->count] = (struct grid_cell){ xstrdup(text), colour, 0 };
+	heading = &g->cells[g->count++ % g->columns];
+	if (strlen(text) > heading->width)
+		heading->width = strlen(text);
+}
+
+void grid_add_text(struct grid *g, const char *text)
+{
+	grid_add(g, COLOUR_NONE, "%s", text);
+}
+
+void grid_finish(struct grid *g)
+{
+	for (size_t i = 0; i < g->count; i++) {
+		struct grid_cell *c = &g->cells[i];
+
+		output_coloured(c->colour, c->text);
+		if ((i + 1) % g->columns == 0)
+			putchar('\n');
+		else
+			printf("%*s", (int)(g->cells[i % g->columns].width + 2 - strlen(c->text)), "");
+		free(c->text);
+	}
+	free(g->cells);
+}

@@ -1,0 +1,24 @@
+/* holdfastctl, the command-line client. It knows a cluster only through the HTTP API. */
+#include "ctl/command_line.h"
+#include "ctl/output.h"
+#include "ctl/settings.h"
+
+static int (*const functions[])(const struct call *) = {
+#define COMMAND(function, ...) command_##function,
+#include "ctl/command.def"
+#undef COMMAND
+};
+
+int main(int argc, char **argv)
+{
+	struct call call;
+	int status;
+
+	if (argc == 0)
+		return EXIT_USAGE;
+	call = command_line_parse(argv);
+	settings_load();
+	status = functions[call.command - commands](&call);
+	output_flush(stdout);
+	return status;
+}

@@ -1,0 +1,64 @@
+/* The commands that show and change the members and the leader. */
+#include "ctl/command.h"
+#include "ctl/failover.h"
+#include "ctl/grid.h"
+
+static int ask_for_members(struct query *q)
+{
+	json_t *answer = failover_ask(q), *m;
+
+	if (option_wants_json()) {
+		doc_print(stdout, answer);
+	} else {
+		struct grid g = grid_new("NODE ROLE PEER HTTP VERSION");
+
+		for (size_t i = 0; (m = doc_at(answer, "members", i)) != NULL; i++) {
+			grid_add_text(&g, doc_text(m, "id"));
+			grid_add_text(&g, doc_is(m, "leader") ? "leader" : doc_text(m, "role"));
+			grid_add_text(&g, doc_text(m, "peer"));
+			grid_add_text(&g, doc_text(m, "http"));
+			grid_add_text(&g, doc_text(m, "version"));
+		}
+		grid_finish(&g);
+	}
+	json_decref(answer);
+	return EXIT_OK;
+}
+
+int command_members(const struct call *call)
+{
+	struct query q = query_new("GET", "/v1/members");
+
+	(void)call;
+	return ask_for_members(&q);
+}
+
+int command_add(const struct call *call)
+{
+	struct query q =
+	    query_new("POST", option_given(OPT_VOTER) ? "/v1/members?wait=voter" : "/v1/members");
+
+	query_json(&q, json_pack("{ssssss*sb}", "id", call->words[0], "peer", call->words[1], "http",
+			   option_text(OPT_HTTP), "replace", option_given(OPT_REPLACE)));
+	return ask_for_members(&q);
+}
+
+int command_remove(const struct call *call)
+{
+	struct query q = query_new("DELETE", "/v1/members/");
+
+	percent_encode(&q.target, bytes_text(call->words[0]));
+	return ask_for_members(&q);
+}
+
+int command_transfer(const struct call *call)
+{
+	struct query q = query_new("POST", "/v1/leader");
+	json_t *answer;
+
+	if (call->words[0] != NULL)
+		query_json(&q, json_pack("{ss}", "id", call->words[0]));
+	answer = failover_ask(&q);
+	return doc_report(answer, "%s leads in term %lld", doc_text(json_object_get(answer, "leader"), "id"),
+	    doc_number(answer, "term"));
+}

@@ -1,0 +1,124 @@
+#include "ctl/output.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "worker/http/text.h"
+
+static void write_remark(const char *format, va_list args)
+{
+	char text[4096];
+
+	vsnprintf(text, sizeof(text), format, args);
+	fflush(stdout);
+	fputs("holdfastctl: ", stderr);
+	output_escaped(stderr, bytes_text(text));
+	fputc('\n', stderr);
+}
+
+void remark(const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	write_remark(format, args);
+	va_end(args);
+}
+
+void quit(int status, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	write_remark(format, args);
+	va_end(args);
+	fflush(NULL);
+	_exit(status);
+}
+
+void output_bytes(FILE *to, struct bytes b)
+{
+	if (b.size > 0)
+		fwrite(b.data, 1, b.size, to);
+}
+
+/* U+0080 to U+009F are control characters too. */
+static bool is_harmless_utf8(struct bytes b)
+{
+	for (size_t i = 1; i < b.size; i++)
+		if (b.data[i - 1] == 0xc2 && b.data[i] < 0xa0)
+			return false;
+	return text_is_utf8(b);
+}
+
+void output_escaped(FILE *to, struct bytes b)
+{
+	bool utf8 = is_harmless_utf8(b);
+
+	for (size_t i = 0; i < b.size; i++) {
+		uint8_t c = b.data[i];
+
+		if (c < ' ' || c == '\\' || c == 0x7f || (c > 0x7f && !utf8))
+			fprintf(to, "\\x%02x", c);
+		else
+			fputc(c, to);
+	}
+}
+
+void output_flush(FILE *f)
+{
+	if (fflush(f) != 0 || ferror(f))
+		quit(EXIT_FAILED, "cannot write the output: %s", strerror(errno));
+}
+
+static bool wants_colour(void)
+{
+	const char *no = getenv("NO_COLOR"), *term = getenv("TERM");
+
+	return (no == NULL || *no == '\0') && term != NULL && strcmp(term, "dumb") != 0 &&
+	       isatty(STDOUT_FILENO);
+}
+
+void output_coloured(enum colour c, const char *text)
+{
+	bool coloured = c != COLOUR_NONE && wants_colour();
+
+	if (coloured)
+		printf("\033[%dm", c);
+	output_escaped(stdout, bytes_text(text));
+	if (coloured)
+		fputs("\033[0m", stdout);
+}
+
+struct scale {
+	const char *unit;
+	double next; /* how many make the next unit; 0: there is none */
+};
+
+static struct quantity scale_quantity(double value, const struct scale *s)
+{
+	struct quantity q;
+
+	for (; s->next > 0 && value >= s->next; s++)
+		value /= s->next;
+	snprintf(q.text, sizeof(q.text), value < 10 ? "%.2g %s" : "%.0f %s", value, s->unit);
+	return q;
+}
+
+struct quantity quantity_bytes(double bytes)
+{
+	static const struct scale units[] = { { "B", 1024 }, { "KiB", 1024 }, { "MiB", 1024 },
+		{ "GiB", 1024 }, { "TiB", 0 } };
+
+	return scale_quantity(bytes, units);
+}
+
+struct quantity quantity_seconds(double seconds)
+{
+	static const struct scale units[] = { { "ms", 1000 }, { "s", 60 }, { "min", 60 }, { "h", 24 },
+		{ "d", 0 } };
+
+	return scale_quantity(seconds * 1000, units);
+}

@@ -1,0 +1,37 @@
+#ifndef CTL_OUTPUT_H
+#define CTL_OUTPUT_H
+
+#include <stdio.h>
+
+#include "common/buf.h"
+
+/* Results go to standard output, and messages to standard error. */
+
+enum exit_status {
+#define STATUS(NAME, number, meaning) EXIT_##NAME = number,
+#include "ctl/exit.def"
+#undef STATUS
+};
+
+/* Prints a line to standard error. quit() then ends the process, without exit handlers. */
+void remark(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void quit(int status, const char *format, ...) __attribute__((noreturn, format(printf, 2, 3)));
+
+void output_bytes(FILE *to, struct bytes b);
+/* Writes \xNN for bytes that could break a line or command a terminal, and for the backslash. */
+void output_escaped(FILE *to, struct bytes b);
+/* Ends the process if anything could not be written. */
+void output_flush(FILE *f);
+
+/* Prints escaped text, in colour if standard output is a terminal that wants it. */
+enum colour { COLOUR_NONE = 0, COLOUR_BOLD = 1, COLOUR_RED = 31, COLOUR_GREEN = 32, COLOUR_YELLOW = 33 };
+void output_coloured(enum colour c, const char *text);
+
+/* Quantities for people: "1.5 GiB", "20 ms". */
+struct quantity {
+	char text[32];
+};
+struct quantity quantity_bytes(double bytes);
+struct quantity quantity_seconds(double seconds);
+
+#endif

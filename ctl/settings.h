@@ -1,0 +1,11 @@
+#ifndef CTL_SETTINGS_H
+#define CTL_SETTINGS_H
+
+/* The settings that come from outside the command line. The first wins: flags, environment, the user's file, the system's. */
+
+/* Fills in the options that the command line has left open. Ends the process on a mistake. */
+void settings_load(void);
+/* The access token; NULL if there is none. Static memory. */
+const char *settings_token(void);
+
+#endif

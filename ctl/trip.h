@@ -1,0 +1,41 @@
+#ifndef CTL_TRIP_H
+#define CTL_TRIP_H
+
+#include "ctl/query.h"
+
+/* One request to one node, and its answer. Any number may be under way; they share connections. Hides libcurl. */
+
+enum trip_fault {
+	FAULT_NONE,
+	FAULT_NETWORK,
+	FAULT_SILENCE,
+	FAULT_NOT_HTTP, /* something else listens there */
+	FAULT_TLS,
+	FAULT_CERTIFICATE, /* the node's is not accepted */
+	FAULT_STOPPED, /* by the query's sink or tick */
+};
+
+struct trip {
+	bool done;
+	bool sent; /* the node may have got the request */
+	bool streamed; /* the sink has got a part of the answer */
+	enum trip_fault fault;
+	long status; /* 0 after a fault */
+	struct buf body;
+	struct instant began, ended;
+	struct trip_inside *inside;
+};
+
+/* Starts a trip that takes at most `limit` and the query's wait. Borrows the query until the trip is done. */
+struct trip *trip_start(const char *url, struct query *q, struct span limit);
+/* Waits until this one is done. */
+void trip_finish(struct trip *t);
+/* Accepts NULL, and a trip that is under way. */
+void trip_free(struct trip *t);
+
+/* These borrow from a trip that is done. */
+json_t *trip_json(struct trip *t); /* NULL if the body is not JSON */
+const char *trip_header(struct trip *t, const char *name); /* "" if absent; valid until the next call */
+const char *trip_problem(struct trip *t); /* why it is no success, for people */
+
+#endif
