@@ -7,7 +7,7 @@ import time
 
 import requests
 
-from api_client import followers
+from api_client import Api, followers
 from metric_text import scrape
 from nodes import PATIENCE, wait_until
 from raw_http import connect, head, read_answer
@@ -173,3 +173,28 @@ def test_a_delay_follows_only_an_expiry_and_no_timeout_cuts_the_wait(nodes):
     assert metrics.value("holdfast_http_requests_total", code="200", **route) == 1
     assert [scrape(c.node).value("holdfast_http_request_seconds_count", **route) for c in (a, b)] == [3, 0]
     assert "slow method=POST" not in b.node.log()
+
+
+def test_held_locks_are_listed_in_pages_as_far_as_grants_allow(nodes):
+    a, b = followers(nodes)
+
+    def page(client, query=""):
+        answer = client(f"GET /v1/locks?{query}")
+        return [lock.get("lock") or lock["lock64"] for lock in answer["locks"]], answer["next"], answer.get("partial", False)
+
+    a("PUT /v1/kv/a/key", "no lock", 201)
+    release(a, take(a))
+    assert page(b) == ([], None, False)
+    held = {name: a(f"POST /v1/locks/{name}", {"ttl": "1h", "value": "v"}) for name in ("a/1", "a/2", "job", "z", "%FF")}
+    with socket.create_connection(tuple(a.node.http.split(":"))) as waiter:
+        waiter.sendall(b'POST /v1/locks/job HTTP/1.1\r\nHost: n\r\nContent-Length: 24\r\n\r\n{"ttl":"1h","wait":"1h"}')
+        wait_for_waiters(b, 1)
+        assert b("GET /v1/locks?prefix=j")["locks"] == [{"lock": "job", "value": "v", "waiters": 1, **held["job"]}]
+    assert page(b) == (["a/1", "a/2", "job", "z", "/w=="], None, False)
+    assert page(b, "prefix=a/&limit=1") == (["a/1"], "a/1", False)
+    assert page(b, "prefix=a/&limit=1&after=a/1") == (["a/2"], None, False)
+
+    app = Api(b.node, a.protect().principal("app", "read locks a/2", "write locks z", "read keys job"))
+    assert page(app) == (["a/2", "z"], None, True)
+    assert page(app, "limit=1") == (["a/2"], "a/2", True)
+    assert app("GET /v1/locks?prefix=job", status=403)["needs"] == "read lock job*"

@@ -260,6 +260,13 @@ static void the_line_has_a_limit(void **state)
 	assert_int_equal(d.result.failed_guard, BOUND_WAITERS);
 }
 
+static void an_entry_cannot_list_locks(void **state)
+{
+	(void)state;
+	assert_int_equal(read_step((struct kv_step){ .kind = STEP_LIST_LOCKS }), ERR_OK);
+	assert_int_equal(write_step((struct kv_step){ .kind = STEP_LIST_LOCKS }), ERR_BAD_REQUEST);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -275,6 +282,7 @@ int main(void)
 		TEST(a_large_lease_loses_its_lock_last_and_gets_no_other),
 		TEST(a_restore_releases_locks_and_restarts_leases),
 		TEST(the_line_has_a_limit),
+		TEST(an_entry_cannot_list_locks),
 	};
 
 	return cmocka_run_group_tests_name("kv_lock", tests, NULL, NULL);

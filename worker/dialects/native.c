@@ -53,6 +53,10 @@ static const struct route routes[] = {
 	{ METHOD_GET, "/v1/locks/*", "Show who holds a lock.", 0, 0,
 	    PARAMETER_LEVEL | PARAMETER_MIN_REVISION | PARAMETER_TIMEOUT | PARAMETER_LEASE,
 	    .parse = native_parse_get_lock, .render = native_render_lock_state },
+	/* No `level`: level=leader would pass the step to a leader that may not know it. */
+	{ METHOD_GET, "/v1/locks", "List held locks, in pages.", 0, 0,
+	    PARAMETER_TIMEOUT | PARAMETER_PREFIX | PARAMETER_AFTER | PARAMETER_LIMIT,
+	    .parse = native_parse_list_locks, .render = native_render_list_locks },
 	{ METHOD_PUT, "/v1/locks/*", "Put the body as the value of a held lock.", ROUTE_WRITE | ROUTE_BODY,
 	    HEADER_FENCE, PARAMETER_TIMEOUT | PARAMETER_TOKEN, .parse = native_parse_proclaim,
 	    .render = native_render_lock_state },

@@ -53,6 +53,8 @@ void native_lock_error(const struct answer *a, struct response *out);
 enum err native_parse_get_lock(const struct request *q, struct bytes rest, struct operation *op);
 enum err native_parse_proclaim(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_lock_state(const struct answer *a, struct response *out);
+enum err native_parse_list_locks(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_list_locks(const struct answer *a, struct response *out);
 enum err native_parse_unlock(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_unlock(const struct answer *a, struct response *out);
 

@@ -1,6 +1,7 @@
 #include "worker/dialects/native.h"
 #include "worker/dialects/native_answer.h"
 #include "worker/dialects/native_life.h"
+#include "worker/dialects/native_range.h"
 #include "worker/dialects/native_result.h"
 #include "worker/http/text.h"
 
@@ -89,6 +90,19 @@ enum err native_parse_get_lock(const struct request *q, struct bytes rest, struc
 	if ((e = take_lock_name(op, rest)) != ERR_OK || (e = life_of_query(op, &step)) != ERR_OK)
 		return e;
 	return ask_about_lock(op, REQUEST_READ, step);
+}
+
+enum err native_parse_list_locks(const struct request *q, struct bytes rest, struct operation *op)
+{
+	struct kv_step step = { .kind = STEP_LIST_LOCKS,
+		.key = buf_bytes(&op->key),
+		.after = buf_bytes(&op->after),
+		.limit = native_page_limit(&op->parameters.extent) };
+
+	(void)q;
+	(void)rest;
+	operation_of_step(op, REQUEST_READ, &step);
+	return ERR_OK;
 }
 
 static enum err ask_as_holder(struct operation *op, struct bytes rest, struct kv_step step)
@@ -186,6 +200,28 @@ void native_render_lock_state(const struct answer *a, struct response *out)
 		native_put_holder(&out->own, lock.token, lock.lease, lock.value);
 	put_lock_line(&out->own, &lock);
 	native_end_body(a, good, out);
+}
+
+void native_render_list_locks(const struct answer *a, struct response *out)
+{
+	struct kv_step_result step;
+	bool good = native_first_step(a, &step);
+	struct reader records = reader_of(step.records);
+	struct kv_record lock = { 0 };
+
+	native_begin_body(out, a->result.revision);
+	buf_append_text(&out->own, "\"locks\":[");
+	for (uint64_t i = 0; i < step.count && kv_record_get(&records, &lock); i++) {
+		buf_append_text(&out->own, i == 0 ? "{" : ",{");
+		native_put_bytes(&out->own, "lock", lock.key);
+		native_put_holder(&out->own, lock.create, lock.lease, lock.value);
+		native_put_number(&out->own, ",\"waiters\":", wire_get_u32(&records));
+		buf_append_text(&out->own, "}");
+	}
+	native_end_page(&out->own, step.more != 0, lock.key);
+	if (step.partial)
+		buf_append_text(&out->own, ",\"partial\":true");
+	native_end_body(a, good && reader_done(&records), out);
 }
 
 void native_render_unlock(const struct answer *a, struct response *out)

@@ -57,6 +57,7 @@ static const struct step_rule {
 	{ STEP_PROCLAIM, 3, KEY | VALUE, KV_EXTENDED, NUMBER, 0 },
 	{ STEP_WITHDRAW, 3, KEY | NUMBER, KV_EXTENDED, LEASE, KV_ABANDON },
 	{ STEP_GET_LOCK, 3, KEY | LEASE, KV_EXTENDED, 0, 0 },
+	{ STEP_LIST_LOCKS, 3, KEY | AFTER | LIMIT, 0, 0, 0 },
 	{ STEP_PUT_PRINCIPAL, 4, KEY | VALUE, KV_EXTENDED, 0, KV_NEW_TOKEN | KV_TOKEN_ONLY },
 	{ STEP_DELETE_PRINCIPAL, 4, KEY, 0, 0, 0 },
 	{ STEP_SET_ACCESS, 4, NUMBER, KV_EXTENDED, 0, 0 },
@@ -221,6 +222,9 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 		return ERR_BAD_REQUEST;
 	if (!follows_rule(s, rule) || !is_revision_allowed(c, s) || !are_times_allowed(c, part) ||
 	    s->lease > KV_LEASE_ID_MAX)
+		return ERR_BAD_REQUEST;
+	/* Some versions of levels 3 and 4 do not know this step. In an entry, all must refuse it alike. */
+	if (s->kind == STEP_LIST_LOCKS && c->writes)
 		return ERR_BAD_REQUEST;
 	/* With two, one revision could grant a lock twice, and both grants would have the same token. */
 	if (s->kind == STEP_LOCK && ++c->locks > 1)

@@ -77,6 +77,9 @@ enum kv_step_kind {
 	STEP_PROCLAIM = 20, /* sets the `value`; `number` is the token */
 	STEP_WITHDRAW = 21, /* `lease` stops waiting, if its last LOCK had the ticket `number` */
 	STEP_GET_LOCK = 22, /* `lease` is optional */
+	/* `key` is a prefix; `after`, `limit`. A page of `count` held locks. Each is a record whose `create` is the token, and then
+	 * its number of waiters as a u32. Only in a read */
+	STEP_LIST_LOCKS = 29,
 
 	/* Access control (docs/decisions/0034). An operation has at most one of the first three. */
 	/* `key` is the name, and `value` a kv_principal with only `admin`, `digest`, `certificate` and `grants`. `count` is 1 if the

@@ -35,6 +35,22 @@ enum err step_get_lock(struct run *r, const struct kv_step *s, struct kv_step_re
 	return r->error;
 }
 
+enum err lock_page_add_waiters(struct run *r, size_t start)
+{
+	struct buf page = { 0 };
+	struct kv_record lock;
+
+	buf_append(&page, bytes_of(r->out->data + start, r->out->size - start));
+	r->out->size = start;
+	for (struct reader locks = reader_of(buf_bytes(&page));
+	     locks.left > 0 && kv_record_get(&locks, &lock);) {
+		kv_record_put(r->out, &lock);
+		wire_put_u32(r->out, count_waiters(r, lock.key, 0));
+	}
+	buf_free(&page);
+	return r->error;
+}
+
 /* If the waiter's node dies, a lease of the lock's own ends by itself. The client may go on renewing any other. */
 static void limit_wait(struct run *r, const struct kv_step *s, const struct claim_record *claim)
 {

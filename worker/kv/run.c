@@ -197,12 +197,12 @@ static bool on_page(void *arg, struct bytes key, struct bytes record)
 	return false;
 }
 
-static const struct coverage *readable_keys(const struct run *r)
+static const struct coverage *readable_keys(const struct run *r, enum kv_realm realm)
 {
 	static struct range all_keys;
 	static const struct coverage everything = { .ranges = &all_keys, .count = 1 };
 
-	return r->permit.limited == NULL ? &everything : &r->permit.limited->reads[REALM_KEYS];
+	return r->permit.limited == NULL ? &everything : &r->permit.limited->reads[realm];
 }
 
 /* Each piece of a partial range costs a search, even if it is empty. */
@@ -213,7 +213,8 @@ static enum err charge_piece(struct run *r, const struct kv_step_result *said)
 
 static enum err do_range(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
-	bool reverse = (s->flags & KV_REVERSE) != 0;
+	bool reverse = (s->flags & KV_REVERSE) != 0, locks = s->kind == STEP_LIST_LOCKS;
+	enum kv_table table = locks ? TABLE_LOCKS : TABLE_KEYS;
 	struct page p = {
 		.walk = { r, s, said, ERR_OK },
 		.limit = run_page_keys(r, s),
@@ -222,21 +223,30 @@ static enum err do_range(struct run *r, const struct kv_step *s, struct kv_step_
 	};
 	struct range all = range_of_step(r, s),
 		     rest = range_after(all, s->after, reverse, &r->kv->page_start), piece;
-	const struct coverage *c = readable_keys(r);
+	const struct coverage *c = readable_keys(r, locks ? REALM_LOCKS : REALM_KEYS);
 	enum err e = ERR_OK;
 
 	said->partial = !coverage_has_all(c, all);
 	for (size_t i = 0; i < c->count && e == ERR_OK && p.walk.e == ERR_OK && !said->more; i++)
 		if (range_intersect(c->ranges[reverse ? c->count - 1 - i : i], rest, &piece) &&
 		    (e = charge_piece(r, said)) == ERR_OK)
-			e = view_scan(r->view, TABLE_KEYS, piece, reverse, on_page, &p);
+			e = view_scan(r->view, table, piece, reverse, on_page, &p);
 	return e == ERR_OK ? p.walk.e : e;
+}
+
+/* The waiters are counted afterwards, because a scan must not read another table. */
+static enum err do_list_locks(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	size_t start = r->out->size;
+	enum err e = do_range(r, s, said);
+
+	return e != ERR_OK ? e : lock_page_add_waiters(r, start);
 }
 
 static enum err do_count(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	struct range all = range_of_step(r, s), piece;
-	const struct coverage *c = readable_keys(r);
+	const struct coverage *c = readable_keys(r, REALM_KEYS);
 	enum err e = ERR_OK;
 
 	said->partial = !coverage_has_all(c, all);
@@ -323,6 +333,8 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 		return step_withdraw(r, s, said);
 	case STEP_GET_LOCK:
 		return step_get_lock(r, s, said);
+	case STEP_LIST_LOCKS:
+		return do_list_locks(r, s, said);
 	case STEP_PUT_PRINCIPAL:
 		return step_put_principal(r, s, said);
 	case STEP_DELETE_PRINCIPAL:

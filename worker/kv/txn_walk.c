@@ -64,6 +64,7 @@ static const struct step_nature {
 	[STEP_PROCLAIM] = { ACCESS_WRITE, SUBJECT_LOCKS, true, false },
 	[STEP_WITHDRAW] = { ACCESS_WRITE, SUBJECT_LOCKS, true, false },
 	[STEP_GET_LOCK] = { ACCESS_READ, SUBJECT_LOCKS, true, false },
+	[STEP_LIST_LOCKS] = { ACCESS_READ, SUBJECT_LOCKS, false, false },
 	[STEP_PUT_PRINCIPAL] = { ACCESS_WRITE, SUBJECT_CLUSTER, true, false },
 	[STEP_DELETE_PRINCIPAL] = { ACCESS_WRITE, SUBJECT_CLUSTER, true, false },
 	[STEP_SET_ACCESS] = { ACCESS_WRITE, SUBJECT_CLUSTER, false, false },
