@@ -20,7 +20,7 @@ TEST_PACKAGES = libcmocka-dev python3 python3-pytest python3-requests curl syste
 NSPAWN_PACKAGES = $(TEST_PACKAGES) binutils debootstrap python3-yaml systemd-container
 TIDY_PACKAGES = python3 clang-format
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk
-BROWSER_PACKAGES = $(TEST_PACKAGES) chromium
+BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
 
@@ -144,6 +144,15 @@ build/commit: always
 $(foreach b,build build/asan build/cover,$(b)/obj/daemon/main.o): build/commit
 $(foreach b,build build/asan build/cover,$(b)/obj/daemon/main.o): DEFINES = -DCOMMIT='"$(shell cat build/commit)"'
 
+# The page at /ui/, as rows of C. The folder is a prerequisite, so that a removed file is noticed.
+UI_FILES := $(sort $(wildcard $(addprefix worker/ui/*.,html css js svg)))
+build/ui_files.def: $(UI_FILES) worker/ui
+	@echo "  GEN  $@"; mkdir -p $(@D)
+	@for f in $(UI_FILES); do \
+		echo "{ \"$${f##*/}\", TYPE_$${f##*.},"; od -An -v -to1 $$f | sed 's/ /\\/g; s/.*/"&"/'; echo "},"; \
+	done >$@
+$(foreach b,build build/asan build/fuzz build/cover,$(b)/obj/worker/dialects/native_ui.o): build/ui_files.def
+
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/asan,$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c)))
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/fuzz,$(t),$(FUZZ_COMMON) -fsanitize=fuzzer)))
@@ -191,9 +200,10 @@ help: ## this list
 deps: ## installs the Debian packages that the build needs, and with `make deps TARGET` those of that target
 	@$(PACKAGES) $(BUILD_PACKAGES)
 
-.PHONY: packages-test packages-nspawn packages-tidy packages-bench packages-demo packages-fuzz
+.PHONY: packages-test packages-nspawn packages-tidy packages-bench packages-demo packages-fuzz packages-browser
 packages-test: ; @$(PACKAGES) $(TEST_PACKAGES)
 packages-nspawn: ; @$(PACKAGES) $(NSPAWN_PACKAGES)
+packages-browser: ; @$(PACKAGES) $(BROWSER_PACKAGES)
 packages-tidy: ; @$(PACKAGES) $(TIDY_PACKAGES)
 packages-bench: ; @$(PACKAGES) $(BENCH_PACKAGES)
 packages-demo: ; @$(PACKAGES) $(DEMO_PACKAGES)
@@ -205,7 +215,7 @@ $(foreach b,build build/asan build/cover,$(call objects,$(b),$(TEST_SOURCES))): 
 UNIT := $(UNIT_build) $(UNIT_build/asan)
 
 .PHONY: check
-check: $(PROGRAMS_build) $(PROGRAMS_build/asan) $(PRELOADS) $(UNIT) $(FUZZ_build/asan) | packages-nspawn packages-tidy ## every test of every kind, with one summary
+check: $(PROGRAMS_build) $(PROGRAMS_build/asan) $(PRELOADS) $(UNIT) $(FUZZ_build/asan) | packages-nspawn packages-browser packages-tidy ## every test of every kind, with one summary
 	@tests/run
 
 .PHONY: unit
@@ -250,13 +260,12 @@ soak: $(filter build/tests/sim,$(PROGRAMS_build)) | packages-test ## the simulat
 	@tests/soak $(or $(MINUTES),30) $(SEED)
 
 .PHONY: system
-system: $(filter build/holdfast% build/linear build/tests/system/%,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## the tests with real processes
+system: $(filter build/holdfast% build/linear build/tests/system/%,$(PROGRAMS_build)) $(PRELOADS) | packages-browser ## the tests with real processes
 	@tests/run system
 
 .PHONY: browser
-browser: build/holdfastd build/holdfast-worker ## pages of other sites attack a node in Chromium
-	@$(PACKAGES) $(BROWSER_PACKAGES)
-	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/system/in_chromium.py
+browser: build/holdfastd build/holdfast-worker | packages-browser ## in Chromium: the page at /ui/, with screenshots in build/screenshots, and attacks by other sites
+	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/system/ui_test.py tests/system/in_chromium.py
 
 .PHONY: nemesis
 nemesis: $(filter build/holdfast% build/linear build/tests/nemesis/%,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## what is done to nodes while clients record histories, for MINUTES=n (20); SEED=n repeats what was drawn; TLS=yes|no and ACCESS=yes|no for all clusters; takes root

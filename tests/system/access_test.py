@@ -11,6 +11,8 @@ from credentials import Authority, with_https
 from nodes import PATIENCE, wait_until
 
 PROBES = {"/livez", "/readyz", "/leader", "/health", "/version", "/metrics"}
+# They answer everybody alike. The page has no file named 1.
+FIXED = {"GET /leader": 503, "GET /ui": 200, "GET /ui/*": 404}
 FOR_ANY_PRINCIPAL = {"GET /", "GET /v1/status", "GET /v1/members", "any /raft/status"}
 # What makes the requests of these routes well-formed.
 BODIES = {
@@ -52,7 +54,7 @@ def test_no_route_serves_a_stranger_or_a_principal_without_grants(nodes):
             name = f"{route['method']} {route['path']}"
             query = DIALECT_QUERY if "dialects" in route else QUERIES.get(name, "")
             served = route["path"] in PROBES or (refusal == 403 and name in FOR_ANY_PRINCIPAL)
-            status = 503 if name == "GET /leader" else 200 if served else refusal
+            status = FIXED.get(name, 200 if served else refusal)
             print(name)
             answer = Api(node, token).ask(f"{name.replace('any', 'GET').replace('*', '1')}?{query}", BODIES.get(name), status)
             assert ("WWW-Authenticate" in answer.headers) == (status == 401)

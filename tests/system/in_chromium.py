@@ -1,4 +1,4 @@
-"""`make browser`: pages in a real browser try to write. `make check` leaves this out, because Chromium is a large package."""
+"""`make browser`: pages in a real browser try to write. `make check` leaves this out, because it starts Chromium four times."""
 
 import functools
 import http.server

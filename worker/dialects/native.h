@@ -96,6 +96,11 @@ void native_render_set_access(const struct answer *a, struct response *out);
 enum err native_parse_backup(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_backup(const struct answer *a, struct response *out);
 
+/* native_ui.c: the page for browsers. */
+enum err native_parse_ui(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_ui(const struct answer *a, struct response *out);
+void native_render_ui_redirect(const struct answer *a, struct response *out);
+
 /* native_index.c: the list of routes, and the version. */
 enum err native_parse_index(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_index(const struct answer *a, struct response *out);

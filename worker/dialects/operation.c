@@ -27,6 +27,7 @@ void operation_clear(struct operation *op)
 	struct operation kept = { .limits = op->limits,
 		.on_follower = op->on_follower,
 		.spoken = op->spoken,
+		.ui_off = op->ui_off,
 		.scheme = op->scheme,
 		.random = op->random,
 		.new_digest = op->new_digest,

@@ -48,7 +48,7 @@ void response_clear(struct response *r)
 	buf_clear(&r->head);
 	buf_clear(&r->own);
 	r->body = (struct bytes){ 0 };
-	r->stream = r->secret = false;
+	r->stream = r->secret = r->own_policy = false;
 }
 
 void response_free(struct response *r)

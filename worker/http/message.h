@@ -46,6 +46,7 @@ struct response {
 	struct bytes body; /* borrowed; must stay valid until the response has been sent */
 	struct buf own; /* a buffer for the body, see response_own_body() */
 	bool secret; /* exchange_answer() wipes `own`, and its copies once they are sent */
+	bool own_policy; /* `head` has a Content-Security-Policy, in place of the sandbox */
 	bool stream; /* the body follows in pieces (exchange_begin()) */
 };
 

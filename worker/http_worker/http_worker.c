@@ -130,6 +130,7 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->limits.body_bytes = (size_t)conf->http_body_max;
 	h->operation.on_follower = conf->http_on_follower;
 	h->operation.spoken = conf->http_dialects;
+	h->operation.ui_off = !conf->http_ui;
 	endpoint_parse(bytes_text(conf->http_advertise), &advertised);
 	h->operation.scheme = endpoint_scheme(&advertised);
 	h->guesses.failures_max = conf->limits_address_failures;

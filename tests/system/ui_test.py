@@ -1,0 +1,313 @@
+"""The page at /ui/, in Chromium. The screenshots stay in build/screenshots."""
+
+import base64
+import pathlib
+import tempfile
+
+import pytest
+import requests
+from api_client import Api
+from browser import REMOTE, Browser
+from nodes import PATIENCE, wait_until
+from selenium.webdriver import Keys
+from under_load import leader_of
+
+SOURCES = pathlib.Path(__file__).parents[2] / "worker/ui"
+MARKUP = "<img src=x onerror=alert(1)>"
+BIG = str(2**63 - 1)
+KEYS = "[data-title=Key]"
+
+
+@pytest.fixture(scope="module", name="chromium")
+def one_chromium():
+    with tempfile.TemporaryDirectory(prefix="hf-", dir="/tmp") as directory:
+        browser = Browser(directory)
+        yield browser
+        browser.driver.quit()
+
+
+@pytest.fixture(name="page")
+def page_without_errors(chromium):
+    chromium.screen()
+    yield chromium
+    print("the page at the end:", chromium.texts("body"))
+    chromium.driver.get("about:blank")
+    assert chromium.errors() == []
+
+
+@pytest.fixture(name="api")
+def one_node(nodes):
+    return Api(nodes.node().start())
+
+
+def put(api, pairs):
+    api("POST /v1/batch", [{"put": {"key64": base64.b64encode(k).decode(), "value64": base64.b64encode(v).decode()}} for k, v in pairs.items()])
+
+
+def test_only_the_page_itself_leaves_the_sandbox(api):
+    for file in SOURCES.iterdir():
+        answer = api.ask(f"GET /ui/{file.name}")
+        assert answer.content == file.read_bytes()
+        assert (answer.headers["Content-Security-Policy"] == "sandbox") == (file.name != "index.html")
+    api("PUT /v1/kv/ui/", MARKUP, 201, Content_Type="text/html")
+    for path in ("/v1/kv/ui/", "/key/ui/", "/get?key=ui/", "/ui/none", "/ui/..%2Fmain.c"):
+        policy = api.ask("GET /ui").headers["Content-Security-Policy"]
+        assert "default-src 'none'" in policy and "frame-ancestors 'none'" in policy and "unsafe" not in policy
+        assert requests.get(api.node.url + path, timeout=PATIENCE).headers["Content-Security-Policy"] == "sandbox"
+
+
+def test_the_page_can_be_switched_off(nodes):
+    api = Api(nodes.node(http_ui="no").start())
+    for path in ("/ui", "/ui/", "/ui/main.js"):
+        assert "[http] ui" in api(f"GET {path}", status=404)["error"]
+
+
+def test_the_cluster_is_shown_while_its_nodes_fail(nodes, page):
+    cluster = nodes.cluster(3, raft_election="2s")
+    leader = leader_of(cluster)
+    first, second = (node for node in cluster if node is not leader)
+    page.open(first, "cluster")
+    page.see("Healthy")
+    page.click(leader.id)
+    page.expect("#node", [leader.id])
+
+    def charts_have_lines():
+        put(Api(leader), {b"k": b"v"})
+        return page.run("return [...document.querySelectorAll('path.line0')].filter((p) => p.getBBox().width > 25 && p.getBBox().y < 100).length") == 4
+
+    wait_until(charts_have_lines, "a line in each chart")
+    page.shoot("healthy")
+    first.kill_all()
+    page.see(f"Degraded No answer from {first.id}.")
+    page.screen(scheme="dark")
+    page.shoot("node-down")
+    page.screen(390, 1200)
+    page.shoot("phone")
+    page.click("Members")
+    page.click("Remove", row=second.id)
+    page.see("The quorum would be lost", "dialog")
+    page.shoot("phone-quorum")
+    page.confirm("Cancel")
+    page.click("Cluster")
+    leader.kill_all()
+    page.see("The node does not answer")
+    page.expect("[data-title=State]", ["unknown"] * 3)
+    page.open(second, "cluster")
+    page.see("Voters in reach: 1 of 3", ".notice.bad")
+
+
+def test_a_member_is_added_made_leader_and_removed(nodes, api, page):
+    put(api, {b"k": b"v"})
+    page.open(api.node, "members")
+    page.click("Add member")
+    page.fill(Name="n2", Peer=nodes.node("n2").start().peer)
+    page.confirm("Add")
+    page.click("Make leader", row="n2")
+    page.click("Transfer")
+    page.see("n2 leads now")
+    page.click("Remove", row="n2")
+    page.see("afterwards: 1 of 1", "dialog")
+    page.confirm("Remove")
+    page.expect("[data-title=Node] b", ["n1"])
+
+
+def test_keys_are_paged_and_no_change_overwrites_another(api, page):
+    users = [f"app/users/{n:03}" for n in range(60)]
+    put(api, {key.encode(): b"v" for key in [*users, "other"]})
+    api("PUT /v1/kv/app/config?ttl=1h", f'{{"id":{BIG},"regions":["eu","us"],"limits":{{"rate":1.50}},"tags":[]}}', 201, Content_Type="application/json")
+    page.open(api.node, "keys?prefix=app/", REMOTE)
+    page.click("Next")
+    page.expect(KEYS, users[49:])
+    page.click("Previous")
+    page.click("app/config")
+    page.see(f'{{\n  "id": {BIG},\n', "pre")
+    page.shoot("keys")
+    page.click("Edit")
+    page.shoot("edit")
+    page.fill(Value="mine")
+    page.confirm("Save")
+    page.expect("pre", ["mine"])
+    headers = api.ask("GET /v1/kv/app/config?ttl=1").headers
+    assert headers["Content-Type"] == "application/json" and "Holdfast-TTL" in headers
+
+    api("PUT /v1/kv/app/config", "theirs")
+    for action, verb in (("Edit", "Save"), ("Delete", "Delete")):
+        page.click(action)
+        page.click(verb)
+        page.see("Somebody has changed", "dialog")
+        page.confirm("Cancel")
+    page.click("New key")
+    page.fill(Key="app/config")
+    page.click("Save")
+    page.see("exists already", "dialog")
+    assert api.ask("GET /v1/kv/app/config").text == "theirs"
+    page.fill(Key=r"app/\x00")
+    page.confirm("Save")
+    assert "app/\0" in api.keys()
+    page.click("Delete")
+    page.confirm("Delete")
+    assert "app/\0" not in api.keys()
+
+
+def test_hostile_and_binary_keys_are_shown_and_saved_unchanged(api, page):
+    records = {
+        MARKUP: (MARKUP.encode(), MARKUP.encode()),
+        r"\\xFF": (rb"\xFF", b"a\r\nb"),
+        r"a/../é+ %?#\xE2\x80\xAE": ("a/../é+ %?#\u202e".encode(), "\ufeffmark".encode()),
+        r"\xFF": (b"\xff", bytes(range(256))),
+    }
+    put(api, {b"..": b"", **dict(records.values())})
+    api(f"PUT /v1/kv/leased?lease={api.grant('1h', id=BIG)}", "v", 201)
+
+    def contents():
+        return [{**record, "modify": 0, "version": 0} for record in api("GET /v1/kv")["keys"]]
+
+    before = contents()
+    page.open(api.node, "keys?key=..")
+    page.see("cannot address")
+    for spelling in ("leased", *records):
+        page.click(spelling)
+        page.click("Edit")
+        page.confirm("Save")
+        page.see("Version2", ".detail")
+        assert page.texts("main img") == []
+    assert contents() == before
+    page.see("0040  40 41 42", "pre")
+    page.shoot("hex")
+
+    # The second line of defence: even the page's own code cannot make markup, or run a stored value.
+    for attack in ("document.body.innerHTML = '<b>'", "document.createElement('script').src = '/v1/kv/leased'"):
+        assert page.run(f"try {{ {attack} }} catch (error) {{ return error.name }}") == "TypeError"
+    assert all("Trusted" in error for error in page.errors())
+
+
+def test_numbers_are_exact(api, page):
+    page.open(api.node, "cluster")
+    assert page.run("return import('./json.js').then((m) => m.parse(arguments[0]))", f'[{BIG},7,"\\"{BIG}"]') == [BIG, 7, f'"{BIG}']
+    lines = [f'request_seconds_bucket{{route="/set",le="{bound}"}}' for bound in ("0.001", "0.003", "+Inf")]
+    lines += [f'requests_total{{route="{route}",code="{code}"}}' for route, code in (("/set", 200), ("/set", 503), ("/metrics", 200))]
+    readings = ["".join(f"holdfast_http_{line} {n}\n" for line, n in zip(lines, counts)) for counts in ((5, 5, 5, 5, 0, 0), (5, 105, 105, 95, 10, 9))]
+    point = page.run("return import('./metrics.js').then((m) => m.pointBetween(m.readMetrics(arguments[0], 0), m.readMetrics(arguments[1], 2000)))", *readings)
+    assert [point[name] for name in ("requests", "failures", "request50", "request99")] == pytest.approx([50, 5, 2, 2.98])
+
+
+def test_a_watch_misses_nothing_across_a_pause_and_a_crash(api, page):
+    put(api, {b"old": b""})
+    page.open(api.node, "watch")
+    page.see("live")
+    page.press("/", "a", Keys.ENTER)
+    page.see("live")
+    page.click("Pause")
+    put(api, {b"a1": MARKUP.encode(), b"b": b"", b"a2": b"\n" * 1_500_000})
+    page.click("Resume")
+    page.expect(KEYS, ["a2", "a1"])
+    page.see(MARKUP)
+    api.node.kill("http 0")
+    api("DELETE /v1/kv/a1")
+    page.expect("[data-title=Event]", ["delete", "put", "put"])
+    page.shoot("watch")
+    put(api, {b"a%d" % n: b"" for n in range(100, 400)})
+    page.expect(KEYS, [f"a{n}" for n in range(399, 199, -1)])
+
+
+def test_a_lock_is_released_and_its_lease_revoked(api, page):
+    api("POST /v1/locks/jobs/%FF", {"lease": api.grant("1h", id=BIG), "value": MARKUP})
+    api(f"PUT /v1/kv/web/a?lease={BIG}", "v", 201)
+    page.open(api.node, "locks")
+    page.see(MARKUP)
+    page.shoot("locks")
+    page.click(BIG)
+    page.expect(KEYS, ["web/a"])
+    page.confirm("Close")
+    page.click("Release")
+    page.confirm("Release")
+    assert api("GET /v1/locks")["locks"] == []
+    page.click("Revoke")
+    page.confirm("Revoke")
+    assert api.keys() == {}
+    api("POST /v1/locks/later", {"ttl": "1h"})
+    page.expect("[data-title=Lock]", ["later"])
+
+
+def test_access_is_managed_and_the_token_stays_in_memory(api, page):
+    token = api.principal("root", admin=True)
+    admin = Api(api.node, token)
+    page.open(api.node, "access")
+    page.click("Switch on")
+    page.confirm("Switch on")
+    page.fill(Token="hf_wrong\n")
+    page.see("not valid")
+    page.shoot("sign-in")
+    page.fill(Token=token + "\n")
+    page.click("New principal")
+    page.click("Add grant")
+    page.fill(Name="root", Prefix="app/")
+    page.click("Save")
+    page.see("has this name already")
+    page.shoot("access")
+    page.fill(Name="app")
+    page.click("Save")
+    page.confirm("Sign in with it")
+    assert admin("GET /v1/access/app")["grants"] == [{"prefix": "app/", "on": "keys", "allow": ["read"]}]
+    page.see("needs: admin")
+    page.click("Watch")
+    page.see("needs: read *")
+    page.press("/", "app/", Keys.ENTER)
+    page.see("live")
+    admin("DELETE /v1/access/app")
+    page.fill(Token=token + "\n")
+
+    page.click("Access")
+    page.click("New token", row="root")
+    page.click("Replace")
+    page.confirm("Sign in with it")
+    admin("GET /v1/access", status=401)
+    page.see("Access control is on")
+    assert page.run("return localStorage.length + sessionStorage.length") == 0 and page.driver.get_cookies() == []
+    assert "hf_" not in page.driver.current_url + page.driver.page_source
+    page.click("New principal")
+    page.click("Add grant")
+    page.fill(Name="anonymous")
+    page.confirm("Save")
+    assert api.keys() == {}
+    page.driver.refresh()
+    page.see("needs a valid token")
+
+
+def test_the_keyboard_is_enough(api, page):
+    put(api, {b"a": b"1", b"b": b"2"})
+    page.open(api.node, "members")
+    page.see("this node")
+    page.press(Keys.TAB * 2)
+    page.run("return import('./monitor.js').then((m) => new Promise((done) => m.monitor.addEventListener('change', () => done())))")
+    assert page.driver.switch_to.active_element.text == "Remove", "an update must not take the focus"
+    page.press("2")
+    page.expect(KEYS, ["a", "b"])
+    page.press("/", "b", Keys.ENTER)
+    page.expect(KEYS, ["b"])
+    page.press(Keys.TAB * 2, Keys.ENTER)
+    page.expect("pre", ["2"])
+    page.press(Keys.TAB * 2, Keys.ENTER)
+    page.see("Delete this key?", "dialog")
+    page.press(Keys.ENTER)
+    page.expect("dialog", [])
+    assert "b" in api.keys(), "Enter alone must cancel"
+    page.press(Keys.ENTER, Keys.TAB, Keys.ENTER)
+    page.see("No keys here", "p:not([hidden])")
+
+
+def test_the_views_fit_a_phone_in_both_themes(api, page):
+    long = "x" * 64
+    put(api, {long.encode(): bytes(100)})
+    api(f"POST /v1/locks/{long}", {"ttl": "1h"})
+    api.principal(long, f"read keys {long}")
+    page.screen(360, 800, "dark")
+    for view, text in (("cluster", "Healthy"), (f"keys?key={long}", "0060"), ("watch", "live"), ("locks", "Release"), ("members", "Remove"), ("access", long)):
+        page.open(api.node, view)
+        page.see(text)
+        assert page.run("return document.documentElement.scrollWidth") == 360, view
+    page.shoot("phone-access")
+    brightness = r"return Number(getComputedStyle(document.body).backgroundColor.match(/\d+/))"
+    assert page.run(brightness) < 50
+    page.click("◐")
+    assert page.run(brightness) > 200

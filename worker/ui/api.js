@@ -1,0 +1,78 @@
+// Requests to the node that served the page. The token lives in this module's variable, and nowhere else.
+
+import { percent } from "./bytes.js";
+import { parse } from "./json.js";
+
+const ANSWER_MS = 30_000; // also the longest silence of a stream
+const UNKNOWN = " The change may have taken effect; look before you repeat it.";
+
+let token = "";
+
+export const hasToken = () => token !== "";
+
+// Sends the event "token" to the window.
+export function setToken(text) {
+  token = text;
+  dispatchEvent(new Event("token"));
+}
+
+// The path of a named thing, such as at("v1/kv", key).
+export function at(folder, name) {
+  // A browser resolves these even if they are percent-encoded, and would ask for another path.
+  if (name === "." || name === "..") throw new Error(`A browser cannot address the name “${name}”. Use curl --path-as-is.`);
+  return `${folder}/${percent(name)}`;
+}
+
+async function refusalOf(answer) {
+  const body = await answer.json().catch(() => ({}));
+  const text = body.error || `the answer was ${answer.status}`;
+  const message = `${text[0].toUpperCase()}${text.slice(1)}.${body.applied === "unknown" ? UNKNOWN : ""}`;
+  return Object.assign(new Error(message), { status: answer.status, code: body.code });
+}
+
+// Would the same request be refused again? Repeating it would only fill the audit log, or get this address banned.
+export const isFinal = (error) => error.status < 500 && error.status !== 429;
+
+// Returns a successful Response, or throws. `query` has spellings; empty ones are left out.
+export async function request(method, path, { query = {}, headers = {}, json, body, signal } = {}) {
+  const pairs = Object.entries(query).filter(([, value]) => value).map(([name, value]) => `${name}=${percent(`${value}`)}`);
+  const prepared = new Request(`../${path}?${pairs.join("&")}`, {
+    method,
+    headers: token ? { ...headers, Authorization: `Bearer ${token}` } : headers,
+    body: json ? JSON.stringify(json) : body,
+    credentials: "omit", // else a 401 makes the browser ask for a password, and keep it
+    cache: "no-store",
+    signal: signal ?? AbortSignal.timeout(ANSWER_MS),
+  });
+  const answer = await fetch(prepared).catch(() => {
+    throw new Error(`The node does not answer.${method === "GET" ? "" : UNKNOWN}`);
+  });
+  if (!answer.ok) throw await refusalOf(answer);
+  return answer;
+}
+
+export const call = async (...what) => parse(await (await request(...what)).text());
+
+// Yields the events of a watch, as arrays of those that arrived together. EventSource could not send the token.
+export async function* watch(query, signal) {
+  const end = new AbortController();
+  const arm = () => setTimeout(() => end.abort(), ANSWER_MS);
+  let timer = arm(), rest = "";
+  try {
+    const headers = { Accept: "application/x-ndjson" };
+    const answer = await request("GET", "v1/watch", { query, headers, signal: AbortSignal.any([signal, end.signal]) });
+    const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+    for (let piece; !(piece = await reader.read()).done; ) {
+      clearTimeout(timer);
+      timer = arm();
+      const lines = (rest + piece.value).split("\n");
+      rest = lines.pop();
+      yield lines.map(parse);
+    }
+  } finally {
+    clearTimeout(timer);
+    end.abort();
+  }
+}
+
+export const sleep = (ms) => new Promise((wake) => setTimeout(wake, ms));

@@ -1,0 +1,66 @@
+// Keys and values are bytes. The page holds a key as its *spelling*: text in which \xFF is a byte and \\ a backslash.
+// No two keys have the same spelling, and any key can be typed.
+
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const hexByte = (byte) => byte.toString(16).toUpperCase().padStart(2, "0");
+const marked = (mark, bytes) => Array.from(bytes, (byte) => mark + hexByte(byte)).join("");
+
+export const utf8 = (text) => new TextEncoder().encode(text);
+
+// Returns null if the bytes are not UTF-8.
+export function decode(bytes) {
+  try {
+    return decoder.decode(bytes);
+  } catch {
+    return null;
+  }
+}
+
+export function spell(bytes) {
+  const text = decode(bytes);
+  const plain = (text ?? String.fromCharCode(...bytes)).replaceAll("\\", "\\\\");
+  if (text === null) return plain.replace(/[^!-~]/g, (c) => marked("\\x", [c.charCodeAt(0)]));
+  // With invisible characters, one key could pose as another.
+  return plain.replace(/(?! )[\p{C}\p{Z}\p{DI}]|^ | $/gu, (c) => marked("\\x", utf8(c)));
+}
+
+function unspell(spelling) {
+  const parts = spelling.match(/\\x[0-9a-fA-F]{2}|\\\\?|[^\\]+/g) ?? [];
+  if (parts.includes("\\")) throw new Error("Write a backslash as \\\\, and a byte as \\xFF.");
+  return parts.flatMap((part) =>
+    part.startsWith("\\x") ? parseInt(part.slice(2), 16) : [...utf8(part === "\\\\" ? "\\" : part)]);
+}
+
+export const base64 = (spelling) => btoa(String.fromCharCode(...unspell(spelling)));
+export const percent = (spelling) => (/^[\w.-]*$/.test(spelling) ? spelling : marked("%", unspell(spelling)));
+
+// Spells the member NAME or NAME64 of an answer, up to `most` bytes. Returns null if there is neither.
+export function spelled(object, name, most = Infinity) {
+  const text = object[name], encoded = object[`${name}64`];
+  if (text == null && encoded == null) return null;
+  const bytes = text == null ? Uint8Array.from(atob(encoded), (c) => c.charCodeAt(0)) : utf8(text);
+  if (bytes.length <= most) return spell(bytes);
+  while (text != null && bytes[most] >> 6 === 2) most--; // not within a character
+  return `${spell(bytes.subarray(0, most))}…`;
+}
+
+const hexLine = (bytes) => Array.from(bytes, hexByte).join(" ");
+
+function inLines(bytes, width, format) {
+  const line = (_, i) => format(bytes.subarray(i * width, (i + 1) * width), i * width);
+  return Array.from({ length: Math.ceil(bytes.length / width) }, line).join("\n");
+}
+
+export const toHex = (bytes) => inLines(bytes, 16, hexLine);
+
+export function fromHex(text) {
+  const digits = text.replace(/\s/g, "");
+  if (digits.length % 2 || /[^0-9a-f]/i.test(digits)) throw new Error("Hex needs two digits for each byte, as in 00 FF.");
+  return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
+}
+
+export const hexDump = (bytes) => inLines(bytes, 16, (line, offset) => [
+  offset.toString(16).padStart(4, "0"),
+  hexLine(line).padEnd(47),
+  String.fromCharCode(...line).replace(/[^ -~]/g, "."),
+].join("  "));

@@ -1,0 +1,64 @@
+// The parts that views are made of. A string always becomes a text node, never markup.
+
+const present = (children) => children.flat(Infinity).filter((child) => child || child === 0);
+
+export const fill = (element, ...children) => element.replaceChildren(...present(children));
+
+// h("p.note", { title: "…" }, "text", child). The properties are optional; empty children are left out.
+export function h(selector, ...children) {
+  const [tag, ...classes] = selector.split(".");
+  const element = document.createElement(tag);
+  const properties = children[0]?.constructor === Object ? children.shift() : {};
+  element.classList.add(...classes);
+  fill(element, children);
+  return Object.assign(element, properties);
+}
+
+// Like fill(), but keeps the children that look the same, and with them the focus and the selection.
+export function refresh(element, ...children) {
+  const fresh = [...h("div", children).childNodes], old = [...element.childNodes];
+  if (fresh.length !== old.length) fill(element, fresh);
+  else old.forEach((node, i) => node.isEqualNode(fresh[i]) || node.replaceWith(fresh[i]));
+}
+
+export const button = (label, onclick, className = "") => h("button", { type: "button", onclick, className }, label);
+export const badge = (text, tone = "plain") => h(`span.badge.${tone}`, text);
+export const notice = (tone, ...text) => h(`p.notice.${tone}`, { role: "alert" }, text);
+export const note = (...text) => h("p.note", text);
+export const code = (text) => h("code", text);
+export const actions = (...buttons) => h("div.actions", buttons);
+export const heading = (title, ...buttons) => h("div.bar", h("h1", title), actions(buttons));
+export const card = (title, ...content) => h("section.card", title && h("h2", title), content);
+export const field = (label, control) => h("label", h("span", label), control);
+export const select = (choices, value) => h("select", { value }, choices.map((choice) => h("option", choice)));
+
+// A spelling checker may send what is typed to another machine.
+export const input = (properties, tag = "input") =>
+  h(tag, { autocomplete: "off", autocapitalize: "off", spellcheck: false, ...properties });
+
+export const facts = (pairs) =>
+  Object.entries(pairs).map(([name, value]) => value != null && h("div", h("dt", name), h("dd", value)));
+
+export function form(selector, submit, ...content) {
+  const onsubmit = (event) => {
+    event.preventDefault();
+    submit();
+  };
+  return h(selector, { onsubmit }, content);
+}
+
+export function prefixForm(label, submit, value = "") {
+  const prefix = input({ type: "search", value, ariaLabel: "Prefix", placeholder: "Prefix, such as app/" });
+  return form("form.search", () => submit(prefix.value), prefix, h("button", label));
+}
+
+export const keyLink = (key) => h("a", { href: `#keys?${new URLSearchParams({ prefix: key, key })}` }, code(key));
+
+let toastTimer;
+
+export function toast(text) {
+  const place = document.getElementById("toast");
+  fill(place, h("p", text));
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => fill(place), 3000);
+}

@@ -1,0 +1,15 @@
+// Quantities for people.
+
+const SIZES = [[2 ** 40, "TiB"], [2 ** 30, "GiB"], [2 ** 20, "MiB"], [2 ** 10, "KiB"], [1, "B"]];
+const SPANS = [[86_400_000, "d"], [3_600_000, "h"], [60_000, "min"], [1000, "s"], [1, "ms"]];
+
+export const amount = (n) => n.toLocaleString("en", { maximumFractionDigits: n < 1 ? 2 : n < 100 ? 1 : 0 });
+
+function scaled(n, units) {
+  if (n == null) return "–";
+  const [factor, unit] = units.find(([least]) => n >= least) ?? units.at(-1);
+  return `${amount(n / factor)} ${unit}`;
+}
+
+export const size = (bytes) => scaled(bytes, SIZES);
+export const span = (ms) => scaled(ms, SPANS);

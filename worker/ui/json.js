@@ -1,0 +1,25 @@
+// JSON without rounding. JavaScript's numbers have 53 bits; revisions and stored values may have more.
+
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g;
+const INDENT_MAX = 20;
+
+// An integer that may not fit becomes a string.
+export const parse = (text) => JSON.parse(text.replace(TOKEN, (token) => (/^\d{16,}$/.test(token) ? `"${token}"` : token)));
+
+// Changes nothing but white space. Returns null if the text is not JSON.
+export function indent(text) {
+  try {
+    JSON.parse(text);
+  } catch {
+    return null;
+  }
+  let depth = 0;
+  const newline = () => `\n${"  ".repeat(Math.min(depth, INDENT_MAX))}`;
+  return text.match(TOKEN).map((token) => {
+    const opens = token === "{" || token === "[", closes = token === "}" || token === "]";
+    depth += opens - closes;
+    if (opens || token === ",") return token + newline();
+    if (closes) return newline() + token;
+    return token === ":" ? ": " : token;
+  }).join("");
+}

@@ -1,0 +1,76 @@
+// The frame of the page: navigation, signing in, the theme.
+
+import { hasToken, setToken } from "./api.js";
+import { fill, h, notice, refresh } from "./dom.js";
+import { monitor, startMonitor } from "./monitor.js";
+import { accessView } from "./view_access.js";
+import { clusterView } from "./view_cluster.js";
+import { keysView } from "./view_keys.js";
+import { locksView } from "./view_locks.js";
+import { membersView } from "./view_members.js";
+import { askForToken, signInView } from "./view_sign_in.js";
+import { watchView } from "./view_watch.js";
+
+// view(signal, parameters) returns its elements. The signal ends whatever it has started.
+const VIEWS = [
+  { hash: "#cluster", title: "Cluster", view: clusterView },
+  { hash: "#keys", title: "Keys", view: keysView },
+  { hash: "#watch", title: "Watch", view: watchView },
+  { hash: "#locks", title: "Locks", view: locksView },
+  { hash: "#members", title: "Members", view: membersView },
+  { hash: "#access", title: "Access", view: accessView },
+];
+
+const find = (selector) => document.querySelector(selector);
+const waitingView = () => h("p.empty", "Connecting…");
+const standIn = () => (monitor.error?.status === 401 ? signInView : monitor.status ? null : waitingView);
+
+let life, shownStandIn;
+
+function showView() {
+  const [hash, query] = location.hash.split("?");
+  const chosen = VIEWS.find((row) => row.hash === hash) ?? VIEWS[0];
+  life?.abort();
+  life = new AbortController();
+  shownStandIn = standIn();
+  document.title = `${chosen.title} · Holdfast`;
+  for (const link of find("nav").children) link.ariaCurrent = link.hash === chosen.hash ? "page" : null;
+  fill(find("main"), (shownStandIn ?? chosen.view)(life.signal, new URLSearchParams(query)));
+  (find(".sign-in input") ?? find("main")).focus({ preventScroll: true });
+}
+
+function showConnection() {
+  const { status, error } = monitor;
+  refresh(find("#node"), status?.node);
+  refresh(find("#offline"), error && error.status !== 401 && notice("bad", error.message));
+  if (standIn() !== shownStandIn) showView();
+}
+
+function beginSession() {
+  fill(find("#session"), hasToken() ? "Sign out" : "Sign in");
+  startMonitor();
+  showView();
+}
+
+function switchTheme() {
+  const { dataset } = document.documentElement;
+  const dark = dataset.theme ? dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  dataset.theme = dark ? "light" : "dark";
+}
+
+function onKey(event) {
+  if (event.ctrlKey || event.altKey || event.metaKey || event.target.matches("input") || find("dialog")) return;
+  if (event.key === "/") find("[type=search]")?.focus();
+  else if (VIEWS[event.key - 1]) location.hash = VIEWS[event.key - 1].hash;
+  else return;
+  event.preventDefault();
+}
+
+fill(find("nav"), VIEWS.map(({ hash, title }, i) => h("a", { href: hash, title: `Shortcut: ${i + 1}` }, title)));
+find("#theme").onclick = switchTheme;
+find("#session").onclick = () => (hasToken() ? setToken("") : askForToken());
+monitor.addEventListener("change", showConnection);
+addEventListener("hashchange", showView);
+addEventListener("keydown", onKey);
+addEventListener("token", beginSession);
+beginSession();

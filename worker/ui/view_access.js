@@ -1,0 +1,106 @@
+// Principals, their grants and tokens, and the switch of access control.
+
+import { at, call, setToken } from "./api.js";
+import { base64, spelled } from "./bytes.js";
+import { ask } from "./dialog.js";
+import { actions, badge, button, card, code, field, h, heading, input, note, notice, refresh, select, toast } from "./dom.js";
+import { pagedTable } from "./table.js";
+
+const NEW_GRANT = { prefix: "", on: "keys", allow: ["read"] };
+
+const pathOf = (name) => at("v1/access", name);
+
+function showToken(name, token) {
+  ask({ title: `The token of ${name}`, verb: "Sign in with it", cancel: "Close", act: () => setToken(token) },
+    notice("warn", "Copy it now. It cannot be shown again."),
+    field("Token", input({ value: token, readOnly: true, onfocus: (event) => event.target.select() })));
+}
+
+// The row's read() returns the grant as it was edited.
+function grantRow(grant) {
+  const allow = select(["read", "write", "read, write"], grant.allow.join(", ")), on = select(["keys", "locks"], grant.on);
+  const prefix = input({ value: spelled(grant, "prefix"), placeholder: "empty: everything" });
+  const read = () => ({ allow: allow.value.split(", "), on: on.value, prefix64: base64(prefix.value) });
+  const row = h("div.grant", { read }, field("Allow", allow), field("On", on), field("Prefix", prefix), button("Remove", () => row.remove()));
+  return row;
+}
+
+// A PUT would silently replace the grants of an existing principal.
+async function requireUnused(name) {
+  try {
+    const { grants } = await call("GET", pathOf(name));
+    if (name === "anonymous" && grants.length === 0) return; // it always exists, but is not listed then
+  } catch (error) {
+    if (error.code === "no_principal") return;
+    throw error;
+  }
+  throw new Error("A principal has this name already.");
+}
+
+function edit(principal, done) {
+  const name = input({ value: principal.name ?? "", required: true }), admin = input({ type: "checkbox", checked: principal.admin });
+  const certificate = input({ value: principal.certificate ?? "" }), grants = h("div.stack", principal.grants?.map(grantRow));
+  const act = async () => {
+    const json = { admin: admin.checked, certificate: certificate.value || undefined, grants: [...grants.children].map((row) => row.read()) };
+    if (!principal.name) await requireUnused(name.value);
+    const { token } = await call("PUT", pathOf(name.value), { json });
+    done("Saved");
+    if (token) showToken(name.value, token);
+  };
+  ask({ title: principal.name ? `Edit ${principal.name}` : "New principal", verb: "Save", act },
+    !principal.name && field("Name", name), field("Admin: may do everything", admin),
+    field("Certificate name (optional)", certificate),
+    grants, h("div", button("Add grant", () => grants.appendChild(grantRow(NEW_GRANT)).querySelector("select").focus())));
+}
+
+function replaceToken({ name }) {
+  const act = async () => showToken(name, (await call("PUT", pathOf(name), { json: { token: "new" } })).token);
+  ask({ title: `Replace the token of ${name}?`, verb: "Replace", danger: true, act }, h("p", "The old token stops working at once."));
+}
+
+function remove({ name }, done) {
+  const act = () => call("DELETE", pathOf(name)).then(() => done("Deleted"));
+  ask({ title: `Delete ${name}?`, verb: "Delete", danger: true, act }, h("p", "Its clients lose their access at once."));
+}
+
+function switchTo(enabled, done) {
+  const word = enabled ? "on" : "off";
+  const act = () => call("PUT", "v1/access", { json: { enabled } }).then(() => done(`Switched ${word}`));
+  ask({ title: `Switch access control ${word}?`, verb: `Switch ${word}`, danger: true, act }, notice("warn", enabled
+    ? "Clients without a token will be refused, and so will this page. Be sure that you have an admin’s token."
+    : "Whoever reaches a node may then do everything."));
+}
+
+const describeSwitch = (enabled, done) => card(null, h("div.bar",
+  h("p", "Access control is ", enabled ? badge("on", "good") : [badge("off", "warn"), " so every client may do everything."]),
+  button(enabled ? "Switch off" : "Switch on", () => switchTo(!enabled, done))));
+
+function describeRights({ admin, grants }) {
+  if (admin) return badge("admin", "accent");
+  if (grants.length === 0) return note("none");
+  return grants.map((grant) => h("div", `${grant.allow.join(", ")} ${grant.on} `, code(`${spelled(grant, "prefix")}*`)));
+}
+
+export function accessView() {
+  const state = h("div");
+  const list = pagedTable({
+    path: "v1/access", member: "principals", empty: "No principals yet. Begin with an admin.", identify: JSON.stringify,
+    onpage: (page) => refresh(state, describeSwitch(page.enabled, done)),
+    columns: {
+      Name: (p) => h("b", p.name),
+      Rights: describeRights,
+      Certificate: (p) => code(p.certificate ?? "–"),
+      Actions: (p) => actions(
+        button("Edit", () => edit(p, done)),
+        p.name !== "anonymous" && button("New token", () => replaceToken(p)),
+        button("Delete", () => remove(p, done), "danger")),
+    },
+  });
+
+  function done(text) {
+    toast(text);
+    list.reload();
+  }
+
+  return [heading("Access", button("New principal", () => edit({}, done), "primary")), state, card("Principals", list.element)];
+}

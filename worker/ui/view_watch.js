@@ -1,0 +1,94 @@
+// Changes of keys as they happen, the newest first.
+
+import { isFinal, sleep, watch } from "./api.js";
+import { percent, spelled } from "./bytes.js";
+import { badge, button, card, code, fill, h, heading, keyLink, note, notice, prefixForm, refresh } from "./dom.js";
+import { table } from "./table.js";
+
+const ROWS_MAX = 200;
+const VALUE_BYTES = 120;
+const DRAW_MS = 200;
+const RETRY_MS = 1000;
+
+const COLUMNS = {
+  Key: (change) => keyLink(change.key),
+  Event: (change) => badge(change.type, change.type === "put" ? "good" : "bad"),
+  Revision: (change) => change.revision,
+  Seen: (change) => change.seen.toTimeString().slice(0, 8),
+  Value: (change) => change.value && code(change.value),
+};
+
+const isChange = (event) => event.type === "put" || event.type === "delete";
+
+// Keeps only what is shown, because a value may have megabytes.
+const summarize = (event) => ({
+  type: event.type,
+  revision: event.revision,
+  key: spelled(event, "key"),
+  value: spelled(event, "value", VALUE_BYTES),
+  seen: new Date(),
+});
+
+// Resumes at `position.since` whenever the stream ends. If that is pointless, the node refuses, and this throws.
+async function follow(position, signal, take, say) {
+  percent(position.prefix); // throws if it is misspelt
+  for (; !signal.aborted; await sleep(RETRY_MS)) {
+    try {
+      for await (const events of watch(position, signal)) {
+        position.since = events.findLast((event) => event.id)?.id ?? position.since;
+        say("live", "good");
+        take(events.filter(isChange));
+      }
+    } catch (error) {
+      if (isFinal(error)) throw error;
+    }
+    if (!signal.aborted) say("reconnecting", "warn");
+  }
+}
+
+export function watchView(signal) {
+  const rows = table({ columns: COLUMNS, identify: (change) => change, empty: "No changes yet." });
+  const state = h("span", { role: "status" }), problem = h("div");
+  const toggle = button("Pause", () => (run.signal.aborted ? resume() : stop("paused")));
+  const say = (...what) => refresh(state, badge(...what));
+  let changes, position, run, drawing;
+
+  function draw() {
+    drawing = null;
+    rows.show(changes);
+  }
+
+  function take(events) {
+    changes = [...events.slice(-ROWS_MAX).map(summarize).reverse(), ...changes].slice(0, ROWS_MAX);
+    drawing ??= setTimeout(draw, DRAW_MS);
+  }
+
+  function stop(why) {
+    run.abort();
+    say(why);
+    fill(toggle, "Resume");
+  }
+
+  function resume() {
+    run?.abort();
+    run = new AbortController();
+    say("connecting");
+    fill(toggle, "Pause");
+    fill(problem);
+    follow(position, AbortSignal.any([signal, run.signal]), take, say).catch((error) => {
+      stop("stopped");
+      fill(problem, notice("bad", error.message));
+    });
+  }
+
+  function begin(prefix) {
+    changes = [];
+    position = { prefix };
+    draw();
+    resume();
+  }
+
+  begin("");
+  return [heading("Watch", state, toggle), card(null, prefixForm("Watch", begin), problem, rows.element),
+    note(`The page keeps the last ${ROWS_MAX} changes.`)];
+}
