@@ -323,6 +323,8 @@ static enum err check_relations(const struct conf *c, struct buf *why)
 		return conf_refuse(c, why, "audit", "journal", "it can't be combined with [audit] file");
 	if (c->audit_required && !c->audit_journal && c->audit_file[0] == '\0')
 		return conf_refuse(c, why, "audit", "required", "it needs [audit] file or journal");
+	if (c->backup_directory[0] != '\0' && c->backup_directory[0] != '/')
+		return conf_refuse(c, why, "backup", "directory", "it must be an absolute path");
 	if (c->state_cache < CACHE_LEAST)
 		return conf_refuse(c, why, "state", "cache", "it must be at least 1MiB, or 0");
 	if (!sockets_fit(c->node_run))

@@ -78,6 +78,19 @@ def test_the_sandbox_lets_it_write_the_audit_log(service, machine):
     service.wait_log('"outcome":"ok"', 0)
 
 
+def test_the_sandbox_lets_it_write_backups(service, machine):
+    machine.must("install -d -o holdfast /srv/elsewhere")
+    seen = len(service.log())
+    service.configure("backup", "[backup]\ndirectory = /srv/elsewhere\nevery = 1s\n")
+    service("start")
+    assert service.put("one").endswith(" 201")
+    service.wait_log("a scheduled backup failed.*ReadWritePaths", seen)
+    service.configure("backup", "[backup]\ndirectory = /var/backups/holdfast\n")
+    service("reload")
+    path = service.wait_log(r"a scheduled backup was saved file=(\S+)", seen)[1]
+    assert machine.must(f"stat -c '%U %a' {path}; rm {path}") == "holdfast 600\n"
+
+
 def test_it_runs_as_its_user_in_directories_of_its_own(service, machine):
     service("start")
     pid = service.show("MainPID")

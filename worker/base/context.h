@@ -76,6 +76,7 @@ struct replica {
 	struct scan *scan;
 	struct answer_streams *answer_streams;
 	struct backup *backup;
+	struct backup_rota *backup_rota;
 	struct image_sender *image_sender;
 	struct image_receiver *image_receiver;
 	struct pendings *pendings;

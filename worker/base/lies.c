@@ -186,6 +186,7 @@ const char *lies_in_frame(const struct replica *r, uint64_t from, struct bytes f
 		return "it is out of place";
 	case PEER_RAFT: /* lies_in_raft() */
 	case PEER_TELL: /* on_tell() knows who was asked */
+	case PEER_BACKED_UP:
 	case PEER_FORM_ASK:
 	case PEER_TRANSFER:
 		break;

@@ -50,6 +50,7 @@ enum traffic_class traffic_class(struct bytes frame)
 	case PEER_IMAGE_ACK:
 	case PEER_HASH:
 	case PEER_AGREED:
+	case PEER_BACKED_UP:
 	case PEER_PIECE:
 		break;
 	}

@@ -9,6 +9,7 @@
 #include "common/log.h"
 #include "common/random.h"
 #include "worker/consensus/admin_reset.h"
+#include "worker/consensus/backup_schedule.h"
 #include "worker/consensus/cluster_search.h"
 #include "worker/consensus/http_workers.h"
 #include "worker/consensus/network.h"
@@ -37,6 +38,7 @@ struct consensus {
 	struct repair repair;
 	struct cluster_search search;
 	struct admin_reset *admin_reset; /* NULL: none was asked for */
+	struct backup_schedule *backups; /* NULL until the node serves */
 	struct loop_timer *begin, *deadline, *stop_limit;
 	struct instant armed; /* the time that `deadline` is set to */
 	struct http_workers *http_workers; /* NULL until the replica is open */
@@ -97,6 +99,7 @@ static void stop_consensus(struct worker *w, struct span idle)
 	c->stopping = true;
 	cluster_search_end(&c->search);
 	admin_reset_stop(c->admin_reset);
+	backup_schedule_stop(c->backups);
 	replica_suspend_watches(c->replica);
 	http_workers_pause(c->http_workers);
 	if (replica_transfer(c->replica, consensus_now(c)) == ERR_OK)
@@ -119,6 +122,8 @@ static void on_replica_answer(void *arg, uint32_t client, const struct ipc_answe
 
 	if (client == ADMIN_RESET_CLIENT)
 		admin_reset_answer(c->admin_reset, answer);
+	else if (client == BACKUP_SCHEDULE_CLIENT)
+		backup_schedule_answer(c->backups, answer);
 	else
 		http_workers_answer(c->http_workers, client, answer);
 }
@@ -312,6 +317,7 @@ static void begin_serving(void *arg)
 	loop_timer_free(c->begin);
 	loop_at_turn_end(c->worker->loop, on_turn_end, c);
 	cluster_search_begin(&c->search, c->worker, c->replica, c->repair.join);
+	c->backups = backup_schedule_start(c->worker, c->replica);
 	worker_ready(c->worker);
 }
 
@@ -366,6 +372,8 @@ static void reload_consensus(struct worker *w, const struct conf *before)
 	/* Otherwise the network is opened later, with the new configuration. */
 	if (c->binding == NULL)
 		network_reload(&c->network, before);
+	if (!c->stopping)
+		backup_schedule_reload(c->backups);
 }
 
 const struct worker_role consensus_role = {

@@ -43,7 +43,7 @@ size_t image_frames_whole(struct bytes b);
 
 struct image_load;
 /* Begins to load an image into an empty table, which is borrowed. A state above feature level `level_most` is refused
- * with ERR_VERSION. */
+ * with ERR_VERSION. If the table is NULL, the image is only checked. */
 struct image_load *image_load_begin(struct table *t, unsigned level_most);
 /* Loads whole frames, in order, and commits now and then. image_load_why() explains ERR_DAMAGED and ERR_VERSION; any
  * other error is the table's. After an error the load can only be freed. */

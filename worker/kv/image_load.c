@@ -148,7 +148,7 @@ static enum err load_record(struct image_load *l, const struct image_frame_recor
 	l->uncommitted += m->key.size + m->record.size;
 	l->tokens += table == TABLE_TOKENS && tokens_counts(m->key);
 	hash_add(&l->hash, table, m->key, m->record);
-	return table_put(l->table, table, m->key, m->record);
+	return l->table == NULL ? ERR_OK : table_put(l->table, table, m->key, m->record);
 }
 
 static enum err load_records(struct image_load *l, struct reader *r)
@@ -162,7 +162,7 @@ static enum err load_records(struct image_load *l, struct reader *r)
 			return report_image_damage(l, "a record is cut short");
 		e = load_record(l, &m);
 	}
-	if (e == ERR_OK && l->uncommitted >= COMMIT_BYTES) {
+	if (e == ERR_OK && l->table != NULL && l->uncommitted >= COMMIT_BYTES) {
 		l->uncommitted = 0;
 		e = table_commit(l->table);
 	}
@@ -258,6 +258,8 @@ enum err image_load_end(struct image_load *l)
 		return report_image_damage(l, "the end is missing");
 	if (l->hash.high != l->head.hash.high || l->hash.low != l->head.hash.low)
 		return report_image_damage(l, "the hash differs from the one in its head");
+	if (l->table == NULL)
+		return ERR_OK;
 	e = setting_read(l->table, &scratch, SETTING_LEVEL, &level);
 	if (e == ERR_DAMAGED || e == ERR_VERSION)
 		e = report_image_damage(l, "the feature level cannot be read");

@@ -41,6 +41,7 @@
 #include "worker/requests/waiters.h"
 #include "worker/requests/watch.h"
 #include "worker/snapshot/backup.h"
+#include "worker/snapshot/backup_rota.h"
 #include "worker/snapshot/image_receive.h"
 #include "worker/snapshot/image_send.h"
 #include "worker/snapshot/scan.h"
@@ -104,6 +105,7 @@ static const struct part {
 	{ scan_init, scan_fini },
 	{ answer_streams_init, answer_streams_fini },
 	{ backup_init, backup_fini },
+	{ backup_rota_init, backup_rota_fini },
 	{ image_send_init, image_send_fini },
 	{ image_receive_init, image_receive_fini },
 	{ requests_init, requests_fini },
@@ -358,6 +360,7 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 		FRAME(AGREED, agreed)
 		FRAME(IMAGE, image)
 		FRAME(IMAGE_ACK, image_ack)
+		FRAME(BACKED_UP, backed_up)
 #undef FRAME
 	case PEER_FORM_ASK:
 		on_form_ask(r, incarnation);
@@ -368,6 +371,13 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 		break;
 	}
 	drop_unreadable(r, incarnation, peer_type_name(type));
+}
+
+struct instant replica_backup_turn(
+    struct replica *r, struct instant own_due, struct span every, struct instant now)
+{
+	r->now = now;
+	return backup_rota_turn(r, own_due, every);
 }
 
 void replica_tick(struct replica *r, struct instant now)

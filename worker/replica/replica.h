@@ -77,6 +77,11 @@ void replica_on_lost(struct replica *r, uint64_t incarnation, struct instant now
 /* The dialed connection to this node has closed. */
 void replica_on_unreachable(struct replica *r, uint64_t incarnation, struct instant now);
 
+/* Returns when this node should make a scheduled backup, given those of the other nodes; INSTANT_NEVER without a leader.
+ * `own_due` is `every` after its own last one. Call it several times in each period, because it also informs the others. */
+struct instant replica_backup_turn(
+    struct replica *r, struct instant own_due, struct span every, struct instant now);
+
 /* Does what is due by time. Call it at replica_deadline() at the latest. */
 void replica_tick(struct replica *r, struct instant now);
 struct instant replica_deadline(const struct replica *r);

@@ -2,6 +2,8 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdbool.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,7 +17,7 @@
  *	fail	it fails with EIO; the file is gone then, so that this happens once
  *	broken	it fails with EIO each time
  *
- * Without the file all is well.
+ * Without the file all is well. With SICK_PATH, only files whose path begins so are affected.
  */
 static int (*real)(int);
 
@@ -32,12 +34,24 @@ static const char *illness(char *out, size_t size)
 	return out;
 }
 
+static bool is_spared(int fd)
+{
+	const char *only = getenv("SICK_PATH");
+	char link[32], path[512] = "";
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	return only != NULL &&
+	       (readlink(link, path, sizeof(path) - 1) == -1 || strncmp(path, only, strlen(only)) != 0);
+}
+
 int fdatasync(int fd)
 {
 	char text[32];
 
 	if (real == NULL)
 		real = (int (*)(int))dlsym(RTLD_NEXT, "fdatasync");
+	if (is_spared(fd))
+		return real(fd);
 	while (strncmp(illness(text, sizeof(text)), "hang", 4) == 0)
 		usleep(10000);
 	if (strncmp(text, "slow ", 5) == 0)

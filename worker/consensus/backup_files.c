@@ -1,0 +1,276 @@
+#define _GNU_SOURCE /* strptime, scandirat */
+#include "worker/consensus/backup_files.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "common/log.h"
+#include "worker/kv/feature.h"
+#include "worker/kv/image.h"
+
+#define STAMP "%Y%m%dT%H%M%SZ-"
+#define READ_BYTES (1024 * 1024)
+/* One large sync at the end would hold up the Raft log, if that is on the same disk. */
+#define SYNC_BYTES (4 * 1024 * 1024)
+
+struct backup_files *backup_files_new(const char *directory, uint64_t cluster, const char *node)
+{
+	struct backup_files *f = xmalloc(sizeof(*f));
+
+	*f = (struct backup_files){ .directory = xstrdup(directory), .dir = -1, .fd = -1 };
+	f->prefix = xasprintf("holdfast-%016" PRIx64 "-%s-", cluster, node);
+	for (char *slash; (slash = strchr(f->prefix, '/')) != NULL;)
+		*slash = '_';
+	f->partial = xasprintf("%spartial", f->prefix);
+	return f;
+}
+
+void backup_files_free(struct backup_files *f)
+{
+	if (f == NULL)
+		return;
+	free(f->directory);
+	free(f->prefix);
+	free(f->partial);
+	buf_free(&f->why);
+	free(f);
+}
+
+static bool fail_backup_call(struct backup_files *f, const char *what)
+{
+	buf_printf(&f->why, "cannot %s: %s%s", what, strerror(errno),
+	    errno == EROFS ? " (under systemd, add the directory to ReadWritePaths=)" : "");
+	return false;
+}
+
+/* --- names --- */
+
+static char *name_backup(const struct backup_files *f, const struct backup_file *b)
+{
+	char stamp[32];
+	struct tm tm;
+
+	strftime(stamp, sizeof(stamp), STAMP, gmtime_r(&b->time, &tm));
+	return xasprintf("%s%s%" PRIu64 ".backup", f->prefix, stamp, b->revision);
+}
+
+/* A file is ours only if we would have given it exactly this name. */
+static bool is_own_backup(const struct backup_files *f, const char *name, struct backup_file *out)
+{
+	struct tm tm = { 0 };
+	struct stat s;
+	char *rest, *again;
+	bool same;
+
+	if (!bytes_begins(bytes_text(name), bytes_text(f->prefix)) ||
+	    (rest = strptime(name + strlen(f->prefix), STAMP, &tm)) == NULL ||
+	    fstatat(f->dir, name, &s, AT_SYMLINK_NOFOLLOW) == -1 || !S_ISREG(s.st_mode))
+		return false;
+	*out = (struct backup_file){ timegm(&tm), strtoull(rest, NULL, 10), (uint64_t)s.st_size };
+	again = name_backup(f, out);
+	same = strcmp(name, again) == 0;
+	free(again);
+	return same;
+}
+
+/* The revision comes first, because the clock may have been wrong. */
+static int newer_backup_first(const void *left, const void *right)
+{
+	const struct backup_file *a = left, *b = right;
+
+	if (a->revision != b->revision)
+		return a->revision > b->revision ? -1 : 1;
+	return (a->time < b->time) - (a->time > b->time);
+}
+
+/* The caller frees the list. NULL: the directory cannot be read. */
+static struct backup_file *list_backups(const struct backup_files *f, size_t *count)
+{
+	struct dirent **entries;
+	int n = scandirat(f->dir, ".", &entries, NULL, NULL);
+	struct backup_file *list;
+
+	*count = 0;
+	if (n == -1)
+		return NULL;
+	list = xcalloc((size_t)n + 1, sizeof(*list));
+	for (int i = 0; i < n; i++) {
+		*count += is_own_backup(f, entries[i]->d_name, &list[*count]);
+		free(entries[i]);
+	}
+	free(entries);
+	qsort(list, *count, sizeof(*list), newer_backup_first);
+	return list;
+}
+
+/* A failure here does not spoil the new backup, so it is only logged. */
+static void prune_backups(const struct backup_files *f, size_t keep)
+{
+	size_t count;
+	struct backup_file *list = list_backups(f, &count);
+
+	if (list == NULL)
+		log_warn("cannot list the backups in %s", f->directory);
+	for (size_t i = keep; i < count; i++) {
+		char *name = name_backup(f, &list[i]);
+
+		if (newer_backup_first(&list[i], &f->newest) != 0 && unlinkat(f->dir, name, 0) == -1)
+			log_warn("cannot remove the old backup %s/%s", f->directory, name);
+		free(name);
+	}
+	free(list);
+}
+
+/* --- the directory --- */
+
+static bool open_backup_directory(struct backup_files *f)
+{
+	buf_clear(&f->why);
+	f->dir = open(f->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	return f->dir != -1 || fail_backup_call(f, "open the directory");
+}
+
+void backup_files_abandon(struct backup_files *f)
+{
+	if (f->fd != -1)
+		close(f->fd);
+	if (f->dir != -1) {
+		unlinkat(f->dir, f->partial, 0);
+		close(f->dir);
+	}
+	f->fd = f->dir = -1;
+}
+
+bool backup_files_survey(struct backup_files *f)
+{
+	struct backup_file *list;
+	size_t count;
+
+	if (!open_backup_directory(f))
+		return false;
+	if ((list = list_backups(f, &count)) == NULL)
+		return fail_backup_call(f, "list the directory");
+	/* A backup from the future would put off the next one, and silence the alert. */
+	for (size_t i = 0; i < count && f->newest.time == 0; i++)
+		if (list[i].time <= time(NULL))
+			f->newest = list[i];
+	free(list);
+	backup_files_abandon(f);
+	return true;
+}
+
+/* --- a new backup --- */
+
+bool backup_files_begin(struct backup_files *f, size_t keep)
+{
+	if (!open_backup_directory(f))
+		return false;
+	/* The operator may have lowered `keep` to make room. */
+	prune_backups(f, keep);
+	f->written = f->synced = 0;
+	f->fd = openat(f->dir, f->partial, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	return f->fd != -1 || fail_backup_call(f, "create a file");
+}
+
+static bool has_backup_room(struct backup_files *f, size_t size, uint64_t reserve)
+{
+	struct statvfs v;
+
+	if (fstatvfs(f->fd, &v) == -1)
+		return fail_backup_call(f, "measure the free space");
+	/* Some network filesystems report no size at all. */
+	if (v.f_blocks == 0 || (uint64_t)v.f_bavail * v.f_frsize >= size + reserve)
+		return true;
+	buf_printf(&f->why, "less than %" PRIu64 " bytes would stay free; make room, or lower [backup] keep",
+	    reserve);
+	return false;
+}
+
+static bool sync_backup(struct backup_files *f)
+{
+	if (fdatasync(f->fd) == -1)
+		return fail_backup_call(f, "sync the file");
+	f->synced = f->written;
+	/* The check must read from the device. */
+	posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED);
+	return true;
+}
+
+bool backup_files_append(struct backup_files *f, struct bytes frames, uint64_t reserve)
+{
+	if (!has_backup_room(f, frames.size, reserve))
+		return false;
+	while (frames.size > 0) {
+		ssize_t n = pwrite(f->fd, frames.data, frames.size, (off_t)f->written);
+
+		if (n == -1)
+			return fail_backup_call(f, "write the file");
+		f->written += (uint64_t)n;
+		frames = bytes_of(frames.data + n, frames.size - (size_t)n);
+	}
+	return f->written - f->synced < SYNC_BYTES || sync_backup(f);
+}
+
+static bool read_backup_back(struct backup_files *f, struct image_head *head)
+{
+	struct image_load *load = image_load_begin(NULL, FEATURE_LEVEL_MOST);
+	struct buf b = { 0 };
+	enum err e = ERR_OK;
+	bool good = false;
+	ssize_t n;
+
+	while (e == ERR_OK && (n = read(f->fd, buf_reserve(&b, READ_BYTES), READ_BYTES)) > 0) {
+		size_t whole;
+
+		b.size += (size_t)n;
+		whole = image_frames_whole(buf_bytes(&b));
+		e = image_load_frames(load, bytes_of(b.data, whole));
+		buf_consume(&b, whole);
+	}
+	if (n == -1)
+		fail_backup_call(f, "read the file back");
+	else if (e != ERR_OK || image_load_frames(load, buf_bytes(&b)) != ERR_OK ||
+		 image_load_end(load) != ERR_OK)
+		buf_printf(&f->why, "the file is damaged when read back: %s", image_load_why(load));
+	else
+		good = image_load_head(load, head);
+	image_load_free(load);
+	buf_free(&b);
+	return good;
+}
+
+static bool publish_backup(struct backup_files *f, struct backup_file b)
+{
+	char *name = name_backup(f, &b);
+	bool good = renameat(f->dir, f->partial, f->dir, name) == 0 && fsync(f->dir) == 0;
+
+	if (good) {
+		f->newest = b;
+		log_info(
+		    "a scheduled backup was saved file=%s/%s bytes=%" PRIu64, f->directory, name, b.bytes);
+	} else {
+		fail_backup_call(f, "give the file its name");
+	}
+	free(name);
+	return good;
+}
+
+bool backup_files_finish(struct backup_files *f, time_t begun, size_t keep)
+{
+	struct image_head head;
+
+	if (!sync_backup(f) || !read_backup_back(f, &head) ||
+	    !publish_backup(f, (struct backup_file){ begun, head.revision, f->written }))
+		return false;
+	prune_backups(f, keep);
+	backup_files_abandon(f);
+	return true;
+}
