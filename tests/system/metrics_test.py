@@ -314,3 +314,17 @@ def test_a_write_that_waits_for_other_nodes_says_so(nodes):
     assert scrape(leader).value("holdfast_commit_seconds_bucket", le="0.1") < scrape(leader).value(
         "holdfast_commit_seconds_count"
     )
+
+
+def test_a_slow_request_is_logged_with_its_trace(nodes):
+    n = nodes.node("n1", log_slow="20ms").start()
+    assert put(n, "a").status_code == 201
+    trace, span = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
+    ids = f"{trace}-{span}"
+    good = [f"00-{ids}-01", f"01-{ids}-00-more"]
+    bad = [None, f"00-{ids}", f"00-{ids}-01-more", f"ff-{ids}-01", f"00-{ids[:-4]} a=b-01", f"00-{'0' * 32}-{span}-01"]
+    for value in good + bad:
+        answer = requests.get(n.url + "/v1/kv/a?min_revision=1000&timeout=50ms", headers={"Traceparent": value}, timeout=30)
+        assert answer.status_code == 504
+    ends = re.findall(r"was slow method=GET .* unlogged=0(.*)", n.log())
+    assert ends == [f" trace_id={trace} span_id={span}"] * len(good) + [""] * len(bad)

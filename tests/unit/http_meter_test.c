@@ -102,11 +102,11 @@ static void be_slow(void *arg)
 	struct match put = match_of(METHOD_PUT, "/v1/kv/a"), none = match_of(METHOD_GET, "/nowhere");
 
 	(void)arg;
-	meter_slow(meter, &put, 200, span_ms(1010), &a, at(100000));
-	meter_slow(meter, &none, 504, span_ms(2000), NULL, at(100000));
+	meter_slow(meter, &put, 200, span_ms(1010), &a, &(struct trace){ 0 }, at(100000));
+	meter_slow(meter, &none, 504, span_ms(2000), NULL, &(struct trace){ 0 }, at(100000));
 	for (int i = 0; i < 30; i++)
-		meter_slow(meter, &put, 200, span_ms(1), NULL, at(100500));
-	meter_slow(meter, &put, 200, span_ms(1), NULL, at(101000));
+		meter_slow(meter, &put, 200, span_ms(1), NULL, &(struct trace){ 0 }, at(100500));
+	meter_slow(meter, &put, 200, span_ms(1), NULL, &(struct trace){ 0 }, at(101000));
 }
 
 static void a_slow_request_is_one_line_and_ten_a_second_are_enough(void **state)
@@ -136,8 +136,8 @@ static void wait_for_leader(void *arg)
 	struct match put = match_of(METHOD_PUT, "/v1/kv/a");
 
 	(void)arg;
-	meter_slow(meter, &put, 201, span_ms(1600), &formed, at(100000));
-	meter_slow(meter, &put, 503, span_ms(5000), &none, at(100000));
+	meter_slow(meter, &put, 201, span_ms(1600), &formed, &(struct trace){ 0 }, at(100000));
+	meter_slow(meter, &put, 503, span_ms(5000), &none, &(struct trace){ 0 }, at(100000));
 }
 
 static void a_request_that_waited_for_a_leader_is_no_news(void **state)

@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "worker/dialects/dialect.h"
 #include "worker/http/server.h"
+#include "worker/http/trace.h"
 
 /*
  * The table of requests in flight. A request is in flight while it waits for the consensus worker, and until its stream
@@ -23,6 +24,7 @@ struct flight {
 	struct exchange *exchange;
 	struct match match; /* `rest` is not valid any more */
 	struct note note;
+	struct trace trace;
 	enum request_kind kind;
 	enum read_level level;
 	uint64_t min_revision;

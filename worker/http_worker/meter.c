@@ -1,4 +1,5 @@
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/log.h"
@@ -143,12 +144,13 @@ static double ms_of(uint64_t us)
 }
 
 void meter_slow(struct meter *m, const struct match *match, int status, struct span took,
-    const struct ipc_answer *a, struct instant now)
+    const struct ipc_answer *a, const struct trace *trace, struct instant now)
 {
 	static const struct ipc_answer none;
 	const char *method = match->route == NULL ? "other" : method_name(match->route->method);
 	const char *pattern = match->route == NULL ? "none" : match->route->pattern;
 	uint64_t took_us = (uint64_t)took.ns / 1000, known_us;
+	char traced[80] = "";
 
 	metric_add(m->own->http_slow_requests_total, 1);
 	if (a != NULL && (a->unled != 0 || a->error == ERR_NO_LEADER)) {
@@ -162,13 +164,15 @@ void meter_slow(struct meter *m, const struct match *match, int status, struct s
 	}
 	if (a == NULL)
 		a = &none;
+	if (trace->id[0] != '\0')
+		snprintf(traced, sizeof(traced), " trace_id=%s span_id=%s", trace->id, trace->span);
 	known_us = (uint64_t)a->queue_us + a->agree_us + a->apply_us;
 	log_warnx(
 	    "a request was slow method=%s route=%s status=%d total=%.1fms queue=%.1fms replicate=%.1fms "
-	    "sync=%.1fms apply=%.1fms elsewhere=%.1fms unlogged=%u",
+	    "sync=%.1fms apply=%.1fms elsewhere=%.1fms unlogged=%u%s",
 	    method, pattern, status, ms_of(took_us), ms_of(a->queue_us), ms_of(a->agree_us),
 	    ms_of(a->sync_us), ms_of(a->apply_us), ms_of(took_us > known_us ? took_us - known_us : 0),
-	    m->unlogged);
+	    m->unlogged, traced);
 	m->unlogged = 0;
 }
 

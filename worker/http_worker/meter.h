@@ -3,6 +3,7 @@
 
 #include "common/metric.h"
 #include "worker/dialects/dialect.h"
+#include "worker/http/trace.h"
 
 /*
  * Counts answers by route and status, and logs slow requests. Each route of the dialects has a row in the metrics, and
@@ -23,7 +24,7 @@ void meter_count(struct meter *m, const struct match *match, int status);
  * debug level only, because the node itself reports that it has no leader. `a` is NULL if the consensus worker did not
  * answer. */
 void meter_slow(struct meter *m, const struct match *match, int status, struct span took,
-    const struct ipc_answer *a, struct instant now);
+    const struct ipc_answer *a, const struct trace *trace, struct instant now);
 
 /* The labels of the board's rows and columns, for metric_put_text(). */
 const struct metric_words *meter_words(const struct meter *m);

@@ -52,7 +52,7 @@ static void count_response(struct http *h, const struct flight *f, const struct 
 	}
 	meter_answered(h->meter, &f->match, h->response.status, took);
 	if (took.ns >= h->worker->conf->log_slow.ns)
-		meter_slow(h->meter, &f->match, h->response.status, took, a, http_now(h));
+		meter_slow(h->meter, &f->match, h->response.status, took, a, &f->trace, http_now(h));
 }
 
 /* `text` explains the error in more detail than err_text(), or is empty. */
@@ -203,12 +203,13 @@ static bool refuse_at_entry(struct http *h, struct flight *f, struct bytes opera
 /* Keeps a copy of a read, so that it can be sent again to a new consensus worker. A write is kept only until it is
  * sent. */
 static void submit_request(
-    struct http *h, struct exchange *x, const struct match *m, enum method method, struct operation *op)
+    struct http *h, struct exchange *x, const struct match *m, const struct request *q, struct operation *op)
 {
 	struct flight *f = add_flight(h, x, m, op);
 	struct bytes txn = buf_bytes(&op->txn);
 
-	f->head_only = method == METHOD_HEAD;
+	f->head_only = q->method == METHOD_HEAD;
+	trace_read(q, &f->trace);
 	if (f->kind == REQUEST_LOCK)
 		op->random = random_secret();
 	if (refuse_at_entry(h, f, txn))
@@ -282,7 +283,7 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	if ((e = parse_operation(&m, q, op)) == ERR_OK)
 		e = browsers_check(h->worker->conf, x, q, op);
 	if (e == ERR_OK && !is_local(h, &m)) {
-		submit_request(h, x, &m, q->method, op);
+		submit_request(h, x, &m, q, op);
 		return;
 	}
 	if (e == ERR_OK)
