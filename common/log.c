@@ -22,6 +22,7 @@
 
 static char process_name[32];
 static enum log_level most_level = LOG_LEVEL_INFO;
+static bool (*journal_sink)(const struct log_entry *e);
 
 static _Atomic uint64_t lost; /* lost lines that were not reported yet */
 static _Atomic bool is_cut; /* the last line was written only in part */
@@ -201,21 +202,38 @@ void log_tell_lost(void)
 	tell_lost();
 }
 
+void log_offer_to(bool (*sink)(const struct log_entry *e))
+{
+	journal_sink = is_journal() ? sink : NULL;
+}
+
+/* Errors stay on stderr. They are often a process's last words, and journald cannot tell the unit of a datagram whose
+ * sender has ended. */
+static bool offer_line(enum log_level level, const char *line, const char *text)
+{
+	const char *priority = levels[level].priority;
+
+	return journal_sink != NULL && level != LOG_LEVEL_ERROR &&
+	       journal_sink(&(struct log_entry){ priority[1], process_name, line + strlen(priority), text });
+}
+
 __attribute__((format(printf, 3, 0))) static void write_line(
     enum log_level level, int error, const char *format, va_list ap)
 {
 	char line[LINE_MAX_BYTES] = "\n", text[LINE_MAX_BYTES];
-	size_t size;
+	size_t head, size;
 
 	if (level > most_level)
 		return;
-	size = 1 + put_line_head(line + 1, sizeof(line) - 1, level);
+	head = 1 + put_line_head(line + 1, sizeof(line) - 1, level);
 	vsnprintf(text, sizeof(text), format, ap);
-	size = put_printable(line, size, text);
+	size = put_printable(line, head, text);
 	if (error != 0) {
 		size = put_printable(line, size, ": ");
 		size = put_printable(line, size, strerror(error));
 	}
+	if (offer_line(level, line + 1, line + head))
+		return;
 	line[size++] = '\n';
 	/* The report about lost lines comes first, so that it stands where they are missing. */
 	if (!tell_lost() || !write_text(line, size))

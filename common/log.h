@@ -30,6 +30,14 @@ void log_set_level(enum log_level most);
  * non-blocking for this process and its children, but not for the shell that shares it. */
 void log_own_stderr(void);
 
+/* If stderr is the journal, offers each further line to `sink` first, from any thread. `line` is printable and has no line
+ * feed; `text` is its end, after process and level. If the sink returns false, the line goes to stderr. */
+struct log_entry {
+	char priority; /* a digit, as in syslog(3) */
+	const char *process, *line, *text;
+};
+void log_offer_to(bool (*sink)(const struct log_entry *e));
+
 /* From now on adds the number of lost lines to this counter, from any thread, including those that were not reported
  * yet. Borrows it until the process ends. */
 struct metric_counter;

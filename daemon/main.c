@@ -7,6 +7,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/journal.h"
 #include "config.h"
 #include "daemon/args.h"
 #include "daemon/credentials.h"
@@ -57,6 +58,7 @@ static int run_node(struct conf *c, char **argv)
 	signal(SIGPIPE, SIG_IGN);
 	log_own_stderr();
 	log_open("supervisor");
+	journal_use(JOURNAL_SOCKET);
 	log_set_level(c->log_level);
 	return supervise(c, argv);
 }

@@ -1,3 +1,4 @@
+#include "common/journal.h"
 #include "worker/offline/offline.h"
 #include "worker/worker.h"
 
@@ -8,5 +9,6 @@ int main(int argc, char **argv)
 	(void)argc;
 	if (offline_is_wanted())
 		offline_run(argv);
+	journal_use(JOURNAL_SOCKET);
 	worker_run(roles);
 }

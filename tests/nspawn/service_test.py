@@ -91,6 +91,23 @@ def test_the_sandbox_lets_it_write_backups(service, machine):
     assert machine.must(f"stat -c '%U %a' {path}; rm {path}") == "holdfast 600\n"
 
 
+def test_the_journal_has_fields_and_is_not_waited_for(service, machine):
+    service.configure("log", "[log]\nslow = 20ms\n")
+    service("start")
+    assert service.put("one").endswith(" 201")
+    slow = f"curl -sS --max-time 20 -H 'traceparent: 00-{'a' * 32}-{'b' * 16}-01' '{URL}/v1/kv/a?min_revision=99&timeout=50ms'"
+    machine.must(f"journalctl --sync; {slow}")
+    find = f"journalctl -q -o cat -u holdfast -p warning HOLDFAST_EVENT='a request was slow' HOLDFAST_TRACE_ID={'a' * 32}"
+    wait_until(lambda: "status=504" in machine.run(find).stdout, "the line to be found by its fields")
+    journald = service.show("MainPID", "systemd-journald")
+    service.kill(signal.SIGSTOP, journald)
+    try:
+        machine.run("yes MESSAGE=x | timeout 1 logger -d -u /run/systemd/journal/socket")
+        assert "timeout" in machine.must(slow)
+    finally:
+        service.kill(signal.SIGCONT, journald)
+
+
 def test_it_runs_as_its_user_in_directories_of_its_own(service, machine):
     service("start")
     pid = service.show("MainPID")

@@ -1,4 +1,4 @@
-/* links: common/log.c common/buf.c common/mem.c tests/common/child.c */
+/* links: common/log.c common/journal.c common/buf.c common/mem.c tests/common/child.c */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -12,12 +12,14 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 #include <termios.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
+#include "common/journal.h"
 #include "common/log.h"
 #include "common/metric.h"
 #include "tests/common/child.h"
@@ -489,6 +491,44 @@ static void whoever_shares_stderr_does_not_find_it_non_blocking(void **state)
 	buf_free(&said);
 }
 
+static void flood_journal(void *path)
+{
+	alarm(60);
+	name_journal();
+	log_open("http 2");
+	journal_use(path);
+	log_errorx("last words");
+	log_warnx("it failed term=7 why=\"a b=c\" key_name=%s: alas", "x\nPRIORITY=0");
+	for (int i = 0; i < 20000; i++)
+		log_info("more");
+}
+
+static void the_journal_gets_fields_and_is_not_waited_for(void **state)
+{
+	struct sockaddr_un at = { .sun_family = AF_UNIX };
+	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK, 0), status;
+	struct buf said = { 0 };
+	char got[1024] = "";
+
+	(void)state;
+	snprintf(at.sun_path, sizeof(at.sun_path), "/tmp/hf-journal-%d", (int)getpid());
+	assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof(at)), 0);
+	status = child_run(flood_journal, at.sun_path, &said);
+	unlink(at.sun_path);
+	assert_int_equal(status, 0);
+	assert_true(read(fd, got, sizeof(got) - 1) > 0);
+	assert_ptr_equal(strstr(got, "MESSAGE=http 2["), got);
+	assert_string_equal(strchr(got, '\n'),
+	    "\nPRIORITY=4\nSYSLOG_FACILITY=3\nSYSLOG_IDENTIFIER=holdfastd\nHOLDFAST_PROCESS=http 2\n"
+	    "HOLDFAST_EVENT=it failed\nHOLDFAST_TERM=7\nHOLDFAST_WHY=a "
+	    "b=c\nHOLDFAST_KEY_NAME=x\\x0aPRIORITY=0\n");
+	assert_null(strstr(buf_text(&said), "it failed"));
+	assert_non_null(strstr(buf_text(&said), "error: last words\n"));
+	assert_non_null(strstr(buf_text(&said), "info: more\n"));
+	buf_free(&said);
+	close(fd);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -500,6 +540,7 @@ int main(void)
 		cmocka_unit_test(a_line_is_cut_at_4_kib_and_still_ends),
 		cmocka_unit_test(levels_below_the_chosen_one_are_silent),
 		cmocka_unit_test(a_line_begins_with_the_time_and_its_offset_from_utc),
+		cmocka_unit_test(the_journal_gets_fields_and_is_not_waited_for),
 		cmocka_unit_test(the_stream_of_another_process_is_not_taken_for_the_journal),
 		cmocka_unit_test(fatal_says_why_and_ends_with_the_status),
 		cmocka_unit_test(a_pipe_that_nobody_reads_blocks_nobody),
