@@ -43,7 +43,8 @@ enum request_kind {
 	REQUEST_CHANGE,
 	REQUEST_BACKUP,
 	REQUEST_WATCH, /* worker/requests/watch.h describes the answers */
-	REQUEST_LOCK /* worker/requests/waiters.h */
+	REQUEST_LOCK, /* worker/requests/waiters.h */
+	REQUEST_HOT /* the status, for admins only; a MEASURE follows */
 };
 
 /* Explained in docs/HTTP.md. */

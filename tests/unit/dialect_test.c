@@ -1,4 +1,4 @@
-/* links: worker/dialects/ worker/http/message.c worker/http/text.c worker/http/head.c worker/kv/op.c common/metric.c common/metric_text.c common/status.c common/member.c common/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/log.c common/buf.c common/mem.c -ljansson -lhttp_parser */
+/* links: worker/dialects/ worker/http/message.c worker/http/text.c worker/http/head.c worker/kv/op.c common/metric.c common/metric_text.c common/status.c common/hot.c common/member.c common/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/log.c common/buf.c common/mem.c -ljansson -lhttp_parser */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -251,7 +251,7 @@ static void put_watch(struct golden *g)
 static void put_operation(struct golden *g)
 {
 	static const char *const kinds[] = { "write", "read", "status", "probe", "transfer", "change",
-		"backup", "watch", "lock" };
+		"backup", "watch", "lock", "hot" };
 	static const char *const levels[] = { "linearizable", "leader", "stale" };
 	const struct operation *op = &g->op;
 

@@ -1,4 +1,4 @@
-/* links: worker/dialects/ worker/http/message.c worker/http/text.c worker/http/head.c worker/kv/op.c common/metric.c common/metric_text.c common/status.c common/member.c common/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/log.c common/buf.c common/mem.c -ljansson -lhttp_parser */
+/* links: worker/dialects/ worker/http/message.c worker/http/text.c worker/http/head.c worker/kv/op.c common/metric.c common/metric_text.c common/status.c common/hot.c common/member.c common/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/log.c common/buf.c common/mem.c -ljansson -lhttp_parser */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -102,6 +102,7 @@ static const char *const parameters[][2] = {
 	{ "lease", "8" },
 	{ "lock", "l" },
 	{ "token", "6" },
+	{ "seconds", "3" },
 	{ "levle", "stale" },
 	{ "prefx", "q" },
 	{ "Prefix", "q" },
@@ -127,6 +128,7 @@ static void put_operation(struct buf *to, const struct operation *op)
 	buf_printf(to, "%d %d %llu %llu %d %d %d %d %llu ", op->kind, op->level,
 	    (unsigned long long)op->time_ms, (unsigned long long)op->min_revision, op->note.stale,
 	    op->note.verbose, op->note.shape.keys_only, op->note.any, (unsigned long long)op->note.revision);
+	buf_printf(to, "%u ", op->wait_ms);
 	buf_append(to, op->token);
 	buf_append_text(to, " ");
 	buf_append(to, buf_bytes(&op->txn));

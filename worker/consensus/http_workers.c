@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/hot.h"
 #include "common/log.h"
+#include "worker/consensus/ranking.h"
 #include "worker/consensus/rates.h"
 #include "worker/kv/kv.h"
 
@@ -28,6 +30,15 @@ struct http_worker {
 	bool watches_full; /* it has reported that it has no room for more events */
 };
 
+/* GET /v1/hot. */
+struct measurement {
+	struct http_worker *asker; /* NULL: none is under way */
+	struct ipc_measure asked;
+	struct loop_timer *end;
+	struct ranking keys, clients;
+	struct buf subject;
+};
+
 struct http_workers {
 	struct worker *worker;
 	struct replica *replica;
@@ -35,6 +46,7 @@ struct http_workers {
 	void *arg;
 	struct http_worker of[HTTP_WORKERS_MAX];
 	struct rates rates;
+	struct measurement measurement;
 	uint32_t visitors; /* connections since the start */
 	bool pausing;
 };
@@ -51,6 +63,83 @@ struct http_workers *http_workers_new(
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
 		ds->of[i].all = ds;
 	return ds;
+}
+
+/* --- measurements --- */
+
+static void tell_measuring(struct http_workers *ds)
+{
+	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
+		if (ds->of[i].client != 0)
+			ipc_send_measuring(
+			    ds->of[i].ipc, &(struct ipc_measuring){ ds->measurement.asker != NULL });
+}
+
+static void end_measurement(struct http_workers *ds)
+{
+	struct measurement *m = &ds->measurement;
+
+	m->asker = NULL;
+	loop_timer_free(m->end);
+	ranking_clear(&m->keys);
+	ranking_clear(&m->clients);
+	tell_measuring(ds);
+}
+
+static void report_measurement(void *arg)
+{
+	struct http_workers *ds = arg;
+	struct measurement *m = &ds->measurement;
+	struct buf keys = { 0 }, clients = { 0 }, report = { 0 };
+
+	ranking_put(&m->keys, &keys);
+	ranking_put(&m->clients, &clients);
+	hot_report_put(&report, &(struct hot_report){ m->asked.seconds, m->clients.requests, m->clients.bytes,
+				    buf_bytes(&keys), buf_bytes(&clients) });
+	ipc_send_measured(m->asker->ipc, &(struct ipc_measured){ m->asked.id, buf_bytes(&report) });
+	buf_free(&keys);
+	buf_free(&clients);
+	buf_free(&report);
+	end_measurement(ds);
+}
+
+static void on_measure(void *arg, const struct ipc_measure *asked)
+{
+	static const char busy[] = "another measurement is under way on this node; repeat it later";
+	struct http_worker *d = arg;
+	struct measurement *m = &d->all->measurement;
+	struct loop *loop = d->all->worker->loop;
+
+	if (m->asker != NULL) {
+		ipc_send_answer(d->ipc, &(struct ipc_answer){ .id = asked->id,
+					    .error = ERR_BUSY,
+					    .revision = replica_view(d->all->replica).revision,
+					    .text = bytes_text(busy) });
+		return;
+	}
+	m->asker = d;
+	m->asked = *asked;
+	m->end = loop_timer_new(loop, report_measurement, d->all);
+	loop_timer_set(m->end, instant_add(loop_now(loop), span_ms((int64_t)asked->seconds * 1000)));
+	tell_measuring(d->all);
+	log_info("measures the costs of keys and clients seconds=%" PRIu32, asked->seconds);
+}
+
+static void on_cost(void *arg, const struct ipc_cost *c)
+{
+	struct http_worker *d = arg;
+	struct measurement *m = &d->all->measurement;
+	struct hot_subject s = { .kind = c->kind, .name = c->name };
+	const struct kv_principal *p;
+
+	if (m->asker == NULL)
+		return;
+	if (c->kind == HOT_ADDRESS && (p = replica_identify(d->all->replica, c->credential)) != NULL)
+		s.principal = p->name;
+	buf_clear(&m->subject);
+	hot_subject_put(&m->subject, &s);
+	ranking_add(
+	    c->kind == HOT_ADDRESS ? &m->clients : &m->keys, buf_bytes(&m->subject), c->requests, c->bytes);
 }
 
 /* --- messages from HTTP workers --- */
@@ -132,6 +221,8 @@ static void on_cancel(void *arg, const struct ipc_cancel *m)
 {
 	struct http_worker *d = arg;
 
+	if (d->all->measurement.asker == d && d->all->measurement.asked.id == m->id)
+		end_measurement(d->all);
 	rates_cancel(&d->all->rates, d->client, m->id);
 	replica_cancel(d->all->replica, d->client, m->id);
 }
@@ -164,6 +255,8 @@ static void forget_client(struct http_worker *d)
 	rates_forget(&d->all->rates, d->client);
 	replica_forget(d->all->replica, d->client);
 	d->client = 0;
+	if (d->all->measurement.asker == d)
+		end_measurement(d->all);
 }
 
 static void on_http_worker_gone(void *arg)
@@ -181,6 +274,8 @@ static void on_here(void *arg, uint64_t generation)
 	d->client = ++d->all->visitors << HTTP_WORKER_BITS | number;
 	d->paused = d->watches_full = false;
 	d->answered = d->received = d->unsent = 0;
+	if (d->all->measurement.asker != NULL)
+		tell_measuring(d->all);
 	if (d->all->pausing)
 		ask_to_pause(d);
 	log_debug("http worker %u is here generation=%" PRIu64, number, generation);
@@ -198,6 +293,8 @@ static const struct ipc_handlers handlers = {
 	.credit = on_credit,
 	.cancel = on_cancel,
 	.holds = on_holds,
+	.measure = on_measure,
+	.cost = on_cost,
 	.paused = on_paused,
 	.here = on_here,
 	.gone = on_http_worker_gone,

@@ -272,6 +272,8 @@ void dialect_render(const struct match *m, enum request_kind kind, const struct 
 	response_clear(out);
 	if (kind == REQUEST_WATCH)
 		a.result.present = from->floor; /* as in the result of a compacted read */
+	else if (kind == REQUEST_HOT)
+		a.report = from->result;
 	else if (a.error == ERR_OK && kind != REQUEST_READ && kind != REQUEST_WRITE && kind != REQUEST_LOCK)
 		take_status(&a, from->result);
 	else if (a.error == ERR_OK)

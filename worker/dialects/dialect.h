@@ -35,6 +35,7 @@ struct answer {
 	uint64_t age_ms; /* the age of a stale read; UINT64_MAX: not known */
 	struct kv_result result; /* WRITE, READ, LOCK; also set if the error is the result's */
 	struct status_node status; /* STATUS, TRANSFER */
+	struct bytes report; /* HOT */
 	const struct note *note;
 	const struct about *about;
 };

@@ -192,6 +192,19 @@ static enum err take_query_limit(struct operation *op, struct bytes value)
 	return take_positive(op, value, "limit", &op->parameters.extent.limit);
 }
 
+#define SECONDS_MAX 60
+
+static enum err take_query_seconds(struct operation *op, struct bytes value)
+{
+	uint64_t seconds;
+
+	if (!text_number(value, &seconds) || seconds == 0 || seconds > SECONDS_MAX)
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "seconds must be a number from 1 to %d", SECONDS_MAX);
+	op->wait_ms = (uint32_t)seconds * 1000;
+	return ERR_OK;
+}
+
 static enum err take_query_revision(struct operation *op, struct bytes value)
 {
 	return take_positive(op, value, "revision", &op->note.shape.as_of);

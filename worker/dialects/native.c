@@ -90,6 +90,8 @@ static const struct route routes[] = {
 	    .parse = native_parse_delete_principal, .render = native_render_delete_principal },
 	{ METHOD_GET, "/v1/backup", "Download the state of this node.", 0, 0, 0, .parse = native_parse_backup,
 	    .render = native_render_backup },
+	{ METHOD_GET, "/v1/hot", "Measure which keys and clients cost most.", 0, 0, PARAMETER_SECONDS,
+	    .parse = native_parse_hot, .render = native_render_hot },
 	{ METHOD_GET, "/livez", "200 while this process is alive.", ROUTE_LOCAL | ROUTE_PROBE, 0,
 	    PARAMETER_VERBOSE, .parse = native_parse_status, .render = native_render_livez },
 	{ METHOD_GET, "/metrics", "Metrics for Prometheus.", ROUTE_LOCAL | ROUTE_PROBE, 0, 0,

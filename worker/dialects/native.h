@@ -92,6 +92,10 @@ void native_render_delete_principal(const struct answer *a, struct response *out
 void native_render_get_access(const struct answer *a, struct response *out);
 void native_render_set_access(const struct answer *a, struct response *out);
 
+/* native_hot.c */
+enum err native_parse_hot(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_hot(const struct answer *a, struct response *out);
+
 /* native_backup.c: a streamed answer. */
 enum err native_parse_backup(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_backup(const struct answer *a, struct response *out);

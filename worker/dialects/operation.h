@@ -81,7 +81,7 @@ struct operation {
 	enum request_kind kind;
 	enum read_level level;
 	uint64_t time_ms; /* the time for an answer; 0: the longest allowed */
-	uint32_t wait_ms; /* LOCK: the time to wait for the lock, in addition */
+	uint32_t wait_ms; /* LOCK, HOT: the time to wait for the lock or to measure, in addition */
 	uint64_t min_revision;
 	bool leader_only; /* a node that does not lead refuses the request, or redirects it */
 	struct bytes token; /* borrowed from the request */

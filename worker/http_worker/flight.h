@@ -45,7 +45,7 @@ struct flight {
 		struct instant poll_until;
 		struct buf text; /* rendered in this turn, and not written yet */
 	} watch;
-	uint32_t wait_ms; /* for a lock, from `begun` on; 0: the client is no waiter */
+	uint32_t wait_ms; /* for a lock or a measurement, from `begun` on; 0: the client is no waiter */
 	struct instant begun;
 	struct instant until; /* when the answer is due; for a stream: when its next piece is due */
 	/* Token and operation, one after the other, for sending the request later or again. Empty for a write that was

@@ -6,6 +6,7 @@
 #include "common/random.h"
 #include "config.h"
 #include "worker/http_worker/browsers.h"
+#include "worker/http_worker/costs.h"
 #include "worker/http_worker/credential.h"
 #include "worker/http_worker/streams.h"
 #include "worker/http_worker/watching.h"
@@ -102,6 +103,8 @@ static void send_flight(struct http *h, struct flight *f, struct bytes token, st
 	};
 
 	ipc_send_request(h->ipc, &q);
+	if (h->measuring)
+		costs_of_request(h->ipc, f, operation);
 	f->sent = true;
 	if (ipc_waiting(h->ipc) > WAITING_BYTES_MAX)
 		server_pause(h->server, true);
@@ -121,6 +124,7 @@ static bool is_sent_once(const struct flight *f)
 	case REQUEST_WRITE:
 	case REQUEST_TRANSFER:
 	case REQUEST_CHANGE:
+	case REQUEST_HOT: /* it would take twice its time */
 		break;
 	}
 	return true;
@@ -176,7 +180,8 @@ static void refuse_to_keep(struct http *h, struct flight *f, size_t bytes)
 static void dismiss_waiter(struct http *h, struct flight *f)
 {
 	answer_flight_error(h, f, ERR_RESTARTED, f->sent ? APPLIED_UNKNOWN : APPLIED_NO,
-	    "this HTTP worker is stopping; ask for the lock again");
+	    f->kind == REQUEST_LOCK ? "this HTTP worker is stopping; ask for the lock again"
+				    : "this HTTP worker is stopping; ask again");
 }
 
 /* Returns true if it has answered. A ban also covers valid tokens, or guessing could go on. */
@@ -391,6 +396,22 @@ static void on_caller(void *arg, const struct ipc_caller *m)
 	audit_caller(h->audit, flights_find(h->flights, m->id), m);
 }
 
+static void on_measuring(void *arg, const struct ipc_measuring *m)
+{
+	struct http *h = arg;
+
+	h->measuring = m->on != 0;
+}
+
+static void on_measured(void *arg, const struct ipc_measured *m)
+{
+	struct http *h = arg;
+	struct flight *f = flights_find(h->flights, m->id);
+
+	if (f != NULL)
+		take_answer(h, f, &(struct ipc_answer){ .revision = h->revision, .result = m->report });
+}
+
 static void on_answer(void *arg, const struct ipc_answer *a)
 {
 	struct http *h = arg;
@@ -401,12 +422,16 @@ static void on_answer(void *arg, const struct ipc_answer *a)
 	audit_answer(h->audit, f, a);
 	if (f == NULL)
 		return;
+	if (h->measuring)
+		costs_of_answer(h->ipc, f, a->result.size);
 	if (a->revision > h->revision)
 		h->revision = a->revision;
 	if (watching_has(f) || (f->kind == REQUEST_WATCH && a->error == ERR_OK && !f->head_only))
 		watching_take(h, f, a);
 	else if (f->stream.begun)
 		stream_take(h, f, a);
+	else if (f->kind == REQUEST_HOT && a->error == ERR_OK)
+		ipc_send_measure(h->ipc, &(struct ipc_measure){ f->id, f->wait_ms / 1000 });
 	else if (!delay_guess(h, f, a))
 		take_answer(h, f, a);
 }
@@ -420,6 +445,7 @@ static void on_consensus_here(void *arg, uint64_t generation)
 	log_info("the consensus worker is there generation=%llu waiting=%zu", (unsigned long long)generation,
 	    flights_count(h->flights));
 	h->here = true;
+	h->measuring = false;
 	/* A new consensus worker counts what it sends from zero. */
 	h->received = 0;
 	h->told = (struct ipc_holds){ 0 };
@@ -475,6 +501,8 @@ static void on_requests_drained(void *arg)
 const struct ipc_handlers requests_ipc_handlers = {
 	.answer = on_answer,
 	.caller = on_caller,
+	.measuring = on_measuring,
+	.measured = on_measured,
 	.pause = on_pause,
 	.here = on_consensus_here,
 	.gone = on_consensus_gone,

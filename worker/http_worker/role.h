@@ -16,6 +16,7 @@
  *   streams.c      answers that are streams
  *   watching.c     answers to watches
  *   browsers.c     what web pages may do
+ *   costs.c        what requests cost, for GET /v1/hot
  *   credential.c   what a client has shown, and new tokens
  *   audit.c        the audit log, with audit_line.c, audit_queue.c and audit_file.c
  *   guesses.c      invalid tokens by address
@@ -44,6 +45,7 @@ struct http {
 	size_t streams; /* the number of streams that have begun and not ended */
 	size_t watches; /* the same for watches, which do not count as streams */
 	bool stopping;
+	bool measuring; /* the consensus worker wants to know the costs */
 	bool here; /* the consensus worker is connected and takes requests */
 };
 

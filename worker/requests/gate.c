@@ -179,7 +179,8 @@ static enum err permit_credential(struct replica *r, struct bytes credential, st
 
 static bool is_for_admins(enum request_kind kind)
 {
-	return kind == REQUEST_CHANGE || kind == REQUEST_TRANSFER || kind == REQUEST_BACKUP;
+	return kind == REQUEST_CHANGE || kind == REQUEST_TRANSFER || kind == REQUEST_BACKUP ||
+	       kind == REQUEST_HOT;
 }
 
 /* Access control is on, and the caller was identified with the present principals. */
@@ -218,7 +219,8 @@ static bool identify_again(struct replica *r, struct pending *p)
 
 static bool shows_own_state(const struct pending *p)
 {
-	return p->kind == REQUEST_BACKUP || (p->kind == REQUEST_READ && p->level == LEVEL_STALE);
+	return p->kind == REQUEST_BACKUP || p->kind == REQUEST_HOT ||
+	       (p->kind == REQUEST_READ && p->level == LEVEL_STALE);
 }
 
 static bool must_catch_up(const struct replica *r, const struct pending *p, enum err verdict)
@@ -274,7 +276,7 @@ bool gate_is_open(struct replica *r, const struct ipc_request *q)
 {
 	struct permit permit;
 
-	if (q->kind == REQUEST_BACKUP)
+	if (is_for_admins((enum request_kind)q->kind))
 		return !is_enforced(r);
 	return q->open ||
 	       (permit_credential(r, q->credential, &permit) == ERR_OK && permit_status(&permit) == ERR_OK);

@@ -23,7 +23,7 @@ void gate_take_changes(struct replica *r, struct bytes copy);
 
 /* May this request be routed? If not, it was answered, waits, or is routed again under another caller. */
 bool gate_passes(struct replica *r, struct pending *p);
-/* May a STATUS, PROBE or BACKUP be served at once? If not, it must wait for gate_passes(). */
+/* May a STATUS, PROBE, BACKUP or HOT be served at once? If not, it must wait for gate_passes(). */
 bool gate_is_open(struct replica *r, const struct ipc_request *q);
 /* Call it with the encoded result of an operation. True: the request was refused, or is routed again under another caller. */
 bool gate_takes_result(struct replica *r, struct pending *p, struct bytes result);

@@ -182,6 +182,7 @@ static bool is_passed_on(const struct peer_ask *m)
 	case REQUEST_STATUS:
 	case REQUEST_PROBE:
 	case REQUEST_BACKUP:
+	case REQUEST_HOT:
 	case REQUEST_WATCH:
 	case REQUEST_LOCK:
 		break;

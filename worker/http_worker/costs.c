@@ -1,0 +1,76 @@
+#include "worker/http_worker/costs.h"
+
+#include <string.h>
+
+#include "common/hot.h"
+#include "worker/http_worker/credential.h"
+#include "worker/kv/txn_walk.h"
+
+struct cost_walk {
+	struct ipc *to; /* NULL: only count the parts */
+	size_t parts;
+	bool answer;
+	size_t share; /* of the answer's bytes, for each step */
+};
+
+static enum hot_kind hot_kind_of(const struct txn_part *p)
+{
+	if (p->subject == SUBJECT_LOCKS)
+		return HOT_LOCK;
+	return p->scope == SCOPE_KEY ? HOT_KEY : p->scope == SCOPE_PREFIX ? HOT_PREFIX : HOT_FROM;
+}
+
+static enum err send_step_cost(void *arg, const struct txn_part *p)
+{
+	struct cost_walk *w = arg;
+	struct ipc_cost c = { .kind = (uint8_t)hot_kind_of(p), .name = p->key, .requests = !w->answer };
+
+	/* Guards are left out, so that a conditional put counts once. */
+	if (p->access == ACCESS_NONE || p->step == NULL ||
+	    (p->subject != SUBJECT_KEYS && p->subject != SUBJECT_LOCKS))
+		return p->depth > KV_TXN_DEPTH_MAX ? ERR_TOO_LARGE : ERR_OK;
+	c.bytes = w->answer ? w->share : p->key.size + p->step->value.size;
+	if (c.name.size > HOT_NAME_BYTES_MAX)
+		c.name.size = HOT_NAME_BYTES_MAX;
+	w->parts++;
+	if (w->to != NULL)
+		ipc_send_cost(w->to, &c);
+	return ERR_OK;
+}
+
+static void send_client_cost(struct ipc *to, const struct flight *f, uint8_t requests, size_t bytes)
+{
+	struct buf address = { 0 };
+	const char *port;
+
+	/* A client has many connections, so the port is left out. */
+	source_put(&address, &f->exchange->source);
+	if ((port = strrchr(buf_text(&address), ':')) != NULL)
+		address.size -= strlen(port);
+	ipc_send_cost(to, &(struct ipc_cost){ HOT_ADDRESS, buf_bytes(&address), credential_of(f->exchange),
+			      requests, bytes });
+	buf_free(&address);
+}
+
+void costs_of_request(struct ipc *to, const struct flight *f, struct bytes operation)
+{
+	send_client_cost(to, f, 1, operation.size);
+	if (f->kind == REQUEST_READ || f->kind == REQUEST_WRITE || f->kind == REQUEST_LOCK)
+		txn_walk(operation, send_step_cost, &(struct cost_walk){ .to = to });
+}
+
+void costs_of_answer(struct ipc *to, const struct flight *f, size_t result_bytes)
+{
+	struct cost_walk count = { 0 };
+	struct bytes operation;
+
+	send_client_cost(to, f, 0, result_bytes);
+	/* A write has not kept its keys. */
+	if (f->kind != REQUEST_READ || f->kept.size == 0)
+		return;
+	operation = bytes_of(f->kept.data + f->token_bytes, f->kept.size - f->token_bytes);
+	txn_walk(operation, send_step_cost, &count);
+	if (count.parts > 0)
+		txn_walk(operation, send_step_cost,
+		    &(struct cost_walk){ .to = to, .answer = true, .share = result_bytes / count.parts });
+}
