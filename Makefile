@@ -16,8 +16,8 @@ endif
 LIBRARY_PACKAGES = $(shell sed -n 's/^HF_LIBRARY(.*\[\([^]]*\)\])$$/\1/p' configure.ac)
 BUILD_PACKAGES = gcc libc6-dev make autoconf $(LIBRARY_PACKAGES)
 TEST_PACKAGES = libcmocka-dev python3 python3-pytest python3-requests curl systemd valgrind \
-	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography
-NSPAWN_PACKAGES = $(TEST_PACKAGES) binutils debootstrap python3-yaml systemd-container
+	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml
+NSPAWN_PACKAGES = $(TEST_PACKAGES) binutils debootstrap systemd-container
 TIDY_PACKAGES = python3 clang-format
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
@@ -212,6 +212,11 @@ packages-fuzz: ; @$(PACKAGES) $(FUZZ_PACKAGES) || :
 
 $(foreach b,build build/asan build/cover,$(call objects,$(b),$(TEST_SOURCES))): | packages-test
 
+# Debian 12 has promtool only in the server's package, whose installation would open port 9090 for good.
+build/prometheus: | packages-test
+	@echo "  GET  $@"; .ci/unpack prometheus $@
+check system: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
+
 UNIT := $(UNIT_build) $(UNIT_build/asan)
 
 .PHONY: check
@@ -331,6 +336,7 @@ INSTALLED = build/holdfastd:/usr/sbin/holdfastd:755 \
 	systemd/tmpfiles.conf:/usr/lib/tmpfiles.d/holdfast.conf:644 \
 	LICENSE:/usr/share/doc/holdfast/copyright:644 \
 	etc/examples/with-lock:/usr/share/doc/holdfast/examples/with-lock:755 \
+	$(foreach f,$(wildcard etc/monitoring/*),$(f):$(f:etc/%=/usr/share/doc/holdfast/examples/%):644) \
 	$(foreach f,$(wildcard etc/examples/*/*.conf),$(f):$(f:etc/%=/usr/share/doc/holdfast/%):644)
 CONF = $(DESTDIR)/etc/holdfast
 

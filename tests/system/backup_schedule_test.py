@@ -115,7 +115,7 @@ def test_while_its_disk_hangs(nodes, place, tmp_path, event):
     illness = tmp_path / "illness"
     illness.write_text("hang")
     preload = os.path.join(ROOT, "build/tests/system/preload/sick_disk.so")
-    node = configure(nodes.node()).start(LD_PRELOAD=preload, SICK_DISK=str(illness), SICK_PATH=str(place))
+    node = configure(nodes.node(log_segment="8MiB")).start(LD_PRELOAD=preload, SICK_DISK=str(illness), SICK_PATH=str(place))
     fill(node, 5)
     configure(node, directory=place, every="2h")
     (partial,) = wait_until(lambda: [p for p in place.iterdir() if p.stat().st_size >= 4 << 20], "the first sync")

@@ -791,6 +791,12 @@ static void a_backup_is_a_stream(void **state)
 	check_file("tests/http/native_backup.txt");
 }
 
+static void a_measurement_has_a_bounded_time(void **state)
+{
+	(void)state;
+	check_file("tests/http/native_hot.txt");
+}
+
 static void what_is_wrong_is_refused_with_a_reason(void **state)
 {
 	(void)state;
@@ -853,6 +859,7 @@ int main(void)
 		cmocka_unit_test(a_node_says_how_it_is),
 		cmocka_unit_test(members_are_asked_for),
 		cmocka_unit_test(a_backup_is_a_stream),
+		cmocka_unit_test(a_measurement_has_a_bounded_time),
 		cmocka_unit_test(what_is_wrong_is_refused_with_a_reason),
 	};
 
