@@ -44,6 +44,7 @@ enum request_kind {
 	REQUEST_BACKUP,
 	REQUEST_WATCH, /* worker/requests/watch.h describes the answers */
 	REQUEST_LOCK, /* worker/requests/waiters.h */
+	REQUEST_INSPECT, /* the status, for admins only; unlike HOT, also on a node that is cut off */
 	REQUEST_HOT /* the status, for admins only; a MEASURE follows */
 };
 

@@ -25,6 +25,7 @@ static enum log_level most_level = LOG_LEVEL_INFO;
 static bool (*journal_sink)(const struct log_entry *e);
 
 static _Atomic uint64_t lost; /* lost lines that were not reported yet */
+static struct log_tail *_Atomic copies; /* NULL: none are made */
 static _Atomic bool is_cut; /* the last line was written only in part */
 static struct metric_counter *_Atomic lost_total; /* NULL: they are not counted */
 
@@ -75,9 +76,8 @@ size_t log_put_time(char line[LOG_TIME_BYTES])
 			  labs(minutes) % 60);
 }
 
-static size_t put_line_head(char *line, size_t room, enum log_level level)
+static size_t put_line_head(char *line, size_t room, enum log_level level, bool journal)
 {
-	bool journal = is_journal();
 	size_t size =
 	    journal ? (size_t)snprintf(line, room, "%s", levels[level].priority) : log_put_time(line);
 
@@ -163,7 +163,7 @@ static bool tell_lost(void)
 
 	if (lines == 0)
 		return true;
-	size = 1 + put_line_head(line + 1, sizeof(line) - 1, LOG_LEVEL_WARN);
+	size = 1 + put_line_head(line + 1, sizeof(line) - 1, LOG_LEVEL_WARN, is_journal());
 	size += (size_t)snprintf(line + size, sizeof(line) - size,
 	    "log lines were lost, because the reader of this log was too slow lost=%" PRIu64 "\n", lines);
 	if (write_text(line, size))
@@ -217,6 +217,30 @@ static bool offer_line(enum log_level level, const char *line, const char *text)
 	       journal_sink(&(struct log_entry){ priority[1], process_name, line + strlen(priority), text });
 }
 
+void log_copy_to(struct log_tail *tail)
+{
+	copies = tail;
+}
+
+static void copy_to_tail(enum log_level level, const char *text, size_t size)
+{
+	struct log_tail *tail = copies;
+	char line[2 * LINE_MAX_BYTES];
+	size_t head;
+	uint64_t at;
+
+	if (tail == NULL)
+		return;
+	head = put_line_head(line, sizeof(line), level, false);
+	memcpy(line + head, text, size);
+	size += head;
+	line[size++] = '\n';
+	at = atomic_fetch_add(&tail->end, size);
+	for (size_t i = 0; i < size; i++)
+		atomic_store_explicit(
+		    &tail->text[(at + i) % LOG_TAIL_BYTES], (uint8_t)line[i], memory_order_relaxed);
+}
+
 __attribute__((format(printf, 3, 0))) static void write_line(
     enum log_level level, int error, const char *format, va_list ap)
 {
@@ -225,13 +249,14 @@ __attribute__((format(printf, 3, 0))) static void write_line(
 
 	if (level > most_level)
 		return;
-	head = 1 + put_line_head(line + 1, sizeof(line) - 1, level);
+	head = 1 + put_line_head(line + 1, sizeof(line) - 1, level, is_journal());
 	vsnprintf(text, sizeof(text), format, ap);
 	size = put_printable(line, head, text);
 	if (error != 0) {
 		size = put_printable(line, size, ": ");
 		size = put_printable(line, size, strerror(error));
 	}
+	copy_to_tail(level, line + head, size - head);
 	if (offer_line(level, line + 1, line + head))
 		return;
 	line[size++] = '\n';

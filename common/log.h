@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 /*
  * Writes log lines to stderr, from where the journal or a terminal gets them. A line has a sentence first, and then
@@ -37,6 +38,16 @@ struct log_entry {
 	const char *process, *line, *text;
 };
 void log_offer_to(bool (*sink)(const struct log_entry *e));
+
+/* The latest lines of several processes, in a ring. It has no lock, which a dead process could keep. So a reader may see a
+ * garbled line while that is being written. */
+#define LOG_TAIL_BYTES 65536
+struct log_tail {
+	_Atomic uint64_t end; /* counts all bytes ever written */
+	_Atomic uint8_t text[LOG_TAIL_BYTES];
+};
+/* From now on also copies each line there, even one that is lost. Borrows it; NULL ends that. */
+void log_copy_to(struct log_tail *tail);
 
 /* From now on adds the number of lost lines to this counter, from any thread, including those that were not reported
  * yet. Borrows it until the process ends. */

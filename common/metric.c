@@ -158,6 +158,11 @@ struct metric_board *metric_board_new(int *fd)
 	return b;
 }
 
+struct log_tail *metric_board_tail(struct metric_board *b)
+{
+	return &b->tail;
+}
+
 struct metric_board *metric_board_map(int fd)
 {
 	struct metric_board *b;

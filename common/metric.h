@@ -94,6 +94,9 @@ struct metric_board *metric_board_map(int fd);
 /* Accepts NULL. */
 void metric_board_free(struct metric_board *b);
 
+/* The board also has the latest log lines of the node. */
+struct log_tail *metric_board_tail(struct metric_board *b);
+
 /* For the supervisor. Returns METRIC_SLOTS if none is free. */
 unsigned metric_slot_take(struct metric_board *b);
 /* Names the process of the slot: the supervisor, the consensus worker, or an HTTP worker by number. Before that,

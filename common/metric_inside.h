@@ -3,6 +3,7 @@
 
 #include <stddef.h>
 
+#include "common/log.h"
 #include "common/metric.h"
 
 /* Shared by metric.c, metric_text.c and tests only. */
@@ -32,6 +33,7 @@ struct metric_board {
 	/* 0: none; otherwise 1 + enum metric_process + the number of the HTTP worker. */
 	_Atomic uint32_t names[METRIC_SLOTS];
 	struct metrics slots[METRIC_SLOTS];
+	struct log_tail tail;
 };
 
 #endif

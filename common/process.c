@@ -83,6 +83,23 @@ static uint64_t count_descriptors(void)
 	return count_entries("/proc/self/fd");
 }
 
+/* In nanoseconds per second. The sandbox of the service hides /proc/pressure, but not this file. */
+static void measure_cpu_pressure(struct metrics *m)
+{
+	static uint64_t then, waited_then;
+	uint64_t now = read_clock(CLOCK_MONOTONIC), waited;
+	char text[128];
+
+	if (now - then < NS_IN_SECOND / 2 || !read_proc("/proc/self/schedstat", text, sizeof(text)) ||
+	    sscanf(text, "%*s %" SCNu64, &waited) != 1)
+		return;
+	if (then != 0)
+		metric_set(m->process_cpu_pressure_ratio,
+		    (uint64_t)((double)(waited - waited_then) / (double)(now - then) * NS_IN_SECOND));
+	then = now;
+	waited_then = waited;
+}
+
 void process_measure(struct metrics *m)
 {
 	static uint64_t start_ns;
@@ -99,6 +116,7 @@ void process_measure(struct metrics *m)
 		metric_set(m->process_virtual_memory_bytes, pages * page_bytes);
 		metric_set(m->process_resident_memory_bytes, resident * page_bytes);
 	}
+	measure_cpu_pressure(m);
 	metric_set(m->process_open_fds, count_descriptors());
 	if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
 		metric_set(m->process_max_fds, limit.rlim_cur);

@@ -114,6 +114,7 @@ static void send_config(struct child *c)
 	encode_conf_for(c, &options);
 	m.options = buf_bytes(&options);
 	ipc_send_config(c->ipc, &m);
+	child_report_conf(c);
 	buf_free(&options);
 }
 
@@ -199,6 +200,12 @@ void child_set_http_workers(struct child *c)
 		return;
 	c->share = c->env->http_workers;
 	ipc_send_http_workers(c->ipc, &(struct ipc_http_workers){ .numbers = c->share });
+}
+
+void child_report_conf(struct child *c)
+{
+	if (c->ipc != NULL && c->role == IPC_HTTP)
+		ipc_send_conf_report(c->ipc, &(struct ipc_conf_report){ buf_bytes(&c->env->conf_report) });
 }
 
 void child_reload(struct child *c)

@@ -27,6 +27,7 @@ struct child;
 struct child_env {
 	struct loop *loop;
 	const struct conf *conf;
+	struct buf conf_report; /* daemon/conf_report.h */
 	const int *sockets; /* for the HTTP workers */
 	size_t socket_count;
 	uint64_t tls_sockets; /* bit n: sockets[n] speaks TLS */
@@ -88,6 +89,8 @@ void child_accept(struct child *c, uint64_t share);
 void child_set_http_workers(struct child *c);
 /* Sends the new configuration, if the process exists. */
 void child_reload(struct child *c);
+/* Sends env->conf_report, if it is an HTTP worker and its process exists. */
+void child_report_conf(struct child *c);
 
 /* Sends a ping, and kills the worker if nothing was heard from it for `silence`. If the supervisor itself could not
  * listen, call child_forgive(): then the time starts again. */

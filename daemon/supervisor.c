@@ -12,6 +12,7 @@
 #include "common/process.h"
 #include "common/random.h"
 #include "daemon/args.h"
+#include "daemon/conf_report.h"
 #include "daemon/credentials.h"
 #include "daemon/workers.h"
 #include "daemon/notify.h"
@@ -167,6 +168,18 @@ static void log_exposure(const struct conf *c)
 
 /* --- another configuration --- */
 
+static void report_conf_to(void *arg, struct child *c)
+{
+	(void)arg;
+	child_report_conf(c);
+}
+
+static void publish_conf(struct supervisor *s, const struct conf *wanted, const char *refused)
+{
+	conf_report(s->conf, wanted, refused, &s->env.conf_report);
+	workers_each(&s->workers, report_conf_to, NULL);
+}
+
 /* Takes the configuration. */
 static void go_over(struct supervisor *s, struct conf *conf, const struct reload *plan)
 {
@@ -175,6 +188,7 @@ static void go_over(struct supervisor *s, struct conf *conf, const struct reload
 	s->env.conf = conf;
 	s->starting = true;
 	log_set_level(conf->log_level);
+	publish_conf(s, NULL, "");
 	if (s->phase == OPENING)
 		return; /* the workers aren't started yet, and will get it then */
 	log_exposure(conf);
@@ -198,12 +212,14 @@ static void reload_conf(struct supervisor *s)
 	struct buf told = { 0 };
 	struct reload plan;
 	struct conf *conf;
+	bool valid;
 
 	if (s->started)
 		notify_reloading();
-	if (args_reload(s->argv, &conf, &told) != ERR_OK ||
-	    credentials_read(conf, s->conf, &told) != ERR_OK ||
-	    reload_plan(s->conf, conf, &plan, &told) != ERR_OK) {
+	valid =
+	    args_reload(s->argv, &conf, &told) == ERR_OK && credentials_read(conf, s->conf, &told) == ERR_OK;
+	if (!valid || reload_plan(s->conf, conf, &plan, &told) != ERR_OK) {
+		publish_conf(s, valid ? conf : NULL, buf_text(&told));
 		refuse_reload(s, &told);
 		conf_free(conf);
 	} else {
@@ -346,6 +362,7 @@ static void open_metrics(struct supervisor *s)
 	slot = metric_slot_take(s->env.board);
 	metric_slot_name(s->env.board, slot, PROCESS_SUPERVISOR, 0);
 	s->env.metrics = metric_slot(s->env.board, slot);
+	log_copy_to(metric_board_tail(s->env.board));
 	log_count_lost(s->env.metrics->log_lines_lost_total);
 	metric_set(s->env.metrics->build_info, 1);
 	metric_set(s->env.metrics->start_time_seconds, (uint64_t)time(NULL));
@@ -388,6 +405,8 @@ static void close_node(struct supervisor *s)
 	workers_fini(&s->workers);
 	opening_fini(&s->opening);
 	close(s->env.board_fd);
+	buf_free(&s->env.conf_report);
+	log_copy_to(NULL);
 	metric_board_free(s->env.board);
 }
 
@@ -415,6 +434,7 @@ int supervise(struct conf *conf, char **argv)
 	s.tls_upkeep = loop_timer_new(s.loop, on_tls_upkeep, &s);
 	workers_init(&s.workers, &s.env);
 	open_metrics(&s);
+	publish_conf(&s, NULL, "");
 	open_node(&s);
 	s.check_due = loop_now(s.loop);
 	on_check(&s);

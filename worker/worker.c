@@ -90,6 +90,8 @@ static void take_metrics(struct worker *w, unsigned slot)
 	}
 	metric_slot_name(
 	    w->board, slot, w->role->number == IPC_HTTP ? PROCESS_HTTP : PROCESS_CONSENSUS, w->number);
+	w->log_tail = metric_board_tail(w->board);
+	log_copy_to(w->log_tail);
 	log_count_lost(w->metrics->log_lines_lost_total);
 	process_measure(w->metrics);
 	metric_set(&w->metrics->workers[w->role->number == IPC_HTTP ? METRIC_HTTP : METRIC_CONSENSUS], 1);
@@ -208,6 +210,14 @@ static void on_reload(void *arg, const struct ipc_reload *m)
 	conf_free(before);
 }
 
+static void on_conf_report(void *arg, const struct ipc_conf_report *m)
+{
+	struct worker *w = arg;
+
+	buf_clear(&w->conf_report);
+	buf_append(&w->conf_report, m->report);
+}
+
 static void on_accept(void *arg, const struct ipc_accept *m)
 {
 	struct worker *w = arg;
@@ -256,6 +266,7 @@ static const struct ipc_handlers handlers = {
 	.accept = on_accept,
 	.http_workers = on_http_workers,
 	.reload = on_reload,
+	.conf_report = on_conf_report,
 	.ping = on_ping,
 	.stop = on_stop,
 	.gone = on_supervisor_gone,

@@ -29,6 +29,8 @@ struct worker {
 	struct tls_ticket_key ticket_key; /* changes together with `conf` */
 	struct metric_board *board; /* the node's metrics */
 	struct metrics *metrics; /* this process's slot of it */
+	struct log_tail *log_tail; /* on the board too */
+	struct buf conf_report; /* a status_config; only HTTP workers get one */
 	void *role_state; /* the role's own */
 
 	const struct worker_role *role;

@@ -109,6 +109,7 @@ PROCESS_METRICS = {
     "process_cpu_seconds_total": "counter",
     "process_resident_memory_bytes": "gauge",
     "process_virtual_memory_bytes": "gauge",
+    "process_cpu_pressure_ratio": "gauge",
     "process_open_fds": "gauge",
     "process_max_fds": "gauge",
     "process_start_time_seconds": "gauge",

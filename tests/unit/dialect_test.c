@@ -251,7 +251,7 @@ static void put_watch(struct golden *g)
 static void put_operation(struct golden *g)
 {
 	static const char *const kinds[] = { "write", "read", "status", "probe", "transfer", "change",
-		"backup", "watch", "lock", "hot" };
+		"backup", "watch", "lock", "inspect", "hot" };
 	static const char *const levels[] = { "linearizable", "leader", "stale" };
 	const struct operation *op = &g->op;
 
@@ -592,8 +592,8 @@ static void take_answer_line(struct golden *g, const char *line)
 
 static void render_answer(struct golden *g)
 {
-	const struct about about = { "1.0", "a compiler", 65000, NULL, NULL, dialects, g->spoken, NULL,
-		false };
+	const struct about about = { "1.0", "a compiler", 65000, NULL, NULL, dialects, g->spoken, NULL, false,
+		NULL, NULL };
 	struct response out = { 0 };
 
 	g->kv.steps = buf_bytes(&g->steps);

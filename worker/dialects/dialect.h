@@ -23,6 +23,8 @@ struct about {
 	unsigned spoken; /* the dialects that are switched on: enum dialect_bit */
 	const char *exposure; /* conf_exposure() */
 	bool audit_stuck;
+	const struct buf *conf_report; /* a status_config */
+	const struct log_tail *log_tail;
 };
 
 /* An answer to be rendered. It comes from the consensus worker, or from this process in its place. Borrowed. */

@@ -92,6 +92,11 @@ void native_render_delete_principal(const struct answer *a, struct response *out
 void native_render_get_access(const struct answer *a, struct response *out);
 void native_render_set_access(const struct answer *a, struct response *out);
 
+/* native_inspect.c */
+enum err native_parse_inspect(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_config(const struct answer *a, struct response *out);
+void native_render_log(const struct answer *a, struct response *out);
+
 /* native_hot.c */
 enum err native_parse_hot(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_hot(const struct answer *a, struct response *out);

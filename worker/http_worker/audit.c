@@ -55,7 +55,7 @@ bool audit_is_stuck(const struct audit *au)
 static bool is_always_audited(enum request_kind kind)
 {
 	return kind != REQUEST_READ && kind != REQUEST_STATUS && kind != REQUEST_PROBE &&
-	       kind != REQUEST_WATCH;
+	       kind != REQUEST_INSPECT && kind != REQUEST_WATCH;
 }
 
 /* Names the route and not the path, because some dialects have values in it. */

@@ -36,6 +36,8 @@ static struct about about_this(const struct http *h, const struct service *servi
 		.dialects = service->dialects,
 		.spoken = h->operation.spoken,
 		.exposure = h->exposure,
+		.conf_report = &h->worker->conf_report,
+		.log_tail = h->worker->log_tail,
 		.audit_stuck = audit_is_stuck(h->audit),
 	};
 }
@@ -117,6 +119,7 @@ static bool is_sent_once(const struct flight *f)
 	case REQUEST_READ:
 	case REQUEST_STATUS:
 	case REQUEST_PROBE:
+	case REQUEST_INSPECT:
 	case REQUEST_BACKUP:
 	case REQUEST_WATCH:
 	case REQUEST_LOCK: /* the same lease gets the same token or place */

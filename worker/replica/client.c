@@ -56,6 +56,7 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 	case REQUEST_CHANGE:
 	case REQUEST_STATUS:
 	case REQUEST_PROBE:
+	case REQUEST_INSPECT:
 	case REQUEST_BACKUP:
 	case REQUEST_HOT:
 		take_request(r, client, q);

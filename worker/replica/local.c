@@ -9,7 +9,7 @@
 bool local_serves(enum request_kind kind)
 {
 	return kind == REQUEST_STATUS || kind == REQUEST_PROBE || kind == REQUEST_BACKUP ||
-	       kind == REQUEST_HOT;
+	       kind == REQUEST_HOT || kind == REQUEST_INSPECT;
 }
 
 static void take_probe(struct replica *r, uint32_t client, uint64_t id, struct instant deadline)

@@ -180,7 +180,7 @@ static enum err permit_credential(struct replica *r, struct bytes credential, st
 static bool is_for_admins(enum request_kind kind)
 {
 	return kind == REQUEST_CHANGE || kind == REQUEST_TRANSFER || kind == REQUEST_BACKUP ||
-	       kind == REQUEST_HOT;
+	       kind == REQUEST_HOT || kind == REQUEST_INSPECT;
 }
 
 /* Access control is on, and the caller was identified with the present principals. */
@@ -225,7 +225,8 @@ static bool shows_own_state(const struct pending *p)
 
 static bool must_catch_up(const struct replica *r, const struct pending *p, enum err verdict)
 {
-	bool needs_no_leader = shows_own_state(p) || p->kind == REQUEST_STATUS || p->kind == REQUEST_PROBE;
+	bool needs_no_leader = shows_own_state(p) || p->kind == REQUEST_STATUS || p->kind == REQUEST_PROBE ||
+			       p->kind == REQUEST_INSPECT;
 
 	if (p->caught_up || (verdict == ERR_OK && !is_for_admins(p->kind)) || !can_catch_up(r))
 		return false;

@@ -181,6 +181,7 @@ static bool is_passed_on(const struct peer_ask *m)
 		return m->level <= LEVEL_STALE;
 	case REQUEST_STATUS:
 	case REQUEST_PROBE:
+	case REQUEST_INSPECT:
 	case REQUEST_BACKUP:
 	case REQUEST_HOT:
 	case REQUEST_WATCH:
