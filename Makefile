@@ -15,7 +15,7 @@ endif
 
 LIBRARY_PACKAGES = $(shell sed -n 's/^HF_LIBRARY(.*\[\([^]]*\)\])$$/\1/p' configure.ac)
 BUILD_PACKAGES = gcc libc6-dev make autoconf $(LIBRARY_PACKAGES)
-TEST_PACKAGES = libcmocka-dev python3 python3-pytest python3-requests curl systemd valgrind \
+TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml
 NSPAWN_PACKAGES = $(TEST_PACKAGES) binutils debootstrap systemd-container
 TIDY_PACKAGES = python3 clang-format
@@ -115,7 +115,10 @@ $(call library,$(1),libtests.a,$(SOURCES_tests))
 $(call library,$(1),libworker.a,$(filter-out worker/main.c,$(SOURCES_worker)))
 $(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(INIH_LIBS) $$(SYSTEMD_LIBS) $$(OPENSSL_LIBS))
 $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NNG_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS))
-$(call program,$(1),holdfastctl,$(SOURCES_ctl),$$(CURL_LIBS) $$(JANSSON_LIBS) $$(INIH_LIBS))
+# holdfastctl checks a backup with the code that restores it.
+$(call library,$(1),libkv.a,$(filter worker/kv/%,$(HEART)))
+$(1)/holdfastctl: $(1)/libkv.a
+$(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(INIH_LIBS) $$(ARCHIVE_LIBS) $$(XXHASH_LIBS) -lm)
 $(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART),$$(XXHASH_LIBS) -lm $(foreach f,apply_entry kv_survey raft_propose timers_renew,-Xlinker --wrap=$(f)))
 $(call program,$(1),tests/raft-script,$(SOURCES_raft) $(filter worker/raft/%,$(HEART)),)
 $(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)

@@ -45,6 +45,7 @@ HF_LIBRARY([OPENSSL], [openssl/ssl.h], [SSL_get0_peer_certificate], [-lssl -lcry
 HF_LIBRARY([INIH], [ini.h], [ini_parse_file], [-linih], [libinih-dev])
 HF_LIBRARY([SYSTEMD], [systemd/sd-daemon.h], [sd_notify], [-lsystemd], [libsystemd-dev])
 HF_LIBRARY([XXHASH], [xxhash.h], [XXH3_128bits], [-lxxhash], [libxxhash-dev])
+HF_LIBRARY([ARCHIVE], [archive.h], [archive_write_new], [-larchive], [libarchive-dev])
 HF_LIBRARY([TREE], [bsd/sys/tree.h], [RB_NFIND], [], [libbsd-dev])
 HF_LIBRARY([UTHASH], [uthash.h], [HASH_FIND], [], [uthash-dev])
 
@@ -65,10 +66,12 @@ OPENSSL_LIBS = $OPENSSL_LIBS
 INIH_LIBS = $INIH_LIBS
 SYSTEMD_LIBS = $SYSTEMD_LIBS
 XXHASH_LIBS = $XXHASH_LIBS
+ARCHIVE_LIBS = $ARCHIVE_LIBS
 END
 ], [
 CC='$CC' AR='$AR' CFLAGS='$CFLAGS' CPPFLAGS='$CPPFLAGS' LDFLAGS='$LDFLAGS'
 EVENT_LIBS='$EVENT_LIBS' HTTP_PARSER_LIBS='$HTTP_PARSER_LIBS' NNG_LIBS='$NNG_LIBS' DB_LIBS='$DB_LIBS' OPENSSL_LIBS='$OPENSSL_LIBS'
 JANSSON_LIBS='$JANSSON_LIBS' CURL_LIBS='$CURL_LIBS' INIH_LIBS='$INIH_LIBS' SYSTEMD_LIBS='$SYSTEMD_LIBS' XXHASH_LIBS='$XXHASH_LIBS'
+ARCHIVE_LIBS='$ARCHIVE_LIBS'
 ])
 AC_OUTPUT

@@ -15,7 +15,7 @@ static bool have_same(const json_t *a, const json_t *b, const char *name)
 	return strcmp(doc_text(a, name), doc_text(b, name)) == 0;
 }
 
-static json_t *census_member(const json_t *status, const char *id)
+json_t *census_member(const json_t *status, const char *id)
 {
 	json_t *m;
 
@@ -23,11 +23,6 @@ static json_t *census_member(const json_t *status, const char *id)
 		if (strcmp(doc_text(m, "id"), id) == 0)
 			break;
 	return m;
-}
-
-bool site_denies(const struct site *s)
-{
-	return s->trip->status == 401 || s->trip->status == 403;
 }
 
 bool site_is_foreign(const struct census *c, const struct site *s)
@@ -138,6 +133,25 @@ void census_free(struct census *c)
 		trip_free(c->sites[i].trip);
 }
 
+void census_fetch(const struct census *c, const char *path, struct trip *out[SITES_MOST])
+{
+	struct query q = query_new("GET", path);
+
+	for (size_t i = 0; i < c->count; i++)
+		out[i] =
+		    c->sites[i].status != NULL ? trip_start(c->sites[i].url, &q, census_patience()) : NULL;
+	for (size_t i = 0; i < c->count; i++)
+		if (out[i] != NULL)
+			trip_finish(out[i]);
+	query_free(&q);
+}
+
+void census_forget(const struct census *c, struct trip *trips[SITES_MOST])
+{
+	for (size_t i = 0; i < c->count; i++)
+		trip_free(trips[i]);
+}
+
 const char *site_problem(const struct site *s)
 {
 	if (*s->url == '\0')
@@ -153,7 +167,7 @@ void census_require(const struct census *c)
 		return;
 	for (const struct site *s = c->sites; s < c->sites + c->count; s++) {
 		remark("%s: %s", s->url, site_problem(s));
-		denied |= site_denies(s);
+		denied |= trip_is_denied(s->trip);
 	}
 	if (denied)
 		quit(EXIT_DENIED, "name a valid token with --token-file or HOLDFAST_TOKEN");

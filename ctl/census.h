@@ -25,15 +25,18 @@ struct census {
 /* Waits for a node as long as `patience`. */
 void census_take(struct census *c, struct span patience);
 void census_free(struct census *c);
+/* GETs a path from each site that gave its status; the other trips are NULL. census_forget() frees them. */
+void census_fetch(const struct census *c, const char *path, struct trip *out[SITES_MOST]);
+void census_forget(const struct census *c, struct trip *trips[SITES_MOST]);
 /* A share of --timeout that leaves time for further rounds. */
 struct span census_patience(void);
 /* Ends the process with an explanation if no node gave its status. */
 void census_require(const struct census *c);
+/* The row with this id among the members of a status; NULL if there is none. */
+json_t *census_member(const json_t *status, const char *id);
 
 /* Why it gave no status. */
 const char *site_problem(const struct site *s);
-/* Has it refused our credentials? */
-bool site_denies(const struct site *s);
 /* Does it belong to another cluster than the view? */
 bool site_is_foreign(const struct census *c, const struct site *s);
 

@@ -54,20 +54,35 @@ bool doc_bytes(const json_t *object, const char *name, struct buf *to)
 	       text_base64_decode(bytes_of(json_string_value(value), json_string_length(value)), to);
 }
 
-void doc_set_bytes(json_t *object, const char *name, struct bytes b)
+void doc_set_base64(json_t *object, const char *name, struct bytes b)
 {
-	json_t *text = json_stringn(b.size > 0 ? (const char *)b.data : "", b.size);
 	struct buf encoded = { 0 };
 	char name64[32];
 
-	if (text != NULL) {
-		json_object_set_new(object, name, text);
-		return;
-	}
 	snprintf(name64, sizeof(name64), "%s64", name);
 	text_put_base64(&encoded, b);
 	json_object_set_new(object, name64, json_string(buf_text(&encoded)));
 	buf_free(&encoded);
+}
+
+void doc_set_bytes(json_t *object, const char *name, struct bytes b)
+{
+	json_t *text = json_stringn(b.size > 0 ? (const char *)b.data : "", b.size);
+
+	if (text != NULL)
+		json_object_set_new(object, name, text);
+	else
+		doc_set_base64(object, name, b);
+}
+
+void doc_show_bytes(const json_t *object, const char *name, char end)
+{
+	struct buf b = { 0 };
+
+	doc_bytes(object, name, &b);
+	(option_given(OPT_ZERO) ? output_bytes : output_escaped)(stdout, buf_bytes(&b));
+	putchar(option_given(OPT_ZERO) ? '\0' : end);
+	buf_free(&b);
 }
 
 static int append_dumped(const char *text, size_t size, void *to)

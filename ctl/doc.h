@@ -21,6 +21,9 @@ json_t *doc_at(const json_t *object, const char *name, size_t i);
 /* Bytes stand as text in NAME, or as base64 in NAME64. doc_bytes() replaces *to; false if neither is there and valid. */
 bool doc_bytes(const json_t *object, const char *name, struct buf *to);
 void doc_set_bytes(json_t *object, const char *name, struct bytes b);
+void doc_set_base64(json_t *object, const char *name, struct bytes b);
+/* Prints such bytes for people, and then `end`. */
+void doc_show_bytes(const json_t *object, const char *name, char end);
 
 /* Appends the compact form. */
 void doc_put(const json_t *doc, struct buf *to);

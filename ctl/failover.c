@@ -35,7 +35,12 @@ static const struct refusal {
 
 static size_t position;
 
-static void failover_move_on(void)
+size_t failover_position(void)
+{
+	return position;
+}
+
+void failover_move_on(void)
 {
 	position++;
 }
@@ -147,7 +152,7 @@ static const char *choose_advice(const struct verdict *v)
 	return v->status == EXIT_UNAVAILABLE ? "try: holdfastctl doctor" : find_refusal(v->trip)->advice;
 }
 
-static void verdict_explain(const struct verdict *v)
+void verdict_explain(const struct verdict *v)
 {
 	if (v->status == EXIT_UNAVAILABLE || v->status == EXIT_UNKNOWN)
 		for (void *at = json_object_iter(v->problems); at != NULL;
@@ -167,6 +172,14 @@ void verdict_require(const struct verdict *v)
 	verdict_explain(v);
 	fflush(NULL);
 	_exit((int)v->status);
+}
+
+int verdict_conclude(struct verdict *v)
+{
+	if (v->status != EXIT_OK)
+		verdict_explain(v);
+	verdict_free(v);
+	return (int)v->status;
 }
 
 json_t *failover_ask(struct query *q)

@@ -2,21 +2,42 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "ctl/output.h"
 
-static bool path_is_standard(const char *path)
+bool path_is_standard(const char *path)
 {
 	return path == NULL || strcmp(path, "-") == 0;
 }
 
-static FILE *input_open(const char *path)
+FILE *input_open(const char *path)
 {
 	FILE *f = path_is_standard(path) ? stdin : fopen(path, "re");
 
 	if (f == NULL)
 		quit(EXIT_FAILED, "cannot read %s: %s", path, strerror(errno));
 	return f;
+}
+
+uint64_t input_size(FILE *f)
+{
+	struct stat s;
+
+	return fstat(fileno(f), &s) == 0 && S_ISREG(s.st_mode) ? (uint64_t)s.st_size : 0;
+}
+
+bool input_line(FILE *f, struct buf *line)
+{
+	buf_clear(line);
+	for (int c = 0; c != '\n' && (c = getc_unlocked(f)) != EOF;) {
+		if (line->size == INPUT_BYTES_MOST)
+			quit(EXIT_FAILED, "a line of the input has more than %u bytes", INPUT_BYTES_MOST);
+		*buf_extend(line, 1) = (uint8_t)c;
+	}
+	if (ferror(f))
+		quit(EXIT_FAILED, "cannot read the input: %s", strerror(errno));
+	return line->size > 0;
 }
 
 void input_read(const char *path, size_t most, struct buf *to)

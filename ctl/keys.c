@@ -1,4 +1,5 @@
-/* The commands that read and write keys. */
+#include "ctl/keys.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -109,19 +110,15 @@ int command_put(const struct call *call)
 	return doc_report(answer, "revision %lld", doc_number(answer, "revision"));
 }
 
-static json_t *delete_in_steps(const char *word)
+json_t *keys_delete_prefix(struct bytes prefix)
 {
-	struct buf prefix = take_key_argument(word);
 	long long deleted = 0, revision = 0;
 
-	option_exclude(OPT_PREFIX, OPT_IF_REVISION);
-	if (prefix.size == 0 && !option_given(OPT_ALL))
-		quit(EXIT_USAGE, "the empty prefix would delete every key; add --all if you mean that");
 	for (bool more = true; more;) {
 		struct query q = query_new_keyed("DELETE", "/v1/kv");
 		struct verdict v;
 
-		query_parameter(&q, "prefix", buf_bytes(&prefix));
+		query_parameter(&q, "prefix", prefix);
 		query_number(&q, "limit", DELETED_MOST);
 		query_fence(&q);
 		v = failover_try(&q);
@@ -133,7 +130,6 @@ static json_t *delete_in_steps(const char *word)
 		more = doc_is(trip_json(v.trip), "more");
 		verdict_free(&v);
 	}
-	buf_free(&prefix);
 	return json_pack("{sIsI}", "revision", revision, "deleted", deleted);
 }
 
@@ -142,7 +138,14 @@ int command_del(const struct call *call)
 	json_t *answer;
 
 	if (option_given(OPT_PREFIX)) {
-		answer = delete_in_steps(call->words[0]);
+		struct buf prefix = take_key_argument(call->words[0]);
+
+		option_exclude(OPT_PREFIX, OPT_IF_REVISION);
+		if (prefix.size == 0 && !option_given(OPT_ALL))
+			quit(EXIT_USAGE,
+			    "the empty prefix would delete every key; add --all if you mean that");
+		answer = keys_delete_prefix(buf_bytes(&prefix));
+		buf_free(&prefix);
 	} else {
 		struct query q = begin_key_write("DELETE", call->words[0]);
 
@@ -150,16 +153,6 @@ int command_del(const struct call *call)
 	}
 	return doc_report(answer, "deleted %lld, revision %lld", doc_number(answer, "deleted"),
 	    doc_number(answer, "revision"));
-}
-
-static void print_listed(const json_t *record, const char *name, char end)
-{
-	struct buf b = { 0 };
-
-	doc_bytes(record, name, &b);
-	(option_given(OPT_ZERO) ? output_bytes : output_escaped)(stdout, buf_bytes(&b));
-	putchar(option_given(OPT_ZERO) ? '\0' : end);
-	buf_free(&b);
 }
 
 static int print_key_count(struct query *q)
@@ -200,9 +193,9 @@ int command_list(const struct call *call)
 			doc_print(stdout, record);
 			continue;
 		}
-		print_listed(record, "key", values ? '\t' : '\n');
+		doc_show_bytes(record, "key", values ? '\t' : '\n');
 		if (values)
-			print_listed(record, "value", '\n');
+			doc_show_bytes(record, "value", '\n');
 	}
 	pages_free(&p);
 	return EXIT_OK;

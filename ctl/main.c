@@ -17,7 +17,7 @@ int main(int argc, char **argv)
 	if (argc == 0)
 		return EXIT_USAGE;
 	call = command_line_parse(argv);
-	settings_load();
+	settings_gather();
 	status = functions[call.command - commands](&call);
 	output_flush(stdout);
 	return status;

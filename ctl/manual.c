@@ -19,7 +19,7 @@ static const char introduction[] =
 static const char conclusion[] =
     ".SH FILES\n.TP\n.I /etc/holdfast/client.conf\n"
     "Lines of NAME = VALUE, without sections. They set the common options\n"
-    "endpoints, token_file, tls_ca, tls_certificate, tls_key, timeout and output.\n"
+    "endpoints, token_file, tls_ca, tls_certificate, tls_key, timeout and output. Give absolute paths.\n"
     ".TP\n.I \\(ti/.config/holdfast/client.conf\n"
     "The same for one user. It wins over the first file. XDG_CONFIG_HOME moves it.\n"
     ".SH ENVIRONMENT\nA variable wins over the files, and an option wins over a variable.\n"
@@ -31,6 +31,8 @@ static const char conclusion[] =
     "export HOLDFAST_ENDPOINTS=10.0.0.1:8080,10.0.0.2:8080\n"
     "holdfastctl put app/logo <logo.png\n"
     "holdfastctl list app/ \\-\\-count\n"
+    "holdfastctl watch \\-\\-prefix app/ \\-\\- systemctl reload app\n"
+    "holdfastctl lock nightly \\-\\-wait 0s \\-\\- ./report\n"
     ".fi\n.SH SEE ALSO\n.BR holdfastd (8),\n.BR holdfast.conf (5)\n";
 
 static void print_roff(const char *before, const char *text, const char *after)

@@ -7,11 +7,21 @@
 
 #include "worker/http/text.h"
 
+void output_live(const char *text)
+{
+	static bool shown;
+
+	if ((shown || *text != '\0') && isatty(STDERR_FILENO))
+		fprintf(stderr, "\r%s\033[K", text);
+	shown = *text != '\0';
+}
+
 static void write_remark(const char *format, va_list args)
 {
 	char text[4096];
 
 	vsnprintf(text, sizeof(text), format, args);
+	output_live("");
 	fflush(stdout);
 	fputs("holdfastctl: ", stderr);
 	output_escaped(stderr, bytes_text(text));

@@ -17,6 +17,9 @@ enum exit_status {
 void remark(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void quit(int status, const char *format, ...) __attribute__((noreturn, format(printf, 2, 3)));
 
+/* On a terminal, shows a line that the next one or any message replaces. "" removes it. */
+void output_live(const char *text);
+
 void output_bytes(FILE *to, struct bytes b);
 /* Writes \xNN for bytes that could break a line or command a terminal, and for the backslash. */
 void output_escaped(FILE *to, struct bytes b);

@@ -19,18 +19,23 @@ struct query query_new(const char *method, const char *path)
 	return q;
 }
 
+void query_set_key(struct query *q, uint64_t high, uint64_t low)
+{
+	char key[33];
+
+	snprintf(key, sizeof(key), "%016" PRIx64 "%016" PRIx64, high, low);
+	query_header(q, "Idempotency-Key", key);
+	q->repeat = REPEAT_WITH_KEY;
+	if (span_to_ms(q->timeout) > KEYED_MS_MOST)
+		q->timeout = span_ms(KEYED_MS_MOST);
+}
+
 struct query query_new_keyed(const char *method, const char *path)
 {
 	struct query q = query_new(method, path);
-	char key[33];
 
-	if (option_given(OPT_ONCE))
-		return q;
-	snprintf(key, sizeof(key), "%016" PRIx64 "%016" PRIx64, random_secret(), random_secret());
-	query_header(&q, "Idempotency-Key", key);
-	q.repeat = REPEAT_WITH_KEY;
-	if (span_to_ms(q.timeout) > KEYED_MS_MOST)
-		q.timeout = span_ms(KEYED_MS_MOST);
+	if (!option_given(OPT_ONCE))
+		query_set_key(&q, random_secret(), random_secret());
 	return q;
 }
 

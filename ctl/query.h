@@ -28,6 +28,8 @@ struct query {
 struct query query_new(const char *method, const char *path);
 /* A write with a new idempotency key, unless --once is given. */
 struct query query_new_keyed(const char *method, const char *path);
+/* Gives a write this idempotency key. */
+void query_set_key(struct query *q, uint64_t high, uint64_t low);
 void query_free(struct query *q);
 
 /* Appends percent-encoded bytes. */

@@ -24,7 +24,7 @@ static bool probe_ready(const char *url, struct instant deadline, struct buf *wh
 	bool ready;
 
 	trip_finish(t);
-	if (t->status == 401 || t->status == 403)
+	if (trip_is_denied(t))
 		quit(EXIT_DENIED, "%s: %s; try --token-file", url, trip_problem(t));
 	if (!(ready = t->status == 200))
 		buf_printf(why, "%s: %s", url, trip_problem(t));
@@ -40,7 +40,7 @@ static bool probe_members(struct instant deadline, struct buf *why)
 
 	census_take(&c, patience_until(deadline));
 	for (const struct site *s = c.sites; ready && s < c.sites + c.count; s++) {
-		if (site_denies(s))
+		if (trip_is_denied(s->trip))
 			census_require(&c);
 		if (s->status == NULL)
 			buf_printf(why, "%s: %s", s->name, site_problem(s));

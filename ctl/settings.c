@@ -92,7 +92,7 @@ static void take_usual_files(void)
 	take_settings_file(SYSTEM_FILE, false);
 }
 
-void settings_load(void)
+void settings_gather(void)
 {
 	if (!option_given(OPT_TOKEN_FILE))
 		token = find_variable("HOLDFAST_TOKEN");
@@ -118,4 +118,21 @@ const char *settings_token(void)
 	if (token != NULL && (*token == '\0' || strpbrk(token, " \t\r\n") != NULL))
 		quit(EXIT_USAGE, "the token must be one word; check --token-file or HOLDFAST_TOKEN");
 	return token;
+}
+
+void settings_export(void)
+{
+	char name[NAME_BYTES];
+
+	/* A variable that lost against --token-file here would win in the child. */
+	if (token != getenv("HOLDFAST_TOKEN"))
+		unsetenv("HOLDFAST_TOKEN");
+	for (enum option_id id = 0; id <= OPT_CONFIG; id++) {
+		if (id == OPT_OUTPUT || !option_given(id))
+			continue;
+		char *path = option_rows[id].kind == KIND_PATH ? realpath(option_text(id), NULL) : NULL;
+
+		setenv(spell_setting(id, true, name), path != NULL ? path : option_text(id), 1);
+		free(path);
+	}
 }

@@ -4,8 +4,10 @@
 /* The settings that come from outside the command line. The first wins: flags, environment, the user's file, the system's. */
 
 /* Fills in the options that the command line has left open. Ends the process on a mistake. */
-void settings_load(void);
+void settings_gather(void);
 /* The access token; NULL if there is none. Static memory. */
 const char *settings_token(void);
+/* Puts the settings for connections into the environment, so that a holdfastctl in a child reaches the same cluster. */
+void settings_export(void);
 
 #endif

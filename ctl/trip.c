@@ -1,6 +1,7 @@
 #include "ctl/trip.h"
 
 #include <curl/curl.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -53,6 +54,13 @@ static int on_trip_connected(void *arg, char *far, char *near, int far_port, int
 	return CURL_PREREQFUNC_OK;
 }
 
+/* A child that kept a connection open would keep its watch, or its place in the line of a lock. */
+static int on_trip_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
+{
+	(void)arg, (void)purpose;
+	return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
+}
+
 static struct trip *new_trip(const char *base, const char *rest, struct span limit)
 {
 	struct trip *t = xcalloc(1, sizeof(*t));
@@ -68,6 +76,7 @@ static struct trip *new_trip(const char *base, const char *rest, struct span lim
 	curl_easy_setopt(easy, CURLOPT_PRIVATE, t);
 	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, t->inside->problem);
 	curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
+	curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, on_trip_socket);
 	curl_easy_setopt(easy, CURLOPT_PROXY, "");
 	/* Otherwise a timeout waits for a resolver that hangs. */
 	curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
@@ -136,6 +145,15 @@ struct trip *trip_start(const char *url, struct query *q, struct span limit)
 	return t;
 }
 
+struct trip *trip_knock(const char *address, struct span limit)
+{
+	struct trip *t = new_trip("http://", address, limit);
+
+	curl_easy_setopt(t->inside->easy, CURLOPT_CONNECT_ONLY, 1L);
+	curl_multi_add_handle(multi, t->inside->easy);
+	return t;
+}
+
 static enum trip_fault classify_fault(CURLcode code, const char *problem)
 {
 	switch (code) {
@@ -179,7 +197,7 @@ static void end_trip(struct trip *t, CURLcode code)
 	curl_multi_remove_handle(multi, in->easy);
 }
 
-static void trips_advance(void)
+void trips_advance(void)
 {
 	int count;
 
@@ -236,6 +254,16 @@ const char *trip_header(struct trip *t, const char *name)
 	struct curl_header *h;
 
 	return curl_easy_header(t->inside->easy, name, 0, CURLH_HEADER, -1, &h) == CURLHE_OK ? h->value : "";
+}
+
+bool trip_is_denied(const struct trip *t)
+{
+	return t->status == 401 || t->status == 403;
+}
+
+time_t trip_date(struct trip *t)
+{
+	return curl_getdate(trip_header(t, "Date"), NULL);
 }
 
 const char *trip_problem(struct trip *t)

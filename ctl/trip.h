@@ -1,6 +1,8 @@
 #ifndef CTL_TRIP_H
 #define CTL_TRIP_H
 
+#include <time.h>
+
 #include "ctl/query.h"
 
 /* One request to one node, and its answer. Any number may be under way; they share connections. Hides libcurl. */
@@ -28,10 +30,19 @@ struct trip {
 
 /* Starts a trip that takes at most `limit` and the query's wait. Borrows the query until the trip is done. */
 struct trip *trip_start(const char *url, struct query *q, struct span limit);
+/* Starts a trip that only connects to HOST:PORT. */
+struct trip *trip_knock(const char *address, struct span limit);
+/* Advances all trips. Returns when something has happened, or after a moment. */
+void trips_advance(void);
 /* Waits until this one is done. */
 void trip_finish(struct trip *t);
 /* Accepts NULL, and a trip that is under way. */
 void trip_free(struct trip *t);
+
+/* Has the node refused our credentials? */
+bool trip_is_denied(const struct trip *t);
+/* The node's time of day when it answered; -1 if it is not known. */
+time_t trip_date(struct trip *t);
 
 /* These borrow from a trip that is done. */
 json_t *trip_json(struct trip *t); /* NULL if the body is not JSON */

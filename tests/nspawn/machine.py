@@ -46,7 +46,7 @@ def release():
 
 def libraries():
     """The packages of the libraries that our programs load."""
-    linked = output_of("ldd", os.path.join(BUILD, "holdfastd"), os.path.join(BUILD, "holdfast-worker"))
+    linked = output_of("ldd", *(os.path.join(BUILD, name) for name in ("holdfastd", "holdfast-worker", "holdfastctl")))
     paths = {os.path.realpath(line.split()[2]) for line in linked.split("\n") if "=> /" in line}
     # Some packages still say /lib for what lies in /usr/lib.
     return package_of("/".join(path.split("/")[-2:]) for path in paths)

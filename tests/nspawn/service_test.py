@@ -67,6 +67,15 @@ def test_it_is_ready_when_start_returns(service):
     assert service.show("StatusText") == "at work, with 1 http workers"
 
 
+def test_doctor_knows_the_unit(service, machine):
+    assert "holdfast.service: is inactive" in machine.run("holdfastctl doctor").stdout
+    service("enable --now")
+    assert "holdfast.service" not in machine.must("holdfastctl doctor")
+    drop_ins = "/etc/systemd/system/holdfast.service.d"
+    machine.must(f"mkdir -p {drop_ins}; printf '[Service]\\nCPUQuota=90%%\\n' >{drop_ins}/cpu.conf; systemctl daemon-reload")
+    assert "has CPUQuotaPerSecUSec=900ms" in machine.must("holdfastctl doctor")
+
+
 def test_the_sandbox_lets_it_write_the_audit_log(service, machine):
     service.configure("audit", "[audit]\nfile = /var/log/holdfast/audit.log\nrequired = yes\n")
     service("start")

@@ -1,0 +1,46 @@
+#include "ctl/findings.h"
+
+#include <string.h>
+
+#define PROBLEM "problem"
+#define WARNING "warning"
+
+static const struct {
+	const char *code, *severity, *remedy;
+} kinds[] = {
+#define FINDING(NAME, ...) { __VA_ARGS__ },
+#include "ctl/finding.def"
+#undef FINDING
+};
+
+static enum finding kind_of_finding(const json_t *finding)
+{
+	enum finding kind = 0;
+
+	while (strcmp(kinds[kind].code, doc_text(finding, "code")) != 0)
+		kind++;
+	return kind;
+}
+
+void findings_add(json_t *all, enum finding kind, const char *node, const char *format, ...)
+{
+	struct buf remedy = { 0 };
+	size_t place = json_array_size(all);
+	va_list args;
+
+	for (const char *at = kinds[kind].remedy; *at != '\0'; at++)
+		buf_append(&remedy, *at == '@' ? bytes_text(node) : bytes_of(at, 1));
+	while (place > 0 && kind_of_finding(json_array_get(all, place - 1)) > kind)
+		place--;
+	va_start(args, format);
+	json_array_insert_new(all, place,
+	    json_pack("{ssssss?so?ss}", "code", kinds[kind].code, "severity", kinds[kind].severity, "node",
+		node, "text", json_vsprintf(format, args), "remedy", buf_text(&remedy)));
+	va_end(args);
+	buf_free(&remedy);
+}
+
+bool finding_is_problem(const json_t *finding)
+{
+	return strcmp(doc_text(finding, "severity"), PROBLEM) == 0;
+}

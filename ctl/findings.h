@@ -1,0 +1,20 @@
+#ifndef CTL_FINDINGS_H
+#define CTL_FINDINGS_H
+
+#include "ctl/doc.h"
+
+/* The findings of doctor: a JSON array of objects with code, severity, node, text and remedy, in the order of finding.def. */
+
+enum finding {
+#define FINDING(NAME, ...) FINDING_##NAME,
+#include "ctl/finding.def"
+#undef FINDING
+};
+
+/* `node` is NULL for the whole cluster. */
+void findings_add(json_t *all, enum finding kind, const char *node, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+/* Is it more than a warning? */
+bool finding_is_problem(const json_t *finding);
+
+#endif

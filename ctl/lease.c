@@ -1,0 +1,99 @@
+#include "ctl/lease.h"
+
+#include <inttypes.h>
+
+#include "ctl/command.h"
+#include "ctl/failover.h"
+#include "ctl/pages.h"
+
+struct query lease_query_grant(const char *ttl)
+{
+	struct query q = query_new_keyed("POST", "/v1/leases");
+
+	query_json(&q, json_pack("{ss}", "ttl", ttl));
+	return q;
+}
+
+struct query lease_query_renew(uint64_t id)
+{
+	struct query q = query_new("POST", "/v1/leases/");
+
+	buf_printf(&q.target, "%" PRIu64 "/renew", id);
+	q.repeat = REPEAT_FREELY;
+	return q;
+}
+
+struct query lease_query_revoke(uint64_t id)
+{
+	struct query q = query_new_keyed("DELETE", "/v1/leases/");
+
+	buf_printf(&q.target, "%" PRIu64, id);
+	return q;
+}
+
+/* Takes the lease. */
+static int report_lease(json_t *lease)
+{
+	return doc_report(lease, "lease %s has %s of %s left", doc_text(lease, "lease"),
+	    doc_text(lease, "left"), doc_text(lease, "ttl"));
+}
+
+int command_lease_grant(const struct call *call)
+{
+	struct query q = lease_query_grant(call->words[0]);
+	json_t *answer;
+
+	query_fence(&q);
+	answer = failover_ask(&q);
+	return doc_report(answer, "%s", doc_text(answer, "lease"));
+}
+
+int command_lease_renew(const struct call *call)
+{
+	struct query q = lease_query_renew(argument_number(call->words[0], "ID"));
+
+	return report_lease(failover_ask(&q));
+}
+
+int command_lease_revoke(const struct call *call)
+{
+	struct query q = lease_query_revoke(argument_number(call->words[0], "ID"));
+	json_t *answer;
+
+	query_fence(&q);
+	answer = failover_ask(&q);
+	return doc_report(answer, "revoked, revision %lld", doc_number(answer, "revision"));
+}
+
+int command_lease_show(const struct call *call)
+{
+	struct pages p = pages_new("/v1/leases/", "keys");
+	json_t *key;
+
+	buf_printf(&p.first.target, "%" PRIu64, argument_number(call->words[0], "ID"));
+	key = pages_next(&p);
+	report_lease(json_pack("{ssssss}", "lease", doc_text(p.page, "lease"), "ttl", doc_text(p.page, "ttl"),
+	    "left", doc_text(p.page, "left")));
+	for (; key != NULL; key = pages_next(&p))
+		if (option_wants_json())
+			doc_print(stdout, key);
+		else
+			doc_show_bytes(key, "key", '\n');
+	pages_free(&p);
+	return EXIT_OK;
+}
+
+int command_lease_list(const struct call *call)
+{
+	struct pages p = pages_new("/v1/leases", "leases");
+	json_t *lease = pages_next(&p);
+
+	(void)call;
+	if (!option_wants_json())
+		printf("%-19s  %-10s  %s\n", "LEASE", "TTL", "LEFT");
+	for (; lease != NULL; lease = pages_next(&p))
+		doc_report(json_incref(lease), "%-19s  %-10s  %s", doc_text(lease, "lease"),
+		    doc_text(lease, "ttl"), doc_text(lease, "left"));
+	pages_free(&p);
+	return EXIT_OK;
+}

@@ -1,0 +1,22 @@
+#ifndef CTL_PROGRAM_H
+#define CTL_PROGRAM_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* The user's CMD as a child process, one at a time, and the signals that ask holdfastctl to end. */
+
+/* From now on SIGHUP, SIGINT, SIGQUIT and SIGTERM are noted, and passed on to the program. */
+void signals_catch(void);
+/* 128 plus the last of them, as an exit status; 0: none has come. */
+int signals_status(void);
+
+/* Starts it with `input` as its standard input. It is killed if this process dies. */
+void program_start(char **argv, int input);
+void program_signal(int number);
+/* Waits a moment for its end. */
+bool program_has_ended(void);
+/* Waits for its end, and returns its status as a shell would. */
+int program_reap(void);
+
+#endif

@@ -1,0 +1,151 @@
+#include "ctl/tenure.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "ctl/lease.h"
+#include "ctl/program.h"
+#include "worker/http/text.h"
+
+#define TTL_DEFAULT "15s"
+
+/* Percent of the time to live, since the last renewal. The rest allows for clocks of different speed. */
+enum { RENEW_AT = 20, TERMINATE_AT = 70, KILL_AT = 90 };
+
+static struct span time_until_mark(const struct tenure *t, int percent)
+{
+	return instant_between(
+	    clock_now(), instant_add(t->renewed, (struct span){ t->ttl.ns / 100 * percent }));
+}
+
+static bool is_past_mark(const struct tenure *t, int percent)
+{
+	return span_to_ms(time_until_mark(t, percent)) <= 0;
+}
+
+static struct verdict renew_tenure(struct tenure *t, struct span within)
+{
+	struct query q = lease_query_renew(t->lease);
+	struct verdict v;
+	uint64_t ms;
+
+	q.timeout.ns = MIN(q.timeout.ns, within.ns);
+	q.persistent = true;
+	v = failover_try(&q);
+	if (v.status == EXIT_OK && text_span_ms(bytes_text(doc_text(trip_json(v.trip), "ttl")), &ms)) {
+		t->renewed = v.trip->began;
+		t->ttl = span_ms((int64_t)ms);
+	}
+	return v;
+}
+
+struct tenure tenure_begin(void)
+{
+	struct tenure t = { .lease = option_number(OPT_LEASE) };
+
+	option_exclude(OPT_LEASE, OPT_TTL);
+	if (!option_given(OPT_LEASE)) {
+		struct query q =
+		    lease_query_grant(option_given(OPT_TTL) ? option_text(OPT_TTL) : TTL_DEFAULT);
+		json_t *answer = failover_ask(&q);
+
+		t.lease = argument_number(doc_text(answer, "lease"), "the new lease");
+		json_decref(answer);
+	}
+	signals_catch();
+	/* A renewal is due at once: the grant may be a replay, which says nothing about the time that is left. */
+	return t;
+}
+
+void tenure_end(const struct tenure *t)
+{
+	struct query q;
+	struct verdict v;
+
+	if (option_given(OPT_LEASE))
+		return;
+	q = lease_query_revoke(t->lease);
+	v = failover_try(&q);
+	if (v.status != EXIT_OK && v.status != EXIT_ABSENT)
+		remark("cannot revoke lease %" PRIu64 ", so it ends by itself: %s", t->lease,
+		    trip_problem(v.trip));
+	verdict_free(&v);
+}
+
+int tenure_keep(struct tenure *t)
+{
+	struct verdict v;
+
+	if (!is_past_mark(t, RENEW_AT))
+		return EXIT_OK;
+	v = renew_tenure(t, option_span(OPT_TIMEOUT));
+	return verdict_conclude(&v);
+}
+
+/* A release by somebody else, or a restore, ends the lock but not its lease. */
+static bool is_lock_taken_away(const struct tenure *t)
+{
+	struct query q;
+	struct verdict v;
+	bool away;
+
+	if (t->lock_path == NULL || is_past_mark(t, RENEW_AT))
+		return false;
+	q = query_new("GET", t->lock_path);
+	q.timeout.ns = MIN(q.timeout.ns, t->ttl.ns / 100 * RENEW_AT);
+	v = failover_try(&q);
+	away = v.status == EXIT_OK && doc_number(trip_json(v.trip), "token") != t->token;
+	verdict_free(&v);
+	return away;
+}
+
+/* Returns why the program must stop; NULL if it may go on. */
+static const char *defend_tenure(struct tenure *t)
+{
+	struct span left = time_until_mark(t, TERMINATE_AT);
+	struct verdict v;
+
+	if (span_to_ms(left) <= 0)
+		return "no node has renewed the lease in time";
+	if (!is_past_mark(t, RENEW_AT))
+		return NULL;
+	v = renew_tenure(t, left);
+	verdict_free(&v);
+	if (v.status != EXIT_OK && v.status != EXIT_UNAVAILABLE)
+		return v.status == EXIT_ABSENT ? "the lease has ended"
+					       : "the cluster refuses to renew the lease";
+	return is_lock_taken_away(t) ? "somebody else has released the lock" : NULL;
+}
+
+int tenure_run(struct tenure *t, char **program)
+{
+	int status = tenure_keep(t);
+	const char *loss = NULL;
+	char id[24];
+
+	if (status != EXIT_OK)
+		return status;
+	if (is_past_mark(t, TERMINATE_AT)) {
+		remark("the cluster answers too slowly for this time to live; try a longer --ttl");
+		return EXIT_LOST;
+	}
+	snprintf(id, sizeof(id), "%" PRIu64, t->lease);
+	setenv("HOLDFAST_LEASE", id, 1);
+	program_start(program, STDIN_FILENO);
+	while (loss == NULL && !program_has_ended())
+		loss = defend_tenure(t);
+	/* If this process was suspended, the program may have outlived the lease. */
+	if (loss == NULL && !is_past_mark(t, KILL_AT))
+		return program_reap();
+	program_signal(SIGTERM);
+	while (!is_past_mark(t, KILL_AT) && !program_has_ended())
+		;
+	program_signal(SIGKILL);
+	program_reap();
+	/* Only now, since standard error may block. */
+	remark("%s; %s was stopped", loss != NULL ? loss : "the lease may have ended", program[0]);
+	return EXIT_LOST;
+}

@@ -1,0 +1,172 @@
+"""holdfastctl doctor names the cause first, in clusters that are broken on purpose."""
+
+import contextlib
+import glob
+import os
+import re
+import resource
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from credentials import Authority, new_secret, with_certificate, with_https, with_secrets, write_private
+from ctl import Ctl, Relay, ready, wait_connected
+from full_disk_test import SEGMENT, fill, metric, small, wait_full  # pylint: disable=unused-import
+from nodes import ROOT, SANITIZED, free_port, wait_until
+from under_load import leader_of, status
+
+preloads = pytest.mark.skipif(SANITIZED, reason="nothing can be preloaded before the sanitizers")
+
+
+def first_finding(ctl, options=""):
+    return re.search(r"\n1\. problem: (.*\n   remedy: .*)", ctl(f"doctor {options}", 9).out)[1]
+
+
+def findings(ctl, code, **how):
+    return [f for f in ctl.json("doctor --read-only", **how)["findings"] if f["code"] == code]
+
+
+def without_n3(nodes, **options):
+    ctl, a, b, c = ready(nodes, 3, **options)
+    c.stop()
+    leader_of([a, b])
+    return ctl, c
+
+
+def test_a_new_node_is_healthy_and_founds_no_cluster(nodes):
+    node = nodes.node().start()
+    ctl = Ctl(nodes, node)
+    ctl("wait-ready")
+    ctl("status")
+    ctl("doctor")
+    assert status(node)["cluster"] is None
+    assert "[http] listen" in first_finding(ctl, f"-e {node.peer}")
+
+
+def test_healthy_then_one_down_then_the_majority(nodes):
+    ctl, a, b, c = ready(nodes, 3, raft_election="1s")
+    ctl("doctor")
+    assert status(a)["revision"] == 1
+    c.stop()
+    assert re.match(r"n3: gives no status.*\n.*systemctl start", first_finding(ctl))
+    b.kill_all()
+    wait_until(lambda: (s := status(a)) and s["leader"] is None)
+    assert "needs 2 of the 3 voters, and these are missing: n2 n3" in first_finding(ctl, f"-e {a.http}")
+    assert "doctor" in ctl("get a -t 1s", 5).err
+
+
+def test_one_peer_unreachable(nodes):
+    ctl, c = without_n3(nodes)
+    # The table goes away with the process that owns it.
+    if subprocess.run(["nft", "list", "tables"], capture_output=True, check=False).returncode != 0:
+        pytest.skip("changing the firewall is not permitted")
+    port = c.peer.split(":")[1]
+    chain = f"type filter hook input priority 0; ip daddr 127.0.0.1 tcp dport {port} reject with tcp reset;"
+    with subprocess.Popen(["nft", "-i"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0) as firewall:
+        firewall.stdin.write(f"add table ip holdfast{port} {{ flags owner; chain c {{ {chain} }}; }}\n".encode())
+        wait_until(lambda: f"holdfast{port}" in subprocess.check_output(["nft", "list", "tables"], text=True))
+        c.start()
+        assert re.match(f"n3: runs, but .* cannot reach its peer port {c.peer}", first_finding(ctl))
+
+
+def test_wrong_secret(nodes):
+    secret = new_secret()
+    ctl, c = without_n3(nodes, prepare=lambda n: with_secrets(n, secret))
+    with_secrets(c, new_secret()).start()
+    assert re.match(r"n3: has no connection.*\n.*secret", first_finding(ctl))
+
+
+@preloads
+def test_slow_disk(nodes):
+    ctl, c = without_n3(nodes)
+    illness = nodes.directory + "/illness"
+    c.start(LD_PRELOAD=ROOT + "/build/tests/system/preload/sick_disk.so", SICK_DISK=illness)
+    ctl("wait-ready")
+    write_private(illness, "slow 700")
+    assert re.search("problem: n3: needs .* for a sync; an election timeout of 500 ms", ctl("doctor", 9).out)
+
+
+def test_full_disk(nodes, small):
+    ctl, _, _, c = ready(nodes, 3, prepare=lambda n: small(n) if n.id == "n3" else n, log_segment=SEGMENT)
+    fill(c)
+    wait_full(c)
+    assert re.match(r"n3: takes no writes.*\n.*df -h", first_finding(ctl))
+
+
+def test_wrong_cluster(nodes):
+    ctl, c = without_n3(nodes)
+    shutil.rmtree(c.data)
+    del c.options["members"]
+    peer, c.peer = c.peer, f"127.0.0.1:{free_port()}"
+    ctl(f"put a 1 -e {c.start().http}")
+    c.stop()
+    c.peer = peer
+    c.start()
+    assert first_finding(ctl).startswith(f"n3: belongs to cluster {status(c)['cluster']}, but ")
+
+
+def test_expired_certificate(nodes):
+    authority = Authority(nodes)
+    ctl, c = without_n3(nodes, prepare=lambda n: with_certificate(n, authority, days=5 if n.id == "n1" else 90))
+    with_https(with_certificate(c, authority, days=-2), authority, days=-2).start()
+    assert re.match("n3: a certificate in .* expired 2 d ago", first_finding(ctl))
+    assert [f["node"] for f in findings(ctl, "certificate_ending", status=9)] == ["n1"]
+    assert "replace the certificate" in first_finding(ctl, f"-e {c.https} --tls-ca {authority.path}")
+
+
+@preloads
+def test_clock_off(nodes):
+    ctl, c = without_n3(nodes, raft_election="1s")
+    wrong = {"LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+    c.start(**wrong, FAKETIME="+2h")
+    ctl("wait-ready")
+    wait_connected(nodes.all)
+    assert re.findall(r"warning: (.*): its clock is 2 h ahead", ctl("doctor --read-only").out) == ["n3"]
+    assert [f["node"] for f in findings(ctl, "clock", **wrong, FAKETIME="-1h")] == ["n3", "this machine"]
+    c.stop()  # a killed libfaketime leaves files in /dev/shm
+
+
+def test_wrong_address(nodes):
+    ctl, c = without_n3(nodes)
+    old, c.peer = c.peer, f"127.0.0.1:{free_port()}"
+    c.options["peer-advertise"] = old
+    c.start()
+    assert first_finding(ctl).startswith(f"n3: is at {c.peer}, but the others look for it at {old}")
+
+
+def test_versions_and_restarts(nodes):
+    ctl, a, b = ready(nodes, 2, raft_election="1s")
+    a.kill("http 0")
+    a.wait_workers()
+    with Relay(b, lambda n, answer: re.sub(rb'"version": "\d', b'"version": "9', answer)) as relay:
+        report = ctl.json(f"doctor --read-only -e {a.http},{relay.http}")
+    assert {"version", "restarts", "even_voters"} <= {f["code"] for f in report["findings"]}
+
+
+def test_descriptors_and_cpu(nodes):
+    ctl, node = ready(nodes, supervisor_silence="5s", raft_election="1s")
+    pid, cpu = node.workers()["http 0"], {min(os.sched_getaffinity(0))}
+    with contextlib.ExitStack() as stack:
+        for rival in (subprocess.Popen(["sh", "-c", "while :; do :; done"]), ctl.start("bench --writes 0 --duration 1m")):
+            stack.enter_context(rival)
+            stack.callback(rival.send_signal, signal.SIGTERM)
+            os.sched_setaffinity(rival.pid, cpu)
+        os.sched_setaffinity(pid, cpu)
+        os.setpriority(os.PRIO_PROCESS, pid, 10)
+        wait_until(lambda: any("http-0" in f["text"] for f in findings(ctl, "cpu")))
+    limit = len(os.listdir(f"/proc/{node.process.pid}/fd")) + 4
+    resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (limit, limit))
+    wait_until(lambda: metric(node, 'process_max_fds{process="supervisor"}') == limit)
+    assert f"of {limit} file descriptors" in first_finding(ctl)
+
+
+def test_unit_settings(nodes):
+    ctl, node = ready(nodes)
+    shown = "Id=holdfast.service LoadState=loaded ActiveState=failed ExecMainStatus=78 '' "
+    shown += "Id=holdfast@a.service LoadState=loaded ActiveState=active Restart=no KillMode=mixed LimitNOFILE=1024"
+    os.chmod(write_private(nodes.directory + "/systemctl", f"#!/bin/sh\nprintf '%s\\n' {shown}\n"), 0o700)
+    assert [f["text"].split(":")[0] for f in findings(ctl, "unit_setting")] == ["has Restart=no", "has LimitNOFILE=1024"]
+    node.stop()
+    assert re.match("holdfast.service: is failed.* 78", first_finding(ctl))

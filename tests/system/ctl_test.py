@@ -1,0 +1,295 @@
+"""The commands of holdfastctl, its settings and its fail-over."""
+
+import base64
+import json
+import os
+import pathlib
+import re
+import subprocess
+import tarfile
+
+import pytest
+
+from backup_file import read_backup
+from credentials import Authority, new_secret, with_https, with_secrets, write_private
+from ctl import Ctl, Relay, ready
+from documents import examples, read
+from nodes import PATIENCE, free_port, wait_until
+from under_load import leader_of
+
+BYTES = bytes(range(256))
+
+
+def lines_of(count):
+    return "".join(f'{{"key":"k/{n:05}","value":"{n}"}}\n' for n in range(count)).encode()
+
+
+def test_mistakes_say_what_to_try(nodes):
+    ctl = Ctl(nodes)
+    for line, said in {
+        "": "usage:", "stauts": 'try "status"', "lease": "lease grant TTL", "get": "KEY", "get a b": "KEY", "lock a": "-- CMD",
+        "get a --ttl 1s": "does not take --ttl", "get a --lev stale": "no option", "get a -t": "needs a value",
+        "get a -t 5": "not a time", "get a -o xml": "table json", "get a -e nowhere": "HOST:PORT", "get ''": "empty",
+        "del -p ''": "--all", "put -": "both", "put a b --type 'a\nb: c'": "line break", "put a b --fence ''": "empty",
+        "bench --keys 0": "between", "access set a app/": "RIGHTS:PREFIX", "get a -c absent": "cannot read",
+    }.items():
+        assert said in ctl(line, 2).err
+    assert "--if-absent" in ctl("put --help").out
+
+
+def test_every_command_says_that_nobody_answers(nodes):
+    ctl, nobody = Ctl(nodes), f"127.0.0.1:{free_port()}"
+    for line in ("get a,put a b,del a,list,watch,txn,compact 1,lease grant 1s,lock a -- true,run -- true,export,import,status,"
+                 "members,add a b:1,remove a,transfer,wait-ready -t 10ms,backup b,access list,config,bench").split(","):
+        assert f"{nobody}: Connection refused" in ctl(line, 5, lines_of(1), HOLDFAST_ENDPOINTS=nobody).err
+    assert not os.listdir(nodes.directory)
+
+
+def test_keys_and_values_are_any_bytes(nodes):
+    ctl, _ = ready(nodes)
+    ctl("put .. --type image/png", stdin=BYTES)
+    assert ctl("get ..").raw == BYTES
+    record = ctl.json("get ..")
+    assert base64.b64decode(record["value64"]) == BYTES and record["content_type"] == "image/png"
+    ctl("put - -- -v", stdin=BYTES)
+    assert ctl("get -", stdin=BYTES).raw == b"-v"
+    assert ctl("list -0 --values").raw == BYTES + b"\0-v\0..\0" + BYTES + b"\0"
+    assert re.fullmatch(r"\\x00[ -~]*\\xff\n\.\.\n", ctl("list").out)
+    assert ctl.json("del -", stdin=BYTES)["deleted"] == 1
+    ctl("get -", 3, BYTES)
+    with open("/dev/full", "wb") as full:
+        assert ctl.start("get ..", to=full).wait(PATIENCE) == 1
+
+
+def test_conditions_transactions_and_the_past(nodes):
+    ctl, _ = ready(nodes)
+    first = ctl.json("put a 1 --if-absent")["revision"]
+    ctl("put a 2 --if-absent", 4)
+    ctl(f"put a 2 --if-revision {first}")
+    ctl(f"del a --if-revision {first}", 4)
+    swap = b'{"if":[{"key":"a","value":{"=":"2"}}],"then":[{"put":{"key":"a","value":"3"}}]}'
+    ctl("txn", 0, swap)
+    ctl("txn", 4, swap)
+    ctl("txn", 1, b"{")
+    assert ctl(f"get a --revision {first}").out == "1"
+    ctl(f"compact {first + 2}")
+    ctl(f"get a --revision {first}", 8)
+    ctl(f"watch --since {first}", 8)
+
+
+def test_pages_are_one_snapshot(nodes):
+    ctl, node = ready(nodes)
+    ctl("import", stdin=lines_of(10050))
+    assert ctl("list k/ --count").out == "10050\n"
+    assert ctl("list k/ --reverse --after k/00009 -n 2 --values").out == "k/00008\t8\nk/00007\t7\n"
+    with Relay(node, lambda n, answer: (n > 1 or ctl("del k/09999")) and answer) as relay:
+        assert ctl(f"list -e {relay.http}").out.split() == [f"k/{n:05}" for n in range(10050)]
+    assert ctl.json("del -p k/")["deleted"] == 10049
+
+
+def test_a_write_whose_answer_is_lost_takes_effect_once(nodes):
+    ctl, node = ready(nodes)
+    with Relay(node, lambda n, answer: b"") as relay:
+        both = f"-e {relay.http},{node.http}"
+        ctl(f"{both} put keyed 1")
+        assert relay.count == 1
+        assert "may or may not" in ctl(f"{both} put bare 1 --once", 6).err
+        ctl(f"{both} access set somebody", 6)
+        assert relay.count == 3
+        assert [ctl.json(f"{both} get {key}")["version"] for key in ("keyed", "bare")] == [1, 1]
+    ctl(f"{both} put unsent 1 --once")
+
+
+@pytest.mark.parametrize("status", [401, 503])
+def test_a_later_refusal_does_not_settle_an_unknown_outcome(nodes, status):
+    ctl, node = ready(nodes)
+    refusal = b"HTTP/1.0 %d No\r\nHoldfast-Revision: 1\r\nHoldfast-Applied: no\r\n\r\n" % status
+    with Relay(node, lambda n, answer: b"" if n == 1 else refusal) as relay:
+        ctl(f"-e {relay.http} -t 1s put a 1", 6)
+
+
+def test_members_status_and_a_node_that_hangs(nodes):
+    ctl, a, b, c = ready(nodes, 3, raft_election="1s")
+    assert "n2 leads" in ctl("transfer n2").out
+    assert re.search(r"\nn1 +follower .*\nn2 +leader .*\nn3 +follower ", ctl(f"status -e {b.http}").out)
+    assert "\033[32mleader" in ctl.on_terminal("status") and "\033" not in ctl.on_terminal("status", NO_COLOR="1")
+    d = nodes.node("n4")
+    assert "start the node first" in ctl(f"add n4 {d.peer}", 1).err
+    d.start()
+    assert re.search("n4 +voter", ctl(f"add n4 {d.peer} --voter").out)
+    ctl("remove n4")
+    ctl("remove n9", 3)
+    assert "n4" not in ctl("members").out
+    a.freeze()
+    ctl("put a 1 -t 6s")
+    a.kill_all()
+    assert re.search("n1 +unreachable", ctl("status", 9).out)
+    assert [bool(n["problem"]) for n in ctl.json("status", status=9)] == [True, False, False]
+    ctl(f"wait-ready -e {c.http}")
+    ctl(f"wait-ready -e {c.http} --cluster -t 200ms", 5)
+
+
+def test_settings_come_from_flag_variable_and_file_in_this_order(nodes):
+    ctl = Ctl(nodes)
+    del ctl.env["HOLDFAST_CONFIG"]
+    os.makedirs(nodes.directory + "/.config/holdfast")
+    path = write_private(nodes.directory + "/.config/holdfast/client.conf", f"endpoints = {'unix:/absent/a, ' * 30}unix:/file\n")
+    assert "unix:/file" in ctl("members", 5).err
+    assert "unix:/variable" in ctl("members", 5, HOLDFAST_ENDPOINTS="unix:/variable").err
+    assert "unix:/flag" in ctl("members -e unix:/flag", 5, HOLDFAST_ENDPOINTS="unix:/variable").err
+    write_private(path, re.sub(r"#(?=\w)", "", read("etc/client.conf")))
+    ctl("completion bash")
+    write_private(path, "\nendpoint = a:1\n")
+    assert "client.conf:2" in ctl("members", 2).err
+
+
+def test_tls_client_certificates_and_unix_sockets(nodes):
+    authority = Authority(nodes)
+    node = with_https(nodes.node(http_tls_clients="require", http_tls_client_ca=authority.path), authority)
+    node.http = f"unix:{nodes.directory}/socket"
+    ctl, own = Ctl(nodes, node.start()), authority.issue("app")
+    ctl("put a 1")
+    shown = f"--tls-certificate {own} --tls-key {own}"
+    assert ctl(f"get a -e {node.https} --tls-ca {authority.path} {shown}").out == "1"
+    assert "--tls-ca" in ctl(f"get a -e https://{node.https} {shown}", 5).err
+    ctl(f"get a -e {node.https.replace('127.0.0.1', 'localhost')} --tls-ca {authority.path} {shown}", 5)
+    ctl(f"get a -t 1s -e {node.https} --tls-ca {authority.path}", 5)
+
+
+def test_access(nodes):
+    authority = Authority(nodes)
+    ctl, node, _ = ready(nodes, 2, prepare=lambda n: with_https(n, authority) if n.id == "n1" else n, raft_election="1s")
+    assert "--admin" in ctl("access enable", 1).err
+    ctl.env["HOLDFAST_TOKEN_FILE"] = write_private(nodes.directory + "/token", ctl("access set root --admin").out)
+    app = ctl("access set app read,write:app/ locks,write:a:b").out.strip()
+    ctl("access enable")
+    assert "read,write:app/ locks,write:a:b\n" in ctl("access show app").out
+    assert ctl("access list").out.endswith("access control is on\n")
+    ctl("put app/a 1", HOLDFAST_TOKEN=app)
+    for line in ("put b 1", "config", "backup b", "watch"):
+        ctl(line, 7, HOLDFAST_TOKEN=app)
+    assert "--token-file" in ctl("status", 7, HOLDFAST_TOKEN_FILE="").err
+    assert "not checked" in ctl("doctor --read-only", HOLDFAST_TOKEN=app).out
+    new = ctl("access token app").out.strip()
+    ctl("get app/a", 7, HOLDFAST_TOKEN=app)
+    ctl("get app/a", HOLDFAST_TOKEN=new)
+    # n2 advertises plain HTTP, which must not get the token.
+    assert "n2: this request needs a valid token" in ctl(f"status -e {node.https} --tls-ca {authority.path}", 9).err
+    ctl("access delete app")
+    ctl("access show app", 3)
+    ctl("access disable")
+    ctl("put b 1", HOLDFAST_TOKEN_FILE="")
+
+
+def test_an_export_is_imported_unchanged(nodes):
+    ctl, _ = ready(nodes)
+    ctl("put - '' --type a/b", stdin=BYTES)
+    ctl("put large", stdin=bytes(1536 * 1024))
+    ctl("put binary", stdin=BYTES)
+    before = ctl("list -0 --values").raw
+    ctl("put leased 1 --lease " + ctl("lease grant 1h").out.strip())
+    assert "%" in ctl.on_terminal("export '' dump")
+    ctl("del -p '' --all")
+    assert ctl("export").out == ""
+    assert ctl.json("import dump") == {"keys": 3, "skipped": 1}
+    assert ctl("list -0 --values").raw == before and ctl.json("get -", stdin=BYTES)["content_type"] == "a/b"
+    assert "line 2 " in ctl("import", 1, lines_of(1) + b'{"key":"a"}').err
+
+
+def test_import_and_export_are_resumed(nodes):
+    ctl, node = ready(nodes)
+    dump = pathlib.Path(nodes.directory, "dump")
+
+    def kill_at_third_answer(line):
+        with Relay(node, lambda n, answer: answer if n < 3 else process.kill() or b"") as relay:
+            process = ctl.start(f"{line} -e {relay.http}")
+            ctl.finish(process, -9, lines_of(2500))
+
+    kill_at_third_answer("import --resume mark")
+    assert ctl("list --count").out == "1500\n"
+    ctl("import --resume mark", 2, lines_of(2500).replace(b"k/", b"x/"))
+    assert ctl.json("import --resume mark", stdin=lines_of(2500))["keys"] == 2500
+    whole = ctl("export k/").raw
+    assert [json.loads(line)["version"] for line in whole.splitlines()] == [1] * 2500
+    kill_at_third_answer("export k/ dump --resume mark")
+    assert not dump.exists()
+    with open(f"{dump}.partial", "ab") as partial:
+        partial.write(b'{"torn')
+    ctl("del k/02000")
+    ctl("export x/ dump --resume mark", 2)
+    ctl("export k/ dump --resume mark")
+    assert dump.read_bytes() == whole and not dump.with_name("mark").exists()
+
+
+def test_only_a_whole_backup_gets_its_name(nodes):
+    ctl, node = ready(nodes)
+    path = pathlib.Path(nodes.directory, "backup")
+    ctl("put a", stdin=BYTES * 400)
+    with Relay(node, lambda n, answer: answer[:50000]) as relay:
+        assert "beginning again" in ctl(f"backup backup -e {relay.http},{node.http}").err
+        whole = path.read_bytes()
+        ctl(f"backup backup -e {relay.http}", 5)
+        relay.alter = lambda n, answer: answer.replace(b"XYZ", b"xyz", 1)
+        ctl(f"backup backup -e {relay.http}", 10)
+    assert path.read_bytes() == whole and path.stat().st_mode & 0o777 == 0o600
+    assert read_backup(whole).keys[b"a"].value == BYTES * 400
+    assert ctl.json("backup --verify backup")["revision"] == read_backup(ctl("backup -").raw).revision
+    for damaged in (b"", whole[:-1], whole[:-25], whole + b"x", whole.replace(b"XYZ", b"xyz", 1)):
+        ctl("backup --verify -", 10, damaged)
+
+
+def test_config_and_support(nodes):
+    secret, path = new_secret(), write_private(nodes.directory + "/conf", "")
+    ctl, a, b, c = ready(nodes, 3, prepare=lambda n: with_secrets(n, secret), config=path)
+    ctl("put private-key private-value")
+    token = ctl.env["HOLDFAST_TOKEN"] = ctl("access set root --admin").out.strip()
+    write_private(path, "[log]\nsegment = 1MiB\n")
+    a.hang_up()
+    wait_until(lambda: '64MiB ("1MiB" waits for a restart)' in ctl("config n1").out)
+    ctl("config n9", 3)
+    c.stop()
+    leader_of([a, b])
+    ctl("support s.tar.gz")
+    with tarfile.open(nodes.directory + "/s.tar.gz", "r:gz") as archive:
+        files = {m.name.removeprefix("holdfast-support/"): archive.extractfile(m).read().decode() for m in archive}
+    assert "n3" in files["missing.txt"] and "reload_refused" in files["doctor.json"]
+    for name, text in {"status.json": '"term"', "metrics.txt": "holdfast_term", "config.json": "secret_file", "log.txt": "at work"}.items():
+        assert text in files[f"node-n1/{name}"] and text in files[f"node-n2/{name}"]
+    assert not re.search(f"{secret}|{token}|private-", "".join(files.values()))
+
+
+def test_bench_counts_its_writes_and_leaves_no_key(nodes):
+    ctl, node = ready(nodes)
+    before = ctl.json("put bench/mine 1")["revision"]
+    writes = ctl.json("bench --duration 300ms --keys 10 --connections 40")["write"]
+    assert 0 < writes["p50"] <= writes["p99"] <= writes["max"]
+    assert ctl.json("list --count") == {"count": 1, "revision": before + writes["requests"] + 2}
+    assert "requests/s" in ctl.on_terminal("bench --duration 1100ms --connections 1 --writes 100")
+    ctl(f"bench --duration 200ms -e {node.http},unix:/absent", 9)
+
+
+ASK_SHELL = {
+    "bash": 'source script; COMP_LINE=$LINE COMP_POINT=${#LINE} COMP_CWORD=0 COMP_WORDS=("${LINE##* }"); _holdfastctl; echo ${COMPREPLY[@]}',
+    "zsh": 'compdef() { :; }; compadd() { shift; print -- ${(M)@:#$PREFIX*}; }; source ./script; words=(${=LINE}); CURRENT=$#words; PREFIX=$words[-1]; _holdfastctl',
+    "fish": "source script; complete -C $LINE | cut -f1",
+}
+
+
+@pytest.mark.parametrize("shell", ASK_SHELL)
+def test_completion(nodes, shell):
+    ctl = Ctl(nodes)
+    write_private(nodes.directory + "/script", ctl(f"completion {shell}").out)
+    for line, offers in {"l": "lease list lock", "-e a:1 lease re": "renew revoke", "put a --if": "--if-absent --if-revision",
+                         "get --level s": "stale", "completion z": "zsh", "status --pre": ""}.items():
+        env = ctl.env | {"LINE": "holdfastctl " + line}
+        said = subprocess.check_output([shell, "-c", ASK_SHELL[shell]], env=env, cwd=nodes.directory, text=True, timeout=PATIENCE)
+        assert sorted(said.split()) == offers.split()
+
+
+def test_the_examples_of_the_readme_work(nodes):
+    ctl, _ = ready(nodes)
+    shown = [e for e in examples(read("README.md")) if e[0].startswith("build/holdfastctl ")]
+    assert len(shown) >= 5
+    for command, expected in shown:
+        words = re.findall("[A-Za-z]+", expected.split("\n")[0])
+        assert re.findall("[A-Za-z]+", ctl(command.split(" ", 1)[1]).out.split("\n")[0]) == words
