@@ -38,7 +38,7 @@ static void diagnose_syncs(const struct patient *p, json_t *found)
 
 	if (p->sync_hangs) {
 		findings_add(found, FINDING_DISK_SLOW, name,
-		    "has not synced a write within %s; its disk may hang",
+		    "has not synced a write within %s; its disk hangs, unless it is receiving a whole state",
 		    quantity_seconds((double)census_patience().ns / 1e9).text);
 		return;
 	}

@@ -68,14 +68,21 @@ static void try_writes(struct exam *x)
 	}
 }
 
-static void time_syncs(struct patient *p, struct trip *before, bool written)
+/* A write with an unknown outcome may never have reached the followers. */
+static bool must_have_synced(const struct exam *x, const json_t *status)
+{
+	if (!doc_has(status, "leader") || doc_is(status, "full") || doc_has(status, "quarantined"))
+		return false;
+	return !isnan(x->write_s) || (x->write_status == EXIT_UNKNOWN && doc_is(status, "confirmed"));
+}
+
+static void time_syncs(const struct exam *x, struct patient *p, struct trip *before)
 {
 	double count = series_value(p->metrics, SYNCS), sum = series_value(p->metrics, SYNC_SECONDS);
 	double more = count - series_value(before, SYNCS);
 
 	p->sync_s = more > 0 ? (sum - series_value(before, SYNC_SECONDS)) / more : sum / count;
-	p->sync_hangs =
-	    written && more == 0 && doc_has(p->site->status, "leader") && !doc_is(p->site->status, "full");
+	p->sync_hangs = more == 0 && must_have_synced(x, p->site->status);
 }
 
 /* A majority answers a write without the slowest disk, so that one needs more time. */
@@ -90,8 +97,7 @@ static void measure_disks(struct exam *x, struct trip **before)
 		census_fetch(&x->census, "/metrics", x->metrics);
 		for (size_t i = 0; i < x->census.count; i++) {
 			x->patients[i].metrics = x->metrics[i];
-			time_syncs(&x->patients[i], before[i],
-			    !isnan(x->write_s) || x->write_status == EXIT_UNKNOWN);
+			time_syncs(x, &x->patients[i], before[i]);
 			waiting |= x->patients[i].sync_hangs;
 		}
 		if (!waiting || instant_passed(deadline, clock_now()))

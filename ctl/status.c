@@ -54,7 +54,7 @@ static void add_status_row(struct grid *g, const struct census *c, const struct 
 	grid_add_text(g, doc_has(s->status, "free_bytes")
 			     ? quantity_bytes((double)doc_number(s->status, "free_bytes")).text
 			     : "");
-	if (json_is_integer(heard))
+	if (json_is_integer(heard) && s->member != NULL)
 		grid_add(g, COLOUR_NONE, "%s ago", quantity_seconds(json_number_value(heard) / 1000).text);
 	else
 		grid_add_text(g, "");

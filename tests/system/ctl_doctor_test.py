@@ -45,6 +45,14 @@ def test_a_new_node_is_healthy_and_founds_no_cluster(nodes):
     assert "[http] listen" in first_finding(ctl, f"-e {node.peer}")
 
 
+def test_a_cluster_that_is_not_formed(nodes):
+    node = nodes.node()
+    node.options["members"] = f"n1={node.peer}, n2=127.0.0.1:{free_port()}"
+    ctl = Ctl(nodes, node.start())
+    assert " ago" not in ctl("status", 9).out
+    assert re.match("n1: the cluster is not formed.*\n.*start the other", first_finding(ctl))
+
+
 def test_healthy_then_one_down_then_the_majority(nodes):
     ctl, a, b, c = ready(nodes, 3, raft_election="1s")
     ctl("doctor")
