@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -20,6 +21,26 @@
 
 #define FIRST_INHERITED 3 /* SD_LISTEN_FDS_START */
 #define INHERITED_MAX 67
+
+static int program_fd = -1; /* holdfast-worker as it was at the start */
+
+/* Its number is above those that place_descriptors() overwrites. */
+static void hold_program(const char *path)
+{
+	int fd = open(path, O_PATH | O_CLOEXEC);
+
+	if (fd == -1 || (program_fd = fcntl(fd, F_DUPFD_CLOEXEC, FIRST_INHERITED + INHERITED_MAX)) == -1)
+		fatal(EX_OSERR, "cannot open %s", path);
+	close(fd);
+}
+
+static bool program_was_replaced(const char *path)
+{
+	struct stat held, named;
+
+	return fstat(program_fd, &held) == -1 || stat(path, &named) == -1 || held.st_dev != named.st_dev ||
+	       held.st_ino != named.st_ino;
+}
 
 const char *spawn_program(void)
 {
@@ -39,6 +60,7 @@ const char *spawn_program(void)
 	if (access(path, X_OK) == -1)
 		fatal(EX_UNAVAILABLE, "cannot find holdfast-worker, neither beside this program nor at %s",
 		    path);
+	hold_program(path);
 	return path;
 }
 
@@ -121,7 +143,11 @@ static void become_worker(const struct spawn *s, const char *program, pid_t pare
 	if (getppid() != parent)
 		_exit(EX_UNAVAILABLE);
 	reset_signals();
-	execv(program, (char *const *)s->argv);
+	/* The path is preferred, so that debuggers and tracers see a name. */
+	if (program_was_replaced(program))
+		fexecve(program_fd, (char *const *)s->argv, environ);
+	else
+		execv(program, (char *const *)s->argv);
 	die(program);
 }
 

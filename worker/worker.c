@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sysexits.h>
 #include <time.h>
@@ -381,6 +382,7 @@ void worker_run(const struct worker_role *const *roles)
 	struct worker *w = &life.worker;
 
 	log_open("worker");
+	prctl(PR_SET_NAME, "holdfast-worker"); /* after fexecve() the name is a number */
 	life.roles = roles;
 	take_sockets(w);
 	/* A terminal sends these to every process of the group; the supervisor decides what they mean. */

@@ -3,6 +3,7 @@
 
 import os
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -11,7 +12,7 @@ import time
 import pytest
 import requests
 
-from nodes import BUILD, ROOT, is_alive, wait_until
+from nodes import BUILD, ROOT, is_alive, read_text, wait_until
 
 
 @pytest.fixture
@@ -429,6 +430,15 @@ def test_http_workers_stop_before_the_consensus_worker(node):
     assert n.stop() == 0
     stopped = re.findall(r"(consensus|http \d) worker stopped", n.log())
     assert len(stopped) == 3 and stopped[-1] == "consensus"
+
+
+def test_a_node_keeps_to_its_own_worker_after_an_upgrade_has_replaced_the_file(nodes, fake):
+    folder = shutil.copytree(os.path.dirname(fake), os.path.join(nodes.directory, "programs"))
+    n = nodes.node(program=os.path.join(folder, "holdfastd")).start()
+    os.replace(shutil.copy("/bin/false", folder), os.path.join(folder, "holdfast-worker"))
+    n.kill("consensus")
+    n.wait_workers()
+    assert read_text(f"/proc/{n.workers()['consensus']}/comm") == "holdfast-worker\n"
 
 
 def test_a_worker_does_not_run_alone(fake):
