@@ -29,6 +29,7 @@ struct client {
 	bool reads_only;
 	bool pausing, hasty; /* hasty: the timeout is a forced one */
 	bool force_again; /* when it is answered it is sent once more */
+	bool moved; /* --strict: the operation has had its repetition */
 	struct op op;
 	struct buf key, word, request;
 	struct instant due;
@@ -110,6 +111,7 @@ void client_begin(struct client *c, struct instant due)
 	c->hasty = forced && work_chance(&r->work, 50);
 	c->force_again = forced && !c->hasty;
 	c->phase = PHASE_FIRST;
+	c->moved = false;
 	c->due = due;
 	history_add(r->history, &(struct history_event){
 				    .process = c->process,
@@ -150,18 +152,18 @@ static void finish_unknown(struct client *c, const struct answer *a)
 /* No answer, or one that settles nothing. */
 static void on_bad_attempt(struct client *c, const struct answer *a, bool no_effect)
 {
-	bool goes_on = *c->op.token != '\0' && !c->run->ending;
+	bool repeats = *c->op.token != '\0' && !c->run->options.strict;
 	bool again = c->phase == PHASE_AGAIN;
 
 	c->failures++;
-	if (goes_on || (*c->op.token != '\0' && c->phase == PHASE_FIRST)) {
+	if (repeats && (!c->run->ending || c->phase == PHASE_FIRST)) {
 		c->run->figures.repeated++;
 		fail_over(c);
 		return;
 	}
 	if (again)
 		finish(c);
-	else if (no_effect || c->op.kind == OP_GET)
+	else if ((no_effect && !c->moved) || c->op.kind == OP_GET)
 		finish_failed(c, a);
 	else
 		finish_unknown(c, a);
@@ -292,6 +294,12 @@ static void on_lost(void *arg, bool sent)
 
 	loop_timer_set(c->timeout, INSTANT_NEVER);
 	c->hasty = false;
+	if (c->run->options.strict && !c->moved) {
+		c->moved = true;
+		c->run->figures.repeated++;
+		fail_over(c);
+		return;
+	}
 	on_bad_attempt(c, NULL, !sent);
 }
 

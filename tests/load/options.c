@@ -84,8 +84,9 @@ static void check(const struct options *o)
 		fatalx(EX_USAGE, "--reads, --deletes, --cas and --creates are more than 100 per cent");
 	if (o->deletes + o->cas + o->creates > 0 && o->keys == 0)
 		fatalx(EX_USAGE, "--deletes, --cas and --creates want --keys");
-	if (o->retry > 0 && !o->tokens)
-		fatalx(EX_USAGE, "--retry wants --tokens: without one a write sent twice is applied twice");
+	if ((o->retry > 0 || o->strict) && !o->tokens)
+		fatalx(EX_USAGE, "--%s wants --tokens: without one a write sent twice is applied twice",
+		    o->strict ? "strict" : "retry");
 }
 
 /* getopt_long() compares literally: value-size is value_size. */
