@@ -11,6 +11,7 @@ build/nspawn/transcript. Where this machine cannot do it, Unable says why.
 
 import contextlib
 import glob
+import itertools
 import os
 import shutil
 import signal
@@ -24,6 +25,8 @@ TREE = os.path.join(PLACE, "root")
 PACKAGES = ["systemd", "curl", "procps", "openssl"]
 HIERARCHIES = ["/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified"]
 BOOT_SECONDS = 90
+COMMAND_SECONDS = 300
+CHANGE_SECONDS = 3600
 TURN_OFF = signal.SIGTERM  # systemd-nspawn passes it on as an orderly end
 
 
@@ -123,29 +126,46 @@ class Cgroups:
 
 
 class Machine:
-    def __init__(self):
-        self.name = f"holdfast-{os.getpid()}"
-        self.console = os.path.join(PLACE, "console")
+    numbers = itertools.count()
+
+    def __init__(self, tree=TREE, online=False, shared=None, place=PLACE):
+        """online: in this machine's network. shared: {folder here: folder there}, to be read. place: for the transcript."""
+        self.name = f"holdfast-{os.getpid()}-{next(self.numbers)}"
+        self.flags = ["-q", "-D", tree, "-M", self.name, "--register=no", "--console=pipe"]
+        self.flags += ["--resolv-conf=copy-host"] if online else ["--resolv-conf=off", "--private-network"]
+        self.flags += [f"--bind-ro={here}:{there}" for here, there in (shared or {}).items()]
+        self.console = os.path.join(place, "console")
+        self.transcript = os.path.join(place, "transcript")
         self.cgroups = None
         self.process = None
 
-    def __enter__(self):
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(os.path.join(PLACE, "transcript"))
-        command = ["systemd-nspawn", "-q", "-D", TREE, "-M", self.name, "--volatile=overlay", "--private-network"]
-        command += ["--register=no", "--console=pipe", "--resolv-conf=off", "--boot"]
+    def launch(self, *arguments, output=None):
         if not os.path.isdir("/run/systemd/system"):
             self.cgroups = Cgroups(self.name)
-            command.insert(1, "--keep-unit")
+        self.process = subprocess.Popen(
+            ["systemd-nspawn", *self.flags, *(["--keep-unit"] if self.cgroups else []), *arguments],
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            env={**os.environ, "SYSTEMD_NSPAWN_LOCK": "0"},  # several machines boot from one tree
+            preexec_fn=self.cgroups.enter if self.cgroups else None,
+        )
+
+    def change(self, script):
+        """Runs a script in place of systemd. What it writes stays in the tree."""
+        try:
+            self.launch("--as-pid2", "/bin/sh", "-exc", script)
+            assert self.process.wait(CHANGE_SECONDS) == 0, script
+        finally:
+            self.__exit__()
+
+    def __enter__(self):
+        os.makedirs(os.path.dirname(self.transcript), exist_ok=True)
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(self.transcript)
         try:
             with open(self.console, "wb") as console:
-                self.process = subprocess.Popen(
-                    command,
-                    stdin=subprocess.DEVNULL,
-                    stdout=console,
-                    stderr=console,
-                    preexec_fn=self.cgroups.enter if self.cgroups else None,
-                )
+                self.launch("--volatile=overlay", "--boot", output=console)
             wait_until(self.is_up, "the machine to boot", BOOT_SECONDS)
         except BaseException as e:
             self.__exit__()
@@ -183,8 +203,8 @@ class Machine:
     def run(self, command, stdin=""):
         """By a shell in the machine. Its status and what it printed."""
         inside = ["nsenter", "--all", "--target", str(self.leader()), "/bin/sh", "-c", command]
-        done = subprocess.run(inside, input=stdin, capture_output=True, text=True, timeout=60, cwd="/", check=False)
-        with open(os.path.join(PLACE, "transcript"), "a", encoding="utf-8") as f:
+        done = subprocess.run(inside, input=stdin, capture_output=True, text=True, timeout=COMMAND_SECONDS, cwd="/", check=False)
+        with open(self.transcript, "a", encoding="utf-8") as f:
             f.write(f"# {command}\n{stdin}{done.stdout}{done.stderr}" + (f"({done.returncode})\n" if done.returncode else ""))
         return done
 
