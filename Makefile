@@ -14,10 +14,12 @@ endif
 # --- Debian packages: the libraries' names stand in configure.ac, at the end of each HF_LIBRARY line ---
 
 LIBRARY_PACKAGES = $(shell sed -n 's/^HF_LIBRARY(.*\[\([^]]*\)\])$$/\1/p' configure.ac)
-BUILD_PACKAGES = gcc libc6-dev make autoconf $(LIBRARY_PACKAGES)
-TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind \
+BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown $(LIBRARY_PACKAGES)
+DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper po-debconf
+TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml
-NSPAWN_PACKAGES = $(TEST_PACKAGES) binutils debootstrap systemd-container
+NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
+DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
@@ -30,7 +32,7 @@ PACKAGES = .ci/packages $(if $(filter $(INSTALLING),$(MAKECMDGOALS)),--install)
 
 # --- configuration ---
 
-NOT_BUILDING = help clean format uninstall
+NOT_BUILDING = help clean deb format uninstall
 ifneq ($(filter-out $(NOT_BUILDING),$(or $(MAKECMDGOALS),all)),)
 include config.mk
 endif
@@ -295,6 +297,27 @@ valgrind: $(filter build/holdfast% build/tests/system/%,$(PROGRAMS_build)) | pac
 nspawn: all | packages-nspawn ## the service under a real systemd, in a container, and the nodes of docker/; takes root, and the network once
 	@tests/run nspawn
 
+.PHONY: deb
+deb: ## the Debian packages, in build/deb
+	@$(PACKAGES) $(DEB_PACKAGES)
+	@debian/build
+
+.PHONY: deb-check
+deb-check: build/holdfast-load build/linear ## the packages of the last commit in a clean Debian; T=build|install|upgrade for a part; FROM=commit upgrades from that too; takes root and the network
+	@$(PACKAGES) $(DEB_CHECK_PACKAGES)
+	@tests/deb/packages.py
+	@/usr/bin/python3 -B -m pytest -v -s -p no:cacheprovider tests/deb/$(or $(T),*)_test.py
+
+OVERVIEWS = build/holdfast-cluster.7 build/holdfast-http.7
+build/holdfast-cluster.7: SUMMARY = runbooks, and how to operate a cluster of Holdfast
+build/holdfast-cluster.7: docs/RUNBOOKS.md docs/OPERATIONS.md
+build/holdfast-http.7: SUMMARY = the HTTP API of Holdfast
+build/holdfast-http.7: docs/HTTP.md docs/LOCKS.md docs/ACCESS.md
+$(OVERVIEWS): build/%.7: docs/print_man
+	@$(PACKAGES) lowdown
+	@echo "  GEN  $@"; mkdir -p $(@D); docs/print_man $* '$(SUMMARY)' $(filter %.md,$^) >$@
+check system install: $(OVERVIEWS)
+
 etc/holdfast.conf: build/etc/print_conf
 	@build/etc/print_conf >$@
 
@@ -332,6 +355,7 @@ INSTALLED = build/holdfastd:/usr/sbin/holdfastd:755 \
 	build/completion/fish:/usr/share/fish/vendor_completions.d/holdfastctl.fish:644 \
 	docs/holdfastctl.1:/usr/share/man/man1/holdfastctl.1:644 \
 	docs/holdfast.conf.5:/usr/share/man/man5/holdfast.conf.5:644 \
+	$(foreach f,$(OVERVIEWS),$(f):$(f:build/%=/usr/share/man/man7/%):644) \
 	docs/holdfastd.8:/usr/share/man/man8/holdfastd.8:644 \
 	systemd/holdfast.service:/usr/lib/systemd/system/holdfast.service:644 \
 	systemd/holdfast@.service:/usr/lib/systemd/system/holdfast@.service:644 \

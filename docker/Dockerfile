@@ -2,24 +2,21 @@
 
 FROM debian:12 AS build
 WORKDIR /src
-RUN apt-get update && apt-get install -y --no-install-recommends make
-# Only these files name the packages, so Docker keeps the layer while they stay the same.
-COPY Makefile configure.ac ./
-COPY .ci .ci
-COPY common/mem.h common/
-RUN make deps
+# Only this file names the packages, so Docker keeps the layer while it stays the same.
+COPY debian/control debian/
+RUN apt-get update && apt-get build-dep -y --no-install-recommends .
 COPY . .
-RUN make install DESTDIR=/image
+RUN make deb
 
 FROM debian:12
-# The libraries that the programs load, and curl for the check below.
-RUN apt-get update \
-    && apt-get install -y --no-install-recommends curl \
-        libcurl4 libdb5.3 libevent-core-2.1-7 libhttp-parser2.9 libinih1 libjansson4 libnng1 libssl3 libsystemd0 libxxhash0 \
-    && rm -rf /var/lib/apt/lists/*
+# The user comes first, so that its id, which owns the volumes, does not depend on the packages.
 RUN useradd --system --user-group --home-dir /var/lib/holdfast --shell /usr/sbin/nologin holdfast \
     && install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast
-COPY --from=build /image/ /
+# Without the standalone sysusers, apt would install all of systemd.
+RUN --mount=from=build,source=/src/build/deb,target=/deb apt-get update \
+    && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
+        systemd-standalone-sysusers /deb/holdfast_*.deb /deb/holdfast-client_*.deb \
+    && rm -rf /var/lib/apt/lists/*
 
 # IDENTIFIER or BIND (the peer address) and JOIN make it a node of a cluster; every option is a flag too.
 ENV DATA_DIR=/var/lib/holdfast PORT=8080

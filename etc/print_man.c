@@ -145,7 +145,7 @@ static void print_5(void)
 	    ".SH OPTIONS\n",
 	    stdout);
 	print_options();
-	fputs(".SH SEE ALSO\n.BR holdfastd (8)\n", stdout);
+	fputs(".SH SEE ALSO\n.BR holdfast\\-cluster (7),\n.BR holdfastd (8)\n", stdout);
 }
 
 static void print_flags(void)
@@ -299,6 +299,9 @@ static void print_8_end(void)
 	      "or a later version wrote the data: upgrade this node\n"
 	      ".SH SEE ALSO\n"
 	      ".BR holdfast.conf (5),\n"
+	      ".BR holdfast\\-cluster (7),\n"
+	      ".BR holdfast\\-http (7),\n"
+	      ".BR holdfastctl (1),\n"
 	      ".BR systemctl (1)\n",
 	    stdout);
 }

@@ -2,14 +2,13 @@
 
 import os
 import re
-import subprocess
 import tempfile
 
 import pytest
 
-from containers import Composed, Dockerfile, wait_healthy
-from machine import TREE, package_of
-from nodes import BUILD, PATIENCE, ROOT, wait_until
+from containers import Composed, wait_healthy
+from machine import TREE
+from nodes import PATIENCE, ROOT, wait_until
 
 SHARED = os.path.abspath(os.path.join(ROOT, os.environ.get("SHARED", "../shared")))
 README = os.path.join(SHARED, "dialects", "raft-kv-example.README.md")
@@ -103,15 +102,6 @@ def test_nodes_run_as_their_user_and_keep_what_they_have_in_their_volume(compose
     c.start()
     wait_healthy([c])
     assert composed.at_host(f"curl -sS {url}") == '{"value":"1"}'
-
-
-def test_every_library_has_its_package_in_the_image():
-    needed = set()
-    for name in ("holdfastd", "holdfast-worker"):
-        told = subprocess.run(["objdump", "-p", os.path.join(BUILD, name)], capture_output=True, text=True, check=True)
-        needed |= set(re.findall(r"NEEDED +(\S+)", told.stdout))
-    # The C library is there in every image, and in several packages here.
-    assert Dockerfile().packages() == {"curl", *package_of(needed - {"libc.so.6"})}
 
 
 def test_every_variable_is_known(composed):

@@ -67,11 +67,6 @@ class Dockerfile:
         (found,) = self.all(instruction)
         return found
 
-    def packages(self):
-        (line,) = [line for line in self.all("RUN") if "apt-get install" in line]
-        command = re.search(r"apt-get install (.*?)(&&|$)", line)[1]
-        return {word for word in command.split() if not word.startswith("-")}
-
     def prepare(self):
         return "\n".join(line for line in self.all("RUN") if "apt-get" not in line)
 
@@ -105,7 +100,7 @@ class Container:
         target = self.service["volumes"][0].split(":")[1]
         assert target == file.one("VOLUME") and self.process is None
         command = ["ip", "netns", "exec", self.namespace, "unshare", "--mount", "--pid", "--fork", "--kill-child"]
-        command += ["sh", "-ec", MAKE_ROOT, "sh", self.composed.tree, self.place, self.volume, target, file.prepare()]
+        command += ["sh", "-ec", MAKE_ROOT, "sh", self.composed.tree, self.place, self.volume, target, self.composed.prepare]
         command += [file.one("USER"), *json.loads(file.one("ENTRYPOINT")), *self.service.get("command", [])]
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
@@ -153,10 +148,12 @@ class Container:
 
 
 class Composed:
-    def __init__(self, tree, directory):
+    def __init__(self, tree, directory, built=False):
+        """built: the RUN lines have been run in the tree already."""
         with open(os.path.join(DOCKER, "docker-compose.yml"), encoding="utf-8") as f:
             self.file = yaml.safe_load(f)
         self.dockerfile = Dockerfile()
+        self.prepare = "" if built else self.dockerfile.prepare()
         self.tree = tree
         self.directory = directory
         self.mark = f"hf{os.getpid()}"

@@ -95,7 +95,8 @@ class Cluster:
 
 @pytest.mark.parametrize("path", DOCUMENTS)
 def test_the_examples_print_what_is_shown(path, nodes):
-    shown = [e for e in examples(read(path)) if e[0].startswith("curl ")]
+    # Port 8080 is that of the installed package, whose examples tests/deb runs.
+    shown = [e for e in examples(read(path)) if e[0].startswith("curl ") and "127.0.0.1:8080/" not in e[0]]
     cluster = Cluster(nodes)
     assert len(shown) >= 5
     for command, expected in shown:

@@ -359,6 +359,8 @@ def test_install_and_uninstall(tmp_path):
         "/usr/share/fish/vendor_completions.d/holdfastctl.fish",
         "/usr/share/man/man1/holdfastctl.1",
         "/usr/share/man/man5/holdfast.conf.5",
+        "/usr/share/man/man7/holdfast-cluster.7",
+        "/usr/share/man/man7/holdfast-http.7",
         "/usr/share/man/man8/holdfastd.8",
         "/usr/share/zsh/vendor-completions/_holdfastctl",
     ]

@@ -1,0 +1,119 @@
+"""The packages on one clean machine: install, upgrade, remove, purge."""
+
+import re
+
+import pytest
+
+from packages import FIRST_RELEASE, Debian, packages_of  # first: it sets the path
+
+import documents
+
+KEY = "http://127.0.0.1:8080/v1/kv/color"
+CONF = "/etc/holdfast/conf.d/test.conf"
+DIALOG = "DEBIAN_FRONTEND=teletype"
+
+
+@pytest.fixture(scope="module")
+def booted():
+    with Debian("install") as made:
+        yield made
+
+
+@pytest.fixture
+def debian(booted):
+    """Without Holdfast. Its libraries stay from test to test."""
+    yield booted
+    booted.must("dpkg --purge holdfast holdfast-client holdfast-doc; rm -rf /etc/holdfast /var/l??/holdfast; systemctl reset-failed")
+
+
+@pytest.fixture
+def old(debian):
+    """With a node of the first release, which has a key."""
+    debian.install(FIRST_RELEASE)
+    debian.must(f"curl -fsS -X PUT -d red {KEY}")
+    return debian
+
+
+def test_an_installation_starts_one_node_on_loopback(debian):
+    folder = packages_of("HEAD").name
+    debian.must(f"mkdir -p /tmp/build; ln -s /debs/{folder} /tmp/build/deb")
+    shown = [e for e in documents.examples(documents.section(documents.read("README.md"), "Install")) if "make" not in e[0]]
+    assert len(shown) >= 3
+    for command, output in shown:
+        assert output in debian.must("cd /tmp; bash", command.removeprefix("sudo ") + "\n")
+    assert debian.runs("HEAD") and debian.must("systemctl is-enabled holdfast") == "enabled\n"
+    listening = debian.must("awk '$4 == \"0A\" { print $2 }' /proc/net/tcp*").split()
+    assert set(listening) == {f"0100007F:{port:04X}" for port in (8080, 9000)}
+
+
+def test_an_upgrade_restarts_a_ready_node_in_order(old):
+    before = old.pid()
+    old.install("HEAD")
+    assert old.runs("HEAD") and old.must(f"curl -fsS {KEY}") == "red"
+    assert "stopped status=0" in old.must(f"journalctl -o cat _PID={before}")
+
+
+def test_an_upgrade_leaves_a_node_that_is_not_ready(debian):
+    debian.write(CONF, "[cluster]\njoin = 127.0.0.1:1\n")
+    debian.install(FIRST_RELEASE)
+    before = debian.pid()
+    assert "is not restarted, because /readyz" in debian.install("HEAD")
+    assert debian.pid() == before != 0
+
+
+def test_an_upgrade_leaves_a_node_that_would_not_start_again(old):
+    old.write(CONF, "[log]\nlevle = info\n")
+    assert "refuses its configuration" in old.install("HEAD")
+    assert old.runs(FIRST_RELEASE)
+
+
+def test_an_upgrade_starts_no_stopped_node(old):
+    old.must("systemctl stop holdfast")
+    old.install("HEAD")
+    assert old.pid() == 0
+
+
+def test_apt_fails_if_the_node_does_not_come_back(old):
+    old.write(CONF, "[node]\ndata = /proc/nowhere\n")
+    with pytest.raises(AssertionError, match="is not ready after its restart"):
+        old.install("HEAD")
+
+
+def test_instances_are_restarted_and_stopped_whatever_they_listen_on(debian):
+    debian.install("HEAD")
+    debian.must("apt-get install openssl")
+    debian.must("cd /etc/holdfast; openssl req -x509 -newkey ed25519 -nodes -subj /CN=n -keyout key -out crt; chown holdfast key")
+    tls = "\ntls_certificate = /etc/holdfast/crt\ntls_key = /etc/holdfast/key"
+    closed = f"tls://127.0.0.1:8002, unix:/run/holdfast/2/http{tls}\ntls_clients = require\ntls_client_ca = /etc/holdfast/crt"
+    debian.must("systemctl disable --now holdfast")
+    before = {}
+    for i, listen in enumerate([":8000", f"tls://:8001{tls}", closed]):
+        debian.write(f"/etc/holdfast/{i}/holdfast.conf", f"[http]\nlisten = {listen}\n[peer]\nlisten = 127.0.0.1:900{i}\n")
+        debian.must(f"systemctl start holdfast@{i}")
+        before[f"holdfast@{i}"] = debian.pid(f"holdfast@{i}")
+    debian.install("HEAD")
+    assert [unit for unit, pid in before.items() if debian.pid(unit) in (0, pid)] == []
+    assert debian.run("systemctl is-enabled holdfast").stdout == "disabled\n"
+    debian.must("apt-get remove holdfast && ! pgrep ^holdfast")
+
+
+def test_a_removal_keeps_the_data_for_the_next_installation(old):
+    old.must("apt-get remove holdfast && ! pgrep ^holdfast")
+    old.install("HEAD")
+    assert old.must(f"curl -fsS {KEY}") == "red"
+
+
+@pytest.mark.parametrize("frontend, answer", [("", ""), (DIALOG, "no\n"), (DIALOG, "yes\n")], ids=["unattended", "no", "yes"])
+def test_a_purge_deletes_the_data_only_after_a_yes(debian, frontend, answer):
+    debian.install("HEAD")
+    said = debian.must(f"{frontend} dpkg --purge holdfast holdfast-client holdfast-doc", answer)
+    assert ("Delete the data of Holdfast?" in said) == bool(frontend)
+    left = debian.must("find /etc /usr /var/backups /var/lib/holdfast* /var/log -name '*holdfast*' -prune 2>/dev/null; true").split()
+    assert left == ([] if answer == "yes\n" else ["/var/lib/holdfast"])
+
+
+def test_autopkgtest(debian):
+    debian.install("HEAD")
+    debian.must(f"apt-get install autopkgtest dpkg-dev && tar -xf /debs/{packages_of('HEAD').name}/*.tar.xz -C /tmp")
+    debian.must("autopkgtest --no-built-binaries --summary /tmp/summary /tmp/holdfast/ -- null")
+    assert re.fullmatch(r"service +PASS\ncluster +PASS\n", debian.must("cat /tmp/summary"))

@@ -1,0 +1,131 @@
+#!/usr/bin/python3 -B
+"""tests/deb/packages.py: builds the packages of HEAD, $FROM and 0.2.0 in a clean Debian, unless they are there.
+
+build/deb-check keeps what is made. Remove it to begin with a new debootstrap.
+
+    clean/      debootstrap's minimum with systemd. apt has downloaded what the tests install
+    builder/    the same with the Build-Depends and ccache
+    debs/       the packages, by commit
+"""
+
+import contextlib
+import functools
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("common", "nspawn")]
+
+# pylint: disable=wrong-import-position
+from machine import Machine, output_of, release  # noqa: E402
+from nodes import BUILD, ROOT  # noqa: E402
+
+PLACE = pathlib.Path(BUILD, "deb-check")
+DEBS = PLACE / "debs"
+FIRST_RELEASE = "95ea27a"  # 0.2.0
+EARLIER = [*os.environ.get("FROM", "").split(), FIRST_RELEASE]
+APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq -o Dpkg::Use-Pty=0 --no-install-recommends"
+
+
+def git(*arguments):
+    return output_of("git", "-C", ROOT, *arguments).strip()
+
+
+def commit_of(revision):
+    return git("log", "-1", "--abbrev=7", "--format=%h", revision)
+
+
+@contextlib.contextmanager
+def making(path):
+    """Yields a path that gets this name when the work has succeeded."""
+    unfinished = path.with_suffix(".unfinished")
+    shutil.rmtree(unfinished, ignore_errors=True)
+    DEBS.mkdir(parents=True, exist_ok=True)
+    yield unfinished
+    unfinished.rename(path)
+
+
+def clean_root():
+    if not (root := PLACE / "clean").exists():
+        with making(root) as new:
+            subprocess.run(["debootstrap", "--variant=minbase", "--include=systemd,procps", release(), new], check=True)
+    return root
+
+
+def copy_clean_root(root):
+    with making(root) as new:
+        subprocess.run(["cp", "-a", clean_root(), new], check=True)
+
+
+def export(revision, to, *paths):
+    to.mkdir(exist_ok=True)
+    archive = subprocess.run(["git", "-C", ROOT, "archive", revision, *paths], stdout=subprocess.PIPE, check=True).stdout
+    subprocess.run(["tar", "-x", "-C", to], input=archive, check=True)
+
+
+def lend_packaging(source):
+    """A commit from before debian/ gets that of HEAD. It has only a server."""
+    export("HEAD", source, "debian")
+    control = source / "debian/control"
+    control.write_text("\n\n".join(control.read_text().split("\n\n")[:2]) + "\n")
+
+
+def snapshot_of(revision):
+    """What debian/build would learn from git."""
+    return "" if revision == FIRST_RELEASE else git("log", "-1", "--abbrev=7", "--format=SNAPSHOT='%ct %h'", revision)
+
+
+def build(revision, to):
+    if not (root := PLACE / "builder").exists():
+        copy_clean_root(root)
+    source = root / "src"
+    shutil.rmtree(source, ignore_errors=True)
+    export(revision, source)
+    if not (source / "debian").exists():
+        lend_packaging(source)
+    Machine(root, online=True).change(f"{APT} update; {APT} upgrade; {APT} install ccache; {APT} build-dep /src")
+    Machine(root).change(f"cd /src; PATH=/usr/lib/ccache:$PATH {snapshot_of(revision)} debian/build")
+    shutil.move(source / "build/deb", to)
+
+
+@functools.cache
+def packages_of(revision):
+    """The folder with its packages."""
+    if not (folder := DEBS / f"{commit_of(revision)}-{git('rev-parse', '--short', 'HEAD:debian')}").exists():
+        with making(folder) as new:
+            build(revision, new)
+            download = f"{APT} update; {APT} install --download-only autopkgtest openssl dpkg-dev /debs/*.deb"
+            Machine(clean_root(), online=True, shared={new: "/debs"}).change(download)
+    return folder
+
+
+class Debian(Machine):
+    """A clean one, with the packages of all commits below /debs."""
+
+    def __init__(self, name, online=False):
+        super().__init__(clean_root(), online, {DEBS: "/debs"}, PLACE / "transcripts" / name)
+
+    def __enter__(self):
+        super().__enter__()
+        self.write("/etc/apt/apt.conf.d/unattended", 'APT::Get::Assume-Yes "1"; APT::Install-Recommends "0"; quiet "2"; Dpkg::Use-Pty "0";\n')
+        self.must("echo debconf debconf/frontend select Noninteractive | debconf-set-selections")
+        return self
+
+    def install(self, revision, names=("holdfast", "holdfast-client", "holdfast-doc")):
+        """Returns what the maintainer scripts said."""
+        files = [f"/debs/{path.relative_to(DEBS)}" for name in names for path in packages_of(revision).glob(f"{name}_*.deb")]
+        return self.must(f"apt-get install --reinstall {' '.join(files)} 2>&1")
+
+    def pid(self, unit="holdfast"):
+        return int(self.must(f"systemctl show --value -p MainPID {unit}"))
+
+    def runs(self, revision, unit="holdfast"):
+        version = self.must(f"/proc/{self.pid(unit)}/exe --version").strip()
+        return version.endswith(" 0.2.0" if revision == FIRST_RELEASE else f"+{commit_of(revision)}")
+
+
+if __name__ == "__main__":
+    for wanted in ["HEAD", *EARLIER]:
+        print(packages_of(wanted))
