@@ -53,16 +53,6 @@ char *xasprintf(const char *format, ...)
 	return must_allocate(text);
 }
 
-struct bytes bytes_text(const char *text)
-{
-	return bytes_of(text, strlen(text));
-}
-
-struct bytes bytes_of(const void *data, size_t size)
-{
-	return (struct bytes){ data, size };
-}
-
 bool bytes_equal(struct bytes a, struct bytes b)
 {
 	return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);

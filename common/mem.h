@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 /*
  * Memory. There are no out-of-memory paths: if an allocation fails, the process ends.
@@ -30,9 +31,9 @@ struct bytes {
 };
 
 /* Borrows the text without its NUL. */
-struct bytes bytes_text(const char *text);
+static inline struct bytes bytes_text(const char *text);
 /* Borrows `size` bytes at `data`. */
-struct bytes bytes_of(const void *data, size_t size);
+static inline struct bytes bytes_of(const void *data, size_t size);
 bool bytes_equal(struct bytes a, struct bytes b);
 /* Compares unsigned bytes; a prefix comes first. Returns <0, 0 or >0. */
 int bytes_compare(struct bytes a, struct bytes b);
@@ -55,5 +56,17 @@ struct blob *blob_ref(struct blob *b);
 void blob_unref(struct blob *b);
 /* Borrows; valid until the last reference is dropped. NULL gives empty bytes. */
 struct bytes blob_bytes(const struct blob *b);
+
+/* --- inline, because each request calls them many times --- */
+
+static inline struct bytes bytes_of(const void *data, size_t size)
+{
+	return (struct bytes){ data, size };
+}
+
+static inline struct bytes bytes_text(const char *text)
+{
+	return bytes_of(text, strlen(text));
+}
 
 #endif

@@ -1,6 +1,8 @@
 #ifndef COMMON_WIRE_H
 #define COMMON_WIRE_H
 
+#include <endian.h>
+
 #include "common/buf.h"
 
 /*
@@ -35,25 +37,96 @@ void wire_put_u64(struct buf *b, uint64_t v);
 /* Puts a u32 length and the bytes. A longer value is a bug of the caller. */
 void wire_put_bytes(struct buf *b, struct bytes v);
 
-struct reader reader_of(struct bytes from);
-uint8_t wire_get_u8(struct reader *r);
-uint16_t wire_get_u16(struct reader *r);
-uint32_t wire_get_u32(struct reader *r);
-uint64_t wire_get_u64(struct reader *r);
+static inline struct reader reader_of(struct bytes from);
+static inline uint8_t wire_get_u8(struct reader *r);
+static inline uint16_t wire_get_u16(struct reader *r);
+static inline uint32_t wire_get_u32(struct reader *r);
+static inline uint64_t wire_get_u64(struct reader *r);
 /* Borrows from the data that is read. */
-struct bytes wire_get_bytes(struct reader *r);
+static inline struct bytes wire_get_bytes(struct reader *r);
 /* Takes `size` bytes that have no length before them; borrowed. */
-struct bytes wire_get_raw(struct reader *r, size_t size);
+static inline struct bytes wire_get_raw(struct reader *r, size_t size);
 /* Was everything there, and is nothing left? */
 bool reader_done(const struct reader *r);
 
 /* Store and load little-endian values at a fixed place. */
 void wire_store_u32(uint8_t *at, uint32_t v);
 void wire_store_u64(uint8_t *at, uint64_t v);
-uint32_t wire_load_u32(const uint8_t *at);
-uint64_t wire_load_u64(const uint8_t *at);
+static inline uint32_t wire_load_u32(const uint8_t *at);
+static inline uint64_t wire_load_u64(const uint8_t *at);
 
 #define WIRE_PASTE(a, b) a##_##b
 #define WIRE_NAME(a, b) WIRE_PASTE(a, b)
+
+/* --- inline, because each request calls them many times --- */
+
+static inline uint32_t wire_load_u32(const uint8_t *at)
+{
+	uint32_t v;
+
+	memcpy(&v, at, sizeof(v));
+	return le32toh(v);
+}
+
+static inline uint64_t wire_load_u64(const uint8_t *at)
+{
+	uint64_t v;
+
+	memcpy(&v, at, sizeof(v));
+	return le64toh(v);
+}
+
+static inline struct reader reader_of(struct bytes from)
+{
+	return (struct reader){ from.data, from.size, false };
+}
+
+static inline struct bytes wire_get_raw(struct reader *r, size_t size)
+{
+	struct bytes got;
+
+	/* Compared before any addition, so that a huge length can't overflow. */
+	if (r->bad || r->left < size) {
+		r->bad = true;
+		return (struct bytes){ NULL, 0 };
+	}
+	got = bytes_of(r->at, size);
+	r->at += size;
+	r->left -= size;
+	return got;
+}
+
+static inline uint8_t wire_get_u8(struct reader *r)
+{
+	struct bytes b = wire_get_raw(r, 1);
+
+	return b.data == NULL ? 0 : b.data[0];
+}
+
+static inline uint16_t wire_get_u16(struct reader *r)
+{
+	struct bytes b = wire_get_raw(r, 2);
+
+	return b.data == NULL ? 0 : (uint16_t)(b.data[0] | b.data[1] << 8);
+}
+
+static inline uint32_t wire_get_u32(struct reader *r)
+{
+	struct bytes b = wire_get_raw(r, 4);
+
+	return b.data == NULL ? 0 : wire_load_u32(b.data);
+}
+
+static inline uint64_t wire_get_u64(struct reader *r)
+{
+	struct bytes b = wire_get_raw(r, 8);
+
+	return b.data == NULL ? 0 : wire_load_u64(b.data);
+}
+
+static inline struct bytes wire_get_bytes(struct reader *r)
+{
+	return wire_get_raw(r, wire_get_u32(r));
+}
 
 #endif
