@@ -1,5 +1,6 @@
 #include "worker/http/head.h"
 
+#include <ctype.h>
 #include <http_parser.h>
 #include <string.h>
 
@@ -53,8 +54,8 @@ static int on_url(http_parser *parser, const char *at, size_t size)
 static bool is_token(struct bytes name)
 {
 	for (size_t i = 0; i < name.size; i++)
-		if (name.data[i] <= ' ' || name.data[i] >= 0x7f ||
-		    strchr("\"(),/:;<=>?@[\\]{}", name.data[i]) != NULL)
+		if (!isalnum(name.data[i]) &&
+		    (name.data[i] == '\0' || strchr("!#$%&'*+-.^_`|~", name.data[i]) == NULL))
 			return false;
 	return name.size > 0;
 }

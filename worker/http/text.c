@@ -7,14 +7,6 @@ static uint8_t lower(uint8_t c)
 	return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 'a' - 'A') : c;
 }
 
-bool text_is(struct bytes text, const char *word)
-{
-	for (size_t i = 0; i < text.size; i++)
-		if (word[i] == '\0' || lower(text.data[i]) != lower((uint8_t)word[i]))
-			return false;
-	return word[text.size] == '\0';
-}
-
 struct bytes text_trim(struct bytes text)
 {
 	while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t')) {

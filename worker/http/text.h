@@ -1,6 +1,8 @@
 #ifndef WORKER_HTTP_TEXT_H
 #define WORKER_HTTP_TEXT_H
 
+#include <strings.h>
+
 #include "common/buf.h"
 
 /*
@@ -8,8 +10,12 @@
  * encoding. The parsers are strict: they accept only the form that is described here.
  */
 
-/* Returns true if `text` equals `word`, ignoring case. */
-bool text_is(struct bytes text, const char *word);
+/* Returns true if `text` equals `word`, ignoring case. Inline, so that the compiler knows the length of the word. */
+static inline bool text_is(struct bytes text, const char *word)
+{
+	return text.size == strlen(word) &&
+	       (text.size == 0 || strncasecmp((const char *)text.data, word, text.size) == 0);
+}
 /* Returns the text without the spaces and tabs around it. Borrows. */
 struct bytes text_trim(struct bytes text);
 
