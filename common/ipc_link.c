@@ -1,4 +1,6 @@
 #include <assert.h>
+#include <dirent.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -6,7 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -16,6 +20,7 @@
 #include "common/ipc_link.h"
 #include "common/log.h"
 
+#define SCHEME "ipc://"
 #define SOCKET_MODE 0600
 /* A dialer retries after an eighth of the time for which it has had no peer, within these bounds. So an outage takes
  * at most an eighth longer than necessary, and a long one costs few attempts. Each attempt needs a socket and work by
@@ -42,7 +47,8 @@ struct ipc_link {
 	nng_stream_dialer *dialer;
 	nng_stream *stream; /* NULL if there is no connection */
 	struct operation meet, receive, send;
-	nng_aio *send_now; /* has no callback */
+	nng_aio *at_once; /* has no callback */
+	struct loop_io *readable; /* NULL: the socket is unknown, so NNG's threads receive */
 	uint8_t *into; /* the buffer for `receive` */
 	size_t into_size;
 	bool heard; /* the peer has sent something */
@@ -52,7 +58,7 @@ struct ipc_link {
 	struct loop_timer *retry;
 	int wake_fd;
 	struct loop_io *woken;
-	char url[sizeof("ipc://") + IPC_LINK_PATH_BYTES_MAX];
+	char url[sizeof(SCHEME) + IPC_LINK_PATH_BYTES_MAX];
 };
 
 /* --- operations --- */
@@ -110,6 +116,17 @@ static void set_memory(nng_aio *aio, uint8_t *data, size_t size)
 	nng_must(nng_aio_set_iov(aio, 1, &iov));
 }
 
+/* NNG tries an operation on the caller's thread first. If the kernel cannot move a single byte, the result is
+ * NNG_ECANCELED. */
+static void try_at_once(
+    struct ipc_link *k, void (*operation)(nng_stream *, nng_aio *), uint8_t *data, size_t size)
+{
+	set_memory(k->at_once, data, size);
+	operation(k->stream, k->at_once);
+	nng_aio_cancel(k->at_once);
+	nng_aio_wait(k->at_once);
+}
+
 /* --- connections that begin and end --- */
 
 static void on_retry(void *arg)
@@ -148,6 +165,8 @@ static void meet_again(struct ipc_link *k)
 
 static void free_stream(struct ipc_link *k)
 {
+	loop_io_free(k->readable);
+	k->readable = NULL;
 	/* This ends the operations, so waiting for them is short. */
 	nng_stream_close(k->stream);
 	abandon_operation(&k->receive);
@@ -178,9 +197,45 @@ static bool is_friend(nng_stream *s)
 	return false;
 }
 
+static bool is_live_connection(const struct ipc_link *k, int fd)
+{
+	struct sockaddr_un own = { 0 }, far = { 0 };
+	socklen_t own_size = sizeof(own), far_size = sizeof(far);
+	const char *path = k->listener != NULL ? own.sun_path : far.sun_path;
+
+	/* NNG closes the socket of an earlier connection later, but has shut it down. poll() always reports that. */
+	return getpeername(fd, (struct sockaddr *)&far, &far_size) == 0 && far.sun_family == AF_UNIX &&
+	       getsockname(fd, (struct sockaddr *)&own, &own_size) == 0 &&
+	       strcmp(path, k->url + strlen(SCHEME)) == 0 && poll(&(struct pollfd){ .fd = fd }, 1, 0) == 0;
+}
+
+/* NNG does not tell which socket a stream has. Returns -1 unless exactly one fits. */
+static int find_stream_socket(const struct ipc_link *k)
+{
+	DIR *descriptors = opendir("/proc/self/fd");
+	const struct dirent *entry;
+	int found = -1, count = 0;
+
+	if (descriptors == NULL)
+		return -1;
+	while ((entry = readdir(descriptors)) != NULL) {
+		if (entry->d_name[0] != '.' && is_live_connection(k, atoi(entry->d_name))) {
+			found = atoi(entry->d_name);
+			count++;
+		}
+	}
+	closedir(descriptors);
+	return count == 1 ? found : -1;
+}
+
+static void on_link_readable(void *arg);
+
 static void take_connection(struct ipc_link *k, nng_stream *s)
 {
+	int fd = find_stream_socket(k);
+
 	k->stream = s;
+	k->readable = fd == -1 ? NULL : loop_io_new(k->loop, fd, on_link_readable, NULL, k);
 	k->heard = k->ending = k->broken = false;
 	if (is_friend(s)) {
 		k->events->up(k->arg);
@@ -214,6 +269,8 @@ static void on_met(struct ipc_link *k)
 
 static void begin_receiving(struct ipc_link *k)
 {
+	if (k->readable != NULL)
+		return;
 	set_memory(k->receive.aio, k->into, k->into_size);
 	nng_stream_recv(k->stream, begin_operation(&k->receive));
 }
@@ -225,14 +282,14 @@ void ipc_link_receive(struct ipc_link *k, uint8_t *into, size_t size)
 	begin_receiving(k);
 }
 
-static void on_link_received(struct ipc_link *k)
+static void on_link_received(struct ipc_link *k, nng_aio *aio)
 {
-	int error = nng_aio_result(k->receive.aio);
+	int error = nng_aio_result(aio);
 
 	if (error == 0) {
 		k->heard = true;
 		k->ending = false;
-		if (!k->events->received(k->arg, nng_aio_count(k->receive.aio)))
+		if (!k->events->received(k->arg, nng_aio_count(aio)))
 			ipc_link_hang_up(k);
 	} else if (!k->ending) {
 		/* NNG reports the end of a peer before the last data was received. Receiving once more gets that
@@ -245,6 +302,15 @@ static void on_link_received(struct ipc_link *k)
 			k->alone_since = loop_now(k->loop);
 		ipc_link_hang_up(k);
 	}
+}
+
+static void on_link_readable(void *arg)
+{
+	struct ipc_link *k = arg;
+
+	try_at_once(k, nng_stream_recv, k->into, k->into_size);
+	if (nng_aio_result(k->at_once) != NNG_ECANCELED)
+		on_link_received(k, k->at_once);
 }
 
 /* --- sending --- */
@@ -268,13 +334,8 @@ static size_t sent_by(struct ipc_link *k, nng_aio *aio)
 size_t ipc_link_send(struct ipc_link *k, struct bytes what)
 {
 	assert(!k->send.under_way);
-	set_memory(k->send_now, (uint8_t *)(uintptr_t)what.data, what.size);
-	nng_stream_send(k->stream, k->send_now);
-	/* The send is done at once unless the kernel has no space for a single byte. Then cancelling it leaves the
-	 * rest to ipc_link_send_rest(). */
-	nng_aio_cancel(k->send_now);
-	nng_aio_wait(k->send_now);
-	return sent_by(k, k->send_now);
+	try_at_once(k, nng_stream_send, (uint8_t *)(uintptr_t)what.data, what.size);
+	return sent_by(k, k->at_once);
 }
 
 void ipc_link_send_rest(struct ipc_link *k, struct bytes what)
@@ -306,7 +367,7 @@ static void on_woken(void *arg)
 		on_link_sent(k);
 	/* Last, because it may end the connection. */
 	if (end_operation(&k->receive))
-		on_link_received(k);
+		on_link_received(k, k->receive.aio);
 	if (k->stream != NULL && k->broken)
 		ipc_link_hang_up(k);
 }
@@ -321,7 +382,7 @@ static struct ipc_link *new_link(
 	k->loop = l;
 	k->events = events;
 	k->arg = arg;
-	snprintf(k->url, sizeof(k->url), "ipc://%s", path);
+	snprintf(k->url, sizeof(k->url), SCHEME "%s", path);
 	k->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (k->wake_fd == -1)
 		fatal(EX_OSERR, "cannot make an eventfd");
@@ -341,7 +402,7 @@ static void start_nng(struct ipc_link *k)
 	init_operation(&k->meet, k);
 	init_operation(&k->receive, k);
 	init_operation(&k->send, k);
-	nng_must(nng_aio_alloc(&k->send_now, NULL, NULL));
+	nng_must(nng_aio_alloc(&k->at_once, NULL, NULL));
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 }
 
@@ -364,7 +425,7 @@ void ipc_link_close(struct ipc_link *k)
 	nng_aio_free(k->meet.aio);
 	nng_aio_free(k->receive.aio);
 	nng_aio_free(k->send.aio);
-	nng_aio_free(k->send_now);
+	nng_aio_free(k->at_once);
 	loop_io_free(k->woken);
 	loop_timer_free(k->retry);
 	close(k->wake_fd);

@@ -12,7 +12,8 @@
  * the meantime other peers wait in the kernel's queue. A peer of another user is refused.
  *
  * In each direction at most one operation is in progress. NNG's threads call only one function here, which notes that
- * an operation is done and wakes the loop. Everything else happens in the loop.
+ * an operation is done and wakes the loop. Everything else happens in the loop. Usually they have nothing to do: the loop
+ * watches the stream's socket itself, and asks NNG for the bytes when they are there.
  */
 struct ipc_link;
 
@@ -41,7 +42,8 @@ void ipc_link_close(struct ipc_link *k);
 
 /* The following functions need a connection. */
 
-/* Receives up to `size` bytes. Borrows the memory until `received` or `down`. Call it once at a time. */
+/* Receives up to `size` bytes. Borrows the memory until `received` or `down`. Call it from `up`, and from
+ * each `received` that returns true. */
 void ipc_link_receive(struct ipc_link *k, uint8_t *into, size_t size);
 /* Sends as much as the kernel takes at once, without waking another thread; returns the number of bytes. Not to be
  * called while ipc_link_send_rest() is in progress. Returns 0 on errors: the end of the connection is then received. */
