@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <sys/queue.h>
 
+#include "common/clock.h"
+
 /*
  * A lane does work that may block, in order, outside the loop. Its owner submits jobs. The lane takes *all*
  * queued jobs as one turn, so that one fdatasync or one transaction serves them, and returns each when the
@@ -16,7 +18,7 @@ struct job {
 STAILQ_HEAD(jobs, job);
 
 struct lane_work {
-	/* Does all of `jobs`, in order, on the lane's thread. It must not change the queue. */
+	/* Does all of `jobs`, in order, beside the loop. It must not change the queue. */
 	void (*turn)(void *arg, struct jobs *jobs);
 	/* Called for each job that is over, on the loop's thread, in the order of submission. */
 	void (*done)(void *arg, struct job *job);
@@ -41,7 +43,8 @@ void lane_free(struct lane *l);
 
 /* By which the owner of a replica chooses its kind of lanes: threads, or those of the simulator. */
 struct lane_maker {
-	struct lane *(*make)(struct lane_maker *, const char *name, struct lane_work work);
+	/* While its turns take less than `brief`, the lane may borrow the loop's thread. Zero: never. */
+	struct lane *(*make)(struct lane_maker *, const char *name, struct lane_work work, struct span brief);
 };
 
 #endif

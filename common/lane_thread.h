@@ -1,6 +1,7 @@
 #ifndef COMMON_LANE_THREAD_H
 #define COMMON_LANE_THREAD_H
 
+#include "common/deputy.h"
 #include "common/lane.h"
 #include "common/loop.h"
 
@@ -13,11 +14,15 @@ void lane_thread_waits_outside(struct lane *l);
  * that wait for other machines don't count. Call it on the loop's thread. */
 struct span lane_thread_stuck(struct instant now);
 
-/* A lane_maker that makes such lanes. */
+/* A lane_maker that makes such lanes. A brief turn of an idle lane runs on the loop's thread, covered by a deputy.
+ * That saves two wake-ups. A loop can have one such maker. */
 struct lane_threads {
 	struct lane_maker maker;
 	struct loop *loop; /* borrowed */
+	struct deputy *deputy;
 };
-struct lane_threads lane_threads_of(struct loop *l);
+void lane_threads_init(struct lane_threads *s, struct loop *l);
+/* Call it after its lanes are freed, and not while the loop runs. */
+void lane_threads_fini(struct lane_threads *s);
 
 #endif

@@ -29,6 +29,8 @@ struct loop {
 	struct instant now;
 	bool now_known, stopping;
 	size_t asked_count;
+	bool (*between)(void *arg);
+	void *between_arg;
 	STAILQ_HEAD(, turn_end) ends;
 	TAILQ_HEAD(, loop_batch) asked;
 };
@@ -136,22 +138,37 @@ static void end_turn(struct loop *l)
 	}
 }
 
+bool loop_turn(struct loop *l)
+{
+	int flags = EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY;
+
+	if (!l->stopping && l->between != NULL && l->between(l->between_arg))
+		flags |= EVLOOP_NONBLOCK;
+	if (l->stopping)
+		return false;
+	if (!TAILQ_EMPTY(&l->asked))
+		flags |= EVLOOP_NONBLOCK;
+	l->now_known = false;
+	if (event_base_loop(l->base, flags) == -1)
+		fatal(EX_OSERR, "cannot wait for events");
+	end_turn(l);
+	return true;
+}
+
 void loop_run(struct loop *l)
 {
 	if (!l->stopping)
 		end_turn(l);
-	while (!l->stopping) {
-		int flags = EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY;
-
-		if (!TAILQ_EMPTY(&l->asked))
-			flags |= EVLOOP_NONBLOCK;
-		l->now_known = false;
-		if (event_base_loop(l->base, flags) == -1)
-			fatal(EX_OSERR, "cannot wait for events");
-		end_turn(l);
-	}
+	while (loop_turn(l))
+		;
 	l->stopping = false;
 	l->now_known = false;
+}
+
+void loop_between_turns(struct loop *l, bool (*call)(void *arg), void *arg)
+{
+	l->between = call;
+	l->between_arg = arg;
 }
 
 void loop_at_turn_end(struct loop *l, void (*call)(void *arg), void *arg)

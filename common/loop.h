@@ -6,7 +6,7 @@
 #include "common/clock.h"
 
 /*
- * The event loop of a process: libevent, with instants and spans for times. It runs on one thread.
+ * The event loop of a process: libevent, with instants and spans for times. One thread at a time runs it.
  *
  * In each turn the loop waits for events, calls their handlers, then the functions registered by
  * loop_at_turn_end(), and then the batches that were asked for. A batch that these ask for runs in the next
@@ -20,6 +20,8 @@ struct loop *loop_new(void);
 void loop_free(struct loop *l);
 /* Runs until loop_stop(). */
 void loop_run(struct loop *l);
+/* Runs one turn, for a deputy (deputy.h). False: the loop was stopped, and has done nothing. */
+bool loop_turn(struct loop *l);
 /* Ends loop_run() after this turn; called before it, loop_run() returns at once. */
 void loop_stop(struct loop *l);
 /* The time of this turn: taken at the first call, and the same until the turn ends. */
@@ -31,6 +33,10 @@ struct event_base *loop_base(struct loop *l);
  * first, in the order of registration. Use it to decide about everything that a turn has received
  * together. */
 void loop_at_turn_end(struct loop *l, void (*call)(void *arg), void *arg);
+
+/* Sets the one function that is called between turns, when all output has left and no handler is active. If it returns true,
+ * the next turn does not wait. */
+void loop_between_turns(struct loop *l, bool (*call)(void *arg), void *arg);
 
 /* A batch collects work during a turn: `call` runs once at the end of each turn in which it was asked for,
  * after the functions of loop_at_turn_end(). It may free its own batch, which also withdraws the request. */

@@ -79,12 +79,14 @@ static void free_lane(struct lane *lane)
 
 static const struct lane_ops lane_ops = { submit, free_lane };
 
-static struct lane *make_lane(struct lane_maker *m, const char *name, struct lane_work work)
+static struct lane *make_lane(
+    struct lane_maker *m, const char *name, struct lane_work work, struct span brief)
 {
 	struct alone *a = (struct alone *)m;
 	struct alone_lane *l = &a->lanes[a->lane_count++];
 
 	(void)name;
+	(void)brief;
 	*l = (struct alone_lane){ .lane = { &lane_ops }, .work = work, .finishes = &a->lanes_finish };
 	STAILQ_INIT(&l->queued);
 	return &l->lane;

@@ -102,12 +102,14 @@ static void sim_free(struct lane *lane)
 
 static const struct lane_ops sim_ops = { sim_submit, sim_free };
 
-static struct lane *sim_make(struct lane_maker *maker, const char *name, struct lane_work work)
+static struct lane *sim_make(
+    struct lane_maker *maker, const char *name, struct lane_work work, struct span brief)
 {
 	struct node *n = (struct node *)((char *)maker - offsetof(struct node, lanes));
 	struct sim_lane *l = xcalloc(1, sizeof(*l));
 
 	(void)name;
+	(void)brief;
 	assert(n->lane_count < LANES_MAX);
 	l->lane.ops = &sim_ops;
 	l->node = n;

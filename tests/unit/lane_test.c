@@ -1,5 +1,5 @@
 #define _GNU_SOURCE /* pthread_getname_np */
-/* links: common/loop.c common/lane.c common/lane_thread.c common/clock.c common/mem.c common/log.c -levent_core */
+/* links: common/loop.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/mem.c common/log.c -levent_core */
 #include <errno.h>
 #include <pthread.h>
 #include <sched.h>
@@ -88,8 +88,7 @@ static void begin(struct world *w, unsigned count, const char *name)
 	*w = (struct world){ .loop = loop_new(), .count = count };
 	w->tasks = xcalloc(count, sizeof(*w->tasks));
 	pthread_mutex_init(&w->gate, NULL);
-	struct lane_threads lanes = lane_threads_of(w->loop);
-	w->lane = lanes.maker.make(&lanes.maker, name, (struct lane_work){ turn, done, w });
+	w->lane = lane_thread_new(w->loop, name, (struct lane_work){ turn, done, w });
 }
 
 static void end(struct world *w)

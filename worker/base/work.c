@@ -5,6 +5,9 @@
 
 #include "worker/base/context.h"
 
+/* About a sync of a fast disk. Longer turns gain more from a second core than their wake-ups cost. */
+#define BRIEF_US 500
+
 STAILQ_HEAD(works, work);
 
 struct work_lane {
@@ -79,12 +82,15 @@ static void on_work_done(void *arg, struct job *job)
 struct work_lane *work_lane_new(struct replica *r, const char *name, enum err (*finish)(struct replica *r))
 {
 	struct work_lane *l = xcalloc(1, sizeof(*l));
+	/* Requests wait for the lanes that work in batches, and for no others. */
+	struct span brief = span_us(finish != NULL ? BRIEF_US : 0);
 
 	l->r = r;
 	l->finish = finish;
 	STAILQ_INIT(&l->out);
 	STAILQ_INIT(&l->over);
-	l->lane = r->env.lanes->make(r->env.lanes, name, (struct lane_work){ on_lane_turn, on_work_done, l });
+	l->lane = r->env.lanes->make(
+	    r->env.lanes, name, (struct lane_work){ on_lane_turn, on_work_done, l }, brief);
 	return l;
 }
 

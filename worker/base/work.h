@@ -22,7 +22,7 @@ struct replica;
 struct work;
 
 struct work_kind {
-	/* Runs on the lane's thread, and uses only those fields of the replica that belong to this lane. Returning an
+	/* Runs beside the loop, on any thread, and uses only those fields of the replica that belong to this lane. Returning an
 	 * error ends the node: a failure that the node can live with must be stored as a result instead. */
 	enum err (*run)(struct replica *r, struct work *w);
 	/* Runs on the loop, unless the node has failed in the meantime. NULL: nothing to do. */

@@ -22,7 +22,7 @@
 
 /*
  * The consensus worker: one replica with a real disk, a real network, a loop and lanes, and a socket for each HTTP
- * worker. After the start, the loop's thread never waits for a disk or a name server; lanes do that.
+ * worker. After the start, the loop never waits for a disk or a name server; lanes do that.
  */
 
 struct consensus {
@@ -359,7 +359,7 @@ static void start_consensus(struct worker *w)
 
 	w->role_state = c;
 	c->worker = w;
-	c->lanes = lane_threads_of(w->loop);
+	lane_threads_init(&c->lanes, w->loop);
 	c->armed = INSTANT_NEVER;
 	c->deadline = loop_timer_new(w->loop, on_deadline, c);
 	c->binding = binding_new(w->loop, w->conf->peer_listen, "[peer] listen", &binding_events, c);

@@ -1,0 +1,154 @@
+/* links: common/loop.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/mem.c common/log.c -levent_core */
+#include <pthread.h>
+#include <stdatomic.h>
+#include <unistd.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "common/lane_thread.h"
+
+#define JOBS 3
+#define PATIENCE_S 60
+
+/* The callbacks only take notes, because cmocka cannot assert on another thread. */
+static struct world {
+	struct loop *loop;
+	struct lane_threads threads;
+	struct lane *lane;
+	struct loop_timer *timer;
+	pthread_t own;
+	struct job jobs[JOBS];
+	bool ran_here[JOBS], disorder;
+	size_t submitted, ran, over;
+	atomic_bool blocks, blocked;
+	void (*meanwhile)(void);
+} w;
+
+static void turn(void *arg, struct jobs *jobs)
+{
+	struct job *job;
+
+	(void)arg;
+	for (w.blocked = true; w.blocks;)
+		usleep(20000);
+	STAILQ_FOREACH (job, jobs, link) {
+		w.disorder |= job != &w.jobs[w.ran];
+		w.ran_here[w.ran++] = pthread_equal(pthread_self(), w.own);
+	}
+}
+
+static void submit_next(void)
+{
+	lane_submit(w.lane, &w.jobs[w.submitted++]);
+}
+
+static void done(void *arg, struct job *job)
+{
+	(void)arg;
+	w.disorder |= job != &w.jobs[w.over++];
+	if (w.over == JOBS)
+		loop_stop(w.loop);
+	else if (w.over == w.submitted)
+		submit_next();
+}
+
+static void on_time(void *arg)
+{
+	(void)arg;
+	if (w.blocked)
+		w.meanwhile();
+	else
+		loop_timer_set(w.timer, loop_now(w.loop));
+}
+
+/* With `meanwhile`, the first job blocks until that function, which the loop calls, releases it. */
+static void run(struct span brief, void (*meanwhile)(void))
+{
+	w = (struct world){
+		.loop = loop_new(), .own = pthread_self(), .blocks = meanwhile != NULL, .meanwhile = meanwhile
+	};
+	alarm(PATIENCE_S);
+	lane_threads_init(&w.threads, w.loop);
+	w.lane =
+	    w.threads.maker.make(&w.threads.maker, "brief", (struct lane_work){ turn, done, NULL }, brief);
+	w.timer = loop_timer_new(w.loop, on_time, NULL);
+	if (meanwhile != NULL)
+		loop_timer_set(w.timer, loop_now(w.loop));
+	submit_next();
+	loop_run(w.loop);
+	lane_free(w.lane);
+	lane_threads_fini(&w.threads);
+	loop_timer_free(w.timer);
+	loop_free(w.loop);
+	assert_false(w.disorder);
+}
+
+static void brief_turns_run_on_the_loops_thread(void **state)
+{
+	(void)state;
+	run(span_ms(PATIENCE_S * 1000), NULL);
+	assert_true(w.ran_here[0] && w.ran_here[1] && w.ran_here[2]);
+	run(span_ms(0), NULL);
+	assert_false(w.ran_here[0] || w.ran_here[1] || w.ran_here[2]);
+}
+
+static void release(void)
+{
+	usleep(10000);
+	w.blocks = false;
+}
+
+static void the_loop_goes_on_while_a_turn_blocks_and_lends_its_thread_no_more(void **state)
+{
+	(void)state;
+	run(span_us(100), release);
+	assert_true(w.ran_here[0]);
+	assert_false(w.ran_here[1] || w.ran_here[2]);
+}
+
+static void submit_and_release(void)
+{
+	submit_next();
+	w.meanwhile = release;
+	loop_timer_set(w.timer, instant_add(clock_now(), span_ms(10)));
+}
+
+static void jobs_from_the_deputy_follow_the_blocked_one(void **state)
+{
+	(void)state;
+	run(span_ms(PATIENCE_S * 1000), submit_and_release);
+	assert_int_equal(w.over, JOBS);
+}
+
+static void free_and_stop(void)
+{
+	submit_next();
+	w.blocks = false;
+	lane_free(w.lane);
+	w.lane = NULL;
+	w.disorder |= w.ran != 2;
+	loop_stop(w.loop);
+}
+
+static void the_deputy_may_free_the_lane_and_stop_the_loop(void **state)
+{
+	(void)state;
+	run(span_ms(PATIENCE_S * 1000), free_and_stop);
+	assert_int_equal(w.over, 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(brief_turns_run_on_the_loops_thread),
+		cmocka_unit_test(the_loop_goes_on_while_a_turn_blocks_and_lends_its_thread_no_more),
+		cmocka_unit_test(jobs_from_the_deputy_follow_the_blocked_one),
+		cmocka_unit_test(the_deputy_may_free_the_lane_and_stop_the_loop),
+	};
+
+	return cmocka_run_group_tests_name("deputy", tests, NULL, NULL);
+}
