@@ -267,7 +267,7 @@ static void take_away(struct wal *w, struct raft_pos *last, const struct wal_fou
 		assert(wal_reset(w, *last, found->last_time_ms, found->hard) == ERR_OK);
 	}
 	while (more && seed % 2 == 0)
-		assert(wal_sweep(w, &more) == ERR_OK);
+		assert(wal_sweep(w, true, &more) == ERR_OK);
 }
 
 static void try_log(struct fake_disk *d, uint64_t seed)

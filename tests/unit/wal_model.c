@@ -220,7 +220,7 @@ enum err model_sweep(struct model *m, unsigned steps)
 	enum err e = ERR_OK;
 
 	while (steps-- > 0 && more && e == ERR_OK)
-		e = wal_sweep(m->wal, &more);
+		e = wal_sweep(m->wal, true, &more);
 	return e;
 }
 

@@ -367,17 +367,40 @@ static void a_cut_keeps_so_many_bytes_and_always_the_last_segment(void **state)
 	assert_int_equal(model_compact(m, 61, 0), ERR_OK);
 	assert_in_range(base_of(m), 61 - 6, 61);
 	assert_int_equal(wal_disk_bytes(m->wal), whole);
-	assert_int_equal(wal_sweep(m->wal, &more), ERR_OK);
+	assert_int_equal(wal_sweep(m->wal, false, &more), ERR_OK);
 	assert_true(more);
 	assert_true(wal_disk_bytes(m->wal) < whole);
-	assert_int_equal(model_sweep(m, 99), ERR_OK);
+	while (more)
+		assert_int_equal(wal_sweep(m->wal, false, &more), ERR_OK);
 	assert_true(wal_disk_bytes(m->wal) <= WAL_SEGMENT_LEAST);
-	assert_int_equal(wal_sweep(m->wal, &more), ERR_OK);
+	assert_int_equal(wal_sweep(m->wal, true, &more), ERR_OK);
 	assert_false(more);
 	model_check_reads(m);
 	reopen(m);
 	reopen(m);
 	model_check_reads(m);
+}
+
+static void a_recycled_segment_shows_none_of_its_old_entries(void **state)
+{
+	struct model *m = *state;
+	struct bytes file;
+
+	begin(m);
+	append_large(m, 20);
+	assert_int_equal(model_compact(m, 21, 0), ERR_OK);
+	assert_int_equal(model_sweep(m, 99), ERR_OK);
+	assert_int_equal(wal_spare(m->wal), WAL_SPARE_READY);
+	while (wal_spare(m->wal) == WAL_SPARE_READY)
+		assert_int_equal(model_append(m, m->last.index + 1, 1, 1, 1000), ERR_OK);
+	assert_int_equal(wal_spare(m->wal), WAL_SPARE_TAKEN);
+	assert_int_equal(wal_disk_bytes(m->wal), 2 * WAL_SEGMENT_LEAST);
+	file = fake_disk_file(m->disk, model_path(model_newest(m, NULL)));
+	assert_int_not_equal(wire_load_u64(file.data + file.size / 2), 0);
+	assert_int_equal(model_sync(m), ERR_OK);
+	reopen(m);
+	model_check_reads(m);
+	assert_string_equal(kept_line(LOG_LEVEL_WARN), "");
 }
 
 /* The head of a segment names the entry before it as its base. If a later entry has discarded that one, the log must
@@ -573,6 +596,8 @@ int main(void)
 		    a_log_is_cut_by_whole_segments_and_not_above_the_index, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_cut_keeps_so_many_bytes_and_always_the_last_segment, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_recycled_segment_shows_none_of_its_old_entries, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_cut_log_does_not_begin_with_entries_that_were_discarded, setup, teardown),
 		cmocka_unit_test_setup_teardown(

@@ -88,12 +88,21 @@ enum err wal_compact(struct wal *w, uint64_t index, uint64_t keep_bytes);
  * when it returns; a crash leaves either the old log or the new one. wal_sweep() removes the files. */
 enum err wal_reset(struct wal *w, struct raft_pos base, uint64_t time_ms, struct raft_hard hard);
 
-/* Removes one file of a segment that was dropped; *more is false when none is left. */
-enum err wal_sweep(struct wal *w, bool *more);
+/* Removes one file of a segment that was dropped, or keeps it for the next segment; *more is false when none is left. */
+enum err wal_sweep(struct wal *w, bool may_recycle, bool *more);
 
 /* Fills and syncs the next 256 KiB of the file for the next segment; *more is false when it is complete. After
  * ERR_NO_SPACE it may be called again later. */
 enum err wal_fill(struct wal *w, bool *more);
+
+/* The file for the next segment. */
+enum wal_spare {
+	WAL_SPARE_DUE, /* wal_fill() should make it now */
+	WAL_SPARE_TAKEN, /* a new segment has begun; there is time for wal_sweep() to recycle an old one */
+	WAL_SPARE_READY,
+};
+/* Any thread may ask. */
+enum wal_spare wal_spare(const struct wal *w);
 
 /* The size of all files, including those that wal_sweep() has yet to remove. */
 uint64_t wal_disk_bytes(const struct wal *w);

@@ -11,11 +11,17 @@ static enum err write_out(struct wal *w)
 {
 	struct wal_segment *s = wal_last_segment(w);
 	uint64_t end = s->end + w->out.size, ahead;
-	enum err e = disk_write(s->file, s->end, buf_bytes(&w->out));
+	enum err e;
 
-	if (e != ERR_OK)
+	/* For a write to a part of a block that is not in the page cache, the kernel would first read the block. */
+	if (wal_round_up(end, WAL_BLOCK) <= s->bytes)
+		buf_extend(&w->out, (size_t)(wal_round_up(end, WAL_BLOCK) - end));
+	if ((e = disk_write(s->file, s->end, buf_bytes(&w->out))) != ERR_OK)
 		return e;
 	s->end = end;
+	if (end > w->limit / 4 * 3)
+		atomic_compare_exchange_strong(
+		    &w->spare, &(enum wal_spare){ WAL_SPARE_TAKEN }, WAL_SPARE_DUE);
 	if (end <= s->bytes)
 		return ERR_OK;
 	atomic_fetch_add(&w->disk_bytes, end - s->bytes);

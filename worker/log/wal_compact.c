@@ -99,7 +99,36 @@ enum err wal_reset(struct wal *w, struct raft_pos base, uint64_t time_ms, struct
 	return ERR_OK;
 }
 
-enum err wal_sweep(struct wal *w, bool *more)
+/* Call it while `filling` is set. The new name must be durable before the file gets a new head. */
+static enum err recycle_gone(struct wal *w, struct wal_gone *g)
+{
+	enum err e;
+
+	if ((e = disk_rename(w->o.disk, wal_path_of(g->number).text, WAL_NEXT)) != ERR_OK ||
+	    (e = disk_sync_dir(w->o.disk, WAL_DIR)) != ERR_OK ||
+	    (e = disk_open(w->o.disk, WAL_NEXT, DISK_WRITE, &w->next)) != ERR_OK)
+		return e;
+	w->next_bytes = g->bytes;
+	w->next_recycled = true;
+	g->bytes = 0; /* none are freed */
+	atomic_store(&w->spare, WAL_SPARE_READY);
+	return ERR_OK;
+}
+
+static enum err dispose_of_gone(struct wal *w, struct wal_gone *g, bool may_recycle)
+{
+	if (may_recycle && g->bytes == w->o.segment_bytes && !atomic_exchange(&w->filling, true)) {
+		bool wanted = w->next == NULL;
+		enum err e = wanted ? recycle_gone(w, g) : ERR_OK;
+
+		atomic_store(&w->filling, false);
+		if (wanted)
+			return e;
+	}
+	return disk_unlink(w->o.disk, wal_path_of(g->number).text);
+}
+
+enum err wal_sweep(struct wal *w, bool may_recycle, bool *more)
 {
 	struct wal_gone *g;
 	enum err e = ERR_OK;
@@ -107,7 +136,7 @@ enum err wal_sweep(struct wal *w, bool *more)
 	if (w->sweeping == NULL)
 		w->sweeping = atomic_exchange(&w->gone, NULL);
 	g = w->sweeping;
-	if (g != NULL && (e = disk_unlink(w->o.disk, wal_path_of(g->number).text)) == ERR_OK) {
+	if (g != NULL && (e = dispose_of_gone(w, g, may_recycle)) == ERR_OK) {
 		w->sweeping = g->next;
 		disk_close(&g->file);
 		atomic_fetch_sub(&w->disk_bytes, g->bytes);

@@ -32,6 +32,13 @@ enum err wal_fill(struct wal *w, bool *more)
 	if (w->next == NULL || w->next_bytes < w->o.segment_bytes)
 		e = fill_step(w);
 	*more = w->next_bytes < w->o.segment_bytes;
+	if (!*more)
+		atomic_store(&w->spare, WAL_SPARE_READY);
 	atomic_store(&w->filling, false);
 	return e;
+}
+
+enum wal_spare wal_spare(const struct wal *w)
+{
+	return atomic_load(&w->spare);
 }

@@ -23,6 +23,7 @@ enum {
 	AT_BASE_TIME = 72,
 	AT_HARD_TERM = 80,
 	AT_HARD_VOTE = 88,
+	AT_RECYCLED = 96,
 	AT_CRC = WAL_HEAD_BYTES - 4
 };
 
@@ -60,6 +61,7 @@ uint32_t wal_put_head(uint8_t *at, const struct wal_head *h)
 	wire_store_u64(at + AT_BASE_TIME, h->base_time_ms);
 	wire_store_u64(at + AT_HARD_TERM, h->hard.term);
 	wire_store_u64(at + AT_HARD_VOTE, h->hard.vote);
+	at[AT_RECYCLED] = h->recycled;
 	crc = crc32c(0, bytes_of(at, AT_CRC));
 	wire_store_u32(at + AT_CRC, crc);
 	return crc;
@@ -86,6 +88,7 @@ const char *wal_get_head(const uint8_t *at, struct wal_head *out, uint32_t *seed
 		.base = { wire_load_u64(at + AT_BASE_TERM), wire_load_u64(at + AT_BASE_INDEX) },
 		.base_time_ms = wire_load_u64(at + AT_BASE_TIME),
 		.hard = { wire_load_u64(at + AT_HARD_TERM), wire_load_u64(at + AT_HARD_VOTE) },
+		.recycled = at[AT_RECYCLED] != 0,
 	};
 	*e = ERR_OK;
 	return NULL;

@@ -15,7 +15,7 @@
  *
  *	head	magic 8, format 4, number 8, cluster 8, incarnation 8,
  *		segment before: number 8, end 8, chain 4,
- *		base: term 8, index 8, log time 8,  hard state: term 8, vote 8,
+ *		base: term 8, index 8, log time 8,  hard state: term 8, vote 8,  recycled 1,
  *		zeros, and in the last 4 of the 4096 bytes the CRC of all before
  *	batch	crc 4, size of its records 4, kind 2, zero 2, chain 4, offset 8, mark 8		(32)
  *	record	crc 4, size of its data 4, kind 2, type 2, zero 4, term 8, index 8, time 8	(40)
@@ -60,6 +60,10 @@
  * only if no entry in it or after it discards the entry that its head names as its base. Otherwise its entries would no
  * longer follow the base. Hard state is never lost, because each head has it and the last segment stays.
  *
+ * Recycling. The file of a compacted segment may become a later one, which saves writing zeros. Its old batches stay
+ * until they are overwritten. They have another seed, so they never validate. Each write is followed by zeros up to the end
+ * of its block, and recovery looks for the traces of a torn tail only there.
+ *
  * Reset. A new segment names none before it, and has the new base and the hard state. It is synced and then gets its
  * name, which is the moment of the switch. The directory is synced before anybody relies on it. A crash before the
  * rename leaves the old chain and a file without a final name. A crash after it leaves the new segment, and old ones
@@ -102,6 +106,7 @@ struct wal_head {
 	struct raft_pos base; /* the log's last entry when this segment began */
 	uint64_t base_time_ms; /* and its log time */
 	struct raft_hard hard; /* as it was then */
+	bool recycled; /* its file was an earlier segment */
 };
 
 struct wal_batch {

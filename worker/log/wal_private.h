@@ -58,11 +58,13 @@ struct wal {
 	struct buf out; /* the batch that is being built */
 	struct buf in; /* what wal_read() has read */
 
-	/* The next segment, which two lanes share. A lane that sets `filling` may use the next two members until it
+	/* The next segment, which two lanes share. A lane that sets `filling` may use the next three members until it
 	 * clears it. A lane that finds it set does without the file, because the log lane must never wait. */
 	atomic_bool filling;
 	struct disk_file *next; /* NULL: not begun */
 	uint64_t next_bytes;
+	bool next_recycled;
+	_Atomic enum wal_spare spare;
 
 	/* The log lane adds to the front of `gone`. The sweep takes the whole list and removes its files one by one. */
 	_Atomic(struct wal_gone *) gone;

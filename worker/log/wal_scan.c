@@ -157,7 +157,8 @@ static void look_for_batches(
 		memcpy(&word, at + i, 8);
 		if (word == 0)
 			continue;
-		out->bytes = offset + i + 8;
+		if (!s->head.recycled || offset + i < wal_round_up(out->bytes, WAL_BLOCK))
+			out->bytes = offset + i + 8;
 		if (i + WAL_BATCH_BYTES <= size && wal_get_batch(at + i, s->seed, offset + i, &b, &crc) &&
 		    b.mark > out->mark) {
 			out->mark = b.mark;

@@ -38,6 +38,9 @@ static void take_next(struct wal *w, struct wal_segment *s)
 	s->bytes = w->next_bytes;
 	w->next = NULL;
 	w->next_bytes = 0;
+	s->head.recycled = w->next_recycled;
+	w->next_recycled = false;
+	atomic_store(&w->spare, WAL_SPARE_TAKEN);
 	if (s->file == NULL)
 		atomic_store(&w->filling, false);
 }
@@ -72,6 +75,7 @@ enum err wal_segment_begin(struct wal *w, const struct wal_head *head, bool prep
 	struct wal_segment s = { .head = *head };
 	enum err e;
 
+	s.head.recycled = false;
 	if (prepared)
 		take_next(w, &s);
 	*name = s.file != NULL ? WAL_NEXT : WAL_FRESH;

@@ -186,7 +186,8 @@ static void take_persist(struct replica *r, struct work *work)
 	if (w->entries.count == 0)
 		return;
 	entry_times_durable(r, w->entries.data[w->entries.count - 1].pos.index);
-	maintenance_want(r, MAINTENANCE_FILL, span_ms(0));
+	if (wal_spare(r->wal) == WAL_SPARE_DUE)
+		maintenance_want(r, MAINTENANCE_FILL, span_ms(0));
 }
 
 static void free_persist(struct replica *r, struct work *work)

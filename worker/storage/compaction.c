@@ -18,6 +18,7 @@ struct compaction {
 	uint64_t index; /* compact up to here; also the last index for which a compaction was begun */
 	uint64_t keep_bytes; /* how many bytes of the log to keep */
 	struct raft_pos base; /* where the log begins afterwards */
+	bool spare_taken; /* as it was in the last turn */
 	bool out; /* the log lane has it */
 };
 
@@ -105,6 +106,10 @@ void compaction_turn(struct replica *r, uint64_t needed, bool receives)
 
 	if (r->raft == NULL || c->out || wal_disk_bytes(r->wal) <= keep)
 		return;
+	/* With a new segment the same index may free more, and the log has a use for that file. */
+	if (wal_spare(r->wal) == WAL_SPARE_TAKEN && !c->spare_taken)
+		c->index = 0;
+	c->spare_taken = wal_spare(r->wal) == WAL_SPARE_TAKEN;
 	limit = compaction_limit(r, needed, receives);
 	/* A compaction up to here was begun already. */
 	if (limit <= c->index)

@@ -16,6 +16,7 @@ struct chore {
 	struct work work;
 	struct table *table; /* the table in use when it began; for DROP, the one to drop */
 	uint64_t index; /* CHECKPOINT: the index that the table contained then */
+	bool has_space; /* SWEEP: the filesystem does not need the file back */
 	bool more; /* FILL, SWEEP: there is more to do */
 	bool full; /* FILL: the disk has no space for it */
 	bool busy; /* it is on the lane */
@@ -70,7 +71,7 @@ static enum err run_fill(struct replica *r, struct work *w)
 
 static enum err run_sweep(struct replica *r, struct work *w)
 {
-	return wal_sweep(r->wal, &chore_of(w)->more);
+	return wal_sweep(r->wal, chore_of(w)->has_space, &chore_of(w)->more);
 }
 
 static enum err run_drop(struct replica *r, struct work *w)
@@ -199,6 +200,7 @@ static void begin_chore(struct replica *r, enum maintenance_kind kind)
 
 	c->due = false;
 	c->busy = true;
+	c->has_space = space_of(r)->left == RAFT_SPACE_ENOUGH;
 	c->table = kind == MAINTENANCE_DROP ? m->drops[--m->drop_count] : r->table;
 	/* Committed; entries that are applied from now on may be missing in the checkpoint. */
 	c->index = r->meta.applied_index;
