@@ -28,6 +28,7 @@ typedef char *conf_members;
 typedef char *conf_url;
 typedef char *conf_urls;
 typedef char *conf_origins;
+typedef char *conf_cpus;
 typedef char *conf_listeners;
 typedef enum log_level conf_level;
 

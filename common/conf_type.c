@@ -374,3 +374,16 @@ static enum err read_members(void *field, const char *text, const struct conf_op
 }
 
 const struct conf_type conf_type_members = { read_members, show_text, release_text, true };
+
+static enum err read_cpus(void *field, const char *text, const struct conf_option *o, struct buf *why)
+{
+	for (struct bytes list = bytes_text(text), one; addr_next(&list, &one);)
+		if (one.size == 0 || one.size > 3 ||
+		    strspn((const char *)one.data, "0123456789") != one.size) {
+			buf_append_text(why, "it must be a list of numbers from 0 to 999, like 2, 3, 4");
+			return ERR_BAD_REQUEST;
+		}
+	return read_text(field, text, o, why);
+}
+
+const struct conf_type conf_type_cpus = { read_cpus, show_text, release_text, false };

@@ -13,6 +13,7 @@
 
 #include "common/lane_thread.h"
 #include "common/process.h"
+#include "common/scheduling.h"
 #include "worker/worker.h"
 
 #define FIRST_INHERITED 3 /* SD_LISTEN_FDS_START */
@@ -195,6 +196,9 @@ static void on_config(void *arg, const struct ipc_config *m)
 	w->role = find_role(m->role);
 	name_process(w);
 	take_metrics(w, m->slot);
+	scheduling_pin(w->conf->node_cpus, w->role->number == IPC_HTTP ? 1u + w->number : 0);
+	if (w->conf->node_sched_batch)
+		scheduling_batch();
 	w->role->start(w);
 }
 

@@ -197,6 +197,7 @@ static enum err open_replica(struct alone *a)
 		.members = a->members,
 		.joins = a->joins,
 		.replace_after = a->replace_after,
+		.write_behind = a->write_behind,
 		.level_most = a->level_most,
 		.repairs = a->repairs,
 		.state_lost = a->state_lost,

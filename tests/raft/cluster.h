@@ -74,6 +74,7 @@ struct cluster {
 	void (*on_state)(void *arg, const struct node *n);
 	void *on_state_arg;
 	size_t message_bytes_max, uncommitted_bytes_max, cache_bytes;
+	struct span prompt;
 };
 
 /* Nodes 1 .. count; the last `outside` of them are no members yet, the last `learners` before those have no vote. All

@@ -365,6 +365,7 @@ void node_start(struct cluster *c, struct node *n)
 		.message_bytes_max = c->message_bytes_max,
 		.window_bytes_max = 1 << 20,
 		.uncommitted_bytes_max = c->uncommitted_bytes_max,
+		.prompt = c->prompt,
 		.cache_bytes = c->cache_bytes,
 		.seed = n->id,
 	};

@@ -12,7 +12,7 @@
  * one test a file. With --update the transcripts are written anew; the change is then reviewed like code.
  *
  * Commands (ids are numbers, a list of ids is 1,2,3; without a list: all nodes):
- *	cluster N [outside=O] [learners=L] [message=BYTES] [uncommitted=BYTES] [cache=BYTES]
+ *	cluster N [outside=O] [learners=L] [message=BYTES] [uncommitted=BYTES] [cache=BYTES] [prompt=MS]
  *	campaign I		time passes on I until it stands for election
  *	tick I MS		time passes on I
  *	pause I MS		time passes on I, which is stopped and does not notice
@@ -129,6 +129,7 @@ static void cmd_cluster(struct cluster *c, const struct words *w)
 	cluster_init(c, number(w, 1, 3), option(w, "learners", 0), option(w, "outside", 0), out);
 	c->message_bytes_max = option(w, "message", c->message_bytes_max);
 	c->uncommitted_bytes_max = option(w, "uncommitted", c->uncommitted_bytes_max);
+	c->prompt = span_ms((int64_t)option(w, "prompt", 0));
 	c->cache_bytes = option(w, "cache", c->cache_bytes);
 	for (size_t i = 1; i <= c->count; i++) {
 		node_crash(&c->nodes[i], 0, false);

@@ -291,6 +291,8 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.level_most = n->level_most,
 		.election = p->election,
 		.heartbeat = p->heartbeat,
+		.prompt = p->prompt,
+		.write_behind = p->write_behind,
 		.request = p->request,
 		.segment_bytes = p->segment_bytes,
 		.log_budget = p->log_budget,

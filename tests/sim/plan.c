@@ -131,6 +131,16 @@ static void draw_rebuild(struct plan *p)
 	p->rebuild_bytes = dice_chance(&own, 300000) ? (size_t)dice_skewed(&own, 256, 64 * 1024) : 0;
 }
 
+/* Likewise. */
+static void draw_savings(struct plan *p)
+{
+	struct random own = { p->seed ^ 0x736176696e6773 };
+
+	p->write_behind =
+	    dice_chance(&own, 250000) ? span_ms(0) : dice_span_skewed(&own, span_ms(20), span_ms(10000));
+	p->prompt = dice_chance(&own, 250000) ? span_ms(0) : dice_span_skewed(&own, span_ms(2), p->heartbeat);
+}
+
 /* Between two faults there must be time to elect somebody now and then. */
 static void draw_quiet(struct plan *p, struct random *r)
 {
@@ -318,6 +328,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_results(p);
 	draw_past(p);
 	draw_rebuild(p);
+	draw_savings(p);
 	draw_tenants(p);
 	draw_access(p);
 	quicken(p);

@@ -47,6 +47,7 @@ struct plan {
 	uint32_t requests_max;
 	size_t message_bytes, window_bytes, uncommitted_bytes;
 	size_t lane_bytes;
+	struct span write_behind, prompt;
 	size_t
 	    rebuild_bytes; /* every start finds a state without record numbers, and copies so much at a time; 0: none does */
 	uint64_t result_bytes, taken_per_second; /* taken: of results, by the clients of a node; 0: at once */

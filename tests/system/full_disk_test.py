@@ -225,7 +225,8 @@ def test_the_files_of_the_window_give_way_before_the_node_is_full(nodes, small):
     assert [k.value for k in list_at(node, "k", first)] == ["0" * 10000]
     empty(node)
     assert node.stop() == 0
-    assert put(node.start(), "k", b"2").ok and os.listdir(window)
+    assert put(node.start(), "k", b"2").ok
+    wait_until(lambda: os.listdir(window), "the next commit to save the window")
     assert [k.value for k in list_at(node, "k", last)] == ["1"]
     with pytest.raises(Compacted):
         list_at(node, "k", last - 1)

@@ -183,8 +183,9 @@ def test_memory_bounds_it_and_its_files(nodes):
     assert shown(node, "changes") == CHANGES * (writer.last - floor)
     writer.expect_floor(node, floor)
     assert shown(node, "misses_total") == 1
+    wait_until(lambda: floor < base_of(files_of(node)[1]), "the next commit to remove old files")
     files = files_of(node)
-    assert base_of(files[0]) <= floor < base_of(files[1])
+    assert base_of(files[0]) <= floor
     assert sum(f.stat().st_size for f in files) < 1.25 * LEAST_MEMORY
     age = shown(node, "floor_age_seconds")
     wait_until(lambda: shown(node, "floor_age_seconds") > age, "the floor to age without writes")
@@ -283,6 +284,7 @@ def test_a_recovery_raises_the_revision_and_the_floor(nodes):
     writer = Writer(leader_of(cluster))
     writer.churn(cluster[0])
     wait_equal(cluster)
+    wait_until(lambda: files_of(cluster[0]), "the next commit to save the window")
     for node in cluster:
         node.kill_all()
     assert files_of(cluster[0])

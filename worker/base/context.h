@@ -72,6 +72,7 @@ struct replica {
 	struct space *space;
 	struct compaction *compaction;
 	struct retention *retention;
+	struct write_behind *write_behind;
 	struct rebuild *rebuild;
 	struct scan *scan;
 	struct answer_streams *answer_streams;

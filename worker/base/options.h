@@ -66,7 +66,7 @@ struct replica_options {
 	/* A node with the id of a member may replace that member after this much silence; 0: never. */
 	struct span replace_after;
 	bool new_cluster; /* form a cluster of one node, even if another cluster knows this id */
-	struct span election, heartbeat;
+	struct span election, heartbeat, prompt; /* as in struct raft_options */
 	struct span request; /* the longest time that a request may wait */
 	uint64_t segment_bytes;
 	/* The limit for all files of the log, and the additional limit while images need the log; 0: the default. */
@@ -78,6 +78,7 @@ struct replica_options {
 	size_t lane_bytes;
 	size_t rebuild_bytes; /* what a rebuild of the state reads at a time; 0: the default */
 	uint64_t cache_bytes; /* entries kept in memory for lagging followers */
+	struct span write_behind; /* how long the state may put off a commit; 0: it commits each batch */
 	/* The limits of the window of recent changes (worker/kv/window.h); 0: the default. */
 	struct span window_age;
 	uint64_t window_memory;

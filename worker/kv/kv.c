@@ -29,8 +29,8 @@ enum err kv_open(struct kv **out, struct table *t)
 	struct kv *kv = xcalloc(1, sizeof(*kv));
 	enum err e;
 
-	kv->table = t;
-	kv->view.table = t;
+	kv->overlay = overlay_new(t);
+	kv->view.table = kv->table = overlay_table(kv->overlay);
 	kv->principals = principals_new();
 	kv->timers = timers_new();
 	e = meta_load(t, &kv->scratch, &kv->meta);
@@ -53,6 +53,7 @@ void kv_close(struct kv *kv)
 		return;
 	assert(kv->scan == NULL && kv->mirror == NULL);
 	free(kv->quarantine);
+	overlay_free(kv->overlay);
 	view_fini(&kv->view);
 	window_free(kv->window);
 	buf_free(&kv->range_end);
@@ -78,6 +79,11 @@ const struct principals *kv_principals(const struct kv *kv)
 struct window *kv_window(struct kv *kv)
 {
 	return kv->window;
+}
+
+struct overlay *kv_overlay(struct kv *kv)
+{
+	return kv->overlay;
 }
 
 static enum err write_change(struct kv *kv, const struct kv_change *change)

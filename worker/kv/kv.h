@@ -290,6 +290,8 @@ void kv_close(struct kv *kv);
 const struct kv_meta *kv_meta(const struct kv *kv);
 /* The recent past of the keys (window.h), borrowed. It keeps nothing until the caller gives it memory. */
 struct window *kv_window(struct kv *kv);
+/* The records in memory (overlay.h), likewise. */
+struct overlay *kv_overlay(struct kv *kv);
 /* Who may do what (principals.h), as of the last kv_write_changes(). Borrowed. */
 const struct principals *kv_principals(const struct kv *kv);
 /* The oldest revision that this node can read. */

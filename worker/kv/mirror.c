@@ -175,6 +175,5 @@ bool mirror_matches(const struct mirror *m, const struct mirror_target *t)
 void mirror_switch(struct mirror *m, const struct mirror_target *t)
 {
 	assert(m->batch.size == 0 && !m->kv->unwritten);
-	m->kv->table = t->table;
-	m->kv->view.table = t->table;
+	overlay_move(m->kv->overlay, t->table);
 }

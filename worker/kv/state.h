@@ -1,12 +1,14 @@
 #ifndef WORKER_KV_STATE_H
 #define WORKER_KV_STATE_H
 
+#include "worker/kv/overlay.h"
 #include "worker/kv/view.h"
 
 /* The state machine as its own files and its tests see it. kv.c opens and writes it; each of the other files does one
  * part of applying an entry. */
 struct kv {
-	struct table *table;
+	struct overlay *overlay;
+	struct table *table; /* the overlay */
 	struct kv_meta meta;
 	bool unwritten; /* there are changes since the last commit */
 	const struct kv_limits *limits; /* of the state's feature level */

@@ -39,6 +39,7 @@ struct progress {
 	uint64_t match_before; /* `match` at the last heartbeat's answer */
 	uint64_t commit_sent;
 	uint64_t round; /* the highest round that it has answered (§6.4) */
+	bool prompt; /* it was in the majority that confirmed the last round */
 	/* When that round was sent; before the first answer, when the vote was requested. {0}: never. */
 	struct instant confirmed;
 	struct instant heard;
@@ -116,6 +117,7 @@ struct raft {
 
 	/* Reads, §6.4. */
 	uint64_t round, round_confirmed;
+	bool narrow; /* the last round went to the prompt members only */
 	struct instant rounds_sent[ROUNDS_KEPT]; /* by number modulo ROUNDS_KEPT */
 	struct read_wait *reads;
 	size_t read_count, read_cap;
@@ -127,6 +129,9 @@ struct raft {
 
 	/* The state. */
 	bool quarantined; /* the state is not trusted */
+	/* The end of the log at the start, and the bytes of it that were not applied. */
+	uint64_t replay_index;
+	size_t replay_bytes;
 	uint64_t state_at; /* the last index that the state contains */
 	/* No entries are handed out to be applied until this ticket is durable. It covers the current term and the
 	 * last image. */

@@ -46,6 +46,8 @@ enum err raft_new(
 	r->quarantined = s->quarantined;
 	r->state_at = s->applied;
 	raft_log_init(&r->log, s);
+	r->replay_index = s->last.index;
+	r->replay_bytes = r->log.bytes;
 	if (!push_configs(r, s)) {
 		raft_free(r);
 		return ERR_DAMAGED;
@@ -89,7 +91,7 @@ static void tick_leader(struct raft *r, struct instant now)
 	if (!tick_transfer(r, now))
 		return;
 	tick_space(r, now);
-	if (instant_passed(r->heartbeat_at, now)) {
+	if (instant_passed(instant_least(r->heartbeat_at, round_deadline(r)), now)) {
 		r->heartbeat_at = instant_add(now, r->o.heartbeat);
 		send_heartbeats(r);
 		confirm_reads(r); /* a single voter gets no answer that would do it */
@@ -110,7 +112,7 @@ void raft_tick(struct raft *r, struct instant now)
 struct instant raft_deadline(const struct raft *r)
 {
 	if (r->role == RAFT_LEADER)
-		return instant_least(r->heartbeat_at, r->quorum_check_at);
+		return instant_least(instant_least(r->heartbeat_at, r->quorum_check_at), round_deadline(r));
 	return r->election_at;
 }
 

@@ -50,6 +50,8 @@ struct raft_options {
 	/* Together with uncommitted_bytes_max this bounds the log's memory. A follower ignores entries beyond the
 	 * sum, as if they had been lost. */
 	size_t cache_bytes; /* applied entries kept in memory for lagging followers */
+	/* While a majority answers within this time, rounds for reads go to it alone (rounds.h). 0: always to all. */
+	struct span prompt;
 	uint64_t seed;
 };
 

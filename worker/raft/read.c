@@ -96,7 +96,7 @@ void start_read_round(struct raft *r)
 	/* A limit on unanswered rounds: reads that come in the meantime share the next one. */
 	if (!any || r->round - r->round_confirmed >= READ_ROUNDS_OUT)
 		return;
-	send_heartbeats(r);
+	send_read_round(r);
 	confirm_reads(r);
 }
 
@@ -115,7 +115,7 @@ void confirm_reads(struct raft *r)
 {
 	size_t kept = 0;
 
-	r->round_confirmed = quorum_reached(&config_now(r)->quorum, round_of, r);
+	note_confirmed(r, quorum_reached(&config_now(r)->quorum, round_of, r));
 	assert(r->round_confirmed <= r->round);
 	for (size_t i = 0; i < r->read_count; i++) {
 		struct read_wait *w = &r->reads[i];

@@ -17,10 +17,13 @@
 
 /* Does the log take too much memory? Entries stay in memory until they are applied, so a node whose state lags far
  * behind takes no more. The limit leaves space for everything that a leader may have uncommitted, so that this can
- * always be committed. */
+ * always be committed. What a start has to apply again does not count: no entry is known to be committed then, and none
+ * would ever be if all nodes refused the new leader's first one. */
 static bool is_crowded(const struct raft *r)
 {
-	return r->log.bytes > r->o.cache_bytes + r->o.uncommitted_bytes_max + CROWD_SLACK;
+	size_t replay = r->state_at < r->replay_index ? r->replay_bytes : 0;
+
+	return r->log.bytes > r->o.cache_bytes + r->o.uncommitted_bytes_max + CROWD_SLACK + replay;
 }
 
 uint64_t raft_time_ms(const struct raft *r, struct instant now)

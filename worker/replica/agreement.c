@@ -8,7 +8,7 @@
 #include "worker/requests/request.h"
 #include "worker/snapshot/image_send.h"
 #include "worker/snapshot/scan.h"
-#include "worker/storage/retention.h"
+#include "worker/storage/write_behind.h"
 
 #define HASH_EVERY 65536
 
@@ -67,7 +67,9 @@ struct mark_work {
 
 static enum err run_mark(struct replica *r, struct work *work)
 {
-	return kv_quarantine(r->kv, blob_bytes(((struct mark_work *)work)->why));
+	enum err e = write_behind_commit(r);
+
+	return e != ERR_OK ? e : kv_quarantine(r->kv, blob_bytes(((struct mark_work *)work)->why));
 }
 
 /* Only when the mark is durable: a quarantined core lets the log be compacted beyond what the state has applied, and
@@ -139,7 +141,7 @@ void agreement_replaced(struct replica *r)
 /* Confirming commits the entries of this turn, so the window's files come first. */
 static enum err run_confirm(struct replica *r, struct work *work)
 {
-	enum err e = retention_save(r);
+	enum err e = write_behind_commit(r);
 
 	(void)work;
 	return e != ERR_OK ? e : kv_confirm(r->kv);

@@ -23,12 +23,12 @@
 #include "worker/storage/compaction.h"
 #include "worker/storage/maintenance.h"
 #include "worker/storage/retention.h"
+#include "worker/storage/write_behind.h"
 
 struct applier {
 	/* Used on the state lane only: */
 	struct kv_changes *changes; /* those of one entry; reused */
-	bool uncommitted;
-	struct instant began; /* when the first entry since the last commit was applied */
+	struct instant began; /* when the first entry of this turn was applied */
 	uint64_t entries; /* since then */
 };
 
@@ -105,9 +105,8 @@ static enum err run_apply(struct replica *r, struct work *work)
 	struct apply_work *w = (struct apply_work *)work;
 	struct applier *a = r->applier;
 
-	if (!a->uncommitted)
+	if (a->entries == 0)
 		a->began = lane_now(r);
-	a->uncommitted = true;
 	a->entries += w->entries.count;
 	leader_clock_set(r, &w->clock);
 	for (size_t i = 0; i < w->entries.count; i++) {
@@ -116,6 +115,7 @@ static enum err run_apply(struct replica *r, struct work *work)
 
 		if (e != ERR_OK)
 			return e;
+		write_behind_note(r, entry_bytes(&w->entries.data[i]), a->changes);
 		if (w->watched)
 			feed_add(&w->feed, kv_meta(r->kv)->revision, a->changes);
 		locks_list_affected(a->changes, &w->woken);
@@ -128,18 +128,20 @@ static enum err run_apply(struct replica *r, struct work *work)
 	return ERR_OK;
 }
 
-/* Entries that were applied to the old state in this turn are committed to its own table before the switch:
+/* Entries that were applied to the old state are committed to its own table before the switch:
  * apply_finish() commits only the new one. */
 static enum err run_switch(struct replica *r, struct work *work)
 {
 	struct switch_work *w = (struct switch_work *)work;
 	struct kv *old = r->kv;
-	enum err e = kv_commit(old);
+	enum err e = write_behind_commit(r);
 
 	/* The two are exchanged, so that free_switch() closes the old one. */
 	r->kv = w->kv;
 	w->kv = old;
 	w->switched = true;
+	if (e == ERR_OK)
+		write_behind_restart(r);
 	w->principals = principals_copy(kv_principals(r->kv));
 	w->meta = *kv_meta(r->kv);
 	return e != ERR_OK ? e : retention_restart(r);
@@ -148,16 +150,13 @@ static enum err run_switch(struct replica *r, struct work *work)
 enum err apply_finish(struct replica *r)
 {
 	struct applier *a = r->applier;
-	enum err e;
+	enum err e = write_behind_finish(r);
 
-	/* Reads alone change nothing, and a commit costs a write to the disk. */
-	if (!a->uncommitted)
-		return ERR_OK;
-	if ((e = retention_save(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
+	if (e != ERR_OK || a->entries == 0)
 		return e;
+	retention_show(r);
 	metric_observe_span(r->metrics->apply_seconds, instant_between(a->began, lane_now(r)));
 	metric_observe_count(r->metrics->apply_entries, a->entries);
-	a->uncommitted = false;
 	a->entries = 0;
 	return ERR_OK;
 }

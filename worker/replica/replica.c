@@ -50,6 +50,7 @@
 #include "worker/storage/rebuild.h"
 #include "worker/storage/retention.h"
 #include "worker/storage/space.h"
+#include "worker/storage/write_behind.h"
 
 /* Opens and closes a replica, runs its turns, and passes on what arrives from the network. */
 
@@ -101,6 +102,7 @@ static const struct part {
 	{ maintenance_init, maintenance_fini },
 	{ compaction_init, compaction_fini },
 	{ retention_init, retention_fini },
+	{ write_behind_init, write_behind_fini },
 	{ rebuild_init, rebuild_fini },
 	{ scan_init, scan_fini },
 	{ answer_streams_init, answer_streams_fini },
@@ -164,6 +166,7 @@ enum err replica_open(
 		replica_close(r);
 		return e;
 	}
+	write_behind_restart(r);
 	rebuild_start(r);
 	start_lanes(r);
 	hello_turn(r);
@@ -180,6 +183,9 @@ static void end_lanes(struct replica *r)
 
 	for (size_t i = 0; i < count; i++)
 		work_lane_end(lanes[i]);
+	/* If this fails, the next start applies the entries again. */
+	if (r->state_lane != NULL && !r->failed && lanes_error(r) == ERR_OK)
+		write_behind_commit(r);
 	for (size_t i = 0; i < count; i++)
 		work_lane_free(lanes[i]);
 }
@@ -400,7 +406,7 @@ struct instant replica_deadline(const struct replica *r)
 	struct instant (*const deadlines[])(const struct replica *) = { requests_deadline,
 		maintenance_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
 		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline,
-		rebuild_deadline, waiters_deadline, reaper_deadline, gate_deadline };
+		rebuild_deadline, waiters_deadline, reaper_deadline, gate_deadline, write_behind_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -516,6 +522,8 @@ void replica_flush(struct replica *r, struct instant now)
 	reads_turn(r);
 	reaper_survey(r);
 	retention_turn(r);
+	if (write_behind_turn(r) && r->raft != NULL)
+		apply_want_checkpoint(r);
 	health_answer(r);
 	answer_turn(r);
 	gauges_turn(r);

@@ -145,6 +145,7 @@ static enum err start_raft(struct replica *r, const struct wal_found *found)
 		.window_bytes_max = or_default(r->o.window_bytes_max, WINDOW_BYTES_MAX),
 		.uncommitted_bytes_max = r->o.uncommitted_bytes_max,
 		.cache_bytes = r->o.cache_bytes,
+		.prompt = r->o.prompt,
 		.seed = r->env.seed,
 	};
 	struct raft_run *runs = xreallocarray(NULL, found->term_count, sizeof(*runs));

@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "worker/base/work.h"
 #include "worker/storage/space.h"
+#include "worker/storage/write_behind.h"
 
 #define FLUSH_MS 30
 #define CHECKPOINT_MS 10000
@@ -202,8 +203,8 @@ static void begin_chore(struct replica *r, enum maintenance_kind kind)
 	c->busy = true;
 	c->has_space = space_of(r)->left == RAFT_SPACE_ENOUGH;
 	c->table = kind == MAINTENANCE_DROP ? m->drops[--m->drop_count] : r->table;
-	/* Committed; entries that are applied from now on may be missing in the checkpoint. */
-	c->index = r->meta.applied_index;
+	/* Not the applied index: a checkpoint makes only commits durable. */
+	c->index = write_behind_committed(r);
 	if (kind == MAINTENANCE_CHECKPOINT)
 		m->unsaved_bytes = 0;
 	work_submit(r->maintenance_lane, &kinds[kind], &c->work);

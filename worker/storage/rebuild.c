@@ -7,8 +7,8 @@
 #include "worker/base/work.h"
 #include "worker/kv/mirror.h"
 #include "worker/storage/maintenance.h"
-#include "worker/storage/retention.h"
 #include "worker/storage/space.h"
+#include "worker/storage/write_behind.h"
 
 #define SLICE_BYTES ((size_t)256 * 1024)
 /* What the new table may hold in memory, and has yet to write to the filesystem. */
@@ -124,14 +124,13 @@ static enum err run_rebuild_end(struct replica *r, struct work *w)
 	return ERR_OK;
 }
 
-/* Entries of this turn are not committed yet, and only a commit writes their index. As at the end of a turn, the
- * window's files come first. */
+/* Only a commit writes the index of the last entries. */
 static enum err read_last_batch(struct replica *r)
 {
 	struct rebuild *b = r->rebuild;
 	enum err e;
 
-	if ((e = retention_save(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
+	if ((e = write_behind_commit(r)) != ERR_OK)
 		return e;
 	return note_overrun(&b->attempt, mirror_read_last(b->mirror, &b->attempt.batch));
 }

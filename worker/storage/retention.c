@@ -89,6 +89,11 @@ static enum err save_window(struct replica *r, uint64_t now_ms)
 	return e == ERR_OK ? e : pause_window_files(r, err_text(e));
 }
 
+void retention_show(struct replica *r)
+{
+	show_window(r, kv_meta(r->kv)->time_ms);
+}
+
 enum err retention_save(struct replica *r)
 {
 	return save_window(r, kv_meta(r->kv)->time_ms);

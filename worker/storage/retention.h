@@ -13,6 +13,8 @@ void retention_fini(struct replica *r);
 /* Loads the window. Call it when the state is open, before the lanes start. */
 enum err retention_open(struct replica *r);
 
+/* For the state lane. Updates the window's metrics. */
+void retention_show(struct replica *r);
 /* For the state lane. Saves the new revisions. Call it before they are committed: after a crash, files that end before
  * the state are of no use. */
 enum err retention_save(struct replica *r);

@@ -1,0 +1,303 @@
+#include "worker/kv/overlay.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <sys/queue.h>
+#include <xxhash.h>
+
+/* Larger records pass through, which bounds the time that one step of a drain takes. */
+#define CACHED_RECORD_BYTES_MAX 8192
+#define BYTES_A_BUCKET 256
+
+enum cached_state {
+	CACHED_READ,
+	CACHED_WRITTEN, /* so it is likely to be written again */
+	CACHED_DIRTY,
+};
+
+struct cached {
+	LIST_ENTRY(cached) in_bucket;
+	TAILQ_ENTRY(cached) link;
+	enum cached_state state;
+	uint32_t key_size, size; /* of the record */
+	uint8_t data[]; /* the key, and then the record */
+};
+TAILQ_HEAD(cached_list, cached);
+LIST_HEAD(cached_bucket, cached);
+
+struct overlay {
+	struct table table;
+	struct table *below;
+	struct cached_bucket
+	    *buckets; /* not uthash, whose longer chains cost a miss of the processor's cache for each link */
+	size_t bucket_count;
+	struct cached_list clean, dirty; /* oldest first */
+	size_t bytes, limit;
+	uint64_t seed;
+	bool draining;
+};
+
+static struct overlay *overlay_of(struct table *t)
+{
+	return (struct overlay *)t;
+}
+
+/* --- the records in memory --- */
+
+static struct bytes key_of_cached(const struct cached *c)
+{
+	return bytes_of(c->data, c->key_size);
+}
+
+static struct bytes record_of_cached(const struct cached *c)
+{
+	return bytes_of(c->data + c->key_size, c->size);
+}
+
+static struct cached_list *list_of_cached(struct overlay *o, const struct cached *c)
+{
+	return c->state == CACHED_DIRTY ? &o->dirty : &o->clean;
+}
+
+static struct cached_bucket *cached_bucket_of(const struct overlay *o, struct bytes key)
+{
+	return &o->buckets[XXH3_64bits_withSeed(key.data, key.size, o->seed) % o->bucket_count];
+}
+
+static struct cached *find_cached(const struct overlay *o, enum kv_table table, struct bytes key)
+{
+	struct cached *c = table == TABLE_KEYS ? LIST_FIRST(cached_bucket_of(o, key)) : NULL;
+
+	while (c != NULL && !bytes_equal(key_of_cached(c), key))
+		c = LIST_NEXT(c, in_bucket);
+	return c;
+}
+
+static void set_cached_state(struct overlay *o, struct cached *c, enum cached_state state)
+{
+	if (c->state == state)
+		return;
+	TAILQ_REMOVE(list_of_cached(o, c), c, link);
+	c->state = state;
+	TAILQ_INSERT_TAIL(list_of_cached(o, c), c, link);
+}
+
+/* Accepts NULL. */
+static void forget_cached(struct overlay *o, struct cached *c)
+{
+	if (c == NULL)
+		return;
+	o->bytes -= sizeof(*c) + c->key_size + c->size;
+	TAILQ_REMOVE(list_of_cached(o, c), c, link);
+	LIST_REMOVE(c, in_bucket);
+	free(c);
+}
+
+/* Returns NULL if there is no room. Only clean records make way. */
+static struct cached *add_cached(struct overlay *o, struct bytes key, struct bytes record)
+{
+	size_t bytes = sizeof(struct cached) + key.size + record.size;
+	struct cached_bucket *bucket = cached_bucket_of(o, key);
+	struct cached *c;
+
+	if (record.size > CACHED_RECORD_BYTES_MAX)
+		return NULL;
+	while (o->bytes + bytes > o->limit && !TAILQ_EMPTY(&o->clean))
+		forget_cached(o, TAILQ_FIRST(&o->clean));
+	if (o->bytes + bytes > o->limit)
+		return NULL;
+	o->bytes += bytes;
+	c = xmalloc(bytes);
+	*c = (struct cached){
+		.state = CACHED_READ, .key_size = (uint32_t)key.size, .size = (uint32_t)record.size
+	};
+	memcpy(c->data, key.data, key.size);
+	memcpy(c->data + key.size, record.data, record.size);
+	LIST_INSERT_HEAD(bucket, c, in_bucket);
+	TAILQ_INSERT_TAIL(&o->clean, c, link);
+	return c;
+}
+
+static struct cached *replace_cached(
+    struct overlay *o, struct cached *c, struct bytes key, struct bytes record)
+{
+	if (c->size == record.size) {
+		memcpy(c->data + key.size, record.data, record.size);
+		return c;
+	}
+	forget_cached(o, c);
+	return add_cached(o, key, record);
+}
+
+enum err overlay_drain(struct overlay *o, size_t records, bool *more)
+{
+	struct cached *c;
+	enum err e;
+
+	o->draining = true;
+	for (; records > 0 && (c = TAILQ_FIRST(&o->dirty)) != NULL; records--) {
+		e = table_put(o->below, TABLE_KEYS, key_of_cached(c), record_of_cached(c));
+		if (e != ERR_OK)
+			return e;
+		set_cached_state(o, c, CACHED_WRITTEN);
+	}
+	*more = !TAILQ_EMPTY(&o->dirty);
+	return ERR_OK;
+}
+
+/* --- as a table --- */
+
+static enum err get_overlaid(struct table *t, enum kv_table table, struct bytes key, struct buf *record)
+{
+	struct overlay *o = overlay_of(t);
+	const struct cached *c = find_cached(o, table, key);
+	size_t from = record->size;
+	enum err e = ERR_OK;
+
+	if (c != NULL)
+		buf_append(record, record_of_cached(c));
+	else if ((e = table_get(o->below, table, key, record)) == ERR_OK && table == TABLE_KEYS)
+		add_cached(o, key, bytes_of(record->data + from, record->size - from));
+	return e;
+}
+
+/* The first put of a key passes through. Its page has just been read, and might have to be read again later. */
+static enum err put_overlaid(struct table *t, enum kv_table table, struct bytes key, struct bytes record)
+{
+	struct overlay *o = overlay_of(t);
+	struct cached *c = find_cached(o, table, key);
+	bool waits = c != NULL && (c->state == CACHED_DIRTY || (c->state == CACHED_WRITTEN && !o->draining));
+
+	if (c != NULL && (c = replace_cached(o, c, key, record)) != NULL)
+		set_cached_state(o, c, waits ? CACHED_DIRTY : CACHED_WRITTEN);
+	return waits && c != NULL ? ERR_OK : table_put(o->below, table, key, record);
+}
+
+static enum err remove_overlaid(struct table *t, enum kv_table table, struct bytes key)
+{
+	struct overlay *o = overlay_of(t);
+
+	forget_cached(o, find_cached(o, table, key));
+	return table_remove(o->below, table, key);
+}
+
+struct overlaid_scan {
+	const struct overlay *overlay;
+	enum kv_table table;
+	bool (*visit)(void *arg, struct bytes key, struct bytes record);
+	void *arg;
+};
+
+/* A clean record is not lent, because a get by the visitor could displace it. */
+static bool on_overlaid_record(void *arg, struct bytes key, struct bytes record)
+{
+	const struct overlaid_scan *s = arg;
+	const struct cached *c =
+	    TAILQ_EMPTY(&s->overlay->dirty) ? NULL : find_cached(s->overlay, s->table, key);
+
+	if (c != NULL && c->state == CACHED_DIRTY)
+		record = record_of_cached(c);
+	return s->visit(s->arg, key, record);
+}
+
+static enum err scan_overlaid(struct table *t, enum kv_table table, struct bytes from,
+    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
+{
+	struct overlaid_scan s = { overlay_of(t), table, visit, arg };
+
+	return table_scan(s.overlay->below, table, from, on_overlaid_record, &s);
+}
+
+static enum err scan_overlaid_back(struct table *t, enum kv_table table, struct bytes below,
+    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
+{
+	struct overlaid_scan s = { overlay_of(t), table, visit, arg };
+
+	return table_scan_back(s.overlay->below, table, below, on_overlaid_record, &s);
+}
+
+static enum err count_overlaid(
+    struct table *t, enum kv_table table, struct bytes from, struct bytes to, uint64_t *count)
+{
+	return table_count(overlay_of(t)->below, table, from, to, count);
+}
+
+static enum err commit_overlaid(struct table *t)
+{
+	struct overlay *o = overlay_of(t);
+	bool more;
+	enum err e = overlay_drain(o, SIZE_MAX, &more);
+
+	o->draining = false;
+	return e != ERR_OK ? e : table_commit(o->below);
+}
+
+static enum err flush_overlaid(struct table *t)
+{
+	return table_flush(overlay_of(t)->below);
+}
+
+static enum err checkpoint_overlaid(struct table *t)
+{
+	return table_checkpoint(overlay_of(t)->below);
+}
+
+static struct table_facts facts_of_overlaid(struct table *t)
+{
+	return table_facts(overlay_of(t)->below);
+}
+
+static const struct table_ops overlay_ops = {
+	.get = get_overlaid,
+	.put = put_overlaid,
+	.remove = remove_overlaid,
+	.scan = scan_overlaid,
+	.scan_back = scan_overlaid_back,
+	.count = count_overlaid,
+	.commit = commit_overlaid,
+	.flush = flush_overlaid,
+	.checkpoint = checkpoint_overlaid,
+	.facts = facts_of_overlaid,
+};
+
+struct overlay *overlay_new(struct table *below)
+{
+	struct overlay *o = xcalloc(1, sizeof(*o));
+
+	o->table.ops = &overlay_ops;
+	o->below = below;
+	TAILQ_INIT(&o->clean);
+	TAILQ_INIT(&o->dirty);
+	overlay_set_memory(o, 0, 0);
+	return o;
+}
+
+void overlay_free(struct overlay *o)
+{
+	for (size_t i = 0; i < o->bucket_count; i++)
+		while (!LIST_EMPTY(&o->buckets[i]))
+			forget_cached(o, LIST_FIRST(&o->buckets[i]));
+	free(o->buckets);
+	free(o);
+}
+
+struct table *overlay_table(struct overlay *o)
+{
+	return &o->table;
+}
+
+void overlay_set_memory(struct overlay *o, size_t bytes, uint64_t seed)
+{
+	assert(o->bytes == 0);
+	free(o->buckets);
+	o->bucket_count = bytes / BYTES_A_BUCKET + 1;
+	o->buckets = xcalloc(o->bucket_count, sizeof(*o->buckets));
+	o->limit = bytes;
+	o->seed = seed;
+}
+
+void overlay_move(struct overlay *o, struct table *below)
+{
+	assert(TAILQ_EMPTY(&o->dirty));
+	o->below = below;
+}

@@ -1,0 +1,30 @@
+#ifndef WORKER_KV_OVERLAY_H
+#define WORKER_KV_OVERLAY_H
+
+#include "worker/kv/table.h"
+
+/*
+ * A table in front of another one, which keeps the records of recently used keys in memory (docs/decisions/0036). If a
+ * key is overwritten again and again, only its last record reaches the table below. Until then the record is *dirty*.
+ *
+ * New keys and removals always pass through. So both tables have the same keys, and neither a scan nor a count has to merge
+ * them. table_commit() writes all dirty records first. Only TABLE_KEYS is kept.
+ */
+struct overlay;
+
+/* Makes an overlay that keeps nothing until it is given memory. Borrows the table. */
+struct overlay *overlay_new(struct table *below);
+/* Dirty records are lost, like any change that is not committed. */
+void overlay_free(struct overlay *o);
+/* The overlay as a table; borrowed. */
+struct table *overlay_table(struct overlay *o);
+/* Call it while nothing is kept. Clients must not know the seed, or they could choose keys that are slow to find. */
+void overlay_set_memory(struct overlay *o, size_t bytes, uint64_t seed);
+/* Continues on a table with the same content. No record may be dirty (asserted). */
+void overlay_move(struct overlay *o, struct table *below);
+
+/* Prepares a commit in steps: writes up to `records` dirty records, and tells whether there are more. No record becomes
+ * dirty from now until that commit. The error is the table's. */
+enum err overlay_drain(struct overlay *o, size_t records, bool *more);
+
+#endif
