@@ -21,8 +21,8 @@ TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-r
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
-BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
+BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git nginx etcd-server golang-go golang-etcd-server-dev
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
 
@@ -339,8 +339,8 @@ format: packages-tidy ## formats the C sources in place
 	@clang-format -i $(wildcard */*.[ch] */*/*.[ch])
 
 .PHONY: bench
-bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) | packages-bench ## figures: latency, throughput, time without a leader, idle
-	@tests/bench/run
+bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) | packages-bench ## Holdfast beside etcd, in 40 minutes; PARTS=main takes five; BASE=rev adds that commit, PIN=1 gives each node one core
+	@tests/bench/compare $(if $(BASE),--base $(BASE)) $(if $(PIN),--pin) $(PARTS)
 
 .PHONY: demo
 demo: all packages-demo ## three nodes on this machine, to try with curl; Ctrl-C ends them

@@ -103,19 +103,29 @@ def show_machine(directory):
     )
 
 
-# --- wrk against the leader ---
+# --- wrk ---
 
 
-def wrk(leader, what, connections, seconds, keys=KEYS):
+def url_of(node):
+    return f"https://{node.https}" if node.https else node.url
+
+
+def wrk_at(url, connections, seconds, *script_arguments):
+    """wrk gets half of the cores at most, since it shares them with the servers."""
+    threads = max(1, min(connections, (os.cpu_count() or 1) // 2))
     done = subprocess.run(
-        ["wrk", "-t", str(min(2, connections)), "-c", str(connections), "-d", f"{seconds}s", "--timeout", "10s"]
+        ["wrk", "-t", str(threads), "-c", str(connections), "-d", f"{seconds}s", "--timeout", "10s"]
         + [f"-H{name}: {value}" for name, value in bearer().items()]
-        + ["-s", "tests/bench/wrk.lua", f"https://{leader.https}" if leader.https else leader.url, "--", what, str(VALUE_BYTES), str(keys)],
+        + ["-s", os.path.join(ROOT, "tests/bench/wrk.lua"), url, "--", *map(str, script_arguments)],
         capture_output=True,
         text=True,
         check=True,
     )
     return json.loads(done.stdout.splitlines()[-1])
+
+
+def wrk(leader, what, connections, seconds, keys=KEYS):
+    return wrk_at(url_of(leader), connections, seconds, what, VALUE_BYTES, keys)
 
 
 # --- many keys ---

@@ -1,25 +1,92 @@
--- wrk -s wrk.lua URL -- put|get|renew SIZE KEYS: single keys or leases at random; the figures as one line of JSON.
+-- wrk -s wrk.lua URL -- WHAT SIZE KEYS [etcd]: requests for single keys or leases at random; the figures as one line of JSON.
+-- WHAT: put, get, stale, mixed (90 % gets) or renew. With `etcd`, the requests are for etcd's JSON gateway.
 
-local threads = {}
+local ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+local PUTS = { put = 1, mixed = 0.1 }
+-- A store may write less for a value that has not changed, so there are several.
+local VALUES = 16
+-- wrk shares the processors with the servers, and making a request costs it as much as sending one. So for few
+-- keys it draws this many requests before the run, and repeats them.
+local DRAWN = 40000
+local drawn, sent = {}, 0
+local threads = 0
+local keys, puts, put_head, read
+local put_tails = {}
+
+local function letter(n)
+	return ALPHABET:sub(n % 64 + 1, n % 64 + 1)
+end
+
+local function base64(text)
+	return (text:gsub("..?.?", function(group)
+		local a, b, c = group:byte(1, 3)
+		local n = a * 65536 + (b or 0) * 256 + (c or 0)
+		return letter(bit.rshift(n, 18)) .. letter(bit.rshift(n, 12)) .. (b and letter(bit.rshift(n, 6)) or "=") .. (c and letter(n) or "=")
+	end))
+end
+
+local function random_value(size)
+	local part = string.rep(".", 256):gsub(".", function() return letter(math.random(62) - 1) end)
+	return part:rep(math.ceil(size / 256)):sub(1, size)
+end
+
+-- Returns a function from the number of a key to `text`, with the name of that key in place of the first.
+local function by_key(text, name)
+	local first, last = text:find(name(0), 1, true)
+	local before, after = text:sub(1, first - 1), text:sub(last + 1)
+	return function(key) return before .. name(key) .. after end
+end
+
+local function init_etcd(what)
+	local function name(key) return base64(string.format("key-%08d", key)) end
+	local begin = '{"key":"' .. name(0) .. '"'
+	for i, value in ipairs(put_tails) do
+		put_tails[i] = base64(value) .. '"}'
+	end
+	read = by_key(wrk.format("POST", "/v3/kv/range", nil, begin .. (what == "stale" and ',"serializable":true}' or "}")), name)
+	put_head = by_key(wrk.format("POST", "/v3/kv/put", nil, begin .. ',"value":"' .. put_tails[1]):sub(1, -#put_tails[1] - 1), name)
+end
+
+local function init_holdfast(what)
+	local function name(key) return string.format("/v1/kv/bench/%08d", key) end
+	local function lease(key) return string.format("/v1/leases/%d/renew", key + 1) end
+	if what == "renew" then
+		read = by_key(wrk.format("POST", lease(0), nil, ""), lease)
+	else
+		read = by_key(wrk.format("GET", name(0) .. (what == "stale" and "?level=stale" or "")), name)
+	end
+	put_head = by_key(wrk.format("PUT", name(0), nil, put_tails[1]):sub(1, -#put_tails[1] - 1), name)
+end
+
+local function draw()
+	local key = math.random(keys) - 1
+	if math.random() < puts then
+		return put_head(key) .. put_tails[math.random(VALUES)]
+	end
+	return read(key)
+end
 
 function setup(thread)
-	thread:set("number", #threads + 1)
-	table.insert(threads, thread)
+	threads = threads + 1
+	thread:set("number", threads)
 end
 
 function init(args)
-	math.randomseed(os.time() * 1000 + number)
-	method = args[1] == "put" and "PUT" or "GET"
-	body = method == "PUT" and "v" .. string.rep(".", tonumber(args[2]) - 1) or nil
-	keys = tonumber(args[3])
-	renews = args[1] == "renew"
+	local init_store = args[4] == "etcd" and init_etcd or init_holdfast
+	math.randomseed(os.time() * 1000 + number + wrk.port)
+	keys, puts = tonumber(args[3]), PUTS[args[1]] or 0
+	for i = 1, VALUES do
+		put_tails[i] = random_value(tonumber(args[2]))
+	end
+	init_store(args[1])
+	for i = 1, 4 * keys <= DRAWN and #put_tails[1] <= 1024 and args[1] ~= "renew" and DRAWN or 0 do
+		drawn[i] = draw()
+	end
 end
 
 function request()
-	if renews then
-		return wrk.format("POST", string.format("/v1/leases/%d/renew", math.random(1, keys)), nil, "")
-	end
-	return wrk.format(method, string.format("/v1/kv/bench/%08d", math.random(0, keys - 1)), nil, body)
+	sent = sent + 1
+	return drawn[sent % DRAWN + 1] or draw()
 end
 
 function done(summary, latency, requests)

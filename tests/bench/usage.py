@@ -1,0 +1,45 @@
+"""What processes take from the machine: processor time, wake-ups, memory, and writes to the device."""
+
+import collections
+import contextlib
+import glob
+import os
+
+from nodes import read_text
+
+SECTOR_BYTES = 512
+
+
+def status_field(path, name):
+    return int(read_text(f"{path}/status").split(f"\n{name}:")[1].split()[0])
+
+
+def resident_mib(pids):
+    return sum(status_field(f"/proc/{pid}", "VmRSS") for pid in pids) / 1024
+
+
+def thread_usage(processes):
+    """Sums over (name, pid) so far, by (kind of thread, "cpu_us" or "wakeups"). A main thread has the name of its process."""
+    sums = collections.Counter()
+    for process, pid in processes:
+        for path in glob.glob(f"/proc/{pid}/task/*"):
+            with contextlib.suppress(OSError):  # the thread has ended
+                name = process if path.endswith(f"/{pid}") else read_text(f"{path}/comm").strip().split(":")[0]
+                sums[name, "cpu_us"] += int(read_text(f"{path}/schedstat").split()[0]) / 1000
+                sums[name, "wakeups"] += status_field(path, "voluntary_ctxt_switches")
+    return sums
+
+
+def device_bytes(directory):
+    """Written so far to the device below it, by anybody; 0 if its filesystem has no device of its own."""
+    device = os.stat(directory).st_dev
+    path = f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat"
+    return int(read_text(path).split()[6]) * SECTOR_BYTES if os.path.exists(path) else 0
+
+
+def pin(pids, number):
+    """Binds all their threads to one of the cores that this process may use."""
+    cores = sorted(os.sched_getaffinity(0))
+    for pid in pids:
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            os.sched_setaffinity(int(thread), {cores[number % len(cores)]})
