@@ -129,9 +129,6 @@ struct raft {
 
 	/* The state. */
 	bool quarantined; /* the state is not trusted */
-	/* The end of the log at the start, and the bytes of it that were not applied. */
-	uint64_t replay_index;
-	size_t replay_bytes;
 	uint64_t state_at; /* the last index that the state contains */
 	/* No entries are handed out to be applied until this ticket is durable. It covers the current term and the
 	 * last image. */

@@ -46,8 +46,6 @@ enum err raft_new(
 	r->quarantined = s->quarantined;
 	r->state_at = s->applied;
 	raft_log_init(&r->log, s);
-	r->replay_index = s->last.index;
-	r->replay_bytes = r->log.bytes;
 	if (!push_configs(r, s)) {
 		raft_free(r);
 		return ERR_DAMAGED;

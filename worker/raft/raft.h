@@ -48,7 +48,7 @@ struct raft_options {
 	/* The most that may be uncommitted or not durable here; further proposals are refused (C14). */
 	size_t uncommitted_bytes_max;
 	/* Together with uncommitted_bytes_max this bounds the log's memory. A follower ignores entries beyond the
-	 * sum, as if they had been lost. */
+	 * sum, as if they had been lost, until it has applied those that are committed. */
 	size_t cache_bytes; /* applied entries kept in memory for lagging followers */
 	/* While a majority answers within this time, rounds for reads go to it alone (rounds.h). 0: always to all. */
 	struct span prompt;

@@ -16,14 +16,13 @@
 /* Replication of the leader's log (§3.5, §3.6.2, §10.2). */
 
 /* Does the log take too much memory? Entries stay in memory until they are applied, so a node whose state lags far
- * behind takes no more. The limit leaves space for everything that a leader may have uncommitted, so that this can
- * always be committed. What a start has to apply again does not count: no entry is known to be committed then, and none
- * would ever be if all nodes refused the new leader's first one. */
+ * behind takes no more. But that helps only if some of them are known to be committed. After a crash, a leader may not know
+ * that of any entry which it has to apply again, and learns it only when a majority has taken them all. */
 static bool is_crowded(const struct raft *r)
 {
-	size_t replay = r->state_at < r->replay_index ? r->replay_bytes : 0;
+	bool will_shrink = r->log.commit > r->state_at && r->log.commit >= r->log.first;
 
-	return r->log.bytes > r->o.cache_bytes + r->o.uncommitted_bytes_max + CROWD_SLACK + replay;
+	return will_shrink && r->log.bytes > r->o.cache_bytes + r->o.uncommitted_bytes_max + CROWD_SLACK;
 }
 
 uint64_t raft_time_ms(const struct raft *r, struct instant now)
