@@ -393,6 +393,8 @@ void worker_run(const struct worker_role *const *roles)
 	signal(SIGINT, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);
 	signal(SIGPIPE, SIG_IGN);
+	/* A write beyond RLIMIT_FSIZE must fail with an error, also on the loop's thread. */
+	signal(SIGXFSZ, SIG_IGN);
 	raise_descriptor_limit();
 	enlarge_descriptor_table();
 	w->loop = loop_new();
