@@ -7,6 +7,7 @@ import pytest
 
 from guarded import ask, guarded, put
 from nodes import PATIENCE, bearer, wait_until
+from principals import Access
 
 
 def measure(node, seconds, token=""):
@@ -44,6 +45,15 @@ def test_an_admin_sees_the_costs_of_all_http_workers(nodes):
     assert keys["by_bytes"][0]["key"] == "large" and 200000 < keys["by_bytes"][0]["bytes"] < 201000
     assert [(c["principal"], c["requests"]) for c in clients["by_requests"]] == [("busy", 23), ("heavy", 3), ("admin", 1)]
     assert clients["by_bytes"][0].items() > {"address": "127.0.0.1", "principal": "heavy"}.items()
+
+
+def test_a_measurement_is_not_shown_to_a_caller_that_has_lost_the_right(nodes):
+    node = nodes.node().start()
+    access = Access(node)
+    client = measure(node, 3)
+    assert put(node, access.switch(True).admin, "secret") == 200
+    answer = client.getresponse()
+    assert b"secret" not in answer.read() and answer.status == 401
 
 
 @pytest.mark.parametrize("who", ["client", "http 0", "consensus"])

@@ -33,7 +33,8 @@ struct http_worker {
 /* GET /v1/hot. */
 struct measurement {
 	struct http_worker *asker; /* NULL: none is under way */
-	struct ipc_measure asked;
+	struct ipc_measure asked; /* its credential is not valid any more */
+	struct blob *credential;
 	struct loop_timer *end;
 	struct ranking keys, clients;
 	struct buf subject;
@@ -80,16 +81,15 @@ static void end_measurement(struct http_workers *ds)
 	struct measurement *m = &ds->measurement;
 
 	m->asker = NULL;
+	blob_unref(m->credential);
 	loop_timer_free(m->end);
 	ranking_clear(&m->keys);
 	ranking_clear(&m->clients);
 	tell_measuring(ds);
 }
 
-static void report_measurement(void *arg)
+static void report_measurement(const struct measurement *m)
 {
-	struct http_workers *ds = arg;
-	struct measurement *m = &ds->measurement;
 	struct buf keys = { 0 }, clients = { 0 }, report = { 0 };
 
 	ranking_put(&m->keys, &keys);
@@ -100,6 +100,28 @@ static void report_measurement(void *arg)
 	buf_free(&keys);
 	buf_free(&clients);
 	buf_free(&report);
+}
+
+static void refuse_measurement(const struct http_worker *d, uint64_t id, enum err e, const char *why)
+{
+	ipc_send_answer(d->ipc, &(struct ipc_answer){ .id = id,
+				    .error = (uint8_t)e,
+				    .revision = replica_view(d->all->replica).revision,
+				    .text = bytes_text(why) });
+}
+
+/* Anybody may begin a measurement on a node that has yet to join its cluster. */
+static void on_measurement_over(void *arg)
+{
+	struct http_workers *ds = arg;
+	struct measurement *m = &ds->measurement;
+	enum err e = replica_check_admin(ds->replica, blob_bytes(m->credential));
+
+	if (e == ERR_OK)
+		report_measurement(m);
+	else
+		refuse_measurement(
+		    m->asker, m->asked.id, e, "access has changed during the measurement; ask as an admin");
 	end_measurement(ds);
 }
 
@@ -111,15 +133,13 @@ static void on_measure(void *arg, const struct ipc_measure *asked)
 	struct loop *loop = d->all->worker->loop;
 
 	if (m->asker != NULL) {
-		ipc_send_answer(d->ipc, &(struct ipc_answer){ .id = asked->id,
-					    .error = ERR_BUSY,
-					    .revision = replica_view(d->all->replica).revision,
-					    .text = bytes_text(busy) });
+		refuse_measurement(d, asked->id, ERR_BUSY, busy);
 		return;
 	}
 	m->asker = d;
 	m->asked = *asked;
-	m->end = loop_timer_new(loop, report_measurement, d->all);
+	m->credential = blob_new(asked->credential);
+	m->end = loop_timer_new(loop, on_measurement_over, d->all);
 	loop_timer_set(m->end, instant_add(loop_now(loop), span_ms((int64_t)asked->seconds * 1000)));
 	tell_measuring(d->all);
 	log_info("measures the costs of keys and clients seconds=%" PRIu32, asked->seconds);

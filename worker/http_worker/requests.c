@@ -434,7 +434,8 @@ static void on_answer(void *arg, const struct ipc_answer *a)
 	else if (f->stream.begun)
 		stream_take(h, f, a);
 	else if (f->kind == REQUEST_HOT && a->error == ERR_OK)
-		ipc_send_measure(h->ipc, &(struct ipc_measure){ f->id, f->wait_ms / 1000 });
+		ipc_send_measure(
+		    h->ipc, &(struct ipc_measure){ f->id, f->wait_ms / 1000, credential_of(f->exchange) });
 	else if (!delay_guess(h, f, a))
 		take_answer(h, f, a);
 }

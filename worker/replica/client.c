@@ -73,6 +73,11 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 	answer_at_turn_end(r, &(struct prompt){ client, q->id, ERR_BAD_REQUEST, false, NULL });
 }
 
+enum err replica_check_admin(struct replica *r, struct bytes credential)
+{
+	return gate_judge_admin(r, credential);
+}
+
 const struct kv_principal *replica_identify(const struct replica *r, struct bytes credential)
 {
 	const struct principal *p = NULL;

@@ -31,6 +31,8 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
  * NULL: access control is on, and the token is not known. */
 struct kv_principal;
 const struct kv_principal *replica_identify(const struct replica *r, struct bytes credential);
+/* Does the credential stand for an admin, as far as this node knows? Errors: those of permit.h. */
+enum err replica_check_admin(struct replica *r, struct bytes credential);
 /* The client can take this many more bytes of the stream that answers the request. */
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
 /* Call it before a stop. Tells all watches their positions, and forgets them. Their clients resume them from there with

@@ -310,6 +310,14 @@ bool gate_permits_watch(struct replica *r, struct bytes credential, const struct
 	return permit_credential(r, credential, &permit) == ERR_OK && permit_watch(&permit, watch) == ERR_OK;
 }
 
+enum err gate_judge_admin(struct replica *r, struct bytes credential)
+{
+	struct permit permit;
+	enum err e = permit_credential(r, credential, &permit);
+
+	return e != ERR_OK ? e : permit_admin(&permit);
+}
+
 /* --- between nodes --- */
 
 struct bytes gate_believe(const struct replica *r, uint64_t from, struct bytes credential)
@@ -328,8 +336,5 @@ struct bytes gate_vouch(const struct replica *r, const struct pending *p)
 
 enum err gate_check_admin(struct replica *r, uint64_t from, struct bytes credential)
 {
-	struct permit permit;
-	enum err e = permit_credential(r, gate_believe(r, from, credential), &permit);
-
-	return e != ERR_OK ? e : permit_admin(&permit);
+	return gate_judge_admin(r, gate_believe(r, from, credential));
 }

@@ -28,6 +28,8 @@ bool gate_is_open(struct replica *r, const struct ipc_request *q);
 /* Call it with the encoded result of an operation. True: the request was refused, or is routed again under another caller. */
 bool gate_takes_result(struct replica *r, struct pending *p, struct bytes result);
 bool gate_permits_watch(struct replica *r, struct bytes credential, const struct kv_watch *watch);
+/* Errors: those of permit.h. */
+enum err gate_judge_admin(struct replica *r, struct bytes credential);
 
 /* Always true while access control is off. */
 bool gate_is_current(const struct replica *r);
