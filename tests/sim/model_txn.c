@@ -224,6 +224,9 @@ static void try_on_keys(
 	} else {
 		walk(t, s, &f, said, records);
 	}
+	if (s->kind == STEP_GET && s->revision != 0 && f.count > 0)
+		said->more =
+		    model_item(model_at_revision(t->model, f.list[0].modify), ITEM_TTL, 0, s->key) != NULL;
 	buf_free(&f.memory);
 }
 

@@ -118,6 +118,8 @@ static bool put_found(struct buf *to, const struct kv_step_result *step)
 	struct reader r = reader_of(step->records);
 
 	buf_append_text(to, step->count == 0 ? "\"found\":false" : "\"found\":true,");
+	if (step->more != 0)
+		buf_append_text(to, "\"expires\":true,");
 	return step->count == 0 || put_whole_record(to, &r);
 }
 

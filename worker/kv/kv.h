@@ -41,7 +41,7 @@ enum kv_step_kind {
 	STEP_PUT = 1, /* with `lease` or `ttl_ms`, or else the key becomes permanent */
 	STEP_DELETE = 2,
 	STEP_DELETE_RANGE = 3,
-	STEP_GET = 4,
+	STEP_GET = 4, /* with KV_REVISION, `more` is 1 if the key had a time to live */
 	STEP_RANGE = 5,
 	STEP_TXN = 6, /* nested; its own guards */
 	STEP_COUNT = 7, /* the keys of a range */

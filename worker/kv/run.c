@@ -131,12 +131,15 @@ static enum err do_compact(struct run *r, const struct kv_step *s, struct kv_ste
 
 static enum err do_get(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
+	struct record decoded;
 	struct bytes record;
 	enum err e = view_get(r->view, TABLE_KEYS, s->key, &record);
 
 	if (e != ERR_OK)
 		return e == ERR_NOT_FOUND ? ERR_OK : e;
 	said->count = 1;
+	/* Only a read has a revision. The result of a write may become state, so it must not change. */
+	said->more = s->revision != 0 && record_get(record, &decoded) == ERR_OK && decoded.expires;
 	return record_tell(s->key, record, false, r->out);
 }
 
