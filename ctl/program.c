@@ -8,17 +8,20 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "ctl/offspring.h"
 #include "ctl/output.h"
 #include "ctl/settings.h"
 
 #define MOMENT_US 20000
+#define KILLS_MOST 100 /* a process of another user cannot be killed */
 #define SIGNALLED 128
 
 static const int ending_signals[] = { SIGHUP, SIGINT, SIGQUIT, SIGTERM, 0 };
 static volatile sig_atomic_t caught, target; /* target: for kill(2), negative for a group; 0: none */
+static volatile sig_atomic_t told; /* like target: who has got the caught signal */
 static pid_t child;
 
-void program_signal(int number)
+static void signal_target(int number)
 {
 	if (target != 0)
 		kill(target, number);
@@ -30,9 +33,12 @@ static void on_ending_signal(int number, siginfo_t *info, void *context)
 
 	(void)context;
 	caught = number;
+	told = target;
 	/* A terminal sends Ctrl-C to a program in our group by itself. */
 	if (target < 0 || info->si_code != SI_KERNEL || number == SIGHUP)
-		program_signal(number);
+		signal_target(number);
+	else
+		told = -getpgrp();
 	errno = saved;
 }
 
@@ -103,13 +109,38 @@ void program_start(char **argv, int input)
 	sigprocmask(SIG_SETMASK, &before, NULL);
 }
 
-bool program_has_ended(void)
+enum program_state program_await(void)
 {
 	siginfo_t info = { 0 };
 
 	usleep(MOMENT_US);
+	offspring_reap(child);
 	/* It stays a zombie, so that its number cannot name another group. */
-	return waitid(P_PID, (id_t)child, &info, WEXITED | WNOHANG | WNOWAIT) == -1 || info.si_pid != 0;
+	if (waitid(P_PID, (id_t)child, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid == 0)
+		return PROGRAM_RUNS;
+	return info.si_code == CLD_EXITED ? PROGRAM_EXITED : PROGRAM_KILLED;
+}
+
+static bool is_anything_left(void)
+{
+	return program_await() == PROGRAM_RUNS || offspring_reap(child);
+}
+
+void program_stop(enum program_state state, struct instant kill_at)
+{
+	/* Those that got the signal that killed the program are cleaning up, and a second one would interrupt that. */
+	bool spare_told = state == PROGRAM_KILLED && told != 0;
+	int kills = 0;
+
+	if (!spare_told)
+		signal_target(SIGTERM);
+	offspring_signal(SIGTERM, spare_told ? told : target);
+	while (!instant_passed(kill_at, clock_now()) && is_anything_left())
+		;
+	signal_target(SIGKILL);
+	do
+		offspring_signal(SIGKILL, 0);
+	while (is_anything_left() && ++kills < KILLS_MOST);
 }
 
 int program_reap(void)

@@ -1,12 +1,12 @@
 #include "ctl/tenure.h"
 
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <unistd.h>
 
 #include "ctl/lease.h"
+#include "ctl/offspring.h"
 #include "ctl/program.h"
 #include "worker/http/text.h"
 
@@ -15,10 +15,14 @@
 /* Percent of the time to live, since the last renewal. The rest allows for clocks of different speed. */
 enum { RENEW_AT = 20, TERMINATE_AT = 70, KILL_AT = 90 };
 
+static struct instant instant_of_mark(const struct tenure *t, int percent)
+{
+	return instant_add(t->renewed, (struct span){ t->ttl.ns / 100 * percent });
+}
+
 static struct span time_until_mark(const struct tenure *t, int percent)
 {
-	return instant_between(
-	    clock_now(), instant_add(t->renewed, (struct span){ t->ttl.ns / 100 * percent }));
+	return instant_between(clock_now(), instant_of_mark(t, percent));
 }
 
 static bool is_past_mark(const struct tenure *t, int percent)
@@ -124,6 +128,7 @@ int tenure_run(struct tenure *t, char **program)
 {
 	int status = tenure_keep(t);
 	const char *loss = NULL;
+	enum program_state state;
 	char id[24];
 
 	if (status != EXIT_OK)
@@ -134,18 +139,20 @@ int tenure_run(struct tenure *t, char **program)
 	}
 	snprintf(id, sizeof(id), "%" PRIu64, t->lease);
 	setenv("HOLDFAST_LEASE", id, 1);
+	offspring_adopt();
 	program_start(program, STDIN_FILENO);
-	while (loss == NULL && !program_has_ended())
+	while (loss == NULL && (state = program_await()) == PROGRAM_RUNS)
 		loss = defend_tenure(t);
 	/* If this process was suspended, the program may have outlived the lease. */
-	if (loss == NULL && !is_past_mark(t, KILL_AT))
-		return program_reap();
-	program_signal(SIGTERM);
-	while (!is_past_mark(t, KILL_AT) && !program_has_ended())
-		;
-	program_signal(SIGKILL);
-	program_reap();
+	if (loss == NULL && is_past_mark(t, KILL_AT))
+		loss = "the lease may have ended";
+	/* A script that is killed leaves its present command running. */
+	if (loss != NULL || state == PROGRAM_KILLED)
+		program_stop(state, instant_of_mark(t, KILL_AT));
+	status = program_reap();
+	if (loss == NULL)
+		return status;
 	/* Only now, since standard error may block. */
-	remark("%s; %s was stopped", loss != NULL ? loss : "the lease may have ended", program[0]);
+	remark("%s; %s was stopped", loss, program[0]);
 	return EXIT_LOST;
 }

@@ -75,6 +75,29 @@ def test_a_lost_lock_stops_the_command_and_its_children(nodes, how):
     assert how in ctl.finish(holder, 75).err
 
 
+@pytest.mark.parametrize("status", [75, 128 + signal.SIGTERM], ids=["lost", "terminated"])
+def test_children_outside_the_process_group_do_not_run_on_without_the_lock(nodes, status):
+    """timeout(1) makes a group of its own. In the foreground of a terminal, the command has none at all."""
+    ctl, node = ready(nodes)
+    holder = ctl.start("""lock job --ttl 3s -- sh -c 'timeout 20 sh -c "echo \\$\\$; exec sleep 20"; true'""")
+    child = int(next_line(holder))
+    if status == 75:
+        ctl(f"lease revoke {lock_state(node)['lease']}")
+    else:
+        holder.terminate()
+    assert holder.wait(PATIENCE) == status and not is_alive(child)
+
+
+def test_the_lock_is_held_while_children_of_a_killed_command_clean_up(nodes):
+    ctl, _ = ready(nodes)
+    child = 'trap "sleep 0.3; holdfastctl put clean yes; exit" TERM; echo; sleep 20 & wait'
+    holder = ctl.start(f"lock job -- sh -c '({child}); true'")
+    next_line(holder)
+    holder.terminate()
+    ctl.finish(holder, 128 + signal.SIGTERM)
+    assert ctl("get clean").out == "yes"
+
+
 def test_leases_last_as_long_as_their_commands(nodes):
     ctl, _ = ready(nodes)
     holder = ctl.start("lock job --ttl 3s -- sh -c 'echo; cat'")

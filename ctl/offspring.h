@@ -1,0 +1,16 @@
+#ifndef CTL_OFFSPRING_H
+#define CTL_OFFSPRING_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* The descendants of this process, in whatever group or session. Without /proc, none are found. */
+
+/* From now on, orphans among them become our children. Children that exist already are left alone. */
+void offspring_adopt(void);
+/* Signals all, except the process or group that `spared` would name in kill(2); 0 spares none. */
+void offspring_signal(int number, pid_t spared);
+/* Reaps the children that have ended, and returns whether there were any children. `except` is ignored for both. */
+bool offspring_reap(pid_t except);
+
+#endif
