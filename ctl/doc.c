@@ -98,20 +98,24 @@ void doc_put(const json_t *doc, struct buf *to)
 
 void doc_print(FILE *to, const json_t *doc)
 {
-	json_dumpf(doc, to, JSON_COMPACT | JSON_REAL_PRECISION(9));
+	/* JSON allows the control characters U+0080 to U+009F. */
+	json_dumpf(doc, to,
+	    JSON_COMPACT | JSON_REAL_PRECISION(9) | (output_is_terminal(to) ? JSON_ENSURE_ASCII : 0));
 	fputc('\n', to);
 }
 
 int doc_report(json_t *doc, const char *format, ...)
 {
+	char text[8192];
 	va_list args;
 
 	if (option_wants_json()) {
 		doc_print(stdout, doc);
 	} else {
 		va_start(args, format);
-		vprintf(format, args);
+		vsnprintf(text, sizeof(text), format, args);
 		va_end(args);
+		output_escaped(stdout, bytes_text(text));
 		putchar('\n');
 	}
 	json_decref(doc);

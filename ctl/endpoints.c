@@ -50,7 +50,7 @@ const char *endpoints_at(size_t n)
 bool endpoints_trust(const char *url)
 {
 	for (size_t i = 0; i < endpoints_count(); i++)
-		if (strncmp(urls[i], "https:", 6) != 0)
+		if (strncmp(urls[i], "http:", 5) == 0 || strcmp(urls[i], url) == 0)
 			return true;
 	return strncmp(url, "https:", 6) == 0;
 }

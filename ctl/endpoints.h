@@ -10,7 +10,7 @@
 size_t endpoints_count(void);
 /* Counts round and round. Static memory. */
 const char *endpoints_at(size_t n);
-/* May this address get the token? Not in plain text, if the user has named only HTTPS endpoints. */
+/* May this address get the token? Not in plain text, if the user has named only HTTPS endpoints and Unix sockets. */
 bool endpoints_trust(const char *url);
 
 #endif

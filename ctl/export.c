@@ -1,5 +1,7 @@
 /* The command export. */
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "ctl/bookmark.h"
@@ -11,6 +13,7 @@
 
 /* This many of the longest keys fit into the body of a request, even if each byte needs an escape. */
 #define PAGE_KEYS_MOST 125
+#define TTL_MS_LEAST 1000
 
 struct exporting {
 	const char *prefix;
@@ -93,6 +96,26 @@ static json_t *read_whole_records(long long revision, const json_t *page)
 	return read_as_of(revision, steps);
 }
 
+/* Only the present has a time left. A key that has lost it since the export's revision gets the least. */
+static void add_remaining_ttl(json_t *record)
+{
+	struct query q = query_new("GET", "/v1/kv/");
+	struct buf key = { 0 };
+	struct verdict v;
+	long long ms;
+
+	doc_bytes(record, "key", &key);
+	percent_encode(&q.target, buf_bytes(&key));
+	query_number(&q, "ttl", 1);
+	v = failover_try(&q);
+	if (v.status != EXIT_ABSENT)
+		verdict_require(&v);
+	ms = strtoll(trip_header(v.trip, "Holdfast-TTL"), NULL, 10);
+	json_object_set_new(record, "ttl", json_sprintf("%lldms", MAX(ms, TTL_MS_LEAST)));
+	verdict_free(&v);
+	buf_free(&key);
+}
+
 static void export_records(struct exporting *x, const json_t *page)
 {
 	json_t *answer = read_whole_records(x->revision, page), *record;
@@ -101,10 +124,12 @@ static void export_records(struct exporting *x, const json_t *page)
 	for (size_t i = 0; (record = doc_at(answer, "results", i)) != NULL; i++, x->keys++) {
 		json_object_del(record, "revision");
 		json_object_del(record, "found");
+		if (json_object_del(record, "expires") == 0)
+			add_remaining_ttl(record);
 		doc_put(record, &lines);
 		buf_append_text(&lines, "\n");
 	}
-	output_bytes(x->draft.file, buf_bytes(&lines));
+	output_text(x->draft.file, buf_bytes(&lines));
 	output_flush(x->draft.file);
 	x->bytes += (long long)lines.size;
 	buf_free(&lines);

@@ -70,6 +70,8 @@ static bool may_have_applied(struct trip *t)
 {
 	const char *applied = trip_header(t, "Holdfast-Applied");
 
+	if (t->resent)
+		return true;
 	return *applied != '\0' ? strcmp(applied, "no") != 0 : t->sent && t->status / 100 != 4;
 }
 

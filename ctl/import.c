@@ -87,6 +87,17 @@ static bool recode_as_base64(json_t *record, const char *name)
 	return valid;
 }
 
+/* A PUT stores types that a transaction refuses. One such key must not stop the import of all others. */
+static void drop_unprintable_type(json_t *record, long long line)
+{
+	const char *rest = doc_text(record, "content_type");
+
+	while (*rest >= ' ' && *rest <= '~')
+		rest++;
+	if (json_object_del(record, *rest != '\0' ? "content_type" : "content_type64") == 0)
+		remark("line %lld: the content type is left out, because it is not printable ASCII", line);
+}
+
 /* The server refuses members that it does not know. */
 static void import_line(struct importing *im, struct buf *line)
 {
@@ -98,6 +109,7 @@ static void import_line(struct importing *im, struct buf *line)
 		quit(EXIT_FAILED,
 		    "line %lld is not a JSON object with key and value; %lld lines are imported", im->lines,
 		    im->lines_done);
+	drop_unprintable_type(record, im->lines);
 	json_object_del(record, "create");
 	json_object_del(record, "modify");
 	json_object_del(record, "version");

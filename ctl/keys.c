@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "ctl/command.h"
 #include "ctl/failover.h"
@@ -62,8 +61,8 @@ int command_get(const struct call *call)
 	} else {
 		struct bytes value = buf_bytes(&v.trip->body);
 
-		output_bytes(stdout, value);
-		if (isatty(STDOUT_FILENO) && value.size > 0 && value.data[value.size - 1] != '\n')
+		output_text(stdout, value);
+		if (output_is_terminal(stdout) && value.size > 0 && value.data[value.size - 1] != '\n')
 			putchar('\n');
 	}
 	verdict_free(&v);

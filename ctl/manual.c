@@ -14,6 +14,7 @@ static const char introduction[] =
     "If no endpoint accepts a connection, the command fails at once.\n"
     "A write of keys or leases carries an idempotency key, so it takes effect only once.\n"
     "Any other change is repeated only if it has certainly not taken effect.\n"
+    "Other members get the token in plain text only if an endpoint is plain HTTP too.\n"
     "Proxies that the environment names are not used.\n";
 
 static const char conclusion[] =

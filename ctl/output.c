@@ -63,18 +63,41 @@ static bool is_harmless_utf8(struct bytes b)
 	return text_is_utf8(b);
 }
 
-void output_escaped(FILE *to, struct bytes b)
+static void escape_except(FILE *to, struct bytes b, const char *kept)
 {
 	bool utf8 = is_harmless_utf8(b);
 
 	for (size_t i = 0; i < b.size; i++) {
 		uint8_t c = b.data[i];
 
-		if (c < ' ' || c == '\\' || c == 0x7f || (c > 0x7f && !utf8))
+		if ((c < ' ' || c == '\\' || c == 0x7f || (c > 0x7f && !utf8)) &&
+		    memchr(kept, c, strlen(kept)) == NULL)
 			fprintf(to, "\\x%02x", c);
 		else
 			fputc(c, to);
 	}
+}
+
+void output_escaped(FILE *to, struct bytes b)
+{
+	escape_except(to, b, "");
+}
+
+bool output_is_terminal(FILE *f)
+{
+	static int known = -1; /* a list asks for each record */
+
+	if (known == -1)
+		known = isatty(STDOUT_FILENO);
+	return f == stdout && known;
+}
+
+void output_text(FILE *to, struct bytes b)
+{
+	if (output_is_terminal(to))
+		escape_except(to, b, "\\\t\n");
+	else
+		output_bytes(to, b);
 }
 
 void output_flush(FILE *f)

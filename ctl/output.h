@@ -23,6 +23,10 @@ void output_live(const char *text);
 void output_bytes(FILE *to, struct bytes b);
 /* Writes \xNN for bytes that could break a line or command a terminal, and for the backslash. */
 void output_escaped(FILE *to, struct bytes b);
+/* Is it standard output, and a terminal? */
+bool output_is_terminal(FILE *f);
+/* Exact bytes, but a terminal gets no control characters other than tabs and line breaks. */
+void output_text(FILE *to, struct bytes b);
 /* Ends the process if anything could not be written. */
 void output_flush(FILE *f);
 

@@ -49,8 +49,11 @@ static size_t on_trip_data(char *data, size_t one, size_t size, void *arg)
 
 static int on_trip_connected(void *arg, char *far, char *near, int far_port, int near_port)
 {
+	struct trip *t = arg;
+
 	(void)far, (void)near, (void)far_port, (void)near_port;
-	((struct trip *)arg)->sent = true;
+	t->resent = t->sent;
+	t->sent = true;
 	return CURL_PREREQFUNC_OK;
 }
 

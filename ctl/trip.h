@@ -20,6 +20,7 @@ enum trip_fault {
 struct trip {
 	bool done;
 	bool sent; /* the node may have got the request */
+	bool resent; /* a reused connection broke, and libcurl has repeated the request */
 	bool streamed; /* the sink has got a part of the answer */
 	enum trip_fault fault;
 	long status; /* 0 after a fault */

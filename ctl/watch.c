@@ -71,7 +71,8 @@ static int print_change(const json_t *event)
 	if (option_wants_json()) {
 		doc_print(stdout, event);
 	} else {
-		printf("%s\t%s\t", doc_text(event, "id"), doc_text(event, "type"));
+		doc_show_bytes(event, "id", '\t');
+		doc_show_bytes(event, "type", '\t');
 		doc_show_bytes(event, "key", put ? '\t' : '\n');
 		if (put)
 			doc_show_bytes(event, "value", '\n');

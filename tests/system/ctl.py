@@ -89,10 +89,11 @@ def next_line(process):
 class Relay(socketserver.TCPServer):
     """Passes each request on to a node. The client gets alter(the number of the request, the answer)."""
 
-    def __init__(self, node, alter):
-        super().__init__(("127.0.0.1", 0), None)
+    def __init__(self, node, alter, path=None):
+        self.address_family = socket.AF_UNIX if path else socket.AF_INET
+        super().__init__(path or ("127.0.0.1", 0), None)
         self.node, self.alter, self.count = node, alter, 0
-        self.http = f"127.0.0.1:{self.server_address[1]}"
+        self.http = f"unix:{path}" if path else f"127.0.0.1:{self.server_address[1]}"
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def finish_request(self, request, _):

@@ -1,6 +1,7 @@
 """The commands of holdfastctl, its settings and its fail-over."""
 
 import base64
+import http.server
 import json
 import os
 import pathlib
@@ -14,6 +15,7 @@ from backup_file import read_backup
 from credentials import Authority, new_secret, with_https, with_secrets, write_private
 from ctl import Ctl, Relay, ready
 from documents import examples, read
+from guarded import ask, guarded
 from nodes import PATIENCE, free_port, wait_until
 from under_load import leader_of
 
@@ -61,6 +63,17 @@ def test_keys_and_values_are_any_bytes(nodes):
         assert ctl.start("get ..", to=full).wait(PATIENCE) == 1
 
 
+def test_neither_a_value_nor_a_node_controls_the_terminal(nodes):
+    ctl, node = ready(nodes)
+    ctl("put a", stdin="\033]52;c;eA==\a\x9b2J".encode())
+    ctl("put text", stdin="C:\\é\n\tb".encode())
+    assert ctl.on_terminal("get text") == "C:\\é\r\n\tb\r\n"
+    lines = ("get a", "get a -o json", "list --values -o json", "watch --since 1 -n 1 -o json", "export")
+    assert [line for line in lines if re.search("[\033\x9b]", ctl.on_terminal(line))] == []
+    with Relay(node, lambda n, answer: b'HTTP/1.0 200 OK\r\nHoldfast-Revision: 1\r\n\r\n{"lease":"\\u001bc"}') as relay:
+        assert ctl(f"lease grant 1s -e {relay.http}").out == "\\x1bc\n"
+
+
 def test_conditions_transactions_and_the_past(nodes):
     ctl, _ = ready(nodes)
     first = ctl.json("put a 1 --if-absent")["revision"]
@@ -106,6 +119,24 @@ def test_a_later_refusal_does_not_settle_an_unknown_outcome(nodes, status):
     refusal = b"HTTP/1.0 %d No\r\nHoldfast-Revision: 1\r\nHoldfast-Applied: no\r\n\r\n" % status
     with Relay(node, lambda n, answer: b"" if n == 1 else refusal) as relay:
         ctl(f"-e {relay.http} -t 1s put a 1", 6)
+
+
+def test_a_refusal_after_a_reused_connection_broke_settles_nothing(nodes):
+    class Node(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+        answers = [b"200 OK", None, b"401 No"]
+
+        def do_DELETE(self):
+            if status := self.answers.pop(0):
+                self.wfile.write(b'HTTP/1.1 %s\r\nHoldfast-Revision: 1\r\nContent-Length: 13\r\n\r\n{"more":true}' % status)
+            self.close_connection = not status
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Node) as server:
+        server.timeout = PATIENCE
+        process = Ctl(nodes).start(f"del -p a -e 127.0.0.1:{server.server_port}")
+        server.handle_request()
+        server.handle_request()
+        Ctl.finish(process, 6)
 
 
 def test_members_status_and_a_node_that_hangs(nodes):
@@ -181,6 +212,13 @@ def test_access(nodes):
     ctl("put b 1", HOLDFAST_TOKEN_FILE="")
 
 
+def test_the_token_for_a_unix_socket_does_not_cross_the_network_in_plain_text(nodes):
+    ctl, a, b = ready(nodes, 2, raft_election="1s")
+    ctl.env["HOLDFAST_TOKEN"] = guarded([a, b])[0].admin
+    with Relay(a, lambda n, answer: answer, nodes.directory + "/socket") as relay:
+        assert "n2: this request needs a valid token" in ctl(f"status -e {relay.http}", 9).err
+
+
 def test_an_export_is_imported_unchanged(nodes):
     ctl, _ = ready(nodes)
     ctl("put - '' --type a/b", stdin=BYTES)
@@ -194,6 +232,22 @@ def test_an_export_is_imported_unchanged(nodes):
     assert ctl.json("import dump") == {"keys": 3, "skipped": 1}
     assert ctl("list -0 --values").raw == before and ctl.json("get -", stdin=BYTES)["content_type"] == "a/b"
     assert "line 2 " in ctl("import", 1, lines_of(1) + b'{"key":"a"}').err
+    ctl("put odd 1 --type 'a/b; name=é'")
+    assert "content type is left out" in ctl("import", stdin=ctl("export odd").raw).err
+
+
+def test_an_export_does_not_make_expiring_keys_permanent(nodes):
+    ctl, node = ready(nodes)
+    ctl("put gone 1 --ttl 1h")
+    ctl("put session 1 --ttl 1h")
+    revision = ctl.json("put stays 1")["revision"]
+    ctl("del gone")
+    dump = ctl(f"export --revision {revision}").raw
+    ctl("del -p '' --all")
+    assert ctl.json("import", stdin=dump)["keys"] == 3
+    session, stays = (ask(node, "", f"GET /v1/kv/{key}?ttl=1").headers for key in ("session", "stays"))
+    assert 3000_000 < int(session["Holdfast-TTL"].removesuffix("ms")) <= 3600_000 and "Holdfast-TTL" not in stays
+    wait_until(lambda: ask(node, "", "GET /v1/kv/gone").status_code == 404)
 
 
 def test_import_and_export_are_resumed(nodes):
