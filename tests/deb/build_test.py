@@ -17,7 +17,7 @@ from machine import Machine
 
 def test_lintian_has_no_error_and_no_warning():
     (changes,) = packages_of("HEAD").glob("*.changes")
-    subprocess.run(["lintian", "--allow-root", "--fail-on", "error,warning", "--display-info", "--show-overrides", changes], check=True)
+    subprocess.run(["lintian", "--allow-root", "--fail-on", "error,warning", "--display-info", changes], check=True)
 
 
 def hashes_in(folder):
