@@ -35,6 +35,25 @@ static char **take_client_option(char **at)
 	quit(EXIT_USAGE, "there is no option %s; try --help, or put -- before an argument with a dash", word);
 }
 
+/* Likely guesses for which the command with the nearest spelling is bad advice. */
+static const struct wrong_guess {
+	const char *word, *advice;
+} wrong_guesses[] = {
+	{ "restore", "holdfastd --restore does that; see \"Restore a backup\" in: man holdfast-cluster" },
+	{ "version", "try --version" },
+	{ "set", "try \"put\"" },
+	{ "rm", "try \"del\"" },
+	{ 0 },
+};
+
+static void refuse_guess(const char *word, const struct command *nearest)
+{
+	for (const struct wrong_guess *g = wrong_guesses; g->word != NULL; g++)
+		if (strcmp(word, g->word) == 0)
+			quit(EXIT_USAGE, "there is no command \"%s\"; %s", word, g->advice);
+	quit(EXIT_USAGE, "there is no command \"%s\"; try \"%s\", or --help", word, nearest->name);
+}
+
 /* Moves *words behind the name of the command. */
 static const struct command *pick_command(char ***words)
 {
@@ -54,7 +73,7 @@ static const struct command *pick_command(char ***words)
 			nearest = c;
 	}
 	if (first != NULL && !group)
-		quit(EXIT_USAGE, "there is no command \"%s\"; try \"%s\", or --help", first, nearest->name);
+		refuse_guess(first, nearest);
 	help_list(option_given(OPT_HELP) ? stdout : stderr, first);
 	exit(option_given(OPT_HELP) ? EXIT_OK : EXIT_USAGE);
 }

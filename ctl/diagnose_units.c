@@ -4,7 +4,8 @@
 #include "ctl/diagnose.h"
 #include "ctl/input.h"
 
-#define SHOW_UNITS "timeout 5 systemctl show holdfast.service 'holdfast@*.service' 2>/dev/null </dev/null"
+#define SHOW_UNITS                                                                                           \
+	"timeout 5 systemctl show --all holdfast.service 'holdfast@*.service' 2>/dev/null </dev/null"
 #define FILES_LEAST 32768
 
 /* A property must have this value, or must not. */
@@ -25,6 +26,20 @@ static const struct unit_rule {
 	{ 0 },
 };
 
+/* While nodes answer, a unit may have nothing to do with them, unless it is named after one that is silent. */
+static bool is_unit_missed(const struct census *c, const json_t *unit)
+{
+	struct buf instance = { 0 };
+	bool missed = c->view == NULL && strcmp(doc_text(unit, "UnitFileState"), "disabled") != 0;
+
+	for (const struct site *s = c->sites; !missed && s < c->sites + c->count; s++) {
+		buf_printf(&instance, "holdfast@%s.service", s->name);
+		missed = s->status == NULL && strcmp(buf_text(&instance), doc_text(unit, "Id")) == 0;
+		buf_free(&instance);
+	}
+	return missed;
+}
+
 static void diagnose_unit(const struct exam *x, const json_t *unit, json_t *found)
 {
 	const char *name = doc_text(unit, "Id"), *state = doc_text(unit, "ActiveState");
@@ -33,9 +48,10 @@ static void diagnose_unit(const struct exam *x, const json_t *unit, json_t *foun
 	if (strcmp(doc_text(unit, "LoadState"), "loaded") != 0)
 		return;
 	if (strcmp(state, "active") != 0) {
-		/* While nodes answer, this unit may have nothing to do with them. */
-		if (x->census.view == NULL)
-			findings_add(found, FINDING_UNIT_DOWN, name,
+		bool missed = is_unit_missed(&x->census, unit);
+
+		if (missed || strcmp(state, "failed") == 0)
+			findings_add(found, missed ? FINDING_UNIT_DOWN : FINDING_UNIT_FAILED, name,
 			    "is %s on this machine; its last exit status was %s", state,
 			    doc_text(unit, "ExecMainStatus"));
 		return;

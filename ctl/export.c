@@ -177,7 +177,8 @@ int command_export(const struct call *call)
 	buf_free(&x.after);
 	output_live("");
 	if (x.keys == 0)
-		remark("no key begins with \"%s\"", x.prefix);
+		remark("no key begins with \"%s\"%s", x.prefix,
+		    *x.prefix != '\0' ? "; for all keys: holdfastctl export '' FILE" : "");
 	if (path_is_standard(path))
 		return EXIT_OK;
 	return doc_report(json_pack("{sIsI}", "keys", x.keys, "revision", x.revision),

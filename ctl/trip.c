@@ -277,6 +277,6 @@ const char *trip_problem(struct trip *t)
 		return doc_text(trip_json(t), "error");
 	if (t->fault == FAULT_NONE)
 		snprintf(t->inside->problem, CURL_ERROR_SIZE, "HTTP %ld: %.*s", t->status,
-		    (int)MIN(strcspn(body, "\r\n"), 120), body);
+		    (int)MIN(strcspn(body, "\r\n"), 230), body);
 	return t->inside->problem;
 }

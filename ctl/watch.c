@@ -162,7 +162,10 @@ int command_watch(const struct call *call)
 {
 	struct following f = { .call = call,
 		.left = option_given(OPT_LIMIT) ? option_number(OPT_LIMIT) : UINT64_MAX };
+	const char *slash = call->words[0] != NULL ? strrchr(call->words[0], '/') : NULL;
 
+	if (slash != NULL && slash[1] == '\0' && !option_given(OPT_PREFIX))
+		remark("this follows one key; for all keys that begin with it, add --prefix");
 	if (option_given(OPT_SINCE))
 		buf_append_text(&f.since, option_text(OPT_SINCE));
 	if (call->program != NULL)

@@ -178,3 +178,14 @@ def test_unit_settings(nodes):
     assert [f["text"].split(":")[0] for f in findings(ctl, "unit_setting")] == ["has Restart=no", "has LimitNOFILE=1024"]
     node.stop()
     assert re.match("holdfast.service: is failed.* 78", first_finding(ctl))
+
+
+def test_units_that_do_not_run(nodes):
+    ctl, _ = without_n3(nodes)
+    shown = "Id=holdfast.service LoadState=loaded ActiveState=inactive UnitFileState=disabled '' "
+    for name, state in (("n1", "inactive"), ("n3", "inactive"), ("n4", "failed")):
+        shown += f"Id=holdfast@{name}.service LoadState=loaded ActiveState={state} '' "
+    os.chmod(write_private(nodes.directory + "/systemctl", f"#!/bin/sh\nprintf '%s\\n' {shown}\n"), 0o700)
+    said = re.findall(r"(\w+): (\S+)\.service: is", ctl("doctor --read-only", 9).out)
+    assert said == [("problem", "holdfast@n3"), ("warning", "holdfast@n4")]
+    assert "holdfast.service" not in ctl(f"doctor -e 127.0.0.1:{free_port()}", 9).out

@@ -26,6 +26,18 @@ def lines_of(count):
     return "".join(f'{{"key":"k/{n:05}","value":"{n}"}}\n' for n in range(count)).encode()
 
 
+def test_the_mistakes_of_a_beginner_get_advice(nodes):
+    ctl, node = ready(nodes)
+    assert "holdfastd --restore" in ctl("restore file", 2).err
+    assert "export '' FILE" in ctl("export all.jsonl").err
+    ctl("put app/ x")
+    assert "add --prefix" in ctl("watch app/ --since 1 -n 1").err
+    assert ctl("watch -p app/ --since 1 -n 1").err == ""
+    reason = b"long " * 40 + b"end"
+    with Relay(node, lambda *_: b"HTTP/1.0 401 No\r\n\r\n" + reason) as relay:
+        assert reason.decode() in ctl(f"wait-ready -e {relay.http}", 7).err
+
+
 def test_mistakes_say_what_to_try(nodes):
     ctl = Ctl(nodes)
     for line, said in {
