@@ -34,3 +34,7 @@ def examples(text):
             while "".join(lines[:size]).count("'") % 2 == 1:
                 size += 1
             yield "".join(lines[:size]).strip(), "".join(lines[size:]).strip()
+
+
+def scripts_of(document, heading):
+    return re.findall(r"```sh\n(.*?)```", section(read(document), heading).replace("sudo ", ""), re.DOTALL)

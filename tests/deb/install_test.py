@@ -84,7 +84,7 @@ def test_instances_are_restarted_and_stopped_whatever_they_listen_on(debian):
     debian.must("apt-get install openssl")
     debian.must("cd /etc/holdfast; openssl req -x509 -newkey ed25519 -nodes -subj /CN=n -keyout key -out crt; chown holdfast key")
     tls = "\ntls_certificate = /etc/holdfast/crt\ntls_key = /etc/holdfast/key"
-    closed = f"tls://127.0.0.1:8002, unix:/run/holdfast/2/http{tls}\ntls_clients = require\ntls_client_ca = /etc/holdfast/crt"
+    closed = f"tls://127.0.0.1:8002, unix:/run/holdfast-2/http{tls}\ntls_clients = require\ntls_client_ca = /etc/holdfast/crt"
     debian.must("systemctl disable --now holdfast")
     before = {}
     for i, listen in enumerate([":8000", f"tls://:8001{tls}", closed]):
@@ -97,6 +97,21 @@ def test_instances_are_restarted_and_stopped_whatever_they_listen_on(debian):
     debian.must("apt-get remove holdfast && ! pgrep ^holdfast")
 
 
+def test_the_service_restarts_beside_an_instance(debian):
+    debian.install("HEAD")
+    debian.write("/etc/holdfast/n2/holdfast.conf", "[http]\nlisten = 127.0.0.1:8002\n[peer]\nlisten = 127.0.0.1:9002\n")
+    debian.must("holdfastctl put color red && systemctl stop holdfast && systemctl start holdfast@n2 && systemctl start holdfast")
+    debian.must("systemctl stop holdfast && test -S /run/holdfast-n2/http-0.sock")
+
+
+def test_the_first_node_grows_to_three_instances(debian):
+    debian.install("HEAD")
+    debian.must("holdfastctl put color red")
+    debian.must("sh -e", *documents.scripts_of("docs/INSTALL.md", "Three nodes on one machine"))
+    assert debian.must("systemctl stop holdfast@$(hostname) && holdfastctl get color") == "red"
+    assert re.search(r"1\. problem: holdfast@.* is inactive", debian.run("holdfastctl doctor").stdout)
+
+
 def test_a_removal_keeps_the_data_for_the_next_installation(old):
     old.must("apt-get remove holdfast && ! pgrep ^holdfast")
     old.install("HEAD")
@@ -106,6 +121,7 @@ def test_a_removal_keeps_the_data_for_the_next_installation(old):
 @pytest.mark.parametrize("frontend, answer", [("", ""), (DIALOG, "no\n"), (DIALOG, "yes\n")], ids=["unattended", "no", "yes"])
 def test_a_purge_deletes_the_data_only_after_a_yes(debian, frontend, answer):
     debian.install("HEAD")
+    debian.must("systemctl enable holdfast@n2")
     said = debian.must(f"{frontend} dpkg --purge holdfast holdfast-client holdfast-doc", answer)
     assert ("Delete the data of Holdfast?" in said) == bool(frontend)
     left = debian.must("find /etc /usr /var/backups /var/lib/holdfast* /var/log -name '*holdfast*' -prune 2>/dev/null; true").split()

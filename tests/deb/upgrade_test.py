@@ -11,17 +11,11 @@ import pytest
 
 from packages import EARLIER, Debian, commit_of, packages_of  # first: it sets the path
 
-import documents
+from documents import scripts_of
 from nodes import Nodes, free_port, wait_until
 from under_load import Load, check_history, leader_of, status, wait_equal
 
 KINDS = ["--reads 30", "--keys 20 --reads 40 --cas 20 --deletes 10"]
-
-
-def scripts_of(document, heading):
-    return re.findall(r"```sh\n(.*?)```", documents.section(documents.read(document), heading).replace("sudo ", ""), re.DOTALL)
-
-
 UPGRADE, GO_BACK = scripts_of("docs/RUNBOOKS.md", "Rolling upgrade")
 
 
