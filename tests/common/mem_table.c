@@ -261,6 +261,23 @@ struct table *mem_table_new(void)
 	return &t->table;
 }
 
+void mem_table_copy(const struct table *from, struct table *to)
+{
+	const struct mem_table *t = (const struct mem_table *)from;
+	const struct node *n;
+
+	TAILQ_FOREACH (n, &t->order, link)
+		mem_put(to, n->place.table, n->place.key, n->record);
+	for (size_t i = t->undo_count; i-- > 0 && t->undos[i].unit == t->unit;) {
+		if ((n = t->undos[i].now) != NULL)
+			mem_remove(to, n->place.table, n->place.key);
+		if ((n = t->undos[i].before) != NULL)
+			mem_put(to, n->place.table, n->place.key, n->record);
+	}
+	mem_commit(to);
+	mem_flush(to);
+}
+
 void mem_table_take_back(struct table *table)
 {
 	take_back_open((struct mem_table *)table);

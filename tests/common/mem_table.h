@@ -21,6 +21,9 @@ size_t mem_table_volatile(const struct table *t);
  * mem_table_volatile(), asserted). The rest is durable. The table can be used as if it had just been opened. */
 void mem_table_crash(struct table *t, size_t lose);
 
+/* Copies what is committed into an empty table, durably. */
+void mem_table_copy(const struct table *from, struct table *to);
+
 /* Drops uncommitted changes. */
 void mem_table_take_back(struct table *t);
 

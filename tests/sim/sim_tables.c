@@ -252,28 +252,11 @@ void sim_tables_init(struct sim_tables *s, struct node *n)
 	*s = (struct sim_tables){ { &tables_ops }, mem_tables_new(), n };
 }
 
-struct into {
-	struct table *table;
-	enum kv_table number;
-};
-
-static bool copy_record(void *arg, struct bytes key, struct bytes record)
-{
-	const struct into *to = arg;
-
-	table_put(to->table, to->number, key, record);
-	return true;
-}
-
 struct tables *sim_tables_copy(const struct sim_tables *s)
 {
 	struct tables *copy = mem_tables_new();
-	struct into to = { .table = mem_tables_in_force(copy) };
 
-	for (to.number = 0; to.number <= TABLE_ACCESS; to.number++)
-		table_scan(sim_tables_look(s), to.number, (struct bytes){ NULL, 0 }, copy_record, &to);
-	table_commit(to.table);
-	table_flush(to.table);
+	mem_table_copy(sim_tables_look(s), mem_tables_in_force(copy));
 	return copy;
 }
 
