@@ -226,11 +226,12 @@ void request_removed(struct replica *r)
 	attempt_all(r, STAGE_TRANSFER, STAGE_NEW);
 }
 
+/* A leader cannot lose its own question. Asking again would put its renewals behind the question of the reaper. */
 static void retry_indexing(struct replica *r)
 {
 	struct pending *p = pending_first(r->pendings, STAGE_INDEXING);
 
-	if (p != NULL && instant_passed(instant_add(p->asked, r->o.election), r->now))
+	if (p != NULL && !leads(r) && instant_passed(instant_add(p->asked, r->o.election), r->now))
 		attempt_all(r, STAGE_INDEXING, STAGE_INDEX);
 }
 
