@@ -2,6 +2,8 @@
 
 import http.client
 import json
+import socket
+import struct
 
 import pytest
 
@@ -62,6 +64,7 @@ def test_an_interrupted_measurement_leaves_nothing(nodes, who):
     client = measure(node, 60)
     assert put(node, "") == 200
     if who == "client":
+        client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # a reset, not a FIN
         client.close()
     else:
         node.kill(who)

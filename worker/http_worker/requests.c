@@ -162,7 +162,7 @@ static struct flight *add_flight(
 	f->until = instant_add(f->begun, span_ms((int64_t)time_ms + op->wait_ms));
 	f->wait_ms = op->wait_ms;
 	/* A waiter that has closed its connection must leave the line before it gets the lock. */
-	x->endless = f->wait_ms > 0;
+	x->endless = f->wait_ms > 0 && f->kind != REQUEST_HOT;
 	x->tag = f->id;
 	if (flights_count(h->flights) == 1)
 		loop_timer_set(h->sweep, instant_add(http_now(h), span_ms(SWEEP_MS)));
