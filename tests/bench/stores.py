@@ -79,7 +79,7 @@ class Holdfast(Cluster, Store):
         fill(self.leader(), 0, keys)
 
     def clients(self, _case):
-        return {self.name: lambda node, c, seconds: wrk_at(url_of(node), c.connections, seconds, c.what, c.size, c.keys)}
+        return {self.name: lambda node, c, seconds: wrk_at(url_of(node), c.connections, seconds, c.what, c.size, c.keys, "holdfast")}
 
 
 def build_etcdload():

@@ -1,5 +1,6 @@
--- wrk -s wrk.lua URL -- WHAT SIZE KEYS [etcd]: requests for single keys or leases at random; the figures as one line of JSON.
--- WHAT: put, get, stale, mixed (90 % gets) or renew. With `etcd`, the requests are for etcd's JSON gateway.
+-- wrk -s wrk.lua URL -- WHAT SIZE KEYS [holdfast|etcd]: requests for single keys or leases at random; the figures as one line of JSON.
+-- WHAT: put, get, stale, mixed (90 % gets) or renew. With `etcd`, the requests are for etcd's JSON gateway. If a store
+-- is named, the values are random; else they are such as holdfast-load accepts.
 
 local ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 local PUTS = { put = 1, mixed = 0.1 }
@@ -76,7 +77,7 @@ function init(args)
 	math.randomseed(os.time() * 1000 + number + wrk.port)
 	keys, puts = tonumber(args[3]), PUTS[args[1]] or 0
 	for i = 1, VALUES do
-		put_tails[i] = random_value(tonumber(args[2]))
+		put_tails[i] = args[4] and random_value(tonumber(args[2])) or "v" .. string.rep(".", args[2] - 1)
 	end
 	init_store(args[1])
 	for i = 1, 4 * keys <= DRAWN and #put_tails[1] <= 1024 and args[1] ~= "renew" and DRAWN or 0 do
