@@ -367,6 +367,7 @@ static void ambiguous_heads_are_refused(void **state)
 		{ HEAD("GET / HTTP/1.1\r\nHo\0st: h") },
 		{ HEAD("GET / HTTP/1.1\r\nHost: h\r\nA: \x01") },
 		{ HEAD("GET / HTTP/1.1\r\nHost: h\r\nA: \x7f") },
+		{ HEAD("GET / HTTP/1.1\r\nHost: h\r\nA: \x7f and more than sixteen bytes") },
 		{ HEAD("GET / HTTP/1.2\r\nHost: h") },
 		{ HEAD("GET / HTTP/2.0\r\nHost: h") },
 		{ HEAD("GET /") },

@@ -1,7 +1,7 @@
 /*
  * The requests that wait in a replica: stages, numbers and deadlines.
  *
- * links: worker/requests/pending.c common/mem.c common/clock.c
+ * links: worker/requests/pending.c common/mem.c common/buf.c common/clock.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

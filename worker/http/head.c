@@ -6,6 +6,8 @@
 
 #include "worker/http/text.h"
 
+#define VECTOR_BYTES 16
+
 enum head_found head_find(struct head_search *s, struct bytes data, size_t *size)
 {
 	const uint8_t *lf;
@@ -73,13 +75,25 @@ static int on_header_field(http_parser *parser, const char *at, size_t size)
 	return 0;
 }
 
+static inline bool has_control_byte(const uint8_t *at, size_t size)
+{
+	uint8_t found = 0;
+
+	for (size_t i = 0; i < size; i++)
+		found |= (uint8_t)(((at[i] < ' ') & (at[i] != '\t')) | (at[i] == 0x7f));
+	return found != 0;
+}
+
 /* RFC 9110 §5.5. The library accepts a control character at the beginning of a value. */
 static bool is_field_value(struct bytes value)
 {
-	for (size_t i = 0; i < value.size; i++)
-		if ((value.data[i] < ' ' && value.data[i] != '\t') || value.data[i] == 0x7f)
+	size_t at = 0;
+
+	/* The compiler checks a part of a fixed size with a few vector instructions. A token has several such parts. */
+	for (; value.size - at >= VECTOR_BYTES; at += VECTOR_BYTES)
+		if (has_control_byte(value.data + at, VECTOR_BYTES))
 			return false;
-	return true;
+	return !has_control_byte(value.data + at, value.size - at);
 }
 
 static int on_header_value(http_parser *parser, const char *at, size_t size)

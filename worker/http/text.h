@@ -13,8 +13,11 @@
 /* Returns true if `text` equals `word`, ignoring case. Inline, so that the compiler knows the length of the word. */
 static inline bool text_is(struct bytes text, const char *word)
 {
-	return text.size == strlen(word) &&
-	       (text.size == 0 || strncasecmp((const char *)text.data, word, text.size) == 0);
+	if (text.size == 0)
+		return word[0] == '\0';
+	/* Most words differ in their first letter. Upper and lower case differ in one bit. */
+	return (text.data[0] | 0x20) == ((uint8_t)word[0] | 0x20) && text.size == strlen(word) &&
+	       strncasecmp((const char *)text.data, word, text.size) == 0;
 }
 /* Returns the text without the spaces and tabs around it. Borrows. */
 struct bytes text_trim(struct bytes text);

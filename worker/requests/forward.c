@@ -40,7 +40,7 @@ void forward_whole(struct replica *r, struct pending *p, uint64_t whom, enum rea
 		.level = (uint8_t)level,
 		.min_revision = p->min_revision,
 		.relayed = relayed,
-		.credential = blob_bytes(p->credential) };
+		.credential = buf_bytes(&p->credential) };
 	struct reader command = reader_of(m.operation);
 	struct kv_command c;
 

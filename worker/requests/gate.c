@@ -194,7 +194,7 @@ static enum err judge_request(struct replica *r, const struct pending *p)
 	/* The state lane checks a read, at the index at which it runs. */
 	if (p->kind == REQUEST_READ && !p->stranger)
 		return ERR_OK;
-	if ((e = permit_credential(r, blob_bytes(p->credential), &permit)) != ERR_OK)
+	if ((e = permit_credential(r, buf_bytes(&p->credential), &permit)) != ERR_OK)
 		return e;
 	if (p->kind != REQUEST_WRITE)
 		return is_for_admins(p->kind) ? permit_admin(&permit) : permit_status(&permit);
@@ -207,10 +207,10 @@ static bool identify_again(struct replica *r, struct pending *p)
 {
 	struct kv_caller before = p->caller;
 
-	if (p->credential == NULL || p->identified_at == r->principals_version)
+	if (p->credential.size == 0 || p->identified_at == r->principals_version)
 		return false;
 	p->identified_at = r->principals_version;
-	p->stranger = !principals_identify(r->principals, blob_bytes(p->credential), &p->caller);
+	p->stranger = !principals_identify(r->principals, buf_bytes(&p->credential), &p->caller);
 	if (before.principal == p->caller.principal && before.generation == p->caller.generation)
 		return false;
 	attempt_again(r, p);
@@ -331,7 +331,7 @@ struct bytes gate_believe(const struct replica *r, uint64_t from, struct bytes c
 /* The leader may have applied less than this node, and not know a new admin yet. */
 struct bytes gate_vouch(const struct replica *r, const struct pending *p)
 {
-	return p->caught_up && can_catch_up(r) ? CREDENTIAL_OF_NODE : blob_bytes(p->credential);
+	return p->caught_up && can_catch_up(r) ? CREDENTIAL_OF_NODE : buf_bytes(&p->credential);
 }
 
 enum err gate_check_admin(struct replica *r, uint64_t from, struct bytes credential)

@@ -22,6 +22,7 @@ void pendings_fini(struct pendings *s)
 			pending_free(s, p);
 	while ((p = TAILQ_FIRST(&s->free)) != NULL) {
 		TAILQ_REMOVE(&s->free, p, in_stage);
+		buf_free(&p->credential);
 		free(p);
 	}
 }
@@ -39,7 +40,7 @@ struct pending *pending_new(
 	if (p != NULL)
 		TAILQ_REMOVE(&s->free, p, in_stage);
 	else
-		p = xmalloc(sizeof(*p));
+		p = xcalloc(1, sizeof(*p));
 	*p = (struct pending){
 		.number = s->next_number++,
 		.client_key = { client, id },
@@ -47,6 +48,7 @@ struct pending *pending_new(
 		.id = id,
 		.deadline = deadline,
 		.data = data,
+		.credential = p->credential, /* its memory is used again */
 		.stage = STAGE_NEW,
 	};
 	TAILQ_INSERT_TAIL(&s->stages[STAGE_NEW], p, in_stage);
@@ -114,7 +116,7 @@ void pending_free(struct pendings *s, struct pending *p)
 	s->count--;
 	s->bytes -= p->data->size;
 	blob_unref(p->data);
-	blob_unref(p->credential);
+	buf_clear(&p->credential);
 	TAILQ_INSERT_HEAD(&s->free, p, in_stage);
 }
 

@@ -52,7 +52,7 @@ struct pending {
 	uint64_t remote; /* the node that passed it on; 0: a client of this node */
 	uint64_t remote_start;
 	uint64_t passed_to; /* STAGE_ASKED, STAGE_PASSED: the node that is to answer */
-	struct blob *credential; /* NULL: none */
+	struct buf credential; /* empty: none */
 	struct kv_caller caller;
 	bool stranger; /* its token is unknown */
 	uint64_t identified_at; /* the version of the principals as of which these two are */

@@ -100,7 +100,7 @@ struct pending *request_take(
 	p = pending_new(r->pendings, client, id, request_deadline(r, q),
 	    q->kind == REQUEST_WRITE ? attempt_command(r, caller, q->token, q->operation)
 				     : blob_new(q->operation));
-	p->credential = q->credential.size > 0 ? blob_new(q->credential) : NULL;
+	buf_append(&p->credential, q->credential);
 	p->caller = caller;
 	p->stranger = !known;
 	p->identified_at = r->principals_version;
