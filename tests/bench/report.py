@@ -50,7 +50,7 @@ def summary(results):
             ours = stores["holdfast"][figure]
             theirs = better(f[figure] for name, f in stores.items() if name.startswith("etcd"))
             lines.append(row(text, ours, theirs, ours / theirs if theirs else ""))
-    return "\n".join(lines)
+    return "\n".join(lines) if lines[1:] else ""
 
 
 def threads(results):
@@ -60,7 +60,7 @@ def threads(results):
     lines = [head("CPU us / wake-ups", *runs)]
     for kind in kinds:
         lines.append(row(kind, *(" / ".join(cell(f.get(f"{cost}/{kind}", 0)) for cost in ("cpu_us", "wakeups")) for f in runs.values())))
-    return "\n".join(lines)
+    return "\n".join(lines) if lines[1:] else ""
 
 
 def report(results):
