@@ -39,6 +39,17 @@ static void unmask_later(struct universe *u)
 	    u, dice_span_skewed(dice(u), span_ms(10), span_ms(4000)), &unmask_kind, NOBODY, 0, 0, NULL);
 }
 
+/* Giving up undoes nothing: the change may be in a log, or on its way to the leader. */
+static void give_up(struct universe *u)
+{
+	struct churn *c = &u->churn;
+
+	story_tell(u, c->subject, "nemesis: the change is given up");
+	if (c->kind == MEMBER_ADD)
+		u->nodes[c->subject].may_be_added = true;
+	c->busy = false;
+}
+
 static void try_again(struct universe *u)
 {
 	struct churn *c = &u->churn;
@@ -47,7 +58,7 @@ static void try_again(struct universe *u)
 	if (++c->tries >= TRIES_MOST && c->clone)
 		unmask_later(u);
 	else if (c->tries >= TRIES_MOST && !c->lost)
-		c->busy = false;
+		give_up(u);
 	else
 		ask_later(u, span_ms(5), span_ms(1000));
 }
@@ -372,12 +383,13 @@ static void on_unmask(struct universe *u, const struct event *e)
 	u->churn.busy = false;
 }
 
-/* A machine that is none of the cluster's is started with the name of one that is. */
+/* A machine that is none of the cluster's is started with the name of one that is. A node that may still be added keeps
+ * its disk: it would become a dead learner, and nobody here would remove that. */
 bool strike_clone(struct universe *u)
 {
 	struct node *n = nemesis_any_node(u), *original = nemesis_any_node(u);
 
-	if (u->churn.busy || laws_member(u, n) || !laws_member(u, original))
+	if (u->churn.busy || laws_member(u, n) || n->may_be_added || !laws_member(u, original))
 		return false;
 	node_wipe(n);
 	n->unlisted = true;

@@ -444,6 +444,7 @@ void node_wipe(struct node *n)
 	n->announced = 0;
 	n->full_until = n->universe->now;
 	n->wiped = true;
+	n->may_be_added = false;
 	n->window = (struct window_watch){ 0 };
 	n->rotten = false;
 	net_forget(n->universe, n);

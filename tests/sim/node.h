@@ -52,6 +52,7 @@ struct node {
 	struct tables *state_copy;
 	unsigned copied_life; /* in which it was made */
 	bool set_back; /* the copy has been put back, and nobody has noticed yet */
+	bool may_be_added; /* with this disk: an addition was given up, but may still be committed */
 	bool unlisted; /* its command line names no members */
 	unsigned level_most; /* the highest feature level that its program knows */
 	unsigned announced; /* the highest that a program knew which ran on this disk */
