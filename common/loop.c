@@ -1,4 +1,5 @@
 #include <assert.h>
+#include <sched.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <sys/queue.h>
@@ -9,6 +10,7 @@
 #include "common/log.h"
 #include "common/loop.h"
 #include "common/mem.h"
+#include "common/polling.h"
 
 struct turn_end {
 	STAILQ_ENTRY(turn_end) link;
@@ -28,6 +30,7 @@ struct loop {
 	struct event_base *base;
 	struct instant now;
 	bool now_known, stopping;
+	struct polling polling;
 	size_t asked_count;
 	bool (*between)(void *arg);
 	void *between_arg;
@@ -36,6 +39,7 @@ struct loop {
 };
 
 struct loop_io {
+	struct loop *loop;
 	struct event *read, *write;
 	void (*on_readable)(void *arg);
 	void (*on_writable)(void *arg);
@@ -51,6 +55,7 @@ struct loop_timer {
 };
 
 struct loop_signal {
+	struct loop *loop;
 	struct event *event;
 	void (*on_signal)(void *arg, int number);
 	void *arg;
@@ -138,20 +143,50 @@ static void end_turn(struct loop *l)
 	}
 }
 
+/* Calls the handlers of the events that have come. Each handler takes the time first, so l->now_known tells whether there
+ * was one. */
+static void dispatch_events(struct loop *l, int flags)
+{
+	if (event_base_loop(l->base, flags | EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY) == -1)
+		fatal(EX_OSERR, "cannot wait for events");
+}
+
+static void await_events(struct loop *l)
+{
+	struct instant began = clock_now();
+
+	for (struct instant at = began; !l->now_known && polling_goes_on(&l->polling, began, at);) {
+		struct instant yielded = at;
+
+		/* The process that this one waits for may need this very processor. */
+		sched_yield();
+		at = clock_now();
+		polling_note_yield(&l->polling, yielded, at);
+		dispatch_events(l, EVLOOP_NONBLOCK);
+	}
+	if (!l->now_known)
+		dispatch_events(l, 0);
+	polling_note_wait(&l->polling, instant_between(began, loop_now(l)));
+}
+
+void loop_poll(struct loop *l, struct span longest)
+{
+	l->polling.longest = longest;
+}
+
 bool loop_turn(struct loop *l)
 {
-	int flags = EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY;
+	bool has_work = !l->stopping && l->between != NULL && l->between(l->between_arg);
 
-	if (!l->stopping && l->between != NULL && l->between(l->between_arg))
-		flags |= EVLOOP_NONBLOCK;
 	if (l->stopping)
 		return false;
-	if (!TAILQ_EMPTY(&l->asked))
-		flags |= EVLOOP_NONBLOCK;
 	l->now_known = false;
-	if (event_base_loop(l->base, flags) == -1)
-		fatal(EX_OSERR, "cannot wait for events");
+	if (has_work || !TAILQ_EMPTY(&l->asked))
+		dispatch_events(l, EVLOOP_NONBLOCK);
+	else
+		await_events(l);
 	end_turn(l);
+	polling_note_turn(&l->polling, loop_now(l), clock_now());
 	return true;
 }
 
@@ -221,6 +256,7 @@ static void on_io(evutil_socket_t fd, short what, void *arg)
 	struct loop_io *io = arg;
 
 	(void)fd;
+	loop_now(io->loop);
 	if (what & EV_READ)
 		io->on_readable(io->arg);
 	else
@@ -232,6 +268,7 @@ struct loop_io *loop_io_new(
 {
 	struct loop_io *io = xcalloc(1, sizeof(*io));
 
+	io->loop = l;
 	io->on_readable = on_readable;
 	io->on_writable = on_writable;
 	io->arg = arg;
@@ -321,6 +358,7 @@ static void on_unix_signal(evutil_socket_t number, short what, void *arg)
 	struct loop_signal *s = arg;
 
 	(void)what;
+	loop_now(s->loop);
 	s->on_signal(s->arg, number);
 }
 
@@ -329,6 +367,7 @@ struct loop_signal *loop_signal_new(
 {
 	struct loop_signal *s = xcalloc(1, sizeof(*s));
 
+	s->loop = l;
 	s->on_signal = on_signal;
 	s->arg = arg;
 	s->event = must_event(event_new(l->base, number, EV_SIGNAL | EV_PERSIST, on_unix_signal, s));

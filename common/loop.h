@@ -24,9 +24,11 @@ void loop_run(struct loop *l);
 bool loop_turn(struct loop *l);
 /* Ends loop_run() after this turn; called before it, loop_run() returns at once. */
 void loop_stop(struct loop *l);
-/* The time of this turn: taken at the first call, and the same until the turn ends. */
+/* Lets the loop poll for up to this time before it sleeps, when that is likely to pay (polling.h). The default is 0. */
+void loop_poll(struct loop *l, struct span longest);
+/* The time of this turn: taken at its first event or the first call, and the same until the turn ends. */
 struct instant loop_now(struct loop *l);
-/* Borrows. */
+/* Borrows. A loop that polls does not notice the callbacks of events that are added this way. */
 struct event_base *loop_base(struct loop *l);
 
 /* Registers a function for the life of the loop. It is called at the end of every turn, and once before the

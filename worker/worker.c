@@ -199,6 +199,7 @@ static void on_config(void *arg, const struct ipc_config *m)
 	scheduling_pin(w->conf->node_cpus, w->role->number == IPC_HTTP ? 1u + w->number : 0);
 	if (w->conf->node_sched_batch)
 		scheduling_batch();
+	loop_poll(w->loop, w->conf->node_poll);
 	w->role->start(w);
 }
 
@@ -210,6 +211,7 @@ static void on_reload(void *arg, const struct ipc_reload *m)
 	if (w->role == NULL || life.stopping)
 		return;
 	take_sent_conf(w, m->options, m->ticket_key);
+	loop_poll(w->loop, w->conf->node_poll);
 	if (w->role->reload != NULL)
 		w->role->reload(w, before);
 	conf_free(before);

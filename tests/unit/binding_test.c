@@ -1,4 +1,4 @@
-/* links: common/binding.c common/names.c common/addr.c common/loop.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/buf.c common/mem.c common/log.c common/err.c tests/common/child.c -levent_core */
+/* links: common/binding.c common/names.c common/addr.c common/loop.c common/polling.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/buf.c common/mem.c common/log.c common/err.c tests/common/child.c -levent_core */
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>

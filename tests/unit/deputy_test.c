@@ -1,4 +1,4 @@
-/* links: common/loop.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/mem.c common/log.c -levent_core */
+/* links: common/loop.c common/polling.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/mem.c common/log.c -levent_core */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <unistd.h>

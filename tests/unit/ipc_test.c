@@ -1,4 +1,4 @@
-/* links: common/ipc.c common/ipc_pair.c common/loop.c tests/common/loop_wait.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/err.c common/log.c -levent_core */
+/* links: common/ipc.c common/ipc_pair.c common/loop.c common/polling.c tests/common/loop_wait.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/err.c common/log.c -levent_core */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

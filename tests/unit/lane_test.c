@@ -1,5 +1,5 @@
 #define _GNU_SOURCE /* pthread_getname_np */
-/* links: common/loop.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/mem.c common/log.c -levent_core */
+/* links: common/loop.c common/polling.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/mem.c common/log.c -levent_core */
 #include <errno.h>
 #include <pthread.h>
 #include <sched.h>

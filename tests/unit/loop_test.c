@@ -1,4 +1,5 @@
-/* links: common/loop.c common/clock.c common/mem.c common/log.c -levent_core */
+/* links: common/loop.c common/polling.c common/clock.c common/mem.c common/log.c -levent_core */
+#include <sched.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -385,6 +386,119 @@ static void stopped_before_it_runs_it_returns_at_once(void **state)
 	end(&w);
 }
 
+static int yields;
+static void (*on_yield)(void);
+
+/* In the place of the C library's. */
+int sched_yield(void)
+{
+	yields++;
+	if (on_yield != NULL)
+		on_yield();
+	return 0;
+}
+
+/* Keeps a loop busy with a pipe that is always readable. */
+static struct world busy;
+static int busy_pipe[2];
+
+static void on_busy_readable(void *arg)
+{
+	(void)arg;
+	if (instant_passed(busy.when, loop_now(busy.loop)))
+		loop_stop(busy.loop);
+}
+
+static void begin_busy(struct span poll, int64_t ms, void (*at_yield)(void))
+{
+	busy = begin();
+	assert_int_equal(pipe(busy_pipe), 0);
+	assert_int_equal(write(busy_pipe[1], "x", 1), 1);
+	busy.io = loop_io_new(busy.loop, busy_pipe[0], on_busy_readable, NULL, NULL);
+	busy.timer = loop_timer_new(busy.loop, on_time_stop, &busy);
+	busy.when = in_ms(&busy, ms);
+	loop_poll(busy.loop, poll);
+	yields = 0;
+	on_yield = at_yield;
+}
+
+static void end_busy(void)
+{
+	end(&busy);
+	close(busy_pipe[0]);
+	close(busy_pipe[1]);
+}
+
+static void it_does_not_poll_unless_told_to(void **state)
+{
+	(void)state;
+	begin_busy(span_ms(0), 10, NULL);
+	loop_run(busy.loop);
+	assert_int_equal(yields, 0);
+	end_busy();
+}
+
+static void end_events(void)
+{
+	on_yield = NULL;
+	loop_io_read(busy.io, false);
+	loop_timer_set(busy.timer, instant_add(clock_now(), span_ms(100)));
+}
+
+static void it_sleeps_when_events_end(void **state)
+{
+	(void)state;
+	begin_busy(span_us(200), 30000, end_events);
+	loop_run(busy.loop);
+	/* No machine polls in less than 50 ns. */
+	assert_in_range(yields, 1, 4000);
+	end_busy();
+}
+
+static void lose_a_time_slice(void)
+{
+	usleep(2000);
+}
+
+static void it_seldom_yields_to_a_busy_neighbour(void **state)
+{
+	(void)state;
+	begin_busy(span_ms(1000), 200, lose_a_time_slice);
+	loop_run(busy.loop);
+	/* The pauses have at least 4 ms each. */
+	assert_in_range(yields, 0, 200 / (2 + 4) + 1);
+	end_busy();
+}
+
+static void raise_a_signal(void)
+{
+	on_yield = NULL;
+	loop_io_read(busy.io, false);
+	loop_timer_set(busy.timer, instant_add(clock_now(), span_ms(10000)));
+	raise(SIGUSR1);
+}
+
+static void on_polled_signal(void *arg, int number)
+{
+	(void)arg;
+	(void)number;
+	see(&busy, 's');
+	loop_stop(busy.loop);
+}
+
+static void a_signal_ends_the_polling(void **state)
+{
+	struct loop_signal *s;
+
+	(void)state;
+	begin_busy(span_us(200), 30000, raise_a_signal);
+	s = loop_signal_new(busy.loop, SIGUSR1, on_polled_signal, NULL);
+	loop_run(busy.loop);
+	assert_string_equal(busy.seen, "s");
+	loop_signal_free(s);
+	end_busy();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -401,6 +515,10 @@ int main(void)
 		cmocka_unit_test(writing_is_off_at_first_and_a_watch_may_free_itself),
 		cmocka_unit_test(a_signal_arrives_in_the_loop),
 		cmocka_unit_test(stopped_before_it_runs_it_returns_at_once),
+		cmocka_unit_test(it_does_not_poll_unless_told_to),
+		cmocka_unit_test(it_sleeps_when_events_end),
+		cmocka_unit_test(it_seldom_yields_to_a_busy_neighbour),
+		cmocka_unit_test(a_signal_ends_the_polling),
 	};
 
 	return cmocka_run_group_tests_name("loop", tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* links: tests/common/peer_net.c worker/peer/ common/names.c worker/base/transport.c common/addr.c common/byte_stream.c common/loop.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/random.c worker/tls/ common/random_secret.c common/tls.c common/tls_secrets.c common/conf.c common/conf_type.c common/conf_type_word.c common/metric.c common/log_limit.c -levent_core -lssl -lcrypto */
+/* links: tests/common/peer_net.c worker/peer/ common/names.c worker/base/transport.c common/addr.c common/byte_stream.c common/loop.c common/polling.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/random.c worker/tls/ common/random_secret.c common/tls.c common/tls_secrets.c common/conf.c common/conf_type.c common/conf_type_word.c common/metric.c common/log_limit.c -levent_core -lssl -lcrypto */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
