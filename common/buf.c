@@ -11,23 +11,15 @@ void buf_free(struct buf *b)
 	*b = (struct buf){ 0 };
 }
 
-void buf_clear(struct buf *b)
+void buf_grow(struct buf *b, size_t size)
 {
-	b->size = 0;
-}
+	size_t cap = b->cap < 64 ? 64 : b->cap;
 
-uint8_t *buf_reserve(struct buf *b, size_t size)
-{
 	assert(size <= SIZE_MAX / 2 - b->size);
-	if (b->cap - b->size < size) {
-		size_t cap = b->cap < 64 ? 64 : b->cap;
-
-		while (cap - b->size < size)
-			cap *= 2;
-		b->data = xrealloc(b->data, cap);
-		b->cap = cap;
-	}
-	return b->data + b->size;
+	while (cap - b->size < size)
+		cap *= 2;
+	b->data = xrealloc(b->data, cap);
+	b->cap = cap;
 }
 
 uint8_t *buf_extend(struct buf *b, size_t size)
@@ -38,19 +30,6 @@ uint8_t *buf_extend(struct buf *b, size_t size)
 		memset(at, 0, size);
 	b->size += size;
 	return at;
-}
-
-void buf_append(struct buf *b, struct bytes more)
-{
-	if (more.size == 0)
-		return;
-	memcpy(buf_reserve(b, more.size), more.data, more.size);
-	b->size += more.size;
-}
-
-void buf_append_text(struct buf *b, const char *text)
-{
-	buf_append(b, bytes_text(text));
 }
 
 void buf_printf(struct buf *b, const char *format, ...)
@@ -75,11 +54,6 @@ void buf_consume(struct buf *b, size_t size)
 		return;
 	memmove(b->data, b->data + size, b->size - size);
 	b->size -= size;
-}
-
-struct bytes buf_bytes(const struct buf *b)
-{
-	return bytes_of(b->data, b->size);
 }
 
 const char *buf_text(struct buf *b)

@@ -15,19 +15,54 @@ struct buf {
 };
 
 void buf_free(struct buf *b); /* frees the memory; the buffer is empty and can be used again */
-void buf_clear(struct buf *b);
+static inline void buf_clear(struct buf *b);
 /* Makes space for `size` more bytes, and returns where they go. Doesn't change buf->size. */
-uint8_t *buf_reserve(struct buf *b, size_t size);
+static inline uint8_t *buf_reserve(struct buf *b, size_t size);
 /* Appends `size` zero bytes, and returns their position, which is valid until the buffer grows. */
 uint8_t *buf_extend(struct buf *b, size_t size);
-void buf_append(struct buf *b, struct bytes more);
-void buf_append_text(struct buf *b, const char *text);
+static inline void buf_append(struct buf *b, struct bytes more);
+static inline void buf_append_text(struct buf *b, const char *text);
 void buf_printf(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Drops `size` bytes from the front. */
 void buf_consume(struct buf *b, size_t size);
 /* Borrows; valid until the buffer changes. */
-struct bytes buf_bytes(const struct buf *b);
+static inline struct bytes buf_bytes(const struct buf *b);
 /* Adds a NUL that is not counted in `size`, and returns the text; valid until the buffer changes. */
 const char *buf_text(struct buf *b);
+
+/* --- inline, because each request calls them many times --- */
+
+/* The rare part of buf_reserve(). */
+void buf_grow(struct buf *b, size_t size);
+
+static inline void buf_clear(struct buf *b)
+{
+	b->size = 0;
+}
+
+static inline uint8_t *buf_reserve(struct buf *b, size_t size)
+{
+	if (b->cap - b->size < size)
+		buf_grow(b, size);
+	return b->data + b->size;
+}
+
+static inline void buf_append(struct buf *b, struct bytes more)
+{
+	if (more.size == 0)
+		return;
+	memcpy(buf_reserve(b, more.size), more.data, more.size);
+	b->size += more.size;
+}
+
+static inline void buf_append_text(struct buf *b, const char *text)
+{
+	buf_append(b, bytes_text(text));
+}
+
+static inline struct bytes buf_bytes(const struct buf *b)
+{
+	return bytes_of(b->data, b->size);
+}
 
 #endif

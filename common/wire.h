@@ -1,6 +1,7 @@
 #ifndef COMMON_WIRE_H
 #define COMMON_WIRE_H
 
+#include <assert.h>
 #include <endian.h>
 
 #include "common/buf.h"
@@ -30,12 +31,12 @@ typedef uint32_t wire_u32;
 typedef uint64_t wire_u64;
 typedef struct bytes wire_bytes;
 
-void wire_put_u8(struct buf *b, uint8_t v);
-void wire_put_u16(struct buf *b, uint16_t v);
-void wire_put_u32(struct buf *b, uint32_t v);
-void wire_put_u64(struct buf *b, uint64_t v);
+static inline void wire_put_u8(struct buf *b, uint8_t v);
+static inline void wire_put_u16(struct buf *b, uint16_t v);
+static inline void wire_put_u32(struct buf *b, uint32_t v);
+static inline void wire_put_u64(struct buf *b, uint64_t v);
 /* Puts a u32 length and the bytes. A longer value is a bug of the caller. */
-void wire_put_bytes(struct buf *b, struct bytes v);
+static inline void wire_put_bytes(struct buf *b, struct bytes v);
 
 static inline struct reader reader_of(struct bytes from);
 static inline uint8_t wire_get_u8(struct reader *r);
@@ -50,8 +51,8 @@ static inline struct bytes wire_get_raw(struct reader *r, size_t size);
 bool reader_done(const struct reader *r);
 
 /* Store and load little-endian values at a fixed place. */
-void wire_store_u32(uint8_t *at, uint32_t v);
-void wire_store_u64(uint8_t *at, uint64_t v);
+static inline void wire_store_u32(uint8_t *at, uint32_t v);
+static inline void wire_store_u64(uint8_t *at, uint64_t v);
 static inline uint32_t wire_load_u32(const uint8_t *at);
 static inline uint64_t wire_load_u64(const uint8_t *at);
 
@@ -59,6 +60,49 @@ static inline uint64_t wire_load_u64(const uint8_t *at);
 #define WIRE_NAME(a, b) WIRE_PASTE(a, b)
 
 /* --- inline, because each request calls them many times --- */
+
+static inline void wire_store_u32(uint8_t *at, uint32_t v)
+{
+	v = htole32(v);
+	memcpy(at, &v, sizeof(v));
+}
+
+static inline void wire_store_u64(uint8_t *at, uint64_t v)
+{
+	v = htole64(v);
+	memcpy(at, &v, sizeof(v));
+}
+
+static inline void wire_put_u8(struct buf *b, uint8_t v)
+{
+	*buf_reserve(b, 1) = v;
+	b->size += 1;
+}
+
+static inline void wire_put_u16(struct buf *b, uint16_t v)
+{
+	wire_put_u8(b, (uint8_t)v);
+	wire_put_u8(b, (uint8_t)(v >> 8));
+}
+
+static inline void wire_put_u32(struct buf *b, uint32_t v)
+{
+	wire_store_u32(buf_reserve(b, 4), v);
+	b->size += 4;
+}
+
+static inline void wire_put_u64(struct buf *b, uint64_t v)
+{
+	wire_store_u64(buf_reserve(b, 8), v);
+	b->size += 8;
+}
+
+static inline void wire_put_bytes(struct buf *b, struct bytes v)
+{
+	assert(v.size <= UINT32_MAX);
+	wire_put_u32(b, (uint32_t)v.size);
+	buf_append(b, v);
+}
 
 static inline uint32_t wire_load_u32(const uint8_t *at)
 {
