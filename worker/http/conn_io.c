@@ -11,8 +11,7 @@
 
 #include <event2/buffer.h>
 
-/* The most bytes that one event reads. */
-#define READ_BYTES ((size_t)32 * 1024)
+_Static_assert(INBOX_ROOM_BYTES >= BYTE_STREAM_READ_LEAST, "a stream needs this much room");
 
 /* The most bytes of a body that are read by one call, and in one turn of the loop. */
 #define BODY_READ_BYTES ((size_t)64 * 1024)
@@ -69,16 +68,12 @@ static void pause_or_lose(struct conn_io *io)
 		io->events->lost(io->arg);
 }
 
-/* Reads into a buffer that all connections share, and copies. Otherwise each client that has sent a few bytes would
- * hold memory for READ_BYTES. */
 static void read_input(struct conn_io *io)
 {
-	static uint8_t room[READ_BYTES];
-	ssize_t n = byte_stream_read(io->stream, room, sizeof(room));
+	ssize_t n = byte_stream_read(io->stream, inbox_room(), INBOX_ROOM_BYTES);
 
 	if (n > 0) {
-		inbox_add(&io->in, bytes_of(room, (size_t)n));
-		explicit_bzero(room, (size_t)n);
+		inbox_take_room(&io->in, (size_t)n);
 		check_full(io);
 		io->events->received(io->arg);
 	} else if (n == 0)

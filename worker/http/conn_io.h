@@ -59,7 +59,7 @@ void conn_io_close(struct conn_io *io);
 /* Makes conn_io_close() reset the connection and drop unsent bytes. */
 void conn_io_reset(struct conn_io *io);
 
-/* Returns all buffered input in one piece. Valid until some of it is dropped or more arrives. */
+/* Returns all buffered input in one piece. Valid until some of it is dropped, or any connection reads. */
 struct bytes conn_io_input(struct conn_io *io);
 void conn_io_drop(struct conn_io *io, size_t size);
 /* Appends at most `size` bytes to `to`, first from the buffer and then directly from the stream. */
