@@ -232,6 +232,20 @@ static void the_hash_is_as_ever(void **state)
 	assert_true(sum.high == 0 && sum.low == 0);
 }
 
+static void short_and_long_records_are_hashed_alike(void **state)
+{
+	uint8_t text[2000] = { TABLE_KEYS, 3, 0, 0, 0, 'k', 'e', 'y' };
+
+	(void)state;
+	for (size_t size = 8; size < sizeof(text); size++) {
+		struct kv_hash sum = { 0 }, whole = hash_bytes(bytes_of(text, size));
+
+		hash_add(&sum, TABLE_KEYS, T("key"), bytes_of(text + 8, size - 8));
+		assert_true(sum.high == whole.high && sum.low == whole.low);
+		text[size] = (uint8_t)size;
+	}
+}
+
 static void the_hash_carries_and_borrows(void **state)
 {
 	struct kv_hash sum = { .high = 5, .low = UINT64_MAX }, before = sum;
@@ -294,6 +308,7 @@ int main(void)
 		cmocka_unit_test(records_are_read_as_written),
 		cmocka_unit_test(an_attribute_of_a_later_version_is_passed_over),
 		cmocka_unit_test(the_hash_is_as_ever),
+		cmocka_unit_test(short_and_long_records_are_hashed_alike),
 		cmocka_unit_test(the_hash_carries_and_borrows),
 	};
 

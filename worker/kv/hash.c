@@ -5,6 +5,10 @@
 #include "common/wire.h"
 #include "worker/kv/hash.h"
 
+#define HASHED_HEAD_BYTES 5 /* the table, and the length of the key */
+/* Up to this size, joining the parts and hashing them at once is faster than a stream. The hash is the same. */
+#define JOINED_BYTES_MAX 1024
+
 struct kv_hash hash_bytes(struct bytes b)
 {
 	XXH128_hash_t h = XXH3_128bits(b.data, b.size);
@@ -15,12 +19,18 @@ struct kv_hash hash_bytes(struct bytes b)
 static XXH128_hash_t hash_record(enum kv_table table, struct bytes key, struct bytes record)
 {
 	XXH3_state_t state;
-	uint8_t head[5];
+	uint8_t text[JOINED_BYTES_MAX];
+	size_t size = HASHED_HEAD_BYTES + key.size + record.size;
 
-	head[0] = (uint8_t)table;
-	wire_store_u32(head + 1, (uint32_t)key.size);
+	text[0] = (uint8_t)table;
+	wire_store_u32(text + 1, (uint32_t)key.size);
+	if (size <= sizeof(text) && key.size > 0 && record.size > 0) {
+		memcpy(text + HASHED_HEAD_BYTES, key.data, key.size);
+		memcpy(text + HASHED_HEAD_BYTES + key.size, record.data, record.size);
+		return XXH3_128bits(text, size);
+	}
 	XXH3_128bits_reset(&state);
-	XXH3_128bits_update(&state, head, sizeof(head));
+	XXH3_128bits_update(&state, text, HASHED_HEAD_BYTES);
 	XXH3_128bits_update(&state, key.data, key.size);
 	XXH3_128bits_update(&state, record.data, record.size);
 	return XXH3_128bits_digest(&state);

@@ -43,9 +43,17 @@ struct kept {
 	struct tombstone tombstones[];
 };
 
+/* Most revisions change one key. Their link is here and not in the locator. So the put that replaces such a record does not
+ * touch its revision, which has long left the processor's cache. */
+struct place {
+	struct kept *kept;
+	uint32_t only_hash; /* of its only key; 0: the links are in the locators */
+	uint32_t link;
+};
+
 struct window {
 	uint64_t base, newest, changes, limit;
-	struct kept **ring; /* by revision, modulo `slots` */
+	struct place *ring; /* by revision, modulo `slots` */
 	size_t slots; /* a power of two, or 0 */
 	struct fifo memory;
 	RB_HEAD(tombstones, tombstone) deleted;
@@ -152,18 +160,36 @@ static bool measure_revision(const struct window_revision *revision, struct kept
 
 /* --- growing and shrinking --- */
 
-static struct kept *kept_at(const struct window *w, uint64_t revision)
+static struct place *place_at(const struct window *w, uint64_t revision)
 {
 	assert(revision > w->base && revision <= w->newest);
-	return w->ring[revision & (w->slots - 1)];
+	return &w->ring[revision & (w->slots - 1)];
+}
+
+static struct kept *kept_at(const struct window *w, uint64_t revision)
+{
+	return place_at(w, revision)->kept;
+}
+
+/* Finds the link of a key that this revision has written. NULL: it has not, so the state is corrupt. */
+static uint32_t *find_link(const struct window *w, uint64_t revision, struct bytes key)
+{
+	struct place *p = place_at(w, revision);
+	struct window_change written;
+	struct locator *first;
+
+	if (p->only_hash != 0)
+		return p->only_hash == crc32c(0, key) ? &p->link : NULL;
+	first = find_change(p->kept, key, 0, &written);
+	return first != NULL ? &first->link : NULL;
 }
 
 static void resize_ring(struct window *w, size_t slots)
 {
-	struct kept **ring = xreallocarray(NULL, slots, sizeof(struct kept *));
+	struct place *ring = xreallocarray(NULL, slots, sizeof(*ring));
 
 	for (uint64_t revision = w->newest; revision > w->base; revision--)
-		ring[revision & (slots - 1)] = kept_at(w, revision);
+		ring[revision & (slots - 1)] = *place_at(w, revision);
 	free(w->ring);
 	w->ring = ring;
 	w->slots = slots;
@@ -196,7 +222,7 @@ void window_free(struct window *w)
 struct window_extent window_extent(const struct window *w)
 {
 	return (struct window_extent){ w->base, w->newest, w->changes,
-		w->memory.bytes + w->slots * sizeof(struct kept *) };
+		w->memory.bytes + w->slots * sizeof(struct place) };
 }
 
 static void drop_oldest_revision(struct window *w)
@@ -241,15 +267,14 @@ void window_drop_older(struct window *w, uint64_t time_ms)
 /* Tells the revision that wrote the old record of a change where that record is now: in the newest revision. */
 static void link_writer(struct window *w, const struct window_change *c)
 {
-	struct window_change written;
 	struct record old;
-	struct locator *writer;
+	uint32_t *link;
 
 	if (c->old_record.size == 0 || record_get(c->old_record, &old) != ERR_OK || old.modify <= w->base ||
 	    old.modify >= w->newest)
 		return;
-	if ((writer = find_change(kept_at(w, old.modify), c->key, 0, &written)) != NULL)
-		writer->link = (uint32_t)(w->newest - old.modify);
+	if ((link = find_link(w, old.modify, c->key)) != NULL)
+		*link = (uint32_t)(w->newest - old.modify);
 }
 
 /* Makes the locators and tombstones of the newest revision. */
@@ -274,7 +299,9 @@ static void index_changes(struct window *w, struct kept *k)
 			t->revision = 0;
 		t++;
 	}
-	if (k->count > 1)
+	if (k->count == 1)
+		place_at(w, w->newest)->only_hash = locators_of(k)->hash;
+	else if (k->count > 1)
 		qsort_r(locators_of(k), k->count, sizeof(struct locator), sort_locators, k);
 }
 
@@ -289,7 +316,7 @@ bool window_append(struct window *w, const struct window_revision *revision)
 	k = fifo_push(&w->memory, size_of_kept(&head));
 	*k = head;
 	memcpy(changes_of(k), revision->changes.data, k->size);
-	w->ring[++w->newest & (w->slots - 1)] = k;
+	*place_at(w, ++w->newest) = (struct place){ .kept = k };
 	w->changes += k->count;
 	index_changes(w, k);
 	keep_window_limit(w);
@@ -342,7 +369,7 @@ bool window_find_written(
 	struct window_change next;
 
 	if (find_change(k, key, (uint32_t)end, &next) == NULL) {
-		uint32_t later = find_change(k, key, 0, &next)->link;
+		uint32_t later = *find_link(w, revision, key);
 
 		if (later == 0)
 			return false;
