@@ -9,6 +9,9 @@
 
 #define READY_ENTRIES 4096
 #define READY_BYTES (4 * 1024 * 1024)
+/* A follower keeps only this fraction of its cache, and so does a leader whose members have all entries. The memory that
+ * they free serves new entries while it is still in the processor's cache. */
+#define IDLE_CACHE_PART 64
 
 static uint64_t lesser_index(uint64_t a, uint64_t b)
 {
@@ -57,7 +60,11 @@ static void drop_applied(struct raft *r)
 {
 	uint64_t index = r->quarantined ? r->log.commit : lesser_index(r->state_at, r->log.applied);
 
-	raft_log_trim(&r->log, lesser_index(index, r->log.durable), r->o.cache_bytes);
+	index = lesser_index(index, r->log.durable);
+	raft_log_trim(&r->log, index, r->o.cache_bytes);
+	for (size_t i = 0; r->role == RAFT_LEADER && i < r->peer_count; i++)
+		index = lesser_index(index, r->peers[i].match);
+	raft_log_trim(&r->log, index, r->o.cache_bytes / IDLE_CACHE_PART);
 }
 
 /*
