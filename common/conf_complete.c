@@ -17,7 +17,7 @@
 #define CACHE_LEAST MIB
 #define CACHE_SHARE 16
 #define CACHE_DEFAULT_MIN (64 * MIB)
-#define CACHE_DEFAULT_MAX (256 * MIB)
+#define CACHE_DEFAULT_MAX (1024 * MIB)
 
 static enum err set_and_free(
     struct conf *c, const char *section, const char *name, char *value, struct buf *why)

@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -11,6 +12,7 @@
 
 #include "common/addr.h"
 #include "common/conf.h"
+#include "common/memory.h"
 #include "common/conf_type.h"
 #include "worker/kv/kv.h"
 
@@ -366,7 +368,8 @@ static void completing_fills_in_what_follows(void **state)
 	assert_string_equal(c->peer_advertise, "b:2");
 	assert_int_not_equal(c->http_advertise[0], ':');
 	assert_true(c->http_workers >= 1);
-	assert_in_range(c->state_cache, UINT64_C(64) << 20, UINT64_C(256) << 20);
+	assert_int_equal(
+	    c->state_cache, MIN(MAX(memory_bytes() / 16, UINT64_C(64) << 20), UINT64_C(1) << 30));
 	free(path);
 	conf_free(c);
 }

@@ -17,6 +17,12 @@
 #include "worker/store/zero_pages.h"
 
 #define LOG_BUFFER_BYTES (1024U * 1024)
+/* Each cached page has a mutex. By default Berkeley DB creates them all at the start, which takes 7 % of the cache's size even
+ * for an empty state. On demand, their number grows by half at a time, and version 5.3 can hang in the step that reaches
+ * the limit. So a full cache must need less than two thirds of the limit. With this one it needs about half at most. */
+#define MUTEXES_AT_START 1024U
+#define CACHE_BYTES_A_MUTEX (PAGE_BYTES / 4)
+#define MUTEXES_SPARE 16384U
 #define CACHE_BYTES_MIN (1024U * 1024)
 #define FILLING_CACHE_BYTES (16U * 1024 * 1024)
 #define SCRATCH_CACHE_BYTES (8U * 1024 * 1024)
@@ -50,6 +56,9 @@ static enum err make_handle(struct environment *s, uint64_t cache)
 	if (cache < CACHE_BYTES_MIN)
 		cache = CACHE_BYTES_MIN;
 	if ((error = handles_watch(s)) != 0 ||
+	    (error = s->env->mutex_set_init(s->env, MUTEXES_AT_START)) != 0 ||
+	    (error = s->env->mutex_set_max(
+		 s->env, (uint32_t)(cache / CACHE_BYTES_A_MUTEX) + MUTEXES_SPARE)) != 0 ||
 	    (error = s->env->set_cachesize(s->env, (uint32_t)(cache / gib), (uint32_t)(cache % gib), 1)) != 0)
 		return handles_fail(s, "configure", error);
 	if (s->progress != NULL)
