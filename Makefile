@@ -22,7 +22,8 @@ NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
-BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git nginx etcd-server golang-go golang-etcd-server-dev
+BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git nginx etcd-server golang-go golang-etcd-server-dev \
+	linux-perf libdevel-nytprof-perl
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
 

@@ -40,6 +40,11 @@ class Store:
         for number, node in enumerate(self.nodes_for("all")):
             pin(self.pids(node), number)
 
+    def warm_up(self, keys, seconds):
+        """A new cluster is not typical: its files and its memory still grow."""
+        case = Case("put", 256, keys=keys)
+        self.measure(self.clients(case).popitem()[1], case, seconds)
+
     def measure(self, client, case, seconds):
         """The figures of one run. Costs are for one request, over all nodes. Memory and device bytes are for one node."""
         targets = self.nodes_for(case.to)[: case.connections]
@@ -74,6 +79,10 @@ class Holdfast(Cluster, Store):
 
     def processes(self, node):
         return [("supervisor", node.process.pid)] + [(name.split()[0], pid) for name, pid in node.workers().items()]
+
+    def roles(self):
+        leader = self.leader()
+        return {pid: f"{name} of {'the leader' if node is leader else 'a follower'}" for node in self.all for name, pid in self.processes(node)}
 
     def fill(self, keys):
         fill(self.leader(), 0, keys)
