@@ -340,7 +340,7 @@ format: packages-tidy ## formats the C sources in place
 	@clang-format -i $(wildcard */*.[ch] */*/*.[ch])
 
 .PHONY: bench
-bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) | packages-bench ## Holdfast beside etcd, in 40 minutes; PARTS=main takes five; BASE=rev adds that commit, PIN=1 gives each node one core
+bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) | packages-bench ## Holdfast beside etcd, in 40 minutes; PARTS=main takes six; BASE=rev adds that commit, PIN=1 gives each node one core
 	@tests/bench/compare $(if $(BASE),--base $(BASE)) $(if $(PIN),--pin) $(PARTS)
 
 .PHONY: demo

@@ -16,7 +16,7 @@ WIDTH_LEAST = "3"  # pixels
 
 
 def fold(script, roles):
-    """Counts the samples of `perf script` by their stack, which begins with the role of the process, or its name."""
+    """Counts the samples of `perf script` by their stack, which begins with the role of the process."""
     stacks = collections.Counter()
     for sample in script.strip().split("\n\n"):
         head, *frames = sample.strip("\n").split("\n")
@@ -25,13 +25,13 @@ def fold(script, roles):
         if role := roles.get(int(pid)):
             stacks[";".join([role, *functions])] += 1
         else:
-            stacks["idle" if pid == "0" else name.split("/")[0].strip()] += 1
+            stacks["idle" if pid == "0" else "wrk" if name.strip() == "wrk" else "others"] += 1
     return "".join(f"{stack} {count}\n" for stack, count in stacks.items())
 
 
 @contextlib.contextmanager
 def flame_graph(path, title, roles):
-    """Draws what the machine does meanwhile. `roles` names the processes of interest by pid; the others get one bar each."""
+    """Draws what the machine does meanwhile. `roles` names the processes of interest by pid; only they get stacks."""
     with tempfile.TemporaryDirectory(prefix="bench-", dir=BUILD) as directory:
         data = os.path.join(directory, "samples")
         with subprocess.Popen([*RECORD, data]) as perf:
