@@ -319,7 +319,7 @@ static bool is_spare(struct universe *u, const struct node *n)
 	const struct node *leader = node_leading(u);
 	struct raft_view v, led;
 
-	if (leader == NULL || leader == n)
+	if (leader == NULL || leader == n || replica_raft(n->replica) == NULL)
 		return false;
 	v = raft_view(replica_raft(n->replica));
 	led = raft_view(replica_raft(leader->replica));
