@@ -183,6 +183,7 @@ static void tell(struct alone *a, struct raft_pos accepted, bool dialed)
 	struct peer_hello hello = hello_of_n2(a, 0, (struct raft_pos){ 1, 1 });
 	struct bytes address = bytes_text("n2:1");
 
+	hello.cluster = hello.cluster != 0 ? hello.cluster : 1;
 	hello.forgot_boot = 77;
 	hello.forgot_term = accepted.term;
 	hello.forgot_index = accepted.index;
@@ -202,6 +203,20 @@ static void d13_member_whose_disk_was_set_back_is_repaired(void **state)
 	assert_int_equal(repair_note_read(&n, fake_disk_of(a->disk)), ERR_OK);
 	assert_true(n.stage == REPAIR_FOUND && n.part == PART_LOG);
 	repair_note_free(&n);
+	alone_free(a);
+}
+
+static void d13_copy_from_before_the_cluster_was_formed_ends(void **state)
+{
+	struct alone *a = alone_new(LIST);
+
+	(void)state;
+	a->repairs = a->may_die = true;
+	tell(a, (struct raft_pos){ 0, 0 }, true);
+	assert_false(a->died);
+	tell(a, (struct raft_pos){ 2, 5 }, true);
+	assert_true(a->died);
+	assert_int_equal(a->status, EX_IOERR);
 	alone_free(a);
 }
 
@@ -227,6 +242,7 @@ int main(void)
 		cmocka_unit_test(reconnected_member_counts),
 		cmocka_unit_test(what_was_acknowledged_in_an_earlier_term_proves_nothing),
 		cmocka_unit_test(d13_member_whose_disk_was_set_back_is_repaired),
+		cmocka_unit_test(d13_copy_from_before_the_cluster_was_formed_ends),
 		cmocka_unit_test(member_that_has_what_it_acknowledged_goes_on),
 	};
 

@@ -48,8 +48,9 @@ bool rollback_has_forgotten(struct replica *r, const struct peer_hello *hello, s
 void rollback_hear(struct replica *r, const struct peer_hello *hello)
 {
 	struct raft_pos accepted = { hello->forgot_term, hello->forgot_index };
+	bool is_foreign = r->identity.phase >= IDENTITY_FORMED && hello->cluster != r->identity.cluster;
 
-	if (r->failed || hello->cluster != r->identity.cluster || hello->forgot_boot == r->identity.boot ||
+	if (r->failed || is_foreign || hello->forgot_boot == r->identity.boot ||
 	    raft_pos_compare(r->opened_at, accepted) >= 0)
 		return;
 	log_errorx("this data directory was set back to an earlier copy: its log lacks entries that this "

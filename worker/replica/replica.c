@@ -220,10 +220,12 @@ void replica_on_hello(
 	r->now = now;
 	formation_hello(r, hello, dialed);
 	/* Frames are sent only on dialed connections, so only these make a peer reachable. */
-	if (r->raft == NULL || dialed == NULL)
+	if (dialed == NULL)
 		return;
-	/* First of all: if the peer's disk was set back, raft must not count on its old acknowledgements. */
+	/* Also without a log: this node's disk may have been set back to before it had one. */
 	rollback_hear(r, hello);
+	if (r->raft == NULL)
+		return;
 	raft_reachable(r->raft, hello->incarnation);
 	forward_reconnected(r, hello->incarnation);
 	agreement_reconnected(r, hello->incarnation);
