@@ -35,6 +35,7 @@ struct waiters {
 	RB_HEAD(waiter_leases, waiter) all;
 	RB_HEAD(waiter_times, waiter) idle;
 	size_t unanswered, busy;
+	struct instant sweep_at;
 };
 
 static int compare_waiter_serials(const struct waiter *a, const struct waiter *b)
@@ -297,18 +298,42 @@ static void act_for_waiter(struct replica *r, struct waiter *w)
 	buf_free(&txn);
 }
 
+static bool must_waiters_queue(const struct replica *r)
+{
+	return r->waiters->busy > r->o.requests_max / REQUESTS_PART;
+}
+
+/* A waiter that cannot make its request has none that would time out. */
+static void refuse_overdue_waiters(struct replica *r)
+{
+	const struct ipc_answer busy = {
+		.error = ERR_BUSY,
+		.revision = r->meta.revision,
+		.text = bytes_text("requests for locks have taken their quarter of [limits] requests at this "
+				   "node; repeat it later"),
+	};
+	struct waiter *w;
+
+	r->waiters->sweep_at = instant_add(r->now, span_ms(RETRY_MS));
+	RB_FOREACH (w, waiter_times, &r->waiters->idle)
+		if (answer_stream_is_open(&w->stream) && instant_passed(w->answer_until, r->now))
+			take_waiter_error(r, w, busy);
+}
+
 struct instant waiters_deadline(const struct replica *r)
 {
 	const struct waiter *w = RB_MIN(waiter_times, &r->waiters->idle);
 
-	return w == NULL || r->waiters->busy > r->o.requests_max / REQUESTS_PART ? INSTANT_NEVER : w->act_at;
+	if (w == NULL)
+		return INSTANT_NEVER;
+	return must_waiters_queue(r) ? r->waiters->sweep_at : w->act_at;
 }
 
 void waiters_turn(struct replica *r)
 {
 	struct waiters *all = r->waiters;
 
-	while (instant_passed(waiters_deadline(r), r->now)) {
+	while (!must_waiters_queue(r) && instant_passed(waiters_deadline(r), r->now)) {
 		struct waiter *w = RB_MIN(waiter_times, &all->idle);
 
 		RB_REMOVE(waiter_times, &all->idle, w);
@@ -318,5 +343,7 @@ void waiters_turn(struct replica *r)
 		else
 			act_for_waiter(r, w);
 	}
+	if (instant_passed(waiters_deadline(r), r->now))
+		refuse_overdue_waiters(r);
 	metric_set(r->metrics->lock_waiters, all->unanswered);
 }
