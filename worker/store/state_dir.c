@@ -69,7 +69,8 @@ enum err state_dir_find(const char *data_dir, uint64_t *number)
 static bool is_of_a_state(const char *name)
 {
 	return strcmp(name, "state.db") == 0 || strcmp(name, "synced") == 0 ||
-	       strncmp(name, "log.", 4) == 0 || strncmp(name, "__db.", 5) == 0;
+	       strcmp(name, SYNCED_DRAFT) == 0 || strncmp(name, "log.", 4) == 0 ||
+	       strncmp(name, "__db.", 5) == 0;
 }
 
 /* Calls `visit` for each name in a directory. */

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -73,10 +74,11 @@ static uint64_t pack(struct synced_lsn p)
 	return (uint64_t)p.file << 32 | p.offset;
 }
 
+/* The file gets its name only when it is whole, because that name marks a complete state. */
 enum err synced_make(const char *home)
 {
-	char *path = xasprintf("%s/" NAME, home);
-	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	char *path = xasprintf("%s/" NAME, home), *draft = xasprintf("%s/" SYNCED_DRAFT, home);
+	int fd = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	uint8_t *content = xcalloc(1, FILE_BYTES);
 	enum err e = ERR_OK;
 
@@ -88,9 +90,12 @@ enum err synced_make(const char *home)
 		e = fail_synced("write", home);
 	else if (fsync(fd) == -1)
 		e = fail_synced("sync", home);
+	else if (rename(draft, path) == -1)
+		e = fail_synced("name", home);
 	if (fd != -1)
 		close(fd);
 	free(content);
+	free(draft);
 	free(path);
 	return e == ERR_OK ? dir_sync(home) : e;
 }

@@ -25,6 +25,9 @@ struct synced_lsn {
 	uint32_t file, offset;
 };
 
+/* What an interrupted synced_make() may leave in the directory. */
+#define SYNCED_DRAFT "synced.new"
+
 /* Makes the file in the directory of a new state, with nothing known yet. Durable when it returns. */
 enum err synced_make(const char *home);
 /* Reads the file. ERR_DAMAGED (logged): it is missing, or both copies are damaged. */
