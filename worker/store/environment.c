@@ -25,7 +25,8 @@
 #define MUTEXES_SPARE 16384U
 #define CACHE_BYTES_MIN (1024U * 1024)
 #define FILLING_CACHE_BYTES (16U * 1024 * 1024)
-#define SCRATCH_CACHE_BYTES (8U * 1024 * 1024)
+/* That takes 8 MiB, because Berkeley DB adds a quarter to a small cache, and the mutexes. */
+#define SCRATCH_CACHE_BYTES (6U * 1024 * 1024)
 
 static void on_feedback(DB_ENV *env, int what, int percent)
 {
