@@ -474,7 +474,6 @@ static void raise_a_signal(void)
 {
 	on_yield = NULL;
 	loop_io_read(busy.io, false);
-	loop_timer_set(busy.timer, instant_add(clock_now(), span_ms(10000)));
 	raise(SIGUSR1);
 }
 
@@ -493,6 +492,7 @@ static void a_signal_ends_the_polling(void **state)
 	(void)state;
 	begin_busy(span_us(200), 30000, raise_a_signal);
 	s = loop_signal_new(busy.loop, SIGUSR1, on_polled_signal, NULL);
+	loop_timer_set(busy.timer, busy.when);
 	loop_run(busy.loop);
 	assert_string_equal(busy.seen, "s");
 	loop_signal_free(s);
