@@ -39,7 +39,7 @@ static void put_file(struct fake_disk *disk, struct bytes input)
 	buf_free(&file);
 }
 
-static void read_deleted(const struct window *w, uint64_t revision, bool reverse)
+static void read_deleted(struct window *w, uint64_t revision, bool reverse)
 {
 	struct range all = { 0 };
 	struct bytes key = { 0 };
@@ -51,6 +51,15 @@ static void read_deleted(const struct window *w, uint64_t revision, bool reverse
 	window_growth(w, revision, all, &undos);
 	assert(undos <= 2 * window_extent(w).changes);
 	buf_free(&room);
+}
+
+/* The files are as they were at the load, so every evicted revision comes back. */
+static void read_all(struct window *w)
+{
+	struct window_revision revision;
+
+	for (uint64_t number = window_extent(w).base + 1; number <= window_extent(w).newest; number++)
+		assert(window_at(w, number, &revision) == ERR_OK && revision.changes.size > 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -68,6 +77,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	window_set_limit(w, limit);
 	assert(window_files_load(files, owner, w) == ERR_OK);
 	assert(window_extent(w).newest == revision && window_extent(w).bytes <= limit);
+	read_all(w);
+	if (revision % 2 == 0)
+		assert(window_files_clear(files, w) == ERR_OK && window_extent(w).evicted_bytes == 0);
 	for (uint64_t base = window_extent(w).base; base < revision; base++) {
 		read_deleted(w, base, base % 2 == 0);
 		window_drop_below(w, base + 2);

@@ -349,6 +349,7 @@ static void on_mishap(const struct mishap *m)
 		n->universe->deeds.cases[deaths[m->call]]++;
 	else
 		n->window.harmed = true;
+	n->window.misread |= m->call == CALL_READ;
 }
 
 /* A node that is down meets it in its next life, perhaps while it loads the files. */
@@ -357,8 +358,9 @@ static bool set_mishap(struct universe *u, enum err error)
 	struct node *n = nemesis_victim(u);
 	struct mishap m = { .error = error, .happened = on_mishap, .arg = n };
 
-	m.call = (enum window_call)random_below(dice(u), WINDOW_CALLS);
-	m.calls = dice_skewed(dice(u), 1, m.call == CALL_WRITE ? 32 : 4);
+	/* To die in a read is no different from dying before it. */
+	m.call = (enum window_call)random_below(dice(u), error == ERR_OK ? CALL_READ : WINDOW_CALLS);
+	m.calls = dice_skewed(dice(u), 1, m.call == CALL_WRITE || m.call == CALL_READ ? 32 : 4);
 	sim_disk_set_mishap(n->disk, m);
 	return false; /* counts when it has come */
 }

@@ -175,15 +175,19 @@ static void sim_close(struct disk_file *f)
 static enum err sim_read(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
 {
 	const struct buf *content = &inode_of(f)->content;
+	struct sim_disk *d = disk_of(f->disk);
 
 	*got = 0;
-	if (disk_of(f->disk)->dead)
+	if (d->dead)
 		return ERR_IO;
 	if (offset < content->size) {
 		*got = content->size - (size_t)offset < size ? content->size - (size_t)offset : size;
 		memcpy(to, content->data + offset, *got);
 	}
-	return ERR_OK;
+	if (*got == 0 || !((struct sim_file *)f)->of_window || strength_for(d, true, CALL_READ) == WHOLE)
+		return ERR_OK;
+	((uint8_t *)to)[random_below(&d->dice, *got)] ^= 1;
+	return d->mishap.error == ERR_IO ? ERR_IO : ERR_OK;
 }
 
 /* False: there is no room for it. */

@@ -54,13 +54,13 @@ void sim_disk_unflip_never(struct disk *d);
 #define SIM_DISK_WINDOW "window"
 
 /* Creating includes the directory. Removing includes its sync. */
-enum window_call { CALL_CREATE, CALL_WRITE, CALL_REMOVE, WINDOW_CALLS };
+enum window_call { CALL_CREATE, CALL_WRITE, CALL_REMOVE, CALL_READ, WINDOW_CALLS };
 
 struct mishap {
 	enum window_call call;
 	uint64_t calls; /* it happens in this one of that kind, from now on and across restarts; 0: never */
 	/* The call fails with this, after half its effect. Only a failed removal counts for sim_disk_failed(). ERR_OK: the
-	 * disk dies instead. */
+	 * disk dies instead. A read fails only with ERR_IO; for another error it returns a wrong bit. */
 	enum err error;
 	void (*happened)(const struct mishap *m);
 	void *arg;

@@ -5,68 +5,13 @@
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/universe.h"
 #include "worker/base/context.h"
+#include "worker/kv/window.h"
 
 /* A window may need twice the bytes of its keys and old values, because its blocks have unused ends. In addition it may need
  * this much for each change, and this much once. */
 #define CHANGE_BYTES 192
 #define SPARE_BYTES 256
 #define PROBE_ENTRIES 200
-
-/* ---- what it answers ---- */
-
-/* Lists the registers and the transactions' keys, and counts the latter. */
-static void put_probe(uint64_t revision, struct buf *txn)
-{
-	struct kv_step s = {
-		.kind = STEP_RANGE, .key = bytes_text("r/"), .flags = KV_REVISION, .revision = revision
-	};
-	struct buf steps = { 0 };
-
-	kv_step_put(&steps, &s);
-	s.key = bytes_text(TXNS_PREFIX);
-	kv_step_put(&steps, &s);
-	s.kind = STEP_COUNT;
-	kv_step_put(&steps, &s);
-	kv_txn_put(txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
-	buf_free(&steps);
-}
-
-static void probe_at(struct node *n, uint64_t revision)
-{
-	struct buf txn = { 0 }, result = { 0 };
-	uint64_t floor = n->window.floor;
-	struct reader reader;
-	struct kv_result r;
-	enum err e;
-
-	put_probe(revision, &txn);
-	e = kv_read(n->replica->kv, CALLER_NODE, buf_bytes(&txn), &result);
-	reader = reader_of(buf_bytes(&result));
-	if (e != ERR_OK || !kv_result_get(&reader, &r))
-		universe_fail(
-		    n->universe, "n%d cannot read %" PRIu64 ": %s", n->number + 1, revision, err_text(e));
-	if (revision < floor ? r.error != ERR_COMPACTED || r.present != floor : r.error != ERR_OK)
-		universe_fail(n->universe,
-		    "n%d has the floor %" PRIu64 " and reads %" PRIu64 " with %s (%" PRIu64 ")",
-		    n->number + 1, floor, revision, err_name((enum err)r.error), r.present);
-	results_check_read(n->universe, n, buf_bytes(&txn), buf_bytes(&result));
-	buf_free(&txn);
-	buf_free(&result);
-}
-
-static void probe(struct node *n)
-{
-	const struct kv_meta *meta = kv_meta(n->replica->kv);
-
-	n->window.probed = meta->applied_index;
-	if (meta->level < FEATURE_LEVEL_REVISIONS || node_dies(n))
-		return;
-	probe_at(n, n->window.floor);
-	probe_at(n, dice_between(&n->dice, n->window.floor, meta->revision));
-	if (n->window.floor > 1)
-		probe_at(n, n->window.floor - 1);
-	n->universe->deeds.cases[CASE_PROBE]++;
-}
 
 /* ---- how long it is ---- */
 
@@ -102,13 +47,17 @@ static void check_floor(struct node *n, uint64_t floor)
 	if (floor <= MAX(n->window.floor, n->window.image_revision) ||
 	    floor <= MAX(now->compacted, now->counted_from) || kv_quarantined(n->replica->kv) != NULL)
 		return;
-	if (is_aged(n, dropped, now))
+	if (is_aged(n, dropped, now)) {
 		u->deeds.cases[CASE_DROP_AGE]++;
-	else if (is_crowded_out(n, dropped, now))
+	} else if (is_crowded_out(n, dropped, now)) {
 		u->deeds.cases[CASE_DROP_MEMORY]++;
-	else
+	} else if (n->window.misread) {
+		u->deeds.cases[CASE_DROP_MISREAD]++;
+		n->window.misread = false;
+	} else {
 		universe_fail(u, "n%d raises its floor from %" PRIu64 " to %" PRIu64 " without a reason",
 		    n->number + 1, n->window.floor, floor);
+	}
 }
 
 static void look(struct node *n)
@@ -123,6 +72,65 @@ static void look(struct node *n)
 		w->index_since = n->universe->now;
 	w->floor = floor;
 	w->index = index;
+}
+
+/* ---- what it answers ---- */
+
+/* Lists the registers and the transactions' keys, and counts the latter. */
+static void put_probe(uint64_t revision, struct buf *txn)
+{
+	struct kv_step s = {
+		.kind = STEP_RANGE, .key = bytes_text("r/"), .flags = KV_REVISION, .revision = revision
+	};
+	struct buf steps = { 0 };
+
+	kv_step_put(&steps, &s);
+	s.key = bytes_text(TXNS_PREFIX);
+	kv_step_put(&steps, &s);
+	s.kind = STEP_COUNT;
+	kv_step_put(&steps, &s);
+	kv_txn_put(txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	buf_free(&steps);
+}
+
+static void probe_at(struct node *n, uint64_t revision)
+{
+	struct buf txn = { 0 }, result = { 0 };
+	uint64_t floor;
+	struct reader reader;
+	struct kv_result r;
+	enum err e;
+
+	put_probe(revision, &txn);
+	e = kv_read(n->replica->kv, CALLER_NODE, buf_bytes(&txn), &result);
+	reader = reader_of(buf_bytes(&result));
+	look(n); /* a bad read raises the floor */
+	floor = n->window.floor;
+	if (e != ERR_OK || !kv_result_get(&reader, &r))
+		universe_fail(
+		    n->universe, "n%d cannot read %" PRIu64 ": %s", n->number + 1, revision, err_text(e));
+	if (revision < floor ? r.error != ERR_COMPACTED || r.present != floor : r.error != ERR_OK)
+		universe_fail(n->universe,
+		    "n%d has the floor %" PRIu64 " and reads %" PRIu64 " with %s (%" PRIu64 ")",
+		    n->number + 1, floor, revision, err_name((enum err)r.error), r.present);
+	results_check_read(n->universe, n, buf_bytes(&txn), buf_bytes(&result));
+	buf_free(&txn);
+	buf_free(&result);
+}
+
+static void probe(struct node *n)
+{
+	const struct kv_meta *meta = kv_meta(n->replica->kv);
+
+	n->window.probed = meta->applied_index;
+	if (meta->level < FEATURE_LEVEL_REVISIONS || node_dies(n))
+		return;
+	n->universe->deeds.cases[CASE_EVICTED] += window_extent(kv_window(n->replica->kv)).evicted_bytes > 0;
+	probe_at(n, n->window.floor);
+	probe_at(n, dice_between(&n->dice, n->window.floor, meta->revision));
+	if (n->window.floor > 1)
+		probe_at(n, n->window.floor - 1);
+	n->universe->deeds.cases[CASE_PROBE]++;
 }
 
 void windows_on_work(struct node *n)
@@ -183,6 +191,7 @@ void windows_on_start(struct node *n)
 	if (w->harmed)
 		w->floor = floor;
 	w->harmed = node_is_filled(n);
+	w->misread = false;
 	look(n);
 	probe(n);
 }

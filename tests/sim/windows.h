@@ -8,7 +8,7 @@
  * The laws of each node's window, seen inside its replica.
  *
  *	a read at the floor equals the model, and a read below it is refused
- *	the floor rises only for a reason: age, memory, a compaction, an image, a quarantine
+ *	the floor rises only for a reason: age, memory, a compaction, an image, a quarantine, a bad read of a file
  *	a restart is no reason, unless the files have suffered: by a loss of power, damage, an error or a full disk
  *	the window holds no more than its memory allows
  *	no file from before an image outlives it, not even after a loss of power
@@ -23,6 +23,7 @@ struct window_watch {
 	uint64_t opened_revision;
 	uint64_t image_revision; /* of the last image; 0: none */
 	bool harmed; /* the files have suffered since they were loaded */
+	bool misread; /* a read of the files was bad, and the floor has not risen for it yet */
 };
 
 /* The process is about to start, has started, has done a turn of a lane, is about to end. */

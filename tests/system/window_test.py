@@ -55,6 +55,11 @@ class Writer(Model):
             first = {gone: None if len(self.changes) % 3 or len(present) > 1.5 * KEYS else self.value()}
             self.commit(node, first | {key: self.value() for key in (new, *kept)})
 
+    def overwrite(self, node, revisions):
+        """Each revision replaces one value, so that the window can leave it to its files."""
+        for _ in range(revisions):
+            self.commit(node, {self.dice.choice(self.at(self.last)).key: self.value()})
+
     def expect(self, node, revision, **query):
         wanted = self.at(revision)
         assert list_at(node, PREFIX, revision, limit=25, **query) == wanted
@@ -195,6 +200,18 @@ def test_memory_bounds_it_and_its_files(nodes):
     writer.expect_floor(node, int(shown(node, "floor")))
 
 
+def test_overwrites_leave_the_memory_and_are_read_from_the_files(nodes):
+    node = nodes.node().start()
+    writer = Writer(node, value_bytes=4000)
+    writer.overwrite(node, 100)
+    for interrupt in (lambda _: None, kill_and_start):
+        interrupt(node)
+        writer.expect(node, writer.last)
+        wait_until(lambda: shown(node, "memory_bytes") < 20000 < 100 * 4000 < shown(node, "bytes"), "the window to evict")
+        for revision in range(writer.first, writer.last, 9):
+            writer.expect(node, revision)
+
+
 def test_a_compaction_holds_on_all_nodes_and_after_a_restart(nodes):
     cluster = nodes.cluster(3, window_memory=4 * LEAST_MEMORY)
     leader = leader_of(cluster)
@@ -254,6 +271,24 @@ def test_bad_files_shorten_it_and_never_stop_the_node(nodes):
     writer.churn(node.start())
     stop_and_start(node)
     writer.expect_floor(node, floor)
+
+
+@pytest.mark.parametrize("harm", [lambda path: flip(path, -100), pathlib.Path.unlink], ids=["a bit", "missing"])
+def test_a_file_that_goes_bad_under_a_running_node_shortens_it(nodes, harm):
+    node = nodes.node().start()
+    writer = Writer(node, value_bytes=4000)
+    writer.overwrite(node, 20)
+    wait_until(lambda: shown(node, "bytes") - shown(node, "memory_bytes") > 20 * 4000, "the window to evict")
+    harm(files_of(node)[0])
+    with pytest.raises(Compacted) as refusal:
+        list_at(node, PREFIX, writer.last - 1)
+    floor = refusal.value.oldest
+    assert floor == writer.last
+    node.wait_log("the window has lost its older revisions file=window/")
+    node.wait_log("the window is kept in memory only")
+    writer.overwrite(node, 5)
+    writer.expect_floor(node, floor)
+    assert node.log().count("consensus worker started") == 1
 
 
 def expect_new_cluster(node, writer):

@@ -1,6 +1,6 @@
 /*
  * links: worker/kv/ worker/storage/window_files.c tests/common/fake_disk.c common/crc.c common/mem.c common/buf.c
- *	common/wire.c common/random.c common/disk.c -lxxhash
+ *	common/wire.c common/random.c common/disk.c common/err.c tests/unit/kept_log.c -lxxhash
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -64,8 +64,11 @@ static uint64_t restart_at(uint64_t revision)
 	assert_int_equal(window_files_load(files, owner, w), ERR_OK);
 	assert_int_equal(window_extent(w).newest, revision);
 	for (; revision > window_extent(w).base; revision--) {
-		assert_int_equal(window_at(w, revision).time_ms, revision * 10);
-		assert_true(bytes_equal(window_at(w, revision).changes, make_revision(revision).changes));
+		struct window_revision loaded;
+
+		assert_int_equal(window_at(w, revision, &loaded), ERR_OK);
+		assert_int_equal(loaded.time_ms, revision * 10);
+		assert_true(bytes_equal(loaded.changes, make_revision(revision).changes));
 	}
 	return revision;
 }
@@ -197,7 +200,7 @@ static void a_full_disk_is_not_relieved_for_the_window(void **state)
 	fake_disk_of(disk)->relief = &relief;
 	fake_disk_set_free(disk, 300);
 	assert_int_equal(grow_to(30), ERR_NO_SPACE);
-	assert_int_equal(window_files_clear(files, 30), ERR_OK);
+	assert_int_equal(window_files_clear(files, w), ERR_OK);
 	fake_disk_set_free(disk, 10000);
 	assert_int_equal(grow_to(33), ERR_OK);
 	assert_int_equal(restart_at(33), 30);

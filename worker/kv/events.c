@@ -6,6 +6,8 @@
 #define PIECE_BYTES_MAX ((size_t)256 * 1024)
 /* Writes wait while the window is searched. A piece takes no further revision after this many comparisons of keys. */
 #define COMPARISONS_MAX 10000
+/* A revision may have to be read from a file, so its size counts too. */
+#define BYTES_A_COMPARISON 1024
 /* A probe gives up after this many ranges and keys, or bytes of records. */
 #define PROBE_VISITS_MAX 64
 #define PROBE_BYTES_MAX ((size_t)2 * 1024 * 1024)
@@ -143,9 +145,9 @@ void piece_end(struct event_piece *p, uint64_t revision)
 static enum err find_new_record(struct view *v, uint64_t revision, size_t end, struct kv_change *c)
 {
 	struct record record;
-	enum err e = ERR_OK;
+	enum err e = window_find_written(v->window, revision, c->key, end, &c->new_record);
 
-	if (!window_find_written(v->window, revision, c->key, end, &c->new_record))
+	if (e == ERR_NOT_FOUND)
 		e = view_get(v, TABLE_KEYS, c->key, &c->new_record);
 	if (e == ERR_OK)
 		e = record_get(c->new_record, &record);
@@ -154,11 +156,12 @@ static enum err find_new_record(struct view *v, uint64_t revision, size_t end, s
 
 static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t revision)
 {
-	struct bytes all = window_at(v->window, revision).changes;
-	struct reader r = reader_of(all);
+	struct window_revision all;
+	enum err e = window_at(v->window, revision, &all);
+	struct reader r = reader_of(all.changes);
 	struct window_change kept;
-	enum err e = ERR_OK;
 
+	v->undos += r.left / BYTES_A_COMPARISON;
 	while (e == ERR_OK && !p->full && r.left > 0 && window_change_get(&r, &kept)) {
 		struct kv_change c = { kept.kind == WINDOW_LOCK ? TABLE_LOCKS : TABLE_KEYS, kept.key,
 			kept.old_record, kept.new_record };
@@ -167,7 +170,7 @@ static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t r
 		v->undos++;
 		if (!piece_offer(p, revision, c.table, c.key, complete && c.new_record.size == 0))
 			continue;
-		if (complete || (e = find_new_record(v, revision, all.size - r.left, &c)) == ERR_OK)
+		if (complete || (e = find_new_record(v, revision, all.changes.size - r.left, &c)) == ERR_OK)
 			e = piece_add(p, &c);
 	}
 	return e;

@@ -19,13 +19,24 @@ void view_past(struct view *v, uint64_t revision)
 	v->revision = revision;
 }
 
+/* A key costs the larger of its two records, because the past one may come from a file. */
+static enum err rewind_record(struct view *v, struct bytes key, struct bytes *record)
+{
+	size_t counted = record->size;
+	enum err e = window_rewind(v->window, v->revision, key, record, &v->undos);
+
+	if (e == ERR_OK && record->size > counted)
+		v->scanned_bytes += record->size - counted;
+	return e;
+}
+
 /* Turns the written record of a key into the one that the view shows. Empty bytes stand for "absent". */
 static enum err adjust_record(struct view *v, enum kv_table table, struct bytes key, struct bytes *record)
 {
 	struct kv_change change;
 
 	if (v->revision != 0)
-		return window_rewind(v->window, v->revision, key, record, &v->undos);
+		return rewind_record(v, key, record);
 	if (v->changes != NULL && changes_find(v->changes, table, key, &change))
 		*record = change.new_record;
 	return ERR_OK;

@@ -8,7 +8,7 @@
  * changes after some revision undone. */
 struct view {
 	struct table *table;
-	const struct window *window;
+	struct window *window;
 	struct kv_changes *changes; /* NULL: none */
 	uint64_t revision; /* 0: the present */
 	/* What the view has cost; the caller resets these. */

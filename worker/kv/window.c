@@ -1,54 +1,36 @@
-#define _GNU_SOURCE /* qsort_r() */
 #include "worker/kv/window.h"
 
 #include <assert.h>
 #include <bsd/sys/tree.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "common/crc.h"
 #include "worker/kv/fifo.h"
+#include "worker/kv/kept.h"
 #include "worker/kv/record.h"
 
-#define WIRE_TABLE "worker/kv/window.def"
-#define WIRE_PREFIX window
-#include "common/wire_define.h"
-
-#define RING_SLOTS_LEAST 16
+#define RING_SLOTS_LEAST 8
 #define PROBE_UNDOS_MAX 16 /* for window_unchanged_until() */
 /* After a large revision, a buffer above this size is freed instead of kept. */
-#define DRAFT_BYTES_MAX ((size_t)4 * 1024 * 1024)
+#define SPARE_BYTES_MAX ((size_t)4 * 1024 * 1024)
+/* While this much waits to be evicted, further overwrites stay in memory. */
+#define WAITING_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
-/* A deletion, in the tree. */
+/* A deletion, in the tree. Those of a revision lie right before its `struct kept`. */
 struct tombstone {
 	RB_ENTRY(tombstone) node;
 	struct bytes key;
 	uint64_t revision; /* 0: not in the tree, because its revision has deleted the same key before */
 };
 
-/* Finds a change within its revision. Locators are sorted by hash, key and offset. The hash comes first, so that a search
- * need not fetch keys from all over the revision. */
-struct locator {
-	uint32_t hash, offset;
-	/* In the first locator of a key: how many revisions later its record was replaced; 0: it is still in the table. */
-	uint32_t link;
-};
-
-/* One revision. The tombstones are followed by a locator for each change, and those by the encoded changes. */
-struct kept {
-	uint64_t time_ms;
-	uint32_t size; /* of all changes */
-	uint32_t count; /* of those of keys */
-	uint32_t creations, deletions; /* among them */
-	struct tombstone tombstones[];
-};
-
-/* Most revisions change one key. Their link is here and not in the locator. So the put that replaces such a record does not
- * touch its revision, which has long left the processor's cache. */
 struct place {
-	struct kept *kept;
-	uint32_t only_hash; /* of its only key; 0: the links are in the locators */
-	uint32_t link;
+	uint64_t time_ms;
+	/* Of an overwrite that may be evicted: how many revisions earlier its old record was written. 0: this is `kept`. */
+	uint32_t back;
+	uint32_t link; /* of such an overwrite; as in a locator */
+	union {
+		struct kept *kept;
+		struct window_spot spot; /* in the backing; until it is evicted, in `waiting` */
+	};
 };
 
 struct window {
@@ -57,7 +39,10 @@ struct window {
 	size_t slots; /* a power of two, or 0 */
 	struct fifo memory;
 	RB_HEAD(tombstones, tombstone) deleted;
-	struct buf draft;
+	struct window_backing *backing; /* NULL: all revisions are `kept` */
+	uint64_t evicted; /* the newest revision that the backing has */
+	uint64_t overwrite_bytes, evicted_bytes; /* of all spots; of those in the backing */
+	struct buf waiting, draft;
 };
 
 static int compare_tombstones(const struct tombstone *a, const struct tombstone *b)
@@ -69,95 +54,6 @@ static int compare_tombstones(const struct tombstone *a, const struct tombstone 
 
 RB_GENERATE_INTERNAL(tombstones, tombstone, node, compare_tombstones, __attribute__((unused)) static)
 
-/* --- one revision --- */
-
-static size_t size_of_kept(const struct kept *k)
-{
-	return sizeof(*k) + k->deletions * sizeof(struct tombstone) + k->count * sizeof(struct locator) +
-	       k->size;
-}
-
-static struct locator *locators_of(struct kept *k)
-{
-	return (struct locator *)(k->tombstones + k->deletions);
-}
-
-static uint8_t *changes_of(struct kept *k)
-{
-	return (uint8_t *)(locators_of(k) + k->count);
-}
-
-static struct window_change change_at(struct kept *k, uint32_t offset)
-{
-	struct reader r = reader_of(bytes_of(changes_of(k) + offset, k->size - offset));
-	struct window_change c;
-
-	window_change_get(&r, &c);
-	return c;
-}
-
-static int compare_locator(
-    struct kept *k, const struct locator *a, const struct locator *b, struct bytes key_of_b)
-{
-	int order = (a->hash > b->hash) - (a->hash < b->hash);
-
-	if (order == 0)
-		order = bytes_compare(change_at(k, a->offset).key, key_of_b);
-	return order != 0 ? order : (a->offset > b->offset) - (a->offset < b->offset);
-}
-
-static int sort_locators(const void *a, const void *b, void *k)
-{
-	return compare_locator(k, a, b, change_at(k, ((const struct locator *)b)->offset).key);
-}
-
-/* Finds the first change of a key that is encoded at `offset` or later. NULL: there is none. */
-static struct locator *find_change(
-    struct kept *k, struct bytes key, uint32_t offset, struct window_change *out)
-{
-	const struct locator wanted = { .hash = crc32c(0, key), .offset = offset };
-	struct locator *low = locators_of(k), *high = low + k->count - 1;
-
-	if (k->count == 0)
-		return NULL;
-	while (low < high) {
-		struct locator *middle = low + (high - low) / 2;
-
-		if (compare_locator(k, middle, &wanted, key) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	*out = change_at(k, low->offset);
-	return bytes_equal(out->key, key) && low->offset >= offset ? low : NULL;
-}
-
-/* The first change of a key has its record from before the revision. */
-static bool find_first_change(struct kept *k, struct bytes key, struct window_change *out)
-{
-	return find_change(k, key, 0, out) != NULL;
-}
-
-/* Fills in the numbers of a revision. False if it is malformed. */
-static bool measure_revision(const struct window_revision *revision, struct kept *out)
-{
-	struct reader r = reader_of(revision->changes);
-	struct window_change c;
-
-	*out = (struct kept){ .time_ms = revision->time_ms, .size = (uint32_t)r.left };
-	do {
-		if (!window_change_get(&r, &c) || c.key.size == 0 || c.kind > WINDOW_LOCK ||
-		    (c.kind != WINDOW_PUT && c.old_record.size == 0 && c.new_record.size == 0))
-			return false;
-		if (c.kind == WINDOW_LOCK)
-			continue;
-		out->count++;
-		out->creations += c.old_record.size == 0;
-		out->deletions += c.kind == WINDOW_DELETE;
-	} while (r.left > 0);
-	return true;
-}
-
 /* --- growing and shrinking --- */
 
 static struct place *place_at(const struct window *w, uint64_t revision)
@@ -166,21 +62,22 @@ static struct place *place_at(const struct window *w, uint64_t revision)
 	return &w->ring[revision & (w->slots - 1)];
 }
 
-static struct kept *kept_at(const struct window *w, uint64_t revision)
+static bool is_overwrite(const struct place *p)
 {
-	return place_at(w, revision)->kept;
+	return p->back != 0;
 }
 
-/* Finds the link of a key that this revision has written. NULL: it has not, so the state is corrupt. */
+/* Finds the link of a key that this revision has written. NULL: it has not, so the state is corrupt. An overwrite is taken
+ * on trust; whoever follows a link compares the key. */
 static uint32_t *find_link(const struct window *w, uint64_t revision, struct bytes key)
 {
 	struct place *p = place_at(w, revision);
 	struct window_change written;
 	struct locator *first;
 
-	if (p->only_hash != 0)
-		return p->only_hash == crc32c(0, key) ? &p->link : NULL;
-	first = find_change(p->kept, key, 0, &written);
+	if (is_overwrite(p))
+		return &p->link;
+	first = kept_find(p->kept, key, 0, &written);
 	return first != NULL ? &first->link : NULL;
 }
 
@@ -199,7 +96,14 @@ void window_reset(struct window *w, uint64_t revision)
 {
 	fifo_clear(&w->memory);
 	free(w->ring);
-	*w = (struct window){ .base = revision, .newest = revision, .limit = w->limit, .draft = w->draft };
+	buf_free(&w->waiting);
+	*w = (struct window){
+		.base = revision,
+		.newest = revision,
+		.limit = w->limit,
+		.backing = w->backing,
+		.draft = w->draft,
+	};
 }
 
 struct window *window_new(uint64_t revision)
@@ -222,18 +126,36 @@ void window_free(struct window *w)
 struct window_extent window_extent(const struct window *w)
 {
 	return (struct window_extent){ w->base, w->newest, w->changes,
-		w->memory.bytes + w->slots * sizeof(struct place) };
+		w->memory.bytes + w->overwrite_bytes + w->slots * sizeof(struct place), w->evicted_bytes };
+}
+
+static size_t size_with_tombstones(const struct kept *k)
+{
+	return k->deletions * sizeof(struct tombstone) + kept_size(k);
+}
+
+static void drop_kept(struct window *w, struct kept *k)
+{
+	struct tombstone *t = (struct tombstone *)k - k->deletions;
+
+	for (uint32_t i = 0; i < k->deletions; i++)
+		if (t[i].revision != 0)
+			RB_REMOVE(tombstones, &w->deleted, &t[i]);
+	w->changes -= k->count;
+	fifo_pop(&w->memory, size_with_tombstones(k));
 }
 
 static void drop_oldest_revision(struct window *w)
 {
-	struct kept *k = kept_at(w, w->base + 1);
+	const struct place *p = place_at(w, w->base + 1);
 
-	for (uint32_t i = 0; i < k->deletions; i++)
-		if (k->tombstones[i].revision != 0)
-			RB_REMOVE(tombstones, &w->deleted, &k->tombstones[i]);
-	w->changes -= k->count;
-	fifo_pop(&w->memory, size_of_kept(k));
+	if (is_overwrite(p)) {
+		w->changes--;
+		w->overwrite_bytes -= p->spot.size;
+		w->evicted_bytes -= w->base < w->evicted ? p->spot.size : 0;
+	} else {
+		drop_kept(w, p->kept);
+	}
 	if (++w->base == w->newest)
 		window_reset(w, w->newest);
 	else if (w->slots > RING_SLOTS_LEAST && w->newest - w->base < w->slots / 4)
@@ -260,38 +182,36 @@ void window_drop_below(struct window *w, uint64_t revision)
 
 void window_drop_older(struct window *w, uint64_t time_ms)
 {
-	while (w->base < w->newest && kept_at(w, w->base + 1)->time_ms < time_ms)
+	while (w->base < w->newest && window_time_ms(w, w->base + 1) < time_ms)
 		drop_oldest_revision(w);
 }
 
-/* Tells the revision that wrote the old record of a change where that record is now: in the newest revision. */
-static void link_writer(struct window *w, const struct window_change *c)
+/* Returns the revision that wrote the old record of a change; 0: there is no such record, or it is malformed. */
+static uint64_t writer_of_old(const struct window_change *c)
 {
 	struct record old;
-	uint32_t *link;
 
-	if (c->old_record.size == 0 || record_get(c->old_record, &old) != ERR_OK || old.modify <= w->base ||
-	    old.modify >= w->newest)
-		return;
-	if ((link = find_link(w, old.modify, c->key)) != NULL)
-		*link = (uint32_t)(w->newest - old.modify);
+	return c->old_record.size > 0 && record_get(c->old_record, &old) == ERR_OK ? old.modify : 0;
 }
 
-/* Makes the locators and tombstones of the newest revision. */
-static void index_changes(struct window *w, struct kept *k)
+/* Tells the revision that wrote a record of this key where that record is now: in the newest revision. */
+static void link_writer(struct window *w, uint64_t writer, struct bytes key)
 {
-	struct reader r = reader_of(bytes_of(changes_of(k), k->size));
-	struct tombstone *t = k->tombstones;
+	uint32_t *link = writer > w->base && writer < w->newest ? find_link(w, writer, key) : NULL;
+
+	if (link != NULL)
+		*link = (uint32_t)(w->newest - writer);
+}
+
+static void add_kept(struct window *w, struct place *p, const struct kept *head, struct bytes changes)
+{
+	struct tombstone *t = fifo_push(&w->memory, size_with_tombstones(head));
 	struct window_change c;
 
-	for (uint32_t i = 0; i < k->count;) {
-		uint32_t offset = k->size - (uint32_t)r.left;
-
-		window_change_get(&r, &c);
-		if (c.kind == WINDOW_LOCK)
-			continue;
-		locators_of(k)[i++] = (struct locator){ .hash = crc32c(0, c.key), .offset = offset };
-		link_writer(w, &c);
+	p->kept = kept_fill(t + head->deletions, head, changes);
+	for (struct reader r = reader_of(kept_changes(p->kept)); r.left > 0 && window_change_get(&r, &c);) {
+		if (c.kind != WINDOW_LOCK)
+			link_writer(w, writer_of_old(&c), c.key);
 		if (c.kind != WINDOW_DELETE)
 			continue;
 		*t = (struct tombstone){ .key = c.key, .revision = w->newest };
@@ -299,34 +219,57 @@ static void index_changes(struct window *w, struct kept *k)
 			t->revision = 0;
 		t++;
 	}
-	if (k->count == 1)
-		place_at(w, w->newest)->only_hash = locators_of(k)->hash;
-	else if (k->count > 1)
-		qsort_r(locators_of(k), k->count, sizeof(struct locator), sort_locators, k);
+}
+
+/* False: the newest revision is no overwrite, or it cannot be evicted. */
+static bool add_overwrite(struct window *w, struct place *p, struct bytes changes)
+{
+	struct reader r = reader_of(changes);
+	struct window_change c;
+	uint64_t writer;
+
+	if (w->backing == NULL || w->waiting.size > WAITING_BYTES_MAX)
+		return false;
+	window_change_get(&r, &c);
+	if (r.left > 0 || c.kind != WINDOW_PUT || (writer = writer_of_old(&c)) == 0 || writer >= w->newest)
+		return false;
+	/* No window has that many revisions, so the chain leaves the window either way. */
+	p->back = w->newest - writer < UINT32_MAX ? (uint32_t)(w->newest - writer) : UINT32_MAX;
+	p->spot = (struct window_spot){ (uint32_t)w->waiting.size, (uint32_t)changes.size };
+	buf_append(&w->waiting, changes);
+	w->overwrite_bytes += changes.size;
+	link_writer(w, writer, c.key);
+	return true;
 }
 
 bool window_append(struct window *w, const struct window_revision *revision)
 {
-	struct kept head, *k;
+	struct kept head;
+	struct place *p;
 
-	if (revision->number != w->newest + 1 || !measure_revision(revision, &head))
+	if (revision->number != w->newest + 1 || !kept_measure(revision->changes, &head))
 		return false;
 	if (w->newest - w->base == w->slots)
 		resize_ring(w, w->slots == 0 ? RING_SLOTS_LEAST : w->slots * 2);
-	k = fifo_push(&w->memory, size_of_kept(&head));
-	*k = head;
-	memcpy(changes_of(k), revision->changes.data, k->size);
-	*place_at(w, ++w->newest) = (struct place){ .kept = k };
-	w->changes += k->count;
-	index_changes(w, k);
+	p = place_at(w, ++w->newest);
+	*p = (struct place){ .time_ms = revision->time_ms };
+	if (!add_overwrite(w, p, revision->changes))
+		add_kept(w, p, &head, revision->changes);
+	w->changes += head.count;
 	keep_window_limit(w);
 	return true;
+}
+
+static void empty_buffer(struct buf *b)
+{
+	if (b->cap > SPARE_BYTES_MAX)
+		buf_free(b);
+	buf_clear(b);
 }
 
 /* Encodes the changes of keys and locks. Gives up if the window could not keep them. */
 static bool draft_changes(struct window *w, const struct kv_changes *changes)
 {
-	buf_clear(&w->draft);
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);
 		uint8_t kind = c.table == TABLE_LOCKS   ? WINDOW_LOCK
@@ -349,34 +292,109 @@ void window_record(struct window *w, uint64_t time_ms, const struct kv_changes *
 	if (!draft_changes(w, changes) ||
 	    !window_append(w, &(struct window_revision){ number, time_ms, buf_bytes(&w->draft) }))
 		window_reset(w, number);
-	if (w->draft.cap > DRAFT_BYTES_MAX)
-		buf_free(&w->draft);
+	empty_buffer(&w->draft);
+}
+
+/* --- evicting --- */
+
+void window_attach(struct window *w, struct window_backing *backing)
+{
+	w->backing = backing;
+}
+
+void window_evict(struct window *w, uint64_t revision, uint32_t offset)
+{
+	struct place *p;
+
+	if (revision <= w->base)
+		return;
+	assert(revision > w->evicted);
+	w->evicted = revision;
+	p = place_at(w, revision);
+	if (is_overwrite(p)) {
+		p->spot.offset = offset;
+		w->evicted_bytes += p->spot.size;
+	}
+	if (revision == w->newest)
+		empty_buffer(&w->waiting);
+}
+
+void window_detach(struct window *w)
+{
+	struct window old = *w;
+	struct window_revision revision;
+
+	if (w->backing == NULL)
+		return;
+	*w = (struct window){ .base = old.base, .newest = old.base, .limit = old.limit, .draft = old.draft };
+	/* The old window shrinks as the new one grows, and is freed with its last revision. */
+	while (old.base < old.newest) {
+		if (window_at(&old, old.base + 1, &revision) == ERR_OK) {
+			window_append(w, &revision);
+			drop_oldest_revision(&old);
+		}
+		if (w->newest != old.base)
+			window_reset(w, old.base);
+	}
 }
 
 /* --- reading --- */
 
-struct window_revision window_at(const struct window *w, uint64_t revision)
+static enum err read_changes(
+    struct window *w, uint64_t revision, enum window_access access, struct bytes *out)
 {
-	struct kept *k = kept_at(w, revision);
+	const struct place *p = place_at(w, revision);
 
-	return (struct window_revision){ revision, k->time_ms, bytes_of(changes_of(k), k->size) };
+	if (!is_overwrite(p)) {
+		*out = kept_changes(p->kept);
+	} else if (revision > w->evicted) {
+		*out = bytes_of(w->waiting.data + p->spot.offset, p->spot.size);
+	} else if (!w->backing->read(w->backing, revision, p->spot, access, out)) {
+		window_drop_below(w, w->evicted + 1);
+		return ERR_COMPACTED;
+	}
+	return ERR_OK;
 }
 
-bool window_find_written(
-    const struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record)
+uint64_t window_time_ms(const struct window *w, uint64_t revision)
 {
-	struct kept *k = kept_at(w, revision);
+	return place_at(w, revision)->time_ms;
+}
+
+enum err window_at(struct window *w, uint64_t revision, struct window_revision *out)
+{
+	*out = (struct window_revision){ .number = revision, .time_ms = window_time_ms(w, revision) };
+	return read_changes(w, revision, WINDOW_SCAN, &out->changes);
+}
+
+/* Finds the record that a key had before a revision that has changed it. The first change of the key has that record. */
+static enum err find_replaced(struct window *w, uint64_t revision, struct bytes key, struct bytes *record)
+{
+	const struct place *p = place_at(w, revision);
+	struct window_change c = { 0 };
+	struct bytes changes;
+
+	if (!is_overwrite(p))
+		kept_find(p->kept, key, 0, &c);
+	else if (read_changes(w, revision, WINDOW_LOOKUP, &changes) == ERR_OK)
+		c = window_first_change(changes);
+	*record = c.old_record;
+	return bytes_equal(c.key, key) ? ERR_OK : ERR_COMPACTED;
+}
+
+enum err window_find_written(
+    struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record)
+{
+	const struct place *p = place_at(w, revision);
 	struct window_change next;
+	uint32_t later;
 
-	if (find_change(k, key, (uint32_t)end, &next) == NULL) {
-		uint32_t later = *find_link(w, revision, key);
-
-		if (later == 0)
-			return false;
-		find_first_change(kept_at(w, revision + later), key, &next);
+	if (!is_overwrite(p) && kept_find(p->kept, key, (uint32_t)end, &next) != NULL) {
+		*record = next.old_record;
+		return ERR_OK;
 	}
-	*record = next.old_record;
-	return true;
+	later = *find_link(w, revision, key);
+	return later == 0 ? ERR_NOT_FOUND : find_replaced(w, revision + later, key, record);
 }
 
 /* Returns the first tombstone at or after (key, revision), or NULL. */
@@ -397,55 +415,71 @@ static uint64_t undo_deletion(
 	struct window_change c;
 
 	if (t != NULL && bytes_equal(t->key, key)) {
-		find_first_change(kept_at(w, t->revision), key, &c);
+		kept_find(place_at(w, t->revision)->kept, key, 0, &c);
 		*record = c.old_record;
 		return t->revision - 1;
 	}
 	return w->newest;
 }
 
+/* Follows the chain of a key back from the revision `writer`, and returns the key's first change after `revision`. Reads no
+ * backing. 0: the chain is broken, or *undos has reached `undos_most`. */
+static uint64_t first_change_after(const struct window *w, uint64_t revision, struct bytes key,
+    uint64_t writer, uint64_t *undos, uint64_t undos_most)
+{
+	while (++*undos < undos_most) {
+		const struct place *p = place_at(w, writer);
+		struct window_change c;
+		uint64_t earlier;
+
+		if (is_overwrite(p))
+			earlier = writer - p->back;
+		else if (kept_find(p->kept, key, 0, &c) == NULL || (earlier = writer_of_old(&c)) >= writer)
+			return 0;
+		if (earlier <= revision)
+			return writer;
+		writer = earlier;
+	}
+	return 0;
+}
+
 enum err window_rewind(
-    const struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos)
+    struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos)
 {
 	uint64_t known = undo_deletion(w, revision, key, record); /* *record is as of this revision */
-	struct window_change c;
+	uint64_t first;
 	struct record r;
 	enum err e;
 
 	assert(revision >= w->base && revision <= w->newest);
-	while (record->size > 0) {
-		if ((e = record_get(*record, &r)) != ERR_OK || r.modify <= revision)
-			return e;
-		if (r.create > revision)
-			break;
-		if (r.modify > known || !find_first_change(kept_at(w, r.modify), key, &c))
-			return ERR_COMPACTED;
-		*record = c.old_record;
-		known = r.modify - 1;
-		++*undos;
+	if (record->size == 0)
+		return ERR_OK;
+	if ((e = record_get(*record, &r)) != ERR_OK || r.modify <= revision)
+		return e;
+	if (r.create > revision) {
+		*record = (struct bytes){ NULL, 0 };
+		return ERR_OK;
 	}
-	*record = (struct bytes){ NULL, 0 };
-	return ERR_OK;
+	if (r.modify > known ||
+	    (first = first_change_after(w, revision, key, r.modify, undos, UINT64_MAX)) == 0)
+		return ERR_COMPACTED;
+	return find_replaced(w, first, key, record);
 }
 
 uint64_t window_unchanged_until(
     const struct window *w, uint64_t revision, struct bytes key, struct bytes record)
 {
-	uint64_t until = undo_deletion(w, revision, key, &record);
-	struct window_change c;
+	uint64_t until = undo_deletion(w, revision, key, &record), undos = 0, first;
 	struct record r;
 
-	for (int undos = 0; record.size > 0; undos++) {
-		if (undos == PROBE_UNDOS_MAX || record_get(record, &r) != ERR_OK || r.modify > until)
-			return revision;
-		if (r.modify <= revision)
-			break;
-		if (!find_first_change(kept_at(w, r.modify), key, &c))
-			return revision;
-		record = c.old_record;
-		until = r.modify - 1;
-	}
-	return until;
+	if (record.size == 0)
+		return until;
+	if (record_get(record, &r) != ERR_OK || r.modify > until)
+		return revision;
+	if (r.modify <= revision)
+		return until;
+	first = first_change_after(w, revision, key, r.modify, &undos, PROBE_UNDOS_MAX);
+	return first == 0 ? revision : first - 1;
 }
 
 /* Returns the last tombstone before the end of a range, or NULL. */
@@ -467,29 +501,16 @@ bool window_find_deleted(const struct window *w, struct range range, bool revers
 	return range_has(range, t->key);
 }
 
-static int64_t growth_of(struct kept *k, struct range range)
-{
-	struct reader r = reader_of(bytes_of(changes_of(k), k->size));
-	struct window_change c;
-	int64_t growth = 0;
-
-	while (r.left > 0 && window_change_get(&r, &c)) {
-		if (c.kind != WINDOW_LOCK && range_has(range, c.key))
-			growth += (c.old_record.size == 0) - (c.kind == WINDOW_DELETE);
-	}
-	return growth;
-}
-
 int64_t window_growth(const struct window *w, uint64_t revision, struct range range, uint64_t *undos)
 {
 	int64_t growth = 0;
 
 	for (uint64_t later = revision + 1; later <= w->newest; later++) {
-		struct kept *k = kept_at(w, later);
+		const struct place *p = place_at(w, later);
 
-		if (k->creations > 0 || k->deletions > 0)
-			growth += growth_of(k, range);
-		*undos += k->count;
+		if (!is_overwrite(p) && (p->kept->creations > 0 || p->kept->deletions > 0))
+			growth += kept_growth(p->kept, range);
+		*undos += is_overwrite(p) ? 1 : p->kept->count;
 	}
 	return growth;
 }

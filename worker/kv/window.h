@@ -2,9 +2,10 @@
 #define WORKER_KV_WINDOW_H
 
 #include "worker/kv/range.h"
+#include "worker/kv/window_format.h"
 
 /*
- * The recent past of the keys, in memory: the changes of the revisions after `base`, up to `newest`, without a gap. With
+ * The recent past of the keys: the changes of the revisions after `base`, up to `newest`, without a gap. With
  * the present state they give the keys as of any revision from `base` on. Each node has a window of its own, which may
  * become shorter at any time. Nothing that a write does may depend on it.
  *
@@ -13,22 +14,38 @@
  * the table. A deletion breaks the chain, so deletions are also kept in a tree, by key and revision.
  *
  * Nobody reads a lock as of the past. Its changes are here only for watches, so they have both records and no index.
+ *
+ * Most revisions are *overwrites*: they replace the record of one key and do nothing else. A window with a backing evicts
+ * those from memory (docs/decisions/0040). It keeps only their chains, so it reads the backing once for each record that it
+ * returns. If that fails, it drops all that the backing has, and the read fails with ERR_COMPACTED.
  */
 struct window;
-
-/* Numbers are on disk: never reused. */
-enum window_change_kind { WINDOW_PUT = 0, WINDOW_DELETE = 1, WINDOW_LOCK = 2 };
-
-#define WIRE_TABLE "worker/kv/window.def"
-#define WIRE_PREFIX window
-#include "common/wire_declare.h"
 
 /* A larger revision empties the window, whatever its limit. */
 #define WINDOW_REVISION_BYTES_MAX ((size_t)1024 * 1024 * 1024)
 
 struct window_extent {
 	uint64_t base, newest; /* equal if the window is empty */
-	uint64_t changes, bytes;
+	uint64_t changes;
+	uint64_t bytes, evicted_bytes; /* the latter are among the former, but not in memory */
+};
+
+/* Where the backing has the changes of a revision. Only the backing knows what the offset means. */
+struct window_spot {
+	uint32_t offset, size;
+};
+
+enum window_access {
+	WINDOW_SCAN, /* the next revision will be read too */
+	WINDOW_LOOKUP,
+	WINDOW_ACCESSES
+};
+
+/* An implementation begins its own struct with this. */
+struct window_backing {
+	/* Lends the changes of a revision until the next read with the same access. False: they are lost. */
+	bool (*read)(struct window_backing *, uint64_t revision, struct window_spot, enum window_access,
+	    struct bytes *changes);
 };
 
 /* Makes an empty window at this revision, with a limit of 0 bytes. */
@@ -39,7 +56,7 @@ struct window_extent window_extent(const struct window *w);
 
 /* --- growing and shrinking --- */
 
-/* Sets the most memory to use. Beyond it, the oldest revisions are dropped. */
+/* Sets the most bytes to keep, evicted or not. Beyond it, the oldest revisions are dropped. */
 void window_set_limit(struct window *w, uint64_t bytes);
 /* Adds the next revision: the changes of keys and locks. There must be one. Copies. */
 void window_record(struct window *w, uint64_t time_ms, const struct kv_changes *changes);
@@ -52,19 +69,34 @@ void window_drop_below(struct window *w, uint64_t revision);
 /* Drops the revisions that were made before this log time. */
 void window_drop_older(struct window *w, uint64_t time_ms);
 
-/* --- reading; bytes are borrowed until the window changes --- */
+/* --- evicting --- */
 
-/* Returns a revision after `base`, up to `newest`. */
-struct window_revision window_at(const struct window *w, uint64_t revision);
-/* Finds the record that a put has written. `end` is the offset at which the put ends in the changes of its revision. False:
- * the record has not been replaced, so it is in the table. */
-bool window_find_written(
-    const struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record);
+/* Borrows a backing. Call window_evict() for each revision that is added from now on, and soon. */
+void window_attach(struct window *w, struct window_backing *backing);
+/* Tells that the backing has a revision, at this offset. Revisions must come in order. Those that were dropped are ignored. */
+void window_evict(struct window *w, uint64_t revision, uint32_t offset);
+/* Reads all that was evicted back into memory, and goes on without a backing. */
+void window_detach(struct window *w);
+
+/* --- reading; a revision is after `base`, up to `newest`; bytes are borrowed until the window changes --- */
+
+/* Returns the log time of a revision. */
+uint64_t window_time_ms(const struct window *w, uint64_t revision);
+/* Finds a revision. Its bytes also end with the next call. ERR_COMPACTED: the backing has failed. */
+enum err window_at(struct window *w, uint64_t revision, struct window_revision *out);
+
+/* The record that one of the next two functions finds also ends with the next call of either. */
+
+/* Finds the record that a put has written. `end` is the offset at which the put ends in the changes of its revision.
+ * ERR_NOT_FOUND: the record has not been replaced, so it is in the table. ERR_COMPACTED as below. */
+enum err window_find_written(
+    struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record);
 /* Turns the present record of a key into its record as of `revision`, which is from `base` to `newest`. Empty bytes stand
- * for "absent". Adds the number of changes that it undid to *undos. ERR_COMPACTED: the record does not belong to this
- * history, so the state is corrupt; the comparison of hashes deals with that. Also the errors of record_get(). */
+ * for "absent". Adds the number of changes that it undid to *undos. ERR_COMPACTED: the backing has failed, or the record
+ * does not belong to this history. The state is then corrupt; the comparison of hashes deals with that. Also the errors of
+ * record_get(). */
 enum err window_rewind(
-    const struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos);
+    struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos);
 /* Returns the last revision at which a key, given with its present record, was still as at `revision`. If it has changed
  * often, that takes too long to find, and the result is `revision`. */
 uint64_t window_unchanged_until(

@@ -45,9 +45,10 @@ static void show_window(struct replica *r, uint64_t now_ms)
 	const struct window *w = kv_window(r->kv);
 	struct window_extent extent = window_extent(w);
 	uint64_t floor = kv_floor(r->kv);
-	uint64_t since_ms = floor < extent.newest ? window_at(w, floor + 1).time_ms : now_ms;
+	uint64_t since_ms = floor < extent.newest ? window_time_ms(w, floor + 1) : now_ms;
 
 	metric_set(r->metrics->window_bytes, extent.bytes);
+	metric_set(r->metrics->window_memory_bytes, extent.bytes - extent.evicted_bytes);
 	metric_set(r->metrics->window_changes, extent.changes);
 	metric_set(r->metrics->window_floor, floor);
 	metric_set(
@@ -56,7 +57,7 @@ static void show_window(struct replica *r, uint64_t now_ms)
 
 static enum err clear_window_files(struct replica *r)
 {
-	return window_files_clear(r->retention->files, kv_meta(r->kv)->revision);
+	return window_files_clear(r->retention->files, kv_window(r->kv));
 }
 
 static enum err pause_window_files(struct replica *r, const char *why)
@@ -83,10 +84,12 @@ static enum err save_window(struct replica *r, uint64_t now_ms)
 {
 	enum err e = ERR_OK;
 
-	show_window(r, now_ms);
 	if (r->retention->paused_until_ms == 0)
 		e = window_files_save(r->retention->files, owner_of_window(r), kv_window(r->kv));
-	return e == ERR_OK ? e : pause_window_files(r, err_text(e));
+	if (e != ERR_OK)
+		e = pause_window_files(r, err_text(e));
+	show_window(r, now_ms);
+	return e;
 }
 
 void retention_show(struct replica *r)

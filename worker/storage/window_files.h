@@ -5,12 +5,13 @@
 #include "worker/kv/window.h"
 
 /*
- * A copy of the window in DATA/window, so that it survives a restart. The files are never synced. Anything in them may be
- * lost or damaged; the window is then shorter, but never wrong.
+ * A copy of the window in DATA/window. It lets the window survive a restart, and is its backing. The files are never synced.
+ * Anything in them may be lost or damaged at any time; the window is then shorter, but never wrong.
  *
  * A file is named by its base revision, %016x. It begins with format (u32), cluster, incarnation and base (u64 each). The
  * revisions after the base follow, each as an encoded window_revision and a CRC-32C of the file's head and all its
- * revisions so far. Each run begins a new file, so a file may repeat the end of the one before.
+ * revisions so far. Each run begins a new file, so a file may repeat the end of the one before. The later
+ * file counts.
  *
  * One thread at a time may use them.
  */
@@ -33,7 +34,7 @@ struct window_owner {
 
 /* Does not use the disk yet. */
 struct window_files *window_files_new(const struct window_files_options *o);
-/* The files stay. */
+/* The files stay. A window that has them as its backing must not be read any more. */
 void window_files_free(struct window_files *f);
 
 /* Call one of these two first. Both fail only if files cannot be listed, or durably removed. */
@@ -41,11 +42,13 @@ void window_files_free(struct window_files *f);
 /* Fills an empty window with the revisions that lead up to its newest one without a gap. Removes files that are of no
  * use for that. */
 enum err window_files_load(struct window_files *f, struct window_owner owner, struct window *w);
-/* Removes all files, so that no crash brings them back. The next file begins after this revision. */
-enum err window_files_clear(struct window_files *f, uint64_t revision);
+/* Takes the whole window into memory, and removes all files, so that no crash brings them back. The next file begins after
+ * the window's newest revision. */
+enum err window_files_clear(struct window_files *f, struct window *w);
 
-/* Appends the revisions that are new in the window, and removes files that have left it. Uses no space that is reserved
- * for a full disk. After an error, call window_files_clear(). */
-enum err window_files_save(struct window_files *f, struct window_owner owner, const struct window *w);
+/* Appends the revisions that are new in the window and lets it evict them. Removes files that have left the window. Uses no
+ * space that is reserved for a full disk. Also fails if a read of the files has failed since the last call. After an error,
+ * call window_files_clear(). */
+enum err window_files_save(struct window_files *f, struct window_owner owner, struct window *w);
 
 #endif
