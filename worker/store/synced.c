@@ -3,15 +3,14 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/crc.h"
+#include "common/disk.h"
 #include "common/log.h"
 #include "common/wire.h"
-#include "worker/store/dir.h"
 #include "worker/store/synced.h"
 
 #define NAME "synced"
@@ -77,27 +76,23 @@ static uint64_t pack(struct synced_lsn p)
 /* The file gets its name only when it is whole, because that name marks a complete state. */
 enum err synced_make(const char *home)
 {
-	char *path = xasprintf("%s/" NAME, home), *draft = xasprintf("%s/" SYNCED_DRAFT, home);
-	int fd = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	uint8_t *content = xcalloc(1, FILE_BYTES);
-	enum err e = ERR_OK;
+	uint8_t content[FILE_BYTES] = { 0 };
+	struct disk *d;
+	enum err e;
 
+	if (synced_exists(home)) {
+		errno = EEXIST;
+		return fail_synced("make", home);
+	}
 	encode(content, (struct synced_lsn){ 0, 0 }, 0);
 	encode(content + COPY_APART, (struct synced_lsn){ 0, 0 }, 0);
-	if (fd == -1)
-		e = fail_synced("make", home);
-	else if (pwrite(fd, content, FILE_BYTES, 0) != FILE_BYTES)
-		e = fail_synced("write", home);
-	else if (fsync(fd) == -1)
-		e = fail_synced("sync", home);
-	else if (rename(draft, path) == -1)
-		e = fail_synced("name", home);
-	if (fd != -1)
-		close(fd);
-	free(content);
-	free(draft);
-	free(path);
-	return e == ERR_OK ? dir_sync(home) : e;
+	d = disk_posix_new(home);
+	e = d == NULL ? ERR_IO : disk_replace(d, "", NAME, bytes_of(content, sizeof(content)));
+	disk_posix_free(d);
+	/* The disk does not name the directory, and does not log a lack of space. */
+	if (e != ERR_OK)
+		log_errorx("cannot make %s/" NAME ": %s", home, err_text(e));
+	return e;
 }
 
 static enum err report_synced_damage(const char *home, const char *reason)

@@ -25,10 +25,11 @@ struct synced_lsn {
 	uint32_t file, offset;
 };
 
-/* What an interrupted synced_make() may leave in the directory. */
+/* What an interrupted synced_make() may leave in the directory. disk_replace() chooses this name. */
 #define SYNCED_DRAFT "synced.new"
 
-/* Makes the file in the directory of a new state, with nothing known yet. Durable when it returns. */
+/* Makes the file in the directory of a new state, with nothing known yet. Durable when it returns. ERR_EXISTS
+ * (logged): the directory already has one. */
 enum err synced_make(const char *home);
 /* Reads the file. ERR_DAMAGED (logged): it is missing, or both copies are damaged. */
 enum err synced_open(struct synced **out, const char *home);
