@@ -30,6 +30,7 @@ struct loop {
 	struct event_base *base;
 	struct instant now;
 	bool now_known, stopping;
+	bool had_event; /* in this turn */
 	struct polling polling;
 	size_t asked_count;
 	bool (*between)(void *arg);
@@ -143,19 +144,30 @@ static void end_turn(struct loop *l)
 	}
 }
 
-/* Calls the handlers of the events that have come. Each handler takes the time first, so l->now_known tells whether there
- * was one. */
+/* Every handler begins with this. It ends the polling, and the first event sets the time of the turn. */
+static void note_event(struct loop *l)
+{
+	l->had_event = true;
+	loop_now(l);
+}
+
+/* Calls the handlers of the events that have come. */
 static void dispatch_events(struct loop *l, int flags)
 {
 	if (event_base_loop(l->base, flags | EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY) == -1)
 		fatal(EX_OSERR, "cannot wait for events");
 }
 
-static void await_events(struct loop *l)
+static bool may_poll(const struct loop *l)
+{
+	return l->polling.longest.ns > 0;
+}
+
+static void poll_then_sleep(struct loop *l)
 {
 	struct instant began = clock_now();
 
-	for (struct instant at = began; !l->now_known && polling_goes_on(&l->polling, began, at);) {
+	for (struct instant at = began; !l->had_event && polling_goes_on(&l->polling, began, at);) {
 		struct instant yielded = at;
 
 		/* The process that this one waits for may need this very processor. */
@@ -164,7 +176,7 @@ static void await_events(struct loop *l)
 		polling_note_yield(&l->polling, yielded, at);
 		dispatch_events(l, EVLOOP_NONBLOCK);
 	}
-	if (!l->now_known)
+	if (!l->had_event)
 		dispatch_events(l, 0);
 	polling_note_wait(&l->polling, instant_between(began, loop_now(l)));
 }
@@ -181,12 +193,16 @@ bool loop_turn(struct loop *l)
 	if (l->stopping)
 		return false;
 	l->now_known = false;
+	l->had_event = false;
 	if (has_work || !TAILQ_EMPTY(&l->asked))
 		dispatch_events(l, EVLOOP_NONBLOCK);
+	else if (may_poll(l))
+		poll_then_sleep(l);
 	else
-		await_events(l);
+		dispatch_events(l, 0);
 	end_turn(l);
-	polling_note_turn(&l->polling, loop_now(l), clock_now());
+	if (may_poll(l))
+		polling_note_turn(&l->polling, loop_now(l), clock_now());
 	return true;
 }
 
@@ -256,7 +272,7 @@ static void on_io(evutil_socket_t fd, short what, void *arg)
 	struct loop_io *io = arg;
 
 	(void)fd;
-	loop_now(io->loop);
+	note_event(io->loop);
 	if (what & EV_READ)
 		io->on_readable(io->arg);
 	else
@@ -317,6 +333,7 @@ static void on_loop_timer(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
+	note_event(t->loop);
 	/* libevent's clock has a resolution of milliseconds, so it may fire early. */
 	if (instant_passed(t->when, loop_now(t->loop)))
 		t->on_time(t->arg);
@@ -358,7 +375,7 @@ static void on_unix_signal(evutil_socket_t number, short what, void *arg)
 	struct loop_signal *s = arg;
 
 	(void)what;
-	loop_now(s->loop);
+	note_event(s->loop);
 	s->on_signal(s->arg, number);
 }
 

@@ -1,4 +1,4 @@
-/* links: common/loop.c common/polling.c common/clock.c common/mem.c common/log.c -levent_core */
+/* links: common/loop.c common/polling.c common/clock.c common/mem.c common/log.c -levent_core -Wl,--wrap=clock_now */
 #include <sched.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -438,6 +438,27 @@ static void it_does_not_poll_unless_told_to(void **state)
 	end_busy();
 }
 
+static int clock_reads;
+
+struct instant __real_clock_now(void);
+struct instant __wrap_clock_now(void);
+
+struct instant __wrap_clock_now(void)
+{
+	clock_reads++;
+	return __real_clock_now();
+}
+
+static void without_polling_a_turn_reads_the_clock_once(void **state)
+{
+	(void)state;
+	begin_busy(span_ms(0), 30000, NULL);
+	clock_reads = 0;
+	assert_true(loop_turn(busy.loop));
+	assert_int_equal(clock_reads, 1);
+	end_busy();
+}
+
 static void end_events(void)
 {
 	on_yield = NULL;
@@ -495,6 +516,8 @@ static void a_signal_ends_the_polling(void **state)
 	loop_timer_set(busy.timer, busy.when);
 	loop_run(busy.loop);
 	assert_string_equal(busy.seen, "s");
+	/* A loop that missed the signal sleeps until its timer. libevent may wake it early, and then no 't' is seen. */
+	assert_true(instant_between(clock_now(), busy.when).ns > span_ms(1000).ns);
 	loop_signal_free(s);
 	end_busy();
 }
@@ -516,6 +539,7 @@ int main(void)
 		cmocka_unit_test(a_signal_arrives_in_the_loop),
 		cmocka_unit_test(stopped_before_it_runs_it_returns_at_once),
 		cmocka_unit_test(it_does_not_poll_unless_told_to),
+		cmocka_unit_test(without_polling_a_turn_reads_the_clock_once),
 		cmocka_unit_test(it_sleeps_when_events_end),
 		cmocka_unit_test(it_seldom_yields_to_a_busy_neighbour),
 		cmocka_unit_test(a_signal_ends_the_polling),
