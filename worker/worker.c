@@ -180,6 +180,7 @@ static void take_sent_conf(struct worker *w, struct bytes options, struct bytes 
 	w->conf = life.conf;
 	memcpy(&w->ticket_key, ticket_key.data, ticket_key.size);
 	log_set_level(w->conf->log_level);
+	loop_poll(w->loop, w->conf->node_poll);
 }
 
 static void on_config(void *arg, const struct ipc_config *m)
@@ -199,7 +200,6 @@ static void on_config(void *arg, const struct ipc_config *m)
 	scheduling_pin(w->conf->node_cpus, w->role->number == IPC_HTTP ? 1u + w->number : 0);
 	if (w->conf->node_sched_batch)
 		scheduling_batch();
-	loop_poll(w->loop, w->conf->node_poll);
 	w->role->start(w);
 }
 
@@ -211,7 +211,6 @@ static void on_reload(void *arg, const struct ipc_reload *m)
 	if (w->role == NULL || life.stopping)
 		return;
 	take_sent_conf(w, m->options, m->ticket_key);
-	loop_poll(w->loop, w->conf->node_poll);
 	if (w->role->reload != NULL)
 		w->role->reload(w, before);
 	conf_free(before);

@@ -1,5 +1,7 @@
 """HUP: another configuration while the node runs, all or nothing. With the real workers, under load."""
 
+import contextlib
+import http.client
 import os
 import re
 import signal
@@ -12,6 +14,8 @@ from backup_file import read_backup
 from nodes import BUILD, wait_until
 from slow_reader import SlowReader, fill, is_filled
 from under_load import Load, leader_of
+
+YIELDS = os.path.join(BUILD, "tests/system/preload/yields.so")
 
 
 class Configured:
@@ -384,3 +388,25 @@ def test_no_request_fails_while_the_consensus_worker_is_replaced(nodes, configur
     for kind in ("writes", "reads"):
         assert figures[kind]["failed"] == figures[kind]["unknown"] == 0, (figures, n.log())
     print(f"{figures['writes']['ok']} writes and {figures['reads']['ok']} reads, 0 failed")
+
+
+def test_a_worker_polls_as_configured_after_a_reload_and_at_its_start(nodes, tmp_path):
+    """A loop yields before each poll. On a busy machine it seldom polls, so a single yield is enough."""
+    c = Configured(nodes)
+
+    def has_polled():
+        # The module requests is too slow: a loop polls only if most of its waits are short.
+        with contextlib.closing(http.client.HTTPConnection(c.node.http, timeout=30)) as connection:
+            for _ in range(500):
+                connection.request("GET", "/v1/kv/a")
+                connection.getresponse().read()
+        return (tmp_path / str(c.node.workers()["http 0"])).exists()
+
+    c.write(node_poll="0s")
+    c.node.start(LD_PRELOAD=YIELDS, YIELDS=str(tmp_path))
+    assert not has_polled()
+    c.reload(node_poll="1ms")
+    wait_until(has_polled, "polling after the reload")
+    c.node.kill("http 0")
+    c.node.wait_workers()
+    wait_until(has_polled, "polling in a new worker")
