@@ -19,7 +19,7 @@ import sys
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("common", "nspawn")]
 
 # pylint: disable=wrong-import-position
-from machine import Machine, output_of, release  # noqa: E402
+from machine import Machine, debootstrap_command, output_of, release  # noqa: E402
 from nodes import BUILD, ROOT  # noqa: E402
 
 PLACE = pathlib.Path(BUILD, "deb-check")
@@ -50,7 +50,7 @@ def making(path):
 def clean_root():
     if not (root := PLACE / "clean").exists():
         with making(root) as new:
-            subprocess.run(["debootstrap", "--variant=minbase", "--include=systemd,procps", release(), new], check=True)
+            subprocess.run(debootstrap_command(release(), ["systemd", "procps"], new), check=True)
     return root
 
 

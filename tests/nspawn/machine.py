@@ -61,6 +61,11 @@ def package_of(names):
     return sorted({line.split(":")[0] for line in listed.split("\n") if line})
 
 
+def debootstrap_command(suite, packages, tree):
+    """debootstrap mounts /proc and /sys in the tree. In a namespace of its own they end with it, even if it is killed."""
+    return ["unshare", "--mount", "debootstrap", "--variant=minbase", f"--include={','.join(packages)}", suite, tree]
+
+
 def make_tree():
     wanted = [release(), *PACKAGES, *libraries()]
     told = os.path.join(PLACE, "made-of")
@@ -68,8 +73,8 @@ def make_tree():
         return
     shutil.rmtree(PLACE, ignore_errors=True)
     os.makedirs(PLACE)
-    command = ["debootstrap", "--variant=minbase", f"--include={','.join(wanted[1:])}", wanted[0], TREE]
-    made = subprocess.run(command, capture_output=True, text=True, check=False)
+    command = debootstrap_command(wanted[0], wanted[1:], TREE)
+    made = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if made.returncode != 0:
         raise Unable(f"debootstrap failed: {made.stdout.strip().splitlines()[-1:]}")
     with open(told, "w", encoding="utf-8") as f:
@@ -87,7 +92,7 @@ def install():
 def make_root():
     if os.geteuid() != 0:
         raise Unable("it takes root")
-    for program in ("debootstrap", "systemd-nspawn", "nsenter"):
+    for program in ("debootstrap", "systemd-nspawn", "nsenter", "unshare"):
         if shutil.which(program) is None:
             raise Unable(f"there is no {program}")
     make_tree()
