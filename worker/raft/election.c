@@ -238,7 +238,21 @@ static bool log_is_enough(const struct raft *r, uint64_t term, uint64_t index)
 	return raft_pos_compare((struct raft_pos){ term, index }, r->log.last) >= 0;
 }
 
-/* Answers without changing any state (E2). While this node hears a leader, it doesn't answer at all: the sender is
+/* Two nodes that ask at the same time would grant each other's pre-votes, split the vote, and wait for a whole election
+ * timeout. So the one with the shorter log, or else the higher id, gives way. It asks again soon, in case the other fails. */
+static void give_way(struct raft *r, const struct raft_message *m, struct instant now)
+{
+	struct raft_pos rival = { m->prevote.last_term, m->prevote.last_index };
+	struct instant again = r->election_at;
+
+	if (r->role != RAFT_PRE_CANDIDATE ||
+	    (raft_pos_compare(rival, r->log.last) == 0 && m->from > r->o.self))
+		return;
+	become_follower(r, r->hard.term, 0, now);
+	r->election_at = again;
+}
+
+/* Answers without changing the term or the vote (E2). While this node hears a leader, it doesn't answer at all: the sender is
  * cut off from the leader or impatient (§4.2.3). */
 void on_prevote(struct raft *r, const struct raft_message *m, struct instant now)
 {
@@ -251,8 +265,10 @@ void on_prevote(struct raft *r, const struct raft_message *m, struct instant now
 	answer = send_now(r, RAFT_PREVOTE_ANSWER, m->from);
 	answer->prevote_answer.granted = grant;
 	/* A refusal carries this node's own term, from which the sender may learn that it is behind. */
-	if (grant)
-		answer->term = m->term;
+	if (!grant)
+		return;
+	answer->term = m->term;
+	give_way(r, m, now);
 }
 
 void on_prevote_answer(struct raft *r, const struct raft_message *m, struct instant now)
