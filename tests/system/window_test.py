@@ -5,6 +5,7 @@ import glob
 import os
 import pathlib
 import random
+import resource
 import shutil
 
 import pytest
@@ -285,10 +286,27 @@ def test_a_file_that_goes_bad_under_a_running_node_shortens_it(nodes, harm):
     floor = refusal.value.oldest
     assert floor == writer.last
     node.wait_log("the window has lost its older revisions file=window/")
-    node.wait_log("the window is kept in memory only")
     writer.overwrite(node, 5)
     writer.expect_floor(node, floor)
     assert node.log().count("consensus worker started") == 1
+    stop_and_start(node)
+    writer.expect_floor(node, floor)
+
+
+def test_a_read_without_a_free_descriptor_does_not_stop_the_node(nodes):
+    node = nodes.node().start()
+    writer = Writer(node, value_bytes=4000)
+    writer.overwrite(node, 20)
+    wait_until(lambda: shown(node, "bytes") - shown(node, "memory_bytes") > 20 * 4000, "the window to evict")
+    pid = node.workers()["consensus"]
+    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+    with pytest.raises(Compacted):
+        list_at(node, PREFIX, writer.first)
+    wait_until(lambda: not files_of(node), "the files to go")
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+    writer.expect_floor(node, writer.last)
+    assert node.workers()["consensus"] == pid
 
 
 def expect_new_cluster(node, writer):

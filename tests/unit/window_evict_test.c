@@ -258,8 +258,60 @@ static void a_watch_passes_over_a_bounded_number_of_bytes_at_a_time(void **state
 		put_both("b", value);
 	save();
 	reads = 0;
-	expect_same(events_after("a", 1, 100000));
-	assert_in_range(reads, 5, 12);
+	assert_int_equal(read_step(&evicting, events_after("a", 1, 100000)), ERR_OK);
+	assert_in_range(reads, 10, 18);
+}
+
+static void a_transaction_and_a_piece_look_up_a_bounded_number_of_records(void **state)
+{
+	struct kv_step page = { .kind = STEP_RANGE, .flags = KV_REVISION | KV_KEYS_ONLY, .revision = 10001 };
+	struct buf steps = { 0 };
+	char key[16];
+
+	(void)state;
+	for (int i = 0; i < 15000; i++) {
+		snprintf(key, sizeof(key), "%d", i % 5000);
+		put_both(key, "v");
+	}
+	save();
+	reads = 0;
+	for (int i = 0; i < 50; i++)
+		kv_step_put(&steps, &page);
+	assert_int_equal(drive_read(&evicting, &steps)->error, ERR_TOO_LARGE);
+	assert_in_range(reads, 16000, 16384);
+	buf_free(&steps);
+	reads = 0;
+	assert_int_equal(read_step(&evicting, events_after("", 5001, UINT32_MAX)), ERR_OK);
+	assert_in_range(reads, 1000, 1100);
+}
+
+static void one_put_drops_little_of_a_full_window(void **state)
+{
+	(void)state;
+	window_set_limit(w, 256 * 1024);
+	for (int i = 0; i < 10000; i++) {
+		uint64_t base = window_extent(w).base;
+
+		drive_put(&evicting, "k", "1234");
+		save();
+		assert_in_range(window_extent(w).base - base, 0, 3);
+	}
+	assert_true(window_extent(w).base > 1);
+}
+
+static void only_the_newest_revisions_come_back_into_memory(void **state)
+{
+	static char value[1000 * 1000];
+
+	(void)state;
+	memset(value, 'v', sizeof(value) - 1);
+	for (int i = 0; i < 80; i++) {
+		put_both("k", value);
+		save();
+	}
+	assert_int_equal(window_files_clear(files, w), ERR_OK);
+	assert_int_equal(window_extent(w).changes, WINDOW_RECALL_BYTES_MAX / sizeof(value));
+	expect_same(get_at("k", window_extent(w).base));
 }
 
 /* The revisions 3 to 5 overwrite the key, and are in the file. Revision 6 is in memory. */
@@ -292,9 +344,8 @@ static void any_damaged_byte_raises_the_floor_or_is_not_needed(void **state)
 		assert_int_equal(evicting.result.error, ERR_COMPACTED);
 		assert_int_equal(evicting.result.present, 5);
 		expect_all_the_same(5);
-		assert_int_equal(window_files_save(files, owner, w), ERR_DAMAGED);
-		assert_int_equal(window_files_clear(files, w), ERR_OK);
 		save();
+		assert_null(fake_disk_file(disk, FIRST).data);
 		expect_all_the_same(5);
 	}
 	assert_in_range(noticed, size / 2, 2 * size);
@@ -321,7 +372,23 @@ static void another_revision_in_its_place_is_noticed(void **state)
 	buf_free(&copy);
 }
 
-static void a_full_disk_loses_nothing_of_it(void **state)
+static void a_file_of_another_cluster_in_its_place_is_noticed(void **state)
+{
+	struct buf foreign = { 0 };
+
+	(void)state;
+	evicting.time_ms += 1000;
+	overwrite("k", 4);
+	save();
+	buf_append(&foreign, fake_disk_file(disk, FIRST));
+	fill_one_file();
+	fake_disk_put(disk, FIRST ".copy", buf_bytes(&foreign));
+	assert_int_equal(disk_rename(fake_disk_of(disk), FIRST ".copy", FIRST), ERR_OK);
+	assert_int_equal(read_step(&evicting, get_at("k", 3)), ERR_COMPACTED);
+	buf_free(&foreign);
+}
+
+static void it_comes_back_into_memory_when_the_disk_is_full(void **state)
 {
 	(void)state;
 	overwrite("k", 100);
@@ -379,7 +446,11 @@ int main(void)
 		TEST(a_watch_passes_over_a_bounded_number_of_bytes_at_a_time),
 		TEST(any_damaged_byte_raises_the_floor_or_is_not_needed),
 		TEST(another_revision_in_its_place_is_noticed),
-		TEST(a_full_disk_loses_nothing_of_it),
+		TEST(a_file_of_another_cluster_in_its_place_is_noticed),
+		TEST(a_transaction_and_a_piece_look_up_a_bounded_number_of_records),
+		TEST(one_put_drops_little_of_a_full_window),
+		TEST(only_the_newest_revisions_come_back_into_memory),
+		TEST(it_comes_back_into_memory_when_the_disk_is_full),
 		TEST(damage_that_is_found_on_the_way_back_into_memory_raises_the_floor),
 		TEST(files_that_overlap_are_read_rightly),
 	};

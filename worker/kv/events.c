@@ -6,8 +6,8 @@
 #define PIECE_BYTES_MAX ((size_t)256 * 1024)
 /* Writes wait while the window is searched. A piece takes no further revision after this many comparisons of keys. */
 #define COMPARISONS_MAX 10000
-/* A revision may have to be read from a file, so its size counts too. */
-#define BYTES_A_COMPARISON 1024
+/* Nor after it has read this much from the window's files. */
+#define READ_BYTES_MAX ((size_t)16 * 1024 * 1024)
 /* A probe gives up after this many ranges and keys, or bytes of records. */
 #define PROBE_VISITS_MAX 64
 #define PROBE_BYTES_MAX ((size_t)2 * 1024 * 1024)
@@ -161,7 +161,6 @@ static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t r
 	struct reader r = reader_of(all.changes);
 	struct window_change kept;
 
-	v->undos += r.left / BYTES_A_COMPARISON;
 	while (e == ERR_OK && !p->full && r.left > 0 && window_change_get(&r, &kept)) {
 		struct kv_change c = { kept.kind == WINDOW_LOCK ? TABLE_LOCKS : TABLE_KEYS, kept.key,
 			kept.old_record, kept.new_record };
@@ -241,6 +240,7 @@ static enum err skip_unchanged(struct view *v, const struct kv_watch *w, uint64_
 enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_t bytes, struct buf *out)
 {
 	uint64_t newest = window_extent(v->window).newest, done, undos_most;
+	uint64_t read_most = window_read_bytes(v->window) + READ_BYTES_MAX;
 	struct reader r = reader_of(encoded);
 	struct event_piece p;
 	struct kv_watch watch;
@@ -256,8 +256,9 @@ enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_
 	done = watch.revision;
 	if (bytes > 0 && watched_table(&watch) == TABLE_KEYS)
 		e = skip_unchanged(v, &watch, &done);
-	for (; e == ERR_OK && !p.full && done < newest && v->undos < undos_most; done++)
-		e = offer_revision(&p, v, done + 1);
+	while (e == ERR_OK && !p.full && done < newest && v->undos < undos_most &&
+	       window_read_bytes(v->window) < read_most)
+		e = offer_revision(&p, v, ++done);
 	piece_end(&p, done);
 	return e;
 }

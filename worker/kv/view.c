@@ -19,14 +19,12 @@ void view_past(struct view *v, uint64_t revision)
 	v->revision = revision;
 }
 
-/* A key costs the larger of its two records, because the past one may come from a file. */
 static enum err rewind_record(struct view *v, struct bytes key, struct bytes *record)
 {
-	size_t counted = record->size;
+	uint64_t read_before = window_read_bytes(v->window);
 	enum err e = window_rewind(v->window, v->revision, key, record, &v->undos);
 
-	if (e == ERR_OK && record->size > counted)
-		v->scanned_bytes += record->size - counted;
+	v->scanned_bytes += window_read_bytes(v->window) - read_before;
 	return e;
 }
 

@@ -24,11 +24,12 @@ struct tombstone {
 
 struct place {
 	uint64_t time_ms;
-	/* Of an overwrite that may be evicted: how many revisions earlier its old record was written. 0: this is `kept`. */
+	/* How many revisions earlier the old record was written. Only an evictable overwrite has it, so it also tells which
+	 * member of the union is in use. */
 	uint32_t back;
-	uint32_t link; /* of such an overwrite; as in a locator */
+	uint32_t link; /* of an evictable overwrite; as in a locator */
 	union {
-		struct kept *kept;
+		struct kept *kept; /* if `back` is 0 */
 		struct window_spot spot; /* in the backing; until it is evicted, in `waiting` */
 	};
 };
@@ -41,7 +42,8 @@ struct window {
 	RB_HEAD(tombstones, tombstone) deleted;
 	struct window_backing *backing; /* NULL: all revisions are `kept` */
 	uint64_t evicted; /* the newest revision that the backing has */
-	uint64_t overwrite_bytes, evicted_bytes; /* of all spots; of those in the backing */
+	uint64_t evictable_bytes, evicted_bytes; /* of all spots; of those in the backing */
+	uint64_t read_bytes;
 	struct buf waiting, draft;
 };
 
@@ -62,7 +64,7 @@ static struct place *place_at(const struct window *w, uint64_t revision)
 	return &w->ring[revision & (w->slots - 1)];
 }
 
-static bool is_overwrite(const struct place *p)
+static bool is_evictable(const struct place *p)
 {
 	return p->back != 0;
 }
@@ -75,7 +77,7 @@ static uint32_t *find_link(const struct window *w, uint64_t revision, struct byt
 	struct window_change written;
 	struct locator *first;
 
-	if (is_overwrite(p))
+	if (is_evictable(p))
 		return &p->link;
 	first = kept_find(p->kept, key, 0, &written);
 	return first != NULL ? &first->link : NULL;
@@ -102,6 +104,7 @@ void window_reset(struct window *w, uint64_t revision)
 		.newest = revision,
 		.limit = w->limit,
 		.backing = w->backing,
+		.read_bytes = w->read_bytes,
 		.draft = w->draft,
 	};
 }
@@ -126,7 +129,7 @@ void window_free(struct window *w)
 struct window_extent window_extent(const struct window *w)
 {
 	return (struct window_extent){ w->base, w->newest, w->changes,
-		w->memory.bytes + w->overwrite_bytes + w->slots * sizeof(struct place), w->evicted_bytes };
+		w->memory.bytes + w->evictable_bytes + w->slots * sizeof(struct place), w->evicted_bytes };
 }
 
 static size_t size_with_tombstones(const struct kept *k)
@@ -149,9 +152,9 @@ static void drop_oldest_revision(struct window *w)
 {
 	const struct place *p = place_at(w, w->base + 1);
 
-	if (is_overwrite(p)) {
+	if (is_evictable(p)) {
 		w->changes--;
-		w->overwrite_bytes -= p->spot.size;
+		w->evictable_bytes -= p->spot.size;
 		w->evicted_bytes -= w->base < w->evicted ? p->spot.size : 0;
 	} else {
 		drop_kept(w, p->kept);
@@ -222,7 +225,7 @@ static void add_kept(struct window *w, struct place *p, const struct kept *head,
 }
 
 /* False: the newest revision is no overwrite, or it cannot be evicted. */
-static bool add_overwrite(struct window *w, struct place *p, struct bytes changes)
+static bool add_evictable(struct window *w, struct place *p, struct bytes changes)
 {
 	struct reader r = reader_of(changes);
 	struct window_change c;
@@ -237,9 +240,18 @@ static bool add_overwrite(struct window *w, struct place *p, struct bytes change
 	p->back = w->newest - writer < UINT32_MAX ? (uint32_t)(w->newest - writer) : UINT32_MAX;
 	p->spot = (struct window_spot){ (uint32_t)w->waiting.size, (uint32_t)changes.size };
 	buf_append(&w->waiting, changes);
-	w->overwrite_bytes += changes.size;
+	w->evictable_bytes += changes.size;
 	link_writer(w, writer, c.key);
 	return true;
+}
+
+/* A larger ring that exceeds the limit would cost far more revisions than the oldest one. */
+static void make_place(struct window *w)
+{
+	if (w->slots > 0 && window_extent(w).bytes + w->slots * sizeof(struct place) > w->limit)
+		drop_oldest_revision(w);
+	else
+		resize_ring(w, w->slots == 0 ? RING_SLOTS_LEAST : w->slots * 2);
 }
 
 bool window_append(struct window *w, const struct window_revision *revision)
@@ -250,10 +262,10 @@ bool window_append(struct window *w, const struct window_revision *revision)
 	if (revision->number != w->newest + 1 || !kept_measure(revision->changes, &head))
 		return false;
 	if (w->newest - w->base == w->slots)
-		resize_ring(w, w->slots == 0 ? RING_SLOTS_LEAST : w->slots * 2);
+		make_place(w);
 	p = place_at(w, ++w->newest);
 	*p = (struct place){ .time_ms = revision->time_ms };
-	if (!add_overwrite(w, p, revision->changes))
+	if (!add_evictable(w, p, revision->changes))
 		add_kept(w, p, &head, revision->changes);
 	w->changes += head.count;
 	keep_window_limit(w);
@@ -311,7 +323,7 @@ void window_evict(struct window *w, uint64_t revision, uint32_t offset)
 	assert(revision > w->evicted);
 	w->evicted = revision;
 	p = place_at(w, revision);
-	if (is_overwrite(p)) {
+	if (is_evictable(p)) {
 		p->spot.offset = offset;
 		w->evicted_bytes += p->spot.size;
 	}
@@ -326,6 +338,8 @@ void window_detach(struct window *w)
 
 	if (w->backing == NULL)
 		return;
+	while (old.evicted_bytes > WINDOW_RECALL_BYTES_MAX)
+		drop_oldest_revision(&old);
 	*w = (struct window){ .base = old.base, .newest = old.base, .limit = old.limit, .draft = old.draft };
 	/* The old window shrinks as the new one grows, and is freed with its last revision. */
 	while (old.base < old.newest) {
@@ -340,20 +354,9 @@ void window_detach(struct window *w)
 
 /* --- reading --- */
 
-static enum err read_changes(
-    struct window *w, uint64_t revision, enum window_access access, struct bytes *out)
+uint64_t window_read_bytes(const struct window *w)
 {
-	const struct place *p = place_at(w, revision);
-
-	if (!is_overwrite(p)) {
-		*out = kept_changes(p->kept);
-	} else if (revision > w->evicted) {
-		*out = bytes_of(w->waiting.data + p->spot.offset, p->spot.size);
-	} else if (!w->backing->read(w->backing, revision, p->spot, access, out)) {
-		window_drop_below(w, w->evicted + 1);
-		return ERR_COMPACTED;
-	}
-	return ERR_OK;
+	return w->read_bytes;
 }
 
 uint64_t window_time_ms(const struct window *w, uint64_t revision)
@@ -361,10 +364,28 @@ uint64_t window_time_ms(const struct window *w, uint64_t revision)
 	return place_at(w, revision)->time_ms;
 }
 
+static enum err fetch_revision(
+    struct window *w, uint64_t revision, enum window_access access, struct window_revision *out)
+{
+	const struct place *p = place_at(w, revision);
+
+	*out = (struct window_revision){ .number = revision, .time_ms = p->time_ms };
+	if (!is_evictable(p)) {
+		out->changes = kept_changes(p->kept);
+	} else if (revision > w->evicted) {
+		out->changes = bytes_of(w->waiting.data + p->spot.offset, p->spot.size);
+	} else if (w->backing->read(w->backing, p->spot, access, out)) {
+		w->read_bytes += p->spot.size + (access == WINDOW_LOOKUP ? WINDOW_LOOKUP_BYTES : 0);
+	} else {
+		window_drop_below(w, w->evicted + 1);
+		return ERR_COMPACTED;
+	}
+	return ERR_OK;
+}
+
 enum err window_at(struct window *w, uint64_t revision, struct window_revision *out)
 {
-	*out = (struct window_revision){ .number = revision, .time_ms = window_time_ms(w, revision) };
-	return read_changes(w, revision, WINDOW_SCAN, &out->changes);
+	return fetch_revision(w, revision, WINDOW_SCAN, out);
 }
 
 /* Finds the record that a key had before a revision that has changed it. The first change of the key has that record. */
@@ -372,12 +393,14 @@ static enum err find_replaced(struct window *w, uint64_t revision, struct bytes 
 {
 	const struct place *p = place_at(w, revision);
 	struct window_change c = { 0 };
-	struct bytes changes;
+	struct window_revision r;
 
-	if (!is_overwrite(p))
+	if (!is_evictable(p))
 		kept_find(p->kept, key, 0, &c);
-	else if (read_changes(w, revision, WINDOW_LOOKUP, &changes) == ERR_OK)
-		c = window_first_change(changes);
+	else if (fetch_revision(w, revision, WINDOW_LOOKUP, &r) == ERR_OK)
+		c = window_first_change(r.changes);
+	else
+		return ERR_COMPACTED;
 	*record = c.old_record;
 	return bytes_equal(c.key, key) ? ERR_OK : ERR_COMPACTED;
 }
@@ -389,7 +412,7 @@ enum err window_find_written(
 	struct window_change next;
 	uint32_t later;
 
-	if (!is_overwrite(p) && kept_find(p->kept, key, (uint32_t)end, &next) != NULL) {
+	if (!is_evictable(p) && kept_find(p->kept, key, (uint32_t)end, &next) != NULL) {
 		*record = next.old_record;
 		return ERR_OK;
 	}
@@ -432,7 +455,7 @@ static uint64_t first_change_after(const struct window *w, uint64_t revision, st
 		struct window_change c;
 		uint64_t earlier;
 
-		if (is_overwrite(p))
+		if (is_evictable(p))
 			earlier = writer - p->back;
 		else if (kept_find(p->kept, key, 0, &c) == NULL || (earlier = writer_of_old(&c)) >= writer)
 			return 0;
@@ -508,9 +531,9 @@ int64_t window_growth(const struct window *w, uint64_t revision, struct range ra
 	for (uint64_t later = revision + 1; later <= w->newest; later++) {
 		const struct place *p = place_at(w, later);
 
-		if (!is_overwrite(p) && (p->kept->creations > 0 || p->kept->deletions > 0))
+		if (!is_evictable(p) && (p->kept->creations > 0 || p->kept->deletions > 0))
 			growth += kept_growth(p->kept, range);
-		*undos += is_overwrite(p) ? 1 : p->kept->count;
+		*undos += is_evictable(p) ? 1 : p->kept->count;
 	}
 	return growth;
 }

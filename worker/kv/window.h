@@ -24,10 +24,16 @@ struct window;
 /* A larger revision empties the window, whatever its limit. */
 #define WINDOW_REVISION_BYTES_MAX ((size_t)1024 * 1024 * 1024)
 
+/* Writes wait while window_detach() reads. */
+#define WINDOW_RECALL_BYTES_MAX ((size_t)64 * 1024 * 1024)
+/* What it costs to look up a record in the backing, besides its size. */
+#define WINDOW_LOOKUP_BYTES ((size_t)16 * 1024)
+
 struct window_extent {
 	uint64_t base, newest; /* equal if the window is empty */
 	uint64_t changes;
-	uint64_t bytes, evicted_bytes; /* the latter are among the former, but not in memory */
+	uint64_t bytes; /* what counts for the limit */
+	uint64_t evicted_bytes; /* the part of `bytes` that is not in memory */
 };
 
 /* Where the backing has the changes of a revision. Only the backing knows what the offset means. */
@@ -43,9 +49,10 @@ enum window_access {
 
 /* An implementation begins its own struct with this. */
 struct window_backing {
-	/* Lends the changes of a revision until the next read with the same access. False: they are lost. */
-	bool (*read)(struct window_backing *, uint64_t revision, struct window_spot, enum window_access,
-	    struct bytes *changes);
+	/* Fills in the changes of the revision that has this number and time. They are valid until the next read with the same
+	 * access. False: they are lost. */
+	bool (*read)(
+	    struct window_backing *, struct window_spot, enum window_access, struct window_revision *);
 };
 
 /* Makes an empty window at this revision, with a limit of 0 bytes. */
@@ -75,17 +82,22 @@ void window_drop_older(struct window *w, uint64_t time_ms);
 void window_attach(struct window *w, struct window_backing *backing);
 /* Tells that the backing has a revision, at this offset. Revisions must come in order. Those that were dropped are ignored. */
 void window_evict(struct window *w, uint64_t revision, uint32_t offset);
-/* Reads all that was evicted back into memory, and goes on without a backing. */
+/* Goes on without a backing. Reads the newest evicted revisions back, up to WINDOW_RECALL_BYTES_MAX, and drops older ones.
+ * A revision takes more bytes in memory, so the limit may drop some more. */
 void window_detach(struct window *w);
 
-/* --- reading; a revision is after `base`, up to `newest`; bytes are borrowed until the window changes --- */
+/* --- reading --- */
 
+/* A revision is after `base`, up to `newest`. Bytes are borrowed until the window changes, which a failed read does too. */
+
+/* Returns the cost of all reads of the backing so far, in bytes. It lets the caller bound its work. */
+uint64_t window_read_bytes(const struct window *w);
 /* Returns the log time of a revision. */
 uint64_t window_time_ms(const struct window *w, uint64_t revision);
-/* Finds a revision. Its bytes also end with the next call. ERR_COMPACTED: the backing has failed. */
+/* Finds a revision. Its bytes are valid until the next call. ERR_COMPACTED: the backing has failed. */
 enum err window_at(struct window *w, uint64_t revision, struct window_revision *out);
 
-/* The record that one of the next two functions finds also ends with the next call of either. */
+/* A record that one of the next two functions finds is valid until the next call of either. */
 
 /* Finds the record that a put has written. `end` is the offset at which the put ends in the changes of its revision.
  * ERR_NOT_FOUND: the record has not been replaced, so it is in the table. ERR_COMPACTED as below. */

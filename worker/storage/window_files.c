@@ -40,7 +40,6 @@ struct window_files {
 	struct disk_file *reading; /* the file that was read last, or NULL */
 	uint64_t reading_base;
 	struct excerpt excerpts[WINDOW_ACCESSES];
-	enum err read_error;
 };
 
 struct window_path {
@@ -82,7 +81,10 @@ static uint64_t base_before(const struct window_files *f, uint64_t revision)
 	while (high - low > 1) {
 		size_t middle = low + (high - low) / 2;
 
-		*(f->bases[middle] < revision ? &low : &high) = middle;
+		if (f->bases[middle] < revision)
+			low = middle;
+		else
+			high = middle;
 	}
 	return f->bases[low];
 }
@@ -102,13 +104,13 @@ static enum err read_excerpt(struct window_files *f, struct excerpt *x, size_t s
 	return disk_read(f->reading, x->offset, buf_reserve(&x->bytes, size), size, &x->bytes.size);
 }
 
-static enum err read_spot(struct window_files *f, uint64_t number, struct window_spot spot,
+static enum err read_spot(struct window_files *f, uint64_t base, struct window_spot spot,
     enum window_access access, struct window_revision *out)
 {
 	/* The CRC of a revision continues that of the head, or the one before the revision. */
-	uint64_t base = base_before(f, number),
-		 from = spot.offset == HEAD_BYTES ? 0 : spot.offset - CRC_BYTES;
+	uint64_t from = spot.offset == HEAD_BYTES ? 0 : spot.offset - CRC_BYTES;
 	uint64_t end = (uint64_t)spot.offset + FRAME_BYTES + spot.size;
+	size_t ahead = access == WINDOW_SCAN ? READ_AHEAD_BYTES : 0;
 	struct excerpt *x = &f->excerpts[access];
 	struct reader r;
 	uint32_t crc;
@@ -117,32 +119,32 @@ static enum err read_spot(struct window_files *f, uint64_t number, struct window
 	if (x->base != base || from < x->offset || end > x->offset + x->bytes.size) {
 		x->base = base;
 		x->offset = from;
-		if ((e = read_excerpt(f, x, end - from + (access == WINDOW_SCAN ? READ_AHEAD_BYTES : 0))) !=
-		    ERR_OK)
+		if ((e = read_excerpt(f, x, end - from + ahead)) != ERR_OK)
 			return e;
 	}
 	r = reader_of(buf_bytes(&x->bytes));
 	wire_get_raw(&r, from - x->offset);
 	crc = from == 0 ? crc32c(0, wire_get_raw(&r, HEAD_BYTES)) : wire_get_u32(&r);
-	return read_revision(&r, &crc, out) && out->number == number ? ERR_OK : ERR_DAMAGED;
+	return read_revision(&r, &crc, out) ? ERR_OK : ERR_DAMAGED;
 }
 
-static bool read_evicted(struct window_backing *backing, uint64_t number, struct window_spot spot,
-    enum window_access access, struct bytes *changes)
+/* The time tells a revision from that of another cluster, whose file has taken this one's place. */
+static bool read_evicted(struct window_backing *backing, struct window_spot spot, enum window_access access,
+    struct window_revision *wanted)
 {
 	struct window_files *f = (struct window_files *)backing;
-	struct window_revision revision;
+	uint64_t base = base_before(f, wanted->number);
+	struct window_revision found;
 	struct window_path path;
-	enum err e = read_spot(f, number, spot, access, &revision);
+	enum err e = read_spot(f, base, spot, access, &found);
 
-	if (e != ERR_OK) {
-		log_warnx("the window has lost its older revisions file=%s offset=%" PRIu32 " reason=\"%s\"",
-		    path_of_base(base_before(f, number), &path), spot.offset, err_text(e));
-		f->read_error = e;
-		return false;
+	if (e == ERR_OK && found.number == wanted->number && found.time_ms == wanted->time_ms) {
+		wanted->changes = found.changes;
+		return true;
 	}
-	*changes = revision.changes;
-	return true;
+	log_warnx("the window has lost its older revisions file=%s offset=%" PRIu32 " reason=\"%s\"",
+	    path_of_base(base, &path), spot.offset, e == ERR_OK ? "another revision is there" : err_text(e));
+	return false;
 }
 
 /* An open file would keep its space after it is removed, and its name may come again. */
@@ -237,7 +239,6 @@ enum err window_files_clear(struct window_files *f, struct window *w)
 {
 	window_detach(w);
 	stop_reading(f);
-	f->read_error = ERR_OK;
 	f->saved = window_extent(w).newest;
 	return remove_later_files(f, 0);
 }
@@ -318,12 +319,12 @@ static enum err begin_window_file(struct window_files *f, struct window_owner ow
 	return ERR_OK;
 }
 
-/* A revision that is not saved is in memory, so this cannot fail. */
 static struct window_revision unsaved_revision(struct window *w, uint64_t number)
 {
 	struct window_revision revision;
+	enum err e = window_at(w, number, &revision);
 
-	window_at(w, number, &revision);
+	assert(e == ERR_OK); /* it is still in memory */
 	return revision;
 }
 
@@ -368,7 +369,7 @@ static enum err append_revisions(struct window_files *f, struct window_owner own
 enum err window_files_save(struct window_files *f, struct window_owner owner, struct window *w)
 {
 	struct window_extent extent = window_extent(w);
-	enum err e = f->read_error != ERR_OK ? f->read_error : remove_passed_files(f, w);
+	enum err e = remove_passed_files(f, w);
 
 	window_attach(w, &f->backing);
 	/* Revisions have left the window before they were saved. All files are gone then, so none gets a gap. */

@@ -42,13 +42,12 @@ void window_files_free(struct window_files *f);
 /* Fills an empty window with the revisions that lead up to its newest one without a gap. Removes files that are of no
  * use for that. */
 enum err window_files_load(struct window_files *f, struct window_owner owner, struct window *w);
-/* Takes the whole window into memory, and removes all files, so that no crash brings them back. The next file begins after
+/* Detaches the window (window_detach()), and removes all files, so that no crash brings them back. The next file begins after
  * the window's newest revision. */
 enum err window_files_clear(struct window_files *f, struct window *w);
 
 /* Appends the revisions that are new in the window and lets it evict them. Removes files that have left the window. Uses no
- * space that is reserved for a full disk. Also fails if a read of the files has failed since the last call. After an error,
- * call window_files_clear(). */
+ * space that is reserved for a full disk. After an error, call window_files_clear(). */
 enum err window_files_save(struct window_files *f, struct window_owner owner, struct window *w);
 
 #endif
