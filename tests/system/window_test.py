@@ -285,7 +285,7 @@ def test_a_file_that_goes_bad_under_a_running_node_shortens_it(nodes, harm):
         list_at(node, PREFIX, writer.last - 1)
     floor = refusal.value.oldest
     assert floor == writer.last
-    node.wait_log("the window has lost its older revisions file=window/")
+    node.wait_log("the window has lost the revisions in its files file=window/")
     writer.overwrite(node, 5)
     writer.expect_floor(node, floor)
     assert node.log().count("consensus worker started") == 1

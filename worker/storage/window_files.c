@@ -128,6 +128,13 @@ static enum err read_spot(struct window_files *f, uint64_t base, struct window_s
 	return read_revision(&r, &crc, out) ? ERR_OK : ERR_DAMAGED;
 }
 
+static const char *why_unread(enum err e)
+{
+	if (e == ERR_OK)
+		return "another revision is there";
+	return e == ERR_NOT_FOUND ? "it is missing" : err_text(e);
+}
+
 /* The time tells a revision from that of another cluster, whose file has taken this one's place. */
 static bool read_evicted(struct window_backing *backing, struct window_spot spot, enum window_access access,
     struct window_revision *wanted)
@@ -142,8 +149,8 @@ static bool read_evicted(struct window_backing *backing, struct window_spot spot
 		wanted->changes = found.changes;
 		return true;
 	}
-	log_warnx("the window has lost its older revisions file=%s offset=%" PRIu32 " reason=\"%s\"",
-	    path_of_base(base, &path), spot.offset, e == ERR_OK ? "another revision is there" : err_text(e));
+	log_warnx("the window has lost the revisions in its files file=%s offset=%" PRIu32 " reason=\"%s\"",
+	    path_of_base(base, &path), spot.offset, why_unread(e));
 	return false;
 }
 
