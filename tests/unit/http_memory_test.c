@@ -1,4 +1,4 @@
-/* links: tests/common/http_served.c worker/http/ common/byte_stream.c common/loop.c common/polling.c common/lane_thread.c common/deputy.c common/thread.c common/lane.c common/clock.c common/log.c common/err.c common/buf.c common/mem.c worker/tls/ common/random_secret.c common/tls.c common/tls_secrets.c common/conf.c common/conf_type.c common/conf_type_word.c common/addr.c common/names.c common/wire.c common/metric.c common/crc.c common/log_limit.c -levent_core -lhttp_parser -lssl -lcrypto */
+/* links: tests/common/http_served.c worker/http/ common/byte_stream.c common/loop.c common/polling.c common/lane_thread.c common/deputy.c common/thread.c common/lane.c common/clock.c common/log.c common/err.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c worker/tls/ common/random_secret.c common/tls.c common/tls_secrets.c common/conf.c common/conf_type.c common/conf_type_word.c common/addr.c common/names.c common/wire.c common/metric.c common/crc.c common/log_limit.c -levent_core -lhttp_parser -lssl -lcrypto */
 #include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>

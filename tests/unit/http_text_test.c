@@ -1,4 +1,4 @@
-/* links: worker/http/text.c worker/dialects/route.c worker/http/message.c worker/http/head.c worker/http/chunk.c common/err.c common/buf.c common/mem.c -lhttp_parser */
+/* links: worker/http/text.c worker/dialects/route.c worker/http/message.c worker/http/head.c worker/http/chunk.c common/err.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/buf.c common/mem.c -lhttp_parser */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -45,8 +45,8 @@ static void numbers_are_printed(void **state)
 
 static void spans_have_a_unit(void **state)
 {
-	static const char *const bad[] = { "", "5", "0s", "s", "1w", "1.5s", "-1s", "307445734561825861m",
-		"1 s" };
+	static const char *const bad[] = { "", "5", "0s", "s", "1y", "1,5s", "-1s", "18446744073709551616m",
+		"1 s s" };
 	uint64_t ms;
 
 	(void)state;

@@ -2,6 +2,9 @@
 
 #include <string.h>
 
+#include "common/quantity.h"
+#include "common/unicode.h"
+
 static uint8_t lower(uint8_t c)
 {
 	return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 'a' - 'A') : c;
@@ -37,22 +40,7 @@ bool text_number(struct bytes text, uint64_t *out)
 
 bool text_span_ms(struct bytes text, uint64_t *out)
 {
-	static const struct {
-		const char *unit;
-		uint64_t ms;
-	} units[] = { { "ms", 1 }, { "s", 1000 }, { "m", 60 * 1000 }, { "h", 60 * 60 * 1000 },
-		{ "d", 24 * 60 * 60 * 1000 } };
-	size_t digits = 0;
-	uint64_t count;
-
-	while (digits < text.size && text.data[digits] >= '0' && text.data[digits] <= '9')
-		digits++;
-	if (!text_number(bytes_of(text.data, digits), &count) || count == 0)
-		return false;
-	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
-		if (bytes_equal(bytes_of(text.data + digits, text.size - digits), bytes_text(units[i].unit)))
-			return !__builtin_mul_overflow(count, units[i].ms, out);
-	return false;
+	return quantity_parse_ms(text, out) && *out > 0;
 }
 
 void text_put_number(struct buf *to, uint64_t value)
@@ -123,30 +111,11 @@ bool text_query_next(struct bytes *query, struct bytes *name, struct bytes *valu
 	return false;
 }
 
-/* Returns the size of the character that begins here, or 0 if it is not valid UTF-8 (RFC 3629 §4). */
 static size_t utf8_size(const uint8_t *at, size_t left)
 {
-	uint8_t first = at[0], low = 0x80, high = 0xbf;
-	size_t size = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+	uint32_t c;
 
-	if (first < 0x80)
-		return 1;
-	if (first < 0xc2 || first > 0xf4 || size > left)
-		return 0;
-	if (first == 0xe0)
-		low = 0xa0;
-	else if (first == 0xed)
-		high = 0x9f;
-	else if (first == 0xf0)
-		low = 0x90;
-	else if (first == 0xf4)
-		high = 0x8f;
-	if (at[1] < low || at[1] > high)
-		return 0;
-	for (size_t i = 2; i < size; i++)
-		if ((at[i] & 0xc0) != 0x80)
-			return 0;
-	return size;
+	return unicode_read(bytes_of(at, left), &c);
 }
 
 bool text_is_utf8(struct bytes text)

@@ -24,7 +24,7 @@ struct bytes text_trim(struct bytes text);
 
 /* Parses a decimal number without sign, blanks or leading zeros, up to UINT64_MAX. */
 bool text_number(struct bytes text, uint64_t *out);
-/* Parses a duration such as "250ms", "2s", "1m", "12h" or "30d" into milliseconds. Refuses zero. */
+/* Like quantity_parse_ms(), but refuses zero. */
 bool text_span_ms(struct bytes text, uint64_t *out);
 void text_put_number(struct buf *to, uint64_t value);
 

@@ -1,0 +1,18 @@
+#ifndef COMMON_ESCAPE_H
+#define COMMON_ESCAPE_H
+
+#include "common/buf.h"
+
+/*
+ * Users' text on its way to a terminal, a log or a message. A character is unsafe if it could move the cursor, end the
+ * line, reorder the text around it, or hide. The joiners and selectors that scripts and emoji need are safe.
+ */
+
+/* Appends the text. Unsafe characters, bytes that are not UTF-8, and the backslash become \xNN, byte by byte. The ASCII
+ * characters in `kept` stay as they are. */
+void escape_text(struct buf *to, struct bytes text, const char *kept);
+
+/* Appends JSON that is already encoded. Unsafe characters above U+007E become \uNNNN, so its meaning is the same. */
+void escape_json(struct buf *to, struct bytes json);
+
+#endif
