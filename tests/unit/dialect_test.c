@@ -558,6 +558,8 @@ static void take_answer_line(struct golden *g, const char *line)
 			.revision = take_number(g, line, "applied"),
 			.floor = take_number(g, line, "floor"),
 			.age_ms = take_number(g, line, "age_ms"),
+			.stale = (uint8_t)take_number(g, line, "stale"),
+			.lag = take_number(g, line, "lag"),
 			.more = (uint8_t)take_number(g, line, "more"),
 			.text = take_bytes(g, line, "text"),
 		};

@@ -265,6 +265,8 @@ void dialect_render(const struct match *m, enum request_kind kind, const struct 
 		.text = from->text,
 		.revision = from->revision,
 		.age_ms = from->age_ms,
+		.stale = from->stale != 0,
+		.lag = from->lag,
 		.note = note,
 		.about = about,
 	};

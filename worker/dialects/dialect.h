@@ -35,6 +35,8 @@ struct answer {
 	struct bytes needs; /* of a denial (denial.h) */
 	uint64_t revision; /* of the node that answered */
 	uint64_t age_ms; /* the age of a stale read; UINT64_MAX: not known */
+	bool stale; /* BACKUP; this and `lag` as in struct ipc_answer */
+	uint64_t lag;
 	struct kv_result result; /* WRITE, READ, LOCK; also set if the error is the result's */
 	struct status_node status; /* STATUS, TRANSFER */
 	struct bytes report; /* HOT */

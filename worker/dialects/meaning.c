@@ -44,7 +44,8 @@ static enum err check_header(struct operation *op, const struct header *h, unsig
 		    "only answers have the header %.*s; a write takes Holdfast-Fence: NAME=TOKEN, ?ttl= or "
 		    "?lease=",
 		    (int)h->name.size, (const char *)h->name.data);
-	if (is_our_own(h->name) && !text_is(h->name, headers[HEADER_NUMBER_FENCE].name))
+	if (is_our_own(h->name) && !text_is(h->name, headers[HEADER_NUMBER_FENCE].name) &&
+	    !text_is(h->name, "holdfast-cluster"))
 		return operation_refuse(op, ERR_BAD_REQUEST,
 		    "the header %.*s is not known to this version, so it cannot be honoured; leave it out",
 		    (int)(h->name.size < NAME_SHOWN_MAX ? h->name.size : NAME_SHOWN_MAX),
@@ -260,6 +261,12 @@ static enum err take_query_range(struct operation *op, struct bytes value)
 static enum err take_query_wait(struct operation *op, struct bytes value)
 {
 	op->parameters.wait = value;
+	return ERR_OK;
+}
+
+static enum err take_query_cluster(struct operation *op, struct bytes value)
+{
+	op->parameters.cluster = value;
 	return ERR_OK;
 }
 

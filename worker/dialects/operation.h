@@ -61,7 +61,7 @@ struct parameters {
 	struct extent extent;
 	uint64_t token;
 	/* The route parses these itself. They are borrowed from the request, and still encoded. */
-	struct bytes wait, since, only, progress, ttl, lease;
+	struct bytes wait, since, only, progress, ttl, lease, cluster;
 	size_t ranges; /* how many `range` parameters it has yet to parse */
 };
 
