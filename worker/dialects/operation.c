@@ -29,6 +29,7 @@ void operation_clear(struct operation *op)
 		.spoken = op->spoken,
 		.ui_off = op->ui_off,
 		.scheme = op->scheme,
+		.credential = op->credential,
 		.random = op->random,
 		.new_digest = op->new_digest,
 		.txn = op->txn,

@@ -65,7 +65,7 @@ struct parameters {
 	size_t ranges; /* how many `range` parameters it has yet to parse */
 };
 
-/* Begin with zeroed memory, and set the first seven fields. The struct is reused for all requests: operation_clear()
+/* Begin with zeroed memory, and set the fields up to `new_digest`. The struct is reused for all requests: operation_clear()
  * keeps these fields and the buffers. */
 struct operation {
 	const struct limits *limits; /* borrowed */
@@ -73,6 +73,7 @@ struct operation {
 	unsigned spoken; /* the dialects that are switched on: enum dialect_bit */
 	bool ui_off; /* [http] ui = no */
 	const char *scheme; /* of [http] advertise; for HTTP addresses of members that lack one; borrowed */
+	struct bytes credential; /* of the client (enum credential_kind); borrowed until the request is parsed */
 	uint64_t random; /* a REQUEST_LOCK uses it up, for the id of a lease */
 	struct {
 		uint8_t bytes[KV_DIGEST_BYTES];
