@@ -52,7 +52,8 @@ void expect(struct fixture *f, int fd, const char *wanted);
 void expect_end(struct fixture *f, int fd);
 
 #define FIXED_HEADERS                                                                                        \
-	"Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n"
+	"Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox; "   \
+	"default-src 'none'; style-src 'unsafe-inline'\r\n"
 #define OK(size, body) "HTTP/1.1 200 OK\r\n" FIXED_HEADERS "Content-Length: " size "\r\n\r\n" body
 #define CLOSING(status, size, body)                                                                          \
 	"HTTP/1.1 " status "\r\n" FIXED_HEADERS "Content-Length: " size "\r\nConnection: close\r\n\r\n" body

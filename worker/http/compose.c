@@ -43,10 +43,11 @@ void server_compose(struct server_core *s, const struct conn *c, const struct re
 	put_date(s);
 	/* Without this header a cache could answer reads by itself, and even writes such as m2's GET /set. */
 	buf_append_text(out, "Cache-Control: no-store\r\n");
-	/* Whoever can store a value must not be able to run a script as this origin. */
-	buf_append_text(out, r->own_policy
-				 ? "X-Content-Type-Options: nosniff\r\n"
-				 : "X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n");
+	buf_append_text(out, "X-Content-Type-Options: nosniff\r\n");
+	/* Whoever can store a value must not be able to run a script as this origin, or make a browser send requests to it. */
+	if (!r->own_policy)
+		buf_append_text(out,
+		    "Content-Security-Policy: sandbox; default-src 'none'; style-src 'unsafe-inline'\r\n");
 	if (r->stream) {
 		if (!c->framing.http_1_0)
 			buf_append_text(out, "Transfer-Encoding: chunked\r\n");
