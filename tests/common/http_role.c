@@ -49,6 +49,7 @@ static void on_consensus_request(void *arg, const struct ipc_request *q)
 	f->wait_ms = q->wait_ms;
 	if (q->kind == REQUEST_WATCH)
 		assert_true(kv_watch_get(&operation, &f->watch));
+	f->cluster = q->cluster;
 	f->leader_only = q->leader_only != 0;
 }
 

@@ -105,6 +105,25 @@ static void a_new_consensus_worker_continues_inside_a_revision(void **state)
 	close(fd);
 }
 
+static void a_new_consensus_worker_of_another_cluster_ends_it(void **state)
+{
+	struct fixture *f = *state;
+	int fd = open_watch(f, "GET /v1/watch");
+
+	ipc_send_cluster(f->consensus, &(struct ipc_cluster){ 7 });
+	give_event(f, 1, true, 0);
+	expect_heard(f, fd, &heard, CHANGE_END, false);
+	kill_consensus(f);
+	start_consensus(f);
+	expect_seen(f, "WATCH WATCH ");
+	assert_int_equal(f->cluster, 7);
+	ipc_send_answer(f->consensus, &(struct ipc_answer){ .id = f->ids[1], .error = ERR_OTHER_CLUSTER });
+	expect_heard(f, fd, &heard, LAST_CHUNK, false);
+	expect_text("event: compacted\n");
+	expect_text("\"code\":\"other_cluster\"");
+	close(fd);
+}
+
 static void without_a_consensus_worker_it_ends_cleanly(void **state)
 {
 	struct fixture *f = *state;
@@ -197,6 +216,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(the_pieces_of_a_turn_are_one_chunk_and_leaving_is_normal),
 		CASE(a_new_consensus_worker_continues_inside_a_revision),
+		CASE(a_new_consensus_worker_of_another_cluster_ends_it),
 		CASE(without_a_consensus_worker_it_ends_cleanly),
 		CASE(head_opens_no_watch),
 		CASE(a_waiting_poll_fails_with_a_status),

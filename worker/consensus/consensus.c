@@ -169,6 +169,7 @@ static void on_turn_end(void *arg)
 	struct instant next;
 
 	replica_flush(c->replica, consensus_now(c));
+	http_workers_tell_cluster(c->http_workers);
 	network_count_traffic(&c->network);
 	if (c->replay_to > c->replay_from)
 		tell_replay(c);

@@ -48,6 +48,7 @@ struct http_workers {
 	struct http_worker of[HTTP_WORKERS_MAX];
 	struct rates rates;
 	struct measurement measurement;
+	uint64_t cluster; /* as the HTTP workers know it */
 	uint32_t visitors; /* connections since the start */
 	bool pausing;
 };
@@ -61,6 +62,7 @@ struct http_workers *http_workers_new(
 	ds->replica = r;
 	ds->drained = drained;
 	ds->arg = arg;
+	ds->cluster = replica_cluster(r);
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
 		ds->of[i].all = ds;
 	return ds;
@@ -294,6 +296,7 @@ static void on_here(void *arg, uint64_t generation)
 	d->client = ++d->all->visitors << HTTP_WORKER_BITS | number;
 	d->paused = d->watches_full = false;
 	d->answered = d->received = d->unsent = 0;
+	ipc_send_cluster(d->ipc, &(struct ipc_cluster){ d->all->cluster });
 	if (d->all->measurement.asker != NULL)
 		tell_measuring(d->all);
 	if (d->all->pausing)
@@ -323,12 +326,25 @@ static const struct ipc_handlers handlers = {
 
 /* --- messages to HTTP workers --- */
 
+void http_workers_tell_cluster(struct http_workers *ds)
+{
+	uint64_t cluster = replica_cluster(ds->replica);
+
+	if (cluster == ds->cluster)
+		return;
+	ds->cluster = cluster;
+	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
+		if (ds->of[i].client != 0)
+			ipc_send_cluster(ds->of[i].ipc, &(struct ipc_cluster){ cluster });
+}
+
 void http_workers_answer(struct http_workers *ds, uint32_t client, const struct ipc_answer *a)
 {
 	struct http_worker *d = &ds->of[client % HTTP_WORKERS_MAX];
 
 	if (d->client != client)
 		return;
+	http_workers_tell_cluster(ds);
 	rates_answer(&ds->rates, client, a, loop_now(ds->worker->loop));
 	d->answered += a->result.size;
 	ipc_send_answer(d->ipc, a);

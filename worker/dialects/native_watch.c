@@ -120,15 +120,18 @@ static enum err parse_watch_position(struct operation *op, const struct request 
 {
 	const struct bytes *id = request_header(q, "last-event-id");
 	struct watcher *w = &op->note.watcher;
+	uint64_t since;
 
 	if (query_has(op, PARAMETER_SINCE) && !parse_event_id(op->parameters.since, w))
 		return operation_refuse(op, ERR_BAD_REQUEST,
 		    "since must be a revision or the id of an event, such as 17 or 18.2");
+	since = w->revision;
 	/* The header wins, because a browser repeats its first URL. */
 	w->reconnects = id != NULL && id->size > 0;
 	if (request_header_count(q, "last-event-id") > 1 || (w->reconnects && !parse_event_id(*id, w)))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "Last-Event-ID must be the id of one event, such as 17 or 18.2");
+	w->had_event = w->revision > since;
 	return ERR_OK;
 }
 

@@ -189,10 +189,18 @@ void watcher_end(struct watcher *w, struct buf *out)
 	}
 }
 
+/* A client that knows nothing of clusters reads its keys again after `compacted`. After any other event it would resume. */
+static enum err event_of_error(enum err e)
+{
+	if (e == ERR_OTHER_CLUSTER)
+		return ERR_COMPACTED;
+	return denial_is(e) ? ERR_FORBIDDEN : e;
+}
+
 void watcher_fail(struct watcher *w, enum err e, struct bytes text, uint64_t oldest, struct buf *out)
 {
 	assert(w->form != WATCHER_POLL);
-	open_notice(w, err_name(denial_is(e) ? ERR_FORBIDDEN : e), RETRY_USUAL, out);
+	open_notice(w, err_name(event_of_error(e)), RETRY_USUAL, out);
 	buf_append_text(out, ",\"error\":");
 	if (denial_is(e) || text.size == 0 || !text_put_json(out, text))
 		text_put_json(out, bytes_text(err_text(e)));
@@ -200,7 +208,7 @@ void watcher_fail(struct watcher *w, enum err e, struct bytes text, uint64_t old
 	text_put_json(out, bytes_text(err_name(e)));
 	if (denial_is(e))
 		denial_put_needs(text, out);
-	if (e == ERR_COMPACTED)
+	if (event_of_error(e) == ERR_COMPACTED)
 		native_put_number(out, ",\"oldest\":", oldest);
 	close_event(w, out);
 	w->complete = true;

@@ -22,6 +22,7 @@ struct watcher {
 	bool previous;
 	bool locks; /* the events are of a lock */
 	bool reconnects; /* it has a Last-Event-ID */
+	bool had_event; /* which is above `since`, and so no echo of it */
 
 	bool started; /* the first piece was taken */
 	bool complete; /* the body has ended */

@@ -60,6 +60,7 @@ void server_compose(struct server_core *s, const struct conn *c, const struct re
 		buf_append_text(out, "Connection: close\r\n");
 	else if (c->framing.http_1_0)
 		buf_append_text(out, "Connection: keep-alive\r\n");
+	buf_append(out, buf_bytes(&s->head));
 	buf_append(out, buf_bytes(&c->exchange.head));
 	buf_append(out, buf_bytes(&r->head));
 	buf_append_text(out, "\r\n");

@@ -82,6 +82,7 @@ struct server_core {
 	struct conn_io_traffic traffic;
 	struct span sweep_every; /* how often conn_look_after() is called for each connection */
 	bool paused, stopping;
+	struct buf head; /* server_set_head() */
 
 	/* All connections share these. They are valid only until the next request or answer. */
 	struct request request;

@@ -175,6 +175,7 @@ void server_free(struct server *s)
 	loop_timer_free(s->retry);
 	response_free(&s->core.response);
 	buf_free(&s->core.out);
+	buf_free(&s->core.head);
 	free(s);
 }
 
@@ -310,6 +311,12 @@ void server_pause(struct server *s, bool paused)
 	/* A request that begins here may pause the server again. Then the remaining connections stay held. */
 	while (!s->core.paused && !TAILQ_EMPTY(&s->core.held))
 		conn_release(TAILQ_FIRST(&s->core.held));
+}
+
+void server_set_head(struct server *s, struct bytes lines)
+{
+	buf_clear(&s->core.head);
+	buf_append(&s->core.head, lines);
 }
 
 void server_set_times(struct server *s, const struct server_options *o)

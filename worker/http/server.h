@@ -83,6 +83,8 @@ void server_take(struct server *s, int fd, const struct service *service);
 /* While the server is paused, it begins only those requests for which passes() returns true. The others wait, most of
  * them in the kernel's buffers. */
 void server_pause(struct server *s, bool paused);
+/* Copies header lines, each with its CRLF, for all responses from now on. */
+void server_set_head(struct server *s, struct bytes lines);
 /* Takes over the times and the rate from `o`. Deadlines that are already set stay. */
 void server_set_times(struct server *s, const struct server_options *o);
 /* Accepts no more connections. Closes each connection after its next answer, which announces that. */

@@ -28,6 +28,8 @@ struct flight {
 	enum request_kind kind;
 	enum read_level level;
 	uint64_t min_revision;
+	uint64_t
+	    cluster; /* the one that the client has named, or that a watch has had answers from; 0: none */
 	bool leader_only;
 	bool delayed; /* its token is not valid, and it gets that answer at `until` */
 	struct audit_entry *audit; /* audit.h; one allocation, or NULL; owned */

@@ -8,6 +8,7 @@
 #include "worker/http_worker/browsers.h"
 #include "worker/http_worker/costs.h"
 #include "worker/http_worker/credential.h"
+#include "worker/http_worker/named_cluster.h"
 #include "worker/http_worker/streams.h"
 #include "worker/http_worker/watching.h"
 #include "worker/tls/access_token.h"
@@ -94,6 +95,7 @@ static void send_flight(struct http *h, struct flight *f, struct bytes token, st
 		.time_ms = flight_ms_between(instant_passed(wait_until, now) ? now : wait_until, f->until),
 		.wait_ms = f->wait_ms > 0 ? flight_ms_between(now, wait_until) : 0,
 		.min_revision = f->min_revision,
+		.cluster = f->cluster,
 		.leader_only = f->leader_only,
 		.open = is_open_probe(h, &f->match) && !f->note.verbose,
 		.foreign_host = f->note.foreign_host,
@@ -144,7 +146,7 @@ static void send_kept(struct http *h, struct flight *f)
 }
 
 static struct flight *add_flight(
-    struct http *h, struct exchange *x, const struct match *m, struct operation *op)
+    struct http *h, struct exchange *x, const struct match *m, struct operation *op, uint64_t cluster)
 {
 	uint64_t most = (uint64_t)span_to_ms(h->worker->conf->limits_request);
 	uint64_t time_ms = op->time_ms != 0 && op->time_ms < most ? op->time_ms : most;
@@ -157,6 +159,7 @@ static struct flight *add_flight(
 	f->kind = op->kind;
 	f->level = op->level;
 	f->min_revision = op->min_revision;
+	f->cluster = cluster;
 	f->leader_only = op->leader_only;
 	f->begun = http_now(h);
 	f->until = instant_add(f->begun, span_ms((int64_t)time_ms + op->wait_ms));
@@ -210,10 +213,8 @@ static bool refuse_at_entry(struct http *h, struct flight *f, struct bytes opera
 
 /* Keeps a copy of a read, so that it can be sent again to a new consensus worker. A write is kept only until it is
  * sent. */
-static void submit_request(
-    struct http *h, struct exchange *x, const struct match *m, const struct request *q, struct operation *op)
+static void submit_request(struct http *h, struct flight *f, const struct request *q, struct operation *op)
 {
-	struct flight *f = add_flight(h, x, m, op);
 	struct bytes txn = buf_bytes(&op->txn);
 
 	f->head_only = q->method == METHOD_HEAD;
@@ -280,6 +281,7 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	struct about about = about_this(h, x->service);
 	struct match m = find_route(h, x, q);
 	struct operation *op = &h->operation;
+	uint64_t cluster = 0;
 	enum err e;
 
 	browsers_share(h->worker->conf, q, &x->head);
@@ -288,12 +290,15 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 		exchange_answer(x, &h->response);
 		return;
 	}
-	if ((e = parse_operation(&m, q, op)) == ERR_OK)
+	op->credential = credential_of(x);
+	if ((e = parse_operation(&m, q, op)) == ERR_OK && (e = named_cluster_take(q, op, &cluster)) == ERR_OK)
 		e = browsers_check(h->worker->conf, x, q, op);
 	if (e == ERR_OK && !is_local(h, &m)) {
-		submit_request(h, x, &m, q, op);
+		submit_request(h, add_flight(h, x, &m, op, cluster), q, op);
 		return;
 	}
+	if (e == ERR_OK && cluster != 0 && h->cluster != 0 && cluster != h->cluster)
+		e = ERR_OTHER_CLUSTER;
 	if (e == ERR_OK)
 		dialect_render_local(&m, &op->note, h->revision, &about, &h->response);
 	else
@@ -390,6 +395,11 @@ static bool delay_guess(struct http *h, struct flight *f, const struct ipc_answe
 	/* The delay must not count as a slow request. */
 	f->begun = instant_add(f->begun, delay);
 	return true;
+}
+
+static void on_cluster(void *arg, const struct ipc_cluster *m)
+{
+	named_cluster_set(arg, m->cluster);
 }
 
 static void on_caller(void *arg, const struct ipc_caller *m)
@@ -505,6 +515,7 @@ static void on_requests_drained(void *arg)
 const struct ipc_handlers requests_ipc_handlers = {
 	.answer = on_answer,
 	.caller = on_caller,
+	.cluster = on_cluster,
 	.measuring = on_measuring,
 	.measured = on_measured,
 	.pause = on_pause,

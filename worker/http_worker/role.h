@@ -16,6 +16,7 @@
  *   streams.c      answers that are streams
  *   watching.c     answers to watches
  *   browsers.c     what web pages may do
+ *   named_cluster.c  the cluster that requests and responses name
  *   costs.c        what requests cost, for GET /v1/hot
  *   credential.c   what a client has shown, and new tokens
  *   audit.c        the audit log, with audit_line.c, audit_queue.c and audit_file.c
@@ -42,6 +43,7 @@ struct http {
 	uint64_t received; /* bytes of results from the current consensus worker */
 	struct ipc_holds told; /* the last HOLDS message that was sent */
 	uint64_t revision; /* the highest one that an answer has named */
+	uint64_t cluster; /* of the node, as the consensus worker last said; 0: none */
 	size_t streams; /* the number of streams that have begun and not ended */
 	size_t watches; /* the same for watches, which do not count as streams */
 	bool stopping;

@@ -177,6 +177,29 @@ static void take_watch_piece(struct http *h, struct flight *f, const struct ipc_
 		wire_put_u64(&h->unwritten, f->id);
 }
 
+/* The node has applied all that its cluster had when the request came, so an event of this cluster cannot be later. */
+static bool resumes_in_future(const struct flight *f, const struct ipc_answer *first)
+{
+	const struct watcher *w = &f->note.watcher;
+
+	return w->had_event && f->level == LEVEL_LINEARIZABLE &&
+	       w->revision + (w->part != 0) > first->revision;
+}
+
+static void refuse_foreign_id(struct http *h, struct flight *f)
+{
+	static const char why[] =
+	    "the Last-Event-ID is above the revision of this cluster, so it is from another "
+	    "one; read the keys again";
+	struct ipc_answer a = {
+		.error = ERR_OTHER_CLUSTER, .revision = h->revision, .text = bytes_text(why)
+	};
+
+	begin_watching(h, f);
+	dialect_render(&f->match, f->kind, &f->note, &a, NULL, &h->response);
+	answer_watcher(h, f);
+}
+
 /* The first answer of each consensus worker costs no credit. */
 void watching_take(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
@@ -186,6 +209,8 @@ void watching_take(struct http *h, struct flight *f, const struct ipc_answer *a)
 	} else if (f->watch.suspended) {
 		f->watch.suspended = false; /* the answer only repeats the position */
 		watching_feed(h, f);
+	} else if (!watching_has(f) && resumes_in_future(f, a)) {
+		refuse_foreign_id(h, f);
 	} else {
 		if (watching_has(f))
 			flight_received(f, a->result.size);
@@ -201,6 +226,8 @@ void watching_suspend(struct http *h, struct flight *f)
 	struct buf again = { 0 };
 	struct kv_watch wants;
 
+	if (f->cluster == 0)
+		f->cluster = h->cluster;
 	kv_watch_get(&r, &wants);
 	wants.revision = f->note.watcher.revision;
 	wants.part = f->note.watcher.part;

@@ -1,10 +1,14 @@
 #include "worker/replica/replica.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "worker/base/context.h"
 #include "worker/base/answer_streams.h"
 #include "worker/kv/principals.h"
+#include "worker/members/formation.h"
+#include "worker/members/member_list.h"
 #include "worker/replica/local.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/gate.h"
@@ -41,9 +45,32 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 	buf_free(&limit);
 }
 
+uint64_t replica_cluster(const struct replica *r)
+{
+	return r->identity.phase >= IDENTITY_FORMED ? r->identity.cluster : r->visits;
+}
+
+/* A node that waits for others may be about to return to the very cluster that the request names. */
+static void refuse_for_cluster(struct replica *r, uint32_t client, const struct ipc_request *q)
+{
+	bool waits = replica_cluster(r) == 0 && (r->o.joins || formation_list(r)->count > 1);
+	char own[64] = "has no cluster yet", why[192];
+
+	if (replica_cluster(r) != 0)
+		snprintf(own, sizeof(own), "is of another cluster, %016" PRIx64, replica_cluster(r));
+	snprintf(why, sizeof(why), "the request is for the cluster %016" PRIx64 ", but this node %s; %s",
+	    q->cluster, own, waits ? "ask another node" : "check the address, or read the keys again");
+	answer_at_turn_end(
+	    r, &(struct prompt){ client, q->id, waits ? ERR_NO_LEADER : ERR_OTHER_CLUSTER, false, why });
+}
+
 void replica_request(struct replica *r, uint32_t client, const struct ipc_request *q, struct instant now)
 {
 	r->now = now;
+	if (q->cluster != 0 && q->cluster != replica_cluster(r)) {
+		refuse_for_cluster(r, client, q);
+		return;
+	}
 	if (q->foreign_host && principals_enforced(r->principals) == 0) {
 		answer_at_turn_end(
 		    r, &(struct prompt){ .client = client, .id = q->id, .error = ERR_FOREIGN_HOST });
