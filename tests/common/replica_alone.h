@@ -27,6 +27,8 @@ struct alone_answer {
 	enum err error;
 	enum applied applied;
 	bool unled; /* the request had to wait for a leader */
+	bool stale; /* this and the next two: of a backup */
+	uint64_t lag, age_ms;
 	struct blob *result;
 	char text[512]; /* explains the error */
 };

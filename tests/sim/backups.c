@@ -56,6 +56,9 @@ static void ask(struct universe *u, struct node *n)
 	b->credit = 0;
 	b->due = instant_add(node_now(n), span_ms(q.time_ms));
 	b->misled = n->rotten;
+	b->may_be_stale = b->ending || b->id % 4 != 0;
+	b->told_before = u->history.told;
+	q.level = b->may_be_stale ? LEVEL_STALE : LEVEL_LINEARIZABLE;
 	buf_clear(&b->image);
 	story_tell(u, n->number, "is asked for the backup %" PRIu64, b->id);
 	q.credential = users_admin_credential(u);
@@ -129,7 +132,7 @@ static bool may_happen(const struct universe *u, enum err e)
 		return !u->backups.begun &&
 		       instant_passed(u->backups.due, node_now(&u->nodes[u->backups.node]));
 	case ERR_NO_LEADER:
-		return !u->backups.begun && u->plan.access_grace.ns > 0;
+		return !u->backups.begun && (u->plan.access_grace.ns > 0 || !u->backups.may_be_stale);
 	case ERR_FOREIGN:
 		return u->plan.faults[FAULT_MEMBERS] || u->plan.faults[FAULT_WIPE] ||
 		       u->plan.faults[FAULT_COPY];
@@ -207,6 +210,18 @@ static void take_slice(struct universe *u, struct node *n, const struct ipc_answ
 		give_credit(u);
 }
 
+static void check_staleness(struct universe *u, const struct node *n, const struct ipc_answer *a)
+{
+	const struct backups *b = &u->backups;
+
+	if (a->stale && !b->may_be_stale)
+		universe_fail(u, "n%d gives a stale backup in place of a current one", n->number + 1);
+	if (!a->stale && !b->misled && !n->rotten && a->revision < b->told_before)
+		universe_fail(u,
+		    "n%d calls its backup as of %" PRIu64 " current, but %" PRIu64 " was told before",
+		    n->number + 1, a->revision, b->told_before);
+}
+
 void backups_on_answer(struct universe *u, struct node *n, const struct ipc_answer *a)
 {
 	struct backups *b = &u->backups;
@@ -224,6 +239,7 @@ void backups_on_answer(struct universe *u, struct node *n, const struct ipc_answ
 	} else if (b->begun) {
 		take_slice(u, n, a);
 	} else {
+		check_staleness(u, n, a);
 		b->begun = true;
 		b->revision = a->revision;
 		give_credit(u);

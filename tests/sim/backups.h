@@ -22,6 +22,8 @@ struct backups {
 	int node;
 	unsigned life;
 	uint64_t revision;
+	bool may_be_stale;
+	uint64_t told_before; /* the highest revision that anybody was told of when it was asked for */
 	struct instant due; /* of the first answer, by the node's clock */
 	int64_t credit; /* less what came for it */
 	bool misled; /* the node had a state that went wrong */

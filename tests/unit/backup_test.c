@@ -341,6 +341,107 @@ static void backup_goes_on_in_a_rebuilt_state(void **state)
 	alone_free(a);
 }
 
+#define MEMBERS "n1=n1:1, n2=n2:1, n3=n3:1"
+#define LEADER 2
+
+static void ask_at_level(struct alone *a, uint64_t id, enum read_level level)
+{
+	replica_request(a->replica, CLIENT,
+	    &(struct ipc_request){
+		.id = id, .kind = REQUEST_BACKUP, .level = (uint8_t)level, .time_ms = 400 },
+	    a->now);
+	alone_pass(a, 0);
+}
+
+/* The leader answers a question, with an index that is this far ahead of the node's log. */
+static void give_index(struct alone *a, uint64_t question, uint64_t ahead)
+{
+	alone_raft(a,
+	    &(struct raft_message){ .type = RAFT_READ_ANSWER,
+		.from = LEADER,
+		.term = 2,
+		.read_answer = { a->replica->identity.start, question, alone_view(a).last.index + ahead } });
+	alone_pass(a, 0);
+}
+
+static void a_follower_catches_up_before_its_backup(void **state)
+{
+	struct alone *a = alone_follower_of(MEMBERS, LEADER);
+
+	(void)state;
+	ask_at_level(a, 1, LEVEL_STALE);
+	give_index(a, alone_asked(a), 2);
+	assert_null(alone_answered(a, 1));
+	alone_append(a, LEADER, 2, alone_view(a).last, 2);
+	alone_pass(a, 0);
+	assert_int_equal(alone_answered(a, 1)->error, ERR_OK);
+	assert_false(alone_answered(a, 1)->stale);
+	credit(a, 1, PLENTY);
+	expect_image(a, alone_view(a).last.index, 0);
+	alone_free(a);
+}
+
+static void a_lagging_follower_says_how_much_it_lacks(void **state)
+{
+	struct alone *a = alone_follower_of(MEMBERS, LEADER);
+
+	(void)state;
+	alone_append(a, LEADER, 2, alone_view(a).last, 1);
+	ask_at_level(a, 1, LEVEL_LINEARIZABLE);
+	give_index(a, alone_asked(a), 50);
+	alone_pass(a, 400);
+	assert_int_equal(alone_answered(a, 1)->error, ERR_TIMEOUT);
+	alone_append(a, LEADER, 2, alone_view(a).last, 1);
+	ask_at_level(a, 2, LEVEL_STALE);
+	give_index(a, alone_asked(a), 49);
+	alone_pass(a, 200);
+	assert_true(alone_answered(a, 2)->stale);
+	assert_int_equal(alone_answered(a, 2)->lag, 49);
+	alone_free(a);
+}
+
+static void a_cut_off_follower_says_since_when(void **state)
+{
+	struct alone *a = alone_follower_of(MEMBERS, LEADER);
+	uint64_t earlier;
+
+	(void)state;
+	alone_append(a, LEADER, 2, alone_view(a).last, 1);
+	alone_read(a, 1, LEVEL_LINEARIZABLE, "key");
+	alone_pass(a, 0);
+	earlier = alone_asked(a);
+	ask_at_level(a, 2, LEVEL_STALE);
+	give_index(a, earlier, 0);
+	alone_pass(a, 200);
+	assert_true(alone_answered(a, 2)->stale);
+	assert_int_equal(alone_answered(a, 2)->age_ms, 200);
+	assert_int_equal(alone_answered(a, 2)->lag, 0);
+	credit(a, 2, PLENTY);
+	expect_image(a, alone_view(a).last.index, 0);
+	ask_at_level(a, 3, LEVEL_LINEARIZABLE);
+	alone_pass(a, 400);
+	assert_int_equal(alone_answered(a, 3)->error, ERR_NO_LEADER);
+	alone_free(a);
+}
+
+static void only_the_named_cluster_gives_one(void **state)
+{
+	struct alone *a = with_state(0);
+	uint64_t own = replica_cluster(a->replica);
+
+	(void)state;
+	for (uint64_t other = 0; other < 2; other++) {
+		struct ipc_request q = {
+			.id = 1 + other, .kind = REQUEST_BACKUP, .time_ms = 5000, .cluster = own ^ other
+		};
+
+		replica_request(a->replica, CLIENT, &q, a->now);
+		alone_pass(a, 0);
+		assert_int_equal(alone_answered(a, q.id)->error, other ? ERR_OTHER_CLUSTER : ERR_OK);
+	}
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -355,6 +456,10 @@ int main(void)
 		cmocka_unit_test(a_backup_that_cannot_begin_is_refused_in_time),
 		cmocka_unit_test(a_change_that_cannot_be_put_aside_ends_it_alone),
 		cmocka_unit_test(a_node_without_a_state_has_none),
+		cmocka_unit_test(a_follower_catches_up_before_its_backup),
+		cmocka_unit_test(a_lagging_follower_says_how_much_it_lacks),
+		cmocka_unit_test(a_cut_off_follower_says_since_when),
+		cmocka_unit_test(only_the_named_cluster_gives_one),
 	};
 
 	log_set_level(LOG_LEVEL_ERROR);

@@ -166,11 +166,13 @@ static void a_backup_does_not_slip_in_behind_the_switch(void **state)
 	a->state_waits = true;
 	switch_on();
 	ask("", REQUEST_BACKUP, 0);
+	give_index(0);
 	a->state_waits = false;
 	alone_pass(a, 1);
 	expect(ERR_UNAUTHENTICATED);
 	give_index(0);
 	ask("root", REQUEST_BACKUP, 0);
+	give_index(0);
 	give_index(0);
 	expect(ERR_OK);
 }

@@ -292,9 +292,10 @@ static struct alone *begin_behind_a_backup(void)
 	struct alone *a = begin();
 
 	acknowledge(a, look(a).number, IMAGE_REFUSED, 0, 0);
-	replica_request(
-	    a->replica, 1, &(struct ipc_request){ .id = 1, .kind = REQUEST_BACKUP, .time_ms = 5000 }, a->now);
-	alone_pass(a, 0);
+	replica_request(a->replica, 1,
+	    &(struct ipc_request){ .id = 1, .kind = REQUEST_BACKUP, .level = LEVEL_STALE, .time_ms = 20 },
+	    a->now);
+	alone_pass(a, 10);
 	assert_int_equal(a->stream_id, 1);
 	return a;
 }

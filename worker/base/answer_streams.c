@@ -57,8 +57,14 @@ static void feed_if_due(struct replica *r, struct answer_stream *s)
 
 void answer_stream_begin(struct replica *r, struct answer_stream *s, struct bytes first)
 {
-	struct ipc_answer a = { .id = s->key[1], .more = 1, .revision = s->revision, .result = first };
+	answer_stream_begin_with(r, s, (struct ipc_answer){ .result = first });
+}
 
+void answer_stream_begin_with(struct replica *r, struct answer_stream *s, struct ipc_answer a)
+{
+	a.id = s->key[1];
+	a.more = 1;
+	a.revision = s->revision;
 	s->begun = true;
 	r->env.answer(r->env.arg, (uint32_t)s->key[0], &a);
 	feed_if_due(r, s);

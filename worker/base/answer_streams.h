@@ -45,6 +45,8 @@ void answer_stream_open(struct replica *r, struct answer_stream *s, const struct
 bool answer_stream_is_open(const struct answer_stream *s);
 /* Sends the first answer, which uses no credit. */
 void answer_stream_begin(struct replica *r, struct answer_stream *s, struct bytes first);
+/* The same with further fields. Sets id, `more` and revision. */
+void answer_stream_begin_with(struct replica *r, struct answer_stream *s, struct ipc_answer a);
 /* Sends a piece and subtracts its size from the credit. `last` closes the stream. */
 void answer_stream_send(struct replica *r, struct answer_stream *s, struct bytes piece, bool last);
 /* Closes the stream with this answer, whose id it sets. */

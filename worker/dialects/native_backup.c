@@ -10,6 +10,10 @@ enum err native_parse_backup(const struct request *q, struct bytes rest, struct 
 	(void)q;
 	(void)rest;
 	op->kind = REQUEST_BACKUP;
+	/* A node without a majority may be all that is left of a cluster. */
+	if ((op->parameters.seen & PARAMETER_LEVEL) == 0)
+		op->level = LEVEL_STALE;
+	op->note.stale = false; /* only a stale backup has an age */
 	return ERR_OK;
 }
 
@@ -27,15 +31,20 @@ static void add_file_name(const struct answer *a, struct response *out)
 	buf_free(&text);
 }
 
+static void add_staleness(const struct answer *a, struct response *out)
+{
+	response_header(out, "Holdfast-Stale", a->stale ? "true" : "false");
+	if (a->stale && a->age_ms != UINT64_MAX)
+		response_header_number(out, "Holdfast-Age", a->age_ms);
+	if (a->lag > 0)
+		response_header_number(out, "Holdfast-Lag", a->lag);
+}
+
 void native_render_backup(const struct answer *a, struct response *out)
 {
-	struct buf cluster = { 0 };
-
 	out->status = 200;
 	native_headers(a, out);
-	text_put_hex64(&cluster, a->status.cluster);
-	response_header_bytes(out, "Holdfast-Cluster", buf_bytes(&cluster));
+	add_staleness(a, out);
 	response_header(out, "Content-Type", "application/octet-stream");
 	add_file_name(a, out);
-	buf_free(&cluster);
 }

@@ -34,7 +34,8 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 	enum err e;
 
 	if (local_serves(request.kind) && gate_is_open(r, q)) {
-		local_serve(r, request.kind, client, q->id, q->credential, request_deadline(r, &request));
+		local_serve(r, request.kind, request.level, client, q->id, q->credential,
+		    request_deadline(r, &request));
 		return;
 	}
 	if (request_take(r, client, q->id, &request, &e) != NULL)

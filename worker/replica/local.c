@@ -27,23 +27,23 @@ static void take_probe(struct replica *r, uint32_t client, uint64_t id, struct i
 	free(limit);
 }
 
-static void take_backup(
-    struct replica *r, uint32_t client, uint64_t id, struct bytes credential, struct instant deadline)
+static void take_backup(struct replica *r, enum read_level level, uint32_t client, uint64_t id,
+    struct bytes credential, struct instant deadline)
 {
 	const char *why;
-	enum err e = backup_ask(r, client, id, credential, deadline, &why);
+	enum err e = backup_ask(r, level, client, id, credential, deadline, &why);
 
 	if (e != ERR_OK)
 		answer_at_turn_end(r, &(struct prompt){ client, id, e, false, why });
 }
 
-void local_serve(struct replica *r, enum request_kind kind, uint32_t client, uint64_t id,
-    struct bytes credential, struct instant deadline)
+void local_serve(struct replica *r, enum request_kind kind, enum read_level level, uint32_t client,
+    uint64_t id, struct bytes credential, struct instant deadline)
 {
 	if (kind == REQUEST_PROBE)
 		take_probe(r, client, id, deadline);
 	else if (kind == REQUEST_BACKUP)
-		take_backup(r, client, id, credential, deadline);
+		take_backup(r, level, client, id, credential, deadline);
 	else
 		answer_at_turn_end(r, &(struct prompt){ .client = client, .id = id });
 }

@@ -7,7 +7,7 @@
 
 bool local_serves(enum request_kind kind);
 /* Takes a request that has passed the gate. It is answered at the end of the turn, or later. */
-void local_serve(struct replica *r, enum request_kind kind, uint32_t client, uint64_t id,
-    struct bytes credential, struct instant deadline);
+void local_serve(struct replica *r, enum request_kind kind, enum read_level level, uint32_t client,
+    uint64_t id, struct bytes credential, struct instant deadline);
 
 #endif

@@ -450,6 +450,7 @@ static void take_read_index(struct replica *r, const struct raft_read_done *done
 	health_read_done(r, done);
 	reaper_read_done(r, done);
 	gate_read_done(r, done);
+	backup_read_done(r, done);
 }
 
 /* The order is part of the algorithm (raft/raft.h). Messages don't wait for the disk, promises do. Fetches are submitted
@@ -511,6 +512,8 @@ void replica_flush(struct replica *r, struct instant now)
 	gate_question(r);
 	reaper_propose(r);
 	health_question(r);
+	if (backup_has_question(r))
+		backup_question(r, pending_number(r->pendings));
 	/* Asked only once: a leader that learns here that it was removed must still send its last messages, among them
 	 * the one that makes another node lead. */
 	if (takes_part(r)) {
@@ -522,6 +525,7 @@ void replica_flush(struct replica *r, struct instant now)
 	}
 	/* After run_raft(), which has submitted the entries that these reads must see. */
 	reads_turn(r);
+	backup_turn(r);
 	reaper_survey(r);
 	retention_turn(r);
 	if (write_behind_turn(r) && r->raft != NULL)

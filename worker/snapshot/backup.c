@@ -19,7 +19,17 @@ struct backup {
 	uint64_t bytes;
 	struct instant begun;
 	struct instant deadline; /* for the first answer */
+	bool waits; /* until this node is current; the scan has not begun */
+	struct instant stale_at; /* when it begins anyway; INSTANT_NEVER: the client wants a current one */
+	uint64_t question; /* the first for a read index; 0: none was asked */
+	struct instant ask_at; /* when to ask, or to ask again */
+	uint64_t index; /* the answer; 0: none yet */
 };
+
+static bool is_backup_waiting(const struct backup *b)
+{
+	return answer_stream_is_open(&b->stream) && b->waits;
+}
 
 static void log_backup_end(const struct replica *r, const char *what, const char *why)
 {
@@ -44,17 +54,41 @@ static bool refuse_backup_if_revoked(struct replica *r)
 	return e != ERR_OK;
 }
 
+/* A leader that gets no read index cannot tell since when another node has led. */
+static uint64_t age_of_backup_ms(const struct replica *r)
+{
+	struct instant heard = raft_view(r->raft).heard;
+
+	return leads(r) || heard.ns == 0 ? UINT64_MAX : (uint64_t)span_to_ms(instant_between(heard, r->now));
+}
+
+static void put_staleness(const struct replica *r, struct ipc_answer *a)
+{
+	uint64_t index = r->backup->index, has = scan_index(r), commit = raft_view(r->raft).commit;
+
+	if (index != 0 && index <= has)
+		return;
+	if (commit < index)
+		commit = index;
+	a->stale = 1;
+	a->lag = commit > has ? commit - has : 0;
+	a->age_ms = age_of_backup_ms(r);
+}
+
 static void on_backup_begun(struct replica *r, struct scan_user *u, uint64_t revision)
 {
+	struct ipc_answer first = { 0 };
 	struct buf status = { 0 };
 
 	(void)u;
 	if (refuse_backup_if_revoked(r))
 		return;
-	log_info("a backup begins revision=%" PRIu64, revision);
+	put_staleness(r, &first);
+	log_info("a backup begins revision=%" PRIu64 "%s", revision, first.stale ? " stale=yes" : "");
 	r->backup->stream.revision = revision;
 	r->put_status(r, &status);
-	answer_stream_begin(r, &r->backup->stream, buf_bytes(&status));
+	first.result = buf_bytes(&status);
+	answer_stream_begin_with(r, &r->backup->stream, first);
 	buf_free(&status);
 }
 
@@ -103,11 +137,8 @@ void backup_fini(struct replica *r)
 	free(r->backup);
 }
 
-enum err backup_ask(struct replica *r, uint32_t client, uint64_t id, struct bytes credential,
-    struct instant deadline, const char **why)
+static enum err check_backup_source(const struct replica *r, const char **why)
 {
-	struct backup *b = r->backup;
-
 	*why = "this node was removed from its cluster: ask a member for a backup";
 	if (r->removed != NULL)
 		return ERR_FOREIGN;
@@ -115,14 +146,20 @@ enum err backup_ask(struct replica *r, uint32_t client, uint64_t id, struct byte
 	if (r->raft == NULL)
 		return ERR_CONFLICT;
 	*why = "this node is quarantined (see /v1/status): ask another node for a backup";
-	if (r->quarantined != NULL)
-		return ERR_QUARANTINED;
+	return r->quarantined != NULL ? ERR_QUARANTINED : ERR_OK;
+}
+
+enum err backup_ask(struct replica *r, enum read_level level, uint32_t client, uint64_t id,
+    struct bytes credential, struct instant deadline, const char **why)
+{
+	struct span half = { instant_between(r->now, deadline).ns / 2 };
+	struct backup *b = r->backup;
+	enum err e = check_backup_source(r, why);
+
+	if (e != ERR_OK)
+		return e;
 	*why = "another backup is in progress on this node, and only one can run at a time; repeat it later";
 	if (answer_stream_is_open(&b->stream))
-		return ERR_BUSY;
-	*why =
-	    "this node is sending an image of its state to another one; repeat it later, or ask another node";
-	if (!scan_begin(r, &b->user))
 		return ERR_BUSY;
 	answer_stream_open(r, &b->stream, &backup_stream, client, id);
 	b->stream.revision = r->meta.revision;
@@ -131,21 +168,102 @@ enum err backup_ask(struct replica *r, uint32_t client, uint64_t id, struct byte
 	b->bytes = 0;
 	b->begun = r->now;
 	b->deadline = deadline;
+	b->waits = true;
+	b->stale_at = level == LEVEL_STALE ? instant_add(r->now, half) : INSTANT_NEVER;
+	b->question = b->index = 0;
+	b->ask_at = r->now;
 	return ERR_OK;
+}
+
+/* --- the wait until this node is current --- */
+
+static struct instant backup_question_due(const struct replica *r)
+{
+	const struct backup *b = r->backup;
+
+	if (!is_backup_waiting(b) || b->index != 0 || !takes_part(r) || raft_view(r->raft).leader == 0)
+		return INSTANT_NEVER;
+	return b->ask_at;
+}
+
+bool backup_has_question(const struct replica *r)
+{
+	return instant_passed(backup_question_due(r), r->now);
+}
+
+void backup_question(struct replica *r, uint64_t number)
+{
+	struct backup *b = r->backup;
+
+	if (b->question == 0)
+		b->question = number;
+	b->ask_at = instant_add(r->now, r->o.election); /* it may be lost */
+	raft_read(r->raft, number);
+}
+
+/* The answer to an earlier question may be older than the request (R4). */
+void backup_read_done(struct replica *r, const struct raft_read_done *done)
+{
+	struct backup *b = r->backup;
+
+	if (b->question != 0 && b->index == 0 && done->number >= b->question)
+		b->index = done->index;
+}
+
+void backup_turn(struct replica *r)
+{
+	struct backup *b = r->backup;
+	const char *why;
+	enum err e;
+
+	if (!is_backup_waiting(b))
+		return;
+	if ((e = check_backup_source(r, &why)) != ERR_OK) {
+		answer_stream_break(r, &b->stream, e, why);
+		return;
+	}
+	if ((b->index == 0 || r->submitted < b->index) && !instant_passed(b->stale_at, r->now))
+		return;
+	b->waits = false;
+	if (!scan_begin(r, &b->user))
+		answer_stream_break(r, &b->stream, ERR_BUSY,
+		    "this node is sending an image of its state to another one; repeat it later, or ask "
+		    "another node");
+}
+
+/* --- deadlines --- */
+
+static struct instant first_answer_due(const struct backup *b)
+{
+	return answer_stream_is_open(&b->stream) && !b->stream.begun ? b->deadline : INSTANT_NEVER;
 }
 
 struct instant backup_deadline(const struct replica *r)
 {
 	const struct backup *b = r->backup;
 
-	return answer_stream_is_open(&b->stream) && !b->stream.begun ? b->deadline : INSTANT_NEVER;
+	if (!is_backup_waiting(b))
+		return first_answer_due(b);
+	return instant_least(b->deadline, instant_least(b->stale_at, backup_question_due(r)));
 }
 
 void backup_tick(struct replica *r)
 {
-	if (!instant_passed(backup_deadline(r), r->now))
+	struct backup *b = r->backup;
+
+	if (!instant_passed(first_answer_due(b), r->now))
 		return;
-	scan_end(r, &r->backup->user);
-	answer_stream_break(r, &r->backup->stream, ERR_TIMEOUT,
-	    "this node did not begin the backup in time: it or its disk may be overloaded; repeat it later");
+	scan_end(r, &b->user);
+	if (!b->waits)
+		answer_stream_break(r, &b->stream, ERR_TIMEOUT,
+		    "this node did not begin the backup in time: it or its disk may be overloaded; repeat it "
+		    "later");
+	else if (b->index == 0)
+		answer_stream_break(r, &b->stream, ERR_NO_LEADER,
+		    "no leader has confirmed that this node is current: ask another node, or take a stale "
+		    "backup");
+	else
+		answer_stream_break(r, &b->stream, ERR_TIMEOUT,
+		    "this node did not catch up with the leader in time: ask another node, or take a stale "
+		    "backup");
 }
