@@ -10,7 +10,7 @@
 #include "ctl/input.h"
 #include "ctl/keys.h"
 #include "ctl/latency.h"
-#include "ctl/program.h"
+#include "ctl/signals.h"
 
 #define CONNECTIONS_MOST 1000
 #define KEYS_MOST 10000000

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "ctl/command.h"
-#include "ctl/program.h"
+#include "ctl/signals.h"
 #include "ctl/tenure.h"
 
 #define LOCKS_PATH "/v1/locks/"

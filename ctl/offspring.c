@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -59,11 +60,30 @@ static struct pids own_children(void)
 
 void offspring_adopt(void)
 {
+	free(inherited.at);
+	inherited = (struct pids){ 0 };
 	inherited = own_children();
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 }
 
-void offspring_signal(int number, pid_t spared)
+/* A shell starts its background commands with SIGINT and SIGQUIT ignored. */
+static bool ignores_signal(pid_t pid, int number)
+{
+	unsigned long long ignored = 0;
+	char line[256];
+	FILE *status;
+
+	snprintf(line, sizeof(line), "/proc/%d/status", pid);
+	if (number == 0 || (status = fopen(line, "re")) == NULL)
+		return false;
+	while (fgets(line, sizeof(line), status) != NULL)
+		if (strncmp(line, "SigIgn:", 7) == 0)
+			ignored = strtoull(line + 7, NULL, 16);
+	fclose(status);
+	return (ignored >> (number - 1) & 1) != 0;
+}
+
+void offspring_signal(int number, pid_t spared, int heard)
 {
 	struct pids all = own_children();
 
@@ -71,19 +91,20 @@ void offspring_signal(int number, pid_t spared)
 		add_children_of(&all, all.at[i]);
 	/* Parents come first. Otherwise a shell would go on to its next command. */
 	for (size_t i = 0; i < all.count; i++)
-		if (spared != (spared < 0 ? -getpgid(all.at[i]) : all.at[i]))
+		if (spared != (spared < 0 ? -getpgid(all.at[i]) : all.at[i]) ||
+		    ignores_signal(all.at[i], heard))
 			kill(all.at[i], number);
 	free(all.at);
 }
 
-bool offspring_reap(pid_t except)
+bool offspring_reap(void)
 {
 	struct pids children = own_children();
 	bool any = false;
 
 	/* One that has just ended counts too: it may have left us children that are not in the list. */
 	for (size_t i = 0; i < children.count; i++)
-		any |= children.at[i] != except && waitpid(children.at[i], NULL, WNOHANG) != -1;
+		any |= waitpid(children.at[i], NULL, WNOHANG) != -1;
 	free(children.at);
 	return any;
 }

@@ -2,66 +2,17 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "ctl/offspring.h"
 #include "ctl/output.h"
-#include "ctl/settings.h"
+#include "ctl/signals.h"
 
-#define MOMENT_US 20000
-#define KILLS_MOST 100 /* a process of another user cannot be killed */
 #define SIGNALLED 128
 
-static const int ending_signals[] = { SIGHUP, SIGINT, SIGQUIT, SIGTERM, 0 };
-static volatile sig_atomic_t caught, target; /* target: for kill(2), negative for a group; 0: none */
-static volatile sig_atomic_t told; /* like target: who has got the caught signal */
-static pid_t child;
-
-static void signal_target(int number)
-{
-	if (target != 0)
-		kill(target, number);
-}
-
-static void on_ending_signal(int number, siginfo_t *info, void *context)
-{
-	int saved = errno;
-
-	(void)context;
-	caught = number;
-	told = target;
-	/* A terminal sends Ctrl-C to a program in our group by itself. */
-	if (target < 0 || info->si_code != SI_KERNEL || number == SIGHUP)
-		signal_target(number);
-	else
-		told = -getpgrp();
-	errno = saved;
-}
-
-/* Ignored signals stay ignored, as under nohup. */
-static void handle_ending_signals(struct sigaction action)
-{
-	struct sigaction before;
-
-	for (const int *s = ending_signals; *s != 0; s++)
-		if (sigaction(*s, NULL, &before) == 0 && before.sa_handler != SIG_IGN)
-			sigaction(*s, &action, NULL);
-}
-
-void signals_catch(void)
-{
-	handle_ending_signals(
-	    (struct sigaction){ .sa_sigaction = on_ending_signal, .sa_flags = SA_SIGINFO | SA_RESTART });
-}
-
-int signals_status(void)
-{
-	return caught != 0 ? SIGNALLED + caught : 0;
-}
+static struct program running; /* that of program_run() */
 
 static bool is_in_foreground(void)
 {
@@ -75,11 +26,11 @@ static bool is_in_foreground(void)
 
 static void become_program(char **argv, int input, pid_t parent, const sigset_t *mask)
 {
-	handle_ending_signals((struct sigaction){ .sa_handler = SIG_DFL });
+	signals_release();
 	signal(SIGPIPE, SIG_DFL); /* libcurl ignores it during its callbacks */
 	sigprocmask(SIG_SETMASK, mask, NULL);
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != parent || caught != 0)
+	if (getppid() != parent || signals_status() != 0)
 		_exit(signals_status());
 	dup2(input, STDIN_FILENO);
 	execvp(argv[0], argv);
@@ -87,68 +38,55 @@ static void become_program(char **argv, int input, pid_t parent, const sigset_t 
 	    strerror(errno));
 }
 
-void program_start(char **argv, int input)
+struct program program_start(char **argv, int input, const sigset_t *mask)
 {
 	/* In a group of its own, the program could not read from the terminal. */
-	bool group = !is_in_foreground();
+	struct program p = { .leads = !is_in_foreground() };
 	pid_t parent = getpid();
-	sigset_t all, before;
 
-	settings_export();
-	output_flush(stdout);
 	signal(SIGCHLD, SIG_DFL);
-	sigfillset(&all);
-	sigprocmask(SIG_BLOCK, &all, &before);
-	if ((child = fork()) == -1)
+	if ((p.pid = fork()) == -1)
 		quit(EXIT_CANNOT_RUN, "cannot run %s: %s", argv[0], strerror(errno));
-	if (group)
-		setpgid(child, child); /* in both processes, whichever runs first */
-	if (child == 0)
-		become_program(argv, input, parent, &before);
-	target = group ? -child : child;
-	sigprocmask(SIG_SETMASK, &before, NULL);
+	if (p.leads)
+		setpgid(p.pid, p.pid); /* in both processes, whichever runs first */
+	if (p.pid == 0)
+		become_program(argv, input, parent, mask);
+	return p;
 }
 
-enum program_state program_await(void)
+pid_t program_signal(struct program p, int number, bool from_terminal)
 {
-	siginfo_t info = { 0 };
+	pid_t target = p.leads && signal_asks_to_end(number) ? -p.pid : p.pid;
 
-	usleep(MOMENT_US);
-	offspring_reap(child);
-	/* It stays a zombie, so that its number cannot name another group. */
-	if (waitid(P_PID, (id_t)child, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid == 0)
-		return PROGRAM_RUNS;
-	return info.si_code == CLD_EXITED ? PROGRAM_EXITED : PROGRAM_KILLED;
+	if (from_terminal && !p.leads)
+		return 0;
+	kill(target, number);
+	return target;
 }
 
-static bool is_anything_left(void)
+int program_status(int wait_status)
 {
-	return program_await() == PROGRAM_RUNS || offspring_reap(child);
+	return WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : SIGNALLED + WTERMSIG(wait_status);
 }
 
-void program_stop(enum program_state state, struct instant kill_at)
+static void relay_to_program(int number, bool from_terminal)
 {
-	/* Those that got the signal that killed the program are cleaning up, and a second one would interrupt that. */
-	bool spare_told = state == PROGRAM_KILLED && told != 0;
-	int kills = 0;
-
-	if (!spare_told)
-		signal_target(SIGTERM);
-	offspring_signal(SIGTERM, spare_told ? told : target);
-	while (!instant_passed(kill_at, clock_now()) && is_anything_left())
-		;
-	signal_target(SIGKILL);
-	do
-		offspring_signal(SIGKILL, 0);
-	while (is_anything_left() && ++kills < KILLS_MOST);
+	program_signal(running, number, from_terminal);
 }
 
-int program_reap(void)
+int program_run(char **argv, int input)
 {
+	sigset_t all, before;
 	int status;
 
-	if (waitpid(child, &status, 0) == -1)
+	output_flush(stdout);
+	sigfillset(&all);
+	sigprocmask(SIG_BLOCK, &all, &before);
+	running = program_start(argv, input, &before);
+	signals_relay(relay_to_program);
+	sigprocmask(SIG_SETMASK, &before, NULL);
+	if (waitpid(running.pid, &status, 0) == -1)
 		quit(EXIT_FAILED, "cannot wait for the command: %s", strerror(errno));
-	target = 0;
-	return WIFEXITED(status) ? WEXITSTATUS(status) : SIGNALLED + WTERMSIG(status);
+	signals_relay(NULL);
+	return program_status(status);
 }

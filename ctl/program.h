@@ -1,23 +1,23 @@
 #ifndef CTL_PROGRAM_H
 #define CTL_PROGRAM_H
 
-#include "common/clock.h"
+#include <signal.h>
+#include <stdbool.h>
 
-/* The user's CMD as a child process, one at a time, and the signals that ask holdfastctl to end. */
+/* The user's CMD as a child process. It is killed if its parent dies. */
+struct program {
+	pid_t pid;
+	bool leads; /* it has a process group of its own; in the foreground of a terminal it shares ours */
+};
 
-/* From now on SIGHUP, SIGINT, SIGQUIT and SIGTERM are noted, and passed on to the program. */
-void signals_catch(void);
-/* 128 plus the last of them, as an exit status; 0: none has come. */
-int signals_status(void);
+/* Starts it with `input` as its standard input and `mask` as its signal mask. The caller has blocked all signals. */
+struct program program_start(char **argv, int input, const sigset_t *mask);
+/* Passes on a signal that we have got (signals.h). Returns who has it now, as kill(2) would name them; 0: our group. */
+pid_t program_signal(struct program p, int number, bool from_terminal);
+/* What a shell makes of a status of wait(2). */
+int program_status(int wait_status);
 
-/* Starts it with `input` as its standard input. It is killed if this process dies. */
-void program_start(char **argv, int input);
-enum program_state { PROGRAM_RUNS, PROGRAM_EXITED, PROGRAM_KILLED };
-/* Waits a moment for its end. */
-enum program_state program_await(void);
-/* Ends it and its descendants (offspring.h) with SIGTERM, or at `kill_at` with SIGKILL. `state` is the last one seen. */
-void program_stop(enum program_state state, struct instant kill_at);
-/* Waits for its end, and returns its status as a shell would. */
-int program_reap(void);
+/* Starts it, passes signals on until it ends, and returns its status. Its descendants are left alone. */
+int program_run(char **argv, int input);
 
 #endif

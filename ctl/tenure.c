@@ -5,12 +5,16 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "ctl/job.h"
 #include "ctl/lease.h"
-#include "ctl/offspring.h"
-#include "ctl/program.h"
+#include "ctl/settings.h"
+#include "ctl/signals.h"
 #include "worker/http/text.h"
 
 #define TTL_DEFAULT "15s"
+#define GRACE_MS_LEAST 10000
+#define MOMENT_US 20000
+#define TOO_LATE "no node has renewed the lease in time"
 
 /* Percent of the time to live, since the last renewal. The rest allows for clocks of different speed. */
 enum { RENEW_AT = 20, TERMINATE_AT = 70, KILL_AT = 90 };
@@ -113,7 +117,7 @@ static const char *defend_tenure(struct tenure *t)
 	struct verdict v;
 
 	if (span_to_ms(left) <= 0)
-		return "no node has renewed the lease in time";
+		return TOO_LATE;
 	if (!is_past_mark(t, RENEW_AT))
 		return NULL;
 	v = renew_tenure(t, left);
@@ -124,11 +128,54 @@ static const char *defend_tenure(struct tenure *t)
 	return is_lock_taken_away(t) ? "somebody else has released the lock" : NULL;
 }
 
+static struct job_deadline deadline_of_tenure(const struct tenure *t)
+{
+	return (struct job_deadline){ instant_of_mark(t, TERMINATE_AT), instant_of_mark(t, KILL_AT) };
+}
+
+/* Another holder may be running already, so the job gets no more time than after a missed renewal. */
+static struct job_deadline deadline_after_loss(const struct tenure *t)
+{
+	struct instant now = clock_now();
+	struct span notice = { t->ttl.ns / 100 * (KILL_AT - TERMINATE_AT) };
+
+	return (
+	    struct job_deadline){ now, instant_least(instant_add(now, notice), instant_of_mark(t, KILL_AT)) };
+}
+
+/* Renews until the job's last process has ended. Returns why it cannot; NULL otherwise. */
+static const char *cover_job(struct tenure *t)
+{
+	const char *loss = NULL;
+
+	while (loss == NULL && job_runs()) {
+		loss = defend_tenure(t);
+		job_set_deadline(loss == NULL ? deadline_of_tenure(t) : deadline_after_loss(t));
+		usleep(MOMENT_US);
+	}
+	return loss;
+}
+
+static int report_job(struct job_result result, const char *loss, const char *name)
+{
+	if (result.end == JOB_SWEPT)
+		remark("%s has left processes behind, and they were stopped", name);
+	if (loss == NULL && result.end == JOB_OVERDUE)
+		loss = TOO_LATE;
+	if (loss == NULL && result.end == JOB_UNGUARDED)
+		loss = "the process holdfast-guard was killed";
+	if (loss == NULL)
+		return result.status;
+	remark(
+	    result.survivors ? "%s; a process of %s cannot be killed, and still runs" : "%s; %s was stopped",
+	    loss, name);
+	return EXIT_LOST;
+}
+
 int tenure_run(struct tenure *t, char **program)
 {
 	int status = tenure_keep(t);
-	const char *loss = NULL;
-	enum program_state state;
+	const char *loss;
 	char id[24];
 
 	if (status != EXIT_OK)
@@ -139,20 +186,11 @@ int tenure_run(struct tenure *t, char **program)
 	}
 	snprintf(id, sizeof(id), "%" PRIu64, t->lease);
 	setenv("HOLDFAST_LEASE", id, 1);
-	offspring_adopt();
-	program_start(program, STDIN_FILENO);
-	while (loss == NULL && (state = program_await()) == PROGRAM_RUNS)
-		loss = defend_tenure(t);
-	/* If this process was suspended, the program may have outlived the lease. */
-	if (loss == NULL && is_past_mark(t, KILL_AT))
-		loss = "the lease may have ended";
-	/* A script that is killed leaves its present command running. */
-	if (loss != NULL || state == PROGRAM_KILLED)
-		program_stop(state, instant_of_mark(t, KILL_AT));
-	status = program_reap();
-	if (loss == NULL)
-		return status;
-	/* Only now, since standard error may block. */
-	remark("%s; %s was stopped", loss, program[0]);
-	return EXIT_LOST;
+	settings_export();
+	job_start(program, deadline_of_tenure(t),
+	    option_given(OPT_GRACE) ? option_span(OPT_GRACE)
+				    : span_ms(MAX(span_to_ms(t->ttl), GRACE_MS_LEAST)));
+	loss = cover_job(t);
+	/* Messages come only after the end, since standard error may block. */
+	return report_job(job_finish(), loss, program[0]);
 }

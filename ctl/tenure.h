@@ -19,7 +19,7 @@ void tenure_end(const struct tenure *t);
 
 /* Renews the lease if that is due. Returns an exit status, and has explained a failure. */
 int tenure_keep(struct tenure *t);
-/* Runs the program, and returns its status, or EXIT_LOST. */
+/* Runs the program as a job (job.h), and returns its status, or EXIT_LOST. */
 int tenure_run(struct tenure *t, char **program);
 
 #endif

@@ -10,6 +10,8 @@
 #include "ctl/failover.h"
 #include "ctl/input.h"
 #include "ctl/program.h"
+#include "ctl/settings.h"
+#include "ctl/signals.h"
 #include "worker/http/text.h"
 
 #define VARIABLE_BYTES_MOST 65536
@@ -45,7 +47,7 @@ static void export_bytes(const char *name, const char *name64, struct buf *b)
 static int run_for_change(char **program, const json_t *event)
 {
 	/* Unlike a pipe, a file does not care whether the program reads it. */
-	int fd = memfd_create("value", MFD_CLOEXEC);
+	int fd = memfd_create("value", MFD_CLOEXEC), status;
 	struct buf b = { 0 };
 
 	buf_printf(&b, "%lld", doc_number(event, "revision"));
@@ -58,10 +60,11 @@ static int run_for_change(char **program, const json_t *event)
 	export_bytes("HOLDFAST_VALUE", "HOLDFAST_VALUE64", &b);
 	if (fd == -1 || pwrite(fd, b.data, b.size, 0) != (ssize_t)b.size)
 		quit(EXIT_FAILED, "cannot pass the value to %s: %s", program[0], strerror(errno));
-	program_start(program, fd);
-	close(fd);
 	buf_free(&b);
-	return program_reap();
+	settings_export();
+	status = program_run(program, fd);
+	close(fd);
+	return status;
 }
 
 static int print_change(const json_t *event)
