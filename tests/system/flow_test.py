@@ -40,7 +40,7 @@ def test_a_batch_larger_than_a_frame_between_nodes_is_refused_and_costs_the_lead
         answer = requests.post(node.url + "/v1/batch", data=batch(10, MIB), timeout=30)
         assert answer.status_code == 413, answer.text
         assert answer.json()["applied"] == "no", answer.text
-        assert str(7 * MIB) in answer.json()["error"], answer.text
+        assert str(8100 * 1024) in answer.json()["error"], answer.text
     for node in (leader, follower):
         answer = requests.post(node.url + "/v1/batch", data=batch(6, MIB), timeout=30)
         assert answer.status_code == 200, answer.text

@@ -205,7 +205,7 @@ def test_every_node_reads_the_past_until_it_is_compacted(three):
 
 def test_a_token_repeats_the_first_answer_on_any_node(three):
     a, b, c = three
-    a.fill(k="old", big="v" * 65536)
+    a.fill(k="old", big="v" * 163840)
     body = {"if": [{"key": "k", "value": {"=": "old"}}], "then": [put("k", "new", previous=True)]}
     won, lost = b.post(body, token="won").json(), b.post(body, token="lost").json()
     assert won["succeeded"] and not lost["succeeded"]
@@ -217,9 +217,9 @@ def test_a_token_repeats_the_first_answer_on_any_node(three):
 
     large = {"then": [put("big", "", previous=True)]}
     refusal = c.post(large, 413, token="large")
-    assert refusal.headers["Holdfast-Applied"] == "no" and "65536 bytes" in refusal.json()["error"]
+    assert refusal.headers["Holdfast-Applied"] == "no" and "163840 bytes" in refusal.json()["error"]
     assert c.list("keys=1")["revision"] == revision
-    assert len(c.post(large).json()["results"][0]["previous"]["value"]) == 65536
+    assert len(c.post(large).json()["results"][0]["previous"]["value"]) == 163840
 
 
 def test_the_largest_value_passes_through_a_follower(three):

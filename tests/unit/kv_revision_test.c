@@ -338,13 +338,71 @@ static void an_answer_too_large_for_its_token_changes_nothing(void **state)
 {
 	(void)state;
 	begin_counting();
-	put_many(0, 1, KV_TOKEN_RESULT_BYTES_MAX);
+	put_many(0, 1, 65536);
 	expect_bound(delete_with_token(), BOUND_TOKEN_RESULT);
 	assert_int_equal(d.result.revision, 2);
 	assert_int_equal(kv_changes_count(d.changes), 0);
-	put_many(0, 1, KV_TOKEN_RESULT_BYTES_MAX - 100);
+	put_many(0, 1, 65536 - 100);
 	assert_int_equal(delete_with_token()->revision, 4);
 	assert_true(delete_with_token()->replayed);
+}
+
+static const struct kv_result *put_most_with_token(void)
+{
+	char key[16];
+
+	for (unsigned i = 0; i < KV_TXN_STEPS_MAX; i++) {
+		snprintf(key, sizeof(key), "m%u", i);
+		kv_put_step(&steps, T(key), NONE, NONE);
+	}
+	return drive_write(&d, T("most"), NULL, &steps, NULL);
+}
+
+static void the_largest_batch_takes_a_token_from_its_level_on(void **state)
+{
+	(void)state;
+	drive_raise(&d, FEATURE_LEVEL_SETS - 1);
+	expect_bound(put_most_with_token(), BOUND_TOKEN_RESULT);
+	drive_raise(&d, FEATURE_LEVEL_SETS);
+	assert_int_equal(put_most_with_token()->error, ERR_OK);
+	assert_true(put_most_with_token()->replayed);
+	put_many(0, 1, KV_TOKEN_RESULT_BYTES_MAX);
+	expect_bound(delete_with_token(), BOUND_TOKEN_RESULT);
+}
+
+/* The set has the revision and 99, less `cut` bytes. */
+static enum err compare_with_set(const char *key, enum kv_relation relation, uint64_t revision, size_t cut)
+{
+	uint8_t set[16];
+
+	wire_store_u64(set, 99);
+	wire_store_u64(set + 8, revision);
+	kv_guard_put(&guards, &(struct kv_guard){ .kind = GUARD_COMPARE,
+				  .key = T(key),
+				  .target = TARGET_MODIFY,
+				  .relation = relation,
+				  .value = bytes_of(set, sizeof(set) - cut) });
+	return (enum err)write_steps()->error;
+}
+
+static void a_revision_is_compared_with_a_set_from_its_level_on(void **state)
+{
+	uint64_t revision;
+
+	(void)state;
+	drive_raise(&d, FEATURE_LEVEL_SETS - 1);
+	revision = put_many(0, 1, 1)->revision;
+	assert_int_equal(compare_with_set("n000000", RELATION_IN, revision, 0), ERR_BAD_REQUEST);
+	drive_raise(&d, FEATURE_LEVEL_SETS);
+	assert_int_equal(compare_with_set("n000000", RELATION_IN, revision, 0), ERR_OK);
+	assert_int_equal(compare_with_set("n000000", RELATION_IN, revision + 1, 0), ERR_CONDITION);
+	assert_int_equal(d.result.present, revision);
+	assert_int_equal(compare_with_set("n000000", RELATION_NOT_IN, revision, 0), ERR_CONDITION);
+	assert_int_equal(compare_with_set("n000000", RELATION_NOT_IN, revision + 1, 0), ERR_OK);
+	assert_int_equal(compare_with_set("absent", RELATION_IN, revision, 0), ERR_CONDITION);
+	assert_int_equal(compare_with_set("absent", RELATION_NOT_IN, revision, 0), ERR_OK);
+	assert_int_equal(compare_with_set("n000000", RELATION_IN, revision, 1), ERR_BAD_REQUEST);
+	assert_int_equal(compare_with_set("n000000", RELATION_IN, revision, 16), ERR_BAD_REQUEST);
 }
 
 int main(void)
@@ -367,6 +425,8 @@ int main(void)
 		TEST(keys_that_a_txn_has_deleted_count_as_visits),
 		TEST(replaced_records_count_as_read),
 		TEST(an_answer_too_large_for_its_token_changes_nothing),
+		TEST(the_largest_batch_takes_a_token_from_its_level_on),
+		TEST(a_revision_is_compared_with_a_set_from_its_level_on),
 	};
 
 	return cmocka_run_group_tests_name("kv_revision", tests, NULL, NULL);

@@ -78,10 +78,10 @@ static void make_deep(void)
 	}
 }
 
-/* 7 values of 1 MiB, and what stands around them. */
+/* 8 values of 1 MiB, and what stands around them. */
 static void make_large(void)
 {
-	for (size_t i = 0; i < KV_TXN_BYTES_MAX / kv_limits(0)->value_bytes; i++)
+	for (size_t i = 0; i <= KV_TXN_BYTES_MAX / kv_limits(0)->value_bytes; i++)
 		kv_put_step(&steps, bytes_text("k"), fill(kv_limits(0)->value_bytes), NONE);
 }
 
@@ -102,7 +102,7 @@ static const struct {
 	{ make_many_steps, 0, ERR_TOO_LARGE, "the operation has more than 10000 steps, the limit" },
 	{ make_many_guards, 0, ERR_TOO_LARGE, "the operation has more than 10000 conditions, the limit" },
 	{ make_deep, 0, ERR_TOO_LARGE, "the operation has more than 4 levels of nesting, the limit" },
-	{ make_large, 0, ERR_TOO_LARGE, "the operation has 7340205 bytes, the limit is 7340032" },
+	{ make_large, 0, ERR_TOO_LARGE, "the operation has 8388804 bytes, the limit is 8294400" },
 	{ make_nothing, 257, ERR_TOO_LARGE, "the token has 257 bytes, the limit is 256" },
 };
 

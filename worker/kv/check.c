@@ -108,8 +108,12 @@ static enum err check_value_size(struct check *c, struct bytes value)
 	return ERR_OK;
 }
 
-static bool is_compare(const struct kv_guard *g)
+static bool is_compare(const struct kv_guard *g, unsigned level)
 {
+	if (g->relation == RELATION_IN || g->relation == RELATION_NOT_IN)
+		return level >= FEATURE_LEVEL_SETS && g->target == TARGET_MODIFY && g->scope == SCOPE_KEY &&
+		       g->to.size == 0 && g->number == 0 && g->value.size > 0 &&
+		       g->value.size % sizeof(uint64_t) == 0;
 	if (g->target < TARGET_CREATE || g->target > TARGET_VALUE || g->relation < RELATION_EQUAL ||
 	    g->relation > RELATION_GREATER || g->scope > SCOPE_INTERVAL)
 		return false;
@@ -132,7 +136,7 @@ static enum err check_guard(struct check *c, const struct txn_part *part)
 	case GUARD_EXISTS:
 		return g->number != 0 ? ERR_BAD_REQUEST : check_key(c, g->key, false);
 	case GUARD_COMPARE:
-		if (c->level < FEATURE_LEVEL_REVISIONS || !is_compare(g))
+		if (c->level < FEATURE_LEVEL_REVISIONS || !is_compare(g, c->level))
 			return ERR_BAD_REQUEST;
 		return (e = check_scope(c, part)) != ERR_OK ? e : check_value_size(c, g->value);
 	case GUARD_LOCK:

@@ -40,6 +40,14 @@ static int order_target(const struct kv_guard *g, const struct record *record)
 	assert(!"a checked target");
 }
 
+static bool is_in_set(struct bytes set, uint64_t number)
+{
+	for (struct reader r = reader_of(set); r.left > 0;)
+		if (wire_get_u64(&r) == number)
+			return true;
+	return false;
+}
+
 /* The record of an absent key is all zeros. */
 static bool holds(const struct kv_guard *g, const struct record *record)
 {
@@ -56,6 +64,10 @@ static bool holds(const struct kv_guard *g, const struct record *record)
 		return order < 0;
 	case RELATION_GREATER:
 		return order > 0;
+	case RELATION_IN:
+		return is_in_set(g->value, record->modify);
+	case RELATION_NOT_IN:
+		return !is_in_set(g->value, record->modify);
 	}
 	assert(!"a checked relation");
 }

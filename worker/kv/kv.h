@@ -31,7 +31,15 @@ enum kv_target {
 	TARGET_LEASE = 4,
 	TARGET_VALUE = 5
 };
-enum kv_relation { RELATION_EQUAL = 1, RELATION_UNEQUAL = 2, RELATION_LESS = 3, RELATION_GREATER = 4 };
+enum kv_relation {
+	RELATION_EQUAL = 1,
+	RELATION_UNEQUAL = 2,
+	RELATION_LESS = 3,
+	RELATION_GREATER = 4,
+	/* Only for TARGET_MODIFY of one key. The operand is a set: `value` has one u64 or more. */
+	RELATION_IN = 5,
+	RELATION_NOT_IN = 6,
+};
 enum kv_scope {
 	SCOPE_KEY = 0,
 	SCOPE_PREFIX = 1,
@@ -129,7 +137,7 @@ enum kv_bound {
 	BOUND_DELETE_KEYS = 3, /* KV_DELETE_KEYS_MAX */
 	BOUND_DELETE_BYTES = 4, /* KV_DELETE_BYTES_MAX */
 	BOUND_VISIT_BYTES = 5, /* KV_TXN_VISIT_BYTES_MAX */
-	BOUND_TOKEN_RESULT = 6, /* KV_TOKEN_RESULT_BYTES_MAX */
+	BOUND_TOKEN_RESULT = 6, /* kv_limits.token_result_bytes */
 	BOUND_UNDOS = 7, /* KV_TXN_UNDOS_MAX */
 	BOUND_LEASES = 8, /* KV_LEASES_MAX */
 	BOUND_WAITERS = 9, /* KV_WAITERS_MAX */
@@ -182,7 +190,7 @@ bool kv_record_get(struct reader *r, struct kv_record *m);
 /* Other sizes follow from this one: an operation must fit into a frame between nodes (worker/replica/start.c) and into
  * a message between processes (worker/consensus/http_workers.c). Earlier versions accepted larger operations, so a log
  * may hold them, and apply does not enforce this limit. */
-#define KV_TXN_BYTES_MAX (7 * 1024 * 1024)
+#define KV_TXN_BYTES_MAX (8100 * 1024)
 #define KV_TXN_STEPS_MAX 10000 /* and the same number of guards, nested ones included */
 #define KV_TXN_DEPTH_MAX 4
 #define KV_TXN_VISITS_MAX 100000 /* records that it looks at in ranges */
@@ -192,7 +200,7 @@ bool kv_record_get(struct reader *r, struct kv_record *m);
 #define KV_CONTENT_TYPE_BYTES_MAX 1024
 #define KV_RESULT_BYTES_MAX (4 * 1024 * 1024)
 #define KV_TOKEN_BYTES_MAX 256
-#define KV_TOKEN_RESULT_BYTES_MAX (64 * 1024)
+#define KV_TOKEN_RESULT_BYTES_MAX (160 * 1024) /* holds the results of KV_TXN_STEPS_MAX puts */
 #define KV_WATCH_RANGES_MAX 100
 #define KV_TOKENS_MAX 1000000
 #define KV_TOKEN_LIFE_MS (10 * 60 * 1000)
