@@ -42,7 +42,7 @@ def test_a_batch_larger_than_a_frame_between_nodes_is_refused_and_costs_the_lead
         assert answer.json()["applied"] == "no", answer.text
         assert str(8100 * 1024) in answer.json()["error"], answer.text
     for node in (leader, follower):
-        answer = requests.post(node.url + "/v1/batch", data=batch(6, MIB), timeout=30)
+        answer = requests.post(node.url + "/v1/batch", data=batch(9, 8090 * 1024 // 9), timeout=30)
         assert answer.status_code == 200, answer.text
     assert term_of(leader) == term
     for node in cluster:

@@ -91,13 +91,16 @@ static void put_compare(struct golden *g, const struct kv_guard *guard)
 {
 	static const char *const scopes[] = { "key", "prefix", "interval" };
 	static const char *const targets[] = { "?", "create", "modify", "version", "lease", "value" };
-	static const char *const relations[] = { "?", "=", "!=", "<", ">" };
+	static const char *const relations[] = { "?", "=", "!=", "<", ">", "in", "not in" };
 
 	if (guard->to.size > 0)
 		put_bytes(&g->made, "to", guard->to);
 	buf_printf(&g->made, " scope=%s %s %s", scopes[guard->scope], targets[guard->target],
 	    relations[guard->relation]);
-	if (guard->target == TARGET_VALUE)
+	if (guard->relation >= RELATION_IN)
+		for (struct reader r = reader_of(guard->value); r.left > 0;)
+			buf_printf(&g->made, " %llu", (unsigned long long)wire_get_u64(&r));
+	else if (guard->target == TARGET_VALUE)
 		put_bytes(&g->made, "bytes", guard->value);
 	else
 		buf_printf(&g->made, " %llu", (unsigned long long)guard->number);
@@ -805,6 +808,18 @@ static void what_is_wrong_is_refused_with_a_reason(void **state)
 	check_file("tests/http/native_refused.txt");
 }
 
+static void conditions_are_lists_of_tags(void **state)
+{
+	(void)state;
+	check_file("tests/http/conditions.txt");
+}
+
+static void what_is_harmless_is_ignored(void **state)
+{
+	(void)state;
+	check_file("tests/http/ignored.txt");
+}
+
 static void users_of_m2_find_what_they_know(void **state)
 {
 	(void)state;
@@ -863,6 +878,8 @@ int main(void)
 		cmocka_unit_test(a_backup_is_a_stream),
 		cmocka_unit_test(a_measurement_has_a_bounded_time),
 		cmocka_unit_test(what_is_wrong_is_refused_with_a_reason),
+		cmocka_unit_test(conditions_are_lists_of_tags),
+		cmocka_unit_test(what_is_harmless_is_ignored),
 	};
 
 	return cmocka_run_group_tests_name("dialect", tests, NULL, NULL);

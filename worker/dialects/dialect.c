@@ -1,5 +1,6 @@
 #include "worker/dialects/dialect.h"
 
+#include "worker/dialects/condition.h"
 #include "worker/dialects/denial.h"
 
 bool match_has(const struct match *m, enum route_flag flag)
@@ -74,19 +75,53 @@ enum err dialect_refuse_silent(struct operation *op, unsigned dialects)
 	return ERR_NOT_FOUND;
 }
 
-/* Takes the headers and parameters that the route honours, and refuses all others. */
+static unsigned traits_of(const struct match *m, const struct request *q)
+{
+	unsigned traits = 0;
+
+	if (!match_has(m, ROUTE_WRITE))
+		traits |= TRAIT_READS;
+	if (!match_has(m, ROUTE_WRITE) &&
+	    (m->dialect->open || match_has(m, ROUTE_REPORT) || match_has(m, ROUTE_PROBE)))
+		traits |= TRAIT_UNTAGGED;
+	if (!match_has(m, ROUTE_BODY) || (q->body.size == 0 && !match_has(m, ROUTE_VALUE)))
+		traits |= TRAIT_NO_CONTENT;
+	if (!match_has(m, ROUTE_TOKEN))
+		traits |= TRAIT_REPEATABLE;
+	if (m->route->method == METHOD_ANY)
+		traits |= TRAIT_ANY_METHOD;
+	if (request_header(q, "if-match") != NULL)
+		traits |= TRAIT_IF_MATCH;
+	return traits;
+}
+
+/* Takes the headers and parameters that the route honours, and refuses those that it must not ignore. */
 static enum err take_meaning(const struct match *m, const struct request *q, struct operation *op)
 {
 	const struct route *r = m->route;
-	enum err e = meaning_take_headers(op, q, r->headers);
+	enum err e = meaning_take_headers(op, q, r->headers, traits_of(m, q));
 
 	if (e == ERR_OK && !m->dialect->open && q->body.size > 0 && (r->flags & ROUTE_BODY) == 0)
-		e = operation_refuse(op, ERR_BAD_REQUEST,
-		    "this route takes no body; put parameters into the query, after a '?'");
+		e = meaning_check_unused_body(op, q->body, r->parameters);
 	/* Explain the refusal even in dialects whose errors have no text, or the client could not find the reason. */
 	op->note.explain = e != ERR_OK;
 	if (e == ERR_OK && !m->dialect->open)
 		e = meaning_take_query(op, q, r->parameters);
+	return e;
+}
+
+static enum err add_guards(const struct match *m, const struct request *q, struct operation *op)
+{
+	enum err e = ERR_OK;
+
+	/* A local route only redirects the write, and the client repeats the headers there. */
+	if (!match_has(m, ROUTE_WRITE) || match_has(m, ROUTE_LOCAL))
+		return ERR_OK;
+	if ((m->route->headers & HEADER_IF_MATCH) != 0)
+		e = condition_add_guards(op, q);
+	if (e == ERR_OK && (m->route->headers & HEADER_FENCE) != 0)
+		e = meaning_add_fence(op, q);
+	op->note.explain = e != ERR_OK;
 	return e;
 }
 
@@ -103,14 +138,14 @@ enum err dialect_parse(const struct match *m, const struct request *q, struct op
 		    op, ERR_METHOD, "this path accepts the methods %s", route_allow(m->methods));
 	if (m->route == NULL)
 		return operation_refuse(op, ERR_NOT_FOUND, "there is no such path; GET / lists them");
-	if ((e = take_meaning(m, q, op)) != ERR_OK || (e = m->route->parse(q, m->rest, op)) != ERR_OK)
+	if ((e = take_meaning(m, q, op)) != ERR_OK || (e = m->route->parse(q, m->rest, op)) != ERR_OK ||
+	    (e = add_guards(m, q, op)) != ERR_OK)
 		return e;
-	/* A local route only redirects the write, and the client repeats the header there. */
-	if ((m->route->headers & HEADER_FENCE) != 0 && (m->route->flags & ROUTE_LOCAL) == 0 &&
-	    (e = meaning_add_fence(op, q)) != ERR_OK) {
-		op->note.explain = true;
-		return e;
-	}
+	/* A read can be repeated anyway, and a write comes after every revision that a client has seen. */
+	if (op->kind == REQUEST_READ)
+		op->token = (struct bytes){ 0 };
+	else if (op->kind == REQUEST_WRITE)
+		op->min_revision = 0;
 	/* An operation can be longer than the JSON body that it was made from, so it has a limit of its own. */
 	if (op->txn.size > KV_TXN_BYTES_MAX)
 		return operation_refuse(op, ERR_TOO_LARGE, "the operation has %zu bytes, the limit is %d",

@@ -51,6 +51,8 @@ enum route_flag {
 	ROUTE_BODY = 8, /* a request may have a body */
 	ROUTE_PROBE = 16, /* [http] probes says who may ask */
 	ROUTE_TOKEN = 32, /* needs a new token: operation.new_digest and note.new_token */
+	ROUTE_REPORT =
+	    64, /* it reads about the node or all its state, so a condition on one key means nothing */
 };
 
 struct route {

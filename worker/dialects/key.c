@@ -110,17 +110,17 @@ static enum err parse_key_join(const struct request *q, struct bytes rest, struc
 
 static const struct route routes[] = {
 	{ METHOD_POST, "/key", "Put all pairs of a map, or the one of {\"key\":K,\"value\":V}.",
-	    ROUTE_WRITE | ROUTE_BODY, HEADER_FENCE, 0, .parse = parse_key_post, .render = plain_render_empty,
+	    ROUTE_WRITE | ROUTE_BODY, PLAIN_WRITES, 0, .parse = parse_key_post, .render = plain_render_empty,
 	    .dialects = ALL },
-	{ METHOD_POST, "/key/", "The same.", ROUTE_WRITE | ROUTE_BODY, HEADER_FENCE, 0,
+	{ METHOD_POST, "/key/", "The same.", ROUTE_WRITE | ROUTE_BODY, PLAIN_WRITES, 0,
 	    .parse = parse_key_post, .render = plain_render_empty, .dialects = ALL },
 	{ METHOD_GET, "/key", "Get the value of a key: ?key=K", 0, 0, 0, .parse = parse_key_get,
 	    .render = render_key_get, .dialects = DIALECT_RAFT_KV_DEMO },
 	{ METHOD_GET, "/key/*", "Get a key and its value as an object; ?key=K: the value.", 0, 0, 0,
 	    .parse = parse_key_get, .render = render_key_get, .dialects = ALL },
-	{ METHOD_DELETE, "/key", "Delete a key: ?key=K", ROUTE_WRITE, HEADER_FENCE, 0,
+	{ METHOD_DELETE, "/key", "Delete a key: ?key=K", ROUTE_WRITE, PLAIN_WRITES, 0,
 	    .parse = parse_key_delete, .render = plain_render_empty, .dialects = PAIRS },
-	{ METHOD_DELETE, "/key/*", "Delete a key.", ROUTE_WRITE, HEADER_FENCE, 0, .parse = parse_key_delete,
+	{ METHOD_DELETE, "/key/*", "Delete a key.", ROUTE_WRITE, PLAIN_WRITES, 0, .parse = parse_key_delete,
 	    .render = plain_render_empty, .dialects = ALL },
 	{ METHOD_ANY, "/join",
 	    "Add a member: {\"id\",\"addr\"}, {\"id\",\"raftAddr\",\"httpAddr\"} or "

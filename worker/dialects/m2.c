@@ -269,10 +269,10 @@ static void render_status(const struct answer *a, struct response *out)
 
 static const struct route routes[] = {
 	{ METHOD_ANY, "/set", "Put a value: key=K&val=V in the query or as a form.", ROUTE_WRITE | ROUTE_BODY,
-	    HEADER_FENCE, 0, .parse = parse_set, .render = render_ok, .dialects = DIALECT_M2 },
+	    PLAIN_WRITES, 0, .parse = parse_set, .render = render_ok, .dialects = DIALECT_M2 },
 	{ METHOD_ANY, "/get", "Get the value of a key: key=K.", ROUTE_BODY, 0, 0, .parse = parse_m2_get,
 	    .render = render_m2_get, .dialects = DIALECT_M2 },
-	{ METHOD_ANY, "/del", "Delete a key: key=K.", ROUTE_WRITE | ROUTE_BODY, HEADER_FENCE, 0,
+	{ METHOD_ANY, "/del", "Delete a key: key=K.", ROUTE_WRITE | ROUTE_BODY, PLAIN_WRITES, 0,
 	    .parse = parse_m2_delete, .render = render_ok, .dialects = DIALECT_M2 },
 	{ METHOD_ANY, "/raft/join", "Add a member: nodeid=N&addr=HOST:PORT.", ROUTE_WRITE | ROUTE_BODY, 0, 0,
 	    .parse = parse_m2_join, .render = render_ok, .error = render_m2_join_error,

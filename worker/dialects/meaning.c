@@ -1,17 +1,21 @@
+#define _GNU_SOURCE /* memmem */
 #include "worker/dialects/meaning.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "worker/http/text.h"
 
 #define NAME_SHOWN_MAX 40 /* bytes of a client's parameter or header name in an error */
+#define UNUSED_BODY_SEARCHED_MAX ((size_t)64 * 1024)
 
 /* --- headers --- */
 
 static const struct {
 	const char *name, *advice;
+	unsigned harmless;
 } headers[] = {
-#define HEADER(NAME, name, advice) { name, advice },
+#define HEADER(NAME, name, harmless, advice) { name, advice, harmless },
 #include "worker/dialects/header.def"
 #undef HEADER
 };
@@ -21,13 +25,14 @@ const char *header_name(size_t n)
 	return n < HEADER_COUNT ? headers[n].name : NULL;
 }
 
-/* "Content-Encoding: identity" means no encoding, so it is accepted everywhere. */
-static bool says_nothing(size_t n, struct bytes value)
+/* Such a value asks for what happens anyway. */
+static bool says_nothing(size_t n, struct bytes value, enum method method)
 {
-	return n == HEADER_NUMBER_CONTENT_ENCODING && text_is(value, "identity");
+	if (n == HEADER_NUMBER_CONTENT_ENCODING)
+		return value.size == 0 || text_is(value, "identity");
+	return headers[n].harmless == TRAIT_ANY_METHOD && text_is(value, method_name(method));
 }
 
-/* Unknown Holdfast-* headers are refused. A later version may have such a condition, which this one must not ignore. */
 static bool is_our_own(struct bytes name)
 {
 	static const char prefix[] = "holdfast-";
@@ -35,27 +40,39 @@ static bool is_our_own(struct bytes name)
 	return name.size >= sizeof(prefix) - 1 && text_is(bytes_of(name.data, sizeof(prefix) - 1), prefix);
 }
 
-static enum err check_header(struct operation *op, const struct header *h, unsigned takes)
+/* A write may have the headers of an earlier answer, which ask for nothing. Any other could be a misspelt fence, or a
+ * condition of a later version. */
+static enum err check_own_header(struct operation *op, struct bytes name)
 {
-	/* Answers have these. Leaving one out would make an unfenced write or a permanent key. */
-	if (text_is(h->name, "holdfast-token") || text_is(h->name, "holdfast-ttl") ||
-	    text_is(h->name, "holdfast-lease"))
+	static const char *const known[] = { "holdfast-fence", "holdfast-cluster", "holdfast-revision",
+		"holdfast-create-revision", "holdfast-version", "holdfast-age", "holdfast-applied",
+		"holdfast-replayed", "holdfast-found" };
+
+	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+		if (text_is(name, known[i]))
+			return ERR_OK;
+	/* Answers have these too. But ignoring one would make an unfenced write or a permanent key. */
+	if (text_is(name, "holdfast-token") || text_is(name, "holdfast-ttl") ||
+	    text_is(name, "holdfast-lease"))
 		return operation_refuse(op, ERR_BAD_REQUEST,
 		    "only answers have the header %.*s; a write takes Holdfast-Fence: NAME=TOKEN, ?ttl= or "
 		    "?lease=",
-		    (int)h->name.size, (const char *)h->name.data);
-	if (is_our_own(h->name) && !text_is(h->name, headers[HEADER_NUMBER_FENCE].name) &&
-	    !text_is(h->name, "holdfast-cluster"))
-		return operation_refuse(op, ERR_BAD_REQUEST,
-		    "the header %.*s is not known to this version, so it cannot be honoured; leave it out",
-		    (int)(h->name.size < NAME_SHOWN_MAX ? h->name.size : NAME_SHOWN_MAX),
-		    (const char *)h->name.data);
+		    (int)name.size, (const char *)name.data);
+	return operation_refuse(op, ERR_BAD_REQUEST,
+	    "the header %.*s is not known to this version, so it cannot be honoured; leave it out",
+	    (int)(name.size < NAME_SHOWN_MAX ? name.size : NAME_SHOWN_MAX), (const char *)name.data);
+}
+
+static enum err check_header(
+    struct operation *op, const struct header *h, enum method method, unsigned takes, unsigned traits)
+{
 	for (size_t n = 0; n < HEADER_COUNT; n++)
-		if ((takes & 1u << n) == 0 && text_is(h->name, headers[n].name) && !says_nothing(n, h->value))
+		if ((takes & 1u << n) == 0 && (traits & headers[n].harmless) == 0 &&
+		    text_is(h->name, headers[n].name) && !says_nothing(n, h->value, method))
 			return operation_refuse(op, ERR_BAD_REQUEST,
 			    "this route does not accept the header %s: %s", headers[n].name,
 			    headers[n].advice);
-	return ERR_OK;
+	return (traits & TRAIT_READS) == 0 && is_our_own(h->name) ? check_own_header(op, h->name) : ERR_OK;
 }
 
 static enum err take_token(struct operation *op, const struct request *q)
@@ -74,12 +91,12 @@ static enum err take_token(struct operation *op, const struct request *q)
 	return ERR_OK;
 }
 
-enum err meaning_take_headers(struct operation *op, const struct request *q, unsigned takes)
+enum err meaning_take_headers(struct operation *op, const struct request *q, unsigned takes, unsigned traits)
 {
 	enum err e = ERR_OK;
 
 	for (size_t i = 0; i < q->header_count && e == ERR_OK; i++)
-		e = check_header(op, &q->headers[i], takes);
+		e = check_header(op, &q->headers[i], q->method, takes, traits);
 	if (e == ERR_OK && (takes & HEADER_IDEMPOTENCY_KEY) != 0)
 		e = take_token(op, q);
 	return e;
@@ -140,9 +157,18 @@ static enum err take_query_min_revision(struct operation *op, struct bytes value
 	return ERR_OK;
 }
 
+bool meaning_parse_span(struct bytes value, uint64_t *ms)
+{
+	struct buf text = { 0 };
+	bool good = text_percent_decode(value, true, &text) && text_span_ms(buf_bytes(&text), ms);
+
+	buf_free(&text);
+	return good;
+}
+
 static enum err take_query_timeout(struct operation *op, struct bytes value)
 {
-	if (!text_span_ms(value, &op->time_ms))
+	if (!meaning_parse_span(value, &op->time_ms))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "timeout must be a duration such as 500ms, 2s or 1m");
 	return ERR_OK;
@@ -379,4 +405,40 @@ enum err meaning_take_query(struct operation *op, const struct request *q, unsig
 	while (e == ERR_OK && text_query_next(&query, &name, &value))
 		e = take_parameter(op, takes, name, value);
 	return e;
+}
+
+/* --- a body that is not used --- */
+
+/* Looks for a member of a JSON object, and for a field of a form. */
+static bool body_has_name(struct bytes body, const char *name)
+{
+	char member[NAME_SHOWN_MAX], field[NAME_SHOWN_MAX];
+
+	snprintf(member, sizeof(member), "\"%s\"", name);
+	snprintf(field, sizeof(field), "&%s=", name);
+	return memmem(body.data, body.size, member, strlen(member)) != NULL ||
+	       memmem(body.data, body.size, field, strlen(field)) != NULL ||
+	       bytes_begins(body, bytes_text(field + 1));
+}
+
+enum err meaning_check_unused_body(struct operation *op, struct bytes body, unsigned takes)
+{
+	const char *found = NULL;
+
+	/* Each name costs a search. */
+	if (body.size > UNUSED_BODY_SEARCHED_MAX)
+		body.size = UNUSED_BODY_SEARCHED_MAX;
+	if (op->note.write && body_has_name(body, "if"))
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "this route takes no body; put a condition into If-Match");
+	/* A body may repeat the key of the path. */
+	for (size_t n = 0; n < PARAMETER_COUNT && found == NULL; n++)
+		if ((n != PARAMETER_NUMBER_KEY || (takes & PARAMETER_KEY) != 0) &&
+		    body_has_name(body, parameters[n].name))
+			found = parameters[n].name;
+	if (found == NULL)
+		return ERR_OK;
+	return operation_refuse(op, ERR_BAD_REQUEST,
+	    "this route takes no body, and this one has %s; put parameters into the query, after a '?'",
+	    found);
 }

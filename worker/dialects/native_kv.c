@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "worker/dialects/condition.h"
 #include "worker/dialects/native_answer.h"
 #include "worker/dialects/native_life.h"
 #include "worker/dialects/native_range.h"
@@ -16,52 +17,13 @@ static enum err take_key(struct operation *op, struct bytes rest)
 	return operation_check_key(op, buf_bytes(&op->key), true);
 }
 
-/* Parses an ETag of this server: a revision in quotation marks, at least 1, without leading zeros. */
-static bool take_tag(struct bytes value, uint64_t *revision)
-{
-	return value.size > 2 && value.data[0] == '"' && value.data[value.size - 1] == '"' &&
-	       text_number(bytes_of(value.data + 1, value.size - 2), revision) && *revision > 0;
-}
-
-static bool is_star(struct bytes value)
-{
-	return value.size == 1 && value.data[0] == '*';
-}
-
-/* Turns If-Match or If-None-Match of a write into a guard of its key. */
-static enum err take_conditions(struct operation *op, const struct request *q)
-{
-	const struct bytes *match = request_header(q, "if-match");
-	const struct bytes *none_match = request_header(q, "if-none-match");
-	uint64_t revision = 0;
-
-	if (match == NULL && none_match == NULL)
-		return ERR_OK;
-	if (request_header_count(q, "if-match") + request_header_count(q, "if-none-match") > 1)
-		return operation_refuse(
-		    op, ERR_BAD_REQUEST, "send either If-Match or If-None-Match, and only once");
-	operation_begin_guards(op);
-	if (none_match != NULL && is_star(*none_match))
-		kv_guard(&op->txn, GUARD_ABSENT, buf_bytes(&op->key), 0);
-	else if (none_match != NULL)
-		return operation_refuse(op, ERR_BAD_REQUEST, "If-None-Match of a write must be *");
-	else if (is_star(*match))
-		kv_guard(&op->txn, GUARD_EXISTS, buf_bytes(&op->key), 0);
-	else if (take_tag(*match, &revision))
-		kv_guard(&op->txn, GUARD_MODIFY, buf_bytes(&op->key), revision);
-	else
-		return operation_refuse(op, ERR_BAD_REQUEST,
-		    "If-Match is * or one revision in quotation marks, as the ETag of an answer has it");
-	return ERR_OK;
-}
-
-/* Begins a write of one key, including its condition. The caller adds the step. */
-static enum err begin_write(const struct request *q, struct bytes rest, struct operation *op)
+/* Begins a write of one key. The caller adds the step. */
+static enum err begin_write(struct bytes rest, struct operation *op)
 {
 	enum err e;
 
 	op->kind = REQUEST_WRITE;
-	if ((e = take_key(op, rest)) != ERR_OK || (e = take_conditions(op, q)) != ERR_OK)
+	if ((e = take_key(op, rest)) != ERR_OK)
 		return e;
 	operation_begin_steps(op);
 	return ERR_OK;
@@ -74,7 +36,7 @@ enum err native_parse_put(const struct request *q, struct bytes rest, struct ope
 	enum err e;
 
 	if ((e = operation_check_value(op, q->body.size)) != ERR_OK ||
-	    (e = life_of_query(op, &put)) != ERR_OK || (e = begin_write(q, rest, op)) != ERR_OK)
+	    (e = life_of_query(op, &put)) != ERR_OK || (e = begin_write(rest, op)) != ERR_OK)
 		return e;
 	if (type != NULL && type->size > KV_CONTENT_TYPE_BYTES_MAX)
 		return operation_refuse(op, ERR_BAD_REQUEST,
@@ -106,7 +68,8 @@ enum err native_parse_delete(const struct request *q, struct bytes rest, struct 
 {
 	enum err e;
 
-	if ((e = begin_write(q, rest, op)) != ERR_OK)
+	(void)q;
+	if ((e = begin_write(rest, op)) != ERR_OK)
 		return e;
 	kv_delete_step(&op->txn, buf_bytes(&op->key));
 	operation_end(op);
@@ -160,25 +123,6 @@ void native_render_delete_range(const struct answer *a, struct response *out)
 	render_only_step(a, STEP_DELETE_RANGE, out);
 }
 
-/* If-None-Match of a read compares weakly (RFC 9110 §13.1.2), because a compressing proxy turns "N" into W/"N". */
-static enum err take_known_revision(struct operation *op, const struct request *q)
-{
-	const struct bytes *known = request_header(q, "if-none-match");
-	struct bytes tag;
-
-	if (known == NULL)
-		return ERR_OK;
-	tag = *known;
-	op->note.any = is_star(tag);
-	if (bytes_begins(tag, bytes_text("W/")))
-		tag = bytes_of(tag.data + 2, tag.size - 2);
-	if (request_header_count(q, "if-none-match") > 1 ||
-	    (!op->note.any && !take_tag(tag, &op->note.revision)))
-		return operation_refuse(op, ERR_BAD_REQUEST,
-		    "If-None-Match is * or one revision in quotation marks, as the ETag of an answer has it");
-	return ERR_OK;
-}
-
 static enum err take_time_left(struct operation *op)
 {
 	enum err e = ERR_OK;
@@ -196,7 +140,7 @@ enum err native_parse_get(const struct request *q, struct bytes rest, struct ope
 	enum err e;
 
 	op->kind = REQUEST_READ;
-	if ((e = take_key(op, rest)) != ERR_OK || (e = take_known_revision(op, q)) != ERR_OK ||
+	if ((e = take_key(op, rest)) != ERR_OK || (e = condition_note(op, q)) != ERR_OK ||
 	    (e = take_time_left(op)) != ERR_OK)
 		return e;
 	operation_begin_steps(op);
@@ -212,6 +156,13 @@ static void render_absent(const struct answer *a, struct response *out)
 {
 	buf_append_text(&out->own, "{\"error\":\"there is no such key\",\"code\":\"not_found\"}");
 	native_finish_json(a, 404, out);
+}
+
+static void render_mismatch(struct answer a, uint64_t modify, struct response *out)
+{
+	a.error = ERR_CONDITION;
+	a.result.present = modify;
+	native_error(&a, out);
 }
 
 static void add_time_left(const struct answer *a, struct response *out)
@@ -245,17 +196,19 @@ void native_render_get(const struct answer *a, struct response *out)
 		native_render_malformed(a, out);
 		return;
 	}
+	out->status = condition_status(a->note, record.modify);
+	if (out->status == 412) {
+		render_mismatch(*a, record.modify, out);
+		return;
+	}
 	native_headers(a, out);
 	response_etag(out, record.modify);
 	if (record.lease != 0)
 		response_header_number(out, "Holdfast-Lease", record.lease);
 	if (a->note->time_left)
 		add_time_left(a, out);
-	if (a->note->any || a->note->revision == record.modify) {
-		out->status = 304;
+	if (out->status == 304)
 		return;
-	}
-	out->status = 200;
 	response_header_number(out, "Holdfast-Create-Revision", record.create);
 	response_header_number(out, "Holdfast-Version", record.version);
 	if (record.content_type.size == 0 || !response_header_bytes(out, "Content-Type", record.content_type))

@@ -23,7 +23,8 @@ enum err life_lease_field(struct operation *op, json_t *object, const char *name
 }
 
 /* `ttl` is NULL if the request has none. */
-static enum err complete_life(struct operation *op, const struct bytes *ttl, struct kv_step *step)
+static enum err complete_life(struct operation *op, const struct bytes *ttl,
+    bool (*parse)(struct bytes text, uint64_t *ms), struct kv_step *step)
 {
 	if (ttl != NULL || step->lease != 0)
 		step->flags |= KV_EXTENDED;
@@ -31,8 +32,7 @@ static enum err complete_life(struct operation *op, const struct bytes *ttl, str
 		return ERR_OK;
 	if (step->lease != 0)
 		return operation_refuse(op, ERR_BAD_REQUEST, "give either ttl or lease");
-	if (!text_span_ms(*ttl, &step->ttl_ms) || step->ttl_ms < KV_TTL_MS_LEAST ||
-	    step->ttl_ms > KV_TTL_MS_MAX)
+	if (!parse(*ttl, &step->ttl_ms) || step->ttl_ms < KV_TTL_MS_LEAST || step->ttl_ms > KV_TTL_MS_MAX)
 		return operation_refuse(op, ERR_BAD_REQUEST,
 		    "ttl must be a duration such as 30s or 12h, from %ds to %dd", KV_TTL_MS_LEAST / 1000,
 		    (int)(KV_TTL_MS_MAX / DAY_MS));
@@ -47,7 +47,7 @@ enum err life_of_query(struct operation *op, struct kv_step *step)
 	if ((p->seen & PARAMETER_LEASE) != 0 &&
 	    (e = life_parse_lease(op, p->lease, "lease", &step->lease)) != ERR_OK)
 		return e;
-	return complete_life(op, (p->seen & PARAMETER_TTL) != 0 ? &p->ttl : NULL, step);
+	return complete_life(op, (p->seen & PARAMETER_TTL) != 0 ? &p->ttl : NULL, meaning_parse_span, step);
 }
 
 enum err life_of_object(struct operation *op, json_t *object, struct kv_step *step)
@@ -56,5 +56,5 @@ enum err life_of_object(struct operation *op, json_t *object, struct kv_step *st
 	struct bytes ttl = field_text(member);
 	enum err e = life_lease_field(op, object, "lease", &step->lease);
 
-	return e != ERR_OK ? e : complete_life(op, member != NULL ? &ttl : NULL, step);
+	return e != ERR_OK ? e : complete_life(op, member != NULL ? &ttl : NULL, text_span_ms, step);
 }

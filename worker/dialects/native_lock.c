@@ -1,3 +1,4 @@
+#include "common/quantity.h"
 #include "worker/dialects/native.h"
 #include "worker/dialects/native_answer.h"
 #include "worker/dialects/native_life.h"
@@ -40,13 +41,31 @@ static enum err take_lock_span(
 	struct bytes text = field_text(member);
 	uint64_t ms;
 
-	if (member == NULL || text_is(text, "0s") || text_is(text, "0ms"))
+	if (member == NULL)
 		return ERR_OK;
-	if (!text_span_ms(text, &ms) || ms > most_ms)
+	if (!quantity_parse_ms(text, &ms) || ms > most_ms)
 		return operation_refuse(op, ERR_BAD_REQUEST,
 		    "%s must be a duration such as 500ms or 30s, from 0s to %uh", name, most_ms / HOUR_MS);
 	*out = (uint32_t)ms;
 	return ERR_OK;
+}
+
+/* The id of the lock's own lease, for a request with an Idempotency-Key. Every repetition names the same lease, and so gets the
+ * same token or place. The first answer must not be replayed instead: by then another client may hold the lock. */
+static uint64_t hash_lock_request(const struct operation *op, struct kv_step step)
+{
+	uint64_t hash = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
+	struct buf all = { 0 };
+
+	step.key = buf_bytes(&op->key);
+	step.flags = KV_EXTENDED;
+	wire_put_bytes(&all, op->credential);
+	wire_put_bytes(&all, op->token);
+	kv_step_put(&all, &step);
+	for (size_t i = 0; i < all.size; i++)
+		hash = (hash ^ all.data[i]) * UINT64_C(0x100000001b3);
+	buf_free(&all);
+	return hash;
 }
 
 static enum err take_lock_request(struct operation *op, json_t *body)
@@ -59,13 +78,15 @@ static enum err take_lock_request(struct operation *op, json_t *body)
 	    (e = take_lock_span(op, body, "wait", KV_LOCK_WAIT_MS_MAX, &op->wait_ms)) != ERR_OK ||
 	    (e = take_lock_span(op, body, "delay", KV_LOCK_DELAY_MS_MAX, &step.delay_ms)) != ERR_OK)
 		return e;
-	if (step.ttl_ms != 0)
-		step.lease = op->random % KV_LEASE_ID_MAX + 1;
-	if (step.lease == 0)
+	if (step.ttl_ms == 0 && step.lease == 0)
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "it needs a ttl or a lease, as in {\"ttl\":\"10s\"}");
 	if ((e = field_optional(op, body, "value", &value)) == ERR_OK) {
 		step.value = buf_bytes(&value);
+		if (step.ttl_ms != 0)
+			step.lease = (op->token.size > 0 ? hash_lock_request(op, step) : op->random) %
+					 KV_LEASE_ID_MAX +
+				     1;
 		e = ask_about_lock(op, REQUEST_LOCK, step);
 	}
 	buf_free(&value);

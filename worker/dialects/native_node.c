@@ -163,8 +163,9 @@ static json_t *agreed_json(const struct status_node *n)
 {
 	if (n->agreed == 0)
 		return json_null();
-	return json_pack(
-	    "{s:o, s:o}", "index", number_json(n->agreed), "hash", hex_json(n->agreed_high, &n->agreed_low));
+	/* "revision" is the name that version 0.1 has for this index. */
+	return json_pack("{s:o, s:o, s:o}", "index", number_json(n->agreed), "revision",
+	    number_json(n->agreed), "hash", hex_json(n->agreed_high, &n->agreed_low));
 }
 
 void native_render_status(const struct answer *a, struct response *out)

@@ -147,21 +147,19 @@ static enum err refuse_at(struct operation *op, enum err e, struct buf *place, c
 static enum err make_txn_write(struct parser *p)
 {
 	p->op->kind = REQUEST_WRITE;
-	if ((p->op->parameters.seen & (PARAMETER_LEVEL | PARAMETER_MIN_REVISION | PARAMETER_REVISION)) != 0)
+	if ((p->op->parameters.seen & (PARAMETER_LEVEL | PARAMETER_REVISION)) != 0)
 		return operation_refuse(p->op, ERR_BAD_REQUEST,
-		    "level, min_revision and revision are only for a transaction without put and delete");
+		    "level and revision are only for a transaction without put and delete");
 	if (p->past_place.size > 0)
 		return refuse_at(p->op, ERR_BAD_REQUEST, &p->past_place,
 		    "revision is only for a transaction without put and delete");
 	return ERR_OK;
 }
 
-/* A token is dropped, not refused. A client may send one with every POST, and repeating a read does no harm. */
 static void make_txn_read(struct operation *op)
 {
 	op->kind = REQUEST_READ;
 	op->note.write = false;
-	op->token = (struct bytes){ 0 };
 }
 
 enum err native_parse_txn(const struct request *q, struct bytes rest, struct operation *op)

@@ -6,11 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/addr.h"
+#include "common/addr_input.h"
 #include "common/member.h"
 
 #define ID_BYTES_MAX 255
-#define ADDRESS_BYTES_MAX 300
 
 void note_fini(struct note *n)
 {
@@ -18,6 +17,7 @@ void note_fini(struct note *n)
 		explicit_bzero(n->new_token, strlen(n->new_token));
 	free(n->new_token);
 	blob_unref(n->list);
+	blob_unref(n->tags);
 	blob_unref(n->target);
 	*n = (struct note){ 0 };
 }
@@ -164,33 +164,52 @@ static enum err check_member_id(struct operation *op, struct bytes id)
 	return ERR_OK;
 }
 
+/* Sets `to` to the address with its scheme. */
+static enum err take_member_http(struct operation *op, struct bytes typed, struct buf *to)
+{
+	char *strict = addr_input_http(typed);
+	struct endpoint at;
+	bool good = strict != NULL && endpoint_parse(bytes_text(strict), &at) && at.addr.host[0] != '\0';
+
+	if (good)
+		buf_printf(to, "%s://%.*s", at.has_scheme ? endpoint_scheme(&at) : op->scheme,
+		    (int)at.bare.size, (const char *)at.bare.data);
+	free(strict);
+	return good ? ERR_OK : operation_refuse(op, ERR_BAD_REQUEST, "the HTTP address must be HOST:PORT");
+}
+
+static enum err take_member_peer(struct operation *op, struct bytes typed, struct buf *to)
+{
+	char *strict = addr_input_peer(typed);
+	struct addr addr;
+	bool good = strict != NULL && addr_parse(bytes_text(strict), &addr) && addr.host[0] != '\0';
+
+	if (good)
+		buf_append_text(to, strict);
+	free(strict);
+	return good ? ERR_OK : operation_refuse(op, ERR_BAD_REQUEST, "the peer address must be HOST:PORT");
+}
+
 enum err operation_add_member(
     struct operation *op, struct bytes id, struct bytes peer, struct bytes http, unsigned how)
 {
-	struct endpoint at;
-	char whole[ADDRESS_BYTES_MAX + 16];
-	struct member_change c = { .kind = MEMBER_ADD,
-		.wait = (how & ADD_WAIT) != 0,
-		.id = id,
-		.peer = peer,
-		.replace = (how & ADD_REPLACE) != 0 };
-	struct addr addr;
+	struct buf strict_peer = { 0 }, strict_http = { 0 };
 	enum err e;
 
-	if ((e = check_member_id(op, id)) != ERR_OK)
-		return e;
-	if (!addr_parse(peer, &addr) || addr.host[0] == '\0')
-		return operation_refuse(op, ERR_BAD_REQUEST, "the peer address must be HOST:PORT");
-	if (http.size > 0) {
-		if (!endpoint_parse(http, &at) || at.addr.host[0] == '\0')
-			return operation_refuse(op, ERR_BAD_REQUEST, "the HTTP address must be HOST:PORT");
-		snprintf(whole, sizeof(whole), "%s://%.*s", at.has_scheme ? endpoint_scheme(&at) : op->scheme,
-		    (int)at.bare.size, (const char *)at.bare.data);
-		c.http = bytes_text(whole);
+	if ((e = check_member_id(op, id)) == ERR_OK &&
+	    (e = take_member_peer(op, peer, &strict_peer)) == ERR_OK &&
+	    (http.size == 0 || (e = take_member_http(op, http, &strict_http)) == ERR_OK)) {
+		op->kind = REQUEST_CHANGE;
+		member_change_put(&op->txn, &(struct member_change){ .kind = MEMBER_ADD,
+						.wait = (how & ADD_WAIT) != 0,
+						.id = id,
+						.peer = buf_bytes(&strict_peer),
+						.http = buf_bytes(&strict_http),
+						.replace = (how & ADD_REPLACE) != 0 });
 	}
-	op->kind = REQUEST_CHANGE;
-	member_change_put(&op->txn, &c);
-	return ERR_OK;
+	buf_free(&strict_peer);
+	buf_free(&strict_http);
+	return e;
 }
 
 enum err operation_remove_member(struct operation *op, struct bytes id)

@@ -37,7 +37,6 @@ struct note {
 	bool write; /* errors tell whether the request was applied */
 	bool stale; /* the answer has its age */
 	bool verbose; /* the answer has details */
-	bool any; /* GET, If-None-Match: * */
 	bool html; /* the answer is a page for browsers */
 	bool explain; /* errors have a text, even if those of the dialect have none */
 	bool time_left; /* GET, ?ttl=1 */
@@ -45,11 +44,11 @@ struct note {
 	bool foreign_host; /* as in struct ipc_request; set by the caller after parsing */
 	bool orphaned; /* a consensus worker has got the request, and has ended without an answer */
 	uint32_t retry_s; /* ERR_LIMITED: for Retry-After; 0: one second */
-	uint64_t revision; /* GET, If-None-Match: "N"; 0: none */
 	struct shape shape; /* as the query asks for it */
 	struct watcher watcher;
 	char *new_token; /* ROUTE_TOKEN: set by the caller after parsing; owned, and wiped at the end */
 	struct blob *list; /* data of the dialect, or NULL; owned */
+	struct blob *tags; /* the conditions of a read (condition.h), or NULL; owned */
 	struct blob *target; /* path and query for a redirect to the leader; NULL: no redirect; owned */
 };
 
@@ -73,7 +72,8 @@ struct operation {
 	unsigned spoken; /* the dialects that are switched on: enum dialect_bit */
 	bool ui_off; /* [http] ui = no */
 	const char *scheme; /* of [http] advertise; for HTTP addresses of members that lack one; borrowed */
-	struct bytes credential; /* of the client (enum credential_kind); borrowed until the request is parsed */
+	struct bytes
+	    credential; /* of the client (enum credential_kind); borrowed until the request is parsed */
 	uint64_t random; /* a REQUEST_LOCK uses it up, for the id of a lease */
 	struct {
 		uint8_t bytes[KV_DIGEST_BYTES];
@@ -117,7 +117,7 @@ void operation_begin_steps(struct operation *op);
 void operation_end(struct operation *op);
 /* Makes the whole operation, of this one step. */
 void operation_of_step(struct operation *op, enum request_kind kind, const struct kv_step *step);
-/* Puts another guard before those of a complete operation. */
+/* Puts another guard before those of a complete operation. It may borrow from the operation. */
 void operation_insert_guard(struct operation *op, const struct kv_guard *guard);
 
 /* Make the operation a change of members (common/member.h). If the id is empty, the new member's own id is used.

@@ -9,6 +9,9 @@
  * Helpers for the dialects of other servers: short texts, raw values, forms, and JSON objects of strings.
  */
 
+/* The headers that a write of keys honours. */
+#define PLAIN_WRITES (HEADER_IF_MATCH | HEADER_IF_NONE_MATCH | HEADER_IDEMPOTENCY_KEY | HEADER_FENCE)
+
 #define PLAIN_TEXT "text/plain; charset=utf-8"
 #define PLAIN_JSON "application/json"
 

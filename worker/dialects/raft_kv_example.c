@@ -199,11 +199,11 @@ static void render_example_join_error(const struct answer *a, struct response *o
 static const struct route routes[] = {
 	{ METHOD_GET, "/keys/*/", "Get the value of a key, as {\"value\":V}.", 0, 0, 0,
 	    .parse = parse_example_get, .render = render_example_get, .dialects = DIALECT_RAFT_KV_EXAMPLE },
-	{ METHOD_POST, "/keys/*/", "Put {\"value\":V}.", ROUTE_WRITE | ROUTE_BODY, HEADER_FENCE, 0,
+	{ METHOD_POST, "/keys/*/", "Put {\"value\":V}.", ROUTE_WRITE | ROUTE_BODY, PLAIN_WRITES, 0,
 	    .parse = parse_example_post, .render = render_post, .dialects = DIALECT_RAFT_KV_EXAMPLE },
 	{ METHOD_GET, "/keys/*", "Send the client to the path with a slash at its end.", ROUTE_LOCAL, 0, 0,
 	    .parse = parse_no_slash, .render = render_moved, .dialects = DIALECT_RAFT_KV_EXAMPLE },
-	{ METHOD_POST, "/keys/*", "The same.", ROUTE_WRITE | ROUTE_LOCAL | ROUTE_BODY, HEADER_FENCE, 0,
+	{ METHOD_POST, "/keys/*", "The same.", ROUTE_WRITE | ROUTE_LOCAL | ROUTE_BODY, PLAIN_WRITES, 0,
 	    .parse = parse_no_slash, .render = render_elsewhere, .dialects = DIALECT_RAFT_KV_EXAMPLE },
 	{ METHOD_POST, "/cluster/join/", "Add the node at {\"address\":HOST:PORT}.", ROUTE_WRITE | ROUTE_BODY,
 	    0, 0, .parse = parse_example_join, .render = render_join, .error = render_example_join_error,
