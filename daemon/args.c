@@ -1,3 +1,4 @@
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -5,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/addr.h"
+#include "common/quantity.h"
 #include "daemon/args.h"
 #include "daemon/args_names.h"
 
@@ -111,6 +113,15 @@ static bool take_option(struct scan *s, struct conf *c)
 	return true;
 }
 
+static uint64_t number_of(struct scan *s, uint64_t most)
+{
+	uint64_t n;
+
+	if (!quantity_parse_count(bytes_text(value_of(s)), &n) || n == 0 || n > most)
+		refuse(EX_USAGE, "%s needs a number from 1 to %" PRIu64 ", in digits", s->flag, most);
+	return n;
+}
+
 /* Returns false if the flag is not a command. */
 static bool take_command(struct scan *s)
 {
@@ -128,6 +139,12 @@ static bool take_command(struct scan *s)
 		s->offline.yes = true;
 		return true;
 	}
+	if (c->what == ARGS_REVISION_FLOOR) {
+		s->offline.revision_floor = number_of(s, UINT64_C(1) << 53);
+		return true;
+	}
+	if (c->what == ARGS_RELOAD)
+		s->offline.pid = (int)number_of(s, INT32_MAX);
 	if (c->what == ARGS_RESTORE)
 		s->offline.file = value_of(s);
 	if (c->what == ARGS_MAKE_SECRET)
@@ -150,6 +167,11 @@ static void check_commands(const struct scan *s)
 		refuse(EX_USAGE, "--reset-access can't be combined with another command");
 	if (s->offline.yes && !s->recovers)
 		refuse(EX_USAGE, "--yes can only be used with --recover-alone");
+	if (s->offline.revision_floor != 0 && s->offline.file == NULL && !s->recovers)
+		refuse(EX_USAGE, "--revision-floor can only be used with --restore or --recover-alone");
+	if (s->offline.pid != 0 &&
+	    (s->offline.file != NULL || s->recovers || s->resets || s->offline.secret != NULL))
+		refuse(EX_USAGE, "--reload can't be combined with another command");
 }
 
 __attribute__((noreturn)) static void refuse_unknown(const struct scan *s)
@@ -246,7 +268,8 @@ static enum err name_after_peer(struct conf *c, struct buf *why)
 
 static bool needs_conf(enum args_what what)
 {
-	return what != ARGS_MAKE_SECRET && what != ARGS_HELP && what != ARGS_VERSION && what != ARGS_BUILD;
+	return what != ARGS_RELOAD && what != ARGS_MAKE_SECRET && what != ARGS_HELP && what != ARGS_VERSION &&
+	       what != ARGS_BUILD;
 }
 
 /* Flags win over variables, and variables over files. But a flag may name the file, so the flags are read both before

@@ -29,6 +29,8 @@ static const struct command commands[] = {
 	    "conf.d/NAME.conf (" ARGS_CONF_PATH ", if it exists)" },
 	{ "t", "test", NULL, ARGS_TEST, "check the configuration and exit" },
 	{ "T", "print", NULL, ARGS_PRINT, "print the whole configuration as a file and exit" },
+	{ "", "reload", "PID", ARGS_RELOAD,
+	    "make the running node PID reload; fail and say why if it refuses" },
 	{ "", "make-secret", "FILE", ARGS_MAKE_SECRET, "write a new secret for [peer] secret_file and exit" },
 	{ "", "restore", "FILE", ARGS_RESTORE,
 	    "make a new cluster of this node alone, in the empty directory DATA, from\n                      "
@@ -37,6 +39,9 @@ static const struct command commands[] = {
 	    "if the other members are lost for good: make a new cluster of this node\n                      "
 	    "alone from what is in DATA, and exit; asks first" },
 	{ "", "yes", NULL, ARGS_YES, "answer yes to that question" },
+	{ "", "revision-floor", "N", ARGS_REVISION_FLOOR,
+	    "with --restore or --recover-alone: go on above revision N, even if the\n                      "
+	    "clock is wrong" },
 	{ "", "reset-access", NULL, ARGS_RESET_ACCESS,
 	    "print a new admin token and exit; it becomes valid when the stopped node\n                      "
 	    "in DATA runs again" },

@@ -12,6 +12,7 @@
 #include "daemon/args.h"
 #include "daemon/credentials.h"
 #include "daemon/offline.h"
+#include "daemon/reload_client.h"
 #include "daemon/supervisor.h"
 
 /* The Makefile defines COMMIT: "+69b4a20" in a git checkout that is not at a version's tag, otherwise "". */
@@ -87,8 +88,12 @@ int main(int argc, char **argv)
 	case ARGS_RESTORE:
 	case ARGS_RECOVER:
 	case ARGS_YES:
+	case ARGS_REVISION_FLOOR:
 	case ARGS_RESET_ACCESS:
 		offline_run(c, what, &offline);
+	case ARGS_RELOAD:
+		status = reload_client_run(offline.pid);
+		break;
 	case ARGS_MAKE_SECRET:
 		credentials_make_secret(offline.secret);
 		break;

@@ -18,11 +18,13 @@
 #include "daemon/notify.h"
 #include "daemon/opening.h"
 #include "daemon/reload.h"
+#include "daemon/reload_socket.h"
 #include "daemon/spawn.h"
 #include "daemon/supervisor.h"
 
 #define CHECK_MAX span_ms(3000)
 #define STATUS_BYTES 128
+#define STOPPING "the node is stopping; its log says why"
 /* How much more time systemd is asked for, while a start or stop makes progress. */
 #define EXTENSION span_ms(30000)
 /* How often the key of session tickets is replaced, and certificates that expire are logged. */
@@ -38,6 +40,7 @@ struct supervisor {
 	int sockets[LISTEN_MAX];
 	struct opening opening;
 	struct workers workers;
+	struct reload_socket *reloads;
 	bool starting; /* a start or reload is in progress */
 	bool started; /* the start is complete */
 	bool watched; /* systemd expects notify_alive() every `watchdog` */
@@ -68,6 +71,7 @@ static void report_ready(struct supervisor *s)
 	log_info("all workers are at work http_workers=%" PRIu64, s->conf->http_workers);
 	put_status(s, status);
 	notify_ready(status);
+	reload_socket_reply(s->reloads, RELOAD_DONE, "");
 }
 
 static void on_start_progress(void *arg, struct child *c, struct bytes doing, unsigned percent)
@@ -117,6 +121,7 @@ static void begin_stop(struct supervisor *s, int status)
 	s->phase = STOPPING_HTTP;
 	notify_stopping(
 	    status == EX_OK ? "finishing the requests in progress" : "stopping; the log says why");
+	reload_socket_reply(s->reloads, RELOAD_FAILED, STOPPING);
 	/* First, so that none of them is started again. */
 	workers_dismiss(&s->workers);
 	/* The consensus worker stops later, because the requests in progress need it. */
@@ -204,7 +209,18 @@ static void refuse_reload(struct supervisor *s, struct buf *why)
 	log_errorx("%s", status);
 	if (!s->starting)
 		notify_ready(status);
+	reload_socket_reply(s->reloads, RELOAD_REFUSED, status);
 	free(status);
+}
+
+static void accept_reload(struct supervisor *s, const struct reload *plan, struct buf *changes)
+{
+	char *text =
+	    xasprintf("the configuration was reloaded changes=%u: %s", plan->changes, buf_text(changes));
+
+	log_info("%s", text);
+	reload_socket_reply(s->reloads, RELOAD_ACCEPTED, text);
+	free(text);
 }
 
 static void reload_conf(struct supervisor *s)
@@ -223,19 +239,26 @@ static void reload_conf(struct supervisor *s)
 		refuse_reload(s, &told);
 		conf_free(conf);
 	} else {
-		log_info("the configuration was reloaded changes=%u: %s", plan.changes, buf_text(&told));
+		accept_reload(s, &plan, &told);
 		go_over(s, conf, &plan);
 	}
 	buf_free(&told);
 }
 
-static void on_reload_signal(void *arg, int number)
+static void on_reload_request(void *arg)
 {
 	struct supervisor *s = arg;
 
-	(void)number;
 	if (s->phase <= RUNNING)
 		reload_conf(s);
+	else
+		reload_socket_reply(s->reloads, RELOAD_FAILED, STOPPING);
+}
+
+static void on_reload_signal(void *arg, int number)
+{
+	(void)number;
+	on_reload_request(arg);
 }
 
 /* --- deaths and silences --- */
@@ -396,12 +419,14 @@ static void on_opened(void *arg)
 static void open_node(struct supervisor *s)
 {
 	spawn_program();
+	s->reloads = reload_socket_open(s->loop, on_reload_request, s);
 	s->env.user = user_find(s->conf->node_user);
 	opening_start(&s->opening, &s->env, s->sockets, on_opened, s);
 }
 
 static void close_node(struct supervisor *s)
 {
+	reload_socket_close(s->reloads);
 	workers_fini(&s->workers);
 	opening_fini(&s->opening);
 	close(s->env.board_fd);

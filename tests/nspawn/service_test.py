@@ -146,6 +146,21 @@ def test_a_reload_takes_over_what_is_right_and_refuses_what_is_wrong(service, ma
     assert service.put("two").endswith(" 201")
 
 
+def test_a_reload_that_needs_a_restart_fails_and_says_why(service, machine):
+    service("start")
+    pid, seen = service.show("MainPID"), len(service.log())
+    service.configure("10", "[http]\nlisten = 127.0.0.1:8081\n[log]\nlevel = debug\n")
+    assert machine.run("systemctl reload holdfast").returncode != 0
+    service.wait_log(r"holdfastd: the configuration was not reloaded: .*10.conf:2: \[http\] listen: it cannot change", seen)
+    assert "[http] listen: it cannot change" in service.show("StatusText")
+    assert (service.show("ActiveState"), service.show("MainPID")) == ("active", pid)
+    service.configure("10", "[log]\nlevel = debug\n")
+    service.kill(signal.SIGHUP, pid)
+    service.wait_log(r"the configuration was reloaded changes=1", seen)
+    service("reload")
+    assert service.show("StatusText") == "at work, with 1 http workers"
+
+
 def test_keys_that_only_root_can_read_come_as_credentials(service, machine):
     """With the two files of the document."""
     text = documents.section(documents.read("docs", "SECURITY.md"), "With LoadCredential")
