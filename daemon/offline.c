@@ -1,6 +1,8 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sysexits.h>
@@ -54,10 +56,13 @@ void offline_run(struct conf *c, enum args_what what, const struct args_offline 
 {
 	bool restores = what == ARGS_RESTORE;
 	const char *work = restores ? "restore" : what == ARGS_RECOVER ? "recover-alone" : "reset-access";
-	const char *argv[] = { "holdfast-worker", work, restores ? o->file : (o->yes ? "yes" : NULL), NULL };
+	char floor[24];
+	const char *argv[] = { "holdfast-worker", work, floor, restores ? o->file : (o->yes ? "yes" : NULL),
+		NULL };
 	struct user user;
 	int lock;
 
+	snprintf(floor, sizeof(floor), "%" PRIu64, o->revision_floor);
 	log_open("supervisor");
 	log_set_level(c->log_level);
 	spawn_program();

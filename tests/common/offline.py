@@ -2,12 +2,12 @@
 
 import os
 import pty
+import re
 import shutil
 import subprocess
 
 from nodes import PATIENCE, ROOT
 
-AHEAD = 1 << 30
 RECORD = os.path.join(ROOT, "build/tests/power/preload/record.so")
 
 
@@ -31,6 +31,11 @@ def offline(node, *more, text=None, typed=None, **environment):
             if fd is not None:
                 os.close(fd)
     return done.returncode, done.stdout.decode()
+
+
+def base_in(said):
+    """The revision after which a new cluster goes on."""
+    return int(re.search(r"goes on after revision=(\d+)\n", said)[1])
 
 
 class Steps:

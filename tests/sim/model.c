@@ -237,7 +237,7 @@ void model_restore(struct model *m, uint64_t index)
 
 	forget_after(m, index);
 	next.index += MODEL_RESTORE_STEP;
-	next.counted_from = next.revision += MODEL_RESTORE_STEP;
+	next.counted_from = next.revision = next.index;
 	next.level = FEATURE_LEVEL_MOST;
 	next.entry = next.result = NULL;
 	model_restore_items(m, &next);

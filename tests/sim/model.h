@@ -9,8 +9,8 @@
  * size limits and its tokens never expire, because the clients stay far from both.
  */
 
-/* How far a restore moves index and revision. */
-#define MODEL_RESTORE_STEP (UINT64_C(1) << 30)
+/* How far a restore moves the index, which the revision then equals. As a time of day, it is in the year 2112. */
+#define MODEL_RESTORE_STEP (UINT64_C(1) << 52)
 
 /* A lock is kept like a key, so its name must begin with this, and no key may. */
 #define MODEL_LOCK "!"

@@ -2,6 +2,7 @@
 
 #include "tests/sim/universe.h"
 #include "worker/datadir/new_cluster.h"
+#include "worker/datadir/revision_base.h"
 #include "worker/kv/image.h"
 
 static void must(const struct node *n, enum err e)
@@ -16,12 +17,15 @@ static void fill_state(struct node *n, struct table *t, struct bytes backup, str
 	struct universe *u = n->universe;
 	struct image_head head;
 	struct kv *kv;
+	uint64_t base;
 
 	must(n, image_load_frames(load, backup));
 	must(n, image_load_end(load));
 	image_load_head(load, &head);
 	image_load_free(load);
-	new_cluster_begin_beyond(c, (struct raft_pos){ head.term, head.index }, head.time_ms);
+	revision_base_choose(
+	    (struct base_facts){ .last = head.index, .clock_us = MODEL_RESTORE_STEP + head.index }, &base);
+	new_cluster_begin_at(c, base, head.term, head.time_ms);
 	must(n, kv_open(&kv, t));
 	must(n, new_cluster_move_state(c, kv));
 	kv_close(kv);

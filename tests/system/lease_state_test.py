@@ -4,7 +4,7 @@ import pytest
 
 from image_test import SMALL, leave_behind
 from nodes import PATIENCE, wait_until
-from offline import AHEAD, offline
+from offline import base_in, offline
 from restore_test import backup_of
 from roaming import Roaming, now
 from under_load import leader_of, metric_of, wait_equal
@@ -67,7 +67,7 @@ def test_a_new_cluster_keeps_leases_and_deadlines_and_releases_locks(nodes, revi
     assert new.keys() == {"long-lease", "long-ttl", "short-lease", "short-ttl"}
     assert new.renew(holder)
     assert new.ask("PUT", "/v1/kv/fenced", 0, {"Holdfast-Fence": f"l={token}"}, ["fence"])["code"] == "fence"
-    assert new.lock(new.grant("5m")) > token + AHEAD
+    assert new.lock(new.grant("5m")) > base_in(said) > token
     assert new.waiters() == 0
     wait_until(lambda: "short-lease" not in new.keys(), "the end of the short lease")
     assert now() > started + 2

@@ -3,11 +3,12 @@
 import os
 import re
 import shutil
+import time
 
 import requests
 
 from nodes import PATIENCE, wait_until
-from offline import AHEAD, Steps, offline
+from offline import Steps, base_in, offline
 from under_load import leader_of, status, wait_equal
 
 
@@ -61,7 +62,7 @@ def test_m9_m12_the_last_of_three_goes_on_alone(nodes):
     assert code == 0
     assert f"node n1 of the cluster {old}" in said and "Connection refused" in said
     new = re.search(r"n1 is the new cluster ([0-9a-f]{16})\n", said)
-    assert new[1] != old and f"its revision rises by {AHEAD}," in said
+    assert new[1] != old and "its revision rises to " in said
     kept = re.search(r"remove (log\.before-recovery-\w+) and (identity\.before-recovery-\w+) from", said)
     assert all(os.path.exists(os.path.join(a.data, name)) for name in kept.groups())
     a.start()
@@ -69,7 +70,7 @@ def test_m9_m12_the_last_of_three_goes_on_alone(nodes):
     assert status(a)["cluster"] == new[1]
     assert [m["id"] for m in status(a)["members"]] == ["n1"]
     has_all(a, written)
-    assert put(a, "k0", "new").json()["revision"] == last + AHEAD + 1
+    assert put(a, "k0", "new").json()["revision"] == base_in(said) + 1 > last
     a.kill_all()
     for n in (a, b, c):  # those that were given up come back
         n.start()
@@ -159,6 +160,7 @@ def test_killed_in_any_step_it_is_repeated(nodes):
     taken_up = 0
     for at in range(before, calls + 1, every):
         steps.begin_again()
+        began_us = time.time_ns() // 1000
         code, said, _ = steps.attempt("--yes", at=at)
         assert code == -9, said
         if steps.is_unfinished():
@@ -174,7 +176,8 @@ def test_killed_in_any_step_it_is_repeated(nodes):
         assert leader_of([a]) is a
         assert [m["id"] for m in status(a)["members"]] == ["n1"]
         has_all(a, written)
-        assert put(a, "again", "1").json()["revision"] == max(r for _, r in written.values()) + AHEAD + 1
+        revision = put(a, "again", "1").json()["revision"]
+        assert revision > began_us and (code == 64 or revision == base_in(said) + 1)
         a.kill_all()
     print(f"{calls - before} calls, killed in each {every}th; {taken_up} continued an interrupted one")
     assert taken_up > 1

@@ -9,7 +9,7 @@ import pytest
 import requests
 
 from nodes import PATIENCE, wait_until
-from offline import AHEAD, Steps, offline
+from offline import Steps, base_in, offline
 from under_load import leader_of, status, wait_equal
 
 WRITERS = 4
@@ -141,7 +141,7 @@ def test_s7_backup_under_load_is_restored_elsewhere(nodes):
     print(f"{compared} keys as of revision {revision}, of {last} in the end: as written down")
     assert status(m1)["cluster"] == told[4] and [m["id"] for m in status(m1)["members"]] == ["m1"]
     # None of the revisions that the old cluster has given out since.
-    assert requests.put(f"{m1.url}/v1/kv/new", data="1", timeout=PATIENCE).json()["revision"] == revision + AHEAD + 1 > last
+    assert requests.put(f"{m1.url}/v1/kv/new", data="1", timeout=PATIENCE).json()["revision"] == base_in(said) + 1 > last
     cluster = grow(nodes, m1, "m2", "m3")
     wait_equal(cluster)
     assert {**found, "new": None}.keys() == content(cluster[2]).keys()

@@ -12,7 +12,7 @@ import pytest
 import requests
 
 from nodes import PATIENCE, restart_all, wait_until
-from offline import AHEAD, offline
+from offline import base_in, offline
 from past import Compacted, Listing, Model, body_of, count_at, list_at, steps_of
 from under_load import leader_of, metric_of, status, wait_equal
 
@@ -309,8 +309,8 @@ def test_a_read_without_a_free_descriptor_does_not_stop_the_node(nodes):
     assert node.workers()["consensus"] == pid
 
 
-def expect_new_cluster(node, writer):
-    floor = writer.last + AHEAD
+def expect_new_cluster(node, writer, floor):
+    assert floor > writer.last
     writer.expect_floor(node.start(), floor)
     assert status(node)["revision"] == shown(node, "floor") == floor
     with pytest.raises(Compacted):
@@ -328,8 +328,8 @@ def test_a_restore_raises_the_revision_and_the_floor(nodes):
     # This moves the index away from the revision.
     assert body_of(requests.delete(old.url + "/v1/kv/absent", timeout=PATIENCE))["revision"] == writer.last
     code, said = offline(new, "--restore", "-", text=requests.get(old.url + "/v1/backup", timeout=PATIENCE).content)
-    assert code == 0 and f"goes on after revision={writer.last + AHEAD}\n" in said, said
-    expect_new_cluster(new, writer)
+    assert code == 0, said
+    expect_new_cluster(new, writer, base_in(said))
 
 
 def test_a_recovery_raises_the_revision_and_the_floor(nodes):
@@ -343,4 +343,4 @@ def test_a_recovery_raises_the_revision_and_the_floor(nodes):
     assert files_of(cluster[0])
     code, said = offline(cluster[0], "--recover-alone", "--yes")
     assert code == 0, said
-    expect_new_cluster(cluster[0], writer)
+    expect_new_cluster(cluster[0], writer, base_in(said))

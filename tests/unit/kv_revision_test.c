@@ -144,9 +144,9 @@ static void a_move_takes_revision_and_floor_as_far_as_the_index(void **state)
 	drive_put(&d, "k", "v");
 	write_steps();
 	assert_int_equal(kv_move(d.kv, 1, 1003, T("members"), FEATURE_LEVEL_REVISIONS), ERR_OK);
-	assert_int_equal(drive_put(&d, "l", "v")->revision, 1003);
-	assert_string_equal(drive_keys(drive_step(list_at(1002), 0)), "k");
-	assert_int_equal(list_at(2)->present, 1002);
+	assert_int_equal(drive_put(&d, "l", "v")->revision, 1004);
+	assert_string_equal(drive_keys(drive_step(list_at(1003), 0)), "k");
+	assert_int_equal(list_at(2)->present, 1003);
 }
 
 static void a_compaction_only_rises_and_keeps_its_own_revision(void **state)

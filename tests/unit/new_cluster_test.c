@@ -23,12 +23,13 @@
 #include "worker/datadir/new_cluster.h"
 
 #define SEGMENT (64 * 1024)
+#define BASE UINT64_C(1798000000000000)
 
 static struct new_cluster planned(void)
 {
 	struct new_cluster r = new_cluster_plan(NEW_CLUSTER_RECOVER, "n1", "n1:9000", "http://n1:8080");
 
-	new_cluster_begin_beyond(&r, (struct raft_pos){ 7, 100 }, 5000);
+	new_cluster_begin_at(&r, BASE, 7, 5000);
 	r.aside = xstrdup("before");
 	r.others = blob_new(bytes_text("those"));
 	return r;
@@ -43,7 +44,7 @@ static void a_new_cluster_has_this_node_alone_and_begins_far_ahead(void **state)
 	(void)state;
 	assert_true(a.next.cluster != 0 && a.next.cluster != b.next.cluster);
 	assert_true(a.next.incarnation != 0 && a.next.incarnation != b.next.incarnation);
-	assert_true(a.base.term == 8 && a.base.index == 100 + (UINT64_C(1) << 30));
+	assert_true(a.base.term == 8 && a.base.index == BASE);
 	assert_true(raft_config_get(&c, 1, a.next.founding));
 	assert_true(c.count == 1 && raft_config_find(&c, a.next.incarnation, &m) && m.roles == RAFT_VOTER);
 	assert_true(bytes_equal(m.id, bytes_text("n1")) && bytes_equal(m.peer, bytes_text("n1:9000")));
@@ -158,6 +159,7 @@ static void m9_the_state_has_the_new_members_and_goes_on_once(void **state)
 	for (int again = 0; again < 2; again++) {
 		assert_int_equal(new_cluster_move_state(&r, d.kv), ERR_OK);
 		assert_true(kv_meta(d.kv)->applied_index == r.base.index && kv_meta(d.kv)->applied_term == 8);
+		assert_int_equal(kv_meta(d.kv)->revision, BASE);
 	}
 	assert_true(hash.low != kv_meta(d.kv)->hash.low);
 	assert_int_equal(kv_meta(d.kv)->level, FEATURE_LEVEL_MOST);

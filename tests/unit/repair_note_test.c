@@ -118,7 +118,7 @@ static struct identity made(struct place *p)
 	struct table *t;
 	struct kv *kv;
 
-	new_cluster_begin_beyond(&r, (struct raft_pos){ 1, 1 }, 0);
+	new_cluster_begin_at(&r, (1 << 30) + 1, 1, 0);
 	assert_int_equal(new_cluster_note(&r, p->disk), ERR_OK);
 	assert_int_equal(tables_open(p->tables, &t), ERR_OK);
 	assert_int_equal(kv_open(&kv, t), ERR_OK);

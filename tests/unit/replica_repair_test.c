@@ -90,7 +90,7 @@ static void a_state_that_is_behind_the_log_is_what_is_damaged(void **state)
 	struct alone *a = alone_new("");
 
 	(void)state;
-	new_cluster_begin_beyond(&r, (struct raft_pos){ 1, 1 }, 0);
+	new_cluster_begin_at(&r, (1 << 30) + 1, 1, 0);
 	assert_int_equal(new_cluster_note(&r, fake_disk_of(a->disk)), ERR_OK);
 	assert_int_equal(new_cluster_finish(&r, fake_disk_of(a->disk), WAL_SEGMENT_LEAST), ERR_OK);
 	expect_damaged(a, PART_STATE);

@@ -42,9 +42,9 @@ void new_cluster_free(struct new_cluster *r)
 	*r = (struct new_cluster){ 0 };
 }
 
-void new_cluster_begin_beyond(struct new_cluster *r, struct raft_pos last, uint64_t time_ms)
+void new_cluster_begin_at(struct new_cluster *r, uint64_t base, uint64_t last_term, uint64_t time_ms)
 {
-	r->base = (struct raft_pos){ last.term + 1, last.index + NEW_CLUSTER_AHEAD };
+	r->base = (struct raft_pos){ last_term + 1, base };
 	r->time_ms = time_ms;
 }
 

@@ -10,9 +10,9 @@
  * Turns an existing state into a new cluster with one node. The state comes from a backup, or from the only survivor
  * of a cluster.
  *
- * The new cluster has its own id, so that nodes of the old one are never heard again (M9, M12). Its log begins far
- * after the state's last index, so that no revision is used twice, even if the old cluster had written more than this
- * state knows. The log has no entries; the members are stored in the state.
+ * The new cluster has its own id, so that nodes of the old one are never heard again (M9, M12). Its log and its
+ * revisions begin at a base above all that were ever used (revision_base.h). The log has no entries; the members are
+ * stored in the state.
  *
  * Before anything is changed, new_cluster_note() writes the plan to DATA/unfinished. While that file exists, no node
  * starts, and the work can be continued from any step. The identity is written last.
@@ -21,9 +21,6 @@ enum new_cluster_work {
 	NEW_CLUSTER_RESTORE = 1,
 	NEW_CLUSTER_RECOVER = 2,
 };
-
-/* More than a cluster can have written after the last entry that one of its states knows. */
-#define NEW_CLUSTER_AHEAD (UINT64_C(1) << 30)
 
 struct new_cluster {
 	enum new_cluster_work work;
@@ -40,8 +37,8 @@ struct new_cluster {
 struct new_cluster new_cluster_plan(
     enum new_cluster_work work, const char *id, const char *peer, const char *http);
 void new_cluster_free(struct new_cluster *r);
-/* Sets the new cluster's beginning, after this position of the old one. */
-void new_cluster_begin_beyond(struct new_cluster *r, struct raft_pos last, uint64_t time_ms);
+/* Sets the new cluster's beginning: `base` is its index and its revision. The other two are the old cluster's last. */
+void new_cluster_begin_at(struct new_cluster *r, uint64_t base, uint64_t last_term, uint64_t time_ms);
 
 /* Writes the plan durably. */
 enum err new_cluster_note(const struct new_cluster *r, struct disk *d);

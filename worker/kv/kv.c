@@ -177,7 +177,7 @@ enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes memb
 	enum err e;
 
 	assert(index > kv->meta.applied_index && term >= kv->meta.applied_term);
-	kv->meta.revision += index - kv->meta.applied_index;
+	kv->meta.revision = index;
 	window_reset(kv->window, kv->meta.revision);
 	/* The functions below accept only the entry that follows the applied index. */
 	kv->meta.applied_index = index - 1;

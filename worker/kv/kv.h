@@ -366,7 +366,7 @@ enum err kv_quarantine(struct kv *kv, struct bytes why);
 /* Says why the state must not be trusted; NULL if it may be. Borrowed. */
 const char *kv_quarantined(const struct kv *kv);
 /* Moves the state ahead to another position of the log, as if the entries between had changed nothing but the members
- * and the feature level. The revision moves as far as the index, and the window begins there. All locks are released,
+ * and the feature level. The revision becomes that index, and the window begins there. All locks are released,
  * and leases have their whole time again. Commits. */
 enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level);
 

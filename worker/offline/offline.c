@@ -55,7 +55,8 @@ static struct offline open_directory(const struct conf *c)
 
 void offline_run(char **argv)
 {
-	const char *what = argv[1] != NULL ? argv[1] : "", *word = argv[1] != NULL ? argv[2] : NULL;
+	const char *what = argv[1] != NULL ? argv[1] : "", *floor = argv[1] != NULL ? argv[2] : NULL;
+	const char *word = floor != NULL ? argv[3] : NULL;
 	struct conf *c;
 	struct offline o;
 	int status;
@@ -64,6 +65,7 @@ void offline_run(char **argv)
 	c = take_inherited_conf();
 	log_set_level(c->log_level);
 	o = open_directory(c);
+	o.revision_floor = floor != NULL ? strtoull(floor, NULL, 10) : 0;
 	if (strcmp(what, "restore") == 0 && word != NULL)
 		status = restore(&o, word);
 	else if (strcmp(what, "recover-alone") == 0)

@@ -16,11 +16,12 @@ struct offline {
 	char *http; /* advertised, with scheme */
 	struct disk *disk; /* the data directory */
 	struct tables *tables; /* none of them open */
+	uint64_t revision_floor; /* --revision-floor; 0: none */
 };
 
 /* Was this process started for such work? */
 bool offline_is_wanted(void);
-/* Does it; argv[1] says what. */
+/* Does it; argv[1] says what, argv[2] is the revision floor, and argv[3] the backup's name or "yes". */
 void offline_run(char **argv) __attribute__((noreturn));
 
 /* restore.c: makes the first node of a new cluster from the backup on standard input; `name` is the backup's
@@ -31,5 +32,10 @@ int restore(struct offline *o, const char *name);
 int recover_alone(struct offline *o, bool yes);
 /* reset_access.c: leaves a note with a new admin token (admin_note.h). Prints only the token to stdout. Returns as above. */
 int reset_access(struct offline *o);
+
+/* base_choice.c: reads the clock and chooses the base of a new cluster (revision_base.h). Returns as above. */
+int base_choose(const struct offline *o, uint64_t last, uint64_t *base);
+/* Logs what this base means for later restores. */
+void base_report(uint64_t base);
 
 #endif

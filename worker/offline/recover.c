@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sysexits.h>
 #include <time.h>
 
@@ -192,16 +193,31 @@ static char *date_suffix(void)
 static void plan(struct recovery *r)
 {
 	const struct conf *c = r->o->conf;
-	struct raft_pos last = r->found.last;
 
 	if (r->again)
 		return;
 	r->plan = new_cluster_plan(NEW_CLUSTER_RECOVER, c->node_id, c->peer_advertise, r->o->http);
-	if (r->found.hard.term > last.term)
-		last.term = r->found.hard.term;
-	new_cluster_begin_beyond(&r->plan, last, r->found.last_time_ms);
 	r->plan.aside = date_suffix();
 	r->plan.others = blob_ref(r->members.data);
+}
+
+/* Until the state has moved, the base follows the clock: a backup may have been restored since an earlier try. */
+static int choose_recovery_base(struct recovery *r)
+{
+	uint64_t base, term = MAX(r->found.last.term, r->found.hard.term);
+	int status;
+
+	r->moved = r->again && (r->wal == NULL || kv_meta(r->kv)->applied_index == r->plan.base.index);
+	if (r->moved && r->o->revision_floor > r->plan.base.index)
+		return recovery_refuse(EX_USAGE,
+		    "the interrupted recovery has already chosen a revision below --revision-floor: complete "
+		    "it "
+		    "without that flag, then take a backup and restore it with the flag");
+	if (r->moved)
+		return EX_OK;
+	if ((status = base_choose(r->o, r->found.last.index, &base)) == EX_OK)
+		new_cluster_begin_at(&r->plan, base, term, r->found.last_time_ms);
+	return status;
 }
 
 /* Applies about READ_BYTES of the log as one transaction. */
@@ -266,7 +282,7 @@ static enum err carry_out_recovery(struct recovery *r)
 {
 	enum err e;
 
-	if (!r->again && (e = new_cluster_note(&r->plan, r->o->disk)) != ERR_OK)
+	if (!r->moved && (e = new_cluster_note(&r->plan, r->o->disk)) != ERR_OK)
 		return e;
 	if (r->wal != NULL && (e = move_state(r)) != ERR_OK)
 		return e;
@@ -278,6 +294,7 @@ static int end_recovery(struct recovery *r, enum err e)
 	if (e == ERR_OK)
 		e = new_cluster_finish(&r->plan, r->o->disk, r->o->conf->log_segment);
 	if (e == ERR_OK) {
+		base_report(r->plan.base.index);
 		recovery_show_end(r);
 		return EX_OK;
 	}
@@ -301,10 +318,11 @@ static int recover(struct recovery *r, bool yes)
 	}
 	plan(r);
 	recovery_show(r);
-	if ((status = recovery_check_others(r)) != EX_OK)
+	if ((status = recovery_check_others(r)) != EX_OK || (status = choose_recovery_base(r)) != EX_OK)
 		return status;
 	recovery_explain(r);
-	if ((status = recovery_ask(yes)) != EX_OK)
+	/* The question may stay open for hours, so the base is chosen again. */
+	if ((status = recovery_ask(yes)) != EX_OK || (status = choose_recovery_base(r)) != EX_OK)
 		return status;
 	return end_recovery(r, carry_out_recovery(r));
 }

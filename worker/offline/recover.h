@@ -14,6 +14,7 @@ struct recovery {
 	struct identity identity; /* the old one */
 	struct new_cluster plan;
 	bool again; /* it continues an interrupted one, by the same plan */
+	bool moved; /* that one has moved the state to the plan's base */
 	struct table *table;
 	struct kv *kv;
 	struct wal *wal; /* NULL: an earlier try has renamed it already */

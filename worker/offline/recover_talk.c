@@ -123,9 +123,9 @@ void recovery_explain(const struct recovery *r)
 		       " entries, of which this node did not know it: they may have been acknowledged\n",
 		    r->found.last.index - kv_meta(r->kv)->applied_index);
 	printf("- what only the others had is lost\n"
-	       "- its revision rises by %" PRIu64 ", so that none is given out twice\n"
+	       "- its revision rises to %" PRIu64 " or more, so that none is given out twice\n"
 	       "- its old log and identity are kept in %s as log.%s and identity.%s\n",
-	    (uint64_t)NEW_CLUSTER_AHEAD, r->o->conf->node_data, r->plan.aside, r->plan.aside);
+	    r->plan.base.index, r->o->conf->node_data, r->plan.aside, r->plan.aside);
 }
 
 int recovery_ask(bool yes)
@@ -149,10 +149,12 @@ void recovery_show_end(const struct recovery *r)
 
 	printf(
 	    "node %s is the new cluster %016" PRIx64 "\n"
+	    "it goes on after revision=%" PRIu64 "\n"
 	    "next:\n"
 	    "1. start this node as usual, and check its data\n"
 	    "2. empty the data directories of the others, or take new machines, and start each with --join "
 	    "%s\n"
 	    "3. when all is well, remove log.%s and identity.%s from %s\n",
-	    c->node_id, r->plan.next.cluster, c->http_advertise, r->plan.aside, r->plan.aside, c->node_data);
+	    c->node_id, r->plan.next.cluster, r->plan.base.index, c->http_advertise, r->plan.aside,
+	    r->plan.aside, c->node_data);
 }

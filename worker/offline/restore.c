@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sysexits.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/log.h"
@@ -16,6 +18,7 @@
 #define READ_BYTES (1024 * 1024)
 #define FRAME_HEAD_BYTES 8
 #define PROGRESS_EVERY span_ms(2000)
+#define CLOCK_SLACK_S 60
 
 struct backup {
 	const char *name;
@@ -166,83 +169,114 @@ static enum err load(struct table *t, const char *name, struct image_head *head)
 	return e;
 }
 
+/* Only a warning, because the clock of the file's server may be the wrong one. */
+static void warn_of_future_backup(const char *name)
+{
+	struct stat st;
+
+	if (fstat(STDIN_FILENO, &st) == 0 && S_ISREG(st.st_mode) && st.st_mtime > time(NULL) + CLOCK_SLACK_S)
+		log_warnx(
+		    "%s is dated later than this machine's clock: if the clock is behind, revisions may be "
+		    "given out twice; then set it, and restore again ahead_seconds=%lld",
+		    shown(name), (long long)(st.st_mtime - time(NULL)));
+}
+
 /* --- the state --- */
+
+struct restoration {
+	struct offline *o;
+	const char *name;
+	struct new_cluster plan;
+	struct image_head head;
+	uint64_t keys;
+	int refusal; /* the status of base_choose() */
+};
 
 /* Loads the backup and moves the state to where the new cluster begins. All of that must be done before it is
  * put in force. */
-static enum err fill(
-    struct table *t, const char *name, struct new_cluster *r, struct image_head *head, uint64_t *keys)
+static enum err fill(struct restoration *r, struct table *t)
 {
 	struct kv *kv;
+	uint64_t base;
 	enum err e;
 
-	if ((e = load(t, name, head)) != ERR_OK)
+	if ((e = load(t, r->name, &r->head)) != ERR_OK)
 		return e;
-	new_cluster_begin_beyond(r, (struct raft_pos){ head->term, head->index }, head->time_ms);
+	/* The clock is read after the load, during which another cluster may have given out revisions. */
+	if ((r->refusal = base_choose(r->o, r->head.index, &base)) != EX_OK)
+		return ERR_CONFLICT;
+	new_cluster_begin_at(&r->plan, base, r->head.term, r->head.time_ms);
 	if ((e = kv_open(&kv, t)) != ERR_OK)
 		return e;
-	e = new_cluster_move_state(r, kv);
+	e = new_cluster_move_state(&r->plan, kv);
 	kv_close(kv);
-	return e != ERR_OK ? e : table_count(t, TABLE_KEYS, bytes_text(""), bytes_text(""), keys);
+	return e != ERR_OK ? e : table_count(t, TABLE_KEYS, bytes_text(""), bytes_text(""), &r->keys);
 }
 
-static enum err make_state(
-    struct offline *o, const char *name, struct new_cluster *r, struct image_head *head, uint64_t *keys)
+static enum err make_state(struct restoration *r)
 {
+	struct tables *tables = r->o->tables;
 	struct table *before, *t;
 	enum err e;
 
-	if ((e = tables_open(o->tables, &before)) != ERR_OK)
+	if ((e = tables_open(tables, &before)) != ERR_OK)
 		return e;
-	if ((e = tables_make(o->tables, &t)) != ERR_OK)
+	if ((e = tables_make(tables, &t)) != ERR_OK)
 		goto out;
-	if ((e = fill(t, name, r, head, keys)) != ERR_OK || (e = tables_adopt(o->tables, t)) != ERR_OK) {
-		tables_drop(o->tables, t);
+	if ((e = fill(r, t)) != ERR_OK || (e = tables_adopt(tables, t)) != ERR_OK) {
+		tables_drop(tables, t);
 		goto out;
 	}
-	tables_close(o->tables, t);
+	tables_close(tables, t);
 out:
-	tables_drop(o->tables, before);
+	tables_drop(tables, before);
 	return e;
 }
 
-static enum err build(
-    struct offline *o, const char *name, struct new_cluster *r, struct image_head *head, uint64_t *keys)
+static enum err build(struct restoration *r)
 {
 	enum err e;
 
-	if ((e = new_cluster_note(r, o->disk)) != ERR_OK)
+	if ((e = new_cluster_note(&r->plan, r->o->disk)) != ERR_OK || (e = make_state(r)) != ERR_OK)
 		return e;
-	if ((e = make_state(o, name, r, head, keys)) != ERR_OK)
-		return e;
-	return new_cluster_finish(r, o->disk, o->conf->log_segment);
+	return new_cluster_finish(&r->plan, r->o->disk, r->o->conf->log_segment);
+}
+
+static int report_restore_failure(const struct restoration *r, enum err e)
+{
+	log_errorx("nothing was restored: %s; no node can start in %s until a restore succeeds or "
+		   "the directory is emptied",
+	    r->refusal != EX_OK ? "there is no safe revision to go on with" : err_text(e),
+	    r->o->conf->node_data);
+	if (r->refusal != EX_OK)
+		return r->refusal;
+	return e == ERR_DAMAGED || e == ERR_VERSION ? EX_DATAERR : worker_status(e);
 }
 
 int restore(struct offline *o, const char *name)
 {
 	const struct conf *c = o->conf;
-	struct new_cluster r;
-	struct image_head head;
-	uint64_t keys;
+	struct restoration r = { .o = o, .name = name };
 	int status = check_directory(o);
+	uint64_t base;
 	enum err e;
 
-	if (status != EX_OK)
+	/* A clock that is plainly wrong is refused before the long load. */
+	if (status != EX_OK || (status = base_choose(o, 0, &base)) != EX_OK)
 		return status;
 	log_info("restoring %s into %s", shown(name), c->node_data);
-	r = new_cluster_plan(NEW_CLUSTER_RESTORE, c->node_id, c->peer_advertise, o->http);
-	if ((e = build(o, name, &r, &head, &keys)) == ERR_OK) {
+	warn_of_future_backup(name);
+	r.plan = new_cluster_plan(NEW_CLUSTER_RESTORE, c->node_id, c->peer_advertise, o->http);
+	if ((e = build(&r)) == ERR_OK) {
+		base_report(r.plan.base.index);
 		printf("restored keys=%" PRIu64 " as of revision=%" PRIu64 " of the cluster %016" PRIx64 "\n"
 		       "node %s is the new cluster %016" PRIx64 ", which goes on after revision=%" PRIu64
 		       "\n",
-		    keys, head.revision, head.cluster, c->node_id, r.next.cluster,
-		    head.revision + NEW_CLUSTER_AHEAD);
+		    r.keys, r.head.revision, r.head.cluster, c->node_id, r.plan.next.cluster,
+		    r.plan.base.index);
 	} else {
-		log_errorx("nothing was restored: %s; no node can start in %s until a restore succeeds or "
-			   "the directory is emptied",
-		    err_text(e), c->node_data);
-		status = e == ERR_DAMAGED || e == ERR_VERSION ? EX_DATAERR : worker_status(e);
+		status = report_restore_failure(&r, e);
 	}
-	new_cluster_free(&r);
+	new_cluster_free(&r.plan);
 	return status;
 }

@@ -1,0 +1,130 @@
+"""Each restore or recovery goes on above all earlier ones, whatever it begins with, and large revisions stay exact."""
+
+import glob
+import os
+import struct
+import subprocess
+import time
+
+import pytest
+import requests
+
+import backup_file
+from lease_state_test import Client
+from nodes import BUILD, PATIENCE
+from offline import base_in, offline
+from restore_test import backup_of, grow
+from under_load import leader_of, metric_of, status, wait_equal
+
+
+def wrong_clock(faketime):
+    library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]
+    return {"LD_PRELOAD": library, "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME": faketime}
+
+
+def restored(nodes, backup, *flags, **environment):
+    node = nodes.node(f"r{len(nodes.all)}")
+    code, node.said = offline(node, "--restore", "-", *flags, text=backup, **environment)
+    assert code == 0, node.said
+    return node
+
+
+def take_lock(node):
+    """Returns the lease's id and the token."""
+    client = Client(node)
+    lease = client.grant("1m")
+    return lease, client.lock(lease)
+
+
+def early_backup(level, index):
+    """A backup with one key, in the format of feature level 0 or 1."""
+    records = [(backup_file.KEYS, b"k", bytes([1, 2, 2, 1, 0, 0, 0]) + b"old")]
+    records += [(backup_file.SETTINGS, b"level", bytes([1, level]))] * level
+    digest = sum(backup_file.hash_record(*r) for r in records) % 2**128
+    head = struct.pack("<BB5Q", backup_file.HEAD, 1 + level, 77, 1, index, 0, 0) + digest.to_bytes(16, "little")
+    body = b"".join(struct.pack("<BI", t, len(k)) + k + struct.pack("<I", len(v)) + v for t, k, v in records)
+    end = struct.pack("<BQQ", backup_file.END, len(records), sum(len(k) + len(v) for _, k, v in records))
+    data, crc = b"", 0
+    for frame in (head + struct.pack("<H", level) * level, bytes([backup_file.RECORD]) + body, end):
+        crc = backup_file.crc32c(crc, frame)
+        data += struct.pack("<II", len(frame), crc) + frame
+    return data
+
+
+def test_s7_each_restore_goes_on_above_every_earlier_one(nodes):
+    first = nodes.node("n1").start()
+    Client(first).ask("PUT", "/v1/kv/k", "v")
+    oldest = backup_of(first).content
+    given = [take_lock(first)]
+
+    def go_on(node):
+        given.append(take_lock(node.start()))
+        earlier, token = given[-2][1], given[-1][1]
+        assert earlier < token < 2**53, given
+        assert Client(node).ask("PUT", "/v1/kv/k", 0, {"Holdfast-Fence": f"l={earlier}"}, ["fence"]).get("code") == "fence"
+        return node
+
+    twins = [restored(nodes, oldest), restored(nodes, oldest)]
+    go_on(twins[0])
+    of_restored = backup_of(go_on(twins[1])).content
+    for backup in (of_restored, of_restored, oldest, early_backup(0, 9), early_backup(1, 9)):
+        go_on(restored(nodes, backup)).stop()
+    survivor, lost = grow(nodes, twins[0], "lost")
+    wait_equal([survivor, lost])
+    lost.kill_all()
+    survivor.kill_all()
+    assert offline(survivor, "--recover-alone", "--yes")[0] == 0
+    go_on(survivor)
+    go_on(restored(nodes, oldest))
+    assert len({lease for lease, _ in given}) == len(given)
+
+
+@pytest.mark.parametrize(
+    "faketime, why",
+    [("@1999-01-01 00:00:00", "it shows 19"), ("-2d", "but the old cluster has reached"), ("@2250-06-01 00:00:00", "it shows 2250")],
+)
+def test_a_wrong_clock_is_refused_unless_a_floor_is_named(nodes, faketime, why):
+    index = time.time_ns() // 1000
+    backup, node, floor = early_backup(0, index), nodes.node("r"), index + 10**12
+    code, said = offline(node, "--restore", "-", text=backup, **wrong_clock(faketime))
+    assert code == 78 and why in said and "--revision-floor" in said, said
+    code, said = offline(node, "--restore", "-", "--revision-floor", str(floor), text=backup, **wrong_clock(faketime))
+    assert code == 0 and base_in(said) == floor, said
+
+
+def test_a_backup_from_the_future_gets_a_warning(nodes):
+    path = os.path.join(nodes.directory, "backup")
+    with open(path, "wb") as f:
+        f.write(early_backup(0, 9))
+    os.utime(path, (0, time.time() + 3600))
+    code, said = offline(nodes.node("r"), "--restore", path)
+    assert code == 0 and "is dated later than this machine's clock" in said, said
+
+
+def test_the_highest_revisions_are_exact_everywhere(nodes):
+    base = 2**53 - 2**48
+    code, said = offline(nodes.node("r"), "--restore", "-", "--revision-floor", str(base + 1), text=early_backup(0, 9))
+    assert code == 78 and "too near 2^53" in said, said
+    node = restored(nodes, early_backup(0, 9), "--revision-floor", str(base))
+    assert "every further restore or recovery needs --revision-floor" in node.said
+    cluster = grow(nodes, leader_of([node.start()]), "follower")
+
+    def ctl(*words):
+        command = [os.path.join(BUILD, "holdfastctl"), "--config", "/dev/null", "-e", node.http, *words]
+        return subprocess.run(command, capture_output=True, text=True, check=True, timeout=PATIENCE).stdout
+
+    for n in (1, 2, 3):
+        put = requests.put(f"{node.url}/v1/kv/k", data=str(n), timeout=PATIENCE)
+        assert (put.json()["revision"], put.headers["ETag"]) == (base + n, f'"{base + n}"')
+    wait_equal(cluster)
+    node.stop()
+    leader_of([node.start(), cluster[1]])
+    for n in cluster:
+        assert status(n)["revision"] == base + 3
+        assert f"\nholdfast_revision {base + 3}\n" in requests.get(f"{n.url}/metrics", timeout=PATIENCE).text
+        assert metric_of(n, "window_floor") <= base + 1
+        assert requests.get(f"{n.url}/v1/kv/k?revision={base + 1}", timeout=PATIENCE).text == "1"
+    with requests.get(f"{node.url}/v1/watch?key=k&since={base + 2}", stream=True, timeout=PATIENCE) as watch:
+        assert next(line for line in watch.iter_lines(1) if b'"modify"' in line).endswith(f'"modify":{base + 3},"version":4}}'.encode())
+    assert str(base + 3) in ctl("status") and str(base + 3) in ctl("get", "k", "--json")
+    assert backup_file.read_backup(backup_of(node).content).revision == base + 3
