@@ -65,10 +65,11 @@ static void json_strings_are_utf8(void **state)
 		const char *text, *wanted;
 	} good[] = {
 		{ "", "\"\"" },
-		{ "plain /\x7f", "\"plain /\x7f\"" },
+		{ "plain /\x7f", "\"plain /\\u007F\"" },
+		{ "a\xe2\x80\xaez\xe2\x80\x8d", "\"a\\u202Ez\xe2\x80\x8d\"" },
 		{ "\"a\\b\"", "\"\\\"a\\\\b\\\"\"" },
 		{ "\b\f\n\r\t\x01\x1f", "\"\\b\\f\\n\\r\\t\\u0001\\u001F\"" },
-		{ "\xc2\x80\xdf\xbf", "\"\xc2\x80\xdf\xbf\"" },
+		{ "\xc2\x80\xdf\xbf", "\"\\u0080\xdf\xbf\"" },
 		{ "\xe0\xa0\x80\xed\x9f\xbf\xee\x80\x80\xef\xbf\xbf",
 		    "\"\xe0\xa0\x80\xed\x9f\xbf\xee\x80\x80\xef\xbf\xbf\"" },
 		{ "\xf0\x90\x80\x80\xf4\x8f\xbf\xbf", "\"\xf0\x90\x80\x80\xf4\x8f\xbf\xbf\"" },

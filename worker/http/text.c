@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "common/escape.h"
 #include "common/quantity.h"
 #include "common/unicode.h"
 
@@ -111,19 +112,13 @@ bool text_query_next(struct bytes *query, struct bytes *name, struct bytes *valu
 	return false;
 }
 
-static size_t utf8_size(const uint8_t *at, size_t left)
-{
-	uint32_t c;
-
-	return unicode_read(bytes_of(at, left), &c);
-}
-
 bool text_is_utf8(struct bytes text)
 {
 	size_t size;
+	uint32_t c;
 
 	for (size_t at = 0; at < text.size; at += size)
-		if ((size = utf8_size(text.data + at, text.size - at)) == 0)
+		if ((size = unicode_read(bytes_of(text.data + at, text.size - at), &c)) == 0)
 			return false;
 	return true;
 }
@@ -155,15 +150,21 @@ bool text_put_json(struct buf *to, struct bytes text)
 
 	buf_append_text(to, "\"");
 	while (at < text.size) {
-		uint8_t c = text.data[at];
+		uint32_t c = text.data[at];
 
 		if (c < ' ' || c == '"' || c == '\\') {
 			buf_append(to, bytes_of(text.data + from, at - from));
-			put_json_escape(to, c);
+			put_json_escape(to, (uint8_t)c);
 			from = ++at;
-		} else if ((size = utf8_size(text.data + at, text.size - at)) == 0) {
+		} else if (c < 0x7f) {
+			at++;
+		} else if ((size = unicode_read(bytes_of(text.data + at, text.size - at), &c)) == 0) {
 			to->size = before;
 			return false;
+		} else if (escape_is_needed(c)) {
+			buf_append(to, bytes_of(text.data + from, at - from));
+			escape_json_character(to, c);
+			from = at += size;
 		} else
 			at += size;
 	}

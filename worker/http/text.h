@@ -36,8 +36,8 @@ bool text_percent_decode(struct bytes text, bool query, struct buf *to);
  * false at the end of the query. */
 bool text_query_next(struct bytes *query, struct bytes *name, struct bytes *value);
 
-/* Appends a JSON string with its quotation marks (RFC 8259 §7). Returns false and appends nothing if the text is not
- * UTF-8. */
+/* Appends a JSON string with its quotation marks (RFC 8259 §7), in which the unsafe characters of escape.h are escaped.
+ * Returns false and appends nothing if the text is not UTF-8. */
 bool text_put_json(struct buf *to, struct bytes text);
 
 /* Returns true for UTF-8 without binary data bytes (WHATWG MIME Sniffing §3). */
