@@ -224,6 +224,21 @@ struct bytes encoding_unquote(struct bytes text)
 	return bytes_of(text.data + size, text.size - 2 * size);
 }
 
+struct bytes encoding_strip(struct bytes text)
+{
+	for (;;) {
+		struct bytes whole = unicode_trim(text), inner = encoding_unquote(whole);
+		const char *mark = encoding_closing_quote(whole);
+
+		for (size_t at = 0; inner.size < whole.size && at < inner.size; at++)
+			if (bytes_begins(bytes_of(inner.data + at, inner.size - at), bytes_text(mark)))
+				return whole;
+		if (inner.size == whole.size)
+			return whole;
+		text = inner;
+	}
+}
+
 static bool check_word(struct bytes word, struct buf *why)
 {
 	size_t before = why->size;
@@ -254,7 +269,7 @@ bool encoding_read_word(struct bytes raw, struct buf *to, struct buf *why)
 	buf_reserve(to, 2 * raw.size + 2);
 	if (!encoding_read_lines(raw, to, why))
 		return false;
-	word = unicode_trim(encoding_unquote(unicode_trim(bytes_of(to->data + before, to->size - before))));
+	word = encoding_strip(bytes_of(to->data + before, to->size - before));
 	if (!check_word(word, why) || !encoding_check(word, 1, why))
 		return false;
 	memmove(to->data + before, word.data, word.size);

@@ -36,6 +36,8 @@ enum line_result encoding_next_line(
 
 /* Returns the text without one pair of quotation marks around it: straight or typographic, single or double. Borrows. */
 struct bytes encoding_unquote(struct bytes text);
+/* Removes the spaces and invisible characters around it, too. The marks of "a", "b" stay: they belong to the items. */
+struct bytes encoding_strip(struct bytes text);
 /* Returns the mark that closes the quotation with which the text begins; NULL if there is none. Both have one size. */
 const char *encoding_closing_quote(struct bytes text);
 
