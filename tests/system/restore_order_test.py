@@ -126,5 +126,5 @@ def test_the_highest_revisions_are_exact_everywhere(nodes):
         assert requests.get(f"{n.url}/v1/kv/k?revision={base + 1}", timeout=PATIENCE).text == "1"
     with requests.get(f"{node.url}/v1/watch?key=k&since={base + 2}", stream=True, timeout=PATIENCE) as watch:
         assert next(line for line in watch.iter_lines(1) if b'"modify"' in line).endswith(f'"modify":{base + 3},"version":4}}'.encode())
-    assert str(base + 3) in ctl("status") and str(base + 3) in ctl("get", "k", "--json")
+    assert f" {status(node)['applied']} " in ctl("status") and str(base + 3) in ctl("get", "k", "-o", "json")
     assert backup_file.read_backup(backup_of(node).content).revision == base + 3
