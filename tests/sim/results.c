@@ -222,9 +222,6 @@ static const struct node *steady_leader(const struct universe *u, const struct n
 	if (n->leader == 0 || n->leader != replica_view(n->replica).leader ||
 	    n->leader_since.ns >= o->begun.ns || n->jumped.ns >= o->begun.ns)
 		return NULL;
-	/* A leader is asked once, and given an election timeout to answer, by a clock that may be fast. */
-	if (instant_between(o->begun, u->now).ns > u->plan.election.ns / 20 * 19)
-		return NULL;
 	for (int i = 0; i < u->plan.nodes; i++)
 		if (u->nodes[i].incarnation == n->leader && was_on_its_own(&u->nodes[i], o))
 			return &u->nodes[i];
@@ -269,6 +266,8 @@ static void count_past(struct universe *u, const struct ask *a, const struct op 
 	if (o->level == LEVEL_LEADER || !was_on_its_own(n, o))
 		return;
 	cases[CASE_PAST_FROM_LEADER] += o->as_of < a->floor;
+	cases[CASE_PAST_ASKED_AGAIN] += o->as_of < a->floor && o->level == LEVEL_STALE &&
+					instant_between(o->begun, u->now).ns > u->plan.election.ns;
 	cases[CASE_PAST_FROM_FILES] += o->as_of >= n->window.floor && o->as_of < n->window.opened_revision;
 	cases[CASE_PAST_AFTER_IMAGE] += n->window.image_revision > 1;
 }

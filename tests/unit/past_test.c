@@ -130,15 +130,52 @@ static void a_refusal_names_the_lower_of_both_floors(void **state)
 	expect_result(ERR_COMPACTED, 5);
 }
 
-static void a_silent_leader_is_asked_once(void **state)
+static void hear_heartbeats_only(int count)
 {
-	(void)state;
-	ask(LEVEL_STALE, 2, 0);
-	for (int i = 0; i < 40; i++) {
+	for (int i = 0; i < count; i++) {
 		alone_append(a, LEADER, 2, alone_view(a).last, 0);
 		alone_pass(a, 100);
 	}
-	assert_int_equal(alone_sent(a, PEER_ASK), 1);
+}
+
+static void a_lost_question_is_asked_again(void **state)
+{
+	(void)state;
+	ask(LEVEL_STALE, 2, 0);
+	alone_clear(a);
+	for (int i = 0; i < 40 && alone_sent(a, PEER_ASK) == 0; i++)
+		hear_heartbeats_only(1);
+	leader_tells(ERR_OK, 0);
+	expect_result(ERR_OK, 0);
+}
+
+static void a_silent_leader_causes_a_timeout_and_no_refusal(void **state)
+{
+	(void)state;
+	ask(LEVEL_STALE, 2, 0);
+	hear_heartbeats_only(52);
+	assert_int_equal(alone_answered(a, 1)->error, ERR_TIMEOUT);
+}
+
+static void a_read_that_has_asked_waits_for_the_next_leader(void **state)
+{
+	(void)state;
+	ask(LEVEL_STALE, 2, 0);
+	for (int i = 0; i < 30; i++)
+		alone_pass(a, 100);
+	assert_int_equal(alone_view(a).leader, 0);
+	alone_clear(a);
+	alone_append(a, LEADER, 3, alone_view(a).last, 0);
+	leader_tells(ERR_OK, 0);
+	expect_result(ERR_OK, 0);
+}
+
+static void a_stale_read_without_a_leader_gets_the_own_floor(void **state)
+{
+	(void)state;
+	for (int i = 0; i < 30; i++)
+		alone_pass(a, 100);
+	ask(LEVEL_STALE, 2, 0);
 	expect_result(ERR_COMPACTED, 5);
 }
 
@@ -202,7 +239,13 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(the_leader_answers_below_the_floor, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_refusal_names_the_lower_of_both_floors, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_silent_leader_is_asked_once, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_lost_question_is_asked_again, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_silent_leader_causes_a_timeout_and_no_refusal, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_read_that_has_asked_waits_for_the_next_leader, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_stale_read_without_a_leader_gets_the_own_floor, setup, teardown),
 		cmocka_unit_test_setup_teardown(nobody_is_asked_below_a_compaction, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_follower_that_may_lag_calls_no_revision_future, setup, teardown),

@@ -82,9 +82,10 @@ static void route_to_leader(struct replica *r, struct pending *p, const struct r
  * less than this node, for example no compaction yet. */
 static void route_past(struct replica *r, struct pending *p, const struct raft_view *v)
 {
-	forward_whole(r, p, v->leader, LEVEL_LINEARIZABLE, false);
-	if (p->stage != STAGE_QUEUED)
-		p->floor_term = v->term;
+	if (v->leader != 0)
+		forward_whole(r, p, v->leader, LEVEL_LINEARIZABLE, false);
+	else
+		pending_move(r->pendings, p, STAGE_ROUTE);
 }
 
 /* A node without a cluster answers reads from its empty state, and its first write forms a cluster. Two cases must

@@ -5,7 +5,7 @@
 
 bool past_is_due(const struct pending *p, const struct raft_view *v)
 {
-	return p->floor != 0 && p->floor_term < v->term && v->role != RAFT_LEADER && v->leader != 0;
+	return p->needs_leader && v->role != RAFT_LEADER;
 }
 
 static bool may_leader_have(struct replica *r, struct pending *p, uint64_t floor)
@@ -19,6 +19,8 @@ static bool may_leader_have(struct replica *r, struct pending *p, uint64_t floor
 	if (!takes_part(r) || floor <= r->meta.compacted)
 		return false;
 	v = raft_view(r->raft);
+	/* A stale read does not wait for an election. */
+	p->needs_leader = !p->last_resort && (v.leader != 0 || p->level != LEVEL_STALE);
 	return past_is_due(p, &v);
 }
 

@@ -7,13 +7,14 @@
 /*
  * Reads of a revision that this node does not have. Its own state is not enough to refuse them:
  *
- * - The revision is below its floor, but the leader's window may be longer. Each leader is asked once.
+ * - The revision is below its floor, but the leader's window may be longer. The leader is asked until it answers,
+ *   or the time of the read is over.
  * - The revision is above its own, but the node may lag. The read is repeated as a linearizable one.
  */
 
 /* Call it with the result of this node's own state. True: the read is routed again, and must not be answered yet. */
 bool past_tries_again(struct replica *r, struct pending *p, const struct kv_result *result);
-/* Is the leader to be asked for this read? The caller then sets p->floor_term. */
+/* Is the leader to be asked for this read? If none is known, the read waits for one. */
 bool past_is_due(const struct pending *p, const struct raft_view *v);
 /* Answers a request with the encoded result of another node. If both nodes lack the revision, the client gets the lower of
  * their floors. */

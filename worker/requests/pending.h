@@ -82,7 +82,8 @@ struct pending {
 	unsigned needs;
 	/* READ of a revision below this node's floor (past.h): */
 	uint64_t floor; /* that floor; 0: it is no such read */
-	uint64_t floor_term; /* the leader of this term was asked; UINT64_MAX: no leader may be asked */
+	bool needs_leader; /* only a leader may refuse it */
+	bool last_resort; /* `remote` has asked this node as the leader, so no other may be asked */
 	uint64_t newcomer; /* CHANGE: the incarnation to be added; 0: not known yet */
 	struct blob *data; /* WRITE: the command; READ: the txn; TRANSFER: an id; CHANGE: a member_change */
 	/* For a request that the replica has made on behalf of the client: gets the answer in its place. It must not add or

@@ -251,8 +251,7 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 	p->id = m->number;
 	p->relayed = m->relayed != 0;
 	/* The sender takes this node for the leader. Asking another leader could lead in a circle. */
-	if (m->relayed == 0)
-		p->floor_term = UINT64_MAX;
+	p->last_resort = m->relayed == 0;
 }
 
 /* May the request go to another node? A read always may; any other kind only if it was certainly not executed. */
