@@ -212,6 +212,8 @@ static void count_step(struct universe *u, const struct model_point *was, const 
 	cases[CASE_REFRESH] += s->kind == STEP_REFRESH && model_item(was, ITEM_TTL, 0, s->key) != NULL;
 	cases[CASE_SEQUENTIAL] += (s->options & KV_SEQUENTIAL) != 0 && lease != NULL;
 	cases[CASE_CLAIM_TAKEN_OVER] += s->kind == STEP_LOCK && claim != NULL && claim->waits;
+	cases[CASE_GRANT_CONFIRMED] +=
+	    s->kind == STEP_WITHDRAW && s->options == 0 && model_is_unconfirmed(claim, lease);
 	if (s->kind == STEP_WITHDRAW && claim != NULL)
 		cases[claim->ticket == s->number ? CASE_WITHDRAWN : CASE_TICKET_OUTDATED]++;
 }

@@ -32,6 +32,8 @@ static void check_release(struct universe *u, const struct kv_record *lock)
 	if (p->changes - p[-1].changes >= KV_PART_KEYS_MAX)
 		lease_law(u, lock->lease, model_item(p, ITEM_CLAIM, lock->lease, lock->key) == NULL,
 		    "last: a lock goes before the keys of its lease");
+	u->deeds.cases[CASE_GRANT_UNCONFIRMED] +=
+	    model_is_unconfirmed(model_item(p - 1, ITEM_CLAIM, lock->lease, lock->key), lease);
 	u->deeds.cases[CASE_LOCK_LAST] += lease != NULL && lease->ended;
 }
 
@@ -64,9 +66,10 @@ void lock_laws_on_told(
 	for (uint64_t index = s->committed; !held && (p = model_at_index(&u->model, index)) != NULL;
 	     index++) {
 		struct kv_record r = model_get(&u->model, name, p->revision);
+		const struct model_item *lease = model_live_lease(p, r.lease);
 
-		held =
-		    r.create == lock->token && r.lease == lock->lease && model_live_lease(p, r.lease) != NULL;
+		held = r.create == lock->token && r.lease == lock->lease && lease != NULL &&
+		       !model_is_unconfirmed(model_item(p, ITEM_CLAIM, r.lease, name), lease);
 	}
 	lease_law(u, lock->lease, held, "held: a client is given a lock that is not its own");
 }

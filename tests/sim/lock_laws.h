@@ -10,7 +10,7 @@
  *	fenced		no fenced write follows one with a higher token
  *	in order	a grant passes no earlier waiter that goes on waiting
  *	last		a lease that ends in parts keeps its locks while its keys go
- *	held		a client is only given a lock that it has held at some moment since it asked
+ *	held		a client is only given a lock that it has held, confirmed, at some moment since it asked
  */
 
 /* The name of a lock is MODEL_LOCK and a digit. It guards the key LOCK_GUARDED with that digit, whose value is the token. */

@@ -120,6 +120,8 @@ const struct model_item *model_item(
 const struct model_item *model_live_lease(const struct model_point *p, uint64_t id);
 /* How long a lease lasts without a renewal. */
 uint64_t model_life_ms(const struct model_item *lease);
+/* Has the claim got its lock from the line, and has no node confirmed that yet? Both may be NULL. */
+bool model_is_unconfirmed(const struct model_item *claim, const struct model_item *lease);
 /* Does it end at `until_ms`? */
 bool model_has_deadline(const struct model_item *i);
 /* Does to the items of this point what a restore does. */

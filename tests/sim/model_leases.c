@@ -33,6 +33,11 @@ uint64_t model_life_ms(const struct model_item *lease)
 	return lease->waits ? MIN(lease->ttl_ms, KV_WAITING_TTL_MS_MAX) : lease->ttl_ms;
 }
 
+bool model_is_unconfirmed(const struct model_item *claim, const struct model_item *lease)
+{
+	return claim != NULL && claim->own && !claim->waits && lease != NULL && lease->waits && !lease->ended;
+}
+
 static struct model_item *find_item(struct trial *t, enum item_kind kind, uint64_t lease, struct bytes name)
 {
 	for (size_t i = 0; i < t->item_count; i++)
@@ -250,11 +255,12 @@ static void restart_own_lease(struct trial *t, const struct model_item *claim)
 	restart_lease(t, lease_item(t, claim->lease));
 }
 
-static void grant_claim(struct trial *t, struct model_item *claim)
+static void grant_claim(struct trial *t, struct model_item *claim, bool confirmed)
 {
 	claim->waits = false;
 	trial_put(t, (struct kv_record){ .key = claim->name, .value = claim->value, .lease = claim->lease });
-	restart_own_lease(t, claim);
+	if (confirmed)
+		restart_own_lease(t, claim);
 }
 
 static void try_lock(struct trial *t, const struct kv_step *s)
@@ -282,7 +288,7 @@ static void try_lock(struct trial *t, const struct kv_step *s)
 	set_item_time(t, claim, s->wait_ms);
 	restart_own_lease(t, claim);
 	if (is_free)
-		grant_claim(t, claim);
+		grant_claim(t, claim, true);
 }
 
 static void release_claim(struct trial *t, struct model_item *claim)
@@ -298,6 +304,9 @@ static void try_withdraw(struct trial *t, const struct kv_step *s)
 
 	if (c != NULL && c->ticket == s->number && (c->waits || (c->own && (s->options & KV_ABANDON) != 0)))
 		release_claim(t, c);
+	else if (c != NULL && (s->options & KV_ABANDON) == 0 &&
+		 model_is_unconfirmed(c, lease_item(t, c->lease)))
+		restart_own_lease(t, c);
 }
 
 static void try_as_holder(struct trial *t, const struct kv_step *s)
@@ -325,7 +334,9 @@ static void try_on_lock(
 	else if (s->kind != STEP_GET_LOCK)
 		try_as_holder(t, s);
 	lock = look_at_lock(t, s->key, s->lease);
-	said->count = lock.token != 0 && lock.lease == s->lease && !lease_item(t, s->lease)->ended;
+	said->count =
+	    lock.token != 0 && lock.lease == s->lease && !lease_item(t, s->lease)->ended &&
+	    !model_is_unconfirmed(find_item(t, ITEM_CLAIM, s->lease, s->key), lease_item(t, s->lease));
 	kv_lock_put(records, &lock);
 }
 
@@ -338,7 +349,9 @@ static void pass_lock_on(struct trial *t, struct bytes name)
 		return;
 	for (struct model_item *i = t->items; i < t->items + t->item_count; i++)
 		if (is_in_line(i, name) && !(i->ended = lease_item(t, i->lease)->ended)) {
-			grant_claim(t, i);
+			grant_claim(t, i,
+			    t->point.level < FEATURE_LEVEL_CONFIRMED_GRANTS ||
+				lease_item(t, i->lease)->ttl_ms <= KV_WAITING_TTL_MS_MAX);
 			return;
 		}
 }

@@ -163,6 +163,8 @@ static void draw_lock(struct universe *u, struct tenant *t)
 	if (t->lease == 0) {
 		s.lease = dice_between(r, 100, KV_LEASE_ID_MAX);
 		s.ttl_ms = draw_ttl(u);
+		/* Only such a lease needs a confirmation of its grant. */
+		s.ttl_ms += s.ttl_ms % 3 == 0 ? KV_WAITING_TTL_MS_MAX : 0;
 	}
 	tenant_set(t, s);
 }

@@ -126,6 +126,17 @@ def test_waiters_leave_with_their_connection_or_lease_and_the_others_keep_their_
         assert (token := outcome(waiter)["token"]) == revision
 
 
+def test_the_waiter_of_a_dead_node_does_not_keep_the_lock(nodes):
+    a, b = followers(nodes)
+    token = take(b)
+    dead, living = line_up(a, 1, ttl="1h"), line_up(b, 2, ttl="1h", wait="20s")
+    a.node.kill_all()
+    release(b, token)
+    granted = outcome(living)
+    assert granted["token"] > token and b(f"POST /v1/leases/{granted['lease']}/renew")["left"] == "3600000ms"
+    dead.close()
+
+
 def test_a_holder_that_asks_again_in_vain_keeps_its_lock(nodes):
     a, _ = followers(nodes)
     granted = a(f"POST {LOCK}", {"ttl": "1h"})

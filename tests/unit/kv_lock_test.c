@@ -149,7 +149,7 @@ static void a_key_and_a_lock_may_have_one_name(void **state)
 	assert_int_equal(drive_step(&d.result, 0).count, 0);
 }
 
-static void an_own_lease_is_short_until_the_grant_and_runs_from_there(void **state)
+static void an_own_lease_is_short_until_the_grant_is_confirmed(void **state)
 {
 	(void)state;
 	lead(1);
@@ -160,9 +160,45 @@ static void an_own_lease_is_short_until_the_grant_and_runs_from_there(void **sta
 	let_pass(1000);
 	reap();
 	unlock(2);
+	look(3);
+	assert_int_equal(drive_step(&d.result, 0).count, 0);
+	write_step(STEP(WITHDRAW, .key = T("l"), .lease = 3, .number = 1));
+	assert_int_equal(drive_step(&d.result, 0).count, 1);
 	let_pass(60000);
 	reap();
 	assert_int_equal(look(0).lease, 3);
+}
+
+static void a_waiter_of_a_dead_node_loses_its_grant_within_seconds(void **state)
+{
+	(void)state;
+	lead(1);
+	ask(1, 60000);
+	ask(2, 60000);
+	let_pass(3000);
+	ask(3, 60000);
+	unlock(2);
+	assert_int_equal(look(0).lease, 2);
+	withdraw(2, 99);
+	let_pass(KV_WAITING_TTL_MS_MAX - 3000 + 1);
+	reap();
+	assert_int_equal(look(0).lease, 3);
+	/* A new leader knows it too. */
+	lead(2);
+	let_pass(KV_WAITING_TTL_MS_MAX + 1);
+	reap();
+	assert_int_equal(look(0).token, 0);
+}
+
+static void below_its_level_a_grant_needs_no_confirmation(void **state)
+{
+	(void)state;
+	drive_raise(&d, FEATURE_LEVEL_CONFIRMED_GRANTS - 1);
+	ask(1, 60000);
+	ask(2, 60000);
+	unlock(2);
+	look(2);
+	assert_int_equal(drive_step(&d.result, 0).count, 1);
 }
 
 static void a_waiter_ends_with_its_wait_although_its_lease_lives(void **state)
@@ -275,7 +311,9 @@ int main(void)
 		TEST(a_failed_fence_runs_no_branch),
 		TEST(one_revision_grants_a_lock_once),
 		TEST(a_key_and_a_lock_may_have_one_name),
-		TEST(an_own_lease_is_short_until_the_grant_and_runs_from_there),
+		TEST(an_own_lease_is_short_until_the_grant_is_confirmed),
+		TEST(a_waiter_of_a_dead_node_loses_its_grant_within_seconds),
+		TEST(below_its_level_a_grant_needs_no_confirmation),
 		TEST(a_waiter_ends_with_its_wait_although_its_lease_lives),
 		TEST(a_withdrawal_needs_the_last_ticket_and_releases_only_an_own_lease),
 		TEST(only_an_unclean_end_delays_the_lock),

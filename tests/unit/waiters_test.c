@@ -14,13 +14,14 @@
 #include <cmocka.h>
 
 #include "tests/common/replica_alone.h"
+#include "worker/base/context.h"
 #include "worker/kv/feature.h"
 
 /* A quarter of the requests that a replica takes, and one more. */
 #define CROWD 251
 #define LATECOMER 1000
 
-static void ask_for_lock(struct alone *a, uint64_t id, uint32_t wait_ms)
+static void ask_with_key(struct alone *a, uint64_t id, uint32_t wait_ms, const char *key)
 {
 	struct kv_step step = {
 		.kind = STEP_LOCK, .flags = KV_EXTENDED, .key = bytes_text("job"), .lease = id, .ttl_ms = 5000
@@ -29,11 +30,17 @@ static void ask_for_lock(struct alone *a, uint64_t id, uint32_t wait_ms)
 	struct buf txn = { 0 };
 
 	alone_put_txn(&txn, &step);
+	q.token = bytes_text(key);
 	q.operation = buf_bytes(&txn);
 	replica_request(a->replica, ALONE_CLIENT, &q, a->now);
 	alone_pass(a, 0);
 	alone_clear(a);
 	buf_free(&txn);
+}
+
+static void ask_for_lock(struct alone *a, uint64_t id, uint32_t wait_ms)
+{
+	ask_with_key(a, id, wait_ms, "");
 }
 
 static void a_waiter_behind_a_crowd_is_answered_in_time(void **state)
@@ -58,10 +65,54 @@ static void a_waiter_behind_a_crowd_is_answered_in_time(void **state)
 	alone_free(a);
 }
 
+/* The client hangs up while the grant is under way. Returns the lease that holds the lock in the end, or 0. */
+static uint64_t holder_after_a_hang_up(const char *key)
+{
+	const struct kv_step look = { .kind = STEP_GET_LOCK, .flags = KV_EXTENDED, .key = bytes_text("job") };
+	struct alone *a = alone_new("n1=n1:1, n2=n2:1, n3=n3:1");
+	struct buf txn = { 0 }, encoded = { 0 };
+	struct kv_step_result step;
+	struct kv_result result;
+	struct kv_lock lock;
+	struct reader r;
+
+	a->level_most = a->level_said = FEATURE_LEVEL_MOST;
+	alone_kill(a);
+	alone_form(a);
+	alone_elect(a);
+	alone_accept_all(a);
+	ask_with_key(a, 7, 0, key);
+	replica_cancel(a->replica, ALONE_CLIENT, 7);
+	for (int i = 0; i < 4; i++) {
+		alone_pass(a, 10);
+		alone_accept_all(a);
+	}
+	alone_put_txn(&txn, &look);
+	assert_int_equal(kv_read(a->replica->kv, CALLER_NODE, buf_bytes(&txn), &encoded), ERR_OK);
+	r = reader_of(buf_bytes(&encoded));
+	assert_true(kv_result_get(&r, &result));
+	r = reader_of(result.steps);
+	assert_true(kv_step_result_get(&r, &step));
+	r = reader_of(step.records);
+	assert_true(kv_lock_get(&r, &lock));
+	buf_free(&txn);
+	buf_free(&encoded);
+	alone_free(a);
+	return lock.lease;
+}
+
+static void a_hang_up_releases_the_lock_unless_the_request_may_be_repeated(void **state)
+{
+	(void)state;
+	assert_int_equal(holder_after_a_hang_up(""), 0);
+	assert_int_equal(holder_after_a_hang_up("key"), 7);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_waiter_behind_a_crowd_is_answered_in_time),
+		cmocka_unit_test(a_hang_up_releases_the_lock_unless_the_request_may_be_repeated),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

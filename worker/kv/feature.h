@@ -17,6 +17,7 @@
 #define FEATURE_LEVEL_LEASES 3
 #define FEATURE_LEVEL_ACCESS 4
 #define FEATURE_LEVEL_SETS 5
+#define FEATURE_LEVEL_CONFIRMED_GRANTS 5
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

@@ -22,7 +22,7 @@ enum err step_get_lock(struct run *r, const struct kv_step *s, struct kv_step_re
 	struct record lock;
 
 	if (s->lease != 0 && lease_is_alive(r, s->lease, &lease) && claim_read(r, claim_row_of(s), &claim)) {
-		said->count = claim.arrival == 0;
+		said->count = claim.arrival == 0 && !claim_is_unconfirmed(&claim, &lease);
 		if (claim.arrival != 0)
 			told.place = told.waiters - count_waiters(r, s->key, claim.arrival + 1);
 	}
@@ -150,6 +150,16 @@ enum err step_proclaim(struct run *r, const struct kv_step *s, struct kv_step_re
 	return step_get_lock(r, s, said);
 }
 
+static void confirm_grant(struct run *r, struct row at)
+{
+	struct lease_record lease;
+	struct claim_record claim;
+
+	if (lease_is_alive(r, at.number, &lease) && claim_read(r, at, &claim) &&
+	    claim_is_unconfirmed(&claim, &lease))
+		claim_write(r, at, &claim);
+}
+
 /* A lock that was granted to the client's lease stays: the client may have learned of the grant by another request. */
 enum err step_withdraw(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
@@ -158,5 +168,7 @@ enum err step_withdraw(struct run *r, const struct kv_step *s, struct kv_step_re
 	if (claim_read(r, claim_row_of(s), &claim) && claim.ticket == s->number &&
 	    (claim.arrival != 0 || (claim.own && (s->options & KV_ABANDON) != 0)))
 		give_up_claim(r, claim_row_of(s));
+	else if ((s->options & KV_ABANDON) == 0)
+		confirm_grant(r, claim_row_of(s));
 	return step_get_lock(r, s, said);
 }

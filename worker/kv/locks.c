@@ -14,18 +14,28 @@ bool claim_read(struct run *r, struct row at, struct claim_record *out)
 	return row_read(r, at, &encoded) && run_ok(r, claim_record_get(encoded, out));
 }
 
+static void store_claim(struct run *r, struct row at, const struct claim_record *claim)
+{
+	buf_clear(&r->kv->scratch);
+	claim_record_put(&r->kv->scratch, claim);
+	row_write(r, at, buf_bytes(&r->kv->scratch));
+}
+
 void claim_write(struct run *r, struct row at, const struct claim_record *claim)
 {
 	struct lease_record lease;
 
-	buf_clear(&r->kv->scratch);
-	claim_record_put(&r->kv->scratch, claim);
-	row_write(r, at, buf_bytes(&r->kv->scratch));
+	store_claim(r, at, claim);
 	if (!claim->own || !lease_read(r, at.number, &lease))
 		return;
 	if (claim->arrival == 0)
 		lease.flags &= ~(uint64_t)LEASE_WAITS;
 	lease_update(r, at.number, lease);
+}
+
+bool claim_is_unconfirmed(const struct claim_record *claim, const struct lease_record *lease)
+{
+	return claim->own && claim->arrival == 0 && (lease->flags & LEASE_WAITS) != 0;
 }
 
 static void leave_line(struct run *r, struct row at, const struct claim_record *claim)
@@ -59,7 +69,8 @@ bool lock_is_vacant(struct run *r, struct bytes name)
 	return !run_read(r, TABLE_LOCKS, name, &record) && !row_read(r, delay_row(name), &record);
 }
 
-void lock_grant(struct run *r, struct row at, struct claim_record claim)
+/* Returns the holder's claim, which is not written yet. */
+static struct claim_record make_holder(struct run *r, struct row at, struct claim_record claim)
 {
 	run_write_version(r, TABLE_LOCKS, at.name,
 	    (struct record){ .create = r->revision, .lease = at.number, .value = claim.value });
@@ -67,7 +78,24 @@ void lock_grant(struct run *r, struct row at, struct claim_record claim)
 		leave_line(r, at, &claim);
 	claim.arrival = 0;
 	claim.value = (struct bytes){ NULL, 0 };
+	return claim;
+}
+
+void lock_grant(struct run *r, struct row at, struct claim_record claim)
+{
+	claim = make_holder(r, at, claim);
 	claim_write(r, at, &claim);
+}
+
+/* The waiter's node may be dead, so a lease that was made for the lock stays short until the node confirms the grant. */
+static void grant_from_line(
+    struct run *r, struct row at, struct claim_record claim, const struct lease_record *lease)
+{
+	claim = make_holder(r, at, claim);
+	if (r->kv->meta.level >= FEATURE_LEVEL_CONFIRMED_GRANTS && lease->ttl_ms > KV_WAITING_TTL_MS_MAX)
+		store_claim(r, at, &claim);
+	else
+		claim_write(r, at, &claim);
 }
 
 void lock_end_delay(struct run *r, struct bytes name)
@@ -88,7 +116,7 @@ static void grant_to_first_waiter(struct run *r, struct bytes name)
 		/* A lease that ends in parts keeps its claims until the last part. */
 		if (lease_is_alive(r, at.number, &lease) && claim_read(r, at, &claim)) {
 			if (permit_keeps_waiter(r->kv->principals, claim.caller, name)) {
-				lock_grant(r, at, claim);
+				grant_from_line(r, at, claim, &lease);
 				return;
 			}
 			if (claim_drop(r, at, false)) {

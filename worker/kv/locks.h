@@ -10,8 +10,10 @@
 
 /* The value is borrowed until the next read or change. */
 bool claim_read(struct run *r, struct row at, struct claim_record *out);
-/* Writes a claim, which may borrow from a read. Restarts its lease if that was made for the lock. */
+/* Writes a claim, which may borrow from a read. Restarts its lease if that was made for the lock, and so confirms a grant. */
 void claim_write(struct run *r, struct row at, const struct claim_record *claim);
+/* Has it got the lock from the line, while its lease is still as short as a waiter's? Its client must not be told yet. */
+bool claim_is_unconfirmed(const struct claim_record *claim, const struct lease_record *lease);
 /* Releases the lock, or stops waiting for it. `unclean`: the lock stays free for the claim's delay. Returns true if the
  * lease was made for this lock; it is not ended here. */
 bool claim_drop(struct run *r, struct row at, bool unclean);

@@ -26,6 +26,10 @@ struct waiter {
 	uint8_t doing; /* the kind of the first step of that request; 0: there is none */
 	bool has_asked;
 	bool in_line; /* as of the last result */
+	bool
+	    confirms; /* that was a look, which found an unconfirmed grant; it counts as in line until then */
+	bool
+	    repeatable; /* it has an Idempotency-Key, so another attempt may have told the client of the grant */
 	bool may_have_claim; /* the state may have a claim with its ticket */
 	bool woken; /* its claim has changed since the request began */
 	bool abandons; /* the request began after the stream was closed */
@@ -124,6 +128,7 @@ enum err waiters_ask(struct replica *r, uint32_t client, const struct ipc_reques
 		return ERR_BAD_REQUEST;
 	}
 	w->credential = blob_new(q->credential);
+	w->repeatable = q->token.size > 0;
 	w->serial = pending_number(r->pendings);
 	w->ask.number = make_ticket(r, w->serial);
 	w->ask.wait_ms = q->wait_ms;
@@ -193,7 +198,7 @@ static struct instant next_look(const struct replica *r, const struct waiter *w)
 {
 	int64_t third_ms = (int64_t)w->ask.ttl_ms / 3;
 
-	if (w->woken || !w->in_line)
+	if (w->woken || !w->in_line || w->confirms)
 		return r->now;
 	return instant_least(w->wait_until,
 	    instant_add(r->now, span_ms(third_ms > 0 && third_ms < LOOK_MS ? third_ms : LOOK_MS)));
@@ -206,7 +211,8 @@ static struct instant take_waiter_result(struct replica *r, struct waiter *w, co
 	struct kv_step_result step;
 	struct kv_result result;
 	struct kv_lock lock;
-	bool holds;
+	bool holds,
+	    goes_on = w->doing == STEP_GET_LOCK || (w->confirms && !instant_passed(w->wait_until, r->now));
 
 	kv_result_get(&reader, &result);
 	reader = reader_of(result.steps);
@@ -214,12 +220,13 @@ static struct instant take_waiter_result(struct replica *r, struct waiter *w, co
 	reader = reader_of(step.records);
 	kv_lock_get(&reader, &lock);
 	holds = step.count > 0;
-	w->in_line = lock.place > 0 && w->ask.wait_ms > 0 && w->doing != STEP_WITHDRAW;
+	w->confirms = !holds && w->doing == STEP_GET_LOCK && lock.lease == w->ask.lease;
+	w->in_line = w->confirms || (lock.place > 0 && w->ask.wait_ms > 0 && w->doing != STEP_WITHDRAW);
 	w->may_have_claim = !w->abandons && (holds || w->in_line);
 	if (!answer_stream_is_open(&w->stream))
 		return r->now;
-	/* If a look shows that the claim is gone, asking again either mends that or tells why. */
-	if (!holds && (w->in_line || w->doing == STEP_GET_LOCK))
+	/* If a look or a confirmation shows that the claim is gone, asking again either mends that or tells why. */
+	if (!holds && (w->in_line || goes_on))
 		return next_look(r, w);
 	w->may_have_claim = false;
 	return answer_waiter(r, w, *a);
@@ -244,11 +251,12 @@ static struct kv_step next_waiter_step(const struct replica *r, const struct wai
 	};
 	int64_t left_ms = span_to_ms(instant_between(r->now, w->wait_until));
 
-	if (w->abandons || (w->has_asked && instant_passed(w->wait_until, r->now))) {
+	/* A withdrawal that comes after the grant keeps the lock, and confirms it. */
+	if (w->abandons || w->confirms || (w->has_asked && instant_passed(w->wait_until, r->now))) {
 		s.kind = STEP_WITHDRAW;
 		s.number = w->ask.number;
 		/* A client that names the lease may know that it holds the lock, even if the lease was made for it. */
-		s.options = w->abandons && w->ask.ttl_ms != 0 ? KV_ABANDON : 0;
+		s.options = w->abandons && w->ask.ttl_ms != 0 && !w->repeatable ? KV_ABANDON : 0;
 	} else if (!w->in_line) {
 		s = w->ask;
 		if (s.wait_ms > 0)

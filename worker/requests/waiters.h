@@ -6,7 +6,7 @@
 /*
  * Clients of this node that ask for a lock (docs/decisions/0033). Their places in line are in the state. This part makes
  * ordinary requests on their behalf. It asks for the lock, looks at it when it may have been granted, renews a lease that was
- * made for it, and withdraws when the wait is over or the client has gone.
+ * made for it, confirms the grant, and withdraws when the wait is over or the client has gone.
  *
  * The operation of a REQUEST_LOCK is a kv_txn with fences, if any, and one STEP_LOCK. This part sets its `wait_ms` and
  * `number`. For a lease of the lock's own, the requester chooses a random id. So it may send the request again to the next
