@@ -1,3 +1,4 @@
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -111,6 +112,17 @@ bool disk_relieve(struct disk *d)
 	return d->relief != NULL && d->relief->relieve(d->relief);
 }
 
+void disk_count_error(struct disk *d, int error)
+{
+	if (error == EIO)
+		atomic_fetch_add(&d->errors, 1);
+}
+
+unsigned disk_errors(struct disk *d)
+{
+	return atomic_load(&d->errors);
+}
+
 enum err disk_read_whole(struct disk *d, const char *path, size_t most, struct buf *out)
 {
 	struct disk_file *f;
@@ -120,7 +132,7 @@ enum err disk_read_whole(struct disk *d, const char *path, size_t most, struct b
 
 	if ((e = disk_open(d, path, DISK_READ, &f)) != ERR_OK)
 		return e;
-	if ((e = disk_size(f, &size)) != ERR_OK)
+	if ((e = disk_drop_cache(f)) != ERR_OK || (e = disk_size(f, &size)) != ERR_OK)
 		goto out;
 	if (size > most) {
 		e = ERR_TOO_LARGE;

@@ -1,6 +1,7 @@
 #ifndef COMMON_DISK_H
 #define COMMON_DISK_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 
 #include "common/err.h"
@@ -54,6 +55,7 @@ struct disk_relief {
 struct disk {
 	const struct disk_ops *ops;
 	struct disk_relief *relief; /* NULL: none */
+	atomic_uint errors; /* disk_count_error() */
 };
 
 struct disk_file {
@@ -98,7 +100,13 @@ enum err disk_space(struct disk *d, uint64_t *out);
 /* For writes to this disk that don't use these functions: asks for space. False if there is none. */
 bool disk_relieve(struct disk *d);
 
-/* Appends a whole file to *out. ERR_NOT_FOUND (not logged) if there is none; ERR_TOO_LARGE if it has more than `most`
+/* Counts a call that has failed with this errno, if the device is to blame. For implementations, and for those who use
+ * the disk without these functions. */
+void disk_count_error(struct disk *d, int error);
+/* How many were counted. */
+unsigned disk_errors(struct disk *d);
+
+/* Appends a whole file to *out, as the device has it. ERR_NOT_FOUND (not logged) if there is none; ERR_TOO_LARGE if it has more than `most`
  * bytes. */
 enum err disk_read_whole(struct disk *d, const char *path, size_t most, struct buf *out);
 /* Replaces a small file durably: writes and syncs `path`.new, renames it, and syncs its directory `dir`. */

@@ -43,6 +43,12 @@ static enum err fail_disk_call(const char *what, const char *path)
 	return e;
 }
 
+static enum err fail_file_call(const char *what, struct disk_file *f)
+{
+	disk_count_error(f->disk, errno);
+	return fail_disk_call(what, file_of(f)->path);
+}
+
 static enum err posix_open(struct disk *d, const char *path, enum disk_open how, struct disk_file **out)
 {
 	static const int flags[] = {
@@ -78,7 +84,7 @@ static enum err posix_read(struct disk_file *f, uint64_t offset, void *to, size_
 		if (n == -1 && errno == EINTR)
 			continue;
 		if (n == -1)
-			return fail_disk_call("read", file_of(f)->path);
+			return fail_file_call("read", f);
 		if (n == 0)
 			break;
 		*got += (size_t)n;
@@ -94,7 +100,7 @@ static enum err posix_write(struct disk_file *f, uint64_t offset, struct bytes f
 		if (n == -1 && errno == EINTR)
 			continue;
 		if (n == -1)
-			return fail_disk_call("write", file_of(f)->path);
+			return fail_file_call("write", f);
 		offset += (uint64_t)n;
 		from = bytes_of(from.data + n, from.size - (size_t)n);
 	}
@@ -103,7 +109,7 @@ static enum err posix_write(struct disk_file *f, uint64_t offset, struct bytes f
 
 static enum err posix_sync(struct disk_file *f)
 {
-	return fdatasync(file_of(f)->fd) == -1 ? fail_disk_call("sync", file_of(f)->path) : ERR_OK;
+	return fdatasync(file_of(f)->fd) == -1 ? fail_file_call("sync", f) : ERR_OK;
 }
 
 static enum err posix_size(struct disk_file *f, uint64_t *out)
@@ -111,7 +117,7 @@ static enum err posix_size(struct disk_file *f, uint64_t *out)
 	struct stat st;
 
 	if (fstat(file_of(f)->fd, &st) == -1)
-		return fail_disk_call("stat", file_of(f)->path);
+		return fail_file_call("stat", f);
 	*out = (uint64_t)st.st_size;
 	return ERR_OK;
 }
@@ -121,27 +127,27 @@ static enum err posix_resize(struct disk_file *f, uint64_t size)
 	struct stat st;
 
 	if (fstat(file_of(f)->fd, &st) == -1)
-		return fail_disk_call("stat", file_of(f)->path);
+		return fail_file_call("stat", f);
 	if (size > 0)
 		while ((errno = posix_fallocate(file_of(f)->fd, 0, (off_t)size)) == EINTR)
 			;
 	if (size > 0 && errno != 0) {
-		enum err e = fail_disk_call("allocate", file_of(f)->path);
+		enum err e = fail_file_call("allocate", f);
 
 		/* posix_fallocate() may have allocated a part, which a full disk needs back. */
 		if (ftruncate(file_of(f)->fd, st.st_size) == -1)
-			return fail_disk_call("truncate", file_of(f)->path);
+			return fail_file_call("truncate", f);
 		return e;
 	}
 	if ((uint64_t)st.st_size > size && ftruncate(file_of(f)->fd, (off_t)size) == -1)
-		return fail_disk_call("truncate", file_of(f)->path);
+		return fail_file_call("truncate", f);
 	return ERR_OK;
 }
 
 static enum err posix_drop_cache(struct disk_file *f)
 {
 	errno = posix_fadvise(file_of(f)->fd, 0, 0, POSIX_FADV_DONTNEED);
-	return errno != 0 ? fail_disk_call("drop the cache of", file_of(f)->path) : ERR_OK;
+	return errno != 0 ? fail_file_call("drop the cache of", f) : ERR_OK;
 }
 
 static enum err posix_rename(struct disk *d, const char *from, const char *to)

@@ -72,9 +72,8 @@ static enum err open_segment(struct wal *w, uint64_t number, struct wal_segment 
 
 	if (e != ERR_OK)
 		return e;
-	/* After a failed sync the page cache may hold bytes that look clean but are not on the disk. Only the last
-	 * segment can have such bytes. The one before is also read from the disk, to see its end as it is there. */
-	if (w->segment_count < 2 && (e = disk_drop_cache(s->file)) != ERR_OK)
+	/* After a failed write the page cache may hold bytes that look clean but are not on the disk. */
+	if ((e = disk_drop_cache(s->file)) != ERR_OK)
 		return e;
 	if ((e = read_head(&w->o, number, s)) == ERR_OK)
 		atomic_fetch_add(&w->disk_bytes, s->bytes);

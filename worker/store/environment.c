@@ -13,6 +13,7 @@
 #include "worker/store/dir.h"
 #include "worker/store/files.h"
 #include "worker/store/logs.h"
+#include "worker/store/page_cache.h"
 #include "worker/store/synced.h"
 #include "worker/store/zero_pages.h"
 
@@ -185,7 +186,7 @@ enum err environment_open(struct table **out, const char *home, const struct env
 
 	s->progress = size->progress;
 	s->progress_arg = size->progress_arg;
-	if ((e = check_state_files(s)) == ERR_OK) {
+	if ((e = page_cache_drop(home)) == ERR_OK && (e = check_state_files(s)) == ERR_OK) {
 		handles_enter(&s->table);
 		if ((e = open_begun(s, size)) == ERR_OK && (e = btree_note_checkpoint(s)) == ERR_OK)
 			e = dir_sync(home);

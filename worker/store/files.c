@@ -63,21 +63,21 @@ static int open_db_file(const char *path, int flags, ...)
 static struct disk *relieved;
 static __thread struct synced *synced_in_force;
 static __thread ino_t pages_inode;
-static __thread bool *noted_full;
+static __thread struct files_faults *noted;
 
-void files_write_for(struct synced *m, ino_t pages, bool *full)
+void files_write_for(struct synced *m, ino_t pages, struct files_faults *faults)
 {
 	synced_in_force = m;
 	pages_inode = pages;
-	noted_full = full;
+	noted = faults;
 }
 
 static bool relieve_write(void)
 {
 	if (synced_in_force != NULL)
 		return relieved != NULL && disk_relieve(relieved);
-	if (noted_full != NULL)
-		*noted_full = true;
+	if (noted != NULL)
+		noted->full = true;
 	return false;
 }
 
@@ -209,11 +209,33 @@ static bool is_of_pages(int fd, size_t size)
 	       st.st_ino == pages_inode;
 }
 
+static int earlier_sync_error(void)
+{
+	return noted == NULL ? 0 : atomic_load(&noted->sync_error);
+}
+
+/* Returns 0 or an errno, as Berkeley DB expects. */
+static int sync_db_file(int fd)
+{
+	int error = earlier_sync_error();
+
+	if (error != 0 || fdatasync(fd) == 0)
+		return error;
+	error = errno;
+	if (noted != NULL)
+		atomic_store(&noted->sync_error, error);
+	if (relieved != NULL)
+		disk_count_error(relieved, error);
+	return error;
+}
+
 /* Writes all bytes or returns -1, because Berkeley DB takes a short write of a replaced function for an error. */
 static ssize_t write_all(int fd, const void *from, size_t size)
 {
 	bool pages = is_of_pages(fd, size);
 
+	if ((errno = earlier_sync_error()) != 0)
+		return -1;
 	if (pages && synced_in_force != NULL && synced_page(synced_in_force, from) != ERR_OK) {
 		errno = EIO;
 		return -1;
@@ -240,6 +262,7 @@ void files_take_over(void)
 {
 	db_env_set_func_open(open_db_file);
 	db_env_set_func_write(write_all);
+	db_env_set_func_fsync(sync_db_file);
 	db_env_set_func_ftruncate(truncate_file);
 	db_env_set_func_yield(on_db_pause);
 }

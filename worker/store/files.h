@@ -1,12 +1,21 @@
 #ifndef WORKER_STORE_FILES_H
 #define WORKER_STORE_FILES_H
 
+#include <stdatomic.h>
 #include <sys/types.h>
 
 #include "common/disk.h"
 
 /* Replaces the functions with which Berkeley DB writes its files, for the whole process. */
 struct synced;
+
+/* After either of these, a state can only be closed. */
+struct files_faults {
+	bool full; /* a write found no space */
+	/* The errno of a sync that has failed; 0: none has. Every later write and sync fails with it, on any thread. The
+	 * kernel reports an error only once, so a second sync would succeed without the data. */
+	atomic_int sync_error;
+};
 
 /* Call it before Berkeley DB is used. From then on, the name of each new file is durable before anything is written to
  * the file. Berkeley DB syncs a log file and then writes pages that refer to it, but never syncs the directory. After a
@@ -17,9 +26,9 @@ void files_take_over(void);
  * the file with this inode. Before a page is written that refers to a later log record, the position is raised. A write
  * that finds no space may ask for some (files_relieve).
  *
- * NULL stands for a state that is not in force. A full disk then sets *full, because Berkeley DB would go on to try
+ * NULL stands for a state that is not in force. A full disk is then noted in *faults, because Berkeley DB would go on to try
  * other pages, and in the end report a lack of memory. */
-void files_write_for(struct synced *m, ino_t pages, bool *full);
+void files_write_for(struct synced *m, ino_t pages, struct files_faults *faults);
 
 /* From now on this thread waits for the disk after every few pages that it writes. Many pages at once, with one sync at
  * the end, would delay every other sync on that disk. `fd` is a descriptor of their file, but not Berkeley DB's own.

@@ -12,7 +12,7 @@ struct environment *handles_enter(struct table *t)
 {
 	struct environment *s = (struct environment *)t;
 
-	files_write_for(s->synced, s->inode, &s->full);
+	files_write_for(s->synced, s->inode, &s->faults);
 	files_take_time(s->has_log ? -1 : s->pages);
 	return s;
 }
@@ -24,7 +24,7 @@ static void on_error(const DB_ENV *env, const char *prefix, const char *text)
 	const char *at = strstr(text, "page ");
 
 	(void)prefix;
-	if (s->full)
+	if (s->faults.full)
 		return;
 	log_errorx("state: %s", text);
 	if (s->complaint != NULL)
@@ -92,9 +92,9 @@ static enum err error_of(const struct environment *s, int error)
 
 enum err handles_fail(const struct environment *s, const char *doing, int error)
 {
-	enum err e = s->full ? ERR_NO_SPACE : error_of(s, error);
+	enum err e = s->faults.full ? ERR_NO_SPACE : error_of(s, error);
 
-	if (s->full) {
+	if (s->faults.full) {
 		log_errorx("new or temporary state: cannot %s: no space", doing);
 		return e;
 	}

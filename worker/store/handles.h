@@ -4,6 +4,7 @@
 #include <db.h>
 
 #include "worker/store/environment.h"
+#include "worker/store/files.h"
 #include "worker/store/stretches.h"
 
 /* The open Berkeley DB handles of one state, and the errors that Berkeley DB reports about it. environment.c opens and
@@ -32,7 +33,7 @@ struct environment {
 	void (*progress)(void *arg, uint64_t done, uint64_t total);
 	void *progress_arg;
 	struct synced *synced; /* NULL: it is not in force, or not yet */
-	bool full; /* a write found no space, so this state can only be closed */
+	struct files_faults faults;
 	char *complaint; /* Berkeley DB's first error message; NULL: none */
 	uint64_t bad_page; /* the page that this message names */
 	int panic; /* the error for which Berkeley DB gave up; 0: none */

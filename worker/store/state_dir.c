@@ -66,7 +66,7 @@ enum err state_dir_find(const char *data_dir, uint64_t *number)
 	return e;
 }
 
-static bool is_of_a_state(const char *name)
+bool state_dir_owns(const char *name)
 {
 	return strcmp(name, "state.db") == 0 || strcmp(name, "synced") == 0 ||
 	       strcmp(name, SYNCED_DRAFT) == 0 || strncmp(name, "log.", 4) == 0 ||
@@ -93,7 +93,7 @@ static enum err remove_file(void *arg, const char *name)
 	char *path;
 	enum err e = ERR_OK;
 
-	if (!is_of_a_state(name))
+	if (!state_dir_owns(name))
 		return ERR_OK;
 	path = xasprintf("%s/%s", (const char *)arg, name);
 	if (unlink(path) == -1 && errno != ENOENT)

@@ -1,6 +1,7 @@
 #ifndef WORKER_STORE_STATE_DIR_H
 #define WORKER_STORE_STATE_DIR_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/err.h"
@@ -18,6 +19,8 @@ char *state_dir_path(const char *data_dir, uint64_t number);
 enum err state_dir_make(const char *data_dir, uint64_t number);
 /* Makes the link name this state, durably. The state itself must be durable already. */
 enum err state_dir_link(const char *data_dir, uint64_t number);
+/* Is this the name of one of a state's files? Others in its directory belong to the operator. */
+bool state_dir_owns(const char *name);
 /* Removes the files of a state, and then the directory if it is empty. */
 enum err state_dir_remove(const char *data_dir, uint64_t number);
 /* Finds the state in a data directory without a link: the number of the only complete state, which was in force or

@@ -1,0 +1,260 @@
+/*
+ * A state on a device that fails or loses writes.
+ *
+ * links: worker/store/ worker/kv/ common/disk.c common/disk_posix.c common/crc.c common/mem.c common/buf.c common/wire.c
+ *	common/err.c common/clock.c common/log.c common/random.c tests/common/folder.c tests/common/store_case.c -lxxhash -ldb
+ */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+/* cmocka wants these before it. */
+#include <cmocka.h>
+
+#include "tests/common/store_case.h"
+
+#define PAGE 4096
+#define KEYS 2000
+#define VALUE_BYTES 200
+
+/* ---- Linux after a failed write: the pages stay cached and count as clean, and only one sync reports it ---- */
+
+static struct {
+	char path[512];
+	struct buf device; /* the file as the device has it */
+	struct buf cached; /* the file as it was when the sync failed; empty: the cache has nothing more */
+	bool fails; /* the next sync of the file */
+} sick;
+
+static void read_file(const char *path, struct buf *out)
+{
+	int fd = open(path, O_RDONLY);
+	struct stat st;
+
+	assert_int_equal(fstat(fd, &st), 0);
+	buf_clear(out);
+	assert_int_equal(pread(fd, buf_extend(out, (size_t)st.st_size), (size_t)st.st_size, 0), st.st_size);
+	close(fd);
+}
+
+static void write_at(const char *path, size_t offset, const void *from, size_t size)
+{
+	int fd = open(path, O_WRONLY);
+
+	assert_int_equal(pwrite(fd, from, size, (off_t)offset), size);
+	close(fd);
+}
+
+static void state_path(char *out, size_t size, const char *name)
+{
+	char *dir = realpath(store_dir, NULL);
+
+	snprintf(out, size, "%s/%s", dir, name);
+	free(dir);
+}
+
+static void fail_next_sync(const char *name)
+{
+	state_path(sick.path, sizeof(sick.path), name);
+	read_file(sick.path, &sick.device);
+	sick.fails = true;
+}
+
+static bool is_sick(int fd)
+{
+	char path[sizeof(sick.path)];
+
+	store_path_of(fd, path, sizeof(path));
+	return strcmp(path, sick.path) == 0;
+}
+
+/* Pages that nobody has changed since the failure return to what the device has. */
+static void drop_clean_pages(void)
+{
+	struct buf now = { 0 };
+
+	if (sick.cached.size == 0)
+		return;
+	read_file(sick.path, &now);
+	if (sick.device.size < sick.cached.size)
+		buf_extend(&sick.device, sick.cached.size - sick.device.size);
+	for (size_t at = 0; at + PAGE <= sick.cached.size && at + PAGE <= now.size; at += PAGE)
+		if (memcmp(now.data + at, sick.cached.data + at, PAGE) == 0)
+			write_at(sick.path, at, sick.device.data + at, PAGE);
+	buf_clear(&sick.cached);
+	buf_free(&now);
+}
+
+int fdatasync(int fd)
+{
+	if (!sick.fails || !is_sick(fd))
+		return (int)syscall(SYS_fdatasync, fd);
+	sick.fails = false;
+	read_file(sick.path, &sick.cached);
+	errno = EIO;
+	return -1;
+}
+
+int posix_fadvise(int fd, off_t offset, off_t size, int advice)
+{
+	if (advice == POSIX_FADV_DONTNEED && offset == 0 && size == 0 && is_sick(fd))
+		drop_clean_pages();
+	return 0;
+}
+
+static int heal(void **state)
+{
+	buf_free(&sick.device);
+	buf_free(&sick.cached);
+	memset(&sick, 0, sizeof(sick));
+	return store_teardown(state);
+}
+
+/* ---- records ---- */
+
+static struct bytes key_of(char *key, int number)
+{
+	return bytes_of(key, (size_t)sprintf(key, "k%05d", number));
+}
+
+static void put_all(struct table *t, char letter)
+{
+	char key[16], value[VALUE_BYTES];
+
+	memset(value, letter, sizeof(value));
+	for (int i = 0; i < KEYS; i++)
+		assert_int_equal(
+		    table_put(t, TABLE_KEYS, key_of(key, i), bytes_of(value, sizeof(value))), ERR_OK);
+	assert_int_equal(table_commit(t), ERR_OK);
+}
+
+static int count_with(struct table *t, char letter)
+{
+	struct buf record = { 0 };
+	char key[16];
+	int count = 0;
+
+	for (int i = 0; i < KEYS; i++) {
+		buf_clear(&record);
+		assert_int_equal(table_get(t, TABLE_KEYS, key_of(key, i), &record), ERR_OK);
+		count += record.data[0] == (uint8_t)letter;
+	}
+	buf_free(&record);
+	return count;
+}
+
+static struct table *enter_filled(void)
+{
+	struct table *t = store_enter();
+
+	put_all(t, 'o');
+	assert_int_equal(table_checkpoint(t), ERR_OK);
+	return t;
+}
+
+static struct table *reboot(struct table *t)
+{
+	store_leave(t);
+	drop_clean_pages();
+	return store_enter();
+}
+
+/* ---- failed writes ---- */
+
+static void d6_pages_that_only_the_cache_has_are_redone(void **state)
+{
+	struct table *t = enter_filled();
+
+	(void)state;
+	fail_next_sync("state.0/state.db");
+	put_all(t, 'n');
+	assert_int_equal(table_checkpoint(t), ERR_IO);
+	store_leave(t);
+	t = store_enter();
+	assert_int_equal(table_checkpoint(t), ERR_OK);
+	t = reboot(t);
+	assert_int_equal(count_with(t, 'n'), KEYS);
+	store_leave(t);
+}
+
+static void d6_log_that_only_the_cache_has_is_not_built_upon(void **state)
+{
+	struct table *t = enter_filled();
+
+	(void)state;
+	fail_next_sync("state.0/log.0000000001");
+	put_all(t, 'n');
+	assert_int_equal(table_flush(t), ERR_IO);
+	store_leave(t);
+	t = store_enter();
+	assert_int_equal(count_with(t, 'o'), KEYS);
+	put_all(t, 'l');
+	assert_int_equal(table_checkpoint(t), ERR_OK);
+	t = reboot(t);
+	assert_int_equal(count_with(t, 'l'), KEYS);
+	store_leave(t);
+}
+
+static void d6_no_sync_succeeds_behind_a_failed_one(void **state)
+{
+	struct table *t = enter_filled();
+
+	(void)state;
+	fail_next_sync("state.0/log.0000000001");
+	put_all(t, 'n');
+	assert_int_equal(table_flush(t), ERR_IO);
+	assert_int_equal(table_flush(t), ERR_IO);
+	assert_int_equal(table_checkpoint(t), ERR_IO);
+	store_leave(t);
+}
+
+/* The write has failed in the background, and the process that made it is gone. */
+static void d6_error_that_nobody_has_seen_does_not_fail_the_start(void **state)
+{
+	struct table *t = enter_filled();
+
+	(void)state;
+	store_leave(t);
+	fail_next_sync("state.0/state.db");
+	t = store_enter();
+	assert_false(sick.fails);
+	assert_int_equal(count_with(t, 'o'), KEYS);
+	store_leave(t);
+}
+
+static void failed_sync_of_a_new_state_leaves_the_one_in_force_at_work(void **state)
+{
+	struct table *t = enter_filled(), *fresh;
+
+	(void)state;
+	assert_int_equal(tables_make(store_tables, &fresh), ERR_OK);
+	fail_next_sync("state.1/state.db");
+	put_all(fresh, 'f');
+	assert_int_equal(table_checkpoint(fresh), ERR_IO);
+	assert_int_equal(tables_adopt(store_tables, fresh), ERR_IO);
+	tables_drop(store_tables, fresh);
+	put_all(t, 'n');
+	assert_int_equal(table_checkpoint(t), ERR_OK);
+	store_leave(t);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, store_setup, heal)
+	const struct CMUnitTest tests[] = {
+		TEST(d6_pages_that_only_the_cache_has_are_redone),
+		TEST(d6_log_that_only_the_cache_has_is_not_built_upon),
+		TEST(d6_no_sync_succeeds_behind_a_failed_one),
+		TEST(d6_error_that_nobody_has_seen_does_not_fail_the_start),
+		TEST(failed_sync_of_a_new_state_leaves_the_one_in_force_at_work),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
