@@ -80,7 +80,8 @@ enum err disk_size(struct disk_file *f, uint64_t *out);
 /* Sets the size and allocates all of it, so that later writes need no more space; new bytes are zero. ERR_NO_SPACE
  * doesn't ask the relief, and leaves the file as it was. */
 enum err disk_resize(struct disk_file *f, uint64_t size);
-/* Drops cached data, so that it is read from the device next time (POSIX_FADV_DONTNEED). */
+/* Drops cached data, so that it is read from the device next time (POSIX_FADV_DONTNEED). Data that still waits to be written
+ * stays. What a failed write has left is then as it would be after a reboot. */
 enum err disk_drop_cache(struct disk_file *f);
 /* Replaces `to` if it exists. */
 enum err disk_rename(struct disk *d, const char *from, const char *to);

@@ -2,15 +2,22 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <linux/fiemap.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/disk.h"
 #include "common/log.h"
+
+#define BLOCK_BYTES 4096
+#define EXTENTS_AT_ONCE 128
 
 /* The real disk. The directory is kept open, so the paths stay valid if it is renamed. */
 struct posix_disk {
@@ -144,10 +151,51 @@ static enum err posix_resize(struct disk_file *f, uint64_t size)
 	return ERR_OK;
 }
 
+static void punch_unreadable(struct posix_file *f, const struct fiemap_extent *x)
+{
+	uint64_t punched = 0;
+	uint8_t byte;
+
+	for (off_t at = (off_t)x->fe_logical; at < (off_t)(x->fe_logical + x->fe_length); at += BLOCK_BYTES)
+		if (pread(f->fd, &byte, 1, at) == -1 && errno == EIO &&
+		    fallocate(f->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, BLOCK_BYTES) == 0)
+			punched += BLOCK_BYTES;
+	if (punched > 0)
+		log_warnx("an earlier write to %s never reached the disk offset=%" PRIu64 " bytes=%" PRIu64,
+		    f->path, (uint64_t)x->fe_logical, punched);
+}
+
+/* When a write into new blocks has failed, ext4 may go on listing them as waiting for their allocation. Without their cached
+ * pages they cannot be read until the filesystem is mounted again, and then they are holes. So they become holes now. A block
+ * that was ever allocated is left alone: an error there is damage. */
+static void punch_lost_blocks(struct posix_file *f)
+{
+	struct fiemap *map = xcalloc(1, sizeof(*map) + EXTENTS_AT_ONCE * sizeof(struct fiemap_extent));
+	uint64_t from = 0;
+
+	do {
+		*map = (struct fiemap){ .fm_start = from,
+			.fm_length = FIEMAP_MAX_OFFSET - from,
+			.fm_extent_count = EXTENTS_AT_ONCE };
+		if (ioctl(f->fd, FS_IOC_FIEMAP, map) == -1)
+			break;
+		for (uint32_t i = 0; i < map->fm_mapped_extents; i++) {
+			if ((map->fm_extents[i].fe_flags & FIEMAP_EXTENT_DELALLOC) != 0)
+				punch_unreadable(f, &map->fm_extents[i]);
+			from = map->fm_extents[i].fe_logical + map->fm_extents[i].fe_length;
+		}
+	} while (map->fm_mapped_extents == EXTENTS_AT_ONCE);
+	free(map);
+}
+
 static enum err posix_drop_cache(struct disk_file *f)
 {
 	errno = posix_fadvise(file_of(f)->fd, 0, 0, POSIX_FADV_DONTNEED);
-	return errno != 0 ? fail_file_call("drop the cache of", f) : ERR_OK;
+	if (errno != 0)
+		return fail_file_call("drop the cache of", f);
+	if ((fcntl(file_of(f)->fd, F_GETFL) & O_ACCMODE) == O_RDWR)
+		punch_lost_blocks(file_of(f));
+	return ERR_OK;
 }
 
 static enum err posix_rename(struct disk *d, const char *from, const char *to)

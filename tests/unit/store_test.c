@@ -699,6 +699,7 @@ static struct {
 	unsigned files, nameless; /* log files that were synced, and those that had no durable name then */
 	unsigned durable; /* the highest number of one whose name is */
 } seen;
+static bool recovery_cannot_sync;
 
 int fdatasync(int fd)
 {
@@ -706,6 +707,10 @@ int fdatasync(int fd)
 	unsigned number;
 	const char *name;
 
+	if (recovery_cannot_sync && store_progress.times > 0) {
+		errno = EIO;
+		return -1;
+	}
 	store_path_of(fd, path, sizeof(path));
 	name = strstr(path, "/log.");
 	if (name != NULL && sscanf(name, "/log.%u", &number) == 1) {
@@ -807,13 +812,6 @@ static void a_damaged_head_of_a_log_file_is_found_and_no_crash(void **state)
 	assert_int_equal(open_aside(), ERR_OK);
 }
 
-/* Berkeley DB takes what it returns for the error. */
-static int fail_to_sync(int fd)
-{
-	(void)fd;
-	return EIO;
-}
-
 /* A disk that failed syncs while the state was recovered was taken for damage, which no new start can heal. */
 static void a_sync_that_fails_in_the_recovery_is_no_damage(void **state)
 {
@@ -823,9 +821,9 @@ static void a_sync_that_fails_in_the_recovery_is_no_damage(void **state)
 	put(t, "key 7", "1");
 	assert_int_equal(table_commit(t), ERR_OK);
 	store_leave(t);
-	db_env_set_func_fsync(fail_to_sync);
+	recovery_cannot_sync = true;
 	assert_int_equal(open_aside(), ERR_IO);
-	db_env_set_func_fsync(fdatasync);
+	recovery_cannot_sync = false;
 	assert_int_equal(open_aside(), ERR_OK);
 }
 

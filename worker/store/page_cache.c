@@ -1,53 +1,54 @@
 #include "worker/store/page_cache.h"
 
-#include <dirent.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <stdlib.h>
-#include <unistd.h>
+#include <sys/stat.h>
 
+#include "common/disk.h"
 #include "common/log.h"
-#include "common/mem.h"
-#include "worker/store/dir.h"
 #include "worker/store/state_dir.h"
+
+struct cache_sweep {
+	struct disk *home;
+	enum err error;
+};
 
 /* Dirty pages cannot be dropped, hence the sync. It may report a write of an earlier process. That costs only pages which
  * no sync has covered, as a power failure does, so this one sync may be repeated. */
-static enum err drop_file(int fd, const char *path)
+static enum err drop_cached_file(struct disk_file *f, const char *name)
 {
-	if (fdatasync(fd) == -1) {
-		log_warn("an earlier write to %s has failed; the file is recovered as after a power failure",
-		    path);
-		if (fdatasync(fd) == -1)
-			return dir_fail("sync", path);
+	enum err e = disk_sync(f);
+
+	if (e != ERR_OK) {
+		log_warnx(
+		    "an earlier write to %s has failed; the state is recovered as after a power failure",
+		    name);
+		e = disk_sync(f);
 	}
-	errno = posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-	return errno == 0 ? ERR_OK : dir_fail("drop the cache of", path);
+	return e != ERR_OK ? e : disk_drop_cache(f);
 }
 
-static enum err drop_name(const char *home, const char *name)
+static void on_state_file(void *arg, const char *name)
 {
-	char *path = xasprintf("%s/%s", home, name);
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	enum err e = fd == -1 ? dir_fail("open", path) : drop_file(fd, path);
+	struct cache_sweep *s = arg;
+	struct disk_file *f;
 
-	if (fd != -1)
-		close(fd);
-	free(path);
-	return e;
+	if (s->error != ERR_OK || !state_dir_owns(name))
+		return;
+	if ((s->error = disk_open(s->home, name, DISK_WRITE, &f)) == ERR_OK)
+		s->error = drop_cached_file(f, name);
+	disk_close(&f);
 }
 
 enum err page_cache_drop(const char *home)
 {
-	DIR *dir = opendir(home);
-	const struct dirent *entry;
-	enum err e = ERR_OK;
+	struct cache_sweep s = { .error = ERR_OK };
+	struct stat st;
+	enum err e;
 
-	if (dir == NULL)
-		return errno == ENOENT || errno == ENOTDIR ? ERR_OK : dir_fail("list", home);
-	while (e == ERR_OK && (entry = readdir(dir)) != NULL)
-		if (state_dir_owns(entry->d_name))
-			e = drop_name(home, entry->d_name);
-	closedir(dir);
-	return e;
+	if (stat(home, &st) == -1 || !S_ISDIR(st.st_mode))
+		return ERR_OK;
+	if ((s.home = disk_posix_new(home)) == NULL)
+		return ERR_IO;
+	e = disk_list(s.home, "", on_state_file, &s);
+	disk_posix_free(s.home);
+	return e != ERR_OK ? e : s.error;
 }
