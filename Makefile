@@ -17,7 +17,7 @@ LIBRARY_PACKAGES = $(shell sed -n 's/^HF_LIBRARY(.*\[\([^]]*\)\])$$/\1/p' config
 BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown $(LIBRARY_PACKAGES)
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper po-debconf
 TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
-	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml
+	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
@@ -279,7 +279,7 @@ browser: build/holdfastd build/holdfast-worker | packages-browser ## in Chromium
 	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/system/ui_test.py tests/system/in_chromium.py
 
 .PHONY: nemesis
-nemesis: $(filter build/holdfast% build/linear build/tests/nemesis/%,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## what is done to nodes while clients record histories, for MINUTES=n (20); SEED=n repeats what was drawn; TLS=yes|no and ACCESS=yes|no for all clusters; takes root
+nemesis: $(filter build/holdfast% build/linear build/tests/nemesis/% %/rot,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## what is done to nodes while clients record histories, for MINUTES=n (20); SEED=n repeats what was drawn; TLS=yes|no and ACCESS=yes|no for all clusters; takes root
 	@tests/nemesis/run $(if $(MINUTES),--minutes $(MINUTES)) $(if $(TLS),--tls $(TLS)) $(if $(ACCESS),--access $(ACCESS)) $(if $(SEED),--seed $(SEED))
 
 .PHONY: power

@@ -12,6 +12,7 @@
 #define CPU_PRESSURE_MOST 0.25
 #define LAG_ENTRIES_MOST 10000
 #define WRITE_S_MOST 0.25
+#define SCRUB_S_MOST 86400 /* how long one may take */
 /* Shares of the election timeout. An election needs two syncs in a row: the candidate's and the voter's. */
 #define SYNC_SHARE_SLOW 0.5
 #define SYNC_SHARE_SLUGGISH 0.1
@@ -73,6 +74,26 @@ static void diagnose_space(const struct site *s, json_t *found)
 	else if (doc_has(s->status, "free_bytes") && left < 4 * mark)
 		findings_add(found, FINDING_DISK_LOW, s->name, "has %s free, and takes no writes below %s",
 		    quantity_bytes(left).text, quantity_bytes(mark).text);
+}
+
+static void diagnose_scrubs(const struct patient *p, json_t *found)
+{
+	double every = series_value(p->metrics, "holdfast_scrub_interval_seconds");
+	double failures = series_value(p->metrics, "holdfast_scrub_failures_total");
+	double age = patient_scrub_age_s(p);
+
+	if (isnan(age))
+		age = (double)time(NULL) + p->clock_s -
+		      series_value(p->metrics, "process_start_time_seconds{process=\"consensus\"}");
+	if (failures > 0)
+		findings_add(found, FINDING_SCRUB_FAILED, p->site->name,
+		    "has found its state damaged since its start; times: %.0f", failures);
+	if (every == 0)
+		findings_add(found, FINDING_SCRUB_OFF, p->site->name,
+		    "does not scrub its state, so a write that its disk loses stays unseen");
+	else if (age > every + SCRUB_S_MOST)
+		findings_add(found, FINDING_SCRUB_LATE, p->site->name, "has not finished a scrub for %s",
+		    quantity_seconds(age).text);
 }
 
 static void diagnose_certificates(const struct patient *p, json_t *found)
@@ -187,6 +208,7 @@ void diagnose_nodes(const struct exam *x, json_t *found)
 		diagnose_state(x->census.view, p, found);
 		diagnose_syncs(p, found);
 		diagnose_space(p->site, found);
+		diagnose_scrubs(p, found);
 		diagnose_certificates(p, found);
 		diagnose_processes(p, found);
 		denied |= trip_is_denied(x->configs[i]);

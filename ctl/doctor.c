@@ -11,12 +11,12 @@ static json_t *describe_patient(const struct patient *p)
 	const struct site *s = p->site;
 
 	/* jansson makes no number of NAN, so unknown values become null. */
-	return json_pack("{sssbso?sO?sO?sO?so?so?sO?}", "node", s->name, "http", s->status != NULL, "peer",
+	return json_pack("{sssbso?sO?sO?sO?so?so?sO?so?}", "node", s->name, "http", s->status != NULL, "peer",
 	    p->knock != NULL ? json_boolean(p->knock->fault == FAULT_NONE) : NULL, "role",
 	    json_object_get(s->status, "role"), "cluster", json_object_get(s->status, "cluster"), "version",
 	    json_object_get(s->status, "version"), "clock_seconds", json_real(trunc(p->clock_s) + 0.0),
 	    "sync_seconds", p->sync_hangs ? NULL : json_real(p->sync_s), "free_bytes",
-	    json_object_get(s->status, "free_bytes"));
+	    json_object_get(s->status, "free_bytes"), "scrub_age_seconds", json_real(patient_scrub_age_s(p)));
 }
 
 json_t *doctor_report(const struct exam *x)
@@ -48,6 +48,14 @@ static struct quantity quantity_offset(double seconds)
 	return q;
 }
 
+static struct quantity quantity_age(double seconds)
+{
+	struct quantity q;
+
+	snprintf(q.text, sizeof(q.text), "%.16s ago", seconds < 1 ? "0 s" : quantity_seconds(seconds).text);
+	return q;
+}
+
 static void add_quantity_cell(struct grid *g, const json_t *number, struct quantity (*form)(double))
 {
 	grid_add_text(g, json_is_number(number) ? form(json_number_value(number)).text : "");
@@ -55,7 +63,7 @@ static void add_quantity_cell(struct grid *g, const json_t *number, struct quant
 
 static void print_patients(const json_t *report)
 {
-	struct grid g = grid_new("NODE HTTP PEER ROLE CLUSTER VERSION CLOCK SYNC DISK");
+	struct grid g = grid_new("NODE HTTP PEER ROLE CLUSTER VERSION CLOCK SYNC DISK SCRUB");
 	json_t *n;
 
 	for (size_t i = 0; (n = doc_at(report, "nodes", i)) != NULL; i++) {
@@ -68,6 +76,7 @@ static void print_patients(const json_t *report)
 		add_quantity_cell(&g, json_object_get(n, "clock_seconds"), quantity_offset);
 		add_quantity_cell(&g, json_object_get(n, "sync_seconds"), quantity_seconds);
 		add_quantity_cell(&g, json_object_get(n, "free_bytes"), quantity_bytes);
+		add_quantity_cell(&g, json_object_get(n, "scrub_age_seconds"), quantity_age);
 	}
 	grid_finish(&g);
 }

@@ -150,3 +150,11 @@ const char *patient_option(const struct patient *p, const char *section, const c
 			return doc_text(o, "value");
 	return NULL;
 }
+
+double patient_scrub_age_s(const struct patient *p)
+{
+	double ended = series_value(p->metrics, "holdfast_scrub_last_time_seconds");
+	double now = (double)time(NULL) + (isnan(p->clock_s) ? 0 : p->clock_s);
+
+	return ended > 0 ? fmax(0, trunc(now - ended)) : NAN;
+}

@@ -30,6 +30,8 @@ struct exam {
 struct exam *exam_take(bool writes);
 void exam_free(struct exam *x);
 
+/* How long ago its last scrub ended, by its own clock. NAN if none has since its start. */
+double patient_scrub_age_s(const struct patient *p);
 /* The value of one of its options; NULL if it is not known. */
 const char *patient_option(const struct patient *p, const char *section, const char *name);
 

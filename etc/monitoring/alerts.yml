@@ -113,6 +113,14 @@ groups:
           summary: Leases and keys end late on {{ $labels.instance }}.
           runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#slow-requests
 
+      - alert: HoldfastStateDamaged
+        expr: increase(holdfast_scrub_failures_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of {{ $labels.instance }} has lost or changed a write.
+          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#a-node-is-not-trusted
+
       - alert: HoldfastQuarantined
         expr: holdfast_quarantined == 1
         labels:

@@ -201,6 +201,7 @@ static enum err open_replica(struct alone *a)
 		.joins = a->joins,
 		.replace_after = a->replace_after,
 		.write_behind = a->write_behind,
+		.scrub = a->scrub,
 		.level_most = a->level_most,
 		.repairs = a->repairs,
 		.state_lost = a->state_lost,

@@ -42,7 +42,7 @@ struct alone {
 	struct lane_maker maker;
 	struct transport transport;
 	const char *members;
-	struct span replace_after, write_behind; /* used from the next start on */
+	struct span replace_after, write_behind, scrub; /* used from the next start on */
 	unsigned level_most; /* the highest feature level that it knows; used from the next start on */
 	unsigned level_said; /* the level in the hellos of the other nodes */
 	bool joins; /* it waits to join a cluster; used from the next start on */

@@ -2,12 +2,13 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/fuzz/common/fuzz.h"
+#include "worker/kv/scrub.h"
 #include "worker/kv/window.h"
 
 /*
  * The state machine: a list of commands and operations, each behind a byte that says what is done with it. Whatever they
  * are, the same list gives the same state twice, what the check passes apply does not call malformed, the hash kept
- * is that of the state opened anew, and messages encoded again are what they were.
+ * is that of the state opened anew, a scrub beside them finds no damage, and messages encoded again are what they were.
  */
 #define ENTRIES_MOST 64
 #define RAISES 240 /* a byte from this one on raises the feature level */
@@ -108,6 +109,7 @@ static void raise_level(struct machine *m, struct bytes members)
 
 static void run(struct machine *m, struct bytes input)
 {
+	struct scrub_progress progress;
 	struct kv_result result;
 
 	for (int i = 0; i < ENTRIES_MOST && input.size > 0; i++) {
@@ -123,6 +125,7 @@ static void run(struct machine *m, struct bytes input)
 		else
 			read_txn(m, bytes);
 		check_command(bytes);
+		assert(scrub_step(m->kv, 1 + (size_t)what * 4, &progress) == ERR_OK);
 	}
 }
 

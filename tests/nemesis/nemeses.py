@@ -8,13 +8,14 @@ import itertools
 import os
 import re
 import signal
+import subprocess
 import time
 from typing import Callable
 
 import requests
 
 from contest import pause_holder
-from nodes import PATIENCE, is_alive, wait_until
+from nodes import BUILD, PATIENCE, is_alive, wait_until
 from under_load import Load, status
 from workloads import LEAST_DURING, LOADS, judge_files
 from world import Clone, kill_at_once
@@ -206,6 +207,21 @@ def disk_of_a_follower_is_lost(world, dice, seconds):
     leader = leader_of(world)
     world.lose_disk(dice.choice([n for n in world.all if n is not leader]))
     time.sleep(seconds)
+
+
+@nemesis("process", goes_on=True)
+def disk_loses_a_write(world, dice, seconds):
+    """Of a key that no workload reads. The scrub after the start finds it, and the node gets a new state."""
+    victim = dice.choice(world.all)
+    try:
+        requests.put(victim.url + "/v1/kv/~lost-write", data=b"1", headers=world.as_admin(), timeout=5).raise_for_status()
+    except requests.RequestException:
+        return f"{victim.id} took no write"
+    victim.stop()
+    subprocess.run([os.path.join(BUILD, "tests/system/tool/rot"), victim.data, "~lost-write"], check=True)
+    victim.launch().wait_log("its records do not add up to the state hash")
+    time.sleep(seconds)
+    return None
 
 
 @nemesis("process", goes_on=True)

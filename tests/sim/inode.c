@@ -197,6 +197,7 @@ void inode_lose_power(struct inode *i, struct random *dice, enum loss loss, stru
 	}
 	forget_all(i);
 	inode_sync(i);
+	i->unreported = false;
 }
 
 void inode_drop_clean(struct inode *i)

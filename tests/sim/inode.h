@@ -13,6 +13,7 @@ struct inode {
 	struct inode_write *writes;
 	size_t count, cap;
 	bool failed; /* a sync has: some writes are clean in the cache and not on the disk */
+	bool unreported; /* a write has failed in the background, and the next sync says so */
 	uint64_t low,
 	    lows[2]; /* plus 1: where the writes since the last sync begin, those of the last sync, and before */
 };

@@ -56,11 +56,12 @@ bool strike_rot(struct universe *u)
 	struct node *n = nemesis_victim(u);
 
 	for (int i = 0; i < u->plan.nodes; i++)
-		if (u->nodes[i].rotten || u->nodes[i].first != 1 || sim_tables_copied(&u->nodes[i].tables))
+		if (u->nodes[i].rotten || u->nodes[i].lost || u->nodes[i].first != 1 ||
+		    sim_tables_copied(&u->nodes[i].tables))
 			return false;
 	if (!crash(u, n, dice_chance(dice(u), 500000)))
 		return false;
-	n->rotten = sim_tables_rot(&n->tables);
+	n->rotten = sim_tables_rot(&n->tables, u->plan.decays);
 	return n->rotten;
 }
 
@@ -302,6 +303,19 @@ bool strike_disk_error(struct universe *u)
 	return false; /* counts when it has come */
 }
 
+/* The kernel writes what is dirty, and the disk fails. The process learns of it at its next sync of each file, if ever. */
+bool strike_writeback(struct universe *u)
+{
+	struct node *n = nemesis_victim(u);
+
+	if (!node_up(n))
+		return false;
+	sim_disk_fail_writeback(n->disk);
+	n->tables.writeback_failed = dice_chance(dice(u), 500000);
+	n->window.harmed = true;
+	return true;
+}
+
 /* To the last byte as often as not, and mostly for seconds. A filesystem that is filled anew before it was emptied
  * stays as it is. */
 bool strike_full(struct universe *u)
@@ -399,6 +413,7 @@ void machines_heal(struct universe *u)
 
 		n->slow_until = n->hung_until = n->full_until = u->now;
 		n->fuse = 0;
+		n->tables.writeback_failed = false;
 		sim_disk_set_fuse(n->disk, 0);
 		sim_disk_set_error(n->disk, 0);
 		sim_disk_set_mishap(n->disk, (struct mishap){ 0 });

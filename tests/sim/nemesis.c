@@ -43,6 +43,7 @@ static bool (*const strikes[FAULTS])(struct universe *u) = {
 	[FAULT_WINDOW_DEATH] = strike_window_death,
 	[FAULT_WINDOW_ERROR] = strike_window_error,
 	[FAULT_JUMP] = strike_jump,
+	[FAULT_WRITEBACK] = strike_writeback,
 };
 
 void nemesis_count(struct universe *u, enum fault f)

@@ -83,6 +83,7 @@ bool strike_slow_disk(struct universe *u);
 bool strike_full(struct universe *u);
 bool strike_hang(struct universe *u);
 bool strike_disk_error(struct universe *u);
+bool strike_writeback(struct universe *u);
 bool strike_flip(struct universe *u);
 bool strike_rot(struct universe *u);
 bool strike_lost(struct universe *u);

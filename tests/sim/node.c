@@ -78,7 +78,17 @@ static void set_tick(struct node *n)
 	universe_add(u, instant_between(u->now, at), &tick_kind, n->number, (uint64_t)at.ns, 0, NULL);
 }
 
-/* A replica that says it cannot go on is right only when its disk died or failed a call. */
+/* What a repair does about damage that was found at work. */
+static void repair_decay(struct node *n)
+{
+	n->universe->deeds.cases[CASE_DECAY_FOUND]++;
+	n->rotten = false;
+	n->lost = n->losing = true;
+	node_crash(n, false);
+	node_restart_later(n, dice_span_skewed(&n->dice, span_ms(20), span_ms(3000)));
+}
+
+/* A replica that says it cannot go on is right only when its disk died, failed a call or lost a write. */
 static bool bury(struct node *n)
 {
 	bool dead = sim_disk_dead(n->disk);
@@ -91,6 +101,10 @@ static bool bury(struct node *n)
 	}
 	if (!dead && !sim_disk_failed(n->disk) && n->set_back) {
 		churn_set_back_noticed(n->universe, n);
+		return true;
+	}
+	if (!dead && !sim_disk_failed(n->disk) && n->rotten && n->universe->plan.decays) {
+		repair_decay(n);
 		return true;
 	}
 	if (!dead && !sim_disk_failed(n->disk))
@@ -303,6 +317,8 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.result_bytes = p->result_bytes,
 		.lane_bytes = p->lane_bytes,
 		.rebuild_bytes = p->rebuild_bytes,
+		.scrub = p->scrub,
+		.scrub_bytes = p->scrub_bytes,
 		.message_bytes_max = p->message_bytes,
 		.window_bytes_max = p->window_bytes,
 		.uncommitted_bytes_max = p->uncommitted_bytes,

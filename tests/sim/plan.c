@@ -141,6 +141,19 @@ static void draw_savings(struct plan *p)
 	p->prompt = dice_chance(&own, 250000) ? span_ms(0) : dice_span_skewed(&own, span_ms(2), p->heartbeat);
 }
 
+/* Likewise. Scrubs in small steps meet many changes, and must find nothing but what a disk has lost. */
+static void draw_scrubs(struct plan *p)
+{
+	struct random own = { p->seed ^ 0x7363727562 };
+
+	p->faults[FAULT_WRITEBACK] = p->faults[FAULT_DISK_ERROR] && dice_chance(&own, 500000);
+	if (!dice_chance(&own, p->faults[FAULT_ROT] ? 500000 : 200000))
+		return;
+	p->scrub = dice_span_skewed(&own, span_ms(1000), span_ms(30000));
+	p->scrub_bytes = (size_t)dice_skewed(&own, 4096, 256 * 1024);
+	p->decays = p->faults[FAULT_ROT] && dice_chance(&own, 800000);
+}
+
 /* Between two faults there must be time to elect somebody now and then. */
 static void draw_quiet(struct plan *p, struct random *r)
 {
@@ -329,6 +342,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_past(p);
 	draw_rebuild(p);
 	draw_savings(p);
+	draw_scrubs(p);
 	draw_tenants(p);
 	draw_access(p);
 	quicken(p);

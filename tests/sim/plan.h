@@ -50,6 +50,9 @@ struct plan {
 	struct span write_behind, prompt;
 	size_t
 	    rebuild_bytes; /* every start finds a state without record numbers, and copies so much at a time; 0: none does */
+	struct span scrub; /* 0: the nodes do not scrub */
+	size_t scrub_bytes;
+	bool decays; /* a state that goes wrong keeps the right hash, so only a scrub finds it */
 	uint64_t result_bytes, taken_per_second; /* taken: of results, by the clients of a node; 0: at once */
 	int drift_ppm[NODES_MAX];
 	struct span window_age[NODES_MAX];

@@ -229,6 +229,11 @@ static enum err sim_sync(struct disk_file *f)
 	struct sim_disk *d = disk_of(f->disk);
 	enum strength s = strength(d);
 
+	if (s == WHOLE && inode_of(f)->unreported) {
+		inode_of(f)->unreported = false;
+		sim_disk_report_failure(f->disk);
+		s = FAILED;
+	}
 	if (s == FAILED)
 		inode_fail_sync(inode_of(f));
 	else if (takes_effect(d, s) && !d->lies)
@@ -482,6 +487,25 @@ void sim_disk_set_error(struct disk *d, uint64_t calls)
 	disk_of(d)->error = calls;
 }
 
+void sim_disk_fail_writeback(struct disk *disk)
+{
+	struct sim_disk *d = disk_of(disk);
+
+	for (size_t n = 0; n < d->now.count; n++) {
+		struct inode *i = d->now.list[n].inode;
+
+		if (i == NULL || inode_volatile(i) == 0)
+			continue;
+		inode_fail_sync(i);
+		i->unreported = true;
+	}
+}
+
+void sim_disk_report_failure(struct disk *d)
+{
+	disk_of(d)->failed = true;
+}
+
 bool sim_disk_failed(const struct disk *d)
 {
 	return ((const struct sim_disk *)d)->failed;
@@ -554,6 +578,7 @@ bool sim_disk_damage_window(struct disk *disk)
 
 	if (name == NULL)
 		return false;
+	inode_drop_clean(name->inode);
 	if (how == 0 || name->inode->content.size == 0) {
 		change_names(d, name->path, NULL, NULL);
 		return true;

@@ -29,6 +29,11 @@ void sim_disk_set_fuse(struct disk *d, uint64_t calls);
 /* Fails the `calls`-th changing call from now on, without an effect, and works again after it; 0: none. What a failed
  * sync should have made durable stays readable, and no later sync makes it durable: Linux takes it for clean then. */
 void sim_disk_set_error(struct disk *d, uint64_t calls);
+/* All writes that no sync covers fail in the background. They stay readable until the cache is dropped, and never become
+ * durable. The next sync of each of their files fails. */
+void sim_disk_fail_writeback(struct disk *d);
+/* A call that does not lie on this disk has failed. */
+void sim_disk_report_failure(struct disk *d);
 /* A call failed since it was started. */
 bool sim_disk_failed(const struct disk *d);
 /* Dies now: nothing has an effect any more. */

@@ -90,14 +90,27 @@ static enum err sim_commit(struct table *t)
 	return ERR_OK;
 }
 
+/* As the store does it: after a failed sync of the state in force, none succeeds. */
+static bool fails_to_sync(struct table *t)
+{
+	struct sim_tables *s = table_of(t)->of;
+
+	if (dead(t))
+		return true;
+	if (!s->writeback_failed || table_of(t)->inside != sim_tables_look(s))
+		return false;
+	sim_disk_report_failure(s->node->disk);
+	return true;
+}
+
 static enum err sim_flush(struct table *t)
 {
-	return dead(t) ? ERR_IO : table_flush(table_of(t)->inside);
+	return fails_to_sync(t) ? ERR_IO : table_flush(table_of(t)->inside);
 }
 
 static enum err sim_checkpoint(struct table *t)
 {
-	return dead(t) ? ERR_IO : table_checkpoint(table_of(t)->inside);
+	return fails_to_sync(t) ? ERR_IO : table_checkpoint(table_of(t)->inside);
 }
 
 static struct table_facts sim_facts(struct table *t)
@@ -106,7 +119,7 @@ static struct table_facts sim_facts(struct table *t)
 }
 
 static const struct table_ops table_ops = { sim_get, sim_put, sim_remove, sim_scan, sim_scan_back, sim_count,
-	sim_commit, sim_flush, sim_checkpoint, sim_facts };
+	sim_commit, sim_flush, sim_checkpoint, sim_facts, NULL };
 
 /* ---- the tables ---- */
 
@@ -218,7 +231,7 @@ static void drop(struct tables *ts, struct table *t)
 {
 	struct sim_tables *s = tables_of(ts);
 
-	if (was_found_wrong(t))
+	if (was_found_wrong(t) && !(s->node->rotten && s->node->universe->plan.decays))
 		universe_fail(
 		    s->node->universe, "n%d: a rebuilt state has a wrong hash", s->node->number + 1);
 	if (sim_disk_dead(s->node->disk))
@@ -249,7 +262,7 @@ static const struct tables_ops tables_ops = { exist, open_state, make, prepare, 
 
 void sim_tables_init(struct sim_tables *s, struct node *n)
 {
-	*s = (struct sim_tables){ { &tables_ops }, mem_tables_new(), n };
+	*s = (struct sim_tables){ { &tables_ops }, mem_tables_new(), n, false };
 }
 
 struct tables *sim_tables_copy(const struct sim_tables *s)
@@ -300,8 +313,11 @@ void sim_tables_crash(struct sim_tables *s, bool power)
 	struct universe *u = s->node->universe;
 	size_t most = mem_table_volatile(sim_tables_look(s)), lose = 0;
 
-	if (power)
+	/* The next start drops the cache, and so finds what a loss of power would leave. */
+	u->deeds.cases[CASE_STATE_UNSYNCED] += s->writeback_failed && most > 0;
+	if (power || s->writeback_failed)
 		lose = (size_t)random_below(&s->node->dice, most + 1);
+	s->writeback_failed = false;
 	u->deeds.commits_lost += lose;
 	mem_tables_crash(s->inside, lose);
 	if (u->sabotage == SABOTAGE_TABLE && power)
@@ -324,7 +340,7 @@ static bool take_record(void *arg, struct bytes key, struct bytes record)
 	return false;
 }
 
-bool sim_tables_rot(struct sim_tables *s)
+bool sim_tables_rot(struct sim_tables *s, bool decays)
 {
 	struct table *t = sim_tables_look(s);
 	struct found f = { 0 };
@@ -336,7 +352,8 @@ bool sim_tables_rot(struct sim_tables *s)
 	found = f.key.size > 0;
 	if (found && kv_open(&kv, t) == ERR_OK) {
 		table_remove(t, TABLE_KEYS, buf_bytes(&f.key));
-		hash_subtract(&kv->meta.hash, TABLE_KEYS, buf_bytes(&f.key), buf_bytes(&f.record));
+		if (!decays)
+			hash_subtract(&kv->meta.hash, TABLE_KEYS, buf_bytes(&f.key), buf_bytes(&f.record));
 		kv->unwritten = true;
 		e = kv_commit(kv);
 		assert(e == ERR_OK);

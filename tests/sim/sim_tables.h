@@ -13,6 +13,7 @@ struct sim_tables {
 	struct tables tables;
 	struct tables *inside;
 	struct node *node;
+	bool writeback_failed; /* of the state in force, in this life */
 };
 
 void sim_tables_init(struct sim_tables *s, struct node *n);
@@ -27,8 +28,9 @@ struct table *sim_tables_look(const struct sim_tables *s);
 /* The process is gone; with `power` some of the commits are that were not flushed. */
 void sim_tables_crash(struct sim_tables *s, bool power);
 /* Between two lives the state loses a key, as if what was applied to it had been another thing: all of it is whole, the hash
- * included, and it is wrong. False, and nothing happens, where it has none. */
-bool sim_tables_rot(struct sim_tables *s);
+ * included, and it is wrong. With `decays` the disk has lost the write, and the hash still counts the key. False, and nothing
+ * happens, where it has none. */
+bool sim_tables_rot(struct sim_tables *s, bool decays);
 /* As kv_is_copy(). */
 bool sim_tables_copied(const struct sim_tables *s);
 

@@ -62,7 +62,7 @@ def expect_quarantine(node, others):
 
 def test_a_state_that_rots_unseen_is_taken_out_of_use_and_replaced(nodes):
     # An image of what is there takes minutes at first.
-    cluster = nodes.cluster(3, **{"raft_image_rate": "4KiB"})
+    cluster = nodes.cluster(3, raft_image_rate="4KiB", state_scrub="0s")
     fill(cluster[0])
     bad = next(n for n in cluster if n is not leader_of(cluster))
     others = [n for n in cluster if n is not bad]
@@ -71,7 +71,7 @@ def test_a_state_that_rots_unseen_is_taken_out_of_use_and_replaced(nodes):
     rot(bad, 7)
     bad.start()
     wait_equal(cluster)
-    # Nobody knows: the hash follows from what changes, and this did not change in that way.
+    # Without a scrub nobody knows: the hash follows from what changes, and this did not change in that way.
     assert read(bad, 7, "stale").content != VALUE + b"7"
     assert requests.put(url(others[0], 7), data=VALUE + b"7", timeout=TIMEOUT).ok
     load = Load(nodes, cluster, "--connections", "64", "--keys", "1000", "--count", "70000")
@@ -97,7 +97,7 @@ def test_a_state_that_rots_unseen_is_taken_out_of_use_and_replaced(nodes):
 
 
 def test_two_states_that_differ_stop_writes_until_one_is_taken_out(nodes):
-    cluster = nodes.cluster(2)
+    cluster = nodes.cluster(2, state_scrub="0s")
     fill(cluster[0])
     good = leader_of(cluster)
     bad = next(n for n in cluster if n is not good)

@@ -245,6 +245,70 @@ static void failed_sync_of_a_new_state_leaves_the_one_in_force_at_work(void **st
 	store_leave(t);
 }
 
+/* ---- lost writes ---- */
+
+static enum err read_all_back(struct table *t)
+{
+	uint64_t offset = 0;
+	bool more = true;
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && more)
+		e = table_read_back(t, &offset, (size_t)8 * PAGE, &more);
+	if (e == ERR_OK)
+		assert_true(offset >= (uint64_t)KEYS * VALUE_BYTES);
+	return e;
+}
+
+static void changed_pages_are_no_damage(void **state)
+{
+	struct table *t = enter_filled();
+	char key[16];
+
+	(void)state;
+	assert_int_equal(read_all_back(t), ERR_OK);
+	put_all(t, 'n');
+	assert_int_equal(read_all_back(t), ERR_OK);
+	for (int i = 0; i < KEYS / 2; i++)
+		assert_int_equal(table_remove(t, TABLE_KEYS, key_of(key, i)), ERR_OK);
+	assert_int_equal(table_checkpoint(t), ERR_OK);
+	assert_int_equal(read_all_back(t), ERR_OK);
+	t = reboot(t);
+	assert_int_equal(read_all_back(t), ERR_OK);
+	store_leave(t);
+}
+
+/* The cache still has the right page, so every read gives the right record. */
+static void page_that_the_device_has_lost_is_damage(void **state)
+{
+	struct table *t = enter_filled();
+	char path[sizeof(sick.path)];
+	struct buf before = { 0 };
+
+	(void)state;
+	state_path(path, sizeof(path), "state.0/state.db");
+	read_file(path, &before);
+	put_all(t, 'n');
+	assert_int_equal(table_checkpoint(t), ERR_OK);
+	write_at(path, before.size - PAGE, before.data + before.size - PAGE, PAGE);
+	assert_int_equal(count_with(t, 'n'), KEYS);
+	assert_int_equal(read_all_back(t), ERR_DAMAGED);
+	buf_free(&before);
+	store_leave(t);
+}
+
+static void bit_that_flips_under_a_cached_page_is_damage(void **state)
+{
+	struct table *t = enter_filled();
+	char path[sizeof(sick.path)];
+
+	(void)state;
+	state_path(path, sizeof(path), "state.0/state.db");
+	write_at(path, (size_t)10 * PAGE - 20, "O", 1);
+	assert_int_equal(read_all_back(t), ERR_DAMAGED);
+	store_leave(t);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, store_setup, heal)
@@ -254,6 +318,9 @@ int main(void)
 		TEST(d6_no_sync_succeeds_behind_a_failed_one),
 		TEST(d6_error_that_nobody_has_seen_does_not_fail_the_start),
 		TEST(failed_sync_of_a_new_state_leaves_the_one_in_force_at_work),
+		TEST(changed_pages_are_no_damage),
+		TEST(page_that_the_device_has_lost_is_damage),
+		TEST(bit_that_flips_under_a_cached_page_is_damage),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -74,6 +74,7 @@ struct replica {
 	struct retention *retention;
 	struct write_behind *write_behind;
 	struct rebuild *rebuild;
+	struct scrubber *scrubber;
 	struct scan *scan;
 	struct answer_streams *answer_streams;
 	struct backup *backup;

@@ -77,6 +77,8 @@ struct replica_options {
 	/* Bytes of results that the state lane produces before the loop takes them; 0: the default. */
 	size_t lane_bytes;
 	size_t rebuild_bytes; /* what a rebuild of the state reads at a time; 0: the default */
+	struct span scrub; /* from one scrub of the state to the next; 0: there are none */
+	size_t scrub_bytes; /* what a scrub reads at a time; 0: the default */
 	uint64_t cache_bytes; /* entries kept in memory for lagging followers */
 	struct span write_behind; /* how long the state may put off a commit; 0: it commits each batch */
 	/* The limits of the window of recent changes (worker/kv/window.h); 0: the default. */

@@ -254,6 +254,7 @@ static enum err try_replica(struct consensus *c, enum replica_part *damaged)
 		.result_bytes = conf->limits_result_bytes,
 		.cache_bytes = conf->raft_cache,
 		.write_behind = conf->state_write_behind,
+		.scrub = conf->state_scrub,
 		.window_age = conf->window_age,
 		.window_memory = conf->window_memory,
 		.access_grace = conf->access_grace,

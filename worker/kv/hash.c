@@ -16,6 +16,11 @@ struct kv_hash hash_bytes(struct bytes b)
 	return (struct kv_hash){ .high = h.high64, .low = h.low64 };
 }
 
+bool hash_equal(struct kv_hash a, struct kv_hash b)
+{
+	return a.high == b.high && a.low == b.low;
+}
+
 static XXH128_hash_t hash_record(enum kv_table table, struct bytes key, struct bytes record)
 {
 	XXH3_state_t state;

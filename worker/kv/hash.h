@@ -6,6 +6,7 @@
 /* XXH3 with 128 bits. It detects accidental differences, but an attacker can construct collisions. */
 
 struct kv_hash hash_bytes(struct bytes b);
+bool hash_equal(struct kv_hash a, struct kv_hash b);
 
 /* Adds a record to the state hash, or removes it. The state hash is the sum of the hashes of (table u8, size of the key
  * u32, key, record). */

@@ -256,7 +256,7 @@ enum err image_load_end(struct image_load *l)
 
 	if (!l->has_end)
 		return report_image_damage(l, "the end is missing");
-	if (l->hash.high != l->head.hash.high || l->hash.low != l->head.hash.low)
+	if (!hash_equal(l->hash, l->head.hash))
 		return report_image_damage(l, "the hash differs from the one in its head");
 	if (l->table == NULL)
 		return ERR_OK;

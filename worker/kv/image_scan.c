@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "common/crc.h"
+#include "worker/kv/hash.h"
 #include "worker/kv/image_frame.h"
 #include "worker/kv/image_scan.h"
 #include "worker/kv/state.h"
@@ -33,6 +34,7 @@ struct image_scan {
 	struct buf from;
 	uint32_t crc; /* of the last frame */
 	uint64_t records, bytes;
+	struct kv_hash hash; /* of those records */
 	bool head_sent, end_sent;
 	enum err aside_error; /* the scan cannot continue */
 	struct buf record;
@@ -175,6 +177,7 @@ static void move_to(struct image_scan *s, struct bytes key, bool behind)
 static void put_image_record(struct pass *p, struct bytes key, struct bytes record)
 {
 	image_frame_record_put(p->out, &(struct image_frame_record){ (uint8_t)p->s->table, key, record });
+	hash_add(&p->s->hash, p->s->table, key, record);
 	p->s->records++;
 	p->s->bytes += key.size + record.size;
 }
@@ -307,6 +310,8 @@ enum err image_scan_read(struct image_scan *s, size_t bytes_max, struct buf *out
 		if (e == ERR_OK)
 			e = put_records(s, out, &left, out->size == before);
 	} while (e == ERR_OK && s->table <= TABLE_ACCESS && left > 0);
+	if (e == ERR_OK && image_scan_differs(s))
+		e = ERR_DAMAGED;
 	if (e == ERR_OK && s->table > TABLE_ACCESS)
 		put_end(s, out);
 	*more = !s->end_sent;
@@ -316,4 +321,9 @@ enum err image_scan_read(struct image_scan *s, size_t bytes_max, struct buf *out
 bool image_scan_is_spoilt(const struct image_scan *s)
 {
 	return s->aside_error != ERR_OK;
+}
+
+bool image_scan_differs(const struct image_scan *s)
+{
+	return s->table > TABLE_ACCESS && !hash_equal(s->hash, s->meta.hash);
 }

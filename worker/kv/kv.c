@@ -8,6 +8,7 @@
 #include "worker/kv/settings.h"
 #include "worker/kv/meta.h"
 #include "worker/kv/mirror.h"
+#include "worker/kv/scrub.h"
 #include "worker/kv/tokens.h"
 
 static enum err load_marks(struct kv *kv)
@@ -52,6 +53,7 @@ void kv_close(struct kv *kv)
 	if (kv == NULL)
 		return;
 	assert(kv->scan == NULL && kv->mirror == NULL);
+	scrub_free(kv->scrub);
 	free(kv->quarantine);
 	overlay_free(kv->overlay);
 	view_fini(&kv->view);
@@ -95,6 +97,8 @@ static enum err write_change(struct kv *kv, const struct kv_change *change)
 		image_scan_put_aside(kv->scan, change);
 	if (kv->mirror != NULL)
 		mirror_note(kv->mirror, change);
+	if (kv->scrub != NULL)
+		scrub_note(kv->scrub, change);
 	e = is ? table_put(kv->table, change->table, change->key, change->new_record)
 	       : table_remove(kv->table, change->table, change->key);
 	if (e != ERR_OK)

@@ -169,7 +169,7 @@ enum err mirror_write(struct mirror_target *t, struct bytes batch)
 
 bool mirror_matches(const struct mirror *m, const struct mirror_target *t)
 {
-	return t->hash.high == m->kv->meta.hash.high && t->hash.low == m->kv->meta.hash.low;
+	return hash_equal(t->hash, m->kv->meta.hash);
 }
 
 void mirror_switch(struct mirror *m, const struct mirror_target *t)

@@ -298,6 +298,11 @@ struct table *overlay_table(struct overlay *o)
 	return &o->table;
 }
 
+struct table *overlay_below(struct overlay *o)
+{
+	return o->below;
+}
+
 void overlay_set_memory(struct overlay *o, size_t bytes, uint64_t seed)
 {
 	assert(o->bytes == 0);

@@ -18,6 +18,8 @@ struct overlay *overlay_new(struct table *below);
 void overlay_free(struct overlay *o);
 /* The overlay as a table; borrowed. */
 struct table *overlay_table(struct overlay *o);
+/* The table below; borrowed. */
+struct table *overlay_below(struct overlay *o);
 /* Call it while nothing is kept. Clients must not know the seed, or they could choose keys that are slow to find. */
 void overlay_set_memory(struct overlay *o, size_t bytes, uint64_t seed);
 /* Continues on a table with the same content. No record may be dirty (asserted). */

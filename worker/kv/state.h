@@ -17,6 +17,7 @@ struct kv {
 	uint64_t oldest_ms; /* the log time of the oldest token; UINT64_MAX: there are no tokens */
 	struct image_scan *scan; /* under way, or NULL */
 	struct mirror *mirror; /* likewise */
+	struct scrub *scrub; /* likewise; owned */
 	bool is_copy; /* the state came by an image and is not confirmed yet */
 	uint64_t copied_index; /* the index of that image */
 	char *quarantine; /* why the state must not be trusted; NULL: it may be */

@@ -60,3 +60,9 @@ struct table_facts table_facts(struct table *t)
 {
 	return t->ops->facts(t);
 }
+
+enum err table_read_back(struct table *t, uint64_t *offset, size_t bytes, bool *more)
+{
+	*more = false;
+	return t->ops->read_back == NULL ? ERR_OK : t->ops->read_back(t, offset, bytes, more);
+}

@@ -49,6 +49,8 @@ struct table_ops {
 	enum err (*flush)(struct table *);
 	enum err (*checkpoint)(struct table *);
 	struct table_facts (*facts)(struct table *);
+	/* NULL: the table has no files of its own. */
+	enum err (*read_back)(struct table *, uint64_t *offset, size_t bytes, bool *more);
 };
 
 /* Appends the record of `key` to *record. It also finds records that were put since the last commit. ERR_NOT_FOUND is
@@ -76,5 +78,8 @@ enum err table_flush(struct table *t);
 /* Writes changed pages to the table's file, so that the next start has less of the store's log to replay. */
 enum err table_checkpoint(struct table *t);
 struct table_facts table_facts(struct table *t);
+/* Checks that the device holds what the table has in its caches, for about `bytes` of its files from *offset on. Begin at 0.
+ * Advances *offset, and tells whether there is more. ERR_DAMAGED: file and place are logged. */
+enum err table_read_back(struct table *t, uint64_t *offset, size_t bytes, bool *more);
 
 #endif

@@ -49,6 +49,7 @@
 #include "worker/storage/maintenance.h"
 #include "worker/storage/rebuild.h"
 #include "worker/storage/retention.h"
+#include "worker/storage/scrubber.h"
 #include "worker/storage/space.h"
 #include "worker/storage/write_behind.h"
 
@@ -104,6 +105,7 @@ static const struct part {
 	{ retention_init, retention_fini },
 	{ write_behind_init, write_behind_fini },
 	{ rebuild_init, rebuild_fini },
+	{ scrubber_init, scrubber_fini },
 	{ scan_init, scan_fini },
 	{ answer_streams_init, answer_streams_fini },
 	{ backup_init, backup_fini },
@@ -408,7 +410,8 @@ struct instant replica_deadline(const struct replica *r)
 	struct instant (*const deadlines[])(const struct replica *) = { requests_deadline,
 		maintenance_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
 		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline,
-		rebuild_deadline, waiters_deadline, reaper_deadline, gate_deadline, write_behind_deadline };
+		rebuild_deadline, waiters_deadline, reaper_deadline, gate_deadline, write_behind_deadline,
+		scrubber_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -528,6 +531,7 @@ void replica_flush(struct replica *r, struct instant now)
 	backup_turn(r);
 	reaper_survey(r);
 	retention_turn(r);
+	scrubber_turn(r);
 	if (write_behind_turn(r) && r->raft != NULL)
 		apply_want_checkpoint(r);
 	health_answer(r);

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "common/log.h"
 #include "worker/base/work.h"
 #include "worker/kv/image.h"
 #include "worker/kv/tables.h"
@@ -59,6 +60,11 @@ static enum err run_slice(struct replica *r, struct work *work)
 	if (s == NULL)
 		return ERR_OK;
 	e = image_scan_read(s, w->bytes, &w->frames, &w->more);
+	if (image_scan_differs(s)) {
+		log_errorx("the state is damaged reason=\"the records of a backup or an image do not add up "
+			   "to the state hash\"");
+		metric_add(r->metrics->scrub_failures_total, 1);
+	}
 	w->spoilt = image_scan_is_spoilt(s);
 	return w->spoilt ? ERR_OK : e;
 }

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "worker/store/btree.h"
 #include "worker/store/files.h"
+#include "worker/store/read_back.h"
 #include "worker/store/synced.h"
 
 /* All tables of a state are in one btree. Its keys are the table's number followed by the key. */
@@ -408,6 +409,7 @@ static enum err sync_pages(struct environment *s)
 static enum err btree_checkpoint(struct table *t)
 {
 	struct environment *s = handles_enter(t);
+	struct synced_lsn began;
 	enum err e;
 	int error;
 
@@ -415,6 +417,7 @@ static enum err btree_checkpoint(struct table *t)
 		return sync_pages(s);
 	if ((e = flush_and_note(s)) != ERR_OK)
 		return e;
+	began = synced_lsn(s->synced);
 	s->checkpoint_file = log_file(s);
 	files_take_time(s->pages);
 	files_between_steps(flush_between, s);
@@ -428,6 +431,7 @@ static enum err btree_checkpoint(struct table *t)
 	 * need them. */
 	if ((e = btree_note_checkpoint(s)) != ERR_OK)
 		return e;
+	s->checkpointed = (uint64_t)began.file << 32 | began.offset;
 	error = s->env->log_archive(s->env, NULL, DB_ARCH_REMOVE);
 	return error == 0 ? ERR_OK : handles_fail(s, "remove old log files", error);
 }
@@ -454,4 +458,5 @@ const struct table_ops btree_ops = {
 	.flush = btree_flush,
 	.checkpoint = btree_checkpoint,
 	.facts = btree_facts,
+	.read_back = read_back_pages,
 };

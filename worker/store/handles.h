@@ -27,6 +27,8 @@ struct environment {
 	char *home; /* NULL: none */
 	enum err flushed; /* the result of log syncs during a checkpoint */
 	uint32_t checkpoint_file; /* the log file that was written to when the checkpoint began */
+	/* File and offset of the log when the last complete checkpoint began; 0: there was none. */
+	_Atomic uint64_t checkpointed;
 	bool has_log; /* false: commits do nothing */
 	ino_t inode; /* of the file of the tables; 0: none */
 	int pages; /* a descriptor of the file of the tables; -1: none */

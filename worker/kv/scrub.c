@@ -1,0 +1,138 @@
+#include "worker/kv/scrub.h"
+
+#include <stdlib.h>
+
+#include "worker/kv/hash.h"
+#include "worker/kv/state.h"
+
+/* What a record costs besides its bytes. */
+#define SCRUB_RECORD_COST 256
+
+struct scrub {
+	uint64_t offset; /* in the table's files */
+	/* Everything below this table and key has been hashed. TABLE_META: the files are still being read back. */
+	enum kv_table table;
+	struct buf from;
+	struct kv_hash sum; /* of those records, as they are now */
+	uint64_t bytes, records;
+};
+
+/* One scan of one table. */
+struct scrub_slice {
+	struct scrub *scrub;
+	struct table *stored;
+	size_t left; /* bytes */
+	struct buf found;
+	enum err error;
+	const char *damage;
+};
+
+void scrub_free(struct scrub *s)
+{
+	if (s == NULL)
+		return;
+	buf_free(&s->from);
+	free(s);
+}
+
+static bool is_scrubbed(const struct scrub *s, enum kv_table table, struct bytes key)
+{
+	return table < s->table || (table == s->table && bytes_compare(key, buf_bytes(&s->from)) < 0);
+}
+
+void scrub_note(struct scrub *s, const struct kv_change *c)
+{
+	if (!is_scrubbed(s, c->table, c->key))
+		return;
+	if (c->old_record.size > 0)
+		hash_subtract(&s->sum, c->table, c->key, c->old_record);
+	if (c->new_record.size > 0)
+		hash_add(&s->sum, c->table, c->key, c->new_record);
+}
+
+/* A scan follows the leaves of a tree, and a get its inner pages. A lost write may have hit either. */
+static bool check_place(struct scrub_slice *p, struct bytes key)
+{
+	buf_clear(&p->found);
+	if (is_scrubbed(p->scrub, p->scrub->table, key))
+		p->damage = "its keys are out of order";
+	else if ((p->error = table_get(p->stored, p->scrub->table, key, &p->found)) == ERR_NOT_FOUND)
+		p->damage = "a scan finds a key that a get does not";
+	if (p->damage != NULL)
+		p->error = ERR_DAMAGED;
+	return p->error == ERR_OK;
+}
+
+static bool on_scrubbed_record(void *arg, struct bytes key, struct bytes record)
+{
+	struct scrub_slice *p = arg;
+	struct scrub *s = p->scrub;
+	size_t cost = key.size + record.size + SCRUB_RECORD_COST;
+
+	if (!check_place(p, key))
+		return false;
+	hash_add(&s->sum, s->table, key, record);
+	s->bytes += key.size + record.size;
+	s->records++;
+	/* The least key after this one. */
+	buf_clear(&s->from);
+	buf_append(&s->from, key);
+	buf_extend(&s->from, 1);
+	p->left -= cost < p->left ? cost : p->left;
+	return p->left > 0;
+}
+
+static enum err hash_records(struct kv *kv, size_t bytes, const char **damage)
+{
+	struct scrub *s = kv->scrub;
+	struct scrub_slice p = { .scrub = s, .stored = overlay_below(kv->overlay), .left = bytes };
+	struct buf from = { 0 };
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && p.left > 0 && s->table <= TABLE_ACCESS) {
+		/* A copy, because the scan moves s->from. */
+		buf_clear(&from);
+		buf_append(&from, buf_bytes(&s->from));
+		if ((e = table_scan(kv->table, s->table, buf_bytes(&from), on_scrubbed_record, &p)) == ERR_OK)
+			e = p.error;
+		if (p.left > 0) {
+			s->table++;
+			buf_clear(&s->from);
+		}
+	}
+	buf_free(&from);
+	buf_free(&p.found);
+	*damage = p.damage;
+	return e;
+}
+
+static enum err read_files_back(struct kv *kv, size_t bytes)
+{
+	struct scrub *s = kv->scrub;
+	bool more;
+	enum err e = table_read_back(overlay_below(kv->overlay), &s->offset, bytes, &more);
+
+	s->bytes = s->offset;
+	if (!more)
+		s->table++;
+	return e;
+}
+
+enum err scrub_step(struct kv *kv, size_t bytes, struct scrub_progress *out)
+{
+	struct scrub *s = kv->scrub != NULL ? kv->scrub : (kv->scrub = xcalloc(1, sizeof(*s)));
+	const char *damage = NULL;
+	enum err e = s->table == TABLE_META ? read_files_back(kv, bytes) : hash_records(kv, bytes, &damage);
+
+	*out = (struct scrub_progress){ .bytes = s->bytes, .records = s->records, .damage = damage };
+	if (e != ERR_OK || s->table <= TABLE_ACCESS)
+		return e;
+	if (!hash_equal(s->sum, kv->meta.hash)) {
+		out->damage = "its records do not add up to the state hash";
+		return ERR_DAMAGED;
+	}
+	out->done = true;
+	scrub_free(s);
+	kv->scrub = NULL;
+	return ERR_OK;
+}

@@ -1,0 +1,28 @@
+#ifndef WORKER_KV_SCRUB_H
+#define WORKER_KV_SCRUB_H
+
+#include "worker/kv/kv.h"
+
+/*
+ * Checks in slices that the device holds the state, while entries are applied (docs/decisions/0042). First the table reads
+ * its files back. Then the records are hashed, and their sum must be the state hash.
+ */
+struct scrub;
+
+struct scrub_progress {
+	uint64_t bytes, records; /* read so far */
+	bool done; /* everything is sound; the next step begins another scrub */
+	const char *damage; /* with ERR_DAMAGED, unless the table has found it; static */
+};
+
+/* Reads about this many bytes. A state's first step begins its scrub. Errors: ERR_DAMAGED, and those of the table. */
+enum err scrub_step(struct kv *kv, size_t bytes, struct scrub_progress *out);
+
+/* --- for the state machine --- */
+
+/* Call it for every change that is written. */
+void scrub_note(struct scrub *s, const struct kv_change *change);
+/* Accepts NULL. */
+void scrub_free(struct scrub *s);
+
+#endif
