@@ -91,12 +91,11 @@ static bool make_directory(const char *path, const char *what, const struct user
 	return made;
 }
 
-/* The names of a node's own files in its data directory, up to the first dot or dash (state.0, state-damaged-...),
- * and the directory of a new filesystem. */
+/* The names of a node's own files in its data directory, up to the first dot or dash (state.0, state-damaged-...). */
 static bool is_own_data(const char *name, const struct conf *c)
 {
 	static const char *const own[] = { "lock", "run", "identity", "log", "state", "window", "ballast",
-		"repair", "unfinished", "lost+found" };
+		"repair", "unfinished" };
 	size_t size = strcspn(name, ".-");
 
 	(void)c;
@@ -122,20 +121,47 @@ static bool is_own_socket(const char *name, const struct conf *c)
 	return fnmatch("http-*.sock", name, 0) == 0;
 }
 
-/* Refuses a directory that contains other files. If a path was mistyped, root could otherwise take over a system
- * directory and make it private. Missing and unreadable directories are handled later. */
-static void refuse_foreign(const char *path, const char *what,
-    bool (*is_own)(const char *name, const struct conf *c), const struct conf *c)
+/* What people and their tools put into a directory that is meant for a node. */
+static bool is_companion_file(const char *name)
 {
-	DIR *d = opendir(path);
+	static const char *const patterns[] = {
+		".*", "*keep", "placeholder", "empty", /* .gitkeep and its kind */
+		"lost+found", "aquota.*", "CACHEDIR.TAG", "@eaDir", "#*", /* of filesystems */
+		"README*", "*.md", "*.txt", /* notes */
+		"holdfast*", "*.conf", "conf.d", "*.ini", "*.env", "*.sh", /* configuration */
+		"*.pem", "*.crt", "*.key", "*secret", "*token", "tls", "certs", /* credentials */
+		"*.log", "logs", "nohup.out", "*.pid", "*.sock", "*.backup", "backups", /* output */
+	};
+
+	for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
+		if (fnmatch(patterns[i], name, FNM_CASEFOLD) == 0)
+			return true;
+	return false;
+}
+
+/* Then a start changes neither its owner nor its mode. */
+static bool is_private_already(const char *path, const struct user *u)
+{
+	struct stat st;
+
+	return stat(path, &st) == 0 && st.st_uid == u->uid && (st.st_mode & 077) == 0;
+}
+
+/* Refuses to make a directory private that others seem to use. If a path was mistyped, root could otherwise take over a
+ * system directory. Missing and unreadable directories are handled later. */
+static void refuse_foreign(const char *path, const char *what,
+    bool (*is_own)(const char *name, const struct conf *c), const struct conf *c, const struct user *u)
+{
+	DIR *d = is_private_already(path, u) ? NULL : opendir(path);
 	const struct dirent *e;
 
 	while (d != NULL && (e = readdir(d)) != NULL)
-		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 && !is_own(e->d_name, c))
+		if (!is_companion_file(e->d_name) && !is_own(e->d_name, c))
 			fatalx(EX_CANTCREAT,
 			    "%s cannot be the %s directory: it holds \"%s\", which is not Holdfast's; "
-			    "nothing in it was touched; name a directory that is empty or does not exist",
-			    path, what, e->d_name);
+			    "nothing in it was touched; name a directory that is empty or does not exist, "
+			    "or make this one private to user %s (chown, chmod 700)",
+			    path, what, e->d_name, user_name(u->uid));
 	if (d != NULL)
 		closedir(d);
 }
@@ -223,15 +249,28 @@ static int read_pid(int fd)
 	return pread(fd, text, sizeof(text) - 1, 0) > 0 ? atoi(text) : 0;
 }
 
-int datadir_open(const char *path, const struct user *u)
+static void refuse_foreign_data(const char *path, const struct user *u)
 {
-	char *identity = xasprintf("%s/identity", path), *name;
-	int fd;
+	char *identity = xasprintf("%s/identity", path);
 
 	/* With an identity it is certainly a node's directory. */
 	if (access(identity, F_OK) == -1)
-		refuse_foreign(path, "data", is_own_data, NULL);
+		refuse_foreign(path, "data", is_own_data, NULL, u);
 	free(identity);
+}
+
+void datadir_check(const struct conf *c, const struct user *u)
+{
+	refuse_foreign_data(c->node_data, u);
+	refuse_foreign(c->node_run, "run", is_own_socket, c, u);
+}
+
+int datadir_open(const char *path, const struct user *u)
+{
+	char *name;
+	int fd;
+
+	refuse_foreign_data(path, u);
 	sync_name(path, make_private_dir(path, "data", u));
 	name = xasprintf("%s/lock", path);
 	user_become(u);
@@ -259,7 +298,7 @@ bool datadir_lock(int fd, const char *path, bool last)
 
 bool rundir_make(const struct conf *c, const struct user *u)
 {
-	refuse_foreign(c->node_run, "run", is_own_socket, c);
+	refuse_foreign(c->node_run, "run", is_own_socket, c, u);
 	return make_private_dir(c->node_run, "run", u);
 }
 

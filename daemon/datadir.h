@@ -6,9 +6,13 @@
 
 /*
  * The data directory and the run directory of a node. They belong to the user that the workers run as, and are
- * created with their parents if necessary. A directory with other files is refused before anything is changed. A data
- * directory must be empty, have an identity, or contain only what an interrupted first start has left.
+ * created with their parents if necessary. A directory that others seem to use is refused before anything is changed.
+ * That is one that is not private to that user yet, has no identity, and holds more than a node's files and their usual
+ * companions (.gitkeep, README, holdfast.conf).
  */
+
+/* Ends the process with 73, as a start would, if others seem to use the data or run directory. Changes nothing. */
+void datadir_check(const struct conf *c, const struct user *u);
 
 /* Creates DATA (mode 0700, durably) and its parents if necessary, and opens DATA/lock, close-on-exec. Errors end the
  * process: 73 if it can't be created or belongs to another user, 77 if not permitted. */

@@ -1,0 +1,39 @@
+"""What a new data or run directory may hold."""
+
+import os
+
+import pytest
+import requests
+
+from nodes import PATIENCE, wait_until
+
+COMPANIONS = [".gitkeep", ".keep", ".DS_Store", ".snapshot/x", "lost+found/x", "README", "notes.txt", "holdfast.conf", "conf.d/a.conf"]
+COMPANIONS += ["node.pem", "peer.secret", "nohup.out", "n1.log", "n1.pid"]
+
+
+@pytest.mark.parametrize("mode, names", [(0o755, COMPANIONS), (0o700, ["anything", "src/main.c"])], ids=["companions", "private"])
+def test_a_new_directory_with_other_files_is_used_and_they_stay(nodes, mode, names):
+    run = os.path.join(nodes.directory, "run")
+    node = nodes.node(node_run=run)
+    paths = [os.path.join(top, name) for top in (node.data, run) for name in names]
+    for path in paths:
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        with open(path, "wb") as f:
+            f.write(b"mine")
+    for top in (node.data, run):
+        os.chmod(top, mode)
+    node.start()
+    wait_until(lambda: requests.put(node.url + "/v1/kv/a", data=b"1", timeout=PATIENCE).ok, "a write")
+    assert node.stop() == 0
+    assert [os.stat(top).st_mode & 0o777 for top in (node.data, run)] == [0o700] * 2
+    assert [os.path.getsize(path) for path in paths] == [4] * len(paths)
+
+
+def test_a_companion_does_not_excuse_a_directory_that_others_use(nodes):
+    node = nodes.node()
+    for name in (".git", "bin"):
+        os.makedirs(os.path.join(node.data, name))
+    os.chmod(node.data, 0o755)
+    assert node.launch().wait_exit() == 73
+    assert 'it holds "bin"' in node.log() and "chmod 700" in node.log()
+    assert os.stat(node.data).st_mode & 0o777 == 0o755
