@@ -116,7 +116,7 @@ void ipc_close(struct ipc *i);
 
 /* The bytes that were not sent yet. */
 size_t ipc_waiting(const struct ipc *i);
-/* Sends now what would be sent at the end of the turn; for use before _exit(). */
+/* Sends now what would be sent at the end of the turn; for use before _exit(). A stream may only begin to send. */
 void ipc_flush(struct ipc *i);
 
 /* ipc_send_NAME(i, &message) copies the message. If the peer is not connected, the message is dropped. */

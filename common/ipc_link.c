@@ -1,6 +1,4 @@
 #include <assert.h>
-#include <dirent.h>
-#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -8,9 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -18,6 +14,7 @@
 #include <nng/transport/ipc/ipc.h>
 
 #include "common/ipc_link.h"
+#include "common/ipc_shortcut.h"
 #include "common/log.h"
 
 #define SCHEME "ipc://"
@@ -47,8 +44,7 @@ struct ipc_link {
 	nng_stream_dialer *dialer;
 	nng_stream *stream; /* NULL if there is no connection */
 	struct operation meet, receive, send;
-	nng_aio *at_once; /* has no callback */
-	struct loop_io *readable; /* NULL: the socket is unknown, so NNG's threads receive */
+	struct ipc_shortcut *shortcut; /* NULL: all bytes move by `receive` and `send` */
 	uint8_t *into; /* the buffer for `receive` */
 	size_t into_size;
 	bool heard; /* the peer has sent something */
@@ -116,17 +112,6 @@ static void set_memory(nng_aio *aio, uint8_t *data, size_t size)
 	nng_must(nng_aio_set_iov(aio, 1, &iov));
 }
 
-/* NNG tries an operation on the caller's thread first. If the kernel cannot move a single byte, the result is
- * NNG_ECANCELED. */
-static void try_at_once(
-    struct ipc_link *k, void (*operation)(nng_stream *, nng_aio *), uint8_t *data, size_t size)
-{
-	set_memory(k->at_once, data, size);
-	operation(k->stream, k->at_once);
-	nng_aio_cancel(k->at_once);
-	nng_aio_wait(k->at_once);
-}
-
 /* --- connections that begin and end --- */
 
 static void on_retry(void *arg)
@@ -165,8 +150,8 @@ static void meet_again(struct ipc_link *k)
 
 static void free_stream(struct ipc_link *k)
 {
-	loop_io_free(k->readable);
-	k->readable = NULL;
+	ipc_shortcut_close(k->shortcut);
+	k->shortcut = NULL;
 	/* This ends the operations, so waiting for them is short. */
 	nng_stream_close(k->stream);
 	abandon_operation(&k->receive);
@@ -197,52 +182,21 @@ static bool is_friend(nng_stream *s)
 	return false;
 }
 
-static bool is_live_connection(const struct ipc_link *k, int fd)
-{
-	struct sockaddr_un own = { 0 }, far = { 0 };
-	socklen_t own_size = sizeof(own), far_size = sizeof(far);
-	const char *path = k->listener != NULL ? own.sun_path : far.sun_path;
-
-	/* NNG closes the socket of an earlier connection later, but has shut it down. poll() always reports that. */
-	return getpeername(fd, (struct sockaddr *)&far, &far_size) == 0 && far.sun_family == AF_UNIX &&
-	       getsockname(fd, (struct sockaddr *)&own, &own_size) == 0 &&
-	       strcmp(path, k->url + strlen(SCHEME)) == 0 && poll(&(struct pollfd){ .fd = fd }, 1, 0) == 0;
-}
-
-/* NNG does not tell which socket a stream has. Returns -1 unless exactly one fits. */
-static int find_stream_socket(const struct ipc_link *k)
-{
-	DIR *descriptors = opendir("/proc/self/fd");
-	const struct dirent *entry;
-	int found = -1, count = 0;
-
-	if (descriptors == NULL)
-		return -1;
-	while ((entry = readdir(descriptors)) != NULL) {
-		if (entry->d_name[0] != '.' && is_live_connection(k, atoi(entry->d_name))) {
-			found = atoi(entry->d_name);
-			count++;
-		}
-	}
-	closedir(descriptors);
-	return count == 1 ? found : -1;
-}
-
 static void on_link_readable(void *arg);
 
 static void take_connection(struct ipc_link *k, nng_stream *s)
 {
-	int fd = find_stream_socket(k);
-
 	k->stream = s;
-	k->readable = fd == -1 ? NULL : loop_io_new(k->loop, fd, on_link_readable, NULL, k);
 	k->heard = k->ending = k->broken = false;
-	if (is_friend(s)) {
-		k->events->up(k->arg);
-	} else {
+	if (!is_friend(s)) {
 		free_stream(k);
 		meet_again(k);
+		return;
 	}
+	if (ipc_shortcut_is_tested(nng_version()))
+		k->shortcut = ipc_shortcut_open(
+		    k->loop, s, k->url + strlen(SCHEME), k->listener != NULL, on_link_readable, k);
+	k->events->up(k->arg);
 }
 
 static bool is_absence(int error)
@@ -269,7 +223,7 @@ static void on_met(struct ipc_link *k)
 
 static void begin_receiving(struct ipc_link *k)
 {
-	if (k->readable != NULL)
+	if (k->shortcut != NULL)
 		return;
 	set_memory(k->receive.aio, k->into, k->into_size);
 	nng_stream_recv(k->stream, begin_operation(&k->receive));
@@ -282,14 +236,12 @@ void ipc_link_receive(struct ipc_link *k, uint8_t *into, size_t size)
 	begin_receiving(k);
 }
 
-static void on_link_received(struct ipc_link *k, nng_aio *aio)
+static void on_link_received(struct ipc_link *k, int error, size_t size)
 {
-	int error = nng_aio_result(aio);
-
 	if (error == 0) {
 		k->heard = true;
 		k->ending = false;
-		if (!k->events->received(k->arg, nng_aio_count(aio)))
+		if (!k->events->received(k->arg, size))
 			ipc_link_hang_up(k);
 	} else if (!k->ending) {
 		/* NNG reports the end of a peer before the last data was received. Receiving once more gets that
@@ -307,21 +259,20 @@ static void on_link_received(struct ipc_link *k, nng_aio *aio)
 static void on_link_readable(void *arg)
 {
 	struct ipc_link *k = arg;
+	size_t size;
+	int error = ipc_shortcut_receive(k->shortcut, k->into, k->into_size, &size);
 
-	try_at_once(k, nng_stream_recv, k->into, k->into_size);
-	if (nng_aio_result(k->at_once) != NNG_ECANCELED)
-		on_link_received(k, k->at_once);
+	if (error != NNG_ECANCELED)
+		on_link_received(k, error, size);
 }
 
 /* --- sending --- */
 
 /* Returns the number of bytes that were sent. */
-static size_t sent_by(struct ipc_link *k, nng_aio *aio)
+static size_t sent_by(struct ipc_link *k, int error, size_t size)
 {
-	int error = nng_aio_result(aio);
-
 	if (error == 0)
-		return nng_aio_count(aio);
+		return size;
 	if (error != NNG_ECANCELED && error != NNG_ECLOSED && error != NNG_ECONNRESET &&
 	    error != NNG_ECONNSHUT) {
 		log_warnx("cannot send to another process of this node: %s", nng_strerror(error));
@@ -333,9 +284,14 @@ static size_t sent_by(struct ipc_link *k, nng_aio *aio)
 
 size_t ipc_link_send(struct ipc_link *k, struct bytes what)
 {
+	size_t size;
+	int error;
+
 	assert(!k->send.under_way);
-	try_at_once(k, nng_stream_send, (uint8_t *)(uintptr_t)what.data, what.size);
-	return sent_by(k, k->at_once);
+	if (k->shortcut == NULL)
+		return 0;
+	error = ipc_shortcut_send(k->shortcut, what, &size);
+	return sent_by(k, error, size);
 }
 
 void ipc_link_send_rest(struct ipc_link *k, struct bytes what)
@@ -346,7 +302,7 @@ void ipc_link_send_rest(struct ipc_link *k, struct bytes what)
 
 static void on_link_sent(struct ipc_link *k)
 {
-	size_t size = sent_by(k, k->send.aio);
+	size_t size = sent_by(k, nng_aio_result(k->send.aio), nng_aio_count(k->send.aio));
 
 	if (size > 0)
 		k->events->sent(k->arg, size);
@@ -367,7 +323,7 @@ static void on_woken(void *arg)
 		on_link_sent(k);
 	/* Last, because it may end the connection. */
 	if (end_operation(&k->receive))
-		on_link_received(k, k->receive.aio);
+		on_link_received(k, nng_aio_result(k->receive.aio), nng_aio_count(k->receive.aio));
 	if (k->stream != NULL && k->broken)
 		ipc_link_hang_up(k);
 }
@@ -402,7 +358,6 @@ static void start_nng(struct ipc_link *k)
 	init_operation(&k->meet, k);
 	init_operation(&k->receive, k);
 	init_operation(&k->send, k);
-	nng_must(nng_aio_alloc(&k->at_once, NULL, NULL));
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 }
 
@@ -425,7 +380,6 @@ void ipc_link_close(struct ipc_link *k)
 	nng_aio_free(k->meet.aio);
 	nng_aio_free(k->receive.aio);
 	nng_aio_free(k->send.aio);
-	nng_aio_free(k->at_once);
 	loop_io_free(k->woken);
 	loop_timer_free(k->retry);
 	close(k->wake_fd);
@@ -442,6 +396,19 @@ static enum err err_from_nng(int error, const char *url)
 	return error == NNG_EADDRINUSE ? ERR_IN_USE : error == NNG_EPERM ? ERR_PERMISSION : ERR_IO;
 }
 
+/* Once for a process that listens, which is once for a node. */
+static void log_nng_version(void)
+{
+	static bool logged;
+
+	if (!logged)
+		log_info("the workers talk through NNG, %s version=%s",
+		    ipc_shortcut_is_tested(nng_version()) ? "with the shortcut for tested versions"
+							  : "by its documented interface alone",
+		    nng_version());
+	logged = true;
+}
+
 static enum err start_listening(struct ipc_link *k, const char *path)
 {
 	struct stat st;
@@ -452,6 +419,7 @@ static enum err start_listening(struct ipc_link *k, const char *path)
 		log_warnx("cannot create the socket %s: another file has that name", path);
 		return ERR_EXISTS;
 	}
+	log_nng_version();
 	nng_must(nng_stream_listener_alloc(&k->listener, k->url));
 	nng_must(nng_stream_listener_set_int(k->listener, NNG_OPT_IPC_PERMISSIONS, SOCKET_MODE));
 	if ((error = nng_stream_listener_listen(k->listener)) == 0)

@@ -12,8 +12,8 @@
  * the meantime other peers wait in the kernel's queue. A peer of another user is refused.
  *
  * In each direction at most one operation is in progress. NNG's threads call only one function here, which notes that
- * an operation is done and wakes the loop. Everything else happens in the loop. Usually they have nothing to do: the loop
- * watches the stream's socket itself, and asks NNG for the bytes when they are there.
+ * an operation is done and wakes the loop. Everything else happens in the loop. That is the way through NNG's
+ * documented interface. With some versions of NNG, most bytes take a shortcut instead (ipc_shortcut.h).
  */
 struct ipc_link;
 
@@ -45,8 +45,9 @@ void ipc_link_close(struct ipc_link *k);
 /* Receives up to `size` bytes. Borrows the memory until `received` or `down`. Call it from `up`, and from
  * each `received` that returns true. */
 void ipc_link_receive(struct ipc_link *k, uint8_t *into, size_t size);
-/* Sends as much as the kernel takes at once, without waking another thread; returns the number of bytes. Not to be
- * called while ipc_link_send_rest() is in progress. Returns 0 on errors: the end of the connection is then received. */
+/* Sends what can be sent at once, without waking another thread; returns the number of bytes. Without the shortcut that
+ * is always 0. So it is on errors: the end of the connection is then received. Not to be called while
+ * ipc_link_send_rest() is in progress. */
 size_t ipc_link_send(struct ipc_link *k, struct bytes what);
 /* Sends at least one byte when there is space. Borrows the data until `sent` or `down`. */
 void ipc_link_send_rest(struct ipc_link *k, struct bytes what);

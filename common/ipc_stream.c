@@ -53,6 +53,17 @@ static void send_on_stream(struct ipc *i)
 		ipc_link_send_rest(s->link, ipc_take(i, &s->out));
 }
 
+/* Goes on with the unsent bytes of `out`. */
+static void send_out(struct ipc_stream *s)
+{
+	if (s->ipc.taken > 0)
+		s->ipc.taken -= ipc_link_send(s->link, rest_of(s));
+	if (s->ipc.taken > 0)
+		ipc_link_send_rest(s->link, rest_of(s));
+	else
+		ipc_clear(&s->out);
+}
+
 /* The kernel has taken a part of the rest, so it may take more. */
 static void on_stream_sent(void *arg, size_t size)
 {
@@ -60,24 +71,19 @@ static void on_stream_sent(void *arg, size_t size)
 
 	assert(size <= s->ipc.taken);
 	s->ipc.taken -= size;
-	if (s->ipc.taken > 0)
-		s->ipc.taken -= ipc_link_send(s->link, rest_of(s));
-	if (s->ipc.taken > 0) {
-		ipc_link_send_rest(s->link, rest_of(s));
-		return;
-	}
-	ipc_clear(&s->out);
-	ipc_send_waiting(&s->ipc);
+	send_out(s);
+	if (s->ipc.taken == 0)
+		ipc_send_waiting(&s->ipc);
 }
 
-/* These are the first bytes of a connection, so there is always space for them. */
+/* These are the first bytes of a connection. Frames wait behind them. */
 static void greet(struct ipc_stream *s)
 {
-	uint8_t greeting[GREETING_BYTES];
-
-	wire_store_u64(greeting, GREETING);
-	wire_store_u64(greeting + 8, s->generation);
-	ipc_link_send(s->link, bytes_of(greeting, sizeof(greeting)));
+	assert(s->out.size == 0);
+	wire_put_u64(&s->out, GREETING);
+	wire_put_u64(&s->out, s->generation);
+	s->ipc.taken = s->out.size;
+	send_out(s);
 }
 
 /* --- receiving --- */
@@ -107,6 +113,7 @@ static void on_down(void *arg)
 	loop_timer_set(s->greeting_due, INSTANT_NEVER);
 	ipc_clear(&s->in);
 	ipc_clear(&s->out);
+	s->ipc.taken = 0; /* a greeting can be unsent before the peer is here */
 	ipc_lose(&s->ipc);
 }
 

@@ -1,4 +1,4 @@
-/* links: common/ipc.c common/ipc_stream.c common/ipc_link.c common/loop.c common/polling.c tests/common/loop_wait.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/err.c common/log.c -levent_core -lnng */
+/* links: common/ipc.c common/ipc_stream.c common/ipc_link.c common/ipc_shortcut.c common/loop.c common/polling.c tests/common/loop_wait.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/err.c common/log.c -levent_core -lnng -Xlinker --wrap=nng_version -Xlinker --wrap=nng_stream_recv -Xlinker --wrap=nng_aio_cancel */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -15,8 +15,10 @@
 #include <unistd.h>
 
 #include <cmocka.h>
+#include <nng/nng.h>
 
 #include "common/ipc.h"
+#include "common/ipc_shortcut.h"
 #include "common/log.h"
 #include "tests/common/loop_wait.h"
 
@@ -36,6 +38,39 @@ struct end {
 
 static struct loop *loop;
 static char folder[64], path[128];
+
+/* --- NNG, as the code under test sees it --- */
+
+static bool untested; /* it claims a version that gets no shortcut */
+static bool ends_early; /* the next receive reports the end of the peer, whatever is still to be read */
+static unsigned cancels;
+
+const char *__real_nng_version(void);
+void __real_nng_stream_recv(nng_stream *s, nng_aio *aio);
+void __real_nng_aio_cancel(nng_aio *aio);
+
+const char *__wrap_nng_version(void)
+{
+	return untested ? "1.12.0" : __real_nng_version();
+}
+
+void __wrap_nng_stream_recv(nng_stream *s, nng_aio *aio)
+{
+	if (!ends_early)
+		__real_nng_stream_recv(s, aio);
+	else if (nng_aio_begin(aio))
+		nng_aio_finish(aio, NNG_ECONNSHUT);
+	ends_early = false;
+}
+
+void __wrap_nng_aio_cancel(nng_aio *aio)
+{
+	cancels++;
+	__real_nng_aio_cancel(aio);
+}
+
+/* --- the ends --- */
+
 static void on_here(void *arg, uint64_t generation)
 {
 	struct end *e = arg;
@@ -445,6 +480,55 @@ static void p1_the_last_answers_of_a_peer_that_did_not_read_everything_come_in(v
 	close(listener);
 	unlink(path);
 	close_end(&http);
+}
+
+/* The test above leaves that order of events to chance, and the shortcut nearly never meets it: it receives only when
+ * there are bytes. Here it is certain. */
+static void an_end_that_is_reported_early_loses_no_answer(void **state)
+{
+	struct end http = { 0 };
+	struct buf answers = { 0 };
+	int listener = listen_plain(), fd;
+	unsigned count = 0;
+
+	(void)state;
+	dial_as(&http, 2);
+	fd = accept_plain(listener);
+	greet(fd, 100);
+	loop_wait_for(loop, &http.here, 1);
+	/* More than a receive in progress can take, and less than the kernel holds. */
+	while (answers.size < 100 * 1024)
+		put_answer(&answers, count++);
+	say(fd, buf_bytes(&answers));
+	ends_early = true;
+	for (unsigned ms = 0; ms < 20000 && http.answers < count && http.gone == 0; ms++)
+		loop_wait_ms(loop, 1);
+	assert_false(ends_early);
+	assert_int_equal(http.answers, count);
+	close(fd);
+	loop_wait_for(loop, &http.gone, 1);
+	buf_free(&answers);
+	close(listener);
+	unlink(path);
+	close_end(&http);
+}
+
+static void only_a_tested_version_gets_the_shortcut(void **state)
+{
+	struct end http = { 0 }, consensus = { 0 };
+
+	(void)state;
+	cancels = 0;
+	listen_as(&consensus, 1);
+	dial_as(&http, 2);
+	loop_wait_for(loop, &http.here, 1);
+	send_request(&http, 0, bytes_text("x"));
+	loop_wait_for(loop, &http.answers, 1);
+	assert_int_equal(cancels > 0, !untested);
+	close_end(&http);
+	close_end(&consensus);
+	assert_true(ipc_shortcut_is_tested("1.5.2") && ipc_shortcut_is_tested("1.10.0"));
+	assert_false(ipc_shortcut_is_tested("1.5.20") || ipc_shortcut_is_tested("1.10"));
 }
 
 static void expect_malformed(struct end *consensus, struct bytes wrong)
@@ -1000,6 +1084,8 @@ int main(int argc, char **argv)
 		TEST(a_peer_that_dies_at_any_byte_leaves_nothing_behind),
 		TEST(p6_what_was_for_an_earlier_connection_reaches_nobody),
 		TEST(p1_the_last_answers_of_a_peer_that_did_not_read_everything_come_in),
+		TEST(an_end_that_is_reported_early_loses_no_answer),
+		TEST(only_a_tested_version_gets_the_shortcut),
 		TEST(malformed_messages_end_the_connection_and_the_next_one_is_welcome),
 		TEST(p2_a_frame_that_is_too_long_is_refused_by_its_length),
 		TEST(who_does_not_greet_is_nobody),
@@ -1020,8 +1106,14 @@ int main(int argc, char **argv)
 		TEST(a_dialer_of_another_user_is_refused),
 		TEST(a_listener_of_another_user_is_refused),
 	};
+	int failed = 0;
 
 	if (argc == 3)
 		return be_consensus(argv[1], argv[2]);
-	return cmocka_run_group_tests_name("ipc over a byte stream", tests, NULL, NULL);
+	if (ipc_shortcut_is_tested(nng_version()))
+		failed =
+		    cmocka_run_group_tests_name("ipc over a byte stream, by the shortcut", tests, NULL, NULL);
+	untested = true;
+	return failed +
+	       cmocka_run_group_tests_name("ipc over a byte stream, by callbacks", tests, NULL, NULL);
 }
