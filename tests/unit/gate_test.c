@@ -208,6 +208,22 @@ static void only_a_member_can_vouch_for_an_admin(void **state)
 	assert_int_equal(gate_check_admin(a->replica, 9, credential_of("root")), ERR_OK);
 }
 
+static void a_node_without_state_shows_only_its_status(void **state)
+{
+	(void)state;
+	alone_free(a);
+	a = alone_new(LIST);
+	ask("root", REQUEST_INSPECT, 0);
+	expect(ERR_NO_LEADER);
+	ask("", REQUEST_HOT, 0);
+	expect(ERR_NO_LEADER);
+	ask("", REQUEST_STATUS, 0);
+	expect(ERR_OK);
+	alone_form(a);
+	ask("", REQUEST_INSPECT, 0);
+	expect(ERR_OK);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -224,6 +240,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    a_cut_off_node_shows_its_state_only_within_the_grace, setup, teardown),
 		cmocka_unit_test_setup_teardown(only_a_member_can_vouch_for_an_admin, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_node_without_state_shows_only_its_status, setup, teardown),
 	};
 
 	log_set_level(LOG_LEVEL_ERROR);

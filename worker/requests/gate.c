@@ -1,6 +1,7 @@
 #include "worker/requests/gate.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/log.h"
 #include "worker/kv/permit.h"
@@ -16,6 +17,7 @@ struct gate {
 	struct instant next_question; /* unless requests wait */
 	struct instant current_until;
 	struct instant switched_on; /* as this run of the node saw it */
+	bool has_state; /* holds_own_admission() was true once */
 	struct buf needs;
 };
 
@@ -87,6 +89,45 @@ void gate_take_changes(struct replica *r, struct bytes copy)
 	note_principals(r, was_on);
 }
 
+/* --- a node without state --- */
+
+/* If access control was on when this node was added, a state that has reached that entry says so. For the founders, who are
+ * in entry 1, it was off. */
+static bool holds_own_admission(const struct replica *r)
+{
+	const struct raft_config *c = raft_config_committed(r->raft);
+
+	if (r->meta.applied_index == 0 && r->quarantined != NULL)
+		return false;
+	return (raft_config_has(c, r->identity.incarnation) &&
+		   (c->index == 1 || c->index <= r->meta.applied_index)) ||
+	       (r->removed != NULL && r->meta.applied_index > 0);
+}
+
+/* Does this node know whether access control is on? One that is to form a cluster alone knows that it is off. */
+static bool can_judge(const struct replica *r)
+{
+	bool has_others = strchr(r->o.members, '=') != strrchr(r->o.members, '=');
+
+	if (r->raft == NULL)
+		return !r->o.joins && !has_others && r->foreign == NULL && r->visits_why == NULL;
+	return r->gate->has_state || is_enforced(r) || holds_own_admission(r);
+}
+
+/* Would this request show what may be protected? An empty state has no keys to show. */
+static bool must_not_guess(const struct replica *r, enum request_kind kind, enum read_level level)
+{
+	bool shows_keys = kind == REQUEST_BACKUP || (kind == REQUEST_READ && level == LEVEL_STALE);
+
+	return (kind == REQUEST_INSPECT || kind == REQUEST_HOT ||
+		   (shows_keys && r->meta.applied_index > 0)) &&
+	       !can_judge(r);
+}
+
+#define STATELESS                                                                                            \
+	"this node does not have the state of its cluster yet, so it cannot tell who may see this: see "     \
+	"/v1/status, or ask for /v1/config and /v1/log with the token in its [cluster] token_file"
+
 /* --- catching up --- */
 
 static bool can_catch_up(const struct replica *r)
@@ -150,6 +191,8 @@ void gate_release(struct replica *r)
 	struct gate *g = r->gate;
 	struct pending *p;
 
+	if (r->raft != NULL && !g->has_state)
+		g->has_state = holds_own_admission(r);
 	if (!can_catch_up(r))
 		gate_leader_changed(r);
 	if (!is_index_applied(r))
@@ -258,6 +301,13 @@ bool gate_passes(struct replica *r, struct pending *p)
 		pending_move(r->pendings, p, STAGE_GATED);
 		return false;
 	}
+	if (must_not_guess(r, p->kind, p->level)) {
+		if (!p->caught_up && can_catch_up(r) && raft_view(r->raft).leader != 0)
+			pending_move(r->pendings, p, STAGE_GATED);
+		else
+			answer_error(r, p, ERR_NO_LEADER, APPLIED_NO, STATELESS);
+		return false;
+	}
 	/* A quarantined node cannot judge an admin, so the leader does. */
 	if (!is_enforced(r) || (r->quarantined != NULL && !leads(r) &&
 				   (p->kind == REQUEST_CHANGE || p->kind == REQUEST_TRANSFER)))
@@ -277,6 +327,8 @@ bool gate_is_open(struct replica *r, const struct ipc_request *q)
 {
 	struct permit permit;
 
+	if (must_not_guess(r, (enum request_kind)q->kind, (enum read_level)q->level))
+		return q->open;
 	if (is_for_admins((enum request_kind)q->kind))
 		return !is_enforced(r);
 	return q->open ||

@@ -11,6 +11,9 @@
  * This node may lag behind a new token or a revocation. So before the gate refuses a request or admits an admin, it gets a read
  * index and waits until that is applied. While access control is on, it also does so regularly. If that has failed for
  * [access] grace, the node is not *current*, and shows nothing of its own state.
+ *
+ * A node that joins or repairs itself cannot know whether access control is on. It shows its status, and nothing that is for
+ * admins. Only an INSPECT that is marked `open` passes.
  */
 void gate_init(struct replica *r);
 void gate_fini(struct replica *r);
