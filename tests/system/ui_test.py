@@ -2,6 +2,7 @@
 
 import base64
 import pathlib
+import shutil
 import tempfile
 
 import pytest
@@ -13,6 +14,7 @@ from selenium.webdriver import Keys
 from under_load import leader_of
 
 SOURCES = pathlib.Path(__file__).parents[2] / "worker/ui"
+SANDBOX = "sandbox; default-src 'none'; style-src 'unsafe-inline'"
 MARKUP = "<img src=x onerror=alert(1)>"
 BIG = str(2**63 - 1)
 KEYS = "[data-title=Key]"
@@ -48,12 +50,12 @@ def test_only_the_page_itself_leaves_the_sandbox(api):
     for file in SOURCES.iterdir():
         answer = api.ask(f"GET /ui/{file.name}")
         assert answer.content == file.read_bytes()
-        assert (answer.headers["Content-Security-Policy"] == "sandbox") == (file.name != "index.html")
+        assert (answer.headers["Content-Security-Policy"] == SANDBOX) == (file.name != "index.html")
     api("PUT /v1/kv/ui/", MARKUP, 201, Content_Type="text/html")
     for path in ("/v1/kv/ui/", "/key/ui/", "/get?key=ui/", "/ui/none", "/ui/..%2Fmain.c"):
         policy = api.ask("GET /ui").headers["Content-Security-Policy"]
         assert "default-src 'none'" in policy and "frame-ancestors 'none'" in policy and "unsafe" not in policy
-        assert requests.get(api.node.url + path, timeout=PATIENCE).headers["Content-Security-Policy"] == "sandbox"
+        assert requests.get(api.node.url + path, timeout=PATIENCE).headers["Content-Security-Policy"] == SANDBOX
 
 
 def test_the_page_can_be_switched_off(nodes):
@@ -208,6 +210,21 @@ def test_a_watch_misses_nothing_across_a_pause_and_a_crash(api, page):
     page.shoot("watch")
     put(api, {b"a%d" % n: b"" for n in range(100, 400)})
     page.expect(KEYS, [f"a{n}" for n in range(399, 199, -1)])
+
+
+def test_a_watch_does_not_go_on_in_another_cluster(api, page):
+    put(api, {b"old": b""})
+    page.open(api.node, "watch")
+    page.see("live")
+    page.click("Pause")
+    api.node.kill_all()
+    shutil.rmtree(api.node.data)
+    api.node.start()
+    for n in range(4):
+        put(api, {b"new%d" % n: b""})
+    page.click("Resume")
+    page.see("another cluster")
+    page.expect(KEYS, [])
 
 
 def test_a_lock_is_released_and_its_lease_revoked(api, page):

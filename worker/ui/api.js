@@ -54,13 +54,15 @@ export async function request(method, path, { query = {}, headers = {}, json, bo
 export const call = async (...what) => parse(await (await request(...what)).text());
 
 // Yields the events of a watch, as arrays of those that arrived together. EventSource could not send the token.
-export async function* watch(query, signal) {
+// Before the first, it awaits admit(cluster) with the id that the answer names, or null.
+export async function* watch(query, signal, admit) {
   const end = new AbortController();
   const arm = () => setTimeout(() => end.abort(), ANSWER_MS);
   let timer = arm(), rest = "";
   try {
     const headers = { Accept: "application/x-ndjson" };
     const answer = await request("GET", "v1/watch", { query, headers, signal: AbortSignal.any([signal, end.signal]) });
+    await admit(answer.headers.get("Holdfast-Cluster"));
     const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
     for (let piece; !(piece = await reader.read()).done; ) {
       clearTimeout(timer);

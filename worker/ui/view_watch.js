@@ -1,6 +1,6 @@
 // Changes of keys as they happen, the newest first.
 
-import { isFinal, sleep, watch } from "./api.js";
+import { call, isFinal, sleep, watch } from "./api.js";
 import { percent, spelled } from "./bytes.js";
 import { badge, button, card, code, fill, h, heading, keyLink, note, notice, prefixForm, refresh } from "./dom.js";
 import { table } from "./table.js";
@@ -29,12 +29,25 @@ const summarize = (event) => ({
   seen: new Date(),
 });
 
+const otherCluster = () => Object.assign(new Error("This node belongs to another cluster. Begin a new watch."), { status: 410 });
+const askCluster = async () => (await call("GET", "v1/status")).cluster;
+
+// Nodes of older versions name no cluster in their answers, and would refuse one in the request.
+async function checkCluster(position, named) {
+  position.cluster ??= named;
+  if (position.cluster && position.cluster !== (named ?? (await askCluster()))) throw otherCluster();
+}
+
 // Resumes at `position.since` whenever the stream ends. If that is pointless, the node refuses, and this throws.
 async function follow(position, signal, take, say) {
   percent(position.prefix); // throws if it is misspelt
   for (; !signal.aborted; await sleep(RETRY_MS)) {
     try {
-      for await (const events of watch(position, signal)) {
+      const { prefix, since } = position;
+      for await (const events of watch({ prefix, since }, signal, (named) => checkCluster(position, named))) {
+        if (events.some((event) => event.code === "other_cluster")) throw otherCluster();
+        // The first write makes the cluster of a new node.
+        if (events.some(isChange)) position.cluster ??= await askCluster();
         position.since = events.findLast((event) => event.id)?.id ?? position.since;
         say("live", "good");
         take(events.filter(isChange));
