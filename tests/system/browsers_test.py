@@ -6,6 +6,16 @@ from raw_http import connect, get, head, read_answer
 FRIEND = "https://friend.example"
 
 
+def test_a_stored_page_may_load_nothing_and_a_prefetch_changes_nothing(nodes):
+    api = Api(nodes.node().start())
+    api("PUT /v1/kv/page", '<img src="/del?key=page">', 201, Content_Type="text/html")
+    for header in ({"Sec_Purpose": "prefetch;prerender"}, {"Purpose": "prefetch"}, {"X_moz": "prefetch"}):
+        api.ask("GET /del?key=page", status=403, **header)
+        for path in ("/v1/kv/page", "/get?key=page", "/key/page", "/key?key=page", "/keys/page/"):
+            policy = api.ask(f"GET {path}", **header).headers["Content-Security-Policy"]
+            assert {"sandbox", "default-src 'none'"} <= set(policy.split("; "))
+
+
 def test_pages_of_other_sites_change_nothing(nodes):
     api = Api(nodes.node(http_origins=FRIEND).start())
     renew = f"POST /v1/leases/{api.grant()}/renew"

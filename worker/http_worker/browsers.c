@@ -48,12 +48,28 @@ static bool may_be_rebound(const struct conf *conf, const struct exchange *x, co
 	       listens_on_loopback(conf) && exchange_is_plain_loopback(x);
 }
 
+/* A browser makes such a request by itself, for a page that nobody has opened yet. A page's policy does not stop them all. */
+static bool is_prefetch(const struct request *q)
+{
+	static const char *const names[] = { "sec-purpose", "purpose", "x-moz" };
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+		const struct bytes *purpose = request_header(q, names[i]);
+
+		if (purpose != NULL && bytes_begins(*purpose, bytes_text("prefetch")))
+			return true;
+	}
+	return false;
+}
+
 enum err browsers_check(
     const struct conf *conf, const struct exchange *x, const struct request *q, struct operation *op)
 {
 	/* Some dialects write by GET, and a renewal is a POST that counts as a read. */
 	if (!op->note.write && (q->method == METHOD_GET || q->method == METHOD_HEAD))
 		return ERR_OK;
+	if (is_prefetch(q))
+		return operation_refuse(op, ERR_CROSS_SITE, "a prefetch may change nothing");
 	op->note.foreign_host = may_be_rebound(conf, x, q);
 	return origin_is_foreign(q, conf->http_origins) ? ERR_CROSS_SITE : ERR_OK;
 }
