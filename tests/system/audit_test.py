@@ -77,6 +77,14 @@ def test_lines_tell_who_has_got_a_lock_and_name_leases_and_members(nodes):
     a.expect(member="n1", outcome="failed")
 
 
+def test_a_key_cannot_reorder_its_line(nodes):
+    audited = Audited(nodes)
+    audited("PUT /v1/kv/a%E2%80%AE%1B%C2%9B%7F", "v", 201)
+    audited.expect(keys=[{"do": "put", "key": "a\u202e\x1b\x9b\x7f"}])
+    for text in (read_text(audited.path), audited.ask("GET /v1/kv").text, audited.ask("GET /v1/watch?since=1&wait=1s").text):
+        assert "202e" in text.lower() and text.replace("\n", "").isprintable()
+
+
 def test_readyz_warns_of_a_file_that_cannot_be_written(nodes):
     a = Audited(nodes, prepare=os.mkdir)
     wait_until(lambda: "warn audit" in a.ask("GET /readyz?verbose").text, "the warning")

@@ -91,8 +91,9 @@ def test_hraft_and_raftdb(cluster):
         expect(node, "GET", "/key/user1?level=stale", 200, b'{"user1":"aly"}', kind=TEXT)
         absent = expect(node, "GET", "/key/none", 200, b'{"none":""}', kind=TEXT)
         assert absent.headers["Holdfast-Found"] == "false"
-        for wrong in ("", "null", "[]", '{"a":1}', '{"a":null}', '{"a":"1","a":"2"}', '{"a":"1"} 2', b'{"a":"\xff"}'):
+        for wrong in ("", "null", "[]", '{"a":1}', '{"a":null}', '{"a":"1","a":"2"}', '{"a":"1"} 2'):
             expect(node, "POST", "/key", 400, b"", wrong)
+        expect(node, "POST", "/key", 400, b"the body: line 1 is not UTF-8 (byte 0xFF)\n", b'{"a":"\xff"}')
         expect(node, "PUT", "/key", 405, b"", "{}")
         expect(node, "GET", "/key/", 400, b"")
     for level in ("default", "consistent", "%20Consistent", "unheard"):

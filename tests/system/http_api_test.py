@@ -110,13 +110,11 @@ def check_what_is_not_honoured(c):
         expect_error(c("PUT", "/v1/kv/h", b"new", headers), 400, "bad_request", "no")
     expect_error(c.delete("/v1/kv?prefx="), 400, "bad_request", "no")
     expect_error(c("DELETE", "/v1/kv?prefix=h", b"limit=1"), 400, "bad_request", "no")
-    expect_error(c("POST", "/v1/leader", None, {"Idempotency-Key": "t"}), 400, "bad_request", "no")
-    for path in ("/set?key=h&val=new", "/keys/h/", "/key"):
-        answer = c("POST", path, b'{"h":"new"}', {"If-None-Match": "*"})
-        assert answer.status_code == 400 and "If-None-Match" in answer.text and answer.headers["Holdfast-Applied"] == "no"
-    assert c.get("/v1/kv/h").content == b"old"
-    expect_error(c.get("/v1/kv/h", Range="bytes=0-1"), 400, "bad_request")
-    expect_error(c.get("/v1/status", If_None_Match='"1"'), 400, "bad_request")
+    for path, body in (("/set?key=h&val=new", b""), ("/keys/h/", b'{"value":"new"}'), ("/key", b'{"h":"new"}')):
+        answer = c("POST", path, body, {"If-None-Match": "*"})
+        assert answer.status_code == 412 and answer.headers["Holdfast-Applied"] == "no"
+    assert c.get("/v1/kv/h", Range="bytes=0-1").content == b"old"
+    expect_error(c.get("/v1/kv", If_Match='"1"'), 400, "bad_request")
 
 
 def check_list(c):

@@ -132,7 +132,7 @@ MISTAKES = [
     ("target without end", b"GET /v1/kv/" + b"k" * 100000, 414, "32 KiB", True),
     ("no key", get("/v1/kv/"), 400, "the key is empty", False),
     ("bad JSON", batch(b'[{"put":'), 400, "not JSON", False),
-    ("deep JSON", batch(b"[" * 100000), 400, "not JSON", False),
+    ("deep JSON", batch(b"[" * 100000), 400, "levels of nesting, the limit is 32", False),
     ("JSON that is no batch", batch(b'{"put":{}}'), 400, "JSON array", False),
     ("bad percent-encoding of a key", get("/v1/kv/%zz"), 400, "hexadecimal", False),
     ("bad percent-encoding of a query", get("/v1/kv?prefix=%1"), 400, "hexadecimal", False),

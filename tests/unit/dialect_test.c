@@ -9,6 +9,7 @@
 
 #include "common/member.h"
 #include "worker/dialects/dialect.h"
+#include "worker/dialects/json_extent.h"
 #include "worker/http/head.h"
 
 /*
@@ -820,6 +821,37 @@ static void what_is_harmless_is_ignored(void **state)
 	check_file("tests/http/ignored.txt");
 }
 
+static void bodies_are_read_in_any_encoding(void **state)
+{
+	(void)state;
+	check_file("tests/http/json_bodies.txt");
+}
+
+static void text_of_clients_is_not_echoed_raw(void **state)
+{
+	(void)state;
+	check_file("tests/http/echoes.txt");
+}
+
+static void expect_extent(const char *text, size_t values, size_t containers, size_t depth)
+{
+	struct json_extent x = json_extent_of(bytes_text(text));
+
+	assert_int_equal(x.values, values);
+	assert_int_equal(x.containers, containers);
+	assert_int_equal(x.depth, depth);
+}
+
+static void json_is_measured_without_its_strings(void **state)
+{
+	(void)state;
+	expect_extent(" ", 0, 0, 0);
+	expect_extent("[ {}, [ ], 12, true ]", 5, 3, 2);
+	expect_extent("{\"a\": {\"b\": [1]}, \"c\": 2}", 5, 3, 3);
+	expect_extent("[\"[{,\\\"[,\", \"\\\\\", []]", 4, 2, 2);
+	expect_extent("]]][\"\\", 1, 1, 1);
+}
+
 static void users_of_m2_find_what_they_know(void **state)
 {
 	(void)state;
@@ -878,6 +910,9 @@ int main(void)
 		cmocka_unit_test(a_backup_is_a_stream),
 		cmocka_unit_test(a_measurement_has_a_bounded_time),
 		cmocka_unit_test(what_is_wrong_is_refused_with_a_reason),
+		cmocka_unit_test(bodies_are_read_in_any_encoding),
+		cmocka_unit_test(text_of_clients_is_not_echoed_raw),
+		cmocka_unit_test(json_is_measured_without_its_strings),
 		cmocka_unit_test(conditions_are_lists_of_tags),
 		cmocka_unit_test(what_is_harmless_is_ignored),
 	};

@@ -1,5 +1,6 @@
 #include "worker/dialects/dialect.h"
 
+#include "common/escape.h"
 #include "worker/dialects/condition.h"
 #include "worker/dialects/denial.h"
 
@@ -40,11 +41,7 @@ static void keep_target(struct operation *op, const struct request *q)
 {
 	struct buf target = { 0 };
 
-	buf_append(&target, q->path);
-	if (q->query.size > 0) {
-		buf_append_text(&target, "?");
-		buf_append(&target, q->query);
-	}
+	operation_put_target(&target, q, "");
 	op->note.target = blob_new(buf_bytes(&target));
 	buf_free(&target);
 }
@@ -168,7 +165,7 @@ static void render_limit(const struct match *m, struct answer a, struct response
 		response_header_number(out, "Retry-After", note.retry_s > 0 ? note.retry_s : 1);
 }
 
-static void render_error(const struct match *m, const struct answer *a, struct response *out)
+static void render_safe_error(const struct match *m, const struct answer *a, struct response *out)
 {
 	if (a->error == ERR_LIMITED || a->error == ERR_UNAUDITED) {
 		render_limit(m, *a, out);
@@ -187,6 +184,17 @@ static void render_error(const struct match *m, const struct answer *a, struct r
 	/* A header, because the errors of some dialects have no body. */
 	if (a->error == ERR_FENCE)
 		response_header_number(out, "Holdfast-Token", a->result.present);
+}
+
+/* The sentence may quote a client or another node, and is often shown on a terminal. */
+static void render_error(const struct match *m, struct answer a, struct response *out)
+{
+	struct buf safe = { 0 };
+
+	escape_text(&safe, a.text, "\\");
+	a.text = buf_bytes(&safe);
+	render_safe_error(m, &a, out);
+	buf_free(&safe);
 }
 
 /* Redirects the client to the leader. Returns false if no leader is known, or if its address is not valid in a
@@ -329,7 +337,7 @@ void dialect_render(const struct match *m, enum request_kind kind, const struct 
 	if (a.error == ERR_OK)
 		m->route->render(&a, out);
 	else if (!redirect(&a, from->result, out))
-		render_error(m, &a, out);
+		render_error(m, a, out);
 	buf_free(&why);
 }
 
@@ -346,7 +354,7 @@ void dialect_refuse(const struct match *m, const struct note *note, enum err e, 
 	};
 
 	response_clear(out);
-	render_error(m, &a, out);
+	render_error(m, a, out);
 	if (e == ERR_METHOD)
 		response_header(out, "Allow", route_allow(m->methods));
 }

@@ -7,11 +7,11 @@
 
 /* JSON in the bodies of requests and responses. */
 
-/* Parses a body. An object with the same name twice is an error. `flags` are further flags of jansson. The caller
- * decrefs the result. Returns NULL on an error, and sets op->why; the request is then answered with
- * ERR_BAD_REQUEST. */
-json_t *json_body(struct bytes body, size_t flags, struct operation *op);
-/* Appends the document in compact form, and decrefs it. */
-void json_put(json_t *document, struct buf *to);
+/* Parses a body, in any encoding of common/encoding.h. `flags` are further flags of jansson. The caller decrefs *out, which
+ * is NULL after an error. ERR_BAD_REQUEST, also for an object with the same name twice, and for too many levels.
+ * ERR_TOO_LARGE: it has more values than any route takes. Both limits are checked before anything is built. */
+enum err json_body(struct bytes body, size_t flags, struct operation *op, json_t **out);
+/* Appends the document with these flags of jansson, and decrefs it. Escapes what could act on a terminal. */
+void json_put(json_t *document, size_t flags, struct buf *to);
 
 #endif

@@ -39,11 +39,11 @@ enum err field_check_names(struct operation *op, json_t *object, const char *nam
 enum err field_take_body(struct operation *op, struct bytes body, const char *names,
     enum err (*take)(struct operation *op, json_t *object))
 {
-	json_t *object = body.size > 0 ? json_body(body, JSON_ALLOW_NUL, op) : json_object();
-	enum err e;
+	json_t *object;
+	enum err e = json_body(body.size > 0 ? body : bytes_text("{}"), JSON_ALLOW_NUL, op, &object);
 
-	if (object == NULL)
-		return ERR_BAD_REQUEST;
+	if (e != ERR_OK)
+		return e;
 	if ((e = field_check_names(op, object, names)) != ERR_OK || (e = take(op, object)) != ERR_OK)
 		operation_refuse(op, e, "the body: %s", buf_text(&op->why));
 	json_decref(object);

@@ -23,15 +23,9 @@ static enum err take_object(json_t *object, struct operation *op)
 
 static enum err parse_key_post(const struct request *q, struct bytes rest, struct operation *op)
 {
-	json_t *object = plain_object(q, op);
-	enum err e = ERR_BAD_REQUEST;
-
 	(void)rest;
 	op->leader_only = true;
-	if (object != NULL)
-		e = take_object(object, op);
-	json_decref(object);
-	return e;
+	return plain_take_object(q, op, take_object);
 }
 
 /* Without `level`, any node answers with the latest value. With it, any node answers a stale read, and other reads
@@ -93,19 +87,12 @@ static enum err take_join(json_t *object, struct operation *op)
 
 static enum err parse_key_join(const struct request *q, struct bytes rest, struct operation *op)
 {
-	enum err e = ERR_BAD_REQUEST;
-	json_t *object;
-
 	(void)rest;
 	op->leader_only = true;
 	if (q->body.size == 0)
 		return (op->spoken & PAIRS) != 0 ? raft_kv_demo_parse_join(q, op)
 						 : dialect_refuse_silent(op, PAIRS);
-	object = plain_object(q, op);
-	if (object != NULL)
-		e = take_join(object, op);
-	json_decref(object);
-	return e;
+	return plain_take_object(q, op, take_join);
 }
 
 static const struct route routes[] = {

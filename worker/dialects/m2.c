@@ -1,5 +1,7 @@
 #include <inttypes.h>
 
+#include "common/escape.h"
+#include "worker/dialects/json_body.h"
 #include "worker/dialects/plain.h"
 #include "worker/http/text.h"
 
@@ -86,7 +88,7 @@ static void render_m2_join_error(const struct answer *a, struct response *out)
 static void render_m2_leave_error(const struct answer *a, struct response *out)
 {
 	buf_append_text(&out->own, "error:remove node ");
-	buf_append(&out->own, blob_bytes(a->note->list));
+	escape_text(&out->own, blob_bytes(a->note->list), "");
 	buf_append_text(&out->own, ": ");
 	plain_put_reason(a, &out->own);
 	render_m2_member_error(a, "error:not the leader", out);
@@ -253,18 +255,14 @@ static void set_versions(json_t *document)
 static void render_status(const struct answer *a, struct response *out)
 {
 	json_t *document = json_object();
-	char *text;
 
 	set_log(document, &a->status);
 	set_cluster(document, &a->status);
 	set_versions(document);
-	text = json_dumps(document, JSON_INDENT(4) | JSON_SORT_KEYS);
+	json_put(document, JSON_INDENT(4) | JSON_SORT_KEYS, &out->own);
 	out->status = 200;
 	response_header(out, "Content-Type", PLAIN_JSON);
-	buf_append_text(&out->own, text);
 	response_own_body(out);
-	free(text);
-	json_decref(document);
 }
 
 static const struct route routes[] = {

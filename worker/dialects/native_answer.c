@@ -23,7 +23,7 @@ void native_finish_json(const struct answer *a, int status, struct response *out
 
 void native_finish_document(json_t *document, const struct answer *a, int status, struct response *out)
 {
-	json_put(document, &out->own);
+	json_put(document, JSON_COMPACT, &out->own);
 	native_finish_json(a, status, out);
 }
 

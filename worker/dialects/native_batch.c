@@ -91,11 +91,11 @@ static enum err take_steps(struct batch *b, json_t *steps)
 
 static enum err parse_document(struct batch *b, struct bytes body)
 {
-	json_t *document = json_body(body, JSON_ALLOW_NUL, b->op);
-	enum err e;
+	json_t *document;
+	enum err e = json_body(body, JSON_ALLOW_NUL, b->op, &document);
 
-	if (document == NULL)
-		return ERR_BAD_REQUEST;
+	if (e != ERR_OK)
+		return e;
 	e = take_steps(b, document);
 	json_decref(document);
 	return e;

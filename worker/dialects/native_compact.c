@@ -7,12 +7,12 @@
 enum err native_parse_compact(const struct request *q, struct bytes rest, struct operation *op)
 {
 	struct kv_step step = { .kind = STEP_COMPACT, .flags = KV_REVISION };
-	json_t *document = q->body.size > 0 ? json_body(q->body, 0, op) : json_null();
+	json_t *document = NULL;
 	enum err e;
 
 	(void)rest;
-	if (document == NULL)
-		return ERR_BAD_REQUEST;
+	if (q->body.size > 0 && (e = json_body(q->body, 0, op, &document)) != ERR_OK)
+		return e;
 	if (json_object_size(document) != 1 || json_object_get(document, "revision") == NULL)
 		e = operation_refuse(op, ERR_BAD_REQUEST, "the body must be {\"revision\":N}");
 	else

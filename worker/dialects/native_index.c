@@ -61,7 +61,7 @@ static void for_each_route(const struct about *about, struct buf *to,
 static void put_json_route(struct buf *to, const struct route *r, unsigned spoken, bool first)
 {
 	buf_append_text(to, first ? "\n" : ",\n");
-	json_put(route_json(r, spoken), to);
+	json_put(route_json(r, spoken), JSON_COMPACT, to);
 }
 
 static void put_html(struct buf *to, const char *text)

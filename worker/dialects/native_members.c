@@ -37,8 +37,8 @@ enum err native_parse_add_member(const struct request *q, struct bytes rest, str
 	if ((op->parameters.seen & PARAMETER_WAIT) != 0 &&
 	    !bytes_equal(op->parameters.wait, bytes_text("voter")))
 		return operation_refuse(op, ERR_BAD_REQUEST, "wait must be voter");
-	if ((document = json_body(q->body, 0, op)) == NULL)
-		return ERR_BAD_REQUEST;
+	if ((e = json_body(q->body, 0, op, &document)) != ERR_OK)
+		return e;
 	e = take_member(document, op);
 	json_decref(document);
 	return e;

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "common/escape.h"
 #include "common/metric_text.h"
 #include "worker/dialects/json_body.h"
 #include "worker/dialects/native.h"
@@ -109,12 +110,8 @@ static json_t *leader_json(const struct status_node *n)
 /* Indents the document and ends it with a newline, for people who use curl. Takes over the document. */
 static void finish_indented_json(json_t *document, const struct answer *a, struct response *out)
 {
-	char *text = json_dumps(document, JSON_INDENT(2));
-
-	buf_append_text(&out->own, text);
+	json_put(document, JSON_INDENT(2), &out->own);
 	buf_append_text(&out->own, "\n");
-	free(text);
-	json_decref(document);
 	native_finish_json(a, 200, out);
 }
 
@@ -236,8 +233,8 @@ enum err native_parse_transfer(const struct request *q, struct bytes rest, struc
 	op->kind = REQUEST_TRANSFER;
 	if (q->body.size == 0)
 		return ERR_OK;
-	if ((document = json_body(q->body, 0, op)) == NULL)
-		return ERR_BAD_REQUEST;
+	if ((e = json_body(q->body, 0, op, &document)) != ERR_OK)
+		return e;
 	e = take_target(document, op);
 	json_decref(document);
 	return e;
@@ -350,13 +347,21 @@ static const struct check checks[] = {
 	    has_space, NULL },
 };
 
+/* The sentence may have the names of other nodes. */
+static void put_report_line(struct buf *to, const char *head, struct bytes sentence)
+{
+	buf_append_text(to, head);
+	escape_text(to, sentence, "");
+	buf_append_text(to, "\n");
+}
+
 /* Warnings do not make a node unready. */
 static void put_warnings(struct buf *out, const struct status_node *n)
 {
 	struct bytes left = n->warnings, sentence;
 
 	while (next_warning(&left, &sentence))
-		buf_printf(out, "warn cluster: %.*s\n", (int)sentence.size, (const char *)sentence.data);
+		put_report_line(out, "warn cluster: ", sentence);
 }
 
 static struct bytes say_bad(const struct check *c, const struct status_node *n)
@@ -386,8 +391,8 @@ static void put_checks(const struct status_node *n, const struct about *about, s
 		bool holds = c->holds(n);
 		struct bytes text = holds ? bytes_text(c->good) : say_bad(c, n);
 
-		buf_printf(to, "%s %s: %.*s\n", holds ? "ok  " : "FAIL", c->name, (int)text.size,
-		    (const char *)text.data);
+		buf_printf(to, "%s %s", holds ? "ok  " : "FAIL", c->name);
+		put_report_line(to, ": ", text);
 	}
 	put_warnings(to, n);
 	if (about->audit_stuck)
@@ -405,7 +410,7 @@ void native_render_readyz(const struct answer *a, struct response *out)
 	if (a->note->verbose)
 		put_checks(&a->status, a->about, &out->own);
 	else if (failed != NULL)
-		buf_printf(&out->own, "not ready: %.*s\n", (int)why.size, (const char *)why.data);
+		put_report_line(&out->own, "not ready: ", why);
 	if (failed == NULL)
 		buf_append_text(&out->own, "ready\n");
 	finish_text(a, failed == NULL ? 200 : 503, out);

@@ -164,13 +164,13 @@ static void make_txn_read(struct operation *op)
 
 enum err native_parse_txn(const struct request *q, struct bytes rest, struct operation *op)
 {
-	json_t *document = json_body(q->body, JSON_ALLOW_NUL, op);
+	json_t *document;
 	struct parser p = { .op = op };
 	enum err e;
 
 	(void)rest;
-	if (document == NULL)
-		return ERR_BAD_REQUEST;
+	if ((e = json_body(q->body, JSON_ALLOW_NUL, op, &document)) != ERR_OK)
+		return e;
 	if ((e = take_txn(&p, document, &op->txn)) != ERR_OK)
 		refuse_at(op, e, &p.place, buf_text(&op->why));
 	else if (p.writes)

@@ -102,6 +102,9 @@ void operation_free(struct operation *op);
 enum err operation_refuse(struct operation *op, enum err e, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* Appends the path, `suffix` and the query, for a Location header. Percent-encodes what is not printable ASCII. */
+void operation_put_target(struct buf *to, const struct request *q, const char *suffix);
+
 /* Errors: ERR_BAD_REQUEST for an empty key. For one that is too long, ERR_KEY_TOO_LONG if it comes from the path,
  * else ERR_TOO_LARGE. */
 enum err operation_check_key(struct operation *op, struct bytes key, bool in_path);

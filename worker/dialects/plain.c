@@ -54,15 +54,21 @@ static bool has_strings(json_t *object)
 	return true;
 }
 
-json_t *plain_object(const struct request *q, struct operation *op)
+enum err plain_take_object(
+    const struct request *q, struct operation *op, enum err (*take)(json_t *object, struct operation *op))
 {
-	json_t *object = json_body(q->body, JSON_ALLOW_NUL, op);
+	json_t *object;
+	enum err e = json_body(q->body, JSON_ALLOW_NUL, op, &object);
 
-	if (object == NULL || has_strings(object))
-		return object;
-	operation_refuse(op, ERR_BAD_REQUEST, "the body must be a JSON object whose values are strings");
+	if (e != ERR_OK)
+		return e;
+	if (has_strings(object))
+		e = take(object, op);
+	else
+		e = operation_refuse(
+		    op, ERR_BAD_REQUEST, "the body must be a JSON object whose values are strings");
 	json_decref(object);
-	return NULL;
+	return e;
 }
 
 struct bytes plain_member(json_t *object, const char *name)

@@ -23,9 +23,10 @@ bool plain_parameter(struct bytes query, const char *name, struct buf *to);
 /* The same, but searches the body first if that is a form. */
 bool plain_form(const struct request *q, const char *name, struct buf *to);
 
-/* Parses the body, which must be a JSON object whose values are strings. The caller decrefs the result. Returns NULL
- * on an error, with the reason in op->why. */
-json_t *plain_object(const struct request *q, struct operation *op);
+/* Parses the body, which must be a JSON object whose values are strings, and lends it to `take`. Errors: those of
+ * json_body() and of `take`. */
+enum err plain_take_object(
+    const struct request *q, struct operation *op, enum err (*take)(json_t *object, struct operation *op));
 /* Returns the value of a member, borrowed from the object; empty if there is none. */
 struct bytes plain_member(json_t *object, const char *name);
 

@@ -103,16 +103,9 @@ static enum err take_value(json_t *object, struct operation *op)
 
 static enum err parse_example_post(const struct request *q, struct bytes rest, struct operation *op)
 {
-	json_t *object;
-	enum err e;
+	enum err e = take_example_key(rest, op);
 
-	if ((e = take_example_key(rest, op)) != ERR_OK)
-		return e;
-	if ((object = plain_object(q, op)) == NULL)
-		return ERR_BAD_REQUEST;
-	e = take_value(object, op);
-	json_decref(object);
-	return e;
+	return e != ERR_OK ? e : plain_take_object(q, op, take_value);
 }
 
 static void render_post(const struct answer *a, struct response *out)
@@ -132,12 +125,7 @@ static enum err parse_no_slash(const struct request *q, struct bytes rest, struc
 		return operation_refuse(op, ERR_NOT_FOUND, "there is no such path");
 	if ((e = take_example_key(rest, op)) != ERR_OK)
 		return e;
-	buf_append(&location, q->path);
-	buf_append_text(&location, "/");
-	if (q->query.size > 0) {
-		buf_append_text(&location, "?");
-		buf_append(&location, q->query);
-	}
+	operation_put_target(&location, q, "/");
 	op->note.list = blob_new(buf_bytes(&location));
 	buf_free(&location);
 	return ERR_OK;
@@ -168,17 +156,18 @@ static void render_elsewhere(const struct answer *a, struct response *out)
 /* --- members --- */
 
 /* The client gives only an address, so the node there joins with its own id. */
+static enum err take_example_address(json_t *object, struct operation *op)
+{
+	if (json_object_size(object) != 1 || json_object_get(object, "address") == NULL)
+		return ERR_BAD_REQUEST;
+	return operation_add_member(
+	    op, (struct bytes){ 0 }, plain_member(object, "address"), (struct bytes){ 0 }, ADD_PLAINLY);
+}
+
 static enum err parse_example_join(const struct request *q, struct bytes rest, struct operation *op)
 {
-	json_t *object = plain_object(q, op);
-	enum err e = ERR_BAD_REQUEST;
-
 	(void)rest;
-	if (object != NULL && json_object_size(object) == 1 && json_object_get(object, "address") != NULL)
-		e = operation_add_member(op, (struct bytes){ 0 }, plain_member(object, "address"),
-		    (struct bytes){ 0 }, ADD_PLAINLY);
-	json_decref(object);
-	return e;
+	return plain_take_object(q, op, take_example_address);
 }
 
 static void render_join(const struct answer *a, struct response *out)
