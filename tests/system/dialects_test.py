@@ -93,7 +93,7 @@ def test_hraft_and_raftdb(cluster):
         assert absent.headers["Holdfast-Found"] == "false"
         for wrong in ("", "null", "[]", '{"a":1}', '{"a":null}', '{"a":"1","a":"2"}', '{"a":"1"} 2'):
             expect(node, "POST", "/key", 400, b"", wrong)
-        expect(node, "POST", "/key", 400, b"the body: line 1 is not UTF-8 (byte 0xFF)\n", b'{"a":"\xff"}')
+        expect(node, "POST", "/key", 400, b"the body: line 1 is not UTF-8 (byte 0xFF)\n", b'{"a":"\xff"}', kind=TEXT)
         expect(node, "PUT", "/key", 405, b"", "{}")
         expect(node, "GET", "/key/", 400, b"")
     for level in ("default", "consistent", "%20Consistent", "unheard"):

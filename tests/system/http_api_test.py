@@ -230,8 +230,9 @@ def check_index(c):
     assert index["name"] == "holdfast" and len({(r["method"], r["path"]) for r in index["routes"]}) == len(index["routes"])
     for r in index["routes"]:
         assert r["does"]
-        answer = c("GET" if r["method"] == "any" else r["method"], r["path"].replace("*", "none") + "?x=", b"", {"Range": "bytes=0-1"})
-        assert answer.status_code == 400 and "Range" in answer.text, r
+        refused = "If-Unmodified-Since" if "Holdfast-Fence" in r.get("headers", []) else "Holdfast-Fence"
+        answer = c("GET" if r["method"] == "any" else r["method"], r["path"].replace("*", "none") + "?x=", b"", {refused: "1"})
+        assert answer.status_code == 400 and refused in answer.text, r
     page = c.get("/", Accept="text/html,application/xhtml+xml,*/*;q=0.8")
     assert page.headers["Content-Type"] == "text/html; charset=utf-8" and "/v1/kv/*" in page.text
 
