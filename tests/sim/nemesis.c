@@ -108,6 +108,7 @@ void nemesis_heal(struct universe *u)
 	story_tell(u, NOBODY, "everything is healed");
 	u->nemesis.stopped = true;
 	plan_heal(&u->plan);
+	u->deeds.cases[CASE_NARROW_HEALED] += u->plan.nodes > 1 && plan_is_narrow(&u->plan);
 	partition_heal(u);
 	machines_heal(u);
 	upgrade_heal(u);

@@ -200,6 +200,11 @@ static int64_t window_entries(const struct plan *p)
 	return 1 + (int64_t)(p->window_bytes / (ENTRY_BYTES + MAX(p->value_most, TXN_BYTES)));
 }
 
+bool plan_is_narrow(const struct plan *p)
+{
+	return p->window_bytes > 0 && window_entries(p) == 1;
+}
+
 /* A narrow window makes a round trip of each of its loads, and so do few requests at a time. What all clients and probers
  * ask must get through in a quarter of the time that a request has, as disks take theirs too: else every attempt comes too
  * late, its repetition makes the others late, and nobody is ever served however whole the cluster is. */
@@ -349,15 +354,19 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 }
 
 /* A follower may have missed all that the clients wrote. To catch up in time while they go on, it must get entries several
- * times as fast as they come. A narrow window allows that only with short round trips, so the healing shortens them. */
+ * times as fast as they come. A narrow window allows that only with short round trips, so the healing shortens them. Where
+ * the fastest wires and the disks are too slow for that, the clients think longer. */
 void plan_heal(struct plan *p)
 {
 	int64_t times = 2 + p->length.ns / PLAN_RECOVERY.ns, write_ns = p->think_most.ns / 2 / p->clients;
-	int64_t trip_ns = window_entries(p) * write_ns / times;
+	int64_t trip_ns = window_entries(p) * write_ns / times, nodes_ns = 2 * p->turn.ns + p->disk_most.ns;
 
 	p->lose = p->duplicate = p->reorder = p->delay = p->cancels = 0;
-	if (p->window_bytes > 0)
-		p->latency_most.ns = MAX(p->latency_least.ns, MIN(p->latency_most.ns, trip_ns / 2));
+	if (p->window_bytes == 0)
+		return;
+	p->latency_most.ns = MAX(p->latency_least.ns, MIN(p->latency_most.ns, (trip_ns - nodes_ns) / 2));
+	trip_ns = 2 * p->latency_most.ns + nodes_ns;
+	p->think_most.ns = MAX(p->think_most.ns, trip_ns * times * 2 * p->clients / window_entries(p));
 }
 
 /* The other nodes are added, and so get the state by image. The clients send transactions only: the history of the other

@@ -85,6 +85,8 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length);
 void plan_restore(struct plan *p);
 /* Turns it into the plan for the time after the faults. */
 void plan_heal(struct plan *p);
+/* May a leader have only one entry on its way to a follower? */
+bool plan_is_narrow(const struct plan *p);
 /* Switches the faults off whose bits are set. */
 void plan_drop(struct plan *p, uint64_t without);
 /* The command that repeats it. */
