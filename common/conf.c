@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/conf_type.h"
+#include "common/ini_file.h"
 #include "common/wire.h"
 
 static const struct row {
@@ -152,6 +153,7 @@ void conf_free(struct conf *c)
 			rows[i].type->release(option_field_of(c, &rows[i]));
 		free(c->origins[i]);
 	}
+	free(c->literal_id);
 	free(c);
 }
 
@@ -237,6 +239,7 @@ enum err conf_set(struct conf *c, const char *section, const char *name, const c
 void conf_print(const struct conf *c, struct buf *to)
 {
 	const char *section = "";
+	struct buf value = { 0 };
 
 	for (size_t i = 0; i < ROW_COUNT; i++) {
 		const struct conf_option *o = &rows[i].option;
@@ -245,9 +248,12 @@ void conf_print(const struct conf *c, struct buf *to)
 			buf_printf(to, "%s[%s]\n", i == 0 ? "" : "\n", o->section);
 		section = o->section;
 		buf_printf(to, "# %s\n%s = ", o->doc, o->name);
-		show_field(c, &rows[i], to);
+		buf_clear(&value);
+		show_field(c, &rows[i], &value);
+		ini_file_put_value(to, buf_text(&value));
 		buf_append_text(to, "\n");
 	}
+	buf_free(&value);
 }
 
 void conf_encode(const struct conf *c, const char *files_of, struct buf *to)
@@ -325,6 +331,18 @@ bool conf_equal(const struct conf *a, const struct conf *b)
 	size_t n = 0;
 
 	return conf_difference(a, b, &n) == NULL;
+}
+
+char *conf_data_path(const struct conf *c, const char *id)
+{
+	const char *given = getenv("STATE_DIRECTORY");
+
+	if (c->node_data[0] != '\0')
+		return xstrdup(c->node_data);
+	/* systemd may pass several directories, separated by colons. */
+	if (given != NULL && given[0] != '\0')
+		return bytes_dup_text(bytes_of(given, strcspn(given, ":")));
+	return xasprintf("./holdfast-%s", id);
 }
 
 char *conf_socket_path(const struct conf *c, unsigned number)

@@ -17,6 +17,8 @@
  *	conf->node_id		const char *, never NULL
  */
 typedef char *conf_text;
+typedef char *conf_path;
+typedef char *conf_names;
 typedef uint64_t conf_number;
 typedef struct span conf_span;
 typedef struct span conf_silence; /* 0: never */
@@ -90,12 +92,15 @@ struct conf {
 #undef OPT
 	/* Where each option was set: "FILE:LINE", "--port", "PORT"; NULL: it has its default. Not encoded. */
 	char *origins[CONF_OPTIONS];
+	char *literal_id; /* [node] id as it was typed (conf_input.h), or NULL. Not encoded. */
 };
 
 /* The limit for socket paths in the run directory (sun_path has 107 bytes). */
 #define CONF_SOCKET_PATH_MAX 100
 /* The most addresses in [http] listen. */
 #define CONF_LISTENERS_MAX 8
+/* The most [cluster] members; the same as RAFT_MEMBERS_MAX. */
+#define CONF_MEMBERS_MAX 32
 
 /* A configuration with all defaults; the caller frees it. conf_free() accepts NULL. */
 struct conf *conf_new(void);
@@ -108,7 +113,7 @@ void conf_free(struct conf *c);
 enum err conf_set(struct conf *c, const char *section, const char *name, const char *value, struct buf *why);
 /* Sets an option to its default. */
 void conf_reset(struct conf *c, const char *section, const char *name);
-/* Reads a file in inih's dialect: [section], name = value, comment lines with # or ;, and "; comment" after a blank.
+/* Reads a file with the syntax of ini_file.h, and cleans its values as conf_input.h says.
  * Each option may be given once, except lists. For a directory, reads holdfast.conf and then conf.d/NAME.conf in
  * alphabetical order; later files win. *why names file and line. ERR_NOT_FOUND: there is no file; ERR_PERMISSION.
  * After an error `c` may be partly changed, so pass a copy. */
@@ -158,6 +163,8 @@ unsigned conf_distance(const char *a, const char *b);
 /* Appends the most similar option, as "[section] name". */
 void conf_put_nearest(const char *section, const char *name, struct buf *to);
 
+/* The data directory that the node has if this is its id; the caller frees it. */
+char *conf_data_path(const struct conf *c, const char *id);
 /* The path of the socket between HTTP worker `number` and the consensus worker; the caller frees it. */
 char *conf_socket_path(const struct conf *c, unsigned number);
 

@@ -5,10 +5,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/addr.h"
+#include "common/addr_input.h"
+#include "common/conf_input.h"
 #include "common/conf_type.h"
 #include "common/crc.h"
 #include "common/memory.h"
+#include "common/processors.h"
 
 /* Fills in options that depend on others or on the machine, and checks that the options fit together. */
 
@@ -48,13 +50,9 @@ static char *directory_in(const char *name)
 
 static enum err fill_data(struct conf *c, struct buf *why)
 {
-	char *given;
-
 	if (c->node_data[0] != '\0')
 		return ERR_OK;
-	if ((given = directory_in("STATE_DIRECTORY")) != NULL)
-		return set_and_free(c, "node", "data", given, why);
-	return set_and_free(c, "node", "data", xasprintf("./holdfast-%s", c->node_id), why);
+	return set_and_free(c, "node", "data", conf_data_path(c, c->node_id), why);
 }
 
 static bool sockets_fit(const char *run)
@@ -124,6 +122,26 @@ static bool find_advertised(const struct conf *c, const char *port, struct endpo
 	return find_listener(c, ENDPOINT_TLS, port, out) || find_listener(c, ENDPOINT_PLAIN, port, out);
 }
 
+static void add_listener_port(char **advertised, const char *port)
+{
+	char *host = *advertised;
+	struct endpoint e;
+
+	if (host[0] == '\0' || endpoint_parse(bytes_text(host), &e))
+		return;
+	*advertised = xasprintf("%s:%s", host, port);
+	free(host);
+}
+
+static void fill_advertised_ports(struct conf *c)
+{
+	struct endpoint e;
+
+	add_listener_port(&c->http_advertise, find_advertised(c, NULL, &e) ? e.addr.port : ADDR_HTTP_PORT);
+	endpoint_parse(bytes_text(c->peer_listen), &e);
+	add_listener_port(&c->peer_advertise, e.addr.port);
+}
+
 /* Afterwards an address without a scheme is a plain one. */
 static enum err fill_http_advertise(struct conf *c, struct buf *why)
 {
@@ -164,11 +182,15 @@ static enum err fill_addresses(struct conf *c, struct buf *why)
 
 static void fill_workers(struct conf *c)
 {
-	long cores = sysconf(_SC_NPROCESSORS_ONLN);
+	uint64_t cores = processors_count(), listed = 0;
 
 	if (c->http_workers != 0)
 		return;
-	c->http_workers = cores < 4 ? 1 : (uint64_t)cores / 2;
+	for (struct bytes list = bytes_text(c->node_cpus), one; addr_next(&list, &one);)
+		listed++;
+	if (listed > 0 && listed < cores)
+		cores = listed;
+	c->http_workers = cores < 4 ? 1 : cores / 2;
 	if (c->http_workers > HTTP_WORKERS_DEFAULT_MAX)
 		c->http_workers = HTTP_WORKERS_DEFAULT_MAX;
 }
@@ -248,10 +270,10 @@ static enum err check_own_entry(const struct conf *c, struct buf *why)
 
 static enum err check_node_id(const struct conf *c, struct buf *why)
 {
-	if (c->node_id[0] != '\0' && c->node_id[strcspn(c->node_id, " =,/")] == '\0')
+	if (c->node_id[0] != '\0' && c->node_id[strcspn(c->node_id, " =,;/")] == '\0')
 		return ERR_OK;
 	return conf_refuse(c, why, "node", "id",
-	    "\"%s\" is not a valid name: it must not be empty or contain blanks or = , /", c->node_id);
+	    "\"%s\" is not a valid name: it must not be empty or contain blanks or = , ; /", c->node_id);
 }
 
 static enum err check_advertised(const struct conf *c, struct buf *why)
@@ -407,7 +429,9 @@ enum err conf_complete(struct conf *c, struct buf *why)
 {
 	enum err e;
 
-	if ((e = fill_id(c, why)) != ERR_OK || (e = check_node_id(c, why)) != ERR_OK)
+	fill_advertised_ports(c);
+	if ((e = fill_id(c, why)) != ERR_OK || (e = conf_input_settle_id(c, why)) != ERR_OK ||
+	    (e = check_node_id(c, why)) != ERR_OK)
 		return e;
 	if ((e = fill_data(c, why)) != ERR_OK || (e = fill_run(c, why)) != ERR_OK)
 		return e;

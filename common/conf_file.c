@@ -1,66 +1,22 @@
 #define _GNU_SOURCE
 #include <dirent.h>
 #include <errno.h>
-#include <ini.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/conf_input.h"
 #include "common/conf_type.h"
-
-/*
- * The only file that uses libinih. It passes the lines through next_line(), because inih silently splits long lines,
- * and doesn't tell its handler the line number.
- */
-#define LINE_BYTES_MAX 4096
+#include "common/ini_file.h"
 
 struct reading {
 	struct conf *conf;
-	FILE *file;
 	const char *path;
-	char *text; /* allocated by getline(3) */
-	size_t text_cap;
-	unsigned line;
 	unsigned seen[CONF_OPTIONS]; /* the line where option n was last set in this file; 0: not yet */
-	struct buf *why;
-	bool failed; /* *why has the first mistake; the rest is ignored */
+	bool after_list; /* the last value may be the beginning of a list */
 };
-
-__attribute__((format(printf, 2, 3))) static int refuse(struct reading *r, const char *format, ...)
-{
-	va_list ap;
-	char *text;
-
-	if (r->failed)
-		return 0;
-	r->failed = true;
-	va_start(ap, format);
-	if (vasprintf(&text, format, ap) == -1)
-		abort();
-	va_end(ap);
-	buf_printf(r->why, "%s:%u: %s", r->path, r->line, text);
-	free(text);
-	return 0;
-}
-
-/* An ini_reader. Returns the next line without leading blanks, which inih could take for a continuation. */
-static char *next_line(char *to, int room, void *arg)
-{
-	struct reading *r = arg;
-	ssize_t size = r->failed ? -1 : getline(&r->text, &r->text_cap, r->file);
-
-	if (size == -1)
-		return NULL;
-	r->line++;
-	if (size >= room)
-		refuse(r, "the line is longer than %d bytes", room - 1);
-	else if (strlen(r->text) != (size_t)size)
-		refuse(r, "there is a NUL in the line");
-	else
-		return strcpy(to, r->text + strspn(r->text, " \t"));
-	return NULL;
-}
 
 static size_t number_of_option(const struct conf_option *o)
 {
@@ -71,87 +27,112 @@ static size_t number_of_option(const struct conf_option *o)
 	return n;
 }
 
-/* inih would silently make such a comment a part of the value. It removes only comments that begin with a semicolon. */
-static bool has_comment(const char *value)
+static bool is_conf_option(const char *section, const char *name)
 {
-	return value[0] == '#' || strstr(value, " #") != NULL || strstr(value, "\t#") != NULL;
+	const struct conf_type *type;
+
+	return conf_find(section, name, &type) != NULL;
 }
 
-static void note_file_origin(const struct reading *r, const struct conf_option *o)
+/*
+ * Returns the value, which the caller frees; NULL if it is refused. In "a ; b" the semicolon may separate two items, or
+ * comment one out. It is taken for a separator where a wrong guess opens the node to nobody.
+ */
+static char *settle_comment(
+    const struct reading *r, const struct conf_option *o, const struct ini_entry *e, struct buf *why)
 {
-	char *origin = xasprintf("%s:%u", r->path, r->line);
+	struct buf value = { 0 };
+	const char *rest = e->comment;
+	char *result;
 
-	conf_set_origin(r->conf, o, origin);
-	free(origin);
+	if (!e->quoted &&
+	    (e->value[0] == '#' || strstr(e->value, " #") != NULL || strstr(e->value, "\t#") != NULL)) {
+		buf_printf(why,
+		    "a comment after a value needs a blank after its #, and a value with # needs quotation "
+		    "marks: %s",
+		    e->value);
+		return NULL;
+	}
+	if (rest[0] != ';' || e->value[0] == '\0' || !conf_input_is_item(o, rest + 1))
+		return xstrdup(e->value);
+	if (strchr(e->value, ',') != NULL) {
+		log_warnx("%s:%u: [%s] %s: \"%s\" is a comment, and no part of the list", r->path, e->line,
+		    o->section, o->name, rest);
+		return xstrdup(e->value);
+	}
+	if (strcmp(o->section, "http") == 0 || strcmp(o->section, "peer") == 0) {
+		buf_printf(why,
+		    "[%s] %s: \"%s\" may be a comment or a part of the list; separate items with commas, and "
+		    "begin a comment with #",
+		    o->section, o->name, rest);
+		return NULL;
+	}
+	buf_append_text(&value, e->value);
+	for (size_t size; rest[0] == ';' && conf_input_is_item(o, rest + 1); rest += size)
+		buf_append(&value, bytes_of(rest, size = 1 + strcspn(rest + 1, ";")));
+	log_warnx("%s:%u: [%s] %s: the semicolon is read as a comma; begin a comment with #", r->path,
+	    e->line, o->section, o->name);
+	result = xstrdup(buf_text(&value));
+	buf_free(&value);
+	return result;
 }
 
-static int on_option(void *arg, const char *section, const char *name, const char *value)
+static bool refuse_unknown_option(const struct reading *r, const struct ini_entry *e, struct buf *why)
+{
+	conf_set(r->conf, e->section, e->name, e->value, why);
+	if (r->after_list)
+		buf_append_text(why, "; to wrap a list, end its line with a comma and indent the next");
+	return false;
+}
+
+static bool on_option(void *arg, const struct ini_entry *e, struct buf *why)
 {
 	struct reading *r = arg;
 	const struct conf_type *type;
-	const struct conf_option *o = conf_find(section, name, &type);
-	struct buf why = { 0 };
+	const struct conf_option *o = conf_find(e->section, e->name, &type);
+	char *value, *origin;
+	unsigned *seen;
+	bool good;
 
-	if (r->failed)
-		return 0;
-	if (has_comment(value))
-		return refuse(r, "a comment must be on a line of its own, not after a value: %s", value);
-	if (o != NULL && !type->repeats && r->seen[number_of_option(o)] != 0)
-		return refuse(
-		    r, "[%s] %s was given in line %u already", section, name, r->seen[number_of_option(o)]);
+	if (o == NULL)
+		return refuse_unknown_option(r, e, why);
+	seen = &r->seen[number_of_option(o)];
+	if (*seen != 0 && !type->repeats) {
+		buf_printf(why, "[%s] %s was given in line %u already", o->section, o->name, *seen);
+		return false;
+	}
+	if ((value = settle_comment(r, o, e, why)) == NULL)
+		return false;
 	/* A list in this file replaces that of an earlier file. */
-	if (o != NULL && r->seen[number_of_option(o)] == 0)
-		conf_reset(r->conf, section, name);
-	if (conf_set(r->conf, section, name, value, &why) != ERR_OK)
-		refuse(r, "%s", buf_text(&why));
-	else if (why.size > 0)
-		log_warnx("%s:%u: %s", r->path, r->line, buf_text(&why));
-	buf_free(&why);
-	if (r->failed)
-		return 0;
-	note_file_origin(r, o);
-	r->seen[number_of_option(o)] = r->line;
-	return 1;
-}
-
-static void parse(struct reading *r)
-{
-	int bad;
-
-	/* The library's settings are global variables. Only this function uses the library. */
-	ini_use_stack = false;
-	ini_allow_realloc = false;
-	ini_max_line = ini_initial_alloc = LINE_BYTES_MAX;
-	ini_allow_multiline = false;
-	ini_allow_no_value = false;
-	ini_stop_on_first_error = true;
-	bad = ini_parse_stream(next_line, r, on_option, r);
-	if (bad != 0)
-		refuse(r, "this is neither [section] nor name = value");
+	if (*seen == 0)
+		conf_reset(r->conf, o->section, o->name);
+	*seen = e->line;
+	r->after_list = type->repeats || strchr(value, ',') != NULL;
+	origin = xasprintf("%s:%u", r->path, e->line);
+	good =
+	    conf_input_set(r->conf, o, &(struct conf_input){ value, e->literal, e->quoted }, why) == ERR_OK;
+	if (good && why->size > 0)
+		log_warnx("%s: %s", origin, buf_text(why));
+	conf_set_origin(r->conf, o, origin);
+	free(origin);
+	free(value);
+	return good;
 }
 
 static enum err read_file(struct conf *c, const char *path, struct buf *why)
 {
-	struct reading r = { .conf = c, .path = path, .why = why, .file = fopen(path, "re") };
-	enum err e = ERR_OK;
-
-	if (r.file == NULL) {
-		e = err_from_errno(errno);
-		buf_printf(why, "%s: %s", path, strerror(errno));
-		return e;
-	}
-	parse(&r);
-	if (!r.failed && ferror(r.file))
-		refuse(&r, "it cannot be read: %s", strerror(errno));
-	fclose(r.file);
-	free(r.text);
-	return r.failed ? ERR_BAD_REQUEST : ERR_OK;
+	return ini_file_read(
+	    path, is_conf_option, on_option, &(struct reading){ .conf = c, .path = path }, why);
 }
 
 static int is_part(const struct dirent *d)
 {
 	const char *end = strrchr(d->d_name, '.');
 
+	/* Some editors save under such names without asking. */
+	if (end != NULL && strcmp(end, ".conf") != 0 &&
+	    (strcasecmp(end, ".conf") == 0 || strcasestr(d->d_name, ".conf.txt") != NULL))
+		log_warnx("conf.d/%s is not read, because its name does not end with .conf", d->d_name);
 	return d->d_name[0] != '.' && end != NULL && strcmp(end, ".conf") == 0;
 }
 

@@ -4,26 +4,13 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/addr.h"
+#include "common/addr_input.h"
 #include "common/conf_type.h"
-
-/* Takes a whole number from the start of *text, and moves *text behind it. */
-static bool take_number(const char **text, uint64_t *out)
-{
-	const char *at = *text;
-	uint64_t v = 0;
-
-	if (*at < '0' || *at > '9')
-		return false;
-	for (; *at >= '0' && *at <= '9'; at++)
-		if (__builtin_mul_overflow(v, 10, &v) || __builtin_add_overflow(v, *at - '0', &v))
-			return false;
-	*text = at;
-	*out = v;
-	return true;
-}
+#include "common/quantity.h"
+#include "common/unicode.h"
 
 #define NEVER "never"
+#define URLS_BYTES_MAX 32768
 
 struct unit {
 	const char *name;
@@ -57,14 +44,9 @@ static const struct unit no_units[] = {
 
 static bool take_quantity(const char *text, const struct unit *units, uint64_t *out)
 {
-	uint64_t v;
-
-	if (!take_number(&text, &v))
-		return false;
-	for (const struct unit *u = units; u->name != NULL; u++)
-		if (strcmp(text, u->name) == 0)
-			return !__builtin_mul_overflow(v, u->factor, out) && *out <= INT64_MAX;
-	return false;
+	return (units == span_units   ? quantity_parse_ns
+		: units == byte_units ? quantity_parse_bytes
+				      : quantity_parse_count)(bytes_text(text), out);
 }
 
 static void show_quantity(uint64_t v, const struct unit *units, struct buf *to)
@@ -111,7 +93,7 @@ const struct conf_type conf_type_number = { read_number, show_number, NULL, fals
 static enum err read_bytes(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
 	return read_quantity(
-	    field, text, byte_units, "a number of bytes like 4096, 64KiB, 2MiB, 1GiB", o, why);
+	    field, text, byte_units, "a number of bytes like 4096, 64KiB, 1.5MiB, 1GB", o, why);
 }
 
 static void show_bytes(const void *field, struct buf *to)
@@ -140,8 +122,8 @@ const struct conf_type conf_type_size = { read_size, show_bytes, NULL, false };
 static enum err read_span(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
 	uint64_t ns;
-	enum err e =
-	    read_quantity(&ns, text, span_units, "a time with its unit like 500ms, 10s, 2m, 1h", o, why);
+	enum err e = read_quantity(
+	    &ns, text, span_units, "a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d", o, why);
 
 	if (e == ERR_OK)
 		*(conf_span *)field = (struct span){ (int64_t)ns };
@@ -173,15 +155,13 @@ static void show_silence(const void *field, struct buf *to)
 
 const struct conf_type conf_type_silence = { read_silence, show_silence, NULL, false };
 
-/* Refuses what a configuration file can't represent: blanks at the ends are trimmed there, and a semicolon after a
- * blank begins a comment. */
 static enum err check_line(const char *text, struct buf *why)
 {
 	size_t size = strlen(text);
 
 	for (size_t i = 0; i < size; i++)
-		if ((unsigned char)text[i] < 0x20 || text[i] == 0x7f || text[i] == ';') {
-			buf_append_text(why, "it must not contain semicolons or control characters");
+		if ((unsigned char)text[i] < 0x20 || text[i] == 0x7f) {
+			buf_append_text(why, "it must not contain control characters");
 			return ERR_BAD_REQUEST;
 		}
 	if (size > 0 && (text[0] == ' ' || text[size - 1] == ' ')) {
@@ -222,6 +202,17 @@ static void release_text(void *field)
 }
 
 const struct conf_type conf_type_text = { read_text, show_text, release_text, false };
+const struct conf_type conf_type_path = { read_text, show_text, release_text, false };
+
+static enum err read_names(void *field, const char *text, const struct conf_option *o, struct buf *why)
+{
+	if (strpbrk(text, "\"'[]=") == NULL)
+		return read_text(field, text, o, why);
+	buf_printf(why, "%s is not a list like n4, 10.0.0.4, *.db.example.com", text);
+	return ERR_BAD_REQUEST;
+}
+
+const struct conf_type conf_type_names = { read_names, show_text, release_text, false };
 
 static void release_file(void *field)
 {
@@ -235,18 +226,28 @@ _Static_assert(offsetof(struct conf_file, path) == 0, "the path is read and show
 const struct conf_type conf_type_file = { read_text, show_text, release_file, false };
 const struct conf_type conf_type_key = { read_text, show_text, release_file, false };
 
+/* An advertised host stays without a port, until conf_complete() gives it that of the listener. */
+static void drop_default_port(char *address, const char *typed)
+{
+	struct endpoint e;
+
+	if (!endpoint_parse(unicode_trim(bytes_text(typed)), &e) && strchr(typed, '/') == NULL &&
+	    strrchr(address, ':') != NULL)
+		*strrchr(address, ':') = '\0';
+}
+
 static enum err read_addr(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
-	bool may_be_empty = strcmp(o->min, "0") == 0;
-	struct addr a;
+	bool advertised = strcmp(o->min, "0") == 0;
+	char *strict = text[0] == '\0' && advertised ? xstrdup("") : addr_input_peer(bytes_text(text));
 
-	if (!(text[0] == '\0' && may_be_empty) &&
-	    (check_line(text, why) != ERR_OK || !addr_parse(bytes_text(text), &a))) {
-		buf_clear(why);
+	if (strict == NULL) {
 		buf_printf(why, "\"%s\" is not an address like 10.0.0.1:9000, [::1]:9000 or :9000", text);
 		return ERR_BAD_REQUEST;
 	}
-	replace_text(field, xstrdup(text));
+	if (advertised)
+		drop_default_port(strict, text);
+	replace_text(field, strict);
 	return ERR_OK;
 }
 
@@ -263,8 +264,11 @@ static enum err read_endpoints(void *field, const char *text, size_t least, size
 	bool good = true;
 
 	while (good && addr_next(&list, &one)) {
-		good = endpoint_parse(one, &e) && fits(&e);
-		buf_printf(&canonical, "%s%.*s", count++ > 0 ? ", " : "", (int)one.size, one.data);
+		char *strict = addr_input_http(one);
+
+		if ((good = strict != NULL && endpoint_parse(bytes_text(strict), &e) && fits(&e)))
+			buf_printf(&canonical, "%s%s", count++ > 0 ? ", " : "", strict);
+		free(strict);
 	}
 	good = good && count >= least && count <= most;
 	if (good)
@@ -282,9 +286,13 @@ static bool has_port(const struct endpoint *e)
 
 static enum err read_url(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
-	(void)o;
-	return read_endpoints(
+	enum err e = read_endpoints(
 	    field, text, 0, 1, has_port, "an address like host:8080 or https://host:8443", why);
+
+	(void)o;
+	if (e == ERR_OK && strchr(text, ',') == NULL)
+		drop_default_port(*(char **)field, text);
+	return e;
 }
 
 const struct conf_type conf_type_url = { read_url, show_text, release_text, false };
@@ -297,30 +305,56 @@ static bool has_host(const struct endpoint *e)
 static enum err read_urls(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
 	(void)o;
+	if (strlen(text) > URLS_BYTES_MAX) {
+		buf_printf(why, "the list is longer than %d bytes", URLS_BYTES_MAX);
+		return ERR_BAD_REQUEST;
+	}
 	return read_endpoints(
 	    field, text, 0, SIZE_MAX, has_host, "a list like host1:8080, https://host2:8443", why);
 }
 
 const struct conf_type conf_type_urls = { read_urls, show_text, release_text, true };
 
-/* An origin with a path or a wildcard would never match. */
-static bool is_origin(struct bytes origin)
+/* Appends an origin as browsers spell it: without a slash or a default port. One with a path or a wildcard would never
+ * match. */
+static bool put_origin(struct bytes origin, struct buf *to)
 {
 	const char *text = (const char *)origin.data; /* a part of a string */
-	size_t scheme = strncmp(text, "http://", 7) == 0 ? 7 : strncmp(text, "https://", 8) == 0 ? 8 : 0;
+	size_t scheme = strncasecmp(text, "http://", 7) == 0    ? 7
+			: strncasecmp(text, "https://", 8) == 0 ? 8
+								: 0;
+	const struct bytes port = bytes_text(scheme == 7 ? ":80" : ":443");
+	struct bytes host = bytes_of(text + scheme, origin.size - scheme);
 
-	return scheme > 0 && origin.size > scheme && scheme + strcspn(text + scheme, "/*?#@ ") >= origin.size;
+	if (scheme == 0)
+		return false;
+	if (host.size > 0 && host.data[host.size - 1] == '/')
+		host.size--;
+	if (host.size > port.size &&
+	    bytes_equal(bytes_of(host.data + host.size - port.size, port.size), port))
+		host.size -= port.size;
+	buf_printf(to, "%s%s://%.*s", to->size > 0 ? ", " : "", scheme == 7 ? "http" : "https",
+	    (int)host.size, host.data);
+	for (size_t i = 0; i < host.size; i++)
+		if (host.data[i] >= 0x80 || strchr("/*?#@ \"'", host.data[i]) != NULL)
+			return false;
+	return host.size > 0;
 }
 
 static enum err read_origins(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
-	for (struct bytes list = bytes_text(text), one; addr_next(&list, &one);)
-		if (one.size == 0 || !is_origin(one)) {
-			buf_append_text(
-			    why, "it must be a list like https://app.example, http://localhost:3000");
-			return ERR_BAD_REQUEST;
-		}
-	return read_text(field, text, o, why);
+	struct buf canonical = { 0 };
+	bool good = true;
+	enum err e;
+
+	for (struct bytes list = bytes_text(text), one; good && addr_next(&list, &one);)
+		good = one.size > 0 && put_origin(one, &canonical);
+	if (!good)
+		buf_append_text(
+		    why, "it must be a list like https://app.example, http://localhost:3000, in ASCII");
+	e = good ? read_text(field, buf_text(&canonical), o, why) : ERR_BAD_REQUEST;
+	buf_free(&canonical);
+	return e;
 }
 
 const struct conf_type conf_type_origins = { read_origins, show_text, release_text, true };
@@ -356,16 +390,22 @@ static enum err read_members(void *field, const char *text, const struct conf_op
 	struct bytes list = bytes_text(text), id, address;
 	struct buf canonical = { 0 };
 	enum err e = ERR_OK;
-	struct addr a;
 
 	(void)o;
-	while (e == ERR_OK && addr_next_member(&list, &id, &address)) {
-		if (!is_id(id) || !addr_parse(address, &a) || a.host[0] == '\0') {
+	for (size_t count = 0; e == ERR_OK && addr_next_member(&list, &id, &address); count++) {
+		char *strict = addr_input_peer(address);
+
+		e = ERR_BAD_REQUEST;
+		if (!is_id(id) || strict == NULL || strict[0] == ':') {
 			buf_printf(why, "\"%s\" is not a list like n1=host1:9000, n2=host2:9000", text);
-			e = ERR_BAD_REQUEST;
+		} else if (count == CONF_MEMBERS_MAX) {
+			buf_printf(why, "a cluster has at most %d members", CONF_MEMBERS_MAX);
+		} else {
+			buf_printf(
+			    &canonical, "%s%.*s=%s", count > 0 ? ", " : "", (int)id.size, id.data, strict);
+			e = ERR_OK;
 		}
-		buf_printf(&canonical, "%s%.*s=%.*s", canonical.size > 0 ? ", " : "", (int)id.size, id.data,
-		    (int)address.size, address.data);
+		free(strict);
 	}
 	if (e == ERR_OK)
 		replace_text(field, xstrdup(buf_text(&canonical)));

@@ -1,3 +1,4 @@
+#define _GNU_SOURCE /* vasprintf */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +8,8 @@
 
 #include "common/addr.h"
 #include "common/quantity.h"
+#include "common/conf_input.h"
+#include "common/escape.h"
 #include "daemon/args.h"
 #include "daemon/args_names.h"
 
@@ -28,13 +31,16 @@ struct scan {
 
 __attribute__((noreturn, format(printf, 2, 3))) static void refuse(int status, const char *format, ...)
 {
+	struct buf line = { 0 };
 	va_list ap;
+	char *text;
 
-	fputs("holdfastd: ", stderr);
 	va_start(ap, format);
-	vfprintf(stderr, format, ap);
+	if (vasprintf(&text, format, ap) == -1)
+		abort();
 	va_end(ap);
-	fputc('\n', stderr);
+	escape_text(&line, bytes_text(text), "\\");
+	fprintf(stderr, "holdfastd: %s\n", buf_text(&line));
 	_exit(status);
 }
 
@@ -67,30 +73,32 @@ static void note_flag_origin(const struct scan *s, struct conf *c, size_t option
 	free(origin);
 }
 
-static void set_from_flag(
-    struct scan *s, struct conf *c, const char *section, const char *name, const char *value)
+/* `before` is put before the value. Quotation marks reach a value from files like Docker's --env-file. */
+static void set_from_flag(struct scan *s, struct conf *c, const char *section, const char *name,
+    const char *before, const char *literal)
 {
 	size_t option = find_option(section, name);
+	char *clean = conf_input_clean(literal), *value = xasprintf("%s%s", before, clean);
 	struct buf why = { 0 };
 
 	/* A list from the layer below is replaced, not extended. */
 	if (!s->given[option])
 		conf_reset(c, section, name);
 	s->given[option] = true;
-	if (conf_set(c, section, name, value, &why) != ERR_OK)
+	if (conf_input_set(c, conf_option(option), &(struct conf_input){ value, literal, false }, &why) !=
+	    ERR_OK)
 		refuse(EX_CONFIG, "%s: %s", s->flag, buf_text(&why));
 	if (why.size > 0 && !s->quiet)
 		log_warnx("%s: %s", s->flag, buf_text(&why));
 	buf_free(&why);
+	free(value);
+	free(clean);
 	note_flag_origin(s, c, option);
 }
 
 static void set_by(struct scan *s, struct conf *c, const struct other_name *n, const char *value)
 {
-	char *whole = xasprintf("%s%s", n->before, value);
-
-	set_from_flag(s, c, n->section, n->option, whole);
-	free(whole);
+	set_from_flag(s, c, n->section, n->option, n->before, value);
 	if (strcmp(n->section, "peer") == 0)
 		s->bound = strcasecmp(n->name, "bind") == 0;
 }
@@ -107,7 +115,7 @@ static bool take_option(struct scan *s, struct conf *c)
 	}
 	if (o == NULL)
 		return false;
-	set_from_flag(s, c, o->section, o->name, value_of(s));
+	set_from_flag(s, c, o->section, o->name, "", value_of(s));
 	if (strcmp(o->section, "peer") == 0 && strcmp(o->name, "listen") == 0)
 		s->bound = false;
 	return true;
@@ -181,22 +189,19 @@ __attribute__((noreturn)) static void refuse_unknown(const struct scan *s)
 	refuse(EX_USAGE, "there is no flag %s; the nearest is --%s (--help lists all)", s->flag, nearest);
 }
 
-/* A plain word is more likely a typing mistake than a data directory. It must not create one and start a node there. */
-__attribute__((noreturn)) static void refuse_word(const struct scan *s)
+/* A first argument like "status" is meant as a command. It must not create a directory and start a node there. */
+static void refuse_command_word(const struct scan *s)
 {
 	char *plain = names_plain(s->flag);
 	const struct command *c = names_find_command(plain);
 
-	if (c != NULL && c->word[0] != '\0')
+	if (c != NULL && strcmp(c->word, plain) == 0)
 		refuse(
 		    EX_USAGE, "there is no command \"%s\": did you mean holdfastd --%s?", s->flag, c->word);
 	if (strcmp(plain, "status") == 0)
 		refuse(EX_USAGE, "there is no command \"status\": ask the running node with curl "
 				 "http://HOST:PORT/v1/status");
-	refuse(EX_USAGE,
-	    "\"%s\" is not a flag, and no data directory has that name: to create one, write ./%s (--help "
-	    "lists the flags)",
-	    s->flag, s->flag);
+	free(plain);
 }
 
 static void take_data_directory(struct scan *s, struct conf *c)
@@ -204,10 +209,8 @@ static void take_data_directory(struct scan *s, struct conf *c)
 	if (s->data != NULL)
 		refuse(EX_USAGE, "\"%s\" is not expected here: the data directory is %s already", s->flag,
 		    s->data);
-	if (strchr(s->flag, '/') == NULL && access(s->flag, F_OK) == -1)
-		refuse_word(s);
 	s->data = s->flag;
-	set_from_flag(s, c, "node", "data", s->flag);
+	set_from_flag(s, c, "node", "data", "", s->flag);
 }
 
 static void take_flag(struct scan *s, struct conf *c)
@@ -226,6 +229,8 @@ static void take_flag(struct scan *s, struct conf *c)
 static void scan(struct scan *s, char **argv, struct conf *c)
 {
 	s->next = argv + 1;
+	if ((s->flag = *s->next) != NULL && s->flag[0] != '\0' && access(s->flag, F_OK) == -1)
+		refuse_command_word(s);
 	while (s->what != ARGS_HELP && s->what != ARGS_VERSION && s->what != ARGS_BUILD && *s->next != NULL) {
 		s->flag = *s->next++;
 		if (s->flag[0] == '-')
@@ -235,16 +240,46 @@ static void scan(struct scan *s, char **argv, struct conf *c)
 	}
 }
 
-static void take_variables(struct scan *s, struct conf *c)
+static void take_variables(struct scan *s, struct conf *c, const char *prefix)
 {
 	const struct other_name *v;
 
 	for (size_t i = 0; (v = names_variable(i)) != NULL; i++) {
-		const char *value = getenv(s->flag = v->name);
+		char *name = xasprintf("%s%s", prefix, v->name);
+		const char *value = getenv(s->flag = name);
+		char *clean = conf_input_clean(value != NULL ? value : "");
 
-		if (value != NULL && value[0] != '\0')
+		if (value != NULL && clean[0] != '\0')
 			set_by(s, c, v, value);
+		free(clean);
+		free(name);
 	}
+	s->flag = NULL;
+}
+
+static bool holds_node(const char *data)
+{
+	char *id = conf_input_stored_id(data);
+	bool holds = id != NULL;
+
+	free(id);
+	return holds;
+}
+
+/* A container may have its data in the image's default directory, although its file names another: an older image sets
+ * DATA_DIR. Such a node must not start empty. */
+static void stay_with_data(struct conf *c, const char *usual)
+{
+	char *identity = xasprintf("%s/identity", c->node_data);
+
+	if (usual[0] != '\0' && holds_node(usual) && access(identity, F_OK) == -1) {
+		log_warnx("[node] data: the node's data lies in %s, so %s is not used; move it while the "
+			  "node is stopped",
+		    usual, c->node_data);
+		free(c->node_data);
+		c->node_data = xstrdup(usual);
+	}
+	free(identity);
 }
 
 static enum err read_files(const struct scan *s, struct conf *c, struct buf *why)
@@ -272,12 +307,13 @@ static bool needs_conf(enum args_what what)
 	       what != ARGS_BUILD;
 }
 
-/* Flags win over variables, and variables over files. But a flag may name the file, so the flags are read both before
- * and after the files. */
+/* Flags win over variables, variables over files, and files over default variables. But a flag may name the file, so
+ * the flags are read both before and after the files. */
 static enum err read_all(struct scan *s, char **argv, struct conf *c, struct buf *why)
 {
 	struct conf *from_flags = conf_new();
-	struct scan above = { 0 }, again = { 0 };
+	struct scan below = { 0 }, above = { 0 }, again = { 0 };
+	char *usual;
 	enum err e;
 
 	*s = (struct scan){ .quiet = true };
@@ -287,10 +323,16 @@ static enum err read_all(struct scan *s, char **argv, struct conf *c, struct buf
 	check_commands(s);
 	if (!needs_conf(s->what))
 		return ERR_OK;
-	if ((e = read_files(s, c, why)) != ERR_OK)
+	take_variables(&below, c, ARGS_DEFAULT_PREFIX);
+	usual = xstrdup(c->node_data);
+	if ((e = read_files(s, c, why)) == ERR_OK && !s->given[find_option("node", "data")] &&
+	    getenv("DATA_DIR") == NULL)
+		stay_with_data(c, usual);
+	free(usual);
+	if (e != ERR_OK)
 		return e;
-	take_variables(&above, c);
-	again.bound = above.bound;
+	take_variables(&above, c, "");
+	again.bound = above.bound || below.bound;
 	scan(&again, argv, c);
 	if (again.bound && c->node_id[0] == '\0' && (e = name_after_peer(c, why)) != ERR_OK)
 		return e;

@@ -201,7 +201,9 @@ void args_print_help(FILE *to)
 	fputs("\nShort names, and other servers' names:\n", to);
 	for (size_t i = 0; i < FLAG_COUNT; i++)
 		print_other_name(to, "--", &flags[i]);
-	fputs("\nEnvironment variables, which win over files:\n", to);
+	fputs("\nEnvironment variables, which win over files (with " ARGS_DEFAULT_PREFIX
+	      " before them, files win):\n",
+	    to);
 	for (size_t i = 0; i < VARIABLE_COUNT; i++)
 		print_other_name(to, "", &variables[i]);
 	fputs("\nEvery option as a flag. Flags win over files and variables:\n", to);

@@ -8,6 +8,8 @@
 #ifndef SYSCONFDIR
 #define SYSCONFDIR "/etc"
 #endif
+/* Before the name of a variable: it gives a default, over which files win. */
+#define ARGS_DEFAULT_PREFIX "HOLDFAST_DEFAULT_"
 #define ARGS_CONF_PATH SYSCONFDIR "/holdfast"
 
 /* A flag or variable for an option: a row of flag.def. */

@@ -44,8 +44,10 @@ static const char *type_text(const char *type)
 {
 	static const char *const texts[][2] = {
 		{ "text", "Text" },
+		{ "path", "A path" },
+		{ "names", "A list of names" },
 		{ "number", "A number" },
-		{ "span", "A time: 500ms, 10s, 2m, 1h" },
+		{ "span", "A time: 500ms, 10s, 1h30m, 1d" },
 		{ "silence", "A time, like 10m, or the word never" },
 		{ "bytes", "Bytes: 4096, 64KiB, 2MiB, 1GiB" },
 		{ "size", "Bytes: 4096, 64KiB, 1MiB" },
@@ -109,6 +111,37 @@ static void print_options(void)
 	}
 }
 
+static void print_values(void)
+{
+	fputs(
+	    ".SH VALUES\n"
+	    "Spaces, invisible characters and quotation marks around a value are removed, in flags and "
+	    "variables too.\n"
+	    "In a file, quotation marks protect # and ; in a value. Double a mark to have it in the value.\n"
+	    ".TP\n.B Times\n"
+	    "500ms, 1.5s, 5 s, 1h30m, 1d. The units are ns, us, ms, s, m, h, d and w, or words like min and "
+	    "days.\n"
+	    ".TP\n.B Sizes\n"
+	    "4096, 512 MiB, 1.5GiB, 1GB. KiB, MiB, GiB and TiB are powers of 1024, and so are K, M, G and "
+	    "T.\n"
+	    "kB, MB, GB and TB are powers of 1000.\n"
+	    ".TP\n.B Addresses\n"
+	    "A host alone has port 8080 for HTTP and 9000 between nodes. An advertised host has the port of "
+	    "its listener.\n"
+	    "A URL may end with a slash; without a port it has 80 or 443.\n"
+	    ".TP\n.B Paths\n"
+	    "~ and ~USER at the beginning are home directories. Variables are not expanded.\n"
+	    ".TP\n.B Lists\n"
+	    "Commas separate the items. After a comma, a list may go on in an indented line.\n"
+	    "In a list without commas, a blank and ; before another item are ambiguous.\n"
+	    "In [cluster] and [node] they count as a comma, with a warning. In [http] and [peer] they are an "
+	    "error.\n"
+	    ".PP\n"
+	    "If a node already has its data under a literal name, with quotation marks or ~, it keeps that "
+	    "name and warns.\n",
+	    stdout);
+}
+
 static void print_5(void)
 {
 	fputs(
@@ -121,15 +154,15 @@ static void print_5(void)
 	    ".br\n"
 	    ".I /etc/holdfast/conf.d/*.conf\n"
 	    ".SH DESCRIPTION\n"
-	    "The file has sections in brackets. Each option has a line of its own:\n"
-	    ".IR \"name\" \" = \" value .\n"
+	    "The file has sections in brackets. Each option has a line of its own,\n"
+	    ".IR \"name\" \" = \" value ,\n"
+	    "which may begin with the section: [http] ui = no.\n"
+	    "The file may be UTF\\-8 or UTF\\-16, with any kind of line ends, and has at most 4 MiB.\n"
 	    ".PP\n"
-	    "A line that begins with # or ; is a comment. A ; after a blank begins a comment, too. A # after "
-	    "a "
-	    "value is an error.\n"
-	    "A line has at most 4095 bytes.\n"
+	    "A line that begins with # or ; is a comment.\n"
+	    "After a value, a comment begins with a blank and ; or with a # between blanks.\n"
 	    "A file may contain each option once, except\n"
-	    ".BR members \" and \" join ,\n"
+	    ".BR members \", \" join \" and \" origins ,\n"
 	    "where later lines add to the list.\n"
 	    ".PP\n"
 	    "The node reads holdfast.conf first, then the files in conf.d in alphabetical order. Later files "
@@ -141,9 +174,10 @@ static void print_5(void)
 	    ".BR \"holdfastd \\-t\" .\n"
 	    ".PP\n"
 	    "On SIGHUP the node reads its configuration again. If anything is wrong, it keeps the old one.\n"
-	    "Workers that are replaced finish their requests first.\n"
-	    ".SH OPTIONS\n",
+	    "Workers that are replaced finish their requests first.\n",
 	    stdout);
+	print_values();
+	fputs(".SH OPTIONS\n", stdout);
 	print_options();
 	fputs(".SH SEE ALSO\n.BR holdfast\\-cluster (7),\n.BR holdfastd (8)\n", stdout);
 }
@@ -235,7 +269,9 @@ static void print_8_beginning(void)
 	      "The configuration: a file, or a directory with holdfast.conf and conf.d/*.conf.\n"
 	      "One of these files must exist in it.\n"
 	      "The default is /etc/holdfast, if it exists.\n"
-	      ".TP\n.BR \\-t \", \" \\-\\-test\nCheck the configuration and exit.\n"
+	      ".TP\n.BR \\-t \", \" \\-\\-test\nCheck the configuration, its files and the directories as a "
+	      "start would, and exit.\n"
+	      "It tries no port and takes no lock, so the node may be running.\n"
 	      ".TP\n.BR \\-T \", \" \\-\\-print\nPrint the whole configuration as a file and exit.\n"
 	      ".TP\n.BR \\-h \", \" \\-\\-help\nExplain every option and exit.\n"
 	      ".TP\n.B \\-\\-version\nPrint the version and exit.\n"
@@ -324,7 +360,9 @@ static void print_8(void)
 	      "is a flag too:\n",
 	    stdout);
 	print_flags();
-	fputs(".SH ENVIRONMENT\nAn empty variable counts as unset.\n", stdout);
+	fputs(".SH ENVIRONMENT\nAn empty variable counts as unset.\n"
+	      "With HOLDFAST_DEFAULT_ before its name, a variable gives a default, and files win over it.\n",
+	    stdout);
 	print_other_names(false);
 	print_8_end();
 }

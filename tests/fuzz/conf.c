@@ -49,6 +49,7 @@ static void check_print(const struct conf *c)
 
 	conf_print(c, &text);
 	assert(read_text(again, buf_bytes(&text), &why) == ERR_OK);
+	assert(conf_complete(again, &why) == ERR_OK);
 	assert(conf_equal(c, again));
 	conf_free(again);
 	buf_free(&text);

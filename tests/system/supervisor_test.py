@@ -285,7 +285,7 @@ def test_two_listeners_on_one_port_are_a_configuration_error_that_names_both_opt
         (["--raft-elction", "1s"], 64, "the nearest is --raft-election"),
         (["--raft-election"], 64, "--raft-election needs a value"),
         (["./somewhere", "elsewhere"], 64, "elsewhere"),
-        (["somewhere"], 64, "no data directory has that name"),
+        (["status"], 64, "there is no command"),
         (["-t", "-c", "/proc/self/fdinfo"], 78, "the directory has neither holdfast.conf"),
         (["-c", "/nonexistent"], 78, "/nonexistent: No such file"),
         (["--raft-election", "40ms"], 78, "three times [raft] heartbeat"),

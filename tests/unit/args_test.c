@@ -1,4 +1,4 @@
-/* links: daemon/args.c daemon/args_names.c common/conf.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/cgroup.c common/processors.c common/addr.c common/wire.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/clock.c -linih */
+/* links: daemon/args.c daemon/args_names.c common/conf.c common/ini_file.c common/conf_input.c common/home.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/cgroup.c common/processors.c common/addr.c common/wire.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/clock.c */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <setjmp.h>
@@ -101,6 +101,13 @@ static void every_spelling_means_its_option(void **state)
 		{ "--node-id=n1 --node-data=/d", "-id n1 --store_dir /d" },
 		{ "--node-id=n1 --node-data=/d", "-id n1 --datadir=/d" },
 		{ "--node-id=n1 --node-data=/d", "DATA_DIR=/d -id n1" },
+		{ "--node-id=n1 --node-data=node1", "--id n1 node1" },
+		{ "--node-id=n1 --node-data=test", "--id n1 test" },
+		{ "--node-id=n1 --node-data=c", "c --id n1" },
+		{ "--node-id=n1 --node-data=/d --port=81",
+		    "DATA_DIR=\"/d\"\r PORT='81' IDENTIFIER=n1\r JOIN=\"\"" },
+		{ "--node-id=n1 --port=81", "HOLDFAST_DEFAULT_PORT=81 -id n1" },
+		{ "--node-id=n1 --port=82", "HOLDFAST_DEFAULT_PORT=81 PORT=82 -id n1" },
 		{ "--node-id=n1 --node-data=./holdfast-n1", "-id n1" },
 	};
 
@@ -268,9 +275,6 @@ static void what_is_wrong_is_said_and_ends_it(void **state)
 		{ "status", 64,
 		    "holdfastd: there is no command \"status\": ask the running node with curl "
 		    "http://HOST:PORT/v1/status\n" },
-		{ "-id n1 dat", 64,
-		    "holdfastd: \"dat\" is not a flag, and no data directory has that name: to create one, "
-		    "write ./dat (--help lists the flags)\n" },
 		{ "-join", 64, "holdfastd: -join needs a value\n" },
 		{ "-t=yes", 64, "holdfastd: -t=yes takes no value\n" },
 		{ "--restore", 64, "holdfastd: --restore needs a value\n" },

@@ -1,4 +1,4 @@
-/* links: common/conf.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/cgroup.c common/processors.c common/addr.c common/wire.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/clock.c -linih */
+/* links: common/conf.c common/ini_file.c common/conf_input.c common/home.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/cgroup.c common/processors.c common/addr.c common/wire.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/clock.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -12,9 +12,13 @@
 
 #include "common/addr.h"
 #include "common/conf.h"
+#include "common/ini_file.h"
 #include "common/memory.h"
 #include "common/conf_type.h"
 #include "worker/kv/kv.h"
+#include "worker/raft/quorum.h"
+
+#define WRAP_HINT "; to wrap a list, end its line with a comma and indent the next"
 
 /* Sets one option of a fresh configuration; what is wrong with it, or "". The caller frees it. */
 static char *complaint(const char *section, const char *name, const char *value)
@@ -139,14 +143,15 @@ static void what_is_wrong_is_said(void **state)
 {
 	(void)state;
 	assert_complaint("raft", "election", "500",
-	    "[raft] election: \"500\" is not a time with its unit like 500ms, 10s, 2m, 1h");
+	    "[raft] election: \"500\" is not a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d");
 	assert_complaint("raft", "election", "-1s",
-	    "[raft] election: \"-1s\" is not a time with its unit like 500ms, 10s, 2m, 1h");
+	    "[raft] election: \"-1s\" is not a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d");
 	assert_complaint("raft", "election", "1ms", "[raft] election: 1ms is not between 30ms and 60s");
 	assert_complaint("raft", "election", "99999999999999999999s",
-	    "[raft] election: \"99999999999999999999s\" is not a time with its unit like 500ms, 10s, 2m, 1h");
-	assert_complaint("log", "segment", "64 KiB",
-	    "[log] segment: \"64 KiB\" is not a number of bytes like 4096, 64KiB, 2MiB, 1GiB");
+	    "[raft] election: \"99999999999999999999s\" is not a time with its unit like 500ms, 1.5s, 2m, "
+	    "1h30m, 1d");
+	assert_complaint("log", "segment", "64 KiBi",
+	    "[log] segment: \"64 KiBi\" is not a number of bytes like 4096, 64KiB, 1.5MiB, 1GB");
 	assert_complaint("log", "segment", "63KiB", "[log] segment: 63KiB is not between 64KiB and 1GiB");
 	assert_complaint("limits", "requests", "0x10", "[limits] requests: \"0x10\" is not a whole number");
 	assert_complaint(
@@ -163,11 +168,10 @@ static void what_is_wrong_is_said(void **state)
 	    "[http] dialects: \"\" is none of m2, hraft, raftdb, raft-kv-demo, raft-kv-example, and all and "
 	    "none stand alone");
 	assert_complaint("log", "level", "loud", "[log] level: \"loud\" is none of error, warn, info, debug");
-	assert_complaint(
-	    "node", "id", "a;b", "[node] id: it must not contain semicolons or control characters");
+	assert_complaint("node", "id", "a\tb", "[node] id: it must not contain control characters");
 	assert_complaint("node", "id", " a", "[node] id: it must not begin or end with a blank");
-	assert_complaint("http", "listen", "here",
-	    "[http] listen: \"here\" is not an address like 10.0.0.1:8080, [::1]:8080, tls://:8443 or "
+	assert_complaint("http", "listen", "he:re",
+	    "[http] listen: \"he:re\" is not an address like 10.0.0.1:8080, [::1]:8080, tls://:8443 or "
 	    "unix:/PATH (up to 100 bytes), or a list of up to 8");
 	assert_complaint("cluster", "members", "n1=:9000",
 	    "[cluster] members: \"n1=:9000\" is not a list like n1=host1:9000, n2=host2:9000");
@@ -210,20 +214,114 @@ static void a_bad_file_is_refused_with_its_line(void **state)
 {
 	(void)state;
 	assert_refused("[raft]\n\nelection = soon\n",
-	    ":3: [raft] election: \"soon\" is not a time with its unit like 500ms, 10s, 2m, 1h");
+	    ":3: [raft] election: \"soon\" is not a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d");
 	assert_refused("[raft]\nelektion = 1s\n[node]\nod = 1\n",
 	    ":2: there is no option [raft] elektion; the nearest is [raft] election");
 	assert_refused("id = n1\n", ":1: there is no option [] id; the nearest is [node] id");
 	assert_refused("[node]\nid = n1\nid = n2\n", ":3: [node] id was given in line 2 already");
-	assert_refused("[node]\nid\n", ":2: this is neither [section] nor name = value");
-	assert_refused("[node]\nid = n1 # the first\n",
-	    ":2: a comment must be on a line of its own, not after a value: n1 # the first");
+	assert_refused("[node]\nid\n", ":2: this is neither [section] nor name = value" WRAP_HINT);
+	assert_refused("[node]\ndata = /disk #2\n", ":2: a comment after a value needs a blank after its #, "
+						    "and a value with # needs quotation marks: /disk #2");
 	assert_refused("[raft]\nelection = # soon\n",
-	    ":2: a comment must be on a line of its own, not after a value: # soon");
-	assert_refused("[node\nid = 1\n", ":1: this is neither [section] nor name = value");
+	    ":2: [raft] election: \"\" is not a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d");
+	assert_refused("[node\nid = 1\n", ":1: this is neither [section] nor name = value" WRAP_HINT);
 }
 
-static void a_long_line_is_refused_not_cut_in_two(void **state)
+static struct conf *completed(const char *content, struct buf *why)
+{
+	struct conf *c = conf_new();
+	char *text = read_content(c, bytes_text(content));
+
+	buf_append_text(why, text);
+	if (text[0] == '\0')
+		conf_complete(c, why);
+	free(text);
+	return c;
+}
+
+static void typed_files_read_like_clean_ones(void **state)
+{
+	static const char *const pairs[][2] = {
+		{ "[http] ui = no\n[log] level = warn\nslow = 2s",
+		    "[http]\nui = no\n[log]\nlevel = warn\nslow = 2s" },
+		{ "[ HTTP ] ; for clients\nIdle-Timeout = 5 s # short", "[http]\nidle_timeout = 5s" },
+		{ "# a\r[node]\rid =\u00a0n1\u200b\u00a0; b\r", "[node]\nid = n1" },
+		{ "[node]\nid = \"n1\" # a\ndata = \u201c/a b\u201d", "[node]\nid = n1\ndata = /a b" },
+		{ "[node]\ndata = ~/a\n[audit]\nfile = '~/b'",
+		    "[node]\ndata = /home/x/a\n[audit]\nfile = /home/x/b" },
+		{ "[audit]\nfile = '/a \"b\" #1 ;2'", "[audit]\nfile = \"/a \"\"b\"\" #1 ;2\"" },
+		{ "[node] id = a\n[cluster] members = a=x ; b=y:2 ; c=z:3 ; three",
+		    "[node]\nid = a\n[cluster]\nmembers = a=x:9000, b=y:2, c=z:3" },
+		{ "[cluster]\njoin = a:1 ; first", "[cluster]\njoin = a:1" },
+		{ "[cluster]\njoin = a:1, b:2 ; c:3", "[cluster]\njoin = a:1, b:2" },
+		{ "[cluster]\njoin = \"a:1\", \"b\"; http://c:3/",
+		    "[cluster]\njoin = a:1, b:8080, http://c:3" },
+		{ "[cluster]\njoin = a:1, # one\n# two\n  [::1]:2,\n  replace = yes",
+		    "[cluster]\njoin = a:1, [::1]:2\nreplace = yes" },
+		{ "[http]\norigins = HTTPS://a:443/ http://b:80, http://c:443",
+		    "[http]\norigins = https://a, http://b, http://c:443" },
+		{ "[http]\nlisten = localhost:81\nadvertise = a\n[peer]\nlisten = :91\nadvertise = b",
+		    "[http]\nlisten = localhost:81\nadvertise = a:81\n[peer]\nlisten = :91\nadvertise = "
+		    "b:91" },
+		{ "[backup]\nevery = 1d\n[state]\ncache = 1GB",
+		    "[backup]\nevery = 24h\n[state]\ncache = 1000000000" },
+	};
+	struct buf why = { 0 }, printed = { 0 };
+
+	(void)state;
+	setenv("HOME", "/home/x", 1);
+	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+		struct conf *typed = completed(pairs[i][0], &why), *clean = completed(pairs[i][1], &why),
+			    *again;
+
+		buf_clear(&printed);
+		conf_print(typed, &printed);
+		again = completed(buf_text(&printed), &why);
+		if (why.size > 0 || !conf_equal(typed, clean) || !conf_equal(typed, again))
+			fail_msg("%s: %s", pairs[i][0], buf_text(&why));
+		conf_free(typed);
+		conf_free(clean);
+		conf_free(again);
+	}
+	buf_free(&why);
+	buf_free(&printed);
+}
+
+static void what_cannot_be_read_safely_names_its_cause(void **state)
+{
+	static const char *const pairs[][2] = {
+		{ "[http] tls_clients require", ":1: this is neither" },
+		{ "[http] tls_client = require", "the nearest is [http] tls_clients" },
+		{ "[http]\nlisten = 127.0.0.1:1 ; 10.0.0.1:1", "may be a comment or a part of the list" },
+		{ "[cluster]\nmembers = a=x:1,\nb=y:1", "to wrap a list" },
+		{ "[node]\ndata = \"/a", "must be closed" },
+		{ "[node]\nid = \"n1", "must be closed" },
+		{ "[node]\ndata = $HOME/a", "variables are not expanded" },
+		{ "[node]\ndata = ~no-such-user/a", "home directory" },
+		{ "[node]\ndata = /a\u200bb", "a zero-width space (U+200B)" },
+		{ "[node]\nid = n\u00a01", "a no-break space (U+00A0)" },
+		{ "[node]\ni\u00add = n1", "an invisible character (U+00AD)" },
+	};
+	struct buf why = { 0 }, many = { 0 };
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+		buf_clear(&why);
+		conf_free(completed(pairs[i][0], &why));
+		if (strstr(buf_text(&why), pairs[i][1]) == NULL)
+			fail_msg("%s: %s", pairs[i][0], buf_text(&why));
+	}
+	for (unsigned n = 0; n < RAFT_MEMBERS_MAX; n++)
+		buf_printf(&many, "n%u=h%u:1,", n, n);
+	assert_complaint("cluster", "members", buf_text(&many), "");
+	buf_append_text(&many, "last=h:1");
+	assert_complaint(
+	    "cluster", "members", buf_text(&many), "[cluster] members: a cluster has at most 32 members");
+	buf_free(&why);
+	buf_free(&many);
+}
+
+static void a_long_line_is_not_cut_in_two(void **state)
 {
 	struct buf content = { 0 };
 	char *text;
@@ -233,7 +331,9 @@ static void a_long_line_is_refused_not_cut_in_two(void **state)
 	memset(buf_extend(&content, 5000), 'x', 5000);
 	buf_append_text(&content, "\n");
 	text = (char *)buf_text(&content);
-	assert_refused(text, ":3: the line is longer than 4095 bytes");
+	assert_refused(text, "");
+	memset(buf_extend(&content, INI_FILE_BYTES_MAX), '\n', INI_FILE_BYTES_MAX);
+	assert_refused(buf_text(&content), ": the file is larger than 4 MiB");
 	buf_free(&content);
 }
 
@@ -260,7 +360,7 @@ static void a_nul_is_refused(void **state)
 	char *text = read_content(c, bytes_of("[node]\nid = n\0001\n", 16));
 
 	(void)state;
-	assert_string_equal(text, ":2: there is a NUL in the line");
+	assert_string_equal(text, ": line 2 has a NUL, so it is binary, or UTF-16 in part; save it as UTF-8");
 	free(text);
 	conf_free(c);
 }
@@ -487,7 +587,7 @@ static void options_must_agree(void **state)
 	    "correct the list, or set [peer] advertise to the address at which the others reach it");
 	assert_disagree("cluster", "members", "n1=b:2, n2=b:2", "[cluster] members: n1=b:2 is listed twice");
 	assert_disagree("node", "id", "a b",
-	    "[node] id: \"a b\" is not a valid name: it must not be empty or contain blanks or = , /");
+	    "[node] id: \"a b\" is not a valid name: it must not be empty or contain blanks or = , ; /");
 	assert_disagree("state", "cache", "1023KiB", "[state] cache: it must be at least 1MiB, or 0");
 	assert_disagree("peer", "advertise", ":9", "[peer] advertise: it needs a host that others can reach");
 }
@@ -529,7 +629,9 @@ int main(void)
 		cmocka_unit_test(the_nearest_option_is_named),
 		cmocka_unit_test(a_file_is_read),
 		cmocka_unit_test(a_bad_file_is_refused_with_its_line),
-		cmocka_unit_test(a_long_line_is_refused_not_cut_in_two),
+		cmocka_unit_test(typed_files_read_like_clean_ones),
+		cmocka_unit_test(what_cannot_be_read_safely_names_its_cause),
+		cmocka_unit_test(a_long_line_is_not_cut_in_two),
 		cmocka_unit_test(a_line_of_400_bytes_is_read_whole),
 		cmocka_unit_test(a_nul_is_refused),
 		cmocka_unit_test(a_missing_file_is_named),

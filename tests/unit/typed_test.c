@@ -1,5 +1,5 @@
 /* What people type: encodings, quantities, addresses, and how such text is printed.
- * links: common/encoding.c common/unicode.c common/escape.c common/quantity.c common/addr_input.c common/addr.c
+ * links: common/encoding.c common/pem.c common/unicode.c common/escape.c common/quantity.c common/addr_input.c common/addr.c
  * common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,6 +12,7 @@
 #include "common/addr_input.h"
 #include "common/encoding.h"
 #include "common/escape.h"
+#include "common/pem.h"
 #include "common/quantity.h"
 #include "common/unicode.h"
 
@@ -123,6 +124,31 @@ static void words_lose_what_surrounds_them(void **state)
 		check_reading(&words[i], encoding_read_word(words[i].raw, &got, &why), &got, &why);
 }
 
+#define BEGIN "-----BEGIN CERTIFICATE-----"
+#define END "-----END CERTIFICATE-----"
+#define BLOCK BEGIN "\nQUJD\n" END "\n"
+
+static void pem_blocks_become_strict(void **state)
+{
+	static const struct reading bundles[] = {
+		{ RAW("subject=a\n" BLOCK "  " BEGIN "\r\n\tQU\u00a0\r\n  JD\r\n  " END), BLOCK BLOCK },
+		{ RAW(BEGIN " QU JD " END "\xef\xbb\xbf" BLOCK), BLOCK BLOCK },
+		{ RAW("\"" BEGIN "\\nQUJD\\n" END "\\n\""), BLOCK },
+		{ RAW(BLOCK "# " BEGIN "\n# QUJD\n# " END "\n#" BLOCK), BLOCK },
+		{ RAW(BLOCK "\0"), BLOCK },
+		{ RAW(BLOCK "> " BLOCK), "!line 4 must begin with" },
+		{ RAW(BLOCK "\u2014BEGIN CERTIFICATE\u2014\n"), "!line 4 must begin with" },
+		{ RAW(BLOCK "QUJD\n" END), "!line 5 ends a block" },
+		{ RAW(BLOCK BEGIN "\nQU"), "!line 4 begins a block" },
+		{ RAW(BEGIN "\nQU\n" BLOCK), "!line 3 has a stray dash" },
+	};
+	struct buf got = { 0 }, why = { 0 };
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(bundles); i++)
+		check_reading(&bundles[i], pem_read(bundles[i].raw, &got, &why), &got, &why);
+}
+
 static void unsafe_characters_are_escaped(void **state)
 {
 	struct buf got = { 0 };
@@ -219,6 +245,7 @@ int main(void)
 		cmocka_unit_test(pieces_give_the_same_lines),
 		cmocka_unit_test(documents_become_utf8),
 		cmocka_unit_test(words_lose_what_surrounds_them),
+		cmocka_unit_test(pem_blocks_become_strict),
 		cmocka_unit_test(unsafe_characters_are_escaped),
 		cmocka_unit_test(durations_have_many_forms),
 		cmocka_unit_test(sizes_have_many_forms),
