@@ -18,6 +18,7 @@
 #define CIPHERS_1_2 "ECDHE+AESGCM:ECDHE+CHACHA20"
 /* 112 bits: RSA keys of 2048 bits, and no signatures with SHA-1. */
 #define SECURITY_LEVEL_LEAST 2
+#define SECURITY_BITS_LEAST 112
 
 struct tls {
 	unsigned refs;
@@ -153,6 +154,37 @@ struct tls_validity tls_validity(const struct conf_file *f)
 	}
 	sk_X509_pop_free(list, X509_free);
 	return v;
+}
+
+static bool has_issued_any(X509 *authority, STACK_OF(X509) * chain)
+{
+	for (int i = 0; i < sk_X509_num(chain); i++)
+		if (X509_check_issued(authority, sk_X509_value(chain, i)) == X509_V_OK)
+			return true;
+	return false;
+}
+
+bool tls_authorities_suffice(const struct conf_file *f, const struct conf_file *own, struct buf *why)
+{
+	STACK_OF(X509) *list = f->content.size > 0 ? parse_certificates(f) : NULL;
+	STACK_OF(X509) *chain = list != NULL && own != NULL ? parse_certificates(own) : NULL;
+	bool strong = list == NULL, needed = false;
+
+	for (int i = 0; i < sk_X509_num(list); i++) {
+		EVP_PKEY *key = X509_get0_pubkey(sk_X509_value(list, i));
+
+		if (key == NULL || EVP_PKEY_get_security_bits(key) >= SECURITY_BITS_LEAST) {
+			strong = true;
+			continue;
+		}
+		needed |= has_issued_any(sk_X509_value(list, i), chain);
+		buf_printf(why,
+		    "%sauthority %d has a key of %d bits, which is too weak: all that it signs is refused",
+		    why->size > 0 ? "; " : "", i + 1, EVP_PKEY_get_bits(key));
+	}
+	sk_X509_pop_free(list, X509_free);
+	sk_X509_pop_free(chain, X509_free);
+	return strong && !needed;
 }
 
 /* --- what all ports have in common --- */

@@ -48,6 +48,10 @@ bool tls_names_node(struct x509_st *certificate, struct bytes id, struct bytes p
 /* Does it have any name of a list like [peer] tls_names? */
 bool tls_names_any(struct x509_st *certificate, const char *names);
 
+/* Describes in the empty *why those authorities of a file whose keys are too weak. False if all are, or one that has
+ * signed a certificate in `own`, which may be NULL. */
+bool tls_authorities_suffice(const struct conf_file *f, const struct conf_file *own, struct buf *why);
+
 /* The time in which all certificates of a PEM file are valid. Both are 0 if there is no certificate. */
 struct tls_validity {
 	time_t from, until;

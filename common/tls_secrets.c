@@ -5,9 +5,11 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "common/encoding.h"
+#include "common/unicode.h"
+
 /* Nodes of all versions must derive the same identity. */
 #define IDENTITY_LABEL "holdfast peer identity"
-#define BLANKS " \t\r"
 
 static void derive_identity(struct tls_secret *s)
 {
@@ -20,14 +22,22 @@ static void derive_identity(struct tls_secret *s)
 		snprintf(&s->identity[2 * i], 3, "%02x", hash[i]);
 }
 
-static bool parse_secret(char *line, struct tls_secret *out)
+/* Returns the line without the spaces, invisible characters and quotation marks around it. */
+static char *trim_secret_line(char *line)
+{
+	const struct bytes word = encoding_strip(bytes_text(line));
+
+	line += word.data - (const uint8_t *)line;
+	line[word.size] = '\0';
+	return line;
+}
+
+static bool parse_secret(const char *line, struct tls_secret *out)
 {
 	size_t digits = strspn(line, "0123456789abcdefABCDEF");
-	const char *rest = line + digits;
 
-	if (digits != 2 * TLS_SECRET_BYTES || rest[strspn(rest, BLANKS)] != '\0')
+	if (digits != 2 * TLS_SECRET_BYTES || line[digits] != '\0')
 		return false;
-	line[digits] = '\0';
 	if (OPENSSL_hexstr2buf_ex(out->key, sizeof(out->key), NULL, line, '\0') != 1)
 		return false;
 	derive_identity(out);
@@ -38,18 +48,22 @@ enum err tls_secrets_parse(const struct conf *c, struct tls_secrets *s, struct b
 {
 	const struct conf_file *f = &c->peer_secret_file;
 	char *text = bytes_dup_text(buf_bytes(&f->content)), *rest = text, *line;
+	struct buf hidden = { 0 };
 	enum err e = ERR_OK;
 
 	/* No message quotes a line, because that would put most of a secret into the log. */
 	if (strlen(text) != f->content.size)
 		e = conf_refuse(c, why, "peer", "secret_file", "%s is not a text file", f->path);
 	for (unsigned n = 1; e == ERR_OK && (line = strsep(&rest, "\n")) != NULL; n++) {
-		line += strspn(line, BLANKS);
+		line = trim_secret_line(line);
 		if (line[0] == '\0' || line[0] == '#')
 			continue;
 		if (s->count == TLS_SECRETS_MAX)
 			e = conf_refuse(c, why, "peer", "secret_file",
 			    "%s has more than %d secrets, the limit", f->path, TLS_SECRETS_MAX);
+		else if (unicode_find_hidden(bytes_text(line), &hidden))
+			e = conf_refuse(c, why, "peer", "secret_file", "line %u of %s has %s inside", n,
+			    f->path, buf_text(&hidden));
 		else if (!parse_secret(line, &s->list[s->count++]))
 			e = conf_refuse(c, why, "peer", "secret_file",
 			    "line %u of %s is not 64 hexadecimal digits; holdfastd --make-secret writes a "
@@ -60,6 +74,7 @@ enum err tls_secrets_parse(const struct conf *c, struct tls_secrets *s, struct b
 		e = conf_refuse(c, why, "peer", "secret_file", "%s has no secret", f->path);
 	explicit_bzero(text, f->content.size);
 	free(text);
+	buf_free(&hidden);
 	return e;
 }
 

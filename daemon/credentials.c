@@ -10,12 +10,17 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/encoding.h"
+#include "common/ipc.h"
+#include "common/pem.h"
 #include "common/random.h"
 #include "common/tls.h"
 
 #define DAY_S (24 * 60 * 60)
 #define WARNING_S (14 * DAY_S)
 #define DATE_BYTES 32
+/* The rest of the message is for its other fields. */
+#define CONFIGURATION_BYTES_MAX ((size_t)IPC_PAIR_BYTES_MAX - 1024)
 
 static const struct certificate_option {
 	const char *section, *name;
@@ -112,21 +117,87 @@ static enum err check_replacements(const struct conf *c, const struct conf *runn
 	return ERR_OK;
 }
 
-/* The token goes into a header. The message must not quote it. */
-static enum err check_token_file(const struct conf *c, struct buf *why)
+/* The token goes into a header. */
+static bool read_node_token(struct bytes raw, struct buf *to, struct buf *why)
 {
-	const struct conf_file *f = &c->cluster_token_file;
-	size_t size = 0, end = f->content.size;
+	if (!encoding_read_word(raw, to, why))
+		return false;
+	for (size_t i = 0; i < to->size; i++)
+		if (!isalnum(to->data[i]) && to->data[i] != '_' && to->data[i] != '-') {
+			buf_printf(why, "byte %zu of the word is not a letter, a digit, _ or -", i + 1);
+			return false;
+		}
+	return true;
+}
 
-	while (end > 0 && (f->content.data[end - 1] == '\n' || f->content.data[end - 1] == '\r'))
-		end--;
-	while (
-	    size < end && (isalnum(f->content.data[size]) || memchr("_-", f->content.data[size], 2) != NULL))
-		size++;
-	if (f->path[0] == '\0' || (size > 0 && size == end))
+/* Replaces the content by its plain form, which is all that the workers and their libraries see. No message quotes it. */
+static enum err clean_credential(struct conf *c, const struct conf_option *o, struct buf *why)
+{
+	struct conf_file *f = conf_file_of(c, o);
+	struct buf raw = f->content, reason = { 0 };
+	const char *problem = NULL;
+	enum err e = ERR_OK;
+
+	f->content = (struct buf){ 0 };
+	buf_reserve(&f->content, 2 * raw.size + 2);
+	if (f == &c->cluster_token_file) {
+		if (!read_node_token(buf_bytes(&raw), &f->content, &reason))
+			problem = "must hold one token and nothing else";
+	} else if (f == &c->peer_secret_file) {
+		if (!encoding_read_lines(buf_bytes(&raw), &f->content, &reason))
+			problem = "is not a text file";
+	} else if (!pem_read(buf_bytes(&raw), &f->content, &reason)) {
+		problem = "is not a file in PEM format, or a damaged one";
+	}
+	if (problem != NULL)
+		e = conf_refuse(
+		    c, why, o->section, o->name, "%s %s: %s", f->path, problem, buf_text(&reason));
+	explicit_bzero(raw.data, raw.size);
+	buf_free(&raw);
+	buf_free(&reason);
+	return e;
+}
+
+/* The workers get the configuration in one message. */
+static enum err check_message_size(const struct conf *c, struct buf *why)
+{
+	struct buf message = { 0 };
+	size_t size;
+
+	conf_encode(c, NULL, &message);
+	size = message.size;
+	explicit_bzero(message.data, size);
+	buf_free(&message);
+	if (size <= CONFIGURATION_BYTES_MAX)
 		return ERR_OK;
-	return conf_refuse(
-	    c, why, "cluster", "token_file", "%s must hold one token and nothing else", f->path);
+	buf_printf(why, "the options and their files have %zu bytes together, and the limit is %zu", size,
+	    CONFIGURATION_BYTES_MAX);
+	return ERR_BAD_REQUEST;
+}
+
+/* Like an expired certificate, a weak authority does not prevent a start: other ports and clients may still work. */
+static enum err check_authorities(const struct conf *c, const struct conf *running, struct buf *why)
+{
+	for (size_t i = 0; i < METRIC_CELLS_CERTIFICATE; i++) {
+		const struct certificate_option *o = &certificates[i];
+		const struct conf_file *f = certificate_file(c, o);
+		bool is_new = running != NULL && !bytes_equal(buf_bytes(&f->content),
+						     buf_bytes(&certificate_file(running, o)->content));
+		struct buf reason = { 0 };
+		enum err e = ERR_OK;
+
+		if (!o->own &&
+		    !tls_authorities_suffice(
+			f, f == &c->peer_tls_ca ? &c->peer_tls_certificate : NULL, &reason) &&
+		    is_new)
+			e = conf_refuse(c, why, o->section, o->name, "%s: %s", f->path, buf_text(&reason));
+		else if (reason.size > 0)
+			log_warnx("[%s] %s: %s: %s", o->section, o->name, f->path, buf_text(&reason));
+		buf_free(&reason);
+		if (e != ERR_OK)
+			return e;
+	}
+	return ERR_OK;
 }
 
 enum err credentials_read(struct conf *c, const struct conf *running, struct buf *why)
@@ -143,8 +214,11 @@ enum err credentials_read(struct conf *c, const struct conf *running, struct buf
 		if ((e = read_credential(c, o, left, why)) != ERR_OK)
 			return e;
 		left -= f->content.size;
+		if ((e = clean_credential(c, o, why)) != ERR_OK)
+			return e;
 	}
-	if ((e = check_token_file(c, why)) != ERR_OK || (e = tls_check(c, why)) != ERR_OK || running == NULL)
+	if ((e = check_message_size(c, why)) != ERR_OK || (e = tls_check(c, why)) != ERR_OK ||
+	    (e = check_authorities(c, running, why)) != ERR_OK || running == NULL)
 		return e;
 	return check_replacements(c, running, why);
 }

@@ -13,6 +13,7 @@
 #include "daemon/credentials.h"
 #include "daemon/offline.h"
 #include "daemon/reload_client.h"
+#include "daemon/preflight.h"
 #include "daemon/supervisor.h"
 
 /* The Makefile defines COMMIT: "+69b4a20" in a git checkout that is not at a version's tag, otherwise "". */
@@ -80,6 +81,7 @@ int main(int argc, char **argv)
 	case ARGS_RUN:
 		return run_node(c, argv);
 	case ARGS_TEST:
+		preflight_check(c);
 		puts("the configuration is good");
 		break;
 	case ARGS_PRINT:

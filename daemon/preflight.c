@@ -1,0 +1,139 @@
+#include "daemon/preflight.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "common/addr.h"
+#include "common/conf_input.h"
+#include "common/encoding.h"
+#include "daemon/datadir.h"
+
+static char *parent_of_path(const char *path)
+{
+	char *copy = xstrdup(path), *parent = xstrdup(dirname(copy));
+
+	free(copy);
+	return parent;
+}
+
+/* A start creates a missing directory, and its parents. */
+static void check_creatable(const char *path, const char *what)
+{
+	char *at = xstrdup(path);
+	struct stat st = { 0 };
+
+	while (stat(at, &st) == -1 && errno == ENOENT && strcmp(at, ".") != 0) {
+		char *parent = parent_of_path(at);
+
+		free(at);
+		at = parent;
+	}
+	if (access(at, W_OK | X_OK) == -1 && (errno == EACCES || errno == EROFS) && !S_ISREG(st.st_mode))
+		log_warn("a start by this user would fail: cannot write to %s for the %s directory %s", at,
+		    what, path);
+	else if (!S_ISDIR(st.st_mode))
+		fatalx(EX_CANTCREAT, "cannot use the %s directory: %s is no directory, or lies in a file",
+		    what, at);
+	free(at);
+}
+
+static void check_ownership(const char *path, const char *what, const struct user *u)
+{
+	struct stat st;
+
+	/* Root hands its own directories over. */
+	if (u->drop && stat(path, &st) == 0 && st.st_uid != u->uid && st.st_uid != 0)
+		fatalx(EX_CANTCREAT, "the %s directory %s belongs to user %s, and not to [node] user", what,
+		    path, user_name(st.st_uid));
+}
+
+static void check_socket_places(const struct conf *c)
+{
+	struct endpoint e;
+
+	for (struct bytes list = bytes_text(c->http_listen); endpoint_next(&list, &e);) {
+		char *path = bytes_dup_text(e.bare), *parent = parent_of_path(path);
+		struct stat st;
+
+		if (e.kind == ENDPOINT_UNIX && lstat(path, &st) == 0 && !S_ISSOCK(st.st_mode))
+			fatalx(EX_TEMPFAIL, "cannot listen on %s ([http] listen): another file has that name",
+			    path);
+		if (e.kind == ENDPOINT_UNIX && access(parent, F_OK) == -1 &&
+		    strcmp(parent, c->node_run) != 0 && strcmp(parent, c->node_data) != 0)
+			log_warn("a start would fail, unless systemd makes %s for [http] listen", parent);
+		free(parent);
+		free(path);
+	}
+}
+
+static bool is_own_endpoint(const struct conf *c, struct bytes address)
+{
+	for (struct bytes list = bytes_text(c->http_listen), one; addr_next(&list, &one);)
+		if (endpoint_same(address, one))
+			return true;
+	return endpoint_same(address, bytes_text(c->http_advertise));
+}
+
+/* For a node without a cluster. */
+static void check_joining(const struct conf *c)
+{
+	struct buf why = { 0 };
+	bool others = false;
+
+	if (c->cluster_join[0] == '\0')
+		return;
+	for (struct bytes list = bytes_text(c->cluster_join), one; addr_next(&list, &one);)
+		others |= !is_own_endpoint(c, one);
+	if (!others && !c->cluster_bootstrap)
+		fatalx(EX_CONFIG,
+		    "[cluster] join names this node alone; name members of the cluster, or start its "
+		    "first node with --bootstrap, once");
+	if (!encoding_check(bytes_text(c->node_id), 1, &why))
+		fatalx(EX_CONFIG, "[node] id of a node that joins must be UTF-8");
+}
+
+static void check_stored_node(const struct conf *c)
+{
+	char *identity = xasprintf("%s/identity", c->node_data), *id = conf_input_stored_id(c->node_data);
+
+	if (id != NULL && strcmp(id, c->node_id) != 0)
+		fatalx(EX_CONFIG, "the data directory %s belongs to node %s, not to %s", c->node_data, id,
+		    c->node_id);
+	if (access(identity, F_OK) == -1 && errno == ENOENT)
+		check_joining(c);
+	free(id);
+	free(identity);
+}
+
+/* Without [node] user, the service most likely runs as the owner of its data, whoever runs this test. */
+static struct user likely_user(const struct conf *c)
+{
+	struct user u = user_find(c->node_user);
+	struct stat st;
+
+	if (!u.drop && stat(c->node_data, &st) == 0 && st.st_uid != u.uid) {
+		char *owner = user_name(u.uid = st.st_uid);
+
+		log_warnx("the data directory %s belongs to user %s, so the node must run as that user",
+		    c->node_data, owner);
+		free(owner);
+	}
+	return u;
+}
+
+void preflight_check(const struct conf *c)
+{
+	const struct user u = likely_user(c);
+
+	check_creatable(c->node_data, "data");
+	check_creatable(c->node_run, "run");
+	check_ownership(c->node_data, "data", &u);
+	check_ownership(c->node_run, "run", &u);
+	datadir_check(c, &u);
+	check_socket_places(c);
+	check_stored_node(c);
+}
