@@ -1,21 +1,30 @@
 #include "ctl/endpoints.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-#include "common/addr.h"
+#include "common/addr_input.h"
+#include "common/encoding.h"
 #include "ctl/options.h"
 #include "ctl/output.h"
+
+#define SEPARATORS ",; \t\r\n"
 
 static char *urls[ENDPOINTS_MOST];
 static size_t count;
 
 static void take_endpoint(struct bytes text)
 {
+	char *strict;
 	struct endpoint e;
 
-	if (text.data[text.size - 1] == '/')
+	if ((text = encoding_strip(text)).size == 0)
+		return;
+	if (text.size > 1 && text.data[text.size - 1] == '/')
 		text.size--;
-	if (!endpoint_parse(text, &e) || (e.kind != ENDPOINT_UNIX && e.addr.host[0] == '\0'))
+	strict = addr_input_http(text);
+	if (strict == NULL || !endpoint_parse(bytes_text(strict), &e) ||
+	    (e.kind != ENDPOINT_UNIX && e.addr.host[0] == '\0'))
 		quit(EXIT_USAGE, "the endpoint \"%.*s\" is not HOST:PORT, https://HOST:PORT or unix:PATH",
 		    (int)text.size, text.data);
 	if (count == ENDPOINTS_MOST)
@@ -27,6 +36,7 @@ static void take_endpoint(struct bytes text)
 	urls[count++] = e.kind == ENDPOINT_UNIX
 			    ? bytes_dup_text(text)
 			    : xasprintf("%s://%.*s", endpoint_scheme(&e), (int)e.bare.size, e.bare.data);
+	free(strict);
 }
 
 size_t endpoints_count(void)
@@ -35,7 +45,7 @@ size_t endpoints_count(void)
 
 	if (count > 0)
 		return count;
-	for (size_t size; (size = strcspn(list += strspn(list, ", "), ", ")) > 0; list += size)
+	for (size_t size; (size = strcspn(list += strspn(list, SEPARATORS), SEPARATORS)) > 0; list += size)
 		take_endpoint(bytes_of(list, size));
 	if (count == 0)
 		quit(EXIT_USAGE, "the list of endpoints is empty");

@@ -1,8 +1,10 @@
 /* The command import. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/crc.h"
 #include "common/random.h"
+#include "common/unicode.h"
 #include "ctl/bookmark.h"
 #include "ctl/command.h"
 #include "ctl/failover.h"
@@ -19,23 +21,39 @@ struct importing {
 	uint32_t crc; /* of the lines */
 	json_t *steps;
 	size_t steps_bytes;
+	long long line_of_step[BATCH_KEYS_MOST];
 };
 
-static void count_line(struct importing *im, const struct buf *line)
+__attribute__((noreturn)) static void stop_import(const struct importing *im, int status, const char *why)
 {
-	im->lines++;
-	im->bytes += line->size;
-	im->crc = crc32c(im->crc, buf_bytes(line));
+	quit(status, "%s; %lld lines are imported", why, im->lines_done);
 }
 
-static void resume_import(struct importing *im, FILE *from, struct buf *line)
+static bool next_import_line(const struct importing *im, struct text_input *in)
+{
+	struct buf why = { 0 };
+	enum line_result result = input_text_line(in, &why);
+
+	if (result == LINE_REFUSED)
+		stop_import(im, EXIT_FAILED, buf_text(&why));
+	return result == LINE_READ;
+}
+
+static void count_line(struct importing *im, struct bytes raw)
+{
+	im->lines++;
+	im->bytes += raw.size;
+	im->crc = crc32c(im->crc, raw);
+}
+
+static void resume_import(struct importing *im, struct text_input *in)
 {
 	json_t *mark = bookmark_load("import");
 
 	if (mark == NULL)
 		return;
-	while (im->lines < doc_number(mark, "lines") && input_line(from, line))
-		count_line(im, line);
+	while (im->lines < doc_number(mark, "lines") && next_import_line(im, in))
+		count_line(im, in->raw);
 	if (im->lines != doc_number(mark, "lines") || im->crc != doc_number(mark, "crc"))
 		quit(EXIT_USAGE, "%s belongs to the import of other lines", option_text(OPT_RESUME));
 	im->run = doc_number(mark, "import");
@@ -51,6 +69,19 @@ static void mark_import(struct importing *im)
 	    (json_int_t)im->crc, "keys", im->keys, "skipped", im->skipped));
 }
 
+/* The server names a step of the transaction: "then[1].put: ttl must be ...". */
+static void blame_line(const struct importing *im, const struct verdict *v)
+{
+	const char *error = v->trip != NULL ? doc_text(trip_json(v->trip), "error") : "",
+		   *text = strstr(error, ": ");
+	size_t step;
+
+	if (text == NULL || strncmp(error, "then[", 5) != 0)
+		return;
+	if ((step = strtoul(error + 5, NULL, 10)) < json_array_size(im->steps))
+		stop_import(im, (int)v->status, xasprintf("line %lld%s", im->line_of_step[step], text));
+}
+
 static void import_batch(struct importing *im)
 {
 	struct query q;
@@ -64,6 +95,8 @@ static void import_batch(struct importing *im)
 	query_fence(&q);
 	query_json(&q, json_pack("{sO}", "then", im->steps));
 	v = failover_try(&q);
+	if (v.status == EXIT_FAILED)
+		blame_line(im, &v);
 	if (v.status != EXIT_OK)
 		remark("the import stops at lines %lld to %lld; those before are imported",
 		    im->lines_done + 1, im->lines);
@@ -75,16 +108,50 @@ static void import_batch(struct importing *im)
 	mark_import(im);
 }
 
+/* Returns what is wrong with the member NAME or NAME64, to follow "line N"; or NULL. */
+static char *find_member_mistake(const json_t *record, const char *name, const char *name64, bool readable)
+{
+	if (doc_has(record, name) && doc_has(record, name64))
+		return xasprintf(" has both %s and %s", name, name64);
+	if (readable)
+		return NULL;
+	if (json_object_get(record, name) != NULL && !doc_has(record, name64))
+		return xasprintf(": %s must be a string", name);
+	return doc_has(record, name64) ? xasprintf(": %s must be a string in base64, with padding", name64)
+				       : xasprintf(" has neither %s nor %s", name, name64);
+}
+
 /* With JSON's escapes, a large value could exceed the limit of a body. */
-static bool recode_as_base64(json_t *record, const char *name)
+static void recode_as_base64(const struct importing *im, json_t *record, const char *name, const char *name64)
 {
 	struct buf b = { 0 };
-	bool valid = doc_bytes(record, name, &b);
+	char *mistake = find_member_mistake(record, name, name64, doc_bytes(record, name, &b));
 
+	if (mistake != NULL)
+		stop_import(im, EXIT_FAILED, xasprintf("line %lld%s", im->lines, mistake));
 	json_object_del(record, name);
 	doc_set_base64(record, name, buf_bytes(&b));
 	buf_free(&b);
-	return valid;
+}
+
+static json_t *parse_record(const struct importing *im, struct bytes text)
+{
+	json_error_t error = { 0 };
+	json_t *record =
+	    json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
+	struct buf why = { 0 }, hidden = { 0 };
+
+	if (json_is_object(record))
+		return record;
+	if (!encoding_check(text, (uint64_t)im->lines, &why))
+		stop_import(im, EXIT_FAILED, buf_text(&why));
+	buf_printf(&why, "line %lld is not a JSON object with key and value: %s", im->lines,
+	    text.data[0] == '[' ? "it begins an array; write one object on each line" : error.text);
+	if (json_error_code(&error) == json_error_premature_end_of_input && text.data[0] == '{')
+		buf_append_text(&why, "; an object must end on the line where it begins");
+	else if (unicode_find_hidden(text, &hidden))
+		buf_printf(&why, "; the line has %s", buf_text(&hidden));
+	stop_import(im, EXIT_FAILED, buf_text(&why));
 }
 
 /* A PUT stores types that a transaction refuses. One such key must not stop the import of all others. */
@@ -99,16 +166,16 @@ static void drop_unprintable_type(json_t *record, long long line)
 }
 
 /* The server refuses members that it does not know. */
-static void import_line(struct importing *im, struct buf *line)
+static void import_line(struct importing *im, const struct text_input *in)
 {
-	json_t *record = doc_parse(buf_bytes(line));
+	const struct bytes text = unicode_trim(buf_bytes(&in->line));
+	json_t *record;
 
-	if (strspn(buf_text(line), " \t\r\n") == line->size)
+	if (text.size == 0)
 		return;
-	if (!recode_as_base64(record, "key") || !recode_as_base64(record, "value"))
-		quit(EXIT_FAILED,
-		    "line %lld is not a JSON object with key and value; %lld lines are imported", im->lines,
-		    im->lines_done);
+	record = parse_record(im, text);
+	recode_as_base64(im, record, "key", "key64");
+	recode_as_base64(im, record, "value", "value64");
 	drop_unprintable_type(record, im->lines);
 	json_object_del(record, "create");
 	json_object_del(record, "modify");
@@ -116,8 +183,9 @@ static void import_line(struct importing *im, struct buf *line)
 	if (doc_has(record, "lease")) {
 		im->skipped++;
 	} else {
+		im->line_of_step[json_array_size(im->steps)] = im->lines;
 		json_array_append_new(im->steps, json_pack("{sO}", "put", record));
-		im->steps_bytes += line->size;
+		im->steps_bytes += in->raw.size;
 	}
 	json_decref(record);
 }
@@ -125,25 +193,23 @@ static void import_line(struct importing *im, struct buf *line)
 int command_import(const struct call *call)
 {
 	struct importing im = { .run = (long long)(random_secret() >> 1), .steps = json_array() };
-	FILE *from = input_open(call->words[0]);
-	struct progress_bar bar = { .total = input_size(from) };
-	struct buf line = { 0 };
+	struct text_input in = { .file = input_open(call->words[0]) };
+	struct progress_bar bar = { .total = input_size(in.file) };
 
-	resume_import(&im, from, &line);
+	resume_import(&im, &in);
 	mark_import(&im);
-	while (input_line(from, &line)) {
+	while (next_import_line(&im, &in)) {
 		if (json_array_size(im.steps) == BATCH_KEYS_MOST ||
-		    im.steps_bytes + line.size > BATCH_BYTES_MOST)
+		    im.steps_bytes + in.raw.size > BATCH_BYTES_MOST)
 			import_batch(&im);
-		count_line(&im, &line);
-		import_line(&im, &line);
+		count_line(&im, in.raw);
+		import_line(&im, &in);
 		progress_bar_show(&bar, im.bytes, im.bytes);
 	}
 	import_batch(&im);
 	bookmark_remove();
 	output_live("");
-	fclose(from);
-	buf_free(&line);
+	input_text_close(&in);
 	json_decref(im.steps);
 	if (im.skipped > 0)
 		remark("skipped %lld keys that have a lease", im.skipped);

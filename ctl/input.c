@@ -3,8 +3,11 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "ctl/output.h"
+
+#define READ_BYTES 65536
 
 bool path_is_standard(const char *path)
 {
@@ -38,6 +41,49 @@ bool input_line(FILE *f, struct buf *line)
 	if (ferror(f))
 		quit(EXIT_FAILED, "cannot read the input: %s", strerror(errno));
 	return line->size > 0;
+}
+
+/* Reads until a line may have ended, so that a long line is not decoded again for each piece. */
+static void read_ahead(struct text_input *in)
+{
+	buf_consume(&in->ahead, in->used);
+	in->used = 0;
+	for (;;) {
+		uint8_t *piece = buf_reserve(&in->ahead, READ_BYTES);
+		ssize_t got;
+
+		if (in->ahead.size > INPUT_BYTES_MOST)
+			quit(EXIT_FAILED, "a line of the input has more than %u bytes", INPUT_BYTES_MOST);
+		if ((got = read(fileno(in->file), piece, READ_BYTES)) == -1)
+			quit(EXIT_FAILED, "cannot read the input: %s", strerror(errno));
+		in->ahead.size += (size_t)got;
+		in->ended = got == 0;
+		if (in->ended || memchr(piece, '\n', (size_t)got) != NULL ||
+		    memchr(piece, '\r', (size_t)got) != NULL)
+			return;
+	}
+}
+
+enum line_result input_text_line(struct text_input *in, struct buf *why)
+{
+	buf_clear(&in->line);
+	for (;;) {
+		struct bytes rest = in->raw = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used);
+		enum line_result result = encoding_next_line(&in->decoder, &rest, in->ended, &in->line, why);
+
+		in->raw.size -= rest.size;
+		in->used += in->raw.size;
+		if (result != LINE_INCOMPLETE || in->ended)
+			return result;
+		read_ahead(in);
+	}
+}
+
+void input_text_close(struct text_input *in)
+{
+	fclose(in->file);
+	buf_free(&in->ahead);
+	buf_free(&in->line);
 }
 
 void input_read(const char *path, size_t most, struct buf *to)

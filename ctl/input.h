@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "common/buf.h"
+#include "common/encoding.h"
 
 /* Files that the user names. NULL and "-" mean standard input. A failure ends the process. */
 
@@ -16,6 +16,19 @@ FILE *input_open(const char *path);
 uint64_t input_size(FILE *f);
 /* Replaces *line by the next line, with its line feed. False at the end. */
 bool input_line(FILE *f, struct buf *line);
+/* Lines that a person may have saved, in any encoding. Set `file` and zero the rest. */
+struct text_input {
+	FILE *file;
+	struct line_decoder decoder;
+	struct buf ahead;
+	size_t used; /* of `ahead` */
+	bool ended;
+	struct buf line; /* the last line as UTF-8, without its end */
+	struct bytes raw; /* the same as it is in the file, with its end */
+};
+/* Reads the next line. LINE_INCOMPLETE at the end of the file; *why as in encoding.h. */
+enum line_result input_text_line(struct text_input *in, struct buf *why);
+void input_text_close(struct text_input *in);
 /* Appends the whole file, which may have `most` bytes. */
 void input_read(const char *path, size_t most, struct buf *to);
 

@@ -1,8 +1,13 @@
 #include "ctl/options.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "common/encoding.h"
+#include "common/home.h"
+#include "common/quantity.h"
 #include "ctl/output.h"
 #include "worker/http/text.h"
 
@@ -23,8 +28,9 @@ static struct span parse_time(const char *text, const char *origin)
 {
 	uint64_t ms = 0;
 
-	if (strcmp(text, "0s") != 0 && (!text_span_ms(bytes_text(text), &ms) || ms > TIME_MS_MOST))
-		quit(EXIT_USAGE, "%s: \"%s\" is not a time like 500ms, 10s or 2h, up to 366d", origin, text);
+	if (!quantity_parse_ms(bytes_text(text), &ms) || ms > TIME_MS_MOST)
+		quit(EXIT_USAGE, "%s: \"%s\" is not a time like 500ms, 10s or 1h30m, up to 366d", origin,
+		    text);
 	return span_ms((int64_t)ms);
 }
 
@@ -36,18 +42,70 @@ static bool is_choice(const char *words, const char *value)
 	return false;
 }
 
+/* Nodes of all versions understand a whole number with one unit. */
+static char *spell_time(const char *text, const char *origin)
+{
+	static const struct {
+		const char *name;
+		int64_t ms;
+	} units[] = { { "d", 86400000 }, { "h", 3600000 }, { "m", 60000 }, { "s", 1000 }, { "ms", 1 } };
+	const int64_t ms = span_to_ms(parse_time(text, origin));
+	const char *unit = text + strspn(text, "0123456789");
+	size_t i = 0;
+
+	if (ms == 0)
+		return xstrdup("0s");
+	for (size_t n = 0; n < sizeof(units) / sizeof(units[0]); n++)
+		if (text[0] != '0' && strcmp(unit, units[n].name) == 0)
+			return xstrdup(text);
+	while (ms % units[i].ms != 0)
+		i++;
+	return xasprintf("%" PRId64 "%s", ms / units[i].ms, units[i].name);
+}
+
+static char *spell_size(const char *text, const char *origin)
+{
+	uint64_t bytes;
+
+	if (!quantity_parse_bytes(bytes_text(text), &bytes) || bytes > INT64_MAX)
+		quit(EXIT_USAGE, "%s: \"%s\" is not a size like 256, 4KiB or 1MB", origin, text);
+	return xasprintf("%" PRIu64, bytes);
+}
+
+/* Keys and values are exact. Everything else loses the spaces and quotation marks around it. */
+static char *spell_option(enum option_id id, const char *value, const char *origin)
+{
+	const struct option_row *o = &option_rows[id];
+	char *clean, *result;
+
+	if (o->kind == KIND_TEXT && id != OPT_ENDPOINTS)
+		return xstrdup(value);
+	if (o->kind == KIND_PATH && access(value, F_OK) == 0)
+		return xstrdup(value);
+	clean = bytes_dup_text(encoding_strip(bytes_text(value)));
+	if (o->kind == KIND_TIME)
+		result = spell_time(clean, origin);
+	else if (id == OPT_SIZE)
+		result = spell_size(clean, origin);
+	else if (o->kind != KIND_PATH || (result = home_expand(clean)) == NULL)
+		result = xstrdup(clean);
+	free(clean);
+	return result;
+}
+
 void option_set(enum option_id id, const char *value, const char *origin)
 {
 	const struct option_row *o = &option_rows[id];
+	char *plain = spell_option(id, value, origin);
 
 	if (o->kind == KIND_NUMBER)
-		argument_number(value, origin);
-	if (o->kind == KIND_TIME && parse_time(value, origin).ns == 0 && o->preset != NULL)
+		argument_number(plain, origin);
+	if (o->kind == KIND_TIME && parse_time(plain, origin).ns == 0 && o->preset != NULL)
 		quit(EXIT_USAGE, "%s: the time must not be 0", origin);
-	if (o->kind == KIND_CHOICE && !is_choice(o->value, value))
-		quit(EXIT_USAGE, "%s: \"%s\" is not one of: %s", origin, value, o->value);
+	if (o->kind == KIND_CHOICE && !is_choice(o->value, plain))
+		quit(EXIT_USAGE, "%s: \"%s\" is not one of: %s", origin, plain, o->value);
 	free(values[id]);
-	values[id] = xstrdup(value);
+	values[id] = plain;
 }
 
 bool option_given(enum option_id id)

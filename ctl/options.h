@@ -6,7 +6,7 @@
 
 /* The values of the options in this process. A wrong value ends it with EXIT_USAGE. */
 
-/* Checks and copies the value. `origin` begins the error message. */
+/* Checks the value, and keeps its plain form: "90m" for 1h30m. `origin` begins the error message. */
 void option_set(enum option_id id, const char *value, const char *origin);
 bool option_given(enum option_id id);
 

@@ -43,7 +43,7 @@ def test_mistakes_say_what_to_try(nodes):
     for line, said in {
         "": "usage:", "stauts": 'try "status"', "lease": "lease grant TTL", "get": "KEY", "get a b": "KEY", "lock a": "-- CMD",
         "get a --ttl 1s": "does not take --ttl", "get a --lev stale": "no option", "get a -t": "needs a value",
-        "get a -t 5": "not a time", "get a -o xml": "table json", "get a -e nowhere": "HOST:PORT", "get ''": "empty",
+        "get a -t 5": "not a time", "get a -o xml": "table json", "get a -e no:where": "HOST:PORT", "get ''": "empty",
         "del -p ''": "--all", "put -": "both", "put a b --type 'a\nb: c'": "line break", "put a b --fence ''": "empty",
         "bench --keys 0": "between", "access set a app/": "RIGHTS:PREFIX", "get a -c absent": "cannot read",
     }.items():
