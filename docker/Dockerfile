@@ -19,10 +19,15 @@ RUN --mount=from=build,source=/src/build/deb,target=/deb apt-get update \
     && rm -rf /var/lib/apt/lists/*
 
 # IDENTIFIER or BIND (the peer address) and JOIN make it a node of a cluster; every option is a flag too.
-ENV DATA_DIR=/var/lib/holdfast PORT=8080
+# A mounted /etc/holdfast/holdfast.conf wins over these defaults, and DATA_DIR and PORT win over the file.
+ENV HOLDFAST_DEFAULT_DATA_DIR=/var/lib/holdfast HOLDFAST_DEFAULT_PORT=8080
 USER holdfast
 VOLUME /var/lib/holdfast
 EXPOSE 8080
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=5s --timeout=3s --start-period=30s CMD curl -fsS http://127.0.0.1:$PORT/readyz
+# holdfastd -T with the node's own flags says where it listens. A plain listener sorts before a tls:// one.
+HEALTHCHECK --interval=5s --timeout=3s --start-period=30s CMD \
+    at=$({ tr '\0' '\n' </proc/1/cmdline | sed '0,/holdfastd$/d'; echo -T; } | xargs -d '\n' /usr/sbin/holdfastd \
+        | sed -n '/^listen = /{s///; s/, /\n/g; p; q}' | grep -v ^unix: | sort | head -n 1); \
+    curl -fsSgk --noproxy '*' "$(echo "${at:-:${PORT:-8080}}" | sed -E 's,^tls:,https:,; s,(^|/):,\1localhost:,')/readyz"
 ENTRYPOINT ["/usr/sbin/holdfastd"]

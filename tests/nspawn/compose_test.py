@@ -108,4 +108,4 @@ def test_every_variable_is_known(composed):
     with open(os.path.join(ROOT, "common", "flag.def"), encoding="utf-8") as f:
         known = set(re.findall(r'^VARIABLE\("(\w+)"', f.read(), re.MULTILINE))
     for c in composed.containers.values():
-        assert set(c.environment()) - {"PATH"} <= known
+        assert {name.removeprefix("HOLDFAST_DEFAULT_") for name in c.environment()} - {"PATH"} <= known
