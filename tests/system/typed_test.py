@@ -1,0 +1,203 @@
+"""Files as people and their editors save them: configuration, secrets, tokens, certificates and imports; and holdfastd -t."""
+
+import json
+import os
+import pathlib
+import re
+import subprocess
+import textwrap
+
+import pytest
+import requests
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric import rsa
+
+from credentials import Authority, new_secret, with_certificate, with_https
+from ctl import ready, wait_connected
+from forger import crc32c
+from nodes import BUILD, PATIENCE, ROOT
+from offline import offline
+
+HOLDFASTD = os.path.join(BUILD, "holdfastd")
+ENCODINGS = ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32")
+
+
+def save(nodes, name, content):
+    path = pathlib.Path(nodes.directory, name)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(content if isinstance(content, bytes) else content.encode())
+    path.chmod(0o600)
+    return str(path)
+
+
+def holdfastd(nodes, *words, **env):
+    done = subprocess.run([HOLDFASTD, *words], cwd=nodes.directory, env={"HOME": nodes.directory, **env}, capture_output=True,
+                          text=True, timeout=PATIENCE, check=False)
+    return done.returncode, done.stdout, done.stderr
+
+
+def printed(nodes, *words, **env):
+    status, out, err = holdfastd(nodes, "-T", *words, **env)
+    assert status == 0, err
+    return out, err
+
+
+def get_over_tls(node, authority, certificate=None):
+    return requests.get(f"https://{node.https}/livez", verify=authority.path, cert=certificate, timeout=PATIENCE).status_code
+
+
+def test_an_option_on_the_line_of_its_section_counts(nodes):
+    a = Authority(nodes)
+    node = with_https(nodes.node(), a)
+    node.options["config"] = save(nodes, "one.conf", f"[http] tls_clients = require\n[http] tls_client_ca = {a.path}\n")
+    node.start()
+    assert get_over_tls(node, a, a.issue("client")) == 200
+    with pytest.raises(requests.ConnectionError):
+        get_over_tls(node, a)
+
+
+def test_every_encoding_gives_the_same_configuration(nodes):
+    text = "# é\n[node]\nid = n1\ndata = /srv/é\n"
+    wanted = printed(nodes, "-c", save(nodes, "clean.conf", text))
+    for encoding in ENCODINGS:
+        for end in ("\r\n", "\r"):
+            save(nodes, "etc/conf.d/a.conf", text.replace("\n", end).encode(encoding))
+            assert printed(nodes, "-c", "etc") == wanted, (encoding, end)
+
+
+@pytest.mark.parametrize("node_id, data", [('"n1"', '"/srv/a"'), ("\u00a0n1", "~/a")])
+def test_a_node_keeps_the_literal_names_that_it_has_data_under(nodes, node_id, data):
+    conf = save(nodes, "a.conf", f"[node]\nid = {node_id}\ndata = {data}\n[cluster]\nmembers = {node_id}=127.0.0.1:9000\n")
+    fresh, said = printed(nodes, "-c", conf)
+    assert "\nid = n1\n" in fresh and re.search(r"\ndata = /.*/a\n", fresh) and said == ""
+    old = nodes.node("n1").start()
+    old.stop()
+    rename_node(old, node_id)
+    os.renames(old.data, os.path.join(nodes.directory, data))
+    kept, said = printed(nodes, "-c", conf)
+    assert "exists under that literal name" in said and "the node keeps that name" in said
+    assert printed(nodes, "-c", save(nodes, "b.conf", kept))[0] == kept != fresh
+    command = [HOLDFASTD, "-c", conf, "--http", old.http, "--peer", old.peer, "--members", f"{node_id}={old.peer}"]
+    old.command = lambda: ["env", "-C", nodes.directory, f"HOME={nodes.directory}", *command, "--http-workers", "1"]
+    old.start()
+    assert requests.put(old.url + "/v1/kv/a", timeout=PATIENCE).status_code == 201
+    assert not os.path.exists(nodes.directory + "/a")
+
+
+def rename_node(node, name):
+    """Makes the identity that an earlier version wrote for this name."""
+    path = pathlib.Path(node.data, "identity")
+    record = path.read_bytes()[:-4]
+    record = record[:4] + len(name.encode()).to_bytes(4, "little") + name.encode() + record[8 + len(node.id):]
+    path.write_bytes(record + crc32c(record).to_bytes(4, "little"))
+
+
+def test_each_authority_of_a_bundle_is_trusted(nodes):
+    first, indented, wide, glued, disabled = (Authority(nodes) for _ in range(5))
+    bundle = (first.pem + textwrap.indent(indented.pem, "    ")).encode() + wide.pem.replace("\n", "\r\n").encode("utf-16")
+    bundle += (first.pem.strip() + glued.pem + textwrap.indent(disabled.pem, "# ")).encode()
+    node = with_https(nodes.node(http_tls_clients="require", http_tls_client_ca=save(nodes, "bundle", bundle)), first).start()
+    for authority in (first, indented, wide, glued):
+        assert get_over_tls(node, first, authority.issue("client")) == 200
+    with pytest.raises(requests.ConnectionError):
+        get_over_tls(node, first, disabled.issue("client"))
+
+
+def test_secrets_and_tokens_are_read_in_every_encoding(nodes):
+    secret = new_secret()
+    forms = [f"{secret}\r\n".encode(e) for e in ENCODINGS] + [f' "{secret}"\u00a0 \n\n'.encode()]
+    for form in forms:
+        path = save(nodes, "secret", form)
+        assert offline(nodes.node(), "-t", "--peer-secret-file", path, "--cluster-token-file", path) == (0, "the configuration is good\n")
+    files = iter(forms[::2])
+
+    def with_next_file(node):
+        node.options["peer-secret-file"] = save(nodes, node.id + ".secret", next(files))
+        return node
+
+    a, b, c = nodes.cluster(3, with_next_file)
+    wait_connected([a, b, c])
+    for option in ("--peer-secret-file", "--cluster-token-file"):
+        status, said = offline(nodes.node(), "-t", option, save(nodes, "secret", secret[:9] + "\u200b" + secret[9:]))
+        assert status == 78 and "a zero-width space" in said and secret[9:] not in said
+
+
+def test_a_weak_authority_is_named(nodes):
+    strong, weak = Authority(nodes), Authority(nodes)
+    weak.key = rsa.generate_private_key(65537, 1024)
+    weak.pem = weak.sign(weak.name, weak.key, 90, x509.BasicConstraints(ca=True, path_length=None))
+    for node, wanted in [
+        (with_certificate(nodes.node(), weak, strong), 78),
+        (with_certificate(nodes.node("n2"), strong, weak), 0),
+        (nodes.node(cluster_tls_ca=save(nodes, "weak", weak.pem)), 78),
+    ]:
+        status, said = offline(node, "-t")
+        assert status == wanted and "has a key of 1024 bits" in said
+
+
+def test_the_test_finds_what_a_start_refuses(nodes):
+    used = nodes.node("used").start()
+    used.stop()
+    node, file = nodes.node(), save(nodes, "foreign/passwd", "")
+    members = ",".join([f"{node.id}={node.peer}", *(f"m{n}=127.0.0.1:{n + 1}" for n in range(32))])
+    for flags, wanted in [
+        (["--members", members], "at most 32 members"),
+        (["--data", file], "is no directory"),
+        (["--data", file + "/below"], "lies in a file"),
+        (["--data", os.path.dirname(file)], "passwd"),
+        (["--node-run", os.path.dirname(file)], "passwd"),
+        (["--data", used.data], f"belongs to node {used.id}"),
+        (["--join", node.http], "names this node alone"),
+        *[(["--node-user", "no-such-user"], "there is no user")] * (os.geteuid() == 0),
+    ]:
+        status, said = offline(node, "-t", *flags)
+        assert wanted in said and status == offline(node, *flags)[0] != 0, flags
+
+
+def test_a_mounted_file_wins_over_the_defaults_of_the_image(nodes):
+    with open(os.path.join(ROOT, "docker", "Dockerfile"), encoding="utf-8") as f:
+        image = dict(pair.split("=") for pair in re.search(r"^ENV (.*)", f.read(), re.MULTILINE)[1].split())
+    image = {name: value.replace("/var/lib/holdfast", nodes.directory + "/n1") for name, value in image.items()}
+
+    def settings(text, **env):
+        out = printed(nodes, "-c", save(nodes, "mounted.conf", text), **image | env)[0]
+        return [re.search(f"^{name} = (.*)", out, re.MULTILINE)[1] for name in ("data", "listen")]
+
+    mounted = "[node]\ndata = /srv/a\n[http]\nlisten = 127.0.0.1:81\n"
+    assert settings("") == [nodes.directory + "/n1", ":8080"]
+    assert settings(mounted) == ["/srv/a", "127.0.0.1:81"]
+    assert settings(mounted, DATA_DIR="/srv/b", PORT="82") == ["/srv/b", ":82"]
+    nodes.node("n1").start().stop()
+    assert settings(mounted) == [nodes.directory + "/n1", "127.0.0.1:81"]
+
+
+def test_an_import_is_read_in_every_encoding(nodes):
+    ctl, _ = ready(nodes)
+    for encoding in ENCODINGS:
+        records = [{"key": f"{encoding}/{n}", "value": "café 上\U0001f600" * 3000} for n in range(4)]
+        text = "".join(json.dumps(r, ensure_ascii=False) + end for r, end in zip(records, ("\r\n", "\r", "\u00a0\n\n", "")))
+        assert ctl.json("import", stdin=text.encode(encoding))["keys"] == 4
+        assert ctl(f"get {encoding}/3").out == records[3]["value"]
+
+
+def test_a_wrong_line_of_an_import_is_named_with_its_cause(nodes):
+    ctl, _ = ready(nodes)
+    for line, wanted in {
+        b'{"key":"a","value":"caf\xe9"}': "line 3 is not UTF-8",
+        b'{"key":"a","value":1}': "line 3: value must be a string",
+        b'{"key":"a","value":"1","ttl":"60"}': "line 3: ttl must be a duration",
+        b'{"key":"a","value":"1","value64":"Mg=="}': "line 3 has both value and value64",
+        b'{"key":"a","value":"1","value":"2"}': "line 3 .*duplicate",
+        b'{"key64":"YQ","value":"1"}': "line 3: key64 must be a string in base64",
+        b'[{"key":"a","value":"1"}]': "line 3 .*one object on each line",
+        b'{\n"key":"a"}': "line 3 .*must end on the line",
+    }.items():
+        assert re.search(wanted + ".*; 0 lines are imported", ctl("import", 1, b'{"key":"b","value":""}\n\n' + line).err)
+    ctl("get b", 3)
+
+
+def test_holdfastctl_reads_times_and_addresses_like_the_server(nodes):
+    ctl, node = ready(nodes)
+    ctl(f"put a 1 --ttl '1h 30m' -t '20.5 s' -e HTTP://{node.http}/")
+    ctl("get a", HOLDFAST_ENDPOINTS=f'"{node.http}"\r', HOLDFAST_TIMEOUT="'1d'")
+    assert requests.put(node.url + "/v1/kv/b", params={"ttl": "1h30m", "timeout": "5 s"}, timeout=PATIENCE).status_code == 201
