@@ -1,7 +1,9 @@
 """One write of a real block device fails, under ext4 and the kernel's page cache. No acknowledged write may be lost."""
 
 import contextlib
+import ctypes
 import os
+import shutil
 import subprocess
 import sys
 
@@ -11,11 +13,19 @@ import requests
 from nodes import PATIENCE, wait_until
 
 KEYS, BATCH = 2000, 200
+CLONE_NEWNS = 0x20000
+# The first block that matches belongs to this file. A value reaches them in this order. The last is the head of a leaf.
+BLOCKS = {"raft log": r".*<new1", "log of the state": r".*<old1.*<new1", "page of the state": r"\x01\0\0\0.{20}\x01\x05.*<new1"}
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not os.path.exists("/dev/fuse"), reason="it takes root and FUSE")
 
 
 def run(*command):
     return subprocess.run(command, check=True, capture_output=True, text=True, timeout=PATIENCE).stdout.strip()
+
+
+def unmount(path):
+    """A process that was killed, or a loop device, may still be closing its files."""
+    wait_until(lambda: subprocess.run(["umount", path], capture_output=True).returncode == 0, f"{path} to be free")
 
 
 class Filesystem:
@@ -29,27 +39,30 @@ class Filesystem:
         undo.callback(server.wait, PATIENCE)
         undo.callback(server.terminate)
         wait_until(lambda: os.path.exists(served + "/device"), "the device")
-        undo.callback(wait_until, lambda: subprocess.run(["umount", served], capture_output=True).returncode == 0, "the device's end")
-        self.loop = run("losetup", "--find", "--show", served + "/device")
-        undo.callback(run, "losetup", "--detach", self.loop)
+        undo.callback(unmount, served)
+        self.device = served + "/device"
         self.mount()
-        undo.callback(run, "umount", self.path)
+        undo.callback(unmount, self.path)
 
     def mount(self):
-        run("mount", "-o", "noinit_itable", self.loop, self.path)
+        run("mount", "-o", "loop,noinit_itable", self.device, self.path)
 
-    def fail(self, number, text):
+    def fail(self, block):
         with open(self.order + ".new", "w") as f:
-            f.write(f"{number} {text}")
+            f.write(block)
         os.rename(self.order + ".new", self.order)
 
     def reboot(self):
-        run("umount", self.path)
+        unmount(self.path)
         self.mount()
 
 
 @pytest.fixture
 def filesystem(nodes):
+    # Otherwise a mount namespace that somebody makes meanwhile would keep the filesystem, and its cache, alive.
+    if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
+        pytest.skip("mounting is not permitted")
+    run("mount", "--make-rprivate", "/")
     with contextlib.ExitStack() as undo:
         made = Filesystem(nodes.directory, undo)
         undo.callback(nodes.clean_up)
@@ -75,14 +88,16 @@ def read_all(node):
     return found
 
 
-@pytest.mark.parametrize("number", [1, 2, 3], ids=["raft log", "log of the state", "page of the state"])
-def test_d6_acknowledged_writes_outlive_a_failed_write_and_a_reboot(nodes, filesystem, number):
+@pytest.mark.parametrize("file", BLOCKS)
+def test_d6_acknowledged_writes_outlive_a_failed_write_and_a_reboot(nodes, filesystem, file):
     n1 = nodes.node("n1", log_segment="1MiB")
     n1.data = filesystem.path + "/data"
     put_all(n1.start(), "old")
     assert n1.stop() == 0
+    # The window has the values too, and no write of it ends the worker.
+    os.symlink(shutil.move(n1.data + "/window", nodes.directory), n1.data + "/window")
     first = n1.start().workers()["consensus"]
-    filesystem.fail(number, "new1111>")
+    filesystem.fail(BLOCKS[file])
     put_all(n1, "new")
     wait_until(lambda: n1.workers().get("consensus") not in (first, None), "the worker to end for the failed write")
     assert not os.path.exists(filesystem.order)

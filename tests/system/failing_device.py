@@ -1,10 +1,11 @@
 """failing_device.py IMAGE ORDER MOUNTPOINT: serves IMAGE as MOUNTPOINT/device, for a loop device to lie on.
 
-The file ORDER says "N TEXT". The Nth write that contains the text then fails and changes nothing, and ORDER is removed.
+The file ORDER holds a regular expression. The first write with a block that matches fails and changes nothing, and ORDER is removed.
 """
 
 import errno
 import os
+import re
 import stat
 import sys
 
@@ -13,7 +14,7 @@ import fusepy
 
 class Device(fusepy.Operations):
     def __init__(self, image, order):
-        self.image, self.order, self.matches = os.open(image, os.O_RDWR), order, 0
+        self.image, self.order = os.open(image, os.O_RDWR), order
 
     def getattr(self, path, fh=None):
         if path == "/":
@@ -28,11 +29,10 @@ class Device(fusepy.Operations):
     def is_due(self, data):
         try:
             with open(self.order, "rb") as f:
-                number, text = f.read().split()
+                wanted = re.compile(f.read(), re.DOTALL)
         except FileNotFoundError:
             return False
-        self.matches += text in data
-        return self.matches == int(number)
+        return any(wanted.match(data[at:at + 4096]) for at in range(0, len(data), 4096))
 
     def write(self, path, data, offset, fh):
         if self.is_due(data):
