@@ -1,28 +1,51 @@
+#include <pthread.h>
+#include <stdbool.h>
 #include <string.h>
+#if defined(__aarch64__)
+#include <sys/auxv.h>
+#endif
 
 #include "common/crc.h"
 
 #define POLYNOMIAL 0x82f63b78u /* reflected 0x1edc6f41 */
 
+/* Slicing-by-8: crc_tables[n][b] is the CRC of the byte b followed by n zero bytes. */
+static uint32_t crc_tables[8][256];
+
+static void fill_crc_tables(void)
+{
+	for (uint32_t b = 0; b < 256; b++) {
+		uint32_t crc = b;
+
+		for (size_t n = 0; n < 8; n++) {
+			for (int bit = 0; bit < 8; bit++)
+				crc = (crc >> 1) ^ ((crc & 1) ? POLYNOMIAL : 0);
+			crc_tables[n][b] = crc;
+		}
+	}
+}
+
 static uint32_t update_by_table(uint32_t crc, const uint8_t *at, size_t size)
 {
-	static uint32_t table[256];
+	static pthread_once_t filled = PTHREAD_ONCE_INIT;
 
-	/* Several threads may fill the table at once; all write the same numbers. */
-	if (table[255] == 0)
-		for (uint32_t i = 0; i < 256; i++) {
-			uint32_t c = i;
-
-			for (int bit = 0; bit < 8; bit++)
-				c = (c >> 1) ^ ((c & 1) ? POLYNOMIAL : 0);
-			table[i] = c;
-		}
+	pthread_once(&filled, fill_crc_tables);
+	for (; size >= 8; at += 8, size -= 8)
+		crc = crc_tables[7][(crc ^ at[0]) & 0xff] ^ crc_tables[6][(crc >> 8 ^ at[1]) & 0xff] ^
+		      crc_tables[5][(crc >> 16 ^ at[2]) & 0xff] ^ crc_tables[4][crc >> 24 ^ at[3]] ^
+		      crc_tables[3][at[4]] ^ crc_tables[2][at[5]] ^ crc_tables[1][at[6]] ^
+		      crc_tables[0][at[7]];
 	while (size-- > 0)
-		crc = table[(crc ^ *at++) & 0xff] ^ (crc >> 8);
+		crc = crc_tables[0][(crc ^ *at++) & 0xff] ^ (crc >> 8);
 	return crc;
 }
 
 #if defined(__x86_64__)
+static bool has_crc_instruction(void)
+{
+	return __builtin_cpu_supports("sse4.2");
+}
+
 __attribute__((target("sse4.2"))) static uint32_t update_by_instruction(
     uint32_t crc, const uint8_t *at, size_t size)
 {
@@ -39,14 +62,38 @@ __attribute__((target("sse4.2"))) static uint32_t update_by_instruction(
 		crc = __builtin_ia32_crc32qi(crc, *at++);
 	return crc;
 }
+#elif defined(__AARCH64EL__)
+/* It is optional before Armv8.1. */
+static bool has_crc_instruction(void)
+{
+	return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
+}
+
+/* In assembly, because gcc and clang enable the intrinsics of arm_acle.h for one function in different ways. */
+static uint32_t update_by_instruction(uint32_t crc, const uint8_t *at, size_t size)
+{
+	for (; size >= 8; at += 8, size -= 8) {
+		uint64_t word;
+
+		memcpy(&word, at, 8);
+		__asm__ volatile(".arch_extension crc\n\tcrc32cx %w0, %w0, %x1" : "+r"(crc) : "r"(word));
+	}
+	for (; size > 0; at++, size--)
+		__asm__ volatile(".arch_extension crc\n\tcrc32cb %w0, %w0, %w1" : "+r"(crc) : "r"(*at));
+	return crc;
+}
 #endif
 
 uint32_t crc32c(uint32_t crc, struct bytes b)
 {
-	crc = ~crc;
-#if defined(__x86_64__)
-	if (__builtin_cpu_supports("sse4.2"))
-		return ~update_by_instruction(crc, b.data, b.size);
+#if defined(__x86_64__) || defined(__AARCH64EL__)
+	if (has_crc_instruction())
+		return ~update_by_instruction(~crc, b.data, b.size);
 #endif
-	return ~update_by_table(crc, b.data, b.size);
+	return crc32c_by_table(crc, b);
+}
+
+uint32_t crc32c_by_table(uint32_t crc, struct bytes b)
+{
+	return ~update_by_table(~crc, b.data, b.size);
 }

@@ -10,5 +10,7 @@
  * as `crc` to continue with more bytes: crc32c(crc32c(0, a), b) == crc32c(0, a b).
  */
 uint32_t crc32c(uint32_t crc, struct bytes b);
+/* The same without the instruction, so that tests reach this way on every processor. */
+uint32_t crc32c_by_table(uint32_t crc, struct bytes b);
 
 #endif

@@ -64,6 +64,7 @@ static void every_length_and_alignment_agrees_with_the_definition(void **state)
 			struct bytes b = bytes_of(data + at, size);
 
 			assert_int_equal(crc32c(0, b), by_definition(b));
+			assert_int_equal(crc32c_by_table(0, b), by_definition(b));
 		}
 }
 
@@ -76,6 +77,8 @@ static void it_continues_at_every_split(void **state)
 		uint32_t first = crc32c(0, bytes_of(all.data, cut));
 
 		assert_int_equal(crc32c(first, bytes_of(all.data + cut, all.size - cut)), crc32c(0, all));
+		assert_int_equal(
+		    crc32c_by_table(first, bytes_of(all.data + cut, all.size - cut)), crc32c(0, all));
 	}
 }
 
