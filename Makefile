@@ -33,18 +33,23 @@ PACKAGES = .ci/packages $(if $(filter $(INSTALLING),$(MAKECMDGOALS)),--install)
 
 # --- configuration ---
 
-NOT_BUILDING = help clean deb format uninstall
+NOT_BUILDING = help clean distclean configure deb format
 ifneq ($(filter-out $(NOT_BUILDING),$(or $(MAKECMDGOALS),all)),)
 include config.mk
 endif
 
+define autoconf
+@$(PACKAGES) $(BUILD_PACKAGES)
+@mkdir -p build
+@autoheader -f 2>build/autoconf.log && autoconf -f 2>>build/autoconf.log || { cat build/autoconf.log; exit 1; }
+@rm -rf autom4te.cache
+endef
+
+# config.options has the arguments of the last ./configure that was run by hand.
 config.mk: configure.ac
-	@$(PACKAGES) $(BUILD_PACKAGES)
-	@mkdir -p build
+	$(autoconf)
 	@echo "  configure"
-	@autoheader -f 2>build/autoconf.log && autoconf -f 2>>build/autoconf.log || { cat build/autoconf.log; exit 1; }
-	@./configure --quiet
-	@rm -rf autom4te.cache; touch $@
+	@eval "HF_RUN_BY_MAKE=yes ./configure --quiet $$(cat config.options 2>/dev/null)"
 
 # --- what is compiled from what ---
 
@@ -115,7 +120,7 @@ $(1)/obj/%.o: %.c config.mk
 
 $(call library,$(1),libcommon.a,$(SOURCES_common))
 $(call library,$(1),libtests.a,$(SOURCES_tests))
-$(call library,$(1),libworker.a,$(filter-out worker/main.c,$(SOURCES_worker)))
+$(call library,$(1),libworker.a,$(filter-out worker/main.c worker/library_threads.c,$(SOURCES_worker)))
 $(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(INIH_LIBS) $$(SYSTEMD_LIBS) $$(OPENSSL_LIBS))
 $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NNG_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS))
 # holdfastctl checks a backup with the code that restores it.
@@ -148,7 +153,13 @@ build/commit: always
 	[ -e $@ ] && [ "$$(cat $@)" = "$$commit" ] || echo "$$commit" >$@
 .PHONY: always
 $(foreach b,build build/asan build/cover,$(b)/obj/daemon/main.o): build/commit
-$(foreach b,build build/asan build/cover,$(b)/obj/daemon/main.o): DEFINES = -DCOMMIT='"$(shell cat build/commit)"'
+$(foreach b,build build/asan build/cover,$(b)/obj/daemon/main.o): DEFINES += -DCOMMIT='"$(shell cat build/commit)"'
+
+# The paths that the programs know. holdfastd also knows the way from its own directory to its worker's.
+WORKERDIR = $(libexecdir)/holdfast
+$(foreach b,build build/asan build/cover,$(b)/obj/daemon/%.o $(b)/obj/ctl/%.o): DEFINES += -DSYSCONFDIR='"$(sysconfdir)"'
+$(foreach b,build build/asan build/cover,$(b)/obj/daemon/spawn.o): DEFINES += -DWORKERDIR='"$(WORKERDIR)"' \
+	-DWORKERDIR_FROM_SBINDIR='"$(shell realpath -ms --relative-to=$(sbindir) $(WORKERDIR))"'
 
 # The page at /ui/, as rows of C. The folder is a prerequisite, so that a removed file is noticed.
 UI_FILES := $(sort $(wildcard $(addprefix worker/ui/*.,html css js svg)))
@@ -201,6 +212,10 @@ all: $(filter build/holdfastd build/holdfast-worker build/holdfastctl,$(PROGRAMS
 .PHONY: help
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z][a-z-]*:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+
+.PHONY: configure
+configure: ## makes ./configure, for other paths or another compiler; `make` keeps its arguments
+	$(autoconf)
 
 .PHONY: deps
 deps: ## installs the Debian packages that the build needs, and with `make deps TARGET` those of that target
@@ -300,7 +315,7 @@ nspawn: all | packages-nspawn ## the service under a real systemd, in a containe
 
 .PHONY: deb
 deb: ## the Debian packages, in build/deb
-	@$(PACKAGES) $(DEB_PACKAGES)
+	@$(PACKAGES) $(DEB_PACKAGES) $(and $(filter deps,$(MAKECMDGOALS)),$(wildcard .git),git)
 	@debian/build
 
 .PHONY: deb-check
@@ -347,40 +362,50 @@ bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) |
 demo: all packages-demo ## three nodes on this machine, to try with curl; Ctrl-C ends them
 	@tests/demo
 
-# What is installed, as FROM:TO:MODE. holdfastd looks for its worker beside itself and in /usr/libexec/holdfast.
-INSTALLED = build/holdfastd:/usr/sbin/holdfastd:755 \
-	build/holdfast-worker:/usr/libexec/holdfast/holdfast-worker:755 \
-	build/holdfastctl:/usr/bin/holdfastctl:755 \
-	build/completion/bash:/usr/share/bash-completion/completions/holdfastctl:644 \
-	build/completion/zsh:/usr/share/zsh/vendor-completions/_holdfastctl:644 \
-	build/completion/fish:/usr/share/fish/vendor_completions.d/holdfastctl.fish:644 \
-	docs/holdfastctl.1:/usr/share/man/man1/holdfastctl.1:644 \
-	docs/holdfast.conf.5:/usr/share/man/man5/holdfast.conf.5:644 \
-	$(foreach f,$(OVERVIEWS),$(f):$(f:build/%=/usr/share/man/man7/%):644) \
-	docs/holdfastd.8:/usr/share/man/man8/holdfastd.8:644 \
-	systemd/holdfast.service:/usr/lib/systemd/system/holdfast.service:644 \
-	systemd/holdfast@.service:/usr/lib/systemd/system/holdfast@.service:644 \
-	systemd/sysusers.conf:/usr/lib/sysusers.d/holdfast.conf:644 \
-	systemd/tmpfiles.conf:/usr/lib/tmpfiles.d/holdfast.conf:644 \
-	LICENSE:/usr/share/doc/holdfast/copyright:644 \
-	etc/examples/with-lock:/usr/share/doc/holdfast/examples/with-lock:755 \
-	$(foreach f,$(wildcard etc/monitoring/*),$(f):$(f:etc/%=/usr/share/doc/holdfast/examples/%):644) \
-	$(foreach f,$(wildcard etc/examples/*/*.conf),$(f):$(f:etc/%=/usr/share/doc/holdfast/%):644)
-CONF = $(DESTDIR)/etc/holdfast
+# What is installed, as FROM:TO:MODE.
+INSTALLED = build/holdfastd:$(sbindir)/holdfastd:755 \
+	build/holdfast-worker:$(WORKERDIR)/holdfast-worker:755 \
+	build/holdfastctl:$(bindir)/holdfastctl:755 \
+	build/completion/bash:$(datadir)/bash-completion/completions/holdfastctl:644 \
+	build/completion/zsh:$(datadir)/zsh/$(if $(filter /usr/share,$(datadir)),vendor-completions,site-functions)/_holdfastctl:644 \
+	build/completion/fish:$(datadir)/fish/vendor_completions.d/holdfastctl.fish:644 \
+	docs/holdfastctl.1:$(mandir)/man1/holdfastctl.1:644 \
+	docs/holdfast.conf.5:$(mandir)/man5/holdfast.conf.5:644 \
+	$(foreach f,$(OVERVIEWS),$(f):$(f:build/%=$(mandir)/man7/%):644) \
+	docs/holdfastd.8:$(mandir)/man8/holdfastd.8:644 \
+	systemd/holdfast.service:$(unitdir)/holdfast.service:644 \
+	systemd/holdfast@.service:$(unitdir)/holdfast@.service:644 \
+	systemd/sysusers.conf:$(prefix)/lib/sysusers.d/holdfast.conf:644 \
+	systemd/tmpfiles.conf:$(prefix)/lib/tmpfiles.d/holdfast.conf:644 \
+	LICENSE:$(docdir)/copyright:644 \
+	etc/examples/with-lock:$(docdir)/examples/with-lock:755 \
+	$(foreach f,$(wildcard etc/monitoring/*),$(f):$(f:etc/%=$(docdir)/examples/%):644) \
+	$(foreach f,$(wildcard etc/examples/*/*.conf),$(f):$(f:etc/%=$(docdir)/%):644)
+CONF = $(DESTDIR)$(sysconfdir)/holdfast
+# Units and manual pages are written for the default paths. For systemd, the configuration's directory is always below /etc.
+RELOCATE = sed -i -e 's|/usr/sbin/holdfastd|$(sbindir)/holdfastd|g' $(if $(filter-out /etc,$(sysconfdir)), \
+	-e 's|\([ =]\)/etc/holdfast|\1$(sysconfdir)/holdfast|g' -e '/^ConfigurationDirectory=/d' \
+	-e "s|\$${CONFIGURATION_DIRECTORY}|$(sysconfdir)/holdfast$$instance|")
 
 .PHONY: install
 install: all ## into DESTDIR: programs, units, manual, examples; a configuration that is there is left as it is
 	@set -e; for f in $(INSTALLED); do \
-		set -- $$(echo "$$f" | tr : ' '); install -D -m "$$3" "$$1" "$(DESTDIR)$$2"; done
-	@install -d "$(DESTDIR)/etc/holdfast/conf.d"
+		set -- $$(echo "$$f" | tr : ' '); install -D -m "$$3" "$$1" "$(DESTDIR)$$2"; \
+		case $$1 in *@.service) instance=/%i ;; *) instance= ;; esac; \
+		case $$1 in *.service | *.[1-8]) $(RELOCATE) "$(DESTDIR)$$2" ;; esac; done
+	@install -d "$(CONF)/conf.d"
 	@set -e; for f in holdfast.conf client.conf; do test -e "$(CONF)/$$f" || install -m 644 etc/$$f "$(CONF)"; done
 
 .PHONY: uninstall
 uninstall: ## out of DESTDIR; configuration and data stay
 	@for f in $(INSTALLED); do set -- $$(echo "$$f" | tr : ' '); rm -f "$(DESTDIR)$$2"; done
-	@rmdir "$(DESTDIR)/usr/libexec/holdfast" 2>/dev/null || :
-	@find "$(DESTDIR)/usr/share/doc/holdfast" -depth -type d -empty -delete 2>/dev/null || :
+	@rmdir "$(DESTDIR)$(WORKERDIR)" 2>/dev/null || :
+	@find "$(DESTDIR)$(docdir)" -depth -type d -empty -delete 2>/dev/null || :
 
 .PHONY: clean
-clean: ## removes what make made
+clean: ## removes what make made; the arguments of ./configure are kept
 	rm -rf build config.mk config.h config.log config.status configure configure~ autom4te.cache
+
+.PHONY: distclean
+distclean: clean ## forgets the arguments of ./configure, too
+	rm -f config.options

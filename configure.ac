@@ -4,6 +4,26 @@ AC_INIT([holdfast], [0.2.0])
 AC_CONFIG_SRCDIR([common/mem.h])
 AC_CONFIG_HEADERS([config.h:build/config.h.in])
 
+dnl The defaults are Debian's paths.
+AC_PREFIX_DEFAULT([/usr])
+AS_IF([test "$prefix" = NONE], [prefix=$ac_default_prefix])
+AS_IF([test "$exec_prefix" = NONE], [exec_prefix='${prefix}'])
+AS_CASE([$ac_configure_args], [*"'--sysc"*|*"'-sysc"*|*"'sysconfdir="*], [],
+	[AS_IF([test "$prefix" = /usr], [sysconfdir=/etc])])
+AC_ARG_WITH([systemdsystemunitdir],
+	[AS_HELP_STRING([--with-systemdsystemunitdir=DIR], [systemd's units @<:@PREFIX/lib/systemd/system@:>@])],
+	[unitdir=$withval], [unitdir='${prefix}/lib/systemd/system'])
+
+dnl These paths become words in the Makefile, in C and in systemd's units.
+m4_define([HF_DIRECTORIES], [prefix exec_prefix bindir sbindir libexecdir sysconfdir datarootdir datadir mandir docdir unitdir])
+for hf_name in HF_DIRECTORIES; do
+	eval "hf_path=\$$hf_name"
+	AS_CASE([$hf_path],
+		[*[[!-A-Za-z0-9_/.+@~\${}]]*], [AC_MSG_ERROR([$hf_name is "$hf_path"; a path may have letters, digits and - _ / . + @ ~ only])],
+		[/*|\$*|""], [],
+		[AC_MSG_ERROR([$hf_name is "$hf_path"; it must be an absolute path])])
+done
+
 dnl HF_MISSING(what, Debian package)
 AC_DEFUN([HF_MISSING], [AC_MSG_ERROR([$1 is missing; on Debian: apt-get install $2])])
 
@@ -11,6 +31,11 @@ AC_DEFUN([HF_MISSING], [AC_MSG_ERROR([$1 is missing; on Debian: apt-get install 
 AC_PROG_CC
 AC_CHECK_TOOL([AR], [ar], [no])
 AS_IF([test "$AR" = no], [HF_MISSING([ar], [binutils])])
+
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[_Static_assert(sizeof(void *) == 8 && sizeof(long) == 8, "");]])], [],
+	[AC_MSG_ERROR([Holdfast needs a 64-bit system, and $CC does not compile for one])])
+
+hf_variables="CC AR CFLAGS CPPFLAGS LDFLAGS PACKAGE_TARNAME HF_DIRECTORIES"
 
 dnl HF_LIBRARY(NAME, header, function or macro that must be there, linker flags, Debian package)
 dnl The Makefile takes the names of the packages from the ends of these lines.
@@ -33,6 +58,7 @@ AC_DEFUN([HF_LIBRARY], [
 		HF_MISSING([$2 (or its library)], [$5])])
 	LIBS=$hf_libs
 	[$1]_LIBS="$4"
+	hf_variables="$hf_variables [$1]_LIBS"
 ])
 
 HF_LIBRARY([EVENT], [event2/event.h], [event_base_new], [-levent_core], [libevent-dev])
@@ -49,29 +75,17 @@ HF_LIBRARY([ARCHIVE], [archive.h], [archive_write_new], [-larchive], [libarchive
 HF_LIBRARY([TREE], [bsd/sys/tree.h], [RB_NFIND], [], [libbsd-dev])
 HF_LIBRARY([UTHASH], [uthash.h], [HASH_FIND], [], [uthash-dev])
 
-AC_CONFIG_COMMANDS([config.mk], [cat >config.mk <<END
-# Written by configure.
-CC = $CC
-AR = $AR
-CFLAGS = $CFLAGS
-CPPFLAGS = $CPPFLAGS
-LDFLAGS = $LDFLAGS
-EVENT_LIBS = $EVENT_LIBS
-HTTP_PARSER_LIBS = $HTTP_PARSER_LIBS
-NNG_LIBS = $NNG_LIBS
-DB_LIBS = $DB_LIBS
-JANSSON_LIBS = $JANSSON_LIBS
-CURL_LIBS = $CURL_LIBS
-OPENSSL_LIBS = $OPENSSL_LIBS
-INIH_LIBS = $INIH_LIBS
-SYSTEMD_LIBS = $SYSTEMD_LIBS
-XXHASH_LIBS = $XXHASH_LIBS
-ARCHIVE_LIBS = $ARCHIVE_LIBS
-END
-], [
-CC='$CC' AR='$AR' CFLAGS='$CFLAGS' CPPFLAGS='$CPPFLAGS' LDFLAGS='$LDFLAGS'
-EVENT_LIBS='$EVENT_LIBS' HTTP_PARSER_LIBS='$HTTP_PARSER_LIBS' NNG_LIBS='$NNG_LIBS' DB_LIBS='$DB_LIBS' OPENSSL_LIBS='$OPENSSL_LIBS'
-JANSSON_LIBS='$JANSSON_LIBS' CURL_LIBS='$CURL_LIBS' INIH_LIBS='$INIH_LIBS' SYSTEMD_LIBS='$SYSTEMD_LIBS' XXHASH_LIBS='$XXHASH_LIBS'
-ARCHIVE_LIBS='$ARCHIVE_LIBS'
-])
 AC_OUTPUT
+
+dnl `make` passes config.options to configure when it runs it again.
+AS_IF([test -z "$HF_RUN_BY_MAKE"], [
+	rm -f config.options
+	test -z "$ac_configure_args" || printf '%s\n' "$ac_configure_args" >config.options
+])
+{
+	echo "# Written by configure."
+	for hf_name in $hf_variables; do
+		eval "hf_value=\$$hf_name"
+		printf '%s = %s\n' "$hf_name" "$hf_value"
+	done
+} >config.mk

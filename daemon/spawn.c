@@ -1,7 +1,7 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
+#include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,9 +15,7 @@
 #include "common/mem.h"
 #include "daemon/spawn.h"
 
-#ifndef LIBEXECDIR
-#define LIBEXECDIR "/usr/libexec/holdfast"
-#endif
+/* The Makefile defines WORKERDIR and WORKERDIR_FROM_SBINDIR. */
 
 #define FIRST_INHERITED 3 /* SD_LISTEN_FDS_START */
 #define INHERITED_MAX 67
@@ -42,24 +40,36 @@ static bool program_was_replaced(const char *path)
 	       held.st_ino != named.st_ino;
 }
 
+/* The worker's path, if it is in this directory, which is relative to this program's and is empty or ends with a slash. Else NULL. */
+static char *find_worker_nearby(const char *directory)
+{
+	char *self = realpath("/proc/self/exe", NULL), *path;
+
+	if (self == NULL)
+		return NULL;
+	path = xasprintf("%s/%sholdfast-worker", dirname(self), directory);
+	free(self);
+	if (access(path, X_OK) == 0)
+		return path;
+	free(path);
+	return NULL;
+}
+
 const char *spawn_program(void)
 {
-	static char path[PATH_MAX];
-	ssize_t size;
-	char *slash;
+	static const char *path;
 
-	if (path[0] != '\0')
+	if (path != NULL)
 		return path;
-	size = readlink("/proc/self/exe", path, sizeof(path) - 1);
-	path[size > 0 ? size : 0] = '\0';
-	slash = strrchr(path, '/');
-	if (slash != NULL)
-		snprintf(slash, sizeof(path) - (size_t)(slash - path), "/holdfast-worker");
-	if (slash == NULL || access(path, X_OK) == -1)
-		snprintf(path, sizeof(path), LIBEXECDIR "/holdfast-worker");
+	/* As it is built; as it is installed, wherever that tree has been moved; as it was configured. */
+	if ((path = find_worker_nearby("")) == NULL &&
+	    (path = find_worker_nearby(WORKERDIR_FROM_SBINDIR "/")) == NULL)
+		path = WORKERDIR "/holdfast-worker";
 	if (access(path, X_OK) == -1)
-		fatal(EX_UNAVAILABLE, "cannot find holdfast-worker, neither beside this program nor at %s",
-		    path);
+		fatal(EX_UNAVAILABLE,
+		    "cannot find holdfast-worker, neither beside this program, nor in %s from there, nor at "
+		    "%s",
+		    WORKERDIR_FROM_SBINDIR, path);
 	hold_program(path);
 	return path;
 }

@@ -17,8 +17,9 @@ struct spawn {
 	const struct user *user; /* the user for the worker */
 };
 
-/* The path of holdfast-worker: beside this program, or else where it is installed. Ends the process with 69 if it is
- * in neither place. Static memory. All workers are started from the file that the first call found, even after an
+/* The path of holdfast-worker: beside this program, in libexec as seen from here, or in the configured libexec. Ends the
+ * process if it is in none of them.
+ * Static memory. All workers are started from the file that the first call found, even after an
  * upgrade has replaced it: the processes of a node must be of one build. */
 const char *spawn_program(void);
 

@@ -1,0 +1,71 @@
+"""./configure, and where the installed programs look. A copy of the tree is configured; nothing in it is built."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from nodes import BUILD, ROOT
+
+
+def sh(tree, line):
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("MAKE", "MFLAGS"))}
+    return subprocess.run(line, shell=True, cwd=tree, env=environment, capture_output=True, text=True, check=False)
+
+
+def output_of(tree, line):
+    done = sh(tree, line)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+@pytest.fixture(name="tree", scope="module")
+def copy_of_the_tree(tmp_path_factory):
+    tree = tmp_path_factory.mktemp("configure") / "holdfast"
+    shutil.copytree(ROOT, tree, ignore=shutil.ignore_patterns("build", ".git", "tests", "config.*"))
+    output_of(tree, "make configure")
+    return tree
+
+
+def test_the_paths_are_followed_also_after_make_has_configured_again(tree):
+    output_of(tree, "./configure --prefix=/opt/hf --libexecdir=/opt/lib --with-systemdsystemunitdir=/units && make clean")
+    compiles = output_of(tree, "make -n build/obj/daemon/spawn.o")
+    for define in ('SYSCONFDIR=\'"/opt/hf/etc"', 'WORKERDIR=\'"/opt/lib/holdfast"', 'FROM_SBINDIR=\'"../../lib/holdfast"'):
+        assert define in compiles
+    # Empty files stand in for the programs.
+    made = [f"build/{name}" for name in ("holdfastd", "holdfast-worker", "holdfastctl", "holdfast-cluster.7", "holdfast-http.7")]
+    made += [f"build/completion/{shell}" for shell in ("bash", "zsh", "fish")]
+    output_of(tree, f"mkdir build/completion && touch {' '.join(made)} && make -o all -o {' -o '.join(made)} install DESTDIR=root")
+    files = output_of(tree / "root", "find . -type f").split()
+    assert {"./opt/hf/sbin/holdfastd", "./opt/hf/bin/holdfastctl", "./opt/hf/etc/holdfast/holdfast.conf"} < set(files)
+    assert sorted(f for f in files if not f.startswith("./opt/hf/")) == [
+        "./opt/lib/holdfast/holdfast-worker",
+        "./units/holdfast.service",
+        "./units/holdfast@.service",
+    ]
+    for unit, conf in (("holdfast", "holdfast"), ("holdfast@", "holdfast/%i")):
+        text = (tree / f"root/units/{unit}.service").read_text()
+        assert f"ExecStart=/opt/hf/sbin/holdfastd -c /opt/hf/etc/{conf}\n" in text and "/usr/sbin" not in text
+    assert " /opt/hf/etc/holdfast/holdfast.conf" in (tree / "root/opt/hf/share/man/man5/holdfast.conf.5").read_text()
+    output_of(tree, "make uninstall DESTDIR=root")
+    assert sorted(output_of(tree / "root", "find . -type f").split()) == [
+        f"./opt/hf/etc/holdfast/{name}.conf" for name in ("client", "holdfast")
+    ]
+
+
+@pytest.mark.parametrize(
+    "argument, cause", [("--prefix='/opt/a b'", 'prefix is "/opt/a b"'), ("--with-systemdsystemunitdir=units", "an absolute path")]
+)
+def test_a_path_that_cannot_work_is_refused(tree, argument, cause):
+    done = sh(tree, f"./configure {argument}")
+    assert done.returncode != 0 and cause in done.stderr
+
+
+def test_an_installed_tree_runs_from_elsewhere(nodes, tmp_path):
+    for name, place in (("holdfastd", "sbin"), ("holdfast-worker", "libexec/holdfast")):
+        os.makedirs(tmp_path / "moved" / place)
+        shutil.copy(os.path.join(BUILD, name), tmp_path / "moved" / place)
+    os.symlink(tmp_path / "moved/sbin/holdfastd", tmp_path / "link")
+    node = nodes.node(program=str(tmp_path / "link")).start()
+    assert {os.readlink(f"/proc/{pid}/exe") for pid in node.workers().values()} == {f"{tmp_path}/moved/libexec/holdfast/holdfast-worker"}
