@@ -34,6 +34,21 @@ static bool is_conf_option(const char *section, const char *name)
 	return conf_find(section, name, &type) != NULL;
 }
 
+/* Refuses a # or ; of which it is not clear whether it begins a comment. */
+static bool check_comment_marks(const struct conf_option *o, const struct ini_entry *e, struct buf *why)
+{
+	bool clear = e->value[0] != '#' && strstr(e->value, " #") == NULL && strstr(e->value, "\t#") == NULL;
+
+	for (const char *at = e->value; clear && (at = strchr(at, ';')) != NULL;)
+		clear = conf_input_is_item(o, ++at);
+	if (clear || e->quoted)
+		return true;
+	buf_printf(why,
+	    "[%s] %s: %s: put blanks around the # or ; of a comment, or quotation marks around the value",
+	    o->section, o->name, e->value);
+	return false;
+}
+
 /*
  * Returns the value, which the caller frees; NULL if it is refused. In "a ; b" the semicolon may separate two items, or
  * comment one out. It is taken for a separator where a wrong guess opens the node to nobody.
@@ -45,14 +60,6 @@ static char *settle_comment(
 	const char *rest = e->comment;
 	char *result;
 
-	if (!e->quoted &&
-	    (e->value[0] == '#' || strstr(e->value, " #") != NULL || strstr(e->value, "\t#") != NULL)) {
-		buf_printf(why,
-		    "a comment after a value needs a blank after its #, and a value with # needs quotation "
-		    "marks: %s",
-		    e->value);
-		return NULL;
-	}
 	if (rest[0] != ';' || e->value[0] == '\0' || !conf_input_is_item(o, rest + 1))
 		return xstrdup(e->value);
 	if (strchr(e->value, ',') != NULL) {
@@ -101,7 +108,7 @@ static bool on_option(void *arg, const struct ini_entry *e, struct buf *why)
 		buf_printf(why, "[%s] %s was given in line %u already", o->section, o->name, *seen);
 		return false;
 	}
-	if ((value = settle_comment(r, o, e, why)) == NULL)
+	if (!check_comment_marks(o, e, why) || (value = settle_comment(r, o, e, why)) == NULL)
 		return false;
 	/* A list in this file replaces that of an earlier file. */
 	if (*seen == 0)

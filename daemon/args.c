@@ -313,6 +313,7 @@ static enum err read_all(struct scan *s, char **argv, struct conf *c, struct buf
 {
 	struct conf *from_flags = conf_new();
 	struct scan below = { 0 }, above = { 0 }, again = { 0 };
+	const size_t data = find_option("node", "data");
 	char *usual;
 	enum err e;
 
@@ -325,13 +326,13 @@ static enum err read_all(struct scan *s, char **argv, struct conf *c, struct buf
 		return ERR_OK;
 	take_variables(&below, c, ARGS_DEFAULT_PREFIX);
 	usual = xstrdup(c->node_data);
-	if ((e = read_files(s, c, why)) == ERR_OK && !s->given[find_option("node", "data")] &&
-	    getenv("DATA_DIR") == NULL)
+	if ((e = read_files(s, c, why)) == ERR_OK)
+		take_variables(&above, c, "");
+	if (e == ERR_OK && !s->given[data] && !above.given[data])
 		stay_with_data(c, usual);
 	free(usual);
 	if (e != ERR_OK)
 		return e;
-	take_variables(&above, c, "");
 	again.bound = above.bound || below.bound;
 	scan(&again, argv, c);
 	if (again.bound && c->node_id[0] == '\0' && (e = name_after_peer(c, why)) != ERR_OK)

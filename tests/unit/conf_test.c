@@ -220,8 +220,8 @@ static void a_bad_file_is_refused_with_its_line(void **state)
 	assert_refused("id = n1\n", ":1: there is no option [] id; the nearest is [node] id");
 	assert_refused("[node]\nid = n1\nid = n2\n", ":3: [node] id was given in line 2 already");
 	assert_refused("[node]\nid\n", ":2: this is neither [section] nor name = value" WRAP_HINT);
-	assert_refused("[node]\ndata = /disk #2\n", ":2: a comment after a value needs a blank after its #, "
-						    "and a value with # needs quotation marks: /disk #2");
+	assert_refused("[node]\ndata = /disk #2\n", ":2: [node] data: /disk #2: put blanks around the # or ; "
+						    "of a comment, or quotation marks around the value");
 	assert_refused("[raft]\nelection = # soon\n",
 	    ":2: [raft] election: \"\" is not a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d");
 	assert_refused("[node\nid = 1\n", ":1: this is neither [section] nor name = value" WRAP_HINT);
@@ -294,6 +294,8 @@ static void what_cannot_be_read_safely_names_its_cause(void **state)
 		{ "[http] tls_client = require", "the nearest is [http] tls_clients" },
 		{ "[http]\nlisten = 127.0.0.1:1 ; 10.0.0.1:1", "may be a comment or a part of the list" },
 		{ "[cluster]\nmembers = a=x:1,\nb=y:1", "to wrap a list" },
+		{ "[node]\ndata = /a; the disk", "put blanks around" },
+		{ "[http]\nlisten = a:1; public", "put blanks around" },
 		{ "[node]\ndata = \"/a", "must be closed" },
 		{ "[node]\nid = \"n1", "must be closed" },
 		{ "[node]\ndata = $HOME/a", "variables are not expanded" },
