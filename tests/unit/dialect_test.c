@@ -849,6 +849,7 @@ static void json_is_measured_without_its_strings(void **state)
 	expect_extent("[ {}, [ ], 12, true ]", 5, 3, 2);
 	expect_extent("{\"a\": {\"b\": [1]}, \"c\": 2}", 5, 3, 3);
 	expect_extent("[\"[{,\\\"[,\", \"\\\\\", []]", 4, 2, 2);
+	expect_extent("[\"\\\"\", [[]]]", 4, 3, 3);
 	expect_extent("]]][\"\\", 1, 1, 1);
 }
 
