@@ -172,7 +172,7 @@ static void run_for_a_while(struct loop *l)
 
 static struct loop *open_io(struct byte_stream *s)
 {
-	static const struct conn_io_events events = { on_received, on_sent, on_end, on_end };
+	static const struct conn_io_events events = { on_received, on_sent, on_end, on_end, NULL };
 	static struct conn_io_traffic traffic;
 	struct loop *l = loop_new();
 

@@ -349,6 +349,37 @@ static void an_answer_may_be_larger_than_the_socket(void **state)
 	close_fixture(f);
 }
 
+static void equal_answers_wait_as_one_and_outlive_their_first_client(void **state)
+{
+	struct server_options o = calm();
+	struct fixture *f = open_fixture(&o);
+	static uint8_t part[64 * 1024];
+	size_t ones = 0;
+	int fds[3];
+
+	(void)state;
+	memset(f->big, 1, BIG_BYTES);
+	for (int i = 0; i < 3; i++) {
+		fds[i] = connect_client(f);
+		say(fds[i], bytes_text("GET /big HTTP/1.1\r\nHost: h\r\n\r\n"));
+	}
+	for (int i = 0; i < 2000 && server_traffic(f->server).sent < 3 * BIG_BYTES; i++)
+		turn(f);
+	assert_int_equal(server_unsent(f->server), BIG_BYTES);
+	memset(f->big, 2, BIG_BYTES);
+	close(fds[0]);
+	close(fds[1]);
+	for (int i = 0; i < 20000 && ones < BIG_BYTES; i++) {
+		turn(f);
+		for (ssize_t n = recv(fds[2], part, sizeof(part), MSG_DONTWAIT); n > 0; n--)
+			ones += part[n - 1] == 1;
+	}
+	assert_int_equal(ones, BIG_BYTES);
+	assert_int_equal(server_unsent(f->server), 0);
+	close(fds[2]);
+	close_fixture(f);
+}
+
 static void unsent_answers_are_bounded_in_all(void **state)
 {
 	struct server_options o = calm();
@@ -361,6 +392,9 @@ static void unsent_answers_are_bounded_in_all(void **state)
 	first = connect_client(f);
 	second = connect_client(f);
 	say(first, bytes_text("GET /big HTTP/1.1\r\nHost: h\r\n\r\n"));
+	for (int i = 0; i < 2000 && server_unsent(f->server) == 0; i++)
+		turn(f);
+	f->big[BIG_BYTES / 2]++;
 	say(second, bytes_text("GET /big HTTP/1.1\r\nHost: h\r\n\r\n"));
 	for (int i = 0; i < 2000 && server_connections(f->server) > 1; i++)
 		turn(f);
@@ -570,6 +604,7 @@ int main(void)
 		cmocka_unit_test(a_client_decides_how_long_it_stays),
 		cmocka_unit_test(an_answer_may_be_larger_than_the_socket),
 		cmocka_unit_test(unsent_answers_are_bounded_in_all),
+		cmocka_unit_test(equal_answers_wait_as_one_and_outlive_their_first_client),
 		cmocka_unit_test(one_connection_too_many_is_told_so),
 		cmocka_unit_test(a_paused_server_begins_nothing_but_what_passes),
 		cmocka_unit_test(a_body_waits_while_the_server_is_paused),

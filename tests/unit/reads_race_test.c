@@ -6,7 +6,7 @@
  *	worker/requests/answer.c worker/requests/attempt.c worker/requests/forward.c worker/requests/health.c
  *	worker/requests/pending.c worker/requests/proposal.c worker/requests/redirect.c worker/requests/relay.c
  *	worker/requests/remote.c worker/requests/request.c worker/requests/throttle.c worker/requests/timing.c
- *	worker/requests/transfer.c worker/requests/past.c worker/requests/watch.c worker/requests/gate.c worker/requests/reaper.c worker/requests/waiters.c
+ *	worker/requests/read_accounts.c worker/requests/transfer.c worker/requests/past.c worker/requests/watch.c worker/requests/gate.c worker/requests/reaper.c worker/requests/waiters.c
  *	tests/common/replica_alone.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c
  *	common/ballast.c common/buf.c common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c
  *	common/member.c common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash

@@ -19,16 +19,17 @@
 #include "tests/common/kv_steps.h"
 #include "tests/common/replica_alone.h"
 #include "worker/base/context.h"
+#include "worker/requests/read_accounts.h"
 #include "worker/requests/reads.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 
-/* One node with a key, whose results may take 1000 bytes. */
+/* One node with a key that is not small, whose results may take 1000 bytes. */
 static struct alone *begin(void)
 {
 	struct alone *a = alone_new("");
 
-	alone_write(a, 1000, "key");
+	alone_write_bytes(a, 1000, "key", READ_SMALL_BYTES);
 	for (int i = 0; i < 50 && alone_answered(a, 1000) == NULL; i++)
 		alone_pass(a, 100);
 	assert_non_null(alone_answered(a, 1000));
@@ -37,29 +38,56 @@ static struct alone *begin(void)
 	return a;
 }
 
-static void lists_wait_for_their_readers_and_gets_a_little_less(void **state)
+static void list_prefix(struct alone *a, uint64_t id, const char *prefix)
+{
+	struct buf steps = { 0 }, txn = { 0 };
+
+	kv_range_step(&steps, bytes_text(prefix), bytes_text(""), 0, false);
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	replica_request(a->replica, ALONE_CLIENT,
+	    &(struct ipc_request){
+		.id = id, .kind = REQUEST_READ, .time_ms = 5000, .operation = buf_bytes(&txn) },
+	    a->now);
+	alone_pass(a, 0);
+	buf_free(&steps);
+	buf_free(&txn);
+}
+
+static void large_results_wait_for_their_readers_and_small_ones_do_not(void **state)
 {
 	struct alone *a = begin();
 
 	(void)state;
-	a->unsent = 1000;
+	a->unsent = 5000;
 	alone_list(a, 1, LEVEL_LINEARIZABLE);
 	alone_read(a, 2, LEVEL_LINEARIZABLE, "key");
+	alone_read(a, 3, LEVEL_LINEARIZABLE, "other");
+	list_prefix(a, 4, "other");
 	alone_pass(a, 1);
-	assert_null(alone_answered(a, 1));
-	assert_non_null(alone_answered(a, 2));
-	a->unsent = 1250;
-	alone_read(a, 3, LEVEL_STALE, "key");
-	alone_pass(a, 1);
-	assert_null(alone_answered(a, 3));
+	assert_int_equal(alone_answered(a, 3)->error, ERR_OK);
+	assert_int_equal(alone_answered(a, 4)->error, ERR_OK);
 	a->unsent = 1000;
 	alone_pass(a, 1);
-	assert_non_null(alone_answered(a, 3));
 	assert_null(alone_answered(a, 1));
+	assert_null(alone_answered(a, 2));
 	a->unsent = 999;
 	alone_pass(a, 1);
+	assert_true(alone_answered(a, 1)->result->size > READ_SMALL_BYTES);
+	assert_true(alone_answered(a, 2)->result->size > READ_SMALL_BYTES);
+	alone_free(a);
+}
+
+static void the_less_room_is_left_the_smaller_a_result_must_be(void **state)
+{
+	struct alone *a = begin();
+
+	(void)state;
+	a->unsent = a->replica->o.result_bytes = 64 << 20;
+	alone_read(a, 1, LEVEL_STALE, "key");
 	assert_non_null(alone_answered(a, 1));
-	assert_int_equal(alone_answered(a, 1)->error, ERR_OK);
+	a->unsent = 79 << 20;
+	alone_read(a, 2, LEVEL_STALE, "key");
+	assert_null(alone_answered(a, 2));
 	alone_free(a);
 }
 
@@ -186,7 +214,7 @@ static void a_get_waits_for_one_turn_of_lists_at_most(void **state)
 	a->state_waits = true;
 	for (uint64_t id = 1; id <= 10; id++)
 		alone_list(a, id, LEVEL_STALE);
-	alone_read(a, 11, LEVEL_STALE, "key");
+	alone_read(a, 11, LEVEL_STALE, "other");
 	alone_state_turn(a);
 	alone_state_turn(a);
 	assert_non_null(alone_answered(a, 11));
@@ -234,9 +262,10 @@ static uint64_t number_asked(const struct alone *a, size_t n)
 	return 0;
 }
 
-static void tell(struct alone *a, uint64_t number)
+static void tell_bytes(struct alone *a, uint64_t number, size_t size)
 {
-	struct peer_tell m = { .start = 1, .number = number, .result = bytes_text("it") };
+	static const uint8_t zeros[READ_SMALL_BYTES + 1];
+	struct peer_tell m = { .start = 1, .number = number, .result = bytes_of(zeros, size) };
 	struct buf frame = { 0 };
 
 	wire_put_u8(&frame, PEER_TELL);
@@ -244,6 +273,34 @@ static void tell(struct alone *a, uint64_t number)
 	replica_on_frame(a->replica, 2, buf_bytes(&frame), a->now);
 	alone_pass(a, 0);
 	buf_free(&frame);
+}
+
+static void tell(struct alone *a, uint64_t number)
+{
+	tell_bytes(a, number, 2);
+}
+
+static void a_large_result_of_the_leader_is_asked_again_when_there_is_room(void **state)
+{
+	struct alone *a = alone_follower_of(LIST, 2);
+
+	(void)state;
+	a->replica->o.result_bytes = 1000;
+	alone_read(a, 1, LEVEL_LEADER, "large");
+	a->unsent = 1250;
+	tell_bytes(a, number_asked(a, 0), READ_SMALL_BYTES + 1);
+	alone_read(a, 2, LEVEL_LEADER, "small");
+	alone_list(a, 3, LEVEL_LEADER);
+	tell(a, number_asked(a, 1));
+	tell(a, number_asked(a, 2));
+	assert_int_equal(answered(a, 2, 3), 2);
+	assert_null(alone_answered(a, 1));
+	assert_int_equal(alone_sent(a, PEER_ASK), 3);
+	a->unsent = 0;
+	alone_pass(a, 0);
+	tell_bytes(a, number_asked(a, 3), READ_SMALL_BYTES + 1);
+	assert_int_equal(alone_answered(a, 1)->error, ERR_OK);
+	alone_free(a);
 }
 
 /* How large their results are is known when they come. */
@@ -258,11 +315,10 @@ static void few_lists_at_a_time_are_asked_of_the_leader(void **state)
 	assert_int_equal(alone_sent(a, PEER_ASK), 16);
 	alone_read(a, 41, LEVEL_LEADER, "key");
 	alone_pass(a, 0);
-	a->unsent = 1000;
+	assert_int_equal(alone_sent(a, PEER_ASK), 17);
 	tell(a, number_asked(a, 0));
 	assert_non_null(alone_answered(a, 1));
-	assert_int_equal(alone_sent(a, PEER_ASK), 16);
-	a->unsent = 0;
+	assert_int_equal(alone_sent(a, PEER_ASK), 18);
 	for (size_t i = 1; i < 41; i++)
 		tell(a, number_asked(a, i));
 	assert_int_equal(answered(a, 1, 41), 41);
@@ -327,7 +383,9 @@ static void what_gets_one_record_is_small(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(lists_wait_for_their_readers_and_gets_a_little_less),
+		cmocka_unit_test(large_results_wait_for_their_readers_and_small_ones_do_not),
+		cmocka_unit_test(the_less_room_is_left_the_smaller_a_result_must_be),
+		cmocka_unit_test(a_large_result_of_the_leader_is_asked_again_when_there_is_room),
 		cmocka_unit_test(a_list_that_waits_in_vain_is_answered_in_time),
 		cmocka_unit_test(readers_of_one_worker_do_not_hold_up_another),
 		cmocka_unit_test(the_lane_makes_no_more_than_the_loop_has_room_for),

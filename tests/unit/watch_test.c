@@ -24,7 +24,7 @@
 
 static struct alone *a;
 static size_t backlog;
-static bool watches_full;
+static bool watches_full, watches_overdrawn;
 /* By the id of the watch. */
 static struct seen {
 	uint64_t revision, events;
@@ -60,6 +60,7 @@ static void say_backlog(void *arg, uint32_t client, struct unsent *out)
 	(void)client;
 	out->all = out->here = backlog;
 	out->watches_full = watches_full;
+	out->watches_overdrawn = watches_overdrawn;
 }
 
 /* One revision that puts the keys k0, k1 and so on. */
@@ -222,7 +223,7 @@ static void w5_a_watch_that_is_behind_skips_no_feed_that_was_not_matched(void **
 	expect_seen(13, 12, 1);
 }
 
-static void a_backed_up_http_worker_gets_no_events(void **state)
+static void a_backed_up_http_worker_gets_small_events_at_most(void **state)
 {
 	(void)state;
 	watch(1, 9, "k", 1, PLENTY);
@@ -232,13 +233,19 @@ static void a_backed_up_http_worker_gets_no_events(void **state)
 	backlog = 0;
 	alone_pass(a, 100);
 	expect_seen(1, 11, 2);
-	watches_full = true;
+	watches_full = watches_overdrawn = true;
 	replicate_puts(1, 0);
 	alone_pass(a, 100);
 	expect_seen(1, 11, 2);
-	watches_full = false;
+	watches_overdrawn = false;
 	alone_pass(a, 100);
 	expect_seen(1, 12, 3);
+	replicate_puts(1, 20000);
+	alone_pass(a, 100);
+	expect_seen(1, 12, 3);
+	watches_full = false;
+	alone_pass(a, 100);
+	expect_seen(1, 13, 4);
 }
 
 static void a_progress_mark_leaves_credit_for_the_piece_that_is_being_read(void **state)
@@ -355,7 +362,8 @@ int main(void)
 		    a_watch_that_is_behind_does_not_chase_changes_of_other_keys, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    w5_a_watch_that_is_behind_skips_no_feed_that_was_not_matched, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_backed_up_http_worker_gets_no_events, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_backed_up_http_worker_gets_small_events_at_most, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_progress_mark_leaves_credit_for_the_piece_that_is_being_read, setup, teardown),
 		cmocka_unit_test_setup_teardown(

@@ -47,7 +47,8 @@ struct replica_env {
 
 struct unsent {
 	size_t all, here; /* the bytes of all results, and of those that are still in this process */
-	bool watches_full; /* the client has no room for more events */
+	bool watches_full; /* the client has room for small pieces of events at most */
+	bool watches_overdrawn; /* not even for those */
 };
 
 /* Borrowed for replica_open(). */

@@ -27,7 +27,7 @@ struct http_worker {
 	uint64_t answered,
 	    received; /* bytes of results: sent to this process, and reported by it as received */
 	uint64_t unsent; /* bytes that it has reported as waiting for its own clients */
-	bool watches_full; /* it has reported that it has no room for more events */
+	bool watches_full, watches_overdrawn; /* as it has reported */
 };
 
 /* GET /v1/hot. */
@@ -256,6 +256,7 @@ static void on_holds(void *arg, const struct ipc_holds *m)
 	d->received = m->received;
 	d->unsent = m->unsent;
 	d->watches_full = m->watches_full != 0;
+	d->watches_overdrawn = m->watches_overdrawn != 0;
 }
 
 static void on_paused(void *arg, const struct ipc_paused *m)
@@ -294,7 +295,7 @@ static void on_here(void *arg, uint64_t generation)
 	/* Each process gets a new client number. It numbers its requests from the start, so an answer to its
 	 * predecessor could otherwise match one of them. */
 	d->client = ++d->all->visitors << HTTP_WORKER_BITS | number;
-	d->paused = d->watches_full = false;
+	d->paused = d->watches_full = d->watches_overdrawn = false;
 	d->answered = d->received = d->unsent = 0;
 	ipc_send_cluster(d->ipc, &(struct ipc_cluster){ d->all->cluster });
 	if (d->all->measurement.asker != NULL)
@@ -363,6 +364,7 @@ void http_workers_unsent(const struct http_workers *ds, uint32_t client, struct 
 	if (d->client != client)
 		return;
 	out->watches_full = d->watches_full;
+	out->watches_overdrawn = d->watches_overdrawn;
 	out->here = beyond_step(d->answered - d->received);
 	out->all = out->here + beyond_step(d->unsent);
 }

@@ -167,7 +167,7 @@ static enum err parse_watch_span(struct operation *op, const char *name, struct 
 {
 	uint64_t ms;
 
-	if (!text_span_ms(text, &ms) || ms > WATCH_SPAN_MS_MAX)
+	if (!meaning_parse_span(text, &ms) || ms > WATCH_SPAN_MS_MAX)
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "%s must be a duration such as 500ms or 30s, from 1ms to 60m", name);
 	*out = (uint32_t)ms;

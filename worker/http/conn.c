@@ -55,6 +55,18 @@ static void set_backlog(struct conn *c, size_t bytes)
 	c->backlog = bytes;
 }
 
+void conn_share(struct conn *c, struct bytes body)
+{
+	struct server_core *s = c->server;
+	size_t before = s->shared.bytes;
+
+	if (c->shared != NULL)
+		shared_body_unref(&s->shared, c->shared);
+	c->shared = body.size > 0 ? shared_body_ref(&s->shared, body) : NULL;
+	s->buffered = s->buffered - before + s->shared.bytes;
+	s->unsent = s->unsent - before + s->shared.bytes;
+}
+
 void conn_free(struct conn *c)
 {
 	struct server_core *s = c->server;
@@ -62,6 +74,7 @@ void conn_free(struct conn *c)
 	if (c->io.held)
 		TAILQ_REMOVE(&s->held, c, in_held);
 	conn_io_close(&c->io);
+	conn_share(c, (struct bytes){ 0 });
 	set_backlog(c, 0);
 	s->buffered -= c->charged;
 	s->unsent -= c->charged_unsent;
@@ -79,8 +92,11 @@ void conn_free(struct conn *c)
 bool conn_charge(struct conn *c)
 {
 	struct server_core *s = c->server;
-	size_t unsent = c->exchange.endless ? 0 : conn_io_unsent(&c->io), holds = c->body.size + unsent;
+	size_t unsent = c->exchange.endless || c->shared != NULL ? 0 : conn_io_unsent(&c->io);
+	size_t holds = c->body.size + unsent;
 
+	if (c->shared != NULL && conn_io_unsent(&c->io) == 0)
+		conn_share(c, (struct bytes){ 0 });
 	if (c->exchange.endless)
 		set_backlog(c, conn_io_unsent(&c->io));
 	s->unsent = s->unsent - c->charged_unsent + unsent;

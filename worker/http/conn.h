@@ -8,6 +8,7 @@
 #include "worker/http/head.h"
 #include "worker/http/pace.h"
 #include "worker/http/server.h"
+#include "worker/http/shared_body.h"
 
 /*
  * An HTTP/1.1 connection, for the files of this folder only. Each file calls only those below it:
@@ -53,6 +54,8 @@ struct conn {
 	struct chunks chunks;
 	size_t body_max;
 	const char *body_option; /* the option that sets body_max */
+	struct shared_body
+	    *shared; /* the body of the answer that waits, or NULL; the server counts it by itself */
 	size_t charged; /* this connection's part of server->buffered */
 	size_t charged_unsent; /* and of server->unsent */
 	size_t backlog; /* and of server->backlog */
@@ -76,6 +79,7 @@ struct server_core {
 	size_t arriving; /* connections whose TLS handshake has not ended; not in `conns` or `count` */
 	size_t buffered; /* bytes of incomplete bodies and unsent answers, of all connections */
 	size_t unsent; /* the answers' part of `buffered` */
+	struct shared_bodies shared; /* their bytes are a part of `buffered` and of `unsent` */
 	size_t backlog; /* unsent bytes of endless exchanges; no part of `buffered` */
 	TAILQ_HEAD(, conn) backlogged; /* their connections; the one whose client has read last is last */
 	uint64_t cut_off; /* see struct server_traffic */
@@ -134,6 +138,8 @@ void conn_end(struct conn *c);
 void conn_report_empty(struct server_core *s);
 /* Closes the connection, removes it from the server's list and frees it. Calls no handler except empty(). */
 void conn_free(struct conn *c);
+/* Makes c->shared this body, or nothing if it is empty. */
+void conn_share(struct conn *c, struct bytes body);
 /* Updates the server's count of buffered bytes. False when all connections together exceed the limit. */
 bool conn_charge(struct conn *c);
 /* Sends `head` and `body`, which may be empty. On failure marks the connection as dead and returns false: the

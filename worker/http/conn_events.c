@@ -54,11 +54,23 @@ static void on_conn_ended(void *arg)
 	conn_work(c);
 }
 
+/* Only the body of a whole answer, after which nothing is queued. */
+static const uint8_t *keep_conn_body(void *arg, struct bytes body)
+{
+	struct conn *c = arg;
+
+	if (c->phase != CONN_BUSY || c->exchange.endless)
+		return NULL;
+	conn_share(c, body);
+	return shared_body_bytes(c->shared).data;
+}
+
 static const struct conn_io_events io_events = {
 	.received = on_conn_received,
 	.sent = on_conn_sent,
 	.ended = on_conn_ended,
 	.lost = on_conn_lost,
+	.keep = keep_conn_body,
 };
 
 struct conn *conn_open(

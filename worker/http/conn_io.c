@@ -20,6 +20,9 @@ _Static_assert(INBOX_ROOM_BYTES >= BYTE_STREAM_READ_LEAST, "a stream needs this 
 /* The most blocks of the output buffer that one call writes. */
 #define WRITE_PARTS 8
 
+/* A shorter rest of a body is not worth asking the owner to keep it. */
+#define KEEP_BYTES_MIN ((size_t)64 * 1024)
+
 /* A client's machine is gone when it has ignored this many probes or retransmissions. */
 #define UNANSWERED_TRIES 3
 
@@ -227,6 +230,17 @@ static void queue_from(struct conn_io *io, struct bytes part, size_t *sent)
 		queue_output(io, part.data + skip, part.size - skip);
 }
 
+static void queue_body(struct conn_io *io, struct bytes body, size_t sent)
+{
+	bool asks = body.size - sent >= KEEP_BYTES_MIN && !io->secret && io->events->keep != NULL;
+	const uint8_t *kept = asks ? io->events->keep(io->arg, body) : NULL;
+
+	if (kept != NULL)
+		evbuffer_add_reference(io->out, kept + sent, body.size - sent, NULL, NULL);
+	else
+		queue_from(io, body, &sent);
+}
+
 /* Nearly every answer fits into the socket's buffer. So try to write at once, without a copy and without an event. */
 bool conn_io_send(struct conn_io *io, struct bytes head, struct bytes body)
 {
@@ -249,7 +263,7 @@ bool conn_io_send(struct conn_io *io, struct bytes head, struct bytes body)
 		sent = n > 0 ? (size_t)n : 0;
 	}
 	queue_from(io, head, &sent);
-	queue_from(io, body, &sent);
+	queue_body(io, body, sent);
 	if (!waits)
 		watch_stream(io);
 	return true;

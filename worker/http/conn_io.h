@@ -27,6 +27,9 @@ struct conn_io_events {
 	void (*ended)(void *arg);
 	/* The connection is broken. */
 	void (*lost)(void *arg);
+	/* Within conn_io_send(): much of this body has to wait. Returns a copy that the owner keeps until all is sent, or NULL.
+	 * May be NULL itself. */
+	const uint8_t *(*keep)(void *arg, struct bytes body);
 };
 
 /* Counters of all connections together. */

@@ -29,11 +29,12 @@ static bool differs_much(uint64_t a, uint64_t b)
 /* Tells the consensus worker how much waits here for slow clients, so that it doesn't produce more answers than fit. */
 static void tell_holds(struct http *h)
 {
-	struct ipc_holds m = { h->received, server_unsent(h->server),
-		server_backlog(h->server) > h->worker->conf->http_watch_memory };
+	uint64_t backlog = server_backlog(h->server), most = h->worker->conf->http_watch_memory;
+	struct ipc_holds m = { h->received, server_unsent(h->server), backlog > most,
+		backlog > most + most / 4 };
 
 	if (!differs_much(m.received, h->told.received) && !differs_much(m.unsent, h->told.unsent) &&
-	    m.watches_full == h->told.watches_full)
+	    m.watches_full == h->told.watches_full && m.watches_overdrawn == h->told.watches_overdrawn)
 		return;
 	ipc_send_holds(h->ipc, &m);
 	h->told = m;

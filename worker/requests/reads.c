@@ -11,43 +11,37 @@
 #include "worker/requests/gate.h"
 #include "worker/requests/past.h"
 #include "worker/requests/proposal.h"
+#include "worker/requests/read_accounts.h"
 
-/* The bound on results that the state lane has produced and the loop has not taken yet. */
+/* The bound on results that the state lane has produced and the loop has not taken yet. Small ones may double it. */
 #define LANE_BYTES_MAX ((size_t)4 * 1024 * 1024)
-/* The most big reads in one job. Those that the lane can't do come back. */
+/* The most reads in a job of a slow kind. Those that the lane can't do come back. */
 #define JOB_READS_MAX 64
-/* A job of big reads begins no further one after this time, because writes wait behind it. */
+/* A job begins no further read after big or dropped ones have taken this time, because writes wait behind it. */
 #define JOB_MS 2
 /* The most big reads that other nodes are asked for at a time. */
 #define ASKS_MAX 16
-/* This fraction of the budget may wait in this process. The rest may wait in the HTTP workers. */
-#define HERE_PART 4
-/* Small reads may exceed an account's limit by this fraction. */
-#define SMALL_PART 4
+/* Big reads are tried out of turn when the first has waited this long. */
+#define TRIAL_MS 100
 
-enum read_queue { QUEUE_PROMPT, QUEUE_SMALL, QUEUE_BIG, QUEUE_ASK, QUEUE_COUNT };
-
-struct read_account {
-	TAILQ_ENTRY(read_account) entry;
-	uint32_t client; /* an HTTP worker's number */
-	uint64_t remote; /* the node that asked instead; 0: an HTTP worker */
-	struct pending_list queues[QUEUE_COUNT];
-	size_t unsent; /* updated at the beginning of a turn */
-	bool takes_small, takes_big; /* updated at the beginning of a turn */
-};
+enum read_job { JOB_PROMPT, JOB_GETS, JOB_GETS_AGAIN, JOB_BIG, JOB_TRIAL, JOB_KINDS };
 
 /* The result of one read: a slice of read_work.results. */
 struct outcome {
 	uint64_t number; /* the request's */
 	struct kv_caller caller;
 	struct blob *txn;
+	enum read_queue queue; /* the one that it came from */
+	size_t bytes_max; /* a larger result is dropped */
+	size_t small_bytes; /* the same while the lane has no room for more */
+	bool dropped;
 	bool undone; /* not read, because there was no time, or no space for its result */
 	size_t from, size;
 };
 
 struct read_work {
 	struct work work;
-	bool big, prompt;
+	enum read_job job;
 	struct leader_clock clock;
 	struct outcome *outcomes;
 	size_t count, cap;
@@ -55,8 +49,8 @@ struct read_work {
 };
 
 struct reads {
-	TAILQ_HEAD(, read_account) accounts; /* in round-robin order: the first is next */
-	bool big_out; /* a job of big reads is on the lane */
+	struct read_accounts accounts;
+	bool out[JOB_KINDS]; /* one is on the lane; for the kinds that have one at a time */
 	size_t asks; /* big reads that may ask another node in this turn and have not done so yet */
 	struct instant told; /* when another node answered last */
 	atomic_size_t
@@ -70,53 +64,15 @@ void reads_init(struct replica *r)
 	atomic_init(&r->reads->lane_bytes, 0);
 }
 
-static void free_account(struct replica *r, struct read_account *a)
-{
-	TAILQ_REMOVE(&r->reads->accounts, a, entry);
-	free(a);
-}
-
 void reads_fini(struct replica *r)
 {
-	struct read_account *a;
-
-	while ((a = TAILQ_FIRST(&r->reads->accounts)) != NULL)
-		free_account(r, a);
+	read_accounts_clear(&r->reads->accounts);
 	free(r->reads);
-}
-
-static struct read_account *find_account(struct replica *r, uint32_t client, uint64_t remote)
-{
-	struct read_account *a;
-
-	TAILQ_FOREACH (a, &r->reads->accounts, entry)
-		if (a->remote == remote && (remote != 0 || a->client == client))
-			return a;
-	return NULL;
-}
-
-static struct read_account *account_of(struct replica *r, const struct pending *p)
-{
-	struct read_account *a = find_account(r, p->client, p->remote);
-
-	if (a != NULL)
-		return a;
-	a = xcalloc(1, sizeof(*a));
-	a->client = p->client;
-	a->remote = p->remote;
-	a->takes_small = a->takes_big = true;
-	for (int i = 0; i < QUEUE_COUNT; i++)
-		TAILQ_INIT(&a->queues[i]);
-	TAILQ_INSERT_TAIL(&r->reads->accounts, a, entry);
-	return a;
 }
 
 void reads_forget(struct replica *r, uint32_t client)
 {
-	struct read_account *a = find_account(r, client, 0);
-
-	if (a != NULL)
-		free_account(r, a);
+	read_accounts_forget(&r->reads->accounts, client);
 }
 
 void reads_classify(struct pending *p)
@@ -141,72 +97,66 @@ void reads_classify(struct pending *p)
 		p->level = LEVEL_LINEARIZABLE;
 }
 
-/* --- accounts --- */
+/* --- queues --- */
 
-static bool is_waited_in(const struct read_account *a)
+static struct read_account *account_of(struct replica *r, const struct pending *p)
 {
-	for (int i = 0; i < QUEUE_COUNT; i++)
-		if (!TAILQ_EMPTY(&a->queues[i]))
-			return true;
-	return false;
+	return read_account_of(r, &r->reads->accounts, p);
 }
 
-/* For an HTTP worker, `all` includes what that worker still holds for its clients; `here` counts this process only. */
-static struct unsent unsent_of(const struct replica *r, const struct read_account *a)
+static void enqueue(struct replica *r, struct pending *p, enum read_queue queue, bool first)
 {
-	struct unsent u = { 0 };
+	struct pending_list *q = &account_of(r, p)->queues[queue];
 
-	if (a->remote != 0)
-		u.here = u.all = transport_unsent(r->env.transport, a->remote);
-	else if (r->env.unsent != NULL && a->client != CLIENT_SELF)
-		r->env.unsent(r->env.arg, a->client, &u);
-	return u;
-}
-
-static void judge_account(struct read_account *a, struct unsent u, size_t all, size_t here)
-{
-	a->takes_big = u.all < all && u.here < here;
-	a->takes_small = u.all < all + all / SMALL_PART && u.here < here + here / SMALL_PART;
-}
-
-static void look_at_accounts(struct replica *r)
-{
-	struct read_account *a, *next;
-	size_t count = 0;
-
-	for (a = TAILQ_FIRST(&r->reads->accounts); a != NULL; a = next) {
-		bool waits = is_waited_in(a);
-
-		next = TAILQ_NEXT(a, entry);
-		a->unsent = unsent_of(r, a).all;
-		count += waits || a->unsent > 0;
-		/* Accounts of HTTP workers stay until reads_forget(). */
-		if (a->remote != 0 && !waits && a->unsent == 0)
-			free_account(r, a);
-	}
-	if (count == 0)
-		count = 1;
-	/* The budget is divided among the accounts in use, so fewer of them get larger shares. */
-	TAILQ_FOREACH (a, &r->reads->accounts, entry)
-		judge_account(
-		    a, unsent_of(r, a), r->o.result_bytes / count, r->o.result_bytes / HERE_PART / count);
-}
-
-static void enqueue(struct pending_list *q, struct pending *p)
-{
+	pending_move(r->pendings, p, STAGE_QUEUED);
 	p->queued_in = q;
-	TAILQ_INSERT_TAIL(q, p, in_queue);
+	if (first)
+		TAILQ_INSERT_HEAD(q, p, in_queue);
+	else
+		TAILQ_INSERT_TAIL(q, p, in_queue);
 }
+
+/* Its result was dropped for its size. It is read again when there is room for any result. */
+static void defer_large(struct replica *r, struct pending *p, enum read_queue queue)
+{
+	const struct pending *first = TAILQ_FIRST(&account_of(r, p)->queues[queue]);
+
+	enqueue(r, p, queue, first != NULL && p->begun.ns < first->begun.ns);
+	p->big = true;
+}
+
+static struct pending *oldest_of(const struct read_account *a, enum read_queue big, enum read_queue large)
+{
+	struct pending *b = TAILQ_FIRST(&a->queues[big]), *l = TAILQ_FIRST(&a->queues[large]);
+
+	return l == NULL || (b != NULL && b->begun.ns < l->begun.ns) ? b : l;
+}
+
+/* The newest goes first, because a crowd that came earlier may take seconds to try. */
+static struct pending *trial_of(
+    const struct replica *r, const struct read_account *a, enum read_queue big, enum read_queue large)
+{
+	const struct pending *oldest = oldest_of(a, big, large);
+
+	if (oldest == NULL || !a->takes_small ||
+	    !(read_account_is_full(a) ||
+		instant_passed(instant_add(oldest->begun, span_ms(TRIAL_MS)), r->now)))
+		return NULL;
+	return TAILQ_LAST(&a->queues[big], pending_list);
+}
+
+/* Returns the read of this account that may go now, or NULL. */
+typedef struct pending *read_choice(const struct replica *r, const struct read_account *a);
 
 /* Takes the accounts in turns, so that a busy one can't delay the others. Returns NULL if none may read now. */
-static struct pending *next_of(struct replica *r, enum read_queue queue)
+static struct pending *next_of(struct replica *r, read_choice *choose)
 {
 	struct read_account *a;
 
 	TAILQ_FOREACH (a, &r->reads->accounts, entry) {
-		struct pending *p = TAILQ_FIRST(&a->queues[queue]);
+		struct pending *p = choose(r, a);
 
-		if (p == NULL || !(p->prompt || (p->big ? a->takes_big : a->takes_small)))
+		if (p == NULL)
 			continue;
 		/* The account goes to the end of the round. */
 		TAILQ_REMOVE(&r->reads->accounts, a, entry);
@@ -242,13 +192,24 @@ static bool may_ask_more(const struct replica *r)
 	return r->pendings->big_asked + r->reads->asks < ASKS_MAX;
 }
 
+static struct pending *choose_ask(const struct replica *r, const struct read_account *a)
+{
+	if (a->takes_small && !TAILQ_EMPTY(&a->queues[QUEUE_ASK_GET]))
+		return TAILQ_FIRST(&a->queues[QUEUE_ASK_GET]);
+	if (!may_ask_more(r))
+		return NULL;
+	if (a->takes_big)
+		return oldest_of(a, QUEUE_ASK_BIG, QUEUE_ASK_LARGE);
+	return read_account_is_full(a) ? trial_of(r, a, QUEUE_ASK_BIG, QUEUE_ASK_LARGE) : NULL;
+}
+
 void reads_begin_turn(struct replica *r)
 {
 	struct pending *p;
 
-	look_at_accounts(r);
+	read_accounts_judge(r, &r->reads->accounts);
 	r->reads->asks = 0;
-	while (may_ask_more(r) && (p = next_of(r, QUEUE_ASK)) != NULL) {
+	while ((p = next_of(r, choose_ask)) != NULL) {
 		r->reads->asks += p->big;
 		/* They are routed again, because the leader may have changed while they waited. */
 		pending_move(r->pendings, p, STAGE_NEW);
@@ -256,28 +217,46 @@ void reads_begin_turn(struct replica *r)
 	}
 }
 
+static bool may_ask_at_once(const struct replica *r, const struct read_account *a, const struct pending *p)
+{
+	if (!p->big)
+		return a->takes_small && TAILQ_EMPTY(&a->queues[QUEUE_ASK_GET]);
+	if (!may_ask_more(r))
+		return false;
+	/* Reads that queue already go first, else a steady stream of new ones would starve them. */
+	if (a->takes_big)
+		return oldest_of(a, QUEUE_ASK_BIG, QUEUE_ASK_LARGE) == NULL;
+	return a->takes_small && read_account_is_full(a);
+}
+
 bool reads_may_ask(struct replica *r, struct pending *p)
 {
-	struct read_account *a = account_of(r, p);
-	bool takes = p->big ? a->takes_big && may_ask_more(r) : a->takes_small;
-
-	/* Reads that queue already go first, else a steady stream of new ones would starve them. */
-	if (p->prompt || p->may_ask || (takes && TAILQ_EMPTY(&a->queues[QUEUE_ASK]))) {
+	if (p->prompt || p->may_ask || may_ask_at_once(r, account_of(r, p), p)) {
 		/* From now on it is counted by big_asked instead. */
 		r->reads->asks -= p->may_ask && p->big;
 		return true;
 	}
-	pending_move(r->pendings, p, STAGE_QUEUED);
-	enqueue(&a->queues[QUEUE_ASK], p);
+	enqueue(r, p, p->big ? QUEUE_ASK_BIG : QUEUE_ASK_GET, false);
+	return false;
+}
+
+bool reads_take_told(struct replica *r, struct pending *p, size_t bytes)
+{
+	struct read_account *a;
+
+	if (p->prompt || bytes <= READ_SMALL_BYTES)
+		return true;
+	a = account_of(r, p);
+	read_account_judge(r, a);
+	/* Only a few big reads are asked at a time, but any number of gets. */
+	if (!read_account_is_overdrawn(a) && (p->big || a->takes_big || bytes <= a->small_bytes))
+		return true;
+	pending_renumber(r->pendings, p);
+	defer_large(r, p, QUEUE_ASK_LARGE);
 	return false;
 }
 
 /* --- reads that this node's own state answers --- */
-
-static struct pending_list *lane_queue_of(struct replica *r, const struct pending *p)
-{
-	return &account_of(r, p)->queues[p->prompt ? QUEUE_PROMPT : p->big ? QUEUE_BIG : QUEUE_SMALL];
-}
 
 static void gather_ready(struct replica *r)
 {
@@ -289,42 +268,54 @@ static void gather_ready(struct replica *r)
 		 * entries. But which revision they make is known only when they are applied. */
 		if (p->index > r->submitted || p->min_revision > r->meta.revision)
 			continue;
-		pending_move(r->pendings, p, STAGE_QUEUED);
-		enqueue(lane_queue_of(r, p), p);
+		enqueue(r, p, p->prompt ? QUEUE_PROMPT : p->big ? QUEUE_BIG : QUEUE_GET, false);
 	}
 }
 
 /* ---- on the state lane ---- */
 
-static bool has_lane_room(const struct replica *r)
+static bool has_lane_room(const struct replica *r, bool for_small)
 {
-	size_t most = r->o.lane_bytes != 0 ? r->o.lane_bytes : LANE_BYTES_MAX;
+	size_t most = (r->o.lane_bytes != 0 ? r->o.lane_bytes : LANE_BYTES_MAX) * (for_small ? 2 : 1);
 
 	return atomic_load(&r->reads->lane_bytes) < most;
+}
+
+/* The room is checked before the read, not after: a result larger than the bound is kept when nothing else waits. */
+static enum err run_read(struct replica *r, struct read_work *w, struct outcome *o)
+{
+	size_t most = has_lane_room(r, false) ? o->bytes_max : o->small_bytes;
+	enum err e;
+
+	o->from = w->results.size;
+	e = kv_read(r->kv, o->caller, blob_bytes(o->txn), &w->results);
+	if ((o->dropped = w->results.size - o->from > most))
+		w->results.size = o->from;
+	o->size = w->results.size - o->from;
+	atomic_fetch_add(&r->reads->lane_bytes, o->size);
+	return e;
 }
 
 static enum err run_reads(struct replica *r, struct work *work)
 {
 	struct read_work *w = (struct read_work *)work;
-	struct instant until = w->big ? instant_add(lane_now(r), span_ms(JOB_MS)) : INSTANT_NEVER;
-	bool late = false;
+	bool big = w->job == JOB_BIG || w->job == JOB_TRIAL, late = false;
+	struct instant until = big ? instant_add(lane_now(r), span_ms(JOB_MS)) : INSTANT_NEVER;
 	enum err e = ERR_OK;
 
 	leader_clock_set(r, &w->clock);
 	for (size_t i = 0, ahead = 1; e == ERR_OK && i < w->count; i++) {
 		struct outcome *o = &w->outcomes[i];
 
+		if ((o->undone = late || !(w->job == JOB_PROMPT || has_lane_room(r, w->job != JOB_BIG))))
+			continue;
 		for (; ahead <= i + KV_PREFETCH_AHEAD && ahead < w->count; ahead++)
 			kv_prefetch_txn(r->kv, blob_bytes(w->outcomes[ahead].txn));
-		/* The check is before each read, not after: a result larger than the bound is read when nothing else
-		 * waits. */
-		if ((o->undone = late || !(w->prompt || has_lane_room(r))))
-			continue;
-		o->from = w->results.size;
-		e = kv_read(r->kv, o->caller, blob_bytes(o->txn), &w->results);
-		o->size = w->results.size - o->from;
-		atomic_fetch_add(&r->reads->lane_bytes, o->size);
-		late = w->big && instant_passed(until, lane_now(r));
+		e = run_read(r, w, o);
+		/* Most jobs of gets need no clock. */
+		if (o->dropped)
+			until = instant_least(until, instant_add(lane_now(r), span_ms(JOB_MS)));
+		late = (big || o->dropped) && instant_passed(until, lane_now(r));
 	}
 	return e;
 }
@@ -361,14 +352,10 @@ static struct pending *find_reading(const struct replica *r, const struct outcom
 	return p != NULL && p->stage == STAGE_READING ? p : NULL;
 }
 
-/* The lane has not done this read. It goes to the head of its queue, so that it keeps its turn. */
-static void put_back(struct replica *r, struct pending *p)
+/* The lane has not done this read. It keeps its turn: trials are taken from the tail of a queue, others from its head. */
+static void put_back(struct replica *r, const struct read_work *w, const struct outcome *o, struct pending *p)
 {
-	struct pending_list *q = lane_queue_of(r, p);
-
-	pending_move(r->pendings, p, STAGE_QUEUED);
-	p->queued_in = q;
-	TAILQ_INSERT_HEAD(q, p, in_queue);
+	enqueue(r, p, o->queue == QUEUE_GET ? QUEUE_GET_AGAIN : o->queue, w->job != JOB_TRIAL);
 }
 
 static void answer_read(struct replica *r, struct pending *p, struct bytes encoded)
@@ -399,17 +386,20 @@ static void take_reads(struct replica *r, struct work *work)
 	for (size_t i = 0; i < w->count; i++) {
 		const struct outcome *o = &w->outcomes[i];
 
-		if (!o->undone && (p = find_reading(r, o)) != NULL && may_answer(r, p))
+		if (o->undone || (p = find_reading(r, o)) == NULL)
+			continue;
+		if (o->dropped)
+			defer_large(r, p, QUEUE_LARGE);
+		else if (may_answer(r, p))
 			answer_read(r, p, bytes_of(w->results.data + o->from, o->size));
 	}
-	/* From the last to the first, because each goes to the head of its queue: so they keep their order. */
+	/* From the last to the first, so that they keep their order. */
 	for (size_t i = w->count; i-- > 0;)
 		if (w->outcomes[i].undone && (p = find_reading(r, &w->outcomes[i])) != NULL)
-			put_back(r, p);
+			put_back(r, w, &w->outcomes[i], p);
 	/* From now on the lane may produce more results. */
 	atomic_fetch_sub(&r->reads->lane_bytes, w->results.size);
-	if (w->big)
-		r->reads->big_out = false;
+	r->reads->out[w->job] = false;
 }
 
 static void free_reads(struct replica *r, struct work *work)
@@ -426,46 +416,98 @@ static void free_reads(struct replica *r, struct work *work)
 
 static const struct work_kind read_kind = { run_reads, take_reads, free_reads, PART_STATE, "the state" };
 
+/* A get with a large result must not overtake those that wait for room. */
+static size_t result_bytes_max(enum read_job job, const struct read_account *a)
+{
+	if (job == JOB_PROMPT || job == JOB_BIG)
+		return SIZE_MAX;
+	if (job == JOB_TRIAL || !a->takes_big || !TAILQ_EMPTY(&a->queues[QUEUE_LARGE]))
+		return a->small_bytes;
+	return SIZE_MAX;
+}
+
 /* The lane works in order, so a read sees all entries that were submitted before it. */
 static void add_read_work(struct replica *r, struct read_work *w, struct pending *p)
 {
+	const struct read_account *a = account_of(r, p);
+
 	if (w->count == w->cap) {
 		w->cap = w->cap == 0 ? 16 : w->cap * 2;
 		w->outcomes = xreallocarray(w->outcomes, w->cap, sizeof(*w->outcomes));
 	}
-	w->outcomes[w->count++] =
-	    (struct outcome){ .number = p->number, .caller = p->caller, .txn = blob_ref(p->data) };
+	w->outcomes[w->count++] = (struct outcome){ .number = p->number,
+		.caller = p->caller,
+		.txn = blob_ref(p->data),
+		.queue = (enum read_queue)(p->queued_in - a->queues),
+		.bytes_max = result_bytes_max(w->job, a),
+		.small_bytes = w->job == JOB_PROMPT ? SIZE_MAX : a->small_bytes };
 	pending_move(r->pendings, p, STAGE_READING);
 }
 
-static void submit_reads(struct replica *r, enum read_queue queue, size_t most)
+static void submit_reads(struct replica *r, enum read_job job, read_choice *choose, size_t most)
 {
 	struct read_work *w = NULL;
 	struct pending *p;
 
-	for (size_t i = 0; i < most && (p = next_of(r, queue)) != NULL; i++) {
-		if (w == NULL)
+	for (size_t i = 0; i < most && (p = next_of(r, choose)) != NULL; i++) {
+		if (w == NULL) {
 			w = xcalloc(1, sizeof(*w));
+			w->job = job;
+		}
 		add_read_work(r, w, p);
 	}
 	if (w == NULL)
 		return;
-	w->big = queue == QUEUE_BIG;
-	w->prompt = queue == QUEUE_PROMPT;
 	w->clock = leader_clock_read(r);
-	r->reads->big_out |= w->big;
+	r->reads->out[job] = true;
 	work_submit(r->state_lane, &read_kind, &w->work);
+}
+
+static struct pending *choose_prompt(const struct replica *r, const struct read_account *a)
+{
+	(void)r;
+	return TAILQ_FIRST(&a->queues[QUEUE_PROMPT]);
+}
+
+static struct pending *choose_get(const struct replica *r, const struct read_account *a)
+{
+	(void)r;
+	return a->takes_small ? TAILQ_FIRST(&a->queues[QUEUE_GET]) : NULL;
+}
+
+static struct pending *choose_get_again(const struct replica *r, const struct read_account *a)
+{
+	(void)r;
+	return a->takes_small ? TAILQ_FIRST(&a->queues[QUEUE_GET_AGAIN]) : NULL;
+}
+
+static struct pending *choose_big(const struct replica *r, const struct read_account *a)
+{
+	(void)r;
+	return a->takes_big ? oldest_of(a, QUEUE_BIG, QUEUE_LARGE) : NULL;
+}
+
+static struct pending *choose_trial(const struct replica *r, const struct read_account *a)
+{
+	return trial_of(r, a, QUEUE_BIG, QUEUE_LARGE);
+}
+
+static void submit_one_job(struct replica *r, enum read_job job, read_choice *choose)
+{
+	if (!r->reads->out[job])
+		submit_reads(r, job, choose, JOB_READS_MAX);
 }
 
 void reads_turn(struct replica *r)
 {
-	/* Small reads go first, and only one job of big ones is on the lane at a time. So a small read waits for one
-	 * such job at most. */
+	/* New gets go first, and only one job of each slow kind is on the lane at a time. So a get waits for three short jobs
+	 * at most. */
 	gather_ready(r);
-	submit_reads(r, QUEUE_PROMPT, SIZE_MAX);
-	submit_reads(r, QUEUE_SMALL, SIZE_MAX);
-	if (!r->reads->big_out)
-		submit_reads(r, QUEUE_BIG, JOB_READS_MAX);
+	submit_reads(r, JOB_PROMPT, choose_prompt, SIZE_MAX);
+	submit_reads(r, JOB_GETS, choose_get, SIZE_MAX);
+	submit_one_job(r, JOB_GETS_AGAIN, choose_get_again);
+	submit_one_job(r, JOB_BIG, choose_big);
+	submit_one_job(r, JOB_TRIAL, choose_trial);
 }
 
 void reads_note_told(struct replica *r)

@@ -6,13 +6,11 @@
 
 /*
  * Decides which reads are executed next. A result takes memory until its client has received it, so the number of
- * reads is bounded by the bytes of their results. The other reads wait in order until their time is up.
+ * reads is bounded by the bytes of their results (read_accounts.h). The other reads wait in order until their time is up.
  *
- * Each requester, an HTTP worker or another node, has an account of the results that it has not received yet. With n
- * accounts in use, each may hold an n-th of the budget, so slow clients of one worker do not hold up another. A read
- * is big unless it just gets one present record. Big reads wait while their account is used up. A read of a single
- * record may exceed the limit by a quarter, and the state lane does it first, so it waits for one job of big reads at
- * most.
+ * A read is *big* unless it just gets one present record. The size of a result is known only after the read. So where there is
+ * no room for a large result, the read is *tried*: a small result is answered, and a large one is dropped and read again when
+ * there is room. Gets are tried at once. Big reads are tried if they would have to wait for long, the newest first.
  *
  * Renewals and looks at a lock are *prompt*. Their results are tiny, and they wait for no account, because a lease must not
  * end for the sake of a slow reader.
@@ -34,6 +32,8 @@ void reads_classify(struct pending *p);
 void reads_begin_turn(struct replica *r);
 /* May this read be passed to another node now? If not, it was queued. */
 bool reads_may_ask(struct replica *r, struct pending *p);
+/* Another node has answered with a result of this size. Is there room for it? If not, the read was queued again. */
+bool reads_take_told(struct replica *r, struct pending *p, size_t bytes);
 /* The first notes that another node has answered; the second returns when that happened last. */
 void reads_note_told(struct replica *r);
 struct instant reads_told_at(const struct replica *r);

@@ -7,6 +7,7 @@
 #include "worker/kv/range_tree.h"
 #include "worker/requests/answer.h"
 #include "worker/requests/gate.h"
+#include "worker/requests/read_accounts.h"
 #include "worker/requests/request.h"
 #include "worker/storage/space.h"
 
@@ -38,6 +39,8 @@ struct watch {
 	struct span time; /* for the first read */
 	struct instant sent; /* when its last piece was */
 	bool has_request; /* a read waits in r->pendings, under the client's id */
+	bool trial; /* the read under way asks for a small piece */
+	bool large; /* its next piece was too large for an HTTP worker that is short of memory */
 	bool in_tree; /* always while it is live; while it is behind, until a feed touches it */
 	uint64_t quiet_after; /* behind and in the tree: no feed after this revision has touched it */
 	/* While a feed is handed out: the first and the last change in its ranges. */
@@ -54,7 +57,7 @@ struct watch {
 };
 
 struct watches {
-	TAILQ_HEAD(, watch) stages[WATCH_STAGES];
+	TAILQ_HEAD(watch_list, watch) stages[WATCH_STAGES];
 	size_t count, reading;
 	struct range_tree tree;
 	uint64_t revision; /* live watches have all events up to here */
@@ -62,6 +65,7 @@ struct watches {
 	struct instant sweep_at;
 	struct instant led_at; /* when this node last had a leader that can send it entries */
 	struct buf piece;
+	struct buf large; /* the kv_watch whose trial has failed last */
 };
 
 /* --- stages --- */
@@ -251,6 +255,7 @@ void watches_fini(struct replica *r)
 		while ((w = TAILQ_FIRST(&r->watches->stages[i])) != NULL)
 			free_watch(r->watches, w);
 	buf_free(&r->watches->piece);
+	buf_free(&r->watches->large);
 	free(r->watches);
 }
 
@@ -315,6 +320,15 @@ static bool deliver_piece(struct replica *r, struct watch *w, struct bytes encod
 
 /* --- from the window --- */
 
+static struct unsent unsent_for(const struct replica *r, const struct watch *w)
+{
+	struct unsent u = { 0 };
+
+	if (r->env.unsent != NULL)
+		r->env.unsent(r->env.arg, client_of(w), &u);
+	return u;
+}
+
 static void fail_watch_read(struct replica *r, struct watch *w, enum err e, struct bytes text)
 {
 	char *why = bytes_dup_text(text);
@@ -344,12 +358,27 @@ static enum err take_watch_result(struct replica *r, struct watch *w, struct byt
 										       : ERR_INTERNAL;
 }
 
+static void drop_watch_piece(struct watches *all, struct watch *w)
+{
+	if ((w->large = w->trial)) {
+		buf_clear(&all->large);
+		kv_watch_put(&all->large, &w->wants);
+	}
+	move_watch(all, w, WATCH_STALLED);
+}
+
 static void take_watch_read(struct replica *r, void *arg, const struct ipc_answer *a)
 {
 	struct watch *w = arg;
-	enum err e = a->error != ERR_OK ? (enum err)a->error : take_watch_result(r, w, a->result);
+	enum err e;
 
 	w->has_request = false;
+	w->large = false;
+	if (w->stage == WATCH_READING && a->result.size > READ_SMALL_BYTES && unsent_for(r, w).watches_full) {
+		drop_watch_piece(r->watches, w);
+		return;
+	}
+	e = a->error != ERR_OK ? (enum err)a->error : take_watch_result(r, w, a->result);
 	if (e == ERR_OK)
 		continue_watch(r->watches, w);
 	else
@@ -405,9 +434,43 @@ static uint32_t credit_of(const struct watch *w)
 					       : UINT32_MAX;
 }
 
-static struct watch *next_to_read(const struct watches *all)
+/* A crowd often waits for the same event, and each trial would read it. */
+static bool is_known_large(struct watches *all, const struct watch *w)
 {
-	return all->reading < READING_MAX ? TAILQ_FIRST(&all->stages[WATCH_QUEUED]) : NULL;
+	if (w->large)
+		return true;
+	buf_clear(&all->piece);
+	kv_watch_put(&all->piece, &w->wants);
+	return bytes_equal(buf_bytes(&all->piece), buf_bytes(&all->large));
+}
+
+/* Watchers that have stopped reading must not hold up the small events of the others. */
+static void read_next_piece(struct replica *r, struct watch *w)
+{
+	struct unsent u = unsent_for(r, w);
+	uint32_t bytes = credit_of(w);
+
+	if (u.watches_overdrawn || (u.watches_full && is_known_large(r->watches, w))) {
+		move_watch(r->watches, w, WATCH_STALLED);
+		return;
+	}
+	w->trial = u.watches_full;
+	if (w->trial && bytes > READ_SMALL_BYTES / 2)
+		bytes = READ_SMALL_BYTES / 2;
+	move_watch(r->watches, w, WATCH_READING);
+	read_for_watch(r, w, (struct request){ .level = LEVEL_STALE, .time = r->o.request }, bytes);
+}
+
+/* While an HTTP worker is full, the newest goes first: a crowd that came earlier may take seconds to try. */
+static struct watch *next_to_read(const struct replica *r)
+{
+	const struct watch_list *queue = &r->watches->stages[WATCH_QUEUED];
+	struct watch *last;
+
+	if (r->watches->reading >= READING_MAX || TAILQ_EMPTY(queue))
+		return NULL;
+	last = TAILQ_LAST(queue, watch_list);
+	return unsent_for(r, last).watches_full ? last : TAILQ_FIRST(queue);
 }
 
 /* --- from the feed --- */
@@ -429,15 +492,6 @@ static void touch_watch(void *arg, void *owner)
 		STAILQ_INSERT_TAIL(&h->touched, w, in_touched);
 	}
 	w->last = h->at;
-}
-
-static struct unsent unsent_for(const struct replica *r, const struct watch *w)
-{
-	struct unsent u = { 0 };
-
-	if (r->env.unsent != NULL)
-		r->env.unsent(r->env.arg, client_of(w), &u);
-	return u;
 }
 
 /* Credit alone is no bound: thousands of watches may want the same large value. */
@@ -608,12 +662,8 @@ void watches_turn(struct replica *r)
 		open_watch(r, w);
 	if (instant_passed(all->sweep_at, r->now))
 		sweep_watches(r);
-	while ((w = next_to_read(all)) != NULL) {
-		move_watch(all, w, unsent_for(r, w).watches_full ? WATCH_STALLED : WATCH_READING);
-		if (w->stage == WATCH_READING)
-			read_for_watch(r, w, (struct request){ .level = LEVEL_STALE, .time = r->o.request },
-			    credit_of(w));
-	}
+	while ((w = next_to_read(r)) != NULL)
+		read_next_piece(r, w);
 	metric_set(r->metrics->watches, all->count);
 }
 
