@@ -66,3 +66,24 @@ def test_both_are_for_admins_and_need_no_leader(nodes):
         node.kill_all()
     wait_until(lambda: (s := status(a)) and s["leader"] is None)
     check()
+
+
+def test_a_node_without_state_shows_them_only_for_its_own_token(nodes):
+    first = nodes.node().start()
+    access = Access(first).switch(True)
+    node = nodes.node("n2", join=first.http).start()
+    node.wait_log("does not add this node")
+
+    def statuses(token):
+        return [get(node, path, token).status_code for path in ("/v1/config", "/v1/log", "/v1/hot?seconds=1", "/v1/status")]
+
+    assert statuses("") == statuses(access.admin) == [503, 503, 503, 200]
+    assert "[cluster] token_file" in get(node, "/v1/log", "").json()["error"]
+    node.kill_all()
+    node.options["cluster-token-file"] = write_private(node.data + ".token", "hf_own\n")
+    node.start()
+    assert statuses("hf_own") == [200, 200, 503, 200] and statuses("hf_other") == statuses("") == [503, 503, 503, 200]
+    write_private(node.data + ".token", access.admin + "\n")
+    node.hang_up()
+    wait_until(lambda: get(node, "/v1/config", "").status_code == 401, "the state")
+    assert get(node, "/v1/config", access.admin).status_code == 200

@@ -7,6 +7,7 @@
 #include "common/hot.h"
 #include "common/log.h"
 #include "worker/consensus/ranking.h"
+#include "worker/consensus/own_token.h"
 #include "worker/consensus/rates.h"
 #include "worker/kv/kv.h"
 
@@ -223,7 +224,13 @@ static void tell_caller(struct http_worker *d, const struct ipc_request *m)
 static void on_worker_request(void *arg, const struct ipc_request *m)
 {
 	struct http_worker *d = arg;
+	struct ipc_request own;
 
+	if (m->kind == REQUEST_INSPECT && own_token_is(d->all->worker->conf, m->credential)) {
+		own = *m;
+		own.open = 1;
+		m = &own;
+	}
 	if (m->audited)
 		tell_caller(d, m);
 	if (ipc_waiting(d->ipc) > WAITING_BYTES_MAX)
