@@ -161,12 +161,14 @@ static bool check_typed_text(const char *text, bool quoted, struct buf *why)
 /* Returns the end of the path that does not exist. The rest is right, however odd it looks. */
 static const char *missing_part(const char *path)
 {
-	char *part = xstrdup(path), *slash;
-	size_t size;
+	char *part = xstrdup(path);
+	size_t size = strlen(part);
 
-	while (part[0] != '\0' && access(part, F_OK) == -1)
-		*((slash = strrchr(part, '/')) != NULL ? slash : part) = '\0';
-	size = strlen(part);
+	while (size > 0 && access(part, F_OK) == -1) {
+		while (size > 0 && part[--size] != '/')
+			;
+		part[size] = '\0';
+	}
 	free(part);
 	return path + size;
 }

@@ -49,22 +49,28 @@ bool unicode_is_invisible(uint32_t c)
 	return is_among(c, invisibles);
 }
 
+/* Returns the size of the first character if it is a space or invisible, else 0. */
+static size_t blank_size(struct bytes text)
+{
+	uint32_t c = 0;
+	size_t size = text.size > 0 ? unicode_read(text, &c) : 0;
+
+	return unicode_is_space(c) || unicode_is_invisible(c) ? size : 0;
+}
+
 struct bytes unicode_trim(struct bytes text)
 {
-	size_t first = 0, end = 0, size;
+	struct bytes rest = text;
 
-	for (size_t at = 0; at < text.size; at += size) {
-		uint32_t c;
-
-		size = unicode_read(bytes_of(text.data + at, text.size - at), &c);
-		if (size > 0 && (unicode_is_space(c) || unicode_is_invisible(c)))
-			continue;
-		size += size == 0;
-		if (end == 0)
-			first = at;
-		end = at + size;
-	}
-	return bytes_of(text.data + first, end - first);
+	for (size_t size; (size = blank_size(rest)) > 0;)
+		rest = bytes_of(rest.data + size, rest.size - size);
+	/* The last character has one to four bytes. */
+	for (size_t size = 1; size <= 4 && size <= rest.size; size++)
+		if (blank_size(bytes_of(rest.data + rest.size - size, size)) == size) {
+			rest.size -= size;
+			size = 0;
+		}
+	return bytes_of(rest.size > 0 ? rest.data : text.data, rest.size);
 }
 
 static const char *name_hidden(uint32_t c)
