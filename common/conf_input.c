@@ -182,9 +182,9 @@ static bool clean_path(
 	if ((path == NULL || strcmp(path, in->literal) != 0) && is_path_in_use(o, in->literal)) {
 		buf_printf(to, "%s%s", in->literal[0] == '/' ? "" : "./", in->literal);
 		buf_printf(why,
-		    "%s exists under that literal name, and stays in use; rename it while the node is "
+		    "%s exists under that literal name, and stays in use; move it to %s while the node is "
 		    "stopped",
-		    buf_text(to));
+		    buf_text(to), path != NULL ? path : "another name");
 		good = true;
 	} else if (path == NULL) {
 		buf_printf(why, "the home directory in %s is not known; write the whole path", in->value);

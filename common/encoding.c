@@ -214,7 +214,7 @@ const char *encoding_closing_quote(struct bytes text)
 	return NULL;
 }
 
-struct bytes encoding_unquote(struct bytes text)
+static struct bytes unquote_once(struct bytes text)
 {
 	const char *mark = encoding_closing_quote(text);
 	size_t size = mark != NULL ? strlen(mark) : 0;
@@ -227,7 +227,7 @@ struct bytes encoding_unquote(struct bytes text)
 struct bytes encoding_strip(struct bytes text)
 {
 	for (;;) {
-		struct bytes whole = unicode_trim(text), inner = encoding_unquote(whole);
+		struct bytes whole = unicode_trim(text), inner = unquote_once(whole);
 		const char *mark = encoding_closing_quote(whole);
 
 		for (size_t at = 0; inner.size < whole.size && at < inner.size; at++)

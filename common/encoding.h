@@ -34,9 +34,8 @@ enum line_result { LINE_READ, LINE_INCOMPLETE, LINE_REFUSED };
 enum line_result encoding_next_line(
     struct line_decoder *d, struct bytes *raw, bool last, struct buf *to, struct buf *why);
 
-/* Returns the text without one pair of quotation marks around it: straight or typographic, single or double. Borrows. */
-struct bytes encoding_unquote(struct bytes text);
-/* Removes the spaces and invisible characters around it, too. The marks of "a", "b" stay: they belong to the items. */
+/* Returns the text without the spaces, invisible characters and quotation marks around it: straight or typographic,
+ * single or double. The marks of "a", "b" stay, because they belong to the items. Borrows. */
 struct bytes encoding_strip(struct bytes text);
 /* Returns the mark that closes the quotation with which the text begins; NULL if there is none. Both have one size. */
 const char *encoding_closing_quote(struct bytes text);

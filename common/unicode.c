@@ -15,7 +15,7 @@ static const struct characters invisibles[] = { { 0xad, 0xad }, { 0x34f, 0x34f }
 	{ 0xfff0, 0xfff8 }, { 0x1bca0, 0x1bca3 }, { 0x1d173, 0x1d17a }, { 0xe0000, 0xe0fff },
 	{ UINT32_MAX, UINT32_MAX } };
 
-static bool is_among(uint32_t c, const struct characters *list)
+static bool is_in_ranges(uint32_t c, const struct characters *list)
 {
 	while (c > list->last)
 		list++;
@@ -41,12 +41,12 @@ bool unicode_is_control(uint32_t c)
 
 bool unicode_is_space(uint32_t c)
 {
-	return is_among(c, spaces);
+	return is_in_ranges(c, spaces);
 }
 
 bool unicode_is_invisible(uint32_t c)
 {
-	return is_among(c, invisibles);
+	return is_in_ranges(c, invisibles);
 }
 
 /* Returns the size of the first character if it is a space or invisible, else 0. */

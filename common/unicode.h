@@ -10,7 +10,7 @@ static inline size_t unicode_read(struct bytes text, uint32_t *out);
 /* Appends a character as UTF-8. */
 void unicode_append(struct buf *to, uint32_t c);
 
-/* C0, DEL and C1. */
+/* U+0000 to U+001F, and U+007F to U+009F. */
 bool unicode_is_control(uint32_t c);
 /* Has the property White_Space, like the tab, the line feed and the no-break space. */
 bool unicode_is_space(uint32_t c);

@@ -44,7 +44,7 @@ bool input_line(FILE *f, struct buf *line)
 }
 
 /* Reads until a line may have ended, so that a long line is not decoded again for each piece. */
-static void read_ahead(struct text_input *in)
+static void read_more_input(struct text_input *in)
 {
 	buf_consume(&in->ahead, in->used);
 	in->used = 0;
@@ -75,7 +75,7 @@ enum line_result input_text_line(struct text_input *in, struct buf *why)
 		in->used += in->raw.size;
 		if (result != LINE_INCOMPLETE || in->ended)
 			return result;
-		read_ahead(in);
+		read_more_input(in);
 	}
 }
 

@@ -25,7 +25,8 @@ USER holdfast
 VOLUME /var/lib/holdfast
 EXPOSE 8080
 STOPSIGNAL SIGTERM
-# holdfastd -T with the node's own flags says where it listens. A plain listener sorts before a tls:// one.
+# holdfastd -T with the node's own flags says where it listens. A plain listener sorts before a tls:// one,
+# which could ask for a client certificate.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=30s CMD \
     at=$({ tr '\0' '\n' </proc/1/cmdline | sed '0,/holdfastd$/d'; echo -T; } | xargs -d '\n' /usr/sbin/holdfastd \
         | sed -n '/^listen = /{s///; s/, /\n/g; p; q}' | grep -v ^unix: | sort | head -n 1); \

@@ -263,8 +263,13 @@ static void print_8_beginning(void)
 	      "Log lines go to standard error. If whoever reads them is too slow, lines are dropped and "
 	      "counted.\n"
 	      "Under systemd the node reports when it is ready, and uses the sockets that systemd passes to "
-	      "it.\n"
-	      ".SH OPTIONS\n"
+	      "it.\n",
+	    stdout);
+}
+
+static void print_commands(void)
+{
+	fputs(".SH OPTIONS\n"
 	      ".TP\n.BR \\-c \", \" \\-\\-config \" \\fIpath\"\n"
 	      "The configuration: a file, or a directory with holdfast.conf and conf.d/*.conf.\n"
 	      "One of these files must exist in it.\n"
@@ -354,6 +359,7 @@ static void print_8_end(void)
 static void print_8(void)
 {
 	print_8_beginning();
+	print_commands();
 	print_other_names(true);
 	fputs(".PP\nEvery option of\n"
 	      ".BR holdfast.conf (5)\n"
