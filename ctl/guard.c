@@ -16,6 +16,7 @@
 #include "ctl/signals.h"
 
 #define TITLE "holdfast-guard"
+#define WATCHDOG_MS 150
 #define LINGER_MS_MOST 3000
 
 /* The last request to end that was passed on. */
@@ -29,6 +30,7 @@ struct guard {
 	struct guard_board *board;
 	pid_t owner, owner_group;
 	struct span grace;
+	timer_t watchdog;
 	struct program
 	    program; /* `leads` becomes false when its group is empty, since the number may be reused */
 	bool program_ended;
@@ -39,16 +41,23 @@ struct guard {
 	struct job_result result;
 };
 
-/* The ticks are SIGCONT, so not even SIGSTOP keeps the guard from its work. */
-static void start_ticks(void)
+/* Unless it is wound again, the timer sends SIGCONT. So not even SIGSTOP keeps the guard from its work. */
+static timer_t create_watchdog(void)
 {
 	struct sigevent event = { .sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGCONT };
-	struct timespec tick = { .tv_nsec = GUARD_TICK_MS * 1000000L };
 	timer_t timer;
 
-	if (timer_create(CLOCK_MONOTONIC, &event, &timer) == -1 ||
-	    timer_settime(timer, 0, &(struct itimerspec){ tick, tick }, NULL) == -1)
+	if (timer_create(CLOCK_MONOTONIC, &event, &timer) == -1)
 		quit(EXIT_CANNOT_RUN, "cannot make a timer: %s", strerror(errno));
+	return timer;
+}
+
+/* It must not fire at each tick: SIGSTOP discards a pending SIGCONT, and the timer would then stand still. */
+static void wind_watchdog(const struct guard *g)
+{
+	struct timespec delay = { .tv_nsec = WATCHDOG_MS * 1000000L };
+
+	timer_settime(g->watchdog, 0, &(struct itimerspec){ delay, delay }, NULL);
 }
 
 /* Whoever kills every holdfastctl by its name or its arguments must not hit the guard too. */
@@ -101,7 +110,8 @@ static void await_tick(struct guard *g)
 	sigset_t all;
 
 	sigfillset(&all);
-	if (sigwaitinfo(&all, &info) == -1)
+	wind_watchdog(g);
+	if (sigtimedwait(&all, &info, &(struct timespec){ .tv_nsec = GUARD_TICK_MS * 1000000L }) == -1)
 		return;
 	if (info.si_code == SI_QUEUE && info.si_pid == g->owner)
 		pass_signal_on(g, info.si_signo, info.si_value.sival_int != 0);
@@ -205,9 +215,10 @@ void guard_run(struct guard_board *board, pid_t owner, char **argv, struct span 
 		.owner = owner,
 		.owner_group = getpgrp(),
 		.grace = grace,
+		.watchdog = create_watchdog(),
 		.plan = { INSTANT_NEVER, INSTANT_NEVER } };
 
-	start_ticks();
+	wind_watchdog(&g);
 	offspring_adopt();
 	heed_deadline(&g, clock_now());
 	if (g.result.end != JOB_OVERDUE) {

@@ -90,7 +90,7 @@ def test_children_outside_the_process_group_do_not_run_on_without_the_lock(nodes
 
 def test_the_lock_is_held_while_children_of_a_killed_command_clean_up(nodes):
     ctl, _ = ready(nodes)
-    child = 'trap "sleep 0.3; holdfastctl put clean yes; exit" TERM; echo; sleep 20 & wait'
+    child = 'trap "sleep 0.3; holdfastctl put clean yes; kill -9 \\$!; exit" TERM; sleep 20 & echo; wait'
     holder = ctl.start(f"lock job -- sh -c '({child}); true'")
     next_line(holder)
     holder.terminate()
