@@ -79,6 +79,7 @@ int command_access_list(const struct call *call)
 	json_t *all = json_array();
 
 	(void)call;
+	output_require();
 	for (json_t *one; (one = pages_next(&p)) != NULL;)
 		json_array_append(all, one);
 	if (!option_wants_json())
@@ -108,6 +109,10 @@ static int send_principal(const char *name, json_t *body)
 
 	query_json(&q, body);
 	answer = failover_ask(&q);
+	if (doc_has(answer, "token") && output_is_closed())
+		quit(EXIT_FAILED,
+		    "standard output is closed, so the token is lost; try: holdfastctl access token %s",
+		    name);
 	if (option_wants_json() || doc_has(answer, "token"))
 		return doc_report(answer, "%s", doc_text(answer, "token"));
 	remark("%s has these rights now; no token has changed", name);
@@ -128,6 +133,7 @@ int command_access_set(const struct call *call)
 
 int command_access_token(const struct call *call)
 {
+	output_require();
 	return send_principal(call->words[0], json_pack("{ss}", "token", "new"));
 }
 

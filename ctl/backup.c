@@ -2,22 +2,28 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "ctl/command.h"
 #include "ctl/draft.h"
 #include "ctl/endpoints.h"
 #include "ctl/failover.h"
+#include "ctl/freshness.h"
 #include "ctl/input.h"
 #include "ctl/progress.h"
 #include "worker/kv/image.h"
+
+#define DOWNLOADS_LEAST 3
+#define CATCH_UP_MS 3000 /* a node tries that long before it sends a stale state */
 
 struct backup_check {
 	struct image_load *load;
 	enum err error;
 	struct buf rest; /* the beginning of a frame */
 	uint64_t bytes;
-	FILE *copy; /* NULL: none */
+	struct draft *copy; /* NULL: none */
+	struct freshness *freshness;
 	struct progress_bar bar;
 };
 
@@ -27,10 +33,12 @@ static void end_backup_check(struct backup_check *b)
 	buf_free(&b->rest);
 }
 
-static void restart_backup_check(struct backup_check *b, FILE *copy)
+static void restart_backup_check(struct backup_check *b, struct draft *copy)
 {
 	end_backup_check(b);
-	*b = (struct backup_check){ .load = image_load_begin(NULL, FEATURE_LEVEL_MOST), .copy = copy };
+	*b = (struct backup_check){
+		.load = image_load_begin(NULL, FEATURE_LEVEL_MOST), .copy = copy, .freshness = b->freshness
+	};
 }
 
 static bool on_backup_piece(void *arg, struct bytes piece)
@@ -39,8 +47,8 @@ static bool on_backup_piece(void *arg, struct bytes piece)
 	size_t whole;
 
 	if (b->copy != NULL) {
-		output_bytes(b->copy, piece);
-		output_flush(b->copy);
+		output_bytes(b->copy->file, piece);
+		draft_flush(b->copy);
 	}
 	buf_append(&b->rest, piece);
 	if ((whole = image_frames_whole(buf_bytes(&b->rest))) > 0) {
@@ -80,54 +88,92 @@ static int verify_backup_file(struct backup_check *b, const char *path)
 	return judge_backup(b);
 }
 
-/* Sets *again if the download broke off, and a new one can take its place. */
-static int download_once(struct backup_check *b, const char *path, bool *again)
+static const char *on_backup_head(void *arg, struct trip *t)
 {
-	struct draft d = draft_open(path, 0);
+	return freshness_screen(((struct backup_check *)arg)->freshness, t);
+}
+
+static struct verdict request_backup(struct backup_check *b)
+{
 	struct query q = query_new("GET", "/v1/backup");
+
+	q.wait = span_ms(CATCH_UP_MS);
+	q.screen = on_backup_head;
+	q.sink = on_backup_piece;
+	q.arg = b;
+	return failover_try(&q);
+}
+
+/* Sets *again if the download broke off, and a new one can take its place. */
+static int download_once(struct backup_check *b, struct draft *d, bool *again)
+{
 	struct verdict v;
 	int status;
 
-	if (isatty(fileno(d.file)))
-		quit(EXIT_USAGE, "a backup is binary; name a file, or redirect the output");
-	restart_backup_check(b, d.file);
-	q.sink = on_backup_piece;
-	q.arg = b;
-	v = failover_try(&q);
+	restart_backup_check(b, d);
+	v = request_backup(b);
+	if (v.status == EXIT_UNAVAILABLE && !v.trip->streamed && freshness_relent(b->freshness)) {
+		verdict_free(&v);
+		v = request_backup(b);
+	}
 	status = v.status == EXIT_OK || b->error != ERR_OK ? judge_backup(b) : (int)v.status;
 	if (v.status != EXIT_OK && b->error == ERR_OK)
 		verdict_explain(&v);
-	*again = status == EXIT_UNAVAILABLE && v.trip->streamed && d.partial != NULL;
+	*again = status == EXIT_UNAVAILABLE && v.trip->streamed && d->partial != NULL;
 	verdict_free(&v);
-	(status == EXIT_OK ? draft_publish : draft_discard)(&d);
 	return status;
 }
 
-static int download_backup(struct backup_check *b, const char *path)
+static int download_backup(struct backup_check *b, const char *path, bool *is_stdout)
 {
 	for (size_t attempts = 1;; attempts++) {
+		struct draft d = draft_open(path, 0);
 		bool again;
-		int status = download_once(b, path, &again);
+		int status;
 
-		if (!again || attempts == endpoints_count())
+		if (isatty(fileno(d.file)))
+			quit(EXIT_USAGE, "a backup is binary; name a file, or redirect the output");
+		if (attempts == 1)
+			*b->freshness = freshness_begin();
+		status = download_once(b, &d, &again);
+		*is_stdout = d.is_stdout;
+		(status == EXIT_OK ? draft_publish : draft_discard)(&d);
+		if (!again || attempts >= MAX(endpoints_count(), DOWNLOADS_LEAST))
 			return status;
 		remark("beginning again at the next endpoint");
 	}
 }
 
+static void report_backup(const struct backup_check *b, const char *path, bool is_stdout)
+{
+	const char *state = "is complete";
+	struct image_head head;
+	json_t *report;
+
+	if (!image_load_head(b->load, &head))
+		return;
+	report = json_pack("{sosIsI}", "cluster", json_sprintf("%016" PRIx64, head.cluster), "revision",
+	    (json_int_t)head.revision, "bytes", (json_int_t)b->bytes);
+	if (!option_given(OPT_VERIFY) && !freshness_report(b->freshness, report))
+		state = "is stale";
+	if (is_stdout)
+		json_decref(report);
+	else
+		doc_report(report, "%s %s: cluster %016" PRIx64 ", revision %" PRIu64 ", %s", path, state,
+		    head.cluster, head.revision, quantity_bytes((double)b->bytes).text);
+}
+
 int command_backup(const struct call *call)
 {
 	const char *path = call->words[0];
-	struct backup_check b = { 0 };
-	int status = (option_given(OPT_VERIFY) ? verify_backup_file : download_backup)(&b, path);
-	struct image_head head;
+	struct freshness freshness = { 0 };
+	struct backup_check b = { .freshness = &freshness };
+	bool is_stdout = false;
+	int status =
+	    option_given(OPT_VERIFY) ? verify_backup_file(&b, path) : download_backup(&b, path, &is_stdout);
 
-	if (status == EXIT_OK && (option_given(OPT_VERIFY) || !path_is_standard(path)) &&
-	    image_load_head(b.load, &head))
-		doc_report(json_pack("{sosIsI}", "cluster", json_sprintf("%016" PRIx64, head.cluster),
-			       "revision", (json_int_t)head.revision, "bytes", (json_int_t)b.bytes),
-		    "%s is complete: cluster %016" PRIx64 ", revision %" PRIu64 ", %s", path, head.cluster,
-		    head.revision, quantity_bytes((double)b.bytes).text);
+	if (status == EXIT_OK)
+		report_backup(&b, path, is_stdout);
 	end_backup_check(&b);
 	return status;
 }

@@ -3,7 +3,10 @@
 
 #include "ctl/doc.h"
 
-/* The file of --resume: how far an import or export has come. Without that option these functions touch no file. */
+/*
+ * The file of --resume: how far an import, an export or a watch has come, and in which cluster (cluster.h). Without that
+ * option these functions touch no file.
+ */
 
 /* NULL if there is none. Ends the process if it lacks the member `kind`. The caller owns the result. */
 json_t *bookmark_load(const char *kind);

@@ -5,9 +5,11 @@
 
 #include "ctl/endpoints.h"
 
+#define TRIES_MOST 3
+
 struct span census_patience(void)
 {
-	return (struct span){ option_span(OPT_TIMEOUT).ns / 3 };
+	return (struct span){ option_span(OPT_TIMEOUT).ns / TRIES_MOST };
 }
 
 static bool have_same(const json_t *a, const json_t *b, const char *name)
@@ -157,6 +159,19 @@ const char *site_problem(const struct site *s)
 	if (*s->url == '\0')
 		return "its HTTP address is not known";
 	return s->trip->status == 200 ? "another node or program answers there" : trip_problem(s->trip);
+}
+
+void census_demand(struct census *c)
+{
+	census_take(c, census_patience());
+	/* A single endpoint may be a proxy, which gives the next connection to another node. */
+	for (int tries = 1; tries < TRIES_MOST && c->view == NULL && c->count == 1 &&
+			    c->sites[0].trip->fault == FAULT_SILENCE;
+	     tries++) {
+		census_free(c);
+		census_take(c, census_patience());
+	}
+	census_require(c);
 }
 
 void census_require(const struct census *c)

@@ -32,6 +32,8 @@ void census_forget(const struct census *c, struct trip *trips[SITES_MOST]);
 struct span census_patience(void);
 /* Ends the process with an explanation if no node gave its status. */
 void census_require(const struct census *c);
+/* Takes a census and requires that a node answers. A single endpoint that is silent is asked again. */
+void census_demand(struct census *c);
 /* The row with this id among the members of a status; NULL if there is none. */
 json_t *census_member(const json_t *status, const char *id);
 

@@ -75,6 +75,7 @@ static const struct command *pick_command(char ***words)
 	if (first != NULL && !group)
 		refuse_guess(first, nearest);
 	help_list(option_given(OPT_HELP) ? stdout : stderr, first);
+	output_flush(stdout);
 	exit(option_given(OPT_HELP) ? EXIT_OK : EXIT_USAGE);
 }
 
@@ -107,11 +108,13 @@ struct call command_line_parse(char **argv)
 	*end = NULL;
 	if (option_given(OPT_VERSION)) {
 		puts("holdfastctl " PACKAGE_VERSION);
+		output_flush(stdout);
 		exit(EXIT_OK);
 	}
 	call.command = pick_command(&call.words);
 	if (option_given(OPT_HELP)) {
 		help_command(call.command);
+		output_flush(stdout);
 		exit(EXIT_OK);
 	}
 	if (*at != NULL && *++at != NULL && strstr(call.command->arguments, "-- CMD") != NULL)

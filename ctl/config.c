@@ -53,8 +53,7 @@ int command_config(const struct call *call)
 	int status = EXIT_OK;
 	struct census c;
 
-	census_take(&c, census_patience());
-	census_require(&c);
+	census_demand(&c);
 	census_fetch(&c, "/v1/config", trips);
 	for (size_t i = 0; i < c.count; i++) {
 		if (call->words[0] != NULL && strcmp(call->words[0], c.sites[i].name) != 0)

@@ -80,7 +80,7 @@ void doc_show_bytes(const json_t *object, const char *name, char end)
 	struct buf b = { 0 };
 
 	doc_bytes(object, name, &b);
-	(option_given(OPT_ZERO) ? output_bytes : output_escaped)(stdout, buf_bytes(&b));
+	(option_given(OPT_ZERO) ? output_text : output_escaped)(stdout, buf_bytes(&b));
 	putchar(option_given(OPT_ZERO) ? '\0' : end);
 	buf_free(&b);
 }
@@ -98,7 +98,7 @@ void doc_put(const json_t *doc, struct buf *to)
 
 void doc_print(FILE *to, const json_t *doc)
 {
-	/* JSON allows the control characters U+0080 to U+009F. */
+	/* JSON allows the control characters U+0080 to U+009F, and those that reorder text. */
 	json_dumpf(doc, to,
 	    JSON_COMPACT | JSON_REAL_PRECISION(9) | (output_is_terminal(to) ? JSON_ENSURE_ASCII : 0));
 	fputc('\n', to);
@@ -109,6 +109,10 @@ int doc_report(json_t *doc, const char *format, ...)
 	char text[8192];
 	va_list args;
 
+	if (output_is_closed()) {
+		json_decref(doc);
+		return EXIT_OK;
+	}
 	if (option_wants_json()) {
 		doc_print(stdout, doc);
 	} else {

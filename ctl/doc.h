@@ -29,7 +29,10 @@ void doc_show_bytes(const json_t *object, const char *name, char end);
 void doc_put(const json_t *doc, struct buf *to);
 /* Prints the compact form as a line. */
 void doc_print(FILE *to, const json_t *doc);
-/* Prints the document with --output json, and otherwise the line for people. Takes the document. Returns EXIT_OK. */
+/*
+ * Prints the document with --output json, and otherwise the line for people. Takes the document. Returns EXIT_OK. A closed
+ * standard output gets nothing, so call output_require() first if this is a result and not a confirmation.
+ */
 int doc_report(json_t *doc, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

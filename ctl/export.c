@@ -8,7 +8,6 @@
 #include "ctl/command.h"
 #include "ctl/draft.h"
 #include "ctl/failover.h"
-#include "ctl/input.h"
 #include "ctl/progress.h"
 
 /* This many of the longest keys fit into the body of a request, even if each byte needs an escape. */
@@ -74,7 +73,7 @@ static json_t *read_as_of(long long revision, json_t *steps)
 		query_number(&q, "revision", revision);
 	query_json(&q, json_pack("{so}", "then", steps));
 	v = failover_try(&q);
-	if (v.status == EXIT_COMPACTED)
+	if (v.status == EXIT_COMPACTED && !v.foreign)
 		remark("revision %lld is gone; --live does without it", revision);
 	verdict_require(&v);
 	answer = json_incref(trip_json(v.trip));
@@ -130,7 +129,7 @@ static void export_records(struct exporting *x, const json_t *page)
 		buf_append_text(&lines, "\n");
 	}
 	output_text(x->draft.file, buf_bytes(&lines));
-	output_flush(x->draft.file);
+	draft_flush(&x->draft);
 	x->bytes += (long long)lines.size;
 	buf_free(&lines);
 	json_decref(answer);
@@ -167,9 +166,10 @@ int command_export(const struct call *call)
 
 	option_exclude(OPT_LIVE, OPT_REVISION);
 	resume_export(&x);
-	x.draft = draft_open(path, (uint64_t)x.bytes);
-	if (option_given(OPT_RESUME) && x.draft.partial == NULL)
+	if (option_given(OPT_RESUME) && !draft_is_file(path))
 		quit(EXIT_USAGE, "only an export to a regular FILE can be resumed");
+	x.draft = draft_open(path, (uint64_t)x.bytes);
+	x.draft.resumable = option_given(OPT_RESUME);
 	for (bool first = true; export_page(&x, first); first = false)
 		mark_export(&x);
 	bookmark_remove();
@@ -179,7 +179,7 @@ int command_export(const struct call *call)
 	if (x.keys == 0)
 		remark("no key begins with \"%s\"%s", x.prefix,
 		    *x.prefix != '\0' ? "; for all keys: holdfastctl export '' FILE" : "");
-	if (path_is_standard(path))
+	if (x.draft.is_stdout)
 		return EXIT_OK;
 	return doc_report(json_pack("{sIsI}", "keys", x.keys, "revision", x.revision),
 	    "exported %lld keys, revision %lld", x.keys, x.revision);

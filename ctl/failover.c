@@ -4,36 +4,34 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "ctl/cluster.h"
+#include "ctl/credentials.h"
 #include "ctl/endpoints.h"
 
 #define PAUSE_MS 100
 #define ATTEMPT_MS_LEAST 1000
 #define SHARES_MOST 3
 
-/* The errors of the API that have a status or a piece of advice of their own. */
-static const struct refusal {
-	const char *code;
-	enum exit_status status;
-	const char *advice;
-} refusals[] = {
-	{ "not_found", EXIT_ABSENT, NULL },
-	{ "no_lease", EXIT_ABSENT, NULL },
-	{ "no_principal", EXIT_ABSENT, "try: holdfastctl access list" },
-	{ "condition", EXIT_CONDITION,
-	    "the revision of a key is \"modify\" in: holdfastctl get KEY -o json" },
-	{ "fence", EXIT_CONDITION, "the fence comes from --fence or HOLDFAST_FENCE" },
-	{ "held", EXIT_CONDITION, "try a longer --wait" },
-	{ "unauthenticated", EXIT_DENIED, "name a valid token with --token-file or HOLDFAST_TOKEN" },
-	{ "forbidden", EXIT_DENIED, NULL },
-	{ "compacted", EXIT_COMPACTED, NULL },
-	{ "no_admin", EXIT_FAILED, "try: holdfastctl access set NAME --admin" },
-	{ "id_in_use", EXIT_FAILED, "if that member is gone for good, add --replace" },
-	{ "unreachable", EXIT_FAILED, "start the node first, and give its peer address" },
-	{ "no_quorum", EXIT_FAILED, "try: holdfastctl status" },
-	{ NULL, EXIT_FAILED, NULL },
+struct attempt {
+	struct trip *trip;
+	size_t position;
+	unsigned token_edition;
+	bool pinned; /* it names the cluster */
+	bool overtaken; /* it was silent for too long, so the next one is due */
+};
+
+/* All attempts for one query. */
+struct campaign {
+	struct query *q;
+	struct verdict verdict;
+	struct instant deadline, next_at; /* next_at is INSTANT_NEVER while no further attempt is due */
+	struct attempt open[SHARES_MOST];
+	size_t count, failures, foreign_answers;
+	bool decided, doubt, hope, unpinned;
 };
 
 static size_t position;
+static bool token_has_worked, token_is_given_up;
 
 size_t failover_position(void)
 {
@@ -43,27 +41,6 @@ size_t failover_position(void)
 void failover_move_on(void)
 {
 	position++;
-}
-
-static const struct refusal *find_refusal(struct trip *t)
-{
-	const struct refusal *r = refusals;
-
-	while (r->code != NULL && strcmp(r->code, doc_text(trip_json(t), "code")) != 0)
-		r++;
-	return r;
-}
-
-/* EXIT_UNAVAILABLE means that another node, or a later attempt, may do better. */
-static enum exit_status judge_trip(struct trip *t)
-{
-	bool passing = t->status >= 500 || t->status == 408 || t->status == 429;
-
-	if (t->fault != FAULT_NONE || *trip_header(t, "Holdfast-Revision") == '\0')
-		return EXIT_UNAVAILABLE;
-	if (t->status / 100 == 2)
-		return EXIT_OK;
-	return passing && find_refusal(t)->code == NULL ? EXIT_UNAVAILABLE : find_refusal(t)->status;
 }
 
 static bool may_have_applied(struct trip *t)
@@ -83,105 +60,203 @@ static bool settles_doubt(const struct verdict *v)
 	       strcmp(doc_text(trip_json(v->trip), "code"), "condition") == 0;
 }
 
-static struct trip *attempt_query(const char *url, struct query *q, int64_t left_ms)
+static int64_t ms_until_deadline(const struct campaign *c)
 {
-	/* A node that hangs must leave time for the others. */
-	int64_t shares = q->repeat == REPEAT_NEVER ? 1 : (int64_t)MIN(endpoints_count(), SHARES_MOST);
-	int64_t limit_ms = MIN(left_ms, span_to_ms(q->timeout) / shares);
-	size_t size = q->target.size;
-	struct trip *t;
+	return span_to_ms(instant_between(clock_now(), c->deadline));
+}
 
+/* A request that waits for a lock is rightly silent. */
+static bool may_overlap(const struct query *q)
+{
+	return q->repeat != REPEAT_NEVER && (q->wait.ns == 0 || q->sink != NULL);
+}
+
+static void launch_attempt(struct campaign *c)
+{
+	struct query *q = c->q;
+	/* A node that hangs must leave time for the others. */
+	int64_t shares = q->repeat == REPEAT_NEVER ? 1
+			 : q->heartbeats           ? SHARES_MOST
+						   : (int64_t)MIN(endpoints_count(), SHARES_MOST);
+	int64_t left_ms = MAX(ms_until_deadline(c), 1),
+		share_ms = MIN(left_ms, span_to_ms(q->timeout) / shares);
+	size_t target_size = q->target.size, headers_size = q->headers.size;
+	struct attempt *a = &c->open[c->count++];
+
+	*a = (struct attempt){ .position = position,
+		.token_edition = credentials_token_edition(),
+		.pinned = *cluster_id() != '\0' && !c->unpinned };
+	if (a->pinned)
+		query_header(q, CLUSTER_HEADER, cluster_id());
 	/* The node gives up before we do, so that it can tell us why, and whether the write was applied. */
 	if (q->sink == NULL) {
-		query_number(q, "timeout", limit_ms * 3 / 4 + 1);
+		query_number(q, "timeout", share_ms * 3 / 4 + 1);
 		buf_append_text(&q->target, "ms");
 	}
-	t = trip_start(url, q, span_ms(limit_ms));
-	q->target.size = size;
-	trip_finish(t);
-	return t;
+	/* Other idle connections may lead to the node that has just failed. */
+	q->fresh = c->failures > 0;
+	a->trip = trip_start(
+	    endpoints_at(position), q, span_ms(may_overlap(q) && q->sink == NULL ? left_ms : share_ms));
+	q->target.size = target_size;
+	q->headers.size = headers_size;
+	c->next_at = INSTANT_NEVER;
+}
+
+static void plan_next_attempt(struct campaign *c)
+{
+	bool round_ends = ++c->failures % endpoints_count() == 0;
+
+	failover_move_on();
+	if (!round_ends || c->hope)
+		c->next_at = instant_add(clock_now(), span_ms(round_ends ? PAUSE_MS : 0));
+}
+
+static bool is_attempt_due(struct campaign *c)
+{
+	if (c->next_at.ns == INSTANT_NEVER.ns)
+		return false;
+	if (ms_until_deadline(c) <= MIN(span_to_ms(c->q->timeout) / 4, ATTEMPT_MS_LEAST))
+		c->next_at = INSTANT_NEVER;
+	return instant_passed(c->next_at, clock_now()) && c->count < SHARES_MOST;
+}
+
+/*
+ * A token is revoked a moment before its file has the new one. The refused token is not sent again meanwhile, since a node
+ * may ban an address for that.
+ */
+static bool await_new_token(struct campaign *c, unsigned refused)
+{
+	bool patient =
+	    token_has_worked && credentials_token_rotates() && (c->q->persistent || !token_is_given_up);
+
+	while (credentials_token_edition() == refused) {
+		if (!patient || ms_until_deadline(c) <= 0 || (c->q->tick != NULL && !c->q->tick(c->q->arg))) {
+			token_is_given_up |= ms_until_deadline(c) <= 0;
+			return false;
+		}
+		usleep(PAUSE_MS * 1000);
+	}
+	return true;
+}
+
+/* Was the refusal about something that the next attempt does differently? */
+static bool mend_refusal(struct campaign *c, const struct attempt *a)
+{
+	/* A node that does not name its cluster is too old to know the header. */
+	if (a->pinned && a->trip->status == 400 && *trip_header(a->trip, CLUSTER_HEADER) == '\0')
+		return c->unpinned = true;
+	return a->trip->status == 401 && await_new_token(c, a->token_edition);
+}
+
+static void on_attempt_failed(struct campaign *c, const struct attempt *a)
+{
+	struct trip *t = a->trip;
+
+	json_object_set_new(c->verdict.problems, t->url, json_string_nocheck(trip_problem(t)));
+	c->hope |= (t->sent && t->fault != FAULT_TLS) || t->fault == FAULT_SILENCE;
+	c->foreign_answers = t->fault == FAULT_FOREIGN ? c->foreign_answers + 1 : 0;
+	c->decided = t->streamed || (c->doubt && c->q->repeat == REPEAT_NEVER) ||
+		     c->foreign_answers >= MAX(endpoints_count(), SHARES_MOST);
+	if (!a->overtaken)
+		plan_next_attempt(c);
+}
+
+static void on_attempt_ended(struct campaign *c, const struct attempt *a)
+{
+	struct verdict *v = &c->verdict;
+
+	trip_free(v->trip);
+	v->trip = a->trip;
+	v->status = verdict_judge_trip(a->trip);
+	c->doubt |= c->q->repeat != REPEAT_FREELY && may_have_applied(a->trip);
+	if (v->status == EXIT_OK || a->trip->streamed) {
+		token_has_worked = true;
+		token_is_given_up = false;
+	}
+	if (a->trip->fault == FAULT_STOPPED) {
+		c->decided = true;
+	} else if (v->status == EXIT_UNAVAILABLE) {
+		on_attempt_failed(c, a);
+	} else if (mend_refusal(c, a)) {
+		c->next_at = clock_now();
+	} else {
+		cluster_adopt(trip_header(a->trip, CLUSTER_HEADER));
+		while (a->overtaken && (position - a->position) % endpoints_count() != 0)
+			failover_move_on();
+		c->decided = true;
+	}
+}
+
+static struct attempt take_attempt(struct campaign *c, size_t i)
+{
+	struct attempt a = c->open[i];
+
+	c->open[i] = c->open[--c->count];
+	return a;
+}
+
+static void drop_attempt(struct campaign *c, size_t i)
+{
+	struct attempt a = take_attempt(c, i);
+
+	c->doubt |= c->q->repeat != REPEAT_FREELY && a.trip->sent;
+	trip_free(a.trip);
+}
+
+static void review_attempt(struct campaign *c, size_t i)
+{
+	struct attempt *a = &c->open[i];
+
+	if (c->q->streaming != NULL && c->q->streaming != a->trip) {
+		drop_attempt(c, i);
+	} else if (trip_check(a->trip)) {
+		struct attempt ended = take_attempt(c, i);
+
+		on_attempt_ended(c, &ended);
+	} else if (may_overlap(c->q) && !a->overtaken && !a->trip->streamed &&
+		   trip_silence(a->trip).ns > c->q->timeout.ns / SHARES_MOST) {
+		a->overtaken = c->hope = true;
+		plan_next_attempt(c);
+	}
+}
+
+static void advance_campaign(struct campaign *c)
+{
+	if (c->q->streaming == NULL && is_attempt_due(c))
+		launch_attempt(c);
+	trips_advance();
+	for (size_t i = c->count; i-- > 0 && !c->decided;)
+		review_attempt(c, i);
+	if (c->decided || c->q->tick == NULL || c->q->tick(c->q->arg))
+		return;
+	c->next_at = INSTANT_NEVER;
+	for (size_t i = 0; i < c->count; i++)
+		trip_stop(c->open[i].trip);
+	for (size_t i = c->count; i-- > 0 && !c->decided;)
+		review_attempt(c, i);
 }
 
 struct verdict failover_try(struct query *q)
 {
-	struct verdict v = { .problems = json_object() };
-	struct instant deadline = instant_add(clock_now(), q->timeout);
-	int64_t left_ms = span_to_ms(q->timeout), least_ms = MIN(left_ms / 4, ATTEMPT_MS_LEAST);
-	bool doubt = false, hope = q->persistent;
-	size_t attempts = 0;
+	struct campaign c = { .q = q,
+		.verdict.problems = json_object(),
+		.deadline = instant_add(clock_now(), q->timeout),
+		.hope = q->persistent };
+	struct verdict *v = &c.verdict;
 
-	do {
-		const char *url = endpoints_at(position);
-
-		trip_free(v.trip);
-		v.trip = attempt_query(url, q, left_ms);
-		v.status = judge_trip(v.trip);
-		doubt |= q->repeat != REPEAT_FREELY && may_have_applied(v.trip);
-		if (v.status != EXIT_UNAVAILABLE || v.trip->fault == FAULT_STOPPED)
-			break;
-		json_object_set_new(v.problems, url, json_string_nocheck(trip_problem(v.trip)));
-		failover_move_on();
-		hope |= v.trip->sent && v.trip->fault != FAULT_TLS;
-		if (v.trip->streamed || (doubt && q->repeat == REPEAT_NEVER))
-			break;
-		if (++attempts % endpoints_count() == 0) {
-			if (!hope || (q->tick != NULL && !q->tick(q->arg)))
-				break;
-			usleep(PAUSE_MS * 1000);
-		}
-	} while ((left_ms = span_to_ms(instant_between(clock_now(), deadline))) > least_ms);
-	if (doubt && !settles_doubt(&v))
-		v.status = EXIT_UNKNOWN;
+	q->confined = true;
+	launch_attempt(&c);
+	while (!c.decided && (c.count > 0 || c.next_at.ns != INSTANT_NEVER.ns))
+		advance_campaign(&c);
+	while (c.count > 0)
+		drop_attempt(&c, 0);
+	v->foreign = v->trip->fault == FAULT_FOREIGN && c.foreign_answers >= endpoints_count();
+	if (v->foreign)
+		v->status = EXIT_COMPACTED;
+	if (c.doubt && !settles_doubt(v))
+		v->status = EXIT_UNKNOWN;
 	query_free(q);
-	return v;
-}
-
-void verdict_free(struct verdict *v)
-{
-	trip_free(v->trip);
-	json_decref(v->problems);
-}
-
-static const char *choose_advice(const struct verdict *v)
-{
-	if (v->status == EXIT_UNKNOWN)
-		return "the change may or may not have taken effect; check before you repeat it";
-	if (v->trip->fault == FAULT_TLS || v->trip->fault == FAULT_CERTIFICATE)
-		return "check the scheme of the endpoints, --tls-ca, --tls-certificate and --tls-key";
-	if (!v->trip->sent)
-		return "is holdfastd running there? Name the nodes with --endpoints, or try: holdfastctl "
-		       "doctor";
-	return v->status == EXIT_UNAVAILABLE ? "try: holdfastctl doctor" : find_refusal(v->trip)->advice;
-}
-
-void verdict_explain(const struct verdict *v)
-{
-	if (v->status == EXIT_UNAVAILABLE || v->status == EXIT_UNKNOWN)
-		for (void *at = json_object_iter(v->problems); at != NULL;
-		     at = json_object_iter_next(v->problems, at))
-			remark("%s: %s", json_object_iter_key(at),
-			    json_string_value(json_object_iter_value(at)));
-	if (judge_trip(v->trip) != EXIT_UNAVAILABLE || v->trip->fault == FAULT_STOPPED)
-		remark("%s", trip_problem(v->trip));
-	if (choose_advice(v) != NULL)
-		remark("%s", choose_advice(v));
-}
-
-void verdict_require(const struct verdict *v)
-{
-	if (v->status == EXIT_OK)
-		return;
-	verdict_explain(v);
-	fflush(NULL);
-	_exit((int)v->status);
-}
-
-int verdict_conclude(struct verdict *v)
-{
-	if (v->status != EXIT_OK)
-		verdict_explain(v);
-	verdict_free(v);
-	return (int)v->status;
+	return *v;
 }
 
 json_t *failover_ask(struct query *q)

@@ -1,27 +1,19 @@
 #ifndef CTL_FAILOVER_H
 #define CTL_FAILOVER_H
 
-#include "ctl/output.h"
-#include "ctl/trip.h"
+#include "ctl/verdict.h"
 
 /*
  * Sends a query to one endpoint after the other, until one decides it or the time is up. The next query begins at the
- * endpoint that has answered. A write that may have taken effect is repeated only under its idempotency key.
+ * endpoint that has answered. A write that may have taken effect is repeated only under its idempotency key. A node of
+ * another cluster than the first one that has answered counts as a failure.
+ *
+ * If an attempt is silent for a third of the time, the next one begins beside it on a new connection. That also helps with
+ * a single endpoint, which may be a proxy in front of a node that hangs.
  */
-struct verdict {
-	enum exit_status status;
-	struct trip *trip; /* the last attempt */
-	json_t *problems; /* for each endpoint that has failed, why */
-};
 
 /* Takes the query. */
 struct verdict failover_try(struct query *q);
-void verdict_free(struct verdict *v);
-/* Tells the user what went wrong and what to try. verdict_require() does so only after a failure, and ends the process. */
-void verdict_explain(const struct verdict *v);
-void verdict_require(const struct verdict *v);
-/* Explains a failure, frees the verdict, and returns its status. */
-int verdict_conclude(struct verdict *v);
 
 /* Takes the query, and returns the JSON of a success, which the caller owns. Otherwise ends the process. */
 json_t *failover_ask(struct query *q);

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/escape.h"
+
 struct grid_cell {
 	char *text;
 	enum colour colour;
@@ -20,6 +22,19 @@ struct grid grid_new(const char *headings)
 	return g;
 }
 
+/* Characters on the screen, after escaping. */
+static size_t measure_cell(const char *text)
+{
+	struct buf shown = { 0 };
+	size_t width = 0;
+
+	escape_text(&shown, bytes_text(text), "");
+	for (size_t i = 0; i < shown.size; i++)
+		width += (shown.data[i] & 0xc0) != 0x80;
+	buf_free(&shown);
+	return width;
+}
+
 void grid_add(struct grid *g, enum colour colour, const char *format, ...)
 {
 	struct grid_cell *heading;
@@ -33,8 +48,8 @@ void grid_add(struct grid *g, enum colour colour, const char *format, ...)
 	g->cells = xreallocarray(g->cells, g->count + 1, sizeof(*g->cells));
 	g->cells[g->count] = (struct grid_cell){ xstrdup(text), colour, 0 };
 	heading = &g->cells[g->count++ % g->columns];
-	if (strlen(text) > heading->width)
-		heading->width = strlen(text);
+	if (measure_cell(text) > heading->width)
+		heading->width = measure_cell(text);
 }
 
 void grid_add_text(struct grid *g, const char *text)
@@ -51,7 +66,7 @@ void grid_finish(struct grid *g)
 		if ((i + 1) % g->columns == 0)
 			putchar('\n');
 		else
-			printf("%*s", (int)(g->cells[i % g->columns].width + 2 - strlen(c->text)), "");
+			printf("%*s", (int)(g->cells[i % g->columns].width + 2 - measure_cell(c->text)), "");
 		free(c->text);
 	}
 	free(g->cells);

@@ -158,6 +158,7 @@ static int print_key_count(struct query *q)
 {
 	json_t *answer;
 
+	output_require();
 	option_exclude(OPT_COUNT, OPT_AFTER);
 	option_exclude(OPT_COUNT, OPT_LIMIT);
 	query_option(q, OPT_COUNT);

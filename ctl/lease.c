@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/quantity.h"
 #include "ctl/command.h"
 #include "ctl/failover.h"
 #include "ctl/pages.h"
@@ -9,8 +10,12 @@
 struct query lease_query_grant(const char *ttl)
 {
 	struct query q = query_new_keyed("POST", "/v1/leases");
+	uint64_t ms;
 
-	query_json(&q, json_pack("{ss}", "ttl", ttl));
+	/* Nodes of every version understand milliseconds. The node explains what is not a duration. */
+	query_json(&q, json_pack("{so}", "ttl",
+			   quantity_parse_ms(bytes_text(ttl), &ms) ? json_sprintf("%" PRIu64 "ms", ms)
+								   : json_string(ttl)));
 	return q;
 }
 
@@ -43,6 +48,7 @@ int command_lease_grant(const struct call *call)
 	struct query q = lease_query_grant(call->words[0]);
 	json_t *answer;
 
+	output_require();
 	query_fence(&q);
 	answer = failover_ask(&q);
 	return doc_report(answer, "%s", doc_text(answer, "lease"));
@@ -70,6 +76,7 @@ int command_lease_show(const struct call *call)
 	struct pages p = pages_new("/v1/leases/", "keys");
 	json_t *key;
 
+	output_require();
 	buf_printf(&p.first.target, "%" PRIu64, argument_number(call->words[0], "ID"));
 	key = pages_next(&p);
 	report_lease(json_pack("{ssssss}", "lease", doc_text(p.page, "lease"), "ttl", doc_text(p.page, "ttl"),
@@ -89,6 +96,7 @@ int command_lease_list(const struct call *call)
 	json_t *lease = pages_next(&p);
 
 	(void)call;
+	output_require();
 	if (!option_wants_json())
 		printf("%-19s  %-10s  %s\n", "LEASE", "TTL", "LEFT");
 	for (; lease != NULL; lease = pages_next(&p))

@@ -6,18 +6,44 @@
 #include <unistd.h>
 
 #include "ctl/command.h"
+#include "ctl/credentials.h"
 #include "ctl/signals.h"
 #include "ctl/tenure.h"
 
 #define LOCKS_PATH "/v1/locks/"
+#define CHECKS_PER_TIMEOUT 4
 #define WAIT_MS_MOST (24 * 3600 * 1000)
 
 struct candidacy {
 	struct tenure tenure;
 	struct buf path;
-	struct instant deadline;
+	struct instant deadline, checked;
+	bool waits; /* the request has a `wait` */
+	bool withdrawn; /* we have given the request up, to send a new one */
+	bool
+	    unanswered; /* the last check has found that the request should have ended, or has never arrived */
 	int status;
 };
+
+/* The request for the lock is rightly silent. Only another request can tell whether its connection leads nowhere. */
+static bool is_bid_lost(struct candidacy *c)
+{
+	struct span period = { MIN(option_span(OPT_TIMEOUT).ns, c->tenure.ttl.ns) / CHECKS_PER_TIMEOUT };
+	bool suspected = c->unanswered;
+	struct query q;
+	struct verdict v;
+
+	if (!instant_passed(instant_add(c->checked, period), clock_now()))
+		return false;
+	q = query_new("GET", buf_text(&c->path));
+	query_number(&q, "lease", (long long)c->tenure.lease);
+	q.timeout = period;
+	v = failover_try(&q);
+	c->unanswered = v.status == EXIT_OK && doc_number(trip_json(v.trip), "place") == 0;
+	c->checked = clock_now();
+	verdict_free(&v);
+	return suspected && c->unanswered;
+}
 
 /* If a renewal had to leave the node, the request for the lock leaves it too. */
 static bool keeps_waiting(void *arg)
@@ -26,7 +52,9 @@ static bool keeps_waiting(void *arg)
 	size_t position = failover_position();
 
 	c->status = signals_status() != 0 ? signals_status() : tenure_keep(&c->tenure);
-	return c->status == EXIT_OK && failover_position() == position;
+	c->withdrawn =
+	    c->status == EXIT_OK && c->waits && (failover_position() != position || is_bid_lost(c));
+	return c->status == EXIT_OK && !c->withdrawn;
 }
 
 static json_t *describe_bidder(void)
@@ -52,6 +80,9 @@ static struct verdict bid_for_lock(struct candidacy *c)
 	q.wait = span_ms(ms);
 	q.tick = keeps_waiting;
 	q.arg = c;
+	c->waits = ms > 0;
+	c->checked = clock_now();
+	c->withdrawn = c->unanswered = false;
 	return failover_try(&q);
 }
 
@@ -60,8 +91,13 @@ static int win_lock(struct candidacy *c)
 	while (c->status == EXIT_OK && (c->status = tenure_keep(&c->tenure)) == EXIT_OK) {
 		struct verdict v = bid_for_lock(c);
 		bool again = (v.status == EXIT_CONDITION || v.status == EXIT_UNAVAILABLE) &&
-			     !instant_passed(c->deadline, clock_now());
+			     (!instant_passed(c->deadline, clock_now()) || c->withdrawn);
 
+		/* The token may have been rotated during the wait. A renewal finds out. */
+		if (v.trip->status == 401 && c->waits && credentials_token_rotates()) {
+			c->tenure.ttl = span_ms(0);
+			again = true;
+		}
 		if (c->status == EXIT_OK && !again) {
 			if (v.status == EXIT_CONDITION && doc_has(trip_json(v.trip), "value"))
 				remark("the holder is \"%s\"", doc_text(trip_json(v.trip), "value"));

@@ -16,6 +16,7 @@ int main(int argc, char **argv)
 
 	if (argc == 0)
 		return EXIT_USAGE;
+	output_init();
 	call = command_line_parse(argv);
 	settings_gather();
 	status = functions[call.command - commands](&call);

@@ -9,13 +9,20 @@ static const char introduction[] =
     ".SH SYNOPSIS\n.B holdfastctl\nCOMMAND [OPTION...] [ARGUMENT...]\n"
     ".SH DESCRIPTION\n"
     "holdfastctl is the client of Holdfast, a replicated key-value store.\n"
-    "Options may stand anywhere before \\-\\-. A TIME has a unit: 500ms, 10s, 2m, 1h, 7d.\n"
+    "Options may stand anywhere before \\-\\-. A TIME has a unit: 500ms, 1.5s, 1h30m, 7d.\n"
     ".PP\nIf an endpoint fails, the next one gets the request, until the timeout.\n"
+    "If one is silent for a third of the timeout, another attempt begins on a new connection.\n"
+    "A command stays in the cluster that has answered first; in any other its status is 8.\n"
     "If no endpoint accepts a connection, the command fails at once.\n"
     "A write of keys or leases carries an idempotency key, so it takes effect only once.\n"
     "Any other change is repeated only if it has certainly not taken effect.\n"
     "Other members get the token in plain text only if an endpoint is plain HTTP too.\n"
-    "Proxies that the environment names are not used.\n";
+    "Proxies that the environment names are not used.\n"
+    ".PP\nThe token file and the files for TLS are read again while a command runs, so you can rotate them.\n"
+    "If a token that has worked is refused, the command waits up to its timeout for the file to change.\n"
+    ".PP\nIf FILE is standard output under any name, such as /dev/stdout, it gets only the data.\n"
+    "If a result cannot be written, the status is 1. A mere confirmation is dropped if standard output is "
+    "closed.\n";
 
 static const char conclusion[] =
     ".SH FILES\n.TP\n.I /etc/holdfast/client.conf\n"
@@ -23,6 +30,7 @@ static const char conclusion[] =
     "endpoints, token_file, tls_ca, tls_certificate, tls_key, timeout and output. Give absolute paths.\n"
     ".TP\n.I \\(ti/.config/holdfast/client.conf\n"
     "The same for one user. It wins over the first file. XDG_CONFIG_HOME moves it.\n"
+    "If one of these files is there but unreadable, the endpoints must come from elsewhere.\n"
     ".SH ENVIRONMENT\nA variable wins over the files, and an option wins over a variable.\n"
     ".TP\n.B HOLDFAST_ENDPOINTS, HOLDFAST_TOKEN_FILE, ...\nEach setting of the files, in capitals.\n"
     ".TP\n.B HOLDFAST_CONFIG, HOLDFAST_FENCE\nLike \\-\\-config and \\-\\-fence.\n"

@@ -1,4 +1,7 @@
 /* The commands that show and change the members and the leader. */
+#include <stdlib.h>
+
+#include "common/addr_input.h"
 #include "ctl/command.h"
 #include "ctl/failover.h"
 #include "ctl/grid.h"
@@ -7,6 +10,10 @@ static int ask_for_members(struct query *q)
 {
 	json_t *answer = failover_ask(q), *m;
 
+	if (output_is_closed()) {
+		json_decref(answer);
+		return EXIT_OK;
+	}
 	if (option_wants_json()) {
 		doc_print(stdout, answer);
 	} else {
@@ -30,6 +37,7 @@ int command_members(const struct call *call)
 	struct query q = query_new("GET", "/v1/members");
 
 	(void)call;
+	output_require();
 	return ask_for_members(&q);
 }
 
@@ -37,9 +45,15 @@ int command_add(const struct call *call)
 {
 	struct query q =
 	    query_new("POST", option_given(OPT_VOTER) ? "/v1/members?wait=voter" : "/v1/members");
+	char *peer = addr_input_peer(bytes_text(call->words[1]));
+	char *http = option_given(OPT_HTTP) ? addr_input_http(bytes_text(option_text(OPT_HTTP))) : NULL;
 
-	query_json(&q, json_pack("{ssssss*sb}", "id", call->words[0], "peer", call->words[1], "http",
-			   option_text(OPT_HTTP), "replace", option_given(OPT_REPLACE)));
+	/* The node explains what is not an address. */
+	query_json(&q,
+	    json_pack("{ssssss*sb}", "id", call->words[0], "peer", peer != NULL ? peer : call->words[1],
+		"http", http != NULL ? http : option_text(OPT_HTTP), "replace", option_given(OPT_REPLACE)));
+	free(peer);
+	free(http);
 	return ask_for_members(&q);
 }
 

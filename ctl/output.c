@@ -1,11 +1,38 @@
+#define _GNU_SOURCE
 #include "ctl/output.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "worker/http/text.h"
+#include "common/escape.h"
+
+static bool closed; /* standard output, at the start */
+
+void output_init(void)
+{
+	/* Each gets a descriptor that can be neither read nor written, and that CMD does not inherit. */
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+		if (fcntl(fd, F_GETFD) != -1)
+			continue;
+		closed |= fd == STDOUT_FILENO;
+		if (open("/", O_PATH | O_CLOEXEC) != fd)
+			_exit(EXIT_FAILED);
+	}
+}
+
+bool output_is_closed(void)
+{
+	return closed;
+}
+
+void output_require(void)
+{
+	if (closed)
+		quit(EXIT_FAILED, "cannot write the output: standard output is closed");
+}
 
 void output_live(const char *text)
 {
@@ -54,28 +81,13 @@ void output_bytes(FILE *to, struct bytes b)
 		fwrite(b.data, 1, b.size, to);
 }
 
-/* U+0080 to U+009F are control characters too. */
-static bool is_harmless_utf8(struct bytes b)
-{
-	for (size_t i = 1; i < b.size; i++)
-		if (b.data[i - 1] == 0xc2 && b.data[i] < 0xa0)
-			return false;
-	return text_is_utf8(b);
-}
-
 static void escape_except(FILE *to, struct bytes b, const char *kept)
 {
-	bool utf8 = is_harmless_utf8(b);
+	struct buf safe = { 0 };
 
-	for (size_t i = 0; i < b.size; i++) {
-		uint8_t c = b.data[i];
-
-		if ((c < ' ' || c == '\\' || c == 0x7f || (c > 0x7f && !utf8)) &&
-		    memchr(kept, c, strlen(kept)) == NULL)
-			fprintf(to, "\\x%02x", c);
-		else
-			fputc(c, to);
-	}
+	escape_text(&safe, b, kept);
+	output_bytes(to, buf_bytes(&safe));
+	buf_free(&safe);
 }
 
 void output_escaped(FILE *to, struct bytes b)
@@ -89,7 +101,7 @@ bool output_is_terminal(FILE *f)
 
 	if (known == -1)
 		known = isatty(STDOUT_FILENO);
-	return f == stdout && known;
+	return f == stdout ? known : isatty(fileno(f));
 }
 
 void output_text(FILE *to, struct bytes b)
@@ -102,8 +114,11 @@ void output_text(FILE *to, struct bytes b)
 
 void output_flush(FILE *f)
 {
-	if (fflush(f) != 0 || ferror(f))
-		quit(EXIT_FAILED, "cannot write the output: %s", strerror(errno));
+	if (fflush(f) == 0 && !ferror(f))
+		return;
+	if (f == stdout)
+		output_require();
+	quit(EXIT_FAILED, "cannot write the output: %s", strerror(errno));
 }
 
 static bool wants_colour(void)

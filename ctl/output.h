@@ -13,6 +13,12 @@ enum exit_status {
 #undef STATUS
 };
 
+/* Call it first. Keeps files and sockets from getting the numbers of standard streams that are closed. */
+void output_init(void);
+/* Was standard output closed at the start? output_require() then ends the process. */
+bool output_is_closed(void);
+void output_require(void);
+
 /* Prints a line to standard error. quit() then ends the process, without exit handlers. */
 void remark(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void quit(int status, const char *format, ...) __attribute__((noreturn, format(printf, 2, 3)));
@@ -21,9 +27,9 @@ void quit(int status, const char *format, ...) __attribute__((noreturn, format(p
 void output_live(const char *text);
 
 void output_bytes(FILE *to, struct bytes b);
-/* Writes \xNN for bytes that could break a line or command a terminal, and for the backslash. */
+/* Writes \xNN for bytes that could break a line, command a terminal or mislead the eye, and for the backslash. */
 void output_escaped(FILE *to, struct bytes b);
-/* Is it standard output, and a terminal? */
+/* Is it a terminal? */
 bool output_is_terminal(FILE *f);
 /* Exact bytes, but a terminal gets no control characters other than tabs and line breaks. */
 void output_text(FILE *to, struct bytes b);

@@ -9,6 +9,8 @@
 /* May it be sent again although it may have taken effect? */
 enum repeat { REPEAT_FREELY, REPEAT_WITH_KEY, REPEAT_NEVER };
 
+struct trip;
+
 struct query {
 	const char *method;
 	enum repeat repeat;
@@ -17,11 +19,17 @@ struct query {
 	struct span timeout; /* for all attempts together */
 	struct span wait; /* how long the node may rightly be silent, on top of that */
 	bool persistent; /* go on trying even if no endpoint accepts a connection */
+	bool heartbeats; /* the node sends something at least once in each `wait` */
+	bool confined; /* an answer from another cluster (cluster.h) is a fault */
+	bool fresh; /* use a new connection */
+	/* Sees the head of a 200 before the sink gets anything. Returns why another node should be asked; NULL: it is fine. */
+	const char *(*screen)(void *arg, struct trip *t);
 	/* Gets the body of a 200 piece by piece; false ends the exchange. With it, only silence is limited. */
 	bool (*sink)(void *arg, struct bytes piece);
 	/* Is called several times a second while the query waits; false gives it up. It may send other queries. */
 	bool (*tick)(void *arg);
 	void *arg;
+	struct trip *streaming; /* the only trip that may feed the sink; the first that has data */
 };
 
 /* A GET is repeated freely, and other methods never. */

@@ -1,19 +1,22 @@
+#define _GNU_SOURCE
 #include "ctl/settings.h"
 
 #include <ctype.h>
 #include <errno.h>
-#include <ini.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "common/ini_file.h"
 #include "ctl/input.h"
 #include "ctl/options.h"
 #include "ctl/output.h"
 
-#define SYSTEM_FILE "/etc/holdfast/client.conf"
+#ifndef SYSCONFDIR
+#define SYSCONFDIR "/etc"
+#endif
+#define SYSTEM_FILE SYSCONFDIR "/holdfast/client.conf"
 #define NAME_BYTES 48
-#define TOKEN_BYTES_MOST 1024
-#define LINE_BYTES_MOST 16384
 
 static const char *token;
 
@@ -47,35 +50,72 @@ static void take_variable(enum option_id id)
 		option_set(id, value, name);
 }
 
-static int on_client_setting(void *arg, const char *section, const char *name, const char *value)
+/* OPT_CONFIG if there is none of that name. */
+static enum option_id find_setting(const char *section, const char *name)
+{
+	char known[NAME_BYTES];
+	enum option_id id = 0;
+
+	while (id < OPT_CONFIG && (*section != '\0' || strcmp(name, spell_setting(id, false, known)) != 0))
+		id++;
+	return id;
+}
+
+static bool is_client_setting(const char *section, const char *name)
+{
+	return find_setting(section, name) != OPT_CONFIG;
+}
+
+static bool on_client_setting(void *arg, const struct ini_entry *e, struct buf *why)
 {
 	const struct settings_file *file = arg;
-	char known[NAME_BYTES];
+	enum option_id id = find_setting(e->section, e->name);
+	char *origin;
 
-	for (enum option_id id = 0; id < OPT_CONFIG && *section == '\0'; id++)
-		if (strcmp(name, spell_setting(id, false, known)) == 0) {
-			if (!file->decided[id])
-				option_set(id, value, file->path);
-			return 1;
-		}
-	return 0;
+	if (*e->section != '\0') {
+		buf_printf(why, "this file has no sections, so remove [%s]; see holdfastctl(1)", e->section);
+		return false;
+	}
+	if (id == OPT_CONFIG) {
+		buf_printf(why, "there is no setting \"%s\"; see holdfastctl(1)", e->name);
+		return false;
+	}
+	origin = xasprintf("%s:%u: %s", file->path, e->line, e->name);
+	if (!file->decided[id])
+		option_set(id, e->value, origin);
+	free(origin);
+	return true;
+}
+
+/*
+ * A file that nobody has named may be absent. It may also be out of reach, as the caller's home is after sudo. But if it is
+ * there, it may name another cluster than the default, so only other endpoints make up for it.
+ */
+static void on_unreadable_settings(const char *path, int error, bool required)
+{
+	bool there = access(path, F_OK) == 0, needed = !option_given(OPT_ENDPOINTS);
+
+	if (required || (there && needed))
+		quit(
+		    EXIT_USAGE, "cannot read %s: %s; name another file with --config", path, strerror(error));
+	if (there || (needed && error != ENOENT && error != ENOTDIR))
+		remark("cannot read %s: %s; going on without it", path, strerror(error));
 }
 
 static void take_settings_file(const char *path, bool required)
 {
 	struct settings_file file = { .path = path };
-	int line;
+	struct buf why = { 0 };
+	enum err e;
 
 	for (enum option_id id = 0; id < OPT_CONFIG; id++)
 		file.decided[id] = option_given(id);
-	ini_max_line = LINE_BYTES_MOST;
-	ini_allow_multiline = false;
-	line = ini_parse(path, on_client_setting, &file);
-	if (line > 0)
-		quit(EXIT_USAGE, "%s:%d: this is not a known NAME = VALUE; see holdfastctl(1)", path, line);
-	if (line < 0 && (required || (errno != ENOENT && errno != ENOTDIR)))
-		quit(
-		    EXIT_USAGE, "cannot read %s: %s; name another file with --config", path, strerror(errno));
+	e = ini_file_read(path, is_client_setting, on_client_setting, &file, &why);
+	if (e == ERR_BAD_REQUEST)
+		quit(EXIT_USAGE, "%s", buf_text(&why));
+	if (e != ERR_OK)
+		on_unreadable_settings(path, errno, required);
+	buf_free(&why);
 }
 
 static void take_usual_files(void)
@@ -105,19 +145,19 @@ void settings_gather(void)
 		take_usual_files();
 }
 
-const char *settings_token(void)
+const char *settings_token_variable(void)
 {
-	static struct buf content;
-
-	if (token == NULL && option_given(OPT_TOKEN_FILE)) {
-		input_read(option_text(OPT_TOKEN_FILE), TOKEN_BYTES_MOST, &content);
-		while (content.size > 0 && isspace(content.data[content.size - 1]))
-			content.size--;
-		token = buf_text(&content);
-	}
-	if (token != NULL && (*token == '\0' || strpbrk(token, " \t\r\n") != NULL))
-		quit(EXIT_USAGE, "the token must be one word; check --token-file or HOLDFAST_TOKEN");
 	return token;
+}
+
+/* Links stay, because a secret is often rotated by pointing a link elsewhere. The caller frees the result. */
+static char *make_path_absolute(const char *path)
+{
+	char *directory = *path == '/' || path_is_standard(path) ? NULL : get_current_dir_name();
+	char *absolute = directory != NULL ? xasprintf("%s/%s", directory, path) : xstrdup(path);
+
+	free(directory);
+	return absolute;
 }
 
 void settings_export(void)
@@ -125,12 +165,12 @@ void settings_export(void)
 	char name[NAME_BYTES];
 
 	/* A variable that lost against --token-file here would win in the child. */
-	if (token != getenv("HOLDFAST_TOKEN"))
+	if (token == NULL)
 		unsetenv("HOLDFAST_TOKEN");
 	for (enum option_id id = 0; id <= OPT_CONFIG; id++) {
 		if (id == OPT_OUTPUT || !option_given(id))
 			continue;
-		char *path = option_rows[id].kind == KIND_PATH ? realpath(option_text(id), NULL) : NULL;
+		char *path = option_rows[id].kind == KIND_PATH ? make_path_absolute(option_text(id)) : NULL;
 
 		setenv(spell_setting(id, true, name), path != NULL ? path : option_text(id), 1);
 		free(path);

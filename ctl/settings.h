@@ -5,8 +5,8 @@
 
 /* Fills in the options that the command line has left open. Ends the process on a mistake. */
 void settings_gather(void);
-/* The access token; NULL if there is none. Static memory. */
-const char *settings_token(void);
+/* HOLDFAST_TOKEN; NULL if it is not set, or if --token-file wins over it. */
+const char *settings_token_variable(void);
 /* Puts the settings for connections into the environment, so that a holdfastctl in a child reaches the same cluster. */
 void settings_export(void);
 

@@ -14,7 +14,7 @@ bool signal_asks_to_end(int number)
 }
 
 /* The signals that report a fault of this process are not among them. */
-static bool is_passed_on(int number)
+static bool is_relayed_signal(int number)
 {
 	return signal_asks_to_end(number) || number == SIGUSR1 || number == SIGUSR2 || number == SIGALRM ||
 	       number == SIGPWR || number >= SIGRTMIN;
@@ -36,7 +36,7 @@ static void set_signal_actions(struct sigaction action)
 	struct sigaction before;
 
 	for (int number = 1; number <= SIGRTMAX; number++)
-		if (is_passed_on(number) && sigaction(number, NULL, &before) == 0 &&
+		if (is_relayed_signal(number) && sigaction(number, NULL, &before) == 0 &&
 		    before.sa_handler != SIG_IGN)
 			sigaction(number, &action, NULL);
 }

@@ -86,8 +86,7 @@ int command_status(const struct call *call)
 	int status = EXIT_OK;
 
 	(void)call;
-	census_take(&c, census_patience());
-	census_require(&c);
+	census_demand(&c);
 	(option_wants_json() ? print_status_json : print_status_table)(&c);
 	for (const struct site *s = c.sites; s < c.sites + c.count; s++)
 		if (find_trouble(&c, s) != NULL) {

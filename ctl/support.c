@@ -9,7 +9,6 @@
 #include "ctl/command.h"
 #include "ctl/doctor.h"
 #include "ctl/draft.h"
-#include "ctl/input.h"
 
 static const struct {
 	const char *path, *file;
@@ -105,6 +104,16 @@ static void fill_bundle(struct bundle *b)
 	exam_free(x);
 }
 
+static la_ssize_t on_archive_piece(struct archive *archive, void *arg, const void *data, size_t size)
+{
+	struct draft *d = arg;
+
+	(void)archive;
+	output_bytes(d->file, bytes_of(data, size));
+	draft_flush(d);
+	return (la_ssize_t)size;
+}
+
 int command_support(const struct call *call)
 {
 	struct draft d = draft_open(call->words[0], 0);
@@ -115,12 +124,12 @@ int command_support(const struct call *call)
 	archive_write_add_filter_gzip(b.archive);
 	archive_write_set_format_pax_restricted(b.archive);
 	archive_write_set_bytes_in_last_block(b.archive, 1);
-	require_archived(&b, archive_write_open_FILE(b.archive, d.file) == ARCHIVE_OK);
+	require_archived(&b, archive_write_open(b.archive, &d, NULL, on_archive_piece, NULL) == ARCHIVE_OK);
 	fill_bundle(&b);
 	require_archived(&b, archive_write_close(b.archive) == ARCHIVE_OK);
 	archive_write_free(b.archive);
 	draft_publish(&d);
-	if (path_is_standard(call->words[0]))
+	if (d.is_stdout)
 		return EXIT_OK;
 	return doc_report(json_pack("{si}", "files", b.files),
 	    "%s has %d files; they show addresses and paths, so read them before you pass them on",

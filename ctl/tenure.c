@@ -5,6 +5,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "ctl/credentials.h"
 #include "ctl/job.h"
 #include "ctl/lease.h"
 #include "ctl/settings.h"
@@ -14,7 +15,6 @@
 #define TTL_DEFAULT "15s"
 #define GRACE_MS_LEAST 10000
 #define MOMENT_US 20000
-#define TOO_LATE "no node has renewed the lease in time"
 
 /* Percent of the time to live, since the last renewal. The rest allows for clocks of different speed. */
 enum { RENEW_AT = 20, TERMINATE_AT = 70, KILL_AT = 90 };
@@ -34,7 +34,7 @@ static bool is_past_mark(const struct tenure *t, int percent)
 	return span_to_ms(time_until_mark(t, percent)) <= 0;
 }
 
-static struct verdict renew_tenure(struct tenure *t, struct span within)
+static struct verdict renew_tenure(struct tenure *t, struct span within, bool (*tick)(void *))
 {
 	struct query q = lease_query_renew(t->lease);
 	struct verdict v;
@@ -42,6 +42,7 @@ static struct verdict renew_tenure(struct tenure *t, struct span within)
 
 	q.timeout.ns = MIN(q.timeout.ns, within.ns);
 	q.persistent = true;
+	q.tick = tick;
 	v = failover_try(&q);
 	if (v.status == EXIT_OK && text_span_ms(bytes_text(doc_text(trip_json(v.trip), "ttl")), &ms)) {
 		t->renewed = v.trip->began;
@@ -77,7 +78,7 @@ void tenure_end(const struct tenure *t)
 		return;
 	q = lease_query_revoke(t->lease);
 	v = failover_try(&q);
-	if (v.status != EXIT_OK && v.status != EXIT_ABSENT)
+	if (v.status != EXIT_OK && v.status != EXIT_ABSENT && !v.foreign)
 		remark("cannot revoke lease %" PRIu64 ", so it ends by itself: %s", t->lease,
 		    trip_problem(v.trip));
 	verdict_free(&v);
@@ -89,8 +90,14 @@ int tenure_keep(struct tenure *t)
 
 	if (!is_past_mark(t, RENEW_AT))
 		return EXIT_OK;
-	v = renew_tenure(t, option_span(OPT_TIMEOUT));
+	v = renew_tenure(t, option_span(OPT_TIMEOUT), NULL);
 	return verdict_conclude(&v);
+}
+
+static bool is_job_running(void *arg)
+{
+	(void)arg;
+	return job_runs();
 }
 
 /* A release by somebody else, or a restore, ends the lock but not its lease. */
@@ -104,10 +111,22 @@ static bool is_lock_taken_away(const struct tenure *t)
 		return false;
 	q = query_new("GET", t->lock_path);
 	q.timeout.ns = MIN(q.timeout.ns, t->ttl.ns / 100 * RENEW_AT);
+	q.tick = is_job_running;
 	v = failover_try(&q);
 	away = v.status == EXIT_OK && doc_number(trip_json(v.trip), "token") != t->token;
 	verdict_free(&v);
 	return away;
+}
+
+static struct job_deadline deadline_of_tenure(const struct tenure *t)
+{
+	return (struct job_deadline){ instant_of_mark(t, TERMINATE_AT), instant_of_mark(t, KILL_AT) };
+}
+
+static const char *explain_lateness(const struct tenure *t)
+{
+	return t->denied ? "the cluster refuses the token, and its file has got no new one in time"
+			 : "no node has renewed the lease in time";
 }
 
 /* Returns why the program must stop; NULL if it may go on. */
@@ -117,20 +136,20 @@ static const char *defend_tenure(struct tenure *t)
 	struct verdict v;
 
 	if (span_to_ms(left) <= 0)
-		return TOO_LATE;
+		return explain_lateness(t);
 	if (!is_past_mark(t, RENEW_AT))
 		return NULL;
-	v = renew_tenure(t, left);
+	v = renew_tenure(t, left, is_job_running);
+	/* A new token may come as long as the lease lasts. */
+	t->denied = v.status == EXIT_DENIED && v.trip->status == 401 && credentials_token_rotates();
 	verdict_free(&v);
-	if (v.status != EXIT_OK && v.status != EXIT_UNAVAILABLE)
-		return v.status == EXIT_ABSENT ? "the lease has ended"
-					       : "the cluster refuses to renew the lease";
-	return is_lock_taken_away(t) ? "somebody else has released the lock" : NULL;
-}
-
-static struct job_deadline deadline_of_tenure(const struct tenure *t)
-{
-	return (struct job_deadline){ instant_of_mark(t, TERMINATE_AT), instant_of_mark(t, KILL_AT) };
+	if (v.status == EXIT_OK)
+		job_set_deadline(deadline_of_tenure(t));
+	if (v.status == EXIT_OK || v.status == EXIT_UNAVAILABLE || t->denied)
+		return is_lock_taken_away(t) ? "somebody else has released the lock" : NULL;
+	if (v.foreign)
+		return "the nodes belong to another cluster than the lease";
+	return v.status == EXIT_ABSENT ? "the lease has ended" : "the cluster refuses to renew the lease";
 }
 
 /* Another holder may be running already, so the job gets no more time than after a missed renewal. */
@@ -148,20 +167,19 @@ static const char *cover_job(struct tenure *t)
 {
 	const char *loss = NULL;
 
-	while (loss == NULL && job_runs()) {
-		loss = defend_tenure(t);
-		job_set_deadline(loss == NULL ? deadline_of_tenure(t) : deadline_after_loss(t));
+	while (job_runs() && (loss = defend_tenure(t)) == NULL)
 		usleep(MOMENT_US);
-	}
+	if (loss != NULL)
+		job_set_deadline(deadline_after_loss(t));
 	return loss;
 }
 
-static int report_job(struct job_result result, const char *loss, const char *name)
+static int report_job(const struct tenure *t, struct job_result result, const char *loss, const char *name)
 {
 	if (result.end == JOB_SWEPT)
 		remark("%s has left processes behind, and they were stopped", name);
 	if (loss == NULL && result.end == JOB_OVERDUE)
-		loss = TOO_LATE;
+		loss = explain_lateness(t);
 	if (loss == NULL && result.end == JOB_UNGUARDED)
 		loss = "the process holdfast-guard was killed";
 	if (loss == NULL)
@@ -192,5 +210,5 @@ int tenure_run(struct tenure *t, char **program)
 				    : span_ms(MAX(span_to_ms(t->ttl), GRACE_MS_LEAST)));
 	loss = cover_job(t);
 	/* Messages come only after the end, since standard error may block. */
-	return report_job(job_finish(), loss, program[0]);
+	return report_job(t, job_finish(), loss, program[0]);
 }

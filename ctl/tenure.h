@@ -10,6 +10,7 @@ struct tenure {
 	struct instant renewed; /* when the last successful renewal was sent */
 	const char *lock_path; /* of the lock that it holds; NULL: none; borrowed */
 	long long token;
+	bool denied; /* the last renewal has failed for its token */
 };
 
 /* Takes the lease of --lease, or grants one. Catches signals from then on. A failure ends the process. */

@@ -7,9 +7,10 @@
 #include <sys/param.h>
 
 #include "config.h"
+#include "ctl/cluster.h"
+#include "ctl/credentials.h"
 #include "ctl/endpoints.h"
 #include "ctl/output.h"
-#include "ctl/settings.h"
 
 #define ANSWER_BYTES_MOST (64u << 20)
 #define CONNECT_MS_MOST 3000
@@ -18,14 +19,31 @@
 struct trip_inside {
 	CURL *easy;
 	struct curl_slist *headers;
-	const struct query *query; /* NULL for a knock */
+	struct query *query; /* NULL for a knock */
 	struct span silence_most;
 	struct instant heard;
+	curl_off_t uploaded;
+	const char *declined; /* by the screen, and why */
 	json_t *json;
 	char problem[CURL_ERROR_SIZE];
 };
 
 static CURLM *multi;
+
+static bool admit_stream(struct trip *t)
+{
+	struct query *q = t->inside->query;
+
+	if (q->streaming != NULL)
+		return q->streaming == t;
+	if (cluster_is_other(trip_header(t, CLUSTER_HEADER)))
+		return false;
+	if (q->screen != NULL && (t->inside->declined = q->screen(q->arg, t)) != NULL)
+		return false;
+	cluster_adopt(trip_header(t, CLUSTER_HEADER));
+	q->streaming = t;
+	return t->streamed = true;
+}
 
 static size_t on_trip_data(char *data, size_t one, size_t size, void *arg)
 {
@@ -36,8 +54,7 @@ static size_t on_trip_data(char *data, size_t one, size_t size, void *arg)
 	(void)one;
 	curl_easy_getinfo(t->inside->easy, CURLINFO_RESPONSE_CODE, &status);
 	if (q->sink != NULL && status == 200) {
-		t->streamed = true;
-		if (!q->sink(q->arg, bytes_of(data, size)))
+		if (!admit_stream(t) || !q->sink(q->arg, bytes_of(data, size)))
 			return 0;
 	} else {
 		buf_append(&t->body, bytes_of(data, size));
@@ -88,17 +105,31 @@ static struct trip *new_trip(const char *base, const char *rest, struct span lim
 	return t;
 }
 
+/* If we cannot make sense of the file, libcurl gets its name, and has the last word. */
+static void set_trip_pem(CURL *easy, enum option_id id, CURLoption by_content, CURLoption by_name)
+{
+	struct bytes pem = credentials_pem(id);
+	struct curl_blob blob = { (void *)pem.data, pem.size, CURL_BLOB_COPY };
+	bool taken = pem.size > 0 && curl_easy_setopt(easy, by_content, &blob) == CURLE_OK;
+
+	if (option_given(id))
+		curl_easy_setopt(easy, by_name, taken ? NULL : option_text(id));
+}
+
 static void set_credentials(CURL *easy, const char *url)
 {
-	if (option_given(OPT_TLS_CA)) {
-		curl_easy_setopt(easy, CURLOPT_CAINFO, option_text(OPT_TLS_CA));
-		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+	const char *token = credentials_token();
+
+	if (strncmp(url, "https:", 6) == 0) {
+		if (option_given(OPT_TLS_CA))
+			curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+		set_trip_pem(easy, OPT_TLS_CA, CURLOPT_CAINFO_BLOB, CURLOPT_CAINFO);
+		set_trip_pem(easy, OPT_TLS_CERTIFICATE, CURLOPT_SSLCERT_BLOB, CURLOPT_SSLCERT);
+		set_trip_pem(easy, OPT_TLS_KEY, CURLOPT_SSLKEY_BLOB, CURLOPT_SSLKEY);
 	}
-	curl_easy_setopt(easy, CURLOPT_SSLCERT, option_text(OPT_TLS_CERTIFICATE));
-	curl_easy_setopt(easy, CURLOPT_SSLKEY, option_text(OPT_TLS_KEY));
-	if (settings_token() != NULL && endpoints_trust(url)) {
+	if (token != NULL && endpoints_trust(url)) {
 		curl_easy_setopt(easy, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
-		curl_easy_setopt(easy, CURLOPT_XOAUTH2_BEARER, settings_token());
+		curl_easy_setopt(easy, CURLOPT_XOAUTH2_BEARER, token);
 	}
 }
 
@@ -130,6 +161,7 @@ struct trip *trip_start(const char *url, struct query *q, struct span limit)
 	struct trip *t = new_trip(local ? "http://localhost" : url, buf_text(&q->target), limit);
 	struct trip_inside *in = t->inside;
 
+	t->url = url;
 	in->query = q;
 	in->silence_most = (struct span){ limit.ns + q->wait.ns };
 	if (local)
@@ -137,7 +169,7 @@ struct trip *trip_start(const char *url, struct query *q, struct span limit)
 	if (q->sink == NULL)
 		curl_easy_setopt(in->easy, CURLOPT_TIMEOUT_MS, (long)span_to_ms(in->silence_most) + 1);
 	/* libcurl silently repeats a request if a reused connection breaks. */
-	curl_easy_setopt(in->easy, CURLOPT_FRESH_CONNECT, (long)(q->repeat == REPEAT_NEVER));
+	curl_easy_setopt(in->easy, CURLOPT_FRESH_CONNECT, (long)(q->repeat == REPEAT_NEVER || q->fresh));
 	curl_easy_setopt(in->easy, CURLOPT_WRITEFUNCTION, on_trip_data);
 	curl_easy_setopt(in->easy, CURLOPT_WRITEDATA, t);
 	curl_easy_setopt(in->easy, CURLOPT_PREREQFUNCTION, on_trip_connected);
@@ -182,6 +214,28 @@ static enum trip_fault classify_fault(CURLcode code, const char *problem)
 	}
 }
 
+static void note_unwanted_answer(struct trip *t)
+{
+	struct trip_inside *in = t->inside;
+	bool refused = t->status == 410 && strcmp(doc_text(trip_json(t), "code"), "other_cluster") == 0;
+	const char *theirs = trip_header(t, CLUSTER_HEADER);
+
+	if (in->declined != NULL) {
+		t->fault = FAULT_DECLINED;
+		snprintf(in->problem, sizeof(in->problem), "%s", in->declined);
+	} else if (in->query != NULL && in->query->confined && (refused || cluster_is_other(theirs))) {
+		t->fault = FAULT_FOREIGN;
+		snprintf(in->problem, sizeof(in->problem),
+		    "the node belongs to another cluster (%.16s) than this command began in (%s)",
+		    *theirs != '\0' ? theirs : "none yet", cluster_id());
+	} else {
+		return;
+	}
+	t->status = 0;
+	json_decref(in->json);
+	in->json = NULL;
+}
+
 static void end_trip(struct trip *t, CURLcode code)
 {
 	struct trip_inside *in = t->inside;
@@ -197,6 +251,7 @@ static void end_trip(struct trip *t, CURLcode code)
 		snprintf(in->problem, sizeof(in->problem), "%s", strerror((int)error));
 	else if (in->problem[0] == '\0')
 		snprintf(in->problem, sizeof(in->problem), "%s", curl_easy_strerror(code));
+	note_unwanted_answer(t);
 	curl_multi_remove_handle(multi, in->easy);
 }
 
@@ -215,19 +270,38 @@ void trips_advance(void)
 	}
 }
 
+struct span trip_silence(const struct trip *t)
+{
+	return instant_between(t->inside->heard, clock_now());
+}
+
+bool trip_check(struct trip *t)
+{
+	struct trip_inside *in = t->inside;
+	curl_off_t uploaded = 0;
+
+	if (t->done || in->query == NULL)
+		return t->done;
+	curl_easy_getinfo(in->easy, CURLINFO_SIZE_UPLOAD_T, &uploaded);
+	if (uploaded != in->uploaded)
+		in->heard = clock_now();
+	in->uploaded = uploaded;
+	if (trip_silence(t).ns >= in->silence_most.ns)
+		end_trip(t, CURLE_OPERATION_TIMEDOUT);
+	return t->done;
+}
+
+void trip_stop(struct trip *t)
+{
+	if (!t->done)
+		end_trip(t, CURLE_ABORTED_BY_CALLBACK);
+}
+
 void trip_finish(struct trip *t)
 {
-	const struct trip_inside *in = t->inside;
-	const struct query *q = in->query;
-
 	while (!t->done) {
 		trips_advance();
-		if (t->done || q == NULL)
-			continue;
-		if (instant_passed(instant_add(in->heard, in->silence_most), clock_now()))
-			end_trip(t, CURLE_OPERATION_TIMEDOUT);
-		else if (q->tick != NULL && !q->tick(q->arg) && !t->done)
-			end_trip(t, CURLE_ABORTED_BY_CALLBACK);
+		trip_check(t);
 	}
 }
 
