@@ -92,6 +92,18 @@ def test_a_wrong_clock_is_refused_unless_a_floor_is_named(nodes, faketime, why):
     assert code == 0 and base_in(said) == floor, said
 
 
+def test_a_recovery_refuses_a_wrong_clock_before_it_changes_anything(nodes):
+    survivor, lost = nodes.cluster(2)
+    assert requests.put(f"{leader_of([survivor, lost]).url}/v1/kv/k", data="v", timeout=PATIENCE).ok
+    survivor.kill_all()
+    lost.kill_all()
+    clock, floor = wrong_clock("@1999-01-01 00:00:00"), 2**40
+    code, said = offline(survivor, "--recover-alone", "--yes", **clock)
+    assert code == 78 and "it shows 19" in said and not os.path.exists(os.path.join(survivor.data, "unfinished")), said
+    code, said = offline(survivor, "--recover-alone", "--yes", "--revision-floor", str(floor), **clock)
+    assert code == 0 and take_lock(survivor.start())[1] == floor + 1, said
+
+
 def test_a_backup_from_the_future_gets_a_warning(nodes):
     path = os.path.join(nodes.directory, "backup")
     with open(path, "wb") as f:

@@ -210,9 +210,8 @@ static int choose_recovery_base(struct recovery *r)
 	r->moved = r->again && (r->wal == NULL || kv_meta(r->kv)->applied_index == r->plan.base.index);
 	if (r->moved && r->o->revision_floor > r->plan.base.index)
 		return recovery_refuse(EX_USAGE,
-		    "the interrupted recovery has already chosen a revision below --revision-floor: complete "
-		    "it "
-		    "without that flag, then take a backup and restore it with the flag");
+		    "the interrupted recovery has already chosen a revision below --revision-floor: "
+		    "complete it without that flag, then take a backup and restore it with the flag");
 	if (r->moved)
 		return EX_OK;
 	if ((status = base_choose(r->o, r->found.last.index, &base)) == EX_OK)
