@@ -1,6 +1,7 @@
 #include "worker/dialects/json_body.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/encoding.h"
 #include "common/escape.h"
@@ -39,6 +40,29 @@ static enum err refuse_encoding(struct operation *op)
 	return operation_refuse(op, ERR_BAD_REQUEST, "the body: %s", buf_text(&op->why));
 }
 
+/* Names the mistakes that people often make. The parser has stopped behind the byte that it did not expect. */
+static const char *cause_of_syntax_error(struct bytes text, const json_error_t *error)
+{
+	size_t end = (size_t)error->position;
+	uint8_t last;
+
+	if (text.size == 0)
+		return "it is empty";
+	if (end == 0 || end > text.size || json_error_code(error) == json_error_premature_end_of_input ||
+	    strstr(error->text, "escape") != NULL)
+		return error->text;
+	last = text.data[--end];
+	while (end > 0 && text.data[end - 1] <= ' ')
+		end--;
+	if ((last == ']' || last == '}') && end > 0 && text.data[end - 1] == ',')
+		return "no comma may follow the last element";
+	if (last == '/' || last == '#')
+		return "JSON has no comments";
+	if (last == '`')
+		return "remove the backquotes of Markdown around it";
+	return last == '\'' ? "strings need double quotation marks" : error->text;
+}
+
 static enum err refuse_json(struct operation *op, struct bytes text, const json_error_t *error)
 {
 	enum json_error_code code = json_error_code(error);
@@ -54,7 +78,7 @@ static enum err refuse_json(struct operation *op, struct bytes text, const json_
 		what = "has a number beyond the limit, which is 9223372036854775807 (2^63-1) for integers";
 	if (what == NULL)
 		return operation_refuse(op, ERR_BAD_REQUEST, "the body is not JSON: line %d column %d: %s",
-		    error->line, error->column, error->text);
+		    error->line, error->column, cause_of_syntax_error(text, error));
 	op->note.explain = code == json_error_numeric_overflow;
 	return operation_refuse(
 	    op, ERR_BAD_REQUEST, "the body %s: line %d column %d", what, error->line, error->column);
