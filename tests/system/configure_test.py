@@ -1,4 +1,4 @@
-"""./configure, and where the installed programs look. A copy of the tree is configured; nothing in it is built."""
+"""./configure, debian/build, and where the installed programs look. A copy of the tree is configured; nothing in it is built."""
 
 import os
 import shutil
@@ -60,6 +60,20 @@ def test_the_paths_are_followed_also_after_make_has_configured_again(tree):
 def test_a_path_that_cannot_work_is_refused(tree, argument, cause):
     done = sh(tree, f"./configure {argument}")
     assert done.returncode != 0 and cause in done.stderr
+
+
+def test_the_packages_are_built_in_a_checkout_without_git(tmp_path):
+    """A script stands in for dpkg-buildpackage."""
+    shutil.copytree(os.path.join(ROOT, "debian"), tmp_path / "debian")
+    for folder in (".git", "bin"):
+        os.mkdir(tmp_path / folder)
+    for name in ("rm", "mkdir", "tar", "ls", "touch"):
+        os.symlink(shutil.which(name), tmp_path / "bin" / name)
+    (tmp_path / "bin/dpkg-buildpackage").write_text("#!/bin/sh\ntouch ../holdfast.deb\n")
+    (tmp_path / "bin/dpkg-buildpackage").chmod(0o755)
+    done = sh(tmp_path, "PATH=$PWD/bin debian/build")
+    assert (done.returncode, done.stdout) == (0, "build/deb/holdfast.deb\n"), done.stderr
+    assert "git is not installed" in done.stderr
 
 
 def test_an_installed_tree_runs_from_elsewhere(nodes, tmp_path):
