@@ -278,8 +278,8 @@ cover: $(UNIT_build/cover) $(filter %/raft-script %/sim,$(PROGRAMS_build/cover))
 	@tests/cover
 
 .PHONY: mutants
-mutants: | packages-test ## deliberate bugs, each of which the tests must find; M=name for one, SEEDS=n of the simulation, FIRST=1 stops at the first test that finds it
-	@tests/mutants/run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FIRST),--first) $(M)
+mutants: | packages-test ## deliberate bugs, each of which the tests must find; M=name for one, SEEDS=n of the simulation, FIRST=1 stops at the first test that finds it, COMPILE=1 only compiles them
+	@tests/mutants/run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FIRST),--first) $(if $(COMPILE),--compile) $(M)
 
 .PHONY: soak
 soak: $(filter build/tests/sim,$(PROGRAMS_build)) | packages-test ## the simulation with fresh seeds on all cores, for MINUTES=n (30); SEED=n for the first

@@ -1,0 +1,62 @@
+"""What the mutants are compiled from, and a quick way to find those that do not compile."""
+
+import concurrent.futures
+import glob
+import os
+import shlex
+import subprocess
+import tempfile
+
+from diffs import ROOT, mutate, read_source
+
+CORES = len(os.sched_getaffinity(0))
+
+
+def object_of(path):
+    return f"build/obj/{path.removesuffix('.c')}.o"
+
+
+def sources_of(mutants):
+    return sorted({c.path for m in mutants for c in m.changes if c.path.endswith(".c")})
+
+
+def make_environment():
+    return {k: v for k, v in os.environ.items() if k not in ("MAKEFLAGS", "MFLAGS", "MAKELEVEL", "T", "M", "SEEDS")}
+
+
+def compile_commands(sources):
+    """By source, what the Makefile would run: the words before -MMD."""
+    make = ["make", "--no-print-directory", "-C", ROOT]
+    subprocess.run([*make, "-s", "build/commit", "build/ui_files.def"], env=make_environment(), check=True)
+    pretend = [*make, "-n", *(f"--what-if={source}" for source in sources), *map(object_of, sources)]
+    lines = subprocess.run(pretend, env=make_environment(), check=True, capture_output=True, text=True).stdout.splitlines()
+    return {line.split()[-1]: shlex.split(line.partition(" -MMD ")[0]) for line in lines if " -MMD " in line}
+
+
+def to_compile(mutant):
+    """Its sources, and for a header those beside it."""
+    beside = [os.path.dirname(c.path) + "/*.c" for c in mutant.changes if not c.path.endswith(".c")]
+    return sorted({*sources_of([mutant]), *(path for pattern in beside for path in glob.glob(pattern, root_dir=ROOT))})
+
+
+def compile_error(mutant, commands):
+    """Without the optimiser, which takes most of the time and has few warnings of its own. "" if there is none."""
+    with tempfile.TemporaryDirectory() as top:
+        texts = mutate(mutant.changes, read_source)
+        for path, text in texts.items():
+            os.makedirs(os.path.join(top, os.path.dirname(path)), exist_ok=True)
+            with open(os.path.join(top, path), "w", encoding="utf-8") as f:
+                f.write(text)
+        for path in to_compile(mutant):
+            source = os.path.join(top, path) if path in texts else path
+            command = [*commands[path], "-O0", "-g0", "-iquote", top, "-S", "-o", os.devnull, source]
+            done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+            if done.returncode != 0:
+                return f"{mutant.name}: it does not compile:\n{done.stderr.replace(top + '/', '')}"
+    return ""
+
+
+def compile_errors(mutants):
+    commands = compile_commands(sorted({path for m in mutants for path in to_compile(m)})) if mutants else {}
+    with concurrent.futures.ThreadPoolExecutor(CORES) as pool:
+        return [error for error in pool.map(lambda m: compile_error(m, commands), mutants) if error]
