@@ -287,10 +287,10 @@ static void what_is_malformed_is_refused_and_ends_the_connection(void **state)
 		"GET / HTTP/1.1\nHost: h\n\n",
 		"GET / HTTP/1.1\r\nHost: h\r\n folded\r\n\r\n",
 		"GET / HTTP/1.1\r\n\r\n",
-		"BREW / HTTP/1.1\r\nHost: h\r\n\r\n",
+		"BR(W / HTTP/1.1\r\nHost: h\r\n\r\n",
 		"\x16\x03\x01\x02\r\n\r\n",
 		"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nabXY",
-		"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nA: b\r\n\r\n",
+		"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nA b\r\n\r\n",
 	};
 	struct server_options o = calm();
 	struct fixture *f = open_fixture(&o);

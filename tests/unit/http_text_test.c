@@ -322,7 +322,18 @@ static void framing_is_told(void **state)
 	assert_true(f.keep_alive);
 	assert_int_equal(parse(HEAD("GET http://h:80/a?b HTTP/1.1\r\nHost: h"), &q, &f), ERR_OK);
 	assert_true(bytes_equal(q.path, text("/a")) && bytes_equal(q.query, text("b")));
-	assert_int_equal(parse(HEAD("BREW / HTTP/1.1\r\nHost: h"), &q, &f), ERR_BAD_REQUEST);
+	assert_int_equal(parse(HEAD("BREW http://u@g?a=/b HTTP/1.2\r\nHost: h"), &q, &f), ERR_OK);
+	assert_true(
+	    q.method == METHOD_OTHER && !f.http_1_0 && bytes_equal(*request_header(&q, "host"), text("g")));
+	assert_true(bytes_equal(q.path, text("/")) && bytes_equal(q.query, text("a=/b")));
+	assert_int_equal(
+	    parse(HEAD("PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked,"), &q, &f), ERR_OK);
+	assert_true(f.chunked && !f.keep_alive);
+	assert_int_equal(
+	    parse(HEAD("PUT / HTTP/1.1\r\nA:\t\r\nContent-Length: 12\t\r\nHost: h\t1 "), &q, &f), ERR_OK);
+	assert_true(f.body_bytes == 12 && q.header_count == 3 && q.headers[0].value.size == 0);
+	assert_true(
+	    bytes_equal(q.headers[1].value, text("12")) && bytes_equal(q.headers[2].value, text("h\t1")));
 	assert_int_equal(
 	    parse(HEAD("GET / HTTP/1.1\r\nHost: h\r\nUpgrade: h2c\r\nConnection: Upgrade"), &q, &f), ERR_OK);
 }
@@ -369,13 +380,16 @@ static void ambiguous_heads_are_refused(void **state)
 		{ HEAD("GET / HTTP/1.1\r\nHost: h\r\nA: \x01") },
 		{ HEAD("GET / HTTP/1.1\r\nHost: h\r\nA: \x7f") },
 		{ HEAD("GET / HTTP/1.1\r\nHost: h\r\nA: \x7f and more than sixteen bytes") },
-		{ HEAD("GET / HTTP/1.2\r\nHost: h") },
+		{ HEAD("PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 1\t2") },
+		{ HEAD("PUT / HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\nTransfer-Encoding: chunked,") },
+		{ HEAD("PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: ,") },
+		{ HEAD("GET / HTTP/1.1\r\nHost: h\r\nA: 1\t\rB: c") },
+		{ HEAD("G(T / HTTP/1.1\r\nHost: h") },
 		{ HEAD("GET / HTTP/2.0\r\nHost: h") },
 		{ HEAD("GET /") },
 		{ HEAD("GET / x HTTP/1.1\r\nHost: h") },
 		{ HEAD("GET a HTTP/1.1\r\nHost: h") },
 		{ HEAD("GET * HTTP/1.1\r\nHost: h") },
-		{ HEAD("GET http://h HTTP/1.1\r\nHost: h") },
 		{ HEAD("GET ftp://h/ HTTP/1.1\r\nHost: h") },
 		{ HEAD("GET /#a HTTP/1.1\r\nHost: h") },
 		{ HEAD("CONNECT h:80 HTTP/1.1\r\nHost: h") },
@@ -450,7 +464,8 @@ static void chunks_become_a_body(void **state)
 	(void)state;
 	for (size_t step = 1; step < 50; step++) {
 		assert_int_equal(
-		    decode(CHUNKS("5\r\nhello\r\n00B;x=\"y\"\r\n, chunks; b\r\n0\r\n\r\n"), step, &body, 16),
+		    decode(CHUNKS("5\r\nhello\r\n00B ;x=\"y\"\r\n, chunks; b\r\n0\r\nA: b\r\nC:\r\n\r\n"),
+			step, &body, 16),
 		    CHUNK_DONE);
 		assert_string_equal(buf_text(&body), "hello, chunks; b");
 	}
@@ -467,9 +482,10 @@ static void ambiguous_chunks_are_refused(void **state)
 	} bad[] = { { CHUNKS("5\nhello\r\n") }, { CHUNKS("5\r\nhelloXY0\r\n\r\n") },
 		{ CHUNKS("5\r\nhello\n0\r\n\r\n") }, { CHUNKS("5;a\nb\r\nhello\r\n") }, { CHUNKS(" 5\r\n") },
 		{ CHUNKS("5 \r\n") }, { CHUNKS("-1\r\n") }, { CHUNKS("0x5\r\n") }, { CHUNKS("\r\n") },
-		{ CHUNKS(";a\r\n") }, { CHUNKS("12345678901234567\r\n") },
-		{ CHUNKS("00000000000000005\r\n") }, { CHUNKS("0\r\nTrailer: x\r\n\r\n") },
-		{ CHUNKS("0\r\n\n") }, { CHUNKS("5\r\rhello") } };
+		{ CHUNKS(";a\r\n") }, { CHUNKS("5 5\r\n") }, { CHUNKS("0\r\nA: b\n\r\n") },
+		{ CHUNKS("0\r\nA: b\r\n c\r\n") }, { CHUNKS("0\r\nA : b\r\n") }, { CHUNKS("0\r\nA\r\n") },
+		{ CHUNKS("0\r\n: b\r\n") }, { CHUNKS("0\r\nA: b\r\nHoldfast-Fence: a=1\r\n") },
+		{ CHUNKS("0\r\nContent-Length: 1\r\n") }, { CHUNKS("0\r\n\n") }, { CHUNKS("5\r\rhello") } };
 	struct buf body = { 0 };
 
 	(void)state;
@@ -486,6 +502,7 @@ static void a_chunk_over_the_limit_is_refused_when_announced(void **state)
 	(void)state;
 	assert_int_equal(decode(CHUNKS("11\r\n"), 99, &body, 16), CHUNK_TOO_LARGE);
 	assert_int_equal(decode(CHUNKS("ffffffffffffffff\r\n"), 99, &body, 16), CHUNK_TOO_LARGE);
+	assert_int_equal(decode(CHUNKS("10000000000000005\r\n"), 99, &body, 16), CHUNK_TOO_LARGE);
 	assert_int_equal(decode(CHUNKS("8\r\n12345678\r\n9\r\n"), 99, &body, 16), CHUNK_TOO_LARGE);
 	buf_free(&body);
 }
@@ -496,7 +513,7 @@ static void a_line_without_end_is_refused(void **state)
 
 	(void)state;
 	buf_append_text(&in, "5;");
-	for (int i = 0; i < 300; i++)
+	for (int i = 0; i < CHUNK_LINES_BYTES_MAX; i++)
 		buf_append_text(&in, "x");
 	assert_int_equal(decode((const char *)in.data, in.size, 7, &body, 16), CHUNK_BAD);
 	buf_free(&in);

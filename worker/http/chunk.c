@@ -1,6 +1,13 @@
 #include "worker/http/chunk.h"
 
-#define LINE_BYTES_MAX 256
+#include "worker/http/message.h"
+#include "worker/http/text.h"
+
+static enum chunk_result refuse_chunks(struct chunks *c, const char *why)
+{
+	c->why = why;
+	return CHUNK_BAD;
+}
 
 static int hex_value(uint8_t c)
 {
@@ -11,67 +18,124 @@ static int hex_value(uint8_t c)
 	return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
 }
 
-/* Takes a byte of the size. More than 16 digits could overflow a uint64_t, so they are refused, leading zeros
- * included. */
+static enum chunk_result take_blank(struct chunks *c, uint8_t byte)
+{
+	if (byte != ';' && byte != ' ' && byte != '\t')
+		return refuse_chunks(
+		    c, "the size of a chunk must be a hexadecimal number, followed by CR LF or ';'");
+	c->state = byte == ';' ? CHUNK_EXTENSION : CHUNK_BLANKS;
+	return CHUNK_MORE;
+}
+
 static enum chunk_result take_size(struct chunks *c, uint8_t byte)
 {
 	int value = hex_value(byte);
 
-	if (value != -1 && c->line_bytes <= 16) {
+	if (value != -1 && c->left > UINT64_MAX >> 4)
+		return CHUNK_TOO_LARGE;
+	if (value != -1)
 		c->left = c->left << 4 | (unsigned)value;
-		return CHUNK_MORE;
-	}
-	if (c->line_bytes == 1)
-		return CHUNK_BAD;
-	if (byte == '\r')
+	else if (c->line_bytes == 1)
+		return refuse_chunks(c, "a chunk must begin with its size, a hexadecimal number");
+	else if (byte == '\r')
 		c->state = CHUNK_SIZE_LF;
-	else if (byte == ';')
-		c->state = CHUNK_EXTENSION;
 	else
-		return CHUNK_BAD;
+		return take_blank(c, byte);
 	return CHUNK_MORE;
 }
 
-static enum chunk_result take_extension(struct chunks *c, uint8_t byte)
+static enum chunk_result skip_to_line_end(struct chunks *c, uint8_t byte, enum chunk_state next)
 {
 	if (byte == '\r')
-		c->state = CHUNK_SIZE_LF;
+		c->state = next;
 	else if ((byte < ' ' && byte != '\t') || byte == 0x7f)
-		return CHUNK_BAD;
+		return refuse_chunks(c, "a chunk extension or a trailer contains a control character");
 	return CHUNK_MORE;
 }
 
 static enum chunk_result expect(struct chunks *c, uint8_t byte, char wanted, enum chunk_state next)
 {
 	if (byte != (uint8_t)wanted)
-		return CHUNK_BAD;
+		return refuse_chunks(c, "each chunk, its size and each trailer must end with CR LF");
 	c->state = next;
 	return CHUNK_MORE;
+}
+
+static bool trailer_begins(const struct chunks *c, const char *prefix)
+{
+	return c->name_bytes >= strlen(prefix) && text_is(bytes_of(c->name, strlen(prefix)), prefix);
+}
+
+/* RFC 9110 §6.5.1: framing, routing, authentication, conditions and the format of the content. */
+static bool is_header_only(const struct chunks *c)
+{
+	static const char *const names[] = { "authorization", "content-encoding", "content-length",
+		"content-range", "content-type", "host", "idempotency-key", "transfer-encoding" };
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (text_is(bytes_of(c->name, c->name_bytes), names[i]))
+			return true;
+	return trailer_begins(c, "if-") || trailer_begins(c, "holdfast-");
+}
+
+static enum chunk_result take_trailer_name(struct chunks *c, uint8_t byte)
+{
+	if (field_is_token_byte(byte)) {
+		if (c->name_bytes < sizeof(c->name))
+			c->name[c->name_bytes++] = byte;
+		return CHUNK_MORE;
+	}
+	if (byte != (c->name_bytes == 0 ? '\r' : ':'))
+		return refuse_chunks(
+		    c, "only trailers of the form NAME: VALUE and an empty line may follow the last chunk");
+	if (is_header_only(c))
+		return refuse_chunks(c, "a trailer cannot give a condition, a credential, the host, or the "
+					"length or type of the body; send a header");
+	c->state = c->name_bytes == 0 ? CHUNK_END_LF : CHUNK_TRAILER_VALUE;
+	c->name_bytes = 0;
+	return CHUNK_MORE;
+}
+
+static enum chunk_result refuse_long_lines(struct chunks *c)
+{
+	if (c->state < CHUNK_TRAILER_NAME)
+		return refuse_chunks(
+		    c, "the size and extensions of a chunk have more than 32 KiB, the limit");
+	c->why = "the trailers have more than 32 KiB, the limit";
+	return CHUNK_TOO_LONG;
 }
 
 /* Takes one byte of anything but data. */
 static enum chunk_result take_byte(struct chunks *c, uint8_t byte)
 {
+	if (++c->line_bytes > CHUNK_LINES_BYTES_MAX)
+		return refuse_long_lines(c);
 	switch (c->state) {
 	case CHUNK_SIZE:
-		return ++c->line_bytes > LINE_BYTES_MAX ? CHUNK_BAD : take_size(c, byte);
+		return take_size(c, byte);
+	case CHUNK_BLANKS:
+		return take_blank(c, byte);
 	case CHUNK_EXTENSION:
-		return ++c->line_bytes > LINE_BYTES_MAX ? CHUNK_BAD : take_extension(c, byte);
+		return skip_to_line_end(c, byte, CHUNK_SIZE_LF);
 	case CHUNK_SIZE_LF:
-		return expect(c, byte, '\n', c->left == 0 ? CHUNK_END_CR : CHUNK_DATA);
+		c->line_bytes = 0;
+		return expect(c, byte, '\n', c->left == 0 ? CHUNK_TRAILER_NAME : CHUNK_DATA);
 	case CHUNK_DATA_CR:
 		return expect(c, byte, '\r', CHUNK_DATA_LF);
 	case CHUNK_DATA_LF:
 		c->line_bytes = 0;
 		return expect(c, byte, '\n', CHUNK_SIZE);
-	case CHUNK_END_CR:
-		return expect(c, byte, '\r', CHUNK_END_LF);
+	case CHUNK_TRAILER_NAME:
+		return take_trailer_name(c, byte);
+	case CHUNK_TRAILER_VALUE:
+		return skip_to_line_end(c, byte, CHUNK_TRAILER_LF);
+	case CHUNK_TRAILER_LF:
+		return expect(c, byte, '\n', CHUNK_TRAILER_NAME);
 	case CHUNK_END_LF:
-		return byte == '\n' ? CHUNK_DONE : CHUNK_BAD;
-	case CHUNK_DATA:
+	case CHUNK_DATA: /* chunks_decode() takes that */
 		break;
 	}
-	return CHUNK_BAD;
+	return expect(c, byte, '\n', CHUNK_END_LF) == CHUNK_MORE ? CHUNK_DONE : CHUNK_BAD;
 }
 
 static size_t take_chunk_data(struct chunks *c, struct bytes in, struct buf *body)

@@ -66,11 +66,11 @@ static void begin_request(struct conn *c, struct bytes in, size_t head_size)
 	const char *why;
 	enum err e = head_parse(head, q, &c->framing, &why);
 
+	c->head_only = q->method == METHOD_HEAD;
 	if (e != ERR_OK) {
 		conn_refuse(c, q, e, bytes_text(why));
 		return;
 	}
-	c->head_only = q->method == METHOD_HEAD;
 	c->body_max = s->handlers->body_max(s->arg, &c->exchange, q, &c->body_option);
 	if (c->framing.body_bytes > c->body_max) {
 		refuse_large(c, q);
@@ -230,8 +230,10 @@ static bool take_body(struct conn *c)
 		conn_refuse_body(c, ERR_BUSY, text);
 		return true;
 	case CHUNK_BAD:
-		conn_refuse_body(
-		    c, ERR_BAD_REQUEST, "the chunks of the body are malformed, or have trailers");
+		conn_refuse_body(c, ERR_BAD_REQUEST, c->chunks.why);
+		return true;
+	case CHUNK_TOO_LONG:
+		conn_refuse_body(c, ERR_HEADER_TOO_LARGE, c->chunks.why);
 		return true;
 	case CHUNK_TOO_LARGE:
 		snprintf(text, sizeof(text), "the body has more than %zu bytes, the limit (%s)", c->body_max,

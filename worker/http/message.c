@@ -1,6 +1,8 @@
 #include "worker/http/message.h"
 
 #include <assert.h>
+#include <ctype.h>
+#include <string.h>
 
 #include "worker/http/text.h"
 
@@ -40,6 +42,45 @@ size_t request_header_count(const struct request *q, const char *name)
 	for (size_t i = 0; i < q->header_count; i++)
 		count += text_is(q->headers[i].name, name);
 	return count;
+}
+
+bool field_is_token_byte(uint8_t byte)
+{
+	return isalnum(byte) || (byte != '\0' && strchr("!#$%&'*+-.^_`|~", byte) != NULL);
+}
+
+bool field_is_token(struct bytes text)
+{
+	for (size_t i = 0; i < text.size; i++)
+		if (!field_is_token_byte(text.data[i]))
+			return false;
+	return text.size > 0;
+}
+
+static bool find_list_header(struct field_list *l)
+{
+	while (l->rest.size == 0 && l->header < l->q->header_count) {
+		const struct header *h = &l->q->headers[l->header++];
+
+		if (text_is(h->name, l->name))
+			l->rest = h->value;
+	}
+	return l->rest.size > 0;
+}
+
+bool field_list_next(struct field_list *l, struct bytes *element)
+{
+	while (find_list_header(l)) {
+		const uint8_t *comma = memchr(l->rest.data, ',', l->rest.size);
+		size_t size = comma != NULL ? (size_t)(comma - l->rest.data) : l->rest.size;
+		size_t used = size + (comma != NULL);
+
+		*element = text_trim(bytes_of(l->rest.data, size));
+		l->rest = bytes_of(l->rest.data + used, l->rest.size - used);
+		if (element->size > 0)
+			return true;
+	}
+	return false;
 }
 
 void response_clear(struct response *r)

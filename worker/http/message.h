@@ -39,6 +39,21 @@ const struct bytes *request_header(const struct request *q, const char *name);
 /* Returns how many headers have that name. */
 size_t request_header_count(const struct request *q, const char *name);
 
+/* May this byte be in a token, such as a method or the name of a header (RFC 9110 §5.6.2)? */
+bool field_is_token_byte(uint8_t byte);
+bool field_is_token(struct bytes text);
+
+/* The elements of all headers with one name, which are one list. Set the first two fields, and zero the rest. */
+struct field_list {
+	const struct request *q;
+	const char *name;
+	size_t header;
+	struct bytes rest;
+};
+
+/* Borrows the next element that is not empty. Returns false at the end. Not for elements with quoted commas. */
+bool field_list_next(struct field_list *l, struct bytes *element);
+
 /* Zeroed memory is an empty response. After response_clear() it can be used again. */
 struct response {
 	int status;
