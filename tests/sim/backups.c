@@ -122,6 +122,18 @@ static void on_credit(struct universe *u, const struct event *e)
 
 static const struct event_kind next_kind = { "backup", on_next }, credit_kind = { "credit", on_credit };
 
+/* A newcomer, or a node that has lost its state, cannot know yet whether access control is on. */
+static bool may_lack_own_admission(const struct node *n)
+{
+	const struct raft_config *c;
+
+	if (replica_raft(n->replica) == NULL || replica_view(n->replica).quarantined)
+		return true;
+	c = raft_config_committed(replica_raft(n->replica));
+	return !raft_config_has(c, n->incarnation) ||
+	       (c->index > 1 && c->index > replica_view(n->replica).applied);
+}
+
 static bool may_happen(const struct universe *u, enum err e)
 {
 	switch (e) {
@@ -132,7 +144,8 @@ static bool may_happen(const struct universe *u, enum err e)
 		return !u->backups.begun &&
 		       instant_passed(u->backups.due, node_now(&u->nodes[u->backups.node]));
 	case ERR_NO_LEADER:
-		return !u->backups.begun && (u->plan.access_grace.ns > 0 || !u->backups.may_be_stale);
+		return !u->backups.begun && (u->plan.access_grace.ns > 0 || !u->backups.may_be_stale ||
+						may_lack_own_admission(&u->nodes[u->backups.node]));
 	case ERR_FOREIGN:
 		return u->plan.faults[FAULT_MEMBERS] || u->plan.faults[FAULT_WIPE] ||
 		       u->plan.faults[FAULT_COPY];

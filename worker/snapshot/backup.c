@@ -254,7 +254,7 @@ void backup_tick(struct replica *r)
 	if (!instant_passed(first_answer_due(b), r->now))
 		return;
 	scan_end(r, &b->user);
-	if (!b->waits)
+	if (!b->waits || instant_passed(b->stale_at, r->now))
 		answer_stream_break(r, &b->stream, ERR_TIMEOUT,
 		    "this node did not begin the backup in time: it or its disk may be overloaded; repeat it "
 		    "later");
