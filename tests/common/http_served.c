@@ -43,6 +43,8 @@ static void on_request(void *arg, struct exchange *x, const struct request *q)
 	f->service = x->service;
 	buf_printf(&f->seen, "%s %.*s %zu\n", method_name(q->method), (int)q->path.size,
 	    (const char *)q->path.data, q->body.size);
+	if (bytes_equal(q->path, bytes_text("/slow")))
+		usleep(10000);
 	if (bytes_equal(q->path, bytes_text("/later"))) {
 		f->later = x;
 		x->tag = LATER_TAG;

@@ -6,7 +6,7 @@
 /*
  * A cmocka fixture with the HTTP server and its clients in one process. The server's answer repeats the request.
  * Special paths: "/later" is answered when the test says so, "/big" has an answer that is larger than any socket's
- * buffer, "/none" is answered 304, and "/pass" may pass a paused server.
+ * buffer, "/none" is answered 304, and "/pass" may pass a paused server. "/slow" blocks the loop for 10 ms.
  */
 #define BIG_BYTES ((size_t)4 * 1024 * 1024)
 #define BODY_MAX 1000

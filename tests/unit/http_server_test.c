@@ -465,6 +465,39 @@ static void a_body_waits_while_the_server_is_paused(void **state)
 	close_fixture(f);
 }
 
+static void a_small_request_passes_between_costly_bodies(void **state)
+{
+	static const uint8_t kibibyte[1024];
+	struct server_options o = calm();
+	struct fixture *f;
+	int large[2], small;
+
+	(void)state;
+	o.buffered_max = BIG_BYTES;
+	f = open_fixture(&o);
+	f->body_max = BIG_BYTES;
+	small = connect_client(f);
+	for (int n = 0; n < 2; n++) {
+		large[n] = connect_client(f);
+		say(large[n], bytes_text("PUT /slow HTTP/1.1\r\nHost: h\r\nContent-Length: 65537\r\n\r\n"));
+		for (int i = 0; i < 64; i++) {
+			say(large[n], bytes_of(kibibyte, sizeof(kibibyte)));
+			turn(f);
+		}
+	}
+	turn(f);
+	for (int n = 0; n < 2; n++)
+		say(large[n], bytes_text("x"));
+	say(small, bytes_text("GET /a HTTP/1.1\r\nHost: h\r\n\r\n"));
+	for (int n = 0; n < 2; n++) {
+		expect(f, large[n], OK("8", "PUT/slow"));
+		close(large[n]);
+	}
+	assert_string_equal(buf_text(&f->seen), "PUT /slow 65537\nGET /a 0\nPUT /slow 65537\n");
+	close(small);
+	close_fixture(f);
+}
+
 static void a_stopping_server_answers_what_is_under_way(void **state)
 {
 	struct server_options o = calm();
@@ -608,6 +641,7 @@ int main(void)
 		cmocka_unit_test(one_connection_too_many_is_told_so),
 		cmocka_unit_test(a_paused_server_begins_nothing_but_what_passes),
 		cmocka_unit_test(a_body_waits_while_the_server_is_paused),
+		cmocka_unit_test(a_small_request_passes_between_costly_bodies),
 		cmocka_unit_test(a_stopping_server_answers_what_is_under_way),
 		cmocka_unit_test(a_draining_server_lets_idle_clients_ask_once_more),
 		cmocka_unit_test(only_the_sockets_named_are_accepted_from),

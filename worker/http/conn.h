@@ -73,7 +73,7 @@ struct server_core {
 	void *arg;
 
 	TAILQ_HEAD(, conn) conns;
-	TAILQ_HEAD(, conn) held; /* those that wait for the end of a pause */
+	TAILQ_HEAD(, conn) held; /* those that wait for the end of a pause or a rest */
 	size_t count;
 	struct sources sources; /* counts the arriving connections, too */
 	size_t arriving; /* connections whose TLS handshake has not ended; not in `conns` or `count` */
@@ -86,6 +86,8 @@ struct server_core {
 	struct conn_io_traffic traffic;
 	struct span sweep_every; /* how often conn_look_after() is called for each connection */
 	bool paused, stopping;
+	bool resting; /* after a costly body: large ones wait in `held` until `rest` fires */
+	struct loop_timer *rest;
 	struct buf head; /* server_set_head() */
 
 	/* All connections share these. They are valid only until the next request or answer. */
@@ -107,7 +109,7 @@ void conn_turn_away(struct conn *c, enum err e, const char *why);
 void conn_look_after(struct conn *c);
 /* Ends the connection of a client that is too slow. */
 void conn_end_slow(struct conn *c, enum pace_found found);
-/* Continues a connection that was held while the server was paused. */
+/* Continues a connection that was held while the server was paused or resting. */
 void conn_release(struct conn *c);
 /* Closes the connection now if it is idle, otherwise after its next answer. */
 void conn_stop(struct conn *c);

@@ -5,6 +5,10 @@
 
 /* Parses requests from the bytes that have arrived. */
 
+#define LARGE_BODY_BYTES ((size_t)64 * 1024)
+#define COSTLY_MS 5
+#define REST_MS 2
+
 _Static_assert(SERVER_HEAD_BYTES_MAX < CONN_IO_BYTES_AGAIN, "reading must not stop within a head");
 
 /* The buffers are not kept for the next request, which may be a watch that stays for days. */
@@ -175,6 +179,26 @@ static void end_body(struct conn *c)
 	release_body(c);
 }
 
+static bool has_large_body(const struct conn *c)
+{
+	return c->framing.body_bytes >= LARGE_BODY_BYTES || c->body.size >= LARGE_BODY_BYTES;
+}
+
+/* A handler may parse such a body for 100 ms. Bodies that began together also end together, so without a rest between them
+ * any other client would wait for all of them. */
+static void end_large_body(struct conn *c)
+{
+	struct server_core *s = c->server;
+	struct instant begun = clock_now(), ended;
+
+	end_body(c);
+	ended = clock_now();
+	if (!instant_passed(instant_add(begun, span_ms(COSTLY_MS)), ended))
+		return;
+	s->resting = true;
+	loop_timer_set(s->rest, instant_add(ended, span_ms(REST_MS)));
+}
+
 static enum chunk_result take_chunks(struct conn *c)
 {
 	struct bytes in = conn_io_input(&c->io);
@@ -206,13 +230,16 @@ static bool take_body(struct conn *c)
 {
 	char text[192];
 
-	if (c->server->paused) {
+	if (c->server->paused || (c->server->resting && has_large_body(c))) {
 		hold_conn(c);
 		return false;
 	}
 	switch (c->framing.chunked ? take_chunks(c) : take_plain(c)) {
 	case CHUNK_DONE:
-		end_body(c);
+		if (has_large_body(c))
+			end_large_body(c);
+		else
+			end_body(c);
 		return true;
 	case CHUNK_MORE:
 		if (c->io.at_end) {

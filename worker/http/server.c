@@ -129,6 +129,21 @@ static void on_arrived(
 		    "this port speaks TLS: use https://");
 }
 
+/* A request that begins here may pause the server again, or make it rest. Then the remaining connections stay held. */
+static void release_held(struct server_core *s)
+{
+	while (!s->paused && !s->resting && !TAILQ_EMPTY(&s->held))
+		conn_release(TAILQ_FIRST(&s->held));
+}
+
+static void on_rest_over(void *arg)
+{
+	struct server_core *s = arg;
+
+	s->resting = false;
+	release_held(s);
+}
+
 struct server *server_new(
     struct loop *l, const struct server_options *o, const struct server_handlers *handlers, void *arg)
 {
@@ -145,6 +160,7 @@ struct server *server_new(
 	s->core.date_second = -1;
 	s->core.sweep_every = sweep_span(o);
 	s->sweep = loop_timer_new(l, sweep_conns, s);
+	s->core.rest = loop_timer_new(l, on_rest_over, &s->core);
 	s->retry = loop_timer_new(l, on_accept_retry, s);
 	s->arrivals = (struct arrivals){ .server = &s->core, .arrived = on_arrived, .arg = s };
 	arrivals_init(&s->arrivals);
@@ -173,6 +189,7 @@ void server_free(struct server *s)
 	free_listeners(s);
 	loop_timer_free(s->sweep);
 	loop_timer_free(s->retry);
+	loop_timer_free(s->core.rest);
 	response_free(&s->core.response);
 	buf_free(&s->core.out);
 	buf_free(&s->core.head);
@@ -308,9 +325,7 @@ void server_pause(struct server *s, bool paused)
 	if (s->core.paused == paused)
 		return;
 	s->core.paused = paused;
-	/* A request that begins here may pause the server again. Then the remaining connections stay held. */
-	while (!s->core.paused && !TAILQ_EMPTY(&s->core.held))
-		conn_release(TAILQ_FIRST(&s->core.held));
+	release_held(&s->core);
 }
 
 void server_set_head(struct server *s, struct bytes lines)
