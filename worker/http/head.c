@@ -158,7 +158,7 @@ static int split_target(struct parse *p)
 }
 
 /* The library would take Proxy-Connection for Connection, and misses an option before a tab. */
-static void take_connection(struct parse *p)
+static void take_connection_options(struct parse *p)
 {
 	struct field_list options = { .q = p->q, .name = "connection" };
 	bool close = false, keep_alive = !p->f->http_1_0;
@@ -217,7 +217,7 @@ static int check_framing(struct parse *p, const http_parser *parser)
 		return refuse_parse(p, ERR_BAD_REQUEST, "a request needs exactly one Host header");
 	/* Without the header, content_length has its largest value. */
 	p->f->body_bytes = (parser->flags & F_CONTENTLENGTH) != 0 ? parser->content_length : 0;
-	take_connection(p);
+	take_connection_options(p);
 	return take_coding(p) != 0 || take_expectations(p) != 0;
 }
 

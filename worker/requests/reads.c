@@ -282,7 +282,7 @@ static bool has_lane_room(const struct replica *r, bool for_small)
 }
 
 /* The room is checked before the read, not after: a result larger than the bound is kept when nothing else waits. */
-static enum err run_read(struct replica *r, struct read_work *w, struct outcome *o)
+static enum err read_outcome(struct replica *r, struct read_work *w, struct outcome *o)
 {
 	size_t most = has_lane_room(r, false) ? o->bytes_max : o->small_bytes;
 	enum err e;
@@ -311,7 +311,7 @@ static enum err run_reads(struct replica *r, struct work *work)
 			continue;
 		for (; ahead <= i + KV_PREFETCH_AHEAD && ahead < w->count; ahead++)
 			kv_prefetch_txn(r->kv, blob_bytes(w->outcomes[ahead].txn));
-		e = run_read(r, w, o);
+		e = read_outcome(r, w, o);
 		/* Most jobs of gets need no clock. */
 		if (o->dropped)
 			until = instant_least(until, instant_add(lane_now(r), span_ms(JOB_MS)));
