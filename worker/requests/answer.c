@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "worker/kv/principals.h"
-#include "worker/requests/reads.h"
 #include "worker/requests/timing.h"
 
 struct prompts {
@@ -140,8 +139,6 @@ void answer_error(struct replica *r, struct pending *p, enum err e, enum applied
 
 void answer_result(struct replica *r, struct pending *p, struct bytes result, uint64_t revision)
 {
-	if (p->stage == STAGE_ASKED && !reads_take_told(r, p, result.size))
-		return;
 	answer_by(r, p,
 	    &(struct ipc_answer){
 		.id = p->id, .revision = revision, .age_ms = leader_age_ms(r), .result = result });

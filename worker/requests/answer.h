@@ -13,7 +13,6 @@ void answer_fini(struct replica *r);
 /* Sends the answer and frees the request. */
 void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a);
 void answer_error(struct replica *r, struct pending *p, enum err e, enum applied applied, const char *text);
-/* A read that another node has answered may be queued again instead, if there is no room for its result. */
 void answer_result(struct replica *r, struct pending *p, struct bytes result, uint64_t revision);
 /* Answers with the status of this node and of all members. */
 void answer_status(struct replica *r, struct pending *p);

@@ -289,7 +289,8 @@ void on_tell(struct replica *r, uint64_t from, const struct peer_tell *m)
 	if (from != p->passed_to) {
 		lies_refuse(r, from, "TELL", "another node was asked");
 	} else if (m->error == ERR_OK && p->kind == REQUEST_READ) {
-		past_answer(r, p, m->result, m->revision);
+		if (reads_take_told(r, p, m->result.size))
+			past_answer(r, p, m->result, m->revision);
 	} else if (is_asked_elsewhere(p, m)) {
 		pending_move(r->pendings, p, STAGE_ROUTE);
 	} else {
