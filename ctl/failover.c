@@ -1,5 +1,6 @@
 #include "ctl/failover.h"
 
+#include <assert.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -21,7 +22,7 @@ struct attempt {
 };
 
 /* All attempts for one query. */
-struct campaign {
+struct failover {
 	struct query *q;
 	struct verdict verdict;
 	struct instant deadline, next_at; /* next_at is INSTANT_NEVER while no further attempt is due */
@@ -60,9 +61,9 @@ static bool settles_doubt(const struct verdict *v)
 	       strcmp(doc_text(trip_json(v->trip), "code"), "condition") == 0;
 }
 
-static int64_t ms_until_deadline(const struct campaign *c)
+static int64_t ms_until_deadline(const struct failover *f)
 {
-	return span_to_ms(instant_between(clock_now(), c->deadline));
+	return span_to_ms(instant_between(clock_now(), f->deadline));
 }
 
 /* A request that waits for a lock is rightly silent. */
@@ -71,21 +72,21 @@ static bool may_overlap(const struct query *q)
 	return q->repeat != REPEAT_NEVER && (q->wait.ns == 0 || q->sink != NULL);
 }
 
-static void launch_attempt(struct campaign *c)
+static void launch_attempt(struct failover *f)
 {
-	struct query *q = c->q;
+	struct query *q = f->q;
 	/* A node that hangs must leave time for the others. */
 	int64_t shares = q->repeat == REPEAT_NEVER ? 1
 			 : q->heartbeats           ? SHARES_MOST
 						   : (int64_t)MIN(endpoints_count(), SHARES_MOST);
-	int64_t left_ms = MAX(ms_until_deadline(c), 1),
+	int64_t left_ms = MAX(ms_until_deadline(f), 1),
 		share_ms = MIN(left_ms, span_to_ms(q->timeout) / shares);
 	size_t target_size = q->target.size, headers_size = q->headers.size;
-	struct attempt *a = &c->open[c->count++];
+	struct attempt *a = &f->open[f->count++];
 
 	*a = (struct attempt){ .position = position,
 		.token_edition = credentials_token_edition(),
-		.pinned = *cluster_id() != '\0' && !c->unpinned };
+		.pinned = *cluster_id() != '\0' && !f->unpinned };
 	if (a->pinned)
 		query_header(q, CLUSTER_HEADER, cluster_id());
 	/* The node gives up before we do, so that it can tell us why, and whether the write was applied. */
@@ -94,44 +95,44 @@ static void launch_attempt(struct campaign *c)
 		buf_append_text(&q->target, "ms");
 	}
 	/* Other idle connections may lead to the node that has just failed. */
-	q->fresh = c->failures > 0;
+	q->fresh = f->failures > 0;
 	a->trip = trip_start(
 	    endpoints_at(position), q, span_ms(may_overlap(q) && q->sink == NULL ? left_ms : share_ms));
 	q->target.size = target_size;
 	q->headers.size = headers_size;
-	c->next_at = INSTANT_NEVER;
+	f->next_at = INSTANT_NEVER;
 }
 
-static void plan_next_attempt(struct campaign *c)
+static void plan_next_attempt(struct failover *f)
 {
-	bool round_ends = ++c->failures % endpoints_count() == 0;
+	bool round_ends = ++f->failures % endpoints_count() == 0;
 
 	failover_move_on();
-	if (!round_ends || c->hope)
-		c->next_at = instant_add(clock_now(), span_ms(round_ends ? PAUSE_MS : 0));
+	if (!round_ends || f->hope)
+		f->next_at = instant_add(clock_now(), span_ms(round_ends ? PAUSE_MS : 0));
 }
 
-static bool is_attempt_due(struct campaign *c)
+static bool is_attempt_due(struct failover *f)
 {
-	if (c->next_at.ns == INSTANT_NEVER.ns)
+	if (f->next_at.ns == INSTANT_NEVER.ns)
 		return false;
-	if (ms_until_deadline(c) <= MIN(span_to_ms(c->q->timeout) / 4, ATTEMPT_MS_LEAST))
-		c->next_at = INSTANT_NEVER;
-	return instant_passed(c->next_at, clock_now()) && c->count < SHARES_MOST;
+	if (ms_until_deadline(f) <= MIN(span_to_ms(f->q->timeout) / 4, ATTEMPT_MS_LEAST))
+		f->next_at = INSTANT_NEVER;
+	return instant_passed(f->next_at, clock_now()) && f->count < SHARES_MOST;
 }
 
 /*
  * A token is revoked a moment before its file has the new one. The refused token is not sent again meanwhile, since a node
  * may ban an address for that.
  */
-static bool await_new_token(struct campaign *c, unsigned refused)
+static bool await_new_token(struct failover *f, unsigned refused)
 {
 	bool patient =
-	    token_has_worked && credentials_token_rotates() && (c->q->persistent || !token_is_given_up);
+	    token_has_worked && credentials_token_rotates() && (f->q->persistent || !token_is_given_up);
 
 	while (credentials_token_edition() == refused) {
-		if (!patient || ms_until_deadline(c) <= 0 || (c->q->tick != NULL && !c->q->tick(c->q->arg))) {
-			token_is_given_up |= ms_until_deadline(c) <= 0;
+		if (!patient || ms_until_deadline(f) <= 0 || (f->q->tick != NULL && !f->q->tick(f->q->arg))) {
+			token_is_given_up |= ms_until_deadline(f) <= 0;
 			return false;
 		}
 		usleep(PAUSE_MS * 1000);
@@ -140,120 +141,121 @@ static bool await_new_token(struct campaign *c, unsigned refused)
 }
 
 /* Was the refusal about something that the next attempt does differently? */
-static bool mend_refusal(struct campaign *c, const struct attempt *a)
+static bool mend_refusal(struct failover *f, const struct attempt *a)
 {
 	/* A node that does not name its cluster is too old to know the header. */
 	if (a->pinned && a->trip->status == 400 && *trip_header(a->trip, CLUSTER_HEADER) == '\0')
-		return c->unpinned = true;
-	return a->trip->status == 401 && await_new_token(c, a->token_edition);
+		return f->unpinned = true;
+	return a->trip->status == 401 && await_new_token(f, a->token_edition);
 }
 
-static void on_attempt_failed(struct campaign *c, const struct attempt *a)
+static void on_attempt_failed(struct failover *f, const struct attempt *a)
 {
 	struct trip *t = a->trip;
 
-	json_object_set_new(c->verdict.problems, t->url, json_string_nocheck(trip_problem(t)));
-	c->hope |= (t->sent && t->fault != FAULT_TLS) || t->fault == FAULT_SILENCE;
-	c->foreign_answers = t->fault == FAULT_FOREIGN ? c->foreign_answers + 1 : 0;
-	c->decided = t->streamed || (c->doubt && c->q->repeat == REPEAT_NEVER) ||
-		     c->foreign_answers >= MAX(endpoints_count(), SHARES_MOST);
+	json_object_set_new(f->verdict.problems, t->url, json_string_nocheck(trip_problem(t)));
+	f->hope |= (t->sent && t->fault != FAULT_TLS) || t->fault == FAULT_SILENCE;
+	f->foreign_answers = t->fault == FAULT_FOREIGN ? f->foreign_answers + 1 : 0;
+	f->decided = t->streamed || (f->doubt && f->q->repeat == REPEAT_NEVER) ||
+		     f->foreign_answers >= MAX(endpoints_count(), SHARES_MOST);
 	if (!a->overtaken)
-		plan_next_attempt(c);
+		plan_next_attempt(f);
 }
 
-static void on_attempt_ended(struct campaign *c, const struct attempt *a)
+static void on_attempt_ended(struct failover *f, const struct attempt *a)
 {
-	struct verdict *v = &c->verdict;
+	struct verdict *v = &f->verdict;
 
 	trip_free(v->trip);
 	v->trip = a->trip;
 	v->status = verdict_judge_trip(a->trip);
-	c->doubt |= c->q->repeat != REPEAT_FREELY && may_have_applied(a->trip);
+	f->doubt |= f->q->repeat != REPEAT_FREELY && may_have_applied(a->trip);
 	if (v->status == EXIT_OK || a->trip->streamed) {
 		token_has_worked = true;
 		token_is_given_up = false;
 	}
 	if (a->trip->fault == FAULT_STOPPED) {
-		c->decided = true;
+		f->decided = true;
 	} else if (v->status == EXIT_UNAVAILABLE) {
-		on_attempt_failed(c, a);
-	} else if (mend_refusal(c, a)) {
-		c->next_at = clock_now();
+		on_attempt_failed(f, a);
+	} else if (mend_refusal(f, a)) {
+		f->next_at = clock_now();
 	} else {
 		cluster_adopt(trip_header(a->trip, CLUSTER_HEADER));
 		while (a->overtaken && (position - a->position) % endpoints_count() != 0)
 			failover_move_on();
-		c->decided = true;
+		f->decided = true;
 	}
 }
 
-static struct attempt take_attempt(struct campaign *c, size_t i)
+static struct attempt take_attempt(struct failover *f, size_t i)
 {
-	struct attempt a = c->open[i];
+	struct attempt a = f->open[i];
 
-	c->open[i] = c->open[--c->count];
+	f->open[i] = f->open[--f->count];
 	return a;
 }
 
-static void drop_attempt(struct campaign *c, size_t i)
+static void drop_attempt(struct failover *f, size_t i)
 {
-	struct attempt a = take_attempt(c, i);
+	struct attempt a = take_attempt(f, i);
 
-	c->doubt |= c->q->repeat != REPEAT_FREELY && a.trip->sent;
+	f->doubt |= f->q->repeat != REPEAT_FREELY && a.trip->sent;
 	trip_free(a.trip);
 }
 
-static void review_attempt(struct campaign *c, size_t i)
+static void review_attempt(struct failover *f, size_t i)
 {
-	struct attempt *a = &c->open[i];
+	struct attempt *a = &f->open[i];
 
-	if (c->q->streaming != NULL && c->q->streaming != a->trip) {
-		drop_attempt(c, i);
+	if (f->q->streaming != NULL && f->q->streaming != a->trip) {
+		drop_attempt(f, i);
 	} else if (trip_check(a->trip)) {
-		struct attempt ended = take_attempt(c, i);
+		struct attempt ended = take_attempt(f, i);
 
-		on_attempt_ended(c, &ended);
-	} else if (may_overlap(c->q) && !a->overtaken && !a->trip->streamed &&
-		   trip_silence(a->trip).ns > c->q->timeout.ns / SHARES_MOST) {
-		a->overtaken = c->hope = true;
-		plan_next_attempt(c);
+		on_attempt_ended(f, &ended);
+	} else if (may_overlap(f->q) && !a->overtaken && !a->trip->streamed &&
+		   trip_silence(a->trip).ns > f->q->timeout.ns / SHARES_MOST) {
+		a->overtaken = f->hope = true;
+		plan_next_attempt(f);
 	}
 }
 
-static void advance_campaign(struct campaign *c)
+static void advance_failover(struct failover *f)
 {
-	if (c->q->streaming == NULL && is_attempt_due(c))
-		launch_attempt(c);
+	if (f->q->streaming == NULL && is_attempt_due(f))
+		launch_attempt(f);
 	trips_advance();
-	for (size_t i = c->count; i-- > 0 && !c->decided;)
-		review_attempt(c, i);
-	if (c->decided || c->q->tick == NULL || c->q->tick(c->q->arg))
+	for (size_t i = f->count; i-- > 0 && !f->decided;)
+		review_attempt(f, i);
+	if (f->decided || f->q->tick == NULL || f->q->tick(f->q->arg))
 		return;
-	c->next_at = INSTANT_NEVER;
-	for (size_t i = 0; i < c->count; i++)
-		trip_stop(c->open[i].trip);
-	for (size_t i = c->count; i-- > 0 && !c->decided;)
-		review_attempt(c, i);
+	f->next_at = INSTANT_NEVER;
+	for (size_t i = 0; i < f->count; i++)
+		trip_stop(f->open[i].trip);
+	for (size_t i = f->count; i-- > 0 && !f->decided;)
+		review_attempt(f, i);
 }
 
 struct verdict failover_try(struct query *q)
 {
-	struct campaign c = { .q = q,
+	struct failover f = { .q = q,
 		.verdict.problems = json_object(),
 		.deadline = instant_add(clock_now(), q->timeout),
 		.hope = q->persistent };
-	struct verdict *v = &c.verdict;
+	struct verdict *v = &f.verdict;
 
 	q->confined = true;
-	launch_attempt(&c);
-	while (!c.decided && (c.count > 0 || c.next_at.ns != INSTANT_NEVER.ns))
-		advance_campaign(&c);
-	while (c.count > 0)
-		drop_attempt(&c, 0);
-	v->foreign = v->trip->fault == FAULT_FOREIGN && c.foreign_answers >= endpoints_count();
+	launch_attempt(&f);
+	while (!f.decided && (f.count > 0 || f.next_at.ns != INSTANT_NEVER.ns))
+		advance_failover(&f);
+	while (f.count > 0)
+		drop_attempt(&f, 0);
+	assert(v->trip != NULL);
+	v->foreign = v->trip->fault == FAULT_FOREIGN && f.foreign_answers >= endpoints_count();
 	if (v->foreign)
 		v->status = EXIT_COMPACTED;
-	if (c.doubt && !settles_doubt(v))
+	if (f.doubt && !settles_doubt(v))
 		v->status = EXIT_UNKNOWN;
 	query_free(q);
 	return *v;

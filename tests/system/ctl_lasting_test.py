@@ -180,7 +180,8 @@ def test_a_node_of_the_previous_version_is_asked_for_its_cluster(nodes):
             if len(asked) == 5:
                 status["cluster"] = "2" * 16
             event = {"type": "put", "id": str(len(asked)), "key": "a", "value": status["cluster"][0]}
-            self.wfile.write(b"HTTP/1.0 200 OK\r\nHoldfast-Revision: 1\r\n\r\n%s\n" % json.dumps(status if b"status" in head else event).encode())
+            body = json.dumps(status if b"status" in head else event).encode()
+            self.wfile.write(b"HTTP/1.0 200 OK\r\nHoldfast-Revision: 1\r\n\r\n%s\n" % body)
 
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Old) as server:
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()

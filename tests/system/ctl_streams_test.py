@@ -41,7 +41,8 @@ def test_a_file_gets_only_data_by_whatever_name(nodes, command):
             assert json.loads(got.read_text())["key"] == "a"
     shell(ctl, f"echo first >got; holdfastctl {command} /dev/stdout >>got")
     assert got.read_bytes().startswith(b"first\n") and got.stat().st_size > 6
-    for way, said in {"- >&-": "closed", "/dev/stdout >&-": "closed", "/dev/fd/7": "Bad file", "/dev/full": "No space", "- >/dev/full": "No space"}.items():
+    for way, said in {"- >&-": "closed", "/dev/stdout >&-": "closed", "/dev/fd/7": "Bad file", "/dev/full": "No space",
+                      "- >/dev/full": "No space"}.items():
         assert said in shell(ctl, f"holdfastctl {command} {way}", 1).err
     assert "too large" in shell(ctl, f"trap '' XFSZ; ulimit -f 0; holdfastctl {command} large", 1).err
     assert not list(got.parent.glob("large*"))
@@ -84,8 +85,9 @@ def test_files_are_read_as_editors_save_them(nodes):
     ctl("put a 1")
     token = guarded([node])[0].admin
     own, right, other = (pathlib.Path(p).read_text() for p in (authority.issue("app"), authority.path, authority.issue("other")))
-    bundle = re.search("-+BEGIN CERT.*?END CERTIFICATE-+\n", other, re.S)[0] + right.replace("\n", "\n  ").replace("-----BEGIN", "  -----BEGIN")
-    settings = f'# mine\nendpoints = "{node.https}"\ntoken_file = ~/token\ntls_ca = ca\ntls-certificate = own\ntls_key = own\noutput =\u00a0json\n'
+    bundle = re.search("-+BEGIN CERT.*?END CERTIFICATE-+\n", other, re.S)[0] + "  " + right.replace("\n", "\n  ")
+    settings = f'# mine\nendpoints = "{node.https}"\ntoken_file = ~/token\ntls_ca = ca\n'
+    settings += 'tls-certificate = own\ntls_key = own\noutput =\u00a0json\n'
     del ctl.env["HOLDFAST_ENDPOINTS"]
     for encoding, end in (("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-16-le", "\n"), ("utf-8", "\r")):
         for name, text in {"conf": settings, "token": f" {token} \n", "ca": bundle, "own": own}.items():
@@ -104,7 +106,8 @@ def test_no_text_is_reordered_or_hidden_on_a_terminal(nodes):
     odd = "\u202e\u2066\u200b\u2028"
     ctl(f"put 'é{odd}' 'v{odd}'")
     ctl(f"access set app 'read:{odd}'")
-    for line in ("list --values", f"get 'é{odd}'", "list -o json", "export", "export '' /dev/stderr", "watch --since 1 -n 1", "access list", "list -0"):
+    for line in ("list --values", f"get 'é{odd}'", "list -o json", "export", "export '' /dev/stderr",
+                 "watch --since 1 -n 1", "access list", "list -0"):
         assert not set(odd) & set(ctl.on_terminal(line)), line
     assert ctl("list").out.startswith("é\\xe2\\x80\\xae")
     answer = json.dumps({"error": odd, "members": [{"id": odd, "role": "voter"}]}).encode()
