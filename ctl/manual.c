@@ -13,6 +13,7 @@ static const char introduction[] =
     ".PP\nIf an endpoint fails, the next one gets the request, until the timeout.\n"
     "If one is silent for a third of the timeout, another attempt begins on a new connection.\n"
     "A command stays in the cluster that has answered first; in any other its status is 8.\n"
+    "Nodes of older versions do not name their cluster in each answer, so only watch checks them.\n"
     "If no endpoint accepts a connection, the command fails at once.\n"
     "A write of keys or leases carries an idempotency key, so it takes effect only once.\n"
     "Any other change is repeated only if it has certainly not taken effect.\n"
