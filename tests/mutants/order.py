@@ -22,6 +22,7 @@ class Trial:
     seeds: range = range(0)
     # Of its run with the sources as they are:
     seconds: float = 0
+    fails: bool = False
     cases: list = dataclasses.field(default_factory=list)
 
 
