@@ -12,8 +12,8 @@
 
 /*
  * Every row of every dialect, with everything that could change what its request means: the row declares that it
- * honours it, and then it makes a difference; or the request is refused with a sentence that names it. A new row needs
- * a sample here.
+ * honours it, and then it makes a difference; or it is harmless there, and makes none; or the request is refused with a
+ * sentence that names it. A new row needs a sample here.
  */
 static const struct dialect *const dialects[] = { &native, &m2, &shared_key, &raft_kv_example, NULL };
 static const struct limits limits = { 64, 64, 1024 };
@@ -125,9 +125,9 @@ static void free_outcome(struct outcome *o)
 
 static void put_operation(struct buf *to, const struct operation *op)
 {
-	buf_printf(to, "%d %d %llu %llu %d %d %d %d %llu ", op->kind, op->level,
-	    (unsigned long long)op->time_ms, (unsigned long long)op->min_revision, op->note.stale,
-	    op->note.verbose, op->note.shape.keys_only, op->note.any, (unsigned long long)op->note.revision);
+	buf_printf(to, "%d %d %llu %llu %d %d %d ", op->kind, op->level, (unsigned long long)op->time_ms,
+	    (unsigned long long)op->min_revision, op->note.stale, op->note.verbose, op->note.shape.keys_only);
+	buf_append(to, blob_bytes(op->note.tags));
 	buf_printf(to, "%u ", op->wait_ms);
 	buf_append(to, op->token);
 	buf_append_text(to, " ");
@@ -266,7 +266,46 @@ static bool honours_header(const struct route *r, const char *name)
 static bool needs_no_header(const struct route *r, const char *name)
 {
 	return (strcmp(r->pattern, "/v1/leases/*/renew") == 0 && strcmp(name, "Idempotency-Key") == 0) ||
-	       (strcmp(r->pattern, "/keys/*") == 0 && strcmp(name, "Holdfast-Fence") == 0);
+	       strcmp(r->pattern, "/keys/*") == 0;
+}
+
+static bool is_listed(const char *word, const char *list)
+{
+	char blanked[64];
+
+	snprintf(blanked, sizeof(blanked), " %s ", word);
+	return strstr(list, blanked) != NULL;
+}
+
+/* The table of docs/HTTP.md "Requests". */
+static bool is_harmless(const struct http_client_answer *a, const char *name)
+{
+	const struct route *r = a->row;
+	bool reads = (r->flags & ROUTE_WRITE) == 0;
+
+	if (is_listed(name, " Range If-Range If-Modified-Since "))
+		return true;
+	if (is_listed(name, " If-None-Match If-Unmodified-Since "))
+		return reads;
+	if (is_listed(name, " If-Match "))
+		return reads && (a->dialect->open ||
+				    is_listed(r->pattern, " /v1/status /v1/members /v1/backup /livez /readyz "
+							  "/leader /health /metrics /version "));
+	if (is_listed(name, " Content-Range Content-Encoding "))
+		return a->sample.body[0] == '\0';
+	if (is_listed(name, " Idempotency-Key "))
+		return r->method != METHOD_PUT || strcmp(r->pattern, "/v1/access/*") != 0;
+	return name[0] == 'X' && (r->method == METHOD_ANY || r->method == METHOD_DELETE);
+}
+
+static void expect_same(const struct http_client_answer *a, const char *word, struct outcome o)
+{
+	struct outcome plain = ask_plainly(a);
+
+	if (o.error != ERR_OK || !bytes_equal(buf_bytes(&o.operation), buf_bytes(&plain.operation)))
+		fail_msg("%s %s does not ignore %s", a->method, a->row->pattern, word);
+	free_outcome(&plain);
+	free_outcome(&o);
 }
 
 static void check_headers(const struct http_client_answer *a)
@@ -279,13 +318,16 @@ static void check_headers(const struct http_client_answer *a)
 		snprintf(twice, sizeof(twice), "%s%s", once, once);
 		snprintf(empty, sizeof(empty), "%s:\r\n", name);
 		if (!honours_header(a->row, name)) {
-			expect_named(a, name, ask_with(a, a->sample.query, once));
+			(is_harmless(a, name) ? expect_same : expect_named)(
+			    a, name, ask_with(a, a->sample.query, once));
 			continue;
 		}
 		if (needs_no_header(a->row, name))
 			continue;
 		expect_different(a, name, ask_with(a, a->sample.query, once));
-		expect_named(a, name, ask_with(a, a->sample.query, twice));
+		/* Two lines of tags are one list. */
+		(strcmp(name, "If-Match") == 0 ? expect_different : expect_named)(
+		    a, name, ask_with(a, a->sample.query, twice));
 		expect_named(a, name, ask_with(a, a->sample.query, empty));
 	}
 }
@@ -315,6 +357,8 @@ static void check_parameter(struct http_client_answer a, const char *name, const
 			a.sample = other_samples[i].sample;
 	if (strcmp(name, "wait") == 0 && strcmp(a.row->pattern, "/v1/watch") == 0)
 		value = "3s";
+	if (strcmp(name, "level") == 0 && strcmp(a.row->pattern, "/v1/backup") == 0)
+		value = "linearizable";
 	if (strcmp(name, "ttl") == 0 && a.row->method == METHOD_GET)
 		value = "1";
 	/* If the sample begins with this parameter, the new value replaces it. */
@@ -327,7 +371,12 @@ static void check_parameter(struct http_client_answer a, const char *name, const
 		expect_named(&a, name, ask_with(&a, once, ""));
 		return;
 	}
-	expect_different(&a, name, ask_with(&a, once, ""));
+	/* A write comes after every revision anyway. */
+	if (strcmp(name, "min_revision") == 0 && a.row->method != METHOD_GET &&
+	    strstr(a.sample.body, "get") == NULL)
+		expect_same(&a, name, ask_with(&a, once, ""));
+	else
+		expect_different(&a, name, ask_with(&a, once, ""));
 	if (strcmp(name, "range") == 0) {
 		a.sample.query = once;
 		expect_different(&a, name, ask_with(&a, twice, ""));
@@ -352,11 +401,14 @@ static void check_body(const struct http_client_answer *a)
 	struct http_client_answer more = *a;
 
 	more.more_body = "limit=1";
-	if (!a->dialect->open && (a->row->flags & ROUTE_BODY) == 0)
-		expect_named(a, "body", ask_with(&more, a->sample.query, ""));
+	if (a->dialect->open || (a->row->flags & ROUTE_BODY) != 0)
+		return;
+	expect_named(a, "body", ask_with(&more, a->sample.query, ""));
+	more.more_body = "{}";
+	expect_same(a, "body", ask_with(&more, a->sample.query, ""));
 }
 
-static void no_route_of_ours_ignores_a_body(void **state)
+static void no_route_of_ours_ignores_parameters_in_a_body(void **state)
 {
 	(void)state;
 	for_every_row(check_body);
@@ -408,7 +460,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(no_route_ignores_a_header_that_changes_the_request),
 		cmocka_unit_test(no_route_of_ours_ignores_a_parameter),
-		cmocka_unit_test(no_route_of_ours_ignores_a_body),
+		cmocka_unit_test(no_route_of_ours_ignores_parameters_in_a_body),
 		cmocka_unit_test(dialects_pass_over_parameters_that_their_originals_passed_over),
 		cmocka_unit_test(headers_that_change_nothing_are_passed_over),
 	};
