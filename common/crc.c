@@ -69,7 +69,7 @@ static bool has_crc_instruction(void)
 	return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
 }
 
-/* In assembly, because gcc and clang enable the intrinsics of arm_acle.h for one function in different ways. */
+/* In assembly, because gcc and clang enable their intrinsics for one function in different ways. */
 static uint32_t update_by_instruction(uint32_t crc, const uint8_t *at, size_t size)
 {
 	for (; size >= 8; at += 8, size -= 8) {
