@@ -81,13 +81,15 @@ static void take_title(void)
 
 static void signal_job(const struct guard *g, int number, struct notice spared)
 {
-	if (!g->program.leads || spared.target == -g->program.pid) {
+	pid_t known = g->program.leads ? -g->program.pid : g->program.pid;
+
+	if ((g->program_ended && !g->program.leads) || spared.target == known) {
 		offspring_signal(number, spared.target, spared.number);
 		return;
 	}
-	/* One call for the group also reaches a process that is being forked. */
-	kill(-g->program.pid, number);
-	offspring_signal(number, -g->program.pid, 0);
+	/* This call needs no /proc. For a group, it also reaches a process that is being forked. */
+	kill(known, number);
+	offspring_signal(number, known, 0);
 }
 
 static void pass_signal_on(struct guard *g, int number, bool from_terminal)

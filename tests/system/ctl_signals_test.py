@@ -150,3 +150,17 @@ def test_job_control_of_a_terminal(ctl):
     shell.kill()
     shell.wait()
     wait_until(lambda: not requests.get(ctl.node.url + "/v1/locks/j", timeout=PATIENCE).json()["held"])
+
+
+def test_the_command_is_stopped_where_proc_does_not_show_it(ctl):
+    """On a terminal it has no process group of its own, and the /proc of another PID namespace hides its id."""
+    apart = ["unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child"]
+    if subprocess.run([*apart, "true"], check=False).returncode != 0:
+        pytest.skip("no user namespaces")
+    master, slave = pty.openpty()
+    script = "trap 'echo terminated; exit' TERM; holdfastctl lease revoke $HOLDFAST_LEASE >/dev/null; while sleep 0.05; do :; done"
+    command = ["setsid", "-c", *apart, "holdfastctl", "lock", "j", "--ttl", "3s", "--", "sh", "-c", script]
+    with os.fdopen(master), os.fdopen(slave):
+        holder = subprocess.Popen(command, 0, None, slave, subprocess.PIPE, subprocess.PIPE, env=ctl.env, cwd=ctl.directory)
+        ctl.pids.append(holder.pid)
+        assert ctl.finish(holder, 75, None).out == "terminated\n"
