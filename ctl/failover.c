@@ -33,6 +33,12 @@ struct failover {
 
 static size_t position;
 static bool token_has_worked, token_is_given_up;
+static struct span silence_most = { INT64_MAX };
+
+void failover_limit_silence(struct span most)
+{
+	silence_most = most;
+}
 
 size_t failover_position(void)
 {
@@ -215,7 +221,7 @@ static void review_attempt(struct failover *f, size_t i)
 
 		on_attempt_ended(f, &ended);
 	} else if (may_overlap(f->q) && !a->overtaken && !a->trip->streamed &&
-		   trip_silence(a->trip).ns > f->q->timeout.ns / SHARES_MOST) {
+		   trip_silence(a->trip).ns > MIN(f->q->timeout.ns / SHARES_MOST, silence_most.ns)) {
 		a->overtaken = f->hope = true;
 		plan_next_attempt(f);
 	}

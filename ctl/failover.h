@@ -12,6 +12,9 @@
  * a single endpoint, which may be a proxy in front of a node that hangs.
  */
 
+/* From now on, the next attempt begins after this much silence at the latest. */
+void failover_limit_silence(struct span most);
+
 /* Takes the query. */
 struct verdict failover_try(struct query *q);
 

@@ -19,6 +19,12 @@
 /* Percent of the time to live, since the last renewal. The rest allows for clocks of different speed. */
 enum { RENEW_AT = 20, TERMINATE_AT = 70, KILL_AT = 90 };
 
+/* The timeout may be longer than the lease lives, and one silent connection must not use that up. */
+static void hurry_for_lease(uint64_t ttl_ms)
+{
+	failover_limit_silence(span_ms((int64_t)(ttl_ms / 3)));
+}
+
 static struct instant instant_of_mark(const struct tenure *t, int percent)
 {
 	return instant_add(t->renewed, (struct span){ t->ttl.ns / 100 * percent });
@@ -47,6 +53,7 @@ static struct verdict renew_tenure(struct tenure *t, struct span within, bool (*
 	if (v.status == EXIT_OK && text_span_ms(bytes_text(doc_text(trip_json(v.trip), "ttl")), &ms)) {
 		t->renewed = v.trip->began;
 		t->ttl = span_ms((int64_t)ms);
+		hurry_for_lease(ms);
 	}
 	return v;
 }
@@ -57,10 +64,14 @@ struct tenure tenure_begin(void)
 
 	option_exclude(OPT_LEASE, OPT_TTL);
 	if (!option_given(OPT_LEASE)) {
-		struct query q =
-		    lease_query_grant(option_given(OPT_TTL) ? option_text(OPT_TTL) : TTL_DEFAULT);
-		json_t *answer = failover_ask(&q);
+		const char *ttl = option_given(OPT_TTL) ? option_text(OPT_TTL) : TTL_DEFAULT;
+		struct query q = lease_query_grant(ttl);
+		json_t *answer;
+		uint64_t ms;
 
+		if (text_span_ms(bytes_text(ttl), &ms))
+			hurry_for_lease(ms);
+		answer = failover_ask(&q);
 		t.lease = argument_number(doc_text(answer, "lease"), "the new lease");
 		json_decref(answer);
 	}

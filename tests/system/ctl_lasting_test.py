@@ -84,6 +84,20 @@ def test_a_silent_connection_costs_only_a_part_of_the_time(nodes):
         assert {name: (proxy.swallowed, p.returncode) for name, (proxy, p) in started.items()} == dict.fromkeys(started, (1, 0))
 
 
+def test_a_silent_connection_does_not_use_up_a_lease_before_its_job(nodes):
+    """The timeout is far longer than the time to live."""
+    ctl, node = ready(nodes)
+    holder = ctl.start("lock j -- sh -c 'echo; read _'")
+    next_line(holder)
+    with Proxy(node, nth(b"/renew")) as first, Proxy(node, nth(b"PUT")) as key, Proxy(node, nth(b"/renew", 2)) as waiting:
+        started = [ctl.start(f"-e {proxy.http} {line} --ttl 3s -- true")
+                   for proxy, line in ((first, "run"), (key, "run k v"), (waiting, "lock j"))]
+        wait_until(lambda: waiting.swallowed)
+        ctl.finish(holder, stdin=b"\n")
+        assert [p.wait(PATIENCE) for p in started] == [0, 0, 0]
+        assert first.swallowed == key.swallowed == 1
+
+
 def test_a_slow_answer_still_counts(nodes):
     """The first attempt is answered only after the second has begun, and the second never."""
     ctl, node = ready(nodes)
