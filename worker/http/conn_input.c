@@ -147,11 +147,13 @@ static bool take_head(struct conn *c)
 		c->phase = CONN_HEAD;
 		conn_set_deadline(c, c->server->options.header);
 	}
-	found = head_find(&c->search, in, &size);
+	/* Bytes beyond the limit do not count, or the error would depend on how many have arrived. */
+	found = head_find(&c->search,
+	    bytes_of(in.data, in.size < SERVER_HEAD_BYTES_MAX ? in.size : SERVER_HEAD_BYTES_MAX), &size);
 	if (found == HEAD_BAD)
 		conn_refuse_unread(c, ERR_BAD_REQUEST,
 		    "every line of the head must end with CR LF, and none may begin with a space");
-	else if (found == HEAD_WHOLE ? size > SERVER_HEAD_BYTES_MAX : in.size > SERVER_HEAD_BYTES_MAX)
+	else if (found == HEAD_MORE && in.size > SERVER_HEAD_BYTES_MAX)
 		refuse_head(c);
 	else if (found == HEAD_WHOLE)
 		begin_request(c, in, size);
