@@ -39,7 +39,7 @@ struct watch {
 	struct span time; /* for the first read */
 	struct instant sent; /* when its last piece was */
 	bool has_request; /* a read waits in r->pendings, under the client's id */
-	bool trial; /* the read under way asks for a small piece */
+	uint32_t asked; /* bytes, by the read under way */
 	bool large; /* its next piece was too large for an HTTP worker that is short of memory */
 	bool in_tree; /* always while it is live; while it is behind, until a feed touches it */
 	uint64_t quiet_after; /* behind and in the tree: no feed after this revision has touched it */
@@ -65,7 +65,7 @@ struct watches {
 	struct instant sweep_at;
 	struct instant led_at; /* when this node last had a leader that can send it entries */
 	struct buf piece;
-	struct buf large; /* the kv_watch whose trial has failed last */
+	struct buf large; /* the last kv_watch whose piece had a large event */
 };
 
 /* --- stages --- */
@@ -358,9 +358,10 @@ static enum err take_watch_result(struct replica *r, struct watch *w, struct byt
 										       : ERR_INTERNAL;
 }
 
-static void drop_watch_piece(struct watches *all, struct watch *w)
+/* A piece that is much larger than was asked for has a large event. Another may just have many small ones. */
+static void drop_watch_piece(struct watches *all, struct watch *w, size_t bytes)
 {
-	if ((w->large = w->trial)) {
+	if ((w->large = bytes > w->asked + READ_SMALL_BYTES / 2)) {
 		buf_clear(&all->large);
 		kv_watch_put(&all->large, &w->wants);
 	}
@@ -375,7 +376,7 @@ static void take_watch_read(struct replica *r, void *arg, const struct ipc_answe
 	w->has_request = false;
 	w->large = false;
 	if (w->stage == WATCH_READING && a->result.size > READ_SMALL_BYTES && unsent_for(r, w).watches_full) {
-		drop_watch_piece(r->watches, w);
+		drop_watch_piece(r->watches, w, a->result.size);
 		return;
 	}
 	e = a->error != ERR_OK ? (enum err)a->error : take_watch_result(r, w, a->result);
@@ -434,7 +435,7 @@ static uint32_t credit_of(const struct watch *w)
 					       : UINT32_MAX;
 }
 
-/* A crowd often waits for the same event, and each trial would read it. */
+/* A crowd often waits for the same event, and each would read it in vain. */
 static bool is_known_large(struct watches *all, const struct watch *w)
 {
 	if (w->large)
@@ -454,9 +455,9 @@ static void read_next_piece(struct replica *r, struct watch *w)
 		move_watch(r->watches, w, WATCH_STALLED);
 		return;
 	}
-	w->trial = u.watches_full;
-	if (w->trial && bytes > READ_SMALL_BYTES / 2)
+	if (u.watches_full && bytes > READ_SMALL_BYTES / 2)
 		bytes = READ_SMALL_BYTES / 2;
+	w->asked = bytes;
 	move_watch(r->watches, w, WATCH_READING);
 	read_for_watch(r, w, (struct request){ .level = LEVEL_STALE, .time = r->o.request }, bytes);
 }
