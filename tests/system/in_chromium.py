@@ -27,14 +27,16 @@ LOADS = {
         <link rel=preload as=image href="URL"><style>@import "URL"; body {background: url("URL")}</style><script src="URL"></script>
         <meta http-equiv=refresh content="0; url=URL"><img src="URL"><video src="URL" poster="URL"></video><iframe src="URL"></iframe>
         <iframe srcdoc="<img src='URL'>"></iframe><object data="URL"></object><embed src="URL">shown""",
-    "image/svg+xml": '<svg xmlns="http://www.w3.org/2000/svg"><image href="URL" width="9" height="9"/><use href="URL#a"/><text>shown</text></svg>',
+    "image/svg+xml": '<svg xmlns="http://www.w3.org/2000/svg"><image href="URL" width="9" height="9"/>'
+    '<use href="URL#a"/><text>shown</text></svg>',
     "application/xml": '<?xml-stylesheet type="text/css" href="URL"?><a><img xmlns="http://www.w3.org/1999/xhtml" src="URL"/>shown</a>',
 }
 
 
 @pytest.fixture(name="port")
 def site_port(tmp_path):
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(http.server.SimpleHTTPRequestHandler, directory=tmp_path)) as site:
+    handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=tmp_path)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as site:
         threading.Thread(target=site.serve_forever).start()
         yield site.server_port
         site.shutdown()
