@@ -24,7 +24,7 @@ struct shared_body *shared_body_ref(struct shared_bodies *all, struct bytes body
 	const uint64_t key[2] = { body.size, crc32c(0, body) };
 	struct shared_body *found, *b;
 
-	HASH_FIND(hh, all->table, key, sizeof(key), found);
+	HASH_FIND_BYHASHVALUE(hh, all->table, key, sizeof(key), (unsigned)key[1], found);
 	if (found != NULL && bytes_equal(shared_body_bytes(found), body)) {
 		found->references++;
 		return found;
@@ -33,7 +33,7 @@ struct shared_body *shared_body_ref(struct shared_bodies *all, struct bytes body
 	*b = (struct shared_body){ .key = { key[0], key[1] }, .listed = found == NULL, .references = 1 };
 	memcpy(b->data, body.data, body.size);
 	if (b->listed)
-		HASH_ADD(hh, all->table, key, sizeof(key), b);
+		HASH_ADD_BYHASHVALUE(hh, all->table, key, sizeof(key), (unsigned)key[1], b);
 	all->bytes += body.size;
 	return b;
 }

@@ -103,23 +103,25 @@ void read_account_judge(const struct replica *r, struct read_account *a)
 		a->small_bytes = READ_SMALL_BYTES;
 }
 
+static bool is_account_used(const struct replica *r, const struct read_account *a)
+{
+	return is_waited_in(a) || unsent_of(r, a).all > 0;
+}
+
 void read_accounts_judge(const struct replica *r, struct read_accounts *all)
 {
 	struct read_account *a, *next;
 	size_t count = 0;
 
+	TAILQ_FOREACH (a, all, entry)
+		count += is_account_used(r, a);
 	for (a = TAILQ_FIRST(all); a != NULL; a = next) {
-		bool used = is_waited_in(a) || unsent_of(r, a).all > 0;
-
 		next = TAILQ_NEXT(a, entry);
-		count += used;
-		/* Accounts of HTTP workers stay until read_accounts_forget(). */
-		if (a->remote != 0 && !used)
-			free_account(all, a);
-	}
-	TAILQ_FOREACH (a, all, entry) {
 		a->share = r->o.result_bytes / (count > 0 ? count : 1);
 		read_account_judge(r, a);
+		/* Accounts of HTTP workers stay until read_accounts_forget(). */
+		if (a->remote != 0 && !is_account_used(r, a))
+			free_account(all, a);
 	}
 }
 
