@@ -12,6 +12,7 @@ static const char introduction[] =
     "Options may stand anywhere before \\-\\-. A TIME has a unit: 500ms, 1.5s, 1h30m, 7d.\n"
     ".PP\nIf an endpoint fails, the next one gets the request, until the timeout.\n"
     "If one is silent for a third of the timeout, another attempt begins on a new connection.\n"
+    "Under a lease, a third of its time to live is enough for that.\n"
     "A command stays in the cluster that has answered first; in any other its status is 8.\n"
     "Nodes of older versions do not name their cluster in each answer, so only watch checks them.\n"
     "If no endpoint accepts a connection, the command fails at once.\n"
