@@ -177,26 +177,32 @@ static void files_are_read_back_to_their_end(void **state)
 
 /* ---- backups ---- */
 
-static void backup_that_fails_its_hash_is_damage_and_has_no_end(void **state)
+static bool backup_differs(void)
 {
 	struct table *aside = mem_table_new();
-	struct image_load *load = image_load_begin(NULL, FEATURE_LEVEL_MOST);
 	struct image_scan *scan;
 	struct buf frames = { 0 };
-	bool more;
+	bool more = true, differs;
 
-	(void)state;
-	lose_a_write("k07");
 	assert_int_equal(image_scan_begin(&scan, d.kv, aside, 1), ERR_OK);
-	assert_int_equal(image_scan_read(scan, SIZE_MAX, &frames, &more), ERR_DAMAGED);
-	assert_true(image_scan_differs(scan));
-	assert_int_equal(image_load_frames(load, buf_bytes(&frames)), ERR_OK);
-	assert_int_equal(image_load_end(load), ERR_DAMAGED);
-	assert_non_null(strstr(image_load_why(load), "the end is missing"));
-	image_load_free(load);
+	while (more) {
+		assert_false(image_scan_differs(scan));
+		drive_put(&d, "k11", "meanwhile");
+		assert_int_equal(image_scan_read(scan, 200, &frames, &more), ERR_OK);
+	}
+	differs = image_scan_differs(scan);
 	image_scan_end(scan);
 	mem_table_free(aside);
 	buf_free(&frames);
+	return differs;
+}
+
+static void backup_finds_a_lost_write(void **state)
+{
+	(void)state;
+	assert_false(backup_differs());
+	lose_a_write("k07");
+	assert_true(backup_differs());
 }
 
 int main(void)
@@ -211,7 +217,7 @@ int main(void)
 		TEST(key_that_only_a_scan_finds_is_damage),
 		TEST(scan_that_goes_back_is_damage),
 		TEST(files_are_read_back_to_their_end),
-		TEST(backup_that_fails_its_hash_is_damage_and_has_no_end),
+		TEST(backup_finds_a_lost_write),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

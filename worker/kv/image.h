@@ -25,7 +25,7 @@ uint64_t image_scan_index(const struct image_scan *s);
 enum err image_scan_read(struct image_scan *s, size_t bytes_max, struct buf *out, bool *more);
 /* Did image_scan_read() fail because of the scratch table? The state is sound then. */
 bool image_scan_is_spoilt(const struct image_scan *s);
-/* Did it fail, with ERR_DAMAGED and without the END frame, because the records do not add up to the state hash? */
+/* Has it come to its end, with records that do not add up to the state hash? The state is damaged then. */
 bool image_scan_differs(const struct image_scan *s);
 /* Accepts NULL. */
 void image_scan_end(struct image_scan *s);

@@ -310,8 +310,6 @@ enum err image_scan_read(struct image_scan *s, size_t bytes_max, struct buf *out
 		if (e == ERR_OK)
 			e = put_records(s, out, &left, out->size == before);
 	} while (e == ERR_OK && s->table <= TABLE_ACCESS && left > 0);
-	if (e == ERR_OK && image_scan_differs(s))
-		e = ERR_DAMAGED;
 	if (e == ERR_OK && s->table > TABLE_ACCESS)
 		put_end(s, out);
 	*more = !s->end_sent;
@@ -325,5 +323,5 @@ bool image_scan_is_spoilt(const struct image_scan *s)
 
 bool image_scan_differs(const struct image_scan *s)
 {
-	return s->table > TABLE_ACCESS && !hash_equal(s->hash, s->meta.hash);
+	return s->end_sent && !hash_equal(s->hash, s->meta.hash);
 }

@@ -64,6 +64,7 @@ static enum err run_slice(struct replica *r, struct work *work)
 		log_errorx("the state is damaged reason=\"the records of a backup or an image do not add up "
 			   "to the state hash\"");
 		metric_add(r->metrics->scrub_failures_total, 1);
+		return ERR_DAMAGED;
 	}
 	w->spoilt = image_scan_is_spoilt(s);
 	return w->spoilt ? ERR_OK : e;
