@@ -1,6 +1,7 @@
 /* The command backup. It checks with the code that restores. */
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -36,8 +37,9 @@ static void end_backup_check(struct backup_check *b)
 static void restart_backup_check(struct backup_check *b, struct draft *copy)
 {
 	end_backup_check(b);
+	/* Checksums and hash are the same at any level, and backups must go on when a cluster is upgraded. */
 	*b = (struct backup_check){
-		.load = image_load_begin(NULL, FEATURE_LEVEL_MOST), .copy = copy, .freshness = b->freshness
+		.load = image_load_begin(NULL, UINT_MAX), .copy = copy, .freshness = b->freshness
 	};
 }
 
@@ -62,11 +64,19 @@ static bool on_backup_piece(void *arg, struct bytes piece)
 
 static int judge_backup(struct backup_check *b)
 {
+	struct image_head head;
+
 	if (b->error == ERR_OK && (b->error = image_load_frames(b->load, buf_bytes(&b->rest))) == ERR_OK)
 		b->error = image_load_end(b->load);
 	output_live("");
 	if (b->error == ERR_OK)
 		return EXIT_OK;
+	if (image_load_head(b->load, &head) && head.level > FEATURE_LEVEL_MOST) {
+		remark("the backup is damaged, or has more than this version knows at feature level %u; "
+		       "upgrade: %s",
+		    head.level, image_load_why(b->load));
+		return EXIT_FAILED;
+	}
 	remark("the backup %s: %s", b->error == ERR_VERSION ? "cannot be checked" : "is damaged",
 	    image_load_why(b->load));
 	return b->error == ERR_VERSION ? EXIT_FAILED : EXIT_DAMAGED;

@@ -10,8 +10,6 @@
 #include "ctl/output.h"
 #include "ctl/signals.h"
 
-#define SIGNALLED 128
-
 static struct program running; /* that of program_run() */
 
 static bool is_in_foreground(void)

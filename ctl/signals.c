@@ -3,8 +3,6 @@
 #include <errno.h>
 #include <stddef.h>
 
-#define SIGNALLED 128
-
 static volatile sig_atomic_t caught;
 static void (*volatile relay_signal)(int number, bool from_terminal);
 

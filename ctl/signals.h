@@ -6,6 +6,9 @@
 
 /* The signals that would end holdfastctl, and that it can pass on instead. Ignored ones stay ignored, as under nohup. */
 
+/* Plus the number of a signal: the exit status of what it has ended. */
+#define SIGNALLED 128
+
 /* From now on they are noted. */
 void signals_catch(void);
 /* 128 plus the last of them, as an exit status; 0: none has come. */

@@ -174,6 +174,19 @@ def read_backup(data, sums=True):
     return backup
 
 
+def with_level(data, level):
+    """The same backup, with a head that names this feature level."""
+    frames, crc, changed = Reader(data), 0, b""
+    while frames.left():
+        size, _ = frames.number("I"), frames.number("I")
+        payload = frames.raw(size)
+        if not changed:
+            payload = payload[:-10] + struct.pack("<H", level) + payload[-8:]
+        crc = crc32c(crc, payload)
+        changed += struct.pack("<II", size, crc) + payload
+    return changed
+
+
 def written(history):
     """{key: [(revision, value or None)]} of the acknowledged writes, and {key: {value}} of those whose outcome is unknown."""
     known, unknown = collections.defaultdict(list), collections.defaultdict(set)

@@ -11,7 +11,7 @@ import tarfile
 
 import pytest
 
-from backup_file import read_backup
+from backup_file import read_backup, with_level
 from credentials import Authority, new_secret, with_https, with_secrets, write_private
 from ctl import Ctl, Relay, ready
 from documents import examples, read
@@ -302,6 +302,9 @@ def test_only_a_whole_backup_gets_its_name(nodes):
     assert ctl.json("backup --verify backup")["revision"] == read_backup(ctl("backup -").raw).revision
     for damaged in (b"", whole[:-1], whole[:-25], whole + b"x", whole.replace(b"XYZ", b"xyz", 1)):
         ctl("backup --verify -", 10, damaged)
+    later = with_level(whole, 1000)
+    ctl("backup --verify -", 0, later)
+    assert "upgrade" in ctl("backup --verify -", 1, later[:-25]).err
 
 
 def test_config_and_support(nodes):
