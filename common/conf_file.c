@@ -40,13 +40,42 @@ static bool check_comment_marks(const struct conf_option *o, const struct ini_en
 	bool clear = e->value[0] != '#' && strstr(e->value, " #") == NULL && strstr(e->value, "\t#") == NULL;
 
 	for (const char *at = e->value; clear && (at = strchr(at, ';')) != NULL;)
-		clear = conf_input_is_item(o, ++at);
+		clear = conf_input_is_item(o, e->value, ++at);
 	if (clear || e->quoted)
 		return true;
 	buf_printf(why,
 	    "[%s] %s: %s: put blanks around the # or ; of a comment, or quotation marks around the value",
 	    o->section, o->name, e->value);
 	return false;
+}
+
+/* Appends the items with which a comment begins, each with its semicolon. Returns the rest of the comment. */
+static const char *take_commented_items(
+    const struct conf_option *o, const struct ini_entry *e, struct buf *items)
+{
+	const char *rest = e->comment;
+
+	while (rest[0] == ';' && e->value[0] != '\0') {
+		const char *next = rest + strspn(rest, "; \t");
+		char *item = bytes_dup_text(bytes_of(next, strcspn(next, ";#")));
+		bool is_item = conf_input_is_item(o, e->value, item);
+
+		if (is_item) {
+			buf_printf(items, "; %s", item);
+			rest = next + strlen(item);
+		}
+		free(item);
+		if (!is_item)
+			break;
+	}
+	return rest;
+}
+
+static void warn_of_comment(
+    const struct reading *r, const struct conf_option *o, const struct ini_entry *e, const char *comment)
+{
+	log_warnx("%s:%u: [%s] %s: \"%s\" is a comment, and no part of the list", r->path, e->line,
+	    o->section, o->name, comment);
 }
 
 /*
@@ -56,31 +85,28 @@ static bool check_comment_marks(const struct conf_option *o, const struct ini_en
 static char *settle_comment(
     const struct reading *r, const struct conf_option *o, const struct ini_entry *e, struct buf *why)
 {
-	struct buf value = { 0 };
-	const char *rest = e->comment;
-	char *result;
+	struct buf items = { 0 };
+	const char *rest = take_commented_items(o, e, &items);
+	char *result = NULL;
 
-	if (rest[0] != ';' || e->value[0] == '\0' || !conf_input_is_item(o, rest + 1))
-		return xstrdup(e->value);
-	if (strchr(e->value, ',') != NULL) {
-		log_warnx("%s:%u: [%s] %s: \"%s\" is a comment, and no part of the list", r->path, e->line,
-		    o->section, o->name, rest);
-		return xstrdup(e->value);
-	}
-	if (strcmp(o->section, "http") == 0 || strcmp(o->section, "peer") == 0) {
+	if (items.size > 0 && strchr(e->value, ',') != NULL) {
+		warn_of_comment(r, o, e, e->comment);
+		result = xstrdup(e->value);
+	} else if (items.size > 0 && (strcmp(o->section, "http") == 0 || strcmp(o->section, "peer") == 0)) {
 		buf_printf(why,
 		    "[%s] %s: \"%s\" may be a comment or a part of the list; separate items with commas, and "
 		    "begin a comment with #",
-		    o->section, o->name, rest);
-		return NULL;
+		    o->section, o->name, e->comment);
+	} else {
+		if (items.size > 0)
+			log_warnx("%s:%u: [%s] %s: the semicolon is read as a comma; begin a comment with #",
+			    r->path, e->line, o->section, o->name);
+		/* It may be a mistyped member, and too few would form a cluster of their own. */
+		if (strcmp(o->type, "members") == 0 && rest[0] == ';' && strchr(rest, '=') != NULL)
+			warn_of_comment(r, o, e, rest);
+		result = xasprintf("%s%s", e->value, buf_text(&items));
 	}
-	buf_append_text(&value, e->value);
-	for (size_t size; rest[0] == ';' && conf_input_is_item(o, rest + 1); rest += size)
-		buf_append(&value, bytes_of(rest, size = 1 + strcspn(rest + 1, ";")));
-	log_warnx("%s:%u: [%s] %s: the semicolon is read as a comma; begin a comment with #", r->path,
-	    e->line, o->section, o->name);
-	result = xstrdup(buf_text(&value));
-	buf_free(&value);
+	buf_free(&items);
 	return result;
 }
 

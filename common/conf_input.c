@@ -32,20 +32,19 @@ char *conf_input_clean(const char *literal)
 
 /* --- lists --- */
 
+/* "was n1=host:9000" is a comment. */
 static bool is_typed_member(const char *item)
 {
 	const char *equals = strchr(item, '=');
-	struct addr a;
+	struct bytes id;
+	char *strict;
+	bool valid;
 
-	return equals != NULL && addr_parse(encoding_strip(bytes_text(equals + 1)), &a);
-}
-
-/* A word alone could be a host, but is more likely a comment. */
-static bool is_typed_endpoint(const char *item)
-{
-	char *strict = strchr(item, ':') != NULL ? addr_input_http(bytes_text(item)) : NULL;
-	bool valid = strict != NULL;
-
+	if (equals == NULL)
+		return false;
+	id = encoding_strip(bytes_of(item, (size_t)(equals - item)));
+	strict = addr_input_peer(encoding_strip(bytes_text(equals + 1)));
+	valid = strict != NULL && id.size > 0 && memchr(id.data, ' ', id.size) == NULL;
 	free(strict);
 	return valid;
 }
@@ -55,6 +54,17 @@ static bool is_typed_name(const char *item)
 	size_t last = strlen(item) - 1;
 
 	return strchr(item, ' ') == NULL && strpbrk(item, "0123456789.*") != NULL && item[last] != '.';
+}
+
+/* A plain word could be a host, but is more likely a comment. */
+static bool is_typed_endpoint(const char *item)
+{
+	char *strict =
+	    strchr(item, ':') != NULL || is_typed_name(item) ? addr_input_http(bytes_text(item)) : NULL;
+	bool valid = strict != NULL;
+
+	free(strict);
+	return valid;
 }
 
 static bool is_typed_cpu(const char *item)
@@ -94,12 +104,15 @@ static const struct list_kind *find_list_kind(const struct conf_option *o)
 	return NULL;
 }
 
-bool conf_input_is_item(const struct conf_option *o, const char *text)
+/* After an address with a port, "rack=b" and "db2" are comments. */
+bool conf_input_is_item(const struct conf_option *o, const char *list, const char *text)
 {
 	const struct list_kind *kind = find_list_kind(o);
 	char *item = bytes_dup_text(encoding_strip(bytes_of(text, strcspn(text, ",;"))));
 	bool is = kind != NULL && item[0] != '\0' && kind->is_item(item);
 
+	if (is && (kind->is_item == is_typed_member || kind->is_item == is_typed_endpoint))
+		is = strchr(item, ':') != NULL || strchr(list, ':') == NULL;
 	free(item);
 	return is;
 }

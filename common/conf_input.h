@@ -21,8 +21,8 @@ enum err conf_input_set(
 /* Returns the value of a flag or variable without the quotation marks and spaces around it. The caller frees it. */
 char *conf_input_clean(const char *literal);
 
-/* Does the text begin with something that could be an item of this option's list? False for other options. */
-bool conf_input_is_item(const struct conf_option *o, const char *text);
+/* Does the text begin with something that could be a further item of `list`, this option's value? False for other options. */
+bool conf_input_is_item(const struct conf_option *o, const char *list, const char *text);
 
 /* For conf_complete(): chooses between the clean id and the literal one. */
 enum err conf_input_settle_id(struct conf *c, struct buf *why);

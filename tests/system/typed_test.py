@@ -56,6 +56,12 @@ def test_an_option_on_the_line_of_its_section_counts(nodes):
         get_over_tls(node, a)
 
 
+def test_a_comment_that_may_be_a_mistyped_member_is_named(nodes):
+    text = "[node]\nid = n1\n[cluster]\nmembers = n1=127.0.0.1:9000 ; n2=127.0.0.2:900O\n"
+    out, err = printed(nodes, "-c", save(nodes, "typo.conf", text))
+    assert "members = n1=127.0.0.1:9000\n" in out and '"; n2=127.0.0.2:900O" is a comment' in err
+
+
 def test_every_encoding_gives_the_same_configuration(nodes):
     text = "# é\n[node]\nid = n1\ndata = /srv/é\n"
     wanted = printed(nodes, "-c", save(nodes, "clean.conf", text))
