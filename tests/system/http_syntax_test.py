@@ -25,6 +25,7 @@ CASES = {
     "an upgrade with a body": (head(*PUT, "Connection: Upgrade", "Upgrade: h2c", CHUNKED) + CHUNKS, 200, OPEN),
     "a later minor version": (head("PUT /v1/kv/a HTTP/1.2", "Host: h", CHUNKED) + CHUNKS, 200, OPEN),
     "empty lines first": (b"\r\n\r\n" + head(*PUT, CHUNKED) + CHUNKS, 200, OPEN),
+    "a stray CR first": (b"\r" + head(*PUT, CHUNKED) + CHUNKS, 200, OPEN),
     "a whole URL": (head("PUT HTTP://[::1]:1/v1/kv/a HTTP/1.1", "Host:", CHUNKED) + CHUNKS, 200, OPEN),
     "the host of a URL counts": (head("PUT http://g/v1/kv/a HTTP/1.1", "Host: h", "Origin: http://g", CHUNKED) + CHUNKS, 200, OPEN),
     "a URL without a path": (head("PUT http://h HTTP/1.1", "Host: h"), 405, OPEN),

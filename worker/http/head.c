@@ -271,6 +271,8 @@ static void parse_request(http_parser *parser, struct parse *p, struct bytes hea
 {
 	const uint8_t *blank = memchr(head.data, ' ', head.size);
 
+	while (head.size > 0 && (head.data[0] == '\r' || head.data[0] == '\n'))
+		head = bytes_of(head.data + 1, head.size - 1);
 	p->method = bytes_of(head.data, blank != NULL ? (size_t)(blank - head.data) : 0);
 	p->q->method = method_of(p->method);
 	if (p->q->method == METHOD_OTHER && field_is_token(p->method)) {
