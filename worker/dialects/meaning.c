@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/encoding.h"
 #include "worker/http/text.h"
 
 #define NAME_SHOWN_MAX 40 /* bytes of a client's parameter or header name in an error */
@@ -421,13 +422,10 @@ static bool body_has_name(struct bytes body, const char *name)
 	       bytes_begins(body, bytes_text(field + 1));
 }
 
-enum err meaning_check_unused_body(struct operation *op, struct bytes body, unsigned takes)
+static enum err check_unused_text(struct operation *op, struct bytes body, unsigned takes)
 {
 	const char *found = NULL;
 
-	/* Each name costs a search. */
-	if (body.size > UNUSED_BODY_SEARCHED_MAX)
-		body.size = UNUSED_BODY_SEARCHED_MAX;
 	if (op->note.write && body_has_name(body, "if"))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "this route takes no body; put a condition into If-Match");
@@ -441,4 +439,19 @@ enum err meaning_check_unused_body(struct operation *op, struct bytes body, unsi
 	return operation_refuse(op, ERR_BAD_REQUEST,
 	    "this route takes no body, and this one has %s; put parameters into the query, after a '?'",
 	    found);
+}
+
+enum err meaning_check_unused_body(struct operation *op, struct bytes body, unsigned takes)
+{
+	struct buf converted = { 0 }, why = { 0 };
+	struct bytes text;
+	enum err e;
+
+	/* Each name costs a search. */
+	if (body.size > UNUSED_BODY_SEARCHED_MAX)
+		body.size = UNUSED_BODY_SEARCHED_MAX;
+	e = check_unused_text(op, encoding_read_document(body, &converted, &text, &why) ? text : body, takes);
+	buf_free(&converted);
+	buf_free(&why);
+	return e;
 }
