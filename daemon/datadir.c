@@ -139,6 +139,18 @@ static bool is_companion_file(const char *name)
 	return false;
 }
 
+/* Whoever owns the directory of such a file can log in as its present owner. `data = ~` must not give root's away. */
+static bool is_foreign_login_file(const char *path, const char *name, const struct user *u)
+{
+	static const char *const names[] = { ".ssh", ".profile", ".bashrc", ".bash_profile", ".zshrc" };
+	struct stat st;
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (strcmp(name, names[i]) == 0)
+			return stat(path, &st) == 0 && st.st_uid != u->uid;
+	return false;
+}
+
 /* Then a start changes neither its owner nor its mode. */
 static bool is_private_already(const char *path, const struct user *u)
 {
@@ -156,7 +168,8 @@ static void refuse_foreign(const char *path, const char *what,
 	const struct dirent *e;
 
 	while (d != NULL && (e = readdir(d)) != NULL)
-		if (!is_companion_file(e->d_name) && !is_own(e->d_name, c))
+		if (is_foreign_login_file(path, e->d_name, u) ||
+		    (!is_companion_file(e->d_name) && !is_own(e->d_name, c)))
 			fatalx(EX_CANTCREAT,
 			    "%s cannot be the %s directory: it holds \"%s\", which is not Holdfast's; "
 			    "nothing in it was touched; name a directory that is empty or does not exist, "

@@ -37,3 +37,14 @@ def test_a_companion_does_not_excuse_a_directory_that_others_use(nodes):
     assert node.launch().wait_exit() == 73
     assert 'it holds "bin"' in node.log() and "chmod 700" in node.log()
     assert os.stat(node.data).st_mode & 0o777 == 0o755
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root hands a directory over")
+def test_root_does_not_give_its_home_away(nodes):
+    node = nodes.node(node_user="nobody")
+    os.chmod(nodes.directory, 0o755)
+    os.makedirs(os.path.join(node.data, ".ssh"))
+    node.launch()
+    wait_until(lambda: 'it holds ".ssh"' in node.log() or os.stat(node.data).st_uid != 0, "a verdict")
+    assert os.stat(node.data).st_uid == 0
+    assert node.wait_exit() == 73
