@@ -15,7 +15,8 @@ from nodes import PATIENCE, wait_until
 KEYS, BATCH = 2000, 200
 CLONE_NEWNS = 0x20000
 # The first block that matches belongs to this file. A value reaches them in this order. The last is the head of a leaf.
-BLOCKS = {"raft log": r".*<new1", "log of the state": r".*<old1.*<new1", "page of the state": r"\x01\0\0\0.{20}\x01\x05.*<new1"}
+# Each must match near the start of a request: FUSE reports a later error as a short write, which a loop device ignores.
+BLOCKS = {"raft log": r".*<new1000", "log of the state": r".*<old.*<new", "page of the state": r"\x01\0\0\0.{20}\x01\x05.*<new"}
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not os.path.exists("/dev/fuse"), reason="it takes root and FUSE")
 
 
