@@ -108,3 +108,18 @@ def test_scrubs_beside_writes_and_checkpoints_find_nothing_and_show_when_they_ra
     assert scrape(n1).value("holdfast_scrub_last_time_seconds") >= began
     assert " SCRUB" in Ctl(nodes, n1)("doctor").out
     check_history([load], [n1])
+
+
+def test_members_of_a_cluster_that_grew_by_joins_are_repaired(nodes):
+    """Only their states name the other members: the first entry of the log has the founder alone."""
+    n1 = nodes.node("n1").start()
+    fill(n1, "a")
+    cluster = [n1, *(nodes.node(name, join=n1.http).start() for name in ("n2", "n3"))]
+    wait_until(lambda: [m["role"] for m in status(n1)["members"]] == ["voter"] * 3, "three voters")
+    wait_equal(cluster)
+    stop_and_lose_a_write(n1)
+    wait_repaired(cluster, n1.launch())
+    assert cluster[2].stop() == 0
+    os.unlink(cluster[2].data + "/state/state.db")
+    wait_repaired(cluster, cluster[2].launch())
+    assert [stale(n, "k0007") for n in cluster] == ["a" * 200] * 3

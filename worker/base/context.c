@@ -20,15 +20,33 @@ void fail_with(struct replica *r, int status, const char *why)
 	r->env.fatal(r->env.arg, status, why);
 }
 
+static void put_http_addresses(const struct replica *r, struct buf *out)
+{
+	struct raft_members all = raft_members_of(blob_bytes(raft_config(r->raft)->data));
+	struct raft_member m;
+
+	while (raft_members_next(&all, &m))
+		if ((m.roles & RAFT_GONE) == 0 && m.incarnation != r->identity.incarnation && m.http.size > 0)
+			buf_printf(out, "%s%.*s", out->size > 0 ? ", " : "", (int)m.http.size,
+			    (const char *)m.http.data);
+}
+
 /* Leaves a note, so that the next start repairs this node from the others. Only if there are others to repair it
- * from. */
+ * from. The note names them, because a damaged state cannot. */
 static bool leave_to_repair(struct replica *r, const char *why)
 {
-	struct repair_note n = { REPAIR_FOUND, failed_part(r), (char *)why, (char *)"", (char *)"" };
+	struct repair_note n = { REPAIR_FOUND, failed_part(r), (char *)why, (char *)"", NULL };
+	struct buf others = { 0 };
+	enum err e;
 
-	return r->o.repairs && n.part != PART_NONE && r->raft != NULL &&
-	       raft_config(r->raft)->quorum.incoming.count > 1 &&
-	       repair_note_write(&n, r->env.disk) == ERR_OK;
+	if (!r->o.repairs || n.part == PART_NONE || r->raft == NULL ||
+	    raft_config(r->raft)->quorum.incoming.count < 2)
+		return false;
+	put_http_addresses(r, &others);
+	n.others = (char *)buf_text(&others);
+	e = repair_note_write(&n, r->env.disk);
+	buf_free(&others);
+	return e == ERR_OK;
 }
 
 void fail_by(struct replica *r, enum err e, const char *what)

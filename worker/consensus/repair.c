@@ -18,14 +18,16 @@ static void must_repair(enum err e, const char *what)
 		fatalx(worker_status(e), "the repair cannot %s: %s", what, err_text(e));
 }
 
+/* Without the state, only the founders are known. The cluster may have grown since. */
 static bool knows_others(const struct repair *r, const struct repair_known *k)
 {
+	bool told = r->others[0] != '\0' || r->conf->cluster_join[0] != '\0';
 	struct raft_config c;
 	bool others;
 
 	if (k->members == NULL || !raft_config_get(&c, 1, k->members))
-		return r->conf->cluster_members[0] != '\0' || r->conf->cluster_join[0] != '\0';
-	others = c.quorum.incoming.count > 1;
+		return told || r->conf->cluster_members[0] != '\0';
+	others = c.quorum.incoming.count > 1 || (told && k->members == k->identity.founding);
 	raft_config_free(&c);
 	return others;
 }
@@ -43,7 +45,7 @@ __attribute__((noreturn)) static void refuse(enum replica_part part, const char 
 static char *ask_others(const struct repair *r, enum replica_part part)
 {
 	struct repair_known k;
-	struct spare_check q = { .conf = r->conf };
+	struct spare_check q = { .conf = r->conf, .others = r->others };
 	char *join, *why;
 
 	if (r->conf->node_repair == REPAIR_NO)
@@ -52,7 +54,7 @@ static char *ask_others(const struct repair *r, enum replica_part part)
 	if (k.identity.phase == IDENTITY_REMOVED)
 		refuse(part, "it was removed from its cluster");
 	if (r->conf->node_repair == REPAIR_AUTO && !knows_others(r, &k))
-		refuse(part, "its cluster has no other voters");
+		refuse(part, "it knows of no other voters; if there are some, name them in [cluster] join");
 	q.cluster = k.identity.cluster;
 	q.incarnation = k.identity.incarnation;
 	q.members = blob_bytes(k.members);
@@ -71,8 +73,8 @@ static void lose_state(struct repair *r)
 
 	if (e != ERR_NOT_FOUND) /* the files of the state may be missing altogether */
 		must_repair(e, "set the state aside");
-	r->lost = xasprintf("its state was damaged and is set aside with the ending .%s", suffix);
-	log_warnx("the state is set aside with the ending .%s, and another node will send a new one; remove "
+	r->lost = xasprintf("its state was damaged and is set aside with the ending %s", suffix);
+	log_warnx("the state is set aside with the ending %s, and another node will send a new one; remove "
 		  "the old one when all is well",
 	    suffix);
 	free(join);
@@ -86,7 +88,7 @@ static void set_all_aside(struct repair *r, struct repair_note *n)
 	n->stage = REPAIR_JOIN;
 	must_repair(repair_note_write(n, r->disk), "write its progress to DATA/repair");
 	r->join = xstrdup(n->others);
-	log_warnx("%s was damaged: log, identity and state are set aside with the ending .%s, and this node "
+	log_warnx("%s was damaged: log, identity and state are set aside with the ending %s, and this node "
 		  "comes back "
 		  "as another incarnation, by joining at %s; remove them when all is well",
 	    repair_part_name(n->part), n->aside, n->others);
@@ -133,7 +135,7 @@ void repair_begin(struct repair *r, const struct conf *c, struct disk *d, struct
 	struct repair_note n;
 	enum err e = repair_note_read(&n, d);
 
-	*r = (struct repair){ .conf = c, .disk = d, .tables = ts };
+	*r = (struct repair){ .conf = c, .disk = d, .tables = ts, .others = "" };
 	if (e == ERR_NOT_FOUND)
 		return;
 	must_repair(e, "read DATA/repair");
@@ -141,7 +143,9 @@ void repair_begin(struct repair *r, const struct conf *c, struct disk *d, struct
 	case REPAIR_FOUND:
 		log_warnx("damage was found while this node was running: %s", n.why);
 		r->noted = true;
+		r->others = n.others;
 		repair_damage(r, n.part);
+		r->others = "";
 		break;
 	case REPAIR_ASIDE:
 		set_all_aside(r, &n);

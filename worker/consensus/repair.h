@@ -14,6 +14,7 @@ struct repair {
 	struct disk *disk;
 	struct tables *tables;
 	char *join; /* addresses at which this node must ask to be added again; NULL: it need not */
+	const char *others; /* the members that DATA/repair names, while it is followed; else "" */
 	char *lost; /* why the state is missing; NULL: it is not */
 	bool noted; /* DATA/repair exists, and is to be removed when this start has succeeded */
 	bool tried[PART_STATE + 1]; /* the parts that were already repaired in this start */

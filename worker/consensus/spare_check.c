@@ -56,6 +56,8 @@ static void add_known(struct survey *o)
 			add_address(o, m.http);
 	while (addr_next(&more, &address))
 		add_address(o, address);
+	for (more = bytes_text(o->q->others); addr_next(&more, &address);)
+		add_address(o, address);
 }
 
 static const char *text_in(const json_t *object, const char *name)

@@ -12,6 +12,7 @@ struct spare_check {
 	const struct conf *conf; /* of this node; the addresses in [cluster] join are asked too */
 	uint64_t cluster, incarnation; /* of this node; 0: no longer known */
 	struct bytes members; /* an encoded configuration, perhaps outdated; may be empty */
+	const char *others; /* further addresses to ask, as in [cluster] join; may be empty */
 };
 
 /* Blocks, and repeats the questions until the check passes or `timeout` is over. If it passes, returns true and sets
