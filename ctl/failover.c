@@ -29,6 +29,7 @@ struct failover {
 	struct attempt open[SHARES_MOST];
 	size_t count, failures, foreign_answers;
 	bool decided, doubt, hope, unpinned;
+	bool met_own, met_foreign; /* a node of our cluster has answered, or one of another */
 };
 
 static size_t position;
@@ -162,6 +163,9 @@ static void on_attempt_failed(struct failover *f, const struct attempt *a)
 	json_object_set_new(f->verdict.problems, t->url, json_string_nocheck(trip_problem(t)));
 	f->hope |= (t->sent && t->fault != FAULT_TLS) || t->fault == FAULT_SILENCE;
 	f->foreign_answers = t->fault == FAULT_FOREIGN ? f->foreign_answers + 1 : 0;
+	f->met_foreign |= t->fault == FAULT_FOREIGN;
+	f->met_own |=
+	    t->streamed || (t->status != 0 && (f->unpinned || *trip_header(t, CLUSTER_HEADER) != '\0'));
 	f->decided = t->streamed || (f->doubt && f->q->repeat == REPEAT_NEVER) ||
 		     f->foreign_answers >= MAX(endpoints_count(), SHARES_MOST);
 	if (!a->overtaken)
@@ -258,7 +262,9 @@ struct verdict failover_try(struct query *q)
 	while (f.count > 0)
 		drop_attempt(&f, 0);
 	assert(v->trip != NULL);
-	v->foreign = v->trip->fault == FAULT_FOREIGN && f.foreign_answers >= endpoints_count();
+	v->all_foreign = v->trip->fault == FAULT_FOREIGN && f.foreign_answers >= endpoints_count();
+	v->foreign = v->all_foreign || (f.met_foreign && !f.met_own && v->status == EXIT_UNAVAILABLE &&
+					   v->trip->fault != FAULT_STOPPED);
 	if (v->foreign)
 		v->status = EXIT_COMPACTED;
 	if (f.doubt && !settles_doubt(v))

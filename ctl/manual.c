@@ -14,6 +14,7 @@ static const char introduction[] =
     "If one is silent for a third of the timeout, another attempt begins on a new connection.\n"
     "Under a lease, a third of its time to live is enough for that.\n"
     "A command stays in the cluster that has answered first; in any other its status is 8.\n"
+    "It is also 8 if, until the timeout, some endpoints are down and the others belong to another cluster.\n"
     "Nodes of older versions do not name their cluster in each answer, so only watch checks them.\n"
     "If no endpoint accepts a connection, the command fails at once.\n"
     "A write of keys or leases carries an idempotency key, so it takes effect only once.\n"

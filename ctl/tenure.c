@@ -156,7 +156,8 @@ static const char *defend_tenure(struct tenure *t)
 	verdict_free(&v);
 	if (v.status == EXIT_OK)
 		job_set_deadline(deadline_of_tenure(t));
-	if (v.status == EXIT_OK || v.status == EXIT_UNAVAILABLE || t->denied)
+	/* The endpoints that are down may come back as long as the lease lasts. */
+	if (v.status == EXIT_OK || v.status == EXIT_UNAVAILABLE || t->denied || (v.foreign && !v.all_foreign))
 		return is_lock_taken_away(t) ? "somebody else has released the lock" : NULL;
 	if (v.foreign)
 		return "the nodes belong to another cluster than the lease";

@@ -56,6 +56,12 @@ static const char *choose_advice(const struct verdict *v)
 {
 	if (v->status == EXIT_UNKNOWN)
 		return "the change may or may not have taken effect; check before you repeat it";
+	if (v->foreign && !v->all_foreign)
+		return option_given(OPT_RESUME)
+			   ? "only nodes of another cluster answer; if the cluster was replaced or restored, "
+			     "remove the file of --resume to begin again"
+			   : "only nodes of another cluster answer; if the cluster was replaced or restored, "
+			     "begin again";
 	if (v->foreign)
 		return option_given(OPT_RESUME) ? "the cluster was replaced or restored; remove the file of "
 						  "--resume to begin again"

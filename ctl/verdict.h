@@ -10,6 +10,7 @@ struct verdict {
 	struct trip *trip; /* the last attempt that has ended */
 	json_t *problems; /* for each endpoint that has failed, why */
 	bool foreign; /* the nodes that answer belong to another cluster (cluster.h) */
+	bool all_foreign; /* and every endpoint has answered */
 };
 
 /* EXIT_UNAVAILABLE means that another node, or a later attempt, may do better. */

@@ -17,7 +17,7 @@ import requests
 from backup_file import read_backup
 from ctl import Ctl, Relay, next_line, ready
 from guarded import guarded
-from nodes import PATIENCE, wait_until
+from nodes import PATIENCE, free_port, wait_until
 from under_load import status as status_of
 
 
@@ -160,6 +160,11 @@ def test_a_watch_ends_when_its_node_is_wiped(nodes):
         ctl(f"put a/{n} new")
     for ran in (ctl.finish(watch, 8), ctl("watch -p a/ --resume mark", 8), ctl(f"watch --since 1 --cluster-id {old}", 8)):
         assert ran.out == "" and "another cluster" in ran.err
+    down = f"127.0.0.1:{free_port()}"
+    for endpoints in (f"{down},{node.http}", f"{node.http},{down}"):
+        said = ctl(f"watch -p a/ --resume mark -t 1s -e {endpoints}", 8).err
+        assert "remove the file of --resume" in said and "--cluster-id" not in said
+    assert "--cluster-id" in ctl(f"watch -p a/ --resume mark -e {down}", 5).err
     mark.unlink()
     assert [ctl("watch -p a/ --since 1 -n 1 --resume mark").out.split()[2] for _ in range(2)] == ["a/0", "a/1"]
     assert "other keys" in ctl("watch -p b/ --resume mark", 2).err
@@ -177,6 +182,9 @@ def test_commands_of_several_requests_stay_in_their_cluster(nodes):
         with Relay(node, lambda n, answer: setattr(relay, "node", other if n >= last else node) or answer) as relay:
             assert "another cluster" in ctl(f"-e {relay.http} {line}", status, lines).err
     assert "--resume" in ctl(f"export '' file --resume mark -e {other.http}", 8).err
+    ctl(f"export '' file --resume mark -t 1s -e {other.http},127.0.0.1:{free_port()}", 8)
+    with Relay(node, lambda n, answer: answer.replace(b" 200 ", b" 503 ", 1)) as ailing:
+        ctl(f"export '' file --resume mark -t 1s -e {ailing.http},{other.http}", 5)
     assert status_of(other)["revision"] == revision
     assert ctl.json(f"export '' file --resume mark -e {other.http},{node.http}")["keys"] == 1100
 
