@@ -17,7 +17,7 @@
 
 #define TITLE "holdfast-guard"
 #define WATCHDOG_MS 150
-#define LINGER_MS_MOST 3000
+#define LINGER_MS 3000
 
 /* The last request to end that was passed on. */
 struct notice {
@@ -138,7 +138,7 @@ static void on_program_end(struct guard *g, int wait_status)
 	struct instant now = clock_now(), terminate = now;
 
 	if (WIFEXITED(wait_status) && !has_fresh_notice(g, now))
-		terminate = instant_add(now, span_ms(MIN(span_to_ms(g->grace), LINGER_MS_MOST)));
+		terminate = instant_add(now, span_ms(LINGER_MS));
 	hasten_plan(g, terminate, instant_add(terminate, g->grace));
 	g->result.status = program_status(wait_status);
 	g->program_ended = true;

@@ -26,7 +26,7 @@ struct job_result {
 	bool survivors; /* the deadline came, and some process could not be killed */
 };
 
-/* Caught signals (signals.h) go to the job from now on. `grace` is how long the rest may clean up once CMD has ended. */
+/* Caught signals (signals.h) go to the job from now on. `grace` is how long the rest may clean up after its SIGTERM. */
 void job_start(char **argv, struct job_deadline deadline, struct span grace);
 /* Moves the deadline. Once it has come, it can only move closer. */
 void job_set_deadline(struct job_deadline deadline);

@@ -98,6 +98,11 @@ def test_the_lock_is_held_while_children_of_a_killed_command_clean_up(nodes):
     assert ctl("get clean").out == "yes"
 
 
+def test_a_short_grace_does_not_hasten_sigterm(nodes):
+    ctl, _ = ready(nodes)
+    assert ctl("lock job --grace 10ms -- sh -c '(sleep 0.3; echo done) &'").out == "done\n"
+
+
 def test_leases_last_as_long_as_their_commands(nodes):
     ctl, _ = ready(nodes)
     holder = ctl.start("lock job --ttl 3s -- sh -c 'echo; cat'")
