@@ -96,6 +96,28 @@ static void diagnose_scrubs(const struct patient *p, json_t *found)
 		    quantity_seconds(age).text);
 }
 
+static void diagnose_audit(const struct patient *p, json_t *found)
+{
+	const char *required = patient_option(p, "audit", "required");
+
+	if (!p->audit_stuck)
+		return;
+	/* Only an admin sees the options. */
+	if (required != NULL ? strcmp(required, "yes") == 0
+			     : series_value(p->metrics, "holdfast_audit_refusals_total") > 0)
+		findings_add(found, FINDING_UNAUDITED, p->site->name,
+		    "takes no writes: it cannot write its audit log, and [audit] required is set");
+	else
+		findings_add(found, FINDING_AUDIT_STUCK, p->site->name, "cannot write its audit log");
+}
+
+static void diagnose_backups(const struct patient *p, json_t *found)
+{
+	if (series_value(p->metrics, "holdfast_backup_failing") > 0)
+		findings_add(
+		    found, FINDING_BACKUP_FAILS, p->site->name, "its last scheduled backup has failed");
+}
+
 static void diagnose_certificates(const struct patient *p, json_t *found)
 {
 	for (struct series s = { 0 };
@@ -209,6 +231,8 @@ void diagnose_nodes(const struct exam *x, json_t *found)
 		diagnose_syncs(p, found);
 		diagnose_space(p->site, found);
 		diagnose_scrubs(p, found);
+		diagnose_audit(p, found);
+		diagnose_backups(p, found);
 		diagnose_certificates(p, found);
 		diagnose_processes(p, found);
 		denied |= trip_is_denied(x->configs[i]);

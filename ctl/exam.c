@@ -105,6 +105,17 @@ static void measure_disks(struct exam *x, struct trip **before)
 	}
 }
 
+static void check_audit_logs(struct exam *x)
+{
+	struct trip *reports[SITES_MOST];
+
+	census_fetch(&x->census, "/readyz?verbose", reports);
+	for (size_t i = 0; i < x->census.count; i++)
+		x->patients[i].audit_stuck =
+		    reports[i] != NULL && strstr(buf_text(&reports[i]->body), "\nwarn audit:") != NULL;
+	census_forget(&x->census, reports);
+}
+
 struct exam *exam_take(bool writes)
 {
 	struct exam *x = xcalloc(1, sizeof(*x));
@@ -127,6 +138,7 @@ struct exam *exam_take(bool writes)
 		try_writes(x);
 	measure_disks(x, before);
 	census_forget(c, before);
+	check_audit_logs(x);
 	return x;
 }
 

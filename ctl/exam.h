@@ -11,6 +11,7 @@ struct patient {
 	struct trip *knock; /* at that address */
 	struct trip *metrics;
 	json_t *config;
+	bool audit_stuck; /* it cannot write its audit log */
 	double clock_s; /* how far it is ahead of this machine */
 	double clock_error_s;
 	double sync_s; /* the mean time of a sync: during the exam, or else since its start */

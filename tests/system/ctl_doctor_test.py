@@ -103,6 +103,30 @@ def test_full_disk(nodes, small):
     assert re.match(r"n3: takes no writes.*\n.*df -h", first_finding(ctl))
 
 
+@pytest.mark.parametrize("required, code, exit_status", [("yes", "unaudited", 9), ("no", "audit_stuck", 0)])
+def test_audit_log_and_backups_that_cannot_be_written(nodes, required, code, exit_status):
+    folder = nodes.directory + "/missing"
+    node = nodes.node(audit_file=folder + "/audit", audit_required=required, backup_directory=folder)
+    node.options["members"] = f"n1={node.peer}"
+    ctl = Ctl(nodes, node.start())
+    node.wait_log("cannot write the audit log")
+    node.wait_log("a scheduled backup failed")
+    assert {code, "backup_fails"} <= {f["code"] for f in ctl.json("doctor --read-only", status=exit_status)["findings"]}
+    os.mkdir(folder)
+    node.hang_up()
+    wait_until(lambda: not re.search("audit log|backup", ctl.start("doctor --read-only").communicate()[0].decode()))
+    ctl("doctor")
+
+
+def test_a_wiped_node_is_told_to_join(nodes):
+    ctl, c = without_n3(nodes)
+    shutil.rmtree(c.data)
+    c.start().wait_log("this node has no data")
+    text, remedy = first_finding(ctl, "--read-only").split("\n")
+    assert re.match(r"n3: .*\[cluster\] join.*--new-cluster", text)
+    assert "holdfastd -T" in remedy and "holdfastctl config" not in remedy
+
+
 def test_wrong_cluster(nodes):
     ctl, c = without_n3(nodes)
     shutil.rmtree(c.data)

@@ -118,6 +118,7 @@ static void fail_scheduled_backup(struct backup_schedule *s, struct bytes why)
 	s->pause_ms = least_ms(s->pause_ms == 0 ? PAUSE_MS_MIN : 2 * s->pause_ms, most);
 	s->retry = instant_add(schedule_now(s), span_ms(s->pause_ms));
 	metric_add(s->worker->metrics->backup_failures_total, 1);
+	metric_set(s->worker->metrics->backup_failing, 1);
 	log_warnx("a scheduled backup failed directory=%s reason=\"%.*s\" retry=%ds", s->files->directory,
 	    (int)why.size, (const char *)why.data, (int)(s->pause_ms / 1000));
 	give_backup_up(s);
@@ -185,6 +186,7 @@ static void note_newest_backup(struct backup_schedule *s, struct backup_file b, 
 	s->has_last = b.time > 0;
 	s->last = begun;
 	s->pause_ms = 0;
+	metric_set(s->worker->metrics->backup_failing, 0);
 	metric_set(s->worker->metrics->backup_last_time_seconds, s->has_last ? (uint64_t)b.time : 0);
 	metric_set(s->worker->metrics->backup_last_bytes, b.bytes);
 }
@@ -313,6 +315,8 @@ void backup_schedule_reload(struct backup_schedule *s)
 {
 	if (s == NULL)
 		return;
+	/* The cause may be mended, and no attempt shows that while another node has stepped in. */
+	metric_set(s->worker->metrics->backup_failing, 0);
 	s->retry = schedule_now(s);
 	loop_timer_set(s->timer, s->retry);
 }

@@ -150,10 +150,12 @@ static void set_foreign(struct replica *r, uint64_t cluster, const char *why)
 {
 	if (r->foreign != NULL || r->o.new_cluster)
 		return;
-	r->foreign =
-	    xasprintf("this node has no data, and %s of the cluster %016" PRIx64
-		      "; it serves no keys until it has joined again or is started with --new-cluster",
-		why, cluster);
+	r->foreign = xasprintf(
+	    "this node has no data, and %s of the cluster %016" PRIx64
+	    "; it serves no keys until it has joined again: set [cluster] join to the HTTP addresses of the "
+	    "others, in place of [cluster] members, and restart it. Only if that cluster is given up, start "
+	    "it with --new-cluster",
+	    why, cluster);
 	log_warnx("%s", r->foreign);
 }
 
