@@ -154,6 +154,7 @@ void conf_free(struct conf *c)
 		free(c->origins[i]);
 	}
 	free(c->literal_id);
+	buf_free(&c->files_read);
 	free(c);
 }
 

@@ -10,6 +10,7 @@
 #include "common/conf_input.h"
 #include "common/conf_type.h"
 #include "common/ini_file.h"
+#include "common/unicode.h"
 
 struct reading {
 	struct conf *conf;
@@ -110,6 +111,33 @@ static char *settle_comment(
 	return result;
 }
 
+/* Does "name" or "[section] name" of an option stand before this equals sign, and after the start of the value? */
+static bool follows_option_name(const struct ini_entry *e, const char *equals)
+{
+	char *text = bytes_dup_text(unicode_trim(bytes_of(e->value, (size_t)(equals - e->value))));
+	const char *bracket = strrchr(text, '['), *blank = strrchr(text, ' '), *tab = strrchr(text, '\t');
+	char section[32], name[32];
+	bool follows;
+
+	if (bracket != NULL && sscanf(bracket, "[%31[^]]] %31s", section, name) == 2)
+		follows = is_conf_option(section, name);
+	else
+		follows = (blank != NULL && is_conf_option(e->section, blank + 1)) ||
+			  (tab != NULL && is_conf_option(e->section, tab + 1));
+	free(text);
+	return follows;
+}
+
+static void warn_of_second_option(
+    const struct reading *r, const struct conf_option *o, const struct ini_entry *e)
+{
+	const char *equals = e->quoted || strcmp(o->type, "members") == 0 ? NULL : strchr(e->value, '=');
+
+	if (equals != NULL && follows_option_name(e, equals))
+		log_warnx("%s:%u: [%s] %s: all of \"%s\" is its value; give each option a line of its own",
+		    r->path, e->line, o->section, o->name, e->value);
+}
+
 static bool refuse_unknown_option(const struct reading *r, const struct ini_entry *e, struct buf *why)
 {
 	conf_set(r->conf, e->section, e->name, e->value, why);
@@ -136,6 +164,7 @@ static bool on_option(void *arg, const struct ini_entry *e, struct buf *why)
 	}
 	if (!check_comment_marks(o, e, why) || (value = settle_comment(r, o, e, why)) == NULL)
 		return false;
+	warn_of_second_option(r, o, e);
 	/* A list in this file replaces that of an earlier file. */
 	if (*seen == 0)
 		conf_reset(r->conf, o->section, o->name);
@@ -154,6 +183,7 @@ static bool on_option(void *arg, const struct ini_entry *e, struct buf *why)
 
 static enum err read_file(struct conf *c, const char *path, struct buf *why)
 {
+	buf_printf(&c->files_read, "%s%s", c->files_read.size > 0 ? ", " : "", path);
 	return ini_file_read(
 	    path, is_conf_option, on_option, &(struct reading){ .conf = c, .path = path }, why);
 }

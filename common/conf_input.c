@@ -279,6 +279,16 @@ enum err conf_input_settle_id(struct conf *c, struct buf *why)
 
 /* --- all options --- */
 
+static void note_word_for_off(const struct conf_option *o, const char *word, struct buf *note)
+{
+	bool host =
+	    has_type(o, "listeners") || has_type(o, "addr") || has_type(o, "url") || has_type(o, "urls");
+
+	if (host || has_type(o, "path"))
+		buf_printf(note, "\"%s\" is taken for the name of a %s, and turns nothing off", word,
+		    host ? "host" : "file");
+}
+
 enum err conf_input_set(
     struct conf *c, const struct conf_option *o, const struct conf_input *in, struct buf *why)
 {
@@ -293,6 +303,8 @@ enum err conf_input_set(
 		e = ERR_BAD_REQUEST;
 	if (e == ERR_OK)
 		e = conf_set(c, o->section, o->name, buf_text(&value), why);
+	if (note.size == 0 && !in->quoted && conf_means_off(in->value))
+		note_word_for_off(o, in->value, &note);
 	if (note.size > 0 && why->size == 0)
 		buf_printf(why, "[%s] %s: %s", o->section, o->name, buf_text(&note));
 	if (e == ERR_OK && is_node_option(o, "id")) {

@@ -59,6 +59,17 @@ static void show_quantity(uint64_t v, const struct unit *units, struct buf *to)
 	buf_printf(to, "%" PRIu64 "%s", v / u->factor, u->name);
 }
 
+bool conf_means_off(const char *text)
+{
+	static const char *const words[] = { "off", "no", "none", NEVER, "false", "disable", "disabled",
+		"unlimited" };
+
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+		if (strcasecmp(text, words[i]) == 0)
+			return true;
+	return false;
+}
+
 static enum err read_quantity(uint64_t *field, const char *text, const struct unit *units, const char *form,
     const struct conf_option *o, struct buf *why)
 {
@@ -68,6 +79,10 @@ static enum err read_quantity(uint64_t *field, const char *text, const struct un
 	assert(bounds);
 	if (!take_quantity(text, units, &v)) {
 		buf_printf(why, "\"%s\" is not %s", text, form);
+		if (conf_means_off(text) && min == 0)
+			buf_printf(why, "; you may mean %s, which holdfast.conf(5) explains", o->min);
+		else if (conf_means_off(text) && strcmp(o->type, "silence") == 0)
+			buf_append_text(why, "; you may mean " NEVER);
 		return ERR_BAD_REQUEST;
 	}
 	if (v < min || v > max) {

@@ -28,4 +28,7 @@ extern const struct conf_type conf_type_text, conf_type_number, conf_type_span, 
 /* Finds an option and its type. NULL if there is none. */
 const struct conf_option *conf_find(const char *section, const char *name, const struct conf_type **type);
 
+/* Is it a word with which people try to turn something off? */
+bool conf_means_off(const char *text);
+
 #endif

@@ -41,6 +41,14 @@ static void print_conf(const struct conf *c)
 	buf_free(&text);
 }
 
+static void name_files_read(struct conf *c)
+{
+	if (c->files_read.size > 0)
+		log_info("read %s", buf_text(&c->files_read));
+	else
+		log_info("read no configuration file; name one with -c");
+}
+
 /* A test is as strict as a reload in which every certificate is new. */
 static void must_read_credentials(struct conf *c, bool tests)
 {
@@ -81,6 +89,7 @@ int main(int argc, char **argv)
 	case ARGS_RUN:
 		return run_node(c, argv);
 	case ARGS_TEST:
+		name_files_read(c);
 		preflight_check(c);
 		puts("the configuration is good");
 		break;

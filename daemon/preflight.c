@@ -70,6 +70,28 @@ static void check_socket_places(const struct conf *c)
 	}
 }
 
+/* A node starts without such a directory, and does not create it. */
+static void check_output_directory(const char *path, const char *option, const char *harm)
+{
+	struct stat st;
+
+	if (stat(path, &st) == 0 ? !S_ISDIR(st.st_mode) : errno == ENOENT || errno == ENOTDIR)
+		log_warnx("%s: there is no directory %s, so %s", option, path, harm);
+}
+
+static void check_output_places(const struct conf *c)
+{
+	char *parent = parent_of_path(c->audit_file);
+
+	if (c->audit_file[0] != '\0' && strcmp(parent, c->node_run) != 0 && strcmp(parent, c->node_data) != 0)
+		check_output_directory(parent, "[audit] file",
+		    c->audit_required ? "the node would refuse every write" : "the audit log would be lost");
+	if (c->backup_directory[0] != '\0')
+		check_output_directory(
+		    c->backup_directory, "[backup] directory", "scheduled backups would fail");
+	free(parent);
+}
+
 static bool is_own_endpoint(const struct conf *c, struct bytes address)
 {
 	for (struct bytes list = bytes_text(c->http_listen), one; addr_next(&list, &one);)
@@ -135,5 +157,6 @@ void preflight_check(const struct conf *c)
 	check_ownership(c->node_run, "run", &u);
 	datadir_check(c, &u);
 	check_socket_places(c);
+	check_output_places(c);
 	check_stored_node(c);
 }

@@ -316,7 +316,9 @@ def test_a_limit_over_what_a_node_takes_is_lowered_with_a_warning(nodes, fake):
         f.write("[limits]\nvalue = 8MiB\n")
     ran = run(fake, "-c", path, "--limits-key=16KiB", "-t")
     assert (ran.returncode, ran.stdout) == (0, "the configuration is good\n")
-    said = [line.split("warning: ")[1] for line in ran.stderr.splitlines()]
+    *warnings, last = ran.stderr.splitlines()
+    assert last.endswith(f"info: read {path}")
+    said = [line.split("warning: ")[1] for line in warnings]
     assert said == [
         f"{path}:2: [limits] value: 8MiB is too large; 1536KiB is used instead",
         "--limits-key=16KiB: [limits] key: 16KiB is too large; 4KiB is used instead",

@@ -62,6 +62,23 @@ def test_a_comment_that_may_be_a_mistyped_member_is_named(nodes):
     assert "members = n1=127.0.0.1:9000\n" in out and '"; n2=127.0.0.2:900O" is a comment' in err
 
 
+def test_what_is_not_read_as_it_was_meant_is_named(nodes):
+    for text, wanted, words in [
+        ("[node] data = /x [http] ui = no", 0, "a line of its own"),
+        ("[node] data = /x id=n1", 0, "a line of its own"),
+        ("[node] data = /x [y] z=1", 0, ""),
+        ('[node] data = "/x id=n1"', 0, ""),
+        ("[state] scrub = off", 78, "you may mean 0s"),
+        ("[raft] image_rate = Unlimited", 78, "you may mean 0,"),
+        ("[cluster] replace_after = off", 78, "you may mean never"),
+        ("[raft] election = off", 78, "1d\n"),
+        ("[http] listen = off", 0, "name of a host"),
+        ("[audit] file = none", 0, "name of a file"),
+    ]:
+        status, _, err = holdfastd(nodes, "-T", "-c", save(nodes, "a.conf", text + "\n"))
+        assert status == wanted and (words in err if words else err == ""), (text, err)
+
+
 def test_every_encoding_gives_the_same_configuration(nodes):
     text = "# é\n[node]\nid = n1\ndata = /srv/é\n"
     wanted = printed(nodes, "-c", save(nodes, "clean.conf", text))
@@ -114,7 +131,8 @@ def test_secrets_and_tokens_are_read_in_every_encoding(nodes):
     forms = [f"{secret}\r\n".encode(e) for e in ENCODINGS] + [f' "{secret}"\u00a0 \n\n'.encode()]
     for form in forms:
         path = save(nodes, "secret", form)
-        assert offline(nodes.node(), "-t", "--peer-secret-file", path, "--cluster-token-file", path) == (0, "the configuration is good\n")
+        status, said = offline(nodes.node(), "-t", "--peer-secret-file", path, "--cluster-token-file", path)
+        assert status == 0 and re.fullmatch(".*info: read .*\nthe configuration is good\n", said)
     files = iter(forms[::2])
 
     def with_next_file(node):
@@ -158,6 +176,18 @@ def test_the_test_finds_what_a_start_refuses(nodes):
     ]:
         status, said = offline(node, "-t", *flags)
         assert wanted in said and status == offline(node, *flags)[0] != 0, flags
+
+
+def test_the_test_names_its_files_and_missing_directories(nodes):
+    save(nodes, "etc/holdfast.conf", f"[node]\ndata = d\n[audit]\nfile = {nodes.directory}/logs/audit\n")
+    save(nodes, "etc/conf.d/a.conf", f"[backup]\ndirectory = {nodes.directory}/backups\n")
+    status, out, err = holdfastd(nodes, "-t", "-c", "etc")
+    assert (status, out) == (0, "the configuration is good\n") and "read etc/holdfast.conf, etc/conf.d/a.conf\n" in err
+    assert re.findall(r"warning: (.*): there is no directory", err) == ["[audit] file", "[backup] directory"]
+    for name in ("logs", "backups"):
+        os.mkdir(os.path.join(nodes.directory, name))
+    assert "warning" not in holdfastd(nodes, "-t", "-c", "etc")[2]
+    assert ("read no configuration file" in holdfastd(nodes, "-t", "d")[2]) != os.path.exists("/etc/holdfast")
 
 
 def test_a_mounted_file_wins_over_the_defaults_of_the_image(nodes):
