@@ -82,6 +82,18 @@ static void blame_line(const struct importing *im, const struct verdict *v)
 		stop_import(im, (int)v->status, xasprintf("line %lld%s", im->line_of_step[step], text));
 }
 
+static void tell_where_import_stops(const struct importing *im, bool in_doubt)
+{
+	const char *rest = im->lines_done > 0 ? "; those before are imported"
+			   : in_doubt         ? ""
+					      : "; nothing is imported";
+
+	if (im->lines == im->lines_done + 1)
+		remark("the import stops at line %lld%s", im->lines, rest);
+	else
+		remark("the import stops at lines %lld to %lld%s", im->lines_done + 1, im->lines, rest);
+}
+
 static void import_batch(struct importing *im)
 {
 	struct query q;
@@ -98,8 +110,7 @@ static void import_batch(struct importing *im)
 	if (v.status == EXIT_FAILED)
 		blame_line(im, &v);
 	if (v.status != EXIT_OK)
-		remark("the import stops at lines %lld to %lld; those before are imported",
-		    im->lines_done + 1, im->lines);
+		tell_where_import_stops(im, v.status == EXIT_UNKNOWN);
 	verdict_require(&v);
 	verdict_free(&v);
 	im->keys += (long long)json_array_size(im->steps);

@@ -115,3 +115,8 @@ def test_no_text_is_reordered_or_hidden_on_a_terminal(nodes):
         heading, row = ctl(f"members -e {relay.http}").out.splitlines()
         assert row.isascii() and heading.index("ROLE") == row.index("voter")
         assert ctl(f"members -e {relay.http}", 1).err.isascii()
+
+
+def test_an_import_that_reaches_no_node_claims_no_lines(nodes):
+    said = Ctl(nodes, nodes.node())("import", 5, b'{"key":"a","value":""}\n').err
+    assert "stops at line 1; nothing is imported" in said
