@@ -57,3 +57,10 @@ def test_a_refusal_after_head_has_its_body(nodes):
     with connect(nodes.node().start()) as s, s.makefile("rb") as stream:
         s.sendall(head("HEAD /livez HTTP/1.1", "Host: h") + head("GET /livez HTTP/1.1"))
         assert b"exactly one Host" in stream.read()
+
+
+def test_a_request_line_without_a_version_is_told_so(nodes):
+    node = nodes.node().start()
+    for request in (head("GET /a\tb"), head("GET /livez\tHTTP/1.1", "Host: h"), head("GET /livez", "Host:\th"), head("GET /livez")):
+        status, _, body = ask(node, request)
+        assert status == 400 and b"HTTP/1.1" in body and b"#" not in body, request

@@ -137,7 +137,9 @@ static int split_target(struct parse *p)
 	struct bytes target = p->target;
 	const uint8_t *mark;
 
-	if (target.size == 0 || memchr(target.data, '#', target.size) != NULL)
+	if (target.size == 0)
+		return refuse_parse(p, ERR_BAD_REQUEST, "the request line is not like GET /path HTTP/1.1");
+	if (memchr(target.data, '#', target.size) != NULL)
 		return refuse_parse(
 		    p, ERR_BAD_REQUEST, "the target of the request contains a '#'; write it as %23");
 	if (skip_target_scheme(&target, "http://") || skip_target_scheme(&target, "https://"))
