@@ -383,7 +383,7 @@ INSTALLED = build/holdfastd:$(sbindir)/holdfastd:755 \
 	$(foreach f,$(wildcard etc/examples/*/*.conf),$(f):$(f:etc/%=$(docdir)/%):644)
 CONF = $(DESTDIR)$(sysconfdir)/holdfast
 # Units and manual pages are written for the default paths. For systemd, the configuration's directory is always below /etc.
-RELOCATE = sed -i -e 's|/usr/sbin/holdfastd|$(sbindir)/holdfastd|g' $(if $(filter-out /etc,$(sysconfdir)), \
+RELOCATE = sed -i -e 's|/usr/sbin/holdfastd|$(sbindir)/holdfastd|g' -e 's|/usr/share/doc/holdfast|$(docdir)|g' $(if $(filter-out /etc,$(sysconfdir)), \
 	-e 's|\([ =]\)/etc/holdfast|\1$(sysconfdir)/holdfast|g' -e '/^ConfigurationDirectory=/d' \
 	-e "s|\$${CONFIGURATION_DIRECTORY}|$(sysconfdir)/holdfast$$instance|")
 

@@ -36,7 +36,8 @@ def test_the_paths_are_followed_also_after_make_has_configured_again(tree):
     # Empty files stand in for the programs.
     made = [f"build/{name}" for name in ("holdfastd", "holdfast-worker", "holdfastctl", "holdfast-cluster.7", "holdfast-http.7")]
     made += [f"build/completion/{shell}" for shell in ("bash", "zsh", "fish")]
-    output_of(tree, f"mkdir build/completion && touch {' '.join(made)} && make -o all -o {' -o '.join(made)} install DESTDIR=root")
+    output_of(tree, f"mkdir build/completion && touch {' '.join(made)} && cp docs/OPERATIONS.md build/holdfast-cluster.7")
+    output_of(tree, f"make -o all -o {' -o '.join(made)} install DESTDIR=root")
     files = output_of(tree / "root", "find . -type f").split()
     assert {"./opt/hf/sbin/holdfastd", "./opt/hf/bin/holdfastctl", "./opt/hf/etc/holdfast/holdfast.conf"} < set(files)
     assert sorted(f for f in files if not f.startswith("./opt/hf/")) == [
@@ -48,6 +49,8 @@ def test_the_paths_are_followed_also_after_make_has_configured_again(tree):
         text = (tree / f"root/units/{unit}.service").read_text()
         assert f"ExecStart=/opt/hf/sbin/holdfastd -c /opt/hf/etc/{conf}\n" in text and "/usr/sbin" not in text
     assert " /opt/hf/etc/holdfast/holdfast.conf" in (tree / "root/opt/hf/share/man/man5/holdfast.conf.5").read_text()
+    overview = (tree / "root/opt/hf/share/man/man7/holdfast-cluster.7").read_text()
+    assert "/opt/hf/share/doc/holdfast/examples" in overview and "/usr/share/doc" not in overview
     output_of(tree, "make uninstall DESTDIR=root")
     assert sorted(output_of(tree / "root", "find . -type f").split()) == [
         f"./opt/hf/etc/holdfast/{name}.conf" for name in ("client", "holdfast")
