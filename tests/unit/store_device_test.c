@@ -31,6 +31,7 @@ static struct {
 	struct buf device; /* the file as the device has it */
 	struct buf cached; /* the file as it was when the sync failed; empty: the cache has nothing more */
 	bool fails; /* the next sync of the file */
+	unsigned drops; /* of its cache */
 } sick;
 
 static void read_file(const char *path, struct buf *out)
@@ -104,8 +105,10 @@ int fdatasync(int fd)
 
 int posix_fadvise(int fd, off_t offset, off_t size, int advice)
 {
-	if (advice == POSIX_FADV_DONTNEED && offset == 0 && size == 0 && is_sick(fd))
+	if (advice == POSIX_FADV_DONTNEED && offset == 0 && size == 0 && is_sick(fd)) {
+		sick.drops++;
 		drop_clean_pages();
+	}
 	return 0;
 }
 
@@ -219,14 +222,51 @@ static void d6_no_sync_succeeds_behind_a_failed_one(void **state)
 static void d6_error_that_nobody_has_seen_does_not_fail_the_start(void **state)
 {
 	struct table *t = enter_filled();
+	char mark[sizeof(sick.path)];
 
 	(void)state;
 	store_leave(t);
+	state_path(mark, sizeof(mark), "state.0/closed");
+	assert_int_equal(unlink(mark), 0);
 	fail_next_sync("state.0/state.db");
 	t = store_enter();
 	assert_false(sick.fails);
 	assert_int_equal(count_with(t, 'o'), KEYS);
 	store_leave(t);
+}
+
+static void d6_pages_that_fail_while_the_state_is_closed_are_redone(void **state)
+{
+	struct table *t = enter_filled();
+
+	(void)state;
+	fail_next_sync("state.0/state.db");
+	put_all(t, 'n');
+	store_leave(t);
+	assert_false(sick.fails);
+	t = reboot(store_enter());
+	assert_int_equal(count_with(t, 'n'), KEYS);
+	store_leave(t);
+}
+
+static void cache_outlives_an_orderly_close_until_the_file_changes(void **state)
+{
+	struct table *t = enter_filled();
+	struct stat closed, changed;
+
+	(void)state;
+	state_path(sick.path, sizeof(sick.path), "state.0/state.db");
+	store_leave(reboot(t));
+	assert_int_equal(sick.drops, 0);
+	/* As an earlier version would, which knows no mark. */
+	assert_int_equal(stat(sick.path, &closed), 0);
+	read_file(sick.path, &sick.device);
+	do {
+		write_at(sick.path, 0, sick.device.data, PAGE);
+		assert_int_equal(stat(sick.path, &changed), 0);
+	} while (memcmp(&closed.st_ctim, &changed.st_ctim, sizeof(closed.st_ctim)) == 0);
+	store_leave(store_enter());
+	assert_int_equal(sick.drops, 1);
 }
 
 static void failed_sync_of_a_new_state_leaves_the_one_in_force_at_work(void **state)
@@ -317,6 +357,8 @@ int main(void)
 		TEST(d6_log_that_only_the_cache_has_is_not_built_upon),
 		TEST(d6_no_sync_succeeds_behind_a_failed_one),
 		TEST(d6_error_that_nobody_has_seen_does_not_fail_the_start),
+		TEST(d6_pages_that_fail_while_the_state_is_closed_are_redone),
+		TEST(cache_outlives_an_orderly_close_until_the_file_changes),
 		TEST(failed_sync_of_a_new_state_leaves_the_one_in_force_at_work),
 		TEST(changed_pages_are_no_damage),
 		TEST(page_that_the_device_has_lost_is_damage),

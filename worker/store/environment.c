@@ -186,7 +186,8 @@ enum err environment_open(struct table **out, const char *home, const struct env
 
 	s->progress = size->progress;
 	s->progress_arg = size->progress_arg;
-	if ((e = page_cache_drop(home)) == ERR_OK && (e = check_state_files(s)) == ERR_OK) {
+	if ((e = page_cache_drop(home)) == ERR_OK && (e = check_state_files(s)) == ERR_OK &&
+	    (e = page_cache_unmark(home)) == ERR_OK) {
 		handles_enter(&s->table);
 		if ((e = open_begun(s, size)) == ERR_OK && (e = btree_note_checkpoint(s)) == ERR_OK)
 			e = dir_sync(home);
@@ -281,7 +282,9 @@ void environment_close(struct table *t)
 	s = handles_enter(t);
 	if (s->txn != NULL)
 		s->txn->abort(s->txn);
-	close_handles(s, s->has_log ? 0 : DB_NOSYNC);
+	/* This writes and syncs all pages, and so learns of every write that has failed. */
+	if (close_handles(s, s->has_log ? 0 : DB_NOSYNC) == ERR_OK && s->has_log && s->faults.sync_error == 0)
+		page_cache_mark(s->home);
 	files_write_for(NULL, 0, NULL);
 	synced_close(s->synced);
 	buf_free(&s->key);

@@ -12,6 +12,7 @@
 #include "common/log.h"
 #include "common/mem.h"
 #include "worker/store/dir.h"
+#include "worker/store/page_cache.h"
 #include "worker/store/state_dir.h"
 #include "worker/store/synced.h"
 
@@ -69,8 +70,8 @@ enum err state_dir_find(const char *data_dir, uint64_t *number)
 bool state_dir_owns(const char *name)
 {
 	return strcmp(name, "state.db") == 0 || strcmp(name, "synced") == 0 ||
-	       strcmp(name, SYNCED_DRAFT) == 0 || strncmp(name, "log.", 4) == 0 ||
-	       strncmp(name, "__db.", 5) == 0;
+	       strcmp(name, SYNCED_DRAFT) == 0 || strcmp(name, PAGE_CACHE_MARK) == 0 ||
+	       strncmp(name, "log.", 4) == 0 || strncmp(name, "__db.", 5) == 0;
 }
 
 /* Calls `visit` for each name in a directory. */
