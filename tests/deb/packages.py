@@ -66,10 +66,11 @@ def export(revision, to, *paths):
 
 
 def lend_packaging(source):
-    """A commit from before debian/ gets that of HEAD. It has only a server."""
+    """A commit from before debian/ gets that of HEAD. It has only a server, and needs inih."""
     export("HEAD", source, "debian")
     control = source / "debian/control"
-    control.write_text("\n\n".join(control.read_text().split("\n\n")[:2]) + "\n")
+    text = control.read_text().replace("Build-Depends:", "Build-Depends: libinih-dev,")
+    control.write_text("\n\n".join(text.split("\n\n")[:2]) + "\n")
 
 
 def snapshot_of(revision):
