@@ -53,10 +53,13 @@ config.mk: configure.ac
 
 # --- what is compiled from what ---
 
+# $(call below,folders): the C files in them, at any depth.
+below = $(wildcard $(foreach d,$(1:/=),$(d)/*.c $(d)/*/*.c $(d)/*/*/*.c))
+
 SOURCES_common := $(wildcard common/*.c)
 SOURCES_tests := $(wildcard tests/common/*.c)
 SOURCES_daemon := $(wildcard daemon/*.c)
-SOURCES_worker := $(wildcard worker/*.c worker/*/*.c)
+SOURCES_worker := $(call below,worker)
 SOURCES_ctl := $(wildcard ctl/*.c) worker/http/text.c
 SOURCES_sim := $(wildcard tests/sim/*.c)
 SOURCES_raft := $(wildcard tests/raft/*.c)
@@ -111,7 +114,7 @@ JUDGE := $(patsubst %,tests/linear/%.c,linear search memo explain)
 
 # What the simulator shares with the worker.
 HEART_FOLDERS = raft kv log base datadir storage snapshot requests members replica
-HEART := $(wildcard $(HEART_FOLDERS:%=worker/%/*.c)) worker/peer/hello.c
+HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
 
 define build
 $(1)/obj/%.o: %.c config.mk
@@ -187,7 +190,7 @@ UNIT_LINKS := $(shell awk ' \
 	/links:/ { on = 1; sub(/.*links:/, "") } \
 	on { for (i = 1; i <= NF; i++) if ($$i ~ /^[a-z].*(\.c|\/)$$|^-/) printf "|%s", $$i } \
 	/\*\// { on = 0 }' $(UNIT_TESTS:%=tests/unit/%.c) /dev/null)
-linked = $(filter %.c,$(1)) $(wildcard $(addsuffix *.c,$(filter %/,$(1))))
+linked = $(sort $(filter %.c,$(1)) $(call below,$(filter %/,$(1))))
 # $(call unit,build,name,sources,flags)
 define unit
 $(1)/tests/unit/$(2): $(call objects,$(1),tests/unit/$(2).c $(3))
@@ -352,7 +355,7 @@ tidy: build/holdfastctl build/etc/print_conf build/etc/print_man | packages-tidy
 
 .PHONY: format
 format: packages-tidy ## formats the C sources in place
-	@clang-format -i $(wildcard */*.[ch] */*/*.[ch])
+	@clang-format -i $(filter-out build/%,$(wildcard */*.[ch] */*/*.[ch] */*/*/*.[ch]))
 
 .PHONY: bench
 bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) | packages-bench ## Holdfast beside etcd, in 40 minutes; PARTS=main takes six; BASE=rev adds that commit, PIN=1 gives each node one core

@@ -35,8 +35,8 @@ def compile_commands(sources):
 
 def to_compile(mutant):
     """Its sources, and for a header those beside it."""
-    beside = [os.path.dirname(c.path) + "/*.c" for c in mutant.changes if not c.path.endswith(".c")]
-    return sorted({*sources_of([mutant]), *(path for pattern in beside for path in glob.glob(pattern, root_dir=ROOT))})
+    beside = [os.path.dirname(c.path) + "/**/*.c" for c in mutant.changes if not c.path.endswith(".c")]
+    return sorted({*sources_of([mutant]), *(path for pattern in beside for path in glob.glob(pattern, root_dir=ROOT, recursive=True))})
 
 
 def compile_error(mutant, commands):
