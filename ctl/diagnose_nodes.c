@@ -4,7 +4,7 @@
 #include "common/conf.h"
 #include "ctl/diagnose.h"
 #include "ctl/series.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 #define CERTIFICATE_WARNING_S (14 * 86400)
 #define CLOCK_TOLERANCE_S 2

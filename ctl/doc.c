@@ -2,7 +2,7 @@
 
 #include "ctl/options.h"
 #include "ctl/output.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 json_t *doc_parse(struct bytes text)
 {

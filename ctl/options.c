@@ -9,7 +9,7 @@
 #include "common/home.h"
 #include "common/quantity.h"
 #include "ctl/output.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 #define TIME_MS_MOST (UINT64_C(366) * 24 * 3600 * 1000)
 

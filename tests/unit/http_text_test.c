@@ -1,4 +1,4 @@
-/* links: worker/http/text.c worker/dialects/route.c worker/http/message.c worker/http/head.c worker/http/chunk.c common/err.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/buf.c common/mem.c -lhttp_parser */
+/* links: common/text.c worker/dialects/route.c worker/http/message.c worker/http/head.c worker/http/chunk.c common/err.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/buf.c common/mem.c -lhttp_parser */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "worker/http/chunk.h"
 #include "worker/dialects/dialect.h"
 #include "worker/http/head.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /* The pure parts of HTTP: texts, routes, heads, chunks. */
 

@@ -1,6 +1,6 @@
 #include "worker/dialects/accept.h"
 
-#include "worker/http/text.h"
+#include "common/text.h"
 
 #define WEIGHT_MOST 1000
 

@@ -1,6 +1,6 @@
 #include "worker/dialects/condition.h"
 
-#include "worker/http/text.h"
+#include "common/text.h"
 
 #define REVISION_BYTES sizeof(uint64_t)
 #define NO_REVISION UINT64_MAX /* no key ever has it */

@@ -1,6 +1,6 @@
 #include "worker/dialects/key.h"
 #include "worker/dialects/key_common.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /* The dialect of hraft: POST /key {"K":"V",...}, GET /key/K, POST /join {"id","addr"}. */
 

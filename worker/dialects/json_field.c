@@ -5,7 +5,7 @@
 
 #include "worker/dialects/json_body.h"
 #include "worker/dialects/native_range.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 #define NAME_BYTES_MAX 40
 

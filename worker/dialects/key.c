@@ -1,7 +1,7 @@
 #include "worker/dialects/key.h"
 
 #include "worker/dialects/key_common.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /* The routes that hraft, raftdb and raft-kv-demo share. The form of a request decides which of the three is meant. */
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "worker/http/text.h"
+#include "common/text.h"
 
 void key_error(const struct answer *a, struct response *out)
 {

@@ -3,7 +3,7 @@
 #include "common/escape.h"
 #include "worker/dialects/json_body.h"
 #include "worker/dialects/plain.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /*
  * The dialect of m2: /set, /get and /del with a query or a form, /raft/join, /raft/leave and /raft/status. Routes

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/encoding.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 #define NAME_SHOWN_MAX 40 /* bytes of a client's parameter or header name in an error */
 #define UNUSED_BODY_SEARCHED_MAX ((size_t)64 * 1024)

@@ -5,7 +5,7 @@
 #include "worker/dialects/native_grants.h"
 #include "worker/dialects/native_range.h"
 #include "worker/dialects/native_result.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /* The routes under /v1/access. */
 

@@ -1,6 +1,6 @@
 #include "worker/dialects/native.h"
 #include "worker/dialects/native_answer.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /* GET /v1/backup streams this node's state as of the revision in the headers. worker/kv/image.h describes the
  * format. */

@@ -1,6 +1,6 @@
 #include "worker/dialects/native_compare.h"
 
-#include "worker/http/text.h"
+#include "common/text.h"
 
 #define TARGETS "create, modify, version, lease, value, value64, exists"
 

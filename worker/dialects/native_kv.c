@@ -7,7 +7,7 @@
 #include "worker/dialects/native_life.h"
 #include "worker/dialects/native_range.h"
 #include "worker/dialects/native_result.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 static enum err take_key(struct operation *op, struct bytes rest)
 {

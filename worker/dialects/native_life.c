@@ -1,7 +1,7 @@
 #include "worker/dialects/native_life.h"
 
 #include "worker/dialects/meaning.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 #define DAY_MS (24 * 60 * 60 * 1000)
 

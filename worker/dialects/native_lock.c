@@ -4,7 +4,7 @@
 #include "worker/dialects/native_life.h"
 #include "worker/dialects/native_range.h"
 #include "worker/dialects/native_result.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /* The routes under /v1/locks. */
 

@@ -1,6 +1,6 @@
 #include "worker/dialects/json_body.h"
 #include "worker/dialects/native.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /* Changes of members: POST /v1/members, DELETE /v1/members/ID. */
 

@@ -5,7 +5,7 @@
 #include "worker/dialects/json_body.h"
 #include "worker/dialects/native.h"
 #include "worker/dialects/native_answer.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 enum err native_parse_status(const struct request *q, struct bytes rest, struct operation *op)
 {

@@ -1,7 +1,7 @@
 #include "worker/dialects/native_result.h"
 
 #include "worker/dialects/native_answer.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 void native_put_bytes(struct buf *to, const char *name, struct bytes value)
 {

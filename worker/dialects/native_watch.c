@@ -4,7 +4,7 @@
 #include "worker/dialects/native.h"
 #include "worker/dialects/native_answer.h"
 #include "worker/dialects/native_range.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /* GET /v1/watch: the request, and the head of the answer. watcher.c makes the body. */
 

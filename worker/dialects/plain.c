@@ -1,7 +1,7 @@
 #include "worker/dialects/plain.h"
 
 #include "worker/dialects/json_body.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 #define FORM "application/x-www-form-urlencoded"
 

@@ -1,6 +1,6 @@
 #include "worker/dialects/key.h"
 #include "worker/dialects/key_common.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /*
  * The dialect of raft-kv-demo: POST /key {"key":"K","value":"V"}, GET and DELETE /key?key=K, /join?id=&addr=,

@@ -2,7 +2,7 @@
 
 #include "worker/dialects/denial.h"
 #include "worker/dialects/plain.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /*
  * The dialect of raft-kv-example: GET and POST /keys/K/, POST /cluster/join/. Any node serves any request. A path

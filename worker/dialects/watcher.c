@@ -4,7 +4,7 @@
 
 #include "worker/dialects/denial.h"
 #include "worker/dialects/native_result.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /* The milliseconds after which an EventSource connects again. It remembers them, so each start resets the short time. */
 #define RETRY_USUAL "retry: 1000\n"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "worker/http/text.h"
+#include "common/text.h"
 
 /* Returns the bytes after the first `mark`; empty if there is none. */
 static struct bytes behind_mark(struct bytes text, char mark)

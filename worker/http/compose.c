@@ -1,7 +1,7 @@
 #include <time.h>
 
 #include "worker/http/conn.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 static const char *reason_of(int status)
 {

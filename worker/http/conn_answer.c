@@ -2,7 +2,7 @@
 #include <netinet/in.h>
 
 #include "worker/http/conn.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 #include "worker/tls/tls_stream.h"
 
 /*

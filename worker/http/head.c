@@ -4,7 +4,7 @@
 #include <http_parser.h>
 #include <string.h>
 
-#include "worker/http/text.h"
+#include "common/text.h"
 
 #define VECTOR_BYTES 16
 

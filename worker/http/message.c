@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "worker/http/text.h"
+#include "common/text.h"
 
 const char *method_name(enum method m)
 {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/addr.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 
 static bool is_same_name(struct bytes a, struct bytes b)
 {

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "common/member.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 #include "worker/kv/txn_walk.h"
 
 struct key_list {

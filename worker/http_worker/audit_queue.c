@@ -6,7 +6,7 @@
 
 #include "common/lane_thread.h"
 #include "common/log_limit.h"
-#include "worker/http/text.h"
+#include "common/text.h"
 #include "worker/http_worker/audit_file.h"
 
 #define GATHER_MS 5

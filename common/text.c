@@ -1,4 +1,4 @@
-#include "worker/http/text.h"
+#include "common/text.h"
 
 #include <string.h>
 

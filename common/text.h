@@ -1,5 +1,5 @@
-#ifndef WORKER_HTTP_TEXT_H
-#define WORKER_HTTP_TEXT_H
+#ifndef COMMON_TEXT_H
+#define COMMON_TEXT_H
 
 #include <strings.h>
 
