@@ -165,13 +165,13 @@ $(foreach b,build build/asan build/cover,$(b)/obj/daemon/spawn.o): DEFINES += -D
 	-DWORKERDIR_FROM_SBINDIR='"$(shell realpath -ms --relative-to=$(sbindir) $(WORKERDIR))"'
 
 # The page at /ui/, as rows of C. The folder is a prerequisite, so that a removed file is noticed.
-UI_FILES := $(sort $(wildcard $(addprefix worker/ui/*.,html css js svg)))
-build/ui_files.def: $(UI_FILES) worker/ui
+UI_FILES := $(sort $(wildcard $(addprefix worker/api/ui/*.,html css js svg)))
+build/ui_files.def: $(UI_FILES) worker/api/ui
 	@echo "  GEN  $@"; mkdir -p $(@D)
 	@for f in $(UI_FILES); do \
 		echo "{ \"$${f##*/}\", TYPE_$${f##*.},"; od -An -v -to1 $$f | sed 's/ /\\/g; s/.*/"&"/'; echo "},"; \
 	done >$@
-$(foreach b,build build/asan build/fuzz build/cover,$(b)/obj/worker/dialects/native_ui.o): build/ui_files.def
+$(foreach b,build build/asan build/fuzz build/cover,$(b)/obj/worker/api/native/ui.o): build/ui_files.def
 
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/asan,$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c)))

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/dialects/dialect.h"
+#include "worker/api/dialect.h"
 
 /*
  * An answer of the consensus worker, rendered for the request whose number comes first: with keys, values, names and

@@ -1,7 +1,7 @@
 #include <assert.h>
 
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/dialects/dialect.h"
+#include "worker/api/dialect.h"
 
 /* The JSON of POST /v1/batch. What a dialect makes of it, the consensus worker's check passes; what it refuses, it
  * says why. */

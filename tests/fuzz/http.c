@@ -7,7 +7,7 @@
 
 #include "common/random.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/dialects/dialect.h"
+#include "worker/api/dialect.h"
 #include "worker/http/server.h"
 
 /*

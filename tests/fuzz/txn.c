@@ -3,7 +3,7 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/dialects/dialect.h"
+#include "worker/api/dialect.h"
 #include "worker/kv/window.h"
 
 /* The JSON of POST /v1/txn, run on a small state that has a past. An accepted transaction passes the consensus worker's

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/dialects/dialect.h"
+#include "worker/api/dialect.h"
 #include "worker/kv/events.h"
 
 /* The input is the query of GET /v1/watch, a piece, and the key and value of events. An accepted watch is valid, and a refusal

@@ -8,7 +8,7 @@ import os
 import re
 
 SETUP_SECONDS = 0.4  # for make and the linker
-NOT_SIMULATED = ("ctl", "daemon", "worker/consensus", "worker/dialects", "worker/http", "worker/offline", "worker/peer")
+NOT_SIMULATED = ("ctl", "daemon", "worker/consensus", "worker/api", "worker/http", "worker/offline", "worker/peer")
 NOT_SIMULATED += ("worker/store", "worker/tls")
 FILLERS = set("the and that with for not are its has was does from what when which than then all any one test worker common".split())
 

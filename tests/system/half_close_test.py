@@ -15,14 +15,14 @@ from raw_http import connect, get, head, put, read_answer, read_head
 from slow_reader import SlowReader, fill, is_filled
 from under_load import leader_of
 
-SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../worker/dialects/*.c")
+SOURCES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../worker/api/**/*.c")
 AT_ONCE = b"\1\0\0\0\0\0\0\0"  # struct linger: closing resets
 
 
 def routes():
     """(method, path) of each row of each dialect's table."""
     found = []
-    for name in sorted(glob.glob(SOURCES)):
+    for name in sorted(glob.glob(SOURCES, recursive=True)):
         with open(name) as f:
             found += re.findall(r'^\t\{ METHOD_(\w+), "(/[^"]*)"', f.read(), re.MULTILINE)
     assert len(found) > 30

@@ -13,7 +13,7 @@ from nodes import PATIENCE, wait_until
 from selenium.webdriver import Keys
 from under_load import leader_of
 
-SOURCES = pathlib.Path(__file__).parents[2] / "worker/ui"
+SOURCES = pathlib.Path(__file__).parents[2] / "worker/api/ui"
 SANDBOX = "sandbox; default-src 'none'; style-src 'unsafe-inline'"
 MARKUP = "<img src=x onerror=alert(1)>"
 BIG = str(2**63 - 1)

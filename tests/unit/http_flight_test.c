@@ -1,4 +1,4 @@
-/* links: worker/http_worker/flight.c common/member.c common/addr.c worker/dialects/operation.c worker/dialects/meaning.c worker/http/message.c common/text.c worker/kv/op.c common/clock.c common/wire.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c */
+/* links: worker/http_worker/flight.c common/member.c common/addr.c worker/api/operation.c worker/api/meaning.c worker/http/message.c common/text.c worker/kv/op.c common/clock.c common/wire.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

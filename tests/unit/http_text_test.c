@@ -1,4 +1,4 @@
-/* links: common/text.c worker/dialects/route.c worker/http/message.c worker/http/head.c worker/http/chunk.c common/err.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/buf.c common/mem.c -lhttp_parser */
+/* links: common/text.c worker/api/route.c worker/http/message.c worker/http/head.c worker/http/chunk.c common/err.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/buf.c common/mem.c -lhttp_parser */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "worker/http/chunk.h"
-#include "worker/dialects/dialect.h"
+#include "worker/api/dialect.h"
 #include "worker/http/head.h"
 #include "common/text.h"
 

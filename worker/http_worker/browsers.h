@@ -1,7 +1,7 @@
 #ifndef WORKER_HTTP_WORKER_BROWSERS_H
 #define WORKER_HTTP_WORKER_BROWSERS_H
 
-#include "worker/dialects/dialect.h"
+#include "worker/api/dialect.h"
 #include "worker/http/exchange.h"
 
 /* What web pages may do (docs/ACCESS.md, "Browsers"). */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "worker/dialects/operation.h"
+#include "worker/api/operation.h"
 #include "worker/tls/client_names.h"
 
 _Static_assert(DIGEST_BYTES == KV_DIGEST_BYTES && CLIENT_NAMES_BYTES_MAX < CREDENTIAL_BYTES_MAX,

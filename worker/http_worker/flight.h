@@ -2,7 +2,7 @@
 #define WORKER_HTTP_WORKER_FLIGHT_H
 
 #include "common/clock.h"
-#include "worker/dialects/dialect.h"
+#include "worker/api/dialect.h"
 #include "worker/http/server.h"
 #include "worker/http/trace.h"
 

@@ -2,7 +2,7 @@
 #define WORKER_HTTP_WORKER_METER_H
 
 #include "common/metric.h"
-#include "worker/dialects/dialect.h"
+#include "worker/api/dialect.h"
 #include "worker/http/trace.h"
 
 /*

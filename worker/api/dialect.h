@@ -1,0 +1,142 @@
+#ifndef WORKER_API_DIALECT_H
+#define WORKER_API_DIALECT_H
+
+#include "common/metric_text.h"
+#include "common/status.h"
+#include "worker/api/meaning.h"
+
+struct dialect;
+
+/*
+ * A dialect turns HTTP requests into operations that all dialects share, and the answers into HTTP responses. Its
+ * functions do no I/O and read no clock. To add a dialect, write a file with a table of routes, and add it to
+ * worker/http_worker/services.c.
+ */
+
+/* Facts about this process, for answers that show them. */
+struct about {
+	const char *version, *build;
+	uint64_t uptime_ms;
+	const struct metric_board *board; /* the node's metrics, and the texts to print them with */
+	const struct metric_words *words;
+	const struct dialect *const *dialects; /* those of the listener; ends with NULL */
+	unsigned spoken; /* the dialects that are switched on: enum dialect_bit */
+	const char *exposure; /* conf_exposure() */
+	bool audit_stuck;
+	const struct buf *conf_report; /* a status_config */
+	const struct log_tail *log_tail;
+};
+
+/* An answer to be rendered. It comes from the consensus worker, or from this process in its place. Borrowed. */
+struct answer {
+	enum err error; /* the answer's error or, if that is ERR_OK, its result's */
+	enum applied applied; /* of a write that failed */
+	struct bytes text; /* a sentence about the error; empty: use err_text() */
+	struct bytes needs; /* of a denial (denial.h) */
+	uint64_t revision; /* of the node that answered */
+	uint64_t age_ms; /* the age of a stale read; UINT64_MAX: not known */
+	bool stale; /* BACKUP; this and `lag` as in struct ipc_answer */
+	uint64_t lag;
+	struct kv_result result; /* WRITE, READ, LOCK; also set if the error is the result's */
+	struct status_node status; /* STATUS, TRANSFER */
+	struct bytes report; /* HOT */
+	const struct note *note;
+	const struct about *about;
+};
+
+enum route_flag {
+	ROUTE_WRITE = 1, /* errors tell whether the request was applied */
+	ROUTE_VALUE = 2, /* the body is a value, with the limit of values */
+	ROUTE_LOCAL = 4, /* rendered at once, without asking the consensus worker */
+	ROUTE_BODY = 8, /* a request may have a body */
+	ROUTE_PROBE = 16, /* [http] probes says who may ask */
+	ROUTE_TOKEN = 32, /* needs a new token: operation.new_digest and note.new_token */
+	ROUTE_REPORT =
+	    64, /* it reads about the node or all its state, so a condition on one key means nothing */
+};
+
+struct route {
+	enum method method;
+	const char *pattern; /* a path; one '*' in it matches any text */
+	const char *says; /* what it does, for the list of routes at GET / */
+	unsigned flags; /* enum route_flag */
+	unsigned headers, parameters; /* those that it honours: enum header_bit, enum parameter_bit */
+	/* Turns the request into an operation. `rest` is the text that matched '*', still encoded. `op` may borrow
+	 * from `q`. */
+	enum err (*parse)(const struct request *q, struct bytes rest, struct operation *op);
+	/* Renders an answer without error. The response may borrow from it. */
+	void (*render)(const struct answer *a, struct response *out);
+	/* Renders an answer with an error. NULL: use the dialect's function. */
+	void (*error)(const struct answer *a, struct response *out);
+	unsigned dialects; /* the route exists if one of these is switched on: enum dialect_bit; 0: always */
+};
+
+struct dialect {
+	const char *name;
+	const struct route *routes; /* ends with a route whose pattern is NULL */
+	/* Renders an answer with an error, wherever the error was found. */
+	void (*error)(const struct answer *a, struct response *out);
+	bool open; /* ignores unknown parameters and bodies, as the original server did */
+	bool follows; /* [http] on_follower applies to its requests */
+};
+
+#define DIALECTS_MAX 8
+
+/* The dialects that a listener serves. */
+struct service {
+	const struct dialect *dialects[DIALECTS_MAX + 1]; /* ends with NULL */
+};
+
+/* The route of a request. If there is none, the fields explain why. */
+struct match {
+	const struct dialect *dialect; /* never NULL; without a route, the first dialect */
+	const struct route *route; /* NULL: none */
+	struct bytes rest; /* the text that matched '*' */
+	unsigned methods; /* the methods of all routes whose pattern matches, a bit for each enum method */
+	unsigned silent; /* dialects that have a route, but are switched off: enum dialect_bit */
+	bool writes; /* a route that is switched off writes */
+};
+
+/* Finds the route. `dialects` ends with NULL; `spoken` has those that are switched on (enum dialect_bit). HEAD uses
+ * the routes of GET. */
+struct match route_find(
+    const struct dialect *const *dialects, unsigned spoken, enum method method, struct bytes path);
+/* Returns the value of an Allow header, such as "GET, HEAD, PUT". Valid until the next call. */
+const char *route_allow(unsigned methods);
+/* Returns the limit of request bodies for this route, in bytes. Sets *option to the name of the option that sets it
+ * (static memory). */
+size_t route_body_max(const struct match *m, const struct limits *limits, const char **option);
+
+/* Is there a route, and does it have this flag? */
+bool match_has(const struct match *m, enum route_flag flag);
+/* Returns true if an error must tell whether the request was applied. */
+bool match_is_write(const struct match *m, enum method method);
+
+/* Parses the request into `op`. Errors: those of the route; ERR_NOT_FOUND and ERR_METHOD if there is no route. */
+enum err dialect_parse(const struct match *m, const struct request *q, struct operation *op);
+
+/* Returns the name of a dialect, such as "m2", in static memory. `n` is its number, not its bit. NULL: there is
+ * none. */
+const char *dialect_name(size_t n);
+
+/* Refuses a request of dialects that are switched off. Returns ERR_NOT_FOUND, with a sentence that names them. */
+enum err dialect_refuse_silent(struct operation *op, unsigned dialects);
+
+/* Renders the consensus worker's answer to a request of this kind. If only the leader may answer, and it is another
+ * node, the response is a 307 in every dialect. */
+void dialect_render(const struct match *m, enum request_kind kind, const struct note *note,
+    const struct ipc_answer *from, const struct about *about, struct response *out);
+/* Renders the answer of a route with ROUTE_LOCAL, or the head of a watch, which needs no `about`. */
+void dialect_render_local(const struct match *m, const struct note *note, uint64_t revision,
+    const struct about *about, struct response *out);
+/* Renders an error that this process found. `applied` tells whether a write may have been applied. `revision` is the
+ * last revision that the consensus worker has reported. */
+void dialect_refuse(const struct match *m, const struct note *note, enum err e, enum applied applied,
+    struct bytes text, uint64_t revision, struct response *out);
+
+extern const struct dialect native; /* native.c */
+extern const struct dialect m2; /* m2.c */
+extern const struct dialect shared_key; /* key.c: hraft, raftdb and raft-kv-demo */
+extern const struct dialect raft_kv_example; /* raft_kv_example.c */
+
+#endif

@@ -1,0 +1,37 @@
+#include "worker/api/json_extent.h"
+
+/* Returns the offset of the quotation mark that closes the string which opens at `at`, or one beyond the text. */
+static size_t find_string_end(struct bytes text, size_t at)
+{
+	for (at++; at < text.size && text.data[at] != '"'; at++)
+		at += text.data[at] == '\\';
+	return at;
+}
+
+/* A value follows the beginning of the text, a comma, or the beginning of a container that is not empty. */
+struct json_extent json_extent_of(struct bytes text)
+{
+	struct json_extent x = { 0 };
+	bool value_is_due = true;
+	size_t depth = 0;
+
+	for (size_t at = 0; at < text.size; at++) {
+		uint8_t c = text.data[at];
+
+		if (c <= ' ')
+			continue;
+		if (c == ']' || c == '}')
+			depth -= depth > 0;
+		else
+			x.values += value_is_due;
+		value_is_due = c == ',' || c == '[' || c == '{';
+		if (c == '"') {
+			at = find_string_end(text, at);
+		} else if (c == '[' || c == '{') {
+			x.containers++;
+			if (++depth > x.depth)
+				x.depth = depth;
+		}
+	}
+	return x;
+}

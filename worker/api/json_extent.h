@@ -1,0 +1,18 @@
+#ifndef WORKER_API_JSON_EXTENT_H
+#define WORKER_API_JSON_EXTENT_H
+
+#include "common/mem.h"
+
+/*
+ * How much a parser would build from a JSON text, found without building it. The tree of "[{},{},...]" takes 80 times the
+ * memory of its text. Malformed text is measured too: a parser stops at the mistake, and has built no more by then.
+ */
+struct json_extent {
+	size_t values; /* of any type; the names of members do not count */
+	size_t containers; /* the arrays and objects among them */
+	size_t depth;
+};
+
+struct json_extent json_extent_of(struct bytes text);
+
+#endif

@@ -1,0 +1,457 @@
+#define _GNU_SOURCE /* memmem */
+#include "worker/api/meaning.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/encoding.h"
+#include "common/text.h"
+
+#define NAME_SHOWN_MAX 40 /* bytes of a client's parameter or header name in an error */
+#define UNUSED_BODY_SEARCHED_MAX ((size_t)64 * 1024)
+
+/* --- headers --- */
+
+static const struct {
+	const char *name, *advice;
+	unsigned harmless;
+} headers[] = {
+#define HEADER(NAME, name, harmless, advice) { name, advice, harmless },
+#include "worker/api/header.def"
+#undef HEADER
+};
+
+const char *header_name(size_t n)
+{
+	return n < HEADER_COUNT ? headers[n].name : NULL;
+}
+
+/* Such a value asks for what happens anyway. */
+static bool says_nothing(size_t n, struct bytes value, enum method method)
+{
+	if (n == HEADER_NUMBER_CONTENT_ENCODING)
+		return value.size == 0 || text_is(value, "identity");
+	return headers[n].harmless == TRAIT_ANY_METHOD && text_is(value, method_name(method));
+}
+
+static bool is_our_own(struct bytes name)
+{
+	static const char prefix[] = "holdfast-";
+
+	return name.size >= sizeof(prefix) - 1 && text_is(bytes_of(name.data, sizeof(prefix) - 1), prefix);
+}
+
+/* A write may have the headers of an earlier answer, which ask for nothing. Any other could be a misspelt fence, or a
+ * condition of a later version. */
+static enum err check_own_header(struct operation *op, struct bytes name)
+{
+	static const char *const known[] = { "holdfast-fence", "holdfast-cluster", "holdfast-revision",
+		"holdfast-create-revision", "holdfast-version", "holdfast-age", "holdfast-applied",
+		"holdfast-replayed", "holdfast-found" };
+
+	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+		if (text_is(name, known[i]))
+			return ERR_OK;
+	/* Answers have these too. But ignoring one would make an unfenced write or a permanent key. */
+	if (text_is(name, "holdfast-token") || text_is(name, "holdfast-ttl") ||
+	    text_is(name, "holdfast-lease"))
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "only answers have the header %.*s; a write takes Holdfast-Fence: NAME=TOKEN, ?ttl= or "
+		    "?lease=",
+		    (int)name.size, (const char *)name.data);
+	return operation_refuse(op, ERR_BAD_REQUEST,
+	    "the header %.*s is not known to this version, so it cannot be honoured; leave it out",
+	    (int)(name.size < NAME_SHOWN_MAX ? name.size : NAME_SHOWN_MAX), (const char *)name.data);
+}
+
+static enum err check_header(
+    struct operation *op, const struct header *h, enum method method, unsigned takes, unsigned traits)
+{
+	for (size_t n = 0; n < HEADER_COUNT; n++)
+		if ((takes & 1u << n) == 0 && (traits & headers[n].harmless) == 0 &&
+		    text_is(h->name, headers[n].name) && !says_nothing(n, h->value, method))
+			return operation_refuse(op, ERR_BAD_REQUEST,
+			    "this route does not accept the header %s: %s", headers[n].name,
+			    headers[n].advice);
+	return (traits & TRAIT_READS) == 0 && is_our_own(h->name) ? check_own_header(op, h->name) : ERR_OK;
+}
+
+static enum err take_token(struct operation *op, const struct request *q)
+{
+	const struct bytes *token = request_header(q, headers[HEADER_NUMBER_IDEMPOTENCY_KEY].name);
+
+	if (token == NULL)
+		return ERR_OK;
+	if (request_header_count(q, headers[HEADER_NUMBER_IDEMPOTENCY_KEY].name) > 1)
+		return operation_refuse(op, ERR_BAD_REQUEST, "a request may have only one Idempotency-Key");
+	if (token->size == 0 || token->size > KV_TOKEN_BYTES_MAX)
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "the Idempotency-Key has %zu bytes; it must have 1 to %d", token->size,
+		    KV_TOKEN_BYTES_MAX);
+	op->token = *token;
+	return ERR_OK;
+}
+
+enum err meaning_take_headers(struct operation *op, const struct request *q, unsigned takes, unsigned traits)
+{
+	enum err e = ERR_OK;
+
+	for (size_t i = 0; i < q->header_count && e == ERR_OK; i++)
+		e = check_header(op, &q->headers[i], q->method, takes, traits);
+	if (e == ERR_OK && (takes & HEADER_IDEMPOTENCY_KEY) != 0)
+		e = take_token(op, q);
+	return e;
+}
+
+/* The last '=' ends the name, which may contain others. */
+static bool parse_fence(struct bytes text, struct buf *name, uint64_t *token)
+{
+	size_t at = text.size;
+
+	while (at > 0 && text.data[at - 1] != '=')
+		at--;
+	return at > 0 && text_percent_decode(bytes_of(text.data, at - 1), false, name) &&
+	       text_number(bytes_of(text.data + at, text.size - at), token) && *token > 0;
+}
+
+enum err meaning_add_fence(struct operation *op, const struct request *q)
+{
+	const char *header = headers[HEADER_NUMBER_FENCE].name;
+	const struct bytes *text = request_header(q, header);
+	struct kv_guard fence = { .kind = GUARD_FENCE };
+	enum err e;
+
+	if (text == NULL)
+		return ERR_OK;
+	buf_clear(&op->key);
+	if (request_header_count(q, header) > 1 || !parse_fence(*text, &op->key, &fence.number))
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "%s must be one NAME=TOKEN: the percent-encoded name of a lock, and a decimal number, at "
+		    "least 1",
+		    header);
+	fence.key = buf_bytes(&op->key);
+	if ((e = operation_check_lock(op, fence.key, false)) == ERR_OK)
+		operation_insert_guard(op, &fence);
+	return e;
+}
+
+/* --- parameters --- */
+
+static enum err take_query_level(struct operation *op, struct bytes value)
+{
+	if (bytes_equal(value, bytes_text("linearizable")))
+		op->level = LEVEL_LINEARIZABLE;
+	else if (bytes_equal(value, bytes_text("leader")) || bytes_equal(value, bytes_text("default")))
+		op->level = LEVEL_LEADER;
+	else if (bytes_equal(value, bytes_text("stale")))
+		op->level = LEVEL_STALE;
+	else
+		return operation_refuse(op, ERR_BAD_REQUEST, "level must be linearizable, leader or stale");
+	op->note.stale = op->level == LEVEL_STALE;
+	return ERR_OK;
+}
+
+static enum err take_query_min_revision(struct operation *op, struct bytes value)
+{
+	if (!text_number(value, &op->min_revision))
+		return operation_refuse(op, ERR_BAD_REQUEST, "min_revision must be a decimal number");
+	return ERR_OK;
+}
+
+bool meaning_parse_span(struct bytes value, uint64_t *ms)
+{
+	struct buf text = { 0 };
+	bool good = text_percent_decode(value, true, &text) && text_span_ms(buf_bytes(&text), ms);
+
+	buf_free(&text);
+	return good;
+}
+
+static enum err take_query_timeout(struct operation *op, struct bytes value)
+{
+	if (!meaning_parse_span(value, &op->time_ms))
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "timeout must be a duration such as 500ms, 2s or 1m");
+	return ERR_OK;
+}
+
+enum err meaning_take_key(struct operation *op, struct bytes value, struct buf *to)
+{
+	buf_clear(to);
+	if (!text_percent_decode(value, true, to))
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "in the query a %% is not followed by two hexadecimal digits");
+	if (to->size > op->limits->key_bytes)
+		return operation_refuse(op, ERR_KEY_TOO_LONG,
+		    "a key in the query has %zu bytes, the limit is %zu ([limits] key)", to->size,
+		    op->limits->key_bytes);
+	return ERR_OK;
+}
+
+static enum err take_query_prefix(struct operation *op, struct bytes value)
+{
+	return meaning_take_key(op, value, &op->key);
+}
+
+static enum err take_query_after(struct operation *op, struct bytes value)
+{
+	return meaning_take_key(op, value, &op->after);
+}
+
+static enum err take_query_from(struct operation *op, struct bytes value)
+{
+	return meaning_take_key(op, value, &op->key);
+}
+
+static enum err take_query_to(struct operation *op, struct bytes value)
+{
+	return meaning_take_key(op, value, &op->to);
+}
+
+static enum err take_positive(struct operation *op, struct bytes value, const char *name, uint64_t *number)
+{
+	if (!text_number(value, number) || *number == 0)
+		return operation_refuse(op, ERR_BAD_REQUEST, "%s must be a decimal number, at least 1", name);
+	return ERR_OK;
+}
+
+static enum err take_query_limit(struct operation *op, struct bytes value)
+{
+	return take_positive(op, value, "limit", &op->parameters.extent.limit);
+}
+
+#define SECONDS_MAX 60
+
+static enum err take_query_seconds(struct operation *op, struct bytes value)
+{
+	uint64_t seconds;
+
+	if (!text_number(value, &seconds) || seconds == 0 || seconds > SECONDS_MAX)
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "seconds must be a number from 1 to %d", SECONDS_MAX);
+	op->wait_ms = (uint32_t)seconds * 1000;
+	return ERR_OK;
+}
+
+static enum err take_query_revision(struct operation *op, struct bytes value)
+{
+	return take_positive(op, value, "revision", &op->note.shape.as_of);
+}
+
+enum err meaning_take_switch(struct operation *op, struct bytes value, const char *name, bool *on)
+{
+	uint64_t number = 1;
+
+	if (value.size > 0 && (!text_number(value, &number) || number > 1))
+		return operation_refuse(op, ERR_BAD_REQUEST, "%s must be 1 or 0", name);
+	*on = number == 1;
+	return ERR_OK;
+}
+
+static enum err take_query_keys(struct operation *op, struct bytes value)
+{
+	return meaning_take_switch(op, value, "keys", &op->note.shape.keys_only);
+}
+
+static enum err take_query_count(struct operation *op, struct bytes value)
+{
+	return meaning_take_switch(op, value, "count", &op->note.shape.count);
+}
+
+static enum err take_query_reverse(struct operation *op, struct bytes value)
+{
+	return meaning_take_switch(op, value, "reverse", &op->parameters.extent.reverse);
+}
+
+static enum err take_query_verbose(struct operation *op, struct bytes value)
+{
+	return meaning_take_switch(op, value, "verbose", &op->note.verbose);
+}
+
+static enum err take_query_key(struct operation *op, struct bytes value)
+{
+	return meaning_take_key(op, value, &op->key);
+}
+
+static enum err take_query_previous(struct operation *op, struct bytes value)
+{
+	return meaning_take_switch(op, value, "previous", &op->note.watcher.previous);
+}
+
+static enum err take_query_range(struct operation *op, struct bytes value)
+{
+	(void)value;
+	op->parameters.ranges++;
+	return ERR_OK;
+}
+
+static enum err take_query_wait(struct operation *op, struct bytes value)
+{
+	op->parameters.wait = value;
+	return ERR_OK;
+}
+
+static enum err take_query_cluster(struct operation *op, struct bytes value)
+{
+	op->parameters.cluster = value;
+	return ERR_OK;
+}
+
+static enum err take_query_since(struct operation *op, struct bytes value)
+{
+	op->parameters.since = value;
+	return ERR_OK;
+}
+
+static enum err take_query_only(struct operation *op, struct bytes value)
+{
+	op->parameters.only = value;
+	return ERR_OK;
+}
+
+static enum err take_query_progress(struct operation *op, struct bytes value)
+{
+	op->parameters.progress = value;
+	return ERR_OK;
+}
+
+static enum err take_query_ttl(struct operation *op, struct bytes value)
+{
+	op->parameters.ttl = value;
+	return ERR_OK;
+}
+
+static enum err take_query_lease(struct operation *op, struct bytes value)
+{
+	op->parameters.lease = value;
+	return ERR_OK;
+}
+
+static enum err take_query_lock(struct operation *op, struct bytes value)
+{
+	enum err e = meaning_take_key(op, value, &op->key);
+
+	op->note.watcher.locks = true;
+	return e != ERR_OK ? e : operation_check_lock(op, buf_bytes(&op->key), true);
+}
+
+static enum err take_query_token(struct operation *op, struct bytes value)
+{
+	return take_positive(op, value, "token", &op->parameters.token);
+}
+
+static const struct {
+	const char *name;
+	enum err (*take)(struct operation *op, struct bytes value);
+} parameters[] = {
+#define PARAMETER(NAME, name) { #name, take_query_##name },
+#include "worker/api/parameter.def"
+#undef PARAMETER
+};
+
+const char *parameter_name(size_t n)
+{
+	return n < PARAMETER_COUNT ? parameters[n].name : NULL;
+}
+
+/* Appends the name, unless it is long or contains bytes that would garble the sentence. */
+static void put_parameter_name(struct buf *to, struct bytes name)
+{
+	bool shown = name.size <= NAME_SHOWN_MAX;
+
+	for (size_t i = 0; i < name.size; i++)
+		shown = shown && name.data[i] > ' ' && name.data[i] < 0x7f && name.data[i] != '"';
+	buf_append_text(to, shown ? "the parameter " : "a parameter");
+	if (shown)
+		buf_append(to, name);
+}
+
+static enum err refuse_parameter(struct operation *op, unsigned takes, struct bytes name)
+{
+	const char *between = "";
+
+	buf_clear(&op->why);
+	buf_append_text(&op->why, "the query has ");
+	put_parameter_name(&op->why, name);
+	buf_append_text(&op->why, ", which this route does not accept; it accepts ");
+	for (size_t n = 0; n < PARAMETER_COUNT; n++)
+		if ((takes & 1u << n) != 0) {
+			buf_printf(&op->why, "%s%s", between, parameters[n].name);
+			between = ", ";
+		}
+	if (takes == 0)
+		buf_append_text(&op->why, "none");
+	return ERR_BAD_REQUEST;
+}
+
+static enum err take_parameter(struct operation *op, unsigned takes, struct bytes name, struct bytes value)
+{
+	for (size_t n = 0; n < PARAMETER_COUNT; n++) {
+		if ((takes & 1u << n) == 0 || !bytes_equal(name, bytes_text(parameters[n].name)))
+			continue;
+		if ((op->parameters.seen & 1u << n) != 0 && n != PARAMETER_NUMBER_RANGE)
+			return operation_refuse(
+			    op, ERR_BAD_REQUEST, "the query has %s twice; give it once", parameters[n].name);
+		op->parameters.seen |= 1u << n;
+		return parameters[n].take(op, value);
+	}
+	return refuse_parameter(op, takes, name);
+}
+
+enum err meaning_take_query(struct operation *op, const struct request *q, unsigned takes)
+{
+	struct bytes query = q->query, name, value;
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && text_query_next(&query, &name, &value))
+		e = take_parameter(op, takes, name, value);
+	return e;
+}
+
+/* --- a body that is not used --- */
+
+/* Looks for a member of a JSON object, and for a field of a form. */
+static bool body_has_name(struct bytes body, const char *name)
+{
+	char member[NAME_SHOWN_MAX], field[NAME_SHOWN_MAX];
+
+	snprintf(member, sizeof(member), "\"%s\"", name);
+	snprintf(field, sizeof(field), "&%s=", name);
+	return memmem(body.data, body.size, member, strlen(member)) != NULL ||
+	       memmem(body.data, body.size, field, strlen(field)) != NULL ||
+	       bytes_begins(body, bytes_text(field + 1));
+}
+
+static enum err check_unused_text(struct operation *op, struct bytes body, unsigned takes)
+{
+	const char *found = NULL;
+
+	if (op->note.write && body_has_name(body, "if"))
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "this route takes no body; put a condition into If-Match");
+	/* A body may repeat the key of the path. */
+	for (size_t n = 0; n < PARAMETER_COUNT && found == NULL; n++)
+		if ((n != PARAMETER_NUMBER_KEY || (takes & PARAMETER_KEY) != 0) &&
+		    body_has_name(body, parameters[n].name))
+			found = parameters[n].name;
+	if (found == NULL)
+		return ERR_OK;
+	return operation_refuse(op, ERR_BAD_REQUEST,
+	    "this route takes no body, and this one has %s; put parameters into the query, after a '?'",
+	    found);
+}
+
+enum err meaning_check_unused_body(struct operation *op, struct bytes body, unsigned takes)
+{
+	struct buf converted = { 0 }, why = { 0 };
+	struct bytes text;
+	enum err e;
+
+	/* Each name costs a search. */
+	if (body.size > UNUSED_BODY_SEARCHED_MAX)
+		body.size = UNUSED_BODY_SEARCHED_MAX;
+	e = check_unused_text(op, encoding_read_document(body, &converted, &text, &why) ? text : body, takes);
+	buf_free(&converted);
+	buf_free(&why);
+	return e;
+}

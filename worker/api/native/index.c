@@ -1,0 +1,126 @@
+#include <string.h>
+
+#include "worker/api/accept.h"
+#include "worker/api/json_body.h"
+#include "worker/api/native/native.h"
+#include "worker/api/native/answer.h"
+
+/*
+ * GET / lists the routes of this listener, as JSON or as a page for browsers. GET /version is here, too.
+ */
+
+/* --- the index --- */
+
+enum err native_parse_index(const struct request *q, struct bytes rest, struct operation *op)
+{
+	/* Browsers name text/html, and give everything else a lower weight. Clients that accept anything get JSON. */
+	op->note.html = accept_prefers(q, "text/html", "application/json");
+	/* The list is for those who may see the status. */
+	return native_parse_status(q, rest, op);
+}
+
+static json_t *names_of(unsigned bits, const char *(*name)(size_t n))
+{
+	json_t *array = json_array();
+
+	for (size_t n = 0; name(n) != NULL; n++)
+		if ((bits & 1u << n) != 0)
+			json_array_append_new(array, json_string(name(n)));
+	return array;
+}
+
+static json_t *route_json(const struct route *r, unsigned spoken)
+{
+	json_t *object = json_pack(
+	    "{s:s, s:s, s:s}", "method", method_name(r->method), "path", r->pattern, "does", r->says);
+
+	if (r->parameters != 0)
+		json_object_set_new(object, "parameters", names_of(r->parameters, parameter_name));
+	if (r->headers != 0)
+		json_object_set_new(object, "headers", names_of(r->headers, header_name));
+	if (r->dialects != 0)
+		json_object_set_new(object, "dialects", names_of(r->dialects & spoken, dialect_name));
+	return object;
+}
+
+/* Calls `put` for each route of a dialect that is switched on. */
+static void for_each_route(const struct about *about, struct buf *to,
+    void (*put)(struct buf *to, const struct route *r, unsigned spoken, bool first))
+{
+	bool first = true;
+
+	for (const struct dialect *const *d = about->dialects; *d != NULL; d++)
+		for (const struct route *r = (*d)->routes; r->pattern != NULL; r++) {
+			if (r->dialects != 0 && (r->dialects & about->spoken) == 0)
+				continue;
+			put(to, r, about->spoken, first);
+			first = false;
+		}
+}
+
+static void put_json_route(struct buf *to, const struct route *r, unsigned spoken, bool first)
+{
+	buf_append_text(to, first ? "\n" : ",\n");
+	json_put(route_json(r, spoken), JSON_COMPACT, to);
+}
+
+static void put_html(struct buf *to, const char *text)
+{
+	for (; *text != '\0'; text++) {
+		if (*text == '<')
+			buf_append_text(to, "&lt;");
+		else if (*text == '&')
+			buf_append_text(to, "&amp;");
+		else
+			buf_append(to, bytes_of(text, 1));
+	}
+}
+
+static void put_html_route(struct buf *to, const struct route *r, unsigned spoken, bool first)
+{
+	bool link = r->method == METHOD_GET && strchr(r->pattern, '*') == NULL;
+
+	(void)spoken;
+	(void)first;
+	buf_printf(to, "<tr><td>%s<td>", method_name(r->method));
+	if (link)
+		buf_printf(to, "<a href=\"%s\">", r->pattern);
+	put_html(to, r->pattern);
+	buf_append_text(to, link ? "</a><td>" : "<td>");
+	put_html(to, r->says);
+	buf_append_text(to, "\n");
+}
+
+void native_render_index(const struct answer *a, struct response *out)
+{
+	const struct about *about = a->about;
+
+	if (!a->note->html) {
+		buf_printf(
+		    &out->own, "{\"name\":\"holdfast\",\"version\":\"%s\",\"routes\":[", about->version);
+		for_each_route(about, &out->own, put_json_route);
+		buf_append_text(&out->own, "\n]}\n");
+		native_finish_json(a, 200, out);
+		return;
+	}
+	buf_printf(&out->own,
+	    "<!DOCTYPE html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>Holdfast</title>\n"
+	    "<h1>Holdfast %s</h1>\n<table>\n<tr><th>Method<th>Path<th>What it does\n",
+	    about->version);
+	for_each_route(about, &out->own, put_html_route);
+	buf_append_text(&out->own, "</table>\n</html>\n");
+	out->status = 200;
+	native_headers(a, out);
+	response_header(out, "Content-Type", "text/html; charset=utf-8");
+	response_own_body(out);
+}
+
+/* --- the version --- */
+
+void native_render_version(const struct answer *a, struct response *out)
+{
+	json_t *document = json_pack(
+	    "{s:s, s:s, s:s}", "name", "holdfast", "version", a->about->version, "build", a->about->build);
+
+	native_finish_document(document, a, 200, out);
+}

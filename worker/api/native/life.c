@@ -1,0 +1,60 @@
+#include "worker/api/native/life.h"
+
+#include "worker/api/meaning.h"
+#include "common/text.h"
+
+#define DAY_MS (24 * 60 * 60 * 1000)
+
+enum err life_parse_lease(struct operation *op, struct bytes text, const char *name, uint64_t *id)
+{
+	if (!text_number(text, id) || *id == 0 || *id > KV_LEASE_ID_MAX)
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "%s must be a decimal id from 1 to 2^63-1", name);
+	return ERR_OK;
+}
+
+enum err life_lease_field(struct operation *op, json_t *object, const char *name, uint64_t *id)
+{
+	json_t *member = json_object_get(object, name);
+
+	if (member == NULL || json_is_integer(member))
+		return field_positive(op, object, name, id);
+	return life_parse_lease(op, field_text(member), name, id);
+}
+
+/* `ttl` is NULL if the request has none. */
+static enum err complete_life(struct operation *op, const struct bytes *ttl,
+    bool (*parse)(struct bytes text, uint64_t *ms), struct kv_step *step)
+{
+	if (ttl != NULL || step->lease != 0)
+		step->flags |= KV_EXTENDED;
+	if (ttl == NULL)
+		return ERR_OK;
+	if (step->lease != 0)
+		return operation_refuse(op, ERR_BAD_REQUEST, "give either ttl or lease");
+	if (!parse(*ttl, &step->ttl_ms) || step->ttl_ms < KV_TTL_MS_LEAST || step->ttl_ms > KV_TTL_MS_MAX)
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "ttl must be a duration such as 30s or 12h, from %ds to %dd", KV_TTL_MS_LEAST / 1000,
+		    (int)(KV_TTL_MS_MAX / DAY_MS));
+	return ERR_OK;
+}
+
+enum err life_of_query(struct operation *op, struct kv_step *step)
+{
+	const struct parameters *p = &op->parameters;
+	enum err e;
+
+	if ((p->seen & PARAMETER_LEASE) != 0 &&
+	    (e = life_parse_lease(op, p->lease, "lease", &step->lease)) != ERR_OK)
+		return e;
+	return complete_life(op, (p->seen & PARAMETER_TTL) != 0 ? &p->ttl : NULL, meaning_parse_span, step);
+}
+
+enum err life_of_object(struct operation *op, json_t *object, struct kv_step *step)
+{
+	json_t *member = json_object_get(object, "ttl");
+	struct bytes ttl = field_text(member);
+	enum err e = life_lease_field(op, object, "lease", &step->lease);
+
+	return e != ERR_OK ? e : complete_life(op, member != NULL ? &ttl : NULL, text_span_ms, step);
+}

@@ -1,0 +1,185 @@
+#include "worker/api/native/result.h"
+
+#include "worker/api/native/answer.h"
+#include "common/text.h"
+
+void native_put_bytes(struct buf *to, const char *name, struct bytes value)
+{
+	size_t named;
+
+	buf_append_text(to, "\"");
+	buf_append_text(to, name);
+	named = to->size;
+	buf_append_text(to, "\":");
+	if (text_put_json(to, value))
+		return;
+	to->size = named;
+	buf_append_text(to, "64\":\"");
+	text_put_base64(to, value);
+	buf_append_text(to, "\"");
+}
+
+void native_put_number(struct buf *to, const char *before, uint64_t number)
+{
+	buf_append_text(to, before);
+	text_put_number(to, number);
+}
+
+void native_put_id(struct buf *to, const char *before, uint64_t id)
+{
+	buf_append_text(to, before);
+	native_put_number(to, "\"", id);
+	buf_append_text(to, "\"");
+}
+
+void native_put_holder(struct buf *to, uint64_t token, uint64_t lease, struct bytes value)
+{
+	native_put_number(to, ",\"token\":", token);
+	native_put_id(to, ",\"lease\":", lease);
+	buf_append_text(to, ",");
+	native_put_bytes(to, "value", value);
+}
+
+void native_end_page(struct buf *to, bool more, struct bytes last)
+{
+	buf_append_text(to, "],");
+	if (more)
+		native_put_bytes(to, "next", last);
+	else
+		buf_append_text(to, "\"next\":null");
+}
+
+static void put_json_record(struct buf *to, const struct kv_record *r, bool keys_only)
+{
+	native_put_bytes(to, "key", r->key);
+	if (!keys_only) {
+		buf_append_text(to, ",");
+		native_put_bytes(to, "value", r->value);
+	}
+	native_put_number(to, ",\"create\":", r->create);
+	native_put_number(to, ",\"modify\":", r->modify);
+	native_put_number(to, ",\"version\":", r->version);
+	if (r->lease != 0)
+		native_put_id(to, ",\"lease\":", r->lease);
+}
+
+void native_put_record(struct buf *to, const struct kv_record *r)
+{
+	put_json_record(to, r, r->version == 0);
+	if (r->content_type.size > 0) {
+		buf_append_text(to, ",");
+		native_put_bytes(to, "content_type", r->content_type);
+	}
+}
+
+static bool put_whole_record(struct buf *to, struct reader *records)
+{
+	struct kv_record record;
+
+	if (!kv_record_get(records, &record))
+		return false;
+	native_put_record(to, &record);
+	return true;
+}
+
+/* A range has an array of previous records. A single key has one record, or null. */
+static bool put_previous(struct buf *to, const struct kv_step_result *step)
+{
+	struct reader r = reader_of(step->records);
+	bool many = step->kind == STEP_DELETE_RANGE;
+
+	buf_append_text(to, many ? ",\"previous\":[" : ",\"previous\":");
+	for (size_t i = 0; r.left > 0 && (many || i == 0); i++) {
+		buf_append_text(to, i == 0 ? "{" : ",{");
+		if (!put_whole_record(to, &r))
+			return false;
+		buf_append_text(to, "}");
+	}
+	if (many)
+		buf_append_text(to, "]");
+	else if (step->records.size == 0)
+		buf_append_text(to, "null");
+	return reader_done(&r);
+}
+
+static bool put_written(struct buf *to, const struct shape *shape, const struct kv_step_result *step)
+{
+	if (step->kind == STEP_PUT)
+		buf_append_text(to, step->count == 1 ? "\"created\":true" : "\"created\":false");
+	else
+		native_put_number(to, "\"deleted\":", step->count);
+	if (shape->more)
+		buf_append_text(to, step->more != 0 ? ",\"more\":true" : ",\"more\":false");
+	return !shape->previous || put_previous(to, step);
+}
+
+static bool put_found(struct buf *to, const struct kv_step_result *step)
+{
+	struct reader r = reader_of(step->records);
+
+	buf_append_text(to, step->count == 0 ? "\"found\":false" : "\"found\":true,");
+	if (step->more != 0)
+		buf_append_text(to, "\"expires\":true,");
+	return step->count == 0 || put_whole_record(to, &r);
+}
+
+static bool put_key_page(struct buf *to, const struct shape *shape, const struct kv_step_result *step)
+{
+	struct reader r = reader_of(step->records);
+	struct kv_record record = { 0 };
+
+	if (step->more != 0 && r.left == 0)
+		return false;
+	buf_append_text(to, "\"keys\":[");
+	/* A record of version 0 is no key. It only marks where a page of the past ends. */
+	for (size_t i = 0; r.left > 0 && kv_record_get(&r, &record) && record.version != 0; i++) {
+		buf_append_text(to, i == 0 ? "{" : ",{");
+		put_json_record(to, &record, shape->keys_only);
+		buf_append_text(to, "}");
+	}
+	if (!reader_done(&r))
+		return false;
+	native_end_page(to, step->more != 0, record.key);
+	if (step->partial)
+		buf_append_text(to, ",\"partial\":true");
+	return true;
+}
+
+static bool put_key_count(struct buf *to, struct reader *results)
+{
+	struct kv_step_result step;
+
+	if (!kv_step_result_get(results, &step) || step.kind != STEP_COUNT)
+		return false;
+	native_put_number(to, ",\"count\":", step.count);
+	return true;
+}
+
+bool native_put_result(
+    struct buf *to, enum kv_step_kind kind, const struct shape *shape, struct reader *results)
+{
+	struct kv_step_result step;
+
+	if (!kv_step_result_get(results, &step) || step.kind != kind)
+		return false;
+	if (kind == STEP_GET)
+		return put_found(to, &step);
+	if (kind == STEP_RANGE)
+		return put_key_page(to, shape, &step) && (!shape->count || put_key_count(to, results));
+	return put_written(to, shape, &step);
+}
+
+void native_begin_body(struct response *out, uint64_t revision)
+{
+	native_put_number(&out->own, "{\"revision\":", revision);
+	buf_append_text(&out->own, ",");
+}
+
+void native_end_body(const struct answer *a, bool good, struct response *out)
+{
+	buf_append_text(&out->own, "}");
+	if (good)
+		native_finish_json(a, 200, out);
+	else
+		native_render_malformed(a, out);
+}

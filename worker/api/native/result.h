@@ -1,0 +1,33 @@
+#ifndef WORKER_API_NATIVE_RESULT_H
+#define WORKER_API_NATIVE_RESULT_H
+
+#include "worker/api/dialect.h"
+
+/*
+ * The results of steps as JSON. This does not use jansson, which blocked the worker for 22 ms with a page of 2 MiB.
+ */
+
+/* Takes the result of one step of this kind from `results`, and appends it as members of an object, without braces. The
+ * kind is PUT, DELETE, DELETE_RANGE, GET or RANGE. Returns false if the results are not what the request asked for. */
+bool native_put_result(
+    struct buf *to, enum kv_step_kind kind, const struct shape *shape, struct reader *results);
+
+/* Appends, likewise, all that a GET of the key would tell. The record of a deletion has no value. */
+void native_put_record(struct buf *to, const struct kv_record *r);
+/* Appends the text, then the number. */
+void native_put_number(struct buf *to, const char *before, uint64_t number);
+/* The same for the id of a lease. It is a string, because many parsers of JSON round large numbers. */
+void native_put_id(struct buf *to, const char *before, uint64_t id);
+/* Appends "name":text if the bytes are UTF-8, else "name64":base64. */
+void native_put_bytes(struct buf *to, const char *name, struct bytes value);
+/* Appends a comma, and the members that describe the holder of a lock. */
+void native_put_holder(struct buf *to, uint64_t token, uint64_t lease, struct bytes value);
+/* Closes an array of keys, and appends the member "next". */
+void native_end_page(struct buf *to, bool more, struct bytes last);
+
+/* Begins a body with {"revision":N, and a comma. */
+void native_begin_body(struct response *out, uint64_t revision);
+/* Closes that body and completes the response. If the results were not `good`, it becomes an internal error. */
+void native_end_body(const struct answer *a, bool good, struct response *out);
+
+#endif

@@ -1,0 +1,14 @@
+#ifndef WORKER_API_NATIVE_STEP_H
+#define WORKER_API_NATIVE_STEP_H
+
+#include "worker/api/json_field.h"
+#include "worker/api/native/outline.h"
+
+/* The steps of a transaction. Each function parses the object behind the name of the step, appends to `steps`, and fills in
+ * a zeroed outline. Errors: ERR_BAD_REQUEST, ERR_TOO_LARGE. */
+enum err native_take_put(struct operation *op, json_t *put, struct buf *steps, struct outline *o);
+enum err native_take_delete(struct operation *op, json_t *del, struct buf *steps, struct outline *o);
+enum err native_take_get(struct operation *op, json_t *get, struct buf *steps, struct outline *o);
+enum err native_take_list(struct operation *op, json_t *list, struct buf *steps, struct outline *o);
+
+#endif

@@ -1,0 +1,76 @@
+#include <string.h>
+
+#include "worker/api/native/native.h"
+#include "worker/api/native/answer.h"
+
+/* The page under /ui/. Its files tell nothing about the cluster, so anybody may have them. */
+
+/* 'self' includes stored values. Trusted Types without a policy keep any text from becoming markup or a script's URL. */
+#define PAGE_POLICY                                                                                          \
+	"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "      \
+	"worker-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "                   \
+	"require-trusted-types-for 'script'; trusted-types 'none'"
+
+#define TYPE_html "text/html; charset=utf-8"
+#define TYPE_css "text/css; charset=utf-8"
+#define TYPE_js "text/javascript; charset=utf-8"
+#define TYPE_svg "image/svg+xml"
+
+/* The Makefile writes a row for each file in worker/api/ui/. */
+static const struct ui_file {
+	const char *name, *type, *text;
+} ui_files[] = {
+#include "build/ui_files.def"
+};
+
+static const struct ui_file *find_ui_file(struct bytes name)
+{
+	if (name.size == 0)
+		name = bytes_text("index.html");
+	for (size_t i = 0; i < sizeof(ui_files) / sizeof(ui_files[0]); i++)
+		if (bytes_equal(name, bytes_text(ui_files[i].name)))
+			return &ui_files[i];
+	return NULL;
+}
+
+enum err native_parse_ui(const struct request *q, struct bytes rest, struct operation *op)
+{
+	if (op->ui_off)
+		return operation_refuse(op, ERR_NOT_FOUND, "[http] ui switches the page off");
+	op->note.list = blob_new(rest);
+	return native_parse_status(q, rest, op);
+}
+
+static void render_no_ui_file(struct answer a, struct response *out)
+{
+	a.error = ERR_NOT_FOUND;
+	a.text = bytes_text("the page has no such file; it begins at /ui/");
+	native_error(&a, out);
+}
+
+void native_render_ui(const struct answer *a, struct response *out)
+{
+	const struct ui_file *file = find_ui_file(blob_bytes(a->note->list));
+
+	if (file == NULL) {
+		render_no_ui_file(*a, out);
+		return;
+	}
+	out->status = 200;
+	out->body = bytes_text(file->text);
+	native_headers(a, out);
+	response_header(out, "Content-Type", file->type);
+	if (strcmp(file->type, TYPE_html) != 0)
+		return;
+	out->own_policy = true;
+	response_header(out, "Content-Security-Policy", PAGE_POLICY);
+	response_header(out, "Referrer-Policy", "same-origin");
+}
+
+void native_render_ui_redirect(const struct answer *a, struct response *out)
+{
+	out->status = 301;
+	native_headers(a, out);
+	/* Relative, because a proxy may serve this node under a prefix. */
+	response_header(out, "Location", "ui/");
+}
