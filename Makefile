@@ -113,7 +113,7 @@ endef
 JUDGE := $(patsubst %,tests/linear/%.c,linear search memo explain)
 
 # What the simulator shares with the worker.
-HEART_FOLDERS = raft kv log base datadir storage snapshot requests members replica
+HEART_FOLDERS = raft kv log replica
 HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
 
 define build

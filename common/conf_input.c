@@ -212,7 +212,7 @@ static bool clean_path(
 
 /* --- the id --- */
 
-/* The file begins with its format and the id, and ends with a checksum (worker/datadir/identity.def). */
+/* The file begins with its format and the id, and ends with a checksum (worker/replica/datadir/identity.def). */
 char *conf_input_stored_id(const char *data)
 {
 	char *path = xasprintf("%s/identity", data), *id = NULL;

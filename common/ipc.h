@@ -42,8 +42,8 @@ enum request_kind {
 	REQUEST_TRANSFER,
 	REQUEST_CHANGE,
 	REQUEST_BACKUP,
-	REQUEST_WATCH, /* worker/requests/watch.h describes the answers */
-	REQUEST_LOCK, /* worker/requests/waiters.h */
+	REQUEST_WATCH, /* worker/replica/requests/watch.h describes the answers */
+	REQUEST_LOCK, /* worker/replica/requests/waiters.h */
 	REQUEST_INSPECT, /* the status, for admins only; unlike HOT, also on a node that is cut off */
 	REQUEST_HOT /* the status, for admins only; a MEASURE follows */
 };

@@ -7,7 +7,7 @@
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "common/status.h"
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 
 #define ELECTION_MS 500
 #define HEARTBEAT_MS 100

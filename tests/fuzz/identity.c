@@ -3,7 +3,7 @@
 
 #include "tests/common/fake_disk.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/datadir/identity.h"
+#include "worker/replica/datadir/identity.h"
 
 /* DATA/identity: taken as it is, and with a checksum that fits. What can be read raises the start by one, and is
  * what the next start reads. */

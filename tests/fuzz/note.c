@@ -3,8 +3,8 @@
 
 #include "tests/common/fake_disk.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/datadir/new_cluster.h"
-#include "worker/datadir/repair_note.h"
+#include "worker/replica/datadir/new_cluster.h"
+#include "worker/replica/datadir/repair_note.h"
 
 /* DATA/unfinished and DATA/repair: taken as they are, and with a checksum that fits. What can be read is written and read
  * again as the same; a node starts on no unfinished one. */

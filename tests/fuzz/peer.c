@@ -64,7 +64,7 @@ static bool says_the_same(struct bytes again, struct bytes read)
 		}                                                                                            \
 		buf_free(&again);                                                                            \
 	}
-#include "worker/base/transport.def"
+#include "worker/replica/base/transport.def"
 #undef MSG
 
 static void check_message(struct bytes frame)
@@ -74,7 +74,7 @@ static void check_message(struct bytes frame)
 	case PEER_##NAME:                                                                                    \
 		check_##name(frame);                                                                         \
 		break;
-#include "worker/base/transport.def"
+#include "worker/replica/base/transport.def"
 #undef MSG
 	}
 }

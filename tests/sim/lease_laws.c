@@ -3,7 +3,7 @@
 #include <sys/param.h>
 
 #include "tests/sim/universe.h"
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 #include "worker/kv/timers.h"
 
 #define CHECKUP_MS 50

@@ -1,8 +1,8 @@
 #include "tests/sim/restore.h"
 
 #include "tests/sim/universe.h"
-#include "worker/datadir/new_cluster.h"
-#include "worker/datadir/revision_base.h"
+#include "worker/replica/datadir/new_cluster.h"
+#include "worker/replica/datadir/revision_base.h"
 #include "worker/kv/image.h"
 
 static void must(const struct node *n, enum err e)

@@ -3,9 +3,9 @@
 
 #include "tests/sim/universe.h"
 #include "tests/sim/watch_laws.h"
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 #include "worker/kv/events.h"
-#include "worker/requests/gate.h"
+#include "worker/replica/requests/gate.h"
 
 /* A node looks at the times of its watches this often. */
 #define SWEEP span_ms(100)

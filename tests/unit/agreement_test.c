@@ -2,7 +2,7 @@
  * States are compared: what a replica says of its own, what it makes of what others say of theirs, and how it serves when its
  * own must not be used.
  *
- * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/requests/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
  *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c common/member.c
  *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
@@ -21,9 +21,9 @@
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "common/status.h"
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 #include "worker/replica/agreement.h"
-#include "worker/snapshot/scan.h"
+#include "worker/replica/snapshot/scan.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define EVERY ALONE_HASH_EVERY

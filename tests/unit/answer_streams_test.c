@@ -1,7 +1,7 @@
 /*
  * Answers that are streams: many at a time, each of which sends only as far as its client has given credit.
  *
- * links: worker/base/answer_streams.c common/buf.c common/err.c common/mem.c
+ * links: worker/replica/base/answer_streams.c common/buf.c common/err.c common/mem.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "worker/base/answer_streams.h"
+#include "worker/replica/base/answer_streams.h"
 
 #define STREAMS 3
 #define PIECE 100

@@ -1,7 +1,7 @@
 /*
  * Backups, and the scan that there is one of: a replica whose client asks for one.
  *
- * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/requests/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
  *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c common/member.c
  *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
@@ -21,8 +21,8 @@
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "worker/kv/image.h"
-#include "worker/base/context.h"
-#include "worker/snapshot/scan.h"
+#include "worker/replica/base/context.h"
+#include "worker/replica/snapshot/scan.h"
 
 #define CLIENT 1
 #define VALUE_BYTES ((size_t)100 * 1024)

@@ -1,7 +1,7 @@
 /*
  * DATA/identity: kept over starts, refused when damaged or foreign.
  *
- * links: worker/datadir/identity.c worker/datadir/checked_file.c common/mem.c common/buf.c common/wire.c common/err.c common/disk.c
+ * links: worker/replica/datadir/identity.c worker/replica/datadir/checked_file.c common/mem.c common/buf.c common/wire.c common/err.c common/disk.c
  *	common/disk_posix.c common/crc.c common/random_secret.c common/log.c tests/common/disk_case.c tests/common/folder.c
  */
 #include <setjmp.h>
@@ -18,7 +18,7 @@
 
 #include "common/log.h"
 #include "tests/common/disk_case.h"
-#include "worker/datadir/identity.h"
+#include "worker/replica/datadir/identity.h"
 
 static void start_counter_rises_and_the_rest_stays(void **state)
 {

@@ -2,7 +2,7 @@
  * What is over a limit is refused with a sentence that names the limit, its value and what was sent. Those of the
  * replica; the others are in tests/http/ and tests/system/limits_test.py.
  *
- * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/requests/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
  *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c common/member.c
  *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
@@ -18,7 +18,7 @@
 
 #include "tests/common/replica_alone.h"
 #include "worker/log/wal.h"
-#include "worker/storage/space.h"
+#include "worker/replica/maintenance/space.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define NONE ((struct bytes){ NULL, 0 })

@@ -1,7 +1,7 @@
 /*
  * A replica whose log has a budget: compaction, restarts with a compacted log, and throttled writes.
  *
- * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/requests/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c tests/unit/kept_log.c
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c tests/unit/kept_log.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
  *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log_limit.c common/mem.c common/member.c
  *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
@@ -19,7 +19,7 @@
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "tests/unit/kept_log.h"
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define VALUE_BYTES 4000

@@ -1,7 +1,7 @@
 /*
  * A cluster that begins anew with one node: what is noted before, what is refused meanwhile, what is there in the end.
  *
- * links: worker/datadir/new_cluster.c worker/datadir/identity.c worker/datadir/checked_file.c worker/log/ worker/kv/ worker/raft/config.c worker/raft/entry.c
+ * links: worker/replica/datadir/new_cluster.c worker/replica/datadir/identity.c worker/replica/datadir/checked_file.c worker/log/ worker/kv/ worker/raft/config.c worker/raft/entry.c
  *	common/mem.c common/buf.c common/wire.c common/err.c common/disk.c common/disk_posix.c common/crc.c common/random.c
  *	common/random_secret.c common/log.c tests/common/disk_case.c tests/common/folder.c tests/common/mem_table.c tests/common/kv_drive.c -lxxhash
  */
@@ -20,7 +20,7 @@
 #include "tests/common/mem_table.h"
 #include "worker/log/wal.h"
 #include "worker/raft/config.h"
-#include "worker/datadir/new_cluster.h"
+#include "worker/replica/datadir/new_cluster.h"
 
 #define SEGMENT (64 * 1024)
 #define BASE UINT64_C(1798000000000000)

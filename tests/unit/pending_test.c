@@ -1,7 +1,7 @@
 /*
  * The requests that wait in a replica: stages, numbers and deadlines.
  *
- * links: worker/requests/pending.c common/mem.c common/buf.c common/clock.c
+ * links: worker/replica/requests/pending.c common/mem.c common/buf.c common/clock.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "worker/requests/pending.h"
+#include "worker/replica/requests/pending.h"
 
 static const struct instant start = { 1000000000000 };
 

@@ -2,11 +2,11 @@
  * Reads that the state lane leaves undone while the loop makes room for results. The lane's thread and the loop's meet
  * at a fixed point, so reads.c is compiled into this file.
  *
- * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/
- *	worker/requests/answer.c worker/requests/attempt.c worker/requests/forward.c worker/requests/health.c
- *	worker/requests/pending.c worker/requests/proposal.c worker/requests/redirect.c worker/requests/relay.c
- *	worker/requests/remote.c worker/requests/request.c worker/requests/throttle.c worker/requests/timing.c
- *	worker/requests/read_accounts.c worker/requests/transfer.c worker/requests/past.c worker/requests/watch.c worker/requests/gate.c worker/requests/reaper.c worker/requests/waiters.c
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/
+ *	worker/replica/requests/answer.c worker/replica/requests/attempt.c worker/replica/requests/forward.c worker/replica/requests/health.c
+ *	worker/replica/requests/pending.c worker/replica/requests/proposal.c worker/replica/requests/redirect.c worker/replica/requests/relay.c
+ *	worker/replica/requests/remote.c worker/replica/requests/request.c worker/replica/requests/throttle.c worker/replica/requests/timing.c
+ *	worker/replica/requests/read_accounts.c worker/replica/requests/transfer.c worker/replica/requests/past.c worker/replica/requests/watch.c worker/replica/requests/gate.c worker/replica/requests/reaper.c worker/replica/requests/waiters.c
  *	tests/common/replica_alone.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c
  *	common/ballast.c common/buf.c common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c
  *	common/member.c common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
@@ -27,7 +27,7 @@ static void meet_loop(void);
 /* has_lane_room() is the only place in reads.c that loads an atomic. */
 #undef atomic_load
 #define atomic_load(p) (meet_loop(), atomic_load_explicit(p, memory_order_seq_cst))
-#include "worker/requests/reads.c"
+#include "worker/replica/requests/reads.c"
 
 #define LANE_STATE 1
 

@@ -1,7 +1,7 @@
 /*
  * A node whose state has no record numbers. image_receive_test.c and backup_test.c have images and backups meanwhile.
  *
- * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/requests/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c tests/common/kv_drive.c
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c tests/common/kv_drive.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
  *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c common/member.c
  *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
@@ -17,8 +17,8 @@
 #include "tests/common/mem_table.h"
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
-#include "worker/storage/maintenance.h"
-#include "worker/storage/rebuild.h"
+#include "worker/replica/maintenance/maintenance.h"
+#include "worker/replica/maintenance/rebuild.h"
 
 #define MIB ((uint64_t)1024 * 1024)
 #define KEYS 12

@@ -1,7 +1,7 @@
 /*
  * What is noted of damage, what is set aside, and what a node still knows of its cluster without the part that is damaged.
  *
- * links: worker/datadir/repair_note.c worker/datadir/new_cluster.c worker/datadir/identity.c worker/datadir/checked_file.c worker/log/ worker/kv/ worker/raft/config.c
+ * links: worker/replica/datadir/repair_note.c worker/replica/datadir/new_cluster.c worker/replica/datadir/identity.c worker/replica/datadir/checked_file.c worker/log/ worker/kv/ worker/raft/config.c
  *	worker/raft/entry.c common/mem.c common/buf.c common/wire.c common/err.c common/disk.c common/disk_posix.c
  *	common/crc.c common/random.c common/random_secret.c common/log.c tests/common/folder.c tests/common/mem_table.c
  *	tests/common/mem_tables.c tests/common/kv_drive.c -lxxhash
@@ -19,8 +19,8 @@
 #include "tests/common/folder.h"
 #include "tests/common/mem_tables.h"
 #include "worker/kv/kv.h"
-#include "worker/datadir/new_cluster.h"
-#include "worker/datadir/repair_note.h"
+#include "worker/replica/datadir/new_cluster.h"
+#include "worker/replica/datadir/repair_note.h"
 
 struct place {
 	char *dir;

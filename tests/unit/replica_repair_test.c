@@ -2,7 +2,7 @@
  * A replica on a damaged disk. It names the damaged part. With an empty state in place of a lost one, it keeps its log
  * and votes, but neither leads nor serves. It leaves damage that it finds while it runs to the next start.
  *
- * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/requests/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
  *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c common/member.c
  *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
@@ -21,8 +21,8 @@
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "worker/log/wal.h"
-#include "worker/datadir/new_cluster.h"
-#include "worker/datadir/repair_note.h"
+#include "worker/replica/datadir/new_cluster.h"
+#include "worker/replica/datadir/repair_note.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 

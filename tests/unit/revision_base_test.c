@@ -1,7 +1,7 @@
 /*
  * Where the revisions of a restored or recovered cluster begin.
  *
- * links: worker/datadir/revision_base.c
+ * links: worker/replica/datadir/revision_base.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "worker/datadir/revision_base.h"
+#include "worker/replica/datadir/revision_base.h"
 
 #define NOW UINT64_C(1798000000000000)
 #define MARGIN (UINT64_C(1) << 30)

@@ -2,7 +2,7 @@
  * A member whose disk was set back to an earlier copy: what a leader concludes from its hello, and what the member does
  * when it is told.
  *
- * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/requests/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
  *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c common/member.c
  *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
@@ -17,7 +17,7 @@
 #include <cmocka.h>
 
 #include "tests/common/replica_alone.h"
-#include "worker/datadir/repair_note.h"
+#include "worker/replica/datadir/repair_note.h"
 
 #define NO_CLUSTER UINT64_MAX /* as an index: the copy is from before the cluster was formed */
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"

@@ -1,4 +1,4 @@
-/* links: worker/peer/send_queues.c worker/peer/frame.c worker/base/transport.c common/wire.c common/buf.c common/mem.c common/crc.c */
+/* links: worker/peer/send_queues.c worker/peer/frame.c worker/replica/base/transport.c common/wire.c common/buf.c common/mem.c common/crc.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

@@ -1,7 +1,7 @@
 /*
  * The limits of watches, and answers that no honest node gives. The simulator checks their events.
  *
- * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/requests/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
  *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c common/member.c
  *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
@@ -14,7 +14,7 @@
 
 #include "common/log.h"
 #include "tests/common/replica_alone.h"
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 #include "worker/kv/window.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"

@@ -1,5 +1,5 @@
 /*
- * links: worker/kv/ worker/storage/window_files.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/kv_drive.c
+ * links: worker/kv/ worker/replica/maintenance/window_files.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/kv_drive.c
  *	tests/common/kv_random.c common/crc.c common/mem.c common/buf.c common/wire.c common/random.c common/disk.c common/err.c
  *	tests/unit/kept_log.c -lxxhash
  */
@@ -15,7 +15,7 @@
 #include "tests/common/kv_random.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/events.h"
-#include "worker/storage/window_files.h"
+#include "worker/replica/maintenance/window_files.h"
 
 /* Two states get the same commands. The window of one evicts to its files, and must answer like the plain one. */
 #define FIRST "window/0000000000000001"

@@ -1,5 +1,5 @@
 /*
- * links: worker/kv/ worker/storage/window_files.c tests/common/fake_disk.c common/crc.c common/mem.c common/buf.c
+ * links: worker/kv/ worker/replica/maintenance/window_files.c tests/common/fake_disk.c common/crc.c common/mem.c common/buf.c
  *	common/wire.c common/random.c common/disk.c common/err.c tests/unit/kept_log.c -lxxhash
  */
 #include <setjmp.h>
@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "tests/common/fake_disk.h"
-#include "worker/storage/window_files.h"
+#include "worker/replica/maintenance/window_files.h"
 
 #define FIRST "window/0000000000000001"
 #define SECOND "window/0000000000000006" /* a file takes five revisions */

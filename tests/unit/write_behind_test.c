@@ -1,7 +1,7 @@
 /*
  * When the state of a replica commits.
  *
- * links: worker/base/ worker/datadir/ worker/storage/ worker/snapshot/ worker/requests/ worker/members/ worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c tests/unit/kept_log.c
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c tests/unit/kept_log.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
  *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log_limit.c common/mem.c common/member.c
  *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
@@ -15,8 +15,8 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/common/replica_alone.h"
-#include "worker/storage/maintenance.h"
-#include "worker/storage/write_behind.h"
+#include "worker/replica/maintenance/maintenance.h"
+#include "worker/replica/maintenance/write_behind.h"
 
 #define BEHIND_MS 200
 

@@ -2,7 +2,7 @@
 
 #include "common/lane_thread.h"
 #include "common/log.h"
-#include "worker/datadir/admin_note.h"
+#include "worker/replica/datadir/admin_note.h"
 
 #define PAUSE_MS 200
 #define ATTEMPT_MS 2000

@@ -5,7 +5,7 @@
 #include "worker/replica/replica.h"
 
 /*
- * Carries out the note of --reset-access (worker/datadir/admin_note.h), as a client of the replica:
+ * Carries out the note of --reset-access (worker/replica/datadir/admin_note.h), as a client of the replica:
  *
  * 1. It reads until the cluster answers. Until then, the note outlives any restart.
  * 2. It removes the note, on a lane.

@@ -2,11 +2,11 @@
 #define WORKER_CONSENSUS_REPAIR_H
 
 #include "common/conf.h"
-#include "worker/datadir/repair_note.h"
+#include "worker/replica/datadir/repair_note.h"
 
 /*
  * Repairs a damaged data directory while the consensus worker opens the replica, if [node] repair allows it
- * (worker/datadir/repair_note.h). If the node must not repair itself, the process logs the reason, changes no file,
+ * (worker/replica/datadir/repair_note.h). If the node must not repair itself, the process logs the reason, changes no file,
  * and ends with status 74.
  */
 struct repair {

@@ -79,7 +79,7 @@ enum kv_step_kind {
 	/* Locks (docs/decisions/0033). `key` is the name. `records` is a kv_lock as of after the step, but before the next waiter
 	 * gets the lock. `count` is 1 if the step's `lease` holds it. */
 	/* `lease`, `value`, `wait_ms`, `delay_ms`; `number` is a ticket for WITHDRAW. With `ttl_ms`, the lease is made for this
-	 * lock and ends with it. At most one in an operation. Send it as REQUEST_LOCK (worker/requests/waiters.h). */
+	 * lock and ends with it. At most one in an operation. Send it as REQUEST_LOCK (worker/replica/requests/waiters.h). */
 	STEP_LOCK = 18,
 	STEP_UNLOCK = 19, /* `number` is the token */
 	STEP_PROCLAIM = 20, /* sets the `value`; `number` is the token */

@@ -3,7 +3,7 @@
 #include <time.h>
 
 #include "common/log.h"
-#include "worker/datadir/revision_base.h"
+#include "worker/replica/datadir/revision_base.h"
 #include "worker/offline/offline.h"
 
 #define REMEDY                                                                                               \

@@ -7,7 +7,7 @@
 
 #include "common/log.h"
 #include "worker/offline/recover.h"
-#include "worker/datadir/apply_entry.h"
+#include "worker/replica/apply_entry.h"
 #include "worker/worker.h"
 
 /*

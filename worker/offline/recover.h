@@ -5,7 +5,7 @@
 #include "worker/log/wal.h"
 #include "worker/offline/offline.h"
 #include "worker/raft/config.h"
-#include "worker/datadir/new_cluster.h"
+#include "worker/replica/datadir/new_cluster.h"
 
 /* A recovery, shared by recover.c, which does it, and recover_talk.c, which has the messages and questions
  * for the operator. */

@@ -2,8 +2,8 @@
 #include <sysexits.h>
 
 #include "common/log.h"
-#include "worker/datadir/admin_note.h"
-#include "worker/datadir/identity.h"
+#include "worker/replica/datadir/admin_note.h"
+#include "worker/replica/datadir/identity.h"
 #include "worker/offline/offline.h"
 #include "worker/tls/access_token.h"
 #include "worker/worker.h"

@@ -12,7 +12,7 @@
 #include "common/wire.h"
 #include "worker/kv/image.h"
 #include "worker/offline/offline.h"
-#include "worker/datadir/new_cluster.h"
+#include "worker/replica/datadir/new_cluster.h"
 #include "worker/worker.h"
 
 #define READ_BYTES (1024 * 1024)

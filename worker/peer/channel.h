@@ -3,7 +3,7 @@
 
 #include "common/loop.h"
 #include "common/names.h"
-#include "worker/base/transport.h"
+#include "worker/replica/base/transport.h"
 #include "worker/tls/handshakes.h"
 
 /*

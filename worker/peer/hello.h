@@ -1,7 +1,7 @@
 #ifndef WORKER_PEER_HELLO_H
 #define WORKER_PEER_HELLO_H
 
-#include "worker/base/transport.h"
+#include "worker/replica/base/transport.h"
 
 /*
  * Decides which nodes may talk to each other. The decision depends only on the two hellos and on earlier hellos of

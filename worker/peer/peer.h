@@ -4,7 +4,7 @@
 #include "common/err.h"
 #include "common/loop.h"
 #include "common/names.h"
-#include "worker/base/transport.h"
+#include "worker/replica/base/transport.h"
 #include "worker/peer/hello.h"
 #include "worker/tls/tls_stream.h"
 

@@ -1,7 +1,7 @@
 #ifndef WORKER_PEER_SEND_QUEUES_H
 #define WORKER_PEER_SEND_QUEUES_H
 
-#include "worker/base/transport.h"
+#include "worker/replica/base/transport.h"
 
 /*
  * The frames that wait to be sent on one connection, in a queue for each traffic class, and the order in which they

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 
 #include "common/log.h"
-#include "worker/base/work.h"
-#include "worker/requests/request.h"
-#include "worker/snapshot/image_send.h"
-#include "worker/snapshot/scan.h"
-#include "worker/storage/write_behind.h"
+#include "worker/replica/base/work.h"
+#include "worker/replica/requests/request.h"
+#include "worker/replica/snapshot/image_send.h"
+#include "worker/replica/snapshot/scan.h"
+#include "worker/replica/maintenance/write_behind.h"
 
 #define HASH_EVERY 65536
 

@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_AGREEMENT_H
 #define WORKER_REPLICA_AGREEMENT_H
 
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 #include "worker/replica/state_hashes.h"
 
 /*

@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_APPLY_H
 #define WORKER_REPLICA_APPLY_H
 
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 
 /*
  * The state lane applies committed entries in order. All entries of a turn are committed in one transaction, together

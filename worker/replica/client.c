@@ -4,19 +4,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "worker/base/context.h"
-#include "worker/base/answer_streams.h"
+#include "worker/replica/base/context.h"
+#include "worker/replica/base/answer_streams.h"
 #include "worker/kv/principals.h"
-#include "worker/members/formation.h"
-#include "worker/members/member_list.h"
+#include "worker/replica/members/formation.h"
+#include "worker/replica/members/member_list.h"
 #include "worker/replica/local.h"
-#include "worker/requests/answer.h"
-#include "worker/requests/gate.h"
-#include "worker/requests/health.h"
-#include "worker/requests/reads.h"
-#include "worker/requests/request.h"
-#include "worker/requests/waiters.h"
-#include "worker/requests/watch.h"
+#include "worker/replica/requests/answer.h"
+#include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/health.h"
+#include "worker/replica/requests/reads.h"
+#include "worker/replica/requests/request.h"
+#include "worker/replica/requests/waiters.h"
+#include "worker/replica/requests/watch.h"
 
 /* Requests of a replica's clients. In the consensus worker these are the HTTP workers. */
 

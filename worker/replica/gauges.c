@@ -2,13 +2,13 @@
 
 #include <stdlib.h>
 
-#include "worker/base/entry_times.h"
-#include "worker/base/work.h"
+#include "worker/replica/base/entry_times.h"
+#include "worker/replica/base/work.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/status.h"
-#include "worker/requests/pending.h"
-#include "worker/requests/throttle.h"
-#include "worker/storage/space.h"
+#include "worker/replica/requests/pending.h"
+#include "worker/replica/requests/throttle.h"
+#include "worker/replica/maintenance/space.h"
 
 struct gauges {
 	struct metrics *own; /* used if the caller passed no metrics */

@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_GAUGES_H
 #define WORKER_REPLICA_GAUGES_H
 
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 
 /* Metrics that are read off the replica's state once a turn. Counters are incremented where the event happens. */
 void gauges_init(struct replica *r);

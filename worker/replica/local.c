@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "worker/requests/answer.h"
-#include "worker/requests/health.h"
-#include "worker/snapshot/backup.h"
+#include "worker/replica/requests/answer.h"
+#include "worker/replica/requests/health.h"
+#include "worker/replica/snapshot/backup.h"
 
 bool local_serves(enum request_kind kind)
 {

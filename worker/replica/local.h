@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_LOCAL_H
 #define WORKER_REPLICA_LOCAL_H
 
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 
 /* Requests about this node, which never go to another one: its status, its health and its backup. */
 

@@ -3,12 +3,12 @@
 #include <stdlib.h>
 
 #include "common/log.h"
-#include "worker/base/entry_times.h"
-#include "worker/base/work.h"
+#include "worker/replica/base/entry_times.h"
+#include "worker/replica/base/work.h"
 #include "worker/replica/apply.h"
-#include "worker/snapshot/image_receive.h"
-#include "worker/storage/maintenance.h"
-#include "worker/storage/space.h"
+#include "worker/replica/snapshot/image_receive.h"
+#include "worker/replica/maintenance/maintenance.h"
+#include "worker/replica/maintenance/space.h"
 
 #define MARK_CLEAN_MS 50
 

@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_PERSIST_H
 #define WORKER_REPLICA_PERSIST_H
 
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 
 /*
  * The log lane appends entries and syncs them. Writes that queue up during a sync share the next one (group commit).

@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_REPLICA_H
 #define WORKER_REPLICA_REPLICA_H
 
-#include "worker/base/options.h"
+#include "worker/replica/base/options.h"
 
 /*
  * A replica combines the raft core, the log, the state machine and the requests that wait for them. It reaches the

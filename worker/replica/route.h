@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_ROUTE_H
 #define WORKER_REPLICA_ROUTE_H
 
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 
 /*
  * Decides where a request goes next: into the log, to the leader, to this node's own state, or into a queue until one

@@ -4,20 +4,20 @@
 #include <stdlib.h>
 
 #include "common/log.h"
-#include "worker/base/feature_level.h"
-#include "worker/base/log_files.h"
+#include "worker/replica/base/feature_level.h"
+#include "worker/replica/base/log_files.h"
 #include "worker/kv/principals.h"
-#include "worker/members/formation.h"
-#include "worker/members/removal.h"
-#include "worker/members/visit.h"
+#include "worker/replica/members/formation.h"
+#include "worker/replica/members/removal.h"
+#include "worker/replica/members/visit.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/apply.h"
 #include "worker/replica/gauges.h"
-#include "worker/requests/gate.h"
-#include "worker/requests/request.h"
-#include "worker/snapshot/scan.h"
-#include "worker/storage/maintenance.h"
-#include "worker/storage/space.h"
+#include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/request.h"
+#include "worker/replica/snapshot/scan.h"
+#include "worker/replica/maintenance/maintenance.h"
+#include "worker/replica/maintenance/space.h"
 
 #define MESSAGE_BYTES_MAX (512 * 1024)
 #define WINDOW_BYTES_MAX (8 * 1024 * 1024)

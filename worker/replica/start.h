@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_START_H
 #define WORKER_REPLICA_START_H
 
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 
 /*
  * Opens identity, state and log, checks that they agree, and starts the raft core with them. A node that has just

@@ -4,17 +4,17 @@
 
 #include "common/member.h"
 #include "common/status.h"
-#include "worker/base/feature_level.h"
-#include "worker/base/nodes.h"
+#include "worker/replica/base/feature_level.h"
+#include "worker/replica/base/nodes.h"
 #include "worker/kv/principals.h"
-#include "worker/members/formation.h"
-#include "worker/members/member_list.h"
-#include "worker/members/other_clusters.h"
-#include "worker/members/outage.h"
+#include "worker/replica/members/formation.h"
+#include "worker/replica/members/member_list.h"
+#include "worker/replica/members/other_clusters.h"
+#include "worker/replica/members/outage.h"
 #include "worker/replica/agreement.h"
-#include "worker/requests/answer.h"
-#include "worker/requests/health.h"
-#include "worker/storage/space.h"
+#include "worker/replica/requests/answer.h"
+#include "worker/replica/requests/health.h"
+#include "worker/replica/maintenance/space.h"
 
 enum node_role status_role(const struct replica *r, const struct raft_view *v)
 {

@@ -2,7 +2,7 @@
 #define WORKER_REPLICA_STATUS_H
 
 #include "common/status.h"
-#include "worker/base/context.h"
+#include "worker/replica/base/context.h"
 
 /* Appends the encoded status of this node and of all members (common/status.def). */
 void status_put(struct replica *r, struct buf *out);

@@ -1,0 +1,107 @@
+#include "worker/replica/base/context.h"
+
+#include <stdlib.h>
+#include <sysexits.h>
+
+#include "worker/replica/datadir/repair_note.h"
+
+#define LANE_PART_SHIFT 16 /* the error is in the lower bits, its part above */
+
+static enum replica_part failed_part(struct replica *r)
+{
+	return (enum replica_part)(atomic_load(&r->lane_error) >> LANE_PART_SHIFT);
+}
+
+void fail_with(struct replica *r, int status, const char *why)
+{
+	if (r->failed)
+		return;
+	r->failed = true;
+	r->env.fatal(r->env.arg, status, why);
+}
+
+static void put_http_addresses(const struct replica *r, struct buf *out)
+{
+	struct raft_members all = raft_members_of(blob_bytes(raft_config(r->raft)->data));
+	struct raft_member m;
+
+	while (raft_members_next(&all, &m))
+		if ((m.roles & RAFT_GONE) == 0 && m.incarnation != r->identity.incarnation && m.http.size > 0)
+			buf_printf(out, "%s%.*s", out->size > 0 ? ", " : "", (int)m.http.size,
+			    (const char *)m.http.data);
+}
+
+/* Leaves a note, so that the next start repairs this node from the others. Only if there are others to repair it
+ * from. The note names them, because a damaged state cannot. */
+static bool leave_to_repair(struct replica *r, const char *why)
+{
+	struct repair_note n = { REPAIR_FOUND, failed_part(r), (char *)why, (char *)"", NULL };
+	struct buf others = { 0 };
+	enum err e;
+
+	if (!r->o.repairs || n.part == PART_NONE || r->raft == NULL ||
+	    raft_config(r->raft)->quorum.incoming.count < 2)
+		return false;
+	put_http_addresses(r, &others);
+	n.others = (char *)buf_text(&others);
+	e = repair_note_write(&n, r->env.disk);
+	buf_free(&others);
+	return e == ERR_OK;
+}
+
+void fail_by(struct replica *r, enum err e, const char *what)
+{
+	char *why = xasprintf("%s failed: %s", what, err_text(e));
+	int status = EX_OSERR;
+
+	/* These two are not cured by a restart, so the status tells the supervisor not to try. A failed sync may be. */
+	if (e == ERR_VERSION)
+		status = EX_CONFIG;
+	else if (e == ERR_DAMAGED && !r->failed)
+		status = leave_to_repair(r, why) ? EX_SOFTWARE : EX_IOERR;
+	fail_with(r, status, why);
+	free(why);
+}
+
+void lanes_note(struct replica *r, enum replica_part part, enum err e)
+{
+	int none = ERR_OK;
+
+	/* The first error is the cause; later ones may only follow from it. */
+	if (e != ERR_OK)
+		atomic_compare_exchange_strong(&r->lane_error, &none, (int)e | (int)part << LANE_PART_SHIFT);
+}
+
+enum err lanes_error(struct replica *r)
+{
+	return (enum err)(atomic_load(&r->lane_error) & ((1 << LANE_PART_SHIFT) - 1));
+}
+
+bool send_frame(struct replica *r, uint64_t to)
+{
+	bool sent = transport_send(r->env.transport, to, buf_bytes(&r->frame));
+
+	buf_clear(&r->frame);
+	return sent;
+}
+
+bool takes_part(const struct replica *r)
+{
+	return r->raft != NULL && r->removed == NULL;
+}
+
+bool is_known_member(const struct replica *r, uint64_t incarnation)
+{
+	return raft_config_has(raft_config(r->raft), incarnation) ||
+	       raft_config_has(raft_config_committed(r->raft), incarnation);
+}
+
+bool leads(const struct replica *r)
+{
+	return r->raft != NULL && raft_view(r->raft).role == RAFT_LEADER;
+}
+
+struct instant lane_now(const struct replica *r)
+{
+	return r->env.clock == NULL ? (struct instant){ 0 } : r->env.clock();
+}

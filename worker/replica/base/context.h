@@ -1,0 +1,138 @@
+#ifndef WORKER_REPLICA_BASE_CONTEXT_H
+#define WORKER_REPLICA_BASE_CONTEXT_H
+
+#include <stdatomic.h>
+
+#include "common/log_limit.h"
+#include "worker/replica/base/options.h"
+#include "worker/replica/datadir/identity.h"
+#include "worker/kv/kv.h"
+#include "worker/log/wal.h"
+#include "worker/raft/raft.h"
+
+/*
+ * What the parts of a replica share. Each part is a file with its own header and its own private struct, to which
+ * this struct has a pointer. Facts that several parts read are kept here. Each is written by only one part, which is
+ * named beside it.
+ *
+ * Only the loop's thread may use this struct, except for fields that belong to a lane.
+ */
+struct replica {
+	struct replica_env env;
+	struct replica_options o; /* its texts are copies */
+	struct instant opened;
+	struct instant now; /* the time of the current turn; set by every call from outside */
+
+	/* Facts. */
+	struct identity identity; /* replica/start.c */
+	struct raft *raft; /* NULL while the node has no cluster (replica/start.c) */
+	/* The term and the last entry with which this run began (replica/start.c). */
+	struct raft_pos opened_at;
+	struct kv_meta meta; /* as of the last apply that the loop has taken over (replica/apply.c) */
+	struct principals *principals; /* likewise (requests/gate.c) */
+	uint64_t principals_version; /* rises whenever they change */
+	uint64_t submitted; /* the last index submitted to the state lane (replica/apply.c) */
+	/* Why this node is no longer a member; NULL: it is one, or never was (members/removal.c). */
+	char *removed;
+	/* Why its own state must not be used; NULL: it may be used (replica/agreement.c). */
+	char *quarantined;
+	/* No majority has the same state at this index; 0: there is no dispute (replica/agreement.c). */
+	uint64_t disputed;
+	/* The cluster that this node passes its requests to without being a member; 0: none (members/visit.c). */
+	uint64_t visits;
+	char *visits_why; /* why it does so; NULL: it does not */
+	char *foreign; /* why this node must not form a cluster; NULL: it may (members/formation.c) */
+	struct raft_view seen; /* the leader and term at the end of the last turn (replica/replica.c) */
+	struct instant led_since; /* when this node was last elected (replica/replica.c) */
+	bool hello_due; /* what this node says about itself has changed (members/hello.c) */
+	bool peers_due; /* the list of peers to dial may have changed (members/hello.c) */
+	const char *last_lie; /* why a message was last refused; NULL: none was (base/lies.c) */
+	struct log_limit lie_lines, doubt_lines; /* base/lies.c */
+
+	/* On disk. */
+	struct wal *wal; /* the log; used on the log lane, and closed after that lane has ended */
+	struct table *table; /* the state in use */
+	struct kv *kv; /* the state machine on that table; used on the state lane */
+	struct work_lane *log_lane, *state_lane, *maintenance_lane, *image_lane, *space_lane;
+	atomic_int lane_error; /* lanes_note() */
+	bool failed; /* the node can't go on: fatal() was called */
+
+	/* Appends the status of this node (replica/status.c, which depends on all parts). */
+	void (*put_status)(struct replica *r, struct buf *out);
+	/* Explains what a node without a leader waits for and what to do about it; NULL if nothing in particular. The
+	 * caller frees the text (replica/status.c). */
+	char *(*describe_wait)(const struct replica *r);
+	struct metrics *metrics; /* the caller's, or if it has none, the replica's own */
+	struct buf frame; /* reused for every frame that is sent */
+
+	/* The parts. */
+	struct nodes *nodes;
+	struct entry_times *entry_times;
+	struct maintenance *maintenance;
+	struct space *space;
+	struct compaction *compaction;
+	struct retention *retention;
+	struct write_behind *write_behind;
+	struct rebuild *rebuild;
+	struct scrubber *scrubber;
+	struct scan *scan;
+	struct answer_streams *answer_streams;
+	struct backup *backup;
+	struct backup_rota *backup_rota;
+	struct image_sender *image_sender;
+	struct image_receiver *image_receiver;
+	struct pendings *pendings;
+	struct prompts *prompts;
+	struct reads *reads;
+	struct watches *watches;
+	struct gate *gate;
+	struct waiters *waiters;
+	struct reaper *reaper;
+	struct throttle *throttle;
+	struct forwarders *forwarders;
+	struct health *health;
+	struct requests *requests;
+	struct formation *formation;
+	struct visit *visit;
+	struct leaderless *leaderless;
+	struct removal *removal;
+	struct membership *membership;
+	struct level_watch *level_watch;
+	struct other_clusters *other_clusters;
+	struct outage *outage;
+	struct persistence *persistence;
+	struct applier *applier;
+	struct agreement *agreement;
+	struct gauges *gauges;
+};
+
+/* The node can't go on. Calls env.fatal() once, with the exit status of the process. */
+void fail_with(struct replica *r, int status, const char *why);
+/* Calls fail_with() for error `e` of `what`, for example "the log". If it is damage that other nodes can repair,
+ * leaves a note for the next start. */
+void fail_by(struct replica *r, enum err e, const char *what);
+
+/*
+ * Between an error on a lane and the end of the process, the lanes still run. None of them may do anything then:
+ * nothing may build on the rest of a failed write, sync or commit, and a second sync or commit could succeed without
+ * it. lanes_note() notes an error, and lanes_error() returns the first one or ERR_OK. `part` is the part of the node
+ * that it concerns. For use on lanes.
+ */
+void lanes_note(struct replica *r, enum replica_part part, enum err e);
+enum err lanes_error(struct replica *r);
+
+/* Sends r->frame to this node and empties it. False if it could not be sent (transport_send()). */
+bool send_frame(struct replica *r, uint64_t to);
+
+/* Does this node take part in raft? A removed node keeps its log, but stays silent. */
+bool takes_part(const struct replica *r);
+/* Is it a member of the newest or the committed configuration? Another node may be one that this node does not know
+ * yet. This node must have a cluster. */
+bool is_known_member(const struct replica *r, uint64_t incarnation);
+/* Is this node the leader? */
+bool leads(const struct replica *r);
+
+/* The time on lanes. Always 0 if the caller passed no clock. */
+struct instant lane_now(const struct replica *r);
+
+#endif

@@ -1,0 +1,143 @@
+#include "worker/replica/base/nodes.h"
+
+#include <stdlib.h>
+
+struct nodes {
+	struct node list[NODES_MAX];
+	size_t count;
+};
+
+static void free_node(struct node *n)
+{
+	free(n->id);
+	free(n->peer);
+	free(n->http);
+	free(n->build);
+	free(n->list);
+	free(n->dialed);
+	free(n->dialed_me);
+	*n = (struct node){ 0 };
+}
+
+void nodes_init(struct replica *r)
+{
+	r->nodes = xcalloc(1, sizeof(*r->nodes));
+}
+
+void nodes_fini(struct replica *r)
+{
+	for (size_t i = 0; i < r->nodes->count; i++)
+		free_node(&r->nodes->list[i]);
+	free(r->nodes);
+}
+
+struct node *node_next(const struct replica *r, size_t *i)
+{
+	return *i < r->nodes->count ? &r->nodes->list[(*i)++] : NULL;
+}
+
+struct node *node_find(const struct replica *r, uint64_t incarnation)
+{
+	for (size_t i = 0; i < r->nodes->count; i++)
+		if (r->nodes->list[i].incarnation == incarnation)
+			return &r->nodes->list[i];
+	return NULL;
+}
+
+struct node *node_at(const struct replica *r, struct bytes address)
+{
+	for (size_t i = 0; i < r->nodes->count; i++) {
+		struct node *n = &r->nodes->list[i];
+
+		if (n->reachable && n->dialed != NULL && bytes_equal(bytes_text(n->dialed), address))
+			return n;
+	}
+	return NULL;
+}
+
+/* Only one node answers at an address, so the one that did before no longer does. */
+static void forget_dialed(struct replica *r, struct bytes dialed)
+{
+	for (size_t i = 0; i < r->nodes->count; i++) {
+		struct node *n = &r->nodes->list[i];
+
+		if (n->dialed != NULL && bytes_equal(bytes_text(n->dialed), dialed)) {
+			free(n->dialed);
+			n->dialed = NULL;
+			n->reachable = false;
+		}
+	}
+}
+
+/* When the list is full, a node that this one doesn't dial is forgotten. So the list can't grow without bound,
+ * whoever connects. */
+static struct node *new_node(struct replica *r)
+{
+	struct nodes *all = r->nodes;
+
+	if (all->count < NODES_MAX)
+		return &all->list[all->count++];
+	for (size_t i = 0; i < all->count; i++)
+		if (all->list[i].dialed == NULL) {
+			free_node(&all->list[i]);
+			return &all->list[i];
+		}
+	free_node(&all->list[0]);
+	return &all->list[0];
+}
+
+static void set_node_text(char **to, struct bytes text)
+{
+	free(*to);
+	*to = bytes_dup_text(text);
+}
+
+void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct bytes *dialed)
+{
+	struct node *n;
+
+	if (dialed != NULL)
+		forget_dialed(r, *dialed);
+	if ((n = node_find(r, hello->incarnation)) == NULL)
+		n = new_node(r);
+	n->incarnation = hello->incarnation;
+	n->cluster = hello->cluster;
+	/* An earlier run of the node is back. The later one was a copy or an impostor, so its acknowledgements don't
+	 * count. */
+	if (hello->start < n->start)
+		n->accepted = (struct raft_pos){ 0 };
+	n->start = hello->start;
+	n->boot = hello->boot;
+	n->level = hello->level;
+	set_node_text(&n->id, hello->id);
+	set_node_text(&n->peer, hello->peer);
+	set_node_text(&n->http, hello->http);
+	set_node_text(&n->build, hello->build);
+	set_node_text(&n->list, hello->list);
+	n->visits = hello->visits;
+	n->removed = hello->removed != 0;
+	if (dialed != NULL) {
+		set_node_text(&n->dialed, *dialed);
+		n->reachable = true;
+	} else {
+		n->connected = true;
+		n->sends_for = hello->cluster;
+		set_node_text(&n->dialed_me, hello->dialed);
+	}
+}
+
+void nodes_lose(struct replica *r, uint64_t incarnation)
+{
+	struct node *n = node_find(r, incarnation);
+
+	if (n != NULL)
+		n->connected = false;
+}
+
+void nodes_lose_dialed(struct replica *r, uint64_t incarnation)
+{
+	struct node *n = node_find(r, incarnation);
+
+	if (n != NULL)
+		n->reachable = false;
+}

@@ -1,0 +1,106 @@
+#ifndef WORKER_REPLICA_BASE_OPTIONS_H
+#define WORKER_REPLICA_BASE_OPTIONS_H
+
+#include "common/ballast.h"
+#include "common/clock.h"
+#include "common/disk.h"
+#include "common/ipc.h"
+#include "common/lane.h"
+#include "common/metric.h"
+#include "worker/replica/base/transport.h"
+#include "worker/replica/datadir/part.h"
+#include "worker/kv/tables.h"
+
+/* What the caller passes to replica_open() (worker/replica/replica.h): interfaces to the outside, and options. */
+
+struct unsent;
+
+/* The default of uncommitted_bytes_max. */
+#define UNCOMMITTED_BYTES_DEFAULT (64 * 1024 * 1024)
+
+struct replica_env {
+	struct disk *disk; /* the data directory; locked by the caller */
+	/* On the same disk, of replica_ballast_bytes(). NULL: the disk never gets full. */
+	struct ballast *ballast;
+	struct tables *tables; /* none of them may be open */
+	struct transport *transport;
+	struct lane_maker *lanes;
+	/* Called exactly once for each request, or several times for a stream; the answer is borrowed for the call.
+	 * Never called from within replica_request(). */
+	void (*answer)(void *arg, uint32_t client, const struct ipc_answer *answer);
+	/* Tells how many bytes of results this client has been given that have not reached their recipients yet.
+	 * NULL: answers arrive at once. When the number falls, the caller must run a turn. */
+	void (*unsent)(void *arg, uint32_t client, struct unsent *out);
+	/* The node can't go on, for example because a sync failed. Called once, on the loop's thread. The worker
+	 * exits with this status (sysexits.h); the simulator ends this run of the node. */
+	void (*fatal)(void *arg, int status, const char *why);
+	/* Reports progress while replica_open() reads; `doing` is static memory. May be NULL. */
+	void (*progress)(void *arg, const char *doing, uint64_t done, uint64_t total);
+	void *arg;
+	/* Set if replica_open() returns ERR_DAMAGED: the damaged part; may be NULL. */
+	enum replica_part *damaged;
+	uint64_t seed; /* for random timeouts */
+	struct metrics *metrics; /* what the replica counts; may be NULL */
+	/* The time on lanes, called from their threads. NULL: the time stands still. */
+	struct instant (*clock)(void);
+};
+
+struct unsent {
+	size_t all, here; /* the bytes of all results, and of those that are still in this process */
+	bool watches_full; /* the client has room for small pieces of events at most */
+	bool watches_overdrawn; /* not even for those */
+};
+
+/* Borrowed for replica_open(). */
+struct replica_options {
+	const char *id;
+	const char *peer; /* the address for other nodes, host:port */
+	const char *http; /* the address for clients, with scheme */
+	const char *build; /* the program's version, which other nodes are told */
+	const char *members; /* [cluster] members, "n1=host:port, n2=..."; "" if empty */
+	bool joins; /* it waits to be added to a cluster, and never forms its own */
+	/* If damage is found at work and there are other voters, leave a note for the next start
+	 * (datadir/repair_note.h). */
+	bool repairs;
+	/* Why the state was set aside; another node's will replace it. NULL: it was not. */
+	const char *state_lost;
+	/* A node with the id of a member may replace that member after this much silence; 0: never. */
+	struct span replace_after;
+	bool new_cluster; /* form a cluster of one node, even if another cluster knows this id */
+	struct span election, heartbeat, prompt; /* as in struct raft_options */
+	struct span request; /* the longest time that a request may wait */
+	uint64_t segment_bytes;
+	/* The limit for all files of the log, and the additional limit while images need the log; 0: the default. */
+	uint64_t log_budget, image_budget;
+	uint32_t requests_max; /* the most requests in progress */
+	uint64_t request_bytes_max;
+	uint64_t result_bytes; /* bytes of results on their way to clients; 0: the default */
+	/* Bytes of results that the state lane produces before the loop takes them; 0: the default. */
+	size_t lane_bytes;
+	size_t rebuild_bytes; /* what a rebuild of the state reads at a time; 0: the default */
+	struct span scrub; /* from one scrub of the state to the next; 0: there are none */
+	size_t scrub_bytes; /* what a scrub reads at a time; 0: the default */
+	uint64_t cache_bytes; /* entries kept in memory for lagging followers */
+	struct span write_behind; /* how long the state may put off a commit; 0: it commits each batch */
+	/* The limits of the window of recent changes (worker/kv/window.h); 0: the default. */
+	struct span window_age;
+	uint64_t window_memory;
+	struct span access_grace; /* how old this node's knowledge of the principals may be; 0: the default */
+	uint64_t image_rate; /* bytes per second for an image to another node; 0: unlimited */
+	/* Limits for the entries in one message, on their way to one follower, and uncommitted; 0: the default. */
+	size_t message_bytes_max, window_bytes_max, uncommitted_bytes_max;
+	/* The states of all nodes are compared at each multiple of this index. Must be the same on every node. 0: the
+	 * default. */
+	uint64_t hash_every;
+	unsigned level_most; /* the highest feature level that this program knows (worker/kv/feature.h) */
+};
+
+/* A cluster has refused to add this node, because its id is in use there. */
+struct replica_refusal {
+	uint64_t cluster;
+	const char *why; /* a sentence */
+	const struct bytes *peers; /* the peer addresses of its members */
+	size_t count;
+};
+
+#endif

@@ -1,0 +1,172 @@
+#include "worker/replica/base/work.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "worker/replica/base/context.h"
+
+/* About a sync of a fast disk. Longer turns gain more from a second core than their wake-ups cost. */
+#define BRIEF_US 500
+
+STAILQ_HEAD(works, work);
+
+struct work_lane {
+	struct replica *r;
+	struct lane *lane;
+	enum err (*finish)(struct replica *r);
+	struct works out; /* on the lane, oldest first */
+	struct works over; /* done, but not taken over yet */
+	size_t count; /* of both lists */
+};
+
+/* `job` is the first member of struct work. */
+static struct work *work_of(struct job *job)
+{
+	return (struct work *)job;
+}
+
+/* Work that was done before the failed one counts as failed, too, because it is not durable without finish() (C3). */
+static void run_as_one(struct work_lane *l, struct jobs *jobs)
+{
+	enum err e = lanes_error(l->r);
+	enum replica_part part = PART_NONE;
+	struct job *job;
+
+	STAILQ_FOREACH (job, jobs, link) {
+		part = work_of(job)->kind->part;
+		/* After an error the rest must not run: it could build on what has failed. */
+		if (e != ERR_OK || (e = work_of(job)->kind->run(l->r, work_of(job))) != ERR_OK)
+			break;
+	}
+	if (e == ERR_OK)
+		e = l->finish(l->r);
+	lanes_note(l->r, part, e);
+	STAILQ_FOREACH (job, jobs, link)
+		work_of(job)->error = e;
+}
+
+static void run_each(struct work_lane *l, struct jobs *jobs)
+{
+	struct job *job;
+
+	STAILQ_FOREACH (job, jobs, link) {
+		struct work *w = work_of(job);
+
+		if ((w->error = lanes_error(l->r)) == ERR_OK)
+			w->error = w->kind->run(l->r, w);
+		lanes_note(l->r, w->kind->part, w->error);
+	}
+}
+
+static void on_lane_turn(void *arg, struct jobs *jobs)
+{
+	struct work_lane *l = arg;
+
+	if (l->finish != NULL)
+		run_as_one(l, jobs);
+	else
+		run_each(l, jobs);
+}
+
+/* Lanes return work in the order in which it was submitted. */
+static void on_work_done(void *arg, struct job *job)
+{
+	struct work_lane *l = arg;
+	struct work *w = work_of(job);
+
+	assert(w == STAILQ_FIRST(&l->out));
+	STAILQ_REMOVE_HEAD(&l->out, link);
+	STAILQ_INSERT_TAIL(&l->over, w, link);
+}
+
+struct work_lane *work_lane_new(struct replica *r, const char *name, enum err (*finish)(struct replica *r))
+{
+	struct work_lane *l = xcalloc(1, sizeof(*l));
+	/* Requests wait for the lanes that work in batches, and for no others. */
+	struct span brief = span_us(finish != NULL ? BRIEF_US : 0);
+
+	l->r = r;
+	l->finish = finish;
+	STAILQ_INIT(&l->out);
+	STAILQ_INIT(&l->over);
+	l->lane = r->env.lanes->make(
+	    r->env.lanes, name, (struct lane_work){ on_lane_turn, on_work_done, l }, brief);
+	return l;
+}
+
+static void free_one(struct replica *r, struct work *w)
+{
+	if (w->kind->free != NULL)
+		w->kind->free(r, w);
+}
+
+static void free_works(struct work_lane *l, struct works *list)
+{
+	struct work *w;
+
+	while ((w = STAILQ_FIRST(list)) != NULL) {
+		STAILQ_REMOVE_HEAD(list, link);
+		free_one(l->r, w);
+	}
+}
+
+void work_lane_end(struct work_lane *l)
+{
+	if (l == NULL)
+		return;
+	/* Waits for the thread, which may still be using the work that is freed below. */
+	lane_free(l->lane);
+	l->lane = NULL;
+}
+
+void work_lane_free(struct work_lane *l)
+{
+	if (l == NULL)
+		return;
+	assert(l->lane == NULL);
+	free_works(l, &l->over); /* these are older than those that were still on the lane */
+	free_works(l, &l->out);
+	free(l);
+}
+
+void work_submit(struct work_lane *l, const struct work_kind *kind, struct work *w)
+{
+	w->kind = kind;
+	w->since = l->r->now;
+	STAILQ_INSERT_TAIL(&l->out, w, link);
+	l->count++;
+	lane_submit(l->lane, &w->job);
+}
+
+void work_take_over(struct work_lane *l)
+{
+	struct replica *r = l->r;
+	struct work *w;
+
+	/* Each work is removed before done() runs, because done() may submit more. */
+	while ((w = STAILQ_FIRST(&l->over)) != NULL) {
+		STAILQ_REMOVE_HEAD(&l->over, link);
+		l->count--;
+		if (w->error != ERR_OK)
+			fail_by(r, w->error, w->kind->what);
+		else if (!r->failed && w->kind->done != NULL)
+			w->kind->done(r, w);
+		free_one(r, w);
+	}
+}
+
+size_t work_count(const struct work_lane *l)
+{
+	return l->count;
+}
+
+const struct work *work_oldest(const struct work_lane *l)
+{
+	return STAILQ_FIRST(&l->out);
+}
+
+void work_free(struct replica *r, struct work *w)
+{
+	(void)r;
+	free(w);
+}

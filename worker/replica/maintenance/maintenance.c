@@ -1,0 +1,236 @@
+#include "worker/replica/maintenance/maintenance.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/log.h"
+#include "worker/replica/base/work.h"
+#include "worker/replica/maintenance/space.h"
+#include "worker/replica/maintenance/write_behind.h"
+
+#define FLUSH_MS 30
+#define CHECKPOINT_MS 10000
+#define CHECKPOINT_PRESSED_MS 1000
+#define FULL_MS 1000 /* how long to wait before filling again on a full disk */
+
+struct chore {
+	struct work work;
+	struct table *table; /* the table in use when it began; for DROP, the one to drop */
+	uint64_t index; /* CHECKPOINT: the index that the table contained then */
+	bool has_space; /* SWEEP: the filesystem does not need the file back */
+	bool more; /* FILL, SWEEP: there is more to do */
+	bool full; /* FILL: the disk has no space for it */
+	bool busy; /* it is on the lane */
+	bool due;
+	struct instant at; /* not before this time */
+};
+
+struct maintenance {
+	struct chore chores[MAINTENANCE_COUNT];
+	struct table **drops; /* tables that are to be dropped */
+	size_t drop_count;
+	uint64_t unsaved_bytes; /* bytes applied since the last checkpoint began */
+	/* The table of the last checkpoint, which contains everything up to saved_index durably. */
+	const struct table *saved;
+	uint64_t saved_index;
+};
+
+static struct chore *chore_of(struct work *w)
+{
+	return (struct chore *)w;
+}
+
+/* ---- on the lane ---- */
+
+static enum err run_flush(struct replica *r, struct work *w)
+{
+	(void)r;
+	return table_flush(chore_of(w)->table);
+}
+
+static enum err run_checkpoint(struct replica *r, struct work *w)
+{
+	struct instant began = lane_now(r);
+	enum err e = table_checkpoint(chore_of(w)->table);
+	struct span took = instant_between(began, lane_now(r));
+
+	if (e != ERR_OK)
+		return e;
+	metric_observe_span(r->metrics->checkpoint_seconds, took);
+	log_debug("the state is checkpointed took=%" PRId64 "ms", span_to_ms(took));
+	return ERR_OK;
+}
+
+/* A full disk doesn't end the node here: filling ahead only makes later writes faster. */
+static enum err run_fill(struct replica *r, struct work *w)
+{
+	enum err e = wal_fill(r->wal, &chore_of(w)->more);
+
+	chore_of(w)->full = e == ERR_NO_SPACE;
+	return e == ERR_NO_SPACE ? ERR_OK : e;
+}
+
+static enum err run_sweep(struct replica *r, struct work *w)
+{
+	return wal_sweep(r->wal, chore_of(w)->has_space, &chore_of(w)->more);
+}
+
+static enum err run_drop(struct replica *r, struct work *w)
+{
+	tables_drop(r->env.tables, chore_of(w)->table);
+	return ERR_OK;
+}
+
+/* ---- on the loop ---- */
+
+static void take_chore(struct replica *r, struct work *w);
+
+static const struct work_kind kinds[MAINTENANCE_COUNT] = {
+	[MAINTENANCE_FLUSH] = { run_flush, take_chore, NULL, PART_STATE, "the state" },
+	[MAINTENANCE_CHECKPOINT] = { run_checkpoint, take_chore, NULL, PART_STATE, "the state" },
+	[MAINTENANCE_FILL] = { run_fill, take_chore, NULL, PART_LOG, "the log" },
+	[MAINTENANCE_SWEEP] = { run_sweep, take_chore, NULL, PART_LOG, "the log" },
+	[MAINTENANCE_DROP] = { run_drop, take_chore, NULL, PART_STATE, "the state" },
+};
+
+static void take_chore(struct replica *r, struct work *w)
+{
+	struct maintenance *m = r->maintenance;
+	struct chore *c = chore_of(w);
+	enum maintenance_kind kind = (enum maintenance_kind)(c - m->chores);
+
+	c->busy = false;
+	/* Space may become free at any time. */
+	if (c->full) {
+		maintenance_want(r, kind, span_ms(FULL_MS));
+	} else if (kind == MAINTENANCE_CHECKPOINT) {
+		/* Only now is the state durable up to that index, and the log may be compacted. */
+		m->saved = c->table;
+		m->saved_index = c->index;
+	} else if (c->more || (kind == MAINTENANCE_DROP && m->drop_count > 0)) {
+		maintenance_want(r, kind, span_ms(0));
+	}
+}
+
+void maintenance_init(struct replica *r)
+{
+	r->maintenance = xcalloc(1, sizeof(*r->maintenance));
+	for (int i = 0; i < MAINTENANCE_COUNT; i++)
+		r->maintenance->chores[i].at = INSTANT_NEVER;
+}
+
+void maintenance_start(struct replica *r)
+{
+	r->maintenance_lane = work_lane_new(r, "maintenance", NULL);
+}
+
+void maintenance_fini(struct replica *r)
+{
+	struct maintenance *m = r->maintenance;
+
+	while (m->drop_count > 0)
+		tables_drop(r->env.tables, m->drops[--m->drop_count]);
+	free(m->drops);
+	free(m);
+}
+
+void maintenance_want(struct replica *r, enum maintenance_kind kind, struct span from_now)
+{
+	struct chore *c = &r->maintenance->chores[kind];
+	struct instant at = instant_add(r->now, from_now);
+
+	/* The first request sets the time; later ones can only bring it forward. Otherwise steady writes would
+	 * postpone it forever. */
+	c->at = c->due ? instant_least(c->at, at) : at;
+	c->due = true;
+}
+
+void maintenance_note_applied(struct replica *r, uint64_t bytes)
+{
+	r->maintenance->unsaved_bytes += bytes;
+}
+
+void maintenance_applied(struct replica *r, bool pressed)
+{
+	uint64_t most = pressed ? r->o.segment_bytes / 4 : space_checkpoint_bytes(r->o.segment_bytes);
+	int64_t ms = pressed ? CHECKPOINT_PRESSED_MS : CHECKPOINT_MS;
+
+	maintenance_want(r, MAINTENANCE_FLUSH, span_ms(FLUSH_MS));
+	/* At once if much was applied, because a restart has to repeat everything since the last checkpoint. */
+	maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(r->maintenance->unsaved_bytes > most ? 0 : ms));
+}
+
+void maintenance_drop(struct replica *r, struct table *t)
+{
+	struct maintenance *m = r->maintenance;
+
+	if (t == NULL)
+		return;
+	m->drops = xreallocarray(m->drops, m->drop_count + 1, sizeof(struct table *));
+	m->drops[m->drop_count++] = t;
+	maintenance_want(r, MAINTENANCE_DROP, span_ms(0));
+}
+
+uint64_t maintenance_durable(const struct replica *r)
+{
+	return r->maintenance->saved == r->table ? r->maintenance->saved_index : 0;
+}
+
+/* Filling ahead must not use the space that is left on a full disk. A checkpoint frees more than it takes, but needs
+ * some first. */
+static bool waits_for_space(const struct replica *r, enum maintenance_kind kind)
+{
+	switch (kind) {
+	case MAINTENANCE_FLUSH:
+	case MAINTENANCE_DROP:
+	case MAINTENANCE_SWEEP:
+	case MAINTENANCE_COUNT:
+		return false;
+	case MAINTENANCE_CHECKPOINT:
+		return space_of(r)->left == RAFT_SPACE_NONE;
+	case MAINTENANCE_FILL:
+		return space_of(r)->left != RAFT_SPACE_ENOUGH;
+	}
+	return false;
+}
+
+static void begin_chore(struct replica *r, enum maintenance_kind kind)
+{
+	struct maintenance *m = r->maintenance;
+	struct chore *c = &m->chores[kind];
+
+	c->due = false;
+	c->busy = true;
+	c->has_space = space_of(r)->left == RAFT_SPACE_ENOUGH;
+	c->table = kind == MAINTENANCE_DROP ? m->drops[--m->drop_count] : r->table;
+	/* Not the applied index: a checkpoint makes only commits durable. */
+	c->index = write_behind_committed(r);
+	if (kind == MAINTENANCE_CHECKPOINT)
+		m->unsaved_bytes = 0;
+	work_submit(r->maintenance_lane, &kinds[kind], &c->work);
+}
+
+void maintenance_turn(struct replica *r)
+{
+	work_take_over(r->maintenance_lane);
+	for (int i = 0; i < MAINTENANCE_COUNT && !r->failed; i++) {
+		struct chore *c = &r->maintenance->chores[i];
+
+		if (c->due && !c->busy && instant_passed(c->at, r->now) &&
+		    !waits_for_space(r, (enum maintenance_kind)i))
+			begin_chore(r, (enum maintenance_kind)i);
+	}
+}
+
+struct instant maintenance_deadline(const struct replica *r)
+{
+	struct instant at = INSTANT_NEVER;
+
+	for (int i = 0; i < MAINTENANCE_COUNT; i++) {
+		const struct chore *c = &r->maintenance->chores[i];
+
+		if (c->due && !c->busy && !waits_for_space(r, (enum maintenance_kind)i))
+			at = instant_least(at, c->at);
+	}
+	return at;
+}

@@ -1,0 +1,372 @@
+#include "worker/replica/maintenance/rebuild.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/log.h"
+#include "worker/replica/base/work.h"
+#include "worker/kv/mirror.h"
+#include "worker/replica/maintenance/maintenance.h"
+#include "worker/replica/maintenance/space.h"
+#include "worker/replica/maintenance/write_behind.h"
+
+#define SLICE_BYTES ((size_t)256 * 1024)
+/* What the new table may hold in memory, and has yet to write to the filesystem. */
+#define UNWRITTEN_BYTES (32 * 1024 * 1024)
+/* Under heavy load no batch may ever be small. After this many rounds, batches are as small as they get. */
+#define CATCH_UP_ROUNDS_MAX 16
+#define PAUSE_LEAST_MS 5000
+#define PAUSE_MOST_MS (10 * 60 * 1000)
+#define PROGRESS_MS 10000
+
+enum rebuild_phase {
+	REBUILD_OVER, /* not needed, done, or impossible */
+	REBUILD_WAITS,
+	REBUILD_LOOKS,
+	REBUILD_READS,
+	REBUILD_WRITES,
+	REBUILD_SWITCHES,
+	REBUILD_ENDS, /* the attempt was given up, and its work is on the way back */
+};
+
+/* It belongs to the lane that has the step, and to the loop between two steps. */
+struct rebuild_attempt {
+	struct table_facts source;
+	struct mirror_target target;
+	struct buf batch;
+	bool more; /* some records have not been read yet */
+	unsigned rounds; /* batches written since `more` is false */
+	uint64_t unsaved_bytes; /* written since the last checkpoint */
+	const char *trouble; /* why it can't go on; NULL: it can */
+	bool differs; /* the target does not match the state hash */
+	bool switched;
+};
+
+struct rebuild {
+	enum rebuild_phase phase;
+	struct work step, end;
+	unsigned out; /* how many of these two are on a lane */
+	struct rebuild_attempt attempt;
+	struct mirror *mirror; /* used on the state lane only */
+	struct instant at; /* of the next attempt */
+	int64_t pause_ms; /* after the next failure */
+	struct instant began, told;
+};
+
+static size_t rebuild_slice_bytes(const struct replica *r)
+{
+	return r->o.rebuild_bytes != 0 ? r->o.rebuild_bytes : SLICE_BYTES;
+}
+
+/* ---- on the image lane ---- */
+
+/* When all records are there, the table is kept durable. That leaves little to sync for the state lane. */
+static enum err save_target(struct replica *r, struct rebuild_attempt *a)
+{
+	a->unsaved_bytes += a->batch.size;
+	if (!a->more && a->rounds++ == 0)
+		return tables_prepare(r->env.tables, a->target.table);
+	if (!a->more)
+		return table_flush(a->target.table);
+	if (a->unsaved_bytes < space_checkpoint_bytes(r->o.segment_bytes))
+		return ERR_OK;
+	a->unsaved_bytes = 0;
+	return table_checkpoint(a->target.table);
+}
+
+/* An error of the new table ends only the attempt. */
+static enum err run_rebuild_write(struct replica *r, struct work *w)
+{
+	struct rebuild_attempt *a = &r->rebuild->attempt;
+	enum err e = a->target.table == NULL ? tables_make(r->env.tables, &a->target.table) : ERR_OK;
+
+	(void)w;
+	if (e != ERR_OK || (e = mirror_write(&a->target, buf_bytes(&a->batch))) != ERR_OK ||
+	    (e = save_target(r, a)) != ERR_OK)
+		a->trouble = err_text(e);
+	return ERR_OK;
+}
+
+/* ---- on the state lane ---- */
+
+/* Not r->table: an image may have replaced the state, and the loop may not know yet. */
+static enum err run_rebuild_look(struct replica *r, struct work *w)
+{
+	(void)w;
+	r->rebuild->attempt.source = table_facts(mirror_source(r->kv));
+	return ERR_OK;
+}
+
+static enum err note_overrun(struct rebuild_attempt *a, enum err e)
+{
+	if (e != ERR_TOO_LARGE)
+		return e;
+	a->trouble = "writes come faster than they can be copied";
+	return ERR_OK;
+}
+
+static enum err run_rebuild_read(struct replica *r, struct work *w)
+{
+	struct rebuild *b = r->rebuild;
+	struct rebuild_attempt *a = &b->attempt;
+
+	(void)w;
+	if (b->mirror == NULL)
+		b->mirror = mirror_begin(r->kv);
+	return note_overrun(a, mirror_read(b->mirror, rebuild_slice_bytes(r), &a->batch, &a->more));
+}
+
+static enum err run_rebuild_end(struct replica *r, struct work *w)
+{
+	(void)w;
+	mirror_end(r->rebuild->mirror);
+	r->rebuild->mirror = NULL;
+	return ERR_OK;
+}
+
+/* Only a commit writes the index of the last entries. */
+static enum err read_last_batch(struct replica *r)
+{
+	struct rebuild *b = r->rebuild;
+	enum err e;
+
+	if ((e = write_behind_commit(r)) != ERR_OK)
+		return e;
+	return note_overrun(&b->attempt, mirror_read_last(b->mirror, &b->attempt.batch));
+}
+
+/* Nothing is applied between the last batch and the adoption. So the new table has everything that was durable in the
+ * old one: the entries that the log no longer has, and the marks. */
+static enum err run_rebuild_switch(struct replica *r, struct work *w)
+{
+	struct rebuild *b = r->rebuild;
+	struct rebuild_attempt *a = &b->attempt;
+	enum err e = read_last_batch(r);
+
+	if (e != ERR_OK || a->trouble != NULL)
+		return e;
+	if ((e = mirror_write(&a->target, buf_bytes(&a->batch))) != ERR_OK) {
+		a->trouble = err_text(e);
+		return ERR_OK;
+	}
+	a->differs = !mirror_matches(b->mirror, &a->target);
+	if (a->differs)
+		return run_rebuild_end(r, w);
+	/* This error ends the node, because either table may be in force now. */
+	if ((e = tables_adopt(r->env.tables, a->target.table)) != ERR_OK)
+		return e;
+	mirror_switch(b->mirror, &a->target);
+	a->switched = true;
+	return run_rebuild_end(r, w);
+}
+
+/* ---- on the loop ---- */
+
+/* Ends the attempt, and returns the table that is not in use; NULL if there is none. */
+static struct table *clear_attempt(struct replica *r)
+{
+	struct rebuild_attempt *a = &r->rebuild->attempt;
+	struct table *unused = a->target.table;
+
+	if (a->switched) {
+		unused = r->table;
+		r->table = a->target.table;
+	}
+	buf_free(&a->batch);
+	*a = (struct rebuild_attempt){ 0 };
+	return unused;
+}
+
+static void leave_attempt(struct replica *r, enum rebuild_phase next)
+{
+	maintenance_drop(r, clear_attempt(r));
+	r->rebuild->phase = next;
+}
+
+static void take_rebuild_work(struct replica *r, struct work *w)
+{
+	(void)w;
+	r->rebuild->out--;
+}
+
+/* r->table changes here and not in rebuild_turn(). Entries that are taken over next are in the new table only, and a
+ * checkpoint of the old one must not count for them. */
+static void take_rebuild_switch(struct replica *r, struct work *w)
+{
+	struct rebuild *b = r->rebuild;
+
+	take_rebuild_work(r, w);
+	if (!b->attempt.switched)
+		return;
+	log_info("the state is rebuilt records=%" PRIu64 " took=%" PRId64 "ms switch=%" PRId64 "ms",
+	    b->attempt.target.records, span_to_ms(instant_between(b->began, r->now)),
+	    span_to_ms(instant_between(w->since, r->now)));
+	metric_set(r->metrics->rebuild_pending, 0);
+	leave_attempt(r, REBUILD_OVER);
+	/* The log is not compacted until the new table has had a checkpoint. */
+	maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(0));
+}
+
+#define OF_REBUILD NULL, PART_STATE, "the rebuild of the state"
+static const struct work_kind kinds[] = {
+	[REBUILD_LOOKS] = { run_rebuild_look, take_rebuild_work, OF_REBUILD },
+	[REBUILD_READS] = { run_rebuild_read, take_rebuild_work, OF_REBUILD },
+	[REBUILD_WRITES] = { run_rebuild_write, take_rebuild_work, OF_REBUILD },
+	[REBUILD_SWITCHES] = { run_rebuild_switch, take_rebuild_switch, OF_REBUILD },
+	[REBUILD_ENDS] = { run_rebuild_end, take_rebuild_work, OF_REBUILD },
+};
+
+static void submit_rebuild(struct replica *r, enum rebuild_phase phase)
+{
+	struct rebuild *b = r->rebuild;
+
+	b->phase = phase;
+	b->out++;
+	work_submit(phase == REBUILD_WRITES ? r->image_lane : r->state_lane, &kinds[phase],
+	    phase == REBUILD_ENDS ? &b->end : &b->step);
+}
+
+static void postpone_rebuild(struct replica *r, const char *why)
+{
+	struct rebuild *b = r->rebuild;
+
+	log_warnx(
+	    "the rebuild of the state is postponed, and keys are still counted by a scan: %s retry=%" PRId64
+	    "s",
+	    why, b->pause_ms / 1000);
+	b->at = instant_add(r->now, span_ms(b->pause_ms));
+	b->pause_ms = 2 * b->pause_ms < PAUSE_MOST_MS ? 2 * b->pause_ms : PAUSE_MOST_MS;
+	submit_rebuild(r, REBUILD_ENDS);
+}
+
+/* Postpones the rebuild unless the node stays well above "full" after this many bytes and a file of the new table's log. */
+static bool check_rebuild_space(struct replica *r, uint64_t bytes)
+{
+	const struct space_view *s = space_of(r);
+	uint64_t needed =
+	    bytes + UNWRITTEN_BYTES + space_checkpoint_bytes(r->o.segment_bytes) + s->marks.again;
+	char *why;
+
+	if (s->left == RAFT_SPACE_ENOUGH && s->seen.free >= needed)
+		return true;
+	why = xasprintf(
+	    "the filesystem has too little space free=%" PRIu64 " needed=%" PRIu64, s->seen.free, needed);
+	postpone_rebuild(r, why);
+	free(why);
+	return false;
+}
+
+static void begin_rebuild(struct replica *r)
+{
+	struct rebuild *b = r->rebuild;
+
+	if (b->attempt.source.counted) {
+		metric_set(r->metrics->rebuild_pending, 0);
+		leave_attempt(r, REBUILD_OVER);
+	} else if (check_rebuild_space(r, b->attempt.source.bytes)) {
+		log_info("rebuilds the state, to count keys without a scan bytes=%" PRIu64,
+		    b->attempt.source.bytes);
+		b->began = b->told = r->now;
+		submit_rebuild(r, REBUILD_READS);
+	}
+}
+
+static void note_batch_written(struct replica *r)
+{
+	struct rebuild *b = r->rebuild;
+
+	metric_add(r->metrics->rebuild_bytes_total, b->attempt.batch.size);
+	space_written(r, b->attempt.batch.size);
+	if (!instant_passed(instant_add(b->told, span_ms(PROGRESS_MS)), r->now))
+		return;
+	b->told = r->now;
+	log_info("still rebuilds the state records=%" PRIu64, b->attempt.target.records);
+}
+
+/* A small batch was written quickly, so few changes have come since. The first round is slow whatever its size. */
+static bool is_target_close(const struct replica *r, const struct rebuild_attempt *a)
+{
+	return a->rounds >= CATCH_UP_ROUNDS_MAX || (a->rounds > 1 && a->batch.size <= rebuild_slice_bytes(r));
+}
+
+/* The work of this phase is done. */
+static void continue_rebuild(struct replica *r)
+{
+	struct rebuild *b = r->rebuild;
+	const struct rebuild_attempt *a = &b->attempt;
+
+	if (b->phase == REBUILD_ENDS) {
+		leave_attempt(r, REBUILD_WAITS);
+	} else if (a->trouble != NULL) {
+		postpone_rebuild(r, a->trouble);
+	} else if (a->differs) {
+		log_errorx(
+		    "cannot rebuild the state: its records do not match its hash; replace this node's data");
+		leave_attempt(r, REBUILD_OVER);
+	} else if (b->phase == REBUILD_LOOKS) {
+		begin_rebuild(r);
+	} else if (b->phase == REBUILD_WRITES) {
+		note_batch_written(r);
+		submit_rebuild(r, is_target_close(r, a) ? REBUILD_SWITCHES : REBUILD_READS);
+	} else if (check_rebuild_space(r, a->batch.size)) {
+		submit_rebuild(r, REBUILD_WRITES);
+	}
+}
+
+static void await_attempt(struct replica *r, bool receives)
+{
+	if (!instant_passed(r->rebuild->at, r->now))
+		return;
+	if (receives)
+		r->rebuild->at = instant_add(r->now, span_ms(PAUSE_LEAST_MS));
+	else
+		submit_rebuild(r, REBUILD_LOOKS);
+}
+
+/* An image ends the attempt even while a step is out: the state lane must end the mirror before it gets to the image. */
+void rebuild_turn(struct replica *r, bool receives)
+{
+	struct rebuild *b = r->rebuild;
+
+	if (b->phase == REBUILD_OVER)
+		return;
+	if (b->phase == REBUILD_WAITS)
+		await_attempt(r, receives);
+	else if (receives && b->phase != REBUILD_ENDS)
+		postpone_rebuild(r, "an image of the state is arriving");
+	else if (b->out == 0)
+		continue_rebuild(r);
+}
+
+struct instant rebuild_deadline(const struct replica *r)
+{
+	return r->rebuild->phase == REBUILD_WAITS ? r->rebuild->at : INSTANT_NEVER;
+}
+
+bool rebuild_is_switching(const struct replica *r)
+{
+	return r->rebuild->phase == REBUILD_SWITCHES;
+}
+
+void rebuild_init(struct replica *r)
+{
+	r->rebuild = xcalloc(1, sizeof(*r->rebuild));
+}
+
+void rebuild_start(struct replica *r)
+{
+	bool pending = !table_facts(r->table).counted;
+
+	r->rebuild->phase = pending ? REBUILD_WAITS : REBUILD_OVER;
+	r->rebuild->at = r->now;
+	r->rebuild->pause_ms = PAUSE_LEAST_MS;
+	metric_set(r->metrics->rebuild_pending, pending);
+}
+
+void rebuild_fini(struct replica *r)
+{
+	mirror_end(r->rebuild->mirror);
+	/* Not dropped: after a failed adoption it may be in force. If it is not, the next start removes it. */
+	tables_close(r->env.tables, clear_attempt(r));
+	free(r->rebuild);
+}

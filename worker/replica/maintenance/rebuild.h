@@ -1,0 +1,25 @@
+#ifndef WORKER_REPLICA_MAINTENANCE_REBUILD_H
+#define WORKER_REPLICA_MAINTENANCE_REBUILD_H
+
+#include "worker/replica/base/context.h"
+
+/*
+ * Rebuilds a state that has no record numbers, while the node serves (docs/decisions/0030). The state lane reads
+ * batches (worker/kv/mirror.h), and the image lane writes them into a new table, in turns. The state lane writes the
+ * last batch itself, verifies the table and puts it in force. r->table changes then; r->kv stays.
+ *
+ * Until then nothing depends on the new table. An attempt that fails is dropped, and repeated later.
+ */
+void rebuild_init(struct replica *r);
+/* Call it when the state is open, before any lane has work. */
+void rebuild_start(struct replica *r);
+/* Call it after the lanes have ended, and before the state is closed. */
+void rebuild_fini(struct replica *r);
+
+/* Call it once a turn. `receives`: an image is arriving, which ends an attempt. */
+void rebuild_turn(struct replica *r, bool receives);
+struct instant rebuild_deadline(const struct replica *r);
+/* Is the new table being put in force? No image may begin meanwhile: the table could replace it on disk. */
+bool rebuild_is_switching(const struct replica *r);
+
+#endif

@@ -1,0 +1,224 @@
+#include "worker/replica/maintenance/retention.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/log.h"
+#include "worker/replica/base/work.h"
+#include "worker/replica/maintenance/space.h"
+#include "worker/replica/maintenance/window_files.h"
+
+#define AGE_DEFAULT_MS (10 * 60 * 1000)
+#define MEMORY_DEFAULT_BYTES (256 * 1024 * 1024)
+#define FILES_LEAST 8 /* of a full window */
+#define TRIM_MS 1000
+#define PAUSE_MS 60000 /* of log time, without files */
+
+struct trim_work {
+	struct work work;
+	uint64_t index, idle_ms; /* this entry was the last one applied, for this long */
+	bool has_room; /* the disk has space for the files */
+	bool is_empty; /* the result: the window has nothing left to trim */
+};
+
+struct retention {
+	struct trim_work trim;
+	bool busy; /* the trim is on the lane */
+	struct instant trim_at;
+	uint64_t index; /* the applied index that the loop saw last */
+	struct instant index_since;
+	/* Used on the state lane only: */
+	struct window_files *files;
+	uint64_t paused_until_ms; /* no files are kept before this log time; 0: they are kept */
+};
+
+/* ---- on the state lane ---- */
+
+static struct window_owner owner_of_window(const struct replica *r)
+{
+	return (struct window_owner){ r->identity.cluster, r->identity.incarnation };
+}
+
+/* The floor was the present until the revision after it was made. */
+static void show_window(struct replica *r, uint64_t now_ms)
+{
+	const struct window *w = kv_window(r->kv);
+	struct window_extent extent = window_extent(w);
+	uint64_t floor = kv_floor(r->kv);
+	uint64_t since_ms = floor < extent.newest ? window_time_ms(w, floor + 1) : now_ms;
+
+	metric_set(r->metrics->window_bytes, extent.bytes);
+	metric_set(r->metrics->window_memory_bytes, extent.bytes - extent.evicted_bytes);
+	metric_set(r->metrics->window_changes, extent.changes);
+	metric_set(r->metrics->window_floor, floor);
+	metric_set(
+	    r->metrics->window_floor_age_seconds, now_ms > since_ms ? (now_ms - since_ms) * 1000000 : 0);
+}
+
+static enum err clear_window_files(struct replica *r)
+{
+	return window_files_clear(r->retention->files, kv_window(r->kv));
+}
+
+static enum err pause_window_files(struct replica *r, const char *why)
+{
+	bool was_paused = r->retention->paused_until_ms != 0;
+
+	r->retention->paused_until_ms = kv_meta(r->kv)->time_ms + PAUSE_MS;
+	if (was_paused)
+		return ERR_OK;
+	log_warnx("the window is kept in memory only, so a restart will lose it: %s", why);
+	return clear_window_files(r);
+}
+
+static enum err resume_window_files(struct replica *r)
+{
+	if (r->retention->paused_until_ms == 0 || kv_meta(r->kv)->time_ms < r->retention->paused_until_ms)
+		return ERR_OK;
+	r->retention->paused_until_ms = 0;
+	log_info("the window is kept on disk again after revision=%" PRIu64, kv_meta(r->kv)->revision);
+	return clear_window_files(r);
+}
+
+static enum err save_window(struct replica *r, uint64_t now_ms)
+{
+	enum err e = ERR_OK;
+
+	if (r->retention->paused_until_ms == 0)
+		e = window_files_save(r->retention->files, owner_of_window(r), kv_window(r->kv));
+	if (e != ERR_OK)
+		e = pause_window_files(r, err_text(e));
+	show_window(r, now_ms);
+	return e;
+}
+
+void retention_show(struct replica *r)
+{
+	show_window(r, kv_meta(r->kv)->time_ms);
+}
+
+enum err retention_save(struct replica *r)
+{
+	return save_window(r, kv_meta(r->kv)->time_ms);
+}
+
+enum err retention_restart(struct replica *r)
+{
+	window_set_limit(kv_window(r->kv), r->o.window_memory);
+	show_window(r, kv_meta(r->kv)->time_ms);
+	return clear_window_files(r);
+}
+
+static void drop_aged(struct replica *r, uint64_t now_ms)
+{
+	uint64_t age_ms = (uint64_t)span_to_ms(r->o.window_age);
+
+	if (now_ms > age_ms)
+		window_drop_older(kv_window(r->kv), now_ms - age_ms);
+}
+
+static enum err run_trim(struct replica *r, struct work *work)
+{
+	struct trim_work *w = (struct trim_work *)work;
+	const struct kv_meta *meta = kv_meta(r->kv);
+	/* Log time comes with entries. While there are none, this node's clock continues it. */
+	uint64_t now_ms = meta->time_ms + (meta->applied_index == w->index ? w->idle_ms : 0);
+	enum err e = w->has_room ? resume_window_files(r) : pause_window_files(r, "disk space is short");
+
+	drop_aged(r, now_ms);
+	w->is_empty = window_extent(kv_window(r->kv)).changes == 0;
+	return e != ERR_OK ? e : save_window(r, now_ms);
+}
+
+/* ---- on the loop ---- */
+
+static void on_window_read(void *arg, uint64_t done, uint64_t total)
+{
+	struct replica *r = arg;
+
+	if (r->env.progress != NULL)
+		r->env.progress(r->env.arg, "reading the window", done, total);
+}
+
+void retention_init(struct replica *r)
+{
+	struct window_files_options o = { r->env.disk, WINDOW_FILE_BYTES_MAX, on_window_read, r };
+	struct retention *t = r->retention = xcalloc(1, sizeof(*t));
+
+	if (r->o.window_age.ns == 0)
+		r->o.window_age = span_ms(AGE_DEFAULT_MS);
+	if (r->o.window_memory == 0)
+		r->o.window_memory = MEMORY_DEFAULT_BYTES;
+	if (o.file_bytes > r->o.window_memory / FILES_LEAST)
+		o.file_bytes = r->o.window_memory / FILES_LEAST;
+	t->files = window_files_new(&o);
+	t->trim_at = INSTANT_NEVER;
+	t->trim.has_room = true;
+}
+
+void retention_fini(struct replica *r)
+{
+	window_files_free(r->retention->files);
+	free(r->retention);
+}
+
+enum err retention_open(struct replica *r)
+{
+	struct window *w = kv_window(r->kv);
+	enum err e;
+
+	/* The files may come from a corrupt state: the quarantined one, or the one that the image has replaced. */
+	if (r->meta.level < FEATURE_LEVEL_REVISIONS || r->quarantined != NULL || kv_is_image(r->kv))
+		return retention_restart(r);
+	window_set_limit(w, r->o.window_memory);
+	if ((e = window_files_load(r->retention->files, owner_of_window(r), w)) != ERR_OK)
+		return e;
+	window_drop_below(w, r->meta.compacted);
+	drop_aged(r, r->meta.time_ms);
+	show_window(r, r->meta.time_ms);
+	log_info("the window is open floor=%" PRIu64 " revision=%" PRIu64, kv_floor(r->kv), r->meta.revision);
+	return ERR_OK;
+}
+
+static void want_trim(struct replica *r)
+{
+	r->retention->trim_at = instant_least(r->retention->trim_at, instant_add(r->now, span_ms(TRIM_MS)));
+}
+
+static void take_trim(struct replica *r, struct work *work)
+{
+	r->retention->busy = false;
+	if (!((struct trim_work *)work)->is_empty)
+		want_trim(r);
+}
+
+static const struct work_kind trim_kind = { run_trim, take_trim, NULL, PART_NONE, "the window" };
+
+void retention_turn(struct replica *r)
+{
+	struct retention *t = r->retention;
+	/* The files give way long before they could make the node refuse writes. */
+	bool has_room = space_of(r)->seen.free >= 2 * space_of(r)->marks.full;
+
+	if (r->meta.level < FEATURE_LEVEL_REVISIONS)
+		return;
+	if (t->index != r->meta.applied_index) {
+		t->index = r->meta.applied_index;
+		t->index_since = r->now;
+		want_trim(r);
+	}
+	if (t->busy || (has_room == t->trim.has_room && !instant_passed(t->trim_at, r->now)))
+		return;
+	t->trim.index = t->index;
+	t->trim.idle_ms = (uint64_t)span_to_ms(instant_between(t->index_since, r->now));
+	t->trim.has_room = has_room;
+	t->trim_at = INSTANT_NEVER;
+	t->busy = true;
+	work_submit(r->state_lane, &trim_kind, &t->trim.work);
+}
+
+struct instant retention_deadline(const struct replica *r)
+{
+	return r->retention->busy || r->meta.level < FEATURE_LEVEL_REVISIONS ? INSTANT_NEVER
+									     : r->retention->trim_at;
+}

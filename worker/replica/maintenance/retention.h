@@ -1,0 +1,28 @@
+#ifndef WORKER_REPLICA_MAINTENANCE_RETENTION_H
+#define WORKER_REPLICA_MAINTENANCE_RETENTION_H
+
+#include "worker/replica/base/context.h"
+
+/*
+ * Keeps the window of the state (worker/kv/window.h) within its age and its memory, and keeps its files up to date. The
+ * files are a convenience. When disk space gets short, or a write to them fails, they are removed for a while, and the node
+ * goes on.
+ */
+void retention_init(struct replica *r);
+void retention_fini(struct replica *r);
+/* Loads the window. Call it when the state is open, before the lanes start. */
+enum err retention_open(struct replica *r);
+
+/* For the state lane. Updates the window's metrics. */
+void retention_show(struct replica *r);
+/* For the state lane. Saves the new revisions. Call it before they are committed: after a crash, files that end before
+ * the state are of no use. */
+enum err retention_save(struct replica *r);
+/* For the state lane. An image has replaced the state, so its past is unknown. Call it before anything is applied. */
+enum err retention_restart(struct replica *r);
+
+/* Call it once a turn. */
+void retention_turn(struct replica *r);
+struct instant retention_deadline(const struct replica *r);
+
+#endif

@@ -1,0 +1,174 @@
+#include "worker/replica/maintenance/space.h"
+
+#include <stdlib.h>
+
+#include "common/log.h"
+#include "worker/replica/base/work.h"
+
+#define MIB ((uint64_t)1024 * 1024)
+#define CHECKPOINT_LEAST (4 * MIB)
+#define CHECKPOINT_MOST (64 * MIB)
+#define LOOK_MS 1000
+#define LOOK_SHORT_MS 100
+
+struct space {
+	struct work work;
+	struct space_view view;
+	struct ballast_space looked; /* what the lane has seen */
+	bool busy;
+	struct instant at; /* when to check next */
+	uint64_t written; /* bytes written since the last check */
+};
+
+uint64_t space_checkpoint_bytes(uint64_t segment_bytes)
+{
+	if (segment_bytes < CHECKPOINT_LEAST)
+		return CHECKPOINT_LEAST;
+	return segment_bytes < CHECKPOINT_MOST ? segment_bytes : CHECKPOINT_MOST;
+}
+
+struct space_marks space_marks(uint64_t segment_bytes)
+{
+	uint64_t checkpoint = space_checkpoint_bytes(segment_bytes), full = 2 * segment_bytes + checkpoint;
+	uint64_t start = segment_bytes + checkpoint;
+
+	return (struct space_marks){ full, full + full / 4, start, start + checkpoint };
+}
+
+enum raft_space space_judge(const struct space_marks *m, enum raft_space was, struct ballast_space seen)
+{
+	uint64_t both = seen.free + seen.held;
+
+	/* Back to normal only when the ballast is complete, too: the next full disk needs it. */
+	if (was != RAFT_SPACE_ENOUGH && seen.held == m->ballast && seen.free >= m->again)
+		return RAFT_SPACE_ENOUGH;
+	if (was == RAFT_SPACE_ENOUGH && both >= m->full + m->ballast)
+		return RAFT_SPACE_ENOUGH;
+	if (both < m->spent || (was == RAFT_SPACE_NONE && both < m->spent + m->spent / 4))
+		return RAFT_SPACE_NONE;
+	return RAFT_SPACE_SHORT;
+}
+
+static void log_space(const struct space_view *s)
+{
+	unsigned long long free = s->seen.free, held = s->seen.held, full = s->marks.full;
+
+	switch (s->left) {
+	case RAFT_SPACE_ENOUGH:
+		log_info("the filesystem has free space again: this node takes writes free=%llu mark=%llu "
+			 "ballast=%llu",
+		    free, full, held);
+		break;
+	case RAFT_SPACE_SHORT:
+		log_warnx("the filesystem is full: this node takes no writes until there is more space "
+			  "free=%llu mark=%llu ballast=%llu again=%llu",
+		    free, full, held, (unsigned long long)s->marks.again);
+		break;
+	case RAFT_SPACE_NONE:
+		log_errorx("the filesystem is full and the ballast is nearly used up: this node takes no "
+			   "more entries from other nodes either free=%llu mark=%llu ballast=%llu",
+		    free, (unsigned long long)s->marks.spent, held);
+		break;
+	}
+}
+
+static void judge_space(struct replica *r)
+{
+	struct space *s = r->space;
+	struct space_view *v = &s->view;
+	enum raft_space left = space_judge(&v->marks, v->left, v->seen);
+	/* Check more often while the disk is nearly full, because then every moment counts. */
+	bool short_of = left != RAFT_SPACE_ENOUGH || v->seen.free < 2 * v->marks.full;
+
+	s->at = instant_add(r->now, span_ms(short_of ? LOOK_SHORT_MS : LOOK_MS));
+	s->written = 0;
+	if (left == v->left)
+		return;
+	v->left = left;
+	log_space(v);
+	if (r->raft != NULL)
+		raft_set_space(r->raft, left, r->now);
+}
+
+static enum err run_look(struct replica *r, struct work *w)
+{
+	(void)w;
+	return ballast_look(r->env.ballast, r->space->view.marks.again, &r->space->looked);
+}
+
+static void take_look(struct replica *r, struct work *w)
+{
+	(void)w;
+	r->space->busy = false;
+	r->space->view.seen = r->space->looked;
+	judge_space(r);
+}
+
+static const struct work_kind look = { run_look, take_look, NULL, PART_NONE, "looking for space" };
+
+void space_init(struct replica *r)
+{
+	struct space *s = xcalloc(1, sizeof(*s));
+
+	s->view.marks = space_marks(r->o.segment_bytes);
+	/* Until the first check there is enough space. */
+	s->view.seen.free = UINT64_MAX;
+	s->at = INSTANT_NEVER;
+	r->space = s;
+}
+
+void space_fini(struct replica *r)
+{
+	free(r->space);
+}
+
+const struct space_view *space_of(const struct replica *r)
+{
+	return &r->space->view;
+}
+
+enum err space_look(struct replica *r)
+{
+	struct space_view *v = &r->space->view;
+	enum err e;
+
+	if (r->env.ballast == NULL)
+		return ERR_OK;
+	if ((e = ballast_look(r->env.ballast, v->marks.again, &v->seen)) == ERR_OK)
+		judge_space(r);
+	return e;
+}
+
+void space_start(struct replica *r)
+{
+	if (r->env.ballast != NULL)
+		r->space_lane = work_lane_new(r, "space", NULL);
+}
+
+void space_turn(struct replica *r)
+{
+	struct space *s = r->space;
+
+	if (r->space_lane == NULL)
+		return;
+	work_take_over(r->space_lane);
+	if (s->busy || r->failed || !instant_passed(s->at, r->now))
+		return;
+	s->busy = true;
+	work_submit(r->space_lane, &look, &s->work);
+}
+
+struct instant space_deadline(const struct replica *r)
+{
+	return r->space->busy ? INSTANT_NEVER : r->space->at;
+}
+
+void space_written(struct replica *r, uint64_t bytes)
+{
+	struct space *s = r->space;
+
+	s->written += bytes;
+	/* After this much, don't wait for the next regular check. */
+	if (r->space_lane != NULL && s->written > r->o.segment_bytes / 4)
+		s->at = instant_least(s->at, r->now);
+}

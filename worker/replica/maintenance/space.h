@@ -1,0 +1,49 @@
+#ifndef WORKER_REPLICA_MAINTENANCE_SPACE_H
+#define WORKER_REPLICA_MAINTENANCE_SPACE_H
+
+#include "worker/replica/base/context.h"
+
+/*
+ * Watches the free space on the data directory's filesystem (docs/decisions/0009). A lane of its own checks it once a
+ * second, ten times as often when space is short, and after many writes. The result is an enum raft_space:
+ *
+ * 	condition				result
+ * 	free < `full`				SHORT: no more writes; the ballast is used for work in progress
+ * 	ballast and free < `spent`		NONE: nothing new is accepted; the rest is for finishing
+ * 	free >= `again`, ballast complete	ENOUGH
+ */
+struct space_marks {
+	uint64_t full; /* two segments of the log and one checkpoint of the state */
+	uint64_t again; /* a quarter more, so that the state doesn't change back and forth */
+	/* What a start may need: a segment, and a file of the state's own log, which recovery fills up. */
+	uint64_t spent;
+	/* `spent` and a checkpoint: what may be in progress when the last free byte is used */
+	uint64_t ballast;
+};
+
+/* How much the state may write between two checkpoints, which is also the size of its own log files: the segment
+ * size, but between 4 and 64 MiB. */
+uint64_t space_checkpoint_bytes(uint64_t segment_bytes);
+struct space_marks space_marks(uint64_t segment_bytes);
+enum raft_space space_judge(const struct space_marks *m, enum raft_space was, struct ballast_space seen);
+
+/* The result of the last check. */
+struct space_view {
+	enum raft_space left;
+	struct space_marks marks;
+	struct ballast_space seen;
+};
+
+void space_init(struct replica *r);
+void space_fini(struct replica *r);
+/* Checks for the first time; blocks. ERR_IO. */
+enum err space_look(struct replica *r);
+void space_start(struct replica *r);
+const struct space_view *space_of(const struct replica *r);
+/* Call it once a turn. Takes over the result of a check, and begins the next when it is due. */
+void space_turn(struct replica *r);
+struct instant space_deadline(const struct replica *r);
+/* This many bytes were written to the log, or by a rebuild of the state. */
+void space_written(struct replica *r, uint64_t bytes);
+
+#endif

@@ -1,0 +1,53 @@
+#ifndef WORKER_REPLICA_MAINTENANCE_WINDOW_FILES_H
+#define WORKER_REPLICA_MAINTENANCE_WINDOW_FILES_H
+
+#include "common/disk.h"
+#include "worker/kv/window.h"
+
+/*
+ * A copy of the window in DATA/window. It lets the window survive a restart, and is its backing. The files are never synced.
+ * Anything in them may be lost or damaged at any time; the window is then shorter, but never wrong.
+ *
+ * A file is named by its base revision, %016x. It begins with format (u32), cluster, incarnation and base (u64 each). The
+ * revisions after the base follow, each as an encoded window_revision and a CRC-32C of the file's head and all its
+ * revisions so far. Each run begins a new file, so a file may repeat the end of the one before. The later
+ * file counts.
+ *
+ * One thread at a time may use them.
+ */
+struct window_files;
+
+struct window_files_options {
+	struct disk *disk; /* borrowed */
+	uint64_t file_bytes; /* a file of this size gets no more revisions; at most WINDOW_FILE_BYTES_MAX */
+	/* window_files_load() calls it after each file. May be NULL. */
+	void (*progress)(void *arg, uint64_t done, uint64_t total);
+	void *progress_arg;
+};
+/* Writes wait while a file is removed, so files are small. */
+#define WINDOW_FILE_BYTES_MAX ((size_t)4 * 1024 * 1024)
+
+/* Whose window it is. */
+struct window_owner {
+	uint64_t cluster, incarnation;
+};
+
+/* Does not use the disk yet. */
+struct window_files *window_files_new(const struct window_files_options *o);
+/* The files stay. A window that has them as its backing must not be read any more. */
+void window_files_free(struct window_files *f);
+
+/* Call one of these two first. Both fail only if files cannot be listed, or durably removed. */
+
+/* Fills an empty window with the revisions that lead up to its newest one without a gap. Removes files that are of no
+ * use for that. */
+enum err window_files_load(struct window_files *f, struct window_owner owner, struct window *w);
+/* Detaches the window (window_detach()), and removes all files, so that no crash brings them back. The next file begins after
+ * the window's newest revision. */
+enum err window_files_clear(struct window_files *f, struct window *w);
+
+/* Appends the revisions that are new in the window and lets it evict them. Removes files that have left the window. Uses no
+ * space that is reserved for a full disk. After an error, call window_files_clear(). */
+enum err window_files_save(struct window_files *f, struct window_owner owner, struct window *w);
+
+#endif

@@ -1,0 +1,568 @@
+#include "worker/replica/members/formation.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/log.h"
+#include "worker/replica/base/log_files.h"
+#include "worker/replica/base/nodes.h"
+#include "worker/replica/base/work.h"
+#include "worker/replica/members/member_list.h"
+#include "worker/replica/members/removal.h"
+
+/* How long to listen for other nodes first. They dial a node that is down about once a second. */
+#define LISTEN_MS 1500
+#define ASK_MS 200
+/* How long to wait for an answer. The node that was asked dials this one once a second. */
+#define ANSWER_MS 5000
+
+struct formation {
+	struct member_list list; /* [cluster] members */
+	char *text; /* the list as a text; empty: there is none */
+	char *difference; /* how other nodes' lists differ, which prevents a cluster; NULL: they don't */
+	/* A member of an existing cluster was asked, and can't reach this node; NULL: it can, or was not asked. */
+	char *unanswered;
+	struct instant unanswered_since;
+	bool forming; /* the log lane is creating the log */
+	bool wanted; /* a write or a change of members waits for a cluster */
+	/* The cluster in which this node's id belongs to another incarnation; 0: none is known. */
+	uint64_t claimed;
+	struct instant claimed_at;
+	uint64_t misnamed; /* the last listed node that was logged for having another id */
+	struct instant again; /* when to try again to form a cluster */
+	struct wal_found found; /* the contents of the new log */
+	bool formed; /* `found` is ready to be taken */
+};
+
+/* Creates the log of the node's new identity, and opens it. */
+struct form_work {
+	struct work work;
+	struct identity identity;
+	struct wal *wal;
+	struct wal_found found;
+};
+
+void formation_init(struct replica *r)
+{
+	r->formation = xcalloc(1, sizeof(*r->formation));
+	r->formation->again = INSTANT_NEVER;
+}
+
+static bool is_me(const struct replica *r, const struct listed_member *l)
+{
+	return strcmp(l->id, r->identity.id) == 0;
+}
+
+static enum err parse_founders(struct replica *r)
+{
+	size_t mine = 0;
+
+	if (!member_list_parse(&r->formation->list, bytes_text(r->o.members))) {
+		log_errorx("[cluster] members is not a list of id=host:port, ...: %s", r->o.members);
+		return ERR_BAD_REQUEST;
+	}
+	for (size_t i = 0; i < r->formation->list.count; i++)
+		mine += is_me(r, &r->formation->list.nodes[i]);
+	if (r->formation->list.count > 0 && mine != 1) {
+		log_errorx("[cluster] members must name this node once id=%s", r->identity.id);
+		return ERR_BAD_REQUEST;
+	}
+	r->formation->text = member_list_text(&r->formation->list);
+	return ERR_OK;
+}
+
+enum err formation_open(struct replica *r)
+{
+	enum err e = parse_founders(r);
+
+	if (e != ERR_OK)
+		return e;
+	r->formation->again = r->identity.phase == IDENTITY_UNFORMED ? r->opened : INSTANT_NEVER;
+	return ERR_OK;
+}
+
+void formation_fini(struct replica *r)
+{
+	member_list_free(&r->formation->list);
+	wal_found_free(&r->formation->found);
+	free(r->formation->text);
+	free(r->formation->difference);
+	free(r->formation->unanswered);
+	free(r->foreign);
+	free(r->formation);
+}
+
+/* ---- lists that differ ---- */
+
+/* A node that sends no list has none that could differ. */
+static bool is_other_list(const struct replica *r, const char *list)
+{
+	return r->formation->list.count > 0 && list[0] != '\0' && strcmp(list, r->formation->text) != 0;
+}
+
+static bool hinders(const struct replica *r, const struct node *a)
+{
+	return a->cluster == 0 && (a->reachable || a->connected) && is_other_list(r, a->list);
+}
+
+/* Describes, for each connected node without a cluster, how its list differs. NULL if none does. */
+static char *describe_difference(const struct replica *r)
+{
+	struct buf text = { 0 };
+	const struct node *a;
+	char *made = NULL;
+	size_t i = 0;
+
+	while ((a = node_next(r, &i)) != NULL) {
+		if (!hinders(r, a))
+			continue;
+		buf_printf(&text, "%s%s at %s ",
+		    text.size > 0 ? "; "
+				  : "no cluster is formed, because the [cluster] members lists differ: ",
+		    a->id, a->peer);
+		member_list_put_difference(&text, &r->formation->list, a->list);
+	}
+	if (text.size > 0) {
+		buf_printf(&text, "; correct the wrong lists and restart these nodes");
+		made = xstrdup(buf_text(&text));
+	}
+	buf_free(&text);
+	return made;
+}
+
+void formation_compare(struct replica *r)
+{
+	char *now =
+	    r->identity.phase == IDENTITY_UNFORMED && !r->formation->forming ? describe_difference(r) : NULL;
+
+	/* Logged only when it has changed. */
+	if (now != NULL && (r->formation->difference == NULL || strcmp(now, r->formation->difference) != 0))
+		log_warnx("%s", now);
+	free(r->formation->difference);
+	r->formation->difference = now;
+}
+
+/* ---- clusters that this node must not join by itself ---- */
+
+static void set_foreign(struct replica *r, uint64_t cluster, const char *why)
+{
+	if (r->foreign != NULL || r->o.new_cluster)
+		return;
+	r->foreign = xasprintf(
+	    "this node has no data, and %s of the cluster %016" PRIx64
+	    "; it serves no keys until it has joined again: set [cluster] join to the HTTP addresses of the "
+	    "others, in place of [cluster] members, and restart it. Only if that cluster is given up, start "
+	    "it with --new-cluster",
+	    why, cluster);
+	log_warnx("%s", r->foreign);
+}
+
+/* Refuses a cluster that was formed with another list. Only an operator may add this node to it. */
+static void keep_apart(
+    struct replica *r, uint64_t cluster, const char *who, const char *where, const char *list)
+{
+	struct buf text = { 0 };
+
+	if (r->foreign != NULL || r->o.new_cluster)
+		return;
+	buf_printf(&text,
+	    "this node does not join the cluster %016" PRIx64
+	    ", which was formed with another list than its own [cluster] members: %s at %s ",
+	    cluster, who, where);
+	member_list_put_difference(&text, &r->formation->list, list);
+	buf_printf(&text, "; add this node with POST /v1/members, start it with --join, or correct its list");
+	r->foreign = xstrdup(buf_text(&text));
+	buf_free(&text);
+	log_warnx("%s", r->foreign);
+}
+
+/* The members of a cluster say in their hello who founded it. */
+static void look_at_founders(struct replica *r, const struct peer_hello *hello, const struct bytes *dialed)
+{
+	struct node *a = node_find(r, hello->incarnation);
+
+	if (r->identity.phase == IDENTITY_UNFORMED && !r->formation->forming && !r->o.joins &&
+	    dialed != NULL && a->cluster != 0 && is_other_list(r, a->list))
+		keep_apart(r, a->cluster, a->id, a->dialed, a->list);
+}
+
+/* A node without a cluster has the id of a member. It has lost its data, and was started with its old command line;
+ * or it is just being added again. It is told, so that it doesn't form a cluster of its own. */
+static void claim(struct replica *r, const struct peer_hello *hello)
+{
+	struct peer_claim m = { r->identity.cluster };
+	const struct raft_config *c;
+	struct raft_member known;
+
+	if (r->raft == NULL)
+		return;
+	c = raft_config(r->raft);
+	for (size_t i = 0; i < c->count; i++)
+		if (raft_config_find(c, c->members[i], &known) && bytes_equal(known.id, hello->id) &&
+		    known.incarnation != hello->incarnation) {
+			wire_put_u8(&r->frame, PEER_CLAIM);
+			peer_claim_put(&r->frame, &m);
+			send_frame(r, hello->incarnation);
+			return;
+		}
+}
+
+void formation_hello(struct replica *r, const struct peer_hello *hello, const struct bytes *dialed)
+{
+	nodes_learn(r, hello, dialed);
+	if (dialed == NULL)
+		r->peers_due = true;
+	if (removal_is_gone(r, hello->incarnation))
+		removal_tell(r, hello->incarnation);
+	else if (dialed != NULL && hello->cluster == 0)
+		claim(r, hello);
+	look_at_founders(r, hello, dialed);
+	formation_compare(r);
+	if (r->identity.phase != IDENTITY_UNFORMED || r->formation->forming)
+		return;
+	r->formation->again = r->now;
+}
+
+static enum err run_form(struct replica *r, struct work *work)
+{
+	struct form_work *w = (struct form_work *)work;
+	struct wal_options o = log_options(r, &w->identity);
+	enum err e;
+
+	/* The identity first: if a crash follows, the next start creates the log from it (datadir/identity.h). */
+	if ((e = identity_save(&w->identity, r->env.disk)) != ERR_OK)
+		return e;
+	if ((e = log_make(r, &w->identity)) != ERR_OK)
+		return e;
+	return wal_open(&w->wal, &o, &w->found);
+}
+
+static void take_form(struct replica *r, struct work *work)
+{
+	struct form_work *w = (struct form_work *)work;
+
+	r->formation->forming = false;
+	r->formation->formed = true;
+	r->formation->found = w->found;
+	w->found = (struct wal_found){ 0 };
+	identity_free(&r->identity);
+	r->identity = w->identity;
+	w->identity = (struct identity){ 0 };
+	r->wal = w->wal;
+	w->wal = NULL;
+}
+
+static void free_form(struct replica *r, struct work *work)
+{
+	struct form_work *w = (struct form_work *)work;
+
+	(void)r;
+	identity_free(&w->identity);
+	wal_found_free(&w->found);
+	wal_close(w->wal);
+	free(w);
+}
+
+static const struct work_kind form_kind = { run_form, take_form, free_form, PART_LOG, "the log" };
+
+/* From here on this node belongs to the cluster. The log lane saves the identity first, and then
+ * creates the log. */
+static void form(struct replica *r, uint64_t cluster, struct bytes founding)
+{
+	struct form_work *w = xcalloc(1, sizeof(*w));
+
+	assert(!r->formation->forming && cluster != 0);
+	r->formation->forming = true;
+	r->formation->again = INSTANT_NEVER;
+	w->identity = r->identity;
+	w->identity.id = xstrdup(r->identity.id);
+	w->identity.phase = IDENTITY_FORMING;
+	w->identity.cluster = cluster;
+	w->identity.founding = blob_new(founding);
+	work_submit(r->log_lane, &form_kind, &w->work);
+}
+
+static struct raft_member founder_me(const struct replica *r, const char *peer)
+{
+	return (struct raft_member){ r->identity.incarnation, RAFT_VOTER, bytes_text(r->identity.id),
+		bytes_text(peer), bytes_text(r->o.http), r->identity.start, r->o.level_most };
+}
+
+static struct raft_member founder_other(const struct node *a, const char *peer)
+{
+	return (struct raft_member){ a->incarnation, RAFT_VOTER, bytes_text(a->id), bytes_text(peer),
+		bytes_text(a->http), a->start, a->level };
+}
+
+/* A new cluster begins at the highest feature level that all its founders know. */
+static void found(struct replica *r, const struct raft_member *founders, size_t count)
+{
+	struct buf founding = { 0 };
+	unsigned level = r->o.level_most;
+
+	for (size_t i = 0; i < count; i++)
+		level = founders[i].level < level ? founders[i].level : level;
+	raft_config_begin(&founding, level);
+	for (size_t i = 0; i < count; i++)
+		raft_config_put(&founding, level, &founders[i]);
+	form(r, identity_new_cluster(), buf_bytes(&founding));
+	buf_free(&founding);
+}
+
+/* Logged only once for each node, because this is checked several times a second. */
+static void log_misnamed(struct replica *r, const struct listed_member *l, const struct node *a)
+{
+	if (r->formation->misnamed == a->incarnation)
+		return;
+	r->formation->misnamed = a->incarnation;
+	log_warnx("the node at %s calls itself %s, not %s as [cluster] members says", l->peer, a->id, l->id);
+}
+
+/* Does this node decide for all? That is the node with the lowest id. But nodes that send no list may run an old
+ * version, in which the first node of the list decides. Then this node must be the first as well, or two clusters
+ * could be formed. */
+static bool is_founder(const struct replica *r)
+{
+	bool lists = true;
+
+	for (size_t i = 0; i < r->formation->list.count; i++) {
+		const struct listed_member *l = &r->formation->list.nodes[i];
+		const struct node *a = node_at(r, bytes_text(l->peer));
+
+		lists = lists && (is_me(r, l) || (a != NULL && a->list[0] != '\0'));
+	}
+	return is_me(r, &r->formation->list.nodes[0]) &&
+	       (lists || strcmp(r->formation->list.first, r->identity.id) == 0);
+}
+
+static void form_with_all(struct replica *r)
+{
+	struct raft_member founders[RAFT_MEMBERS_MAX];
+
+	for (size_t i = 0; i < r->formation->list.count; i++) {
+		const struct listed_member *l = &r->formation->list.nodes[i];
+		struct node *a = is_me(r, l) ? NULL : node_at(r, bytes_text(l->peer));
+
+		if (is_me(r, l)) {
+			founders[i] = founder_me(r, l->peer);
+			continue;
+		}
+		if (a == NULL || a->cluster != 0)
+			return; /* not ready yet, or a member already */
+		if (strcmp(a->id, l->id) != 0) {
+			log_misnamed(r, l, a);
+			return;
+		}
+		founders[i] = founder_other(a, l->peer);
+	}
+	found(r, founders, r->formation->list.count);
+}
+
+/* A member of the existing cluster answers by dialing this node's advertised address. If no answer comes, another
+ * node may have that address. */
+static void note_silence(struct replica *r, const struct node *a)
+{
+	if (r->formation->unanswered_since.ns == 0)
+		r->formation->unanswered_since = r->now;
+	if (r->formation->unanswered != NULL ||
+	    instant_between(r->formation->unanswered_since, r->now).ns < span_ms(ANSWER_MS).ns)
+		return;
+	r->formation->unanswered =
+	    xasprintf("%s at %s belongs to the cluster %016" PRIx64
+		      " already, but does not answer this node at its advertised peer address %s: does "
+		      "another node use that address, of which this one is a copy?",
+		a->id, a->peer, a->cluster, r->o.peer);
+	log_warnx("%s", r->formation->unanswered);
+}
+
+static bool ask_a_formed_one(struct replica *r)
+{
+	for (size_t i = 0; i < r->formation->list.count; i++) {
+		struct node *a = node_at(r, bytes_text(r->formation->list.nodes[i].peer));
+
+		if (a == NULL || a->cluster == 0)
+			continue;
+		wire_put_u8(&r->frame, PEER_FORM_ASK);
+		send_frame(r, a->incarnation);
+		note_silence(r, a);
+		return true;
+	}
+	return false;
+}
+
+static void form_alone(struct replica *r)
+{
+	struct raft_member me = founder_me(r, r->o.peer);
+
+	found(r, &me, 1);
+}
+
+void formation_tick(struct replica *r)
+{
+	struct span listen = span_ms(LISTEN_MS);
+
+	if (r->identity.phase != IDENTITY_UNFORMED || r->formation->forming || r->foreign != NULL ||
+	    !instant_passed(r->formation->again, r->now))
+		return;
+	r->formation->again = instant_add(r->now, span_ms(ASK_MS));
+	/* Joining an existing cluster comes before forming one: a listed node that was wiped must not found a second
+	 * cluster. */
+	if (r->formation->list.count > 0) {
+		if (!ask_a_formed_one(r) && !r->o.joins && r->formation->difference == NULL && is_founder(r))
+			form_with_all(r);
+	} else if (r->formation->claimed != 0 && !r->o.new_cluster) {
+		/* Wait a moment first: the cluster may be just adding this node (on_adopt()). */
+		if (instant_passed(instant_add(r->formation->claimed_at, listen), r->now))
+			set_foreign(r, r->formation->claimed, "its id is that of a member");
+	} else if (r->formation->wanted && instant_passed(instant_add(r->opened, listen), r->now)) {
+		form_alone(r);
+	}
+}
+
+/* Returns false if this node is a founder according to a list that is not its own. If an operator has added it, it is
+ * not among the founders. */
+static bool is_founded_for_me(
+    struct replica *r, const struct raft_config *founders, uint64_t cluster, uint64_t from)
+{
+	const struct node *a = node_find(r, from);
+	char *list = member_list_text_of(founders);
+	bool mine = !raft_config_has(founders, r->identity.incarnation) || !is_other_list(r, list);
+
+	if (!mine)
+		keep_apart(r, cluster, a != NULL ? a->id : "a node", a != NULL ? a->peer : "unknown", list);
+	free(list);
+	return mine;
+}
+
+void on_adopt(struct replica *r, uint64_t from, const struct peer_adopt *m)
+{
+	struct blob *founding;
+	struct raft_config c;
+
+	if (r->identity.phase != IDENTITY_UNFORMED || r->formation->forming || m->cluster == 0)
+		return;
+	founding = blob_new(m->founding);
+	if (raft_config_get(&c, 1, founding)) {
+		if (is_founded_for_me(r, &c, m->cluster, from)) {
+			log_info("this node was added to the cluster %016" PRIx64 " by=%016" PRIx64,
+			    m->cluster, from);
+			form(r, m->cluster, m->founding);
+		}
+		raft_config_free(&c);
+	}
+	blob_unref(founding);
+}
+
+void on_claim(struct replica *r, uint64_t from, const struct peer_claim *m)
+{
+	(void)from;
+	if (r->identity.phase != IDENTITY_UNFORMED || r->formation->forming || r->formation->claimed != 0 ||
+	    m->cluster == 0)
+		return;
+	r->formation->claimed = m->cluster;
+	r->formation->claimed_at = r->formation->again = r->now;
+}
+
+void on_form_ask(struct replica *r, uint64_t from)
+{
+	struct node *a = node_find(r, from);
+	struct peer_form m;
+
+	if (r->identity.phase != IDENTITY_FORMED)
+		return;
+	/* The node may have a member's id and another address, so it isn't dialed yet. From now on it is, and gets
+	 * its answer when it asks again. */
+	if (a != NULL && a->visits != r->identity.cluster) {
+		a->visits = r->identity.cluster;
+		r->peers_due = true;
+	}
+	m = (struct peer_form){ r->identity.cluster, blob_bytes(r->identity.founding) };
+	wire_put_u8(&r->frame, PEER_FORM);
+	peer_form_put(&r->frame, &m);
+	send_frame(r, from);
+}
+
+void on_form(struct replica *r, uint64_t from, const struct peer_form *m)
+{
+	struct blob *founding;
+	struct raft_config c;
+
+	if (r->identity.phase != IDENTITY_UNFORMED || r->formation->forming ||
+	    r->formation->list.count == 0 || m->cluster == 0)
+		return;
+	founding = blob_new(m->founding);
+	if (raft_config_get(&c, 1, founding)) {
+		/* The cluster was formed with another incarnation of this node, whose data is lost. */
+		if (!raft_config_has(&c, r->identity.incarnation))
+			set_foreign(r, m->cluster, "the other listed nodes are members");
+		else if (is_founded_for_me(r, &c, m->cluster, from))
+			form(r, m->cluster, m->founding);
+		raft_config_free(&c);
+	}
+	blob_unref(founding);
+}
+
+bool formation_take_log(struct replica *r, struct wal_found *found)
+{
+	struct formation *f = r->formation;
+
+	if (!f->formed)
+		return false;
+	f->formed = false;
+	*found = f->found;
+	f->found = (struct wal_found){ 0 };
+	return true;
+}
+
+void formation_over(struct replica *r)
+{
+	free(r->foreign);
+	free(r->formation->unanswered);
+	r->foreign = r->formation->unanswered = NULL;
+	formation_compare(r);
+	if (raft_config_has(raft_config(r->raft), r->identity.incarnation))
+		log_info("formed the cluster %016" PRIx64 " members=%zu", r->identity.cluster,
+		    raft_config(r->raft)->count);
+}
+
+void formation_want(struct replica *r)
+{
+	r->formation->wanted = true;
+}
+
+bool formation_is_under_way(const struct replica *r)
+{
+	return r->formation->forming;
+}
+
+const struct member_list *formation_list(const struct replica *r)
+{
+	return &r->formation->list;
+}
+
+const char *formation_list_text(const struct replica *r)
+{
+	return r->formation->text;
+}
+
+const char *formation_problem(const struct replica *r)
+{
+	const struct formation *f = r->formation;
+
+	return f->difference != NULL ? f->difference : f->unanswered;
+}
+
+bool formation_is_answered(const struct replica *r)
+{
+	return r->formation->unanswered_since.ns != 0;
+}
+
+struct instant formation_deadline(const struct replica *r)
+{
+	const struct formation *f = r->formation;
+	bool waits = f->list.count > 0 || f->wanted || f->claimed != 0;
+
+	return r->raft == NULL && r->foreign == NULL && waits ? f->again : INSTANT_NEVER;
+}

@@ -1,0 +1,46 @@
+#ifndef WORKER_REPLICA_MEMBERS_FORMATION_H
+#define WORKER_REPLICA_MEMBERS_FORMATION_H
+
+#include "worker/replica/base/context.h"
+
+/*
+ * How a node without a cluster gets one. Without a static list it forms a cluster alone at its first write, unless it
+ * was told to join one. With a static list, the node with the lowest id asks all others. It forms the cluster only
+ * when every one of them has said that it has no cluster and has the same list. Ids are random and not derived from
+ * the list, and nobody votes before that.
+ */
+struct member_list;
+
+void formation_init(struct replica *r);
+void formation_fini(struct replica *r);
+/* Call it when the identity is known. Reads [cluster] members. ERR_BAD_REQUEST (logged) if that is malformed. */
+enum err formation_open(struct replica *r);
+
+/* A write or a change of members needs a cluster. */
+void formation_want(struct replica *r);
+void formation_hello(struct replica *r, const struct peer_hello *hello, const struct bytes *dialed);
+/* A node has connected or left: compares the lists of the connected ones again. */
+void formation_compare(struct replica *r);
+void formation_tick(struct replica *r);
+struct instant formation_deadline(const struct replica *r);
+
+/* Returns true once, when this node has got a cluster and an open log. The caller takes *found and must free it,
+ * starts raft, and then calls formation_over(). */
+bool formation_take_log(struct replica *r, struct wal_found *found);
+void formation_over(struct replica *r);
+
+bool formation_is_under_way(const struct replica *r);
+/* [cluster] members, as a list and as a text; borrowed. */
+const struct member_list *formation_list(const struct replica *r);
+const char *formation_list_text(const struct replica *r);
+/* Has a listed node said that it already belongs to a cluster? */
+bool formation_is_answered(const struct replica *r);
+/* Explains what prevents this node from getting a cluster; NULL if nothing does. */
+const char *formation_problem(const struct replica *r);
+
+void on_adopt(struct replica *r, uint64_t from, const struct peer_adopt *m);
+void on_claim(struct replica *r, uint64_t from, const struct peer_claim *m);
+void on_form_ask(struct replica *r, uint64_t from);
+void on_form(struct replica *r, uint64_t from, const struct peer_form *m);
+
+#endif

@@ -1,0 +1,140 @@
+#include "worker/replica/members/hello.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "worker/replica/base/nodes.h"
+#include "worker/replica/members/addresses.h"
+#include "worker/replica/members/formation.h"
+#include "worker/replica/members/member_list.h"
+#include "worker/replica/members/membership.h"
+#include "worker/replica/members/visit.h"
+
+/* The founders of this node's cluster, or without a cluster, its own list. */
+static char *make_list_text(const struct replica *r)
+{
+	struct raft_config founders;
+	char *text;
+
+	if (r->identity.phase < IDENTITY_FORMED || !raft_config_get(&founders, 1, r->identity.founding))
+		return xstrdup(formation_list_text(r));
+	text = member_list_text_of(&founders);
+	raft_config_free(&founders);
+	return text;
+}
+
+static void say_hello(struct replica *r)
+{
+	char *list = make_list_text(r);
+	struct raft_view v = { 0 };
+	struct peer_hello hello = {
+		.version_least = PEER_VERSION_LEAST,
+		.version_most = PEER_VERSION_MOST,
+		.cluster = r->identity.phase >= IDENTITY_FORMED ? r->identity.cluster : 0,
+		.incarnation = r->identity.incarnation,
+		.start = r->identity.start,
+		.boot = r->identity.boot,
+		.id = bytes_text(r->identity.id),
+		.peer = bytes_text(r->o.peer),
+		.http = bytes_text(r->o.http),
+		.build = bytes_text(r->o.build),
+		.list = bytes_text(list),
+		.visits = r->visits,
+		.removed = r->removed != NULL,
+		.level = (uint16_t)r->o.level_most,
+		.opened_term = r->opened_at.term,
+		.opened_index = r->opened_at.index,
+	};
+
+	if (r->raft != NULL)
+		v = raft_view(r->raft);
+	hello.last_term = v.last.term;
+	hello.last_index = v.last.index;
+	transport_set_hello(r->env.transport, &hello);
+	free(list);
+}
+
+/* The addresses to dial: members of two configurations, connected nodes, listed ones and so on. */
+struct dialed {
+	struct bytes list[RAFT_MEMBERS_MAX * 7 + NEWCOMERS_MAX + HINTS_MAX];
+	size_t count;
+};
+
+static void add_texts(struct dialed *d, char *const *texts, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		d->list[d->count++] = bytes_text(texts[i]);
+}
+
+static void add_listed(const struct replica *r, struct dialed *d)
+{
+	const struct member_list *l = formation_list(r);
+
+	for (size_t i = 0; i < l->count; i++)
+		if (strcmp(l->nodes[i].id, r->identity.id) != 0)
+			d->list[d->count++] = bytes_text(l->nodes[i].peer);
+}
+
+/* A member that is still listed with this node's own address is skipped, except for this node's former address:
+ * another member may have taken that over and be found nowhere else. */
+static void add_members(const struct replica *r, const struct raft_config *c, struct dialed *d)
+{
+	struct raft_member m;
+
+	for (size_t i = 0; i < c->count; i++)
+		if (raft_config_find(c, c->members[i], &m) && !bytes_equal(m.peer, bytes_text(r->o.peer)))
+			d->list[d->count++] = m.peer;
+}
+
+/* Keeps connections to members, at whatever address they were found. Also dials every connected node that belongs to
+ * this cluster or passes requests to it, because answers are sent on dialed connections. It may be a removed node
+ * that must be told, or a new leader that this node's log doesn't contain yet. */
+static void add_connected(const struct replica *r, struct dialed *d)
+{
+	const struct node *n;
+	size_t i = 0;
+
+	while ((n = node_next(r, &i)) != NULL) {
+		if (n->connected && (n->cluster == r->identity.cluster || n->visits == r->identity.cluster))
+			d->list[d->count++] = bytes_text(n->peer);
+		if (n->reachable && n->dialed != NULL &&
+		    raft_config_has(raft_config(r->raft), n->incarnation))
+			d->list[d->count++] = bytes_text(n->dialed);
+	}
+}
+
+static void dial_peers(struct replica *r)
+{
+	struct dialed d = { .count = 0 };
+	char *const *texts;
+	size_t count;
+
+	if (r->raft == NULL) {
+		add_listed(r, &d);
+		texts = visit_peers(r, &count);
+		add_texts(&d, texts, count);
+	} else {
+		add_members(r, raft_config(r->raft), &d);
+		/* Until the change is committed, the old leader still needs this node's answers, even if the change
+		 * removes it. */
+		if (raft_config_committed(r->raft) != raft_config(r->raft))
+			add_members(r, raft_config_committed(r->raft), &d);
+		d.count += membership_newcomers(r, &d.list[d.count]);
+		add_connected(r, &d);
+		if (addresses_are_lost(r)) {
+			add_listed(r, &d);
+			texts = addresses_hints(r, &count);
+			add_texts(&d, texts, count);
+		}
+	}
+	transport_set_peers(r->env.transport, d.list, d.count);
+}
+
+void hello_turn(struct replica *r)
+{
+	if (r->hello_due)
+		say_hello(r);
+	if (r->peers_due)
+		dial_peers(r);
+	r->hello_due = r->peers_due = false;
+}

@@ -1,0 +1,143 @@
+#include "worker/replica/members/other_clusters.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/log.h"
+
+/* When a warning is outdated. A node that still believes in a member dials it every second. */
+#define FORGET_MS 30000
+/* An address in `join` that belongs to another cluster is asked only once a minute. */
+#define FORGET_JOIN_MS 180000
+/* A warning only after this time: if another cluster is asked to add this node, its leader dials it for 2 s. */
+#define CALLS_MS 5000
+
+enum warning {
+	WARNING_JOIN, /* an address in [cluster] join belongs to another cluster */
+	WARNING_MEMBER, /* a member's address does */
+	WARNING_CALLER, /* a node of another cluster takes this one for a member */
+};
+
+#define WARNINGS_MAX 8
+
+struct warning_note {
+	enum warning kind;
+	uint64_t cluster; /* the other cluster; 0: this note is unused */
+	char *text;
+	struct instant first, last; /* when the problem was first and last seen */
+	bool said;
+};
+
+struct other_clusters {
+	struct warning_note warnings[WARNINGS_MAX];
+};
+
+void other_clusters_init(struct replica *r)
+{
+	r->other_clusters = xcalloc(1, sizeof(*r->other_clusters));
+}
+
+void other_clusters_fini(struct replica *r)
+{
+	for (size_t i = 0; i < WARNINGS_MAX; i++)
+		free(r->other_clusters->warnings[i].text);
+	free(r->other_clusters);
+}
+
+static bool is_over(const struct replica *r, const struct warning_note *n)
+{
+	struct span keep = span_ms(n->kind == WARNING_JOIN ? FORGET_JOIN_MS : FORGET_MS);
+
+	return n->cluster == 0 || instant_between(n->last, r->now).ns > keep.ns;
+}
+
+void other_clusters_put_warnings(const struct replica *r, struct buf *out)
+{
+	for (size_t i = 0; i < WARNINGS_MAX; i++)
+		if (r->other_clusters->warnings[i].said && !is_over(r, &r->other_clusters->warnings[i]))
+			buf_printf(out, "%s\n", r->other_clusters->warnings[i].text);
+}
+
+/* Returns the note about this cluster, or if there is none, the oldest note, which the caller overwrites. */
+static struct warning_note *find_note(struct replica *r, enum warning kind, uint64_t cluster)
+{
+	struct warning_note *oldest = &r->other_clusters->warnings[0];
+
+	for (size_t i = 0; i < WARNINGS_MAX; i++) {
+		struct warning_note *n = &r->other_clusters->warnings[i];
+
+		if (n->kind == kind && n->cluster == cluster)
+			return n;
+		if (n->last.ns < oldest->last.ns)
+			oldest = n;
+	}
+	return oldest;
+}
+
+/* Takes `text`. It is logged once, when the problem has lasted for `after`. */
+static void warn_of(struct replica *r, enum warning kind, uint64_t cluster, struct span after, char *text)
+{
+	struct warning_note *n = find_note(r, kind, cluster);
+
+	if (n->kind != kind || n->cluster != cluster || is_over(r, n)) {
+		free(n->text);
+		*n = (struct warning_note){ .kind = kind, .cluster = cluster, .text = text, .first = r->now };
+	} else {
+		free(text);
+	}
+	n->last = r->now;
+	if (!n->said && instant_between(n->first, r->now).ns >= after.ns) {
+		log_warnx("%s", n->text);
+		n->said = true;
+	}
+}
+
+void other_clusters_found(struct replica *r, const char *address, uint64_t cluster)
+{
+	warn_of(r, WARNING_JOIN, cluster, span_ms(0),
+	    xasprintf("this node belongs to the cluster %016" PRIx64
+		      ", but the address %s in [cluster] join belongs to another cluster, %016" PRIx64
+		      ": if they were meant to be one cluster, stop this node, empty its data directory and "
+		      "start it with --join (the data written to it is lost), or do that with the nodes of "
+		      "the other; else remove that address from join",
+		r->identity.cluster, address, cluster));
+}
+
+static void warn_of_member(struct replica *r, const struct peer_hello *hello, struct bytes dialed)
+{
+	const struct raft_config *c = raft_config(r->raft);
+	struct raft_member m;
+
+	for (size_t i = 0; i < c->count; i++)
+		if (raft_config_find(c, c->members[i], &m) && bytes_equal(m.peer, dialed))
+			warn_of(r, WARNING_MEMBER, hello->cluster, span_ms(0),
+			    xasprintf("the node at %.*s, where this cluster, %016" PRIx64
+				      ", has its member %.*s, belongs to another cluster, %016" PRIx64
+				      ": if it lost its data directory and formed a cluster of its own, stop "
+				      "it, empty its data directory and start it with --join (the data "
+				      "written to it is lost)",
+				(int)dialed.size, (const char *)dialed.data, r->identity.cluster,
+				(int)m.id.size, (const char *)m.id.data, hello->cluster));
+}
+
+static void warn_of_caller(struct replica *r, const struct peer_hello *hello)
+{
+	warn_of(r, WARNING_CALLER, hello->cluster, span_ms(CALLS_MS),
+	    xasprintf(
+		"the node %.*s at %.*s takes this one for a member of its cluster, %016" PRIx64
+		", but this node belongs to another cluster, %016" PRIx64
+		": if it lost its data directory and formed a cluster of its own, stop it, empty its data "
+		"directory and start it with --join (the data written to it is lost); else remove it there",
+		(int)hello->id.size, (const char *)hello->id.data, (int)hello->peer.size,
+		(const char *)hello->peer.data, hello->cluster, r->identity.cluster));
+}
+
+void other_clusters_hello(struct replica *r, const struct peer_hello *hello, const struct bytes *dialed)
+{
+	if (!takes_part(r))
+		return;
+	if (dialed != NULL)
+		warn_of_member(r, hello, *dialed);
+	else
+		warn_of_caller(r, hello);
+}

@@ -1,0 +1,20 @@
+#ifndef WORKER_REPLICA_MEMBERS_OUTAGE_H
+#define WORKER_REPLICA_MEMBERS_OUTAGE_H
+
+#include "worker/replica/base/context.h"
+
+/*
+ * Warns the operator while the cluster has no leader or is not formed yet, and names the missing nodes. The first
+ * warning comes after some seconds, the next one when other nodes are missing, or after some minutes.
+ */
+void outage_init(struct replica *r);
+void outage_fini(struct replica *r);
+/* A frame has arrived from this node. */
+void outage_heard(struct replica *r, uint64_t incarnation);
+void outage_tick(struct replica *r);
+struct instant outage_deadline(const struct replica *r);
+/* Explains what a node without a cluster waits for and what to do. NULL if it waits for no other node, or has another
+ * problem. The caller frees the text. */
+char *outage_describe_wait(const struct replica *r);
+
+#endif

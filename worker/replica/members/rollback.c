@@ -1,0 +1,65 @@
+#include "worker/replica/members/rollback.h"
+
+#include <inttypes.h>
+
+#include "common/log.h"
+#include "worker/replica/base/nodes.h"
+
+/* ---- on the leader ---- */
+
+void rollback_note(struct replica *r, const struct raft_message *m)
+{
+	struct raft_pos accepted = { m->term, m->append_answer.index };
+	struct node *a;
+
+	if (m->type != RAFT_APPEND_ANSWER || !m->append_answer.accepted ||
+	    (a = node_find(r, m->from)) == NULL || raft_pos_compare(accepted, a->accepted) <= 0)
+		return;
+	a->accepted = accepted;
+	a->accepted_boot = a->boot;
+}
+
+bool rollback_has_forgotten(struct replica *r, const struct peer_hello *hello, struct peer_hello *reply)
+{
+	const struct node *a = node_find(r, hello->incarnation);
+	struct raft_pos opened_at = { hello->opened_term, hello->opened_index };
+	struct raft_view v;
+
+	if (r->raft == NULL || a == NULL || hello->boot == a->accepted_boot)
+		return false;
+	/* Nodes of earlier versions don't say it. A disk from before the cluster was formed has no log, so 0 is a
+	 * valid answer there. */
+	if (opened_at.term == 0 && hello->cluster != 0)
+		return false;
+	v = raft_view(r->raft);
+	/* Acknowledgements to earlier leaders prove nothing: the entries may have been overwritten since. */
+	if (v.role != RAFT_LEADER || v.term != a->accepted.term ||
+	    raft_pos_compare(opened_at, a->accepted) >= 0)
+		return false;
+	raft_forgot(r->raft, hello->incarnation);
+	reply->forgot_boot = a->accepted_boot;
+	reply->forgot_term = a->accepted.term;
+	reply->forgot_index = a->accepted.index;
+	return true;
+}
+
+/* ---- on the member ---- */
+
+void rollback_hear(struct replica *r, const struct peer_hello *hello)
+{
+	struct raft_pos accepted = { hello->forgot_term, hello->forgot_index };
+	bool is_foreign = r->identity.phase >= IDENTITY_FORMED && hello->cluster != r->identity.cluster;
+
+	if (r->failed || is_foreign || hello->forgot_boot == r->identity.boot ||
+	    raft_pos_compare(r->opened_at, accepted) >= 0)
+		return;
+	log_errorx("this data directory was set back to an earlier copy: its log lacks entries that this "
+		   "node has acknowledged to %.*s; unless this node repairs itself, start it with --join on "
+		   "an empty data directory acknowledged=%" PRIu64 " in_term=%" PRIu64 " last=%" PRIu64
+		   " term=%" PRIu64,
+	    (int)hello->id.size, (const char *)hello->id.data, accepted.index, accepted.term,
+	    r->opened_at.index, r->opened_at.term);
+	/* Reported as damage, because entries are missing in the log; the usual repair follows. */
+	lanes_note(r, PART_LOG, ERR_DAMAGED);
+	fail_by(r, ERR_DAMAGED, "finding in the log what this node has acknowledged");
+}

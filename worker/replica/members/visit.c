@@ -1,0 +1,55 @@
+#include "worker/replica/members/visit.h"
+
+#include <stdlib.h>
+
+#include "worker/replica/members/formation.h"
+
+/* The peer addresses of the members. */
+struct visit {
+	char *peers[RAFT_MEMBERS_MAX];
+	size_t count;
+};
+
+void visit_init(struct replica *r)
+{
+	r->visit = xcalloc(1, sizeof(*r->visit));
+}
+
+void visit_end(struct replica *r)
+{
+	while (r->visit->count > 0)
+		free(r->visit->peers[--r->visit->count]);
+	free(r->visits_why);
+	r->visits_why = NULL;
+	r->visits = 0;
+}
+
+void visit_fini(struct replica *r)
+{
+	visit_end(r);
+	free(r->visit);
+}
+
+char *const *visit_peers(const struct replica *r, size_t *count)
+{
+	*count = r->visit->count;
+	return r->visit->peers;
+}
+
+void visit_begin(struct replica *r, const struct replica_refusal *refusal)
+{
+	struct visit *v = r->visit;
+
+	if (r->identity.phase != IDENTITY_UNFORMED || formation_is_under_way(r))
+		return;
+	visit_end(r);
+	r->visits = refusal->cluster;
+	r->visits_why =
+	    xasprintf("this node was not added to the cluster, and passes requests on to its members: %s",
+		refusal->why);
+	while (v->count < refusal->count && v->count < RAFT_MEMBERS_MAX) {
+		v->peers[v->count] = bytes_dup_text(refusal->peers[v->count]);
+		v->count++;
+	}
+	r->hello_due = r->peers_due = true;
+}

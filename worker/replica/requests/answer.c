@@ -1,0 +1,154 @@
+#include "worker/replica/requests/answer.h"
+
+#include <stdlib.h>
+
+#include "worker/kv/principals.h"
+#include "worker/replica/requests/timing.h"
+
+struct prompts {
+	struct prompt *list;
+	size_t count, cap;
+};
+
+void answer_init(struct replica *r)
+{
+	r->prompts = xcalloc(1, sizeof(*r->prompts));
+}
+
+uint64_t leader_age_ms(const struct replica *r)
+{
+	struct raft_view v;
+
+	if (r->raft == NULL)
+		return 0;
+	v = raft_view(r->raft);
+	if (v.role == RAFT_LEADER)
+		return 0;
+	return v.heard.ns == 0 ? UINT64_MAX : (uint64_t)span_to_ms(instant_between(v.heard, r->now));
+}
+
+void answer_at_turn_end(struct replica *r, const struct prompt *p)
+{
+	if (r->prompts->count == r->prompts->cap) {
+		r->prompts->cap = r->prompts->cap == 0 ? 16 : r->prompts->cap * 2;
+		r->prompts->list = xreallocarray(r->prompts->list, r->prompts->cap, sizeof(struct prompt));
+	}
+	r->prompts->list[r->prompts->count] = *p;
+	r->prompts->list[r->prompts->count++].text = xstrdup(p->text != NULL ? p->text : "");
+}
+
+void answer_turn(struct replica *r)
+{
+	struct buf status = { 0 }; /* encoded only once for all prompts of the turn */
+
+	for (size_t i = 0; i < r->prompts->count; i++) {
+		struct prompt *p = &r->prompts->list[i];
+		struct ipc_answer a = {
+			.id = p->id,
+			.error = (uint16_t)p->error,
+			.unled = p->unled,
+			.revision = r->meta.revision,
+			.text = bytes_text(p->text),
+		};
+
+		if (p->error == ERR_OK) {
+			if (status.size == 0)
+				r->put_status(r, &status);
+			a.result = buf_bytes(&status);
+		}
+		r->env.answer(r->env.arg, p->client, &a);
+		free((char *)p->text);
+	}
+	r->prompts->count = 0;
+	buf_free(&status);
+}
+
+void answer_forget(struct replica *r, uint32_t client)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < r->prompts->count; i++)
+		if (r->prompts->list[i].client != client)
+			r->prompts->list[kept++] = r->prompts->list[i];
+		else
+			free((char *)r->prompts->list[i].text);
+	r->prompts->count = kept;
+}
+
+void answer_fini(struct replica *r)
+{
+	for (size_t i = 0; i < r->prompts->count; i++)
+		free((char *)r->prompts->list[i].text);
+	free(r->prompts->list);
+	free(r->prompts);
+}
+
+size_t answer_count(const struct replica *r)
+{
+	return r->prompts->count;
+}
+
+static void tell_asker(struct replica *r, const struct pending *p, const struct ipc_answer *a)
+{
+	struct peer_tell m = { p->remote_start, p->id, a->error, a->revision, a->result, a->applied, a->text,
+		a->principal };
+
+	wire_put_u8(&r->frame, PEER_TELL);
+	peer_tell_put(&r->frame, &m);
+	send_frame(r, p->remote);
+}
+
+static struct bytes name_of_caller(const struct replica *r, const struct pending *p)
+{
+	const struct principal *caller =
+	    p->stranger ? NULL : principal_by_number(r->principals, p->caller.principal);
+
+	return caller == NULL ? (struct bytes){ NULL, 0 } : caller->is.name;
+}
+
+void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
+{
+	/* The node to which a request was relayed knows the name better. */
+	if (p->stage != STAGE_PASSED && a->principal.size == 0 &&
+	    (p->kind != REQUEST_READ || a->error != ERR_OK))
+		a->principal = name_of_caller(r, p);
+	if (p->remote != 0) {
+		tell_asker(r, p, a);
+	} else if (p->take != NULL) {
+		p->take(r, p->take_arg, a);
+	} else {
+		/* An answer to another node (TELL) has no fields for these. */
+		a->unled = p->unled;
+		timing_put(r, p, a);
+		r->env.answer(r->env.arg, p->client, a);
+	}
+	pending_free(r->pendings, p);
+}
+
+void answer_error(struct replica *r, struct pending *p, enum err e, enum applied applied, const char *text)
+{
+	answer_by(r, p,
+	    &(struct ipc_answer){
+		.id = p->id,
+		.error = (uint16_t)e,
+		.applied = (uint8_t)applied,
+		.revision = r->meta.revision,
+		.text = bytes_text(text),
+	    });
+}
+
+void answer_result(struct replica *r, struct pending *p, struct bytes result, uint64_t revision)
+{
+	answer_by(r, p,
+	    &(struct ipc_answer){
+		.id = p->id, .revision = revision, .age_ms = leader_age_ms(r), .result = result });
+}
+
+void answer_status(struct replica *r, struct pending *p)
+{
+	struct buf status = { 0 };
+
+	r->put_status(r, &status);
+	answer_result(r, p, buf_bytes(&status), r->meta.revision);
+	buf_free(&status);
+}

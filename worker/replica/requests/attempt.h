@@ -1,0 +1,26 @@
+#ifndef WORKER_REPLICA_REQUESTS_ATTEMPT_H
+#define WORKER_REPLICA_REQUESTS_ATTEMPT_H
+
+#include "worker/replica/base/context.h"
+#include "worker/replica/requests/pending.h"
+
+/*
+ * Each attempt to execute a request has its own number, by which log entries and messages name it. A late message
+ * about an earlier attempt therefore can't be mistaken for one about the current attempt (docs/decisions/0001).
+ */
+
+/* Encodes a write as a command with the number that the next new request will get. Pass the blob to pending_new() at
+ * once. */
+struct blob *attempt_command(
+    struct replica *r, struct kv_caller caller, struct bytes token, struct bytes operation);
+/* Encodes a write of this node itself, for whose result no request waits. The caller owns the blob. */
+struct blob *attempt_own_command(struct replica *r, struct bytes operation);
+/* Routes a read again as a write. */
+void attempt_as_write(struct replica *r, struct pending *p);
+/* Routes the request again, under a new number and with its present caller. */
+void attempt_again(struct replica *r, struct pending *p);
+/* Moves all requests of one stage to another, in order. If they are to be routed again (STAGE_NEW), they get new
+ * numbers. */
+void attempt_all(struct replica *r, enum stage from, enum stage to);
+
+#endif

@@ -1,0 +1,392 @@
+#include "worker/replica/requests/gate.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/log.h"
+#include "worker/kv/permit.h"
+#include "worker/replica/requests/answer.h"
+#include "worker/replica/requests/attempt.h"
+
+#define GRACE_DEFAULT_MS 10000
+#define QUESTIONS_IN_GRACE 10
+
+struct gate {
+	uint64_t question, index; /* of the read round under way; 0: there is none, it is not answered */
+	struct instant asked;
+	struct instant next_question; /* unless requests wait */
+	struct instant current_until;
+	struct instant switched_on; /* as this run of the node saw it */
+	bool has_state; /* holds_own_admission() was true once */
+	struct buf needs;
+};
+
+void gate_init(struct replica *r)
+{
+	r->gate = xcalloc(1, sizeof(*r->gate));
+	r->principals = principals_new();
+	if (r->o.access_grace.ns == 0)
+		r->o.access_grace = span_ms(GRACE_DEFAULT_MS);
+}
+
+void gate_fini(struct replica *r)
+{
+	principals_free(r->principals);
+	buf_free(&r->gate->needs);
+	free(r->gate);
+}
+
+/* --- the loop's copy of the principals --- */
+
+static bool is_enforced(const struct replica *r)
+{
+	return principals_enforced(r->principals) != 0;
+}
+
+static void note_principals(struct replica *r, bool was_on)
+{
+	r->principals_version++;
+	metric_set(r->metrics->access_enabled, is_enforced(r));
+	metric_set(r->metrics->principals, principals_count(r->principals));
+	if (is_enforced(r) == was_on)
+		return;
+	r->gate->switched_on = r->now;
+	log_info(
+	    "access control is %s principals=%zu", was_on ? "off" : "on", principals_count(r->principals));
+}
+
+void gate_take_principals(struct replica *r, struct principals *all)
+{
+	bool was_on = is_enforced(r);
+
+	principals_free(r->principals);
+	r->principals = all;
+	note_principals(r, was_on);
+}
+
+void gate_copy_changes(const struct kv_changes *changes, struct buf *copy)
+{
+	for (size_t i = 0; i < kv_changes_count(changes); i++) {
+		struct kv_change c = kv_changes_at(changes, i);
+
+		if (c.table == TABLE_ACCESS) {
+			wire_put_bytes(copy, c.key);
+			wire_put_bytes(copy, c.new_record);
+		}
+	}
+}
+
+void gate_take_changes(struct replica *r, struct bytes copy)
+{
+	bool was_on = is_enforced(r);
+
+	for (struct reader reader = reader_of(copy); reader.left > 0;) {
+		struct bytes key = wire_get_bytes(&reader);
+
+		/* The state machine has decoded the same record. */
+		principals_set(r->principals, key, wire_get_bytes(&reader));
+	}
+	note_principals(r, was_on);
+}
+
+/* --- a node without state --- */
+
+/* If access control was on when this node was added, a state that has reached that entry says so. For the founders, who are
+ * in entry 1, it was off. */
+static bool holds_own_admission(const struct replica *r)
+{
+	const struct raft_config *c = raft_config_committed(r->raft);
+
+	if (r->meta.applied_index == 0 && r->quarantined != NULL)
+		return false;
+	return (raft_config_has(c, r->identity.incarnation) &&
+		   (c->index == 1 || c->index <= r->meta.applied_index)) ||
+	       (r->removed != NULL && r->meta.applied_index > 0);
+}
+
+/* Does this node know whether access control is on? One that is to form a cluster alone knows that it is off. */
+static bool can_judge(const struct replica *r)
+{
+	bool has_others = strchr(r->o.members, '=') != strrchr(r->o.members, '=');
+
+	if (r->raft == NULL)
+		return !r->o.joins && !has_others && r->foreign == NULL && r->visits_why == NULL;
+	return r->gate->has_state || is_enforced(r) || holds_own_admission(r);
+}
+
+/* Would this request show what may be protected? An empty state has no keys to show. */
+static bool must_not_guess(const struct replica *r, enum request_kind kind, enum read_level level)
+{
+	bool shows_keys = kind == REQUEST_BACKUP || (kind == REQUEST_READ && level == LEVEL_STALE);
+
+	return (kind == REQUEST_INSPECT || kind == REQUEST_HOT ||
+		   (shows_keys && r->meta.applied_index > 0)) &&
+	       !can_judge(r);
+}
+
+#define STATELESS                                                                                            \
+	"this node does not have the state of its cluster yet, so it cannot tell who may see this: see "     \
+	"/v1/status, or ask for /v1/config and /v1/log with the token in its [cluster] token_file"
+
+/* --- catching up --- */
+
+static bool can_catch_up(const struct replica *r)
+{
+	return takes_part(r) && r->quarantined == NULL;
+}
+
+bool gate_is_current(const struct replica *r)
+{
+	return !is_enforced(r) || !instant_passed(r->gate->current_until, r->now);
+}
+
+bool gate_ends_watches(const struct replica *r)
+{
+	return !gate_is_current(r) &&
+	       instant_passed(instant_add(r->gate->switched_on, r->o.access_grace), r->now);
+}
+
+static struct instant question_due(const struct replica *r)
+{
+	const struct gate *g = r->gate;
+	bool waited_for = pending_first(r->pendings, STAGE_GATED) != NULL;
+
+	if (!(waited_for || is_enforced(r)) || !can_catch_up(r) || raft_view(r->raft).leader == 0 ||
+	    g->index != 0)
+		return INSTANT_NEVER;
+	if (g->question != 0) /* it may have been lost */
+		return instant_add(g->asked, r->o.election);
+	return waited_for ? r->now : g->next_question;
+}
+
+static bool is_index_applied(const struct replica *r)
+{
+	return r->gate->index != 0 && r->gate->index <= r->meta.applied_index;
+}
+
+struct instant gate_deadline(const struct replica *r)
+{
+	return is_index_applied(r) ? r->now : question_due(r);
+}
+
+void gate_question(struct replica *r)
+{
+	struct gate *g = r->gate;
+
+	if (!instant_passed(question_due(r), r->now))
+		return;
+	g->question = pending_number(r->pendings);
+	g->asked = r->now;
+	raft_read(r->raft, g->question);
+}
+
+void gate_read_done(struct replica *r, const struct raft_read_done *done)
+{
+	if (r->gate->question != 0 && r->gate->index == 0 && done->number >= r->gate->question)
+		r->gate->index = done->index;
+}
+
+void gate_release(struct replica *r)
+{
+	struct gate *g = r->gate;
+	struct pending *p;
+
+	if (r->raft != NULL && !g->has_state)
+		g->has_state = holds_own_admission(r);
+	if (!can_catch_up(r))
+		gate_leader_changed(r);
+	if (!is_index_applied(r))
+		return;
+	/* Requests and questions take their numbers from one counter. */
+	while ((p = pending_first(r->pendings, STAGE_GATED)) != NULL && p->number < g->question) {
+		p->caught_up = true;
+		attempt_again(r, p);
+	}
+	g->current_until = instant_add(g->asked, r->o.access_grace);
+	g->next_question = instant_add(g->asked, (struct span){ r->o.access_grace.ns / QUESTIONS_IN_GRACE });
+	g->question = g->index = 0;
+}
+
+void gate_leader_changed(struct replica *r)
+{
+	r->gate->question = r->gate->index = 0;
+	attempt_all(r, STAGE_GATED, STAGE_NEW);
+}
+
+/* --- verdicts --- */
+
+static enum err permit_credential(struct replica *r, struct bytes credential, struct permit *out)
+{
+	return permit_for_credential(r->principals, credential, &r->gate->needs, out);
+}
+
+static bool is_for_admins(enum request_kind kind)
+{
+	return kind == REQUEST_CHANGE || kind == REQUEST_TRANSFER || kind == REQUEST_BACKUP ||
+	       kind == REQUEST_HOT || kind == REQUEST_INSPECT;
+}
+
+/* Access control is on, and the caller was identified with the present principals. */
+static enum err judge_request(struct replica *r, const struct pending *p)
+{
+	struct reader reader = reader_of(blob_bytes(p->data));
+	struct kv_command command;
+	struct permit permit;
+	enum err e;
+
+	/* The state lane checks a read, at the index at which it runs. */
+	if (p->kind == REQUEST_READ && !p->stranger)
+		return ERR_OK;
+	if ((e = permit_credential(r, buf_bytes(&p->credential), &permit)) != ERR_OK)
+		return e;
+	if (p->kind != REQUEST_WRITE)
+		return is_for_admins(p->kind) ? permit_admin(&permit) : permit_status(&permit);
+	kv_command_get(&reader, &command);
+	return permit_txn(&permit, command.txn, false);
+}
+
+/* If the credential now stands for another caller, routes the request again and returns true. */
+static bool identify_again(struct replica *r, struct pending *p)
+{
+	struct kv_caller before = p->caller;
+
+	if (p->credential.size == 0 || p->identified_at == r->principals_version)
+		return false;
+	p->identified_at = r->principals_version;
+	p->stranger = !principals_identify(r->principals, buf_bytes(&p->credential), &p->caller);
+	if (before.principal == p->caller.principal && before.generation == p->caller.generation)
+		return false;
+	attempt_again(r, p);
+	return true;
+}
+
+static bool shows_own_state(const struct pending *p)
+{
+	return p->kind == REQUEST_BACKUP || p->kind == REQUEST_HOT ||
+	       (p->kind == REQUEST_READ && p->level == LEVEL_STALE);
+}
+
+static bool must_catch_up(const struct replica *r, const struct pending *p, enum err verdict)
+{
+	bool needs_no_leader = shows_own_state(p) || p->kind == REQUEST_STATUS || p->kind == REQUEST_PROBE ||
+			       p->kind == REQUEST_INSPECT;
+
+	if (p->caught_up || (verdict == ERR_OK && !is_for_admins(p->kind)) || !can_catch_up(r))
+		return false;
+	return !needs_no_leader || raft_view(r->raft).leader != 0;
+}
+
+/* The state remembers the caller of an idempotent write, a lease or a waiter, also while access control is off. If a lagging
+ * node took a new token for anonymous, a repetition at another node would be applied again. */
+static bool must_know_stranger(const struct replica *r, const struct pending *p)
+{
+	struct reader reader = reader_of(blob_bytes(p->data));
+	struct kv_command c;
+
+	if (!p->stranger || p->caught_up || p->kind != REQUEST_WRITE || !can_catch_up(r))
+		return false;
+	kv_command_get(&reader, &c);
+	return c.token.size > 0 || kv_txn_check(c.txn, true, FEATURE_LEVEL_LEASES - 1) != ERR_OK;
+}
+
+bool gate_passes(struct replica *r, struct pending *p)
+{
+	/* A former leader may have begun a change of members. */
+	enum applied applied = p->kind == REQUEST_CHANGE && p->term != 0 ? APPLIED_UNKNOWN : APPLIED_NO;
+	enum err e;
+
+	if (identify_again(r, p))
+		return false;
+	if (must_know_stranger(r, p)) {
+		pending_move(r->pendings, p, STAGE_GATED);
+		return false;
+	}
+	if (must_not_guess(r, p->kind, p->level)) {
+		if (!p->caught_up && can_catch_up(r) && raft_view(r->raft).leader != 0)
+			pending_move(r->pendings, p, STAGE_GATED);
+		else
+			answer_error(r, p, ERR_NO_LEADER, APPLIED_NO, STATELESS);
+		return false;
+	}
+	/* A quarantined node cannot judge an admin, so the leader does. */
+	if (!is_enforced(r) || (r->quarantined != NULL && !leads(r) &&
+				   (p->kind == REQUEST_CHANGE || p->kind == REQUEST_TRANSFER)))
+		return true;
+	e = shows_own_state(p) && !gate_is_current(r) ? ERR_NO_LEADER : judge_request(r, p);
+	if (must_catch_up(r, p, e))
+		pending_move(r->pendings, p, STAGE_GATED);
+	else if (e != ERR_OK)
+		answer_error(
+		    r, p, e, applied, e == ERR_NO_LEADER ? GATE_OUTDATED : buf_text(&r->gate->needs));
+	else
+		return true;
+	return false;
+}
+
+bool gate_is_open(struct replica *r, const struct ipc_request *q)
+{
+	struct permit permit;
+
+	if (must_not_guess(r, (enum request_kind)q->kind, (enum read_level)q->level))
+		return q->open;
+	if (is_for_admins((enum request_kind)q->kind))
+		return !is_enforced(r);
+	return q->open ||
+	       (permit_credential(r, q->credential, &permit) == ERR_OK && permit_status(&permit) == ERR_OK);
+}
+
+bool gate_takes_result(struct replica *r, struct pending *p, struct bytes encoded)
+{
+	struct reader reader = reader_of(encoded);
+	struct kv_step_result lack;
+	struct kv_result result;
+	bool refused = kv_result_get(&reader, &result) && permit_is_refusal((enum err)result.error);
+
+	/* The request may have passed as anonymous, before this node knew its principal. A list may then be too short. */
+	if ((refused || p->kind == REQUEST_READ) && identify_again(r, p))
+		return true;
+	if (!refused)
+		return false;
+	reader = reader_of(result.steps);
+	kv_step_result_get(&reader, &lack);
+	answer_by(r, p,
+	    &(struct ipc_answer){
+		.id = p->id, .error = result.error, .revision = result.revision, .text = lack.records });
+	return true;
+}
+
+bool gate_permits_watch(struct replica *r, struct bytes credential, const struct kv_watch *watch)
+{
+	struct permit permit;
+
+	return permit_credential(r, credential, &permit) == ERR_OK && permit_watch(&permit, watch) == ERR_OK;
+}
+
+enum err gate_judge_admin(struct replica *r, struct bytes credential)
+{
+	struct permit permit;
+	enum err e = permit_credential(r, credential, &permit);
+
+	return e != ERR_OK ? e : permit_admin(&permit);
+}
+
+/* --- between nodes --- */
+
+struct bytes gate_believe(const struct replica *r, uint64_t from, struct bytes credential)
+{
+	if (credential.size == 0 || credential.data[0] == CREDENTIAL_TOKEN ||
+	    (r->raft != NULL && is_known_member(r, from)))
+		return credential;
+	return (struct bytes){ NULL, 0 };
+}
+
+/* The leader may have applied less than this node, and not know a new admin yet. */
+struct bytes gate_vouch(const struct replica *r, const struct pending *p)
+{
+	return p->caught_up && can_catch_up(r) ? CREDENTIAL_OF_NODE : buf_bytes(&p->credential);
+}
+
+enum err gate_check_admin(struct replica *r, uint64_t from, struct bytes credential)
+{
+	return gate_judge_admin(r, gate_believe(r, from, credential));
+}

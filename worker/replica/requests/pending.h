@@ -1,0 +1,141 @@
+#ifndef WORKER_REPLICA_REQUESTS_PENDING_H
+#define WORKER_REPLICA_REQUESTS_PENDING_H
+
+#include <sys/queue.h>
+#include <uthash.h>
+
+#include "common/clock.h"
+#include "common/ipc.h"
+#include "worker/kv/kv.h"
+
+/*
+ * The requests that wait in a replica. Each one is in exactly one stage and gets exactly one answer.
+ *
+ * 	a write			NEW -> WRITTEN, answered when this node applies its entry; HELD before that while throttled (throttle.h)
+ * 	a read	stale:		APPLIED -> QUEUED -> READING
+ * 		leader:		NEW -> APPLIED -> QUEUED -> READING on the leader; on others ASKED, sometimes QUEUED before that
+ * 		linearizable:	INDEX -> INDEXING -> APPLIED -> QUEUED -> READING
+ * 		timed:		like linearizable on the leader; on others ASKED
+ * 	a leadership transfer	NEW -> TRANSFER, answered when another node leads
+ * 	a change of members	NEW -> CHANGING, answered when this node knows that it is committed
+ */
+enum stage {
+	STAGE_NEW, /* is routed in this turn */
+	STAGE_ROUTE, /* could not be routed; retried when the leader changes, and periodically */
+	STAGE_GATED, /* waits until this node knows the present principals (gate.h) */
+	STAGE_HELD, /* a write that the leader has not proposed yet because it is throttled */
+	STAGE_WRITTEN, /* proposed here or forwarded to the leader, in `term` */
+	STAGE_ASKED, /* a read that was passed to another node as a whole */
+	STAGE_INDEX, /* waits for the next question for a read index */
+	STAGE_INDEXING, /* raft is working on question `batch` */
+	STAGE_APPLIED, /* waits until entries up to `index` are submitted to the state lane */
+	STAGE_QUEUED, /* a read that waits until earlier results have been sent (reads.h) */
+	STAGE_READING, /* is on the state lane */
+	STAGE_TRANSFER, /* the leader of `term` was asked to transfer its leadership */
+	STAGE_PASSED, /* a request of a node that cannot use its own state: passed to a member, once */
+	STAGE_CHANGING, /* the leader of `term` was asked for the change */
+	STAGE_COUNT
+};
+
+/* The `client` of requests that other nodes have passed on, and of those that the replica makes by itself. */
+#define CLIENT_REMOTE UINT32_MAX
+#define CLIENT_SELF (UINT32_MAX - 1)
+
+struct replica;
+TAILQ_HEAD(pending_list, pending);
+
+struct pending {
+	uint64_t number; /* of the current attempt; log entries and messages use it */
+	uint64_t client_key[2];
+	uint32_t client;
+	uint64_t id; /* chosen by the client */
+	uint64_t remote; /* the node that passed it on; 0: a client of this node */
+	uint64_t remote_start;
+	uint64_t passed_to; /* STAGE_ASKED, STAGE_PASSED: the node that is to answer */
+	struct buf credential; /* empty: none */
+	struct kv_caller caller;
+	bool stranger; /* its token is unknown */
+	uint64_t identified_at; /* the version of the principals as of which these two are */
+	bool caught_up; /* this node has applied all that was committed when the request arrived */
+	enum request_kind kind;
+	enum read_level level;
+	enum stage stage;
+	struct instant deadline;
+	struct instant begun;
+	struct instant asked; /* WRITTEN, INDEXING, ASKED: when it was sent or proposed */
+	struct instant known; /* when a read's index became known */
+	uint64_t term, index, batch,
+	    min_revision; /* index: a read waits for it to be applied, a CHANGE for a configuration */
+	bool unled; /* at least once it could not be routed, usually because there was no leader */
+	bool big; /* READ: see reads.h */
+	bool timed; /* READ: see kv_txn_is_timed(). It runs on the leader of `term` */
+	bool prompt; /* READ: a renewal or a look at a lock; see reads.h */
+	bool relayed; /* `remote` cannot use its own state, and does not take this node for the leader */
+	bool may_ask; /* READ: its turn to ask another node has come; valid in this turn */
+	struct pending_list *queued_in; /* QUEUED: the queue that it is in; NULL: none */
+	/* Only the leader may execute it, and it is not known yet whether this node leads. */
+	bool leader_only;
+	struct instant full_deadline; /* replaces `deadline` when that is known */
+	bool accepted; /* CHANGE: a leader has written it to its log */
+	bool told_before; /* CHANGE: a former leader was asked, and may have begun it */
+	/* WRITE, READ: the feature level that it needs and that the state had not reached; 0: none */
+	unsigned needs;
+	/* READ of a revision below this node's floor (past.h): */
+	uint64_t floor; /* that floor; 0: it is no such read */
+	bool needs_leader; /* only a leader may refuse it */
+	bool last_resort; /* `remote` has asked this node as the leader, so no other may be asked */
+	uint64_t newcomer; /* CHANGE: the incarnation to be added; 0: not known yet */
+	struct blob *data; /* WRITE: the command; READ: the txn; TRANSFER: an id; CHANGE: a member_change */
+	/* For a request that the replica has made on behalf of the client: gets the answer in its place. It must not add or
+	 * free requests. NULL: the client gets the answer. */
+	void (*take)(struct replica *r, void *arg, const struct ipc_answer *a);
+	void *take_arg;
+	TAILQ_ENTRY(pending) in_stage, in_queue;
+	LIST_ENTRY(pending) in_wheel;
+	UT_hash_handle by_number, by_client;
+};
+LIST_HEAD(pending_slot, pending);
+
+#define WHEEL_SLOTS 256
+#define WHEEL_MS 64
+
+struct pendings {
+	struct pending *by_number, *by_client;
+	struct pending_list stages[STAGE_COUNT];
+	struct pending_slot wheel[WHEEL_SLOTS]; /* by deadline */
+	struct pending_list free;
+	int64_t wheel_at; /* all slots before this time are done */
+	uint64_t next_number;
+	uint32_t count; /* all requests */
+	uint32_t big_asked; /* those in STAGE_ASKED that are big */
+	uint64_t bytes; /* the size of all their data */
+};
+
+void pendings_init(struct pendings *s, struct instant now);
+/* Frees all requests without answering them. */
+void pendings_fini(struct pendings *s);
+
+/* Adds a request in STAGE_NEW, with a new number. Takes `data`. */
+struct pending *pending_new(
+    struct pendings *s, uint32_t client, uint64_t id, struct instant deadline, struct blob *data);
+/* Returns an unused number for a question of this node itself. */
+uint64_t pending_number(struct pendings *s);
+/* Gives the request a new number, so that late messages about the former attempt don't reach it. */
+void pending_renumber(struct pendings *s, struct pending *p);
+/* Takes `data`, and drops the former. */
+void pending_set_data(struct pendings *s, struct pending *p, struct blob *data);
+void pending_set_deadline(struct pendings *s, struct pending *p, struct instant deadline);
+void pending_move(struct pendings *s, struct pending *p, enum stage stage);
+void pending_free(struct pendings *s, struct pending *p);
+
+/* These return NULL if there is none. */
+struct pending *pending_find(const struct pendings *s, uint64_t number);
+struct pending *pending_find_client(const struct pendings *s, uint32_t client, uint64_t id);
+struct pending *pending_first(const struct pendings *s, enum stage stage);
+
+/* Returns a request whose deadline has passed, or NULL. The caller must answer or free it before the next call. */
+struct pending *pending_expired(struct pendings *s, struct instant now);
+/* When to call pending_expired() again; INSTANT_NEVER if there are no requests. */
+struct instant pending_deadline(const struct pendings *s);
+
+#endif

@@ -1,0 +1,22 @@
+#ifndef WORKER_REPLICA_REQUESTS_PROPOSAL_H
+#define WORKER_REPLICA_REQUESTS_PROPOSAL_H
+
+#include "worker/replica/base/context.h"
+#include "worker/replica/requests/pending.h"
+
+/* On the leader, turns a write into a log entry or refuses it. */
+
+/* Returns false if the write must wait. Otherwise it was proposed, moved to another stage, or answered. */
+bool propose_write(struct replica *r, struct pending *p);
+/* True if a write proposed now would be applied only after `left`: proposing it would be wasted work. */
+bool proposal_is_vain(const struct replica *r, struct span left);
+#define REFUSED_LATE                                                                                         \
+	"the leader could not execute this write in the time that is left for it; repeat it later"
+
+/* Answer a write that is not proposed: because disks are full; because too many bytes wait for a majority; because
+ * the cluster's feature level is lower than the write needs. */
+void refuse_for_space(struct replica *r, struct pending *p);
+void refuse_more_writes(struct replica *r, struct pending *p);
+void refuse_for_level(struct replica *r, struct pending *p);
+
+#endif

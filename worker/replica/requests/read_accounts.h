@@ -1,0 +1,58 @@
+#ifndef WORKER_REPLICA_REQUESTS_READ_ACCOUNTS_H
+#define WORKER_REPLICA_REQUESTS_READ_ACCOUNTS_H
+
+#include "worker/replica/base/context.h"
+#include "worker/replica/requests/pending.h"
+
+/*
+ * Each requester, an HTTP worker or another node, has an account of the results that it has not received yet, and queues of
+ * the reads that wait for room. With n accounts in use, each has an n-th of [limits] result_bytes as its share.
+ *
+ * Results of any size may fill the share. A further quarter is for smaller ones: the less is left of it, the smaller they must
+ * be. Those of READ_SMALL_BYTES always pass, because clients that have stopped reading must not stop the others.
+ */
+#define READ_SMALL_BYTES ((size_t)16 * 1024)
+
+enum read_queue {
+	QUEUE_PROMPT,
+	QUEUE_GET,
+	QUEUE_GET_AGAIN, /* gets that a job has left undone */
+	QUEUE_BIG, /* the size of the result is not known */
+	QUEUE_LARGE, /* a result was dropped for its size */
+	QUEUE_ASK_GET, /* the last three are for reads that another node answers */
+	QUEUE_ASK_BIG,
+	QUEUE_ASK_LARGE,
+	QUEUE_COUNT
+};
+
+struct read_account {
+	TAILQ_ENTRY(read_account) entry;
+	uint32_t client; /* an HTTP worker's number */
+	uint64_t remote; /* the node that asked instead; 0: an HTTP worker */
+	struct pending_list queues[QUEUE_COUNT];
+	size_t share;
+	/* The rest is as of the last judgement. */
+	size_t unsent;
+	size_t small_bytes; /* a result of this size need not wait for room in the share */
+	bool takes_small, takes_big;
+};
+
+TAILQ_HEAD(read_accounts, read_account); /* in round-robin order: the first is next */
+
+/* Finds or makes the account of a read. */
+struct read_account *read_account_of(
+    const struct replica *r, struct read_accounts *all, const struct pending *p);
+/* Drops the account of an HTTP worker, none of whose reads waits. */
+void read_accounts_forget(struct read_accounts *all, uint32_t client);
+void read_accounts_clear(struct read_accounts *all);
+
+/* Divides the budget, and judges all accounts. */
+void read_accounts_judge(const struct replica *r, struct read_accounts *all);
+/* Judges one by what it has not received at this moment. */
+void read_account_judge(const struct replica *r, struct read_account *a);
+/* Have the clients left the whole share untaken? */
+bool read_account_is_full(const struct read_account *a);
+/* And the further quarter too? */
+bool read_account_is_overdrawn(const struct read_account *a);
+
+#endif

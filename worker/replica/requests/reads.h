@@ -1,0 +1,47 @@
+#ifndef WORKER_REPLICA_REQUESTS_READS_H
+#define WORKER_REPLICA_REQUESTS_READS_H
+
+#include "worker/replica/base/context.h"
+#include "worker/replica/requests/pending.h"
+
+/*
+ * Decides which reads are executed next. A result takes memory until its client has received it, so the number of
+ * reads is bounded by the bytes of their results (read_accounts.h). The other reads wait in order until their time is up.
+ *
+ * A read is *big* unless it just gets one present record. The size of a result is known only after the read. So where there is
+ * no room for a large result, the read is *tried*: a small result is answered, and a large one is dropped and read again when
+ * there is room. Gets are tried at once. Big reads are tried if they would have to wait for long, the newest first.
+ *
+ * Renewals and looks at a lock are *prompt*. Their results are tiny, and they wait for no account, because a lease must not
+ * end for the sake of a slow reader.
+ *
+ * The lane stops reading when the results that the loop has not taken yet reach a bound of their own. The remaining
+ * reads come back and are next. A result larger than that bound is read when no other result waits. Other nodes are
+ * asked for only a few big reads at a time, because the size of their results is unknown until they arrive.
+ */
+void reads_init(struct replica *r);
+void reads_fini(struct replica *r);
+/* The client has gone, and none of its reads waits any more. */
+void reads_forget(struct replica *r, uint32_t client);
+
+/* Sets `big`, `prompt` and `timed` of a new read. A timed read is always linearizable. */
+void reads_classify(struct pending *p);
+
+/* Call it once a turn before requests are routed. Updates the accounts, and routes queued reads that may now ask
+ * another node. */
+void reads_begin_turn(struct replica *r);
+/* May this read be passed to another node now? If not, it was queued. */
+bool reads_may_ask(struct replica *r, struct pending *p);
+/* Another node has answered with a result of this size. Is there room for it? If not, the read was queued again. */
+bool reads_take_told(struct replica *r, struct pending *p, size_t bytes);
+/* The first notes that another node has answered; the second returns when that happened last. */
+void reads_note_told(struct replica *r);
+struct instant reads_told_at(const struct replica *r);
+
+/* Answers a queued read whose time is up. */
+void reads_refuse_waiting(struct replica *r, struct pending *p);
+
+/* Call it once a turn. Submits the reads that wait for nothing else to the state lane, within the limits. */
+void reads_turn(struct replica *r);
+
+#endif

@@ -1,0 +1,376 @@
+#include "worker/replica/requests/request.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "common/member.h"
+#include "worker/kv/principals.h"
+#include "worker/replica/requests/answer.h"
+#include "worker/replica/requests/attempt.h"
+#include "worker/replica/requests/reads.h"
+#include "worker/replica/requests/redirect.h"
+#include "worker/replica/maintenance/space.h"
+
+struct requests {
+	struct instant again_at; /* when to retry requests that could not be routed */
+	uint64_t applied_term; /* of the last applied entry */
+};
+
+void requests_init(struct replica *r)
+{
+	r->requests = xcalloc(1, sizeof(*r->requests));
+	r->requests->again_at = r->now;
+	r->pendings = xcalloc(1, sizeof(*r->pendings));
+	pendings_init(r->pendings, r->now);
+}
+
+void requests_fini(struct replica *r)
+{
+	pendings_fini(r->pendings);
+	free(r->pendings);
+	free(r->requests);
+}
+
+struct instant requests_deadline(const struct replica *r)
+{
+	static const enum stage waiting[] = { STAGE_ROUTE, STAGE_ASKED, STAGE_QUEUED, STAGE_INDEX,
+		STAGE_INDEXING };
+	struct instant at = pending_deadline(r->pendings);
+
+	for (size_t i = 0; i < sizeof(waiting) / sizeof(waiting[0]); i++)
+		if (pending_first(r->pendings, waiting[i]) != NULL)
+			at = instant_least(at, r->requests->again_at);
+	return at;
+}
+
+static bool is_change(struct bytes operation)
+{
+	struct reader reader = reader_of(operation);
+	struct member_change c;
+
+	return member_change_get(&reader, &c); /* fields that a later version appends are ignored */
+}
+
+/* An operation may need a higher feature level than this node's state has: the node lags, or the level is about to
+ * rise. It is let in with the level that it needs, and is refused later if that level has not come. */
+static enum err check_operation(const struct replica *r, const struct request *q, unsigned *needs)
+{
+	bool writes = q->kind == REQUEST_WRITE;
+	enum err e = kv_txn_check(q->operation, writes, r->meta.level);
+	unsigned level;
+
+	if (e == ERR_OK)
+		return e;
+	level = kv_txn_level(q->operation, writes, r->meta.level, r->o.level_most);
+	if (level == r->meta.level)
+		return e;
+	*needs = level;
+	return kv_txn_check(q->operation, writes, level);
+}
+
+static enum err admit_request(const struct replica *r, const struct request *q, unsigned *needs)
+{
+	if (r->pendings->count >= r->o.requests_max ||
+	    r->pendings->bytes + q->operation.size > r->o.request_bytes_max)
+		return ERR_BUSY;
+	if (q->token.size > KV_TOKEN_BYTES_MAX)
+		return ERR_TOO_LARGE;
+	if (q->credential.size > CREDENTIAL_BYTES_MAX)
+		return ERR_BAD_REQUEST;
+	if (q->kind == REQUEST_CHANGE)
+		return is_change(q->operation) ? ERR_OK : ERR_BAD_REQUEST;
+	return q->kind == REQUEST_WRITE || q->kind == REQUEST_READ ? check_operation(r, q, needs) : ERR_OK;
+}
+
+struct instant request_deadline(const struct replica *r, const struct request *q)
+{
+	return instant_add(r->now, q->time.ns > r->o.request.ns ? r->o.request : q->time);
+}
+
+struct pending *request_take(
+    struct replica *r, uint32_t client, uint64_t id, const struct request *q, enum err *e)
+{
+	struct pending *p;
+	struct kv_caller caller;
+	bool known = principals_identify(r->principals, q->credential, &caller);
+	unsigned needs = 0;
+
+	if ((*e = admit_request(r, q, &needs)) != ERR_OK)
+		return NULL;
+	p = pending_new(r->pendings, client, id, request_deadline(r, q),
+	    q->kind == REQUEST_WRITE ? attempt_command(r, caller, q->token, q->operation)
+				     : blob_new(q->operation));
+	buf_append(&p->credential, q->credential);
+	p->caller = caller;
+	p->stranger = !known;
+	p->identified_at = r->principals_version;
+	p->begun = r->now;
+	p->needs = needs;
+	p->kind = q->kind;
+	p->level = q->level;
+	p->min_revision = q->min_revision;
+	if (p->kind == REQUEST_READ)
+		reads_classify(p);
+	if (q->leader_only)
+		redirect_begin(r, p);
+	return p;
+}
+
+void request_put_limit(const struct replica *r, const struct request *q, enum err e, struct buf *why)
+{
+	bool writes = q->kind == REQUEST_WRITE;
+
+	if (e == ERR_BUSY && r->pendings->count >= r->o.requests_max)
+		buf_printf(why,
+		    "%u requests are in flight at this node, the limit is %u ([limits] requests); repeat it "
+		    "later",
+		    (unsigned)r->pendings->count, (unsigned)r->o.requests_max);
+	else if (e == ERR_BUSY)
+		buf_printf(why,
+		    "requests of %llu bytes are in flight at this node, and this one has %zu, the limit is "
+		    "%llu ([limits] request_bytes); repeat it later",
+		    (unsigned long long)r->pendings->bytes, q->operation.size,
+		    (unsigned long long)r->o.request_bytes_max);
+	else if (e == ERR_TOO_LARGE && q->token.size > KV_TOKEN_BYTES_MAX)
+		buf_printf(
+		    why, "the token has %zu bytes, the limit is %d", q->token.size, KV_TOKEN_BYTES_MAX);
+	else if (e == ERR_TOO_LARGE || e == ERR_KEY_TOO_LONG)
+		kv_txn_excess(q->operation, writes,
+		    kv_txn_level(q->operation, writes, r->meta.level, r->o.level_most), why);
+}
+
+void request_make(struct replica *r, uint32_t client, uint64_t id, const struct request *q,
+    void (*take)(struct replica *r, void *arg, const struct ipc_answer *a), void *arg)
+{
+	struct buf why = { 0 };
+	enum err e;
+	struct pending *p = request_take(r, client, id, q, &e);
+
+	if (p != NULL) {
+		p->take = take;
+		p->take_arg = arg;
+		return;
+	}
+	request_put_limit(r, q, e, &why);
+	take(r, arg,
+	    &(struct ipc_answer){
+		.error = (uint16_t)e, .revision = r->meta.revision, .text = buf_bytes(&why) });
+	buf_free(&why);
+}
+
+/* The answer to a later question is good for earlier ones, too: its index was taken after they were asked. */
+void request_read_done(struct replica *r, const struct raft_read_done *done)
+{
+	struct pending *p;
+
+	while ((p = pending_first(r->pendings, STAGE_INDEXING)) != NULL && p->batch <= done->number) {
+		p->index = done->index;
+		p->known = r->now;
+		/* The leader may not send entries to a node with a full disk, so this one may never reach the index. */
+		if (space_of(r)->left != RAFT_SPACE_ENOUGH && done->index > raft_view(r->raft).last.index)
+			answer_error(r, p, ERR_FULL, APPLIED_NO,
+			    "this node's disk is full (see /v1/status), so it lacks the latest writes: ask "
+			    "another node");
+		else
+			pending_move(r->pendings, p, STAGE_APPLIED);
+	}
+}
+
+/* Without a leader no request can be routed. Trying anyway would copy each waiting write for a new number. */
+static void try_routes(struct replica *r)
+{
+	if (r->raft == NULL || r->removed != NULL || raft_view(r->raft).leader != 0)
+		attempt_all(r, STAGE_ROUTE, STAGE_NEW);
+}
+
+/* Reads of level `leader` wait for the end of the old leader's log. That part may be truncated, so the index may
+ * never come. */
+static void recall_leader_reads(struct replica *r)
+{
+	struct pending *p, *next;
+
+	for (p = pending_first(r->pendings, STAGE_APPLIED); p != NULL; p = next) {
+		next = TAILQ_NEXT(p, in_stage);
+		if (p->level == LEVEL_LEADER)
+			attempt_again(r, p);
+	}
+}
+
+void request_leader_changed(struct replica *r)
+{
+	attempt_all(r, STAGE_HELD, STAGE_NEW);
+	try_routes(r);
+	attempt_all(r, STAGE_ASKED, STAGE_NEW);
+	attempt_all(r, STAGE_INDEXING, STAGE_INDEX);
+	recall_leader_reads(r);
+}
+
+void request_lose_state(struct replica *r, const char *why)
+{
+	struct pending *p;
+
+	/* Their results would have come from applying the entries here. */
+	while ((p = pending_first(r->pendings, STAGE_WRITTEN)) != NULL)
+		answer_error(r, p, ERR_LOST, APPLIED_UNKNOWN, why);
+	attempt_all(r, STAGE_INDEX, STAGE_NEW);
+	attempt_all(r, STAGE_INDEXING, STAGE_NEW);
+	attempt_all(r, STAGE_APPLIED, STAGE_NEW);
+	attempt_all(r, STAGE_QUEUED, STAGE_NEW);
+}
+
+void request_removed(struct replica *r)
+{
+	request_lose_state(r, "this node was removed from its cluster in the meantime");
+	/* The members carry these out from now on. */
+	attempt_all(r, STAGE_CHANGING, STAGE_NEW);
+	attempt_all(r, STAGE_TRANSFER, STAGE_NEW);
+}
+
+/* A leader cannot lose its own question. Asking again would put its renewals behind the question of the reaper. */
+static void retry_indexing(struct replica *r)
+{
+	struct pending *p = pending_first(r->pendings, STAGE_INDEXING);
+
+	if (p != NULL && !leads(r) && instant_passed(instant_add(p->asked, r->o.election), r->now))
+		attempt_all(r, STAGE_INDEXING, STAGE_INDEX);
+}
+
+/* While answers keep arriving, a missing one is probably queued behind them. Asking again would only lengthen the
+ * queue. */
+#define TIMEOUTS_WHILE_TOLD 4
+
+static void retry_asked(struct replica *r)
+{
+	bool told = !instant_passed(instant_add(reads_told_at(r), r->o.election), r->now);
+	struct span timeout = span_times(r->o.election, told ? TIMEOUTS_WHILE_TOLD : 1);
+	struct pending *p, *next;
+
+	for (p = pending_first(r->pendings, STAGE_ASKED); p != NULL; p = next) {
+		next = TAILQ_NEXT(p, in_stage);
+		if (!instant_passed(instant_add(p->asked, timeout), r->now))
+			return; /* the list is in the order in which they were asked */
+		attempt_again(r, p);
+	}
+}
+
+/* Messages may be lost silently, so requests without a route or an answer are retried. */
+void request_again(struct replica *r)
+{
+	if (!instant_passed(r->requests->again_at, r->now))
+		return;
+	r->requests->again_at = instant_add(r->now, r->o.heartbeat);
+	try_routes(r);
+	retry_indexing(r);
+	retry_asked(r);
+}
+
+/* Terms never fall along the log. After an entry of this term, no entry of an earlier term can follow: writes that
+ * were proposed in earlier terms and are not applied by now never will be. */
+void request_applied(struct replica *r, uint64_t term)
+{
+	struct pending *p, *next;
+
+	if (term == r->requests->applied_term)
+		return;
+	r->requests->applied_term = term;
+	for (p = pending_first(r->pendings, STAGE_WRITTEN); p != NULL; p = next) {
+		next = TAILQ_NEXT(p, in_stage);
+		if (p->term < term)
+			attempt_again(r, p);
+	}
+}
+
+void request_skipped(struct replica *r, uint64_t term)
+{
+	struct pending *p, *next;
+
+	for (p = pending_first(r->pendings, STAGE_WRITTEN); p != NULL; p = next) {
+		next = TAILQ_NEXT(p, in_stage);
+		/* The image may contain it: its result is unknown. */
+		if (p->term <= term)
+			answer_error(r, p, ERR_LOST, APPLIED_UNKNOWN,
+			    "this node was far behind and has taken over another node's state in the "
+			    "meantime");
+	}
+}
+
+/* Explains to a client why no leader was found. The caller frees the text. */
+static char *describe_leaderless(const struct replica *r, const struct pending *p)
+{
+	char *waits = r->describe_wait(r);
+
+	if (waits != NULL)
+		return waits;
+	if (r->visits_why != NULL)
+		return xstrdup("this node is no member of the cluster, and none of the members answers it");
+	if (p->kind == REQUEST_CHANGE)
+		return xstrdup(
+		    "no leader is known, and members can't be added, replaced or removed without one: start "
+		    "enough members for a majority of the voters or, if that is impossible, turn one "
+		    "survivor into a new cluster (holdfastd --recover-alone)");
+	return xstrdup("");
+}
+
+static void expire_leaderless(struct replica *r, struct pending *p)
+{
+	char *why = describe_leaderless(r, p);
+
+	answer_error(r, p, ERR_NO_LEADER, APPLIED_NO, why);
+	free(why);
+}
+
+static void expire_request(struct replica *r, struct pending *p)
+{
+	/* Nothing was done for it, so another node may execute it. */
+	if (p->leader_only) {
+		answer_error(r, p, ERR_NOT_LEADER, APPLIED_NO, "");
+		return;
+	}
+	switch (p->stage) {
+	/* These may have been executed: only the answer is missing. */
+	case STAGE_WRITTEN:
+	case STAGE_TRANSFER:
+	case STAGE_PASSED:
+	case STAGE_CHANGING:
+		answer_error(r, p, ERR_TIMEOUT, APPLIED_UNKNOWN, "");
+		break;
+	case STAGE_NEW:
+	case STAGE_GATED:
+	case STAGE_ROUTE:
+		if (p->kind == REQUEST_CHANGE && p->term != 0) { /* a former leader may have begun it */
+			answer_error(r, p, ERR_TIMEOUT, APPLIED_UNKNOWN, "");
+			break;
+		}
+		/* fall through */
+	case STAGE_HELD:
+	case STAGE_ASKED:
+	case STAGE_INDEX:
+	case STAGE_INDEXING:
+		if (r->raft == NULL || raft_view(r->raft).leader == 0)
+			expire_leaderless(r, p);
+		else
+			answer_error(r, p, ERR_TIMEOUT, APPLIED_NO, "the leader did not answer in time");
+		break;
+	case STAGE_QUEUED:
+		reads_refuse_waiting(r, p);
+		break;
+	case STAGE_APPLIED:
+		answer_error(r, p, ERR_TIMEOUT, APPLIED_NO, "this node did not reach the revision in time");
+		break;
+	case STAGE_READING:
+		answer_error(r, p, ERR_TIMEOUT, APPLIED_NO,
+		    "this node did not finish the read in time: it or its disk may be overloaded; repeat it "
+		    "later");
+		break;
+	case STAGE_COUNT:
+		assert(false);
+	}
+}
+
+void request_expire(struct replica *r)
+{
+	struct pending *p;
+
+	while ((p = pending_expired(r->pendings, r->now)) != NULL)
+		expire_request(r, p);
+}

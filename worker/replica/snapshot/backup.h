@@ -1,0 +1,28 @@
+#ifndef WORKER_REPLICA_SNAPSHOT_BACKUP_H
+#define WORKER_REPLICA_SNAPSHOT_BACKUP_H
+
+#include "worker/replica/base/context.h"
+
+/* GET /v1/backup. Only one backup can run at a time; it is answered as a stream (base/answer_streams.h). */
+void backup_init(struct replica *r);
+void backup_fini(struct replica *r);
+
+/* Takes a request of this HTTP worker. Its answers are sent in later turns, as credit allows. On failure returns an error, and
+ * sets *why to a text in static memory.
+ *
+ * The backup begins when this node has all that the leader had committed. With LEVEL_STALE it also begins when half of its time
+ * is over, and its first answer then says that it is stale. */
+enum err backup_ask(struct replica *r, enum read_level level, uint32_t client, uint64_t id,
+    struct bytes credential, struct instant deadline, const char **why);
+
+/* Before raft runs: is a question for a read index due? Then ask it, with an unused number. */
+bool backup_has_question(const struct replica *r);
+void backup_question(struct replica *r, uint64_t number);
+void backup_read_done(struct replica *r, const struct raft_read_done *done);
+/* Call it after raft has run. Begins a backup that has waited. */
+void backup_turn(struct replica *r);
+/* Refuses a backup that the state lane has not begun by its deadline. */
+void backup_tick(struct replica *r);
+struct instant backup_deadline(const struct replica *r);
+
+#endif
