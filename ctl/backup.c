@@ -13,7 +13,7 @@
 #include "ctl/freshness.h"
 #include "ctl/input.h"
 #include "ctl/progress.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image/image.h"
 
 #define DOWNLOADS_LEAST 3
 #define CATCH_UP_MS 3000 /* a node tries that long before it sends a stale state */

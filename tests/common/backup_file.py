@@ -1,4 +1,4 @@
-"""Reads backup files (worker/kv/image.h), independently of the code that writes them.
+"""Reads backup files (worker/kv/image/image.h), independently of the code that writes them.
 
     b = read_backup(data)       Damaged where frames, order or checksums are not right
     b.revision, b.keys          {key: Record}, the state as of that revision

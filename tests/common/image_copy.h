@@ -3,7 +3,7 @@
 
 #include "common/random.h"
 #include "tests/common/kv_drive.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image/image.h"
 
 /* An image for tests: made in slices, kept in memory, and loaded again. */
 struct image_copy {

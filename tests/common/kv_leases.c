@@ -5,8 +5,8 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_leases.h"
-#include "worker/kv/timers.h"
-#include "worker/kv/window.h"
+#include "worker/kv/lease/timers.h"
+#include "worker/kv/history/window.h"
 
 static uint64_t led_term;
 

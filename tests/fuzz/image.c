@@ -4,8 +4,8 @@
 #include "tests/common/mem_table.h"
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/kv/hash.h"
-#include "worker/kv/image_frame.h"
-#include "worker/kv/principals.h"
+#include "worker/kv/image/image_frame.h"
+#include "worker/kv/access/principals.h"
 
 /*
  * An image from a follower or a file: bytes as they are; or payloads that get their sizes and checksums; or records

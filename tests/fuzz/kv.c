@@ -3,7 +3,7 @@
 #include "tests/common/mem_table.h"
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/kv/scrub.h"
-#include "worker/kv/window.h"
+#include "worker/kv/history/window.h"
 
 /*
  * The state machine: a list of commands and operations, each behind a byte that says what is done with it. Whatever they

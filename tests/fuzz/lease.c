@@ -2,7 +2,7 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/kv/timers.h"
+#include "worker/kv/lease/timers.h"
 
 /*
  * Transactions of steps on a few leases, keys and locks, applied by a leader and a follower. Both must get the same results,

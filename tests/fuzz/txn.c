@@ -4,7 +4,7 @@
 #include "tests/common/mem_table.h"
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/api/dialect.h"
-#include "worker/kv/window.h"
+#include "worker/kv/history/window.h"
 
 /* The JSON of POST /v1/txn, run on a small state that has a past. An accepted transaction passes the consensus worker's
  * check, and its answer has a fitting result for each step of the branch that was taken. A refusal has a reason. */

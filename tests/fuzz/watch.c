@@ -4,7 +4,7 @@
 
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/api/dialect.h"
-#include "worker/kv/events.h"
+#include "worker/kv/history/events.h"
 
 /* The input is the query of GET /v1/watch, a piece, and the key and value of events. An accepted watch is valid, and a refusal
  * has a reason. No bytes can break out of their event, in any form. */

@@ -2,7 +2,7 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/sim/universe.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image/image.h"
 #include "worker/replica/snapshot/scan.h"
 
 /* Beyond the credit there is one slice at most, and a record in it may be long. */

@@ -4,7 +4,7 @@
 
 #include "tests/sim/universe.h"
 #include "worker/replica/base/context.h"
-#include "worker/kv/timers.h"
+#include "worker/kv/lease/timers.h"
 
 #define CHECKUP_MS 50
 #define LATE_MS 1000

@@ -3,7 +3,7 @@
 #include "tests/sim/universe.h"
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/replica/datadir/revision_base.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image/image.h"
 
 static void must(const struct node *n, enum err e)
 {

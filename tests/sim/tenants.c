@@ -1,7 +1,7 @@
 #include <inttypes.h>
 
 #include "tests/sim/universe.h"
-#include "worker/kv/timers.h"
+#include "worker/kv/lease/timers.h"
 
 /* As for the other clients. */
 #define ANSWER_SLACK span_ms(1000)

@@ -4,7 +4,7 @@
 #include "tests/sim/universe.h"
 #include "tests/sim/watch_laws.h"
 #include "worker/replica/base/context.h"
-#include "worker/kv/events.h"
+#include "worker/kv/history/events.h"
 #include "worker/replica/requests/gate.h"
 
 /* A node looks at the times of its watches this often. */

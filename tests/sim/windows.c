@@ -5,7 +5,7 @@
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/universe.h"
 #include "worker/replica/base/context.h"
-#include "worker/kv/window.h"
+#include "worker/kv/history/window.h"
 
 /* A window may need twice the bytes of its keys and old values, because its blocks have unused ends. In addition it may need
  * this much for each change, and this much once. */

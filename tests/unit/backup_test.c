@@ -20,7 +20,7 @@
 #include "tests/common/mem_table.h"
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image/image.h"
 #include "worker/replica/base/context.h"
 #include "worker/replica/snapshot/scan.h"
 

@@ -12,9 +12,9 @@
 #include "tests/common/kv_drive.h"
 #include "tests/common/kv_random.h"
 #include "tests/common/mem_table.h"
-#include "worker/kv/events.h"
-#include "worker/kv/feed.h"
-#include "worker/kv/range_tree.h"
+#include "worker/kv/history/events.h"
+#include "worker/kv/history/feed.h"
+#include "worker/kv/history/range_tree.h"
 #include "worker/kv/record.h"
 
 #define T(text) bytes_text(text)

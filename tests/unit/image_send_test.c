@@ -18,7 +18,7 @@
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "tests/unit/kept_log.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image/image.h"
 #include "worker/log/wal.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"

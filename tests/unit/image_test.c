@@ -16,7 +16,7 @@
 #include "tests/common/kv_steps.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/hash.h"
-#include "worker/kv/image_frame.h"
+#include "worker/kv/image/image_frame.h"
 
 #define CLUSTER 77
 #define T(text) bytes_text(text)

@@ -9,7 +9,7 @@
 #include "tests/common/kv_steps.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/hash.h"
-#include "worker/kv/image_frame.h"
+#include "worker/kv/image/image_frame.h"
 #include "worker/kv/record.h"
 
 /*

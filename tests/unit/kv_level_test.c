@@ -12,7 +12,7 @@
 #include "tests/common/kv_case.h"
 #include "tests/common/kv_steps.h"
 #include "tests/common/mem_table.h"
-#include "worker/kv/image_frame.h"
+#include "worker/kv/image/image_frame.h"
 
 #define AS_WRITE true
 

@@ -10,7 +10,7 @@
 #include "tests/common/kv_drive.h"
 #include "tests/common/kv_random.h"
 #include "tests/common/mem_table.h"
-#include "worker/kv/window.h"
+#include "worker/kv/history/window.h"
 
 /*
  * The same operations done a second time in the plainest way, on an array of all the keys there are, and the same

@@ -16,7 +16,7 @@
 #include "tests/common/kv_steps.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/record.h"
-#include "worker/kv/window.h"
+#include "worker/kv/history/window.h"
 
 static void begin_counting(void)
 {

@@ -13,7 +13,7 @@
 #include "tests/common/kv_drive.h"
 #include "tests/common/kv_random.h"
 #include "tests/common/mem_table.h"
-#include "worker/kv/mirror.h"
+#include "worker/kv/image/mirror.h"
 
 struct scene {
 	struct drive d;

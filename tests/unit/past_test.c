@@ -16,7 +16,7 @@
 #include "common/log.h"
 #include "tests/common/replica_alone.h"
 #include "worker/replica/base/context.h"
-#include "worker/kv/window.h"
+#include "worker/kv/history/window.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define LEADER 2

@@ -13,7 +13,7 @@
 #include "tests/common/kv_drive.h"
 #include "tests/common/kv_random.h"
 #include "tests/common/mem_table.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image/image.h"
 #include "worker/kv/overlay.h"
 #include "worker/kv/scrub.h"
 

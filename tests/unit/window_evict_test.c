@@ -14,7 +14,7 @@
 #include "tests/common/kv_drive.h"
 #include "tests/common/kv_random.h"
 #include "tests/common/mem_table.h"
-#include "worker/kv/events.h"
+#include "worker/kv/history/events.h"
 #include "worker/replica/maintenance/window_files.h"
 
 /* Two states get the same commands. The window of one evicts to its files, and must answer like the plain one. */

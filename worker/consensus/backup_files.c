@@ -14,7 +14,7 @@
 
 #include "common/log.h"
 #include "worker/kv/feature.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image/image.h"
 
 #define STAMP "%Y%m%dT%H%M%SZ-"
 #define READ_BYTES (1024 * 1024)

@@ -1,7 +1,7 @@
 #include "worker/kv/check.h"
 
-#include "worker/kv/access_steps.h"
-#include "worker/kv/events.h"
+#include "worker/kv/access/access_steps.h"
+#include "worker/kv/history/events.h"
 #include "worker/kv/txn_walk.h"
 
 /* The optional fields that a kind of step may use. */

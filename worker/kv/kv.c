@@ -1,13 +1,13 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "worker/kv/expiry.h"
+#include "worker/kv/lease/expiry.h"
 #include "worker/kv/hash.h"
-#include "worker/kv/timers.h"
-#include "worker/kv/image_scan.h"
+#include "worker/kv/lease/timers.h"
+#include "worker/kv/image/image_scan.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/meta.h"
-#include "worker/kv/mirror.h"
+#include "worker/kv/image/mirror.h"
 #include "worker/kv/scrub.h"
 #include "worker/kv/tokens.h"
 

@@ -4,14 +4,14 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "worker/kv/access_steps.h"
-#include "worker/kv/events.h"
-#include "worker/kv/expiry.h"
+#include "worker/kv/access/access_steps.h"
+#include "worker/kv/history/events.h"
+#include "worker/kv/lease/expiry.h"
 #include "worker/kv/guards.h"
-#include "worker/kv/lease_steps.h"
-#include "worker/kv/lifetimes.h"
-#include "worker/kv/lock_steps.h"
-#include "worker/kv/locks.h"
+#include "worker/kv/lease/lease_steps.h"
+#include "worker/kv/lease/lifetimes.h"
+#include "worker/kv/lease/lock_steps.h"
+#include "worker/kv/lease/locks.h"
 #include "worker/kv/meta.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/txn_walk.h"

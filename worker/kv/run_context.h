@@ -2,7 +2,7 @@
 #define WORKER_KV_RUN_CONTEXT_H
 
 #include "worker/kv/budget.h"
-#include "worker/kv/permit.h"
+#include "worker/kv/access/permit.h"
 #include "worker/kv/record.h"
 
 /* The entry that a write belongs to. A read has only the permit. */

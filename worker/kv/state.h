@@ -2,7 +2,7 @@
 #define WORKER_KV_STATE_H
 
 #include "worker/kv/overlay.h"
-#include "worker/kv/view.h"
+#include "worker/kv/history/view.h"
 
 /* The state machine as its own files and its tests see it. kv.c opens and writes it; each of the other files does one
  * part of applying an entry. */

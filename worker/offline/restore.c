@@ -10,7 +10,7 @@
 
 #include "common/log.h"
 #include "common/wire.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image/image.h"
 #include "worker/offline/offline.h"
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/worker.h"

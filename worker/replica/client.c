@@ -6,7 +6,7 @@
 
 #include "worker/replica/base/context.h"
 #include "worker/replica/base/answer_streams.h"
-#include "worker/kv/principals.h"
+#include "worker/kv/access/principals.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
 #include "worker/replica/local.h"

@@ -6,7 +6,7 @@
 #include "common/log.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/log_files.h"
-#include "worker/kv/principals.h"
+#include "worker/kv/access/principals.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/removal.h"
 #include "worker/replica/members/visit.h"

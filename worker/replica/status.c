@@ -6,7 +6,7 @@
 #include "common/status.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/nodes.h"
-#include "worker/kv/principals.h"
+#include "worker/kv/access/principals.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
 #include "worker/replica/members/other_clusters.h"

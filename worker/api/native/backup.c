@@ -2,7 +2,7 @@
 #include "worker/api/native/answer.h"
 #include "common/text.h"
 
-/* GET /v1/backup streams this node's state as of the revision in the headers. worker/kv/image.h describes the
+/* GET /v1/backup streams this node's state as of the revision in the headers. worker/kv/image/image.h describes the
  * format. */
 
 enum err native_parse_backup(const struct request *q, struct bytes rest, struct operation *op)

@@ -1,6 +1,6 @@
 #include "worker/replica/base/leader_clock.h"
 
-#include "worker/kv/timers.h"
+#include "worker/kv/lease/timers.h"
 
 struct leader_clock leader_clock_read(const struct replica *r)
 {

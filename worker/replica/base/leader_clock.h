@@ -3,7 +3,7 @@
 
 #include "worker/replica/base/context.h"
 
-/* Carries the leader's clock from the loop to the state lane, for the timers of leases (worker/kv/timers.h). */
+/* Carries the leader's clock from the loop to the state lane, for the timers of leases (worker/kv/lease/timers.h). */
 struct leader_clock {
 	uint64_t term; /* 0: this node does not lead */
 	uint64_t time_ms; /* the log time at `read` */

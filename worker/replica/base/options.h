@@ -82,7 +82,7 @@ struct replica_options {
 	size_t scrub_bytes; /* what a scrub reads at a time; 0: the default */
 	uint64_t cache_bytes; /* entries kept in memory for lagging followers */
 	struct span write_behind; /* how long the state may put off a commit; 0: it commits each batch */
-	/* The limits of the window of recent changes (worker/kv/window.h); 0: the default. */
+	/* The limits of the window of recent changes (worker/kv/history/window.h); 0: the default. */
 	struct span window_age;
 	uint64_t window_memory;
 	struct span access_grace; /* how old this node's knowledge of the principals may be; 0: the default */

@@ -5,7 +5,7 @@
 
 #include "common/log.h"
 #include "worker/replica/base/work.h"
-#include "worker/kv/mirror.h"
+#include "worker/kv/image/mirror.h"
 #include "worker/replica/maintenance/maintenance.h"
 #include "worker/replica/maintenance/space.h"
 #include "worker/replica/maintenance/write_behind.h"

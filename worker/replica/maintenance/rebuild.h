@@ -5,7 +5,7 @@
 
 /*
  * Rebuilds a state that has no record numbers, while the node serves (docs/decisions/0030). The state lane reads
- * batches (worker/kv/mirror.h), and the image lane writes them into a new table, in turns. The state lane writes the
+ * batches (worker/kv/image/mirror.h), and the image lane writes them into a new table, in turns. The state lane writes the
  * last batch itself, verifies the table and puts it in force. r->table changes then; r->kv stays.
  *
  * Until then nothing depends on the new table. An attempt that fails is dropped, and repeated later.

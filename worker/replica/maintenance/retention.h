@@ -4,7 +4,7 @@
 #include "worker/replica/base/context.h"
 
 /*
- * Keeps the window of the state (worker/kv/window.h) within its age and its memory, and keeps its files up to date. The
+ * Keeps the window of the state (worker/kv/history/window.h) within its age and its memory, and keeps its files up to date. The
  * files are a convenience. When disk space gets short, or a write to them fails, they are removed for a while, and the node
  * goes on.
  */

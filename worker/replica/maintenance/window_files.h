@@ -2,7 +2,7 @@
 #define WORKER_REPLICA_MAINTENANCE_WINDOW_FILES_H
 
 #include "common/disk.h"
-#include "worker/kv/window.h"
+#include "worker/kv/history/window.h"
 
 /*
  * A copy of the window in DATA/window. It lets the window survive a restart, and is its backing. The files are never synced.

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "worker/kv/principals.h"
+#include "worker/kv/access/principals.h"
 #include "worker/replica/requests/timing.h"
 
 struct prompts {

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/log.h"
-#include "worker/kv/permit.h"
+#include "worker/kv/access/permit.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
 

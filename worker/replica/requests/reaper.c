@@ -4,7 +4,7 @@
 
 #include "worker/replica/base/leader_clock.h"
 #include "worker/replica/base/work.h"
-#include "worker/kv/timers.h"
+#include "worker/kv/lease/timers.h"
 #include "worker/replica/requests/attempt.h"
 
 /* The time for renewals to get from sockets and HTTP workers to the loop. */

@@ -1,6 +1,6 @@
 #include "worker/replica/requests/redirect.h"
 
-#include "worker/kv/principals.h"
+#include "worker/kv/access/principals.h"
 #include "worker/replica/requests/answer.h"
 
 /* How long a node without a leader waits for one before it answers that it doesn't lead. */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "common/member.h"
-#include "worker/kv/principals.h"
+#include "worker/kv/access/principals.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/reads.h"

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "worker/replica/base/answer_streams.h"
-#include "worker/kv/events.h"
-#include "worker/kv/range_tree.h"
+#include "worker/kv/history/events.h"
+#include "worker/kv/history/range_tree.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/read_accounts.h"

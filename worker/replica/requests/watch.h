@@ -2,7 +2,7 @@
 #define WORKER_REPLICA_REQUESTS_WATCH_H
 
 #include "worker/replica/base/context.h"
-#include "worker/kv/feed.h"
+#include "worker/kv/history/feed.h"
 
 /*
  * Watches: streams of the changes of keys (docs/decisions/0031). A watch is a position and nothing more; no event is queued

@@ -5,7 +5,7 @@
 
 #include "common/log.h"
 #include "worker/replica/base/answer_streams.h"
-#include "worker/kv/permit.h"
+#include "worker/kv/access/permit.h"
 #include "worker/replica/snapshot/scan.h"
 
 /*

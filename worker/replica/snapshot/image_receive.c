@@ -8,7 +8,7 @@
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/lies.h"
 #include "worker/replica/base/work.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image/image.h"
 #include "worker/replica/maintenance/compaction.h"
 #include "worker/replica/maintenance/rebuild.h"
 #include "worker/replica/maintenance/space.h"

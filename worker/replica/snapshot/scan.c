@@ -5,7 +5,7 @@
 
 #include "common/log.h"
 #include "worker/replica/base/work.h"
-#include "worker/kv/image.h"
+#include "worker/kv/image/image.h"
 #include "worker/kv/tables.h"
 #include "worker/replica/maintenance/maintenance.h"
 

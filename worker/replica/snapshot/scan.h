@@ -4,7 +4,7 @@
 #include "worker/replica/base/context.h"
 
 /*
- * Reads the whole state as of one index (worker/kv/image.h), for a backup or for an image. Only one scan can run at a
+ * Reads the whole state as of one index (worker/kv/image/image.h), for a backup or for an image. Only one scan can run at a
  * time. It reads in slices between the entries that the state lane applies, and reads a slice only when its user asks
  * for one. So a slow user costs no memory except for records that change in the meantime. These are saved in a
  * scratch table, which can spill to a file.

@@ -1,0 +1,170 @@
+#include "worker/kv/access/access_steps.h"
+
+static bool is_anonymous(struct bytes name)
+{
+	return bytes_equal(name, bytes_text(KV_ANONYMOUS));
+}
+
+static bool are_grants_valid(struct bytes grants)
+{
+	size_t count = 0, bytes = 0;
+	struct kv_grant g;
+
+	for (struct reader r = reader_of(grants); r.left > 0; count++) {
+		if (!kv_grant_get(&r, &g) || g.realm > REALM_LOCKS || g.rights == 0 ||
+		    g.rights > (RIGHT_READ | RIGHT_WRITE) || g.prefix.size > KV_KEY_BYTES_MAX)
+			return false;
+		bytes += g.prefix.size;
+	}
+	return count <= KV_GRANTS_MAX && bytes <= KV_GRANT_BYTES_MAX;
+}
+
+bool access_change_is_valid(const struct kv_step *s)
+{
+	struct reader r = reader_of(s->value);
+	struct kv_principal p;
+
+	if (s->kind != STEP_PUT_PRINCIPAL)
+		return s->number <= 1;
+	kv_principal_get(&r, &p);
+	if (!reader_done(&r) || p.name.size > 0 || (p.number | p.generation | p.written) != 0 ||
+	    !kv_name_is_valid(s->key) || !are_grants_valid(p.grants))
+		return false;
+	if (is_anonymous(s->key))
+		return p.admin == 0 && p.digest.size == 0 && p.certificate.size == 0 && s->options == 0;
+	return p.admin <= 1 && p.digest.size == KV_DIGEST_BYTES &&
+	       p.certificate.size <= KV_CERTIFICATE_BYTES_MAX;
+}
+
+static void tell_principal(struct run *r, struct kv_principal p)
+{
+	p.digest = (struct bytes){ NULL, 0 };
+	kv_principal_put(r->out, &p);
+}
+
+static bool is_last_admin(const struct principals *all, const struct principal *p)
+{
+	return p != NULL && p->is.admin && principals_admins(all) == 1;
+}
+
+static enum err check_new_principal(
+    struct run *r, const struct principal *old, const struct kv_principal *next)
+{
+	const struct principals *all = r->kv->principals;
+	const struct principal *same_token = principal_by_digest(all, next->digest);
+	const struct principal *same_certificate = principal_by_certificate(all, next->certificate);
+
+	if ((same_token != NULL && same_token != old) ||
+	    (same_certificate != NULL && same_certificate != old))
+		return ERR_CREDENTIAL_IN_USE;
+	if (!next->admin && is_last_admin(all, old))
+		return ERR_NO_ADMIN;
+	/* An operator who has lost the admin's token must get one even then. */
+	if (old == NULL && principals_count(all) >= KV_PRINCIPALS_MAX &&
+	    r->caller.principal != PRINCIPAL_NODE)
+		return budget_exceed(&r->budget, BOUND_PRINCIPALS);
+	return ERR_OK;
+}
+
+enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	const struct principal *old = principal_by_name(r->kv->principals, s->key);
+	struct reader reader = reader_of(s->value);
+	struct kv_principal next;
+
+	said->count = old == NULL;
+	said->more = old == NULL || (s->options & (KV_NEW_TOKEN | KV_TOKEN_ONLY)) != 0;
+	kv_principal_get(&reader, &next);
+	if ((s->options & KV_TOKEN_ONLY) != 0) {
+		if (old == NULL)
+			return ERR_NO_PRINCIPAL;
+		next.admin = old->is.admin;
+		next.certificate = old->is.certificate;
+		next.grants = old->is.grants;
+	}
+	next.name = s->key;
+	next.number = next.written = r->index;
+	next.generation = 1;
+	if (old != NULL) {
+		next.number = old->is.number;
+		next.generation =
+		    old->is.generation + (said->more || !bytes_equal(next.certificate, old->is.certificate));
+		next.digest = said->more ? next.digest : old->is.digest;
+	}
+	if (!run_ok(r, check_new_principal(r, old, &next)))
+		return r->error;
+	buf_clear(&r->kv->scratch);
+	principal_record_put(&r->kv->scratch, &next);
+	run_write(r, TABLE_ACCESS, s->key, buf_bytes(&r->kv->scratch));
+	tell_principal(r, next);
+	return r->error;
+}
+
+enum err step_delete_principal(struct run *r, const struct kv_step *s)
+{
+	const struct principal *p = principal_by_name(r->kv->principals, s->key);
+
+	if (p == NULL)
+		return ERR_NO_PRINCIPAL;
+	if (is_last_admin(r->kv->principals, p))
+		return ERR_NO_ADMIN;
+	run_delete(r, TABLE_ACCESS, s->key);
+	return r->error;
+}
+
+enum err step_set_access(struct run *r, const struct kv_step *s)
+{
+	bool on = s->number != 0;
+
+	if (on == (principals_enforced(r->kv->principals) != 0))
+		return ERR_OK;
+	if (on && principals_admins(r->kv->principals) == 0)
+		return ERR_NO_ADMIN;
+	buf_clear(&r->kv->scratch);
+	if (on)
+		number_record_put(&r->kv->scratch, &(struct number_record){ r->index });
+	run_write(r, TABLE_ACCESS, bytes_text(ACCESS_SWITCH_KEY), buf_bytes(&r->kv->scratch));
+	return r->error;
+}
+
+enum err step_get_principal(struct run *r, const struct kv_step *s)
+{
+	const struct principal *p = principal_by_name(r->kv->principals, s->key);
+
+	if (p == NULL)
+		return ERR_NO_PRINCIPAL;
+	tell_principal(r, p->is);
+	return ERR_OK;
+}
+
+struct principal_page {
+	struct run *run;
+	struct kv_step_result *said;
+	size_t limit, start;
+};
+
+static bool on_listed_principal(void *arg, struct bytes key, struct bytes record)
+{
+	struct principal_page *page = arg;
+	struct run *r = page->run;
+	struct kv_principal p;
+
+	if (!kv_name_is_valid(key))
+		return true;
+	page->said->more =
+	    page->said->count == page->limit || r->out->size - page->start >= r->limits->page_bytes;
+	if (page->said->more || !run_ok(r, principal_record_get(record, &p)))
+		return false;
+	tell_principal(r, p);
+	page->said->count++;
+	return true;
+}
+
+enum err step_list_principals(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	struct principal_page page = { r, said, run_page_keys(r, s), r->out->size };
+	struct range rest = range_after((struct range){ 0 }, s->after, false, &r->kv->page_start);
+
+	run_ok(r, view_scan(r->view, TABLE_ACCESS, rest, false, on_listed_principal, &page));
+	return r->error;
+}

@@ -1,0 +1,16 @@
+#ifndef WORKER_KV_ACCESS_ACCESS_STEPS_H
+#define WORKER_KV_ACCESS_ACCESS_STEPS_H
+
+#include "worker/kv/run_context.h"
+
+/* Is this PUT_PRINCIPAL, DELETE_PRINCIPAL or SET_ACCESS well-formed, and within the limits? */
+bool access_change_is_valid(const struct kv_step *s);
+
+/* The steps of access control (kv.h). They return a refusal, or the table's error. */
+enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_delete_principal(struct run *r, const struct kv_step *s);
+enum err step_set_access(struct run *r, const struct kv_step *s);
+enum err step_get_principal(struct run *r, const struct kv_step *s);
+enum err step_list_principals(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+
+#endif

@@ -1,0 +1,21 @@
+#ifndef WORKER_KV_ACCESS_COVERAGE_H
+#define WORKER_KV_ACCESS_COVERAGE_H
+
+#include "worker/kv/range.h"
+
+/* The keys or lock names for which a principal has one right: ranges in order, with a gap between any two. */
+struct coverage {
+	struct range *ranges;
+	size_t count;
+	struct buf ends; /* the ranges borrow from it, and from the grants */
+};
+
+/* Joins the prefixes of the encoded grants that give one of these rights in this realm. Borrows the grants. */
+struct coverage coverage_of(struct bytes grants, enum kv_realm realm, unsigned rights);
+void coverage_free(struct coverage *c);
+
+bool coverage_has_key(const struct coverage *c, struct bytes key);
+bool coverage_has_all(const struct coverage *c, struct range range);
+bool coverage_has_any(const struct coverage *c, struct range range);
+
+#endif

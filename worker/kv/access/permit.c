@@ -1,0 +1,200 @@
+#include "worker/kv/access/permit.h"
+
+#include "worker/kv/txn_walk.h"
+
+enum err permit_for(
+    const struct principals *all, struct kv_caller caller, struct buf *needs, struct permit *out)
+{
+	const struct principal *p;
+
+	*out = (struct permit){ .needs = needs };
+	buf_clear(needs);
+	if (principals_enforced(all) == 0 || caller.principal == PRINCIPAL_NODE)
+		return ERR_OK;
+	p = principal_by_number(all, caller.principal);
+	if (p == NULL || p->is.generation != caller.generation)
+		return ERR_UNAUTHENTICATED;
+	out->limited = p->is.admin ? NULL : p;
+	return ERR_OK;
+}
+
+enum err permit_for_credential(
+    const struct principals *all, struct bytes credential, struct buf *needs, struct permit *out)
+{
+	struct kv_caller caller;
+	bool known = principals_identify(all, credential, &caller);
+	enum err e = permit_for(all, caller, needs, out);
+
+	return known || principals_enforced(all) == 0 ? e : ERR_UNAUTHENTICATED;
+}
+
+/* --- refusals --- */
+
+bool permit_is_refusal(enum err e)
+{
+	return e == ERR_UNAUTHENTICATED || e == ERR_FORBIDDEN;
+}
+
+void permit_put_refusal(const struct permit *p, enum err e, uint64_t revision, struct buf *result)
+{
+	struct buf step = { 0 };
+
+	kv_step_result_put(&step, &(struct kv_step_result){ .records = buf_bytes(p->needs) });
+	kv_result_put(result,
+	    &(struct kv_result){ .error = (uint16_t)e, .revision = revision, .steps = buf_bytes(&step) });
+	buf_free(&step);
+}
+
+static enum err deny(const struct permit *p, const char *needs)
+{
+	buf_clear(p->needs);
+	buf_append_text(p->needs, needs);
+	return p->limited->is.number == 0 ? ERR_UNAUTHENTICATED : ERR_FORBIDDEN;
+}
+
+static void put_printable_key(struct buf *out, struct bytes key)
+{
+	for (size_t i = 0; i < key.size; i++)
+		if (key.data[i] <= ' ' || key.data[i] > '~' || key.data[i] == '%' || key.data[i] == '*')
+			buf_printf(out, "%%%02X", key.data[i]);
+		else
+			wire_put_u8(out, key.data[i]);
+}
+
+static enum err deny_keys(
+    const struct permit *p, enum kv_realm realm, enum kv_right right, const struct kv_keys *k)
+{
+	enum err e = deny(p, right == RIGHT_READ ? "read " : "write ");
+
+	buf_append_text(p->needs, realm == REALM_LOCKS ? "lock " : "");
+	put_printable_key(p->needs, k->key);
+	buf_append_text(p->needs, k->scope == SCOPE_PREFIX ? "*" : k->scope == SCOPE_INTERVAL ? " .. " : "");
+	put_printable_key(p->needs, k->to);
+	return e;
+}
+
+/* --- checks --- */
+
+static enum err require_right(
+    const struct permit *p, enum kv_realm realm, enum kv_right right, const struct kv_keys *k, bool whole)
+{
+	const struct coverage *c =
+	    right == RIGHT_READ ? &p->limited->reads[realm] : &p->limited->writes[realm];
+	bool covered;
+
+	if (k->scope == SCOPE_KEY) {
+		covered = coverage_has_key(c, k->key);
+	} else {
+		struct buf room = { 0 };
+		struct range range = range_of((enum kv_scope)k->scope, k->key, k->to, &room);
+
+		covered = coverage_has_all(c, range) || (!whole && coverage_has_any(c, range));
+		buf_free(&room);
+	}
+	return covered ? ERR_OK : deny_keys(p, realm, right, k);
+}
+
+enum err permit_watch(const struct permit *p, const struct kv_watch *watch)
+{
+	enum kv_realm realm = (watch->flags & WATCH_LOCKS) != 0 ? REALM_LOCKS : REALM_KEYS;
+	struct reader r = reader_of(watch->keys);
+	struct kv_keys k;
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && p->limited != NULL && kv_keys_get(&r, &k))
+		e = require_right(p, realm, RIGHT_READ, &k, true);
+	return e;
+}
+
+struct txn_permit {
+	const struct permit *permit;
+	bool whole;
+};
+
+static enum err permit_names(const struct txn_permit *t, enum kv_realm realm, const struct txn_part *part)
+{
+	struct kv_keys k = { (uint8_t)part->scope, part->key, part->to };
+	enum err e;
+
+	/* A guard on a part of its range would mean something else than what the client asked. */
+	if (part->access == ACCESS_READ)
+		return require_right(t->permit, realm, RIGHT_READ, &k, t->whole || part->guard != NULL);
+	e = require_right(t->permit, realm, RIGHT_WRITE, &k, true);
+	if (e == ERR_OK && (part->step->flags & KV_PREVIOUS) != 0)
+		e = require_right(t->permit, realm, RIGHT_READ, &k, true);
+	return e;
+}
+
+static enum err permit_events(const struct permit *p, const struct kv_step *s)
+{
+	struct reader r = reader_of(s->value);
+	struct kv_watch watch;
+
+	kv_watch_get(&r, &watch);
+	return permit_watch(p, &watch);
+}
+
+static enum err permit_part(void *arg, const struct txn_part *part)
+{
+	const struct txn_permit *t = arg;
+	const struct coverage *writes = t->permit->limited->writes;
+
+	if (part->access == ACCESS_NONE)
+		return ERR_OK;
+	switch (part->subject) {
+	case SUBJECT_KEYS:
+		return permit_names(t, REALM_KEYS, part);
+	case SUBJECT_LOCKS:
+		return permit_names(t, REALM_LOCKS, part);
+	case SUBJECT_EVENTS:
+		return permit_events(t->permit, part->step);
+	case SUBJECT_LEASES: /* the step itself asks who owns the lease */
+		return writes[REALM_KEYS].count + writes[REALM_LOCKS].count > 0
+			   ? ERR_OK
+			   : deny(t->permit, "a grant to write");
+	case SUBJECT_CLUSTER:
+		break;
+	}
+	return permit_admin(t->permit);
+}
+
+enum err permit_txn(const struct permit *p, struct bytes txn, bool whole)
+{
+	enum err e =
+	    p->limited == NULL ? ERR_OK : txn_walk(txn, permit_part, &(struct txn_permit){ p, whole });
+
+	/* Even an empty txn tells the revision. */
+	return e != ERR_OK ? e : permit_status(p);
+}
+
+enum err permit_admin(const struct permit *p)
+{
+	return p->limited == NULL ? ERR_OK : deny(p, "admin");
+}
+
+enum err permit_status(const struct permit *p)
+{
+	return p->limited == NULL || p->limited->is.number != 0 || p->limited->is.grants.size > 0
+		   ? ERR_OK
+		   : deny(p, "a principal");
+}
+
+enum err permit_lease(const struct permit *p, uint64_t owner)
+{
+	return p->limited == NULL || p->limited->is.number == owner ? ERR_OK
+								    : deny(p, "ownership of the lease");
+}
+
+enum err permit_lease_keys(const struct permit *p, uint64_t hidden)
+{
+	return hidden == 0 ? ERR_OK : deny(p, "a grant for each key of the lease");
+}
+
+bool permit_keeps_waiter(const struct principals *all, struct kv_caller caller, struct bytes lock)
+{
+	struct buf needs = { 0 }; /* stays empty */
+	struct permit p;
+
+	return permit_for(all, caller, &needs, &p) == ERR_OK &&
+	       (p.limited == NULL || coverage_has_key(&p.limited->writes[REALM_LOCKS], lock));
+}

@@ -1,0 +1,44 @@
+#ifndef WORKER_KV_ACCESS_PERMIT_H
+#define WORKER_KV_ACCESS_PERMIT_H
+
+#include "worker/kv/access/principals.h"
+
+/*
+ * What a caller may do (docs/decisions/0034). The checks here need no table, so the loop can make them too. Each returns ERR_OK
+ * or a refusal: ERR_UNAUTHENTICATED for an unknown or anonymous caller, else ERR_FORBIDDEN.
+ */
+struct permit {
+	/* The principal whose grants set the limits; borrowed. NULL: there are none, because access control is off, or the caller
+	 * is an admin or a node. */
+	const struct principal *limited;
+	/* A refusal replaces its content by what the caller lacks, such as "write app/x" or "admin". It is printable ASCII, and
+	 * empty if the caller is unknown. Borrowed. */
+	struct buf *needs;
+};
+
+/* Fails if the principal has been deleted, or has a later generation. */
+enum err permit_for(
+    const struct principals *all, struct kv_caller caller, struct buf *needs, struct permit *out);
+
+/* Fails for an unknown token. */
+enum err permit_for_credential(
+    const struct principals *all, struct bytes credential, struct buf *needs, struct permit *out);
+
+/* Checks both branches of a checked txn, at all depths. A list or a count needs a grant for some of its range, or with `whole`
+ * for all of it. */
+enum err permit_txn(const struct permit *p, struct bytes txn, bool whole);
+enum err permit_watch(const struct permit *p, const struct kv_watch *watch);
+enum err permit_admin(const struct permit *p);
+/* The status is for every principal, but for the anonymous one only if it has a grant. */
+enum err permit_status(const struct permit *p);
+enum err permit_lease(const struct permit *p, uint64_t owner);
+/* `hidden` counts the keys of a lease for which the caller has no right. */
+enum err permit_lease_keys(const struct permit *p, uint64_t hidden);
+
+/* May this caller get a lock for which it has asked earlier? */
+bool permit_keeps_waiter(const struct principals *all, struct kv_caller caller, struct bytes lock);
+bool permit_is_refusal(enum err e);
+/* Appends a refusal as a kv_result. */
+void permit_put_refusal(const struct permit *p, enum err e, uint64_t revision, struct buf *result);
+
+#endif

@@ -1,0 +1,49 @@
+#ifndef WORKER_KV_ACCESS_PRINCIPALS_H
+#define WORKER_KV_ACCESS_PRINCIPALS_H
+
+#include <uthash.h>
+
+#include "worker/kv/access/coverage.h"
+
+/*
+ * TABLE_ACCESS in memory, so that a check costs no read. The table has each principal under its name. While access control is
+ * on, it has the index at which it was switched on under ACCESS_SWITCH_KEY.
+ *
+ * The state machine has one such list. A replica keeps a copy for its loop. Principals are borrowed until the list changes.
+ */
+struct principals;
+
+#define ACCESS_SWITCH_KEY "!" /* sorts before all names */
+
+struct principal {
+	struct kv_principal is; /* borrows from `record` */
+	struct coverage reads[2], writes[2]; /* by enum kv_realm */
+	struct blob *record;
+	UT_hash_handle by_name, by_number, by_digest, by_certificate;
+};
+
+struct principals *principals_new(void);
+struct principals *principals_copy(const struct principals *from);
+/* Accepts NULL. */
+void principals_free(struct principals *all);
+/* Takes a change of TABLE_ACCESS; an empty record deletes. Copies. Errors: those of decoding the record. */
+enum err principals_set(struct principals *all, struct bytes key, struct bytes record);
+/* Adds all records of the table. Also returns the table's errors. */
+enum err principals_load(struct principals *all, struct table *t);
+
+/* The index at which access control was switched on; 0: it is off. */
+uint64_t principals_enforced(const struct principals *all);
+size_t principals_count(const struct principals *all);
+size_t principals_admins(const struct principals *all);
+
+/* These return NULL if there is none. The anonymous principal always exists. */
+const struct principal *principal_by_name(const struct principals *all, struct bytes name);
+const struct principal *principal_by_number(const struct principals *all, uint64_t number);
+const struct principal *principal_by_digest(const struct principals *all, struct bytes digest);
+const struct principal *principal_by_certificate(const struct principals *all, struct bytes name);
+
+/* Finds out who has shown a credential (enum credential_kind). An unknown certificate is anonymous. So is an unknown token, but
+ * then the result is false. */
+bool principals_identify(const struct principals *all, struct bytes credential, struct kv_caller *out);
+
+#endif

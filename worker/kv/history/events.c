@@ -1,0 +1,264 @@
+#include "worker/kv/history/events.h"
+
+#include "worker/kv/record.h"
+
+/* Of a piece from the window. With one more event of any size, it is still a possible result. */
+#define PIECE_BYTES_MAX ((size_t)256 * 1024)
+/* Writes wait while the window is searched. A piece takes no further revision after this many comparisons of keys. */
+#define COMPARISONS_MAX 10000
+/* Nor after it has read this much from the window's files. */
+#define READ_BYTES_MAX ((size_t)16 * 1024 * 1024)
+/* A probe gives up after this many ranges and keys, or bytes of records. */
+#define PROBE_VISITS_MAX 64
+#define PROBE_BYTES_MAX ((size_t)2 * 1024 * 1024)
+
+static bool are_keys_valid(const struct kv_keys *k)
+{
+	return k->scope <= SCOPE_INTERVAL && (k->scope != SCOPE_KEY || k->key.size > 0) &&
+	       k->key.size <= KV_KEY_BYTES_MAX &&
+	       k->to.size <= (k->scope == SCOPE_INTERVAL ? KV_KEY_BYTES_MAX : 0);
+}
+
+size_t watch_count_ranges(const struct kv_watch *w)
+{
+	struct kv_keys k;
+	size_t count = 0;
+
+	for (struct reader r = reader_of(w->keys); r.left > 0; count++)
+		if (!kv_keys_get(&r, &k) || !are_keys_valid(&k))
+			return 0;
+	return count;
+}
+
+bool watch_is_valid(struct bytes encoded)
+{
+	struct reader r = reader_of(encoded);
+	struct kv_watch w;
+
+	kv_watch_get(&r, &w);
+	if (!reader_done(&r) || w.flags >= 2 * WATCH_LOCKS)
+		return false;
+	if (w.revision == 0 && (w.part != 0 || (w.flags & WATCH_RESUMED) != 0))
+		return false;
+	return watch_count_ranges(&w) > 0 && watch_count_ranges(&w) <= KV_WATCH_RANGES_MAX;
+}
+
+static enum kv_table watched_table(const struct kv_watch *w)
+{
+	return (w->flags & WATCH_LOCKS) != 0 ? TABLE_LOCKS : TABLE_KEYS;
+}
+
+unsigned watch_level(struct bytes encoded)
+{
+	struct reader r = reader_of(encoded);
+	struct kv_watch w;
+
+	kv_watch_get(&r, &w);
+	return watched_table(&w) == TABLE_LOCKS ? FEATURE_LEVEL_LEASES : FEATURE_LEVEL_REVISIONS;
+}
+
+static bool is_among(const struct kv_keys *k, struct bytes key)
+{
+	if (k->scope == SCOPE_INTERVAL)
+		return range_has((struct range){ k->key, k->to }, key);
+	return k->scope == SCOPE_KEY ? bytes_equal(key, k->key) : bytes_begins(key, k->key);
+}
+
+static bool wants_change(const struct kv_watch *w, struct bytes key, bool deletes)
+{
+	struct kv_keys k;
+
+	if ((w->flags & (deletes ? WATCH_DELETES : WATCH_PUTS)) == 0)
+		return false;
+	for (struct reader r = reader_of(w->keys); r.left > 0 && kv_keys_get(&r, &k);)
+		if (is_among(&k, key))
+			return true;
+	return false;
+}
+
+/* --- pieces --- */
+
+struct event_piece piece_begin(const struct kv_watch *watch, size_t bytes, struct buf *out)
+{
+	buf_extend(out, PIECE_HEAD_BYTES);
+	return (struct event_piece){ .watch = *watch, .out = out, .start = out->size, .bytes = bytes };
+}
+
+bool piece_offer(
+    struct event_piece *p, uint64_t revision, enum kv_table table, struct bytes key, bool deletes)
+{
+	if (table != watched_table(&p->watch))
+		return false;
+	if (revision <= p->watch.revision || !wants_change(&p->watch, key, deletes))
+		return false;
+	p->number = revision == p->revision ? p->number + 1 : 1;
+	p->revision = revision;
+	if (revision == p->watch.revision + 1 && p->number <= p->watch.part)
+		return false;
+	/* Only an event that is due can end a piece. So a position inside a revision always has another event behind it. */
+	p->full = p->out->size - p->start >= p->bytes;
+	return !p->full;
+}
+
+enum err piece_add(struct event_piece *p, const struct kv_change *c)
+{
+	struct kv_event head = { p->number,
+		(p->watch.flags & WATCH_PREVIOUS) != 0 && c->old_record.size > 0 };
+	size_t before = p->out->size;
+	enum err e = ERR_OK;
+
+	kv_event_put(p->out, &head);
+	if (c->new_record.size == 0)
+		kv_record_put(p->out, &(struct kv_record){ .key = c->key, .modify = p->revision });
+	else
+		e = record_tell(c->key, c->new_record, false, p->out);
+	if (e == ERR_OK && head.has_previous)
+		e = record_tell(c->key, c->old_record, false, p->out);
+	if (e != ERR_OK) {
+		p->out->size = before;
+		p->full = true;
+	}
+	return e;
+}
+
+void piece_end(struct event_piece *p, uint64_t revision)
+{
+	uint8_t *head = p->out->data + p->start - PIECE_HEAD_BYTES;
+	uint32_t part = 0;
+
+	if (p->full) {
+		revision = p->revision - 1;
+		part = p->number - 1;
+	} else if (revision <= p->watch.revision) {
+		/* The watcher may come from a node that is ahead of this one. */
+		revision = p->watch.revision;
+		part = p->watch.part;
+	}
+	wire_store_u64(head, revision);
+	wire_store_u32(head + 8, part);
+	wire_store_u32(head + 12, (uint32_t)(p->out->size - p->start));
+}
+
+/* --- from the window --- */
+
+/* ERR_COMPACTED as in window_rewind(): a corrupt state lacks the record. */
+static enum err find_new_record(struct view *v, uint64_t revision, size_t end, struct kv_change *c)
+{
+	struct record record;
+	enum err e = window_find_written(v->window, revision, c->key, end, &c->new_record);
+
+	if (e == ERR_NOT_FOUND)
+		e = view_get(v, TABLE_KEYS, c->key, &c->new_record);
+	if (e == ERR_OK)
+		e = record_get(c->new_record, &record);
+	return e == ERR_NOT_FOUND || (e == ERR_OK && record.modify != revision) ? ERR_COMPACTED : e;
+}
+
+static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t revision)
+{
+	struct window_revision all;
+	enum err e = window_at(v->window, revision, &all);
+	struct reader r = reader_of(all.changes);
+	struct window_change kept;
+
+	while (e == ERR_OK && !p->full && r.left > 0 && window_change_get(&r, &kept)) {
+		struct kv_change c = { kept.kind == WINDOW_LOCK ? TABLE_LOCKS : TABLE_KEYS, kept.key,
+			kept.old_record, kept.new_record };
+		bool complete = kept.kind != WINDOW_PUT;
+
+		v->undos++;
+		if (!piece_offer(p, revision, c.table, c.key, complete && c.new_record.size == 0))
+			continue;
+		if (complete || (e = find_new_record(v, revision, all.changes.size - r.left, &c)) == ERR_OK)
+			e = piece_add(p, &c);
+	}
+	return e;
+}
+
+/* Asks the keys of a watch when they changed next. Most watches have few keys that seldom change. When thousands of them come
+ * from a dead node, each would otherwise search all changes since its last progress mark. */
+struct probe {
+	const struct window *window;
+	struct range range;
+	uint64_t since, until; /* no key has changed between these */
+	size_t visits, bytes;
+};
+
+static bool probe_goes_on(struct probe *p)
+{
+	if (++p->visits > PROBE_VISITS_MAX || p->bytes > PROBE_BYTES_MAX)
+		p->until = p->since;
+	return p->until > p->since;
+}
+
+static bool probe_key(void *arg, struct bytes key, struct bytes record)
+{
+	struct probe *p = arg;
+	uint64_t until;
+
+	p->bytes += record.size;
+	if (!range_has(p->range, key))
+		return false;
+	if ((until = window_unchanged_until(p->window, p->since, key, record)) < p->until)
+		p->until = until;
+	return probe_goes_on(p);
+}
+
+static void probe_deleted(struct probe *p, struct buf *room)
+{
+	const struct bytes none = { NULL, 0 };
+	struct bytes key = none;
+
+	while (window_find_deleted(p->window, range_after(p->range, key, false, room), false, &key))
+		if (!probe_key(p, key, none))
+			return;
+}
+
+/* Raises *revision over revisions that certainly have nothing for the watch. */
+static enum err skip_unchanged(struct view *v, const struct kv_watch *w, uint64_t *revision)
+{
+	struct probe p = {
+		.window = v->window, .since = *revision, .until = window_extent(v->window).newest
+	};
+	struct reader r = reader_of(w->keys);
+	struct buf end = { 0 };
+	struct kv_keys k;
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && kv_keys_get(&r, &k) && probe_goes_on(&p)) {
+		p.range = range_of((enum kv_scope)k.scope, k.key, k.to, &end);
+		e = table_scan(v->table, TABLE_KEYS, p.range.from, probe_key, &p);
+		probe_deleted(&p, &v->room);
+	}
+	v->scanned_bytes += p.bytes;
+	if (p.until > *revision)
+		*revision = p.until;
+	buf_free(&end);
+	return e;
+}
+
+enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_t bytes, struct buf *out)
+{
+	uint64_t newest = window_extent(v->window).newest, done, undos_most;
+	uint64_t read_most = window_read_bytes(v->window) + READ_BYTES_MAX;
+	struct reader r = reader_of(encoded);
+	struct event_piece p;
+	struct kv_watch watch;
+	enum err e = ERR_OK;
+
+	kv_watch_get(&r, &watch);
+	if (watch.revision == 0)
+		watch.revision = newest;
+	if (watch.revision < floor)
+		return ERR_COMPACTED;
+	undos_most = v->undos + (bytes == 0 ? 0 : COMPARISONS_MAX / watch_count_ranges(&watch));
+	p = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, out);
+	done = watch.revision;
+	if (bytes > 0 && watched_table(&watch) == TABLE_KEYS)
+		e = skip_unchanged(v, &watch, &done);
+	while (e == ERR_OK && !p.full && done < newest && v->undos < undos_most &&
+	       window_read_bytes(v->window) < read_most)
+		e = offer_revision(&p, v, ++done);
+	piece_end(&p, done);
+	return e;
+}

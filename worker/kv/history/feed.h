@@ -1,0 +1,24 @@
+#ifndef WORKER_KV_HISTORY_FEED_H
+#define WORKER_KV_HISTORY_FEED_H
+
+#include "worker/kv/kv.h"
+
+/* A copy of the changes of keys and locks that some entries have made, on its way from the state lane to the watches. It has all keys,
+ * but only the first few MiB of records. Zeroed memory is an empty feed. */
+struct feed {
+	uint64_t first, last; /* the revisions that it has; 0: none */
+	size_t count;
+	struct buf offsets, changes;
+};
+
+void feed_free(struct feed *f);
+/* Adds the changes of the entry after which the state has this revision. */
+void feed_add(struct feed *f, uint64_t revision, const struct kv_changes *changes);
+/* Borrows the key of a change. */
+struct bytes feed_key(const struct feed *f, size_t i);
+/* Appends a kv_events of about `bytes` for a watch that wants nothing outside the changes `from` to `to`, both included. If
+ * it ends before f->last, the rest must be read from the window. */
+void feed_read(const struct feed *f, size_t from, size_t to, const struct kv_watch *watch, size_t bytes,
+    struct buf *out);
+
+#endif

@@ -1,0 +1,151 @@
+#include "worker/kv/history/view.h"
+
+void view_fini(struct view *v)
+{
+	buf_free(&v->record);
+	buf_free(&v->extra);
+	buf_free(&v->room);
+}
+
+void view_present(struct view *v, struct kv_changes *changes)
+{
+	v->changes = changes;
+	v->revision = 0;
+}
+
+void view_past(struct view *v, uint64_t revision)
+{
+	v->changes = NULL;
+	v->revision = revision;
+}
+
+static enum err rewind_record(struct view *v, struct bytes key, struct bytes *record)
+{
+	uint64_t read_before = window_read_bytes(v->window);
+	enum err e = window_rewind(v->window, v->revision, key, record, &v->undos);
+
+	v->scanned_bytes += window_read_bytes(v->window) - read_before;
+	return e;
+}
+
+/* Turns the written record of a key into the one that the view shows. Empty bytes stand for "absent". */
+static enum err adjust_record(struct view *v, enum kv_table table, struct bytes key, struct bytes *record)
+{
+	struct kv_change change;
+
+	if (v->revision != 0)
+		return rewind_record(v, key, record);
+	if (v->changes != NULL && changes_find(v->changes, table, key, &change))
+		*record = change.new_record;
+	return ERR_OK;
+}
+
+enum err view_get(struct view *v, enum kv_table table, struct bytes key, struct bytes *record)
+{
+	enum err e;
+
+	buf_clear(&v->record);
+	if ((e = table_get(v->table, table, key, &v->record)) != ERR_OK && e != ERR_NOT_FOUND)
+		return e;
+	*record = buf_bytes(&v->record);
+	v->scanned_bytes += record->size;
+	if ((e = adjust_record(v, table, key, record)) != ERR_OK)
+		return e;
+	return record->size == 0 ? ERR_NOT_FOUND : ERR_OK;
+}
+
+/* A scan merges the keys of the table with extra keys, which the table may lack: those that the entry has changed, or
+ * those that the window has seen deleted. view->extra is the next extra key; empty: there is none. */
+struct scan {
+	struct view *view;
+	enum kv_table table;
+	struct range range;
+	bool reverse, stopped;
+	bool (*visit)(void *arg, struct bytes key, struct bytes record);
+	void *arg;
+	enum err e;
+};
+
+/* Copies the key, because a change by `visit` may move the list of changes. */
+static void next_extra(struct scan *s)
+{
+	struct view *v = s->view;
+	struct range rest = range_after(s->range, buf_bytes(&v->extra), s->reverse, &v->room);
+	struct bytes key;
+	bool found = v->revision != 0 ? window_find_deleted(v->window, rest, s->reverse, &key)
+				      : v->changes != NULL &&
+					    changes_find_in(v->changes, s->table, rest, s->reverse, &key);
+
+	buf_clear(&v->extra);
+	if (found)
+		buf_append(&v->extra, key);
+}
+
+static void visit_key(struct scan *s, struct bytes key, struct bytes record)
+{
+	struct view *v = s->view;
+
+	v->scanned_bytes += key.size + record.size;
+	if ((s->e = adjust_record(v, s->table, key, &record)) != ERR_OK)
+		s->stopped = true;
+	else if (record.size > 0 || v->revision != 0)
+		s->stopped = !s->visit(s->arg, key, record);
+	else
+		v->hidden++;
+	if (bytes_equal(key, buf_bytes(&v->extra)))
+		next_extra(s);
+}
+
+/* Visits the extra keys that come before `key`, or all of them if it is NULL. */
+static void visit_extras(struct scan *s, const struct bytes *key)
+{
+	while (!s->stopped && s->view->extra.size > 0) {
+		struct bytes extra = buf_bytes(&s->view->extra);
+
+		if (key != NULL &&
+		    (s->reverse ? bytes_compare(*key, extra) : bytes_compare(extra, *key)) >= 0)
+			return;
+		visit_key(s, extra, (struct bytes){ NULL, 0 });
+	}
+}
+
+static bool on_view_record(void *arg, struct bytes key, struct bytes record)
+{
+	struct scan *s = arg;
+
+	if (!range_has(s->range, key))
+		return false;
+	visit_extras(s, &key);
+	if (!s->stopped)
+		visit_key(s, key, record);
+	return !s->stopped;
+}
+
+enum err view_scan(struct view *v, enum kv_table table, struct range range, bool reverse,
+    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
+{
+	struct scan s = {
+		.view = v, .table = table, .range = range, .reverse = reverse, .visit = visit, .arg = arg
+	};
+	enum err e;
+
+	buf_clear(&v->extra);
+	next_extra(&s);
+	e = reverse ? table_scan_back(v->table, table, range.to, on_view_record, &s)
+		    : table_scan(v->table, table, range.from, on_view_record, &s);
+	if (e != ERR_OK)
+		return e;
+	visit_extras(&s, NULL);
+	return s.e;
+}
+
+enum err view_count(struct view *v, enum kv_table table, struct range range, uint64_t *count)
+{
+	enum err e = table_count(v->table, table, range.from, range.to, count);
+
+	if (e == ERR_OK && v->revision != 0)
+		*count -= (uint64_t)window_growth(v->window, v->revision, range, &v->undos);
+	else if (e == ERR_OK && v->changes != NULL)
+		*count += (uint64_t)changes_growth(v->changes, table, range);
+	return e;
+}

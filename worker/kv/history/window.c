@@ -1,0 +1,539 @@
+#include "worker/kv/history/window.h"
+
+#include <assert.h>
+#include <bsd/sys/tree.h>
+#include <stdlib.h>
+
+#include "worker/kv/history/fifo.h"
+#include "worker/kv/history/kept.h"
+#include "worker/kv/record.h"
+
+#define RING_SLOTS_LEAST 8
+#define PROBE_UNDOS_MAX 16 /* for window_unchanged_until() */
+/* After a large revision, a buffer above this size is freed instead of kept. */
+#define SPARE_BYTES_MAX ((size_t)4 * 1024 * 1024)
+/* While this much waits to be evicted, further overwrites stay in memory. */
+#define WAITING_BYTES_MAX ((size_t)64 * 1024 * 1024)
+
+/* A deletion, in the tree. Those of a revision lie right before its `struct kept`. */
+struct tombstone {
+	RB_ENTRY(tombstone) node;
+	struct bytes key;
+	uint64_t revision; /* 0: not in the tree, because its revision has deleted the same key before */
+};
+
+struct place {
+	uint64_t time_ms;
+	/* How many revisions earlier the old record was written. Only an evictable overwrite has it, so it also tells which
+	 * member of the union is in use. */
+	uint32_t back;
+	uint32_t link; /* of an evictable overwrite; as in a locator */
+	union {
+		struct kept *kept; /* if `back` is 0 */
+		struct window_spot spot; /* in the backing; until it is evicted, in `waiting` */
+	};
+};
+
+struct window {
+	uint64_t base, newest, changes, limit;
+	struct place *ring; /* by revision, modulo `slots` */
+	size_t slots; /* a power of two, or 0 */
+	struct fifo memory;
+	RB_HEAD(tombstones, tombstone) deleted;
+	struct window_backing *backing; /* NULL: all revisions are `kept` */
+	uint64_t evicted; /* the newest revision that the backing has */
+	uint64_t evictable_bytes, evicted_bytes; /* of all spots; of those in the backing */
+	uint64_t read_bytes;
+	struct buf waiting, draft;
+};
+
+static int compare_tombstones(const struct tombstone *a, const struct tombstone *b)
+{
+	int order = bytes_compare(a->key, b->key);
+
+	return order != 0 ? order : (a->revision > b->revision) - (a->revision < b->revision);
+}
+
+RB_GENERATE_INTERNAL(tombstones, tombstone, node, compare_tombstones, __attribute__((unused)) static)
+
+/* --- growing and shrinking --- */
+
+static struct place *place_at(const struct window *w, uint64_t revision)
+{
+	assert(revision > w->base && revision <= w->newest);
+	return &w->ring[revision & (w->slots - 1)];
+}
+
+static bool is_evictable(const struct place *p)
+{
+	return p->back != 0;
+}
+
+/* Finds the link of a key that this revision has written. NULL: it has not, so the state is corrupt. An overwrite is taken
+ * on trust; whoever follows a link compares the key. */
+static uint32_t *find_link(const struct window *w, uint64_t revision, struct bytes key)
+{
+	struct place *p = place_at(w, revision);
+	struct window_change written;
+	struct locator *first;
+
+	if (is_evictable(p))
+		return &p->link;
+	first = kept_find(p->kept, key, 0, &written);
+	return first != NULL ? &first->link : NULL;
+}
+
+static void resize_ring(struct window *w, size_t slots)
+{
+	struct place *ring = xreallocarray(NULL, slots, sizeof(*ring));
+
+	for (uint64_t revision = w->newest; revision > w->base; revision--)
+		ring[revision & (slots - 1)] = *place_at(w, revision);
+	free(w->ring);
+	w->ring = ring;
+	w->slots = slots;
+}
+
+void window_reset(struct window *w, uint64_t revision)
+{
+	fifo_clear(&w->memory);
+	free(w->ring);
+	buf_free(&w->waiting);
+	*w = (struct window){
+		.base = revision,
+		.newest = revision,
+		.limit = w->limit,
+		.backing = w->backing,
+		.read_bytes = w->read_bytes,
+		.draft = w->draft,
+	};
+}
+
+struct window *window_new(uint64_t revision)
+{
+	struct window *w = xcalloc(1, sizeof(*w));
+
+	window_reset(w, revision);
+	return w;
+}
+
+void window_free(struct window *w)
+{
+	if (w == NULL)
+		return;
+	window_reset(w, 0);
+	buf_free(&w->draft);
+	free(w);
+}
+
+struct window_extent window_extent(const struct window *w)
+{
+	return (struct window_extent){ w->base, w->newest, w->changes,
+		w->memory.bytes + w->evictable_bytes + w->slots * sizeof(struct place), w->evicted_bytes };
+}
+
+static size_t size_with_tombstones(const struct kept *k)
+{
+	return k->deletions * sizeof(struct tombstone) + kept_size(k);
+}
+
+static void drop_kept(struct window *w, struct kept *k)
+{
+	struct tombstone *t = (struct tombstone *)k - k->deletions;
+
+	for (uint32_t i = 0; i < k->deletions; i++)
+		if (t[i].revision != 0)
+			RB_REMOVE(tombstones, &w->deleted, &t[i]);
+	w->changes -= k->count;
+	fifo_pop(&w->memory, size_with_tombstones(k));
+}
+
+static void drop_oldest_revision(struct window *w)
+{
+	const struct place *p = place_at(w, w->base + 1);
+
+	if (is_evictable(p)) {
+		w->changes--;
+		w->evictable_bytes -= p->spot.size;
+		w->evicted_bytes -= w->base < w->evicted ? p->spot.size : 0;
+	} else {
+		drop_kept(w, p->kept);
+	}
+	if (++w->base == w->newest)
+		window_reset(w, w->newest);
+	else if (w->slots > RING_SLOTS_LEAST && w->newest - w->base < w->slots / 4)
+		resize_ring(w, w->slots / 2);
+}
+
+static void keep_window_limit(struct window *w)
+{
+	while (window_extent(w).bytes > w->limit)
+		drop_oldest_revision(w);
+}
+
+void window_set_limit(struct window *w, uint64_t bytes)
+{
+	w->limit = bytes;
+	keep_window_limit(w);
+}
+
+void window_drop_below(struct window *w, uint64_t revision)
+{
+	while (w->base < w->newest && w->base + 1 < revision)
+		drop_oldest_revision(w);
+}
+
+void window_drop_older(struct window *w, uint64_t time_ms)
+{
+	while (w->base < w->newest && window_time_ms(w, w->base + 1) < time_ms)
+		drop_oldest_revision(w);
+}
+
+/* Returns the revision that wrote the old record of a change; 0: there is no such record, or it is malformed. */
+static uint64_t writer_of_old(const struct window_change *c)
+{
+	struct record old;
+
+	return c->old_record.size > 0 && record_get(c->old_record, &old) == ERR_OK ? old.modify : 0;
+}
+
+/* Tells the revision that wrote a record of this key where that record is now: in the newest revision. */
+static void link_writer(struct window *w, uint64_t writer, struct bytes key)
+{
+	uint32_t *link = writer > w->base && writer < w->newest ? find_link(w, writer, key) : NULL;
+
+	if (link != NULL)
+		*link = (uint32_t)(w->newest - writer);
+}
+
+static void add_kept(struct window *w, struct place *p, const struct kept *head, struct bytes changes)
+{
+	struct tombstone *t = fifo_push(&w->memory, size_with_tombstones(head));
+	struct window_change c;
+
+	p->kept = kept_fill(t + head->deletions, head, changes);
+	for (struct reader r = reader_of(kept_changes(p->kept)); r.left > 0 && window_change_get(&r, &c);) {
+		if (c.kind != WINDOW_LOCK)
+			link_writer(w, writer_of_old(&c), c.key);
+		if (c.kind != WINDOW_DELETE)
+			continue;
+		*t = (struct tombstone){ .key = c.key, .revision = w->newest };
+		if (RB_INSERT(tombstones, &w->deleted, t) != NULL)
+			t->revision = 0;
+		t++;
+	}
+}
+
+/* False: the newest revision is no overwrite, or it cannot be evicted. */
+static bool add_evictable(struct window *w, struct place *p, struct bytes changes)
+{
+	struct reader r = reader_of(changes);
+	struct window_change c;
+	uint64_t writer;
+
+	if (w->backing == NULL || w->waiting.size > WAITING_BYTES_MAX)
+		return false;
+	window_change_get(&r, &c);
+	if (r.left > 0 || c.kind != WINDOW_PUT || (writer = writer_of_old(&c)) == 0 || writer >= w->newest)
+		return false;
+	/* No window has that many revisions, so the chain leaves the window either way. */
+	p->back = w->newest - writer < UINT32_MAX ? (uint32_t)(w->newest - writer) : UINT32_MAX;
+	p->spot = (struct window_spot){ (uint32_t)w->waiting.size, (uint32_t)changes.size };
+	buf_append(&w->waiting, changes);
+	w->evictable_bytes += changes.size;
+	link_writer(w, writer, c.key);
+	return true;
+}
+
+/* A larger ring that exceeds the limit would cost far more revisions than the oldest one. */
+static void make_place(struct window *w)
+{
+	if (w->slots > 0 && window_extent(w).bytes + w->slots * sizeof(struct place) > w->limit)
+		drop_oldest_revision(w);
+	else
+		resize_ring(w, w->slots == 0 ? RING_SLOTS_LEAST : w->slots * 2);
+}
+
+bool window_append(struct window *w, const struct window_revision *revision)
+{
+	struct kept head;
+	struct place *p;
+
+	if (revision->number != w->newest + 1 || !kept_measure(revision->changes, &head))
+		return false;
+	if (w->newest - w->base == w->slots)
+		make_place(w);
+	p = place_at(w, ++w->newest);
+	*p = (struct place){ .time_ms = revision->time_ms };
+	if (!add_evictable(w, p, revision->changes))
+		add_kept(w, p, &head, revision->changes);
+	w->changes += head.count;
+	keep_window_limit(w);
+	return true;
+}
+
+static void empty_buffer(struct buf *b)
+{
+	if (b->cap > SPARE_BYTES_MAX)
+		buf_free(b);
+	buf_clear(b);
+}
+
+/* Encodes the changes of keys and locks. Gives up if the window could not keep them. */
+static bool draft_changes(struct window *w, const struct kv_changes *changes)
+{
+	for (size_t i = 0; i < kv_changes_count(changes); i++) {
+		struct kv_change c = kv_changes_at(changes, i);
+		uint8_t kind = c.table == TABLE_LOCKS   ? WINDOW_LOCK
+			       : c.new_record.size == 0 ? WINDOW_DELETE
+							: WINDOW_PUT;
+
+		if (table_has_revisions(c.table))
+			window_change_put(
+			    &w->draft, &(struct window_change){ kind, c.key, c.old_record, c.new_record });
+		if (w->draft.size > w->limit || w->draft.size > WINDOW_REVISION_BYTES_MAX)
+			return false;
+	}
+	return true;
+}
+
+void window_record(struct window *w, uint64_t time_ms, const struct kv_changes *changes)
+{
+	uint64_t number = w->newest + 1;
+
+	if (!draft_changes(w, changes) ||
+	    !window_append(w, &(struct window_revision){ number, time_ms, buf_bytes(&w->draft) }))
+		window_reset(w, number);
+	empty_buffer(&w->draft);
+}
+
+/* --- evicting --- */
+
+void window_attach(struct window *w, struct window_backing *backing)
+{
+	w->backing = backing;
+}
+
+void window_evict(struct window *w, uint64_t revision, uint32_t offset)
+{
+	struct place *p;
+
+	if (revision <= w->base)
+		return;
+	assert(revision > w->evicted);
+	w->evicted = revision;
+	p = place_at(w, revision);
+	if (is_evictable(p)) {
+		p->spot.offset = offset;
+		w->evicted_bytes += p->spot.size;
+	}
+	if (revision == w->newest)
+		empty_buffer(&w->waiting);
+}
+
+void window_detach(struct window *w)
+{
+	struct window old = *w;
+	struct window_revision revision;
+
+	if (w->backing == NULL)
+		return;
+	while (old.evicted_bytes > WINDOW_RECALL_BYTES_MAX)
+		drop_oldest_revision(&old);
+	*w = (struct window){ .base = old.base, .newest = old.base, .limit = old.limit, .draft = old.draft };
+	/* The old window shrinks as the new one grows, and is freed with its last revision. */
+	while (old.base < old.newest) {
+		if (window_at(&old, old.base + 1, &revision) == ERR_OK) {
+			window_append(w, &revision);
+			drop_oldest_revision(&old);
+		}
+		if (w->newest != old.base)
+			window_reset(w, old.base);
+	}
+}
+
+/* --- reading --- */
+
+uint64_t window_read_bytes(const struct window *w)
+{
+	return w->read_bytes;
+}
+
+uint64_t window_time_ms(const struct window *w, uint64_t revision)
+{
+	return place_at(w, revision)->time_ms;
+}
+
+static enum err fetch_revision(
+    struct window *w, uint64_t revision, enum window_access access, struct window_revision *out)
+{
+	const struct place *p = place_at(w, revision);
+
+	*out = (struct window_revision){ .number = revision, .time_ms = p->time_ms };
+	if (!is_evictable(p)) {
+		out->changes = kept_changes(p->kept);
+	} else if (revision > w->evicted) {
+		out->changes = bytes_of(w->waiting.data + p->spot.offset, p->spot.size);
+	} else if (w->backing->read(w->backing, p->spot, access, out)) {
+		w->read_bytes += p->spot.size + (access == WINDOW_LOOKUP ? WINDOW_LOOKUP_BYTES : 0);
+	} else {
+		window_drop_below(w, w->evicted + 1);
+		return ERR_COMPACTED;
+	}
+	return ERR_OK;
+}
+
+enum err window_at(struct window *w, uint64_t revision, struct window_revision *out)
+{
+	return fetch_revision(w, revision, WINDOW_SCAN, out);
+}
+
+/* Finds the record that a key had before a revision that has changed it. The first change of the key has that record. */
+static enum err find_replaced(struct window *w, uint64_t revision, struct bytes key, struct bytes *record)
+{
+	const struct place *p = place_at(w, revision);
+	struct window_change c = { 0 };
+	struct window_revision r;
+
+	if (!is_evictable(p))
+		kept_find(p->kept, key, 0, &c);
+	else if (fetch_revision(w, revision, WINDOW_LOOKUP, &r) == ERR_OK)
+		c = window_first_change(r.changes);
+	else
+		return ERR_COMPACTED;
+	*record = c.old_record;
+	return bytes_equal(c.key, key) ? ERR_OK : ERR_COMPACTED;
+}
+
+enum err window_find_written(
+    struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record)
+{
+	const struct place *p = place_at(w, revision);
+	struct window_change next;
+	uint32_t later;
+
+	if (!is_evictable(p) && kept_find(p->kept, key, (uint32_t)end, &next) != NULL) {
+		*record = next.old_record;
+		return ERR_OK;
+	}
+	later = *find_link(w, revision, key);
+	return later == 0 ? ERR_NOT_FOUND : find_replaced(w, revision + later, key, record);
+}
+
+/* Returns the first tombstone at or after (key, revision), or NULL. */
+static struct tombstone *seek_tombstone(const struct window *w, struct bytes key, uint64_t revision)
+{
+	struct tombstone wanted = { .key = key, .revision = revision };
+	struct tombstones tree = w->deleted; /* the library takes no constant tree */
+
+	return RB_NFIND(tombstones, &tree, &wanted);
+}
+
+/* If the key was deleted after `revision`, goes back to before the first such deletion. From there back, the chain is
+ * unbroken. Returns the revision as of which *record is. */
+static uint64_t undo_deletion(
+    const struct window *w, uint64_t revision, struct bytes key, struct bytes *record)
+{
+	const struct tombstone *t = seek_tombstone(w, key, revision + 1);
+	struct window_change c;
+
+	if (t != NULL && bytes_equal(t->key, key)) {
+		kept_find(place_at(w, t->revision)->kept, key, 0, &c);
+		*record = c.old_record;
+		return t->revision - 1;
+	}
+	return w->newest;
+}
+
+/* Follows the chain of a key back from the revision `writer`, and returns the key's first change after `revision`. Reads no
+ * backing. 0: the chain is broken, or *undos has reached `undos_most`. */
+static uint64_t first_change_after(const struct window *w, uint64_t revision, struct bytes key,
+    uint64_t writer, uint64_t *undos, uint64_t undos_most)
+{
+	while (++*undos < undos_most) {
+		const struct place *p = place_at(w, writer);
+		struct window_change c;
+		uint64_t earlier;
+
+		if (is_evictable(p))
+			earlier = writer - p->back;
+		else if (kept_find(p->kept, key, 0, &c) == NULL || (earlier = writer_of_old(&c)) >= writer)
+			return 0;
+		if (earlier <= revision)
+			return writer;
+		writer = earlier;
+	}
+	return 0;
+}
+
+enum err window_rewind(
+    struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos)
+{
+	uint64_t known = undo_deletion(w, revision, key, record); /* *record is as of this revision */
+	uint64_t first;
+	struct record r;
+	enum err e;
+
+	assert(revision >= w->base && revision <= w->newest);
+	if (record->size == 0)
+		return ERR_OK;
+	if ((e = record_get(*record, &r)) != ERR_OK || r.modify <= revision)
+		return e;
+	if (r.create > revision) {
+		*record = (struct bytes){ NULL, 0 };
+		return ERR_OK;
+	}
+	if (r.modify > known ||
+	    (first = first_change_after(w, revision, key, r.modify, undos, UINT64_MAX)) == 0)
+		return ERR_COMPACTED;
+	return find_replaced(w, first, key, record);
+}
+
+uint64_t window_unchanged_until(
+    const struct window *w, uint64_t revision, struct bytes key, struct bytes record)
+{
+	uint64_t until = undo_deletion(w, revision, key, &record), undos = 0, first;
+	struct record r;
+
+	if (record.size == 0)
+		return until;
+	if (record_get(record, &r) != ERR_OK || r.modify > until)
+		return revision;
+	if (r.modify <= revision)
+		return until;
+	first = first_change_after(w, revision, key, r.modify, &undos, PROBE_UNDOS_MAX);
+	return first == 0 ? revision : first - 1;
+}
+
+/* Returns the last tombstone before the end of a range, or NULL. */
+static struct tombstone *last_tombstone(const struct window *w, struct range range)
+{
+	struct tombstone *beyond = range.to.size == 0 ? NULL : seek_tombstone(w, range.to, 0);
+	struct tombstones tree = w->deleted;
+
+	return beyond == NULL ? RB_MAX(tombstones, &tree) : RB_PREV(tombstones, &tree, beyond);
+}
+
+bool window_find_deleted(const struct window *w, struct range range, bool reverse, struct bytes *key)
+{
+	const struct tombstone *t = reverse ? last_tombstone(w, range) : seek_tombstone(w, range.from, 0);
+
+	if (t == NULL)
+		return false;
+	*key = t->key;
+	return range_has(range, t->key);
+}
+
+int64_t window_growth(const struct window *w, uint64_t revision, struct range range, uint64_t *undos)
+{
+	int64_t growth = 0;
+
+	for (uint64_t later = revision + 1; later <= w->newest; later++) {
+		const struct place *p = place_at(w, later);
+
+		if (!is_evictable(p) && (p->kept->creations > 0 || p->kept->deletions > 0))
+			growth += kept_growth(p->kept, range);
+		*undos += is_evictable(p) ? 1 : p->kept->count;
+	}
+	return growth;
+}

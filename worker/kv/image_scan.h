@@ -1,9 +1,0 @@
-#ifndef WORKER_KV_IMAGE_SCAN_H
-#define WORKER_KV_IMAGE_SCAN_H
-
-#include "worker/kv/image.h"
-
-/* Keeps the old record for the image. kv_write_changes() calls it before it makes a change. */
-void image_scan_put_aside(struct image_scan *s, const struct kv_change *change);
-
-#endif

@@ -1,0 +1,111 @@
+#include "worker/kv/lease/expiry.h"
+
+#include "worker/kv/lease/leases.h"
+#include "worker/kv/lease/locks.h"
+
+/* Of one STEP_EXPIRE. Writes wait behind it. Like every constant of apply, it can change only with a feature level. */
+#define DEADLINES_MAX 512
+
+bool expiry_is_entry_full(const struct run *r)
+{
+	return r->ended >= KV_PART_KEYS_MAX || r->ended_bytes >= KV_PART_BYTES_MAX;
+}
+
+/* Returns the size of the key and its value. */
+static size_t end_key(struct run *r, struct bytes key, bool detaches)
+{
+	struct record record;
+
+	if (!run_read_record(r, TABLE_KEYS, key, &record))
+		return 0;
+	record.lease = 0;
+	if (detaches)
+		run_write_version(r, TABLE_KEYS, key, record);
+	else
+		run_delete(r, TABLE_KEYS, key);
+	return key.size + record.value.size;
+}
+
+/* True: none is left. */
+static bool end_attached_keys(struct run *r, uint64_t id, const struct lease_record *lease, uint64_t *count)
+{
+	struct row_list list =
+	    rows_list(r, (struct row){ .kind = ROW_ATTACHED, .number = id }, KV_PART_KEYS_MAX);
+	size_t bytes = 0;
+	struct row row;
+	bool all;
+
+	for (; bytes < KV_PART_BYTES_MAX && rows_next(&list, &row); ++*count) {
+		bytes += end_key(r, row.name, (lease->flags & LEASE_DETACHES) != 0);
+		/* Even if a corrupt state lacks the key, the lease must come to its end. */
+		row_delete(r, row);
+	}
+	r->ended += *count;
+	r->ended_bytes += bytes;
+	all = !rows_remain(&list);
+	buf_free(&list.keys);
+	return all;
+}
+
+/* Marks the lease as ended if it was made for one of the locks. True: no claim is left. */
+static bool drop_claims(struct run *r, uint64_t id, struct lease_record *lease, size_t most)
+{
+	struct row_list list = rows_list(r, (struct row){ .kind = ROW_CLAIM, .number = id }, most);
+	struct row row;
+
+	for (; rows_next(&list, &row); r->ended++)
+		if (claim_drop(r, row, (lease->flags & LEASE_UNCLEAN) != 0))
+			lease->flags |= LEASE_ENDED;
+	buf_free(&list.keys);
+	return !list.more;
+}
+
+uint64_t expiry_end_lease(struct run *r, uint64_t id, struct lease_record lease)
+{
+	uint64_t count = 0;
+
+	lease.flags |= LEASE_ENDED;
+	/* The locks go last, so that the next holder finds no key of this one. */
+	if (!expiry_is_entry_full(r) && end_attached_keys(r, id, &lease, &count) &&
+	    drop_claims(r, id, &lease, KV_PART_KEYS_MAX))
+		row_delete(r, lease_row(id));
+	else
+		lease_update(r, id, lease);
+	return count;
+}
+
+enum err step_expire(struct run *r)
+{
+	struct row_list list = rows_list(r, (struct row){ .kind = ROW_DUE }, DEADLINES_MAX);
+	size_t bytes = 0;
+	struct row due;
+
+	/* Log time is rounded down, so a deadline has passed only in the millisecond after it. */
+	while (bytes < KV_PART_BYTES_MAX && rows_next(&list, &due) && due.number < r->time_ms) {
+		struct row deadline = row_of_key(due.name);
+
+		if (deadline.kind == ROW_KEY_DEADLINE)
+			bytes += end_key(r, deadline.name, false);
+		else if (deadline.kind == ROW_DELAY_DEADLINE)
+			lock_end_delay(r, deadline.name);
+		else
+			claim_drop(r, (struct row){ ROW_CLAIM, deadline.number, deadline.name }, false);
+		/* As above: in a corrupt state the row would stay due for ever. */
+		row_delete(r, due);
+	}
+	buf_free(&list.keys);
+	return r->error;
+}
+
+uint64_t expiry_restart_next(struct run *r, uint64_t after)
+{
+	uint64_t id = rows_next_number(r, lease_row(after));
+	struct lease_record lease;
+
+	if (!lease_read(r, id, &lease))
+		return 0;
+	drop_claims(r, id, &lease, SIZE_MAX);
+	if (lease.until_ms != 0 || (lease.flags & LEASE_ENDED) != 0)
+		lease_update(r, id, lease);
+	return id;
+}

@@ -1,0 +1,142 @@
+#include "worker/kv/lease/lease_steps.h"
+
+#include "worker/kv/lease/expiry.h"
+#include "worker/kv/hash.h"
+#include "worker/kv/lease/leases.h"
+#include "worker/kv/lease/timers.h"
+
+/* The result of a write must be the same on all nodes, and only the leader has timers. */
+static void tell_lease(struct run *r, uint64_t id, const struct lease_record *lease)
+{
+	struct kv_lease told = { id, lease->ttl_ms, lease_life_ms(lease),
+		(lease->flags & LEASE_DETACHES) != 0 };
+
+	if (r->changes == NULL)
+		told.left_ms = timers_left(r->kv->timers, timers_deadline(r->kv->timers, id, lease));
+	kv_lease_put(r->out, &told);
+}
+
+/* Ids are scattered, so that they do not meet those that clients choose, and a mistyped id names no other lease. */
+static uint64_t choose_lease_id(struct run *r)
+{
+	struct lease_record other;
+	uint8_t seed[24];
+	uint64_t id;
+
+	wire_store_u64(seed, r->index);
+	wire_store_u64(seed + 8, r->time_ms);
+	do {
+		wire_store_u64(seed + 16, r->ids_tried++);
+		id = hash_bytes(bytes_of(seed, sizeof(seed))).low & KV_LEASE_ID_MAX;
+	} while (id == 0 || lease_read(r, id, &other));
+	return id;
+}
+
+enum err step_grant(struct run *r, const struct kv_step *s)
+{
+	struct lease_record lease = { .ttl_ms = s->ttl_ms,
+		.flags = (s->options & KV_DETACH) != 0 ? LEASE_DETACHES : 0 };
+	uint64_t id = s->lease != 0 ? s->lease : choose_lease_id(r);
+
+	lease_create(r, id, lease.ttl_ms, lease.flags);
+	tell_lease(r, id, &lease);
+	return r->error;
+}
+
+enum err step_renew(struct run *r, const struct kv_step *s)
+{
+	struct lease_record lease;
+
+	if (!lease_require(r, s->lease, &lease))
+		return r->error;
+	if (r->changes != NULL)
+		lease_update(r, s->lease, lease);
+	else
+		run_ok(r, timers_renew(r->kv->timers, s->lease, &lease));
+	tell_lease(r, s->lease, &lease);
+	return r->error;
+}
+
+/* If the lease was written after the leader decided, its time has begun again, or it is a new lease with the same id. If
+ * the entry is full, the leader proposes the end again. */
+static bool is_still_due(struct run *r, const struct kv_step *s, struct lease_record *lease)
+{
+	return !expiry_is_entry_full(r) && lease_read(r, s->lease, lease) && lease->written == s->number;
+}
+
+enum err step_revoke(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	struct lease_record lease;
+
+	if (s->number == 0 ? !lease_require(r, s->lease, &lease) : !is_still_due(r, s, &lease))
+		return r->error;
+	if (!run_ok(r, permit_lease(&r->permit, lease.owner)))
+		return r->error;
+	if ((s->options & KV_UNCLEAN) != 0 && (lease.flags & LEASE_ENDED) == 0)
+		lease.flags |= LEASE_UNCLEAN;
+	said->count = expiry_end_lease(r, s->lease, lease);
+	said->more = lease_read(r, s->lease, &lease);
+	return r->error;
+}
+
+/* Either right allows the caller to learn the name of a key. */
+static uint64_t count_hidden_keys(struct run *r, uint64_t lease)
+{
+	struct coverage shown;
+	uint64_t hidden;
+
+	if (r->permit.limited == NULL)
+		return 0;
+	shown = coverage_of(r->permit.limited->is.grants, REALM_KEYS, RIGHT_READ | RIGHT_WRITE);
+	hidden = rows_count(r, (struct row){ .kind = ROW_ATTACHED, .number = lease });
+	for (size_t i = 0; i < shown.count; i++) {
+		hidden -= rows_count(r, (struct row){ ROW_ATTACHED, lease, shown.ranges[i].from });
+		if (shown.ranges[i].to.size > 0)
+			hidden += rows_count(r, (struct row){ ROW_ATTACHED, lease, shown.ranges[i].to });
+	}
+	coverage_free(&shown);
+	return hidden;
+}
+
+enum err step_get_lease(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	size_t start = r->out->size;
+	struct lease_record lease;
+	struct row_list list;
+	struct row row;
+
+	if (!lease_require(r, s->lease, &lease))
+		return r->error;
+	/* If only this page were judged, a client could spell a hidden key by trying values of `after`. */
+	if (!run_ok(r, permit_lease_keys(&r->permit, count_hidden_keys(r, s->lease))))
+		return r->error;
+	tell_lease(r, s->lease, &lease);
+	list = rows_list(r, (struct row){ ROW_ATTACHED, s->lease, s->after }, run_page_keys(r, s));
+	for (; r->out->size - start < r->limits->page_bytes && rows_next(&list, &row); said->count++)
+		kv_record_put(r->out, &(struct kv_record){ .key = row.name });
+	said->more = rows_remain(&list);
+	buf_free(&list.keys);
+	return r->error;
+}
+
+enum err step_list_leases(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	struct row_list list = rows_list(
+	    r, lease_row(s->lease), r->permit.limited == NULL ? run_page_keys(r, s) : KV_PAGE_SKIPS_MAX);
+	struct lease_record lease;
+	struct row row = { 0 };
+	bool shown = true;
+
+	while (said->count < run_page_keys(r, s) && rows_next(&list, &row)) {
+		shown =
+		    lease_is_alive(r, row.number, &lease) && permit_lease(&r->permit, lease.owner) == ERR_OK;
+		if (shown)
+			tell_lease(r, row.number, &lease);
+		said->count += shown;
+	}
+	said->more = rows_remain(&list);
+	if (said->more && !shown)
+		kv_lease_put(r->out, &(struct kv_lease){ .id = row.number });
+	buf_free(&list.keys);
+	return r->error;
+}

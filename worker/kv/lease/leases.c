@@ -1,0 +1,62 @@
+#include "worker/kv/lease/leases.h"
+
+struct row lease_row(uint64_t id)
+{
+	return (struct row){ .kind = ROW_LEASE, .number = id };
+}
+
+bool lease_read(struct run *r, uint64_t id, struct lease_record *out)
+{
+	struct bytes encoded;
+
+	return row_read(r, lease_row(id), &encoded) && run_ok(r, lease_record_get(encoded, out));
+}
+
+bool lease_is_alive(struct run *r, uint64_t id, struct lease_record *out)
+{
+	return lease_read(r, id, out) && (out->flags & LEASE_ENDED) == 0;
+}
+
+bool lease_require(struct run *r, uint64_t id, struct lease_record *out)
+{
+	if (!lease_is_alive(r, id, out))
+		return run_ok(r, ERR_NO_LEASE);
+	/* A client must not lose the leases that it made before it got a token. */
+	return out->owner == 0 || run_ok(r, permit_lease(&r->permit, out->owner));
+}
+
+uint64_t lease_life_ms(const struct lease_record *lease)
+{
+	/* If the waiter's node dies, the waiter must not stay in line for hours. */
+	if ((lease->flags & LEASE_WAITS) != 0 && lease->ttl_ms > KV_WAITING_TTL_MS_MAX)
+		return KV_WAITING_TTL_MS_MAX;
+	return lease->ttl_ms;
+}
+
+static void write_lease(struct run *r, uint64_t id, struct lease_record lease, uint64_t slack_ms)
+{
+	lease.written = r->index;
+	lease.until_ms = lease_life_ms(&lease) < KV_LONG_LEASE_MS ? 0 : r->time_ms + lease.ttl_ms + slack_ms;
+	buf_clear(&r->kv->scratch);
+	lease_record_put(&r->kv->scratch, &lease);
+	row_write(r, lease_row(id), buf_bytes(&r->kv->scratch));
+}
+
+void lease_create(struct run *r, uint64_t id, uint64_t ttl_ms, uint64_t flags)
+{
+	struct lease_record other;
+
+	if (lease_read(r, id, &other))
+		run_ok(r, ERR_LEASE_EXISTS);
+	else if (rows_count(r, lease_row(0)) >= KV_LEASES_MAX)
+		run_ok(r, budget_exceed(&r->budget, BOUND_LEASES));
+	else /* without slack, because many long leases are never renewed */
+		write_lease(r, id,
+		    (struct lease_record){ .ttl_ms = ttl_ms, .owner = r->caller.principal, .flags = flags },
+		    0);
+}
+
+void lease_update(struct run *r, uint64_t id, struct lease_record lease)
+{
+	write_lease(r, id, lease, KV_LONG_LEASE_SLACK_MS);
+}

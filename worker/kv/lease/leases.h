@@ -1,0 +1,23 @@
+#ifndef WORKER_KV_LEASE_LEASES_H
+#define WORKER_KV_LEASE_LEASES_H
+
+#include "worker/kv/lease/rows.h"
+
+/* The records of leases. Each write of a record gives the lease its whole time to live again (timers.h). */
+
+struct row lease_row(uint64_t id);
+/* Also finds a lease that has ended, but is not removed yet. */
+bool lease_read(struct run *r, uint64_t id, struct lease_record *out);
+bool lease_is_alive(struct run *r, uint64_t id, struct lease_record *out);
+/* The same, but if it is not, the txn fails with ERR_NO_LEASE. It also fails if the caller may not use the lease. */
+bool lease_require(struct run *r, uint64_t id, struct lease_record *out);
+
+/* `flags` is an enum lease_flag. The txn may fail with ERR_LEASE_EXISTS or ERR_TOO_LARGE. */
+void lease_create(struct run *r, uint64_t id, uint64_t ttl_ms, uint64_t flags);
+/* Writes the record of an existing lease. */
+void lease_update(struct run *r, uint64_t id, struct lease_record lease);
+
+/* The time to live that is in force. */
+uint64_t lease_life_ms(const struct lease_record *lease);
+
+#endif
