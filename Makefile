@@ -134,8 +134,8 @@ $(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART),$$(XXHASH_LIBS) -
 $(call program,$(1),tests/raft-script,$(SOURCES_raft) $(filter worker/raft/%,$(HEART)),)
 $(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)
 $(call program,$(1),linear,$(SOURCES_linear),)
-$(call program,$(1),etc/print_conf,etc/print_conf.c,)
-$(call program,$(1),etc/print_man,etc/print_man.c,)
+$(call program,$(1),tools/print_conf,tools/print_conf.c,)
+$(call program,$(1),tools/print_man,tools/print_man.c,)
 $(call program,$(1),tests/bench/ipc,tests/bench/ipc.c,$$(EVENT_LIBS) $$(NNG_LIBS))
 $(call program,$(1),tests/nemesis/delay,tests/nemesis/delay.c,-lnetfilter_queue)
 $(call program,$(1),tests/system/tool/rot,tests/system/tool/rot.c $(filter worker/kv/%,$(HEART)) $(wildcard worker/store/*.c),$$(DB_LIBS) $$(XXHASH_LIBS))
@@ -332,16 +332,16 @@ build/holdfast-cluster.7: SUMMARY = runbooks, and how to operate a cluster of Ho
 build/holdfast-cluster.7: docs/RUNBOOKS.md docs/OPERATIONS.md
 build/holdfast-http.7: SUMMARY = the HTTP API of Holdfast
 build/holdfast-http.7: docs/HTTP.md docs/LOCKS.md docs/ACCESS.md
-$(OVERVIEWS): build/%.7: docs/print_man
+$(OVERVIEWS): build/%.7: tools/print_man
 	@$(PACKAGES) lowdown
-	@echo "  GEN  $@"; mkdir -p $(@D); docs/print_man $* '$(SUMMARY)' $(filter %.md,$^) >$@
+	@echo "  GEN  $@"; mkdir -p $(@D); tools/print_man $* '$(SUMMARY)' $(filter %.md,$^) >$@
 check system install: $(OVERVIEWS)
 
-etc/holdfast.conf: build/etc/print_conf
-	@build/etc/print_conf >$@
+etc/holdfast.conf: build/tools/print_conf
+	@build/tools/print_conf >$@
 
-docs/holdfast.conf.5 docs/holdfastd.8: build/etc/print_man
-	@build/etc/print_man $(subst .,,$(suffix $@)) >$@
+docs/holdfast.conf.5 docs/holdfastd.8: build/tools/print_man
+	@build/tools/print_man $(subst .,,$(suffix $@)) >$@
 
 docs/holdfastctl.1: build/holdfastctl
 	@$< --config /dev/null manual >$@
@@ -350,7 +350,7 @@ docs/holdfastctl.1: build/holdfastctl
 generate: docs/holdfastctl.1 etc/holdfast.conf docs/holdfast.conf.5 docs/holdfastd.8 ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
 
 .PHONY: tidy
-tidy: build/holdfastctl build/etc/print_conf build/etc/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting
+tidy: build/holdfastctl build/tools/print_conf build/tools/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting
 	@tests/run tidy
 
 .PHONY: format

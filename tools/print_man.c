@@ -145,7 +145,7 @@ static void print_values(void)
 static void print_5(void)
 {
 	fputs(
-	    ".\\\" Made from common/option.def by etc/print_man.c (make generate).\n"
+	    ".\\\" Made from common/option.def by tools/print_man.c (make generate).\n"
 	    ".TH HOLDFAST.CONF 5 \"\" holdfast \"File formats\"\n"
 	    ".SH NAME\n"
 	    "holdfast.conf \\- the configuration of a node of Holdfast\n"
@@ -231,7 +231,7 @@ static void print_other_names(bool wanted_flags)
 
 static void print_8_beginning(void)
 {
-	fputs(".\\\" Made from common/option.def and common/flag.def by etc/print_man.c (make generate).\n"
+	fputs(".\\\" Made from common/option.def and common/flag.def by tools/print_man.c (make generate).\n"
 	      ".TH HOLDFASTD 8 \"\" holdfast \"System administration\"\n"
 	      ".SH NAME\n"
 	      "holdfastd \\- a node of a replicated key-value store\n"
