@@ -329,9 +329,9 @@ deb-check: build/holdfast-load build/linear ## the packages of the last commit i
 
 OVERVIEWS = build/holdfast-cluster.7 build/holdfast-http.7
 build/holdfast-cluster.7: SUMMARY = runbooks, and how to operate a cluster of Holdfast
-build/holdfast-cluster.7: docs/RUNBOOKS.md docs/OPERATIONS.md
+build/holdfast-cluster.7: $(patsubst %,docs/%.md,RUNBOOKS OPERATIONS CLUSTER MONITORING BACKUP STORAGE PROXIES UPGRADING)
 build/holdfast-http.7: SUMMARY = the HTTP API of Holdfast
-build/holdfast-http.7: docs/HTTP.md docs/LOCKS.md docs/ACCESS.md
+build/holdfast-http.7: $(patsubst %,docs/%.md,HTTP KEYS TRANSACTIONS WATCHES LOCKS ACCESS ADMIN)
 $(OVERVIEWS): build/%.7: tools/print_man
 	@$(PACKAGES) lowdown
 	@echo "  GEN  $@"; mkdir -p $(@D); tools/print_man $* '$(SUMMARY)' $(filter %.md,$^) >$@

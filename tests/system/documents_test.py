@@ -16,7 +16,7 @@ import requests
 from documents import examples, read, section
 from nodes import wait_until
 
-DOCUMENTS = ["README.md", "docs/HTTP.md", "docs/LOCKS.md", "docs/ACCESS.md"]
+DOCUMENTS = ["README.md"] + [f"docs/{page}.md" for page in ("KEYS", "TRANSACTIONS", "WATCHES", "HTTP", "ADMIN", "LOCKS", "ACCESS")]
 
 # What is another in each run, by what stands before it; what an expected output may have in its place.
 VARIES = re.compile(
@@ -124,8 +124,8 @@ def test_http_md_describes_every_field_of_a_status_and_no_other(nodes):
     n = nodes.node("n1").start()
     requests.put(n.url + "/v1/kv/a", data=b"1", timeout=30).raise_for_status()
     status = requests.get(n.url + "/v1/status", timeout=30).json()
-    assert first_column(section(read("docs/HTTP.md"), "GET /v1/status")) == set(status)
-    assert first_column(section(read("docs/HTTP.md"), "GET /v1/members")) == {*status["members"][0], "lag_why"}
+    assert first_column(section(read("docs/ADMIN.md"), "GET /v1/status")) == set(status)
+    assert first_column(section(read("docs/ADMIN.md"), "GET /v1/members")) == {*status["members"][0], "lag_why"}
 
 
 def test_http_md_has_every_error_that_a_client_may_get():

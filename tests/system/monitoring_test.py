@@ -115,7 +115,7 @@ class Prometheus:
     """Configured as the document says, but faster."""
 
     def __init__(self, cluster, place):
-        conf = yaml.safe_load(re.search(r"(?s)```yaml\n(.*?)```", section(read("docs/OPERATIONS.md"), "Dashboard and alerts"))[1])
+        conf = yaml.safe_load(re.search(r"(?s)```yaml\n(.*?)```", section(read("docs/MONITORING.md"), "Dashboard and alerts"))[1])
         conf["scrape_configs"][0] |= {"scrape_interval": "1s", "static_configs": [{"targets": [n.http for n in cluster]}]}
         (place / "prometheus.yml").write_text(yaml.dump(conf | {"global": {"evaluation_interval": "1s"}}))
         shutil.copy(ALERTS, place)
