@@ -21,7 +21,7 @@ DOCUMENTS = ["README.md"] + [f"docs/{page}.md" for page in ("KEYS", "TRANSACTION
 # What is another in each run, by what stands before it; what an expected output may have in its place.
 VARIES = re.compile(
     r"(?P<revision>(?<=\"revision\":)\d+|(?<=\"revision\": )\d+|(?<=ETag: \")\d+|(?<=token\":)[1-9]\d*)"
-    r"|(?P<number>(?<=\nid: )\d+|(?<=\"present\":)\d+|(?<=\"left\":\")\d+|(?<=TTL: )\d+|(?<=\"lease\":\")\d{19}|"
+    r"|(?P<number>(?<=\nid: )\d+|(?<=\"id\":\")\d+|(?<=\"present\":)\d+|(?<=\"left\":\")\d+|(?<=TTL: )\d+|(?<=\"lease\":\")\d{19}|"
     r"(?<=\"oldest\":)\d+|(?<=\"create\":)\d+|(?<=\"modify\":)\d+|(?<=\"term\": )\d+|(?<=Revision: )\d+|(?<=-Length: )\d+)"
     r"|(?P<date>(?<=Date: ).*)"
     r"|(?P<id>\b[0-9a-f]{16}(?:-\d+)?\b)"
