@@ -21,6 +21,7 @@ TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-r
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
+LINT_PACKAGES = python3 git clang-tidy flake8 mypy shellcheck eslint
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git nginx etcd-server golang-go golang-etcd-server-dev \
 	linux-perf libdevel-nytprof-perl
@@ -214,7 +215,7 @@ all: $(filter build/holdfastd build/holdfast-worker build/holdfastctl,$(PROGRAMS
 
 .PHONY: help
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z][a-z-]*:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+	@awk -F ':.*## ' '/^[a-z][a-z_.-]*:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 .PHONY: configure
 configure: ## makes ./configure, for other paths or another compiler; `make` keeps its arguments
@@ -224,11 +225,12 @@ configure: ## makes ./configure, for other paths or another compiler; `make` kee
 deps: ## installs the Debian packages that the build needs, and with `make deps TARGET` those of that target
 	@$(PACKAGES) $(BUILD_PACKAGES)
 
-.PHONY: packages-test packages-nspawn packages-tidy packages-bench packages-demo packages-fuzz packages-browser
+.PHONY: packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser
 packages-test: ; @$(PACKAGES) $(TEST_PACKAGES)
 packages-nspawn: ; @$(PACKAGES) $(NSPAWN_PACKAGES)
 packages-browser: ; @$(PACKAGES) $(BROWSER_PACKAGES)
 packages-tidy: ; @$(PACKAGES) $(TIDY_PACKAGES)
+packages-lint: ; @$(PACKAGES) $(LINT_PACKAGES)
 packages-bench: ; @$(PACKAGES) $(BENCH_PACKAGES)
 packages-demo: ; @$(PACKAGES) $(DEMO_PACKAGES)
 # Without them it goes on with what there is.
@@ -244,8 +246,8 @@ check system: | $(if $(shell command -v prometheus >/dev/null && command -v prom
 UNIT := $(UNIT_build) $(UNIT_build/asan)
 
 .PHONY: check
-check: $(PROGRAMS_build) $(PROGRAMS_build/asan) $(PRELOADS) $(UNIT) $(FUZZ_build/asan) | packages-nspawn packages-browser packages-tidy ## every test of every kind, with one summary
-	@tests/run
+check: $(PROGRAMS_build) $(PROGRAMS_build/asan) $(PRELOADS) $(UNIT) $(FUZZ_build/asan) compile_commands.json | packages-nspawn packages-browser packages-tidy packages-lint ## every test of every kind, with one summary
+	@FILES= tests/run
 
 .PHONY: unit
 unit: $(UNIT) | packages-test ## the unit tests, in both builds; T=name for those of one module
@@ -353,6 +355,14 @@ generate: docs/holdfastctl.1 etc/holdfast.conf docs/holdfast.conf.5 docs/holdfas
 tidy: build/holdfastctl build/tools/print_conf build/tools/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting
 	@tests/run tidy
 
+.PHONY: lint
+lint: compile_commands.json | packages-lint ## clang-tidy, flake8, mypy, shellcheck and eslint on all but the older files; FILES='a b' for some files or folders
+	@tests/run lint
+
+compile_commands.json: always build/commit build/ui_files.def ## how each source is compiled, for clangd and clang-tidy; it compiles nothing
+	@$(PACKAGES) python3
+	@tools/compile_commands $(call below,common ctl daemon tests tools worker) >$@
+
 .PHONY: format
 format: packages-tidy ## formats the C sources in place
 	@clang-format -i $(filter-out build/%,$(wildcard */*.[ch] */*/*.[ch] */*/*/*.[ch]))
@@ -407,7 +417,7 @@ uninstall: ## out of DESTDIR; configuration and data stay
 
 .PHONY: clean
 clean: ## removes what make made; the arguments of ./configure are kept
-	rm -rf build config.mk config.h config.log config.status configure configure~ autom4te.cache
+	rm -rf build compile_commands.json config.mk config.h config.log config.status configure configure~ autom4te.cache
 
 .PHONY: distclean
 distclean: clean ## forgets the arguments of ./configure, too

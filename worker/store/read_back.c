@@ -51,6 +51,7 @@ static bool must_be_on_device(const struct environment *s, const void *page)
 {
 	const DB_LSN *changed = page;
 
+	/* NOLINTNEXTLINE(clang-analyzer-core.Undefined*): it assumes that handles_fail() may return ERR_OK. */
 	return ((uint64_t)changed->file << 32 | changed->offset) < s->checkpointed;
 }
 

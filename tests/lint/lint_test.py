@@ -1,0 +1,168 @@
+"""That `make lint` would say it if something were wrong. Each test has a small tree with copies of the linters' files."""
+
+import pathlib
+import re
+import shutil
+import subprocess
+
+import pytest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+COPIED = [".clang-tidy", ".eslintrc.json", ".flake8", ".gitignore", ".mypy.ini", "tests/common/checkout.py"]
+COPIED += ["tests/lint/linters.py", "tests/lint/older.py", "tests/lint/run"]
+SECONDS = 600
+
+NULL_READ = "int planted(void)\n{\n\tint *p = 0;\n\n\treturn *p;\n}\n"
+BARE_MACRO = "#define TWICE(x) x * 2\n"
+# Path: (text, the linter that must object, its rule).
+MISTAKES = {
+    "common/planted.c": (NULL_READ, "clang-tidy", "clang-analyzer-core.NullDereference"),
+    "common/planted.h": (BARE_MACRO, "clang-tidy", "bugprone-macro-parentheses"),
+    "tests/planted.py": ("print(unknown)\n", "flake8", "F821"),
+    "tests/planted": ("#!/usr/bin/python3\nimport os\n", "flake8", "F401"),
+    "tools/planted.py": ("def untyped(x):\n    return x\n", "mypy", "no-untyped-def"),
+    "tools/planted": ('#!/usr/bin/env python3\nnumber: int = "one"\n', "mypy", "assignment"),
+    "tests/planted.sh": ("#!/bin/sh\nls $1\n", "shellcheck", "SC2086"),
+    "debian/planted.postinst": ("#!/bin/sh\nls $1\n", "shellcheck", "SC2086"),
+    "worker/api/ui/planted.js": ("export const a = unknown?.b ?? 1;\n", "eslint", "no-undef"),
+}
+
+
+class Tree:
+    def __init__(self, top):
+        self.top = top
+        self.older = []
+        for path in COPIED:
+            (top / path).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / path, top / path)
+        shutil.copy(ROOT / "compile_commands.json", top)
+        self.list_as_older(*COPIED)
+
+    def write(self, path, text):
+        (self.top / path).parent.mkdir(parents=True, exist_ok=True)
+        (self.top / path).write_text(text)
+
+    def set_constant(self, name, value):
+        text = (self.top / "tests/lint/older.py").read_text()
+        self.write("tests/lint/older.py", re.sub(rf"(?m)^{name} = \S+", f"{name} = {value!r}", text))
+
+    def list_as_older(self, *paths):
+        self.older += paths
+        self.write("tests/lint/older.txt", "".join(f"{path}\n" for path in sorted(self.older)))
+        self.set_constant("COUNT", len(self.older))
+
+    def git(self, *arguments):
+        command = ["git", "-c", "user.name=test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false", *arguments]
+        return subprocess.run(command, cwd=self.top, capture_output=True, text=True, check=True, timeout=SECONDS).stdout.strip()
+
+    def begin_history(self):
+        self.git("init")
+        self.git("add", ".")
+        self.git("commit", "-m", "base")
+        self.set_constant("BASE", self.git("rev-parse", "HEAD"))
+
+    def lint(self, *arguments):
+        """Returns (exit status, output)."""
+        command = [self.top / "tests/lint/run", *arguments]
+        done = subprocess.run(command, cwd=self.top, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=SECONDS)
+        return done.returncode, done.stdout
+
+    def assert_passes(self, *arguments):
+        status, said = self.lint(*arguments)
+        assert status == 0, said
+
+    def assert_fails(self, text, *arguments):
+        status, said = self.lint(*arguments)
+        assert status == 1 and text in said, said
+
+
+@pytest.fixture
+def tree(tmp_path):
+    return Tree(tmp_path)
+
+
+@pytest.mark.parametrize("path", MISTAKES)
+def test_a_mistake_in_a_new_file_fails(tree, path):
+    text, linter, rule = MISTAKES[path]
+    tree.begin_history()
+    tree.write(path, text)
+    status, said = tree.lint()
+    assert status == 1 and re.findall(r"(?m)^not ok \d+ - (\S+)", said) == [linter], said
+    assert re.search(rf"(?m)^# {re.escape(path)}:.*{rule}", said), said
+
+
+def test_older_files_are_left_alone(tree):
+    for path, (text, _, _) in MISTAKES.items():
+        tree.write(path, text)
+    tree.list_as_older(*MISTAKES)
+    tree.assert_passes()
+    tree.assert_passes("common/planted.c")
+
+
+def test_an_older_header_is_left_alone_in_a_new_source(tree):
+    tree.write("common/old.h", BARE_MACRO + "static inline int read_it(int *p)\n{\n\treturn *p;\n}\n")
+    tree.list_as_older("common/old.h")
+    tree.write("common/new.c", '#include "common/old.h"\nint fresh(void)\n{\n\treturn read_it(0);\n}\n')
+    tree.assert_passes()
+
+
+def test_a_source_that_does_not_compile_fails(tree):
+    tree.write("common/new.c", '#include "common/missing.h"\n')
+    tree.assert_fails("file not found")
+
+
+def test_tests_need_no_annotations(tree):
+    tree.write("tests/new.py", MISTAKES["tools/planted.py"][0])
+    tree.assert_passes()
+
+
+def test_without_git_new_files_are_found_and_ignored_ones_are_not(tree):
+    tree.write("configure", MISTAKES["tests/planted.sh"][0])
+    tree.write("build/made.sh", MISTAKES["tests/planted.sh"][0])
+    tree.assert_passes()
+    tree.write("tests/configure", MISTAKES["tests/planted.sh"][0])
+    tree.assert_fails("tests/configure:2")
+
+
+def test_only_the_named_files_are_read(tree):
+    tree.write("a/bad.sh", MISTAKES["tests/planted.sh"][0])
+    tree.write("b/good.sh", "#!/bin/sh\nls\n")
+    tree.assert_passes("b/good.sh")
+    tree.assert_fails("SC2086", "a/")
+    tree.assert_fails("names no file", "b/misspelt.sh")
+
+
+def test_the_list_cannot_grow(tree):
+    tree.write("new.sh", MISTAKES["tests/planted.sh"][0])
+    tree.list_as_older("new.sh")
+    tree.set_constant("COUNT", len(COPIED))
+    tree.assert_fails("it has grown")
+
+
+def test_the_list_keeps_no_room_to_grow(tree):
+    tree.set_constant("COUNT", len(COPIED) + 1)
+    tree.assert_fails("lower COUNT")
+
+
+def test_the_list_names_no_missing_file(tree):
+    tree.list_as_older("gone.c")
+    tree.assert_fails("gone.c is not there")
+
+
+def test_a_new_file_cannot_pose_as_an_older_one(tree):
+    tree.begin_history()
+    tree.write("new.sh", MISTAKES["tests/planted.sh"][0])
+    tree.list_as_older("new.sh")
+    tree.assert_fails("new.sh descends from no file")
+
+
+def test_the_list_follows_moves(tree):
+    tree.write("first.sh", MISTAKES["tests/planted.sh"][0])
+    tree.list_as_older("first.sh")
+    tree.begin_history()
+    tree.git("mv", "first.sh", "second.sh")
+    tree.git("commit", "-m", "move")
+    tree.git("mv", "second.sh", "third.sh")
+    tree.assert_fails("first.sh is not there")
+    tree.assert_passes("--follow")
+    tree.assert_passes()

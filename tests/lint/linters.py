@@ -1,0 +1,97 @@
+"""The linters: which files each one reads, and how it is called. Their settings are dot files at the top of the tree.
+
+A linter takes its files and the set of all new files. It returns its findings as texts; none means that all is well.
+"""
+
+import concurrent.futures
+import json
+import os
+import re
+import subprocess
+
+from checkout import ROOT, read
+
+CALL_SECONDS = 300
+# Steps for each function. The default of 225,000 takes three times as long, and minutes on some files.
+ANALYSER_BUDGET = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
+SUFFIXES = {".c": "c", ".h": "c", ".def": "table", ".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript"}
+INTERPRETERS = {"python": r"python[\d.]*", "shell": r"(ba|da)?sh", "javascript": r"node(js)?"}
+
+
+def language_of(path):
+    """By its suffix, or else by its first line. None if no linter reads it."""
+    suffix = os.path.splitext(path)[1]
+    if path.startswith("tests/fuzz/corpus/"):
+        return None
+    if suffix in SUFFIXES:
+        return SUFFIXES[suffix]
+    first = read(path).partition("\n")[0]
+    return next((language for language, name in INTERPRETERS.items() if re.match(rf"#!.*[/ ]{name}(\s|$)", first)), None)
+
+
+def call(*command):
+    """Returns (exit status, output). The status is None if the program did not run to its end."""
+    try:
+        done = subprocess.run(
+            command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=CALL_SECONDS
+        )
+    except (OSError, subprocess.TimeoutExpired) as e:
+        return None, str(e)
+    return done.returncode, done.stdout.decode(errors="replace").replace(ROOT + "/", "")
+
+
+def findings_of(*command):
+    status, said = call(*command)
+    return [] if status == 0 else [said.strip() or f"{' '.join(command)} ended with status {status}"]
+
+
+def compiler_flags():
+    """By source, the flags of the shipped build. The warnings are left to gcc."""
+    calls = {entry["file"]: entry["arguments"] for entry in json.loads(read("compile_commands.json"))}
+    return {path: [word for word in words if word.startswith(("-std", "-I", "-D", "-U", "-pthread"))] for path, words in calls.items()}
+
+
+def analyse(path, flags, new):
+    status, said = call("clang-tidy", "--quiet", path, "--", "-xc", "-w", *ANALYSER_BUDGET, *flags)
+    if status != 0:
+        return [f"{path}: clang-tidy failed:\n{said.strip()}"]
+    # A finding goes on with its source line and its notes.
+    findings = re.split(r"^(?=\S+:\d+:\d+: warning: )", re.sub(r"(?m)^\d+ warnings? generated\.\n", "", said), flags=re.MULTILINE)
+    return [finding.strip().removeprefix("./") for finding in findings if os.path.normpath(finding.partition(":")[0]) in new]
+
+
+def clang_tidy(paths, new):
+    """A header is also read by itself, because only older sources may include it."""
+    flags = compiler_flags()
+    plain = min(flags.values(), key=len)
+    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        found = pool.map(lambda path: analyse(path, flags.get(path, plain), new), paths)
+    return sorted({finding for findings in found for finding in findings})
+
+
+def flake8(paths, _new):
+    return findings_of("flake8", "--jobs=1", *paths)
+
+
+def mypy(paths, _new):
+    """One at a time, because all scripts are modules of the same name."""
+    return [finding for path in paths for finding in findings_of("mypy", path)]
+
+
+def shellcheck(paths, _new):
+    return findings_of("shellcheck", "--format=gcc", "--external-sources", *paths)
+
+
+def eslint(paths, _new):
+    """Only Debian's own build of Node.js looks for modules where Debian puts them."""
+    return findings_of("env", "NODE_PATH=/usr/share/nodejs", "eslint", "--format=unix", "--max-warnings=0", "--no-ignore", *paths)
+
+
+# Name: (linter, language, the folders that it leaves out).
+LINTERS = {
+    "clang-tidy": (clang_tidy, "c", ()),
+    "flake8": (flake8, "python", ()),
+    "mypy": (mypy, "python", ("tests/",)),
+    "shellcheck": (shellcheck, "shell", ()),
+    "eslint": (eslint, "javascript", ()),
+}
