@@ -46,8 +46,13 @@ static const struct metric_row rows[] = {
 #define METRIC(name, type, labels, unit, help)                                                               \
 	{ PREFIX_##labels #name, help, (enum metric_type)TYPE_##type, METRIC_##unit,                         \
 		{ (enum metric_axis)FIRST_##labels, (enum metric_axis)SECOND_##labels },                     \
-		offsetof(struct metrics, name), METRIC_CELLS_##labels },
+		offsetof(struct FIELDS, name), METRIC_CELLS_##labels },
+#define FIELDS metrics
 #include "common/metric.def"
+#undef FIELDS
+#define FIELDS route_metrics
+#include "common/metric_route.def"
+#undef FIELDS
 #undef METRIC
 };
 
@@ -111,10 +116,15 @@ void metric_observe_count(struct metric_histogram *h, uint64_t count)
 
 /* --- the board --- */
 
+static size_t board_bytes(size_t routes)
+{
+	return sizeof(struct metric_board) + routes * METRIC_SLOTS * sizeof(struct route_metrics);
+}
+
 /* Detects a worker of another build than the supervisor's, which can happen during an upgrade. */
 static uint32_t layout(void)
 {
-	uint32_t crc = (uint32_t)sizeof(struct metric_board);
+	uint32_t crc = (uint32_t)board_bytes(1);
 
 	for (size_t i = 0; i < ROW_COUNT; i++) {
 		crc = crc32c(crc, bytes_text(rows[i].name));
@@ -123,33 +133,33 @@ static uint32_t layout(void)
 	return crc;
 }
 
-static struct metric_board *map(int fd, int flags)
+static struct metric_board *map(int fd, int flags, size_t routes)
 {
-	void *at = mmap(NULL, sizeof(struct metric_board), PROT_READ | PROT_WRITE, MAP_SHARED | flags, fd, 0);
+	void *at = mmap(NULL, board_bytes(routes), PROT_READ | PROT_WRITE, MAP_SHARED | flags, fd, 0);
 
 	return at == MAP_FAILED ? NULL : at;
 }
 
 /* Sealed, so that no process can shrink the file: the others would crash when they access their mapping. */
-static int make_memory(void)
+static int make_memory(size_t routes)
 {
 	int fd = memfd_create("holdfast-metrics", MFD_CLOEXEC | MFD_ALLOW_SEALING);
 
-	if (fd != -1 && (ftruncate(fd, sizeof(struct metric_board)) == -1 ||
-			    fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) == -1)) {
+	if (fd != -1 && (ftruncate(fd, (off_t)board_bytes(routes)) == -1 ||
+			    fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_SEAL) == -1)) {
 		close(fd);
 		fd = -1;
 	}
 	return fd;
 }
 
-struct metric_board *metric_board_new(int *fd)
+struct metric_board *metric_board_new(int *fd, size_t routes)
 {
 	struct metric_board *b = NULL;
 
 	if (fd == NULL)
-		b = map(-1, MAP_ANONYMOUS);
-	else if ((*fd = make_memory()) != -1 && (b = map(*fd, 0)) == NULL) {
+		b = map(-1, MAP_ANONYMOUS, routes);
+	else if ((*fd = make_memory(routes)) != -1 && (b = map(*fd, 0, routes)) == NULL) {
 		close(*fd);
 		*fd = -1;
 	}
@@ -163,23 +173,24 @@ struct log_tail *metric_board_tail(struct metric_board *b)
 	return &b->tail;
 }
 
-struct metric_board *metric_board_map(int fd)
+struct metric_board *metric_board_map(int fd, size_t routes)
 {
+	off_t size = (off_t)board_bytes(routes);
 	struct metric_board *b;
 	struct stat s;
 
-	if (fstat(fd, &s) == -1 || s.st_size != sizeof(struct metric_board) || (b = map(fd, 0)) == NULL)
+	if (fstat(fd, &s) == -1 || s.st_size < (off_t)board_bytes(0) || (b = map(fd, 0, routes)) == NULL)
 		return NULL;
-	if (b->layout == layout())
+	if (b->layout == layout() && (s.st_size >= size || ftruncate(fd, size) == 0))
 		return b;
-	metric_board_free(b);
+	metric_board_free(b, routes);
 	return NULL;
 }
 
-void metric_board_free(struct metric_board *b)
+void metric_board_free(struct metric_board *b, size_t routes)
 {
 	if (b != NULL)
-		munmap(b, sizeof(*b));
+		munmap(b, board_bytes(routes));
 }
 
 unsigned metric_slot_take(struct metric_board *b)
@@ -223,4 +234,9 @@ void metric_slot_release(struct metric_board *b, unsigned slot)
 struct metrics *metric_slot(struct metric_board *b, unsigned slot)
 {
 	return slot < METRIC_SLOTS ? &b->slots[slot] : NULL;
+}
+
+struct route_metrics *metric_route(struct metric_board *b, unsigned slot, size_t route)
+{
+	return &b->routes[route][slot];
 }

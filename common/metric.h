@@ -2,6 +2,7 @@
 #define COMMON_METRIC_H
 
 #include <stdatomic.h>
+#include <stddef.h>
 
 #include "common/clock.h"
 
@@ -33,7 +34,6 @@ enum metric_axis {
 	AXIS_COUNT
 };
 
-#define METRIC_ROUTES 64
 #define METRIC_CODES 24
 
 enum metric_cells {
@@ -42,8 +42,8 @@ enum metric_cells {
 	METRIC_CELLS_WORKER = 2, /* enum metric_worker */
 	METRIC_CELLS_ROLE = 6, /* enum node_role */
 	METRIC_CELLS_PROCESS = 1, /* each slot is a series */
-	METRIC_CELLS_ROUTE = METRIC_ROUTES,
-	METRIC_CELLS_ROUTE_CODE = METRIC_ROUTES * METRIC_CODES,
+	METRIC_CELLS_ROUTE = 1, /* in each route_metrics */
+	METRIC_CELLS_ROUTE_CODE = METRIC_CODES,
 	METRIC_CELLS_CERTIFICATE = 0
 #define CERTIFICATE(section, name, own) +1
 #include "common/certificate.def"
@@ -77,6 +77,12 @@ struct metrics {
 #undef METRIC
 };
 
+struct route_metrics {
+#define METRIC(name, type, labels, unit, help) struct metric_##type name[METRIC_CELLS_##labels];
+#include "common/metric_route.def"
+#undef METRIC
+};
+
 void metric_add(struct metric_counter *c, uint64_t more);
 void metric_set(struct metric_gauge *g, uint64_t value);
 void metric_read(struct metric_reading *r, uint64_t value);
@@ -84,15 +90,17 @@ void metric_read(struct metric_reading *r, uint64_t value);
 void metric_observe_span(struct metric_histogram *h, struct span s);
 void metric_observe_count(struct metric_histogram *h, uint64_t count);
 
+/* Only HTTP workers know how many routes there are. Each process maps the board with the `routes` that it counts or
+ * shows, and the shared memory grows to that size. */
 struct metric_board;
 
 /* For the supervisor. Returns an empty board and a descriptor for children to inherit, which is close-on-exec and
  * belongs to the caller. If `fd` is NULL, the board is for this process only. NULL if there is no memory. */
-struct metric_board *metric_board_new(int *fd);
+struct metric_board *metric_board_new(int *fd, size_t routes);
 /* Maps the board of an inherited descriptor, which may be closed afterwards. NULL if another build made it. */
-struct metric_board *metric_board_map(int fd);
-/* Accepts NULL. */
-void metric_board_free(struct metric_board *b);
+struct metric_board *metric_board_map(int fd, size_t routes);
+/* Accepts NULL. `routes` is the number with which the board was mapped. */
+void metric_board_free(struct metric_board *b, size_t routes);
 
 /* The board also has the latest log lines of the node. */
 struct log_tail *metric_board_tail(struct metric_board *b);
@@ -106,5 +114,7 @@ void metric_slot_name(struct metric_board *b, unsigned slot, enum metric_process
 void metric_slot_release(struct metric_board *b, unsigned slot);
 /* Valid as long as the board; NULL if there is no such slot. */
 struct metrics *metric_slot(struct metric_board *b, unsigned slot);
+/* The same slot's metrics of one route, which must be among those that were mapped. */
+struct route_metrics *metric_route(struct metric_board *b, unsigned slot, size_t route);
 
 #endif

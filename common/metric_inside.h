@@ -16,9 +16,9 @@ struct metric_row {
 	const char *name, *help;
 	enum metric_type type;
 	enum metric_unit unit;
-	/* A cell's number is: word on the first axis, times the size of the second, plus word on the second. */
+	/* The word on the last axis is the number of the cell. Only AXIS_ROUTE has a second axis. */
 	enum metric_axis axes[2];
-	size_t offset, cells; /* in struct metrics */
+	size_t offset, cells; /* in struct metrics; with AXIS_ROUTE, in struct route_metrics */
 };
 
 /* NULL after the last row. */
@@ -34,6 +34,7 @@ struct metric_board {
 	_Atomic uint32_t names[METRIC_SLOTS];
 	struct metrics slots[METRIC_SLOTS];
 	struct log_tail tail;
+	struct route_metrics routes[][METRIC_SLOTS];
 };
 
 #endif

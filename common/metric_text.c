@@ -15,14 +15,14 @@ static const size_t axis_cap[AXIS_COUNT] = {
 	[AXIS_WORKER] = METRIC_CELLS_WORKER,
 	[AXIS_ROLE] = METRIC_CELLS_ROLE,
 	[AXIS_CERTIFICATE] = METRIC_CELLS_CERTIFICATE,
-	[AXIS_ROUTE] = METRIC_ROUTES,
+	[AXIS_ROUTE] = SIZE_MAX,
 	[AXIS_CODE] = METRIC_CODES,
 	[AXIS_PROCESS] = 1,
 };
 
 struct metric_words {
 	struct axis {
-		char *words[METRIC_ROUTES];
+		char **words;
 		size_t count;
 	} axes[AXIS_COUNT];
 };
@@ -74,9 +74,11 @@ void metric_words_free(struct metric_words *w)
 {
 	if (w == NULL)
 		return;
-	for (int axis = 0; axis < AXIS_COUNT; axis++)
+	for (int axis = 0; axis < AXIS_COUNT; axis++) {
 		for (size_t i = 0; i < w->axes[axis].count; i++)
 			free(w->axes[axis].words[i]);
+		free(w->axes[axis].words);
+	}
 	free(w);
 }
 
@@ -85,6 +87,7 @@ void metric_words_add(struct metric_words *w, enum metric_axis axis, struct byte
 	struct axis *a = &w->axes[axis];
 
 	assert(a->count < axis_cap[axis]);
+	a->words = xreallocarray(a->words, a->count + 1, sizeof(*a->words));
 	a->words[a->count++] = bytes_dup_text(labels);
 }
 
@@ -95,19 +98,27 @@ static size_t slots_used(const struct metric_board *b)
 	return atomic_load_explicit(&b->used, memory_order_relaxed);
 }
 
-static const void *metric_field_of(const struct metric_board *b, size_t slot, const struct metric_row *row)
+/* One series of a row. `route` counts only with AXIS_ROUTE. */
+struct cell {
+	size_t route, number;
+};
+
+static const void *metric_field_of(
+    const struct metric_board *b, size_t slot, const struct metric_row *row, size_t route)
 {
+	if (row->axes[0] == AXIS_ROUTE)
+		return (const char *)&b->routes[route][slot] + row->offset;
 	return (const char *)&b->slots[slot] + row->offset;
 }
 
-static uint64_t sum_values(const struct metric_board *b, const struct metric_row *row, size_t cell)
+static uint64_t sum_values(const struct metric_board *b, const struct metric_row *row, struct cell cell)
 {
 	uint64_t sum = 0;
 
 	for (size_t slot = 0; slot < slots_used(b); slot++) {
-		const _Atomic uint64_t *values = metric_field_of(b, slot, row);
+		const _Atomic uint64_t *values = metric_field_of(b, slot, row, cell.route);
 
-		sum += atomic_load_explicit(&values[cell], memory_order_relaxed);
+		sum += atomic_load_explicit(&values[cell.number], memory_order_relaxed);
 	}
 	return sum;
 }
@@ -122,13 +133,14 @@ struct sums {
 };
 
 /* The count is the sum of the buckets that were read, so that the two agree while other processes write. */
-static struct sums sum_histograms(const struct metric_board *b, const struct metric_row *row, size_t cell)
+static struct sums sum_histograms(
+    const struct metric_board *b, const struct metric_row *row, struct cell cell)
 {
 	struct sums s = { 0 };
 
 	for (size_t slot = 0; slot < slots_used(b); slot++) {
 		const struct metric_histogram *h =
-		    (const struct metric_histogram *)metric_field_of(b, slot, row) + cell;
+		    (const struct metric_histogram *)metric_field_of(b, slot, row, cell.route) + cell.number;
 
 		for (size_t i = 0; i <= METRIC_BOUNDS; i++)
 			s.buckets[i] += atomic_load_explicit(&h->buckets[i], memory_order_relaxed);
@@ -208,8 +220,8 @@ static bool is_shown(const struct metric_row *row, uint64_t count)
 	return count > 0 || (row->axes[0] != AXIS_ROUTE && row->axes[0] != AXIS_CERTIFICATE);
 }
 
-static void put_cell(struct buf *to, const struct metric_board *b, const struct metric_row *row, size_t cell,
-    struct bytes labels)
+static void put_cell(struct buf *to, const struct metric_board *b, const struct metric_row *row,
+    struct cell cell, struct bytes labels)
 {
 	if (row->type == METRIC_HISTOGRAM) {
 		struct sums s = sum_histograms(b, row, cell);
@@ -278,7 +290,7 @@ static void put_processes(struct buf *to, const struct metric_board *b, const st
 	struct buf labels = { 0 };
 
 	for (size_t slot = 0; slot < slots_used(b); slot++) {
-		const _Atomic uint64_t *value = metric_field_of(b, slot, row);
+		const _Atomic uint64_t *value = metric_field_of(b, slot, row, 0);
 		uint32_t name = name_of(b, slot);
 
 		if (name == 0 || !is_latest(b, slot))
@@ -309,7 +321,8 @@ void metric_put_text(const struct metric_board *b, const struct metric_words *w,
 				buf_append_text(&labels, first->words[i]);
 				if (row->axes[1] != AXIS_NONE)
 					buf_printf(&labels, ",%s", second->words[k]);
-				put_cell(to, b, row, i * axis_cap[row->axes[1]] + k, buf_bytes(&labels));
+				put_cell(to, b, row, (struct cell){ i, row->axes[0] == AXIS_ROUTE ? k : i },
+				    buf_bytes(&labels));
 			}
 	}
 	buf_free(&labels);

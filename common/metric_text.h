@@ -22,7 +22,7 @@ void metric_words_add(struct metric_words *w, enum metric_axis axis, struct byte
 /* Appends name="value", after a comma if there is a label already. Escapes the value. */
 void metric_put_label(struct buf *to, const char *name, const char *value);
 
-/* Series without a word are not shown. */
+/* Series without a word are not shown. The board must be mapped with at least as many routes as have words. */
 void metric_put_text(const struct metric_board *b, const struct metric_words *w, struct buf *to);
 
 #endif

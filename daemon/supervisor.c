@@ -379,7 +379,7 @@ static void open_metrics(struct supervisor *s)
 {
 	unsigned slot;
 
-	s->env.board = metric_board_new(&s->env.board_fd);
+	s->env.board = metric_board_new(&s->env.board_fd, 0);
 	if (s->env.board == NULL)
 		fatal(EX_OSERR, "cannot make the memory for metrics");
 	slot = metric_slot_take(s->env.board);
@@ -432,7 +432,7 @@ static void close_node(struct supervisor *s)
 	close(s->env.board_fd);
 	buf_free(&s->env.conf_report);
 	log_copy_to(NULL);
-	metric_board_free(s->env.board);
+	metric_board_free(s->env.board, 0);
 }
 
 int supervise(struct conf *conf, char **argv)

@@ -77,19 +77,22 @@ static void take_sockets(struct worker *w)
 /* Without the board of the node, or a slot on it, this worker counts for itself. */
 static void take_metrics(struct worker *w, unsigned slot)
 {
-	w->board = life.board == -1 ? NULL : metric_board_map(life.board);
+	size_t routes = w->role->count_routes == NULL ? 0 : w->role->count_routes();
+
+	w->board = life.board == -1 ? NULL : metric_board_map(life.board, routes);
 	if (life.board != -1)
 		close(life.board);
 	w->metrics = w->board == NULL ? NULL : metric_slot(w->board, slot);
 	if (w->metrics == NULL) {
 		log_warnx("this worker has no place in the memory for metrics: /metrics does not count what "
 			  "it does");
-		w->board = metric_board_new(NULL);
+		w->board = metric_board_new(NULL, routes);
 		if (w->board == NULL)
 			fatal(EX_OSERR, "cannot make the memory for metrics");
 		slot = metric_slot_take(w->board);
 		w->metrics = metric_slot(w->board, slot);
 	}
+	w->slot = slot;
 	metric_slot_name(
 	    w->board, slot, w->role->number == IPC_HTTP ? PROCESS_HTTP : PROCESS_CONSENSUS, w->number);
 	w->log_tail = metric_board_tail(w->board);

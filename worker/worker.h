@@ -28,7 +28,8 @@ struct worker {
 	uint64_t tls_sockets; /* bit n: sockets[n] speaks TLS */
 	struct tls_ticket_key ticket_key; /* changes together with `conf` */
 	struct metric_board *board; /* the node's metrics */
-	struct metrics *metrics; /* this process's slot of it */
+	unsigned slot; /* this process's place on it */
+	struct metrics *metrics; /* of that slot */
 	struct log_tail *log_tail; /* on the board too */
 	struct buf conf_report; /* a status_config; only HTTP workers get one */
 	void *role_state; /* the role's own */
@@ -40,6 +41,8 @@ struct worker {
 struct worker_role {
 	const char *name;
 	enum ipc_role number;
+	/* For how many routes the role needs metrics. NULL: none. */
+	size_t (*count_routes)(void);
 	/* The configuration is there. May block for as long as a start takes (the supervisor waits, and systemd as
 	 * long as worker_progress() is heard). Ends in
 	 * worker_ready(), then or later; what makes a start impossible is a fatal() with a status of sysexits.h, of

@@ -159,8 +159,9 @@ int open_fixture(void **state)
 		.started = clock_now(),
 		.sockets = &f->listener,
 		.socket_count = 1,
-		.board = metric_board_new(NULL) };
-	f->worker.metrics = metric_slot(f->worker.board, metric_slot_take(f->worker.board));
+		.board = metric_board_new(NULL, http_role.count_routes()) };
+	f->worker.slot = metric_slot_take(f->worker.board);
+	f->worker.metrics = metric_slot(f->worker.board, f->worker.slot);
 	f->tick = loop_timer_new(f->worker.loop, on_tick, f);
 	f->generation = 100;
 	http_role.start(&f->worker);
@@ -179,7 +180,7 @@ int close_fixture(void **state)
 	unlink(f->path);
 	rmdir(f->directory);
 	free(f->directory);
-	metric_board_free(f->worker.board);
+	metric_board_free(f->worker.board, http_role.count_routes());
 	free(f->path);
 	buf_free(&f->seen);
 	return 0;

@@ -17,9 +17,9 @@ static struct meter *meter;
 static int set_up(void **state)
 {
 	(void)state;
-	board = metric_board_new(NULL);
+	board = metric_board_new(NULL, meter_routes(services));
 	own = metric_slot(board, metric_slot_take(board));
-	meter = meter_new(services, own, "1.0");
+	meter = meter_new(services, board, 0, "1.0");
 	return 0;
 }
 
@@ -27,7 +27,7 @@ static int tear_down(void **state)
 {
 	(void)state;
 	meter_free(meter);
-	metric_board_free(board);
+	metric_board_free(board, meter_routes(services));
 	return 0;
 }
 
@@ -69,6 +69,26 @@ static void every_route_and_code_has_its_series(void **state)
 #undef CODE
 	assert_shown("\nholdfast_http_requests_total{method=\"other\",route=\"none\",code=\"404\"} 2\n");
 	assert_shown("\nholdfast_http_requests_total{method=\"other\",route=\"none\",code=\"504\"} 1\n");
+}
+
+static void there_may_be_any_number_of_routes(void **state)
+{
+	static struct route many[1001];
+	static const struct dialect large = { .routes = many };
+	static const struct service both[] = { { { &native, &large } }, { { &large } }, { { NULL } } };
+
+	(void)state;
+	for (size_t i = 0; i < 1000; i++)
+		many[i] = (struct route){ .method = METHOD_GET, .pattern = i == 999 ? "/last" : "/some" };
+	assert_int_equal(meter_routes(both), meter_routes(services) + 1000);
+	tear_down(NULL);
+	board = metric_board_new(NULL, meter_routes(both));
+	meter = meter_new(both, board, metric_slot_take(board), "1.0");
+	meter_count(meter, &(struct match){ .dialect = &large, .route = &many[999] }, 200);
+	assert_shown("\nholdfast_http_requests_total{method=\"GET\",route=\"/last\",code=\"200\"} 1\n");
+	meter_free(meter);
+	metric_board_free(board, meter_routes(both));
+	set_up(NULL);
 }
 
 static void a_code_that_is_not_in_the_table_is_another(void **state)
@@ -156,6 +176,7 @@ int main(void)
 #define CASE(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		CASE(every_route_and_code_has_its_series),
+		CASE(there_may_be_any_number_of_routes),
 		CASE(a_code_that_is_not_in_the_table_is_another),
 		CASE(what_is_refused_is_not_timed),
 		CASE(a_slow_request_is_one_line_and_ten_a_second_are_enough),

@@ -54,7 +54,7 @@ static struct metrics *m;
 static int open_board(void **state)
 {
 	(void)state;
-	board = metric_board_new(NULL);
+	board = metric_board_new(NULL, 2);
 	m = metric_slot(board, metric_slot_take(board));
 	return 0;
 }
@@ -62,7 +62,7 @@ static int open_board(void **state)
 static int close_board(void **state)
 {
 	(void)state;
-	metric_board_free(board);
+	metric_board_free(board, 2);
 	return 0;
 }
 
@@ -104,8 +104,8 @@ static void routes_and_codes_are_shown_from_their_first_request_on(void **state)
 	assert_shows(board, "holdfast_http_requests_total",
 	    "# HELP holdfast_http_requests_total Requests answered.\n"
 	    "# TYPE holdfast_http_requests_total counter\n");
-	metric_add(&m->http_requests_total[1 * METRIC_CODES + 0], 4);
-	metric_add(&m->http_requests_total[0 * METRIC_CODES + 1], 1);
+	metric_add(&metric_route(board, 0, 1)->http_requests_total[0], 4);
+	metric_add(&metric_route(board, 0, 0)->http_requests_total[1], 1);
 	assert_shows(board, "holdfast_http_requests_total",
 	    "# HELP holdfast_http_requests_total Requests answered.\n"
 	    "# TYPE holdfast_http_requests_total counter\n"
@@ -310,19 +310,23 @@ static void another_process_counts_on_the_same_board(void **state)
 	pid_t pid;
 
 	(void)state;
-	b = metric_board_new(&fd);
+	b = metric_board_new(&fd, 0);
 	assert_int_equal(metric_slot_take(b), 0);
 	assert_int_equal(ftruncate(fd, 0), -1);
 	if ((pid = fork()) == 0) {
-		same = metric_board_map(fd);
+		same = metric_board_map(fd, 100);
+		metric_add(metric_route(same, 0, 99)->http_requests_total, 7);
 		metric_add(metric_slot(same, 0)->http_accepted_total, 9);
 		_exit(0);
 	}
 	assert_int_equal(waitpid(pid, &status, 0), pid);
 	assert_int_equal(status, 0);
 	assert_int_equal(metric_slot(b, 0)->http_accepted_total->value, 9);
+	same = metric_board_map(fd, 100);
+	assert_int_equal(metric_route(same, 0, 99)->http_requests_total->value, 7);
+	metric_board_free(same, 100);
 	close(fd);
-	metric_board_free(b);
+	metric_board_free(b, 0);
 }
 
 static void a_board_of_another_build_is_not_mapped(void **state)
@@ -331,12 +335,12 @@ static void a_board_of_another_build_is_not_mapped(void **state)
 	int fd;
 
 	(void)state;
-	b = metric_board_new(&fd);
+	b = metric_board_new(&fd, 0);
 	b->layout++;
-	assert_null(metric_board_map(fd));
+	assert_null(metric_board_map(fd, 0));
 	close(fd);
-	metric_board_free(b);
-	assert_null(metric_board_map(-1));
+	metric_board_free(b, 0);
+	assert_null(metric_board_map(-1, 0));
 }
 
 #define ROUNDS 20000
@@ -389,21 +393,23 @@ static void readers_see_counters_rise_while_all_write(void **state)
 
 static void rows_do_not_overlap_and_counters_end_in_total(void **state)
 {
-	size_t end = 0;
+	size_t slot_end = 0, route_end = 0;
 	const struct metric_row *row;
 
 	(void)state;
 	for (size_t n = 0; (row = metric_row(n)) != NULL; n++) {
+		size_t *end = row->axes[0] == AXIS_ROUTE ? &route_end : &slot_end;
 		size_t one =
 		    row->type == METRIC_HISTOGRAM ? sizeof(struct metric_histogram) : sizeof(uint64_t);
 		size_t length = strlen(row->name);
 		bool total = length > 6 && strcmp(row->name + length - 6, "_total") == 0;
 
-		assert_int_equal(row->offset, end);
-		end += row->cells * one;
+		assert_int_equal(row->offset, *end);
+		*end += row->cells * one;
 		assert_int_equal(total, (row->type == METRIC_COUNTER || row->type == METRIC_READING));
 	}
-	assert_int_equal(end, sizeof(struct metrics));
+	assert_int_equal(slot_end, sizeof(struct metrics));
+	assert_int_equal(route_end, sizeof(struct route_metrics));
 }
 
 int main(void)

@@ -170,7 +170,7 @@ static void start_http(struct worker *w)
 	h->worker = w;
 	take_live_options(h, w->conf);
 	h->operation.limits = &h->limits;
-	h->meter = meter_new(http_services, w->metrics, PACKAGE_VERSION);
+	h->meter = meter_new(http_services, w->board, w->slot, PACKAGE_VERSION);
 	h->audit = audit_new(w);
 	requests_start(h);
 	if ((e = ipc_dial(&h->ipc, w->loop, path, w->generation, &requests_ipc_handlers, h)) != ERR_OK)
@@ -237,9 +237,15 @@ static void reload_http(struct worker *w, const struct conf *before)
 	take_http_tls(h);
 }
 
+static size_t count_http_routes(void)
+{
+	return meter_routes(http_services);
+}
+
 const struct worker_role http_role = {
 	.name = "http",
 	.number = IPC_HTTP,
+	.count_routes = count_http_routes,
 	.start = start_http,
 	.accept = accept_from,
 	.reload = reload_http,

@@ -8,13 +8,19 @@
 /* The most log lines a second about slow requests. When everything is slow, a few examples are enough. */
 #define SLOW_LINES_MAX 10
 
-struct meter {
+/* The rows of the routes. The first is for requests without a route. */
+struct route_rows {
 	struct {
 		const struct dialect *dialect;
 		size_t first; /* the row of its first route; the others follow */
 	} dialects[DIALECTS_MAX];
-	size_t dialect_count, rows;
-	struct metrics *own;
+	size_t dialect_count, count;
+};
+
+struct meter {
+	struct route_rows rows;
+	struct metric_board *board;
+	unsigned slot;
 	struct metric_words *words;
 	struct instant second; /* when the current second of log lines began */
 	unsigned lines, unlogged;
@@ -55,7 +61,6 @@ static void add_route(struct meter *m, const char *method, const char *pattern)
 	const char *const pairs[][2] = { { "method", method }, { "route", pattern } };
 
 	add_words(m, AXIS_ROUTE, pairs, 2);
-	m->rows++;
 }
 
 static void add_code(struct meter *m, const char *code)
@@ -66,29 +71,47 @@ static void add_code(struct meter *m, const char *code)
 }
 
 /* Several services may have the same dialect. Its rows are added once. */
-static void add_dialect(struct meter *m, const struct dialect *d)
+static void add_dialect(struct route_rows *rows, const struct dialect *d)
 {
-	for (size_t i = 0; i < m->dialect_count; i++)
-		if (m->dialects[i].dialect == d)
+	for (size_t i = 0; i < rows->dialect_count; i++)
+		if (rows->dialects[i].dialect == d)
 			return;
-	assert(m->dialect_count < DIALECTS_MAX);
-	m->dialects[m->dialect_count].dialect = d;
-	m->dialects[m->dialect_count++].first = m->rows;
+	assert(rows->dialect_count < DIALECTS_MAX);
+	rows->dialects[rows->dialect_count].dialect = d;
+	rows->dialects[rows->dialect_count++].first = rows->count;
 	for (const struct route *r = d->routes; r->pattern != NULL; r++)
-		add_route(m, method_name(r->method), r->pattern);
+		rows->count++;
 }
 
-struct meter *meter_new(const struct service *services, struct metrics *own, const char *version)
+static struct route_rows number_routes(const struct service *services)
+{
+	struct route_rows rows = { .count = 1 };
+
+	for (; services->dialects[0] != NULL; services++)
+		for (const struct dialect *const *d = services->dialects; *d != NULL; d++)
+			add_dialect(&rows, *d);
+	return rows;
+}
+
+size_t meter_routes(const struct service *services)
+{
+	return number_routes(services).count;
+}
+
+struct meter *meter_new(
+    const struct service *services, struct metric_board *board, unsigned slot, const char *version)
 {
 	const char *const versions[][2] = { { "version", version } };
 	struct meter *m = xcalloc(1, sizeof(*m));
 
-	*m = (struct meter){ .own = own, .words = metric_words_new() };
+	*m = (struct meter){
+		.rows = number_routes(services), .board = board, .slot = slot, .words = metric_words_new()
+	};
 	add_words(m, AXIS_VERSION, versions, 1);
 	add_route(m, "other", "none");
-	for (; services->dialects[0] != NULL; services++)
-		for (const struct dialect *const *d = services->dialects; *d != NULL; d++)
-			add_dialect(m, *d);
+	for (size_t i = 0; i < m->rows.dialect_count; i++)
+		for (const struct route *r = m->rows.dialects[i].dialect->routes; r->pattern != NULL; r++)
+			add_route(m, method_name(r->method), r->pattern);
 #define CODE(status, reason) add_code(m, #status);
 #include "worker/http/code.def"
 #undef CODE
@@ -104,29 +127,33 @@ void meter_free(struct meter *m)
 	free(m);
 }
 
-/* The first row is for requests without a route. */
-static size_t row_of_route(const struct meter *m, const struct match *match)
+static size_t row_of_route(const struct route_rows *rows, const struct match *match)
 {
 	size_t i = 0;
 
 	if (match->route == NULL)
 		return 0;
-	while (m->dialects[i].dialect != match->dialect)
+	while (rows->dialects[i].dialect != match->dialect)
 		i++;
-	return m->dialects[i].first + (size_t)(match->route - match->dialect->routes);
+	return rows->dialects[i].first + (size_t)(match->route - match->dialect->routes);
+}
+
+static struct route_metrics *count_answer(struct meter *m, const struct match *match, int status)
+{
+	struct route_metrics *route = metric_route(m->board, m->slot, row_of_route(&m->rows, match));
+
+	metric_add(&route->http_requests_total[code_of(status)], 1);
+	return route;
 }
 
 void meter_count(struct meter *m, const struct match *match, int status)
 {
-	size_t cell = row_of_route(m, match) * METRIC_CODES + code_of(status);
-
-	metric_add(&m->own->http_requests_total[cell], 1);
+	count_answer(m, match, status);
 }
 
 void meter_answered(struct meter *m, const struct match *match, int status, struct span took)
 {
-	meter_count(m, match, status);
-	metric_observe_span(&m->own->http_request_seconds[row_of_route(m, match)], took);
+	metric_observe_span(count_answer(m, match, status)->http_request_seconds, took);
 }
 
 static bool may_log(struct meter *m, struct instant now)
@@ -152,7 +179,7 @@ void meter_slow(struct meter *m, const struct match *match, int status, struct s
 	uint64_t took_us = (uint64_t)took.ns / 1000, known_us;
 	char traced[80] = "";
 
-	metric_add(m->own->http_slow_requests_total, 1);
+	metric_add(metric_slot(m->board, m->slot)->http_slow_requests_total, 1);
 	if (a != NULL && (a->unled != 0 || a->error == ERR_NO_LEADER)) {
 		log_debug("a request waited for a leader method=%s route=%s status=%d total=%.1fms", method,
 		    pattern, status, ms_of((uint64_t)took.ns / 1000));

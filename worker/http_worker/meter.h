@@ -11,8 +11,11 @@
  */
 struct meter;
 
-/* `services` ends with an empty one. Borrows everything but the version. `own` is this process's slot of the board. */
-struct meter *meter_new(const struct service *services, struct metrics *own, const char *version);
+/* Returns the number of these rows. `services` ends with an empty one. */
+size_t meter_routes(const struct service *services);
+/* Counts in one slot of the board, which must be mapped with meter_routes(). Borrows everything but the version. */
+struct meter *meter_new(
+    const struct service *services, struct metric_board *board, unsigned slot, const char *version);
 /* Accepts NULL. */
 void meter_free(struct meter *m);
 
