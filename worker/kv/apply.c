@@ -87,29 +87,6 @@ static enum err apply_once(struct kv *kv, struct token_use *use, struct bytes tx
 	return tokens_remember(kv, use, bytes_of(result->data + start, result->size - start), changes);
 }
 
-/* Most operations have one step. */
-void kv_prefetch_txn(const struct kv *kv, struct bytes txn)
-{
-	struct reader r = reader_of(txn);
-	struct kv_step first;
-	struct kv_txn t;
-
-	if (!kv_txn_get(&r, &t))
-		return;
-	r = reader_of(t.steps);
-	if (kv_step_get(&r, &first))
-		overlay_prefetch(kv->overlay, first.key);
-}
-
-void kv_prefetch_command(const struct kv *kv, struct bytes command)
-{
-	struct reader r = reader_of(command);
-	struct kv_command c;
-
-	if (kv_command_get(&r, &c))
-		kv_prefetch_txn(kv, c.txn);
-}
-
 enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struct bytes encoded,
     struct kv_changes *changes, struct buf *result)
 {

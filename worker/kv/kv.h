@@ -319,12 +319,6 @@ unsigned kv_txn_level(struct bytes txn, bool writes, unsigned level, unsigned mo
 /* Has this checked operation a timed step? */
 bool kv_txn_is_timed(struct bytes txn);
 
-/* A hint that this txn or command (encoded; may be malformed) will run soon. A record is rarely in the processor's cache,
- * and fetching one takes about as long as a put. So call these KV_PREFETCH_AHEAD operations ahead. */
-#define KV_PREFETCH_AHEAD 4
-void kv_prefetch_txn(const struct kv *kv, struct bytes txn);
-void kv_prefetch_command(const struct kv *kv, struct bytes command);
-
 /* Applies one command (kv_command, encoded) as of index and log time. The state does not change yet: `changes`, which
  * is cleared first, lists the changes to make, and an encoded kv_result is appended to `result`. A malformed command,
  * or one with a step that the state's feature level does not have, results in BAD_REQUEST and no changes, on every node

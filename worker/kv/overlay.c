@@ -8,9 +8,6 @@
 /* Larger records pass through, which bounds the time that one step of a drain takes. */
 #define CACHED_RECORD_BYTES_MAX 8192
 #define BYTES_A_BUCKET 256
-/* The processor goes on by itself through a longer record. */
-#define PREFETCH_BYTES 448
-#define CACHE_LINE_BYTES 64
 
 enum cached_state {
 	CACHED_READ,
@@ -74,15 +71,6 @@ static struct cached *find_cached(const struct overlay *o, enum kv_table table, 
 	while (c != NULL && !bytes_equal(key_of_cached(c), key))
 		c = LIST_NEXT(c, in_bucket);
 	return c;
-}
-
-void overlay_prefetch(const struct overlay *o, struct bytes key)
-{
-	/* A number, because the lines may lie beyond the record. */
-	uintptr_t first = (uintptr_t)LIST_FIRST(cached_bucket_of(o, key));
-
-	for (size_t at = 0; first != 0 && at < PREFETCH_BYTES; at += CACHE_LINE_BYTES)
-		__builtin_prefetch((const void *)(first + at));
 }
 
 static void set_cached_state(struct overlay *o, struct cached *c, enum cached_state state)

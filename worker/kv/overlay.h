@@ -25,9 +25,6 @@ void overlay_set_memory(struct overlay *o, size_t bytes, uint64_t seed);
 /* Continues on a table with the same content. No record may be dirty (asserted). */
 void overlay_move(struct overlay *o, struct table *below);
 
-/* Lets the processor fetch the record of this key into its cache, without waiting for it. Changes nothing. */
-void overlay_prefetch(const struct overlay *o, struct bytes key);
-
 /* Prepares a commit in steps: writes up to `records` dirty records, and tells whether there are more. No record becomes
  * dirty from now until that commit. The error is the table's. */
 enum err overlay_drain(struct overlay *o, size_t records, bool *more);

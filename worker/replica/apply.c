@@ -109,12 +109,10 @@ static enum err run_apply(struct replica *r, struct work *work)
 		a->began = lane_now(r);
 	a->entries += w->entries.count;
 	leader_clock_set(r, &w->clock);
-	for (size_t i = 0, ahead = 1; i < w->entries.count; i++) {
+	for (size_t i = 0; i < w->entries.count; i++) {
 		size_t from = w->results.size;
 		enum err e;
 
-		for (; ahead <= i + KV_PREFETCH_AHEAD && ahead < w->entries.count; ahead++)
-			kv_prefetch_command(r->kv, blob_bytes(w->entries.data[ahead].data));
 		if ((e = apply_entry(r->kv, &w->entries.data[i], a->changes, &w->results)) != ERR_OK)
 			return e;
 		write_behind_note(r, entry_bytes(&w->entries.data[i]), a->changes);

@@ -304,13 +304,11 @@ static enum err run_reads(struct replica *r, struct work *work)
 	enum err e = ERR_OK;
 
 	leader_clock_set(r, &w->clock);
-	for (size_t i = 0, ahead = 1; e == ERR_OK && i < w->count; i++) {
+	for (size_t i = 0; e == ERR_OK && i < w->count; i++) {
 		struct outcome *o = &w->outcomes[i];
 
 		if ((o->undone = late || !(w->job == JOB_PROMPT || has_lane_room(r, w->job != JOB_BIG))))
 			continue;
-		for (; ahead <= i + KV_PREFETCH_AHEAD && ahead < w->count; ahead++)
-			kv_prefetch_txn(r->kv, blob_bytes(w->outcomes[ahead].txn));
 		e = read_outcome(r, w, o);
 		/* Most jobs of gets need no clock. */
 		if (o->dropped)
