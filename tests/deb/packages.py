@@ -66,8 +66,11 @@ def export(revision, to, *paths):
 
 
 def lend_packaging(source):
-    """A commit from before debian/ gets that of HEAD. It has only a server, and needs inih."""
+    """A commit from before debian/ gets that of HEAD. It is version 0.2.0, has only a server, and needs inih."""
     export("HEAD", source, "debian")
+    changelog = source / "debian/changelog"
+    entries = changelog.read_text()
+    changelog.write_text(entries[entries.index("holdfast (0.2.0)") :])
     control = source / "debian/control"
     text = control.read_text().replace("Build-Depends:", "Build-Depends: libinih-dev,")
     control.write_text("\n\n".join(text.split("\n\n")[:2]) + "\n")
