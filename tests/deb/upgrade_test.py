@@ -1,4 +1,4 @@
-"""docs/RUNBOOKS.md "Rolling upgrade", by its own commands: three machines with systemd and apt, under load.
+"""docs/UPGRADING.md "Rolling upgrade", by its own commands: three machines with systemd and apt, under load.
 
 The cluster goes from each earlier commit to HEAD, and back as far as the feature level allows. A client whose
 connection is refused or closed may ask one other node. Any 5xx or timeout is a failure.
@@ -16,7 +16,7 @@ from nodes import Nodes, free_port, wait_until
 from under_load import Load, check_history, leader_of, status, wait_equal
 
 KINDS = ["--reads 30", "--keys 20 --reads 40 --cas 20 --deletes 10"]
-UPGRADE, GO_BACK = scripts_of("docs/RUNBOOKS.md", "Rolling upgrade")
+UPGRADE, GO_BACK = scripts_of("docs/UPGRADING.md", "Rolling upgrade")
 
 
 class Host(Debian):

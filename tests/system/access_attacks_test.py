@@ -1,4 +1,4 @@
-"""The table of docs/SECURITY.md "Attacks on access control"."""
+"""Attacks on access control: docs/SECURITY.md "Threat model", and docs/SECURITY.md "Between nodes"."""
 
 import hashlib
 import itertools

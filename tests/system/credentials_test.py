@@ -2,6 +2,7 @@
 
 import os
 import re
+import signal
 import stat
 import subprocess
 import time
@@ -13,7 +14,7 @@ from cryptography import x509
 import documents
 from credentials import Authority, new_secret, with_certificate, with_https, with_secrets, write_private
 from metric_text import scrape
-from nodes import BUILD, PATIENCE, free_port, read_text, wait_until
+from nodes import BUILD, PATIENCE, free_port, is_alive, read_text, wait_until
 from offline import offline
 
 
@@ -109,17 +110,64 @@ def test_an_open_peer_port_is_warned_of(nodes, host, secret, warns):
     assert ("the peer port is not protected" in node.log(), "warn security: the peer port" in verbose) == (warns, warns)
 
 
-def test_the_recipe_works(nodes):
-    recipe = documents.section(documents.read("docs", "SECURITY.md"), "A protected cluster in ten lines")
-    script = re.search(r"```sh\n(.*?)```", recipe, re.DOTALL)[1]
-    assert len(script.splitlines()) <= 10
-    script += re.search(r"```sh\n(.*?)```", documents.section(recipe, "Give each client its rights"), re.DOTALL)[1]
-    script = script.replace("8443", str(free_port())).replace("9000", str(free_port()))
+def follow_the_recipe(nodes):
+    """Runs the steps of the recipe, and checks its examples. Returns the nodes' HTTPS port, their peer port and their pids."""
+    recipe = documents.section(documents.read("docs", "SECURITY.md"), "A protected cluster").split("\n### ")[0]
+    steps, shown = re.findall(r"```sh\n(.*?)```", recipe, re.DOTALL), list(documents.examples(recipe))
+    assert len(steps) == 5 and len(shown) >= 3
+    script = "".join(steps) + "".join(f"{command} >shown.{i} 2>&1 || true\n" for i, (command, _) in enumerate(shown))
+    script = script.replace("curl ", "curl -sS ") + 'holdfastctl doctor --read-only\necho "${pids[@]}" >pids\n'
+    https, peer = str(free_port()), str(free_port())
+    in_bash(nodes, script.replace("8443", https).replace("9443", peer))
+    for i, (command, output) in enumerate(shown):
+        assert read_text(f"{nodes.directory}/shown.{i}").startswith(output.removesuffix("...")), command
+    return https, peer, read_text(nodes.directory + "/pids").split()
+
+
+def in_bash(nodes, script):
     environment = {**os.environ, **nodes.environment(), "PATH": f"{BUILD}:{os.environ['PATH']}"}
     done = subprocess.run(["bash", "-ec", script], cwd=nodes.directory, env=environment, capture_output=True, text=True, timeout=4 * PATIENCE, check=False)
-    print(script, done.stdout, sep="\n")
-    assert re.match(r'\{"revision":\d+\}hello', done.stdout), done
-    assert done.stdout.endswith(re.search(r"```text\n(.*?)```", recipe, re.DOTALL)[1]), done
+    assert done.returncode == 0, done
+    return done.stdout
+
+
+# A write and a read under app/ in each dialect, as arguments of curl.
+WRITES = ["/v1/kv/app/a -X PUT -d 1", "/set?key=app/a\\&val=2", """/key -d '{"app/a": "3"}'""", "/key/app%2Fb -X DELETE"]
+WRITES += ["""/key -d '{"key":"app/a","value":"4"}'""", """/keys/app%2Fa/ -d '{"value": "5"}'"""]
+READS = ["/v1/kv/app/a", "/get?key=app/a", "/key/app%2Fa", "/key/app%2Fa?level=consistent", "/key?key=app/a", "/keys/app%2Fa/"]
+
+
+def test_the_recipe_gives_each_client_its_rights(nodes):
+    https, _, _ = follow_the_recipe(nodes)
+    for name in ("peer.secret", "http.key", "admin.token", "nodes.token", "app.token"):
+        assert stat.S_IMODE(os.stat(f"{nodes.directory}/{name}").st_mode) == 0o600
+    ctl = f"holdfastctl -e 127.0.0.1:{https} --tls-ca http.crt --token-file admin.token"
+    in_bash(nodes, f"{ctl} access set reader read: >reader.token; {ctl} put app/a 0; {ctl} put other 0; touch nobody.token")
+
+    def statuses(request):
+        curl = f"curl -sS --cacert http.crt -H @- -o /dev/null -w '%{{http_code}} ' https://127.0.0.1:{https}{request}"
+        return in_bash(nodes, f"for who in admin app reader nobody; do sed 's/^/Authorization: Bearer /' $who.token | {curl}; done").strip()
+
+    expected = dict.fromkeys(WRITES, "200 200 403 401") | dict.fromkeys(READS, "200 200 200 401")
+    expected |= dict.fromkeys(["/v1/kv/other -X PUT -d 1", "/v1/backup"], "200 403 403 401") | {"/ui/": "200 200 200 200"}
+    assert {request: statuses(request) for request in expected} == expected
+
+
+@pytest.mark.parametrize("require", [False, True], ids=["tokens", "client certificates too"])
+def test_a_node_of_the_recipe_repairs_itself(nodes, require):
+    https, peer, pids = follow_the_recipe(nodes)
+    ctl = f"holdfastctl -e 127.0.0.3:{https} --tls-ca http.crt --token-file admin.token"
+    assert in_bash(nodes, f"{ctl} config").count("[cluster] token_file") == 3
+    if require:
+        in_bash(nodes, "printf '[http]\\ntls_clients = require\\ntls_client_ca = http.crt\\n' >>holdfast.conf")
+        in_bash(nodes, "\n".join(f"holdfastd --reload {pid}" for pid in pids))
+        ctl += " --tls-certificate http.crt --tls-key http.key"
+    os.kill(int(pids[2]), signal.SIGTERM)
+    wait_until(lambda: not is_alive(int(pids[2])), "n3 to stop")
+    start = f"holdfastd -c holdfast.conf --id n3 --http tls://127.0.0.3:{https} --peer 127.0.0.3:{peer} >n3.log 2>&1 &"
+    in_bash(nodes, f"echo damaged >holdfast-n3/identity; {start} {ctl} wait-ready --cluster --timeout 1m")
+    assert in_bash(nodes, f"{ctl} get --level stale app/color") == "blue"
+    assert "set aside" in read_text(nodes.directory + "/n3.log")
 
 
 def test_the_recipe_for_an_authority_works(nodes):

@@ -4,9 +4,10 @@ The curl examples of DOCUMENTS are run in their order against three nodes, and p
 them. In an expected output a line "..." stands for any lines, and dates, ids, times and revisions may differ. A revision that
 a later example names is the one that the earlier example got.
 
-The lists of docs/HTTP.md (routes, errors, fields) are compared with what a node answers, and with common/err.def.
+The lists of the API pages (routes, errors, fields) are compared with what a node answers, and with common/err.def.
 """
 
+import glob
 import re
 import subprocess
 
@@ -14,7 +15,7 @@ import pytest
 import requests
 
 from documents import examples, read, section
-from nodes import wait_until
+from nodes import ROOT, wait_until
 
 DOCUMENTS = ["README.md"] + [f"docs/{page}.md" for page in ("KEYS", "TRANSACTIONS", "WATCHES", "HTTP", "ADMIN", "LOCKS", "ACCESS")]
 
@@ -134,3 +135,35 @@ def test_http_md_has_every_error_that_a_client_may_get():
     expected = {(status, name.lower()) for name, status, again in rows if again != "NONE" or name == "INTERNAL"}
     shown = re.findall(r"^\| (\d{3}) \| `(\w+)` \|", section(read("docs/HTTP.md"), "Errors"), re.MULTILINE)
     assert len(rows) > 30 and set(shown) == expected and len(shown) == len(expected)
+
+
+# --- the manual as a whole ---
+
+PAGES = sorted(glob.glob("docs/*.md", root_dir=ROOT))
+
+
+def test_the_pages_are_short_and_the_readme_names_them_all():
+    readme = read("README.md")
+    assert readme.count("\n") <= 150
+    assert [page for page in PAGES if read(page).count("\n") > 450 or f"]({page})" not in section(readme, "Documents")] == []
+
+
+def test_no_recipe_can_move_one_data_directory_into_another():
+    """Without -T, mv does that if the target exists."""
+    moves = [move for page in ["README.md", *PAGES] for move in re.findall(r"\bmv .*/var/lib/.*", read(page))]
+    assert moves and [move for move in moves if not move.startswith("mv -T ")] == []
+
+
+def test_tokens_are_saved_in_private_files():
+    for page in ["README.md", *PAGES]:
+        if saved := re.search(r">\w+\.(token|header)\b", read(page)):
+            assert "umask 077" in read(page)[: saved.start()], page
+
+
+def test_a_new_feature_level_brings_a_new_version():
+    versions = dict(re.findall(r"^\| (\d+) \| ([\d.]+) \|", section(read("docs/UPGRADING.md"), "Feature levels"), re.MULTILINE))
+    assert list(versions) == ["0", *re.findall(r"^FEATURE\((\d+),", read("worker/kv/features.def"), re.MULTILINE)]
+    released = re.findall(r"^## \[?([\d.]+)", read("CHANGELOG.md"), re.MULTILINE)
+    assert set(versions.values()) <= set(released) and f"AC_INIT([holdfast], [{released[0]}])" in read("configure.ac")
+    later = list(versions.values())[5:]  # levels 2 to 5 share one
+    assert len(set(later)) == len(later)
