@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 import time
 
+import programs
 from machine import VALUE_BYTES, sync_cost, wrk_at  # first: the path of tests/common comes with it
 
 from nodes import BUILD, free_port, is_free, wait_until
@@ -36,7 +37,7 @@ def nginx(directory):
     paths = " ".join(f"{kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     with open(os.path.join(directory, "conf"), "w", encoding="ascii") as f:
         f.write(NGINX_CONF.format(port=port, paths=paths, value="v" * VALUE_BYTES))
-    with subprocess.Popen(["/usr/sbin/nginx", "-p", directory, "-c", "conf", "-e", "stderr"]) as process:
+    with subprocess.Popen([programs.nginx(), "-p", directory, "-c", "conf", "-e", "stderr"]) as process:
         try:
             wait_until(lambda: not is_free(port), "nginx")
             yield f"http://127.0.0.1:{port}"

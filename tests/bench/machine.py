@@ -47,8 +47,12 @@ class Cluster:
         self.protect = Protection(self.nodes, tls) if tls else lambda node: node
 
     def __enter__(self):
-        self.all = self.nodes.cluster(self.count, self.protect, **self.options)
-        wait_equal(self.all)
+        try:
+            self.all = self.nodes.cluster(self.count, self.protect, **self.options)
+            wait_equal(self.all)
+        except BaseException:
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *_):
@@ -117,6 +121,7 @@ def wrk_at(url, connections, seconds, *script_arguments):
         ["wrk", "-t", str(threads), "-c", str(connections), "-d", f"{seconds}s", "--timeout", "10s"]
         + [f"-H{name}: {value}" for name, value in bearer().items()]
         + ["-s", os.path.join(ROOT, "tests/bench/wrk.lua"), url, "--", *map(str, script_arguments)],
+        env={**os.environ, "WRK_CONNECTIONS": str(connections)},
         capture_output=True,
         text=True,
         check=True,

@@ -21,7 +21,6 @@ SUMMARY = (
     ("p99 of puts at 64 connections, us", "put 64", "p99_us", min),
     ("CPU for a put at 64 connections, all nodes, us", "put 64", "cpu_us", min),
     ("bytes to a node's device for each byte put", "put 64", "device_bytes", min),
-    ("MiB of a node after a million puts", "a million puts", "memory_mib", min),
 )
 
 
@@ -46,7 +45,8 @@ def case_rows(case, stores):
 def summary(results):
     lines = [head("", "Holdfast", results["etcd"], "ratio")]
     for text, case, figure, better in SUMMARY:
-        if stores := results["cases"].get(case):
+        stores = results["cases"].get(case, {})
+        if any(name.startswith("etcd") for name in stores):
             ours = stores["holdfast"][figure]
             theirs = better(f[figure] for name, f in stores.items() if name.startswith("etcd"))
             lines.append(row(text, ours, theirs, ours / theirs if theirs else ""))
@@ -65,5 +65,5 @@ def threads(results):
 
 def report(results):
     floors = "\n".join([head("floor", "")] + [row(*item) for item in results["floors"].items()])
-    origin = "Commit {commit}, {cores} cores, `{command}`".format(**results)
-    return "\n\n".join(["", origin, floors, threads(results), summary(results)])
+    origin = "Commit {commit}, {etcd}, {cores} cores, `{command}`".format(**results)
+    return "\n\n".join(filter(None, [origin, floors, threads(results), summary(results)]))

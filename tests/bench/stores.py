@@ -4,29 +4,56 @@ import base64
 import collections
 import concurrent.futures
 import contextlib
+import json
 import os
 import re
 import shutil
 import subprocess
 import tempfile
 
+import programs
 import requests
-from machine import ROOT, VALUE_BYTES, Cluster, fill, url_of, wrk_at  # first: the path of tests/common comes with it
+from machine import VALUE_BYTES, Cluster, fill, url_of, wrk_at  # first: the path of tests/common comes with it
 from usage import device_bytes, pin, resident_mib, thread_usage
 
-from nodes import BUILD, free_port, wait_until
-from under_load import leader_of
+from nodes import BUILD, free_port, is_alive, kill_those, wait_until
+from under_load import leader_of, status
 
 # what: as for wrk.lua. to: "leader", "follower" or "all".
 Case = collections.namedtuple("Case", "what connections to keys size", defaults=("leader", 10000, VALUE_BYTES))
 
-ETCD_STEPS = 100  # in one transaction; etcd allows 128
+BATCH_KEYS = 1000
+BATCH_BYTES = 1 << 20  # etcd takes requests of 1.5 MiB
+LOADERS = 8
+PAGE_READERS = 4
+SETTLE_SECONDS = 600
 GRPC_OPERATIONS = {"put": "put", "get": "get", "stale": "sget"}
 GO_UNITS_US = {"ns": 0.001, "µs": 1, "ms": 1000, "s": 1e6}
 
 
 class Store:
-    """A subclass has `all` nodes in a `directory`, and leader(), processes(node), fill(keys) and clients(case)."""
+    """A subclass has a `name`, a `kind` for bulk.go, `all` nodes in a `directory`, and these methods:
+
+    leader(), clients(case), kill() and launch() for the cluster;
+    url(node), data(node), processes(node), applied(node) and reads(node, seconds) for a node.
+    """
+
+    def bulk(self, what, keys, size, callers, *more):
+        flags = ["-store", self.kind, "-url", self.url(self.leader()), "-what", what, "-keys", keys, "-size", size, "-callers", callers]
+        return json.loads(subprocess.check_output([programs.bulk(), *map(str, [*flags, *more])]))
+
+    def load(self, keys, size):
+        """Writes every key once. Returns requests, errors and seconds; a batch that fails is counted and sent again."""
+        return self.bulk("load", keys, size, LOADERS, "-batch", max(1, min(BATCH_KEYS, BATCH_BYTES // size)))
+
+    def read_pages(self, keys, size, seconds):
+        """Reads 500 keys and their values from random places. Returns requests (pages), errors and seconds."""
+        return self.bulk("pages", keys, size, PAGE_READERS, "-seconds", seconds)
+
+    def settle(self):
+        """Waits until no follower lags, so that the next run does not pay for the last one."""
+        wait_until(lambda: len(seen := set(map(self.applied, self.all))) == 1 and None not in seen, "the followers", SETTLE_SECONDS)
+        os.sync()
 
     def pids(self, node):
         return [pid for _, pid in self.processes(node)]
@@ -61,7 +88,7 @@ class Store:
             "requests": count,
             "errors": errors,
             "rate": count / max(r["seconds"] for r in runs),
-            **{p: max(r[p] for r in runs) for p in ("p50_us", "p99_us")},
+            **{p: max(r[p] for r in runs) for p in ("p50_us", "p99_us", "plain_p99_us")},
             **{cost: sum(n for (_, c), n in used.items() if c == cost) / count for cost in ("cpu_us", "wakeups")},
             **{f"{cost}/{thread}": n / count for (thread, cost), n in used.items()},
             "memory_mib": max(resident_mib(self.pids(node)) for node in self.all),
@@ -70,6 +97,8 @@ class Store:
 
 
 class Holdfast(Cluster, Store):
+    kind = "holdfast"
+
     def __init__(self, name="holdfast", **options):
         super().__init__(**options)
         self.name, self.directory = name, self.nodes.directory
@@ -79,6 +108,30 @@ class Holdfast(Cluster, Store):
 
     def processes(self, node):
         return [("supervisor", node.process.pid)] + [(name.split()[0], pid) for name, pid in node.workers().items()]
+
+    def url(self, node):
+        return node.url
+
+    def data(self, node):
+        return node.data
+
+    def applied(self, node):
+        return (status(node) or {}).get("applied")
+
+    def reads(self, node, seconds):
+        """Whether a linearizable read finds the first key."""
+        return requests.get(node.url + "/v1/kv/bench/00000000", timeout=seconds).status_code == 200
+
+    def kill(self):
+        pids = [pid for node in self.all for pid in node.pids()]
+        kill_those(pids)
+        for node in self.all:
+            node.process.wait()
+        wait_until(lambda: not any(map(is_alive, pids)), "the death of all")
+
+    def launch(self):
+        for node in self.all:
+            node.launch()
 
     def roles(self):
         leader = self.leader()
@@ -91,63 +144,75 @@ class Holdfast(Cluster, Store):
         return {self.name: lambda node, c, seconds: wrk_at(url_of(node), c.connections, seconds, c.what, c.size, c.keys, "holdfast")}
 
 
-def build_etcdload():
-    """Returns the path of the gRPC client; None if the shared data does not have its source."""
-    source = os.path.join(ROOT, os.environ.get("SHARED", "../shared"), "etcdload")
-    program = os.path.join(BUILD, "etcdload")
-    if not os.path.isdir(source):
-        print(f"there is no {source}: etcd is measured by its JSON gateway alone, which is the slower interface")
-        return None
-    go = {"GO111MODULE": "off", "GOPATH": "/usr/share/gocode", "GOCACHE": os.path.join(BUILD, "go")}
-    if not os.path.exists(program):
-        subprocess.run(["go", "build", "-o", program], cwd=source, env={**os.environ, **go}, check=True)
-    return program
-
-
 def encoded(text):
     return base64.b64encode(text.encode()).decode()
 
 
 class Etcd(Store):
-    """Three nodes with default options, but without the quota that would end a long run. A node is its URL."""
+    """Default options, but with the highest quota and with transactions as large as Holdfast's batches. A node is its URL."""
 
-    def __init__(self):
-        self.etcdload = build_etcdload()
+    name = kind = "etcd"
+
+    def __init__(self, count=3):
+        self.program, self.etcdload = programs.etcd()[0], programs.etcdload()
         self.directory = tempfile.mkdtemp(prefix="bench-", dir=BUILD)
+        self.peers = {f"n{i}": f"http://127.0.0.1:{free_port()}" for i in range(count)}
+        self.names = {f"http://127.0.0.1:{free_port()}": name for name in self.peers}
         self.all = {}
 
     def __enter__(self):
-        peers = {f"n{i}": f"http://127.0.0.1:{free_port()}" for i in range(3)}
-        members = ",".join(f"{name}={peer}" for name, peer in peers.items())
-        for name, peer in peers.items():
-            url = f"http://127.0.0.1:{free_port()}"
-            flags = f"""--name {name} --data-dir {name} --initial-cluster {members} --quota-backend-bytes {8 << 30}
-                --listen-client-urls {url} --advertise-client-urls {url} --listen-peer-urls {peer} --initial-advertise-peer-urls {peer}"""
-            self.all[url] = subprocess.Popen(["etcd", *flags.split()], cwd=self.directory, stderr=subprocess.DEVNULL)
+        self.launch()
         return self
 
     def __exit__(self, *_):
-        for process in self.all.values():
-            process.kill()
-            process.wait()
+        self.kill()
         shutil.rmtree(self.directory)
 
+    def launch(self):
+        members = ",".join(f"{name}={peer}" for name, peer in self.peers.items())
+        for url, name in self.names.items():
+            flags = f"""--name {name} --data-dir {name} --initial-cluster {members}
+                --quota-backend-bytes {8 << 30} --max-txn-ops {BATCH_KEYS} --listen-client-urls {url} --advertise-client-urls {url}
+                --listen-peer-urls {self.peers[name]} --initial-advertise-peer-urls {self.peers[name]}"""
+            with open(self.data(url) + ".log", "ab") as log:
+                self.all[url] = subprocess.Popen([self.program, *flags.split()], cwd=self.directory, stderr=log)
+
+    def kill(self):
+        for process in self.all.values():
+            process.kill()
+        for process in self.all.values():
+            process.wait()
+
+    def status(self, node):
+        with contextlib.suppress(requests.RequestException):
+            return requests.post(node + "/v3/maintenance/status", json={}, timeout=5).json()
+        return {}
+
     def leader(self):
-        def leads(url):
-            with contextlib.suppress(requests.RequestException, KeyError):
-                status = requests.post(url + "/v3/maintenance/status", json={}, timeout=5).json()
-                return status["leader"] == status["header"]["member_id"]
+        def leads(node):
+            said = self.status(node)
+            return "leader" in said and said["leader"] == said["header"]["member_id"]
 
         return wait_until(lambda: next(filter(leads, self.all), None), "a leader of etcd")
 
     def processes(self, node):
         return [("etcd", self.all[node].pid)]
 
+    def url(self, node):
+        return node
+
+    def data(self, node):
+        return os.path.join(self.directory, self.names[node])
+
+    def applied(self, node):
+        return self.status(node).get("raftAppliedIndex")
+
+    def reads(self, node, seconds):
+        """Whether a linearizable read finds the first key."""
+        return "kvs" in requests.post(node + "/v3/kv/range", json={"key": encoded("key-00000000")}, timeout=seconds).json()
+
     def fill(self, keys):
-        url, value = self.leader() + "/v3/kv/txn", encoded("v" * VALUE_BYTES)
-        for first in range(0, keys, ETCD_STEPS):
-            steps = [{"requestPut": {"key": encoded(f"key-{first + i:08d}"), "value": value}} for i in range(ETCD_STEPS)]
-            requests.post(url, json={"success": steps}, timeout=60).raise_for_status()
+        self.load(keys, VALUE_BYTES)
 
     def clients(self, case):
         clients = {"etcd json": lambda url, c, seconds: wrk_at(url, c.connections, seconds, c.what, c.size, c.keys, "etcd")}
@@ -159,4 +224,5 @@ class Etcd(Store):
         flags = f"-endpoints {url} -clients {c.connections} -op {GRPC_OPERATIONS[c.what]} -val {c.size} -keys {c.keys} -dur {seconds}s"
         line = subprocess.check_output([self.etcdload, *flags.split()], text=True, timeout=seconds + 60)
         f = {name: float(n) * GO_UNITS_US.get(unit, 1) for name, n, unit in re.findall(r"(\S+)=([\d.]+)(\S*)", line)}
-        return {"requests": f["ops/s"] * seconds + f["errors"], "seconds": seconds, "errors": f["errors"], "p50_us": f["p50"], "p99_us": f["p99"]}
+        latencies = {"p50_us": f["p50"], "p99_us": f["p99"], "plain_p99_us": f["p99"]}
+        return {"requests": f["ops/s"] * seconds + f["errors"], "seconds": seconds, "errors": f["errors"], **latencies}

@@ -1,4 +1,4 @@
-"""What processes take from the machine: processor time, wake-ups, memory, and writes to the device."""
+"""What processes take from the machine: processor time, wake-ups, memory, disk space, and writes to the device."""
 
 import collections
 import contextlib
@@ -16,6 +16,22 @@ def status_field(path, name):
 
 def resident_mib(pids):
     return sum(status_field(f"/proc/{pid}", "VmRSS") for pid in pids) / 1024
+
+
+def anonymous_mib(pids):
+    """Without mapped files, whose pages the kernel can drop."""
+    return sum(status_field(f"/proc/{pid}", "RssAnon") for pid in pids) / 1024
+
+
+def disk_mib(directory):
+    """Allocated space, by the first name below the directory. state.1 and state.2 both count as "state"."""
+    sums = collections.Counter()
+    for parent, _, names in os.walk(directory):
+        for path in (os.path.join(parent, name) for name in names):
+            with contextlib.suppress(FileNotFoundError):
+                part = os.path.relpath(path, directory).split("/")[0].split(".")[0]
+                sums[part] += os.lstat(path).st_blocks * SECTOR_BYTES / (1 << 20)
+    return sums
 
 
 def thread_usage(processes):

@@ -90,11 +90,39 @@ function request()
 	return drawn[sent % DRAWN + 1] or draw()
 end
 
+-- The least x between low and high for which holds(x), to within `step`.
+local function bisect(low, high, step, holds)
+	while high - low > step do
+		local middle = (low + high) / 2
+		if holds(middle) then high = middle else low = middle end
+	end
+	return high
+end
+
+-- For a slow answer, wrk adds samples for the requests that its connection would have sent meanwhile, one in each mean
+-- interval. etcdload adds none, so this takes them out again. An answer slower than x has left exactly one sample
+-- between x and x + interval, and each answer has exactly one in the first two intervals.
+local function plain_p99(summary, latency)
+	local each = math.floor(summary.requests / tonumber(os.getenv("WRK_CONNECTIONS") or "inf"))
+	if each == 0 then return latency:percentile(99) end
+	local interval = math.floor(summary.duration / each)
+	local function percent_within(us)
+		if us >= latency.max then return 100 end
+		return bisect(0, 100, 1e-5, function(p)
+			local value = latency:percentile(p)
+			return value > us or value == 0 -- 0 is beyond the last sample
+		end)
+	end
+	local answers = percent_within(2 * interval)
+	local high = math.min(latency.max, 2 * latency:percentile(99))
+	return bisect(math.min(interval, high), high, 1, function(us) return percent_within(us + interval) - percent_within(us) <= answers / 100 end)
+end
+
 function done(summary, latency, requests)
 	local e = summary.errors
 	io.write(string.format(
-		'\n{"requests":%d,"seconds":%.3f,"errors":%d,"p50_us":%d,"p90_us":%d,"p99_us":%d,"p999_us":%d,"max_us":%d}\n',
+		'\n{"requests":%d,"seconds":%.3f,"errors":%d,"p50_us":%d,"p90_us":%d,"p99_us":%d,"p999_us":%d,"max_us":%d,"plain_p99_us":%d}\n',
 		summary.requests, summary.duration / 1e6, e.connect + e.read + e.write + e.status + e.timeout,
 		latency:percentile(50), latency:percentile(90), latency:percentile(99), latency:percentile(99.9),
-		latency.max))
+		latency.max, plain_p99(summary, latency)))
 end
