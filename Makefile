@@ -1,7 +1,8 @@
 # Holdfast is built by this one file; configure.ac finds compiler and libraries and writes config.mk.
 #
-# Sources are found by folder. Three builds are made from the same rules: build/ as shipped, build/asan/ with the
-# address and undefined-behaviour sanitizers, for tests, build/fuzz/ with them and libFuzzer, by clang.
+# Sources are found by folder. All builds are made from the same rules: build/ as shipped, build/asan/ with the
+# address and undefined-behaviour sanitizers, build/fuzz/ with them and libFuzzer, by clang, build/tsan/ with
+# ThreadSanitizer, and build/cover/ with counters of lines.
 
 .DEFAULT_GOAL := all
 .DELETE_ON_ERROR:
@@ -71,6 +72,9 @@ TEST_SOURCES := $(wildcard tests/*/*.c)
 export T
 UNIT_TESTS := $(patsubst tests/unit/%.c,%,$(wildcard tests/unit/$(or $(T),*)_test.c))
 
+GCC_BUILDS = build build/asan build/tsan build/cover
+BUILDS = $(GCC_BUILDS) build/fuzz
+
 STRICT = -std=gnu11 -Wall -Wextra -Wshadow -Werror -pthread -I.
 # -Wconversion in one build only: the sanitizers hide from gcc which values an expression can take.
 FLAGS_build = -O2 -Wconversion
@@ -79,6 +83,7 @@ FLAGS_build/asan = -O1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno
 FLAGS_build/fuzz = -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \
 	-fno-sanitize=pointer-overflow
 build/fuzz/%: CC = clang
+FLAGS_build/tsan = -Og -fsanitize=thread
 FLAGS_build/cover = -O0 --coverage -fprofile-update=atomic
 
 # $(call objects,directory of the build,sources)
@@ -145,7 +150,7 @@ $(call program,$(1),tests/system/tool/uncount,tests/system/tool/uncount.c $(filt
 $(foreach c,$(wildcard tests/system/*.c),
 $(call program,$(1),$(c:%.c=%),$(c) worker/worker.c,$$(EVENT_LIBS) $$(NNG_LIBS)))
 endef
-$(foreach b,build build/asan build/fuzz build/cover,$(eval $(call build,$(b))))
+$(foreach b,$(BUILDS),$(eval $(call build,$(b))))
 
 # What `holdfastd --version` adds to the version: +COMMIT in a checkout that is not at a version's tag, else nothing. Where git
 # refuses to say, as for root in another user's checkout, it stays as it is.
@@ -156,13 +161,13 @@ build/commit: always
 	fi; \
 	[ -e $@ ] && [ "$$(cat $@)" = "$$commit" ] || echo "$$commit" >$@
 .PHONY: always
-$(foreach b,build build/asan build/cover,$(b)/obj/daemon/main.o): build/commit
-$(foreach b,build build/asan build/cover,$(b)/obj/daemon/main.o): DEFINES += -DCOMMIT='"$(shell cat build/commit)"'
+$(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/main.o): build/commit
+$(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/main.o): DEFINES += -DCOMMIT='"$(shell cat build/commit)"'
 
 # The paths that the programs know. holdfastd also knows the way from its own directory to its worker's.
 WORKERDIR = $(libexecdir)/holdfast
-$(foreach b,build build/asan build/cover,$(b)/obj/daemon/%.o $(b)/obj/ctl/%.o): DEFINES += -DSYSCONFDIR='"$(sysconfdir)"'
-$(foreach b,build build/asan build/cover,$(b)/obj/daemon/spawn.o): DEFINES += -DWORKERDIR='"$(WORKERDIR)"' \
+$(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/%.o $(b)/obj/ctl/%.o): DEFINES += -DSYSCONFDIR='"$(sysconfdir)"'
+$(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/spawn.o): DEFINES += -DWORKERDIR='"$(WORKERDIR)"' \
 	-DWORKERDIR_FROM_SBINDIR='"$(shell realpath -ms --relative-to=$(sbindir) $(WORKERDIR))"'
 
 # The page at /ui/, as rows of C. The folder is a prerequisite, so that a removed file is noticed.
@@ -172,7 +177,7 @@ build/ui_files.def: $(UI_FILES) worker/api/ui
 	@for f in $(UI_FILES); do \
 		echo "{ \"$${f##*/}\", TYPE_$${f##*.},"; od -An -v -to1 $$f | sed 's/ /\\/g; s/.*/"&"/'; echo "},"; \
 	done >$@
-$(foreach b,build build/asan build/fuzz build/cover,$(b)/obj/worker/api/native/ui.o): build/ui_files.def
+$(foreach b,$(BUILDS),$(b)/obj/worker/api/native/ui.o): build/ui_files.def
 
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/asan,$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c)))
@@ -199,7 +204,7 @@ $(1)/tests/unit/$(2): $(call objects,$(1),tests/unit/$(2).c $(3))
 UNIT_$(1) += $(1)/tests/unit/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/unit/$(2).c $(3)))
 endef
-$(foreach b,build build/asan build/cover,$(foreach t,$(UNIT_LINKS),$(eval \
+$(foreach b,$(GCC_BUILDS),$(foreach t,$(UNIT_LINKS),$(eval \
 	$(call unit,$(b),$(firstword $(subst |, ,$(t))),$(call linked,$(subst |, ,$(t))),$(filter -%,$(subst |, ,$(t)))))))
 
 -include $(sort $(DEPENDENCIES))
@@ -236,7 +241,7 @@ packages-demo: ; @$(PACKAGES) $(DEMO_PACKAGES)
 # Without them it goes on with what there is.
 packages-fuzz: ; @$(PACKAGES) $(FUZZ_PACKAGES) || :
 
-$(foreach b,build build/asan build/cover,$(call objects,$(b),$(TEST_SOURCES))): | packages-test
+$(foreach b,$(GCC_BUILDS),$(call objects,$(b),$(TEST_SOURCES))): | packages-test
 
 # Debian 12 has promtool only in the server's package, whose installation would open port 9090 for good.
 build/prometheus: | packages-test
@@ -244,9 +249,11 @@ build/prometheus: | packages-test
 check system: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
 
 UNIT := $(UNIT_build) $(UNIT_build/asan)
+# Only these programs are built with ThreadSanitizer. tests/run has the tests' names too.
+TSAN := build/tsan/holdfastd build/tsan/holdfast-worker $(filter %/lane_test %/deputy_test,$(UNIT_build/tsan))
 
 .PHONY: check
-check: $(PROGRAMS_build) $(PROGRAMS_build/asan) $(PRELOADS) $(UNIT) $(FUZZ_build/asan) compile_commands.json | packages-nspawn packages-browser packages-tidy packages-lint ## every test of every kind, with one summary
+check: $(PROGRAMS_build) $(PROGRAMS_build/asan) $(PRELOADS) $(UNIT) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-nspawn packages-browser packages-tidy packages-lint ## every test of every kind, with one summary
 	@FILES= tests/run
 
 .PHONY: unit
@@ -309,6 +316,10 @@ power: $(filter build/holdfast% %/uncount,$(PROGRAMS_build)) $(PRELOADS) | packa
 .PHONY: sanitized
 sanitized: $(PROGRAMS_build/asan) | packages-test ## some of them with the sanitizers' build, whose leak checker is asked too
 	@tests/run sanitized
+
+.PHONY: tsan
+tsan: $(TSAN) | packages-test ## data races: lanes, the deputy and three real nodes under ThreadSanitizer
+	@tests/run tsan
 
 .PHONY: valgrind
 valgrind: $(filter build/holdfast% build/tests/system/%,$(PROGRAMS_build)) | packages-test ## a whole node under valgrind, 10,000 requests, a stop: what was lost (one of the system tests)

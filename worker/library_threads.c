@@ -14,7 +14,7 @@
 #define LIBRARY_PROCESSORS_MOST 4
 
 /* The sanitizers call it while they start. */
-__attribute__((no_sanitize("address", "undefined"))) long sysconf(int name)
+__attribute__((no_sanitize("address", "thread", "undefined"))) long sysconf(int name)
 {
 	long (*original)(int);
 

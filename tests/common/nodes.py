@@ -288,7 +288,7 @@ class Nodes:
     def environment(self):
         """The environment of this test's processes."""
         report = f"log_path={self.directory}/report"
-        options = {name: f"{os.environ.get(name, '')}:{report}" for name in ("ASAN_OPTIONS", "UBSAN_OPTIONS")}
+        options = {name: f"{os.environ.get(name, '')}:{report}" for name in ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS")}
         return {"HOLDFAST_TEST": self.mark, **options}
 
     def take_reports(self):
