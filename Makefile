@@ -256,6 +256,12 @@ TSAN := build/tsan/holdfastd build/tsan/holdfast-worker $(filter %/lane_test %/d
 check: $(PROGRAMS_build) $(PROGRAMS_build/asan) $(PRELOADS) $(UNIT) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-nspawn packages-browser packages-tidy packages-lint ## every test of every kind, with one summary
 	@FILES= tests/run
 
+.PHONY: quick
+quick: all build/tests/raft-script build/tests/sim | packages-test ## before a commit: the unit tests of what changed, the Raft scripts and a few seeds, in one build
+	@$(file >build/unit_links,$(UNIT_LINKS)) tests/quick/choose build/unit_links >build/quick
+	@$(MAKE) -s --no-print-directory build/tests/sim $$(sed '/^#/d; s|^|build/tests/unit/|' build/quick)
+	@tests/run --quick build/quick
+
 .PHONY: unit
 unit: $(UNIT) | packages-test ## the unit tests, in both builds; T=name for those of one module
 	@tests/run unit
