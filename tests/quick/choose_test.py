@@ -40,9 +40,9 @@ def append(top, path, text="\n"):
 
 
 def choose(top):
-    """Returns (names, notes)."""
-    lines = run(top, "tests/quick/choose", "build/links").splitlines()
-    return [line for line in lines if not line.startswith("# ")], "\n".join(line for line in lines if line.startswith("# "))
+    note, *names = run(top, "tests/quick/choose", "build/links").splitlines()
+    assert note.startswith("# ") and note.endswith(f"{len(names)} of 3")
+    return names
 
 
 @pytest.fixture
@@ -66,22 +66,20 @@ def top(tmp_path):
         ("common/a.def", ["a_test"]),
         ("tests/unit/a_test.c", ["a_test"]),
         ("tests/http/cases.txt", ["b_test"]),
-        ("worker/kv/untracked.c", ["b_test"]),
+        ("worker/kv/untracked.c", ["b_test", "store_test"]),
         ("worker/store/store.c", ["store_test"]),
-        ("tests/unit/store_test.c", ["store_test"]),
-        ("Makefile", ["a_test", "b_test"]),
+        ("Makefile", ["a_test", "b_test", "store_test"]),
         ("README.md", []),
     ],
 )
 def test_a_change_selects_the_tests_that_are_made_from_it(top, path, names):
     append(top, path)
-    assert choose(top)[0] == names
+    assert choose(top) == names
 
 
-def test_a_deleted_source_counts_and_a_slow_test_is_named(top):
+def test_a_deleted_source_counts(top):
     (top / "worker/kv/lease/b.c").unlink()
-    names, notes = choose(top)
-    assert names == ["b_test"] and "slow: store_test" in notes
+    assert choose(top) == ["b_test", "store_test"]
 
 
 def test_commits_count_until_the_upstream_branch_has_them(top):
@@ -90,18 +88,17 @@ def test_commits_count_until_the_upstream_branch_has_them(top):
     append(top, "common/a.c")
     git(top, "commit", "-am", "a")
     append(top, "tests/unit/b_test.c")
-    assert choose(top)[0] == ["a_test", "b_test"]
+    assert choose(top) == ["a_test", "b_test"]
     git(top, "branch", "--force", "shared")
-    assert choose(top)[0] == ["b_test"]
+    assert choose(top) == ["b_test"]
 
 
 def test_without_changes_the_last_commit_counts(top):
     append(top, "common/a.c")
     git(top, "commit", "-am", "a")
-    assert choose(top)[0] == ["a_test"]
+    assert choose(top) == ["a_test"]
 
 
-def test_without_git_all_but_the_slow_tests_are_chosen(top):
+def test_without_git_all_tests_are_chosen(top):
     shutil.rmtree(top / ".git")
-    names, notes = choose(top)
-    assert names == ["a_test", "b_test"] and "slow: store_test" in notes
+    assert choose(top) == ["a_test", "b_test", "store_test"]
