@@ -91,6 +91,14 @@ def test_a_mistake_in_a_new_file_fails(tree, path):
     assert re.search(rf"(?m)^# {re.escape(path)}:.*{rule}", said), said
 
 
+def test_a_mistake_fails_in_a_tree_that_is_reached_by_a_link(tree, tmp_path_factory, monkeypatch):
+    tree.write("common/planted.c", NULL_READ)
+    link = tmp_path_factory.mktemp("beside") / "link"
+    link.symlink_to(tree.top)
+    monkeypatch.setenv("PWD", str(link))
+    tree.assert_fails("common/planted.c:5")
+
+
 def test_older_files_are_left_alone(tree):
     for path, (text, _, _) in MISTAKES.items():
         tree.write(path, text)

@@ -31,10 +31,10 @@ def language_of(path):
 
 def call(*command):
     """Returns (exit status, output). The status is None if the program did not run to its end."""
+    streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
     try:
-        done = subprocess.run(
-            command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=CALL_SECONDS
-        )
+        # clang-tidy makes its paths from PWD, which may lead here through a link.
+        done = subprocess.run(command, cwd=ROOT, env={**os.environ, "PWD": ROOT}, timeout=CALL_SECONDS, **streams)
     except (OSError, subprocess.TimeoutExpired) as e:
         return None, str(e)
     return done.returncode, done.stdout.decode(errors="replace").replace(ROOT + "/", "")
