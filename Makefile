@@ -22,7 +22,7 @@ TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-r
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
-LINT_PACKAGES = python3 git clang-tidy flake8 mypy shellcheck eslint
+LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git nginx etcd-server golang-go golang-etcd-server-dev \
 	linux-perf libdevel-nytprof-perl
@@ -55,8 +55,8 @@ config.mk: configure.ac
 
 # --- what is compiled from what ---
 
-# $(call below,folders): the C files in them, at any depth.
-below = $(wildcard $(foreach d,$(1:/=),$(d)/*.c $(d)/*/*.c $(d)/*/*/*.c))
+# $(call below,folders[,pattern]): the C files in them, and up to two folders deeper.
+below = $(wildcard $(foreach d,$(1:/=),$(addsuffix $(or $(2),*.c),$(d)/ $(d)/*/ $(d)/*/*/)))
 
 SOURCES_common := $(wildcard common/*.c)
 SOURCES_tests := $(wildcard tests/common/*.c)
@@ -382,7 +382,7 @@ compile_commands.json: always build/commit build/ui_files.def ## how each source
 
 .PHONY: format
 format: packages-tidy ## formats the C sources in place
-	@clang-format -i $(filter-out build/%,$(wildcard */*.[ch] */*/*.[ch] */*/*/*.[ch]))
+	@clang-format -i $(call below,common ctl daemon tests tools worker,*.[ch])
 
 .PHONY: bench
 bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) | packages-bench ## Holdfast beside etcd, in 40 minutes; PARTS=main takes six; BASE=rev adds that commit, PIN=1 gives each node one core

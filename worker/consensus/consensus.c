@@ -22,7 +22,8 @@
 
 /*
  * The consensus worker: one replica with a real disk, a real network, a loop and lanes, and a socket for each HTTP
- * worker. After the start, the loop never waits for a disk or a name server; lanes do that.
+ * worker. After the start, lanes wait for the disk and the name server. A brief turn of a lane may borrow the loop's
+ * thread (common/deputy.h).
  */
 
 struct consensus {
