@@ -24,7 +24,7 @@ DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
 LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
-BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git nginx etcd-server golang-go golang-etcd-server-dev \
+BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf libdevel-nytprof-perl
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
@@ -121,6 +121,8 @@ JUDGE := $(patsubst %,tests/linear/%.c,linear search memo explain)
 # What the simulator shares with the worker.
 HEART_FOLDERS = raft kv log replica
 HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
+# The calls that it watches or changes.
+SIM_WRAPPED = apply_entry collector_step kv_limits kv_survey raft_propose scrub_step timers_renew
 
 define build
 $(1)/obj/%.o: %.c config.mk
@@ -136,7 +138,7 @@ $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PAR
 $(call library,$(1),libkv.a,$(filter worker/kv/%,$(HEART)))
 $(1)/holdfastctl: $(1)/libkv.a
 $(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ARCHIVE_LIBS) $$(XXHASH_LIBS) -lm)
-$(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART),$$(XXHASH_LIBS) -lm $(foreach f,apply_entry kv_survey raft_propose timers_renew,-Xlinker --wrap=$(f)))
+$(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART) worker/store/value_dir.c,$$(XXHASH_LIBS) -lm $(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
 $(call program,$(1),tests/raft-script,$(SOURCES_raft) $(filter worker/raft/%,$(HEART)),)
 $(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)
 $(call program,$(1),linear,$(SOURCES_linear),)
@@ -385,7 +387,7 @@ format: packages-tidy ## formats the C sources in place
 	@clang-format -i $(call below,common ctl daemon tests tools worker,*.[ch])
 
 .PHONY: bench
-bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) | packages-bench ## Holdfast beside etcd, in 40 minutes; PARTS=main takes six; BASE=rev adds that commit, PIN=1 gives each node one core
+bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) | packages-bench ## six shapes of data beside etcd, in about an hour; PARTS=main takes six; BASE=rev adds that commit, PIN=1 gives each node one core
 	@tests/bench/compare $(if $(BASE),--base $(BASE)) $(if $(PIN),--pin) $(PARTS)
 
 .PHONY: demo

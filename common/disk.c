@@ -26,6 +26,34 @@ enum err disk_read(struct disk_file *f, uint64_t offset, void *to, size_t size, 
 	return f->disk->ops->read(f, offset, to, size, got);
 }
 
+bool disk_read_cached(struct disk_file *f, uint64_t offset, void *to, size_t size)
+{
+	size_t got;
+
+	if (f->disk->ops->read_cached != NULL)
+		return f->disk->ops->read_cached(f, offset, to, size);
+	return disk_read(f, offset, to, size, &got) == ERR_OK && got == size;
+}
+
+enum err disk_read_device(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+{
+	const struct disk_ops *ops = f->disk->ops;
+
+	return (ops->read_device != NULL ? ops->read_device : ops->read)(f, offset, to, size, got);
+}
+
+void disk_announce(struct disk_file *f, uint64_t offset, size_t size)
+{
+	if (f->disk->ops->announce != NULL)
+		f->disk->ops->announce(f, offset, size);
+}
+
+void disk_write_out(struct disk_file *f, uint64_t offset, size_t size)
+{
+	if (f->disk->ops->write_out != NULL)
+		f->disk->ops->write_out(f, offset, size);
+}
+
 enum err disk_write(struct disk_file *f, uint64_t offset, struct bytes from)
 {
 	enum err e;

@@ -43,6 +43,11 @@ struct disk_ops {
 	enum err (*list)(
 	    struct disk *, const char *path, void (*visit)(void *arg, const char *name), void *arg);
 	enum err (*space)(struct disk *, uint64_t *out);
+	/* These are NULL on a disk without a cache. */
+	bool (*read_cached)(struct disk_file *, uint64_t offset, void *to, size_t size);
+	enum err (*read_device)(struct disk_file *, uint64_t offset, void *to, size_t size, size_t *got);
+	void (*announce)(struct disk_file *, uint64_t offset, size_t size);
+	void (*write_out)(struct disk_file *, uint64_t offset, size_t size);
 };
 
 /* Can free space when the disk is full. Returns true if the call should be repeated. May block. Called on the thread
@@ -72,6 +77,14 @@ enum err disk_open(struct disk *d, const char *path, enum disk_open how, struct 
 void disk_close(struct disk_file **f);
 /* Reads `size` bytes. *got is smaller only at the end of the file. */
 enum err disk_read(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got);
+/* Reads `size` bytes, unless that would wait for the device. False: use disk_read(), which also reports an error. */
+bool disk_read_cached(struct disk_file *f, uint64_t offset, void *to, size_t size);
+/* Like disk_read(), but past the cache, which stays as it is. */
+enum err disk_read_device(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got);
+/* Lets the device begin to read these bytes into the cache. Does not wait. */
+void disk_announce(struct disk_file *f, uint64_t offset, size_t size);
+/* Lets the device begin to write these bytes, so that the next sync has little to do. That sync reports any error. */
+void disk_write_out(struct disk_file *f, uint64_t offset, size_t size);
 /* Writes everything or fails. The file grows as needed. */
 enum err disk_write(struct disk_file *f, uint64_t offset, struct bytes from);
 /* Makes contents and size durable (fdatasync(2)). */

@@ -9,8 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "common/disk.h"
@@ -97,6 +99,56 @@ static enum err posix_read(struct disk_file *f, uint64_t offset, void *to, size_
 		*got += (size_t)n;
 	}
 	return ERR_OK;
+}
+
+static bool posix_read_cached(struct disk_file *f, uint64_t offset, void *to, size_t size)
+{
+	const struct iovec part = { to, size };
+	ssize_t n = preadv2(file_of(f)->fd, &part, 1, (off_t)offset, RWF_NOWAIT);
+
+	/* Not every filesystem can tell. */
+	if (n == -1 && errno != EAGAIN)
+		n = pread(file_of(f)->fd, to, size, (off_t)offset);
+	return n == (ssize_t)size;
+}
+
+/* A filesystem without direct reads, such as tmpfs, has nothing behind its cache. Others accept O_DIRECT, and then want a larger
+ * alignment. A direct read may also report a write that has failed, so only a second error counts. */
+static enum err posix_read_device(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+{
+	size_t before = offset % BLOCK_BYTES,
+	       all = (before + size + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
+	uint8_t *memory = xmalloc(all + BLOCK_BYTES), *blocks = memory + -(uintptr_t)memory % BLOCK_BYTES;
+	int fd = file_of(f)->fd, error;
+	ssize_t n;
+
+	fcntl(fd, F_SETFL, O_DIRECT);
+	if ((n = pread(fd, blocks, all, (off_t)(offset - before))) == -1)
+		n = pread(fd, blocks, all, (off_t)(offset - before));
+	error = errno;
+	fcntl(fd, F_SETFL, 0);
+	*got = n <= (ssize_t)before ? 0 : MIN((size_t)n - before, size);
+	memcpy(to, blocks + before, *got);
+	free(memory);
+	if (n != -1)
+		return ERR_OK;
+	errno = error;
+	return error == EINVAL ? posix_read(f, offset, to, size, got) : fail_file_call("read", f);
+}
+
+static void posix_announce(struct disk_file *f, uint64_t offset, size_t size)
+{
+	posix_fadvise(file_of(f)->fd, (off_t)offset, (off_t)size, POSIX_FADV_WILLNEED);
+}
+
+/* Without a flag to wait, this leaves an error to the sync. */
+static void posix_write_out(struct disk_file *f, uint64_t offset, size_t size)
+{
+	/* Not the last block, which the next write changes again. */
+	off_t end = (off_t)((offset + size) / BLOCK_BYTES * BLOCK_BYTES);
+
+	if (end > (off_t)offset)
+		sync_file_range(file_of(f)->fd, (off_t)offset, end - (off_t)offset, SYNC_FILE_RANGE_WRITE);
 }
 
 static enum err posix_write(struct disk_file *f, uint64_t offset, struct bytes from)
@@ -281,6 +333,10 @@ static const struct disk_ops posix_ops = {
 	.sync_dir = posix_sync_dir,
 	.list = posix_list,
 	.space = posix_space,
+	.read_cached = posix_read_cached,
+	.read_device = posix_read_device,
+	.announce = posix_announce,
+	.write_out = posix_write_out,
 };
 
 struct disk *disk_posix_new(const char *root)

@@ -39,6 +39,7 @@ struct mem_table {
 	enum err commit_fails; /* the error of the next commit; ERR_OK: it succeeds */
 	bool puts_fail;
 	struct table_facts facts;
+	struct value_files *value_files;
 };
 
 static int compare(const void *a, const void *b)
@@ -238,6 +239,16 @@ static struct table_facts mem_facts(struct table *table)
 	return ((struct mem_table *)table)->facts;
 }
 
+static struct value_files *mem_value_files(struct table *table)
+{
+	return ((struct mem_table *)table)->value_files;
+}
+
+void mem_table_set_value_files(struct table *t, struct value_files *files)
+{
+	((struct mem_table *)t)->value_files = files;
+}
+
 static const struct table_ops mem_ops = {
 	.get = mem_get,
 	.put = mem_put,
@@ -249,6 +260,7 @@ static const struct table_ops mem_ops = {
 	.flush = mem_flush,
 	.checkpoint = mem_flush,
 	.facts = mem_facts,
+	.value_files = mem_value_files,
 };
 
 struct table *mem_table_new(void)

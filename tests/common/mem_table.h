@@ -35,6 +35,9 @@ void mem_table_find_damage(struct table *t);
 /* From now on it says that it has no record numbers, and this size. */
 void mem_table_uncount(struct table *t, uint64_t bytes);
 
+/* From now on it has these value files, which it borrows. NULL, as at first: it cannot have any. */
+void mem_table_set_value_files(struct table *t, struct value_files *files);
+
 /* From now on every put fails with ERR_IO. */
 void mem_table_fail_puts(struct table *t);
 

@@ -17,6 +17,7 @@ import glob
 import os
 import random
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -243,9 +244,14 @@ class Node:
         self.process.send_signal(signal.SIGTERM)
         return self.wait_exit()
 
-    def uncount(self):
-        """Takes the record numbers from its state, so that the next start rebuilds it. The node must not be running."""
-        subprocess.run([os.path.join(BUILD, "tests/system/tool/uncount"), self.data], check=True)
+    def uncount(self, keep_numbers=False):
+        """Gives its state an earlier layout, without value files and record numbers. The node must not be running."""
+        subprocess.run([os.path.join(BUILD, "tests/system/tool/uncount"), self.data, *["--keep-numbers"] * keep_numbers], check=True)
+        shutil.rmtree(os.path.join(self.data, "window"), ignore_errors=True)  # it points into the value files
+
+    def value_files(self):
+        """The paths of the value files of its state, the oldest first."""
+        return sorted(glob.glob(os.path.join(self.data, "state", "values.*")))
 
     def ports_are_free(self):
         return all(is_free(int(address.rsplit(":", 1)[1])) for address in (self.http, self.peer))

@@ -53,13 +53,10 @@ static void read_deleted(struct window *w, uint64_t revision, bool reverse)
 	buf_free(&room);
 }
 
-/* The files are as they were at the load, so every evicted revision comes back. */
 static void read_all(struct window *w)
 {
-	struct window_revision revision;
-
 	for (uint64_t number = window_extent(w).base + 1; number <= window_extent(w).newest; number++)
-		assert(window_at(w, number, &revision) == ERR_OK && revision.changes.size > 0);
+		assert(window_at(w, number).changes.size > 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -79,7 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	assert(window_extent(w).newest == revision && window_extent(w).bytes <= limit);
 	read_all(w);
 	if (revision % 2 == 0)
-		assert(window_files_clear(files, w) == ERR_OK && window_extent(w).evicted_bytes == 0);
+		assert(window_files_clear(files, w) == ERR_OK);
 	for (uint64_t base = window_extent(w).base; base < revision; base++) {
 		read_deleted(w, base, base % 2 == 0);
 		window_drop_below(w, base + 2);

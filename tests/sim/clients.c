@@ -96,6 +96,8 @@ static uint32_t begin_op(struct universe *u, uint64_t number)
 	} else if (dice_chance(r, u->plan.registers)) {
 		draw_register_op(u, client_of(u, number), &o);
 	}
+	if (u->plan.small_uniques && !o.on_register)
+		o.value_size = 8 + o.value_size % 8;
 	return history_begin(u, &o);
 }
 

@@ -328,9 +328,10 @@ static void check_unique(struct census *c)
 void history_check_state(struct universe *u, struct node *n)
 {
 	struct census c = { .u = u, .node = n, .seen = xcalloc(u->history.count + 1, sizeof(bool)) };
-	struct kv *kv;
+	struct state_reader reader;
+	struct kv *kv = sim_tables_read(&n->tables, &reader);
 
-	if (kv_open(&kv, sim_tables_look(&n->tables)) != ERR_OK)
+	if (kv == NULL)
 		universe_fail(u, "n%d: its state cannot be opened", n->number + 1);
 	c.as_of = kv_meta(kv)->revision;
 	while (read_page(&c, kv))
@@ -339,7 +340,7 @@ void history_check_state(struct universe *u, struct node *n)
 	for (uint32_t i = 0; i < u->history.count; i++)
 		if (u->history.ops[i].on_register && c.seen[i])
 			u->history.ops[i].in_the_end = true;
-	kv_close(kv);
+	sim_tables_end_read(&reader);
 	buf_free(&c.after);
 	free(c.seen);
 }

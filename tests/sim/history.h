@@ -56,6 +56,7 @@ struct op {
 	uint64_t compacted_before; /* like told_before */
 	uint64_t index; /* of the entry by which it took effect; 0: none */
 	bool too_early; /* an entry of it was refused for a future revision */
+	bool too_large; /* an entry of it was refused, because it deletes too many keys */
 };
 
 struct history {

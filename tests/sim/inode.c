@@ -116,10 +116,24 @@ void inode_write(struct inode *i, uint64_t offset, struct bytes from)
 
 void inode_resize(struct inode *i, uint64_t size)
 {
-	assert(i->count == 0);
+	while (i->count > 0 && i->writes[i->count - 1].offset >= size)
+		forget(&i->writes[--i->count]);
+	for (size_t n = 0; n < i->count; n++)
+		assert(i->writes[n].fate == SYNCED && i->writes[n].offset + i->writes[n].bytes->size <= size);
+	i->failed = i->failed && i->count > 0;
 	if (size > i->content.size)
 		buf_extend(&i->content, (size_t)size - i->content.size);
 	i->content.size = (size_t)size;
+}
+
+uint64_t inode_durable(const struct inode *i)
+{
+	uint64_t end = i->content.size;
+
+	for (size_t n = 0; n < i->count; n++)
+		if (i->writes[n].fate != SYNCED && i->writes[n].offset < end)
+			end = i->writes[n].offset;
+	return end;
 }
 
 uint64_t inode_volatile(const struct inode *i)

@@ -346,6 +346,24 @@ bool strike_flip(struct universe *u)
 	return crash(u, n, false) && sim_disk_flip(n->disk);
 }
 
+/* ---- value files ---- */
+
+/* A node that is down meets it in its next life, perhaps in the recovery or in a rebuild. */
+bool strike_value_mishap(struct universe *u)
+{
+	struct node *n = nemesis_victim(u);
+	enum value_mishap kind = (enum value_mishap)random_below(dice(u), VALUE_MISHAPS);
+
+	sim_disk_set_value_mishap(n->disk, kind, dice_skewed(dice(u), 1, 64));
+	return true;
+}
+
+/* The byte stays bad across restarts, until the node has stopped for it or its file has gone. */
+bool strike_value_damage(struct universe *u)
+{
+	return value_damage_place(nemesis_victim(u), dice(u));
+}
+
 /* ---- window files ---- */
 
 static void on_mishap(const struct mishap *m)
@@ -363,7 +381,6 @@ static void on_mishap(const struct mishap *m)
 		n->universe->deeds.cases[deaths[m->call]]++;
 	else
 		n->window.harmed = true;
-	n->window.misread |= m->call == CALL_READ;
 }
 
 /* A node that is down meets it in its next life, perhaps while it loads the files. */
@@ -418,6 +435,8 @@ void machines_heal(struct universe *u)
 		sim_disk_set_error(n->disk, 0);
 		sim_disk_set_mishap(n->disk, (struct mishap){ 0 });
 		sim_disk_set_free(n->disk, UINT64_MAX);
+		sim_disk_set_value_mishap(n->disk, VALUE_CALL_FAILS, 0);
+		value_damage_heal(n);
 		if (!node_up(n))
 			node_restart_later(n, span_ms(100));
 	}

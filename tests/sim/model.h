@@ -6,7 +6,7 @@
 
 /*
  * What the log means: every version of every key, kept for ever. It shares only the encodings with worker/kv. It knows no
- * size limits and its tokens never expire, because the clients stay far from both.
+ * size limits but the keys of a delete, and its tokens never expire, because the clients stay far from both.
  */
 
 /* How far a restore moves the index, which the revision then equals. As a time of day, it is in the year 2112. */
@@ -61,6 +61,7 @@ struct model_point {
 	unsigned level;
 	uint64_t counted_from; /* no node knows the past before this revision */
 	uint64_t changes, replaced_bytes; /* of all entries so far; the bytes of keys and old values */
+	uint64_t replaced_row_bytes; /* the same, but no value counts more than a stub must have */
 	const struct model_item *items; /* oldest first */
 	size_t item_count;
 	const struct model_access *access;
@@ -78,6 +79,8 @@ struct model {
 	struct model_token *tokens;
 	void **kept;
 	size_t kept_count;
+	uint32_t small_delete_keys, large_delete_keys; /* as in the plan */
+	uint64_t large_deletes; /* entries that have deleted more than the small limit */
 	uint64_t chosen_id; /* for a grant without an id: any unused one is right, so the caller sets it */
 };
 

@@ -16,6 +16,7 @@ struct trial {
 	struct kv_result refusal; /* the first one */
 	struct model_item *items; /* of a write. They never move; one that has gone is an ITEM_NONE */
 	size_t item_count;
+	uint64_t deleted; /* keys that deletes of ranges have found */
 	size_t ended; /* keys and claims that have gone with their leases */
 	struct bytes freed[MODEL_FREED_MAX]; /* names of locks */
 	size_t freed_count;

@@ -2,6 +2,9 @@
 
 #include "tests/sim/model_trial.h"
 
+/* A stub has at least its place and its share of the hash. */
+#define STUB_BYTES 24
+
 /* Records, as an array in a buffer. */
 struct found {
 	struct buf memory;
@@ -142,6 +145,8 @@ static void add_version(struct trial *t, struct kv_record old, struct kv_record 
 	model_add(t->model, &now);
 	t->point.changes++;
 	t->point.replaced_bytes += old.key.size + old.content_type.size + old.value.size;
+	t->point.replaced_row_bytes += old.key.size + old.content_type.size +
+				       (old.value.size < STUB_BYTES ? old.value.size : STUB_BYTES);
 }
 
 void trial_put(struct trial *t, struct kv_record record)
@@ -173,6 +178,17 @@ static void replace(struct trial *t, const struct kv_step *s, struct kv_record o
 	trial_set_lifetime(t, s, old.key);
 }
 
+static void count_deleted(struct trial *t)
+{
+	const struct model *m = t->model;
+	uint32_t most = t->point.level >= 6 ? m->large_delete_keys : m->small_delete_keys;
+
+	if (++t->deleted <= most || most == 0 || t->refusal.error != ERR_OK)
+		return;
+	trial_refuse(t, ERR_TOO_LARGE, t->deleted);
+	t->refusal.failed_guard = BOUND_DELETE_KEYS;
+}
+
 /* Lists or deletes the records, as far as the step goes. */
 static void walk(struct trial *t, const struct kv_step *s, const struct found *f, struct kv_step_result *said,
     struct buf *records)
@@ -188,6 +204,8 @@ static void walk(struct trial *t, const struct kv_step *s, const struct found *f
 		if ((said->more = s->limit > 0 && said->count == s->limit))
 			return;
 		said->count++;
+		if (s->kind == STEP_DELETE_RANGE)
+			count_deleted(t);
 		if ((s->flags & KV_KEYS_ONLY) != 0)
 			r.value.size = 0;
 		if (s->kind == STEP_GET || s->kind == STEP_RANGE)
@@ -328,6 +346,7 @@ bool model_write(struct model *m, const struct kv_principal *viewer, struct byte
 	if (t.point.changes == next->changes)
 		t = try_write(m, viewer, txn, next, next->revision, result);
 	*next = t.point;
+	m->large_deletes += m->small_delete_keys > 0 && t.deleted > m->small_delete_keys;
 	return true;
 }
 

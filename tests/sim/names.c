@@ -1,12 +1,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/crc.h"
 #include "tests/sim/names.h"
 
 struct name *names_find(const struct names *names, const char *path)
 {
+	uint32_t crc = crc32c(0, bytes_text(path));
+
 	for (size_t n = 0; n < names->count; n++)
-		if (strcmp(names->list[n].path, path) == 0)
+		if (names->list[n].crc == crc && strcmp(names->list[n].path, path) == 0)
 			return &names->list[n];
 	return NULL;
 }
@@ -29,7 +32,8 @@ void names_add(struct names *names, const char *path, struct inode *inode)
 		names->cap = names->cap == 0 ? 16 : names->cap * 2;
 		names->list = xreallocarray(names->list, names->cap, sizeof(*names->list));
 	}
-	names->list[names->count++] = (struct name){ xstrdup(path), inode_ref(inode) };
+	names->list[names->count++] =
+	    (struct name){ xstrdup(path), crc32c(0, bytes_text(path)), inode_ref(inode) };
 }
 
 void names_fini(struct names *names)

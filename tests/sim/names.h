@@ -6,6 +6,7 @@
 /* The paths of a simulated disk, and what they name. */
 struct name {
 	char *path;
+	uint32_t crc; /* of the path, for quick searches */
 	struct inode *inode; /* NULL: a directory */
 };
 

@@ -44,6 +44,8 @@ static bool (*const strikes[FAULTS])(struct universe *u) = {
 	[FAULT_WINDOW_ERROR] = strike_window_error,
 	[FAULT_JUMP] = strike_jump,
 	[FAULT_WRITEBACK] = strike_writeback,
+	[FAULT_VALUE_MISHAP] = strike_value_mishap,
+	[FAULT_VALUE_DAMAGE] = strike_value_damage,
 };
 
 void nemesis_count(struct universe *u, enum fault f)

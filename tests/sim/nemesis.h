@@ -85,6 +85,8 @@ bool strike_hang(struct universe *u);
 bool strike_disk_error(struct universe *u);
 bool strike_writeback(struct universe *u);
 bool strike_flip(struct universe *u);
+bool strike_value_mishap(struct universe *u);
+bool strike_value_damage(struct universe *u);
 bool strike_rot(struct universe *u);
 bool strike_lost(struct universe *u);
 bool strike_window_death(struct universe *u);

@@ -17,6 +17,11 @@ bool node_up(const struct node *n)
 	return n->replica != NULL;
 }
 
+const struct layout *node_layout(const struct node *n)
+{
+	return &n->universe->plan.layouts[n->number];
+}
+
 bool node_is_filled(const struct node *n)
 {
 	return n->full_until.ns > n->universe->now.ns;
@@ -97,6 +102,11 @@ static bool bury(struct node *n)
 		return false;
 	if (!dead && n->outdated) {
 		upgrade_outdated(n);
+		return true;
+	}
+	if (!dead && value_damage_mend(n)) {
+		node_crash(n, false);
+		node_restart_later(n, dice_span_skewed(&n->dice, span_ms(20), span_ms(3000)));
 		return true;
 	}
 	if (!dead && !sim_disk_failed(n->disk) && n->set_back) {
@@ -316,7 +326,9 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.cache_bytes = p->cache_bytes,
 		.result_bytes = p->result_bytes,
 		.lane_bytes = p->lane_bytes,
-		.rebuild_bytes = p->rebuild_bytes,
+		.rebuild_bytes = p->rebuild_bytes > 0 ? p->rebuild_bytes : node_layout(n)->rebuild_bytes,
+		.collector_bytes = node_layout(n)->collector_bytes,
+		.window_disk = node_layout(n)->window_disk,
 		.scrub = p->scrub,
 		.scrub_bytes = p->scrub_bytes,
 		.message_bytes_max = p->message_bytes,
@@ -353,6 +365,7 @@ static void begin_life(struct node *n)
 	n->clock_offset_ns = (int64_t)dice_between(&n->dice, 1000000000, 1000000000000);
 	n->burning = n->fuse > 0;
 	sim_disk_set_fuse(n->disk, n->fuse);
+	sim_disk_set_misses(n->disk, node_layout(n)->misses);
 	n->fuse = 0;
 	memset(n->lane, 0, sizeof(n->lane));
 	n->lane_count = 0;
@@ -440,7 +453,16 @@ void node_crash(struct node *n, bool power)
 static void add_losses(struct node *n)
 {
 	const struct sim_disk_counts *c = sim_disk_counts(n->disk);
+	uint64_t *cases = n->universe->deeds.cases;
 
+	cases[CASE_VALUE_DEATH] += c->values.deaths;
+	cases[CASE_VALUE_ERROR] += c->values.errors;
+	cases[CASE_VALUE_WRITEBACK] += c->values.writebacks;
+	cases[CASE_VALUE_NO_SPACE] += c->values.no_space;
+	cases[CASE_VALUE_UNSYNCED] += c->values.unsynced;
+	cases[CASE_VALUE_CUT] += c->values.cuts;
+	cases[CASE_VALUE_REMOVAL] += c->values.removals;
+	cases[CASE_VALUE_MISS] += c->values.misses;
 	n->universe->deeds.writes_lost += c->writes.lost;
 	n->universe->deeds.writes_torn += c->writes.torn;
 	n->universe->deeds.names_lost += c->names_lost;
@@ -462,6 +484,7 @@ void node_wipe(struct node *n)
 	n->wiped = true;
 	n->may_be_added = false;
 	n->window = (struct window_watch){ 0 };
+	n->damage = (struct value_damage){ 0 };
 	n->rotten = false;
 	net_forget(n->universe, n);
 }
@@ -493,6 +516,7 @@ void node_set_back(struct node *n)
 	n->copy = NULL;
 	n->state_copy = NULL;
 	n->set_back = true;
+	n->damage = (struct value_damage){ 0 };
 	n->window.image_revision = 0;
 }
 
@@ -600,6 +624,8 @@ void sim_nodes_init(struct universe *u)
 		n->disk = sim_disk_new(random_next(&n->dice));
 		if (u->sabotage == SABOTAGE_DISK)
 			sim_disk_lie(n->disk);
+		if (u->sabotage == SABOTAGE_VALUES)
+			sim_disk_lie_about_values(n->disk);
 		sim_tables_init(&n->tables, n);
 		n->unlisted = i >= u->plan.members;
 		n->level_most = u->plan.faults[FAULT_UPGRADE] ? u->plan.old_level : FEATURE_LEVEL_MOST;

@@ -5,6 +5,7 @@
 #include "common/random.h"
 #include "tests/sim/net.h"
 #include "tests/sim/sim_tables.h"
+#include "tests/sim/value_damage.h"
 #include "tests/sim/windows.h"
 #include "worker/kv/kv.h"
 #include "worker/raft/config.h"
@@ -58,6 +59,7 @@ struct node {
 	unsigned announced; /* the highest that a program knew which ran on this disk */
 	bool outdated; /* it has stopped because of what it does not know */
 	struct sim_tables tables;
+	struct value_damage damage;
 
 	unsigned life; /* of the process, from 1 */
 	struct replica *replica; /* NULL: down */
@@ -86,6 +88,8 @@ struct node {
 	uint64_t incarnation, first, commit, applied, led_term, told_revision, leader, term;
 	struct instant leader_since; /* it has known that leader in that term, and could send to it */
 	struct window_watch window;
+	struct instant
+	    calm_at; /* when to look at its value files again, after the faults; INSTANT_NEVER: they were in order */
 	struct raft_config config; /* of the leader, copied without its data */
 };
 
@@ -118,6 +122,7 @@ void node_pause(struct node *n, struct span length, bool clock_too);
 /* Moves the clock of one that runs ahead. */
 void node_jump(struct node *n, struct span length);
 
+const struct layout *node_layout(const struct node *n);
 bool node_up(const struct node *n);
 /* Its filesystem has been filled by somebody else, and not emptied yet. */
 bool node_is_filled(const struct node *n);

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "tests/sim/plan.h"
+#include "worker/kv/feature.h"
 
 /* An entry of a client's write without its value, about. */
 #define ENTRY_BYTES 128
@@ -319,6 +320,54 @@ static void draw_access(struct plan *p)
 		p->access_grace = dice_span(&own, span_ms(1000), span_ms(3000));
 }
 
+/* Files of a few values each, so that they fill, empty and go within seconds. */
+static struct layout draw_layout(const struct plan *p, struct random *r)
+{
+	struct layout l = { .large = dice_chance(r, 500000) };
+
+	if (dice_chance(r, 100000))
+		l.from = INSTANT_NEVER;
+	else if (dice_chance(r, 250000))
+		l.from.ns = dice_span(r, span_ms(1), p->length).ns / 2;
+	l.value_bytes_least = (size_t)dice_skewed(r, 1, dice_chance(r, 700000) ? 8 : 128);
+	l.file_bytes = (uint32_t)dice_skewed(r, 256 + p->value_most / 2, 2048 + 8 * p->value_most);
+	l.collector_bytes = (size_t)dice_skewed(r, 64, 16 * 1024);
+	l.rebuild_bytes = (size_t)dice_skewed(r, 256, 64 * 1024);
+	l.window_disk = dice_skewed(r, l.file_bytes / 2, 16 * (uint64_t)l.file_bytes);
+	l.misses = dice_chance(r, 300000) ? 0 : dice_skewed(r, 10000, 1000000);
+	return l;
+}
+
+/* One universe in five has no value files. */
+static void draw_values(struct plan *p)
+{
+	struct random own = { p->seed ^ 0x76616c756573 };
+	bool quiet = memchr(p->faults, true, sizeof(p->faults)) == NULL, none = dice_chance(&own, 200000);
+
+	for (int n = 0; n < NODES_MAX; n++) {
+		p->layouts[n] = draw_layout(p, &own);
+		if (none)
+			p->layouts[n].from = INSTANT_NEVER;
+	}
+	p->faults[FAULT_VALUE_DAMAGE] =
+	    !quiet && !none && dice_chance(&own, p->scrub.ns > 0 ? 600000 : 250000);
+	p->faults[FAULT_VALUE_MISHAP] = !quiet && !none && dice_chance(&own, 300000);
+	p->small_uniques = !none && dice_chance(&own, 600000);
+	if (dice_chance(&own, 250000))
+		p->old_level = FEATURE_LEVEL_VALUE_FILES - 1;
+}
+
+/* The real limits are out of the clients' reach. The users of access control do not expect this refusal. */
+static void draw_delete_limits(struct plan *p)
+{
+	struct random own = { p->seed ^ 0x64656c65746573 };
+
+	if (p->access_grace.ns > 0 || dice_chance(&own, 600000))
+		return;
+	p->small_delete_keys = (uint32_t)dice_between(&own, 1, 2);
+	p->large_delete_keys = p->small_delete_keys + (uint32_t)dice_between(&own, 1, 3);
+}
+
 void plan_draw(struct plan *p, uint64_t seed, struct span length)
 {
 	struct random r = { seed * 2 + 1 };
@@ -350,6 +399,8 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_scrubs(p);
 	draw_tenants(p);
 	draw_access(p);
+	draw_values(p);
+	draw_delete_limits(p);
 	quicken(p);
 }
 

@@ -26,6 +26,16 @@ bool fault_find(const char *name, enum fault *out);
 /* After healing every kind of request is answered by every node, and all states are equal, within this. */
 #define PLAN_RECOVERY span_ms(15000)
 
+/* How a node keeps its values. */
+struct layout {
+	struct instant from; /* a life that begins earlier has no value files; may be INSTANT_NEVER */
+	size_t value_bytes_least, collector_bytes, rebuild_bytes;
+	uint32_t file_bytes;
+	uint64_t window_disk;
+	uint64_t misses; /* of the page cache, in a million reads */
+	bool large; /* its states say that they are too large to get value files without a rebuild */
+};
+
 struct plan {
 	uint64_t seed;
 	struct span length; /* the time with faults; healing comes after it */
@@ -49,7 +59,7 @@ struct plan {
 	size_t lane_bytes;
 	struct span write_behind, prompt;
 	size_t
-	    rebuild_bytes; /* every start finds a state without record numbers, and copies so much at a time; 0: none does */
+	    rebuild_bytes; /* every start finds a state without record numbers, unless it has value files, and copies so much at a time; 0: none does */
 	struct span scrub; /* 0: the nodes do not scrub */
 	size_t scrub_bytes;
 	bool decays; /* a state that goes wrong keeps the right hash, so only a scrub finds it */
@@ -57,6 +67,9 @@ struct plan {
 	int drift_ppm[NODES_MAX];
 	struct span window_age[NODES_MAX];
 	uint64_t window_memory[NODES_MAX];
+	struct layout layouts[NODES_MAX];
+	/* In place of the most keys of a delete, below and from FEATURE_LEVEL_LARGE_DELETES; 0: the real limits. */
+	uint32_t small_delete_keys, large_delete_keys;
 
 	/* network */
 	struct span latency_least, latency_most, delay_most, overtake_most, lag_most;
@@ -77,6 +90,8 @@ struct plan {
 	uint64_t hasty; /* who was acknowledged a write reads it at once, somewhere */
 	int register_keys;
 	size_t value_most;
+	bool
+	    small_uniques; /* keys that are written once get small values, so most of a value file becomes garbage */
 	bool impatient; /* some give up before the node does */
 };
 

@@ -50,6 +50,12 @@ static void note_write(struct universe *u, const struct model_point *was, const 
 		universe_fail(u,
 		    "operation %" PRIu32 " took effect twice, at the indexes %" PRIu64 " and %" PRIu64,
 		    number, o->index, p->index);
+	if (r.error == ERR_TOO_LARGE) {
+		o->too_large = true;
+		u->deeds.cases[p->level >= FEATURE_LEVEL_LARGE_DELETES ? CASE_DELETE_REFUSED
+								       : CASE_DELETE_REFUSED_OLD]++;
+		return;
+	}
 	if (r.error == ERR_FUTURE) {
 		o->too_early = true;
 		u->deeds.cases[CASE_TXN_REFUSED]++;
@@ -110,11 +116,13 @@ static void advance_model(
     struct universe *u, const struct entry *e, const struct kv_changes *changes, struct bytes result)
 {
 	struct model_point was = *model_last(&u->model);
+	uint64_t large_deletes = u->model.large_deletes;
 	const struct model_point *p;
 
 	u->model.chosen_id = granted_id(result);
 	model_apply(&u->model, e);
 	p = model_last(&u->model);
+	u->deeds.cases[CASE_DELETE_LARGE] += u->model.large_deletes - large_deletes;
 	access_laws_on_entry(u);
 	if (e->type == ENTRY_WRITE) {
 		note_write(u, &was, p);
@@ -158,6 +166,25 @@ enum err __wrap_apply_entry(
 	return ERR_OK;
 }
 
+__typeof__(kv_limits) __real_kv_limits, __wrap_kv_limits;
+
+/* Scales each of the two limits down to the plan's. It is still the product that says which one a level has. */
+const struct kv_limits *__wrap_kv_limits(unsigned level)
+{
+	static struct kv_limits scaled[FEATURE_LEVEL_MOST + 1];
+	const struct kv_limits *real = __real_kv_limits(level);
+	const struct plan *p = &universe_running->plan;
+
+	if (p->small_delete_keys == 0 || level > FEATURE_LEVEL_MOST)
+		return real;
+	scaled[level] = *real;
+	if (real->delete_keys == KV_SMALL_DELETE_KEYS_MAX)
+		scaled[level].delete_keys = p->small_delete_keys;
+	if (real->delete_keys == KV_DELETE_KEYS_MAX)
+		scaled[level].delete_keys = p->large_delete_keys;
+	return &scaled[level];
+}
+
 /* ---- writes ---- */
 
 /* Apart from whether it is repeated. */
@@ -172,7 +199,7 @@ static void check_written(struct universe *u, const struct ask *a, struct kv_res
 	const struct op *o = &u->history.ops[a->op];
 	const struct model_point *p = model_at_index(&u->model, o->index);
 
-	if (r.error == ERR_FUTURE && o->too_early)
+	if ((r.error == ERR_FUTURE && o->too_early) || (r.error == ERR_TOO_LARGE && o->too_large))
 		return;
 	if (o->index == 0 || !is_same_result(r, decode(blob_bytes(p->result))))
 		universe_fail(u, "operation %" PRIu32 " is told a result (%s) that no entry of it had", a->op,

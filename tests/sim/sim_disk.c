@@ -13,6 +13,13 @@ struct change {
 	struct inode *inode;
 };
 
+struct spot {
+	struct inode *inode; /* NULL: there is none */
+	uint64_t offset;
+	enum spot_kind kind;
+	bool was_read;
+};
+
 struct sim_disk {
 	struct disk disk;
 	struct random dice;
@@ -22,10 +29,14 @@ struct sim_disk {
 	uint64_t fuse; /* calls until it dies; 0: none */
 	uint64_t error; /* calls until one fails; 0: none */
 	struct mishap mishap;
-	bool dead, failed, lies;
+	bool dead, failed, lies, lies_about_values;
 	struct inode *flipped; /* or NULL; and where */
 	uint64_t flipped_at;
 	uint8_t flipped_bit;
+	struct spot spot;
+	enum value_mishap value_mishap;
+	uint64_t value_calls; /* until it happens; 0: never */
+	uint64_t misses; /* in a million */
 	uint64_t free; /* UINT64_MAX: no end to it */
 	struct sim_disk_counts counts;
 };
@@ -33,7 +44,7 @@ struct sim_disk {
 struct sim_file {
 	struct disk_file file;
 	struct inode *inode;
-	bool of_window;
+	bool of_window, of_state;
 };
 
 static struct sim_disk *disk_of(struct disk *d)
@@ -98,6 +109,26 @@ static bool is_of_window(const char *path)
 	return strncmp(path, SIM_DISK_WINDOW, strlen(SIM_DISK_WINDOW)) == 0;
 }
 
+static bool is_of_state(const char *path)
+{
+	return strncmp(path, SIM_DISK_STATE, strlen(SIM_DISK_STATE)) == 0;
+}
+
+/* `s` is what the fuse and the error have made of the call. */
+static enum strength strength_for_values(struct sim_disk *d, bool of_state, enum strength s)
+{
+	if (!of_state)
+		return s;
+	if (s == WHOLE && d->value_calls > 0 && --d->value_calls == 0) {
+		d->dead = d->value_mishap == VALUE_CALL_DIES;
+		d->failed |= d->value_mishap == VALUE_CALL_FAILS;
+		s = d->dead ? HALF : d->value_mishap == VALUE_CALL_FAILS ? FAILED : WHOLE;
+	}
+	d->counts.values.deaths += s == HALF;
+	d->counts.values.errors += s == FAILED;
+	return s;
+}
+
 static enum strength strength_for(struct sim_disk *d, bool of_window, enum window_call call)
 {
 	struct mishap *m = &d->mishap;
@@ -110,6 +141,11 @@ static enum strength strength_for(struct sim_disk *d, bool of_window, enum windo
 	d->failed = d->failed || call == CALL_REMOVE;
 	m->happened(m);
 	return HALF;
+}
+
+static enum strength strength_at(struct sim_disk *d, const char *path, enum window_call call)
+{
+	return strength_for_values(d, is_of_state(path), strength_for(d, is_of_window(path), call));
 }
 
 /* A call that cannot have half an effect has it or not. */
@@ -149,7 +185,7 @@ static enum err sim_open(struct disk *disk, const char *path, enum disk_open how
 			return ERR_EXISTS;
 		if (!names_have_parent(&d->now, path))
 			return ERR_NOT_FOUND;
-		if (takes_effect(d, s = strength_for(d, is_of_window(path), CALL_CREATE)))
+		if (takes_effect(d, s = strength_at(d, path, CALL_CREATE)))
 			change_names(d, NULL, path, inode = xcalloc(1, sizeof(*inode)));
 		if (s != WHOLE)
 			return outcome(d, s);
@@ -162,6 +198,7 @@ static enum err sim_open(struct disk *disk, const char *path, enum disk_open how
 	f->file.disk = disk;
 	f->inode = inode_ref(inode);
 	f->of_window = is_of_window(path);
+	f->of_state = is_of_state(path);
 	*out = &f->file;
 	return ERR_OK;
 }
@@ -172,7 +209,19 @@ static void sim_close(struct disk_file *f)
 	free(f);
 }
 
-static enum err sim_read(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+static enum err meet_spot(struct disk_file *f, uint64_t offset, uint8_t *to, size_t size, bool past_cache)
+{
+	struct spot *s = &disk_of(f->disk)->spot;
+
+	if (s->inode != inode_of(f) || s->offset < offset || s->offset >= offset + size ||
+	    (s->kind == SPOT_BEHIND_CACHE && !past_cache))
+		return ERR_OK;
+	s->was_read = true;
+	to[s->offset - offset] ^= (uint8_t)(1u << s->offset % 7);
+	return s->kind == SPOT_UNREADABLE ? ERR_IO : ERR_OK;
+}
+
+static enum err read_content(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
 {
 	const struct buf *content = &inode_of(f)->content;
 	struct sim_disk *d = disk_of(f->disk);
@@ -188,6 +237,33 @@ static enum err sim_read(struct disk_file *f, uint64_t offset, void *to, size_t 
 		return ERR_OK;
 	((uint8_t *)to)[random_below(&d->dice, *got)] ^= 1;
 	return d->mishap.error == ERR_IO ? ERR_IO : ERR_OK;
+}
+
+static enum err sim_read(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+{
+	enum err e = read_content(f, offset, to, size, got);
+
+	return e != ERR_OK ? e : meet_spot(f, offset, to, *got, false);
+}
+
+static enum err sim_read_device(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+{
+	enum err e = read_content(f, offset, to, size, got);
+
+	return e != ERR_OK ? e : meet_spot(f, offset, to, *got, true);
+}
+
+/* After a miss the buffer may hold anything. */
+static bool sim_read_cached(struct disk_file *f, uint64_t offset, void *to, size_t size)
+{
+	struct sim_disk *d = disk_of(f->disk);
+	size_t got;
+
+	if (!dice_chance(&d->dice, d->misses))
+		return sim_read(f, offset, to, size, &got) == ERR_OK && got == size;
+	d->counts.values.misses++;
+	memset(to, '?', size);
+	return false;
 }
 
 /* False: there is no room for it. */
@@ -209,25 +285,41 @@ static void give_room(struct sim_disk *d, uint64_t bytes)
 		d->free += bytes;
 }
 
+static void fail_behind_cache(struct sim_disk *d, struct inode *i, bool of_state)
+{
+	inode_fail_sync(i);
+	i->unreported = true;
+	d->counts.values.writebacks += of_state;
+}
+
 static enum err sim_write(struct disk_file *f, uint64_t offset, struct bytes from)
 {
 	struct sim_disk *d = disk_of(f->disk);
+	const struct sim_file *file = (struct sim_file *)f;
+	bool is_lost = file->of_state && d->value_calls == 1 && d->value_mishap >= VALUE_WRITE_IS_LOST;
 	enum strength s;
 
-	if (!d->dead && !take_room(d, inode_of(f), offset + from.size))
+	if (!d->dead && !take_room(d, inode_of(f), offset + from.size)) {
+		d->counts.values.no_space += file->of_state;
 		return ERR_NO_SPACE;
-	s = strength_for(d, ((struct sim_file *)f)->of_window, CALL_WRITE);
+	}
+	s = strength_for_values(d, file->of_state, strength_for(d, file->of_window, CALL_WRITE));
 	if (s == HALF)
 		from.size = inode_torn_size(&d->dice, offset, from.size);
 	if (s == WHOLE || s == HALF)
 		inode_write(inode_of(f), offset, from);
+	if (s == WHOLE && is_lost) {
+		fail_behind_cache(d, inode_of(f), true);
+		d->dead = d->value_mishap == VALUE_WRITE_IS_LOST_UNSEEN;
+	}
 	return outcome(d, s);
 }
 
 static enum err sim_sync(struct disk_file *f)
 {
 	struct sim_disk *d = disk_of(f->disk);
-	enum strength s = strength(d);
+	bool of_state = ((struct sim_file *)f)->of_state;
+	enum strength s = strength_for_values(d, of_state, strength(d));
 
 	if (s == WHOLE && inode_of(f)->unreported) {
 		inode_of(f)->unreported = false;
@@ -236,7 +328,7 @@ static enum err sim_sync(struct disk_file *f)
 	}
 	if (s == FAILED)
 		inode_fail_sync(inode_of(f));
-	else if (takes_effect(d, s) && !d->lies)
+	else if (takes_effect(d, s) && !d->lies && !(of_state && d->lies_about_values))
 		inode_sync(inode_of(f));
 	return outcome(d, s);
 }
@@ -257,6 +349,7 @@ static enum err sim_resize(struct disk_file *f, uint64_t size)
 	if (!take_room(d, i, size))
 		return ERR_NO_SPACE;
 	give_room(d, size < i->content.size ? i->content.size - size : 0);
+	d->counts.values.cuts += ((struct sim_file *)f)->of_state;
 	inode_resize(i, size);
 	return ERR_OK;
 }
@@ -301,8 +394,9 @@ static enum err sim_unlink(struct disk *disk, const char *path)
 		return ERR_IO;
 	if ((name = names_find(&d->now, path)) == NULL)
 		return ERR_NOT_FOUND;
-	if (takes_effect(d, s = strength_for(d, is_of_window(path), CALL_REMOVE))) {
+	if (takes_effect(d, s = strength_at(d, path, CALL_REMOVE))) {
 		give_room(d, name->inode == NULL ? 0 : name->inode->content.size);
+		d->counts.values.removals += is_of_state(path) && name->inode != NULL;
 		change_names(d, path, NULL, NULL);
 	}
 	return outcome(d, s);
@@ -319,7 +413,7 @@ static enum err sim_make_dir(struct disk *disk, const char *path)
 		return ERR_OK;
 	if (!names_have_parent(&d->now, path))
 		return ERR_NOT_FOUND;
-	if (takes_effect(d, s = strength_for(d, is_of_window(path), CALL_CREATE)))
+	if (takes_effect(d, s = strength_at(d, path, CALL_CREATE)))
 		change_names(d, NULL, path, NULL);
 	return outcome(d, s);
 }
@@ -339,7 +433,7 @@ static enum err sim_sync_dir(struct disk *disk, const char *path)
 		return ERR_IO;
 	if (!names_have_dir(&d->now, path))
 		return ERR_NOT_FOUND;
-	if (takes_effect(d, s = strength_for(d, is_of_window(path), CALL_REMOVE)) && !d->lies) {
+	if (takes_effect(d, s = strength_at(d, path, CALL_REMOVE)) && !d->lies) {
 		for (size_t n = 0; n < d->change_count; n++) {
 			if (!change_in(&d->changes[n], path)) {
 				d->changes[left++] = d->changes[n];
@@ -388,6 +482,8 @@ static const struct disk_ops sim_ops = {
 	.sync_dir = sim_sync_dir,
 	.list = sim_list,
 	.space = sim_space,
+	.read_cached = sim_read_cached,
+	.read_device = sim_read_device,
 };
 
 /* ---- power ---- */
@@ -416,6 +512,8 @@ static void lose_power(struct sim_disk *d)
 		const struct name *name = &d->durable.list[n];
 
 		names_add(&d->now, name->path, name->inode);
+		d->counts.values.unsynced +=
+		    name->inode != NULL && name->inode->count > 0 && is_of_state(name->path);
 		if (name->inode != NULL && name->inode->count > 0)
 			inode_lose_power(name->inode, &d->dice, (enum loss)random_below(&d->dice, LOSSES),
 			    &d->counts.writes);
@@ -474,6 +572,7 @@ void sim_disk_free(struct disk *disk)
 	names_fini(&d->durable);
 	free(d->changes);
 	inode_unref(d->flipped);
+	inode_unref(d->spot.inode);
 	free(d);
 }
 
@@ -494,10 +593,8 @@ void sim_disk_fail_writeback(struct disk *disk)
 	for (size_t n = 0; n < d->now.count; n++) {
 		struct inode *i = d->now.list[n].inode;
 
-		if (i == NULL || inode_volatile(i) == 0)
-			continue;
-		inode_fail_sync(i);
-		i->unreported = true;
+		if (i != NULL && inode_volatile(i) > 0)
+			fail_behind_cache(d, i, is_of_state(d->now.list[n].path));
 	}
 }
 
@@ -523,8 +620,9 @@ bool sim_disk_flip(struct disk *disk)
 
 	sim_disk_unflip(disk);
 	for (size_t n = 0; n < d->now.count; n++) {
-		struct inode *i = d->now.list[(first + n) % d->now.count].inode;
-		uint64_t most = i == NULL ? 0 : inode_proved(i);
+		const struct name *name = &d->now.list[(first + n) % d->now.count];
+		struct inode *i = name->inode;
+		uint64_t most = i == NULL || is_of_state(name->path) ? 0 : inode_proved(i);
 
 		if (most == 0)
 			continue;
@@ -592,6 +690,46 @@ bool sim_disk_damage_window(struct disk *disk)
 	return true;
 }
 
+void sim_disk_set_value_mishap(struct disk *d, enum value_mishap kind, uint64_t calls)
+{
+	disk_of(d)->value_mishap = kind;
+	disk_of(d)->value_calls = calls;
+}
+
+void sim_disk_set_misses(struct disk *d, uint64_t in_million)
+{
+	disk_of(d)->misses = in_million;
+}
+
+void sim_disk_set_spot(struct disk *disk, const char *path, uint64_t offset, enum spot_kind kind)
+{
+	struct sim_disk *d = disk_of(disk);
+
+	sim_disk_mend_spot(disk);
+	d->spot = (struct spot){ inode_ref(names_find(&d->now, path)->inode), offset, kind, false };
+}
+
+bool sim_disk_spot_was_read(const struct disk *d)
+{
+	return ((const struct sim_disk *)d)->spot.was_read;
+}
+
+void sim_disk_mend_spot(struct disk *d)
+{
+	inode_unref(disk_of(d)->spot.inode);
+	disk_of(d)->spot = (struct spot){ 0 };
+}
+
+struct bytes sim_disk_peek(const struct disk *disk, const char *path)
+{
+	const struct sim_disk *d = (const struct sim_disk *)disk;
+	const struct name *now = names_find(&d->now, path), *durable = names_find(&d->durable, path);
+
+	if (now == NULL || durable == NULL || now->inode != durable->inode)
+		return (struct bytes){ NULL, 0 };
+	return bytes_of(now->inode->content.data, (size_t)inode_durable(now->inode));
+}
+
 void sim_disk_die(struct disk *d)
 {
 	disk_of(d)->dead = true;
@@ -610,6 +748,11 @@ bool sim_disk_dead(const struct disk *d)
 void sim_disk_lie(struct disk *d)
 {
 	disk_of(d)->lies = true;
+}
+
+void sim_disk_lie_about_values(struct disk *d)
+{
+	disk_of(d)->lies_about_values = true;
 }
 
 uint64_t sim_disk_volatile(const struct disk *disk)

@@ -16,6 +16,10 @@
 struct sim_disk_counts {
 	struct loss_counts writes;
 	uint64_t names_lost;
+	/* What has happened to value files: */
+	struct {
+		uint64_t deaths, errors, writebacks, no_space, unsynced, cuts, removals, misses;
+	} values;
 };
 
 struct disk *sim_disk_new(uint64_t seed);
@@ -47,7 +51,7 @@ void sim_disk_revive(struct disk *d, bool power_lost);
 bool sim_disk_changes(struct disk *d, enum err *e);
 
 /* Flips one bit of what lies before the last two syncs of some file, where a reader can tell it from a tail that was
- * never whole. False when there is none. */
+ * never whole. Not of a value file, which no start reads. False when there is none. */
 bool sim_disk_flip(struct disk *d);
 /* Flips it back; false when none is. */
 bool sim_disk_unflip(struct disk *d);
@@ -75,12 +79,48 @@ void sim_disk_set_mishap(struct disk *d, struct mishap m);
 /* Removes a window file, cuts it short, or flips bits in it. False when there is none. No file may be open. */
 bool sim_disk_damage_window(struct disk *d);
 
+/* The name of each state's directory begins with this. The files in them are value files. */
+#define SIM_DISK_STATE "state."
+
+enum value_mishap {
+	VALUE_CALL_DIES,
+	VALUE_CALL_FAILS,
+	VALUE_WRITE_IS_LOST, /* behind the cache, and the next sync says so */
+	VALUE_WRITE_IS_LOST_UNSEEN, /* and the disk dies before that sync */
+	VALUE_MISHAPS
+};
+
+/* It happens in the `calls`-th changing call on these directories and files, also across restarts; 0: never. A write is
+ * lost only if that call is one. The fuse and the error count these calls too, but seldom meet them. */
+void sim_disk_set_value_mishap(struct disk *d, enum value_mishap kind, uint64_t calls);
+
+/* So many of a million reads find that their bytes are not cached. */
+void sim_disk_set_misses(struct disk *d, uint64_t in_million);
+
+enum spot_kind {
+	SPOT_FLIPPED, /* reads return a wrong bit */
+	SPOT_BEHIND_CACHE, /* only those past the cache do */
+	SPOT_UNREADABLE, /* reads fail */
+	SPOT_KINDS
+};
+
+/* One byte of this file goes bad, in place of any other. Copies of the disk and sim_disk_peek() do not see it. */
+void sim_disk_set_spot(struct disk *d, const char *path, uint64_t offset, enum spot_kind kind);
+/* Has a read met that byte? */
+bool sim_disk_spot_was_read(const struct disk *d);
+void sim_disk_mend_spot(struct disk *d);
+
+/* The beginning of a file that no loss of power can take, also on a dead disk. Valid until the next call that changes it. */
+struct bytes sim_disk_peek(const struct disk *d, const char *path);
+
 /* Somebody else fills the filesystem: so many bytes are left for files to grow by; UINT64_MAX: no end to it, as at
  * first. */
 void sim_disk_set_free(struct disk *d, uint64_t bytes);
 
 /* For the control of the simulator itself: from now on a sync is a lie. */
 void sim_disk_lie(struct disk *d);
+/* The same, but only for value files. */
+void sim_disk_lie_about_values(struct disk *d);
 /* Bytes written and not synced. */
 uint64_t sim_disk_volatile(const struct disk *d);
 const struct sim_disk_counts *sim_disk_counts(const struct disk *d);

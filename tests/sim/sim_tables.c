@@ -6,9 +6,16 @@
 #include "tests/common/mem_tables.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_tables.h"
+#include "tests/sim/state_dirs.h"
+#include "tests/sim/stub_laws.h"
 #include "tests/sim/universe.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/state.h"
+#include "worker/replica/base/context.h"
+#include "worker/store/value_dir.h"
+
+/* More than a state may have that gets value files without a rebuild. */
+#define LARGE_STATE_BYTES ((uint64_t)64 * 1024 * 1024)
 
 /* Of one life: what is behind it may outlive it. */
 struct sim_table {
@@ -16,6 +23,12 @@ struct sim_table {
 	struct table *inside;
 	struct sim_tables *of;
 	bool rebuilt; /* it was prepared, which an image is not, and is not adopted yet */
+	bool is_target; /* a rebuild has made it, and it is not adopted yet */
+	bool has_position,
+	    complete; /* the records of TABLE_META that a rebuild copies last were put; and committed */
+	uint64_t number; /* 0: it is a scratch table */
+	struct value_files *files; /* or NULL */
+	struct stub_audit audit; /* from the moment at which it is in force */
 };
 
 static struct sim_table *table_of(struct table *t)
@@ -37,12 +50,23 @@ static enum err sim_get(struct table *t, enum kv_table table, struct bytes key, 
 
 static enum err sim_put(struct table *t, enum kv_table table, struct bytes key, struct bytes record)
 {
-	return dead(t) ? ERR_IO : table_put(table_of(t)->inside, table, key, record);
+	struct sim_table *s = table_of(t);
+
+	if (dead(t))
+		return ERR_IO;
+	s->has_position |= table == TABLE_META && !stub_laws_is_ledger_key(key);
+	if (table == TABLE_KEYS)
+		stub_laws_on_change(&s->audit, key, record);
+	return table_put(s->inside, table, key, record);
 }
 
 static enum err sim_remove(struct table *t, enum kv_table table, struct bytes key)
 {
-	return dead(t) ? ERR_IO : table_remove(table_of(t)->inside, table, key);
+	if (dead(t))
+		return ERR_IO;
+	if (table == TABLE_KEYS)
+		stub_laws_on_change(&table_of(t)->audit, key, (struct bytes){ NULL, 0 });
+	return table_remove(table_of(t)->inside, table, key);
 }
 
 static enum err sim_scan(struct table *t, enum kv_table table, struct bytes from,
@@ -75,6 +99,7 @@ static void tell_laws(
 		universe_fail(
 		    n->universe, "n%d: what was committed cannot be read: %s", n->number + 1, err_text(e));
 	law(n->universe, n, kv_meta(kv));
+	stub_laws_on_commit(&t->audit, &kv->values.ledger);
 	kv_close(kv);
 }
 
@@ -85,6 +110,7 @@ static enum err sim_commit(struct table *t)
 	if (dead(t))
 		return ERR_IO;
 	table_commit(s->inside);
+	s->complete = s->has_position;
 	if (s->inside == sim_tables_look(s->of))
 		tell_laws(s, laws_on_commit);
 	return ERR_OK;
@@ -115,11 +141,20 @@ static enum err sim_checkpoint(struct table *t)
 
 static struct table_facts sim_facts(struct table *t)
 {
-	return table_facts(table_of(t)->inside);
+	struct table_facts facts = table_facts(table_of(t)->inside);
+
+	if (node_layout(table_of(t)->of->node)->large)
+		facts.bytes = LARGE_STATE_BYTES;
+	return facts;
+}
+
+static struct value_files *sim_value_files(struct table *t)
+{
+	return table_of(t)->files;
 }
 
 static const struct table_ops table_ops = { sim_get, sim_put, sim_remove, sim_scan, sim_scan_back, sim_count,
-	sim_commit, sim_flush, sim_checkpoint, sim_facts, NULL };
+	sim_commit, sim_flush, sim_checkpoint, sim_facts, NULL, sim_value_files };
 
 /* ---- the tables ---- */
 
@@ -132,9 +167,31 @@ static enum err give(struct tables *ts, struct table *inside, struct table **out
 {
 	struct sim_table *t = xmalloc(sizeof(*t));
 
-	*t = (struct sim_table){ { &table_ops }, inside, tables_of(ts), false };
+	*t = (struct sim_table){ .table = { &table_ops }, .inside = inside, .of = tables_of(ts) };
 	*out = &t->table;
 	return ERR_OK;
+}
+
+static void give_files(struct sim_table *t, uint64_t number)
+{
+	struct node *n = t->of->node;
+
+	t->number = number;
+	if (t->of->has_files)
+		t->files = state_dirs_files(n->disk, number, node_layout(n));
+}
+
+static void use_reserve(struct sim_table *t)
+{
+	if (t->files != NULL)
+		value_dir_use_reserve(t->files);
+}
+
+static void free_table(struct sim_table *t)
+{
+	value_dir_free(t->files);
+	stub_laws_end(&t->audit);
+	free(t);
 }
 
 static enum err obtain(
@@ -153,19 +210,54 @@ static bool exist(struct tables *ts)
 	return tables_exist(tables_of(ts)->inside);
 }
 
+static void look_at_opened(struct sim_table *t)
+{
+	struct node *n = t->of->node;
+	struct kv *kv;
+
+	if (kv_open(&kv, t->inside) != ERR_OK)
+		universe_fail(n->universe, "n%d: its state cannot be opened", n->number + 1);
+	/* In every life, so that rebuilds meet states of all sizes and faults of all kinds. No version has made value files
+	 * without record numbers. */
+	if (n->universe->plan.rebuild_bytes > 0 && !kv->values.ledger.apart)
+		mem_table_uncount(t->inside, 0);
+	t->of->opened_level = kv_meta(kv)->level;
+	stub_laws_begin(&t->audit, n, t->inside, t->number);
+	stub_laws_on_commit(&t->audit, &kv->values.ledger);
+	kv_close(kv);
+}
+
 static enum err open_state(struct tables *ts, struct table **out)
 {
-	enum err e = obtain(ts, tables_open, out);
+	struct sim_tables *s = tables_of(ts);
+	struct node *n = s->node;
+	enum err e;
 
-	/* In every life, so that rebuilds meet states of all sizes and faults of all kinds. */
-	if (e == ERR_OK && tables_of(ts)->node->universe->plan.rebuild_bytes > 0)
-		mem_table_uncount(table_of(*out)->inside, 0);
-	return e;
+	*out = NULL;
+	s->has_files = instant_passed(node_layout(n)->from, n->universe->now);
+	if (s->has_files && ((e = state_dirs_sweep(n->disk, s->state)) != ERR_OK ||
+				(e = state_dirs_make(n->disk, s->state)) != ERR_OK))
+		return e;
+	if ((e = obtain(ts, tables_open, out)) != ERR_OK)
+		return e;
+	give_files(table_of(*out), s->state);
+	use_reserve(table_of(*out));
+	look_at_opened(table_of(*out));
+	return ERR_OK;
 }
 
 static enum err make(struct tables *ts, struct table **out)
 {
-	return obtain(ts, tables_make, out);
+	struct sim_tables *s = tables_of(ts);
+	uint64_t number = s->next++;
+	enum err e = s->has_files ? state_dirs_make(s->node->disk, number) : ERR_OK;
+
+	*out = NULL;
+	if (e != ERR_OK || (e = obtain(ts, tables_make, out)) != ERR_OK)
+		return e;
+	give_files(table_of(*out), number);
+	table_of(*out)->is_target = node_up(s->node) && s->node->replica->kv->mirror != NULL;
+	return ERR_OK;
 }
 
 static enum err scratch(struct tables *ts, struct table **out)
@@ -176,84 +268,129 @@ static enum err scratch(struct tables *ts, struct table **out)
 static enum err prepare(struct tables *ts, struct table *t)
 {
 	table_of(t)->rebuilt = true;
+	use_reserve(table_of(t));
 	return dead(t) ? ERR_IO : tables_prepare(tables_of(ts)->inside, table_of(t)->inside);
 }
 
-static bool dump_record(void *arg, struct bytes key, struct bytes record)
+/* One table of a state, without what depends on where its values lie. */
+struct dump {
+	struct node *node;
+	uint64_t state;
+	enum kv_table table;
+	struct buf records, record;
+};
+
+static bool dump_record(void *arg, struct bytes key, struct bytes row)
 {
-	wire_put_bytes(arg, key);
-	wire_put_bytes(arg, record);
+	struct dump *d = arg;
+
+	if (d->table == TABLE_META && stub_laws_is_ledger_key(key))
+		return true;
+	wire_put_bytes(&d->records, key);
+	wire_put_bytes(&d->records,
+	    d->table == TABLE_KEYS ? stub_laws_record(d->node, d->state, key, row, &d->record) : row);
 	return true;
 }
 
 /* A rebuilt state equals the one that it replaces, with its position and its marks. */
-static void check_rebuilt(struct sim_tables *s, struct table *rebuilt)
+static void check_rebuilt(struct sim_tables *s, const struct sim_table *rebuilt)
 {
-	struct buf is = { 0 }, was = { 0 };
-
 	for (enum kv_table number = 0; number <= TABLE_ACCESS; number++) {
-		table_scan(rebuilt, number, (struct bytes){ NULL, 0 }, dump_record, &is);
+		struct dump is = { .node = s->node, .state = rebuilt->number, .table = number };
+		struct dump was = { .node = s->node, .state = s->state, .table = number };
+
+		table_scan(rebuilt->inside, number, (struct bytes){ NULL, 0 }, dump_record, &is);
 		table_scan(sim_tables_look(s), number, (struct bytes){ NULL, 0 }, dump_record, &was);
-		if (!bytes_equal(buf_bytes(&is), buf_bytes(&was)))
+		if (!bytes_equal(buf_bytes(&is.records), buf_bytes(&was.records)))
 			universe_fail(s->node->universe, "n%d: a rebuild has changed table %d",
 			    s->node->number + 1, number);
+		buf_free(&is.records);
+		buf_free(&is.record);
+		buf_free(&was.records);
+		buf_free(&was.record);
 	}
 	s->node->universe->deeds.rebuilds++;
-	buf_free(&is);
-	buf_free(&was);
 }
 
-static enum err adopt(struct tables *ts, struct table *t)
+static void count_adopted(const struct sim_tables *s, const struct sim_table *t)
+{
+	uint64_t *cases = s->node->universe->deeds.cases;
+
+	if (t->audit.live_bytes == 0)
+		return;
+	cases[t->rebuilt ? CASE_VALUE_REBUILD : CASE_VALUE_IMAGE]++;
+	cases[CASE_VALUE_REBUILD_RISEN] += t->rebuilt && s->opened_level < FEATURE_LEVEL_VALUE_FILES;
+}
+
+static enum err adopt(struct tables *ts, struct table *table)
 {
 	struct sim_tables *s = tables_of(ts);
+	struct sim_table *t = table_of(table);
 	enum err e;
 
-	if (sim_disk_changes(s->node->disk, &e)) {
-		if (table_of(t)->rebuilt)
-			check_rebuilt(s, table_of(t)->inside);
-		tables_adopt(s->inside, table_of(t)->inside);
-		tell_laws(table_of(t), table_of(t)->rebuilt ? laws_on_commit : laws_on_adopt);
-		table_of(t)->rebuilt = false;
-	}
+	use_reserve(t);
+	if (!sim_disk_changes(s->node->disk, &e))
+		return e;
+	if (t->rebuilt)
+		check_rebuilt(s, t);
+	tables_adopt(s->inside, t->inside);
+	s->state = t->number;
+	stub_laws_begin(&t->audit, s->node, t->inside, t->number);
+	tell_laws(t, t->rebuilt ? laws_on_commit : laws_on_adopt);
+	count_adopted(s, t);
+	t->rebuilt = t->is_target = false;
 	return e;
 }
 
-/* TABLE_META is copied last. After that, only a wrong hash keeps a rebuilt state from being adopted. */
-static bool was_found_wrong(struct table *t)
+static void count_abandoned(const struct sim_table *t)
 {
-	const struct bytes all = { NULL, 0 };
-	uint64_t count;
+	struct universe *u = t->of->node->universe;
 
-	return table_of(t)->rebuilt && table_count(t, TABLE_META, all, all, &count) == ERR_OK && count > 0;
+	u->deeds.cases[CASE_VALUE_REBUILD_LOST] +=
+	    t->is_target && !u->healed && stub_laws_has_stubs(t->inside);
 }
 
-static void drop(struct tables *ts, struct table *t)
+static void close_table(struct tables *ts, struct table *table)
+{
+	struct sim_table *t = table_of(table);
+
+	count_abandoned(t);
+	tables_close(tables_of(ts)->inside, t->inside);
+	free_table(t);
+}
+
+static void drop(struct tables *ts, struct table *table)
 {
 	struct sim_tables *s = tables_of(ts);
+	struct sim_table *t = table_of(table);
+	uint64_t gone = t->files != NULL && t->number != s->state ? t->number : 0;
 
-	if (was_found_wrong(t) && !(s->node->rotten && s->node->universe->plan.decays))
+	/* Only a wrong hash keeps a complete one from being adopted. */
+	if (t->rebuilt && t->complete && !dead(table) && !(s->node->rotten && s->node->universe->plan.decays))
 		universe_fail(
 		    s->node->universe, "n%d: a rebuilt state has a wrong hash", s->node->number + 1);
-	if (sim_disk_dead(s->node->disk))
-		tables_close(s->inside, table_of(t)->inside);
-	else
-		tables_drop(s->inside, table_of(t)->inside);
-	free(t);
+	if (dead(table)) {
+		close_table(ts, table);
+		return;
+	}
+	count_abandoned(t);
+	tables_drop(s->inside, t->inside);
+	free_table(t);
+	/* If this fails, the next start removes the directory. */
+	if (gone != 0)
+		state_dirs_remove(s->node->disk, gone);
 }
 
-static void close_table(struct tables *ts, struct table *t)
-{
-	tables_close(tables_of(ts)->inside, table_of(t)->inside);
-	free(t);
-}
-
+/* Nothing reads the directory of such a state again, so the next start may sweep it. */
 static enum err set_aside(struct tables *ts, const char *suffix)
 {
 	struct sim_tables *s = tables_of(ts);
 	enum err e, done = ERR_OK;
 
-	if (sim_disk_changes(s->node->disk, &e))
+	if (sim_disk_changes(s->node->disk, &e)) {
 		done = tables_set_aside(s->inside, suffix);
+		s->state = s->next++;
+	}
 	return e == ERR_OK ? done : e;
 }
 
@@ -262,14 +399,17 @@ static const struct tables_ops tables_ops = { exist, open_state, make, prepare, 
 
 void sim_tables_init(struct sim_tables *s, struct node *n)
 {
-	*s = (struct sim_tables){ { &tables_ops }, mem_tables_new(), n, false };
+	*s = (struct sim_tables){
+		.tables = { &tables_ops }, .inside = mem_tables_new(), .node = n, .state = 1, .next = 2
+	};
 }
 
-struct tables *sim_tables_copy(const struct sim_tables *s)
+struct tables *sim_tables_copy(struct sim_tables *s)
 {
 	struct tables *copy = mem_tables_new();
 
 	mem_table_copy(sim_tables_look(s), mem_tables_in_force(copy));
+	s->copied = s->state;
 	return copy;
 }
 
@@ -277,6 +417,7 @@ void sim_tables_put_back(struct sim_tables *s, struct tables *copy)
 {
 	mem_tables_free(s->inside);
 	s->inside = copy;
+	s->state = s->copied;
 }
 
 void sim_tables_fini(struct sim_tables *s)
@@ -287,6 +428,23 @@ void sim_tables_fini(struct sim_tables *s)
 struct table *sim_tables_look(const struct sim_tables *s)
 {
 	return mem_tables_in_force(s->inside);
+}
+
+struct kv *sim_tables_read(const struct sim_tables *s, struct state_reader *out)
+{
+	*out = (struct state_reader){ .disk = sim_disk_copy(s->node->disk, 0), .table = sim_tables_look(s) };
+	if (s->has_files)
+		out->files = state_dirs_files(out->disk, s->state, node_layout(s->node));
+	mem_table_set_value_files(out->table, out->files);
+	return kv_open(&out->kv, out->table) == ERR_OK ? out->kv : NULL;
+}
+
+void sim_tables_end_read(struct state_reader *r)
+{
+	kv_close(r->kv);
+	mem_table_set_value_files(r->table, NULL);
+	value_dir_free(r->files);
+	sim_disk_free(r->disk);
 }
 
 static bool take_key(void *arg, struct bytes key, struct bytes record)
@@ -352,8 +510,10 @@ bool sim_tables_rot(struct sim_tables *s, bool decays)
 	found = f.key.size > 0;
 	if (found && kv_open(&kv, t) == ERR_OK) {
 		table_remove(t, TABLE_KEYS, buf_bytes(&f.key));
-		if (!decays)
+		if (!decays) {
 			hash_subtract(&kv->meta.hash, TABLE_KEYS, buf_bytes(&f.key), buf_bytes(&f.record));
+			values_release(&kv->values, buf_bytes(&f.key), buf_bytes(&f.record), 0);
+		}
 		kv->unwritten = true;
 		e = kv_commit(kv);
 		assert(e == ERR_OK);

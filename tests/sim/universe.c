@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/crc.h"
+#include "tests/sim/collector_laws.h"
 #include "tests/sim/restore.h"
 #include "tests/sim/universe.h"
 
@@ -186,6 +187,7 @@ static void live(struct universe *u)
 	run_until(u, watchers_are_current, "some watcher has not reached the present");
 	backups_end(u);
 	run_until(u, given, "some node has not given a backup");
+	run_until(u, collector_laws_are_met, "some node has too much garbage, or a value file lingers");
 }
 
 static void check_history(struct universe *u)
@@ -212,6 +214,8 @@ void universe_begin(struct universe *u, const struct plan *p, enum sabotage sabo
 	u->dice.state = p->seed;
 	u->secrets = random_next(&u->dice);
 	model_init(&u->model);
+	u->model.small_delete_keys = p->small_delete_keys;
+	u->model.large_delete_keys = p->large_delete_keys;
 	net_init(u);
 	sim_nodes_init(u);
 	u->nemesis.stopped = p->idle;

@@ -51,6 +51,7 @@ enum sabotage {
 	SABOTAGE_FRAME, /* a byte of an entry changes on its way */
 	SABOTAGE_TWICE, /* writes are asked twice */
 	SABOTAGE_HASH, /* nobody hears of another's state */
+	SABOTAGE_VALUES, /* syncs of value files are lies */
 };
 
 struct universe {

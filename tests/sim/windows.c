@@ -3,9 +3,11 @@
 #include <sys/param.h>
 
 #include "tests/sim/sim_disk.h"
+#include "tests/sim/stub_laws.h"
 #include "tests/sim/universe.h"
 #include "worker/replica/base/context.h"
 #include "worker/kv/history/window.h"
+#include "worker/kv/state.h"
 
 /* A window may need twice the bytes of its keys and old values, because its blocks have unused ends. In addition it may need
  * this much for each change, and this much once. */
@@ -42,7 +44,9 @@ static void check_floor(struct node *n, uint64_t floor)
 
 	if (dropped == NULL || dropped > now || floor < now->counted_from)
 		universe_fail(u, "n%d has the impossible floor %" PRIu64, n->number + 1, floor);
-	if (now->replaced_bytes - dropped->replaced_bytes > u->plan.window_memory[n->number])
+	if ((n->tables.has_files
+		    ? now->replaced_row_bytes - dropped->replaced_row_bytes
+		    : now->replaced_bytes - dropped->replaced_bytes) > u->plan.window_memory[n->number])
 		universe_fail(u, "n%d has a window that exceeds its memory", n->number + 1);
 	if (floor <= MAX(n->window.floor, n->window.image_revision) ||
 	    floor <= MAX(now->compacted, now->counted_from) || kv_quarantined(n->replica->kv) != NULL)
@@ -51,16 +55,13 @@ static void check_floor(struct node *n, uint64_t floor)
 		u->deeds.cases[CASE_DROP_AGE]++;
 	} else if (is_crowded_out(n, dropped, now)) {
 		u->deeds.cases[CASE_DROP_MEMORY]++;
-	} else if (n->window.misread) {
-		u->deeds.cases[CASE_DROP_MISREAD]++;
-		n->window.misread = false;
 	} else {
 		universe_fail(u, "n%d raises its floor from %" PRIu64 " to %" PRIu64 " without a reason",
 		    n->number + 1, n->window.floor, floor);
 	}
 }
 
-static void look(struct node *n)
+void windows_look(struct node *n)
 {
 	struct window_watch *w = &n->window;
 	uint64_t floor = kv_floor(n->replica->kv), index = kv_meta(n->replica->kv)->applied_index;
@@ -75,6 +76,44 @@ static void look(struct node *n)
 }
 
 /* ---- what it answers ---- */
+
+static bool is_due_to_damage(const struct node *n, enum err e)
+{
+	return (e == ERR_DAMAGED || e == ERR_IO) && sim_disk_spot_was_read(n->disk);
+}
+
+static void read_stubs_of(struct node *n, uint64_t revision)
+{
+	struct kv *kv = n->replica->kv;
+	struct reader changes = reader_of(window_at(kv->window, revision).changes);
+	struct window_change c;
+
+	while (changes.left > 0 && window_change_get(&changes, &c)) {
+		enum err e;
+
+		if (c.kind == WINDOW_LOCK || !row_is_stub(c.old_record))
+			continue;
+		n->universe->deeds.cases[CASE_STUB_IN_WINDOW]++;
+		if (!stub_laws_is_listed(&kv->values.ledger, c.old_record))
+			universe_fail(n->universe,
+			    "n%d has dropped a value that revision %" PRIu64 " of its window replaced",
+			    n->number + 1, revision);
+		if ((e = values_load(&kv->values, c.key, &c.old_record)) != ERR_OK && !is_due_to_damage(n, e))
+			universe_fail(n->universe,
+			    "n%d cannot read a value that revision %" PRIu64 " replaced: %s", n->number + 1,
+			    revision, err_text(e));
+	}
+}
+
+void windows_read_stubs(struct node *n, uint64_t revisions)
+{
+	struct window_extent extent = window_extent(kv_window(n->replica->kv));
+
+	if (node_dies(n) || lanes_error(n->replica) != ERR_OK)
+		return;
+	for (uint64_t i = 0; i < MIN(revisions, extent.newest - extent.base); i++)
+		read_stubs_of(n, extent.base + 1 + i);
+}
 
 /* Lists the registers and the transactions' keys, and counts the latter. */
 static void put_probe(uint64_t revision, struct buf *txn)
@@ -96,7 +135,7 @@ static void put_probe(uint64_t revision, struct buf *txn)
 static void probe_at(struct node *n, uint64_t revision)
 {
 	struct buf txn = { 0 }, result = { 0 };
-	uint64_t floor;
+	uint64_t floor = n->window.floor;
 	struct reader reader;
 	struct kv_result r;
 	enum err e;
@@ -104,8 +143,8 @@ static void probe_at(struct node *n, uint64_t revision)
 	put_probe(revision, &txn);
 	e = kv_read(n->replica->kv, CALLER_NODE, buf_bytes(&txn), &result);
 	reader = reader_of(buf_bytes(&result));
-	look(n); /* a bad read raises the floor */
-	floor = n->window.floor;
+	if (is_due_to_damage(n, e))
+		goto out;
 	if (e != ERR_OK || !kv_result_get(&reader, &r))
 		universe_fail(
 		    n->universe, "n%d cannot read %" PRIu64 ": %s", n->number + 1, revision, err_text(e));
@@ -114,6 +153,7 @@ static void probe_at(struct node *n, uint64_t revision)
 		    "n%d has the floor %" PRIu64 " and reads %" PRIu64 " with %s (%" PRIu64 ")",
 		    n->number + 1, floor, revision, err_name((enum err)r.error), r.present);
 	results_check_read(n->universe, n, buf_bytes(&txn), buf_bytes(&result));
+out:
 	buf_free(&txn);
 	buf_free(&result);
 }
@@ -123,9 +163,9 @@ static void probe(struct node *n)
 	const struct kv_meta *meta = kv_meta(n->replica->kv);
 
 	n->window.probed = meta->applied_index;
-	if (meta->level < FEATURE_LEVEL_REVISIONS || node_dies(n))
+	if (meta->level < FEATURE_LEVEL_REVISIONS || node_dies(n) || lanes_error(n->replica) != ERR_OK)
 		return;
-	n->universe->deeds.cases[CASE_EVICTED] += window_extent(kv_window(n->replica->kv)).evicted_bytes > 0;
+	windows_read_stubs(n, PROBE_ENTRIES);
 	probe_at(n, n->window.floor);
 	probe_at(n, dice_between(&n->dice, n->window.floor, meta->revision));
 	if (n->window.floor > 1)
@@ -137,7 +177,7 @@ void windows_on_work(struct node *n)
 {
 	if (node_dies(n))
 		return;
-	look(n);
+	windows_look(n);
 	if (n->window.index >= n->window.probed + PROBE_ENTRIES)
 		probe(n);
 }
@@ -191,8 +231,8 @@ void windows_on_start(struct node *n)
 	if (w->harmed)
 		w->floor = floor;
 	w->harmed = node_is_filled(n);
-	w->misread = false;
-	look(n);
+	windows_look(n);
+	windows_read_stubs(n, UINT64_MAX);
 	probe(n);
 }
 

@@ -8,9 +8,11 @@
  * The laws of each node's window, seen inside its replica.
  *
  *	a read at the floor equals the model, and a read below it is refused
- *	the floor rises only for a reason: age, memory, a compaction, an image, a quarantine, a bad read of a file
+ *	the floor rises only for a reason: age, memory, a compaction, an image, a quarantine, value files
+ *	(collector_laws.h)
  *	a restart is no reason, unless the files have suffered: by a loss of power, damage, an error or a full disk
  *	the window holds no more than its memory allows
+ *	every stub in it can be read
  *	no file from before an image outlives it, not even after a loss of power
  */
 struct node;
@@ -23,7 +25,6 @@ struct window_watch {
 	uint64_t opened_revision;
 	uint64_t image_revision; /* of the last image; 0: none */
 	bool harmed; /* the files have suffered since they were loaded */
-	bool misread; /* a read of the files was bad, and the floor has not risen for it yet */
 };
 
 /* The process is about to start, has started, has done a turn of a lane, is about to end. */
@@ -31,5 +32,9 @@ void windows_before_start(struct node *n);
 void windows_on_start(struct node *n);
 void windows_on_work(struct node *n);
 void windows_on_crash(struct node *n, bool power);
+/* Judges the floor, as windows_on_work() does. */
+void windows_look(struct node *n);
+/* Reads the stubs of so many of the oldest revisions. */
+void windows_read_stubs(struct node *n, uint64_t revisions);
 
 #endif

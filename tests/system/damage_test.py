@@ -7,9 +7,18 @@ import pytest
 import requests
 
 from nodes import wait_until
+from past import steps_of
 
 DAMAGED = 74
 PAGE = 4096
+# Values this small stay in the btree. The keys make the records large.
+PAGE_RECORDS = {f"k{i:04}".ljust(700, "k"): f"{i:04}" * 30 for i in range(3500)}
+
+
+def fill_pages(node):
+    steps = steps_of(PAGE_RECORDS)
+    for at in range(0, len(steps), 50):
+        requests.post(node.url + "/v1/batch", json=steps[at : at + 50], timeout=30).raise_for_status()
 
 
 def flip(path, *places):
@@ -70,16 +79,14 @@ def test_a_directory_with_a_damaged_identity_gets_nothing_else(nodes):
 
 def test_a_page_that_is_damaged_at_work_ends_the_node_and_is_not_served(nodes):
     n1 = nodes.node("n1", state_cache="1MiB").start()
-    put = requests.Session()
-    for i in range(200):
-        assert put.put(f"{n1.url}/v1/kv/k{i:04}", data=b"%04d" % i * 4096, timeout=30).ok
+    fill_pages(n1)
     path = os.path.join(n1.data, "state", "state.db")
     wait_until(lambda: os.path.getsize(path) > 100 * PAGE, "pages that the cache has no room for")
     flip(path, *range(PAGE + 2000, os.path.getsize(path) - PAGE, PAGE))
     try:
-        for i in range(200):
-            answer = put.get(f"{n1.url}/v1/kv/k{i:04}", timeout=30)
-            assert not answer.ok or answer.content == b"%04d" % i * 4096
+        for key, value in PAGE_RECORDS.items():
+            answer = requests.get(f"{n1.url}/v1/kv/{key}", timeout=30)
+            assert not answer.ok or answer.text == value
     except requests.RequestException:
         pass
     assert n1.wait_exit() == DAMAGED

@@ -14,9 +14,20 @@ from nodes import PATIENCE, wait_until
 
 KEYS, BATCH = 2000, 200
 CLONE_NEWNS = 0x20000
-# The first block that matches belongs to this file. A value reaches them in this order. The last is the head of a leaf.
-# Each must match near the start of a request: FUSE reports a later error as a short write, which a loop device ignores.
-BLOCKS = {"raft log": r".*<new1000", "log of the state": r".*<old.*<new", "page of the state": r"\x01\0\0\0.{20}\x01\x05.*<new"}
+SMALL, LARGE = 100, 200  # bytes of a value that stays in the btree, and of one that goes to a value file
+# The first block that matches belongs to this file. A value reaches them in this order. Each must match near the start of a
+# request: FUSE reports a later error as a short write, which a loop device ignores.
+FRAME = r".*\x05\0\0\0\xc8\0\0\0k\d{4}<new"  # the sizes of key and value, and both
+LEAF = r"\x01\0\0\0.{20}\x01\x05"  # the head of one
+STUBS = r"(?!.*<new)(.*?\xc8\0\0\0){4}"  # they have the size of their value, but not the value
+BLOCKS = {
+    ("raft log", SMALL): r".*<new1000",
+    ("log of the state", SMALL): r".*<old.*<new",
+    ("page of the state", SMALL): LEAF + ".*<new",
+    ("value file", LARGE): FRAME,
+    ("log of the state", LARGE): f"(?!{LEAF}){STUBS}",
+    ("page of the state", LARGE): LEAF + STUBS,
+}
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not os.path.exists("/dev/fuse"), reason="it takes root and FUSE")
 
 
@@ -70,12 +81,12 @@ def filesystem(nodes):
         yield made
 
 
-def records(word):
-    return {f"k{k:04}": f"<{word}{k:04}>".ljust(200, word[0]) for k in range(KEYS)}
+def records(word, size):
+    return {f"k{k:04}": f"<{word}{k:04}>".ljust(size, word[0]) for k in range(KEYS)}
 
 
-def put_all(node, word):
-    puts = [{"put": {"key": key, "value": value}} for key, value in records(word).items()]
+def put_all(node, word, size):
+    puts = [{"put": {"key": key, "value": value}} for key, value in records(word, size).items()]
     for at in range(0, KEYS, BATCH):
         wait_until(lambda: requests.post(node.url + "/v1/batch", json=puts[at:at + BATCH], timeout=PATIENCE).ok, "a batch")
 
@@ -89,22 +100,23 @@ def read_all(node):
     return found
 
 
-@pytest.mark.parametrize("file", BLOCKS)
-def test_d6_acknowledged_writes_outlive_a_failed_write_and_a_reboot(nodes, filesystem, file):
+@pytest.mark.parametrize("file, size", BLOCKS)
+def test_d6_acknowledged_writes_outlive_a_failed_write_and_a_reboot(nodes, filesystem, file, size):
     n1 = nodes.node("n1", log_segment="1MiB")
     n1.data = filesystem.path + "/data"
-    put_all(n1.start(), "old")
+    put_all(n1.start(), "old", size)
     assert n1.stop() == 0
-    # The window has the values too, and no write of it ends the worker.
+    # The window has the rows too, and no write of it ends the worker.
     os.symlink(shutil.move(n1.data + "/window", nodes.directory), n1.data + "/window")
     first = n1.start().workers()["consensus"]
-    filesystem.fail(BLOCKS[file])
-    put_all(n1, "new")
+    filesystem.fail(BLOCKS[file, size])
+    put_all(n1, "new", size)
     wait_until(lambda: n1.workers().get("consensus") not in (first, None), "the worker to end for the failed write")
     assert not os.path.exists(filesystem.order)
+    assert ("/values." in n1.log()) == (file == "value file")
     n1.wait_workers()
-    assert read_all(n1) == records("new")
+    assert read_all(n1) == records("new", size)
     assert n1.stop() == 0
     filesystem.reboot()
-    assert read_all(n1.start()) == records("new")
+    assert read_all(n1.start()) == records("new", size)
     n1.wait_log("the scrub has found the state sound")

@@ -11,6 +11,7 @@ import pytest
 import requests
 
 from nodes import wait_until
+from overwrites import Overwrites, bytes_on_disk
 from past import Compacted, list_at
 from under_load import Load, check_history, leader_of, status, wait_equal
 
@@ -215,14 +216,14 @@ def test_a_full_follower_catches_up_when_it_has_room(nodes, small):
 
 def test_the_files_of_the_window_give_way_before_the_node_is_full(nodes, small):
     node = small(nodes.node(log_segment=SEGMENT)).start()
-    first, *_ = (put(node, "k", b"%d" % i * 10000).json()["revision"] for i in range(10))
+    first, *_ = (put(node, "k", b"%d" % i * 100).json()["revision"] for i in range(10))
     window = os.path.join(node.data, "window")
-    assert os.listdir(window)
+    wait_until(lambda: os.listdir(window), "the next commit to save the window")
     fill(node, leave=10 * MIB)
     node.wait_log("the window is kept in memory only, so a restart will lose it: disk space is short")
     last = put(node, "k").json()["revision"]
     assert not os.listdir(window) and "the filesystem is full" not in node.log()
-    assert [k.value for k in list_at(node, "k", first)] == ["0" * 10000]
+    assert [k.value for k in list_at(node, "k", first)] == ["0" * 100]
     empty(node)
     assert node.stop() == 0
     assert put(node.start(), "k", b"2").ok
@@ -230,3 +231,23 @@ def test_the_files_of_the_window_give_way_before_the_node_is_full(nodes, small):
     assert [k.value for k in list_at(node, "k", last)] == ["1"]
     with pytest.raises(Compacted):
         list_at(node, "k", last - 1)
+
+
+@pytest.mark.parametrize("leave", [5 * MIB, 0])
+def test_the_collector_makes_room_on_a_full_disk(nodes, small, leave):
+    node = small(nodes.node(log_segment=SEGMENT, log_budget="4MiB")).start()
+    writer = Overwrites(node, keys=1000, sizes=[30000])
+    # Every file keeps live values, and there is too little garbage for a disk that has room.
+    writer.commit(node, {key: None for i, key in enumerate(writer.keys) if i % 5 < 2})
+    # A start ends with a checkpoint. After that the log is cut, and has no more space to give back.
+    assert node.stop() == 0
+    node.start()
+    wait_until(lambda: len(os.listdir(node.data + "/log")) < 10, "the log to be cut")
+    before, pid = bytes_on_disk(node), node.workers()["consensus"]
+    assert metric(node, "holdfast_value_moved_bytes_total") == 0
+    wait_until(lambda: "the filesystem is full" in node.log() or fill(node, leave), "the node to be full")
+    wait_room(node)
+    assert bytes_on_disk(node) < before - 2 * MIB and metric(node, "holdfast_value_moved_bytes_total") > 0
+    writer.churn(node, 1)
+    writer.expect(node, writer.last)
+    assert node.workers()["consensus"] == pid, "the worker ended"

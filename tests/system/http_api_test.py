@@ -252,28 +252,28 @@ def put_many(c, prefix, numbers):
 
 def test_delete_of_a_prefix_that_is_too_large_names_the_limit_and_does_nothing(nodes):
     c = Client(nodes.node().start())
-    put_many(c, "n/", range(10001))
+    put_many(c, "n/", range(1000001))
     said = expect_error(c.delete("/v1/kv?prefix=n/"), 413, "too_large", "no")
-    assert "more than 10000 keys" in said["error"] and "16 MiB" in said["error"]
+    assert "more than 1000000 keys" in said["error"] and "limit=N" in said["error"]
     assert c.get("/v1/kv/n/000000").status_code == 200
     assert c.delete("/v1/kv/n/010000").json()["deleted"] == 1
-    deleted = expect_ok(c.delete("/v1/kv?prefix=n/"))
-    assert deleted["deleted"] == 10000 and "more" not in deleted
-    for n in range(16):
+    deleted = expect_ok(c.delete("/v1/kv?prefix=n/&timeout=30s"))
+    assert deleted["deleted"] == 1000000 and "more" not in deleted
+
+
+def test_delete_of_a_prefix_does_not_count_the_values(nodes):
+    c = Client(nodes.node().start())
+    for n in range(27):
         c.put(f"/v1/kv/b/{n:02}", bytes(2**20))
-    said = expect_error(c.delete("/v1/kv?prefix=b/"), 413, "too_large", "no")
-    assert "more than 16 MiB in the first 16 keys" in said["error"]
-    assert c.get("/v1/kv/b/00").status_code == 200
     expect_error(c.delete("/v1/kv"), 400, "bad_request", "no")
     assert expect_ok(c.delete("/v1/kv?prefix=b/0"))["deleted"] == 10
-    assert expect_ok(c.delete("/v1/kv?prefix="))["deleted"] == 6
+    assert expect_ok(c.delete("/v1/kv?prefix="))["deleted"] == 17
 
 
-def test_prefix_that_is_too_large_is_deleted_part_by_part(client):
+def test_prefix_is_deleted_part_by_part(client):
     put_many(client, "n/", range(10001))
     client.put("/v1/kv/o", b"1")
     wait_until(lambda: client.get("/v1/status").json()["feature_level"] > 0, "limit= to be understood")
-    expect_error(client.delete("/v1/kv?prefix=n/"), 413, "too_large", "no")
     parts = [expect_ok(client.delete(f"/v1/kv?prefix=n/&limit={n}")) for n in (1, 4000, 99999)]
     assert [(p["deleted"], p["more"]) for p in parts] == [(1, True), (4000, True), (6000, False)]
     left = expect_ok(client.get("/v1/kv?prefix="))["keys"]

@@ -1,4 +1,4 @@
-"""A state of an earlier version has no record numbers. Its node rebuilds it while it serves."""
+"""A state of an earlier version has no value files, and may have no record numbers. Its node rebuilds it while it serves."""
 
 import glob
 import os
@@ -33,17 +33,18 @@ def states(node):
     return glob.glob(os.path.join(node.data, "state.[0-9]*"))
 
 
-def make_old(node):
+def make_old(node, keep_numbers=False):
     assert node.stop() == 0
     assert has_record_numbers(node) and "rebuil" not in node.log()
-    node.uncount()
-    assert not has_record_numbers(node)
+    node.uncount(keep_numbers)
+    assert has_record_numbers(node) == keep_numbers and not node.value_files()
 
 
 def expect_rebuilt(node):
     assert int(node.wait_log(REBUILT).group(1)) > KEYS
     wait_until(lambda: len(states(node)) == 1, "the old state to be removed")
     assert has_record_numbers(node)
+    assert sum(map(os.path.getsize, node.value_files())) > KEYS * 200 > os.path.getsize(node.data + "/state/state.db")
     assert not re.search(r"damaged|state: |image", node.log())
     metrics = scrape(node)
     assert metrics.value("holdfast_rebuild_pending") == 0
@@ -56,9 +57,9 @@ def test_nodes_rebuild_one_by_one_under_load(nodes):
     wait_equal(cluster)
     common = ["--connections", "6", "--rate", "400", "--tokens", "--reads", "20"]
     loads = [Load(nodes, cluster, *common), Load(nodes, cluster, *common, "--keys", "200", "--deletes", "20")]
-    for node in cluster:
-        make_old(node)
-        node.start()
+    for node, keep_numbers in zip(cluster, (False, True, True)):
+        make_old(node, keep_numbers)
+        node.start().wait_log("rebuilds the state, to " + ("move its values" if keep_numbers else "count keys"))
         expect_rebuilt(node)
         for load in loads:
             load.wait_writes(200)
@@ -86,7 +87,8 @@ def test_a_node_is_killed_and_stopped_while_it_rebuilds(nodes):
     load.wait_writes(100)
     make_old(node)
     interrupted = 0
-    for name, kills in (("state.db", True), ("state.db", False), ("log.0000000001", True), ("synced", True)):
+    first_values = f"values.{1:016x}"
+    for name, kills in (("state.db", True), ("state.db", False), (first_values, True), ("log.0000000001", True), ("synced", True)):
         launch_until(node, name)
         if kills:
             node.kill_all()

@@ -10,6 +10,7 @@ import time
 import pytest
 import requests
 
+from damage_test import PAGE_RECORDS, fill_pages
 from nodes import PATIENCE, wait_until
 from offline import RECORD
 from under_load import Load, check_history, leader_of, status, wait_equal
@@ -240,8 +241,7 @@ def test_pages_that_are_damaged_at_work_end_the_worker_and_not_the_node(nodes, c
     a = leader_of(cluster)
     c = next(n for n in cluster if n is not a)
     pid = c.workers()["consensus"]
-    for i in range(200):
-        assert put(a, f"k{i:03}", b"%04d" % i * 4096).ok
+    fill_pages(a)
     wait_equal(cluster)
     path = FILES["state.db"](c)
     wait_until(lambda: os.path.getsize(path) > 600 * PAGE, "pages that the cache has no room for")
@@ -249,10 +249,10 @@ def test_pages_that_are_damaged_at_work_end_the_worker_and_not_the_node(nodes, c
         for page in range(2 * PAGE, os.path.getsize(path), PAGE):
             f.seek(page + 2000)
             f.write(b"\xff\x01\xff")
-    for i in range(200):
+    for key, value in PAGE_RECORDS.items():
         try:
-            answer = requests.get(f"{c.url}/v1/kv/k{i:03}", params={"level": "stale"}, timeout=5)
-            assert not answer.ok or answer.content == b"%04d" % i * 4096
+            answer = requests.get(f"{c.url}/v1/kv/{key}", params={"level": "stale"}, timeout=5)
+            assert not answer.ok or answer.text == value
         except requests.RequestException:
             pass
         if "damage was found while this node was running" in c.log():

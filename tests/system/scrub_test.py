@@ -100,14 +100,17 @@ def test_scrubs_beside_writes_and_checkpoints_find_nothing_and_show_when_they_ra
     began = int(time.time())
     n1 = nodes.node("n1", state_scrub="1ms", log_segment="64KiB", state_cache="1MiB").start()
     first = n1.workers()
-    load = Load(nodes, [n1], "--connections", "16", "--keys", "3000", "--value-size", "1200", "--count", "8000")
-    load.finish()
+    common = ["--connections", "8", "--keys", "3000", "--count", "4000"]
+    kinds = (["--value-size", "1200"], ["--value-size", "100", "--prefix", "p" * 200])
+    loads = [Load(nodes, [n1], *common, *kind) for kind in kinds]
+    for load in loads:
+        load.finish()
     scrubs = scrape(n1).value("holdfast_scrubs_total")
     wait_until(lambda: scrape(n1).value("holdfast_scrubs_total") > scrubs, "one more scrub")
     assert n1.workers() == first
     assert scrape(n1).value("holdfast_scrub_last_time_seconds") >= began
     assert " SCRUB" in Ctl(nodes, n1)("doctor").out
-    check_history([load], [n1])
+    check_history(loads, [n1])
 
 
 def test_members_of_a_cluster_that_grew_by_joins_are_repaired(nodes):

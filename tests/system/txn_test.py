@@ -172,9 +172,8 @@ def test_an_empty_page_of_the_past_leads_on(c):
     c.ask("POST", "/v1/batch", json=[put(f"k{i:04}", "") for i in range(10000)])
     assert c.list(f"revision={old}") == {"revision": old, "keys": [], "next": "k9999"}
     assert c.list(f"revision={old}&after=k9999") == {"revision": old, "keys": [record("z", "", old)], "next": None}
-    refusal = c.do(put("a", ""), {"delete": {"from": "k", "to": "zz"}}, status=413)
-    assert "more than 10000 keys" in refusal["error"] and refusal["applied"] == "no"
-    assert c.list("count=1&limit=1")["count"] == 10001
+    c.do(put("a", ""), {"delete": {"from": "k", "to": "zz"}})
+    assert names(c.list()) == "a"
 
 
 def test_every_node_reads_the_past_until_it_is_compacted(three):

@@ -29,16 +29,19 @@ def small_nodes(nodes):
 
 
 class Writer(Model):
-    """The only client that writes. `first` is the revision that filled the keys, `last` the newest one."""
+    """The only client that writes. `first` is the revision that filled the keys, `last` the newest one.
 
-    def __init__(self, node, value_bytes=500):
+    A third of the values are small enough to stay in the btree. The others take no memory of the window, but the keys do."""
+
+    def __init__(self, node, value_bytes=500, key_bytes=450):
         super().__init__()
         self.dice, self.value_bytes = random.Random(1), value_bytes
-        self.commit(node, {f"{PREFIX}{i:03}": self.value() for i in range(0, 2 * KEYS, 2)})
+        self.keys = [f"{PREFIX}{i:03}".ljust(key_bytes, "k") for i in range(2 * KEYS)]
+        self.commit(node, {key: self.value() for key in self.keys[::2]})
         self.first = self.last
 
     def value(self):
-        return self.dice.randbytes(self.value_bytes // 2).hex()
+        return self.dice.randbytes(self.dice.choice((60, self.value_bytes, self.value_bytes)) // 2).hex()
 
     def commit(self, node, changes):
         # With a token, the node itself repeats a write whose leader has changed.
@@ -51,13 +54,13 @@ class Writer(Model):
         """Each revision creates a key and overwrites some. Most delete one, but not all, so that counts differ."""
         for _ in range(revisions):
             present = [k.key for k in self.at(self.last)]
-            new = self.dice.choice([key for i in range(2 * KEYS) if (key := f"{PREFIX}{i:03}") not in present])
+            new = self.dice.choice([key for key in self.keys if key not in present])
             gone, *kept = self.dice.sample(present, CHANGES - 1)
             first = {gone: None if len(self.changes) % 3 or len(present) > 1.5 * KEYS else self.value()}
             self.commit(node, first | {key: self.value() for key in (new, *kept)})
 
     def overwrite(self, node, revisions):
-        """Each revision replaces one value, so that the window can leave it to its files."""
+        """Each revision replaces one value."""
         for _ in range(revisions):
             self.commit(node, {self.dice.choice(self.at(self.last)).key: self.value()})
 
@@ -158,7 +161,7 @@ def test_a_node_that_got_an_image_asks_the_leader(nodes):
 
 def test_a_refusal_names_the_floor_of_the_leader_if_that_is_lower(nodes):
     leader = nodes.node("n1", window_memory=2 * LEAST_MEMORY).start()
-    writer = Writer(leader, value_bytes=2000)
+    writer = Writer(leader, key_bytes=2000)
     short = nodes.node("n2", join=leader.http, window_memory=LEAST_MEMORY).start()
     wait_equal([leader, short])
     writer.churn(leader, 25)
@@ -201,14 +204,14 @@ def test_memory_bounds_it_and_its_files(nodes):
     writer.expect_floor(node, int(shown(node, "floor")))
 
 
-def test_overwrites_leave_the_memory_and_are_read_from_the_files(nodes):
+def test_replaced_values_take_no_memory_and_are_read_from_the_value_files(nodes):
     node = nodes.node().start()
-    writer = Writer(node, value_bytes=4000)
+    writer = Writer(node, value_bytes=4000, key_bytes=5)
     writer.overwrite(node, 100)
     for interrupt in (lambda _: None, kill_and_start):
         interrupt(node)
         writer.expect(node, writer.last)
-        wait_until(lambda: shown(node, "memory_bytes") < 20000 < 100 * 4000 < shown(node, "bytes"), "the window to evict")
+        assert 0 < shown(node, "bytes") < 10 * 4000
         for revision in range(writer.first, writer.last, 9):
             writer.expect(node, revision)
 
@@ -275,37 +278,31 @@ def test_bad_files_shorten_it_and_never_stop_the_node(nodes):
 
 
 @pytest.mark.parametrize("harm", [lambda path: flip(path, -100), pathlib.Path.unlink], ids=["a bit", "missing"])
-def test_a_file_that_goes_bad_under_a_running_node_shortens_it(nodes, harm):
-    node = nodes.node().start()
-    writer = Writer(node, value_bytes=4000)
-    writer.overwrite(node, 20)
-    wait_until(lambda: shown(node, "bytes") - shown(node, "memory_bytes") > 20 * 4000, "the window to evict")
-    harm(files_of(node)[0])
-    with pytest.raises(Compacted) as refusal:
-        list_at(node, PREFIX, writer.last - 1)
-    floor = refusal.value.oldest
-    assert floor == writer.last
-    node.wait_log("the window has lost the revisions in its files file=window/")
-    writer.overwrite(node, 5)
-    writer.expect_floor(node, floor)
+def test_a_file_that_goes_bad_under_a_running_node_shortens_it_only_at_the_next_start(nodes, harm):
+    node = nodes.node(window_memory=2 * LEAST_MEMORY).start()
+    writer = Writer(node)
+    writer.churn(node, 30)
+    stop_and_start(node)
+    _, bad, following, *_ = files_of(node)
+    harm(bad)
+    writer.expect(node, writer.first)
     assert node.log().count("consensus worker started") == 1
     stop_and_start(node)
-    writer.expect_floor(node, floor)
+    writer.expect_floor(node, base_of(following))
 
 
 def test_a_read_without_a_free_descriptor_does_not_stop_the_node(nodes):
-    node = nodes.node().start()
+    node = nodes.node(state_scrub="0s").start()
     writer = Writer(node, value_bytes=4000)
     writer.overwrite(node, 20)
-    wait_until(lambda: shown(node, "bytes") - shown(node, "memory_bytes") > 20 * 4000, "the window to evict")
+    stop_and_start(node)
+    count_at(node, PREFIX, None)
     pid = node.workers()["consensus"]
     limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
-    resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
-    with pytest.raises(Compacted):
-        list_at(node, PREFIX, writer.first)
-    wait_until(lambda: not files_of(node), "the files to go")
+    used = set(map(int, os.listdir(f"/proc/{pid}/fd")))
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (min(set(range(len(used) + 1)) - used), limits[1]))
+    writer.expect(node, writer.first)
     resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
-    writer.expect_floor(node, writer.last)
     assert node.workers()["consensus"] == pid
 
 

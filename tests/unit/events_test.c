@@ -120,7 +120,7 @@ static void write_randomly(struct random *r)
 	kv_random_txn(r, kv_meta(d.kv)->revision, true, &d.txn);
 	kv_command_put(&d.command, &(struct kv_command){ .txn = buf_bytes(&d.txn) });
 	drive_command(&d, buf_bytes(&d.command), false);
-	feed_add(&feed, kv_meta(d.kv)->revision, d.changes);
+	assert_int_equal(feed_add(&feed, d.kv, d.changes, true), ERR_OK);
 }
 
 static void pieces_of_any_size_from_window_and_feed_give_every_change_once(void **state)
@@ -219,8 +219,10 @@ static void large_values_that_the_feed_leaves_out_come_from_the_window(void **st
 
 	(void)state;
 	memset(buf_extend(&value, KV_VALUE_BYTES_MAX), 'v', KV_VALUE_BYTES_MAX);
-	for (int i = 0; i < 6; i++)
-		feed_add(&feed, drive_put(&d, "k", buf_text(&value))->revision, d.changes);
+	for (int i = 0; i < 6; i++) {
+		drive_put(&d, "k", buf_text(&value));
+		assert_int_equal(feed_add(&feed, d.kv, d.changes, true), ERR_OK);
+	}
 	count = take_piece(&w, true, UINT32_MAX, NULL);
 	assert_in_range(count, 1, 5);
 	while (w.revision < feed.last)

@@ -198,7 +198,7 @@ static void records_are_read_as_written(void **state)
 	assert_true(bytes_equal(got.content_type, r.content_type) && bytes_equal(got.value, r.value));
 	for (size_t size = 0; size < b.size - 1; size++)
 		assert_int_equal(record_get(bytes_of(b.data, size), &got), ERR_DAMAGED);
-	b.data[0] = 2;
+	b.data[0] = 3; /* 2 is a stub */
 	assert_int_equal(record_get(buf_bytes(&b), &got), ERR_VERSION);
 	buf_free(&b);
 }

@@ -92,7 +92,7 @@ static void a_limited_delete_does_not_look_at_what_it_leaves(void **state)
 
 	(void)state;
 	drive_raise(&d, 1);
-	for (unsigned i = 0; i < 2 * KV_DELETE_KEYS_MAX; i++) {
+	for (unsigned i = 0; i < 2 * KV_SMALL_DELETE_KEYS_MAX; i++) {
 		snprintf(key, sizeof(key), "a/%06u", i);
 		kv_put_step(&steps, T(key), NONE, NONE);
 		if (i % KV_TXN_STEPS_MAX == KV_TXN_STEPS_MAX - 1)
@@ -100,12 +100,12 @@ static void a_limited_delete_does_not_look_at_what_it_leaves(void **state)
 	}
 	delete_first(0);
 	assert_int_equal(d.result.error, ERR_TOO_LARGE);
-	delete_first(KV_DELETE_KEYS_MAX);
+	delete_first(KV_SMALL_DELETE_KEYS_MAX);
 	assert_int_equal(d.result.error, ERR_OK);
-	assert_int_equal(drive_step(&d.result, 0).count, KV_DELETE_KEYS_MAX);
+	assert_int_equal(drive_step(&d.result, 0).count, KV_SMALL_DELETE_KEYS_MAX);
 	assert_int_equal(drive_step(&d.result, 0).more, 1);
-	delete_first(KV_DELETE_KEYS_MAX + 1);
-	assert_int_equal(drive_step(&d.result, 0).count, KV_DELETE_KEYS_MAX);
+	delete_first(KV_SMALL_DELETE_KEYS_MAX + 1);
+	assert_int_equal(drive_step(&d.result, 0).count, KV_SMALL_DELETE_KEYS_MAX);
 	assert_int_equal(drive_step(&d.result, 0).more, 0);
 }
 

@@ -100,14 +100,14 @@ static void a_delete_by_prefix_is_bounded_in_keys(void **state)
 	put("other", "x");
 	kv_delete_prefix_step(&steps, T("n"));
 	assert_int_equal(write_steps()->error, ERR_TOO_LARGE);
-	assert_int_equal(d.result.present, KV_DELETE_KEYS_MAX + 1);
+	assert_int_equal(d.result.present, KV_SMALL_DELETE_KEYS_MAX + 1);
 	assert_int_equal(d.result.failed_guard, BOUND_DELETE_KEYS);
 	assert_int_equal(kv_changes_count(d.changes), 0);
 	expect_held("other", NULL);
 	kv_delete_step(&steps, T("n010000"));
 	kv_delete_prefix_step(&steps, T("n"));
 	assert_int_equal(write_steps()->error, ERR_OK);
-	assert_int_equal(drive_step(&d.result, 1).count, KV_DELETE_KEYS_MAX);
+	assert_int_equal(drive_step(&d.result, 1).count, KV_SMALL_DELETE_KEYS_MAX);
 	assert_int_equal(mem_table_count(d.table), 1);
 }
 

@@ -64,9 +64,8 @@ static uint64_t restart_at(uint64_t revision)
 	assert_int_equal(window_files_load(files, owner, w), ERR_OK);
 	assert_int_equal(window_extent(w).newest, revision);
 	for (; revision > window_extent(w).base; revision--) {
-		struct window_revision loaded;
+		struct window_revision loaded = window_at(w, revision);
 
-		assert_int_equal(window_at(w, revision, &loaded), ERR_OK);
 		assert_int_equal(loaded.time_ms, revision * 10);
 		assert_true(bytes_equal(loaded.changes, make_revision(revision).changes));
 	}

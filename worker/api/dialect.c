@@ -217,9 +217,7 @@ static bool redirect(const struct answer *a, struct bytes leader, struct respons
 }
 
 #define MIB (1024 * 1024)
-#define DELETE_BOUNDS                                                                                        \
-	"the limit is %d keys and %d MiB; delete the first N keys with limit=N, and repeat that while the "  \
-	"answer says more"
+#define DELETE_IN_PARTS "delete the first N keys with limit=N, and repeat that while the answer says more"
 
 /* Explains which limit was exceeded, and what to do about it. */
 static void put_excess(struct buf *why, const struct kv_result *r)
@@ -234,14 +232,20 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 		    KV_TXN_VISITS_MAX);
 		break;
 	case BOUND_DELETE_KEYS:
-		buf_printf(why, "the request would delete more than %d keys, " DELETE_BOUNDS,
-		    KV_DELETE_KEYS_MAX, KV_DELETE_KEYS_MAX, KV_DELETE_BYTES_MAX / MIB);
+		buf_printf(why, "the request would delete more than %llu keys, the limit; " DELETE_IN_PARTS,
+		    (unsigned long long)r->present - 1);
 		break;
 	case BOUND_DELETE_BYTES:
 		buf_printf(why,
-		    "the request would delete more than %d MiB in the first %llu keys, " DELETE_BOUNDS,
-		    KV_DELETE_BYTES_MAX / MIB, (unsigned long long)r->present, KV_DELETE_KEYS_MAX,
-		    KV_DELETE_BYTES_MAX / MIB);
+		    "the request would delete more than %d MiB in the first %llu keys, the "
+		    "limit; " DELETE_IN_PARTS,
+		    KV_SMALL_DELETE_BYTES_MAX / MIB, (unsigned long long)r->present);
+		break;
+	case BOUND_DELETE_KEY_BYTES:
+		buf_printf(why,
+		    "the first %llu keys to delete have more than %d MiB without their values, the "
+		    "limit; " DELETE_IN_PARTS,
+		    (unsigned long long)r->present, KV_DELETE_BYTES_MAX / MIB);
 		break;
 	case BOUND_VISIT_BYTES:
 		buf_printf(why,

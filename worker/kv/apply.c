@@ -177,3 +177,18 @@ enum err kv_read(struct kv *kv, struct kv_caller caller, struct bytes txn, struc
 		return run_txn(kv, txn, &entry, result, &done);
 	return ERR_OK;
 }
+
+enum err kv_read_cached(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result)
+{
+	size_t start = result->size;
+	enum err e;
+
+	kv->values.missed = false;
+	kv->values.impatient = true;
+	e = kv_read(kv, caller, txn, result);
+	kv->values.impatient = false;
+	if (e != ERR_OK || !kv->values.missed)
+		return e;
+	result->size = start;
+	return ERR_BUSY;
+}

@@ -28,15 +28,16 @@ enum err budget_visit(struct budget *b, const struct kv *kv)
 
 enum err budget_delete(struct budget *b, const struct kv *kv, size_t bytes)
 {
+	bool large = kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES;
 	enum err e;
 
 	b->deleted_bytes += bytes;
 	if (++b->deleted > kv->limits->delete_keys)
 		e = budget_exceed(b, BOUND_DELETE_KEYS);
 	else if (b->deleted_bytes > kv->limits->delete_bytes)
-		e = budget_exceed(b, BOUND_DELETE_BYTES);
+		e = budget_exceed(b, large ? BOUND_DELETE_KEY_BYTES : BOUND_DELETE_BYTES);
 	else
-		e = budget_visit(b, kv);
+		e = large ? ERR_OK : budget_visit(b, kv);
 	if (e != ERR_OK)
 		b->too_many = b->deleted;
 	return e;

@@ -14,7 +14,7 @@ struct budget {
 enum err budget_exceed(struct budget *b, enum kv_bound bound);
 /* Counts a key that a scan visits. */
 enum err budget_visit(struct budget *b, const struct kv *kv);
-/* Counts a key that a scan visits and deletes; `bytes` is the size of key and record. */
+/* Counts a key that a scan visits and deletes; `bytes` is the size of key and record, as far as the limit counts it. */
 enum err budget_delete(struct budget *b, const struct kv *kv, size_t bytes);
 /* Checks what kv's view has cost so far. Call it after each step. */
 enum err budget_check_view(struct budget *b, const struct kv *kv);

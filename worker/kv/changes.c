@@ -1,6 +1,5 @@
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "worker/kv/changes.h"
 
@@ -18,7 +17,6 @@ void kv_changes_free(struct kv_changes *c)
 		return;
 	buf_free(&c->bytes);
 	free(c->items);
-	free(c->order);
 	free(c);
 }
 
@@ -26,9 +24,14 @@ void kv_changes_clear(struct kv_changes *c)
 {
 	if (c->bytes.cap > KEEP_BYTES_MAX)
 		buf_free(&c->bytes);
+	if (c->cap * sizeof(*c->items) > KEEP_BYTES_MAX) {
+		free(c->items);
+		c->items = NULL;
+		c->cap = 0;
+	}
 	buf_clear(&c->bytes);
 	c->count = 0;
-	c->order_count = 0;
+	RB_INIT(&c->latest);
 	c->makes_revision = false;
 }
 
@@ -52,61 +55,76 @@ struct kv_change kv_changes_at(const struct kv_changes *c, size_t i)
 		.key = borrow(c, item->key_at, item->key_size),
 		.old_record = borrow(c, item->old_at, item->old_size),
 		.new_record = borrow(c, item->new_at, item->new_size),
+		.superseded = item->superseded,
 	};
 }
 
-static int compare_key(
-    const struct kv_changes *c, const struct change *item, enum kv_table table, struct bytes key)
+/* A key that is sought in the tree. */
+struct sought_change {
+	struct change change; /* without `bytes` */
+	struct bytes key;
+};
+
+static struct bytes key_of_change(const struct change *item)
 {
-	if (item->table != table)
-		return item->table < table ? -1 : 1;
-	return bytes_compare(borrow(c, item->key_at, item->key_size), key);
+	if (item->bytes == NULL)
+		return ((const struct sought_change *)item)->key;
+	return bytes_of(item->bytes->data + item->key_at, item->key_size);
 }
 
-/* Returns the place in the order of the first key at or above `key`. */
-static size_t seek_change(const struct kv_changes *c, enum kv_table table, struct bytes key)
+static int compare_changes(const struct change *a, const struct change *b)
 {
-	size_t low = 0, high = c->order_count;
-
-	while (low < high) {
-		size_t middle = low + (high - low) / 2;
-
-		if (compare_key(c, &c->items[c->order[middle]], table, key) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
+	if (a->table != b->table)
+		return a->table < b->table ? -1 : 1;
+	return bytes_compare(key_of_change(a), key_of_change(b));
 }
 
-/* Gets the change at a place in the order. False if there is none, or it belongs to another table. */
-static bool peek_change(const struct kv_changes *c, size_t place, enum kv_table table, struct kv_change *out)
+RB_GENERATE_INTERNAL(latest_changes, change, node, compare_changes, __attribute__((unused)) static)
+
+/* Returns the latest change of the first key at or above `key`, which may be of a later table; or NULL. */
+static struct change *seek_change(const struct kv_changes *c, enum kv_table table, struct bytes key)
 {
-	if (place >= c->order_count || c->items[c->order[place]].table != table)
-		return false;
-	*out = kv_changes_at(c, c->order[place]);
-	return true;
+	struct sought_change sought = { .change.table = table, .key = key };
+	struct latest_changes tree = c->latest; /* the library takes no constant tree */
+
+	return RB_NFIND(latest_changes, &tree, &sought.change);
+}
+
+static struct change *find_change(const struct kv_changes *c, enum kv_table table, struct bytes key)
+{
+	struct change *item = seek_change(c, table, key);
+
+	return item != NULL && item->table == table && bytes_equal(key_of_change(item), key) ? item : NULL;
 }
 
 bool changes_find(const struct kv_changes *c, enum kv_table table, struct bytes key, struct kv_change *out)
 {
-	return peek_change(c, seek_change(c, table, key), table, out) && bytes_equal(out->key, key);
+	const struct change *item = find_change(c, table, key);
+
+	if (item != NULL)
+		*out = kv_changes_at(c, (size_t)(item - c->items));
+	return item != NULL;
+}
+
+/* Returns the latest change of the last key before the end of a range, which may be of an earlier table; or NULL. */
+static struct change *last_change_of(const struct kv_changes *c, enum kv_table table, struct range range)
+{
+	struct change *beyond = seek_change(c, range.to.size > 0 ? table : table + 1, range.to);
+	struct latest_changes tree = c->latest;
+
+	return beyond == NULL ? RB_MAX(latest_changes, &tree) : RB_PREV(latest_changes, &tree, beyond);
 }
 
 bool changes_find_in(
     const struct kv_changes *c, enum kv_table table, struct range range, bool reverse, struct bytes *key)
 {
-	struct kv_change change;
-	size_t place;
+	const struct change *item =
+	    reverse ? last_change_of(c, table, range) : seek_change(c, table, range.from);
 
-	if (reverse)
-		place = seek_change(c, range.to.size > 0 ? table : table + 1, range.to) - 1;
-	else
-		place = seek_change(c, table, range.from);
-	if (!peek_change(c, place, table, &change))
+	if (item == NULL || item->table != table)
 		return false;
-	*key = change.key;
-	return range_has(range, change.key);
+	*key = key_of_change(item);
+	return range_has(range, *key);
 }
 
 bool changes_make_revision(const struct kv_changes *c)
@@ -127,30 +145,45 @@ int64_t changes_growth(const struct kv_changes *c, enum kv_table table, struct r
 	return growth;
 }
 
+/* The tree points into the items, so it is made again when they move. */
+static void make_room_for_change(struct kv_changes *c)
+{
+	if (c->count < c->cap)
+		return;
+	c->cap = c->cap == 0 ? 16 : c->cap * 2;
+	c->items = xreallocarray(c->items, c->cap, sizeof(*c->items));
+	RB_INIT(&c->latest);
+	for (size_t i = 0; i < c->count; i++)
+		if (!c->items[i].superseded)
+			RB_INSERT(latest_changes, &c->latest, &c->items[i]);
+}
+
+/* The limits of an operation keep it far below 4 GiB. */
+static uint32_t end_of_changes(const struct kv_changes *c)
+{
+	assert(c->bytes.size <= UINT32_MAX);
+	return (uint32_t)c->bytes.size;
+}
+
 /* If the entry has changed this key before, the new change reuses the key, and its old record is the new record of the
- * last change. */
-static bool continue_known(struct kv_changes *c, enum kv_table table, struct bytes key)
+ * last change. Otherwise this returns true, and the caller appends the old record. */
+static bool begin_draft(struct kv_changes *c, enum kv_table table, struct bytes key)
 {
 	const struct change *latest;
 
-	c->draft_place = seek_change(c, table, key);
-	c->draft_known = false;
-	if (c->draft_place == c->order_count)
+	make_room_for_change(c);
+	latest = c->before_draft = find_change(c, table, key);
+	c->draft = (struct change){ .bytes = &c->bytes, .table = table, .key_size = (uint32_t)key.size };
+	if (latest != NULL) {
+		c->draft.key_at = latest->key_at;
+		c->draft.old_at = latest->new_at;
+		c->draft.old_size = latest->new_size;
 		return false;
-	latest = &c->items[c->order[c->draft_place]];
-	if (compare_key(c, latest, table, key) != 0)
-		return false;
-	c->draft_known = true;
-	c->draft = (struct change){ table, latest->key_at, latest->key_size, latest->new_at, latest->new_size,
-		0, 0 };
-	return true;
-}
-
-static void begin_new(struct kv_changes *c, enum kv_table table, struct bytes key)
-{
-	c->draft = (struct change){ .table = table, .key_at = c->bytes.size, .key_size = key.size };
+	}
+	c->draft.key_at = end_of_changes(c);
 	buf_append(&c->bytes, key);
-	c->draft.old_at = c->bytes.size;
+	c->draft.old_at = end_of_changes(c);
+	return true;
 }
 
 enum err changes_begin(
@@ -158,48 +191,35 @@ enum err changes_begin(
 {
 	enum err e = ERR_OK;
 
-	if (!continue_known(c, table, key)) {
-		begin_new(c, table, key);
+	if (begin_draft(c, table, key)) {
 		e = table_get(t, table, key, &c->bytes);
-		c->draft.old_size = c->bytes.size - c->draft.old_at;
+		c->draft.old_size = end_of_changes(c) - c->draft.old_at;
 	}
-	c->draft.new_at = c->bytes.size;
+	c->draft.new_at = end_of_changes(c);
 	*old = borrow(c, c->draft.old_at, c->draft.old_size);
 	return e == ERR_NOT_FOUND ? ERR_OK : e;
 }
 
 void changes_begin_known(struct kv_changes *c, enum kv_table table, struct bytes key, struct bytes old)
 {
-	if (!continue_known(c, table, key)) {
-		begin_new(c, table, key);
+	if (begin_draft(c, table, key)) {
 		buf_append(&c->bytes, old);
-		c->draft.old_size = old.size;
+		c->draft.old_size = (uint32_t)old.size;
 	}
-	c->draft.new_at = c->bytes.size;
-}
-
-static void insert_in_order(struct kv_changes *c, size_t place)
-{
-	if (c->order_count == c->order_cap) {
-		c->order_cap = c->order_cap == 0 ? 16 : c->order_cap * 2;
-		c->order = xreallocarray(c->order, c->order_cap, sizeof(*c->order));
-	}
-	memmove(c->order + place + 1, c->order + place, (c->order_count - place) * sizeof(*c->order));
-	c->order_count++;
+	c->draft.new_at = end_of_changes(c);
 }
 
 void changes_end(struct kv_changes *c)
 {
-	c->draft.new_size = c->bytes.size - c->draft.new_at;
+	c->draft.new_size = end_of_changes(c) - c->draft.new_at;
 	if (c->draft.old_size == 0 && c->draft.new_size == 0)
 		return;
-	if (c->count == c->cap) {
-		c->cap = c->cap == 0 ? 16 : c->cap * 2;
-		c->items = xreallocarray(c->items, c->cap, sizeof(*c->items));
+	if (c->before_draft != NULL) {
+		c->before_draft->superseded = true;
+		RB_REMOVE(latest_changes, &c->latest, c->before_draft);
 	}
-	if (!c->draft_known)
-		insert_in_order(c, c->draft_place);
-	c->order[c->draft_place] = (uint32_t)c->count;
-	c->items[c->count++] = c->draft;
+	c->items[c->count] = c->draft;
+	RB_INSERT(latest_changes, &c->latest, &c->items[c->count]);
+	c->count++;
 	c->makes_revision |= table_has_revisions(c->draft.table);
 }

@@ -1,11 +1,13 @@
 #ifndef WORKER_KV_CHANGES_H
 #define WORKER_KV_CHANGES_H
 
+#include <bsd/sys/tree.h>
+
 #include "worker/kv/range.h"
 
 /*
  * The list of changes as the files of the state machine see it. Keys and records are in one buffer and are named by
- * offset, so that a record is read or built in its final place. An index sorted by (table, key) finds the latest change
+ * offset, so that a record is read or built in its final place. A tree sorted by (table, key) finds the latest change
  * of a key.
  *
  * A change takes two steps. changes_begin() finds the old record. The caller then appends the new record to `bytes`, or
@@ -13,22 +15,23 @@
  * until something is appended.
  */
 struct change {
+	RB_ENTRY(change) node; /* unless it is superseded */
+	const struct buf *bytes; /* of its list */
+	uint32_t key_at, key_size;
+	uint32_t old_at, old_size;
+	uint32_t new_at, new_size;
 	enum kv_table table;
-	size_t key_at, key_size;
-	size_t old_at, old_size;
-	size_t new_at, new_size;
+	bool superseded;
 };
 
 struct kv_changes {
 	struct buf bytes;
 	struct change *items;
 	size_t count, cap;
-	uint32_t *order; /* the latest change of each key */
-	size_t order_count, order_cap;
+	RB_HEAD(latest_changes, change) latest; /* of each key */
 	bool makes_revision;
 	struct change draft; /* between begin and end */
-	size_t draft_place; /* where it belongs in the order */
-	bool draft_known; /* the order has this key already */
+	struct change *before_draft; /* the latest change of its key, or NULL */
 };
 
 /* Begins a change. *old borrows the record that it will replace, and is empty if there is none. Returns the table's

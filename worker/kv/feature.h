@@ -11,13 +11,16 @@
  */
 
 /* The highest level that this program knows: the last row of the table. */
-#define FEATURE_LEVEL_MOST 5
+#define FEATURE_LEVEL_MOST 6
 /* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
 #define FEATURE_LEVEL_REVISIONS 2
 #define FEATURE_LEVEL_LEASES 3
 #define FEATURE_LEVEL_ACCESS 4
 #define FEATURE_LEVEL_SETS 5
 #define FEATURE_LEVEL_CONFIRMED_GRANTS 5
+#define FEATURE_LEVEL_VALUE_FILES 6
+/* From this level on, a delete of a range counts neither values nor visits. */
+#define FEATURE_LEVEL_LARGE_DELETES 6
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

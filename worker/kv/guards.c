@@ -81,10 +81,25 @@ struct trial {
 	enum err e; /* ERR_CONDITION: the guard does not hold for that record */
 };
 
-static void try_record(struct trial *t, struct bytes encoded)
+/* Always waits for the value. A branch may renew a lease, so it must not be chosen by a guess. */
+static enum err load_compared(struct values *v, struct bytes key, struct bytes *row)
+{
+	bool impatient = v->impatient;
+	enum err e;
+
+	v->impatient = false;
+	e = values_load(v, key, row);
+	v->impatient = impatient;
+	return e;
+}
+
+static void try_record(struct trial *t, struct bytes key, struct bytes encoded)
 {
 	struct record record = { 0 };
 
+	if (t->guard.target == TARGET_VALUE &&
+	    (t->e = load_compared(&t->kv->values, key, &encoded)) != ERR_OK)
+		return;
 	if (encoded.size > 0 && (t->e = record_get(encoded, &record)) != ERR_OK)
 		return;
 	t->present = guard_is_about_lock(&t->guard) ? record.create : record.modify;
@@ -101,9 +116,8 @@ static bool on_compared(void *arg, struct bytes key, struct bytes record)
 {
 	struct trial *t = arg;
 
-	(void)key;
 	if ((t->e = budget_visit(t->budget, t->kv)) == ERR_OK)
-		try_record(t, record);
+		try_record(t, key, record);
 	return t->e == ERR_OK && !asks_existence(&t->guard);
 }
 
@@ -115,14 +129,14 @@ static enum err try_guard(struct trial *t)
 	enum err e;
 
 	/* This outcome stands if no key is found. */
-	try_record(t, record);
+	try_record(t, g->key, record);
 	if (g->scope != SCOPE_KEY)
 		e = view_scan(v, TABLE_KEYS,
 		    range_of((enum kv_scope)g->scope, g->key, g->to, &t->kv->range_end), false, on_compared,
 		    t);
 	else if ((e = view_get(v, guard_is_about_lock(g) ? TABLE_LOCKS : TABLE_KEYS, g->key, &record)) ==
 		 ERR_OK)
-		try_record(t, record);
+		try_record(t, g->key, record);
 	if (e == ERR_OK || e == ERR_NOT_FOUND)
 		e = budget_check_view(t->budget, t->kv);
 	return e == ERR_OK ? t->e : e;

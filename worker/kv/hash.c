@@ -4,6 +4,7 @@
 
 #include "common/wire.h"
 #include "worker/kv/hash.h"
+#include "worker/kv/record.h"
 
 #define HASHED_HEAD_BYTES 5 /* the table, and the length of the key */
 /* Up to this size, joining the parts and hashing them at once is faster than a stream. The hash is the same. */
@@ -41,22 +42,33 @@ static XXH128_hash_t hash_record(enum kv_table table, struct bytes key, struct b
 	return XXH3_128bits_digest(&state);
 }
 
-void hash_add(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes record)
+struct kv_hash hash_share(enum kv_table table, struct bytes key, struct bytes row)
 {
-	XXH128_hash_t h = hash_record(table, key, record);
+	struct stub stub;
+	XXH128_hash_t h;
 
-	/* Add modulo 2^128, so that records can be removed in any order. */
-	sum->low += h.low64;
-	sum->high += h.high64 + (sum->low < h.low64 ? 1 : 0);
+	if (table == TABLE_KEYS && row_is_stub(row) && stub_get(row, &stub) == ERR_OK)
+		return stub.share;
+	h = hash_record(table, key, row);
+	return (struct kv_hash){ .high = h.high64, .low = h.low64 };
 }
 
-void hash_subtract(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes record)
+void hash_add(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes row)
 {
-	XXH128_hash_t h = hash_record(table, key, record);
+	struct kv_hash h = hash_share(table, key, row);
+
+	/* Add modulo 2^128, so that records can be removed in any order. */
+	sum->low += h.low;
+	sum->high += h.high + (sum->low < h.low ? 1 : 0);
+}
+
+void hash_subtract(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes row)
+{
+	struct kv_hash h = hash_share(table, key, row);
 
 	/* The high half comes first, because the borrow depends on the old low half. */
-	sum->high -= h.high64 + (sum->low < h.low64 ? 1 : 0);
-	sum->low -= h.low64;
+	sum->high -= h.high + (sum->low < h.low ? 1 : 0);
+	sum->low -= h.low;
 }
 
 struct kv_hash kv_state_hash(const struct kv_meta *m)

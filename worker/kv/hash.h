@@ -8,9 +8,11 @@
 struct kv_hash hash_bytes(struct bytes b);
 bool hash_equal(struct kv_hash a, struct kv_hash b);
 
-/* Adds a record to the state hash, or removes it. The state hash is the sum of the hashes of (table u8, size of the key
- * u32, key, record). */
-void hash_add(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes record);
-void hash_subtract(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes record);
+/* Returns a record's share of the state hash: the hash of (table u8, size of the key u32, key, record). A stub has that of its
+ * record in it. */
+struct kv_hash hash_share(enum kv_table table, struct bytes key, struct bytes row);
+/* Adds that share to the state hash, or removes it. */
+void hash_add(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes row);
+void hash_subtract(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes row);
 
 #endif

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "worker/kv/lease/expiry.h"
+#include "worker/kv/collector.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/lease/timers.h"
 #include "worker/kv/image/image_scan.h"
@@ -10,6 +11,9 @@
 #include "worker/kv/image/mirror.h"
 #include "worker/kv/scrub.h"
 #include "worker/kv/tokens.h"
+
+/* Up to this size, a state that gets value files keeps its older values in its rows. A larger one is rebuilt. */
+#define SMALL_STATE_BYTES ((uint64_t)8 * 1024 * 1024)
 
 static enum err load_marks(struct kv *kv)
 {
@@ -32,6 +36,7 @@ enum err kv_open(struct kv **out, struct table *t)
 
 	kv->overlay = overlay_new(t);
 	kv->view.table = kv->table = overlay_table(kv->overlay);
+	kv->view.values = &kv->values;
 	kv->principals = principals_new();
 	kv->timers = timers_new();
 	e = meta_load(t, &kv->scratch, &kv->meta);
@@ -40,7 +45,8 @@ enum err kv_open(struct kv **out, struct table *t)
 		kv->meta.revision = 1;
 	kv->view.window = kv->window = window_new(kv->meta.revision);
 	if (e != ERR_OK || (e = settings_load(kv)) != ERR_OK || (e = load_marks(kv)) != ERR_OK ||
-	    (e = principals_load(kv->principals, t)) != ERR_OK) {
+	    (e = principals_load(kv->principals, t)) != ERR_OK ||
+	    (e = values_open(&kv->values, kv->table)) != ERR_OK) {
 		kv_close(kv);
 		kv = NULL;
 	}
@@ -54,6 +60,8 @@ void kv_close(struct kv *kv)
 		return;
 	assert(kv->scan == NULL && kv->mirror == NULL);
 	scrub_free(kv->scrub);
+	collector_free(kv->collector);
+	values_fini(&kv->values);
 	free(kv->quarantine);
 	overlay_free(kv->overlay);
 	view_fini(&kv->view);
@@ -88,27 +96,71 @@ struct overlay *kv_overlay(struct kv *kv)
 	return kv->overlay;
 }
 
-static enum err write_change(struct kv *kv, const struct kv_change *change)
+bool kv_lacks_value_files(const struct kv *kv)
 {
-	bool was = change->old_record.size > 0, is = change->new_record.size > 0;
+	return kv->meta.level >= FEATURE_LEVEL_VALUE_FILES && kv->values.files != NULL &&
+	       !kv->values.ledger.apart;
+}
+
+uint64_t kv_row_bytes(const struct kv *kv)
+{
+	return kv->row_bytes;
+}
+
+uint64_t kv_values_floor(const struct kv *kv)
+{
+	return kv->values.ledger.head.floor;
+}
+
+/* A state that is being mirrored, or will be, must not get stubs: they would point into the files of another state. */
+static enum err follow_settings(struct kv *kv)
+{
+	struct table_facts facts;
+	enum err e = settings_load(kv);
+
+	if (e != ERR_OK || !kv_lacks_value_files(kv) || kv->mirror != NULL)
+		return e;
+	facts = table_facts(kv->table);
+	if (facts.counted && facts.bytes <= SMALL_STATE_BYTES)
+		values_keep_apart(&kv->values);
+	return ERR_OK;
+}
+
+/* Sets *row to what the table has now. */
+static enum err write_row(struct kv *kv, const struct kv_change *c, struct bytes *row)
+{
 	enum err e;
 
-	if (kv->scan != NULL)
-		image_scan_put_aside(kv->scan, change);
+	*row = c->new_record;
+	/* The next change of a superseded record has it as its old record, and would not release its value. */
+	if (c->table == TABLE_KEYS &&
+	    ((e = values_release(&kv->values, c->key, c->old_record, kv->meta.revision)) != ERR_OK ||
+		(!c->superseded && (e = values_store(&kv->values, c->key, row)) != ERR_OK)))
+		return e;
+	return row->size > 0 ? table_put(kv->table, c->table, c->key, *row)
+			     : table_remove(kv->table, c->table, c->key);
+}
+
+static enum err write_change(struct kv *kv, const struct kv_change *change)
+{
+	struct bytes row;
+	enum err e;
+
+	if (kv->scan != NULL && (e = image_scan_put_aside(kv->scan, change)) != ERR_OK)
+		return e;
 	if (kv->mirror != NULL)
 		mirror_note(kv->mirror, change);
 	if (kv->scrub != NULL)
 		scrub_note(kv->scrub, change);
-	e = is ? table_put(kv->table, change->table, change->key, change->new_record)
-	       : table_remove(kv->table, change->table, change->key);
-	if (e != ERR_OK)
+	if ((e = write_row(kv, change, &row)) != ERR_OK)
 		return e;
-	if (was)
+	kv->row_bytes += ROW_COST + change->key.size + change->old_record.size + row.size;
+	if (change->old_record.size > 0)
 		hash_subtract(&kv->meta.hash, change->table, change->key, change->old_record);
-	if (is)
-		hash_add(&kv->meta.hash, change->table, change->key, change->new_record);
+	if (row.size > 0)
+		hash_add(&kv->meta.hash, change->table, change->key, row);
 	if (change->table == TABLE_SETTINGS)
-		return settings_load(kv);
+		return follow_settings(kv);
 	if (change->table == TABLE_ACCESS)
 		return principals_set(kv->principals, change->key, change->new_record);
 	if (change->table == TABLE_LEASES)
@@ -202,10 +254,12 @@ enum err kv_commit(struct kv *kv)
 	/* The applied index must be in the same unit as the records, or a restart would apply entries twice or not at
 	 * all. */
 	if ((e = meta_store(kv->table, &kv->scratch, &kv->meta)) == ERR_OK)
-		e = table_commit(kv->table);
-	if (e == ERR_OK)
-		kv->unwritten = false;
-	return e;
+		e = values_commit(&kv->values);
+	if (e != ERR_OK)
+		return e;
+	kv->unwritten = false;
+	collector_note_commit(kv->collector);
+	return ERR_OK;
 }
 
 bool kv_is_image(const struct kv *kv)

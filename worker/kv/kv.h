@@ -134,14 +134,15 @@ enum kv_bound {
 	BOUND_UNSAID = 0, /* from an earlier version */
 	BOUND_RESULT = 1, /* KV_RESULT_BYTES_MAX */
 	BOUND_VISITS = 2, /* KV_TXN_VISITS_MAX */
-	BOUND_DELETE_KEYS = 3, /* KV_DELETE_KEYS_MAX */
-	BOUND_DELETE_BYTES = 4, /* KV_DELETE_BYTES_MAX */
+	BOUND_DELETE_KEYS = 3, /* kv_limits.delete_keys */
+	BOUND_DELETE_BYTES = 4, /* KV_SMALL_DELETE_BYTES_MAX */
 	BOUND_VISIT_BYTES = 5, /* KV_TXN_VISIT_BYTES_MAX */
 	BOUND_TOKEN_RESULT = 6, /* kv_limits.token_result_bytes */
 	BOUND_UNDOS = 7, /* KV_TXN_UNDOS_MAX */
 	BOUND_LEASES = 8, /* KV_LEASES_MAX */
 	BOUND_WAITERS = 9, /* KV_WAITERS_MAX */
 	BOUND_PRINCIPALS = 10, /* KV_PRINCIPALS_MAX */
+	BOUND_DELETE_KEY_BYTES = 11, /* KV_DELETE_BYTES_MAX */
 };
 
 #define WIRE_TABLE "worker/kv/kv.def"
@@ -181,8 +182,11 @@ bool kv_record_get(struct reader *r, struct kv_record *m);
  * change with a feature level, never with the program's version. */
 #define KV_KEY_BYTES_MAX 4096
 #define KV_VALUE_BYTES_MAX (1536 * 1024)
-#define KV_DELETE_KEYS_MAX 10000
-#define KV_DELETE_BYTES_MAX (16 * 1024 * 1024)
+#define KV_DELETE_KEYS_MAX 1000000
+#define KV_DELETE_BYTES_MAX (256 * 1024 * 1024) /* of keys and records, without the values */
+/* The same below FEATURE_LEVEL_LARGE_DELETES, with the values. */
+#define KV_SMALL_DELETE_KEYS_MAX 10000
+#define KV_SMALL_DELETE_BYTES_MAX (16 * 1024 * 1024)
 #define KV_PAGE_KEYS_MAX 1000
 #define KV_PAGE_BYTES_MAX (2 * 1024 * 1024)
 #define KV_PAGE_VISIT_BYTES_MAX (64 * 1024 * 1024)
@@ -253,10 +257,12 @@ enum credential_kind {
 #define CREDENTIAL_OF_NODE bytes_of("\3", 1)
 #define CREDENTIAL_BYTES_MAX 4096
 
-/* One change of one record; empty bytes stand for "no record". Borrowed from the list of changes. */
+/* One change of one record; empty bytes stand for "no record". The old one may be a stub (record.h). Borrowed from the list of
+ * changes. */
 struct kv_change {
 	enum kv_table table;
 	struct bytes key, old_record, new_record;
+	bool superseded; /* the entry changes this key again */
 };
 
 /* The changes of one entry, in order. The tables, the state hash, the window and a running image scan are updated from
@@ -302,6 +308,12 @@ struct window *kv_window(struct kv *kv);
 struct overlay *kv_overlay(struct kv *kv);
 /* Who may do what (principals.h), as of the last kv_write_changes(). Borrowed. */
 const struct principals *kv_principals(const struct kv *kv);
+/* Is the state of a feature level that has value files, and has it none although it could? A rebuild gives it some. */
+bool kv_lacks_value_files(const struct kv *kv);
+/* About how much the table has had to log since kv_open(). Values in value files do not count. */
+uint64_t kv_row_bytes(const struct kv *kv);
+/* The revision up to which value files have been dropped. The window must not begin before it. */
+uint64_t kv_values_floor(const struct kv *kv);
 /* The oldest revision that this node can read. */
 uint64_t kv_floor(const struct kv *kv);
 
@@ -368,6 +380,9 @@ enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes memb
  * at its limit or at one of KV_PAGE_*. The error returned is the table's; a refusal is in the result. VERSION: the state's
  * feature level is too low. COMPACTED, FUTURE: a step's revision is below this node's floor, or above its revision. */
 enum err kv_read(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result);
+/* Like kv_read(), but does not wait for values that are not cached. ERR_BUSY: nothing is appended, and the device has begun to
+ * read all of them, so try other reads before kv_read(). */
+enum err kv_read_cached(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result);
 
 /* Builders for code that turns a request into an operation. Each appends one encoded step or guard. */
 void kv_put_step(struct buf *steps, struct bytes key, struct bytes value, struct bytes content_type);

@@ -145,6 +145,16 @@ enum err overlay_drain(struct overlay *o, size_t records, bool *more)
 	return ERR_OK;
 }
 
+enum err overlay_peek(struct overlay *o, struct bytes key, struct buf *record)
+{
+	const struct cached *c = find_cached(o, TABLE_KEYS, key);
+
+	if (c == NULL)
+		return table_get(o->below, TABLE_KEYS, key, record);
+	buf_append(record, record_of_cached(c));
+	return ERR_OK;
+}
+
 /* --- as a table --- */
 
 static enum err get_overlaid(struct table *t, enum kv_table table, struct bytes key, struct buf *record)
@@ -247,6 +257,11 @@ static struct table_facts facts_of_overlaid(struct table *t)
 	return table_facts(overlay_of(t)->below);
 }
 
+static struct value_files *value_files_of_overlaid(struct table *t)
+{
+	return table_value_files(overlay_of(t)->below);
+}
+
 static const struct table_ops overlay_ops = {
 	.get = get_overlaid,
 	.put = put_overlaid,
@@ -258,6 +273,7 @@ static const struct table_ops overlay_ops = {
 	.flush = flush_overlaid,
 	.checkpoint = checkpoint_overlaid,
 	.facts = facts_of_overlaid,
+	.value_files = value_files_of_overlaid,
 };
 
 struct overlay *overlay_new(struct table *below)
@@ -304,5 +320,7 @@ void overlay_set_memory(struct overlay *o, size_t bytes, uint64_t seed)
 void overlay_move(struct overlay *o, struct table *below)
 {
 	assert(TAILQ_EMPTY(&o->dirty));
+	while (!TAILQ_EMPTY(&o->clean))
+		forget_cached(o, TAILQ_FIRST(&o->clean));
 	o->below = below;
 }

@@ -22,8 +22,11 @@ struct table *overlay_table(struct overlay *o);
 struct table *overlay_below(struct overlay *o);
 /* Call it while nothing is kept. Clients must not know the seed, or they could choose keys that are slow to find. */
 void overlay_set_memory(struct overlay *o, size_t bytes, uint64_t seed);
-/* Continues on a table with the same content. No record may be dirty (asserted). */
+/* Forgets all records, and continues on another table. No record may be dirty (asserted). */
 void overlay_move(struct overlay *o, struct table *below);
+
+/* Like table_get() of TABLE_KEYS, for a key that will not be used again soon. It displaces no other. */
+enum err overlay_peek(struct overlay *o, struct bytes key, struct buf *record);
 
 /* Prepares a commit in steps: writes up to `records` dirty records, and tells whether there are more. No record becomes
  * dirty from now until that commit. The error is the table's. */

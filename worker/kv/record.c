@@ -1,6 +1,7 @@
 #include "worker/kv/record.h"
 
 #define FORMAT 1
+#define FORMAT_STUB 2 /* in TABLE_KEYS, from FEATURE_LEVEL_VALUE_FILES on */
 #define FORMAT_LEVEL 2 /* of the meta record, above feature level 0 */
 #define FORMAT_REVISION 3 /* of the meta record, from FEATURE_LEVEL_REVISIONS on */
 
@@ -99,12 +100,61 @@ static void get_attributes(struct reader *r, struct record *out)
 	}
 }
 
-enum err record_get(struct bytes from, struct record *out)
+bool row_is_stub(struct bytes row)
+{
+	return row.size > 0 && row.data[0] == FORMAT_STUB;
+}
+
+void stub_put(struct buf *b, const struct stub *s)
+{
+	wire_put_u8(b, FORMAT_STUB);
+	wire_put_u32(b, s->place.offset);
+	wire_put_u32(b, s->place.size);
+	wire_put_u64(b, s->share.low);
+	wire_put_u64(b, s->share.high);
+	put_varint(b, s->place.file);
+	buf_append(b, s->head);
+}
+
+enum err stub_get(struct bytes from, struct stub *out)
 {
 	struct reader r = reader_of(from);
+	bool is_stub = wire_get_u8(&r) == FORMAT_STUB;
+
+	out->place.offset = wire_get_u32(&r);
+	out->place.size = wire_get_u32(&r);
+	out->share.low = wire_get_u64(&r);
+	out->share.high = wire_get_u64(&r);
+	out->place.file = get_varint(&r);
+	out->head = get_rest(&r);
+	return is_stub && out->head.size > 0 && out->place.size <= KV_VALUE_BYTES_MAX ? end_record(&r)
+										      : ERR_DAMAGED;
+}
+
+bool row_is_abridged(struct bytes row)
+{
+	struct stub s;
+
+	return row_is_stub(row) && stub_get(row, &s) == ERR_OK && s.place.file == STUB_NOWHERE;
+}
+
+size_t row_record_bytes(struct bytes row)
+{
+	struct stub s;
+
+	return row_is_stub(row) && stub_get(row, &s) == ERR_OK ? s.head.size + s.place.size : row.size;
+}
+
+enum err record_get(struct bytes from, struct record *out)
+{
+	struct stub stub = { .head = from };
+	struct reader r;
 	enum err e;
 
 	*out = (struct record){ 0 };
+	if (row_is_stub(from) && (e = stub_get(from, &stub)) != ERR_OK)
+		return e;
+	r = reader_of(stub.head);
 	if (!record_begins(&r, &e))
 		return e;
 	out->create = get_varint(&r);
@@ -114,6 +164,7 @@ enum err record_get(struct bytes from, struct record *out)
 	out->flags = get_varint(&r);
 	get_attributes(&r, out);
 	out->value = get_rest(&r);
+	out->value_size = out->value.size + stub.place.size;
 	return end_record(&r);
 }
 
@@ -131,6 +182,8 @@ enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, stru
 		.lease = record.lease,
 	};
 
+	if (e == ERR_OK && !key_only && row_is_stub(encoded))
+		return ERR_DAMAGED;
 	if (e == ERR_OK)
 		kv_record_put(out, &told);
 	return e;
@@ -351,5 +404,47 @@ enum err mark_record_get(struct bytes from, struct mark_record *out)
 		return e;
 	out->index = wire_get_u64(&r);
 	out->text = wire_get_bytes(&r);
+	return end_record(&r);
+}
+
+void value_head_record_put(struct buf *b, const struct value_head_record *r)
+{
+	wire_put_u8(b, FORMAT);
+	put_varint(b, r->last);
+	put_varint(b, r->floor);
+}
+
+enum err value_head_record_get(struct bytes from, struct value_head_record *out)
+{
+	struct reader r = reader_of(from);
+	enum err e;
+
+	*out = (struct value_head_record){ 0 };
+	if (!record_begins(&r, &e))
+		return e;
+	out->last = get_varint(&r);
+	out->floor = get_varint(&r);
+	return end_record(&r);
+}
+
+void value_file_record_put(struct buf *b, const struct value_file_record *r)
+{
+	wire_put_u8(b, FORMAT);
+	put_varint(b, r->size);
+	put_varint(b, r->live);
+	put_varint(b, r->replaced);
+}
+
+enum err value_file_record_get(struct bytes from, struct value_file_record *out)
+{
+	struct reader r = reader_of(from);
+	enum err e;
+
+	*out = (struct value_file_record){ 0 };
+	if (!record_begins(&r, &e))
+		return e;
+	out->size = get_varint(&r);
+	out->live = get_varint(&r);
+	out->replaced = get_varint(&r);
 	return end_record(&r);
 }

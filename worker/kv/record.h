@@ -3,6 +3,7 @@
 
 #include "common/wire.h"
 #include "worker/kv/kv.h"
+#include "worker/kv/value_files.h"
 
 /*
  * The encoding of records in the tables, the same on every node. Each record begins with a format (u8), whose numbers
@@ -19,13 +20,33 @@ struct record {
 	uint64_t lease; /* 0: none */
 	uint64_t flags; /* 0 */
 	struct bytes content_type;
-	struct bytes value;
+	struct bytes value; /* empty in a stub */
+	size_t value_size; /* also in a stub; record_put() ignores it */
 	bool expires; /* the key has a ROW_KEY_DEADLINE */
 };
 void record_put(struct buf *b, const struct record *r);
+/* Also reads a stub. */
 enum err record_get(struct bytes from, struct record *out);
-/* Appends an encoded record as the kv_record that clients get. */
+/* Appends an encoded record as the kv_record that clients get. ERR_DAMAGED for a stub, unless `key_only`. */
 enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, struct buf *out);
+
+/* TABLE_KEYS, in place of a record whose value lies in a value file (values.h): another format, offset and size (u32 each),
+ * the share (u64 each, the low half first), file, head. A stub never leaves its node. */
+struct stub {
+	struct value_place place; /* of the value */
+	struct kv_hash share; /* of the record in the state hash */
+	struct bytes head; /* the encoded record without its value */
+};
+/* The `file` of a stub that stands for a record which is still whole in the table. Only a list of changes has such stubs. */
+#define STUB_NOWHERE 0
+void stub_put(struct buf *b, const struct stub *s);
+enum err stub_get(struct bytes from, struct stub *out);
+/* A row is a stub or a record, or empty. */
+bool row_is_stub(struct bytes row);
+/* Is it a stub at STUB_NOWHERE? */
+bool row_is_abridged(struct bytes row);
+/* Returns the size of the record, which is the same on every node. */
+size_t row_record_bytes(struct bytes row);
 
 /* TABLE_TOKENS under (1, principal, token): format, time, index, hash of the operation, first result. */
 struct token_record {
@@ -104,5 +125,22 @@ struct mark_record {
 };
 void mark_record_put(struct buf *b, const struct mark_record *r);
 enum err mark_record_get(struct bytes from, struct mark_record *out);
+
+/* TABLE_META, about all value files (ledger.h): format, and these in their order. */
+struct value_head_record {
+	uint64_t last; /* the highest number that a file has had */
+	uint64_t floor; /* the values that revisions up to this one have replaced may be gone */
+};
+void value_head_record_put(struct buf *b, const struct value_head_record *r);
+enum err value_head_record_get(struct bytes from, struct value_head_record *out);
+
+/* TABLE_META, about one value file: format, and these in their order. */
+struct value_file_record {
+	uint64_t size;
+	uint64_t live; /* the bytes of the frames that rows point to */
+	uint64_t replaced; /* the last revision that replaced or removed one of its values; 0: none */
+};
+void value_file_record_put(struct buf *b, const struct value_file_record *r);
+enum err value_file_record_get(struct bytes from, struct value_file_record *out);
 
 #endif

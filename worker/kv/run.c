@@ -16,6 +16,8 @@
 #include "worker/kv/settings.h"
 #include "worker/kv/txn_walk.h"
 
+#define ABRIDGED_BYTES_LEAST 128
+
 static enum err do_txn(struct run *r, struct bytes encoded);
 
 static struct range range_of_step(struct run *r, const struct kv_step *s)
@@ -35,15 +37,17 @@ struct walk {
 
 static enum err tell_previous(struct run *r, const struct kv_step *s, struct bytes key, struct bytes old)
 {
-	return (s->flags & KV_PREVIOUS) != 0 && old.size > 0 ? record_tell(key, old, false, r->out) : ERR_OK;
+	return (s->flags & KV_PREVIOUS) != 0 && old.size > 0
+		   ? values_tell(&r->kv->values, key, old, false, r->out)
+		   : ERR_OK;
 }
 
 static enum err begin_key_change(struct run *r, const struct kv_step *s, struct bytes *old)
 {
 	enum err e = changes_begin(r->changes, r->kv->table, TABLE_KEYS, s->key, old);
 
-	/* The changes keep every old record in memory. */
-	r->view->scanned_bytes += old->size;
+	/* The changes may keep every old record in memory. */
+	r->view->scanned_bytes += row_record_bytes(*old);
 	return e != ERR_OK ? e : tell_previous(r, s, s->key, *old);
 }
 
@@ -94,21 +98,50 @@ static enum err do_delete(struct run *r, const struct kv_step *s, struct kv_step
 	return e;
 }
 
+/* A state without value files has the values in its rows, and they must not all come into memory. */
+static struct bytes abridge_deleted(
+    struct run *r, struct bytes key, struct bytes row, const struct record *record)
+{
+	struct stub stub;
+
+	if (record->value.size < ABRIDGED_BYTES_LEAST ||
+	    (r->deleted_value_bytes += record->value.size) <= (size_t)KV_SMALL_DELETE_BYTES_MAX)
+		return row;
+	stub = values_stub_of(key, row, record->value.size);
+	buf_clear(&r->kv->scratch);
+	stub_put(&r->kv->scratch, &stub);
+	return buf_bytes(&r->kv->scratch);
+}
+
+static enum err delete_row(struct run *r, const struct kv_step *s, struct bytes key, struct bytes row)
+{
+	bool large = r->kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES;
+	struct record record = { 0 };
+	enum err e;
+
+	if ((large && (e = record_get(row, &record)) != ERR_OK) ||
+	    (e = budget_delete(&r->budget, r->kv, key.size + row_record_bytes(row) - record.value_size)) !=
+		ERR_OK ||
+	    (e = tell_previous(r, s, key, row)) != ERR_OK)
+		return e;
+	if (large && r->out->size - r->out_start > r->limits->result_bytes)
+		return budget_exceed(&r->budget, BOUND_RESULT);
+	changes_begin_known(r->changes, TABLE_KEYS, key, abridge_deleted(r, key, row, &record));
+	changes_end(r->changes);
+	return ERR_OK;
+}
+
 static bool on_delete(void *arg, struct bytes key, struct bytes record)
 {
 	struct walk *w = arg;
-	struct run *r = w->run;
 
 	/* The scan goes one key beyond the limit of the step, to tell whether more are left. */
 	if (w->step->limit > 0 && w->said->count == w->step->limit) {
 		w->said->more = 1;
 		return false;
 	}
-	if ((w->e = budget_delete(&r->budget, r->kv, key.size + record.size)) != ERR_OK ||
-	    (w->e = tell_previous(r, w->step, key, record)) != ERR_OK)
+	if ((w->e = delete_row(w->run, w->step, key, record)) != ERR_OK)
 		return false;
-	changes_begin_known(r->changes, TABLE_KEYS, key, record);
-	changes_end(r->changes);
 	w->said->count++;
 	return true;
 }
@@ -116,8 +149,11 @@ static bool on_delete(void *arg, struct bytes key, struct bytes record)
 static enum err do_delete_range(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	struct walk w = { r, s, said, ERR_OK };
+	uint64_t scanned_bytes = r->view->scanned_bytes;
 	enum err e = view_scan(r->view, TABLE_KEYS, range_of_step(r, s), false, on_delete, &w);
 
+	if (r->kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES)
+		r->view->scanned_bytes = scanned_bytes;
 	return e == ERR_OK ? w.e : e;
 }
 
@@ -140,7 +176,7 @@ static enum err do_get(struct run *r, const struct kv_step *s, struct kv_step_re
 	said->count = 1;
 	/* Only a read has a revision. The result of a write may become state, so it must not change. */
 	said->more = s->revision != 0 && record_get(record, &decoded) == ERR_OK && decoded.expires;
-	return record_tell(s->key, record, false, r->out);
+	return values_tell(&r->kv->values, s->key, record, false, r->out);
 }
 
 struct page {
@@ -176,7 +212,8 @@ static bool add_to_page(struct page *p, struct bytes key, struct bytes record)
 	size_t before = out->size;
 	bool keys_only = (w->step->flags & KV_KEYS_ONLY) != 0;
 
-	if (w->said->count == p->limit || (w->e = record_tell(key, record, keys_only, out)) != ERR_OK)
+	if (w->said->count == p->limit ||
+	    (w->e = values_tell(&w->run->kv->values, key, record, keys_only, out)) != ERR_OK)
 		return false;
 	if (w->said->count > 0 &&
 	    (out->size - p->start > w->run->limits->page_bytes || has_scanned_enough(p))) {

@@ -1,5 +1,7 @@
 #include "worker/kv/run_context.h"
 
+#include <assert.h>
+
 #include "worker/kv/meta.h"
 
 struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *result)
@@ -48,6 +50,15 @@ bool run_read_record(struct run *r, enum kv_table table, struct bytes key, struc
 	return run_read(r, table, key, &encoded) && run_ok(r, record_get(encoded, out));
 }
 
+bool run_read_whole(struct run *r, struct bytes key, struct record *out)
+{
+	struct bytes row = { NULL, 0 };
+
+	*out = (struct record){ 0 };
+	return run_read(r, TABLE_KEYS, key, &row) && run_ok(r, values_load(&r->kv->values, key, &row)) &&
+	       run_ok(r, record_get(row, out));
+}
+
 void run_write(struct run *r, enum kv_table table, struct bytes key, struct bytes record)
 {
 	struct bytes old;
@@ -65,6 +76,7 @@ void run_delete(struct run *r, enum kv_table table, struct bytes key)
 
 void run_write_version(struct run *r, enum kv_table table, struct bytes key, struct record record)
 {
+	assert(record.value.size >= record.value_size || table != TABLE_KEYS);
 	record.modify = r->revision;
 	record.version++;
 	buf_clear(&r->kv->scratch);

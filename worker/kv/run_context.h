@@ -37,6 +37,7 @@ struct run {
 	uint64_t ids_tried; /* for new leases */
 	size_t ended,
 	    ended_bytes; /* keys and claims that have gone with their leases, and the bytes of those keys */
+	size_t deleted_value_bytes; /* that deletes of ranges have found in rows */
 	size_t followed; /* the changes that lifetimes_follow() has seen */
 	struct buf vacated; /* names of locks for locks_hand_over(), each as wire bytes */
 };
@@ -49,8 +50,10 @@ size_t run_page_keys(const struct run *r, const struct kv_step *s);
 bool run_ok(struct run *r, enum err e);
 /* Borrows a record until the next read or change. False: there is none. */
 bool run_read(struct run *r, enum kv_table table, struct bytes key, struct bytes *record);
-/* The same for TABLE_KEYS and TABLE_LOCKS, decoded. *out is zeroed if there is none. */
+/* The same for TABLE_KEYS and TABLE_LOCKS, decoded. *out is zeroed if there is none. It may be of a stub. */
 bool run_read_record(struct run *r, enum kv_table table, struct bytes key, struct record *out);
+/* The same for TABLE_KEYS, with the value. */
+bool run_read_whole(struct run *r, struct bytes key, struct record *out);
 /* Changes a record; empty bytes delete it. Neither argument may be borrowed from the changes. */
 void run_write(struct run *r, enum kv_table table, struct bytes key, struct bytes record);
 void run_delete(struct run *r, enum kv_table table, struct bytes key);

@@ -4,12 +4,16 @@
 
 #include "worker/kv/hash.h"
 #include "worker/kv/state.h"
+#include "worker/kv/value_frame.h"
 
 /* What a record costs besides its bytes. */
 #define SCRUB_RECORD_COST 256
 
 struct scrub {
 	uint64_t offset; /* in the table's files */
+	bool table_is_read;
+	struct value_cursor values;
+	uint64_t last_value_file; /* later ones were made after the table was read */
 	/* Everything below this table and key has been hashed. TABLE_META: the files are still being read back. */
 	enum kv_table table;
 	struct buf from;
@@ -21,6 +25,7 @@ struct scrub {
 struct scrub_slice {
 	struct scrub *scrub;
 	struct table *stored;
+	struct values *values;
 	size_t left; /* bytes */
 	struct buf found;
 	enum err error;
@@ -31,6 +36,7 @@ void scrub_free(struct scrub *s)
 {
 	if (s == NULL)
 		return;
+	buf_free(&s->values.chunk);
 	buf_free(&s->from);
 	free(s);
 }
@@ -69,7 +75,8 @@ static bool on_scrubbed_record(void *arg, struct bytes key, struct bytes record)
 	struct scrub *s = p->scrub;
 	size_t cost = key.size + record.size + SCRUB_RECORD_COST;
 
-	if (!check_place(p, key))
+	if (!check_place(p, key) ||
+	    (s->table == TABLE_KEYS && (p->error = values_check(p->values, key, record)) != ERR_OK))
 		return false;
 	hash_add(&s->sum, s->table, key, record);
 	s->bytes += key.size + record.size;
@@ -85,7 +92,9 @@ static bool on_scrubbed_record(void *arg, struct bytes key, struct bytes record)
 static enum err hash_records(struct kv *kv, size_t bytes, const char **damage)
 {
 	struct scrub *s = kv->scrub;
-	struct scrub_slice p = { .scrub = s, .stored = overlay_below(kv->overlay), .left = bytes };
+	struct scrub_slice p = {
+		.scrub = s, .stored = overlay_below(kv->overlay), .values = &kv->values, .left = bytes
+	};
 	struct buf from = { 0 };
 	enum err e = ERR_OK;
 
@@ -106,14 +115,54 @@ static enum err hash_records(struct kv *kv, size_t bytes, const char **damage)
 	return e;
 }
 
+/* Returns NULL when all are read. A file without live values has nothing that the state depends on. */
+static const struct ledger_file *next_scrubbed_file(struct scrub *s, const struct ledger *l)
+{
+	for (size_t i = 0; i < l->count && l->files[i].number <= s->last_value_file; i++) {
+		const struct ledger_file *f = &l->files[i];
+		uint64_t offset = f->number == s->values.file ? s->values.offset : 0;
+
+		if (f->number < s->values.file || f->now.live == 0 || offset >= f->stored_size)
+			continue;
+		s->values.file = f->number;
+		s->values.offset = offset;
+		return f;
+	}
+	return NULL;
+}
+
+static enum err read_values_back(struct kv *kv, size_t bytes)
+{
+	struct scrub *s = kv->scrub;
+	const struct ledger_file *f =
+	    kv->values.files == NULL ? NULL : next_scrubbed_file(s, &kv->values.ledger);
+	uint64_t before = s->values.offset;
+	enum err e;
+
+	if (f == NULL) {
+		buf_free(&s->values.chunk);
+		s->table++;
+		return ERR_OK;
+	}
+	e = value_frames_read(
+	    kv->values.files, &s->values, f->stored_size, bytes, VALUE_FROM_DEVICE, NULL, NULL);
+	s->bytes += s->values.offset - before;
+	return e;
+}
+
 static enum err read_files_back(struct kv *kv, size_t bytes)
 {
 	struct scrub *s = kv->scrub;
 	bool more;
-	enum err e = table_read_back(overlay_below(kv->overlay), &s->offset, bytes, &more);
+	enum err e;
 
+	if (s->table_is_read)
+		return read_values_back(kv, bytes);
+	e = table_read_back(overlay_below(kv->overlay), &s->offset, bytes, &more);
 	s->bytes = s->offset;
-	if (!more)
+	s->table_is_read = !more;
+	s->last_value_file = kv->values.ledger.head.last;
+	if (!more && s->last_value_file == 0)
 		s->table++;
 	return e;
 }

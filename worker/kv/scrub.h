@@ -5,7 +5,7 @@
 
 /*
  * Checks in slices that the device holds the state, while entries are applied (docs/decisions/0042). First the table reads
- * its files back. Then the records are hashed, and their sum must be the state hash.
+ * its files back, and then the checksums in the value files are checked. Last the records are hashed, and their sum must be the state hash.
  */
 struct scrub;
 

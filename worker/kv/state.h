@@ -2,14 +2,20 @@
 #define WORKER_KV_STATE_H
 
 #include "worker/kv/overlay.h"
+#include "worker/kv/values.h"
 #include "worker/kv/history/view.h"
+
+/* What a changed row adds to the table's own log, besides its bytes. */
+#define ROW_COST 64
 
 /* The state machine as its own files and its tests see it. kv.c opens and writes it; each of the other files does one
  * part of applying an entry. */
 struct kv {
 	struct overlay *overlay;
 	struct table *table; /* the overlay */
+	struct values values;
 	struct kv_meta meta;
+	uint64_t row_bytes; /* kv_row_bytes() */
 	bool unwritten; /* there are changes since the last commit */
 	const struct kv_limits *limits; /* of the state's feature level */
 	uint64_t tokens_max; /* as in the limits; less in tests */
@@ -18,6 +24,7 @@ struct kv {
 	struct image_scan *scan; /* under way, or NULL */
 	struct mirror *mirror; /* likewise */
 	struct scrub *scrub; /* likewise; owned */
+	struct collector *collector; /* NULL until its first step; owned */
 	bool is_copy; /* the state came by an image and is not confirmed yet */
 	uint64_t copied_index; /* the index of that image */
 	char *quarantine; /* why the state must not be trusted; NULL: it may be */

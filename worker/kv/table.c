@@ -66,3 +66,8 @@ enum err table_read_back(struct table *t, uint64_t *offset, size_t bytes, bool *
 	*more = false;
 	return t->ops->read_back == NULL ? ERR_OK : t->ops->read_back(t, offset, bytes, more);
 }
+
+struct value_files *table_value_files(struct table *t)
+{
+	return t->ops->value_files == NULL ? NULL : t->ops->value_files(t);
+}

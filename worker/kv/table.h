@@ -51,6 +51,8 @@ struct table_ops {
 	struct table_facts (*facts)(struct table *);
 	/* NULL: the table has no files of its own. */
 	enum err (*read_back)(struct table *, uint64_t *offset, size_t bytes, bool *more);
+	/* NULL: likewise. */
+	struct value_files *(*value_files)(struct table *);
 };
 
 /* Appends the record of `key` to *record. It also finds records that were put since the last commit. ERR_NOT_FOUND is
@@ -81,5 +83,7 @@ struct table_facts table_facts(struct table *t);
 /* Checks that the device holds what the table has in its caches, for about `bytes` of its files from *offset on. Begin at 0.
  * Advances *offset, and tells whether there is more. ERR_DAMAGED: file and place are logged. */
 enum err table_read_back(struct table *t, uint64_t *offset, size_t bytes, bool *more);
+/* Returns the table's value files (value_files.h), which live as long as it does. NULL: it cannot have any. Any thread may ask. */
+struct value_files *table_value_files(struct table *t);
 
 #endif

@@ -44,9 +44,10 @@ static struct offline open_directory(const struct conf *c)
 		.data_dir = c->node_data,
 		.cache_bytes = c->state_cache,
 		.log_file_bytes = (uint32_t)replica_state_log_bytes(c->log_segment),
+		.value_file_bytes = replica_value_file_bytes(c->log_segment),
 	};
 
-	o.disk = disk_posix_new(c->node_data);
+	state.disk = o.disk = disk_posix_new(c->node_data);
 	if (o.disk == NULL)
 		fatalx(EX_CONFIG, "there is no data directory %s", c->node_data);
 	o.tables = store_new(&state);

@@ -46,7 +46,9 @@ struct apply_work {
 	struct buf results;
 	struct kv_meta meta; /* after the last entry */
 	struct state_hashes hashes; /* noted on the way */
+	uint64_t row_bytes; /* written for them */
 	bool watched; /* there are watches, which want the feed */
+	bool previous; /* one of them wants replaced records */
 	struct feed feed;
 	struct leader_clock clock;
 	bool survey_outdated;
@@ -104,6 +106,7 @@ static enum err run_apply(struct replica *r, struct work *work)
 {
 	struct apply_work *w = (struct apply_work *)work;
 	struct applier *a = r->applier;
+	uint64_t row_bytes = kv_row_bytes(r->kv);
 
 	if (a->entries == 0)
 		a->began = lane_now(r);
@@ -116,13 +119,16 @@ static enum err run_apply(struct replica *r, struct work *work)
 		if ((e = apply_entry(r->kv, &w->entries.data[i], a->changes, &w->results)) != ERR_OK)
 			return e;
 		write_behind_note(r, entry_bytes(&w->entries.data[i]), a->changes);
-		if (w->watched)
-			feed_add(&w->feed, kv_meta(r->kv)->revision, a->changes);
+		if (w->watched && (e = feed_add(&w->feed, r->kv, a->changes, w->previous)) != ERR_OK)
+			return e;
 		locks_list_affected(a->changes, &w->woken);
 		gate_copy_changes(a->changes, &w->access);
 		keep_outcome(r, w, &w->entries.data[i], from);
 		note_hash(r, w, &w->entries.data[i]);
 	}
+	/* A large delete must not keep its memory until the next entry. */
+	kv_changes_clear(a->changes);
+	w->row_bytes = kv_row_bytes(r->kv) - row_bytes;
 	w->meta = *kv_meta(r->kv);
 	w->survey_outdated = kv_survey_is_outdated(r->kv);
 	return ERR_OK;
@@ -226,6 +232,7 @@ static void take_apply(struct replica *r, struct work *work)
 	waiters_wake(r, buf_bytes(&w->woken));
 	if (w->survey_outdated)
 		reaper_note_change(r);
+	maintenance_note_applied(r, w->row_bytes);
 	take_progress(r);
 }
 
@@ -291,9 +298,9 @@ void apply_committed(struct replica *r, const struct raft_ready *rd)
 		assert(rd->committed[i].pos.index == r->submitted + 1);
 		r->submitted++;
 		entries_add(&w->entries, &rd->committed[i]);
-		maintenance_note_applied(r, entry_bytes(&rd->committed[i]));
 	}
 	w->watched = watches_count(r) > 0;
+	w->previous = watches_want_previous(r);
 	w->clock = leader_clock_read(r);
 	work_submit(r->state_lane, &apply_kind, &w->work);
 }

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/log.h"
 #include "worker/replica/base/entry_times.h"
@@ -45,6 +46,7 @@
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/snapshot/image_send.h"
 #include "worker/replica/snapshot/scan.h"
+#include "worker/replica/maintenance/collection.h"
 #include "worker/replica/maintenance/compaction.h"
 #include "worker/replica/maintenance/maintenance.h"
 #include "worker/replica/maintenance/rebuild.h"
@@ -91,6 +93,11 @@ uint64_t replica_state_log_bytes(uint64_t segment_bytes)
 	return space_checkpoint_bytes(segment_bytes);
 }
 
+uint32_t replica_value_file_bytes(uint64_t segment_bytes)
+{
+	return (uint32_t)MIN(segment_bytes, space_checkpoint_bytes(segment_bytes)) / 4;
+}
+
 /* The parts, in the order in which they are created. They are freed in the same order, because none needs another then. */
 static const struct part {
 	void (*init)(struct replica *r);
@@ -106,6 +113,7 @@ static const struct part {
 	{ write_behind_init, write_behind_fini },
 	{ rebuild_init, rebuild_fini },
 	{ scrubber_init, scrubber_fini },
+	{ collection_init, collection_fini },
 	{ scan_init, scan_fini },
 	{ answer_streams_init, answer_streams_fini },
 	{ backup_init, backup_fini },
@@ -411,7 +419,7 @@ struct instant replica_deadline(const struct replica *r)
 		maintenance_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
 		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline,
 		rebuild_deadline, waiters_deadline, reaper_deadline, gate_deadline, write_behind_deadline,
-		scrubber_deadline };
+		scrubber_deadline, collection_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -532,6 +540,7 @@ void replica_flush(struct replica *r, struct instant now)
 	reaper_survey(r);
 	retention_turn(r);
 	scrubber_turn(r);
+	collection_turn(r);
 	if (write_behind_turn(r) && r->raft != NULL)
 		apply_want_checkpoint(r);
 	health_answer(r);

@@ -15,6 +15,8 @@ struct replica;
 /* Derived from the size of a log segment: the size of the ballast, and that of the state's own log files. */
 uint64_t replica_ballast_bytes(uint64_t segment_bytes);
 uint64_t replica_state_log_bytes(uint64_t segment_bytes);
+/* The size of a value file. The collector must be able to empty one with the space that is kept free. */
+uint32_t replica_value_file_bytes(uint64_t segment_bytes);
 
 /* Opens the data directory and increments the start counter. Blocks on the disk. Errors: ERR_DAMAGED, ERR_IO,
  * ERR_BAD_REQUEST (wrong options; logged). */

@@ -447,6 +447,11 @@ static struct table_facts btree_facts(struct table *t)
 	};
 }
 
+static struct value_files *btree_value_files(struct table *t)
+{
+	return ((struct environment *)t)->value_files;
+}
+
 const struct table_ops btree_ops = {
 	.get = btree_get,
 	.put = btree_put,
@@ -459,4 +464,5 @@ const struct table_ops btree_ops = {
 	.checkpoint = btree_checkpoint,
 	.facts = btree_facts,
 	.read_back = read_back_pages,
+	.value_files = btree_value_files,
 };

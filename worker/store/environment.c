@@ -15,6 +15,7 @@
 #include "worker/store/logs.h"
 #include "worker/store/page_cache.h"
 #include "worker/store/synced.h"
+#include "worker/store/value_dir.h"
 #include "worker/store/zero_pages.h"
 
 #define LOG_BUFFER_BYTES (1024U * 1024)
@@ -268,6 +269,11 @@ bool environment_is_started(const struct table *t)
 	return ((const struct environment *)t)->has_log;
 }
 
+void environment_take_value_files(struct table *t, struct value_files *files)
+{
+	((struct environment *)t)->value_files = files;
+}
+
 const char *environment_home(const struct table *t)
 {
 	return ((const struct environment *)t)->home;
@@ -287,6 +293,7 @@ void environment_close(struct table *t)
 		page_cache_mark(s->home);
 	files_write_for(NULL, 0, NULL);
 	synced_close(s->synced);
+	value_dir_free(s->value_files);
 	buf_free(&s->key);
 	buf_free(&s->found);
 	buf_free(&s->bulk);

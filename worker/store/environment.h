@@ -23,6 +23,8 @@ enum err environment_make(struct table **out, const char *home);
  * can only be closed. */
 enum err environment_start(struct table *t, const struct environment_size *size);
 bool environment_is_started(const struct table *t);
+/* Takes the value files (value_dir.h) of a state that has none yet. They are freed with it. */
+void environment_take_value_files(struct table *t, struct value_files *files);
 /* Makes a table without a directory. If its cache is full, the rest goes to an unnamed file in `dir`. */
 enum err environment_scratch(struct table **out, const char *dir);
 /* Closes a state; uncommitted changes are lost. Accepts NULL. */

@@ -25,6 +25,7 @@ struct environment {
 	struct buf bulk; /* records that a scan has read ahead */
 	struct stretches stretches; /* only without record numbers */
 	char *home; /* NULL: none */
+	struct value_files *value_files; /* likewise */
 	enum err flushed; /* the result of log syncs during a checkpoint */
 	uint32_t checkpoint_file; /* the log file that was written to when the checkpoint began */
 	/* File and offset of the log when the last complete checkpoint began; 0: there was none. */

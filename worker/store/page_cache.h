@@ -13,7 +13,7 @@
 #define PAGE_CACHE_MARK "closed"
 
 /* Drops the files of a state from the cache, so that they are read from the device. The file of the tables stays if it is
- * marked, and has not changed since. Call it before anything reads them. Errors are logged. A missing directory is none:
+ * marked, and has not changed since. Value files always stay. Call it before anything reads them. Errors are logged. A missing directory is none:
  * whoever opens the state reports that. */
 enum err page_cache_drop(const char *home);
 /* Call it before anything writes to the state. Errors are logged. */

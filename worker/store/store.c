@@ -11,12 +11,18 @@
 #include "worker/store/files.h"
 #include "worker/store/state_dir.h"
 #include "worker/store/store.h"
+#include "worker/store/value_dir.h"
 #include "worker/store/zero_pages.h"
+
+/* Smaller values stay in the btree (docs/decisions/0049). */
+#define VALUE_BYTES_LEAST 128
 
 struct store {
 	struct tables tables;
 	char *data_dir;
+	struct disk *disk;
 	struct environment_size size;
+	uint32_t value_file_bytes;
 	_Atomic(struct table *) in_force; /* NULL: not open */
 	uint64_t next; /* the number of the next state */
 };
@@ -24,6 +30,21 @@ struct store {
 static struct store *store_of(struct tables *ts)
 {
 	return (struct store *)ts;
+}
+
+static void give_value_files(const struct store *s, struct table *t)
+{
+	const struct value_dir_options o = { s->disk, strrchr(environment_home(t), '/') + 1,
+		VALUE_BYTES_LEAST, s->value_file_bytes };
+
+	if (s->disk != NULL)
+		environment_take_value_files(t, value_dir_new(&o));
+}
+
+static void let_values_use_reserve(struct table *t)
+{
+	if (table_value_files(t) != NULL)
+		value_dir_use_reserve(table_value_files(t));
 }
 
 static enum err store_make(struct tables *ts, struct table **out)
@@ -35,8 +56,10 @@ static enum err store_make(struct tables *ts, struct table **out)
 	*out = NULL;
 	if (e == ERR_OK)
 		e = environment_make(out, home);
-	if (e == ERR_OK)
+	if (e == ERR_OK) {
+		give_value_files(s, *out);
 		s->next++;
+	}
 	free(home);
 	return e;
 }
@@ -50,6 +73,7 @@ static uint64_t number_of_state(const struct table *t)
 
 static enum err store_prepare(struct tables *ts, struct table *t)
 {
+	let_values_use_reserve(t);
 	return environment_start(t, &store_of(ts)->size);
 }
 
@@ -81,8 +105,11 @@ static enum err open_one(struct store *s, uint64_t number, struct table **out)
 	char *home = state_dir_path(s->data_dir, number);
 	enum err e = environment_open(out, home, &s->size);
 
-	if (e == ERR_OK)
+	if (e == ERR_OK) {
+		give_value_files(s, *out);
+		let_values_use_reserve(*out);
 		s->in_force = *out;
+	}
 	free(home);
 	return e;
 }
@@ -182,6 +209,8 @@ struct tables *store_new(const struct store_options *o)
 
 	s->tables.ops = &store_ops;
 	s->data_dir = xstrdup(o->data_dir);
+	s->disk = o->disk;
+	s->value_file_bytes = o->value_file_bytes;
 	s->size =
 	    (struct environment_size){ o->cache_bytes, o->log_file_bytes, o->progress, o->progress_arg };
 	files_take_over();

@@ -6,7 +6,7 @@
 
 /*
  * States on disk, each in a directory DATA/state.N. One Berkeley DB btree contains all tables; its keys begin with the
- * table's number. A commit is one transaction. The link DATA/state names the state in force, so that one rename
+ * table's number. Larger values lie beside it (value_dir.h). A commit is one transaction. The link DATA/state names the state in force, so that one rename
  * replaces the state. There is neither locking nor MVCC: one thread reads and writes a table, and another may flush and
  * checkpoint it.
  *
@@ -21,8 +21,9 @@ struct store_options {
 	const char *data_dir; /* borrowed for store_new() */
 	uint64_t cache_bytes; /* of the state in force; others use little */
 	uint32_t log_file_bytes; /* of the store's own log: STORE_LOG_FILE_LEAST at least */
-	/* If a write to the state in force finds no space, it asks this disk to free some (disk_relieve). There is one
-	 * disk for the whole process; may be NULL. */
+	uint32_t value_file_bytes; /* as file_bytes in struct value_files */
+	/* The data directory. If a write to the state in force finds no space, it asks this disk to free some
+	 * (disk_relieve). There is one disk for the whole process. NULL: states cannot have value files. */
 	struct disk *disk;
 	/* tables_open() calls it while it recovers the state in force. May be NULL. */
 	void (*progress)(void *arg, uint64_t done, uint64_t total);

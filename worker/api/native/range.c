@@ -71,7 +71,9 @@ enum err native_add_delete(
 	if (extent->scope == SCOPE_INTERVAL && (step.key.size == 0 || step.to.size == 0))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "a delete needs both from and to, and neither may be empty");
-	step.limit = extent->limit < KV_DELETE_KEYS_MAX ? (uint32_t)extent->limit : KV_DELETE_KEYS_MAX;
+	/* Every feature level takes this many. The answer says if there are more. */
+	step.limit =
+	    extent->limit < KV_SMALL_DELETE_KEYS_MAX ? (uint32_t)extent->limit : KV_SMALL_DELETE_KEYS_MAX;
 	kv_step_put(steps, &step);
 	return ERR_OK;
 }

@@ -6,8 +6,6 @@
 #define PIECE_BYTES_MAX ((size_t)256 * 1024)
 /* Writes wait while the window is searched. A piece takes no further revision after this many comparisons of keys. */
 #define COMPARISONS_MAX 10000
-/* Nor after it has read this much from the window's files. */
-#define READ_BYTES_MAX ((size_t)16 * 1024 * 1024)
 /* A probe gives up after this many ranges and keys, or bytes of records. */
 #define PROBE_VISITS_MAX 64
 #define PROBE_BYTES_MAX ((size_t)2 * 1024 * 1024)
@@ -100,6 +98,12 @@ bool piece_offer(
 	return !p->full;
 }
 
+static enum err tell_in_piece(struct event_piece *p, struct bytes key, struct bytes row)
+{
+	return p->values == NULL ? record_tell(key, row, false, p->out)
+				 : values_tell(p->values, key, row, false, p->out);
+}
+
 enum err piece_add(struct event_piece *p, const struct kv_change *c)
 {
 	struct kv_event head = { p->number,
@@ -111,9 +115,9 @@ enum err piece_add(struct event_piece *p, const struct kv_change *c)
 	if (c->new_record.size == 0)
 		kv_record_put(p->out, &(struct kv_record){ .key = c->key, .modify = p->revision });
 	else
-		e = record_tell(c->key, c->new_record, false, p->out);
+		e = tell_in_piece(p, c->key, c->new_record);
 	if (e == ERR_OK && head.has_previous)
-		e = record_tell(c->key, c->old_record, false, p->out);
+		e = tell_in_piece(p, c->key, c->old_record);
 	if (e != ERR_OK) {
 		p->out->size = before;
 		p->full = true;
@@ -156,14 +160,14 @@ static enum err find_new_record(struct view *v, uint64_t revision, size_t end, s
 
 static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t revision)
 {
-	struct window_revision all;
-	enum err e = window_at(v->window, revision, &all);
+	struct window_revision all = window_at(v->window, revision);
 	struct reader r = reader_of(all.changes);
 	struct window_change kept;
+	enum err e = ERR_OK;
 
 	while (e == ERR_OK && !p->full && r.left > 0 && window_change_get(&r, &kept)) {
 		struct kv_change c = { kept.kind == WINDOW_LOCK ? TABLE_LOCKS : TABLE_KEYS, kept.key,
-			kept.old_record, kept.new_record };
+			kept.old_record, kept.new_record, false };
 		bool complete = kept.kind != WINDOW_PUT;
 
 		v->undos++;
@@ -240,7 +244,6 @@ static enum err skip_unchanged(struct view *v, const struct kv_watch *w, uint64_
 enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_t bytes, struct buf *out)
 {
 	uint64_t newest = window_extent(v->window).newest, done, undos_most;
-	uint64_t read_most = window_read_bytes(v->window) + READ_BYTES_MAX;
 	struct reader r = reader_of(encoded);
 	struct event_piece p;
 	struct kv_watch watch;
@@ -253,11 +256,11 @@ enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_
 		return ERR_COMPACTED;
 	undos_most = v->undos + (bytes == 0 ? 0 : COMPARISONS_MAX / watch_count_ranges(&watch));
 	p = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, out);
+	p.values = v->values;
 	done = watch.revision;
 	if (bytes > 0 && watched_table(&watch) == TABLE_KEYS)
 		e = skip_unchanged(v, &watch, &done);
-	while (e == ERR_OK && !p.full && done < newest && v->undos < undos_most &&
-	       window_read_bytes(v->window) < read_most)
+	while (e == ERR_OK && !p.full && done < newest && v->undos < undos_most)
 		e = offer_revision(&p, v, ++done);
 	piece_end(&p, done);
 	return e;

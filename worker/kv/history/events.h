@@ -20,6 +20,7 @@ size_t watch_count_ranges(const struct kv_watch *w);
 /* A kv_events that is being encoded. */
 struct event_piece {
 	struct kv_watch watch; /* with the position before the piece */
+	struct values *values; /* the caller may set it; NULL: a stub is an error */
 	struct buf *out;
 	size_t start, bytes;
 	uint64_t revision; /* of the last wanted change that was offered */
@@ -33,13 +34,13 @@ struct event_piece piece_begin(const struct kv_watch *watch, size_t bytes, struc
  * change is due, so call piece_add(). */
 bool piece_offer(
     struct event_piece *p, uint64_t revision, enum kv_table table, struct bytes key, bool deletes);
-/* Returns the errors of record_get(). After an error the piece is full. */
+/* Returns the errors of values_tell(). After an error the piece is full. */
 enum err piece_add(struct event_piece *p, const struct kv_change *change);
 /* Ends the piece. Unless it is full, the changes up to this revision were offered. */
 void piece_end(struct event_piece *p, uint64_t revision);
 
 /* Appends the next piece of an encoded watch, from the window of a view of the present. The piece also ends after a few
- * thousand changes that the watch does not want, or after it has read much from files. ERR_COMPACTED: the position is
+ * thousand changes that the watch does not want. ERR_COMPACTED: the position is
  * below the floor. Other errors are the table's. */
 enum err events_read(struct view *v, uint64_t floor, struct bytes watch, size_t bytes, struct buf *out);
 

@@ -1,6 +1,7 @@
 #include "worker/kv/history/feed.h"
 
 #include "worker/kv/history/events.h"
+#include "worker/kv/state.h"
 
 #define FEED_RECORD_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
@@ -12,8 +13,28 @@ void feed_free(struct feed *f)
 	buf_free(&f->changes);
 }
 
-void feed_add(struct feed *f, uint64_t revision, const struct kv_changes *changes)
+/* A stub that stays sends the watches that want its value to the window. */
+static enum err load_if_cached(struct values *v, struct kv_change *c)
 {
+	struct bytes record = c->old_record;
+	enum err e;
+
+	if (c->table != TABLE_KEYS || row_is_abridged(record))
+		return ERR_OK;
+	v->missed = false;
+	v->impatient = true;
+	e = values_load(v, c->key, &record);
+	v->impatient = false;
+	if (!v->missed)
+		c->old_record = record;
+	return e;
+}
+
+enum err feed_add(struct feed *f, struct kv *kv, const struct kv_changes *changes, bool previous)
+{
+	uint64_t revision = kv->meta.revision;
+	enum err e;
+
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);
 
@@ -29,9 +50,12 @@ void feed_add(struct feed *f, uint64_t revision, const struct kv_changes *change
 		wire_put_u8(&f->changes, c.new_record.size == 0);
 		if (f->changes.size > FEED_RECORD_BYTES_MAX)
 			c.old_record.size = c.new_record.size = 0;
+		if (previous && (e = load_if_cached(&kv->values, &c)) != ERR_OK)
+			return e;
 		wire_put_bytes(&f->changes, c.old_record);
 		wire_put_bytes(&f->changes, c.new_record);
 	}
+	return ERR_OK;
 }
 
 static struct reader reader_of_feed(const struct feed *f, size_t i)
@@ -64,8 +88,9 @@ void feed_read(
 		c.new_record = wire_get_bytes(&r);
 		if (!piece_offer(&p, revision, table, c.key, deletes))
 			continue;
-		/* A damaged record ends the piece too. The state lane reports it when it reads the window. */
-		if (c.old_record.size == 0 && c.new_record.size == 0)
+		/* A stub or a damaged record ends the piece too. The state lane deals with it when it reads the window. */
+		if (c.old_record.size == 0 && c.new_record.size == 0 &&
+		    (!deletes || (watch->flags & WATCH_PREVIOUS) != 0))
 			p.full = true;
 		else
 			piece_add(&p, &c);

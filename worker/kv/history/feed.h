@@ -12,8 +12,9 @@ struct feed {
 };
 
 void feed_free(struct feed *f);
-/* Adds the changes of the entry after which the state has this revision. */
-void feed_add(struct feed *f, uint64_t revision, const struct kv_changes *changes);
+/* Adds the changes of the entry that was written last. `previous`: a watch wants replaced records, so their values are added
+ * where they are cached. Errors are those of values.h. */
+enum err feed_add(struct feed *f, struct kv *kv, const struct kv_changes *changes, bool previous);
 /* Borrows the key of a change. */
 struct bytes feed_key(const struct feed *f, size_t i);
 /* Appends a kv_events of about `bytes` for a watch that wants nothing outside the changes `from` to `to`, both included. If

@@ -21,10 +21,11 @@ void view_past(struct view *v, uint64_t revision)
 
 static enum err rewind_record(struct view *v, struct bytes key, struct bytes *record)
 {
-	uint64_t read_before = window_read_bytes(v->window);
+	const uint8_t *present = record->data;
 	enum err e = window_rewind(v->window, v->revision, key, record, &v->undos);
 
-	v->scanned_bytes += window_read_bytes(v->window) - read_before;
+	if (record->data != present)
+		v->scanned_bytes += row_record_bytes(*record);
 	return e;
 }
 
@@ -48,7 +49,7 @@ enum err view_get(struct view *v, enum kv_table table, struct bytes key, struct 
 	if ((e = table_get(v->table, table, key, &v->record)) != ERR_OK && e != ERR_NOT_FOUND)
 		return e;
 	*record = buf_bytes(&v->record);
-	v->scanned_bytes += record->size;
+	v->scanned_bytes += row_record_bytes(*record);
 	if ((e = adjust_record(v, table, key, record)) != ERR_OK)
 		return e;
 	return record->size == 0 ? ERR_NOT_FOUND : ERR_OK;
@@ -85,7 +86,7 @@ static void visit_key(struct scan *s, struct bytes key, struct bytes record)
 {
 	struct view *v = s->view;
 
-	v->scanned_bytes += key.size + record.size;
+	v->scanned_bytes += key.size + row_record_bytes(record);
 	if ((s->e = adjust_record(v, s->table, key, &record)) != ERR_OK)
 		s->stopped = true;
 	else if (record.size > 0 || v->revision != 0)

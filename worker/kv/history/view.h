@@ -3,11 +3,13 @@
 
 #include "worker/kv/changes.h"
 #include "worker/kv/history/window.h"
+#include "worker/kv/values.h"
 
 /* The state as a step sees it: the written records, either with the changes of the entry being applied on top, or with the
- * changes after some revision undone. */
+ * changes after some revision undone. A record that it shows may be a stub, but its costs are those of the whole record. */
 struct view {
 	struct table *table;
+	struct values *values; /* of the table */
 	struct window *window;
 	struct kv_changes *changes; /* NULL: none */
 	uint64_t revision; /* 0: the present */

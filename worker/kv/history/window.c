@@ -12,8 +12,6 @@
 #define PROBE_UNDOS_MAX 16 /* for window_unchanged_until() */
 /* After a large revision, a buffer above this size is freed instead of kept. */
 #define SPARE_BYTES_MAX ((size_t)4 * 1024 * 1024)
-/* While this much waits to be evicted, further overwrites stay in memory. */
-#define WAITING_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 /* A deletion, in the tree. Those of a revision lie right before its `struct kept`. */
 struct tombstone {
@@ -24,14 +22,7 @@ struct tombstone {
 
 struct place {
 	uint64_t time_ms;
-	/* How many revisions earlier the old record was written. Only an evictable overwrite has it, so it also tells which
-	 * member of the union is in use. */
-	uint32_t back;
-	uint32_t link; /* of an evictable overwrite; as in a locator */
-	union {
-		struct kept *kept; /* if `back` is 0 */
-		struct window_spot spot; /* in the backing; until it is evicted, in `waiting` */
-	};
+	struct kept *kept;
 };
 
 struct window {
@@ -40,11 +31,7 @@ struct window {
 	size_t slots; /* a power of two, or 0 */
 	struct fifo memory;
 	RB_HEAD(tombstones, tombstone) deleted;
-	struct window_backing *backing; /* NULL: all revisions are `kept` */
-	uint64_t evicted; /* the newest revision that the backing has */
-	uint64_t evictable_bytes, evicted_bytes; /* of all spots; of those in the backing */
-	uint64_t read_bytes;
-	struct buf waiting, draft;
+	struct buf draft;
 };
 
 static int compare_tombstones(const struct tombstone *a, const struct tombstone *b)
@@ -64,22 +51,12 @@ static struct place *place_at(const struct window *w, uint64_t revision)
 	return &w->ring[revision & (w->slots - 1)];
 }
 
-static bool is_evictable(const struct place *p)
-{
-	return p->back != 0;
-}
-
-/* Finds the link of a key that this revision has written. NULL: it has not, so the state is corrupt. An overwrite is taken
- * on trust; whoever follows a link compares the key. */
+/* Finds the link of a key that this revision has written. NULL: it has not, so the state is corrupt. */
 static uint32_t *find_link(const struct window *w, uint64_t revision, struct bytes key)
 {
-	struct place *p = place_at(w, revision);
 	struct window_change written;
-	struct locator *first;
+	struct locator *first = kept_find(place_at(w, revision)->kept, key, 0, &written);
 
-	if (is_evictable(p))
-		return &p->link;
-	first = kept_find(p->kept, key, 0, &written);
 	return first != NULL ? &first->link : NULL;
 }
 
@@ -98,15 +75,7 @@ void window_reset(struct window *w, uint64_t revision)
 {
 	fifo_clear(&w->memory);
 	free(w->ring);
-	buf_free(&w->waiting);
-	*w = (struct window){
-		.base = revision,
-		.newest = revision,
-		.limit = w->limit,
-		.backing = w->backing,
-		.read_bytes = w->read_bytes,
-		.draft = w->draft,
-	};
+	*w = (struct window){ .base = revision, .newest = revision, .limit = w->limit, .draft = w->draft };
 }
 
 struct window *window_new(uint64_t revision)
@@ -129,7 +98,7 @@ void window_free(struct window *w)
 struct window_extent window_extent(const struct window *w)
 {
 	return (struct window_extent){ w->base, w->newest, w->changes,
-		w->memory.bytes + w->evictable_bytes + w->slots * sizeof(struct place), w->evicted_bytes };
+		w->memory.bytes + w->slots * sizeof(struct place) };
 }
 
 static size_t size_with_tombstones(const struct kept *k)
@@ -150,15 +119,7 @@ static void drop_kept(struct window *w, struct kept *k)
 
 static void drop_oldest_revision(struct window *w)
 {
-	const struct place *p = place_at(w, w->base + 1);
-
-	if (is_evictable(p)) {
-		w->changes--;
-		w->evictable_bytes -= p->spot.size;
-		w->evicted_bytes -= w->base < w->evicted ? p->spot.size : 0;
-	} else {
-		drop_kept(w, p->kept);
-	}
+	drop_kept(w, place_at(w, w->base + 1)->kept);
 	if (++w->base == w->newest)
 		window_reset(w, w->newest);
 	else if (w->slots > RING_SLOTS_LEAST && w->newest - w->base < w->slots / 4)
@@ -224,27 +185,6 @@ static void add_kept(struct window *w, struct place *p, const struct kept *head,
 	}
 }
 
-/* False: the newest revision is no overwrite, or it cannot be evicted. */
-static bool add_evictable(struct window *w, struct place *p, struct bytes changes)
-{
-	struct reader r = reader_of(changes);
-	struct window_change c;
-	uint64_t writer;
-
-	if (w->backing == NULL || w->waiting.size > WAITING_BYTES_MAX)
-		return false;
-	window_change_get(&r, &c);
-	if (r.left > 0 || c.kind != WINDOW_PUT || (writer = writer_of_old(&c)) == 0 || writer >= w->newest)
-		return false;
-	/* No window has that many revisions, so the chain leaves the window either way. */
-	p->back = w->newest - writer < UINT32_MAX ? (uint32_t)(w->newest - writer) : UINT32_MAX;
-	p->spot = (struct window_spot){ (uint32_t)w->waiting.size, (uint32_t)changes.size };
-	buf_append(&w->waiting, changes);
-	w->evictable_bytes += changes.size;
-	link_writer(w, writer, c.key);
-	return true;
-}
-
 /* A larger ring that exceeds the limit would cost far more revisions than the oldest one. */
 static void make_place(struct window *w)
 {
@@ -265,18 +205,10 @@ bool window_append(struct window *w, const struct window_revision *revision)
 		make_place(w);
 	p = place_at(w, ++w->newest);
 	*p = (struct place){ .time_ms = revision->time_ms };
-	if (!add_evictable(w, p, revision->changes))
-		add_kept(w, p, &head, revision->changes);
+	add_kept(w, p, &head, revision->changes);
 	w->changes += head.count;
 	keep_window_limit(w);
 	return true;
-}
-
-static void empty_buffer(struct buf *b)
-{
-	if (b->cap > SPARE_BYTES_MAX)
-		buf_free(b);
-	buf_clear(b);
 }
 
 /* Encodes the changes of keys and locks. Gives up if the window could not keep them. */
@@ -291,7 +223,8 @@ static bool draft_changes(struct window *w, const struct kv_changes *changes)
 		if (table_has_revisions(c.table))
 			window_change_put(
 			    &w->draft, &(struct window_change){ kind, c.key, c.old_record, c.new_record });
-		if (w->draft.size > w->limit || w->draft.size > WINDOW_REVISION_BYTES_MAX)
+		if (w->draft.size > w->limit || w->draft.size > WINDOW_REVISION_BYTES_MAX ||
+		    (c.table == TABLE_KEYS && row_is_abridged(c.old_record)))
 			return false;
 	}
 	return true;
@@ -304,115 +237,44 @@ void window_record(struct window *w, uint64_t time_ms, const struct kv_changes *
 	if (!draft_changes(w, changes) ||
 	    !window_append(w, &(struct window_revision){ number, time_ms, buf_bytes(&w->draft) }))
 		window_reset(w, number);
-	empty_buffer(&w->draft);
-}
-
-/* --- evicting --- */
-
-void window_attach(struct window *w, struct window_backing *backing)
-{
-	w->backing = backing;
-}
-
-void window_evict(struct window *w, uint64_t revision, uint32_t offset)
-{
-	struct place *p;
-
-	if (revision <= w->base)
-		return;
-	assert(revision > w->evicted);
-	w->evicted = revision;
-	p = place_at(w, revision);
-	if (is_evictable(p)) {
-		p->spot.offset = offset;
-		w->evicted_bytes += p->spot.size;
-	}
-	if (revision == w->newest)
-		empty_buffer(&w->waiting);
-}
-
-void window_detach(struct window *w)
-{
-	struct window old = *w;
-	struct window_revision revision;
-
-	if (w->backing == NULL)
-		return;
-	while (old.evicted_bytes > WINDOW_RECALL_BYTES_MAX)
-		drop_oldest_revision(&old);
-	*w = (struct window){ .base = old.base, .newest = old.base, .limit = old.limit, .draft = old.draft };
-	/* The old window shrinks as the new one grows, and is freed with its last revision. */
-	while (old.base < old.newest) {
-		if (window_at(&old, old.base + 1, &revision) == ERR_OK) {
-			window_append(w, &revision);
-			drop_oldest_revision(&old);
-		}
-		if (w->newest != old.base)
-			window_reset(w, old.base);
-	}
+	if (w->draft.cap > SPARE_BYTES_MAX)
+		buf_free(&w->draft);
+	buf_clear(&w->draft);
 }
 
 /* --- reading --- */
-
-uint64_t window_read_bytes(const struct window *w)
-{
-	return w->read_bytes;
-}
 
 uint64_t window_time_ms(const struct window *w, uint64_t revision)
 {
 	return place_at(w, revision)->time_ms;
 }
 
-static enum err fetch_revision(
-    struct window *w, uint64_t revision, enum window_access access, struct window_revision *out)
+struct window_revision window_at(const struct window *w, uint64_t revision)
 {
 	const struct place *p = place_at(w, revision);
 
-	*out = (struct window_revision){ .number = revision, .time_ms = p->time_ms };
-	if (!is_evictable(p)) {
-		out->changes = kept_changes(p->kept);
-	} else if (revision > w->evicted) {
-		out->changes = bytes_of(w->waiting.data + p->spot.offset, p->spot.size);
-	} else if (w->backing->read(w->backing, p->spot, access, out)) {
-		w->read_bytes += p->spot.size + (access == WINDOW_LOOKUP ? WINDOW_LOOKUP_BYTES : 0);
-	} else {
-		window_drop_below(w, w->evicted + 1);
-		return ERR_COMPACTED;
-	}
-	return ERR_OK;
-}
-
-enum err window_at(struct window *w, uint64_t revision, struct window_revision *out)
-{
-	return fetch_revision(w, revision, WINDOW_SCAN, out);
+	return (struct window_revision){ revision, p->time_ms, kept_changes(p->kept) };
 }
 
 /* Finds the record that a key had before a revision that has changed it. The first change of the key has that record. */
-static enum err find_replaced(struct window *w, uint64_t revision, struct bytes key, struct bytes *record)
+static enum err find_replaced(
+    const struct window *w, uint64_t revision, struct bytes key, struct bytes *record)
 {
-	const struct place *p = place_at(w, revision);
-	struct window_change c = { 0 };
-	struct window_revision r;
+	struct window_change c;
 
-	if (!is_evictable(p))
-		kept_find(p->kept, key, 0, &c);
-	else if (fetch_revision(w, revision, WINDOW_LOOKUP, &r) == ERR_OK)
-		c = window_first_change(r.changes);
-	else
+	if (kept_find(place_at(w, revision)->kept, key, 0, &c) == NULL)
 		return ERR_COMPACTED;
 	*record = c.old_record;
-	return bytes_equal(c.key, key) ? ERR_OK : ERR_COMPACTED;
+	return ERR_OK;
 }
 
 enum err window_find_written(
-    struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record)
+    const struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record)
 {
-	const struct place *p = place_at(w, revision);
 	struct window_change next;
 	uint32_t later;
 
-	if (!is_evictable(p) && kept_find(p->kept, key, (uint32_t)end, &next) != NULL) {
+	if (kept_find(place_at(w, revision)->kept, key, (uint32_t)end, &next) != NULL) {
 		*record = next.old_record;
 		return ERR_OK;
 	}
@@ -445,19 +307,17 @@ static uint64_t undo_deletion(
 	return w->newest;
 }
 
-/* Follows the chain of a key back from the revision `writer`, and returns the key's first change after `revision`. Reads no
- * backing. 0: the chain is broken, or *undos has reached `undos_most`. */
+/* Follows the chain of a key back from the revision `writer`, and returns the key's first change after `revision`.
+ * 0: the chain is broken, or *undos has reached `undos_most`. */
 static uint64_t first_change_after(const struct window *w, uint64_t revision, struct bytes key,
     uint64_t writer, uint64_t *undos, uint64_t undos_most)
 {
 	while (++*undos < undos_most) {
-		const struct place *p = place_at(w, writer);
 		struct window_change c;
 		uint64_t earlier;
 
-		if (is_evictable(p))
-			earlier = writer - p->back;
-		else if (kept_find(p->kept, key, 0, &c) == NULL || (earlier = writer_of_old(&c)) >= writer)
+		if (kept_find(place_at(w, writer)->kept, key, 0, &c) == NULL ||
+		    (earlier = writer_of_old(&c)) >= writer)
 			return 0;
 		if (earlier <= revision)
 			return writer;
@@ -467,7 +327,7 @@ static uint64_t first_change_after(const struct window *w, uint64_t revision, st
 }
 
 enum err window_rewind(
-    struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos)
+    const struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos)
 {
 	uint64_t known = undo_deletion(w, revision, key, record); /* *record is as of this revision */
 	uint64_t first;
@@ -531,9 +391,9 @@ int64_t window_growth(const struct window *w, uint64_t revision, struct range ra
 	for (uint64_t later = revision + 1; later <= w->newest; later++) {
 		const struct place *p = place_at(w, later);
 
-		if (!is_evictable(p) && (p->kept->creations > 0 || p->kept->deletions > 0))
+		if (p->kept->creations > 0 || p->kept->deletions > 0)
 			growth += kept_growth(p->kept, range);
-		*undos += is_evictable(p) ? 1 : p->kept->count;
+		*undos += p->kept->count;
 	}
 	return growth;
 }

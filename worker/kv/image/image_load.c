@@ -7,11 +7,13 @@
 #include "worker/kv/settings.h"
 #include "worker/kv/meta.h"
 #include "worker/kv/tokens.h"
+#include "worker/kv/values.h"
 
 #define COMMIT_BYTES (1024 * 1024)
 
 struct image_load {
 	struct table *table;
+	struct values values; /* of that table, from the head on */
 	unsigned level_most;
 	bool has_head, has_end;
 	struct image_head head;
@@ -37,6 +39,7 @@ void image_load_free(struct image_load *l)
 {
 	if (l == NULL)
 		return;
+	values_fini(&l->values);
 	buf_free(&l->last_key);
 	free(l->why);
 	free(l);
@@ -98,6 +101,15 @@ size_t image_frames_whole(struct bytes b)
 	return at;
 }
 
+static enum err open_image_values(struct image_load *l)
+{
+	enum err e = values_open(&l->values, l->table);
+
+	if (l->head.level >= FEATURE_LEVEL_VALUE_FILES)
+		values_keep_apart(&l->values);
+	return e;
+}
+
 static enum err load_head(struct image_load *l, struct reader *r)
 {
 	struct image_frame_head h;
@@ -121,7 +133,7 @@ static enum err load_head(struct image_load *l, struct reader *r)
 	l->head = (struct image_head){ h.term, h.index, h.time_ms, h.tokens, h.cluster,
 		{ .high = h.hash_high, .low = h.hash_low }, h.level, h.revision };
 	l->has_head = true;
-	return ERR_OK;
+	return l->table == NULL ? ERR_OK : open_image_values(l);
 }
 
 /* Keys must rise: a repeated record would count twice in the hash. TABLE_META is never part of an image. */
@@ -135,9 +147,13 @@ static bool is_in_order(const struct image_load *l, enum kv_table table, struct 
 static enum err load_record(struct image_load *l, const struct image_frame_record *m)
 {
 	enum kv_table table = (enum kv_table)m->table;
+	struct bytes row = m->record;
+	enum err e;
 
 	if (m->key.size > KV_TABLE_KEY_BYTES_MAX || m->record.size == 0)
 		return report_image_damage(l, "the size of a record is impossible");
+	if (table == TABLE_KEYS && row_is_stub(row))
+		return report_image_damage(l, "a record lacks its value");
 	if (!is_in_order(l, table, m->key))
 		return report_image_damage(l, "records are not in the order of tables and keys");
 	l->last_table = table;
@@ -147,8 +163,10 @@ static enum err load_record(struct image_load *l, const struct image_frame_recor
 	l->bytes += m->key.size + m->record.size;
 	l->uncommitted += m->key.size + m->record.size;
 	l->tokens += table == TABLE_TOKENS && tokens_counts(m->key);
-	hash_add(&l->hash, table, m->key, m->record);
-	return l->table == NULL ? ERR_OK : table_put(l->table, table, m->key, m->record);
+	if (table == TABLE_KEYS && (e = values_store(&l->values, m->key, &row)) != ERR_OK)
+		return e;
+	hash_add(&l->hash, table, m->key, row);
+	return l->table == NULL ? ERR_OK : table_put(l->table, table, m->key, row);
 }
 
 static enum err load_records(struct image_load *l, struct reader *r)
@@ -162,6 +180,7 @@ static enum err load_records(struct image_load *l, struct reader *r)
 			return report_image_damage(l, "a record is cut short");
 		e = load_record(l, &m);
 	}
+	/* The values need no sync yet: after a crash, nobody opens this table. */
 	if (e == ERR_OK && l->table != NULL && l->uncommitted >= COMMIT_BYTES) {
 		l->uncommitted = 0;
 		e = table_commit(l->table);
@@ -228,14 +247,15 @@ enum err image_load_frames(struct image_load *l, struct bytes frames)
 }
 
 /* Writes the records of TABLE_META that kv_open() expects in a state from an image. */
-static enum err write_image_meta(struct table *t, struct buf *scratch, const struct kv_meta *meta)
+static enum err write_image_meta(struct values *v, struct buf *scratch, const struct kv_meta *meta)
 {
 	const struct bytes nothing = { NULL, 0 };
+	struct table *t = v->table;
 	enum err e;
 
 	if ((e = meta_store(t, scratch, meta)) == ERR_OK &&
 	    (e = mark_store(t, scratch, MARK_COPY, meta->applied_index, nothing)) == ERR_OK)
-		e = table_commit(t);
+		e = values_commit(v);
 	return e;
 }
 
@@ -266,7 +286,7 @@ enum err image_load_end(struct image_load *l)
 	else if (e == ERR_OK && level != l->head.level)
 		e = report_image_damage(l, "its feature level differs from the one in its head");
 	if (e == ERR_OK)
-		e = write_image_meta(l->table, &scratch, &meta);
+		e = write_image_meta(&l->values, &scratch, &meta);
 	buf_free(&scratch);
 	return e;
 }

@@ -61,6 +61,11 @@ uint64_t image_scan_index(const struct image_scan *s)
 	return s->meta.applied_index;
 }
 
+uint64_t image_scan_revision(const struct image_scan *s)
+{
+	return s->meta.revision;
+}
+
 void image_scan_end(struct image_scan *s)
 {
 	if (s == NULL)
@@ -80,20 +85,26 @@ static bool has_passed(const struct image_scan *s, const struct kv_change *c)
 	       (c->table == s->table && bytes_compare(c->key, buf_bytes(&s->from)) < 0);
 }
 
-/* Only the first old record of a key belongs to the image's index, so later ones are not copied. */
-void image_scan_put_aside(struct image_scan *s, const struct kv_change *c)
+/* Only the first old record of a key belongs to the image's index, so later ones are not copied. A stub stays valid, because
+ * the collector keeps the files that it may point into. */
+enum err image_scan_put_aside(struct image_scan *s, const struct kv_change *c)
 {
 	bool was = c->old_record.size > 0;
+	enum err e;
 
 	if (s->aside_error != ERR_OK || has_passed(s, c))
-		return;
+		return ERR_OK;
 	buf_clear(&s->record);
 	s->aside_error = table_get(s->aside, c->table, c->key, &s->record);
 	if (s->aside_error != ERR_NOT_FOUND)
-		return;
+		return ERR_OK;
 	*buf_extend(&s->record, 1) = was ? WAS_THERE : WAS_ABSENT;
-	buf_append(&s->record, c->old_record);
+	if (c->table != TABLE_KEYS || !row_is_abridged(c->old_record))
+		buf_append(&s->record, c->old_record);
+	else if ((e = overlay_peek(s->kv->overlay, c->key, &s->record)) != ERR_OK)
+		return e;
 	s->aside_error = table_put(s->aside, c->table, c->key, buf_bytes(&s->record));
+	return ERR_OK;
 }
 
 /* --- frames --- */
@@ -163,6 +174,7 @@ struct pass {
 	struct reader aside; /* the rest of the batch */
 	bool aside_cut; /* there are more old records than the batch has */
 	bool stopped; /* before the end of the table */
+	enum err error; /* of a value */
 };
 
 /* Lets the scan continue at this key, or with `behind` at the least key after it. */
@@ -174,10 +186,19 @@ static void move_to(struct image_scan *s, struct bytes key, bool behind)
 		buf_extend(&s->from, 1);
 }
 
-static void put_image_record(struct pass *p, struct bytes key, struct bytes record)
+static size_t image_bytes_of(const struct pass *p, struct bytes row)
 {
+	return p->s->table == TABLE_KEYS ? row_record_bytes(row) : row.size;
+}
+
+static void put_image_record(struct pass *p, struct bytes key, struct bytes row)
+{
+	struct bytes record = row;
+
+	if (p->s->table == TABLE_KEYS && (p->error = values_load(&p->s->kv->values, key, &record)) != ERR_OK)
+		return;
 	image_frame_record_put(p->out, &(struct image_frame_record){ (uint8_t)p->s->table, key, record });
-	hash_add(&p->s->hash, p->s->table, key, record);
+	hash_add(&p->s->hash, p->s->table, key, row);
 	p->s->records++;
 	p->s->bytes += key.size + record.size;
 }
@@ -194,7 +215,7 @@ static bool spend(struct pass *p, struct bytes key, size_t size)
 
 	move_to(p->s, key, true);
 	p->left -= cost < p->left ? cost : p->left;
-	p->stopped = p->left == 0 || is_frame_full(p);
+	p->stopped = p->left == 0 || is_frame_full(p) || p->error != ERR_OK;
 	return !p->stopped;
 }
 
@@ -220,10 +241,11 @@ static bool peek_aside(const struct pass *p, struct bytes *key)
 static bool take_aside(struct pass *p)
 {
 	struct bytes key = wire_get_bytes(&p->aside), what = wire_get_bytes(&p->aside);
+	struct bytes row = bytes_of(what.data + 1, what.size - 1);
 
 	if (what.data[0] == WAS_THERE)
-		put_image_record(p, key, bytes_of(what.data + 1, what.size - 1));
-	return spend(p, key, what.size);
+		put_image_record(p, key, row);
+	return spend(p, key, 1 + image_bytes_of(p, row));
 }
 
 /* Takes the old records before `key`, or all of them if it is NULL. */
@@ -249,7 +271,33 @@ static bool on_scan_record(void *arg, struct bytes key, struct bytes record)
 	if (peek_aside(p, &next) && bytes_equal(next, key))
 		return take_aside(p);
 	put_image_record(p, key, record);
-	return spend(p, key, record.size);
+	return spend(p, key, image_bytes_of(p, record));
+}
+
+struct lookahead {
+	struct values *values;
+	size_t left; /* bytes */
+};
+
+static bool on_row_ahead(void *arg, struct bytes key, struct bytes row)
+{
+	struct lookahead *a = arg;
+	size_t cost = key.size + row_record_bytes(row) + RECORD_COST;
+
+	values_announce(a->values, row);
+	a->left -= cost < a->left ? cost : a->left;
+	return a->left > 0;
+}
+
+/* Values do not lie in the order of their keys. One at a time, each would wait for the device. */
+static enum err announce_pass(const struct pass *p)
+{
+	struct kv *kv = p->s->kv;
+	struct lookahead a = { &kv->values, p->left < IMAGE_FRAME_BYTES ? p->left : IMAGE_FRAME_BYTES };
+
+	if (p->s->table != TABLE_KEYS || kv->values.ledger.count == 0)
+		return ERR_OK;
+	return table_scan(kv->table, TABLE_KEYS, buf_bytes(&p->s->from), on_row_ahead, &a);
 }
 
 static enum err run_pass(struct pass *p)
@@ -258,6 +306,8 @@ static enum err run_pass(struct pass *p)
 	struct buf from = { 0 };
 	enum err e;
 
+	if ((e = announce_pass(p)) != ERR_OK)
+		return e;
 	/* A copy, because spend() moves s->from during the scans. */
 	buf_append(&from, buf_bytes(&s->from));
 	buf_clear(&s->batch);
@@ -275,7 +325,7 @@ static enum err run_pass(struct pass *p)
 		s->table++;
 		buf_clear(&s->from);
 	}
-	return ERR_OK;
+	return p->error;
 }
 
 /* Appends one frame of records, from as many tables as needed. Keeps an empty frame only if `wanted`, because each call

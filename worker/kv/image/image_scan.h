@@ -3,7 +3,8 @@
 
 #include "worker/kv/image/image.h"
 
-/* Keeps the old record for the image. kv_write_changes() calls it before it makes a change. */
-void image_scan_put_aside(struct image_scan *s, const struct kv_change *change);
+/* Keeps the old record for the image. kv_write_changes() calls it before it makes a change. The error is that of the state's
+ * table. */
+enum err image_scan_put_aside(struct image_scan *s, const struct kv_change *change);
 
 #endif

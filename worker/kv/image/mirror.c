@@ -33,6 +33,20 @@ static void add_to_batch(
 	wire_put_bytes(batch, record);
 }
 
+enum err mirror_target_open(struct mirror_target *t, bool apart)
+{
+	enum err e = values_open(&t->values, t->table);
+
+	if (apart)
+		values_keep_apart(&t->values);
+	return e;
+}
+
+void mirror_target_fini(struct mirror_target *t)
+{
+	values_fini(&t->values);
+}
+
 struct table *mirror_source(const struct kv *kv)
 {
 	return kv->table;
@@ -42,7 +56,7 @@ struct mirror *mirror_begin(struct kv *kv)
 {
 	struct mirror *m = xcalloc(1, sizeof(*m));
 
-	assert(kv->mirror == NULL);
+	assert(kv->mirror == NULL && !kv->values.ledger.apart);
 	m->kv = kv;
 	m->table = TABLE_META + 1;
 	kv->mirror = m;
@@ -142,13 +156,17 @@ static enum err write_mirrored(struct mirror_target *t, struct reader *r, struct
 
 	if (replaces) {
 		buf_clear(old);
-		if ((e = table_get(t->table, table, key, old)) != ERR_OK)
+		if ((e = table_get(t->table, table, key, old)) != ERR_OK ||
+		    (table == TABLE_KEYS &&
+			(e = values_release(&t->values, key, buf_bytes(old), 0)) != ERR_OK))
 			return e;
 		hash_subtract(&t->hash, table, key, buf_bytes(old));
 		t->records--;
 	}
 	if (record.size == 0)
 		return table_remove(t->table, table, key);
+	if (table == TABLE_KEYS && (e = values_store(&t->values, key, &record)) != ERR_OK)
+		return e;
 	if (table != TABLE_META)
 		hash_add(&t->hash, table, key, record);
 	t->records++;
@@ -164,7 +182,9 @@ enum err mirror_write(struct mirror_target *t, struct bytes batch)
 	while (e == ERR_OK && r.left > 0)
 		e = write_mirrored(t, &r, &old);
 	buf_free(&old);
-	return e == ERR_OK ? table_commit(t->table) : e;
+	if (e != ERR_OK)
+		return e;
+	return t->durable ? values_commit(&t->values) : table_commit(t->table);
 }
 
 bool mirror_matches(const struct mirror *m, const struct mirror_target *t)
@@ -172,8 +192,12 @@ bool mirror_matches(const struct mirror *m, const struct mirror_target *t)
 	return hash_equal(t->hash, m->kv->meta.hash);
 }
 
-void mirror_switch(struct mirror *m, const struct mirror_target *t)
+void mirror_switch(struct mirror *m, struct mirror_target *t)
 {
-	assert(m->batch.size == 0 && !m->kv->unwritten);
+	assert(m->batch.size == 0 && !m->kv->unwritten && t->durable);
 	overlay_move(m->kv->overlay, t->table);
+	values_fini(&m->kv->values);
+	m->kv->values = t->values;
+	m->kv->values.table = m->kv->table;
+	t->values = (struct values){ 0 };
 }

@@ -1,12 +1,13 @@
 #ifndef WORKER_KV_IMAGE_MIRROR_H
 #define WORKER_KV_IMAGE_MIRROR_H
 
-#include "worker/kv/kv.h"
+#include "worker/kv/values.h"
 
 /*
  * Moves a state into another table while entries are applied to it. A mirror reads the records in slices, and notes
  * every change of a record that it has read. Both come out as batches. Written in order, the batches make the target
- * equal to the state. Another thread may write them. Batches never leave the process.
+ * equal to the state. Another thread may write them. Batches never leave the process. The state must have no
+ * value files; the target may get some.
  */
 struct mirror;
 
@@ -15,9 +16,16 @@ struct mirror;
 
 struct mirror_target {
 	struct table *table; /* empty at first */
+	struct values values;
+	bool durable; /* the caller will flush or adopt the table after each batch */
 	struct kv_hash hash; /* of the records in it */
 	uint64_t records;
 };
+
+/* Call it when the table is there. `apart`: it gets value files. Errors as in values_open(). */
+enum err mirror_target_open(struct mirror_target *t, bool apart);
+/* The table stays. */
+void mirror_target_fini(struct mirror_target *t);
 
 /* The table that the state is in. */
 struct table *mirror_source(const struct kv *kv);
@@ -38,6 +46,6 @@ enum err mirror_write(struct mirror_target *t, struct bytes batch);
 /* Do the target's records add up to the state hash? */
 bool mirror_matches(const struct mirror *m, const struct mirror_target *t);
 /* From now on the state uses the target's table. It must not have changed since the last batch. */
-void mirror_switch(struct mirror *m, const struct mirror_target *t);
+void mirror_switch(struct mirror *m, struct mirror_target *t);
 
 #endif

@@ -16,14 +16,14 @@ static size_t end_key(struct run *r, struct bytes key, bool detaches)
 {
 	struct record record;
 
-	if (!run_read_record(r, TABLE_KEYS, key, &record))
+	if (!(detaches ? run_read_whole(r, key, &record) : run_read_record(r, TABLE_KEYS, key, &record)))
 		return 0;
 	record.lease = 0;
 	if (detaches)
 		run_write_version(r, TABLE_KEYS, key, record);
 	else
 		run_delete(r, TABLE_KEYS, key);
-	return key.size + record.value.size;
+	return key.size + record.value_size;
 }
 
 /* True: none is left. */

@@ -75,6 +75,7 @@ struct replica {
 	struct write_behind *write_behind;
 	struct rebuild *rebuild;
 	struct scrubber *scrubber;
+	struct collection *collection;
 	struct scan *scan;
 	struct answer_streams *answer_streams;
 	struct backup *backup;

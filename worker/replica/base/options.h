@@ -80,11 +80,12 @@ struct replica_options {
 	size_t rebuild_bytes; /* what a rebuild of the state reads at a time; 0: the default */
 	struct span scrub; /* from one scrub of the state to the next; 0: there are none */
 	size_t scrub_bytes; /* what a scrub reads at a time; 0: the default */
+	size_t collector_bytes; /* what the collector of value files reads at a time; 0: the default */
 	uint64_t cache_bytes; /* entries kept in memory for lagging followers */
 	struct span write_behind; /* how long the state may put off a commit; 0: it commits each batch */
 	/* The limits of the window of recent changes (worker/kv/history/window.h); 0: the default. */
 	struct span window_age;
-	uint64_t window_memory;
+	uint64_t window_memory, window_disk;
 	struct span access_grace; /* how old this node's knowledge of the principals may be; 0: the default */
 	uint64_t image_rate; /* bytes per second for an image to another node; 0: unlimited */
 	/* Limits for the entries in one message, on their way to one follower, and uncommitted; 0: the default. */

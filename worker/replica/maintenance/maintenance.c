@@ -29,7 +29,7 @@ struct maintenance {
 	struct chore chores[MAINTENANCE_COUNT];
 	struct table **drops; /* tables that are to be dropped */
 	size_t drop_count;
-	uint64_t unsaved_bytes; /* bytes applied since the last checkpoint began */
+	uint64_t unsaved_bytes; /* bytes of rows written since the last checkpoint began */
 	/* The table of the last checkpoint, which contains everything up to saved_index durably. */
 	const struct table *saved;
 	uint64_t saved_index;

@@ -32,6 +32,8 @@ enum rebuild_phase {
 /* It belongs to the lane that has the step, and to the loop between two steps. */
 struct rebuild_attempt {
 	struct table_facts source;
+	unsigned level; /* of the source */
+	bool lacks_value_files;
 	struct mirror_target target;
 	struct buf batch;
 	bool more; /* some records have not been read yet */
@@ -49,6 +51,7 @@ struct rebuild {
 	struct rebuild_attempt attempt;
 	struct mirror *mirror; /* used on the state lane only */
 	struct instant at; /* of the next attempt */
+	unsigned level; /* at which the state was last found as it should be */
 	int64_t pause_ms; /* after the next failure */
 	struct instant began, told;
 };
@@ -74,13 +77,21 @@ static enum err save_target(struct replica *r, struct rebuild_attempt *a)
 	return table_checkpoint(a->target.table);
 }
 
+static enum err make_target(struct replica *r, struct rebuild_attempt *a)
+{
+	enum err e = tables_make(r->env.tables, &a->target.table);
+
+	return e != ERR_OK ? e : mirror_target_open(&a->target, a->lacks_value_files);
+}
+
 /* An error of the new table ends only the attempt. */
 static enum err run_rebuild_write(struct replica *r, struct work *w)
 {
 	struct rebuild_attempt *a = &r->rebuild->attempt;
-	enum err e = a->target.table == NULL ? tables_make(r->env.tables, &a->target.table) : ERR_OK;
+	enum err e = a->target.table == NULL ? make_target(r, a) : ERR_OK;
 
 	(void)w;
+	a->target.durable = !a->more;
 	if (e != ERR_OK || (e = mirror_write(&a->target, buf_bytes(&a->batch))) != ERR_OK ||
 	    (e = save_target(r, a)) != ERR_OK)
 		a->trouble = err_text(e);
@@ -89,11 +100,24 @@ static enum err run_rebuild_write(struct replica *r, struct work *w)
 
 /* ---- on the state lane ---- */
 
+static bool is_rebuild_needed(const struct rebuild_attempt *a)
+{
+	return !a->source.counted || a->lacks_value_files;
+}
+
 /* Not r->table: an image may have replaced the state, and the loop may not know yet. */
 static enum err run_rebuild_look(struct replica *r, struct work *w)
 {
+	struct rebuild *b = r->rebuild;
+	struct rebuild_attempt *a = &b->attempt;
+
 	(void)w;
-	r->rebuild->attempt.source = table_facts(mirror_source(r->kv));
+	a->source = table_facts(mirror_source(r->kv));
+	a->level = kv_meta(r->kv)->level;
+	a->lacks_value_files = kv_lacks_value_files(r->kv);
+	/* Now, or the state might get value files before the first batch. */
+	if (is_rebuild_needed(a))
+		b->mirror = mirror_begin(r->kv);
 	return ERR_OK;
 }
 
@@ -111,8 +135,6 @@ static enum err run_rebuild_read(struct replica *r, struct work *w)
 	struct rebuild_attempt *a = &b->attempt;
 
 	(void)w;
-	if (b->mirror == NULL)
-		b->mirror = mirror_begin(r->kv);
 	return note_overrun(a, mirror_read(b->mirror, rebuild_slice_bytes(r), &a->batch, &a->more));
 }
 
@@ -172,6 +194,7 @@ static struct table *clear_attempt(struct replica *r)
 		unused = r->table;
 		r->table = a->target.table;
 	}
+	mirror_target_fini(&a->target);
 	buf_free(&a->batch);
 	*a = (struct rebuild_attempt){ 0 };
 	return unused;
@@ -179,6 +202,8 @@ static struct table *clear_attempt(struct replica *r)
 
 static void leave_attempt(struct replica *r, enum rebuild_phase next)
 {
+	if (next == REBUILD_OVER)
+		r->rebuild->level = r->rebuild->attempt.level;
 	maintenance_drop(r, clear_attempt(r));
 	r->rebuild->phase = next;
 }
@@ -230,9 +255,8 @@ static void postpone_rebuild(struct replica *r, const char *why)
 {
 	struct rebuild *b = r->rebuild;
 
-	log_warnx(
-	    "the rebuild of the state is postponed, and keys are still counted by a scan: %s retry=%" PRId64
-	    "s",
+	log_warnx("the rebuild of the state is postponed, and it keeps its slower layout: %s retry=%" PRId64
+		  "s",
 	    why, b->pause_ms / 1000);
 	b->at = instant_add(r->now, span_ms(b->pause_ms));
 	b->pause_ms = 2 * b->pause_ms < PAUSE_MOST_MS ? 2 * b->pause_ms : PAUSE_MOST_MS;
@@ -260,11 +284,13 @@ static void begin_rebuild(struct replica *r)
 {
 	struct rebuild *b = r->rebuild;
 
-	if (b->attempt.source.counted) {
-		metric_set(r->metrics->rebuild_pending, 0);
+	metric_set(r->metrics->rebuild_pending, is_rebuild_needed(&b->attempt));
+	if (!is_rebuild_needed(&b->attempt)) {
 		leave_attempt(r, REBUILD_OVER);
 	} else if (check_rebuild_space(r, b->attempt.source.bytes)) {
-		log_info("rebuilds the state, to count keys without a scan bytes=%" PRIu64,
+		log_info("rebuilds the state, %s bytes=%" PRIu64,
+		    b->attempt.source.counted ? "to move its values into files"
+					      : "to count keys without a scan",
 		    b->attempt.source.bytes);
 		b->began = b->told = r->now;
 		submit_rebuild(r, REBUILD_READS);
@@ -328,6 +354,9 @@ void rebuild_turn(struct replica *r, bool receives)
 {
 	struct rebuild *b = r->rebuild;
 
+	if (b->phase == REBUILD_OVER && b->level < FEATURE_LEVEL_VALUE_FILES &&
+	    r->meta.level >= FEATURE_LEVEL_VALUE_FILES && table_value_files(r->table) != NULL)
+		b->phase = REBUILD_WAITS;
 	if (b->phase == REBUILD_OVER)
 		return;
 	if (b->phase == REBUILD_WAITS)
@@ -355,8 +384,9 @@ void rebuild_init(struct replica *r)
 
 void rebuild_start(struct replica *r)
 {
-	bool pending = !table_facts(r->table).counted;
+	bool pending = !table_facts(r->table).counted || kv_lacks_value_files(r->kv);
 
+	r->rebuild->level = r->meta.level;
 	r->rebuild->phase = pending ? REBUILD_WAITS : REBUILD_OVER;
 	r->rebuild->at = r->now;
 	r->rebuild->pause_ms = PAUSE_LEAST_MS;

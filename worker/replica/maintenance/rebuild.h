@@ -4,7 +4,8 @@
 #include "worker/replica/base/context.h"
 
 /*
- * Rebuilds a state that has no record numbers, while the node serves (docs/decisions/0030). The state lane reads
+ * Rebuilds a state that has no record numbers or no value files, while the node serves (docs/decisions/0030 and
+ * docs/decisions/0049). The state lane reads
  * batches (worker/kv/image/mirror.h), and the image lane writes them into a new table, in turns. The state lane writes the
  * last batch itself, verifies the table and puts it in force. r->table changes then; r->kv stays.
  *

@@ -48,7 +48,7 @@ static void show_window(struct replica *r, uint64_t now_ms)
 	uint64_t since_ms = floor < extent.newest ? window_time_ms(w, floor + 1) : now_ms;
 
 	metric_set(r->metrics->window_bytes, extent.bytes);
-	metric_set(r->metrics->window_memory_bytes, extent.bytes - extent.evicted_bytes);
+	metric_set(r->metrics->window_memory_bytes, extent.bytes);
 	metric_set(r->metrics->window_changes, extent.changes);
 	metric_set(r->metrics->window_floor, floor);
 	metric_set(
@@ -174,8 +174,10 @@ enum err retention_open(struct replica *r)
 	if ((e = window_files_load(r->retention->files, owner_of_window(r), w)) != ERR_OK)
 		return e;
 	window_drop_below(w, r->meta.compacted);
+	window_drop_below(w, kv_values_floor(r->kv) + 1);
 	drop_aged(r, r->meta.time_ms);
-	show_window(r, r->meta.time_ms);
+	if ((e = retention_save(r)) != ERR_OK)
+		return e;
 	log_info("the window is open floor=%" PRIu64 " revision=%" PRIu64, kv_floor(r->kv), r->meta.revision);
 	return ERR_OK;
 }
@@ -197,8 +199,7 @@ static const struct work_kind trim_kind = { run_trim, take_trim, NULL, PART_NONE
 void retention_turn(struct replica *r)
 {
 	struct retention *t = r->retention;
-	/* The files give way long before they could make the node refuse writes. */
-	bool has_room = space_of(r)->seen.free >= 2 * space_of(r)->marks.full;
+	bool has_room = space_has_plenty(r);
 
 	if (r->meta.level < FEATURE_LEVEL_REVISIONS)
 		return;

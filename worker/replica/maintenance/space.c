@@ -78,7 +78,7 @@ static void judge_space(struct replica *r)
 	struct space_view *v = &s->view;
 	enum raft_space left = space_judge(&v->marks, v->left, v->seen);
 	/* Check more often while the disk is nearly full, because then every moment counts. */
-	bool short_of = left != RAFT_SPACE_ENOUGH || v->seen.free < 2 * v->marks.full;
+	bool short_of = left != RAFT_SPACE_ENOUGH || !space_has_plenty(r);
 
 	s->at = instant_add(r->now, span_ms(short_of ? LOOK_SHORT_MS : LOOK_MS));
 	s->written = 0;
@@ -125,6 +125,11 @@ void space_fini(struct replica *r)
 const struct space_view *space_of(const struct replica *r)
 {
 	return &r->space->view;
+}
+
+bool space_has_plenty(const struct replica *r)
+{
+	return r->space->view.seen.free >= 2 * r->space->view.marks.full;
 }
 
 enum err space_look(struct replica *r)

@@ -40,10 +40,12 @@ void space_fini(struct replica *r);
 enum err space_look(struct replica *r);
 void space_start(struct replica *r);
 const struct space_view *space_of(const struct replica *r);
+/* Is there space for what only the window needs? That gives way long before it could make the node refuse writes. */
+bool space_has_plenty(const struct replica *r);
 /* Call it once a turn. Takes over the result of a check, and begins the next when it is due. */
 void space_turn(struct replica *r);
 struct instant space_deadline(const struct replica *r);
-/* This many bytes were written to the log, or by a rebuild of the state. */
+/* This many bytes were written to the log, by a rebuild of the state, or by the collector. */
 void space_written(struct replica *r, uint64_t bytes);
 
 #endif

@@ -1,33 +1,19 @@
 #include "worker/replica/maintenance/window_files.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/crc.h"
-#include "common/log.h"
 
 #define DIRECTORY "window"
 #define FORMAT 1
 #define NAME_DIGITS 16
-#define HEAD_BYTES 28
-#define CRC_BYTES 4
-/* What a revision takes in a file besides its changes: number, time, size and CRC. */
-#define FRAME_BYTES (20 + CRC_BYTES)
-#define READ_AHEAD_BYTES ((size_t)16 * 1024)
 /* A file that was almost full, and the largest revision. */
 #define READ_BYTES_MAX (2 * WINDOW_FILE_BYTES_MAX + WINDOW_REVISION_BYTES_MAX)
 
-/* A part of the file with this base. Files only grow, so it is valid until its file is removed. */
-struct excerpt {
-	uint64_t base, offset;
-	struct buf bytes;
-};
-
 struct window_files {
-	struct window_backing backing;
 	struct window_files_options o;
 	bool has_directory;
 	uint64_t *bases; /* of all files, rising */
@@ -37,9 +23,6 @@ struct window_files {
 	uint64_t size; /* of that file */
 	uint32_t crc;
 	struct buf unwritten;
-	struct disk_file *reading; /* the file that was read last, or NULL */
-	uint64_t reading_base;
-	struct excerpt excerpts[WINDOW_ACCESSES];
 };
 
 struct window_path {
@@ -70,112 +53,18 @@ static bool read_revision(struct reader *r, uint32_t *crc, struct window_revisio
 	return wire_get_u32(r) == *crc && !r->bad;
 }
 
-/* --- as the backing of the window --- */
-
-/* Returns the base of the file that has a revision. There must be one. */
-static uint64_t base_before(const struct window_files *f, uint64_t revision)
-{
-	size_t low = 0, high = f->count;
-
-	assert(f->count > 0 && f->bases[0] < revision);
-	while (high - low > 1) {
-		size_t middle = low + (high - low) / 2;
-
-		if (f->bases[middle] < revision)
-			low = middle;
-		else
-			high = middle;
-	}
-	return f->bases[low];
-}
-
-static enum err read_excerpt(struct window_files *f, struct excerpt *x, size_t size)
-{
-	struct window_path path;
-	enum err e;
-
-	buf_clear(&x->bytes);
-	if (f->reading_base != x->base)
-		disk_close(&f->reading);
-	f->reading_base = x->base;
-	if (f->reading == NULL &&
-	    (e = disk_open(f->o.disk, path_of_base(x->base, &path), DISK_READ, &f->reading)) != ERR_OK)
-		return e;
-	return disk_read(f->reading, x->offset, buf_reserve(&x->bytes, size), size, &x->bytes.size);
-}
-
-static enum err read_spot(struct window_files *f, uint64_t base, struct window_spot spot,
-    enum window_access access, struct window_revision *out)
-{
-	/* The CRC of a revision continues that of the head, or the one before the revision. */
-	uint64_t from = spot.offset == HEAD_BYTES ? 0 : spot.offset - CRC_BYTES;
-	uint64_t end = (uint64_t)spot.offset + FRAME_BYTES + spot.size;
-	size_t ahead = access == WINDOW_SCAN ? READ_AHEAD_BYTES : 0;
-	struct excerpt *x = &f->excerpts[access];
-	struct reader r;
-	uint32_t crc;
-	enum err e;
-
-	if (x->base != base || from < x->offset || end > x->offset + x->bytes.size) {
-		x->base = base;
-		x->offset = from;
-		if ((e = read_excerpt(f, x, end - from + ahead)) != ERR_OK)
-			return e;
-	}
-	r = reader_of(buf_bytes(&x->bytes));
-	wire_get_raw(&r, from - x->offset);
-	crc = from == 0 ? crc32c(0, wire_get_raw(&r, HEAD_BYTES)) : wire_get_u32(&r);
-	return read_revision(&r, &crc, out) ? ERR_OK : ERR_DAMAGED;
-}
-
-static const char *why_unread(enum err e)
-{
-	if (e == ERR_OK)
-		return "another revision is there";
-	return e == ERR_NOT_FOUND ? "it is missing" : err_text(e);
-}
-
-/* The time tells a revision from that of another cluster, whose file has taken this one's place. */
-static bool read_evicted(struct window_backing *backing, struct window_spot spot, enum window_access access,
-    struct window_revision *wanted)
-{
-	struct window_files *f = (struct window_files *)backing;
-	uint64_t base = base_before(f, wanted->number);
-	struct window_revision found;
-	struct window_path path;
-	enum err e = read_spot(f, base, spot, access, &found);
-
-	if (e == ERR_OK && found.number == wanted->number && found.time_ms == wanted->time_ms) {
-		wanted->changes = found.changes;
-		return true;
-	}
-	log_warnx("the window has lost the revisions in its files file=%s offset=%" PRIu32 " reason=\"%s\"",
-	    path_of_base(base, &path), spot.offset, why_unread(e));
-	return false;
-}
-
-/* An open file would keep its space after it is removed, and its name may come again. */
-static void stop_reading(struct window_files *f)
-{
-	disk_close(&f->reading);
-	for (size_t i = 0; i < WINDOW_ACCESSES; i++)
-		buf_free(&f->excerpts[i].bytes);
-}
-
 /* --- the list of files --- */
 
 struct window_files *window_files_new(const struct window_files_options *o)
 {
 	struct window_files *f = xcalloc(1, sizeof(*f));
 
-	f->backing.read = read_evicted;
 	f->o = *o;
 	return f;
 }
 
 void window_files_free(struct window_files *f)
 {
-	stop_reading(f);
 	disk_close(&f->file);
 	buf_free(&f->unwritten);
 	free(f->bases);
@@ -212,7 +101,6 @@ static enum err remove_window_file(struct window_files *f, size_t i)
 	struct window_path path;
 	enum err e;
 
-	stop_reading(f);
 	if (i == f->count - 1)
 		disk_close(&f->file);
 	e = disk_unlink(f->o.disk, path_of_base(f->bases[i], &path));
@@ -242,18 +130,16 @@ static enum err remove_later_files(struct window_files *f, uint64_t base)
 	return e == ERR_OK && f->has_directory ? disk_sync_dir(f->o.disk, DIRECTORY) : e;
 }
 
-enum err window_files_clear(struct window_files *f, struct window *w)
+enum err window_files_clear(struct window_files *f, const struct window *w)
 {
-	window_detach(w);
-	stop_reading(f);
 	f->saved = window_extent(w).newest;
 	return remove_later_files(f, 0);
 }
 
 /* --- loading --- */
 
-/* Adds the revisions of the file with this base, up to `last` or to the first that is damaged. */
-static void load_revisions(
+/* Adds the revisions of the file with this base, up to `last` or to the first that is damaged. True: the file has later ones. */
+static bool load_revisions(
     struct window *w, struct bytes head, struct bytes content, uint64_t base, uint64_t last)
 {
 	struct reader r = reader_of(content);
@@ -261,24 +147,24 @@ static void load_revisions(
 	uint32_t crc = crc32c(0, head);
 
 	if (!bytes_equal(wire_get_raw(&r, head.size), head))
-		return;
-	while (read_revision(&r, &crc, &revision) && revision.number > base && revision.number <= last) {
-		uint64_t next = window_extent(w).newest + 1;
-
+		return false;
+	while (read_revision(&r, &crc, &revision) && revision.number > base) {
+		if (revision.number > last)
+			return true;
 		/* Nothing can be undone across a gap. */
-		if (revision.number > next)
+		if (revision.number > window_extent(w).newest + 1)
 			window_reset(w, revision.number - 1);
 		if (!window_append(w, &revision))
-			return;
-		window_evict(w, revision.number,
-		    (uint32_t)(content.size - r.left - FRAME_BYTES - revision.changes.size));
+			break;
 	}
+	return false;
 }
 
 enum err window_files_load(struct window_files *f, struct window_owner owner, struct window *w)
 {
 	struct buf head = { 0 }, content = { 0 };
 	struct window_path path;
+	bool is_ahead = false;
 	enum err e;
 
 	/* Revisions beyond the state's are made again when the log is replayed. */
@@ -286,15 +172,14 @@ enum err window_files_load(struct window_files *f, struct window_owner owner, st
 	if ((e = remove_later_files(f, f->saved)) != ERR_OK)
 		return e;
 	window_reset(w, 1);
-	window_attach(w, &f->backing);
 	for (size_t i = 0; i < f->count; i++) {
 		buf_clear(&head);
 		buf_clear(&content);
 		put_window_head(&head, owner, f->bases[i]);
-		if (disk_read_whole(f->o.disk, path_of_base(f->bases[i], &path), READ_BYTES_MAX, &content) ==
-		    ERR_OK)
-			load_revisions(w, buf_bytes(&head), buf_bytes(&content), f->bases[i],
-			    i + 1 < f->count ? f->bases[i + 1] : f->saved);
+		is_ahead = disk_read_whole(f->o.disk, path_of_base(f->bases[i], &path), READ_BYTES_MAX,
+			       &content) == ERR_OK &&
+			   load_revisions(w, buf_bytes(&head), buf_bytes(&content), f->bases[i],
+			       i + 1 < f->count ? f->bases[i + 1] : f->saved);
 		if (f->o.progress != NULL)
 			f->o.progress(f->o.progress_arg, i + 1, f->count);
 	}
@@ -303,7 +188,13 @@ enum err window_files_load(struct window_files *f, struct window_owner owner, st
 	/* Undoing begins at the state, so files that end before it are of no use. */
 	if (window_extent(w).newest != f->saved)
 		window_reset(w, f->saved);
-	return remove_passed_files(f, w);
+	/* The replay may put values in other places, so the stubs beyond the state must never be loaded. The next save writes
+	 * the rest of that file again. */
+	if (is_ahead) {
+		f->saved = f->bases[f->count - 1];
+		e = remove_later_files(f, f->saved);
+	}
+	return e != ERR_OK ? e : remove_passed_files(f, w);
 }
 
 /* --- saving; by the disk's own functions, because disk_write() and the like would ask for the reserved space --- */
@@ -326,15 +217,6 @@ static enum err begin_window_file(struct window_files *f, struct window_owner ow
 	return ERR_OK;
 }
 
-static struct window_revision unsaved_revision(struct window *w, uint64_t number)
-{
-	struct window_revision revision;
-	enum err e = window_at(w, number, &revision);
-
-	assert(e == ERR_OK); /* it is still in memory */
-	return revision;
-}
-
 static void put_revision(struct window_files *f, struct window_revision revision)
 {
 	size_t begin = f->unwritten.size;
@@ -347,24 +229,18 @@ static void put_revision(struct window_files *f, struct window_revision revision
 /* Appends as many revisions as the last file takes, in one write. */
 static enum err append_revisions(struct window_files *f, struct window_owner owner, struct window *w)
 {
-	uint64_t newest = window_extent(w).newest, last = f->saved, offset;
+	uint64_t newest = window_extent(w).newest, last = f->saved;
 	enum err e;
 
 	buf_clear(&f->unwritten);
 	if (f->file == NULL && (e = begin_window_file(f, owner)) != ERR_OK)
 		return e;
-	offset = f->size + f->unwritten.size;
 	do
-		put_revision(f, unsaved_revision(w, ++last));
+		put_revision(f, window_at(w, ++last));
 	while (last < newest && f->size + f->unwritten.size < f->o.file_bytes);
 	if ((e = f->o.disk->ops->write(f->file, f->size, buf_bytes(&f->unwritten))) != ERR_OK)
 		return e;
-	while (f->saved < last) {
-		size_t size = unsaved_revision(w, ++f->saved).changes.size;
-
-		window_evict(w, f->saved, (uint32_t)offset);
-		offset += FRAME_BYTES + size;
-	}
+	f->saved = last;
 	f->size += f->unwritten.size;
 	if (f->size >= f->o.file_bytes) {
 		disk_close(&f->file);
@@ -378,7 +254,6 @@ enum err window_files_save(struct window_files *f, struct window_owner owner, st
 	struct window_extent extent = window_extent(w);
 	enum err e = remove_passed_files(f, w);
 
-	window_attach(w, &f->backing);
 	/* Revisions have left the window before they were saved. All files are gone then, so none gets a gap. */
 	if (f->saved < extent.base)
 		f->saved = extent.base;

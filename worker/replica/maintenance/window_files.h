@@ -5,7 +5,7 @@
 #include "worker/kv/history/window.h"
 
 /*
- * A copy of the window in DATA/window. It lets the window survive a restart, and is its backing. The files are never synced.
+ * A copy of the window in DATA/window. It lets the window survive a restart. The files are never synced.
  * Anything in them may be lost or damaged at any time; the window is then shorter, but never wrong.
  *
  * A file is named by its base revision, %016x. It begins with format (u32), cluster, incarnation and base (u64 each). The
@@ -34,19 +34,19 @@ struct window_owner {
 
 /* Does not use the disk yet. */
 struct window_files *window_files_new(const struct window_files_options *o);
-/* The files stay. A window that has them as its backing must not be read any more. */
+/* The files stay. */
 void window_files_free(struct window_files *f);
 
 /* Call one of these two first. Both fail only if files cannot be listed, or durably removed. */
 
 /* Fills an empty window with the revisions that lead up to its newest one without a gap. Removes files that are of no
- * use for that. */
+ * use for that, and one that is ahead of the window. Call window_files_save() soon. */
 enum err window_files_load(struct window_files *f, struct window_owner owner, struct window *w);
-/* Detaches the window (window_detach()), and removes all files, so that no crash brings them back. The next file begins after
+/* Removes all files, so that no crash brings them back. The next file begins after
  * the window's newest revision. */
-enum err window_files_clear(struct window_files *f, struct window *w);
+enum err window_files_clear(struct window_files *f, const struct window *w);
 
-/* Appends the revisions that are new in the window and lets it evict them. Removes files that have left the window. Uses no
+/* Appends the revisions that are new in the window. Removes files that have left the window. Uses no
  * space that is reserved for a full disk. After an error, call window_files_clear(). */
 enum err window_files_save(struct window_files *f, struct window_owner owner, struct window *w);
 

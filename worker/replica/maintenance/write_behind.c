@@ -39,6 +39,15 @@ void write_behind_restart(struct replica *r)
 	atomic_store(&r->write_behind->committed, kv_meta(r->kv)->applied_index);
 }
 
+static void count_uncommitted(struct replica *r, size_t bytes)
+{
+	struct write_behind *b = r->write_behind;
+
+	b->bytes += bytes;
+	b->owed += b->bytes > r->o.segment_bytes / 2;
+	b->urgent |= b->bytes > r->o.segment_bytes || r->o.write_behind.ns == 0;
+}
+
 void write_behind_note(struct replica *r, size_t bytes, const struct kv_changes *changes)
 {
 	struct write_behind *b = r->write_behind;
@@ -47,14 +56,19 @@ void write_behind_note(struct replica *r, size_t bytes, const struct kv_changes 
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);
 
-		replaced += c.old_record.size;
+		replaced += c.key.size + c.old_record.size;
 		b->urgent |= c.table == TABLE_MEMBERS || c.table == TABLE_SETTINGS || c.table == TABLE_ACCESS;
 	}
 	/* A small entry may delete much, and the store's log keeps all of that until the commit. */
-	b->bytes += bytes > replaced ? bytes : replaced;
-	b->window_bytes += bytes + replaced;
-	b->owed += b->bytes > r->o.segment_bytes / 2;
-	b->urgent |= b->bytes > r->o.segment_bytes || r->o.write_behind.ns == 0;
+	count_uncommitted(r, bytes > replaced ? bytes : replaced);
+	b->window_bytes += replaced;
+}
+
+/* If entries wait for a commit, theirs comes soon. Otherwise none would. */
+void write_behind_note_own(struct replica *r, size_t bytes)
+{
+	r->write_behind->urgent |= r->write_behind->bytes == 0;
+	count_uncommitted(r, bytes);
 }
 
 enum err write_behind_commit(struct replica *r)

@@ -18,6 +18,8 @@ void write_behind_fini(struct replica *r);
 void write_behind_restart(struct replica *r);
 /* An entry of this size was applied, with these changes. */
 void write_behind_note(struct replica *r, size_t bytes, const struct kv_changes *changes);
+/* The node has changed its state without an entry, and written this many bytes for that. */
+void write_behind_note_own(struct replica *r, size_t bytes);
 /* Call it at the end of each turn of the lane. Errors are the table's. */
 enum err write_behind_finish(struct replica *r);
 /* Commits everything now. Call it before any function of kv.h that commits. */

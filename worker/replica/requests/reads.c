@@ -35,6 +35,7 @@ struct outcome {
 	size_t bytes_max; /* a larger result is dropped */
 	size_t small_bytes; /* the same while the lane has no room for more */
 	bool dropped;
+	bool cold; /* it was tried, and needs values that the device is reading now */
 	bool undone; /* not read, because there was no time, or no space for its result */
 	size_t from, size;
 };
@@ -288,7 +289,9 @@ static enum err read_outcome(struct replica *r, struct read_work *w, struct outc
 	enum err e;
 
 	o->from = w->results.size;
-	e = kv_read(r->kv, o->caller, blob_bytes(o->txn), &w->results);
+	e = (o->cold ? kv_read : kv_read_cached)(r->kv, o->caller, blob_bytes(o->txn), &w->results);
+	if ((o->cold = e == ERR_BUSY))
+		return ERR_OK;
 	if ((o->dropped = w->results.size - o->from > most))
 		w->results.size = o->from;
 	o->size = w->results.size - o->from;
@@ -296,18 +299,18 @@ static enum err read_outcome(struct replica *r, struct read_work *w, struct outc
 	return e;
 }
 
-static enum err run_reads(struct replica *r, struct work *work)
+/* Does all reads, or with `again` those that the first pass has left cold. */
+static enum err pass_over_reads(struct replica *r, struct read_work *w, bool again)
 {
-	struct read_work *w = (struct read_work *)work;
 	bool big = w->job == JOB_BIG || w->job == JOB_TRIAL, late = false;
 	struct instant until = big ? instant_add(lane_now(r), span_ms(JOB_MS)) : INSTANT_NEVER;
 	enum err e = ERR_OK;
 
-	leader_clock_set(r, &w->clock);
 	for (size_t i = 0; e == ERR_OK && i < w->count; i++) {
 		struct outcome *o = &w->outcomes[i];
 
-		if ((o->undone = late || !(w->job == JOB_PROMPT || has_lane_room(r, w->job != JOB_BIG))))
+		if (o->cold != again ||
+		    (o->undone = late || !(w->job == JOB_PROMPT || has_lane_room(r, w->job != JOB_BIG))))
 			continue;
 		e = read_outcome(r, w, o);
 		/* Most jobs of gets need no clock. */
@@ -316,6 +319,16 @@ static enum err run_reads(struct replica *r, struct work *work)
 		late = (big || o->dropped) && instant_passed(until, lane_now(r));
 	}
 	return e;
+}
+
+/* The device reads all values that the job lacks at the same time. So the lane waits about as long as for one. */
+static enum err run_reads(struct replica *r, struct work *work)
+{
+	struct read_work *w = (struct read_work *)work;
+	enum err e;
+
+	leader_clock_set(r, &w->clock);
+	return (e = pass_over_reads(r, w, false)) != ERR_OK ? e : pass_over_reads(r, w, true);
 }
 
 /* ---- on the loop ---- */

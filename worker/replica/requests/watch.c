@@ -59,6 +59,7 @@ struct watch {
 struct watches {
 	TAILQ_HEAD(watch_list, watch) stages[WATCH_STAGES];
 	size_t count, reading;
+	size_t with_previous; /* those that want replaced records */
 	struct range_tree tree;
 	uint64_t revision; /* live watches have all events up to here */
 	uint64_t slowest; /* the lowest position that the last sweep saw */
@@ -154,6 +155,7 @@ static void free_watch(struct watches *all, struct watch *w)
 	unlink_watch(all, w);
 	leave_tree(all, w);
 	all->count--;
+	all->with_previous -= (w->wants.flags & WATCH_PREVIOUS) != 0;
 	for (size_t i = 0; i < w->range_count; i++)
 		blob_unref(w->ranges[i].end);
 	blob_unref(w->encoded);
@@ -232,6 +234,7 @@ enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_reques
 	w->time = span_ms(q->time_ms);
 	answer_stream_open(r, &w->stream, &watch_stream, client, q->id);
 	TAILQ_INSERT_TAIL(&all->stages[WATCH_NEW], w, in_stage);
+	all->with_previous += (w->wants.flags & WATCH_PREVIOUS) != 0;
 	if (all->count++ == 0) {
 		all->revision = r->meta.revision;
 		all->led_at = r->now;
@@ -262,6 +265,11 @@ void watches_fini(struct replica *r)
 size_t watches_count(const struct replica *r)
 {
 	return r->watches->count;
+}
+
+bool watches_want_previous(const struct replica *r)
+{
+	return r->watches->with_previous > 0;
 }
 
 /* --- sending --- */

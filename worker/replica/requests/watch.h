@@ -24,6 +24,8 @@ void watches_fini(struct replica *r);
 /* Takes a request, which is answered in later turns. Copies. ERR_BAD_REQUEST: it is malformed. */
 enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_request *q);
 size_t watches_count(const struct replica *r);
+/* Does one of them want replaced records? */
+bool watches_want_previous(const struct replica *r);
 
 /* Call it whenever r->meta has been updated, with the changes that led there. If the feed lacks some, as after an image, the
  * watches look for them in the window. */

@@ -1,0 +1,94 @@
+#include "tests/sim/value_damage.h"
+
+#include <inttypes.h>
+
+#include "tests/sim/sim_disk.h"
+#include "tests/sim/state_dirs.h"
+#include "tests/sim/universe.h"
+#include "worker/kv/scrub.h"
+#include "worker/kv/state.h"
+#include "worker/replica/base/context.h"
+
+static const struct ledger_file *find_damaged_file(const struct node *n, const struct kv *kv)
+{
+	return n->damage.state == n->tables.state ? ledger_find(&kv->values.ledger, n->damage.file) : NULL;
+}
+
+/* The node may have failed on the byte, and not have stopped yet. */
+static bool is_stopping(const struct node *n)
+{
+	return node_up(n) && lanes_error(n->replica) != ERR_OK;
+}
+
+static void forget_damage(struct node *n)
+{
+	sim_disk_mend_spot(n->disk);
+	n->damage = (struct value_damage){ 0 };
+}
+
+bool value_damage_place(struct node *n, struct random *dice)
+{
+	const struct ledger_file *f;
+	const struct ledger *l;
+
+	if (!node_up(n) || is_stopping(n) || find_damaged_file(n, n->replica->kv) != NULL)
+		return false;
+	l = &n->replica->kv->values.ledger;
+	if (l->count == 0)
+		return false;
+	f = &l->files[random_below(dice, l->count)];
+	if (f->stored_size == 0)
+		return false;
+	n->damage =
+	    (struct value_damage){ n->tables.state, f->number, random_below(dice, f->stored_size), 0 };
+	sim_disk_set_spot(n->disk, state_dirs_file_path(n->tables.state, f->number).text, n->damage.offset,
+	    (enum spot_kind)random_below(dice, SPOT_KINDS));
+	return true;
+}
+
+bool value_damage_mend(struct node *n)
+{
+	if (!sim_disk_spot_was_read(n->disk))
+		return false;
+	n->universe->deeds.cases[CASE_VALUE_DAMAGE_FOUND]++;
+	forget_damage(n);
+	return true;
+}
+
+void value_damage_heal(struct node *n)
+{
+	if (!is_stopping(n) || !sim_disk_spot_was_read(n->disk))
+		forget_damage(n);
+}
+
+/* The scrub that has ended may have passed the byte before it went bad. The next one cannot. */
+static void check_scrubbed(struct node *n, const struct kv *kv)
+{
+	const struct ledger_file *f = find_damaged_file(n, kv);
+
+	if (f == NULL || f->now.live == 0 || f->number == kv->values.head ||
+	    n->damage.offset >= f->stored_size)
+		return;
+	if (n->damage.due_life == n->life)
+		universe_fail(n->universe,
+		    "a scrub of n%d has not found the bad byte at %" PRIu64 " of value file %" PRIu64,
+		    n->number + 1, n->damage.offset, f->number);
+	n->damage.due_life = n->life;
+}
+
+/* The linker sends the replicas' calls here. */
+/* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+__typeof__(scrub_step) __real_scrub_step, __wrap_scrub_step;
+
+/* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's name */
+enum err __wrap_scrub_step(struct kv *kv, size_t bytes, struct scrub_progress *out)
+{
+	struct node *n = &universe_running->nodes[universe_running->story.speaker];
+	enum err e = __real_scrub_step(kv, bytes, out);
+
+	if (e == ERR_OK && out->done)
+		check_scrubbed(n, kv);
+	n->universe->deeds.cases[CASE_VALUE_DAMAGE_SCRUBBED] +=
+	    e != ERR_OK && sim_disk_spot_was_read(n->disk);
+	return e;
+}

@@ -1,0 +1,27 @@
+#ifndef TESTS_SIM_VALUE_DAMAGE_H
+#define TESTS_SIM_VALUE_DAMAGE_H
+
+#include <stdbool.h>
+
+#include "common/random.h"
+
+/*
+ * A bad byte in a node's value files, one at a time. The laws of results say that it is never served. In addition:
+ *
+ *	no scrub passes over it, as long as its file has live values
+ */
+struct node;
+
+struct value_damage {
+	uint64_t state, file, offset; /* `state` is 0 if there is none */
+	unsigned due_life; /* in this life, the scrub that is next to end must have read it; 0: none must */
+};
+
+/* False: the node has such a byte already, or no value file. */
+bool value_damage_place(struct node *n, struct random *dice);
+/* The node has stopped. If it has read the byte, its operator restores the file, and this returns true. */
+bool value_damage_mend(struct node *n);
+/* The faults are over. */
+void value_damage_heal(struct node *n);
+
+#endif

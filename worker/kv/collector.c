@@ -1,0 +1,217 @@
+#include "worker/kv/collector.h"
+
+#include <stdlib.h>
+
+#include "worker/kv/image/image.h"
+#include "worker/kv/state.h"
+#include "worker/kv/value_frame.h"
+
+/* Garbage may take this share of the live bytes, and two files more. Under random overwrites, a third of the emptiest file is
+ * live then. Less garbage would take more moves for each write. */
+#define GARBAGE_PERCENT 70
+#define SPARE_FILES 2
+#define LIVE_PERCENT_MAX 75 /* of a file that is worth emptying */
+/* To keep up, the collector must read more than is written: up to this many bytes for each. */
+#define READ_A_WRITTEN 3
+
+struct collector {
+	struct value_cursor cursor; /* in the file that is being emptied; its `file` is 0 if there is none */
+	uint64_t appended_bytes; /* of the values, at the last step */
+	struct buf dropped; /* numbers of files */
+	size_t committed_bytes; /* of `dropped` */
+};
+
+/* One step. */
+struct collector_slice {
+	struct kv *kv;
+	struct collector_progress *progress;
+};
+
+void collector_note_commit(struct collector *c)
+{
+	if (c != NULL)
+		c->committed_bytes = c->dropped.size;
+}
+
+void collector_free(struct collector *c)
+{
+	if (c == NULL)
+		return;
+	buf_free(&c->cursor.chunk);
+	buf_free(&c->dropped);
+	free(c);
+}
+
+static bool is_retired(const struct values *v, const struct ledger_file *f)
+{
+	return f->now.live == 0 && f->number != v->head;
+}
+
+static struct value_usage measure_values(const struct values *v)
+{
+	struct value_usage u = { .all = v->ledger.size, .misses = v->misses };
+
+	for (size_t i = 0; i < v->ledger.count; i++) {
+		const struct ledger_file *f = &v->ledger.files[i];
+
+		u.live += f->now.live;
+		u.retired += is_retired(v, f) ? f->now.size : 0;
+	}
+	return u;
+}
+
+/* --- emptying files --- */
+
+static bool has_too_much_garbage(const struct values *v, bool pressed)
+{
+	struct value_usage u = measure_values(v);
+	uint64_t garbage = u.all - u.retired - u.live;
+
+	return pressed || garbage > u.live / 100 * GARBAGE_PERCENT + SPARE_FILES * values_file_bytes(v);
+}
+
+/* Returns 0 if no file is worth emptying. */
+static uint64_t choose_victim(const struct values *v, const struct collector_limits *limits)
+{
+	const struct ledger_file *best = NULL;
+
+	if (!has_too_much_garbage(v, limits->pressed))
+		return 0;
+	for (size_t i = 0; i < v->ledger.count; i++) {
+		const struct ledger_file *f = &v->ledger.files[i];
+
+		if (f->number == v->head || f->now.live == 0 || f->now.live > limits->room ||
+		    f->now.live * 100 > f->now.size * LIVE_PERCENT_MAX)
+			continue;
+		if (best == NULL || f->now.live * best->now.size < best->now.live * f->now.size)
+			best = f;
+	}
+	return best == NULL ? 0 : best->number;
+}
+
+static enum err move_if_live(void *arg, const struct value_frame *frame)
+{
+	struct collector_slice *s = arg;
+	struct buf *row = &s->kv->scratch;
+	struct stub stub;
+	enum err e;
+
+	buf_clear(row);
+	if ((e = overlay_peek(s->kv->overlay, frame->key, row)) != ERR_OK || !row_is_stub(buf_bytes(row)))
+		return e == ERR_NOT_FOUND ? ERR_OK : e;
+	if ((e = stub_get(buf_bytes(row), &stub)) != ERR_OK || stub.place.file != frame->place.file ||
+	    stub.place.offset != frame->place.offset)
+		return e;
+	s->progress->changed = true;
+	s->kv->row_bytes += ROW_COST + frame->key.size + 2 * row->size;
+	s->progress->moved_bytes += value_frame_bytes(frame->key.size, frame->value.size);
+	return values_move(&s->kv->values, frame->key, &stub, frame->value);
+}
+
+static enum err empty_victim(
+    struct kv *kv, const struct collector_limits *limits, struct collector_progress *out)
+{
+	struct collector *c = kv->collector;
+	struct values *v = &kv->values;
+	const struct ledger_file *f = ledger_find(&v->ledger, c->cursor.file);
+	struct collector_slice s = { kv, out };
+	size_t bytes = limits->bytes;
+
+	if (f != NULL && f->now.live > 0 && f->now.live <= limits->room) {
+		bytes += READ_A_WRITTEN * (size_t)(v->appended_bytes - c->appended_bytes);
+	} else {
+		buf_free(&c->cursor.chunk);
+		c->cursor = (struct value_cursor){ .file = choose_victim(v, limits) };
+		f = ledger_find(&v->ledger, c->cursor.file);
+	}
+	c->appended_bytes = v->appended_bytes;
+	out->more = f != NULL;
+	if (f == NULL)
+		return ERR_OK;
+	if (c->cursor.offset == f->now.size)
+		return v->files->ops->report(v->files, (struct value_place){ .file = f->number },
+		    "no row points to values that are counted as live");
+	return value_frames_read(v->files, &c->cursor, f->now.size, bytes, VALUE_WAIT, move_if_live, &s);
+}
+
+/* --- dropping files --- */
+
+/* Finds the retired file that the window will pass next, and adds up those that it keeps. */
+static const struct ledger_file *find_kept_by_window(const struct kv *kv, uint64_t *bytes)
+{
+	const struct values *v = &kv->values;
+	uint64_t base = window_extent(kv->window).base;
+	const struct ledger_file *first = NULL;
+
+	*bytes = 0;
+	for (size_t i = 0; i < v->ledger.count; i++) {
+		const struct ledger_file *f = &v->ledger.files[i];
+
+		if (!is_retired(v, f) || f->now.replaced <= base)
+			continue;
+		*bytes += f->now.size;
+		if (first == NULL || f->now.replaced < first->now.replaced)
+			first = f;
+	}
+	return first;
+}
+
+static void shorten_window(struct kv *kv, uint64_t retired_bytes_max)
+{
+	const struct ledger_file *f;
+	uint64_t bytes;
+
+	while ((f = find_kept_by_window(kv, &bytes)) != NULL && bytes > retired_bytes_max &&
+	       f->now.replaced <= kv->meta.revision)
+		window_drop_below(kv->window, f->now.replaced + 1);
+}
+
+static enum err drop_unneeded_files(struct kv *kv, struct collector_progress *out)
+{
+	struct values *v = &kv->values;
+	/* Values that later revisions have replaced are still needed. */
+	uint64_t passed = window_extent(kv->window).base;
+	enum err e = ERR_OK;
+
+	if (kv->scan != NULL && image_scan_revision(kv->scan) < passed)
+		passed = image_scan_revision(kv->scan);
+	for (size_t i = v->ledger.count; e == ERR_OK && i-- > 0;) {
+		struct ledger_file *f = &v->ledger.files[i];
+
+		if (!is_retired(v, f) || f->now.replaced > passed)
+			continue;
+		out->changed = true;
+		wire_put_u64(&kv->collector->dropped, f->number);
+		v->files->ops->forget(v->files, f->number);
+		e = ledger_remove(&v->ledger, v->table, f);
+	}
+	return e;
+}
+
+static void hand_out_removable(struct collector *c, struct buf *removable)
+{
+	buf_append(removable, bytes_of(c->dropped.data, c->committed_bytes));
+	buf_consume(&c->dropped, c->committed_bytes);
+	c->committed_bytes = 0;
+}
+
+enum err collector_step(struct kv *kv, const struct collector_limits *limits, struct buf *removable,
+    struct collector_progress *out)
+{
+	enum err e;
+
+	*out = (struct collector_progress){ 0 };
+	if (!kv->values.ledger.apart || kv->values.files == NULL)
+		return ERR_OK;
+	if (kv->collector == NULL)
+		kv->collector = xcalloc(1, sizeof(*kv->collector));
+	hand_out_removable(kv->collector, removable);
+	if ((e = empty_victim(kv, limits, out)) == ERR_OK) {
+		shorten_window(kv, limits->retired_bytes);
+		e = drop_unneeded_files(kv, out);
+	}
+	kv->unwritten |= out->changed;
+	out->waits = kv->collector->dropped.size > 0;
+	out->usage = measure_values(&kv->values);
+	return e;
+}

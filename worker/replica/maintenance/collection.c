@@ -1,0 +1,187 @@
+#include "worker/replica/maintenance/collection.h"
+
+#include <stdlib.h>
+
+#include "worker/kv/collector.h"
+#include "worker/kv/value_files.h"
+#include "worker/replica/base/work.h"
+#include "worker/replica/maintenance/maintenance.h"
+#include "worker/replica/maintenance/retention.h"
+#include "worker/replica/maintenance/space.h"
+#include "worker/replica/maintenance/write_behind.h"
+
+#define WINDOW_DISK_DEFAULT_BYTES ((uint64_t)1 << 30)
+/* Requests wait while a step runs, and steps without a pause would take a core from them. */
+#define STEP_BYTES ((size_t)64 * 1024)
+#define STEP_MS 1
+#define LOOK_MS 100 /* while entries are applied */
+#define WAIT_MS 1000 /* while the window or a scan keeps files */
+
+struct collection {
+	struct work step;
+	bool busy; /* the step is on the lane */
+	struct instant at; /* of the next step */
+	uint64_t index; /* the applied index that the loop saw last */
+	struct collector_limits limits;
+	/* Results of the step: */
+	struct collector_progress progress;
+	struct buf removable;
+	uint64_t row_bytes;
+	uint64_t misses; /* that are counted already */
+};
+
+struct removal_work {
+	struct work work;
+	struct table *table;
+	struct buf files; /* their numbers */
+};
+
+/* ---- on the maintenance lane ---- */
+
+static enum err run_value_removal(struct replica *r, struct work *work)
+{
+	struct removal_work *w = (struct removal_work *)work;
+	struct value_files *files = table_value_files(w->table);
+	/* Until the commit that has dropped them is durable, a crash could bring back rows that point into them. */
+	enum err e = table_flush(w->table);
+
+	(void)r;
+	for (struct reader numbers = reader_of(buf_bytes(&w->files)); e == ERR_OK && numbers.left > 0;)
+		e = files->ops->remove(files, wire_get_u64(&numbers));
+	return e;
+}
+
+static void free_value_removal(struct replica *r, struct work *work)
+{
+	buf_free(&((struct removal_work *)work)->files);
+	work_free(r, work);
+}
+
+static const struct work_kind removal_kind = { run_value_removal, NULL, free_value_removal, PART_STATE,
+	"the state" };
+
+/* ---- on the state lane ---- */
+
+static enum err run_collector_step(struct replica *r, struct work *w)
+{
+	struct collection *c = r->collection;
+	uint64_t before = kv_row_bytes(r->kv);
+	enum err e = collector_step(r->kv, &c->limits, &c->removable, &c->progress);
+
+	(void)w;
+	c->row_bytes = kv_row_bytes(r->kv) - before;
+	if (c->progress.changed)
+		write_behind_note_own(r, c->progress.moved_bytes);
+	retention_show(r);
+	return e;
+}
+
+/* ---- on the loop ---- */
+
+void collection_init(struct replica *r)
+{
+	r->collection = xcalloc(1, sizeof(*r->collection));
+	r->collection->at = r->now;
+	if (r->o.window_disk == 0)
+		r->o.window_disk = WINDOW_DISK_DEFAULT_BYTES;
+	if (r->o.collector_bytes == 0)
+		r->o.collector_bytes = STEP_BYTES;
+}
+
+void collection_fini(struct replica *r)
+{
+	buf_free(&r->collection->removable);
+	free(r->collection);
+}
+
+static void want_collector_step(struct replica *r, int64_t ms)
+{
+	r->collection->at = instant_least(r->collection->at, instant_add(r->now, span_ms(ms)));
+}
+
+/* r->table is the one that the step has seen, because the loop takes over the work of a lane in order. If it is replaced later,
+ * it is dropped on the same lane, after this work. */
+static void submit_value_removal(struct replica *r)
+{
+	struct removal_work *w = xcalloc(1, sizeof(*w));
+
+	w->table = r->table;
+	w->files = r->collection->removable;
+	r->collection->removable = (struct buf){ 0 };
+	work_submit(r->maintenance_lane, &removal_kind, &w->work);
+}
+
+static void show_values(struct replica *r)
+{
+	struct collection *c = r->collection;
+	const struct value_usage *u = &c->progress.usage;
+
+	metric_set(r->metrics->value_files_bytes, u->all);
+	metric_set(r->metrics->value_live_bytes, u->live);
+	metric_set(r->metrics->window_disk_bytes, u->retired);
+	metric_add(r->metrics->value_moved_bytes_total, c->progress.moved_bytes);
+	/* A state that has replaced another counts from zero. */
+	metric_add(
+	    r->metrics->value_misses_total, u->misses >= c->misses ? u->misses - c->misses : u->misses);
+	c->misses = u->misses;
+}
+
+static void take_collector_step(struct replica *r, struct work *w)
+{
+	struct collection *c = r->collection;
+	const struct collector_progress *p = &c->progress;
+
+	(void)w;
+	c->busy = false;
+	show_values(r);
+	if (c->removable.size > 0)
+		submit_value_removal(r);
+	if (p->changed) {
+		space_written(r, p->moved_bytes);
+		maintenance_note_applied(r, c->row_bytes);
+		maintenance_applied(r, false);
+	}
+	if (p->more || p->waits || p->usage.retired > 0)
+		want_collector_step(r, p->more ? STEP_MS : p->waits ? LOOK_MS : WAIT_MS);
+}
+
+static const struct work_kind collector_kind = { run_collector_step, take_collector_step, NULL, PART_STATE,
+	"the state" };
+
+/* A quarantined state is about to be replaced. */
+struct instant collection_deadline(const struct replica *r)
+{
+	if (r->collection->busy || r->quarantined != NULL || r->meta.level < FEATURE_LEVEL_VALUE_FILES ||
+	    table_value_files(r->table) == NULL)
+		return INSTANT_NEVER;
+	return r->collection->at;
+}
+
+/* Moved values may use the ballast, but not what a start needs. The other half is for the rows that point to them. */
+static struct collector_limits limit_collector(const struct replica *r)
+{
+	const struct space_view *s = space_of(r);
+	uint64_t space = s->seen.free + s->seen.held;
+
+	return (struct collector_limits){
+		.bytes = r->o.collector_bytes,
+		.retired_bytes = space_has_plenty(r) ? r->o.window_disk : 0,
+		.room = space > s->marks.spent ? (space - s->marks.spent) / 2 : 0,
+		.pressed = s->left != RAFT_SPACE_ENOUGH,
+	};
+}
+
+void collection_turn(struct replica *r)
+{
+	struct collection *c = r->collection;
+
+	if (c->index != r->meta.applied_index || space_of(r)->left != RAFT_SPACE_ENOUGH)
+		want_collector_step(r, LOOK_MS);
+	c->index = r->meta.applied_index;
+	if (!instant_passed(collection_deadline(r), r->now))
+		return;
+	c->limits = limit_collector(r);
+	c->at = INSTANT_NEVER;
+	c->busy = true;
+	work_submit(r->state_lane, &collector_kind, &c->step);
+}

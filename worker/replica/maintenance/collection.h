@@ -1,0 +1,17 @@
+#ifndef WORKER_REPLICA_MAINTENANCE_COLLECTION_H
+#define WORKER_REPLICA_MAINTENANCE_COLLECTION_H
+
+#include "worker/replica/base/context.h"
+
+/*
+ * Runs the collector of the value files (worker/kv/collector.h) in steps on the state lane, and removes the files that it has
+ * dropped on the maintenance lane. When disk space gets short, the window gives up the files that only it needs.
+ */
+void collection_init(struct replica *r);
+void collection_fini(struct replica *r);
+
+/* Call it once a turn. */
+void collection_turn(struct replica *r);
+struct instant collection_deadline(const struct replica *r);
+
+#endif

@@ -1,0 +1,347 @@
+#include "worker/store/value_dir.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/log.h"
+
+#define PREFIX "values."
+#define NAME_DIGITS 16
+/* Appends are collected up to this size. */
+#define UNWRITTEN_BYTES_MAX ((size_t)256 * 1024)
+/* A file is kept open in the slot of its number, modulo this. */
+#define OPEN_FILES 256
+
+struct open_value_file {
+	uint64_t number;
+	struct disk_file *file; /* NULL: the slot is free */
+};
+
+struct value_dir {
+	struct value_files files;
+	struct disk *disk;
+	char *path;
+	bool uses_reserve;
+	struct open_value_file last; /* the one that is appended to; it is in no slot */
+	uint32_t written; /* bytes of it */
+	struct buf unwritten; /* what follows them */
+	bool unsynced, unsynced_name;
+	struct open_value_file slots[OPEN_FILES];
+};
+
+static struct value_dir *value_dir_of(struct value_files *files)
+{
+	return (struct value_dir *)files;
+}
+
+static char *path_of_value_file(const struct value_dir *d, uint64_t number)
+{
+	return xasprintf("%s/" PREFIX "%016" PRIx64, d->path, number);
+}
+
+bool value_dir_owns(const char *name)
+{
+	return strncmp(name, PREFIX, strlen(PREFIX)) == 0 && strlen(name) == strlen(PREFIX) + NAME_DIGITS &&
+	       strspn(name + strlen(PREFIX), "0123456789abcdef") == NAME_DIGITS;
+}
+
+static enum err report_value_damage(struct value_files *files, struct value_place place, const char *reason)
+{
+	char *path = path_of_value_file(value_dir_of(files), place.file);
+
+	log_errorx(
+	    "the state is damaged file=%s offset=%" PRIu32 " reason=\"%s\"", path, place.offset, reason);
+	free(path);
+	return ERR_DAMAGED;
+}
+
+/* --- opening --- */
+
+static bool close_value_slots(struct value_dir *d)
+{
+	bool some = false;
+
+	for (size_t i = 0; i < OPEN_FILES; i++) {
+		some |= d->slots[i].file != NULL;
+		disk_close(&d->slots[i].file);
+	}
+	return some;
+}
+
+static enum err open_value_file(
+    struct value_dir *d, uint64_t number, enum disk_open how, struct open_value_file *out)
+{
+	char *path = path_of_value_file(d, number);
+	enum err e;
+
+	disk_close(&out->file);
+	out->number = number;
+	/* The process may be short of descriptors. */
+	do
+		e = d->uses_reserve ? disk_open(d->disk, path, how, &out->file)
+				    : d->disk->ops->open(d->disk, path, how, &out->file);
+	while (e != ERR_OK && e != ERR_NOT_FOUND && how == DISK_READ && close_value_slots(d));
+	free(path);
+	if (e == ERR_NOT_FOUND)
+		return report_value_damage(
+		    &d->files, (struct value_place){ .file = number }, "it is missing");
+	return e;
+}
+
+static bool is_last_value_file(const struct value_dir *d, uint64_t number)
+{
+	return d->last.file != NULL && d->last.number == number;
+}
+
+static enum err find_value_file(struct value_dir *d, uint64_t number, struct disk_file **out)
+{
+	struct open_value_file *f = is_last_value_file(d, number) ? &d->last : &d->slots[number % OPEN_FILES];
+	enum err e =
+	    f->file != NULL && f->number == number ? ERR_OK : open_value_file(d, number, DISK_READ, f);
+
+	*out = f->file;
+	return e;
+}
+
+static void forget_value_file(struct value_files *files, uint64_t number)
+{
+	struct value_dir *d = value_dir_of(files);
+
+	assert(!is_last_value_file(d, number));
+	if (d->slots[number % OPEN_FILES].number == number)
+		disk_close(&d->slots[number % OPEN_FILES].file);
+}
+
+/* The name need not go durably: the next start would remove it again. */
+static enum err remove_value_file(struct value_files *files, uint64_t number)
+{
+	const struct value_dir *d = value_dir_of(files);
+	char *path = path_of_value_file(d, number);
+	enum err e = disk_unlink(d->disk, path);
+
+	free(path);
+	return e == ERR_NOT_FOUND ? ERR_OK : e;
+}
+
+/* --- writing --- */
+
+static enum err write_unwritten_values(struct value_dir *d)
+{
+	struct bytes bytes = buf_bytes(&d->unwritten);
+	enum err e;
+
+	if (bytes.size == 0)
+		return ERR_OK;
+	e = d->uses_reserve ? disk_write(d->last.file, d->written, bytes)
+			    : d->disk->ops->write(d->last.file, d->written, bytes);
+	if (e != ERR_OK)
+		return e;
+	d->written += (uint32_t)bytes.size;
+	d->unsynced = true;
+	buf_clear(&d->unwritten);
+	return ERR_OK;
+}
+
+static enum err sync_value_files(struct value_files *files)
+{
+	struct value_dir *d = value_dir_of(files);
+	enum err e;
+
+	if ((e = write_unwritten_values(d)) != ERR_OK ||
+	    (d->unsynced && (e = disk_sync(d->last.file)) != ERR_OK) ||
+	    (d->unsynced_name && (e = disk_sync_dir(d->disk, d->path)) != ERR_OK))
+		return e;
+	d->unsynced = d->unsynced_name = false;
+	return ERR_OK;
+}
+
+/* Only the last file has bytes that are not synced. */
+static enum err switch_last_value_file(struct value_dir *d, uint64_t number, uint32_t size)
+{
+	enum err e = sync_value_files(&d->files);
+
+	if (e != ERR_OK)
+		return e;
+	d->written = size;
+	d->unsynced_name = size == 0;
+	return open_value_file(d, number, size == 0 ? DISK_CREATE : DISK_WRITE, &d->last);
+}
+
+static enum err append_value_bytes(
+    struct value_files *files, uint64_t number, uint32_t offset, struct bytes from)
+{
+	struct value_dir *d = value_dir_of(files);
+	uint32_t before;
+	enum err e;
+
+	if (!is_last_value_file(d, number) && (e = switch_last_value_file(d, number, offset)) != ERR_OK)
+		return e;
+	assert(offset == d->written + d->unwritten.size);
+	buf_append(&d->unwritten, from);
+	if (d->unwritten.size < UNWRITTEN_BYTES_MAX)
+		return ERR_OK;
+	before = d->written;
+	/* Requests wait for the next sync, so it must find little to do. */
+	if ((e = write_unwritten_values(d)) == ERR_OK)
+		disk_write_out(d->last.file, before, d->written - before);
+	return e;
+}
+
+/* --- reading --- */
+
+/* Copies the end of a place that is not written yet, and shortens the place by that. False: it ends behind the file. */
+static bool take_unwritten_part(const struct value_dir *d, struct value_place *p, uint8_t *to)
+{
+	uint64_t end = (uint64_t)p->offset + p->size;
+	uint32_t from = p->offset > d->written ? p->offset : d->written;
+
+	if (!is_last_value_file(d, p->file) || end <= from)
+		return true;
+	if (end > d->written + d->unwritten.size)
+		return false;
+	p->size = from - p->offset;
+	memcpy(to + p->size, d->unwritten.data + (from - d->written), (size_t)(end - from));
+	return true;
+}
+
+static enum err read_value_bytes(
+    struct value_files *files, struct value_place p, enum value_access access, uint8_t *to)
+{
+	struct value_dir *d = value_dir_of(files);
+	struct disk_file *f;
+	size_t got = 0;
+	enum err e;
+
+	if (!take_unwritten_part(d, &p, to))
+		return report_value_damage(files, p, "it ends before this value");
+	if (p.size == 0)
+		return ERR_OK;
+	if ((e = find_value_file(d, p.file, &f)) != ERR_OK)
+		return e;
+	if (access == VALUE_IF_CACHED && disk_read_cached(f, p.offset, to, p.size))
+		return ERR_OK;
+	if (access == VALUE_IF_CACHED) {
+		disk_announce(f, p.offset, p.size);
+		return ERR_BUSY;
+	}
+	e = (access == VALUE_FROM_DEVICE ? disk_read_device : disk_read)(f, p.offset, to, p.size, &got);
+	return e != ERR_OK || got == p.size ? e : report_value_damage(files, p, "it ends before this value");
+}
+
+static void announce_value_bytes(struct value_files *files, struct value_place p)
+{
+	struct disk_file *f;
+
+	/* The read that follows meets the same error. */
+	if (find_value_file(value_dir_of(files), p.file, &f) == ERR_OK)
+		disk_announce(f, p.offset, p.size);
+}
+
+/* --- recovery --- */
+
+/* The cached pages of these files can be believed, unlike the other files of a state (docs/decisions/0041): a commit counts
+ * only bytes whose sync has succeeded. */
+static enum err cut_value_file(struct value_dir *d, struct value_place whole)
+{
+	struct open_value_file f = { 0 };
+	uint64_t size;
+	enum err e;
+
+	if ((e = open_value_file(d, whole.file, DISK_WRITE, &f)) != ERR_OK ||
+	    (e = disk_size(f.file, &size)) != ERR_OK)
+		goto out;
+	if (size < whole.size) {
+		whole.offset = (uint32_t)size;
+		e = report_value_damage(&d->files, whole, "it ends here, and was longer");
+	} else if (size > whole.size && (e = disk_resize(f.file, whole.size)) == ERR_OK &&
+		   disk_sync(f.file) != ERR_OK) {
+		/* The first sync may report a write of an earlier process, to the part that is cut now. */
+		e = disk_sync(f.file);
+	}
+out:
+	disk_close(&f.file);
+	return e;
+}
+
+struct value_sweep {
+	struct value_dir *dir;
+	const struct value_place *kept;
+	size_t count;
+	bool removed;
+	enum err error;
+};
+
+static int compare_kept_file(const void *number, const void *place)
+{
+	uint64_t a = *(const uint64_t *)number, b = ((const struct value_place *)place)->file;
+
+	return (a > b) - (a < b);
+}
+
+static void remove_unless_kept(void *arg, const char *name)
+{
+	struct value_sweep *s = arg;
+	uint64_t number;
+
+	if (s->error != ERR_OK || !value_dir_owns(name))
+		return;
+	number = strtoull(name + strlen(PREFIX), NULL, 16);
+	if (bsearch(&number, s->kept, s->count, sizeof(*s->kept), compare_kept_file) != NULL)
+		return;
+	s->removed = true;
+	s->error = remove_value_file(&s->dir->files, number);
+}
+
+static enum err recover_value_dir(struct value_files *files, const struct value_place *kept, size_t count)
+{
+	struct value_sweep s = { value_dir_of(files), kept, count, false, ERR_OK };
+	enum err e = ERR_OK;
+
+	for (size_t i = 0; e == ERR_OK && i < count; i++)
+		e = cut_value_file(s.dir, kept[i]);
+	if (e != ERR_OK || (e = disk_list(s.dir->disk, s.dir->path, remove_unless_kept, &s)) != ERR_OK)
+		return e;
+	/* The number of a file that no commit knew is used again. */
+	return s.error == ERR_OK && s.removed ? disk_sync_dir(s.dir->disk, s.dir->path) : s.error;
+}
+
+static const struct value_files_ops value_dir_ops = {
+	.recover = recover_value_dir,
+	.append = append_value_bytes,
+	.sync = sync_value_files,
+	.read = read_value_bytes,
+	.announce = announce_value_bytes,
+	.report = report_value_damage,
+	.forget = forget_value_file,
+	.remove = remove_value_file,
+};
+
+struct value_files *value_dir_new(const struct value_dir_options *o)
+{
+	struct value_dir *d = xcalloc(1, sizeof(*d));
+
+	d->files = (struct value_files){ &value_dir_ops, o->value_bytes_least, o->file_bytes };
+	d->disk = o->disk;
+	d->path = xstrdup(o->path);
+	return &d->files;
+}
+
+void value_dir_use_reserve(struct value_files *files)
+{
+	value_dir_of(files)->uses_reserve = true;
+}
+
+void value_dir_free(struct value_files *files)
+{
+	struct value_dir *d = value_dir_of(files);
+
+	if (d == NULL)
+		return;
+	close_value_slots(d);
+	disk_close(&d->last.file);
+	buf_free(&d->unwritten);
+	free(d->path);
+	free(d);
+}

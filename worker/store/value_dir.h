@@ -1,0 +1,26 @@
+#ifndef WORKER_STORE_VALUE_DIR_H
+#define WORKER_STORE_VALUE_DIR_H
+
+#include "common/disk.h"
+#include "worker/kv/value_files.h"
+
+/* Value files in a directory of a disk. Each is named "values." and its number, as 16 hexadecimal digits. */
+
+/* Is this the name of a value file? */
+bool value_dir_owns(const char *name);
+
+struct value_dir_options {
+	struct disk *disk; /* borrowed */
+	const char *path; /* of the directory, which must exist; copied */
+	size_t value_bytes_least; /* these two as in struct value_files */
+	uint32_t file_bytes;
+};
+
+/* Does not use the disk yet. */
+struct value_files *value_dir_new(const struct value_dir_options *o);
+/* From now on appends may use the space that is reserved for a full disk. Until then they fail with ERR_NO_SPACE. */
+void value_dir_use_reserve(struct value_files *files);
+/* What was not synced may be lost. Accepts NULL. */
+void value_dir_free(struct value_files *files);
+
+#endif
