@@ -157,7 +157,7 @@ bool text_put_json(struct buf *to, struct bytes text)
 			put_json_escape(to, (uint8_t)c);
 			from = ++at;
 		} else if (c < 0x7f) {
-			at++;
+			at += text_literal_bytes(bytes_of(text.data + at, text.size - at));
 		} else if ((size = unicode_read(bytes_of(text.data + at, text.size - at), &c)) == 0) {
 			to->size = before;
 			return false;

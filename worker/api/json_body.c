@@ -6,6 +6,7 @@
 #include "common/encoding.h"
 #include "common/escape.h"
 #include "worker/api/json_extent.h"
+#include "worker/api/json_load.h"
 
 /* No route takes more than the largest batch. Each of its steps has 3 objects and 4 other values. */
 #define VALUES_MAX 80000
@@ -96,8 +97,7 @@ enum err json_body(struct bytes body, size_t flags, struct operation *op, json_t
 	if (!encoding_read_document(body, &converted, &text, &op->why)) {
 		e = refuse_encoding(op);
 	} else if ((e = check_extent(op, text)) == ERR_OK) {
-		*out = json_loadb(text.size > 0 ? (const char *)text.data : "", text.size,
-		    JSON_REJECT_DUPLICATES | flags, &error);
+		*out = json_load_text(text, flags, &error);
 		if (*out == NULL)
 			e = refuse_json(op, text, &error);
 	}

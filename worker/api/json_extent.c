@@ -1,10 +1,13 @@
 #include "worker/api/json_extent.h"
 
-/* Returns the offset of the quotation mark that closes the string which opens at `at`, or one beyond the text. */
-static size_t find_string_end(struct bytes text, size_t at)
+#include "common/text.h"
+
+size_t json_string_end(struct bytes text, size_t at)
 {
-	for (at++; at < text.size && text.data[at] != '"'; at++)
-		at += text.data[at] == '\\';
+	while (at < text.size &&
+	       (at += text_literal_bytes(bytes_of(text.data + at, text.size - at))) < text.size &&
+	       text.data[at] != '"')
+		at += text.data[at] == '\\' ? 2 : 1;
 	return at;
 }
 
@@ -26,7 +29,7 @@ struct json_extent json_extent_of(struct bytes text)
 			x.values += value_is_due;
 		value_is_due = c == ',' || c == '[' || c == '{';
 		if (c == '"') {
-			at = find_string_end(text, at);
+			at = json_string_end(text, at + 1);
 		} else if (c == '[' || c == '{') {
 			x.containers++;
 			if (++depth > x.depth)

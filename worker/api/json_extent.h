@@ -14,5 +14,8 @@ struct json_extent {
 };
 
 struct json_extent json_extent_of(struct bytes text);
+/* Returns the offset of the quotation mark that closes a string, or one that is beyond the text. `at` is in the string, and not
+ * within an escape. */
+size_t json_string_end(struct bytes text, size_t at);
 
 #endif
