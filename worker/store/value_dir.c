@@ -82,7 +82,7 @@ static enum err open_value_file(
 	do
 		e = d->uses_reserve ? disk_open(d->disk, path, how, &out->file)
 				    : d->disk->ops->open(d->disk, path, how, &out->file);
-	while (e != ERR_OK && e != ERR_NOT_FOUND && how == DISK_READ && close_value_slots(d));
+	while (e != ERR_OK && e != ERR_NOT_FOUND && e != ERR_NO_SPACE && close_value_slots(d));
 	free(path);
 	if (e == ERR_NOT_FOUND)
 		return report_value_damage(
@@ -164,6 +164,14 @@ static enum err switch_last_value_file(struct value_dir *d, uint64_t number, uin
 
 	if (e != ERR_OK)
 		return e;
+	/* The full file stays open, so that no read needs a further descriptor. */
+	if (d->last.file != NULL) {
+		disk_close(&d->slots[d->last.number % OPEN_FILES].file);
+		d->slots[d->last.number % OPEN_FILES] = d->last;
+		d->last.file = NULL;
+	}
+	if (d->slots[number % OPEN_FILES].number == number)
+		disk_close(&d->slots[number % OPEN_FILES].file);
 	d->written = size;
 	d->unsynced_name = size == 0;
 	return open_value_file(d, number, size == 0 ? DISK_CREATE : DISK_WRITE, &d->last);
@@ -218,6 +226,9 @@ static enum err read_value_bytes(
 		return report_value_damage(files, p, "it ends before this value");
 	if (p.size == 0)
 		return ERR_OK;
+	/* The scrub must find the file by its name, as the next start will. */
+	if (access == VALUE_FROM_DEVICE && p.offset == 0 && !is_last_value_file(d, p.file))
+		forget_value_file(files, p.file);
 	if ((e = find_value_file(d, p.file, &f)) != ERR_OK)
 		return e;
 	if (access == VALUE_IF_CACHED && disk_read_cached(f, p.offset, to, p.size))
@@ -245,23 +256,22 @@ static void announce_value_bytes(struct value_files *files, struct value_place p
  * only bytes whose sync has succeeded. */
 static enum err cut_value_file(struct value_dir *d, struct value_place whole)
 {
-	struct open_value_file f = { 0 };
+	/* It stays open, so that no read needs a further descriptor. */
+	struct open_value_file *f = &d->slots[whole.file % OPEN_FILES];
 	uint64_t size;
 	enum err e;
 
-	if ((e = open_value_file(d, whole.file, DISK_WRITE, &f)) != ERR_OK ||
-	    (e = disk_size(f.file, &size)) != ERR_OK)
-		goto out;
+	if ((e = open_value_file(d, whole.file, DISK_WRITE, f)) != ERR_OK ||
+	    (e = disk_size(f->file, &size)) != ERR_OK)
+		return e;
 	if (size < whole.size) {
 		whole.offset = (uint32_t)size;
 		e = report_value_damage(&d->files, whole, "it ends here, and was longer");
-	} else if (size > whole.size && (e = disk_resize(f.file, whole.size)) == ERR_OK &&
-		   disk_sync(f.file) != ERR_OK) {
+	} else if (size > whole.size && (e = disk_resize(f->file, whole.size)) == ERR_OK &&
+		   disk_sync(f->file) != ERR_OK) {
 		/* The first sync may report a write of an earlier process, to the part that is cut now. */
-		e = disk_sync(f.file);
+		e = disk_sync(f->file);
 	}
-out:
-	disk_close(&f.file);
 	return e;
 }
 
