@@ -1,0 +1,103 @@
+"""A value file that is damaged, short or missing: nothing wrong is served, a cluster repairs itself, a single node ends."""
+
+import contextlib
+import os
+import pathlib
+import re
+
+import pytest
+import requests
+
+from nodes import PATIENCE, wait_until
+from overwrites import SMALL_FILES, Overwrites
+from repair_test import DAMAGED, flip, is_back, remove_what_is_aside, truncate
+from under_load import leader_of, wait_equal
+
+
+def swap_halves(path):
+    """Every value is still sound, but lies in the place of another."""
+    content = pathlib.Path(path).read_bytes()
+    middle = content.index(b"v/0", len(content) // 2) - content.index(b"v/0")
+    with open(path, "r+b") as f:
+        f.write(content[middle:] + content[:middle])
+
+
+HARMS = [flip, truncate, os.unlink]
+
+
+def filled(node):
+    """Each value in the files is live, and all have one size."""
+    return Overwrites(node, sizes=[1000])
+
+
+def read_until_it_is_found(node, writer):
+    for k in writer.at(writer.last):
+        with contextlib.suppress(requests.RequestException):
+            answer = requests.get(f"{node.url}/v1/kv/{k.key}?level=stale&timeout=1s", timeout=PATIENCE)
+            assert answer.status_code >= 500 or answer.text == k.value
+        if "the state is damaged" in node.log():
+            return
+
+
+def expect_named(node, path):
+    node.wait_log(rf"the state is damaged file=state\.\d+/{re.escape(os.path.basename(path))} offset=\d+")
+
+
+@pytest.mark.parametrize("harm", HARMS)
+def test_a_single_node_finds_it_unasked_after_a_start_and_goes_on_when_it_is_mended(nodes, harm):
+    node = nodes.node(**SMALL_FILES).start()
+    writer = filled(node)
+    assert node.stop() == 0
+    whole = {path: pathlib.Path(path).read_bytes() for path in node.value_files()}
+    bad = list(whole)[1]
+    harm(bad)
+    assert node.launch().wait_exit() == DAMAGED
+    expect_named(node, bad)
+    pathlib.Path(bad).write_bytes(whole[bad])
+    assert whole == {path: pathlib.Path(path).read_bytes() for path in node.value_files()}
+    writer.expect(node.start(), writer.last)
+
+
+@pytest.mark.parametrize("harm", [flip, truncate, swap_halves])
+def test_a_read_finds_it_and_gets_nothing_wrong(nodes, harm):
+    node = nodes.node(state_scrub="0s", **SMALL_FILES).start()
+    writer = filled(node)
+    assert node.stop() == 0  # so all values are written
+    bad = node.start().value_files()[1]
+    harm(bad)
+    read_until_it_is_found(node, writer)
+    assert node.wait_exit() == DAMAGED
+    expect_named(node, bad)
+
+
+@pytest.mark.parametrize("harm", HARMS)
+def test_the_scrub_of_a_running_node_finds_it(nodes, harm):
+    node = nodes.node(state_scrub="100ms", **SMALL_FILES).start()
+    writer = filled(node)
+    writer.expect(node, writer.last)  # so the node has every file open
+    bad = node.value_files()[1]
+    harm(bad)
+    assert node.wait_exit() == DAMAGED
+    expect_named(node, bad)
+
+
+def test_a_cluster_repairs_a_stopped_follower_and_a_running_leader(nodes):
+    cluster = nodes.cluster(3, **SMALL_FILES)
+    writer = filled(cluster[0])
+    for harm, running in [*((harm, False) for harm in HARMS), (swap_halves, True)]:
+        wait_equal(cluster)
+        leader = leader_of(cluster)
+        node = leader if running else next(n for n in cluster if n is not leader)
+        assert running or node.stop() == 0
+        bad = node.value_files()[1]
+        node.seen = os.path.getsize(node.log_path)
+        harm(bad)
+        if not running:
+            node.launch()
+        read_until_it_is_found(node, writer)
+        expect_named(node, bad)
+        node.wait_log("the state is set aside")
+        wait_until(lambda: is_back(node), f"{node.id} to be back")
+        wait_equal(cluster)
+        writer.expect(node, writer.last, level="stale")
+        remove_what_is_aside(node)
