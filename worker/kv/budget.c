@@ -12,6 +12,8 @@ enum err budget_check_view(struct budget *b, const struct kv *kv)
 
 	if (b->visits + hidden > kv->limits->txn_visits)
 		return budget_exceed(b, BOUND_VISITS);
+	if (kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES && kv->view.recounted > KV_TXN_RECOUNTS_MAX)
+		return budget_exceed(b, BOUND_VISITS);
 	if (kv->view.scanned_bytes > kv->limits->txn_visit_bytes)
 		return budget_exceed(b, BOUND_VISIT_BYTES);
 	/* A page and its count must be possible in a window of any size. Each undoes a change at most once. */

@@ -133,7 +133,7 @@ enum kv_step_flag {
 enum kv_bound {
 	BOUND_UNSAID = 0, /* from an earlier version */
 	BOUND_RESULT = 1, /* KV_RESULT_BYTES_MAX */
-	BOUND_VISITS = 2, /* KV_TXN_VISITS_MAX */
+	BOUND_VISITS = 2, /* KV_TXN_VISITS_MAX, or KV_TXN_RECOUNTS_MAX */
 	BOUND_DELETE_KEYS = 3, /* kv_limits.delete_keys */
 	BOUND_DELETE_BYTES = 4, /* KV_SMALL_DELETE_BYTES_MAX */
 	BOUND_VISIT_BYTES = 5, /* KV_TXN_VISIT_BYTES_MAX */
@@ -201,6 +201,8 @@ bool kv_record_get(struct reader *r, struct kv_record *m);
 #define KV_TXN_VISIT_BYTES_MAX (256 * 1024 * 1024)
 /* The changes that the steps of one read may undo together, in addition to two passes over the whole window. */
 #define KV_TXN_UNDOS_MAX 4000000
+/* Each count passes the earlier changes of its operation. From FEATURE_LEVEL_LARGE_DELETES on, all together may pass this many. */
+#define KV_TXN_RECOUNTS_MAX 32000000
 #define KV_CONTENT_TYPE_BYTES_MAX 1024
 #define KV_RESULT_BYTES_MAX (4 * 1024 * 1024)
 #define KV_TOKEN_BYTES_MAX 256

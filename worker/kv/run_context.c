@@ -7,7 +7,7 @@
 struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *result)
 {
 	view_present(&kv->view, entry->changes);
-	kv->view.scanned_bytes = kv->view.undos = kv->view.hidden = 0;
+	kv->view.scanned_bytes = kv->view.undos = kv->view.hidden = kv->view.recounted = 0;
 	return (struct run){
 		.kv = kv,
 		.limits = kv->limits,

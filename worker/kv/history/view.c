@@ -144,9 +144,11 @@ enum err view_count(struct view *v, enum kv_table table, struct range range, uin
 {
 	enum err e = table_count(v->table, table, range.from, range.to, count);
 
-	if (e == ERR_OK && v->revision != 0)
+	if (e == ERR_OK && v->revision != 0) {
 		*count -= (uint64_t)window_growth(v->window, v->revision, range, &v->undos);
-	else if (e == ERR_OK && v->changes != NULL)
+	} else if (e == ERR_OK && v->changes != NULL) {
 		*count += (uint64_t)changes_growth(v->changes, table, range);
+		v->recounted += kv_changes_count(v->changes);
+	}
 	return e;
 }

@@ -16,6 +16,7 @@ struct view {
 	/* What the view has cost; the caller resets these. */
 	uint64_t scanned_bytes, undos;
 	uint64_t hidden; /* keys that scans have passed, because the changes delete them */
+	uint64_t recounted; /* changes that counts have passed; each count passes all of them */
 	struct buf record, extra, room; /* kept to reuse their memory */
 };
 
