@@ -43,7 +43,8 @@ struct fake_disk {
 	size_t change_count;
 	uint64_t calls, die_at;
 	size_t die_bytes;
-	bool dead, sync_fails;
+	bool dead, sync_fails, cold;
+	struct buf *trace;
 	uint64_t free;
 };
 
@@ -203,7 +204,7 @@ static void fake_close(struct disk_file *f)
 	free(f);
 }
 
-static enum err fake_read(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+static enum err read_seen(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
 {
 	struct inode *n = inode_of(f);
 
@@ -215,6 +216,47 @@ static enum err fake_read(struct disk_file *f, uint64_t offset, void *to, size_t
 	*got = n->seen.size - offset < size ? n->seen.size - (size_t)offset : size;
 	memcpy(to, n->seen.data + offset, *got);
 	return ERR_OK;
+}
+
+static void trace(struct disk_file *f, const char *letter)
+{
+	if (of(f->disk)->trace != NULL)
+		buf_append_text(of(f->disk)->trace, letter);
+}
+
+static enum err fake_read(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+{
+	trace(f, "r");
+	return read_seen(f, offset, to, size, got);
+}
+
+static bool fake_read_cached(struct disk_file *f, uint64_t offset, void *to, size_t size)
+{
+	size_t got;
+
+	if (of(f->disk)->cold)
+		return false;
+	trace(f, "c");
+	return read_seen(f, offset, to, size, &got) == ERR_OK && got == size;
+}
+
+static enum err fake_read_device(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+{
+	const struct inode *n = inode_of(f);
+	enum err e = read_seen(f, offset, to, size, got);
+
+	trace(f, "d");
+	for (size_t i = 0, at = (size_t)offset; i < *got; i++, at++)
+		if (n->sectors.data[at / SECTOR] == LOST)
+			((uint8_t *)to)[i] = at < n->held.size ? n->held.data[at] : 0;
+	return e;
+}
+
+static void fake_announce(struct disk_file *f, uint64_t offset, size_t size)
+{
+	(void)offset;
+	(void)size;
+	trace(f, "a");
 }
 
 static void grow(struct inode *n, uint64_t size)
@@ -396,6 +438,7 @@ static enum err fake_list(
     struct disk *d, const char *path, void (*visit)(void *arg, const char *name), void *arg)
 {
 	struct fake_disk *f = of(d);
+	struct names listed = { 0 }; /* a copy, because a visitor may remove its name */
 
 	if (f->dead)
 		return ERR_IO;
@@ -403,7 +446,10 @@ static enum err fake_list(
 		return ERR_NOT_FOUND;
 	for (size_t i = 0; i < f->seen.count; i++)
 		if (lies_in(f->seen.data[i].path, path))
-			visit(arg, f->seen.data[i].path + (path[0] ? strlen(path) + 1 : 0));
+			put(&listed, f->seen.data[i].path + (path[0] ? strlen(path) + 1 : 0), NULL);
+	for (size_t i = 0; i < listed.count; i++)
+		visit(arg, listed.data[i].path);
+	names_clear(&listed);
 	return ERR_OK;
 }
 
@@ -422,6 +468,9 @@ static const struct disk_ops fake_ops = {
 	.sync_dir = fake_sync_dir,
 	.list = fake_list,
 	.space = fake_space,
+	.read_cached = fake_read_cached,
+	.read_device = fake_read_device,
+	.announce = fake_announce,
 };
 
 /* --- for the test --- */
@@ -489,6 +538,16 @@ bool fake_disk_dead(const struct fake_disk *f)
 void fake_disk_fail_sync(struct fake_disk *f)
 {
 	f->sync_fails = true;
+}
+
+void fake_disk_set_cold(struct fake_disk *f, bool cold)
+{
+	f->cold = cold;
+}
+
+void fake_disk_trace(struct fake_disk *f, struct buf *letters)
+{
+	f->trace = letters;
 }
 
 void fake_disk_after_kill(struct fake_disk *f)

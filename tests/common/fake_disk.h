@@ -29,6 +29,11 @@ void fake_disk_fail_sync(struct fake_disk *f);
 void fake_disk_set_free(struct fake_disk *f, uint64_t bytes);
 uint64_t fake_disk_free_bytes(const struct fake_disk *f);
 
+/* While it is cold, disk_read_cached() finds nothing. */
+void fake_disk_set_cold(struct fake_disk *f, bool cold);
+/* From now on each read appends a letter: r(ead), c(ached, if it is), d(evice) or a(nnounce). NULL ends that. */
+void fake_disk_trace(struct fake_disk *f, struct buf *letters);
+
 /* The process has died, but the machine has not. */
 void fake_disk_after_kill(struct fake_disk *f);
 /* The power has failed. Each unsynced sector and file size survives with a chance of `permille`. Of the unsynced

@@ -266,6 +266,60 @@ static void a_read_is_short_only_at_the_end(void **state)
 	disk_close(&f);
 }
 
+#define PATTERN_BYTES 10000 /* more than two blocks, and not a whole number of them */
+
+static struct disk_file *make_pattern(struct disk *d, uint8_t pattern[PATTERN_BYTES])
+{
+	struct disk_file *f;
+
+	for (size_t i = 0; i < PATTERN_BYTES; i++)
+		pattern[i] = (uint8_t)(i % 251);
+	assert_int_equal(disk_open(d, "a", DISK_CREATE, &f), ERR_OK);
+	assert_int_equal(disk_write(f, 0, bytes_of(pattern, PATTERN_BYTES)), ERR_OK);
+	disk_write_out(f, 0, PATTERN_BYTES);
+	assert_int_equal(disk_sync(f), ERR_OK);
+	return f;
+}
+
+static void a_read_of_the_device_takes_any_place_and_leaves_the_file_usable(void **state)
+{
+	static const size_t edges[] = { 0, 1, 4095, 4096, 4097, 8192, 9999, 10000, 10001, 20000 };
+	static uint8_t pattern[PATTERN_BYTES], read[20001];
+	struct disk_file *f = make_pattern(disk_of(state), pattern);
+	size_t got;
+
+	for (size_t i = 0; i < 100; i++) {
+		size_t offset = edges[i / 10], size = edges[i % 10];
+		size_t left = offset < PATTERN_BYTES ? PATTERN_BYTES - offset : 0;
+
+		memset(read, 0xff, sizeof(read));
+		assert_int_equal(disk_read_device(f, offset, read, size, &got), ERR_OK);
+		assert_int_equal(got, size < left ? size : left);
+		assert_true(got == 0 || memcmp(read, pattern + offset, got) == 0);
+		assert_int_equal(read[got], 0xff);
+	}
+	assert_int_equal(disk_write(f, PATTERN_BYTES, bytes_text("end")), ERR_OK);
+	assert_int_equal(disk_read_device(f, PATTERN_BYTES, read, 9, &got), ERR_OK);
+	assert_true(bytes_equal(bytes_of(read, got), bytes_text("end")));
+	disk_close(&f);
+}
+
+/* Whether a page is cached is up to the kernel. */
+static void a_cached_read_gives_all_or_says_no(void **state)
+{
+	static uint8_t pattern[PATTERN_BYTES], read[PATTERN_BYTES];
+	struct disk_file *f = make_pattern(disk_of(state), pattern);
+
+	assert_true(disk_read_cached(f, 100, read, 9000));
+	assert_memory_equal(read, pattern + 100, 9000);
+	assert_false(disk_read_cached(f, PATTERN_BYTES - 1, read, 2));
+	assert_int_equal(disk_drop_cache(f), ERR_OK);
+	disk_announce(f, 0, 4096);
+	assert_true(
+	    !disk_read_cached(f, 0, read, PATTERN_BYTES) || memcmp(read, pattern, PATTERN_BYTES) == 0);
+	disk_close(&f);
+}
+
 static void a_rename_replaces(void **state)
 {
 	struct disk *d = disk_of(state);
@@ -439,6 +493,8 @@ int main(void)
 		POSIX_TEST(a_file_is_for_its_owner_only),
 		POSIX_TEST(a_write_beyond_the_end_leaves_zeros),
 		POSIX_TEST(a_read_is_short_only_at_the_end),
+		POSIX_TEST(a_read_of_the_device_takes_any_place_and_leaves_the_file_usable),
+		POSIX_TEST(a_cached_read_gives_all_or_says_no),
 		POSIX_TEST(a_rename_replaces),
 		POSIX_TEST(unlink_says_when_there_is_nothing),
 		POSIX_TEST(a_directory_may_be_there_already),

@@ -1,4 +1,8 @@
-/* links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c common/random.c tests/common/mem_table.c tests/common/kv_drive.c tests/common/kv_random.c -lxxhash */
+/*
+ * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c common/random.c tests/common/mem_table.c
+ *	tests/common/kv_drive.c tests/common/kv_random.c worker/store/value_dir.c tests/common/kv_apart.c
+ *	tests/common/fake_disk.c tests/unit/kept_log.c common/disk.c common/err.c -lxxhash
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -7,7 +11,7 @@
 /* cmocka wants these before it. */
 #include <cmocka.h>
 
-#include "tests/common/kv_drive.h"
+#include "tests/common/kv_apart.h"
 #include "tests/common/kv_random.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/history/window.h"
@@ -299,41 +303,63 @@ static uint64_t write_both(struct drive *d, uint64_t revision, struct bytes txn,
 	return revision + has_changed;
 }
 
-static void random_transactions_and_reads_of_the_past_match_the_model(void **state)
+/* `apart`: NULL, or the owner of `d`, whose collector then works in between. */
+static void match_model_with_its_past(struct drive *d, struct apart *apart, int rounds)
 {
 	struct random r = { 5 };
 	struct buf txn = { 0 }, want = { 0 };
 	uint64_t revision = 1;
-	struct drive d;
 
-	(void)state;
 	model_start();
-	drive_start(&d, mem_table_new());
-	drive_raise(&d, FEATURE_LEVEL_REVISIONS);
-	window_set_limit(kv_window(d.kv), UINT64_MAX);
-	for (int i = 0; i < 40000; i++) {
+	window_set_limit(kv_window(d->kv), UINT64_MAX);
+	for (int i = 0; i < rounds; i++) {
 		compared = memcpy(past[revision % KV_RANDOM_PAST], model, sizeof(model));
 		buf_clear(&txn);
 		buf_clear(&want);
-		buf_clear(&d.out);
+		buf_clear(&d->out);
 		kv_random_txn(&r, revision, i % 2 == 0, &txn);
 		if (i % 2 == 0) {
-			revision = write_both(&d, revision, buf_bytes(&txn), &want);
+			revision = write_both(d, revision, buf_bytes(&txn), &want);
 		} else {
 			model_txn(buf_bytes(&txn), revision, &want);
-			assert_int_equal(kv_read(d.kv, CALLER_NODE, buf_bytes(&txn), &d.out), ERR_OK);
+			assert_int_equal(kv_read(d->kv, CALLER_NODE, buf_bytes(&txn), &d->out), ERR_OK);
 		}
-		assert_true(bytes_equal(buf_bytes(&d.out), buf_bytes(&want)));
+		assert_true(bytes_equal(buf_bytes(&d->out), buf_bytes(&want)));
 		if (revision > KV_RANDOM_PAST)
-			window_drop_below(kv_window(d.kv), revision - KV_RANDOM_PAST + 2);
+			window_drop_below(kv_window(d->kv), revision - KV_RANDOM_PAST + 2);
+		if (apart != NULL && i % 50 == 0)
+			apart_collect(apart, APART_ROOMY);
 	}
-	assert_in_range(revision, 5000, 15000);
-	expect_model(&d);
-	drive_check_hash(&d);
-	drive_stop(&d);
-	mem_table_free(d.table);
+	assert_in_range(revision, rounds / 8, rounds / 8 * 3);
+	expect_model(d);
+	drive_check_hash(d);
 	buf_free(&txn);
 	buf_free(&want);
+}
+
+static void random_transactions_and_reads_of_the_past_match_the_model(void **state)
+{
+	struct drive d;
+
+	(void)state;
+	drive_start(&d, mem_table_new());
+	drive_raise(&d, FEATURE_LEVEL_REVISIONS);
+	match_model_with_its_past(&d, NULL, 40000);
+	drive_stop(&d);
+	mem_table_free(d.table);
+}
+
+static void they_match_it_with_value_files_too(void **state)
+{
+	struct apart a;
+
+	(void)state;
+	apart_start(&a, 1, 5000);
+	match_model_with_its_past(&a.d, &a, 10000);
+	assert_true(kv_values_floor(a.d.kv) > 1000);
+	apart_collect(&a, APART_ROOMY);
+	apart_check(&a);
+	apart_stop(&a);
 }
 
 static void apply_anything(struct drive *d, struct bytes bytes)
@@ -383,6 +409,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(random_commands_do_what_the_plainest_way_does),
 		cmocka_unit_test(random_transactions_and_reads_of_the_past_match_the_model),
+		cmocka_unit_test(they_match_it_with_value_files_too),
 		cmocka_unit_test(random_bytes_are_refused_and_harm_nothing),
 	};
 

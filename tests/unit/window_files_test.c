@@ -19,6 +19,7 @@ static struct fake_disk *disk;
 static struct window_files *files;
 static struct window *w;
 static struct window_owner owner;
+static uint64_t replayed; /* the revisions after this one have other bytes than they had at first */
 
 /* Valid until the next call. */
 static struct window_revision make_revision(uint64_t number)
@@ -26,7 +27,7 @@ static struct window_revision make_revision(uint64_t number)
 	static struct buf changes;
 	char old[24];
 
-	snprintf(old, sizeof(old), "%llu", (unsigned long long)number);
+	snprintf(old, sizeof(old), "%llu%s", (unsigned long long)number, number > replayed ? "'" : "");
 	buf_clear(&changes);
 	window_change_put(
 	    &changes, &(struct window_change){
@@ -77,6 +78,7 @@ static int setup(void **state)
 	(void)state;
 	disk = fake_disk_new();
 	owner = (struct window_owner){ 7, 8 };
+	replayed = UINT64_MAX;
 	restart_at(1);
 	return 0;
 }
@@ -124,6 +126,25 @@ static void revisions_beyond_the_state_are_made_again(void **state)
 		assert_int_equal(grow_to(30), ERR_OK);
 		assert_int_equal(restart_at(30), 1);
 		assert_int_equal(restart_at(revision), 1);
+	}
+}
+
+/* A replay may put values in other places. So the first stubs must not come back, even if the files lose the later ones. */
+static void revisions_beyond_the_state_never_come_back(void **state)
+{
+	struct random r = { 1 };
+
+	(void)state;
+	for (uint64_t i = 2; i < 24; i++) {
+		teardown(NULL);
+		setup(NULL);
+		grow_to(14);
+		fake_disk_after_power_cut(disk, &r, 1000);
+		replayed = i / 2;
+		assert_int_equal(restart_at(replayed), 1);
+		assert_int_equal(grow_to(replayed + 1), ERR_OK);
+		fake_disk_after_power_cut(disk, &r, (unsigned)(i % 2 * 1000));
+		assert_int_equal(restart_at(replayed + 1), i % 2 == 1 ? 1 : replayed + 1);
 	}
 }
 
@@ -245,6 +266,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_file_looks_as_ever, setup, teardown),
 		cmocka_unit_test_setup_teardown(revisions_beyond_the_state_are_made_again, setup, teardown),
+		cmocka_unit_test_setup_teardown(revisions_beyond_the_state_never_come_back, setup, teardown),
 		cmocka_unit_test_setup_teardown(files_that_end_before_the_state_are_removed, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_missing_file_drops_all_before_it, setup, teardown),
 		cmocka_unit_test_setup_teardown(

@@ -1,0 +1,294 @@
+/*
+ * Whoever reads a damaged value file says so, and never passes on a wrong value.
+ *
+ * links: worker/kv/ worker/store/value_dir.c tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c
+ *	tests/common/fake_disk.c tests/unit/kept_log.c common/buf.c common/crc.c common/disk.c common/err.c common/mem.c
+ *	common/random.c common/wire.c tests/common/image_copy.c -lxxhash
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+/* cmocka wants these before it. */
+#include <cmocka.h>
+
+#include "common/crc.h"
+#include "tests/common/image_copy.h"
+#include "tests/common/kv_apart.h"
+#include "tests/common/mem_table.h"
+#include "tests/unit/kept_log.h"
+#include "worker/kv/history/window.h"
+#include "worker/kv/image/image_frame.h"
+#include "worker/kv/state.h"
+#include "worker/kv/value_frame.h"
+
+#define T(text) bytes_text(text)
+#define VALUE ((size_t)20)
+#define KEY_END (VALUE_FRAME_HEAD_BYTES + 1)
+#define FRAME (KEY_END + VALUE)
+
+static const struct collector_limits pressed = {
+	.bytes = 40, .retired_bytes = UINT64_MAX, .room = UINT64_MAX, .pressed = true
+};
+static const struct kv_step list = { .kind = STEP_RANGE };
+static struct apart a;
+
+/* File 1 has a, the b of revision 3, and c. File 2 has the present b. */
+static int setup(void **state)
+{
+	(void)state;
+	apart_start(&a, VALUE, 3 * FRAME);
+	window_set_limit(kv_window(a.d.kv), UINT64_MAX);
+	for (uint64_t i = 0; i < 4; i++)
+		apart_put(&a.d, (const char *[]){ "a", "b", "c", "b" }[i], i, VALUE);
+	kept_forget();
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	apart_stop(&a);
+	return 0;
+}
+
+static void begin_again(void)
+{
+	teardown(NULL);
+	setup(NULL);
+}
+
+static enum err collect(void)
+{
+	enum err e;
+
+	while ((e = apart_step(&a, pressed)) == ERR_OK && a.progress.more)
+		continue;
+	return e;
+}
+
+static enum err make_image(void)
+{
+	struct image_copy image;
+	bool more;
+	enum err e;
+
+	image_copy_begin(&image, a.d.kv, mem_table_new(), 1);
+	while ((e = image_scan_read(image.scan, 1000, &image.frames, &more)) == ERR_OK && more)
+		continue;
+	assert_false(image_scan_is_spoilt(image.scan));
+	mem_table_free(image_copy_end(&image));
+	return e;
+}
+
+static void expect_damage(enum err e)
+{
+	assert_int_equal(e, ERR_DAMAGED);
+	assert_non_null(
+	    strstr(kept_line(LOG_LEVEL_ERROR), "the state is damaged file=state/values.0000000000000001"));
+	kept_forget();
+}
+
+static void scrub_and_collector_find_any_wrong_bit(void **state)
+{
+	(void)state;
+	for (size_t bit = 0; bit < 3 * FRAME * 8; bit++) {
+		fake_disk_flip(a.disk, apart_path(1), bit / 8, (uint8_t)(1 << bit % 8));
+		expect_damage(apart_scrub(&a));
+		expect_damage(collect());
+		begin_again();
+	}
+}
+
+static void a_read_finds_a_wrong_byte_in_its_value_and_needs_no_other(void **state)
+{
+	const struct kv_step past = { .kind = STEP_GET, .key = T("b"), .flags = KV_REVISION, .revision = 3 };
+
+	(void)state;
+	for (size_t at = 0; at < 3 * FRAME; at++) {
+		bool in_value = at % FRAME >= KEY_END, is_past = at / FRAME == 1;
+
+		fake_disk_flip(a.disk, apart_path(1), at, 0x10);
+		assert_int_equal(apart_read(&a.d, list), in_value && !is_past ? ERR_DAMAGED : ERR_OK);
+		assert_int_equal(make_image(), in_value && !is_past ? ERR_DAMAGED : ERR_OK);
+		assert_int_equal(apart_read(&a.d, past), in_value && is_past ? ERR_DAMAGED : ERR_OK);
+		begin_again();
+	}
+}
+
+static void a_cached_read_finds_damage_too(void **state)
+{
+	(void)state;
+	assert_int_equal(apart_read(&a.d, list), ERR_OK);
+	fake_disk_flip(a.disk, apart_path(1), KEY_END, 1);
+	expect_damage(kv_read_cached(a.d.kv, a.d.caller, buf_bytes(&a.d.txn), &a.d.out));
+}
+
+/* A refusal would be this node's alone, and its state would differ from the others'. */
+static void a_write_that_needs_a_damaged_value_is_not_applied(void **state)
+{
+	struct buf guards = { 0 }, steps = { 0 };
+
+	(void)state;
+	fake_disk_flip(a.disk, apart_path(1), KEY_END, 1);
+	for (int i = 0; i < 4; i++) {
+		uint8_t kind = (uint8_t[]){ STEP_PUT, STEP_DELETE, STEP_DELETE_RANGE, STEP_PUT }[i];
+
+		if (i == 3)
+			kv_guard_put(&guards, &(struct kv_guard){ .kind = GUARD_COMPARE,
+						  .key = T("a"),
+						  .target = TARGET_VALUE,
+						  .relation = RELATION_EQUAL });
+		buf_clear(&steps);
+		buf_clear(&a.d.txn);
+		buf_clear(&a.d.command);
+		kv_step_put(&steps, &(struct kv_step){ .kind = kind, .key = T("a"), .flags = KV_PREVIOUS });
+		kv_txn_put(
+		    &a.d.txn, &(struct kv_txn){ .guards = buf_bytes(&guards), .steps = buf_bytes(&steps) });
+		kv_command_put(&a.d.command, &(struct kv_command){ .txn = buf_bytes(&a.d.txn) });
+		expect_damage(kv_apply_command(a.d.kv, 6, 0, buf_bytes(&a.d.command), a.d.changes, &a.d.out));
+	}
+	buf_free(&guards);
+	buf_free(&steps);
+}
+
+static void the_scrub_does_not_believe_the_cache(void **state)
+{
+	(void)state;
+	fake_disk_rot(a.disk, apart_path(1), KEY_END, 1);
+	assert_int_equal(apart_read(&a.d, list), ERR_OK);
+	expect_damage(apart_scrub(&a));
+}
+
+static void write_to_first_file(size_t offset, struct bytes bytes)
+{
+	struct disk_file *f;
+
+	assert_int_equal(disk_open(fake_disk_of(a.disk), apart_path(1), DISK_WRITE, &f), ERR_OK);
+	assert_int_equal(disk_write(f, offset, bytes), ERR_OK);
+	disk_close(&f);
+}
+
+/* A misdirected write: the frame of b lies in the place of a. */
+static void a_sound_frame_in_the_wrong_place_is_noticed(void **state)
+{
+	(void)state;
+	write_to_first_file(0, fake_disk_file(a.disk, apart_path(2)));
+	expect_damage(apart_read(&a.d, list));
+	expect_damage(collect());
+}
+
+static void a_missing_file_is_noticed(void **state)
+{
+	(void)state;
+	assert_int_equal(disk_unlink(fake_disk_of(a.disk), apart_path(1)), ERR_OK);
+	/* The file is open until the scrub looks for it by its name. */
+	expect_damage(apart_scrub(&a));
+	expect_damage(apart_read(&a.d, list));
+	expect_damage(collect());
+	expect_damage(apart_reopen(&a));
+}
+
+static void a_short_file_is_noticed(void **state)
+{
+	struct disk_file *f;
+
+	(void)state;
+	for (size_t size = 0; size < 3 * FRAME; size++) {
+		assert_int_equal(disk_open(fake_disk_of(a.disk), apart_path(1), DISK_WRITE, &f), ERR_OK);
+		assert_int_equal(disk_resize(f, size), ERR_OK);
+		disk_close(&f);
+		expect_damage(apart_read(&a.d, list));
+		expect_damage(apart_scrub(&a));
+		expect_damage(collect());
+		expect_damage(apart_reopen(&a));
+		assert_true(apart_has_file(&a, 2));
+		begin_again();
+	}
+}
+
+static void the_scrub_finds_a_stub_that_the_ledger_does_not_count(void **state)
+{
+	(void)state;
+	ledger_find(&a.d.kv->values.ledger, 1)->now.live = 0;
+	expect_damage(apart_scrub(&a));
+}
+
+static void a_state_whose_files_are_not_at_hand_gives_no_value(void **state)
+{
+	(void)state;
+	mem_table_set_value_files(a.d.table, NULL);
+	drive_reopen(&a.d);
+	assert_int_equal(apart_read(&a.d, list), ERR_DAMAGED);
+}
+
+static void append_image_frame(struct buf *frames, uint32_t *crc, struct bytes payload)
+{
+	*crc = crc32c(*crc, payload);
+	wire_put_u32(frames, (uint32_t)payload.size);
+	wire_put_u32(frames, *crc);
+	buf_append(frames, payload);
+}
+
+/* Loads the head of an image, and a frame with this row for the key a. */
+static enum err load_row(struct bytes row, const char *why)
+{
+	struct image_load *load = image_load_begin(NULL, FEATURE_LEVEL_MOST);
+	struct buf frames = { 0 }, payload = { 0 };
+	uint32_t crc = 0;
+	enum err e;
+
+	wire_put_u8(&payload, IMAGE_HEAD);
+	image_frame_head_put(&payload, &(struct image_frame_head){ .format = IMAGE_FORMAT_REVISION,
+					   .term = 1,
+					   .index = 5,
+					   .level = FEATURE_LEVEL_VALUE_FILES,
+					   .revision = 5 });
+	append_image_frame(&frames, &crc, buf_bytes(&payload));
+	buf_clear(&payload);
+	wire_put_u8(&payload, IMAGE_RECORD);
+	image_frame_record_put(&payload, &(struct image_frame_record){ TABLE_KEYS, T("a"), row });
+	append_image_frame(&frames, &crc, buf_bytes(&payload));
+	e = image_load_frames(load, buf_bytes(&frames));
+	assert_non_null(strstr(image_load_why(load), why));
+	image_load_free(load);
+	buf_free(&frames);
+	buf_free(&payload);
+	return e;
+}
+
+/* A stub has the share of its record, so the hash of the image would be right. */
+static void an_image_with_a_stub_is_refused(void **state)
+{
+	struct buf stub = { 0 };
+	struct bytes record;
+
+	(void)state;
+	assert_int_equal(table_get(a.d.table, TABLE_KEYS, T("a"), &stub), ERR_OK);
+	record = buf_bytes(&stub);
+	assert_int_equal(values_load(&a.d.kv->values, T("a"), &record), ERR_OK);
+	assert_int_equal(load_row(record, ""), ERR_OK);
+	assert_int_equal(load_row(buf_bytes(&stub), "a record lacks its value"), ERR_DAMAGED);
+	buf_free(&stub);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(scrub_and_collector_find_any_wrong_bit),
+		TEST(a_read_finds_a_wrong_byte_in_its_value_and_needs_no_other),
+		TEST(a_cached_read_finds_damage_too),
+		TEST(a_write_that_needs_a_damaged_value_is_not_applied),
+		TEST(the_scrub_does_not_believe_the_cache),
+		TEST(a_sound_frame_in_the_wrong_place_is_noticed),
+		TEST(a_missing_file_is_noticed),
+		TEST(a_short_file_is_noticed),
+		TEST(the_scrub_finds_a_stub_that_the_ledger_does_not_count),
+		TEST(a_state_whose_files_are_not_at_hand_gives_no_value),
+		TEST(an_image_with_a_stub_is_refused),
+	};
+
+	return cmocka_run_group_tests_name("values_damage", tests, NULL, NULL);
+}

@@ -1,0 +1,406 @@
+/*
+ * A single node whose state has value files: their collection, the floor, reads that miss the cache, and the rebuild.
+ *
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ worker/store/value_dir.c tests/common/replica_alone.c
+ *	tests/common/kv_drive.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c
+ *	common/buf.c common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c
+ *	common/mem.c common/member.c common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c
+ *	-lxxhash
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+/* cmocka wants these before it. */
+#include <cmocka.h>
+
+#include "common/log.h"
+#include "tests/common/kv_drive.h"
+#include "tests/common/mem_table.h"
+#include "tests/common/mem_tables.h"
+#include "tests/common/replica_alone.h"
+#include "worker/kv/state.h"
+#include "worker/replica/maintenance/space.h"
+#include "worker/store/value_dir.h"
+
+#define MIB ((uint64_t)1024 * 1024)
+#define VALUE ((size_t)1000) /* a file takes four */
+#define KEYS 12
+#define STATES 2
+
+static struct alone *a;
+static struct {
+	struct table *table;
+	struct value_files *files;
+} states[STATES]; /* the first, and the rebuilt one */
+static const char *const directories[STATES] = { "first", "rebuilt" };
+static const struct tables_ops *plain_tables;
+static const struct disk_ops *plain_disk;
+static unsigned removed; /* value files */
+
+static struct table_facts facts_of_large(struct table *t)
+{
+	(void)t;
+	return (struct table_facts){ .counted = true, .bytes = 9 * MIB };
+}
+
+static void give_files(struct table *t, size_t i)
+{
+	struct disk *disk = fake_disk_of(a->disk);
+
+	assert_int_equal(disk_make_dir(disk, directories[i]), ERR_OK);
+	assert_int_equal(disk_sync_dir(disk, ""), ERR_OK);
+	value_dir_free(states[i].files);
+	states[i].table = t;
+	states[i].files = value_dir_new(&(struct value_dir_options){ disk, directories[i], 128, 4 * VALUE });
+	value_dir_use_reserve(states[i].files);
+	mem_table_set_value_files(t, states[i].files);
+}
+
+static enum err open_with_files(struct tables *ts, struct table **out)
+{
+	enum err e = plain_tables->open(ts, out);
+
+	give_files(*out, *out == states[1].table);
+	return e;
+}
+
+static enum err make_with_files(struct tables *ts, struct table **out)
+{
+	enum err e = plain_tables->make(ts, out);
+
+	give_files(*out, 1);
+	return e;
+}
+
+/* No power cut may bring back a ledger that lists the file. */
+static enum err unlink_checked(struct disk *disk, const char *path)
+{
+	const char *number = strstr(path, "/values.");
+	struct ledger ledger = { 0 };
+	struct table *committed;
+
+	if (number == NULL)
+		return plain_disk->unlink(disk, path);
+	removed++;
+	assert_int_equal(mem_table_volatile(mem_tables_in_force(a->tables)), 0);
+	committed = mem_table_new();
+	mem_table_copy(mem_tables_in_force(a->tables), committed);
+	assert_int_equal(ledger_load(&ledger, committed), ERR_OK);
+	assert_null(ledger_find(&ledger, strtoull(number + strlen("/values."), NULL, 16)));
+	ledger_fini(&ledger);
+	mem_table_free(committed);
+	return plain_disk->unlink(disk, path);
+}
+
+static void pass_seconds(int seconds)
+{
+	for (int i = 0; i < seconds * 10; i++)
+		alone_pass(a, 100);
+}
+
+static void restart_at_level(unsigned level)
+{
+	a->level_most = level;
+	alone_kill(a);
+	alone_write(a, 1, "key0"); /* an empty node founds its cluster only for a write */
+	pass_seconds(3);
+	alone_forget_answers(a);
+	assert_int_equal(a->replica->meta.level, level);
+}
+
+static int setup(void **state)
+{
+	static struct tables_ops tables;
+	static struct disk_ops disk;
+
+	(void)state;
+	a = alone_new_on("", 1000 * MIB);
+	tables = *(plain_tables = a->tables->ops);
+	tables.open = open_with_files;
+	tables.make = make_with_files;
+	a->tables->ops = &tables;
+	disk = *(plain_disk = fake_disk_of(a->disk)->ops);
+	disk.unlink = unlink_checked;
+	fake_disk_of(a->disk)->ops = &disk;
+	removed = 0;
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	replica_close(a->replica);
+	a->replica = NULL;
+	for (size_t i = 0; i < STATES; i++)
+		value_dir_free(states[i].files);
+	memset(states, 0, sizeof(states));
+	alone_free(a);
+	return 0;
+}
+
+static const char *key_of(uint64_t number)
+{
+	static char key[16];
+
+	snprintf(key, sizeof(key), "key%u", (unsigned)(number % KEYS));
+	return key;
+}
+
+static void write_keys(unsigned count, size_t bytes)
+{
+	for (unsigned i = 0; i < count; i++) {
+		alone_write_bytes(a, 1, key_of(i), bytes);
+		assert_int_equal(alone_answered(a, 1)->error, ERR_OK);
+		alone_forget_answers(a);
+	}
+}
+
+/* Returns the error of the result. The read itself would fail for a value that is gone. */
+static enum err list_at(uint64_t revision)
+{
+	struct buf txn = { 0 }, out = { 0 };
+	struct kv_result result;
+	struct reader r;
+
+	alone_put_txn(
+	    &txn, &(struct kv_step){ .kind = STEP_RANGE, .flags = KV_REVISION, .revision = revision });
+	assert_int_equal(kv_read(a->replica->kv, CALLER_NODE, buf_bytes(&txn), &out), ERR_OK);
+	r = reader_of(buf_bytes(&out));
+	assert_true(kv_result_get(&r, &result));
+	buf_free(&txn);
+	buf_free(&out);
+	return (enum err)result.error;
+}
+
+/* --- collection --- */
+
+static void files_go_when_the_window_ages_and_their_commit_is_durable(void **state)
+{
+	(void)state;
+	a->write_behind = span_ms(1000);
+	restart_at_level(FEATURE_LEVEL_VALUE_FILES);
+	write_keys(2 * KEYS, VALUE);
+	pass_seconds(3);
+	assert_int_equal(removed, 0);
+	assert_in_range(a->replica->metrics->window_disk_bytes->value, KEYS * VALUE, KEYS * (VALUE + 20));
+	a->replica->o.window_age = span_ms(1000);
+	pass_seconds(5);
+	assert_int_equal(removed, KEYS / 4);
+	assert_int_equal(
+	    a->replica->metrics->value_files_bytes->value, a->replica->metrics->value_live_bytes->value);
+}
+
+static void files_go_in_order_while_writes_come(void **state)
+{
+	(void)state;
+	a->write_behind = span_ms(1000);
+	restart_at_level(FEATURE_LEVEL_VALUE_FILES);
+	a->replica->o.window_disk = 1;
+	for (unsigned i = 0; i < 100; i++) {
+		write_keys(1 + i % KEYS, VALUE);
+		alone_pass(a, 70);
+	}
+	assert_true(removed > 100);
+}
+
+/* The window's files still have the revisions that point into the removed files. */
+static void the_floor_stays_above_removed_files_after_a_restart(void **state)
+{
+	uint64_t floor;
+
+	(void)state;
+	restart_at_level(FEATURE_LEVEL_VALUE_FILES);
+	a->replica->o.window_disk = 5 * VALUE;
+	write_keys(3 * KEYS, VALUE);
+	pass_seconds(3);
+	assert_int_equal(removed, 2 * KEYS / 4 - 1);
+	floor = kv_floor(a->replica->kv);
+	assert_int_equal(floor, a->replica->meta.revision - 4);
+	alone_kill(a);
+	assert_int_equal(list_at(floor - 1), ERR_COMPACTED);
+	assert_int_equal(list_at(floor), ERR_OK);
+}
+
+static void the_window_gives_up_its_files_before_the_disk_is_full(void **state)
+{
+	(void)state;
+	restart_at_level(FEATURE_LEVEL_VALUE_FILES);
+	write_keys(2 * KEYS, VALUE);
+	fake_disk_set_free(a->disk, space_of(a->replica)->marks.full * 3 / 2);
+	pass_seconds(4);
+	assert_int_equal(removed, KEYS / 4);
+	write_keys(1, VALUE);
+}
+
+static void a_full_disk_is_collected_without_writes(void **state)
+{
+	(void)state;
+	restart_at_level(FEATURE_LEVEL_VALUE_FILES);
+	write_keys(KEYS, VALUE);
+	write_keys(2, 1);
+	pass_seconds(3);
+	assert_int_equal(removed, 0);
+	fake_disk_set_free(a->disk, 0);
+	pass_seconds(4);
+	assert_int_equal(removed, 1);
+	assert_int_equal(list_at(a->replica->meta.revision), ERR_OK);
+}
+
+/* --- reads --- */
+
+static void expect_value_in_answer(uint64_t id, size_t bytes)
+{
+	struct reader r = reader_of(blob_bytes(alone_answered(a, id)->result));
+	struct kv_result result;
+	struct kv_record record;
+
+	assert_true(kv_result_get(&r, &result));
+	r = reader_of(drive_step(&result, 0).records);
+	assert_true(kv_record_get(&r, &record) && bytes_equal(record.key, bytes_text(key_of(id))));
+	assert_int_equal(record.value.size, bytes);
+	for (size_t i = 0; i < bytes; i++)
+		assert_int_equal(record.value.data[i], 'x');
+}
+
+static void reads_that_miss_the_cache_go_to_the_device_together(void **state)
+{
+	struct buf trace = { 0 }, txn = { 0 };
+
+	(void)state;
+	restart_at_level(FEATURE_LEVEL_VALUE_FILES);
+	write_keys(KEYS, VALUE);
+	write_keys(3, 1);
+	fake_disk_set_cold(a->disk, true);
+	fake_disk_trace(a->disk, &trace);
+	for (uint64_t id = 1; id <= 6; id++) {
+		buf_clear(&txn);
+		alone_put_txn(&txn, &(struct kv_step){ .kind = STEP_GET, .key = bytes_text(key_of(id)) });
+		replica_request(a->replica, ALONE_CLIENT,
+		    &(struct ipc_request){ .id = id,
+			.kind = REQUEST_READ,
+			.level = LEVEL_STALE,
+			.time_ms = 5000,
+			.operation = buf_bytes(&txn) },
+		    a->now);
+	}
+	alone_pass(a, 0);
+	fake_disk_trace(a->disk, NULL);
+	assert_string_equal(buf_text(&trace), "aaaarrrr");
+	for (uint64_t id = 1; id <= 6; id++)
+		expect_value_in_answer(id, id < 3 ? 1 : VALUE);
+	buf_free(&trace);
+	buf_free(&txn);
+}
+
+/* --- the rebuild --- */
+
+static bool expect_stub(void *arg, struct bytes key, struct bytes row)
+{
+	(void)key;
+	assert_true(row_is_stub(row));
+	++*(unsigned *)arg;
+	return true;
+}
+
+static void expect_rebuilt(void)
+{
+	struct table *t = mem_tables_in_force(a->tables);
+	struct kv_hash hash = drive_hash(t);
+	unsigned stubs = 0;
+
+	assert_int_equal(mem_tables_adopted(a->tables), 1);
+	assert_memory_equal(&hash, &a->replica->meta.hash, sizeof(hash));
+	assert_int_equal(table_scan(t, TABLE_KEYS, bytes_text(""), expect_stub, &stubs), ERR_OK);
+	assert_int_equal(stubs, KEYS);
+	assert_int_equal(list_at(a->replica->meta.revision), ERR_OK);
+	assert_int_equal(a->replica->metrics->rebuild_pending->value, 0);
+}
+
+/* The node is about to raise its level, and its state lane waits. */
+static void begin_with_a_large_state(void)
+{
+	static struct table_ops large;
+
+	restart_at_level(FEATURE_LEVEL_VALUE_FILES - 1);
+	write_keys(KEYS, 100 * VALUE);
+	large = *a->replica->table->ops;
+	large.facts = facts_of_large;
+	a->replica->table->ops = &large;
+	a->level_most = FEATURE_LEVEL_VALUE_FILES;
+	a->state_waits = true;
+	alone_kill(a);
+	for (int i = 0; mem_tables_beside(a->tables) == 0; i++) {
+		assert_true(i < 100);
+		alone_pass(a, 100);
+		alone_state_turn(a);
+	}
+}
+
+static void a_large_state_is_rebuilt_into_value_files_while_it_is_written(void **state)
+{
+	uint64_t id = 0, before;
+
+	(void)state;
+	begin_with_a_large_state();
+	before = a->replica->meta.revision;
+	while (mem_tables_adopted(a->tables) == 0) {
+		assert_true(++id < 100);
+		alone_write_bytes(a, id, key_of(id * 5), VALUE + (size_t)id);
+		alone_state_turn(a);
+		alone_state_turn(a);
+	}
+	assert_true(id > 3);
+	a->state_waits = false;
+	pass_seconds(2);
+	for (; id > 0; id--)
+		assert_int_equal(alone_answered(a, id)->error, ERR_OK);
+	expect_rebuilt();
+	alone_forget_answers(a);
+	write_keys(KEYS, VALUE);
+	pass_seconds(2);
+	alone_kill(a);
+	pass_seconds(2);
+	expect_rebuilt();
+	for (uint64_t revision = before; revision <= a->replica->meta.revision; revision++)
+		assert_int_equal(list_at(revision), ERR_OK);
+}
+
+static void the_values_of_a_rebuilt_state_are_durable_when_it_is_adopted(void **state)
+{
+	struct random r = { 1 };
+
+	(void)state;
+	begin_with_a_large_state();
+	for (int i = 0; mem_tables_adopted(a->tables) == 0; i++) {
+		assert_true(i < 100);
+		alone_state_turn(a);
+	}
+	replica_close(a->replica);
+	a->replica = NULL;
+	fake_disk_after_power_cut(a->disk, &r, 0);
+	a->state_waits = false;
+	alone_kill(a);
+	pass_seconds(2);
+	expect_rebuilt();
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(files_go_when_the_window_ages_and_their_commit_is_durable),
+		TEST(files_go_in_order_while_writes_come),
+		TEST(the_floor_stays_above_removed_files_after_a_restart),
+		TEST(the_window_gives_up_its_files_before_the_disk_is_full),
+		TEST(a_full_disk_is_collected_without_writes),
+		TEST(reads_that_miss_the_cache_go_to_the_device_together),
+		TEST(a_large_state_is_rebuilt_into_value_files_while_it_is_written),
+		TEST(the_values_of_a_rebuilt_state_are_durable_when_it_is_adopted),
+	};
+
+	log_set_level(LOG_LEVEL_ERROR);
+	return cmocka_run_group_tests_name("values_replica", tests, NULL, NULL);
+}
