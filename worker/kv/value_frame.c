@@ -49,7 +49,8 @@ static enum err read_value_chunk(
 			    files, place_of_cursor(c, 0), "the size of a value is impossible");
 		buf_clear(&c->chunk);
 		e = files->ops->read(
-		    files, place_of_cursor(c, size), access, buf_extend(&c->chunk, (size_t)size));
+		    files, place_of_cursor(c, size), access, buf_reserve(&c->chunk, (size_t)size));
+		c->chunk.size = e == ERR_OK ? (size_t)size : 0;
 	} while (e == ERR_OK && (size = size_of_frame(c->chunk.data, c->chunk.size)) > c->chunk.size);
 	return e;
 }

@@ -187,10 +187,12 @@ enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 		return ERR_DAMAGED;
 	buf_clear(&v->loaded);
 	buf_append(&v->loaded, stub.head);
-	value = buf_extend(&v->loaded, stub.place.size);
+	value = buf_reserve(&v->loaded, stub.place.size);
+	v->loaded.size += stub.place.size;
 	*row = buf_bytes(&v->loaded);
 	e = v->files->ops->read(v->files, stub.place, v->impatient ? VALUE_IF_CACHED : VALUE_WAIT, value);
 	if (e == ERR_BUSY && v->impatient) {
+		memset(value, 0, stub.place.size);
 		v->missed = true;
 		v->misses++;
 		return ERR_OK;

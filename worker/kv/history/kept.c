@@ -33,7 +33,12 @@ static int compare_locator(
 
 static int sort_locators(const void *a, const void *b, void *k)
 {
-	return compare_locator(k, a, b, change_at(k, ((const struct locator *)b)->offset).key);
+	const struct locator *x = a, *y = b;
+
+	/* Nearly always the hashes decide, and no change has to be decoded. */
+	if (x->hash != y->hash)
+		return x->hash < y->hash ? -1 : 1;
+	return compare_locator(k, x, y, change_at(k, y->offset).key);
 }
 
 struct locator *kept_find(struct kept *k, struct bytes key, uint32_t offset, struct window_change *out)
