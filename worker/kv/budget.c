@@ -12,7 +12,7 @@ enum err budget_check_view(struct budget *b, const struct kv *kv)
 
 	if (b->visits + hidden > kv->limits->txn_visits)
 		return budget_exceed(b, BOUND_VISITS);
-	if (kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES && kv->view.recounted > KV_TXN_RECOUNTS_MAX)
+	if (b->deleted > KV_SMALL_DELETE_KEYS_MAX && kv->view.recounted > KV_TXN_RECOUNTS_MAX)
 		return budget_exceed(b, BOUND_VISITS);
 	if (kv->view.scanned_bytes > kv->limits->txn_visit_bytes)
 		return budget_exceed(b, BOUND_VISIT_BYTES);

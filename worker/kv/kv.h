@@ -201,7 +201,8 @@ bool kv_record_get(struct reader *r, struct kv_record *m);
 #define KV_TXN_VISIT_BYTES_MAX (256 * 1024 * 1024)
 /* The changes that the steps of one read may undo together, in addition to two passes over the whole window. */
 #define KV_TXN_UNDOS_MAX 4000000
-/* Each count passes the earlier changes of its operation. From FEATURE_LEVEL_LARGE_DELETES on, all together may pass this many. */
+/* Each count passes the earlier changes of its operation. If that deletes more than KV_SMALL_DELETE_KEYS_MAX keys, all
+ * together may pass this many. */
 #define KV_TXN_RECOUNTS_MAX 32000000
 #define KV_CONTENT_TYPE_BYTES_MAX 1024
 #define KV_RESULT_BYTES_MAX (4 * 1024 * 1024)
