@@ -232,7 +232,7 @@ static void take_apply(struct replica *r, struct work *work)
 	waiters_wake(r, buf_bytes(&w->woken));
 	if (w->survey_outdated)
 		reaper_note_change(r);
-	maintenance_note_applied(r, w->row_bytes);
+	maintenance_note_rows(r, w->row_bytes);
 	take_progress(r);
 }
 
@@ -298,6 +298,7 @@ void apply_committed(struct replica *r, const struct raft_ready *rd)
 		assert(rd->committed[i].pos.index == r->submitted + 1);
 		r->submitted++;
 		entries_add(&w->entries, &rd->committed[i]);
+		maintenance_note_applied(r, entry_bytes(&rd->committed[i]));
 	}
 	w->watched = watches_count(r) > 0;
 	w->previous = watches_want_previous(r);

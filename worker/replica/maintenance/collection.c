@@ -138,7 +138,7 @@ static void take_collector_step(struct replica *r, struct work *w)
 		submit_value_removal(r);
 	if (p->changed) {
 		space_written(r, p->moved_bytes);
-		maintenance_note_applied(r, c->row_bytes);
+		maintenance_note_rows(r, c->row_bytes);
 		maintenance_applied(r, false);
 	}
 	if (p->more || p->waits || p->usage.retired > 0)

@@ -29,7 +29,7 @@ struct maintenance {
 	struct chore chores[MAINTENANCE_COUNT];
 	struct table **drops; /* tables that are to be dropped */
 	size_t drop_count;
-	uint64_t unsaved_bytes; /* bytes of rows written since the last checkpoint began */
+	uint64_t entry_bytes, row_bytes; /* applied and written since the last checkpoint began */
 	/* The table of the last checkpoint, which contains everything up to saved_index durably. */
 	const struct table *saved;
 	uint64_t saved_index;
@@ -147,17 +147,24 @@ void maintenance_want(struct replica *r, enum maintenance_kind kind, struct span
 
 void maintenance_note_applied(struct replica *r, uint64_t bytes)
 {
-	r->maintenance->unsaved_bytes += bytes;
+	r->maintenance->entry_bytes += bytes;
+}
+
+void maintenance_note_rows(struct replica *r, uint64_t bytes)
+{
+	r->maintenance->row_bytes += bytes;
 }
 
 void maintenance_applied(struct replica *r, bool pressed)
 {
-	uint64_t most = pressed ? r->o.segment_bytes / 4 : space_checkpoint_bytes(r->o.segment_bytes);
+	const struct maintenance *m = r->maintenance;
+	/* A start has to write all rows since the last checkpoint again, but no value that lies in a value file. */
+	bool much = m->row_bytes > space_checkpoint_bytes(r->o.segment_bytes) ||
+		    (pressed && m->entry_bytes > r->o.segment_bytes / 4);
 	int64_t ms = pressed ? CHECKPOINT_PRESSED_MS : CHECKPOINT_MS;
 
 	maintenance_want(r, MAINTENANCE_FLUSH, span_ms(FLUSH_MS));
-	/* At once if much was applied, because a restart has to repeat everything since the last checkpoint. */
-	maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(r->maintenance->unsaved_bytes > most ? 0 : ms));
+	maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(much ? 0 : ms));
 }
 
 void maintenance_drop(struct replica *r, struct table *t)
@@ -206,7 +213,7 @@ static void begin_chore(struct replica *r, enum maintenance_kind kind)
 	/* Not the applied index: a checkpoint makes only commits durable. */
 	c->index = write_behind_committed(r);
 	if (kind == MAINTENANCE_CHECKPOINT)
-		m->unsaved_bytes = 0;
+		m->entry_bytes = m->row_bytes = 0;
 	work_submit(r->maintenance_lane, &kinds[kind], &c->work);
 }
 
