@@ -251,13 +251,13 @@ def put_many(c, prefix, numbers):
 
 
 def test_delete_of_a_prefix_that_is_too_large_names_the_limit_and_does_nothing(nodes):
-    c = Client(nodes.node().start())
+    c = Client(nodes.node(limits_request="30s").start())
     put_many(c, "n/", range(1000001))
     said = expect_error(c.delete("/v1/kv?prefix=n/"), 413, "too_large", "no")
     assert "more than 1000000 keys" in said["error"] and "limit=N" in said["error"]
     assert c.get("/v1/kv/n/000000").status_code == 200
     assert c.delete("/v1/kv/n/010000").json()["deleted"] == 1
-    deleted = expect_ok(c.delete("/v1/kv?prefix=n/&timeout=30s"))
+    deleted = expect_ok(c.delete("/v1/kv?prefix=n/"))
     assert deleted["deleted"] == 1000000 and "more" not in deleted
 
 
