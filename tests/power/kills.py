@@ -11,6 +11,7 @@ import requests
 from nodes import Nodes, wait_until
 
 WRITES = 12
+VALUE_BYTES = (1, 200, 9000)  # in turn; a value file is full after six writes
 
 
 def make_small_log_files(data):
@@ -46,6 +47,7 @@ class Kill:
     def write(self, again):
         """One write, until it is acknowledged; again() when the whole node is gone."""
         number = len(self.written)
+        value = str(number).zfill(VALUE_BYTES[number % len(VALUE_BYTES)])
 
         def try_it():
             if self.node.process.poll() is not None:
@@ -53,13 +55,13 @@ class Kill:
                 again()
             try:
                 headers = {"Idempotency-Key": f"t{number}"}
-                answer = requests.put(f"{self.node.url}/v1/kv/k{number}", data=str(number), headers=headers, timeout=10)
+                answer = requests.put(f"{self.node.url}/v1/kv/k{number}", data=value, headers=headers, timeout=10)
             except requests.RequestException:
                 return False
             return answer.status_code in (200, 201)
 
         wait_until(try_it, f"write {number} of {self.node.id}")
-        self.written[f"k{number}"] = str(number)
+        self.written[f"k{number}"] = value
 
     def stop(self):
         assert self.node.stop() == 0, self.node.log()

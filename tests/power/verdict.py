@@ -56,8 +56,9 @@ def check_tokens(path, node):
 
 
 def changes_of_batch(number):
-    """Each writes its number to three keys and moves a fourth."""
-    return {f"batch/{k}": str(number) for k in ("a", "b", "c", f"at/{number}")} | {f"batch/at/{number - 1}": None}
+    """Each writes its number to three keys and moves a fourth. One value is small, one large, and two change their kind."""
+    sizes = {"a": 1, "b": 200, "c": 127 + number % 2, f"at/{number}": 128 - number % 2}
+    return {f"batch/{k}": str(number).zfill(size) for k, size in sizes.items()} | {f"batch/at/{number - 1}": None}
 
 
 def check_batches(batches, time_us, node):
@@ -71,7 +72,7 @@ def check_batches(batches, time_us, node):
         return
     n = max(numbers, default=0)
     wanted = {"batch/a": n, "batch/b": n, "batch/c": n, f"batch/at/{n}": n}
-    if found != wanted:
+    if found != wanted or any(k["value"] != changes_of_batch(n)[k["key"]] for k in keys):
         yield f"{node.id}: half a batch: {found}"
     if n not in sent or n < max(known, default=0):
         yield f"{node.id}: batch {n} is there, up to {max(known, default=0)} were acknowledged, up to {max(sent, default=0)} sent"
@@ -98,7 +99,8 @@ def check_past(batches, time_us, node, tally):
             found = list_at(node, "batch/", revision, limit=3), count_at(node, "batch/", revision)
         except Compacted:
             tally["compacted"] += 1
-            if revision >= floor:
+            # The collector may have raised it since.
+            if revision >= (floor := int(metric_of(node, "window_floor"))):
                 yield f"{node.id}: revision {revision} is refused, but the floor is {floor}"
             continue
         tally["answered"] += 1
@@ -156,6 +158,7 @@ def d14_nothing_acknowledged_is_lost(nodes, histories, batches, time_us, tally):
                 found += check_history(history, node)
             found += check_batches(batches, time_us, node)
             found += check_past(batches, time_us, node, tally)
+            node.wait_log("the scrub has found the state sound")
         for history in histories:
             found += check_tokens(history, nodes[-1])
         if len(nodes) == 1 and seen[0]["first"] == 1:

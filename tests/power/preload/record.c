@@ -35,7 +35,8 @@
  *
  * Only what a node uses is looked at (strace shows it: open, write and their kin; no mapped files, no O_SYNC, no
  * hard links). Whoever reads the record compares what it makes with the directory in the end, so nothing else can
- * slip by. tests/power/model.py is the reader; the structs below are its format.
+ * slip by. sync_file_range() makes nothing durable, so it has no record.
+ * tests/power/model.py is the reader; the structs below are its format.
  */
 
 #define RECORD_BYTES_MAX (16ULL << 30) /* of a sparse file */
