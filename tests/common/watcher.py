@@ -88,7 +88,7 @@ class Watcher(Client):
     def __init__(self, addresses, **options):
         self.addresses = itertools.cycle(addresses)
         self.options = options
-        self.stream = self.last_id = None
+        self.address = self.stream = self.last_id = None
         self.connections = 0
         self.start = self.next()
 
@@ -100,7 +100,8 @@ class Watcher(Client):
     def try_next(self):
         try:
             if self.stream is None:
-                self.stream = Stream(next(self.addresses), last_id=self.last_id, **self.options)
+                self.address = next(self.addresses)
+                self.stream = Stream(self.address, last_id=self.last_id, **self.options)
                 self.connections += 1
             return self.stream.next()
         except BROKEN:

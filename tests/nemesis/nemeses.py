@@ -217,9 +217,43 @@ def disk_loses_a_write(world, dice, seconds):
         requests.put(victim.url + "/v1/kv/~lost-write", data=b"1", headers=world.as_admin(), timeout=5).raise_for_status()
     except requests.RequestException:
         return f"{victim.id} took no write"
+    world.damaged.add(victim.http)
     victim.stop()
     subprocess.run([os.path.join(BUILD, "tests/system/tool/rot"), victim.data, "~lost-write"], check=True)
     victim.launch().wait_log("its records do not add up to the state hash")
+    time.sleep(seconds)
+    return None
+
+
+def damage_value(node, value):
+    """Changes a bit of every copy in its value files."""
+    for path in node.value_files():
+        with contextlib.suppress(FileNotFoundError), open(path, "r+b") as f:
+            for copy in re.finditer(value, f.read()):
+                os.pwrite(f.fileno(), bytes([value[0] ^ 1]), copy.start())
+
+
+@nemesis("process", goes_on=True)
+def value_file_is_damaged(world, dice, seconds):
+    """Under a running node. A read, the collector or the scrub finds it, and the node gets a new state."""
+    victim, value = dice.choice(world.all), dice.randbytes(100).hex().encode()
+    try:
+        requests.put(victim.url + "/v1/kv/~damaged", data=value, headers=world.as_admin(), timeout=5).raise_for_status()
+    except requests.RequestException:
+        return f"{victim.id} took no write"
+    if world.access:  # a repair needs the node's token, which it has from its next start on
+        victim.stop()
+        victim.start()
+    seen = len(victim.log())
+    world.damaged.add(victim.http)
+
+    def is_found():
+        if re.search(r"the state is damaged file=\S+/values\.", victim.log()[seen:]):
+            return True
+        damage_value(victim, value)  # again and again, because the collector may have read it just before
+        return False
+
+    wait_until(is_found, f"{victim.id} to find the damage")
     time.sleep(seconds)
     return None
 

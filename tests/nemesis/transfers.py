@@ -28,6 +28,11 @@ PAUSE = 0.2  # of each client after each turn: Python must leave the processor t
 WARM = 2  # transfers
 
 
+def balance(amount):
+    """Some values stay in the btree, and some go to value files."""
+    return str(amount).zfill(random.choice((1, 200)))
+
+
 class Transfers:
     """One client on each node. It has the methods of workloads.Recorded."""
 
@@ -79,7 +84,7 @@ class Transfers:
         has, gets = (int(held[a].value) if a in held else 0 for a in (payer, payee))
         amount = random.randint(1, has)
         expected = {a: held[a].modify if a in held else 0 for a in (payer, payee)}
-        self.commit(session, node, expected, {payer: str(has - amount) if amount < has else None, payee: str(gets + amount)})
+        self.commit(session, node, expected, {payer: balance(has - amount) if amount < has else None, payee: balance(gets + amount)})
 
     def audit(self, session, node):
         # A read that is off by one shows only right at a transfer.

@@ -56,13 +56,13 @@ class Witness:
         self.watcher.last_id = since
         self.events.append({"type": "over", "id": since, **facts})
 
-    def listen(self, acknowledged):
+    def listen(self, acknowledged, damaged):
         try:
             event = self.watcher.next(seconds=0.1)
         except TimeoutError:
             return
         except Compacted as e:
-            self.start_over(None, oldest=e.args[0], known=max(acknowledged))
+            self.start_over(None, oldest=e.args[0], known=max(acknowledged), damaged=self.watcher.address in damaged)
             return
         self.events.append(event | {"time": clock_us()})
         self.revision = position_of(event)[0]
@@ -74,7 +74,7 @@ class Watches:
     """One watcher begins on each node. It has the methods of workloads.Recorded, and must end after the transfers."""
 
     def __init__(self, world, transfers):
-        self.transfers = transfers
+        self.transfers, self.damaged = transfers, world.damaged
         self.goal = math.inf  # a watcher ends at this revision
         addresses, wishes = [n.http for n in world.all], wishes_of(transfers)
         self.witnesses = [Witness(addresses[i:] + addresses[:i], *wishes[i % len(wishes)]) for i in range(len(addresses))]
@@ -86,7 +86,7 @@ class Watches:
     def work(self, witness):
         with witness.watcher:
             while witness.revision < self.goal:
-                witness.listen(self.transfers.revisions)
+                witness.listen(self.transfers.revisions, self.damaged)
 
     def warm_up(self):
         wait_until(lambda: all(w.revision for w in self.witnesses) or any(c.done() for c in self.clients), "watchers")
@@ -155,7 +155,9 @@ class Judge:
 
     def check(self, event, position):
         if event["type"] == "over":
-            assert "oldest" not in event or (self.at and self.at[0] < event["oldest"] <= self.present), "compacted"
+            # A quarantined node ends its watches like this, wherever they are: it may have sent them wrong events.
+            if "oldest" in event and not event.get("damaged"):
+                assert self.at and self.at[0] < event["oldest"] <= self.present, "compacted"
             return
         assert position <= (self.present, 0), "no future"
         if self.at is None:

@@ -41,6 +41,7 @@ LOADS = {
 OTHERS = {"transfers": Transfers, "locks": Locks, "leases": Leases, "ttl keys": Deadlines, "revocations": Revocations}
 WORKLOADS = [*LOADS, "transfers", "watches", "locks", "leases", "ttl keys", "revocations"]
 SETS = ("set",)  # no registers: keys that are written once
+SMALL_VALUES = ("leader reads", "set")  # the values of the others lie in value files
 
 
 class Verdict:
@@ -111,7 +112,7 @@ class Recorded(Load):
     def __init__(self, world, name):
         self.name, self.nodes = name, world.all
         crowd = ["--connections", str(3 * len(world.all)), "--readers", str(len(world.all))]
-        super().__init__(world, world.all, *crowd, "--value-size", "64", *LOADS[name])
+        super().__init__(world, world.all, *crowd, "--value-size", "64" if name in SMALL_VALUES else "400", *LOADS[name])
 
     def warm_up(self):
         self.wait_writes(WARM)

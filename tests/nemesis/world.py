@@ -207,10 +207,12 @@ class World(nodes.Nodes):
         self.loss = 0  # per cent of what nodes send each other
         self.delays = []  # the processes that hold back what nodes send each other
         self.stopped = 0  # packets that were dropped or delayed
+        self.damaged = set()  # HTTP addresses of the nodes whose state was damaged in this round
         self.lost = []  # nodes on an empty disk, that have to be added again
         # A request is given up before its client gives up, so that what is answered then is in the histories. Logs are
         # cut within seconds, as is the window, and an image takes its time.
         small = {"log_segment": "128KiB", "log_budget": "512KiB", "raft_image_rate": "4MiB", "window_memory": "512KiB"}
+        small["window_disk"] = "512KiB"
         self.tls = tls
         self.protect = Protection(self, tls) if tls else lambda node: node
         names = {"peer_tls_names": "clone"} if tls == "certificates" else {}
