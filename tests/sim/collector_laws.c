@@ -71,6 +71,22 @@ static void check_window_disk(
 	n->window.floor = kv_floor(kv);
 }
 
+/* A scan has mostly read such values already, so its result would seldom show this. */
+static void check_scan_files(struct node *n, const struct ledger *before)
+{
+	const struct kv *kv = n->replica->kv;
+
+	for (size_t i = 0; kv->scan != NULL && i < before->count; i++) {
+		const struct ledger_file *was = &before->files[i];
+
+		if (was->now.replaced > image_scan_revision(kv->scan) &&
+		    ledger_find(&kv->values.ledger, was->number) == NULL)
+			universe_fail(n->universe,
+			    "n%d drops value file %" PRIu64 ", which its scan as of %" PRIu64 " may need",
+			    n->number + 1, was->number, image_scan_revision(kv->scan));
+	}
+}
+
 static bool has_passed_file(const struct kv *kv)
 {
 	const struct ledger *l = &kv->values.ledger;
@@ -114,6 +130,7 @@ enum err __wrap_collector_step(struct kv *kv, const struct collector_limits *lim
 	windows_look(n);
 	if ((e = __real_collector_step(kv, limits, removable, out)) == ERR_OK) {
 		check_window_disk(n, limits, &before, base);
+		check_scan_files(n, &before);
 		count_step(n, limits, out);
 		if (out->changed)
 			windows_read_stubs(n, OLDEST_REVISIONS);

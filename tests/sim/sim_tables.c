@@ -28,6 +28,8 @@ struct sim_table {
 	    complete; /* the records of TABLE_META that a rebuild copies last were put; and committed */
 	uint64_t number; /* 0: it is a scratch table */
 	struct value_files *files; /* or NULL */
+	struct value_files_ops files_ops; /* theirs, but the laws see each removal */
+	enum err (*remove_file)(struct value_files *files, uint64_t file);
 	struct stub_audit audit; /* from the moment at which it is in force */
 };
 
@@ -129,14 +131,13 @@ static bool fails_to_sync(struct table *t)
 	return true;
 }
 
+/* In memory, a checkpoint is the same. */
 static enum err sim_flush(struct table *t)
 {
-	return fails_to_sync(t) ? ERR_IO : table_flush(table_of(t)->inside);
-}
-
-static enum err sim_checkpoint(struct table *t)
-{
-	return fails_to_sync(t) ? ERR_IO : table_checkpoint(table_of(t)->inside);
+	if (fails_to_sync(t))
+		return ERR_IO;
+	stub_laws_on_flush(&table_of(t)->audit);
+	return table_flush(table_of(t)->inside);
 }
 
 static struct table_facts sim_facts(struct table *t)
@@ -154,7 +155,7 @@ static struct value_files *sim_value_files(struct table *t)
 }
 
 static const struct table_ops table_ops = { sim_get, sim_put, sim_remove, sim_scan, sim_scan_back, sim_count,
-	sim_commit, sim_flush, sim_checkpoint, sim_facts, NULL, sim_value_files };
+	sim_commit, sim_flush, sim_flush, sim_facts, NULL, sim_value_files };
 
 /* ---- the tables ---- */
 
@@ -172,13 +173,27 @@ static enum err give(struct tables *ts, struct table *inside, struct table **out
 	return ERR_OK;
 }
 
+static enum err remove_watched(struct value_files *files, uint64_t file)
+{
+	struct sim_table *t =
+	    (struct sim_table *)((uintptr_t)files->ops - offsetof(struct sim_table, files_ops));
+
+	stub_laws_on_removal(&t->audit, file);
+	return t->remove_file(files, file);
+}
+
 static void give_files(struct sim_table *t, uint64_t number)
 {
 	struct node *n = t->of->node;
 
 	t->number = number;
-	if (t->of->has_files)
-		t->files = state_dirs_files(n->disk, number, node_layout(n));
+	if (!t->of->has_files)
+		return;
+	t->files = state_dirs_files(n->disk, number, node_layout(n));
+	t->files_ops = *t->files->ops;
+	t->remove_file = t->files_ops.remove;
+	t->files_ops.remove = remove_watched;
+	t->files->ops = &t->files_ops;
 }
 
 static void use_reserve(struct sim_table *t)

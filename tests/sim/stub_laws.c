@@ -47,6 +47,18 @@ struct bytes stub_laws_record(
 
 /* ---- live bytes ---- */
 
+static struct audited_file *audited_file_of(struct stub_audit *a, uint64_t number)
+{
+	if (number >= a->file_cap) {
+		size_t cap = 2 * (size_t)number + 1;
+
+		a->files = xreallocarray(a->files, cap, sizeof(*a->files));
+		memset(a->files + a->file_cap, 0, (cap - a->file_cap) * sizeof(*a->files));
+		a->file_cap = cap;
+	}
+	return &a->files[number];
+}
+
 static void count_row(struct stub_audit *a, struct bytes key, struct bytes row, bool comes)
 {
 	struct value_place place;
@@ -55,15 +67,8 @@ static void count_row(struct stub_audit *a, struct bytes key, struct bytes row, 
 	if (!row_is_stub(row))
 		return;
 	place = decode_stub(a->node, row).place;
-	if (place.file >= a->files) {
-		size_t files = 2 * (size_t)place.file;
-
-		a->live = xreallocarray(a->live, files, sizeof(*a->live));
-		memset(a->live + a->files, 0, (files - a->files) * sizeof(*a->live));
-		a->files = files;
-	}
 	bytes = value_frame_bytes(key.size, place.size);
-	a->live[place.file] += comes ? bytes : -bytes;
+	audited_file_of(a, place.file)->live += comes ? bytes : -bytes;
 	a->live_bytes += comes ? bytes : -bytes;
 }
 
@@ -81,13 +86,13 @@ void stub_laws_begin(struct stub_audit *a, struct node *n, struct table *t, uint
 	/* The other sabotages are there to try other laws. */
 	if (n->universe->sabotage != SABOTAGE_NONE && n->universe->sabotage != SABOTAGE_VALUES)
 		return;
-	*a = (struct stub_audit){ .node = n, .table = t, .state = state };
+	*a = (struct stub_audit){ .node = n, .table = t, .state = state, .durable = 1 };
 	table_scan(t, TABLE_KEYS, (struct bytes){ NULL, 0 }, on_audited_row, a);
 }
 
 void stub_laws_end(struct stub_audit *a)
 {
-	free(a->live);
+	free(a->files);
 	buf_free(&a->fresh);
 	buf_free(&a->row);
 	buf_free(&a->record);
@@ -112,7 +117,7 @@ void stub_laws_on_change(struct stub_audit *a, struct bytes key, struct bytes ro
 		wire_put_bytes(&a->fresh, key);
 }
 
-static void check_ledger(const struct stub_audit *a, const struct ledger *l)
+static void check_ledger(struct stub_audit *a, const struct ledger *l)
 {
 	const struct node *n = a->node;
 	/* The ledger still counts a row that the disk has lost. */
@@ -121,7 +126,7 @@ static void check_ledger(const struct stub_audit *a, const struct ledger *l)
 
 	for (size_t i = 0; i < l->count; i++) {
 		const struct ledger_file *f = &l->files[i];
-		uint64_t live = f->number < a->files ? a->live[f->number] : 0;
+		uint64_t live = audited_file_of(a, f->number)->live;
 
 		if (f->now.live < live || (f->now.live > live && !may_exceed))
 			universe_fail(n->universe,
@@ -129,6 +134,7 @@ static void check_ledger(const struct stub_audit *a, const struct ledger *l)
 			    ", but its rows have %" PRIu64,
 			    n->number + 1, f->now.live, f->number, live);
 		listed += live;
+		audited_file_of(a, f->number)->listed = a->commits;
 	}
 	if (listed != a->live_bytes)
 		universe_fail(n->universe, "n%d has stubs into a file that its ledger lacks", n->number + 1);
@@ -138,6 +144,7 @@ void stub_laws_on_commit(struct stub_audit *a, const struct ledger *committed)
 {
 	if (a->node == NULL)
 		return;
+	a->commits++;
 	check_ledger(a, committed);
 	for (struct reader keys = reader_of(buf_bytes(&a->fresh)); keys.left > 0;) {
 		struct bytes key = wire_get_bytes(&keys);
@@ -146,6 +153,19 @@ void stub_laws_on_commit(struct stub_audit *a, const struct ledger *committed)
 		a->node->universe->deeds.cases[CASE_STUB_COMMITTED]++;
 	}
 	buf_clear(&a->fresh);
+}
+
+void stub_laws_on_flush(struct stub_audit *a)
+{
+	a->durable = a->commits;
+}
+
+void stub_laws_on_removal(struct stub_audit *a, uint64_t file)
+{
+	if (a->node != NULL && audited_file_of(a, file)->listed >= a->durable)
+		universe_fail(a->node->universe,
+		    "n%d removes value file %" PRIu64 " before the commit that drops it is durable",
+		    a->node->number + 1, file);
 }
 
 /* ---- questions ---- */

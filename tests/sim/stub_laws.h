@@ -9,27 +9,39 @@
  *	the live bytes of each file in the ledger are those that the rows point to
  *	every stub points to its own value, in bytes and under a name that no loss of power can take
  *
- * A commit checks the rows that it has changed. The two others check all.
+ * A commit checks the rows that it has changed. The two others check all. And at any time:
+ *
+ *	no file is removed while a crash could bring back a commit that lists it
  */
 struct node;
+
+struct audited_file {
+	uint64_t live; /* bytes that rows point to */
+	uint64_t listed; /* the last commit that had it in its ledger; 0: none */
+};
 
 /* Zeroed memory checks nothing. */
 struct stub_audit {
 	struct node *node;
 	struct table *table;
 	uint64_t state; /* its number */
-	uint64_t *live, live_bytes; /* by the number of the file, and in all */
-	size_t files;
+	struct audited_file *files; /* by number */
+	size_t file_cap;
+	uint64_t live_bytes; /* of all */
+	uint64_t commits,
+	    durable; /* the last commit and the last durable one; the first is that of the beginning */
 	struct buf fresh; /* keys that have got a stub since the last commit */
 	struct buf row, record;
 };
 
-/* The table is in force from now on. Borrows it. */
+/* The table is durable, and in force from now on. Call stub_laws_on_commit() next. Borrows it. */
 void stub_laws_begin(struct stub_audit *a, struct node *n, struct table *t, uint64_t state);
 void stub_laws_end(struct stub_audit *a);
 /* A key is about to get this row; an empty one removes it. */
 void stub_laws_on_change(struct stub_audit *a, struct bytes key, struct bytes row);
 void stub_laws_on_commit(struct stub_audit *a, const struct ledger *committed);
+void stub_laws_on_flush(struct stub_audit *a);
+void stub_laws_on_removal(struct stub_audit *a, uint64_t file);
 
 /* Returns the record of a row, for a stub in `room`. Fails the universe unless its value is durable. */
 struct bytes stub_laws_record(
