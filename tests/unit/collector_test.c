@@ -198,7 +198,7 @@ static void a_file_is_handed_out_only_after_the_commit_that_drops_it(void **stat
 {
 	(void)state;
 	make_files("0");
-	for (int i = 0; i < 2; i++) {
+	for (int i = 0; i < 4; i++) {
 		assert_int_equal(apart_step(&a, APART_ROOMY), ERR_OK);
 		assert_true(a.progress.waits);
 		assert_int_equal(a.removable.size, 0);

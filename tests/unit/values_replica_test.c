@@ -195,14 +195,18 @@ static void files_go_when_the_window_ages_and_their_commit_is_durable(void **sta
 static void files_go_in_order_while_writes_come(void **state)
 {
 	(void)state;
-	a->write_behind = span_ms(1000);
-	restart_at_level(FEATURE_LEVEL_VALUE_FILES);
-	a->replica->o.window_disk = 1;
-	for (unsigned i = 0; i < 100; i++) {
-		write_keys(1 + i % KEYS, VALUE);
-		alone_pass(a, 70);
+	for (int64_t behind_ms = 0; behind_ms <= 1000; behind_ms += 1000) {
+		a->write_behind = span_ms(behind_ms);
+		restart_at_level(FEATURE_LEVEL_VALUE_FILES);
+		a->replica->o.window_disk = 1;
+		removed = 0;
+		for (unsigned i = 0; i < 100; i++) {
+			write_keys(1 + i % KEYS, VALUE);
+			alone_pass(a, 13); /* less than a commit waits for its flush */
+		}
+		assert_true(removed > 100);
+		pass_seconds(3);
 	}
-	assert_true(removed > 100);
 }
 
 /* The window's files still have the revisions that point into the removed files. */
