@@ -138,26 +138,44 @@ enum err window_files_clear(struct window_files *f, const struct window *w)
 
 /* --- loading --- */
 
-/* Adds the revisions of the file with this base, up to `last` or to the first that is damaged. True: the file has later ones. */
-static bool load_revisions(
+/* Adds the revisions of the file with this base, up to `last` or to the first that is damaged. Returns the size of what
+ * it has taken. */
+static size_t load_revisions(
     struct window *w, struct bytes head, struct bytes content, uint64_t base, uint64_t last)
 {
 	struct reader r = reader_of(content);
 	struct window_revision revision;
 	uint32_t crc = crc32c(0, head);
+	size_t taken = head.size;
 
 	if (!bytes_equal(wire_get_raw(&r, head.size), head))
-		return false;
-	while (read_revision(&r, &crc, &revision) && revision.number > base) {
-		if (revision.number > last)
-			return true;
+		return 0;
+	while (read_revision(&r, &crc, &revision) && revision.number > base && revision.number <= last) {
 		/* Nothing can be undone across a gap. */
 		if (revision.number > window_extent(w).newest + 1)
 			window_reset(w, revision.number - 1);
 		if (!window_append(w, &revision))
 			break;
+		taken = content.size - r.left;
 	}
-	return false;
+	return taken;
+}
+
+/* Durably zeroes the number of the revision at this offset, so that no load goes beyond it. A process that dies here keeps the
+ * earlier revisions. Unlike after a truncation, the next start still sees a rest, and so repeats the sync. */
+static bool seal_last_window_file(struct window_files *f, size_t offset)
+{
+	static const uint8_t zeros[sizeof(uint64_t)];
+	struct disk *d = f->o.disk;
+	struct disk_file *file = NULL;
+	struct window_path path;
+	bool is_sealed =
+	    d->ops->open(d, path_of_base(f->bases[f->count - 1], &path), DISK_WRITE, &file) == ERR_OK &&
+	    d->ops->write(file, offset, bytes_of(zeros, sizeof(zeros))) == ERR_OK &&
+	    disk_sync(file) == ERR_OK;
+
+	disk_close(&file);
+	return is_sealed;
 }
 
 enum err window_files_load(struct window_files *f, struct window_owner owner, struct window *w)
@@ -165,6 +183,7 @@ enum err window_files_load(struct window_files *f, struct window_owner owner, st
 	struct buf head = { 0 }, content = { 0 };
 	struct window_path path;
 	bool is_ahead = false;
+	size_t taken = 0;
 	enum err e;
 
 	/* Revisions beyond the state's are made again when the log is replayed. */
@@ -176,10 +195,12 @@ enum err window_files_load(struct window_files *f, struct window_owner owner, st
 		buf_clear(&head);
 		buf_clear(&content);
 		put_window_head(&head, owner, f->bases[i]);
-		is_ahead = disk_read_whole(f->o.disk, path_of_base(f->bases[i], &path), READ_BYTES_MAX,
-			       &content) == ERR_OK &&
-			   load_revisions(w, buf_bytes(&head), buf_bytes(&content), f->bases[i],
-			       i + 1 < f->count ? f->bases[i + 1] : f->saved);
+		taken = 0;
+		if (disk_read_whole(f->o.disk, path_of_base(f->bases[i], &path), READ_BYTES_MAX, &content) ==
+		    ERR_OK)
+			taken = load_revisions(w, buf_bytes(&head), buf_bytes(&content), f->bases[i],
+			    i + 1 < f->count ? f->bases[i + 1] : f->saved);
+		is_ahead = taken == 0 || taken < content.size;
 		if (f->o.progress != NULL)
 			f->o.progress(f->o.progress_arg, i + 1, f->count);
 	}
@@ -188,9 +209,12 @@ enum err window_files_load(struct window_files *f, struct window_owner owner, st
 	/* Undoing begins at the state, so files that end before it are of no use. */
 	if (window_extent(w).newest != f->saved)
 		window_reset(w, f->saved);
-	/* The replay may put values in other places, so the stubs beyond the state must never be loaded. The next save writes
-	 * the rest of that file again. */
+	/* The replay may put values in other places, so the stubs beyond the state must never be loaded. They may also be in what
+	 * could not be read. */
 	if (is_ahead) {
+		if (taken > 0 && seal_last_window_file(f, taken))
+			return remove_passed_files(f, w);
+		/* The next save writes the revisions of that file again. */
 		f->saved = f->bases[f->count - 1];
 		e = remove_later_files(f, f->saved);
 	}

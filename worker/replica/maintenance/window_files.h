@@ -5,7 +5,7 @@
 #include "worker/kv/history/window.h"
 
 /*
- * A copy of the window in DATA/window. It lets the window survive a restart. The files are never synced.
+ * A copy of the window in DATA/window. It lets the window survive a restart. Saves are never synced.
  * Anything in them may be lost or damaged at any time; the window is then shorter, but never wrong.
  *
  * A file is named by its base revision, %016x. It begins with format (u32), cluster, incarnation and base (u64 each). The
@@ -40,7 +40,7 @@ void window_files_free(struct window_files *f);
 /* Call one of these two first. Both fail only if files cannot be listed, or durably removed. */
 
 /* Fills an empty window with the revisions that lead up to its newest one without a gap. Removes files that are of no
- * use for that, and one that is ahead of the window. Call window_files_save() soon. */
+ * use for that, and durably cancels the revisions that are ahead of the window. Call window_files_save() soon. */
 enum err window_files_load(struct window_files *f, struct window_owner owner, struct window *w);
 /* Removes all files, so that no crash brings them back. The next file begins after
  * the window's newest revision. */
