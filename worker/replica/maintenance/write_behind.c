@@ -1,6 +1,7 @@
 #include "worker/replica/maintenance/write_behind.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "worker/replica/base/work.h"
 #include "worker/kv/overlay.h"
@@ -32,10 +33,10 @@ struct write_behind {
 void write_behind_restart(struct replica *r)
 {
 	/* A full disk must still take the dirty records, and its reserve depends on the size of a segment. */
-	uint64_t bytes = r->o.segment_bytes / 4;
+	size_t bytes = MIN(r->o.segment_bytes / 4, OVERLAY_BYTES_MAX);
 
-	overlay_set_memory(
-	    kv_overlay(r->kv), bytes < OVERLAY_BYTES_MAX ? bytes : OVERLAY_BYTES_MAX, r->env.seed);
+	overlay_set_memory(kv_overlay(r->kv), bytes, r->env.seed);
+	kv_cache_values(r->kv, bytes);
 	atomic_store(&r->write_behind->committed, kv_meta(r->kv)->applied_index);
 }
 
