@@ -82,12 +82,14 @@ const struct kv_result *drive_write(
 	clear(steps);
 	clear(otherwise);
 	buf_clear(&d->command);
-	kv_command_put(
-	    &d->command, &(struct kv_command){ .flags = d->caller.generation != 0 ? KV_GENERATION : 0,
-			     .principal = d->caller.principal,
-			     .generation = d->caller.generation,
-			     .token = token,
-			     .txn = buf_bytes(&d->txn) });
+	kv_command_put(&d->command,
+	    &(struct kv_command){ .flags = (uint8_t)((d->caller.generation != 0 ? KV_GENERATION : 0) |
+						     (d->room != 0 ? KV_ROOM : 0)),
+		.room = d->room,
+		.principal = d->caller.principal,
+		.generation = d->caller.generation,
+		.token = token,
+		.txn = buf_bytes(&d->txn) });
 	return drive_command(d, buf_bytes(&d->command), true);
 }
 

@@ -251,3 +251,18 @@ def test_the_collector_makes_room_on_a_full_disk(nodes, small, leave):
     writer.churn(node, 1)
     writer.expect(node, writer.last)
     assert node.workers()["consensus"] == pid, "the worker ended"
+
+
+def test_a_delete_that_would_outgrow_the_disk_is_refused(nodes, small):
+    node = small(nodes.node(log_segment=SEGMENT, log_budget="4MiB")).start()
+    for first in range(0, 30000, 2000):
+        steps = [{"put": {"key": f"many/{i:05}", "value": "v"}} for i in range(first, first + 2000)]
+        assert requests.post(node.url + "/v1/batch", json=steps, timeout=60).status_code == 200
+    fill(node, 16 * MIB)
+    # A start looks at the free space at once.
+    assert node.stop() == 0
+    fill(node.start(), 16 * MIB)
+    wait_until(lambda: requests.get(node.url + "/readyz", timeout=60).ok, "the node to serve")
+    refused = requests.delete(node.url + "/v1/kv?prefix=many/", timeout=60)
+    assert refused.status_code == 413 and "short of space" in refused.text and refused.json()["applied"] == "no"
+    assert requests.delete(node.url + "/v1/kv?prefix=many/0", timeout=60).json()["deleted"] == 10000

@@ -299,6 +299,33 @@ static void an_image_scan_keeps_the_files_that_it_needs(void **state)
 	assert_false(apart_has_file(&a, 2) || apart_has_file(&a, 3));
 }
 
+static void an_image_scan_keeps_no_file_that_is_newer_than_itself(void **state)
+{
+	struct table *loaded = mem_table_new();
+	struct collector_limits limits = pressed();
+	struct image_copy image;
+	struct kv_hash want, got;
+
+	(void)state;
+	limits.retired_bytes = 0;
+	make_files("55");
+	want = kv_meta(a.d.kv)->hash;
+	image_copy_begin(&image, a.d.kv, mem_table_new(), 1);
+	assert_int_equal(apart_collect(&a, limits), 10 * FRAME);
+	for (int round = 0; round < 10; round++) {
+		put_keys(0, 20);
+		apart_collect(&a, limits);
+	}
+	assert_in_range(apart_ledger(&a)->count, 3, 5);
+	while (image_copy_more(&image, 2000))
+		;
+	assert_int_equal(image_copy_load(&image, loaded, NULL), ERR_OK);
+	got = drive_hash(loaded);
+	assert_memory_equal(&got, &want, sizeof(want));
+	mem_table_free(image_copy_end(&image));
+	mem_table_free(loaded);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -317,6 +344,7 @@ int main(void)
 		TEST(a_moved_value_is_still_read_in_the_past),
 		TEST(the_window_gives_way_only_as_far_as_its_files_exceed_their_limit),
 		TEST(an_image_scan_keeps_the_files_that_it_needs),
+		TEST(an_image_scan_keeps_no_file_that_is_newer_than_itself),
 	};
 
 	return cmocka_run_group_tests_name("collector", tests, NULL, NULL);

@@ -20,6 +20,7 @@
 #include "worker/kv/hash.h"
 #include "worker/kv/history/feed.h"
 #include "worker/kv/history/window.h"
+#include "worker/kv/state.h"
 
 #define T(text) bytes_text(text)
 #define NONE bytes_text("")
@@ -321,6 +322,87 @@ static void watches_get_every_deletion_of_one_revision(void **state)
 	apart_expect(&a.d, key_of(MANY - 1), before, apart_value(MANY - 1, 1000));
 }
 
+static void a_delete_that_the_disk_has_no_room_for_is_refused(void **state)
+{
+	(void)state;
+	raise_to(FEATURE_LEVEL_LARGE_DELETES);
+	put_keys(MANY, 1, plain_put);
+	a.d.room = (uint64_t)MANY * KV_DELETE_ROW_ROOM;
+	expect_refused(delete_all(0), BOUND_DELETE_ROOM, MANY);
+	a.d.room *= 2;
+	expect_deleted(delete_all(0), MANY);
+	/* Earlier levels take this one on any disk. */
+	a.d.room = 1;
+	put_keys(MANY - 1, 1, plain_put);
+	expect_deleted(delete_all(0), MANY - 1);
+}
+
+static void earlier_levels_know_no_room(void **state)
+{
+	(void)state;
+	raise_to(FEATURE_LEVEL_LARGE_DELETES - 1);
+	a.d.room = 1;
+	assert_int_equal(delete_all(0)->error, ERR_BAD_REQUEST);
+}
+
+/* Returns how many changes the piece has passed. */
+static uint64_t expect_piece(struct kv_watch *watch)
+{
+	struct buf encoded = { 0 };
+	struct watch_event event;
+	struct kv_events piece;
+	struct reader r;
+	uint32_t number = watch->part;
+
+	kv_watch_put(&encoded, watch);
+	assert_int_equal(
+	    apart_read(
+		&a.d, (struct kv_step){ .kind = STEP_EVENTS, .value = buf_bytes(&encoded), .limit = 4096 }),
+	    ERR_OK);
+	r = reader_of(drive_step(&a.d.result, 0).records);
+	assert_true(kv_events_get(&r, &piece));
+	while (kv_events_next(&piece, &event))
+		assert_true(bytes_equal(event.record.key, T(key_of(number++))));
+	assert_int_equal(number, piece.part != 0 ? piece.part : MANY);
+	watch->revision = piece.revision;
+	watch->part = piece.part;
+	buf_free(&encoded);
+	return a.d.kv->view.undos;
+}
+
+static void a_watch_does_not_search_a_large_revision_again_for_each_piece(void **state)
+{
+	struct kv_watch watch = { .flags = WATCH_DELETES }, slow;
+	struct buf keys = { 0 };
+	uint64_t passed = 0;
+
+	(void)state;
+	raise_to(FEATURE_LEVEL_LARGE_DELETES);
+	watch.revision = put_keys(MANY, 1, plain_put);
+	expect_deleted(delete_all(0), MANY);
+	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = T("k") });
+	watch.keys = buf_bytes(&keys);
+	slow = watch;
+	for (unsigned i = 0; i == 0 || watch.part != 0; i++) {
+		passed += expect_piece(&watch);
+		if (i % 3 == 2)
+			expect_piece(&slow);
+	}
+	assert_in_range(passed, MANY, 3 * MANY);
+	buf_free(&keys);
+}
+
+static void a_feed_asks_the_device_for_no_more_than_it_can_hold(void **state)
+{
+	(void)state;
+	raise_to(FEATURE_LEVEL_LARGE_DELETES);
+	put_keys(24, MIB, plain_put);
+	expect_deleted(delete_all(0), 24);
+	fake_disk_set_cold(a.disk, true);
+	assert_int_equal(feed_add(&feed, a.d.kv, a.d.changes, true), ERR_OK);
+	assert_in_range(a.d.kv->values.misses, 1, 8);
+}
+
 /* The changes then have abridged rows, which are of no use to the window. The scan must take the records from the table. */
 static void a_state_without_value_files_does_not_load_all_values(void **state)
 {
@@ -381,6 +463,10 @@ int main(void)
 		TEST(steps_after_a_delete_cannot_pass_its_keys_without_end),
 		TEST(keys_leave_their_leases_and_deadlines),
 		TEST(previous_records_are_told_as_far_as_a_result_may_go),
+		TEST(a_delete_that_the_disk_has_no_room_for_is_refused),
+		TEST(earlier_levels_know_no_room),
+		TEST(a_watch_does_not_search_a_large_revision_again_for_each_piece),
+		TEST(a_feed_asks_the_device_for_no_more_than_it_can_hold),
 		TEST(watches_get_every_deletion_of_one_revision),
 		TEST(a_state_without_value_files_does_not_load_all_values),
 		TEST(values_of_the_same_entry_are_deleted_too),

@@ -247,6 +247,12 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 		    "limit; " DELETE_IN_PARTS,
 		    (unsigned long long)r->present, KV_DELETE_BYTES_MAX / MIB);
 		break;
+	case BOUND_DELETE_ROOM:
+		buf_printf(why,
+		    "this node can delete only the first %llu keys at once, because its disk is short of "
+		    "space or its state is not rebuilt yet; " DELETE_IN_PARTS,
+		    (unsigned long long)r->present - 1);
+		break;
 	case BOUND_VISIT_BYTES:
 		buf_printf(why,
 		    "the operation reads or replaces more than %d MiB, the limit; ask for less at a time",

@@ -14,7 +14,8 @@ static void refuse_command(struct buf *result, uint64_t revision, enum err e)
 
 static enum err check_command(const struct kv *kv, struct bytes encoded, struct kv_command *out)
 {
-	unsigned known_flags = kv->meta.level >= FEATURE_LEVEL_ACCESS ? KV_GENERATION : 0;
+	unsigned known_flags = (kv->meta.level >= FEATURE_LEVEL_ACCESS ? KV_GENERATION : 0U) |
+			       (kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES ? KV_ROOM : 0U);
 	struct reader r = reader_of(encoded);
 
 	kv_command_get(&r, out);
@@ -103,6 +104,7 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
 		return ERR_OK;
 	}
 	entry.caller = (struct kv_caller){ command.principal, command.generation };
+	entry.room = (command.flags & KV_ROOM) != 0 ? command.room : KV_DELETE_ROOM_MAX;
 	entry.for_token = command.token.size > 0;
 	/* Before the token: a revoked principal does not get its first answer again. */
 	if (!admit_caller(kv, entry.caller, command.txn, &entry.permit, result))

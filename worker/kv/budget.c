@@ -28,19 +28,38 @@ enum err budget_visit(struct budget *b, const struct kv *kv)
 	return budget_check_view(b, kv);
 }
 
-enum err budget_delete(struct budget *b, const struct kv *kv, size_t bytes)
+static bool is_small_delete(const struct budget *b)
 {
-	bool large = kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES;
+	return b->deleted <= KV_SMALL_DELETE_KEYS_MAX &&
+	       b->deleted_bytes + b->deleted_value_bytes <= (uint64_t)KV_SMALL_DELETE_BYTES_MAX;
+}
+
+static enum err check_delete(struct budget *b, const struct kv *kv)
+{
+	if (b->deleted > kv->limits->delete_keys)
+		return budget_exceed(b, BOUND_DELETE_KEYS);
+	if (kv->meta.level < FEATURE_LEVEL_LARGE_DELETES)
+		return b->deleted_bytes + b->deleted_value_bytes > kv->limits->delete_bytes
+			   ? budget_exceed(b, BOUND_DELETE_BYTES)
+			   : budget_visit(b, kv);
+	if (b->deleted_bytes > kv->limits->delete_bytes)
+		return budget_exceed(b, BOUND_DELETE_KEY_BYTES);
+	return b->needed_room > b->room && !is_small_delete(b) ? budget_exceed(b, BOUND_DELETE_ROOM) : ERR_OK;
+}
+
+enum err budget_delete(
+    struct budget *b, const struct kv *kv, struct bytes key, struct bytes row, const struct record *decoded)
+{
+	uint64_t bytes = key.size + row_record_bytes(row) - decoded->value_size;
+	/* A lease or a time to live takes up to two rows more. */
+	uint64_t rows = decoded->lease != 0 || decoded->expires ? 3 : 1;
 	enum err e;
 
+	b->deleted++;
 	b->deleted_bytes += bytes;
-	if (++b->deleted > kv->limits->delete_keys)
-		e = budget_exceed(b, BOUND_DELETE_KEYS);
-	else if (b->deleted_bytes > kv->limits->delete_bytes)
-		e = budget_exceed(b, large ? BOUND_DELETE_KEY_BYTES : BOUND_DELETE_BYTES);
-	else
-		e = large ? ERR_OK : budget_visit(b, kv);
-	if (e != ERR_OK)
+	b->deleted_value_bytes += decoded->value_size;
+	b->needed_room += rows * (KV_DELETE_ROW_ROOM + 2 * bytes);
+	if ((e = check_delete(b, kv)) != ERR_OK)
 		b->too_many = b->deleted;
 	return e;
 }

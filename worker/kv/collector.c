@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "worker/kv/image/image.h"
+#include "worker/kv/image/image_scan.h"
 #include "worker/kv/state.h"
 #include "worker/kv/value_frame.h"
 
@@ -173,12 +173,11 @@ static enum err drop_unneeded_files(struct kv *kv, struct collector_progress *ou
 	uint64_t passed = window_extent(kv->window).base;
 	enum err e = ERR_OK;
 
-	if (kv->scan != NULL && image_scan_revision(kv->scan) < passed)
-		passed = image_scan_revision(kv->scan);
 	for (size_t i = v->ledger.count; e == ERR_OK && i-- > 0;) {
 		struct ledger_file *f = &v->ledger.files[i];
 
-		if (!is_retired(v, f) || f->now.replaced > passed)
+		if (!is_retired(v, f) || f->now.replaced > passed ||
+		    (kv->scan != NULL && image_scan_keeps(kv->scan, f)))
 			continue;
 		out->changed = true;
 		wire_put_u64(&kv->collector->dropped, f->number);

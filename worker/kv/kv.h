@@ -101,7 +101,7 @@ enum kv_step_kind {
 };
 enum kv_realm { REALM_KEYS = 0, REALM_LOCKS = 1 };
 enum kv_right { RIGHT_READ = 1 << 0, RIGHT_WRITE = 1 << 1 };
-enum kv_command_flag { KV_GENERATION = 1 << 0 };
+enum kv_command_flag { KV_GENERATION = 1 << 0, KV_ROOM = 1 << 1 };
 enum kv_option {
 	KV_SEQUENTIAL =
 	    1 << 0, /* PUT: append the revision to the key, as KV_SEQUENCE_DIGITS decimal digits */
@@ -143,6 +143,7 @@ enum kv_bound {
 	BOUND_WAITERS = 9, /* KV_WAITERS_MAX */
 	BOUND_PRINCIPALS = 10, /* KV_PRINCIPALS_MAX */
 	BOUND_DELETE_KEY_BYTES = 11, /* KV_DELETE_BYTES_MAX */
+	BOUND_DELETE_ROOM = 12, /* kv_command.room */
 };
 
 #define WIRE_TABLE "worker/kv/kv.def"
@@ -187,6 +188,10 @@ bool kv_record_get(struct reader *r, struct kv_record *m);
 /* The same below FEATURE_LEVEL_LARGE_DELETES, with the values. */
 #define KV_SMALL_DELETE_KEYS_MAX 10000
 #define KV_SMALL_DELETE_BYTES_MAX (16 * 1024 * 1024)
+/* A delete is one transaction of the table, whose log takes disk space until it ends. One that is not small needs about this much
+ * for each row, and twice the bytes that KV_DELETE_BYTES_MAX counts. No delete needs more than KV_DELETE_ROOM_MAX. */
+#define KV_DELETE_ROW_ROOM 512
+#define KV_DELETE_ROOM_MAX ((uint64_t)4 << 30)
 #define KV_PAGE_KEYS_MAX 1000
 #define KV_PAGE_BYTES_MAX (2 * 1024 * 1024)
 #define KV_PAGE_VISIT_BYTES_MAX (64 * 1024 * 1024)

@@ -105,7 +105,7 @@ static struct bytes abridge_deleted(
 	struct stub stub;
 
 	if (record->value.size < ABRIDGED_BYTES_LEAST ||
-	    (r->deleted_value_bytes += record->value.size) <= (size_t)KV_SMALL_DELETE_BYTES_MAX)
+	    (r->copied_value_bytes += record->value.size) <= (size_t)KV_SMALL_DELETE_BYTES_MAX)
 		return row;
 	stub = values_stub_of(key, row, record->value.size);
 	buf_clear(&r->kv->scratch);
@@ -120,8 +120,7 @@ static enum err delete_row(struct run *r, const struct kv_step *s, struct bytes 
 	enum err e;
 
 	if ((large && (e = record_get(row, &record)) != ERR_OK) ||
-	    (e = budget_delete(&r->budget, r->kv, key.size + row_record_bytes(row) - record.value_size)) !=
-		ERR_OK ||
+	    (e = budget_delete(&r->budget, r->kv, key, row, &record)) != ERR_OK ||
 	    (e = tell_previous(r, s, key, row)) != ERR_OK)
 		return e;
 	if (large && r->out->size - r->out_start > r->limits->result_bytes)

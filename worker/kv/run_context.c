@@ -18,6 +18,7 @@ struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *r
 		.caller = entry->caller,
 		.permit = entry->permit,
 		.revision = entry->changes == NULL ? kv->meta.revision : meta_next_revision(&kv->meta, true),
+		.budget.room = entry->room,
 		.out = result,
 		.out_start = result == NULL ? 0 : result->size,
 	};

@@ -10,6 +10,7 @@ struct run_entry {
 	struct kv_changes *changes;
 	uint64_t index, time_ms;
 	struct kv_caller caller;
+	uint64_t room; /* on the disk, for a large delete */
 	bool for_token; /* the result will be kept, so it has a lower limit */
 	struct permit permit; /* the txn has passed permit_txn() */
 };
@@ -37,7 +38,7 @@ struct run {
 	uint64_t ids_tried; /* for new leases */
 	size_t ended,
 	    ended_bytes; /* keys and claims that have gone with their leases, and the bytes of those keys */
-	size_t deleted_value_bytes; /* that deletes of ranges have found in rows */
+	size_t copied_value_bytes; /* that deletes of ranges have found in rows */
 	size_t followed; /* the changes that lifetimes_follow() has seen */
 	struct buf vacated; /* names of locks for locks_hand_over(), each as wire bytes */
 };

@@ -158,10 +158,26 @@ static enum err find_new_record(struct view *v, uint64_t revision, size_t end, s
 	return e == ERR_NOT_FOUND || (e == ERR_OK && record.modify != revision) ? ERR_COMPACTED : e;
 }
 
+/* If the piece begins within this revision, skips changes that the watch is known to have. Else returns NULL. */
+static struct cursor *resume_revision(
+    struct event_piece *p, struct view *v, uint64_t revision, struct reader *changes)
+{
+	struct cursor *c;
+
+	if (revision != p->watch.revision + 1 || p->watch.part == 0)
+		return NULL;
+	c = cursors_seek(&v->cursors, &p->watch);
+	wire_get_raw(changes, c->offset);
+	p->revision = revision;
+	p->number = c->part;
+	return c;
+}
+
 static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t revision)
 {
 	struct window_revision all = window_at(v->window, revision);
 	struct reader r = reader_of(all.changes);
+	struct cursor *cursor = resume_revision(p, v, revision, &r);
 	struct window_change kept;
 	enum err e = ERR_OK;
 
@@ -171,8 +187,14 @@ static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t r
 		bool complete = kept.kind != WINDOW_PUT;
 
 		v->undos++;
-		if (!piece_offer(p, revision, c.table, c.key, complete && c.new_record.size == 0))
+		if (!piece_offer(p, revision, c.table, c.key, complete && c.new_record.size == 0)) {
+			/* Not beyond the beginning of the piece, which may be read again. */
+			if (cursor != NULL && p->number <= p->watch.part) {
+				cursor->part = p->number;
+				cursor->offset = all.changes.size - r.left;
+			}
 			continue;
+		}
 		if (complete || (e = find_new_record(v, revision, all.changes.size - r.left, &c)) == ERR_OK)
 			e = piece_add(p, &c);
 	}

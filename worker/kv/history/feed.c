@@ -14,12 +14,13 @@ void feed_free(struct feed *f)
 }
 
 /* A stub that stays sends the watches that want its value to the window. */
-static enum err load_if_cached(struct values *v, struct kv_change *c)
+static enum err load_if_cached(struct feed *f, struct values *v, struct kv_change *c)
 {
 	struct bytes record = c->old_record;
 	enum err e;
 
-	if (c->table != TABLE_KEYS || row_is_abridged(record))
+	if (c->table != TABLE_KEYS || !row_is_stub(record) || row_is_abridged(record) ||
+	    (f->sought_bytes += row_record_bytes(record)) > FEED_RECORD_BYTES_MAX)
 		return ERR_OK;
 	v->missed = false;
 	v->impatient = true;
@@ -50,7 +51,7 @@ enum err feed_add(struct feed *f, struct kv *kv, const struct kv_changes *change
 		wire_put_u8(&f->changes, c.new_record.size == 0);
 		if (f->changes.size > FEED_RECORD_BYTES_MAX)
 			c.old_record.size = c.new_record.size = 0;
-		if (previous && (e = load_if_cached(&kv->values, &c)) != ERR_OK)
+		if (previous && (e = load_if_cached(f, &kv->values, &c)) != ERR_OK)
 			return e;
 		wire_put_bytes(&f->changes, c.old_record);
 		wire_put_bytes(&f->changes, c.new_record);

@@ -8,6 +8,7 @@
 struct feed {
 	uint64_t first, last; /* the revisions that it has; 0: none */
 	size_t count;
+	uint64_t sought_bytes; /* of the replaced records that it has tried to load */
 	struct buf offsets, changes;
 };
 

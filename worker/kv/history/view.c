@@ -2,6 +2,7 @@
 
 void view_fini(struct view *v)
 {
+	cursors_fini(&v->cursors);
 	buf_free(&v->record);
 	buf_free(&v->extra);
 	buf_free(&v->room);

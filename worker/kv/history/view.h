@@ -2,6 +2,7 @@
 #define WORKER_KV_HISTORY_VIEW_H
 
 #include "worker/kv/changes.h"
+#include "worker/kv/history/cursors.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/values.h"
 
@@ -17,6 +18,7 @@ struct view {
 	uint64_t scanned_bytes, undos;
 	uint64_t hidden; /* keys that scans have passed, because the changes delete them */
 	uint64_t recounted; /* changes that counts have passed; each count passes all of them */
+	struct cursors cursors; /* for events_read() */
 	struct buf record, extra, room; /* kept to reuse their memory */
 };
 

@@ -19,7 +19,6 @@ struct image_scan;
  * scan at a time (asserted), and must outlive it. */
 enum err image_scan_begin(struct image_scan **out, struct kv *kv, struct table *aside, uint64_t cluster);
 uint64_t image_scan_index(const struct image_scan *s);
-uint64_t image_scan_revision(const struct image_scan *s);
 /* Appends at least one whole frame, and about bytes_max in all. Reads little more than that from the tables. *more
  * becomes false with the END frame. Returns the errors of both tables. An error of the scratch table, even one from an
  * earlier copy, is reported here and does the state no harm. */

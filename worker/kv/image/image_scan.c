@@ -29,6 +29,7 @@ struct image_scan {
 	struct table *aside;
 	struct kv_meta meta;
 	uint64_t cluster;
+	uint64_t last_value_file; /* when the scan began */
 	/* Progress: the scan is done with all lower tables, and with the keys of this table below `from`. */
 	enum kv_table table;
 	struct buf from;
@@ -50,6 +51,7 @@ enum err image_scan_begin(struct image_scan **out, struct kv *kv, struct table *
 	s->aside = aside;
 	s->meta = kv->meta;
 	s->cluster = cluster;
+	s->last_value_file = kv->values.ledger.head.last;
 	s->table = TABLE_META + 1;
 	kv->scan = s;
 	*out = s;
@@ -61,9 +63,9 @@ uint64_t image_scan_index(const struct image_scan *s)
 	return s->meta.applied_index;
 }
 
-uint64_t image_scan_revision(const struct image_scan *s)
+bool image_scan_keeps(const struct image_scan *s, const struct ledger_file *f)
 {
-	return s->meta.revision;
+	return f->number <= s->last_value_file && f->now.replaced > s->meta.revision;
 }
 
 void image_scan_end(struct image_scan *s)
@@ -85,8 +87,25 @@ static bool has_passed(const struct image_scan *s, const struct kv_change *c)
 	       (c->table == s->table && bytes_compare(c->key, buf_bytes(&s->from)) < 0);
 }
 
-/* Only the first old record of a key belongs to the image's index, so later ones are not copied. A stub stays valid, because
- * the collector keeps the files that it may point into. */
+/* Appends the old row of a change. A value that the collector has moved to a newer file is copied: otherwise a slow scan could
+ * keep any number of files. */
+static enum err copy_old_row(struct image_scan *s, const struct kv_change *c)
+{
+	struct bytes row = c->old_record;
+	struct stub stub;
+	enum err e = ERR_OK;
+
+	if (c->table == TABLE_KEYS && row_is_stub(row) && (e = stub_get(row, &stub)) == ERR_OK) {
+		if (stub.place.file == STUB_NOWHERE)
+			return overlay_peek(s->kv->overlay, c->key, &s->record);
+		if (stub.place.file > s->last_value_file)
+			e = values_load(&s->kv->values, c->key, &row);
+	}
+	buf_append(&s->record, row);
+	return e;
+}
+
+/* Only the first old record of a key belongs to the image's index, so later ones are not copied. */
 enum err image_scan_put_aside(struct image_scan *s, const struct kv_change *c)
 {
 	bool was = c->old_record.size > 0;
@@ -99,9 +118,7 @@ enum err image_scan_put_aside(struct image_scan *s, const struct kv_change *c)
 	if (s->aside_error != ERR_NOT_FOUND)
 		return ERR_OK;
 	*buf_extend(&s->record, 1) = was ? WAS_THERE : WAS_ABSENT;
-	if (c->table != TABLE_KEYS || !row_is_abridged(c->old_record))
-		buf_append(&s->record, c->old_record);
-	else if ((e = overlay_peek(s->kv->overlay, c->key, &s->record)) != ERR_OK)
+	if ((e = copy_old_row(s, c)) != ERR_OK)
 		return e;
 	s->aside_error = table_put(s->aside, c->table, c->key, buf_bytes(&s->record));
 	return ERR_OK;

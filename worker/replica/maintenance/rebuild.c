@@ -372,6 +372,11 @@ struct instant rebuild_deadline(const struct replica *r)
 	return r->rebuild->phase == REBUILD_WAITS ? r->rebuild->at : INSTANT_NEVER;
 }
 
+bool rebuild_is_pending(const struct replica *r)
+{
+	return r->rebuild->phase != REBUILD_OVER;
+}
+
 bool rebuild_is_switching(const struct replica *r)
 {
 	return r->rebuild->phase == REBUILD_SWITCHES;

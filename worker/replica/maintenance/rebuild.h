@@ -20,6 +20,8 @@ void rebuild_fini(struct replica *r);
 /* Call it once a turn. `receives`: an image is arriving, which ends an attempt. */
 void rebuild_turn(struct replica *r, bool receives);
 struct instant rebuild_deadline(const struct replica *r);
+/* May the state still be of an earlier layout? */
+bool rebuild_is_pending(const struct replica *r);
 /* Is the new table being put in force? No image may begin meanwhile: the table could replace it on disk. */
 bool rebuild_is_switching(const struct replica *r);
 

@@ -2,20 +2,37 @@
 
 #include <assert.h>
 
+#include "worker/replica/maintenance/rebuild.h"
+#include "worker/replica/maintenance/space.h"
+
 /* Encodes into the final blob, which log, peers and state share. Encoding into a buffer would copy each value once
  * more. */
 static struct blob *make_command(struct kv_command *c, struct kv_caller caller)
 {
-	struct blob *blob =
-	    blob_alloc(1 + (caller.generation != 0 ? 5U : 4U) * 8 + 4 + c->token.size + 4 + c->txn.size);
+	size_t numbers = 4U + (caller.generation != 0) + ((c->flags & KV_ROOM) != 0);
+	struct blob *blob = blob_alloc(1 + numbers * 8 + 4 + c->token.size + 4 + c->txn.size);
 	struct buf b = { .data = blob->data, .cap = blob->size };
 
-	c->flags = caller.generation != 0 ? KV_GENERATION : 0;
+	c->flags |= caller.generation != 0 ? KV_GENERATION : 0;
 	c->principal = caller.principal;
 	c->generation = caller.generation;
 	kv_command_put(&b, c);
 	assert(b.data == blob->data && b.size == blob->size);
 	return blob;
+}
+
+/* Once a large delete is committed, every node must find the space for it. This node's disk stands for all of them. A state that
+ * is not rebuilt yet would log its values too. */
+static void limit_room(const struct replica *r, struct kv_command *c)
+{
+	const struct space_view *s = space_of(r);
+	uint64_t room =
+	    rebuild_is_pending(r) || s->seen.free < s->marks.full ? 0 : s->seen.free - s->marks.full;
+
+	if (r->meta.level >= FEATURE_LEVEL_LARGE_DELETES && room < KV_DELETE_ROOM_MAX) {
+		c->flags |= KV_ROOM;
+		c->room = room;
+	}
 }
 
 struct blob *attempt_command(
@@ -29,6 +46,7 @@ struct blob *attempt_command(
 		.txn = operation,
 	};
 
+	limit_room(r, &c);
 	return make_command(&c, caller);
 }
 
