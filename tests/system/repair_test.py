@@ -70,8 +70,19 @@ def first_number(node):
         return int.from_bytes(f.read(36)[28:], "little")
 
 
+def kept_segments(node):
+    first = first_number(node)
+    return [path for path in segments(node) if number_of(path) >= first]
+
+
 def first_segment(node):
-    return next(path for path in segments(node) if number_of(path) >= first_number(node))
+    return kept_segments(node)[0]
+
+
+def middle_segment(node):
+    """Not the one with the end of the log, which may be followed by a prepared one."""
+    kept = kept_segments(node)
+    return kept[min(len(kept) // 2, len(kept) - 3)]
 
 
 def number_before(segment):
@@ -90,14 +101,14 @@ def misses_its_begins(node):
     return number != 0
 
 
-def kill_with_a_cut_log(node, missed):
-    """With `missed`, at a moment at which log/begins would be."""
+def kill_with_a_cut_log(node, missed, kept):
+    """With `missed`, at a moment at which log/begins would be. The log has `kept` segments at least."""
     begins = FILES["log/begins"](node)
     while True:
         wait_until(lambda: len(segments(node)) > 3 and os.path.exists(begins), "the node to have a log that was cut")
         before = status(node)
         node.kill_all()
-        if not missed or misses_its_begins(node):
+        if len(kept_segments(node)) >= kept and (not missed or misses_its_begins(node)):
             return before
         node.start()
         wait_until(lambda: is_back(node), "the node to be back")
@@ -110,7 +121,7 @@ def state(node, name):
 
 FILES = {
     "first segment": first_segment,
-    "middle segment": lambda n: segments(n)[len(segments(n)) // 2],
+    "middle segment": middle_segment,
     "last segment": lambda n: segments(n)[-1],
     "log/begins": lambda n: os.path.join(n.data, "log", "begins"),
     "identity": lambda n: os.path.join(n.data, "identity"),
@@ -170,7 +181,7 @@ def test_damage_of_one_of_three_under_load(nodes, cluster):
         for how in (flip, truncate, delete):
             if name == "link to the state" and how is not delete:
                 continue
-            before = kill_with_a_cut_log(c, name == "log/begins")
+            before = kill_with_a_cut_log(c, name == "log/begins", 3 if name == "middle segment" else 1)
             path = find(c)
             how(path)
             began = time.monotonic()
