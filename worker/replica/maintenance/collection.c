@@ -22,6 +22,7 @@ struct collection {
 	bool busy; /* the step is on the lane */
 	struct instant at; /* of the next step */
 	uint64_t index; /* the applied index that the loop saw last */
+	const struct table *table; /* likewise; a rebuild leaves garbage without an entry */
 	struct collector_limits limits;
 	/* Results of the step: */
 	struct collector_progress progress;
@@ -175,9 +176,11 @@ void collection_turn(struct replica *r)
 {
 	struct collection *c = r->collection;
 
-	if (c->index != r->meta.applied_index || space_of(r)->left != RAFT_SPACE_ENOUGH)
+	if (c->index != r->meta.applied_index || c->table != r->table ||
+	    space_of(r)->left != RAFT_SPACE_ENOUGH)
 		want_collector_step(r, LOOK_MS);
 	c->index = r->meta.applied_index;
+	c->table = r->table;
 	if (!instant_passed(collection_deadline(r), r->now))
 		return;
 	c->limits = limit_collector(r);
