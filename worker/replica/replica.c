@@ -539,6 +539,7 @@ void replica_flush(struct replica *r, struct instant now)
 	backup_turn(r);
 	reaper_survey(r);
 	retention_turn(r);
+	image_receive_turn(r);
 	scrubber_turn(r);
 	collection_turn(r);
 	if (write_behind_turn(r) && r->raft != NULL)

@@ -384,6 +384,14 @@ static void take_finish(struct replica *r, struct work *work)
 		install_image(r);
 }
 
+void image_receive_turn(struct replica *r)
+{
+	const struct image_receiver *g = r->image_receiver;
+
+	if (g->phase == RECEIVING_PIECES && raft_view(r->raft).term != g->in->image.term)
+		abandon_image(r);
+}
+
 bool image_receive_is_on(const struct replica *r)
 {
 	return r->image_receiver->phase != RECEIVING_NOTHING;

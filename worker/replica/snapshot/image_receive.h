@@ -22,6 +22,9 @@ void image_receive_fini(struct replica *r);
 /* From the leader. */
 void on_image(struct replica *r, uint64_t from, const struct peer_image *m);
 
+/* Call it once a turn. Drops an incomplete image of an earlier term, because the next leader may not need to send one. */
+void image_receive_turn(struct replica *r);
+
 /* Is an image arriving or being installed? */
 bool image_receive_is_on(const struct replica *r);
 /* The state that raft has accepted (raft_install()). Borrowed. */
