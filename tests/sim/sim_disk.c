@@ -622,7 +622,8 @@ bool sim_disk_flip(struct disk *disk)
 	for (size_t n = 0; n < d->now.count; n++) {
 		const struct name *name = &d->now.list[(first + n) % d->now.count];
 		struct inode *i = name->inode;
-		uint64_t most = i == NULL || is_of_state(name->path) ? 0 : inode_proved(i);
+		uint64_t most =
+		    i == NULL || is_of_state(name->path) || is_of_window(name->path) ? 0 : inode_proved(i);
 
 		if (most == 0)
 			continue;

@@ -51,7 +51,7 @@ void sim_disk_revive(struct disk *d, bool power_lost);
 bool sim_disk_changes(struct disk *d, enum err *e);
 
 /* Flips one bit of what lies before the last two syncs of some file, where a reader can tell it from a tail that was
- * never whole. Not of a value file, which no start reads. False when there is none. */
+ * never whole. Files of values and of the window have damage of their own. False when there is none. */
 bool sim_disk_flip(struct disk *d);
 /* Flips it back; false when none is. */
 bool sim_disk_unflip(struct disk *d);
