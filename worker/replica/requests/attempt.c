@@ -13,7 +13,7 @@ static struct blob *make_command(struct kv_command *c, struct kv_caller caller)
 	struct blob *blob = blob_alloc(1 + numbers * 8 + 4 + c->token.size + 4 + c->txn.size);
 	struct buf b = { .data = blob->data, .cap = blob->size };
 
-	c->flags |= caller.generation != 0 ? KV_GENERATION : 0;
+	c->flags = (uint8_t)((c->flags & KV_ROOM) | (caller.generation != 0 ? KV_GENERATION : 0));
 	c->principal = caller.principal;
 	c->generation = caller.generation;
 	kv_command_put(&b, c);
