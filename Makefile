@@ -122,7 +122,7 @@ JUDGE := $(patsubst %,tests/linear/%.c,linear search memo explain)
 HEART_FOLDERS = raft kv log replica
 HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
 # The calls that it watches or changes.
-SIM_WRAPPED = apply_entry collector_step kv_limits kv_survey raft_propose scrub_step timers_renew
+SIM_WRAPPED = apply_entry collector_step image_scan_begin kv_limits kv_survey raft_propose scrub_step timers_renew
 
 define build
 $(1)/obj/%.o: %.c config.mk

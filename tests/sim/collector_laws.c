@@ -79,11 +79,11 @@ static void check_scan_files(struct node *n, const struct ledger *before)
 	for (size_t i = 0; kv->scan != NULL && i < before->count; i++) {
 		const struct ledger_file *was = &before->files[i];
 
-		if (was->now.replaced > image_scan_revision(kv->scan) &&
+		if (was->number <= n->scan_last_file && was->now.replaced > n->scan_revision &&
 		    ledger_find(&kv->values.ledger, was->number) == NULL)
 			universe_fail(n->universe,
 			    "n%d drops value file %" PRIu64 ", which its scan as of %" PRIu64 " may need",
-			    n->number + 1, was->number, image_scan_revision(kv->scan));
+			    n->number + 1, was->number, n->scan_revision);
 	}
 }
 
@@ -137,6 +137,20 @@ enum err __wrap_collector_step(struct kv *kv, const struct collector_limits *lim
 	}
 	free(before.files);
 	return e;
+}
+
+/* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+__typeof__(image_scan_begin) __real_image_scan_begin, __wrap_image_scan_begin;
+
+/* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's name */
+enum err __wrap_image_scan_begin(
+    struct image_scan **out, struct kv *kv, struct table *aside, uint64_t cluster)
+{
+	struct node *n = &universe_running->nodes[universe_running->story.speaker];
+
+	n->scan_revision = kv->meta.revision;
+	n->scan_last_file = kv->values.ledger.head.last;
+	return __real_image_scan_begin(out, kv, aside, cluster);
 }
 
 /* ---- after the faults ---- */

@@ -88,6 +88,7 @@ struct node {
 	uint64_t incarnation, first, commit, applied, led_term, told_revision, leader, term;
 	struct instant leader_since; /* it has known that leader in that term, and could send to it */
 	struct window_watch window;
+	uint64_t scan_revision, scan_last_file; /* as of the beginning of its last image scan */
 	struct instant
 	    calm_at; /* when to look at its value files again, after the faults; INSTANT_NEVER: they were in order */
 	struct raft_config config; /* of the leader, copied without its data */
