@@ -126,11 +126,46 @@ static void a_drain_ends_although_writes_go_on(void **state)
 	mem_table_free(below);
 }
 
+static void a_note_lasts_as_long_as_its_row(void **state)
+{
+	const struct bytes key = bytes_text("k"), one = bytes_text("one"), two = bytes_text("two");
+	struct table *below = mem_table_new();
+	struct overlay *o = overlay_new(below);
+	struct buf row = { 0 };
+	struct bytes note;
+
+	(void)state;
+	overlay_set_memory(o, 4096, 1);
+	table_put(overlay_table(o), TABLE_KEYS, key, one);
+	table_get(overlay_table(o), TABLE_KEYS, key, &row);
+	overlay_offer_note(o, key, one, bytes_text("first"));
+	assert_false(overlay_find_note(o, key, one, &note));
+	overlay_offer_note(o, key, one, bytes_text("first"));
+	overlay_offer_note(o, key, two, bytes_text("other"));
+	assert_true(overlay_find_note(o, key, one, &note) && bytes_equal(note, bytes_text("first")));
+	assert_false(overlay_find_note(o, key, two, &note));
+	table_put(overlay_table(o), TABLE_KEYS, key, two);
+	assert_false(overlay_find_note(o, key, two, &note));
+
+	/* The record is dirty now, and survives a note for which there is no room. */
+	table_put(overlay_table(o), TABLE_KEYS, key, one);
+	for (int i = 0; i < 2; i++)
+		overlay_offer_note(o, key, one, bytes_text("of another size"));
+	table_commit(overlay_table(o));
+	buf_clear(&row);
+	table_get(below, TABLE_KEYS, key, &row);
+	assert_true(bytes_equal(buf_bytes(&row), one));
+	buf_free(&row);
+	overlay_free(o);
+	mem_table_free(below);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_acts_like_the_table_below_with_any_memory),
 		cmocka_unit_test(a_drain_ends_although_writes_go_on),
+		cmocka_unit_test(a_note_lasts_as_long_as_its_row),
 	};
 
 	return cmocka_run_group_tests_name("overlay", tests, NULL, NULL);

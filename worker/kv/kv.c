@@ -62,7 +62,6 @@ void kv_close(struct kv *kv)
 	scrub_free(kv->scrub);
 	collector_free(kv->collector);
 	values_fini(&kv->values);
-	record_cache_fini(&kv->hot);
 	free(kv->quarantine);
 	overlay_free(kv->overlay);
 	view_fini(&kv->view);
@@ -95,11 +94,6 @@ struct window *kv_window(struct kv *kv)
 struct overlay *kv_overlay(struct kv *kv)
 {
 	return kv->overlay;
-}
-
-void kv_cache_values(struct kv *kv, size_t bytes)
-{
-	record_cache_resize(&kv->hot, bytes);
 }
 
 bool kv_lacks_value_files(const struct kv *kv)

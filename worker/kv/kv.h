@@ -314,8 +314,6 @@ const struct kv_meta *kv_meta(const struct kv *kv);
 struct window *kv_window(struct kv *kv);
 /* The records in memory (overlay.h), likewise. */
 struct overlay *kv_overlay(struct kv *kv);
-/* Lets gets keep this many bytes of values in memory; at first they keep none. */
-void kv_cache_values(struct kv *kv, size_t bytes);
 /* Who may do what (principals.h), as of the last kv_write_changes(). Borrowed. */
 const struct principals *kv_principals(const struct kv *kv);
 /* Is the state of a feature level that has value files, and has it none although it could? A rebuild gives it some. */

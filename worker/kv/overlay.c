@@ -7,6 +7,7 @@
 
 /* Larger records pass through, which bounds the time that one step of a drain takes. */
 #define CACHED_RECORD_BYTES_MAX 8192
+#define NOTE_BYTES_MAX 2048
 #define BYTES_A_BUCKET 256
 
 enum cached_state {
@@ -20,7 +21,9 @@ struct cached {
 	TAILQ_ENTRY(cached) link;
 	enum cached_state state;
 	uint32_t key_size, size; /* of the record */
-	uint8_t data[]; /* the key, and then the record */
+	uint16_t note_size;
+	bool was_offered, has_note;
+	uint8_t data[]; /* the key, the record, and room for the note */
 };
 TAILQ_HEAD(cached_list, cached);
 LIST_HEAD(cached_bucket, cached);
@@ -87,16 +90,16 @@ static void forget_cached(struct overlay *o, struct cached *c)
 {
 	if (c == NULL)
 		return;
-	o->bytes -= sizeof(*c) + c->key_size + c->size;
+	o->bytes -= sizeof(*c) + c->key_size + c->size + c->note_size;
 	TAILQ_REMOVE(list_of_cached(o, c), c, link);
 	LIST_REMOVE(c, in_bucket);
 	free(c);
 }
 
 /* Returns NULL if there is no room. Only clean records make way. */
-static struct cached *add_cached(struct overlay *o, struct bytes key, struct bytes record)
+static struct cached *add_cached(struct overlay *o, struct bytes key, struct bytes record, uint16_t note_size)
 {
-	size_t bytes = sizeof(struct cached) + key.size + record.size;
+	size_t bytes = sizeof(struct cached) + key.size + record.size + note_size;
 	struct cached_bucket *bucket = cached_bucket_of(o, key);
 	struct cached *c;
 
@@ -108,9 +111,10 @@ static struct cached *add_cached(struct overlay *o, struct bytes key, struct byt
 		return NULL;
 	o->bytes += bytes;
 	c = xmalloc(bytes);
-	*c = (struct cached){
-		.state = CACHED_READ, .key_size = (uint32_t)key.size, .size = (uint32_t)record.size
-	};
+	*c = (struct cached){ .state = CACHED_READ,
+		.key_size = (uint32_t)key.size,
+		.size = (uint32_t)record.size,
+		.note_size = note_size };
 	memcpy(c->data, key.data, key.size);
 	memcpy(c->data + key.size, record.data, record.size);
 	LIST_INSERT_HEAD(bucket, c, in_bucket);
@@ -123,10 +127,11 @@ static struct cached *replace_cached(
 {
 	if (c->size == record.size) {
 		memcpy(c->data + key.size, record.data, record.size);
+		c->has_note = false;
 		return c;
 	}
 	forget_cached(o, c);
-	return add_cached(o, key, record);
+	return add_cached(o, key, record, 0);
 }
 
 enum err overlay_drain(struct overlay *o, size_t records, bool *more)
@@ -143,6 +148,38 @@ enum err overlay_drain(struct overlay *o, size_t records, bool *more)
 	}
 	*more = !TAILQ_EMPTY(&o->dirty);
 	return ERR_OK;
+}
+
+void overlay_offer_note(struct overlay *o, struct bytes key, struct bytes row, struct bytes note)
+{
+	struct cached *c = note.size <= NOTE_BYTES_MAX ? find_cached(o, TABLE_KEYS, key) : NULL;
+	enum cached_state state;
+
+	if (c == NULL || !bytes_equal(record_of_cached(c), row))
+		return;
+	if (c->note_size != note.size) {
+		/* A dirty record must not risk its place. */
+		if (!c->was_offered || (state = c->state) == CACHED_DIRTY) {
+			c->was_offered = true;
+			return;
+		}
+		forget_cached(o, c);
+		if ((c = add_cached(o, key, row, (uint16_t)note.size)) == NULL)
+			return;
+		set_cached_state(o, c, state);
+	}
+	memcpy(c->data + c->key_size + c->size, note.data, note.size);
+	c->has_note = true;
+}
+
+bool overlay_find_note(const struct overlay *o, struct bytes key, struct bytes row, struct bytes *note)
+{
+	const struct cached *c = find_cached(o, TABLE_KEYS, key);
+
+	if (c == NULL || !c->has_note || !bytes_equal(record_of_cached(c), row))
+		return false;
+	*note = bytes_of(c->data + c->key_size + c->size, c->note_size);
+	return true;
 }
 
 enum err overlay_peek(struct overlay *o, struct bytes key, struct buf *record)
@@ -167,7 +204,7 @@ static enum err get_overlaid(struct table *t, enum kv_table table, struct bytes 
 	if (c != NULL)
 		buf_append(record, record_of_cached(c));
 	else if ((e = table_get(o->below, table, key, record)) == ERR_OK && table == TABLE_KEYS)
-		add_cached(o, key, bytes_of(record->data + from, record->size - from));
+		add_cached(o, key, bytes_of(record->data + from, record->size - from), 0);
 	return e;
 }
 

@@ -28,6 +28,12 @@ void overlay_move(struct overlay *o, struct table *below);
 /* Like table_get() of TABLE_KEYS, for a key that will not be used again soon. It displaces no other. */
 enum err overlay_peek(struct overlay *o, struct bytes key, struct buf *record);
 
+/* A kept row may have a *note*, which goes when the row changes. For a hot stub that is its whole record, so that a get finds both
+ * with one access to memory. The first offer for a row is ignored, because most rows are not asked for again. */
+void overlay_offer_note(struct overlay *o, struct bytes key, struct bytes row, struct bytes note);
+/* Lends the note until the overlay is used again. False: the key has none, or another row. */
+bool overlay_find_note(const struct overlay *o, struct bytes key, struct bytes row, struct bytes *note);
+
 /* Prepares a commit in steps: writes up to `records` dirty records, and tells whether there are more. No record becomes
  * dirty from now until that commit. The error is the table's. */
 enum err overlay_drain(struct overlay *o, size_t records, bool *more);

@@ -164,19 +164,17 @@ static enum err do_compact(struct run *r, const struct kv_step *s, struct kv_ste
 
 /* --- steps that read --- */
 
-/* Pages do not come this way, because one would displace all hot keys. */
-static enum err load_hot(struct kv *kv, struct bytes key, struct bytes *row)
+/* Pages do not come this way, because the overlay does not keep what a scan finds. */
+static enum err load_hot(struct kv *kv, struct bytes key, struct bytes row, struct bytes *record)
 {
 	uint64_t misses = kv->values.misses;
-	struct stub stub;
 	enum err e;
 
-	if (!row_is_stub(*row))
+	*record = row;
+	if (!row_is_stub(row) || overlay_find_note(kv->overlay, key, row, record))
 		return ERR_OK;
-	if ((e = stub_get(*row, &stub)) != ERR_OK || record_cache_find(&kv->hot, stub.share, row))
-		return e;
-	if ((e = values_load(&kv->values, key, row)) == ERR_OK && kv->values.misses == misses)
-		record_cache_add(&kv->hot, stub.share, *row);
+	if ((e = values_load(&kv->values, key, record)) == ERR_OK && kv->values.misses == misses)
+		overlay_offer_note(kv->overlay, key, row, *record);
 	return e;
 }
 
@@ -191,8 +189,9 @@ static enum err do_get(struct run *r, const struct kv_step *s, struct kv_step_re
 	said->count = 1;
 	/* Only a read has a revision. The result of a write may become state, so it must not change. */
 	said->more = s->revision != 0 && record_get(record, &decoded) == ERR_OK && decoded.expires;
-	return (e = load_hot(r->kv, s->key, &record)) != ERR_OK ? e
-								: record_tell(s->key, record, false, r->out);
+	return (e = load_hot(r->kv, s->key, record, &record)) != ERR_OK
+		   ? e
+		   : record_tell(s->key, record, false, r->out);
 }
 
 struct page {

@@ -2,7 +2,6 @@
 #define WORKER_KV_STATE_H
 
 #include "worker/kv/overlay.h"
-#include "worker/kv/record_cache.h"
 #include "worker/kv/values.h"
 #include "worker/kv/history/view.h"
 
@@ -15,7 +14,6 @@ struct kv {
 	struct overlay *overlay;
 	struct table *table; /* the overlay */
 	struct values values;
-	struct record_cache hot; /* for gets */
 	struct kv_meta meta;
 	uint64_t row_bytes; /* kv_row_bytes() */
 	bool unwritten; /* there are changes since the last commit */

@@ -1,7 +1,6 @@
 #include "worker/replica/maintenance/write_behind.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "worker/replica/base/work.h"
 #include "worker/kv/overlay.h"
@@ -33,10 +32,10 @@ struct write_behind {
 void write_behind_restart(struct replica *r)
 {
 	/* A full disk must still take the dirty records, and its reserve depends on the size of a segment. */
-	size_t bytes = MIN(r->o.segment_bytes / 4, OVERLAY_BYTES_MAX);
+	uint64_t bytes = r->o.segment_bytes / 4;
 
-	overlay_set_memory(kv_overlay(r->kv), bytes, r->env.seed);
-	kv_cache_values(r->kv, bytes);
+	overlay_set_memory(
+	    kv_overlay(r->kv), bytes < OVERLAY_BYTES_MAX ? bytes : OVERLAY_BYTES_MAX, r->env.seed);
 	atomic_store(&r->write_behind->committed, kv_meta(r->kv)->applied_index);
 }
 
