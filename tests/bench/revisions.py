@@ -15,7 +15,7 @@ from machine import VALUE_BYTES, Cluster, cpu_seconds, fill, now, peak_mib, show
 
 from backup_file import written
 from growth import MIB, Times, file_bytes, show_times, show_times_head
-from nodes import BUILD, PATIENCE, read_text, wait_until
+from nodes import BUILD, PATIENCE, wait_until
 from past import Listing, count_at
 from under_load import Load, check_history, is_ready, leader_of, metric_of, status, wait_equal
 
@@ -170,35 +170,27 @@ def reader(nodes):
         reading.result()
 
 
-def cost_of(node):
-    """Seconds of processor time and MiB written to disk, since it was started."""
-    io = (read_text(f"/proc/{pid}/io") for pid in node.pids())
-    return cpu_seconds(node), sum(int(text.split("\nwrite_bytes:")[1].split()[0]) for text in io) / MIB
-
-
 def upgrade(node, seconds):
-    """Returns two intervals: a calm one before, and that from its start until its state was rebuilt."""
-    before, calm = cost_of(node), pass_time(seconds)
-    usual_cpu, usual_disk = ((b - a) / seconds for a, b in zip(before, cost_of(node)))
-    role, sizes = status(node)["role"], [file_bytes(node.data, "state.*/*")]
-    restart(node)
+    """Returns the interval from its stop until it has served for a while."""
     begun = now()
+    restart(node)
+    return begun, pass_time(seconds)[1]
 
-    def is_rebuilt():
-        time.sleep(0.05)
-        sizes.append(file_bytes(node.data, "state.*/*"))
-        return re.search(r"the state is rebuilt (.*)", node.log())
 
-    said = wait_until(is_rebuilt, f"the rebuild of {node.id}", REBUILD_SECONDS)[1]
-    ended, (cpu, disk) = now(), cost_of(node)
-    print(
-        f"{node.id} ({role}): {said}, at feature level {status(node)['feature_level']}\n"
-        f"   start and rebuild took {cpu:.1f} s of CPU and wrote {disk:.0f} MiB; the load alone takes {usual_cpu:.2f} s and "
-        f"{usual_disk:.1f} MiB a second\n"
-        f"   the state took {sizes[0] / MIB:.0f} MiB of disk before, and {max(sizes) / MIB:.0f} MiB at most",
-        flush=True,
-    )
-    return calm, (begun, ended)
+def wait_rebuilt(nodes):
+    """Returns the interval until all have the highest level, and have rebuilt their states for it."""
+    begun, sizes = now(), {node: [file_bytes(node.data, "state.*/*")] for node in nodes}
+
+    def is_rebuilt(node):
+        sizes[node].append(file_bytes(node.data, "state.*/*"))
+        state = status(node)
+        return state["feature_level"] == state["feature_level_most"] and metric_of(node, "value_live_bytes") > 0
+
+    wait_until(lambda: time.sleep(0.2) or all([is_rebuilt(node) for node in nodes]), "the rebuilds", REBUILD_SECONDS)
+    for node in nodes:
+        said = "; ".join(re.findall(r"the state is rebuilt (.*)", node.log())) or "no rebuild"
+        print(f"{node.id}: {said}; the state took {sizes[node][0] / MIB:.0f} MiB before, and {max(sizes[node]) / MIB:.0f} MiB at most", flush=True)
+    return begun, now()
 
 
 def show_reads(seen):
@@ -231,8 +223,9 @@ def bench_upgrade(before, keys, seconds):
         print(f"{keys} keys at feature level {status(cluster.all[0])['feature_level']}", flush=True)
         time.sleep(2 * seconds)  # the filling leaves a checkpoint to be done
         with reader(cluster.all) as seen:
-            calm, rebuilds = zip(*(upgrade(node, seconds) for node in cluster.all))
-            wait_until(lambda: all(s["feature_level"] == s["feature_level_most"] for s in map(status, cluster.all)), "the level")
+            calm = pass_time(seconds)
+            restarts = [upgrade(node, seconds) for node in cluster.all]
+            rebuilds = wait_rebuilt(cluster.all)
             after = pass_time(seconds)
         show_failures("overwrites and deletes", churn.stop())
         show_failures("compare-and-sets and puts", registers.stop())
@@ -241,9 +234,10 @@ def bench_upgrade(before, keys, seconds):
         check_history([registers], cluster.all)
         print("the compare-and-sets are linearizable, and their revisions are unique and in order")
         show_times_head(f"{RATE} writes/s")
-        show_times("before the upgrade", churn.took(calm[0]))
-        for node, interval in zip(cluster.all, rebuilds):
-            show_times(f"while {node.id} rebuilds", churn.took(interval))
+        show_times("before the upgrade", churn.took(calm))
+        for node, interval in zip(cluster.all, restarts):
+            show_times(f"while {node.id} restarts", churn.took(interval))
+        show_times("while they rebuild", churn.took(rebuilds))
         show_times("after the upgrade", churn.took(after))
 
 
