@@ -68,7 +68,14 @@ def test_a_restarted_node_gives_strangers_no_backup(nodes):
     admin = Api(node).protect()
     node.stop()
     node.start()
-    Api(node)("GET /v1/backup", status=401)
+
+    def is_refused():
+        """Until the node has elected itself, it cannot judge anybody."""
+        answer = requests.get(node.url + "/v1/backup", timeout=PATIENCE)
+        assert answer.status_code == 401 or (answer.status_code, answer.json()["code"]) == (503, "no_leader")
+        return answer.status_code == 401
+
+    wait_until(is_refused, "the refusal")
     admin("GET /v1/kv")
 
 
