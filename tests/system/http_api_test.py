@@ -17,11 +17,11 @@ from under_load import leader_of, wait_equal
 class Client:
     """Requests to one node on one connection."""
 
-    def __init__(self, node):
-        self.url, self.session = node.url, requests.Session()
+    def __init__(self, node, timeout=30):
+        self.url, self.session, self.timeout = node.url, requests.Session(), timeout
 
     def __call__(self, method, path, body=None, headers=None):
-        return self.session.request(method, self.url + path, data=body, headers=headers, timeout=30)
+        return self.session.request(method, self.url + path, data=body, headers=headers, timeout=self.timeout)
 
     def put(self, path, body=b"", **headers):
         """Headers with _ for each -."""
@@ -251,7 +251,8 @@ def put_many(c, prefix, numbers):
 
 
 def test_delete_of_a_prefix_that_is_too_large_names_the_limit_and_does_nothing(nodes):
-    c = Client(nodes.node(limits_request="30s").start())
+    # The deadlines only catch a hang: a sanitized node on a busy machine takes a minute to delete a million keys.
+    c = Client(nodes.node(limits_request="10m").start(), timeout=600)
     put_many(c, "n/", range(1000001))
     said = expect_error(c.delete("/v1/kv?prefix=n/"), 413, "too_large", "no")
     assert "more than 1000000 keys" in said["error"] and "limit=N" in said["error"]

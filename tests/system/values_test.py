@@ -174,7 +174,7 @@ def test_reads_are_right_after_the_page_cache_was_dropped(nodes):
 
 
 def test_a_watcher_gets_a_delete_of_50000_keys_at_one_revision(nodes):
-    node = nodes.node().start()
+    node = nodes.node(limits_request="10m").start()
     held = {f"{PREFIX}{i:05}": f"{i:05}" * (40 if i % 2 else 2) for i in range(50000)}
     steps = steps_of(held)
     for at in range(0, len(steps), 5000):
