@@ -233,7 +233,8 @@ def test_the_files_of_the_window_give_way_before_the_node_is_full(nodes, small):
         list_at(node, "k", last - 1)
 
 
-@pytest.mark.parametrize("leave", [5 * MIB, 0])
+# The window's files and the logs give back up to 1 MiB. With more left, the collector may be done after less than 2 MiB.
+@pytest.mark.parametrize("leave", [4 * MIB, 0])
 def test_the_collector_makes_room_on_a_full_disk(nodes, small, leave):
     node = small(nodes.node(log_segment=SEGMENT, log_budget="4MiB")).start()
     writer = Overwrites(node, keys=1000, sizes=[30000])
