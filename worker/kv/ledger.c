@@ -1,6 +1,7 @@
 #include "worker/kv/ledger.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,9 +16,9 @@ struct ledger_key {
 
 static struct bytes key_of_ledger_file(uint64_t number, struct ledger_key *key)
 {
+	number = htobe64(number);
 	memcpy(key->data, HEAD_KEY, HEAD_KEY_BYTES);
-	for (size_t i = sizeof(key->data); i-- > HEAD_KEY_BYTES; number >>= 8)
-		key->data[i] = (uint8_t)number;
+	memcpy(key->data + HEAD_KEY_BYTES, &number, NUMBER_BYTES);
 	return bytes_of(key->data, sizeof(key->data));
 }
 
@@ -37,15 +38,17 @@ static enum err load_ledger_file(struct ledger *l, struct bytes key, struct byte
 {
 	struct value_file_record now;
 	struct ledger_file *f;
-	uint64_t number = 0;
+	uint64_t number;
 	enum err e;
 
 	if ((e = value_file_record_get(record, &now)) != ERR_OK)
 		return e;
-	for (size_t i = HEAD_KEY_BYTES; i < key.size; i++)
-		number = number << 8 | key.data[i];
-	if (key.size != sizeof(struct ledger_key) || number == 0 || number > l->head.last || now.size == 0 ||
-	    now.size > UINT32_MAX || now.live > now.size)
+	if (key.size != sizeof(struct ledger_key))
+		return ERR_DAMAGED;
+	memcpy(&number, key.data + HEAD_KEY_BYTES, NUMBER_BYTES);
+	number = be64toh(number);
+	if (number == 0 || number > l->head.last || now.size == 0 || now.size > UINT32_MAX ||
+	    now.live > now.size)
 		return ERR_DAMAGED;
 	f = append_ledger_file(l, number);
 	f->now = now;
