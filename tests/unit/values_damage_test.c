@@ -81,12 +81,17 @@ static enum err make_image(void)
 	return e;
 }
 
-static void expect_damage(enum err e)
+static void expect_damage_in(uint64_t file, enum err e)
 {
 	assert_int_equal(e, ERR_DAMAGED);
-	assert_non_null(
-	    strstr(kept_line(LOG_LEVEL_ERROR), "the state is damaged file=state/values.0000000000000001"));
+	assert_non_null(strstr(kept_line(LOG_LEVEL_ERROR), "the state is damaged file="));
+	assert_non_null(strstr(kept_line(LOG_LEVEL_ERROR), apart_path(file)));
 	kept_forget();
+}
+
+static void expect_damage(enum err e)
+{
+	expect_damage_in(1, e);
 }
 
 static void scrub_and_collector_find_any_wrong_bit(void **state)
@@ -189,6 +194,63 @@ static void a_missing_file_is_noticed(void **state)
 	expect_damage(apart_reopen(&a));
 }
 
+static void a_missing_head_is_noticed_even_without_live_values(void **state)
+{
+	(void)state;
+	for (int live = 0; live <= 1; live++) {
+		if (!live)
+			apart_write(&a.d, (struct kv_step){ .kind = STEP_DELETE, .key = T("b") });
+		assert_int_equal(disk_unlink(fake_disk_of(a.disk), apart_path(2)), ERR_OK);
+		expect_damage_in(2, apart_scrub(&a));
+		begin_again();
+	}
+}
+
+/* Another file takes the name of the head, with the first bytes of this one. */
+static void replace_head(uint64_t by, size_t size)
+{
+	struct buf copy = { 0 };
+
+	buf_append(&copy, bytes_of(fake_disk_file(a.disk, apart_path(by)).data, size));
+	assert_int_equal(disk_unlink(fake_disk_of(a.disk), apart_path(2)), ERR_OK);
+	fake_disk_put(a.disk, apart_path(2), buf_bytes(&copy));
+	buf_free(&copy);
+}
+
+static void a_replaced_head_is_noticed(void **state)
+{
+	(void)state;
+	replace_head(2, FRAME);
+	apart_put(&a.d, "d", 4, VALUE);
+	expect_damage_in(2, apart_scrub(&a));
+	begin_again();
+	replace_head(1, 2 * FRAME);
+	expect_damage_in(2, apart_scrub(&a));
+	begin_again();
+	replace_head(2, FRAME);
+	fake_disk_flip(a.disk, apart_path(2), KEY_END, 1);
+	expect_damage_in(2, apart_scrub(&a));
+}
+
+static void an_exact_copy_of_the_head_gets_the_values_after_a_scrub(void **state)
+{
+	(void)state;
+	replace_head(2, FRAME);
+	assert_int_equal(apart_scrub(&a), ERR_OK);
+	apart_put(&a.d, "d", 4, VALUE);
+	assert_int_equal(apart_reopen(&a), ERR_OK);
+	apart_expect(&a.d, "d", 0, apart_value(4, VALUE));
+}
+
+/* The start has opened the head for reads only. An append would leave a hole. */
+static void no_value_is_appended_to_a_head_of_another_size(void **state)
+{
+	(void)state;
+	assert_int_equal(apart_reopen(&a), ERR_OK);
+	replace_head(2, 1);
+	expect_damage_in(2, a.files->ops->append(a.files, 2, FRAME, T("x")));
+}
+
 static void a_short_file_is_noticed(void **state)
 {
 	struct disk_file *f;
@@ -284,6 +346,10 @@ int main(void)
 		TEST(the_scrub_does_not_believe_the_cache),
 		TEST(a_sound_frame_in_the_wrong_place_is_noticed),
 		TEST(a_missing_file_is_noticed),
+		TEST(a_missing_head_is_noticed_even_without_live_values),
+		TEST(a_replaced_head_is_noticed),
+		TEST(an_exact_copy_of_the_head_gets_the_values_after_a_scrub),
+		TEST(no_value_is_appended_to_a_head_of_another_size),
 		TEST(a_short_file_is_noticed),
 		TEST(the_scrub_finds_a_stub_that_the_ledger_does_not_count),
 		TEST(a_state_whose_files_are_not_at_hand_gives_no_value),

@@ -42,11 +42,6 @@ void collector_free(struct collector *c)
 	free(c);
 }
 
-static bool is_retired(const struct values *v, const struct ledger_file *f)
-{
-	return f->now.live == 0 && f->number != v->head;
-}
-
 static struct value_usage measure_values(const struct values *v)
 {
 	struct value_usage u = { .all = v->ledger.size, .misses = v->misses };
@@ -55,7 +50,7 @@ static struct value_usage measure_values(const struct values *v)
 		const struct ledger_file *f = &v->ledger.files[i];
 
 		u.live += f->now.live;
-		u.retired += is_retired(v, f) ? f->now.size : 0;
+		u.retired += values_is_retired(v, f) ? f->now.size : 0;
 	}
 	return u;
 }
@@ -147,7 +142,7 @@ static const struct ledger_file *find_kept_by_window(const struct kv *kv, uint64
 	for (size_t i = 0; i < v->ledger.count; i++) {
 		const struct ledger_file *f = &v->ledger.files[i];
 
-		if (!is_retired(v, f) || f->now.replaced <= base)
+		if (!values_is_retired(v, f) || f->now.replaced <= base)
 			continue;
 		*bytes += f->now.size;
 		if (first == NULL || f->now.replaced < first->now.replaced)
@@ -176,7 +171,7 @@ static enum err drop_unneeded_files(struct kv *kv, struct collector_progress *ou
 	for (size_t i = v->ledger.count; e == ERR_OK && i-- > 0;) {
 		struct ledger_file *f = &v->ledger.files[i];
 
-		if (!is_retired(v, f) || f->now.replaced > passed ||
+		if (!values_is_retired(v, f) || f->now.replaced > passed ||
 		    (kv->scan != NULL && image_scan_keeps(kv->scan, f)))
 			continue;
 		out->changed = true;

@@ -115,14 +115,16 @@ static enum err hash_records(struct kv *kv, size_t bytes, const char **damage)
 	return e;
 }
 
-/* Returns NULL when all are read. A file without live values has nothing that the state depends on. */
-static const struct ledger_file *next_scrubbed_file(struct scrub *s, const struct ledger *l)
+/* Returns NULL when all are read. A retired file has nothing that the state depends on. */
+static const struct ledger_file *next_scrubbed_file(struct scrub *s, const struct values *v)
 {
+	const struct ledger *l = &v->ledger;
+
 	for (size_t i = 0; i < l->count && l->files[i].number <= s->last_value_file; i++) {
 		const struct ledger_file *f = &l->files[i];
 		uint64_t offset = f->number == s->values.file ? s->values.offset : 0;
 
-		if (f->number < s->values.file || f->now.live == 0 || offset >= f->stored_size)
+		if (f->number < s->values.file || values_is_retired(v, f) || offset >= f->stored_size)
 			continue;
 		s->values.file = f->number;
 		s->values.offset = offset;
@@ -134,8 +136,7 @@ static const struct ledger_file *next_scrubbed_file(struct scrub *s, const struc
 static enum err read_values_back(struct kv *kv, size_t bytes)
 {
 	struct scrub *s = kv->scrub;
-	const struct ledger_file *f =
-	    kv->values.files == NULL ? NULL : next_scrubbed_file(s, &kv->values.ledger);
+	const struct ledger_file *f = kv->values.files == NULL ? NULL : next_scrubbed_file(s, &kv->values);
 	uint64_t before = s->values.offset;
 	enum err e;
 

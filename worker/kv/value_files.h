@@ -20,7 +20,7 @@ struct value_place {
 enum value_access {
 	VALUE_WAIT, /* read from the cache, or else from the device */
 	VALUE_IF_CACHED, /* ERR_BUSY instead of a wait; the device then begins to read */
-	VALUE_FROM_DEVICE, /* past the cache; only what was synced */
+	VALUE_FROM_DEVICE, /* past the cache; only what was synced; at offset 0 it opens the file again */
 };
 
 /* An implementation begins its own struct with this. */

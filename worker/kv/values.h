@@ -50,6 +50,12 @@ void values_announce(struct values *v, struct bytes row);
 /* Checks that the ledger counts the value of a row as live. Reads no file. */
 enum err values_check(struct values *v, struct bytes key, struct bytes row);
 
+/* A retired file has no live values, and gets none. */
+static inline bool values_is_retired(const struct values *v, const struct ledger_file *f)
+{
+	return f->now.live == 0 && f->number != v->head;
+}
+
 /* The size at which the head is full. It grows with the state, which keeps the number of files low. */
 uint64_t values_file_bytes(const struct values *v);
 

@@ -157,7 +157,19 @@ static enum err sync_value_files(struct value_files *files)
 	return ERR_OK;
 }
 
-/* Only the last file has bytes that are not synced. */
+/* Another file may have taken the name. */
+static enum err check_last_value_file(struct value_dir *d)
+{
+	uint64_t size;
+	enum err e = disk_size(d->last.file, &size);
+
+	if (e != ERR_OK || size == d->written)
+		return e;
+	return report_value_damage(&d->files, (struct value_place){ d->last.number, d->written, 0 },
+	    "it should end here, and does not");
+}
+
+/* Opens the file by its name, even if it is the last one already. Only the last file has bytes that are not synced. */
 static enum err switch_last_value_file(struct value_dir *d, uint64_t number, uint32_t size)
 {
 	enum err e = sync_value_files(&d->files);
@@ -174,7 +186,8 @@ static enum err switch_last_value_file(struct value_dir *d, uint64_t number, uin
 		disk_close(&d->slots[number % OPEN_FILES].file);
 	d->written = size;
 	d->unsynced_name = size == 0;
-	return open_value_file(d, number, size == 0 ? DISK_CREATE : DISK_WRITE, &d->last);
+	e = open_value_file(d, number, size == 0 ? DISK_CREATE : DISK_WRITE, &d->last);
+	return e != ERR_OK || size == 0 ? e : check_last_value_file(d);
 }
 
 static enum err append_value_bytes(
@@ -214,6 +227,15 @@ static bool take_unwritten_part(const struct value_dir *d, struct value_place *p
 	return true;
 }
 
+/* Makes the next use of a file find it by its name, as the next start will. */
+static enum err reopen_value_file(struct value_dir *d, uint64_t number)
+{
+	if (is_last_value_file(d, number))
+		return switch_last_value_file(d, number, d->written + (uint32_t)d->unwritten.size);
+	forget_value_file(&d->files, number);
+	return ERR_OK;
+}
+
 static enum err read_value_bytes(
     struct value_files *files, struct value_place p, enum value_access access, uint8_t *to)
 {
@@ -226,9 +248,8 @@ static enum err read_value_bytes(
 		return report_value_damage(files, p, "it ends before this value");
 	if (p.size == 0)
 		return ERR_OK;
-	/* The scrub must find the file by its name, as the next start will. */
-	if (access == VALUE_FROM_DEVICE && p.offset == 0 && !is_last_value_file(d, p.file))
-		forget_value_file(files, p.file);
+	if (access == VALUE_FROM_DEVICE && p.offset == 0 && (e = reopen_value_file(d, p.file)) != ERR_OK)
+		return e;
 	if ((e = find_value_file(d, p.file, &f)) != ERR_OK)
 		return e;
 	if (access == VALUE_IF_CACHED && disk_read_cached(f, p.offset, to, p.size))
