@@ -551,6 +551,53 @@ static void s3_second_image_takes_the_place_of_one_under_way(void **state)
 	end(&s);
 }
 
+static void pass_under_the_leader(struct scene *s, int seconds)
+{
+	for (int i = 0; i < seconds * 10; i++) {
+		alone_raft(s->a, &(struct raft_message){ .type = RAFT_HEARTBEAT, .from = 2, .term = 2 });
+		alone_pass(s->a, 100);
+		alone_clear(s->a);
+	}
+}
+
+static void half_an_image_goes_when_its_sender_is_silent(void **state)
+{
+	struct scene s = begin();
+
+	(void)state;
+	send(&s, 0, 3);
+	for (int i = 0; i < 3; i++) {
+		pass_under_the_leader(&s, 30);
+		ask(&s);
+		assert_said(&s, IMAGE_UNDER_WAY, 3);
+	}
+	assert_int_equal(mem_tables_beside(s.a->tables), 1);
+	pass_under_the_leader(&s, 61);
+	assert_int_equal(mem_tables_beside(s.a->tables), 0);
+	ask(&s);
+	assert_said(&s, IMAGE_REFUSED, 0);
+	send(&s, 0, s.count);
+	assert_taken_over(&s);
+	end(&s);
+}
+
+/* It may be the half that fills the disk, so that the next image is refused. */
+static void half_an_image_goes_when_its_sender_has_begun_another(void **state)
+{
+	struct scene s = begin();
+
+	(void)state;
+	send(&s, 0, 3);
+	s.number--;
+	ask(&s);
+	assert_int_equal(mem_tables_beside(s.a->tables), 1);
+	s.number += 2;
+	ask(&s);
+	assert_said(&s, IMAGE_REFUSED, 0);
+	assert_int_equal(mem_tables_beside(s.a->tables), 0);
+	end(&s);
+}
+
 static void s1_image_that_is_no_news_changes_nothing(void **state)
 {
 	struct scene s = begin();
@@ -761,6 +808,8 @@ int main(void)
 		cmocka_unit_test(only_the_leader_sends_images),
 		cmocka_unit_test(image_that_is_damaged_is_refused),
 		cmocka_unit_test(s3_second_image_takes_the_place_of_one_under_way),
+		cmocka_unit_test(half_an_image_goes_when_its_sender_is_silent),
+		cmocka_unit_test(half_an_image_goes_when_its_sender_has_begun_another),
 		cmocka_unit_test(s1_image_that_is_no_news_changes_nothing),
 		cmocka_unit_test(s4_receiver_that_dies_begins_anew),
 		cmocka_unit_test(s2_crash_in_the_switch_leaves_the_old_or_the_new),

@@ -419,7 +419,7 @@ struct instant replica_deadline(const struct replica *r)
 		maintenance_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
 		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline,
 		rebuild_deadline, waiters_deadline, reaper_deadline, gate_deadline, write_behind_deadline,
-		scrubber_deadline, collection_deadline };
+		scrubber_deadline, collection_deadline, image_receive_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)

@@ -17,6 +17,8 @@
 #define SYNC_BYTES (64 * 1024 * 1024)
 /* While this much waits for the image lane, pieces count as lost. A correct sender's window is much smaller. */
 #define WAITING_BYTES_MAX (32 * 1024 * 1024)
+/* A sender asks how far the image is, or gives up, within half of this time. */
+#define SENDER_SILENCE_MS 60000
 
 /* A state that is being built from an image. Used by the image lane until it is complete. */
 struct incoming {
@@ -43,6 +45,7 @@ struct image_receiver {
 	uint64_t from, number; /* identify the image */
 	uint64_t next, written; /* the next piece to take; pieces before `written` are on disk */
 	struct incoming *in;
+	struct instant active; /* when the sender was last heard, or a piece was written */
 	size_t waiting_bytes; /* of all work on the lane, also that of abandoned images */
 	uint64_t done_from, done_number, done_index; /* the last image that was completed */
 };
@@ -284,6 +287,9 @@ static bool take_up_image(struct replica *r, uint64_t from, const struct peer_im
 		say_done(r);
 		return false;
 	}
+	/* The half that its sender has given up may be what fills the disk. */
+	if (g->phase == RECEIVING_PIECES && m->number > g->number)
+		abandon_image(r);
 	/* Only the first piece can begin an image. */
 	if (m->sequence != 0 || m->frames.size == 0 || space_of(r)->left != RAFT_SPACE_ENOUGH) {
 		refuse_image(r, from, m->number);
@@ -311,6 +317,7 @@ void on_image(struct replica *r, uint64_t from, const struct peer_image *m)
 	}
 	if ((from != g->from || m->number != g->number) && !take_up_image(r, from, m))
 		return;
+	g->active = r->now;
 	/* Not the expected piece: the acknowledgement tells the sender where to continue. */
 	if (g->phase != RECEIVING_PIECES || m->frames.size == 0 || m->sequence != g->next) {
 		say_how_far(r);
@@ -375,6 +382,7 @@ static void take_pieces(struct replica *r, struct work *work)
 	if (!is_wanted_result(r, (struct receive_work *)work))
 		return;
 	r->image_receiver->written++;
+	r->image_receiver->active = r->now;
 	say_how_far(r);
 }
 
@@ -384,12 +392,25 @@ static void take_finish(struct replica *r, struct work *work)
 		install_image(r);
 }
 
+struct instant image_receive_deadline(const struct replica *r)
+{
+	const struct image_receiver *g = r->image_receiver;
+
+	return g->phase == RECEIVING_PIECES ? instant_add(g->active, span_ms(SENDER_SILENCE_MS))
+					    : INSTANT_NEVER;
+}
+
 void image_receive_turn(struct replica *r)
 {
 	const struct image_receiver *g = r->image_receiver;
 
-	if (g->phase == RECEIVING_PIECES && raft_view(r->raft).term != g->in->image.term)
-		abandon_image(r);
+	if (g->phase != RECEIVING_PIECES || (raft_view(r->raft).term == g->in->image.term &&
+						!instant_passed(image_receive_deadline(r), r->now)))
+		return;
+	log_info("drops an incomplete image of the state, because its sender has stopped from=%016" PRIx64
+		 " pieces=%" PRIu64,
+	    g->from, g->written);
+	abandon_image(r);
 }
 
 bool image_receive_is_on(const struct replica *r)

@@ -22,8 +22,10 @@ void image_receive_fini(struct replica *r);
 /* From the leader. */
 void on_image(struct replica *r, uint64_t from, const struct peer_image *m);
 
-/* Call it once a turn. Drops an incomplete image of an earlier term, because the next leader may not need to send one. */
+/* Call it once a turn. Drops an incomplete image whose term is over or whose sender is silent, because no other image
+ * may come to replace it. */
 void image_receive_turn(struct replica *r);
+struct instant image_receive_deadline(const struct replica *r);
 
 /* Is an image arriving or being installed? */
 bool image_receive_is_on(const struct replica *r);
