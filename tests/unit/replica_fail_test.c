@@ -10,6 +10,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -18,6 +19,8 @@
 #include "tests/common/replica_alone.h"
 #include "worker/log/wal.h"
 #include "worker/log/wal_format.h"
+#include "worker/replica/base/context.h"
+#include "worker/replica/base/work.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 
@@ -147,6 +150,74 @@ static void nothing_is_logged_behind_a_failed_commit(void **state)
 	alone_free(a);
 }
 
+static enum err run_nothing(struct replica *r, struct work *w)
+{
+	(void)r;
+	(void)w;
+	return ERR_OK;
+}
+
+static enum err run_into_damage(struct replica *r, struct work *w)
+{
+	(void)r;
+	(void)w;
+	return ERR_DAMAGED;
+}
+
+static const struct work_kind sound_kind = { run_nothing, NULL, NULL, PART_NONE, "a bystander" };
+static const struct work_kind damaged_kind = { run_into_damage, NULL, NULL, PART_STATE, "the culprit" };
+
+/* The loop takes over the state lane first, whose work has only been refused. */
+static void the_lane_that_failed_first_is_named(void **state)
+{
+	struct alone *a = alone_new(LIST);
+	struct work sound = { 0 }, damaged = { 0 };
+
+	(void)state;
+	alone_form(a);
+	a->may_die = true;
+	work_submit(a->replica->state_lane, &sound_kind, &sound);
+	work_submit(a->replica->maintenance_lane, &damaged_kind, &damaged);
+	alone_upkeep_then_state(a);
+	assert_non_null(strstr(a->why, "the culprit failed"));
+	alone_free(a);
+}
+
+static void the_work_that_failed_is_named_and_not_the_first_of_its_turn(void **state)
+{
+	struct alone *a = alone_new(LIST);
+	struct work sound = { 0 }, damaged = { 0 };
+
+	(void)state;
+	alone_form(a);
+	a->may_die = a->state_waits = true;
+	work_submit(a->replica->state_lane, &sound_kind, &sound);
+	work_submit(a->replica->state_lane, &damaged_kind, &damaged);
+	alone_upkeep_then_state(a);
+	assert_non_null(strstr(a->why, "the culprit failed"));
+	alone_free(a);
+}
+
+static void a_failed_commit_names_the_state_whatever_shares_its_turn(void **state)
+{
+	struct alone *a = alone_new(LIST);
+	struct work first = { 0 }, last = { 0 };
+
+	(void)state;
+	alone_form(a);
+	alone_elect(a);
+	alone_accept(a, 2);
+	a->may_die = a->state_waits = true;
+	work_submit(a->replica->state_lane, &sound_kind, &first);
+	alone_write(a, 1, "key");
+	alone_accept(a, 2);
+	work_submit(a->replica->state_lane, &sound_kind, &last);
+	mem_table_fail_commit(mem_tables_in_force(a->tables));
+	alone_upkeep_then_state(a);
+	assert_non_null(strstr(a->why, "the state failed"));
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -155,6 +226,9 @@ int main(void)
 		cmocka_unit_test(d6_nothing_is_appended_behind_a_failed_append),
 		cmocka_unit_test(c11_nothing_is_committed_behind_a_failed_commit),
 		cmocka_unit_test(nothing_is_logged_behind_a_failed_commit),
+		cmocka_unit_test(the_lane_that_failed_first_is_named),
+		cmocka_unit_test(the_work_that_failed_is_named_and_not_the_first_of_its_turn),
+		cmocka_unit_test(a_failed_commit_names_the_state_whatever_shares_its_turn),
 	};
 
 	return cmocka_run_group_tests_name("replica that fails", tests, NULL, NULL);

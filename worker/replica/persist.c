@@ -64,8 +64,11 @@ static enum err run_install(struct replica *r, const struct persist_work *w)
 
 	if (w->hard_changed)
 		e = wal_append(log, &w->hard, NULL, 0);
-	if (e != ERR_OK || (e = wal_sync(log)) != ERR_OK ||
-	    (e = tables_adopt(r->env.tables, w->install)) != ERR_OK || !w->rebase)
+	if (e != ERR_OK || (e = wal_sync(log)) != ERR_OK)
+		return e;
+	e = tables_adopt(r->env.tables, w->install);
+	lanes_note(r, PART_STATE, "the switch to an image of the state", e);
+	if (e != ERR_OK || !w->rebase)
 		return e;
 	return wal_reset(log, w->base, w->base_time_ms, w->hard);
 }

@@ -146,8 +146,11 @@ static const struct part {
 
 static void start_lanes(struct replica *r)
 {
-	r->log_lane = work_lane_new(r, "log", persist_finish);
-	r->state_lane = work_lane_new(r, "state", apply_finish);
+	static const struct work_finish log_finish = { persist_finish, PART_LOG, "the log" };
+	static const struct work_finish state_finish = { apply_finish, PART_STATE, "the state" };
+
+	r->log_lane = work_lane_new(r, "log", &log_finish);
+	r->state_lane = work_lane_new(r, "state", &state_finish);
 	maintenance_start(r);
 	image_receive_start(r);
 	space_start(r);
@@ -211,6 +214,7 @@ void replica_close(struct replica *r)
 	wal_close(r->wal);
 	kv_close(r->kv);
 	tables_close(r->env.tables, r->table);
+	free(atomic_load(&r->lane_failure));
 	free(r->removed);
 	identity_free(&r->identity);
 	free_options(r);

@@ -5,11 +5,17 @@
 
 #include "worker/replica/datadir/repair_note.h"
 
-#define LANE_PART_SHIFT 16 /* the error is in the lower bits, its part above */
+struct lane_failure {
+	enum err error;
+	enum replica_part part;
+	const char *what;
+};
 
 static enum replica_part failed_part(struct replica *r)
 {
-	return (enum replica_part)(atomic_load(&r->lane_error) >> LANE_PART_SHIFT);
+	const struct lane_failure *f = atomic_load(&r->lane_failure);
+
+	return f != NULL ? f->part : PART_NONE;
 }
 
 void fail_with(struct replica *r, int status, const char *why)
@@ -63,18 +69,31 @@ void fail_by(struct replica *r, enum err e, const char *what)
 	free(why);
 }
 
-void lanes_note(struct replica *r, enum replica_part part, enum err e)
+void lanes_note(struct replica *r, enum replica_part part, const char *what, enum err e)
 {
-	int none = ERR_OK;
+	struct lane_failure *f, *none = NULL;
 
+	if (e == ERR_OK)
+		return;
+	f = xmalloc(sizeof(*f));
+	*f = (struct lane_failure){ e, part, what };
 	/* The first error is the cause; later ones may only follow from it. */
-	if (e != ERR_OK)
-		atomic_compare_exchange_strong(&r->lane_error, &none, (int)e | (int)part << LANE_PART_SHIFT);
+	if (!atomic_compare_exchange_strong(&r->lane_failure, &none, f))
+		free(f);
 }
 
 enum err lanes_error(struct replica *r)
 {
-	return (enum err)(atomic_load(&r->lane_error) & ((1 << LANE_PART_SHIFT) - 1));
+	const struct lane_failure *f = atomic_load(&r->lane_failure);
+
+	return f != NULL ? f->error : ERR_OK;
+}
+
+void fail_by_lanes(struct replica *r)
+{
+	const struct lane_failure *f = atomic_load(&r->lane_failure);
+
+	fail_by(r, f->error, f->what);
 }
 
 bool send_frame(struct replica *r, uint64_t to)

@@ -54,7 +54,7 @@ struct replica {
 	struct table *table; /* the state in use */
 	struct kv *kv; /* the state machine on that table; used on the state lane */
 	struct work_lane *log_lane, *state_lane, *maintenance_lane, *image_lane, *space_lane;
-	atomic_int lane_error; /* lanes_note() */
+	_Atomic(struct lane_failure *) lane_failure; /* lanes_note(); owned */
 	bool failed; /* the node can't go on: fatal() was called */
 
 	/* Appends the status of this node (replica/status.c, which depends on all parts). */
@@ -117,10 +117,12 @@ void fail_by(struct replica *r, enum err e, const char *what);
  * Between an error on a lane and the end of the process, the lanes still run. None of them may do anything then:
  * nothing may build on the rest of a failed write, sync or commit, and a second sync or commit could succeed without
  * it. lanes_note() notes an error, and lanes_error() returns the first one or ERR_OK. `part` is the part of the node
- * that it concerns. For use on lanes.
+ * that it concerns, and `what` a constant text as for fail_by(). For use on lanes.
  */
-void lanes_note(struct replica *r, enum replica_part part, enum err e);
+void lanes_note(struct replica *r, enum replica_part part, const char *what, enum err e);
 enum err lanes_error(struct replica *r);
+/* Calls fail_by() for the first error that was noted. There must be one. */
+void fail_by_lanes(struct replica *r);
 
 /* Sends r->frame to this node and empties it. False if it could not be sent (transport_send()). */
 bool send_frame(struct replica *r, uint64_t to);

@@ -13,7 +13,7 @@ STAILQ_HEAD(works, work);
 struct work_lane {
 	struct replica *r;
 	struct lane *lane;
-	enum err (*finish)(struct replica *r);
+	const struct work_finish *finish;
 	struct works out; /* on the lane, oldest first */
 	struct works over; /* done, but not taken over yet */
 	size_t count; /* of both lists */
@@ -25,22 +25,26 @@ static struct work *work_of(struct job *job)
 	return (struct work *)job;
 }
 
+static enum err run_work(struct replica *r, struct work *w)
+{
+	enum err e = w->kind->run(r, w);
+
+	if (e != ERR_OK)
+		lanes_note(r, w->kind->part, w->kind->what, e);
+	return e;
+}
+
 /* Work that was done before the failed one counts as failed, too, because it is not durable without finish() (C3). */
 static void run_as_one(struct work_lane *l, struct jobs *jobs)
 {
 	enum err e = lanes_error(l->r);
-	enum replica_part part = PART_NONE;
 	struct job *job;
 
-	STAILQ_FOREACH (job, jobs, link) {
-		part = work_of(job)->kind->part;
-		/* After an error the rest must not run: it could build on what has failed. */
-		if (e != ERR_OK || (e = work_of(job)->kind->run(l->r, work_of(job))) != ERR_OK)
-			break;
-	}
-	if (e == ERR_OK)
-		e = l->finish(l->r);
-	lanes_note(l->r, part, e);
+	/* After an error the rest must not run: it could build on what has failed. */
+	for (job = STAILQ_FIRST(jobs); e == ERR_OK && job != NULL; job = STAILQ_NEXT(job, link))
+		e = run_work(l->r, work_of(job));
+	if (e == ERR_OK && (e = l->finish->run(l->r)) != ERR_OK)
+		lanes_note(l->r, l->finish->part, l->finish->what, e);
 	STAILQ_FOREACH (job, jobs, link)
 		work_of(job)->error = e;
 }
@@ -53,8 +57,7 @@ static void run_each(struct work_lane *l, struct jobs *jobs)
 		struct work *w = work_of(job);
 
 		if ((w->error = lanes_error(l->r)) == ERR_OK)
-			w->error = w->kind->run(l->r, w);
-		lanes_note(l->r, w->kind->part, w->error);
+			w->error = run_work(l->r, w);
 	}
 }
 
@@ -79,7 +82,7 @@ static void on_work_done(void *arg, struct job *job)
 	STAILQ_INSERT_TAIL(&l->over, w, link);
 }
 
-struct work_lane *work_lane_new(struct replica *r, const char *name, enum err (*finish)(struct replica *r))
+struct work_lane *work_lane_new(struct replica *r, const char *name, const struct work_finish *finish)
 {
 	struct work_lane *l = xcalloc(1, sizeof(*l));
 	/* Requests wait for the lanes that work in batches, and for no others. */
@@ -147,8 +150,9 @@ void work_take_over(struct work_lane *l)
 	while ((w = STAILQ_FIRST(&l->over)) != NULL) {
 		STAILQ_REMOVE_HEAD(&l->over, link);
 		l->count--;
+		/* This work may only have been refused, for the error of another. */
 		if (w->error != ERR_OK)
-			fail_by(r, w->error, w->kind->what);
+			fail_by_lanes(r);
 		else if (!r->failed && w->kind->done != NULL)
 			w->kind->done(r, w);
 		free_one(r, w);

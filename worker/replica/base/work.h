@@ -42,14 +42,21 @@ struct work {
 	STAILQ_ENTRY(work) link;
 };
 
+/* The end of a lane's turn. The fields are those of a work_kind. */
+struct work_finish {
+	enum err (*run)(struct replica *r);
+	enum replica_part part;
+	const char *what;
+};
+
 struct work_lane;
 
 /*
  * Starts a lane. If `finish` is given, all work of one turn of the lane succeeds or fails together: `finish` is
- * called on the lane at the end of the turn, and must make the work durable. NULL: each work succeeds or fails by
+ * run on the lane at the end of the turn, and must make the work durable. NULL: each work succeeds or fails by
  * itself.
  */
-struct work_lane *work_lane_new(struct replica *r, const char *name, enum err (*finish)(struct replica *r));
+struct work_lane *work_lane_new(struct replica *r, const char *name, const struct work_finish *finish);
 /* Waits until the lane has done what it was given (lane_free()). Nothing may be submitted any more. Accepts NULL. */
 void work_lane_end(struct work_lane *l);
 /* Frees it, and all work that was not taken over. Every lane must have ended before: what that work still owns may be in use

@@ -60,6 +60,6 @@ void rollback_hear(struct replica *r, const struct peer_hello *hello)
 	    (int)hello->id.size, (const char *)hello->id.data, accepted.index, accepted.term,
 	    r->opened_at.index, r->opened_at.term);
 	/* Reported as damage, because entries are missing in the log; the usual repair follows. */
-	lanes_note(r, PART_LOG, ERR_DAMAGED);
-	fail_by(r, ERR_DAMAGED, "finding in the log what this node has acknowledged");
+	lanes_note(r, PART_LOG, "finding in the log what this node has acknowledged", ERR_DAMAGED);
+	fail_by_lanes(r);
 }
