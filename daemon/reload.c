@@ -2,18 +2,27 @@
 
 #include <string.h>
 
+static void put_setting(const struct conf *c, const struct conf_option *o, struct buf *told)
+{
+	size_t before = told->size;
+
+	conf_put_value(c, o, told);
+	if (told->size == before)
+		buf_append_text(told, "not set");
+}
+
 static void put_change(
     const struct conf *from, const struct conf *to, const struct conf_option *o, struct buf *told)
 {
 	const struct conf_file *file = conf_file_of(to, o);
 
 	buf_printf(told, "%s[%s] %s = ", told->size > 0 ? ", " : "", o->section, o->name);
-	conf_put_value(to, o, told);
+	put_setting(to, o, told);
 	buf_append_text(told, " (");
 	if (file != NULL && strcmp(file->path, conf_file_of(from, o)->path) == 0)
 		buf_append_text(told, "new content");
 	else
-		conf_put_value(from, o, told);
+		put_setting(from, o, told);
 	buf_append_text(told, ")");
 }
 

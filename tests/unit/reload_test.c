@@ -69,6 +69,24 @@ static void what_changes_is_told(void **state)
 	(void)state;
 	assert_int_equal(plan_for("log", "level", "debug", &plan, &told), ERR_OK);
 	assert_string_equal(buf_text(&told), "[log] level = debug (info)");
+	buf_clear(&told);
+	assert_int_equal(plan_for("cluster", "token_file", "/token", &plan, &told), ERR_OK);
+	assert_string_equal(buf_text(&told), "[cluster] token_file = /token (not set)");
+	buf_free(&told);
+}
+
+static void an_option_that_is_removed_is_told(void **state)
+{
+	struct conf *from = conf_new(), *to = conf_new();
+	struct buf told = { 0 };
+	struct reload plan;
+
+	(void)state;
+	assert_int_equal(conf_set(from, "cluster", "token_file", "/token", &told), ERR_OK);
+	assert_int_equal(reload_plan(from, to, &plan, &told), ERR_OK);
+	assert_string_equal(buf_text(&told), "[cluster] token_file = not set (/token)");
+	conf_free(from);
+	conf_free(to);
 	buf_free(&told);
 }
 
@@ -103,6 +121,7 @@ int main(void)
 		cmocka_unit_test(each_effect_has_its_consequence),
 		cmocka_unit_test(no_change_asks_for_nothing),
 		cmocka_unit_test(what_changes_is_told),
+		cmocka_unit_test(an_option_that_is_removed_is_told),
 		cmocka_unit_test(what_cannot_change_is_refused_whatever_else_does),
 	};
 
