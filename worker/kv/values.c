@@ -199,7 +199,9 @@ enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 	}
 	/* Unlike the frame's CRC, this also finds another value that is sound but lies in this one's place. */
 	if (e == ERR_OK && !hash_equal(hash_share(TABLE_KEYS, key, *row), stub.share))
-		return report_value(v, stub.place, "a value does not have the hash that its row has");
+		e = report_value(v, stub.place, "a value does not have the hash that its row has");
+	if (e == ERR_DAMAGED)
+		v->damaged = stub.place.file;
 	return e;
 }
 
