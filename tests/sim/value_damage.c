@@ -55,6 +55,15 @@ bool value_damage_mend(struct node *n)
 	return true;
 }
 
+bool value_damage_explains_floor(const struct node *n, uint64_t floor)
+{
+	const struct kv *kv = n->replica->kv;
+	const struct ledger_file *f = find_damaged_file(n, kv);
+
+	return f != NULL && f->now.live == 0 && f->number != kv->values.head && f->now.replaced == floor &&
+	       sim_disk_spot_was_read(n->disk);
+}
+
 void value_damage_heal(struct node *n)
 {
 	if (!is_stopping(n) || !sim_disk_spot_was_read(n->disk))

@@ -21,6 +21,8 @@ struct value_damage {
 bool value_damage_place(struct node *n, struct random *dice);
 /* The node has stopped. If it has read the byte, its operator restores the file, and this returns true. */
 bool value_damage_mend(struct node *n);
+/* Has the node read the byte in a retired file, which the revisions below this floor need? */
+bool value_damage_explains_floor(const struct node *n, uint64_t floor);
 /* The faults are over. */
 void value_damage_heal(struct node *n);
 

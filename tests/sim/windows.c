@@ -55,6 +55,8 @@ static void check_floor(struct node *n, uint64_t floor)
 		u->deeds.cases[CASE_DROP_AGE]++;
 	} else if (is_crowded_out(n, dropped, now)) {
 		u->deeds.cases[CASE_DROP_MEMORY]++;
+	} else if (value_damage_explains_floor(n, floor)) {
+		u->deeds.cases[CASE_DROP_DAMAGE]++;
 	} else {
 		universe_fail(u, "n%d raises its floor from %" PRIu64 " to %" PRIu64 " without a reason",
 		    n->number + 1, n->window.floor, floor);
@@ -135,9 +137,9 @@ static void put_probe(uint64_t revision, struct buf *txn)
 static void probe_at(struct node *n, uint64_t revision)
 {
 	struct buf txn = { 0 }, result = { 0 };
-	uint64_t floor = n->window.floor;
 	struct reader reader;
 	struct kv_result r;
+	uint64_t floor;
 	enum err e;
 
 	put_probe(revision, &txn);
@@ -145,6 +147,8 @@ static void probe_at(struct node *n, uint64_t revision)
 	reader = reader_of(buf_bytes(&result));
 	if (is_due_to_damage(n, e))
 		goto out;
+	windows_look(n);
+	floor = n->window.floor;
 	if (e != ERR_OK || !kv_result_get(&reader, &r))
 		universe_fail(
 		    n->universe, "n%d cannot read %" PRIu64 ": %s", n->number + 1, revision, err_text(e));

@@ -70,15 +70,32 @@ def test_a_read_finds_it_and_gets_nothing_wrong(nodes, harm):
     expect_named(node, bad)
 
 
-@pytest.mark.parametrize("harm", HARMS)
-def test_the_scrub_of_a_running_node_finds_it(nodes, harm):
+@pytest.mark.parametrize("harm, which", [*((harm, 1) for harm in HARMS), (os.unlink, -1)])
+def test_the_scrub_of_a_running_node_finds_it(nodes, harm, which):
     node = nodes.node(state_scrub="100ms", **SMALL_FILES).start()
     writer = filled(node)
     writer.expect(node, writer.last)  # so the node has every file open
-    bad = node.value_files()[1]
+    bad = node.value_files()[which]
     harm(bad)
     assert node.wait_exit() == DAMAGED
     expect_named(node, bad)
+    assert "the state failed" in node.log()
+
+
+def test_a_single_node_outlives_damage_in_a_file_that_only_the_past_uses(nodes):
+    node = nodes.node(**SMALL_FILES).start()
+    writer = filled(node)
+    for k in writer.at(writer.last):
+        assert requests.put(f"{node.url}/v1/kv/{k.key}", data="small", timeout=PATIENCE).ok
+    bad = node.value_files()[1]
+    truncate(bad)
+    past = requests.get(f"{node.url}/v1/kv?revision={writer.last}", timeout=PATIENCE)
+    assert (past.status_code, past.json()["code"]) == (410, "compacted")
+    expect_named(node, bad)
+    node.wait_log("only past revisions used the damaged file")
+    wait_until(lambda: not os.path.exists(bad), "the damaged file to go")
+    assert {k["value"] for k in requests.get(f"{node.url}/v1/kv", timeout=PATIENCE).json()["keys"]} == {"small"}
+    assert node.stop() == 0 and "failed" not in node.log()
 
 
 def test_a_cluster_repairs_a_stopped_follower_and_a_running_leader(nodes):

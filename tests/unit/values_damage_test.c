@@ -121,6 +121,61 @@ static void a_read_finds_a_wrong_byte_in_its_value_and_needs_no_other(void **sta
 	}
 }
 
+/* Retires file 1, whose last value is replaced by revision 7, and damages the a of revision 2. */
+static void damage_a_retired_file(void)
+{
+	apart_put(&a.d, "a", 5, VALUE);
+	assert_int_equal(apart_put(&a.d, "c", 6, VALUE), 7);
+	apart_put(&a.d, "c", 7, VALUE);
+	fake_disk_flip(a.disk, apart_path(1), KEY_END, 1);
+}
+
+static void expect_window_gave_way(struct kv_step step)
+{
+	assert_int_equal(apart_read(&a.d, step), ERR_COMPACTED);
+	assert_non_null(strstr(kept_line(LOG_LEVEL_ERROR), apart_path(1)));
+	assert_int_equal(a.d.result.present, 7);
+	assert_int_equal(kv_floor(a.d.kv), 7);
+	apart_expect(&a.d, "c", 7, apart_value(6, VALUE));
+	apart_expect(&a.d, "a", 0, apart_value(5, VALUE));
+	assert_int_equal(apart_scrub(&a), ERR_OK);
+	apart_collect(&a, APART_ROOMY);
+	assert_false(apart_has_file(&a, 1));
+	apart_check(&a);
+}
+
+static void damage_in_a_retired_file_only_shortens_the_window(void **state)
+{
+	struct buf keys = { 0 }, watch = { 0 };
+
+	(void)state;
+	for (int kind = 0; kind < 2; kind++) {
+		damage_a_retired_file();
+		expect_window_gave_way((struct kv_step){ .kind = kind ? STEP_GET : STEP_RANGE,
+		    .key = T("a"),
+		    .flags = KV_REVISION,
+		    .revision = 3 });
+		begin_again();
+	}
+	damage_a_retired_file();
+	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_KEY, .key = T("a") });
+	kv_watch_put(
+	    &watch, &(struct kv_watch){ .keys = buf_bytes(&keys), .flags = WATCH_PUTS, .revision = 1 });
+	expect_window_gave_way(
+	    (struct kv_step){ .kind = STEP_EVENTS, .value = buf_bytes(&watch), .limit = 1000 });
+	buf_free(&keys);
+	buf_free(&watch);
+}
+
+/* The ledger is wrong, and takes the file for retired. */
+static void the_window_never_gives_way_for_a_present_value(void **state)
+{
+	(void)state;
+	ledger_find(&a.d.kv->values.ledger, 1)->now.live = 0;
+	fake_disk_flip(a.disk, apart_path(1), KEY_END, 1);
+	expect_damage(apart_read(&a.d, list));
+}
+
 static void a_cached_read_finds_damage_too(void **state)
 {
 	(void)state;
@@ -341,6 +396,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(scrub_and_collector_find_any_wrong_bit),
 		TEST(a_read_finds_a_wrong_byte_in_its_value_and_needs_no_other),
+		TEST(damage_in_a_retired_file_only_shortens_the_window),
+		TEST(the_window_never_gives_way_for_a_present_value),
 		TEST(a_cached_read_finds_damage_too),
 		TEST(a_write_that_needs_a_damaged_value_is_not_applied),
 		TEST(the_scrub_does_not_believe_the_cache),

@@ -407,6 +407,25 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 	assert(!"a checked step");
 }
 
+/* If a read of the past finds damage in a retired file, the window gives way. Other files have live values, and neither the
+ * scrub nor the collector could get past the damage. */
+static enum err do_kind_or_give_way(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	bool is_past = r->changes == NULL && (r->view->revision != 0 || s->kind == STEP_EVENTS);
+	struct values *v = &r->kv->values;
+	const struct ledger_file *f;
+	enum err e;
+
+	v->damaged = 0;
+	if ((e = do_kind(r, s, said)) != ERR_DAMAGED || !is_past)
+		return e;
+	f = ledger_find(&v->ledger, v->damaged);
+	if (f == NULL || !values_is_retired(v, f) || f->now.replaced <= kv_floor(r->kv))
+		return e;
+	window_drop_below(r->kv->window, f->now.replaced + 1);
+	return ERR_COMPACTED;
+}
+
 /* The encoded message ends with an empty field. Turns the bytes that were appended after it into the content of that
  * field. */
 static void close_last_field(struct buf *out, size_t content_at)
@@ -424,7 +443,7 @@ static enum err do_step(struct run *r, const struct kv_step *s)
 
 	kv_step_result_put(r->out, &said);
 	content_at = r->out->size;
-	if ((e = aim_view(r, s)) != ERR_OK || (e = do_kind(r, s, &said)) != ERR_OK ||
+	if ((e = aim_view(r, s)) != ERR_OK || (e = do_kind_or_give_way(r, s, &said)) != ERR_OK ||
 	    (e = lifetimes_follow(r)) != ERR_OK)
 		return e;
 	/* Not earlier: the steps of a nested txn use the same buffer. */

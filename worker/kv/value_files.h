@@ -8,7 +8,8 @@
  * The value files of one state, as the state machine sees them: numbered files that only grow (docs/decisions/0049).
  * values.h decides what they hold. store/ keeps them on a disk.
  *
- * One thread at a time uses them, but `remove` may run on another. Errors are logged. After one, they can only be closed.
+ * One thread at a time uses them, but `remove` may run on another. Errors are logged. After one, they can only be closed,
+ * unless a read has found damage in a file that gets no more values.
  */
 
 /* Some bytes of a value file. Numbers of files begin at 1. */

@@ -1,9 +1,11 @@
 #include "worker/replica/requests/reads.h"
 
+#include <inttypes.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/log.h"
 #include "worker/replica/base/leader_clock.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/requests/answer.h"
@@ -325,10 +327,17 @@ static enum err pass_over_reads(struct replica *r, struct read_work *w, bool aga
 static enum err run_reads(struct replica *r, struct work *work)
 {
 	struct read_work *w = (struct read_work *)work;
+	uint64_t floor = kv_floor(r->kv);
 	enum err e;
 
 	leader_clock_set(r, &w->clock);
-	return (e = pass_over_reads(r, w, false)) != ERR_OK ? e : pass_over_reads(r, w, true);
+	if ((e = pass_over_reads(r, w, false)) == ERR_OK)
+		e = pass_over_reads(r, w, true);
+	if (e == ERR_OK && kv_floor(r->kv) != floor)
+		log_warnx("only past revisions used the damaged file, so this node drops them and goes on; "
+			  "check its disk floor=%" PRIu64,
+		    kv_floor(r->kv));
+	return e;
 }
 
 /* ---- on the loop ---- */
