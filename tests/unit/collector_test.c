@@ -138,6 +138,9 @@ static void a_step_reads_its_slice_and_more_after_writes(void **state)
 	(void)state;
 	make_files("7");
 	limits.bytes = 1;
+	/* The first step chooses the file. */
+	assert_int_equal(apart_step(&a, limits), ERR_OK);
+	assert_true(a.progress.more);
 	for (int i = 0; i < 2; i++) {
 		assert_int_equal(apart_step(&a, limits), ERR_OK);
 		assert_int_equal(a.progress.moved_bytes, FRAME);

@@ -57,12 +57,11 @@ static struct value_usage measure_values(const struct values *v)
 
 /* --- emptying files --- */
 
-static bool has_too_much_garbage(const struct values *v, bool pressed)
+static bool has_too_much_garbage(const struct values *v, const struct value_usage *u)
 {
-	struct value_usage u = measure_values(v);
-	uint64_t garbage = u.all - u.retired - u.live;
+	uint64_t garbage = u->all - u->retired - u->live;
 
-	return pressed || garbage > u.live / 100 * GARBAGE_PERCENT + SPARE_FILES * values_file_bytes(v);
+	return garbage > u->live / 100 * GARBAGE_PERCENT + SPARE_FILES * values_file_bytes(v);
 }
 
 /* Returns 0 if no file is worth emptying. */
@@ -70,8 +69,6 @@ static uint64_t choose_victim(const struct values *v, const struct collector_lim
 {
 	const struct ledger_file *best = NULL;
 
-	if (!has_too_much_garbage(v, limits->pressed))
-		return 0;
 	for (size_t i = 0; i < v->ledger.count; i++) {
 		const struct ledger_file *f = &v->ledger.files[i];
 
@@ -103,24 +100,38 @@ static enum err move_if_live(void *arg, const struct value_frame *frame)
 	return values_move(&s->kv->values, frame->key, &stub, frame->value);
 }
 
+/* Returns NULL if no file is being emptied, or if that is over. */
+static const struct ledger_file *find_victim(const struct kv *kv, const struct collector_limits *limits)
+{
+	const struct ledger_file *f = ledger_find(&kv->values.ledger, kv->collector->cursor.file);
+
+	return f != NULL && f->now.live > 0 && f->now.live <= limits->room ? f : NULL;
+}
+
+/* Makes sure that the next step has a file to empty. False: it needs none. */
+static bool plan_victim(struct kv *kv, const struct collector_limits *limits, const struct value_usage *u)
+{
+	struct value_cursor *cursor = &kv->collector->cursor;
+
+	if (find_victim(kv, limits) != NULL)
+		return true;
+	buf_free(&cursor->chunk);
+	*cursor = (struct value_cursor){ 0 };
+	if (limits->pressed || has_too_much_garbage(&kv->values, u))
+		cursor->file = choose_victim(&kv->values, limits);
+	return cursor->file != 0;
+}
+
 static enum err empty_victim(
     struct kv *kv, const struct collector_limits *limits, struct collector_progress *out)
 {
 	struct collector *c = kv->collector;
 	struct values *v = &kv->values;
-	const struct ledger_file *f = ledger_find(&v->ledger, c->cursor.file);
+	const struct ledger_file *f = find_victim(kv, limits);
 	struct collector_slice s = { kv, out };
-	size_t bytes = limits->bytes;
+	size_t bytes = limits->bytes + READ_A_WRITTEN * (size_t)(v->appended_bytes - c->appended_bytes);
 
-	if (f != NULL && f->now.live > 0 && f->now.live <= limits->room) {
-		bytes += READ_A_WRITTEN * (size_t)(v->appended_bytes - c->appended_bytes);
-	} else {
-		buf_free(&c->cursor.chunk);
-		c->cursor = (struct value_cursor){ .file = choose_victim(v, limits) };
-		f = ledger_find(&v->ledger, c->cursor.file);
-	}
 	c->appended_bytes = v->appended_bytes;
-	out->more = f != NULL;
 	if (f == NULL)
 		return ERR_OK;
 	if (c->cursor.offset == f->now.size)
@@ -207,5 +218,6 @@ enum err collector_step(struct kv *kv, const struct collector_limits *limits, st
 	kv->unwritten |= out->changed;
 	out->waits = kv->collector->dropped.size > 0;
 	out->usage = measure_values(&kv->values);
+	out->more = plan_victim(kv, limits, &out->usage);
 	return e;
 }
