@@ -276,44 +276,52 @@ static void the_window_gives_way_only_as_far_as_its_files_exceed_their_limit(voi
 	assert_int_equal(a.progress.usage.all, FRAME);
 }
 
-static void an_image_scan_keeps_the_files_that_it_needs(void **state)
+/* Returns the hash that the image must have. */
+static struct kv_hash begin_image_of(struct image_copy *image, const char *files)
+{
+	make_files(files);
+	image_copy_begin(image, a.d.kv, mem_table_new(), 1);
+	return kv_meta(a.d.kv)->hash;
+}
+
+static void end_image_with(struct image_copy *image, struct kv_hash want)
 {
 	struct table *loaded = mem_table_new();
+	struct kv_hash got;
+
+	assert_int_equal(image_copy_load(image, loaded, NULL), ERR_OK);
+	got = drive_hash(loaded);
+	assert_memory_equal(&got, &want, sizeof(want));
+	mem_table_free(image_copy_end(image));
+	mem_table_free(loaded);
+}
+
+static void an_image_scan_keeps_the_files_that_it_needs(void **state)
+{
 	struct collector_limits limits = pressed();
 	struct image_copy image;
-	struct kv_hash want, got;
+	struct kv_hash want = begin_image_of(&image, "099");
 
 	(void)state;
 	limits.retired_bytes = 0;
-	make_files("099");
-	want = kv_meta(a.d.kv)->hash;
-	image_copy_begin(&image, a.d.kv, mem_table_new(), 1);
 	delete_keys(10, 25);
 	assert_int_equal(apart_collect(&a, limits), 4 * FRAME);
 	assert_true(!apart_has_file(&a, 1) && apart_has_file(&a, 2) && apart_has_file(&a, 3));
 	while (image_copy_more(&image, 2000))
 		apart_collect(&a, limits);
-	assert_int_equal(image_copy_load(&image, loaded, NULL), ERR_OK);
-	got = drive_hash(loaded);
-	assert_memory_equal(&got, &want, sizeof(want));
-	mem_table_free(image_copy_end(&image));
-	mem_table_free(loaded);
+	end_image_with(&image, want);
 	apart_collect(&a, limits);
 	assert_false(apart_has_file(&a, 2) || apart_has_file(&a, 3));
 }
 
 static void an_image_scan_keeps_no_file_that_is_newer_than_itself(void **state)
 {
-	struct table *loaded = mem_table_new();
 	struct collector_limits limits = pressed();
 	struct image_copy image;
-	struct kv_hash want, got;
+	struct kv_hash want = begin_image_of(&image, "55");
 
 	(void)state;
 	limits.retired_bytes = 0;
-	make_files("55");
-	want = kv_meta(a.d.kv)->hash;
-	image_copy_begin(&image, a.d.kv, mem_table_new(), 1);
 	assert_int_equal(apart_collect(&a, limits), 10 * FRAME);
 	for (int round = 0; round < 10; round++) {
 		put_keys(0, 20);
@@ -322,11 +330,7 @@ static void an_image_scan_keeps_no_file_that_is_newer_than_itself(void **state)
 	assert_in_range(apart_ledger(&a)->count, 3, 5);
 	while (image_copy_more(&image, 2000))
 		;
-	assert_int_equal(image_copy_load(&image, loaded, NULL), ERR_OK);
-	got = drive_hash(loaded);
-	assert_memory_equal(&got, &want, sizeof(want));
-	mem_table_free(image_copy_end(&image));
-	mem_table_free(loaded);
+	end_image_with(&image, want);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)

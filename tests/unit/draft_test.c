@@ -3,6 +3,7 @@
  * is Holdfast's own: those that are gone.
  *
  * links: tests/common/vectors.c worker/raft/draft.c worker/raft/config.c worker/raft/quorum.c common/wire.c common/mem.c common/buf.c
+ *	tests/common/hex.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,6 +16,7 @@
 #include <cmocka.h>
 
 #include "common/mem.h"
+#include "tests/common/hex.h"
 #include "tests/common/vectors.h"
 #include "worker/raft/draft.h"
 
@@ -290,16 +292,6 @@ static struct blob *configuration(unsigned level)
 	data = blob_new(buf_bytes(&b));
 	buf_free(&b);
 	return data;
-}
-
-static void expect_hex(struct bytes bytes, const char *want)
-{
-	struct buf text = { 0 };
-
-	for (size_t i = 0; i < bytes.size; i++)
-		buf_printf(&text, "%02x", bytes.data[i]);
-	assert_string_equal(buf_text(&text), want);
-	buf_free(&text);
 }
 
 static void configurations_look_as_ever(void **state)

@@ -2,6 +2,7 @@
  * The bytes of stubs, frames and the ledger. States on disk have them, so they must stay as they are.
  *
  * links: worker/kv/ worker/store/value_dir.c tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c
+ *	tests/common/hex.c
  *	tests/common/fake_disk.c tests/unit/kept_log.c common/buf.c common/crc.c common/disk.c common/err.c common/mem.c
  *	common/random.c common/wire.c -lxxhash
  */
@@ -12,6 +13,7 @@
 /* cmocka wants these before it. */
 #include <cmocka.h>
 
+#include "tests/common/hex.h"
 #include "tests/common/kv_apart.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/value_frame.h"
@@ -34,16 +36,6 @@ static int teardown(void **state)
 	apart_stop(&a);
 	buf_free(&b);
 	return 0;
-}
-
-static void expect_hex(struct bytes bytes, const char *want)
-{
-	struct buf text = { 0 };
-
-	for (size_t i = 0; i < bytes.size; i++)
-		buf_printf(&text, "%02x", bytes.data[i]);
-	assert_string_equal(buf_text(&text), want);
-	buf_free(&text);
 }
 
 static void expect_row(enum kv_table table, struct bytes key, const char *want)
