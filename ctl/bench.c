@@ -8,7 +8,7 @@
 #include "ctl/failover.h"
 #include "ctl/grid.h"
 #include "ctl/input.h"
-#include "ctl/keys.h"
+#include "ctl/prefix.h"
 #include "ctl/latency.h"
 #include "ctl/signals.h"
 
@@ -215,7 +215,7 @@ int command_bench(const struct call *call)
 		quit(status, "keys may be left under %s", buf_text(&b.prefix));
 	drive_bench(&b);
 	(option_wants_json() ? print_bench_json : print_bench_table)(&b, seconds_since(b.began));
-	json_decref(keys_delete_prefix(buf_bytes(&b.prefix)));
+	json_decref(prefix_delete_in_steps(buf_bytes(&b.prefix)));
 	buf_free(&b.prefix);
 	buf_free(&b.value);
 	return b.failures[0] + b.failures[1] > 0 ? EXIT_UNHEALTHY : signals_status();

@@ -1,5 +1,3 @@
-#include "ctl/keys.h"
-
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,9 +5,9 @@
 #include "ctl/failover.h"
 #include "ctl/input.h"
 #include "ctl/pages.h"
+#include "ctl/prefix.h"
 
 #define KEY_BYTES_MOST 4096
-#define DELETED_MOST 10000
 
 static struct buf take_key_argument(const char *word)
 {
@@ -109,29 +107,6 @@ int command_put(const struct call *call)
 	return doc_report(answer, "revision %lld", doc_number(answer, "revision"));
 }
 
-json_t *keys_delete_prefix(struct bytes prefix)
-{
-	long long deleted = 0, revision = 0;
-
-	for (bool more = true; more;) {
-		struct query q = query_new_keyed("DELETE", "/v1/kv");
-		struct verdict v;
-
-		query_parameter(&q, "prefix", prefix);
-		query_number(&q, "limit", DELETED_MOST);
-		query_fence(&q);
-		v = failover_try(&q);
-		if (v.status != EXIT_OK && deleted > 0)
-			remark("%lld keys were deleted before a step failed", deleted);
-		verdict_require(&v);
-		deleted += doc_number(trip_json(v.trip), "deleted");
-		revision = doc_number(trip_json(v.trip), "revision");
-		more = doc_is(trip_json(v.trip), "more");
-		verdict_free(&v);
-	}
-	return json_pack("{sIsI}", "revision", revision, "deleted", deleted);
-}
-
 int command_del(const struct call *call)
 {
 	json_t *answer;
@@ -143,7 +118,7 @@ int command_del(const struct call *call)
 		if (prefix.size == 0 && !option_given(OPT_ALL))
 			quit(EXIT_USAGE,
 			    "the empty prefix would delete every key; add --all if you mean that");
-		answer = keys_delete_prefix(buf_bytes(&prefix));
+		answer = prefix_delete(buf_bytes(&prefix));
 		buf_free(&prefix);
 	} else {
 		struct query q = begin_key_write("DELETE", call->words[0]);

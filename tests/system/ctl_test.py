@@ -109,7 +109,8 @@ def test_pages_are_one_snapshot(nodes):
     assert ctl("list k/ --reverse --after k/00009 -n 2 --values").out == "k/00008\t8\nk/00007\t7\n"
     with Relay(node, lambda n, answer: (n > 1 or ctl("del k/09999")) and answer) as relay:
         assert ctl(f"list -e {relay.http}").out.split() == [f"k/{n:05}" for n in range(10050)]
-    assert ctl.json("del -p k/")["deleted"] == 10049
+    before = ctl.json("put other 1")["revision"]
+    assert ctl.json("del -p k/") == {"revision": before + 1, "deleted": 10049}
 
 
 def test_a_write_whose_answer_is_lost_takes_effect_once(nodes):
@@ -138,10 +139,12 @@ def test_a_refusal_after_a_reused_connection_broke_settles_nothing(nodes):
         protocol_version = "HTTP/1.1"
         answers = [b"200 OK", None, b"401 No"]
 
-        def do_DELETE(self):
+        def do_GET(self):
             if status := self.answers.pop(0):
                 self.wfile.write(b'HTTP/1.1 %s\r\nHoldfast-Revision: 1\r\nContent-Length: 13\r\n\r\n{"more":true}' % status)
             self.close_connection = not status
+
+        do_DELETE = do_GET
 
     with http.server.HTTPServer(("127.0.0.1", 0), Node) as server:
         server.timeout = PATIENCE
