@@ -111,6 +111,26 @@ static void diagnose_audit(const struct patient *p, json_t *found)
 		findings_add(found, FINDING_AUDIT_STUCK, p->site->name, "cannot write its audit log");
 }
 
+static bool has_option(const struct patient *p, const char *section, const char *name, const char *value)
+{
+	const char *text = patient_option(p, section, name);
+
+	return text != NULL && strcmp(text, value) == 0;
+}
+
+/* The names in a node's certificate are not known here, so it may be that of any admin who has one. */
+static void diagnose_token(const struct exam *x, const struct patient *p, json_t *found)
+{
+	bool has_certificate =
+	    !has_option(p, "cluster", "tls_certificate", "") || !has_option(p, "http", "tls_certificate", "");
+
+	if (doc_is(p->site->status, "access") && doc_at(p->site->status, "members", 1) != NULL &&
+	    has_option(p, "cluster", "token_file", "") && !has_option(p, "node", "repair", "no") &&
+	    !(has_certificate && x->admin_by_certificate))
+		findings_add(found, FINDING_NO_TOKEN, p->site->name,
+		    "could not repair itself: access control is on, and it has no [cluster] token_file");
+}
+
 static void diagnose_backups(const struct patient *p, json_t *found)
 {
 	if (series_value(p->metrics, "holdfast_backup_failing") > 0)
@@ -232,6 +252,7 @@ void diagnose_nodes(const struct exam *x, json_t *found)
 		diagnose_space(p->site, found);
 		diagnose_scrubs(p, found);
 		diagnose_audit(p, found);
+		diagnose_token(x, p, found);
 		diagnose_backups(p, found);
 		diagnose_certificates(p, found);
 		diagnose_processes(p, found);

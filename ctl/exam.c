@@ -116,6 +116,36 @@ static void check_audit_logs(struct exam *x)
 	census_forget(&x->census, reports);
 }
 
+static bool may_list_certified_admin(struct trip *list)
+{
+	json_t *principal;
+
+	for (size_t i = 0; (principal = doc_at(trip_json(list), "principals", i)) != NULL; i++)
+		if (doc_is(principal, "admin") && doc_has(principal, "certificate"))
+			return true;
+	return doc_has(trip_json(list), "next");
+}
+
+static void check_admins(struct exam *x)
+{
+	struct trip *lists[SITES_MOST];
+	bool is_admin = false;
+
+	for (size_t i = 0; i < x->census.count; i++)
+		is_admin |= x->patients[i].config != NULL;
+	if (!is_admin || !doc_is(x->census.view, "access"))
+		return;
+	x->admin_by_certificate = true;
+	/* The list needs a leader. */
+	if (!doc_has(x->census.view, "leader"))
+		return;
+	census_fetch(&x->census, "/v1/access", lists);
+	for (size_t i = 0; i < x->census.count; i++)
+		if (lists[i] != NULL && lists[i]->status == 200)
+			x->admin_by_certificate = may_list_certified_admin(lists[i]);
+	census_forget(&x->census, lists);
+}
+
 struct exam *exam_take(bool writes)
 {
 	struct exam *x = xcalloc(1, sizeof(*x));
@@ -139,6 +169,7 @@ struct exam *exam_take(bool writes)
 	measure_disks(x, before);
 	census_forget(c, before);
 	check_audit_logs(x);
+	check_admins(x);
 	return x;
 }
 

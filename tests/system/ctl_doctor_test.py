@@ -118,6 +118,27 @@ def test_audit_log_and_backups_that_cannot_be_written(nodes, required, code, exi
     ctl("doctor")
 
 
+def test_a_node_without_a_token_could_not_repair_itself(nodes):
+    authority = Authority(nodes)
+    ctl, a, b = ready(nodes, 2, prepare=lambda n: with_https(n, authority) if n.id == "n1" else n, raft_election="1s")
+    token = ctl.env["HOLDFAST_TOKEN_FILE"] = write_private(nodes.directory + "/token", ctl("access set root --admin").out)
+
+    def warned():
+        return [f["node"] for f in findings(ctl, "no_token")]
+
+    assert warned() == []
+    ctl("access enable")
+    wait_until(lambda: warned() == ["n1", "n2"])
+    ctl("access set nodes --admin --certificate-name n1")
+    assert warned() == ["n2"]
+    b.options["cluster_token_file"] = token
+    b.stop()
+    b.launch()
+    ctl("wait-ready --cluster")
+    wait_until(lambda: ctl.start("doctor --read-only").wait() == 0)
+    assert warned() == []
+
+
 def test_a_wiped_node_is_told_to_join(nodes):
     ctl, c = without_n3(nodes)
     shutil.rmtree(c.data)
