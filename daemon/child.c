@@ -135,6 +135,7 @@ static pid_t spawn(struct child *c, int channel)
 		s.socket_count = c->env->socket_count;
 	} else {
 		s.lock = c->env->lock;
+		s.huge_pages = true;
 	}
 	return spawn_worker(&s);
 }

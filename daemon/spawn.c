@@ -19,6 +19,8 @@
 
 #define FIRST_INHERITED 3 /* SD_LISTEN_FDS_START */
 #define INHERITED_MAX 67
+/* glibc reads these only at a program's start. One arena, because the others grow in steps too small for a huge page. */
+#define HUGE_PAGE_TUNABLES "glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1"
 
 static int program_fd = -1; /* holdfast-worker as it was at the start */
 
@@ -119,6 +121,8 @@ static void set_environment(const struct spawn *s)
 	unsetenv("WATCHDOG_USEC");
 	unsetenv("WATCHDOG_PID");
 	unsetenv("LISTEN_FDNAMES");
+	if (s->huge_pages)
+		setenv("GLIBC_TUNABLES", HUGE_PAGE_TUNABLES, 0);
 	/* sd_listen_fds() in the worker checks the pid. */
 	set_environment_number("LISTEN_PID", getpid());
 	set_environment_number("LISTEN_FDS", (long)s->socket_count);

@@ -1,6 +1,7 @@
 #ifndef DAEMON_SPAWN_H
 #define DAEMON_SPAWN_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -14,6 +15,7 @@ struct spawn {
 	int channel; /* the worker's end of the socketpair; its number there is in HOLDFAST_CHANNEL */
 	int metrics; /* the board of metrics; its number there is in HOLDFAST_METRICS; -1: none */
 	int lock; /* only inherited, not used; -1: none */
+	bool huge_pages; /* for its heap, unless the operator has set GLIBC_TUNABLES */
 	const struct user *user; /* the user for the worker */
 };
 

@@ -1,6 +1,8 @@
 """Workers and threads follow the processors that a node may use, not those of its host."""
 
 import os
+import pathlib
+import re
 
 from nodes import BUILD
 
@@ -18,3 +20,19 @@ def test_a_node_confined_to_one_of_96_processors_starts_one_http_worker_and_few_
     workers = int(node.wait_log(r"all workers are at work http_workers=(\d+)")[1])
     threads = sum(len(os.listdir(f"/proc/{pid}/task")) for pid in node.pids())
     assert workers == 1 and threads < 40, f"{workers} HTTP workers, {threads} threads"
+
+
+def tunables_of(node):
+    """By worker. glibc cuts the value at each colon when it reads it."""
+    texts = {name: pathlib.Path(f"/proc/{pid}/environ").read_text() for name, pid in node.workers().items()}
+    return {name: found[1] for name, text in texts.items() if (found := re.search(r"GLIBC_TUNABLES=([^:\0]*)", text))}
+
+
+def test_the_consensus_worker_asks_for_huge_pages_unless_the_operator_has_chosen(nodes):
+    plain, tuned = nodes.node("n1"), nodes.node("n2")
+    plain.launch()
+    tuned.launch(GLIBC_TUNABLES="glibc.malloc.hugetlb=0")
+    for node in (plain, tuned):
+        node.wait_log("all workers are at work")
+    assert tunables_of(plain) == {"consensus": "glibc.malloc.hugetlb=1"}
+    assert tunables_of(tuned)["consensus"] == "glibc.malloc.hugetlb=0"
