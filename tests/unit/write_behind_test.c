@@ -87,6 +87,21 @@ static void steady_writes_are_committed_by_time_or_by_volume(void **state)
 	alone_free(a);
 }
 
+static void small_steady_writes_get_a_checkpoint_once_a_minute(void **state)
+{
+	struct alone *a = begin();
+	uint64_t before;
+
+	(void)state;
+	alone_pass(a, 10000);
+	before = maintenance_durable(a->replica);
+	write_steadily(a, 55, 1, 1000);
+	assert_int_equal(maintenance_durable(a->replica), before);
+	write_steadily(a, 10, 1, 1000);
+	assert_true(maintenance_durable(a->replica) > before + 50);
+	alone_free(a);
+}
+
 static void a_checkpoint_counts_only_for_what_is_committed(void **state)
 {
 	struct alone *a = begin();
@@ -136,6 +151,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_commits_when_writes_pause),
 		cmocka_unit_test(steady_writes_are_committed_by_time_or_by_volume),
+		cmocka_unit_test(small_steady_writes_get_a_checkpoint_once_a_minute),
 		cmocka_unit_test(a_checkpoint_counts_only_for_what_is_committed),
 		cmocka_unit_test(a_stop_commits_and_else_the_log_brings_the_rest),
 		cmocka_unit_test(members_are_committed_at_once),

@@ -8,8 +8,10 @@
 #include "worker/replica/maintenance/space.h"
 #include "worker/replica/maintenance/write_behind.h"
 
-#define FLUSH_MS 30
-#define CHECKPOINT_MS 10000
+#define FLUSH_MS 100
+/* Under steady writes a checkpoint writes the same pages each time, so it comes late, unless much has been written. */
+#define CHECKPOINT_MS 60000
+#define CHECKPOINT_QUIET_MS 10000 /* after the last write */
 #define CHECKPOINT_PRESSED_MS 1000
 #define FULL_MS 1000 /* how long to wait before filling again on a full disk */
 
@@ -30,6 +32,7 @@ struct maintenance {
 	struct table **drops; /* tables that are to be dropped */
 	size_t drop_count;
 	uint64_t entry_bytes, row_bytes; /* applied and written since the last checkpoint began */
+	struct instant quiet_at; /* a checkpoint that is due begins then at the latest */
 	/* The table of the last checkpoint, which contains everything up to saved_index durably. */
 	const struct table *saved;
 	uint64_t saved_index;
@@ -117,6 +120,7 @@ void maintenance_init(struct replica *r)
 	r->maintenance = xcalloc(1, sizeof(*r->maintenance));
 	for (int i = 0; i < MAINTENANCE_COUNT; i++)
 		r->maintenance->chores[i].at = INSTANT_NEVER;
+	r->maintenance->quiet_at = INSTANT_NEVER;
 }
 
 void maintenance_start(struct replica *r)
@@ -157,12 +161,13 @@ void maintenance_note_rows(struct replica *r, uint64_t bytes)
 
 void maintenance_applied(struct replica *r, bool pressed)
 {
-	const struct maintenance *m = r->maintenance;
+	struct maintenance *m = r->maintenance;
 	/* A start has to write all rows since the last checkpoint again, but no value that lies in a value file. */
 	bool much = m->row_bytes > space_checkpoint_bytes(r->o.segment_bytes) ||
 		    (pressed && m->entry_bytes > r->o.segment_bytes / 4);
 	int64_t ms = pressed ? CHECKPOINT_PRESSED_MS : CHECKPOINT_MS;
 
+	m->quiet_at = instant_add(r->now, span_ms(CHECKPOINT_QUIET_MS));
 	maintenance_want(r, MAINTENANCE_FLUSH, span_ms(FLUSH_MS));
 	maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(much ? 0 : ms));
 }
@@ -217,27 +222,29 @@ static void begin_chore(struct replica *r, enum maintenance_kind kind)
 	work_submit(r->maintenance_lane, &kinds[kind], &c->work);
 }
 
+/* INSTANT_NEVER: it is not wanted, or cannot begin now. */
+static struct instant time_of_chore(const struct replica *r, enum maintenance_kind kind)
+{
+	const struct chore *c = &r->maintenance->chores[kind];
+
+	if (!c->due || c->busy || waits_for_space(r, kind))
+		return INSTANT_NEVER;
+	return kind == MAINTENANCE_CHECKPOINT ? instant_least(c->at, r->maintenance->quiet_at) : c->at;
+}
+
 void maintenance_turn(struct replica *r)
 {
 	work_take_over(r->maintenance_lane);
-	for (int i = 0; i < MAINTENANCE_COUNT && !r->failed; i++) {
-		struct chore *c = &r->maintenance->chores[i];
-
-		if (c->due && !c->busy && instant_passed(c->at, r->now) &&
-		    !waits_for_space(r, (enum maintenance_kind)i))
-			begin_chore(r, (enum maintenance_kind)i);
-	}
+	for (enum maintenance_kind kind = 0; kind < MAINTENANCE_COUNT && !r->failed; kind++)
+		if (instant_passed(time_of_chore(r, kind), r->now))
+			begin_chore(r, kind);
 }
 
 struct instant maintenance_deadline(const struct replica *r)
 {
 	struct instant at = INSTANT_NEVER;
 
-	for (int i = 0; i < MAINTENANCE_COUNT; i++) {
-		const struct chore *c = &r->maintenance->chores[i];
-
-		if (c->due && !c->busy && !waits_for_space(r, (enum maintenance_kind)i))
-			at = instant_least(at, c->at);
-	}
+	for (enum maintenance_kind kind = 0; kind < MAINTENANCE_COUNT; kind++)
+		at = instant_least(at, time_of_chore(r, kind));
 	return at;
 }
