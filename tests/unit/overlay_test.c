@@ -1,4 +1,7 @@
-/* links: worker/kv/overlay.c worker/kv/table.c tests/common/mem_table.c common/mem.c common/buf.c common/wire.c common/random.c -lxxhash */
+/*
+ * links: worker/kv/overlay.c worker/kv/table.c worker/kv/range.c tests/common/mem_table.c common/mem.c common/buf.c
+ *	common/wire.c common/random.c -lxxhash
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -160,10 +163,61 @@ static void a_note_lasts_as_long_as_its_row(void **state)
 	mem_table_free(below);
 }
 
+static enum err look_up(struct table *t, unsigned number)
+{
+	struct buf row = { 0 };
+	enum err e = table_get(t, TABLE_KEYS, bytes_of(&(uint8_t){ (uint8_t)number }, 1), &row);
+
+	buf_free(&row);
+	return e;
+}
+
+static void runs_of_absent_keys_hide_no_key(void **state)
+{
+	struct table *below = mem_table_new(), *plain = mem_table_new();
+	struct overlay *o = overlay_new(below);
+	struct random dice = { 1 };
+
+	(void)state;
+	for (int round = 0; round < 200; round++) {
+		unsigned first = (unsigned)random_below(&dice, 200),
+			 last = first + (unsigned)random_below(&dice, 56);
+		struct bytes key = bytes_of(&(uint8_t){ (uint8_t)(last + (unsigned)round % 2) }, 1);
+
+		for (unsigned number = first; number <= last; number++)
+			assert_int_equal(look_up(overlay_table(o), number), look_up(plain, number));
+		if (round % 8 > 1)
+			continue;
+		table_put(overlay_table(o), TABLE_KEYS, key, key);
+		table_put(plain, TABLE_KEYS, key, key);
+		assert_int_equal(look_up(overlay_table(o), key.data[0]), ERR_OK);
+	}
+	overlay_free(o);
+	mem_table_free(below);
+	mem_table_free(plain);
+}
+
+static void a_long_run_of_absent_keys_is_not_searched(void **state)
+{
+	struct table *below = mem_table_new();
+	struct overlay *o = overlay_new(below);
+
+	(void)state;
+	for (unsigned number = 0; number < 20; number++)
+		assert_int_equal(look_up(overlay_table(o), number), ERR_NOT_FOUND);
+	/* A search would find this key, which the overlay was not told of. */
+	table_put(below, TABLE_KEYS, bytes_text("z"), bytes_text("1"));
+	assert_int_equal(look_up(overlay_table(o), 'z'), ERR_NOT_FOUND);
+	overlay_free(o);
+	mem_table_free(below);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(it_acts_like_the_table_below_with_any_memory),
+		cmocka_unit_test(runs_of_absent_keys_hide_no_key),
+		cmocka_unit_test(a_long_run_of_absent_keys_is_not_searched),
 		cmocka_unit_test(a_drain_ends_although_writes_go_on),
 		cmocka_unit_test(a_note_lasts_as_long_as_its_row),
 	};

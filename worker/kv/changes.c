@@ -87,6 +87,9 @@ static struct change *seek_change(const struct kv_changes *c, enum kv_table tabl
 	struct sought_change sought = { .change.table = table, .key = key };
 	struct latest_changes tree = c->latest; /* the library takes no constant tree */
 
+	/* The deletion of a range and a sorted batch always ask beyond the end. */
+	if (c->count == 0 || compare_changes(&sought.change, &c->items[c->highest]) > 0)
+		return NULL;
 	return RB_NFIND(latest_changes, &tree, &sought.change);
 }
 
@@ -220,6 +223,8 @@ void changes_end(struct kv_changes *c)
 	}
 	c->items[c->count] = c->draft;
 	RB_INSERT(latest_changes, &c->latest, &c->items[c->count]);
+	if (c->count == 0 || compare_changes(&c->items[c->count], &c->items[c->highest]) > 0)
+		c->highest = c->count;
 	c->count++;
 	c->makes_revision |= table_has_revisions(c->draft.table);
 }

@@ -29,6 +29,7 @@ struct kv_changes {
 	struct change *items;
 	size_t count, cap;
 	RB_HEAD(latest_changes, change) latest; /* of each key */
+	size_t highest; /* the item with the last key in the tree's order, unless count is 0 */
 	bool makes_revision;
 	struct change draft; /* between begin and end */
 	struct change *before_draft; /* the latest change of its key, or NULL */

@@ -5,10 +5,14 @@
 #include <sys/queue.h>
 #include <xxhash.h>
 
+#include "worker/kv/range.h"
+
 /* Larger records pass through, which bounds the time that one step of a drain takes. */
 #define CACHED_RECORD_BYTES_MAX 8192
 #define NOTE_BYTES_MAX 2048
 #define BYTES_A_BUCKET 256
+/* Finding the end of a gap costs as much as two gets, so keys in random order should rarely get this far. */
+#define GAP_AFTER_MISSES 8
 
 enum cached_state {
 	CACHED_READ,
@@ -28,6 +32,13 @@ struct cached {
 TAILQ_HEAD(cached_list, cached);
 LIST_HEAD(cached_bucket, cached);
 
+/* A range in which the table has no key. An import or another sorted batch of new keys then needs no search for each. */
+struct gap {
+	struct buf from, to; /* an empty `to` is the end of the table */
+	unsigned
+	    misses; /* of rising keys in a row, the last of which is `from`; at GAP_AFTER_MISSES the range is known */
+};
+
 struct overlay {
 	struct table table;
 	struct table *below;
@@ -37,7 +48,8 @@ struct overlay {
 	struct cached_list clean, dirty; /* oldest first */
 	size_t bytes, limit;
 	uint64_t seed;
-	bool draining;
+	struct gap gap;
+	bool draining, scanning;
 };
 
 static struct overlay *overlay_of(struct table *t)
@@ -192,20 +204,59 @@ enum err overlay_peek(struct overlay *o, struct bytes key, struct buf *record)
 	return ERR_OK;
 }
 
+/* --- the gap --- */
+
+static bool is_in_gap(const struct gap *g, struct bytes key)
+{
+	return g->misses == GAP_AFTER_MISSES &&
+	       range_has((struct range){ buf_bytes(&g->from), buf_bytes(&g->to) }, key);
+}
+
+static bool on_end_of_gap(void *arg, struct bytes key, struct bytes record)
+{
+	(void)record;
+	buf_append(arg, key);
+	return false;
+}
+
+/* Returns ERR_NOT_FOUND, or the table's error. */
+static enum err note_absent_key(struct overlay *o, struct bytes key)
+{
+	struct gap *g = &o->gap;
+	bool rises = g->misses < GAP_AFTER_MISSES && bytes_compare(key, buf_bytes(&g->from)) > 0;
+	enum err e;
+
+	/* A table has one scan at a time. */
+	g->misses = o->scanning ? 0 : rises ? g->misses + 1 : 1;
+	buf_clear(&g->from);
+	buf_append(&g->from, key);
+	if (g->misses < GAP_AFTER_MISSES)
+		return ERR_NOT_FOUND;
+	buf_clear(&g->to);
+	if ((e = table_scan(o->below, TABLE_KEYS, key, on_end_of_gap, &g->to)) == ERR_OK)
+		return ERR_NOT_FOUND;
+	g->misses = 0;
+	return e;
+}
+
 /* --- as a table --- */
 
 static enum err get_overlaid(struct table *t, enum kv_table table, struct bytes key, struct buf *record)
 {
 	struct overlay *o = overlay_of(t);
-	const struct cached *c = find_cached(o, table, key);
+	const struct cached *c;
 	size_t from = record->size;
 	enum err e = ERR_OK;
 
-	if (c != NULL)
+	if (table != TABLE_KEYS)
+		return table_get(o->below, table, key, record);
+	if (is_in_gap(&o->gap, key))
+		return ERR_NOT_FOUND;
+	if ((c = find_cached(o, table, key)) != NULL)
 		buf_append(record, record_of_cached(c));
-	else if ((e = table_get(o->below, table, key, record)) == ERR_OK && table == TABLE_KEYS)
+	else if ((e = table_get(o->below, table, key, record)) == ERR_OK)
 		add_cached(o, key, bytes_of(record->data + from, record->size - from), 0);
-	return e;
+	return e == ERR_NOT_FOUND ? note_absent_key(o, key) : e;
 }
 
 /* The first put of a key passes through. Its page has just been read, and might have to be read again later. */
@@ -215,6 +266,7 @@ static enum err put_overlaid(struct table *t, enum kv_table table, struct bytes 
 	struct cached *c = find_cached(o, table, key);
 	bool waits = c != NULL && (c->state == CACHED_DIRTY || (c->state == CACHED_WRITTEN && !o->draining));
 
+	o->gap.misses = 0;
 	if (c != NULL && (c = replace_cached(o, c, key, record)) != NULL)
 		set_cached_state(o, c, waits ? CACHED_DIRTY : CACHED_WRITTEN);
 	return waits && c != NULL ? ERR_OK : table_put(o->below, table, key, record);
@@ -229,7 +281,7 @@ static enum err remove_overlaid(struct table *t, enum kv_table table, struct byt
 }
 
 struct overlaid_scan {
-	const struct overlay *overlay;
+	struct overlay *overlay;
 	enum kv_table table;
 	bool (*visit)(void *arg, struct bytes key, struct bytes record);
 	void *arg;
@@ -241,10 +293,14 @@ static bool on_overlaid_record(void *arg, struct bytes key, struct bytes record)
 	const struct overlaid_scan *s = arg;
 	const struct cached *c =
 	    TAILQ_EMPTY(&s->overlay->dirty) ? NULL : find_cached(s->overlay, s->table, key);
+	bool more;
 
 	if (c != NULL && c->state == CACHED_DIRTY)
 		record = record_of_cached(c);
-	return s->visit(s->arg, key, record);
+	s->overlay->scanning = true;
+	more = s->visit(s->arg, key, record);
+	s->overlay->scanning = false;
+	return more;
 }
 
 static enum err scan_overlaid(struct table *t, enum kv_table table, struct bytes from,
@@ -331,6 +387,8 @@ void overlay_free(struct overlay *o)
 		while (!LIST_EMPTY(&o->buckets[i]))
 			forget_cached(o, LIST_FIRST(&o->buckets[i]));
 	free(o->buckets);
+	buf_free(&o->gap.from);
+	buf_free(&o->gap.to);
 	free(o);
 }
 
@@ -359,5 +417,6 @@ void overlay_move(struct overlay *o, struct table *below)
 	assert(TAILQ_EMPTY(&o->dirty));
 	while (!TAILQ_EMPTY(&o->clean))
 		forget_cached(o, TAILQ_FIRST(&o->clean));
+	o->gap.misses = 0;
 	o->below = below;
 }

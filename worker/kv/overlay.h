@@ -9,6 +9,8 @@
  *
  * New keys and removals always pass through. So both tables have the same keys, and neither a scan nor a count has to merge
  * them. table_commit() writes all dirty records first. Only TABLE_KEYS is kept.
+ *
+ * It also remembers where a run of absent keys lies, so nobody else may put keys into the table below.
  */
 struct overlay;
 
