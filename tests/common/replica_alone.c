@@ -15,6 +15,7 @@
 #define LANE_LOG 0
 #define LANE_STATE 1
 #define LANE_UPKEEP 2
+#define LANE_FETCH 4
 
 static struct alone *alone_of(struct transport *t)
 {
@@ -115,7 +116,7 @@ static bool work_off(struct alone_lane *l, size_t most)
 static bool is_waiting(const struct alone *a, size_t lane)
 {
 	return (lane == LANE_STATE && a->state_waits) || (lane == LANE_LOG && a->log_waits) ||
-	       (lane == LANE_UPKEEP && a->upkeep_waits);
+	       (lane == LANE_UPKEEP && a->upkeep_waits) || (lane == LANE_FETCH && a->fetch_waits);
 }
 
 static void settle(struct alone *a)

@@ -49,7 +49,7 @@ struct alone {
 	struct fake_disk *disk;
 	struct ballast *ballast; /* NULL: the disk never gets full */
 	struct tables *tables; /* mem_tables */
-	struct alone_lane lanes[5]; /* log, state, maintenance, image, space */
+	struct alone_lane lanes[6]; /* log, state, maintenance, image, fetch, space */
 	size_t lane_count;
 	struct replica *replica;
 	struct instant now;
@@ -72,6 +72,7 @@ struct alone {
 	bool state_waits; /* the state lane works only in alone_state_turn() */
 	bool log_waits; /* the log lane works only in alone_log_turn() */
 	bool upkeep_waits; /* the maintenance lane doesn't work */
+	bool fetch_waits; /* nor does the fetch lane */
 	bool
 	    lanes_finish; /* closing lets the lanes finish their work; otherwise it is lost, as when a process dies */
 	/* Used from the next start on; 0: the default. */

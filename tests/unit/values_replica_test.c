@@ -268,7 +268,7 @@ static void expect_value_in_answer(uint64_t id, size_t bytes)
 		assert_int_equal(record.value.data[i], 'x');
 }
 
-static void reads_that_miss_the_cache_go_to_the_device_together(void **state)
+static void reads_that_miss_the_cache_wait_together_and_hold_up_nothing(void **state)
 {
 	struct buf trace = { 0 }, txn = { 0 };
 
@@ -289,9 +289,20 @@ static void reads_that_miss_the_cache_go_to_the_device_together(void **state)
 			.operation = buf_bytes(&txn) },
 		    a->now);
 	}
+	a->fetch_waits = true;
+	alone_pass(a, 0);
+	assert_string_equal(buf_text(&trace), "aaaa");
+	/* While the device reads, cached values are answered and writes are applied. */
+	alone_write(a, 7, "other");
+	alone_pass(a, 10);
+	for (uint64_t id = 1; id <= 7; id++)
+		assert_int_equal(alone_answered(a, id) != NULL, id < 3 || id == 7);
+	/* The cache stays cold, and yet each read is fetched only once. */
+	buf_clear(&trace);
+	a->fetch_waits = false;
 	alone_pass(a, 0);
 	fake_disk_trace(a->disk, NULL);
-	assert_string_equal(buf_text(&trace), "aaaarrrr");
+	assert_string_equal(buf_text(&trace), "rrrrrrrr");
 	for (uint64_t id = 1; id <= 6; id++)
 		expect_value_in_answer(id, id < 3 ? 1 : VALUE);
 	buf_free(&trace);
@@ -400,7 +411,7 @@ int main(void)
 		TEST(the_floor_stays_above_removed_files_after_a_restart),
 		TEST(the_window_gives_up_its_files_before_the_disk_is_full),
 		TEST(a_full_disk_is_collected_without_writes),
-		TEST(reads_that_miss_the_cache_go_to_the_device_together),
+		TEST(reads_that_miss_the_cache_wait_together_and_hold_up_nothing),
 		TEST(a_large_state_is_rebuilt_into_value_files_while_it_is_written),
 		TEST(the_values_of_a_rebuilt_state_are_durable_when_it_is_adopted),
 	};

@@ -185,12 +185,20 @@ enum err kv_read_cached(struct kv *kv, struct kv_caller caller, struct bytes txn
 	size_t start = result->size;
 	enum err e;
 
-	kv->values.missed = false;
+	buf_clear(&kv->values.missed);
 	kv->values.impatient = true;
 	e = kv_read(kv, caller, txn, result);
 	kv->values.impatient = false;
-	if (e != ERR_OK || !kv->values.missed)
+	if (e != ERR_OK || kv->values.missed.size == 0)
 		return e;
 	result->size = start;
 	return ERR_BUSY;
+}
+
+struct value_fetch *kv_plan_fetch(struct kv *kv)
+{
+	const struct values *v = &kv->values;
+
+	return v->files->ops->plan_fetch(v->files, (const struct value_place *)v->missed.data,
+	    v->missed.size / sizeof(struct value_place));
 }

@@ -389,8 +389,10 @@ enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes memb
  * feature level is too low. COMPACTED, FUTURE: a step's revision is below this node's floor, or above its revision. */
 enum err kv_read(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result);
 /* Like kv_read(), but does not wait for values that are not cached. ERR_BUSY: nothing is appended, and the device has begun to
- * read all of them, so try other reads before kv_read(). */
+ * read all of them. */
 enum err kv_read_cached(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result);
+/* Call it right after that ERR_BUSY. Returns a way to wait for those values (value_files.h), which the caller frees. */
+struct value_fetch *kv_plan_fetch(struct kv *kv);
 
 /* Builders for code that turns a request into an operation. Each appends one encoded step or guard. */
 void kv_put_step(struct buf *steps, struct bytes key, struct bytes value, struct bytes content_type);

@@ -35,8 +35,8 @@ LIST_HEAD(cached_bucket, cached);
 /* A range in which the table has no key. An import or another sorted batch of new keys then needs no search for each. */
 struct gap {
 	struct buf from, to; /* an empty `to` is the end of the table */
-	unsigned
-	    misses; /* of rising keys in a row, the last of which is `from`; at GAP_AFTER_MISSES the range is known */
+	/* Of rising keys in a row, the last of which is `from`. At GAP_AFTER_MISSES the range is known. */
+	unsigned misses;
 };
 
 struct overlay {

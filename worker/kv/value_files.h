@@ -24,6 +24,12 @@ enum value_access {
 	VALUE_FROM_DEVICE, /* past the cache; only what was synced; at offset 0 it opens the file again */
 };
 
+/* Waits until some places are in the cache. It may outlive the value files that made it, but not their disk. */
+struct value_fetch {
+	/* For any thread. It reports no error: the read that follows meets the same. */
+	void (*wait)(const struct value_fetch *);
+};
+
 /* An implementation begins its own struct with this. */
 struct value_files {
 	const struct value_files_ops *ops;
@@ -44,6 +50,9 @@ struct value_files_ops {
 	    struct value_files *, struct value_place place, enum value_access access, uint8_t *to);
 	/* Lets the device begin to read a place, unless it is cached. Does not wait. */
 	void (*announce)(struct value_files *, struct value_place place);
+	/* Uses no file yet. The caller passes the result to free(). */
+	struct value_fetch *(*plan_fetch)(
+	    struct value_files *, const struct value_place *places, size_t count);
 	/* Logs that a place is damaged, and returns ERR_DAMAGED. */
 	enum err (*report)(struct value_files *, struct value_place place, const char *reason);
 	/* Nobody will read this file or append to it any more. */

@@ -37,6 +37,7 @@ void values_fini(struct values *v)
 	ledger_fini(&v->ledger);
 	buf_free(&v->row);
 	buf_free(&v->loaded);
+	buf_free(&v->missed);
 }
 
 void values_keep_apart(struct values *v)
@@ -193,7 +194,7 @@ enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 	e = v->files->ops->read(v->files, stub.place, v->impatient ? VALUE_IF_CACHED : VALUE_WAIT, value);
 	if (e == ERR_BUSY && v->impatient) {
 		memset(value, 0, stub.place.size);
-		v->missed = true;
+		buf_append(&v->missed, bytes_of(&stub.place, sizeof(stub.place)));
 		v->misses++;
 		return ERR_OK;
 	}

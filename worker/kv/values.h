@@ -16,7 +16,7 @@ struct values {
 	struct ledger ledger;
 	uint64_t head; /* the file that takes new values; 0: the next value begins one */
 	bool impatient; /* values_load() does not wait for the device */
-	bool missed; /* and so it has left a value out; the caller resets this */
+	struct buf missed; /* a struct value_place for each that it has left out; the caller clears this */
 	uint64_t damaged; /* the file in which values_load() has found damage; the caller resets this */
 	uint64_t appended_bytes,
 	    misses; /* since the state was opened; without what the collector has moved */

@@ -153,6 +153,7 @@ static void start_lanes(struct replica *r)
 	r->state_lane = work_lane_new(r, "state", &state_finish);
 	maintenance_start(r);
 	image_receive_start(r);
+	r->fetch_lane = work_lane_new(r, "fetch", NULL);
 	space_start(r);
 }
 
@@ -191,7 +192,7 @@ enum err replica_open(
 static void end_lanes(struct replica *r)
 {
 	struct work_lane *lanes[] = { r->log_lane, r->state_lane, r->image_lane, r->maintenance_lane,
-		r->space_lane };
+		r->fetch_lane, r->space_lane };
 	size_t count = sizeof(lanes) / sizeof(lanes[0]);
 
 	for (size_t i = 0; i < count; i++)
@@ -496,6 +497,7 @@ static void take_over_work(struct replica *r)
 	work_take_over(r->log_lane);
 	work_take_over(r->state_lane);
 	work_take_over(r->image_lane);
+	work_take_over(r->fetch_lane);
 	space_turn(r);
 	maintenance_turn(r);
 	if (!r->failed)

@@ -36,9 +36,9 @@ static struct value_dir *value_dir_of(struct value_files *files)
 	return (struct value_dir *)files;
 }
 
-static char *path_of_value_file(const struct value_dir *d, uint64_t number)
+static char *path_of_value_file(const char *directory, uint64_t number)
 {
-	return xasprintf("%s/" PREFIX "%016" PRIx64, d->path, number);
+	return xasprintf("%s/" PREFIX "%016" PRIx64, directory, number);
 }
 
 bool value_dir_owns(const char *name)
@@ -49,7 +49,7 @@ bool value_dir_owns(const char *name)
 
 static enum err report_value_damage(struct value_files *files, struct value_place place, const char *reason)
 {
-	char *path = path_of_value_file(value_dir_of(files), place.file);
+	char *path = path_of_value_file(value_dir_of(files)->path, place.file);
 
 	log_errorx(
 	    "the state is damaged file=%s offset=%" PRIu32 " reason=\"%s\"", path, place.offset, reason);
@@ -73,7 +73,7 @@ static bool close_value_slots(struct value_dir *d)
 static enum err open_value_file(
     struct value_dir *d, uint64_t number, enum disk_open how, struct open_value_file *out)
 {
-	char *path = path_of_value_file(d, number);
+	char *path = path_of_value_file(d->path, number);
 	enum err e;
 
 	disk_close(&out->file);
@@ -118,7 +118,7 @@ static void forget_value_file(struct value_files *files, uint64_t number)
 static enum err remove_value_file(struct value_files *files, uint64_t number)
 {
 	const struct value_dir *d = value_dir_of(files);
-	char *path = path_of_value_file(d, number);
+	char *path = path_of_value_file(d->path, number);
 	enum err e = disk_unlink(d->disk, path);
 
 	free(path);
@@ -271,6 +271,53 @@ static void announce_value_bytes(struct value_files *files, struct value_place p
 		disk_announce(f, p.offset, p.size);
 }
 
+struct dir_fetch {
+	struct value_fetch fetch;
+	struct disk *disk;
+	const char *path; /* of the directory; it lies behind the places */
+	size_t count;
+	struct value_place places[];
+};
+
+/* It opens the files by itself, because their owner may close or remove them meanwhile. */
+static void wait_for_value_bytes(const struct value_fetch *fetch)
+{
+	const struct dir_fetch *f = (const struct dir_fetch *)fetch;
+	struct disk_file *file = NULL;
+	struct buf scratch = { 0 };
+
+	for (size_t i = 0; i < f->count; i++) {
+		struct value_place p = f->places[i];
+		size_t got;
+
+		if (i == 0 || p.file != f->places[i - 1].file) {
+			char *path = path_of_value_file(f->path, p.file);
+
+			disk_close(&file);
+			f->disk->ops->open(f->disk, path, DISK_READ, &file);
+			free(path);
+		}
+		if (file == NULL ||
+		    disk_read(file, p.offset, buf_reserve(&scratch, p.size), p.size, &got) != ERR_OK)
+			break;
+	}
+	disk_close(&file);
+	buf_free(&scratch);
+}
+
+static struct value_fetch *plan_value_fetch(
+    struct value_files *files, const struct value_place *places, size_t count)
+{
+	const struct value_dir *d = value_dir_of(files);
+	size_t path_bytes = strlen(d->path) + 1;
+	struct dir_fetch *f = xmalloc(sizeof(*f) + count * sizeof(*places) + path_bytes);
+
+	*f = (struct dir_fetch){ .fetch.wait = wait_for_value_bytes, .disk = d->disk, .count = count };
+	memcpy(f->places, places, count * sizeof(*places));
+	f->path = memcpy(f->places + count, d->path, path_bytes);
+	return &f->fetch;
+}
+
 /* --- recovery --- */
 
 /* The cached pages of these files can be believed, unlike the other files of a state (docs/decisions/0041): a commit counts
@@ -344,6 +391,7 @@ static const struct value_files_ops value_dir_ops = {
 	.sync = sync_value_files,
 	.read = read_value_bytes,
 	.announce = announce_value_bytes,
+	.plan_fetch = plan_value_fetch,
 	.report = report_value_damage,
 	.forget = forget_value_file,
 	.remove = remove_value_file,

@@ -22,11 +22,11 @@ static enum err load_if_cached(struct feed *f, struct values *v, struct kv_chang
 	if (c->table != TABLE_KEYS || !row_is_stub(record) || row_is_abridged(record) ||
 	    (f->sought_bytes += row_record_bytes(record)) > FEED_RECORD_BYTES_MAX)
 		return ERR_OK;
-	v->missed = false;
+	buf_clear(&v->missed);
 	v->impatient = true;
 	e = values_load(v, c->key, &record);
 	v->impatient = false;
-	if (!v->missed)
+	if (v->missed.size == 0)
 		c->old_record = record;
 	return e;
 }

@@ -53,7 +53,7 @@ struct replica {
 	struct wal *wal; /* the log; used on the log lane, and closed after that lane has ended */
 	struct table *table; /* the state in use */
 	struct kv *kv; /* the state machine on that table; used on the state lane */
-	struct work_lane *log_lane, *state_lane, *maintenance_lane, *image_lane, *space_lane;
+	struct work_lane *log_lane, *state_lane, *maintenance_lane, *image_lane, *fetch_lane, *space_lane;
 	_Atomic(struct lane_failure *) lane_failure; /* lanes_note(); owned */
 	bool failed; /* the node can't go on: fatal() was called */
 

@@ -70,6 +70,7 @@ struct pending {
 	bool big; /* READ: see reads.h */
 	bool timed; /* READ: see kv_txn_is_timed(). It runs on the leader of `term` */
 	bool prompt; /* READ: a renewal or a look at a lock; see reads.h */
+	bool fetched; /* READ: it has waited for the device once (fetches.h) */
 	bool relayed; /* `remote` cannot use its own state, and does not take this node for the leader */
 	bool may_ask; /* READ: its turn to ask another node has come; valid in this turn */
 	struct pending_list *queued_in; /* QUEUED: the queue that it is in; NULL: none */

@@ -10,6 +10,7 @@
 #include "worker/replica/base/work.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
+#include "worker/replica/requests/fetches.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/past.h"
 #include "worker/replica/requests/proposal.h"
@@ -37,7 +38,8 @@ struct outcome {
 	size_t bytes_max; /* a larger result is dropped */
 	size_t small_bytes; /* the same while the lane has no room for more */
 	bool dropped;
-	bool cold; /* it was tried, and needs values that the device is reading now */
+	bool patient; /* it waits on the lane for values that are not cached */
+	bool cold; /* it has gone to read_work.fetches instead */
 	bool undone; /* not read, because there was no time, or no space for its result */
 	size_t from, size;
 };
@@ -49,6 +51,7 @@ struct read_work {
 	struct outcome *outcomes;
 	size_t count, cap;
 	struct buf results;
+	struct fetches *fetches;
 };
 
 struct reads {
@@ -291,9 +294,11 @@ static enum err read_outcome(struct replica *r, struct read_work *w, struct outc
 	enum err e;
 
 	o->from = w->results.size;
-	e = (o->cold ? kv_read : kv_read_cached)(r->kv, o->caller, blob_bytes(o->txn), &w->results);
-	if ((o->cold = e == ERR_BUSY))
+	e = (o->patient ? kv_read : kv_read_cached)(r->kv, o->caller, blob_bytes(o->txn), &w->results);
+	if ((o->cold = e == ERR_BUSY)) {
+		fetches_add(&w->fetches, o->number, kv_plan_fetch(r->kv));
 		return ERR_OK;
+	}
 	if ((o->dropped = w->results.size - o->from > most))
 		w->results.size = o->from;
 	o->size = w->results.size - o->from;
@@ -301,18 +306,19 @@ static enum err read_outcome(struct replica *r, struct read_work *w, struct outc
 	return e;
 }
 
-/* Does all reads, or with `again` those that the first pass has left cold. */
-static enum err pass_over_reads(struct replica *r, struct read_work *w, bool again)
+static enum err run_reads(struct replica *r, struct work *work)
 {
+	struct read_work *w = (struct read_work *)work;
 	bool big = w->job == JOB_BIG || w->job == JOB_TRIAL, late = false;
 	struct instant until = big ? instant_add(lane_now(r), span_ms(JOB_MS)) : INSTANT_NEVER;
+	uint64_t floor = kv_floor(r->kv);
 	enum err e = ERR_OK;
 
+	leader_clock_set(r, &w->clock);
 	for (size_t i = 0; e == ERR_OK && i < w->count; i++) {
 		struct outcome *o = &w->outcomes[i];
 
-		if (o->cold != again ||
-		    (o->undone = late || !(w->job == JOB_PROMPT || has_lane_room(r, w->job != JOB_BIG))))
+		if ((o->undone = late || !(w->job == JOB_PROMPT || has_lane_room(r, w->job != JOB_BIG))))
 			continue;
 		e = read_outcome(r, w, o);
 		/* Most jobs of gets need no clock. */
@@ -320,19 +326,6 @@ static enum err pass_over_reads(struct replica *r, struct read_work *w, bool aga
 			until = instant_least(until, instant_add(lane_now(r), span_ms(JOB_MS)));
 		late = (big || o->dropped) && instant_passed(until, lane_now(r));
 	}
-	return e;
-}
-
-/* The device reads all values that the job lacks at the same time. So the lane waits about as long as for one. */
-static enum err run_reads(struct replica *r, struct work *work)
-{
-	struct read_work *w = (struct read_work *)work;
-	uint64_t floor = kv_floor(r->kv);
-	enum err e;
-
-	leader_clock_set(r, &w->clock);
-	if ((e = pass_over_reads(r, w, false)) == ERR_OK)
-		e = pass_over_reads(r, w, true);
 	if (e == ERR_OK && kv_floor(r->kv) != floor)
 		log_warnx("only past revisions used the damaged file, so this node drops them and goes on; "
 			  "check its disk floor=%" PRIu64,
@@ -406,7 +399,7 @@ static void take_reads(struct replica *r, struct work *work)
 	for (size_t i = 0; i < w->count; i++) {
 		const struct outcome *o = &w->outcomes[i];
 
-		if (o->undone || (p = find_reading(r, o)) == NULL)
+		if (o->undone || o->cold || (p = find_reading(r, o)) == NULL)
 			continue;
 		if (o->dropped)
 			defer_large(r, p, QUEUE_LARGE);
@@ -417,6 +410,8 @@ static void take_reads(struct replica *r, struct work *work)
 	for (size_t i = w->count; i-- > 0;)
 		if (w->outcomes[i].undone && (p = find_reading(r, &w->outcomes[i])) != NULL)
 			put_back(r, w, &w->outcomes[i], p);
+	fetches_submit(r, w->fetches);
+	w->fetches = NULL;
 	/* From now on the lane may produce more results. */
 	atomic_fetch_sub(&r->reads->lane_bytes, w->results.size);
 	r->reads->out[w->job] = false;
@@ -431,6 +426,7 @@ static void free_reads(struct replica *r, struct work *work)
 		blob_unref(w->outcomes[i].txn);
 	free(w->outcomes);
 	buf_free(&w->results);
+	fetches_free(w->fetches);
 	free(w);
 }
 
@@ -459,6 +455,8 @@ static void add_read_work(struct replica *r, struct read_work *w, struct pending
 		.caller = p->caller,
 		.txn = blob_ref(p->data),
 		.queue = (enum read_queue)(p->queued_in - a->queues),
+		/* One fetch at most, or a cache that is too small would starve the read. */
+		.patient = p->fetched || p->prompt,
 		.bytes_max = result_bytes_max(w->job, a),
 		.small_bytes = w->job == JOB_PROMPT ? SIZE_MAX : a->small_bytes };
 	pending_move(r->pendings, p, STAGE_READING);
