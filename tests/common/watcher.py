@@ -28,7 +28,7 @@ class Refused(Exception):
 
 
 class Compacted(Exception):
-    """The watcher must read its keys again. The argument is `oldest`."""
+    """The watcher must read its keys again. The arguments are `oldest` and the reason."""
 
 
 class Client(contextlib.AbstractContextManager):
@@ -108,7 +108,7 @@ class Watcher(Client):
             return None
         except Refused as refused:
             if refused.status == 410:
-                raise Compacted(refused.body["oldest"]) from None
+                raise Compacted(refused.body["oldest"], refused.body["error"]) from None
             if refused.status < 500:
                 raise
             return None
@@ -122,6 +122,6 @@ class Watcher(Client):
                 raise TimeoutError("no node serves the watch")
             time.sleep(0.02)
         if event["type"] == "compacted":
-            raise Compacted(event["oldest"])
+            raise Compacted(event["oldest"], event["error"])
         self.last_id = event["id"]
         return event

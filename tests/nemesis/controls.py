@@ -131,10 +131,13 @@ def accepted_of_watches(witness, transfers):
         "filtered": [opening[0] | {"key": "another"}],
         "no future": [*got, {"type": "progress", "id": str(1 << 40)}],
         "compacted": [over | {"oldest": int(start["id"])}],
+        "compacted, by a damaged node that trusts its state": [over | {"oldest": int(start["id"]), "damaged": True}],
+        "compacted, by a quarantine without damage": [over | {"oldest": int(start["id"]), "quarantined": True}],
+        "compacted, in the future": [over | {"oldest": 1 << 40, "damaged": True, "quarantined": True}],
         "from now": [over | {"id": None}, start],
     }
     found = [f"the judge of watches misses a lie against the law: {law}" for law, lie in lies.items()
-             if not str(Judge(witness, transfers).flaw_of([over, start, *lie])).startswith(law)]
+             if not str(Judge(witness, transfers).flaw_of([over, start, *lie])).startswith(law.split(",")[0])]
     flaw = Judge(witness, transfers).flaw_of(witness.events)
     return [flaw] if flaw else found
 

@@ -16,6 +16,7 @@ from transfers import TIMEOUT, model_of
 from under_load import clock_us
 from watcher import Compacted, Watcher
 
+QUARANTINED = "this node's state is not trusted"
 CHANGES = ("put", "delete")
 LEAVES = 0.1  # the chance that a watcher leaves its node after a change
 
@@ -62,7 +63,9 @@ class Witness:
         except TimeoutError:
             return
         except Compacted as e:
-            self.start_over(None, oldest=e.args[0], known=max(acknowledged), damaged=self.watcher.address in damaged)
+            oldest, why = e.args
+            facts = {"quarantined": QUARANTINED in why, "damaged": self.watcher.address in damaged}
+            self.start_over(None, oldest=oldest, known=max(acknowledged), **facts)
             return
         self.events.append(event | {"time": clock_us()})
         self.revision = position_of(event)[0]
@@ -153,11 +156,15 @@ class Judge:
         assert is_due and key_of(event) == due.record and (event["type"] == "put") == (due.record.version > 0), "reliable"
         assert key_of(event.get("previous")) == due.previous, "previous"
 
+    def check_compacted(self, event):
+        assert self.at and event["oldest"] <= self.present, "compacted"
+        # A quarantined node may have sent wrong events. So it ends a watch at any position, and says why.
+        assert event.get("damaged") if event.get("quarantined") else self.at[0] < event["oldest"], "compacted"
+
     def check(self, event, position):
         if event["type"] == "over":
-            # A quarantined node ends its watches like this, wherever they are: it may have sent them wrong events.
-            if "oldest" in event and not event.get("damaged"):
-                assert self.at and self.at[0] < event["oldest"] <= self.present, "compacted"
+            if "oldest" in event:
+                self.check_compacted(event)
             return
         assert position <= (self.present, 0), "no future"
         if self.at is None:
