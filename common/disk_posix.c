@@ -66,8 +66,11 @@ static enum err posix_open(struct disk *d, const char *path, enum disk_open how,
 		[DISK_CREATE] = O_RDWR | O_CREAT | O_EXCL,
 	};
 	struct posix_file *f;
-	int fd = openat(posix_of(d)->root, path, flags[how] | O_CLOEXEC, 0600);
+	/* Times of access cost a twentieth of a small read. Only a file's owner may do without them. */
+	int fd = openat(posix_of(d)->root, path, flags[how] | O_CLOEXEC | O_NOATIME, 0600);
 
+	if (fd == -1 && errno == EPERM)
+		fd = openat(posix_of(d)->root, path, flags[how] | O_CLOEXEC, 0600);
 	if (fd == -1)
 		return fail_disk_call("open", path);
 	f = xmalloc(sizeof(*f) + strlen(path) + 1);

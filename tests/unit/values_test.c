@@ -238,6 +238,39 @@ static void a_cached_read_announces_all_that_it_lacks_and_waits_for_nothing(void
 	buf_free(&waited);
 }
 
+/* The list must equal the one that reads each value by itself, from the device. */
+static void expect_list_by(const char *reads)
+{
+	struct buf waited = { 0 };
+
+	fake_disk_set_cold(a.disk, true);
+	assert_int_equal(read_cached(), ERR_BUSY);
+	assert_int_equal(kv_read(a.d.kv, a.d.caller, buf_bytes(&a.d.txn), &waited), ERR_OK);
+	fake_disk_set_cold(a.disk, false);
+	fake_disk_trace(a.disk, &trace);
+	buf_clear(&a.d.out);
+	assert_int_equal(read_cached(), ERR_OK);
+	expect_trace(reads);
+	fake_disk_trace(a.disk, NULL);
+	assert_true(bytes_equal(buf_bytes(&a.d.out), buf_bytes(&waited)));
+	buf_free(&waited);
+}
+
+static void a_list_reads_values_that_follow_each_other_in_chunks(void **state)
+{
+	(void)state;
+	apart_stop(&a);
+	apart_start(&a, 128, 1 << 20);
+	for (char key[] = "0"; key[0] <= 'z'; key[0]++)
+		apart_put(&a.d, key, (uint64_t)key[0], 1000);
+	kv_range_step(&steps, NONE, NONE, 0, false);
+	/* Three values alone, and three chunks. */
+	expect_list_by("cccccc");
+	apart_put(&a.d, "A", 1, 1000);
+	apart_put(&a.d, "B", 2, 1000);
+	expect_list_by("cccccccc");
+}
+
 static void a_cached_read_waits_for_the_value_that_chooses_its_branch(void **state)
 {
 	struct kv_result result;
@@ -416,6 +449,7 @@ int main(void)
 		TEST(a_key_that_outlives_its_lease_keeps_its_value),
 		TEST(a_compare_sees_the_whole_value),
 		TEST(a_cached_read_announces_all_that_it_lacks_and_waits_for_nothing),
+		TEST(a_list_reads_values_that_follow_each_other_in_chunks),
 		TEST(a_cached_read_waits_for_the_value_that_chooses_its_branch),
 		TEST(files_grow_with_the_state),
 		TEST(more_files_than_stay_open_are_read_rightly),

@@ -10,7 +10,7 @@
 /* Larger records pass through, which bounds the time that one step of a drain takes. */
 #define CACHED_RECORD_BYTES_MAX 8192
 #define NOTE_BYTES_MAX 2048
-#define BYTES_A_BUCKET 256
+#define BYTES_A_BUCKET 128
 /* Finding the end of a gap costs as much as two gets, so keys in random order should rarely get this far. */
 #define GAP_AFTER_MISSES 8
 
@@ -162,6 +162,11 @@ enum err overlay_drain(struct overlay *o, size_t records, bool *more)
 	return ERR_OK;
 }
 
+bool overlay_has_room(const struct overlay *o)
+{
+	return o->bytes < o->limit / 4 * 3;
+}
+
 void overlay_offer_note(struct overlay *o, struct bytes key, struct bytes row, struct bytes note)
 {
 	struct cached *c = note.size <= NOTE_BYTES_MAX ? find_cached(o, TABLE_KEYS, key) : NULL;
@@ -291,15 +296,19 @@ struct overlaid_scan {
 static bool on_overlaid_record(void *arg, struct bytes key, struct bytes record)
 {
 	const struct overlaid_scan *s = arg;
-	const struct cached *c =
-	    TAILQ_EMPTY(&s->overlay->dirty) ? NULL : find_cached(s->overlay, s->table, key);
+	struct overlay *o = s->overlay;
+	/* So the pages of a small state get notes, and a long scan displaces nothing. */
+	bool keeps = s->table == TABLE_KEYS && overlay_has_room(o);
+	const struct cached *c = !keeps && TAILQ_EMPTY(&o->dirty) ? NULL : find_cached(o, s->table, key);
 	bool more;
 
+	if (c == NULL && keeps)
+		add_cached(o, key, record, 0);
 	if (c != NULL && c->state == CACHED_DIRTY)
 		record = record_of_cached(c);
-	s->overlay->scanning = true;
+	o->scanning = true;
 	more = s->visit(s->arg, key, record);
-	s->overlay->scanning = false;
+	o->scanning = false;
 	return more;
 }
 

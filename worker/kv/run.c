@@ -164,7 +164,6 @@ static enum err do_compact(struct run *r, const struct kv_step *s, struct kv_ste
 
 /* --- steps that read --- */
 
-/* Pages do not come this way, because the overlay does not keep what a scan finds. */
 static enum err load_hot(struct kv *kv, struct bytes key, struct bytes row, struct bytes *record)
 {
 	uint64_t misses = kv->values.misses;
@@ -223,12 +222,14 @@ static bool skip_key(struct page *p, struct bytes key)
 static bool add_to_page(struct page *p, struct bytes key, struct bytes record)
 {
 	struct walk *w = &p->walk;
+	struct kv *kv = w->run->kv;
 	struct buf *out = w->run->out;
 	size_t before = out->size;
 	bool keys_only = (w->step->flags & KV_KEYS_ONLY) != 0;
+	bool hot = !keys_only && overlay_has_room(kv->overlay);
 
-	if (w->said->count == p->limit ||
-	    (w->e = values_tell(&w->run->kv->values, key, record, keys_only, out)) != ERR_OK)
+	if (w->said->count == p->limit || (hot && (w->e = load_hot(kv, key, record, &record)) != ERR_OK) ||
+	    (w->e = values_tell(&kv->values, key, record, keys_only, out)) != ERR_OK)
 		return false;
 	if (w->said->count > 0 &&
 	    (out->size - p->start > w->run->limits->page_bytes || has_scanned_enough(p))) {

@@ -7,6 +7,7 @@
 struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *result)
 {
 	view_present(&kv->view, entry->changes);
+	read_ahead_forget(&kv->values.ahead);
 	kv->view.scanned_bytes = kv->view.undos = kv->view.hidden = kv->view.recounted = 0;
 	return (struct run){
 		.kv = kv,

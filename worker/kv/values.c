@@ -38,6 +38,7 @@ void values_fini(struct values *v)
 	buf_free(&v->row);
 	buf_free(&v->loaded);
 	buf_free(&v->missed);
+	read_ahead_fini(&v->ahead);
 }
 
 void values_keep_apart(struct values *v)
@@ -191,7 +192,8 @@ enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 	value = buf_reserve(&v->loaded, stub.place.size);
 	v->loaded.size += stub.place.size;
 	*row = buf_bytes(&v->loaded);
-	e = v->files->ops->read(v->files, stub.place, v->impatient ? VALUE_IF_CACHED : VALUE_WAIT, value);
+	e = read_ahead_value(
+	    &v->ahead, v->files, &v->ledger, stub.place, v->impatient ? VALUE_IF_CACHED : VALUE_WAIT, value);
 	if (e == ERR_BUSY && v->impatient) {
 		memset(value, 0, stub.place.size);
 		buf_append(&v->missed, bytes_of(&stub.place, sizeof(stub.place)));

@@ -2,6 +2,7 @@
 #define WORKER_KV_VALUES_H
 
 #include "worker/kv/ledger.h"
+#include "worker/kv/read_ahead.h"
 
 /*
  * Keeps the larger values of TABLE_KEYS in value files (docs/decisions/0049). The table then has a *stub* in place of the
@@ -20,6 +21,7 @@ struct values {
 	uint64_t damaged; /* the file in which values_load() has found damage; the caller resets this */
 	uint64_t appended_bytes,
 	    misses; /* since the state was opened; without what the collector has moved */
+	struct read_ahead ahead;
 	struct buf row, loaded;
 };
 
