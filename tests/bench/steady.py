@@ -1,21 +1,25 @@
 """The part `steady`: rate and disk under minutes of overwrites, and how the space comes back after all keys are deleted."""
 
 import concurrent.futures
+import re
 import time
 
 import requests
 from report import cell, head, row
-from shapes import FAILURES, Shape, largest_disk, memory_mib, run_requests, show_logs
+from shapes import FAILURES, Shape, memory_mib, run_requests, show_logs
 from stores import Holdfast
+from usage import disk_mib
 
 SHAPE = Shape(3, 400_000, 1024)
 SECONDS = 60
 SAMPLE_SECONDS = 1
 SHOW_SECONDS = 30
-PARTS = ("state", "log", "window")
-DISK_COLUMNS = (*(f"{part} MiB" for part in (*PARTS, "other")), "state / live", "all / live")
-# The space is back when state and window have at most this share of the bytes that were live. The log has its own budget.
-BACK_SHARE = 0.25
+# "state" is the B-tree with its own log. "window" includes the value files that only past revisions need.
+PARTS = ("values", "state", "log", "window")
+DISK_COLUMNS = (*(f"{part} MiB" for part in (*PARTS, "other")), "values and state / live")
+# The space is back when values and window have at most this share of the bytes that were live. The logs have their own budgets,
+# and the B-tree keeps its pages for new keys.
+BACK_SHARE = 0.1
 # Every version deletes this much in one request.
 SLICE_KEYS = 10_000
 SLICE_BYTES = 8 << 20
@@ -26,13 +30,17 @@ def live_mib(shape):
 
 
 def disk_of(store):
-    """MiB of the node that has most."""
-    parts = largest_disk(store)
+    """MiB of the leader."""
+    node = store.leader()
+    parts = disk_mib(store.data(node))
+    retired = re.search(r"^holdfast_window_disk_bytes (\S+)", requests.get(node.url + "/metrics", timeout=SECONDS).text, re.M)
+    past = min(parts["values"], float(retired[1]) / (1 << 20))
+    parts.update(values=-past, window=past)
     return {**{part: parts[part] for part in PARTS}, "other": sum(mib for part, mib in parts.items() if part not in PARTS)}
 
 
 def disk_cells(disk, shape):
-    return *disk.values(), disk["state"] / live_mib(shape), sum(disk.values()) / live_mib(shape)
+    return *disk.values(), (disk["values"] + disk["state"]) / live_mib(shape)
 
 
 def overwrite(store, shape, seconds):
@@ -44,7 +52,7 @@ def overwrite(store, shape, seconds):
             concurrent.futures.wait([running], SAMPLE_SECONDS)
             samples.append(disk_of(store))
     figures = {key: running.result()[key] for key in ("rate", "p99_us", "plain_p99_us", "errors")}
-    return {**figures, "memory_mib": memory_mib(store), "disk_mib": max(samples, key=lambda disk: sum(disk.values()))}
+    return {**figures, "memory_mib": memory_mib(store), "disk_mib": max(samples, key=lambda disk: disk["values"] + disk["state"])}
 
 
 def delete_all(store, shape, seconds):
@@ -64,12 +72,12 @@ def delete_all(store, shape, seconds):
 
 
 def watch_space(store, shape, deadline, shown):
-    """Sends no request. Appends each line to `shown`, and returns the seconds until the space was back."""
+    """Sends no write. Appends each line to `shown`, and returns the seconds until the space was back."""
     begun, goal = time.monotonic(), BACK_SHARE * live_mib(shape)
-    print(f"Waiting up to {deadline} s for state and window to fall to {cell(goal)} MiB.\n\n" + head("seconds", *DISK_COLUMNS))
+    print(f"Waiting up to {deadline} s for values and window to fall to {cell(goal)} MiB.\n\n" + head("seconds", *DISK_COLUMNS))
     while True:
         passed, disk = time.monotonic() - begun, disk_of(store)
-        back = disk["state"] + disk["window"] <= goal
+        back = disk["values"] + disk["window"] <= goal
         if back or passed >= deadline or passed >= len(shown) * SHOW_SECONDS:
             shown.append({"seconds": passed, "disk_mib": disk})
             print(row(round(passed), *disk_cells(disk, shape)))

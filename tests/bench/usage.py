@@ -24,12 +24,12 @@ def anonymous_mib(pids):
 
 
 def disk_mib(directory):
-    """Allocated space, by the first name below the directory. state.1 and state.2 both count as "state"."""
+    """Allocated space, by the first name below the directory. state.1 counts as "state", but its value files as "values"."""
     sums = collections.Counter()
     for parent, _, names in os.walk(directory):
         for path in (os.path.join(parent, name) for name in names):
             with contextlib.suppress(FileNotFoundError):
-                part = os.path.relpath(path, directory).split("/")[0].split(".")[0]
+                part = "values" if "/values." in path else os.path.relpath(path, directory).split("/")[0].split(".")[0]
                 sums[part] += os.lstat(path).st_blocks * SECTOR_BYTES / (1 << 20)
     return sums
 
