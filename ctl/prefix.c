@@ -1,10 +1,13 @@
 #include "ctl/prefix.h"
 
+#include <limits.h>
+
 #include "common/random.h"
 #include "ctl/failover.h"
 
 #define STEP_KEYS 10000
 #define WHOLE_KEYS_MOST 1000000
+#define UNKNOWN_KEYS LLONG_MAX
 
 struct deletion {
 	struct bytes prefix;
@@ -85,9 +88,9 @@ static long long estimate_keys(struct bytes prefix)
 	/* A cluster that is too old to count is also too old for a large deletion. */
 	if (v.status != EXIT_FAILED && v.trip->status != 403)
 		verdict_require(&v);
-	/* The right to write does not include the right to read. */
+	/* The right to write does not include the right to read. Each attempt at too many keys would stall the cluster. */
 	keys = v.trip->status == 403 || doc_is(trip_json(v.trip), "partial")
-		   ? WHOLE_KEYS_MOST
+		   ? UNKNOWN_KEYS
 		   : doc_number(trip_json(v.trip), "count");
 	verdict_free(&v);
 	return keys;

@@ -40,8 +40,7 @@ def delete(nodes, answers, options="", status=0):
 @pytest.mark.parametrize("count, timeouts", [
     ((200, {"count": 30}), 1),
     ((200, {"count": 200_000}), 20),
-    ((200, {"count": 30, "partial": True}), 30),
-    ((403, {"code": "forbidden"}), 30),
+    ((200, {"count": 900_000}), 30),
     ((400, {"code": "bad_request"}), 1),
     ((409, {"code": "version"}), 1),
 ])
@@ -57,7 +56,12 @@ def test_steps_follow_a_refusal_and_shut_out_its_earlier_attempts(nodes):
     assert [key == asked[0][1] for _, key in asked] == [True, True, True, False]
 
 
-@pytest.mark.parametrize("before, options", [([(200, {"count": 1_000_001})], ""), ([], "--once")])
+@pytest.mark.parametrize("before, options", [
+    ([(200, {"count": 1_000_001})], ""),
+    ([(200, {"count": 30, "partial": True})], ""),
+    ([(403, {"code": "forbidden"})], ""),
+    ([], "--once"),
+])
 def test_only_steps_are_tried(nodes, before, options):
     assert [query["limit"] for query, _ in delete(nodes, before + STEPS, options)] == ["10000", "10000"]
 
