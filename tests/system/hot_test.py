@@ -1,7 +1,9 @@
 """GET /v1/hot of real nodes."""
 
+import glob
 import http.client
 import json
+import pathlib
 import socket
 import struct
 
@@ -12,12 +14,19 @@ from nodes import PATIENCE, bearer, wait_until
 from principals import Access
 
 
+def is_at_rest(node):
+    """Then no message is on its way between its processes."""
+    paths = [path for pid in node.pids() for path in glob.glob(f"/proc/{pid}/task/*/stat")]
+    return all(pathlib.Path(path).read_text().rpartition(")")[2].split()[0] == "S" for path in paths * 3)
+
+
 def measure(node, seconds, token=""):
     """Returns the connection when the measurement has begun."""
     before = node.log().count("measures the costs")
     client = http.client.HTTPConnection(node.http, timeout=PATIENCE)
     client.request("GET", f"/v1/hot?seconds={seconds}", headers=bearer(token))
     wait_until(lambda: node.log().count("measures the costs") > before, "the measurement")
+    wait_until(lambda: is_at_rest(node), "all HTTP workers to know of it")
     return client
 
 
