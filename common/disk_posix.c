@@ -122,14 +122,14 @@ static enum err posix_read_device(struct disk_file *f, uint64_t offset, void *to
 	size_t before = offset % BLOCK_BYTES,
 	       all = (before + size + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
 	uint8_t *memory = xmalloc(all + BLOCK_BYTES), *blocks = memory + -(uintptr_t)memory % BLOCK_BYTES;
-	int fd = file_of(f)->fd, error;
+	int fd = file_of(f)->fd, flags = fcntl(fd, F_GETFL), error;
 	ssize_t n;
 
-	fcntl(fd, F_SETFL, O_DIRECT);
+	fcntl(fd, F_SETFL, flags | O_DIRECT);
 	if ((n = pread(fd, blocks, all, (off_t)(offset - before))) == -1)
 		n = pread(fd, blocks, all, (off_t)(offset - before));
 	error = errno;
-	fcntl(fd, F_SETFL, 0);
+	fcntl(fd, F_SETFL, flags);
 	*got = n <= (ssize_t)before ? 0 : MIN((size_t)n - before, size);
 	memcpy(to, blocks + before, *got);
 	free(memory);

@@ -268,9 +268,24 @@ static void expect_value_in_answer(uint64_t id, size_t bytes)
 		assert_int_equal(record.value.data[i], 'x');
 }
 
+static void ask_for_key(uint64_t id)
+{
+	struct buf txn = { 0 };
+
+	alone_put_txn(&txn, &(struct kv_step){ .kind = STEP_GET, .key = bytes_text(key_of(id)) });
+	replica_request(a->replica, ALONE_CLIENT,
+	    &(struct ipc_request){ .id = id,
+		.kind = REQUEST_READ,
+		.level = LEVEL_STALE,
+		.time_ms = 5000,
+		.operation = buf_bytes(&txn) },
+	    a->now);
+	buf_free(&txn);
+}
+
 static void reads_that_miss_the_cache_wait_together_and_hold_up_nothing(void **state)
 {
-	struct buf trace = { 0 }, txn = { 0 };
+	struct buf trace = { 0 };
 
 	(void)state;
 	restart_at_level(FEATURE_LEVEL_VALUE_FILES);
@@ -278,17 +293,8 @@ static void reads_that_miss_the_cache_wait_together_and_hold_up_nothing(void **s
 	write_keys(3, 1);
 	fake_disk_set_cold(a->disk, true);
 	fake_disk_trace(a->disk, &trace);
-	for (uint64_t id = 1; id <= 6; id++) {
-		buf_clear(&txn);
-		alone_put_txn(&txn, &(struct kv_step){ .kind = STEP_GET, .key = bytes_text(key_of(id)) });
-		replica_request(a->replica, ALONE_CLIENT,
-		    &(struct ipc_request){ .id = id,
-			.kind = REQUEST_READ,
-			.level = LEVEL_STALE,
-			.time_ms = 5000,
-			.operation = buf_bytes(&txn) },
-		    a->now);
-	}
+	for (uint64_t id = 1; id <= 6; id++)
+		ask_for_key(id);
 	a->fetch_waits = true;
 	alone_pass(a, 0);
 	assert_string_equal(buf_text(&trace), "aaaa");
@@ -302,11 +308,34 @@ static void reads_that_miss_the_cache_wait_together_and_hold_up_nothing(void **s
 	a->fetch_waits = false;
 	alone_pass(a, 0);
 	fake_disk_trace(a->disk, NULL);
-	assert_string_equal(buf_text(&trace), "rrrrrrrr");
+	assert_string_equal(buf_text(&trace), "rrrrarararar");
 	for (uint64_t id = 1; id <= 6; id++)
 		expect_value_in_answer(id, id < 3 ? 1 : VALUE);
 	buf_free(&trace);
-	buf_free(&txn);
+}
+
+static void reads_whose_time_is_up_are_not_fetched(void **state)
+{
+	struct buf trace = { 0 };
+
+	(void)state;
+	restart_at_level(FEATURE_LEVEL_VALUE_FILES);
+	write_keys(KEYS, VALUE);
+	fake_disk_set_cold(a->disk, true);
+	a->fetch_waits = true;
+	for (uint64_t id = 1; id <= 6; id++) {
+		ask_for_key(id);
+		alone_pass(a, id == 5 ? 6000 : 0);
+	}
+	fake_disk_trace(a->disk, &trace);
+	a->fetch_waits = false;
+	alone_pass(a, 0);
+	fake_disk_trace(a->disk, NULL);
+	/* The lane had the first read already. The last one is fetched, and read again. */
+	assert_string_equal(buf_text(&trace), "rrar");
+	assert_int_equal(alone_answered(a, 5)->error, ERR_TIMEOUT);
+	expect_value_in_answer(6, VALUE);
+	buf_free(&trace);
 }
 
 /* --- the rebuild --- */
@@ -412,6 +441,7 @@ int main(void)
 		TEST(the_window_gives_up_its_files_before_the_disk_is_full),
 		TEST(a_full_disk_is_collected_without_writes),
 		TEST(reads_that_miss_the_cache_wait_together_and_hold_up_nothing),
+		TEST(reads_whose_time_is_up_are_not_fetched),
 		TEST(a_large_state_is_rebuilt_into_value_files_while_it_is_written),
 		TEST(the_values_of_a_rebuilt_state_are_durable_when_it_is_adopted),
 	};

@@ -85,6 +85,8 @@ struct replica {
 	struct pendings *pendings;
 	struct prompts *prompts;
 	struct reads *reads;
+	struct fetches *waiting_fetches; /* for the fetch lane; NULL: none */
+	bool is_fetching;
 	struct watches *watches;
 	struct gate *gate;
 	struct waiters *waiters;

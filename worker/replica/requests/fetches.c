@@ -38,6 +38,16 @@ void fetches_free(struct fetches *fetches)
 	free(fetches);
 }
 
+static void submit_waiting_fetches(struct replica *r);
+
+static struct pending *find_cold_read(const struct replica *r, const struct cold_read *c)
+{
+	struct pending *p = pending_find(r->pendings, c->number);
+
+	/* Its time may be up, or its client may have left. */
+	return p != NULL && p->stage == STAGE_READING ? p : NULL;
+}
+
 static enum err run_fetches(struct replica *r, struct work *w)
 {
 	const struct fetches *f = (struct fetches *)w;
@@ -53,14 +63,15 @@ static void take_fetches(struct replica *r, struct work *w)
 	const struct fetches *f = (struct fetches *)w;
 
 	for (size_t i = 0; i < f->count; i++) {
-		struct pending *p = pending_find(r->pendings, f->reads[i].number);
+		struct pending *p = find_cold_read(r, &f->reads[i]);
 
-		/* Its time may be up, or its client may have left. */
-		if (p == NULL || p->stage != STAGE_READING)
+		if (p == NULL)
 			continue;
 		p->fetched = true;
 		pending_move(r->pendings, p, STAGE_APPLIED);
 	}
+	r->is_fetching = false;
+	submit_waiting_fetches(r);
 }
 
 static void free_fetch_work(struct replica *r, struct work *w)
@@ -69,11 +80,42 @@ static void free_fetch_work(struct replica *r, struct work *w)
 	fetches_free((struct fetches *)w);
 }
 
-static const struct work_kind fetch_kind = { run_fetches, take_fetches, free_fetch_work, PART_STATE,
+static const struct work_kind cold_read_kind = { run_fetches, take_fetches, free_fetch_work, PART_STATE,
 	"the state" };
+
+/* One batch at a time, so that a slow device gets no backlog of reads that nobody waits for any more. */
+static void submit_waiting_fetches(struct replica *r)
+{
+	struct fetches *f = r->waiting_fetches;
+	size_t kept = 0;
+
+	if (f == NULL || (r->is_fetching && f->count <= 2 * (size_t)r->pendings->count))
+		return;
+	for (size_t i = 0; i < f->count; i++)
+		if (find_cold_read(r, &f->reads[i]) != NULL)
+			f->reads[kept++] = f->reads[i];
+		else
+			free(f->reads[i].fetch);
+	f->count = kept;
+	if (r->is_fetching)
+		return;
+	r->is_fetching = true;
+	r->waiting_fetches = NULL;
+	work_submit(r->fetch_lane, &cold_read_kind, &f->work);
+}
 
 void fetches_submit(struct replica *r, struct fetches *fetches)
 {
-	if (fetches != NULL)
-		work_submit(r->fetch_lane, &fetch_kind, &fetches->work);
+	if (fetches == NULL)
+		return;
+	for (size_t i = 0; i < fetches->count; i++)
+		fetches_add(&r->waiting_fetches, fetches->reads[i].number, fetches->reads[i].fetch);
+	fetches->count = 0;
+	fetches_free(fetches);
+	submit_waiting_fetches(r);
+}
+
+void fetches_fini(struct replica *r)
+{
+	fetches_free(r->waiting_fetches);
 }

@@ -16,6 +16,8 @@ struct fetches;
 void fetches_add(struct fetches **fetches, uint64_t number, struct value_fetch *fetch);
 /* Takes a batch, and gives it to the lane. Accepts NULL. */
 void fetches_submit(struct replica *r, struct fetches *fetches);
+/* Frees what still waits for the lane. */
+void fetches_fini(struct replica *r);
 /* Frees a batch that was not submitted. Accepts NULL. */
 void fetches_free(struct fetches *fetches);
 

@@ -73,6 +73,7 @@ void reads_init(struct replica *r)
 void reads_fini(struct replica *r)
 {
 	read_accounts_clear(&r->reads->accounts);
+	fetches_fini(r);
 	free(r->reads);
 }
 
@@ -294,7 +295,10 @@ static enum err read_outcome(struct replica *r, struct read_work *w, struct outc
 	enum err e;
 
 	o->from = w->results.size;
-	e = (o->patient ? kv_read : kv_read_cached)(r->kv, o->caller, blob_bytes(o->txn), &w->results);
+	/* Also for a patient read, so that the device reads all that it lacks at once. */
+	e = kv_read_cached(r->kv, o->caller, blob_bytes(o->txn), &w->results);
+	if (e == ERR_BUSY && o->patient)
+		e = kv_read(r->kv, o->caller, blob_bytes(o->txn), &w->results);
 	if ((o->cold = e == ERR_BUSY)) {
 		fetches_add(&w->fetches, o->number, kv_plan_fetch(r->kv));
 		return ERR_OK;
@@ -456,7 +460,7 @@ static void add_read_work(struct replica *r, struct read_work *w, struct pending
 		.txn = blob_ref(p->data),
 		.queue = (enum read_queue)(p->queued_in - a->queues),
 		/* One fetch at most, or a cache that is too small would starve the read. */
-		.patient = p->fetched || p->prompt,
+		.patient = p->fetched,
 		.bytes_max = result_bytes_max(w->job, a),
 		.small_bytes = w->job == JOB_PROMPT ? SIZE_MAX : a->small_bytes };
 	pending_move(r->pendings, p, STAGE_READING);
