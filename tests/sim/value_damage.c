@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "tests/sim/results.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/state_dirs.h"
 #include "tests/sim/universe.h"
@@ -26,6 +27,62 @@ static void forget_damage(struct node *n)
 	n->damage = (struct value_damage){ 0 };
 }
 
+static bool is_retired_value(const struct values *v, const struct window_change *c, struct stub *stub)
+{
+	const struct ledger_file *f;
+
+	if (c->kind == WINDOW_LOCK || !row_is_stub(c->old_record) || stub_get(c->old_record, stub) != ERR_OK)
+		return false;
+	f = ledger_find(&v->ledger, stub->place.file);
+	return f != NULL && values_is_retired(v, f) && f->stored_size == f->now.size;
+}
+
+static void read_past_value(struct node *n, struct bytes key, uint64_t revision)
+{
+	struct buf steps = { 0 }, txn = { 0 }, result = { 0 };
+	enum err e;
+
+	kv_step_put(&steps,
+	    &(struct kv_step){ .kind = STEP_GET, .key = key, .flags = KV_REVISION, .revision = revision });
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	e = kv_read(n->replica->kv, CALLER_NODE, buf_bytes(&txn), &result);
+	if (e == ERR_DAMAGED)
+		universe_fail(n->universe, "n%d would stop for a bad byte in the retired value file %" PRIu64,
+		    n->number + 1, n->damage.file);
+	if (e == ERR_OK)
+		results_check_read(n->universe, n, buf_bytes(&txn), buf_bytes(&result));
+	windows_look(n);
+	buf_free(&steps);
+	buf_free(&txn);
+	buf_free(&result);
+}
+
+static void set_damage(struct node *n, uint64_t file, uint64_t offset, struct random *dice)
+{
+	n->damage = (struct value_damage){ n->tables.state, file, offset, 0 };
+	sim_disk_set_spot(n->disk, state_dirs_file_path(n->tables.state, file).text, offset,
+	    (enum spot_kind)random_below(dice, SPOT_KINDS));
+}
+
+/* Reads the value too, because a client would seldom ask for it in time. False: the window has none in a retired file. */
+static bool damage_past_value(struct node *n, struct random *dice)
+{
+	struct kv *kv = n->replica->kv;
+	struct window_change c;
+	struct stub stub;
+
+	for (uint64_t revision = kv_floor(kv); revision < window_extent(kv->window).newest; revision++)
+		for (struct reader r = reader_of(window_at(kv->window, revision + 1).changes);
+		     r.left > 0 && window_change_get(&r, &c);)
+			if (is_retired_value(&kv->values, &c, &stub)) {
+				set_damage(n, stub.place.file,
+				    stub.place.offset + random_below(dice, stub.place.size), dice);
+				read_past_value(n, c.key, revision);
+				return true;
+			}
+	return false;
+}
+
 bool value_damage_place(struct node *n, struct random *dice)
 {
 	const struct ledger_file *f;
@@ -36,13 +93,12 @@ bool value_damage_place(struct node *n, struct random *dice)
 	l = &n->replica->kv->values.ledger;
 	if (l->count == 0)
 		return false;
+	if (random_below(dice, 2) == 0 && !node_dies(n) && damage_past_value(n, dice))
+		return true;
 	f = &l->files[random_below(dice, l->count)];
 	if (f->stored_size == 0)
 		return false;
-	n->damage =
-	    (struct value_damage){ n->tables.state, f->number, random_below(dice, f->stored_size), 0 };
-	sim_disk_set_spot(n->disk, state_dirs_file_path(n->tables.state, f->number).text, n->damage.offset,
-	    (enum spot_kind)random_below(dice, SPOT_KINDS));
+	set_damage(n, f->number, random_below(dice, f->stored_size), dice);
 	return true;
 }
 
@@ -60,7 +116,7 @@ bool value_damage_explains_floor(const struct node *n, uint64_t floor)
 	const struct kv *kv = n->replica->kv;
 	const struct ledger_file *f = find_damaged_file(n, kv);
 
-	return f != NULL && f->now.live == 0 && f->number != kv->values.head && f->now.replaced == floor &&
+	return f != NULL && values_is_retired(&kv->values, f) && f->now.replaced == floor &&
 	       sim_disk_spot_was_read(n->disk);
 }
 

@@ -9,6 +9,7 @@
  * A bad byte in a node's value files, one at a time. The laws of results say that it is never served. In addition:
  *
  *	no scrub passes over it, as long as its file has live values
+ *	in a retired file, it stops no node that reads the past
  */
 struct node;
 
