@@ -39,14 +39,16 @@ def bearer(token=None):
 
 def wait_until(condition, what="the condition", seconds=PATIENCE):
     """Returns the first true value of condition()."""
-    end = time.monotonic() + seconds
+    began = time.monotonic()
     while True:
         value = condition()
         if value:
             return value
-        if time.monotonic() > end:
+        waited = time.monotonic() - began
+        if waited > seconds:
             raise AssertionError(f"waited {seconds:g} s in vain for {what}")
-        time.sleep(0.01)
+        # A hundred questions a second would take the processor from the nodes that are waited for.
+        time.sleep(min(0.01 + waited / 20, 0.1))
 
 
 def is_free(port):
@@ -268,14 +270,16 @@ def restart_all(nodes):
 
 
 class Nodes:
-    def __init__(self, directory):
+    def __init__(self, directory, **options):
+        """All its nodes get these options, unless node() is given others."""
         self.directory = directory
+        self.options = options
         self.mark = uuid.uuid4().hex
         self.all = []
 
     def node(self, node_id="n1", program=None, **options):
-        """A node, not started. Options by flag, with _ for each -: raft_election="300ms"."""
-        options = {name.replace("_", "-"): value for name, value in options.items()}
+        """A node, not started. Options by flag, with _ for each -: raft_election="300ms". None leaves one out."""
+        options = {name.replace("_", "-"): value for name, value in (self.options | options).items() if value is not None}
         node = Node(self, node_id, options, program or os.path.join(BUILD, "holdfastd"))
         self.all.append(node)
         return node

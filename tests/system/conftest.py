@@ -19,6 +19,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(
 # pylint: disable=wrong-import-position
 from nodes import BUILD, SANITIZED, Nodes  # noqa: E402
 
+# A node fills a segment with zeros, and reads it from the device after a kill. With the default size, the tests would mostly wait for
+# the disk. log_segment=None gives a node the default.
+SEGMENT = "8MiB"
+
 collect_ignore = [] if SANITIZED else ["sanitizer_test.py"]
 
 
@@ -32,7 +36,7 @@ def pytest_runtest_makereport(item):
 def nodes(request):
     # Not pytest's own directory: the paths of sockets must be short.
     directory = tempfile.mkdtemp(prefix="hf-", dir="/tmp")
-    made = Nodes(directory)
+    made = Nodes(directory, log_segment=SEGMENT)
     try:
         yield made
         if SANITIZED:

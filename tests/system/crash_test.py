@@ -15,7 +15,7 @@ RATE = ["--rate", "1000"]  # of each load: all that a machine can do shows no mo
 @pytest.fixture(params=[1, 3], ids=["one", "three"])
 def cluster(nodes, request):
     if request.param == 1:
-        return [nodes.node("n1").start()]
+        return [nodes.node("n1", log_segment=None).start()]
     return nodes.cluster(3)
 
 

@@ -312,7 +312,7 @@ def test_only_a_whole_backup_gets_its_name(nodes):
 
 def test_config_and_support(nodes):
     secret, path = new_secret(), write_private(nodes.directory + "/conf", "")
-    ctl, a, b, c = ready(nodes, 3, prepare=lambda n: with_secrets(n, secret), config=path)
+    ctl, a, b, c = ready(nodes, 3, prepare=lambda n: with_secrets(n, secret), config=path, log_segment=None)
     ctl("put private-key private-value")
     token = ctl.env["HOLDFAST_TOKEN"] = ctl("access set root --admin").out.strip()
     write_private(path, "[log]\nsegment = 1MiB\n")

@@ -20,7 +20,7 @@ def option(node, section, name):
 
 def test_config_shows_what_runs_and_what_waits(nodes):
     path = write_private(nodes.directory + "/conf", "[log]\nslow = 2s\n")
-    node = nodes.node(config=path).start()
+    node = nodes.node(config=path, log_segment=None).start()
     assert option(node, "log", "slow") == {"section": "log", "name": "slow", "value": "2s", "origin": path + ":2"}
     write_private(path, "[log]\nslow = 3s\nsegment = 1MiB\n")
     node.hang_up()
