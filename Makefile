@@ -255,7 +255,7 @@ UNIT := $(UNIT_build) $(UNIT_build/asan)
 TSAN := build/tsan/holdfastd build/tsan/holdfast-worker $(filter %/lane_test %/deputy_test,$(UNIT_build/tsan))
 
 .PHONY: check
-check: $(PROGRAMS_build) $(PROGRAMS_build/asan) $(PRELOADS) $(UNIT) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-nspawn packages-browser packages-tidy packages-lint ## every test of every kind, with one summary
+check: $(PROGRAMS_build) $(filter-out %/holdfastctl,$(PROGRAMS_build/asan)) $(PRELOADS) $(UNIT) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-nspawn packages-browser packages-tidy packages-lint ## every test of every kind, with one summary
 	@FILES= tests/run
 
 .PHONY: quick

@@ -14,6 +14,7 @@ from under_load import Load, Loads, leader_of, status, wait_equal
 SMALL = {"log_segment": "64KiB", "log_budget": "256KiB"}
 SLOW = {"raft_image_rate": "2MiB"}
 VALUE = 4096
+RATE = ["--rate", "500"]  # of each load: more would only make the images larger, and the histories longer to check
 
 
 def fill(node, count, prefix="fill"):
@@ -50,7 +51,7 @@ def leave_behind(cluster):
 def test_a_follower_that_was_down_long_catches_up_by_an_image_under_load(nodes):
     cluster = nodes.cluster(3, **SMALL)
     fill(cluster[0], 500)
-    loads = Loads(nodes, cluster)
+    loads = Loads(nodes, cluster, *RATE)
     leader, follower = leave_behind(cluster)
     follower.start()
     wait_until(lambda: "the state was replaced by an image" in follower.log(), "the image")
@@ -67,7 +68,7 @@ def test_a_follower_that_was_down_long_catches_up_by_an_image_under_load(nodes):
 def test_sender_and_receiver_are_killed_in_the_middle(nodes):
     cluster = nodes.cluster(3, **SMALL, **SLOW)
     fill(cluster[0], 1500)
-    loads = Loads(nodes, cluster)
+    loads = Loads(nodes, cluster, *RATE)
     leader, follower = leave_behind(cluster)
     follower.start()
     for victim in (follower, leader, follower, follower):

@@ -174,7 +174,8 @@ def cluster(nodes):
 
 def test_damage_of_one_of_three_under_load(nodes, cluster):
     a, b, c = cluster
-    load = Load(nodes, (a, b, c), "--connections", "3", "--tokens", "--retry", "30", "--reads", "30", "--value_size", "6000")
+    # With a new key for each write, most of the time would go into ever larger images.
+    load = Load(nodes, (a, b, c), *"--connections 3 --rate 300 --keys 1000 --tokens --retry 30 --reads 30 --value_size 6000".split())
     load.wait_writes(200)
     table = []
     for name, find in FILES.items():

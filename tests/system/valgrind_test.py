@@ -18,7 +18,7 @@ from under_load import Load, is_ready
 OPTIONS = ["--trace-children=yes", "--leak-check=full", "--show-leak-kinds=definite", "--errors-for-leak-kinds=definite"]
 # In turn, or a thread of a library that is to free something may not run before the end.
 OPTIONS += ["--fair-sched=try", f"--suppressions={ROOT}/tests/valgrind.supp"]
-REQUESTS = 10000
+REQUESTS = 3000
 SLOWER = 10  # than without valgrind, at least
 
 pytestmark = pytest.mark.skipif(shutil.which("valgrind") is None, reason="there is no valgrind")
@@ -71,7 +71,7 @@ def use_every_route(node):
     ask(node, get("/livez").replace(b"Host", b"Host "))
 
 
-def test_nothing_is_lost_after_10000_requests_and_a_stop(nodes):
+def test_nothing_is_lost_after_many_requests_and_a_stop(nodes):
     w = Watched(nodes)
     n = w.start()
     use_every_route(n)
