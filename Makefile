@@ -15,7 +15,7 @@ endif
 # --- Debian packages: the libraries' names stand in configure.ac, at the end of each HF_LIBRARY line ---
 
 LIBRARY_PACKAGES = $(shell sed -n 's/^HF_LIBRARY(.*\[\([^]]*\)\])$$/\1/p' configure.ac)
-BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown $(LIBRARY_PACKAGES)
+BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-c-compiler $(LIBRARY_PACKAGES)
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper po-debconf
 TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs
@@ -61,7 +61,7 @@ below = $(wildcard $(foreach d,$(1:/=),$(addsuffix $(or $(2),*.c),$(d)/ $(d)/*/ 
 SOURCES_common := $(wildcard common/*.c)
 SOURCES_tests := $(wildcard tests/common/*.c)
 SOURCES_daemon := $(wildcard daemon/*.c)
-SOURCES_worker := $(call below,worker)
+SOURCES_worker := $(call below,worker) build/etcd.pb-c.c
 SOURCES_ctl := $(wildcard ctl/*.c)
 SOURCES_sim := $(wildcard tests/sim/*.c)
 SOURCES_raft := $(wildcard tests/raft/*.c)
@@ -110,7 +110,7 @@ endef
 define fuzz
 $(1)/tests/fuzz/$(2): $(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))) $(1)/libtests.a $(1)/libworker.a $(1)/libcommon.a
 	$$(link) $$(FLAGS_$(1)) $(filter -%,$(3)) $$^ \
-		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS)
+		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(PROTOBUF_LIBS)
 FUZZ_$(1) += $(1)/tests/fuzz/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))))
 endef
@@ -133,7 +133,7 @@ $(call library,$(1),libcommon.a,$(SOURCES_common))
 $(call library,$(1),libtests.a,$(SOURCES_tests))
 $(call library,$(1),libworker.a,$(filter-out worker/main.c worker/library_threads.c,$(SOURCES_worker)))
 $(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(SYSTEMD_LIBS) $$(OPENSSL_LIBS))
-$(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NNG_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS))
+$(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NNG_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS) $$(PROTOBUF_LIBS))
 # holdfastctl checks a backup with the code that restores it.
 $(call library,$(1),libkv.a,$(filter worker/kv/%,$(HEART)))
 $(1)/holdfastctl: $(1)/libkv.a
@@ -181,6 +181,13 @@ build/ui_files.def: $(UI_FILES) worker/api/ui
 	done >$@
 $(foreach b,$(BUILDS),$(b)/obj/worker/api/native/ui.o): build/ui_files.def
 
+# etcd's messages as C. Before its first compilation, nothing says which source includes the header.
+build/%.pb-c.c build/%.pb-c.h: worker/api/etcd/%.proto
+	@$(PACKAGES) protobuf-c-compiler
+	@echo "  GEN  build/$*.pb-c.c"; mkdir -p build; protoc-c --proto_path=$(<D) --c_out=build $<
+$(foreach b,$(BUILDS),$(call objects,$(b),$(call below,worker/api worker/http_worker tests/unit tests/fuzz))): | build/etcd.pb-c.h
+.SECONDARY: build/etcd.pb-c.c
+
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/asan,$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c)))
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/fuzz,$(t),$(FUZZ_COMMON) -fsanitize=fuzzer)))
@@ -198,11 +205,12 @@ UNIT_LINKS := $(shell awk ' \
 	/links:/ { on = 1; sub(/.*links:/, "") } \
 	on { for (i = 1; i <= NF; i++) if ($$i ~ /^[a-z].*(\.c|\/)$$|^-/) printf "|%s", $$i } \
 	/\*\// { on = 0 }' $(UNIT_TESTS:%=tests/unit/%.c) /dev/null)
-linked = $(sort $(filter %.c,$(1)) $(call below,$(filter %/,$(1))))
+with_generated = $(1) $(if $(filter worker/api/etcd/proto.c,$(1)),build/etcd.pb-c.c)
+linked = $(call with_generated,$(sort $(filter %.c,$(1)) $(call below,$(filter %/,$(1)))))
 # $(call unit,build,name,sources,flags)
 define unit
 $(1)/tests/unit/$(2): $(call objects,$(1),tests/unit/$(2).c $(3))
-	$$(link) $$(FLAGS_$(1)) $$^ $(4) -lcmocka
+	$$(link) $$(FLAGS_$(1)) $$^ $(4) $$(PROTOBUF_LIBS) -lcmocka
 UNIT_$(1) += $(1)/tests/unit/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/unit/$(2).c $(3)))
 endef
@@ -378,7 +386,7 @@ tidy: build/holdfastctl build/tools/print_conf build/tools/print_man | packages-
 lint: compile_commands.json | packages-lint ## clang-tidy, flake8, mypy, shellcheck and eslint on all but the older files; FILES='a b' for some files or folders
 	@tests/run lint
 
-compile_commands.json: always build/commit build/ui_files.def ## how each source is compiled, for clangd and clang-tidy; it compiles nothing
+compile_commands.json: always build/commit build/ui_files.def build/etcd.pb-c.h ## how each source is compiled, for clangd and clang-tidy; it compiles nothing
 	@$(PACKAGES) python3
 	@tools/compile_commands $(call below,common ctl daemon tests tools worker) >$@
 
