@@ -96,8 +96,15 @@ static void on_flows(void *arg, uint64_t tag)
 	f->flows++;
 }
 
-static const struct server_handlers handlers = { on_body_max, on_passes, on_request, on_gone, on_flows,
-	on_refuse, on_empty };
+static const struct server_handlers handlers = {
+	.body_max = on_body_max,
+	.passes = on_passes,
+	.request = on_request,
+	.gone = on_gone,
+	.flows = on_flows,
+	.refuse = on_refuse,
+	.empty = on_empty,
+};
 
 static void on_tick(void *arg)
 {

@@ -78,12 +78,57 @@ static void only_public_names_can_be_rebound(void **state)
 	assert_int_equal(origin_public_host(with("Host: 127.0.0.1.io.")).size, 13);
 }
 
+static bool grpc_shows(const char *headers, const char *token)
+{
+	struct authorization a = authorization_take_grpc(with(headers));
+	uint8_t digest[DIGEST_BYTES];
+
+	digest_compute(bytes_text(token), digest);
+	assert_null(strstr(head, token));
+	return a.given && memcmp(a.digest, digest, sizeof(digest)) == 0;
+}
+
+static void a_call_of_grpc_shows_its_token_as_etcd_takes_it(void **state)
+{
+	(void)state;
+	assert_true(grpc_shows("token: secret", "secret"));
+	assert_true(grpc_shows("authorization: secret", "secret"));
+	assert_true(grpc_shows("authorization: Bearer secret", "secret"));
+	assert_true(grpc_shows("token: secret\r\ntoken: secret", "secret"));
+	assert_false(grpc_shows("token: secret\r\nauthorization: other", "secret"));
+	assert_false(grpc_shows("token: other\r\ntoken: secret\r\ntoken: secret", "secret"));
+	assert_false(authorization_take_grpc(with("tokens: secret")).given);
+	assert_false(authorization_take(with("token: secret")).given);
+}
+
+static void headers_are_written_and_read_as_pairs(void **state)
+{
+	struct buf lines = { 0 };
+	struct bytes rest;
+	struct header h;
+
+	(void)state;
+	assert_true(header_put(&lines, "grpc-message", bytes_text("a: b ")));
+	assert_false(header_put(&lines, "split", bytes_text("a\r\nb: c")));
+	assert_true(header_put(&lines, "empty", bytes_text("")));
+	rest = buf_bytes(&lines);
+	assert_true(header_next(&rest, &h));
+	assert_true(
+	    bytes_equal(h.name, bytes_text("grpc-message")) && bytes_equal(h.value, bytes_text("a: b")));
+	assert_true(header_next(&rest, &h));
+	assert_true(bytes_equal(h.name, bytes_text("empty")) && h.value.size == 0);
+	assert_false(header_next(&rest, &h));
+	buf_free(&lines);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_token_is_hashed_and_overwritten),
 		cmocka_unit_test(a_page_is_our_own_or_trusted_or_foreign),
 		cmocka_unit_test(only_public_names_can_be_rebound),
+		cmocka_unit_test(a_call_of_grpc_shows_its_token_as_etcd_takes_it),
+		cmocka_unit_test(headers_are_written_and_read_as_pairs),
 	};
 
 	return cmocka_run_group_tests_name("http_headers", tests, NULL, NULL);

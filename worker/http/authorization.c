@@ -35,6 +35,12 @@ static void hash_authorization(struct bytes value, uint8_t digest[DIGEST_BYTES])
 		hash_password(text_trim(rest), digest);
 }
 
+static void overwrite_value(const struct header *h)
+{
+	if (h->value.size > 0)
+		memset((void *)(uintptr_t)h->value.data, '*', h->value.size);
+}
+
 struct authorization authorization_take(struct request *q)
 {
 	struct authorization a = { 0 };
@@ -47,8 +53,29 @@ struct authorization authorization_take(struct request *q)
 		else
 			hash_authorization(h->value, a.digest);
 		a.given = true;
-		if (h->value.size > 0)
-			memset((void *)(uintptr_t)h->value.data, '*', h->value.size);
+		overwrite_value(h);
+	}
+	return a;
+}
+
+struct authorization authorization_take_grpc(struct request *q)
+{
+	struct authorization a = { 0 };
+
+	for (const struct header *h = q->headers; h < q->headers + q->header_count; h++) {
+		uint8_t digest[DIGEST_BYTES] = { 0 };
+
+		if (!text_is(h->name, "authorization") && !text_is(h->name, "token"))
+			continue;
+		if (behind_mark(h->value, ' ').size > 0)
+			hash_authorization(h->value, digest);
+		else
+			digest_compute(h->value, digest);
+		if (a.given && memcmp(a.digest, digest, sizeof(digest)) != 0)
+			memset(digest, 0, sizeof(digest));
+		memcpy(a.digest, digest, sizeof(digest));
+		a.given = true;
+		overwrite_value(h);
 	}
 	return a;
 }

@@ -13,5 +13,8 @@ struct authorization {
 
 /* Overwrites the values of these headers in the memory that the request borrows. The head stays well-formed. */
 struct authorization authorization_take(struct request *q);
+/* The same for a call of gRPC. etcd's clients name the header `token` or `authorization`, and need no scheme. It may be
+ * repeated with the same token. */
+struct authorization authorization_take_grpc(struct request *q);
 
 #endif

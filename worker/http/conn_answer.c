@@ -89,11 +89,12 @@ static bool send_chunk(struct exchange *x, struct bytes piece)
 	return send_or_end(c, buf_bytes(out), piece);
 }
 
-static void finish_pieces(struct exchange *x)
+static void finish_pieces(struct exchange *x, struct bytes trailers)
 {
 	struct conn *c = conn_of(x);
 	const char *end = c->chunk_begun ? "\r\n0\r\n\r\n" : "0\r\n\r\n";
 
+	(void)trailers;
 	assert(c->phase == CONN_PIECES);
 	if (is_chunked(c) && !send_or_end(c, bytes_text(end), (struct bytes){ 0 }))
 		return;

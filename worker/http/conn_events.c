@@ -2,6 +2,7 @@
 
 #include "worker/http/conn.h"
 #include "worker/tls/client_names.h"
+#include "worker/tls/tls_stream.h"
 
 /* Events of a connection: from its client, from timers, and from the server. Each handler calls conn_work() last, which
  * may free the connection. */
@@ -79,7 +80,8 @@ struct conn *conn_open(
 	struct conn *c = xcalloc(1, sizeof(*c));
 
 	c->server = s;
-	c->exchange = (struct exchange){ .ops = &conn_exchange_ops, .service = service };
+	c->exchange =
+	    (struct exchange){ .ops = &conn_exchange_ops, .service = service, .tls = tls_stream_is(stream) };
 	client_names_put(stream, &c->exchange.names);
 	c->exchange.source = source;
 	sources_add(&s->sources, &source);

@@ -1,5 +1,7 @@
 #include "worker/http/exchange.h"
 
+#include <assert.h>
+
 void exchange_answer(struct exchange *x, const struct response *r)
 {
 	x->ops->answer(x, r);
@@ -17,7 +19,18 @@ bool exchange_piece(struct exchange *x, struct bytes piece)
 
 void exchange_finish(struct exchange *x)
 {
-	x->ops->finish(x);
+	x->ops->finish(x, (struct bytes){ 0 });
+}
+
+void exchange_finish_with(struct exchange *x, struct bytes trailers)
+{
+	x->ops->finish(x, trailers);
+}
+
+void exchange_hold(struct exchange *x, bool held)
+{
+	assert(x->streamed);
+	x->ops->hold(x, held);
 }
 
 void exchange_break(struct exchange *x)

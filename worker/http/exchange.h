@@ -6,17 +6,23 @@
 
 /*
  * One request and its answer. An exchange hides the connection and its framing from the code that answers. An HTTP/1.1
- * connection has one exchange at a time. A protocol with several streams on one connection would have one for each.
+ * connection has one exchange at a time. An HTTP/2 connection has one for each of its streams.
  *
  * There are two ways to answer:
  *
  *   at once    exchange_answer()
  *   in pieces  exchange_begin(), exchange_piece() for each piece, then exchange_finish() or exchange_break()
  *
+ * On HTTP/2 an answer may end with trailers. One without body and trailers is a single frame, gRPC's "Trailers-Only".
+ * The request may be *streamed*: its body then arrives in pieces, also while the answer is being sent (struct
+ * server_handlers, streams()). No function here calls a handler for another exchange of an HTTP/2 connection.
+ *
  * The exchange belongs to its connection. It is over after the last of these calls, or when the client is gone (struct
  * server_handlers, gone()). Don't use it afterwards.
  */
 struct service;
+
+enum http_version { HTTP_1, HTTP_2 };
 
 struct exchange {
 	const struct exchange_ops *ops;
@@ -28,16 +34,20 @@ struct exchange {
 	uint64_t tag; /* set by the code that answers; gone() and flows() pass it back */
 	/* The code that answers sets this, before it sends anything, if the answer may take for ever. Then the client may take
 	 * the pieces as slowly as it likes, and only server_shed() limits the unsent bytes. A client that closes its sending
-	 * side is gone. */
+	 * side of the connection is gone. The end of a streamed request does not count as that. */
 	bool endless;
+	bool streamed; /* streams() has returned true */
+	bool tls; /* the connection has TLS */
+	enum http_version version;
 };
 
 struct exchange_ops {
 	void (*answer)(struct exchange *x, const struct response *r);
 	bool (*begin)(struct exchange *x, const struct response *r);
 	bool (*piece)(struct exchange *x, struct bytes piece);
-	void (*finish)(struct exchange *x);
+	void (*finish)(struct exchange *x, struct bytes trailers);
 	void (*break_off)(struct exchange *x);
+	void (*hold)(struct exchange *x, bool held); /* NULL if no request is streamed */
 	size_t (*unsent)(const struct exchange *x);
 	bool (*is_plain_loopback)(const struct exchange *x);
 };
@@ -53,9 +63,15 @@ bool exchange_begin(struct exchange *x, const struct response *r);
 bool exchange_piece(struct exchange *x, struct bytes piece);
 /* Ends a complete answer. */
 void exchange_finish(struct exchange *x);
+/* Like exchange_finish(), with lines from header_put(), which only HTTP/2 sends. Borrows them for the call. */
+void exchange_finish_with(struct exchange *x, struct bytes trailers);
 /* Ends an incomplete answer in such a way that the client notices. */
 void exchange_break(struct exchange *x);
-/* Returns how many bytes of the answer wait in this process for the client to take them. */
+/* For a streamed request: while it is held, body() is not called, and flow control soon stops the client on this stream
+ * alone. The pieces that have waited come after the release, but never from within this call. */
+void exchange_hold(struct exchange *x, bool held);
+/* Returns how many bytes of the answer wait in this process for the client to take them. On HTTP/2 every piece waits until
+ * the end of the turn. */
 size_t exchange_unsent(const struct exchange *x);
 /* Has the client connected to a loopback address, without TLS? May take a system call. */
 bool exchange_is_plain_loopback(const struct exchange *x);

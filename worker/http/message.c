@@ -27,6 +27,33 @@ const char *method_name(enum method m)
 	return "?";
 }
 
+bool header_put(struct buf *lines, const char *name, struct bytes value)
+{
+	for (size_t i = 0; i < value.size; i++)
+		if ((value.data[i] < ' ' && value.data[i] != '\t') || value.data[i] == 0x7f)
+			return false;
+	buf_append_text(lines, name);
+	buf_append_text(lines, ": ");
+	buf_append(lines, value);
+	buf_append_text(lines, "\r\n");
+	return true;
+}
+
+bool header_next(struct bytes *lines, struct header *out)
+{
+	const uint8_t *colon, *end;
+
+	if (lines->size == 0)
+		return false;
+	colon = memchr(lines->data, ':', lines->size);
+	end = memchr(lines->data, '\r', lines->size);
+	assert(colon != NULL && end != NULL && colon < end);
+	out->name = bytes_of(lines->data, (size_t)(colon - lines->data));
+	out->value = text_trim(bytes_of(colon + 1, (size_t)(end - colon - 1)));
+	*lines = bytes_of(end + 2, lines->size - (size_t)(end + 2 - lines->data));
+	return true;
+}
+
 const struct bytes *request_header(const struct request *q, const char *name)
 {
 	for (size_t i = 0; i < q->header_count; i++)
@@ -87,14 +114,16 @@ void response_clear(struct response *r)
 {
 	r->status = 0;
 	buf_clear(&r->head);
+	buf_clear(&r->trailers);
 	buf_clear(&r->own);
 	r->body = (struct bytes){ 0 };
-	r->stream = r->secret = r->own_policy = false;
+	r->stream = r->secret = r->own_policy = r->bare = false;
 }
 
 void response_free(struct response *r)
 {
 	buf_free(&r->head);
+	buf_free(&r->trailers);
 	buf_free(&r->own);
 }
 
@@ -120,13 +149,7 @@ void response_header_number(struct response *r, const char *name, uint64_t value
 
 bool response_header_bytes(struct response *r, const char *name, struct bytes value)
 {
-	for (size_t i = 0; i < value.size; i++)
-		if ((value.data[i] < ' ' && value.data[i] != '\t') || value.data[i] == 0x7f)
-			return false;
-	begin_header(r, name);
-	buf_append(&r->head, value);
-	buf_append_text(&r->head, "\r\n");
-	return true;
+	return header_put(&r->head, name, value);
 }
 
 void response_etag(struct response *r, uint64_t revision)

@@ -25,6 +25,13 @@ struct header {
 	struct bytes name, value; /* the value has no blanks around it */
 };
 
+/* Headers and trailers that are to be sent are kept as lines, "Name: value" and CRLF, which HTTP/1.1 sends as they are. */
+
+/* Appends a line. Returns false and appends nothing if a header must not have that value. The name must be valid. */
+bool header_put(struct buf *lines, const char *name, struct bytes value);
+/* Removes the first line, and borrows its name and value. Returns false at the end. */
+bool header_next(struct bytes *lines, struct header *out);
+
 /* Borrows from the received bytes. Valid only during the call that it is passed to. */
 struct request {
 	enum method method;
@@ -58,10 +65,12 @@ bool field_list_next(struct field_list *l, struct bytes *element);
 struct response {
 	int status;
 	struct buf head; /* header lines, each with its CRLF; the server adds framing and date */
+	struct buf trailers; /* lines like those of `head`, for exchange_answer(); only HTTP/2 sends them */
 	struct bytes body; /* borrowed; must stay valid until the response has been sent */
 	struct buf own; /* a buffer for the body, see response_own_body() */
 	bool secret; /* exchange_answer() wipes `own`, and its copies once they are sent */
 	bool own_policy; /* `head` has a Content-Security-Policy, in place of the sandbox */
+	bool bare; /* on HTTP/2 the server adds no header to `head`, not even the length: for gRPC */
 	bool stream; /* the body follows in pieces (exchange_begin()) */
 };
 

@@ -59,6 +59,13 @@ struct server_handlers {
 	    struct bytes why, struct response *out);
 	/* No connection is left after server_drain() or server_stop(). The handler may end the process. */
 	void (*empty)(void *arg);
+	/* A head is complete, on HTTP/2 only. Returns true if the request is streamed. Then body_max() is not asked, request()
+	 * is called with an empty body, and the body follows through body(). May be NULL. */
+	bool (*streams)(void *arg, const struct exchange *x, const struct request *q);
+	/* The next bytes of a streamed request, cut anywhere and valid only during the call. `last`: the client has ended its
+	 * request, and still waits for the answer; only then may the piece be empty. Not called once the exchange is over, while
+	 * it is held, or while the server is paused. The server sets no deadline for pieces, and no limit for their sum. */
+	void (*body)(void *arg, uint64_t tag, struct bytes piece, bool last);
 };
 
 /* Borrows the handlers. */
