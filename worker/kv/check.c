@@ -17,8 +17,6 @@ enum field {
 	WAIT_OR_DELAY = 256
 };
 
-/* A row applies from its feature level on, until a later row for the same kind. So the rows of a kind must be sorted by
- * level. */
 static const struct step_rule {
 	enum kv_step_kind kind;
 	unsigned level;
@@ -27,43 +25,9 @@ static const struct step_rule {
 	unsigned needed; /* the fields that it must use */
 	unsigned options; /* enum kv_option */
 } rules[] = {
-	{ STEP_PUT, 0, KEY | VALUE | CONTENT_TYPE, 0, 0, 0 },
-	{ STEP_DELETE, 0, KEY, 0, 0, 0 },
-	{ STEP_DELETE_RANGE, 0, KEY, 0, 0, 0 },
-	{ STEP_GET, 0, KEY, 0, 0, 0 },
-	{ STEP_RANGE, 0, KEY | AFTER | LIMIT, KV_KEYS_ONLY, 0, 0 },
-	{ STEP_TXN, 0, VALUE, 0, 0, 0 },
-	{ STEP_DELETE_RANGE, 1, KEY | LIMIT, 0, 0, 0 },
-	{ STEP_PUT, 2, KEY | VALUE | CONTENT_TYPE, KV_PREVIOUS, 0, 0 },
-	{ STEP_DELETE, 2, KEY, KV_PREVIOUS, 0, 0 },
-	{ STEP_DELETE_RANGE, 2, KEY | LIMIT, KV_PREVIOUS | KV_INTERVAL, 0, 0 },
-	{ STEP_GET, 2, KEY, KV_REVISION, 0, 0 },
-	{ STEP_RANGE, 2, KEY | AFTER | LIMIT, KV_KEYS_ONLY | KV_REVERSE | KV_INTERVAL | KV_REVISION, 0, 0 },
-	{ STEP_COUNT, 2, KEY, KV_INTERVAL | KV_REVISION, 0, 0 },
-	{ STEP_COMPACT, 2, 0, KV_REVISION, 0, 0 },
-	{ STEP_EVENTS, 2, VALUE | LIMIT, 0, 0, 0 },
-	{ STEP_PUT, 3, KEY | VALUE | CONTENT_TYPE | LEASE | TTL, KV_PREVIOUS | KV_EXTENDED, 0,
-	    KV_SEQUENTIAL },
-	{ STEP_GRANT, 3, LEASE, KV_EXTENDED, TTL, KV_DETACH },
-	{ STEP_RENEW, 3, 0, KV_EXTENDED, LEASE, 0 },
-	{ STEP_REVOKE, 3, NUMBER, KV_EXTENDED, LEASE, KV_UNCLEAN },
-	{ STEP_GET_LEASE, 3, AFTER | LIMIT, KV_EXTENDED, LEASE, 0 },
-	{ STEP_LIST_LEASES, 3, LEASE | LIMIT, KV_EXTENDED, 0, 0 },
-	{ STEP_TIME_LEFT, 3, KEY, 0, 0, 0 },
-	{ STEP_REFRESH, 3, KEY, KV_EXTENDED, TTL, 0 },
-	{ STEP_EXPIRE, 3, 0, 0, 0, 0 },
-	{ STEP_LOCK, 3, KEY | VALUE | TTL | NUMBER | WAIT_OR_DELAY, KV_EXTENDED, LEASE, 0 },
-	{ STEP_UNLOCK, 3, KEY, KV_EXTENDED, NUMBER, 0 },
-	{ STEP_PROCLAIM, 3, KEY | VALUE, KV_EXTENDED, NUMBER, 0 },
-	{ STEP_WITHDRAW, 3, KEY | NUMBER, KV_EXTENDED, LEASE, KV_ABANDON },
-	{ STEP_GET_LOCK, 3, KEY | LEASE, KV_EXTENDED, 0, 0 },
-	{ STEP_LIST_LOCKS, 3, KEY | AFTER | LIMIT, 0, 0, 0 },
-	{ STEP_PUT_PRINCIPAL, 4, KEY | VALUE, KV_EXTENDED, 0, KV_NEW_TOKEN | KV_TOKEN_ONLY },
-	{ STEP_DELETE_PRINCIPAL, 4, KEY, 0, 0, 0 },
-	{ STEP_SET_ACCESS, 4, NUMBER, KV_EXTENDED, 0, 0 },
-	{ STEP_GET_ACCESS, 4, 0, 0, 0, 0 },
-	{ STEP_GET_PRINCIPAL, 4, KEY, 0, 0, 0 },
-	{ STEP_LIST_PRINCIPALS, 4, AFTER | LIMIT, 0, 0, 0 },
+#define STEP_RULE(NAME, level, fields, flags, needed, options)                                               \
+	{ STEP_##NAME, level, fields, flags, needed, options },
+#include "worker/kv/steps.def"
 };
 
 /* The limit that an operation exceeds. `sent` is 0 if the check stopped counting at the limit. */

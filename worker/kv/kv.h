@@ -46,58 +46,8 @@ enum kv_scope {
 	SCOPE_INTERVAL = 2, /* [key, to); with an empty `to`, all keys from `key` on */
 };
 enum kv_step_kind {
-	STEP_PUT = 1, /* with `lease` or `ttl_ms`, or else the key becomes permanent */
-	STEP_DELETE = 2,
-	STEP_DELETE_RANGE = 3,
-	STEP_GET = 4, /* with KV_REVISION, `more` is 1 if the key had a time to live */
-	STEP_RANGE = 5,
-	STEP_TXN = 6, /* nested; its own guards */
-	STEP_COUNT = 7, /* the keys of a range */
-	STEP_COMPACT = 8, /* no node answers reads below `revision` any more */
-	/* Only in a read. `value` is a kv_watch; the result's `records` is a kv_events of about `limit` bytes. With a limit of 0
-	 * it has no events, and only shows that the position is still in the window. */
-	STEP_EVENTS = 9,
-
-	/* Leases and times to live (docs/decisions/0032). `records` begins with a kv_lease where one is named. A *timed* step
-	 * needs the leader's clock, so a read that has one runs on the leader. */
-	STEP_GRANT = 10, /* `ttl_ms`, and `lease` unless apply is to choose the id. A kv_lease */
-	STEP_RENEW = 11, /* `lease`. A kv_lease. Send it as a read; timed */
-	/* `lease`. `count` keys went, and `more` go later. The leader gives the index that last wrote the lease as `number`, and
-	 * then the step may do nothing. */
-	STEP_REVOKE = 12,
-	/* `lease`, `after`, `limit`. A kv_lease, and a page of `count` records that have only a key. Only in a read; timed */
-	STEP_GET_LEASE = 13,
-	/* `limit`. A page of `count` kv_lease above the id `lease`. If the page ends at a lease that is left out, one more follows,
-	 * which has only that id. Only in a read; timed */
-	STEP_LIST_LEASES = 14,
-	/* `key`. If it has a lease or a time to live, `more` is 1, and `count` ms are left. Only in a read; timed */
-	STEP_TIME_LEFT = 15,
-	/* `key`, `ttl_ms`. If the key has a time to live, sets a new one without a revision or an event; `count` is 1 then */
-	STEP_REFRESH = 16,
-	STEP_EXPIRE = 17, /* carries out some of the deadlines that the entry's log time has passed */
-
-	/* Locks (docs/decisions/0033). `key` is the name. `records` is a kv_lock as of after the step, but before the next waiter
-	 * gets the lock. `count` is 1 if the step's `lease` holds it. */
-	/* `lease`, `value`, `wait_ms`, `delay_ms`; `number` is a ticket for WITHDRAW. With `ttl_ms`, the lease is made for this
-	 * lock and ends with it. At most one in an operation. Send it as REQUEST_LOCK (worker/replica/requests/waiters.h). */
-	STEP_LOCK = 18,
-	STEP_UNLOCK = 19, /* `number` is the token */
-	STEP_PROCLAIM = 20, /* sets the `value`; `number` is the token */
-	STEP_WITHDRAW = 21, /* `lease` stops waiting, if its last LOCK had the ticket `number` */
-	STEP_GET_LOCK = 22, /* `lease` is optional */
-	/* `key` is a prefix; `after`, `limit`. A page of `count` held locks. Each is a record whose `create` is the token, and then
-	 * its number of waiters as a u32. Only in a read */
-	STEP_LIST_LOCKS = 29,
-
-	/* Access control (docs/decisions/0034). An operation has at most one of the first three. */
-	/* `key` is the name, and `value` a kv_principal with only `admin`, `digest`, `certificate` and `grants`. `count` is 1 if the
-	 * principal is new; `more` is 1 if it has got the digest. `records` is the kv_principal. */
-	STEP_PUT_PRINCIPAL = 23,
-	STEP_DELETE_PRINCIPAL = 24, /* `key`. KV_ANONYMOUS only loses its grants */
-	STEP_SET_ACCESS = 25, /* `number` is 1 to switch it on, or 0 */
-	STEP_GET_ACCESS = 26, /* `count` is 1 if it is on */
-	STEP_GET_PRINCIPAL = 27, /* `key`. A kv_principal */
-	STEP_LIST_PRINCIPALS = 28, /* `after`, `limit`. A page of `count` kv_principal */
+#define STEP_KIND(NAME, number, access, subject, reach, clock) STEP_##NAME = (number),
+#include "worker/kv/steps.def"
 };
 enum kv_realm { REALM_KEYS = 0, REALM_LOCKS = 1 };
 enum kv_right { RIGHT_READ = 1 << 0, RIGHT_WRITE = 1 << 1 };
@@ -152,7 +102,7 @@ enum kv_bound {
 
 /* The next two messages are like those of kv.def. Their codecs are written by hand, because a field came later. */
 
-/* enum kv_step_kind describes the results of the later kinds. */
+/* steps.def describes the results of the later kinds. */
 struct kv_step_result {
 	uint8_t kind; /* of the step */
 	/* PUT: 1 if the key is new. DELETE, DELETE_RANGE: keys deleted. GET, RANGE: records. COUNT: keys. COMPACT: the highest

@@ -34,6 +34,9 @@ static enum err walk_guards(struct walk *w, struct bytes guards)
 	return e;
 }
 
+enum { MANY, ONE };
+enum { UNTIMED, TIMED };
+
 /* What each kind of step concerns. Without `one`, it has a range of keys, or no key at all. */
 static const struct step_nature {
 	enum access access;
@@ -42,35 +45,9 @@ static const struct step_nature {
 } natures[] = {
 	/* Of an unknown kind, assume that it writes every key. */
 	[0] = { .access = ACCESS_WRITE },
-	[STEP_PUT] = { ACCESS_WRITE, SUBJECT_KEYS, true, false },
-	[STEP_DELETE] = { ACCESS_WRITE, SUBJECT_KEYS, true, false },
-	[STEP_DELETE_RANGE] = { ACCESS_WRITE, SUBJECT_KEYS, false, false },
-	[STEP_GET] = { ACCESS_READ, SUBJECT_KEYS, true, false },
-	[STEP_RANGE] = { ACCESS_READ, SUBJECT_KEYS, false, false },
-	[STEP_TXN] = { ACCESS_NONE, SUBJECT_CLUSTER, true, false },
-	[STEP_COUNT] = { ACCESS_READ, SUBJECT_KEYS, false, false },
-	[STEP_COMPACT] = { ACCESS_WRITE, SUBJECT_CLUSTER, false, false },
-	[STEP_EVENTS] = { ACCESS_READ, SUBJECT_EVENTS, false, false },
-	[STEP_GRANT] = { ACCESS_WRITE, SUBJECT_LEASES, false, false },
-	[STEP_RENEW] = { ACCESS_READ, SUBJECT_LEASES, false, true },
-	[STEP_REVOKE] = { ACCESS_WRITE, SUBJECT_LEASES, false, false },
-	[STEP_GET_LEASE] = { ACCESS_READ, SUBJECT_LEASES, false, true },
-	[STEP_LIST_LEASES] = { ACCESS_READ, SUBJECT_LEASES, false, true },
-	[STEP_TIME_LEFT] = { ACCESS_READ, SUBJECT_KEYS, true, true },
-	[STEP_REFRESH] = { ACCESS_WRITE, SUBJECT_KEYS, true, false },
-	[STEP_EXPIRE] = { ACCESS_WRITE, SUBJECT_CLUSTER, false, false },
-	[STEP_LOCK] = { ACCESS_WRITE, SUBJECT_LOCKS, true, false },
-	[STEP_UNLOCK] = { ACCESS_WRITE, SUBJECT_LOCKS, true, false },
-	[STEP_PROCLAIM] = { ACCESS_WRITE, SUBJECT_LOCKS, true, false },
-	[STEP_WITHDRAW] = { ACCESS_WRITE, SUBJECT_LOCKS, true, false },
-	[STEP_GET_LOCK] = { ACCESS_READ, SUBJECT_LOCKS, true, false },
-	[STEP_LIST_LOCKS] = { ACCESS_READ, SUBJECT_LOCKS, false, false },
-	[STEP_PUT_PRINCIPAL] = { ACCESS_WRITE, SUBJECT_CLUSTER, true, false },
-	[STEP_DELETE_PRINCIPAL] = { ACCESS_WRITE, SUBJECT_CLUSTER, true, false },
-	[STEP_SET_ACCESS] = { ACCESS_WRITE, SUBJECT_CLUSTER, false, false },
-	[STEP_GET_ACCESS] = { ACCESS_READ, SUBJECT_CLUSTER, false, false },
-	[STEP_GET_PRINCIPAL] = { ACCESS_READ, SUBJECT_CLUSTER, true, false },
-	[STEP_LIST_PRINCIPALS] = { ACCESS_READ, SUBJECT_CLUSTER, false, false },
+#define STEP_KIND(NAME, number, access, subject, reach, clock)                                               \
+	[number] = { ACCESS_##access, SUBJECT_##subject, (reach) == ONE, (clock) == TIMED },
+#include "worker/kv/steps.def"
 };
 
 static const struct step_nature *nature_of(const struct kv_step *s)
