@@ -1,4 +1,4 @@
-/* links: worker/http_worker/flight.c common/member.c common/addr.c worker/api/operation.c worker/api/meaning.c worker/http/message.c common/text.c worker/kv/op.c common/clock.c common/wire.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c */
+/* links: worker/http_worker/flight.c worker/http_worker/credit.c common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -10,14 +10,14 @@
 static void a_slot_is_reused_and_its_old_id_finds_nobody(void **state)
 {
 	struct flights *t = flights_new(2);
-	struct flight *first = flights_add(t), *second;
+	struct flight *first = flights_add(t, 0), *second;
 	uint64_t old = first->id;
 
 	(void)state;
 	assert_ptr_equal(flights_find(t, old), first);
 	flights_remove(t, first);
 	assert_null(flights_find(t, old));
-	second = flights_add(t);
+	second = flights_add(t, 0);
 	assert_ptr_equal(second, first);
 	assert_int_not_equal(second->id, old);
 	assert_null(flights_find(t, old));
@@ -30,7 +30,7 @@ static void a_slot_is_reused_and_its_old_id_finds_nobody(void **state)
 static void what_is_kept_is_counted(void **state)
 {
 	struct flights *t = flights_new(2);
-	struct flight *a = flights_add(t), *b = flights_add(t);
+	struct flight *a = flights_add(t, 0), *b = flights_add(t, 0);
 
 	(void)state;
 	flight_keep(t, a, bytes_text("token"), bytes_text("operation"));
@@ -45,43 +45,92 @@ static void what_is_kept_is_counted(void **state)
 	flights_free(t);
 }
 
-static void credit_is_what_is_neither_owed_nor_unsent(void **state)
+static void a_full_table_refuses(void **state)
 {
-	struct flights *t = flights_new(1);
-	struct flight *f = flights_add(t);
+	struct flights *t = flights_new(3);
+	struct flight *first = flights_add(t, 2);
 
 	(void)state;
-	assert_int_equal(flight_credit(f, FLIGHT_WINDOW_BYTES, 0), FLIGHT_WINDOW_BYTES);
-	assert_int_equal(flight_credit(f, FLIGHT_WINDOW_BYTES, 0), 0);
-	/* What came waits for the client: there is no room yet. */
-	flight_received(f, FLIGHT_WINDOW_BYTES / 2);
-	assert_int_equal(flight_credit(f, FLIGHT_WINDOW_BYTES, FLIGHT_WINDOW_BYTES / 2), 0);
-	/* A little is not worth a message. */
-	assert_int_equal(flight_credit(f, FLIGHT_WINDOW_BYTES, FLIGHT_WINDOW_BYTES / 4 + 1), 0);
-	assert_int_equal(
-	    flight_credit(f, FLIGHT_WINDOW_BYTES, FLIGHT_WINDOW_BYTES / 4), FLIGHT_WINDOW_BYTES / 4);
+	assert_non_null(first);
+	assert_null(flights_add(t, 2));
+	assert_non_null(flights_add(t, 0));
+	assert_non_null(flights_add(t, 0));
+	assert_null(flights_add(t, 0));
+	flights_remove(t, first);
+	assert_ptr_equal(flights_add(t, 0), first);
 	flights_free(t);
+}
+
+#define WINDOW FLIGHT_WINDOW_BYTES
+
+static void credit_is_what_is_neither_owed_nor_unsent(void **state)
+{
+	struct call_budget b = { .streams = 1 };
+	struct credit c = { 0 };
+
+	(void)state;
+	assert_int_equal(credit_grant(&b, &c, WINDOW, 0), WINDOW);
+	assert_int_equal(credit_grant(&b, &c, WINDOW, 0), 0);
+	/* What came waits for the client: there is no room yet. */
+	credit_spend(&b, &c, WINDOW / 2);
+	assert_int_equal(credit_grant(&b, &c, WINDOW, WINDOW / 2), 0);
+	/* A little is not worth a message. */
+	assert_int_equal(credit_grant(&b, &c, WINDOW, WINDOW / 4 + 1), 0);
+	assert_int_equal(credit_grant(&b, &c, WINDOW, WINDOW / 4), WINDOW / 4);
+	assert_int_equal(credit_reclaim(&b, &c, WINDOW) + credit_reclaim(&b, &c, WINDOW), 0);
 }
 
 /* The consensus worker sends a piece whole, and then counts its credit as negative. It sends nothing more until the
  * HTTP worker has made up for that. */
 static void a_piece_larger_than_its_credit_is_made_up_for(void **state)
 {
-	struct flights *t = flights_new(1);
-	struct flight *f = flights_add(t);
-	int64_t balance = flight_credit(f, FLIGHT_WINDOW_BYTES, 0);
+	struct call_budget b = { .streams = 1 };
+	struct credit c = { 0 };
+	int64_t balance = credit_grant(&b, &c, WINDOW, 0);
 
 	(void)state;
-	flight_received(f, 3 * FLIGHT_WINDOW_BYTES);
-	balance -= 3 * (int64_t)FLIGHT_WINDOW_BYTES;
+	credit_spend(&b, &c, 3 * WINDOW);
+	balance -= 3 * (int64_t)WINDOW;
 	/* The client reads it slowly. */
-	for (size_t unsent = 3 * FLIGHT_WINDOW_BYTES; unsent >= FLIGHT_WINDOW_BYTES; unsent -= 1024) {
-		balance += flight_credit(f, FLIGHT_WINDOW_BYTES, unsent);
+	for (size_t unsent = 3 * WINDOW; unsent >= WINDOW; unsent -= 1024) {
+		balance += credit_grant(&b, &c, WINDOW, unsent);
 		assert_true(balance <= 0);
 	}
-	balance += flight_credit(f, FLIGHT_WINDOW_BYTES, 0);
-	assert_int_equal(balance, FLIGHT_WINDOW_BYTES);
-	flights_free(t);
+	balance += credit_grant(&b, &c, WINDOW, 0);
+	assert_int_equal(balance, WINDOW);
+}
+
+static void a_thousand_streams_share_one_window(void **state)
+{
+	static struct credit all[1000];
+	struct call_budget b = { 0 };
+	int64_t given = 0;
+
+	(void)state;
+	for (size_t i = 0; i < 1000; i++) {
+		b.streams++;
+		given += credit_grant(&b, &all[i], WINDOW, 0);
+	}
+	for (size_t i = 0; i < 1000; i++) {
+		given -= credit_reclaim(&b, &all[i], WINDOW);
+		assert_true(all[i].owed >= (int64_t)WINDOW / 2000);
+	}
+	assert_int_equal(b.promised, given);
+	assert_true(given < (int64_t)WINDOW * 3 / 4);
+
+	/* A busy one borrows what is left. The next gets its share all the same. */
+	credit_spend(&b, &all[7], (size_t)all[7].owed);
+	assert_true(credit_grant(&b, &all[7], WINDOW, 0) > (int64_t)WINDOW / 4);
+	assert_true(b.promised <= (int64_t)WINDOW);
+	credit_spend(&b, &all[8], WINDOW);
+	assert_int_equal(credit_grant(&b, &all[8], WINDOW, WINDOW), 0);
+	credit_grant(&b, &all[8], WINDOW, WINDOW / 2);
+	assert_int_equal(all[8].owed, WINDOW / 2000);
+
+	/* The loan ends when the stream has been quiet from one time to the next. */
+	assert_int_equal(credit_reclaim(&b, &all[7], WINDOW), 0);
+	assert_true(credit_reclaim(&b, &all[7], WINDOW) > 0);
+	assert_int_equal(all[7].owed, WINDOW / 2000);
 }
 
 static void all_in_flight_are_met(void **state)
@@ -92,7 +141,7 @@ static void all_in_flight_are_met(void **state)
 
 	(void)state;
 	for (int i = 0; i < 5; i++)
-		flights_add(t);
+		flights_add(t, 0);
 	while ((f = flights_next(t, &at)) != NULL) {
 		if (met++ % 2 == 0)
 			flights_remove(t, f);
@@ -110,6 +159,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_slot_is_reused_and_its_old_id_finds_nobody),
 		cmocka_unit_test(what_is_kept_is_counted),
+		cmocka_unit_test(a_full_table_refuses),
+		cmocka_unit_test(a_thousand_streams_share_one_window),
 		cmocka_unit_test(credit_is_what_is_neither_owed_nor_unsent),
 		cmocka_unit_test(a_piece_larger_than_its_credit_is_made_up_for),
 		cmocka_unit_test(all_in_flight_are_met),

@@ -20,7 +20,7 @@ static void begin_backup(struct fixture *f, uint64_t id)
 	struct buf encoded = { 0 };
 
 	status_node_put(&encoded, &node);
-	ipc_send_cluster(f->consensus, &(struct ipc_cluster){ node.cluster });
+	ipc_send_cluster(f->consensus, &(struct ipc_cluster){ .cluster = node.cluster });
 	ipc_send_answer(f->consensus,
 	    &(struct ipc_answer){ .id = id, .more = 1, .revision = 7, .result = buf_bytes(&encoded) });
 	buf_free(&encoded);

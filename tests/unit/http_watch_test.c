@@ -110,7 +110,7 @@ static void a_new_consensus_worker_of_another_cluster_ends_it(void **state)
 	struct fixture *f = *state;
 	int fd = open_watch(f, "GET /v1/watch");
 
-	ipc_send_cluster(f->consensus, &(struct ipc_cluster){ 7 });
+	ipc_send_cluster(f->consensus, &(struct ipc_cluster){ .cluster = 7 });
 	give_event(f, 1, true, 0);
 	expect_heard(f, fd, &heard, CHANGE_END, false);
 	kill_consensus(f);

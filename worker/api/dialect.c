@@ -309,10 +309,8 @@ static void take_status(struct answer *a, struct bytes encoded)
 		a->error = ERR_INTERNAL;
 }
 
-void dialect_render(const struct match *m, enum request_kind kind, const struct note *note,
-    const struct ipc_answer *from, const struct about *about, struct response *out)
+struct answer dialect_decode(enum request_kind kind, const struct ipc_answer *from, struct buf *why)
 {
-	struct buf why = { 0 };
 	struct answer a = {
 		.error = from->error < ERR_COUNT ? (enum err)from->error : ERR_INTERNAL,
 		.applied = from->applied == APPLIED_NO ? APPLIED_NO : APPLIED_UNKNOWN,
@@ -321,11 +319,8 @@ void dialect_render(const struct match *m, enum request_kind kind, const struct 
 		.age_ms = from->age_ms,
 		.stale = from->stale != 0,
 		.lag = from->lag,
-		.note = note,
-		.about = about,
 	};
 
-	response_clear(out);
 	if (kind == REQUEST_WATCH)
 		a.result.present = from->floor; /* as in the result of a compacted read */
 	else if (kind == REQUEST_HOT)
@@ -335,14 +330,26 @@ void dialect_render(const struct match *m, enum request_kind kind, const struct 
 	else if (a.error == ERR_OK)
 		take_result(&a, from->result);
 	if (a.error == ERR_TOO_LARGE && a.text.size == 0) {
-		put_excess(&why, &a.result);
-		a.text = buf_bytes(&why);
+		put_excess(why, &a.result);
+		a.text = buf_bytes(why);
 	}
 	if (denial_is(a.error)) {
 		a.needs = a.text;
-		denial_put_sentence(a.error, a.needs, &why);
-		a.text = buf_bytes(&why);
+		denial_put_sentence(a.error, a.needs, why);
+		a.text = buf_bytes(why);
 	}
+	return a;
+}
+
+void dialect_render(const struct match *m, enum request_kind kind, const struct note *note,
+    const struct ipc_answer *from, const struct about *about, struct response *out)
+{
+	struct buf why = { 0 };
+	struct answer a = dialect_decode(kind, from, &why);
+
+	a.note = note;
+	a.about = about;
+	response_clear(out);
 	out->stream = a.error == ERR_OK && from->more != 0;
 	if (a.error == ERR_OK)
 		m->route->render(&a, out);

@@ -5,6 +5,7 @@
 #include "common/status.h"
 #include "worker/api/meaning.h"
 
+struct call_ops;
 struct dialect;
 
 /*
@@ -53,6 +54,7 @@ enum route_flag {
 	ROUTE_TOKEN = 32, /* needs a new token: operation.new_digest and note.new_token */
 	ROUTE_REPORT =
 	    64, /* it reads about the node or all its state, so a condition on one key means nothing */
+	ROUTE_STREAM = 128, /* the call begins with the head of the request, and gets the body as it comes */
 };
 
 struct route {
@@ -69,6 +71,8 @@ struct route {
 	/* Renders an answer with an error. NULL: use the dialect's function. */
 	void (*error)(const struct answer *a, struct response *out);
 	unsigned dialects; /* the route exists if one of these is switched on: enum dialect_bit; 0: always */
+	const struct call_ops *call; /* call.h; NULL: call_single */
+	const void *data; /* for those functions */
 };
 
 struct dialect {
@@ -122,6 +126,9 @@ const char *dialect_name(size_t n);
 /* Refuses a request of dialects that are switched off. Returns ERR_NOT_FOUND, with a sentence that names them. */
 enum err dialect_refuse_silent(struct operation *op, unsigned dialects);
 
+/* Decodes the consensus worker's answer to a request of this kind. Sets neither `note` nor `about`. The result borrows from
+ * `from` and `why`. */
+struct answer dialect_decode(enum request_kind kind, const struct ipc_answer *from, struct buf *why);
 /* Renders the consensus worker's answer to a request of this kind. If only the leader may answer, and it is another
  * node, the response is a 307 in every dialect. */
 void dialect_render(const struct match *m, enum request_kind kind, const struct note *note,

@@ -85,6 +85,9 @@ struct operation {
 	uint32_t wait_ms; /* LOCK, HOT: the time to wait for the lock or to measure, in addition */
 	uint64_t min_revision;
 	bool leader_only; /* a node that does not lead refuses the request, or redirects it */
+	bool
+	    signs_in; /* the call has the token `password` from now on, and the answer names its principal, if that is known */
+	struct bytes password; /* borrowed */
 	struct bytes token; /* borrowed from the request */
 	struct buf txn; /* the `operation` of a request in common/ipc.def */
 	struct parameters parameters;

@@ -49,7 +49,7 @@ struct http_workers {
 	struct http_worker of[HTTP_WORKERS_MAX];
 	struct rates rates;
 	struct measurement measurement;
-	uint64_t cluster; /* as the HTTP workers know it */
+	struct ipc_cluster cluster; /* as the HTTP workers know it */
 	uint32_t visitors; /* connections since the start */
 	bool pausing;
 };
@@ -63,7 +63,7 @@ struct http_workers *http_workers_new(
 	ds->replica = r;
 	ds->drained = drained;
 	ds->arg = arg;
-	ds->cluster = replica_cluster(r);
+	ds->cluster = replica_standing(r);
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
 		ds->of[i].all = ds;
 	return ds;
@@ -243,7 +243,17 @@ static void on_credit(void *arg, const struct ipc_credit *m)
 {
 	struct http_worker *d = arg;
 
-	replica_credit(d->all->replica, d->client, m->id, m->bytes);
+	if (m->back > 0)
+		replica_take_credit(d->all->replica, d->client, m->id, m->back);
+	else
+		replica_credit(d->all->replica, d->client, m->id, m->bytes);
+}
+
+static void on_mark(void *arg, const struct ipc_mark *m)
+{
+	struct http_worker *d = arg;
+
+	replica_mark(d->all->replica, d->client, m->id);
 }
 
 static void on_cancel(void *arg, const struct ipc_cancel *m)
@@ -304,7 +314,7 @@ static void on_here(void *arg, uint64_t generation)
 	d->client = ++d->all->visitors << HTTP_WORKER_BITS | number;
 	d->paused = d->watches_full = d->watches_overdrawn = false;
 	d->answered = d->received = d->unsent = 0;
-	ipc_send_cluster(d->ipc, &(struct ipc_cluster){ d->all->cluster });
+	ipc_send_cluster(d->ipc, &d->all->cluster);
 	if (d->all->measurement.asker != NULL)
 		tell_measuring(d->all);
 	if (d->all->pausing)
@@ -322,6 +332,7 @@ static void on_answers_drained(void *arg)
 static const struct ipc_handlers handlers = {
 	.request = on_worker_request,
 	.credit = on_credit,
+	.mark = on_mark,
 	.cancel = on_cancel,
 	.holds = on_holds,
 	.measure = on_measure,
@@ -336,14 +347,15 @@ static const struct ipc_handlers handlers = {
 
 void http_workers_tell_cluster(struct http_workers *ds)
 {
-	uint64_t cluster = replica_cluster(ds->replica);
+	struct ipc_cluster now = replica_standing(ds->replica), told = ds->cluster;
 
-	if (cluster == ds->cluster)
+	if (now.cluster == told.cluster && now.member == told.member && now.term == told.term &&
+	    now.leaderless == told.leaderless)
 		return;
-	ds->cluster = cluster;
+	ds->cluster = now;
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
 		if (ds->of[i].client != 0)
-			ipc_send_cluster(ds->of[i].ipc, &(struct ipc_cluster){ cluster });
+			ipc_send_cluster(ds->of[i].ipc, &now);
 }
 
 void http_workers_answer(struct http_workers *ds, uint32_t client, const struct ipc_answer *a)

@@ -24,7 +24,7 @@ struct http_workers *http_workers_new(
  * this blocks for some seconds at most. Ends the process if it cannot listen. */
 void http_workers_set(struct http_workers *ds, uint64_t numbers);
 
-/* Tells the HTTP workers if the node's cluster has changed. Call it after each turn of the replica. */
+/* Tells the HTTP workers if replica_standing() has changed. Call it after each turn of the replica. */
 void http_workers_tell_cluster(struct http_workers *ds);
 
 /* Sends an answer of the replica, or drops it if the client has gone. */

@@ -122,7 +122,7 @@ static void end_orphan(struct audit *au, struct audit_entry *e, const struct ipc
 
 static bool may_have_effect(const struct flight *f)
 {
-	return f->audit != NULL && is_always_audited(f->kind) && (f->sent || f->note.orphaned);
+	return f->audit != NULL && is_always_audited(f->kind) && (f->sent || f->orphaned);
 }
 
 static void make_orphan(struct audit *au, struct flight *f, enum err error)
@@ -179,7 +179,7 @@ bool audit_begin(struct audit *au, struct flight *f, struct bytes operation)
 	/* A watch may be ended because its principal is deleted, so it needs the name in advance. */
 	if (au == NULL || (!is_always_audited(f->kind) && f->kind != REQUEST_WATCH))
 		return true;
-	f->audit = new_audit_entry(au, f->exchange, &f->match, f->kind, operation);
+	f->audit = new_audit_entry(au, f->call->exchange, &f->call->call.match, f->kind, operation);
 	f->audit->reserved = au->required;
 	return f->kind == REQUEST_WATCH ||
 	       (!au->exiting && (!au->required || audit_queue_keeps_up(au->queue)));
@@ -203,13 +203,11 @@ void audit_caller(struct audit *au, struct flight *f, const struct ipc_caller *m
 static void audit_flight(struct audit *au, struct flight *f, const struct ipc_answer *a)
 {
 	if (!is_always_audited(f->kind)) {
-		struct bytes kept = buf_bytes(&f->kept);
-
 		if (!audit_is_refusal((enum err)a->error))
 			return;
 		if (f->audit == NULL)
-			f->audit = new_audit_entry(au, f->exchange, &f->match, f->kind,
-			    bytes_of(kept.data + f->token_bytes, kept.size - f->token_bytes));
+			f->audit = new_audit_entry(
+			    au, f->call->exchange, &f->call->call.match, f->kind, flight_operation(f));
 	}
 	if (f->audit != NULL)
 		write_audit_entry(au, f->audit, a);

@@ -1,7 +1,7 @@
 #ifndef WORKER_HTTP_WORKER_AUDIT_H
 #define WORKER_HTTP_WORKER_AUDIT_H
 
-#include "worker/http_worker/flight.h"
+#include "worker/http_worker/calls.h"
 #include "worker/worker.h"
 
 /*

@@ -44,11 +44,11 @@ static void send_client_cost(struct ipc *to, const struct flight *f, uint8_t req
 	const char *port;
 
 	/* A client has many connections, so the port is left out. */
-	source_put(&address, &f->exchange->source);
+	source_put(&address, &f->call->exchange->source);
 	if ((port = strrchr(buf_text(&address), ':')) != NULL)
 		address.size -= strlen(port);
-	ipc_send_cost(to, &(struct ipc_cost){ HOT_ADDRESS, buf_bytes(&address), credential_of(f->exchange),
-			      requests, bytes });
+	ipc_send_cost(to, &(struct ipc_cost){ HOT_ADDRESS, buf_bytes(&address),
+			      credential_of(f->call->exchange), requests, bytes });
 	buf_free(&address);
 }
 
@@ -68,7 +68,7 @@ void costs_of_answer(struct ipc *to, const struct flight *f, size_t result_bytes
 	/* A write has not kept its keys. */
 	if (f->kind != REQUEST_READ || f->kept.size == 0)
 		return;
-	operation = bytes_of(f->kept.data + f->token_bytes, f->kept.size - f->token_bytes);
+	operation = flight_operation(f);
 	txn_walk(operation, send_step_cost, &count);
 	if (count.parts > 0)
 		txn_walk(operation, send_step_cost,

@@ -33,10 +33,9 @@ void flights_free(struct flights *t)
 	if (t == NULL)
 		return;
 	for (size_t i = 0; i < t->touched; i++) {
-		note_fini(&t->slots[i].note);
+		blob_unref(t->slots[i].caller);
 		free(t->slots[i].audit);
 		buf_free(&t->slots[i].kept);
-		buf_free(&t->slots[i].watch.text);
 	}
 	free(t->slots);
 	free(t->vacant);
@@ -48,15 +47,16 @@ static size_t slot_of(uint64_t id)
 	return (uint32_t)id;
 }
 
-struct flight *flights_add(struct flights *t)
+struct flight *flights_add(struct flights *t, size_t spare)
 {
-	size_t slot = t->vacant_count > 0 ? t->vacant[--t->vacant_count] : t->touched++;
-	struct flight *f = &t->slots[slot];
-	struct flight fresh = { .used = true, .kept = f->kept };
+	struct flight *f;
+	size_t slot;
 
-	assert(slot < t->max);
-	fresh.id = ((f->id >> 32) + 1) << 32 | slot;
-	*f = fresh;
+	if (t->count + spare >= t->max)
+		return NULL;
+	slot = t->vacant_count > 0 ? t->vacant[--t->vacant_count] : t->touched++;
+	f = &t->slots[slot];
+	*f = (struct flight){ .id = ((f->id >> 32) + 1) << 32 | slot, .used = true, .kept = f->kept };
 	t->count++;
 	return f;
 }
@@ -72,12 +72,12 @@ void flights_remove(struct flights *t, struct flight *f)
 {
 	assert(f->used);
 	flight_drop_kept(t, f);
-	note_fini(&f->note);
-	buf_free(&f->watch.text);
+	blob_unref(f->caller);
+	f->caller = NULL;
 	free(f->audit);
 	f->audit = NULL;
 	f->used = false;
-	f->exchange = NULL;
+	f->call = NULL;
 	t->vacant[t->vacant_count++] = (uint32_t)slot_of(f->id);
 	t->count--;
 }
@@ -115,25 +115,14 @@ void flight_drop_kept(struct flights *t, struct flight *f)
 {
 	t->kept[total_of_kind(f->kind)] -= f->kept.size;
 	buf_clear(&f->kept);
+	f->token_bytes = 0;
 	if (f->kept.cap > KEPT_CAP)
 		buf_free(&f->kept);
 }
 
-uint32_t flight_credit(struct flight *f, size_t window, size_t unsent)
+struct bytes flight_operation(const struct flight *f)
 {
-	int64_t room = (int64_t)window - (int64_t)unsent - f->stream.owed;
-
-	if (room < (int64_t)window / 4)
-		return 0;
-	f->stream.owed += room;
-	return (uint32_t)room;
-}
-
-void flight_received(struct flight *f, size_t size)
-{
-	/* The consensus worker sends a piece whole, even if it is larger than the credit. It counts the rest as a debt, so
-	 * this side must do so, too: otherwise it would give too little credit, and the stream would stop for good. */
-	f->stream.owed -= (int64_t)size;
+	return bytes_of(f->kept.data + f->token_bytes, f->kept.size - f->token_bytes);
 }
 
 size_t flights_kept(const struct flights *t, enum request_kind kind)

@@ -6,17 +6,18 @@
 
 #include "common/addr.h"
 #include "common/log.h"
+#include "common/random.h"
 #include "config.h"
+#include "worker/http_worker/answers.h"
 #include "worker/http_worker/requests.h"
-#include "worker/http_worker/watching.h"
 #include "worker/tls/handshakes.h"
 
 /* Start, reload and stop of an HTTP worker, and its metrics. */
 
 #define CONNECTIONS_DEFAULT 30000
 
-/* Connections beyond [http] connections_max exist for a moment, until the server has refused them. */
-#define CONNECTIONS_SPARE 256
+/* Each connection can have a flight. This many more are for those that have several. */
+#define FLIGHTS_SHARED 200000
 
 /* Descriptors for listeners, for the worker's own use, and for the connections that the server is refusing. */
 #define DESCRIPTORS_SPARE 256
@@ -63,7 +64,7 @@ static void end_http_turn(void *arg)
 {
 	struct http *h = arg;
 
-	watching_flush(h);
+	calls_flush(h);
 	server_shed(h->server, (size_t)h->worker->conf->http_watch_memory);
 	count_turn(h);
 }
@@ -151,7 +152,7 @@ static void open_server(struct http *h, const struct conf *conf)
 	struct server_options o = options_of(conf);
 
 	o.connections_max = fit_connections(conf);
-	h->flights = flights_new(o.connections_max + CONNECTIONS_SPARE);
+	h->flights = flights_new(o.connections_max + FLIGHTS_SHARED + HTTP_FLIGHTS_SPARE);
 	h->server = server_new(h->worker->loop, &o, &server_handlers, h);
 	server_listen(h->server, h->worker->sockets, h->worker->socket_count, &http_services[LISTENER_HTTP]);
 	take_http_tls(h);
@@ -166,14 +167,15 @@ static void start_http(struct worker *w)
 	enum err e;
 
 	w->role_state = h;
-	h->revision = 1;
 	h->worker = w;
 	take_live_options(h, w->conf);
 	h->operation.limits = &h->limits;
 	h->meter = meter_new(http_services, w->board, w->slot, PACKAGE_VERSION);
 	h->audit = audit_new(w);
-	requests_start(h);
-	if ((e = ipc_dial(&h->ipc, w->loop, path, w->generation, &requests_ipc_handlers, h)) != ERR_OK)
+	h->operation.random = random_secret();
+	calls_init(h);
+	answers_start(h);
+	if ((e = ipc_dial(&h->ipc, w->loop, path, w->generation, &answers_ipc_handlers, h)) != ERR_OK)
 		fatalx(EX_CONFIG, "cannot dial the consensus worker at %s: %s", path, err_text(e));
 	free(path);
 	open_server(h, w->conf);
@@ -213,7 +215,7 @@ static void stop_http(struct worker *w, struct span idle)
 		h->last_moment = loop_timer_new(w->loop, on_last_moment, h);
 	/* Late enough for a request that begins at the very end of the drain period to use its full time. */
 	loop_timer_set(h->last_moment,
-	    instant_add(instant_add(drained, w->conf->limits_request), span_ms(REQUESTS_SLACK_MS)));
+	    instant_add(instant_add(drained, w->conf->limits_request), span_ms(ANSWERS_SLACK_MS)));
 	if (idle.ns == 0)
 		server_stop(h->server);
 	else {
@@ -222,7 +224,7 @@ static void stop_http(struct worker *w, struct span idle)
 		server_drain(h->server);
 	}
 	/* Last, so that their connections are closed, and the clients come back to another worker. */
-	requests_stop(h);
+	answers_stop(h);
 }
 
 static void reload_http(struct worker *w, const struct conf *before)

@@ -12,7 +12,7 @@ void named_cluster_set(struct http *h, uint64_t cluster)
 {
 	struct buf line = { 0 };
 
-	h->cluster = cluster;
+	h->env.node.cluster = cluster;
 	if (cluster != 0) {
 		buf_append_text(&line, "Holdfast-Cluster: ");
 		text_put_hex64(&line, cluster);

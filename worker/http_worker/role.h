@@ -2,7 +2,7 @@
 #define WORKER_HTTP_WORKER_ROLE_H
 
 #include "worker/http_worker/audit.h"
-#include "worker/http_worker/flight.h"
+#include "worker/http_worker/calls.h"
 #include "worker/http_worker/guesses.h"
 #include "worker/http_worker/meter.h"
 #include "worker/worker.h"
@@ -12,16 +12,19 @@
  * translates them with the dialects, and passes them to the consensus worker. Each file calls only those below it:
  *
  *   http_worker.c  start, reload and stop of the worker, and its metrics
- *   requests.c     takes requests, and answers each of them once
- *   streams.c      answers that are streams
- *   watching.c     answers to watches
+ *   requests.c     takes requests, and answers those that need no consensus worker
+ *   answers.c      takes the consensus worker's answers, and stands in for it when it is late or gone
+ *   calls.c        runs the functions of calls, and writes to their clients
+ *   admission.c    starts or refuses flights
+ *   dispatch.c     sends flights and their credit
  *   browsers.c     what web pages may do
  *   named_cluster.c  the cluster that requests and responses name
  *   costs.c        what requests cost, for GET /v1/hot
  *   credential.c   what a client has shown, and new tokens
  *   audit.c        the audit log, with audit_line.c, audit_queue.c and audit_file.c
  *   guesses.c      invalid tokens by address
- *   flight.c       the table of requests in flight
+ *   flight.c       the table of flights
+ *   credit.c       the credit of streams
  *
  * services.c lists which dialects each kind of listener serves.
  */
@@ -29,6 +32,8 @@ struct http {
 	struct worker *worker;
 	struct server *server;
 	struct ipc *ipc;
+	struct calls calls;
+	struct call_env env;
 	struct flights *flights;
 	struct meter *meter;
 	struct audit *audit; /* NULL: off */
@@ -39,17 +44,24 @@ struct http {
 	const char *exposure; /* conf_exposure() */
 	struct operation operation; /* reused for every request, like the response */
 	struct response response;
-	struct buf unwritten; /* the ids of the watches that have got text in this turn */
 	uint64_t received; /* bytes of results from the current consensus worker */
 	struct ipc_holds told; /* the last HOLDS message that was sent */
-	uint64_t revision; /* the highest one that an answer has named */
-	uint64_t cluster; /* of the node, as the consensus worker last said; 0: none */
+	struct instant led_at; /* while the node is leaderless: since when */
 	size_t streams; /* the number of streams that have begun and not ended */
 	size_t watches; /* the same for watches, which do not count as streams */
-	bool stopping;
 	bool measuring; /* the consensus worker wants to know the costs */
 	bool here; /* the consensus worker is connected and takes requests */
 };
+
+/* How often flights and calls are looked after. */
+#define HTTP_SWEEP_MS 100
+/* The flights that watches leave to other requests. */
+#define HTTP_FLIGHTS_SPARE ((size_t)65536)
+
+static inline struct instant http_now(const struct http *h)
+{
+	return loop_now(h->worker->loop);
+}
 
 enum listener_kind {
 	LISTENER_HTTP, /* [http] listen */

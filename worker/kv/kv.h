@@ -69,6 +69,7 @@ enum kv_watch_flag {
 	    1 << 3, /* the stream began under an earlier consensus worker, and `revision` is not 0 */
 	/* The keys are names of locks. A grant or a new value is a put whose `create` is the token. A release is a deletion. */
 	WATCH_LOCKS = 1 << 4,
+	WATCH_AT_COMPACTION = 1 << 5, /* it may get the events of the very revision of the last compaction */
 };
 enum kv_step_flag {
 	KV_KEYS_ONLY = 1 << 0, /* RANGE: leave values out */

@@ -51,10 +51,25 @@ uint64_t replica_cluster(const struct replica *r)
 	return r->identity.phase >= IDENTITY_FORMED ? r->identity.cluster : r->visits;
 }
 
+static bool waits_for_others(const struct replica *r)
+{
+	return r->o.joins || formation_list(r)->count > 1;
+}
+
+struct ipc_cluster replica_standing(const struct replica *r)
+{
+	struct raft_view v = r->raft != NULL ? raft_view(r->raft) : (struct raft_view){ 0 };
+
+	return (struct ipc_cluster){ .cluster = replica_cluster(r),
+		.member = r->identity.incarnation,
+		.term = v.term,
+		.leaderless = r->raft != NULL ? v.leader == 0 : waits_for_others(r) };
+}
+
 /* A node that waits for others may be about to return to the very cluster that the request names. */
 static void refuse_for_cluster(struct replica *r, uint32_t client, const struct ipc_request *q)
 {
-	bool waits = replica_cluster(r) == 0 && (r->o.joins || formation_list(r)->count > 1);
+	bool waits = replica_cluster(r) == 0 && waits_for_others(r);
 	char own[64] = "has no cluster yet", why[192];
 
 	if (replica_cluster(r) != 0)
@@ -120,6 +135,16 @@ const struct kv_principal *replica_identify(const struct replica *r, struct byte
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes)
 {
 	answer_streams_credit(r, client, id, bytes);
+}
+
+void replica_take_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes)
+{
+	watches_take_credit(r, client, id, bytes);
+}
+
+void replica_mark(struct replica *r, uint32_t client, uint64_t id)
+{
+	watches_mark(r, client, id);
 }
 
 void replica_suspend_watches(struct replica *r)

@@ -37,6 +37,10 @@ const struct kv_principal *replica_identify(const struct replica *r, struct byte
 enum err replica_check_admin(struct replica *r, struct bytes credential);
 /* The client can take this many more bytes of the stream that answers the request. */
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
+/* The client takes this much of a watch's credit back. */
+void replica_take_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
+/* The client wants a progress mark of a watch (MARK in common/ipc.def). */
+void replica_mark(struct replica *r, uint32_t client, uint64_t id);
 /* Call it before a stop. Tells all watches their positions, and forgets them. Their clients resume them from there with
  * the next consensus worker. */
 void replica_suspend_watches(struct replica *r);
@@ -109,6 +113,8 @@ struct replica_view {
 struct replica_view replica_view(const struct replica *r);
 /* The cluster that this node's answers come from: its own, or the one that it passes requests to; 0: none. */
 uint64_t replica_cluster(const struct replica *r);
+/* The same, with the other facts that HTTP workers put into their answers. */
+struct ipc_cluster replica_standing(const struct replica *r);
 struct raft;
 const struct raft *replica_raft(const struct replica *r); /* NULL while unformed */
 

@@ -33,6 +33,7 @@ void native_txn_error(const struct answer *a, struct response *out);
 enum err native_parse_watch(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_watch(const struct answer *a, struct response *out);
 void native_watch_error(const struct answer *a, struct response *out);
+extern const struct call_ops native_watch_call; /* watch_call.c */
 
 /* lease.c */
 enum err native_parse_grant(const struct request *q, struct bytes rest, struct operation *op);

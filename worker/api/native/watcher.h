@@ -2,6 +2,7 @@
 #define WORKER_API_NATIVE_WATCHER_H
 
 #include "common/buf.h"
+#include "common/clock.h"
 #include "common/err.h"
 
 /*
@@ -29,6 +30,7 @@ struct watcher {
 	uint64_t revision; /* with `part` the position, as in kv_watch */
 	uint32_t part;
 	uint32_t marks; /* since the last event */
+	struct instant poll_until; /* POLL, once it has started */
 	uint64_t poll_revision; /* POLL: the body has begun, and ends with this revision; else 0 */
 };
 

@@ -34,7 +34,7 @@ bool watch_is_valid(struct bytes encoded)
 	struct kv_watch w;
 
 	kv_watch_get(&r, &w);
-	if (!reader_done(&r) || w.flags >= 2 * WATCH_LOCKS)
+	if (!reader_done(&r) || w.flags >= 2 * WATCH_AT_COMPACTION)
 		return false;
 	if (w.revision == 0 && (w.part != 0 || (w.flags & WATCH_RESUMED) != 0))
 		return false;
@@ -274,6 +274,9 @@ enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_
 	kv_watch_get(&r, &watch);
 	if (watch.revision == 0)
 		watch.revision = newest;
+	/* A compaction leaves the changes of its own revision in the window. */
+	if ((watch.flags & WATCH_AT_COMPACTION) != 0 && window_extent(v->window).base < floor)
+		floor--;
 	if (watch.revision < floor)
 		return ERR_COMPACTED;
 	undos_most = v->undos + (bytes == 0 ? 0 : COMPARISONS_MAX / watch_count_ranges(&watch));

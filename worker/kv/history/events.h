@@ -41,7 +41,7 @@ void piece_end(struct event_piece *p, uint64_t revision);
 
 /* Appends the next piece of an encoded watch, from the window of a view of the present. The piece also ends after a few
  * thousand changes that the watch does not want. ERR_COMPACTED: the position is
- * below the floor. Other errors are the table's. */
+ * below the floor, but see WATCH_AT_COMPACTION. Other errors are the table's. */
 enum err events_read(struct view *v, uint64_t floor, struct bytes watch, size_t bytes, struct buf *out);
 
 #endif

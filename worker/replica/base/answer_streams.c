@@ -18,7 +18,7 @@ void answer_streams_fini(struct replica *r)
 	free(r->answer_streams);
 }
 
-static struct answer_stream *find_stream(const struct replica *r, uint32_t client, uint64_t id)
+struct answer_stream *answer_streams_find(const struct replica *r, uint32_t client, uint64_t id)
 {
 	uint64_t key[2] = { client, id };
 	struct answer_stream *s;
@@ -72,8 +72,13 @@ void answer_stream_begin_with(struct replica *r, struct answer_stream *s, struct
 
 void answer_stream_send(struct replica *r, struct answer_stream *s, struct bytes piece, bool last)
 {
-	struct ipc_answer a = { .id = s->key[1], .more = !last, .revision = s->revision, .result = piece };
+	struct ipc_answer a = { .id = s->key[1],
+		.more = !last,
+		.revision = s->revision,
+		.requested = s->requested,
+		.result = piece };
 
+	s->requested = false;
 	s->credit -= (int64_t)piece.size;
 	s->busy = false;
 	if (last)
@@ -109,7 +114,7 @@ static void cancel_stream_of_client(struct replica *r, struct answer_stream *s)
 
 void answer_streams_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes)
 {
-	struct answer_stream *s = find_stream(r, client, id);
+	struct answer_stream *s = answer_streams_find(r, client, id);
 
 	if (s == NULL)
 		return;
@@ -119,7 +124,7 @@ void answer_streams_credit(struct replica *r, uint32_t client, uint64_t id, uint
 
 void answer_streams_cancel(struct replica *r, uint32_t client, uint64_t id)
 {
-	struct answer_stream *s = find_stream(r, client, id);
+	struct answer_stream *s = answer_streams_find(r, client, id);
 
 	if (s != NULL)
 		cancel_stream_of_client(r, s);

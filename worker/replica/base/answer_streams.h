@@ -31,6 +31,7 @@ struct answer_stream {
 	uint64_t revision; /* sent with each answer */
 	uint64_t floor; /* sent with an error */
 	int64_t credit; /* in bytes; negative after a piece that was larger than the credit */
+	bool requested; /* sent with the next piece only */
 	bool begun; /* the first answer was sent */
 	bool busy; /* feed() was called, and its piece has not been sent yet */
 	UT_hash_handle by_key;
@@ -54,6 +55,8 @@ void answer_stream_end(struct replica *r, struct answer_stream *s, struct ipc_an
 /* Closes the stream with an error, which tells the client that the answer is incomplete. */
 void answer_stream_break(struct replica *r, struct answer_stream *s, enum err e, const char *why);
 
+/* Returns NULL if there is no such stream, or if it has ended. */
+struct answer_stream *answer_streams_find(const struct replica *r, uint32_t client, uint64_t id);
 /* For messages from clients. A message for a stream that has already ended is ignored. */
 void answer_streams_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
 void answer_streams_cancel(struct replica *r, uint32_t client, uint64_t id);

@@ -13,7 +13,8 @@
  *
  * - The first has no events, and names the position at which the stream begins. It comes after a read of the request's
  *   level, or at once with WATCH_RESUMED.
- * - A later one without events is a progress mark. Its `part` is 0.
+ * - A later one without events is a progress mark. Its `part` is 0. One that is `requested` is not below the revision that this
+ *   node had when it got the MARK.
  *
  * Only an error ends the stream. ERR_COMPACTED has a `floor`, and means that the client must read its keys again. After any
  * other error the client can resume from its position, on any node.
@@ -23,6 +24,9 @@ void watches_fini(struct replica *r);
 
 /* Takes a request, which is answered in later turns. Copies. ERR_BAD_REQUEST: it is malformed. */
 enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_request *q);
+/* For MARK and CREDIT (common/ipc.def). A message for a watch that has ended is ignored. */
+void watches_mark(struct replica *r, uint32_t client, uint64_t id);
+void watches_take_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
 size_t watches_count(const struct replica *r);
 /* Does one of them want replaced records? */
 bool watches_want_previous(const struct replica *r);

@@ -1,0 +1,102 @@
+#ifndef WORKER_API_CALL_H
+#define WORKER_API_CALL_H
+
+#include "common/clock.h"
+#include "worker/api/dialect.h"
+
+/*
+ * A call is one exchange with a client, and the requests to the consensus worker that it takes: its *flights*. A put has one
+ * flight, a list in pages has one after the other, and a stream of watches has many at a time (docs/decisions/0050).
+ *
+ * The route supplies the functions of a call (struct call_ops). They do no I/O. They start flights through the environment, append
+ * the body to `out`, and set `state`. The HTTP worker acts on that when the function has returned, so none is ever entered twice.
+ */
+struct call;
+
+enum call_state {
+	CALL_OPEN,
+	CALL_BEGUN, /* env->response is the head, and the body follows. The call is open again afterwards */
+	CALL_ANSWERED, /* env->response is the whole answer */
+	CALL_FINISHED, /* `out` has the rest of the body */
+	CALL_BROKEN, /* the body is incomplete, and the client must notice that */
+};
+
+/* What the HTTP worker knows about its node. */
+struct call_node {
+	uint64_t cluster, member, term; /* as in struct ipc_cluster */
+	uint64_t revision; /* the highest one that an answer has named */
+	bool leaderless;
+	bool cut_off; /* leaderless for longer than an election takes */
+	bool stopping; /* this HTTP worker */
+};
+
+/* One answer of a flight. Borrowed. */
+struct call_answer {
+	void *tag; /* as given to ask() */
+	enum request_kind kind;
+	const struct ipc_answer *from; /* made by the HTTP worker if it refuses the flight or gives it up */
+};
+
+/* What all calls of a worker share. Tests make their own. */
+struct call_env {
+	struct call_node node;
+	/* Both are reused by the next call, so fill them and use them within one function. */
+	struct operation *operation;
+	struct response *response;
+	size_t held; /* the bytes that all calls hold back or have not written yet */
+
+	/* Starts a flight for env->operation, and returns its id. Every flight gets an answer, also one that is refused. It is over
+	 * with an error, or with an answer without `more`. A watch goes on when the consensus worker is replaced. */
+	uint64_t (*ask)(struct call *c, void *tag);
+	/* Ends a flight that has had an answer and is not over. It gets no further one. */
+	void (*cancel)(struct call *c, uint64_t flight);
+	/* Asks such a flight, a watch, for a progress mark (MARK in common/ipc.def). */
+	void (*mark)(struct call *c, uint64_t flight);
+	struct instant (*now)(const struct call *c);
+	struct about (*about)(const struct call *c);
+};
+
+struct call {
+	struct call_env *env;
+	struct match match; /* `rest` is valid only in begin() */
+	struct note note; /* of the route's parse function, if it has one */
+	bool head_only; /* the method is HEAD */
+	bool secure; /* the client has come by TLS */
+	bool begun; /* the client has got the head of the response */
+	size_t
+	    unsent; /* bytes that were written, and that the client has not taken; only for an endless call */
+
+	/* The route sets these: */
+	enum call_state state;
+	struct buf out; /* the next bytes of the body */
+	bool endless; /* as in struct exchange */
+	size_t held; /* bytes of answers that it collects elsewhere */
+	int status; /* for the metrics, in place of the response's; 0: none */
+	void *data;
+};
+
+/* Only begin() and answer() are required. They are called while the state is CALL_OPEN, except for head() and end(). */
+struct call_ops {
+	/* If the route has a parse function, its result is in env->operation. */
+	void (*begin)(struct call *c, const struct request *q);
+	/* ROUTE_STREAM: the next bytes of the request's body. */
+	void (*input)(struct call *c, struct bytes more, bool last);
+	void (*answer)(struct call *c, const struct call_answer *a);
+	/* The client has taken some of the body. */
+	void (*flows)(struct call *c);
+	/* Called about ten times a second. */
+	void (*tick)(struct call *c);
+	/* The worker begins to stop. A call that could last for ever must end soon. */
+	void (*stop)(struct call *c);
+	/* Renders the head of the response, just before the first bytes of `out` are written or the call is finished. */
+	void (*head)(struct call *c, struct response *out);
+	/* The call is over, for whatever reason, and so are its flights. Frees `data`. */
+	void (*end)(struct call *c);
+};
+
+/* For a route without functions of its own: one flight, whose answer the route renders. The pieces of a stream are passed on. */
+extern const struct call_ops call_single;
+/* Makes the route's rendering of an answer the whole answer of the call, or its head if more answers follow. */
+void call_render(struct call *c, const struct call_answer *a);
+
+#endif

@@ -1,0 +1,256 @@
+#include "worker/http_worker/answers.h"
+
+#include "common/log.h"
+#include "worker/http_worker/admission.h"
+#include "worker/http_worker/costs.h"
+#include "worker/http_worker/credential.h"
+#include "worker/http_worker/dispatch.h"
+#include "worker/http_worker/named_cluster.h"
+
+/* A node without a leader is cut off after this many election timeouts. */
+#define CUT_OFF_ELECTIONS 4
+
+/* `text` explains the error in more detail than err_text(), or is empty. */
+static void fail_flight(struct http *h, struct flight *f, enum err e, enum applied applied, const char *text)
+{
+	struct ipc_answer a = dispatch_error(h, e, applied, text);
+
+	audit_error(h->audit, f, e, applied);
+	calls_answer(h, f, &a);
+}
+
+/* --- messages --- */
+
+/* Counts an invalid token. Returns true if its answer has to wait. */
+static bool delay_guess(struct http *h, struct flight *f, const struct ipc_answer *a)
+{
+	struct span delay;
+
+	if (a->error != ERR_UNAUTHENTICATED || a->text.size > 0 || f->stream.begun)
+		return false;
+	metric_add(h->worker->metrics->invalid_tokens_total, 1);
+	if ((delay = guesses_fail(&h->guesses, &f->call->exchange->source, http_now(h))).ns == 0)
+		return false;
+	flight_drop_kept(h->flights, f);
+	f->sent = false;
+	f->delayed = true;
+	f->until = instant_add(http_now(h), delay);
+	/* The delay must not count as a slow request. */
+	f->call->begun = instant_add(f->call->begun, delay);
+	return true;
+}
+
+static void on_cluster(void *arg, const struct ipc_cluster *m)
+{
+	struct http *h = arg;
+	struct call_node *node = &h->env.node;
+
+	if (!node->leaderless)
+		h->led_at = http_now(h);
+	node->member = m->member;
+	node->term = m->term;
+	node->leaderless = m->leaderless != 0;
+	node->cut_off &= node->leaderless;
+	named_cluster_set(h, m->cluster);
+}
+
+static void on_caller(void *arg, const struct ipc_caller *m)
+{
+	struct http *h = arg;
+	struct flight *f = flights_find(h->flights, m->id);
+
+	audit_caller(h->audit, f, m);
+	if (f != NULL && f->signs_in) {
+		blob_unref(f->caller);
+		f->caller = blob_new(m->name);
+	}
+}
+
+static void on_measuring(void *arg, const struct ipc_measuring *m)
+{
+	struct http *h = arg;
+
+	h->measuring = m->on != 0;
+}
+
+static void on_measured(void *arg, const struct ipc_measured *m)
+{
+	struct http *h = arg;
+	struct flight *f = flights_find(h->flights, m->id);
+
+	if (f != NULL)
+		calls_answer(
+		    h, f, &(struct ipc_answer){ .revision = h->env.node.revision, .result = m->report });
+}
+
+static void answer_sign_in(struct http *h, struct flight *f, struct ipc_answer a)
+{
+	struct blob *caller = f->caller;
+
+	f->caller = NULL; /* the flight ends before the route sees the name */
+	a.principal = blob_bytes(caller);
+	calls_answer(h, f, &a);
+	blob_unref(caller);
+}
+
+static void on_answer(void *arg, const struct ipc_answer *a)
+{
+	struct http *h = arg;
+	struct flight *f = flights_find(h->flights, a->id);
+
+	/* Late answers count too: the consensus worker has charged them. */
+	h->received += a->result.size;
+	audit_answer(h->audit, f, a);
+	if (f == NULL)
+		return;
+	if (h->measuring)
+		costs_of_answer(h->ipc, f, a->result.size);
+	if (a->revision > h->env.node.revision)
+		h->env.node.revision = a->revision;
+	if (delay_guess(h, f, a))
+		return;
+	if (f->watch.suspended && a->error == ERR_OK)
+		dispatch_resume(f); /* the answer only repeats the position */
+	else if (f->kind == REQUEST_HOT && a->error == ERR_OK)
+		ipc_send_measure(h->ipc,
+		    &(struct ipc_measure){ f->id, f->wait_ms / 1000, credential_of(f->call->exchange) });
+	else if (f->signs_in)
+		answer_sign_in(h, f, *a);
+	else
+		calls_answer(h, f, a);
+}
+
+/* --- the connection --- */
+
+static void on_consensus_here(void *arg, uint64_t generation)
+{
+	struct http *h = arg;
+	struct flight *f;
+	size_t at = 0;
+
+	log_info("the consensus worker is there generation=%llu waiting=%zu", (unsigned long long)generation,
+	    flights_count(h->flights));
+	h->here = true;
+	h->measuring = false;
+	/* A new consensus worker counts what it sends from zero. */
+	h->received = 0;
+	h->told = (struct ipc_holds){ 0 };
+	while ((f = flights_next(h->flights, &at)) != NULL)
+		if (!f->sent && !f->delayed)
+			dispatch_kept(f);
+}
+
+static void on_consensus_gone(void *arg)
+{
+	struct http *h = arg;
+	struct flight *f;
+	size_t at = 0, lost = 0;
+
+	/* Set this first: answering a client may begin its next request, which must wait for the successor. */
+	h->here = false;
+	while ((f = flights_next(h->flights, &at)) != NULL) {
+		if (f->stream.begun && f->kind == REQUEST_WATCH) {
+			dispatch_suspend(f);
+		} else if (f->stream.begun) {
+			fail_flight(h, f, ERR_RESTARTED, APPLIED_NO, "the consensus worker is gone");
+		} else if (f->sent && dispatch_is_once(f)) {
+			fail_flight(h, f, ERR_RESTARTED, APPLIED_UNKNOWN, "");
+			lost++;
+		} else {
+			f->orphaned |= f->sent;
+			f->sent = false;
+		}
+	}
+	audit_give_up(h->audit);
+	log_warnx("the consensus worker is gone unknown=%zu waiting=%zu", lost, flights_count(h->flights));
+	/* The messages that the server was paused for were dropped with the connection. */
+	server_pause(h->server, false);
+}
+
+/* The consensus worker is about to stop. It still answers the requests that it has. New ones wait for its successor. */
+static void on_pause(void *arg, const struct ipc_pause *m)
+{
+	struct http *h = arg;
+
+	(void)m;
+	h->here = false;
+	ipc_send_paused(h->ipc, &(struct ipc_paused){});
+}
+
+static void on_requests_drained(void *arg)
+{
+	struct http *h = arg;
+
+	server_pause(h->server, false);
+}
+
+const struct ipc_handlers answers_ipc_handlers = {
+	.answer = on_answer,
+	.caller = on_caller,
+	.cluster = on_cluster,
+	.measuring = on_measuring,
+	.measured = on_measured,
+	.pause = on_pause,
+	.here = on_consensus_here,
+	.gone = on_consensus_gone,
+	.drained = on_requests_drained,
+};
+
+/* --- time --- */
+
+static void expire_flight(struct http *h, struct flight *f)
+{
+	dispatch_withdraw(f);
+	if (f->delayed)
+		calls_answer(h, f,
+		    &(struct ipc_answer){ .error = ERR_UNAUTHENTICATED, .revision = h->env.node.revision });
+	else if (f->watch.suspended || !f->sent)
+		fail_flight(h, f, ERR_STARTING, APPLIED_NO, "");
+	else if (f->stream.begun)
+		fail_flight(h, f, ERR_TIMEOUT, APPLIED_NO, "the next piece did not come in time");
+	else
+		fail_flight(h, f, ERR_TIMEOUT, APPLIED_UNKNOWN, "");
+}
+
+static void sweep_flights(void *arg)
+{
+	struct http *h = arg;
+	struct span patience = span_times(h->worker->conf->raft_election, CUT_OFF_ELECTIONS);
+	struct flight *f;
+	size_t at = 0;
+
+	while ((f = flights_next(h->flights, &at)) != NULL) {
+		struct span slack = span_ms(f->sent && !f->watch.suspended ? ANSWERS_SLACK_MS : 0);
+
+		if (f->stream.begun && f->kind == REQUEST_WATCH && !f->watch.suspended)
+			dispatch_reclaim(f);
+		else if (instant_passed(instant_add(f->until, slack), http_now(h)))
+			expire_flight(h, f);
+	}
+	h->env.node.cut_off =
+	    h->env.node.leaderless && instant_passed(instant_add(h->led_at, patience), http_now(h));
+	calls_tick(h);
+	if (!TAILQ_EMPTY(&h->calls.all))
+		loop_timer_set(h->sweep, instant_add(http_now(h), span_ms(HTTP_SWEEP_MS)));
+}
+
+void answers_start(struct http *h)
+{
+	h->sweep = loop_timer_new(h->worker->loop, sweep_flights, h);
+}
+
+void answers_stop(struct http *h)
+{
+	struct flight *f;
+	size_t at = 0;
+
+	h->env.node.stopping = true;
+	calls_stop(h);
+	while ((f = flights_next(h->flights, &at)) != NULL) {
+		if (f->wait_ms == 0)
+			continue;
+		dispatch_withdraw(f);
+		fail_flight(
+		    h, f, ERR_RESTARTED, f->sent ? APPLIED_UNKNOWN : APPLIED_NO, admission_dismissal(f));
+	}
+}

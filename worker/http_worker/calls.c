@@ -1,0 +1,360 @@
+#include "worker/http_worker/calls.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "config.h"
+#include "worker/http_worker/admission.h"
+#include "worker/http_worker/dispatch.h"
+
+/* This much of an endless body is worth a write of its own. */
+#define COLLECTED_BYTES_MAX ((size_t)32 * 1024)
+/* A larger body leaves in pieces of this size, so that the server does not copy all of it. */
+#define PIECE_BYTES ((size_t)4 * 1024 * 1024)
+
+struct about calls_about(const struct http *h, const struct service *service)
+{
+	return (struct about){
+		.version = PACKAGE_VERSION,
+		.build = "a C compiler of version " __VERSION__,
+		.uptime_ms = (uint64_t)span_to_ms(instant_between(h->worker->started, http_now(h))),
+		.board = h->worker->board,
+		.words = meter_words(h->meter),
+		.dialects = service->dialects,
+		.spoken = h->operation.spoken,
+		.exposure = h->exposure,
+		.conf_report = &h->worker->conf_report,
+		.log_tail = h->worker->log_tail,
+		.audit_stuck = audit_is_stuck(h->audit),
+	};
+}
+
+/* --- the end of a call --- */
+
+static void count_held(struct served_call *s, size_t bytes)
+{
+	s->http->env.held += bytes - s->counted;
+	s->counted = bytes;
+}
+
+static void set_unwritten(struct served_call *s, bool unwritten)
+{
+	if (unwritten && !s->unwritten)
+		TAILQ_INSERT_TAIL(&s->http->calls.unwritten, s, in_unwritten);
+	else if (!unwritten && s->unwritten)
+		TAILQ_REMOVE(&s->http->calls.unwritten, s, in_unwritten);
+	s->unwritten = unwritten;
+}
+
+/* Call it before ending the exchange, which may begin the connection's next request. Returns the exchange. */
+static struct exchange *close_call(struct served_call *s)
+{
+	struct calls *all = &s->http->calls;
+	struct exchange *x = s->exchange;
+
+	dispatch_abandon(s);
+	if (s->ops->end != NULL)
+		s->ops->end(&s->call);
+	if (all->next == s)
+		all->next = TAILQ_NEXT(s, in_all);
+	TAILQ_REMOVE(&all->all, s, in_all);
+	set_unwritten(s, false);
+	count_held(s, 0);
+	note_fini(&s->call.note);
+	buf_free(&s->call.out);
+	buf_free(&s->refusals);
+	free(s);
+	return x;
+}
+
+/* --- writing --- */
+
+/* Counts the response in h->response. `a` is the answer that has led to it, or NULL. */
+static void count_response(const struct served_call *s, const struct ipc_answer *a)
+{
+	struct http *h = s->http;
+	struct span took = instant_between(s->begun, s->answered);
+	int status = s->call.status != 0 ? s->call.status : h->response.status;
+
+	if (s->waits) {
+		meter_count(h->meter, &s->call.match, status);
+		return;
+	}
+	meter_answered(h->meter, &s->call.match, status, took);
+	if (took.ns >= h->worker->conf->log_slow.ns && !s->call.endless)
+		meter_slow(h->meter, &s->call.match, status, took, a, &s->trace, http_now(h));
+}
+
+/* The next two return false if the client is gone. The call is closed then. */
+
+static bool write_call_head(struct served_call *s, const struct ipc_answer *a)
+{
+	count_response(s, a);
+	s->http->response.stream = s->call.begun = true;
+	if (exchange_begin(s->exchange, &s->http->response))
+		return true;
+	close_call(s);
+	return false;
+}
+
+static bool write_piece(struct served_call *s, size_t size, const struct ipc_answer *a)
+{
+	if (!s->call.begun) {
+		s->ops->head(&s->call, &s->http->response);
+		if (!write_call_head(s, a))
+			return false;
+	}
+	if (exchange_piece(s->exchange, bytes_of(s->call.out.data + s->written, size)))
+		return true;
+	close_call(s);
+	return false;
+}
+
+static void write_collected(struct served_call *s, const struct ipc_answer *a)
+{
+	set_unwritten(s, false);
+	if (!write_piece(s, s->call.out.size, a))
+		return;
+	/* An idle watch holds no buffer. */
+	if (s->call.endless)
+		buf_free(&s->call.out);
+	buf_clear(&s->call.out);
+	count_held(s, s->call.held);
+	dispatch_feed(s);
+}
+
+static void write_whole(struct served_call *s, const struct ipc_answer *a)
+{
+	struct response *r = &s->http->response;
+	struct buf body = s->call.out;
+
+	if (s->call.state == CALL_FINISHED) {
+		s->ops->head(&s->call, r);
+		r->body = buf_bytes(&body);
+	}
+	count_response(s, a);
+	s->call.out = (struct buf){ 0 };
+	exchange_answer(close_call(s), r);
+	buf_free(&body);
+}
+
+/* If the client has no room for all of it, calls_flow() comes back here. */
+static void write_rest(struct served_call *s, const struct ipc_answer *a)
+{
+	const struct call *c = &s->call;
+
+	if (!c->begun && (c->endless || c->out.size <= PIECE_BYTES)) {
+		write_whole(s, a);
+		return;
+	}
+	dispatch_abandon(s);
+	set_unwritten(s, false);
+	while (s->written < c->out.size) {
+		size_t size = c->endless ? c->out.size : MIN(c->out.size - s->written, PIECE_BYTES);
+
+		if (s->written > 0 && exchange_unsent(s->exchange) > SERVER_PIECES_LOW)
+			return;
+		if (!write_piece(s, size, a))
+			return;
+		s->written += size;
+	}
+	exchange_finish(close_call(s));
+}
+
+/* --- after a function of the route --- */
+
+static void deliver_refusals(struct served_call *s)
+{
+	/* The route may start further flights, which may be refused too. */
+	for (size_t at = 0; at < s->refusals.size && s->call.state == CALL_OPEN;
+	     at += sizeof(struct refusal)) {
+		struct refusal r;
+		struct ipc_answer a;
+
+		memcpy(&r, s->refusals.data + at, sizeof(r));
+		a = dispatch_error(s->http, r.error, APPLIED_NO, r.text);
+		a.retry_s = r.retry_s;
+		s->ops->answer(&s->call, &(struct call_answer){ r.tag, r.kind, &a });
+	}
+	buf_clear(&s->refusals);
+}
+
+/* Does what the route has asked for. `a` is the answer that the route has just had, or NULL. */
+static void settle_call(struct served_call *s, const struct ipc_answer *a)
+{
+	struct call *c = &s->call;
+
+	deliver_refusals(s);
+	count_held(s, c->held + c->out.size);
+	s->exchange->endless |= c->endless;
+	switch (c->state) {
+	case CALL_OPEN:
+		if (c->out.size == 0)
+			dispatch_feed(s);
+		else if (c->endless && c->out.size < COLLECTED_BYTES_MAX)
+			set_unwritten(s, true);
+		else
+			write_collected(s, a);
+		break;
+	case CALL_BEGUN:
+		c->state = CALL_OPEN;
+		if (write_call_head(s, a))
+			dispatch_feed(s);
+		break;
+	case CALL_ANSWERED:
+		write_whole(s, a);
+		break;
+	case CALL_FINISHED:
+		write_rest(s, a);
+		break;
+	case CALL_BROKEN:
+		exchange_break(close_call(s));
+		break;
+	}
+}
+
+/* Returns what the route's functions get. */
+static struct call *enter_call(struct served_call *s)
+{
+	if (s->call.endless && s->call.begun)
+		s->call.unsent = exchange_unsent(s->exchange);
+	return &s->call;
+}
+
+/* --- events --- */
+
+void calls_begin(
+    struct http *h, struct exchange *x, const struct match *m, const struct request *q, uint64_t cluster)
+{
+	struct served_call *s = xmalloc(sizeof(*s));
+
+	*s = (struct served_call){
+		.call = { .env = &h->env,
+		    .match = *m,
+		    .note = h->operation.note,
+		    .head_only = q->method == METHOD_HEAD },
+		.http = h,
+		.ops = m->route->call != NULL ? m->route->call : &call_single,
+		.exchange = x,
+		.cluster = cluster,
+		.begun = http_now(h),
+		.answered = http_now(h),
+	};
+	h->operation.note = (struct note){ 0 };
+	trace_read(q, &s->trace);
+	x->tag = (uintptr_t)s;
+	if (TAILQ_EMPTY(&h->calls.all))
+		loop_timer_set(h->sweep, instant_add(s->begun, span_ms(HTTP_SWEEP_MS)));
+	TAILQ_INSERT_TAIL(&h->calls.all, s, in_all);
+	s->ops->begin(&s->call, q);
+	settle_call(s, NULL);
+}
+
+void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
+{
+	struct served_call *s = f->call;
+	struct call_answer told = { f->tag, f->kind, a };
+
+	if (!f->stream.begun)
+		s->answered = http_now(h);
+	s->call.note.orphaned = f->orphaned;
+	dispatch_note_answer(f, a);
+	s->ops->answer(enter_call(s), &told);
+	settle_call(s, a);
+}
+
+static struct served_call *call_of_tag(uint64_t tag)
+{
+	return (struct served_call *)(uintptr_t)tag; /* NOLINT(performance-no-int-to-ptr) */
+}
+
+void calls_flow(uint64_t tag)
+{
+	struct served_call *s = call_of_tag(tag);
+
+	if (s->call.state == CALL_OPEN && s->ops->flows != NULL)
+		s->ops->flows(enter_call(s));
+	settle_call(s, NULL);
+}
+
+void calls_drop(uint64_t tag)
+{
+	close_call(call_of_tag(tag));
+}
+
+void calls_flush(struct http *h)
+{
+	struct served_call *s;
+
+	while ((s = TAILQ_FIRST(&h->calls.unwritten)) != NULL)
+		write_collected(s, NULL);
+}
+
+static void visit_open_calls(struct http *h, void (*visit)(struct served_call *s))
+{
+	for (struct served_call *s = TAILQ_FIRST(&h->calls.all); s != NULL; s = h->calls.next) {
+		h->calls.next = TAILQ_NEXT(s, in_all);
+		if (s->call.state == CALL_OPEN)
+			visit(s);
+	}
+}
+
+static void tick_call(struct served_call *s)
+{
+	if (s->ops->tick == NULL)
+		return;
+	s->ops->tick(enter_call(s));
+	if (s->call.state != CALL_OPEN || s->call.out.size > 0 || s->refusals.size > 0)
+		settle_call(s, NULL);
+}
+
+void calls_tick(struct http *h)
+{
+	visit_open_calls(h, tick_call);
+}
+
+static void stop_call(struct served_call *s)
+{
+	if (s->ops->stop == NULL)
+		return;
+	s->ops->stop(enter_call(s));
+	/* A client that does not read must not hold up the stop. It resumes after the last event that it has got. */
+	if (s->call.state == CALL_FINISHED && s->call.unsent > 0)
+		s->call.state = CALL_BROKEN;
+	settle_call(s, NULL);
+}
+
+void calls_stop(struct http *h)
+{
+	visit_open_calls(h, stop_call);
+}
+
+/* --- the environment --- */
+
+static struct instant now_for_call(const struct call *c)
+{
+	return http_now(((const struct served_call *)c)->http);
+}
+
+static struct about about_for_call(const struct call *c)
+{
+	const struct served_call *s = (const struct served_call *)c;
+
+	return calls_about(s->http, s->exchange->service);
+}
+
+void calls_init(struct http *h)
+{
+	TAILQ_INIT(&h->calls.all);
+	TAILQ_INIT(&h->calls.unwritten);
+	h->env = (struct call_env){
+		.node.revision = 1,
+		.operation = &h->operation,
+		.response = &h->response,
+		.ask = admission_ask,
+		.cancel = dispatch_cancel,
+		.mark = dispatch_mark,
+		.now = now_for_call,
+		.about = about_for_call,
+	};
+}

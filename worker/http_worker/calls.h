@@ -1,0 +1,60 @@
+#ifndef WORKER_HTTP_WORKER_CALLS_H
+#define WORKER_HTTP_WORKER_CALLS_H
+
+#include "worker/api/call.h"
+#include "worker/http/server.h"
+#include "worker/http/trace.h"
+#include "worker/http_worker/flight.h"
+
+/*
+ * Runs the functions of calls (worker/api/call.h), and writes what they leave to the client. The body of an endless call is
+ * collected during a turn and then written at once.
+ *
+ * Writing may begin the next request of a connection, and may end other calls of it. So after any function here, look up
+ * calls and flights again.
+ */
+struct http;
+
+struct served_call {
+	struct call call; /* first, so that the environment finds the rest */
+	struct http *http;
+	const struct call_ops *ops;
+	struct exchange *exchange;
+	struct trace trace;
+	uint64_t cluster; /* the one that the client has named; 0: none */
+	struct instant begun, answered; /* the latter: when a flight last had its first answer */
+	bool waits; /* for a lock or a measurement, so its time says nothing about this node */
+	LIST_HEAD(, flight) flights, listed; /* all, and the streams that may need credit */
+	struct call_budget budget;
+	struct buf refusals; /* struct refusal (admission.h) */
+	size_t written; /* of call.out, while a large body leaves in pieces */
+	size_t counted; /* its part of call_env.held */
+	bool unwritten; /* it is in that list */
+	TAILQ_ENTRY(served_call) in_all, in_unwritten;
+};
+
+struct calls {
+	TAILQ_HEAD(, served_call) all, unwritten;
+	struct served_call *next; /* while all are visited */
+};
+
+void calls_init(struct http *h);
+/* Begins a call. Takes the note of h->operation. */
+void calls_begin(
+    struct http *h, struct exchange *x, const struct match *m, const struct request *q, uint64_t cluster);
+/* Passes an answer to the flight's call. Removes the flight if it is over. */
+void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a);
+
+/* For the handlers of the server. `tag` is that of the exchange. */
+void calls_flow(uint64_t tag);
+void calls_drop(uint64_t tag);
+
+/* Writes what was collected in this turn. */
+void calls_flush(struct http *h);
+void calls_tick(struct http *h);
+void calls_stop(struct http *h);
+
+/* Facts for an answer to a client of this service. */
+struct about calls_about(const struct http *h, const struct service *service);
+
+#endif

@@ -1,0 +1,279 @@
+#include "worker/http_worker/dispatch.h"
+
+#include "common/log.h"
+#include "worker/http_worker/costs.h"
+#include "worker/http_worker/credential.h"
+
+/* While more bytes than this wait to be sent to the consensus worker, the server begins no further requests. */
+#define WAITING_BYTES_MAX ((size_t)8 * 1024 * 1024)
+
+struct ipc_answer dispatch_error(const struct http *h, enum err e, enum applied applied, const char *text)
+{
+	return (struct ipc_answer){ .error = (uint16_t)e,
+		.applied = (uint8_t)applied,
+		.revision = h->env.node.revision,
+		.age_ms = UINT64_MAX,
+		.text = bytes_text(text) };
+}
+
+bool dispatch_is_open_probe(const struct http *h, const struct match *m)
+{
+	return match_has(m, ROUTE_PROBE) && h->worker->conf->http_probes == PROBES_OPEN;
+}
+
+/* --- sending --- */
+
+/* Returns at least 1, because 0 has another meaning in a request. */
+static uint32_t flight_ms_between(struct instant from, struct instant to)
+{
+	int64_t ms = span_to_ms(instant_between(from, to));
+
+	return ms < 1 ? 1 : (uint32_t)ms;
+}
+
+bool dispatch_is_open_to_all(const struct served_call *s)
+{
+	return dispatch_is_open_probe(s->http, &s->call.match) && !s->call.note.verbose;
+}
+
+void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
+{
+	struct http *h = f->call->http;
+	struct instant now = http_now(h), wait_until = instant_add(f->begun, span_ms(f->wait_ms));
+	struct ipc_request q = {
+		.id = f->id,
+		.kind = (uint8_t)f->kind,
+		.level = (uint8_t)f->level,
+		.time_ms = flight_ms_between(instant_passed(wait_until, now) ? now : wait_until, f->until),
+		.wait_ms = f->wait_ms > 0 ? flight_ms_between(now, wait_until) : 0,
+		.min_revision = f->min_revision,
+		.cluster = f->cluster,
+		.leader_only = f->leader_only,
+		.open = dispatch_is_open_to_all(f->call),
+		.foreign_host = f->call->call.note.foreign_host,
+		.credential = credential_of(f->call->exchange),
+		.audited = f->audit != NULL || f->signs_in,
+		.again = f->orphaned || f->stream.begun,
+		.token = token,
+		.operation = operation,
+	};
+
+	ipc_send_request(h->ipc, &q);
+	if (h->measuring)
+		costs_of_request(h->ipc, f, operation);
+	f->sent = true;
+	if (ipc_waiting(h->ipc) > WAITING_BYTES_MAX)
+		server_pause(h->server, true);
+}
+
+bool dispatch_is_once(const struct flight *f)
+{
+	switch (f->kind) {
+	case REQUEST_READ:
+	case REQUEST_STATUS:
+	case REQUEST_PROBE:
+	case REQUEST_INSPECT:
+	case REQUEST_BACKUP:
+	case REQUEST_WATCH:
+	case REQUEST_LOCK: /* the same lease gets the same token or place */
+		return false;
+	case REQUEST_WRITE:
+	case REQUEST_TRANSFER:
+	case REQUEST_CHANGE:
+	case REQUEST_HOT: /* it would take twice its time */
+		break;
+	}
+	return true;
+}
+
+void dispatch_kept(struct flight *f)
+{
+	dispatch_send(f, bytes_of(f->kept.data, f->token_bytes), flight_operation(f));
+	if (dispatch_is_once(f))
+		flight_drop_kept(f->call->http->flights, f);
+}
+
+void dispatch_withdraw(struct flight *f)
+{
+	if (f->sent)
+		ipc_send_cancel(f->call->http->ipc, &(struct ipc_cancel){ .id = f->id });
+}
+
+/* --- streams --- */
+
+static void set_listed(struct flight *f, bool listed)
+{
+	if (listed && !f->stream.listed)
+		LIST_INSERT_HEAD(&f->call->listed, f, stream.in_listed);
+	else if (!listed && f->stream.listed)
+		LIST_REMOVE(f, stream.in_listed);
+	f->stream.listed = listed;
+}
+
+static size_t window_of_stream(const struct flight *f)
+{
+	return f->kind == REQUEST_WATCH ? (size_t)f->call->http->worker->conf->http_watch_buffer
+					: FLIGHT_WINDOW_BYTES;
+}
+
+void dispatch_feed(struct served_call *s)
+{
+	struct http *h = s->http;
+	size_t unsent = LIST_EMPTY(&s->listed) ? 0 : exchange_unsent(s->exchange) + s->call.out.size;
+
+	for (struct flight *f = LIST_FIRST(&s->listed), *next; f != NULL; f = next) {
+		int64_t bytes = credit_grant(&s->budget, &f->stream.credit, window_of_stream(f), unsent);
+		bool has_credit = f->stream.credit.owed > 0;
+
+		next = LIST_NEXT(f, stream.in_listed);
+		if (bytes > 0)
+			ipc_send_credit(
+			    h->ipc, &(struct ipc_credit){ .id = f->id, .bytes = (uint32_t)bytes });
+		/* While the consensus worker has credit, its next piece is due like any answer. Without credit the stream waits
+		 * for the client, and the server decides whether that one is too slow. A watch may be silent for any time. */
+		f->until = has_credit && f->kind != REQUEST_WATCH
+			       ? instant_add(http_now(h), h->worker->conf->limits_request)
+			       : INSTANT_NEVER;
+		if (!has_credit)
+			return; /* the window is full */
+		set_listed(f, s->budget.streams == 1);
+	}
+}
+
+void dispatch_reclaim(struct flight *f)
+{
+	int64_t bytes = credit_reclaim(&f->call->budget, &f->stream.credit, window_of_stream(f));
+
+	if (bytes > 0)
+		ipc_send_credit(
+		    f->call->http->ipc, &(struct ipc_credit){ .id = f->id, .back = (uint32_t)bytes });
+}
+
+void dispatch_mark(struct call *c, uint64_t flight)
+{
+	struct http *h = ((struct served_call *)c)->http;
+	struct flight *f = flights_find(h->flights, flight);
+
+	f->watch.wants_mark = true;
+	if (!f->watch.suspended)
+		ipc_send_mark(h->ipc, &(struct ipc_mark){ flight });
+}
+
+void dispatch_suspend(struct flight *f)
+{
+	struct http *h = f->call->http;
+	struct reader r = reader_of(flight_operation(f));
+	struct buf again = { 0 };
+	struct kv_watch wants;
+
+	if (f->cluster == 0)
+		f->cluster = h->env.node.cluster;
+	kv_watch_get(&r, &wants);
+	wants.revision = f->watch.revision;
+	wants.part = f->watch.part;
+	wants.flags |= WATCH_RESUMED;
+	kv_watch_put(&again, &wants);
+	flight_drop_kept(h->flights, f);
+	flight_keep(h->flights, f, (struct bytes){ 0 }, buf_bytes(&again));
+	buf_free(&again);
+	/* Workers that die one after the other must not keep the client waiting for ever. */
+	if (!f->watch.suspended)
+		f->until = instant_add(http_now(h), h->worker->conf->limits_request);
+	f->watch.suspended = true;
+	f->sent = false;
+	credit_reset(&f->call->budget, &f->stream.credit);
+	set_listed(f, false);
+}
+
+void dispatch_resume(struct flight *f)
+{
+	f->watch.suspended = false;
+	f->until = INSTANT_NEVER;
+	set_listed(f, true);
+	dispatch_feed(f->call);
+	if (f->watch.wants_mark)
+		dispatch_mark(&f->call->call, f->id);
+}
+
+static size_t *count_of_streams(const struct flight *f)
+{
+	return f->kind == REQUEST_WATCH ? &f->call->http->watches : &f->call->http->streams;
+}
+
+static void note_piece(struct flight *f, const struct ipc_answer *a)
+{
+	struct reader r = reader_of(a->result);
+	struct kv_events piece;
+
+	/* The first answer costs no credit. */
+	if (f->stream.begun) {
+		credit_spend(&f->call->budget, &f->stream.credit, a->result.size);
+	} else {
+		f->stream.begun = true;
+		f->until = INSTANT_NEVER;
+		f->call->budget.streams++;
+		++*count_of_streams(f);
+	}
+	set_listed(f, true);
+	if (f->kind == REQUEST_WATCH && kv_events_get(&r, &piece)) {
+		f->watch.revision = piece.revision;
+		f->watch.part = piece.part;
+		f->watch.wants_mark &= a->requested == 0;
+	}
+}
+
+/* --- the end of a flight --- */
+
+static bool is_download(const struct flight *f)
+{
+	return f->stream.begun && f->kind != REQUEST_WATCH && f->call->call.begun;
+}
+
+static void remove_flight(struct flight *f, bool whole)
+{
+	struct http *h = f->call->http;
+
+	if (!whole && is_download(f))
+		metric_add(h->worker->metrics->http_broken_streams_total, 1);
+	if (f->stream.begun) {
+		credit_reset(&f->call->budget, &f->stream.credit);
+		f->call->budget.streams--;
+		--*count_of_streams(f);
+		set_listed(f, false);
+	}
+	LIST_REMOVE(f, in_call);
+	flights_remove(h->flights, f);
+}
+
+void dispatch_note_answer(struct flight *f, const struct ipc_answer *a)
+{
+	if (a->error == ERR_OK && a->more != 0) {
+		note_piece(f, a);
+		return;
+	}
+	if (a->error != ERR_OK && is_download(f)) {
+		struct bytes why = a->text.size > 0 ? a->text : bytes_text(err_text((enum err)a->error));
+
+		log_warnx("an answer was interrupted route=%s: %.*s", f->call->call.match.route->pattern,
+		    (int)why.size, (const char *)why.data);
+	}
+	remove_flight(f, a->error == ERR_OK);
+}
+
+static void abandon_flight(struct flight *f)
+{
+	if (!audit_hung_up(f->call->http->audit, f))
+		dispatch_withdraw(f);
+	remove_flight(f, false);
+}
+
+void dispatch_cancel(struct call *c, uint64_t flight)
+{
+	abandon_flight(flights_find(((struct served_call *)c)->http->flights, flight));
+}
+
+void dispatch_abandon(struct served_call *s)
+{
+	while (!LIST_EMPTY(&s->flights))
+		abandon_flight(LIST_FIRST(&s->flights));
+}
