@@ -43,7 +43,9 @@ struct call_env {
 	/* Both are reused by the next call, so fill them and use them within one function. */
 	struct operation *operation;
 	struct response *response;
-	size_t held; /* the bytes that all calls hold back or have not written yet */
+	size_t held,
+	    held_max; /* the bytes that all calls hold back or have not written yet; the routes keep the limit */
+	uint32_t progress_ms; /* [http] watch_progress */
 
 	/* Starts a flight for env->operation, and returns its id. Every flight gets an answer, also one that is refused. It is over
 	 * with an error, or with an answer without `more`. A watch goes on when the consensus worker is replaced. */
@@ -65,17 +67,19 @@ struct call {
 	bool begun; /* the client has got the head of the response */
 	size_t
 	    unsent; /* bytes that were written, and that the client has not taken; only for an endless call */
+	size_t counted; /* its part of env->held */
 
 	/* The route sets these: */
 	enum call_state state;
 	struct buf out; /* the next bytes of the body */
 	bool endless; /* as in struct exchange */
-	size_t held; /* bytes of answers that it collects elsewhere */
+	bool input_waits; /* it wants no input() for now */
+	size_t held; /* bytes that it collects elsewhere */
 	int status; /* for the metrics, in place of the response's; 0: none */
 	void *data;
 };
 
-/* Only begin() and answer() are required. They are called while the state is CALL_OPEN, except for head() and end(). */
+/* A route may leave out those that it has no use for. The last three are called in any state, the others in CALL_OPEN. */
 struct call_ops {
 	/* If the route has a parse function, its result is in env->operation. */
 	void (*begin)(struct call *c, const struct request *q);
@@ -90,6 +94,8 @@ struct call_ops {
 	void (*stop)(struct call *c);
 	/* Renders the head of the response, just before the first bytes of `out` are written or the call is finished. */
 	void (*head)(struct call *c, struct response *out);
+	/* Appends the trailers of a finished call whose head was sent before. Otherwise head() adds them. */
+	void (*trailers)(struct call *c, struct buf *out);
 	/* The call is over, for whatever reason, and so are its flights. Frees `data`. */
 	void (*end)(struct call *c);
 };

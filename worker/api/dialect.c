@@ -315,6 +315,7 @@ struct answer dialect_decode(enum request_kind kind, const struct ipc_answer *fr
 		.error = from->error < ERR_COUNT ? (enum err)from->error : ERR_INTERNAL,
 		.applied = from->applied == APPLIED_NO ? APPLIED_NO : APPLIED_UNKNOWN,
 		.text = from->text,
+		.principal = from->principal,
 		.revision = from->revision,
 		.age_ms = from->age_ms,
 		.stale = from->stale != 0,

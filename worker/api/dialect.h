@@ -34,6 +34,7 @@ struct answer {
 	enum applied applied; /* of a write that failed */
 	struct bytes text; /* a sentence about the error; empty: use err_text() */
 	struct bytes needs; /* of a denial (denial.h) */
+	struct bytes principal; /* as in struct ipc_answer */
 	uint64_t revision; /* of the node that answered */
 	uint64_t age_ms; /* the age of a stale read; UINT64_MAX: not known */
 	bool stale; /* BACKUP; this and `lag` as in struct ipc_answer */
@@ -82,6 +83,10 @@ struct dialect {
 	void (*error)(const struct answer *a, struct response *out);
 	bool open; /* ignores unknown parameters and bodies, as the original server did */
 	bool follows; /* [http] on_follower applies to its requests */
+	/* A dialect whose routes have calls and no parse functions has this in place of error(). It renders a request that the server
+	 * refuses, and returns the status for the metrics. */
+	int (*refuse)(const struct request *q, enum err e, struct bytes why, struct response *out);
+	size_t body_bytes_max; /* 0: as the options say */
 };
 
 #define DIALECTS_MAX 8
@@ -89,6 +94,7 @@ struct dialect {
 /* The dialects that a listener serves. */
 struct service {
 	const struct dialect *dialects[DIALECTS_MAX + 1]; /* ends with NULL */
+	const struct dialect *grpc; /* for calls of gRPC, which has a route for any path; NULL: none */
 };
 
 /* The route of a request. If there is none, the fields explain why. */
@@ -142,6 +148,7 @@ void dialect_refuse(const struct match *m, const struct note *note, enum err e, 
     struct bytes text, uint64_t revision, struct response *out);
 
 extern const struct dialect native; /* native.c */
+extern const struct dialect etcd; /* etcd.c */
 extern const struct dialect m2; /* m2.c */
 extern const struct dialect shared_key; /* key.c: hraft, raftdb and raft-kv-demo */
 extern const struct dialect raft_kv_example; /* raft_kv_example.c */

@@ -72,6 +72,10 @@ size_t route_body_max(const struct match *m, const struct limits *limits, const 
 {
 	bool value = m->route != NULL && (m->route->flags & ROUTE_VALUE) != 0;
 
+	if (m->dialect->body_bytes_max != 0) {
+		*option = m->dialect->name;
+		return m->dialect->body_bytes_max;
+	}
 	value = value && limits->value_bytes < limits->body_bytes;
 	*option = value ? "[limits] value" : "[http] body_max";
 	return value ? limits->value_bytes : limits->body_bytes;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/memory.h"
 #include "config.h"
 #include "worker/http_worker/admission.h"
 #include "worker/http_worker/dispatch.h"
@@ -11,6 +12,9 @@
 #define COLLECTED_BYTES_MAX ((size_t)32 * 1024)
 /* A larger body leaves in pieces of this size, so that the server does not copy all of it. */
 #define PIECE_BYTES ((size_t)4 * 1024 * 1024)
+
+/* What all calls may collect, unless that is more than a quarter of the memory. */
+#define HELD_BYTES_MAX ((uint64_t)4 << 30)
 
 struct about calls_about(const struct http *h, const struct service *service)
 {
@@ -33,8 +37,8 @@ struct about calls_about(const struct http *h, const struct service *service)
 
 static void count_held(struct served_call *s, size_t bytes)
 {
-	s->http->env.held += bytes - s->counted;
-	s->counted = bytes;
+	s->http->env.held += bytes - s->call.counted;
+	s->call.counted = bytes;
 }
 
 static void set_unwritten(struct served_call *s, bool unwritten)
@@ -138,6 +142,16 @@ static void write_whole(struct served_call *s, const struct ipc_answer *a)
 	buf_free(&body);
 }
 
+static void write_end(struct served_call *s)
+{
+	struct response *r = &s->http->response;
+
+	response_clear(r);
+	if (s->ops->trailers != NULL)
+		s->ops->trailers(&s->call, &r->trailers);
+	exchange_finish_with(close_call(s), buf_bytes(&r->trailers));
+}
+
 /* If the client has no room for all of it, calls_flow() comes back here. */
 static void write_rest(struct served_call *s, const struct ipc_answer *a)
 {
@@ -158,7 +172,7 @@ static void write_rest(struct served_call *s, const struct ipc_answer *a)
 			return;
 		s->written += size;
 	}
-	exchange_finish(close_call(s));
+	write_end(s);
 }
 
 /* --- after a function of the route --- */
@@ -187,6 +201,9 @@ static void settle_call(struct served_call *s, const struct ipc_answer *a)
 	deliver_refusals(s);
 	count_held(s, c->held + c->out.size);
 	s->exchange->endless |= c->endless;
+	if (s->input_held != c->input_waits)
+		exchange_hold(s->exchange, c->input_waits);
+	s->input_held = c->input_waits;
 	switch (c->state) {
 	case CALL_OPEN:
 		if (c->out.size == 0)
@@ -232,7 +249,8 @@ void calls_begin(
 		.call = { .env = &h->env,
 		    .match = *m,
 		    .note = h->operation.note,
-		    .head_only = q->method == METHOD_HEAD },
+		    .head_only = q->method == METHOD_HEAD,
+		    .secure = x->tls },
 		.http = h,
 		.ops = m->route->call != NULL ? m->route->call : &call_single,
 		.exchange = x,
@@ -266,6 +284,16 @@ void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 static struct served_call *call_of_tag(uint64_t tag)
 {
 	return (struct served_call *)(uintptr_t)tag; /* NOLINT(performance-no-int-to-ptr) */
+}
+
+void calls_input(uint64_t tag, struct bytes more, bool last)
+{
+	struct served_call *s = call_of_tag(tag);
+
+	if (s->call.state != CALL_OPEN)
+		return;
+	s->ops->input(enter_call(s), more, last);
+	settle_call(s, NULL);
 }
 
 void calls_flow(uint64_t tag)
@@ -351,6 +379,7 @@ void calls_init(struct http *h)
 		.node.revision = 1,
 		.operation = &h->operation,
 		.response = &h->response,
+		.held_max = MIN(HELD_BYTES_MAX, memory_bytes() / 4),
 		.ask = admission_ask,
 		.cancel = dispatch_cancel,
 		.mark = dispatch_mark,

@@ -28,7 +28,7 @@ struct served_call {
 	struct call_budget budget;
 	struct buf refusals; /* struct refusal (admission.h) */
 	size_t written; /* of call.out, while a large body leaves in pieces */
-	size_t counted; /* its part of call_env.held */
+	bool input_held; /* as the exchange knows it */
 	bool unwritten; /* it is in that list */
 	TAILQ_ENTRY(served_call) in_all, in_unwritten;
 };
@@ -46,6 +46,7 @@ void calls_begin(
 void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a);
 
 /* For the handlers of the server. `tag` is that of the exchange. */
+void calls_input(uint64_t tag, struct bytes more, bool last);
 void calls_flow(uint64_t tag);
 void calls_drop(uint64_t tag);
 

@@ -82,6 +82,8 @@ static const struct server_handlers server_handlers = {
 	.body_max = request_body_max,
 	.passes = request_passes,
 	.request = request_begin,
+	.streams = request_streams,
+	.body = request_body,
 	.gone = request_gone,
 	.flows = request_flows,
 	.refuse = request_refuse,
@@ -137,6 +139,7 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->operation.scheme = endpoint_scheme(&advertised);
 	h->guesses.failures_max = conf->limits_address_failures;
 	h->guesses.ban = conf->limits_address_ban;
+	h->env.progress_ms = (uint32_t)span_to_ms(conf->http_watch_progress);
 	h->exposure = conf_exposure(conf);
 }
 
@@ -168,12 +171,12 @@ static void start_http(struct worker *w)
 
 	w->role_state = h;
 	h->worker = w;
+	calls_init(h);
 	take_live_options(h, w->conf);
 	h->operation.limits = &h->limits;
 	h->meter = meter_new(http_services, w->board, w->slot, PACKAGE_VERSION);
 	h->audit = audit_new(w);
 	h->operation.random = random_secret();
-	calls_init(h);
 	answers_start(h);
 	if ((e = ipc_dial(&h->ipc, w->loop, path, w->generation, &answers_ipc_handlers, h)) != ERR_OK)
 		fatalx(EX_CONFIG, "cannot dial the consensus worker at %s: %s", path, err_text(e));

@@ -87,9 +87,12 @@ static struct route_rows number_routes(const struct service *services)
 {
 	struct route_rows rows = { .count = 1 };
 
-	for (; services->dialects[0] != NULL; services++)
+	for (; services->dialects[0] != NULL; services++) {
 		for (const struct dialect *const *d = services->dialects; *d != NULL; d++)
 			add_dialect(&rows, *d);
+		if (services->grpc != NULL)
+			add_dialect(&rows, services->grpc);
+	}
 	return rows;
 }
 

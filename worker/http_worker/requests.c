@@ -6,8 +6,22 @@
 #include "worker/http_worker/named_cluster.h"
 #include "worker/tls/access_token.h"
 
+static bool is_grpc(const struct exchange *x, const struct request *q)
+{
+	const struct bytes *type = x->version == HTTP_2 ? request_header(q, "content-type") : NULL;
+	const struct bytes grpc = bytes_text("application/grpc");
+
+	return type != NULL && x->service->grpc != NULL && bytes_begins(*type, grpc) &&
+	       (type->size == grpc.size || type->data[grpc.size] == '+' || type->data[grpc.size] == ';');
+}
+
+/* The content type decides, because some routes of the other dialects match any path. */
 static struct match find_route(const struct http *h, const struct exchange *x, const struct request *q)
 {
+	const struct dialect *const grpc[] = { x->service->grpc, NULL };
+
+	if (is_grpc(x, q))
+		return route_find(grpc, h->operation.spoken, q->method, q->path);
 	return route_find(x->service->dialects, h->operation.spoken, q->method, q->path);
 }
 
@@ -43,6 +57,16 @@ bool request_passes(void *arg, const struct exchange *x, const struct request *q
 	return is_local(h, &m);
 }
 
+bool request_streams(void *arg, const struct exchange *x, const struct request *q)
+{
+	struct match m;
+
+	if (!is_grpc(x, q))
+		return false;
+	m = find_route(arg, x, q);
+	return match_has(&m, ROUTE_STREAM);
+}
+
 void request_begin(void *arg, struct exchange *x, const struct request *q)
 {
 	struct http *h = arg;
@@ -52,6 +76,12 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	uint64_t cluster = 0;
 	enum err e;
 
+	/* Its call reads the request. A page cannot send its content type to another site without asking first. */
+	if (m.route != NULL && m.route->parse == NULL) {
+		operation_clear(op);
+		calls_begin(h, x, &m, q, 0);
+		return;
+	}
 	browsers_share(h->worker->conf, q, &x->head);
 	if (browsers_preflight(h->worker->conf, q, &h->response)) {
 		meter_count(h->meter, &m, h->response.status);
@@ -78,6 +108,12 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	exchange_answer(x, &h->response);
 }
 
+void request_body(void *arg, uint64_t tag, struct bytes piece, bool last)
+{
+	(void)arg;
+	calls_input(tag, piece, last);
+}
+
 void request_gone(void *arg, uint64_t tag)
 {
 	(void)arg;
@@ -97,8 +133,12 @@ void request_refuse(void *arg, const struct exchange *x, const struct request *q
 	struct match m = find_route(h, x, q);
 	struct note note = { .write = match_is_write(&m, q->method) };
 
+	audit_turned_away(h->audit, x, &m, NULL, e);
+	if (m.dialect->refuse != NULL) {
+		meter_count(h->meter, &m, m.dialect->refuse(q, e, why, out));
+		return;
+	}
 	dialect_refuse(&m, &note, e, APPLIED_NO, why, h->env.node.revision, out);
 	browsers_share(h->worker->conf, q, &out->head);
-	audit_turned_away(h->audit, x, &m, NULL, e);
 	meter_count(h->meter, &m, out->status);
 }

@@ -1,0 +1,389 @@
+/* links: tests/common/fake_call.c worker/api/ worker/http/message.c common/text.c worker/kv/op.c common/metric.c common/metric_text.c common/status.c common/hot.c common/member.c common/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/log.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c -ljansson */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "tests/common/fake_call.h"
+#include "worker/api/etcd/watch_events.h"
+
+/* The stream of watches. The test is the client and the consensus worker. */
+
+static struct fake_call *f;
+
+static int open_stream(void **state)
+{
+	f = fake_call_new("/etcdserverpb.Watch/Watch");
+	fake_call_begin(f, *state, bytes_text(""));
+	return 0;
+}
+
+static int close_stream(void **state)
+{
+	(void)state;
+	fake_call_free(f);
+	return 0;
+}
+
+/* --- the client --- */
+
+static void send_request(const Etcd__WatchRequest *q)
+{
+	struct call framed = { 0 };
+
+	grpc_put_message(&framed, &q->base);
+	fake_call_ops(f)->input(&f->call, buf_bytes(&framed.out), false);
+	buf_free(&framed.out);
+}
+
+static void send_create(Etcd__WatchCreateRequest create)
+{
+	Etcd__WatchRequest q = ETCD__WATCH_REQUEST__INIT;
+
+	create.base.descriptor = &etcd__watch_create_request__descriptor;
+	q.request_case = ETCD__WATCH_REQUEST__REQUEST_CREATE;
+	q.create = &create;
+	send_request(&q);
+}
+
+#define CREATE(...) send_create((Etcd__WatchCreateRequest){ __VA_ARGS__ })
+#define TEXT(text) proto_data(bytes_text(text))
+
+static void send_cancel(int64_t id)
+{
+	Etcd__WatchCancelRequest cancel = ETCD__WATCH_CANCEL_REQUEST__INIT;
+	Etcd__WatchRequest q = ETCD__WATCH_REQUEST__INIT;
+
+	cancel.watch_id = id;
+	q.request_case = ETCD__WATCH_REQUEST__REQUEST_CANCEL;
+	q.cancel = &cancel;
+	send_request(&q);
+}
+
+static void send_progress_request(void)
+{
+	fake_call_ops(f)->input(&f->call, bytes_of("\0\0\0\0\2\x1a\0", 7), false);
+}
+
+static void describe_response(const Etcd__WatchResponse *r, struct buf *to)
+{
+	assert_true(r->header->cluster_id == 1 && r->header->member_id == 2 && r->header->raft_term == 3);
+	buf_printf(to, "[%d@%d%s%s%s", (int)r->watch_id, (int)r->header->revision,
+	    r->created ? " created" : "", r->canceled ? " canceled" : "", r->fragment ? " fragment" : "");
+	if (r->compact_revision != 0)
+		buf_printf(to, " compacted=%d", (int)r->compact_revision);
+	if (r->cancel_reason[0] != '\0')
+		buf_printf(to, " %s", r->cancel_reason);
+	for (size_t i = 0; i < r->n_events; i++)
+		buf_printf(to, " %s%d%s", r->events[i]->type == ETCD__EVENT_TYPE__PUT ? "put" : "delete",
+		    (int)r->events[i]->kv->mod_revision, r->events[i]->prev_kv != NULL ? "+previous" : "");
+	buf_append_text(to, "]");
+}
+
+/* Takes the responses since the last time. Each is written as [ID@REVISION ...]. */
+static void expect_responses(const char *wanted)
+{
+	struct bytes rest = buf_bytes(&f->call.out), message;
+	struct proto_memory memory = { 0 };
+	struct buf text = { 0 };
+
+	while (grpc_take_message(&f->call, &rest, SIZE_MAX, &message))
+		describe_response(proto_unpack(&memory, &etcd__watch_response__descriptor, message), &text);
+	assert_string_equal(buf_text(&text), wanted);
+	assert_int_equal(rest.size, 0);
+	buf_clear(&f->call.out);
+	proto_memory_free(&memory);
+	buf_free(&text);
+}
+
+static void expect_status(enum grpc_code code, const char *text)
+{
+	assert_int_equal(f->call.state, CALL_FINISHED);
+	assert_int_equal(((struct grpc_call *)f->call.data)->code, code);
+	assert_non_null(strstr(buf_text(grpc_why(&f->call)), text));
+}
+
+/* --- the consensus worker --- */
+
+static struct buf events;
+
+static struct kv_watch wanted_by(size_t flight)
+{
+	struct reader r = reader_of(buf_bytes(&f->flights[flight].operation));
+	struct kv_watch w;
+
+	assert_true(kv_watch_get(&r, &w));
+	return w;
+}
+
+/* For the next piece. A size of 0 makes a deletion, which has the previous record. */
+static void add_event(uint64_t revision, uint32_t number, size_t size)
+{
+	static const uint8_t zeros[KV_VALUE_BYTES_MAX];
+
+	kv_event_put(&events, &(struct kv_event){ number, size == 0 });
+	kv_record_put(&events,
+	    &(struct kv_record){ .modify = revision, .version = size > 0, .value = bytes_of(zeros, size) });
+	if (size == 0)
+		kv_record_put(&events, &(struct kv_record){ .modify = 2, .version = 1 });
+}
+
+static void give(size_t flight, uint64_t position, uint32_t part, struct ipc_answer a)
+{
+	struct buf encoded = { 0 };
+
+	kv_events_put(&encoded, &(struct kv_events){ position, part, buf_bytes(&events) });
+	a.more = 1;
+	a.result = buf_bytes(&encoded);
+	fake_call_answer(f, flight, &a);
+	buf_free(&encoded);
+	buf_free(&events);
+}
+
+static void give_piece(size_t flight, uint64_t position, uint64_t present)
+{
+	give(flight, position, 0, (struct ipc_answer){ .revision = present });
+}
+
+static void give_mark(size_t flight, uint64_t position, uint64_t present)
+{
+	assert_int_equal(f->flights[flight].marks--, 1);
+	give(flight, position, 0, (struct ipc_answer){ .revision = present, .requested = 1 });
+}
+
+static void give_error(size_t flight, enum err e, uint64_t floor)
+{
+	fake_call_answer(
+	    f, flight, &(struct ipc_answer){ .error = (uint16_t)e, .revision = 9, .floor = floor });
+}
+
+static void open_at_5(size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		CREATE(.key = TEXT("a"));
+		give_piece(i, 5, 5);
+	}
+	buf_clear(&f->call.out);
+}
+
+/* --- cases --- */
+
+static void watches_are_created_in_the_order_of_their_requests(void **state)
+{
+	(void)state;
+	CREATE(.key = TEXT("a"), .watch_id = 1);
+	CREATE(.key = TEXT("b"), .range_end = TEXT("a"));
+	CREATE(.key = TEXT("a"), .watch_id = 1);
+	CREATE(.key = TEXT("a"));
+	CREATE(.key = TEXT("a"), .start_revision = 3);
+	send_cancel(0);
+	send_cancel(77);
+	assert_true(f->count == 1 && f->call.input_waits);
+	give_piece(0, 5, 5);
+	give_piece(1, 5, 6);
+	give_piece(2, 2, 6);
+	expect_responses("[1@5 created][-1@5 created canceled mvcc: watcher range is empty]"
+			 "[-1@5 created canceled mvcc: duplicate watch ID provided on the WatchStream]"
+			 "[0@5 created][2@6 created][0@6 canceled]");
+	assert_true(!f->flights[1].open && !f->call.input_waits && f->call.held == 0);
+}
+
+static void a_request_becomes_a_position_and_filters(void **state)
+{
+	int32_t filters[] = { 9, ETCD__FILTER__NOPUT };
+	struct reader r;
+	struct kv_keys keys;
+
+	(void)state;
+	CREATE(.range_end = proto_data(bytes_of("", 1)), .start_revision = 1, .progress_notify = true);
+	r = reader_of(wanted_by(0).keys);
+	assert_true(kv_keys_get(&r, &keys) && keys.scope == SCOPE_INTERVAL && keys.key.size == 1 &&
+		    keys.to.size == 0);
+	assert_true(wanted_by(0).revision == 1 && wanted_by(0).progress_ms == 5000);
+	assert_int_equal(wanted_by(0).flags, WATCH_PUTS | WATCH_DELETES);
+	assert_int_equal(f->flights[0].level, LEVEL_STALE);
+	give_piece(0, 1, 5);
+	CREATE(.start_revision = 4, .prev_kv = true, .n_filters = 2, .filters = filters);
+	assert_int_equal(wanted_by(1).revision, 3);
+	assert_int_equal(wanted_by(1).flags, WATCH_DELETES | WATCH_PREVIOUS | WATCH_AT_COMPACTION);
+	give_piece(1, 3, 5);
+	CREATE(.start_revision = -1);
+	expect_responses("[0@5 created][1@5 created]"
+			 "[-1@5 created canceled etcdserver: mvcc: required revision has been compacted]");
+}
+
+static void a_response_has_whole_revisions(void **state)
+{
+	(void)state;
+	open_at_5(2);
+	add_event(6, 1, 1);
+	add_event(7, 1, 1);
+	give(0, 6, 1, (struct ipc_answer){ .revision = 9 });
+	add_event(7, 2, 0);
+	give(0, 6, 2, (struct ipc_answer){ .revision = 9 });
+	add_event(8, 1, 1);
+	give_piece(1, 9, 9);
+	expect_responses("[0@6 put6][1@9 put8]");
+	assert_true(f->call.held > 0);
+	add_event(7, 3, 1);
+	add_event(8, 1, 1);
+	give_piece(0, 9, 9);
+	expect_responses("[0@9 put7 delete7+previous put7 put8]");
+	assert_int_equal(f->call.held, 0);
+}
+
+static void fragments_come_together_and_only_on_request(void **state)
+{
+	(void)state;
+	open_at_5(1);
+	CREATE(.fragment = true);
+	give_piece(1, 5, 5);
+	for (uint32_t n = 1; n <= 5; n++)
+		for (size_t flight = 0; flight < 2; flight++) {
+			add_event(6, n, WATCH_FRAGMENT_BYTES / 2 - 100);
+			give(flight, n < 5 ? 5 : 6, n < 5 ? n : 0, (struct ipc_answer){ .revision = 6 });
+		}
+	expect_responses("[1@5 created][0@6 put6 put6 put6 put6 put6]"
+			 "[1@6 fragment put6 put6][1@6 fragment put6 put6][1@6 put6]");
+}
+
+static void a_revision_that_does_not_fit_ends_the_stream(void **state)
+{
+	(void)state;
+	open_at_5(1);
+	f->env.held_max = 1000;
+	add_event(6, 1, 1000);
+	give(0, 5, 1, (struct ipc_answer){ .revision = 6 });
+	expect_status(GRPC_RESOURCE_EXHAUSTED, "1000 bytes");
+}
+
+static void progress_waits_for_every_watch(void **state)
+{
+	(void)state;
+	send_progress_request();
+	open_at_5(2);
+	send_progress_request();
+	give_mark(0, 9, 9);
+	give_piece(1, 6, 9); /* a periodic mark of a watch that is behind */
+	add_event(8, 1, 1);
+	give_piece(1, 9, 9);
+	expect_responses("[1@9 put8]");
+	send_progress_request();
+	give_mark(1, 9, 9);
+	expect_responses("[-1@9]");
+
+	/* The second request needs marks of its own. A cancelled watch needs none. */
+	give_mark(0, 10, 10);
+	send_cancel(1);
+	expect_responses("[1@10 canceled][-1@10]");
+}
+
+static void progress_is_not_below_an_event(void **state)
+{
+	(void)state;
+	open_at_5(2);
+	send_progress_request();
+	give_mark(0, 5, 5);
+	add_event(7, 1, 1);
+	give_piece(0, 7, 7);
+	give_mark(1, 5, 5);
+	expect_responses("[0@7 put7]");
+	fake_call_ops(f)->tick(&f->call);
+	give_mark(0, 7, 7);
+	give_mark(1, 7, 7);
+	expect_responses("[-1@7]");
+	fake_call_ops(f)->tick(&f->call);
+	assert_int_equal(f->flights[0].marks, 0);
+}
+
+static void progress_is_never_in_the_future(void **state)
+{
+	(void)state;
+	CREATE(.start_revision = 8, .progress_notify = true);
+	give_piece(0, 7, 5);
+	give_piece(0, 7, 6);
+	send_progress_request();
+	give_mark(0, 7, 6);
+	expect_responses("[0@5 created]");
+	give_piece(0, 7, 7);
+	send_progress_request();
+	give_mark(0, 7, 7);
+	expect_responses("[0@7][-1@7]");
+}
+
+static void a_compacted_watch_learns_where_it_can_start(void **state)
+{
+	(void)state;
+	CREATE(.start_revision = 3);
+	give_error(0, ERR_COMPACTED, 6);
+	CREATE(.start_revision = 6);
+	give_error(1, ERR_COMPACTED, 6);
+	CREATE(.start_revision = 7);
+	give_piece(2, 6, 9);
+	give_error(2, ERR_COMPACTED, 9);
+	expect_responses("[0@9 created][0@0 canceled compacted=6][1@9 created][1@0 canceled compacted=7]"
+			 "[2@9 created][2@0 canceled compacted=9]");
+}
+
+static void a_denial_ends_one_watch_and_a_lost_leader_all(void **state)
+{
+	(void)state;
+	open_at_5(2);
+	assert_int_equal(f->flights[0].level, LEVEL_LINEARIZABLE);
+	CREATE(.key = TEXT("z"));
+	give_error(2, ERR_FORBIDDEN, 0);
+	give_error(0, ERR_UNAUTHENTICATED, 0);
+	expect_responses(
+	    "[-1@9 created canceled rpc error: code = PermissionDenied desc = etcdserver: permission denied]"
+	    "[0@9 canceled rpc error: code = Unauthenticated desc = etcdserver: invalid auth token]");
+	give_error(1, ERR_NO_LEADER, 0);
+	expect_status(GRPC_UNAVAILABLE, "etcdserver: no leader");
+}
+
+static void a_client_that_does_not_read_is_not_heard(void **state)
+{
+	(void)state;
+	f->call.unsent = (size_t)2 * 1024 * 1024;
+	CREATE(.key = TEXT("a"));
+	assert_true(f->count == 0 && f->call.input_waits);
+	f->call.unsent = 0;
+	fake_call_ops(f)->flows(&f->call);
+	assert_true(f->count == 1 && !f->call.input_waits);
+}
+
+static void events_go_on_after_a_half_close(void **state)
+{
+	(void)state;
+	open_at_5(1);
+	fake_call_ops(f)->input(&f->call, bytes_text(""), true);
+	add_event(6, 1, 1);
+	give_piece(0, 6, 6);
+	expect_responses("[0@6 put6]");
+	fake_call_ops(f)->stop(&f->call);
+	expect_status(GRPC_UNAVAILABLE, "etcdserver: server stopped");
+}
+
+int main(void)
+{
+	static const char *led[] = { "hasleader", "true", NULL };
+#define CASE(name) cmocka_unit_test_setup_teardown(name, open_stream, close_stream)
+	const struct CMUnitTest tests[] = {
+		CASE(watches_are_created_in_the_order_of_their_requests),
+		CASE(a_request_becomes_a_position_and_filters),
+		CASE(a_response_has_whole_revisions),
+		CASE(fragments_come_together_and_only_on_request),
+		CASE(a_revision_that_does_not_fit_ends_the_stream),
+		CASE(progress_waits_for_every_watch),
+		CASE(progress_is_not_below_an_event),
+		CASE(progress_is_never_in_the_future),
+		CASE(a_compacted_watch_learns_where_it_can_start),
+		cmocka_unit_test_prestate_setup_teardown(
+		    a_denial_ends_one_watch_and_a_lost_leader_all, open_stream, close_stream, (void *)led),
+		CASE(a_client_that_does_not_read_is_not_heard),
+		CASE(events_go_on_after_a_half_close),
+	};
+
+	return cmocka_run_group_tests_name("etcd_watch", tests, NULL, NULL);
+}

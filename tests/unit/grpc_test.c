@@ -1,0 +1,223 @@
+/* links: tests/common/fake_call.c worker/api/ worker/http/message.c common/text.c worker/kv/op.c common/metric.c common/metric_text.c common/status.c common/hot.c common/member.c common/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/log.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c -ljansson */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "tests/common/fake_call.h"
+#include "worker/api/etcd/grpc.h"
+
+/* gRPC's framing, metadata and status, and the methods that keep a client alive and known. */
+
+#define HEALTH "/grpc.health.v1.Health/Check"
+#define KEEP_ALIVE "/etcdserverpb.Lease/LeaseKeepAlive"
+#define BYTES(text) bytes_of(text, sizeof(text) - 1)
+#define EMPTY BYTES("\0\0\0\0\0")
+#define METADATA(...) ((const char *const[]){ __VA_ARGS__, NULL })
+
+static struct fake_call *begin(const char *path, const char *const *metadata, struct bytes body)
+{
+	struct fake_call *f = fake_call_new(path);
+
+	fake_call_begin(f, metadata, body);
+	return f;
+}
+
+/* The call has ended without a message, so its status is in its head. Frees the call. */
+static void expect_failure(struct fake_call *f, int code, const char *text)
+{
+	struct buf wanted = { 0 };
+
+	assert_int_equal(f->call.state, CALL_FINISHED);
+	fake_call_ops(f)->head(&f->call, &f->response);
+	buf_printf(
+	    &wanted, "content-type: application/grpc\r\ngrpc-status: %d\r\ngrpc-message: %s\r\n", code, text);
+	assert_string_equal(buf_text(&f->response.head), buf_text(&wanted));
+	assert_true(f->response.status == 200 && f->response.trailers.size == 0 && f->call.out.size == 0);
+	buf_free(&wanted);
+	fake_call_free(f);
+}
+
+static void give_status(struct fake_call *f, struct status_node status, const char *principal)
+{
+	struct buf encoded = { 0 };
+
+	status_node_put(&encoded, &status);
+	fake_call_answer(f, f->count - 1,
+	    &(struct ipc_answer){
+		.revision = 4, .principal = bytes_text(principal), .result = buf_bytes(&encoded) });
+	buf_free(&encoded);
+}
+
+static void bad_input_gets_the_answers_of_etcd(void **state)
+{
+	(void)state;
+	expect_failure(begin("/etcdserverpb.KV/Nope", NULL, EMPTY), 12,
+	    "unknown method Nope for service etcdserverpb.KV");
+	expect_failure(begin("/x.Y/Z", NULL, EMPTY), 12, "unknown service x.Y");
+	expect_failure(begin("/\r\n%\xff ", NULL, EMPTY), 12, "unknown service %0D%0A%25%FF%20");
+	expect_failure(begin(HEALTH, NULL, BYTES("")), 2, "EOF");
+	expect_failure(begin(HEALTH, NULL, BYTES("\0\0\0\0\2x")), 2, "unexpected EOF");
+	expect_failure(begin(HEALTH, NULL, BYTES("\0\0\0\0\2\x0a\x05")), 13,
+	    "grpc: error unmarshalling request: it is no valid HealthRequest");
+	expect_failure(begin(HEALTH, NULL, BYTES("\1\0\0\0\0")), 13,
+	    "grpc: compressed flag set with identity or empty encoding");
+	expect_failure(begin(HEALTH, NULL, BYTES("\0\0\x30\0\0")), 8,
+	    "grpc: received message larger than max (3145728 vs. 2097152)");
+	expect_failure(begin(HEALTH, METADATA("grpc-encoding", "snappy"), EMPTY), 12,
+	    "grpc: Decompressor is not installed for grpc-encoding \"snappy\"");
+	expect_failure(
+	    begin(HEALTH, METADATA("grpc-timeout", "5s"), EMPTY), 13, "grpc: malformed grpc-timeout");
+	expect_failure(begin(HEALTH, METADATA("grpc-timeout", "1n"), EMPTY), 4, "context deadline exceeded");
+}
+
+static void an_answer_has_its_status_in_the_trailers(void **state)
+{
+	struct fake_call *f =
+	    begin(HEALTH, METADATA("content-type", "application/grpc+proto", "grpc-timeout", "99999999H"),
+		BYTES("\0\0\0\0\0\0\0\0\0\0"));
+
+	(void)state;
+	assert_true(f->count == 1 && f->flights[0].time_ms == 0);
+	give_status(f, (struct status_node){ .served = 1 }, "");
+	assert_true(bytes_equal(buf_bytes(&f->call.out), BYTES("\0\0\0\0\2\x08\x01")));
+	fake_call_ops(f)->head(&f->call, &f->response);
+	assert_string_equal(buf_text(&f->response.head), "content-type: application/grpc+proto\r\n");
+	assert_string_equal(buf_text(&f->response.trailers), "grpc-status: 0\r\n");
+	fake_call_free(f);
+}
+
+static void the_timeout_is_passed_on_and_kept(void **state)
+{
+	struct fake_call *f = begin(HEALTH, METADATA("grpc-timeout", "2S"), EMPTY);
+
+	(void)state;
+	assert_in_range(f->flights[0].time_ms, 2000, 2002);
+	f->now = instant_add(f->now, span_ms(1999));
+	fake_call_ops(f)->tick(&f->call);
+	assert_int_equal(f->call.state, CALL_OPEN);
+	f->now = instant_add(f->now, span_ms(1));
+	fake_call_answer(f, 0, &(struct ipc_answer){ .error = ERR_TIMEOUT });
+	assert_int_equal(f->call.status, 504);
+	expect_failure(f, 4, "context deadline exceeded");
+}
+
+static void hasleader_refuses_at_once_but_lets_a_stream_outlast_an_election(void **state)
+{
+	struct fake_call *f = fake_call_new(HEALTH),
+			 *stream = begin(KEEP_ALIVE, METADATA("hasleader", "true"), BYTES(""));
+
+	(void)state;
+	f->env.node.leaderless = stream->env.node.leaderless = true;
+	fake_call_begin(f, METADATA("hasleader", "true"), EMPTY);
+	expect_failure(f, 14, "etcdserver: no leader");
+	fake_call_ops(stream)->tick(&stream->call);
+	assert_int_equal(stream->call.state, CALL_OPEN);
+	stream->env.node.cut_off = true;
+	fake_call_ops(stream)->tick(&stream->call);
+	expect_failure(stream, 14, "etcdserver: no leader");
+}
+
+static struct fake_call *authenticate_as_u(void)
+{
+	return begin("/etcdserverpb.Auth/Authenticate", NULL, BYTES("\0\0\0\0\6\x0a\1u\x12\1p"));
+}
+
+static void a_password_must_be_the_token_of_the_named_user(void **state)
+{
+	static const char failed[] = "etcdserver: authentication failed, invalid user ID or password";
+	struct fake_call *f = authenticate_as_u();
+
+	(void)state;
+	assert_true(f->operation.signs_in && bytes_equal(f->operation.password, BYTES("p")));
+	give_status(f, (struct status_node){ .access = 0 }, "");
+	expect_failure(f, 9, "etcdserver: authentication is not enabled");
+	give_status(f = authenticate_as_u(), (struct status_node){ .access = 1 }, "v");
+	expect_failure(f, 3, failed);
+	fake_call_answer(f = authenticate_as_u(), 0, &(struct ipc_answer){ .error = ERR_UNAUTHENTICATED });
+	expect_failure(f, 3, failed);
+
+	/* A node that lagged does not know the name at first. */
+	give_status(f = authenticate_as_u(), (struct status_node){ .access = 1 }, "");
+	give_status(f, (struct status_node){ .access = 1 }, "u");
+	assert_memory_equal(f->call.out.data + f->call.out.size - 3, "\x12\1p", 3);
+	fake_call_free(f);
+}
+
+static void give_renewal(struct fake_call *f, size_t flight, enum err e)
+{
+	struct buf lease = { 0 }, step = { 0 }, result = { 0 };
+
+	kv_lease_put(&lease, &(struct kv_lease){ .ttl_ms = 2500 });
+	kv_step_result_put(
+	    &step, &(struct kv_step_result){ .kind = STEP_RENEW, .records = buf_bytes(&lease) });
+	kv_result_put(
+	    &result, &(struct kv_result){ .error = (uint16_t)e, .revision = 4, .steps = buf_bytes(&step) });
+	fake_call_answer(f, flight, &(struct ipc_answer){ .result = buf_bytes(&result) });
+	buf_free(&lease);
+	buf_free(&step);
+	buf_free(&result);
+}
+
+static void renewals_are_answered_in_order(void **state)
+{
+	static const int64_t wanted[][2] = { { 7, 3 }, { 0, 0 }, { 8, 0 } };
+	const struct bytes requests = BYTES("\0\0\0\0\2\x08\7\0\0\0\0\0\0\0\0\0\2\x08\x08");
+	struct fake_call *f = begin(KEEP_ALIVE, NULL, BYTES(""));
+	struct proto_memory memory = { 0 };
+	struct bytes out, message;
+
+	(void)state;
+	for (size_t i = 0; i < requests.size; i++)
+		fake_call_ops(f)->input(&f->call, bytes_of(requests.data + i, 1), i + 1 == requests.size);
+	give_renewal(f, 1, ERR_NO_LEASE);
+	assert_true(f->count == 2 && f->call.out.size == 0 && f->call.state == CALL_OPEN);
+	give_renewal(f, 0, ERR_OK);
+	assert_true(f->call.state == CALL_FINISHED && f->call.status == 200);
+	out = buf_bytes(&f->call.out);
+	for (size_t i = 0; i < 3; i++) {
+		const Etcd__LeaseResponse *r;
+
+		assert_true(grpc_take_message(&f->call, &out, SIZE_MAX, &message));
+		r = proto_unpack(&memory, &etcd__lease_response__descriptor, message);
+		assert_true(r->id == wanted[i][0] && r->ttl == wanted[i][1]);
+	}
+	proto_memory_free(&memory);
+	fake_call_free(f);
+}
+
+static void a_stream_has_limits_and_a_proper_end(void **state)
+{
+	struct fake_call *f = begin(KEEP_ALIVE, NULL, BYTES(""));
+
+	(void)state;
+	for (int i = 0; i < 300; i++)
+		fake_call_ops(f)->input(&f->call, BYTES("\0\0\0\0\2\x08\7"), false);
+	assert_true(f->count == 256 && f->call.input_waits);
+	fake_call_answer(f, 3, &(struct ipc_answer){ .error = ERR_FORBIDDEN });
+	expect_failure(f, 7, "etcdserver: permission denied");
+
+	f = begin(KEEP_ALIVE, NULL, BYTES(""));
+	fake_call_ops(f)->input(&f->call, BYTES("\0\0\1\0\0"), false);
+	expect_failure(f, 8, "grpc: received message larger than max (65536 vs. 32768)");
+	f = begin(KEEP_ALIVE, NULL, BYTES(""));
+	fake_call_ops(f)->input(&f->call, BYTES("\0\0\0"), true);
+	expect_failure(f, 2, "unexpected EOF");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(bad_input_gets_the_answers_of_etcd),
+		cmocka_unit_test(an_answer_has_its_status_in_the_trailers),
+		cmocka_unit_test(the_timeout_is_passed_on_and_kept),
+		cmocka_unit_test(hasleader_refuses_at_once_but_lets_a_stream_outlast_an_election),
+		cmocka_unit_test(a_password_must_be_the_token_of_the_named_user),
+		cmocka_unit_test(renewals_are_answered_in_order),
+		cmocka_unit_test(a_stream_has_limits_and_a_proper_end),
+	};
+
+	return cmocka_run_group_tests_name("grpc", tests, NULL, NULL);
+}

@@ -1,0 +1,16 @@
+#ifndef WORKER_API_ETCD_CALLS_H
+#define WORKER_API_ETCD_CALLS_H
+
+#include "worker/api/call.h"
+#include "worker/api/etcd/unary.h"
+
+/* The kinds of calls in the table of methods (etcd.c), and the unary methods that are about the connection. */
+
+extern const struct call_ops etcd_unary_call; /* the route's data is a struct unary */
+extern const struct call_ops etcd_watch_call;
+extern const struct call_ops etcd_keep_alive_call;
+
+extern const struct unary etcd_authenticate;
+extern const struct unary etcd_health_check;
+
+#endif

@@ -1,0 +1,95 @@
+#include "worker/api/etcd/grpc_stream.h"
+
+/* While more than this waits for the client, its messages wait too: each would add an answer. */
+#define UNREAD_BYTES_MAX ((size_t)1024 * 1024)
+
+void grpc_stream_begin(
+    struct call *c, const struct request *q, const struct stream_method *method, size_t size)
+{
+	c->endless = true;
+	if (grpc_begin(c, q, size) && c->env->node.stopping)
+		grpc_stream_stop(c);
+	((struct grpc_stream *)c->data)->method = method;
+}
+
+bool grpc_stream_is_drained(const struct call *c)
+{
+	const struct grpc_stream *s = c->data;
+
+	return s->half_closed && s->input.size == 0;
+}
+
+static bool takes_messages(const struct call *c)
+{
+	const struct grpc_stream *s = c->data;
+
+	return c->state == CALL_OPEN && c->unsent + c->out.size <= UNREAD_BYTES_MAX && s->method->is_ready(c);
+}
+
+static void take_stream_message(struct call *c, struct bytes encoded)
+{
+	const struct grpc_stream *s = c->data;
+	struct proto_memory memory = { 0 };
+	const void *message = proto_unpack(&memory, s->method->type, encoded);
+
+	if (message != NULL) {
+		s->method->take(c, message);
+	} else {
+		buf_printf(grpc_why(c), "grpc: failed to unmarshal the received message: it is no valid %s",
+		    s->method->type->short_name);
+		grpc_finish(c, GRPC_INTERNAL);
+	}
+	proto_memory_free(&memory);
+}
+
+void grpc_stream_pump(struct call *c)
+{
+	struct grpc_stream *s = c->data;
+	struct bytes rest = buf_bytes(&s->input), message;
+
+	if (rest.size == 0)
+		return;
+	while (takes_messages(c) && grpc_take_message(c, &rest, GRPC_STREAM_MESSAGE_BYTES_MAX, &message))
+		take_stream_message(c, message);
+	c->held -= s->input.size - rest.size;
+	buf_consume(&s->input, s->input.size - rest.size);
+	c->input_waits = rest.size > 0 && !takes_messages(c);
+	if (rest.size == 0) {
+		buf_free(&s->input); /* an idle stream holds no buffer */
+	} else if (s->half_closed && !c->input_waits) {
+		buf_append_text(grpc_why(c), "unexpected EOF");
+		grpc_finish(c, GRPC_UNKNOWN);
+	}
+}
+
+void grpc_stream_input(struct call *c, struct bytes more, bool last)
+{
+	struct grpc_stream *s = c->data;
+
+	buf_append(&s->input, more);
+	c->held += more.size;
+	s->half_closed = last;
+	grpc_stream_pump(c);
+	if (c->state == CALL_OPEN && s->input.size > grpc_room(c))
+		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_TOO_MANY_REQUESTS));
+}
+
+void grpc_stream_tick(struct call *c)
+{
+	const struct grpc_stream *s = c->data;
+
+	if (!grpc_expire(c) && s->grpc.needs_leader && c->env->node.cut_off)
+		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_NO_LEADER));
+}
+
+/* Clients open the stream again after Unavailable. */
+void grpc_stream_stop(struct call *c)
+{
+	grpc_finish(c, etcd_fail(grpc_why(c), ETCD_STOPPED));
+}
+
+void grpc_stream_end(struct call *c)
+{
+	buf_free(&((struct grpc_stream *)c->data)->input);
+	grpc_end(c);
+}
