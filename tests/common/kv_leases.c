@@ -12,7 +12,12 @@ static uint64_t led_term;
 
 void lead(uint64_t term)
 {
-	drive_raise(&d, FEATURE_LEVEL_MOST);
+	lead_at_level(term, FEATURE_LEVEL_MOST);
+}
+
+void lead_at_level(uint64_t term, unsigned level)
+{
+	drive_raise(&d, level);
 	window_set_limit(kv_window(d.kv), UINT64_MAX);
 	led_term = term;
 	let_pass(0);

@@ -9,6 +9,9 @@
 
 /* Begins a term, at the highest feature level. */
 void lead(uint64_t term);
+/* The last level at which a lease ends in parts as soon as it has more than one. */
+#define LEVEL_OF_PARTS (FEATURE_LEVEL_ETCD - 1)
+void lead_at_level(uint64_t term, unsigned level);
 void let_pass(uint64_t ms);
 /* Add this step to `steps`, and run them. They return the result's error. */
 enum err write_step(struct kv_step s);

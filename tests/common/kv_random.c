@@ -77,7 +77,7 @@ static void add_steps(struct random *r, struct buf *steps, bool writes, unsigned
 	for (uint64_t count = random_below(r, 5); count > 0; count--) {
 		uint64_t kind = random_below(r, 20);
 
-		if (kind == 0 && depth < KV_TXN_DEPTH_MAX)
+		if (kind == 0 && depth < KV_SMALL_TXN_DEPTH_MAX)
 			add_nested(r, steps, writes, depth);
 		else if (kind < 6 || !writes)
 			add_read(r, steps);
@@ -136,6 +136,7 @@ struct variation {
 	struct random *r;
 	uint64_t revision;
 	bool writes;
+	unsigned level;
 };
 
 static uint64_t pick_revision(const struct variation *v)
@@ -169,6 +170,36 @@ static void vary_guard(const struct variation *v, struct kv_guard g, struct buf 
 
 static void vary_txn(const struct variation *v, struct bytes txn, struct buf *out);
 
+static uint64_t pick_bound(const struct variation *v)
+{
+	return random_below(v->r, 5) == 0 ? pick_revision(v) : 0;
+}
+
+static void make_select(const struct variation *v, struct kv_step *s, struct buf *room)
+{
+	struct kv_selection w = { .descending = (s->flags & KV_REVERSE) != 0 };
+
+	w.order = (uint8_t)random_below(v->r, ORDER_VALUE + 1);
+	w.count_only = random_below(v->r, 10) == 0;
+	w.create_least = pick_bound(v);
+	w.create_most = pick_bound(v);
+	w.modify_least = pick_bound(v);
+	w.modify_most = pick_bound(v);
+	kv_selection_put(room, &w);
+	s->kind = STEP_SELECT;
+	s->flags &= (uint8_t)~KV_REVERSE;
+	s->after.size = 0;
+	s->value = buf_bytes(room);
+}
+
+static void make_keeping(const struct variation *v, struct kv_step *s)
+{
+	s->flags |= KV_EXTENDED;
+	s->options = (uint16_t)(KV_KEEP_VALUE * (1 + random_below(v->r, 3)));
+	if ((s->options & KV_KEEP_VALUE) != 0)
+		s->value.size = s->content_type.size = 0;
+}
+
 static void vary_step(const struct variation *v, struct kv_step s, struct buf *out)
 {
 	static const uint8_t flags[] = {
@@ -187,6 +218,10 @@ static void vary_step(const struct variation *v, struct kv_step s, struct buf *o
 	s.flags |= (uint8_t)(flags[s.kind] & random_next(v->r) & (v->writes ? ~(unsigned)KV_REVISION : ~0U));
 	s.to = random_below(v->r, 2) == 0 ? pick_key(v->r, to) : pick_prefix(v->r, to);
 	s.revision = pick_revision(v);
+	if (v->level >= FEATURE_LEVEL_ETCD && s.kind == STEP_RANGE && random_below(v->r, 2) == 0)
+		make_select(v, &s, &nested);
+	if (v->level >= FEATURE_LEVEL_ETCD && s.kind == STEP_PUT && random_below(v->r, 8) == 0)
+		make_keeping(v, &s);
 	if (s.kind == STEP_TXN) {
 		vary_txn(v, s.value, &nested);
 		s.value = buf_bytes(&nested);
@@ -216,11 +251,11 @@ static void vary_txn(const struct variation *v, struct bytes encoded, struct buf
 	buf_free(&otherwise);
 }
 
-void kv_random_txn(struct random *r, uint64_t revision, bool writes, struct buf *out)
+void kv_random_txn(struct random *r, uint64_t revision, bool writes, unsigned level, struct buf *out)
 {
 	struct buf plain = { 0 };
 
 	add_txn(r, &plain, writes, 1);
-	vary_txn(&(struct variation){ r, revision, writes }, buf_bytes(&plain), out);
+	vary_txn(&(struct variation){ r, revision, writes, level }, buf_bytes(&plain), out);
 	buf_free(&plain);
 }

@@ -11,9 +11,9 @@ void kv_random_command(struct random *r, struct buf *out);
 /* Appends a random encoded transaction that only reads. */
 void kv_random_read(struct random *r, struct buf *out);
 
-/* Appends a random encoded transaction that also uses what FEATURE_LEVEL_REVISIONS brings, for a state at this revision.
- * It reads at most KV_RANDOM_PAST revisions back. */
-void kv_random_txn(struct random *r, uint64_t revision, bool writes, struct buf *out);
+/* Appends a random encoded transaction that also uses what FEATURE_LEVEL_REVISIONS brings, for a state at this revision,
+ * and what FEATURE_LEVEL_ETCD brings if `level` has it. It reads at most KV_RANDOM_PAST revisions back. */
+void kv_random_txn(struct random *r, uint64_t revision, bool writes, unsigned level, struct buf *out);
 #define KV_RANDOM_PAST 200
 
 #endif

@@ -141,13 +141,16 @@ static void remove_item(struct trial *t, struct model_item *i)
 /* True: none is left. */
 static bool end_part_of_keys(struct trial *t, const struct model_item *lease, uint64_t *count)
 {
+	/* The clients' largest lease is far below the limit of level 7, unless that is scaled down. */
+	bool whole = t->point.level >= 7 && !lease->detaches && t->model->small_delete_keys == 0;
+
 	for (size_t i = model_seek(t->model, bytes_text(MODEL_LEASED)); i < t->model->key_count; i++) {
 		const struct model_key *k = &t->model->keys[i];
 		struct kv_record r = k->versions[k->count - 1];
 
 		if (r.lease != lease->lease)
 			continue;
-		if (*count == KV_PART_KEYS_MAX)
+		if (*count == KV_PART_KEYS_MAX && !whole)
 			return false;
 		r.lease = 0;
 		if (lease->detaches)

@@ -166,16 +166,21 @@ void trial_delete(struct trial *t, struct bytes key)
 /* Puts or deletes one key. */
 static void replace(struct trial *t, const struct kv_step *s, struct kv_record old, struct buf *records)
 {
+	bool keeps_value = (s->options & KV_KEEP_VALUE) != 0, keeps_lease = (s->options & KV_KEEP_LEASE) != 0;
+
+	if (old.version == 0 && (keeps_value || keeps_lease))
+		trial_refuse(t, ERR_NOT_FOUND, 0);
 	if (old.version > 0 && (s->flags & KV_PREVIOUS) != 0)
 		kv_record_put(records, &old);
 	if (s->kind == STEP_PUT)
 		trial_put(t, (struct kv_record){ .key = old.key,
-				 .content_type = s->content_type,
-				 .value = s->value,
-				 .lease = s->lease });
+				 .content_type = keeps_value ? old.content_type : s->content_type,
+				 .value = keeps_value ? old.value : s->value,
+				 .lease = keeps_lease ? old.lease : s->lease });
 	else
 		trial_delete(t, old.key);
-	trial_set_lifetime(t, s, old.key);
+	if (!keeps_lease)
+		trial_set_lifetime(t, s, old.key);
 }
 
 static void count_deleted(struct trial *t)
@@ -215,6 +220,49 @@ static void walk(struct trial *t, const struct kv_step *s, const struct found *f
 	}
 }
 
+static bool is_selected(const struct kv_selection *w, const struct kv_record *r)
+{
+	return !w->count_only && r->version > 0 && r->create >= w->create_least &&
+	       r->modify >= w->modify_least && (w->create_most == 0 || r->create <= w->create_most) &&
+	       (w->modify_most == 0 || r->modify <= w->modify_most);
+}
+
+static bool ranks_before(const struct kv_selection *w, const struct kv_record *a, const struct kv_record *b)
+{
+	const int64_t orders[] = { [ORDER_KEY] = bytes_compare(a->key, b->key),
+		[ORDER_VERSION] = (int64_t)(a->version - b->version),
+		[ORDER_CREATE] = (int64_t)(a->create - b->create),
+		[ORDER_MODIFY] = (int64_t)(a->modify - b->modify),
+		[ORDER_VALUE] = bytes_compare(a->value, b->value) };
+
+	return w->descending ? orders[w->order] > 0 : orders[w->order] < 0;
+}
+
+/* Takes the first of the remaining records, again and again. */
+static void try_select(
+    const struct kv_step *s, struct found *f, struct kv_step_result *said, struct buf *records)
+{
+	struct reader reader = reader_of(s->value);
+	struct kv_selection w;
+
+	kv_selection_get(&reader, &w);
+	said->count = f->count;
+	for (uint64_t told = 0;; told++) {
+		struct kv_record *first = NULL;
+
+		for (size_t i = 0; i < f->count; i++)
+			if (is_selected(&w, &f->list[i]) &&
+			    (first == NULL || ranks_before(&w, &f->list[i], first)))
+				first = &f->list[i];
+		if (first == NULL || (said->more = s->limit > 0 && told == s->limit))
+			return;
+		if ((s->flags & KV_KEYS_ONLY) != 0)
+			first->value.size = 0;
+		kv_record_put(records, first);
+		first->version = 0;
+	}
+}
+
 static enum kv_scope scope_of(const struct kv_step *s)
 {
 	if (s->kind == STEP_PUT || s->kind == STEP_DELETE || s->kind == STEP_GET)
@@ -237,6 +285,8 @@ static void try_on_keys(
 	if (s->kind == STEP_PUT) {
 		said->count = f.count == 0;
 		replace(t, s, f.count > 0 ? f.list[0] : (struct kv_record){ .key = s->key }, records);
+	} else if (s->kind == STEP_SELECT) {
+		try_select(s, &f, said, records);
 	} else if (s->kind == STEP_COUNT) {
 		said->count = f.count;
 	} else {
@@ -270,9 +320,12 @@ static void try_step(struct trial *t, struct kv_step *s, struct buf *out)
 	if (s->kind == STEP_TXN) {
 		try_txn(t, s->value, &records);
 	} else if (s->kind == STEP_COMPACT) {
+		said.more = t->point.level >= 7 && s->revision <= model_last(t->model)->compacted;
 		if (s->revision > t->point.compacted)
 			t->point.compacted = s->revision;
 		said.count = t->point.compacted;
+	} else if (s->kind == STEP_SELECT) {
+		try_on_keys(t, s, &said, &records);
 	} else if (s->kind >= STEP_PUT_PRINCIPAL) {
 		trial_access_step(t, s, &said, &records);
 	} else if (s->kind >= STEP_GRANT) {

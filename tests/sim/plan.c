@@ -354,7 +354,8 @@ static void draw_values(struct plan *p)
 	p->faults[FAULT_VALUE_MISHAP] = !quiet && !none && dice_chance(&own, 300000);
 	p->small_uniques = !none && dice_chance(&own, 600000);
 	if (dice_chance(&own, 250000))
-		p->old_level = FEATURE_LEVEL_VALUE_FILES - 1;
+		p->old_level =
+		    dice_chance(&own, 700000) ? FEATURE_LEVEL_VALUE_FILES - 1 : FEATURE_LEVEL_ETCD - 1;
 }
 
 /* The real limits are out of the clients' reach. The users of access control do not expect this refusal. */

@@ -56,6 +56,10 @@ static void note_write(struct universe *u, const struct model_point *was, const 
 								       : CASE_DELETE_REFUSED_OLD]++;
 		return;
 	}
+	if (r.error == ERR_NOT_FOUND) {
+		o->keeps_absent = true;
+		return;
+	}
 	if (r.error == ERR_FUTURE) {
 		o->too_early = true;
 		u->deeds.cases[CASE_TXN_REFUSED]++;
@@ -182,6 +186,7 @@ const struct kv_limits *__wrap_kv_limits(unsigned level)
 		scaled[level].delete_keys = p->small_delete_keys;
 	if (real->delete_keys == KV_DELETE_KEYS_MAX)
 		scaled[level].delete_keys = p->large_delete_keys;
+	scaled[level].lease_keys = KV_PART_KEYS_MAX;
 	return &scaled[level];
 }
 
@@ -199,7 +204,8 @@ static void check_written(struct universe *u, const struct ask *a, struct kv_res
 	const struct op *o = &u->history.ops[a->op];
 	const struct model_point *p = model_at_index(&u->model, o->index);
 
-	if ((r.error == ERR_FUTURE && o->too_early) || (r.error == ERR_TOO_LARGE && o->too_large))
+	if ((r.error == ERR_FUTURE && o->too_early) || (r.error == ERR_TOO_LARGE && o->too_large) ||
+	    (r.error == ERR_NOT_FOUND && o->keeps_absent))
 		return;
 	if (o->index == 0 || !is_same_result(r, decode(blob_bytes(p->result))))
 		universe_fail(u, "operation %" PRIu32 " is told a result (%s) that no entry of it had", a->op,

@@ -1,6 +1,6 @@
 #include "tests/sim/universe.h"
 
-#define NESTED_MOST (KV_TXN_DEPTH_MAX - 1)
+#define NESTED_MOST (KV_SMALL_TXN_DEPTH_MAX - 1)
 /* A write begins with a guard that always holds. Its key is this byte and the number of the operation. */
 #define MARK '#'
 
@@ -9,6 +9,8 @@ struct draft {
 	struct random *dice;
 	bool writes;
 	bool plain; /* only what feature level 0 has */
+	bool newest; /* also what FEATURE_LEVEL_ETCD has */
+	unsigned needs; /* the feature level of what it has so far */
 	uint64_t revision; /* at which its steps may read */
 	int nested; /* so far */
 };
@@ -181,6 +183,37 @@ static void draw_range(struct draft *d, struct kv_step *s, struct buf *room)
 		s->after = txns_key(d->dice);
 }
 
+static uint64_t draw_bound(struct draft *d)
+{
+	return one_in(d, 5) ? draw_near(d, likely_record(&d->u->model, txns_key(d->dice)).modify, 0) : 0;
+}
+
+/* Turns a range or a put into one that needs FEATURE_LEVEL_ETCD. */
+static void draw_newest(struct draft *d, struct kv_step *s, struct buf *room)
+{
+	struct kv_selection w = { .order = (uint8_t)random_below(d->dice, ORDER_VALUE + 1) };
+
+	d->needs = FEATURE_LEVEL_ETCD;
+	if (s->kind == STEP_PUT) {
+		s->flags |= KV_EXTENDED;
+		s->options = (uint16_t)(KV_KEEP_VALUE * dice_between(d->dice, 1, 3));
+		if ((s->options & KV_KEEP_VALUE) != 0)
+			s->value.size = s->content_type.size = 0;
+		return;
+	}
+	w.descending = (s->flags & KV_REVERSE) != 0;
+	w.count_only = one_in(d, 8);
+	w.create_least = draw_bound(d);
+	w.create_most = draw_bound(d);
+	w.modify_least = draw_bound(d);
+	w.modify_most = draw_bound(d);
+	kv_selection_put(room, &w);
+	s->kind = STEP_SELECT;
+	s->flags &= (uint8_t)~KV_REVERSE;
+	s->after.size = 0;
+	s->value = buf_bytes(room);
+}
+
 static void draw_step(struct draft *d, struct buf *out)
 {
 	enum kv_step_kind kind = draw_kind(d);
@@ -211,6 +244,9 @@ static void draw_step(struct draft *d, struct buf *out)
 	default:
 		break;
 	}
+	/* Not among foreign keys, for which `room` is in use. */
+	if (d->newest && room.size == 0 && (kind == STEP_PUT || kind == STEP_RANGE) && one_in(d, 2))
+		draw_newest(d, &s, &room);
 	kv_step_put(out, &s);
 	buf_free(&room);
 }
@@ -243,6 +279,8 @@ void txns_draw(struct universe *u, struct op *o)
 
 	d.writes = one_in(&d, 2);
 	d.plain = model_last(&u->model)->level < FEATURE_LEVEL_REVISIONS && !one_in(&d, 8);
+	d.needs = d.plain ? 0 : FEATURE_LEVEL_REVISIONS;
+	d.newest = !d.plain && one_in(&d, model_last(&u->model)->level < FEATURE_LEVEL_ETCD ? 16 : 3);
 	d.revision = draw_revision(&d);
 	wire_store_u32(mark + 1, (uint32_t)u->history.count);
 	if (d.writes)
@@ -251,7 +289,7 @@ void txns_draw(struct universe *u, struct op *o)
 		o->min_revision = u->history.told + (!u->healed && one_in(&d, 8));
 	draw_txn(&d, &guards, &txn);
 	o->kind = d.writes ? OP_TXN : OP_READ;
-	o->needs = d.plain ? 0 : FEATURE_LEVEL_REVISIONS;
+	o->needs = d.needs;
 	o->as_of = d.revision;
 	o->txn = blob_new(buf_bytes(&txn));
 	buf_free(&txn);

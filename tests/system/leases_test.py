@@ -2,6 +2,7 @@
 
 import time
 
+import pytest
 from api_client import followers
 from nodes import wait_until
 from watcher import Stream
@@ -66,13 +67,16 @@ def test_keys_end_after_their_time_unless_it_is_renewed_or_taken_away(nodes):
         assert {e["key"]: e["previous"].get("lease") for e in deletions.changes(2)} == {"short": None, "forgotten": forgotten}
 
 
-def test_a_large_lease_ends_in_parts_and_gives_up_its_lock_last(nodes):
+@pytest.mark.parametrize("end, first, leased", [("delete", 2500, [0]), ("detach", 1000, [1500, 500, 0])])
+def test_a_large_lease_ends_at_once_or_detaches_in_parts_and_gives_up_its_lock_last(nodes, end, first, leased):
     a, b = followers(nodes)
-    lease = a.grant()
+    lease = a.grant(end=end)
     a("POST /v1/locks/l", {"lease": lease})
     a("POST /v1/batch", [put(f"{i:04}", lease=lease) for i in range(2500)])
     assert b(f"GET /v1/leases/{lease}?limit=5000")["next"] == "0999"
-    assert a(f"DELETE /v1/leases/{lease}") == {"revision": 4, "keys": 1000, "more": True}
+    assert a(f"DELETE /v1/leases/{lease}") == {"revision": 4, "keys": first, "more": first < 2500}
     b(f"PUT /v1/kv/late?lease={lease}", "v", 404)
-    assert b("POST /v1/locks/l", {"ttl": "1m", "wait": "20s"})["token"] >= 6
-    assert [b(f"GET /v1/kv?count=1&revision={r}")["count"] for r in (4, 5, 6)] == [1500, 500, 0]
+    assert b("POST /v1/locks/l", {"ttl": "1m", "wait": "20s"})["token"] >= 3 + len(leased)
+    for revision, left in enumerate(leased, 4):
+        pages = [b(f"GET /v1/kv?prefix={digit}&revision={revision}")["keys"] for digit in "012"]
+        assert sum("lease" in key for page in pages for key in page) == left

@@ -144,7 +144,7 @@ static void put_step(struct golden *g, const struct kv_step *s)
 		"count", "compact", "events", "grant", "renew", "revoke", "get_lease", "list_leases",
 		"time_left", "refresh", "expire", "lock", "unlock", "proclaim", "withdraw", "get_lock",
 		"put_principal", "delete_principal", "set_access", "get_access", "get_principal",
-		"list_principals", "list_locks" };
+		"list_principals", "list_locks", "select" };
 
 	buf_printf(&g->made, "= step %s", kinds[s->kind]);
 	if (s->kind == STEP_TXN) {

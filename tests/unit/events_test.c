@@ -117,7 +117,7 @@ static void write_randomly(struct random *r)
 {
 	buf_clear(&d.txn);
 	buf_clear(&d.command);
-	kv_random_txn(r, kv_meta(d.kv)->revision, true, &d.txn);
+	kv_random_txn(r, kv_meta(d.kv)->revision, true, FEATURE_LEVEL_REVISIONS, &d.txn);
 	kv_command_put(&d.command, &(struct kv_command){ .txn = buf_bytes(&d.txn) });
 	drive_command(&d, buf_bytes(&d.command), false);
 	assert_int_equal(feed_add(&feed, d.kv, d.changes, true), ERR_OK);

@@ -189,6 +189,9 @@ static void a_list_shows_what_is_granted_and_says_so(void **state)
 	read_step(PLAIN(RANGE, .key = T("b"), .flags = KV_INTERVAL, .to = T("d")));
 	assert_false(drive_step(&d.result, 0).partial);
 	expect_needs(read_step(PLAIN(RANGE, .key = T("d"))), "read d*");
+	/* A selection has no way to say that it is partial. Zeros are one of all keys. */
+	expect_needs(
+	    read_step(PLAIN(SELECT, .value = bytes_of((uint8_t[3 + 4 * 8]){ 0 }, 3 + 4 * 8))), "read *");
 }
 
 static void a_write_of_an_old_token_or_a_deleted_principal_fails(void **state)

@@ -155,7 +155,7 @@ static void a_long_lease_keeps_its_bound_under_new_leaders(void **state)
 static void a_large_lease_is_over_with_its_first_part(void **state)
 {
 	(void)state;
-	lead(1);
+	lead_at_level(1, LEVEL_OF_PARTS);
 	grant(7, 9000);
 	attach(7, 2500, 1);
 	write_step(STEP(REVOKE, .lease = 7));
@@ -163,7 +163,7 @@ static void a_large_lease_is_over_with_its_first_part(void **state)
 	assert_int_equal(count_records(TABLE_KEYS), 1500);
 	assert_int_equal(renew(7), ERR_NO_LEASE);
 	assert_int_equal(write_step(STEP(PUT, .key = T("k"), .lease = 7)), ERR_NO_LEASE);
-	lead(2);
+	lead_at_level(2, LEVEL_OF_PARTS);
 	assert_int_equal(reap(), 2);
 	grant(8, 1000);
 	attach(8, 17, 1024 * 1024);
@@ -202,7 +202,7 @@ static void a_new_leader_finds_all_of_many_leases(void **state)
 static void pages_leave_out_ended_leases(void **state)
 {
 	(void)state;
-	lead(1);
+	lead_at_level(1, LEVEL_OF_PARTS);
 	for (uint64_t id = 255; id <= 257; id++)
 		grant(id, 9000);
 	attach(255, KV_PART_KEYS_MAX + 1, 1);
@@ -265,7 +265,7 @@ static void impossible_steps_are_refused(void **state)
 	const struct kv_step bad[] = {
 		STEP(GRANT, .lease = 1),
 		STEP(GRANT, .ttl_ms = 999),
-		STEP(GRANT, .ttl_ms = KV_TTL_MS_MAX + 1),
+		STEP(GRANT, .ttl_ms = KV_GRANT_TTL_MS_MAX + 1),
 		STEP(GRANT, .ttl_ms = 1000, .lease = KV_LEASE_ID_MAX + 1),
 		STEP(PUT, .key = T("k"), .lease = 1, .ttl_ms = 1000),
 		STEP(PUT, .key = T("k"), .options = KV_DETACH),

@@ -16,7 +16,7 @@ static void nesting_is_bounded(void **state)
 
 	(void)state;
 	put("k", "v");
-	for (int depth = 2; depth <= KV_TXN_DEPTH_MAX; depth++) {
+	for (int depth = 2; depth <= KV_SMALL_TXN_DEPTH_MAX; depth++) {
 		struct buf inner = steps;
 
 		steps = (struct buf){ 0 };

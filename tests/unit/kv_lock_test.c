@@ -252,7 +252,7 @@ static void only_an_unclean_end_delays_the_lock(void **state)
 static void a_large_lease_loses_its_lock_last_and_gets_no_other(void **state)
 {
 	(void)state;
-	lead(1);
+	lead_at_level(1, LEVEL_OF_PARTS);
 	for (uint64_t id = 1; id <= 3; id++)
 		ask(id, 5000);
 	attach(1, KV_PART_KEYS_MAX + 1, 1);

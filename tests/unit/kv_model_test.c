@@ -37,6 +37,7 @@ static struct model_key past[KV_RANDOM_PAST][KEYS]; /* by revision */
 static struct model_key *compared; /* the keys that guards see */
 static struct buf values;
 static bool has_changed;
+static bool is_refused; /* a put has found nothing to keep */
 
 static void model_start(void)
 {
@@ -72,6 +73,7 @@ static void model_put(const struct kv_step *s, uint64_t index, struct kv_step_re
 	struct model_key *k = model_find(s->key);
 
 	said->count = !k->there;
+	is_refused |= !k->there && s->options != 0;
 	if (!k->there) {
 		k->there = true;
 		k->create = index;
@@ -79,10 +81,12 @@ static void model_put(const struct kv_step *s, uint64_t index, struct kv_step_re
 	}
 	k->modify = index;
 	k->version++;
+	has_changed = true;
+	if ((s->options & KV_KEEP_VALUE) != 0)
+		return;
 	k->value_size = s->value.size;
 	k->value_at = values.size;
 	buf_append(&values, s->value);
-	has_changed = true;
 	memset(k->content_type, 0, sizeof(k->content_type));
 	if (s->content_type.size > 0)
 		memcpy(k->content_type, s->content_type.data, s->content_type.size);
@@ -137,6 +141,48 @@ static void model_range(const struct kv_step *s, struct kv_step_result *said, st
 	}
 }
 
+static bool is_wanted(const struct kv_selection *w, const struct model_key *k)
+{
+	return !w->count_only && k->create >= w->create_least && k->modify >= w->modify_least &&
+	       (w->create_most == 0 || k->create <= w->create_most) &&
+	       (w->modify_most == 0 || k->modify <= w->modify_most);
+}
+
+static bool comes_before(const struct kv_selection *w, const struct model_key *a, const struct model_key *b)
+{
+	const int64_t orders[] = { strcmp(a->name, b->name), (int64_t)(a->version - b->version),
+		(int64_t)(a->create - b->create), (int64_t)(a->modify - b->modify),
+		bytes_compare(value_of(a), value_of(b)) };
+
+	return w->descending ? orders[w->order] > 0 : orders[w->order] < 0;
+}
+
+static void model_select(const struct kv_step *s, struct kv_step_result *said, struct buf *out)
+{
+	const struct model_key *keys = s->revision == 0 ? model : past[s->revision % KV_RANDOM_PAST],
+			       *list[KEYS];
+	struct reader r = reader_of(s->value);
+	struct kv_selection w;
+	size_t count = 0;
+
+	kv_selection_get(&r, &w);
+	for (const struct model_key *k = keys; k < keys + KEYS; k++) {
+		size_t at = count;
+
+		if (!is_in(k, (s->flags & KV_INTERVAL) != 0 ? SCOPE_INTERVAL : SCOPE_PREFIX, s->key, s->to))
+			continue;
+		said->count++;
+		if (!is_wanted(&w, k))
+			continue;
+		for (count++; at > 0 && comes_before(&w, k, list[at - 1]); at--)
+			list[at] = list[at - 1];
+		list[at] = k;
+	}
+	said->more = s->limit > 0 && count > s->limit;
+	for (size_t i = 0; i < (said->more ? s->limit : count); i++)
+		tell(list[i], (s->flags & KV_KEYS_ONLY) != 0, out);
+}
+
 static void model_txn(struct bytes encoded, uint64_t index, struct buf *out);
 
 static void model_step(const struct kv_step *s, uint64_t index, struct buf *out)
@@ -150,6 +196,8 @@ static void model_step(const struct kv_step *s, uint64_t index, struct buf *out)
 		model_put(s, index, &said);
 	else if (s->kind == STEP_TXN)
 		model_txn(s->value, index, &records);
+	else if (s->kind == STEP_SELECT)
+		model_select(s, &said, &records);
 	else
 		model_range(s, &said, &records);
 	said.records = buf_bytes(&records);
@@ -291,9 +339,14 @@ static void random_commands_do_what_the_plainest_way_does(void **state)
 /* Returns the revision afterwards. */
 static uint64_t write_both(struct drive *d, uint64_t revision, struct bytes txn, struct buf *want)
 {
-	has_changed = false;
+	has_changed = is_refused = false;
 	model_txn(txn, revision + 1, want);
-	if (!has_changed) {
+	if (is_refused) {
+		has_changed = false;
+		memcpy(model, compared, sizeof(model));
+		buf_clear(want);
+		kv_result_put(want, &(struct kv_result){ .error = ERR_NOT_FOUND, .revision = revision });
+	} else if (!has_changed) {
 		buf_clear(want);
 		model_txn(txn, revision, want);
 	}
@@ -317,7 +370,7 @@ static void match_model_with_its_past(struct drive *d, struct apart *apart, int 
 		buf_clear(&txn);
 		buf_clear(&want);
 		buf_clear(&d->out);
-		kv_random_txn(&r, revision, i % 2 == 0, &txn);
+		kv_random_txn(&r, revision, i % 2 == 0, kv_meta(d->kv)->level, &txn);
 		if (i % 2 == 0) {
 			revision = write_both(d, revision, buf_bytes(&txn), &want);
 		} else {
@@ -355,6 +408,7 @@ static void they_match_it_with_value_files_too(void **state)
 
 	(void)state;
 	apart_start(&a, 1, 5000);
+	drive_raise(&a.d, FEATURE_LEVEL_MOST);
 	match_model_with_its_past(&a.d, &a, 10000);
 	assert_true(kv_values_floor(a.d.kv) > 1000);
 	apart_collect(&a, APART_ROOMY);

@@ -68,7 +68,7 @@ static void make_many_guards(void)
 static void make_deep(void)
 {
 	kv_delete_step(&steps, bytes_text("k"));
-	for (int depth = 1; depth <= KV_TXN_DEPTH_MAX; depth++) {
+	for (int depth = 1; depth <= KV_SMALL_TXN_DEPTH_MAX; depth++) {
 		struct buf txn = { 0 };
 
 		kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });

@@ -84,7 +84,7 @@ static void write_both_randomly(struct random *r)
 	if (random_below(r, 2) == 0) {
 		kv_random_command(r, &command);
 	} else {
-		kv_random_txn(r, kv_meta(plain.kv)->revision, true, &txn);
+		kv_random_txn(r, kv_meta(plain.kv)->revision, true, kv_meta(plain.kv)->level, &txn);
 		kv_command_put(&command, &(struct kv_command){ .txn = buf_bytes(&txn) });
 	}
 	drive_command(&plain, buf_bytes(&command), false);

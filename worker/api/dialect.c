@@ -281,6 +281,10 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 	case BOUND_PRINCIPALS:
 		buf_printf(why, "the cluster has %d principals, the limit; delete some", KV_PRINCIPALS_MAX);
 		break;
+	case BOUND_KEPT_BYTES:
+		buf_printf(why, "the puts keep values of more than %d MiB, the limit; ask for less at a time",
+		    KV_TXN_KEPT_BYTES_MAX / MIB);
+		break;
 	case BOUND_UNSAID:
 		break;
 	}

@@ -2,6 +2,7 @@
 
 #include "worker/kv/access/access_steps.h"
 #include "worker/kv/history/events.h"
+#include "worker/kv/select.h"
 #include "worker/kv/txn_walk.h"
 
 /* The optional fields that a kind of step may use. */
@@ -165,8 +166,17 @@ static bool are_times_allowed(const struct check *c, const struct txn_part *part
 		return false;
 	if (s->ttl_ms != 0 && (s->ttl_ms < KV_TTL_MS_LEAST || (s->kind == STEP_PUT && s->lease != 0)))
 		return false;
-	return s->ttl_ms <= KV_TTL_MS_MAX && s->wait_ms <= KV_LOCK_WAIT_MS_MAX &&
-	       s->delay_ms <= KV_LOCK_DELAY_MS_MAX;
+	return s->ttl_ms <= (s->kind == STEP_GRANT ? c->limits->grant_ttl_ms : KV_TTL_MS_MAX) &&
+	       s->wait_ms <= KV_LOCK_WAIT_MS_MAX && s->delay_ms <= KV_LOCK_DELAY_MS_MAX;
+}
+
+/* A put cannot both keep something and bring it, and a sequential one has nothing to keep. */
+static bool is_keeping_valid(const struct kv_step *s)
+{
+	unsigned kept = ((s->options & KV_KEEP_VALUE) != 0 ? VALUE | CONTENT_TYPE : 0U) |
+			((s->options & KV_KEEP_LEASE) != 0 ? LEASE | TTL : 0U);
+
+	return kept == 0 || ((fields_said(s) & kept) == 0 && (s->options & KV_SEQUENTIAL) == 0);
 }
 
 /* A write must not read the past: each node has a window of its own, so the results would differ. */
@@ -190,6 +200,8 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 		return ERR_BAD_REQUEST;
 	if (!follows_rule(s, rule) || !is_revision_allowed(c, s) || !are_times_allowed(c, part) ||
 	    s->lease > KV_LEASE_ID_MAX)
+		return ERR_BAD_REQUEST;
+	if (!is_keeping_valid(s) || (s->kind == STEP_SELECT && !selection_is_valid(s->value)))
 		return ERR_BAD_REQUEST;
 	/* Some versions of levels 3 and 4 do not know this step. In an entry, all must refuse it alike. */
 	if (s->kind == STEP_LIST_LOCKS && c->writes)

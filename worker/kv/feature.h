@@ -11,7 +11,7 @@
  */
 
 /* The highest level that this program knows: the last row of the table. */
-#define FEATURE_LEVEL_MOST 6
+#define FEATURE_LEVEL_MOST 7
 /* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
 #define FEATURE_LEVEL_REVISIONS 2
 #define FEATURE_LEVEL_LEASES 3
@@ -21,6 +21,7 @@
 #define FEATURE_LEVEL_VALUE_FILES 6
 /* From this level on, a delete of a range counts neither values nor visits. */
 #define FEATURE_LEVEL_LARGE_DELETES 6
+#define FEATURE_LEVEL_ETCD 7
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);
@@ -38,6 +39,8 @@ struct kv_limits {
 	size_t txn_visit_bytes; /* of those, and of the records that it compares, gets or replaces */
 	size_t result_bytes, token_result_bytes;
 	uint64_t tokens, token_life_ms;
+	uint64_t grant_ttl_ms;
+	size_t lease_keys; /* that end with their lease at one revision */
 };
 
 /* The limits at a feature level. Static memory. */

@@ -107,6 +107,11 @@ uint64_t kv_row_bytes(const struct kv *kv)
 	return kv->row_bytes;
 }
 
+uint64_t kv_table_bytes(const struct kv *kv)
+{
+	return table_facts(kv->table).bytes;
+}
+
 uint64_t kv_values_floor(const struct kv *kv)
 {
 	return kv->values.ledger.head.floor;

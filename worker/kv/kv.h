@@ -60,7 +60,11 @@ enum kv_option {
 	KV_ABANDON = 1 << 3, /* WITHDRAW: also release the lock, if it was granted to a lease of its own */
 	KV_NEW_TOKEN = 1 << 4, /* PUT_PRINCIPAL: an existing principal gets the digest, too */
 	KV_TOKEN_ONLY = 1 << 5, /* PUT_PRINCIPAL: it must exist, and gets only the digest */
+	/* PUT: the key must exist, or the result is NOT_FOUND. */
+	KV_KEEP_VALUE = 1 << 6, /* it keeps its value and content type */
+	KV_KEEP_LEASE = 1 << 7, /* it keeps its lease, or the end of its time to live */
 };
+enum kv_order { ORDER_KEY = 0, ORDER_VERSION = 1, ORDER_CREATE = 2, ORDER_MODIFY = 3, ORDER_VALUE = 4 };
 enum kv_watch_flag {
 	WATCH_PUTS = 1 << 0,
 	WATCH_DELETES = 1 << 1,
@@ -72,11 +76,12 @@ enum kv_watch_flag {
 	WATCH_AT_COMPACTION = 1 << 5, /* it may get the events of the very revision of the last compaction */
 };
 enum kv_step_flag {
-	KV_KEYS_ONLY = 1 << 0, /* RANGE: leave values out */
+	KV_KEYS_ONLY = 1 << 0, /* RANGE, SELECT: leave values out */
 	KV_PREVIOUS = 1 << 1, /* PUT, DELETE, DELETE_RANGE: return the records that were replaced */
 	KV_REVERSE = 1 << 2, /* RANGE: the highest key first */
-	KV_INTERVAL = 1 << 3, /* DELETE_RANGE, RANGE, COUNT: SCOPE_INTERVAL instead of SCOPE_PREFIX */
-	KV_REVISION = 1 << 4, /* GET, RANGE, COUNT of a read: as of `revision`. COMPACT always has it */
+	KV_INTERVAL = 1 << 3, /* DELETE_RANGE, RANGE, COUNT, SELECT: SCOPE_INTERVAL, not SCOPE_PREFIX */
+	KV_REVISION =
+	    1 << 4, /* GET, RANGE, COUNT, SELECT of a read: as of `revision`. COMPACT always has it */
 	KV_EXTENDED = 1 << 5, /* the step has the fields from `options` on */
 };
 
@@ -95,6 +100,7 @@ enum kv_bound {
 	BOUND_PRINCIPALS = 10, /* KV_PRINCIPALS_MAX */
 	BOUND_DELETE_KEY_BYTES = 11, /* KV_DELETE_BYTES_MAX */
 	BOUND_DELETE_ROOM = 12, /* kv_command.room */
+	BOUND_KEPT_BYTES = 13, /* KV_TXN_KEPT_BYTES_MAX */
 };
 
 #define WIRE_TABLE "worker/kv/kv.def"
@@ -152,7 +158,9 @@ bool kv_record_get(struct reader *r, struct kv_record *m);
  * may hold them, and apply does not enforce this limit. */
 #define KV_TXN_BYTES_MAX (8100 * 1024)
 #define KV_TXN_STEPS_MAX 10000 /* and the same number of guards, nested ones included */
-#define KV_TXN_DEPTH_MAX 4
+#define KV_TXN_DEPTH_MAX 129 /* etcd allows 128 levels with one operation each, and an empty one below them */
+#define KV_SMALL_TXN_DEPTH_MAX 4 /* below FEATURE_LEVEL_ETCD, and in /v1 */
+#define KV_TXN_KEPT_BYTES_MAX (16 * 1024 * 1024) /* of the values that KV_KEEP_VALUE writes again */
 #define KV_TXN_VISITS_MAX 100000 /* records that it looks at in ranges */
 #define KV_TXN_VISIT_BYTES_MAX (256 * 1024 * 1024)
 /* The changes that the steps of one read may undo together, in addition to two passes over the whole window. */
@@ -167,6 +175,10 @@ bool kv_record_get(struct reader *r, struct kv_record *m);
 #define KV_WATCH_RANGES_MAX 100
 #define KV_TOKENS_MAX 1000000
 #define KV_TOKEN_LIFE_MS (10 * 60 * 1000)
+#define KV_GRANT_TTL_MS_MAX UINT64_C(9000000000000) /* etcd's; below FEATURE_LEVEL_ETCD it is KV_TTL_MS_MAX */
+/* A lease that deletes its keys ends at one revision up to these sizes, if the disk has room for that. */
+#define KV_LEASE_KEYS_MAX 100000
+#define KV_LEASE_BYTES_MAX (128 * 1024 * 1024)
 
 /* These are the same at all levels that have leases. To change one, move it to kv_limits() first. */
 #define KV_TABLE_KEY_BYTES_MAX (KV_KEY_BYTES_MAX + 32) /* a key or a name, and some numbers */
@@ -175,7 +187,7 @@ bool kv_record_get(struct reader *r, struct kv_record *m);
 #define KV_TTL_MS_MAX (UINT64_C(366) * 24 * 60 * 60 * 1000)
 #define KV_LEASE_ID_MAX ((uint64_t)INT64_MAX)
 #define KV_LEASES_MAX 1000000
-/* A lease with more keys or bytes than this ends in several parts. */
+/* Other leases with more keys or bytes than this end in several parts. */
 #define KV_PART_KEYS_MAX 1000
 #define KV_PART_BYTES_MAX (16 * 1024 * 1024)
 /* From this time to live on, a lease also has a bound in log time. A renewal that moves the bound adds the slack. */
@@ -271,6 +283,8 @@ const struct principals *kv_principals(const struct kv *kv);
 bool kv_lacks_value_files(const struct kv *kv);
 /* About how much the table has had to log since kv_open(). Values in value files do not count. */
 uint64_t kv_row_bytes(const struct kv *kv);
+/* About how much of the disk the table takes, without its value files. */
+uint64_t kv_table_bytes(const struct kv *kv);
 /* The revision up to which value files have been dropped. The window must not begin before it. */
 uint64_t kv_values_floor(const struct kv *kv);
 /* The oldest revision that this node can read. */
@@ -350,6 +364,20 @@ void kv_put_step(struct buf *steps, struct bytes key, struct bytes value, struct
 void kv_delete_step(struct buf *steps, struct bytes key);
 void kv_get_step(struct buf *steps, struct bytes key);
 void kv_guard(struct buf *guards, enum kv_guard_kind kind, struct bytes key, uint64_t modify);
+
+/* Has the selection any bound of revisions? */
+bool kv_selection_filters(const struct kv_selection *s);
+/* Is a record with these revisions within them? */
+bool kv_selection_admits(const struct kv_selection *s, uint64_t create, uint64_t modify);
+
+struct kv_ranked {
+	struct bytes record; /* encoded */
+	uint64_t number; /* these two give its place */
+	struct bytes value;
+};
+/* Sorts encoded records by a selection's order, which is not ORDER_KEY. Equal ones keep their order. The caller frees the
+ * array, which borrows from `records`. */
+struct kv_ranked *kv_selection_sort(const struct kv_selection *s, struct bytes records, size_t *count);
 
 /* An event, decoded. */
 struct watch_event {

@@ -1,5 +1,7 @@
 #include "worker/kv/kv.h"
 
+#include <stdlib.h>
+
 #define WIRE_TABLE "worker/kv/kv.def"
 #define WIRE_PREFIX kv
 #include "common/wire_define.h"
@@ -86,6 +88,67 @@ void kv_get_step(struct buf *steps, struct bytes key)
 void kv_guard(struct buf *guards, enum kv_guard_kind kind, struct bytes key, uint64_t modify)
 {
 	kv_guard_put(guards, &(struct kv_guard){ .kind = (uint8_t)kind, .key = key, .number = modify });
+}
+
+static bool is_between(uint64_t revision, uint64_t least, uint64_t most)
+{
+	return revision >= least && (most == 0 || revision <= most);
+}
+
+bool kv_selection_filters(const struct kv_selection *s)
+{
+	return (s->create_least | s->create_most | s->modify_least | s->modify_most) != 0;
+}
+
+bool kv_selection_admits(const struct kv_selection *s, uint64_t create, uint64_t modify)
+{
+	return is_between(create, s->create_least, s->create_most) &&
+	       is_between(modify, s->modify_least, s->modify_most);
+}
+
+/* No two records are equal in this order, so the result does not depend on the C library's algorithm. */
+static int compare_ranked(const struct kv_ranked *a, const struct kv_ranked *b, bool descending)
+{
+	int order = a->number != b->number ? (a->number > b->number) - (a->number < b->number)
+					   : bytes_compare(a->value, b->value);
+
+	if (order == 0)
+		return (a->record.data > b->record.data) - (a->record.data < b->record.data);
+	return (order < 0) == descending ? 1 : -1;
+}
+
+static int compare_ascending(const void *a, const void *b)
+{
+	return compare_ranked(a, b, false);
+}
+
+static int compare_descending(const void *a, const void *b)
+{
+	return compare_ranked(a, b, true);
+}
+
+struct kv_ranked *kv_selection_sort(const struct kv_selection *s, struct bytes records, size_t *count)
+{
+	struct reader r = reader_of(records);
+	struct buf list = { 0 };
+	struct kv_record m;
+
+	for (const uint8_t *at = r.at; r.left > 0 && kv_record_get(&r, &m); at = r.at) {
+		const uint64_t numbers[ORDER_VALUE + 1] = {
+			[ORDER_VERSION] = m.version, [ORDER_CREATE] = m.create, [ORDER_MODIFY] = m.modify
+		};
+		struct kv_ranked item = { .record = bytes_of(at, (size_t)(r.at - at)),
+			.number = numbers[s->order] };
+
+		if (s->order == ORDER_VALUE)
+			item.value = m.value;
+		buf_append(&list, bytes_of(&item, sizeof(item)));
+	}
+	*count = list.size / sizeof(struct kv_ranked);
+	if (*count > 1)
+		qsort(list.data, *count, sizeof(struct kv_ranked),
+		    s->descending ? compare_descending : compare_ascending);
+	return (struct kv_ranked *)list.data;
 }
 
 bool kv_events_next(struct kv_events *piece, struct watch_event *out)

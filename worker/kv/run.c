@@ -13,6 +13,7 @@
 #include "worker/kv/lease/lock_steps.h"
 #include "worker/kv/lease/locks.h"
 #include "worker/kv/meta.h"
+#include "worker/kv/select.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/txn_walk.h"
 
@@ -65,8 +66,10 @@ static enum err do_put(struct run *r, const struct kv_step *s, struct kv_step_re
 	record.version++;
 	record.content_type = s->content_type;
 	record.value = s->value;
-	record.lease = s->lease;
-	record.expires = s->ttl_ms != 0;
+	if ((s->options & KV_KEEP_LEASE) == 0) {
+		record.lease = s->lease;
+		record.expires = s->ttl_ms != 0;
+	}
 	record_put(&r->changes->bytes, &record);
 	changes_end(r->changes);
 	lifetimes_put(r, s);
@@ -83,6 +86,31 @@ static enum err do_sequential_put(struct run *r, struct kv_step s, struct kv_ste
 	s.key = buf_bytes(&key);
 	e = do_put(r, &s, said);
 	buf_free(&key);
+	return e;
+}
+
+static enum err do_keeping_put(struct run *r, struct kv_step s, struct kv_step_result *said)
+{
+	struct buf kept = { 0 };
+	struct record old;
+	enum err e;
+
+	if (!run_read_record(r, TABLE_KEYS, s.key, &old))
+		return r->error != ERR_OK ? r->error : ERR_NOT_FOUND;
+	if ((s.options & KV_KEEP_VALUE) == 0)
+		return do_put(r, &s, said);
+	/* Otherwise a small entry could write any amount. */
+	if ((r->kept_bytes += old.value_size) > (size_t)KV_TXN_KEPT_BYTES_MAX)
+		return budget_exceed(&r->budget, BOUND_KEPT_BYTES);
+	if (!run_read_whole(r, s.key, &old))
+		return r->error;
+	/* A copy, because the put reuses the memory of this read. */
+	wire_put_bytes(&kept, old.content_type);
+	buf_append(&kept, old.value);
+	s.content_type = bytes_of(kept.data + sizeof(uint32_t), old.content_type.size);
+	s.value = bytes_of(s.content_type.data + s.content_type.size, old.value.size);
+	e = do_put(r, &s, said);
+	buf_free(&kept);
 	return e;
 }
 
@@ -159,6 +187,7 @@ static enum err do_delete_range(struct run *r, const struct kv_step *s, struct k
 static enum err do_compact(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	said->count = s->revision;
+	said->more = r->kv->meta.level >= FEATURE_LEVEL_ETCD && s->revision <= r->kv->meta.compacted;
 	return setting_raise(r->kv, SETTING_COMPACTED, &said->count, r->changes);
 }
 
@@ -345,6 +374,8 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 {
 	switch ((enum kv_step_kind)s->kind) {
 	case STEP_PUT:
+		if ((s->options & (KV_KEEP_VALUE | KV_KEEP_LEASE)) != 0)
+			return do_keeping_put(r, *s, said);
 		return (s->options & KV_SEQUENTIAL) != 0 ? do_sequential_put(r, *s, said)
 							 : do_put(r, s, said);
 	case STEP_DELETE:
@@ -359,6 +390,8 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 		return do_txn(r, s->value);
 	case STEP_COUNT:
 		return do_count(r, s, said);
+	case STEP_SELECT:
+		return step_select(r, s, said);
 	case STEP_EVENTS:
 		return events_read(r->view, kv_floor(r->kv), s->value, s->limit, r->out);
 	case STEP_COMPACT:
@@ -533,7 +566,7 @@ static bool is_refusal(enum err e)
 	return e == ERR_TOO_LARGE || e == ERR_COMPACTED || e == ERR_FUTURE || e == ERR_NO_LEASE ||
 	       e == ERR_LEASE_EXISTS || e == ERR_NOT_HOLDER || e == ERR_ENDING || e == ERR_NEEDS_ENTRY ||
 	       permit_is_refusal(e) || e == ERR_NO_PRINCIPAL || e == ERR_NO_ADMIN ||
-	       e == ERR_CREDENTIAL_IN_USE;
+	       e == ERR_CREDENTIAL_IN_USE || e == ERR_NOT_FOUND;
 }
 
 enum err run_txn(

@@ -39,6 +39,7 @@ struct run {
 	size_t ended,
 	    ended_bytes; /* keys and claims that have gone with their leases, and the bytes of those keys */
 	size_t copied_value_bytes; /* that deletes of ranges have found in rows */
+	size_t kept_bytes; /* of values that puts have written again */
 	size_t followed; /* the changes that lifetimes_follow() has seen */
 	struct buf vacated; /* names of locks for locks_hand_over(), each as wire bytes */
 };

@@ -7,6 +7,7 @@
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/kv/access/principals.h"
+#include "worker/replica/maintenance/collection.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
 #include "worker/replica/members/other_clusters.h"
@@ -197,6 +198,9 @@ void status_put(struct replica *r, struct buf *out)
 	s.level = (uint16_t)r->meta.level;
 	s.level_most = (uint16_t)r->o.level_most;
 	s.access = principals_enforced(r->principals) != 0;
+	s.state_bytes = collection_state_size(r).bytes;
+	s.state_used_bytes = collection_state_size(r).used_bytes;
+	s.compacted = r->meta.compacted;
 	s.members = buf_bytes(&members);
 	other_clusters_put_warnings(r, &warnings);
 	s.warnings = buf_bytes(&warnings);

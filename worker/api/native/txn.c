@@ -128,7 +128,7 @@ static enum err take_txn(struct parser *p, json_t *txn, struct buf *to)
 	enum err e;
 
 	buf_extend(&p->outline, sizeof(o));
-	if ((e = count_txn_part(p, &p->depth, KV_TXN_DEPTH_MAX, "levels of nesting")) != ERR_OK ||
+	if ((e = count_txn_part(p, &p->depth, KV_SMALL_TXN_DEPTH_MAX, "levels of nesting")) != ERR_OK ||
 	    (e = field_check_names(p->op, txn, "if, then, else")) != ERR_OK ||
 	    (e = take_txn_array(p, txn, "if", take_txn_compare, to)) != ERR_OK ||
 	    (e = take_branch(p, txn, "then", to, &o.then_size)) != ERR_OK ||

@@ -118,7 +118,8 @@ static enum err permit_names(const struct txn_permit *t, enum kv_realm realm, co
 
 	/* A guard on a part of its range would mean something else than what the client asked. */
 	if (part->access == ACCESS_READ)
-		return require_right(t->permit, realm, RIGHT_READ, &k, t->whole || part->guard != NULL);
+		return require_right(t->permit, realm, RIGHT_READ, &k,
+		    t->whole || part->guard != NULL || part->step->kind == STEP_SELECT);
 	e = require_right(t->permit, realm, RIGHT_WRITE, &k, true);
 	if (e == ERR_OK && (part->step->flags & KV_PREVIOUS) != 0)
 		e = require_right(t->permit, realm, RIGHT_READ, &k, true);

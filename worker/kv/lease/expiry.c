@@ -26,24 +26,53 @@ static size_t end_key(struct run *r, struct bytes key, bool detaches)
 	return key.size + record.value_size;
 }
 
-/* True: none is left. */
-static bool end_attached_keys(struct run *r, uint64_t id, const struct lease_record *lease, uint64_t *count)
+/* Ends one part of the keys, those after `last`, and leaves the last of them there. True: none is left. */
+static bool end_attached_part(struct run *r, uint64_t id, bool detaches, struct buf *last, uint64_t *count)
 {
 	struct row_list list =
-	    rows_list(r, (struct row){ .kind = ROW_ATTACHED, .number = id }, KV_PART_KEYS_MAX);
+	    rows_list(r, (struct row){ ROW_ATTACHED, id, buf_bytes(last) }, KV_PART_KEYS_MAX);
+	struct row row = { 0 };
 	size_t bytes = 0;
-	struct row row;
 	bool all;
 
-	for (; bytes < KV_PART_BYTES_MAX && rows_next(&list, &row); ++*count) {
-		bytes += end_key(r, row.name, (lease->flags & LEASE_DETACHES) != 0);
+	for (; bytes < KV_PART_BYTES_MAX && rows_next(&list, &row); ++*count, r->ended++) {
+		bytes += end_key(r, row.name, detaches);
 		/* Even if a corrupt state lacks the key, the lease must come to its end. */
 		row_delete(r, row);
 	}
-	r->ended += *count;
 	r->ended_bytes += bytes;
 	all = !rows_remain(&list);
+	buf_clear(last);
+	buf_append(last, row.name);
 	buf_free(&list.keys);
+	return all;
+}
+
+/* The entry must stay far within its limits, because a refused end would be proposed for ever. A key takes three rows. */
+static bool has_room_for_part(const struct run *r, uint64_t count)
+{
+	uint64_t bytes = r->view->scanned_bytes;
+
+	if (r->kv->meta.level < FEATURE_LEVEL_ETCD || count + KV_PART_KEYS_MAX > r->limits->lease_keys ||
+	    bytes >= (uint64_t)KV_LEASE_BYTES_MAX)
+		return false;
+	return (count < KV_SMALL_DELETE_KEYS_MAX && bytes < (uint64_t)KV_SMALL_DELETE_BYTES_MAX) ||
+	       3 * (count * KV_DELETE_ROW_ROOM + 2 * bytes) < r->budget.room;
+}
+
+/* True: none is left. To detach a key writes its value again, so that is done one part at a time. */
+static bool end_attached_keys(struct run *r, uint64_t id, const struct lease_record *lease, uint64_t *count)
+{
+	bool detaches = (lease->flags & LEASE_DETACHES) != 0, all;
+	struct buf last = { 0 };
+
+	do
+		all = end_attached_part(r, id, detaches, &last, count);
+	while (!all && !detaches && has_room_for_part(r, *count));
+	buf_free(&last);
+	/* So many changes make later counts costly, as those of a large delete do. */
+	if (*count > KV_PART_KEYS_MAX)
+		r->budget.deleted += *count;
 	return all;
 }
 

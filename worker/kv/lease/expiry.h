@@ -5,7 +5,7 @@
 
 /* What an entry does when a lease ends or a deadline passes. The leader decides when (timers.h). */
 
-/* Deletes or detaches the keys of a lease, then drops its claims, then removes it. If that is more than one part, or the entry
+/* Deletes or detaches the keys of a lease, then drops its claims, then removes it. If that is too much for one entry, or the entry
  * is full, the lease is marked as ended, and the leader proposes the rest. Returns how many keys went. */
 uint64_t expiry_end_lease(struct run *r, uint64_t id, struct lease_record lease);
 /* Has this entry done as much for leases as one part may? */

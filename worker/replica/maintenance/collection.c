@@ -27,8 +27,9 @@ struct collection {
 	/* Results of the step: */
 	struct collector_progress progress;
 	struct buf removable;
-	uint64_t row_bytes;
+	uint64_t row_bytes, btree_bytes;
 	uint64_t misses; /* that are counted already */
+	struct state_size size; /* for the loop, as of the last step */
 };
 
 struct removal_work {
@@ -71,6 +72,7 @@ static enum err run_collector_step(struct replica *r, struct work *w)
 
 	(void)w;
 	c->row_bytes = kv_row_bytes(r->kv) - before;
+	c->btree_bytes = kv_table_bytes(r->kv);
 	if (c->progress.changed)
 		write_behind_note_own(r, c->progress.moved_bytes);
 	retention_show(r);
@@ -125,6 +127,12 @@ static void show_values(struct replica *r)
 	metric_add(
 	    r->metrics->value_misses_total, u->misses >= c->misses ? u->misses - c->misses : u->misses);
 	c->misses = u->misses;
+	c->size = (struct state_size){ c->btree_bytes + u->all, c->btree_bytes + u->live + u->retired };
+}
+
+struct state_size collection_state_size(const struct replica *r)
+{
+	return r->collection->size;
 }
 
 static void take_collector_step(struct replica *r, struct work *w)

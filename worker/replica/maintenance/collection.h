@@ -14,4 +14,11 @@ void collection_fini(struct replica *r);
 void collection_turn(struct replica *r);
 struct instant collection_deadline(const struct replica *r);
 
+/* The B-tree and the value files on disk, as of the collector's last step; zeros before its first. */
+struct state_size {
+	uint64_t bytes;
+	uint64_t used_bytes; /* without the garbage in value files */
+};
+struct state_size collection_state_size(const struct replica *r);
+
 #endif
