@@ -18,7 +18,8 @@ LIBRARY_PACKAGES = $(shell sed -n 's/^HF_LIBRARY(.*\[\([^]]*\)\])$$/\1/p' config
 BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-c-compiler $(LIBRARY_PACKAGES)
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper po-debconf
 TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
-	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs
+	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
+	python3-etcd3 etcd-client
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
@@ -185,7 +186,7 @@ $(foreach b,$(BUILDS),$(b)/obj/worker/api/native/ui.o): build/ui_files.def
 build/%.pb-c.c build/%.pb-c.h: worker/api/etcd/%.proto
 	@$(PACKAGES) protobuf-c-compiler
 	@echo "  GEN  build/$*.pb-c.c"; mkdir -p build; protoc-c --proto_path=$(<D) --c_out=build $<
-$(foreach b,$(BUILDS),$(call objects,$(b),$(call below,worker/api worker/http_worker tests/unit tests/fuzz))): | build/etcd.pb-c.h
+$(foreach b,$(BUILDS),$(call objects,$(b),$(call below,worker/api worker/http_worker tests/common tests/unit tests/fuzz))): | build/etcd.pb-c.h
 .SECONDARY: build/etcd.pb-c.c
 
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c
@@ -257,6 +258,10 @@ $(foreach b,$(GCC_BUILDS),$(call objects,$(b),$(TEST_SOURCES))): | packages-test
 build/prometheus: | packages-test
 	@echo "  GET  $@"; .ci/unpack prometheus $@
 check system: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
+# Likewise etcd, which would open port 2379.
+build/etcd-server: | packages-test
+	@echo "  GET  $@"; .ci/unpack etcd-server $@
+check system: | $(if $(shell command -v etcd),,build/etcd-server)
 
 UNIT := $(UNIT_build) $(UNIT_build/asan)
 # Only these programs are built with ThreadSanitizer. tests/run has the tests' names too.

@@ -74,4 +74,4 @@ static enum grpc_code render_authenticate(struct unary_call *c, const struct ans
 }
 
 const struct unary etcd_authenticate = { &etcd__authenticate_request__descriptor, parse_authenticate,
-	render_authenticate, ERR_UNAUTHENTICATED };
+	render_authenticate, { ERR_UNAUTHENTICATED } };

@@ -23,4 +23,4 @@ static enum grpc_code render_health_check(struct unary_call *c, const struct ans
 }
 
 const struct unary etcd_health_check = { &etcd__health_request__descriptor, parse_health_check,
-	render_health_check, ERR_STARTING };
+	render_health_check, { ERR_STARTING } };

@@ -37,9 +37,9 @@ struct unary {
 	const ProtobufCMessageDescriptor *type; /* of the request */
 	/* The request is valid only during the call. `asks` is true, unless this clears it. */
 	enum grpc_code (*parse)(struct unary_call *c, const void *request);
-	/* Gets an answer without an error, or with `expected`. `asks` is false, unless this sets it. */
+	/* Gets an answer without an error, or with one of `expected`. `asks` is false, unless this sets it. */
 	enum grpc_code (*render)(struct unary_call *c, const struct answer *a);
-	enum err expected;
+	enum err expected[2];
 };
 
 /* `message` is the request without gRPC's prefix. */

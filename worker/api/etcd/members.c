@@ -1,0 +1,149 @@
+#include <stdlib.h>
+
+#include "common/addr.h"
+#include "worker/api/etcd/served.h"
+
+/* MemberList and MoveLeader. The id of a member is its incarnation, and its name is what Holdfast calls its id. */
+
+/* The address by which the client has reached this node. */
+struct reached {
+	struct addr addr;
+	bool tls;
+	char *url;
+};
+
+static void free_reached(void *state)
+{
+	struct reached *r = state;
+
+	free(r->url);
+	free(r);
+}
+
+/* Some clients send anything as their authority. */
+static bool is_plain_address(struct bytes text, struct addr *out)
+{
+	for (size_t i = 0; i < text.size; i++) {
+		uint8_t c = text.data[i], lower = c | 0x20;
+
+		if ((lower < 'a' || lower > 'z') && (c < '0' || c > '9') &&
+		    (c == 0 || strchr(".-_:[]", c) == NULL))
+			return false;
+	}
+	return addr_parse(text, out) && out->host[0] != '\0';
+}
+
+static enum grpc_code parse_etcd_member_list(struct unary_call *c, const void *request)
+{
+	struct reached r = { .tls = c->tls };
+
+	(void)request;
+	c->op->kind = REQUEST_STATUS;
+	if (!is_plain_address(c->authority, &r.addr))
+		return GRPC_OK;
+	r.url = xasprintf(
+	    "%s://%.*s", c->tls ? "https" : "http", (int)c->authority.size, (const char *)c->authority.data);
+	c->state = memcpy(xmalloc(sizeof(r)), &r, sizeof(r));
+	c->free_state = free_reached;
+	return GRPC_OK;
+}
+
+/* Clients move to the URLs of the list, and keep their settings for TLS. */
+static bool is_of_no_use(struct bytes advertised, const struct reached *r)
+{
+	struct endpoint e;
+
+	return !endpoint_parse(advertised, &e) || e.kind != (r->tls ? ENDPOINT_TLS : ENDPOINT_PLAIN) ||
+	       (addr_is_loopback(&e.addr) && !addr_is_loopback(&r->addr));
+}
+
+/* The peers do not speak HTTP, but clients refuse a URL of another scheme. */
+static void put_etcd_member(struct buf *out, const struct status_member *m, struct bytes url)
+{
+	Etcd__MemberListResponse part = ETCD__MEMBER_LIST_RESPONSE__INIT;
+	Etcd__Member member = ETCD__MEMBER__INIT, *list = &member;
+	char *peer = xasprintf("http://%.*s", (int)m->peer.size, (const char *)m->peer.data);
+	ProtobufCBinaryData peer_url = proto_data(bytes_text(peer)), client_url = proto_data(url);
+
+	member.id = m->incarnation;
+	member.name = proto_data(m->id);
+	member.n_peer_urls = m->peer.size > 0;
+	member.peer_urls = &peer_url;
+	member.n_client_urls = url.size > 0;
+	member.client_urls = &client_url;
+	member.is_learner = !m->voter;
+	part.n_members = 1;
+	part.members = &list;
+	proto_pack(out, &part.base);
+	free(peer);
+}
+
+static enum grpc_code render_etcd_member_list(struct unary_call *c, const struct answer *a)
+{
+	const struct reached *reached = c->state;
+	struct status_member m;
+
+	unary_put_header(c, 0);
+	for (struct reader r = reader_of(a->status.members); r.left > 0 && status_member_get(&r, &m);) {
+		bool replaced = m.incarnation == a->status.incarnation && reached != NULL &&
+				is_of_no_use(m.http, reached);
+
+		put_etcd_member(c->out, &m, replaced ? bytes_text(reached->url) : m.http);
+	}
+	return GRPC_OK;
+}
+
+const struct unary etcd_member_list = { &etcd__empty__descriptor, parse_etcd_member_list,
+	render_etcd_member_list, { ERR_OK } };
+
+/* --- MoveLeader: the status gives the name of the target, and the transfer follows --- */
+
+struct leader_move {
+	uint64_t target;
+	bool has_status;
+};
+
+static enum grpc_code parse_etcd_move_leader(struct unary_call *c, const void *request)
+{
+	const Etcd__MoveLeaderRequest *q = request;
+	struct leader_move *move = xmalloc(sizeof(*move));
+
+	*move = (struct leader_move){ .target = q->target_id };
+	c->state = move;
+	c->free_state = free;
+	c->op->kind = REQUEST_STATUS;
+	return GRPC_OK;
+}
+
+static enum grpc_code ask_for_transfer(struct unary_call *c, const struct status_node *s, uint64_t target)
+{
+	struct status_member m;
+
+	if (s->leader != s->incarnation)
+		return etcd_fail(&c->op->why, ETCD_NOT_LEADER);
+	for (struct reader r = reader_of(s->members); r.left > 0 && status_member_get(&r, &m);)
+		if (m.incarnation == target && m.voter) {
+			c->asks = true;
+			c->op->kind = REQUEST_TRANSFER;
+			buf_append(&c->op->txn, m.id);
+			return GRPC_OK;
+		}
+	return etcd_fail(&c->op->why, ETCD_BAD_TRANSFEREE);
+}
+
+static enum grpc_code render_etcd_move_leader(struct unary_call *c, const struct answer *a)
+{
+	struct leader_move *move = c->state;
+
+	if (a->error != ERR_OK)
+		return etcd_fail(&c->op->why, ETCD_BAD_TRANSFEREE);
+	if (!move->has_status) {
+		move->has_status = true;
+		return ask_for_transfer(c, &a->status, move->target);
+	}
+	unary_put_header(c, a->revision);
+	return GRPC_OK;
+}
+
+const struct unary etcd_move_leader = { &etcd__move_leader_request__descriptor, parse_etcd_move_leader,
+	render_etcd_move_leader, { ERR_CONFLICT, ERR_NOT_FOUND } };

@@ -1,0 +1,17 @@
+#ifndef WORKER_API_ETCD_SERVED_H
+#define WORKER_API_ETCD_SERVED_H
+
+#include "worker/api/etcd/unary.h"
+
+/* The unary methods of KV, Lease, Cluster and Maintenance. */
+
+extern const struct unary etcd_range; /* range.c */
+extern const struct unary etcd_put, etcd_delete_range, etcd_compact; /* write.c */
+extern const struct unary etcd_txn; /* txn.c */
+extern const struct unary etcd_lease_grant, etcd_lease_revoke, etcd_lease_time_to_live,
+    etcd_lease_leases; /* lease.c */
+extern const struct unary etcd_member_list, etcd_move_leader; /* members.c */
+extern const struct unary etcd_status, etcd_alarm, etcd_defragment; /* maintenance.c */
+extern const struct unary etcd_hash_kv; /* hash.c */
+
+#endif
