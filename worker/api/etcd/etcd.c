@@ -1,6 +1,7 @@
 #include "common/text.h"
 #include "worker/api/etcd/calls.h"
 #include "worker/api/etcd/grpc.h"
+#include "worker/api/etcd/served.h"
 
 /* etcd's v3 API: the table of its methods, and what a client is told about the others. */
 
@@ -10,6 +11,9 @@ static const struct {
 	const char *advice; /* NULL: the service is served, and has no such method */
 } unserved[] = {
 	{ "/etcdserverpb.Maintenance/Snapshot", "make a backup with holdfastctl backup" },
+	{ "/etcdserverpb.Maintenance/Hash", "use HashKV, or compare the hashes of /v1/status" },
+	{ "/etcdserverpb.Maintenance/Downgrade", "install the earlier package, as docs/UPGRADING.md says" },
+	{ "/etcdserverpb.KV/RangeStream", "use Range" },
 	{ "/etcdserverpb.Cluster/Member", "change the members with POST /v1/members and holdfastctl remove" },
 	{ "/etcdserverpb.Auth/", "a user is a principal; manage principals with holdfastctl access" },
 	{ "/v3lockpb.Lock/", "use the client's own Mutex, or /v1/locks" },
@@ -69,6 +73,21 @@ static const struct call_ops unserved_call = {
 
 /* The most frequent come first. */
 static const struct route etcd_routes[] = {
+	UNARY("/etcdserverpb.KV/Txn", etcd_txn),
+	UNARY("/etcdserverpb.KV/Range", etcd_range),
+	UNARY("/etcdserverpb.KV/Put", etcd_put),
+	UNARY("/etcdserverpb.KV/DeleteRange", etcd_delete_range),
+	UNARY("/etcdserverpb.KV/Compact", etcd_compact),
+	UNARY("/etcdserverpb.Lease/LeaseGrant", etcd_lease_grant),
+	UNARY("/etcdserverpb.Lease/LeaseRevoke", etcd_lease_revoke),
+	UNARY("/etcdserverpb.Lease/LeaseTimeToLive", etcd_lease_time_to_live),
+	UNARY("/etcdserverpb.Lease/LeaseLeases", etcd_lease_leases),
+	UNARY("/etcdserverpb.Cluster/MemberList", etcd_member_list),
+	UNARY("/etcdserverpb.Maintenance/Status", etcd_status),
+	UNARY("/etcdserverpb.Maintenance/Alarm", etcd_alarm),
+	UNARY("/etcdserverpb.Maintenance/HashKV", etcd_hash_kv),
+	UNARY("/etcdserverpb.Maintenance/Defragment", etcd_defragment),
+	UNARY("/etcdserverpb.Maintenance/MoveLeader", etcd_move_leader),
 	STREAM("/etcdserverpb.Watch/Watch", etcd_watch_call),
 	STREAM("/etcdserverpb.Lease/LeaseKeepAlive", etcd_keep_alive_call),
 	UNARY("/etcdserverpb.Auth/Authenticate", etcd_authenticate),

@@ -3,7 +3,7 @@
 
 #include "worker/api/etcd/unary.h"
 
-/* The unary methods of KV, Lease, Cluster and Maintenance. */
+/* The unary methods of KV, Lease, Cluster and Maintenance (docs/ETCD.md). */
 
 extern const struct unary etcd_range; /* range.c */
 extern const struct unary etcd_put, etcd_delete_range, etcd_compact; /* write.c */

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "worker/api/etcd_version.h"
 #include "worker/api/accept.h"
 #include "worker/api/json_body.h"
 #include "worker/api/native/native.h"
@@ -122,5 +123,9 @@ void native_render_version(const struct answer *a, struct response *out)
 	json_t *document = json_pack(
 	    "{s:s, s:s, s:s}", "name", "holdfast", "version", a->about->version, "build", a->about->build);
 
+	if ((a->about->spoken & DIALECT_ETCD) != 0) {
+		json_object_set_new(document, "etcdserver", json_string(ETCD_VERSION));
+		json_object_set_new(document, "etcdcluster", json_string(ETCD_CLUSTER_VERSION));
+	}
 	native_finish_document(document, a, 200, out);
 }
