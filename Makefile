@@ -19,7 +19,7 @@ BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-c-compiler $(LIBRA
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper po-debconf
 TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
-	python3-etcd3 etcd-client
+	python3-etcd3 etcd-client python3-h2
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
@@ -111,7 +111,7 @@ endef
 define fuzz
 $(1)/tests/fuzz/$(2): $(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))) $(1)/libtests.a $(1)/libworker.a $(1)/libcommon.a
 	$$(link) $$(FLAGS_$(1)) $(filter -%,$(3)) $$^ \
-		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(PROTOBUF_LIBS)
+		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(PROTOBUF_LIBS)
 FUZZ_$(1) += $(1)/tests/fuzz/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))))
 endef
@@ -134,7 +134,7 @@ $(call library,$(1),libcommon.a,$(SOURCES_common))
 $(call library,$(1),libtests.a,$(SOURCES_tests))
 $(call library,$(1),libworker.a,$(filter-out worker/main.c worker/library_threads.c,$(SOURCES_worker)))
 $(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(SYSTEMD_LIBS) $$(OPENSSL_LIBS))
-$(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NNG_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS) $$(PROTOBUF_LIBS))
+$(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(NNG_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS) $$(PROTOBUF_LIBS))
 # holdfastctl checks a backup with the code that restores it.
 $(call library,$(1),libkv.a,$(filter worker/kv/%,$(HEART)))
 $(1)/holdfastctl: $(1)/libkv.a
@@ -211,7 +211,7 @@ linked = $(call with_generated,$(sort $(filter %.c,$(1)) $(call below,$(filter %
 # $(call unit,build,name,sources,flags)
 define unit
 $(1)/tests/unit/$(2): $(call objects,$(1),tests/unit/$(2).c $(3))
-	$$(link) $$(FLAGS_$(1)) $$^ $(4) $$(PROTOBUF_LIBS) -lcmocka
+	$$(link) $$(FLAGS_$(1)) $$^ $(4) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) -lcmocka
 UNIT_$(1) += $(1)/tests/unit/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/unit/$(2).c $(3)))
 endef

@@ -63,6 +63,7 @@ AC_DEFUN([HF_LIBRARY], [
 
 HF_LIBRARY([EVENT], [event2/event.h], [event_base_new], [-levent_core], [libevent-dev])
 HF_LIBRARY([HTTP_PARSER], [http_parser.h], [http_parser_execute], [-lhttp_parser], [libhttp-parser-dev])
+HF_LIBRARY([NGHTTP2], [nghttp2/nghttp2.h], [nghttp2_option_set_max_continuations], [-lnghttp2], [libnghttp2-dev])
 HF_LIBRARY([NNG], [nng/nng.h], [nng_strerror], [-lnng], [libnng-dev])
 HF_LIBRARY([DB], [db.h], [db_env_create], [-ldb], [libdb-dev])
 HF_LIBRARY([JANSSON], [jansson.h], [json_loadb], [-ljansson], [libjansson-dev])

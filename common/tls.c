@@ -371,7 +371,7 @@ struct tls *tls_for_peers(const struct conf *c)
 static int select_protocol(
     SSL *ssl, const uint8_t **out, uint8_t *out_size, const uint8_t *offered, unsigned size, void *arg)
 {
-	static const uint8_t spoken[] = "\x08http/1.1\x08http/1.0";
+	static const uint8_t spoken[] = "\x02h2\x08http/1.1\x08http/1.0";
 	uint8_t *chosen;
 
 	(void)ssl;

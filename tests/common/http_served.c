@@ -45,7 +45,7 @@ static void on_request(void *arg, struct exchange *x, const struct request *q)
 	    (const char *)q->path.data, q->body.size);
 	if (bytes_equal(q->path, bytes_text("/slow")))
 		usleep(10000);
-	if (bytes_equal(q->path, bytes_text("/later"))) {
+	if (x->streamed || bytes_equal(q->path, bytes_text("/later"))) {
 		f->later = x;
 		x->tag = LATER_TAG;
 	} else if (bytes_equal(q->path, bytes_text("/big"))) {
@@ -67,6 +67,7 @@ static void on_gone(void *arg, uint64_t tag)
 	struct fixture *f = arg;
 
 	f->gone = tag;
+	f->gones++;
 	f->later = NULL;
 }
 
@@ -96,6 +97,23 @@ static void on_flows(void *arg, uint64_t tag)
 	f->flows++;
 }
 
+static bool on_streams(void *arg, const struct exchange *x, const struct request *q)
+{
+	(void)arg;
+	assert_int_equal(x->version, HTTP_2);
+	return bytes_equal(q->path, bytes_text("/stream"));
+}
+
+static void on_body(void *arg, uint64_t tag, struct bytes piece, bool last)
+{
+	struct fixture *f = arg;
+
+	assert_int_equal(tag, LATER_TAG);
+	assert_true(piece.size > 0 || last);
+	buf_append(&f->pieces, piece);
+	buf_append_text(&f->pieces, last ? "$" : "");
+}
+
 static const struct server_handlers handlers = {
 	.body_max = on_body_max,
 	.passes = on_passes,
@@ -104,6 +122,8 @@ static const struct server_handlers handlers = {
 	.flows = on_flows,
 	.refuse = on_refuse,
 	.empty = on_empty,
+	.streams = on_streams,
+	.body = on_body,
 };
 
 static void on_tick(void *arg)
@@ -138,6 +158,7 @@ void close_fixture(struct fixture *f)
 	loop_free(f->loop);
 	response_free(&f->response);
 	buf_free(&f->seen);
+	buf_free(&f->pieces);
 	free(f->big);
 	free(f);
 }

@@ -7,6 +7,7 @@
  * A cmocka fixture with the HTTP server and its clients in one process. The server's answer repeats the request.
  * Special paths: "/later" is answered when the test says so, "/big" has an answer that is larger than any socket's
  * buffer, "/none" is answered 304, and "/pass" may pass a paused server. "/slow" blocks the loop for 10 ms.
+ * On HTTP/2, "/stream" is like "/later" with a streamed request.
  */
 #define BIG_BYTES ((size_t)4 * 1024 * 1024)
 #define BODY_MAX 1000
@@ -20,6 +21,8 @@ struct fixture {
 	struct buf seen; /* one line for each request */
 	const struct service *service; /* of the last request */
 	uint64_t gone; /* the last tag */
+	unsigned gones;
+	struct buf pieces; /* of streamed requests, with a "$" for each end */
 	unsigned flows; /* how often a client has made space for more */
 	unsigned empties;
 	size_t body_max;

@@ -129,12 +129,13 @@ def test_renegotiation_is_refused(nodes, authority):
         assert b"no renegotiation" in client.stderr.read()
 
 
-def test_alpn_chooses_http_1_1_or_refuses(nodes, authority):
+def test_alpn_chooses_http_2_or_1_1_or_refuses(nodes, authority):
     node = with_https(nodes.node(), authority).start()
     context = authority.client()
-    context.set_alpn_protocols(["h2", "http/1.1"])
-    with connect(node, context) as s:
-        assert s.selected_alpn_protocol() == "http/1.1"
+    for offered, chosen in ((["http/1.1", "h2"], "h2"), (["ftp", "http/1.1"], "http/1.1")):
+        context.set_alpn_protocols(offered)
+        with connect(node, context) as s:
+            assert s.selected_alpn_protocol() == chosen
     context.set_alpn_protocols(["ftp"])
     assert not is_served(node, context)
 

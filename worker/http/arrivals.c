@@ -19,7 +19,7 @@ static void forget_arrival(struct arrival *a)
 	sources_remove(&s->sources, &a->source);
 	free(a);
 	s->arriving--;
-	conn_report_empty(s);
+	core_report_empty(s);
 }
 
 static void on_client_handshake(void *arg, struct byte_stream *stream, const char *problem)

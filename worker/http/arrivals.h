@@ -2,7 +2,7 @@
 #define WORKER_HTTP_ARRIVALS_H
 
 #include "common/log_limit.h"
-#include "worker/http/conn.h"
+#include "worker/http/core.h"
 #include "worker/tls/handshakes.h"
 
 /* The connections of TLS listeners whose handshake has not ended. A handshake has as much time as the head of a

@@ -61,23 +61,6 @@ static enum chunk_result expect(struct chunks *c, uint8_t byte, char wanted, enu
 	return CHUNK_MORE;
 }
 
-static bool trailer_begins(const struct chunks *c, const char *prefix)
-{
-	return c->name_bytes >= strlen(prefix) && text_is(bytes_of(c->name, strlen(prefix)), prefix);
-}
-
-/* RFC 9110 §6.5.1: framing, routing, authentication, conditions and the format of the content. */
-static bool is_header_only(const struct chunks *c)
-{
-	static const char *const names[] = { "authorization", "content-encoding", "content-length",
-		"content-range", "content-type", "host", "idempotency-key", "transfer-encoding" };
-
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		if (text_is(bytes_of(c->name, c->name_bytes), names[i]))
-			return true;
-	return trailer_begins(c, "if-") || trailer_begins(c, "holdfast-");
-}
-
 static enum chunk_result take_trailer_name(struct chunks *c, uint8_t byte)
 {
 	if (field_is_token_byte(byte)) {
@@ -88,9 +71,8 @@ static enum chunk_result take_trailer_name(struct chunks *c, uint8_t byte)
 	if (byte != (c->name_bytes == 0 ? '\r' : ':'))
 		return refuse_chunks(
 		    c, "only trailers of the form NAME: VALUE and an empty line may follow the last chunk");
-	if (is_header_only(c))
-		return refuse_chunks(c, "a trailer cannot give a condition, a credential, the host, or the "
-					"length or type of the body; send a header");
+	if (field_is_header_only(bytes_of(c->name, c->name_bytes)))
+		return refuse_chunks(c, FIELD_HEADER_ONLY_TEXT);
 	c->state = c->name_bytes == 0 ? CHUNK_END_LF : CHUNK_TRAILER_VALUE;
 	c->name_bytes = 0;
 	return CHUNK_MORE;

@@ -1,6 +1,7 @@
+#include "worker/http/compose.h"
+
 #include <time.h>
 
-#include "worker/http/conn.h"
 #include "common/text.h"
 
 static const char *reason_of(int status)
@@ -30,7 +31,33 @@ static void put_date(struct server_core *s)
 	buf_append_text(&s->out, s->date);
 }
 
-void server_compose(struct server_core *s, const struct conn *c, const struct response *r)
+static void put_fixed_lines(struct server_core *s, const struct response *r)
+{
+	struct buf *out = &s->out;
+
+	put_date(s);
+	/* Without this header a cache could answer reads by itself, and even writes such as m2's GET /set. */
+	buf_append_text(out, "Cache-Control: no-store\r\n");
+	buf_append_text(out, "X-Content-Type-Options: nosniff\r\n");
+	/* Whoever can store a value must not be able to run a script as this origin, or make a browser send requests to it. */
+	if (!r->own_policy)
+		buf_append_text(out,
+		    "Content-Security-Policy: sandbox; default-src 'none'; style-src 'unsafe-inline'\r\n");
+	if (!r->stream && r->status != 304) {
+		buf_append_text(out, "Content-Length: ");
+		text_put_number(out, r->body.size);
+		buf_append_text(out, "\r\n");
+	}
+}
+
+static void put_given_lines(struct server_core *s, const struct exchange *x, const struct response *r)
+{
+	buf_append(&s->out, buf_bytes(&s->head));
+	buf_append(&s->out, buf_bytes(&x->head));
+	buf_append(&s->out, buf_bytes(&r->head));
+}
+
+void compose_head(struct server_core *s, const struct conn *c, const struct response *r)
 {
 	struct buf *out = &s->out;
 
@@ -40,28 +67,23 @@ void server_compose(struct server_core *s, const struct conn *c, const struct re
 	buf_append_text(out, " ");
 	buf_append_text(out, reason_of(r->status));
 	buf_append_text(out, "\r\n");
-	put_date(s);
-	/* Without this header a cache could answer reads by itself, and even writes such as m2's GET /set. */
-	buf_append_text(out, "Cache-Control: no-store\r\n");
-	buf_append_text(out, "X-Content-Type-Options: nosniff\r\n");
-	/* Whoever can store a value must not be able to run a script as this origin, or make a browser send requests to it. */
-	if (!r->own_policy)
-		buf_append_text(out,
-		    "Content-Security-Policy: sandbox; default-src 'none'; style-src 'unsafe-inline'\r\n");
-	if (r->stream) {
-		if (!c->framing.http_1_0)
-			buf_append_text(out, "Transfer-Encoding: chunked\r\n");
-	} else if (r->status != 304) {
-		buf_append_text(out, "Content-Length: ");
-		text_put_number(out, r->body.size);
-		buf_append_text(out, "\r\n");
-	}
+	put_fixed_lines(s, r);
+	if (r->stream && !c->framing.http_1_0)
+		buf_append_text(out, "Transfer-Encoding: chunked\r\n");
 	if (c->closing)
 		buf_append_text(out, "Connection: close\r\n");
 	else if (c->framing.http_1_0)
 		buf_append_text(out, "Connection: keep-alive\r\n");
-	buf_append(out, buf_bytes(&s->head));
-	buf_append(out, buf_bytes(&c->exchange.head));
-	buf_append(out, buf_bytes(&r->head));
+	put_given_lines(s, &c->exchange, r);
 	buf_append_text(out, "\r\n");
+}
+
+struct bytes compose_lines(struct server_core *s, const struct exchange *x, const struct response *r)
+{
+	if (r->bare)
+		return buf_bytes(&r->head);
+	buf_clear(&s->out);
+	put_fixed_lines(s, r);
+	put_given_lines(s, x, r);
+	return buf_bytes(&s->out);
 }

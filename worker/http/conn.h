@@ -1,14 +1,9 @@
 #ifndef WORKER_HTTP_CONN_H
 #define WORKER_HTTP_CONN_H
 
-#include <sys/queue.h>
-
 #include "worker/http/chunk.h"
-#include "worker/http/conn_io.h"
+#include "worker/http/core.h"
 #include "worker/http/head.h"
-#include "worker/http/pace.h"
-#include "worker/http/server.h"
-#include "worker/http/shared_body.h"
 
 /*
  * An HTTP/1.1 connection, for the files of this folder only. Each file calls only those below it:
@@ -19,6 +14,7 @@
  *   conn_answer.c  the operations of the connection's exchange
  *   conn_input.c   parses requests from the bytes that have arrived
  *   conn.c         the state of a connection, and its answers
+ *   core.c         what connections of both protocols share
  *   conn_io.c      buffers, reading and writing
  *
  * Calls in the other direction go through two tables: struct conn_io_events and struct server_handlers.
@@ -35,8 +31,7 @@ enum conn_phase {
 };
 
 struct conn {
-	TAILQ_ENTRY(conn) link;
-	TAILQ_ENTRY(conn) in_held;
+	struct connection connection;
 	struct server_core *server;
 	struct conn_io io;
 	struct exchange exchange; /* reused for every request */
@@ -46,6 +41,7 @@ struct conn {
 	bool working; /* conn_work() is running, further up the stack */
 	bool closing; /* close the connection after this answer */
 	bool head_only;
+	bool used; /* it has begun a request, so HTTP/2 cannot begin any more */
 
 	struct head_search search;
 	struct framing framing; /* of the current request */
@@ -56,46 +52,9 @@ struct conn {
 	const char *body_option; /* the option that sets body_max */
 	struct shared_body
 	    *shared; /* the body of the answer that waits, or NULL; the server counts it by itself */
-	size_t charged; /* this connection's part of server->buffered */
-	size_t charged_unsent; /* and of server->unsent */
-	size_t backlog; /* and of server->backlog */
-	TAILQ_ENTRY(conn) in_backlog; /* while that is not 0 */
-	struct instant backlog_moved; /* when it began, or last became smaller */
+	struct charge charge;
 	struct pace pace; /* how fast the client sends the body, or takes the answer */
 	bool chunk_begun; /* a chunk was sent without its final CRLF */
-};
-
-/* The part of the server that its connections use. */
-struct server_core {
-	struct loop *loop;
-	struct server_options options;
-	const struct server_handlers *handlers;
-	void *arg;
-
-	TAILQ_HEAD(, conn) conns;
-	TAILQ_HEAD(, conn) held; /* those that wait for the end of a pause or a rest */
-	size_t count;
-	struct sources sources; /* counts the arriving connections, too */
-	size_t arriving; /* connections whose TLS handshake has not ended; not in `conns` or `count` */
-	size_t buffered; /* bytes of incomplete bodies and unsent answers, of all connections */
-	size_t unsent; /* the answers' part of `buffered` */
-	struct shared_bodies shared; /* their bytes are a part of `buffered` and of `unsent` */
-	size_t backlog; /* unsent bytes of endless exchanges; no part of `buffered` */
-	TAILQ_HEAD(, conn) backlogged; /* their connections; the one whose client has read last is last */
-	uint64_t cut_off; /* see struct server_traffic */
-	struct conn_io_traffic traffic;
-	struct span sweep_every; /* how often conn_look_after() is called for each connection */
-	bool paused, stopping;
-	bool resting; /* after a costly body: large ones wait in `held` until `rest` fires */
-	struct loop_timer *rest;
-	struct buf head; /* server_set_head() */
-
-	/* All connections share these. They are valid only until the next request or answer. */
-	struct request request;
-	struct response response;
-	struct buf out;
-	char date[40];
-	int64_t date_second;
 };
 
 /* --- conn_events.c; after any of these calls the connection may be freed --- */
@@ -105,14 +64,6 @@ struct conn *conn_open(
     struct server_core *s, struct byte_stream *stream, const struct service *service, struct source source);
 /* Refuses a new connection: sends an error before any request, and closes. */
 void conn_turn_away(struct conn *c, enum err e, const char *why);
-/* Checks deadlines and the client's speed, and ends the connection if necessary. Called regularly. */
-void conn_look_after(struct conn *c);
-/* Ends the connection of a client that is too slow. */
-void conn_end_slow(struct conn *c, enum pace_found found);
-/* Continues a connection that was held while the server was paused or resting. */
-void conn_release(struct conn *c);
-/* Closes the connection now if it is idle, otherwise after its next answer. */
-void conn_stop(struct conn *c);
 
 /* --- conn_answer.c --- */
 
@@ -136,12 +87,8 @@ void conn_die(struct conn *c);
 /* Like conn_die(), for a connection whose last answer is complete. A TLS client can tell this end from a broken
  * connection. */
 void conn_end(struct conn *c);
-/* Calls empty() if the server is stopping and has no connection left. Call it last: that may end the process. */
-void conn_report_empty(struct server_core *s);
 /* Closes the connection, removes it from the server's list and frees it. Calls no handler except empty(). */
 void conn_free(struct conn *c);
-/* Makes c->shared this body, or nothing if it is empty. */
-void conn_share(struct conn *c, struct bytes body);
 /* Updates the server's count of buffered bytes. False when all connections together exceed the limit. */
 bool conn_charge(struct conn *c);
 /* Sends `head` and `body`, which may be empty. On failure marks the connection as dead and returns false: the
@@ -154,10 +101,5 @@ void conn_give_answer(struct conn *c, const struct response *r);
 void conn_refuse(struct conn *c, const struct request *q, enum err e, struct bytes why);
 /* Call it when the whole answer has been passed to conn_send(). */
 void conn_end_answer(struct conn *c);
-
-/* --- compose.c --- */
-
-/* Writes the head of an answer to s->out. */
-void server_compose(struct server_core *s, const struct conn *c, const struct response *r);
 
 #endif

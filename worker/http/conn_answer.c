@@ -1,9 +1,7 @@
 #include <assert.h>
-#include <netinet/in.h>
 
-#include "worker/http/conn.h"
 #include "common/text.h"
-#include "worker/tls/tls_stream.h"
+#include "worker/http/compose.h"
 
 /*
  * The operations of an exchange on an HTTP/1.1 connection. An answer in pieces is sent in chunks (RFC 9112 §7.1). An
@@ -53,7 +51,7 @@ static bool begin_pieces(struct exchange *x, const struct response *r)
 	}
 	/* server_shed() must learn of every bit of progress. */
 	conn_io_set_low(&c->io, x->endless ? SIZE_MAX : SERVER_PIECES_LOW);
-	server_compose(s, c, r);
+	compose_head(s, c, r);
 	return send_or_end(c, buf_bytes(&s->out), (struct bytes){ 0 });
 }
 
@@ -125,19 +123,7 @@ static size_t unsent_of_conn(const struct exchange *x)
 
 static bool is_conn_plain_loopback(const struct exchange *x)
 {
-	const struct byte_stream *stream = conn_of(x)->io.stream;
-	union {
-		struct sockaddr any;
-		struct sockaddr_in v4;
-		struct sockaddr_in6 v6;
-	} own;
-	socklen_t size = sizeof(own);
-
-	if (tls_stream_is(stream) || getsockname(stream->fd, &own.any, &size) == -1)
-		return false;
-	if (own.any.sa_family == AF_INET)
-		return ntohl(own.v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
-	return own.any.sa_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&own.v6.sin6_addr);
+	return !x->tls && conn_io_is_loopback(&conn_of(x)->io);
 }
 
 const struct exchange_ops conn_exchange_ops = {

@@ -1,6 +1,5 @@
-#include <stdio.h>
-
 #include "worker/http/conn.h"
+#include "worker/http/refusal.h"
 #include "worker/tls/client_names.h"
 #include "worker/tls/tls_stream.h"
 
@@ -62,7 +61,7 @@ static const uint8_t *keep_conn_body(void *arg, struct bytes body)
 
 	if (c->phase != CONN_BUSY || c->exchange.endless)
 		return NULL;
-	conn_share(c, body);
+	core_share(c->server, &c->shared, body);
 	return shared_body_bytes(c->shared).data;
 }
 
@@ -74,47 +73,7 @@ static const struct conn_io_events io_events = {
 	.keep = keep_conn_body,
 };
 
-struct conn *conn_open(
-    struct server_core *s, struct byte_stream *stream, const struct service *service, struct source source)
-{
-	struct conn *c = xcalloc(1, sizeof(*c));
-
-	c->server = s;
-	c->exchange =
-	    (struct exchange){ .ops = &conn_exchange_ops, .service = service, .tls = tls_stream_is(stream) };
-	client_names_put(stream, &c->exchange.names);
-	c->exchange.source = source;
-	sources_add(&s->sources, &source);
-	conn_become_idle(c);
-	conn_io_open(&c->io, s->loop, stream, &io_events, c, &s->traffic);
-	TAILQ_INSERT_TAIL(&s->conns, c, link);
-	s->count++;
-	return c;
-}
-
-void conn_turn_away(struct conn *c, enum err e, const char *why)
-{
-	conn_refuse_unread(c, e, why);
-	conn_work(c);
-}
-
 /* --- deadlines and slow clients --- */
-
-static void refuse_slow_body(struct conn *c, enum pace_found found)
-{
-	const struct server_options *o = &c->server->options;
-	char why[160];
-
-	if (found == PACE_SILENT)
-		snprintf(why, sizeof(why),
-		    "no byte of the body has arrived for %lld ms ([http] body_timeout)",
-		    (long long)span_to_ms(o->silence));
-	else
-		snprintf(why, sizeof(why),
-		    "the body is arriving too slowly: less than %llu bytes a second ([http] min_rate)",
-		    (unsigned long long)o->rate);
-	conn_refuse_body(c, ERR_SLOW_REQUEST, why);
-}
 
 /* Resets the connection: a client that doesn't take its answer would not read an error either. */
 static void cut_off(struct conn *c)
@@ -137,10 +96,7 @@ static bool is_client_waited_for(const struct conn *c, uint64_t *bytes)
 	}
 	if (((c->phase == CONN_PIECES && !c->exchange.endless) || c->phase == CONN_WRITING) && unsent > 0) {
 		*bytes = conn_io_taken(&c->io);
-		/* If the client has acknowledged everything that the kernel was given, this process is late, not the
-		 * client. But TLS may be unable to write until the client has sent the rest of a key update. */
-		return *bytes < c->io.given - unsent ||
-		       byte_stream_wants(c->io.stream, STREAM_WRITE) == STREAM_READ;
+		return conn_io_awaits_client(&c->io, *bytes);
 	}
 	return false;
 }
@@ -148,7 +104,7 @@ static bool is_client_waited_for(const struct conn *c, uint64_t *bytes)
 static enum pace_found look_at_pace(struct conn *c)
 {
 	const struct server_core *s = c->server;
-	const struct pace_rule rule = { s->options.silence, s->options.rate, span_times(s->sweep_every, 2) };
+	const struct pace_rule rule = core_pace_rule(s);
 	uint64_t bytes;
 
 	if (is_client_waited_for(c, &bytes))
@@ -157,11 +113,11 @@ static enum pace_found look_at_pace(struct conn *c)
 	return PACE_GOOD;
 }
 
-void conn_end_slow(struct conn *c, enum pace_found found)
+static void end_slow_conn(struct conn *c, enum pace_found found)
 {
 	c->server->cut_off++;
 	if (c->phase == CONN_BODY)
-		refuse_slow_body(c, found);
+		conn_refuse_body(c, ERR_SLOW_REQUEST, refusal_slow_body(&c->server->options, found));
 	else
 		cut_off(c);
 	conn_work(c);
@@ -190,8 +146,19 @@ static void expire_conn(struct conn *c)
 	conn_work(c);
 }
 
-void conn_look_after(struct conn *c)
+static void shed_conn(struct charge *charge)
 {
+	end_slow_conn((struct conn *)((char *)charge - offsetof(struct conn, charge)), PACE_SILENT);
+}
+
+static struct conn *conn_of_connection(struct connection *connection)
+{
+	return (struct conn *)((char *)connection - offsetof(struct conn, connection));
+}
+
+static void look_after_conn(struct connection *connection)
+{
+	struct conn *c = conn_of_connection(connection);
 	enum pace_found found = look_at_pace(c);
 
 	/* The socket is not read any more after the client has closed its sending side, and while the buffer is full. So
@@ -199,25 +166,65 @@ void conn_look_after(struct conn *c)
 	if (has_left_endless(c) || ((c->io.at_end || c->io.full) && conn_io_is_lost(&c->io)))
 		on_conn_lost(c);
 	else if (found != PACE_GOOD)
-		conn_end_slow(c, found);
+		end_slow_conn(c, found);
 	else if (instant_passed(c->deadline, loop_now(c->server->loop)))
 		expire_conn(c);
 }
 
 /* --- pause and stop of the server --- */
 
-void conn_stop(struct conn *c)
+static void stop_conn(struct connection *connection)
 {
+	struct conn *c = conn_of_connection(connection);
+
 	if (c->phase == CONN_IDLE && conn_io_input(&c->io).size == 0)
 		conn_end(c);
 	conn_work(c);
 }
 
-void conn_release(struct conn *c)
+static void release_conn(struct connection *connection)
 {
-	TAILQ_REMOVE(&c->server->held, c, in_held);
+	struct conn *c = conn_of_connection(connection);
+
 	conn_io_hold(&c->io, false);
 	if (c->phase == CONN_HEAD)
 		conn_set_deadline(c, c->server->options.header);
+	conn_work(c);
+}
+
+/* --- the beginning and the end --- */
+
+static void free_conn(struct connection *connection)
+{
+	conn_free(conn_of_connection(connection));
+}
+
+static const struct connection_ops conn_ops = {
+	.look_after = look_after_conn,
+	.release = release_conn,
+	.stop = stop_conn,
+	.free = free_conn,
+};
+
+struct conn *conn_open(
+    struct server_core *s, struct byte_stream *stream, const struct service *service, struct source source)
+{
+	struct conn *c = xcalloc(1, sizeof(*c));
+
+	c->server = s;
+	c->exchange =
+	    (struct exchange){ .ops = &conn_exchange_ops, .service = service, .tls = tls_stream_is(stream) };
+	client_names_put(stream, &c->exchange.names);
+	c->exchange.source = source;
+	c->charge.shed = shed_conn;
+	conn_become_idle(c);
+	conn_io_open(&c->io, s->loop, stream, &io_events, c, &s->traffic);
+	core_add(s, &c->connection, &conn_ops, &source);
+	return c;
+}
+
+void conn_turn_away(struct conn *c, enum err e, const char *why)
+{
+	conn_refuse_unread(c, e, why);
 	conn_work(c);
 }

@@ -1,13 +1,11 @@
 #include "worker/http/conn.h"
 
 #include <assert.h>
-#include <stdio.h>
+
+#include "worker/http/http2.h"
+#include "worker/http/refusal.h"
 
 /* Parses requests from the bytes that have arrived. */
-
-#define LARGE_BODY_BYTES ((size_t)64 * 1024)
-#define COSTLY_MS 5
-#define REST_MS 2
 
 _Static_assert(SERVER_HEAD_BYTES_MAX < CONN_IO_BYTES_AGAIN, "reading must not stop within a head");
 
@@ -19,12 +17,11 @@ static void release_body(struct conn *c)
 	conn_charge(c);
 }
 
-static void give_request(struct conn *c, struct request *q)
+static void await_answer(struct conn *c)
 {
 	c->phase = CONN_BUSY;
 	c->deadline = INSTANT_NEVER;
 	pace_end(&c->pace);
-	c->server->handlers->request(c->server->arg, &c->exchange, q);
 }
 
 static void begin_body(struct conn *c, struct bytes head)
@@ -42,23 +39,14 @@ static void begin_body(struct conn *c, struct bytes head)
 		conn_send(c, bytes_text(go_on), (struct bytes){ 0 });
 }
 
-/* Stops reading until conn_release(). Input that has arrived stays in the buffer, and is parsed again from its
+/* Stops reading until the server releases the connection. Input that has arrived stays in the buffer, and is parsed again from its
  * start. */
 static void hold_conn(struct conn *c)
 {
 	conn_io_hold(&c->io, true);
-	TAILQ_INSERT_TAIL(&c->server->held, c, in_held);
+	core_hold(c->server, &c->connection);
 	c->deadline = INSTANT_NEVER;
 	c->search = (struct head_search){ 0 };
-}
-
-static void refuse_large(struct conn *c, const struct request *q)
-{
-	char text[192];
-
-	snprintf(text, sizeof(text), "the body has %llu bytes, the limit is %zu (%s)",
-	    (unsigned long long)c->framing.body_bytes, c->body_max, c->body_option);
-	conn_refuse(c, q, ERR_TOO_LARGE, bytes_text(text));
 }
 
 /* The input begins with a complete head. */
@@ -77,7 +65,8 @@ static void begin_request(struct conn *c, struct bytes in, size_t head_size)
 	}
 	c->body_max = s->handlers->body_max(s->arg, &c->exchange, q, &c->body_option);
 	if (c->framing.body_bytes > c->body_max) {
-		refuse_large(c, q);
+		conn_refuse(c, q, ERR_TOO_LARGE,
+		    bytes_text(refusal_large_body(c->framing.body_bytes, c->body_max, c->body_option)));
 		return;
 	}
 	if (s->paused && !s->handlers->passes(s->arg, &c->exchange, q)) {
@@ -91,7 +80,8 @@ static void begin_request(struct conn *c, struct bytes in, size_t head_size)
 		size_t body_size = (size_t)c->framing.body_bytes;
 
 		q->body = bytes_of(in.data + head_size, body_size);
-		give_request(c, q);
+		await_answer(c);
+		s->handlers->request(s->arg, &c->exchange, q);
 		conn_io_drop(&c->io, head_size + body_size);
 	} else
 		begin_body(c, head);
@@ -120,16 +110,18 @@ static struct bytes skip_empty_lines(struct conn *c)
 	return in.size == 1 && in.data[0] == '\r' ? (struct bytes){ 0 } : in;
 }
 
-/* The message does not say how long the head is, because an unknown part of it has not arrived yet. */
-static void refuse_head(struct conn *c)
+/* Returns true if the input is the preface of HTTP/2, or may become it. After a whole one the connection is dead. */
+static bool take_preface(struct conn *c, struct bytes in)
 {
-	char text[128];
+	const struct bytes preface = bytes_text(HTTP2_PREFACE);
 
-	snprintf(text, sizeof(text),
-	    "the head of the request has more than %zu bytes (32 KiB), which is the limit",
-	    SERVER_HEAD_BYTES_MAX);
-	/* If the first line has no end yet, the URL is too long and not the headers. */
-	conn_refuse_unread(c, c->search.line == 0 ? ERR_KEY_TOO_LONG : ERR_HEADER_TOO_LARGE, text);
+	if (bytes_begins(in, preface)) {
+		http2_take_over(c->server, &c->io, c->exchange.service, c->exchange.source);
+		conn_die(c);
+		return true;
+	}
+	c->used = !bytes_begins(preface, in) || c->io.at_end;
+	return !c->used;
 }
 
 static bool take_head(struct conn *c)
@@ -147,6 +139,8 @@ static bool take_head(struct conn *c)
 		c->phase = CONN_HEAD;
 		conn_set_deadline(c, c->server->options.header);
 	}
+	if (!c->used && take_preface(c, in))
+		return false;
 	/* Bytes beyond the limit do not count, or the error would depend on how many have arrived. */
 	found = head_find(&c->search,
 	    bytes_of(in.data, in.size < SERVER_HEAD_BYTES_MAX ? in.size : SERVER_HEAD_BYTES_MAX), &size);
@@ -154,7 +148,9 @@ static bool take_head(struct conn *c)
 		conn_refuse_unread(c, ERR_BAD_REQUEST,
 		    "every line of the head must end with CR LF, and none may begin with a space");
 	else if (found == HEAD_MORE && in.size > SERVER_HEAD_BYTES_MAX)
-		refuse_head(c);
+		/* If the first line has no end yet, the URL is too long and not the headers. */
+		conn_refuse_unread(
+		    c, c->search.line == 0 ? ERR_KEY_TOO_LONG : ERR_HEADER_TOO_LARGE, HEAD_TOO_LARGE_TEXT);
 	else if (found == HEAD_WHOLE)
 		begin_request(c, in, size);
 	else if (c->io.at_end)
@@ -164,6 +160,11 @@ static bool take_head(struct conn *c)
 		return false;
 	}
 	return true;
+}
+
+static bool has_large_body(const struct conn *c)
+{
+	return c->framing.body_bytes >= CORE_LARGE_BODY_BYTES || c->body.size >= CORE_LARGE_BODY_BYTES;
 }
 
 /* Parses the head a second time, which cannot fail. Keeping the parsed form while the body arrives would take much more
@@ -176,29 +177,13 @@ static void end_body(struct conn *c)
 
 	assert(e == ERR_OK);
 	q->body = buf_bytes(&c->body);
-	/* The request points into both buffers, so they are released only afterwards. */
-	give_request(c, q);
+	await_answer(c);
+	if (has_large_body(c))
+		core_give_large(c->server, &c->exchange, q);
+	else
+		c->server->handlers->request(c->server->arg, &c->exchange, q);
+	/* The request points into both buffers, so they are released only now. */
 	release_body(c);
-}
-
-static bool has_large_body(const struct conn *c)
-{
-	return c->framing.body_bytes >= LARGE_BODY_BYTES || c->body.size >= LARGE_BODY_BYTES;
-}
-
-/* A handler may parse such a body for 100 ms. Bodies that began together also end together, so without a rest between them
- * any other client would wait for all of them. */
-static void end_large_body(struct conn *c)
-{
-	struct server_core *s = c->server;
-	struct instant begun = clock_now(), ended;
-
-	end_body(c);
-	ended = clock_now();
-	if (!instant_passed(instant_add(begun, span_ms(COSTLY_MS)), ended))
-		return;
-	s->resting = true;
-	loop_timer_set(s->rest, instant_add(ended, span_ms(REST_MS)));
 }
 
 static enum chunk_result take_chunks(struct conn *c)
@@ -230,18 +215,13 @@ void conn_refuse_body(struct conn *c, enum err e, const char *text)
 
 static bool take_body(struct conn *c)
 {
-	char text[192];
-
 	if (c->server->paused || (c->server->resting && has_large_body(c))) {
 		hold_conn(c);
 		return false;
 	}
 	switch (c->framing.chunked ? take_chunks(c) : take_plain(c)) {
 	case CHUNK_DONE:
-		if (has_large_body(c))
-			end_large_body(c);
-		else
-			end_body(c);
+		end_body(c);
 		return true;
 	case CHUNK_MORE:
 		if (c->io.at_end) {
@@ -252,11 +232,7 @@ static bool take_body(struct conn *c)
 		conn_io_acknowledge(&c->io);
 		if (conn_charge(c))
 			return false;
-		snprintf(text, sizeof(text),
-		    "request bodies and unsent answers take %zu bytes here, the limit is %zu ([limits] "
-		    "request_bytes); repeat it later",
-		    c->server->buffered, c->server->options.buffered_max);
-		conn_refuse_body(c, ERR_BUSY, text);
+		conn_refuse_body(c, ERR_BUSY, refusal_full(c->server));
 		return true;
 	case CHUNK_BAD:
 		conn_refuse_body(c, ERR_BAD_REQUEST, c->chunks.why);
@@ -265,9 +241,7 @@ static bool take_body(struct conn *c)
 		conn_refuse_body(c, ERR_HEADER_TOO_LARGE, c->chunks.why);
 		return true;
 	case CHUNK_TOO_LARGE:
-		snprintf(text, sizeof(text), "the body has more than %zu bytes, the limit (%s)", c->body_max,
-		    c->body_option);
-		conn_refuse_body(c, ERR_TOO_LARGE, text);
+		conn_refuse_body(c, ERR_TOO_LARGE, refusal_large_body(0, c->body_max, c->body_option));
 		return true;
 	}
 	return false;

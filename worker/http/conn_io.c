@@ -139,6 +139,21 @@ void conn_io_close(struct conn_io *io)
 	evbuffer_free(io->out);
 }
 
+struct byte_stream *conn_io_detach(struct conn_io *io)
+{
+	struct byte_stream *stream = io->stream;
+
+	loop_io_free(io->watch);
+	io->watch = NULL;
+	io->stream = NULL;
+	return stream;
+}
+
+void conn_io_preload(struct conn_io *io, struct conn_io *from)
+{
+	inbox_move(&io->in, &from->in);
+}
+
 /* With a linger time of zero, close() also drops the bytes that the kernel still keeps for the client. */
 void conn_io_reset(struct conn_io *io)
 {
@@ -291,6 +306,14 @@ uint64_t conn_io_taken(const struct conn_io *io)
 	return left > (uint64_t)unacknowledged ? left - (uint64_t)unacknowledged : 0;
 }
 
+/* If the client has acknowledged everything that the kernel was given, this process is late, not the client. But TLS may be
+ * unable to write until the client has sent the rest of a key update. */
+bool conn_io_awaits_client(const struct conn_io *io, uint64_t taken)
+{
+	return taken < io->given - conn_io_unsent(io) ||
+	       byte_stream_wants(io->stream, STREAM_WRITE) == STREAM_READ;
+}
+
 void conn_io_shut(struct conn_io *io)
 {
 	byte_stream_shut(io->stream);
@@ -314,6 +337,22 @@ bool conn_io_is_unanswered(const struct conn_io *io, struct span silence)
 	/* A machine without room for a retransmission drops it too, but it answers. The times are ages. */
 	return t.tcpi_probes >= UNANSWERED_TRIES ||
 	       (t.tcpi_retransmits >= UNANSWERED_TRIES && t.tcpi_last_ack_recv > t.tcpi_last_data_sent);
+}
+
+bool conn_io_is_loopback(const struct conn_io *io)
+{
+	union {
+		struct sockaddr any;
+		struct sockaddr_in v4;
+		struct sockaddr_in6 v6;
+	} own;
+	socklen_t size = sizeof(own);
+
+	if (getsockname(io->stream->fd, &own.any, &size) == -1)
+		return false;
+	if (own.any.sa_family == AF_INET)
+		return ntohl(own.v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+	return own.any.sa_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&own.v6.sin6_addr);
 }
 
 /* It fails on a Unix socket, whose buffer is small anyway. */

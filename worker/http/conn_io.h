@@ -59,6 +59,10 @@ struct conn_io {
 void conn_io_open(struct conn_io *io, struct loop *l, struct byte_stream *stream,
     const struct conn_io_events *events, void *arg, struct conn_io_traffic *traffic);
 void conn_io_close(struct conn_io *io);
+/* Gives up the stream. Only conn_io_preload() and conn_io_close() may follow. */
+struct byte_stream *conn_io_detach(struct conn_io *io);
+/* Takes over the buffered input of `from`. `io` must not have any. */
+void conn_io_preload(struct conn_io *io, struct conn_io *from);
 /* Makes conn_io_close() reset the connection and drop unsent bytes. */
 void conn_io_reset(struct conn_io *io);
 
@@ -80,9 +84,13 @@ size_t conn_io_unsent(const struct conn_io *io);
 void conn_io_set_low(struct conn_io *io, size_t unsent);
 /* Returns the number of bytes that the client's kernel has acknowledged so far. */
 uint64_t conn_io_taken(const struct conn_io *io);
+/* Is it the client that keeps the unsent bytes waiting? `taken` is from conn_io_taken(). */
+bool conn_io_awaits_client(const struct conn_io *io, uint64_t taken);
 /* Tells the client that no more will be sent. */
 void conn_io_shut(struct conn_io *io);
 bool conn_io_is_lost(const struct conn_io *io);
+/* Has the client connected to a loopback address? */
+bool conn_io_is_loopback(const struct conn_io *io);
 /* True when the client's machine has been silent for this long, although the kernel has asked it repeatedly. The machine of a
  * client that merely does not read still answers. */
 bool conn_io_is_unanswered(const struct conn_io *io, struct span silence);

@@ -57,11 +57,10 @@ static int on_header_field(http_parser *parser, const char *at, size_t size)
 	struct parse *p = parser->data;
 
 	if (p->q->header_count == REQUEST_HEADERS_MAX)
-		return refuse_parse(
-		    p, ERR_HEADER_TOO_LARGE, "the request has more than 64 headers, the limit");
+		return refuse_parse(p, ERR_HEADER_TOO_LARGE, HEAD_TOO_MANY_TEXT);
 	/* Debian's build of the library accepts blanks too. */
 	if (!field_is_token(bytes_of(at, size)))
-		return refuse_parse(p, ERR_BAD_REQUEST, "the name of a header contains a forbidden byte");
+		return refuse_parse(p, ERR_BAD_REQUEST, HEAD_BAD_NAME_TEXT);
 	p->q->headers[p->q->header_count++] = (struct header){ .name = bytes_of(at, size) };
 	return 0;
 }
@@ -76,7 +75,7 @@ static inline bool has_control_byte(const uint8_t *at, size_t size)
 }
 
 /* RFC 9110 §5.5. The library accepts a control character at the beginning of a value. */
-static bool is_field_value(struct bytes value)
+bool head_is_value(struct bytes value)
 {
 	size_t at = 0;
 
@@ -91,15 +90,15 @@ static int on_header_value(http_parser *parser, const char *at, size_t size)
 {
 	struct parse *p = parser->data;
 
-	if (!is_field_value(bytes_of(at, size)))
-		return refuse_parse(p, ERR_BAD_REQUEST, "the value of a header contains a forbidden byte");
+	if (!head_is_value(bytes_of(at, size)))
+		return refuse_parse(p, ERR_BAD_REQUEST, HEAD_BAD_VALUE_TEXT);
 	/* The library adds an empty part where parse_lines() has left out blanks. */
 	if (size > 0)
 		p->q->headers[p->q->header_count - 1].value = text_trim(bytes_of(at, size));
 	return 0;
 }
 
-static enum method method_of(struct bytes name)
+enum method head_method(struct bytes name)
 {
 	for (int m = 0; m < METHOD_OTHER; m++)
 		if (bytes_equal(name, bytes_text(method_name((enum method)m))))
@@ -131,31 +130,35 @@ static void take_authority(struct request *q, struct bytes *target)
 	*target = bytes_of(target->data + end, target->size - end);
 }
 
+void head_split_target(struct bytes target, struct request *q)
+{
+	const uint8_t *mark;
+
+	q->path = target;
+	if ((mark = memchr(target.data, '?', target.size)) != NULL) {
+		q->path.size = (size_t)(mark - target.data);
+		q->query = bytes_of(mark + 1, target.size - q->path.size - 1);
+	}
+	if (q->path.size == 0)
+		q->path = bytes_text("/");
+}
+
 /* Splits "/path?query" or "http://host/path?query" into path and query. An empty path, and the "*" of OPTIONS, mean "/". */
 static int split_target(struct parse *p)
 {
 	struct bytes target = p->target;
-	const uint8_t *mark;
 
 	if (target.size == 0)
 		return refuse_parse(p, ERR_BAD_REQUEST, "the request line is not like GET /path HTTP/1.1");
 	if (memchr(target.data, '#', target.size) != NULL)
-		return refuse_parse(
-		    p, ERR_BAD_REQUEST, "the target of the request contains a '#'; write it as %23");
+		return refuse_parse(p, ERR_BAD_REQUEST, HEAD_FRAGMENT_TEXT);
 	if (skip_target_scheme(&target, "http://") || skip_target_scheme(&target, "https://"))
 		take_authority(p->q, &target);
 	else if (text_is(target, "*") && text_is(p->method, "OPTIONS"))
 		target.size = 0;
 	else if (target.data[0] != '/')
-		return refuse_parse(
-		    p, ERR_BAD_REQUEST, "the target of the request is not a path that begins with '/'");
-	p->q->path = target;
-	if ((mark = memchr(target.data, '?', target.size)) != NULL) {
-		p->q->path.size = (size_t)(mark - target.data);
-		p->q->query = bytes_of(mark + 1, target.size - p->q->path.size - 1);
-	}
-	if (p->q->path.size == 0)
-		p->q->path = bytes_text("/");
+		return refuse_parse(p, ERR_BAD_REQUEST, HEAD_BAD_PATH_TEXT);
+	head_split_target(target, p->q);
 	return 0;
 }
 
@@ -201,7 +204,7 @@ static int take_expectations(struct parse *p)
 
 	while (field_list_next(&expectations, &expectation)) {
 		if (!text_is(expectation, "100-continue"))
-			return refuse_parse(p, ERR_BAD_REQUEST, "the only Expect accepted is 100-continue");
+			return refuse_parse(p, ERR_BAD_REQUEST, HEAD_BAD_EXPECT_TEXT);
 		p->f->expects_continue = !p->f->http_1_0;
 	}
 	return 0;
@@ -276,7 +279,7 @@ static void parse_request(http_parser *parser, struct parse *p, struct bytes hea
 	while (head.size > 0 && (head.data[0] == '\r' || head.data[0] == '\n'))
 		head = bytes_of(head.data + 1, head.size - 1);
 	p->method = bytes_of(head.data, blank != NULL ? (size_t)(blank - head.data) : 0);
-	p->q->method = method_of(p->method);
+	p->q->method = head_method(p->method);
 	if (p->q->method == METHOD_OTHER && field_is_token(p->method)) {
 		parse_part(parser, bytes_text("OPTIONS"));
 		head = bytes_of(blank, head.size - p->method.size);

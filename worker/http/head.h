@@ -13,6 +13,15 @@
  * or Content-Length headers, both Content-Length and Transfer-Encoding, or any transfer coding but chunked.
  */
 
+/* HTTP/2 refuses a head with the same sentences. The first gives no size, because an unknown part has not arrived yet. */
+#define HEAD_TOO_LARGE_TEXT "the head of the request has more than 32768 bytes (32 KiB), which is the limit"
+#define HEAD_TOO_MANY_TEXT "the request has more than 64 headers, the limit"
+#define HEAD_BAD_NAME_TEXT "the name of a header contains a forbidden byte"
+#define HEAD_BAD_VALUE_TEXT "the value of a header contains a forbidden byte"
+#define HEAD_BAD_PATH_TEXT "the target of the request is not a path that begins with '/'"
+#define HEAD_FRAGMENT_TEXT "the target of the request contains a '#'; write it as %23"
+#define HEAD_BAD_EXPECT_TEXT "the only Expect accepted is 100-continue"
+
 /* The progress of head_find(). Begin with zeroed memory. */
 struct head_search {
 	size_t at, line; /* where to continue, and where the current line begins */
@@ -23,6 +32,13 @@ enum head_found { HEAD_MORE, HEAD_WHOLE, HEAD_BAD };
 /* Looks for the end of the head that `data` begins with. HEAD_MORE: the head is incomplete; call again with the same
  * bytes and those that follow. HEAD_WHOLE: the head has *size bytes. HEAD_BAD: it has a bare LF or a folded line. */
 enum head_found head_find(struct head_search *s, struct bytes data, size_t *size);
+
+/* May a header have this value (RFC 9110 §5.5)? */
+bool head_is_value(struct bytes value);
+/* Returns METHOD_OTHER for any name that has no constant of its own. */
+enum method head_method(struct bytes name);
+/* Sets the path and the query of the request, which borrow from the target. An empty path means "/". */
+void head_split_target(struct bytes target, struct request *q);
 
 struct framing {
 	uint64_t body_bytes; /* when not chunked */

@@ -40,6 +40,15 @@ void inbox_take_room(struct inbox *in, size_t size)
 	explicit_bzero(shared_room, size);
 }
 
+void inbox_move(struct inbox *to, struct inbox *from)
+{
+	assert(to->size == 0);
+	*to = *from;
+	*from = (struct inbox){ 0 };
+	if (room_user == from)
+		room_user = to;
+}
+
 void inbox_drop(struct inbox *in, size_t size)
 {
 	assert(size <= in->size);

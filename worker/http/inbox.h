@@ -22,6 +22,8 @@ struct inbox {
 uint8_t *inbox_room(void);
 /* Adds the first `size` bytes of the room; not 0. */
 void inbox_take_room(struct inbox *in, size_t size);
+/* Moves all bytes into `to`, which must be empty. */
+void inbox_move(struct inbox *to, struct inbox *from);
 /* Drops bytes from the front. */
 void inbox_drop(struct inbox *in, size_t size);
 /* Borrows; valid until the inbox changes, or until the next inbox_room(). */

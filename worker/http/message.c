@@ -84,6 +84,25 @@ bool field_is_token(struct bytes text)
 	return text.size > 0;
 }
 
+static bool name_begins(struct bytes name, const char *prefix)
+{
+	size_t size = strlen(prefix);
+
+	return name.size >= size && text_is(bytes_of(name.data, size), prefix);
+}
+
+/* RFC 9110 §6.5.1: framing, routing, authentication, conditions and the format of the content. */
+bool field_is_header_only(struct bytes name)
+{
+	static const char *const names[] = { "authorization", "content-encoding", "content-length",
+		"content-range", "content-type", "host", "idempotency-key", "transfer-encoding" };
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (text_is(name, names[i]))
+			return true;
+	return name_begins(name, "if-") || name_begins(name, "holdfast-");
+}
+
 static bool find_list_header(struct field_list *l)
 {
 	while (l->rest.size == 0 && l->header < l->q->header_count) {

@@ -49,6 +49,11 @@ size_t request_header_count(const struct request *q, const char *name);
 /* May this byte be in a token, such as a method or the name of a header (RFC 9110 §5.6.2)? */
 bool field_is_token_byte(uint8_t byte);
 bool field_is_token(struct bytes text);
+/* Would a trailer with this name have a meaning as a header? Ignoring it could give a wrong result, so it is refused. */
+bool field_is_header_only(struct bytes name);
+#define FIELD_HEADER_ONLY_TEXT                                                                               \
+	"a trailer cannot give a condition, a credential, the host, or the length or type of the body; "     \
+	"send a header"
 
 /* The elements of all headers with one name, which are one list. Set the first two fields, and zero the rest. */
 struct field_list {

@@ -8,6 +8,9 @@
 
 #include "common/log.h"
 #include "worker/http/arrivals.h"
+#include "worker/http/conn.h"
+#include "worker/http/http2.h"
+#include "worker/tls/tls_stream.h"
 
 /* The most connections accepted from one listener in a turn of the loop. */
 #define ACCEPT_TURN 64
@@ -60,10 +63,31 @@ static void schedule_sweep(struct server *s)
 	    server_connections(s) > 0 ? instant_add(loop_now(core->loop), core->sweep_every) : INSTANT_NEVER);
 }
 
-/* Calls `visit` for every connection. `visit` may free that connection, but no other. */
-static void for_each(struct server *s, void (*visit)(struct conn *c))
+static void look_after_connection(struct connection *c)
 {
-	struct conn *c, *next;
+	c->ops->look_after(c);
+}
+
+static void drain_connection(struct connection *c)
+{
+	if (c->ops->drain != NULL)
+		c->ops->drain(c);
+}
+
+static void stop_connection(struct connection *c)
+{
+	c->ops->stop(c);
+}
+
+static void free_connection(struct connection *c)
+{
+	c->ops->free(c);
+}
+
+/* Calls `visit` for every connection. `visit` may free that connection, but no other. */
+static void for_each(struct server *s, void (*visit)(struct connection *c))
+{
+	struct connection *c, *next;
 
 	for (c = TAILQ_FIRST(&s->core.conns); c != NULL; c = next) {
 		next = TAILQ_NEXT(c, link);
@@ -77,7 +101,7 @@ static void sweep_conns(void *arg)
 {
 	struct server *s = arg;
 
-	for_each(s, conn_look_after);
+	for_each(s, look_after_connection);
 	arrivals_look_after(&s->arrivals);
 	schedule_sweep(s);
 }
@@ -94,27 +118,38 @@ static struct span sweep_span(const struct server_options *o)
 	return (struct span){ least < span_ms(5).ns ? span_ms(5).ns : least };
 }
 
+/* Says whether a new connection is beyond a limit, and which. */
+static enum err judge_connection(const struct server_core *s, struct source source, char *why, size_t size)
+{
+	if (source.excess) {
+		snprintf(why, size,
+		    "this address has %zu connections to this process, the limit ([limits] "
+		    "address_connections)",
+		    s->sources.connections_max);
+		return ERR_LIMITED;
+	}
+	if (s->count < s->options.connections_max)
+		return ERR_OK;
+	snprintf(why, size,
+	    "this process has %zu connections, its limit ([http] connections_max); connect "
+	    "later, or to another node",
+	    s->options.connections_max);
+	return ERR_BUSY;
+}
+
+/* Without TLS, only its first bytes tell that a client speaks HTTP/2 (conn_input.c). */
 static void serve_stream(
     struct server *s, struct byte_stream *stream, const struct service *service, struct source source)
 {
-	struct conn *c = conn_open(&s->core, stream, service, source);
-	char text[160];
+	char why[160] = "";
+	enum err e = judge_connection(&s->core, source, why, sizeof(why));
 
-	if (source.excess) {
-		snprintf(text, sizeof(text),
-		    "this address has %zu connections to this process, the limit ([limits] "
-		    "address_connections)",
-		    s->core.sources.connections_max);
-		conn_turn_away(c, ERR_LIMITED, text);
-		return;
-	}
-	if (s->core.count <= s->core.options.connections_max)
-		return;
-	snprintf(text, sizeof(text),
-	    "this process has %zu connections, its limit ([http] connections_max); connect "
-	    "later, or to another node",
-	    s->core.options.connections_max);
-	conn_turn_away(c, ERR_BUSY, text);
+	if (tls_stream_speaks(stream, "h2"))
+		http2_open(&s->core, stream, service, source, e, why);
+	else if (e != ERR_OK)
+		conn_turn_away(conn_open(&s->core, stream, service, source), e, why);
+	else
+		conn_open(&s->core, stream, service, source);
 }
 
 static void on_arrived(
@@ -132,8 +167,37 @@ static void on_arrived(
 /* A request that begins here may pause the server again, or make it rest. Then the remaining connections stay held. */
 static void release_held(struct server_core *s)
 {
-	while (!s->paused && !s->resting && !TAILQ_EMPTY(&s->held))
-		conn_release(TAILQ_FIRST(&s->held));
+	struct connection *c;
+
+	while (!s->paused && !s->resting && (c = TAILQ_FIRST(&s->held)) != NULL) {
+		core_unhold(s, c);
+		c->ops->release(c);
+	}
+}
+
+/* Only those that have asked so far: a connection with much work asks again, and must let others have a turn. */
+void server_flush(struct server *s)
+{
+	struct server_core *core = &s->core;
+	struct connection *c;
+
+	for (size_t left = core->unflushed_count; left > 0 && (c = TAILQ_FIRST(&core->unflushed)) != NULL;
+	     left--) {
+		core_withdraw_flush(core, c);
+		c->ops->flush(c);
+	}
+}
+
+/* The functions of loop_at_turn_end() have run already. One more turn lets them see what a flush has changed. */
+static void on_flush_due(void *arg)
+{
+	struct server *s = arg;
+	bool flushes = s->core.unflushed_count > 0;
+
+	server_flush(s);
+	if (flushes || s->core.turn_again)
+		loop_batch_ask(s->core.flush);
+	s->core.turn_again = false;
 }
 
 static void on_rest_over(void *arg)
@@ -157,6 +221,8 @@ struct server *server_new(
 	TAILQ_INIT(&s->core.conns);
 	TAILQ_INIT(&s->core.backlogged);
 	TAILQ_INIT(&s->core.held);
+	TAILQ_INIT(&s->core.unflushed);
+	s->core.flush = loop_batch_new(l, on_flush_due, s);
 	s->core.date_second = -1;
 	s->core.sweep_every = sweep_span(o);
 	s->sweep = loop_timer_new(l, sweep_conns, s);
@@ -182,8 +248,8 @@ void server_free(struct server *s)
 {
 	if (s == NULL)
 		return;
-	s->core.stopping = false; /* so that conn_free() does not call empty() */
-	for_each(s, conn_free);
+	s->core.stopping = false; /* so that empty() is not called */
+	for_each(s, free_connection);
 	arrivals_fini(&s->arrivals);
 	tls_unref(s->tls);
 	free_listeners(s);
@@ -191,7 +257,10 @@ void server_free(struct server *s)
 	loop_timer_free(s->retry);
 	loop_timer_free(s->core.rest);
 	response_free(&s->core.response);
+	loop_batch_free(s->core.flush);
 	buf_free(&s->core.out);
+	buf_free(&s->core.pairs);
+	buf_free(&s->core.frames);
 	buf_free(&s->core.head);
 	free(s);
 }
@@ -210,12 +279,12 @@ size_t server_backlog(const struct server *s)
 void server_shed(struct server *s, size_t bytes_max)
 {
 	while (s->core.backlog > bytes_max) {
-		struct conn *c = TAILQ_FIRST(&s->core.backlogged);
+		struct charge *c = TAILQ_FIRST(&s->core.backlogged);
 
 		if (!instant_passed(
 			instant_add(c->backlog_moved, span_ms(STOPPED_MS)), loop_now(s->core.loop)))
 			return;
-		conn_end_slow(c, PACE_SILENT);
+		c->shed(c);
 	}
 }
 
@@ -229,7 +298,7 @@ struct server_traffic server_traffic(const struct server *s)
 	const struct server_core *core = &s->core;
 
 	return (struct server_traffic){ s->accepted, core->cut_off, core->traffic.received,
-		core->traffic.sent, s->limited };
+		core->traffic.sent, s->limited, core->http2 };
 }
 
 static void take_client(
@@ -348,7 +417,8 @@ void server_drain(struct server *s)
 {
 	s->core.stopping = true;
 	watch_listeners(s, false);
-	conn_report_empty(&s->core);
+	for_each(s, drain_connection);
+	core_report_empty(&s->core);
 }
 
 void server_stop(struct server *s)
@@ -357,5 +427,5 @@ void server_stop(struct server *s)
 		server_drain(s);
 	while (arrivals_drop_oldest(&s->arrivals))
 		;
-	for_each(s, conn_stop);
+	for_each(s, stop_connection);
 }

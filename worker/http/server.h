@@ -6,10 +6,11 @@
 #include "worker/http/exchange.h"
 
 /*
- * An HTTP/1.1 server. It accepts connections, reads complete requests, and sends the answers in order. Each connection
- * has one request in progress. Requests that are pipelined behind it wait in a bounded buffer.
+ * A server for HTTP/1.1 and HTTP/2. It accepts connections, reads requests, and sends the answers. An HTTP/1.1 connection
+ * has one request in progress. Requests that are pipelined behind it wait in a bounded buffer. An HTTP/2 connection has up
+ * to SERVER_STREAMS_MAX, and writes their answers together at the end of a turn.
  *
- * A client may close its sending side after its last request. It still gets all answers, and then the server closes the
+ * An HTTP/1.1 client may close its sending side after its last request. It still gets all answers, and then the server closes the
  * connection. The server considers a client gone only when the connection is broken. A client that has closed its
  * socket looks the same as one that has closed its sending side, until its kernel answers data or a TCP keep-alive with
  * a reset.
@@ -37,6 +38,9 @@ struct server_options {
 /* The maximum size of a request's head. */
 #define SERVER_HEAD_BYTES_MAX ((size_t)32 * 1024)
 
+/* The most requests in progress on one HTTP/2 connection. Clients know it, and wait. */
+#define SERVER_STREAMS_MAX 4096
+
 struct server_handlers {
 	/* A head is complete. Returns the maximum size of its body, and sets *option to the option that limits it
 	 * (static memory). */
@@ -53,8 +57,8 @@ struct server_handlers {
 	 * exchange_piece(). May be NULL if no answer is given in pieces. */
 	void (*flows)(void *arg, uint64_t tag);
 	/* Makes the response for a request that the server refuses by itself. request() was not called for it, and the
-	 * server closes the connection. `q` has the parts of the request that are known. If the head is incomplete,
-	 * there are none (METHOD_OTHER, empty path). */
+	 * server closes an HTTP/1.1 connection. `q` has the parts of the request that are known, on HTTP/2 also the body
+	 * so far. If the head is incomplete, there are none (METHOD_OTHER, empty path). */
 	void (*refuse)(void *arg, const struct exchange *x, const struct request *q, enum err e,
 	    struct bytes why, struct response *out);
 	/* No connection is left after server_drain() or server_stop(). The handler may end the process. */
@@ -94,10 +98,14 @@ void server_pause(struct server *s, bool paused);
 void server_set_head(struct server *s, struct bytes lines);
 /* Takes over the times and the rate from `o`. Deadlines that are already set stay. */
 void server_set_times(struct server *s, const struct server_options *o);
-/* Accepts no more connections. Closes each connection after its next answer, which announces that. */
+/* Accepts no more connections. Closes each connection after its next answer, which announces that. HTTP/2 clients
+ * get GOAWAY at once. */
 void server_drain(struct server *s);
 /* Like server_drain(), but also closes idle connections at once. */
 void server_stop(struct server *s);
+/* Writes the answers of HTTP/2 now. The server would do that by itself, but only after the functions of loop_at_turn_end().
+ * Call it in one of them before it looks at the unsent bytes. Calls handlers, and must not be called from within one. */
+void server_flush(struct server *s);
 /* Includes those whose TLS handshake has not ended. */
 size_t server_connections(const struct server *s);
 /* Returns how many bytes of answers wait for their clients, without those of endless exchanges. */
@@ -108,6 +116,11 @@ size_t server_backlog(const struct server *s);
  * first. Must not be called from within a handler. */
 void server_shed(struct server *s, size_t bytes_max);
 
+struct server_http2 {
+	uint64_t connections, streams; /* open now */
+	uint64_t floods; /* connections that were ended for too many frames without use, since the start */
+};
+
 /* Totals since the start. */
 struct server_traffic {
 	uint64_t accepted; /* connections */
@@ -115,6 +128,7 @@ struct server_traffic {
 	uint64_t received; /* bytes of requests that were parsed */
 	uint64_t sent; /* bytes of answers, including those that are still unsent */
 	uint64_t limited; /* connections beyond address_connections_max */
+	struct server_http2 http2;
 };
 struct server_traffic server_traffic(const struct server *s);
 

@@ -52,6 +52,9 @@ static void count_turn(struct http *h)
 	metric_add(m->http_received_bytes_total, t.received - h->traffic.received);
 	metric_add(m->http_sent_bytes_total, t.sent - h->traffic.sent);
 	metric_add(m->limited_by_connections_total, t.limited - h->traffic.limited);
+	metric_add(m->http2_floods_total, t.http2.floods - h->traffic.http2.floods);
+	metric_set(m->http2_connections, t.http2.connections);
+	metric_set(m->http2_streams, t.http2.streams);
 	metric_set(m->http_connections, server_connections(h->server));
 	metric_set(m->http_requests_in_flight, flights_count(h->flights) - h->watches);
 	metric_set(m->http_streams, h->streams);
@@ -65,6 +68,7 @@ static void end_http_turn(void *arg)
 	struct http *h = arg;
 
 	calls_flush(h);
+	server_flush(h->server);
 	server_shed(h->server, (size_t)h->worker->conf->http_watch_memory);
 	count_turn(h);
 }

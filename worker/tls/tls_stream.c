@@ -361,6 +361,16 @@ bool tls_stream_is(const struct byte_stream *s)
 	return s->ops == &tls_ops;
 }
 
+bool tls_stream_speaks(const struct byte_stream *s, const char *protocol)
+{
+	const uint8_t *name = NULL;
+	unsigned size = 0;
+
+	if (tls_stream_is(s))
+		SSL_get0_alpn_selected(tls_stream_of(s)->ssl, &name, &size);
+	return bytes_equal(bytes_of(name, size), bytes_text(protocol));
+}
+
 const char *tls_stream_error(const struct byte_stream *s, int error)
 {
 	return error == EPROTO && tls_stream_is(s) ? tls_stream_of(s)->reason : strerror(error);

@@ -24,6 +24,8 @@ int tls_stream_shake(struct byte_stream *s);
 /* The functions below accept any kind of stream. */
 
 bool tls_stream_is(const struct byte_stream *s);
+/* Have both ends agreed on this protocol by ALPN? */
+bool tls_stream_speaks(const struct byte_stream *s, const char *protocol);
 /* Says why a call has failed with this errno. Valid until the stream is closed. */
 const char *tls_stream_error(const struct byte_stream *s, int error);
 

@@ -1,0 +1,118 @@
+#ifndef WORKER_HTTP_CORE_H
+#define WORKER_HTTP_CORE_H
+
+#include <sys/queue.h>
+
+#include "worker/http/conn_io.h"
+#include "worker/http/pace.h"
+#include "worker/http/server.h"
+#include "worker/http/shared_body.h"
+
+/*
+ * The part of the server that connections of both protocols use, for the files of this folder only. It lists the
+ * connections and counts their memory. server.c reaches a connection only through struct connection_ops.
+ */
+
+/* A connection stays open for reading this long after its last answer. The kernel resets a connection that is closed with
+ * unread input, and the client could lose the answer. */
+#define CORE_LINGER_MS 1000
+
+/* A body of this size may be costly to parse (core_give_large()). */
+#define CORE_LARGE_BODY_BYTES ((size_t)64 * 1024)
+
+/* A member of struct conn and of struct http2. */
+struct connection {
+	const struct connection_ops *ops;
+	TAILQ_ENTRY(connection) link, in_held, in_unflushed;
+	bool held, unflushed; /* it is on these lists */
+};
+
+/* Each of these may free its connection, but no other. */
+struct connection_ops {
+	/* Checks deadlines and the client's speed. Called regularly. */
+	void (*look_after)(struct connection *c);
+	/* Continues after core_hold(). */
+	void (*release)(struct connection *c);
+	/* After core_ask_flush(). May be NULL without that. */
+	void (*flush)(struct connection *c);
+	/* The server accepts no more connections. May be NULL. */
+	void (*drain)(struct connection *c);
+	/* Closes the connection now if it is idle, otherwise after its answers. */
+	void (*stop)(struct connection *c);
+	/* Calls no handler except empty(). */
+	void (*free)(struct connection *c);
+};
+
+/* What a connection or a stream has added to the totals of the same names in struct server_core. */
+struct charge {
+	size_t buffered, unsent, backlog;
+	TAILQ_ENTRY(charge) in_backlog; /* while the backlog is not 0 */
+	struct instant backlog_moved; /* when it began, or last became smaller */
+	void (*shed)(struct charge *c); /* cuts the client off, which must end the backlog */
+};
+
+struct server_core {
+	struct loop *loop;
+	struct server_options options;
+	const struct server_handlers *handlers;
+	void *arg;
+
+	TAILQ_HEAD(, connection) conns;
+	TAILQ_HEAD(, connection) held; /* those that wait for the end of a pause or a rest */
+	TAILQ_HEAD(, connection) unflushed; /* those that have work for the end of the turn */
+	size_t count, unflushed_count;
+	struct loop_batch *flush;
+	bool turn_again; /* a flush has called a handler, which may have left work for the end of a turn */
+	struct sources sources; /* counts the arriving connections, too */
+	size_t arriving; /* connections whose TLS handshake has not ended; not in `conns` or `count` */
+	size_t buffered; /* bytes of incomplete bodies and unsent answers, of all connections */
+	size_t unsent; /* the answers' part of `buffered` */
+	struct shared_bodies shared; /* their bytes are a part of `buffered` and of `unsent` */
+	size_t backlog; /* unsent bytes of endless exchanges; no part of `buffered` */
+	TAILQ_HEAD(, charge) backlogged; /* the one whose client has read last is last */
+	uint64_t cut_off; /* see struct server_traffic */
+	struct server_http2 http2;
+	struct conn_io_traffic traffic;
+	struct span sweep_every; /* how often look_after() is called for each connection */
+	bool paused, stopping;
+	bool resting; /* after a costly body: large ones wait in `held` until `rest` fires */
+	struct loop_timer *rest;
+	struct buf head; /* server_set_head() */
+
+	/* All connections share these. They are valid only until the next request or answer. */
+	struct request request;
+	struct response response;
+	struct buf out;
+	struct buf pairs; /* the headers of an answer, as the library of HTTP/2 takes them */
+	struct buf frames; /* the output of the connection that is being flushed */
+	char date[40];
+	int64_t date_second;
+};
+
+void core_add(struct server_core *s, struct connection *c, const struct connection_ops *ops,
+    const struct source *source);
+/* Takes the connection off all lists. Call core_report_empty() afterwards. */
+void core_remove(struct server_core *s, struct connection *c, const struct source *source);
+/* Calls empty() if the server is stopping and has no connection left. Call it last: that may end the process. */
+void core_report_empty(struct server_core *s);
+
+/* Asks for one call of release() when the server neither pauses nor rests. */
+void core_hold(struct server_core *s, struct connection *c);
+void core_unhold(struct server_core *s, struct connection *c);
+/* Asks for one call of flush() at the end of this turn. */
+void core_ask_flush(struct server_core *s, struct connection *c);
+void core_withdraw_flush(struct server_core *s, struct connection *c);
+
+/* Sets a charge. `unsent` is a part of `buffered`. Set all to 0 before the charge is freed. */
+void core_charge(struct server_core *s, struct charge *c, size_t buffered, size_t unsent, size_t backlog);
+/* Do all connections together hold more than their limit? */
+bool core_is_full(const struct server_core *s);
+/* Makes *shared this body, or NULL if it is empty. */
+void core_share(struct server_core *s, struct shared_body **shared, struct bytes body);
+
+/* Calls request() for a request with a large body, and begins a rest if that takes long. */
+void core_give_large(struct server_core *s, struct exchange *x, const struct request *q);
+/* The rule for the speed of clients. */
+struct pace_rule core_pace_rule(const struct server_core *s);
+
+#endif

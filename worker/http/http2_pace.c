@@ -1,0 +1,141 @@
+#include "worker/http/http2_conn.h"
+
+/*
+ * Deadlines and slow clients. An answer can wait for its stream's window, for the connection's window, or for the socket.
+ * Each has a pace of its own, so a stream is not blamed while it waits behind others. Endless answers have none.
+ */
+
+static enum pace_found check_pace(const struct http2 *c, struct pace *p, bool waits, uint64_t bytes)
+{
+	const struct pace_rule rule = core_pace_rule(c->server);
+
+	if (waits)
+		return pace_look(p, &rule, bytes, loop_now(c->server->loop));
+	pace_end(p);
+	return PACE_GOOD;
+}
+
+static bool has_lasted(const struct http2 *c, struct instant since, struct span time)
+{
+	return instant_passed(instant_add(since, time), loop_now(c->server->loop));
+}
+
+/* --- streams --- */
+
+/* During a pause the client gets no credit. */
+static void look_after_body(struct http2_stream *st)
+{
+	struct http2 *c = st->conn;
+	bool waits = !st->ended && st->queue == NULL && !c->server->paused;
+
+	st->body_pace = check_pace(c, &st->pace, waits, st->received);
+	if (st->body_pace == PACE_GOOD)
+		return;
+	c->server->cut_off++;
+	http2_stream_wake(st);
+}
+
+static bool has_finite_output(const struct http2_stream *st)
+{
+	return st->phase == HTTP2_WRITING ||
+	       (st->phase == HTTP2_PIECES && !st->exchange.endless && http2_stream_unsent(st).size > 0);
+}
+
+static void look_after_answer(struct http2_stream *st)
+{
+	struct http2 *c = st->conn;
+	bool waits =
+	    has_finite_output(st) && nghttp2_session_get_stream_remote_window_size(c->session, st->id) <= 0;
+
+	if (check_pace(c, &st->pace, waits, st->sent) != PACE_GOOD)
+		http2_stream_cut_off(st);
+}
+
+/* Returns true if one of them has output that must leave in time. */
+static bool look_after_streams(struct http2 *c)
+{
+	struct http2_stream *st;
+	bool finite = false;
+
+	TAILQ_FOREACH (st, &c->streams, link) {
+		if (st->phase == HTTP2_BODY)
+			look_after_body(st);
+		else if (st->phase == HTTP2_ANSWERED && has_lasted(c, st->answered, span_ms(CORE_LINGER_MS)))
+			http2_stream_reset(st, NGHTTP2_NO_ERROR);
+		else
+			look_after_answer(st);
+		finite |= has_finite_output(st) || st->phase == HTTP2_OVER;
+	}
+	return finite;
+}
+
+/* --- the connection --- */
+
+static bool is_socket_slow(struct http2 *c, bool finite)
+{
+	bool waits = (finite || c->finite) && conn_io_unsent(&c->io) > 0;
+	uint64_t taken = waits ? conn_io_taken(&c->io) : 0;
+
+	return check_pace(c, &c->socket_pace, waits && conn_io_awaits_client(&c->io, taken), taken) !=
+	       PACE_GOOD;
+}
+
+static bool is_window_slow(struct http2 *c, bool finite)
+{
+	bool waits = finite && nghttp2_session_get_remote_window_size(c->session) <= 0;
+
+	return check_pace(c, &c->window_pace, waits, c->sent) != PACE_GOOD;
+}
+
+/* This takes a system call, so not every sweep does it. */
+static bool is_machine_gone(struct http2 *c)
+{
+	struct span silence = c->server->options.silence;
+
+	if (TAILQ_EMPTY(&c->streams) || !has_lasted(c, c->probed, silence))
+		return false;
+	c->probed = loop_now(c->server->loop);
+	return conn_io_is_unanswered(&c->io, silence);
+}
+
+/* No other frame may come before a head is complete (RFC 9113 §4.3), so it stops the whole connection. */
+static bool is_head_late(const struct http2 *c)
+{
+	const struct http2_stream *last = TAILQ_LAST(&c->streams, http2_streams);
+
+	return last != NULL && last->phase == HTTP2_HEAD &&
+	       has_lasted(c, c->head_begun, c->server->options.header);
+}
+
+static bool is_idle_too_long(const struct http2 *c)
+{
+	return TAILQ_EMPTY(&c->streams) && !(c->finite && conn_io_unsent(&c->io) > 0) &&
+	       has_lasted(c, c->active, c->server->options.idle);
+}
+
+static void terminate_http2(struct http2 *c, nghttp2_error_code code)
+{
+	http2_must(nghttp2_session_terminate_session(c->session, code));
+	http2_linger(c);
+}
+
+void http2_look_after(struct http2 *c)
+{
+	bool finite;
+
+	if (instant_passed(c->deadline, loop_now(c->server->loop)))
+		http2_die(c);
+	if (c->phase >= HTTP2_LINGER)
+		return;
+	finite = look_after_streams(c);
+	if (is_socket_slow(c, finite) || is_window_slow(c, finite)) {
+		http2_cut_off(c);
+	} else if (is_machine_gone(c)) {
+		conn_io_reset(&c->io);
+		http2_die(c);
+	} else if (is_head_late(c)) {
+		c->server->cut_off++;
+		terminate_http2(c, NGHTTP2_CANCEL);
+	} else if (is_idle_too_long(c))
+		terminate_http2(c, NGHTTP2_NO_ERROR);
+}

@@ -1,0 +1,137 @@
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "common/log.h"
+#include "worker/http/http2_conn.h"
+
+/* The memory of a stream without its buffers, here and in the library. */
+#define STREAM_BYTES ((size_t)1024)
+
+bool http2_must(int result)
+{
+	if (nghttp2_is_fatal(result))
+		fatalx(EX_SOFTWARE, "nghttp2 has failed: %s", nghttp2_strerror(result));
+	return result == 0;
+}
+
+static void shed_http2_stream(struct charge *charge)
+{
+	http2_stream_cut_off((struct http2_stream *)((char *)charge - offsetof(struct http2_stream, charge)));
+}
+
+struct http2_stream *http2_stream_new(struct http2 *c, int32_t id)
+{
+	struct http2_stream *st = xmalloc(sizeof(*st));
+
+	*st = (struct http2_stream){
+		.exchange = c->model, .conn = c, .id = id, .charge.shed = shed_http2_stream
+	};
+	TAILQ_INSERT_TAIL(&c->streams, st, link);
+	c->server->http2.streams++;
+	return st;
+}
+
+static void set_stream_charge(struct http2_stream *st, size_t buffered, size_t unsent, size_t backlog)
+{
+	struct http2 *c = st->conn;
+
+	c->buffered = c->buffered - st->charge.buffered + buffered;
+	core_charge(c->server, &st->charge, buffered, unsent, backlog);
+}
+
+void http2_stream_free(struct http2_stream *st)
+{
+	struct http2 *c = st->conn;
+
+	http2_stream_release_input(st);
+	http2_stream_release_output(st);
+	set_stream_charge(st, 0, 0, 0);
+	buf_free(&st->trailers);
+	buf_free(&st->exchange.head);
+	http2_stream_queue(st, NULL);
+	TAILQ_REMOVE(&c->streams, st, link);
+	c->server->http2.streams--;
+	c->active = loop_now(c->server->loop);
+	free(st);
+}
+
+void http2_stream_queue(struct http2_stream *st, struct http2_streams *queue)
+{
+	if (st->queue != NULL)
+		TAILQ_REMOVE(st->queue, st, in_queue);
+	st->queue = queue;
+	if (queue != NULL)
+		TAILQ_INSERT_TAIL(queue, st, in_queue);
+}
+
+void http2_stream_wake(struct http2_stream *st)
+{
+	if (st->queue != &st->conn->due)
+		http2_stream_queue(st, &st->conn->due);
+}
+
+struct bytes http2_stream_unsent(const struct http2_stream *st)
+{
+	struct bytes all = st->shared != NULL ? shared_body_bytes(st->shared) : buf_bytes(&st->out);
+
+	return all.size > 0 ? bytes_of(all.data + st->out_at, all.size - st->out_at) : all;
+}
+
+void http2_stream_release_input(struct http2_stream *st)
+{
+	http2_head_release(&st->head);
+	buf_free(&st->body);
+}
+
+void http2_stream_release_output(struct http2_stream *st)
+{
+	if (st->secret && st->out.size > 0)
+		explicit_bzero(st->out.data, st->out.size);
+	buf_free(&st->out);
+	if (st->shared != NULL)
+		core_share(st->conn->server, &st->shared, (struct bytes){ 0 });
+	st->out_at = 0;
+}
+
+/* The handlers limit the number of exchanges that they have. The server counts a shared body by itself. */
+void http2_stream_charge(struct http2_stream *st)
+{
+	size_t waiting = st->shared != NULL ? 0 : http2_stream_unsent(st).size;
+	size_t unsent = st->exchange.endless ? 0 : waiting;
+	size_t own = st->given ? 0 : STREAM_BYTES;
+
+	set_stream_charge(st, own + st->head.fields.size + st->body.size + unsent, unsent, waiting - unsent);
+}
+
+/* The input stays until the stream is due, because a handler may be reading it. */
+static void end_http2_stream(struct http2_stream *st)
+{
+	st->phase = HTTP2_OVER;
+	http2_stream_release_output(st);
+	http2_stream_charge(st);
+	http2_stream_wake(st);
+}
+
+void http2_stream_close(struct http2_stream *st)
+{
+	st->closed = true;
+	end_http2_stream(st);
+}
+
+void http2_stream_reset(struct http2_stream *st, nghttp2_error_code code)
+{
+	struct http2 *c = st->conn;
+
+	if (st->phase == HTTP2_OVER)
+		return;
+	http2_must(nghttp2_submit_rst_stream(c->session, NGHTTP2_FLAG_NONE, st->id, code));
+	end_http2_stream(st);
+	core_ask_flush(c->server, &c->connection);
+}
+
+void http2_stream_cut_off(struct http2_stream *st)
+{
+	st->conn->server->cut_off++;
+	http2_stream_reset(st, NGHTTP2_CANCEL);
+}
