@@ -10,7 +10,7 @@
 /* A node looks at the times of its watches this often. */
 #define SWEEP span_ms(100)
 
-static const struct event_kind whim_kind, connect_kind, grant_kind;
+static const struct event_kind whim_kind, connect_kind, grant_kind, mark_kind;
 
 static bool once_in(struct universe *u, uint64_t n)
 {
@@ -81,6 +81,7 @@ static void draw_watcher(struct universe *u, struct watcher *w)
 		w->ranges[0] =
 		    (struct kv_keys){ .scope = SCOPE_KEY, .key = tenant_lock_name(random_below(r, LOCKS)) };
 	}
+	w->flags |= once_in(u, 2) ? WATCH_AT_COMPACTION : 0;
 	w->level = (enum read_level)random_below(r, 3);
 	w->progress = span_ms((int64_t)dice_skewed(r, 50, 2000));
 	w->credit_most = dice_skewed(r, 32, 1 << 20);
@@ -144,6 +145,30 @@ size_t watchers_unsent(const struct node *n, uint32_t client)
 	const struct watch_backlog *b = &n->universe->watchers.backlogs[n->number][client - WATCH_CLIENT];
 
 	return instant_passed(b->until, n->universe->now) ? 0 : b->bytes;
+}
+
+/* ---- progress on request ---- */
+
+static void on_mark_wanted(struct universe *u, const struct event *e)
+{
+	struct watcher *w = find_watcher(u, e->a);
+
+	if (w == NULL || w->mark_least != 0 || u->clients.stopped)
+		return;
+	w->mark_least = replica_view(w->node->replica).revision;
+	replica_mark(w->node->replica, w->client, w->id);
+	u->deeds.cases[CASE_WATCH_AWAITED] += w->mark_least != 0;
+	node_touch(&u->nodes[e->node]);
+}
+
+/* That it is not ahead of an event is the law "bookmarkable". */
+static void check_requested_mark(struct universe *u, struct watcher *w, size_t events)
+{
+	watch_law(u, w, w->mark_least != 0 && events == 0, "requested: a mark was not asked for");
+	watch_law(
+	    u, w, w->at.revision >= w->mark_least, "requested: a mark is below the present of its request");
+	w->mark_least = 0;
+	u->deeds.cases[CASE_WATCH_REQUESTED]++;
 }
 
 /* ---- coming and going ---- */
@@ -216,6 +241,7 @@ static void on_connect(struct universe *u, const struct event *e)
 						    : 1;
 	w->begun = w->outside = w->moved = w->credit_comes = false;
 	w->credit = w->marks = 0;
+	w->mark_least = 0;
 	w->served = u->now;
 	w->unled_since = INSTANT_NEVER;
 	request_watch(u, w, w->accepted && once_in(u, 2));
@@ -278,7 +304,7 @@ static void on_whim(struct universe *u, const struct event *e)
 }
 
 static const struct event_kind whim_kind = { "whim", on_whim }, connect_kind = { "watcher", on_connect },
-			       grant_kind = { "grant", on_grant };
+			       grant_kind = { "grant", on_grant }, mark_kind = { "mark", on_mark_wanted };
 
 /* ---- answers ---- */
 
@@ -385,6 +411,10 @@ void watchers_on_answer(struct universe *u, struct node *n, const struct ipc_ans
 	if ((events = watch_laws_on_piece(u, w, a)) > 0)
 		w->served = u->now;
 	count_piece(u, w, from, events);
+	if (a->requested)
+		check_requested_mark(u, w, events);
+	else if (once_in(u, 4))
+		universe_add(u, up_to_ms(u, 100), &mark_kind, n->number, w->id, 0, NULL);
 	if (w->begun)
 		spend_credit(u, w, a->result);
 	w->begun = w->accepted = true;
@@ -427,7 +457,8 @@ void watchers_on_turn(struct universe *u, struct node *n)
 bool watchers_are_current(struct universe *u)
 {
 	for (const struct watcher *w = u->watchers.list; w < u->watchers.list + u->watchers.count; w++)
-		if (w->node == NULL || !w->begun || w->at.revision < model_last(&u->model)->revision)
+		if (w->node == NULL || !w->begun || w->mark_least != 0 ||
+		    w->at.revision < model_last(&u->model)->revision)
 			return false;
 	return true;
 }

@@ -11,11 +11,12 @@
  *
  *	credit		only the first answer needs none, and only the last event of a piece may exceed it
  *	progress	a stream with credit is not silent for longer than it has asked
+ *	requested	a mark on request comes once, and is not below the revision that the node had then
  *	compacted	the position is below the floor of the node and of its leader, or the node is quarantined
  *	no leader	a node without a leader ends its streams in time, except the stale ones; no other node does
  *	outside		a node that does not use its own state keeps no stream
  *
- * In the end every watcher must reach the present, on the stream that it has.
+ * In the end every watcher must reach the present, on the stream that it has, and get the mark that it has asked for.
  */
 struct universe;
 struct node;
@@ -51,6 +52,7 @@ struct watcher {
 	int64_t credit;
 	int64_t marks; /* since the last event */
 	bool credit_comes;
+	uint64_t mark_least; /* the node's revision when it asked for a mark that has not come yet; else 0 */
 	bool outside; /* its node did not use its own state after the last turn */
 	struct instant served; /* a read that is under way for it began no earlier */
 	struct instant silent_since, unled_since; /* by the node's clock; INSTANT_NEVER: it is not */

@@ -172,6 +172,28 @@ static void a_position_is_now_or_ahead_or_below_the_floor(void **state)
 	assert_true(w.revision == UINT64_MAX && w.part == 3);
 }
 
+static void only_the_flag_allows_the_revision_of_a_compaction(void **state)
+{
+	struct kv_watch w = watch_prefix("", ALL_EVENTS);
+	struct buf steps = { 0 };
+
+	(void)state;
+	for (int i = 0; i < 4; i++)
+		drive_put(&d, "k", "v");
+	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = 4 });
+	assert_int_equal(drive_write(&d, T(""), NULL, &steps, NULL)->error, ERR_OK);
+	w.revision = 3;
+	assert_int_equal(read_window(&w, 0)->error, ERR_COMPACTED);
+	w.flags |= WATCH_AT_COMPACTION;
+	assert_int_equal(take_piece(&w, false, 1000, NULL), 2);
+	w.revision = 2;
+	assert_int_equal(read_window(&w, 0)->error, ERR_COMPACTED);
+	w.revision = 3;
+	window_drop_below(kv_window(d.kv), 5);
+	assert_int_equal(read_window(&w, 0)->error, ERR_COMPACTED);
+	buf_free(&steps);
+}
+
 static void a_long_search_is_cut_into_pieces(void **state)
 {
 	struct kv_watch w;
@@ -297,6 +319,8 @@ int main(void)
 		    pieces_of_any_size_from_window_and_feed_give_every_change_once, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_position_is_now_or_ahead_or_below_the_floor, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    only_the_flag_allows_the_revision_of_a_compaction, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_long_search_is_cut_into_pieces, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    large_values_that_the_feed_leaves_out_come_from_the_window, setup, teardown),

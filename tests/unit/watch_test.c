@@ -27,7 +27,7 @@ static size_t backlog;
 static bool watches_full, watches_overdrawn;
 /* By the id of the watch. */
 static struct seen {
-	uint64_t revision, events;
+	uint64_t revision, events, requested; /* the last: the position of a requested mark */
 	int64_t credit;
 	enum err error;
 } seen[WATCHES];
@@ -50,6 +50,8 @@ static void note_answer(void *arg, uint32_t client, const struct ipc_answer *ans
 	}
 	assert_true(kv_events_get(&r, &piece));
 	s->revision = piece.revision;
+	if (answer->requested)
+		s->requested = piece.revision;
 	while (kv_events_next(&piece, &e))
 		s->events++;
 }
@@ -317,6 +319,27 @@ static void the_full_disk_of_a_former_leader_ends_no_watch(void **state)
 	expect_seen(1, 10, 5);
 }
 
+static void a_requested_mark_waits_for_the_events_and_for_credit(void **state)
+{
+	(void)state;
+	watch(0, 10, "k", 1, 1000);
+	replicate_puts(1, 0);
+	seen[0].credit -= 1000;
+	replica_take_credit(a->replica, ALONE_CLIENT, 0, 1000);
+	replicate_puts(2, 0);
+	replica_mark(a->replica, ALONE_CLIENT, 0);
+	grant(0, (uint32_t)(1 - seen[0].credit));
+	assert_true(seen[0].events == 2 && seen[0].requested == 0);
+	grant(0, PLENTY);
+	assert_true(seen[0].events == 3 && seen[0].requested == 12);
+
+	/* Nothing that it watches has changed, and nothing more is written. */
+	watch(1, 12, "other", 1, PLENTY);
+	replicate_puts(1, 0);
+	replica_mark(a->replica, ALONE_CLIENT, 1);
+	assert_int_equal(seen[1].requested, 13);
+}
+
 static void a_malformed_watch_is_refused(void **state)
 {
 	(void)state;
@@ -370,6 +393,8 @@ int main(void)
 		    a_malformed_piece_from_the_leader_ends_the_watch, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    the_full_disk_of_a_former_leader_ends_no_watch, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_requested_mark_waits_for_the_events_and_for_credit, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_malformed_watch_is_refused, setup, teardown),
 		cmocka_unit_test_setup_teardown(metrics_show_a_slow_watch_until_it_is_gone, setup, teardown),
 	};

@@ -1,0 +1,111 @@
+#include <assert.h>
+#include <sys/param.h>
+
+#include "tests/common/fake_call.h"
+#include "tests/fuzz/common/fuzz.h"
+#include "worker/api/etcd/grpc.h"
+
+/*
+ * A call of gRPC: its path, its grpc-timeout, and then a list of what happens to it. Those are bytes from the client, or an answer
+ * to one of its flights. Whatever they hold, an operation can be decoded, the body has whole messages, and the status is printable.
+ */
+
+enum happening {
+	CLIENT_SENDS,
+	CLIENT_ENDS,
+	TIME_PASSES,
+	FLIGHT_FAILS,
+	FLIGHT_ANSWERS,
+	MARK_COMES,
+	HAPPENINGS
+};
+
+static void check_operations(const struct fake_call *f)
+{
+	for (size_t i = 0; i < MIN(f->count, FAKE_FLIGHTS_MAX); i++) {
+		struct reader r = reader_of(buf_bytes(&f->flights[i].operation));
+		struct kv_watch watch;
+		struct kv_txn txn;
+
+		if (f->flights[i].kind == REQUEST_WATCH)
+			assert(kv_watch_get(&r, &watch) && reader_done(&r));
+		else if (f->flights[i].kind == REQUEST_READ || f->flights[i].kind == REQUEST_WRITE)
+			assert(kv_txn_get(&r, &txn) && reader_done(&r));
+	}
+}
+
+static void check_response(struct fake_call *f)
+{
+	struct bytes body = buf_bytes(&f->call.out), message;
+
+	while (body.size > 0)
+		assert(grpc_take_message(&f->call, &body, SIZE_MAX, &message));
+	fake_call_ops(f)->head(&f->call, &f->response);
+	buf_append(&f->response.head, buf_bytes(&f->response.trailers));
+	for (struct bytes lines = buf_bytes(&f->response.head); lines.size > 0;) {
+		struct header h;
+
+		assert(header_next(&lines, &h));
+		assert(bytes_begins(h.name, bytes_text("grpc-")) ||
+		       bytes_equal(h.name, bytes_text("content-type")));
+		for (size_t i = 0; i < h.value.size; i++)
+			assert(h.value.data[i] >= ' ' && h.value.data[i] <= '~');
+	}
+}
+
+static void answer_flight(struct fake_call *f, enum happening what, struct bytes item)
+{
+	size_t n = fuzz_byte(&item);
+	struct ipc_answer a = { .revision = fuzz_byte(&item), .requested = what == MARK_COMES };
+
+	if (n >= f->count || !f->flights[n].open)
+		return;
+	if (what == FLIGHT_FAILS) {
+		a.error = (uint16_t)(1 + fuzz_byte(&item) % (ERR_COUNT - 1));
+		a.text = item;
+	} else {
+		a.more = f->flights[n].kind == REQUEST_WATCH;
+		a.result = item;
+	}
+	fake_call_answer(f, n, &a);
+}
+
+static void let_happen(struct fake_call *f, struct bytes item, bool *ended)
+{
+	enum happening what = (enum happening)(fuzz_byte(&item) % HAPPENINGS);
+	const struct call_ops *ops = fake_call_ops(f);
+
+	if (what == TIME_PASSES) {
+		f->now = instant_add(f->now, span_ms(100));
+		ops->tick(&f->call);
+	} else if (what >= FLIGHT_FAILS) {
+		answer_flight(f, what, item);
+	} else if (ops->input != NULL && !*ended && !f->call.input_waits) {
+		*ended = what == CLIENT_ENDS;
+		ops->input(&f->call, item, *ended);
+	}
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct bytes input = bytes_of(data, size);
+	struct buf path = { 0 }, timeout = { 0 };
+	struct fake_call *f;
+	bool ended = false;
+
+	buf_append_text(&path, "/");
+	buf_append(&path, fuzz_next(&input));
+	buf_append(&timeout, fuzz_next(&input));
+	f = fake_call_new(buf_text(&path));
+	fake_call_begin(f,
+	    (const char *const[]){ timeout.size > 0 ? "grpc-timeout" : "other", buf_text(&timeout), NULL },
+	    match_has(&f->call.match, ROUTE_STREAM) ? bytes_text("") : fuzz_next(&input));
+	while (input.size > 0 && f->call.state == CALL_OPEN)
+		let_happen(f, fuzz_next(&input), &ended);
+	check_operations(f);
+	check_response(f);
+	fake_call_free(f);
+	buf_free(&path);
+	buf_free(&timeout);
+	return 0;
+}
