@@ -315,7 +315,7 @@ void calls_flush(struct http *h)
 	struct served_call *s;
 
 	while ((s = TAILQ_FIRST(&h->calls.unwritten)) != NULL)
-		write_collected(s, NULL);
+		write_collected(s, NULL); /* NOLINT(clang-analyzer-unix.Malloc): it has left the list */
 }
 
 static void visit_open_calls(struct http *h, void (*visit)(struct served_call *s))

@@ -108,7 +108,7 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	exchange_answer(x, &h->response);
 }
 
-void request_body(void *arg, uint64_t tag, struct bytes piece, bool last)
+void request_input(void *arg, uint64_t tag, struct bytes piece, bool last)
 {
 	(void)arg;
 	calls_input(tag, piece, last);

@@ -12,7 +12,7 @@ void request_begin(void *arg, struct exchange *x, const struct request *q);
 void request_refuse(void *arg, const struct exchange *x, const struct request *q, enum err e,
     struct bytes why, struct response *out);
 bool request_streams(void *arg, const struct exchange *x, const struct request *q);
-void request_body(void *arg, uint64_t tag, struct bytes piece, bool last);
+void request_input(void *arg, uint64_t tag, struct bytes piece, bool last);
 void request_gone(void *arg, uint64_t tag);
 void request_flows(void *arg, uint64_t tag);
 

@@ -195,7 +195,7 @@ int grpc_refuse(const struct request *q, enum err e, struct bytes why, struct re
 static bool parse_grpc_timeout(struct bytes text, uint64_t *ms)
 {
 	static const struct {
-		char letter;
+		uint8_t letter;
 		uint64_t times, by;
 	} units[] = { { 'n', 1, 1000000 }, { 'u', 1, 1000 }, { 'm', 1, 1 }, { 'S', 1000, 1 },
 		{ 'M', 60000, 1 }, { 'H', 3600000, 1 } };
