@@ -125,7 +125,7 @@ def check_a_new_consensus_worker(api, channel):
 
 
 def check_renewals(api, channel):
-    lease = int(api("POST /v1/leases", {"ttl": "60s"}, 201)["lease"], 16)
+    lease = int(api.grant("60s"))
     asked = [etcdrpc.LeaseKeepAliveRequest(ID=n) for n in [lease, 5] * 500]
     answers = etcdrpc.LeaseStub(channel).LeaseKeepAlive(iter(asked), PATIENCE)
     assert [(r.ID, r.TTL) for r in answers] == [(lease, 60), (5, 0)] * 500
