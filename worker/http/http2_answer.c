@@ -19,7 +19,7 @@ static struct http2_stream *stream_of_exchange(const struct exchange *x)
 
 /* --- headers --- */
 
-static void put_pair(struct buf *pairs, struct bytes name, struct bytes value)
+static void append_pair(struct buf *pairs, struct bytes name, struct bytes value)
 {
 	const nghttp2_nv pair = { (uint8_t *)name.data, (uint8_t *)value.data, name.size, value.size,
 		NGHTTP2_NV_FLAG_NONE };
@@ -42,10 +42,10 @@ static struct pairs make_pairs(struct server_core *s, int status, struct bytes l
 	if (status != 0) {
 		for (size_t i = sizeof(digits); i-- > 0; status /= 10)
 			digits[i] = (char)('0' + status % 10);
-		put_pair(&s->pairs, bytes_text(":status"), bytes_of(digits, sizeof(digits)));
+		append_pair(&s->pairs, bytes_text(":status"), bytes_of(digits, sizeof(digits)));
 	}
 	while (header_next(&lines, &h))
-		put_pair(&s->pairs, h.name, h.value);
+		append_pair(&s->pairs, h.name, h.value);
 	return (struct pairs){ (const nghttp2_nv *)s->pairs.data, s->pairs.size / sizeof(nghttp2_nv) };
 }
 

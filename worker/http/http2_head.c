@@ -80,7 +80,7 @@ static void keep_header(struct http2_head *h, struct bytes name, struct bytes va
 
 /* --- pseudo-headers --- */
 
-static bool is_named(struct bytes name, const char *word)
+static bool is_field(struct bytes name, const char *word)
 {
 	return name.size == strlen(word) && memcmp(name.data, word, name.size) == 0;
 }
@@ -108,26 +108,26 @@ static bool admit_pseudo(struct http2_head *h, enum field_kind kind)
 static void take_method(struct http2_head *h, struct bytes value)
 {
 	h->method = head_method(value);
-	h->is_options = is_named(value, "OPTIONS");
+	h->is_options = is_field(value, "OPTIONS");
 	if (h->method == METHOD_OTHER && !field_is_token(value))
 		refuse_field(h, "the method contains a forbidden byte");
 }
 
 static void add_pseudo(struct http2_head *h, struct bytes name, struct bytes value)
 {
-	if (is_named(name, ":method")) {
+	if (is_field(name, ":method")) {
 		if (admit_pseudo(h, FIELD_METHOD))
 			take_method(h, value);
-	} else if (is_named(name, ":path")) {
+	} else if (is_field(name, ":path")) {
 		if (!admit_pseudo(h, FIELD_PATH))
 			return;
-		h->is_asterisk = is_named(value, "*");
+		h->is_asterisk = is_field(value, "*");
 		if (h->is_asterisk || check_path(h, value))
 			keep_field(h, name, h->is_asterisk ? bytes_text("/") : value);
-	} else if (is_named(name, ":authority")) {
+	} else if (is_field(name, ":authority")) {
 		if (admit_pseudo(h, FIELD_AUTHORITY))
 			keep_header(h, bytes_text("host"), text_trim(value));
-	} else if (is_named(name, ":scheme"))
+	} else if (is_field(name, ":scheme"))
 		admit_pseudo(h, FIELD_SCHEME);
 	else
 		refuse_field(
@@ -153,9 +153,9 @@ static bool check_name(struct http2_head *h, struct bytes name)
 
 static bool is_about_connection(struct bytes name, struct bytes value)
 {
-	return is_named(name, "connection") || is_named(name, "keep-alive") ||
-	       is_named(name, "proxy-connection") || is_named(name, "transfer-encoding") ||
-	       is_named(name, "upgrade") || (is_named(name, "te") && !text_is(value, "trailers"));
+	return is_field(name, "connection") || is_field(name, "keep-alive") ||
+	       is_field(name, "proxy-connection") || is_field(name, "transfer-encoding") ||
+	       is_field(name, "upgrade") || (is_field(name, "te") && !text_is(value, "trailers"));
 }
 
 static bool take_length(struct http2_head *h, struct bytes value)
@@ -183,25 +183,25 @@ static bool take_header(struct http2_head *h, struct bytes name, struct bytes va
 	if (is_about_connection(name, value))
 		return refuse_field(h,
 		    "HTTP/2 forbids headers about the connection, such as Connection and Transfer-Encoding");
-	if (is_named(name, "content-length"))
+	if (is_field(name, "content-length"))
 		return take_length(h, value);
-	if (is_named(name, "host"))
+	if (is_field(name, "host"))
 		return take_host(h);
-	if (is_named(name, "content-type"))
+	if (is_field(name, "content-type"))
 		h->is_grpc = bytes_begins(value, bytes_text("application/grpc"));
-	if (is_named(name, "expect") && value.size > 0) {
+	if (is_field(name, "expect") && value.size > 0) {
 		if (!text_is(value, "100-continue"))
 			return refuse_field(h, HEAD_BAD_EXPECT_TEXT);
 		h->expects_continue = true;
 	}
-	return !is_named(name, "cookie");
+	return !is_field(name, "cookie");
 }
 
 void http2_head_add(struct http2_head *h, struct bytes name, struct bytes value)
 {
 	h->bytes += name.size + value.size + LINE_EXTRA_BYTES;
 	if (h->bytes > SERVER_HEAD_BYTES_MAX) {
-		http2_head_fail(h, is_named(name, ":path") ? ERR_KEY_TOO_LONG : ERR_HEADER_TOO_LARGE,
+		http2_head_fail(h, is_field(name, ":path") ? ERR_KEY_TOO_LONG : ERR_HEADER_TOO_LARGE,
 		    HEAD_TOO_LARGE_TEXT);
 	} else if (!head_is_value(value)) {
 		refuse_field(h, HEAD_BAD_VALUE_TEXT);
