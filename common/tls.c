@@ -306,7 +306,7 @@ static enum err check_own_name(const struct loading *l)
 static enum err check_own_certificate(const struct loading *l, int purpose)
 {
 	X509_STORE_CTX *check = X509_STORE_CTX_new();
-	STACK_OF(X509) * chain;
+	STACK_OF(X509) *chain = NULL;
 	enum err e = ERR_OK;
 
 	must_openssl(check != NULL && SSL_CTX_get0_chain_certs(l->ctx, &chain) == 1);
