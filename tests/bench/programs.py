@@ -70,6 +70,10 @@ def bulk():
     return build_go("bulk", os.path.join(ROOT, "tests/bench/bulk.go"))
 
 
+def kube():
+    return build_go("kube", os.path.join(ROOT, "tests/bench/kube.go"))
+
+
 @functools.cache
 def etcdload():
     """The gRPC client for single keys; None if the shared data does not have its source."""

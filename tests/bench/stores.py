@@ -72,6 +72,13 @@ class Store:
         case = Case("put", 256, keys=keys)
         self.measure(self.clients(case).popitem()[1], case, seconds)
 
+    def by_grpc(self, node, c, seconds):
+        flags = f"-endpoints {self.url(node)} -clients {c.connections} -op {GRPC_OPERATIONS[c.what]} -val {c.size} -keys {c.keys} -dur {seconds}s"
+        line = subprocess.check_output([programs.etcdload(), *flags.split()], text=True, timeout=seconds + 60)
+        f = {name: float(n) * GO_UNITS_US.get(unit, 1) for name, n, unit in re.findall(r"(\S+)=([\d.]+)(\S*)", line)}
+        latencies = {"p50_us": f["p50"], "p99_us": f["p99"], "plain_p99_us": f["p99"]}
+        return {"requests": f["ops/s"] * seconds + f["errors"], "seconds": seconds, "errors": f["errors"], **latencies}
+
     def measure(self, client, case, seconds):
         """The figures of one run. Costs are for one request, over all nodes. Memory and device bytes are for one node."""
         targets = self.nodes_for(case.to)[: case.connections]
@@ -219,10 +226,3 @@ class Etcd(Store):
         if self.etcdload and case.what in GRPC_OPERATIONS:
             clients["etcd grpc"] = self.by_grpc
         return clients
-
-    def by_grpc(self, url, c, seconds):
-        flags = f"-endpoints {url} -clients {c.connections} -op {GRPC_OPERATIONS[c.what]} -val {c.size} -keys {c.keys} -dur {seconds}s"
-        line = subprocess.check_output([self.etcdload, *flags.split()], text=True, timeout=seconds + 60)
-        f = {name: float(n) * GO_UNITS_US.get(unit, 1) for name, n, unit in re.findall(r"(\S+)=([\d.]+)(\S*)", line)}
-        latencies = {"p50_us": f["p50"], "p99_us": f["p99"], "plain_p99_us": f["p99"]}
-        return {"requests": f["ops/s"] * seconds + f["errors"], "seconds": seconds, "errors": f["errors"], **latencies}
