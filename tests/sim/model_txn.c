@@ -169,7 +169,7 @@ static void replace(struct trial *t, const struct kv_step *s, struct kv_record o
 	bool keeps_value = (s->options & KV_KEEP_VALUE) != 0, keeps_lease = (s->options & KV_KEEP_LEASE) != 0;
 
 	if (old.version == 0 && (keeps_value || keeps_lease))
-		trial_refuse(t, ERR_NOT_FOUND, 0);
+		trial_refuse(t, ERR_NO_KEY, 0);
 	if (old.version > 0 && (s->flags & KV_PREVIOUS) != 0)
 		kv_record_put(records, &old);
 	if (s->kind == STEP_PUT)

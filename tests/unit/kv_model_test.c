@@ -345,7 +345,7 @@ static uint64_t write_both(struct drive *d, uint64_t revision, struct bytes txn,
 		has_changed = false;
 		memcpy(model, compared, sizeof(model));
 		buf_clear(want);
-		kv_result_put(want, &(struct kv_result){ .error = ERR_NOT_FOUND, .revision = revision });
+		kv_result_put(want, &(struct kv_result){ .error = ERR_NO_KEY, .revision = revision });
 	} else if (!has_changed) {
 		buf_clear(want);
 		model_txn(txn, revision, want);

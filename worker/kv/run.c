@@ -96,7 +96,7 @@ static enum err do_keeping_put(struct run *r, struct kv_step s, struct kv_step_r
 	enum err e;
 
 	if (!run_read_record(r, TABLE_KEYS, s.key, &old))
-		return r->error != ERR_OK ? r->error : ERR_NOT_FOUND;
+		return r->error != ERR_OK ? r->error : ERR_NO_KEY;
 	if ((s.options & KV_KEEP_VALUE) == 0)
 		return do_put(r, &s, said);
 	/* Otherwise a small entry could write any amount. */
@@ -566,7 +566,7 @@ static bool is_refusal(enum err e)
 	return e == ERR_TOO_LARGE || e == ERR_COMPACTED || e == ERR_FUTURE || e == ERR_NO_LEASE ||
 	       e == ERR_LEASE_EXISTS || e == ERR_NOT_HOLDER || e == ERR_ENDING || e == ERR_NEEDS_ENTRY ||
 	       permit_is_refusal(e) || e == ERR_NO_PRINCIPAL || e == ERR_NO_ADMIN ||
-	       e == ERR_CREDENTIAL_IN_USE || e == ERR_NOT_FOUND;
+	       e == ERR_CREDENTIAL_IN_USE || e == ERR_NO_KEY;
 }
 
 enum err run_txn(

@@ -15,6 +15,7 @@ static const struct {
 	enum err ours;
 	enum etcd_error theirs;
 } equivalents[] = {
+	{ ERR_NO_KEY, ETCD_KEY_NOT_FOUND },
 	{ ERR_COMPACTED, ETCD_COMPACTED },
 	{ ERR_FUTURE, ETCD_FUTURE },
 	{ ERR_FULL, ETCD_NO_SPACE },

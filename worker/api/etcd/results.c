@@ -83,8 +83,6 @@ enum grpc_code etcd_render_step(struct unary_call *c, const struct answer *a)
 	Etcd__Header header = unary_header(c, a->result.revision);
 	struct kv_step_result step = unary_first_step(a);
 
-	if (a->error == ERR_NOT_FOUND)
-		return etcd_fail(&c->op->why, ETCD_KEY_NOT_FOUND);
 	etcd_put_step_response(c->out, &header, &step);
 	return GRPC_OK;
 }

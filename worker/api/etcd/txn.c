@@ -149,11 +149,9 @@ static enum grpc_code render_etcd_txn(struct unary_call *c, const struct answer 
 {
 	Etcd__Header header = unary_header(c, a->result.revision);
 
-	if (a->error == ERR_NOT_FOUND)
-		return etcd_fail(&c->op->why, ETCD_KEY_NOT_FOUND);
 	etcd_put_txn_response(c->out, &header, &a->result);
 	return GRPC_OK;
 }
 
 const struct unary etcd_txn = { &etcd__txn_request__descriptor, parse_etcd_txn, render_etcd_txn,
-	{ ERR_CONDITION, ERR_NOT_FOUND } };
+	{ ERR_CONDITION } };

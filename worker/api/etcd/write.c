@@ -13,7 +13,7 @@ static enum grpc_code parse_etcd_put(struct unary_call *c, const void *request)
 }
 
 const struct unary etcd_put = { &etcd__put_request__descriptor, parse_etcd_put, etcd_render_step,
-	{ ERR_NOT_FOUND } };
+	{ ERR_OK } };
 
 static enum grpc_code parse_etcd_delete(struct unary_call *c, const void *request)
 {
