@@ -32,6 +32,14 @@ def comparable(answer):
     return answer
 
 
+def drop_previous_of_second_changes(ours, theirs):
+    """A key that changes twice in one revision is one of docs/ETCD.md "Differences"."""
+    for our, their in zip(ours, theirs):
+        if our.prev_kv.mod_revision == our.kv.mod_revision:
+            our.ClearField("prev_kv")
+            their.ClearField("prev_kv")
+
+
 class Watches:
     """All watches of one client, on one stream."""
 
@@ -98,6 +106,8 @@ class Pair:
         last = {watch: self.requests.revision - (0 in request.filters) for watch, request in self.watched.items()}
         theirs, ours = (watches.finish(last) for watches in self.watches)
         for watch, request in self.watched.items():
+            if isinstance(ours[watch], list) and isinstance(theirs[watch], list):
+                drop_previous_of_second_changes(ours[watch], theirs[watch])
             assert ours[watch] == theirs[watch], request
             self.seen["events" if isinstance(ours[watch], list) else "compacted watches"] += 1
         self.watches, self.watched = None, {}

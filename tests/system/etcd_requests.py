@@ -79,7 +79,9 @@ class Requests:
         if depth < 7 and self.one_in(6):
             return pb.RequestOp(request_txn=self.branches(writes, keeps, depth + 1))
         if not writes or self.one_in(3):
-            return pb.RequestOp(request_range=self.range(past=not writes and self.one_in(2)))
+            q = self.range(past=not writes and self.one_in(2))
+            q.revision = max(q.revision, 0)
+            return pb.RequestOp(request_range=q)
         if not self.one_in(3):
             return pb.RequestOp(request_put=self.put(keeps))
         q = self.delete()
