@@ -343,7 +343,7 @@ tsan: $(TSAN) | packages-test ## data races: lanes, the deputy and three real no
 	@tests/run tsan
 
 .PHONY: valgrind
-valgrind: $(filter build/holdfast% build/tests/system/%,$(PROGRAMS_build)) | packages-test ## a whole node under valgrind, 10,000 requests, a stop: what was lost (one of the system tests)
+valgrind: $(filter build/holdfast% build/tests/system/%,$(PROGRAMS_build)) | packages-test ## a whole node under valgrind, 3,000 requests, a stop: what was lost (one of the system tests)
 	@/usr/bin/python3 -m pytest -q -s -p no:cacheprovider tests/system/valgrind_test.py
 
 .PHONY: nspawn
