@@ -10,7 +10,8 @@
  *	worker/replica/requests/answer.c worker/replica/requests/attempt.c worker/replica/requests/forward.c worker/replica/requests/health.c
  *	worker/replica/requests/pending.c worker/replica/requests/proposal.c worker/replica/requests/redirect.c worker/replica/requests/relay.c
  *	worker/replica/requests/remote.c worker/replica/requests/request.c worker/replica/requests/throttle.c worker/replica/requests/timing.c
- *	worker/replica/requests/fetches.c worker/replica/requests/read_accounts.c worker/replica/requests/transfer.c worker/replica/requests/past.c worker/replica/requests/watch.c worker/replica/requests/gate.c worker/replica/requests/reaper.c worker/replica/requests/waiters.c
+ *	worker/replica/requests/fetches.c worker/replica/requests/read_accounts.c worker/replica/requests/transfer.c worker/replica/requests/past.c worker/replica/requests/watch.c
+ *	worker/replica/requests/watch_feed.c worker/replica/requests/watch_state.c worker/replica/requests/watch_window.c worker/replica/requests/gate.c worker/replica/requests/reaper.c worker/replica/requests/waiters.c
  *	tests/common/replica_alone.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c
  *	common/ballast.c common/buf.c common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c
  *	common/member.c common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
