@@ -6,11 +6,13 @@ import queue
 import subprocess
 
 import grpc
+import h2.events
 import pytest
 from etcd3 import etcdrpc
 
 from api_client import Api
 from credentials import Authority, with_https
+from http2_test import Client
 from metric_text import scrape
 from nodes import PATIENCE, read_text, wait_until
 from principals import Access
@@ -205,3 +207,38 @@ def test_only_a_stream_that_needs_a_leader_ends_without_one(nodes):
         other.start()
         revision = put_keys(Api(node), ["k"])
         assert next(patient).events[0].kv.mod_revision == revision
+
+
+def test_a_rate_limit_does_not_cut_a_range_short(nodes):
+    node = nodes.node().start()
+    api = Api(node)
+    for key in "abcde":
+        put_keys(api, [key], "v" * 1_000_000)
+    access = Access(node)
+    token = [("token", access.principal("app", ""))]
+    access.switch(True)
+    node.stop()
+    node.options["limits-principal-bytes"] = "1MiB"
+    node.start()
+    everything = etcdrpc.RangeRequest(key=b"a", range_end=b"z")
+    with connect(node) as channel:
+        assert len(etcdrpc.KVStub(channel).Range(everything, PATIENCE, token).kvs) == 5
+
+
+def test_streams_without_a_message_are_limited(nodes):
+    node = nodes.node(http_connections_max="10").start()
+    watch = [(":method", "POST"), (":scheme", "http"), (":authority", "a"), (":path", "/etcdserverpb.Watch/Watch")]
+
+    def open_streams(client, count):
+        for _ in range(count):
+            stream = client.h2.get_next_available_stream_id()
+            client.h2.send_headers(stream, [*watch, ("content-type", "application/grpc")])
+        return stream
+
+    with Client(node) as first, Client(node) as second:
+        open_streams(first, 4000)
+        first.wait(h2.events.ResponseReceived, first.begin("GET", "/livez"))
+        refused = open_streams(second, 107)
+        second.wait(h2.events.ResponseReceived, refused)
+        [answer] = [event for event in second.events if isinstance(event, h2.events.ResponseReceived)]
+        assert dict(answer.headers)[b"grpc-message"] == b"etcdserver: too many requests"

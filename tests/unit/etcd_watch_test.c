@@ -342,6 +342,37 @@ static void a_denial_ends_one_watch_and_a_lost_leader_all(void **state)
 	expect_status(GRPC_UNAVAILABLE, "etcdserver: no leader");
 }
 
+static void an_overload_ends_the_stream_of_an_open_watch_so_that_it_resumes(void **state)
+{
+	(void)state;
+	open_at_5(1);
+	give_error(0, ERR_BUSY, 0);
+	expect_status(GRPC_UNAVAILABLE, "overloaded");
+}
+
+static void half_a_message_takes_no_room_from_responses_and_has_a_deadline(void **state)
+{
+	(void)state;
+	fake_call_ops(f)->input(&f->call, bytes_of("\0\0\0\0\2\x1a", 6), false);
+	assert_true(f->call.held == 0 && f->env.input == 6);
+	f->now = instant_add(f->now, span_ms(29000));
+	fake_call_ops(f)->tick(&f->call);
+	assert_int_equal(f->call.state, CALL_OPEN);
+	f->now = instant_add(f->now, span_ms(2000));
+	fake_call_ops(f)->tick(&f->call);
+	expect_status(GRPC_UNAVAILABLE, "did not come in time");
+}
+
+static void only_whole_messages_pass_while_too_much_input_waits(void **state)
+{
+	(void)state;
+	f->env.input = (size_t)1 << 30;
+	send_progress_request();
+	assert_int_equal(f->call.state, CALL_OPEN);
+	fake_call_ops(f)->input(&f->call, bytes_of("\0", 1), false);
+	expect_status(GRPC_UNAVAILABLE, "too many messages");
+}
+
 static void a_client_that_does_not_read_is_not_heard(void **state)
 {
 	(void)state;
@@ -381,6 +412,9 @@ int main(void)
 		CASE(a_compacted_watch_learns_where_it_can_start),
 		cmocka_unit_test_prestate_setup_teardown(
 		    a_denial_ends_one_watch_and_a_lost_leader_all, open_stream, close_stream, (void *)led),
+		CASE(an_overload_ends_the_stream_of_an_open_watch_so_that_it_resumes),
+		CASE(half_a_message_takes_no_room_from_responses_and_has_a_deadline),
+		CASE(only_whole_messages_pass_while_too_much_input_waits),
 		CASE(a_client_that_does_not_read_is_not_heard),
 		CASE(events_go_on_after_a_half_close),
 	};

@@ -268,7 +268,7 @@ static void a_stopped_endless_answer_is_shed_alone(void **state)
 	assert_int_equal(f->gones, 0);
 	server_shed(f->server, 0);
 	assert_int_equal(server_backlog(f->server), 0);
-	client_await(c, "1 RST 8\n");
+	client_await(c, "1 RST 2\n");
 	assert_int_equal(f->gones, 1);
 	assert_false(c->closed);
 }

@@ -43,8 +43,9 @@ struct call_env {
 	/* Both are reused by the next call, so fill them and use them within one function. */
 	struct operation *operation;
 	struct response *response;
-	size_t held,
-	    held_max; /* the bytes that all calls hold back or have not written yet; the routes keep the limit */
+	/* The bytes that all calls hold back or have not written yet. The routes keep the limit. */
+	size_t held, held_max;
+	size_t input; /* the bytes of streamed requests that the routes have not used yet; they count them */
 	uint32_t progress_ms; /* [http] watch_progress */
 
 	/* Starts a flight for env->operation, and returns its id. Every flight gets an answer, also one that is refused. It is over
@@ -65,8 +66,7 @@ struct call {
 	bool head_only; /* the method is HEAD */
 	bool secure; /* the client has come by TLS */
 	bool begun; /* the client has got the head of the response */
-	size_t
-	    unsent; /* bytes that were written, and that the client has not taken; only for an endless call */
+	size_t unsent; /* of an endless call: bytes that were written, and that the client has not taken */
 	size_t counted; /* its part of env->held */
 
 	/* The route sets these: */

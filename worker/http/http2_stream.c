@@ -133,5 +133,6 @@ void http2_stream_reset(struct http2_stream *st, nghttp2_error_code code)
 void http2_stream_cut_off(struct http2_stream *st)
 {
 	st->conn->server->cut_off++;
-	http2_stream_reset(st, NGHTTP2_CANCEL);
+	/* gRPC's clients take CANCEL for their own wish, and would not resume a watch. */
+	http2_stream_reset(st, st->exchange.endless ? NGHTTP2_INTERNAL_ERROR : NGHTTP2_CANCEL);
 }

@@ -109,8 +109,9 @@ uint64_t admission_ask(struct call *c, void *tag)
 	struct served_call *s = (struct served_call *)c;
 	struct http *h = s->http;
 	struct operation *op = &h->operation;
-	/* Watches stay for long, so they must leave room for other requests. */
-	struct flight *f = flights_add(h->flights, op->kind == REQUEST_WATCH ? HTTP_FLIGHTS_SPARE : 0);
+	/* Watches and waiters stay for long, so they must leave room for other requests. */
+	bool stays = op->kind == REQUEST_WATCH || op->wait_ms > 0;
+	struct flight *f = flights_add(h->flights, stays ? HTTP_FLIGHTS_SPARE : 0);
 
 	prepare_call(s, op);
 	if (f == NULL) {

@@ -62,6 +62,7 @@ static struct exchange *close_call(struct served_call *s)
 	if (all->next == s)
 		all->next = TAILQ_NEXT(s, in_all);
 	TAILQ_REMOVE(&all->all, s, in_all);
+	all->streamed -= s->streamed;
 	set_unwritten(s, false);
 	count_held(s, 0);
 	note_fini(&s->call.note);
@@ -255,6 +256,7 @@ void calls_begin(
 		.ops = m->route->call != NULL ? m->route->call : &call_single,
 		.exchange = x,
 		.cluster = cluster,
+		.streamed = match_has(m, ROUTE_STREAM),
 		.begun = http_now(h),
 		.answered = http_now(h),
 	};
@@ -264,6 +266,7 @@ void calls_begin(
 	if (TAILQ_EMPTY(&h->calls.all))
 		loop_timer_set(h->sweep, instant_add(s->begun, span_ms(HTTP_SWEEP_MS)));
 	TAILQ_INSERT_TAIL(&h->calls.all, s, in_all);
+	h->calls.streamed += s->streamed;
 	s->ops->begin(&s->call, q);
 	settle_call(s, NULL);
 }
@@ -276,6 +279,7 @@ void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 	if (!f->stream.begun)
 		s->answered = http_now(h);
 	s->call.note.orphaned = f->orphaned;
+	s->continues = !s->streamed && a->error == ERR_OK;
 	dispatch_note_answer(f, a);
 	s->ops->answer(enter_call(s), &told);
 	settle_call(s, a);

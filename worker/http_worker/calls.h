@@ -23,6 +23,9 @@ struct served_call {
 	struct trace trace;
 	uint64_t cluster; /* the one that the client has named; 0: none */
 	struct instant begun, answered; /* the latter: when a flight last had its first answer */
+	bool
+	    continues; /* its further flights are pages of one answer, which a rate limit must not cut short */
+	bool streamed; /* ROUTE_STREAM */
 	bool waits; /* for a lock or a measurement, so its time says nothing about this node */
 	LIST_HEAD(, flight) flights, listed; /* all, and the streams that may need credit */
 	struct call_budget budget;
@@ -35,6 +38,7 @@ struct served_call {
 
 struct calls {
 	TAILQ_HEAD(, served_call) all, unwritten;
+	size_t streamed; /* how many are; they may have no flight, so nothing else limits them */
 	struct served_call *next; /* while all are visited */
 };
 

@@ -53,7 +53,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.foreign_host = f->call->call.note.foreign_host,
 		.credential = credential_of(f->call->exchange),
 		.audited = f->audit != NULL || f->signs_in,
-		.again = f->orphaned || f->stream.begun,
+		.again = f->orphaned || f->stream.begun || f->call->continues,
 		.token = token,
 		.operation = operation,
 	};

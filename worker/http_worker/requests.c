@@ -76,6 +76,12 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	uint64_t cluster = 0;
 	enum err e;
 
+	if (match_has(&m, ROUTE_STREAM) &&
+	    h->calls.streamed >= h->worker->conf->http_connections_max + SERVER_STREAMS_MAX) {
+		request_refuse(h, x, q, ERR_BUSY, bytes_text(""), &h->response);
+		exchange_answer(x, &h->response);
+		return;
+	}
 	/* Its call reads the request. A page cannot send its content type to another site without asking first. */
 	if (m.route != NULL && m.route->parse == NULL) {
 		operation_clear(op);

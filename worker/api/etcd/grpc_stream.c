@@ -2,6 +2,10 @@
 
 /* While more than this waits for the client, its messages wait too: each would add an answer. */
 #define UNREAD_BYTES_MAX ((size_t)1024 * 1024)
+/* For all streams together. It is apart from the room for responses, because a client needs no credentials to fill it. */
+#define INPUT_BYTES_MAX ((size_t)64 * 1024 * 1024)
+/* For the rest of a message that has begun. */
+#define MESSAGE_MS 30000
 
 void grpc_stream_begin(
     struct call *c, const struct request *q, const struct stream_method *method, size_t size)
@@ -51,7 +55,9 @@ void grpc_stream_pump(struct call *c)
 		return;
 	while (takes_messages(c) && grpc_take_message(c, &rest, GRPC_STREAM_MESSAGE_BYTES_MAX, &message))
 		take_stream_message(c, message);
-	c->held -= s->input.size - rest.size;
+	c->env->input -= s->input.size - rest.size;
+	if (rest.size < s->input.size)
+		s->input_since = c->env->now(c);
 	buf_consume(&s->input, s->input.size - rest.size);
 	c->input_waits = rest.size > 0 && !takes_messages(c);
 	if (rest.size == 0) {
@@ -66,20 +72,32 @@ void grpc_stream_input(struct call *c, struct bytes more, bool last)
 {
 	struct grpc_stream *s = c->data;
 
+	if (s->input.size == 0)
+		s->input_since = c->env->now(c);
 	buf_append(&s->input, more);
-	c->held += more.size;
+	c->env->input += more.size;
 	s->half_closed = last;
 	grpc_stream_pump(c);
-	if (c->state == CALL_OPEN && s->input.size > grpc_room(c))
-		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_TOO_MANY_REQUESTS));
+	if (c->state == CALL_OPEN && s->input.size > 0 && c->env->input > INPUT_BYTES_MAX)
+		grpc_finish(
+		    c, etcd_fail_with(grpc_why(c), GRPC_UNAVAILABLE, "too many messages wait at this node"));
 }
 
 void grpc_stream_tick(struct call *c)
 {
-	const struct grpc_stream *s = c->data;
+	struct grpc_stream *s = c->data;
 
-	if (!grpc_expire(c) && s->grpc.needs_leader && c->env->node.cut_off)
+	/* Flow control holds the rest back. */
+	if (c->input_waits)
+		s->input_since = c->env->now(c);
+	if (grpc_expire(c))
+		return;
+	if (s->grpc.needs_leader && c->env->node.cut_off)
 		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_NO_LEADER));
+	else if (s->input.size > 0 &&
+		 instant_passed(instant_add(s->input_since, span_ms(MESSAGE_MS)), c->env->now(c)))
+		grpc_finish(c, etcd_fail_with(grpc_why(c), GRPC_UNAVAILABLE,
+				   "the rest of a message did not come in time"));
 }
 
 /* Clients open the stream again after Unavailable. */
@@ -90,6 +108,9 @@ void grpc_stream_stop(struct call *c)
 
 void grpc_stream_end(struct call *c)
 {
-	buf_free(&((struct grpc_stream *)c->data)->input);
+	struct grpc_stream *s = c->data;
+
+	c->env->input -= s->input.size;
+	buf_free(&s->input);
 	grpc_end(c);
 }

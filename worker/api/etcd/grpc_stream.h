@@ -21,6 +21,7 @@ struct grpc_stream {
 	struct grpc_call grpc;
 	const struct stream_method *method;
 	struct buf input; /* what was not taken yet */
+	struct instant input_since; /* when its first message began, or could go on */
 	bool half_closed; /* the client sends no more */
 };
 

@@ -226,17 +226,25 @@ static void end_compacted_watch(struct call *c, struct etcd_watch *w, const stru
 	remove_etcd_watch(c, w);
 }
 
+static enum grpc_code explain_watch_error(
+    const struct watch_stream *s, const struct etcd_watch *w, const struct answer *a, struct buf *why)
+{
+	/* etcd's own text would make a client give up that has not asked for a leader. */
+	if (a->error == ERR_NO_LEADER && !s->stream.grpc.needs_leader)
+		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node is cut off; watch on another");
+	/* It was being resumed under a new consensus worker, and a cancellation would be final. */
+	if (a->error == ERR_BUSY && w != s->opening)
+		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node is overloaded; watch again");
+	return etcd_fail_for(why, a);
+}
+
 /* An error that another node may not have ends the stream, because clients resume only then. Others end the watch alone. */
 static void fail_etcd_watch(struct call *c, struct etcd_watch *w, const struct call_answer *told)
 {
 	struct watch_stream *s = c->data;
 	struct buf sentence = { 0 }, why = { 0 }, reason = { 0 };
 	struct answer a = dialect_decode(told->kind, told->from, &sentence);
-	/* etcd's own text would make a client give up that has not asked for a leader. */
-	enum grpc_code code =
-	    a.error == ERR_NO_LEADER && !s->stream.grpc.needs_leader
-		? etcd_fail_with(&why, GRPC_UNAVAILABLE, "this node is cut off; watch on another")
-		: etcd_fail_for(&why, &a);
+	enum grpc_code code = explain_watch_error(s, w, &a, &why);
 
 	buf_printf(&reason, "rpc error: code = %s desc = %s", grpc_code_name(code), buf_text(&why));
 	if (code == GRPC_UNAVAILABLE || code == GRPC_INTERNAL) {
