@@ -19,8 +19,11 @@
 
 #define FIRST_INHERITED 3 /* SD_LISTEN_FDS_START */
 #define INHERITED_MAX 67
-/* glibc reads these only at a program's start. One arena, because the others grow in steps too small for a huge page. */
-#define HUGE_PAGE_TUNABLES "glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1"
+/* glibc reads these only at a program's start. One arena, because the others grow in steps too small for a huge page. Large
+ * results stay out of it, or the holes that they leave would double its size. */
+#define HUGE_PAGE_TUNABLES                                                                                   \
+	"glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1:"                                                   \
+	"glibc.malloc.mmap_threshold=0x200000:glibc.malloc.trim_threshold=0x1000000"
 
 static int program_fd = -1; /* holdfast-worker as it was at the start */
 
