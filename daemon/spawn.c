@@ -23,7 +23,7 @@
  * results stay out of it, or the holes that they leave would double its size. */
 #define HUGE_PAGE_TUNABLES                                                                                   \
 	"glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1:"                                                   \
-	"glibc.malloc.mmap_threshold=0x200000:glibc.malloc.trim_threshold=0x1000000"
+	"glibc.malloc.mmap_threshold=0x400000:glibc.malloc.trim_threshold=0x2000000"
 
 static int program_fd = -1; /* holdfast-worker as it was at the start */
 
