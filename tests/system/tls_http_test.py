@@ -1,5 +1,6 @@
 """Listeners for HTTP: with TLS, on a Unix socket, several at once; and the requests of nodes to each other."""
 
+import contextlib
 import hmac
 import os
 import re
@@ -210,7 +211,11 @@ def test_half_handshakes_are_limited_and_keep_no_client_out(nodes, authority, mo
     node = with_https(nodes.node(http_connections_max=most, http_header_timeout="1h"), authority).start()
     with connect(node, authority.client()) as bystander:
         assert ask(bystander, get("/livez"))[0] == 200
-        with forger.half_handshakes(node.https, halves, forger.client_hello()):
+        with forger.half_handshakes(node.https, halves, forger.client_hello()) as sockets:
+            # Each is answered or closed. Each has its own deadline, because a busy machine takes long for all of them.
+            for s in sockets:
+                with contextlib.suppress(ConnectionResetError):
+                    s.recv(1)
             wait_until(lambda: scrape(node).value("holdfast_http_accepted_total") > halves + 10, "all of them")
             wait_until(lambda: scrape(node).value("holdfast_http_connections") <= halves - given_up + 2, "the limit")
             assert is_served(node, authority.client())
