@@ -14,7 +14,7 @@ SHAPE = Shape(3, 400_000, 1024)
 SECONDS = 60
 SAMPLE_SECONDS = 1
 SHOW_SECONDS = 30
-# "state" is the B-tree with its own log. "window" includes the value files that only past revisions need.
+# "state" is the B-tree, and "log" is Raft's and Berkeley DB's. "window" includes the value files that only past revisions need.
 PARTS = ("values", "state", "log", "window")
 DISK_COLUMNS = (*(f"{part} MiB" for part in (*PARTS, "other")), "values and state / live")
 # The space is back when values and window have at most this share of the bytes that were live. The logs have their own budgets,

@@ -24,12 +24,14 @@ def anonymous_mib(pids):
 
 
 def disk_mib(directory):
-    """Allocated space, by the first name below the directory. state.1 counts as "state", but its value files as "values"."""
+    """Allocated space, by the first name below the directory. In state.1, value files count as "values" and logs as "log"."""
     sums = collections.Counter()
     for parent, _, names in os.walk(directory):
         for path in (os.path.join(parent, name) for name in names):
             with contextlib.suppress(FileNotFoundError):
-                part = "values" if "/values." in path else os.path.relpath(path, directory).split("/")[0].split(".")[0]
+                part = os.path.relpath(path, directory).split("/")[0].split(".")[0]
+                name = os.path.basename(path).split(".")[0]
+                part = name if part == "state" and name in ("values", "log") else part
                 sums[part] += os.lstat(path).st_blocks * SECTOR_BYTES / (1 << 20)
     return sums
 

@@ -13,7 +13,7 @@
 #include "worker/replica/base/context.h"
 
 /* The bound on garbage: a share of the live bytes, and some files. */
-#define GARBAGE_PERCENT 70
+#define GARBAGE_PERCENT 55
 #define SPARE_FILES 2
 /* A file that was dropped too early has values of the oldest revisions. */
 #define OLDEST_REVISIONS 4

@@ -6,9 +6,9 @@
 #include "worker/kv/state.h"
 #include "worker/kv/value_frame.h"
 
-/* Garbage may take this share of the live bytes, and two files more. Under random overwrites, a third of the emptiest file is
- * live then. Less garbage would take more moves for each write. */
-#define GARBAGE_PERCENT 70
+/* Garbage may take this share of the live bytes, and two files more. Under random overwrites, two fifths of the emptiest file
+ * are live then. Less garbage would take more moves for each write. */
+#define GARBAGE_PERCENT 55
 #define SPARE_FILES 2
 #define LIVE_PERCENT_MAX 75 /* of a file that is worth emptying */
 /* To keep up, the collector must read more than is written: up to this many bytes for each. */
