@@ -27,6 +27,7 @@ LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy 
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf libdevel-nytprof-perl
+COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq golang-go golang-etcd-server-dev
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
 
@@ -241,13 +242,14 @@ configure: ## makes ./configure, for other paths or another compiler; `make` kee
 deps: ## installs the Debian packages that the build needs, and with `make deps TARGET` those of that target
 	@$(PACKAGES) $(BUILD_PACKAGES)
 
-.PHONY: packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser
+.PHONY: packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser packages-compatibility
 packages-test: ; @$(PACKAGES) $(TEST_PACKAGES)
 packages-nspawn: ; @$(PACKAGES) $(NSPAWN_PACKAGES)
 packages-browser: ; @$(PACKAGES) $(BROWSER_PACKAGES)
 packages-tidy: ; @$(PACKAGES) $(TIDY_PACKAGES)
 packages-lint: ; @$(PACKAGES) $(LINT_PACKAGES)
 packages-bench: ; @$(PACKAGES) $(BENCH_PACKAGES)
+packages-compatibility: ; @$(PACKAGES) $(COMPATIBILITY_PACKAGES)
 packages-demo: ; @$(PACKAGES) $(DEMO_PACKAGES)
 # Without them it goes on with what there is.
 packages-fuzz: ; @$(PACKAGES) $(FUZZ_PACKAGES) || :
@@ -325,6 +327,11 @@ system: $(filter build/holdfast% build/linear build/tests/system/%,$(PROGRAMS_bu
 .PHONY: browser
 browser: build/holdfastd build/holdfast-worker | packages-browser ## in Chromium: the page at /ui/, with screenshots in build/screenshots, and attacks by other sites
 	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/system/ui_test.py tests/system/in_chromium.py
+
+.PHONY: compatibility
+compatibility: all | packages-compatibility ## Kubernetes and other clients of etcd on Holdfast; T=name for one; installs them from conda-forge and Debian 13 into build/programs, or PROGRAMS=folder
+	@echo "Missing programs are installed into $(or $(PROGRAMS),build/programs): from conda-forge by micromamba, and from Debian 13."
+	@tests/run compatibility
 
 .PHONY: nemesis
 nemesis: $(filter build/holdfast% build/linear build/tests/nemesis/% %/rot,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## what is done to nodes while clients record histories, for MINUTES=n (20); SEED=n repeats what was drawn; TLS=yes|no and ACCESS=yes|no for all clusters; takes root

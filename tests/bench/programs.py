@@ -25,9 +25,9 @@ def build_revision(revision):
     return os.path.join(tree, "build/holdfastd")
 
 
-def unpacked(package, path, version_flag, *release):
+def unpacked(package, path, version_flag, *release, below=BUILD):
     """The program at this path of a Debian package; None if the package cannot be had or its program does not run here."""
-    directory = os.path.join(BUILD, "-".join([package, *release]))
+    directory = os.path.join(below, "-".join([package, *release]))
     if not os.path.isdir(directory):
         print(f"unpacking {package} into {directory}", file=sys.stderr)
         subprocess.run([os.path.join(ROOT, ".ci/unpack"), package, directory, *release], check=False)

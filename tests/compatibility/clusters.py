@@ -1,0 +1,110 @@
+"""Three nodes of either store, behind one interface.
+
+    @pytest.mark.parametrize("store", [Holdfast, Etcd])
+    def test_something(nodes, store):
+        cluster = store(nodes)          # started, and ready
+        cluster.endpoints()             # "http://127.0.0.1:12001,http://..."
+        cluster.kill_leader().start()
+
+The members are Nodes (tests/common/nodes.py), also those of etcd: they have http, url, start(), stop(), kill_all() and freeze().
+"""
+
+import requests
+
+import install
+from credentials import with_https
+from nodes import Node, wait_until
+from under_load import is_ready, leader_of
+
+
+class Cluster:
+    name = None
+    members = ()
+
+    def is_ready(self, member):
+        raise NotImplementedError
+
+    def leader(self):
+        """Waits for a member that leads."""
+        raise NotImplementedError
+
+    def endpoints(self):
+        return ",".join(f"https://{member.https}" if member.https else member.url for member in self.members)
+
+    def wait_ready(self):
+        wait_until(lambda: all(map(self.is_ready, self.members)), f"all members of {self.name}")
+
+    def kill_leader(self):
+        """Kills (-9) all its processes, and returns it."""
+        leader = self.leader()
+        leader.kill_all()
+        return leader
+
+    def restart_in_turn(self, between=lambda: None):
+        """A rolling restart with SIGTERM. Calls between() after each member, when all are ready again."""
+        for member in self.members:
+            member.stop()
+            member.start()
+            self.wait_ready()
+            between()
+
+
+class Holdfast(Cluster):
+    name = "Holdfast"
+
+    def __init__(self, nodes, authority=None, **options):
+        """With an Authority, endpoints() speak TLS and require its client certificates. Options are those of Nodes.node()."""
+        if authority:
+            options |= {"http_tls_clients": "require", "http_tls_client_ca": authority.path}
+        self.members = nodes.cluster(3, lambda node: with_https(node, authority) if authority else node, **options)
+        self.wait_ready()
+
+    def is_ready(self, member):
+        return is_ready(member)
+
+    def leader(self):
+        return leader_of(self.members)
+
+
+class EtcdMember(Node):
+    def command(self):
+        peer = f"http://{self.peer}"
+        flags = {"name": self.id, "data-dir": self.data, "listen-client-urls": self.url, "advertise-client-urls": self.url}
+        flags |= {"listen-peer-urls": peer, "initial-advertise-peer-urls": peer, **self.options}
+        del flags["http-workers"]
+        return [self.program, *(f"--{name}={value}" for name, value in flags.items())]
+
+    def wait_workers(self):
+        """It has none, and serves nothing until it has joined a majority."""
+
+    def ask(self, method, path):
+        """The answer as JSON, or {} while there is no good one."""
+        try:
+            answer = requests.request(method, self.url + path, json={}, timeout=2)
+            return answer.json() if answer.ok else {}
+        except (requests.RequestException, ValueError):
+            return {}
+
+    def leads(self):
+        status = self.ask("POST", "/v3/maintenance/status")
+        return "leader" in status and status["leader"] == status["header"]["member_id"]
+
+
+class Etcd(Cluster):
+    name = "etcd 3.5"
+
+    def __init__(self, nodes, **options):
+        """Options are etcd's flags, with _ for each -."""
+        options = {name.replace("_", "-"): value for name, value in options.items()}
+        self.members = [EtcdMember(nodes, f"etcd{i + 1}", options, install.etcd()) for i in range(3)]
+        nodes.all += self.members
+        for member in self.members:
+            member.options["initial-cluster"] = ",".join(f"{m.id}=http://{m.peer}" for m in self.members)
+            member.launch()
+        self.wait_ready()
+
+    def is_ready(self, member):
+        return member.ask("GET", "/health").get("health") == "true"
+
+    def leader(self):
+        return wait_until(lambda: next((member for member in self.members if member.leads()), None), "a leader of etcd")

@@ -1,0 +1,37 @@
+"""Other people's programs on Holdfast: `make compatibility`. There is one file for each program.
+
+install.py gets the programs, clusters.py starts either store, and scenario.py runs a script of $SHARED/scenarios.
+"""
+
+import os
+import pathlib
+import shutil
+import sys
+import tempfile
+
+import pytest
+
+TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path += [os.path.join(TESTS, folder) for folder in ("common", "system", "bench")]
+
+from nodes import Nodes, read_text  # noqa: E402 (it is found by the line above)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    item.failed = (yield).get_result().failed
+
+
+@pytest.fixture
+def nodes(request):
+    """Nodes with the default options. Every process that has nodes.environment() ends with the test."""
+    directory = tempfile.mkdtemp(prefix="hf-", dir="/tmp")
+    os.chmod(directory, 0o711)  # PostgreSQL does not run as root
+    made = Nodes(directory)
+    try:
+        yield made
+    finally:
+        made.clean_up()
+        for path in sorted(pathlib.Path(directory).rglob("*.log")) if request.node.failed else []:
+            print(f"--- the end of {path.relative_to(directory)}:", *(line[:400] for line in read_text(path).splitlines()[-30:]), sep="\n")
+        shutil.rmtree(directory)

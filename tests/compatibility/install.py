@@ -1,0 +1,65 @@
+"""Installs other people's programs into build/programs, or into the folder that PROGRAMS names. What is there already is used."""
+
+import contextlib
+import fcntl
+import glob
+import os
+import shutil
+import subprocess
+
+import pytest
+
+import programs
+from nodes import BUILD, ROOT
+
+PROGRAMS = os.path.join(ROOT, os.environ.get("PROGRAMS") or os.path.join(BUILD, "programs"))
+INSTALL_SECONDS = 1200
+
+
+def tell(text):
+    """Prints a line that `make compatibility` shows even if the test passes."""
+    print(f"\n# {text}", flush=True)
+
+
+@contextlib.contextmanager
+def locked():
+    """Several runs may share the folder."""
+    os.makedirs(PROGRAMS, exist_ok=True)
+    with open(os.path.join(PROGRAMS, ".lock"), "wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+def from_conda(name, *packages):
+    """Installs packages, each NAME=VERSION, from conda-forge into a folder of that name. Returns the folder of their programs."""
+    prefix = os.path.join(PROGRAMS, name)
+    with locked():
+        if not all(glob.glob(os.path.join(glob.escape(prefix), "conda-meta", p.replace("=", "-") + "-*.json")) for p in packages):
+            if not shutil.which("micromamba"):
+                pytest.fail(f"cannot install {name} from conda-forge: micromamba is not in PATH; see docs/TESTING.md", pytrace=False)
+            tell(f"installing {' '.join(packages)} from conda-forge into {prefix}")
+            command = ["micromamba", "create", "--yes", "--quiet", "--root-prefix", os.path.join(PROGRAMS, "micromamba")]
+            command += ["--prefix", prefix, "--override-channels", "--channel", "conda-forge", *packages]
+            environment = os.environ | {"MAMBA_REGISTER_ENVS": "false"}  # it would note the folder in ~/.conda
+            subprocess.run(command, env=environment, stdin=subprocess.DEVNULL, timeout=INSTALL_SECONDS, check=True)
+    return os.path.join(prefix, "bin")
+
+
+def from_debian_13(package, path, version_flag="--version"):
+    """Unpacks the package without its dependencies. Returns the program at this path of it."""
+    with locked():
+        program = programs.unpacked(package, path, version_flag, "trixie", below=PROGRAMS)
+    return program or pytest.fail(f"cannot get {package} of Debian 13, or its {path} does not run here", pytrace=False)
+
+
+def kubernetes():
+    """The folder with kube-apiserver, kube-controller-manager, kube-scheduler and kubectl."""
+    return from_conda("kubernetes", "kubernetes-server=1.34.3", "kubernetes-client=1.34.3")
+
+
+def etcd():
+    return from_debian_13("etcd-server", "usr/bin/etcd")
+
+
+def etcdctl():
+    return from_debian_13("etcd-client", "usr/bin/etcdctl", "version")

@@ -1,0 +1,11 @@
+"""Traefik takes its routes from Holdfast, and follows their changes."""
+
+from clusters import Holdfast
+from install import from_conda
+from scenario import run_scenario, scenario
+
+
+def test_traefik_follows_its_routes(nodes):
+    script, programs = scenario("traefik.sh"), from_conda("traefik", "traefik=3.7.1")
+    addresses = ",".join(member.http for member in Holdfast(nodes).members)
+    assert run_scenario(nodes, script, f"etcd://{addresses}", BIN=programs) == 4
