@@ -16,6 +16,11 @@ static size_t put_row_key(struct buf *b, struct row row)
 	return row.kind == ROW_ATTACHED || row.kind == ROW_CLAIM ? 1 + sizeof(row.number) : 1;
 }
 
+void row_put_key(struct buf *b, struct row row)
+{
+	put_row_key(b, row);
+}
+
 struct row row_of_key(struct bytes key)
 {
 	struct reader r = reader_of(key);

@@ -27,6 +27,8 @@ struct row {
 	struct bytes name; /* borrowed, but not from the changes */
 };
 
+/* Replaces the content of *b by the key of the row. */
+void row_put_key(struct buf *b, struct row row);
 /* Decodes a key, and borrows from it. */
 struct row row_of_key(struct bytes key);
 

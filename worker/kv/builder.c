@@ -1,0 +1,208 @@
+#include "worker/kv/builder.h"
+
+#include <stdlib.h>
+
+#include "worker/kv/hash.h"
+#include "worker/kv/image/image.h"
+#include "worker/kv/lease/leases.h"
+#include "worker/kv/meta.h"
+#include "worker/kv/settings.h"
+
+/* The first level that allows all of etcd's leases. A restore raises it to the highest that its program knows. */
+#define BUILT_LEVEL FEATURE_LEVEL_ETCD
+
+struct builder {
+	struct table *table;
+	struct kv_hash hash;
+	uint64_t keys, leases;
+	struct buf row_key, record;
+	struct buf old; /* what replace_built_row() has found; empty: nothing */
+};
+
+struct builder *builder_new(struct table *t)
+{
+	struct builder *b = xcalloc(1, sizeof(*b));
+
+	b->table = t;
+	return b;
+}
+
+void builder_free(struct builder *b)
+{
+	if (b == NULL)
+		return;
+	buf_free(&b->row_key);
+	buf_free(&b->record);
+	buf_free(&b->old);
+	free(b);
+}
+
+uint64_t builder_keys(const struct builder *b)
+{
+	return b->keys;
+}
+
+uint64_t builder_leases(const struct builder *b)
+{
+	return b->leases;
+}
+
+/* Gives the row b->record, or removes it if that is empty. */
+static enum err replace_built_row(struct builder *b, enum kv_table table, struct bytes key)
+{
+	enum err e;
+
+	buf_clear(&b->old);
+	if ((e = table_get(b->table, table, key, &b->old)) != ERR_OK && e != ERR_NOT_FOUND)
+		return e;
+	if (b->old.size > 0)
+		hash_subtract(&b->hash, table, key, buf_bytes(&b->old));
+	if (b->record.size == 0)
+		return b->old.size > 0 ? table_remove(b->table, table, key) : ERR_OK;
+	hash_add(&b->hash, table, key, buf_bytes(&b->record));
+	return table_put(b->table, table, key, buf_bytes(&b->record));
+}
+
+static struct bytes key_of_built_row(struct builder *b, struct row row)
+{
+	row_put_key(&b->row_key, row);
+	return buf_bytes(&b->row_key);
+}
+
+static enum err set_attachment(struct builder *b, uint64_t lease, struct bytes key, bool attached)
+{
+	if (lease == 0)
+		return ERR_OK;
+	buf_clear(&b->record);
+	if (attached)
+		number_record_put(&b->record, &(struct number_record){ 0 });
+	return replace_built_row(
+	    b, TABLE_LEASES, key_of_built_row(b, (struct row){ ROW_ATTACHED, lease, key }));
+}
+
+static enum err replace_built_key(struct builder *b, struct bytes key, uint64_t lease)
+{
+	struct record was = { 0 };
+	enum err e = replace_built_row(b, TABLE_KEYS, key);
+
+	if (e != ERR_OK || (b->old.size > 0 && (e = record_get(buf_bytes(&b->old), &was)) != ERR_OK))
+		return e;
+	b->keys += b->record.size > 0;
+	b->keys -= b->old.size > 0;
+	if (was.lease == lease || (e = set_attachment(b, was.lease, key, false)) != ERR_OK)
+		return e;
+	return set_attachment(b, lease, key, true);
+}
+
+enum err builder_put(struct builder *b, const struct kv_record *r)
+{
+	const struct record record = { .create = r->create,
+		.modify = r->modify,
+		.version = r->version,
+		.lease = r->lease,
+		.content_type = r->content_type,
+		.value = r->value };
+
+	buf_clear(&b->record);
+	record_put(&b->record, &record);
+	return replace_built_key(b, r->key, r->lease);
+}
+
+enum err builder_delete(struct builder *b, struct bytes key)
+{
+	buf_clear(&b->record);
+	return replace_built_key(b, key, 0);
+}
+
+/* --- leases --- */
+
+enum err builder_grant(struct builder *b, uint64_t id, uint64_t ttl_ms)
+{
+	/* The log time of the state is 0. To the leader, a lease that was written at index 0 would look like a revocation. */
+	const struct lease_record lease = {
+		.ttl_ms = ttl_ms, .until_ms = ttl_ms < KV_LONG_LEASE_MS ? 0 : ttl_ms, .written = 1
+	};
+	enum err e;
+
+	buf_clear(&b->record);
+	lease_record_put(&b->record, &lease);
+	e = replace_built_row(b, TABLE_LEASES, key_of_built_row(b, lease_row(id)));
+	b->leases += b->old.size == 0;
+	return e;
+}
+
+static bool on_first_attachment(void *arg, struct bytes key, struct bytes record)
+{
+	struct row row = row_of_key(key);
+
+	(void)record;
+	*(uint64_t *)arg = row.kind == ROW_ATTACHED ? row.number : 0;
+	return false;
+}
+
+enum err builder_next_missing_lease(struct builder *b, uint64_t *id)
+{
+	enum err e;
+
+	do {
+		struct bytes from =
+		    key_of_built_row(b, (struct row){ .kind = ROW_ATTACHED, .number = *id + 1 });
+
+		*id = 0;
+		if ((e = table_scan(b->table, TABLE_LEASES, from, on_first_attachment, id)) != ERR_OK ||
+		    *id == 0)
+			return e;
+		buf_clear(&b->old);
+		e = table_get(b->table, TABLE_LEASES, key_of_built_row(b, lease_row(*id)), &b->old);
+	} while (e == ERR_OK);
+	return e == ERR_NOT_FOUND ? ERR_OK : e;
+}
+
+/* --- the image --- */
+
+static enum err complete_built_state(struct builder *b, uint64_t revision)
+{
+	struct kv_meta meta = {
+		.applied_term = 1, .applied_index = revision, .level = BUILT_LEVEL, .revision = revision
+	};
+	enum err e;
+
+	buf_clear(&b->record);
+	number_record_put(&b->record, &(struct number_record){ BUILT_LEVEL });
+	if ((e = replace_built_row(b, TABLE_SETTINGS, bytes_text(SETTING_LEVEL))) != ERR_OK)
+		return e;
+	meta.hash = b->hash;
+	return meta_store(b->table, &b->record, &meta);
+}
+
+static enum err scan_no_records(struct table *t, enum kv_table table, struct bytes from,
+    bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg)
+{
+	(void)t, (void)table, (void)from, (void)visit, (void)arg;
+	return ERR_OK;
+}
+
+enum err builder_write(struct builder *b, uint64_t cluster, uint64_t revision,
+    void (*sink)(void *arg, struct bytes piece), void *arg)
+{
+	/* Nothing changes during the scan, so nothing is put aside. */
+	static const struct table_ops empty_ops = { .scan = scan_no_records };
+	struct table aside = { &empty_ops };
+	struct image_scan *scan = NULL;
+	struct kv *kv = NULL;
+	enum err e;
+
+	if ((e = complete_built_state(b, revision)) == ERR_OK && (e = kv_open(&kv, b->table)) == ERR_OK)
+		e = image_scan_begin(&scan, kv, &aside, cluster);
+	for (bool more = true; e == ERR_OK && more;) {
+		buf_clear(&b->record);
+		e = image_scan_read(scan, IMAGE_FRAME_BYTES, &b->record, &more);
+		if (e == ERR_OK && image_scan_differs(scan))
+			e = ERR_DAMAGED;
+		if (e == ERR_OK)
+			sink(arg, buf_bytes(&b->record));
+	}
+	image_scan_end(scan);
+	kv_close(kv);
+	return e;
+}
