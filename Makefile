@@ -26,7 +26,7 @@ TIDY_PACKAGES = python3 clang-format
 LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
-	linux-perf libdevel-nytprof-perl
+	linux-perf libdevel-nytprof-perl time
 COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq golang-go golang-etcd-server-dev
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
@@ -64,7 +64,7 @@ SOURCES_common := $(wildcard common/*.c)
 SOURCES_tests := $(wildcard tests/common/*.c)
 SOURCES_daemon := $(wildcard daemon/*.c)
 SOURCES_worker := $(call below,worker) build/etcd.pb-c.c
-SOURCES_ctl := $(wildcard ctl/*.c)
+SOURCES_ctl := $(call below,ctl) build/etcd.pb-c.c
 SOURCES_sim := $(wildcard tests/sim/*.c)
 SOURCES_raft := $(wildcard tests/raft/*.c)
 SOURCES_load := $(wildcard tests/load/*.c)
@@ -139,7 +139,7 @@ $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PAR
 # holdfastctl checks a backup with the code that restores it.
 $(call library,$(1),libkv.a,$(filter worker/kv/%,$(HEART)))
 $(1)/holdfastctl: $(1)/libkv.a
-$(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ARCHIVE_LIBS) $$(XXHASH_LIBS) -lm)
+$(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ARCHIVE_LIBS) $$(XXHASH_LIBS) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) -lm)
 $(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART) worker/store/value_dir.c,$$(XXHASH_LIBS) -lm $(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
 $(call program,$(1),tests/raft-script,$(SOURCES_raft) $(filter worker/raft/%,$(HEART)),)
 $(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)
@@ -187,10 +187,12 @@ $(foreach b,$(BUILDS),$(b)/obj/worker/api/native/ui.o): build/ui_files.def
 build/%.pb-c.c build/%.pb-c.h: worker/api/etcd/%.proto
 	@$(PACKAGES) protobuf-c-compiler
 	@echo "  GEN  build/$*.pb-c.c"; mkdir -p build; protoc-c --proto_path=$(<D) --c_out=build $<
-$(foreach b,$(BUILDS),$(call objects,$(b),$(call below,worker/api worker/http_worker tests/common tests/unit tests/fuzz))): | build/etcd.pb-c.h
+$(foreach b,$(BUILDS),$(call objects,$(b),$(call below,ctl/etcd worker/api worker/http_worker tests/common tests/unit tests/fuzz))): | build/etcd.pb-c.h
 .SECONDARY: build/etcd.pb-c.c
 
-FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c
+FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c $(FUZZED_$(t))
+# What a target needs that is in no library.
+FUZZED_etcd_answers = ctl/etcd/pieces.c ctl/etcd/copy.c
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/asan,$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c)))
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/fuzz,$(t),$(FUZZ_COMMON) -fsanitize=fuzzer)))
 
@@ -207,7 +209,7 @@ UNIT_LINKS := $(shell awk ' \
 	/links:/ { on = 1; sub(/.*links:/, "") } \
 	on { for (i = 1; i <= NF; i++) if ($$i ~ /^[a-z].*(\.c|\/)$$|^-/) printf "|%s", $$i } \
 	/\*\// { on = 0 }' $(UNIT_TESTS:%=tests/unit/%.c) /dev/null)
-with_generated = $(1) $(if $(filter worker/api/etcd/proto.c,$(1)),build/etcd.pb-c.c)
+with_generated = $(1) $(if $(filter worker/api/etcd/proto.c ctl/etcd/%,$(1)),build/etcd.pb-c.c)
 linked = $(call with_generated,$(sort $(filter %.c,$(1)) $(call below,$(filter %/,$(1)))))
 # $(call unit,build,name,sources,flags)
 define unit

@@ -9,6 +9,7 @@
 #include "ctl/command.h"
 #include "ctl/draft.h"
 #include "ctl/endpoints.h"
+#include "ctl/etcd/from_etcd.h"
 #include "ctl/failover.h"
 #include "ctl/freshness.h"
 #include "ctl/input.h"
@@ -179,9 +180,13 @@ int command_backup(const struct call *call)
 	struct freshness freshness = { 0 };
 	struct backup_check b = { .freshness = &freshness };
 	bool is_stdout = false;
-	int status =
-	    option_given(OPT_VERIFY) ? verify_backup_file(&b, path) : download_backup(&b, path, &is_stdout);
+	int status;
 
+	from_etcd_check_options();
+	if (option_given(OPT_FROM_ETCD))
+		return from_etcd_backup(path);
+	status =
+	    option_given(OPT_VERIFY) ? verify_backup_file(&b, path) : download_backup(&b, path, &is_stdout);
 	if (status == EXIT_OK)
 		report_backup(&b, path, is_stdout);
 	end_backup_check(&b);

@@ -43,6 +43,15 @@ static const struct wrong_guess {
 	{ "version", "try --version" },
 	{ "set", "try \"put\"" },
 	{ "rm", "try \"del\"" },
+	{ "snapshot", "try \"backup\", or \"backup --verify\"; holdfastd --restore restores one" },
+	{ "endpoint", "try \"status\", or \"wait-ready\" for the health" },
+	{ "member", "try \"members\", \"add\" or \"remove\"" },
+	{ "move-leader", "try \"transfer\"" },
+	{ "alarm", "try \"doctor\"" },
+	{ "defrag", "space comes back by itself" },
+	{ "user", "try \"access\"" },
+	{ "role", "try \"access\"" },
+	{ "auth", "try \"access\"" },
 	{ 0 },
 };
 

@@ -22,7 +22,7 @@ struct credential {
 	struct instant read_at;
 };
 
-static struct credential credentials[OPT_CONFIG];
+static struct credential credentials[OPTIONS];
 
 /* Only the first reading may wait for the writer of a pipe. */
 static bool read_credential_file(

@@ -16,7 +16,7 @@ unsigned credentials_token_edition(void);
 /* Does the token come from a file that is read again? */
 bool credentials_token_rotates(void);
 
-/* The file of --tls-ca, --tls-certificate or --tls-key as clean PEM. Empty if there is none, or if it is unusable. */
+/* The file of an option such as --tls-ca or --tls-key, as clean PEM. Empty if there is none, or if it is unusable. */
 struct bytes credentials_pem(enum option_id id);
 
 #endif

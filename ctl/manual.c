@@ -38,6 +38,7 @@ static const char conclusion[] =
     ".TP\n.B HOLDFAST_ENDPOINTS, HOLDFAST_TOKEN_FILE, ...\nEach setting of the files, in capitals.\n"
     ".TP\n.B HOLDFAST_CONFIG, HOLDFAST_FENCE\nLike \\-\\-config and \\-\\-fence.\n"
     ".TP\n.B HOLDFAST_TOKEN\nThe access token itself. No option takes it, because ps shows options.\n"
+    ".TP\n.B ETCDCTL_PASSWORD\nThe password of \\-\\-user. Prefer it to NAME:PASSWORD, which ps shows.\n"
     ".TP\n.B NO_COLOR\nSwitches colours off. Only a terminal gets them.\n"
     ".SH EXAMPLES\n.nf\n"
     "export HOLDFAST_ENDPOINTS=10.0.0.1:8080,10.0.0.2:8080\n"

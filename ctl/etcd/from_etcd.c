@@ -1,0 +1,192 @@
+#include "ctl/etcd/from_etcd.h"
+
+#include <inttypes.h>
+#include <libgen.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "ctl/doc.h"
+#include "ctl/draft.h"
+#include "ctl/etcd/scratch.h"
+#include "ctl/etcd/transfer.h"
+#include "ctl/options.h"
+#include "ctl/output.h"
+#include "ctl/progress.h"
+
+#define TRANSFERS_MOST 5
+#define FOLLOW_MS 200
+
+struct etcd_backup {
+	const char *path;
+	char *directory; /* of the temporary file */
+	struct session *calls, *watches;
+	struct draft
+	    draft; /* a file is open only while it is written, so that a failure before that leaves nothing */
+	uint64_t bytes;
+	struct progress_bar bar;
+};
+
+static volatile sig_atomic_t interrupted;
+
+void from_etcd_check_options(void)
+{
+	static const enum option_id own[] = { OPT_FOLLOW, OPT_USER, OPT_CACERT, OPT_CERT, OPT_KEY };
+
+	option_exclude(OPT_FROM_ETCD, OPT_VERIFY);
+	option_exclude(OPT_FROM_ETCD, OPT_LEVEL);
+	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+		if (option_given(own[i]) && !option_given(OPT_FROM_ETCD))
+			quit(EXIT_USAGE, "--%s needs --from-etcd", option_rows[own[i]].name);
+}
+
+static void on_follow_interrupt(int number)
+{
+	(void)number;
+	interrupted = 1;
+}
+
+/* Also where it is ignored, as in a background job of a script. A second one ends the process. */
+static void catch_follow_interrupt(void)
+{
+	const struct sigaction action = { .sa_handler = on_follow_interrupt,
+		.sa_flags = (int)(SA_RESTART | SA_RESETHAND) };
+
+	sigaction(SIGINT, &action, NULL);
+}
+
+/* Finds out at once whether the file can be written. */
+static void prepare_etcd_backup(struct etcd_backup *b)
+{
+	const char *temporary = getenv("TMPDIR");
+	char *partial;
+
+	b->draft = draft_open(b->path, 0);
+	if (isatty(fileno(b->draft.file)))
+		quit(EXIT_USAGE, "a backup is binary; name a file, or redirect the output");
+	if (b->draft.partial == NULL) {
+		b->directory = xstrdup(temporary != NULL && *temporary != '\0' ? temporary : "/var/tmp");
+		return;
+	}
+	partial = xstrdup(b->draft.partial);
+	b->directory = xstrdup(dirname(partial));
+	free(partial);
+	draft_discard(&b->draft);
+	b->draft = (struct draft){ 0 };
+}
+
+static enum transfer_result follow_until_interrupt(struct transfer *t)
+{
+	enum transfer_result result = TRANSFER_MORE;
+
+	if (!interrupted)
+		remark("copied %" PRIu64
+		       " keys, and following etcd; stop its writers, then press Ctrl-C to finish",
+		    builder_keys(t->copy.builder));
+	while (!interrupted && (result = transfer_follow(t, span_ms(FOLLOW_MS))) == TRANSFER_MORE) {
+		char line[80];
+
+		snprintf(line, sizeof(line), "revision %" PRId64 ", %" PRIu64 " keys", t->copy.revision,
+		    builder_keys(t->copy.builder));
+		output_live(line);
+	}
+	return result;
+}
+
+static bool run_etcd_transfer(struct transfer *t)
+{
+	struct progress_bar bar = { 0 };
+	enum transfer_result result;
+
+	keyspace_count(t->calls, 0, &bar.total);
+	while ((result = transfer_scan(t)) == TRANSFER_MORE)
+		progress_bar_show(&bar, builder_keys(t->copy.builder), t->copy.bytes);
+	if (result != TRANSFER_LOST && option_given(OPT_FOLLOW))
+		result = follow_until_interrupt(t);
+	return result != TRANSFER_LOST && transfer_finish(t) == TRANSFER_DONE;
+}
+
+static void on_built_piece(void *arg, struct bytes piece)
+{
+	struct etcd_backup *b = arg;
+
+	output_bytes(b->draft.file, piece);
+	draft_flush(&b->draft);
+	b->bytes += piece.size;
+	progress_bar_show(&b->bar, b->bytes, b->bytes);
+}
+
+static void write_etcd_backup(struct etcd_backup *b, const struct copy *c)
+{
+	uint64_t cluster = sessions_cluster(), keys = builder_keys(c->builder),
+		 leases = builder_leases(c->builder);
+	bool is_stdout;
+	enum err e;
+
+	if (b->draft.file == NULL)
+		b->draft = draft_open(b->path, 0);
+	if ((e = builder_write(c->builder, cluster, (uint64_t)c->revision, on_built_piece, b)) != ERR_OK) {
+		draft_discard(&b->draft);
+		quit(EXIT_FAILED, "cannot read the temporary file in %s: %s", b->directory, err_text(e));
+	}
+	is_stdout = b->draft.is_stdout;
+	draft_publish(&b->draft);
+	output_live("");
+	if (is_stdout)
+		return;
+	doc_report(json_pack("{sosIsIsIsI}", "cluster", json_sprintf("%016" PRIx64, cluster), "revision",
+		       (json_int_t)c->revision, "keys", (json_int_t)keys, "leases", (json_int_t)leases,
+		       "bytes", (json_int_t)b->bytes),
+	    "%s is complete: etcd's cluster %016" PRIx64 ", revision %" PRId64 ", %" PRIu64 " keys, %" PRIu64
+	    " leases, %s",
+	    b->path, cluster, c->revision, keys, leases, quantity_bytes((double)b->bytes).text);
+}
+
+static void warn_of_etcd_writers(struct transfer *t)
+{
+	int64_t present = keyspace_revision(t->calls);
+
+	if (present > t->copy.revision)
+		remark("etcd has gone on to revision %" PRId64
+		       ", which the backup lacks: a writer is still running, or a lease has ended",
+		    present);
+}
+
+static bool attempt_etcd_backup(struct etcd_backup *b)
+{
+	struct table *table = scratch_open(b->directory);
+	struct builder *builder = builder_new(table);
+	struct transfer t = transfer_begin(b->calls, b->watches, builder);
+	bool whole = run_etcd_transfer(&t);
+
+	if (whole && option_given(OPT_FOLLOW))
+		warn_of_etcd_writers(&t);
+	if (whole)
+		write_etcd_backup(b, &t.copy);
+	transfer_end(&t);
+	builder_free(builder);
+	scratch_close(table);
+	return whole;
+}
+
+int from_etcd_backup(const char *path)
+{
+	struct etcd_backup b = { .path = path, .calls = session_new(), .watches = session_new() };
+
+	sessions_set_endpoints(option_text(OPT_FROM_ETCD));
+	prepare_etcd_backup(&b);
+	if (option_given(OPT_FOLLOW))
+		catch_follow_interrupt();
+	for (unsigned transfers = 1; !attempt_etcd_backup(&b); transfers++) {
+		if (transfers == TRANSFERS_MOST)
+			quit(EXIT_COMPACTED,
+			    "etcd has compacted changes before they were copied, %d times; let it compact "
+			    "less often",
+			    TRANSFERS_MOST);
+		remark("etcd has compacted changes before they were copied; beginning again");
+	}
+	session_free(b.calls);
+	session_free(b.watches);
+	free(b.directory);
+	return EXIT_OK;
+}

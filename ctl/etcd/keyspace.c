@@ -1,0 +1,183 @@
+#include "ctl/etcd/keyspace.h"
+
+#include <sys/param.h>
+
+#include "ctl/output.h"
+
+/* etcd builds a page in memory, and the size of its values is not known in advance. So the limit grows slowly. */
+#define PAGE_KEYS_FIRST 16
+#define PAGE_KEYS_MOST 2000
+#define PAGE_GROWTH 4
+#define PAGE_BYTES (4 << 20)
+/* To count this many keys takes etcd about as long as to send one. */
+#define COUNTED_FOR_EACH_SENT 16
+
+/* As a key it is the lowest, and as the end of a range it means that there is none. */
+static const ProtobufCBinaryData zero_byte = { 1, (uint8_t *)"" };
+
+struct tally {
+	int64_t revision, count;
+};
+
+static bool ask_etcd_count(struct session *s, Etcd__RangeRequest request, struct tally *out)
+{
+	enum heard heard;
+
+	request.key = zero_byte;
+	request.count_only = true;
+	do {
+		struct etcd_call *c = session_call(s, METHOD_RANGE, &request.base);
+		struct response_piece piece;
+
+		*out = (struct tally){ 0 };
+		while ((heard = etcd_call_hear(c, &piece)) == HEARD_PIECE) {
+			const Etcd__RangeResponse *response = piece.message;
+
+			*out = (struct tally){ response->header != NULL ? response->header->revision : 0,
+				response->count };
+		}
+		etcd_call_end(c);
+	} while (heard == HEARD_FAILURE);
+	if ((heard == HEARD_END || request.revision == 0) && (out->revision <= 0 || out->count < 0))
+		quit(EXIT_FAILED, "etcd's answer has no revision, or a negative count");
+	return heard == HEARD_END;
+}
+
+int64_t keyspace_revision(struct session *s)
+{
+	struct tally tally;
+
+	ask_etcd_count(s, (Etcd__RangeRequest)ETCD__RANGE_REQUEST__INIT, &tally);
+	return tally.revision;
+}
+
+bool keyspace_count(struct session *s, int64_t revision, uint64_t *count)
+{
+	Etcd__RangeRequest request = ETCD__RANGE_REQUEST__INIT;
+	struct tally tally;
+	bool kept;
+
+	request.range_end = zero_byte;
+	request.revision = revision;
+	kept = ask_etcd_count(s, request, &tally);
+	*count = (uint64_t)tally.count;
+	return kept;
+}
+
+/* --- the scan --- */
+
+struct key_page {
+	struct buf end; /* of its range; empty: none */
+	struct buf first; /* key */
+	int64_t keys, bytes;
+	int64_t count; /* of the whole range */
+	bool more;
+};
+
+struct key_scan key_scan_begin(struct session *s, int64_t revision)
+{
+	struct key_scan scan = { .session = s, .revision = revision, .limit = PAGE_KEYS_FIRST };
+
+	buf_extend(&scan.from, 1);
+	return scan;
+}
+
+void key_scan_end(struct key_scan *scan)
+{
+	buf_free(&scan->from);
+}
+
+static struct etcd_call *ask_etcd_page(struct key_scan *scan, struct buf *end)
+{
+	Etcd__RangeRequest request = ETCD__RANGE_REQUEST__INIT;
+
+	scan->depth = MIN(scan->depth, scan->from.size);
+	buf_append(end, bytes_of(scan->from.data, scan->depth));
+	while (end->size > 0 && ++end->data[end->size - 1] == 0)
+		end->size--;
+	request.key = (ProtobufCBinaryData){ scan->from.size, scan->from.data };
+	request.range_end = end->size > 0 ? (ProtobufCBinaryData){ end->size, end->data } : zero_byte;
+	request.limit = scan->limit;
+	request.revision = scan->revision;
+	return session_call(scan->session, METHOD_RANGE, &request.base);
+}
+
+static void pass_scanned_key(struct key_scan *scan, struct key_page *page, const Etcd__KeyValue *record)
+{
+	struct bytes key = bytes_of(record->key.data, record->key.len);
+
+	if (bytes_compare(key, buf_bytes(&scan->from)) < 0 ||
+	    (page->end.size > 0 && bytes_compare(key, buf_bytes(&page->end)) >= 0))
+		quit(EXIT_FAILED, "etcd's answer has keys out of order");
+	if (page->keys++ == 0)
+		buf_append(&page->first, key);
+	page->bytes += (int64_t)(key.size + record->value.len);
+	buf_clear(&scan->from);
+	buf_append(&scan->from, key);
+	buf_extend(&scan->from, 1);
+}
+
+static size_t shared_prefix_bytes(struct bytes a, struct bytes b)
+{
+	size_t size = 0;
+
+	while (size < a.size && size < b.size && a.data[size] == b.data[size])
+		size++;
+	return size;
+}
+
+static enum key_scan_result plan_next_page(struct key_scan *scan, const struct key_page *page)
+{
+	if (page->more && page->keys == 0)
+		quit(EXIT_FAILED, "etcd's answer has no keys, but says that there are more");
+	if (!page->more && page->end.size == 0)
+		return SCAN_DONE;
+	if (page->more) {
+		if (page->count / COUNTED_FOR_EACH_SENT > PAGE_KEYS_MOST)
+			scan->depth = MAX(scan->depth,
+			    shared_prefix_bytes(buf_bytes(&page->first), buf_bytes(&scan->from)));
+		scan->widening = 0;
+	} else {
+		buf_clear(&scan->from);
+		buf_append(&scan->from, buf_bytes(&page->end));
+		/* The first short page is only the end of its range. */
+		if (page->keys * PAGE_GROWTH >= scan->limit)
+			scan->widening = 0;
+		scan->depth -= MIN(scan->depth, scan->widening);
+		scan->widening = MAX(1, MIN(2 * scan->widening, scan->depth));
+	}
+	if (page->keys > 0)
+		scan->limit = MAX(1, MIN(PAGE_BYTES * page->keys / page->bytes,
+					 MIN(PAGE_GROWTH * scan->limit, PAGE_KEYS_MOST)));
+	return SCAN_MORE;
+}
+
+enum key_scan_result key_scan_page(
+    struct key_scan *scan, bool (*visit)(void *arg, const Etcd__KeyValue *record), void *arg)
+{
+	struct key_page page = { 0 };
+	struct etcd_call *c = ask_etcd_page(scan, &page.end);
+	enum key_scan_result result;
+	struct response_piece piece;
+	enum heard heard;
+	bool wanted = true;
+
+	while (wanted && (heard = etcd_call_hear(c, &piece)) == HEARD_PIECE) {
+		const Etcd__RangeResponse *response = piece.message;
+
+		for (size_t i = 0; wanted && i < response->n_kvs; i++) {
+			pass_scanned_key(scan, &page, response->kvs[i]);
+			wanted = visit(arg, response->kvs[i]);
+		}
+		page.more |= response->more;
+		page.count = MAX(page.count, response->count);
+	}
+	etcd_call_end(c);
+	if (!wanted || heard == HEARD_COMPACTED)
+		result = wanted ? SCAN_COMPACTED : SCAN_STOPPED;
+	else /* after a failure, the next page begins behind what has come */
+		result = heard == HEARD_END ? plan_next_page(scan, &page) : SCAN_MORE;
+	buf_free(&page.end);
+	buf_free(&page.first);
+	return result;
+}

@@ -1,0 +1,34 @@
+#ifndef CTL_ETCD_KEYSPACE_H
+#define CTL_ETCD_KEYSPACE_H
+
+#include "common/buf.h"
+#include "ctl/etcd/session.h"
+
+/* Reads etcd's keys. All reads are linearizable, and are repeated after a failure. A revision of 0 means the present. */
+
+int64_t keyspace_revision(struct session *s);
+/* Counts all keys. False if the revision is compacted. */
+bool keyspace_count(struct session *s, int64_t revision, uint64_t *count);
+
+/*
+ * Goes through all keys in order, page by page. For each page etcd walks over the whole rest of the range, to count it. So the
+ * scan asks only for the keys that share a prefix with its position, and adapts the length of that prefix.
+ */
+struct key_scan {
+	struct session *session;
+	int64_t revision;
+	struct buf from; /* the lowest key that may still come */
+	size_t depth; /* the length of the prefix */
+	size_t widening; /* by how much it gets shorter after a range with few keys */
+	int64_t limit; /* of a page */
+};
+
+struct key_scan key_scan_begin(struct session *s, int64_t revision);
+void key_scan_end(struct key_scan *scan);
+
+enum key_scan_result { SCAN_MORE, SCAN_DONE, SCAN_COMPACTED, SCAN_STOPPED };
+/* Visits the records of one page, which may have none. `visit` borrows each, and stops the scan by returning false. */
+enum key_scan_result key_scan_page(
+    struct key_scan *scan, bool (*visit)(void *arg, const Etcd__KeyValue *record), void *arg);
+
+#endif

@@ -1,0 +1,14 @@
+#ifndef CTL_ETCD_LEASES_H
+#define CTL_ETCD_LEASES_H
+
+#include "ctl/etcd/copy.h"
+#include "ctl/etcd/session.h"
+
+/* etcd's leases have no revisions and cannot be watched, so they are read after the keys. Errors are those of copy.h. */
+
+/* Can Holdfast hold those that etcd has now? Copies none. */
+enum err etcd_leases_check(struct session *s, struct copy *c);
+/* Copies all of them. One that has keys in the copy, but has ended since, gets the shortest time to live. */
+enum err etcd_leases_copy(struct session *s, struct copy *c);
+
+#endif

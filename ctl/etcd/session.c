@@ -1,0 +1,288 @@
+#include "ctl/etcd/session.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/encoding.h"
+#include "ctl/endpoints.h"
+#include "ctl/etcd/rpc.h"
+#include "ctl/options.h"
+#include "ctl/output.h"
+
+#define SEPARATORS ",; \t\r\n"
+#define PAUSE_US 200000
+#define PASSWORD_VARIABLE "ETCDCTL_PASSWORD"
+
+static const struct {
+	const char *path;
+	const ProtobufCMessageDescriptor *response;
+} etcd_methods[] = {
+	[METHOD_AUTHENTICATE] = { "/etcdserverpb.Auth/Authenticate",
+	    &etcd__authenticate_response__descriptor },
+	[METHOD_RANGE] = { "/etcdserverpb.KV/Range", &etcd__range_response__descriptor },
+	[METHOD_WATCH] = { "/etcdserverpb.Watch/Watch", &etcd__watch_response__descriptor },
+	[METHOD_LEASES] = { "/etcdserverpb.Lease/LeaseLeases", &etcd__lease_leases_response__descriptor },
+	[METHOD_TIME_TO_LIVE] = { "/etcdserverpb.Lease/LeaseTimeToLive",
+	    &etcd__lease_time_to_live_response__descriptor },
+};
+
+/* What all sessions share. */
+static struct {
+	struct endpoint endpoints[ENDPOINTS_MOST];
+	size_t count;
+	size_t good; /* the endpoint that has answered last */
+	bool reached; /* one has spoken gRPC, so a failure may pass */
+	uint64_t cluster;
+} members;
+
+struct session {
+	struct rpc_channel *channel; /* NULL: not connected */
+	size_t at; /* its endpoint */
+	struct buf token;
+	size_t failures; /* since the last success */
+	struct instant give_up;
+};
+
+struct etcd_call {
+	struct session *session;
+	enum etcd_method method;
+	struct rpc *rpc;
+	ProtobufCMessage *message; /* the last piece */
+};
+
+/* --- endpoints --- */
+
+static void take_etcd_endpoint(struct bytes text)
+{
+	struct endpoint *e = &members.endpoints[members.count];
+
+	if ((text = encoding_strip(text)).size == 0)
+		return;
+	if (members.count++ == ENDPOINTS_MOST)
+		quit(EXIT_USAGE, "there are more than %d endpoints of etcd", ENDPOINTS_MOST);
+	if (text.data[text.size - 1] == '/')
+		text.size--;
+	if (!endpoint_parse(text, e) || e->kind == ENDPOINT_UNIX || e->addr.host[0] == '\0')
+		quit(EXIT_USAGE, "the endpoint \"%.*s\" of etcd is not http://HOST:PORT or https://HOST:PORT",
+		    (int)text.size, text.data);
+	if (!e->has_scheme && connection_has_tls_files())
+		e->kind = ENDPOINT_TLS;
+}
+
+void sessions_set_endpoints(const char *list)
+{
+	for (size_t size; (size = strcspn(list += strspn(list, SEPARATORS), SEPARATORS)) > 0; list += size)
+		take_etcd_endpoint(bytes_of(list, size));
+	if (members.count == 0)
+		quit(EXIT_USAGE, "the list of etcd's endpoints is empty");
+}
+
+uint64_t sessions_cluster(void)
+{
+	return members.cluster;
+}
+
+/* "etcd at HOST:PORT". Static memory. */
+static const char *name_etcd_member(const struct session *s)
+{
+	static char text[300];
+	struct bytes address = members.endpoints[s->at].bare;
+
+	snprintf(text, sizeof(text), "etcd at %.*s", (int)address.size, address.data);
+	return text;
+}
+
+/* --- failures --- */
+
+void session_note_success(struct session *s)
+{
+	s->failures = 0;
+	members.good = s->at;
+}
+
+void session_note_failure(struct session *s, const char *why)
+{
+	if (s->failures++ == 0)
+		s->give_up = instant_add(clock_now(), option_span(OPT_TIMEOUT));
+	if (s->failures >= members.count && (!members.reached || instant_passed(s->give_up, clock_now())))
+		quit(EXIT_UNAVAILABLE, "%s: %s", name_etcd_member(s), why);
+	if (s->failures <= members.count)
+		remark("%s: %s; trying again", name_etcd_member(s), why);
+	else
+		usleep(PAUSE_US);
+	rpc_channel_close(s->channel);
+	s->channel = NULL;
+	s->at = (s->at + 1) % members.count;
+}
+
+static bool is_passing_failure(uint64_t code, const char *why)
+{
+	/* A new connection signs in again. */
+	if (code == RPC_UNAUTHENTICATED || strstr(why, "auth store is old") != NULL)
+		return option_given(OPT_USER);
+	return code == RPC_UNAVAILABLE || code == RPC_DEADLINE_EXCEEDED || code == RPC_CANCELLED ||
+	       code == RPC_RESOURCE_EXHAUSTED || code == RPC_INTERNAL || code == RPC_UNKNOWN;
+}
+
+/* etcd's clients tell its errors by their texts, because the codes are too coarse. */
+static enum heard judge_etcd_status(struct etcd_call *c)
+{
+	const char *why = rpc_why(c->rpc), *member = name_etcd_member(c->session);
+	uint64_t code = rpc_status(c->rpc);
+
+	if (code == RPC_OK) {
+		if (c->method != METHOD_AUTHENTICATE)
+			session_note_success(c->session);
+		return HEARD_END;
+	}
+	members.reached |= strncmp(why, "etcdserver:", strlen("etcdserver:")) == 0;
+	if (c->method == METHOD_AUTHENTICATE && strstr(why, "authentication is not enabled") != NULL)
+		return HEARD_END;
+	if (c->method == METHOD_RANGE && strstr(why, "required revision has been compacted") != NULL)
+		return HEARD_COMPACTED;
+	if (strstr(why, "authentication failed") != NULL)
+		quit(EXIT_DENIED, "%s: %s", member, why);
+	if (code == RPC_PERMISSION_DENIED || strstr(why, "user name is empty") != NULL)
+		quit(EXIT_DENIED, "%s: %s; give --user with a user who may read all keys", member, why);
+	if (!is_passing_failure(code, why))
+		quit(EXIT_FAILED, "%s: %s", member, why);
+	session_note_failure(c->session, why);
+	return HEARD_FAILURE;
+}
+
+/* --- responses --- */
+
+/* Each response begins with a header. */
+static void check_etcd_cluster(const struct etcd_call *c)
+{
+	const ProtobufCFieldDescriptor *field =
+	    protobuf_c_message_descriptor_get_field(c->message->descriptor, 1);
+	const Etcd__Header *header = *(Etcd__Header *const *)((const char *)c->message + field->offset);
+
+	if (header == NULL || header->cluster_id == 0)
+		return;
+	if (members.cluster != 0 && header->cluster_id != members.cluster)
+		quit(EXIT_COMPACTED,
+		    "%s belongs to another cluster (%016" PRIx64 ") than this command began in (%016" PRIx64
+		    ")",
+		    name_etcd_member(c->session), header->cluster_id, members.cluster);
+	members.cluster = header->cluster_id;
+}
+
+enum heard etcd_call_poll(struct etcd_call *c, struct span wait, struct response_piece *out)
+{
+	struct piece piece;
+	enum rpc_result result = rpc_read(c->rpc, wait, &piece);
+
+	if (result != RPC_PIECE)
+		return result == RPC_SILENT ? HEARD_NOTHING : judge_etcd_status(c);
+	protobuf_c_message_free_unpacked(c->message, NULL);
+	c->message = protobuf_c_message_unpack(
+	    etcd_methods[c->method].response, NULL, piece.fields.size, piece.fields.data);
+	if (c->message == NULL)
+		quit(EXIT_FAILED, "%s: its answer is malformed", name_etcd_member(c->session));
+	members.reached = true;
+	check_etcd_cluster(c);
+	*out = (struct response_piece){ c->message, piece.last };
+	return HEARD_PIECE;
+}
+
+enum heard etcd_call_hear(struct etcd_call *c, struct response_piece *out)
+{
+	enum heard heard = etcd_call_poll(c, option_span(OPT_TIMEOUT), out);
+
+	if (heard != HEARD_NOTHING)
+		return heard;
+	session_note_failure(c->session, "no answer within --timeout");
+	return HEARD_FAILURE;
+}
+
+void etcd_call_end(struct etcd_call *c)
+{
+	if (c == NULL)
+		return;
+	protobuf_c_message_free_unpacked(c->message, NULL);
+	rpc_free(c->rpc);
+	free(c);
+}
+
+/* --- requests --- */
+
+static struct etcd_call *start_etcd_call(
+    struct session *s, enum etcd_method method, const ProtobufCMessage *request)
+{
+	size_t size = protobuf_c_message_get_packed_size(request);
+	struct etcd_call *c = xmalloc(sizeof(*c));
+	uint8_t *packed = xmalloc(size + 1);
+
+	protobuf_c_message_pack(request, packed);
+	*c = (struct etcd_call){ .session = s, .method = method };
+	c->rpc = rpc_start(s->channel, etcd_methods[method].path, method == METHOD_WATCH,
+	    buf_bytes(&s->token), bytes_of(packed, size));
+	free(packed);
+	return c;
+}
+
+static Etcd__AuthenticateRequest make_sign_in(void)
+{
+	Etcd__AuthenticateRequest request = ETCD__AUTHENTICATE_REQUEST__INIT;
+	const char *user = option_text(OPT_USER), *password = getenv(PASSWORD_VARIABLE);
+	const char *colon = password != NULL && *password != '\0' ? NULL : strchr(user, ':');
+
+	if (colon != NULL)
+		password = colon + 1;
+	if (password == NULL)
+		quit(EXIT_USAGE, "--user needs a password: set " PASSWORD_VARIABLE ", or give NAME:PASSWORD");
+	request.name =
+	    (ProtobufCBinaryData){ colon != NULL ? (size_t)(colon - user) : strlen(user), (uint8_t *)user };
+	request.password = (ProtobufCBinaryData){ strlen(password), (uint8_t *)password };
+	return request;
+}
+
+static void sign_in_to_etcd(struct session *s)
+{
+	Etcd__AuthenticateRequest request = make_sign_in();
+	struct response_piece piece;
+	struct etcd_call *c;
+
+	buf_clear(&s->token);
+	c = start_etcd_call(s, METHOD_AUTHENTICATE, &request.base);
+	while (etcd_call_hear(c, &piece) == HEARD_PIECE) {
+		const Etcd__AuthenticateResponse *response = piece.message;
+
+		buf_clear(&s->token);
+		buf_append(&s->token, bytes_of(response->token.data, response->token.len));
+	}
+	etcd_call_end(c);
+}
+
+struct etcd_call *session_call(struct session *s, enum etcd_method method, const ProtobufCMessage *request)
+{
+	while (s->channel == NULL) {
+		struct buf why = { 0 };
+
+		if (s->failures == 0)
+			s->at = members.good;
+		s->channel = rpc_channel_open(&members.endpoints[s->at], option_span(OPT_TIMEOUT), &why);
+		if (s->channel == NULL)
+			session_note_failure(s, buf_text(&why));
+		else if (option_given(OPT_USER))
+			sign_in_to_etcd(s);
+		buf_free(&why);
+	}
+	return start_etcd_call(s, method, request);
+}
+
+struct session *session_new(void)
+{
+	return xcalloc(1, sizeof(struct session));
+}
+
+void session_free(struct session *s)
+{
+	rpc_channel_close(s->channel);
+	buf_free(&s->token);
+	free(s);
+}
