@@ -19,7 +19,7 @@ BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-c-compiler $(LIBRA
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper po-debconf
 TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
-	python3-etcd3 etcd-client python3-h2
+	python3-etcd3 python3-etcd3gw etcd-client python3-h2
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
@@ -27,7 +27,8 @@ LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy 
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf libdevel-nytprof-perl time
-COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq golang-go golang-etcd-server-dev
+COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq golang-go golang-etcd-server-dev \
+	patroni python3-etcd postgresql-common libicu72 libxml2 liblz4-1
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
 

@@ -71,9 +71,7 @@ enum grpc_code etcd_drive_call(struct etcd_drive *d, const struct unary *method,
 	struct unary_call c = { .op = &d->op,
 		.out = &d->out,
 		.room = d->room,
-		.cluster_id = 1,
-		.member_id = 2,
-		.raft_term = 3,
+		.node = &(struct call_node){ .cluster = 1, .member = 2, .term = 3 },
 		.authority = d->authority };
 	struct buf result = { 0 };
 	enum grpc_code code;

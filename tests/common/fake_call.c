@@ -48,7 +48,8 @@ static struct about about_fake(const struct call *c)
 
 struct fake_call *fake_call_new(const char *path)
 {
-	static const struct dialect *const dialects[] = { &etcd, NULL };
+	static const struct dialect *const dialects[] = { &etcd, NULL }, *const gateway[] = { &etcd_gateway,
+		NULL };
 	struct fake_call *f = xcalloc(1, sizeof(*f));
 
 	f->limits = (struct limits){ KV_KEY_BYTES_MAX, KV_VALUE_BYTES_MAX, KV_TXN_BYTES_MAX };
@@ -65,7 +66,8 @@ struct fake_call *fake_call_new(const char *path)
 		.now = now_of_fake,
 		.about = about_fake };
 	f->call.env = &f->env;
-	f->call.match = route_find(dialects, DIALECTS_ALL, METHOD_POST, bytes_text(path));
+	f->call.match = route_find(
+	    strncmp(path, "/v3/", 4) == 0 ? gateway : dialects, DIALECTS_ALL, METHOD_POST, bytes_text(path));
 	return f;
 }
 
@@ -90,7 +92,7 @@ void fake_call_begin(struct fake_call *f, const char *const *metadata, struct by
 	const struct match *m = &f->call.match;
 	struct request q = { .method = METHOD_POST, .body = body };
 
-	q.path = m->route->method == METHOD_ANY ? m->rest : bytes_text(m->route->pattern);
+	q.path = m->route->pattern[0] == '*' ? m->rest : bytes_text(m->route->pattern);
 	for (; metadata != NULL && *metadata != NULL; metadata += 2)
 		q.headers[q.header_count++] =
 		    (struct header){ bytes_text(metadata[0]), bytes_text(metadata[1]) };

@@ -29,7 +29,7 @@ struct fake_call {
 	size_t count; /* further flights are counted, and never answered */
 };
 
-/* Makes a call for this path, at revision 1 of member 2 of cluster 1, in term 3. */
+/* Makes a call for this path, at revision 1 of member 2 of cluster 1, in term 3. A path under /v3/ is the gateway's. */
 struct fake_call *fake_call_new(const char *path);
 /* Ends the call. */
 void fake_call_free(struct fake_call *f);

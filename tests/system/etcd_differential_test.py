@@ -1,4 +1,5 @@
-"""The same random requests go to Debian's etcd and to Holdfast. Answers, revisions and events must be equal.
+"""The same random requests go to Debian's etcd and to Holdfast. Answers, revisions and events must be equal, by gRPC
+and through the JSON gateway.
 
 ETCD_REQUESTS=n sends more of them, and ETCD_SEED=n others.
 """
@@ -7,8 +8,10 @@ import collections
 import os
 import queue
 
+import pytest
 from etcd3.etcdrpc import rpc_pb2 as pb
 
+from etcd_gateway import GatewayClient
 from etcd_peer import Client, start_etcd
 from etcd_requests import KEYS, Requests
 from nodes import PATIENCE
@@ -48,8 +51,11 @@ class Watches:
         self.responses = client.methods["Watch"](iter(self.requests.get, None), timeout=10 * PATIENCE)
         self.events = {}  # by watch; a number if it is compacted
 
-    def take(self):
-        response = next(self.responses)
+    def receive(self, _watch):
+        return next(self.responses)
+
+    def take(self, watch=None):
+        response = self.receive(watch)
         if response.compact_revision:
             self.events[response.watch_id] = response.compact_revision
         elif response.events:
@@ -69,10 +75,36 @@ class Watches:
         """Reads until each watch has an event of its last revision. Returns all events."""
         for watch, last in last_revisions.items():
             while isinstance(events := self.events[watch], list) and not (events and events[-1].kv.mod_revision >= last):
-                self.take()
+                self.take(watch)
+        self.close()
+        return self.events
+
+    def close(self):
         self.requests.put(None)
         self.responses.cancel()
-        return self.events
+
+
+class GatewayWatches(Watches):
+    """Each has a stream of its own, because a client of HTTP/1.1 cannot add to its request."""
+
+    def __init__(self, client):
+        self.client, self.streams, self.events = client, [], {}
+
+    def receive(self, watch):
+        response = next(self.streams[watch])
+        response.watch_id += watch
+        return response
+
+    def create(self, request):
+        self.streams.append(self.client.watch(request))
+        response = self.receive(len(self.streams) - 1)
+        assert response.created
+        self.events[response.watch_id] = []
+        return response.watch_id, response.header.revision, response.canceled
+
+    def close(self):
+        for stream in self.streams:
+            stream.close()
 
 
 class Pair:
@@ -91,7 +123,7 @@ class Pair:
                 self.requests.compacted = request.revision
 
     def watch(self, request):
-        self.watches = self.watches or [Watches(client) for client in self.clients]
+        self.watches = self.watches or [(Watches if isinstance(client, Client) else GatewayWatches)(client) for client in self.clients]
         theirs, ours = (watches.create(request) for watches in self.watches)
         assert ours == theirs, request
         self.watched[ours[0]] = request
@@ -113,12 +145,13 @@ class Pair:
         self.watches, self.watched = None, {}
 
 
-def test_random_requests_get_the_answers_and_events_of_etcd(nodes):
+@pytest.mark.parametrize("client, count", [(Client, REQUESTS), (GatewayClient, REQUESTS // 3)], ids=["grpc", "gateway"])
+def test_random_requests_get_the_answers_and_events_of_etcd(nodes, client, count):
     requests = Requests(SEED)
-    pair = Pair(Client(start_etcd(nodes)), Client(nodes.node().start().http), requests)
+    pair = Pair(client(start_etcd(nodes)), client(nodes.node().start().http), requests)
     # A first write makes the node a cluster.
     pair.send(pb.PutRequest(key=KEYS[0]))
-    for _ in range(REQUESTS):
+    for _ in range(count):
         request = requests.any()
         # Otherwise it would depend on time whether a watch that is behind is compacted.
         if isinstance(request, pb.CompactionRequest):

@@ -9,7 +9,7 @@
 #include "tests/common/child.h"
 #include "worker/http_worker/meter.h"
 
-static const struct service services[] = { { { &native }, NULL }, { { NULL }, NULL } };
+static const struct service services[] = { { .dialects = { &native } }, { .dialects = { NULL } } };
 static struct metric_board *board;
 static struct metrics *own;
 static struct meter *meter;
@@ -75,8 +75,8 @@ static void there_may_be_any_number_of_routes(void **state)
 {
 	static struct route many[1001];
 	static const struct dialect large = { .routes = many };
-	static const struct service both[] = { { { &native, &large }, NULL }, { { &large }, NULL },
-		{ { NULL }, NULL } };
+	static const struct service both[] = { { .dialects = { &native, &large } },
+		{ .dialects = { &large } }, { .dialects = { NULL } } };
 
 	(void)state;
 	for (size_t i = 0; i < 1000; i++)

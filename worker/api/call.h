@@ -73,6 +73,7 @@ struct call {
 	enum call_state state;
 	struct buf out; /* the next bytes of the body */
 	bool endless; /* as in struct exchange */
+	bool in_lines; /* each line of the body is a piece of its own: a chunk on HTTP/1.1 */
 	bool input_waits; /* it wants no input() for now */
 	size_t held; /* bytes that it collects elsewhere */
 	int status; /* for the metrics, in place of the response's; 0: none */

@@ -55,7 +55,8 @@ enum route_flag {
 	ROUTE_TOKEN = 32, /* needs a new token: operation.new_digest and note.new_token */
 	ROUTE_REPORT =
 	    64, /* it reads about the node or all its state, so a condition on one key means nothing */
-	ROUTE_STREAM = 128, /* the call begins with the head of the request, and gets the body as it comes */
+	ROUTE_STREAM =
+	    128, /* the call gets the body by input(): as it comes on HTTP/2, and whole on HTTP/1.1 */
 };
 
 struct route {
@@ -86,6 +87,8 @@ struct dialect {
 	/* A dialect whose routes have calls and no parse functions has this in place of error(). It renders a request that the server
 	 * refuses, and returns the status for the metrics. */
 	int (*refuse)(const struct request *q, enum err e, struct bytes why, struct response *out);
+	/* Of a service's gateway: returns a path as its routes have it, valid until the next call. Empty: it is another dialect's. */
+	struct bytes (*path)(struct bytes given);
 	size_t body_bytes_max; /* 0: as the options say */
 };
 
@@ -95,6 +98,8 @@ struct dialect {
 struct service {
 	const struct dialect *dialects[DIALECTS_MAX + 1]; /* ends with NULL */
 	const struct dialect *grpc; /* for calls of gRPC, which has a route for any path; NULL: none */
+	const struct dialect
+	    *gateway; /* the same calls in JSON, with a route for any path that it claims; NULL: none */
 };
 
 /* The route of a request. If there is none, the fields explain why. */
@@ -148,7 +153,7 @@ void dialect_refuse(const struct match *m, const struct note *note, enum err e, 
     struct bytes text, uint64_t revision, struct response *out);
 
 extern const struct dialect native; /* native.c */
-extern const struct dialect etcd; /* etcd.c */
+extern const struct dialect etcd, etcd_gateway; /* etcd.c */
 extern const struct dialect m2; /* m2.c */
 extern const struct dialect shared_key; /* key.c: hraft, raftdb and raft-kv-demo */
 extern const struct dialect raft_kv_example; /* raft_kv_example.c */

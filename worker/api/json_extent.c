@@ -38,3 +38,28 @@ struct json_extent json_extent_of(struct bytes text)
 	}
 	return x;
 }
+
+bool json_scan_object(struct json_scan *s, struct bytes text)
+{
+	while (s->at < text.size) {
+		uint8_t c;
+
+		if (s->in_string && (s->at = json_string_end(text, s->at)) >= text.size)
+			break;
+		c = text.data[s->at++];
+		if (c == '"')
+			s->in_string = !s->in_string;
+		else if (c == '{' || c == '[')
+			s->depth++;
+		else if ((c == '}' || c == ']') && --s->depth == 0)
+			return true;
+	}
+	return false;
+}
+
+struct bytes json_skip_blanks(struct bytes text)
+{
+	while (text.size > 0 && text.data[0] != '\0' && strchr(" \t\r\n", text.data[0]) != NULL)
+		text = bytes_of(text.data + 1, text.size - 1);
+	return text;
+}

@@ -18,4 +18,16 @@ struct json_extent json_extent_of(struct bytes text);
  * within an escape. */
 size_t json_string_end(struct bytes text, size_t at);
 
+/* Looks for the end of an object whose text arrives in pieces. Begin with zeroed memory. */
+struct json_scan {
+	size_t at, depth;
+	bool in_string;
+};
+
+/* The text begins with the object's brace, and may have grown since the last call. Returns true if the object is whole, and
+ * s->at is then its size. It only counts brackets, so the object may be malformed. */
+bool json_scan_object(struct json_scan *s, struct bytes text);
+/* Returns the text without the white space at its beginning. */
+struct bytes json_skip_blanks(struct bytes text);
+
 #endif

@@ -2,6 +2,9 @@
 
 #include "worker/api/dialect.h"
 
+/* A stream's call holds all of such a body. It is as much as the window of HTTP/2 lets in. */
+#define STREAM_BODY_BYTES_MAX ((size_t)256 * 1024)
+
 /* Returns true if the path matches the pattern, and sets *rest to the text that matched '*'. */
 static bool fits(const char *pattern, struct bytes path, struct bytes *rest)
 {
@@ -74,7 +77,8 @@ size_t route_body_max(const struct match *m, const struct limits *limits, const 
 
 	if (m->dialect->body_bytes_max != 0) {
 		*option = m->dialect->name;
-		return m->dialect->body_bytes_max;
+		return (m->route->flags & ROUTE_STREAM) != 0 ? STREAM_BODY_BYTES_MAX
+							     : m->dialect->body_bytes_max;
 	}
 	value = value && limits->value_bytes < limits->body_bytes;
 	*option = value ? "[limits] value" : "[http] body_max";

@@ -52,10 +52,19 @@ struct authorization authorization_take(struct request *q)
 			memset(a.digest, 0, sizeof(a.digest));
 		else
 			hash_authorization(h->value, a.digest);
+		a.is_bare = !a.given && behind_mark(h->value, ' ').size == 0;
+		if (a.is_bare)
+			digest_compute(h->value, a.bare_digest);
 		a.given = true;
 		overwrite_value(h);
 	}
 	return a;
+}
+
+void authorization_admit_bare(struct authorization *a)
+{
+	if (a->is_bare)
+		memcpy(a->digest, a->bare_digest, sizeof(a->digest));
 }
 
 struct authorization authorization_take_grpc(struct request *q)

@@ -9,11 +9,15 @@ struct authorization {
 	bool given;
 	/* Of the token. If the header is malformed, repeated or of another scheme, it is all zeros, which matches no token. */
 	uint8_t digest[DIGEST_BYTES];
+	bool is_bare; /* the only such header has no scheme */
+	uint8_t bare_digest[DIGEST_BYTES];
 };
 
 /* Overwrites the values of these headers in the memory that the request borrows. The head stays well-formed. */
 struct authorization authorization_take(struct request *q);
-/* The same for a call of gRPC. etcd's clients name the header `token` or `authorization`, and need no scheme. It may be
+/* Makes a value without a scheme count as the token, as the clients of etcd's gateway need. */
+void authorization_admit_bare(struct authorization *a);
+/* Like authorization_take(), for a call of gRPC. etcd's clients name the header `token` or `authorization`, and need no scheme. It may be
  * repeated with the same token. */
 struct authorization authorization_take_grpc(struct request *q);
 

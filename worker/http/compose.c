@@ -4,18 +4,6 @@
 
 #include "common/text.h"
 
-static const char *reason_of(int status)
-{
-	switch (status) {
-#define CODE(number, reason)                                                                                 \
-	case number:                                                                                         \
-		return reason;
-#include "worker/http/code.def"
-#undef CODE
-	}
-	return "";
-}
-
 /* RFC 9110 §6.6.1 requires a date. It is formatted once a second, and not for every answer. */
 static void put_date(struct server_core *s)
 {
@@ -65,7 +53,7 @@ void compose_head(struct server_core *s, const struct conn *c, const struct resp
 	buf_append_text(out, "HTTP/1.1 ");
 	text_put_number(out, (uint64_t)r->status);
 	buf_append_text(out, " ");
-	buf_append_text(out, reason_of(r->status));
+	buf_append_text(out, status_reason(r->status));
 	buf_append_text(out, "\r\n");
 	put_fixed_lines(s, r);
 	if (r->stream && !c->framing.http_1_0)

@@ -183,3 +183,15 @@ void response_own_body(struct response *r)
 {
 	r->body = buf_bytes(&r->own);
 }
+
+const char *status_reason(int status)
+{
+	switch (status) {
+#define CODE(number, reason)                                                                                 \
+	case number:                                                                                         \
+		return reason;
+#include "worker/http/code.def"
+#undef CODE
+	}
+	return "";
+}

@@ -19,6 +19,9 @@ enum method {
 /* Returns a name such as "GET"; "?" for METHOD_OTHER, "any" for METHOD_ANY. Static memory. */
 const char *method_name(enum method m);
 
+/* Returns a phrase such as "Not Found", or "" if code.def lacks the status. Static memory. */
+const char *status_reason(int status);
+
 #define REQUEST_HEADERS_MAX 64
 
 struct header {

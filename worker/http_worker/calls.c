@@ -90,7 +90,7 @@ static void count_response(const struct served_call *s, const struct ipc_answer 
 		meter_slow(h->meter, &s->call.match, status, took, a, &s->trace, http_now(h));
 }
 
-/* The next two return false if the client is gone. The call is closed then. */
+/* The next three return false if the client is gone. The call is closed then. */
 
 static bool write_call_head(struct served_call *s, const struct ipc_answer *a)
 {
@@ -102,6 +102,21 @@ static bool write_call_head(struct served_call *s, const struct ipc_answer *a)
 	return false;
 }
 
+static bool send_pieces(struct served_call *s, struct bytes rest)
+{
+	while (rest.size > 0) {
+		const uint8_t *end = s->call.in_lines ? memchr(rest.data, '\n', rest.size) : NULL;
+		size_t size = end != NULL ? (size_t)(end + 1 - rest.data) : rest.size;
+
+		if (!exchange_piece(s->exchange, bytes_of(rest.data, size))) {
+			close_call(s);
+			return false;
+		}
+		rest = bytes_of(rest.data + size, rest.size - size);
+	}
+	return true;
+}
+
 static bool write_piece(struct served_call *s, size_t size, const struct ipc_answer *a)
 {
 	if (!s->call.begun) {
@@ -109,10 +124,7 @@ static bool write_piece(struct served_call *s, size_t size, const struct ipc_ans
 		if (!write_call_head(s, a))
 			return false;
 	}
-	if (exchange_piece(s->exchange, bytes_of(s->call.out.data + s->written, size)))
-		return true;
-	close_call(s);
-	return false;
+	return send_pieces(s, bytes_of(s->call.out.data + s->written, size));
 }
 
 static void write_collected(struct served_call *s, const struct ipc_answer *a)
@@ -202,7 +214,7 @@ static void settle_call(struct served_call *s, const struct ipc_answer *a)
 	deliver_refusals(s);
 	count_held(s, c->held + c->out.size);
 	s->exchange->endless |= c->endless;
-	if (s->input_held != c->input_waits)
+	if (s->input_held != c->input_waits && s->exchange->streamed)
 		exchange_hold(s->exchange, c->input_waits);
 	s->input_held = c->input_waits;
 	switch (c->state) {
@@ -268,6 +280,8 @@ void calls_begin(
 	TAILQ_INSERT_TAIL(&h->calls.all, s, in_all);
 	h->calls.streamed += s->streamed;
 	s->ops->begin(&s->call, q);
+	if (s->streamed && !x->streamed && s->call.state == CALL_OPEN)
+		s->ops->input(&s->call, q->body, true);
 	settle_call(s, NULL);
 }
 

@@ -92,6 +92,8 @@ static struct route_rows number_routes(const struct service *services)
 			add_dialect(&rows, *d);
 		if (services->grpc != NULL)
 			add_dialect(&rows, services->grpc);
+		if (services->gateway != NULL)
+			add_dialect(&rows, services->gateway);
 	}
 	return rows;
 }

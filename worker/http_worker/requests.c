@@ -15,13 +15,18 @@ static bool is_grpc(const struct exchange *x, const struct request *q)
 	       (type->size == grpc.size || type->data[grpc.size] == '+' || type->data[grpc.size] == ';');
 }
 
-/* The content type decides, because some routes of the other dialects match any path. */
+/* The content type decides for gRPC, whose paths have no common prefix. */
 static struct match find_route(const struct http *h, const struct exchange *x, const struct request *q)
 {
-	const struct dialect *const grpc[] = { x->service->grpc, NULL };
+	const struct dialect *const grpc[] = { x->service->grpc, NULL }, *const gateway[] = {
+		x->service->gateway, NULL
+	};
+	struct bytes path;
 
 	if (is_grpc(x, q))
 		return route_find(grpc, h->operation.spoken, q->method, q->path);
+	if (gateway[0] != NULL && (path = gateway[0]->path(q->path)).size > 0)
+		return route_find(gateway, h->operation.spoken, q->method, path);
 	return route_find(x->service->dialects, h->operation.spoken, q->method, q->path);
 }
 
@@ -61,10 +66,43 @@ bool request_streams(void *arg, const struct exchange *x, const struct request *
 {
 	struct match m;
 
-	if (!is_grpc(x, q))
+	if (!is_grpc(x, q) && (x->service->gateway == NULL || x->service->gateway->path(q->path).size == 0))
 		return false;
 	m = find_route(arg, x, q);
 	return match_has(&m, ROUTE_STREAM);
+}
+
+static void turn_away(
+    struct http *h, struct exchange *x, const struct request *q, enum err e, struct bytes why)
+{
+	request_refuse(h, x, q, e, why, &h->response);
+	exchange_answer(x, &h->response);
+}
+
+/* Lets a trusted page read the answer. Returns true if the request was that page's preflight, which is answered then. */
+static bool greet_page(struct http *h, struct exchange *x, const struct match *m, const struct request *q)
+{
+	browsers_share(h->worker->conf, q, &x->head);
+	if (!browsers_preflight(h->worker->conf, q, &h->response))
+		return false;
+	meter_count(h->meter, m, h->response.status);
+	exchange_answer(x, &h->response);
+	return true;
+}
+
+/* The gateway takes any content type, so any page could send to it. */
+static void begin_gateway_call(
+    struct http *h, struct exchange *x, const struct match *m, const struct request *q)
+{
+	struct operation *op = &h->operation;
+	enum err e;
+
+	operation_clear(op);
+	authorization_admit_bare(&x->authorization);
+	if ((e = browsers_check(h->worker->conf, x, q, op)) != ERR_OK)
+		turn_away(h, x, q, e, buf_bytes(&op->why));
+	else if (!greet_page(h, x, m, q))
+		calls_begin(h, x, m, q, 0);
 }
 
 void request_begin(void *arg, struct exchange *x, const struct request *q)
@@ -78,8 +116,11 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 
 	if (match_has(&m, ROUTE_STREAM) &&
 	    h->calls.streamed >= h->worker->conf->http_connections_max + SERVER_STREAMS_MAX) {
-		request_refuse(h, x, q, ERR_BUSY, bytes_text(""), &h->response);
-		exchange_answer(x, &h->response);
+		turn_away(h, x, q, ERR_BUSY, bytes_text(""));
+		return;
+	}
+	if (m.dialect == x->service->gateway) {
+		begin_gateway_call(h, x, &m, q);
 		return;
 	}
 	/* Its call reads the request. A page cannot send its content type to another site without asking first. */
@@ -88,12 +129,8 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 		calls_begin(h, x, &m, q, 0);
 		return;
 	}
-	browsers_share(h->worker->conf, q, &x->head);
-	if (browsers_preflight(h->worker->conf, q, &h->response)) {
-		meter_count(h->meter, &m, h->response.status);
-		exchange_answer(x, &h->response);
+	if (greet_page(h, x, &m, q))
 		return;
-	}
 	op->credential = credential_of(x);
 	if ((e = parse_operation(&m, q, op)) == ERR_OK && (e = named_cluster_take(q, op, &cluster)) == ERR_OK)
 		e = browsers_check(h->worker->conf, x, q, op);
@@ -142,9 +179,9 @@ void request_refuse(void *arg, const struct exchange *x, const struct request *q
 	audit_turned_away(h->audit, x, &m, NULL, e);
 	if (m.dialect->refuse != NULL) {
 		meter_count(h->meter, &m, m.dialect->refuse(q, e, why, out));
-		return;
+	} else {
+		dialect_refuse(&m, &note, e, APPLIED_NO, why, h->env.node.revision, out);
+		meter_count(h->meter, &m, out->status);
 	}
-	dialect_refuse(&m, &note, e, APPLIED_NO, why, h->env.node.revision, out);
 	browsers_share(h->worker->conf, q, &out->head);
-	meter_count(h->meter, &m, out->status);
 }

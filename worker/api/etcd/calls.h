@@ -4,9 +4,9 @@
 #include "worker/api/call.h"
 #include "worker/api/etcd/unary.h"
 
-/* The kinds of calls in the table of methods (etcd.c), and the unary methods that are about the connection. */
+/* The kinds of calls in the table of methods (method.def), and the unary methods that are about the connection. */
 
-extern const struct call_ops etcd_unary_call; /* the route's data is a struct unary */
+extern const struct call_ops etcd_unary_call; /* for a struct unary */
 extern const struct call_ops etcd_watch_call;
 extern const struct call_ops etcd_keep_alive_call;
 

@@ -1,14 +1,12 @@
 #include "worker/api/etcd/grpc.h"
 
-#include <endian.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/text.h"
+#include "worker/api/etcd/transport.h"
 
 #define TIMEOUT_DIGITS_MAX 8
-/* Clients limit the size of trailers, some to 8 KiB. Each byte may take three. */
-#define STATUS_TEXT_BYTES_MAX 1024
 
 /* The HTTP status is the one under which the metrics count the call. */
 static const struct {
@@ -39,6 +37,16 @@ const char *grpc_code_name(enum grpc_code code)
 	return grpc_codes[code].name;
 }
 
+int grpc_counted_status(enum grpc_code code)
+{
+	return grpc_codes[code].status;
+}
+
+const struct grpc_transport *grpc_transport_of(const struct call *c)
+{
+	return c->match.dialect == &etcd_gateway ? &gateway_transport : &framing_transport;
+}
+
 /* --- the status --- */
 
 struct buf *grpc_why(const struct call *c)
@@ -55,138 +63,60 @@ void grpc_finish(struct call *c, enum grpc_code code)
 	/* gRPC calls a broken message an internal error. It must not look like a fault of this node. */
 	if (code == GRPC_INTERNAL && bytes_begins(buf_bytes(&g->why), bytes_text("grpc: ")))
 		c->status = 400;
+	if (code != GRPC_OK && c->state != CALL_FINISHED && grpc_transport_of(c)->fail != NULL)
+		grpc_transport_of(c)->fail(c);
 	c->state = CALL_FINISHED;
-}
-
-static void put_grpc_status(struct buf *lines, enum grpc_code code, struct bytes why)
-{
-	buf_append_text(lines, "grpc-status: ");
-	text_put_number(lines, code);
-	buf_append_text(lines, "\r\n");
-	if (code == GRPC_OK)
-		return;
-	buf_append_text(lines, "grpc-message: ");
-	why.size = MIN(why.size, STATUS_TEXT_BYTES_MAX);
-	for (size_t i = 0; i < why.size; i++) {
-		uint8_t byte = why.data[i];
-		bool at_edge = i == 0 || i + 1 == why.size;
-
-		if (byte < ' ' || byte > '~' || byte == '%' || (byte == ' ' && at_edge))
-			buf_printf(lines, "%%%02X", byte);
-		else
-			buf_append(lines, bytes_of(&byte, 1));
-	}
-	buf_append_text(lines, "\r\n");
-}
-
-static void begin_grpc_response(struct response *out, bool names_proto)
-{
-	response_clear(out);
-	out->status = 200;
-	out->bare = true;
-	response_header(out, "content-type", names_proto ? "application/grpc+proto" : "application/grpc");
 }
 
 void grpc_render_trailers(struct call *c, struct buf *out)
 {
-	const struct grpc_call *g = c->data;
-
-	put_grpc_status(out, g->code, buf_bytes(&g->why));
+	if (grpc_transport_of(c)->trailers != NULL)
+		grpc_transport_of(c)->trailers(c, out);
 }
 
 void grpc_render_head(struct call *c, struct response *out)
 {
-	const struct grpc_call *g = c->data;
-
-	begin_grpc_response(out, g->names_proto);
-	if (c->state == CALL_FINISHED)
-		grpc_render_trailers(c, c->out.size == 0 ? &out->head : &out->trailers);
+	grpc_transport_of(c)->head(c, out);
 }
 
-/* --- messages --- */
-
-static size_t announced_bytes(struct bytes input)
-{
-	uint32_t size;
-
-	memcpy(&size, input.data + 1, sizeof(size));
-	return be32toh(size);
-}
-
-static enum grpc_code refuse_grpc_size(struct buf *why, size_t size, size_t most)
+enum grpc_code grpc_fail_for_size(struct buf *why, size_t size, size_t most)
 {
 	buf_clear(why);
 	buf_printf(why, "grpc: received message larger than max (%zu vs. %zu)", size, most);
 	return GRPC_RESOURCE_EXHAUSTED;
 }
 
-bool grpc_take_message(struct call *c, struct bytes *input, size_t most, struct bytes *message)
-{
-	size_t size;
+/* --- messages --- */
 
-	if (input->size < GRPC_PREFIX_BYTES)
-		return false;
-	if ((size = announced_bytes(*input)) > most) {
-		grpc_finish(c, refuse_grpc_size(grpc_why(c), size, most));
-		return false;
-	}
-	if (input->data[0] != 0) {
-		buf_append_text(grpc_why(c), "grpc: compressed flag set with identity or empty encoding");
-		grpc_finish(c, GRPC_INTERNAL);
-		return false;
-	}
-	if (input->size - GRPC_PREFIX_BYTES < size)
-		return false;
-	*message = bytes_of(input->data + GRPC_PREFIX_BYTES, size);
-	*input = bytes_of(message->data + size, input->size - GRPC_PREFIX_BYTES - size);
-	return true;
+bool grpc_take_request(
+    struct call *c, const struct request *q, const ProtobufCMessageDescriptor *type, struct bytes *message)
+{
+	((struct grpc_call *)c->data)->request_type = type;
+	return grpc_transport_of(c)->take_request(c, q->body, message);
 }
 
-void grpc_frame(uint8_t *at, size_t size)
+bool grpc_take_message(struct call *c, struct bytes *input, size_t most, struct bytes *message)
 {
-	uint32_t encoded = htobe32((uint32_t)(size - GRPC_PREFIX_BYTES));
+	return grpc_transport_of(c)->take_message(c, input, most, message);
+}
 
-	at[0] = 0;
-	memcpy(at + 1, &encoded, sizeof(encoded));
+size_t grpc_begin_message(struct call *c)
+{
+	buf_extend(&c->out, GRPC_PREFIX_BYTES);
+	return c->out.size - GRPC_PREFIX_BYTES;
+}
+
+void grpc_end_message(struct call *c, size_t start, const ProtobufCMessageDescriptor *type)
+{
+	grpc_transport_of(c)->end_message(c, start, type);
 }
 
 void grpc_put_message(struct call *c, const ProtobufCMessage *message)
 {
-	size_t start = c->out.size;
+	size_t start = grpc_begin_message(c);
 
-	buf_extend(&c->out, GRPC_PREFIX_BYTES);
 	proto_pack(&c->out, message);
-	grpc_frame(c->out.data + start, c->out.size - start);
-}
-
-Etcd__Header grpc_header(const struct call *c, uint64_t revision)
-{
-	Etcd__Header h = ETCD__HEADER__INIT;
-
-	h.cluster_id = c->env->node.cluster;
-	h.member_id = c->env->node.member;
-	h.revision = (int64_t)revision;
-	h.raft_term = c->env->node.term;
-	return h;
-}
-
-int grpc_refuse(const struct request *q, enum err e, struct bytes why, struct response *out)
-{
-	struct buf text = { 0 };
-	enum grpc_code code;
-
-	if (e == ERR_TOO_LARGE && q->body.size >= GRPC_PREFIX_BYTES &&
-	    announced_bytes(q->body) > GRPC_MESSAGE_BYTES_MAX)
-		code = refuse_grpc_size(&text, announced_bytes(q->body), GRPC_MESSAGE_BYTES_MAX);
-	else if (e == ERR_TOO_LARGE)
-		code = etcd_fail_with(&text, GRPC_RESOURCE_EXHAUSTED,
-		    "the request has more than %zu bytes, the limit", GRPC_MESSAGE_BYTES_MAX);
-	else
-		code = etcd_fail_for(&text, &(struct answer){ .error = e, .text = why });
-	begin_grpc_response(out, false);
-	put_grpc_status(&out->head, code, buf_bytes(&text));
-	buf_free(&text);
-	return grpc_codes[code].status;
+	grpc_end_message(c, start, message->descriptor);
 }
 
 /* --- the call --- */
@@ -217,7 +147,7 @@ static enum grpc_code read_grpc_metadata(struct call *c, const struct request *q
 	const struct bytes *timeout = request_header(q, "grpc-timeout"),
 			   *type = request_header(q, "content-type");
 	const struct bytes *encoding = request_header(q, "grpc-encoding"),
-			   *led = request_header(q, "hasleader");
+			   *led = request_header(q, grpc_transport_of(c)->hasleader);
 	struct grpc_call *g = c->data;
 	uint64_t ms = UINT64_MAX;
 
@@ -282,6 +212,9 @@ size_t grpc_room(const struct call *c)
 
 void grpc_end(struct call *c)
 {
-	buf_free(grpc_why(c));
-	free(c->data);
+	struct grpc_call *g = c->data;
+
+	buf_free(&g->why);
+	buf_free(&g->decoded);
+	free(g);
 }

@@ -10,10 +10,15 @@
 void grpc_stream_begin(
     struct call *c, const struct request *q, const struct stream_method *method, size_t size)
 {
+	bool begun = grpc_begin(c, q, size);
+	struct grpc_stream *s = c->data;
+
 	c->endless = true;
-	if (grpc_begin(c, q, size) && c->env->node.stopping)
+	s->method = method;
+	s->grpc.request_type = method->type;
+	s->whole = q->body.size > 0;
+	if (begun && c->env->node.stopping)
 		grpc_stream_stop(c);
-	((struct grpc_stream *)c->data)->method = method;
 }
 
 bool grpc_stream_is_drained(const struct call *c)
@@ -32,10 +37,11 @@ static bool takes_messages(const struct call *c)
 
 static void take_stream_message(struct call *c, struct bytes encoded)
 {
-	const struct grpc_stream *s = c->data;
+	struct grpc_stream *s = c->data;
 	struct proto_memory memory = { 0 };
 	const void *message = proto_unpack(&memory, s->method->type, encoded);
 
+	buf_free(&s->grpc.decoded);
 	if (message != NULL) {
 		s->method->take(c, message);
 	} else {
@@ -100,10 +106,13 @@ void grpc_stream_tick(struct call *c)
 				   "the rest of a message did not come in time"));
 }
 
-/* Clients open the stream again after Unavailable. */
+/* Clients open the stream again after Unavailable. Those of the gateway take a renewal for a plain request, and may not repeat it. */
 void grpc_stream_stop(struct call *c)
 {
-	grpc_finish(c, etcd_fail(grpc_why(c), ETCD_STOPPED));
+	const struct grpc_stream *s = c->data;
+
+	if (!s->method->ends_with_input || !(s->whole || s->half_closed))
+		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_STOPPED));
 }
 
 void grpc_stream_end(struct call *c)

@@ -14,6 +14,7 @@ struct stream_method {
 	bool (*is_ready)(const struct call *c);
 	/* The message is valid only during the call. */
 	void (*take)(struct call *c, const void *message);
+	bool ends_with_input; /* the call finishes when the last message is answered */
 };
 
 /* The first member of whatever call.data points to. */
@@ -22,6 +23,7 @@ struct grpc_stream {
 	const struct stream_method *method;
 	struct buf input; /* what was not taken yet */
 	struct instant input_since; /* when its first message began, or could go on */
+	bool whole; /* all of the request has come with its head */
 	bool half_closed; /* the client sends no more */
 };
 

@@ -66,7 +66,7 @@ static void take_keep_alive(struct call *c, const void *message)
 }
 
 static const struct stream_method keep_alive_method = { &etcd__lease_id__descriptor, has_room_for_renewal,
-	take_keep_alive };
+	take_keep_alive, .ends_with_input = true };
 
 static void begin_keep_alive(struct call *c, const struct request *q)
 {

@@ -83,3 +83,14 @@ Etcd__KeyValue proto_key_value(const struct kv_record *r)
 	kv.lease = (int64_t)r->lease;
 	return kv;
 }
+
+Etcd__Header proto_header(const struct call_node *node, uint64_t revision)
+{
+	Etcd__Header h = ETCD__HEADER__INIT;
+
+	h.cluster_id = node->cluster;
+	h.member_id = node->member;
+	h.revision = (int64_t)revision;
+	h.raft_term = node->term;
+	return h;
+}

@@ -3,6 +3,7 @@
 
 #include "build/etcd.pb-c.h"
 #include "common/buf.h"
+#include "worker/api/call.h"
 #include "worker/kv/kv.h"
 
 /* Reads and writes the messages of worker/api/etcd/etcd.proto, by protobuf-c. */
@@ -37,5 +38,6 @@ static inline ProtobufCBinaryData proto_data(struct bytes b)
 }
 
 Etcd__KeyValue proto_key_value(const struct kv_record *r);
+Etcd__Header proto_header(const struct call_node *node, uint64_t revision);
 
 #endif

@@ -55,17 +55,6 @@ void unary_fini(struct unary_call *c)
 	c->state = NULL;
 }
 
-Etcd__Header unary_header(const struct unary_call *c, uint64_t revision)
-{
-	Etcd__Header h = ETCD__HEADER__INIT;
-
-	h.cluster_id = c->cluster_id;
-	h.member_id = c->member_id;
-	h.revision = (int64_t)revision;
-	h.raft_term = c->raft_term;
-	return h;
-}
-
 void unary_put_header(struct unary_call *c, uint64_t revision)
 {
 	Etcd__HeaderResponse response = ETCD__HEADER_RESPONSE__INIT;

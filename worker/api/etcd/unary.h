@@ -20,7 +20,7 @@ struct unary_call {
 	struct buf *out; /* the response is appended, over all answers; after a failure it means nothing */
 	size_t
 	    room; /* the call fails if it holds more than this, or UNARY_RESPONSE_BYTES_MAX, and needs another answer */
-	uint64_t cluster_id, member_id, raft_term; /* for the response's header */
+	const struct call_node *node; /* for the response's header */
 	struct bytes authority; /* of the request; only for unary_parse() */
 	bool tls; /* the request came by TLS */
 
@@ -50,7 +50,11 @@ void unary_fini(struct unary_call *c);
 
 /* --- for the methods --- */
 
-Etcd__Header unary_header(const struct unary_call *c, uint64_t revision);
+static inline Etcd__Header unary_header(const struct unary_call *c, uint64_t revision)
+{
+	return proto_header(c->node, revision);
+}
+
 /* Appends a response that has only a header, or the header of any response. */
 void unary_put_header(struct unary_call *c, uint64_t revision);
 /* Like proto_unpack(), but fails with gRPC's error. */

@@ -1,5 +1,7 @@
+#include <sys/param.h>
+
 #include "worker/api/etcd/calls.h"
-#include "worker/api/etcd/grpc.h"
+#include "worker/api/etcd/transport.h"
 
 /* Runs a unary method (unary.h) as a call. The response is collected whole, because its size comes first. */
 
@@ -9,6 +11,11 @@ struct unary_run {
 	struct buf response;
 };
 
+static const struct grpc_method *method_of_call(const struct call *c)
+{
+	return c->match.route->data;
+}
+
 static void prepare_unary(struct call *c)
 {
 	struct unary_run *u = c->data;
@@ -16,10 +23,8 @@ static void prepare_unary(struct call *c)
 	operation_clear(c->env->operation);
 	u->method.op = c->env->operation;
 	u->method.out = &u->response;
-	u->method.room = grpc_room(c);
-	u->method.cluster_id = c->env->node.cluster;
-	u->method.member_id = c->env->node.member;
-	u->method.raft_term = c->env->node.term;
+	u->method.room = MIN(grpc_room(c), UNARY_RESPONSE_BYTES_MAX) / grpc_transport_of(c)->growth;
+	u->method.node = &c->env->node;
 	u->method.tls = c->secure;
 }
 
@@ -33,9 +38,9 @@ static void continue_unary(struct call *c, enum grpc_code code)
 		return;
 	}
 	if (code == GRPC_OK) {
-		grpc_frame(u->response.data, u->response.size);
 		c->out = u->response;
 		u->response = (struct buf){ 0 };
+		grpc_end_message(c, 0, method_of_call(c)->response);
 	} else {
 		buf_append(grpc_why(c), buf_bytes(&u->method.op->why));
 	}
@@ -47,22 +52,20 @@ static void continue_unary(struct call *c, enum grpc_code code)
 static void begin_unary(struct call *c, const struct request *q)
 {
 	const struct bytes *authority = request_header(q, "host");
-	struct bytes body = q->body, message;
+	const struct unary *method = method_of_call(c)->unary;
+	struct bytes message;
 	struct unary_run *u;
 
-	if (!grpc_begin(c, q, sizeof(*u)))
+	if (!grpc_begin(c, q, sizeof(*u)) || !grpc_take_request(c, q, method->type, &message))
 		return;
 	u = c->data;
-	/* Further messages are ignored, as in etcd. */
-	if (grpc_take_message(c, &body, GRPC_MESSAGE_BYTES_MAX, &message)) {
-		prepare_unary(c);
-		u->method.authority = authority != NULL ? *authority : bytes_text("");
-		buf_extend(&u->response, GRPC_PREFIX_BYTES);
-		continue_unary(c, unary_parse(c->match.route->data, &u->method, message));
-	} else if (c->state == CALL_OPEN) {
-		buf_append_text(grpc_why(c), body.size == 0 ? "EOF" : "unexpected EOF");
-		grpc_finish(c, GRPC_UNKNOWN);
-	}
+	prepare_unary(c);
+	u->method.authority = authority != NULL ? *authority : bytes_text("");
+	buf_extend(&u->response, GRPC_PREFIX_BYTES);
+	continue_unary(c, unary_parse(method, &u->method, message));
+	if (method == &etcd_authenticate && u->grpc.decoded.size > 0)
+		explicit_bzero(u->grpc.decoded.data, u->grpc.decoded.size);
+	buf_free(&u->grpc.decoded);
 }
 
 static void answer_unary(struct call *c, const struct call_answer *told)
@@ -78,7 +81,7 @@ static void answer_unary(struct call *c, const struct call_answer *told)
 	a.note = &c->note;
 	a.about = &about;
 	prepare_unary(c);
-	continue_unary(c, unary_render(c->match.route->data, &u->method, &a));
+	continue_unary(c, unary_render(method_of_call(c)->unary, &u->method, &a));
 	buf_free(&why);
 }
 

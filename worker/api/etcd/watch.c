@@ -286,7 +286,7 @@ static void take_watch_request(struct call *c, const void *message)
 }
 
 static const struct stream_method watch_method = { &etcd__watch_request__descriptor, has_no_opening_watch,
-	take_watch_request };
+	take_watch_request, .ends_with_input = false };
 
 static void begin_watch_stream(struct call *c, const struct request *q)
 {

@@ -2,21 +2,20 @@
 
 /* A response is packed in parts: all but its events, and then each event as a response that has nothing else. */
 
-static void pack_watch_head(struct call *c, Etcd__WatchResponse response, uint64_t revision)
+/* Returns the start of the message. */
+static size_t pack_watch_head(struct call *c, Etcd__WatchResponse response, uint64_t revision)
 {
 	Etcd__Header header = grpc_header(c, revision);
+	size_t start = grpc_begin_message(c);
 
 	response.header = &header;
-	buf_extend(&c->out, GRPC_PREFIX_BYTES);
 	proto_pack(&c->out, &response.base);
+	return start;
 }
 
 void watch_events_put_notice(struct call *c, Etcd__WatchResponse response, uint64_t revision)
 {
-	size_t start = c->out.size;
-
-	pack_watch_head(c, response, revision);
-	grpc_frame(c->out.data + start, c->out.size - start);
+	grpc_end_message(c, pack_watch_head(c, response, revision), &etcd__watch_response__descriptor);
 }
 
 static void pack_watch_event(struct buf *out, const struct watch_event *e)
@@ -51,15 +50,15 @@ static void put_whole_revisions(struct call *c, const struct watch_events *w, st
 {
 	while (whole.events.size > 0) {
 		Etcd__WatchResponse response = ETCD__WATCH_RESPONSE__INIT;
-		size_t start = c->out.size, left = whole.events.size - measure_response(w, whole);
+		size_t start, left = whole.events.size - measure_response(w, whole);
 		struct watch_event e;
 
 		response.watch_id = w->id;
 		response.fragment = left > 0;
-		pack_watch_head(c, response, whole.revision);
+		start = pack_watch_head(c, response, whole.revision);
 		while (whole.events.size > left && kv_events_next(&whole, &e))
 			pack_watch_event(&c->out, &e);
-		grpc_frame(c->out.data + start, c->out.size - start);
+		grpc_end_message(c, start, &etcd__watch_response__descriptor);
 	}
 }
 
