@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/snapshot_file.h"
 #include "ctl/command.h"
 #include "ctl/draft.h"
 #include "ctl/endpoints.h"
@@ -86,17 +87,30 @@ static int judge_backup(struct backup_check *b)
 static int verify_backup_file(struct backup_check *b, const char *path)
 {
 	FILE *f = input_open(path);
+	struct snapshot_reader *reader = snapshot_reader_new();
+	struct buf backup = { 0 };
 	uint8_t piece[65536];
 	size_t size;
+	enum err e;
 
 	restart_backup_check(b, NULL);
 	b->bar.total = input_size(f);
-	while ((size = fread(piece, 1, sizeof(piece), f)) > 0 && on_backup_piece(b, bytes_of(piece, size)))
-		;
+	do {
+		size = fread(piece, 1, sizeof(piece), f);
+		buf_clear(&backup);
+		e = snapshot_reader_take(reader, bytes_of(piece, size), &backup);
+	} while (e == ERR_OK && on_backup_piece(b, buf_bytes(&backup)) && size > 0);
 	if (ferror(f))
 		quit(EXIT_FAILED, "cannot read %s: %s", path, strerror(errno));
 	fclose(f);
-	return judge_backup(b);
+	snapshot_reader_free(reader);
+	buf_free(&backup);
+	if (e == ERR_OK)
+		return judge_backup(b);
+	output_live("");
+	remark("the backup %s: %s", e == ERR_VERSION ? "cannot be checked" : "is damaged",
+	    snapshot_reader_why(e));
+	return e == ERR_VERSION ? EXIT_FAILED : EXIT_DAMAGED;
 }
 
 static const char *on_backup_head(void *arg, struct trip *t)

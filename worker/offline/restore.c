@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/log.h"
+#include "common/snapshot_file.h"
 #include "common/wire.h"
 #include "worker/kv/image/image.h"
 #include "worker/offline/offline.h"
@@ -22,6 +23,8 @@
 
 struct backup {
 	const char *name;
+	struct snapshot_reader *reader;
+	struct buf file; /* room for one read */
 	struct buf buf; /* read, but not loaded yet */
 	uint64_t offset; /* of what is in `buf` */
 	bool ended;
@@ -75,11 +78,24 @@ static enum err report_backup_damage(const struct backup *b, const char *reason)
 	return ERR_DAMAGED;
 }
 
+static enum err take_from_file(struct backup *b, struct bytes piece)
+{
+	enum err e = snapshot_reader_take(b->reader, piece, &b->buf);
+
+	b->ended = piece.size == 0;
+	if (e == ERR_DAMAGED)
+		report_backup_damage(b, snapshot_reader_why(e));
+	else if (e != ERR_OK)
+		log_errorx("%s: %s", shown(b->name), snapshot_reader_why(e));
+	return e;
+}
+
 /* Reads until the buffer has `size` bytes or the input ends. */
 static enum err read_up_to(struct backup *b, size_t size)
 {
 	while (b->buf.size < size && !b->ended) {
-		ssize_t n = read(STDIN_FILENO, buf_reserve(&b->buf, READ_BYTES), READ_BYTES);
+		ssize_t n = read(STDIN_FILENO, buf_reserve(&b->file, READ_BYTES), READ_BYTES);
+		enum err e;
 
 		if (n == -1 && errno == EINTR)
 			continue;
@@ -88,8 +104,8 @@ static enum err read_up_to(struct backup *b, size_t size)
 			    b->offset + b->buf.size);
 			return ERR_IO;
 		}
-		b->buf.size += (size_t)n;
-		b->ended = n == 0;
+		if ((e = take_from_file(b, bytes_of(b->file.data, (size_t)n))) != ERR_OK)
+			return e;
 	}
 	return ERR_OK;
 }
@@ -148,23 +164,27 @@ static enum err load_frames(struct backup *b, struct image_load *load)
 	}
 	if (e == ERR_NOT_FOUND)
 		e = image_load_end(load);
+	if (e == ERR_OK || image_load_why(load)[0] == '\0')
+		return e;
 	if (e == ERR_VERSION)
 		log_errorx(
 		    "the backup %s was made by a later version: %s", shown(b->name), image_load_why(load));
-	else if (e != ERR_OK && image_load_why(load)[0] != '\0')
+	else
 		report_backup_damage(b, image_load_why(load));
 	return e;
 }
 
 static enum err load(struct table *t, const char *name, struct image_head *head)
 {
-	struct backup b = { .name = name, .told = clock_now() };
+	struct backup b = { .name = name, .reader = snapshot_reader_new(), .told = clock_now() };
 	struct image_load *load = image_load_begin(t, FEATURE_LEVEL_MOST);
 	enum err e = load_frames(&b, load);
 
 	if (e == ERR_OK)
 		image_load_head(load, head);
 	image_load_free(load);
+	snapshot_reader_free(b.reader);
+	buf_free(&b.file);
 	buf_free(&b.buf);
 	return e;
 }
