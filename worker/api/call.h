@@ -74,13 +74,14 @@ struct call {
 	struct buf out; /* the next bytes of the body */
 	bool endless; /* as in struct exchange */
 	bool in_lines; /* each line of the body is a piece of its own: a chunk on HTTP/1.1 */
+	bool waits; /* for a lock or a measurement, so its time says nothing about this node */
 	bool input_waits; /* it wants no input() for now */
 	size_t held; /* bytes that it collects elsewhere */
 	int status; /* for the metrics, in place of the response's; 0: none */
 	void *data;
 };
 
-/* A route may leave out those that it has no use for. The last three are called in any state, the others in CALL_OPEN. */
+/* A route may leave out those that it has no use for. The last four are called in any state, the others in CALL_OPEN. */
 struct call_ops {
 	/* If the route has a parse function, its result is in env->operation. */
 	void (*begin)(struct call *c, const struct request *q);
@@ -97,6 +98,9 @@ struct call_ops {
 	void (*head)(struct call *c, struct response *out);
 	/* Appends the trailers of a finished call whose head was sent before. Otherwise head() adds them. */
 	void (*trailers)(struct call *c, struct buf *out);
+	/* The client has got its answer, or is gone. Return true if there is something left to undo. The call is then *detached*: it
+	 * is open again and keeps its flights, until it sets another state. Nothing is written. Start no flight here. */
+	bool (*detaches)(struct call *c);
 	/* The call is over, for whatever reason, and so are its flights. Frees `data`. */
 	void (*end)(struct call *c);
 };

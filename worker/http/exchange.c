@@ -1,6 +1,8 @@
 #include "worker/http/exchange.h"
 
 #include <assert.h>
+#include <stdlib.h>
+#include <string.h>
 
 void exchange_answer(struct exchange *x, const struct response *r)
 {
@@ -46,4 +48,29 @@ size_t exchange_unsent(const struct exchange *x)
 bool exchange_is_plain_loopback(const struct exchange *x)
 {
 	return x->ops->is_plain_loopback(x);
+}
+
+static size_t count_nothing_unsent(const struct exchange *x)
+{
+	(void)x;
+	return 0;
+}
+
+struct exchange *exchange_copy(const struct exchange *x)
+{
+	static const struct exchange_ops ops = { .unsent = count_nothing_unsent };
+	struct exchange *copy = xmalloc(sizeof(*copy));
+
+	*copy = *x;
+	copy->ops = &ops;
+	copy->names = copy->head = (struct buf){ 0 };
+	buf_append(&copy->names, buf_bytes(&x->names));
+	return copy;
+}
+
+void exchange_free_copy(struct exchange *copy)
+{
+	buf_free(&copy->names);
+	explicit_bzero(&copy->authorization, sizeof(copy->authorization));
+	free(copy);
 }

@@ -76,4 +76,9 @@ size_t exchange_unsent(const struct exchange *x);
 /* Has the client connected to a loopback address, without TLS? May take a system call. */
 bool exchange_is_plain_loopback(const struct exchange *x);
 
+/* Copies what is known about the client, for work that goes on when the exchange is over. The copy has nothing unsent, and cannot
+ * be answered. */
+struct exchange *exchange_copy(const struct exchange *x);
+void exchange_free_copy(struct exchange *copy);
+
 #endif

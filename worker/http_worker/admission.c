@@ -99,7 +99,7 @@ static void prepare_call(struct served_call *s, struct operation *op)
 	}
 	if (op->kind == REQUEST_LOCK)
 		op->random = random_secret();
-	s->waits |= op->wait_ms > 0;
+	s->call.waits |= op->wait_ms > 0;
 	/* A waiter that has closed its connection must leave the line before it gets the lock. */
 	s->exchange->endless |= op->wait_ms > 0 && op->kind != REQUEST_HOT;
 }

@@ -15,6 +15,8 @@
 
 /* What all calls may collect, unless that is more than a quarter of the memory. */
 #define HELD_BYTES_MAX ((uint64_t)4 << 30)
+/* No connection limits them. */
+#define DETACHED_MAX 65536
 
 struct about calls_about(const struct http *h, const struct service *service)
 {
@@ -50,11 +52,9 @@ static void set_unwritten(struct served_call *s, bool unwritten)
 	s->unwritten = unwritten;
 }
 
-/* Call it before ending the exchange, which may begin the connection's next request. Returns the exchange. */
-static struct exchange *close_call(struct served_call *s)
+static void free_call(struct served_call *s)
 {
 	struct calls *all = &s->http->calls;
-	struct exchange *x = s->exchange;
 
 	dispatch_abandon(s);
 	if (s->ops->end != NULL)
@@ -68,7 +68,28 @@ static struct exchange *close_call(struct served_call *s)
 	note_fini(&s->call.note);
 	buf_free(&s->call.out);
 	buf_free(&s->refusals);
+	if (s->detached)
+		exchange_free_copy(s->exchange);
+	all->detached -= s->detached;
 	free(s);
+}
+
+/* Call it before ending the exchange, which may begin the connection's next request. Returns the exchange. */
+static struct exchange *close_call(struct served_call *s)
+{
+	struct calls *all = &s->http->calls;
+	struct exchange *x = s->exchange;
+
+	if (s->ops->detaches == NULL || all->detached >= DETACHED_MAX || !s->ops->detaches(&s->call)) {
+		free_call(s);
+		return x;
+	}
+	s->exchange = exchange_copy(x);
+	s->detached = true;
+	all->detached++;
+	s->call.state = CALL_OPEN;
+	buf_free(&s->call.out);
+	set_unwritten(s, false);
 	return x;
 }
 
@@ -81,7 +102,7 @@ static void count_response(const struct served_call *s, const struct ipc_answer 
 	struct span took = instant_between(s->begun, s->answered);
 	int status = s->call.status != 0 ? s->call.status : h->response.status;
 
-	if (s->waits) {
+	if (s->call.waits) {
 		meter_count(h->meter, &s->call.match, status);
 		return;
 	}
@@ -212,6 +233,10 @@ static void settle_call(struct served_call *s, const struct ipc_answer *a)
 	struct call *c = &s->call;
 
 	deliver_refusals(s);
+	if (s->detached && c->state != CALL_OPEN) {
+		free_call(s);
+		return;
+	}
 	count_held(s, c->held + c->out.size);
 	s->exchange->endless |= c->endless;
 	if (s->input_held != c->input_waits && s->exchange->streamed)

@@ -26,7 +26,7 @@ struct served_call {
 	bool
 	    continues; /* its further flights are pages of one answer, which a rate limit must not cut short */
 	bool streamed; /* ROUTE_STREAM */
-	bool waits; /* for a lock or a measurement, so its time says nothing about this node */
+	bool detached; /* as in struct call_ops; `exchange` is a copy */
 	LIST_HEAD(, flight) flights, listed; /* all, and the streams that may need credit */
 	struct call_budget budget;
 	struct buf refusals; /* struct refusal (admission.h) */
@@ -39,6 +39,7 @@ struct served_call {
 struct calls {
 	TAILQ_HEAD(, served_call) all, unwritten;
 	size_t streamed; /* how many are; they may have no flight, so nothing else limits them */
+	size_t detached; /* how many are; the worker does not end before them */
 	struct served_call *next; /* while all are visited */
 };
 

@@ -63,6 +63,18 @@ static void count_turn(struct http *h)
 	tell_holds(h);
 }
 
+static void on_empty(void *arg)
+{
+	struct http *h = arg;
+
+	h->deserted = h->calls.detached > 0;
+	if (h->deserted)
+		return;
+	/* The process ends before the end of this turn, which would have counted it. */
+	count_turn(h);
+	audit_exit(h->audit, h->worker, h->flights);
+}
+
 static void end_http_turn(void *arg)
 {
 	struct http *h = arg;
@@ -71,15 +83,8 @@ static void end_http_turn(void *arg)
 	server_flush(h->server);
 	server_shed(h->server, (size_t)h->worker->conf->http_watch_memory);
 	count_turn(h);
-}
-
-static void on_empty(void *arg)
-{
-	struct http *h = arg;
-
-	/* The process ends before the end of this turn, which would have counted it. */
-	count_turn(h);
-	audit_exit(h->audit, h->worker, h->flights);
+	if (h->deserted)
+		on_empty(h);
 }
 
 static const struct server_handlers server_handlers = {

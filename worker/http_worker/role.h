@@ -50,6 +50,7 @@ struct http {
 	size_t streams; /* the number of streams that have begun and not ended */
 	size_t watches; /* the same for watches, which do not count as streams */
 	bool measuring; /* the consensus worker wants to know the costs */
+	bool deserted; /* it is stopping and has no connections, but detached calls */
 	bool here; /* the consensus worker is connected and takes requests */
 };
 
