@@ -21,6 +21,11 @@ static const struct {
 	{ &etcd_alarm, &etcd__alarm_response__descriptor },
 	{ &etcd_member_list, &etcd__member_list_response__descriptor },
 	{ &etcd_move_leader, &etcd__header_response__descriptor },
+	{ &etcd_unlock, &etcd__header_response__descriptor },
+	{ &etcd_proclaim, &etcd__header_response__descriptor },
+	{ &etcd_resign, &etcd__header_response__descriptor },
+	{ &etcd_leader, &etcd__leader_response__descriptor },
+	{ &etcd_member_remove, &etcd__member_list_response__descriptor },
 };
 
 static void try_etcd_request(struct etcd_drive *d, size_t which, struct bytes message)

@@ -17,6 +17,7 @@ enum happening {
 	FLIGHT_FAILS,
 	FLIGHT_ANSWERS,
 	MARK_COMES,
+	CLIENT_GOES,
 	HAPPENINGS
 };
 
@@ -64,7 +65,8 @@ static void answer_flight(struct fake_call *f, enum happening what, struct bytes
 		a.error = (uint16_t)(1 + fuzz_byte(&item) % (ERR_COUNT - 1));
 		a.text = item;
 	} else {
-		a.more = f->flights[n].kind == REQUEST_WATCH;
+		a.more = f->flights[n].kind == REQUEST_WATCH ||
+			 (f->flights[n].kind == REQUEST_BACKUP && item.size > 0);
 		a.result = item;
 	}
 	fake_call_answer(f, n, &a);
@@ -78,6 +80,10 @@ static void let_happen(struct fake_call *f, struct bytes item, bool *ended)
 	if (what == TIME_PASSES) {
 		f->now = instant_add(f->now, span_ms(100));
 		ops->tick(&f->call);
+	} else if (what == CLIENT_GOES) {
+		if (ops->detaches != NULL && !*ended && !ops->detaches(&f->call))
+			grpc_finish(&f->call, GRPC_CANCELLED);
+		*ended |= ops->detaches != NULL;
 	} else if (what >= FLIGHT_FAILS) {
 		answer_flight(f, what, item);
 	} else if (ops->input != NULL && !*ended && !f->call.input_waits) {

@@ -36,7 +36,7 @@ def comparable(text):
 def replay(node, name, amend):
     """Returns how many of the file's requests to the gateway got the recorded status, content type and body."""
     probes = PROBE.findall(read_text(os.path.join(os.path.dirname(__file__), name)))
-    probes = [probe for probe in probes if probe[1].startswith("/v3") and probe[1] != "/v3/lock/lock"]
+    probes = [probe for probe in probes if probe[1].startswith("/v3")]
     for method, path, request, status, headers, body in probes:
         status, wanted = amend(path, int(status), comparable(body))
         with begin(node.http, path, request, method) as response:

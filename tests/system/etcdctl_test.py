@@ -58,6 +58,7 @@ defrag
 endpoint health
 endpoint hashkv
 move-leader 1234
+member remove 1234
 get "" --prefix -w fields
 """
 # What depends on the server or on time.

@@ -355,6 +355,24 @@ static void a_full_disk_is_an_alarm_that_nobody_can_disarm(void **state)
 	expect_failure(CALL(alarm, q), GRPC_UNIMPLEMENTED, "holdfastctl doctor");
 }
 
+static void a_removal_takes_only_the_member_that_it_names(void **state)
+{
+	Etcd__MemberRemoveRequest q = ETCD__MEMBER_REMOVE_REQUEST__INIT;
+	struct buf members = { 0 };
+
+	(void)state;
+	status_member_put(&members, &(struct status_member){ .incarnation = 1, .id = bytes_text("n1") });
+	status_member_put(&members, &(struct status_member){ .incarnation = 2, .id = bytes_text("n2") });
+	status_member_put(&members, &(struct status_member){ .incarnation = 3, .id = bytes_text("n2") });
+	d.status.members = buf_bytes(&members);
+	expect_failure(CALL(member_remove, q), GRPC_NOT_FOUND, "member not found");
+	q.id = 2;
+	expect_failure(CALL(member_remove, q), GRPC_FAILED_PRECONDITION, "n2 is being replaced");
+	q.id = 1;
+	assert_true(CALL(member_remove, q) == GRPC_OK && d.operations == 3);
+	buf_free(&members);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -370,6 +388,7 @@ int main(void)
 		TEST(leases_and_their_keys_come_whole),
 		TEST(a_member_has_a_url_that_the_client_can_use),
 		TEST(a_full_disk_is_an_alarm_that_nobody_can_disarm),
+		TEST(a_removal_takes_only_the_member_that_it_names),
 	};
 
 	return cmocka_run_group_tests_name("etcd_unary", tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* links: tests/common/fake_call.c worker/api/ worker/http/message.c common/text.c worker/kv/op.c common/metric.c common/metric_text.c common/status.c common/hot.c common/member.c common/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/log.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c -ljansson */
+/* links: tests/common/fake_call.c worker/api/ common/snapshot_file.c worker/http/message.c common/text.c worker/kv/op.c common/metric.c common/metric_text.c common/status.c common/hot.c common/member.c common/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/log.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c -ljansson -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -207,6 +207,20 @@ static void a_stream_has_limits_and_a_proper_end(void **state)
 	expect_failure(f, 2, "unexpected EOF");
 }
 
+static void a_snapshot_that_breaks_off_ends_with_an_error(void **state)
+{
+	struct fake_call *f = begin("/etcdserverpb.Maintenance/Snapshot", NULL, EMPTY);
+
+	(void)state;
+	assert_true(f->flights[0].kind == REQUEST_BACKUP && f->flights[0].level == LEVEL_STALE);
+	fake_call_answer(f, 0, &(struct ipc_answer){ .more = 1 });
+	fake_call_answer(f, 0, &(struct ipc_answer){ .more = 1, .result = bytes_text("frames") });
+	assert_true(f->call.state == CALL_OPEN && f->call.out.size > 0);
+	buf_clear(&f->call.out);
+	fake_call_answer(f, 0, &(struct ipc_answer){ .error = ERR_BUSY, .text = bytes_text("aborted") });
+	expect_failure(f, 8, "holdfast: aborted");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -217,6 +231,7 @@ int main(void)
 		cmocka_unit_test(a_password_must_be_the_token_of_the_named_user),
 		cmocka_unit_test(renewals_are_answered_in_order),
 		cmocka_unit_test(a_stream_has_limits_and_a_proper_end),
+		cmocka_unit_test(a_snapshot_that_breaks_off_ends_with_an_error),
 	};
 
 	return cmocka_run_group_tests_name("grpc", tests, NULL, NULL);

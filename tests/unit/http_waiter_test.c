@@ -1,4 +1,4 @@
-/* links: tests/common/http_role.c worker/http_worker/ worker/kv/txn_walk.c worker/http/ common/text.c worker/api/ worker/kv/op.c common/conf.c common/ini_file.c common/conf_input.c common/home.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/cgroup.c common/processors.c common/addr.c common/ipc.c common/ipc_stream.c common/ipc_link.c common/ipc_shortcut.c common/metric.c common/metric_text.c common/status.c common/hot.c common/member.c common/byte_stream.c common/loop.c common/polling.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/random_secret.c common/wire.c common/crc.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c common/err.c common/log.c worker/tls/ common/tls.c common/tls_secrets.c common/names.c common/log_limit.c -levent_core -lhttp_parser -ljansson -lnng -lssl -lcrypto */
+/* links: tests/common/http_role.c worker/http_worker/ worker/kv/txn_walk.c worker/http/ common/text.c worker/api/ common/snapshot_file.c worker/kv/op.c common/conf.c common/ini_file.c common/conf_input.c common/home.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/cgroup.c common/processors.c common/addr.c common/ipc.c common/ipc_stream.c common/ipc_link.c common/ipc_shortcut.c common/metric.c common/metric_text.c common/status.c common/hot.c common/member.c common/byte_stream.c common/loop.c common/polling.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/random_secret.c common/wire.c common/crc.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c common/err.c common/log.c worker/tls/ common/tls.c common/tls_secrets.c common/names.c common/log_limit.c -levent_core -lhttp_parser -ljansson -lnng -lssl -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <unistd.h>
@@ -97,6 +97,43 @@ static void a_draining_worker_sends_old_and_new_waiters_away(void **state)
 	buf_free(&heard);
 }
 
+/* The consensus worker says that the key "n/b" was put at revision 2, and is the first of its queue. */
+static void answer_join(struct fixture *f)
+{
+	struct buf record = { 0 }, steps = { 0 }, result = { 0 };
+
+	kv_record_put(
+	    &record, &(struct kv_record){ .key = bytes_text("n/b"), .create = 2, .modify = 2, .version = 1 });
+	for (int i = 0; i < 3; i++)
+		kv_step_result_put(&steps, &(struct kv_step_result){ .records = buf_bytes(&record) });
+	kv_result_put(&result, &(struct kv_result){ .revision = 2, .steps = buf_bytes(&steps) });
+	ipc_send_answer(f->consensus, &(struct ipc_answer){ .id = f->ids[0], .result = buf_bytes(&result) });
+	buf_free(&record);
+	buf_free(&steps);
+	buf_free(&result);
+}
+
+static void a_stop_waits_for_the_withdrawal_of_a_client_that_is_gone(void **state)
+{
+	struct fixture *f = *state;
+	const struct http *h = f->worker.role_state;
+	int fd = ask_with_body(f, "POST /v3/lock/lock", "{\"name\":\"bg==\",\"lease\":11}");
+
+	start_consensus(f);
+	expect_seen(f, "WRITE ");
+	close(fd);
+	for (int i = 0; i < PATIENCE_TURNS && server_connections(h->server) > 0; i++)
+		turn(f);
+	http_role.stop(&f->worker, span_ms(0));
+	answer_join(f);
+	expect_seen(f, "WRITE WRITE ");
+	assert_false(exited);
+	ipc_send_answer(f->consensus, &(struct ipc_answer){ .id = f->ids[1], .error = ERR_FORBIDDEN });
+	for (int i = 0; i < PATIENCE_TURNS / 2 && !exited; i++)
+		turn(f);
+	assert_true(exited && h->calls.detached == 0);
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_fixture, close_fixture)
@@ -106,6 +143,7 @@ int main(void)
 		CASE(a_wait_that_is_over_is_still_a_wait),
 		CASE(a_waiter_takes_no_room_from_reads_and_leaves_by_a_plain_close),
 		CASE(a_draining_worker_sends_old_and_new_waiters_away),
+		CASE(a_stop_waits_for_the_withdrawal_of_a_client_that_is_gone),
 	};
 
 	return cmocka_run_group_tests_name("http_waiter", tests, NULL, NULL);

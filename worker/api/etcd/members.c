@@ -3,7 +3,7 @@
 #include "common/addr.h"
 #include "worker/api/etcd/served.h"
 
-/* MemberList and MoveLeader. The id of a member is its incarnation, and its name is what Holdfast calls its id. */
+/* MemberList, MemberRemove and MoveLeader. The id of a member is its incarnation, and its name is what Holdfast calls its id. */
 
 /* The address by which the client has reached this node. */
 struct reached {
@@ -78,9 +78,8 @@ static void put_etcd_member(struct buf *out, const struct status_member *m, stru
 	free(peer);
 }
 
-static enum grpc_code render_etcd_member_list(struct unary_call *c, const struct answer *a)
+static void put_etcd_members(struct unary_call *c, const struct answer *a, const struct reached *reached)
 {
-	const struct reached *reached = c->state;
 	struct status_member m;
 
 	unary_put_header(c, 0);
@@ -90,11 +89,81 @@ static enum grpc_code render_etcd_member_list(struct unary_call *c, const struct
 
 		put_etcd_member(c->out, &m, replaced ? bytes_text(reached->url) : m.http);
 	}
+}
+
+static enum grpc_code render_etcd_member_list(struct unary_call *c, const struct answer *a)
+{
+	put_etcd_members(c, a, c->state);
 	return GRPC_OK;
 }
 
 const struct unary etcd_member_list = { &etcd__empty__descriptor, parse_etcd_member_list,
 	render_etcd_member_list, { ERR_OK } };
+
+/* --- MemberRemove: the status gives the name of the member, and the change follows --- */
+
+struct member_removal {
+	uint64_t id;
+	enum request_kind asked;
+};
+
+/* An empty read lets this node catch up first. In an old status, the name could belong to a member that has been replaced. */
+static enum grpc_code parse_etcd_member_remove(struct unary_call *c, const void *request)
+{
+	struct member_removal *removal = xmalloc(sizeof(*removal));
+
+	*removal = (struct member_removal){ ((const Etcd__MemberRemoveRequest *)request)->id, REQUEST_READ };
+	c->state = removal;
+	c->free_state = free;
+	c->op->kind = REQUEST_READ;
+	operation_begin_steps(c->op);
+	operation_end(c->op);
+	return GRPC_OK;
+}
+
+static enum grpc_code ask_for_removal(struct unary_call *c, const struct status_node *s, uint64_t id)
+{
+	struct bytes name = { 0 };
+	struct status_member m;
+
+	for (struct reader r = reader_of(s->members); r.left > 0 && status_member_get(&r, &m);)
+		if (m.incarnation == id)
+			name = m.id;
+	/* The change would remove both. */
+	for (struct reader r = reader_of(s->members); r.left > 0 && status_member_get(&r, &m);)
+		if (m.incarnation != id && bytes_equal(m.id, name))
+			return etcd_fail_with(&c->op->why, GRPC_FAILED_PRECONDITION,
+			    "%.*s is being replaced by a node with the same name; wait until that is a "
+			    "voter, or "
+			    "remove both with holdfastctl remove",
+			    (int)name.size, (const char *)name.data);
+	if (operation_remove_member(c->op, name) != ERR_OK)
+		return etcd_fail(&c->op->why, ETCD_NO_MEMBER);
+	c->asks = true;
+	return GRPC_OK;
+}
+
+static enum grpc_code render_etcd_member_remove(struct unary_call *c, const struct answer *a)
+{
+	struct member_removal *removal = c->state;
+
+	if (a->error != ERR_OK)
+		return etcd_fail(
+		    &c->op->why, a->error == ERR_NOT_FOUND ? ETCD_NO_MEMBER : ETCD_TOO_FEW_MEMBERS);
+	if (removal->asked == REQUEST_READ) {
+		removal->asked = c->op->kind = REQUEST_STATUS;
+		c->asks = true;
+	} else if (removal->asked == REQUEST_STATUS) {
+		removal->asked = REQUEST_CHANGE;
+		return ask_for_removal(c, &a->status, removal->id);
+	} else {
+		put_etcd_members(c, a, NULL);
+	}
+	return GRPC_OK;
+}
+
+const struct unary etcd_member_remove = { &etcd__member_remove_request__descriptor, parse_etcd_member_remove,
+	render_etcd_member_remove, { ERR_NOT_FOUND, ERR_CONFLICT } };
 
 /* --- MoveLeader: the status gives the name of the target, and the transfer follows --- */
 

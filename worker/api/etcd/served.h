@@ -3,15 +3,17 @@
 
 #include "worker/api/etcd/unary.h"
 
-/* The unary methods of KV, Lease, Cluster and Maintenance (docs/ETCD.md). */
+/* The unary methods of KV, Lease, Cluster, Maintenance, Lock and Election (docs/ETCD.md). */
 
 extern const struct unary etcd_range; /* range.c */
 extern const struct unary etcd_put, etcd_delete_range, etcd_compact; /* write.c */
 extern const struct unary etcd_txn; /* txn.c */
 extern const struct unary etcd_lease_grant, etcd_lease_revoke, etcd_lease_time_to_live,
     etcd_lease_leases; /* lease.c */
-extern const struct unary etcd_member_list, etcd_move_leader; /* members.c */
+extern const struct unary etcd_member_list, etcd_member_remove, etcd_move_leader; /* members.c */
 extern const struct unary etcd_status, etcd_alarm, etcd_defragment; /* maintenance.c */
 extern const struct unary etcd_hash_kv; /* hash.c */
+extern const struct unary etcd_unlock; /* lock.c */
+extern const struct unary etcd_proclaim, etcd_resign, etcd_leader; /* election.c */
 
 #endif
