@@ -123,7 +123,7 @@ static bool write_call_head(struct served_call *s, const struct ipc_answer *a)
 	return false;
 }
 
-static bool send_pieces(struct served_call *s, struct bytes rest)
+static bool write_in_pieces(struct served_call *s, struct bytes rest)
 {
 	while (rest.size > 0) {
 		const uint8_t *end = s->call.in_lines ? memchr(rest.data, '\n', rest.size) : NULL;
@@ -145,7 +145,7 @@ static bool write_piece(struct served_call *s, size_t size, const struct ipc_ans
 		if (!write_call_head(s, a))
 			return false;
 	}
-	return send_pieces(s, bytes_of(s->call.out.data + s->written, size));
+	return write_in_pieces(s, bytes_of(s->call.out.data + s->written, size));
 }
 
 static void write_collected(struct served_call *s, const struct ipc_answer *a)

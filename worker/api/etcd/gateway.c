@@ -155,7 +155,7 @@ static bool decode_gateway_message(struct call *c, struct bytes text, size_t mos
 	json_request_wipe(has_secrets(c));
 	code = json_mapping_decode(text, g->request_type, &g->decoded, &g->why);
 	json_request_wipe(false);
-	if (has_secrets(c))
+	if (has_secrets(c) && text.size > 0)
 		explicit_bzero((uint8_t *)text.data, text.size);
 	if (code == GRPC_OK && g->decoded.size > most)
 		code = grpc_fail_for_size(&g->why, g->decoded.size, most);

@@ -26,10 +26,10 @@ static bool refuse_json_value(struct json_decoding *d, const char *name, const c
 
 static struct bytes string_of_json(const json_t *value)
 {
-	return bytes_of(json_string_value(value), json_string_length(value));
+	return bytes_of(json_is_string(value) ? json_string_value(value) : "", json_string_length(value));
 }
 
-static void put_varint(struct buf *to, uint64_t value)
+static void append_varint(struct buf *to, uint64_t value)
 {
 	for (; value >= 0x80; value >>= 7)
 		*buf_extend(to, 1) = (uint8_t)(value | 0x80);
@@ -99,7 +99,7 @@ static bool decode_json_number(
 		    type == PROTOBUF_C_TYPE_UINT64 ? "an integer from 0 to 2^64 - 1"
 						   : "an integer from -2^63 to 2^63 - 1");
 	}
-	put_varint(d->to, number);
+	append_varint(d->to, number);
 	return true;
 }
 
@@ -174,7 +174,7 @@ static bool decode_json_value(struct json_decoding *d, const ProtobufCFieldDescr
 	bool delimited = m->message != NULL || m->text || field->type == PROTOBUF_C_TYPE_BYTES;
 	size_t start, size;
 
-	put_varint(d->to, (uint64_t)field->id << 3 | (delimited ? WIRE_DELIMITED : WIRE_VARINT));
+	append_varint(d->to, (uint64_t)field->id << 3 | (delimited ? WIRE_DELIMITED : WIRE_VARINT));
 	if (!delimited)
 		return decode_json_number(d, m, field->type, value);
 	buf_extend(d->to, LENGTH_BYTES);
