@@ -287,7 +287,7 @@ class Nodes:
     def cluster(self, count, prepare=lambda node: node, **options):
         """Starts nodes n1, n2 ... that form a cluster with a static list of members. Calls prepare(node) for all of them first."""
         made = [prepare(self.node(f"n{i + 1}", **options)) for i in range(count)]
-        members = ", ".join(f"{n.id}={n.peer}" for n in made)
+        members = ", ".join(f"{n.id}={n.options.get('peer-advertise', n.peer)}" for n in made)
         for n in made:
             n.options["members"] = members
             n.launch()

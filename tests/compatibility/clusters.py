@@ -7,6 +7,7 @@
         cluster.kill_leader().start()
 
 The members are Nodes (tests/common/nodes.py), also those of etcd: they have http, url, start(), stop(), kill_all() and freeze().
+advertise(member) may return other addresses, for clients and for peers, at which the others are to reach a member.
 """
 
 import requests
@@ -52,11 +53,17 @@ class Cluster:
 class Holdfast(Cluster):
     name = "Holdfast"
 
-    def __init__(self, nodes, authority=None, **options):
+    def __init__(self, nodes, authority=None, advertise=None, **options):
         """With an Authority, endpoints() speak TLS and require its client certificates. Options are those of Nodes.node()."""
         if authority:
             options |= {"http_tls_clients": "require", "http_tls_client_ca": authority.path}
-        self.members = nodes.cluster(3, lambda node: with_https(node, authority) if authority else node, **options)
+
+        def prepare(node):
+            if advertise:
+                node.options["http-advertise"], node.options["peer-advertise"] = advertise(node)
+            return with_https(node, authority) if authority else node
+
+        self.members = nodes.cluster(3, prepare, **options)
         self.wait_ready()
 
     def is_ready(self, member):
@@ -93,13 +100,17 @@ class EtcdMember(Node):
 class Etcd(Cluster):
     name = "etcd 3.5"
 
-    def __init__(self, nodes, **options):
+    def __init__(self, nodes, advertise=None, **options):
         """Options are etcd's flags, with _ for each -."""
         options = {name.replace("_", "-"): value for name, value in options.items()}
         self.members = [EtcdMember(nodes, f"etcd{i + 1}", options, install.etcd()) for i in range(3)]
         nodes.all += self.members
+        peers = {}
         for member in self.members:
-            member.options["initial-cluster"] = ",".join(f"{m.id}=http://{m.peer}" for m in self.members)
+            http, peers[member.id] = advertise(member) if advertise else (member.http, member.peer)
+            member.options |= {"advertise-client-urls": f"http://{http}", "initial-advertise-peer-urls": f"http://{peers[member.id]}"}
+        for member in self.members:
+            member.options["initial-cluster"] = ",".join(f"{name}=http://{peer}" for name, peer in peers.items())
             member.launch()
         self.wait_ready()
 

@@ -63,3 +63,15 @@ def etcd():
 
 def etcdctl():
     return from_debian_13("etcd-client", "usr/bin/etcdctl", "version")
+
+
+def postgresql():
+    """The folder with the programs of Debian's server and client. Their installation would start a server."""
+    folders = [os.path.join(PROGRAMS, package) for package in ("postgresql-15", "postgresql-client-15")]
+    server, client = (os.path.join(folder, "usr/lib/postgresql/15/bin") for folder in folders)
+    with locked():
+        for folder in folders:
+            if not os.path.exists(folder):
+                subprocess.run([os.path.join(ROOT, ".ci/unpack"), os.path.basename(folder), folder], timeout=INSTALL_SECONDS, check=True)
+        shutil.copytree(client, server, dirs_exist_ok=True, ignore=lambda _, names: set(names) & set(os.listdir(server)))
+    return server

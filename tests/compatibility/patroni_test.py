@@ -1,0 +1,144 @@
+"""Patroni keeps the state of a PostgreSQL cluster in Holdfast, through the JSON gateway."""
+
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+import time
+
+import psycopg2
+
+from clusters import Etcd, Holdfast
+from install import postgresql, tell
+from nodes import free_port, wait_until
+from partition import Network
+from scenario import run_scenario, scenario
+
+TTL = 20
+# Longer than the lease of the primary, so a failover would show.
+FAULT_SECONDS = TTL + 8
+
+
+def test_switchover_and_failover(nodes):
+    script = scenario("patroni.sh")
+    addresses = ",".join(member.http for member in Holdfast(nodes).members)
+    assert run_scenario(nodes, script, f"etcd://{addresses}", BIN="/usr/bin", PGBIN=postgresql()) == 4
+
+
+class Patroni:
+    def __init__(self, nodes, name, hosts):
+        self.name, self.port, folder = name, free_port(), os.path.join(nodes.directory, name)
+        rest, address = f"127.0.0.1:{free_port()}", f"127.0.0.1:{self.port}"
+        users = {"superuser": {"username": "postgres", "password": "p"}, "replication": {"username": "copy", "password": "p"}}
+        database = {"listen": address, "connect_address": address, "data_dir": f"{folder}/data", "bin_dir": postgresql()}
+        database |= {"pgpass": f"{folder}/pgpass", "basebackup": {"checkpoint": "fast"}, "authentication": users}
+        database |= {"parameters": {"unix_socket_directories": folder, "fsync": "off", "shared_buffers": "8MB"}}
+        conf = {"scope": "test", "name": name, "etcd3": {"hosts": hosts}, "postgresql": database, "watchdog": {"mode": "off"}}
+        conf |= {"restapi": {"listen": rest, "connect_address": rest}}
+        conf |= {"bootstrap": {"dcs": {"ttl": TTL, "loop_wait": 2, "retry_timeout": 9}, "initdb": ["no-sync", {"auth": "trust"}]}}
+        os.mkdir(folder)
+        user = "postgres" if os.geteuid() == 0 else None
+        if user:
+            shutil.chown(folder, user)
+        with open(f"{folder}/patroni.yml", "w") as f:
+            json.dump(conf, f)
+        environment = nodes.environment() | {"PATH": "/usr/bin:/bin", "HOME": folder}
+        with open(folder + ".log", "wb") as log:
+            self.process = subprocess.Popen(
+                ["patroni", "patroni.yml"], cwd=folder, user=user, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+            )
+
+    def pids(self):
+        return [self.process.pid]
+
+    def role(self):
+        """As PostgreSQL itself tells it."""
+        try:
+            with contextlib.closing(psycopg2.connect(host="127.0.0.1", port=self.port, user="postgres", connect_timeout=10)) as db:
+                cursor = db.cursor()
+                cursor.execute("select pg_is_in_recovery()")
+                return "replica" if cursor.fetchone()[0] else "primary"
+        except psycopg2.Error:
+            return "down"
+
+
+class Site:
+    """Three members of a store and two of Patroni, which reach the members only through a network that can be cut."""
+
+    def __init__(self, nodes, store):
+        self.network, self.patronis, self.hosts = Network(), [], []
+        self.cluster = store(nodes, advertise=self.plug_in)
+        for role in "primary", "replica":
+            self.patronis.append(Patroni(nodes, f"{store.__name__}-{role}", self.hosts))
+            self.network.parties.append(self.patronis[-1])
+            wait_until(lambda: self.patronis[-1].role() == role, f"the {role}", 120)
+
+    def plug_in(self, member):
+        self.network.parties.append(member)
+        self.hosts.append(self.network.relay(member, member.http))
+        return self.hosts[-1], self.network.relay(member, member.peer)
+
+    def primaries(self):
+        return [patroni for patroni in self.patronis if patroni.role() == "primary"]
+
+    def settle(self):
+        self.network.heal()
+        for member in self.cluster.members:
+            if member.process.poll() is not None:
+                member.start()
+        self.cluster.wait_ready()
+        wait_until(lambda: sorted(patroni.role() for patroni in self.patronis) == ["primary", "replica"], "both roles", 120)
+        [self.primary] = self.primaries()
+
+    def member_of_primary(self):
+        return wait_until(lambda: next((owner for caller, owner in self.network.links[::-1] if caller is self.primary), None))
+
+    def isolate(self, member, *clients):
+        others = [party for party in self.cluster.members + (self.patronis if clients else []) if party not in (member, *clients)]
+        self.network.cut([member, *clients], others)
+
+
+FAULTS = {
+    "kill -9 of the leader": lambda site: site.cluster.kill_leader(),
+    "kill -9 of the primary's member": lambda site: site.member_of_primary().kill_all(),
+    "the leader is cut off": lambda site: site.isolate(site.cluster.leader()),
+    "the primary's member is cut off": lambda site: site.isolate(site.member_of_primary()),
+}
+
+
+def observe(sites, seconds):
+    """Returns for each site who has been the primary in turn: "old", "new" or "none". Ends early if all have a new one."""
+    stories, end = [["old"] for _ in sites], time.monotonic() + seconds
+    while time.monotonic() < end and any(story[-1] != "new" for story in stories):
+        for site, story in zip(sites, stories):
+            primaries = site.primaries()
+            assert len(primaries) < 2, f"two primaries on {site.cluster.name}"
+            now = "none" if not primaries else "old" if primaries[0] is site.primary else "new"
+            story += [now] * (now != story[-1])
+        time.sleep(0.2)
+    return stories
+
+
+def suffer(sites, name, fault, seconds):
+    for site in sites:
+        site.settle()
+    for site in sites:
+        fault(site)
+    ours, theirs = observe(sites, seconds)
+    tell(f"Patroni, {name}: the primary on Holdfast is {', '.join(ours)}; on etcd {', '.join(theirs)}")
+    return ours, theirs
+
+
+def test_faults_of_the_store_cause_no_more_failovers_than_on_etcd(nodes):
+    """Both run at the same time, so they have the same load."""
+    sites = [Site(nodes, store) for store in (Holdfast, Etcd)]
+    for name, fault in FAULTS.items():
+        ours, theirs = suffer(sites, name, fault, FAULT_SECONDS)
+        assert set(ours) <= set(theirs), name
+    # This must cause a failover on both, which also shows that the cuts hold.
+    stories = suffer(sites, "the leader and the primary are cut off", lambda site: site.isolate(site.cluster.leader(), site.primary), 120)
+    assert [story[-1] for story in stories] == ["new", "new"]
+    for site in sites:
+        site.settle()
+        site.network.close()
