@@ -1,4 +1,5 @@
 #include <assert.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sysexits.h>
@@ -18,6 +19,11 @@
 
 /* Each connection can have a flight. This many more are for those that have several. */
 #define FLIGHTS_SHARED 200000
+
+/* The heap serves buffers up to the first size, and keeps free memory up to the second. With glibc's own limits, each page of a
+ * list gets new memory from the kernel, which takes half of this worker's time. */
+#define HEAP_BUFFER_BYTES (4 << 20)
+#define HEAP_KEPT_BYTES (8 << 20)
 
 /* Descriptors for listeners, for the worker's own use, and for the connections that the server is refusing. */
 #define DESCRIPTORS_SPARE 256
@@ -173,6 +179,8 @@ static void start_http(struct worker *w)
 	char *path = conf_socket_path(w->conf, w->number);
 	enum err e;
 
+	mallopt(M_MMAP_THRESHOLD, HEAP_BUFFER_BYTES);
+	mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_BYTES);
 	w->role_state = h;
 	h->worker = w;
 	calls_init(h);
