@@ -82,6 +82,23 @@ static void a_waiter_takes_no_room_from_reads_and_leaves_by_a_plain_close(void *
 	assert_int_equal(flights_kept(h->flights, REQUEST_LOCK), 0);
 }
 
+static void waiters_and_watches_leave_the_last_flights_to_other_requests(void **state)
+{
+	struct fixture *f = *state;
+	struct http *h = f->worker.role_state;
+	int waiter, reader;
+
+	flights_free(h->flights);
+	h->flights = flights_new(HTTP_FLIGHTS_SPARE + 1);
+	waiter = ask_lock(f, LONG_WAIT);
+	expect(f, ask_with_body(f, "POST /v1/locks/l", LONG_WAIT), "503", "Holdfast-Applied: no");
+	expect(f, ask(f, "GET /v1/watch?key=k"), "503", "Retry-After");
+	reader = ask(f, "GET /v1/kv/k");
+	expect_seen(f, "LOCK READ ");
+	close(reader);
+	close(waiter);
+}
+
 static void a_draining_worker_sends_old_and_new_waiters_away(void **state)
 {
 	struct fixture *f = *state;
@@ -105,6 +122,7 @@ int main(void)
 		CASE(the_next_worker_gets_the_rest_of_the_wait_and_cannot_know),
 		CASE(a_wait_that_is_over_is_still_a_wait),
 		CASE(a_waiter_takes_no_room_from_reads_and_leaves_by_a_plain_close),
+		CASE(waiters_and_watches_leave_the_last_flights_to_other_requests),
 		CASE(a_draining_worker_sends_old_and_new_waiters_away),
 	};
 
