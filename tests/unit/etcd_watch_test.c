@@ -350,6 +350,47 @@ static void an_overload_ends_the_stream_of_an_open_watch_so_that_it_resumes(void
 	expect_status(GRPC_UNAVAILABLE, "overloaded");
 }
 
+static void a_full_disk_sends_a_new_watch_to_another_node(void **state)
+{
+	(void)state;
+	CREATE(.key = TEXT("a"));
+	give_error(0, ERR_FULL, 0);
+	expect_status(GRPC_UNAVAILABLE, "watch on another");
+}
+
+static void give_limit(size_t flight, uint32_t seconds)
+{
+	fake_call_answer(f, flight, &(struct ipc_answer){ .error = ERR_LIMITED, .retry_s = seconds });
+}
+
+static void tick_after(int64_t ms)
+{
+	f->now = instant_add(f->now, span_ms(ms));
+	fake_call_ops(f)->tick(&f->call);
+}
+
+static void a_new_watch_waits_for_a_rate_limit_but_not_for_ever(void **state)
+{
+	(void)state;
+	CREATE(.key = TEXT("a"), .start_revision = 3);
+	CREATE(.key = TEXT("b"));
+	give_limit(0, 2);
+	tick_after(1900);
+	assert_true(f->count == 1 && f->call.input_waits);
+	tick_after(100);
+	tick_after(100);
+	assert_true(f->count == 2 && f->flights[1].kind == REQUEST_WATCH && wanted_by(1).revision == 2);
+	give_piece(1, 2, 5);
+	give_limit(2, 29);
+	tick_after(29000);
+	expect_responses("[0@5 created]");
+	give_limit(3, 2);
+	expect_responses("[-1@5 created canceled rpc error: code = ResourceExhausted desc = etcdserver: too "
+			 "many requests]");
+	tick_after(2000);
+	assert_int_equal(f->count, 4);
+}
+
 static void half_a_message_takes_no_room_from_responses_and_has_a_deadline(void **state)
 {
 	(void)state;
@@ -413,6 +454,8 @@ int main(void)
 		cmocka_unit_test_prestate_setup_teardown(
 		    a_denial_ends_one_watch_and_a_lost_leader_all, open_stream, close_stream, (void *)led),
 		CASE(an_overload_ends_the_stream_of_an_open_watch_so_that_it_resumes),
+		CASE(a_full_disk_sends_a_new_watch_to_another_node),
+		CASE(a_new_watch_waits_for_a_rate_limit_but_not_for_ever),
 		CASE(half_a_message_takes_no_room_from_responses_and_has_a_deadline),
 		CASE(only_whole_messages_pass_while_too_much_input_waits),
 		CASE(a_client_that_does_not_read_is_not_heard),

@@ -20,6 +20,8 @@
 #define NO_WATCH (-1)
 /* The most that one stream collects of revisions that are not complete. */
 #define WATCH_HELD_BYTES_MAX ((size_t)1 << 30)
+/* How long a new watch may wait for a rate limit. */
+#define LIMITED_MS_MAX 30000
 
 struct etcd_watch {
 	struct watch_events events;
@@ -34,6 +36,9 @@ struct watch_stream {
 	struct grpc_stream stream;
 	struct etcd_watch *watches; /* by id, once they are created */
 	struct etcd_watch *opening;
+	struct buf opening_request; /* its kv_watch */
+	struct instant opening_since,
+	    retry_at; /* the latter is INSTANT_NEVER unless a rate limit has refused it */
 	int64_t next_id;
 	uint64_t reach; /* the highest revision of a response or of a requested mark */
 	size_t marks_due;
@@ -142,6 +147,29 @@ static void refuse_creation(struct call *c, struct bytes why)
 	put_cancellation(c, response, why);
 }
 
+static void ask_for_opening_watch(struct call *c)
+{
+	struct watch_stream *s = c->data;
+	struct operation *op = c->env->operation;
+
+	operation_clear(op);
+	op->kind = REQUEST_WATCH;
+	/* Only a stale watch outlasts the loss of the leader. */
+	op->level = s->stream.grpc.needs_leader ? LEVEL_LINEARIZABLE : LEVEL_STALE;
+	buf_append(&op->txn, buf_bytes(&s->opening_request));
+	s->retry_at = INSTANT_NEVER;
+	s->opening->flight = grpc_ask(c, s->opening);
+}
+
+/* etcd's clients never repeat a watch that was refused. Returns false if the wait would be too long. */
+static bool put_off_opening_watch(struct call *c, uint32_t seconds)
+{
+	struct watch_stream *s = c->data;
+
+	s->retry_at = instant_add(c->env->now(c), span_ms((int64_t)MAX(seconds, 1) * 1000));
+	return span_to_ms(instant_between(s->opening_since, s->retry_at)) <= LIMITED_MS_MAX;
+}
+
 static void open_etcd_watch(struct call *c, const Etcd__WatchCreateRequest *q)
 {
 	struct watch_stream *s = c->data;
@@ -156,13 +184,14 @@ static void open_etcd_watch(struct call *c, const Etcd__WatchCreateRequest *q)
 		refuse_creation(c, bytes_text("mvcc: duplicate watch ID provided on the WatchStream"));
 		return;
 	}
-	/* Only such a watch outlasts the loss of the leader. */
-	op->level = s->stream.grpc.needs_leader ? LEVEL_LINEARIZABLE : LEVEL_STALE;
+	buf_clear(&s->opening_request);
+	buf_append(&s->opening_request, buf_bytes(&op->txn));
+	s->opening_since = c->env->now(c);
 	s->opening = xmalloc(sizeof(*s->opening));
 	*s->opening = (struct etcd_watch){ .events = { .id = q->watch_id, .fragment = q->fragment },
 		.start = (uint64_t)q->start_revision,
 		.notifies = q->progress_notify };
-	s->opening->flight = grpc_ask(c, s->opening);
+	ask_for_opening_watch(c);
 }
 
 /* `revision` is the present one. */
@@ -179,6 +208,7 @@ static void create_etcd_watch(struct call *c, uint64_t position, uint64_t revisi
 	}
 	w->events.revision = position;
 	s->opening = NULL;
+	buf_free(&s->opening_request); /* an idle stream holds no buffer */
 	HASH_ADD(hh, s->watches, events.id, sizeof(w->events.id), w);
 	/* A client that has named no start resumes from this header. */
 	if (w->start == 0)
@@ -232,7 +262,10 @@ static enum grpc_code explain_watch_error(
 	/* etcd's own text would make a client give up that has not asked for a leader. */
 	if (a->error == ERR_NO_LEADER && !s->stream.grpc.needs_leader)
 		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node is cut off; watch on another");
-	/* It was being resumed under a new consensus worker, and a cancellation would be final. */
+	/* A cancellation would be final, although another node can serve the watch. */
+	if (a->error == ERR_FULL)
+		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node's disk is full; watch on another");
+	/* Likewise for one that was being resumed under a new consensus worker. */
 	if (a->error == ERR_BUSY && w != s->opening)
 		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node is overloaded; watch again");
 	return etcd_fail_for(why, a);
@@ -318,6 +351,9 @@ static void answer_watch_stream(struct call *c, const struct call_answer *told)
 	struct etcd_watch *w = told->tag;
 	enum err e = (enum err)told->from->error;
 
+	if (e == ERR_LIMITED && w == ((struct watch_stream *)c->data)->opening &&
+	    put_off_opening_watch(c, told->from->retry_s))
+		return;
 	if (e == ERR_COMPACTED || e == ERR_OTHER_CLUSTER)
 		end_compacted_watch(c, w, told->from);
 	else if (e != ERR_OK && !grpc_expire(c))
@@ -336,7 +372,11 @@ static void answer_watch_stream(struct call *c, const struct call_answer *told)
 
 static void tick_watch_stream(struct call *c)
 {
+	const struct watch_stream *s = c->data;
+
 	request_marks(c);
+	if (s->opening != NULL && instant_passed(s->retry_at, c->env->now(c)))
+		ask_for_opening_watch(c);
 	grpc_stream_tick(c);
 }
 
@@ -352,6 +392,7 @@ static void end_watch_stream(struct call *c)
 		free(w);
 	}
 	free(s->opening);
+	buf_free(&s->opening_request);
 	grpc_stream_end(c);
 }
 
