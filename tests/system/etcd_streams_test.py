@@ -204,6 +204,8 @@ def test_only_a_stream_that_needs_a_leader_ends_without_one(nodes):
         assert led.create(b"k").created and patient.create(b"k").created
         other.kill()
         assert led.failure() == (grpc.StatusCode.UNAVAILABLE, "etcdserver: no leader")
+        watch = {"method": "POST", "route": "/etcdserverpb.Watch/Watch"}
+        assert [scrape(node).value("holdfast_http_requests_total", **watch, code=code) for code in ("200", "503")] == [2, 1]
         other.start()
         revision = put_keys(Api(node), ["k"])
         assert next(patient).events[0].kv.mod_revision == revision

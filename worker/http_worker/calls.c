@@ -56,6 +56,9 @@ static struct exchange *close_call(struct served_call *s)
 	struct calls *all = &s->http->calls;
 	struct exchange *x = s->exchange;
 
+	/* The head of a stream was counted as a success. */
+	if (s->call.begun && s->call.status >= 400)
+		meter_count(s->http->meter, &s->call.match, s->call.status);
 	dispatch_abandon(s);
 	if (s->ops->end != NULL)
 		s->ops->end(&s->call);
