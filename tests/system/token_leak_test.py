@@ -5,9 +5,11 @@ import contextlib
 import pathlib
 import socket
 
+import grpc
 import pytest
 from api_client import Api
 from credentials import Authority, new_secret, with_https
+from etcd3 import etcdrpc
 from nodes import PATIENCE, read_text
 from raw_http import connect, get, head, read_answer
 
@@ -80,6 +82,12 @@ def test_tokens_leave_no_trace(nodes, tls):
             if not statuses:
                 s.shutdown(socket.SHUT_RDWR)
             assert not in_worker(secrets), statuses
+    options = [("grpc.enable_http_proxy", 0)]
+    trust = grpc.ssl_channel_credentials(authority.pem.encode())
+    with grpc.secure_channel(node.https, trust, options) if tls else grpc.insecure_channel(node.http, options) as channel:
+        sign_in = etcdrpc.AuthenticateRequest(name="n" * 64, password=secrets[-1])
+        assert etcdrpc.AuthStub(channel).Authenticate(sign_in, PATIENCE).token == secrets[-1]
+        assert not in_worker(secrets)
     assert not leaks([(p, admin.ask(f"GET {p}").content) for p in ("/metrics", "/v1/backup", "/v1/access")], secrets)
     for pid in node.pids():
         assert not leaks(memory_of(pid), secrets)

@@ -178,6 +178,9 @@ void http2_stream_queue(struct http2_stream *st, struct http2_streams *queue);
 void http2_stream_wake(struct http2_stream *st);
 /* Borrows the unsent part of the answer's body. */
 struct bytes http2_stream_unsent(const struct http2_stream *st);
+/* Appends to the request's body. A small body may be a sign-in with a token, so it is never moved, and is wiped in the end. */
+void http2_stream_add_body(struct http2_stream *st, struct bytes more);
+void http2_stream_drop_body(struct http2_stream *st);
 void http2_stream_release_input(struct http2_stream *st);
 void http2_stream_release_output(struct http2_stream *st);
 /* Updates the counts of buffered bytes. */

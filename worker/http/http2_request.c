@@ -129,7 +129,7 @@ static void give_http2_request(struct http2_stream *st)
 		s->handlers->request(s->arg, &st->exchange, q);
 	http2_head_release(&st->head);
 	if (!st->exchange.streamed)
-		buf_free(&st->body);
+		http2_stream_drop_body(st);
 }
 
 static bool must_wait(const struct http2_stream *st)

@@ -115,7 +115,7 @@ static int on_data(
 		return 0;
 	http2_spend(c, -(HTTP2_FRAME_COST + FRAME_HEADER_BYTES + (int64_t)size));
 	if (st->phase < HTTP2_WRITING)
-		buf_append(&st->body, bytes_of(data, size));
+		http2_stream_add_body(st, bytes_of(data, size));
 	st->received += size;
 	st->uncredited += size;
 	http2_stream_wake(st);

@@ -7,6 +7,8 @@
 
 /* The memory of a stream without its buffers, here and in the library. */
 #define STREAM_BYTES ((size_t)1024)
+/* Holds the longest name of a principal, and a token. */
+#define SECRET_BODY_BYTES ((size_t)256)
 
 bool http2_must(int result)
 {
@@ -78,10 +80,24 @@ struct bytes http2_stream_unsent(const struct http2_stream *st)
 	return all.size > 0 ? bytes_of(all.data + st->out_at, all.size - st->out_at) : all;
 }
 
+void http2_stream_add_body(struct http2_stream *st, struct bytes more)
+{
+	if (st->body.size == 0 && more.size < SECRET_BODY_BYTES)
+		buf_reserve(&st->body, SECRET_BODY_BYTES);
+	buf_append(&st->body, more);
+}
+
+void http2_stream_drop_body(struct http2_stream *st)
+{
+	if (st->body.size > 0 && st->body.size <= SECRET_BODY_BYTES)
+		explicit_bzero(st->body.data, st->body.size);
+	buf_free(&st->body);
+}
+
 void http2_stream_release_input(struct http2_stream *st)
 {
 	http2_head_release(&st->head);
-	buf_free(&st->body);
+	http2_stream_drop_body(st);
 }
 
 void http2_stream_release_output(struct http2_stream *st)

@@ -94,6 +94,7 @@ static bool admit_flight(struct flight *f, struct served_call *s, void *tag)
 static void prepare_call(struct served_call *s, struct operation *op)
 {
 	if (op->signs_in) {
+		s->signs_in = true;
 		s->exchange->authorization.given = true;
 		digest_compute(op->password, s->exchange->authorization.digest);
 	}

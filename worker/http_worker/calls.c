@@ -131,6 +131,15 @@ static void write_collected(struct served_call *s, const struct ipc_answer *a)
 	dispatch_feed(s);
 }
 
+/* The server wipes only a body that the response owns. */
+static void move_secret_body(struct response *r, struct buf *body)
+{
+	buf_append(&r->own, buf_bytes(body));
+	explicit_bzero(body->data, body->size);
+	response_own_body(r);
+	r->secret = true;
+}
+
 static void write_whole(struct served_call *s, const struct ipc_answer *a)
 {
 	struct response *r = &s->http->response;
@@ -139,6 +148,8 @@ static void write_whole(struct served_call *s, const struct ipc_answer *a)
 	if (s->call.state == CALL_FINISHED) {
 		s->ops->head(&s->call, r);
 		r->body = buf_bytes(&body);
+		if (s->signs_in && body.size > 0)
+			move_secret_body(r, &body);
 	}
 	count_response(s, a);
 	s->call.out = (struct buf){ 0 };

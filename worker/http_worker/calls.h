@@ -26,6 +26,7 @@ struct served_call {
 	bool
 	    continues; /* its further flights are pages of one answer, which a rate limit must not cut short */
 	bool streamed; /* ROUTE_STREAM */
+	bool signs_in; /* its response may have a token, so no copy of it may stay */
 	bool waits; /* for a lock or a measurement, so its time says nothing about this node */
 	LIST_HEAD(, flight) flights, listed; /* all, and the streams that may need credit */
 	struct call_budget budget;
