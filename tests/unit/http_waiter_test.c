@@ -1,14 +1,17 @@
 /* links: tests/common/http_role.c worker/http_worker/ worker/kv/txn_walk.c worker/http/ common/text.c worker/api/ worker/kv/op.c common/conf.c common/ini_file.c common/conf_input.c common/home.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/cgroup.c common/processors.c common/addr.c common/ipc.c common/ipc_stream.c common/ipc_link.c common/ipc_shortcut.c common/metric.c common/metric_text.c common/status.c common/hot.c common/member.c common/byte_stream.c common/loop.c common/polling.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/random_secret.c common/wire.c common/crc.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c common/err.c common/log.c worker/tls/ common/tls.c common/tls_secrets.c common/names.c common/log_limit.c -levent_core -lhttp_parser -ljansson -lnng -lssl -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
 #include "tests/common/http_role.h"
+#include "worker/http/http2.h"
 #include "worker/http_worker/role.h"
 
-/* How an HTTP worker treats clients that wait for a lock. */
+/* How an HTTP worker treats clients that wait for long: for a lock, or with a deadline of gRPC. */
 
 #define HOUR_MS 3600000
 #define LONG_WAIT "{\"ttl\":\"5s\",\"wait\":\"1h\"}"
@@ -114,6 +117,50 @@ static void a_draining_worker_sends_old_and_new_waiters_away(void **state)
 	buf_free(&heard);
 }
 
+/* Puts the key k over HTTP/2, with this grpc-timeout. */
+static int put_by_grpc(struct fixture *f, const char *timeout)
+{
+	static const char settings[] = "\0\0\0\4\0\0\0\0\0", data[] = "\0\0\10\0\1\0\0\0\1\0\0\0\0\3\n\1k";
+	const char *const fields[][2] = { { ":method", "POST" }, { ":scheme", "http" },
+		{ ":path", "/etcdserverpb.KV/Put" }, { ":authority", "h" },
+		{ "content-type", "application/grpc" }, { "grpc-timeout", timeout } };
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	struct buf head = { 0 }, all = { 0 };
+
+	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+		buf_printf(&head, "%c%c%s%c%s", 0, (int)strlen(fields[i][0]), fields[i][0],
+		    (int)strlen(fields[i][1]), fields[i][1]);
+	buf_append_text(&all, HTTP2_PREFACE);
+	buf_append(&all, bytes_of(settings, sizeof(settings) - 1));
+	buf_append(&all, bytes_of((uint8_t[]){ 0, 0, (uint8_t)head.size, 1, 4, 0, 0, 0, 1 }, 9));
+	buf_append(&all, buf_bytes(&head));
+	buf_append(&all, bytes_of(data, sizeof(data) - 1));
+	assert_int_equal(connect(fd, (struct sockaddr *)&f->address, sizeof(f->address)), 0);
+	assert_int_equal(send(fd, all.data, all.size, MSG_NOSIGNAL), all.size);
+	buf_free(&head);
+	buf_free(&all);
+	return fd;
+}
+
+static void a_long_deadline_of_grpc_becomes_overtime_of_up_to_a_minute(void **state)
+{
+	struct fixture *f = *state;
+	int waiter = ask_lock(f, LONG_WAIT), patient, plain;
+
+	set_option(f, "limits", "request", "10ms");
+	patient = put_by_grpc(f, "1H");
+	expect_seen(f, "LOCK WRITE ");
+	assert_true(f->time_ms <= 10 && f->wait_ms == 60000 - 10);
+	/* The later request is given up, so the earlier one has had its regular time too. */
+	plain = ask(f, "GET /v1/kv/k");
+	expect_seen(f, "LOCK WRITE READ CANCEL ");
+	assert_int_equal(f->wait_ms, 0);
+	expect(f, plain, "504", "timeout");
+	kill_consensus(f);
+	close(patient);
+	close(waiter);
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_fixture, close_fixture)
@@ -124,6 +171,7 @@ int main(void)
 		CASE(a_waiter_takes_no_room_from_reads_and_leaves_by_a_plain_close),
 		CASE(waiters_and_watches_leave_the_last_flights_to_other_requests),
 		CASE(a_draining_worker_sends_old_and_new_waiters_away),
+		CASE(a_long_deadline_of_grpc_becomes_overtime_of_up_to_a_minute),
 	};
 
 	return cmocka_run_group_tests_name("http_waiter", tests, NULL, NULL);

@@ -109,6 +109,68 @@ static void a_list_that_waits_in_vain_is_answered_in_time(void **state)
 	alone_free(a);
 }
 
+/* It waits for 5 seconds, and for 10 of overtime. */
+static void ask_patiently(struct alone *a, uint64_t id, enum request_kind kind)
+{
+	struct ipc_request q = { .id = id, .kind = (uint8_t)kind, .time_ms = 5000, .wait_ms = 10000 };
+	struct buf txn = { 0 };
+
+	alone_put_txn(&txn, &(struct kv_step){ .kind = kind == REQUEST_READ ? STEP_GET : STEP_PUT,
+				.key = bytes_text("key") });
+	q.operation = buf_bytes(&txn);
+	replica_request(a->replica, ALONE_CLIENT, &q, a->now);
+	buf_free(&txn);
+}
+
+static void pass_seconds(struct alone *a, int seconds)
+{
+	for (int i = 0; i < 10 * seconds; i++) {
+		alone_clear(a);
+		alone_pass(a, 100);
+	}
+}
+
+static void overtime_outlasts_a_busy_state_lane_and_has_an_end(void **state)
+{
+	struct alone *a = begin();
+
+	(void)state;
+	alone_pass(a, 100);
+	a->state_waits = true;
+	ask_patiently(a, 1, REQUEST_WRITE);
+	ask_patiently(a, 2, REQUEST_READ);
+	alone_write(a, 3, "key");
+	pass_seconds(a, 8);
+	assert_int_equal(alone_answered(a, 3)->error, ERR_TIMEOUT);
+	a->state_waits = false;
+	pass_seconds(a, 3);
+	assert_int_equal(alone_answered(a, 1)->error, ERR_OK);
+	assert_int_equal(alone_answered(a, 2)->error, ERR_OK);
+
+	a->state_waits = true;
+	ask_patiently(a, 4, REQUEST_WRITE);
+	pass_seconds(a, 14);
+	assert_null(alone_answered(a, 4));
+	pass_seconds(a, 2);
+	assert_int_equal(alone_answered(a, 4)->error, ERR_TIMEOUT);
+	assert_int_equal(alone_answered(a, 4)->applied, APPLIED_UNKNOWN);
+	a->state_waits = false;
+	alone_free(a);
+}
+
+static void a_node_that_is_cut_off_takes_no_overtime(void **state)
+{
+	struct alone *a = alone_leader_of(LIST);
+
+	(void)state;
+	ask_patiently(a, 1, REQUEST_WRITE);
+	ask_patiently(a, 2, REQUEST_READ);
+	pass_seconds(a, 6);
+	assert_non_null(alone_answered(a, 1));
+	assert_non_null(alone_answered(a, 2));
+	alone_free(a);
+}
+
 static void readers_of_one_worker_do_not_hold_up_another(void **state)
 {
 	struct alone *a = begin();
@@ -387,6 +449,8 @@ int main(void)
 		cmocka_unit_test(the_less_room_is_left_the_smaller_a_result_must_be),
 		cmocka_unit_test(a_large_result_of_the_leader_is_asked_again_when_there_is_room),
 		cmocka_unit_test(a_list_that_waits_in_vain_is_answered_in_time),
+		cmocka_unit_test(overtime_outlasts_a_busy_state_lane_and_has_an_end),
+		cmocka_unit_test(a_node_that_is_cut_off_takes_no_overtime),
 		cmocka_unit_test(readers_of_one_worker_do_not_hold_up_another),
 		cmocka_unit_test(the_lane_makes_no_more_than_the_loop_has_room_for),
 		cmocka_unit_test(slow_reads_with_small_results_let_writes_in_between),

@@ -82,6 +82,8 @@ struct operation {
 	enum request_kind kind;
 	enum read_level level;
 	uint64_t time_ms; /* the time for an answer; 0: the longest allowed */
+	bool
+	    patient; /* READ, WRITE: while the node works towards the answer, `time_ms` may exceed [limits] request */
 	uint32_t wait_ms; /* LOCK, HOT: the time to wait for the lock or to measure, in addition */
 	uint64_t min_revision;
 	bool leader_only; /* a node that does not lead refuses the request, or redirects it */

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/random.h"
 #include "worker/http_worker/dispatch.h"
@@ -9,10 +10,22 @@
 /* The limit for all copies of requests that are kept for sending them later or again. Watches and locks each have as much again. */
 #define KEPT_BYTES_MAX ((size_t)32 * 1024 * 1024)
 
+/* The longest time of a patient request, unless [limits] request is longer. */
+#define PATIENT_MS_MAX ((uint64_t)60000)
+
 const char *admission_dismissal(const struct flight *f)
 {
 	return f->kind == REQUEST_LOCK ? "this HTTP worker is stopping; ask for the lock again"
 				       : "this HTTP worker is stopping; ask again";
+}
+
+static uint32_t overtime_of(const struct operation *op, uint64_t regular_ms)
+{
+	uint64_t all_ms = op->time_ms != 0 ? MIN(op->time_ms, PATIENT_MS_MAX) : PATIENT_MS_MAX;
+
+	if (!op->patient || (op->kind != REQUEST_READ && op->kind != REQUEST_WRITE) || all_ms <= regular_ms)
+		return 0;
+	return (uint32_t)(all_ms - regular_ms);
 }
 
 static void describe_flight(struct flight *f, struct served_call *s, const struct operation *op)
@@ -31,6 +44,7 @@ static void describe_flight(struct flight *f, struct served_call *s, const struc
 	f->begun = http_now(h);
 	f->until = instant_add(f->begun, span_ms((int64_t)time_ms + op->wait_ms));
 	f->wait_ms = op->wait_ms;
+	f->overtime_ms = overtime_of(op, time_ms);
 }
 
 static bool is_kept(const struct flight *f)

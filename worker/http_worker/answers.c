@@ -220,7 +220,8 @@ static void sweep_flights(void *arg)
 	size_t at = 0;
 
 	while ((f = flights_next(h->flights, &at)) != NULL) {
-		struct span slack = span_ms(f->sent && !f->watch.suspended ? ANSWERS_SLACK_MS : 0);
+		struct span slack =
+		    span_ms(f->sent && !f->watch.suspended ? ANSWERS_SLACK_MS + f->overtime_ms : 0);
 
 		if (f->stream.begun && f->kind == REQUEST_WATCH && !f->watch.suspended)
 			dispatch_reclaim(f);

@@ -45,7 +45,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.kind = (uint8_t)f->kind,
 		.level = (uint8_t)f->level,
 		.time_ms = flight_ms_between(instant_passed(wait_until, now) ? now : wait_until, f->until),
-		.wait_ms = f->wait_ms > 0 ? flight_ms_between(now, wait_until) : 0,
+		.wait_ms = f->wait_ms > 0 ? flight_ms_between(now, wait_until) : f->overtime_ms,
 		.min_revision = f->min_revision,
 		.cluster = f->cluster,
 		.leader_only = f->leader_only,

@@ -25,6 +25,7 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 	struct request request = { .kind = (enum request_kind)q->kind,
 		.level = (enum read_level)q->level,
 		.time = span_ms(q->time_ms),
+		.overtime = span_ms(q->wait_ms),
 		.min_revision = q->min_revision,
 		.credential = q->credential,
 		.token = q->token,

@@ -270,6 +270,7 @@ uint64_t grpc_ask(struct call *c, void *tag)
 	if (g->deadline.ns != INSTANT_NEVER.ns)
 		c->env->operation->time_ms =
 		    (uint64_t)MAX(span_to_ms(instant_between(c->env->now(c), g->deadline)), 0) + 2;
+	c->env->operation->patient = true;
 	return c->env->ask(c, tag);
 }
 

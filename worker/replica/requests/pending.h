@@ -61,6 +61,7 @@ struct pending {
 	enum read_level level;
 	enum stage stage;
 	struct instant deadline;
+	struct instant overtime_end; /* a busy state lane may move the deadline this far */
 	struct instant begun;
 	struct instant asked; /* WRITTEN, INDEXING, ASKED: when it was sent or proposed */
 	struct instant known; /* when a read's index became known */

@@ -105,6 +105,8 @@ struct pending *request_take(
 	p->stranger = !known;
 	p->identified_at = r->principals_version;
 	p->begun = r->now;
+	if (q->overtime.ns > 0)
+		p->overtime_end = instant_add(p->deadline, q->overtime);
 	p->needs = needs;
 	p->kind = q->kind;
 	p->level = q->level;
@@ -367,10 +369,24 @@ static void expire_request(struct replica *r, struct pending *p)
 	}
 }
 
+/* A node that is cut off, or whose log hangs, has nothing to apply. Its clients should soon try another. */
+static bool waits_for_state_lane(const struct replica *r, const struct pending *p)
+{
+	if (p->stage == STAGE_READING)
+		return true;
+	return r->submitted > r->meta.applied_index && space_of(r)->left == RAFT_SPACE_ENOUGH &&
+	       (p->stage == STAGE_WRITTEN || p->stage == STAGE_APPLIED || p->stage == STAGE_QUEUED);
+}
+
 void request_expire(struct replica *r)
 {
 	struct pending *p;
 
-	while ((p = pending_expired(r->pendings, r->now)) != NULL)
-		expire_request(r, p);
+	while ((p = pending_expired(r->pendings, r->now)) != NULL) {
+		if (!instant_passed(p->overtime_end, r->now) && waits_for_state_lane(r, p))
+			pending_set_deadline(r->pendings, p,
+			    instant_least(p->overtime_end, instant_add(r->now, r->o.election)));
+		else
+			expire_request(r, p);
+	}
 }

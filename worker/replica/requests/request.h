@@ -19,6 +19,7 @@ struct request {
 	enum request_kind kind;
 	enum read_level level;
 	struct span time; /* how long the requester waits */
+	struct span overtime; /* how much longer it waits while only the state lane holds the request up */
 	uint64_t min_revision;
 	struct bytes credential, token, operation;
 	bool leader_only; /* if another node leads, refuse or redirect it (redirect.h) */
@@ -35,7 +36,7 @@ void request_make(struct replica *r, uint32_t client, uint64_t id, const struct 
     void (*take)(struct replica *r, void *arg, const struct ipc_answer *a), void *arg);
 /* If a limit caused error `e`, appends which limit, its value, and how much was asked for. */
 void request_put_limit(const struct replica *r, const struct request *q, enum err e, struct buf *why);
-/* The time at which the request is answered at the latest. */
+/* The time at which the request is answered at the latest, apart from its overtime. */
 struct instant request_deadline(const struct replica *r, const struct request *q);
 
 /* Call these when time has passed: the first answers requests whose time is up, the second retries those that could
