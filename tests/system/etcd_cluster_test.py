@@ -20,7 +20,9 @@ def check_large_ranges(client, api):
     names = [b"k/%04d" % i for i in range(2500)]
     assert api("GET /v1/kv?prefix=k/&limit=1")["keys"][0]["lease"] == str(lease)
     assert list(client("LeaseTimeToLive", ID=lease, keys=True).keys) == names
-    code, text = client("Txn", success=[pb.RequestOp(request_range=pb.RangeRequest(**EVERY))])
+    read = pb.RequestOp(request_range=pb.RangeRequest(**EVERY))
+    assert [kv.key for kv in client("Txn", success=[read]).responses[0].response_range.kvs] == names
+    code, text = client("Txn", success=[read, pb.RequestOp(request_put=pb.PutRequest(key=b"more"))])
     assert code == "RESOURCE_EXHAUSTED" and "4194304 bytes" in text
     assert client("LeaseRevoke", ID=lease).header.revision == revision + 1 and client("Range", **EVERY).count == 0
     whole = client("Range", **EVERY, revision=revision)

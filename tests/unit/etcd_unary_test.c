@@ -1,6 +1,6 @@
 /*
  * links: worker/api/etcd/error.c worker/api/etcd/proto.c worker/api/etcd/unary.c worker/api/etcd/steps.c
- *	worker/api/etcd/results.c worker/api/etcd/write.c worker/api/etcd/txn.c worker/api/etcd/overlap.c
+ *	worker/api/etcd/results.c worker/api/etcd/write.c worker/api/etcd/txn.c worker/api/etcd/overlap.c worker/api/etcd/paged_txn.c
  *	worker/api/etcd/pages.c worker/api/etcd/range.c worker/api/etcd/hash.c worker/api/etcd/lease.c
  *	worker/api/etcd/members.c worker/api/etcd/maintenance.c worker/api/operation.c worker/kv/ tests/common/etcd_drive.c
  *	tests/common/mem_table.c common/addr.c common/addr_input.c common/member.c common/status.c common/err.c
@@ -237,6 +237,92 @@ static void a_txn_has_the_limits_of_etcd(void **state)
 	expect_failure(CALL(txn, q), GRPC_INVALID_ARGUMENT, "duplicate key");
 }
 
+/* 6 MiB, at the revisions 2 to 7. */
+static void put_large_values(void)
+{
+	static const uint8_t zeros[1 << 20];
+
+	for (uint8_t key = '0'; key < '6'; key++) {
+		kv_put_step(&steps, bytes_of(&key, 1), bytes_of(zeros, sizeof(zeros)), bytes_text(""));
+		write_steps();
+	}
+}
+
+/* If the key 0 does not exist, nothing. Else a nested txn with a range of all keys, and a range of the key 5. */
+static enum grpc_code call_large_txn(void)
+{
+	Etcd__RequestOp all = ETCD__REQUEST_OP__INIT, one = all, nested = all;
+	Etcd__RequestOp *inner_ops[] = { &all }, *outer_ops[] = { &nested, &one };
+	Etcd__TxnRequest inner = ETCD__TXN_REQUEST__INIT, outer = inner;
+	Etcd__RangeRequest every = range_of_all(), last = ETCD__RANGE_REQUEST__INIT;
+	Etcd__Compare absent = ETCD__COMPARE__INIT, *compares = &absent;
+	struct buf encoded = { 0 };
+	enum grpc_code code;
+
+	all.request_case = one.request_case = ETCD__REQUEST_OP__REQUEST_RANGE;
+	all.range = &every;
+	one.range = &last;
+	last.key = DATA("5");
+	inner.n_success = 1;
+	inner.success = inner_ops;
+	proto_pack(&encoded, &inner.base);
+	nested.request_case = ETCD__REQUEST_OP__REQUEST_TXN;
+	nested.txn = proto_data(buf_bytes(&encoded));
+	absent.key = DATA("0");
+	outer.n_compare = 1;
+	outer.compare = &compares;
+	outer.n_failure = 2;
+	outer.failure = outer_ops;
+	code = CALL(txn, outer);
+	buf_free(&encoded);
+	return code;
+}
+
+static void delete_after_the_outline(void)
+{
+	if (d.operations == 2)
+		delete_all();
+}
+
+static void compact_after_the_outline(void)
+{
+	if (d.operations == 2)
+		compact_all();
+}
+
+static void expect_inner_range(const Etcd__ResponseOp *op, size_t records)
+{
+	const Etcd__RangeResponse *r =
+	    proto_unpack(&memory, &etcd__range_response__descriptor, proto_bytes(op->range));
+
+	assert_true(r->header->revision == 7 && r->n_kvs == records && r->count == (int64_t)records);
+	assert_true(r->kvs[records - 1]->mod_revision == 7 && r->kvs[records - 1]->value.len == 1 << 20);
+}
+
+static void a_txn_that_only_reads_may_have_any_size_and_is_of_one_revision(void **state)
+{
+	const Etcd__TxnResponse *r, *nested;
+
+	(void)state;
+	put_large_values();
+	d.between = delete_after_the_outline;
+	assert_int_equal(call_large_txn(), GRPC_OK);
+	r = RESPONSE(txn_response);
+	assert_true(r->header->revision == 7 && !r->succeeded && r->n_responses == 2);
+	nested = proto_unpack(&memory, &etcd__txn_response__descriptor, proto_bytes(r->responses[0]->txn));
+	assert_true(nested->succeeded && nested->n_responses == 1);
+	expect_inner_range(nested->responses[0], 6);
+	expect_inner_range(r->responses[1], 1);
+
+	put_large_values();
+	d.between = NULL;
+	d.room = 1 << 20;
+	expect_failure(call_large_txn(), GRPC_RESOURCE_EXHAUSTED, "1048576 bytes");
+	d.room = SIZE_MAX;
+	d.between = compact_after_the_outline;
+	expect_failure(call_large_txn(), GRPC_UNAVAILABLE, "repeat it");
+}
+
 static void bad_input_changes_nothing(void **state)
 {
 	Etcd__PutRequest put = ETCD__PUT_REQUEST__INIT;
@@ -365,6 +451,7 @@ int main(void)
 		TEST(a_page_of_the_past_may_be_empty),
 		TEST(a_range_that_cannot_be_finished_says_why),
 		TEST(a_txn_has_the_limits_of_etcd),
+		TEST(a_txn_that_only_reads_may_have_any_size_and_is_of_one_revision),
 		TEST(bad_input_changes_nothing),
 		TEST(the_longest_key_can_be_read_in_every_way),
 		TEST(leases_and_their_keys_come_whole),

@@ -1,4 +1,5 @@
 #include "worker/api/etcd/overlap.h"
+#include "worker/api/etcd/paged_txn.h"
 #include "worker/api/etcd/results.h"
 #include "worker/api/etcd/served.h"
 #include "worker/api/etcd/steps.h"
@@ -142,6 +143,8 @@ static enum grpc_code parse_etcd_txn(struct unary_call *c, const void *request)
 	op->kind = d.writes > 0 ? REQUEST_WRITE : REQUEST_READ;
 	if (d.writes == 0 && d.ranges > 0 && d.serializable == d.ranges)
 		op->level = LEVEL_STALE;
+	if (d.writes == 0 && d.ranges > 0)
+		paged_txn_keep(c, request);
 	return GRPC_OK;
 }
 
@@ -149,9 +152,13 @@ static enum grpc_code render_etcd_txn(struct unary_call *c, const struct answer 
 {
 	Etcd__Header header = unary_header(c, a->result.revision);
 
+	if (paged_txn_takes(c, a))
+		return paged_txn_render(c, a);
+	if (a->error != ERR_OK && a->error != ERR_CONDITION)
+		return etcd_fail_for(&c->op->why, a);
 	etcd_put_txn_response(c->out, &header, &a->result);
 	return GRPC_OK;
 }
 
 const struct unary etcd_txn = { &etcd__txn_request__descriptor, parse_etcd_txn, render_etcd_txn,
-	{ ERR_CONDITION } };
+	{ ERR_CONDITION, ERR_TOO_LARGE, ERR_COMPACTED } };

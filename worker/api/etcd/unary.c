@@ -37,7 +37,8 @@ enum grpc_code unary_render(const struct unary *method, struct unary_call *c, co
 	enum grpc_code code;
 
 	c->asks = false;
-	if (a->error != ERR_OK && a->error != method->expected[0] && a->error != method->expected[1])
+	if (a->error != ERR_OK && a->error != method->expected[0] && a->error != method->expected[1] &&
+	    a->error != method->expected[2])
 		return etcd_fail_for(&c->op->why, a);
 	code = method->render(c, a);
 	if (code == GRPC_OK && c->asks && c->out->size + c->held > room)

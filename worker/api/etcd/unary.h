@@ -39,7 +39,7 @@ struct unary {
 	enum grpc_code (*parse)(struct unary_call *c, const void *request);
 	/* Gets an answer without an error, or with one of `expected`. `asks` is false, unless this sets it. */
 	enum grpc_code (*render)(struct unary_call *c, const struct answer *a);
-	enum err expected[2];
+	enum err expected[3];
 };
 
 /* `message` is the request without gRPC's prefix. */
