@@ -177,27 +177,13 @@ static uint64_t pick_bound(const struct variation *v)
 
 static void make_select(const struct variation *v, struct kv_step *s, struct buf *room)
 {
-	struct kv_selection w = { .descending = (s->flags & KV_REVERSE) != 0 };
+	uint8_t order = (uint8_t)random_below(v->r, ORDER_VALUE + 1);
+	bool count_only = random_below(v->r, 10) == 0;
+	uint64_t bounds[4];
 
-	w.order = (uint8_t)random_below(v->r, ORDER_VALUE + 1);
-	w.count_only = random_below(v->r, 10) == 0;
-	w.create_least = pick_bound(v);
-	w.create_most = pick_bound(v);
-	w.modify_least = pick_bound(v);
-	w.modify_most = pick_bound(v);
-	kv_selection_put(room, &w);
-	s->kind = STEP_SELECT;
-	s->flags &= (uint8_t)~KV_REVERSE;
-	s->after.size = 0;
-	s->value = buf_bytes(room);
-}
-
-static void make_keeping(const struct variation *v, struct kv_step *s)
-{
-	s->flags |= KV_EXTENDED;
-	s->options = (uint16_t)(KV_KEEP_VALUE * (1 + random_below(v->r, 3)));
-	if ((s->options & KV_KEEP_VALUE) != 0)
-		s->value.size = s->content_type.size = 0;
+	for (size_t i = 0; i < 4; i++)
+		bounds[i] = pick_bound(v);
+	kv_range_to_select(s, order, count_only, bounds, room);
 }
 
 static void vary_step(const struct variation *v, struct kv_step s, struct buf *out)
@@ -221,7 +207,7 @@ static void vary_step(const struct variation *v, struct kv_step s, struct buf *o
 	if (v->level >= FEATURE_LEVEL_ETCD && s.kind == STEP_RANGE && random_below(v->r, 2) == 0)
 		make_select(v, &s, &nested);
 	if (v->level >= FEATURE_LEVEL_ETCD && s.kind == STEP_PUT && random_below(v->r, 8) == 0)
-		make_keeping(v, &s);
+		kv_put_to_keeping(&s, 1 + random_below(v->r, 3));
 	if (s.kind == STEP_TXN) {
 		vary_txn(v, s.value, &nested);
 		s.value = buf_bytes(&nested);

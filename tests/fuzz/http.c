@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/random.h"
+#include "tests/fuzz/common/client.h"
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/api/dialect.h"
 #include "worker/http/server.h"
@@ -23,8 +24,7 @@ static const struct limits limits = { 64, 512, 4096 };
 #define HEAD_BYTES_PLAIN (31 * 1024) /* room for the lines that the plain stream adds */
 
 static struct world {
-	struct loop *loop;
-	struct loop_timer *tick;
+	struct fuzz_loop events;
 	struct server *server;
 	struct operation operation;
 	struct response response;
@@ -182,43 +182,19 @@ static const struct server_handlers handlers = { .body_max = on_body_max,
 
 /* --- the client --- */
 
-static void on_tick(void *arg)
-{
-	(void)arg;
-	loop_stop(world.loop);
-}
-
-static void turn(void)
-{
-	loop_timer_set(world.tick, (struct instant){ 0 });
-	loop_run(world.loop);
-}
-
-/* Takes what the server says; false once it has closed. */
-static bool drain(int fd)
-{
-	static char heard[64 * 1024];
-	ssize_t got;
-
-	do
-		got = recv(fd, heard, sizeof(heard), MSG_DONTWAIT);
-	while (got > 0);
-	return got == -1;
-}
-
 /* Until what was sent has been read and answered. */
 static bool settle(int fd)
 {
 	int unread = 1;
 
 	for (int i = 0; i < TURNS_MOST && unread > 0; i++) {
-		turn();
-		if (!drain(fd))
+		fuzz_loop_turn(&world.events);
+		if (!fuzz_drain(fd))
 			return false;
 		assert(ioctl(fd, SIOCOUTQ, &unread) == 0);
 	}
 	assert(unread == 0);
-	turn();
+	fuzz_loop_turn(&world.events);
 	return true;
 }
 
@@ -244,11 +220,11 @@ static void say(struct bytes what, size_t most)
 		open = settle(fds[1]);
 	}
 	shutdown(fds[1], SHUT_WR);
-	for (int i = 0; i < TURNS_MOST && drain(fds[1]); i++)
-		turn();
+	for (int i = 0; i < TURNS_MOST && fuzz_drain(fds[1]); i++)
+		fuzz_loop_turn(&world.events);
 	close(fds[1]);
 	for (int i = 0; i < TURNS_MOST && server_connections(world.server) > 0; i++)
-		turn();
+		fuzz_loop_turn(&world.events);
 	assert(server_connections(world.server) == 0);
 }
 
@@ -257,9 +233,8 @@ static void begin(void)
 	const struct span calm = span_ms(600000);
 	struct server_options o = { 16, calm, calm, calm, 0, 1 << 20, 0 };
 
-	world.loop = loop_new();
-	world.tick = loop_timer_new(world.loop, on_tick, NULL);
-	world.server = server_new(world.loop, &o, &handlers, NULL);
+	world.events = fuzz_loop_new();
+	world.server = server_new(world.events.loop, &o, &handlers, NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -267,7 +242,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct bytes input = bytes_of(data, size);
 	struct buf first = { 0 }, plain = { 0 };
 
-	if (world.loop == NULL)
+	if (world.events.loop == NULL)
 		begin();
 	say(input, 32 * 1024);
 	buf_append(&first, buf_bytes(&world.seen));

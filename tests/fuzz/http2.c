@@ -1,9 +1,9 @@
 #include <assert.h>
-#include <errno.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/random.h"
+#include "tests/fuzz/common/client.h"
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/http/head.h"
 #include "worker/http/http2.h"
@@ -25,8 +25,7 @@ struct open_exchange {
 };
 
 static struct {
-	struct loop *loop;
-	struct loop_timer *tick;
+	struct fuzz_loop events;
 	struct server *server;
 	struct response response;
 	struct random random;
@@ -183,30 +182,6 @@ static const struct server_handlers handlers = { on_body_max, on_passes, on_requ
 
 /* --- the client --- */
 
-static void on_tick(void *arg)
-{
-	(void)arg;
-	loop_stop(world.loop);
-}
-
-static void turn(void)
-{
-	loop_timer_set(world.tick, (struct instant){ 0 });
-	loop_run(world.loop);
-}
-
-/* Takes what the server says; false once it has closed. */
-static bool drain(int fd)
-{
-	static char heard[64 * 1024];
-	ssize_t got;
-
-	do
-		got = recv(fd, heard, sizeof(heard), MSG_DONTWAIT);
-	while (got > 0);
-	return got == -1 && errno == EAGAIN;
-}
-
 static void disturb(void)
 {
 	act_on_some();
@@ -230,9 +205,9 @@ static void say(int fd, struct bytes what)
 
 		if (sent > 0)
 			what = bytes_of(what.data + sent, what.size - (size_t)sent);
-		turn();
+		fuzz_loop_turn(&world.events);
 		disturb();
-		if (one_in(2) && !drain(fd))
+		if (one_in(2) && !fuzz_drain(fd))
 			return;
 	}
 }
@@ -244,20 +219,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	int fds[2], made = socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds);
 
 	assert(made == 0);
-	if (world.loop == NULL) {
-		world.loop = loop_new();
-		world.tick = loop_timer_new(world.loop, on_tick, NULL);
-	}
+	if (world.events.loop == NULL)
+		world.events = fuzz_loop_new();
 	world.random = (struct random){ fuzz_seed(bytes_of(data, size)) };
 	world.paused = false;
-	world.server = server_new(world.loop, &o, &handlers, NULL);
+	world.server = server_new(world.events.loop, &o, &handlers, NULL);
 	server_take(world.server, fds[0], NULL);
 	send(fds[1], HTTP2_PREFACE, sizeof(HTTP2_PREFACE) - 1, MSG_NOSIGNAL);
 	say(fds[1], bytes_of(data, size));
-	turn();
+	fuzz_loop_turn(&world.events);
 	close(fds[1]);
 	for (int i = 0; i < TURNS_MOST && server_connections(world.server) > 0; i++)
-		turn();
+		fuzz_loop_turn(&world.events);
 	assert(server_connections(world.server) == 0 && server_traffic(world.server).http2.streams == 0);
 	assert(server_unsent(world.server) == 0 && server_backlog(world.server) == 0);
 	for (size_t i = 0; i < OPEN_MOST; i++)

@@ -1,3 +1,4 @@
+#include "tests/common/kv_steps.h"
 #include "tests/sim/universe.h"
 
 #define NESTED_MOST (KV_SMALL_TXN_DEPTH_MAX - 1)
@@ -191,27 +192,19 @@ static uint64_t draw_bound(struct draft *d)
 /* Turns a range or a put into one that needs FEATURE_LEVEL_ETCD. */
 static void draw_newest(struct draft *d, struct kv_step *s, struct buf *room)
 {
-	struct kv_selection w = { .order = (uint8_t)random_below(d->dice, ORDER_VALUE + 1) };
+	uint8_t order = (uint8_t)random_below(d->dice, ORDER_VALUE + 1);
+	uint64_t bounds[4];
+	bool count_only;
 
 	d->needs = FEATURE_LEVEL_ETCD;
 	if (s->kind == STEP_PUT) {
-		s->flags |= KV_EXTENDED;
-		s->options = (uint16_t)(KV_KEEP_VALUE * dice_between(d->dice, 1, 3));
-		if ((s->options & KV_KEEP_VALUE) != 0)
-			s->value.size = s->content_type.size = 0;
+		kv_put_to_keeping(s, dice_between(d->dice, 1, 3));
 		return;
 	}
-	w.descending = (s->flags & KV_REVERSE) != 0;
-	w.count_only = one_in(d, 8);
-	w.create_least = draw_bound(d);
-	w.create_most = draw_bound(d);
-	w.modify_least = draw_bound(d);
-	w.modify_most = draw_bound(d);
-	kv_selection_put(room, &w);
-	s->kind = STEP_SELECT;
-	s->flags &= (uint8_t)~KV_REVERSE;
-	s->after.size = 0;
-	s->value = buf_bytes(room);
+	count_only = one_in(d, 8);
+	for (size_t i = 0; i < 4; i++)
+		bounds[i] = draw_bound(d);
+	kv_range_to_select(s, order, count_only, bounds, room);
 }
 
 static void draw_step(struct draft *d, struct buf *out)
