@@ -31,10 +31,10 @@ class Client:
         return self.send(getattr(pb, name + "Request")(**fields))
 
 
-def start_etcd(nodes):
+def start_etcd(nodes, program=None):
     """Starts one member, which ends with the test's nodes. Returns its address."""
     address, peer = f"127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
-    program = shutil.which("etcd") or os.path.join(os.path.dirname(__file__), "../../build/etcd-server/usr/bin/etcd")
+    program = program or shutil.which("etcd") or os.path.join(os.path.dirname(__file__), "../../build/etcd-server/usr/bin/etcd")
     command = [program, "--name=n1", f"--data-dir={nodes.directory}/etcd", f"--initial-cluster=n1={peer}", "--unsafe-no-fsync"]
     command += [f"--listen-client-urls=http://{address}", f"--advertise-client-urls=http://{address}"]
     command += [f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}"]

@@ -1,6 +1,6 @@
 """Every served command of etcdctl goes to Debian's etcd and to Holdfast, and must print the same.
 
-ETCDCTL=path takes another etcdctl.
+tests/compatibility/etcdctl35_test.py does the same with version 3.5 of both.
 """
 
 import os
@@ -72,9 +72,9 @@ MASKS = [
 ]
 
 
-def etcdctl(address, words):
+def etcdctl(program, address, words):
     environment = {"ETCDCTL_API": "3", "PATH": os.environ["PATH"]}
-    command = [os.environ.get("ETCDCTL", "etcdctl"), f"--endpoints={address}", f"--command-timeout={PATIENCE}s", *words]
+    command = [program, f"--endpoints={address}", f"--command-timeout={PATIENCE}s", *words]
     return subprocess.Popen(command, env=environment, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
 
@@ -84,24 +84,28 @@ def masked(text):
     return text
 
 
-def transcript(address):
+def transcript(program, address):
     said, lease = [], None
     for line in SCRIPT.strip().splitlines():
         command, _, typed = line.partition(" < ")
-        process = etcdctl(address, [lease if word == "LEASE" else word for word in shlex.split(command)])
+        process = etcdctl(program, address, [lease if word == "LEASE" else word for word in shlex.split(command)])
         output = process.communicate(typed.replace("|", "\n"), timeout=2 * PATIENCE)[0]
         lease = output.split()[1] if command.startswith("lease grant") else lease
         said.append((line, process.returncode, masked(output)))
     # These two do not end by themselves.
     for command, lines in (("watch a/ --prefix --rev 5 --prev-kv", 15), ("elect chief me", 2)):
-        with etcdctl(address, command.split()) as process:
+        with etcdctl(program, address, command.split()) as process:
             said.append((command, None, masked("".join(process.stdout.readline() for _ in range(lines)))))
             process.kill()
     return said
 
 
-def test_etcdctl_prints_what_it_prints_with_etcd(nodes):
-    ours, theirs = transcript(nodes.node().start().http), transcript(start_etcd(nodes))
+def check_transcripts(program, holdfast, etcd):
+    ours, theirs = transcript(program, holdfast), transcript(program, etcd)
     assert sum(status == 0 for _, status, _ in theirs) > 30
     for our, their in zip(ours, theirs):
         assert our == their
+
+
+def test_etcdctl_prints_what_it_prints_with_etcd(nodes):
+    check_transcripts("etcdctl", nodes.node().start().http, start_etcd(nodes))
