@@ -94,7 +94,7 @@ class Contender(Client):
 
 
 def run(address, *words):
-    process = etcdctl(address, words)
+    process = etcdctl("etcdctl", address, words)
     return process.communicate(timeout=2 * PATIENCE)[0], process.returncode
 
 
@@ -110,7 +110,7 @@ def lock_transcript(client):
     yield client.ask("Unlock", key="job/a")
     yield outcome(waiter)
     # etcdctl uses the client's own Mutex.
-    with etcdctl(client.address, ["lock", "job"]) as mutex:
+    with etcdctl("etcdctl", client.address, ["lock", "job"]) as mutex:
         wait_until(lambda: len(client.queue("job")) == 2, "etcdctl's key")
         waiter = client.line_up("Lock", "job", 0xA)
         yield client.ask("Unlock", key="job/c")
@@ -141,7 +141,7 @@ def election_transcript(client):
     for method in ("Proclaim", "Resign"):
         yield client.ask(method, leader=first["leader"])
         yield client.ask(method)
-    with etcdctl(client.address, ["elect", "--listen", "chief"]) as listener:
+    with etcdctl("etcdctl", client.address, ["elect", "--listen", "chief"]) as listener:
         yield listener.stdout.readline() + listener.stdout.readline()
         listener.kill()
     yield client("MemberRemove", ID=client("MemberList").members[0].ID)[1]

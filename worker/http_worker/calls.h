@@ -27,6 +27,7 @@ struct served_call {
 	    continues; /* its further flights are pages of one answer, which a rate limit must not cut short */
 	bool streamed; /* ROUTE_STREAM */
 	bool detached; /* as in struct call_ops; `exchange` is a copy */
+	bool signs_in; /* its response may have a token, so no copy of it may stay */
 	LIST_HEAD(, flight) flights, listed; /* all, and the streams that may need credit */
 	struct call_budget budget;
 	struct buf refusals; /* struct refusal (admission.h) */
