@@ -17,6 +17,7 @@ from http2_test import Client, Curl
 from metric_text import scrape
 from nodes import PATIENCE, read_text, wait_until
 from principals import Access
+from token_leak_test import leaks, memory_of
 
 # --- the recordings ---
 
@@ -176,6 +177,7 @@ def test_streams_clients_and_limits(nodes):
     check_a_stream_in_both_directions(api)
     check_pages_of_other_sites(api)
     check_large_values(api)
+    assert api("POST /v3/cluster/member/remove", {"ID": 2**64 - 1}, 404)["message"] == "etcdserver: member not found"
     assert "holdfastctl access" in api("POST /v3/auth/user/add", {}, 501)["message"]
     assert scrape(api.node).value("holdfast_http_requests_total", method="POST", route="/v3/kv/range", code="403") == 1
     wait_until(lambda: scrape(api.node).value("holdfast_watches") == 0, "the end of the watches whose clients have gone")
@@ -195,8 +197,12 @@ def test_access_control_and_the_audit_log(nodes):
     api, access = Api(node), Access(node)
     token = access.principal("app", "app/", certificate="app.example")
     access.switch(True)
-    assert api("POST /v3/auth/authenticate", {"name": "admin", "password": token}, 400)["code"] == 3
+    for name, password in ("admin", token), ("app", "hf_wrong"):
+        assert api("POST /v3/auth/authenticate", {"name": name, "password": password}, 400)["code"] == 3
     assert api("POST /v3/auth/authenticate", {"name": "app", "password": token})["token"] == token
+    for _ in range(2):  # the worker has ended the turn of that answer
+        api.ask("GET /livez")
+    assert not leaks(memory_of(node.workers()["http 0"]), [token])
 
     assert put(api, "app/a", status=400)["message"] == "etcdserver: user name is empty"
     assert put(api, "app/a", Authorization="hf_wrong", status=401)["message"] == "etcdserver: invalid auth token"
