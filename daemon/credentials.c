@@ -200,27 +200,51 @@ static enum err check_authorities(const struct conf *c, const struct conf *runni
 	return ERR_OK;
 }
 
-enum err credentials_read(struct conf *c, const struct conf *running, struct buf *why)
+static enum err read_credentials(struct conf *c, bool only_pem, struct buf *why)
 {
 	size_t left = CREDENTIALS_BYTES_MAX;
 	const struct conf_option *o;
 	enum err e;
 
 	for (size_t n = 0; (o = conf_option(n)) != NULL; n++) {
-		const struct conf_file *f = conf_file_of(c, o);
+		struct conf_file *f = conf_file_of(c, o);
 
 		if (f == NULL || f->path[0] == '\0')
 			continue;
+		if (only_pem && (f == &c->cluster_token_file || f == &c->peer_secret_file)) {
+			left -= f->content.size < left ? f->content.size : left;
+			continue;
+		}
+		buf_clear(&f->content);
 		if ((e = read_credential(c, o, left, why)) != ERR_OK)
 			return e;
 		left -= f->content.size;
 		if ((e = clean_credential(c, o, why)) != ERR_OK)
 			return e;
 	}
+	return ERR_OK;
+}
+
+enum err credentials_reread_pem(struct conf *c, struct buf *why)
+{
+	return read_credentials(c, true, why);
+}
+
+enum err credentials_check(const struct conf *c, const struct conf *running, struct buf *why)
+{
+	enum err e;
+
 	if ((e = check_message_size(c, why)) != ERR_OK || (e = tls_check(c, why)) != ERR_OK ||
 	    (e = check_authorities(c, running, why)) != ERR_OK || running == NULL)
 		return e;
 	return check_replacements(c, running, why);
+}
+
+enum err credentials_read(struct conf *c, const struct conf *running, struct buf *why)
+{
+	enum err e = read_credentials(c, false, why);
+
+	return e != ERR_OK ? e : credentials_check(c, running, why);
 }
 
 /* --- expiry --- */

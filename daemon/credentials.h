@@ -14,6 +14,11 @@
  * a key; ERR_BAD_REQUEST: any other mistake. */
 enum err credentials_read(struct conf *c, const struct conf *running, struct buf *why);
 
+/* The two halves of credentials_read(), with the same errors. The first reads only certificates, private keys and authorities,
+ * and keeps the secret and the token that `c` has. */
+enum err credentials_reread_pem(struct conf *c, struct buf *why);
+enum err credentials_check(const struct conf *c, const struct conf *running, struct buf *why);
+
 /* Sets the metrics of the certificates, and logs those that are not valid now or expire within 14 days. */
 void credentials_report(const struct conf *c, struct metrics *m);
 

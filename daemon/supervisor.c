@@ -12,6 +12,7 @@
 #include "common/process.h"
 #include "common/random.h"
 #include "daemon/args.h"
+#include "daemon/certificate_poll.h"
 #include "daemon/conf_report.h"
 #include "daemon/credentials.h"
 #include "daemon/workers.h"
@@ -51,6 +52,8 @@ struct supervisor {
 	struct loop_timer *check;
 	struct instant check_due;
 	struct loop_timer *tls_upkeep;
+	struct certificate_poll certificates;
+	struct loop_timer *certificates_due;
 };
 
 /* The status line of a running node for systemd. */
@@ -165,6 +168,27 @@ static void on_tls_upkeep(void *arg)
 		workers_reload(&s->workers, false, false);
 }
 
+static void schedule_certificate_poll(struct supervisor *s)
+{
+	struct span every = s->conf->supervisor_certificate_poll;
+
+	loop_timer_set(s->certificates_due, every.ns == 0 ? INSTANT_NEVER : instant_add(clock_now(), every));
+}
+
+static void on_certificates_due(void *arg)
+{
+	struct supervisor *s = arg;
+	struct reload plan;
+
+	if (s->phase != RUNNING)
+		return;
+	if (certificate_poll_run(&s->certificates, s->conf, &plan)) {
+		keep_up_tls(s);
+		workers_reload(&s->workers, plan.replace_http, plan.replace_consensus);
+	}
+	schedule_certificate_poll(s);
+}
+
 static void log_exposure(const struct conf *c)
 {
 	if (conf_exposure(c) != NULL)
@@ -198,6 +222,7 @@ static void go_over(struct supervisor *s, struct conf *conf, const struct reload
 		return; /* the workers aren't started yet, and will get it then */
 	log_exposure(conf);
 	keep_up_tls(s);
+	schedule_certificate_poll(s);
 	workers_reload(&s->workers, plan->replace_http, plan->replace_consensus);
 	report_ready(s);
 }
@@ -413,6 +438,7 @@ static void on_opened(void *arg)
 	log_where("other nodes connect to", c->peer_listen, c->peer_advertise);
 	log_exposure(c);
 	keep_up_tls(s);
+	schedule_certificate_poll(s);
 	workers_start(&s->workers);
 }
 
@@ -457,6 +483,7 @@ int supervise(struct conf *conf, char **argv)
 	s.watched = notify_watchdog(&s.watchdog);
 	s.check = loop_timer_new(s.loop, on_check, &s);
 	s.tls_upkeep = loop_timer_new(s.loop, on_tls_upkeep, &s);
+	s.certificates_due = loop_timer_new(s.loop, on_certificates_due, &s);
 	workers_init(&s.workers, &s.env);
 	open_metrics(&s);
 	publish_conf(&s, NULL, "");
@@ -468,6 +495,8 @@ int supervise(struct conf *conf, char **argv)
 	close_node(&s);
 	loop_timer_free(s.check);
 	loop_timer_free(s.tls_upkeep);
+	loop_timer_free(s.certificates_due);
+	certificate_poll_fini(&s.certificates);
 	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
 		loop_signal_free(signals[i]);
 	loop_free(s.loop);

@@ -1,0 +1,80 @@
+#include "daemon/certificate_poll.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "daemon/credentials.h"
+
+static struct conf *copy_conf(const struct conf *c)
+{
+	struct buf message = { 0 };
+	struct conf *copy;
+	enum err e;
+
+	conf_encode(c, NULL, &message);
+	e = conf_decode(buf_bytes(&message), &copy);
+	assert(e == ERR_OK);
+	explicit_bzero(message.data, message.size);
+	buf_free(&message);
+	return copy;
+}
+
+static void swap_file_contents(struct conf *a, struct conf *b)
+{
+	const struct conf_option *o;
+
+	for (size_t n = 0; (o = conf_option(n)) != NULL; n++) {
+		struct conf_file *ours = conf_file_of(a, o), *theirs = conf_file_of(b, o);
+		struct buf content;
+
+		if (ours == NULL)
+			continue;
+		content = ours->content;
+		ours->content = theirs->content;
+		theirs->content = content;
+	}
+}
+
+static void refuse_certificates(struct certificate_poll *p, struct buf *why)
+{
+	if (bytes_equal(buf_bytes(why), buf_bytes(&p->refusal)))
+		return;
+	log_errorx("changed certificates were not loaded, and the old ones stay in use: %s", buf_text(why));
+	buf_clear(&p->refusal);
+	buf_append(&p->refusal, buf_bytes(why));
+}
+
+bool certificate_poll_run(struct certificate_poll *p, struct conf *running, struct reload *plan)
+{
+	struct conf *found = copy_conf(running);
+	struct buf told = { 0 };
+	bool readable = credentials_reread_pem(found, &told) == ERR_OK, taken = false;
+
+	if (readable && conf_equal(found, running)) {
+		certificate_poll_fini(p);
+	} else if (p->seen == NULL || !conf_equal(found, p->seen)) {
+		/* Someone may still be writing. The first half of a chain or of a list of authorities is a valid file. */
+		conf_free(p->seen);
+		p->seen = found;
+		found = NULL;
+	} else if (!readable || credentials_check(found, running, &told) != ERR_OK ||
+		   reload_plan(running, found, plan, &told) != ERR_OK) {
+		/* The next poll checks them again: a certificate that is not valid yet may be valid then. */
+		refuse_certificates(p, &told);
+	} else {
+		log_info("changed certificates were loaded: %s", buf_text(&told));
+		swap_file_contents(running, found);
+		certificate_poll_fini(p);
+		taken = true;
+	}
+	conf_free(found);
+	buf_free(&told);
+	return taken;
+}
+
+void certificate_poll_fini(struct certificate_poll *p)
+{
+	conf_free(p->seen);
+	buf_free(&p->refusal);
+	*p = (struct certificate_poll){ 0 };
+}
