@@ -434,7 +434,7 @@ INSTALLED = build/holdfastd:$(sbindir)/holdfastd:755 \
 	systemd/tmpfiles.conf:$(prefix)/lib/tmpfiles.d/holdfast.conf:644 \
 	LICENSE:$(docdir)/copyright:644 \
 	etc/examples/with-lock:$(docdir)/examples/with-lock:755 \
-	$(foreach f,$(wildcard etc/monitoring/*),$(f):$(f:etc/%=$(docdir)/examples/%):644) \
+	$(foreach f,$(wildcard etc/monitoring/* etc/kubernetes/*),$(f):$(f:etc/%=$(docdir)/examples/%):644) \
 	$(foreach f,$(wildcard etc/examples/*/*.conf),$(f):$(f:etc/%=$(docdir)/%):644)
 CONF = $(DESTDIR)$(sysconfdir)/holdfast
 # Units and manual pages are written for the default paths. For systemd, the configuration's directory is always below /etc.

@@ -91,6 +91,9 @@ class ControlPlane:
         self.controllers = self.spawn("kube-controller-manager", *flags)
         wait_until(lambda: self.ask("GET", "/api/v1/namespaces/default/serviceaccounts/default").ok, "the controllers", START_SECONDS)
 
+    def start_scheduler(self):
+        self.spawn("kube-scheduler", f"--kubeconfig={self.kubeconfig}", "--secure-port=0")
+
     def session(self):
         """For many requests on one connection."""
         session = requests.Session()

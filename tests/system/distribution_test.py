@@ -48,7 +48,6 @@ def test_debian_agrees_with_configure():
 
 
 def test_holdfastd_takes_the_arguments_of_the_stateful_set():
-    objects = yaml.safe_load_all(re.search(r"```yaml\n(.*?)```", read("docs/KUBERNETES.md"), re.DOTALL)[1])
-    (container,) = next(o for o in objects if o["kind"] == "StatefulSet")["spec"]["template"]["spec"]["containers"]
+    (container,) = yaml.safe_load(read("etc/kubernetes/stateful-set.yaml"))["spec"]["template"]["spec"]["containers"]
     arguments = [argument.replace("$(POD)", "holdfast-1") for argument in container["args"]]
     assert "advertise = holdfast-1.holdfast-peers:9000\n" in subprocess.check_output([f"{BUILD}/holdfastd", "-T", *arguments], text=True)

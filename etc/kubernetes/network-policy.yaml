@@ -1,0 +1,10 @@
+# Only the nodes reach the peer port. Clients need a label.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: holdfast}
+spec:
+  podSelector: {matchLabels: {app: holdfast}}
+  ingress:
+    - from: [{podSelector: {matchLabels: {app: holdfast}}}]
+    - from: [{podSelector: {matchLabels: {holdfast-client: "yes"}}}] # value
+      ports: [{port: 8080}]

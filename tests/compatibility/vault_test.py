@@ -1,0 +1,12 @@
+"""Two Vault servers keep their secrets in Holdfast, and elect their leader there. They find the other nodes by MemberList."""
+
+from clusters import Holdfast
+from install import from_conda
+from scenario import run_scenario, scenario
+
+
+def test_vault_keeps_secrets_and_fails_over(nodes):
+    script, programs = scenario("vault.sh"), from_conda("vault", "vault=2.0.1")
+    cluster = Holdfast(nodes)
+    follower = next(member for member in cluster.members if member is not cluster.leader())
+    assert run_scenario(nodes, script, f"etcd://{follower.http}", BIN=programs) == 5
