@@ -351,6 +351,26 @@ static void a_drain_serves_what_is_on_its_way(void **state)
 	assert_int_equal(f->empties, 1);
 }
 
+static void the_reset_of_a_stream_that_never_began_is_ignored(void **state)
+{
+	struct buf all;
+
+	(void)state;
+	client_number(c, NGHTTP2_RST_STREAM, 1, NGHTTP2_CANCEL);
+	client_get(c, 3, "/a");
+	client_expect(c, GOT_A("3"));
+	client_number(c, NGHTTP2_RST_STREAM, 5, NGHTTP2_CANCEL);
+	client_get(c, 7, "/a");
+	all = c->out;
+	c->out = (struct buf){ 0 };
+	for (size_t i = 0; i < all.size; i++) {
+		buf_append(&c->out, bytes_of(all.data + i, 1));
+		client_settle(c);
+	}
+	buf_free(&all);
+	client_expect(c, GOT_A("7"));
+}
+
 static void a_stop_closes_an_idle_connection_at_once(void **state)
 {
 	(void)state;
@@ -416,6 +436,7 @@ int main(void)
 		TEST(a_malformed_request_is_refused_alone),
 		TEST(heads_and_bodies_have_the_limits_of_http_1),
 		TEST(a_drain_serves_what_is_on_its_way),
+		TEST(the_reset_of_a_stream_that_never_began_is_ignored),
 		TEST(a_stop_closes_an_idle_connection_at_once),
 		TEST(a_lost_connection_ends_each_exchange_once),
 		TEST(the_answers_of_a_turn_leave_in_one_write),

@@ -1,5 +1,6 @@
 #include "worker/http/http2.h"
 
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,6 +14,11 @@
 /* The memory of a frame in the library's queue. */
 #define QUEUED_FRAME_BYTES ((size_t)256)
 
+/* RFC 9113 §4.1 */
+#define FRAME_TYPE_AT 3
+#define FRAME_STREAM_AT 5
+#define FRAME_TYPE_UNKNOWN 0xff
+
 static struct http2 *http2_of(struct connection *connection)
 {
 	return (struct http2 *)((char *)connection - offsetof(struct http2, connection));
@@ -24,6 +30,26 @@ static void ask_http2_flush(struct http2 *c)
 }
 
 /* --- input --- */
+
+/* Python's gRPC resets a stream that it has not begun, if a deadline passes very early. The library would end the connection with
+ * all its calls, and has no option against that. So such a frame gets a type that it ignores. Returns the input that it may have. */
+static struct bytes preview_frames(struct http2 *c, struct bytes in)
+{
+	while (c->previewed + HTTP2_FRAME_HEADER_BYTES <= in.size) {
+		uint8_t *header = (uint8_t *)(uintptr_t)in.data + c->previewed;
+		uint32_t length_and_type, id;
+
+		memcpy(&length_and_type, header, sizeof(length_and_type));
+		memcpy(&id, header + FRAME_STREAM_AT, sizeof(id));
+		id = ntohl(id) & INT32_MAX;
+		if (id > c->last_begun && header[FRAME_TYPE_AT] == NGHTTP2_HEADERS)
+			c->last_begun = id;
+		else if (id > c->last_begun && header[FRAME_TYPE_AT] == NGHTTP2_RST_STREAM)
+			header[FRAME_TYPE_AT] = FRAME_TYPE_UNKNOWN;
+		c->previewed += HTTP2_FRAME_HEADER_BYTES + (ntohl(length_and_type) >> 8);
+	}
+	return bytes_of(in.data, c->previewed < in.size ? c->previewed : in.size);
+}
 
 /* After an error of its own the library allows no further call, not even for a GOAWAY. */
 static void read_frames(struct http2 *c)
@@ -37,6 +63,7 @@ static void read_frames(struct http2 *c)
 		conn_io_drop(&c->io, in.size);
 		return;
 	}
+	in = preview_frames(c, in);
 	used = nghttp2_session_mem_recv(c->session, in.size > 0 ? in.data : (const uint8_t *)"", in.size);
 	if (used < 0) {
 		c->server->http2.floods += used != NGHTTP2_ERR_BAD_CLIENT_MAGIC;
@@ -44,6 +71,7 @@ static void read_frames(struct http2 *c)
 		return;
 	}
 	conn_io_drop(&c->io, (size_t)used);
+	c->previewed -= (size_t)used;
 	http2_spend(c, used);
 	http2_check_budget(c);
 }
@@ -281,6 +309,7 @@ static struct http2 *new_http2(
 	c->deadline = INSTANT_NEVER;
 	c->active = c->probed = c->budget_filled = loop_now(s->loop);
 	conn_io_open(&c->io, s->loop, stream, &events, c, &s->traffic);
+	c->previewed = NGHTTP2_CLIENT_MAGIC_LEN;
 	http2_session_open(c);
 	core_add(s, &c->connection, &ops, &source);
 	s->http2.connections++;

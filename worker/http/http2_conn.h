@@ -87,6 +87,8 @@ enum http2_phase {
 	HTTP2_DEAD, /* the next flush frees the connection */
 };
 
+#define HTTP2_FRAME_HEADER_BYTES 9
+
 struct http2 {
 	struct connection connection;
 	struct server_core *server;
@@ -103,6 +105,9 @@ struct http2 {
 	bool working; /* http2_work() is running, further up the stack */
 
 	size_t uncredited; /* bytes of bodies that still take up the connection's window */
+	size_t
+	    previewed; /* bytes from the start of the input to the first frame that preview_frames() has not seen */
+	uint32_t last_begun; /* the highest stream among those frames */
 	size_t decoded; /* bytes of heads in the current call of the library */
 	bool unread; /* the library was paused, and has input left */
 	int64_t budget; /* http2_spend() */

@@ -20,8 +20,6 @@
 /* A client may answer each frame of an answer with a ping and two window updates. It has also sent the request. */
 #define SENT_FRAME_REFUND (HTTP2_FRAME_COST * 8)
 
-#define FRAME_HEADER_BYTES 9
-
 /* The answer to this ping proves that the client has read the first GOAWAY. */
 static const uint8_t drain_ping[8] = "draining";
 
@@ -113,7 +111,7 @@ static int on_data(
 	c->uncredited += size;
 	if (st == NULL || st->phase == HTTP2_OVER)
 		return 0;
-	http2_spend(c, -(HTTP2_FRAME_COST + FRAME_HEADER_BYTES + (int64_t)size));
+	http2_spend(c, -(HTTP2_FRAME_COST + HTTP2_FRAME_HEADER_BYTES + (int64_t)size));
 	if (st->phase < HTTP2_WRITING)
 		http2_stream_add_body(st, bytes_of(data, size));
 	st->received += size;
@@ -176,7 +174,7 @@ static int write_data_frame(nghttp2_session *session, nghttp2_frame *frame, cons
 	struct buf *frames = &c->server->frames;
 
 	(void)session, (void)source;
-	buf_append(frames, bytes_of(header, FRAME_HEADER_BYTES));
+	buf_append(frames, bytes_of(header, HTTP2_FRAME_HEADER_BYTES));
 	http2_answer_write(find_http2_stream(c, frame->hd.stream_id), size);
 	return frames->size >= HTTP2_WRITE_BYTES ? NGHTTP2_ERR_PAUSE : 0;
 }
