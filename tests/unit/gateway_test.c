@@ -78,6 +78,33 @@ static void every_spelling_of_a_request_is_taken(void **state)
 	expect_mapping(TYPE(put_request), "{\"prev_kv\":1}", "holdfast: prev_kv must be true or false");
 }
 
+static void a_later_header_replaces_an_earlier_one(void **state)
+{
+	Etcd__RangeResponse part = ETCD__RANGE_RESPONSE__INIT;
+	Etcd__Header header = ETCD__HEADER__INIT;
+	struct buf encoded = { 0 }, text = { 0 };
+
+	(void)state;
+	part.header = &header;
+	for (header.revision = 9; header.revision >= 8; header.revision--)
+		proto_pack(&encoded, &part.base);
+	json_mapping_encode(&(struct json_writer){ .to = &text }, TYPE(range_response), buf_bytes(&encoded));
+	assert_string_equal(buf_text(&text), "{\"header\":{\"revision\":\"8\"}}");
+	buf_free(&encoded);
+	buf_free(&text);
+}
+
+static void a_waiting_call_keeps_no_copy_of_its_request(void **state)
+{
+	struct fake_call *f = fake_call_new("/v3/election/campaign");
+
+	(void)state;
+	fake_call_begin(f, NULL, bytes_text("{\"name\":\"bg==\",\"lease\":1,\"value\":\"dg==\"}"));
+	assert_int_equal(f->call.state, CALL_OPEN);
+	assert_null(((struct grpc_call *)f->call.data)->decoded.data);
+	fake_call_free(f);
+}
+
 static void the_tree_of_a_request_has_limits(void **state)
 {
 	struct buf text = { 0 };
@@ -179,6 +206,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(integers_keep_all_their_bits_or_are_refused),
 		cmocka_unit_test(every_spelling_of_a_request_is_taken),
+		cmocka_unit_test(a_later_header_replaces_an_earlier_one),
+		cmocka_unit_test(a_waiting_call_keeps_no_copy_of_its_request),
 		cmocka_unit_test(the_tree_of_a_request_has_limits),
 		cmocka_unit_test(a_stream_is_cut_into_objects_wherever_its_pieces_end),
 		cmocka_unit_test(a_message_of_a_stream_has_a_limit),

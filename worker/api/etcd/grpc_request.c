@@ -12,7 +12,10 @@ const void *grpc_begin_request(struct call *c, const struct request *q, size_t s
 
 	if (!grpc_begin(c, q, size) || !grpc_take_request(c, q, type, &message))
 		return NULL;
-	if ((code = unary_unpack(&unary, memory, type, message, &request)) == GRPC_OK)
+	code = unary_unpack(&unary, memory, type, message, &request);
+	/* The call may wait for long. */
+	buf_free(&((struct grpc_call *)c->data)->decoded);
+	if (code == GRPC_OK)
 		return request;
 	buf_append(grpc_why(c), buf_bytes(&unary.op->why));
 	grpc_finish(c, code);

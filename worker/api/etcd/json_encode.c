@@ -81,6 +81,9 @@ static void write_mapped_field(struct json_writer *w, const ProtobufCMessageDesc
 	m = json_mapping_of(type, field);
 	json_write_name(w, m.name);
 	if (field->label != PROTOBUF_C_LABEL_REPEATED) {
+		/* The last one counts, as in protobuf. */
+		while (find_wire_field(&r, field->id, &f))
+			;
 		write_mapped_value(w, &m, field->type, f);
 		return;
 	}
