@@ -1,6 +1,7 @@
 """etcd's services Lock and Election, MemberRemove and Snapshot."""
 
 import base64
+import contextlib
 import hashlib
 import json
 import os
@@ -101,6 +102,15 @@ def run(address, *words):
 # --- beside etcd ---
 
 
+@contextlib.contextmanager
+def running_etcdctl(address, words):
+    with etcdctl("etcdctl", address, words) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
 def lock_transcript(client):
     yield client.ask("Lock", name="job", lease=0xA)
     gone, waiter = client.line_up("Lock", "job", 0xB), client.line_up("Lock", "job", 0xC)
@@ -110,12 +120,13 @@ def lock_transcript(client):
     yield client.ask("Unlock", key="job/a")
     yield outcome(waiter)
     # etcdctl uses the client's own Mutex.
-    with etcdctl("etcdctl", client.address, ["lock", "job"]) as mutex:
+    with running_etcdctl(client.address, ["lock", "job"]) as mutex:
         wait_until(lambda: len(client.queue("job")) == 2, "etcdctl's key")
         waiter = client.line_up("Lock", "job", 0xA)
         yield client.ask("Unlock", key="job/c")
         assert [mutex.stdout.readline().strip(), "job/a"] == client.queue("job") and not waiter.done()
         mutex.send_signal(signal.SIGINT)
+        mutex.wait(PATIENCE)
     yield outcome(waiter)
     yield client.ask("Unlock", key="nothing")
     yield client.ask("Unlock")[1]
@@ -123,6 +134,7 @@ def lock_transcript(client):
     yield client.ask("Lock", lease=0xA)
     own = int(client.ask("Lock", name="own")["key"].removeprefix("own/"), 16)
     yield client("LeaseTimeToLive", ID=own).grantedTTL
+    client("LeaseRevoke", ID=own)
 
 
 def election_transcript(client):
@@ -141,9 +153,8 @@ def election_transcript(client):
     for method in ("Proclaim", "Resign"):
         yield client.ask(method, leader=first["leader"])
         yield client.ask(method)
-    with etcdctl("etcdctl", client.address, ["elect", "--listen", "chief"]) as listener:
+    with running_etcdctl(client.address, ["elect", "--listen", "chief"]) as listener:
         yield listener.stdout.readline() + listener.stdout.readline()
-        listener.kill()
     yield client("MemberRemove", ID=client("MemberList").members[0].ID)[1]
 
 

@@ -338,6 +338,22 @@ static void a_write_of_unknown_outcome_is_withdrawn_too(void **state)
 	assert_false(detach_call(f));
 }
 
+static void a_late_withdrawal_brings_back_no_value_and_no_key(void **state)
+{
+	struct fake_call *first = begin_campaign(0xa, "old"), *second = begin_campaign(0xa, "old");
+
+	(void)state;
+	fail_flight(first, ERR_TIMEOUT, APPLIED_UNKNOWN);
+	fail_flight(second, ERR_TIMEOUT, APPLIED_UNKNOWN);
+	expect_win(begin_campaign(0xa, "new"));
+	expect_withdrawal(first);
+	expect_queue("n/a=new ");
+	unlock_key("n/a");
+	assert_true(detach_call(second) && step_call(second));
+	expect_queue("");
+	assert_true(run_call(second));
+}
+
 static void a_waiter_keeps_its_place_through_faults(void **state)
 {
 	struct fake_call *f = begin_lock(0xb);
@@ -496,6 +512,7 @@ int main(void)
 		TEST(a_waiter_that_fails_leaves_the_queue),
 		TEST(a_client_may_go_at_any_step),
 		TEST(a_write_of_unknown_outcome_is_withdrawn_too),
+		TEST(a_late_withdrawal_brings_back_no_value_and_no_key),
 		TEST(a_waiter_keeps_its_place_through_faults),
 		TEST(a_waiter_without_its_lease_or_its_key_does_not_win),
 		TEST(a_withdrawal_never_takes_what_another_call_has_won),

@@ -30,14 +30,14 @@ static struct instant from_now(const struct call *c, int64_t ms)
 
 /* --- the operations --- */
 
-static void put_key_guard(
-    struct operation *op, const struct contender *w, enum kv_target target, uint64_t revision)
+static void put_key_guard(struct operation *op, const struct contender *w, enum kv_target target,
+    enum kv_relation relation, uint64_t revision)
 {
 	operation_begin_guards(op);
 	kv_guard_put(&op->txn, &(struct kv_guard){ .kind = GUARD_COMPARE,
 				   .key = buf_bytes(&w->key),
 				   .target = (uint8_t)target,
-				   .relation = RELATION_EQUAL,
+				   .relation = (uint8_t)relation,
 				   .number = revision });
 }
 
@@ -49,10 +49,13 @@ static void make_join(struct operation *op, const struct contender *w)
 		.flags = KV_EXTENDED,
 		.lease = w->lease };
 
-	/* It has joined before, and another call has written the key since. */
-	if (w->create != 0) {
-		put_key_guard(op, w, TARGET_CREATE, w->create);
+	/* It has joined before, and another call has written the key since. Or it only needs a revision for its withdrawal, while its
+	 * client may have gone on with another call. */
+	if (w->create != 0 || w->detached) {
+		put_key_guard(
+		    op, w, TARGET_CREATE, w->create != 0 ? RELATION_EQUAL : RELATION_GREATER, w->create);
 		put.options = KV_KEEP_VALUE;
+		put.value.size = 0;
 	}
 	op->kind = REQUEST_WRITE;
 	operation_begin_steps(op);
@@ -83,7 +86,7 @@ static void make_withdrawal(struct operation *op, const struct contender *w)
 		    &(struct kv_step){ .kind = STEP_REVOKE, .flags = KV_EXTENDED, .lease = w->lease });
 		return;
 	}
-	put_key_guard(op, w, TARGET_MODIFY, w->written);
+	put_key_guard(op, w, TARGET_MODIFY, RELATION_EQUAL, w->written);
 	operation_of_step(
 	    op, REQUEST_WRITE, &(struct kv_step){ .kind = STEP_DELETE, .key = buf_bytes(&w->key) });
 }
