@@ -76,6 +76,8 @@ class Witness:
 class Watches:
     """One watcher begins on each node. It has the methods of workloads.Recorded, and must end after the transfers."""
 
+    SUFFIX = "watch"  # of the files with their events
+
     def __init__(self, world, transfers):
         self.transfers, self.damaged = transfers, world.damaged
         self.goal = math.inf  # a watcher ends at this revision
@@ -108,7 +110,7 @@ class Watches:
         self.goal = 0
         self.pool.shutdown()
         for number, witness in enumerate(self.witnesses):
-            with open(f"{self.transfers.history}.watch-{number}", "w", encoding="ascii") as f:
+            with open(f"{self.transfers.history}.{self.SUFFIX}-{number}", "w", encoding="ascii") as f:
                 f.writelines(json.dumps(line) + "\n" for line in [witness.query, *witness.events])
 
     def judge(self, verdict, since_us, until_us, _goes_on):

@@ -3,13 +3,14 @@
 Each workload is holdfast-load with a history (tests/load/history.h), judged when all is over by check-history, which
 knows what each violation is, reads every node at the end, and takes revisions at their word; and by the checker of
 linearizability (tests/linear), which takes nothing at its word. transfers.py, watches.py, lifetimes.py, locks.py and
-revocations.py have clients and judges of their own.
+revocations.py have clients and judges of their own. etcd_clients.py adds clients of gRPC to two workloads.
 """
 
 import os
 import re
 import subprocess
 
+from etcd_clients import EtcdRegisters, EtcdWatches
 from lifetimes import Deadlines, Leases
 from locks import Locks
 from nodes import BUILD
@@ -39,7 +40,7 @@ LOADS = {
     "counter": ["--tokens", "--retry", "60", "--keys", "3", "--reads", "20", "--cas", "20", "--rate", "200"],
 }
 OTHERS = {"transfers": Transfers, "locks": Locks, "leases": Leases, "ttl keys": Deadlines, "revocations": Revocations}
-WORKLOADS = [*LOADS, "transfers", "watches", "locks", "leases", "ttl keys", "revocations"]
+WORKLOADS = [*LOADS, "transfers", "watches", "etcd watches", "etcd register", "locks", "leases", "ttl keys", "revocations"]
 SETS = ("set",)  # no registers: keys that are written once
 SMALL_VALUES = ("leader reads", "set")  # the values of the others lie in value files
 
@@ -148,4 +149,8 @@ def begin(world, name, begun):
     """begun: the workloads before it, by name."""
     if name == "watches":
         return Watches(world, begun["transfers"])
+    if name == "etcd watches":
+        return EtcdWatches(world, begun["transfers"])
+    if name == "etcd register":
+        return EtcdRegisters(world, begun["register"])
     return Recorded(world, name) if name in LOADS else OTHERS[name](world)

@@ -1,0 +1,247 @@
+"""Clients of etcd's API, over gRPC. They join the workloads of /v1, on the same keys and before the same judges.
+
+EtcdRegisters adds its operations to the history of the registers. EtcdWatches watches the accounts of the transfers, with several
+watches on each stream. Both have the methods of workloads.Recorded.
+"""
+
+import collections
+import concurrent.futures
+import itertools
+import math
+import os
+import random
+import re
+import threading
+import time
+
+os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"  # no child uses the library, and its handlers would delay each fork
+os.environ["GRPC_VERBOSITY"] = "NONE"
+
+import grpc  # noqa: E402
+from etcd3 import etcdrpc  # noqa: E402
+
+from nodes import TOKEN, read_text, wait_until  # noqa: E402
+from transfers import TIMEOUT  # noqa: E402
+from under_load import clock_us  # noqa: E402
+from watches import Watches  # noqa: E402
+
+PAUSE = 0.1  # of each client after each turn
+WARM = 5  # writes
+FIRST_PROCESS = 500000  # above those of holdfast-load
+STREAM_SECONDS = (0.5, 4)  # then a stream goes to the next node
+PROGRESS_SECONDS = 0.2
+# The stubs are older than this request, but they pass on a field that they do not know.
+PROGRESS = etcdrpc.WatchRequest.FromString(b"\x1a\x00")
+PASSING = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
+
+
+def connect(world, node):
+    options = [("grpc.enable_http_proxy", 0), ("grpc.enable_retries", 0), ("grpc.use_local_subchannel_pool", 1)]
+    options += [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 100)]
+    if not world.tls:
+        return grpc.insecure_channel(node.http, options)
+    return grpc.secure_channel(node.https, grpc.ssl_channel_credentials(world.protect.https.pem.encode()), options)
+
+
+def credentials():
+    return [("token", os.environ[TOKEN])] if os.environ.get(TOKEN) else []
+
+
+class EtcdRegisters:
+    """One client on each node. It reads a register, and then puts, deletes, or compares and sets it as Kubernetes does."""
+
+    def __init__(self, world, registers):
+        self.history = registers.history
+        wait_until(lambda: os.path.exists(self.history) and "keys=" in read_text(self.history), "the history of the registers")
+        prefix, size, keys = re.search(r"prefix=(\S+) .* value-size=(\d+) keys=(\d+)", read_text(self.history)).groups()
+        self.keys, self.size = [f"{prefix}{n:08}" for n in range(int(keys))], int(size)
+        self.lines, self.numbers = [], itertools.count(FIRST_PROCESS)
+        self.writes, self.ending = 0, threading.Event()
+        self.pool = concurrent.futures.ThreadPoolExecutor(len(world.all))
+        self.clients = [self.pool.submit(self.work, world, node) for node in world.all]
+
+    def attempt(self, node, op, key, call, value=None, expected=None):
+        """Records both ends, as tests/load/history.h says. `call` returns those of the second line that depend on the response."""
+        process = next(self.numbers)
+
+        def record(event, value=None, revision=None, version=None, status=None):
+            words = [clock_us(), process, event, op, key, value, revision, version, None, node.http, status]
+            self.lines.append(" ".join(str(word or "-") for word in words) + "\n")
+
+        record("invoke", value, expected)
+        try:
+            outcome = call()
+        except grpc.RpcError as e:
+            refused = e.code() == grpc.StatusCode.RESOURCE_EXHAUSTED  # by a full disk or a busy node, so it must have no effect
+            record("fail" if refused or op == "get" else "info", value, status=503)
+            assert refused or e.code() in PASSING, f"{op} {key}: {e.code()} {e.details()}"
+            return None
+        record(**{"event": "ok", "value": value, "status": 200} | outcome)
+        self.writes += op != "get"
+        return outcome
+
+    def turn(self, node, kv):
+        key, word = random.choice(self.keys), f"vgrpc-{next(self.numbers)}"
+        name, how = key.encode(), {"timeout": TIMEOUT, "metadata": credentials()}
+        read, put = etcdrpc.RangeRequest(key=name), etcdrpc.PutRequest(key=name, value=word.ljust(self.size, ".").encode())
+
+        def get():
+            kvs = kv.Range(read, **how).kvs
+            return {"value": kvs[0].value.decode().rstrip("."), "revision": kvs[0].mod_revision, "version": kvs[0].version} if kvs else {}
+
+        def delete():
+            said = kv.DeleteRange(etcdrpc.DeleteRangeRequest(key=name), **how)
+            return {"revision": said.header.revision, "version": said.deleted}
+
+        def swap():
+            unchanged = etcdrpc.Compare(key=name, target="MOD", mod_revision=seen.get("revision", 0))
+            branches = {"success": [etcdrpc.RequestOp(request_put=put)], "failure": [etcdrpc.RequestOp(request_range=read)]}
+            said = kv.Txn(etcdrpc.TxnRequest(compare=[unchanged], **branches), **how)
+            if said.succeeded:
+                return {"revision": said.header.revision}
+            found = said.responses[0].response_range.kvs
+            return {"event": "fail", "value": None, "revision": found and found[0].mod_revision, "status": 412}
+
+        # A write follows only an answer, because each unknown outcome makes the search for a linearization longer.
+        if (seen := self.attempt(node, "get", key, get)) is None:
+            return
+        if (draw := random.random()) < 0.6:
+            self.attempt(node, "cas", key, swap, word, seen.get("revision"))
+        elif draw < 0.9:
+            self.attempt(node, "put", key, lambda: {"revision": kv.Put(put, **how).header.revision}, word)
+        else:
+            self.attempt(node, "delete", key, delete)
+
+    def work(self, world, node):
+        with connect(world, node) as channel:
+            kv = etcdrpc.KVStub(channel)
+            while not self.ending.wait(PAUSE):
+                self.turn(node, kv)
+
+    def warm_up(self):
+        wanted = self.writes + WARM
+        wait_until(lambda: self.writes >= wanted or any(c.done() for c in self.clients), "writes over gRPC")
+
+    def ask_to_end(self):
+        self.ending.set()
+
+    def end(self, verdict):
+        """Call it after the end of the registers. The order is by time, and stays as it is within either history."""
+        verdict.flaws += [repr(c.exception()) for c in self.clients if c.exception()]
+        lines = read_text(self.history).splitlines(keepends=True) + self.lines
+        with open(self.history, "w", encoding="ascii") as f:
+            f.writelines(sorted(lines, key=lambda line: 0 if line.startswith("#") else int(line.split(maxsplit=1)[0])))
+
+    def kill(self):
+        self.ending.set()
+        self.pool.shutdown()
+
+    def judge(self, verdict, since_us, until_us, _goes_on):
+        """It only counts. The judges of the registers see these operations too."""
+        times = [int(words[0]) for words in map(str.split, self.lines) if words[2] == "ok"]
+        verdict.operations, verdict.during = len(times), sum(since_us <= t <= until_us for t in times)
+
+
+def record_of(kv):
+    value = kv.value.decode() if kv.version else None
+    return {"key": kv.key.decode(), "value": value, "create": kv.create_revision, "modify": kv.mod_revision, "version": kv.version}
+
+
+class EtcdWitness:
+    """One watch over all its streams. It notes its responses as the events of /v1 that would say the same (watches.Witness)."""
+
+    def __init__(self, query, keys, since, known):
+        self.query, self.keys = query, keys
+        self.events, self.revision = [], 0
+        self.start_over(since, known=known)
+
+    def start_over(self, since, **facts):
+        self.at = since
+        self.events.append({"type": "over", "id": since and str(since), **facts})
+
+    def request(self):
+        filters = {"put": ["NODELETE"], "delete": ["NOPUT"]}.get(self.query.get("only"), [])
+        create = etcdrpc.WatchCreateRequest(key=self.keys[0].encode(), range_end=self.keys[-1].encode() + b"\0", filters=filters)
+        create.prev_kv, create.start_revision = "previous" in self.query, self.at + 1 if self.at else 0
+        return etcdrpc.WatchRequest(create_request=create)
+
+    def advance(self, kind, revision):
+        self.at = self.revision = revision
+        self.events.append({"type": kind, "id": str(revision), "time": clock_us()})
+
+    def take_events(self, response):
+        """The last event of a revision in this response claims to end it. So a revision in two responses breaks a law."""
+        for revision, same in itertools.groupby(response.events, lambda e: e.kv.mod_revision):
+            same = list(same)
+            for number, e in enumerate(same, 1):
+                self.events.append(record_of(e.kv) | {
+                    "type": "delete" if e.type == e.DELETE else "put",
+                    "id": f"{revision}.{number}" if number < len(same) else str(revision),
+                    "previous": record_of(e.prev_kv) if e.HasField("prev_kv") else None,
+                    "time": clock_us(),
+                })
+        self.advance("progress", response.header.revision)
+
+
+class EtcdWatches(Watches):
+    """Two streams that go from node to node, and ask for progress all the time. Only the first one needs a leader."""
+
+    SUFFIX = "etcd-watch"
+
+    def __init__(self, world, transfers):
+        self.world, self.transfers = world, transfers
+        self.goal = math.inf
+        a, opening, known = transfers.accounts, transfers.revisions[0] - 1, max(transfers.revisions)
+        wishes = [({"previous": 1}, a, opening), ({"only": "put"}, a[2:7], opening), ({"only": "delete", "previous": 1}, a, None)]
+        streams = [[EtcdWitness(query | level, keys, since, known) for query, keys, since in wishes] for level in ({}, {"level": "stale"})]
+        self.witnesses = [witness for stream in streams for witness in stream]
+        self.pool = concurrent.futures.ThreadPoolExecutor(len(streams))
+        self.clients = [self.pool.submit(self.work, stream) for stream in streams]
+
+    def is_done(self, witnesses):
+        return all(w.revision >= self.goal for w in witnesses)
+
+    def listen(self, node, channel, witnesses):
+        """On one stream, until it ends or a watch is compacted."""
+        over = threading.Event()
+        waiting, created = collections.deque(witnesses), {}
+
+        def requests(first):
+            yield from first
+            while not over.wait(PROGRESS_SECONDS):
+                yield PROGRESS
+
+        metadata = credentials() + ([] if "level" in witnesses[0].query else [("hasleader", "true")])
+        responses = etcdrpc.WatchStub(channel).Watch(requests([w.request() for w in witnesses]), random.uniform(*STREAM_SECONDS), metadata)
+        try:
+            for r in responses:
+                if r.compact_revision:
+                    # It is told the first revision that it can have. A quarantined node names one even above that, and no reason.
+                    damaged = node.http in self.world.damaged
+                    facts = {"quarantined": damaged, "damaged": damaged, "known": max(self.transfers.revisions)}
+                    created[r.watch_id].start_over(None, oldest=r.compact_revision - 1 - damaged, **facts)
+                    return
+                assert not r.canceled, f"{node.id} cancels a watch for good: {r.cancel_reason}"
+                if r.created:
+                    witness = created[r.watch_id] = waiting.popleft()
+                    witness.advance("start", witness.at or r.header.revision)
+                elif r.events:
+                    created[r.watch_id].take_events(r)
+                else:
+                    for witness in created.values():
+                        witness.advance("progress", r.header.revision)
+                if self.is_done(witnesses):
+                    return
+        except grpc.RpcError as e:
+            assert e.code() in PASSING, f"{node.id} ends a stream for good: {e.code()} {e.details()}"
+            time.sleep(PAUSE)
+        finally:
+            over.set()
+            responses.cancel()
+
+    def work(self, witnesses):
+        for node in itertools.cycle(random.sample(self.world.all, len(self.world.all))):
+            if self.is_done(witnesses):
+                return
+            with connect(self.world, node) as channel:
+                self.listen(node, channel, witnesses)
