@@ -123,6 +123,9 @@ JUDGE := $(patsubst %,tests/linear/%.c,linear search memo explain)
 # What the simulator shares with the worker.
 HEART_FOLDERS = raft kv log replica
 HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
+# Its HTTP workers, for the clients of etcd's API. tests/sim/http_stubs.c stands in for the rest.
+SIM_HTTP := $(patsubst %,worker/http_worker/%.c,admission answers calls credit dispatch flight guesses) \
+	$(patsubst %,worker/http/%.c,exchange message source trace) $(call below,worker/api) build/etcd.pb-c.c
 # The calls that it watches or changes.
 SIM_WRAPPED = apply_entry collector_step image_scan_begin kv_limits kv_survey raft_propose scrub_step timers_renew
 
@@ -140,7 +143,7 @@ $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PAR
 $(call library,$(1),libkv.a,$(filter worker/kv/%,$(HEART)))
 $(1)/holdfastctl: $(1)/libkv.a
 $(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ARCHIVE_LIBS) $$(XXHASH_LIBS) -lm)
-$(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART) worker/store/value_dir.c,$$(XXHASH_LIBS) -lm $(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
+$(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART) $(SIM_HTTP) worker/store/value_dir.c,$$(XXHASH_LIBS) $$(JANSSON_LIBS) $$(PROTOBUF_LIBS) -lm $(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
 $(call program,$(1),tests/raft-script,$(SOURCES_raft) $(filter worker/raft/%,$(HEART)),)
 $(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)
 $(call program,$(1),linear,$(SOURCES_linear),)
@@ -187,7 +190,7 @@ $(foreach b,$(BUILDS),$(b)/obj/worker/api/native/ui.o): build/ui_files.def
 build/%.pb-c.c build/%.pb-c.h: worker/api/etcd/%.proto
 	@$(PACKAGES) protobuf-c-compiler
 	@echo "  GEN  build/$*.pb-c.c"; mkdir -p build; protoc-c --proto_path=$(<D) --c_out=build $<
-$(foreach b,$(BUILDS),$(call objects,$(b),$(call below,worker/api worker/http_worker tests/common tests/unit tests/fuzz))): | build/etcd.pb-c.h
+$(foreach b,$(BUILDS),$(call objects,$(b),$(call below,worker/api worker/http_worker tests/common tests/unit tests/fuzz tests/sim))): | build/etcd.pb-c.h
 .SECONDARY: build/etcd.pb-c.c
 
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c

@@ -10,6 +10,7 @@ import re
 SETUP_SECONDS = 0.4  # for make and the linker
 NOT_SIMULATED = ("ctl", "daemon", "worker/consensus", "worker/api", "worker/http", "worker/offline", "worker/peer")
 NOT_SIMULATED += ("worker/store", "worker/tls")
+SIMULATED = ("worker/api/etcd", "worker/http_worker/dispatch", "worker/http_worker/credit")  # in spite of that
 FILLERS = set("the and that with for not are its has was does from what when which than then all any one test worker common".split())
 
 
@@ -54,7 +55,7 @@ def chance_of(trial, mutant):
         return chance_of_unit(trial, mutant)
     if trial.kind == "scripts":
         return 2 if any(path.startswith("worker/raft/") for path in paths) else 0
-    if all(path.startswith(NOT_SIMULATED) for path in paths):
+    if all(path.startswith(NOT_SIMULATED) and not path.startswith(SIMULATED) for path in paths):
         return 0
     # The first universes find most of what the simulation finds.
     return 0.3 if trial.kind == "long-times" or trial.seeds.start == 1 else 0.15

@@ -7,6 +7,7 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/common/mem_tables.h"
+#include "tests/sim/http_workers.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/universe.h"
 
@@ -157,6 +158,7 @@ static void end_turn(struct node *n)
 		return;
 	laws_on_turn(u, n);
 	watchers_on_turn(u, n);
+	sim_http_on_turn(n);
 	set_tick(n);
 }
 
@@ -194,7 +196,7 @@ static void on_tick(struct universe *u, const struct event *e)
 
 /* ---- life ---- */
 
-/* Except for watchers, all clients of a node are those of one HTTP worker, and take what it has for them at one rate. */
+/* Except for watchers and etcd's clients, all clients of a node are those of one HTTP worker, and take what it has for them at one rate. */
 static size_t unsent_of(struct node *n)
 {
 	const struct universe *u = n->universe;
@@ -216,7 +218,7 @@ static void on_unsent(void *arg, uint32_t client, struct unsent *out)
 		out->all = out->here = watchers_unsent(arg, client);
 		return;
 	}
-	out->all = unsent_of(arg);
+	out->all = client == SIM_HTTP_CLIENT ? 0 : unsent_of(arg);
 	out->here = out->all / 8;
 }
 
@@ -229,6 +231,10 @@ static void on_answer(void *arg, uint32_t client, const struct ipc_answer *answe
 		    n->number + 1, answer->id);
 	if (watchers_use(client)) {
 		watchers_on_answer(n->universe, n, answer);
+		return;
+	}
+	if (client == SIM_HTTP_CLIENT) {
+		sim_http_on_answer(n, answer);
 		return;
 	}
 	n->unsent = unsent_of(n) + answer->result.size;
@@ -421,6 +427,7 @@ bool node_start(struct node *n)
 	sim_disk_unflip_never(n->disk);
 	u->deeds.restarts += n->life > 1;
 	windows_on_start(n);
+	sim_http_on_start(n);
 	node_touch(n);
 	return n->replica != NULL;
 }
@@ -442,6 +449,7 @@ void node_crash(struct node *n, bool power)
 	clients_on_crash(u, n);
 	tenants_on_crash(u, n);
 	watchers_on_loss(u, n);
+	sim_http_on_crash(n, power);
 	n->life++; /* whatever is on its way to it does not arrive */
 	net_detach(u, n, power);
 	sim_disk_revive(n->disk, power);
@@ -472,6 +480,7 @@ void node_wipe(struct node *n)
 {
 	if (node_up(n))
 		node_crash(n, false);
+	sim_http_on_crash(n, true);
 	story_tell(n->universe, n->number, "gets an empty disk");
 	add_losses(n);
 	sim_disk_free(n->disk);

@@ -211,7 +211,7 @@ bool plan_is_narrow(const struct plan *p)
  * late, its repetition makes the others late, and nobody is ever served however whole the cluster is. */
 static void quicken(struct plan *p)
 {
-	int64_t askers = p->clients + p->tenants + p->nodes, loads = p->requests_max;
+	int64_t askers = p->clients + p->tenants + (p->etcd ? 2 : 0) + p->nodes, loads = p->requests_max;
 	struct span most;
 
 	if (p->window_bytes > 0)
@@ -310,6 +310,14 @@ static void draw_tenants(struct plan *p)
 	p->clients = MAX(2, p->clients - 2);
 }
 
+/* Three seeds in thirteen have them, and none of the seeds that were kept for earlier bugs. They take the place of two clients. */
+static void draw_etcd(struct plan *p)
+{
+	p->etcd = p->seed % 13 == 1 || p->seed % 13 == 5 || p->seed % 13 == 12;
+	if (p->etcd)
+		p->clients = MAX(2, p->clients - 2);
+}
+
 /* Up to three seeds in ten have it, one of them with tenants, who would sit out an upgrade.
  * A rotten state would break its laws. */
 static void draw_access(struct plan *p)
@@ -399,6 +407,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_savings(p);
 	draw_scrubs(p);
 	draw_tenants(p);
+	draw_etcd(p);
 	draw_access(p);
 	draw_values(p);
 	draw_delete_limits(p);
@@ -432,6 +441,7 @@ void plan_restore(struct plan *p)
 		p->faults[unfit[i]] = false;
 	p->faults[FAULT_MEMBERS] = p->nodes > 1;
 	p->restored = true;
+	p->etcd = false;
 	p->seed = ~p->seed;
 	p->length.ns /= 6;
 	p->members = 1;
@@ -479,10 +489,10 @@ void plan_tell(const struct plan *p, struct buf *out)
 	const char *between = "";
 
 	buf_printf(out,
-	    "%d nodes, election %d ms, %d clients, %d tenants, values to %zu, segments %d KiB, logs to %d "
+	    "%d nodes, election %d ms, %d clients, %d tenants%s, values to %zu, segments %d KiB, logs to %d "
 	    "KiB, %s; ",
-	    p->nodes, (int)span_to_ms(p->election), p->clients, p->tenants, p->value_most,
-	    (int)(p->segment_bytes / 1024), (int)(p->log_budget / 1024),
+	    p->nodes, (int)span_to_ms(p->election), p->clients, p->tenants, p->etcd ? ", etcd's API" : "",
+	    p->value_most, (int)(p->segment_bytes / 1024), (int)(p->log_budget / 1024),
 	    p->in_order ? "in order" : "any order");
 	for (int f = 0; f < FAULTS; f++) {
 		if (!p->faults[f])

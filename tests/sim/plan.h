@@ -84,6 +84,7 @@ struct plan {
 	/* clients */
 	int clients, tenants;
 	bool large_leases;
+	bool etcd; /* there are clients of etcd's API */
 	struct span think_most;
 	uint64_t tokens, registers, reads, conditions, deletes, limits, cancels; /* in a million */
 	uint64_t txns, compactions; /* in a million operations, and in a million writing steps of those */

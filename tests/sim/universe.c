@@ -3,6 +3,8 @@
 
 #include "common/crc.h"
 #include "tests/sim/collector_laws.h"
+#include "tests/sim/etcd_clients.h"
+#include "tests/sim/etcd_watchers.h"
 #include "tests/sim/restore.h"
 #include "tests/sim/universe.h"
 
@@ -182,9 +184,12 @@ static void live(struct universe *u)
 	run_until(u, probed, "some node does not serve");
 	clients_stop(u);
 	run_until(u, quiet, "some client is not served");
+	run_until(u, etcd_clients_are_served, "some client of etcd's API is not served");
 	run_until(u, tenants_are_gone, "some lease, waiter or deadline lives on");
 	run_until(u, all_equal, "the nodes have not come to one state");
 	run_until(u, watchers_are_current, "some watcher has not reached the present");
+	run_until(
+	    u, etcd_watchers_are_current, "some stream of etcd's watches has no progress at the present");
 	backups_end(u);
 	run_until(u, given, "some node has not given a backup");
 	run_until(u, collector_laws_are_met, "some node has too much garbage, or a value file lingers");
@@ -228,6 +233,7 @@ void universe_begin(struct universe *u, const struct plan *p, enum sabotage sabo
 	watchers_start(u);
 	tenants_start(u);
 	users_start(u);
+	etcd_clients_start(u);
 	universe_add(u, SECOND, &watch_kind, NOBODY, 0, 0, NULL);
 }
 
@@ -306,6 +312,7 @@ const char *universe_idle(const struct universe *u)
 
 void universe_free(struct universe *u)
 {
+	etcd_clients_fini(u);
 	sim_nodes_fini(u);
 	net_fini(u);
 	laws_fini(&u->laws);

@@ -76,6 +76,11 @@ struct universe {
 	struct watchers watchers;
 	struct tenants tenants;
 	struct users users;
+	/* These four are NULL without clients of etcd's API. */
+	struct sim_http *http_workers; /* by node */
+	struct sim_calls *calls;
+	struct etcd_client *etcd_clients;
+	struct etcd_watcher *etcd_watchers;
 	struct lease_laws leases;
 	struct lock_laws locks;
 	struct deeds deeds;

@@ -5,7 +5,7 @@
 
 #include "tests/sim/universe.h"
 
-void watch_law(struct universe *u, const struct watcher *w, bool holds, const char *law)
+void watch_law(struct universe *u, const struct sim_watcher *w, bool holds, const char *law)
 {
 	if (!holds)
 		universe_fail(u, "%s (watch %" PRIu64 " on n%d, at %" PRIu64 "+%" PRIu32 ")", law, w->id,
@@ -14,7 +14,7 @@ void watch_law(struct universe *u, const struct watcher *w, bool holds, const ch
 
 /* ---- what the model expects ---- */
 
-static bool is_wanted(const struct watcher *w, const struct kv_record *r)
+static bool is_wanted(const struct sim_watcher *w, const struct kv_record *r)
 {
 	if ((w->flags & (r->version == 0 ? WATCH_DELETES : WATCH_PUTS)) == 0)
 		return false;
@@ -29,7 +29,7 @@ static bool is_wanted(const struct watcher *w, const struct kv_record *r)
 
 /* The watcher's first event behind `at`. NULL: there is none up to the revision `most`. */
 static const struct model_change *due_change(
-    const struct model *m, const struct watcher *w, struct watch_position at, uint64_t most)
+    const struct model *m, const struct sim_watcher *w, struct watch_position at, uint64_t most)
 {
 	for (size_t i = model_changes_until(m, at.revision);
 	     i < m->change_count && m->changes[i].record.modify <= most; i++)
@@ -38,7 +38,7 @@ static const struct model_change *due_change(
 	return NULL;
 }
 
-uint32_t watch_laws_count(const struct universe *u, const struct watcher *w, uint64_t revision)
+uint32_t watch_laws_count(const struct universe *u, const struct sim_watcher *w, uint64_t revision)
 {
 	struct watch_position at = { revision - 1, 0 };
 
@@ -56,7 +56,7 @@ static bool is_before(struct watch_position a, struct watch_position b)
 
 /* Returns the change that the event must show. */
 static const struct model_change *check_place(
-    struct universe *u, const struct watcher *w, const struct watch_event *e)
+    struct universe *u, const struct sim_watcher *w, const struct watch_event *e)
 {
 	const struct model_change *due = due_change(&u->model, w, w->at, e->record.modify);
 	struct watch_position behind = { e->record.modify - 1, e->number };
@@ -71,7 +71,7 @@ static const struct model_change *check_place(
 	return due;
 }
 
-static void check_event(struct universe *u, struct watcher *w, const struct watch_event *e)
+static void check_event(struct universe *u, struct sim_watcher *w, const struct watch_event *e)
 {
 	static const struct kv_record none;
 	const struct model_change *due;
@@ -93,7 +93,7 @@ static void check_event(struct universe *u, struct watcher *w, const struct watc
 
 /* ---- positions ---- */
 
-static void check_beginning(struct universe *u, const struct watcher *w, struct watch_position at)
+static void check_beginning(struct universe *u, const struct sim_watcher *w, struct watch_position at)
 {
 	if (w->at.revision != 0)
 		watch_law(u, w, at.revision == w->at.revision && at.part == w->at.part,
@@ -103,14 +103,14 @@ static void check_beginning(struct universe *u, const struct watcher *w, struct 
 		    "from now: the stream begins before a revision that was known");
 }
 
-static void check_bookmark(struct universe *u, const struct watcher *w, struct watch_position at)
+static void check_bookmark(struct universe *u, const struct sim_watcher *w, struct watch_position at)
 {
 	watch_law(u, w, !is_before(at, w->at), "ordered: the position goes back");
 	watch_law(u, w, due_change(&u->model, w, w->at, at.revision) == NULL && at.part == w->at.part,
 	    "bookmarkable: the position is ahead of an event that is due");
 }
 
-size_t watch_laws_on_piece(struct universe *u, struct watcher *w, const struct ipc_answer *a)
+size_t watch_laws_on_piece(struct universe *u, struct sim_watcher *w, const struct ipc_answer *a)
 {
 	uint64_t applied = model_last(&u->model)->revision;
 	struct reader reader = reader_of(a->result);

@@ -18,13 +18,13 @@
  *	no future	no event and no new position is ahead of what has been applied
  */
 struct universe;
-struct watcher;
+struct sim_watcher;
 
 /* Checks an answer that has no error, and moves the watcher behind it. Returns the number of its events. */
-size_t watch_laws_on_piece(struct universe *u, struct watcher *w, const struct ipc_answer *a);
+size_t watch_laws_on_piece(struct universe *u, struct sim_watcher *w, const struct ipc_answer *a);
 /* How many events does this revision have for the watcher? */
-uint32_t watch_laws_count(const struct universe *u, const struct watcher *w, uint64_t revision);
+uint32_t watch_laws_count(const struct universe *u, const struct sim_watcher *w, uint64_t revision);
 /* Fails the universe unless the law holds. */
-void watch_law(struct universe *u, const struct watcher *w, bool holds, const char *law);
+void watch_law(struct universe *u, const struct sim_watcher *w, bool holds, const char *law);
 
 #endif

@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "tests/sim/http_workers.h"
 #include "tests/sim/universe.h"
 #include "tests/sim/watch_laws.h"
 #include "worker/replica/base/context.h"
@@ -22,7 +23,7 @@ static struct span up_to_ms(struct universe *u, int64_t ms)
 	return dice_span_skewed(&u->watchers.dice, span_us(ms * 10), span_ms(ms));
 }
 
-static struct watcher *find_watcher(struct universe *u, uint64_t id)
+static struct sim_watcher *find_watcher(struct universe *u, uint64_t id)
 {
 	for (size_t i = 0; i < u->watchers.count; i++)
 		if (u->watchers.list[i].id == id && u->watchers.list[i].node != NULL)
@@ -52,7 +53,7 @@ static struct kv_keys draw_watched_range(struct universe *u)
 	return k;
 }
 
-static struct watch_position draw_position(struct universe *u, const struct watcher *w)
+static struct watch_position draw_position(struct universe *u, const struct sim_watcher *w)
 {
 	struct watch_position at = { 0 };
 	uint32_t events;
@@ -66,11 +67,11 @@ static struct watch_position draw_position(struct universe *u, const struct watc
 	return at;
 }
 
-static void draw_watcher(struct universe *u, struct watcher *w)
+static void draw_watcher(struct universe *u, struct sim_watcher *w)
 {
 	struct random *r = &u->watchers.dice;
 
-	*w = (struct watcher){ .range_count = dice_between(r, 1, WATCHER_RANGES_MAX) };
+	*w = (struct sim_watcher){ .range_count = dice_between(r, 1, WATCHER_RANGES_MAX) };
 	for (size_t i = 0; i < w->range_count; i++)
 		w->ranges[i] = draw_watched_range(u);
 	w->client = WATCH_CLIENT + (uint32_t)random_below(r, WATCH_CLIENTS);
@@ -90,7 +91,7 @@ static void draw_watcher(struct universe *u, struct watcher *w)
 
 /* ---- credit ---- */
 
-static void grant_later(struct universe *u, struct watcher *w)
+static void grant_later(struct universe *u, struct sim_watcher *w)
 {
 	if (w->credit > PIECE_HEAD_BYTES || w->credit_comes)
 		return;
@@ -101,7 +102,7 @@ static void grant_later(struct universe *u, struct watcher *w)
 
 static void on_grant(struct universe *u, const struct event *e)
 {
-	struct watcher *w = find_watcher(u, e->a);
+	struct sim_watcher *w = find_watcher(u, e->a);
 	int64_t bytes;
 
 	if (w == NULL)
@@ -117,7 +118,7 @@ static void on_grant(struct universe *u, const struct event *e)
 	node_touch(&u->nodes[e->node]);
 }
 
-static void spend_credit(struct universe *u, struct watcher *w, struct bytes encoded)
+static void spend_credit(struct universe *u, struct sim_watcher *w, struct bytes encoded)
 {
 	struct reader reader = reader_of(encoded);
 	struct kv_events piece;
@@ -151,7 +152,7 @@ size_t watchers_unsent(const struct node *n, uint32_t client)
 
 static void on_mark_wanted(struct universe *u, const struct event *e)
 {
-	struct watcher *w = find_watcher(u, e->a);
+	struct sim_watcher *w = find_watcher(u, e->a);
 
 	if (w == NULL || w->mark_least != 0 || u->clients.stopped)
 		return;
@@ -162,7 +163,7 @@ static void on_mark_wanted(struct universe *u, const struct event *e)
 }
 
 /* That it is not ahead of an event is the law "bookmarkable". */
-static void check_requested_mark(struct universe *u, struct watcher *w, size_t events)
+static void check_requested_mark(struct universe *u, struct sim_watcher *w, size_t events)
 {
 	watch_law(u, w, w->mark_least != 0 && events == 0, "requested: a mark was not asked for");
 	watch_law(
@@ -173,7 +174,7 @@ static void check_requested_mark(struct universe *u, struct watcher *w, size_t e
 
 /* ---- coming and going ---- */
 
-static void connect_later(struct universe *u, struct watcher *w)
+static void connect_later(struct universe *u, struct sim_watcher *w)
 {
 	w->node = NULL;
 	universe_add(u, up_to_ms(u, 500), &connect_kind, NOBODY, (uint64_t)(w - u->watchers.list), 0, NULL);
@@ -186,7 +187,7 @@ void watchers_on_loss(struct universe *u, const struct node *n)
 			connect_later(u, &u->watchers.list[i]);
 }
 
-static void request_watch(struct universe *u, const struct watcher *w, bool resumed)
+static void request_watch(struct universe *u, const struct sim_watcher *w, bool resumed)
 {
 	struct ipc_request q = { .id = w->id,
 		.kind = REQUEST_WATCH,
@@ -223,7 +224,7 @@ static bool is_awake(const struct node *n)
 static void on_connect(struct universe *u, const struct event *e)
 {
 	struct node *n = &u->nodes[random_below(&u->watchers.dice, (uint64_t)u->plan.nodes)];
-	struct watcher *w = &u->watchers.list[e->a];
+	struct sim_watcher *w = &u->watchers.list[e->a];
 
 	if (!node_serves(n) || !is_awake(n) ||
 	    n->level_most <
@@ -249,7 +250,7 @@ static void on_connect(struct universe *u, const struct event *e)
 	node_touch(n);
 }
 
-static void cancel_watcher(struct universe *u, struct watcher *w)
+static void cancel_watcher(struct universe *u, struct sim_watcher *w)
 {
 	struct replica *r = w->node->replica;
 
@@ -265,7 +266,7 @@ static void lose_http_worker(struct universe *u, struct node *n, uint32_t client
 	replica_forget(n->replica, client);
 }
 
-static void disturb_watcher(struct universe *u, struct watcher *w)
+static void disturb_watcher(struct universe *u, struct sim_watcher *w)
 {
 	struct node *n = w->node;
 	struct watch_backlog *b = &u->watchers.backlogs[n->number][w->client - WATCH_CLIENT];
@@ -275,6 +276,7 @@ static void disturb_watcher(struct universe *u, struct watcher *w)
 	} else if (once_in(u, 10)) {
 		replica_suspend_watches(n->replica);
 		watchers_on_loss(u, n);
+		sim_http_reconnect(n);
 	} else if (once_in(u, 3)) {
 		b->bytes = n->replica->o.result_bytes >> random_below(&u->watchers.dice, 4);
 		b->until = instant_add(u->now, up_to_ms(u, 2000));
@@ -288,7 +290,7 @@ static void disturb_watcher(struct universe *u, struct watcher *w)
 /* After the healing a watcher stays on a member, because a new stream would hide one that is stuck. */
 static void on_whim(struct universe *u, const struct event *e)
 {
-	struct watcher *w = &u->watchers.list[e->a];
+	struct sim_watcher *w = &u->watchers.list[e->a];
 	struct node *n = w->node;
 
 	universe_add(u, up_to_ms(u, u->healed ? 1000 : 8000), &whim_kind, NOBODY, e->a, 0, NULL);
@@ -320,7 +322,7 @@ static bool has_leader(const struct node *n)
 						2 * span_to_ms(n->universe->plan.election));
 }
 
-static void check_compacted(struct universe *u, const struct watcher *w, uint64_t floor)
+static void check_compacted(struct universe *u, const struct sim_watcher *w, uint64_t floor)
 {
 	if (replica_view(w->node->replica).quarantined) {
 		u->deeds.cases[CASE_WATCH_QUARANTINED]++;
@@ -334,7 +336,7 @@ static void check_compacted(struct universe *u, const struct watcher *w, uint64_
 	u->deeds.cases[w->begun ? CASE_WATCH_OVERTAKEN : CASE_WATCH_COMPACTED]++;
 }
 
-static bool may_end_watch(const struct universe *u, const struct watcher *w, enum err e)
+static bool may_end_watch(const struct universe *u, const struct sim_watcher *w, enum err e)
 {
 	switch (e) {
 	case ERR_NO_LEADER:
@@ -356,7 +358,7 @@ static bool may_end_watch(const struct universe *u, const struct watcher *w, enu
 	}
 }
 
-static void take_watch_end(struct universe *u, struct watcher *w, const struct ipc_answer *a)
+static void take_watch_end(struct universe *u, struct sim_watcher *w, const struct ipc_answer *a)
 {
 	story_tell(u, w->node->number, "ends watch %" PRIu64 ": %s", w->id, err_name((enum err)a->error));
 	if (a->error == ERR_COMPACTED) {
@@ -377,7 +379,7 @@ static void take_watch_end(struct universe *u, struct watcher *w, const struct i
 }
 
 static void count_piece(
-    struct universe *u, const struct watcher *w, struct watch_position from, size_t events)
+    struct universe *u, const struct sim_watcher *w, struct watch_position from, size_t events)
 {
 	uint64_t *cases = u->deeds.cases;
 
@@ -397,7 +399,7 @@ static void count_piece(
 
 void watchers_on_answer(struct universe *u, struct node *n, const struct ipc_answer *a)
 {
-	struct watcher *w = find_watcher(u, a->id);
+	struct sim_watcher *w = find_watcher(u, a->id);
 	struct watch_position from;
 	size_t events;
 
@@ -424,7 +426,7 @@ void watchers_on_answer(struct universe *u, struct node *n, const struct ipc_ans
 
 /* ---- time ---- */
 
-static void check_times(struct universe *u, struct watcher *w)
+static void check_times(struct universe *u, struct sim_watcher *w)
 {
 	struct instant now = node_now(w->node);
 
@@ -444,7 +446,7 @@ static void check_times(struct universe *u, struct watcher *w)
 
 void watchers_on_turn(struct universe *u, struct node *n)
 {
-	for (struct watcher *w = u->watchers.list; w < u->watchers.list + u->watchers.count; w++) {
+	for (struct sim_watcher *w = u->watchers.list; w < u->watchers.list + u->watchers.count; w++) {
 		if (w->node != n || !w->begun)
 			continue;
 		/* The node may have learned of it late in a turn. Then the next turn ends the stream. */
@@ -456,7 +458,7 @@ void watchers_on_turn(struct universe *u, struct node *n)
 
 bool watchers_are_current(struct universe *u)
 {
-	for (const struct watcher *w = u->watchers.list; w < u->watchers.list + u->watchers.count; w++)
+	for (const struct sim_watcher *w = u->watchers.list; w < u->watchers.list + u->watchers.count; w++)
 		if (w->node == NULL || !w->begun || w->mark_least != 0 ||
 		    w->at.revision < model_last(&u->model)->revision)
 			return false;

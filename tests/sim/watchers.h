@@ -32,7 +32,7 @@ struct watch_position {
 	uint32_t part;
 };
 
-struct watcher {
+struct sim_watcher {
 	uint32_t client;
 	struct kv_keys ranges[WATCHER_RANGES_MAX];
 	size_t range_count; /* 0: it starts over */
@@ -60,7 +60,7 @@ struct watcher {
 
 struct watchers {
 	struct random dice;
-	struct watcher list[WATCHERS_MAX];
+	struct sim_watcher list[WATCHERS_MAX];
 	size_t count;
 	uint64_t ids;
 	struct watch_backlog {

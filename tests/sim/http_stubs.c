@@ -1,0 +1,74 @@
+#include <assert.h>
+
+#include "worker/http_worker/costs.h"
+#include "worker/http_worker/credential.h"
+#include "worker/http_worker/named_cluster.h"
+#include "worker/tls/digest.h"
+
+/* The parts of an HTTP worker that those of the simulator do without: sockets, tokens, the audit log and the metrics. */
+
+#pragma GCC diagnostic ignored "-Wunused-parameter"
+/* NOLINTBEGIN(misc-unused-parameters): the product's headers give the parameters */
+
+void named_cluster_set(struct http *h, uint64_t cluster)
+{
+	h->env.node.cluster = cluster;
+}
+
+/* The admin's is added on the way. */
+struct bytes credential_of(const struct exchange *x)
+{
+	return bytes_text("");
+}
+
+bool audit_begin(struct audit *au, struct flight *f, struct bytes operation)
+{
+	return true;
+}
+
+bool audit_hung_up(struct audit *au, struct flight *f)
+{
+	return false;
+}
+
+bool audit_is_stuck(const struct audit *au)
+{
+	return false;
+}
+
+const struct metric_words *meter_words(const struct meter *m)
+{
+	return NULL;
+}
+
+size_t ipc_waiting(const struct ipc *i)
+{
+	return 0;
+}
+
+#define IGNORED(name, ...)                                                                                   \
+	void name(__VA_ARGS__)                                                                               \
+	{                                                                                                    \
+	}
+IGNORED(audit_caller, struct audit *au, struct flight *f, const struct ipc_caller *m)
+IGNORED(audit_answer, struct audit *au, struct flight *f, const struct ipc_answer *a)
+IGNORED(audit_error, struct audit *au, struct flight *f, enum err e, enum applied applied)
+IGNORED(audit_give_up, struct audit *au)
+IGNORED(meter_count, struct meter *m, const struct match *match, int status)
+IGNORED(meter_answered, struct meter *m, const struct match *match, int status, struct span took)
+IGNORED(meter_slow, struct meter *m, const struct match *match, int status, struct span took,
+    const struct ipc_answer *a, const struct trace *trace, struct instant now)
+IGNORED(server_pause, struct server *s, bool paused)
+
+#define UNREACHED(name, ...)                                                                                 \
+	void name(__VA_ARGS__)                                                                               \
+	{                                                                                                    \
+		assert(false);                                                                               \
+	}
+UNREACHED(costs_of_request, struct ipc *to, const struct flight *f, struct bytes operation)
+UNREACHED(costs_of_answer, struct ipc *to, const struct flight *f, size_t result_bytes)
+UNREACHED(digest_compute, struct bytes text, uint8_t digest[DIGEST_BYTES])
+UNREACHED(ipc_send_measure, struct ipc *i, const struct ipc_measure *m)
+UNREACHED(ipc_send_paused, struct ipc *i, const struct ipc_paused *m)
+
+/* NOLINTEND(misc-unused-parameters) */
