@@ -242,8 +242,8 @@ static void put_large_values(void)
 {
 	static const uint8_t zeros[1 << 20];
 
-	for (uint8_t key = '0'; key < '6'; key++) {
-		kv_put_step(&steps, bytes_of(&key, 1), bytes_of(zeros, sizeof(zeros)), bytes_text(""));
+	for (const char *key = "012345"; *key != '\0'; key++) {
+		kv_put_step(&steps, bytes_of(key, 1), bytes_of(zeros, sizeof(zeros)), bytes_text(""));
 		write_steps();
 	}
 }
