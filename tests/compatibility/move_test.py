@@ -21,6 +21,7 @@ OBJECTS = int(os.environ.get("OBJECTS", 10000))
 CREATORS = 8
 MAPS = "/api/v1/namespaces/default/configmaps"
 BUMP_MARGIN = 10**9
+COUNT_ALL = {"key": "AA==", "range_end": "AA==", "count_only": True}
 
 
 class Writer(threading.Thread):
@@ -139,6 +140,9 @@ def start_etcd_above(nodes, revision):
 
 
 def move_back(nodes, plane, ctl, members, writer):
+    plane.stop()
+    plane.flags = ["--etcd-compaction-interval=0"]
+    plane.start(",".join(member.url for member in members))
     etcd = start_etcd_above(nodes, requests.get(members[0].url + "/v1/kv?limit=1", timeout=START_SECONDS).json()["revision"])
     with open(f"{nodes.directory}/mirror.log", "wb") as log:
         command = [install.etcdctl(), "--endpoints", members[0].url, "make-mirror", etcd.url]
@@ -147,10 +151,14 @@ def move_back(nodes, plane, ctl, members, writer):
     def differences():
         assert mirror.poll() is None
         out, _ = ctl.start(f"-o json compare --etcd {etcd.url} --values-only").communicate(timeout=START_SECONDS)
-        time.sleep(0.5 if json.loads(out)["differences"] else 0)
         return json.loads(out)["differences"]
 
-    wait_until(lambda: len(differences()) < 5, "the mirror's first copy", 5 * START_SECONDS)
+    def count_copied():
+        assert mirror.poll() is None
+        time.sleep(0.5)
+        return int(requests.post(etcd.url + "/v3/kv/range", json=COUNT_ALL, timeout=START_SECONDS).json().get("count", 0))
+
+    wait_until(lambda: count_copied() >= OBJECTS and len(differences()) < 5, "the mirror's first copy", 3 * START_SECONDS)
     began = time.monotonic()
     plane.stop()
     wait_until(lambda: not differences(), "the mirror's last changes")
