@@ -16,8 +16,9 @@ ROWS = {
     "copy_s": "the first copy, while etcd serves, s",
     "finish_s": "from SIGINT to the whole file, s",
     "restore_s": "the restore, s",
-    "start_s": "until three nodes are ready, s",
-    "pause_s": "these three: the time without writes, s",
+    "start_s": "until the first node is ready, s",
+    "join_s": "until two more are ready, s",
+    "pause_s": "these four: the time without writes, s",
     "compare_s": "compare, s",
     "backup_mib": "memory of holdfastctl backup, MiB",
     "compare_mib": "memory of holdfastctl compare, MiB",
@@ -56,16 +57,18 @@ def move_once(nodes, url):
     os.killpg(backup.pid, signal.SIGINT)  # time ignores it
     figures["backup_mib"] = finish_ctl(nodes, "backup", backup)
     lap("finish_s")
-    first = nodes.node("n1")
+    first = nodes.node("n1", raft_image_rate=0)
     subprocess.run([*first.command(), "--restore", path], capture_output=True, check=True)
     lap("restore_s")
-    members = [first.start(), *(nodes.node(name, join=first.http).start() for name in ("n2", "n3"))]
+    finish_ctl(nodes, "wait-ready", start_ctl(nodes, "wait-ready", "-e", first.launch().http))
+    lap("start_s")
+    members = [first, *(nodes.node(name, join=first.http).launch() for name in ("n2", "n3"))]
     endpoints = ",".join(member.http for member in members)
     finish_ctl(nodes, "wait-ready", start_ctl(nodes, "wait-ready", "--cluster", "-e", endpoints))
-    lap("start_s")
+    lap("join_s")
     figures["compare_mib"] = finish_ctl(nodes, "compare", start_ctl(nodes, "compare", "--etcd", url, "-e", endpoints))
     lap("compare_s")
-    pause = figures["finish_s"] + figures["restore_s"] + figures["start_s"]
+    pause = sum(figures[name] for name in ("finish_s", "restore_s", "start_s", "join_s"))
     return figures | {"pause_s": pause, "file_mib": os.path.getsize(path) / 2**20, "load": os.getloadavg()[0]}
 
 

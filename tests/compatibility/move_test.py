@@ -90,7 +90,7 @@ def scale(plane, replicas):
 
 
 def move(nodes, plane, etcd, writer):
-    first = nodes.node("n1")
+    first = nodes.node("n1", raft_image_rate=0)
     members = [first, *(nodes.node(name, join=first.http) for name in ("n2", "n3"))]
     ctl = Ctl(nodes, *members)
     follower = ctl.start(f"backup --from-etcd {etcd.endpoints()} --follow etcd.backup")
