@@ -11,6 +11,8 @@
 #define PAGE_BYTES (4 << 20)
 /* To count this many keys takes etcd about as long as to send one. */
 #define COUNTED_FOR_EACH_SENT 16
+/* Well below a 256th of a range that is too long, or the prefix would grow and shrink in turn. */
+#define FEW_KEYS 32
 
 /* As a key it is the lowest, and as the end of a range it means that there is none. */
 static const ProtobufCBinaryData zero_byte = { 1, (uint8_t *)"" };
@@ -134,14 +136,14 @@ static enum key_scan_result plan_next_page(struct key_scan *scan, const struct k
 		return SCAN_DONE;
 	if (page->more) {
 		if (page->count / COUNTED_FOR_EACH_SENT > PAGE_KEYS_MOST)
-			scan->depth = MAX(scan->depth,
+			scan->depth = MAX(scan->depth + 1,
 			    shared_prefix_bytes(buf_bytes(&page->first), buf_bytes(&scan->from)));
 		scan->widening = 0;
 	} else {
 		buf_clear(&scan->from);
 		buf_append(&scan->from, buf_bytes(&page->end));
 		/* The first short page is only the end of its range. */
-		if (page->keys * PAGE_GROWTH >= scan->limit)
+		if (page->keys >= FEW_KEYS)
 			scan->widening = 0;
 		scan->depth -= MIN(scan->depth, scan->widening);
 		scan->widening = MAX(1, MIN(2 * scan->widening, scan->depth));

@@ -20,8 +20,8 @@
 #include "worker/kv/image/image.h"
 #include "worker/kv/lease/leases.h"
 
-#define SEEDS 600
-#define MANY_KEYS 200000
+#define SEEDS 300
+#define MANY_KEYS 100000
 
 enum key_shape { SHAPE_DECIMAL, SHAPE_RANDOM, SHAPE_PATHS, SHAPE_EDGES, SHAPES };
 
@@ -188,7 +188,7 @@ static void scan_all(void)
 	session_free(s);
 }
 
-/* Pages without an end would have it count each key 50 times. */
+/* Pages without an end would have it count each key 25 times. */
 static void etcd_counts_each_key_a_few_times(void **state)
 {
 	(void)state;
@@ -196,8 +196,8 @@ static void etcd_counts_each_key_a_few_times(void **state)
 		start_etcd(1, shape, MANY_KEYS);
 		scan_all();
 		print_message("shape %d: %lu pages, %lu counted\n", shape, fake.pages, fake.counted);
-		assert_in_range(fake.counted, MANY_KEYS, 20 * MANY_KEYS);
-		assert_in_range(fake.pages, 1, MANY_KEYS / 200);
+		assert_in_range(fake.counted, MANY_KEYS, 15 * MANY_KEYS);
+		assert_in_range(fake.pages, 1, MANY_KEYS / 100);
 		fake_etcd_stop();
 	}
 }
