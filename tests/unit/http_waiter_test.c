@@ -85,6 +85,18 @@ static void a_waiter_takes_no_room_from_reads_and_leaves_by_a_plain_close(void *
 	assert_int_equal(flights_kept(h->flights, REQUEST_LOCK), 0);
 }
 
+static void expect_refused_here(struct fixture *f, int fd)
+{
+	size_t count = f->count;
+	char byte;
+
+	for (int i = 0; i < PATIENCE_TURNS && recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0; i++) {
+		turn(f);
+		assert_int_equal(f->count, count);
+	}
+	expect(f, fd, "503", "Retry-After");
+}
+
 static void waiters_and_watches_leave_the_last_flights_to_other_requests(void **state)
 {
 	struct fixture *f = *state;
@@ -94,8 +106,8 @@ static void waiters_and_watches_leave_the_last_flights_to_other_requests(void **
 	flights_free(h->flights);
 	h->flights = flights_new(HTTP_FLIGHTS_SPARE + 1);
 	waiter = ask_lock(f, LONG_WAIT);
-	expect(f, ask_with_body(f, "POST /v1/locks/l", LONG_WAIT), "503", "Holdfast-Applied: no");
-	expect(f, ask(f, "GET /v1/watch?key=k"), "503", "Retry-After");
+	expect_refused_here(f, ask_with_body(f, "POST /v1/locks/l", LONG_WAIT));
+	expect_refused_here(f, ask(f, "GET /v1/watch?key=k"));
 	reader = ask(f, "GET /v1/kv/k");
 	expect_seen(f, "LOCK READ ");
 	close(reader);
