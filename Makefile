@@ -87,6 +87,8 @@ FLAGS_build/fuzz = -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,addr
 	-fno-sanitize=pointer-overflow
 build/fuzz/%: CC = clang
 FLAGS_build/tsan = -Og -fsanitize=thread
+# The sanitizers' reports need only line numbers. Full debugging information takes a fifth of the time to compile.
+build/asan/% build/tsan/%: CFLAGS += -g1
 FLAGS_build/cover = -O0 --coverage -fprofile-update=atomic
 
 # $(call objects,directory of the build,sources)
