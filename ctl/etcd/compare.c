@@ -1,7 +1,9 @@
 /* The command compare. It reads both stores in key order, each at one revision. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "common/text.h"
+#include "ctl/cluster.h"
 #include "ctl/command.h"
 #include "ctl/etcd/keyspace.h"
 #include "ctl/output.h"
@@ -101,6 +103,8 @@ static bool run_comparison(struct comparison *c, struct session *s, int64_t revi
 	enum key_scan_result result = SCAN_COMPACTED;
 
 	advance_comparison(c);
+	if (strtoull(cluster_id(), NULL, 16) == sessions_cluster() && sessions_cluster() != 0)
+		quit(EXIT_USAGE, "--etcd names the Holdfast cluster itself; give the address of etcd");
 	if (keyspace_count(s, revision, &c->bar.total))
 		while ((result = key_scan_page(&scan, on_compared_record, c)) == SCAN_MORE)
 			;

@@ -192,7 +192,7 @@ static short judge_transfer(const struct connection *c, ssize_t result, short ev
 		return kind == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT;
 	if (kind == SSL_ERROR_SSL)
 		explain_tls_failure(c, why);
-	else if (result == 0)
+	else if (result == 0 || kind == SSL_ERROR_ZERO_RETURN)
 		buf_append_text(why, "the connection was closed");
 	else if (error == EAGAIN || error == EINTR)
 		return event;
@@ -221,6 +221,8 @@ static bool shake_etcd_hands(struct connection *c, struct buf *why)
 		ERR_clear_error();
 		result = SSL_connect(c->ssl);
 	} while (result != 1 && await_transfer(c, result, deadline, why));
+	if (result != 1 && SSL_get_state(c->ssl) == TLS_ST_CW_CLNT_HELLO)
+		buf_append_text(why, "; if it does not speak TLS, begin its address with http://");
 	return result == 1;
 }
 

@@ -143,6 +143,7 @@ def test_a_move_keeps_records_and_leases(nodes):
     ctl("wait-ready")
     check_restored(etcd, holdfast)
     check_differences(ctl, etcd, holdfast)
+    assert "the Holdfast cluster itself" in ctl(f"compare --etcd {node.http}", status=2).err
     # The node's own backup adds its records up to its state hash.
     ctl("backup again")
 
@@ -178,6 +179,7 @@ def test_what_cannot_be_moved_leaves_no_file(nodes):
     refused(f"{plain} --verify", 2, "does not go with")
     refused(f"backup none/out --from-etcd {etcd.http}", 1, "cannot write")
     refused(f"backup out --from-etcd {etcd.https.replace('https', 'http')}", 5, "https://")
+    refused(f"{plain} --cacert {authority.path}", 5, "begin its address with http://")
     refused(tls, 5, "--cacert")
     refused(f"{tls.replace('127.0.0.1', 'localhost')} --cacert {authority.path}", 5, "mismatch")
     refused(f"{tls} --cacert {authority.path}", 5, "etcd at")
