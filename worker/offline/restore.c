@@ -264,10 +264,11 @@ static enum err build(struct restoration *r)
 
 static int report_restore_failure(const struct restoration *r, enum err e)
 {
+	const char *cause = e == ERR_VERSION ? "this version cannot read that file" : err_text(e);
+
 	log_errorx("nothing was restored: %s; no node can start in %s until a restore succeeds or "
 		   "the directory is emptied",
-	    r->refusal != EX_OK ? "there is no safe revision to go on with" : err_text(e),
-	    r->o->conf->node_data);
+	    r->refusal != EX_OK ? "there is no safe revision to go on with" : cause, r->o->conf->node_data);
 	if (r->refusal != EX_OK)
 		return r->refusal;
 	return e == ERR_DAMAGED || e == ERR_VERSION ? EX_DATAERR : worker_status(e);
