@@ -170,7 +170,12 @@ def test_reads_are_right_after_the_page_cache_was_dropped(nodes):
     drop_cached_values(node)
     if not any(map(can_miss_the_cache, node.value_files())):
         pytest.skip("this filesystem does not tell what is cached")
-    wait_until(lambda: metric_of(node, "value_misses_total") > 0, "the misses to be counted")
+    # A miss is counted before its answer, also if nothing is written.
+    assert metric_of(node, "value_misses_total") > 0
+    before = metric_of(node, "value_misses_total")
+    drop_cached_values(node)
+    writer.expect(node, writer.first)
+    assert metric_of(node, "value_misses_total") > before
 
 
 def test_a_watcher_gets_a_delete_of_50000_keys_at_one_revision(nodes):

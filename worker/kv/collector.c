@@ -44,7 +44,7 @@ void collector_free(struct collector *c)
 
 static struct value_usage measure_values(const struct values *v)
 {
-	struct value_usage u = { .all = v->ledger.size, .misses = v->misses };
+	struct value_usage u = { .all = v->ledger.size };
 
 	for (size_t i = 0; i < v->ledger.count; i++) {
 		const struct ledger_file *f = &v->ledger.files[i];

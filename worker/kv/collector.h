@@ -20,7 +20,6 @@ struct collector_limits {
 /* The bytes of all value files. What is neither live nor retired is garbage. */
 struct value_usage {
 	uint64_t all, live, retired;
-	uint64_t misses; /* reads that did not find a value cached, since the state was opened */
 };
 
 struct collector_progress {

@@ -356,6 +356,8 @@ enum err kv_read(struct kv *kv, struct kv_caller caller, struct bytes txn, struc
 /* Like kv_read(), but does not wait for values that are not cached. ERR_BUSY: nothing is appended, and the device has begun to
  * read all of them. */
 enum err kv_read_cached(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result);
+/* Returns how many values the last kv_read_cached() has lacked. */
+size_t kv_count_missed(const struct kv *kv);
 /* Call it right after that ERR_BUSY. Returns a way to wait for those values (value_files.h), which the caller frees. */
 struct value_fetch *kv_plan_fetch(struct kv *kv);
 

@@ -195,13 +195,13 @@ static enum err do_compact(struct run *r, const struct kv_step *s, struct kv_ste
 
 static enum err load_hot(struct kv *kv, struct bytes key, struct bytes row, struct bytes *record)
 {
-	uint64_t misses = kv->values.misses;
+	size_t missed = kv->values.missed.size;
 	enum err e;
 
 	*record = row;
 	if (!row_is_stub(row) || overlay_find_note(kv->overlay, key, row, record))
 		return ERR_OK;
-	if ((e = values_load(&kv->values, key, record)) == ERR_OK && kv->values.misses == misses)
+	if ((e = values_load(&kv->values, key, record)) == ERR_OK && kv->values.missed.size == missed)
 		overlay_offer_note(kv->overlay, key, row, *record);
 	return e;
 }

@@ -28,7 +28,6 @@ struct collection {
 	struct collector_progress progress;
 	struct buf removable;
 	uint64_t row_bytes, btree_bytes;
-	uint64_t misses; /* that are counted already */
 	struct state_size size; /* for the loop, as of the last step */
 };
 
@@ -123,10 +122,6 @@ static void show_values(struct replica *r)
 	metric_set(r->metrics->value_live_bytes, u->live);
 	metric_set(r->metrics->window_disk_bytes, u->retired);
 	metric_add(r->metrics->value_moved_bytes_total, c->progress.moved_bytes);
-	/* A state that has replaced another counts from zero. */
-	metric_add(
-	    r->metrics->value_misses_total, u->misses >= c->misses ? u->misses - c->misses : u->misses);
-	c->misses = u->misses;
 	c->size = (struct state_size){ c->btree_bytes + u->all, c->btree_bytes + u->live + u->retired };
 }
 

@@ -52,6 +52,7 @@ struct read_work {
 	size_t count, cap;
 	struct buf results;
 	struct fetches *fetches;
+	size_t misses; /* values that were not cached */
 };
 
 struct reads {
@@ -297,6 +298,7 @@ static enum err read_outcome(struct replica *r, struct read_work *w, struct outc
 	o->from = w->results.size;
 	/* Also for a patient read, so that the device reads all that it lacks at once. */
 	e = kv_read_cached(r->kv, o->caller, blob_bytes(o->txn), &w->results);
+	w->misses += kv_count_missed(r->kv);
 	if (e == ERR_BUSY && o->patient)
 		e = kv_read(r->kv, o->caller, blob_bytes(o->txn), &w->results);
 	if ((o->cold = e == ERR_BUSY)) {
@@ -414,6 +416,7 @@ static void take_reads(struct replica *r, struct work *work)
 	for (size_t i = w->count; i-- > 0;)
 		if (w->outcomes[i].undone && (p = find_reading(r, &w->outcomes[i])) != NULL)
 			put_back(r, w, &w->outcomes[i], p);
+	metric_add(r->metrics->value_misses_total, w->misses);
 	fetches_submit(r, w->fetches);
 	w->fetches = NULL;
 	/* From now on the lane may produce more results. */
