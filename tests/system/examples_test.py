@@ -87,7 +87,9 @@ def test_they_are_installed_and_uninstalled(tmp_path):
     make = ["make", "-s", "-C", ROOT, f"DESTDIR={tmp_path}"]
     place = tmp_path / "usr/share/doc/holdfast/examples"
     subprocess.run([*make, "install"], env=environment, check=True)
-    assert sorted(str(f.relative_to(place)) for f in place.glob("*/*")) == sorted([*FILES, "monitoring/alerts.yml", "monitoring/dashboard.json"])
+    others = ["monitoring/alerts.yml", "monitoring/dashboard.json"]
+    others += [f"kubernetes/{name}.yaml" for name in ("disruption-budget", "network-policy", "services", "stateful-set")]
+    assert sorted(str(f.relative_to(place)) for f in place.glob("*/*")) == sorted([*FILES, *others])
     for name in FILES:
         assert (place / name).read_bytes() == open(os.path.join(EXAMPLES, name), "rb").read()
     assert os.access(place / "with-lock", os.X_OK)

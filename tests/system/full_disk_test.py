@@ -239,7 +239,7 @@ def test_the_collector_makes_room_on_a_full_disk(nodes, small, leave):
     node = small(nodes.node(log_segment=SEGMENT, log_budget="4MiB")).start()
     writer = Overwrites(node, keys=1000, sizes=[30000])
     # Every file keeps live values, and there is too little garbage for a disk that has room.
-    writer.commit(node, {key: None for i, key in enumerate(writer.keys) if i % 5 < 2})
+    writer.commit(node, {key: None for i, key in enumerate(writer.keys) if i % 3 == 0})
     # A start ends with a checkpoint. After that the log is cut, and has no more space to give back.
     assert node.stop() == 0
     node.start()
