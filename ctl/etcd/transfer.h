@@ -5,7 +5,7 @@
 #include "ctl/etcd/keyspace.h"
 
 /*
- * Copies a running etcd into a builder (docs/decisions/0055). A watch of all keys begins first. Each page is then read at the
+ * Copies a running etcd into a builder (docs/decisions/0054). A watch of all keys begins first. Each page is then read at the
  * present revision, and the events are applied between the pages. So nothing old is read, and a compaction does no harm.
  * What Holdfast cannot hold ends the process.
  */
