@@ -195,15 +195,18 @@ enum err kv_read_cached(struct kv *kv, struct kv_caller caller, struct bytes txn
 	return ERR_BUSY;
 }
 
-size_t kv_count_missed(const struct kv *kv)
+uint64_t kv_take_misses(struct kv *kv)
 {
-	return kv->values.missed.size / sizeof(struct value_place);
+	uint64_t misses = kv->values.misses;
+
+	kv->values.misses = 0;
+	return misses;
 }
 
 struct value_fetch *kv_plan_fetch(struct kv *kv)
 {
 	const struct values *v = &kv->values;
 
-	return v->files->ops->plan_fetch(
-	    v->files, (const struct value_place *)v->missed.data, kv_count_missed(kv));
+	return v->files->ops->plan_fetch(v->files, (const struct value_place *)v->missed.data,
+	    v->missed.size / sizeof(struct value_place));
 }

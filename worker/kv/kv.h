@@ -356,9 +356,9 @@ enum err kv_read(struct kv *kv, struct kv_caller caller, struct bytes txn, struc
 /* Like kv_read(), but does not wait for values that are not cached. ERR_BUSY: nothing is appended, and the device has begun to
  * read all of them. */
 enum err kv_read_cached(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result);
-/* Returns how many values the last kv_read_cached() has lacked. */
-size_t kv_count_missed(const struct kv *kv);
-/* Call it right after that ERR_BUSY. Returns a way to wait for those values (value_files.h), which the caller frees. */
+/* Returns how many values were not cached for reads and watches, since the last call. */
+uint64_t kv_take_misses(struct kv *kv);
+/* Call it right after an ERR_BUSY of kv_read_cached(). Returns a way to wait for those values (value_files.h), which the caller frees. */
 struct value_fetch *kv_plan_fetch(struct kv *kv);
 
 /* Builders for code that turns a request into an operation. Each appends one encoded step or guard. */

@@ -197,6 +197,7 @@ enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 	if (e == ERR_BUSY && v->impatient) {
 		memset(value, 0, stub.place.size);
 		buf_append(&v->missed, bytes_of(&stub.place, sizeof(stub.place)));
+		v->misses++;
 		return ERR_OK;
 	}
 	/* Unlike the frame's CRC, this also finds another value that is sound but lies in this one's place. */

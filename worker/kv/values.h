@@ -20,6 +20,7 @@ struct values {
 	struct buf missed; /* a struct value_place for each that it has left out; the caller clears this */
 	uint64_t damaged; /* the file in which values_load() has found damage; the caller resets this */
 	uint64_t appended_bytes; /* since the state was opened; without what the collector has moved */
+	uint64_t misses; /* values that were not cached, since kv_take_misses() */
 	struct read_ahead ahead;
 	struct buf row, loaded;
 };

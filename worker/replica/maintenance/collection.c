@@ -28,6 +28,7 @@ struct collection {
 	struct collector_progress progress;
 	struct buf removable;
 	uint64_t row_bytes, btree_bytes;
+	uint64_t misses; /* of the page cache, that no read has counted */
 	struct state_size size; /* for the loop, as of the last step */
 };
 
@@ -72,6 +73,7 @@ static enum err run_collector_step(struct replica *r, struct work *w)
 	(void)w;
 	c->row_bytes = kv_row_bytes(r->kv) - before;
 	c->btree_bytes = kv_table_bytes(r->kv);
+	c->misses = kv_take_misses(r->kv);
 	if (c->progress.changed)
 		write_behind_note_own(r, c->progress.moved_bytes);
 	retention_show(r);
@@ -122,6 +124,7 @@ static void show_values(struct replica *r)
 	metric_set(r->metrics->value_live_bytes, u->live);
 	metric_set(r->metrics->window_disk_bytes, u->retired);
 	metric_add(r->metrics->value_moved_bytes_total, c->progress.moved_bytes);
+	metric_add(r->metrics->value_misses_total, c->misses);
 	c->size = (struct state_size){ c->btree_bytes + u->all, c->btree_bytes + u->live + u->retired };
 }
 

@@ -52,7 +52,7 @@ struct read_work {
 	size_t count, cap;
 	struct buf results;
 	struct fetches *fetches;
-	size_t misses; /* values that were not cached */
+	uint64_t misses; /* values that were not cached */
 };
 
 struct reads {
@@ -298,7 +298,6 @@ static enum err read_outcome(struct replica *r, struct read_work *w, struct outc
 	o->from = w->results.size;
 	/* Also for a patient read, so that the device reads all that it lacks at once. */
 	e = kv_read_cached(r->kv, o->caller, blob_bytes(o->txn), &w->results);
-	w->misses += kv_count_missed(r->kv);
 	if (e == ERR_BUSY && o->patient)
 		e = kv_read(r->kv, o->caller, blob_bytes(o->txn), &w->results);
 	if ((o->cold = e == ERR_BUSY)) {
@@ -332,6 +331,7 @@ static enum err run_reads(struct replica *r, struct work *work)
 			until = instant_least(until, instant_add(lane_now(r), span_ms(JOB_MS)));
 		late = (big || o->dropped) && instant_passed(until, lane_now(r));
 	}
+	w->misses = kv_take_misses(r->kv);
 	if (e == ERR_OK && kv_floor(r->kv) != floor)
 		log_warnx("only past revisions used the damaged file, so this node drops them and goes on; "
 			  "check its disk floor=%" PRIu64,
