@@ -2,28 +2,38 @@
 
 #include <string.h>
 
-_Static_assert(OPTIONS <= 64, "a command has one bit for each option");
-
 const struct option_row option_rows[OPTIONS] = {
 #define OPTION(NAME, name, letter, kind, ...) { name, letter, KIND_##kind, __VA_ARGS__ },
 #include "ctl/option.def"
 #undef OPTION
 };
 
-#define O(NAME) (UINT64_C(1) << OPT_##NAME)
 const struct command commands[] = {
-#define COMMAND(function, ...) { __VA_ARGS__ },
+#define COMMAND(function, name, arguments, least, most, options, ...)                                        \
+	{ name, arguments, least, most, __VA_ARGS__ },
 #include "ctl/command.def"
 #undef COMMAND
 	{ 0 }
 };
 
+bool catalog_takes(const struct command *c, enum option_id id)
+{
+	const bool takes[] = {
+#define O(NAME) (id == OPT_##NAME)
+#define COMMAND(function, name, arguments, least, most, options, ...) options,
+#include "ctl/command.def"
+#undef COMMAND
+#undef O
+	};
+
+	return takes[c - commands];
+}
+
 bool catalog_next_option(const struct command *c, const struct option_row **o)
 {
-	uint64_t set = c != NULL ? c->options : 2 * O(HELP) - 1;
-
 	for (*o = *o == NULL ? option_rows : *o + 1; *o < option_rows + OPTIONS; ++*o)
-		if (set >> (*o - option_rows) & 1)
+		if (c != NULL ? catalog_takes(c, (enum option_id)(*o - option_rows))
+			      : *o <= option_rows + OPT_HELP)
 			return true;
 	return false;
 }

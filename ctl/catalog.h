@@ -24,13 +24,14 @@ struct option_row {
 struct command {
 	const char *name, *arguments;
 	size_t least, most;
-	uint64_t options; /* a bit for each option of its own */
 	const char *summary, *details;
 };
 
 extern const struct option_row option_rows[OPTIONS];
 extern const struct command commands[]; /* ends with a row without a name */
 
+/* Is it one of the options of this command's own? */
+bool catalog_takes(const struct command *c, enum option_id id);
 /* Iterates over the options of `c`, or with NULL over the common ones. Begin with *o = NULL. */
 bool catalog_next_option(const struct command *c, const struct option_row **o);
 /* Appends "-e, --endpoints LIST". */

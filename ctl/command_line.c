@@ -95,7 +95,7 @@ static void check_call(const struct call *call, size_t count)
 	    strstr(c->arguments, "-- CMD") != NULL && strstr(c->arguments, "[-- CMD") == NULL;
 
 	for (enum option_id id = OPT_HELP + 1; id < OPTIONS; id++)
-		if (option_given(id) && !(c->options >> id & 1))
+		if (option_given(id) && !catalog_takes(c, id))
 			quit(EXIT_USAGE, "%s does not take --%s; try: holdfastctl %s --help", c->name,
 			    option_rows[id].name, c->name);
 	if (count < c->least || count > c->most || (needs_program && call->program == NULL))

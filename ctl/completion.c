@@ -123,8 +123,7 @@ static void print_bourne(const struct shell *s)
 	offer_values(s);
 	puts("\tcase ${said}:$current in");
 	for (const struct command *c = commands; c->name != NULL; c++)
-		if (c->options != 0)
-			offer_options(s, c);
+		offer_options(s, c);
 	offer_options(s, NULL);
 	for (const struct command *c = commands; c->name != NULL; c++)
 		offer_arguments(s, c);

@@ -3,6 +3,7 @@
 
 #include "common/addr_input.h"
 #include "ctl/command.h"
+#include "ctl/confirm.h"
 #include "ctl/failover.h"
 #include "ctl/grid.h"
 
@@ -61,6 +62,7 @@ int command_remove(const struct call *call)
 {
 	struct query q = query_new("DELETE", "/v1/members/");
 
+	confirm_ask("Remove the member %s for good?", call->words[0]);
 	percent_encode(&q.target, bytes_text(call->words[0]));
 	return ask_for_members(&q);
 }

@@ -1,0 +1,71 @@
+#include "ctl/confirm.h"
+
+#include <ctype.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/escape.h"
+#include "ctl/options.h"
+#include "ctl/output.h"
+
+#define QUESTION_BYTES_MOST 8192
+#define ANSWER_BYTES_MOST 8
+#define PATIENCE_MS (10 * 60 * 1000)
+
+bool confirm_is_due(void)
+{
+	/* It is -1 for a terminal that is not the controlling one, which any process may read. */
+	const pid_t foreground = tcgetpgrp(STDIN_FILENO);
+
+	return !option_given(OPT_YES) && isatty(STDIN_FILENO) && (foreground <= 0 || foreground == getpgrp());
+}
+
+static void show_question(const char *question)
+{
+	struct buf line = { 0 };
+
+	escape_text(&line, bytes_text(question), "");
+	buf_append_text(&line, " [y/N] ");
+	output_live("");
+	output_flush(stdout);
+	output_bytes(stderr, buf_bytes(&line));
+	/* Nobody can answer a question that has only gone into a file. */
+	if (!isatty(STDERR_FILENO) && write(STDIN_FILENO, line.data, line.size) == -1)
+		remark("cannot show the question on the terminal");
+	buf_free(&line);
+}
+
+/* Reads single bytes, so that the lines after the answer stay for the shell. */
+static bool hears_yes(void)
+{
+	struct pollfd terminal = { .fd = STDIN_FILENO, .events = POLLIN };
+	char answer[ANSWER_BYTES_MOST] = "";
+	size_t size = 0;
+	unsigned char c = 0;
+
+	while (poll(&terminal, 1, PATIENCE_MS) == 1 && read(STDIN_FILENO, &c, 1) == 1) {
+		if (c == '\n' || c == '\r')
+			return strcmp(answer, "y") == 0 || strcmp(answer, "yes") == 0;
+		if (!isblank(c) && size < sizeof(answer) - 1)
+			answer[size++] = (char)tolower(c);
+	}
+	output_bytes(stderr, bytes_text("\n"));
+	return false;
+}
+
+void confirm_ask(const char *format, ...)
+{
+	char question[QUESTION_BYTES_MOST];
+	va_list args;
+
+	if (!confirm_is_due())
+		return;
+	va_start(args, format);
+	(void)vsnprintf(question, sizeof(question), format, args);
+	va_end(args);
+	show_question(question);
+	if (!hears_yes())
+		quit(EXIT_FAILED, "nothing was changed; answer y to go on, or add --yes");
+}

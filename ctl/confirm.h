@@ -1,0 +1,20 @@
+#ifndef CTL_CONFIRM_H
+#define CTL_CONFIRM_H
+
+#include <stdbool.h>
+
+/*
+ * The question before a step that cannot be taken back. Only a person is asked: standard input must be a terminal, and this
+ * process must not run in its background. Any other standard input is left unread.
+ */
+
+/* Is there a person to ask, and no --yes? A command may then spend a request on the facts for its question. */
+bool confirm_is_due(void);
+
+/*
+ * If a question is due, asks it, and ends the process with EXIT_FAILED unless the answer is yes. Otherwise it does nothing,
+ * so a command that must not go on unasked checks --yes itself. The text is escaped, and "[y/N]" is added.
+ */
+void confirm_ask(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+#endif
