@@ -15,6 +15,7 @@ void native_headers(const struct answer *a, struct response *out)
 
 void native_finish_json(const struct answer *a, int status, struct response *out)
 {
+	buf_append_text(&out->own, "\n");
 	out->status = status;
 	native_headers(a, out);
 	response_header(out, "Content-Type", "application/json");
