@@ -11,7 +11,7 @@
 
 /* Adds the headers of every answer: Holdfast-Revision, Holdfast-Age, Holdfast-Replayed. */
 void native_headers(const struct answer *a, struct response *out);
-/* Completes a JSON answer whose body is already in out->own: adds a final newline, the status and all headers. */
+/* Completes a JSON answer whose body is already in out->own: adds the final newline, the status and all headers. */
 void native_finish_json(const struct answer *a, int status, struct response *out);
 /* The same, with this document as the body. Takes over the document. */
 void native_finish_document(json_t *document, const struct answer *a, int status, struct response *out);
