@@ -12,9 +12,9 @@ ifeq ($(MAKELEVEL),0)
 MAKEFLAGS += -j$(shell nproc)
 endif
 
-# --- Debian packages: the libraries' names stand in configure.ac, at the end of each HF_LIBRARY line ---
+# --- Debian packages: the libraries' names stand in configure.ac, at the end of each HF_LIBRARY and HF_SCRIPT line ---
 
-LIBRARY_PACKAGES = $(shell sed -n 's/^HF_LIBRARY(.*\[\([^]]*\)\])$$/\1/p' configure.ac)
+LIBRARY_PACKAGES = $(shell sed -n 's/^HF_[A-Z]*(.*\[\([^]]*\)\])$$/\1/p' configure.ac)
 BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-c-compiler $(LIBRARY_PACKAGES)
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper po-debconf
 TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
@@ -182,10 +182,16 @@ $(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/spawn.o): DEFINES += -DWORKERDIR='"$(W
 
 # The page at /ui/, as rows of C. The folder is a prerequisite, so that a removed file is noticed.
 UI_FILES := $(sort $(wildcard $(addprefix worker/api/ui/*.,html css js svg)))
-build/ui_files.def: $(UI_FILES) worker/api/ui
+# Its libraries, as NAME:FILE.
+UI_LIBRARIES = lib/jsdiff.js:$(JSDIFF_DIR)/lib/index.mjs \
+	lib/codemirror.js:$(CODEMIRROR_DIR)/lib/codemirror.js \
+	lib/codemirror.css:$(CODEMIRROR_DIR)/lib/codemirror.css \
+	lib/codemirror-javascript.js:$(CODEMIRROR_DIR)/mode/javascript/javascript.js
+build/ui_files.def: $(UI_FILES) worker/api/ui config.mk $(wildcard $(foreach f,$(UI_LIBRARIES),$(lastword $(subst :, ,$(f)))))
 	@echo "  GEN  $@"; mkdir -p $(@D)
-	@for f in $(UI_FILES); do \
-		echo "{ \"$${f##*/}\", TYPE_$${f##*.},"; od -An -v -to1 $$f | sed 's/ /\\/g; s/.*/"&"/'; echo "},"; \
+	@set -e; for f in $(foreach f,$(UI_FILES),$(notdir $(f)):$(f)) $(UI_LIBRARIES); do \
+		name=$${f%%:*}; file=$${f#*:}; test -r $$file || { echo "$$file is missing" >&2; exit 1; }; \
+		echo "{ \"$$name\", TYPE_$${name##*.},"; od -An -v -to1 $$file | sed 's/ /\\/g; s/.*/"&"/'; echo "},"; \
 	done >$@
 $(foreach b,$(BUILDS),$(b)/obj/worker/api/native/ui.o): build/ui_files.def
 

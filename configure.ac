@@ -76,6 +76,19 @@ HF_LIBRARY([PROTOBUF], [protobuf-c/protobuf-c.h], [protobuf_c_message_unpack], [
 HF_LIBRARY([TREE], [bsd/sys/tree.h], [RB_NFIND], [], [libbsd-dev])
 HF_LIBRARY([UTHASH], [uthash.h], [HASH_FIND], [], [uthash-dev])
 
+dnl HF_SCRIPT(NAME, Debian's directory, file that must be there, Debian package): a library of the page, which is compiled in.
+AC_DEFUN([HF_SCRIPT], [
+	AC_ARG_VAR([$1_DIR], [directory of $4 @<:@$2@:>@])
+	: ${[$1]_DIR=$2}
+	AC_MSG_CHECKING([for $[$1]_DIR/$3])
+	AS_IF([test -r "$[$1]_DIR/$3"], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no])
+		HF_MISSING([$[$1]_DIR/$3], [$4])])
+	hf_variables="$hf_variables [$1]_DIR"
+])
+
+HF_SCRIPT([CODEMIRROR], [/usr/share/javascript/codemirror], [lib/codemirror.js], [libjs-codemirror])
+HF_SCRIPT([JSDIFF], [/usr/share/nodejs/diff], [lib/index.mjs], [node-diff])
+
 AC_OUTPUT
 
 dnl `make` passes config.options to configure when it runs it again.

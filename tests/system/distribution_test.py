@@ -43,6 +43,8 @@ def test_the_manual_has_every_route(nodes):
 def test_debian_agrees_with_configure():
     libraries = re.findall(r"^HF_LIBRARY\(.*\[(.*)\]\)$", read("configure.ac"), re.MULTILINE)
     assert set(re.findall(r"^ (\S+-dev),$", read("debian/control"), re.MULTILINE)) == set(libraries)
+    scripts = re.findall(r"^HF_SCRIPT\(.*\[(.*)\]\)$", read("configure.ac"), re.MULTILINE)
+    assert scripts and all(name in read("debian", file) for name in scripts for file in ("control", "copyright", "rules"))
     version = re.search(r"AC_INIT\(.*\[(.*)\]\)", read("configure.ac"))[1]
     assert read("debian/changelog").startswith(f"holdfast ({version})")
 

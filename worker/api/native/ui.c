@@ -16,7 +16,7 @@
 #define TYPE_js "text/javascript; charset=utf-8"
 #define TYPE_svg "image/svg+xml"
 
-/* The Makefile writes a row for each file in worker/api/ui/. */
+/* The Makefile writes a row for each file in worker/api/ui/, and for the libraries under lib/. */
 static const struct ui_file {
 	const char *name, *type, *text;
 } ui_files[] = {
