@@ -144,7 +144,8 @@ static void put_step(struct golden *g, const struct kv_step *s)
 		"count", "compact", "events", "grant", "renew", "revoke", "get_lease", "list_leases",
 		"time_left", "refresh", "expire", "lock", "unlock", "proclaim", "withdraw", "get_lock",
 		"put_principal", "delete_principal", "set_access", "get_access", "get_principal",
-		"list_principals", "list_locks", "select" };
+		"list_principals", "list_locks", "select", "list_folder", "history", "find_revision",
+		"get_revision" };
 
 	buf_printf(&g->made, "= step %s", kinds[s->kind]);
 	if (s->kind == STEP_TXN) {
@@ -170,7 +171,7 @@ static void put_step(struct golden *g, const struct kv_step *s)
 		put_bytes(&g->made, "content_type", s->content_type);
 	if (s->after.size > 0)
 		put_bytes(&g->made, "after", s->after);
-	if (s->kind == STEP_RANGE)
+	if (s->kind == STEP_RANGE || s->kind == STEP_LIST_FOLDER || s->kind == STEP_HISTORY)
 		buf_printf(&g->made, " limit=%u keys_only=%u", s->limit, s->flags & KV_KEYS_ONLY);
 	else
 		put_nonzero(&g->made, "limit", s->limit);
@@ -749,6 +750,7 @@ static void ranges_and_the_past_are_asked_for_in_the_query(void **state)
 {
 	(void)state;
 	check_file("tests/http/native_ranges.txt");
+	check_file("tests/http/native_folders.txt");
 }
 
 static void transactions_compare_and_branch(void **state)

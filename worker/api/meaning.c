@@ -198,6 +198,12 @@ static enum err take_query_after(struct operation *op, struct bytes value)
 	return meaning_take_key(op, value, &op->after);
 }
 
+static enum err take_query_separator(struct operation *op, struct bytes value)
+{
+	op->note.shape.folders = true;
+	return meaning_take_key(op, value, &op->separator);
+}
+
 static enum err take_query_from(struct operation *op, struct bytes value)
 {
 	return meaning_take_key(op, value, &op->key);
@@ -218,6 +224,17 @@ static enum err take_positive(struct operation *op, struct bytes value, const ch
 static enum err take_query_limit(struct operation *op, struct bytes value)
 {
 	return take_positive(op, value, "limit", &op->parameters.extent.limit);
+}
+
+static enum err take_query_before(struct operation *op, struct bytes value)
+{
+	return take_positive(op, value, "before", &op->parameters.before);
+}
+
+static enum err take_query_time(struct operation *op, struct bytes value)
+{
+	op->parameters.time = value;
+	return ERR_OK;
 }
 
 #define SECONDS_MAX 60
@@ -429,9 +446,10 @@ static enum err check_unused_text(struct operation *op, struct bytes body, unsig
 	if (op->note.write && body_has_name(body, "if"))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "this route takes no body; put a condition into If-Match");
-	/* A body may repeat the key of the path. */
+	/* A body may repeat the key of the path. Earlier versions have ignored the names after `cluster` in any body. */
 	for (size_t n = 0; n < PARAMETER_COUNT && found == NULL; n++)
-		if ((n != PARAMETER_NUMBER_KEY || (takes & PARAMETER_KEY) != 0) &&
+		if (((n != PARAMETER_NUMBER_KEY && n <= PARAMETER_NUMBER_CLUSTER) ||
+			(takes & 1U << n) != 0) &&
 		    body_has_name(body, parameters[n].name))
 			found = parameters[n].name;
 	if (found == NULL)

@@ -36,6 +36,7 @@ void operation_clear(struct operation *op)
 		.key = op->key,
 		.to = op->to,
 		.after = op->after,
+		.separator = op->separator,
 		.why = op->why };
 
 	note_fini(&op->note);
@@ -44,6 +45,7 @@ void operation_clear(struct operation *op)
 	buf_clear(&op->key);
 	buf_clear(&op->to);
 	buf_clear(&op->after);
+	buf_clear(&op->separator);
 	buf_clear(&op->why);
 }
 
@@ -54,6 +56,7 @@ void operation_free(struct operation *op)
 	buf_free(&op->key);
 	buf_free(&op->to);
 	buf_free(&op->after);
+	buf_free(&op->separator);
 	buf_free(&op->why);
 }
 

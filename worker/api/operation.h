@@ -21,6 +21,7 @@ struct limits {
 struct shape {
 	uint64_t as_of; /* the revision that is read; 0: the present */
 	bool keys_only; /* a list has no values */
+	bool folders; /* a list has a separator */
 	bool count; /* a list has the number of keys in its range */
 	bool more; /* a delete tells whether keys remain */
 	bool previous; /* a put or delete has the records that it replaced */
@@ -59,9 +60,9 @@ void note_fini(struct note *n);
 struct parameters {
 	unsigned seen; /* the parameters that the query has: enum parameter_bit */
 	struct extent extent;
-	uint64_t token;
+	uint64_t token, before;
 	/* The route parses these itself. They are borrowed from the request, and still encoded. */
-	struct bytes wait, since, only, progress, ttl, lease, cluster;
+	struct bytes wait, since, only, progress, ttl, lease, time, cluster;
 	size_t ranges; /* how many `range` parameters it has yet to parse */
 };
 
@@ -97,7 +98,7 @@ struct operation {
 	struct note note; /* a copy takes over its memory; then zero it here */
 
 	size_t section; /* the offset in txn of the length of the current section */
-	struct buf key, to, after; /* keys and prefixes, decoded from the request */
+	struct buf key, to, after, separator; /* keys and prefixes, decoded from the request */
 	struct buf why; /* a sentence about the error; empty: use err_text() */
 };
 

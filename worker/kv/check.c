@@ -206,6 +206,8 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 	/* Some versions of levels 3 and 4 do not know this step. In an entry, all must refuse it alike. */
 	if (s->kind == STEP_LIST_LOCKS && c->writes)
 		return ERR_BAD_REQUEST;
+	if (s->kind >= STEP_HISTORY && s->kind <= STEP_GET_REVISION && c->writes)
+		return ERR_BAD_REQUEST;
 	/* With two, one revision could grant a lock twice, and both grants would have the same token. */
 	if (s->kind == STEP_LOCK && ++c->locks > 1)
 		return ERR_BAD_REQUEST;

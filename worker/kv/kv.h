@@ -136,6 +136,13 @@ struct kv_record {
 void kv_record_put(struct buf *b, const struct kv_record *m);
 bool kv_record_get(struct reader *r, struct kv_record *m);
 
+/* A folder is listed as a record that has only a key, and this as `create`. */
+#define KV_FOLDER_CREATE 1
+static inline bool kv_record_is_folder(const struct kv_record *m)
+{
+	return m->version == 0 && m->create == KV_FOLDER_CREATE;
+}
+
 /* Limits that apply enforces, as of FEATURE_LEVEL_MOST. Apply itself takes them from kv_limits(), because a limit may
  * change with a feature level, never with the program's version. */
 #define KV_KEY_BYTES_MAX 4096

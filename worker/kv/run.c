@@ -13,6 +13,7 @@
 #include "worker/kv/lease/lock_steps.h"
 #include "worker/kv/lease/locks.h"
 #include "worker/kv/meta.h"
+#include "worker/kv/page.h"
 #include "worker/kv/select.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/txn_walk.h"
@@ -193,19 +194,6 @@ static enum err do_compact(struct run *r, const struct kv_step *s, struct kv_ste
 
 /* --- steps that read --- */
 
-static enum err load_hot(struct kv *kv, struct bytes key, struct bytes row, struct bytes *record)
-{
-	size_t missed = kv->values.missed.size;
-	enum err e;
-
-	*record = row;
-	if (!row_is_stub(row) || overlay_find_note(kv->overlay, key, row, record))
-		return ERR_OK;
-	if ((e = values_load(&kv->values, key, record)) == ERR_OK && kv->values.missed.size == missed)
-		overlay_offer_note(kv->overlay, key, row, *record);
-	return e;
-}
-
 static enum err do_get(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	struct record decoded;
@@ -217,132 +205,17 @@ static enum err do_get(struct run *r, const struct kv_step *s, struct kv_step_re
 	said->count = 1;
 	/* Only a read has a revision. The result of a write may become state, so it must not change. */
 	said->more = s->revision != 0 && record_get(record, &decoded) == ERR_OK && decoded.expires;
-	return (e = load_hot(r->kv, s->key, record, &record)) != ERR_OK
-		   ? e
-		   : record_tell(s->key, record, false, r->out);
-}
-
-struct page {
-	struct walk walk;
-	uint64_t limit, skipped;
-	size_t start; /* of the page in run->out */
-	uint64_t scanned_before; /* view->scanned_bytes when the page began */
-};
-
-static bool has_scanned_enough(const struct page *p)
-{
-	const struct run *r = p->walk.run;
-
-	return r->view->scanned_bytes - p->scanned_before > r->limits->page_visit_bytes;
-}
-
-/* Leaves out a key that did not exist at the revision. False: the page ends at this key, so that writes need not wait
- * for a long search. */
-static bool skip_key(struct page *p, struct bytes key)
-{
-	if (++p->skipped < KV_PAGE_SKIPS_MAX && !has_scanned_enough(p))
-		return true;
-	kv_record_put(p->walk.run->out, &(struct kv_record){ .key = key });
-	return false;
-}
-
-/* Appends the record to see how long the page becomes, and removes it again if the page is too long. The first record
- * of a page always stays, so that a client that continues after the last key makes progress. */
-static bool add_to_page(struct page *p, struct bytes key, struct bytes record)
-{
-	struct walk *w = &p->walk;
-	struct kv *kv = w->run->kv;
-	struct buf *out = w->run->out;
-	size_t before = out->size;
-	bool keys_only = (w->step->flags & KV_KEYS_ONLY) != 0;
-	bool hot = !keys_only && overlay_has_room(kv->overlay);
-
-	if (w->said->count == p->limit || (hot && (w->e = load_hot(kv, key, record, &record)) != ERR_OK) ||
-	    (w->e = values_tell(&kv->values, key, record, keys_only, out)) != ERR_OK)
-		return false;
-	if (w->said->count > 0 &&
-	    (out->size - p->start > w->run->limits->page_bytes || has_scanned_enough(p))) {
-		out->size = before;
-		return false;
-	}
-	w->said->count++;
-	return true;
-}
-
-static bool on_page(void *arg, struct bytes key, struct bytes record)
-{
-	struct page *p = arg;
-	struct walk *w = &p->walk;
-
-	if ((w->e = budget_visit(&w->run->budget, w->run->kv)) != ERR_OK)
-		return false;
-	if (record.size == 0 ? skip_key(p, key) : add_to_page(p, key, record))
-		return true;
-	w->said->more = 1;
-	return false;
-}
-
-static const struct coverage *readable_keys(const struct run *r, enum kv_realm realm)
-{
-	static struct range all_keys;
-	static const struct coverage everything = { .ranges = &all_keys, .count = 1 };
-
-	return r->permit.limited == NULL ? &everything : &r->permit.limited->reads[realm];
-}
-
-/* Each piece of a partial range costs a search, even if it is empty. */
-static enum err charge_piece(struct run *r, const struct kv_step_result *said)
-{
-	return said->partial ? budget_visit(&r->budget, r->kv) : ERR_OK;
-}
-
-static enum err do_range(struct run *r, const struct kv_step *s, struct kv_step_result *said)
-{
-	bool reverse = (s->flags & KV_REVERSE) != 0, locks = s->kind == STEP_LIST_LOCKS;
-	enum kv_table table = locks ? TABLE_LOCKS : TABLE_KEYS;
-	struct page p = {
-		.walk = { r, s, said, ERR_OK },
-		.limit = run_page_keys(r, s),
-		.start = r->out->size,
-		.scanned_before = r->view->scanned_bytes,
-	};
-	struct range all = range_of_step(r, s),
-		     rest = range_after(all, s->after, reverse, &r->kv->page_start), piece;
-	const struct coverage *c = readable_keys(r, locks ? REALM_LOCKS : REALM_KEYS);
-	enum err e = ERR_OK;
-
-	said->partial = !coverage_has_all(c, all);
-	for (size_t i = 0; i < c->count && e == ERR_OK && p.walk.e == ERR_OK && !said->more; i++)
-		if (range_intersect(c->ranges[reverse ? c->count - 1 - i : i], rest, &piece) &&
-		    (e = charge_piece(r, said)) == ERR_OK)
-			e = view_scan(r->view, table, piece, reverse, on_page, &p);
-	return e == ERR_OK ? p.walk.e : e;
+	return (e = run_load_hot(r, s->key, &record)) != ERR_OK ? e
+								: record_tell(s->key, record, false, r->out);
 }
 
 /* The waiters are counted afterwards, because a scan must not read another table. */
 static enum err do_list_locks(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	size_t start = r->out->size;
-	enum err e = do_range(r, s, said);
+	enum err e = step_page(r, s, said);
 
 	return e != ERR_OK ? e : lock_page_add_waiters(r, start);
-}
-
-static enum err do_count(struct run *r, const struct kv_step *s, struct kv_step_result *said)
-{
-	struct range all = range_of_step(r, s), piece;
-	const struct coverage *c = readable_keys(r, REALM_KEYS);
-	enum err e = ERR_OK;
-
-	said->partial = !coverage_has_all(c, all);
-	for (size_t i = 0; i < c->count && e == ERR_OK; i++) {
-		uint64_t count = 0;
-
-		if (range_intersect(c->ranges[i], all, &piece) && (e = charge_piece(r, said)) == ERR_OK)
-			e = view_count(r->view, TABLE_KEYS, piece, &count);
-		said->count += count;
-	}
-	return e;
 }
 
 /* --- txns --- */
@@ -385,15 +258,20 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 	case STEP_GET:
 		return do_get(r, s, said);
 	case STEP_RANGE:
-		return do_range(r, s, said);
+	case STEP_LIST_FOLDER:
+		return step_page(r, s, said);
 	case STEP_TXN:
 		return do_txn(r, s->value);
 	case STEP_COUNT:
-		return do_count(r, s, said);
+		return step_count(r, s, said);
 	case STEP_SELECT:
 		return step_select(r, s, said);
 	case STEP_EVENTS:
 		return events_read(r->view, kv_floor(r->kv), s->value, s->limit, r->out);
+	case STEP_HISTORY:
+	case STEP_FIND_REVISION:
+	case STEP_GET_REVISION:
+		return ERR_COMPACTED;
 	case STEP_COMPACT:
 		return do_compact(r, s, said);
 	case STEP_GRANT:

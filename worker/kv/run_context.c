@@ -61,6 +61,20 @@ bool run_read_whole(struct run *r, struct bytes key, struct record *out)
 	       run_ok(r, record_get(row, out));
 }
 
+enum err run_load_hot(struct run *r, struct bytes key, struct bytes *row)
+{
+	struct kv *kv = r->kv;
+	struct bytes stub = *row;
+	size_t missed = kv->values.missed.size;
+	enum err e;
+
+	if (!row_is_stub(stub) || overlay_find_note(kv->overlay, key, stub, row))
+		return ERR_OK;
+	if ((e = values_load(&kv->values, key, row)) == ERR_OK && kv->values.missed.size == missed)
+		overlay_offer_note(kv->overlay, key, stub, *row);
+	return e;
+}
+
 void run_write(struct run *r, enum kv_table table, struct bytes key, struct bytes record)
 {
 	struct bytes old;

@@ -226,9 +226,9 @@ enum err native_parse_list(const struct request *q, struct bytes rest, struct op
 	if ((e = take_query_scope(op)) != ERR_OK)
 		return e;
 	operation_begin_steps(op);
-	native_add_list(&op->txn, op, &op->note.shape, &op->parameters.extent);
+	e = native_add_list(&op->txn, op, &op->note.shape, &op->parameters.extent);
 	operation_end(op);
-	return ERR_OK;
+	return e;
 }
 
 void native_render_list(const struct answer *a, struct response *out)

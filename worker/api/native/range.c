@@ -44,12 +44,20 @@ void native_add_get(struct buf *steps, const struct operation *op, const struct 
 	kv_step_put(steps, &get);
 }
 
-void native_add_list(
-    struct buf *steps, const struct operation *op, const struct shape *shape, const struct extent *extent)
+enum err native_add_list(
+    struct buf *steps, struct operation *op, const struct shape *shape, const struct extent *extent)
 {
-	struct kv_step page = make_step(STEP_RANGE, op, shape, extent->scope);
+	struct kv_step page =
+	    make_step(shape->folders ? STEP_LIST_FOLDER : STEP_RANGE, op, shape, extent->scope);
 	struct kv_step count = make_step(STEP_COUNT, op, shape, extent->scope);
 
+	if (shape->folders && op->separator.size == 0)
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "the separator is empty; give one such as /, or leave it out");
+	if (shape->folders && extent->scope == SCOPE_INTERVAL)
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "a separator goes with prefix, not with from and to; use after to begin further on");
+	page.value = buf_bytes(&op->separator);
 	page.after = buf_bytes(&op->after);
 	page.limit = native_page_limit(extent);
 	if (shape->keys_only)
@@ -59,6 +67,7 @@ void native_add_list(
 	kv_step_put(steps, &page);
 	if (shape->count)
 		kv_step_put(steps, &count);
+	return ERR_OK;
 }
 
 enum err native_add_delete(

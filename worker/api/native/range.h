@@ -18,9 +18,9 @@ uint32_t native_page_limit(const struct extent *extent);
 
 /* Each appends to `steps`. */
 void native_add_get(struct buf *steps, const struct operation *op, const struct shape *shape);
-/* A list with a count is two steps: the page, then the count. */
-void native_add_list(
-    struct buf *steps, const struct operation *op, const struct shape *shape, const struct extent *extent);
+/* A list with a count is two steps: the page, then the count. Error: ERR_BAD_REQUEST if op->separator does not fit. */
+enum err native_add_list(
+    struct buf *steps, struct operation *op, const struct shape *shape, const struct extent *extent);
 /* Error: ERR_BAD_REQUEST for an interval with an open end. */
 enum err native_add_delete(
     struct buf *steps, struct operation *op, const struct shape *shape, const struct extent *extent);

@@ -123,22 +123,52 @@ static bool put_found(struct buf *to, const struct kv_step_result *step)
 	return step->count == 0 || put_whole_record(to, &r);
 }
 
+/* Closes the array before, and begins that of the folders which are UTF-8, or that of the others if there are any. */
+static void put_folders(struct buf *to, struct bytes records, bool utf8)
+{
+	struct reader r = reader_of(records);
+	struct kv_record record;
+	size_t count = 0;
+
+	if (utf8)
+		buf_append_text(to, "],\"folders\":[");
+	while (r.left > 0 && kv_record_get(&r, &record)) {
+		if (!kv_record_is_folder(&record) || text_is_utf8(record.key) != utf8)
+			continue;
+		if (utf8) {
+			buf_append_text(to, count++ > 0 ? "," : "");
+			text_put_json(to, record.key);
+			continue;
+		}
+		buf_append_text(to, count++ > 0 ? ",\"" : "],\"folders64\":[\"");
+		text_put_base64(to, record.key);
+		buf_append_text(to, "\"");
+	}
+}
+
 static bool put_key_page(struct buf *to, const struct shape *shape, const struct kv_step_result *step)
 {
 	struct reader r = reader_of(step->records);
 	struct kv_record record = { 0 };
+	size_t keys = 0;
 
 	if (step->more != 0 && r.left == 0)
 		return false;
 	buf_append_text(to, "\"keys\":[");
-	/* A record of version 0 is no key. It only marks where a page of the past ends. */
-	for (size_t i = 0; r.left > 0 && kv_record_get(&r, &record) && record.version != 0; i++) {
-		buf_append_text(to, i == 0 ? "{" : ",{");
+	while (r.left > 0 && kv_record_get(&r, &record)) {
+		/* A record of version 0 is no key. It is a folder, or marks where a page of the past ends. */
+		if (record.version == 0)
+			continue;
+		buf_append_text(to, keys++ == 0 ? "{" : ",{");
 		put_json_record(to, &record, shape->keys_only);
 		buf_append_text(to, "}");
 	}
 	if (!reader_done(&r))
 		return false;
+	if (shape->folders) {
+		put_folders(to, step->records, true);
+		put_folders(to, step->records, false);
+	}
 	native_end_page(to, step->more != 0, record.key);
 	if (step->partial)
 		buf_append_text(to, ",\"partial\":true");
@@ -160,7 +190,7 @@ bool native_put_result(
 {
 	struct kv_step_result step;
 
-	if (!kv_step_result_get(results, &step) || step.kind != kind)
+	if (!kv_step_result_get(results, &step) || step.kind != (shape->folders ? STEP_LIST_FOLDER : kind))
 		return false;
 	if (kind == STEP_GET)
 		return put_found(to, &step);

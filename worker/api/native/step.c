@@ -81,13 +81,15 @@ enum err native_take_get(struct operation *op, json_t *get, struct buf *steps, s
 
 enum err native_take_list(struct operation *op, json_t *list, struct buf *steps, struct outline *o)
 {
-	static const char names[] = FIELDS_RANGE ", after, after64, limit, reverse, keys, count, revision";
+	static const char names[] =
+	    FIELDS_RANGE ", after, after64, limit, reverse, keys, count, revision, separator, separator64";
 	struct extent extent = { 0 };
 	enum err e;
 
 	if ((e = field_check_names(op, list, names)) != ERR_OK ||
 	    (e = field_range(op, list, &extent.scope)) != ERR_OK ||
 	    (e = field_bound(op, list, "after", &op->after)) != ERR_OK ||
+	    (e = field_bound(op, list, "separator", &op->separator)) != ERR_OK ||
 	    (e = field_positive(op, list, "limit", &extent.limit)) != ERR_OK ||
 	    (e = field_switch(op, list, "reverse", &extent.reverse)) != ERR_OK ||
 	    (e = field_switch(op, list, "keys", &o->shape.keys_only)) != ERR_OK ||
@@ -95,6 +97,7 @@ enum err native_take_list(struct operation *op, json_t *list, struct buf *steps,
 	    (e = take_step_revision(op, list, &o->shape)) != ERR_OK)
 		return e;
 	o->kind = STEP_RANGE;
-	native_add_list(steps, op, &o->shape, &extent);
-	return ERR_OK;
+	o->shape.folders =
+	    json_object_get(list, "separator") != NULL || json_object_get(list, "separator64") != NULL;
+	return native_add_list(steps, op, &o->shape, &extent);
 }
