@@ -12,6 +12,15 @@ struct instant clock_now(void)
 	return (struct instant){ (int64_t)ts.tv_sec * 1000000000 + ts.tv_nsec };
 }
 
+uint64_t clock_wall_ms(void)
+{
+	struct timespec ts;
+	int failed = clock_gettime(CLOCK_REALTIME, &ts);
+
+	assert(!failed);
+	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+}
+
 struct span span_ms(int64_t ms)
 {
 	return (struct span){ ms * 1000000 };

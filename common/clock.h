@@ -21,6 +21,8 @@ struct span {
 #define INSTANT_NEVER ((struct instant){ INT64_MAX })
 
 struct instant clock_now(void);
+/* The exception: the time of day, in milliseconds of Unix time. It may step, so it is for people only. */
+uint64_t clock_wall_ms(void);
 
 struct span span_ms(int64_t ms);
 struct span span_us(int64_t us);

@@ -32,7 +32,7 @@ static struct window_revision make_revision(uint64_t number)
 	window_change_put(
 	    &changes, &(struct window_change){
 			  .kind = number % 3 == 0, .key = bytes_text("k"), .old_record = bytes_text(old) });
-	return (struct window_revision){ number, number * 10, buf_bytes(&changes) };
+	return (struct window_revision){ number, number * 10, buf_bytes(&changes), 0 };
 }
 
 static enum err grow_to(uint64_t newest)

@@ -279,6 +279,7 @@ static enum err try_replica(struct consensus *c, enum replica_part *damaged)
 		.seed = random_secret(),
 		.metrics = c->worker->metrics,
 		.clock = clock_now,
+		.wall_clock = clock_wall_ms,
 	};
 
 	e = replica_open(&c->replica, &o, &env, clock_now());

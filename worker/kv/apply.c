@@ -15,7 +15,8 @@ static void refuse_command(struct buf *result, uint64_t revision, enum err e)
 static enum err check_command(const struct kv *kv, struct bytes encoded, struct kv_command *out)
 {
 	unsigned known_flags = (kv->meta.level >= FEATURE_LEVEL_ACCESS ? KV_GENERATION : 0U) |
-			       (kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES ? KV_ROOM : 0U);
+			       (kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES ? KV_ROOM : 0U) |
+			       (kv->meta.level >= FEATURE_LEVEL_BROWSING ? KV_WALL_TIME : 0U);
 	struct reader r = reader_of(encoded);
 
 	kv_command_get(&r, out);
@@ -103,6 +104,7 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
 		refuse_command(result, meta_next_revision(&kv->meta, false), e);
 		return ERR_OK;
 	}
+	kv->entry_wall_ms = (command.flags & KV_WALL_TIME) != 0 ? command.wall_ms : 0;
 	entry.caller = (struct kv_caller){ command.principal, command.generation };
 	entry.room = (command.flags & KV_ROOM) != 0 ? command.room : KV_DELETE_ROOM_MAX;
 	entry.for_token = command.token.size > 0;

@@ -29,6 +29,24 @@ static enum err load_marks(struct kv *kv)
 	return e;
 }
 
+static enum err load_wall_time(struct kv *kv)
+{
+	enum err e = wall_time_load(kv->table, &kv->scratch, &kv->stored_wall_ms);
+
+	window_reset_timed(kv->window, kv->meta.revision, kv->stored_wall_ms);
+	return e;
+}
+
+static enum err store_wall_time(struct kv *kv)
+{
+	uint64_t wall_ms = window_wall_ms(kv->window, kv->meta.revision);
+
+	if (wall_ms == kv->stored_wall_ms)
+		return ERR_OK;
+	kv->stored_wall_ms = wall_ms;
+	return wall_time_store(kv->table, &kv->scratch, wall_ms);
+}
+
 enum err kv_open(struct kv **out, struct table *t)
 {
 	struct kv *kv = xcalloc(1, sizeof(*kv));
@@ -45,7 +63,7 @@ enum err kv_open(struct kv **out, struct table *t)
 		kv->meta.revision = 1;
 	kv->view.window = kv->window = window_new(kv->meta.revision);
 	if (e != ERR_OK || (e = settings_load(kv)) != ERR_OK || (e = load_marks(kv)) != ERR_OK ||
-	    (e = principals_load(kv->principals, t)) != ERR_OK ||
+	    (e = load_wall_time(kv)) != ERR_OK || (e = principals_load(kv->principals, t)) != ERR_OK ||
 	    (e = values_open(&kv->values, kv->table)) != ERR_OK) {
 		kv_close(kv);
 		kv = NULL;
@@ -194,7 +212,8 @@ static void advance_revision(struct kv *kv, uint64_t time_ms, const struct kv_ch
 	if (kv->meta.level < FEATURE_LEVEL_REVISIONS || kv->quarantine != NULL)
 		window_reset(kv->window, kv->meta.revision);
 	else if (changes_key)
-		window_record(kv->window, time_ms, changes);
+		window_record(kv->window, time_ms, kv->entry_wall_ms, changes);
+	kv->entry_wall_ms = 0;
 }
 
 enum err kv_write_changes(
@@ -258,7 +277,8 @@ enum err kv_commit(struct kv *kv)
 		return ERR_OK;
 	/* The applied index must be in the same unit as the records, or a restart would apply entries twice or not at
 	 * all. */
-	if ((e = meta_store(kv->table, &kv->scratch, &kv->meta)) == ERR_OK)
+	if ((e = meta_store(kv->table, &kv->scratch, &kv->meta)) == ERR_OK &&
+	    (e = store_wall_time(kv)) == ERR_OK)
 		e = values_commit(&kv->values);
 	if (e != ERR_OK)
 		return e;

@@ -51,7 +51,7 @@ enum kv_step_kind {
 };
 enum kv_realm { REALM_KEYS = 0, REALM_LOCKS = 1 };
 enum kv_right { RIGHT_READ = 1 << 0, RIGHT_WRITE = 1 << 1 };
-enum kv_command_flag { KV_GENERATION = 1 << 0, KV_ROOM = 1 << 1 };
+enum kv_command_flag { KV_GENERATION = 1 << 0, KV_ROOM = 1 << 1, KV_WALL_TIME = 1 << 2 };
 enum kv_option {
 	KV_SEQUENTIAL =
 	    1 << 0, /* PUT: append the revision to the key, as KV_SEQUENCE_DIGITS decimal digits */

@@ -1,6 +1,7 @@
 #include "worker/kv/meta.h"
 
 static const char meta_key[] = "applied";
+static const char wall_time_key[] = "time";
 
 enum err meta_load(struct table *t, struct buf *scratch, struct kv_meta *meta)
 {
@@ -27,6 +28,25 @@ uint64_t meta_next_revision(const struct kv_meta *meta, bool changes_key)
 	if (meta->level < FEATURE_LEVEL_REVISIONS)
 		return meta->applied_index + 1;
 	return meta->revision + changes_key;
+}
+
+enum err wall_time_load(struct table *t, struct buf *scratch, uint64_t *wall_ms)
+{
+	struct number_record record = { 0 };
+	enum err e;
+
+	buf_clear(scratch);
+	if ((e = table_get(t, TABLE_META, bytes_text(wall_time_key), scratch)) == ERR_OK)
+		e = number_record_get(buf_bytes(scratch), &record);
+	*wall_ms = record.value;
+	return e == ERR_NOT_FOUND ? ERR_OK : e;
+}
+
+enum err wall_time_store(struct table *t, struct buf *scratch, uint64_t wall_ms)
+{
+	buf_clear(scratch);
+	number_record_put(scratch, &(struct number_record){ wall_ms });
+	return table_put(t, TABLE_META, bytes_text(wall_time_key), buf_bytes(scratch));
 }
 
 enum err mark_load(

@@ -11,6 +11,10 @@ enum err meta_store(struct table *t, struct buf *scratch, const struct kv_meta *
 /* The revision that the state will have after the next entry, which does or does not change a key. */
 uint64_t meta_next_revision(const struct kv_meta *meta, bool changes_key);
 
+/* The time of day of the state's revision; 0: unknown. It outlasts the window, which may be empty. */
+enum err wall_time_load(struct table *t, struct buf *scratch, uint64_t *wall_ms);
+enum err wall_time_store(struct table *t, struct buf *scratch, uint64_t wall_ms);
+
 /* Marks of the whole state, by their keys. */
 #define MARK_COPY "image" /* it came by an image, and kv_confirm() has not been called since */
 #define MARK_QUARANTINE "distrust" /* it must not be trusted; the text says why */

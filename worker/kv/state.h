@@ -29,6 +29,8 @@ struct kv {
 	uint64_t copied_index; /* the index of that image */
 	char *quarantine; /* why the state must not be trusted; NULL: it may be */
 	struct window *window;
+	uint64_t entry_wall_ms; /* the time of day of the entry being applied; 0: it has none */
+	uint64_t stored_wall_ms; /* as wall_time_load() would find it */
 	struct view view; /* for the entry being applied */
 	struct buf range_end, page_start; /* for the bounds of a range */
 	struct timers *timers;

@@ -16,6 +16,7 @@ struct locator {
 
 /* The encoded changes follow the locators. */
 struct kept {
+	uint64_t wall_ms; /* the caller's */
 	uint32_t size; /* of all changes */
 	uint32_t count; /* of those of keys */
 	uint32_t creations, deletions; /* among them */

@@ -27,6 +27,7 @@ struct place {
 
 struct window {
 	uint64_t base, newest, changes, limit;
+	uint64_t base_wall_ms, timed_from;
 	struct place *ring; /* by revision, modulo `slots` */
 	size_t slots; /* a power of two, or 0 */
 	struct fifo memory;
@@ -71,11 +72,24 @@ static void resize_ring(struct window *w, size_t slots)
 	w->slots = slots;
 }
 
-void window_reset(struct window *w, uint64_t revision)
+/* Also if it no longer counts. */
+static uint64_t stamp_of(const struct window *w, uint64_t revision)
+{
+	return revision == w->base ? w->base_wall_ms : place_at(w, revision)->kept->wall_ms;
+}
+
+void window_reset_timed(struct window *w, uint64_t revision, uint64_t wall_ms)
 {
 	fifo_clear(&w->memory);
 	free(w->ring);
 	*w = (struct window){ .base = revision, .newest = revision, .limit = w->limit, .draft = w->draft };
+	w->base_wall_ms = wall_ms;
+	w->timed_from = revision + (wall_ms == 0);
+}
+
+void window_reset(struct window *w, uint64_t revision)
+{
+	window_reset_timed(w, revision, 0);
 }
 
 struct window *window_new(uint64_t revision)
@@ -119,9 +133,10 @@ static void drop_kept(struct window *w, struct kept *k)
 
 static void drop_oldest_revision(struct window *w)
 {
+	w->base_wall_ms = stamp_of(w, w->base + 1);
 	drop_kept(w, place_at(w, w->base + 1)->kept);
 	if (++w->base == w->newest)
-		window_reset(w, w->newest);
+		window_reset_timed(w, w->newest, w->base_wall_ms);
 	else if (w->slots > RING_SLOTS_LEAST && w->newest - w->base < w->slots / 4)
 		resize_ring(w, w->slots / 2);
 }
@@ -203,6 +218,8 @@ bool window_append(struct window *w, const struct window_revision *revision)
 		return false;
 	if (w->newest - w->base == w->slots)
 		make_place(w);
+	head.wall_ms = revision->wall_ms;
+	w->timed_from = window_timed_after(w->timed_from, stamp_of(w, w->newest), revision);
 	p = place_at(w, ++w->newest);
 	*p = (struct place){ .time_ms = revision->time_ms };
 	add_kept(w, p, &head, revision->changes);
@@ -230,13 +247,15 @@ static bool draft_changes(struct window *w, const struct kv_changes *changes)
 	return true;
 }
 
-void window_record(struct window *w, uint64_t time_ms, const struct kv_changes *changes)
+void window_record(struct window *w, uint64_t time_ms, uint64_t wall_ms, const struct kv_changes *changes)
 {
-	uint64_t number = w->newest + 1;
+	uint64_t number = w->newest + 1, last_ms = stamp_of(w, w->newest);
 
+	if (wall_ms != 0 && wall_ms < last_ms && last_ms - wall_ms <= WINDOW_CLOCK_SLACK_MS)
+		wall_ms = last_ms;
 	if (!draft_changes(w, changes) ||
-	    !window_append(w, &(struct window_revision){ number, time_ms, buf_bytes(&w->draft) }))
-		window_reset(w, number);
+	    !window_append(w, &(struct window_revision){ number, time_ms, buf_bytes(&w->draft), wall_ms }))
+		window_reset_timed(w, number, wall_ms);
 	if (w->draft.cap > SPARE_BYTES_MAX)
 		buf_free(&w->draft);
 	buf_clear(&w->draft);
@@ -253,7 +272,7 @@ struct window_revision window_at(const struct window *w, uint64_t revision)
 {
 	const struct place *p = place_at(w, revision);
 
-	return (struct window_revision){ revision, p->time_ms, kept_changes(p->kept) };
+	return (struct window_revision){ revision, p->time_ms, kept_changes(p->kept), p->kept->wall_ms };
 }
 
 /* Finds the record that a key had before a revision that has changed it. The first change of the key has that record. */
@@ -396,4 +415,76 @@ int64_t window_growth(const struct window *w, uint64_t revision, struct range ra
 		*undos += p->kept->count;
 	}
 	return growth;
+}
+
+static enum err find_last_deletion(
+    const struct window *w, uint64_t revision, struct bytes key, struct window_version *out)
+{
+	struct tombstone *beyond = seek_tombstone(w, key, revision + 1);
+	struct tombstones tree = w->deleted;
+	const struct tombstone *t =
+	    beyond == NULL ? RB_MAX(tombstones, &tree) : RB_PREV(tombstones, &tree, beyond);
+
+	if (t == NULL || !bytes_equal(t->key, key))
+		return ERR_NOT_FOUND;
+	*out = (struct window_version){ .revision = t->revision };
+	return ERR_OK;
+}
+
+/* `record` is that of the key as of `revision`. */
+static enum err name_version(const struct window *w, uint64_t revision, struct bytes key, struct bytes record,
+    struct window_version *out)
+{
+	struct record r;
+	enum err e;
+
+	if (record.size == 0)
+		return find_last_deletion(w, revision, key, out);
+	if ((e = record_get(record, &r)) != ERR_OK)
+		return e;
+	*out = (struct window_version){ r.modify, record };
+	return r.modify <= revision ? ERR_OK : ERR_COMPACTED;
+}
+
+enum err window_version_at(const struct window *w, uint64_t revision, struct bytes key, struct bytes record,
+    struct window_version *out, uint64_t *undos)
+{
+	enum err e = window_rewind(w, revision, key, &record, undos);
+
+	return e != ERR_OK ? e : name_version(w, revision, key, record, out);
+}
+
+enum err window_version_before(const struct window *w, struct bytes key, struct window_version *v)
+{
+	struct bytes record;
+	enum err e = v->revision > w->base ? find_replaced(w, v->revision, key, &record) : ERR_NOT_FOUND;
+
+	return e != ERR_OK ? e : name_version(w, v->revision - 1, key, record, v);
+}
+
+uint64_t window_timed_from(const struct window *w)
+{
+	return w->timed_from > w->base ? w->timed_from : w->base;
+}
+
+uint64_t window_wall_ms(const struct window *w, uint64_t revision)
+{
+	return revision >= window_timed_from(w) && revision <= w->newest ? stamp_of(w, revision) : 0;
+}
+
+uint64_t window_revision_at(const struct window *w, uint64_t wall_ms)
+{
+	uint64_t low = window_timed_from(w), high = w->newest;
+
+	if (low > high || stamp_of(w, low) > wall_ms)
+		return 0;
+	while (low < high) {
+		uint64_t middle = high - (high - low) / 2;
+
+		if (stamp_of(w, middle) <= wall_ms)
+			low = middle;
+		else
+			high = middle - 1;
+	}
+	return low;
 }

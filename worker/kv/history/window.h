@@ -39,12 +39,14 @@ struct window_extent window_extent(const struct window *w);
 
 /* Sets the most bytes to keep. Beyond it, the oldest revisions are dropped. */
 void window_set_limit(struct window *w, uint64_t bytes);
-/* Adds the next revision: the changes of keys and locks. There must be one. Copies. */
-void window_record(struct window *w, uint64_t time_ms, const struct kv_changes *changes);
+/* Adds the next revision: the changes of keys and locks. There must be one. Copies. `wall_ms` may be 0. */
+void window_record(struct window *w, uint64_t time_ms, uint64_t wall_ms, const struct kv_changes *changes);
 /* Adds a revision that window_at() once returned. Copies. False: it is malformed, or not the next one. */
 bool window_append(struct window *w, const struct window_revision *revision);
 /* Drops everything, and continues after this revision. */
 void window_reset(struct window *w, uint64_t revision);
+/* The same, if the time of day of that revision is known. */
+void window_reset_timed(struct window *w, uint64_t revision, uint64_t wall_ms);
 /* Drops the revisions below this one. */
 void window_drop_below(struct window *w, uint64_t revision);
 /* Drops the revisions that were made before this log time. */
@@ -76,5 +78,31 @@ uint64_t window_unchanged_until(
 bool window_find_deleted(const struct window *w, struct range range, bool reverse, struct bytes *key);
 /* Returns how many more keys the range has now than it had at `revision`. *undos as above. */
 int64_t window_growth(const struct window *w, uint64_t revision, struct range range, uint64_t *undos);
+
+/* --- the versions of a key --- */
+
+struct window_version {
+	uint64_t revision; /* that made it; may be `base` or older */
+	struct bytes record; /* empty: a deletion. Borrowed until the window is read again */
+};
+
+/* Finds the version that a key had at a revision from `base` to `newest`. `record` is its present one. ERR_NOT_FOUND: the key was
+ * absent, and the window has no deletion of it. The rest is as in window_rewind(). */
+enum err window_version_at(const struct window *w, uint64_t revision, struct bytes key, struct bytes record,
+    struct window_version *out, uint64_t *undos);
+/* Replaces a version by the one before it. ERR_NOT_FOUND: the window knows none. ERR_COMPACTED as in window_rewind(). */
+enum err window_version_before(const struct window *w, struct bytes key, struct window_version *v);
+
+/* --- times of day, in milliseconds of Unix time (docs/decisions/0056) --- */
+
+/* If the leader's clock is set back by up to this much, time stands still. After a longer step, earlier times are unknown. */
+#define WINDOW_CLOCK_SLACK_MS 5000
+
+/* Returns the oldest revision whose time is known, at least `base`. All later ones have one too. `newest` + 1: there is none. */
+uint64_t window_timed_from(const struct window *w);
+/* Returns when a revision was made. Times never decrease. 0: unknown, as for any revision outside the window. */
+uint64_t window_wall_ms(const struct window *w, uint64_t revision);
+/* Returns the last revision that was made at or before this time. 0: it is before the oldest known time. */
+uint64_t window_revision_at(const struct window *w, uint64_t wall_ms);
 
 #endif

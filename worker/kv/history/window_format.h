@@ -15,4 +15,8 @@ enum window_change_kind { WINDOW_PUT = 0, WINDOW_DELETE = 1, WINDOW_LOCK = 2 };
 /* Returns the first of these encoded changes, which must be well-formed. It borrows from them. */
 struct window_change window_first_change(struct bytes changes);
 
+/* Times of day are known from some revision on. Returns that revision, once `next` has followed one with this time. A clock
+ * that was set back was wrong before, so the earlier times no longer count. */
+uint64_t window_timed_after(uint64_t timed_from, uint64_t last_wall_ms, const struct window_revision *next);
+
 #endif

@@ -43,6 +43,8 @@ struct replica_env {
 	struct metrics *metrics; /* what the replica counts; may be NULL */
 	/* The time on lanes, called from their threads. NULL: the time stands still. */
 	struct instant (*clock)(void);
+	/* The time of day, as clock_wall_ms(). NULL: the writes that this node proposes have none. */
+	uint64_t (*wall_clock)(void);
 };
 
 struct unsent {

@@ -8,7 +8,8 @@
 #include "common/crc.h"
 
 #define DIRECTORY "window"
-#define FORMAT 1
+#define FORMAT_UNTIMED 1
+#define FORMAT_TIMED 2
 #define NAME_DIGITS 16
 /* A file that was almost full, and the largest revision. */
 #define READ_BYTES_MAX (2 * WINDOW_FILE_BYTES_MAX + WINDOW_REVISION_BYTES_MAX)
@@ -21,6 +22,7 @@ struct window_files {
 	uint64_t saved; /* the newest revision that needs no saving */
 	struct disk_file *file; /* the last one, while it takes revisions; else NULL */
 	uint64_t size; /* of that file */
+	bool is_timed; /* likewise */
 	uint32_t crc;
 	struct buf unwritten;
 };
@@ -35,20 +37,28 @@ static const char *path_of_base(uint64_t base, struct window_path *path)
 	return path->text;
 }
 
-static void put_window_head(struct buf *to, struct window_owner owner, uint64_t base)
+static void put_window_head(struct buf *to, bool is_timed, struct window_owner owner, uint64_t base)
 {
-	wire_put_u32(to, FORMAT);
+	wire_put_u32(to, is_timed ? FORMAT_TIMED : FORMAT_UNTIMED);
 	wire_put_u64(to, owner.cluster);
 	wire_put_u64(to, owner.incarnation);
 	wire_put_u64(to, base);
 }
 
-static bool read_revision(struct reader *r, uint32_t *crc, struct window_revision *out)
+static bool has_timed_head(struct bytes content)
+{
+	return content.size >= sizeof(uint32_t) && wire_load_u32(content.data) == FORMAT_TIMED;
+}
+
+static bool read_revision(struct reader *r, bool is_timed, uint32_t *crc, struct window_revision *out)
 {
 	const uint8_t *begin = r->at;
+	struct window_untimed old;
 
-	if (!window_revision_get(r, out))
+	if (is_timed ? !window_revision_get(r, out) : !window_untimed_get(r, &old))
 		return false;
+	if (!is_timed)
+		*out = (struct window_revision){ old.number, old.time_ms, old.changes, 0 };
 	*crc = crc32c(*crc, bytes_of(begin, (size_t)(r->at - begin)));
 	return wire_get_u32(r) == *crc && !r->bad;
 }
@@ -145,15 +155,24 @@ static size_t load_revisions(
 {
 	struct reader r = reader_of(content);
 	struct window_revision revision;
-	uint32_t crc = crc32c(0, head);
-	size_t taken = head.size;
+	bool is_timed = has_timed_head(content);
+	uint64_t base_wall_ms;
+	size_t taken;
+	uint32_t crc;
 
 	if (!bytes_equal(wire_get_raw(&r, head.size), head))
 		return 0;
-	while (read_revision(&r, &crc, &revision) && revision.number > base && revision.number <= last) {
+	base_wall_ms = is_timed ? wire_get_u64(&r) : 0;
+	if (r.bad)
+		return 0;
+	taken = content.size - r.left;
+	crc = crc32c(0, bytes_of(content.data, taken));
+	while (read_revision(&r, is_timed, &crc, &revision) && revision.number > base &&
+	       revision.number <= last) {
 		/* Nothing can be undone across a gap. */
 		if (revision.number > window_extent(w).newest + 1)
-			window_reset(w, revision.number - 1);
+			window_reset_timed(
+			    w, revision.number - 1, revision.number == base + 1 ? base_wall_ms : 0);
 		if (!window_append(w, &revision))
 			break;
 		taken = content.size - r.left;
@@ -182,6 +201,7 @@ enum err window_files_load(struct window_files *f, struct window_owner owner, st
 {
 	struct buf head = { 0 }, content = { 0 };
 	struct window_path path;
+	uint64_t state_wall_ms = window_wall_ms(w, window_extent(w).newest);
 	bool is_ahead = false;
 	size_t taken = 0;
 	enum err e;
@@ -194,12 +214,13 @@ enum err window_files_load(struct window_files *f, struct window_owner owner, st
 	for (size_t i = 0; i < f->count; i++) {
 		buf_clear(&head);
 		buf_clear(&content);
-		put_window_head(&head, owner, f->bases[i]);
 		taken = 0;
 		if (disk_read_whole(f->o.disk, path_of_base(f->bases[i], &path), READ_BYTES_MAX, &content) ==
-		    ERR_OK)
+		    ERR_OK) {
+			put_window_head(&head, has_timed_head(buf_bytes(&content)), owner, f->bases[i]);
 			taken = load_revisions(w, buf_bytes(&head), buf_bytes(&content), f->bases[i],
 			    i + 1 < f->count ? f->bases[i + 1] : f->saved);
+		}
 		is_ahead = taken == 0 || taken < content.size;
 		if (f->o.progress != NULL)
 			f->o.progress(f->o.progress_arg, i + 1, f->count);
@@ -208,7 +229,7 @@ enum err window_files_load(struct window_files *f, struct window_owner owner, st
 	buf_free(&content);
 	/* Undoing begins at the state, so files that end before it are of no use. */
 	if (window_extent(w).newest != f->saved)
-		window_reset(w, f->saved);
+		window_reset_timed(w, f->saved, state_wall_ms);
 	/* The replay may put values in other places, so the stubs beyond the state must never be loaded. They may also be in what
 	 * could not be read. */
 	if (is_ahead) {
@@ -223,7 +244,12 @@ enum err window_files_load(struct window_files *f, struct window_owner owner, st
 
 /* --- saving; by the disk's own functions, because disk_write() and the like would ask for the reserved space --- */
 
-static enum err begin_window_file(struct window_files *f, struct window_owner owner)
+static bool is_next_timed(const struct window *w, uint64_t revision)
+{
+	return window_at(w, revision + 1).wall_ms != 0;
+}
+
+static enum err begin_window_file(struct window_files *f, struct window_owner owner, const struct window *w)
 {
 	struct disk *d = f->o.disk;
 	struct window_path path;
@@ -235,7 +261,10 @@ static enum err begin_window_file(struct window_files *f, struct window_owner ow
 	if ((e = d->ops->open(d, path_of_base(f->saved, &path), DISK_CREATE, &f->file)) != ERR_OK)
 		return e;
 	note_base(f, f->saved);
-	put_window_head(&f->unwritten, owner, f->saved);
+	f->is_timed = is_next_timed(w, f->saved);
+	put_window_head(&f->unwritten, f->is_timed, owner, f->saved);
+	if (f->is_timed)
+		wire_put_u64(&f->unwritten, window_wall_ms(w, f->saved));
 	f->crc = crc32c(0, buf_bytes(&f->unwritten));
 	f->size = 0;
 	return ERR_OK;
@@ -245,7 +274,11 @@ static void put_revision(struct window_files *f, struct window_revision revision
 {
 	size_t begin = f->unwritten.size;
 
-	window_revision_put(&f->unwritten, &revision);
+	if (f->is_timed)
+		window_revision_put(&f->unwritten, &revision);
+	else
+		window_untimed_put(&f->unwritten,
+		    &(struct window_untimed){ revision.number, revision.time_ms, revision.changes });
 	f->crc = crc32c(f->crc, bytes_of(f->unwritten.data + begin, f->unwritten.size - begin));
 	wire_put_u32(&f->unwritten, f->crc);
 }
@@ -257,11 +290,14 @@ static enum err append_revisions(struct window_files *f, struct window_owner own
 	enum err e;
 
 	buf_clear(&f->unwritten);
-	if (f->file == NULL && (e = begin_window_file(f, owner)) != ERR_OK)
+	if (!f->is_timed && is_next_timed(w, last))
+		disk_close(&f->file);
+	if (f->file == NULL && (e = begin_window_file(f, owner, w)) != ERR_OK)
 		return e;
 	do
 		put_revision(f, window_at(w, ++last));
-	while (last < newest && f->size + f->unwritten.size < f->o.file_bytes);
+	while (last < newest && f->size + f->unwritten.size < f->o.file_bytes &&
+	       (f->is_timed || !is_next_timed(w, last)));
 	if ((e = f->o.disk->ops->write(f->file, f->size, buf_bytes(&f->unwritten))) != ERR_OK)
 		return e;
 	f->saved = last;

@@ -13,6 +13,9 @@
  * revisions so far. Each run begins a new file, so a file may repeat the end of the one before. The later
  * file counts.
  *
+ * Format 2 has the base's time of day (u64) at the end of its head. Format 1 has no times of day. It is still written for revisions
+ * that have none, so that an earlier version can read them.
+ *
  * One thread at a time may use them.
  */
 struct window_files;

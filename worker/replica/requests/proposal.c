@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/requests/answer.h"
@@ -10,6 +11,28 @@
 bool proposal_is_vain(const struct replica *r, struct span left)
 {
 	return raft_backlog(r->raft, r->now).ns > left.ns;
+}
+
+/* The flags are a command's first byte, and the time is its last field. The command itself may be in a log already. */
+static struct blob *stamp_command(const struct blob *command, uint64_t wall_ms)
+{
+	struct blob *stamped = blob_alloc(command->size + sizeof(wall_ms));
+
+	memcpy(stamped->data, command->data, command->size);
+	stamped->data[0] |= KV_WALL_TIME;
+	wire_store_u64(stamped->data + command->size, wall_ms);
+	return stamped;
+}
+
+enum err propose_command(struct replica *r, struct blob *command, struct raft_pos *pos)
+{
+	struct blob *data = r->env.wall_clock != NULL && level_now(r) >= FEATURE_LEVEL_BROWSING
+				? stamp_command(command, r->env.wall_clock())
+				: blob_ref(command);
+	enum err e = raft_propose(r->raft, ENTRY_WRITE, data, r->now, pos);
+
+	blob_unref(data);
+	return e;
 }
 
 bool propose_write(struct replica *r, struct pending *p)
@@ -22,7 +45,7 @@ bool propose_write(struct replica *r, struct pending *p)
 		answer_error(r, p, ERR_BUSY, APPLIED_NO, REFUSED_LATE);
 		return true;
 	}
-	switch (raft_propose(r->raft, ENTRY_WRITE, p->data, r->now, &pos)) {
+	switch (propose_command(r, p->data, &pos)) {
 	case ERR_OK:
 		p->term = pos.term;
 		p->asked = r->now;

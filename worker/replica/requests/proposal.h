@@ -8,6 +8,8 @@
 
 /* Returns false if the write must wait. Otherwise it was proposed, moved to another stage, or answered. */
 bool propose_write(struct replica *r, struct pending *p);
+/* Like raft_propose(), for an encoded kv_command. Adds the time of day, if the feature level allows. */
+enum err propose_command(struct replica *r, struct blob *command, struct raft_pos *pos);
 /* True if a write proposed now would be applied only after `left`: proposing it would be wasted work. */
 bool proposal_is_vain(const struct replica *r, struct span left);
 #define REFUSED_LATE                                                                                         \

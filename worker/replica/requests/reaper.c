@@ -6,6 +6,7 @@
 #include "worker/replica/base/work.h"
 #include "worker/kv/lease/timers.h"
 #include "worker/replica/requests/attempt.h"
+#include "worker/replica/requests/proposal.h"
 
 /* The time for renewals to get from sockets and HTTP workers to the loop. */
 #define GRACE_MS 100
@@ -160,7 +161,7 @@ static void propose_ends(struct replica *r, uint64_t now_ms)
 
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&e->steps) });
 	command = attempt_own_command(r, buf_bytes(&txn));
-	if (raft_propose(r->raft, ENTRY_WRITE, command, r->now, &pos) == ERR_OK) {
+	if (propose_command(r, command, &pos) == ERR_OK) {
 		e->proposed = pos.index;
 		metric_add(r->metrics->expiry_entries_total, 1);
 	} else {

@@ -134,7 +134,7 @@ void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m)
 		return;
 	}
 	data = blob_new(m->command);
-	e = raft_propose(r->raft, ENTRY_WRITE, data, r->now, &pos);
+	e = propose_command(r, data, &pos);
 	blob_unref(data);
 	if (e != ERR_OK)
 		send_refuse(r, from, m->term, m->number, e);

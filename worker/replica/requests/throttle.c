@@ -159,7 +159,7 @@ static bool propose_forwarded(struct replica *r)
 {
 	struct held_write *w = TAILQ_FIRST(&r->throttle->forwarded);
 	struct raft_pos pos;
-	enum err e = raft_propose(r->raft, ENTRY_WRITE, w->command, r->now, &pos);
+	enum err e = propose_command(r, w->command, &pos);
 
 	/* Too much is uncommitted. The write keeps its place, and the next turn tries again. */
 	if (e == ERR_BUSY)
