@@ -89,6 +89,10 @@ build/fuzz/%: CC = clang
 FLAGS_build/tsan = -Og -fsanitize=thread
 # The sanitizers' reports need only line numbers. Full debugging information takes a fifth of the time to compile.
 build/asan/% build/tsan/%: CFLAGS += -g1
+# The tests' own code needs no speed, and gold links their several hundred programs in less than half the time.
+build/obj/tests/unit/%: CFLAGS += -O1
+FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
+build/tests/unit/% build/asan/tests/%: LDFLAGS += $(FAST_LINKER)
 FLAGS_build/cover = -O0 --coverage -fprofile-update=atomic
 
 # $(call objects,directory of the build,sources)

@@ -60,12 +60,17 @@ def analyse(path, flags, new):
     return [finding.strip().removeprefix("./") for finding in findings if os.path.normpath(finding.partition(":")[0]) in new]
 
 
+def without_included(paths):
+    """A header is read with a source that includes it. The analyser begins only at functions of the file that it is given."""
+    included = {header for path in paths if path.endswith(".c") for header in re.findall(r'(?m)^#include "(.*)"', read(path))}
+    return [path for path in paths if path not in included or "\n{\n" in read(path)]
+
+
 def clang_tidy(paths, new):
-    """A header is also read by itself, because only older sources may include it."""
     flags = compiler_flags()
     plain = min(flags.values(), key=len)
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        found = pool.map(lambda path: analyse(path, flags.get(path, plain), new), paths)
+        found = pool.map(lambda path: analyse(path, flags.get(path, plain), new), without_included(paths))
     return sorted({finding for findings in found for finding in findings})
 
 
