@@ -99,7 +99,7 @@ struct conf {
 
 /* The limit for socket paths in the run directory (sun_path has 107 bytes). */
 #define CONF_SOCKET_PATH_MAX 100
-/* The most addresses in [http] listen. */
+/* The most addresses in [http] listen and [consul] listen together. */
 #define CONF_LISTENERS_MAX 8
 /* The most [cluster] members; the same as RAFT_MEMBERS_MAX. */
 #define CONF_MEMBERS_MAX 32

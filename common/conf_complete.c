@@ -309,24 +309,67 @@ static bool collides(const struct endpoint *e, struct bytes list)
 	return false;
 }
 
-static enum err check_listeners(const struct conf *c, struct buf *why)
+static enum err check_distinct(const struct conf *c, const char *section, const char *list, struct buf *why)
 {
-	struct bytes rest = bytes_text(c->http_listen);
 	struct endpoint e;
 
-	while (endpoint_next(&rest, &e))
+	for (struct bytes rest = bytes_text(list); endpoint_next(&rest, &e);)
 		if (collides(&e, rest))
-			return conf_refuse(c, why, "http", "listen", "two of the listeners need %.*s",
+			return conf_refuse(c, why, section, "listen", "two of the listeners need %.*s",
 			    (int)e.bare.size, e.bare.data);
-	endpoint_parse(bytes_text(c->peer_listen), &e);
-	if (!collides(&e, bytes_text(c->http_listen)))
-		return ERR_OK;
-	put_listener(c, "http", c->http_listen, why);
-	buf_append_text(why, " and ");
-	put_listener(c, "peer", c->peer_listen, why);
-	buf_append_text(why, " are the same port of this machine: HTTP clients and the other nodes need one "
-			     "each; change either");
-	return ERR_BAD_REQUEST;
+	return ERR_OK;
+}
+
+struct listen_option {
+	const char *section, *list, *users;
+};
+
+static enum err check_apart(
+    const struct conf *c, const struct listen_option *a, const struct listen_option *b, struct buf *why)
+{
+	struct endpoint e;
+
+	for (struct bytes rest = bytes_text(b->list); endpoint_next(&rest, &e);) {
+		if (!collides(&e, bytes_text(a->list)))
+			continue;
+		put_listener(c, a->section, a->list, why);
+		buf_append_text(why, " and ");
+		put_listener(c, b->section, b->list, why);
+		buf_printf(why, " are the same port of this machine: %s and %s need one each; change either",
+		    a->users, b->users);
+		return ERR_BAD_REQUEST;
+	}
+	return ERR_OK;
+}
+
+static size_t count_listeners(const char *list, bool tls_only)
+{
+	struct endpoint e;
+	size_t count = 0;
+
+	for (struct bytes rest = bytes_text(list); endpoint_next(&rest, &e);)
+		count += !tls_only || e.kind == ENDPOINT_TLS;
+	return count;
+}
+
+static enum err check_listeners(const struct conf *c, struct buf *why)
+{
+	const struct listen_option http = { "http", c->http_listen, "HTTP clients" },
+				   consul = { "consul", c->consul_listen, "Consul's clients" },
+				   peer = { "peer", c->peer_listen, "the other nodes" };
+	enum err e;
+
+	if ((e = check_distinct(c, "http", c->http_listen, why)) != ERR_OK ||
+	    (e = check_distinct(c, "consul", c->consul_listen, why)) != ERR_OK ||
+	    (e = check_apart(c, &http, &peer, why)) != ERR_OK ||
+	    (e = check_apart(c, &http, &consul, why)) != ERR_OK ||
+	    (e = check_apart(c, &consul, &peer, why)) != ERR_OK)
+		return e;
+	if (count_listeners(c->http_listen, false) + count_listeners(c->consul_listen, false) >
+	    CONF_LISTENERS_MAX)
+		return conf_refuse(c, why, "consul", "listen",
+		    "together with [http] listen it may have at most %d addresses", CONF_LISTENERS_MAX);
+	return ERR_OK;
 }
 
 static enum err check_relations(const struct conf *c, struct buf *why)
@@ -369,8 +412,8 @@ static bool has_peer_tls(const struct conf *c)
 /* An option that would have no effect is a mistake too: the operator would believe in a protection that is not there. */
 static enum err check_tls_options(const struct conf *c, struct buf *why)
 {
-	struct endpoint e;
-	const bool listens = find_listener(c, ENDPOINT_TLS, NULL, &e),
+	const bool listens = count_listeners(c->http_listen, true) > 0,
+		   consul = count_listeners(c->consul_listen, true) > 0,
 		   asks = c->http_tls_clients != CLIENTS_NO;
 	const bool http = is_file_set(&c->http_tls_certificate), http_key = is_file_set(&c->http_tls_key);
 	const bool client_ca = is_file_set(&c->http_tls_client_ca);
@@ -385,7 +428,9 @@ static enum err check_tls_options(const struct conf *c, struct buf *why)
 	} rules[] = {
 		{ "http", "listen", listens && !(http && http_key),
 		    "tls:// needs [http] tls_certificate and tls_key" },
-		{ "http", "listen", !listens && (http || http_key || asks),
+		{ "consul", "listen", consul && !(http && http_key),
+		    "tls:// needs [http] tls_certificate and tls_key" },
+		{ "http", "listen", !listens && !consul && (http || http_key || asks),
 		    "TLS options are set, but no address begins with tls://" },
 		{ "http", "tls_clients", asks && !client_ca, "it needs [http] tls_client_ca" },
 		{ "http", "tls_client_ca", client_ca && !asks,

@@ -93,7 +93,8 @@ static char *settle_comment(
 	if (items.size > 0 && strchr(e->value, ',') != NULL) {
 		warn_of_comment(r, o, e, e->comment);
 		result = xstrdup(e->value);
-	} else if (items.size > 0 && (strcmp(o->section, "http") == 0 || strcmp(o->section, "peer") == 0)) {
+	} else if (items.size > 0 && (strcmp(o->section, "http") == 0 || strcmp(o->section, "peer") == 0 ||
+					 strcmp(o->section, "consul") == 0)) {
 		buf_printf(why,
 		    "[%s] %s: \"%s\" may be a comment or a part of the list; separate items with commas, and "
 		    "begin a comment with #",

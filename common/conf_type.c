@@ -381,10 +381,9 @@ static bool can_listen(const struct endpoint *e)
 
 static enum err read_listeners(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
-	(void)o;
 	if (check_line(text, why) != ERR_OK)
 		return ERR_BAD_REQUEST;
-	return read_endpoints(field, text, 1, CONF_LISTENERS_MAX, can_listen,
+	return read_endpoints(field, text, strcmp(o->min, "0") == 0 ? 0 : 1, CONF_LISTENERS_MAX, can_listen,
 	    "an address like 10.0.0.1:8080, [::1]:8080, tls://:8443 or unix:/PATH (up to 100 bytes), or a "
 	    "list of up to 8",
 	    why);

@@ -109,6 +109,7 @@ static void send_config(struct child *c)
 		.slot = c->slot,
 		.ticket_key = ticket_key_of(c),
 		.tls_sockets = c->env->tls_sockets,
+		.consul_sockets = c->env->consul_sockets,
 	};
 
 	encode_conf_for(c, &options);

@@ -105,9 +105,9 @@ static bool is_own_data(const char *name, const struct conf *c)
 	return false;
 }
 
-static bool is_own_socket(const char *name, const struct conf *c)
+static bool is_listener_file(const char *name, const char *listeners)
 {
-	struct bytes list = bytes_text(c->http_listen);
+	struct bytes list = bytes_text(listeners);
 	struct endpoint e;
 
 	while (endpoint_next(&list, &e)) {
@@ -118,7 +118,13 @@ static bool is_own_socket(const char *name, const struct conf *c)
 		    bytes_equal(bytes_of(slash + 1, (size_t)(end - slash - 1)), bytes_text(name)))
 			return true;
 	}
-	return fnmatch("http-*.sock", name, 0) == 0;
+	return false;
+}
+
+static bool is_own_socket(const char *name, const struct conf *c)
+{
+	return is_listener_file(name, c->http_listen) || is_listener_file(name, c->consul_listen) ||
+	       fnmatch("http-*.sock", name, 0) == 0;
 }
 
 /* What people and their tools put into a directory that is meant for a node. */

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -78,16 +79,26 @@ static bool is_unix_listener(int fd)
 	return sd_is_socket(fd, AF_UNIX, SOCK_STREAM, 1) > 0;
 }
 
-bool listen_needs_tls(int fd, const struct conf *c)
+static bool has_tls_listener(struct bytes list)
+{
+	struct endpoint e;
+
+	while (endpoint_next(&list, &e))
+		if (e.kind == ENDPOINT_TLS)
+			return true;
+	return false;
+}
+
+bool listen_needs_tls(int fd, const char *listeners)
 {
 	struct address own = { .size = sizeof(own.storage) };
-	struct bytes list = bytes_text(c->http_listen);
+	struct bytes list = bytes_text(listeners);
 	char text[ADDRESS_TEXT_BYTES];
 	bool plain = false;
 	struct endpoint e;
 	struct addr a;
 
-	if (is_unix_listener(fd) || c->http_tls_certificate.path[0] == '\0')
+	if (is_unix_listener(fd) || !has_tls_listener(list))
 		return false;
 	if (getsockname(fd, (struct sockaddr *)&own.storage, &own.size) == -1 ||
 	    !addr_parse(bytes_text(address_text(&own.storage, own.size, text)), &a))
@@ -100,10 +111,13 @@ bool listen_needs_tls(int fd, const struct conf *c)
 	return !plain;
 }
 
-size_t listen_take_over(int fds[LISTEN_MAX])
+size_t listen_take_over(int fds[LISTEN_MAX], uint64_t *consul)
 {
-	int count = sd_listen_fds(1);
+	char **names = NULL;
+	/* Two calls, because names that do not fit the sockets are no reason to refuse those. */
+	int named = sd_listen_fds_with_names(0, &names), count = sd_listen_fds(1);
 
+	*consul = 0;
 	if (count < 0 || count > LISTEN_MAX)
 		fatalx(
 		    EX_CONFIG, "cannot use the sockets that systemd has passed: the limit is %d", LISTEN_MAX);
@@ -121,21 +135,36 @@ size_t listen_take_over(int fds[LISTEN_MAX])
 			fatal(EX_OSERR, "cannot make a socket non-blocking");
 		fds[i] = fd;
 	}
+	for (int i = 0; i < named; i++) {
+		*consul |= (uint64_t)(strcmp(names[i], "consul") == 0) << i;
+		free(names[i]);
+	}
+	free(names);
 	return (size_t)count;
 }
 
-int listen_open(const struct address *a, int fds[LISTEN_SOCKETS])
+static int open_group(const struct address *a, bool alone, int fds[LISTEN_SOCKETS])
 {
 	for (size_t i = 0; i < LISTEN_SOCKETS; i++) {
 		if ((fds[i] = open_socket(a)) == -1)
 			return close_listeners(fds, i);
-		if (bind_socket(fds[i], a, i == 0) == -1)
+		if (bind_socket(fds[i], a, alone && i == 0) == -1)
 			return close_listeners(fds, i + 1);
 	}
 	for (size_t i = 0; i < LISTEN_SOCKETS; i++)
 		if (listen(fds[i], SOMAXCONN) == -1)
 			return close_listeners(fds, LISTEN_SOCKETS);
 	return 0;
+}
+
+int listen_open(const struct address *a, int fds[LISTEN_SOCKETS])
+{
+	return open_group(a, true, fds);
+}
+
+int listen_open_beside(const struct address *a, int fds[LISTEN_SOCKETS])
+{
+	return open_group(a, false, fds);
 }
 
 /* Is this a socket that a killed process has left behind? */

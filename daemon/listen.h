@@ -6,7 +6,7 @@
 #include "daemon/user.h"
 
 /*
- * The listening sockets for HTTP. They are opened once and stay open as long as the node runs, because closing one
+ * The listening sockets for HTTP. They stay open as long as the configuration has their address, because closing one
  * resets the connections that wait in it.
  */
 #define LISTEN_SOCKETS 8
@@ -17,16 +17,19 @@
  * errno. */
 int listen_open(const struct address *a, int fds[LISTEN_SOCKETS]);
 
+/* The same for a port on which this node listens already, at an address that overlaps with this one. */
+int listen_open_beside(const struct address *a, int fds[LISTEN_SOCKETS]);
+
 /* Opens one Unix socket for the user and its group. Replaces a socket on which nobody listens, but no other file.
  * Returns 0 or an errno. */
 int listen_open_unix(const struct address *a, const struct user *u, int *out);
 void listen_remove_unix(const char *path, const struct user *u);
 
-/* Takes the listening TCP and Unix sockets that systemd has passed (sd_listen_fds(3)), at most LISTEN_MAX. Then
- * [http] listen is not opened. Returns their number; 0 if there are none. Other sockets end the process with 78. */
-size_t listen_take_over(int fds[LISTEN_MAX]);
+/* Takes the listening TCP and Unix sockets that systemd has passed (sd_listen_fds(3)), at most LISTEN_MAX. Sets bit n of
+ * *consul if the name of socket n is "consul". Returns their number; 0 if there are none. Other sockets end the process with 78. */
+size_t listen_take_over(int fds[LISTEN_MAX], uint64_t *consul);
 
-/* Must such a socket speak TLS? If [http] listen has a tls:// address, all TCP sockets do that it does not name as plain. */
-bool listen_needs_tls(int fd, const struct conf *c);
+/* Must such a socket speak TLS? If its option has a tls:// address, all TCP sockets do that it does not name as plain. */
+bool listen_needs_tls(int fd, const char *listeners);
 
 #endif

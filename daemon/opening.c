@@ -1,4 +1,4 @@
-#include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/log.h"
@@ -7,21 +7,11 @@
 #include "daemon/opening.h"
 #include "daemon/spawn.h"
 
-static void count_socket(struct opening *o, bool tls)
-{
-	o->env->tls_sockets |= (uint64_t)tls << o->env->socket_count++;
-}
-
 static int open_sockets(void *arg, const struct address *a)
 {
 	struct opening *o = arg;
-	enum endpoint_kind kind = o->listeners[o->opened].kind;
-	int *fds = &o->sockets[o->env->socket_count], count = kind == ENDPOINT_UNIX ? 1 : LISTEN_SOCKETS;
-	int error = kind == ENDPOINT_UNIX ? listen_open_unix(a, &o->env->user, fds) : listen_open(a, fds);
 
-	for (int i = 0; i < count && error == 0; i++)
-		count_socket(o, kind == ENDPOINT_TLS);
-	return error;
+	return listener_open(&o->listeners.list[o->opened], a, &o->env->user);
 }
 
 static void say_waiting(void *arg, const char *what)
@@ -50,30 +40,15 @@ static const struct binding_events events = {
 
 static void open_listeners(struct opening *o)
 {
-	if (o->opened < o->count)
-		o->binding =
-		    binding_new(o->env->loop, o->listeners[o->opened].where, "[http] listen", &events, o);
-	else
-		o->over(o->arg);
-}
+	if (o->opened < o->listeners.count) {
+		const struct listener *l = &o->listeners.list[o->opened];
 
-static void get_sockets(struct opening *o)
-{
-	struct bytes list = bytes_text(o->env->conf->http_listen);
-	size_t passed = listen_take_over(o->sockets);
-	struct endpoint e;
-
-	if (passed == 0) {
-		/* Copies, because a reload may free the configuration while a listener is waited for. */
-		while (endpoint_next(&list, &e))
-			o->listeners[o->count++] =
-			    (struct opening_listener){ e.kind, bytes_dup_text(e.bare) };
-		open_listeners(o);
+		o->binding = binding_new(
+		    o->env->loop, l->where, l->consul ? "[consul] listen" : "[http] listen", &events, o);
 		return;
 	}
-	for (size_t i = 0; i < passed; i++)
-		count_socket(o, listen_needs_tls(o->sockets[i], o->env->conf));
-	log_info("http clients are served on sockets passed by systemd sockets=%zu", o->env->socket_count);
+	o->is_over = true;
+	listeners_publish(&o->listeners, o->env);
 	o->over(o->arg);
 }
 
@@ -92,18 +67,34 @@ static void try_lock(void *arg)
 	}
 	o->locked = true;
 	o->run_made = rundir_make(o->env->conf, &o->env->user);
-	get_sockets(o);
+	listeners_init(&o->listeners, o->env->conf);
+	open_listeners(o);
 }
 
-void opening_start(struct opening *o, struct child_env *env, int *sockets, void (*over)(void *arg), void *arg)
+void opening_start(struct opening *o, struct child_env *env, void (*over)(void *arg), void *arg)
 {
 	struct instant now = loop_now(env->loop);
 
-	*o = (struct opening){ .env = env, .sockets = sockets, .over = over, .arg = arg };
+	*o = (struct opening){ .env = env, .over = over, .arg = arg };
 	env->lock = datadir_open(env->conf->node_data, &env->user);
 	o->until = instant_add(now, DATADIR_PATIENCE);
 	o->again = loop_timer_new(env->loop, try_lock, o);
 	loop_timer_set(o->again, now);
+}
+
+enum err opening_follow(struct opening *o, const struct conf *to, struct buf *why)
+{
+	if (!o->locked || strcmp(o->env->conf->consul_listen, to->consul_listen) == 0)
+		return ERR_OK;
+	if (!o->is_over) {
+		buf_clear(why);
+		return conf_refuse(
+		    to, why, "consul", "listen", "it cannot change while the node waits for an address");
+	}
+	if (listeners_follow(&o->listeners, to, &o->env->user, why) != ERR_OK)
+		return ERR_BAD_REQUEST;
+	listeners_publish(&o->listeners, o->env);
+	return ERR_OK;
 }
 
 void opening_fini(struct opening *o)
@@ -112,14 +103,8 @@ void opening_fini(struct opening *o)
 
 	binding_free(o->binding);
 	loop_timer_free(o->again);
-	for (size_t i = 0; i < o->count; i++) {
-		if (i < o->opened && o->listeners[i].kind == ENDPOINT_UNIX)
-			listen_remove_unix(o->listeners[i].where, &env->user);
-		free(o->listeners[i].where);
-	}
+	listeners_fini(&o->listeners, &env->user);
 	if (o->locked)
 		rundir_clear(env->conf, o->run_made, &env->user);
-	for (size_t i = 0; i < env->socket_count; i++)
-		close(o->sockets[i]);
 	close(env->lock);
 }

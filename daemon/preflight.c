@@ -51,20 +51,20 @@ static void check_ownership(const char *path, const char *what, const struct use
 		    path, user_name(st.st_uid));
 }
 
-static void check_socket_places(const struct conf *c)
+static void check_socket_places(const struct conf *c, const char *listeners, const char *option)
 {
 	struct endpoint e;
 
-	for (struct bytes list = bytes_text(c->http_listen); endpoint_next(&list, &e);) {
+	for (struct bytes list = bytes_text(listeners); endpoint_next(&list, &e);) {
 		char *path = bytes_dup_text(e.bare), *parent = parent_of_path(path);
 		struct stat st;
 
 		if (e.kind == ENDPOINT_UNIX && lstat(path, &st) == 0 && !S_ISSOCK(st.st_mode))
-			fatalx(EX_TEMPFAIL, "cannot listen on %s ([http] listen): another file has that name",
-			    path);
+			fatalx(EX_TEMPFAIL, "cannot listen on %s (%s): another file has that name", path,
+			    option);
 		if (e.kind == ENDPOINT_UNIX && access(parent, F_OK) == -1 &&
 		    strcmp(parent, c->node_run) != 0 && strcmp(parent, c->node_data) != 0)
-			log_warn("a start would fail, unless systemd makes %s for [http] listen", parent);
+			log_warn("a start would fail, unless systemd makes %s for %s", parent, option);
 		free(parent);
 		free(path);
 	}
@@ -156,7 +156,8 @@ void preflight_check(const struct conf *c)
 	check_ownership(c->node_data, "data", &u);
 	check_ownership(c->node_run, "run", &u);
 	datadir_check(c, &u);
-	check_socket_places(c);
+	check_socket_places(c, c->http_listen, "[http] listen");
+	check_socket_places(c, c->consul_listen, "[consul] listen");
 	check_output_places(c);
 	check_stored_node(c);
 }

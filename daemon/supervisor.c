@@ -38,7 +38,6 @@ struct supervisor {
 	char **argv;
 	struct loop *loop;
 	struct child_env env;
-	int sockets[LISTEN_MAX];
 	struct opening opening;
 	struct workers workers;
 	struct reload_socket *reloads;
@@ -259,7 +258,9 @@ static void reload_conf(struct supervisor *s)
 		notify_reloading();
 	valid =
 	    args_reload(s->argv, &conf, &told) == ERR_OK && credentials_read(conf, s->conf, &told) == ERR_OK;
-	if (!valid || reload_plan(s->conf, conf, &plan, &told) != ERR_OK) {
+	/* The listeners come last, because their change cannot be taken back. */
+	if (!valid || reload_plan(s->conf, conf, &plan, &told) != ERR_OK ||
+	    opening_follow(&s->opening, conf, &told) != ERR_OK) {
 		publish_conf(s, valid ? conf : NULL, buf_text(&told));
 		refuse_reload(s, &told);
 		conf_free(conf);
@@ -435,6 +436,8 @@ static void on_opened(void *arg)
 	s->phase = RUNNING;
 	log_info("node %s starts version=%s data=%s", c->node_id, PACKAGE_VERSION, c->node_data);
 	log_where("clients are served on", c->http_listen, c->http_advertise);
+	if (c->consul_listen[0] != '\0')
+		log_info("Consul's clients are served on %s", c->consul_listen);
 	log_where("other nodes connect to", c->peer_listen, c->peer_advertise);
 	log_exposure(c);
 	keep_up_tls(s);
@@ -447,7 +450,7 @@ static void open_node(struct supervisor *s)
 	spawn_program();
 	s->reloads = reload_socket_open(s->loop, on_reload_request, s);
 	s->env.user = user_find(s->conf->node_user);
-	opening_start(&s->opening, &s->env, s->sockets, on_opened, s);
+	opening_start(&s->opening, &s->env, on_opened, s);
 }
 
 static void close_node(struct supervisor *s)
@@ -473,7 +476,6 @@ int supervise(struct conf *conf, char **argv)
 
 	s.env = (struct child_env){ .loop = s.loop,
 		.conf = conf,
-		.sockets = s.sockets,
 		.start = clock_now(),
 		.on_ready = on_ready,
 		.on_progress = on_start_progress,

@@ -196,6 +196,7 @@ static void on_config(void *arg, const struct ipc_config *m)
 	w->generation = m->generation;
 	w->number = m->number;
 	w->tls_sockets = m->tls_sockets;
+	w->consul_sockets = m->consul_sockets;
 	w->started = (struct instant){ (int64_t)m->start_us * 1000 };
 	w->role = find_role(m->role);
 	name_process(w);

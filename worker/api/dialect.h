@@ -90,6 +90,9 @@ struct dialect {
 	/* Of a service's gateway: returns a path as its routes have it, valid until the next call. Empty: it is another dialect's. */
 	struct bytes (*path)(struct bytes given);
 	size_t body_bytes_max; /* 0: as the options say */
+	const char *
+	    label; /* stands before its patterns in metrics and logs, where another dialect has the same; or NULL */
+	bool consul_tokens; /* authorization_admit_consul() applies to its requests */
 };
 
 #define DIALECTS_MAX 8
@@ -116,6 +119,8 @@ struct match {
  * the routes of GET. */
 struct match route_find(
     const struct dialect *const *dialects, unsigned spoken, enum method method, struct bytes path);
+/* Returns the name of a route in metrics and logs: its pattern, after its dialect's label. Valid until the next call. */
+const char *route_name(const struct dialect *d, const struct route *r);
 /* Returns the value of an Allow header, such as "GET, HEAD, PUT". Valid until the next call. */
 const char *route_allow(unsigned methods);
 /* Returns the limit of request bodies for this route, in bytes. Sets *option to the name of the option that sets it
@@ -156,6 +161,7 @@ void dialect_refuse(const struct match *m, const struct note *note, enum err e, 
 
 extern const struct dialect native; /* native.c */
 extern const struct dialect etcd, etcd_gateway; /* etcd.c */
+extern const struct dialect consul; /* consul.c */
 extern const struct dialect m2; /* m2.c */
 extern const struct dialect shared_key; /* key.c: hraft, raftdb and raft-kv-demo */
 extern const struct dialect raft_kv_example; /* raft_kv_example.c */

@@ -29,6 +29,8 @@ void operation_clear(struct operation *op)
 		.spoken = op->spoken,
 		.ui_off = op->ui_off,
 		.scheme = op->scheme,
+		.node = op->node,
+		.datacenter = op->datacenter,
 		.credential = op->credential,
 		.random = op->random,
 		.new_digest = op->new_digest,

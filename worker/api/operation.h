@@ -15,6 +15,7 @@
 /* Limits that an HTTP worker checks before it sends a request to the consensus worker. */
 struct limits {
 	size_t key_bytes, value_bytes, body_bytes;
+	size_t consul_bytes; /* [consul] kv_max_value_size */
 };
 
 /* What the result of a step shows. Results do not repeat what was asked. */
@@ -34,6 +35,17 @@ struct extent {
 	bool reverse;
 };
 
+/* What Consul's dialect notes. */
+struct consul_note {
+	uint16_t status; /* of a refusal; 0: the error decides */
+	uint8_t methods; /* with status 405: a bit for each enum method that the path has */
+	bool pretty;
+	bool leaderless; /* the node, when the answer came */
+	uint32_t wait_ms; /* of a blocking query, without its jitter */
+	uint64_t index; /* the query waits for a higher one; 0: it does not block */
+	uint64_t data; /* the route's */
+};
+
 struct note {
 	bool write; /* errors tell whether the request was applied */
 	bool stale; /* the answer has its age */
@@ -48,6 +60,7 @@ struct note {
 	uint32_t retry_s; /* ERR_LIMITED: for Retry-After; 0: one second */
 	struct shape shape; /* as the query asks for it */
 	struct watcher watcher;
+	struct consul_note consul;
 	char *new_token; /* ROUTE_TOKEN: set by the caller after parsing; owned, and wiped at the end */
 	struct blob *list; /* data of the dialect, or NULL; owned */
 	struct blob *tags; /* the conditions of a read (condition.h), or NULL; owned */
@@ -74,6 +87,7 @@ struct operation {
 	unsigned spoken; /* the dialects that are switched on: enum dialect_bit */
 	bool ui_off; /* [http] ui = no */
 	const char *scheme; /* of [http] advertise; for HTTP addresses of members that lack one; borrowed */
+	const char *node, *datacenter; /* [node] id and [consul] datacenter; borrowed */
 	struct bytes
 	    credential; /* of the client (enum credential_kind); borrowed until the request is parsed */
 	uint64_t random; /* a REQUEST_LOCK uses it up, for the id of a lease */

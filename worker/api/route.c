@@ -1,3 +1,4 @@
+#include <stdio.h>
 #include <string.h>
 
 #include "worker/api/dialect.h"
@@ -52,6 +53,16 @@ struct match route_find(
 		}
 	}
 	return m;
+}
+
+const char *route_name(const struct dialect *d, const struct route *r)
+{
+	static char text[128];
+
+	if (d->label == NULL)
+		return r->pattern;
+	snprintf(text, sizeof(text), "%s%s", d->label, r->pattern);
+	return text;
 }
 
 const char *route_allow(unsigned methods)

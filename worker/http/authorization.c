@@ -67,6 +67,42 @@ void authorization_admit_bare(struct authorization *a)
 		memcpy(a->digest, a->bare_digest, sizeof(a->digest));
 }
 
+static void replace_token(struct authorization *a, struct bytes token)
+{
+	if (token.size == 0)
+		return;
+	*a = (struct authorization){ .given = true };
+	digest_compute(token, a->digest);
+}
+
+static void admit_query_token(struct authorization *a, struct bytes query)
+{
+	struct buf token = { 0 };
+
+	for (struct bytes name, value; text_query_next(&query, &name, &value);) {
+		if (!bytes_equal(name, bytes_text("token")) || value.size == 0)
+			continue;
+		buf_reserve(&token, value.size); /* growing would leave copies */
+		if (text_percent_decode(value, true, &token))
+			replace_token(a, buf_bytes(&token));
+		explicit_bzero(token.data, token.cap);
+		buf_free(&token);
+		return;
+	}
+}
+
+void authorization_admit_consul(struct authorization *a, const struct request *q)
+{
+	/* Backwards, so that the first one counts. */
+	for (size_t i = q->header_count; i-- > 0;) {
+		if (!text_is(q->headers[i].name, "x-consul-token"))
+			continue;
+		replace_token(a, q->headers[i].value);
+		overwrite_value(&q->headers[i]);
+	}
+	admit_query_token(a, q->query);
+}
+
 struct authorization authorization_take_grpc(struct request *q)
 {
 	struct authorization a = { 0 };

@@ -17,6 +17,9 @@ struct authorization {
 struct authorization authorization_take(struct request *q);
 /* Makes a value without a scheme count as the token, as the clients of etcd's gateway need. */
 void authorization_admit_bare(struct authorization *a);
+/* Lets the parameter `token`, or else the header X-Consul-Token, take the place of Authorization, unless it is empty. Overwrites
+ * the values of that header. The query stays, because a redirect repeats it. */
+void authorization_admit_consul(struct authorization *a, const struct request *q);
 /* Like authorization_take(), for a call of gRPC. etcd's clients name the header `token` or `authorization`, and need no scheme. It may be
  * repeated with the same token. */
 struct authorization authorization_take_grpc(struct request *q);

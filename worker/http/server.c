@@ -29,6 +29,7 @@ struct listener {
 	const struct service *service;
 	struct loop_io *io;
 	int fd;
+	bool is_closed;
 	uint64_t bit; /* its bit in the mask; 0 for listeners after the 64th, which never accept */
 };
 
@@ -47,7 +48,7 @@ struct server {
 static void watch_listeners(struct server *s, bool on)
 {
 	for (struct listener *l = s->listeners; l != NULL; l = l->next)
-		loop_io_read(l->io, on && !s->core.stopping && (s->mask & l->bit) != 0);
+		loop_io_read(l->io, on && !s->core.stopping && !l->is_closed && (s->mask & l->bit) != 0);
 }
 
 static void on_accept_retry(void *arg)
@@ -343,6 +344,12 @@ static bool accept_one(struct listener *l)
 	}
 	if (errno == EINTR || errno == ECONNABORTED)
 		return true;
+	/* The supervisor has shut this socket down, so it stays readable for ever. */
+	if (errno == EINVAL) {
+		l->is_closed = true;
+		loop_io_read(l->io, false);
+		return false;
+	}
 	/* The listeners stay readable, so watching them until the retry would keep the loop busy. */
 	if (errno != EAGAIN) {
 		log_warn("cannot accept a connection");

@@ -69,7 +69,7 @@ static struct audit_entry *new_audit_entry(struct audit *au, const struct exchan
 	source_put(&au->text, &x->source);
 	if (m->route != NULL)
 		buf_printf(&au->text, "\",\"operation\":\"%s %s\"", method_name(m->route->method),
-		    m->route->pattern);
+		    route_name(m->dialect, m->route));
 	else
 		buf_append_text(&au->text, "\",\"operation\":null");
 	audit_put_keys(&au->text, kind, operation);

@@ -27,11 +27,11 @@ bool browsers_preflight(const struct conf *conf, const struct request *q, struct
 	return true;
 }
 
-static bool listens_on_loopback(const struct conf *conf)
+static bool listens_on_loopback(const char *listeners)
 {
 	struct endpoint e;
 
-	for (struct bytes list = bytes_text(conf->http_listen); endpoint_next(&list, &e);)
+	for (struct bytes list = bytes_text(listeners); endpoint_next(&list, &e);)
 		if (e.kind == ENDPOINT_PLAIN && addr_is_loopback(&e.addr))
 			return true;
 	return false;
@@ -45,7 +45,8 @@ static bool may_be_rebound(const struct conf *conf, const struct exchange *x, co
 
 	return name.size > 0 && request_header(q, "sec-holdfast-client") == NULL &&
 	       !origin_has_host(conf->http_advertise, name) && !origin_has_host(conf->http_origins, name) &&
-	       listens_on_loopback(conf) && exchange_is_plain_loopback(x);
+	       (listens_on_loopback(conf->http_listen) || listens_on_loopback(conf->consul_listen)) &&
+	       exchange_is_plain_loopback(x);
 }
 
 /* A browser makes such a request by itself, for a page that nobody has opened yet. A page's policy does not stop them all. */

@@ -147,6 +147,9 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->limits.key_bytes = (size_t)conf->limits_key;
 	h->limits.value_bytes = (size_t)conf->limits_value;
 	h->limits.body_bytes = (size_t)conf->http_body_max;
+	h->limits.consul_bytes = (size_t)conf->consul_kv_max_value_size;
+	h->operation.node = conf->node_id;
+	h->operation.datacenter = conf->consul_datacenter;
 	h->operation.on_follower = conf->http_on_follower;
 	h->operation.spoken = conf->http_dialects;
 	h->operation.ui_off = !conf->http_ui;
@@ -161,8 +164,11 @@ static void take_live_options(struct http *h, const struct conf *conf)
 static void take_http_tls(struct http *h)
 {
 	const struct worker *w = h->worker;
+	struct tls *t = tls_for_http(w->conf, &w->ticket_key);
 
-	server_set_tls(h->server, w->tls_sockets, tls_for_http(w->conf, &w->ticket_key));
+	/* A reload may have removed the certificate with the last tls:// listener. This worker is about to be replaced then. */
+	if (t != NULL)
+		server_set_tls(h->server, w->tls_sockets, t);
 }
 
 static void open_server(struct http *h, const struct conf *conf)
@@ -172,7 +178,10 @@ static void open_server(struct http *h, const struct conf *conf)
 	o.connections_max = fit_connections(conf);
 	h->flights = flights_new(o.connections_max + FLIGHTS_SHARED + HTTP_FLIGHTS_SPARE);
 	h->server = server_new(h->worker->loop, &o, &server_handlers, h);
-	server_listen(h->server, h->worker->sockets, h->worker->socket_count, &http_services[LISTENER_HTTP]);
+	for (size_t i = 0; i < h->worker->socket_count; i++)
+		server_listen(h->server, &h->worker->sockets[i], 1,
+		    &http_services[(h->worker->consul_sockets >> i & 1) != 0 ? LISTENER_CONSUL
+									     : LISTENER_HTTP]);
 	take_http_tls(h);
 	handshakes_count(
 	    h->worker->metrics->http_tls_handshakes_total, h->worker->metrics->http_tls_failures_total);

@@ -116,7 +116,7 @@ struct meter *meter_new(
 	add_route(m, "other", "none");
 	for (size_t i = 0; i < m->rows.dialect_count; i++)
 		for (const struct route *r = m->rows.dialects[i].dialect->routes; r->pattern != NULL; r++)
-			add_route(m, method_name(r->method), r->pattern);
+			add_route(m, method_name(r->method), route_name(m->rows.dialects[i].dialect, r));
 #define CODE(status, reason) add_code(m, #status);
 #include "worker/http/code.def"
 #undef CODE
@@ -180,7 +180,7 @@ void meter_slow(struct meter *m, const struct match *match, int status, struct s
 {
 	static const struct ipc_answer none;
 	const char *method = match->route == NULL ? "other" : method_name(match->route->method);
-	const char *pattern = match->route == NULL ? "none" : match->route->pattern;
+	const char *pattern = match->route == NULL ? "none" : route_name(match->dialect, match->route);
 	uint64_t took_us = (uint64_t)took.ns / 1000, known_us;
 	char traced[80] = "";
 

@@ -131,6 +131,8 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	}
 	if (greet_page(h, x, &m, q))
 		return;
+	if (m.dialect->consul_tokens)
+		authorization_admit_consul(&x->authorization, q);
 	op->credential = credential_of(x);
 	if ((e = parse_operation(&m, q, op)) == ERR_OK && (e = named_cluster_take(q, op, &cluster)) == ERR_OK)
 		e = browsers_check(h->worker->conf, x, q, op);

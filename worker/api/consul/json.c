@@ -1,0 +1,149 @@
+#include "worker/api/consul/json.h"
+
+#include <sys/param.h>
+
+#include "common/text.h"
+#include "common/unicode.h"
+
+#define QUOTED_BYTES_MAX 256
+#define INDENT "    "
+
+/* Go also escapes what means something in HTML, and the two line ends of JavaScript. */
+static bool is_literal_in_json(uint32_t c)
+{
+	return c >= ' ' && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&' && c != 0x2028 &&
+	       c != 0x2029;
+}
+
+static void put_json_escape(struct buf *to, uint32_t c)
+{
+	if (c == '"' || c == '\\')
+		buf_printf(to, "\\%c", (char)c);
+	else if (c == '\n' || c == '\r' || c == '\t')
+		buf_append_text(to, c == '\n' ? "\\n" : c == '\r' ? "\\r" : "\\t");
+	else
+		buf_printf(to, "\\u%04x", c);
+}
+
+void consul_put_string(struct buf *to, struct bytes text)
+{
+	size_t written = 0;
+
+	buf_append_text(to, "\"");
+	for (size_t at = 0; at < text.size;) {
+		uint32_t c;
+		size_t size = unicode_read(bytes_of(text.data + at, text.size - at), &c);
+
+		if (size == 0 || !is_literal_in_json(c)) {
+			buf_append(to, bytes_of(text.data + written, at - written));
+			put_json_escape(to, size == 0 ? 0xfffd : c);
+			written = at + MAX(size, 1);
+		}
+		at += MAX(size, 1);
+	}
+	if (written < text.size)
+		buf_append(to, bytes_of(text.data + written, text.size - written));
+	buf_append_text(to, "\"");
+}
+
+void consul_put_entry(struct buf *to, const struct kv_record *record)
+{
+	buf_append_text(to, "{\"LockIndex\":0,\"Key\":");
+	consul_put_string(to, record->key);
+	buf_append_text(to, ",\"Flags\":0");
+	if (record->value.size == 0) {
+		buf_append_text(to, ",\"Value\":null");
+	} else {
+		buf_append_text(to, ",\"Value\":\"");
+		text_put_base64(to, record->value);
+		buf_append_text(to, "\"");
+	}
+	buf_append_text(to, ",\"CreateIndex\":");
+	text_put_number(to, record->create);
+	buf_append_text(to, ",\"ModifyIndex\":");
+	text_put_number(to, record->modify);
+	buf_append_text(to, "}");
+}
+
+static void begin_indented_line(struct buf *to, unsigned depth)
+{
+	buf_append_text(to, "\n");
+	while (depth-- > 0)
+		buf_append_text(to, INDENT);
+}
+
+/* Returns the size of what stays together at the front: a string, an empty array or object, or else one byte. */
+static size_t size_of_json_token(struct bytes json)
+{
+	size_t size = 1;
+
+	if (json.size > 1 && (memcmp(json.data, "[]", 2) == 0 || memcmp(json.data, "{}", 2) == 0))
+		return 2;
+	if (json.data[0] != '"')
+		return 1;
+	while (size < json.size && json.data[size] != '"')
+		size += json.data[size] == '\\' ? 2 : 1;
+	return MIN(size + 1, json.size);
+}
+
+void consul_put_indented(struct buf *to, struct bytes json, unsigned *depth)
+{
+	while (json.size > 0) {
+		size_t size = size_of_json_token(json);
+		int mark = size == 1 ? json.data[0] : 0;
+
+		if (mark == ']' || mark == '}')
+			begin_indented_line(to, --*depth);
+		buf_append(to, bytes_of(json.data, size));
+		if (mark == '[' || mark == '{')
+			begin_indented_line(to, ++*depth);
+		else if (mark == ',')
+			begin_indented_line(to, *depth);
+		else if (mark == ':')
+			buf_append_text(to, " ");
+		json = bytes_of(json.data + size, json.size - size);
+	}
+}
+
+static bool is_printable_character(uint32_t c)
+{
+	/* Go counts the selectors of variants, which emoji have, as marks. */
+	if (c < 0x80 || (c >= 0xfe00 && c <= 0xfe0f))
+		return !unicode_is_control(c);
+	return !unicode_is_control(c) && !unicode_is_space(c) && !unicode_is_invisible(c);
+}
+
+bool consul_is_printable(struct bytes text)
+{
+	for (size_t at = 0; at < text.size;) {
+		uint32_t c;
+		size_t size = unicode_read(bytes_of(text.data + at, text.size - at), &c);
+
+		if (size > 0 && !is_printable_character(c))
+			return false;
+		at += MAX(size, 1);
+	}
+	return true;
+}
+
+void consul_put_quoted(struct buf *to, struct bytes text)
+{
+	buf_append_text(to, "\"");
+	for (size_t at = 0; at < MIN(text.size, QUOTED_BYTES_MAX);) {
+		uint32_t c;
+		size_t size = unicode_read(bytes_of(text.data + at, text.size - at), &c);
+
+		if (c == '"' || c == '\\')
+			buf_printf(to, "\\%c", (char)c);
+		else if (c >= '\a' && c <= '\r')
+			buf_printf(to, "\\%c", "abtnvfr"[c - '\a']);
+		else if (size == 0 || (size == 1 && unicode_is_control(c)))
+			buf_printf(to, "\\x%02x", text.data[at]);
+		else if (is_printable_character(c))
+			buf_append(to, bytes_of(text.data + at, size));
+		else
+			buf_printf(to, c > 0xffff ? "\\U%08x" : "\\u%04x", c);
+		at += MAX(size, 1);
+	}
+	buf_append_text(to, text.size > QUOTED_BYTES_MAX ? "...\"" : "\"");
+}

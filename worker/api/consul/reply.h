@@ -1,0 +1,26 @@
+#ifndef WORKER_API_CONSUL_REPLY_H
+#define WORKER_API_CONSUL_REPLY_H
+
+#include "worker/api/dialect.h"
+
+/* Responses as Consul gives them. Clients look at the status and search the text, so both are Consul's. */
+
+/* For a parse function: the response is to have this status and text. Returns the error that the function returns. */
+enum err consul_refuse(struct operation *op, int status, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Refuses a body of this size if it is over [consul] kv_max_value_size. `option` is Consul's own for the route. */
+enum err consul_check_size(struct operation *op, size_t size, const char *option);
+
+/* Renders any error: a refusal of a parse function, a denial, or a trouble of the cluster. */
+void consul_error(const struct answer *a, struct response *out);
+/* Makes the response an error with this status and text. */
+void consul_fail(struct response *out, int status, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Makes the compact JSON in out->own the body, indented if the request has `pretty`. */
+void consul_reply(const struct note *note, int status, struct response *out);
+/* Answers 200 with true or false. */
+void consul_reply_bool(const struct note *note, bool value, struct response *out);
+/* Adds X-Consul-Knownleader and X-Consul-Lastcontact, which every read needs, and X-Consul-Index unless `index` is 0. */
+void consul_read_headers(const struct answer *a, uint64_t index, struct response *out);
+
+#endif
