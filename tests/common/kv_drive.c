@@ -198,7 +198,7 @@ struct kv_hash drive_hash(struct table *t)
 {
 	struct summing s = { 0 };
 
-	for (s.table = TABLE_KEYS; s.table <= TABLE_ACCESS; s.table++)
+	for (s.table = TABLE_KEYS; s.table <= TABLE_LAST; s.table++)
 		assert_int_equal(table_scan(t, s.table, bytes_text(""), add, &s), ERR_OK);
 	return s.hash;
 }

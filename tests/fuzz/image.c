@@ -44,7 +44,7 @@ static void add_records(struct image *i, struct bytes input)
 
 	wire_put_u8(&records, IMAGE_RECORD);
 	while (input.size > 0) {
-		enum kv_table table = (enum kv_table)(fuzz_byte(&input) % (TABLE_ACCESS + 2));
+		enum kv_table table = (enum kv_table)(fuzz_byte(&input) % (TABLE_LAST + 2));
 		struct bytes key = fuzz_next(&input), record = fuzz_next(&input);
 
 		image_frame_record_put(&records, &(struct image_frame_record){ (uint8_t)table, key, record });

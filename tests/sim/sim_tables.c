@@ -310,7 +310,7 @@ static bool dump_record(void *arg, struct bytes key, struct bytes row)
 /* A rebuilt state equals the one that it replaces, with its position and its marks. */
 static void check_rebuilt(struct sim_tables *s, const struct sim_table *rebuilt)
 {
-	for (enum kv_table number = 0; number <= TABLE_ACCESS; number++) {
+	for (enum kv_table number = 0; number <= TABLE_LAST; number++) {
 		struct dump is = { .node = s->node, .state = rebuilt->number, .table = number };
 		struct dump was = { .node = s->node, .state = s->state, .table = number };
 

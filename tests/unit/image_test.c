@@ -59,7 +59,7 @@ static void expect_equal_tables(struct table *a, struct table *b)
 {
 	struct buf one = { 0 }, two = { 0 };
 
-	for (enum kv_table table = TABLE_KEYS; table <= TABLE_ACCESS; table++) {
+	for (enum kv_table table = TABLE_KEYS; table <= TABLE_LAST; table++) {
 		drive_dump(a, table, &one);
 		drive_dump(b, table, &two);
 		assert_true(bytes_equal(buf_bytes(&one), buf_bytes(&two)));
@@ -568,7 +568,7 @@ static void what_makes_no_sense_is_refused_though_its_checksums_are_right(void *
 	m = make();
 	m.records[2].table = TABLE_META;
 	expect_made(&m, ERR_DAMAGED, "not in the order");
-	m.records[2].table = TABLE_ACCESS + 1;
+	m.records[2].table = TABLE_LAST + 1;
 	expect_made(&m, ERR_DAMAGED, "not in the order");
 	m.records[2].table = 255;
 	expect_made(&m, ERR_DAMAGED, "not in the order");

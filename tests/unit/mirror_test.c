@@ -71,7 +71,7 @@ static void expect_equal_tables(struct scene *s)
 	struct buf is = { 0 }, want = { 0 };
 
 	mem_table_take_back(s->target.table);
-	for (enum kv_table table = TABLE_META; table <= TABLE_ACCESS; table++) {
+	for (enum kv_table table = TABLE_META; table <= TABLE_LAST; table++) {
 		drive_dump(s->target.table, table, &is);
 		drive_dump(s->d.table, table, &want);
 	}

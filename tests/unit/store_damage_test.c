@@ -174,7 +174,7 @@ static enum verdict use(struct table *t)
 	struct kv *kv;
 	enum err e;
 
-	for (enum kv_table table = TABLE_META; table <= TABLE_ACCESS; table++)
+	for (enum kv_table table = TABLE_META; table <= TABLE_LAST; table++)
 		if ((e = table_scan(t, table, bytes_text(""), look, &count)) != ERR_OK)
 			return judge(e);
 	if ((e = kv_open(&kv, t)) != ERR_OK)

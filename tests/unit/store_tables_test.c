@@ -582,7 +582,7 @@ static void s6_an_image_goes_from_one_state_into_another_on_disk(void **state)
 	store_leave(loaded.table);
 	drive_start(&loaded, store_enter());
 	assert_memory_equal(kv_meta(model.kv), kv_meta(loaded.kv), sizeof(struct kv_meta));
-	for (enum kv_table table = TABLE_KEYS; table <= TABLE_ACCESS; table++) {
+	for (enum kv_table table = TABLE_KEYS; table <= TABLE_LAST; table++) {
 		drive_dump(model.table, table, &one);
 		drive_dump(loaded.table, table, &two);
 	}

@@ -379,7 +379,7 @@ static void expect_same_state(struct drive *a, struct drive *b)
 	struct buf one = { 0 }, two = { 0 };
 
 	assert_memory_equal(kv_meta(a->kv), kv_meta(b->kv), sizeof(struct kv_meta));
-	for (enum kv_table table = TABLE_META; table <= TABLE_ACCESS; table++) {
+	for (enum kv_table table = TABLE_META; table <= TABLE_LAST; table++) {
 		drive_dump(a->table, table, &one);
 		drive_dump(b->table, table, &two);
 		assert_int_equal(

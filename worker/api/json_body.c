@@ -85,6 +85,20 @@ static enum err refuse_json(struct operation *op, struct bytes text, const json_
 	    op, ERR_BAD_REQUEST, "the body %s: line %d column %d", what, error->line, error->column);
 }
 
+/* Flags have 64 bits. An error is that of the text as it was sent. */
+static json_t *load_with_large_flags(struct bytes text, size_t flags, json_error_t *error)
+{
+	json_t *document = json_load_text(text, flags, error);
+	struct buf quoted = { 0 };
+
+	if (document != NULL || json_error_code(error) != json_error_numeric_overflow)
+		return document;
+	json_quote_large(text, "flags", &quoted);
+	document = json_load_text(buf_bytes(&quoted), flags, &(json_error_t){ 0 });
+	buf_free(&quoted);
+	return document;
+}
+
 enum err json_body(struct bytes body, size_t flags, struct operation *op, json_t **out)
 {
 	struct buf converted = { 0 };
@@ -97,7 +111,7 @@ enum err json_body(struct bytes body, size_t flags, struct operation *op, json_t
 	if (!encoding_read_document(body, &converted, &text, &op->why)) {
 		e = refuse_encoding(op);
 	} else if ((e = check_extent(op, text)) == ERR_OK) {
-		*out = json_load_text(text, flags, &error);
+		*out = load_with_large_flags(text, flags, &error);
 		if (*out == NULL)
 			e = refuse_json(op, text, &error);
 	}

@@ -154,6 +154,19 @@ enum err field_key_or_range(struct operation *op, json_t *object, enum kv_scope 
 	return field_key(op, object);
 }
 
+enum err field_flags(struct operation *op, json_t *object, struct kv_step *put)
+{
+	json_t *member = json_object_get(object, "flags");
+	uint64_t flags = (uint64_t)json_integer_value(member);
+
+	if (member != NULL && (json_is_integer(member) ? json_integer_value(member) < 0
+						       : !text_number(field_text(member), &flags)))
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "flags must be a decimal number from 0 to 2^64-1");
+	kv_step_set_flags(put, flags);
+	return ERR_OK;
+}
+
 enum err field_switch(struct operation *op, json_t *object, const char *name, bool *on)
 {
 	json_t *member = json_object_get(object, name);

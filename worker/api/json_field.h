@@ -39,6 +39,9 @@ enum err field_range(struct operation *op, json_t *object, enum kv_scope *scope)
 /* Takes a key or a range; one of them is required. */
 enum err field_key_or_range(struct operation *op, json_t *object, enum kv_scope *scope);
 
+/* Gives a put the member "flags", which is a decimal string or a number. */
+enum err field_flags(struct operation *op, json_t *object, struct kv_step *put);
+
 /* These leave their result unchanged if the member is absent. */
 enum err field_switch(struct operation *op, json_t *object, const char *name, bool *on);
 enum err field_positive(struct operation *op, json_t *object, const char *name, uint64_t *number);

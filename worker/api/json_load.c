@@ -88,3 +88,39 @@ json_t *json_load_text(struct bytes text, size_t flags, json_error_t *error)
 	/* An error must name its place in the text as it was sent. */
 	return document != NULL ? document : load_by_jansson(text, flags, error);
 }
+
+/* Returns the digits that follow the colon of a member. `rest` begins behind its name. */
+static struct bytes digits_of_member(struct bytes rest)
+{
+	size_t size = 0;
+
+	rest = json_skip_blanks(rest);
+	if (rest.size == 0 || rest.data[0] != ':')
+		return bytes_of(rest.data, 0);
+	rest = json_skip_blanks(bytes_of(rest.data + 1, rest.size - 1));
+	while (size < rest.size && rest.data[size] >= '0' && rest.data[size] <= '9')
+		size++;
+	return bytes_of(rest.data, size);
+}
+
+void json_quote_large(struct bytes text, const char *name, struct buf *to)
+{
+	size_t copied = 0;
+
+	for (size_t at = 0; at < text.size; at++) {
+		size_t start = at + 1;
+		struct bytes digits;
+		uint64_t number;
+
+		if (text.data[at] != '"' || (at = json_string_end(text, start)) >= text.size ||
+		    !text_is(bytes_of(text.data + start, at - start), name))
+			continue;
+		digits = digits_of_member(bytes_of(text.data + at + 1, text.size - at - 1));
+		if (!text_number(digits, &number) || number <= INT64_MAX)
+			continue;
+		buf_append(to, bytes_of(text.data + copied, (size_t)(digits.data - text.data) - copied));
+		buf_printf(to, "\"%.*s\"", (int)digits.size, (const char *)digits.data);
+		copied = (size_t)(digits.data - text.data) + digits.size;
+	}
+	buf_append(to, bytes_of(text.data + copied, text.size - copied));
+}

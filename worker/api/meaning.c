@@ -314,6 +314,14 @@ static enum err take_query_cluster(struct operation *op, struct bytes value)
 	return ERR_OK;
 }
 
+static enum err take_query_flags(struct operation *op, struct bytes value)
+{
+	if (!text_number(value, &op->parameters.flags))
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "flags must be a decimal number from 0 to 2^64-1");
+	return ERR_OK;
+}
+
 static enum err take_query_since(struct operation *op, struct bytes value)
 {
 	op->parameters.since = value;

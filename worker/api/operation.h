@@ -73,7 +73,7 @@ void note_fini(struct note *n);
 struct parameters {
 	unsigned seen; /* the parameters that the query has: enum parameter_bit */
 	struct extent extent;
-	uint64_t token, before;
+	uint64_t token, before, flags;
 	/* The route parses these itself. They are borrowed from the request, and still encoded. */
 	struct bytes wait, since, only, progress, ttl, lease, time, cluster;
 	size_t ranges; /* how many `range` parameters it has yet to parse */

@@ -25,6 +25,9 @@ static const char *const step_words[UINT8_MAX + 1] = {
 	[STEP_LOCK] = "lock",
 	[STEP_UNLOCK] = "unlock",
 	[STEP_PROCLAIM] = "proclaim",
+	[STEP_SET] = "put",
+	[STEP_DELETE_IF] = "delete",
+	[STEP_OPEN_SESSION] = "grant",
 	[STEP_PUT_PRINCIPAL] = "put",
 	[STEP_DELETE_PRINCIPAL] = "delete",
 };
@@ -81,6 +84,8 @@ static const char *word_of_part(const struct txn_part *p)
 {
 	if (p->step != NULL && p->step->kind == STEP_SET_ACCESS)
 		return p->step->number != 0 ? "enable" : "disable";
+	if (p->step != NULL && (p->step->options & (KV_ACQUIRE | KV_RELEASE)) != 0)
+		return (p->step->options & KV_ACQUIRE) != 0 ? "acquire" : "release";
 	if (p->step != NULL && step_words[p->step->kind] != NULL)
 		return step_words[p->step->kind];
 	return p->access == ACCESS_WRITE ? "write" : "read";

@@ -1,7 +1,9 @@
 #include "worker/kv/check.h"
 
 #include "worker/kv/access/access_steps.h"
+#include "worker/kv/conditional.h"
 #include "worker/kv/history/events.h"
+#include "worker/kv/lease/sessions.h"
 #include "worker/kv/select.h"
 #include "worker/kv/txn_walk.h"
 
@@ -166,7 +168,8 @@ static bool are_times_allowed(const struct check *c, const struct txn_part *part
 		return false;
 	if (s->ttl_ms != 0 && (s->ttl_ms < KV_TTL_MS_LEAST || (s->kind == STEP_PUT && s->lease != 0)))
 		return false;
-	return s->ttl_ms <= (s->kind == STEP_GRANT ? c->limits->grant_ttl_ms : KV_TTL_MS_MAX) &&
+	return s->ttl_ms <= (s->kind == STEP_GRANT || s->kind == STEP_OPEN_SESSION ? c->limits->grant_ttl_ms
+										   : KV_TTL_MS_MAX) &&
 	       s->wait_ms <= KV_LOCK_WAIT_MS_MAX && s->delay_ms <= KV_LOCK_DELAY_MS_MAX;
 }
 
@@ -176,6 +179,8 @@ static bool is_keeping_valid(const struct kv_step *s)
 	unsigned kept = ((s->options & KV_KEEP_VALUE) != 0 ? VALUE | CONTENT_TYPE : 0U) |
 			((s->options & KV_KEEP_LEASE) != 0 ? LEASE | TTL : 0U);
 
+	if ((s->options & KV_KEEP_VALUE) != 0 && (s->flags & KV_FLAGS) != 0)
+		return false;
 	return kept == 0 || ((fields_said(s) & kept) == 0 && (s->options & KV_SEQUENTIAL) == 0);
 }
 
@@ -184,6 +189,9 @@ static bool is_revision_allowed(const struct check *c, const struct kv_step *s)
 {
 	if (s->kind == STEP_EVENTS)
 		return !c->writes && watch_is_valid(s->value) && watch_level(s->value) <= c->level;
+	/* Tombstones are written after the last step. */
+	if (s->kind == STEP_LOOKUP || s->kind == STEP_LAST_CHANGE)
+		return !c->writes;
 	if (s->kind == STEP_COMPACT)
 		return s->revision > 0;
 	return (s->flags & KV_REVISION) == 0 || (s->revision > 0 && !c->writes);
@@ -202,6 +210,8 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 	    s->lease > KV_LEASE_ID_MAX)
 		return ERR_BAD_REQUEST;
 	if (!is_keeping_valid(s) || (s->kind == STEP_SELECT && !selection_is_valid(s->value)))
+		return ERR_BAD_REQUEST;
+	if (!conditional_is_valid(s) || (s->kind == STEP_OPEN_SESSION && !session_is_valid(s)))
 		return ERR_BAD_REQUEST;
 	/* Some versions of levels 3 and 4 do not know this step. In an entry, all must refuse it alike. */
 	if (s->kind == STEP_LIST_LOCKS && c->writes)

@@ -61,8 +61,26 @@ enum kv_option {
 	KV_NEW_TOKEN = 1 << 4, /* PUT_PRINCIPAL: an existing principal gets the digest, too */
 	KV_TOKEN_ONLY = 1 << 5, /* PUT_PRINCIPAL: it must exist, and gets only the digest */
 	/* PUT: the key must exist, or the result is NO_KEY. */
-	KV_KEEP_VALUE = 1 << 6, /* it keeps its value and content type */
+	KV_KEEP_VALUE = 1 << 6, /* it keeps its value, content type and flags */
 	KV_KEEP_LEASE = 1 << 7, /* it keeps its lease, or the end of its time to live */
+	/* SET, CHECK: the key must have the modify revision `number`. For SET, 0 means that it must be absent. */
+	KV_IF_MODIFY = 1 << 8,
+	KV_IF_ABSENT = 1 << 9, /* CHECK */
+	KV_IF_HOLDER = 1 << 10, /* CHECK: the key must have the lease `number`; 0: none */
+	KV_ACQUIRE = 1 << 11, /* SET: the session `lease` takes the key, unless another lease has it */
+	KV_RELEASE = 1 << 12, /* SET: `lease` must have the key, and lets it go */
+	KV_SESSION = 1 << 13, /* RENEW, REVOKE: a lease that is no session counts as absent */
+};
+/* The outcome of a step that has a condition. In results: never reused. */
+enum kv_verdict {
+	VERDICT_PASSED = 0,
+	VERDICT_ABSENT = 1,
+	VERDICT_EXISTS = 2,
+	VERDICT_STALE = 3, /* the key has another modify revision */
+	VERDICT_HELD = 4, /* by another lease */
+	VERDICT_NOT_HOLDER = 5,
+	VERDICT_NO_SESSION = 6,
+	VERDICT_DELAYED = 7, /* the lock delay of its last holder has not passed */
 };
 enum kv_order { ORDER_KEY = 0, ORDER_VERSION = 1, ORDER_CREATE = 2, ORDER_MODIFY = 3, ORDER_VALUE = 4 };
 enum kv_watch_flag {
@@ -82,7 +100,8 @@ enum kv_step_flag {
 	KV_INTERVAL = 1 << 3, /* DELETE_RANGE, RANGE, COUNT, SELECT: SCOPE_INTERVAL, not SCOPE_PREFIX */
 	KV_REVISION =
 	    1 << 4, /* GET, RANGE, COUNT, SELECT of a read: as of `revision`. COMPACT always has it */
-	KV_EXTENDED = 1 << 5, /* the step has the fields from `options` on */
+	KV_EXTENDED = 1 << 5, /* the step has the fields from `options` to `delay_ms` */
+	KV_FLAGS = 1 << 6, /* PUT, SET: the step has `key_flags` */
 };
 
 /* The limit to which a TOO_LARGE result refers. In messages between nodes: never reused. */
@@ -132,6 +151,8 @@ struct kv_record {
 	uint64_t create, modify, version;
 	struct bytes content_type, value;
 	uint64_t lease; /* 0: none */
+	uint64_t flags; /* the client's */
+	uint64_t lock_index; /* how often a session has taken it since the last plain write */
 };
 void kv_record_put(struct buf *b, const struct kv_record *m);
 bool kv_record_get(struct reader *r, struct kv_record *m);
@@ -205,6 +226,7 @@ static inline bool kv_record_is_folder(const struct kv_record *m)
 #define KV_LOCK_DELAY_MS_MAX (60 * 60 * 1000)
 #define KV_WAITERS_MAX 10000 /* of one lock */
 #define KV_WAITING_TTL_MS_MAX 5000 /* the time to live of a lock's own lease, until the lock is granted */
+#define KV_SESSION_BYTES_MAX (16 * 1024) /* of an encoded kv_session */
 
 /* Likewise for access control. */
 #define KV_PRINCIPALS_MAX 100000
@@ -318,7 +340,8 @@ bool kv_txn_is_timed(struct bytes txn);
  *
  * All guards see the state before the command. (Below FEATURE_LEVEL_REVISIONS, nested guards see the steps before them.)
  * If a guard fails and its txn has no other steps, the result of that txn is CONDITION; the steps around a nested txn
- * still count. If a limit is exceeded anywhere, nothing changes.
+ * still count. If a limit is exceeded anywhere, nothing changes. If a step fails with a kv_verdict, the others still run, but
+ * nothing changes; the result is CONFLICT, with the results of all steps.
  *
  * A token is remembered with the results OK, CONDITION and FENCE. Any other error is a refusal.
  * It applied nothing and is not remembered, so a repeated request is evaluated again. Each
@@ -373,6 +396,8 @@ void kv_put_step(struct buf *steps, struct bytes key, struct bytes value, struct
 void kv_delete_step(struct buf *steps, struct bytes key);
 void kv_get_step(struct buf *steps, struct bytes key);
 void kv_guard(struct buf *guards, enum kv_guard_kind kind, struct bytes key, uint64_t modify);
+/* Gives a PUT or a SET the flags of its key. With 0 the step stays as lower feature levels know it. */
+void kv_step_set_flags(struct kv_step *s, uint64_t key_flags);
 
 /* Has the selection any bound of revisions? */
 bool kv_selection_filters(const struct kv_selection *s);

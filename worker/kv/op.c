@@ -31,17 +31,24 @@ bool kv_step_result_get(struct reader *r, struct kv_step_result *m)
 
 /* Records follow each other, and the first versions had no lease. So this bit of the version announces one. */
 #define HAS_LEASE (UINT64_C(1) << 63)
+#define HAS_FLAGS (UINT64_C(1) << 62) /* likewise for the flags and the lock index */
 
 void kv_record_put(struct buf *b, const struct kv_record *m)
 {
+	bool has_flags = (m->flags | m->lock_index) != 0;
+
 	wire_put_bytes(b, m->key);
 	wire_put_u64(b, m->create);
 	wire_put_u64(b, m->modify);
-	wire_put_u64(b, m->version | (m->lease != 0 ? HAS_LEASE : 0));
+	wire_put_u64(b, m->version | (m->lease != 0 ? HAS_LEASE : 0) | (has_flags ? HAS_FLAGS : 0));
 	wire_put_bytes(b, m->content_type);
 	wire_put_bytes(b, m->value);
 	if (m->lease != 0)
 		wire_put_u64(b, m->lease);
+	if (has_flags) {
+		wire_put_u64(b, m->flags);
+		wire_put_u64(b, m->lock_index);
+	}
 }
 
 bool kv_record_get(struct reader *r, struct kv_record *m)
@@ -53,7 +60,9 @@ bool kv_record_get(struct reader *r, struct kv_record *m)
 	m->content_type = wire_get_bytes(r);
 	m->value = wire_get_bytes(r);
 	m->lease = (m->version & HAS_LEASE) != 0 ? wire_get_u64(r) : 0;
-	m->version &= ~HAS_LEASE;
+	m->flags = (m->version & HAS_FLAGS) != 0 ? wire_get_u64(r) : 0;
+	m->lock_index = (m->version & HAS_FLAGS) != 0 ? wire_get_u64(r) : 0;
+	m->version &= ~(HAS_LEASE | HAS_FLAGS);
 	return !r->bad;
 }
 
@@ -88,6 +97,12 @@ void kv_get_step(struct buf *steps, struct bytes key)
 void kv_guard(struct buf *guards, enum kv_guard_kind kind, struct bytes key, uint64_t modify)
 {
 	kv_guard_put(guards, &(struct kv_guard){ .kind = (uint8_t)kind, .key = key, .number = modify });
+}
+
+void kv_step_set_flags(struct kv_step *s, uint64_t key_flags)
+{
+	s->key_flags = key_flags;
+	s->flags |= key_flags != 0 ? KV_FLAGS : 0;
 }
 
 static bool is_between(uint64_t revision, uint64_t least, uint64_t most)

@@ -5,7 +5,12 @@
 #define FORMAT_LEVEL 2 /* of the meta record, above feature level 0 */
 #define FORMAT_REVISION 3 /* of the meta record, from FEATURE_LEVEL_REVISIONS on */
 
-enum attribute { ATTRIBUTE_END = 0, ATTRIBUTE_CONTENT_TYPE = 1, ATTRIBUTE_EXPIRES = 2 };
+enum attribute {
+	ATTRIBUTE_END = 0,
+	ATTRIBUTE_CONTENT_TYPE = 1,
+	ATTRIBUTE_EXPIRES = 2,
+	ATTRIBUTE_LOCK_INDEX = 3, /* a u64 */
+};
 
 enum claim_bit { CLAIM_OWN = 1 << 0, CLAIM_GENERATION = 1 << 1 };
 
@@ -83,6 +88,11 @@ void record_put(struct buf *b, const struct record *r)
 		wire_put_u8(b, ATTRIBUTE_EXPIRES);
 		put_varint(b, 0);
 	}
+	if (r->lock_index != 0) {
+		wire_put_u8(b, ATTRIBUTE_LOCK_INDEX);
+		put_varint(b, sizeof(r->lock_index));
+		wire_put_u64(b, r->lock_index);
+	}
 	wire_put_u8(b, ATTRIBUTE_END);
 	buf_append(b, r->value);
 }
@@ -97,6 +107,12 @@ static void get_attributes(struct reader *r, struct record *out)
 		if (tag == ATTRIBUTE_CONTENT_TYPE)
 			out->content_type = content;
 		out->expires |= tag == ATTRIBUTE_EXPIRES;
+		if (tag == ATTRIBUTE_LOCK_INDEX) {
+			struct reader number = reader_of(content);
+
+			out->lock_index = wire_get_u64(&number);
+			r->bad |= !reader_done(&number);
+		}
 	}
 }
 
@@ -180,6 +196,8 @@ enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, stru
 		.content_type = record.content_type,
 		.value = key_only ? (struct bytes){ NULL, 0 } : record.value,
 		.lease = record.lease,
+		.flags = record.flags,
+		.lock_index = record.lock_index,
 	};
 
 	if (e == ERR_OK && !key_only && row_is_stub(encoded))
@@ -263,6 +281,8 @@ void lease_record_put(struct buf *b, const struct lease_record *r)
 	put_varint(b, r->written);
 	put_varint(b, r->owner);
 	put_varint(b, r->flags);
+	if ((r->flags & LEASE_SESSION) != 0)
+		put_varint(b, r->delay_ms);
 }
 
 enum err lease_record_get(struct bytes from, struct lease_record *out)
@@ -278,6 +298,7 @@ enum err lease_record_get(struct bytes from, struct lease_record *out)
 	out->written = get_varint(&r);
 	out->owner = get_varint(&r);
 	out->flags = get_varint(&r);
+	out->delay_ms = (out->flags & LEASE_SESSION) != 0 ? get_varint(&r) : 0;
 	return end_record(&r);
 }
 
@@ -312,6 +333,44 @@ enum err claim_record_get(struct bytes from, struct claim_record *out)
 	out->own = (bits & CLAIM_OWN) != 0;
 	out->caller.generation = (bits & CLAIM_GENERATION) != 0 ? get_varint(&r) : 0;
 	out->value = get_rest(&r);
+	return end_record(&r);
+}
+
+void session_record_put(struct buf *b, const struct kv_session *r)
+{
+	wire_put_u8(b, FORMAT);
+	kv_session_put(b, r);
+}
+
+enum err session_record_get(struct bytes from, struct kv_session *out)
+{
+	struct reader r = reader_of(from);
+	enum err e;
+
+	if (!record_begins(&r, &e))
+		return e;
+	kv_session_get(&r, out);
+	return end_record(&r);
+}
+
+void tombstone_record_put(struct buf *b, const struct tombstone_record *r)
+{
+	wire_put_u8(b, FORMAT);
+	for (size_t level = 0; level < TOMBSTONE_LEVELS; level++)
+		for (size_t slot = 0; slot < TOMBSTONE_SLOTS; slot++)
+			put_varint(b, r->revisions[level][slot]);
+}
+
+enum err tombstone_record_get(struct bytes from, struct tombstone_record *out)
+{
+	struct reader r = reader_of(from);
+	enum err e;
+
+	if (!record_begins(&r, &e))
+		return e;
+	for (size_t level = 0; level < TOMBSTONE_LEVELS; level++)
+		for (size_t slot = 0; slot < TOMBSTONE_SLOTS; slot++)
+			out->revisions[level][slot] = get_varint(&r);
 	return end_record(&r);
 }
 

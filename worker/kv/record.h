@@ -18,11 +18,12 @@
 struct record {
 	uint64_t create, modify, version;
 	uint64_t lease; /* 0: none */
-	uint64_t flags; /* 0 */
+	uint64_t flags; /* the client's */
 	struct bytes content_type;
 	struct bytes value; /* empty in a stub */
 	size_t value_size; /* also in a stub; record_put() ignores it */
 	bool expires; /* the key has a ROW_KEY_DEADLINE */
+	uint64_t lock_index; /* as in kv_record */
 };
 void record_put(struct buf *b, const struct record *r);
 /* Also reads a stub. */
@@ -80,12 +81,14 @@ struct lease_record {
 	uint64_t written; /* the index of the last entry that wrote this record */
 	uint64_t owner; /* the principal that made it */
 	uint64_t flags; /* enum lease_flag */
+	uint64_t delay_ms; /* only with LEASE_SESSION: its lock delay */
 };
 enum lease_flag {
 	LEASE_DETACHES = 1 << 0,
 	LEASE_WAITS = 1 << 1, /* it was made for a lock that it does not hold yet */
 	LEASE_ENDED = 1 << 2, /* but some of its keys or locks are left */
 	LEASE_UNCLEAN = 1 << 3, /* how it ended */
+	LEASE_SESSION = 1 << 4, /* until it ends, it has a ROW_SESSION */
 };
 void lease_record_put(struct buf *b, const struct lease_record *r);
 enum err lease_record_get(struct bytes from, struct lease_record *out);
@@ -100,6 +103,19 @@ struct claim_record {
 };
 void claim_record_put(struct buf *b, const struct claim_record *r);
 enum err claim_record_get(struct bytes from, struct claim_record *out);
+
+/* TABLE_LEASES, ROW_SESSION: format, the kv_session. */
+void session_record_put(struct buf *b, const struct kv_session *r);
+enum err session_record_get(struct bytes from, struct kv_session *out);
+
+/* TABLE_TOMBSTONES: format, and these in their order. */
+#define TOMBSTONE_LEVELS 4
+#define TOMBSTONE_SLOTS 32
+struct tombstone_record {
+	uint64_t revisions[TOMBSTONE_LEVELS][TOMBSTONE_SLOTS];
+};
+void tombstone_record_put(struct buf *b, const struct tombstone_record *r);
+enum err tombstone_record_get(struct bytes from, struct tombstone_record *out);
 
 /* TABLE_ACCESS under the name: format, the kv_principal. */
 void principal_record_put(struct buf *b, const struct kv_principal *r);

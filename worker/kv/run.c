@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "worker/kv/access/access_steps.h"
+#include "worker/kv/conditional.h"
 #include "worker/kv/history/events.h"
 #include "worker/kv/lease/expiry.h"
 #include "worker/kv/guards.h"
@@ -12,10 +13,12 @@
 #include "worker/kv/lease/lifetimes.h"
 #include "worker/kv/lease/lock_steps.h"
 #include "worker/kv/lease/locks.h"
+#include "worker/kv/lease/sessions.h"
 #include "worker/kv/meta.h"
 #include "worker/kv/page.h"
 #include "worker/kv/select.h"
 #include "worker/kv/settings.h"
+#include "worker/kv/tombstones.h"
 #include "worker/kv/txn_walk.h"
 
 #define ABRIDGED_BYTES_LEAST 128
@@ -67,6 +70,9 @@ static enum err do_put(struct run *r, const struct kv_step *s, struct kv_step_re
 	record.version++;
 	record.content_type = s->content_type;
 	record.value = s->value;
+	record.lock_index = 0;
+	if ((s->options & KV_KEEP_VALUE) == 0)
+		record.flags = s->key_flags;
 	if ((s->options & KV_KEEP_LEASE) == 0) {
 		record.lease = s->lease;
 		record.expires = s->ttl_ms != 0;
@@ -218,6 +224,20 @@ static enum err do_list_locks(struct run *r, const struct kv_step *s, struct kv_
 	return e != ERR_OK ? e : lock_page_add_waiters(r, start);
 }
 
+static enum err do_lookup(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	size_t start = r->out->size;
+	enum err e = do_get(r, s, said);
+	struct kv_record record;
+	struct reader told;
+
+	if (e != ERR_OK)
+		return e;
+	told = reader_of(bytes_of(r->out->data + start, r->out->size - start));
+	said->count = kv_record_get(&told, &record) ? record.modify : tombstones_of_key(r, s->key);
+	return r->error;
+}
+
 /* --- txns --- */
 
 uint64_t kv_floor(const struct kv *kv)
@@ -302,6 +322,22 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 		return step_get_lock(r, s, said);
 	case STEP_LIST_LOCKS:
 		return do_list_locks(r, s, said);
+	case STEP_SET:
+		return step_set(r, s, said);
+	case STEP_DELETE_IF:
+		return step_delete_if(r, s, said);
+	case STEP_CHECK:
+		return step_check(r, s, said);
+	case STEP_LOOKUP:
+		return do_lookup(r, s, said);
+	case STEP_LAST_CHANGE:
+		return step_last_change(r, s, said);
+	case STEP_OPEN_SESSION:
+		return step_open_session(r, s);
+	case STEP_GET_SESSION:
+		return step_get_session(r, s, said);
+	case STEP_LIST_SESSIONS:
+		return step_list_sessions(r, s, said);
 	case STEP_PUT_PRINCIPAL:
 		return step_put_principal(r, s, said);
 	case STEP_DELETE_PRINCIPAL:
@@ -439,6 +475,18 @@ static void refuse_txn(struct run *r, enum err e)
 		kv_result_put(r->out, &refusal);
 }
 
+/* The results of the steps stay, because they tell which have failed. */
+static void undo_failed_txn(struct run *r)
+{
+	struct buf *error = &r->kv->scratch;
+
+	if (r->changes != NULL)
+		kv_changes_clear(r->changes);
+	buf_clear(error);
+	wire_put_u16(error, ERR_CONFLICT);
+	memcpy(r->out->data + r->out_start, error->data, error->size);
+}
+
 static bool is_refusal(enum err e)
 {
 	return e == ERR_TOO_LARGE || e == ERR_COMPACTED || e == ERR_FUTURE || e == ERR_NO_LEASE ||
@@ -453,17 +501,21 @@ enum err run_txn(
 	struct run r = run_begin(kv, entry, result);
 	enum err e;
 
-	if (run_ok(&r, do_txn(&r, txn)))
+	if (run_ok(&r, do_txn(&r, txn))) {
 		locks_hand_over(&r);
+		tombstones_follow(&r);
+	}
 	buf_free(&r.vacated);
 	e = r.error;
 	if (e == ERR_OK && entry->for_token && result->size - r.out_start > r.limits->token_result_bytes)
 		e = budget_exceed(&r.budget, BOUND_TOKEN_RESULT);
-	*done = e == ERR_OK;
+	*done = e == ERR_OK && !r.failed;
 	if (is_refusal(e))
 		refuse_txn(&r, e);
 	else if (e != ERR_OK)
 		return e;
+	else if (r.failed)
+		undo_failed_txn(&r);
 	if (r.changes != NULL && !changes_make_revision(r.changes))
 		correct_revision(result, r.out_start, meta_next_revision(&kv->meta, false));
 	return ERR_OK;

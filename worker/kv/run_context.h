@@ -34,6 +34,7 @@ struct run {
 	size_t out_start;
 	struct budget budget;
 	enum err error;
+	bool failed; /* a step has not passed its condition */
 	uint64_t holder; /* ERR_NOT_HOLDER: the token that holds the lock */
 	uint64_t ids_tried; /* for new leases */
 	size_t ended,

@@ -98,7 +98,7 @@ static enum err hash_records(struct kv *kv, size_t bytes, const char **damage)
 	struct buf from = { 0 };
 	enum err e = ERR_OK;
 
-	while (e == ERR_OK && p.left > 0 && s->table <= TABLE_ACCESS) {
+	while (e == ERR_OK && p.left > 0 && s->table <= TABLE_LAST) {
 		/* A copy, because the scan moves s->from. */
 		buf_clear(&from);
 		buf_append(&from, buf_bytes(&s->from));
@@ -175,7 +175,7 @@ enum err scrub_step(struct kv *kv, size_t bytes, struct scrub_progress *out)
 	enum err e = s->table == TABLE_META ? read_files_back(kv, bytes) : hash_records(kv, bytes, &damage);
 
 	*out = (struct scrub_progress){ .bytes = s->bytes, .records = s->records, .damage = damage };
-	if (e != ERR_OK || s->table <= TABLE_ACCESS)
+	if (e != ERR_OK || s->table <= TABLE_LAST)
 		return e;
 	if (!hash_equal(s->sum, kv->meta.hash)) {
 		out->damage = "its records do not add up to the state hash";

@@ -22,7 +22,9 @@ enum kv_table {
 	TABLE_LEASES = 5, /* rows.h */
 	TABLE_LOCKS = 6, /* those that are held, by name */
 	TABLE_ACCESS = 7, /* principals.h */
+	TABLE_TOMBSTONES = 8, /* tombstones.h */
 };
+#define TABLE_LAST TABLE_TOMBSTONES
 
 /* Do changes of this table move the revision, and can they be watched? */
 bool table_has_revisions(enum kv_table table);

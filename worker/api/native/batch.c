@@ -46,7 +46,8 @@ static enum err take_batch_put(struct batch *b, json_t *put)
 	enum err e;
 
 	if ((e = field_value(b->op, put, &b->value)) != ERR_OK ||
-	    (e = life_of_object(b->op, put, &step)) != ERR_OK)
+	    (e = life_of_object(b->op, put, &step)) != ERR_OK ||
+	    (e = field_flags(b->op, put, &step)) != ERR_OK)
 		return e;
 	step.value = buf_bytes(&b->value);
 	kv_step_put(&b->steps, &step);
@@ -57,7 +58,7 @@ static enum err take_step(struct batch *b, size_t number, json_t *step)
 {
 	json_t *put = json_object_get(step, "put"), *delete = json_object_get(step, "delete");
 	json_t *condition = json_object_get(step, "if"), *inside = put != NULL ? put : delete;
-	const char *names = put != NULL ? FIELDS_KEY ", value, value64, ttl, lease" : FIELDS_KEY;
+	const char *names = put != NULL ? FIELDS_KEY ", value, value64, ttl, lease, flags" : FIELDS_KEY;
 	enum err e;
 
 	if (json_object_size(step) != (condition != NULL ? 2 : 1) || (put != NULL) == (delete != NULL))

@@ -42,6 +42,7 @@ enum err native_parse_put(const struct request *q, struct bytes rest, struct ope
 		return operation_refuse(op, ERR_BAD_REQUEST,
 		    "the Content-Type has %zu bytes, the limit is %d", type->size, KV_CONTENT_TYPE_BYTES_MAX);
 	put.key = buf_bytes(&op->key);
+	kv_step_set_flags(&put, op->parameters.flags);
 	if (type != NULL)
 		put.content_type = *type;
 	kv_step_put(&op->txn, &put);
@@ -205,6 +206,8 @@ void native_render_get(const struct answer *a, struct response *out)
 	response_etag(out, record.modify);
 	if (record.lease != 0)
 		response_header_number(out, "Holdfast-Lease", record.lease);
+	if (record.flags != 0)
+		response_header_number(out, "Holdfast-Flags", record.flags);
 	if (a->note->time_left)
 		add_time_left(a, out);
 	if (out->status == 304)

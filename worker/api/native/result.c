@@ -61,6 +61,8 @@ static void put_json_record(struct buf *to, const struct kv_record *r, bool keys
 	native_put_number(to, ",\"version\":", r->version);
 	if (r->lease != 0)
 		native_put_id(to, ",\"lease\":", r->lease);
+	if (r->flags != 0)
+		native_put_id(to, ",\"flags\":", r->flags);
 }
 
 void native_put_record(struct buf *to, const struct kv_record *r)

@@ -27,10 +27,10 @@ enum err native_take_put(struct operation *op, json_t *put, struct buf *steps, s
 	struct buf value = { 0 };
 	enum err e;
 
-	if ((e = field_check_names(
-		 op, put, FIELDS_KEY ", value, value64, ttl, lease, content_type, previous")) == ERR_OK &&
+	if ((e = field_check_names(op, put,
+		 FIELDS_KEY ", value, value64, ttl, lease, flags, content_type, previous")) == ERR_OK &&
 	    (e = field_key(op, put)) == ERR_OK && (e = field_value(op, put, &value)) == ERR_OK &&
-	    (e = life_of_object(op, put, &step)) == ERR_OK &&
+	    (e = life_of_object(op, put, &step)) == ERR_OK && (e = field_flags(op, put, &step)) == ERR_OK &&
 	    (e = take_content_type(op, put, &step.content_type)) == ERR_OK &&
 	    (e = field_switch(op, put, "previous", &o->shape.previous)) == ERR_OK) {
 		o->kind = STEP_PUT;

@@ -111,6 +111,14 @@ struct txn_permit {
 	bool whole;
 };
 
+/* Does the result of this writing step tell something about the key? */
+static bool reveals_key(const struct kv_step *s)
+{
+	if (s->kind == STEP_SET)
+		return s->options != 0 || (s->flags & KV_KEYS_ONLY) != 0;
+	return s->kind == STEP_DELETE_IF || (s->flags & KV_PREVIOUS) != 0;
+}
+
 static enum err permit_names(const struct txn_permit *t, enum kv_realm realm, const struct txn_part *part)
 {
 	struct kv_keys k = { (uint8_t)part->scope, part->key, part->to };
@@ -121,7 +129,7 @@ static enum err permit_names(const struct txn_permit *t, enum kv_realm realm, co
 		return require_right(t->permit, realm, RIGHT_READ, &k,
 		    t->whole || part->guard != NULL || part->step->kind == STEP_SELECT);
 	e = require_right(t->permit, realm, RIGHT_WRITE, &k, true);
-	if (e == ERR_OK && (part->step->flags & KV_PREVIOUS) != 0)
+	if (e == ERR_OK && reveals_key(part->step))
 		e = require_right(t->permit, realm, RIGHT_READ, &k, true);
 	return e;
 }

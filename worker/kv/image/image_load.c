@@ -140,7 +140,7 @@ static enum err load_head(struct image_load *l, struct reader *r)
 static bool is_in_order(const struct image_load *l, enum kv_table table, struct bytes key)
 {
 	if (table != l->last_table)
-		return table > l->last_table && table <= TABLE_ACCESS;
+		return table > l->last_table && table <= TABLE_LAST;
 	return table != TABLE_META && bytes_compare(key, buf_bytes(&l->last_key)) > 0;
 }
 

@@ -355,7 +355,7 @@ static enum err put_records(struct image_scan *s, struct buf *out, size_t *left,
 	uint64_t before = s->records;
 	enum err e = ERR_OK;
 
-	while (e == ERR_OK && !p.stopped && s->table <= TABLE_ACCESS)
+	while (e == ERR_OK && !p.stopped && s->table <= TABLE_LAST)
 		e = run_pass(&p);
 	*left = p.left;
 	if (e != ERR_OK || (s->records == before && !wanted))
@@ -376,8 +376,8 @@ enum err image_scan_read(struct image_scan *s, size_t bytes_max, struct buf *out
 	do {
 		if (e == ERR_OK)
 			e = put_records(s, out, &left, out->size == before);
-	} while (e == ERR_OK && s->table <= TABLE_ACCESS && left > 0);
-	if (e == ERR_OK && s->table > TABLE_ACCESS)
+	} while (e == ERR_OK && s->table <= TABLE_LAST && left > 0);
+	if (e == ERR_OK && s->table > TABLE_LAST)
 		put_end(s, out);
 	*more = !s->end_sent;
 	return e;

@@ -129,9 +129,9 @@ enum err mirror_read(struct mirror *m, size_t bytes, struct buf *batch, bool *mo
 	size_t until = m->batch.size + bytes;
 	enum err e = ERR_OK;
 
-	while (e == ERR_OK && m->table <= TABLE_ACCESS && m->batch.size < until)
+	while (e == ERR_OK && m->table <= TABLE_LAST && m->batch.size < until)
 		e = advance_mirror(m, until);
-	*more = m->table <= TABLE_ACCESS;
+	*more = m->table <= TABLE_LAST;
 	return e == ERR_OK ? hand_out_batch(m, batch) : e;
 }
 
@@ -140,7 +140,7 @@ enum err mirror_read_last(struct mirror *m, struct buf *batch)
 	struct mirror_slice s = { .batch = &m->batch, .table = TABLE_META, .until = SIZE_MAX };
 	enum err e;
 
-	assert(m->table > TABLE_ACCESS);
+	assert(m->table > TABLE_LAST);
 	e = table_scan(m->kv->table, TABLE_META, (struct bytes){ NULL, 0 }, on_mirror_record, &s);
 	return e == ERR_OK ? hand_out_batch(m, batch) : e;
 }

@@ -2,6 +2,7 @@
 
 #include "worker/kv/lease/leases.h"
 #include "worker/kv/lease/locks.h"
+#include "worker/kv/lease/sessions.h"
 
 /* Of one STEP_EXPIRE. Writes wait behind it. Like every constant of apply, it can change only with a feature level. */
 #define DEADLINES_MAX 512
@@ -27,7 +28,8 @@ static size_t end_key(struct run *r, struct bytes key, bool detaches)
 }
 
 /* Ends one part of the keys, those after `last`, and leaves the last of them there. True: none is left. */
-static bool end_attached_part(struct run *r, uint64_t id, bool detaches, struct buf *last, uint64_t *count)
+static bool end_attached_part(
+    struct run *r, uint64_t id, const struct lease_record *lease, struct buf *last, uint64_t *count)
 {
 	struct row_list list =
 	    rows_list(r, (struct row){ ROW_ATTACHED, id, buf_bytes(last) }, KV_PART_KEYS_MAX);
@@ -36,7 +38,8 @@ static bool end_attached_part(struct run *r, uint64_t id, bool detaches, struct 
 	bool all;
 
 	for (; bytes < KV_PART_BYTES_MAX && rows_next(&list, &row); ++*count, r->ended++) {
-		bytes += end_key(r, row.name, detaches);
+		bytes += end_key(r, row.name, (lease->flags & LEASE_DETACHES) != 0);
+		session_delay_key(r, lease, row.name);
 		/* Even if a corrupt state lacks the key, the lease must come to its end. */
 		row_delete(r, row);
 	}
@@ -60,15 +63,16 @@ static bool has_room_for_part(const struct run *r, uint64_t count)
 	       3 * (count * KV_DELETE_ROW_ROOM + 2 * bytes) < r->budget.room;
 }
 
-/* True: none is left. To detach a key writes its value again, so that is done one part at a time. */
+/* True: none is left. To detach a key writes its value again, and a lock delay takes two rows more, so those are done one
+ * part at a time. */
 static bool end_attached_keys(struct run *r, uint64_t id, const struct lease_record *lease, uint64_t *count)
 {
-	bool detaches = (lease->flags & LEASE_DETACHES) != 0, all;
+	bool costly = (lease->flags & LEASE_DETACHES) != 0 || lease->delay_ms > 0, all;
 	struct buf last = { 0 };
 
 	do
-		all = end_attached_part(r, id, detaches, &last, count);
-	while (!all && !detaches && has_room_for_part(r, *count));
+		all = end_attached_part(r, id, lease, &last, count);
+	while (!all && !costly && has_room_for_part(r, *count));
 	buf_free(&last);
 	/* So many changes make later counts costly, as those of a large delete do. */
 	if (*count > KV_PART_KEYS_MAX)
@@ -93,6 +97,8 @@ uint64_t expiry_end_lease(struct run *r, uint64_t id, struct lease_record lease)
 {
 	uint64_t count = 0;
 
+	if ((lease.flags & (LEASE_SESSION | LEASE_ENDED)) == LEASE_SESSION)
+		session_close(r, id);
 	lease.flags |= LEASE_ENDED;
 	/* The locks go last, so that the next holder finds no key of this one. */
 	if (!expiry_is_entry_full(r) && end_attached_keys(r, id, &lease, &count) &&
@@ -117,6 +123,8 @@ enum err step_expire(struct run *r)
 			bytes += end_key(r, deadline.name, false);
 		else if (deadline.kind == ROW_DELAY_DEADLINE)
 			lock_end_delay(r, deadline.name);
+		else if (deadline.kind == ROW_ACQUIRE_DEADLINE)
+			row_set_deadline(r, deadline, 0);
 		else
 			claim_drop(r, (struct row){ ROW_CLAIM, deadline.number, deadline.name }, false);
 		/* As above: in a corrupt state the row would stay due for ever. */

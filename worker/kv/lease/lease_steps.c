@@ -1,8 +1,8 @@
 #include "worker/kv/lease/lease_steps.h"
 
 #include "worker/kv/lease/expiry.h"
-#include "worker/kv/hash.h"
 #include "worker/kv/lease/leases.h"
+#include "worker/kv/lease/sessions.h"
 #include "worker/kv/lease/timers.h"
 
 /* The result of a write must be the same on all nodes, and only the leader has timers. */
@@ -16,44 +16,38 @@ static void tell_lease(struct run *r, uint64_t id, const struct lease_record *le
 	kv_lease_put(r->out, &told);
 }
 
-/* Ids are scattered, so that they do not meet those that clients choose, and a mistyped id names no other lease. */
-static uint64_t choose_lease_id(struct run *r)
-{
-	struct lease_record other;
-	uint8_t seed[24];
-	uint64_t id;
-
-	wire_store_u64(seed, r->index);
-	wire_store_u64(seed + 8, r->time_ms);
-	do {
-		wire_store_u64(seed + 16, r->ids_tried++);
-		id = hash_bytes(bytes_of(seed, sizeof(seed))).low & KV_LEASE_ID_MAX;
-	} while (id == 0 || lease_read(r, id, &other));
-	return id;
-}
-
 enum err step_grant(struct run *r, const struct kv_step *s)
 {
 	struct lease_record lease = { .ttl_ms = s->ttl_ms,
 		.flags = (s->options & KV_DETACH) != 0 ? LEASE_DETACHES : 0 };
-	uint64_t id = s->lease != 0 ? s->lease : choose_lease_id(r);
+	uint64_t id = s->lease != 0 ? s->lease : lease_choose_id(r);
 
-	lease_create(r, id, lease.ttl_ms, lease.flags);
+	lease_create(r, id, lease);
 	tell_lease(r, id, &lease);
 	return r->error;
+}
+
+static bool require_lease_of_step(struct run *r, const struct kv_step *s, struct lease_record *lease)
+{
+	if ((s->options & KV_SESSION) != 0 && !session_is_alive(r, s->lease, lease))
+		return run_ok(r, ERR_NO_LEASE);
+	return lease_require(r, s->lease, lease);
 }
 
 enum err step_renew(struct run *r, const struct kv_step *s)
 {
 	struct lease_record lease;
 
-	if (!lease_require(r, s->lease, &lease))
+	if (!require_lease_of_step(r, s, &lease))
 		return r->error;
 	if (r->changes != NULL)
 		lease_update(r, s->lease, lease);
 	else
 		run_ok(r, timers_renew(r->kv->timers, s->lease, &lease));
-	tell_lease(r, s->lease, &lease);
+	if ((s->options & KV_SESSION) != 0)
+		session_tell(r, s->lease);
+	else
+		tell_lease(r, s->lease, &lease);
 	return r->error;
 }
 
@@ -68,7 +62,7 @@ enum err step_revoke(struct run *r, const struct kv_step *s, struct kv_step_resu
 {
 	struct lease_record lease;
 
-	if (s->number == 0 ? !lease_require(r, s->lease, &lease) : !is_still_due(r, s, &lease))
+	if (s->number == 0 ? !require_lease_of_step(r, s, &lease) : !is_still_due(r, s, &lease))
 		return r->error;
 	if (!run_ok(r, permit_lease(&r->permit, lease.owner)))
 		return r->error;

@@ -1,5 +1,7 @@
 #include "worker/kv/lease/leases.h"
 
+#include "worker/kv/hash.h"
+
 struct row lease_row(uint64_t id)
 {
 	return (struct row){ .kind = ROW_LEASE, .number = id };
@@ -42,18 +44,33 @@ static void write_lease(struct run *r, uint64_t id, struct lease_record lease, u
 	row_write(r, lease_row(id), buf_bytes(&r->kv->scratch));
 }
 
-void lease_create(struct run *r, uint64_t id, uint64_t ttl_ms, uint64_t flags)
+/* Ids are scattered, so that they do not meet those that clients choose, and a mistyped id names no other lease. */
+uint64_t lease_choose_id(struct run *r)
+{
+	struct lease_record other;
+	uint8_t seed[24];
+	uint64_t id;
+
+	wire_store_u64(seed, r->index);
+	wire_store_u64(seed + 8, r->time_ms);
+	do {
+		wire_store_u64(seed + 16, r->ids_tried++);
+		id = hash_bytes(bytes_of(seed, sizeof(seed))).low & KV_LEASE_ID_MAX;
+	} while (id == 0 || lease_read(r, id, &other));
+	return id;
+}
+
+void lease_create(struct run *r, uint64_t id, struct lease_record lease)
 {
 	struct lease_record other;
 
+	lease.owner = r->caller.principal;
 	if (lease_read(r, id, &other))
 		run_ok(r, ERR_LEASE_EXISTS);
 	else if (rows_count(r, lease_row(0)) >= KV_LEASES_MAX)
 		run_ok(r, budget_exceed(&r->budget, BOUND_LEASES));
 	else /* without slack, because many long leases are never renewed */
-		write_lease(r, id,
-		    (struct lease_record){ .ttl_ms = ttl_ms, .owner = r->caller.principal, .flags = flags },
-		    0);
+		write_lease(r, id, lease, 0);
 }
 
 void lease_update(struct run *r, uint64_t id, struct lease_record lease)

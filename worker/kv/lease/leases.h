@@ -12,8 +12,10 @@ bool lease_is_alive(struct run *r, uint64_t id, struct lease_record *out);
 /* The same, but if it is not, the txn fails with ERR_NO_LEASE. It also fails if the caller may not use the lease. */
 bool lease_require(struct run *r, uint64_t id, struct lease_record *out);
 
-/* `flags` is an enum lease_flag. The txn may fail with ERR_LEASE_EXISTS or ERR_TOO_LARGE. */
-void lease_create(struct run *r, uint64_t id, uint64_t ttl_ms, uint64_t flags);
+/* Returns an id that no lease has. */
+uint64_t lease_choose_id(struct run *r);
+/* Takes `ttl_ms`, `flags` and `delay_ms` from the record. The txn may fail with ERR_LEASE_EXISTS or ERR_TOO_LARGE. */
+void lease_create(struct run *r, uint64_t id, struct lease_record lease);
 /* Writes the record of an existing lease. */
 void lease_update(struct run *r, uint64_t id, struct lease_record lease);
 

@@ -76,7 +76,7 @@ static void make_claim(struct run *r, const struct kv_step *s)
 		return;
 	}
 	if (claim.own)
-		lease_create(r, s->lease, s->ttl_ms, LEASE_WAITS);
+		lease_create(r, s->lease, (struct lease_record){ .ttl_ms = s->ttl_ms, .flags = LEASE_WAITS });
 	if (granted) {
 		lock_grant(r, claim_row_of(s), claim);
 		return;

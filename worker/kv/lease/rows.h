@@ -19,6 +19,9 @@ enum row_kind {
 	ROW_DELAY_DEADLINE = 6, /* (0, lock) */
 	ROW_WAIT_DEADLINE = 7, /* (lease, lock) */
 	ROW_DUE = 8, /* (log time, key of the deadline's row) */
+	ROW_ACQUIRE_DEADLINE = 9, /* (0, key): until then no session can take it */
+	ROW_SESSION = 10, /* (lease): a kv_session */
+	ROW_SESSIONS_INDEX = 11, /* (0): the index of the last entry that opened or ended a session */
 };
 
 struct row {

@@ -94,7 +94,7 @@ void reads_classify(struct pending *p)
 	steps = reader_of(t.steps);
 	plain = kv_step_get(&steps, &first) && t.guards.size == 0 && t.otherwise.size == 0;
 	single = steps.left == 0;
-	if (plain && single && first.kind == STEP_GET && first.revision == 0)
+	if (plain && single && (first.kind == STEP_GET || first.kind == STEP_LOOKUP) && first.revision == 0)
 		return;
 	if (plain && (first.kind == STEP_RENEW || first.kind == STEP_GET_LOCK))
 		p->prompt =

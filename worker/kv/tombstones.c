@@ -1,0 +1,222 @@
+#include "worker/kv/tombstones.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "worker/kv/hash.h"
+
+/* Like the slots, these are part of what the state means. */
+#define ROWS_OF_BYTE 16
+#define FOLDER_LEVELS (TOMBSTONE_LEVELS - 1)
+
+/* The slots of some keys in one row. */
+struct tombstone_place {
+	uint8_t row[2];
+	uint32_t slots[TOMBSTONE_LEVELS]; /* a bit for each */
+};
+
+/* A slash at the very beginning ends no folder. Returns 0 if none ends after `from` bytes. */
+static size_t end_of_next_folder(struct bytes key, size_t from)
+{
+	size_t start = from > 0 ? from : 1;
+	const uint8_t *slash = start < key.size ? memchr(key.data + start, '/', key.size - start) : NULL;
+
+	return slash == NULL ? 0 : (size_t)(slash - key.data) + 1;
+}
+
+/* A whole key stands in for the folders that it lacks. A prefix has slots only for those that it has. */
+static struct tombstone_place place_of_key(struct bytes key, bool whole)
+{
+	struct tombstone_place place = { .row = { key.data[0] } };
+	size_t end = 0;
+
+	for (size_t level = 0; level < TOMBSTONE_LEVELS; level++) {
+		struct kv_hash hash;
+
+		end = level < FOLDER_LEVELS ? end_of_next_folder(key, end) : 0;
+		if (end == 0 && !whole)
+			break;
+		end = end == 0 ? key.size : end;
+		hash = hash_bytes(bytes_of(key.data, end));
+		place.slots[level] = UINT32_C(1) << (hash.low % TOMBSTONE_SLOTS);
+		if (level == 0)
+			place.row[1] = (uint8_t)(hash.high % ROWS_OF_BYTE);
+	}
+	return place;
+}
+
+/* --- writing --- */
+
+static int compare_tombstone_rows(const void *a, const void *b)
+{
+	const struct tombstone_place *first = a, *second = b;
+
+	return memcmp(first->row, second->row, sizeof(first->row));
+}
+
+/* Adds the slots of `more`, if they are of the same row. */
+static bool merge_places(struct tombstone_place *into, const struct tombstone_place *more)
+{
+	if (compare_tombstone_rows(into, more) != 0)
+		return false;
+	for (size_t level = 0; level < TOMBSTONE_LEVELS; level++)
+		into->slots[level] |= more->slots[level];
+	return true;
+}
+
+/* Not through the view, so that tombstones count against no limit of the txn. */
+static void raise_tombstones(struct run *r, const struct tombstone_place *place)
+{
+	struct tombstone_record record = { 0 };
+	struct bytes key = bytes_of(place->row, sizeof(place->row)), old;
+
+	if (!run_ok(r, changes_begin(r->changes, r->kv->table, TABLE_TOMBSTONES, key, &old)) ||
+	    (old.size > 0 && !run_ok(r, tombstone_record_get(old, &record))))
+		return;
+	for (size_t level = 0; level < TOMBSTONE_LEVELS; level++)
+		for (size_t slot = 0; slot < TOMBSTONE_SLOTS; slot++)
+			if ((place->slots[level] >> slot & 1) != 0)
+				record.revisions[level][slot] = r->revision;
+	tombstone_record_put(&r->changes->bytes, &record);
+	changes_end(r->changes);
+}
+
+/* Appends the places of the deleted keys. Neighbours in one folder need only one. */
+static void list_deleted_places(const struct kv_changes *changes, struct buf *places)
+{
+	struct tombstone_place *last = NULL;
+
+	for (size_t i = 0; i < kv_changes_count(changes); i++) {
+		struct kv_change c = kv_changes_at(changes, i);
+		struct tombstone_place place;
+
+		if (c.table != TABLE_KEYS || c.new_record.size > 0)
+			continue;
+		place = place_of_key(c.key, true);
+		if (last == NULL || !merge_places(last, &place)) {
+			last = (struct tombstone_place *)buf_extend(places, sizeof(place));
+			*last = place;
+		}
+	}
+}
+
+void tombstones_follow(struct run *r)
+{
+	struct tombstone_place *places;
+	struct buf list = { 0 };
+	size_t count;
+
+	if (r->changes == NULL || r->kv->meta.level < FEATURE_LEVEL_SESSIONS)
+		return;
+	list_deleted_places(r->changes, &list);
+	places = (struct tombstone_place *)list.data;
+	count = list.size / sizeof(*places);
+	if (count > 1)
+		qsort(places, count, sizeof(*places), compare_tombstone_rows);
+	/* Each row is written once. */
+	for (size_t i = 0; i < count; i++)
+		if (i + 1 == count || !merge_places(&places[i + 1], &places[i]))
+			raise_tombstones(r, &places[i]);
+	buf_free(&list);
+}
+
+/* --- reading --- */
+
+static uint64_t later_revision(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
+/* Each level that has slots gives a bound, so the lowest one counts. */
+static uint64_t read_tombstones(struct run *r, const struct tombstone_place *place)
+{
+	struct tombstone_record record;
+	uint64_t lowest = UINT64_MAX;
+	struct bytes encoded;
+
+	if (!run_read(r, TABLE_TOMBSTONES, bytes_of(place->row, sizeof(place->row)), &encoded) ||
+	    !run_ok(r, tombstone_record_get(encoded, &record)))
+		return 1;
+	for (size_t level = 0; level < TOMBSTONE_LEVELS && place->slots[level] != 0; level++) {
+		uint64_t highest = 1;
+
+		for (size_t slot = 0; slot < TOMBSTONE_SLOTS; slot++)
+			if ((place->slots[level] >> slot & 1) != 0)
+				highest = later_revision(highest, record.revisions[level][slot]);
+		lowest = highest < lowest ? highest : lowest;
+	}
+	return lowest;
+}
+
+uint64_t tombstones_of_key(struct run *r, struct bytes key)
+{
+	struct tombstone_place place = place_of_key(key, true);
+
+	return read_tombstones(r, &place);
+}
+
+/* The prefix is not empty. */
+static uint64_t tombstones_of_prefix(struct run *r, struct bytes prefix)
+{
+	struct tombstone_place place = place_of_key(prefix, false);
+	uint64_t highest = 1;
+
+	if (place.slots[0] != 0)
+		return read_tombstones(r, &place);
+	/* It ends within the first folder, so its keys may be in any row of their first byte. */
+	place.slots[0] = UINT32_MAX;
+	for (; place.row[1] < ROWS_OF_BYTE; place.row[1]++)
+		highest = later_revision(highest, read_tombstones(r, &place));
+	return highest;
+}
+
+struct change_search {
+	struct run *run;
+	uint32_t keys_left;
+	uint64_t revision;
+};
+
+static bool on_changed_key(void *arg, struct bytes key, struct bytes row)
+{
+	struct change_search *s = arg;
+	struct run *r = s->run;
+	struct record record;
+
+	(void)key;
+	/* This does not let the answer fall later: only a deletion can bring the keys below the limit again. */
+	if (s->keys_left == 0) {
+		s->revision = r->revision;
+		return false;
+	}
+	s->keys_left--;
+	if (!run_ok(r, record_get(row, &record)))
+		return false;
+	/* The value was not read. */
+	r->view->scanned_bytes -= record.value_size;
+	s->revision = later_revision(s->revision, record.modify);
+	return run_ok(r, budget_visit(&r->budget, r->kv));
+}
+
+static void search_readable_keys(struct change_search *s, struct range all)
+{
+	struct run *r = s->run;
+	const struct coverage whole = { .ranges = &all, .count = 1 };
+	const struct coverage *c = r->permit.limited == NULL ? &whole : &r->permit.limited->reads[REALM_KEYS];
+	struct range piece;
+
+	for (size_t i = 0; i < c->count && r->error == ERR_OK; i++)
+		if (range_intersect(c->ranges[i], all, &piece) && run_ok(r, budget_visit(&r->budget, r->kv)))
+			run_ok(r, view_scan(r->view, TABLE_KEYS, piece, false, on_changed_key, s));
+}
+
+enum err step_last_change(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	struct change_search search = { r, s->limit, r->revision };
+
+	if (s->key.size > 0)
+		search.revision = tombstones_of_prefix(r, s->key);
+	if (s->key.size > 0 && s->limit > 0)
+		search_readable_keys(&search, range_of(SCOPE_PREFIX, s->key, s->to, &r->kv->range_end));
+	said->count = search.revision;
+	return r->error;
+}
