@@ -130,7 +130,7 @@ static void add_recovery(struct totals *t, const struct run *r, const struct rep
 {
 	uint64_t ms = report->deeds.simulated_ms - (uint64_t)span_to_ms(r->length);
 
-	if (report->verdict != VERDICT_HELD)
+	if (report->verdict != VERDICT_UPHELD)
 		return;
 	t->held++;
 	t->recovery_ms += ms;
@@ -148,7 +148,7 @@ static void print_result(uint64_t test, const struct run *r, const struct report
 	plan_tell(&p, &text);
 	printf("%sok %" PRIu64 " - seed %" PRIu64 ": %s; %" PRIu64 " acked, %" PRIu64 " elections, %" PRIu64
 	       " crashes\n",
-	    report->verdict == VERDICT_HELD ? "" : "not ", test, r->seed, buf_text(&text),
+	    report->verdict == VERDICT_UPHELD ? "" : "not ", test, r->seed, buf_text(&text),
 	    report->deeds.acked, report->deeds.elections, report->deeds.crashes);
 	buf_free(&text);
 }
@@ -174,7 +174,7 @@ static void run_one(const struct arguments *a, uint64_t test, struct totals *t)
 	}
 	print_result(test, &run, &report);
 	add_recovery(t, &run, &report);
-	t->failed += report.verdict != VERDICT_HELD;
+	t->failed += report.verdict != VERDICT_UPHELD;
 }
 
 static void print_totals(const struct totals *t)

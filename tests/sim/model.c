@@ -34,7 +34,8 @@ bool model_same_record(const struct kv_record *a, const struct kv_record *b)
 {
 	return a->create == b->create && a->modify == b->modify && a->version == b->version &&
 	       a->lease == b->lease && bytes_equal(a->key, b->key) && bytes_equal(a->value, b->value) &&
-	       bytes_equal(a->content_type, b->content_type);
+	       bytes_equal(a->content_type, b->content_type) && a->flags == b->flags &&
+	       a->lock_index == b->lock_index;
 }
 
 size_t model_seek(const struct model *m, struct bytes key)

@@ -77,7 +77,8 @@ static struct kv_record decode_stored(struct bytes key, struct bytes encoded, ui
 
 	if (encoded.size > 0)
 		record_get(encoded, &r);
-	return (struct kv_record){ key, r.create, r.modify, r.version, r.content_type, r.value, r.lease };
+	return (struct kv_record){ key, r.create, r.modify, r.version, r.content_type, r.value, r.lease,
+		r.flags, r.lock_index };
 }
 
 /* No result shows which keys have expired, or who has got a lock. */

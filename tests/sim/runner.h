@@ -4,7 +4,7 @@
 #include "tests/sim/universe.h"
 
 /* Runs universes in processes of their own, so that one which dies of an assertion takes only itself along. */
-enum verdict { VERDICT_HELD, VERDICT_IDLE, VERDICT_FAILED };
+enum verdict { VERDICT_UPHELD, VERDICT_IDLE, VERDICT_FAILED };
 
 struct run {
 	uint64_t seed;
