@@ -13,7 +13,7 @@ from nodes import PATIENCE, wait_until
 PROBES = {"/livez", "/readyz", "/leader", "/health", "/version", "/metrics"}
 # They answer everybody alike. The page has no file named 1.
 FIXED = {"GET /leader": 503, "GET /ui": 200, "GET /ui/*": 404}
-FOR_ANY_PRINCIPAL = {"GET /", "GET /v1/status", "GET /v1/members", "any /raft/status"}
+FOR_ANY_PRINCIPAL = {"GET /", "GET /v1/status", "GET /v1/members", "GET /v1/revision", "any /raft/status"}
 # What makes the requests of these routes well-formed.
 BODIES = {
     "POST /v1/batch": [{"delete": {"key": "k"}}],

@@ -24,11 +24,12 @@ VARIES = re.compile(
     r"(?P<revision>(?<=\"revision\":)\d+|(?<=\"revision\": )\d+|(?<=ETag: \")\d+|(?<=token\":)[1-9]\d*)"
     r"|(?P<number>(?<=\nid: )\d+|(?<=\"id\":\")\d+|(?<=\"present\":)\d+|(?<=\"left\":\")\d+|(?<=TTL: )\d+|(?<=\"lease\":\")\d{19}|"
     r"(?<=\"oldest\":)\d+|(?<=\"create\":)\d+|(?<=\"modify\":)\d+|(?<=\"term\": )\d+|(?<=Revision: )\d+|(?<=-Length: )\d+)"
-    r"|(?P<date>(?<=Date: ).*)"
+    r"|(?P<date>(?<=Date: ).*)|(?P<time>(?<=\"time\":\")[\d-]{10}T[\d:.]{12}Z)"
     r"|(?P<id>\b[0-9a-f]{16}(?:-\d+)?\b)"
     r"|(?P<version>(?<=version\":\")[^\"]+|(?<=version=\")[^\"]+|(?<=\"build\":\")[^\"]+)"
 )
 PATTERNS = {"revision": r"(\d+)", "number": r"\d+", "date": r".*", "id": r"[0-9a-f]{16}(?:-\d+)?", "version": r"[^\"]+"}
+PATTERNS["time"] = r"[\d-]{10}T[\d:.]{12}Z"
 
 
 def first_column(text):
@@ -96,8 +97,10 @@ class Cluster:
 
 @pytest.mark.parametrize("path", DOCUMENTS)
 def test_the_examples_print_what_is_shown(path, nodes):
+    # This short page needs a new cluster, and leaves no key behind.
+    text = read("docs/HISTORY.md") + read(path) if path == "docs/KEYS.md" else read(path)
     # Port 8080 is that of the installed package, whose examples tests/deb runs.
-    shown = [e for e in examples(read(path)) if e[0].startswith("curl ") and "127.0.0.1:8080/" not in e[0]]
+    shown = [e for e in examples(text) if e[0].startswith("curl ") and "127.0.0.1:8080/" not in e[0]]
     cluster = Cluster(nodes)
     assert len(shown) >= 5
     for command, expected in shown:

@@ -578,6 +578,12 @@ static void take_answer_line(struct golden *g, const char *line)
 		nest_result(g);
 	else if (strncmp(line, "record", 6) == 0)
 		take_record_line(g, line);
+	else if (strncmp(line, "reach", 5) == 0)
+		kv_reach_put(&g->records, &(struct kv_reach){ .floor = take_number(g, line, "floor"),
+					      .floor_ms = take_number(g, line, "floor_ms") });
+	else if (strncmp(line, "stamp", 5) == 0)
+		kv_stamp_put(&g->records,
+		    &(struct kv_stamp){ take_number(g, line, "revision"), take_number(g, line, "wall_ms") });
 	else if (strncmp(line, "lease", 5) == 0)
 		take_lease_line(g, line);
 	else if (strncmp(line, "lock", 4) == 0)
@@ -751,6 +757,7 @@ static void ranges_and_the_past_are_asked_for_in_the_query(void **state)
 	(void)state;
 	check_file("tests/http/native_ranges.txt");
 	check_file("tests/http/native_folders.txt");
+	check_file("tests/http/native_history.txt");
 }
 
 static void transactions_compare_and_branch(void **state)

@@ -16,7 +16,7 @@
 #include "common/log.h"
 #include "tests/common/replica_alone.h"
 #include "worker/replica/base/context.h"
-#include "worker/kv/history/window.h"
+#include "worker/kv/history/versions.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define LEADER 2
@@ -57,15 +57,14 @@ static int teardown(void **state)
 	return 0;
 }
 
-static void ask(enum read_level level, uint64_t revision, uint64_t min_revision)
+static void ask_step(enum read_level level, const struct kv_step *step, uint64_t min_revision)
 {
 	struct ipc_request q = {
 		.id = 1, .kind = REQUEST_READ, .level = level, .time_ms = 5000, .min_revision = min_revision
 	};
 	struct buf txn = { 0 };
 
-	alone_put_txn(
-	    &txn, &(struct kv_step){ .kind = STEP_COUNT, .flags = KV_REVISION, .revision = revision });
+	alone_put_txn(&txn, step);
 	q.operation = buf_bytes(&txn);
 	alone_forget_answers(a);
 	alone_clear(a);
@@ -74,7 +73,13 @@ static void ask(enum read_level level, uint64_t revision, uint64_t min_revision)
 	buf_free(&txn);
 }
 
-static void leader_tells(enum err e, uint64_t floor)
+static void ask(enum read_level level, uint64_t revision, uint64_t min_revision)
+{
+	ask_step(level, &(struct kv_step){ .kind = STEP_COUNT, .flags = KV_REVISION, .revision = revision },
+	    min_revision);
+}
+
+static void leader_tells_result(const struct kv_result *told)
 {
 	struct buf result = { 0 }, frame = { 0 };
 	struct peer_ask asked = { 0 };
@@ -87,7 +92,7 @@ static void leader_tells(enum err e, uint64_t floor)
 		if (wire_get_u8(&r) == PEER_ASK)
 			peer_ask_get(&r, &asked);
 	}
-	kv_result_put(&result, &(struct kv_result){ .error = e, .revision = 10, .present = floor });
+	kv_result_put(&result, told);
 	wire_put_u8(&frame, PEER_TELL);
 	peer_tell_put(&frame, &(struct peer_tell){ .start = a->replica->identity.start,
 				  .number = asked.number,
@@ -95,6 +100,11 @@ static void leader_tells(enum err e, uint64_t floor)
 				  .result = buf_bytes(&result) });
 	alone_receive(a, LEADER, &frame);
 	buf_free(&result);
+}
+
+static void leader_tells(enum err e, uint64_t floor)
+{
+	leader_tells_result(&(struct kv_result){ .error = e, .revision = 10, .present = floor });
 }
 
 static void expect_result(enum err e, uint64_t floor)
@@ -128,6 +138,52 @@ static void a_refusal_names_the_lower_of_both_floors(void **state)
 	ask(LEVEL_STALE, 2, 0);
 	leader_tells(ERR_COMPACTED, 8);
 	expect_result(ERR_COMPACTED, 5);
+}
+
+static void leader_reaches(uint64_t floor)
+{
+	struct buf reach = { 0 }, step = { 0 };
+
+	kv_reach_put(&reach, &(struct kv_reach){ .floor = floor, .reached = 1 });
+	kv_step_result_put(
+	    &step, &(struct kv_step_result){ .kind = STEP_GET_REVISION, .records = buf_bytes(&reach) });
+	leader_tells_result(&(struct kv_result){ .revision = 10, .steps = buf_bytes(&step) });
+	alone_pass(a, 1);
+	buf_free(&reach);
+	buf_free(&step);
+}
+
+static void expect_reach(uint64_t floor)
+{
+	struct kv_step_result step;
+	struct kv_result result;
+	struct kv_reach reach = { 0 };
+	struct reader r;
+
+	assert_non_null(alone_answered(a, 1));
+	r = reader_of(blob_bytes(alone_answered(a, 1)->result));
+	assert_true(kv_result_get(&r, &result) && reach_of_result(&result, &step, &reach));
+	assert_int_equal(reach.floor, floor);
+}
+
+static void the_window_that_reaches_further_answers(void **state)
+{
+	const struct kv_step second = { .kind = STEP_GET_REVISION, .flags = KV_EXTENDED, .number = 2 };
+
+	(void)state;
+	ask_step(LEVEL_STALE, &second, 0);
+	leader_reaches(3);
+	expect_reach(3);
+	ask_step(LEVEL_STALE, &second, 0);
+	leader_reaches(8);
+	expect_reach(5);
+}
+
+static void a_stale_history_ends_at_the_own_floor(void **state)
+{
+	(void)state;
+	ask_step(LEVEL_STALE, &(struct kv_step){ .kind = STEP_HISTORY, .key = bytes_text("k") }, 0);
+	expect_reach(5);
 }
 
 static void hear_heartbeats_only(int count)
@@ -239,6 +295,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(the_leader_answers_below_the_floor, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_refusal_names_the_lower_of_both_floors, setup, teardown),
+		cmocka_unit_test_setup_teardown(the_window_that_reaches_further_answers, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_stale_history_ends_at_the_own_floor, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_lost_question_is_asked_again, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_silent_leader_causes_a_timeout_and_no_refusal, setup, teardown),

@@ -7,6 +7,7 @@
 #include "worker/kv/access/access_steps.h"
 #include "worker/kv/conditional.h"
 #include "worker/kv/history/events.h"
+#include "worker/kv/history/versions.h"
 #include "worker/kv/lease/expiry.h"
 #include "worker/kv/guards.h"
 #include "worker/kv/lease/lease_steps.h"
@@ -289,9 +290,10 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 	case STEP_EVENTS:
 		return events_read(r->view, kv_floor(r->kv), s->value, s->limit, r->out);
 	case STEP_HISTORY:
+		return step_history(r, s, said);
 	case STEP_FIND_REVISION:
 	case STEP_GET_REVISION:
-		return ERR_COMPACTED;
+		return step_revision(r, s, said);
 	case STEP_COMPACT:
 		return do_compact(r, s, said);
 	case STEP_GRANT:
@@ -359,7 +361,8 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
  * scrub nor the collector could get past the damage. */
 static enum err do_kind_or_give_way(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
-	bool is_past = r->changes == NULL && (r->view->revision != 0 || s->kind == STEP_EVENTS);
+	bool is_past = r->changes == NULL &&
+		       (r->view->revision != 0 || s->kind == STEP_EVENTS || s->kind == STEP_HISTORY);
 	struct values *v = &r->kv->values;
 	const struct ledger_file *f;
 	enum err e;

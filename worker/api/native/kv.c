@@ -9,7 +9,7 @@
 #include "worker/api/native/result.h"
 #include "common/text.h"
 
-static enum err take_key(struct operation *op, struct bytes rest)
+enum err native_take_key(struct operation *op, struct bytes rest)
 {
 	if (!text_percent_decode(rest, false, &op->key))
 		return operation_refuse(
@@ -23,7 +23,7 @@ static enum err begin_write(struct bytes rest, struct operation *op)
 	enum err e;
 
 	op->kind = REQUEST_WRITE;
-	if ((e = take_key(op, rest)) != ERR_OK)
+	if ((e = native_take_key(op, rest)) != ERR_OK)
 		return e;
 	operation_begin_steps(op);
 	return ERR_OK;
@@ -141,7 +141,7 @@ enum err native_parse_get(const struct request *q, struct bytes rest, struct ope
 	enum err e;
 
 	op->kind = REQUEST_READ;
-	if ((e = take_key(op, rest)) != ERR_OK || (e = condition_note(op, q)) != ERR_OK ||
+	if ((e = native_take_key(op, rest)) != ERR_OK || (e = condition_note(op, q)) != ERR_OK ||
 	    (e = take_time_left(op)) != ERR_OK)
 		return e;
 	operation_begin_steps(op);

@@ -9,6 +9,8 @@
  */
 
 /* kv.c: single keys, and pages of keys. This is the hot path, so its JSON is printed without a library. */
+/* Decodes the key of a path into op->key. */
+enum err native_take_key(struct operation *op, struct bytes rest);
 enum err native_parse_put(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_put(const struct answer *a, struct response *out);
 enum err native_parse_get(const struct request *q, struct bytes rest, struct operation *op);
@@ -58,6 +60,12 @@ enum err native_parse_list_locks(const struct request *q, struct bytes rest, str
 void native_render_list_locks(const struct answer *a, struct response *out);
 enum err native_parse_unlock(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_unlock(const struct answer *a, struct response *out);
+
+/* history.c: the versions of a key, and the times of revisions. */
+enum err native_parse_history(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_history(const struct answer *a, struct response *out);
+enum err native_parse_revision(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_revision(const struct answer *a, struct response *out);
 
 /* compact.c */
 enum err native_parse_compact(const struct request *q, struct bytes rest, struct operation *op);

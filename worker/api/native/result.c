@@ -65,13 +65,18 @@ static void put_json_record(struct buf *to, const struct kv_record *r, bool keys
 		native_put_id(to, ",\"flags\":", r->flags);
 }
 
-void native_put_record(struct buf *to, const struct kv_record *r)
+void native_put_typed_record(struct buf *to, const struct kv_record *r, bool keys_only)
 {
-	put_json_record(to, r, r->version == 0);
+	put_json_record(to, r, keys_only);
 	if (r->content_type.size > 0) {
 		buf_append_text(to, ",");
 		native_put_bytes(to, "content_type", r->content_type);
 	}
+}
+
+void native_put_record(struct buf *to, const struct kv_record *r)
+{
+	native_put_typed_record(to, r, r->version == 0);
 }
 
 static bool put_whole_record(struct buf *to, struct reader *records)

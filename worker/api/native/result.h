@@ -14,6 +14,8 @@ bool native_put_result(
 
 /* Appends, likewise, all that a GET of the key would tell. The record of a deletion has no value. */
 void native_put_record(struct buf *to, const struct kv_record *r);
+/* The same, with or without the value. */
+void native_put_typed_record(struct buf *to, const struct kv_record *r, bool keys_only);
 /* Appends the text, then the number. */
 void native_put_number(struct buf *to, const char *before, uint64_t number);
 /* The same for the id of a lease. It is a string, because many parsers of JSON round large numbers. */

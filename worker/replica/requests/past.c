@@ -1,5 +1,6 @@
 #include "worker/replica/requests/past.h"
 
+#include "worker/kv/history/versions.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
 
@@ -8,11 +9,11 @@ bool past_is_due(const struct pending *p, const struct raft_view *v)
 	return p->needs_leader && v->role != RAFT_LEADER;
 }
 
-static bool may_leader_have(struct replica *r, struct pending *p, uint64_t floor)
+static bool may_leader_have(struct replica *r, struct pending *p, uint64_t floor, bool is_miss)
 {
 	struct raft_view v;
 
-	if (p->floor == 0)
+	if (p->floor == 0 && is_miss)
 		metric_add(r->metrics->window_misses_total, 1);
 	p->floor = floor;
 	/* No node answers below an explicit compaction. */
@@ -24,14 +25,39 @@ static bool may_leader_have(struct replica *r, struct pending *p, uint64_t floor
 	return past_is_due(p, &v);
 }
 
+static bool may_leader_tell_more(struct replica *r, struct pending *p, const struct kv_result *result)
+{
+	struct kv_step_result step;
+	struct kv_reach reach;
+	bool is_miss;
+
+	p->reached_floor = reach_of_result(result, &step, &reach) && reach.reached;
+	if (!p->reached_floor)
+		return result->error == ERR_COMPACTED && may_leader_have(r, p, result->present, true);
+	/* The last page of every history reaches the floor. A stale one must not depend on the leader for that. */
+	is_miss = step.kind != STEP_HISTORY && step.count == 0;
+	return (is_miss || p->level != LEVEL_STALE) && may_leader_have(r, p, reach.floor, is_miss);
+}
+
 bool past_tries_again(struct replica *r, struct pending *p, const struct kv_result *result)
 {
 	if (result->error == ERR_FUTURE && p->level != LEVEL_LINEARIZABLE)
 		p->level = LEVEL_LINEARIZABLE;
-	else if (result->error != ERR_COMPACTED || !may_leader_have(r, p, result->present))
+	else if (!may_leader_tell_more(r, p, result))
 		return false;
 	attempt_again(r, p);
 	return true;
+}
+
+/* Returns the floor at which another node's result has ended; 0: it has met none. */
+static uint64_t floor_met_by(const struct kv_result *told)
+{
+	struct kv_step_result step;
+	struct kv_reach reach;
+
+	if (told->error == ERR_COMPACTED)
+		return told->present;
+	return reach_of_result(told, &step, &reach) && reach.reached ? reach.floor : 0;
 }
 
 void past_answer(struct replica *r, struct pending *p, struct bytes result, uint64_t revision)
@@ -40,12 +66,17 @@ void past_answer(struct replica *r, struct pending *p, struct bytes result, uint
 	struct buf own = { 0 };
 	struct kv_result told;
 
-	if (p->floor != 0 && kv_result_get(&reader, &told) && told.error == ERR_COMPACTED &&
-	    told.present > p->floor) {
+	if (p->floor == 0 || !kv_result_get(&reader, &told) || floor_met_by(&told) <= p->floor) {
+		answer_result(r, p, result, revision);
+	} else if (p->reached_floor) {
+		/* The own result was not kept, because it may be large. */
+		p->needs_leader = false;
+		p->last_resort = true;
+		attempt_again(r, p);
+	} else {
 		told.present = p->floor;
 		kv_result_put(&own, &told);
-		result = buf_bytes(&own);
+		answer_result(r, p, buf_bytes(&own), revision);
+		buf_free(&own);
 	}
-	answer_result(r, p, result, revision);
-	buf_free(&own);
 }

@@ -10,6 +10,7 @@
  * - The revision is below its floor, but the leader's window may be longer. The leader is asked until it answers,
  *   or the time of the read is over.
  * - The revision is above its own, but the node may lag. The read is repeated as a linearizable one.
+ * - A key's history, or the search for a time, has reached its floor. The leader is asked too, and the longer window answers.
  */
 
 /* Call it with the result of this node's own state. True: the read is routed again, and must not be answered yet. */

@@ -85,7 +85,9 @@ struct pending {
 	/* READ of a revision below this node's floor (past.h): */
 	uint64_t floor; /* that floor; 0: it is no such read */
 	bool needs_leader; /* only a leader may refuse it */
-	bool last_resort; /* `remote` has asked this node as the leader, so no other may be asked */
+	bool reached_floor; /* this node has an answer too, which ends at its floor */
+	bool
+	    last_resort; /* no other node may be asked: `remote` takes this one for the leader, or that has less */
 	uint64_t newcomer; /* CHANGE: the incarnation to be added; 0: not known yet */
 	struct blob *data; /* WRITE: the command; READ: the txn; TRANSFER: an id; CHANGE: a member_change */
 	/* For a request that the replica has made on behalf of the client: gets the answer in its place. It must not add or

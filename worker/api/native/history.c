@@ -1,0 +1,161 @@
+#include "worker/api/native/native.h"
+
+#include "common/text.h"
+#include "worker/api/native/answer.h"
+#include "worker/api/native/range.h"
+#include "worker/api/native/result.h"
+#include "worker/api/timestamp.h"
+
+static void put_time_member(struct buf *to, uint64_t wall_ms)
+{
+	if (wall_ms == 0) {
+		buf_append_text(to, "\"time\":null");
+		return;
+	}
+	buf_append_text(to, "\"time\":\"");
+	timestamp_put(to, wall_ms);
+	buf_append_text(to, "\"");
+}
+
+static void put_stamp_members(struct buf *to, const struct kv_stamp *stamp)
+{
+	native_put_number(to, "\"revision\":", stamp->revision);
+	buf_append_text(to, ",");
+	put_time_member(to, stamp->wall_ms);
+}
+
+/* Leaves *rest at what follows the reach. */
+static bool take_reach(
+    const struct answer *a, struct kv_step_result *step, struct kv_reach *reach, struct reader *rest)
+{
+	if (!native_first_step(a, step))
+		return false;
+	*rest = reader_of(step->records);
+	return kv_reach_get(rest, reach);
+}
+
+/* --- GET /v1/history/KEY --- */
+
+enum err native_parse_history(const struct request *q, struct bytes rest, struct operation *op)
+{
+	enum err e = native_take_key(op, rest);
+
+	(void)q;
+	if (e == ERR_OK)
+		operation_of_step(op, REQUEST_READ,
+		    &(struct kv_step){ .kind = STEP_HISTORY,
+			.key = buf_bytes(&op->key),
+			.limit = native_page_limit(&op->parameters.extent),
+			.flags = op->note.shape.keys_only ? KV_EXTENDED | KV_KEYS_ONLY : KV_EXTENDED,
+			.number = op->parameters.before });
+	return e;
+}
+
+static bool put_key_version(struct buf *to, struct reader *versions, bool keys_only, struct kv_stamp *stamp)
+{
+	struct kv_record record;
+
+	if (!kv_stamp_get(versions, stamp) || !kv_record_get(versions, &record))
+		return false;
+	put_stamp_members(to, stamp);
+	buf_append_text(to, ",");
+	if (record.version == 0)
+		buf_append_text(to, "\"deleted\":true");
+	else
+		native_put_typed_record(to, &record, keys_only);
+	return true;
+}
+
+void native_render_history(const struct answer *a, struct response *out)
+{
+	struct kv_step_result step = { 0 };
+	struct kv_reach reach = { 0 };
+	struct kv_stamp last = { 0 };
+	struct reader r = { 0 };
+	bool good = take_reach(a, &step, &reach, &r);
+
+	native_begin_body(out, a->result.revision);
+	native_put_number(&out->own, "\"floor\":", reach.floor);
+	buf_append_text(&out->own, ",\"versions\":[");
+	for (size_t i = 0; good && r.left > 0; i++) {
+		buf_append_text(&out->own, i == 0 ? "{" : ",{");
+		good = put_key_version(&out->own, &r, a->note->shape.keys_only, &last);
+		buf_append_text(&out->own, "}");
+	}
+	if (step.more != 0)
+		native_put_number(&out->own, "],\"next\":", last.revision);
+	else
+		buf_append_text(&out->own, "],\"next\":null");
+	native_end_body(a, good, out);
+}
+
+/* --- GET /v1/revision --- */
+
+static enum err take_wall_time(struct operation *op, uint64_t *wall_ms)
+{
+	struct buf text = { 0 };
+	/* A '+' stays, because few people encode the one of an offset. */
+	bool good = text_percent_decode(op->parameters.time, false, &text) &&
+		    timestamp_parse(buf_bytes(&text), wall_ms);
+
+	buf_free(&text);
+	if (op->note.shape.as_of != 0)
+		return operation_refuse(op, ERR_BAD_REQUEST, "give either time or revision");
+	if (!good)
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "time must have the form of RFC 3339, such as 2026-12-26T17:03:09Z or "
+		    "2026-12-26T18:03:09.123+01:00");
+	return ERR_OK;
+}
+
+enum err native_parse_revision(const struct request *q, struct bytes rest, struct operation *op)
+{
+	struct kv_step step = {
+		.kind = STEP_GET_REVISION, .flags = KV_EXTENDED, .number = op->note.shape.as_of
+	};
+	enum err e;
+
+	(void)q;
+	(void)rest;
+	if ((op->parameters.seen & PARAMETER_TIME) != 0) {
+		step.kind = STEP_FIND_REVISION;
+		if ((e = take_wall_time(op, &step.number)) != ERR_OK)
+			return e;
+	}
+	operation_of_step(op, REQUEST_READ, &step);
+	return ERR_OK;
+}
+
+/* The usual refusal, and the earliest time that has an answer. */
+static void render_beyond_reach(const struct answer *a, const struct kv_reach *reach, struct response *out)
+{
+	buf_printf(&out->own, "{\"error\":\"%s\",\"code\":\"%s\"",
+	    a->note->shape.as_of != 0 ? "this revision is no longer kept"
+				      : "no revision is known for so early a time",
+	    err_name(ERR_COMPACTED));
+	native_put_number(&out->own, ",\"oldest\":", reach->floor);
+	native_put_number(&out->own, ",\"floor\":", reach->floor);
+	buf_append_text(&out->own, ",");
+	put_time_member(&out->own, reach->floor_ms);
+	buf_append_text(&out->own, "}");
+	native_finish_json(a, err_http(ERR_COMPACTED), out);
+}
+
+void native_render_revision(const struct answer *a, struct response *out)
+{
+	struct kv_step_result step = { 0 };
+	struct kv_reach reach = { 0 };
+	struct kv_stamp stamp = { 0 };
+	struct reader r = { 0 };
+	bool good = take_reach(a, &step, &reach, &r);
+
+	if (good && step.count == 0) {
+		render_beyond_reach(a, &reach, out);
+		return;
+	}
+	good = good && kv_stamp_get(&r, &stamp);
+	buf_append_text(&out->own, "{");
+	put_stamp_members(&out->own, &stamp);
+	native_put_number(&out->own, ",\"floor\":", reach.floor);
+	native_end_body(a, good, out);
+}

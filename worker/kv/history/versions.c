@@ -1,0 +1,129 @@
+#include "worker/kv/history/versions.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+/* --- the reach --- */
+
+/* Revision 1 is the empty store, before which nothing lies. */
+static void put_reach(struct kv *kv, bool reached, struct buf *out)
+{
+	uint64_t floor = kv_floor(kv);
+
+	kv_reach_put(
+	    out, &(struct kv_reach){ .floor = floor,
+		     .floor_ms = window_wall_ms(kv->window, MAX(floor, window_timed_from(kv->window))),
+		     .reached = reached && floor > 1 });
+}
+
+bool reach_of_result(const struct kv_result *result, struct kv_step_result *step, struct kv_reach *out)
+{
+	struct reader r = reader_of(result->steps);
+
+	if (result->error != ERR_OK || !kv_step_result_get(&r, step) || step->kind < STEP_HISTORY ||
+	    step->kind > STEP_GET_REVISION)
+		return false;
+	r = reader_of(step->records);
+	return kv_reach_get(&r, out);
+}
+
+/* --- the versions of a key --- */
+
+static enum err find_first_version(struct run *r, const struct kv_step *s, struct window_version *out)
+{
+	uint64_t as_of = s->number == 0 ? r->revision : MIN(s->number - 1, r->revision);
+	struct bytes row = { NULL, 0 };
+	enum err e;
+
+	if (as_of < kv_floor(r->kv))
+		return kv_floor(r->kv) > 1 ? ERR_COMPACTED : ERR_NOT_FOUND;
+	if ((e = view_get(r->view, TABLE_KEYS, s->key, &row)) != ERR_OK && e != ERR_NOT_FOUND)
+		return e;
+	return window_version_at(r->kv->window, as_of, s->key, row, out, &r->view->undos);
+}
+
+static enum err tell_version(struct run *r, const struct kv_step *s, const struct window_version *v)
+{
+	struct kv *kv = r->kv;
+	struct kv_stamp stamp = { .revision = v->revision };
+
+	/* A copy, because the next look at the window may overwrite the row. */
+	buf_clear(&kv->scratch);
+	buf_append(&kv->scratch, v->record);
+	r->view->scanned_bytes += row_record_bytes(v->record);
+	if (v->revision >= kv_floor(kv))
+		stamp.wall_ms = window_wall_ms(kv->window, v->revision);
+	kv_stamp_put(r->out, &stamp);
+	if (kv->scratch.size > 0)
+		return values_tell(
+		    &kv->values, s->key, buf_bytes(&kv->scratch), (s->flags & KV_KEYS_ONLY) != 0, r->out);
+	kv_record_put(r->out, &(struct kv_record){ .key = s->key, .modify = v->revision });
+	return ERR_OK;
+}
+
+/* Appends versions until the page is full. ERR_NOT_FOUND: all have been told. */
+static enum err tell_versions(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	size_t start = r->out->size;
+	uint64_t scanned_before = r->view->scanned_bytes;
+	struct window_version v = { 0 };
+	enum err e;
+
+	for (e = find_first_version(r, s, &v); e == ERR_OK;
+	     e = window_version_before(r->kv->window, s->key, &v)) {
+		/* After a compaction the window may still hold what nobody is to read. */
+		bool is_last = v.revision <= kv_floor(r->kv);
+		size_t bytes =
+		    s->key.size + ((s->flags & KV_KEYS_ONLY) != 0 ? 0 : row_record_bytes(v.record));
+
+		if (is_last && v.record.size == 0)
+			return ERR_NOT_FOUND;
+		/* The first version always fits, so that a client makes progress. */
+		if (said->count == run_page_keys(r, s) ||
+		    (said->count > 0 &&
+			(r->out->size - start + bytes > r->limits->page_bytes ||
+			    r->view->scanned_bytes - scanned_before > r->limits->page_visit_bytes)))
+			return ERR_OK;
+		if ((e = tell_version(r, s, &v)) != ERR_OK)
+			return e;
+		said->count++;
+		if (is_last)
+			return ERR_NOT_FOUND;
+	}
+	return e;
+}
+
+/* Writes the reach twice: first to reserve its place, then as it is after the walk. */
+enum err step_history(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	struct buf *reach = &r->kv->scratch;
+	size_t at = r->out->size;
+	enum err e;
+
+	kv_reach_put(r->out, &(struct kv_reach){ 0 });
+	if ((e = tell_versions(r, s, said)) != ERR_OK && e != ERR_NOT_FOUND)
+		return e;
+	said->more = e == ERR_OK;
+	buf_clear(reach);
+	put_reach(r->kv, !said->more, reach);
+	memcpy(r->out->data + at, reach->data, reach->size);
+	return ERR_OK;
+}
+
+/* --- the times of revisions --- */
+
+enum err step_revision(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	struct kv_stamp stamp = { .revision = s->number != 0 ? s->number : r->revision };
+
+	if (s->kind == STEP_FIND_REVISION)
+		stamp.revision = window_revision_at(r->kv->window, s->number);
+	if (stamp.revision > r->revision)
+		return ERR_FUTURE;
+	stamp.wall_ms = window_wall_ms(r->kv->window, stamp.revision);
+	said->count = stamp.revision >= kv_floor(r->kv);
+	put_reach(r->kv, said->count == 0 || stamp.wall_ms == 0, r->out);
+	if (said->count > 0)
+		kv_stamp_put(r->out, &stamp);
+	return ERR_OK;
+}

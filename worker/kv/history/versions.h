@@ -1,0 +1,16 @@
+#ifndef WORKER_KV_HISTORY_VERSIONS_H
+#define WORKER_KV_HISTORY_VERSIONS_H
+
+#include "worker/kv/run_context.h"
+
+/* The steps that tell what this node's window holds: the versions of a key, and the times of revisions (steps.def). */
+
+/* STEP_HISTORY. ERR_COMPACTED: the page would begin below the floor. Also the errors of the table and the value files. */
+enum err step_history(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+/* STEP_FIND_REVISION and STEP_GET_REVISION. `count` is the number of stamps. Error: ERR_FUTURE. */
+enum err step_revision(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+
+/* Finds the kv_reach in the result of a read that begins with one of these steps. False: it does not, or it has failed. */
+bool reach_of_result(const struct kv_result *result, struct kv_step_result *step, struct kv_reach *out);
+
+#endif
