@@ -72,7 +72,7 @@ struct call {
 	/* The route sets these: */
 	enum call_state state;
 	struct buf out; /* the next bytes of the body */
-	bool endless; /* as in struct exchange */
+	bool endless; /* as in struct exchange; a call that has only waited clears it for its answer */
 	bool in_lines; /* each line of the body is a piece of its own: a chunk on HTTP/1.1 */
 	bool waits; /* for a lock or a measurement, so its time says nothing about this node */
 	bool input_waits; /* it wants no input() for now */

@@ -252,7 +252,9 @@ static void settle_call(struct served_call *s, const struct ipc_answer *a)
 		return;
 	}
 	count_held(s, c->held + c->out.size);
-	s->exchange->endless |= c->endless;
+	if (s->endless != c->endless)
+		s->exchange->endless = c->endless;
+	s->endless = c->endless;
 	if (s->input_held != c->input_waits && s->exchange->streamed)
 		exchange_hold(s->exchange, c->input_waits);
 	s->input_held = c->input_waits;

@@ -32,7 +32,7 @@ struct served_call {
 	struct call_budget budget;
 	struct buf refusals; /* struct refusal (admission.h) */
 	size_t written; /* of call.out, while a large body leaves in pieces */
-	bool input_held; /* as the exchange knows it */
+	bool endless, input_held; /* as the exchange was told */
 	bool unwritten; /* it is in that list */
 	TAILQ_ENTRY(served_call) in_all, in_unwritten;
 };

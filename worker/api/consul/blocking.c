@@ -56,10 +56,13 @@ static void answer_polled_read(struct call *c, const struct call_answer *given)
 
 	a.note = &c->note;
 	c->note.consul.leaderless = c->env->node.leaderless;
-	if (p == NULL || a.error != ERR_OK || is_poll_over(c, p) || polled->index(&a) > c->note.consul.index)
+	if (p == NULL || a.error != ERR_OK || is_poll_over(c, p) ||
+	    polled->index(&a) > c->note.consul.index) {
+		c->endless = false;
 		call_render(c, given);
-	else
+	} else {
 		p->due = instant_add(c->env->now(c), span_ms(POLL_MS));
+	}
 	buf_free(&why);
 }
 

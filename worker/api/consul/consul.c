@@ -1,8 +1,15 @@
 #include "worker/api/consul/consul.h"
 
+#include "worker/api/consul/read.h"
 #include "worker/api/consul/reply.h"
 
 static const struct route consul_routes[] = {
+	{ METHOD_GET, "/v1/kv/*", "reads a key or a prefix, or waits for its change", 0,
+	    .parse = consul_parse_get, .render = consul_render_key, .call = &consul_read_call },
+	{ METHOD_PUT, "/v1/kv/*", "writes a key, or takes or releases it", ROUTE_WRITE | ROUTE_BODY,
+	    .parse = consul_parse_put, .render = consul_render_write, .error = consul_write_error },
+	{ METHOD_DELETE, "/v1/kv/*", "deletes a key or a prefix", ROUTE_WRITE, .parse = consul_parse_delete,
+	    .render = consul_render_write, .error = consul_write_error },
 	{ METHOD_GET, "/v1/status/leader", "the leader's peer address", ROUTE_PROBE,
 	    .parse = consul_parse_status, .render = consul_render_leader },
 	{ METHOD_GET, "/v1/status/peers", "the voters' peer addresses", ROUTE_PROBE,

@@ -8,6 +8,13 @@
 /* Returns the methods that this path has, a bit for each enum method. */
 unsigned consul_methods_of(struct bytes path);
 
+/* kv.c */
+enum err consul_parse_get(const struct request *q, struct bytes rest, struct operation *op);
+enum err consul_parse_put(const struct request *q, struct bytes rest, struct operation *op);
+enum err consul_parse_delete(const struct request *q, struct bytes rest, struct operation *op);
+void consul_render_write(const struct answer *a, struct response *out);
+void consul_write_error(const struct answer *a, struct response *out);
+
 /* agent.c */
 enum err consul_parse_status(const struct request *q, struct bytes rest, struct operation *op);
 void consul_render_leader(const struct answer *a, struct response *out);

@@ -4,6 +4,7 @@
 
 #include "common/text.h"
 #include "common/unicode.h"
+#include "worker/api/consul/uuid.h"
 
 #define QUOTED_BYTES_MAX 256
 #define INDENT "    "
@@ -48,14 +49,22 @@ void consul_put_string(struct buf *to, struct bytes text)
 
 void consul_put_entry(struct buf *to, const struct kv_record *record)
 {
-	buf_append_text(to, "{\"LockIndex\":0,\"Key\":");
+	buf_append_text(to, "{\"LockIndex\":");
+	text_put_number(to, record->lock_index);
+	buf_append_text(to, ",\"Key\":");
 	consul_put_string(to, record->key);
-	buf_append_text(to, ",\"Flags\":0");
+	buf_append_text(to, ",\"Flags\":");
+	text_put_number(to, record->flags);
 	if (record->value.size == 0) {
 		buf_append_text(to, ",\"Value\":null");
 	} else {
 		buf_append_text(to, ",\"Value\":\"");
 		text_put_base64(to, record->value);
+		buf_append_text(to, "\"");
+	}
+	if (record->lease != 0) {
+		buf_append_text(to, ",\"Session\":\"");
+		consul_put_uuid(to, record->lease);
 		buf_append_text(to, "\"");
 	}
 	buf_append_text(to, ",\"CreateIndex\":");
