@@ -2,9 +2,11 @@
 #include <string.h>
 
 #include "ctl/command.h"
+#include "ctl/confirm.h"
 #include "ctl/failover.h"
 #include "ctl/grid.h"
 #include "ctl/pages.h"
+#include "ctl/token_output.h"
 
 static struct query query_principal(const char *method, const char *name)
 {
@@ -105,19 +107,20 @@ int command_access_show(const struct call *call)
 static int send_principal(const char *name, json_t *body)
 {
 	struct query q = query_principal("PUT", name);
-	json_t *answer;
+	struct token_output out;
+	struct verdict v;
+	int status;
 
 	query_json(&q, body);
-	answer = failover_ask(&q);
-	if (doc_has(answer, "token") && output_is_closed())
-		quit(EXIT_FAILED,
-		    "standard output is closed, so the token is lost; try: holdfastctl access token %s",
-		    name);
-	if (option_wants_json() || doc_has(answer, "token"))
-		return doc_report(answer, "%s", doc_text(answer, "token"));
-	remark("%s has these rights now; no token has changed", name);
-	json_decref(answer);
-	return EXIT_OK;
+	out = token_output_open();
+	v = failover_try(&q);
+	if (v.status != EXIT_OK) {
+		token_output_abandon(&out);
+		return verdict_conclude(&v);
+	}
+	status = token_output_finish(&out, name, trip_json(v.trip));
+	verdict_free(&v);
+	return status;
 }
 
 int command_access_set(const struct call *call)
@@ -133,15 +136,19 @@ int command_access_set(const struct call *call)
 
 int command_access_token(const struct call *call)
 {
-	output_require();
+	if (!option_given(OPT_SAVE_TOKEN))
+		output_require();
+	confirm_ask("Revoke the token of %s, and make a new one?", call->words[0]);
 	return send_principal(call->words[0], json_pack("{ss}", "token", "new"));
 }
 
 int command_access_delete(const struct call *call)
 {
 	struct query q = query_principal("DELETE", call->words[0]);
-	json_t *answer = failover_ask(&q);
+	json_t *answer;
 
+	confirm_ask("Delete the principal %s, with its token and its grants?", call->words[0]);
+	answer = failover_ask(&q);
 	return doc_report(answer, "deleted %lld", doc_number(answer, "deleted"));
 }
 
@@ -162,5 +169,6 @@ int command_access_enable(const struct call *call)
 int command_access_disable(const struct call *call)
 {
 	(void)call;
+	confirm_ask("Switch access control off, so that every client may do everything?");
 	return send_access_switch(false);
 }

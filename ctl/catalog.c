@@ -16,6 +16,45 @@ const struct command commands[] = {
 	{ 0 }
 };
 
+static const struct {
+	const char *word, *command;
+} aliases[] = { { "locks", "locks list" }, { "unlock", "locks release" } };
+
+const struct command *catalog_find_command(char ***words)
+{
+	const char *first = (*words)[0], *second = first != NULL ? (*words)[1] : NULL, *name = first;
+	const struct command *found = NULL;
+
+	if (first == NULL)
+		return NULL;
+	for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++)
+		if (strcmp(first, aliases[i].word) == 0)
+			name = aliases[i].command;
+	for (const struct command *c = commands; c->name != NULL; c++) {
+		const char *sub = catalog_subcommand(c, first);
+
+		if (sub != NULL && second != NULL && strcmp(sub, second) == 0) {
+			*words += 2;
+			return c;
+		}
+		if (strcmp(c->name, name) == 0)
+			found = c;
+	}
+	*words += found != NULL;
+	return found;
+}
+
+enum option_id catalog_find_option(const char *word)
+{
+	struct bytes name = bytes_of(word + 2, strcspn(word + 2, "="));
+	enum option_id id = 0;
+
+	while (id < OPTIONS && (word[1] == '-' ? !bytes_equal(name, bytes_text(option_rows[id].name))
+					       : word[1] != option_rows[id].letter || name.size > 0))
+		id++;
+	return id;
+}
+
 bool catalog_takes(const struct command *c, enum option_id id)
 {
 	const bool takes[] = {

@@ -30,6 +30,10 @@ struct command {
 extern const struct option_row option_rows[OPTIONS];
 extern const struct command commands[]; /* ends with a row without a name */
 
+/* The command that the words begin with, also under another name. Moves *words behind that name. NULL if there is none. */
+const struct command *catalog_find_command(char ***words);
+/* The option of a word like "-e", "--endpoints" or "--endpoints=LIST". OPTIONS if there is none. */
+enum option_id catalog_find_option(const char *word);
 /* Is it one of the options of this command's own? */
 bool catalog_takes(const struct command *c, enum option_id id);
 /* Iterates over the options of `c`, or with NULL over the common ones. Begin with *o = NULL. */

@@ -9,30 +9,30 @@
 #include "ctl/options.h"
 #include "ctl/output.h"
 
-/* Takes the option at *at, and returns the last word that it has used. Abbreviations are refused: a new option would
- * break the scripts that use them. */
-static char **take_client_option(char **at)
+#define SLIP_LETTERS_MOST 2
+
+/* Takes the option at *at, and returns the last word that it has used. Sets *prefix for --prefix=P. Abbreviations are
+ * refused: a new option would break the scripts that use them. */
+static char **take_client_option(char **at, char **prefix)
 {
-	const char *word = *at, *value = strchr(word, '=');
-	struct bytes name = bytes_of(word + 2, strcspn(word + 2, "="));
+	char *word = *at, *value = strchr(word, '=');
+	const enum option_id id = catalog_find_option(word);
+	const struct option_row *o;
 
-	for (enum option_id id = 0; id < OPTIONS; id++) {
-		const struct option_row *o = &option_rows[id];
-
-		if (word[1] == '-' ? !bytes_equal(name, bytes_text(o->name))
-				   : word[1] != o->letter || name.size > 0)
-			continue;
-		if (o->kind == KIND_SWITCH && value != NULL)
-			quit(EXIT_USAGE, "--%s takes no value", o->name);
-		value = o->kind == KIND_SWITCH ? "1" : value != NULL ? value + 1 : *++at;
-		if (value == NULL)
-			quit(EXIT_USAGE, "--%s needs a value: %s", o->name, o->value);
-		if (option_given(id))
-			quit(EXIT_USAGE, "--%s is given twice", o->name);
-		option_set(id, value, word);
-		return at;
-	}
-	quit(EXIT_USAGE, "there is no option %s; try --help, or put -- before an argument with a dash", word);
+	if (id == OPTIONS)
+		quit(EXIT_USAGE,
+		    "there is no option %s; try --help, or put -- before an argument with a dash", word);
+	o = &option_rows[id];
+	if (id == OPT_PREFIX && value != NULL)
+		*prefix = value + 1;
+	else if (o->kind == KIND_SWITCH && value != NULL)
+		quit(EXIT_USAGE, "--%s takes no value", o->name);
+	if (o->kind != KIND_SWITCH && (value = value != NULL ? value + 1 : *++at) == NULL)
+		quit(EXIT_USAGE, "--%s needs a value: %s", o->name, o->value);
+	if (option_given(id))
+		quit(EXIT_USAGE, "--%s is given twice", o->name);
+	option_set(id, o->kind == KIND_SWITCH ? "1" : value, word);
+	return at;
 }
 
 /* Likely guesses for which the command with the nearest spelling is bad advice. */
@@ -40,6 +40,13 @@ static const struct wrong_guess {
 	const char *word, *advice;
 } wrong_guesses[] = {
 	{ "restore", "holdfastd --restore does that; see \"Restore a backup\" in: man holdfast-cluster" },
+	{ "replace",
+	    "start the new node on an empty data directory, then: holdfastctl add --replace ID PEER" },
+	{ "release", "try \"locks release\"" },
+	{ "revoke", "try \"lease revoke\", or \"access token\"" },
+	{ "delete", "try \"del\" for keys" },
+	{ "ls", "try \"list --folders\", or \"tree\"" },
+	{ "log", "try \"history\" for a key, or \"support\" for the logs of the nodes" },
 	{ "version", "try --version" },
 	{ "set", "try \"put\"" },
 	{ "rm", "try \"del\"" },
@@ -60,27 +67,27 @@ static void refuse_guess(const char *word, const struct command *nearest)
 	for (const struct wrong_guess *g = wrong_guesses; g->word != NULL; g++)
 		if (strcmp(word, g->word) == 0)
 			quit(EXIT_USAGE, "there is no command \"%s\"; %s", word, g->advice);
+	/* A command that destroys is good advice only for a slip of the finger. */
+	if (catalog_takes(nearest, OPT_YES) && conf_distance(word, nearest->name) > SLIP_LETTERS_MOST)
+		quit(EXIT_USAGE, "there is no command \"%s\"; try --help", word);
 	quit(EXIT_USAGE, "there is no command \"%s\"; try \"%s\", or --help", word, nearest->name);
 }
 
 /* Moves *words behind the name of the command. */
 static const struct command *pick_command(char ***words)
 {
-	const char *first = (*words)[0], *second = (*words)[1];
-	const struct command *nearest = commands;
+	const char *first = (*words)[0];
+	const bool wants_list = option_given(OPT_HELP) && (first == NULL || (*words)[1] == NULL);
+	const struct command *found = catalog_find_command(words), *nearest = commands;
 	bool group = false;
 
 	for (const struct command *c = commands; first != NULL && c->name != NULL; c++) {
-		const char *sub = catalog_subcommand(c, first);
-
-		if (sub != NULL ? second != NULL && strcmp(sub, second) == 0 : strcmp(c->name, first) == 0) {
-			*words += sub != NULL ? 2 : 1;
-			return c;
-		}
-		group |= sub != NULL;
+		group |= catalog_subcommand(c, first) != NULL;
 		if (conf_distance(first, c->name) < conf_distance(first, nearest->name))
 			nearest = c;
 	}
+	if (found != NULL && !(group && wants_list))
+		return found;
 	if (first != NULL && !group)
 		refuse_guess(first, nearest);
 	help_list(option_given(OPT_HELP) ? stdout : stderr, first);
@@ -88,12 +95,32 @@ static const struct command *pick_command(char ***words)
 	exit(option_given(OPT_HELP) ? EXIT_OK : EXIT_USAGE);
 }
 
-static void check_call(const struct call *call, size_t count)
+/* Makes the prefix the first argument. It is one of the arguments already, or there is room for it. */
+static void put_prefix_first(char **words, char *prefix)
+{
+	size_t before = 0;
+
+	while (words[before] != NULL && words[before] != prefix)
+		before++;
+	if (words[before] == NULL)
+		words[before + 1] = NULL;
+	memmove(words + 1, words, before * sizeof(*words));
+	words[0] = prefix;
+}
+
+static void check_call(const struct call *call)
 {
 	const struct command *c = call->command;
 	bool needs_program =
 	    strstr(c->arguments, "-- CMD") != NULL && strstr(c->arguments, "[-- CMD") == NULL;
+	size_t count = 0;
 
+	while (call->words[count] != NULL)
+		count++;
+	if (strcmp(c->name, "get") == 0 && option_given(OPT_PREFIX))
+		quit(EXIT_USAGE, "get does not take --prefix; try: holdfastctl list --values PREFIX");
+	if (strcmp(c->name, "lock") == 0 && call->program == NULL)
+		remark("to list, show or release locks, try: holdfastctl locks --help");
 	for (enum option_id id = OPT_HELP + 1; id < OPTIONS; id++)
 		if (option_given(id) && !catalog_takes(c, id))
 			quit(EXIT_USAGE, "%s does not take --%s; try: holdfastctl %s --help", c->name,
@@ -105,16 +132,22 @@ static void check_call(const struct call *call, size_t count)
 struct call command_line_parse(char **argv)
 {
 	struct call call = { .words = argv };
-	char **end = argv, **at;
+	char **end = argv, **at, *prefix = NULL, *after_prefix = NULL;
 
 	for (at = argv + 1; *at != NULL && strcmp(*at, "--") != 0; at++)
-		if ((*at)[0] == '-' && (*at)[1] != '\0')
-			at = take_client_option(at);
-		else if (end == argv && strcmp(*at, "help") == 0)
+		if ((*at)[0] == '-' && (*at)[1] != '\0') {
+			if (catalog_find_option(*at) == OPT_PREFIX)
+				after_prefix = at[1];
+			at = take_client_option(at, &prefix);
+		} else if (end == argv && strcmp(*at, "help") == 0) {
 			option_set(OPT_HELP, "1", *at);
-		else
+		} else {
 			*end++ = *at;
+		}
 	*end = NULL;
+	option_exclude(OPT_JSON, OPT_OUTPUT);
+	if (option_given(OPT_JSON))
+		option_set(OPT_OUTPUT, "json", "--json");
 	if (option_given(OPT_VERSION)) {
 		puts("holdfastctl " PACKAGE_VERSION);
 		output_flush(stdout);
@@ -131,6 +164,12 @@ struct call command_line_parse(char **argv)
 	else
 		while ((*end = *at++) != NULL)
 			end++;
-	check_call(&call, (size_t)(end - call.words));
+	/* --prefix is a switch, but in "export FILE --prefix P" the word after it is meant. */
+	for (char **word = call.words; prefix == NULL && *word != NULL; word++)
+		if (*word == after_prefix)
+			prefix = *word;
+	if (prefix != NULL)
+		put_prefix_first(call.words, prefix);
+	check_call(&call);
 	return call;
 }

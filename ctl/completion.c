@@ -1,6 +1,6 @@
 /*
  * Prints completion scripts from the tables. Each script first collects the words that are no options or their values, and
- * then chooses its offers by them.
+ * then chooses its offers by them. For the names that a cluster has, it calls the command suggest.
  */
 #include <string.h>
 
@@ -9,10 +9,17 @@
 
 /* How bash and zsh differ. */
 struct shell {
+	const char *names; /* the function _holdfastctl_names, which fails if it has none to offer */
 	const char *head, *before_words, *after_words, *files, *tail;
 };
 
 static const struct shell bash = {
+	/* $2 is the part of the word that readline replaces, which may begin after a colon or a quotation mark. */
+	"_holdfastctl_names() {\n\tlocal rest\n\tCOMPREPLY=()\n\twhile IFS= read -r rest; do\n"
+	"\t\tCOMPREPLY+=(\"${2-${COMP_WORDS[COMP_CWORD]}}$rest\")\n"
+	"\tdone < <(\"${1:-holdfastctl}\" suggest bash 2>/dev/null <<<\"${COMP_LINE:0:COMP_POINT}\")\n"
+	"\t[[ ${COMPREPLY[0]-} != */ ]] || compopt -o nospace 2>/dev/null\n"
+	"\t((${#COMPREPLY[@]} > 0))\n}\n",
 	"_holdfastctl() {\n\tlocal current=${COMP_WORDS[COMP_CWORD]} earlier=()\n"
 	"\tlocal line=${COMP_LINE:0:COMP_POINT}\n"
 	"\tline=${line% *}\n\tread -ra earlier <<<\"$line\"\n",
@@ -23,7 +30,11 @@ static const struct shell bash = {
 };
 
 static const struct shell zsh = {
-	"#compdef holdfastctl\n_holdfastctl() {\n"
+	"#compdef holdfastctl\n_holdfastctl_names() {\n\tlocal -a names\n"
+	"\tnames=(${(f)\"$(${(Q)words[1]} suggest zsh 2>/dev/null <<<\"${(j: :)words[1,CURRENT]}\")\"})\n"
+	"\t(($#names > 0)) || return\n"
+	"\tcompadd -- ${names:#*/}\n\tcompadd -S '' -- ${(M)names:#*/}\n\treturn 0\n}\n",
+	"_holdfastctl() {\n"
 	"\tlocal current=$PREFIX earlier=(\"${(@)words[1,CURRENT-1]}\")\n",
 	"compadd -- ",
 	"",
@@ -97,7 +108,7 @@ static void offer_arguments(const struct shell *s, const struct command *c)
 	int size = first_word_size(c);
 
 	if (strstr(c->arguments, "FILE") != NULL)
-		printf("\t'%s '*) %s ;;\n", c->name, s->files);
+		printf("\t'%s '*) _holdfastctl_names \"$@\" || %s ;;\n", c->name, s->files);
 	if (strchr(c->arguments, '|') != NULL) {
 		printf("\t'%s ':*) %s", c->name, s->before_words);
 		print_alternatives(c->arguments);
@@ -114,10 +125,10 @@ static void offer_arguments(const struct shell *s, const struct command *c)
 
 static void print_bourne(const struct shell *s)
 {
-	printf("%s\tlocal word option= said=\n\tfor word in \"${earlier[@]:1}\"; do\n"
+	printf("%s%s\tlocal word option= said=\n\tfor word in \"${earlier[@]:1}\"; do\n"
 	       "\t\tif [[ -n $option ]]; then option=; continue; fi\n"
 	       "\t\tcase $word in\n\t\t--) %s; return ;;\n\t\t",
-	    s->head, s->files);
+	    s->names, s->head, s->files);
 	print_options_with_values('|');
 	puts(") option=$word ;;\n\t\t-*) ;;\n\t\t*) said+=\"$word \" ;;\n\t\tesac\n\tdone");
 	offer_values(s);
@@ -131,7 +142,7 @@ static void print_bourne(const struct shell *s)
 	for (const struct command *c = commands; c->name != NULL; c++)
 		if (!shares_group(c, c + 1))
 			printf("%.*s ", first_word_size(c), c->name);
-	printf("%s ;;\n\tesac\n%s", s->after_words, s->tail);
+	printf("%s ;;\n\t*) _holdfastctl_names \"$@\" || : ;;\n\tesac\n%s", s->after_words, s->tail);
 }
 
 #define FISH_IF "complete -c holdfastctl -n '__holdfastctl_said "
@@ -139,7 +150,11 @@ static void print_bourne(const struct shell *s)
 static void print_fish_options(const struct command *c)
 {
 	for (const struct option_row *o = NULL; catalog_next_option(c, &o);) {
-		printf(FISH_IF "\"%s*\"' -l %s -d \"%s\"", c != NULL ? c->name : "", o->name, o->meaning);
+		if (c != NULL)
+			printf(FISH_IF "\"%s\"; or __holdfastctl_said \"%s *\"'", c->name, c->name);
+		else
+			fputs("complete -c holdfastctl", stdout);
+		printf(" -l %s -d \"%s\"", o->name, o->meaning);
 		if (o->letter != 0)
 			printf(" -s %c", o->letter);
 		if (o->kind == KIND_CHOICE)
@@ -157,6 +172,7 @@ static void print_fish(void)
 	print_options_with_values(' ');
 	puts("\n\t\t\tset skip 1\n\t\telse if not string match -q -- '-*' $word\n\t\t\tset -a said $word\n"
 	     "\t\tend\n\tend\n\tstring match -q -- \":$argv\" \":$said\"\nend\ncomplete -c holdfastctl -f");
+	puts("complete -c holdfastctl -a '(commandline -cp | holdfastctl suggest fish 2>/dev/null)'");
 	print_fish_options(NULL);
 	for (const struct command *c = commands; c->name != NULL; c++) {
 		int size = first_word_size(c), group = c->name[size] == ' ' ? size : 0;

@@ -139,6 +139,14 @@ static void diagnose_quorum(const struct exam *x, json_t *found)
 	buf_free(&missing);
 }
 
+/* While the member of that name is connected, this node is a clone, and must not take its place. */
+static bool has_lost_its_data(const struct census *c, const struct site *s)
+{
+	return s->member != NULL && doc_has(c->view, "cluster") && !doc_has(s->status, "cluster") &&
+	       !doc_is(s->member, "connected") &&
+	       strcmp(doc_text(s->status, "incarnation"), doc_text(s->member, "incarnation")) != 0;
+}
+
 void diagnose_links(const struct exam *x, json_t *found)
 {
 	const struct census *c = &x->census;
@@ -152,6 +160,10 @@ void diagnose_links(const struct exam *x, json_t *found)
 			findings_add(found, FINDING_WRONG_CLUSTER, s->name,
 			    "belongs to cluster %s, but %s to %s", doc_text(s->status, "cluster"),
 			    doc_text(c->view, "node"), doc_text(c->view, "cluster"));
+		else if (has_lost_its_data(c, s))
+			findings_add_at(found, FINDING_WIPED, s->name, doc_text(s->status, "peer"),
+			    doc_has(s->status, "problem") ? doc_text(s->status, "problem")
+							  : "has not joined the cluster");
 		else if (doc_has(s->status, "problem"))
 			findings_add(found, FINDING_NO_PLACE, s->name, "%s", doc_text(s->status, "problem"));
 		else if (s->member == NULL || (doc_has(c->view, "cluster") && !doc_has(s->status, "cluster")))

@@ -1,4 +1,7 @@
+#define _GNU_SOURCE
 #include "ctl/doc.h"
+
+#include <stdlib.h>
 
 #include "ctl/options.h"
 #include "ctl/output.h"
@@ -36,6 +39,24 @@ bool doc_has(const json_t *object, const char *name)
 json_t *doc_at(const json_t *object, const char *name, size_t i)
 {
 	return json_array_get(json_object_get(object, name), i);
+}
+
+static int compare_elements(const void *a, const void *b, void *compare)
+{
+	return (*(int (**)(const json_t *, const json_t *))compare)(*(json_t *const *)a, *(json_t *const *)b);
+}
+
+void doc_sort(json_t *array, int (*compare)(const json_t *a, const json_t *b))
+{
+	const size_t count = json_array_size(array);
+	json_t **all = xcalloc(count + 1, sizeof(json_t *));
+
+	for (size_t i = 0; i < count; i++)
+		all[i] = json_incref(json_array_get(array, i));
+	qsort_r(all, count, sizeof(json_t *), compare_elements, &compare);
+	for (size_t i = 0; i < count; i++)
+		json_array_set_new(array, i, all[i]);
+	free(all);
 }
 
 bool doc_bytes(const json_t *object, const char *name, struct buf *to)

@@ -17,6 +17,7 @@ bool doc_is(const json_t *object, const char *name);
 bool doc_has(const json_t *object, const char *name);
 /* Element `i` of the array `name`; NULL after the last. Borrows. */
 json_t *doc_at(const json_t *object, const char *name, size_t i);
+void doc_sort(json_t *array, int (*compare)(const json_t *a, const json_t *b));
 
 /* Bytes stand as text in NAME, or as base64 in NAME64. doc_bytes() replaces *to; false if neither is there and valid. */
 bool doc_bytes(const json_t *object, const char *name, struct buf *to);

@@ -7,6 +7,7 @@
 #include "ctl/bookmark.h"
 #include "ctl/command.h"
 #include "ctl/draft.h"
+#include "ctl/export_target.h"
 #include "ctl/failover.h"
 #include "ctl/progress.h"
 
@@ -160,9 +161,9 @@ static bool export_page(struct exporting *x, bool first)
 
 int command_export(const struct call *call)
 {
-	const char *path = call->words[0] != NULL ? call->words[1] : NULL;
-	struct exporting x = { .prefix = call->words[0] != NULL ? call->words[0] : "",
-		.revision = (long long)option_number(OPT_REVISION) };
+	const struct export_target target = export_target_choose(call->words);
+	const char *path = target.path;
+	struct exporting x = { .prefix = target.prefix, .revision = (long long)option_number(OPT_REVISION) };
 
 	option_exclude(OPT_LIVE, OPT_REVISION);
 	resume_export(&x);
@@ -179,7 +180,9 @@ int command_export(const struct call *call)
 	if (x.keys == 0)
 		remark("no key begins with \"%s\"%s", x.prefix,
 		    *x.prefix != '\0' ? "; for all keys: holdfastctl export '' FILE" : "");
-	if (x.draft.is_stdout)
+	if (target.guessed)
+		remark("exported %lld keys to %s, revision %lld", x.keys, path, x.revision);
+	if (x.draft.is_stdout || target.guessed)
 		return EXIT_OK;
 	return doc_report(json_pack("{sIsI}", "keys", x.keys, "revision", x.revision),
 	    "exported %lld keys, revision %lld", x.keys, x.revision);

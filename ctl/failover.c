@@ -179,6 +179,7 @@ static void on_attempt_ended(struct failover *f, const struct attempt *a)
 	trip_free(v->trip);
 	v->trip = a->trip;
 	v->status = verdict_judge_trip(a->trip);
+	v->reached |= *trip_header(a->trip, "Holdfast-Revision") != '\0';
 	f->doubt |= f->q->repeat != REPEAT_FREELY && may_have_applied(a->trip);
 	if (v->status == EXIT_OK || a->trip->streamed) {
 		token_has_worked = true;
@@ -273,11 +274,32 @@ struct verdict failover_try(struct query *q)
 	return *v;
 }
 
+static void refuse_earlier_version(const struct verdict *v, const char *feature)
+{
+	const json_t *answer = trip_json(v->trip);
+	const char *error = doc_text(answer, "error");
+
+	if (strcmp(doc_text(answer, "code"), "version") == 0)
+		quit(EXIT_FAILED, "the cluster cannot %s while a member runs an earlier version: %s", feature,
+		    error);
+	if ((v->trip->status == 404 && strstr(error, "no such path") != NULL) ||
+	    (v->trip->status == 400 && strstr(error, "has the parameter") != NULL))
+		quit(EXIT_FAILED, "%s runs an earlier version, which cannot %s; upgrade the cluster",
+		    v->trip->url, feature);
+}
+
 json_t *failover_ask(struct query *q)
+{
+	return failover_ask_recent(q, NULL);
+}
+
+json_t *failover_ask_recent(struct query *q, const char *feature)
 {
 	struct verdict v = failover_try(q);
 	json_t *answer;
 
+	if (feature != NULL)
+		refuse_earlier_version(&v, feature);
 	verdict_require(&v);
 	if ((answer = json_incref(trip_json(v.trip))) == NULL)
 		quit(EXIT_FAILED, "the answer of %s is not JSON", endpoints_at(position));

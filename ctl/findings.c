@@ -22,22 +22,36 @@ static enum finding kind_of_finding(const json_t *finding)
 	return kind;
 }
 
-void findings_add(json_t *all, enum finding kind, const char *node, const char *format, ...)
+/* Takes the text. */
+static void insert_finding(json_t *all, enum finding kind, const char *node, const char *peer, json_t *text)
 {
 	struct buf remedy = { 0 };
 	size_t place = json_array_size(all);
-	va_list args;
 
 	for (const char *at = kinds[kind].remedy; *at != '\0'; at++)
-		buf_append(&remedy, *at == '@' ? bytes_text(node) : bytes_of(at, 1));
+		buf_append(&remedy, *at == '@'   ? bytes_text(node)
+				    : *at == '^' ? bytes_text(peer)
+						 : bytes_of(at, 1));
 	while (place > 0 && kind_of_finding(json_array_get(all, place - 1)) > kind)
 		place--;
-	va_start(args, format);
 	json_array_insert_new(all, place,
 	    json_pack("{ssssss?so?ss}", "code", kinds[kind].code, "severity", kinds[kind].severity, "node",
-		node, "text", json_vsprintf(format, args), "remedy", buf_text(&remedy)));
-	va_end(args);
+		node, "text", text, "remedy", buf_text(&remedy)));
 	buf_free(&remedy);
+}
+
+void findings_add(json_t *all, enum finding kind, const char *node, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	insert_finding(all, kind, node, "PEER", json_vsprintf(format, args));
+	va_end(args);
+}
+
+void findings_add_at(json_t *all, enum finding kind, const char *node, const char *peer, const char *text)
+{
+	insert_finding(all, kind, node, peer, json_string(text));
 }
 
 bool finding_is_problem(const json_t *finding)

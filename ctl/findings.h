@@ -15,6 +15,8 @@ enum finding {
 void findings_add(json_t *all, enum finding kind, const char *node, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 /* Is it more than a warning? */
+/* The same for a remedy that names the peer address of the node. */
+void findings_add_at(json_t *all, enum finding kind, const char *node, const char *peer, const char *text);
 bool finding_is_problem(const json_t *finding);
 
 #endif

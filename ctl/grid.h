@@ -15,6 +15,7 @@ struct grid grid_new(const char *headings);
 void grid_add(struct grid *g, enum colour colour, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void grid_add_text(struct grid *g, const char *text);
+void grid_add_bytes(struct grid *g, struct bytes b);
 /* Prints the table and frees it. */
 void grid_finish(struct grid *g);
 

@@ -5,9 +5,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "ctl/options.h"
 #include "ctl/output.h"
 
 #define READ_BYTES 65536
+#define KEY_BYTES_MOST 4096
 
 bool path_is_standard(const char *path)
 {
@@ -98,4 +100,17 @@ void input_read(const char *path, size_t most, struct buf *to)
 		quit(EXIT_FAILED, "cannot read %s: %s", name, strerror(errno));
 	if (f != stdin)
 		fclose(f);
+}
+
+struct buf input_key(const char *word)
+{
+	struct buf key = { 0 };
+
+	if (strcmp(word, "-") == 0)
+		input_read(NULL, KEY_BYTES_MOST, &key);
+	else
+		buf_append_text(&key, word);
+	if (key.size == 0 && !option_given(OPT_PREFIX))
+		quit(EXIT_USAGE, "a key must not be empty");
+	return key;
 }

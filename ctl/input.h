@@ -31,5 +31,7 @@ enum line_result input_text_line(struct text_input *in, struct buf *why);
 void input_text_close(struct text_input *in);
 /* Appends the whole file, which may have `most` bytes. */
 void input_read(const char *path, size_t most, struct buf *to);
+/* The key that an argument names; for "-", standard input. It may be empty only with --prefix. The caller frees it. */
+struct buf input_key(const char *word);
 
 #endif

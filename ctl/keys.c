@@ -2,24 +2,14 @@
 #include <string.h>
 
 #include "ctl/command.h"
+#include "ctl/confirm.h"
 #include "ctl/failover.h"
 #include "ctl/input.h"
-#include "ctl/pages.h"
 #include "ctl/prefix.h"
 
-#define KEY_BYTES_MOST 4096
-
-static struct buf take_key_argument(const char *word)
+static bool looks_like_folder(const char *word)
 {
-	struct buf key = { 0 };
-
-	if (strcmp(word, "-") == 0)
-		input_read(NULL, KEY_BYTES_MOST, &key);
-	else
-		buf_append_text(&key, word);
-	if (key.size == 0 && !option_given(OPT_PREFIX))
-		quit(EXIT_USAGE, "a key must not be empty");
-	return key;
+	return *word != '\0' && word[strlen(word) - 1] == '/';
 }
 
 static void print_value_record(struct bytes key, struct trip *t)
@@ -45,7 +35,7 @@ static void print_value_record(struct bytes key, struct trip *t)
 
 int command_get(const struct call *call)
 {
-	struct buf key = take_key_argument(call->words[0]);
+	struct buf key = input_key(call->words[0]);
 	struct query q = query_new("GET", "/v1/kv/");
 	struct verdict v;
 
@@ -53,6 +43,8 @@ int command_get(const struct call *call)
 	query_option(&q, OPT_LEVEL);
 	query_option(&q, OPT_REVISION);
 	v = failover_try(&q);
+	if (v.status == EXIT_ABSENT && looks_like_folder(call->words[0]))
+		remark("for the keys that begin with it, try: holdfastctl list --values PREFIX");
 	verdict_require(&v);
 	if (option_wants_json()) {
 		print_value_record(buf_bytes(&key), v.trip);
@@ -71,7 +63,7 @@ int command_get(const struct call *call)
 static struct query begin_key_write(const char *method, const char *word)
 {
 	struct query q = query_new_keyed(method, "/v1/kv/");
-	struct buf key = take_key_argument(word);
+	struct buf key = input_key(word);
 	char tag[32];
 
 	percent_encode(&q.target, buf_bytes(&key));
@@ -104,6 +96,9 @@ int command_put(const struct call *call)
 	else
 		input_read(NULL, INPUT_BYTES_MOST, &q.body);
 	answer = failover_ask(&q);
+	if (call->words[1] != NULL && strcmp(call->words[1], "-") == 0)
+		remark("the value is now a dash; to store standard input, leave VALUE out: holdfastctl put "
+		       "KEY <FILE");
 	return doc_report(answer, "revision %lld", doc_number(answer, "revision"));
 }
 
@@ -112,7 +107,7 @@ int command_del(const struct call *call)
 	json_t *answer;
 
 	if (option_given(OPT_PREFIX)) {
-		struct buf prefix = take_key_argument(call->words[0]);
+		struct buf prefix = input_key(call->words[0]);
 
 		option_exclude(OPT_PREFIX, OPT_IF_REVISION);
 		if (prefix.size == 0 && !option_given(OPT_ALL))
@@ -124,56 +119,11 @@ int command_del(const struct call *call)
 		struct query q = begin_key_write("DELETE", call->words[0]);
 
 		answer = failover_ask(&q);
+		if (doc_number(answer, "deleted") == 0 && looks_like_folder(call->words[0]))
+			remark("there is no such key; for all keys that begin with it, add --prefix");
 	}
 	return doc_report(answer, "deleted %lld, revision %lld", doc_number(answer, "deleted"),
 	    doc_number(answer, "revision"));
-}
-
-static int print_key_count(struct query *q)
-{
-	json_t *answer;
-
-	output_require();
-	option_exclude(OPT_COUNT, OPT_AFTER);
-	option_exclude(OPT_COUNT, OPT_LIMIT);
-	query_option(q, OPT_COUNT);
-	query_option(q, OPT_REVISION);
-	query_number(q, "limit", 1);
-	answer = failover_ask(q);
-	json_object_del(answer, "keys");
-	json_object_del(answer, "next");
-	json_object_del(answer, "next64");
-	return doc_report(answer, "%lld", doc_number(answer, "count"));
-}
-
-int command_list(const struct call *call)
-{
-	struct pages p = pages_new("/v1/kv", "keys");
-	bool values = option_given(OPT_VALUES);
-
-	if (call->words[0] != NULL)
-		query_parameter(&p.first, "prefix", bytes_text(call->words[0]));
-	query_number(&p.first, "keys", !values);
-	query_option(&p.first, OPT_LEVEL);
-	query_option(&p.first, OPT_REVERSE);
-	if (option_given(OPT_COUNT))
-		return print_key_count(&p.first);
-	p.revision = (long long)option_number(OPT_REVISION);
-	if (option_given(OPT_LIMIT))
-		p.left = option_number(OPT_LIMIT);
-	if (option_given(OPT_AFTER))
-		buf_append_text(&p.after, option_text(OPT_AFTER));
-	for (json_t *record; !ferror(stdout) && (record = pages_next(&p)) != NULL;) {
-		if (option_wants_json()) {
-			doc_print(stdout, record);
-			continue;
-		}
-		doc_show_bytes(record, "key", values ? '\t' : '\n');
-		if (values)
-			doc_show_bytes(record, "value", '\n');
-	}
-	pages_free(&p);
-	return EXIT_OK;
 }
 
 int command_txn(const struct call *call)
@@ -198,6 +148,8 @@ int command_compact(const struct call *call)
 
 	query_json(
 	    &q, json_pack("{sI}", "revision", (json_int_t)argument_number(call->words[0], "REVISION")));
+	confirm_ask(
+	    "Forget all revisions before %s? Nobody can read or restore them afterwards.", call->words[0]);
 	answer = failover_ask(&q);
 	return doc_report(answer, "the oldest revision is %lld", doc_number(answer, "oldest"));
 }

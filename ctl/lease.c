@@ -4,6 +4,7 @@
 
 #include "common/quantity.h"
 #include "ctl/command.h"
+#include "ctl/confirm.h"
 #include "ctl/failover.h"
 #include "ctl/pages.h"
 
@@ -36,11 +37,28 @@ struct query lease_query_revoke(uint64_t id)
 	return q;
 }
 
+struct quantity lease_duration(const json_t *lease, const char *name, bool readable)
+{
+	struct quantity q;
+	uint64_t ms;
+
+	if (readable && quantity_parse_ms(bytes_text(doc_text(lease, name)), &ms))
+		return quantity_duration(ms);
+	snprintf(q.text, sizeof(q.text), "%s", doc_text(lease, name));
+	return q;
+}
+
+/* Scripts parse the number and its single unit. */
+static struct quantity show_lease_time(const json_t *lease, const char *name)
+{
+	return lease_duration(lease, name, output_is_terminal(stdout));
+}
+
 /* Takes the lease. */
 static int report_lease(json_t *lease)
 {
 	return doc_report(lease, "lease %s has %s of %s left", doc_text(lease, "lease"),
-	    doc_text(lease, "left"), doc_text(lease, "ttl"));
+	    show_lease_time(lease, "left").text, show_lease_time(lease, "ttl").text);
 }
 
 int command_lease_grant(const struct call *call)
@@ -56,17 +74,18 @@ int command_lease_grant(const struct call *call)
 
 int command_lease_renew(const struct call *call)
 {
-	struct query q = lease_query_renew(argument_number(call->words[0], "ID"));
+	struct query q = lease_query_renew(argument_lease(call->words[0], "ID"));
 
 	return report_lease(failover_ask(&q));
 }
 
 int command_lease_revoke(const struct call *call)
 {
-	struct query q = lease_query_revoke(argument_number(call->words[0], "ID"));
+	struct query q = lease_query_revoke(argument_lease(call->words[0], "ID"));
 	json_t *answer;
 
 	query_fence(&q);
+	confirm_ask("End the lease %s now, with its keys and locks?", call->words[0]);
 	answer = failover_ask(&q);
 	return doc_report(answer, "revoked, revision %lld", doc_number(answer, "revision"));
 }
@@ -77,11 +96,11 @@ int command_lease_show(const struct call *call)
 	json_t *key;
 
 	output_require();
-	buf_printf(&p.first.target, "%" PRIu64, argument_number(call->words[0], "ID"));
+	buf_printf(&p.first.target, "%" PRIu64, argument_lease(call->words[0], "ID"));
 	key = pages_next(&p);
 	report_lease(json_pack("{ssssss}", "lease", doc_text(p.page, "lease"), "ttl", doc_text(p.page, "ttl"),
 	    "left", doc_text(p.page, "left")));
-	for (; key != NULL; key = pages_next(&p))
+	for (; key != NULL && !ferror(stdout); key = pages_next(&p))
 		if (option_wants_json())
 			doc_print(stdout, key);
 		else
@@ -99,9 +118,9 @@ int command_lease_list(const struct call *call)
 	output_require();
 	if (!option_wants_json())
 		printf("%-19s  %-10s  %s\n", "LEASE", "TTL", "LEFT");
-	for (; lease != NULL; lease = pages_next(&p))
+	for (; lease != NULL && !ferror(stdout); lease = pages_next(&p))
 		doc_report(json_incref(lease), "%-19s  %-10s  %s", doc_text(lease, "lease"),
-		    doc_text(lease, "ttl"), doc_text(lease, "left"));
+		    show_lease_time(lease, "ttl").text, show_lease_time(lease, "left").text);
 	pages_free(&p);
 	return EXIT_OK;
 }

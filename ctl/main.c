@@ -18,7 +18,9 @@ int main(int argc, char **argv)
 		return EXIT_USAGE;
 	output_init();
 	call = command_line_parse(argv);
-	settings_gather();
+	/* Its options are in the line that it completes. */
+	if (functions[call.command - commands] != command_suggest)
+		settings_gather();
 	status = functions[call.command - commands](&call);
 	output_flush(stdout);
 	return status;

@@ -1,11 +1,17 @@
 /* The commands that show and change the members and the leader. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/addr_input.h"
 #include "ctl/command.h"
 #include "ctl/confirm.h"
 #include "ctl/failover.h"
 #include "ctl/grid.h"
+
+static int compare_members(const json_t *a, const json_t *b)
+{
+	return strcmp(doc_text(a, "id"), doc_text(b, "id"));
+}
 
 static int ask_for_members(struct query *q)
 {
@@ -20,6 +26,7 @@ static int ask_for_members(struct query *q)
 	} else {
 		struct grid g = grid_new("NODE ROLE PEER HTTP VERSION");
 
+		doc_sort(json_object_get(answer, "members"), compare_members);
 		for (size_t i = 0; (m = doc_at(answer, "members", i)) != NULL; i++) {
 			grid_add_text(&g, doc_text(m, "id"));
 			grid_add_text(&g, doc_is(m, "leader") ? "leader" : doc_text(m, "role"));
@@ -49,6 +56,9 @@ int command_add(const struct call *call)
 	char *peer = addr_input_peer(bytes_text(call->words[1]));
 	char *http = option_given(OPT_HTTP) ? addr_input_http(bytes_text(option_text(OPT_HTTP))) : NULL;
 
+	if (option_given(OPT_REPLACE))
+		confirm_ask(
+		    "Replace the member %s for good by the node at %s?", call->words[0], call->words[1]);
 	/* The node explains what is not an address. */
 	query_json(&q,
 	    json_pack("{ssssss*sb}", "id", call->words[0], "peer", peer != NULL ? peer : call->words[1],
@@ -62,7 +72,8 @@ int command_remove(const struct call *call)
 {
 	struct query q = query_new("DELETE", "/v1/members/");
 
-	confirm_ask("Remove the member %s for good?", call->words[0]);
+	confirm_ask(
+	    "Remove the member %s for good? To replace it, use add --replace instead.", call->words[0]);
 	percent_encode(&q.target, bytes_text(call->words[0]));
 	return ask_for_members(&q);
 }

@@ -12,6 +12,7 @@
 #include "common/text.h"
 
 #define TIME_MS_MOST (UINT64_C(366) * 24 * 3600 * 1000)
+#define HEX_DIGITS 16
 
 static char *values[OPTIONS];
 
@@ -22,6 +23,23 @@ uint64_t argument_number(const char *text, const char *origin)
 	if (!text_number(bytes_text(text), &n) || n > INT64_MAX)
 		quit(EXIT_USAGE, "%s: \"%s\" is not a whole number below 2^63", origin, text);
 	return n;
+}
+
+uint64_t argument_lease(const char *text, const char *origin)
+{
+	const char *digits = text + (strncasecmp(text, "0x", 2) == 0 ? 2 : 0);
+	const size_t size = strspn(digits, "0123456789abcdefABCDEF");
+	const uint64_t hexadecimal =
+	    digits[size] == '\0' && size <= HEX_DIGITS ? strtoull(digits, NULL, 16) : 0;
+	uint64_t decimal;
+
+	if (hexadecimal == 0 || hexadecimal > INT64_MAX)
+		return argument_number(text, origin);
+	if (!text_number(bytes_text(text), &decimal))
+		quit(EXIT_USAGE,
+		    "%s: ids are decimal here; if %s is hexadecimal, as in etcdctl, try %" PRIu64, origin,
+		    text, hexadecimal);
+	return decimal;
 }
 
 static struct span parse_time(const char *text, const char *origin)
@@ -99,7 +117,7 @@ void option_set(enum option_id id, const char *value, const char *origin)
 	char *plain = spell_option(id, value, origin);
 
 	if (o->kind == KIND_NUMBER)
-		argument_number(plain, origin);
+		(id == OPT_LEASE ? argument_lease : argument_number)(plain, origin);
 	if (o->kind == KIND_TIME && parse_time(plain, origin).ns == 0 && o->preset != NULL)
 		quit(EXIT_USAGE, "%s: the time must not be 0", origin);
 	if (o->kind == KIND_CHOICE && !is_choice(o->value, plain))

@@ -21,5 +21,7 @@ bool option_wants_json(void);
 void option_exclude(enum option_id a, enum option_id b);
 /* Parses an argument as a number below 2^63. */
 uint64_t argument_number(const char *text, const char *origin);
+/* The same for the id of a lease. It explains one that is written as etcdctl writes it. */
+uint64_t argument_lease(const char *text, const char *origin);
 
 #endif

@@ -3,11 +3,17 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/escape.h"
+
+#define BRIEF_BYTES 48
+#define CHARACTER_BYTES_MOST 4
 
 static bool closed; /* standard output, at the start */
 
@@ -95,6 +101,17 @@ void output_escaped(FILE *to, struct bytes b)
 	escape_except(to, b, "");
 }
 
+void output_brief(FILE *to, struct bytes b)
+{
+	size_t size = b.size < BRIEF_BYTES ? b.size : BRIEF_BYTES;
+
+	while (size < b.size && size > BRIEF_BYTES - CHARACTER_BYTES_MOST && (b.data[size] & 0xc0) == 0x80)
+		size--;
+	output_escaped(to, bytes_of(b.data, size));
+	if (size < b.size)
+		fputs("...", to);
+}
+
 bool output_is_terminal(FILE *f)
 {
 	static int known = -1; /* a list asks for each record */
@@ -119,6 +136,16 @@ void output_flush(FILE *f)
 	if (f == stdout)
 		output_require();
 	quit(EXIT_FAILED, "cannot write the output: %s", strerror(errno));
+}
+
+void output_require_reader(FILE *f)
+{
+	struct pollfd p = { .fd = fileno(f) };
+
+	if (poll(&p, 1, 0) != 1 || (p.revents & (POLLERR | POLLHUP)) == 0)
+		return;
+	raise(SIGPIPE);
+	quit(EXIT_FAILED, "cannot write the output: %s", strerror(EPIPE));
 }
 
 static bool wants_colour(void)
@@ -169,4 +196,24 @@ struct quantity quantity_seconds(double seconds)
 		{ "d", 0 } };
 
 	return scale_quantity(seconds * 1000, units);
+}
+
+struct quantity quantity_duration(uint64_t ms)
+{
+	static const struct {
+		char name;
+		uint64_t ms;
+	} units[] = { { 'd', 86400000 }, { 'h', 3600000 }, { 'm', 60000 }, { 's', 1000 } };
+	struct quantity q = { "" };
+
+	if (ms < 10000) {
+		snprintf(q.text, sizeof(q.text), ms < 1000 ? "%gms" : "%gs",
+		    ms < 1000 ? (double)ms : (double)(ms - ms % 100) / 1000);
+		return q;
+	}
+	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); ms %= units[i++].ms)
+		if (ms >= units[i].ms)
+			snprintf(q.text + strlen(q.text), sizeof(q.text) - strlen(q.text), "%" PRIu64 "%c",
+			    ms / units[i].ms, units[i].name);
+	return q;
 }

@@ -29,12 +29,16 @@ void output_live(const char *text);
 void output_bytes(FILE *to, struct bytes b);
 /* Writes \xNN for bytes that could break a line, command a terminal or mislead the eye, and for the backslash. */
 void output_escaped(FILE *to, struct bytes b);
+/* The same for the beginning of a long text, and then "...". */
+void output_brief(FILE *to, struct bytes b);
 /* Is it a terminal? */
 bool output_is_terminal(FILE *f);
 /* Exact bytes, but a terminal gets no control characters other than tabs and line breaks. */
 void output_text(FILE *to, struct bytes b);
 /* Ends the process if anything could not be written. */
 void output_flush(FILE *f);
+/* If nobody reads this pipe any more, ends the process as the next write would. */
+void output_require_reader(FILE *f);
 
 /* Prints escaped text, in colour if standard output is a terminal that wants it. */
 enum colour { COLOUR_NONE = 0, COLOUR_BOLD = 1, COLOUR_RED = 31, COLOUR_GREEN = 32, COLOUR_YELLOW = 33 };
@@ -46,5 +50,7 @@ struct quantity {
 };
 struct quantity quantity_bytes(double bytes);
 struct quantity quantity_seconds(double seconds);
+/* As an option takes it: "3m48s", "1.5s". It is rounded down. */
+struct quantity quantity_duration(uint64_t ms);
 
 #endif

@@ -3,6 +3,7 @@
 #include <limits.h>
 
 #include "common/random.h"
+#include "ctl/confirm.h"
 #include "ctl/failover.h"
 
 #define STEP_KEYS 10000
@@ -107,14 +108,29 @@ static json_t *run_deletion(struct bytes prefix, bool at_once, long long keys)
 	return json_pack("{sIsI}", "revision", d.revision, "deleted", d.deleted);
 }
 
+static void confirm_deletion(struct bytes prefix, long long keys)
+{
+	struct buf which = { 0 };
+
+	if (keys == UNKNOWN_KEYS)
+		buf_append_text(&which, "all keys");
+	else
+		buf_printf(&which, "%lld %s", keys, keys == 1 ? "key" : "keys");
+	if (prefix.size > 0)
+		buf_printf(&which, " with the prefix \"%.*s\"", (int)prefix.size, prefix.data);
+	confirm_ask("Delete %s%s?", buf_text(&which), prefix.size == 0 ? ", the whole store" : "");
+	buf_free(&which);
+}
+
 json_t *prefix_delete(struct bytes prefix)
 {
-	long long keys;
+	const long long keys = option_given(OPT_ONCE) && !confirm_is_due() ? 0 : estimate_keys(prefix);
 
+	/* Zero may also come from a cluster that cannot count. */
+	confirm_deletion(prefix, keys > 0 ? keys : UNKNOWN_KEYS);
 	/* A large deletion outlasts a node's time for an answer, and only a repetition learns its outcome. */
 	if (option_given(OPT_ONCE))
 		return prefix_delete_in_steps(prefix);
-	keys = estimate_keys(prefix);
 	return run_deletion(prefix, keys <= WHOLE_KEYS_MOST, keys);
 }
 

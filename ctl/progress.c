@@ -23,8 +23,8 @@ void progress_bar_show(struct progress_bar *p, uint64_t done, uint64_t bytes)
 
 		buf_printf(&line, "[%-*.*s] %3d%%  ", width, width * percent / 100, BAR, percent);
 	}
-	buf_printf(&line, "%s  %d s", quantity_bytes((double)bytes).text,
-	    (int)(span_to_ms(instant_between(p->began, now)) / 1000));
+	buf_printf(&line, "%s  %s", quantity_bytes((double)bytes).text,
+	    quantity_duration((uint64_t)span_to_ms(instant_between(p->began, now))).text);
 	output_live(buf_text(&line));
 	buf_free(&line);
 }

@@ -134,11 +134,15 @@ static void take_usual_files(void)
 
 void settings_gather(void)
 {
+	const char *yes = find_variable("HOLDFAST_YES");
+
 	if (!option_given(OPT_TOKEN_FILE))
 		token = find_variable("HOLDFAST_TOKEN");
 	for (enum option_id id = 0; id <= OPT_CONFIG; id++)
 		take_variable(id);
 	take_variable(OPT_FENCE);
+	if (yes != NULL && strcmp(yes, "1") == 0)
+		take_variable(OPT_YES);
 	if (option_given(OPT_CONFIG))
 		take_settings_file(option_text(OPT_CONFIG), true);
 	else

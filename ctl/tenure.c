@@ -14,6 +14,7 @@
 
 #define TTL_DEFAULT "15s"
 #define GRACE_MS_LEAST 10000
+#define LAST_TRY_MS 1000
 #define MOMENT_US 20000
 
 /* Percent of the time to live, since the last renewal. The rest allows for clocks of different speed. */
@@ -58,25 +59,35 @@ static struct verdict renew_tenure(struct tenure *t, struct span within, bool (*
 	return v;
 }
 
+struct verdict tenure_grant(struct tenure *t)
+{
+	const char *ttl = option_given(OPT_TTL) ? option_text(OPT_TTL) : TTL_DEFAULT;
+	struct query q = lease_query_grant(ttl);
+	struct verdict v;
+	uint64_t ms;
+
+	if (text_span_ms(bytes_text(ttl), &ms))
+		hurry_for_lease(ms);
+	v = failover_try(&q);
+	/* A renewal is due at once: the grant may be a replay, which says nothing about the time that is left. */
+	if (v.status == EXIT_OK)
+		*t = (struct tenure){ .lease = argument_number(
+					  doc_text(trip_json(v.trip), "lease"), "the new lease") };
+	return v;
+}
+
 struct tenure tenure_begin(void)
 {
 	struct tenure t = { .lease = option_number(OPT_LEASE) };
 
 	option_exclude(OPT_LEASE, OPT_TTL);
 	if (!option_given(OPT_LEASE)) {
-		const char *ttl = option_given(OPT_TTL) ? option_text(OPT_TTL) : TTL_DEFAULT;
-		struct query q = lease_query_grant(ttl);
-		json_t *answer;
-		uint64_t ms;
+		struct verdict v = tenure_grant(&t);
 
-		if (text_span_ms(bytes_text(ttl), &ms))
-			hurry_for_lease(ms);
-		answer = failover_ask(&q);
-		t.lease = argument_number(doc_text(answer, "lease"), "the new lease");
-		json_decref(answer);
+		verdict_require(&v);
+		verdict_free(&v);
 	}
 	signals_catch();
-	/* A renewal is due at once: the grant may be a replay, which says nothing about the time that is left. */
 	return t;
 }
 
@@ -88,6 +99,8 @@ void tenure_end(const struct tenure *t)
 	if (option_given(OPT_LEASE))
 		return;
 	q = lease_query_revoke(t->lease);
+	if (t->cut_off)
+		q.timeout.ns = MIN(q.timeout.ns, span_ms(LAST_TRY_MS).ns);
 	v = failover_try(&q);
 	if (v.status != EXIT_OK && v.status != EXIT_ABSENT && !v.foreign)
 		remark("cannot revoke lease %" PRIu64 ", so it ends by itself: %s", t->lease,
@@ -95,13 +108,29 @@ void tenure_end(const struct tenure *t)
 	verdict_free(&v);
 }
 
-int tenure_keep(struct tenure *t)
+bool tenure_is_due(const struct tenure *t)
+{
+	return is_past_mark(t, RENEW_AT);
+}
+
+bool tenure_may_have_expired(const struct tenure *t)
+{
+	return is_past_mark(t, KILL_AT);
+}
+
+struct verdict tenure_renew(struct tenure *t, bool (*tick)(void *))
+{
+	return renew_tenure(t, option_span(OPT_TIMEOUT), tick);
+}
+
+/* Returns an exit status, and has explained a failure. */
+static int keep_tenure(struct tenure *t)
 {
 	struct verdict v;
 
-	if (!is_past_mark(t, RENEW_AT))
+	if (!tenure_is_due(t))
 		return EXIT_OK;
-	v = renew_tenure(t, option_span(OPT_TIMEOUT), NULL);
+	v = tenure_renew(t, NULL);
 	return verdict_conclude(&v);
 }
 
@@ -204,7 +233,7 @@ static int report_job(const struct tenure *t, struct job_result result, const ch
 
 int tenure_run(struct tenure *t, char **program)
 {
-	int status = tenure_keep(t);
+	int status = keep_tenure(t);
 	const char *loss;
 	char id[24];
 

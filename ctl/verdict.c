@@ -15,6 +15,7 @@ static const struct refusal {
 	{ "condition", EXIT_CONDITION,
 	    "the revision of a key is \"modify\" in: holdfastctl get KEY -o json" },
 	{ "fence", EXIT_CONDITION, "the fence comes from --fence or HOLDFAST_FENCE" },
+	{ "not_holder", EXIT_CONDITION, "try: holdfastctl locks show NAME" },
 	{ "held", EXIT_CONDITION, "try a longer --wait" },
 	{ "unauthenticated", EXIT_DENIED, "name a valid token with --token-file or HOLDFAST_TOKEN" },
 	{ "forbidden", EXIT_DENIED, NULL },

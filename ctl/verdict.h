@@ -9,6 +9,7 @@ struct verdict {
 	enum exit_status status;
 	struct trip *trip; /* the last attempt that has ended */
 	json_t *problems; /* for each endpoint that has failed, why */
+	bool reached; /* some node has answered, if only that it cannot serve */
 	bool foreign; /* the nodes that answer belong to another cluster (cluster.h) */
 	bool all_foreign; /* and every endpoint has answered */
 };

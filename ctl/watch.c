@@ -184,6 +184,8 @@ static bool take_events(void *arg)
 	struct following *f = arg;
 	size_t done = 0;
 
+	if (f->call->program == NULL && keeps_following(f))
+		output_require_reader(stdout);
 	while (done < f->unread.size && keeps_following(f) && !f->rejected) {
 		const uint8_t *line = f->unread.data + done, *end = memchr(line, '\n', f->unread.size - done);
 		json_t *event;

@@ -75,7 +75,7 @@ static void prepare_etcd_backup(struct etcd_backup *b)
 	b->draft = (struct draft){ 0 };
 }
 
-static enum transfer_result follow_until_interrupt(struct transfer *t)
+static enum transfer_result follow_until_interrupt(struct transfer *t, FILE *to)
 {
 	enum transfer_result result = TRANSFER_MORE;
 
@@ -89,11 +89,14 @@ static enum transfer_result follow_until_interrupt(struct transfer *t)
 		snprintf(line, sizeof(line), "revision %" PRId64 ", %" PRIu64 " keys", t->copy.revision,
 		    builder_keys(t->copy.builder));
 		output_live(line);
+		if (to != NULL)
+			output_require_reader(to);
 	}
 	return result;
 }
 
-static bool run_etcd_transfer(struct transfer *t)
+/* `to` is the stream that will get the backup, or NULL for a file. */
+static bool run_etcd_transfer(struct transfer *t, FILE *to)
 {
 	struct progress_bar bar = { 0 };
 	enum transfer_result result;
@@ -102,7 +105,7 @@ static bool run_etcd_transfer(struct transfer *t)
 	while ((result = transfer_scan(t)) == TRANSFER_MORE)
 		progress_bar_show(&bar, builder_keys(t->copy.builder), t->copy.bytes);
 	if (result != TRANSFER_LOST && option_given(OPT_FOLLOW))
-		result = follow_until_interrupt(t);
+		result = follow_until_interrupt(t, to);
 	return result != TRANSFER_LOST && transfer_finish(t) == TRANSFER_DONE;
 }
 
@@ -157,7 +160,7 @@ static bool attempt_etcd_backup(struct etcd_backup *b)
 	struct table *table = scratch_open(b->directory);
 	struct builder *builder = builder_new(table);
 	struct transfer t = transfer_begin(b->calls, b->watches, builder);
-	bool whole = run_etcd_transfer(&t);
+	bool whole = run_etcd_transfer(&t, b->draft.file);
 
 	if (whole && option_given(OPT_FOLLOW))
 		warn_of_etcd_writers(&t);

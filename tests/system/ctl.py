@@ -54,6 +54,16 @@ class Ctl:
     def json(self, line, **how):
         return json.loads(self("-o json " + line, **how).out)
 
+    def answering(self, line, typed, status=0, **env):
+        """Runs it with a terminal as its standard input, on which `typed` waits."""
+        print(f"$ holdfastctl {line}")
+        master, slave = pty.openpty()
+        with open(master, "wb", 0) as keyboard, open(slave, "rb") as terminal:
+            keyboard.write(typed)
+            words, pipe = ["holdfastctl", *shlex.split(line)], subprocess.PIPE
+            process = subprocess.Popen(words, 0, None, terminal, pipe, pipe, env=self.env | env, cwd=self.directory)
+            return self.finish(process, status, None)
+
     def on_terminal(self, line, **env):
         master, slave = pty.openpty()
         process, shown = self.start(line, {"TERM": "xterm"} | env, slave), b""

@@ -139,13 +139,16 @@ def test_a_node_without_a_token_could_not_repair_itself(nodes):
     assert warned() == []
 
 
-def test_a_wiped_node_is_told_to_join(nodes):
+def test_a_wiped_node_is_told_the_command_that_brings_it_back(nodes):
     ctl, c = without_n3(nodes)
     shutil.rmtree(c.data)
     c.start().wait_log("this node has no data")
     text, remedy = first_finding(ctl, "--read-only").split("\n")
     assert re.match(r"n3: .*\[cluster\] join.*--new-cluster", text)
     assert "holdfastd -T" in remedy and "holdfastctl config" not in remedy
+    command = re.search(r"holdfastctl (add --replace n3 \S+)\. ", remedy)[1]
+    ctl(f"{command} --voter -e {c.http},{ctl.env['HOLDFAST_ENDPOINTS']}")
+    wait_until(lambda: status(c)["cluster"] is not None)
 
 
 def test_wrong_cluster(nodes):
