@@ -2,6 +2,8 @@
 
 #include "worker/api/consul/read.h"
 #include "worker/api/consul/reply.h"
+#include "worker/api/consul/session.h"
+#include "worker/api/consul/txn.h"
 
 static const struct route consul_routes[] = {
 	{ METHOD_GET, "/v1/kv/*", "reads a key or a prefix, or waits for its change", 0,
@@ -10,6 +12,22 @@ static const struct route consul_routes[] = {
 	    .parse = consul_parse_put, .render = consul_render_write, .error = consul_write_error },
 	{ METHOD_DELETE, "/v1/kv/*", "deletes a key or a prefix", ROUTE_WRITE, .parse = consul_parse_delete,
 	    .render = consul_render_write, .error = consul_write_error },
+	{ METHOD_PUT, "/v1/txn", "several operations on keys, all or none", ROUTE_WRITE | ROUTE_BODY,
+	    .parse = consul_parse_txn, .render = consul_render_txn, .error = consul_txn_error },
+	{ METHOD_PUT, "/v1/session/create", "a new session", ROUTE_WRITE | ROUTE_BODY,
+	    .parse = consul_parse_session_create, .render = consul_render_session_create },
+	{ METHOD_PUT, "/v1/session/destroy/*", "ends a session", ROUTE_WRITE,
+	    .parse = consul_parse_session_destroy, .render = consul_render_session_destroy,
+	    .error = consul_session_destroy_error },
+	{ METHOD_PUT, "/v1/session/renew/*", "renews a session", 0, .parse = consul_parse_session_renew,
+	    .render = consul_render_session, .error = consul_session_renew_error },
+	{ METHOD_GET, "/v1/session/info/*", "one session", 0, .parse = consul_parse_session_info,
+	    .render = consul_render_session, .error = consul_session_info_error, .call = &consul_polled_call,
+	    .data = &consul_session_polled },
+	{ METHOD_GET, "/v1/session/list", "all sessions", 0, .parse = consul_parse_session_list,
+	    .call = &consul_session_list_call },
+	{ METHOD_GET, "/v1/session/node/*", "the sessions of a node", 0, .parse = consul_parse_session_node,
+	    .call = &consul_session_list_call },
 	{ METHOD_GET, "/v1/status/leader", "the leader's peer address", ROUTE_PROBE,
 	    .parse = consul_parse_status, .render = consul_render_leader },
 	{ METHOD_GET, "/v1/status/peers", "the voters' peer addresses", ROUTE_PROBE,

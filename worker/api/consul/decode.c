@@ -1,0 +1,261 @@
+#include "worker/api/consul/decode.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "common/text.h"
+#include "worker/api/consul/reply.h"
+#include "worker/api/json_extent.h"
+#include "worker/api/json_field.h"
+#include "worker/api/json_load.h"
+
+/* They bound the memory of a document. A value may come as an array, so there is room for the numbers of a large one. */
+#define DEPTH_MAX 32
+#define CONTAINERS_MAX 10000
+#define VALUES_MAX 300000
+#define LOAD_FLAGS (JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DISABLE_EOF_CHECK)
+
+void decode_fail(struct decoder *d, const char *format, ...)
+{
+	char text[512];
+	va_list args;
+
+	if (d->error != ERR_OK)
+		return;
+	va_start(args, format);
+	vsnprintf(text, sizeof(text), format, args);
+	va_end(args);
+	d->error = consul_refuse(d->op, 400, "%s: %s", d->failed, text);
+}
+
+/* --- syntax --- */
+
+static void fail_at_character(struct decoder *d, char c, const char *where)
+{
+	if (c == '\'')
+		decode_fail(d, "invalid character '\\'' %s", where);
+	else
+		decode_fail(d, "invalid character '%c' %s", c, where);
+}
+
+/* Go reads a word that begins like a literal as far as it fits. `rest` is the text from that word on. */
+static void fail_at_value(struct decoder *d, struct bytes rest)
+{
+	static const char *const literals[] = { "null", "true", "false" };
+
+	for (size_t i = 0; i < sizeof(literals) / sizeof(literals[0]); i++) {
+		const char *word = literals[i];
+		size_t fit = 0;
+
+		while (fit < rest.size && word[fit] != '\0' && rest.data[fit] == (uint8_t)word[fit])
+			fit++;
+		if (fit == rest.size)
+			decode_fail(d, "unexpected EOF");
+		else if (fit > 0 && word[fit] != '\0' && isprint(rest.data[fit]))
+			decode_fail(d, "invalid character '%c' in literal %s (expecting '%c')",
+			    rest.data[fit], word, word[fit]);
+	}
+	fail_at_character(d, (char)rest.data[0], "looking for beginning of value");
+}
+
+/* Returns the text from the token on that jansson has not expected. Empty: its sentence shows none. */
+static struct bytes find_unexpected(struct bytes text, const json_error_t *error)
+{
+	static const char near[] = " near '";
+	const char *shown = strstr(error->text, near);
+	size_t end = (size_t)error->position, size = shown == NULL ? 0 : strlen(shown) - sizeof(near);
+
+	if (size == 0 || size > end || end > text.size || !isprint(text.data[end - size]))
+		return bytes_of(NULL, 0);
+	return bytes_of(text.data + end - size, text.size - end + size);
+}
+
+/* The common mistakes get Go's sentences, and the others keep jansson's. */
+static void fail_for_syntax(struct decoder *d, struct bytes text, const json_error_t *error)
+{
+	static const char *const places[][2] = {
+		{ "string or '}' expected", "looking for beginning of object key string" },
+		{ "':' expected", "after object key" },
+		{ "'}' expected", "after object key:value pair" },
+		{ "']' expected", "after array element" },
+	};
+	struct bytes rest = find_unexpected(text, error), said = bytes_text(error->text);
+
+	if (json_skip_blanks(text).size == 0)
+		decode_fail(d, "EOF");
+	if (json_error_code(error) == json_error_premature_end_of_input)
+		decode_fail(d, "unexpected EOF");
+	for (size_t i = 0; rest.size > 0 && i < sizeof(places) / sizeof(places[0]); i++)
+		if (bytes_begins(said, bytes_text(places[i][0])))
+			fail_at_character(d, (char)rest.data[0], places[i][1]);
+	if (rest.size > 0 && (bytes_begins(said, bytes_text("invalid token")) ||
+				 bytes_begins(said, bytes_text("unexpected token"))))
+		fail_at_value(d, rest);
+	decode_fail(d, "%s", error->text);
+}
+
+/* For what json_load_text() refuses and Go accepts: a name twice, and numbers of 64 bits. */
+static json_t *load_leniently(struct decoder *d, struct bytes body)
+{
+	struct buf half = { 0 }, quoted = { 0 };
+	json_error_t error;
+	json_t *document;
+
+	json_quote_large(body, "flags", &half);
+	json_quote_large(buf_bytes(&half), "index", &quoted);
+	document = json_loadb(buf_text(&quoted), quoted.size, LOAD_FLAGS, &error);
+	if (document == NULL)
+		fail_for_syntax(d, buf_bytes(&quoted), &error);
+	buf_free(&half);
+	buf_free(&quoted);
+	return document;
+}
+
+json_t *decode_body(struct decoder *d, struct bytes body)
+{
+	struct json_extent x = json_extent_of(body);
+	json_t *document;
+
+	if (x.depth > DEPTH_MAX || x.containers > CONTAINERS_MAX || x.values > VALUES_MAX) {
+		decode_fail(d, "it has more than %d levels, %d objects and arrays, or %d values, the limits",
+		    DEPTH_MAX, CONTAINERS_MAX, VALUES_MAX);
+		return NULL;
+	}
+	document = json_load_text(body, LOAD_FLAGS, &(json_error_t){ 0 });
+	return document != NULL ? document : load_leniently(d, body);
+}
+
+/* --- types --- */
+
+static const char *go_kind_of(json_t *value)
+{
+	if (json_is_object(value))
+		return "object";
+	if (json_is_array(value))
+		return "array";
+	if (json_is_string(value))
+		return "string";
+	return json_is_number(value) ? "number" : "bool";
+}
+
+static void fail_for_type(struct decoder *d, const char *kind, const char *name, const char *type)
+{
+	if (name == NULL)
+		decode_fail(d, "json: cannot unmarshal %s into Go value of type %s", kind, type);
+	else
+		decode_fail(d, "json: cannot unmarshal %s into Go struct field %s.%s of type %s", kind,
+		    d->fields, name, type);
+}
+
+static bool is_given(json_t *value)
+{
+	return value != NULL && !json_is_null(value);
+}
+
+bool decode_container(struct decoder *d, json_t *value, bool array, const char *name, const char *type)
+{
+	bool fits = array ? json_is_array(value) : json_is_object(value);
+
+	if (!fits && is_given(value))
+		fail_for_type(d, go_kind_of(value), name, type);
+	return fits;
+}
+
+json_t *decode_member(json_t *object, const char *name)
+{
+	json_t *last = NULL;
+
+	for (void *i = json_object_iter(object); i != NULL; i = json_object_iter_next(object, i))
+		if (text_is(bytes_text(json_object_iter_key(i)), name))
+			last = json_object_iter_value(i);
+	return last;
+}
+
+void decode_text(struct decoder *d, json_t *value, const char *name, const char *type, struct bytes *out)
+{
+	if (json_is_string(value))
+		*out = field_text(value);
+	else if (is_given(value))
+		fail_for_type(d, go_kind_of(value), name, type);
+}
+
+void decode_string(struct decoder *d, json_t *object, const char *name, struct bytes *out)
+{
+	decode_text(d, decode_member(object, name), name, "string", out);
+}
+
+static void take_unsigned(struct decoder *d, json_t *value, const char *name, bool byte, uint64_t *out)
+{
+	json_int_t number = json_integer_value(value);
+	char kind[48];
+
+	if (json_is_integer(value) && number >= 0 && (!byte || number <= UINT8_MAX)) {
+		*out = (uint64_t)number;
+		return;
+	}
+	if (json_is_integer(value))
+		snprintf(kind, sizeof(kind), "number %" JSON_INTEGER_FORMAT, number);
+	else if (json_is_real(value))
+		snprintf(kind, sizeof(kind), "number %g", json_real_value(value));
+	if (is_given(value))
+		fail_for_type(
+		    d, json_is_number(value) ? kind : go_kind_of(value), name, byte ? "uint8" : "uint64");
+}
+
+void decode_unsigned(struct decoder *d, json_t *object, const char *name, uint64_t *out)
+{
+	json_t *value = decode_member(object, name);
+	uint64_t large;
+
+	if (text_number(field_text(value), &large) && large > INT64_MAX)
+		*out = large;
+	else
+		take_unsigned(d, value, name, false, out);
+}
+
+/* --- bytes --- */
+
+static size_t find_bad_base64(struct bytes text)
+{
+	for (size_t i = 0; i < text.size; i++) {
+		uint8_t c = text.data[i];
+
+		if (!isalnum(c) && c != '+' && c != '/' && (c != '=' || i % 4 < 2))
+			return i;
+	}
+	return text.size - text.size % 4;
+}
+
+/* Go passes over the ends of lines, which many encoders write. */
+static void take_base64(struct decoder *d, struct bytes text, struct buf *out)
+{
+	struct buf joined = { 0 };
+
+	if (text_base64_decode(text, out))
+		return;
+	for (size_t i = 0; i < text.size; i++)
+		if (text.data[i] != '\r' && text.data[i] != '\n')
+			wire_put_u8(&joined, text.data[i]);
+	buf_clear(out);
+	if (!text_base64_decode(buf_bytes(&joined), out))
+		decode_fail(d, "illegal base64 data at input byte %zu", find_bad_base64(buf_bytes(&joined)));
+	buf_free(&joined);
+}
+
+void decode_bytes(struct decoder *d, json_t *object, const char *name, struct buf *out)
+{
+	json_t *value = decode_member(object, name);
+
+	buf_clear(out);
+	if (json_is_string(value)) {
+		take_base64(d, field_text(value), out);
+		return;
+	}
+	decode_container(d, value, true, name, "[]uint8");
+	for (size_t i = 0; i < json_array_size(value); i++) {
+		uint64_t byte = 0;
+
+		take_unsigned(d, json_array_get(value, i), name, true, &byte);
+		wire_put_u8(out, (uint8_t)byte);
+	}
+}
