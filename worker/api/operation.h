@@ -15,7 +15,6 @@
 /* Limits that an HTTP worker checks before it sends a request to the consensus worker. */
 struct limits {
 	size_t key_bytes, value_bytes, body_bytes;
-	size_t consul_bytes; /* [consul] kv_max_value_size */
 };
 
 /* What the result of a step shows. Results do not repeat what was asked. */
@@ -88,6 +87,7 @@ struct operation {
 	bool ui_off; /* [http] ui = no */
 	const char *scheme; /* of [http] advertise; for HTTP addresses of members that lack one; borrowed */
 	const char *node, *datacenter; /* [node] id and [consul] datacenter; borrowed */
+	size_t consul_bytes; /* [consul] kv_max_value_size */
 	struct bytes
 	    credential; /* of the client (enum credential_kind); borrowed until the request is parsed */
 	uint64_t random; /* a REQUEST_LOCK uses it up, for the id of a lease */

@@ -146,7 +146,7 @@ void consul_put_quoted(struct buf *to, struct bytes text)
 			buf_printf(to, "\\%c", (char)c);
 		else if (c >= '\a' && c <= '\r')
 			buf_printf(to, "\\%c", "abtnvfr"[c - '\a']);
-		else if (size == 0 || (size == 1 && unicode_is_control(c)))
+		else if (size == 0 || c < ' ')
 			buf_printf(to, "\\x%02x", text.data[at]);
 		else if (is_printable_character(c))
 			buf_append(to, bytes_of(text.data + at, size));

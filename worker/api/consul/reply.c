@@ -24,12 +24,12 @@ enum err consul_refuse(struct operation *op, int status, const char *format, ...
 
 enum err consul_check_size(struct operation *op, size_t size, const char *option)
 {
-	if (size <= op->limits->consul_bytes)
+	if (size <= op->consul_bytes)
 		return ERR_OK;
 	return consul_refuse(op, 413,
 	    "Request body(%zu bytes) too large, max size: %zu bytes. See "
 	    "https://www.consul.io/docs/agent/options.html#%s.",
-	    size, op->limits->consul_bytes, option);
+	    size, op->consul_bytes, option);
 }
 
 static void finish_text(struct response *out, int status)
