@@ -19,7 +19,7 @@ BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-c-compiler $(LIBRA
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper po-debconf
 TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
-	python3-etcd3 python3-etcd3gw etcd-client python3-h2
+	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
@@ -209,6 +209,7 @@ $(foreach b,$(BUILDS),$(call objects,$(b),$(call below,ctl/etcd worker/api worke
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c $(FUZZED_$(t))
 # What a target needs that is in no library.
 FUZZED_etcd_answers = ctl/etcd/pieces.c ctl/etcd/copy.c
+FUZZED_consul_export = ctl/entry_cutter.c ctl/consul_entry.c
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/asan,$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c)))
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/fuzz,$(t),$(FUZZ_COMMON) -fsanitize=fuzzer)))
 
@@ -347,7 +348,7 @@ browser: build/holdfastd build/holdfast-worker | packages-browser ## in Chromium
 	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/system/ui_test.py tests/system/in_chromium.py
 
 .PHONY: compatibility
-compatibility: all | packages-compatibility ## Kubernetes and other clients of etcd on Holdfast; T=name for one; installs them from conda-forge and Debian 13 into build/programs, or PROGRAMS=folder
+compatibility: all | packages-compatibility ## Kubernetes, Terraform and other clients of etcd and Consul on Holdfast; T=name for one; installs them from conda-forge and Debian 13 into build/programs, or PROGRAMS=folder
 	@echo "Missing programs are installed into $(or $(PROGRAMS),build/programs): from conda-forge by micromamba, and from Debian 13."
 	@tests/run compatibility
 

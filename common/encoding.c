@@ -192,6 +192,27 @@ enum line_result encoding_next_line(
 	return LINE_READ;
 }
 
+bool encoding_next_piece(struct line_decoder *d, struct bytes *raw, bool last, struct buf *to)
+{
+	struct bytes whole;
+
+	if (d->unit == 0) {
+		if (raw->size < (last ? 1 : SIGNATURE_BYTES))
+			return true;
+		*raw = detect_encoding(d, *raw);
+	}
+	whole = bytes_of(raw->data, last ? raw->size : raw->size - raw->size % d->unit);
+	/* The first half of a surrogate pair waits for the second. */
+	if (!last && d->unit == 2 && whole.size > 0 &&
+	    unit_at(d, whole.data + whole.size - 2) >> 10 == 0xd800 >> 10)
+		whole.size -= 2;
+	*raw = bytes_of(raw->data + whole.size, raw->size - whole.size);
+	if (d->unit > 1)
+		return convert_wide(d, whole, to);
+	buf_append(to, whole);
+	return true;
+}
+
 bool encoding_read_lines(struct bytes raw, struct buf *to, struct buf *why)
 {
 	struct line_decoder d = { 0 };

@@ -33,6 +33,9 @@ enum line_result { LINE_READ, LINE_INCOMPLETE, LINE_REFUSED };
  * LINE_INCOMPLETE changes nothing: more bytes are needed, or none is left. */
 enum line_result encoding_next_line(
     struct line_decoder *d, struct bytes *raw, bool last, struct buf *to, struct buf *why);
+/* For a document in one encoding, whose lines may have any length. Moves all whole characters of *raw to the end of *to, with
+ * their line ends. Returns false for UTF-16 or UTF-32 that is not valid, after it has moved what stands before the mistake. */
+bool encoding_next_piece(struct line_decoder *d, struct bytes *raw, bool last, struct buf *to);
 
 /* Returns the text without the spaces, invisible characters and quotation marks around it: straight or typographic,
  * single or double. The marks of "a", "b" stay, because they belong to the items. Borrows. */

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "ctl/options.h"
+#include "common/unicode.h"
 #include "ctl/output.h"
 
 #define READ_BYTES 65536
@@ -45,25 +46,33 @@ bool input_line(FILE *f, struct buf *line)
 	return line->size > 0;
 }
 
+/* Returns the bytes that it has added to `ahead`. */
+static struct bytes read_input_ahead(struct text_input *in)
+{
+	uint8_t *piece;
+	ssize_t got;
+
+	buf_consume(&in->ahead, in->used);
+	in->used = 0;
+	if (in->ahead.size > INPUT_BYTES_MOST)
+		quit(EXIT_FAILED, "a line of the input has more than %u bytes", INPUT_BYTES_MOST);
+	piece = buf_reserve(&in->ahead, READ_BYTES);
+	if ((got = read(fileno(in->file), piece, READ_BYTES)) == -1)
+		quit(EXIT_FAILED, "cannot read the input: %s", strerror(errno));
+	in->ahead.size += (size_t)got;
+	in->ended = got == 0;
+	return bytes_of(piece, (size_t)got);
+}
+
 /* Reads until a line may have ended, so that a long line is not decoded again for each piece. */
 static void read_more_input(struct text_input *in)
 {
-	buf_consume(&in->ahead, in->used);
-	in->used = 0;
-	for (;;) {
-		uint8_t *piece = buf_reserve(&in->ahead, READ_BYTES);
-		ssize_t got;
+	struct bytes got;
 
-		if (in->ahead.size > INPUT_BYTES_MOST)
-			quit(EXIT_FAILED, "a line of the input has more than %u bytes", INPUT_BYTES_MOST);
-		if ((got = read(fileno(in->file), piece, READ_BYTES)) == -1)
-			quit(EXIT_FAILED, "cannot read the input: %s", strerror(errno));
-		in->ahead.size += (size_t)got;
-		in->ended = got == 0;
-		if (in->ended || memchr(piece, '\n', (size_t)got) != NULL ||
-		    memchr(piece, '\r', (size_t)got) != NULL)
-			return;
-	}
+	do
+		got = read_input_ahead(in);
+	while (!in->ended && memchr(got.data, '\n', got.size) == NULL &&
+	       memchr(got.data, '\r', got.size) == NULL);
 }
 
 enum line_result input_text_line(struct text_input *in, struct buf *why)
@@ -79,6 +88,38 @@ enum line_result input_text_line(struct text_input *in, struct buf *why)
 			return result;
 		read_more_input(in);
 	}
+}
+
+bool input_text_begins(struct text_input *in, char c)
+{
+	struct bytes text = { 0 };
+
+	while (text.size == 0 && !in->ended && in->ahead.size < READ_BYTES) {
+		struct line_decoder d = { 0 };
+		struct bytes rest;
+
+		read_input_ahead(in);
+		rest = buf_bytes(&in->ahead);
+		buf_clear(&in->line);
+		encoding_next_piece(&d, &rest, in->ended, &in->line);
+		text = unicode_trim(buf_bytes(&in->line));
+	}
+	return text.size > 0 && text.data[0] == (uint8_t)c;
+}
+
+bool input_text_piece(struct text_input *in)
+{
+	struct bytes rest;
+	bool valid;
+
+	if (!in->ended)
+		read_input_ahead(in);
+	rest = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used);
+	buf_clear(&in->line);
+	valid = encoding_next_piece(&in->decoder, &rest, in->ended, &in->line);
+	in->raw = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used - rest.size);
+	in->used += in->raw.size;
+	return valid;
 }
 
 void input_text_close(struct text_input *in)

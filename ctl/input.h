@@ -28,6 +28,11 @@ struct text_input {
 };
 /* Reads the next line. LINE_INCOMPLETE at the end of the file; *why as in encoding.h. */
 enum line_result input_text_line(struct text_input *in, struct buf *why);
+/* Before anything is read: is this the first character that is no space? */
+bool input_text_begins(struct text_input *in, char c);
+/* Instead of lines: replaces `line` by the next piece of the text, which may be empty. `ended` is set for the last one.
+ * False if the text goes on with bytes that are not in its encoding. */
+bool input_text_piece(struct text_input *in);
 void input_text_close(struct text_input *in);
 /* Appends the whole file, which may have `most` bytes. */
 void input_read(const char *path, size_t most, struct buf *to);
