@@ -112,6 +112,15 @@ static int append_dumped(const char *text, size_t size, void *to)
 	return 0;
 }
 
+bool doc_drop_unprintable_type(json_t *record)
+{
+	const char *rest = doc_text(record, "content_type");
+
+	while (*rest >= ' ' && *rest <= '~')
+		rest++;
+	return json_object_del(record, *rest != '\0' ? "content_type" : "content_type64") == 0;
+}
+
 void doc_put(const json_t *doc, struct buf *to)
 {
 	json_dump_callback(doc, append_dumped, to, JSON_COMPACT);

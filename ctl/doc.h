@@ -26,6 +26,9 @@ void doc_set_base64(json_t *object, const char *name, struct bytes b);
 /* Prints such bytes for people, and then `end`. */
 void doc_show_bytes(const json_t *object, const char *name, char end);
 
+/* A PUT stores content types that a transaction refuses. Removes such a type from a record; true if it had one. */
+bool doc_drop_unprintable_type(json_t *record);
+
 /* Appends the compact form. */
 void doc_put(const json_t *doc, struct buf *to);
 /* Prints the compact form as a line. */

@@ -1,0 +1,236 @@
+"""holdfastctl revert. Most tests share one node, and each has a prefix of its own."""
+
+import base64
+import datetime
+import json
+import os
+import pty
+import re
+import select
+import shlex
+import shutil
+import subprocess
+import tempfile
+import time
+
+import pytest
+import requests
+
+from ctl import Relay, next_line, ready
+from guarded import guarded
+from nodes import PATIENCE, Nodes, bearer
+
+
+class Store:
+    def __init__(self, ctl, node):
+        self.ctl, self.node, self.session = ctl, node, requests.Session()
+
+    def ask(self, method, path, **how):
+        answer = self.session.request(method, self.node.url + path, timeout=PATIENCE, **how)
+        assert answer.ok, answer.text
+        return answer
+
+    def put(self, key, value, **how):
+        return self.ask("PUT", f"/v1/kv/{key}", data=value, **how).json()["revision"]
+
+    def put_many(self, keys, value):
+        for at in range(0, len(keys), 1000):
+            steps = [{"put": {"key": key, "value": value + key}} for key in keys[at: at + 1000]]
+            revision = self.ask("POST", "/v1/txn", json={"then": steps}).json()["revision"]
+        return revision
+
+    def delete(self, prefix):
+        return self.ask("DELETE", "/v1/kv", params={"prefix": prefix}).json()["revision"]
+
+    def records(self, prefix):
+        """By key, without what a new write changes."""
+        lines = map(json.loads, self.ctl(f"export {prefix}").out.splitlines())
+        return {r.get("key") or r["key64"]: {k: r[k] for k in r.keys() - {"create", "modify", "version", "key", "key64"}} for r in lines}
+
+
+@pytest.fixture(scope="module")
+def store():
+    nodes = Nodes(tempfile.mkdtemp(prefix="hf-", dir="/tmp"), log_segment="8MiB")
+    try:
+        yield Store(*ready(nodes))
+    finally:
+        nodes.clean_up()
+        shutil.rmtree(nodes.directory)
+
+
+def answer_question(ctl, line, answer, status, meanwhile=lambda: None):
+    master, slave = pty.openpty()
+    how = {"stdin": slave, "stdout": subprocess.PIPE, "stderr": slave, "env": ctl.env, "start_new_session": True}
+    with open(master, "r+b", 0) as terminal, subprocess.Popen(["holdfastctl", *shlex.split(line)], **how) as process:
+        shown = b""
+        try:
+            while b"[y/N]" not in shown:
+                assert select.select([terminal], [], [], PATIENCE)[0], shown
+                shown += terminal.read(65536)
+            meanwhile()
+            terminal.write(answer.encode() + b"\n")
+            assert process.wait(PATIENCE) == status
+            while select.select([terminal], [], [], 0)[0]:
+                shown += terminal.read(65536)
+        finally:
+            process.kill()
+            os.close(slave)
+    return shown.decode()
+
+
+def test_keys_come_back_as_they_were_at_one_new_revision(store):
+    store.put("a/same", "1")
+    store.put("a/typed?flags=18446744073709551615", '{"x": 1}', headers={"Content-Type": "application/json"})
+    store.put("a/retyped", "text", headers={"Content-Type": "text/plain"})
+    store.put("a/%FF%1B%00", bytes(range(256)))
+    store.put("a/again", "same value")
+    good = store.put("a/empty", "")
+    before = store.records("a/")
+    store.put("a/typed", "wrong")
+    store.put("a/retyped", "text", headers={"Content-Type": "text/html"})
+    store.delete(b"a/\xff")
+    store.delete("a/empty")
+    store.put("a/again", "same value")
+    store.put("a0", "outside")
+    bad = store.put("a/new", "x")
+    after = store.records("a/")
+
+    assert store.ctl(f"revert --prefix a/ --to {good} --dry-run").out.splitlines() == [
+        'restore  a/empty  ""',
+        'delete   a/new  "x"',
+        'change   a/retyped  "text" -> "text"',
+        'change   a/typed  "wrong" -> "{"x": 1}"',
+        r"restore  a/\xff\x1b\x00  (256 bytes)",
+    ]
+    listed = [json.loads(line) for line in store.ctl(f"revert -p a/ --to {good} --dry-run -o json").out.splitlines()]
+    assert listed[-1] == {"action": "restore", "key64": base64.b64encode(b"a/\xff\x1b\0").decode()} and len(listed) == 5
+    assert "add --yes" in store.ctl(f"revert --prefix a/ --to {good}", 2, b"y\n").err
+    assert store.records("a/") == after
+
+    watch = store.ctl.start(f"watch --prefix a/ --since {bad} -n 5 -o json")
+    report = store.ctl.json(f"revert --prefix a/ --to {good} --yes")
+    counts = {"restored": 2, "changed": 2, "deleted": 1, "skipped": 0}
+    assert report == {"revision": bad + 1, "from": bad, "to": good, "transactions": 1, **counts}
+    assert {json.loads(next_line(watch))["revision"] for _ in range(5)} == {bad + 1}
+    store.ctl.finish(watch)
+    assert store.records("a/") == before and store.ctl("get a0").out == "outside"
+    assert "nothing to revert" in store.ctl(f"revert --prefix a/ --to {good}").out
+    assert f"--to {bad + 1} undoes that" in store.ctl(f"revert --prefix a/ --to {bad} --yes").out
+    assert store.records("a/") == after
+
+
+def test_one_key_goes_back_to_a_time(store):
+    store.put("b", "right")
+    store.put("b2", "right")
+    # Times have milliseconds.
+    time.sleep(0.01)
+    moment = datetime.datetime.now(datetime.timezone(datetime.timedelta(hours=-3)))
+    time.sleep(0.01)
+    store.put("b", "wrong")
+    store.put("b2", "wrong")
+    store.ctl(f"revert b --to {moment.isoformat()} --yes")
+    assert [store.ctl(f"get {key}").out for key in ("b", "b2")] == ["right", "wrong"]
+    store.ctl(f"revert - --to '{moment:%F %T.%f}' --yes", stdin=b"b2", TZ="ABC+3")
+    assert store.ctl("get b2").out == "right"
+
+
+def test_it_asks_and_spares_a_key_that_changes_meanwhile(store):
+    good = store.put_many(["c/1", "c/2", "c/3"], "good ")
+    store.delete("c/")
+    line = f"revert --prefix c/ --to {good}"
+    assert "3 to restore" in answer_question(store.ctl, line, "", 1)
+    shown = answer_question(store.ctl, line, "y", 4, lambda: store.put("c/2", "newer"))
+    assert "c/2 has changed" in shown and "nothing is reverted" in shown
+    assert store.records("c/") == {"c/2": {"value": "newer"}}
+    answer_question(store.ctl, line, "y", 0)
+    assert store.records("c/") == {f"c/{n}": {"value": f"good c/{n}"} for n in "123"}
+
+
+def test_what_would_never_end_is_skipped_unless_it_is_detached(store):
+    alive, ended = (store.ask("POST", "/v1/leases", json={"ttl": "1h"}).json()["lease"] for _ in "12")
+    store.put(f"d/alive?lease={alive}", "1")
+    store.put(f"d/ended?lease={ended}", "2")
+    store.put("d/odd", "3", headers={"Content-Type": "text/\u00e4"})
+    good = store.put("d/ttl?ttl=1h", "4")
+    store.delete("d/")
+    store.ask("DELETE", f"/v1/leases/{ended}")
+    ran = store.ctl(f"revert --prefix d/ --to {good} --yes")
+    assert f"skip     d/ended  its lease {ended} has ended\n" in ran.out and "skip     d/ttl  it had a time to live\n" in ran.out
+    assert "without its content type" in ran.out and "2 skipped" in ran.err
+    assert store.records("d/") == {"d/alive": {"value": "1", "lease": alive}, "d/odd": {"value": "3"}}
+    assert store.ctl.json(f"revert --prefix d/ --to {good} --yes --detach")["restored"] == 2
+    assert store.records("d/e") | store.records("d/t") == {"d/ended": {"value": "2"}, "d/ttl": {"value": "4"}}
+    assert store.ctl(f"revert --prefix d/ --to {good}").err == ""
+
+
+def test_a_large_revert_says_so_and_can_be_run_again(store):
+    keys = [f"e/{n:05}" for n in range(2005)]
+    good = store.put_many(keys, "")
+    store.delete("e/")
+    line = f"revert --prefix e/ --to {good}"
+    shown = answer_question(store.ctl, line, "y", 4, lambda: store.put(keys[-1], "newer"))
+    assert "takes 3" in shown and f"2000 of 2005 keys are reverted; for the rest, run it again with --to {good}" in shown
+    assert store.ctl.json(line + " --yes").items() >= {"restored": 4, "changed": 1, "transactions": 1}.items()
+    assert store.ctl("list e/ --values").out.split() == [word for key in keys for word in (key, key)]
+
+
+def test_the_largest_values_outlast_their_revision(store):
+    values = {f"f/{n}": bytes([n]) * (1536 << 10) for n in range(3)}
+    good = max(store.put(key, value) for key, value in values.items())
+    bad = max(store.put(key, b"\xff" + value[1:]) for key, value in values.items())
+    line = f"revert --prefix f/ --to {good}"
+    assert "cannot make a temporary file" in store.ctl(line + " --yes", 1, TMPDIR="/nonexistent").err
+    answer_question(store.ctl, line, "y", 0, lambda: store.ctl(f"compact {bad}"))
+    assert all(store.ask("GET", f"/v1/kv/{key}").content == value for key, value in values.items())
+    store.ctl(line + " --yes", 8)
+    store.ctl("revert --prefix f/ --to '1 day ago' --yes", 8)
+
+
+def test_a_lost_answer_does_not_make_it_blame_its_own_write(store):
+    good = store.put("g", "right")
+    bad = store.put("g", "wrong")
+    lost = []
+
+    def lose_first_write(_, answer):
+        if re.search(rb'"created":false', answer) and not lost:
+            lost.append(answer)
+            return b""
+        return answer
+
+    with Relay(store.node, lose_first_write) as relay:
+        assert store.ctl.json(f"revert g --to {good} --yes -e {relay.http}")["revision"] == bad + 1
+    assert lost
+
+
+@pytest.mark.parametrize(
+    "line, status, said",
+    [
+        ("k", 2, "--to must name"),
+        ("k --to soon", 2, "neither a revision nor a time"),
+        ("k --to 2999-01-01", 2, "in the future"),
+        ("k --to 0", 2, "no revision 0"),
+        ("k --to 99999999", 1, "no revision 99999999 yet"),
+        ("--prefix '' --to 1", 2, "add --all"),
+        ("a/ --to 0s", 0, "add --prefix"),
+    ],
+)
+def test_mistakes_are_named(store, line, status, said):
+    assert said in store.ctl(f"revert --yes {line}", status).err
+
+
+def test_small_limits_and_grants(nodes):
+    store = Store(*ready(nodes, http_body_max="8KiB"))
+    keys = [f"app/{n:03}" for n in range(300)]
+    for at in range(0, len(keys), 100):
+        store.put_many(keys[at: at + 100], "")
+    access, _ = guarded([store.node])
+    store.session.headers.update(bearer(access.admin))
+    lease = store.ask("POST", "/v1/leases", json={"ttl": "1h"}).json()["lease"]
+    store.put(f"app/leased?lease={lease}", "x")
+    good = store.put("other", "x")
+    store.delete("")
+    token = access.principal("app", "app/")
+    ran = store.ctl(f"revert --prefix '' --all --to {good} --yes", HOLDFAST_TOKEN=token)
+    assert "only smaller transactions" in ran.err and ran.err.count("only a part") == 1 and "is not yours" in ran.out
+    assert store.ctl("list", HOLDFAST_TOKEN=access.admin).out.split() == keys
+    store.ctl(f"revert other --to {good} --yes", 7, HOLDFAST_TOKEN=token)
