@@ -283,7 +283,7 @@ static void refuse_earlier_version(const struct verdict *v, const char *feature)
 		quit(EXIT_FAILED, "the cluster cannot %s while a member runs an earlier version: %s", feature,
 		    error);
 	if ((v->trip->status == 404 && strstr(error, "no such path") != NULL) ||
-	    (v->trip->status == 400 && strstr(error, "has the parameter") != NULL))
+	    (v->trip->status == 400 && strstr(error, "the query has") != NULL))
 		quit(EXIT_FAILED, "%s runs an earlier version, which cannot %s; upgrade the cluster",
 		    v->trip->url, feature);
 }

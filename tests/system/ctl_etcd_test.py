@@ -132,7 +132,10 @@ def test_a_move_keeps_records_and_leases(nodes):
     ctl, holdfast = Ctl(nodes, node), Client(node.http)
     assert "revision 1, 0 keys, 0 leases" in ctl(f"backup --from-etcd {etcd.http} empty").out
     ctl("backup --verify empty")
+    unread = ctl.start(f"backup --from-etcd {etcd.http} --follow -", {"TMPDIR": nodes.directory})
+    unread.stdout.close()
     fill(etcd)
+    assert unread.wait(PATIENCE) == 1 and b"Broken pipe" in unread.stderr.read()
     report = follow(ctl, etcd)
     assert (report["keys"], report["leases"], report["revision"]) == (2179, 4, etcd("Range", key=b"any").header.revision)
     with open(f"{nodes.directory}/moved", "rb") as f:

@@ -17,7 +17,7 @@ import tempfile
 import pytest
 import requests
 
-from ctl import Ctl, Relay, next_line, ready
+from ctl import Relay, next_line, ready
 from ctl_streams_test import shell
 from nodes import PATIENCE, Nodes, wait_until
 
@@ -106,6 +106,7 @@ def test_an_earlier_version_is_named_as_the_cause(ctl):
     for lines, status, document in (
         (["history k"], 404, {"code": "not_found", "error": "there is no such path; GET / lists them"}),
         (["tree", "list --folders"], 400, {"code": "bad_request", "error": "the query has the parameter separator, which"}),
+        (["tree"], 400, {"code": "bad_request", "error": "the query has a parameter that this route does not take"}),
         (["tree"], 200, {"keys": [{"key": "a/b"}]}),
         (["tree", "history k"], 409, {"code": "version", "error": "this needs feature level 8"}),
     ):
