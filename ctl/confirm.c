@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <poll.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -19,6 +20,9 @@ bool confirm_is_due(void)
 	/* It is -1 for a terminal that is not the controlling one, which any process may read. */
 	const pid_t foreground = tcgetpgrp(STDIN_FILENO);
 
+	/* A job of lock or run may begin long after its user has left, and a question would hold its lock. */
+	if (getenv("HOLDFAST_LEASE") != NULL)
+		return false;
 	return !option_given(OPT_YES) && isatty(STDIN_FILENO) && (foreground <= 0 || foreground == getpgrp());
 }
 
