@@ -51,6 +51,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	try_claim_record(from);
 	lease_record_get(from, &(struct lease_record){ 0 });
 	principal_record_get(from, &(struct kv_principal){ 0 });
+	session_record_get(from, &(struct kv_session){ 0 });
+	tombstone_record_get(from, &(struct tombstone_record){ 0 });
 	try_meta(from);
 	return 0;
 }

@@ -57,6 +57,7 @@ struct op {
 	uint64_t index; /* of the entry by which it took effect; 0: none */
 	bool too_early; /* an entry of it was refused for a future revision */
 	bool too_large; /* an entry of it was refused, because it deletes too many keys */
+	bool failed; /* an entry of it was undone, because a step did not pass its condition */
 	bool keeps_absent; /* an entry of it was refused, because a put found nothing to keep */
 };
 

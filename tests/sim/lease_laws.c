@@ -169,9 +169,10 @@ static void check_passed(struct universe *u, const struct model_item *i, const s
 	const struct proposal *from = deadline_origin(u, i, &ms);
 
 	lease_law(u, i->lease, by->fast_ms - from->fast_ms >= ms, "early: a deadline passes before its time");
-	u->deeds.cases[i->kind == ITEM_TTL     ? CASE_TTL_PASSED
-		       : i->kind == ITEM_DELAY ? CASE_DELAY_PASSED
-					       : CASE_WAIT_PASSED]++;
+	u->deeds.cases[i->kind == ITEM_TTL         ? CASE_TTL_PASSED
+		       : i->kind == ITEM_DELAY     ? CASE_DELAY_PASSED
+		       : i->kind == ITEM_KEY_DELAY ? CASE_KEY_DELAY_PASSED
+						   : CASE_WAIT_PASSED]++;
 	u->deeds.cases[CASE_DEADLINE_INHERITED] += from->pos.term != by->pos.term;
 }
 

@@ -17,9 +17,9 @@
 /* Only keys from this one on may have a lease. */
 #define MODEL_LEASED "w"
 
-enum item_kind { ITEM_NONE, ITEM_LEASE, ITEM_CLAIM, ITEM_TTL, ITEM_DELAY };
+enum item_kind { ITEM_NONE, ITEM_LEASE, ITEM_CLAIM, ITEM_TTL, ITEM_DELAY, ITEM_KEY_DELAY };
 
-/* A lease, a lease's claim to a lock, a key's time to live, or a lock's delay. */
+/* A lease, a lease's claim to a lock, a key's time to live, a lock's delay, or that of a key whose session has ended. */
 struct model_item {
 	enum item_kind kind;
 	uint64_t lease;
@@ -29,7 +29,7 @@ struct model_item {
 	bool ended; /* a lease that has parts left, or a waiter that was passed for that reason */
 
 	/* of a lease */
-	bool detaches, unclean;
+	bool detaches, unclean, session; /* a session also has `delay_ms` */
 	uint64_t born, ttl_ms;
 
 	/* of a claim */

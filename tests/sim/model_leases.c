@@ -87,7 +87,9 @@ static struct model_item *add_lease(struct trial *t, const struct kv_step *s)
 		.lease = s->lease != 0 ? s->lease : t->model->chosen_id,
 		.ttl_ms = s->ttl_ms,
 		.born = t->point.index,
-		.detaches = (s->options & KV_DETACH) != 0 };
+		.detaches = (s->options & KV_DETACH) != 0,
+		.session = s->kind == STEP_OPEN_SESSION,
+		.delay_ms = s->kind == STEP_OPEN_SESSION ? s->delay_ms : 0 };
 
 	if (lease.lease == 0 || lease_item(t, lease.lease) != NULL)
 		trial_refuse(t, ERR_LEASE_EXISTS, 0);
@@ -98,6 +100,19 @@ static struct model_item *add_lease(struct trial *t, const struct kv_step *s)
 static void show_lease(const struct model_item *l, struct buf *records)
 {
 	kv_lease_put(records, &(struct kv_lease){ l->lease, l->ttl_ms, model_life_ms(l), l->detaches });
+}
+
+static void try_open_session(struct trial *t, const struct kv_step *s, struct buf *records)
+{
+	const struct model_item *lease = add_lease(t, s);
+	struct reader given = reader_of(s->value);
+	struct kv_session session;
+
+	kv_session_get(&given, &session);
+	session.lease = lease->lease;
+	session.create = lease->born;
+	session.detaches = lease->detaches;
+	kv_session_put(records, &session);
 }
 
 static void try_renew(struct trial *t, const struct kv_step *s, struct buf *records)
@@ -138,6 +153,16 @@ static void remove_item(struct trial *t, struct model_item *i)
 	i->kind = ITEM_NONE;
 }
 
+static void delay_key(struct trial *t, struct bytes key, uint64_t delay_ms)
+{
+	struct model_item *delay = find_item(t, ITEM_KEY_DELAY, 0, key);
+
+	if (delay == NULL)
+		delay = add_item(t, (struct model_item){ .kind = ITEM_KEY_DELAY, .name = key });
+	if (delay->until_ms < t->point.time_ms + delay_ms)
+		set_item_time(t, delay, delay_ms);
+}
+
 /* True: none is left. */
 static bool end_part_of_keys(struct trial *t, const struct model_item *lease, uint64_t *count)
 {
@@ -157,6 +182,8 @@ static bool end_part_of_keys(struct trial *t, const struct model_item *lease, ui
 			trial_put(t, r);
 		else
 			trial_delete(t, r.key);
+		if (lease->delay_ms > 0)
+			delay_key(t, r.key, lease->delay_ms);
 		++*count;
 		t->ended++;
 	}
@@ -202,6 +229,10 @@ static void try_revoke(struct trial *t, const struct kv_step *s, struct kv_step_
 	if (lease == NULL ||
 	    (s->number != 0 && (s->number != lease->written || t->ended >= KV_PART_KEYS_MAX)))
 		return;
+	if ((s->options & KV_SESSION) != 0 && !lease->session) {
+		trial_refuse(t, ERR_NO_LEASE, 0);
+		return;
+	}
 	if (!lease->ended)
 		lease->unclean = (s->options & KV_UNCLEAN) != 0;
 	said->count = end_lease_item(t, lease);
@@ -210,7 +241,8 @@ static void try_revoke(struct trial *t, const struct kv_step *s, struct kv_step_
 
 bool model_has_deadline(const struct model_item *i)
 {
-	return i->kind == ITEM_TTL || i->kind == ITEM_DELAY || (i->kind == ITEM_CLAIM && i->waits && !i->own);
+	return i->kind == ITEM_TTL || i->kind == ITEM_DELAY || i->kind == ITEM_KEY_DELAY ||
+	       (i->kind == ITEM_CLAIM && i->waits && !i->own);
 }
 
 static struct model_item *first_overdue(struct trial *t)
@@ -369,6 +401,9 @@ void trial_lease_step(
 	switch (s->kind) {
 	case STEP_GRANT:
 		show_lease(add_lease(t, s), records);
+		break;
+	case STEP_OPEN_SESSION:
+		try_open_session(t, s, records);
 		break;
 	case STEP_RENEW:
 		try_renew(t, s, records);

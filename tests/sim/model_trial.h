@@ -14,6 +14,8 @@ struct trial {
 	uint64_t guarded; /* the revision that its guards see */
 	uint64_t oldest; /* the lowest revision that a step has read */
 	struct kv_result refusal; /* the first one */
+	bool failed; /* a step has not passed its condition */
+	uint64_t told; /* the revision in its results; 0: that of `point` */
 	struct model_item *items; /* of a write. They never move; one that has gone is an ITEM_NONE */
 	size_t item_count;
 	uint64_t deleted; /* keys that deletes of ranges have found */
@@ -42,6 +44,12 @@ void trial_finish(struct trial *t);
 void trial_set_lifetime(struct trial *t, const struct kv_step *s, struct bytes key);
 /* Runs a step from STEP_GRANT on. */
 void trial_lease_step(
+    struct trial *t, const struct kv_step *s, struct kv_step_result *said, struct buf *records);
+
+/* ---- model_sessions.c ---- */
+
+/* Runs a step that has a verdict. */
+void trial_conditional_step(
     struct trial *t, const struct kv_step *s, struct kv_step_result *said, struct buf *records);
 
 /* ---- model_access.c ---- */

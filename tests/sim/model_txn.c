@@ -176,7 +176,8 @@ static void replace(struct trial *t, const struct kv_step *s, struct kv_record o
 		trial_put(t, (struct kv_record){ .key = old.key,
 				 .content_type = keeps_value ? old.content_type : s->content_type,
 				 .value = keeps_value ? old.value : s->value,
-				 .lease = keeps_lease ? old.lease : s->lease });
+				 .lease = keeps_lease ? old.lease : s->lease,
+				 .flags = keeps_value ? old.flags : s->key_flags });
 	else
 		trial_delete(t, old.key);
 	if (!keeps_lease)
@@ -326,7 +327,9 @@ static void try_step(struct trial *t, struct kv_step *s, struct buf *out)
 		said.count = t->point.compacted;
 	} else if (s->kind == STEP_SELECT) {
 		try_on_keys(t, s, &said, &records);
-	} else if (s->kind >= STEP_PUT_PRINCIPAL) {
+	} else if (s->kind == STEP_SET || s->kind == STEP_DELETE_IF || s->kind == STEP_CHECK) {
+		trial_conditional_step(t, s, &said, &records);
+	} else if (s->kind >= STEP_PUT_PRINCIPAL && s->kind != STEP_OPEN_SESSION) {
 		trial_access_step(t, s, &said, &records);
 	} else if (s->kind >= STEP_GRANT) {
 		trial_lease_step(t, s, &said, &records);
@@ -343,7 +346,7 @@ static void try_step(struct trial *t, struct kv_step *s, struct buf *out)
 static void try_txn(struct trial *t, struct bytes encoded, struct buf *out)
 {
 	struct reader reader = reader_of(encoded);
-	struct kv_result result = { .revision = t->point.revision };
+	struct kv_result result = { .revision = t->told != 0 ? t->told : t->point.revision };
 	struct buf steps = { 0 };
 	struct kv_step step;
 	struct kv_txn txn;
@@ -372,12 +375,19 @@ static bool put_refusal(struct trial *t, uint64_t revision, struct buf *result)
 	return true;
 }
 
+/* The results of the steps stay. The error is the first field, with its low byte first. */
+static void put_conflict(struct buf *result)
+{
+	result->data[0] = ERR_CONFLICT;
+}
+
 static struct trial try_write(struct model *m, const struct kv_principal *viewer, struct bytes txn,
-    const struct model_point *next, uint64_t revision, struct buf *result)
+    const struct model_point *next, uint64_t revision, uint64_t told, struct buf *result)
 {
 	struct trial t = { .model = m, .viewer = viewer, .point = *next, .before = model_last(m)->revision };
 
 	t.point.revision = revision;
+	t.told = told;
 	t.guarded = next->level >= FEATURE_LEVEL_REVISIONS ? t.before : t.before + 1;
 	buf_clear(result);
 	trial_load_items(&t);
@@ -389,15 +399,23 @@ static struct trial try_write(struct model *m, const struct kv_principal *viewer
 bool model_write(struct model *m, const struct kv_principal *viewer, struct bytes txn,
     struct model_point *next, struct buf *result)
 {
-	struct trial t = try_write(m, viewer, txn, next, model_last(m)->revision + 1, result);
+	struct trial t = try_write(m, viewer, txn, next, model_last(m)->revision + 1, 0, result);
 
 	if (put_refusal(&t, next->revision, result)) {
 		model_undo(m, t.before);
 		return false;
 	}
+	/* Its steps have seen the revision that it would have made, but its results name the old one. */
+	if (t.failed) {
+		model_undo(m, t.before);
+		try_write(m, viewer, txn, next, t.before + 1, t.before, result);
+		model_undo(m, t.before);
+		put_conflict(result);
+		return false;
+	}
 	/* It has changed no key, so once more without a new revision. */
 	if (t.point.changes == next->changes)
-		t = try_write(m, viewer, txn, next, next->revision, result);
+		t = try_write(m, viewer, txn, next, next->revision, 0, result);
 	*next = t.point;
 	m->large_deletes += m->small_delete_keys > 0 && t.deleted > m->small_delete_keys;
 	return true;
@@ -410,6 +428,7 @@ uint64_t model_read(struct model *m, const struct kv_principal *viewer, struct b
 		.oldest = revision, .viewer = viewer };
 
 	try_txn(&t, txn, result);
-	put_refusal(&t, revision, result);
+	if (!put_refusal(&t, revision, result) && t.failed)
+		put_conflict(result);
 	return t.oldest;
 }

@@ -364,6 +364,8 @@ static void draw_values(struct plan *p)
 	if (dice_chance(&own, 250000))
 		p->old_level =
 		    dice_chance(&own, 700000) ? FEATURE_LEVEL_VALUE_FILES - 1 : FEATURE_LEVEL_ETCD - 1;
+	else if (dice_chance(&own, 200000))
+		p->old_level = FEATURE_LEVEL_SESSIONS - 1;
 }
 
 /* The real limits are out of the clients' reach. The users of access control do not expect this refusal. */

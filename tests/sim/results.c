@@ -60,6 +60,11 @@ static void note_write(struct universe *u, const struct model_point *was, const 
 		o->keeps_absent = true;
 		return;
 	}
+	if (r.error == ERR_CONFLICT) {
+		o->failed = true;
+		u->deeds.cases[CASE_TXN_FAILED]++;
+		return;
+	}
 	if (r.error == ERR_FUTURE) {
 		o->too_early = true;
 		u->deeds.cases[CASE_TXN_REFUSED]++;
@@ -206,7 +211,7 @@ static void check_written(struct universe *u, const struct ask *a, struct kv_res
 	const struct model_point *p = model_at_index(&u->model, o->index);
 
 	if ((r.error == ERR_FUTURE && o->too_early) || (r.error == ERR_TOO_LARGE && o->too_large) ||
-	    (r.error == ERR_NO_KEY && o->keeps_absent))
+	    (r.error == ERR_NO_KEY && o->keeps_absent) || (r.error == ERR_CONFLICT && o->failed))
 		return;
 	if (o->index == 0 || !is_same_result(r, decode(blob_bytes(p->result))))
 		universe_fail(u, "operation %" PRIu32 " is told a result (%s) that no entry of it had", a->op,

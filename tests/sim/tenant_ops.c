@@ -61,13 +61,29 @@ static void draw_grant(struct universe *u, struct tenant *t)
 	tenant_set(t, s);
 }
 
+static void draw_session(struct universe *u, struct tenant *t)
+{
+	struct kv_step s = { .kind = STEP_OPEN_SESSION, .ttl_ms = draw_ttl(u) };
+	struct buf session = { 0 };
+
+	kv_session_put(&session, &(struct kv_session){ .name = bytes_text("tenant") });
+	s.value = buf_bytes(&session);
+	s.options = tenants_one_in(u, 2) ? KV_DETACH : 0;
+	s.delay_ms = tenants_one_in(u, 4) ? 0 : (uint32_t)dice_skewed(&u->tenants.dice, 200, 2000);
+	tenant_set(t, s);
+	buf_free(&session);
+}
+
 static void draw_revoke(struct universe *u, struct tenant *t, bool grants_again)
 {
 	struct buf steps = { 0 };
 
 	add_tenant_step(t, &steps,
-	    (struct kv_step){
-		.kind = STEP_REVOKE, .lease = t->lease, .options = tenants_one_in(u, 3) ? KV_UNCLEAN : 0 });
+	    (struct kv_step){ .kind = STEP_REVOKE,
+		.lease = t->lease,
+		.options = t->session             ? KV_SESSION
+			   : tenants_one_in(u, 3) ? KV_UNCLEAN
+						  : 0 });
 	if (grants_again && !t->own)
 		add_tenant_step(t, &steps,
 		    (struct kv_step){ .kind = STEP_GRANT, .lease = t->lease, .ttl_ms = draw_ttl(u) });
@@ -125,6 +141,17 @@ static void draw_key_step(struct universe *u, struct tenant *t)
 		s.key = bytes_text(MODEL_LEASED "/queue/");
 		s.options = KV_SEQUENTIAL;
 	}
+	tenant_set(t, s);
+}
+
+/* Mostly the same key, so that sessions meet. */
+static void draw_acquire(struct universe *u, struct tenant *t)
+{
+	struct kv_step s = { .kind = STEP_SET, .flags = KV_KEYS_ONLY, .lease = t->lease };
+
+	s.key = tenants_one_in(u, 3) ? draw_leased_key(u) : bytes_text(MODEL_LEASED "a");
+	s.value = bytes_text(tenants_one_in(u, 2) ? "held" : "");
+	s.options = tenants_one_in(u, 4) ? KV_RELEASE : KV_ACQUIRE;
 	tenant_set(t, s);
 }
 
@@ -194,7 +221,8 @@ static void draw_as_holder(struct universe *u, struct tenant *t)
 		s.kind = STEP_PROCLAIM;
 		s.value = bytes_text("proclaimed");
 	}
-	if (u->plan.large_leases && u->tenants.hoards < HOARDS_MAX && tenants_one_in(u, 10))
+	/* The model has no room for the delays of a hoard. */
+	if (u->plan.large_leases && !t->session && u->tenants.hoards < HOARDS_MAX && tenants_one_in(u, 10))
 		draw_hoard(u, t);
 	else if (t->hoarded > 0 || tenants_one_in(u, 2))
 		draw_fenced(u, t);
@@ -212,6 +240,11 @@ void tenant_draw(struct universe *u, struct tenant *t)
 		draw_revoke(u, t, t->hurried);
 	else if (t->lease != 0 && (t->hurried || tenants_one_in(u, 3)))
 		tenant_set(t, (struct kv_step){ .kind = STEP_RENEW, .lease = t->lease });
+	else if (t->session && !tenants_one_in(u, 3))
+		draw_acquire(u, t);
+	else if (t->lease == 0 &&
+		 tenants_one_in(u, model_last(&u->model)->level < FEATURE_LEVEL_SESSIONS ? 32 : 4))
+		draw_session(u, t);
 	else if (tenants_one_in(u, 16))
 		draw_long_lease(u, t);
 	else if (tenants_one_in(u, 3))

@@ -39,7 +39,7 @@ static void wake_tenant(struct universe *u, struct tenant *t, struct span delay)
 static void forget_lease(struct tenant *t)
 {
 	t->lease = t->token = t->hoarded = 0;
-	t->own = false;
+	t->own = t->session = false;
 }
 
 static struct span draw_rest(struct universe *u, struct tenant *t)
@@ -248,6 +248,27 @@ static void take_lease(struct universe *u, struct tenant *t, struct reader recor
 	}
 }
 
+static void take_session(struct universe *u, struct tenant *t, struct reader records)
+{
+	struct kv_session told;
+
+	kv_session_get(&records, &told);
+	lease_law(u, told.lease, reader_done(&records) && told.lease != 0, "a tenant is told of no session");
+	forget_lease(t);
+	t->lease = told.lease;
+	t->session = true;
+}
+
+static void take_refused_key(struct universe *u, struct tenant *t, struct reader steps)
+{
+	struct kv_step_result said;
+
+	kv_step_result_get(&steps, &said);
+	u->deeds.cases[CASE_KEY_REFUSED] += said.count == VERDICT_HELD || said.count == VERDICT_DELAYED;
+	if (said.count == VERDICT_NO_SESSION)
+		forget_lease(t);
+}
+
 static void take_lock(struct universe *u, struct tenant *t, struct reader records, bool holds)
 {
 	struct kv_lock lock;
@@ -286,6 +307,10 @@ static void take_tenant_steps(struct universe *u, struct tenant *t, struct reade
 		take_lease(u, t, reader_of(said.records));
 	else if (t->step.kind == STEP_LOCK)
 		take_lock(u, t, reader_of(said.records), said.count > 0);
+	else if (t->step.kind == STEP_OPEN_SESSION)
+		take_session(u, t, reader_of(said.records));
+	else if (t->step.options == KV_ACQUIRE)
+		u->deeds.cases[CASE_KEY_ACQUIRED]++;
 	else if (t->step.kind == STEP_UNLOCK)
 		lose_lock(t);
 }
@@ -294,6 +319,8 @@ static void take_tenant_result(struct universe *u, struct tenant *t, const struc
 {
 	if (r->error == ERR_OK) {
 		take_tenant_steps(u, t, reader_of(r->steps));
+	} else if (r->error == ERR_CONFLICT && t->step.kind == STEP_SET) {
+		take_refused_key(u, t, reader_of(r->steps));
 	} else if (r->error == ERR_NO_LEASE) {
 		if (t->step.kind == STEP_RENEW)
 			lease_laws_on_refused(u, &t->sent, t->step.lease);
@@ -313,6 +340,8 @@ void tenants_on_answer(struct universe *u, uint32_t client, const struct ipc_ans
 	struct reader reader = reader_of(a->result);
 	struct tenant *t = tenant_of(u, client);
 	struct kv_result r = { .error = a->error };
+	unsigned needs =
+	    t->session || t->step.kind == STEP_OPEN_SESSION ? FEATURE_LEVEL_SESSIONS : FEATURE_LEVEL_LEASES;
 
 	if (a->id != t->id)
 		return;
@@ -325,7 +354,7 @@ void tenants_on_answer(struct universe *u, uint32_t client, const struct ipc_ans
 		end_request(u, t, false);
 		return;
 	}
-	lease_law(u, t->step.lease, clients_may_get(u, t->node, FEATURE_LEVEL_LEASES, (enum err)a->error),
+	lease_law(u, t->step.lease, clients_may_get(u, t->node, needs, (enum err)a->error),
 	    "a tenant gets an impossible error");
 	end_unanswered(u, t);
 }

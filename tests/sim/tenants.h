@@ -17,6 +17,7 @@ struct tenant {
 	/* what it believes */
 	uint64_t lease; /* 0: it has none */
 	bool own; /* the lease was made for the lock */
+	bool session; /* the lease is one */
 	size_t lock;
 	uint64_t token; /* 0: it holds no lock */
 	unsigned hoarded; /* keys that it has attached to make its lease large */

@@ -1,3 +1,5 @@
+#include <sys/param.h>
+
 #include "tests/common/kv_steps.h"
 #include "tests/sim/universe.h"
 
@@ -11,6 +13,7 @@ struct draft {
 	bool writes;
 	bool plain; /* only what feature level 0 has */
 	bool newest; /* also what FEATURE_LEVEL_ETCD has */
+	bool conditional; /* also what FEATURE_LEVEL_SESSIONS has */
 	unsigned needs; /* the feature level of what it has so far */
 	uint64_t revision; /* at which its steps may read */
 	int nested; /* so far */
@@ -196,7 +199,7 @@ static void draw_newest(struct draft *d, struct kv_step *s, struct buf *room)
 	uint64_t bounds[4];
 	bool count_only;
 
-	d->needs = FEATURE_LEVEL_ETCD;
+	d->needs = MAX(d->needs, FEATURE_LEVEL_ETCD);
 	if (s->kind == STEP_PUT) {
 		kv_put_to_keeping(s, dice_between(d->dice, 1, 3));
 		return;
@@ -205,6 +208,34 @@ static void draw_newest(struct draft *d, struct kv_step *s, struct buf *room)
 	for (size_t i = 0; i < 4; i++)
 		bounds[i] = draw_bound(d);
 	kv_range_to_select(s, order, count_only, bounds, room);
+}
+
+/* Turns a put, a delete or a get into a step of FEATURE_LEVEL_SESSIONS. Its condition usually holds. */
+static void draw_conditional(struct draft *d, struct kv_step *s)
+{
+	static const uint16_t checks[] = { 0, KV_IF_MODIFY, KV_IF_ABSENT, KV_IF_HOLDER };
+	struct kv_record r = model_get(&d->u->model, s->key, model_last(&d->u->model)->revision);
+	struct kv_step c = { .key = s->key, .flags = KV_EXTENDED };
+
+	d->needs = FEATURE_LEVEL_SESSIONS;
+	if (s->kind == STEP_PUT && one_in(d, 3)) {
+		kv_step_set_flags(s, random_next(d->dice));
+		return;
+	}
+	c.kind = s->kind == STEP_PUT ? STEP_SET : s->kind == STEP_DELETE ? STEP_DELETE_IF : STEP_CHECK;
+	if (c.kind != STEP_DELETE_IF) {
+		c.options = checks[random_below(d->dice, c.kind == STEP_SET ? 2 : 4)];
+		c.flags |= one_in(d, 2) ? KV_KEYS_ONLY : 0;
+	}
+	if (c.kind == STEP_SET) {
+		c.value = one_in(d, 2) ? r.value : s->value;
+		kv_step_set_flags(&c, one_in(d, 2) ? r.flags : 0);
+	}
+	if (c.kind == STEP_DELETE_IF || c.options == KV_IF_MODIFY)
+		c.number = r.modify;
+	else if (c.options == KV_IF_HOLDER)
+		c.number = r.lease;
+	*s = c;
 }
 
 static void draw_step(struct draft *d, struct buf *out)
@@ -237,8 +268,10 @@ static void draw_step(struct draft *d, struct buf *out)
 	default:
 		break;
 	}
+	if (d->conditional && (kind == STEP_PUT || kind == STEP_DELETE || kind == STEP_GET) && one_in(d, 2))
+		draw_conditional(d, &s);
 	/* Not among foreign keys, for which `room` is in use. */
-	if (d->newest && room.size == 0 && (kind == STEP_PUT || kind == STEP_RANGE) && one_in(d, 2))
+	else if (d->newest && room.size == 0 && (kind == STEP_PUT || kind == STEP_RANGE) && one_in(d, 2))
 		draw_newest(d, &s, &room);
 	kv_step_put(out, &s);
 	buf_free(&room);
@@ -274,6 +307,8 @@ void txns_draw(struct universe *u, struct op *o)
 	d.plain = model_last(&u->model)->level < FEATURE_LEVEL_REVISIONS && !one_in(&d, 8);
 	d.needs = d.plain ? 0 : FEATURE_LEVEL_REVISIONS;
 	d.newest = !d.plain && one_in(&d, model_last(&u->model)->level < FEATURE_LEVEL_ETCD ? 16 : 3);
+	d.conditional =
+	    !d.plain && one_in(&d, model_last(&u->model)->level < FEATURE_LEVEL_SESSIONS ? 16 : 3);
 	d.revision = draw_revision(&d);
 	wire_store_u32(mark + 1, (uint32_t)u->history.count);
 	if (d.writes)

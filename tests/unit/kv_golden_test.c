@@ -119,6 +119,37 @@ static void level_4_looks_as_ever(void **state)
 	expect_hex("0500000000000000000200000000");
 }
 
+static void sessions_look_as_ever(void **state)
+{
+	(void)state;
+	kv_step_put(&b, &(struct kv_step){ .kind = STEP_SET,
+			    .key = T("k"),
+			    .flags = KV_EXTENDED | KV_FLAGS,
+			    .options = KV_ACQUIRE,
+			    .lease = 2,
+			    .key_flags = 3 });
+	expect_hex("23010000006b00000000000000000000000000000000600008"
+		   "020000000000000000000000000000000000000000000000"
+		   "00000000000000000300000000000000");
+	kv_record_put(
+	    &b, &(struct kv_record){ .key = T("k"), .version = 1, .lease = 2, .flags = 3, .lock_index = 4 });
+	expect_hex("010000006b0000000000000000000000000000000001000000000000c00000000000000000"
+		   "020000000000000003000000000000000400000000000000");
+	record_put(&b, &(struct record){ .create = 1,
+			   .modify = 2,
+			   .version = 3,
+			   .lease = 4,
+			   .flags = UINT64_MAX,
+			   .lock_index = 5,
+			   .value = T("v") });
+	expect_hex("0101020304ffffffffffffffffff01030805000000000000000076");
+	lease_record_put(&b, &(struct lease_record){ 1, 2, 3, 4, LEASE_SESSION, 5 });
+	expect_hex("01010203041005");
+	session_record_put(&b, &(struct kv_session){ 1, 2, 1, T("n"), T("o"), T("t"), 3, T("c"), T("s") });
+	expect_hex("010100000000000000020000000000000001010000006e010000006f0100000074"
+		   "030000000000000001000000630100000073");
+}
+
 static void results_look_as_ever(void **state)
 {
 	(void)state;
@@ -302,6 +333,7 @@ int main(void)
 		cmocka_unit_test(level_2_looks_as_ever),
 		cmocka_unit_test(level_3_looks_as_ever),
 		cmocka_unit_test(level_4_looks_as_ever),
+		cmocka_unit_test(sessions_look_as_ever),
 		cmocka_unit_test(results_look_as_ever),
 		cmocka_unit_test(records_look_as_ever),
 		cmocka_unit_test(images_look_as_ever),
