@@ -2,14 +2,16 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/fuzz/common/fuzz.h"
+#include "worker/kv/lease/rows.h"
 #include "worker/kv/lease/timers.h"
 
 /*
- * Transactions of steps on a few leases, keys and locks, applied by a leader and a follower. Both must get the same results,
+ * Transactions of steps on a few leases, sessions, keys and locks, applied by a leader and a follower. Both must get the same results,
  * the tokens of a lock must rise, and after a long time nothing may be left of any lease, lock or deadline.
  */
 #define ENTRIES_MOST 200
 #define NAMES 3
+#define SESSION_STEPS 192 /* a byte from this one on chooses a step on sessions */
 
 static struct node {
 	struct table *table;
@@ -18,6 +20,8 @@ static struct node {
 } nodes[2];
 static struct kv_changes *changes;
 static uint64_t now_ms, term, tokens[NAMES];
+static uint64_t sessions[2]; /* the last ones opened */
+static struct buf description; /* of every session */
 
 static void add_step(struct bytes *input, struct buf *steps)
 {
@@ -40,18 +44,33 @@ static void add_step(struct bytes *input, struct buf *steps)
 		{ STEP_PROCLAIM, key, .number = tokens[name] },
 		{ STEP_WITHDRAW, key, .lease = lease, .options = KV_ABANDON },
 	};
-	struct kv_step s = all[what % (sizeof(all) / sizeof(all[0]))];
+	const struct kv_step on_sessions[] = {
+		{ STEP_OPEN_SESSION, .value = buf_bytes(&description), .ttl_ms = ttl_ms, .delay_ms = pause_ms,
+		    .options = bits & 1 ? KV_DETACH : 0 },
+		{ STEP_SET, key, .lease = sessions[bits % 2], .options = KV_ACQUIRE },
+		{ STEP_SET, key, .lease = sessions[bits % 2], .options = KV_RELEASE },
+		{ STEP_SET, key, .value = key },
+		{ STEP_REVOKE, .lease = sessions[bits % 2], .options = KV_SESSION },
+	};
+	struct kv_step s = what < SESSION_STEPS
+			       ? all[what % (sizeof(all) / sizeof(all[0]))]
+			       : on_sessions[what % (sizeof(on_sessions) / sizeof(on_sessions[0]))];
 
 	s.flags = s.kind == STEP_DELETE_RANGE ? 0 : KV_EXTENDED;
 	kv_step_put(steps, &s);
 }
 
-static void check_tokens(void)
+static void follow_changes(void)
 {
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);
 		struct record lock;
 
+		if (c.table == TABLE_LEASES && row_of_key(c.key).kind == ROW_SESSION &&
+		    c.old_record.size == 0) {
+			sessions[1] = sessions[0];
+			sessions[0] = row_of_key(c.key).number;
+		}
 		if (c.table != TABLE_LOCKS || c.old_record.size > 0)
 			continue;
 		assert(record_get(c.new_record, &lock) == ERR_OK && lock.create > tokens[c.key.size - 1]);
@@ -74,7 +93,7 @@ static void apply(struct buf *steps)
 	}
 	assert(bytes_equal(buf_bytes(&nodes[0].result), buf_bytes(&nodes[1].result)));
 	assert(kv_meta(nodes[0].kv)->hash.low == kv_meta(nodes[1].kv)->hash.low);
-	check_tokens();
+	follow_changes();
 	buf_free(&txn);
 	buf_free(&command);
 	buf_free(steps);
@@ -94,7 +113,8 @@ static bool check_permanent(void *arg, struct bytes key, struct bytes encoded)
 {
 	struct record record;
 
-	(void)key;
+	if (*(enum kv_table *)arg == TABLE_LEASES && row_of_key(key).kind == ROW_SESSIONS_INDEX)
+		return true;
 	assert(*(enum kv_table *)arg == TABLE_KEYS);
 	assert(record_get(encoded, &record) == ERR_OK && record.lease == 0 && !record.expires);
 	return true;
@@ -106,7 +126,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct bytes input = bytes_of(data, size);
 
 	changes = kv_changes_new();
-	now_ms = term = tokens[0] = tokens[1] = tokens[2] = 1;
+	now_ms = term = tokens[0] = tokens[1] = tokens[2] = sessions[0] = sessions[1] = 1;
+	kv_session_put(&description, &(struct kv_session){ 0 });
 	for (struct node *n = nodes; n < nodes + 2; n++) {
 		assert(kv_open(&n->kv, n->table = mem_table_new()) == ERR_OK);
 		assert(kv_move(n->kv, 1, 1, bytes_text("members"), FEATURE_LEVEL_MOST) == ERR_OK);
@@ -132,5 +153,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		buf_free(&n->result);
 	}
 	kv_changes_free(changes);
+	buf_free(&description);
 	return 0;
 }

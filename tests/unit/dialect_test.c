@@ -182,6 +182,8 @@ static void put_step(struct golden *g, const struct kv_step *s)
 	put_nonzero(&g->made, "ttl_ms", s->ttl_ms);
 	put_nonzero(&g->made, "number", s->number);
 	put_nonzero(&g->made, "delay_ms", s->delay_ms);
+	if ((s->flags & KV_FLAGS) != 0)
+		put_nonzero(&g->made, "key_flags", s->key_flags);
 	buf_append_text(&g->made, "\n");
 }
 
@@ -424,6 +426,7 @@ static void take_record_line(struct golden *g, const char *line)
 		.content_type = take_bytes(g, line, "type"),
 		.value = take_bytes(g, line, "value"),
 		.lease = take_number(g, line, "lease"),
+		.flags = take_number(g, line, "flags"),
 	};
 
 	kv_record_put(&g->records, &r);
@@ -773,6 +776,12 @@ static void watches_have_three_forms(void **state)
 	check_file("tests/http/native_watch.txt");
 }
 
+static void keys_have_flags(void **state)
+{
+	(void)state;
+	check_file("tests/http/native_flags.txt");
+}
+
 static void leases_hold_keys_and_locks(void **state)
 {
 	(void)state;
@@ -913,6 +922,7 @@ int main(void)
 		cmocka_unit_test(ranges_and_the_past_are_asked_for_in_the_query),
 		cmocka_unit_test(transactions_compare_and_branch),
 		cmocka_unit_test(watches_have_three_forms),
+		cmocka_unit_test(keys_have_flags),
 		cmocka_unit_test(leases_hold_keys_and_locks),
 		cmocka_unit_test(principals_are_managed_and_denied),
 		cmocka_unit_test(a_node_says_how_it_is),

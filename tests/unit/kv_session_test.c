@@ -135,7 +135,7 @@ static void only_a_difference_makes_a_version(void **state)
 static void a_failed_step_undoes_all_and_hides_no_other(void **state)
 {
 	static const enum kv_verdict expected[] = { VERDICT_PASSED, VERDICT_EXISTS, VERDICT_STALE,
-		VERDICT_PASSED, VERDICT_ABSENT, VERDICT_PASSED };
+		VERDICT_PASSED, VERDICT_ABSENT, VERDICT_PASSED, VERDICT_PASSED };
 	uint64_t before;
 
 	(void)state;
@@ -148,6 +148,7 @@ static void a_failed_step_undoes_all_and_hides_no_other(void **state)
 	kv_step_put(&steps, &STEP(DELETE_IF, .key = T("old"), .number = before));
 	kv_step_put(&steps, &STEP(CHECK, .key = T("old")));
 	kv_step_put(&steps, &STEP(DELETE_IF, .key = T("old"), .number = 1));
+	kv_step_put(&steps, &STEP(CHECK, .key = T("new")));
 	assert_int_equal(drive_write(&d, T("once"), NULL, &steps, NULL)->error, ERR_CONFLICT);
 	for (size_t i = 0; i < sizeof(expected) / sizeof(expected[0]); i++)
 		assert_int_equal(drive_step(&d.result, i).count, expected[i]);

@@ -52,6 +52,9 @@ static enum err check_own_header(struct operation *op, struct bytes name)
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
 		if (text_is(name, known[i]))
 			return ERR_OK;
+	if (text_is(name, "holdfast-flags"))
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "only answers have the header Holdfast-Flags; a put takes ?flags=");
 	/* Answers have these too. But ignoring one would make an unfenced write or a permanent key. */
 	if (text_is(name, "holdfast-token") || text_is(name, "holdfast-ttl") ||
 	    text_is(name, "holdfast-lease"))
