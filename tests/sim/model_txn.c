@@ -221,6 +221,40 @@ static void walk(struct trial *t, const struct kv_step *s, const struct found *f
 	}
 }
 
+/* Returns the shortest beginning of a key that ends with the separator after the prefix. Empty: there is none. */
+static struct bytes model_folder(const struct kv_step *s, struct bytes key)
+{
+	for (size_t end = s->key.size + s->value.size; bytes_begins(key, s->key) && end <= key.size; end++)
+		if (bytes_equal(bytes_of(key.data + end - s->value.size, s->value.size), s->value))
+			return bytes_of(key.data, end);
+	return (struct bytes){ NULL, 0 };
+}
+
+static void walk_folders(
+    const struct kv_step *s, const struct found *f, struct kv_step_result *said, struct buf *records)
+{
+	bool reverse = (s->flags & KV_REVERSE) != 0;
+	struct bytes last = s->after;
+
+	for (size_t i = 0; i < f->count; i++) {
+		struct kv_record r = f->list[reverse ? f->count - 1 - i : i];
+		struct bytes folder = model_folder(s, r.key);
+		int order = bytes_compare(r.key, s->after);
+
+		if (folder.size > 0)
+			r = (struct kv_record){ .key = folder, .create = KV_FOLDER_CREATE };
+		if (bytes_equal(r.key, last) || (s->after.size > 0 && (reverse ? order >= 0 : order <= 0)))
+			continue;
+		if ((said->more = s->limit > 0 && said->count == s->limit))
+			return;
+		said->count++;
+		if ((s->flags & KV_KEYS_ONLY) != 0)
+			r.value.size = 0;
+		kv_record_put(records, &r);
+		last = r.key;
+	}
+}
+
 static bool is_selected(const struct kv_selection *w, const struct kv_record *r)
 {
 	return !w->count_only && r->version > 0 && r->create >= w->create_least &&
@@ -288,6 +322,8 @@ static void try_on_keys(
 		replace(t, s, f.count > 0 ? f.list[0] : (struct kv_record){ .key = s->key }, records);
 	} else if (s->kind == STEP_SELECT) {
 		try_select(s, &f, said, records);
+	} else if (s->kind == STEP_LIST_FOLDER) {
+		walk_folders(s, &f, said, records);
 	} else if (s->kind == STEP_COUNT) {
 		said->count = f.count;
 	} else {
@@ -325,7 +361,7 @@ static void try_step(struct trial *t, struct kv_step *s, struct buf *out)
 		if (s->revision > t->point.compacted)
 			t->point.compacted = s->revision;
 		said.count = t->point.compacted;
-	} else if (s->kind == STEP_SELECT) {
+	} else if (s->kind == STEP_SELECT || s->kind == STEP_LIST_FOLDER) {
 		try_on_keys(t, s, &said, &records);
 	} else if (s->kind == STEP_SET || s->kind == STEP_DELETE_IF || s->kind == STEP_CHECK) {
 		trial_conditional_step(t, s, &said, &records);

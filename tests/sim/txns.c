@@ -238,6 +238,17 @@ static void draw_conditional(struct draft *d, struct kv_step *s)
 	*s = c;
 }
 
+/* Turns the range of a prefix into a list of its folders. */
+static void draw_separator(struct draft *d, struct kv_step *s)
+{
+	static const char *const separators[] = { "a", "b", "\xff", "a\xff" };
+
+	d->needs = FEATURE_LEVEL_BROWSING;
+	d->u->deeds.cases[CASE_FOLDER]++;
+	s->kind = STEP_LIST_FOLDER;
+	s->value = bytes_text(separators[random_below(d->dice, 4)]);
+}
+
 static void draw_step(struct draft *d, struct buf *out)
 {
 	enum kv_step_kind kind = draw_kind(d);
@@ -273,6 +284,8 @@ static void draw_step(struct draft *d, struct buf *out)
 	/* Not among foreign keys, for which `room` is in use. */
 	else if (d->newest && room.size == 0 && (kind == STEP_PUT || kind == STEP_RANGE) && one_in(d, 2))
 		draw_newest(d, &s, &room);
+	else if (d->conditional && kind == STEP_RANGE && (s.flags & KV_INTERVAL) == 0)
+		draw_separator(d, &s);
 	kv_step_put(out, &s);
 	buf_free(&room);
 }

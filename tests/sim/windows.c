@@ -5,6 +5,7 @@
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/stub_laws.h"
 #include "tests/sim/universe.h"
+#include "tests/sim/version_laws.h"
 #include "worker/replica/base/context.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/state.h"
@@ -174,6 +175,7 @@ static void probe(struct node *n)
 	probe_at(n, dice_between(&n->dice, n->window.floor, meta->revision));
 	if (n->window.floor > 1)
 		probe_at(n, n->window.floor - 1);
+	version_laws_probe(n);
 	n->universe->deeds.cases[CASE_PROBE]++;
 }
 

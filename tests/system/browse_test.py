@@ -23,7 +23,8 @@ def pages(api, path, parameter):
 
 
 def names(api, query):
-    return [name for page in pages(api, f"/v1/kv?separator=/&limit=1&{query}", "after") for name in (*(k["key"] for k in page["keys"]), *page["folders"])]
+    found = pages(api, f"/v1/kv?separator=/&limit=1&{query}", "after")
+    return [name for page in found for name in (*(k["key"] for k in page["keys"]), *page["folders"])]
 
 
 def check_folders(api, before_deletion):
