@@ -323,6 +323,19 @@ static void versions_equal_the_model_down_to_the_floor(void **state)
 	assert_int_equal(d.result.present, 40);
 }
 
+static void a_further_page_does_not_walk_the_earlier_ones(void **state)
+{
+	struct kv_step_result page;
+
+	(void)state;
+	begin_browsing();
+	for (int i = 0; i < 20; i++)
+		drive_put(&d, "k", "v");
+	assert_int_equal(read_step(history_of("k", 5, 0), &page), ERR_OK);
+	assert_int_equal(page.count, 3);
+	assert_int_equal(d.kv->view.undos, 0);
+}
+
 static void expect_stamp(enum kv_step_kind kind, uint64_t number, uint64_t revision, uint64_t wall_ms)
 {
 	struct kv_step_result said;
@@ -385,6 +398,7 @@ int main(void)
 		TEST(after_may_lie_outside_the_prefix),
 		TEST(a_principal_sees_only_folders_with_keys_that_it_may_read),
 		TEST(versions_equal_the_model_down_to_the_floor),
+		TEST(a_further_page_does_not_walk_the_earlier_ones),
 		TEST(a_time_finds_the_last_revision_up_to_it),
 		TEST(the_window_is_for_reads_from_its_level_on),
 	};

@@ -35,6 +35,12 @@ static enum err find_first_version(struct run *r, const struct kv_step *s, struc
 	struct bytes row = { NULL, 0 };
 	enum err e;
 
+	/* A further page begins before a version. From there it is one step, but from the present as many as all earlier pages had. */
+	if (as_of < r->revision && as_of >= kv_floor(r->kv)) {
+		out->revision = as_of + 1;
+		if ((e = window_version_before(r->kv->window, s->key, out)) != ERR_COMPACTED)
+			return e;
+	}
 	if (as_of < kv_floor(r->kv))
 		return kv_floor(r->kv) > 1 ? ERR_COMPACTED : ERR_NOT_FOUND;
 	if ((e = view_get(r->view, TABLE_KEYS, s->key, &row)) != ERR_OK && e != ERR_NOT_FOUND)
