@@ -92,6 +92,7 @@ struct dialect {
 	size_t body_bytes_max; /* 0: as the options say */
 	const char *
 	    label; /* stands before its patterns in metrics and logs, where another dialect has the same; or NULL */
+	bool lacks_head; /* HEAD does not use its routes of GET */
 	bool consul_tokens; /* authorization_admit_consul() applies to its requests */
 };
 

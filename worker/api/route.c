@@ -31,9 +31,10 @@ struct match route_find(
     const struct dialect *const *dialects, unsigned spoken, enum method method, struct bytes path)
 {
 	struct match m = { .dialect = dialects[0] };
-	enum method wanted = method == METHOD_HEAD ? METHOD_GET : method;
 
 	for (; *dialects != NULL; dialects++) {
+		enum method wanted = method == METHOD_HEAD && !(*dialects)->lacks_head ? METHOD_GET : method;
+
 		for (const struct route *r = (*dialects)->routes; r->pattern != NULL; r++) {
 			bool meant = r->method == wanted || r->method == METHOD_ANY;
 

@@ -41,11 +41,21 @@ static void overwrite_value(const struct header *h)
 		memset((void *)(uintptr_t)h->value.data, '*', h->value.size);
 }
 
+static void take_consul_token(struct authorization *a, const struct header *h)
+{
+	if (!a->has_consul && h->value.size > 0)
+		digest_compute(h->value, a->consul_digest);
+	a->has_consul |= h->value.size > 0;
+	overwrite_value(h);
+}
+
 struct authorization authorization_take(struct request *q)
 {
 	struct authorization a = { 0 };
 
 	for (const struct header *h = q->headers; h < q->headers + q->header_count; h++) {
+		if (text_is(h->name, "x-consul-token"))
+			take_consul_token(&a, h);
 		if (!text_is(h->name, "authorization"))
 			continue;
 		if (a.given)
@@ -67,40 +77,26 @@ void authorization_admit_bare(struct authorization *a)
 		memcpy(a->digest, a->bare_digest, sizeof(a->digest));
 }
 
-static void replace_token(struct authorization *a, struct bytes token)
-{
-	if (token.size == 0)
-		return;
-	*a = (struct authorization){ .given = true };
-	digest_compute(token, a->digest);
-}
-
-static void admit_query_token(struct authorization *a, struct bytes query)
+void authorization_admit_consul(struct authorization *a, struct bytes query)
 {
 	struct buf token = { 0 };
 
+	if (a->has_consul) {
+		a->given = true;
+		memcpy(a->digest, a->consul_digest, sizeof(a->digest));
+	}
 	for (struct bytes name, value; text_query_next(&query, &name, &value);) {
 		if (!bytes_equal(name, bytes_text("token")) || value.size == 0)
 			continue;
+		a->given = true;
+		memset(a->digest, 0, sizeof(a->digest));
 		buf_reserve(&token, value.size); /* growing would leave copies */
 		if (text_percent_decode(value, true, &token))
-			replace_token(a, buf_bytes(&token));
+			digest_compute(buf_bytes(&token), a->digest);
 		explicit_bzero(token.data, token.cap);
 		buf_free(&token);
 		return;
 	}
-}
-
-void authorization_admit_consul(struct authorization *a, const struct request *q)
-{
-	/* Backwards, so that the first one counts. */
-	for (size_t i = q->header_count; i-- > 0;) {
-		if (!text_is(q->headers[i].name, "x-consul-token"))
-			continue;
-		replace_token(a, q->headers[i].value);
-		overwrite_value(&q->headers[i]);
-	}
-	admit_query_token(a, q->query);
 }
 
 struct authorization authorization_take_grpc(struct request *q)

@@ -1,22 +1,15 @@
 #include <stdlib.h>
 
 #include "common/addr.h"
-#include "common/text.h"
 #include "worker/api/consul/consul.h"
 #include "worker/api/consul/json.h"
-#include "worker/api/consul/path.h"
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
 
-/* What clients of the keys ask about the agent and the cluster, and the answer to all that is not served. */
+/* What clients of the keys ask about the agent and the cluster. */
 
 /* The version whose behaviour this dialect has. */
 #define CONSUL_VERSION "1.7.3"
-
-#define WHAT_HOLDFAST_IS_NOT                                                                                 \
-	"This is Holdfast, a key-value store, and not a Consul agent: it has no service catalog, health "    \
-	"checks, DNS, mesh or ACL API. Of Consul's API it serves /v1/kv, /v1/session, /v1/txn, /v1/status "  \
-	"and /v1/agent/self."
 
 enum err consul_parse_status(const struct request *q, struct bytes rest, struct operation *op)
 {
@@ -97,32 +90,4 @@ void consul_render_datacenters(const struct answer *a, struct response *out)
 	consul_put_string(&out->own, blob_bytes(a->note->list));
 	buf_append_text(&out->own, "]");
 	consul_reply(a->note, 200, out);
-}
-
-static bool is_other_part_of_consul(struct bytes path)
-{
-	static const char *const parts[] = { "/v1/acl/", "/v1/agent/", "/v1/catalog/", "/v1/config",
-		"/v1/connect/", "/v1/coordinate/", "/v1/discovery-chain/", "/v1/event/", "/v1/health/",
-		"/v1/internal/", "/v1/operator/", "/v1/query", "/v1/snapshot" };
-
-	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
-		if (bytes_begins(path, bytes_text(parts[i])))
-			return true;
-	return false;
-}
-
-enum err consul_parse_unserved(const struct request *q, struct bytes rest, struct operation *op)
-{
-	unsigned methods = consul_methods_of(q->path);
-	enum err e = consul_check_path(q, op);
-
-	(void)rest;
-	if (e != ERR_OK)
-		return e;
-	if (methods != 0)
-		return consul_refuse_method(op, q->method, methods);
-	if (bytes_equal(q->path, bytes_text("/v1/kv")))
-		return consul_redirect(q, op, bytes_text("/v1/kv/"));
-	/* Clients take 404 for an empty result, and their users would never see the sentence. */
-	return consul_refuse(op, is_other_part_of_consul(q->path) ? 501 : 404, WHAT_HOLDFAST_IS_NOT);
 }

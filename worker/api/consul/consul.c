@@ -1,9 +1,45 @@
 #include "worker/api/consul/consul.h"
 
+#include "worker/api/consul/path.h"
+#include "worker/api/consul/query.h"
 #include "worker/api/consul/read.h"
 #include "worker/api/consul/reply.h"
 #include "worker/api/consul/session.h"
 #include "worker/api/consul/txn.h"
+
+#define WHAT_HOLDFAST_IS_NOT                                                                                 \
+	"This is Holdfast, a key-value store, and not a Consul agent: it has no service catalog, health "    \
+	"checks, DNS, mesh or ACL API. Of Consul's API it serves /v1/kv, /v1/session, /v1/txn, /v1/status "  \
+	"and /v1/agent/self."
+
+static bool is_other_part_of_consul(struct bytes path)
+{
+	static const char *const parts[] = { "/v1/acl/", "/v1/agent/", "/v1/catalog/", "/v1/config",
+		"/v1/connect/", "/v1/coordinate/", "/v1/discovery-chain/", "/v1/event/", "/v1/health/",
+		"/v1/internal/", "/v1/operator/", "/v1/query", "/v1/snapshot" };
+
+	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+		if (bytes_begins(path, bytes_text(parts[i])))
+			return true;
+	return false;
+}
+
+static enum err refuse_unserved(const struct request *q, struct bytes rest, struct operation *op)
+{
+	const struct dialect *const only[] = { &consul, NULL };
+	unsigned methods = route_find(only, 0, METHOD_OTHER, q->path).methods & ~(1U << METHOD_ANY);
+	enum err e = consul_check_path(q, op);
+
+	(void)rest;
+	if (e != ERR_OK)
+		return e;
+	if (methods != 0)
+		return consul_refuse_method(op, q->method, methods);
+	if (bytes_equal(q->path, bytes_text("/v1/kv")))
+		return consul_redirect(q, op, bytes_text("/v1/kv/"));
+	/* Clients take 404 for an empty result, and their users would never see the sentence. */
+	return consul_refuse(op, is_other_part_of_consul(q->path) ? 501 : 404, WHAT_HOLDFAST_IS_NOT);
+}
 
 static const struct route consul_routes[] = {
 	{ METHOD_GET, "/v1/kv/*", "reads a key or a prefix, or waits for its change", 0,
@@ -37,8 +73,7 @@ static const struct route consul_routes[] = {
 	{ METHOD_GET, "/v1/catalog/datacenters", "the name of the datacenter", ROUTE_LOCAL,
 	    .parse = consul_parse_status, .render = consul_render_datacenters },
 	/* It must be the last one. */
-	{ METHOD_ANY, "*", "says what is not served", ROUTE_LOCAL | ROUTE_BODY,
-	    .parse = consul_parse_unserved },
+	{ METHOD_ANY, "*", "says what is not served", ROUTE_LOCAL | ROUTE_BODY, .parse = refuse_unserved },
 	{ .pattern = NULL },
 };
 
@@ -48,12 +83,6 @@ const struct dialect consul = {
 	.error = consul_error,
 	.open = true,
 	.label = "consul:",
+	.lacks_head = true,
 	.consul_tokens = true,
 };
-
-unsigned consul_methods_of(struct bytes path)
-{
-	const struct dialect *const only[] = { &consul, NULL };
-
-	return route_find(only, 0, METHOD_OTHER, path).methods & ~(1U << METHOD_ANY);
-}

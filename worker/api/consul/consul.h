@@ -5,9 +5,6 @@
 
 /* Consul's API for keys and sessions, on the listeners of [consul] listen. These are the functions of the routes in consul.c. */
 
-/* Returns the methods that this path has, a bit for each enum method. */
-unsigned consul_methods_of(struct bytes path);
-
 /* kv.c */
 enum err consul_parse_get(const struct request *q, struct bytes rest, struct operation *op);
 enum err consul_parse_put(const struct request *q, struct bytes rest, struct operation *op);
@@ -21,6 +18,5 @@ void consul_render_leader(const struct answer *a, struct response *out);
 void consul_render_peers(const struct answer *a, struct response *out);
 void consul_render_self(const struct answer *a, struct response *out);
 void consul_render_datacenters(const struct answer *a, struct response *out);
-enum err consul_parse_unserved(const struct request *q, struct bytes rest, struct operation *op);
 
 #endif

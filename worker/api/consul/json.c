@@ -16,7 +16,7 @@ static bool is_literal_in_json(uint32_t c)
 	       c != 0x2029;
 }
 
-static void put_json_escape(struct buf *to, uint32_t c)
+static void put_go_escape(struct buf *to, uint32_t c)
 {
 	if (c == '"' || c == '\\')
 		buf_printf(to, "\\%c", (char)c);
@@ -37,7 +37,7 @@ void consul_put_string(struct buf *to, struct bytes text)
 
 		if (size == 0 || !is_literal_in_json(c)) {
 			buf_append(to, bytes_of(text.data + written, at - written));
-			put_json_escape(to, size == 0 ? 0xfffd : c);
+			put_go_escape(to, size == 0 ? 0xfffd : c);
 			written = at + MAX(size, 1);
 		}
 		at += MAX(size, 1);

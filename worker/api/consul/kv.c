@@ -93,6 +93,7 @@ enum err consul_parse_delete(const struct request *q, struct bytes rest, struct 
 	if ((e = take_key_request(q, rest, op, &query)) != ERR_OK ||
 	    (e = consul_check_conflict(q, op, &query, 1U << CONSUL_RECURSE | 1U << CONSUL_CAS)) != ERR_OK)
 		return e;
+	op->patient = consul_has(&query, CONSUL_RECURSE);
 	if (!consul_has(&query, CONSUL_RECURSE)) {
 		o.verb = consul_has(&query, CONSUL_CAS) ? VERB_DELETE_CAS : VERB_DELETE;
 		if ((e = require_key_name(op)) != ERR_OK ||

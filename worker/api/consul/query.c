@@ -4,7 +4,6 @@
 #include <sys/param.h>
 
 #include "common/text.h"
-#include "worker/api/consul/consul.h"
 #include "worker/api/consul/json.h"
 #include "worker/api/consul/path.h"
 #include "worker/api/consul/reply.h"
@@ -87,8 +86,6 @@ enum err consul_take_query(const struct request *q, struct operation *op, struct
 			}
 	if (pairs.malformed)
 		return consul_refuse(op, 500, "%s", "");
-	if (q->method == METHOD_HEAD)
-		return consul_refuse_method(op, q->method, consul_methods_of(q->path));
 	if (out->values[CONSUL_NS].size > 0)
 		return consul_refuse(op, 400,
 		    "Bad request: Invalid query parameter: \"ns\" - Namespaces is a Consul Enterprise "

@@ -24,7 +24,7 @@ static inline bool consul_has(const struct consul_query *query, enum consul_para
 	return (query->seen & 1U << p) != 0;
 }
 
-/* Every parse function begins with this. It checks the path (path.h), refuses HEAD and namespaces, and notes `pretty`. */
+/* Every parse function begins with this. It checks the path (path.h), refuses namespaces, and notes `pretty`. */
 enum err consul_take_query(const struct request *q, struct operation *op, struct consul_query *out);
 /* Takes the consistency into op->level, and `index` and `wait` into op->note.consul. */
 enum err consul_take_read(struct operation *op, const struct consul_query *query);

@@ -32,7 +32,7 @@ enum err consul_check_size(struct operation *op, size_t size, const char *option
 	    size, op->consul_bytes, option);
 }
 
-static void finish_text(struct response *out, int status)
+static void finish_plain_reply(struct response *out, int status)
 {
 	out->status = status;
 	if (out->own.size > 0)
@@ -50,7 +50,7 @@ void consul_fail(struct response *out, int status, const char *format, ...)
 	va_end(args);
 	response_clear(out);
 	buf_append_text(&out->own, text);
-	finish_text(out, status);
+	finish_plain_reply(out, status);
 }
 
 static void add_allowed_methods(unsigned methods, struct response *out)
@@ -71,7 +71,7 @@ static void render_refusal(const struct answer *a, struct response *out)
 	if (n->consul.methods != 0)
 		add_allowed_methods(n->consul.methods, out);
 	buf_append(&out->own, a->text);
-	finish_text(out, n->consul.status);
+	finish_plain_reply(out, n->consul.status);
 }
 
 /* Consul has one status for all troubles of the cluster, and its clients try again only after that one. */
@@ -103,7 +103,7 @@ void consul_error(const struct answer *a, struct response *out)
 	if (a->error == ERR_TOO_LARGE)
 		buf_append_text(&out->own, "Request too large: ");
 	buf_append(&out->own, a->text.size > 0 ? a->text : bytes_text(err_text(a->error)));
-	finish_text(out, status_of_error(a->error));
+	finish_plain_reply(out, status_of_error(a->error));
 }
 
 void consul_reply(const struct note *note, int status, struct response *out)
