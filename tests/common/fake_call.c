@@ -73,12 +73,14 @@ struct fake_call *fake_call_new(const char *path)
 
 const struct call_ops *fake_call_ops(const struct fake_call *f)
 {
-	return f->call.match.route->call;
+	return f->call.match.route->call != NULL ? f->call.match.route->call : &call_single;
 }
 
 void fake_call_free(struct fake_call *f)
 {
-	fake_call_ops(f)->end(&f->call);
+	if (fake_call_ops(f)->end != NULL)
+		fake_call_ops(f)->end(&f->call);
+	note_fini(&f->call.note);
 	for (size_t i = 0; i < FAKE_FLIGHTS_MAX; i++)
 		buf_free(&f->flights[i].operation);
 	buf_free(&f->call.out);

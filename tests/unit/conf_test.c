@@ -597,6 +597,17 @@ static void options_must_agree(void **state)
 	assert_disagree("peer", "listen", ":8080",
 	    "the default ([http] listen = 127.0.0.1:8080) and the default ([peer] listen = :8080) are the "
 	    "same port of this machine: HTTP clients and the other nodes need one each; change either");
+	assert_disagree("consul", "listen", ":8080",
+	    "the default ([http] listen = 127.0.0.1:8080) and the default ([consul] listen = :8080) are the "
+	    "same port of this machine: HTTP clients and Consul's clients need one each; change either");
+	assert_disagree("consul", "listen", ":9000",
+	    "the default ([consul] listen = :9000) and the default ([peer] listen = 127.0.0.1:9000) are the "
+	    "same port of this machine: Consul's clients and the other nodes need one each; change either");
+	assert_disagree("consul", "listen", ":1, a:1", "[consul] listen: two of the listeners need :1");
+	assert_disagree("consul", "listen", ":1, :2, :3, :4, :5, :6, :7, :8",
+	    "[consul] listen: together with [http] listen it may have at most 8 addresses");
+	assert_disagree("consul", "listen", "tls://:1",
+	    "[consul] listen: tls:// needs [http] tls_certificate and tls_key");
 	assert_disagree(
 	    "cluster", "members", "n2=b:2, n3=c:3", "[cluster] members: this node, n1, is not among them");
 	assert_disagree("cluster", "members", "n1=b:9001, n2=c:9000",
