@@ -19,7 +19,7 @@ BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-c-compiler $(LIBRA
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper po-debconf
 TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
-	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul
+	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema openapi-specification
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
@@ -198,6 +198,12 @@ build/ui_files.def: $(UI_FILES) worker/api/ui config.mk $(wildcard $(foreach f,$
 		echo "{ \"$$name\", TYPE_$${name##*.},"; od -An -v -to1 $$file | sed 's/ /\\/g; s/.*/"&"/'; echo "},"; \
 	done >$@
 $(foreach b,$(BUILDS),$(b)/obj/worker/api/native/ui.o): build/ui_files.def
+
+# The parts of /openapi.json, likewise.
+build/openapi_parts.def: $(sort $(wildcard worker/api/openapi/*.json)) worker/api/openapi
+	@echo "  GEN  $@"; mkdir -p $(@D)
+	@for f in $(filter %.json,$^); do echo "{ \"$$f\","; od -An -v -to1 $$f | sed 's/ /\\/g; s/.*/"&"/'; echo "},"; done >$@
+$(foreach b,$(BUILDS),$(b)/obj/worker/api/native/openapi_source.o): build/openapi_parts.def
 
 # etcd's messages as C. Before its first compilation, nothing says which source includes the header.
 build/%.pb-c.c build/%.pb-c.h: worker/api/etcd/%.proto
@@ -417,7 +423,7 @@ tidy: build/holdfastctl build/tools/print_conf build/tools/print_man | packages-
 lint: compile_commands.json | packages-lint ## clang-tidy, flake8, mypy, shellcheck and eslint on all but the older files; FILES='a b' for some files or folders
 	@tests/run lint
 
-compile_commands.json: always build/commit build/ui_files.def build/etcd.pb-c.h ## how each source is compiled, for clangd and clang-tidy; it compiles nothing
+compile_commands.json: always build/commit build/ui_files.def build/openapi_parts.def build/etcd.pb-c.h ## how each source is compiled, for clangd and clang-tidy; it compiles nothing
 	@$(PACKAGES) python3
 	@tools/compile_commands $(call below,common ctl daemon tests tools worker) >$@
 

@@ -27,7 +27,8 @@ def make_environment():
 def compile_commands(sources):
     """By source, what the Makefile would run: the words before -MMD."""
     make = ["make", "--no-print-directory", "-C", ROOT]
-    subprocess.run([*make, "-s", "build/commit", "build/ui_files.def", "build/etcd.pb-c.h"], env=make_environment(), check=True)
+    generated = ["build/commit", "build/ui_files.def", "build/openapi_parts.def", "build/etcd.pb-c.h"]
+    subprocess.run([*make, "-s", *generated], env=make_environment(), check=True)
     pretend = [*make, "-n", *(f"--what-if={source}" for source in sources), *map(object_of, sources)]
     lines = subprocess.run(pretend, env=make_environment(), check=True, capture_output=True, text=True).stdout.splitlines()
     return {line.split()[-1]: shlex.split(line.partition(" -MMD ")[0]) for line in lines if " -MMD " in line}

@@ -288,9 +288,9 @@ static bool is_harmless(const struct http_client_answer *a, const char *name)
 	if (is_listed(name, " If-None-Match If-Unmodified-Since "))
 		return reads;
 	if (is_listed(name, " If-Match "))
-		return reads && (a->dialect->open ||
-				    is_listed(r->pattern, " /v1/status /v1/members /v1/backup /livez /readyz "
-							  "/leader /health /metrics /version "));
+		return reads && (a->dialect->open || is_listed(r->pattern,
+							 " /v1/status /v1/members /v1/backup /livez /readyz "
+							 "/leader /health /metrics /version /openapi.json "));
 	if (is_listed(name, " Content-Range Content-Encoding "))
 		return a->sample.body[0] == '\0';
 	if (is_listed(name, " Idempotency-Key "))

@@ -119,6 +119,8 @@ static const struct route routes[] = {
 	    .parse = native_parse_probe, .render = native_render_health, .error = native_health_error },
 	{ METHOD_GET, "/version", "Show the version of this node.", ROUTE_LOCAL | ROUTE_PROBE, 0, 0,
 	    .parse = native_parse_status, .render = native_render_version },
+	{ METHOD_GET, "/openapi.json", "Describe these routes in OpenAPI 3.0.", ROUTE_LOCAL | ROUTE_PROBE, 0,
+	    0, .parse = native_parse_status, .render = native_render_openapi },
 	{ METHOD_GET, "/ui", "Open the page for browsers.", ROUTE_LOCAL, 0, 0, .parse = native_parse_ui,
 	    .render = native_render_ui_redirect },
 	{ METHOD_GET, "/ui/*", "The files of that page.", ROUTE_LOCAL, 0, 0, .parse = native_parse_ui,

@@ -119,6 +119,9 @@ enum err native_parse_ui(const struct request *q, struct bytes rest, struct oper
 void native_render_ui(const struct answer *a, struct response *out);
 void native_render_ui_redirect(const struct answer *a, struct response *out);
 
+/* openapi.c */
+void native_render_openapi(const struct answer *a, struct response *out);
+
 /* index.c: the list of routes, and the version. */
 enum err native_parse_index(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_index(const struct answer *a, struct response *out);
