@@ -457,6 +457,7 @@ INSTALLED = build/holdfastd:$(sbindir)/holdfastd:755 \
 	LICENSE:$(docdir)/copyright:644 \
 	etc/examples/with-lock:$(docdir)/examples/with-lock:755 \
 	$(foreach f,$(wildcard etc/monitoring/* etc/kubernetes/*),$(f):$(f:etc/%=$(docdir)/examples/%):644) \
+	$(foreach f,$(wildcard etc/examples/*/*.py),$(f):$(f:etc/%=$(docdir)/%):$(if $(filter %/client.py %/cluster.py,$(f)),644,755)) \
 	$(foreach f,$(wildcard etc/examples/*/*.conf),$(f):$(f:etc/%=$(docdir)/%):644)
 CONF = $(DESTDIR)$(sysconfdir)/holdfast
 # Units and manual pages are written for the default paths. For systemd, the configuration's directory is always below /etc.

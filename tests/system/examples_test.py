@@ -89,9 +89,11 @@ def test_they_are_installed_and_uninstalled(tmp_path):
     subprocess.run([*make, "install"], env=environment, check=True)
     others = ["monitoring/alerts.yml", "monitoring/dashboard.json"]
     others += [f"kubernetes/{name}.yaml" for name in ("disruption-budget", "network-policy", "services", "stateful-set")]
+    recipes = [f"{folder}/{name}.py" for folder in ("python", "python-etcd3") for name in ("configuration", "election", "registration")]
+    others += ["python/client.py", "python-etcd3/cluster.py", *recipes]
     assert sorted(str(f.relative_to(place)) for f in place.glob("*/*")) == sorted([*FILES, *others])
     for name in FILES:
         assert (place / name).read_bytes() == open(os.path.join(EXAMPLES, name), "rb").read()
-    assert os.access(place / "with-lock", os.X_OK)
+    assert all(os.access(place / name, os.X_OK) for name in ("with-lock", *recipes))
     subprocess.run([*make, "uninstall"], env=environment, check=True)
     assert not (tmp_path / "usr/share/doc/holdfast").exists()

@@ -358,6 +358,8 @@ def test_install_and_uninstall(tmp_path):
         "/usr/share/doc/holdfast/examples/kubernetes/stateful-set.yaml",
         "/usr/share/doc/holdfast/examples/monitoring/alerts.yml",
         "/usr/share/doc/holdfast/examples/monitoring/dashboard.json",
+        *(f"/usr/share/doc/holdfast/examples/python-etcd3/{name}.py" for name in ("cluster", "configuration", "election", "registration")),
+        *(f"/usr/share/doc/holdfast/examples/python/{name}.py" for name in ("client", "configuration", "election", "registration")),
         *(f"/usr/share/doc/holdfast/examples/static/n{i}.conf" for i in (1, 2, 3)),
         "/usr/share/doc/holdfast/examples/with-lock",
         "/usr/share/fish/vendor_completions.d/holdfastctl.fish",

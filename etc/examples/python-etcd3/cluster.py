@@ -1,0 +1,105 @@
+"""What the recipes of this folder share: calls of python3-etcd3 that outlast the death of a node.
+
+HOLDFAST_NODES has the http:// URLs of the nodes, with blanks between them. HOLDFAST_TOKEN has a token, if access control is on.
+"""
+
+import contextlib
+import os
+import time
+import urllib.parse
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import etcd3
+import grpc
+
+ATTEMPT_SECONDS = 3  # after that, the next node is asked
+TRANSIENT = {"UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "RESOURCE_EXHAUSTED", "INTERNAL", "UNKNOWN"}
+
+
+class Lost(Exception):
+    """A lease has ended, a fence has failed, or the changes that a watch needs are no longer kept."""
+
+
+class Cluster:
+    """For one thread. python3-etcd3 knows one node only, so this gives it another after a failure."""
+
+    def __init__(self, patience: float = 10) -> None:
+        self.nodes = [urllib.parse.urlsplit(url) for url in os.environ.get("HOLDFAST_NODES", "http://127.0.0.1:8080").split()]
+        if any(node.scheme != "http" for node in self.nodes):
+            raise ValueError("HOLDFAST_NODES takes http:// URLs; for TLS, give ca_cert to etcd3.client() in cluster.py")
+        self.patience = patience
+        self.etcd = self.connect()
+
+    def connect(self) -> Any:
+        host, _, port = self.nodes[0].netloc.rpartition(":")
+        etcd = etcd3.client(host, port, timeout=ATTEMPT_SECONDS, grpc_options=[("grpc.max_receive_message_length", 256 << 20)])
+        # Without hasleader, a watch on a node that is cut off stays silent.
+        etcd.metadata = [("hasleader", "true")]
+        if token := os.environ.get("HOLDFAST_TOKEN"):
+            etcd.metadata.append(("token", token))
+        return etcd
+
+    def move_on(self) -> None:
+        self.etcd.close()
+        self.nodes.append(self.nodes.pop(0))
+        time.sleep(0.1)
+        self.etcd = self.connect()
+
+    def call(self, function: Callable[[Any], Any]) -> Any:
+        """Returns function(client). It may be called several times, so a write must do no harm if it is applied twice.
+
+        Raises Lost, grpc.RpcError, or TimeoutError if no node has answered in `patience` seconds.
+        """
+        deadline = time.monotonic() + self.patience
+        while True:
+            try:
+                return function(self.etcd)
+            except (etcd3.Etcd3Exception, grpc.RpcError) as error:
+                code = error.code().name if isinstance(error, grpc.RpcError) else "UNAVAILABLE"
+                if code == "NOT_FOUND":
+                    raise Lost("the lease has ended") from None
+                if code not in TRANSIENT:
+                    raise
+                self.move_on()
+                if time.monotonic() > deadline:
+                    raise TimeoutError(f"no node answers: {code}") from error
+
+    def watch(self, key: bytes, end: bytes, since: Any, seconds: float) -> Iterator[Any]:
+        """Yields the responses after the header `since`, for some seconds or until the node fails. Raises Lost.
+
+        The library's own watches have no deadline, and dial a dead node without a pause. So this uses its stub.
+        """
+        create = etcd3.etcdrpc.WatchCreateRequest(key=key, range_end=end, start_revision=since.revision + 1, progress_notify=True)
+        requests = iter([etcd3.etcdrpc.WatchRequest(create_request=create)])
+        stream = etcd3.etcdrpc.WatchStub(self.etcd.channel).Watch(requests, seconds, metadata=self.etcd.metadata)
+        heard = False
+        try:
+            for response in stream:
+                heard = True
+                if response.canceled or response.header.cluster_id != since.cluster_id:
+                    raise Lost("the watch cannot go on: " + (response.cancel_reason or "its revision is no longer kept"))
+                if not response.created:
+                    yield response
+        except grpc.RpcError as error:
+            if error.code().name not in TRANSIENT:
+                raise
+            if heard and error.code().name == "DEADLINE_EXCEEDED":
+                return
+        finally:
+            stream.cancel()
+        self.move_on()
+
+    @contextlib.contextmanager
+    def lease(self, ttl: int) -> Iterator[int]:
+        """A lease, which you must renew. It ends with the block, and so do its keys."""
+        lease = self.call(lambda etcd: etcd.lease(ttl).id)
+        try:
+            yield lease
+        finally:
+            with contextlib.suppress(Lost, TimeoutError):  # it has ended, or will expire
+                self.call(lambda etcd: etcd.revoke_lease(lease))
+
+    def renew(self, lease: int) -> None:
+        if self.call(lambda etcd: list(etcd.refresh_lease(lease)))[0].TTL <= 0:
+            raise Lost("the lease has ended")
