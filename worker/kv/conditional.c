@@ -20,7 +20,7 @@ static bool pass_verdict(struct run *r, enum kv_verdict verdict, struct kv_step_
 	return verdict == VERDICT_PASSED && r->error == ERR_OK;
 }
 
-static void tell_key(struct run *r, struct bytes key, bool key_only)
+static void tell_judged_key(struct run *r, struct bytes key, bool key_only)
 {
 	struct bytes row;
 
@@ -57,7 +57,7 @@ static enum kv_verdict judge_set(struct run *r, const struct kv_step *s, const s
 	}
 }
 
-static struct record next_record(const struct run *r, const struct kv_step *s, const struct record *old)
+static struct record record_after_set(const struct run *r, const struct kv_step *s, const struct record *old)
 {
 	struct record next = { .create = old->version == 0 ? r->revision : old->create,
 		.version = old->version,
@@ -100,11 +100,11 @@ enum err step_set(struct run *r, const struct kv_step *s, struct kv_step_result 
 	run_read_record(r, TABLE_KEYS, s->key, &old);
 	if (!pass_verdict(r, judge_set(r, s, &old), said))
 		return r->error;
-	next = next_record(r, s, &old);
+	next = record_after_set(r, s, &old);
 	if (!is_unchanged(r, s->key, &old, &next))
 		run_write_version(r, TABLE_KEYS, s->key, next);
 	if ((s->flags & KV_KEYS_ONLY) != 0)
-		tell_key(r, s->key, true);
+		tell_judged_key(r, s->key, true);
 	return r->error;
 }
 
@@ -137,6 +137,6 @@ enum err step_check(struct run *r, const struct kv_step *s, struct kv_step_resul
 
 	run_read_record(r, TABLE_KEYS, s->key, &record);
 	pass_verdict(r, judge_check(s, &record), said);
-	tell_key(r, s->key, (s->flags & KV_KEYS_ONLY) != 0);
+	tell_judged_key(r, s->key, (s->flags & KV_KEYS_ONLY) != 0);
 	return r->error;
 }

@@ -25,6 +25,13 @@ struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *r
 	};
 }
 
+uint64_t kv_floor(const struct kv *kv)
+{
+	uint64_t base = window_extent(kv->window).base;
+
+	return base > kv->meta.compacted ? base : kv->meta.compacted;
+}
+
 size_t run_page_keys(const struct run *r, const struct kv_step *s)
 {
 	return s->limit > 0 && s->limit < r->limits->page_keys ? s->limit : r->limits->page_keys;

@@ -227,7 +227,7 @@ static size_t find_bad_base64(struct bytes text)
 }
 
 /* Go passes over the ends of lines, which many encoders write. */
-static void take_base64(struct decoder *d, struct bytes text, struct buf *out)
+static void take_wrapped_base64(struct decoder *d, struct bytes text, struct buf *out)
 {
 	struct buf joined = { 0 };
 
@@ -248,7 +248,7 @@ void decode_bytes(struct decoder *d, json_t *object, const char *name, struct bu
 
 	buf_clear(out);
 	if (json_is_string(value)) {
-		take_base64(d, field_text(value), out);
+		take_wrapped_base64(d, field_text(value), out);
 		return;
 	}
 	decode_container(d, value, true, name, "[]uint8");

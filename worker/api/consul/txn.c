@@ -15,11 +15,6 @@ struct txn_parser {
 	size_t longest_key, longest_value;
 };
 
-bool consul_op_lacks_key(const struct consul_op *o)
-{
-	return o->key.size == 0 && o->verb != VERB_DELETE_TREE;
-}
-
 static void take_key_operation(struct txn_parser *p, json_t *object)
 {
 	struct decoder *d = &p->decoder;

@@ -20,6 +20,11 @@ struct txn_outcomes {
 	struct reader list, steps;
 };
 
+bool consul_op_lacks_key(const struct consul_op *o)
+{
+	return o->key.size == 0 && o->verb != VERB_DELETE_TREE;
+}
+
 void consul_txn_note(struct buf *list, struct bytes verb, const struct consul_op *o)
 {
 	wire_put_bytes(list, verb);
