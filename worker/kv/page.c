@@ -81,7 +81,7 @@ static bool skip_key(struct page *p, struct bytes key)
 	return true;
 }
 
-static enum err tell_key(struct page *p, struct bytes key, struct bytes row)
+static enum err tell_page_key(struct page *p, struct bytes key, struct bytes row)
 {
 	struct run *r = p->run;
 	bool keys_only = (p->step->flags & KV_KEYS_ONLY) != 0;
@@ -102,7 +102,7 @@ static bool add_to_page(struct page *p, struct bytes key, struct bytes row)
 		return false;
 	if (folder.size > 0)
 		kv_record_put(out, &(struct kv_record){ .key = folder, .create = KV_FOLDER_CREATE });
-	else if ((p->e = tell_key(p, key, row)) != ERR_OK)
+	else if ((p->e = tell_page_key(p, key, row)) != ERR_OK)
 		return false;
 	if (p->said->count > 0 &&
 	    (out->size - p->start > p->run->limits->page_bytes || has_scanned_enough(p))) {
