@@ -67,6 +67,23 @@ class Browser:
             field.clear()
             field.send_keys(text)
 
+    def follow(self, name):
+        """Opens a row of the list of folders and keys, or of versions."""
+        self.find(f"//li/a[code='{name}' or span/b='{name}']").click()
+
+    def edit(self, text):
+        """Replaces the text of the editor, as by pasting."""
+        self.find("//*[@class='CodeMirror-scroll']").click()
+        self.control("a")
+        self.driver.execute_cdp_cmd("Input.insertText", {"text": text})
+        wait_until(lambda: self.edited() == text, "the text in the editor")
+
+    def edited(self):
+        return self.run("return document.querySelector('.CodeMirror')?.CodeMirror.getValue()")
+
+    def control(self, key):
+        webdriver.ActionChains(self.driver).key_down(webdriver.Keys.CONTROL).send_keys(key).key_up(webdriver.Keys.CONTROL).perform()
+
     def press(self, *keys):
         webdriver.ActionChains(self.driver).send_keys(*keys).perform()
 

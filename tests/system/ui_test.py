@@ -1,22 +1,23 @@
 """The page at /ui/, in Chromium. The screenshots stay in build/screenshots."""
 
-import base64
 import pathlib
 import shutil
 import tempfile
+import urllib.parse
 
 import pytest
 import requests
+import ui_keys
 from api_client import Api
-from browser import REMOTE, Browser
+from browser import Browser
 from nodes import PATIENCE, wait_until
 from selenium.webdriver import Keys
+from ui_keys import BIG, NAMES, put
 from under_load import leader_of
 
 SOURCES = pathlib.Path(__file__).parents[2] / "worker/api/ui"
 SANDBOX = "sandbox; default-src 'none'; style-src 'unsafe-inline'"
 MARKUP = "<img src=x onerror=alert(1)>"
-BIG = str(2**63 - 1)
 KEYS = "[data-title=Key]"
 
 
@@ -40,10 +41,6 @@ def page_without_errors(chromium):
 @pytest.fixture(name="api")
 def one_node(nodes):
     return Api(nodes.node().start())
-
-
-def put(api, pairs):
-    api("POST /v1/batch", [{"put": {"key64": base64.b64encode(k).decode(), "value64": base64.b64encode(v).decode()}} for k, v in pairs.items()])
 
 
 def test_only_the_page_itself_leaves_the_sandbox(api):
@@ -113,42 +110,12 @@ def test_a_member_is_added_made_leader_and_removed(nodes, api, page):
     page.expect("[data-title=Node] b", ["n1"])
 
 
-def test_keys_are_paged_and_no_change_overwrites_another(api, page):
-    users = [f"app/users/{n:03}" for n in range(60)]
-    put(api, {key.encode(): b"v" for key in [*users, "other"]})
-    api("PUT /v1/kv/app/config?ttl=1h", f'{{"id":{BIG},"regions":["eu","us"],"limits":{{"rate":1.50}},"tags":[]}}', 201, Content_Type="application/json")
-    page.open(api.node, "keys?prefix=app/", REMOTE)
-    page.click("Next")
-    page.expect(KEYS, users[49:])
-    page.click("Previous")
-    page.click("app/config")
-    page.see(f'{{\n  "id": {BIG},\n', "pre")
-    page.shoot("keys")
-    page.click("Edit")
-    page.shoot("edit")
-    page.fill(Value="mine")
-    page.confirm("Save")
-    page.expect("pre", ["mine"])
-    headers = api.ask("GET /v1/kv/app/config?ttl=1").headers
-    assert headers["Content-Type"] == "application/json" and "Holdfast-TTL" in headers
+def test_keys_are_found_by_folder_and_by_name(api, page):
+    ui_keys.browse_and_search(api, page)
 
-    api("PUT /v1/kv/app/config", "theirs")
-    for action, verb in (("Edit", "Save"), ("Delete", "Delete")):
-        page.click(action)
-        page.click(verb)
-        page.see("Somebody has changed", "dialog")
-        page.confirm("Cancel")
-    page.click("New key")
-    page.fill(Key="app/config")
-    page.click("Save")
-    page.see("exists already", "dialog")
-    assert api.ask("GET /v1/kv/app/config").text == "theirs"
-    page.fill(Key=r"app/\x00")
-    page.confirm("Save")
-    assert "app/\0" in api.keys()
-    page.click("Delete")
-    page.confirm("Delete")
-    assert "app/\0" not in api.keys()
+
+def test_a_key_is_edited_and_restored_and_no_change_overwrites_another(api, page):
+    ui_keys.edit_and_restore(api, page)
 
 
 def test_hostile_and_binary_keys_are_shown_and_saved_unchanged(api, page):
@@ -156,21 +123,24 @@ def test_hostile_and_binary_keys_are_shown_and_saved_unchanged(api, page):
         MARKUP: (MARKUP.encode(), MARKUP.encode()),
         r"\\xFF": (rb"\xFF", b"a\r\nb"),
         r"a/../é+ %?#\xE2\x80\xAE": ("a/../é+ %?#\u202e".encode(), "\ufeffmark".encode()),
+        "mixed": (b"mixed", b"a\r\nb\n"),
         r"\xFF": (b"\xff", bytes(range(256))),
     }
     put(api, {b"..": b"", **dict(records.values())})
     api(f"PUT /v1/kv/leased?lease={api.grant('1h', id=BIG)}", "v", 201)
 
     def contents():
-        return [{**record, "modify": 0, "version": 0} for record in api("GET /v1/kv")["keys"]]
+        names = [{name: record[name] for name in ("key", "key64") if name in record} for record in api("GET /v1/kv")["keys"]]
+        return [{**record, "modify": 0, "version": 0} for record in api("POST /v1/txn", {"then": [{"get": name} for name in names]})["results"]]
 
     before = contents()
     page.open(api.node, "keys?key=..")
     page.see("cannot address")
     for spelling in ("leased", *records):
-        page.click(spelling)
+        page.open(api.node, f"keys?search={urllib.parse.quote(spelling)}")
+        page.follow(spelling)
         page.click("Edit")
-        page.confirm("Save")
+        page.click("Save")
         page.see("Version2", ".detail")
         assert page.texts("main img") == []
     assert contents() == before
@@ -183,7 +153,7 @@ def test_hostile_and_binary_keys_are_shown_and_saved_unchanged(api, page):
     assert all("Trusted" in error for error in page.errors())
 
 
-def test_numbers_are_exact(api, page):
+def test_numbers_mistakes_and_differences_are_exact(api, page):
     page.open(api.node, "cluster")
     assert page.run("return import('./json.js').then((m) => m.parse(arguments[0]))", f'[{BIG},7,"\\"{BIG}"]') == [BIG, 7, f'"{BIG}']
     lines = [f'request_seconds_bucket{{route="/set",le="{bound}"}}' for bound in ("0.001", "0.003", "+Inf")]
@@ -191,6 +161,8 @@ def test_numbers_are_exact(api, page):
     readings = ["".join(f"holdfast_http_{line} {n}\n" for line, n in zip(lines, counts)) for counts in ((5, 5, 5, 5, 0, 0), (5, 105, 105, 95, 10, 9))]
     point = page.run("return import('./metrics.js').then((m) => m.pointBetween(m.readMetrics(arguments[0], 0), m.readMetrics(arguments[1], 2000)))", *readings)
     assert [point[name] for name in ("requests", "failures", "request50", "request99")] == pytest.approx([50, 5, 2, 2.98])
+    ui_keys.check_json_mistakes(page)
+    ui_keys.check_large_differences(page)
 
 
 def test_a_watch_misses_nothing_across_a_pause_and_a_crash(api, page):
@@ -289,6 +261,7 @@ def test_access_is_managed_and_the_token_stays_in_memory(api, page):
     assert api.keys() == {}
     page.driver.refresh()
     page.see("needs a valid token")
+    page.expect("#session:not([hidden])", ["Sign in"])
 
 
 def test_the_keyboard_is_enough(api, page):
@@ -299,18 +272,28 @@ def test_the_keyboard_is_enough(api, page):
     page.run("return import('./monitor.js').then((m) => new Promise((done) => m.monitor.addEventListener('change', () => done())))")
     assert page.driver.switch_to.active_element.text == "Remove", "an update must not take the focus"
     page.press("2")
-    page.expect(KEYS, ["a", "b"])
+    page.expect(NAMES, ["a", "b"])
     page.press("/", "b", Keys.ENTER)
-    page.expect(KEYS, ["b"])
-    page.press(Keys.TAB * 2, Keys.ENTER)
+    page.expect(NAMES, ["b"])
+    page.press(Keys.DOWN, Keys.ENTER)
+    page.expect("pre", ["2"])
+    page.press(Keys.ESCAPE)
+    page.expect("a:focus code", ["b"])
+    page.press(Keys.ENTER)
     page.expect("pre", ["2"])
     page.press(Keys.TAB * 2, Keys.ENTER)
+    page.see("1 B", ".status")
+    page.press("1")
+    wait_until(lambda: page.edited() == "12", "a digit in the editor, and not another view")
+    page.control(Keys.ENTER)
+    page.expect("pre.value", ["12"])
+    page.press(Keys.TAB * 3, Keys.ENTER)
     page.see("Delete this key?", "dialog")
     page.press(Keys.ENTER)
     page.expect("dialog", [])
     assert "b" in api.keys(), "Enter alone must cancel"
     page.press(Keys.ENTER, Keys.TAB, Keys.ENTER)
-    page.see("No keys here", "p:not([hidden])")
+    page.expect(".versions .badge", ["deleted", "created"])
 
 
 def test_the_views_fit_a_phone_in_both_themes(api, page):
@@ -319,7 +302,8 @@ def test_the_views_fit_a_phone_in_both_themes(api, page):
     api(f"POST /v1/locks/{long}", {"ttl": "1h"})
     api.principal(long, f"read keys {long}")
     page.screen(360, 800, "dark")
-    for view, text in (("cluster", "Healthy"), (f"keys?key={long}", "0060"), ("watch", "live"), ("locks", "Release"), ("members", "Remove"), ("access", long)):
+    keys = [("keys", long), (f"keys?key={long}", "0060"), (f"keys?key={long}&tab=edit", "100 B"), (f"keys?key={long}&tab=history", "0060")]
+    for view, text in (("cluster", "Healthy"), *keys, ("watch", "live"), ("locks", "Release"), ("members", "Remove"), ("access", long)):
         page.open(api.node, view)
         page.see(text)
         assert page.run("return document.documentElement.scrollWidth") == 360, view

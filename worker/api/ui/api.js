@@ -23,18 +23,19 @@ export function at(folder, name) {
   return `${folder}/${percent(name)}`;
 }
 
+// The place in a transaction is left out: the user has asked for a key.
 async function refusalOf(answer) {
   const body = await answer.json().catch(() => ({}));
-  const text = body.error || `the answer was ${answer.status}`;
+  const text = body.error?.replace(/^then\[0\]\.get: /, "") || `the answer was ${answer.status}`;
   const message = `${text[0].toUpperCase()}${text.slice(1)}.${body.applied === "unknown" ? UNKNOWN : ""}`;
-  return Object.assign(new Error(message), { status: answer.status, code: body.code });
+  return Object.assign(new Error(message), { status: answer.status, code: body.code, oldest: body.oldest });
 }
 
 // Would the same request be refused again? Repeating it would only fill the audit log, or get this address banned.
 export const isFinal = (error) => error.status < 500 && error.status !== 429;
 
-// Returns a successful Response, or throws. `query` has spellings; empty ones are left out.
-export async function request(method, path, { query = {}, headers = {}, json, body, signal } = {}) {
+// Returns a successful Response, or throws. `query` has spellings; empty ones are left out. `reads`: it changes nothing.
+export async function request(method, path, { query = {}, headers = {}, json, body, signal, reads = method === "GET" || method === "HEAD" } = {}) {
   const pairs = Object.entries(query).filter(([, value]) => value).map(([name, value]) => `${name}=${percent(`${value}`)}`);
   const prepared = new Request(`../${path}?${pairs.join("&")}`, {
     method,
@@ -45,7 +46,7 @@ export async function request(method, path, { query = {}, headers = {}, json, bo
     signal: signal ?? AbortSignal.timeout(ANSWER_MS),
   });
   const answer = await fetch(prepared).catch(() => {
-    throw new Error(`The node does not answer.${method === "GET" ? "" : UNKNOWN}`);
+    throw new Error(`The node does not answer.${reads ? "" : UNKNOWN}`);
   });
   if (!answer.ok) throw await refusalOf(answer);
   return answer;

@@ -24,23 +24,39 @@ export function spell(bytes) {
   return plain.replace(/(?! )[\p{C}\p{Z}\p{DI}]|^ | $/gu, (c) => marked("\\x", utf8(c)));
 }
 
-function unspell(spelling) {
+// Returns the bytes of a spelling, or throws.
+export function unspell(spelling) {
   const parts = spelling.match(/\\x[0-9a-fA-F]{2}|\\\\?|[^\\]+/g) ?? [];
   if (parts.includes("\\")) throw new Error("Write a backslash as \\\\, and a byte as \\xFF.");
-  return parts.flatMap((part) =>
-    part.startsWith("\\x") ? parseInt(part.slice(2), 16) : [...utf8(part === "\\\\" ? "\\" : part)]);
+  return Uint8Array.from(parts.flatMap((part) =>
+    part.startsWith("\\x") ? parseInt(part.slice(2), 16) : [...utf8(part === "\\\\" ? "\\" : part)]));
 }
 
 export const base64 = (spelling) => btoa(String.fromCharCode(...unspell(spelling)));
 export const percent = (spelling) => (/^[\w.-]*$/.test(spelling) ? spelling : marked("%", unspell(spelling)));
 
+// For text that is only read: control characters and those that change its direction become \xFF.
+export const visible = (text) => text.replace(/(?![\t\n])[\p{Cc}\p{Bidi_Control}\uFEFF]/gu, (c) => marked("\\x", utf8(c)));
+
+export const equal = (a, b) => a.length === b.length && a.every((byte, i) => byte === b[i]);
+
+export function fromBase64(encoded) {
+  const text = atob(encoded);
+  return new Uint8Array(text.length).map((_, i) => text.charCodeAt(i));
+}
+
+// The member NAME or NAME64 of an answer. Returns null if there is neither.
+export function bytesOf(object, name) {
+  const text = object[name], encoded = object[`${name}64`];
+  return text != null ? utf8(text) : encoded != null ? fromBase64(encoded) : null;
+}
+
 // Spells the member NAME or NAME64 of an answer, up to `most` bytes. Returns null if there is neither.
 export function spelled(object, name, most = Infinity) {
-  const text = object[name], encoded = object[`${name}64`];
-  if (text == null && encoded == null) return null;
-  const bytes = text == null ? Uint8Array.from(atob(encoded), (c) => c.charCodeAt(0)) : utf8(text);
+  const bytes = bytesOf(object, name);
+  if (bytes === null) return null;
   if (bytes.length <= most) return spell(bytes);
-  while (text != null && bytes[most] >> 6 === 2) most--; // not within a character
+  while (object[name] != null && bytes[most] >> 6 === 2) most--; // not within a character
   return `${spell(bytes.subarray(0, most))}…`;
 }
 
@@ -59,8 +75,8 @@ export function fromHex(text) {
   return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
 }
 
-export const hexDump = (bytes) => inLines(bytes, 16, (line, offset) => [
-  offset.toString(16).padStart(4, "0"),
+export const hexDump = (bytes, start = 0) => inLines(bytes, 16, (line, offset) => [
+  (start + offset).toString(16).padStart(4, "0"),
   hexLine(line).padEnd(47),
   String.fromCharCode(...line).replace(/[^ -~]/g, "."),
 ].join("  "));

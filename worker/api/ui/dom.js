@@ -52,7 +52,35 @@ export function prefixForm(label, submit, value = "") {
   return form("form.search", () => submit(prefix.value), prefix, h("button", label));
 }
 
-export const keyLink = (key) => h("a", { href: `#keys?${new URLSearchParams({ prefix: key, key })}` }, code(key));
+// A long name is broken after a slash rather than within a word.
+const breakable = (part) => (typeof part === "string" ? part.split(/(?<=\/)/).map((piece) => [piece, piece.endsWith("/") && h("wbr")]) : part);
+export const keyName = (name) => h("code", [name].flat().map(breakable));
+
+export const link = (href, ...content) => h("a", { href }, content);
+export const linkButton = (label, href, className = "") => h("a", { href, className: `button ${className}` }, label);
+
+// Links to the parts of a view. `parts` maps each title to its address.
+export const subnav = (parts, current) => h("nav.subnav", { ariaLabel: "Parts" },
+  Object.entries(parts).map(([title, href]) => h("a", { href, ariaCurrent: title === current ? "page" : null }, title)));
+
+// Shows that `promise` is under way, and then its elements or its error.
+export function loading(promise, then) {
+  const place = h("div.stack", h("p.empty.late", "Loading…"));
+  promise.then((content) => fill(place, content), (error) => fill(place, notice("bad", error.message))).then(then);
+  return place;
+}
+
+// The arrow keys move the focus among the links in `element`.
+export function withArrows(element) {
+  element.addEventListener("keydown", (event) => {
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (!step || event.altKey || event.metaKey) return;
+    const stops = [...element.querySelectorAll("[type=search], li a")];
+    stops[stops.indexOf(event.target) + step]?.focus();
+    event.preventDefault();
+  });
+  return element;
+}
 
 let toastTimer;
 

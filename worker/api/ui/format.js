@@ -11,5 +11,11 @@ function scaled(n, units) {
   return `${amount(n / factor)} ${unit}`;
 }
 
+export const count = (n, noun, nouns = `${noun}s`) => `${n.toLocaleString("en")} ${n === 1 ? noun : nouns}`;
+
+// In the browser's time zone.
+export const moment = (time) =>
+  new Date(time).toLocaleString("en", { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
+
 export const size = (bytes) => scaled(bytes, SIZES);
 export const span = (ms) => scaled(ms, SPANS);

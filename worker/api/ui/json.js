@@ -4,7 +4,11 @@ const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+
 const INDENT_MAX = 20;
 
 // An integer that may not fit becomes a string.
-export const parse = (text) => JSON.parse(text.replace(TOKEN, (token) => (/^\d{16,}$/.test(token) ? `"${token}"` : token)));
+export const parse = (text) =>
+  JSON.parse(/\d{16}/.test(text) ? text.replace(TOKEN, (token) => (/^\d{16,}$/.test(token) ? `"${token}"` : token)) : text);
+
+// Splits JSON into its tokens and the white space between them. The tokens have the odd indexes.
+export const tokenize = (text) => text.split(new RegExp(`(${TOKEN.source})`));
 
 // Changes nothing but white space. Returns null if the text is not JSON.
 export function indent(text) {

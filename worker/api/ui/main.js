@@ -36,19 +36,28 @@ function showView() {
   document.title = `${chosen.title} · Holdfast`;
   for (const link of find("nav").children) link.ariaCurrent = link.hash === chosen.hash ? "page" : null;
   fill(find("main"), (shownStandIn ?? chosen.view)(life.signal, new URLSearchParams(query)));
+  scrollTo(0, 0);
   (find(".sign-in input") ?? find("main")).focus({ preventScroll: true });
+}
+
+// Without access control there is nothing to sign in to. A node that refuses its status has signInView() instead.
+function showSession() {
+  const label = hasToken() ? "Sign out" : monitor.status?.access && "Sign in";
+  refresh(find("#session"), label);
+  find("#session").hidden = !label;
 }
 
 function showConnection() {
   const { status, error } = monitor;
+  showSession();
   refresh(find("#node"), status?.node);
   refresh(find("#offline"), error && error.status !== 401 && notice("bad", error.message));
   if (standIn() !== shownStandIn) showView();
 }
 
 function beginSession() {
-  fill(find("#session"), hasToken() ? "Sign out" : "Sign in");
   startMonitor();
+  showSession();
   showView();
 }
 
@@ -59,7 +68,8 @@ function switchTheme() {
 }
 
 function onKey(event) {
-  if (event.ctrlKey || event.altKey || event.metaKey || event.target.matches("input") || find("dialog")) return;
+  const typing = event.target.closest("input, textarea, select, [contenteditable]");
+  if (event.ctrlKey || event.altKey || event.metaKey || typing || find("dialog")) return;
   if (event.key === "/") find("[type=search]")?.focus();
   else if (VIEWS[event.key - 1]) location.hash = VIEWS[event.key - 1].hash;
   else return;
@@ -70,7 +80,10 @@ fill(find("nav"), VIEWS.map(({ hash, title }, i) => h("a", { href: hash, title: 
 find("#theme").onclick = switchTheme;
 find("#session").onclick = () => (hasToken() ? setToken("") : askForToken());
 monitor.addEventListener("change", showConnection);
-addEventListener("hashchange", showView);
+addEventListener("hashchange", () => {
+  find("dialog")?.close();
+  showView();
+});
 addEventListener("keydown", onKey);
 addEventListener("token", beginSession);
 beginSession();

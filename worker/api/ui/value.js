@@ -1,58 +1,54 @@
-// Shows and edits a value as text, JSON or hex. Its content type is never obeyed.
+// Shows a value as text, JSON or hex. Its content type is never obeyed.
 
-import { decode, fromHex, hexDump, toHex, utf8 } from "./bytes.js";
-import { button, field, fill, h, input, note, select } from "./dom.js";
+import { decode, hexDump, visible } from "./bytes.js";
+import { button, fill, h, note } from "./dom.js";
 import { size } from "./format.js";
-import { indent } from "./json.js";
+import { indent, tokenize } from "./json.js";
 
 const DUMP_BYTES = 64 * 1024;
+const SHOWN_CHARACTERS = 200_000;
+const COLOURED_CHARACTERS = 50_000;
+const DOWNLOAD_MS = 60_000;
 
-// Returns null if a text field would hide or change some of the bytes. It turns CR into LF, for example.
-function plainText(bytes) {
-  const text = decode(bytes);
-  return text === null || /(?![\t\n])\p{Cc}/u.test(text) ? null : text;
+// Returns the value with \n for each end of a line, and the `newline` that it has instead. Returns null if an editor would
+// hide or change some of the bytes.
+export function plainText(bytes) {
+  const stored = decode(bytes);
+  if (stored === null) return null;
+  const newline = stored.includes("\r\n") && !/(?<!\r)\n/.test(stored) ? "\r\n" : "\n", text = stored.replaceAll(newline, "\n");
+  return /(?![\t\n])\p{Cc}/u.test(text) ? null : { text, newline };
 }
 
-export function valueViewer(bytes) {
-  const text = decode(bytes);
+// With the editor's classes, so that both look the same.
+function coloured(json) {
+  if (json.length > COLOURED_CHARACTERS) return json;
+  return tokenize(json).map((token, i, all) => {
+    if (i % 2 === 0 || /^[[\]{},:]/.test(token)) return token;
+    return h(token[0] !== '"' ? "span.cm-number" : all[i + 2] === ":" ? "span.cm-property" : "span.cm-string", token);
+  });
+}
+
+function download({ key, bytes }) {
+  const href = URL.createObjectURL(new Blob([bytes], { type: "application/octet-stream" }));
+  h("a", { href, download: key.split("/").at(-1) || "value" }).click();
+  setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_MS);
+}
+
+export function valueViewer(record) {
+  const { bytes } = record, plain = plainText(bytes), text = plain?.text ?? decode(bytes);
   const forms = { Text: text, JSON: text ? indent(text) : null, Hex: hexDump(bytes.subarray(0, DUMP_BYTES)) };
-  const shown = h("pre", { tabIndex: 0 }), cut = note();
+  const shown = h("pre.value", { tabIndex: 0 }), cut = note();
   const tabs = Object.keys(forms).map((name) => Object.assign(button(name, () => choose(name)), { disabled: forms[name] === null }));
 
   function choose(name) {
+    const hex = name === "Hex", part = hex ? forms.Hex : visible(forms[name].slice(0, SHOWN_CHARACTERS));
+    const whole = hex ? bytes.length <= DUMP_BYTES : forms[name].length <= SHOWN_CHARACTERS;
     for (const tab of tabs) tab.ariaPressed = tab.textContent === name;
-    shown.classList.toggle("hex", name === "Hex");
-    fill(shown, forms[name]);
-    fill(cut, name === "Hex" && bytes.length > DUMP_BYTES && `These are the first ${size(DUMP_BYTES)}.`);
+    shown.classList.toggle("hex", hex);
+    fill(shown, name === "JSON" ? coloured(part) : part);
+    fill(cut, !whole && `This is only the beginning. The editor and the download have all ${size(bytes.length)}.`);
   }
 
-  choose(forms.JSON ? "JSON" : plainText(bytes) === null ? "Hex" : "Text");
-  return [h("div.tabs", { role: "group", ariaLabel: "Show as" }, tabs), shown, cut];
-}
-
-// Returns the fields, and read(), which returns their bytes or throws.
-export function valueEditor(bytes) {
-  const area = input({ rows: 9 }, "textarea"), mode = select(["Text", "Hex"]), problem = note();
-  const read = () => (hex ? fromHex(area.value) : utf8(area.value));
-  let hex;
-
-  function write(value, asText) {
-    const text = asText ? plainText(value) : null;
-    hex = text === null;
-    area.value = text ?? toHex(value);
-    fill(problem, asText && hex && "A text field would change these bytes, so they are edited as hex.");
-  }
-
-  const showMode = () => (mode.value = hex ? "Hex" : "Text");
-  mode.onchange = () => {
-    try {
-      write(read(), mode.value === "Text");
-    } catch (error) {
-      fill(problem, error.message);
-    }
-    showMode();
-  };
-  write(bytes, true);
-  showMode();
-  return { fields: [field("Value", area), field("Edit as", mode), problem], read };
+  choose(forms.JSON ? "JSON" : plain ? "Text" : "Hex");
+  return [h("div.bar", h("div.tabs", { role: "group", ariaLabel: "Show as" }, tabs), button("Download", () => download(record))), shown, cut];
 }

@@ -4,6 +4,7 @@ import { at, call, setToken } from "./api.js";
 import { base64, spelled } from "./bytes.js";
 import { ask } from "./dialog.js";
 import { actions, badge, button, card, code, field, h, heading, input, note, notice, refresh, select, toast } from "./dom.js";
+import { monitor } from "./monitor.js";
 import { pagedTable } from "./table.js";
 
 const NEW_GRANT = { prefix: "", on: "keys", allow: ["read"] };
@@ -11,7 +12,8 @@ const NEW_GRANT = { prefix: "", on: "keys", allow: ["read"] };
 const pathOf = (name) => at("v1/access", name);
 
 function showToken(name, token) {
-  ask({ title: `The token of ${name}`, verb: "Sign in with it", cancel: "Close", act: () => setToken(token) },
+  const verb = monitor.status?.access ? "Sign in with it" : "Use it in this tab";
+  ask({ title: `The token of ${name}`, verb, cancel: "Close", act: () => setToken(token) },
     notice("warn", "Copy it now. It cannot be shown again."),
     field("Token", input({ value: token, readOnly: true, onfocus: (event) => event.target.select() })));
 }

@@ -1,8 +1,9 @@
 // Changes of keys as they happen, the newest first.
 
+import { keyAddress } from "./address.js";
 import { call, isFinal, sleep, watch } from "./api.js";
 import { percent, spelled } from "./bytes.js";
-import { badge, button, card, code, fill, h, heading, keyLink, note, notice, prefixForm, refresh } from "./dom.js";
+import { badge, button, card, code, fill, h, heading, link, note, notice, prefixForm, refresh } from "./dom.js";
 import { table } from "./table.js";
 
 const ROWS_MAX = 200;
@@ -11,7 +12,7 @@ const DRAW_MS = 200;
 const RETRY_MS = 1000;
 
 const COLUMNS = {
-  Key: (change) => keyLink(change.key),
+  Key: (change) => link(keyAddress(change.key, { tab: change.type === "delete" && "history" }), code(change.key)),
   Event: (change) => badge(change.type, change.type === "put" ? "good" : "bad"),
   Revision: (change) => change.revision,
   Seen: (change) => change.seen.toTimeString().slice(0, 8),

@@ -1,0 +1,89 @@
+// A folder: its breadcrumb, the search field, and one page of its folders and keys.
+
+import { SEPARATOR, breadcrumb, folderAddress, folderOf, pushAddress, replaceAddress, within } from "./address.js";
+import { call } from "./api.js";
+import { fromBase64, spell, spelled, utf8 } from "./bytes.js";
+import { actions, fill, form, h, input, link, linkButton, loading, note, notice, subnav, withArrows } from "./dom.js";
+import { count } from "./format.js";
+import { deletedKeys } from "./key_deleted.js";
+import { focusRow, folderRow, keyRow, rowList } from "./key_list.js";
+import { searchResults } from "./key_search.js";
+
+const PAGE_ROWS = 200;
+const TYPING_MS = 250;
+
+// Maps the address of a page to that of the page before it.
+const earlierPages = new Map();
+
+async function readPage(prefix, after) {
+  const query = { prefix, after, keys: 1, count: 1, limit: PAGE_ROWS };
+  try {
+    return await call("GET", "v1/kv", { query: { ...query, separator: SEPARATOR } });
+  } catch (error) {
+    if (error.code !== "version") throw error;
+    return { ...(await call("GET", "v1/kv", { query })), flat: true };
+  }
+}
+
+function pager(prefix, after, next) {
+  const here = folderAddress(prefix, { after }), there = folderAddress(prefix, { after: next });
+  if (next) earlierPages.set(there, here);
+  return actions(
+    after && (earlierPages.has(here) ? linkButton("Previous", earlierPages.get(here)) : linkButton("First page", folderAddress(prefix))),
+    next && linkButton("Next", there));
+}
+
+async function listing(prefix, after) {
+  const page = await readPage(prefix, after), folder = folderOf(prefix), next = spelled(page, "next");
+  const folders = [...(page.folders ?? []).map(utf8), ...(page.folders64 ?? []).map(fromBase64)].map(spell);
+  const rows = [
+    ...folders.map((name) => folderRow(name, within(folder, name))),
+    // Some programs keep a key that has the name of its folder.
+    ...page.keys.map((record) => [spelled(record, "key"), record]).map(([key, record]) => keyRow(key, within(folder, key) || key, record)),
+  ];
+  return [
+    page.flat && notice("plain", "Folders need version 0.6.0 on every node. Until the upgrade is complete, all keys are in one list."),
+    rows.length > 0 ? rowList(rows) : h("p.empty", "No keys here. ", link(folderAddress(prefix, { tab: "deleted" }), "Look for deleted keys")),
+    h("div.bar",
+      note(page.count > 0 && `${count(page.count, "key")} in all`, page.partial && " · Only what your grants allow"),
+      pager(prefix, after, next)),
+  ];
+}
+
+export function folderScreen(signal, prefix, { tab, after, search = "" }, cameFrom) {
+  const deleted = tab === "deleted", tabs = h("div"), content = h("div");
+  const field = input({ type: "search", value: search, ariaLabel: "Search", placeholder: prefix ? "Search this folder" : "Search all keys" });
+  let run, typing;
+
+  function show(returning) {
+    run?.abort();
+    run = new AbortController();
+    const until = AbortSignal.any([signal, run.signal]), refocus = () => focusRow(content, returning);
+    const parts = { Browse: folderAddress(prefix, { search }), Deleted: folderAddress(prefix, { tab: "deleted", search }) };
+    fill(tabs, subnav(parts, deleted ? "Deleted" : "Browse"));
+    if (deleted) fill(content, deletedKeys(until, prefix, search, refocus));
+    else if (search) fill(content, searchResults(until, prefix, search, returning, refocus));
+    else fill(content, loading(listing(prefix, after), refocus));
+  }
+
+  // A search is one step for the back button, however many letters it takes.
+  function find() {
+    clearTimeout(typing);
+    if (signal.aborted) return;
+    const text = field.value.trim(), address = folderAddress(prefix, { tab: deleted && tab, search: text });
+    (search || !text ? replaceAddress : pushAddress)(address);
+    search = text;
+    after = undefined;
+    show("");
+  }
+
+  field.oninput = () => {
+    clearTimeout(typing);
+    typing = setTimeout(find, TYPING_MS);
+  };
+  show(cameFrom);
+  return [
+    h("div.title", breadcrumb(prefix), linkButton("New key", folderAddress(prefix, { tab: "new" }), "primary")),
+    withArrows(h("section.card.panel", h("div.toolbar", tabs, form("form.search", find, field)), content)),
+  ];
+}
