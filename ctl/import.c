@@ -217,17 +217,6 @@ static json_t *parse_record(const struct importing *im, struct bytes text)
 	stop_import(im, EXIT_FAILED, buf_text(&why));
 }
 
-/* A PUT stores types that a transaction refuses. One such key must not stop the import of all others. */
-static void drop_unprintable_type(json_t *record, long long line)
-{
-	const char *rest = doc_text(record, "content_type");
-
-	while (*rest >= ' ' && *rest <= '~')
-		rest++;
-	if (json_object_del(record, *rest != '\0' ? "content_type" : "content_type64") == 0)
-		remark("line %lld: the content type is left out, because it is not printable ASCII", line);
-}
-
 /* Takes the record. */
 static void queue_record(struct importing *im, json_t *record)
 {
@@ -258,7 +247,10 @@ static void import_line(struct importing *im)
 			      "entries into an array "
 			      "(jq -s .), and if not, write the flags as a string",
 			im->items));
-	drop_unprintable_type(record, im->items);
+	/* One such key must not stop the import of all others. */
+	if (doc_drop_unprintable_type(record))
+		remark(
+		    "line %lld: the content type is left out, because it is not printable ASCII", im->items);
 	json_object_del(record, "create");
 	json_object_del(record, "modify");
 	json_object_del(record, "version");
