@@ -1,4 +1,4 @@
-"""Three nodes of either store, behind one interface.
+"""Three nodes of any store, behind one interface.
 
     @pytest.mark.parametrize("store", [Holdfast, Etcd])
     def test_something(nodes, store):
@@ -6,13 +6,16 @@
         cluster.endpoints()             # "http://127.0.0.1:12001,http://..."
         cluster.kill_leader().start()
 
-The members are Nodes (tests/common/nodes.py), also those of etcd: they have http, url, start(), stop(), kill_all() and freeze().
+The members are Nodes (tests/common/nodes.py), also those of etcd and Consul: they have http, url, start(), stop(), kill_all() and freeze().
 advertise(member) may return other addresses, for clients and for peers, at which the others are to reach a member.
 """
+
+import os
 
 import requests
 
 import install
+from consul_nodes import leader_of_consul, start_consul, with_consul
 from credentials import with_https
 from nodes import Node, wait_until
 from under_load import is_ready, leader_of
@@ -28,6 +31,10 @@ class Cluster:
     def leader(self):
         """Waits for a member that leads."""
         raise NotImplementedError
+
+    def followers(self):
+        leader = self.leader()
+        return [member for member in self.members if member is not leader]
 
     def endpoints(self):
         return ",".join(f"https://{member.https}" if member.https else member.url for member in self.members)
@@ -53,12 +60,15 @@ class Cluster:
 class Holdfast(Cluster):
     name = "Holdfast"
 
-    def __init__(self, nodes, authority=None, advertise=None, **options):
-        """With an Authority, endpoints() speak TLS and require its client certificates. Options are those of Nodes.node()."""
+    def __init__(self, nodes, authority=None, advertise=None, consul=False, **options):
+        """With an Authority, endpoints() speak TLS and require its client certificates. With `consul`, each member has an address
+        of that name. Options are those of Nodes.node()."""
         if authority:
             options |= {"http_tls_clients": "require", "http_tls_client_ca": authority.path}
 
         def prepare(node):
+            if consul:
+                with_consul(node)
             if advertise:
                 node.options["http-advertise"], node.options["peer-advertise"] = advertise(node)
             return with_https(node, authority) if authority else node
@@ -119,3 +129,16 @@ class Etcd(Cluster):
 
     def leader(self):
         return wait_until(lambda: next((member for member in self.members if member.leads()), None), "a leader of etcd")
+
+
+class Consul(Cluster):
+    name = "Consul 1.7"
+
+    def __init__(self, nodes, count=3):
+        self.members = start_consul(nodes, os.path.join(install.consul(), "consul"), count, performance={"raft_multiplier": 2})
+
+    def is_ready(self, member):
+        return member.is_ready()
+
+    def leader(self):
+        return leader_of_consul(self.members)

@@ -32,6 +32,7 @@ def nodes(request):
         yield made
     finally:
         made.clean_up()
-        for path in sorted(pathlib.Path(directory).rglob("*.log")) if request.node.failed else []:
+        logs = (path for path in pathlib.Path(directory).rglob("*.log") if path.parent.name != "log")  # those are Raft's
+        for path in sorted(logs) if request.node.failed else []:
             print(f"--- the end of {path.relative_to(directory)}:", *(line[:400] for line in read_text(path).splitlines()[-30:]), sep="\n")
         shutil.rmtree(directory)

@@ -72,6 +72,11 @@ def kubernetes():
     return from_conda("kubernetes", "kubernetes-server=1.34.3", "kubernetes-client=1.34.3")
 
 
+def consul():
+    """The folder with the program consul."""
+    return from_conda("consul", "consul=1.7.3")
+
+
 def etcd():
     return from_debian_13("etcd-server", "usr/bin/etcd")
 

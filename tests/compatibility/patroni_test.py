@@ -1,4 +1,4 @@
-"""Patroni keeps the state of a PostgreSQL cluster in Holdfast, through the JSON gateway."""
+"""Patroni keeps the state of a PostgreSQL cluster in Holdfast, through etcd's JSON gateway or Consul's API."""
 
 import contextlib
 import json
@@ -24,6 +24,12 @@ def test_switchover_and_failover(nodes):
     script = scenario("patroni.sh")
     addresses = ",".join(member.http for member in Holdfast(nodes).members)
     assert run_scenario(nodes, script, f"etcd://{addresses}", BIN="/usr/bin", PGBIN=postgresql()) == 4
+
+
+def test_switchover_and_failover_through_the_api_of_consul(nodes):
+    script = scenario("patroni.sh")
+    follower = Holdfast(nodes, consul=True).followers()[0]
+    assert run_scenario(nodes, script, f"consul://{follower.consul}", BIN="/usr/bin", PGBIN=postgresql()) == 4
 
 
 class Patroni:
