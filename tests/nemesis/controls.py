@@ -7,6 +7,7 @@ import dataclasses
 import os
 import signal
 
+import consul_clients
 import contest
 import lifetimes
 import revocations
@@ -182,3 +183,22 @@ def accepted_of_revocations(load):
     load.warm_up()
     found = revocations.flaws_of([dataclasses.replace(use, refused=not use.refused) for use in load.uses])
     return [f"no token was found {law}" for law in ("revived", "refused") if not any(flaw.startswith(law) for flaw in found)]
+
+
+def accepted_of_consul():
+    """The same for two holds of a lock and two reads, which are right as they stand here."""
+    first, second = consul_clients.Hold("a", 10, 20, lock_index=1), consul_clients.Hold("b", 30, 40, lock_index=2)
+    earlier, later = consul_clients.Reading("n1", "k", 5, b"old"), consul_clients.Reading("n2", "k", 6, b"new")
+
+    def flaws(holds=(second,), readings=(later,)):
+        return consul_clients.flaws_of_holds([first, *holds]) + consul_clients.flaws_of_readings([earlier, *readings])
+
+    lies = {
+        "exclusive": flaws(holds=[dataclasses.replace(second, began=19)]),
+        "kept": flaws(holds=[dataclasses.replace(second, lost=True)]),
+        "counted": flaws(holds=[dataclasses.replace(second, lock_index=1)]),
+        "monotonic": flaws(readings=[dataclasses.replace(later, index=4)]),
+        "telling": flaws(readings=[dataclasses.replace(later, index=5)]),
+    }
+    missed = [law for law, found in lies.items() if not any(flaw.startswith(law) for flaw in found)]
+    return flaws() + [f"the judges of Consul's clients miss a lie against the law: {law}" for law in missed]

@@ -10,7 +10,6 @@ import itertools
 import math
 import os
 import random
-import re
 import threading
 import time
 
@@ -20,14 +19,14 @@ os.environ["GRPC_VERBOSITY"] = "NONE"
 import grpc  # noqa: E402
 from etcd3 import etcdrpc  # noqa: E402
 
-from nodes import TOKEN, read_text, wait_until  # noqa: E402
+from joined_registers import JoinedRegisters  # noqa: E402
+from nodes import TOKEN, wait_until  # noqa: E402
 from transfers import TIMEOUT  # noqa: E402
 from under_load import clock_us  # noqa: E402
 from watches import Watches  # noqa: E402
 
 PAUSE = 0.1  # of each client after each turn
 WARM = 5  # writes
-FIRST_PROCESS = 500000  # above those of holdfast-load
 STREAM_SECONDS = (0.5, 4)  # then a stream goes to the next node
 PROGRESS_SECONDS = 0.2
 # The stubs are older than this request, but they pass on a field that they do not know.
@@ -47,28 +46,14 @@ def credentials():
     return [("token", os.environ[TOKEN])] if os.environ.get(TOKEN) else []
 
 
-class EtcdRegisters:
-    """One client on each node. It reads a register, and then puts, deletes, or compares and sets it as Kubernetes does."""
+class EtcdRegisters(JoinedRegisters):
+    """It reads a register, and then puts, deletes, or compares and sets it as Kubernetes does."""
 
-    def __init__(self, world, registers):
-        self.history = registers.history
-        wait_until(lambda: os.path.exists(self.history) and "keys=" in read_text(self.history), "the history of the registers")
-        prefix, size, keys = re.search(r"prefix=(\S+) .* value-size=(\d+) keys=(\d+)", read_text(self.history)).groups()
-        self.keys, self.size = [f"{prefix}{n:08}" for n in range(int(keys))], int(size)
-        self.lines, self.numbers = [], itertools.count(FIRST_PROCESS)
-        self.writes, self.ending = 0, threading.Event()
-        self.pool = concurrent.futures.ThreadPoolExecutor(len(world.all))
-        self.clients = [self.pool.submit(self.work, world, node) for node in world.all]
+    FIRST_PROCESS = 500000
 
     def attempt(self, node, op, key, call, value=None, expected=None):
-        """Records both ends, as tests/load/history.h says. `call` returns those of the second line that depend on the response."""
-        process = next(self.numbers)
-
-        def record(event, value=None, revision=None, version=None, status=None):
-            words = [clock_us(), process, event, op, key, value, revision, version, None, node.http, status]
-            self.lines.append(" ".join(str(word or "-") for word in words) + "\n")
-
-        record("invoke", value, expected)
+        """Records both ends. `call` returns the words of the second line that depend on the response."""
+        record = self.invoke(node, op, key, value, expected)
         try:
             outcome = call()
         except grpc.RpcError as e:
@@ -121,25 +106,6 @@ class EtcdRegisters:
     def warm_up(self):
         wanted = self.writes + WARM
         wait_until(lambda: self.writes >= wanted or any(c.done() for c in self.clients), "writes over gRPC")
-
-    def ask_to_end(self):
-        self.ending.set()
-
-    def end(self, verdict):
-        """Call it after the end of the registers. The order is by time, and stays as it is within either history."""
-        verdict.flaws += [repr(c.exception()) for c in self.clients if c.exception()]
-        lines = read_text(self.history).splitlines(keepends=True) + self.lines
-        with open(self.history, "w", encoding="ascii") as f:
-            f.writelines(sorted(lines, key=lambda line: 0 if line.startswith("#") else int(line.split(maxsplit=1)[0])))
-
-    def kill(self):
-        self.ending.set()
-        self.pool.shutdown()
-
-    def judge(self, verdict, since_us, until_us, _goes_on):
-        """It only counts. The judges of the registers see these operations too."""
-        times = [int(words[0]) for words in map(str.split, self.lines) if words[2] == "ok"]
-        verdict.operations, verdict.during = len(times), sum(since_us <= t <= until_us for t in times)
 
 
 def record_of(kv):

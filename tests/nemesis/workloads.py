@@ -3,13 +3,15 @@
 Each workload is holdfast-load with a history (tests/load/history.h), judged when all is over by check-history, which
 knows what each violation is, reads every node at the end, and takes revisions at their word; and by the checker of
 linearizability (tests/linear), which takes nothing at its word. transfers.py, watches.py, lifetimes.py, locks.py and
-revocations.py have clients and judges of their own. etcd_clients.py adds clients of gRPC to two workloads.
+revocations.py have clients and judges of their own. etcd_clients.py adds clients of gRPC to two workloads, and
+consul_clients.py has those of Consul's API.
 """
 
 import os
 import re
 import subprocess
 
+from consul_clients import ConsulLocks, ConsulRegisters
 from etcd_clients import EtcdRegisters, EtcdWatches
 from lifetimes import Deadlines, Leases
 from locks import Locks
@@ -40,7 +42,10 @@ LOADS = {
     "counter": ["--tokens", "--retry", "60", "--keys", "3", "--reads", "20", "--cas", "20", "--rate", "200"],
 }
 OTHERS = {"transfers": Transfers, "locks": Locks, "leases": Leases, "ttl keys": Deadlines, "revocations": Revocations}
-WORKLOADS = [*LOADS, "transfers", "watches", "etcd watches", "etcd register", "locks", "leases", "ttl keys", "revocations"]
+OTHERS["consul locks"] = ConsulLocks
+# Workloads are asked to end in this order. Those of Consul end while the later ones still warm up.
+WORKLOADS = [*LOADS, "consul register", "consul locks"]
+WORKLOADS += ["transfers", "watches", "etcd watches", "etcd register", "locks", "leases", "ttl keys", "revocations"]
 SETS = ("set",)  # no registers: keys that are written once
 SMALL_VALUES = ("leader reads", "set")  # the values of the others lie in value files
 
@@ -151,6 +156,8 @@ def begin(world, name, begun):
         return Watches(world, begun["transfers"])
     if name == "etcd watches":
         return EtcdWatches(world, begun["transfers"])
+    if name == "consul register":
+        return ConsulRegisters(world, begun["register"])
     if name == "etcd register":
         return EtcdRegisters(world, begun["register"])
     return Recorded(world, name) if name in LOADS else OTHERS[name](world)

@@ -82,6 +82,7 @@ class Node(nodes.Node):
         self.address = f"10.77.0.{self.number}"
         self.http, self.peer = f"{self.address}:8080", f"{self.address}:9000"
         self.url = f"http://{self.http}"
+        self.consul = self.options["consul-listen"] = f"{self.address}:8500"
         self.may_end = False  # by itself: its disk was such that it cannot start
         self.log_pipe = LogPipe(self.log_path)
         self.sickness, self.clock = self.data + ".disk", self.data + ".clock"
