@@ -1,6 +1,7 @@
--- wrk -s wrk.lua URL -- WHAT SIZE KEYS [holdfast|etcd]: requests for single keys or leases at random; the figures as one line of JSON.
--- WHAT: put, get, stale, mixed (90 % gets) or renew. With `etcd`, the requests are for etcd's JSON gateway. If a store
--- is named, the values are random; else they are such as holdfast-load accepts.
+-- wrk -s wrk.lua URL -- WHAT SIZE KEYS [holdfast|etcd|consul]: requests for single keys or leases at random; the figures as one line of JSON.
+-- WHAT: put, get, stale, mixed (90 % gets) or renew. With `etcd`, the requests are for etcd's JSON gateway. With `consul`,
+-- they are for Consul's API, and gets are consistent. If a store is named, the values are random; else they are such as
+-- holdfast-load accepts.
 
 local ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 local PUTS = { put = 1, mixed = 0.1 }
@@ -59,6 +60,18 @@ local function init_holdfast(what)
 	put_head = by_key(wrk.format("PUT", name(0), nil, put_tails[1]):sub(1, -#put_tails[1] - 1), name)
 end
 
+-- In Consul's API, a put of the value that a key has is no write. So each value begins with a stamp that no other one has.
+local function init_consul(what)
+	local function name(key) return string.format("/v1/kv/bench/%08d", key) end
+	local head = by_key(wrk.format("PUT", name(0), nil, put_tails[1]):sub(1, -#put_tails[1] - 1), name)
+	local stamp = string.format("%08x%%08x", math.random(2 ^ 30))
+	for i, value in ipairs(put_tails) do
+		put_tails[i] = value:sub(#stamp:format(0) + 1)
+	end
+	read = by_key(wrk.format("GET", name(0) .. (what == "stale" and "?stale" or "?consistent")), name)
+	put_head = function(key) return head(key) .. stamp:format(sent) end
+end
+
 local function draw()
 	local key = math.random(keys) - 1
 	if math.random() < puts then
@@ -73,14 +86,15 @@ function setup(thread)
 end
 
 function init(args)
-	local init_store = args[4] == "etcd" and init_etcd or init_holdfast
+	local init_store = ({ etcd = init_etcd, consul = init_consul })[args[4]] or init_holdfast
 	math.randomseed(os.time() * 1000 + number + wrk.port)
 	keys, puts = tonumber(args[3]), PUTS[args[1]] or 0
 	for i = 1, VALUES do
 		put_tails[i] = args[4] and random_value(tonumber(args[2])) or "v" .. string.rep(".", args[2] - 1)
 	end
 	init_store(args[1])
-	for i = 1, 4 * keys <= DRAWN and #put_tails[1] <= 1024 and args[1] ~= "renew" and DRAWN or 0 do
+	local repeats = args[1] ~= "renew" and (args[4] ~= "consul" or puts == 0)
+	for i = 1, 4 * keys <= DRAWN and #put_tails[1] <= 1024 and repeats and DRAWN or 0 do
 		drawn[i] = draw()
 	end
 end
