@@ -133,7 +133,7 @@ def bench_checkpoints(keys, seconds, rate):
 
 LOOKS = 20  # at the disk, in a run
 MIB = 2**20
-BUDGETS = (256 + 1024 + 256) * MIB  # [log] budget and image_budget, and [window] memory, by default
+BUDGETS = (256 + 1024 + 256 + 8192) * MIB  # [log] budget and image_budget, and [window] memory and disk, by default
 
 
 def file_bytes(directory, pattern):

@@ -18,14 +18,18 @@ static const struct window_owner owner = { 7, 8 };
 static void put_file(struct fake_disk *disk, struct bytes input)
 {
 	uint8_t base = fuzz_byte(&input);
+	bool is_timed = base >= 128;
 	struct buf file = { 0 };
 	char path[32];
 	uint32_t crc;
 
-	wire_put_u32(&file, 1);
+	/* A base from 128 on stands for the same less 128, in the format with times of day. */
+	wire_put_u32(&file, 1U + is_timed);
 	wire_put_u64(&file, owner.cluster);
 	wire_put_u64(&file, owner.incarnation);
-	wire_put_u64(&file, base);
+	wire_put_u64(&file, base %= 128);
+	if (is_timed)
+		wire_put_u64(&file, base);
 	crc = crc32c(0, buf_bytes(&file));
 	while (input.size > 0) {
 		struct bytes revision = fuzz_next(&input);
@@ -46,9 +50,10 @@ static void read_deleted(struct window *w, uint64_t revision, bool reverse)
 	struct buf room = { 0 };
 	uint64_t undos = 0;
 
-	while (window_find_deleted(w, range_after(all, key, reverse, &room), reverse, &key))
+	while (
+	    window_find_deleted(w, revision, range_after(all, key, reverse, &room), reverse, &key) == ERR_OK)
 		window_rewind(w, revision, key, &(struct bytes){ 0 }, &undos);
-	window_growth(w, revision, all, &undos);
+	window_growth(w, revision, all, &(int64_t){ 0 }, &undos);
 	assert(undos <= 2 * window_extent(w).changes);
 	buf_free(&room);
 }

@@ -212,7 +212,7 @@ class World(nodes.Nodes):
         self.lost = []  # nodes on an empty disk, that have to be added again
         # A request is given up before its client gives up, so that what is answered then is in the histories. Logs are
         # cut within seconds, as is the window, and an image takes its time.
-        small = {"log_segment": "128KiB", "log_budget": "512KiB", "raft_image_rate": "4MiB", "window_memory": "512KiB"}
+        small = {"log_segment": "128KiB", "log_budget": "512KiB", "raft_image_rate": "4MiB", "window_memory": "256KiB"}
         small["window_disk"] = "512KiB"
         self.tls = tls
         self.protect = Protection(self, tls) if tls else lambda node: node

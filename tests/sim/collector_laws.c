@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/state_dirs.h"
@@ -47,8 +46,8 @@ static uint64_t bytes_kept_after(const struct values *v, const struct ledger *be
 	return bytes;
 }
 
-static void check_window_disk(
-    struct node *n, const struct collector_limits *limits, const struct ledger *before, uint64_t base_before)
+static void check_window_disk(struct node *n, const struct collector_limits *limits,
+    const struct ledger *before, struct window_extent was)
 {
 	struct universe *u = n->universe;
 	const struct kv *kv = n->replica->kv;
@@ -58,12 +57,14 @@ static void check_window_disk(
 
 	if (is_short)
 		allowed = 0;
-	if (bytes_kept_after(&kv->values, before, base) > allowed)
-		universe_fail(u, "n%d keeps more than %" PRIu64 " bytes of value files for its window",
+	if (bytes_kept_after(&kv->values, before, base) + window_extent(kv->window).archive_bytes > allowed)
+		universe_fail(u, "n%d keeps more than %" PRIu64 " bytes of files for its window",
 		    n->number + 1, allowed);
-	if (base == base_before)
+	if (base == was.base)
 		return;
-	if (bytes_kept_after(&kv->values, before, base - 1) <= allowed)
+	if (bytes_kept_after(&kv->values, before, base - 1) +
+		(base <= was.recent_base ? was.archive_bytes : 0) <=
+	    allowed)
 		universe_fail(u,
 		    "n%d raises its floor from %" PRIu64 " to %" PRIu64 " for value files that fit",
 		    n->number + 1, n->window.floor, base);
@@ -120,16 +121,17 @@ enum err __wrap_collector_step(struct kv *kv, const struct collector_limits *lim
 {
 	struct node *n = &universe_running->nodes[universe_running->story.speaker];
 	struct ledger before = kv->values.ledger;
-	uint64_t base = base_of(kv);
+	struct window_extent was = window_extent(kv->window);
 	enum err e;
 
-	if (node_dies(n) || before.count == 0)
+	if (node_dies(n) || (before.count == 0 && was.archive_bytes == 0))
 		return __real_collector_step(kv, limits, removable, out);
-	before.files = memcpy(
-	    xcalloc(before.count, sizeof(*before.files)), before.files, before.count * sizeof(*before.files));
+	before.files = xcalloc(before.count + 1, sizeof(*before.files));
+	for (size_t i = 0; i < before.count; i++)
+		before.files[i] = kv->values.ledger.files[i];
 	windows_look(n);
-	if ((e = __real_collector_step(kv, limits, removable, out)) == ERR_OK) {
-		check_window_disk(n, limits, &before, base);
+	if ((e = __real_collector_step(kv, limits, removable, out)) == ERR_OK && kv->collector != NULL) {
+		check_window_disk(n, limits, &before, was);
 		check_scan_files(n, &before);
 		count_step(n, limits, out);
 		if (out->changed)

@@ -49,6 +49,14 @@ static struct instant lane_clock(void)
 	return u->story.speaker == NOBODY ? u->now : node_now(&u->nodes[u->story.speaker]);
 }
 
+/* The nodes' clocks differ, some by less than the window tolerates and some by more. */
+static uint64_t wall_clock(void)
+{
+	const struct universe *u = universe_running;
+
+	return UINT64_C(1800000000000) + (uint64_t)(u->now.ns / 1000000 + (int64_t)u->story.speaker * 3000);
+}
+
 static int64_t by_clock(const struct node *n, struct span s)
 {
 	return (int64_t)((__int128)s.ns * rate(n) / 1000000);
@@ -311,6 +319,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.arg = n,
 		.damaged = damaged,
 		.clock = lane_clock,
+		.wall_clock = wall_clock,
 		.seed = random_next(&n->dice),
 	};
 	struct replica_options o = {

@@ -368,6 +368,21 @@ static void draw_values(struct plan *p)
 		p->old_level = FEATURE_LEVEL_SESSIONS - 1;
 }
 
+/* Little memory and much disk space, so that most reads of the past go to the archive. */
+static void draw_archive(struct plan *p)
+{
+	struct random own = { p->seed ^ 0x61726368697665 };
+
+	if (dice_chance(&own, 600000))
+		return;
+	for (int n = 0; n < NODES_MAX; n++) {
+		p->window_memory[n] = dice_skewed(&own, 16 * 1024, 64 * 1024);
+		p->window_age[n] = dice_span_skewed(&own, span_ms(5000), span_ms(600000));
+		p->layouts[n].window_disk =
+		    dice_skewed(&own, 2 * p->window_memory[n], 32 * p->window_memory[n]);
+	}
+}
+
 /* The real limits are out of the clients' reach. The users of access control do not expect this refusal. */
 static void draw_delete_limits(struct plan *p)
 {
@@ -412,6 +427,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_etcd(p);
 	draw_access(p);
 	draw_values(p);
+	draw_archive(p);
 	draw_delete_limits(p);
 	quicken(p);
 }

@@ -1,5 +1,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "tests/sim/sim_disk.h"
@@ -14,6 +15,7 @@
  * this much for each change, and this much once. */
 #define CHANGE_BYTES 192
 #define SPARE_BYTES 256
+#define SEGMENT_BYTES 1024 /* the memory of a segment, which may have a single revision */
 #define PROBE_ENTRIES 200
 
 /* ---- how long it is ---- */
@@ -37,27 +39,45 @@ static bool is_crowded_out(
 	       n->universe->plan.window_memory[n->number];
 }
 
+/* The archive gives way a segment at a time, so all that it had counts. */
+static bool is_archive_crowded_out(const struct node *n, const struct model_point *now)
+{
+	const struct model_point *was = model_at_revision(&n->universe->model, n->window.floor);
+
+	return 2 * (now->replaced_bytes - was->replaced_bytes) +
+		   (now->changes - was->changes) * CHANGE_BYTES +
+		   (n->window.archived - n->window.floor) * SEGMENT_BYTES / 4 + SEGMENT_BYTES >
+	       n->universe->plan.window_memory[n->number];
+}
+
 static void check_floor(struct node *n, uint64_t floor)
 {
 	struct universe *u = n->universe;
 	const struct model_point *now = model_at_index(&u->model, kv_meta(n->replica->kv)->applied_index);
-	const struct model_point *dropped = model_at_revision(&u->model, floor);
+	const struct model_point *dropped = model_at_revision(&u->model, floor), *in_memory;
+	bool was_archived = floor <= n->window.archived;
 
 	if (dropped == NULL || dropped > now || floor < now->counted_from)
 		universe_fail(u, "n%d has the impossible floor %" PRIu64, n->number + 1, floor);
+	in_memory =
+	    model_at_revision(&u->model, MAX(floor, window_extent(n->replica->kv->window).recent_base));
 	if ((n->tables.has_files
-		    ? now->replaced_row_bytes - dropped->replaced_row_bytes
-		    : now->replaced_bytes - dropped->replaced_bytes) > u->plan.window_memory[n->number])
+		    ? now->replaced_row_bytes - in_memory->replaced_row_bytes
+		    : now->replaced_bytes - in_memory->replaced_bytes) > u->plan.window_memory[n->number])
 		universe_fail(u, "n%d has a window that exceeds its memory", n->number + 1);
 	if (floor <= MAX(n->window.floor, n->window.image_revision) ||
 	    floor <= MAX(now->compacted, now->counted_from) || kv_quarantined(n->replica->kv) != NULL)
 		return;
 	if (is_aged(n, dropped, now)) {
 		u->deeds.cases[CASE_DROP_AGE]++;
-	} else if (is_crowded_out(n, dropped, now)) {
+	} else if (was_archived && n->window.archive_bytes > node_layout(n)->window_disk) {
+		u->deeds.cases[CASE_DROP_DISK]++;
+	} else if (is_crowded_out(n, dropped, now) || (was_archived && is_archive_crowded_out(n, now))) {
 		u->deeds.cases[CASE_DROP_MEMORY]++;
 	} else if (value_damage_explains_floor(n, floor)) {
 		u->deeds.cases[CASE_DROP_DAMAGE]++;
+	} else if (was_archived && (n->window.harmed || n->window.was_harmed)) {
+		u->deeds.cases[CASE_DROP_ARCHIVE]++;
 	} else {
 		universe_fail(u, "n%d raises its floor from %" PRIu64 " to %" PRIu64 " without a reason",
 		    n->number + 1, n->window.floor, floor);
@@ -68,10 +88,16 @@ void windows_look(struct node *n)
 {
 	struct window_watch *w = &n->window;
 	uint64_t floor = kv_floor(n->replica->kv), index = kv_meta(n->replica->kv)->applied_index;
+	struct window_extent extent = window_extent(kv_window(n->replica->kv));
 
-	if (floor == w->floor && index == w->index)
-		return;
-	check_floor(n, floor);
+	if (extent.bytes > n->universe->plan.window_memory[n->number])
+		universe_fail(n->universe, "n%d has a window that exceeds its memory", n->number + 1);
+	if (extent.archive_bytes > 0)
+		w->archived = extent.recent_base;
+	if (floor != w->floor || index != w->index)
+		check_floor(n, floor);
+	w->archived = extent.archive_bytes > 0 ? extent.recent_base : 0;
+	w->archive_bytes = extent.archive_bytes;
 	if (index != w->index)
 		w->index_since = n->universe->now;
 	w->floor = floor;
@@ -144,6 +170,8 @@ static void probe_at(struct node *n, uint64_t revision)
 	enum err e;
 
 	put_probe(revision, &txn);
+	n->universe->deeds.cases[CASE_PROBE_ARCHIVE] +=
+	    revision >= n->window.floor && revision < n->window.archived;
 	e = kv_read(n->replica->kv, CALLER_NODE, buf_bytes(&txn), &result);
 	reader = reader_of(buf_bytes(&result));
 	if (is_due_to_damage(n, e))
@@ -163,6 +191,23 @@ out:
 	buf_free(&result);
 }
 
+static void probe_time(struct node *n, uint64_t revision)
+{
+	const struct window *w = kv_window(n->replica->kv);
+	uint64_t wall_ms = window_wall_ms(w, revision), found = window_revision_at(w, wall_ms);
+	struct kv_command c;
+	struct reader entry;
+
+	if (wall_ms == 0 || window_extent(w).base > revision)
+		return;
+	entry = reader_of(blob_bytes(model_at_revision(&n->universe->model, revision)->entry));
+	if (!kv_command_get(&entry, &c) || (c.flags & KV_WALL_TIME) == 0 || wall_ms < c.wall_ms ||
+	    wall_ms > c.wall_ms + WINDOW_CLOCK_SLACK_MS || (found != 0 && found < revision))
+		universe_fail(
+		    n->universe, "n%d has a wrong time for revision %" PRIu64, n->number + 1, revision);
+	n->universe->deeds.cases[CASE_PROBE_TIME]++;
+}
+
 static void probe(struct node *n)
 {
 	const struct kv_meta *meta = kv_meta(n->replica->kv);
@@ -171,6 +216,8 @@ static void probe(struct node *n)
 	if (meta->level < FEATURE_LEVEL_REVISIONS || node_dies(n) || lanes_error(n->replica) != ERR_OK)
 		return;
 	windows_read_stubs(n, PROBE_ENTRIES);
+	probe_time(n, n->window.floor + meta->applied_index % (meta->revision - n->window.floor + 1));
+	windows_look(n);
 	probe_at(n, n->window.floor);
 	probe_at(n, dice_between(&n->dice, n->window.floor, meta->revision));
 	if (n->window.floor > 1)
@@ -194,7 +241,8 @@ static void check_file(void *arg, const char *name)
 {
 	struct node *n = arg;
 
-	if (strtoull(name, NULL, 16) < n->window.image_revision)
+	/* A segment that was being written is never read. */
+	if (strstr(name, ".new") == NULL && strtoull(name, NULL, 16) < n->window.image_revision)
 		universe_fail(n->universe,
 		    "n%d still has the window file %s from before its image of revision %" PRIu64,
 		    n->number + 1, name, n->window.image_revision);
@@ -236,6 +284,7 @@ void windows_on_start(struct node *n)
 	count_start(n, floor, w->opened_revision);
 	if (w->harmed)
 		w->floor = floor;
+	w->was_harmed = w->was_harmed || w->harmed;
 	w->harmed = node_is_filled(n);
 	windows_look(n);
 	windows_read_stubs(n, UINT64_MAX);

@@ -12,6 +12,8 @@
  *	(collector_laws.h)
  *	a restart is no reason, unless the files have suffered: by a loss of power, damage, an error or a full disk
  *	the window holds no more than its memory allows
+ *	its archive gives way to damage only if the files have ever suffered
+ *	a time of day is unknown, or that of the revision's entry
  *	every stub in it can be read
  *	no file from before an image outlives it, not even after a loss of power
  */
@@ -24,6 +26,9 @@ struct window_watch {
 	struct instant opened; /* when this life began */
 	uint64_t opened_revision;
 	uint64_t image_revision; /* of the last image; 0: none */
+	uint64_t archived,
+	    archive_bytes; /* the archive's last revision and size, as last seen; 0: it was empty */
+	bool was_harmed; /* in an earlier life. A start does not read the pages of the archive */
 	bool harmed; /* the files have suffered since they were loaded */
 };
 

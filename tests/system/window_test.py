@@ -28,6 +28,11 @@ def small_nodes(nodes):
     nodes.node = functools.partial(nodes.node, log_segment="64KiB", state_cache="4MiB")
 
 
+def in_memory(memory):
+    """The options for a window without an archive."""
+    return {"window_memory": memory, "window_disk": 2 * memory - 1}
+
+
 class Writer(Model):
     """The only client that writes. `first` is the revision that filled the keys, `last` the newest one.
 
@@ -160,9 +165,9 @@ def test_a_node_that_got_an_image_asks_the_leader(nodes):
 
 
 def test_a_refusal_names_the_floor_of_the_leader_if_that_is_lower(nodes):
-    leader = nodes.node("n1", window_memory=2 * LEAST_MEMORY).start()
+    leader = nodes.node("n1", **in_memory(2 * LEAST_MEMORY)).start()
     writer = Writer(leader, key_bytes=2000)
-    short = nodes.node("n2", join=leader.http, window_memory=LEAST_MEMORY).start()
+    short = nodes.node("n2", join=leader.http, **in_memory(LEAST_MEMORY)).start()
     wait_equal([leader, short])
     writer.churn(leader, 25)
     wait_equal([leader, short])
@@ -183,7 +188,7 @@ def test_age_bounds_it_under_writes_and_when_idle(nodes):
 
 
 def test_memory_bounds_it_and_its_files(nodes):
-    node = nodes.node(window_memory=LEAST_MEMORY).start()
+    node = nodes.node(**in_memory(LEAST_MEMORY)).start()
     writer = Writer(node)
     writer.churn(node, 80)
     floor = int(shown(node, "floor"))
@@ -204,6 +209,24 @@ def test_memory_bounds_it_and_its_files(nodes):
     writer.expect_floor(node, int(shown(node, "floor")))
 
 
+def test_older_revisions_move_to_an_archive_that_outlasts_a_kill_and_gives_way_to_damage(nodes):
+    node = nodes.node(window_memory=8 * LEAST_MEMORY).start()
+    writer = Writer(node)
+    writer.churn(node, 60)
+    copy = pathlib.Path(node.data, "window", f"{1:016x}")
+    wait_until(lambda: not copy.exists(), "the oldest revisions to leave the memory")
+    kill_and_start(node)
+    for revision in range(writer.first, writer.last, 20):
+        writer.expect(node, revision)
+    first, second, *_ = sorted(pathlib.Path(node.data, "window").glob("*.segment"))
+    second.write_bytes(bytes(second.stat().st_size))
+    with pytest.raises(Compacted):
+        list_at(node, PREFIX, writer.first)
+    node.wait_log("a file of past revisions is damaged or missing")
+    wait_until(lambda: not first.exists() and not second.exists(), "the files before the floor to go")
+    writer.expect_floor(node, int(shown(node, "floor")))
+
+
 def test_replaced_values_take_no_memory_and_are_read_from_the_value_files(nodes):
     node = nodes.node().start()
     writer = Writer(node, value_bytes=4000, key_bytes=5)
@@ -217,7 +240,7 @@ def test_replaced_values_take_no_memory_and_are_read_from_the_value_files(nodes)
 
 
 def test_a_compaction_holds_on_all_nodes_and_after_a_restart(nodes):
-    cluster = nodes.cluster(3, window_memory=4 * LEAST_MEMORY)
+    cluster = nodes.cluster(3, **in_memory(4 * LEAST_MEMORY))
     leader = leader_of(cluster)
     asked, away = (n for n in cluster if n is not leader)
     writer = Writer(leader)
@@ -244,7 +267,7 @@ def flip(path, at):
 
 
 def test_bad_files_shorten_it_and_never_stop_the_node(nodes):
-    node, twin = (nodes.node(name, window_memory=2 * LEAST_MEMORY).start() for name in ("n1", "n2"))
+    node, twin = (nodes.node(name, **in_memory(2 * LEAST_MEMORY)).start() for name in ("n1", "n2"))
     # The twin is another cluster. It has the same revisions, in files of the same names.
     for n in (twin, node):
         writer = Writer(n)
@@ -279,7 +302,7 @@ def test_bad_files_shorten_it_and_never_stop_the_node(nodes):
 
 @pytest.mark.parametrize("harm", [lambda path: flip(path, -100), pathlib.Path.unlink], ids=["a bit", "missing"])
 def test_a_file_that_goes_bad_under_a_running_node_shortens_it_only_at_the_next_start(nodes, harm):
-    node = nodes.node(window_memory=2 * LEAST_MEMORY).start()
+    node = nodes.node(**in_memory(2 * LEAST_MEMORY)).start()
     writer = Writer(node)
     writer.churn(node, 30)
     stop_and_start(node)

@@ -17,7 +17,8 @@ enum err budget_check_view(struct budget *b, const struct kv *kv)
 	if (kv->view.scanned_bytes > kv->limits->txn_visit_bytes)
 		return budget_exceed(b, BOUND_VISIT_BYTES);
 	/* A page and its count must be possible in a window of any size. Each undoes a change at most once. */
-	if (kv->view.undos > 0 && kv->view.undos > KV_TXN_UNDOS_MAX + 2 * window_extent(kv->window).changes)
+	if (kv->view.undos > 0 &&
+	    kv->view.undos > KV_TXN_UNDOS_MAX + 2 * window_extent(kv->window).recent_changes)
 		return budget_exceed(b, BOUND_UNDOS);
 	return ERR_OK;
 }

@@ -162,14 +162,20 @@ static const struct ledger_file *find_kept_by_window(const struct kv *kv, uint64
 	return first;
 }
 
+/* The window passes one file after the other, be it a value file or a segment, until the rest fits. */
 static void shorten_window(struct kv *kv, uint64_t retired_bytes_max)
 {
-	const struct ledger_file *f;
-	uint64_t bytes;
+	for (;;) {
+		struct window_extent extent = window_extent(kv->window);
+		uint64_t bytes, last = extent.first_segment_last;
+		const struct ledger_file *f = find_kept_by_window(kv, &bytes);
 
-	while ((f = find_kept_by_window(kv, &bytes)) != NULL && bytes > retired_bytes_max &&
-	       f->now.replaced <= kv->meta.revision)
-		window_drop_below(kv->window, f->now.replaced + 1);
+		if (f != NULL && (last == 0 || f->now.replaced < last))
+			last = f->now.replaced;
+		if (bytes + extent.archive_bytes <= retired_bytes_max || last > kv->meta.revision)
+			return;
+		window_drop_below(kv->window, last + 1);
+	}
 }
 
 static enum err drop_unneeded_files(struct kv *kv, struct collector_progress *out)
@@ -218,6 +224,7 @@ enum err collector_step(struct kv *kv, const struct collector_limits *limits, st
 	kv->unwritten |= out->changed;
 	out->waits = kv->collector->dropped.size > 0;
 	out->usage = measure_values(&kv->values);
+	out->archive_bytes = window_extent(kv->window).archive_bytes;
 	out->more = plan_victim(kv, limits, &out->usage);
 	return e;
 }

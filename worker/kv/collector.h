@@ -12,7 +12,8 @@ struct collector;
 
 struct collector_limits {
 	size_t bytes; /* to read in a step; more if values came faster since the last one */
-	uint64_t retired_bytes; /* if the window keeps more, it loses its oldest revisions */
+	uint64_t
+	    retired_bytes; /* if the window keeps more, with its archive, it loses its oldest revisions */
 	uint64_t room; /* the free space that moved values may take */
 	bool pressed; /* the disk is full, so less garbage is tolerated */
 };
@@ -28,6 +29,7 @@ struct collector_progress {
 	bool more; /* there is more to move */
 	bool waits; /* files are dropped, and wait for a commit */
 	struct value_usage usage;
+	uint64_t archive_bytes; /* of the window */
 };
 
 /* Appends to *removable the number (u64) of each file that a commit has dropped. Remove those after a table_flush(). Errors:

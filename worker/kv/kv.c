@@ -284,6 +284,7 @@ enum err kv_commit(struct kv *kv)
 		return e;
 	kv->unwritten = false;
 	collector_note_commit(kv->collector);
+	window_note_commit(kv->window);
 	return ERR_OK;
 }
 

@@ -145,6 +145,17 @@ void piece_end(struct event_piece *p, uint64_t revision)
 
 /* --- from the window --- */
 
+/* For a record that neither its own revision nor the archive has replaced. */
+static enum err find_lasting_record(struct view *v, uint64_t revision, struct kv_change *c)
+{
+	uint64_t recent_base = window_extent(v->window).recent_base;
+	enum err e = view_get(v, TABLE_KEYS, c->key, &c->new_record);
+
+	if (revision > recent_base || (e != ERR_OK && e != ERR_NOT_FOUND))
+		return e;
+	return window_rewind(v->window, recent_base, c->key, &c->new_record, &v->undos);
+}
+
 /* ERR_COMPACTED as in window_rewind(): a corrupt state lacks the record. */
 static enum err find_new_record(struct view *v, uint64_t revision, size_t end, struct kv_change *c)
 {
@@ -152,9 +163,9 @@ static enum err find_new_record(struct view *v, uint64_t revision, size_t end, s
 	enum err e = window_find_written(v->window, revision, c->key, end, &c->new_record);
 
 	if (e == ERR_NOT_FOUND)
-		e = view_get(v, TABLE_KEYS, c->key, &c->new_record);
+		e = find_lasting_record(v, revision, c);
 	if (e == ERR_OK)
-		e = record_get(c->new_record, &record);
+		e = c->new_record.size == 0 ? ERR_NOT_FOUND : record_get(c->new_record, &record);
 	return e == ERR_NOT_FOUND || (e == ERR_OK && record.modify != revision) ? ERR_COMPACTED : e;
 }
 
@@ -179,7 +190,7 @@ static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t r
 	struct reader r = reader_of(all.changes);
 	struct cursor *cursor = resume_revision(p, v, revision, &r);
 	struct window_change kept;
-	enum err e = ERR_OK;
+	enum err e = all.changes.size > 0 ? ERR_OK : ERR_COMPACTED;
 
 	while (e == ERR_OK && !p->full && r.left > 0 && window_change_get(&r, &kept)) {
 		struct kv_change c = { kept.kind == WINDOW_LOCK ? TABLE_LOCKS : TABLE_KEYS, kept.key,
@@ -235,7 +246,7 @@ static void probe_deleted(struct probe *p, struct buf *room)
 	const struct bytes none = { NULL, 0 };
 	struct bytes key = none;
 
-	while (window_find_deleted(p->window, range_after(p->range, key, false, room), false, &key))
+	while (window_find_lately_deleted(p->window, range_after(p->range, key, false, room), &key))
 		if (!probe_key(p, key, none))
 			return;
 }
@@ -283,7 +294,7 @@ enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_
 	p = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, out);
 	p.values = v->values;
 	done = watch.revision;
-	if (bytes > 0 && watched_table(&watch) == TABLE_KEYS)
+	if (bytes > 0 && watched_table(&watch) == TABLE_KEYS && done >= window_extent(v->window).recent_base)
 		e = skip_unchanged(v, &watch, &done);
 	while (e == ERR_OK && !p.full && done < newest && v->undos < undos_most)
 		e = offer_revision(&p, v, ++done);

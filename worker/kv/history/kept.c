@@ -112,7 +112,7 @@ int64_t kept_growth(struct kept *k, struct range range)
 
 	while (r.left > 0 && window_change_get(&r, &c)) {
 		if (c.kind != WINDOW_LOCK && range_has(range, c.key))
-			growth += (c.old_record.size == 0) - (c.kind == WINDOW_DELETE);
+			growth += window_change_growth(c.kind, c.old_record);
 	}
 	return growth;
 }

@@ -4,7 +4,7 @@
 #include "worker/kv/range.h"
 #include "worker/kv/history/window_format.h"
 
-/* One revision that the window keeps in memory, with an index of its changes by key. Only window.c uses it. */
+/* One revision that the window keeps in memory, with an index of its changes by key. Only recent.c uses it. */
 
 /* Finds a change within its revision. Locators are sorted by hash, key and offset. The hash comes first, so that a search
  * need not fetch keys from all over the revision. */

@@ -23,8 +23,10 @@ void view_past(struct view *v, uint64_t revision)
 static enum err rewind_record(struct view *v, struct bytes key, struct bytes *record)
 {
 	const uint8_t *present = record->data;
+	uint64_t read = window_read_bytes(v->window);
 	enum err e = window_rewind(v->window, v->revision, key, record, &v->undos);
 
+	v->scanned_bytes += window_read_bytes(v->window) - read;
 	if (record->data != present)
 		v->scanned_bytes += row_record_bytes(*record);
 	return e;
@@ -68,13 +70,27 @@ struct scan {
 	enum err e;
 };
 
+static bool find_deleted_extra(struct scan *s, struct range rest, struct bytes *key)
+{
+	struct view *v = s->view;
+	uint64_t read = window_read_bytes(v->window);
+	enum err e = window_find_deleted(v->window, v->revision, rest, s->reverse, key);
+
+	v->scanned_bytes += window_read_bytes(v->window) - read;
+	if (e != ERR_OK && e != ERR_NOT_FOUND) {
+		s->e = e;
+		s->stopped = true;
+	}
+	return e == ERR_OK;
+}
+
 /* Copies the key, because a change by `visit` may move the list of changes. */
 static void next_extra(struct scan *s)
 {
 	struct view *v = s->view;
 	struct range rest = range_after(s->range, buf_bytes(&v->extra), s->reverse, &v->room);
 	struct bytes key;
-	bool found = v->revision != 0 ? window_find_deleted(v->window, rest, s->reverse, &key)
+	bool found = v->revision != 0 ? find_deleted_extra(s, rest, &key)
 				      : v->changes != NULL &&
 					    changes_find_in(v->changes, s->table, rest, s->reverse, &key);
 
@@ -146,7 +162,12 @@ enum err view_count(struct view *v, enum kv_table table, struct range range, uin
 	enum err e = table_count(v->table, table, range.from, range.to, count);
 
 	if (e == ERR_OK && v->revision != 0) {
-		*count -= (uint64_t)window_growth(v->window, v->revision, range, &v->undos);
+		uint64_t read = window_read_bytes(v->window);
+		int64_t growth = 0;
+
+		e = window_growth(v->window, v->revision, range, &growth, &v->undos);
+		v->scanned_bytes += window_read_bytes(v->window) - read;
+		*count -= (uint64_t)growth;
 	} else if (e == ERR_OK && v->changes != NULL) {
 		*count += (uint64_t)changes_growth(v->changes, table, range);
 		v->recounted += kv_changes_count(v->changes);

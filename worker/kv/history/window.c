@@ -1,102 +1,25 @@
-#include "worker/kv/history/window.h"
-
-#include <assert.h>
-#include <bsd/sys/tree.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
-#include "worker/kv/history/fifo.h"
-#include "worker/kv/history/kept.h"
-#include "worker/kv/record.h"
+#include "common/mem.h"
+#include "worker/kv/history/window_parts.h"
 
-#define RING_SLOTS_LEAST 8
-#define PROBE_UNDOS_MAX 16 /* for window_unchanged_until() */
-/* After a large revision, a buffer above this size is freed instead of kept. */
-#define SPARE_BYTES_MAX ((size_t)4 * 1024 * 1024)
-
-/* A deletion, in the tree. Those of a revision lie right before its `struct kept`. */
-struct tombstone {
-	RB_ENTRY(tombstone) node;
-	struct bytes key;
-	uint64_t revision; /* 0: not in the tree, because its revision has deleted the same key before */
-};
-
-struct place {
-	uint64_t time_ms;
-	struct kept *kept;
-};
-
-struct window {
-	uint64_t base, newest, changes, limit;
-	uint64_t base_wall_ms, timed_from;
-	struct place *ring; /* by revision, modulo `slots` */
-	size_t slots; /* a power of two, or 0 */
-	struct fifo memory;
-	RB_HEAD(tombstones, tombstone) deleted;
-	struct buf draft;
-};
-
-static int compare_tombstones(const struct tombstone *a, const struct tombstone *b)
-{
-	int order = bytes_compare(a->key, b->key);
-
-	return order != 0 ? order : (a->revision > b->revision) - (a->revision < b->revision);
-}
-
-RB_GENERATE_INTERNAL(tombstones, tombstone, node, compare_tombstones, __attribute__((unused)) static)
-
-/* --- growing and shrinking --- */
-
-static struct place *place_at(const struct window *w, uint64_t revision)
-{
-	assert(revision > w->base && revision <= w->newest);
-	return &w->ring[revision & (w->slots - 1)];
-}
-
-/* Finds the link of a key that this revision has written. NULL: it has not, so the state is corrupt. */
-static uint32_t *find_link(const struct window *w, uint64_t revision, struct bytes key)
-{
-	struct window_change written;
-	struct locator *first = kept_find(place_at(w, revision)->kept, key, 0, &written);
-
-	return first != NULL ? &first->link : NULL;
-}
-
-static void resize_ring(struct window *w, size_t slots)
-{
-	struct place *ring = xreallocarray(NULL, slots, sizeof(*ring));
-
-	for (uint64_t revision = w->newest; revision > w->base; revision--)
-		ring[revision & (slots - 1)] = *place_at(w, revision);
-	free(w->ring);
-	w->ring = ring;
-	w->slots = slots;
-}
-
-/* Also if it no longer counts. */
-static uint64_t stamp_of(const struct window *w, uint64_t revision)
-{
-	return revision == w->base ? w->base_wall_ms : place_at(w, revision)->kept->wall_ms;
-}
-
-void window_reset_timed(struct window *w, uint64_t revision, uint64_t wall_ms)
-{
-	fifo_clear(&w->memory);
-	free(w->ring);
-	*w = (struct window){ .base = revision, .newest = revision, .limit = w->limit, .draft = w->draft };
-	w->base_wall_ms = wall_ms;
-	w->timed_from = revision + (wall_ms == 0);
-}
-
-void window_reset(struct window *w, uint64_t revision)
-{
-	window_reset_timed(w, revision, 0);
-}
+/* Of the limit of memory. Revisions beyond the first share are archived, the second share at a time. */
+#define RECENT_SHARE 8
+#define SEGMENT_SHARE 64
+/* With less memory, segments are so small that their summaries save none. */
+#define ARCHIVING_BYTES_LEAST ((uint64_t)16 * 1024)
+/* Writes wait while a segment's revisions are copied. */
+#define SEGMENT_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
+#define PAGE_BYTES_MAX ((uint64_t)8 * 1024)
 
 struct window *window_new(uint64_t revision)
 {
 	struct window *w = xcalloc(1, sizeof(*w));
 
-	window_reset(w, revision);
+	w->recent = recent_new(revision);
+	w->archive = xcalloc(1, sizeof(*w->archive));
+	w->committed = revision;
 	return w;
 }
 
@@ -104,387 +27,190 @@ void window_free(struct window *w)
 {
 	if (w == NULL)
 		return;
-	window_reset(w, 0);
-	buf_free(&w->draft);
+	recent_free(w->recent);
+	archive_fini(w->archive);
+	free(w->archive);
 	free(w);
 }
 
 struct window_extent window_extent(const struct window *w)
 {
-	return (struct window_extent){ w->base, w->newest, w->changes,
-		w->memory.bytes + w->slots * sizeof(struct place) };
+	struct window_extent extent = recent_extent(w->recent);
+	const struct archive *a = w->archive;
+
+	if (a->count > 0) {
+		extent.base = a->base;
+		extent.changes += a->changes - a->passed_changes;
+		extent.bytes += a->memory_bytes;
+		extent.archive_bytes = a->file_bytes;
+		extent.first_segment_last = a->segments[0]->is.last;
+	}
+	return extent;
 }
 
-static size_t size_with_tombstones(const struct kept *k)
-{
-	return k->deletions * sizeof(struct tombstone) + kept_size(k);
-}
+/* --- growing and shrinking --- */
 
-static void drop_kept(struct window *w, struct kept *k)
+/* Call it whenever the recent part has changed. Nothing can be undone across a gap, and the oldest revisions give way first. */
+static void fit_archive(struct window *w)
 {
-	struct tombstone *t = (struct tombstone *)k - k->deletions;
+	struct archive *a = w->archive;
+	struct window_extent recent;
 
-	for (uint32_t i = 0; i < k->deletions; i++)
-		if (t[i].revision != 0)
-			RB_REMOVE(tombstones, &w->deleted, &t[i]);
-	w->changes -= k->count;
-	fifo_pop(&w->memory, size_with_tombstones(k));
-}
-
-static void drop_oldest_revision(struct window *w)
-{
-	w->base_wall_ms = stamp_of(w, w->base + 1);
-	drop_kept(w, place_at(w, w->base + 1)->kept);
-	if (++w->base == w->newest)
-		window_reset_timed(w, w->newest, w->base_wall_ms);
-	else if (w->slots > RING_SLOTS_LEAST && w->newest - w->base < w->slots / 4)
-		resize_ring(w, w->slots / 2);
-}
-
-static void keep_window_limit(struct window *w)
-{
-	while (window_extent(w).bytes > w->limit)
-		drop_oldest_revision(w);
+	if (a->count == 0)
+		return;
+	recent = recent_extent(w->recent);
+	if (archive_last(a) != recent.base)
+		archive_drop_through(a, UINT64_MAX);
+	while (a->count > 0 && a->memory_bytes + recent.bytes > w->limit)
+		archive_drop_through(a, a->segments[0]->is.last);
 }
 
 void window_set_limit(struct window *w, uint64_t bytes)
 {
 	w->limit = bytes;
-	keep_window_limit(w);
-}
-
-void window_drop_below(struct window *w, uint64_t revision)
-{
-	while (w->base < w->newest && w->base + 1 < revision)
-		drop_oldest_revision(w);
-}
-
-void window_drop_older(struct window *w, uint64_t time_ms)
-{
-	while (w->base < w->newest && window_time_ms(w, w->base + 1) < time_ms)
-		drop_oldest_revision(w);
-}
-
-/* Returns the revision that wrote the old record of a change; 0: there is no such record, or it is malformed. */
-static uint64_t writer_of_old(const struct window_change *c)
-{
-	struct record old;
-
-	return c->old_record.size > 0 && record_get(c->old_record, &old) == ERR_OK ? old.modify : 0;
-}
-
-/* Tells the revision that wrote a record of this key where that record is now: in the newest revision. */
-static void link_writer(struct window *w, uint64_t writer, struct bytes key)
-{
-	uint32_t *link = writer > w->base && writer < w->newest ? find_link(w, writer, key) : NULL;
-
-	if (link != NULL)
-		*link = (uint32_t)(w->newest - writer);
-}
-
-static void add_kept(struct window *w, struct place *p, const struct kept *head, struct bytes changes)
-{
-	struct tombstone *t = fifo_push(&w->memory, size_with_tombstones(head));
-	struct window_change c;
-
-	p->kept = kept_fill(t + head->deletions, head, changes);
-	for (struct reader r = reader_of(kept_changes(p->kept)); r.left > 0 && window_change_get(&r, &c);) {
-		if (c.kind != WINDOW_LOCK)
-			link_writer(w, writer_of_old(&c), c.key);
-		if (c.kind != WINDOW_DELETE)
-			continue;
-		*t = (struct tombstone){ .key = c.key, .revision = w->newest };
-		if (RB_INSERT(tombstones, &w->deleted, t) != NULL)
-			t->revision = 0;
-		t++;
-	}
-}
-
-/* A larger ring that exceeds the limit would cost far more revisions than the oldest one. */
-static void make_place(struct window *w)
-{
-	if (w->slots > 0 && window_extent(w).bytes + w->slots * sizeof(struct place) > w->limit)
-		drop_oldest_revision(w);
-	else
-		resize_ring(w, w->slots == 0 ? RING_SLOTS_LEAST : w->slots * 2);
-}
-
-bool window_append(struct window *w, const struct window_revision *revision)
-{
-	struct kept head;
-	struct place *p;
-
-	if (revision->number != w->newest + 1 || !kept_measure(revision->changes, &head))
-		return false;
-	if (w->newest - w->base == w->slots)
-		make_place(w);
-	head.wall_ms = revision->wall_ms;
-	w->timed_from = window_timed_after(w->timed_from, stamp_of(w, w->newest), revision);
-	p = place_at(w, ++w->newest);
-	*p = (struct place){ .time_ms = revision->time_ms };
-	add_kept(w, p, &head, revision->changes);
-	w->changes += head.count;
-	keep_window_limit(w);
-	return true;
-}
-
-/* Encodes the changes of keys and locks. Gives up if the window could not keep them. */
-static bool draft_changes(struct window *w, const struct kv_changes *changes)
-{
-	for (size_t i = 0; i < kv_changes_count(changes); i++) {
-		struct kv_change c = kv_changes_at(changes, i);
-		uint8_t kind = c.table == TABLE_LOCKS   ? WINDOW_LOCK
-			       : c.new_record.size == 0 ? WINDOW_DELETE
-							: WINDOW_PUT;
-
-		if (table_has_revisions(c.table))
-			window_change_put(
-			    &w->draft, &(struct window_change){ kind, c.key, c.old_record, c.new_record });
-		if (w->draft.size > w->limit || w->draft.size > WINDOW_REVISION_BYTES_MAX ||
-		    (c.table == TABLE_KEYS && row_is_abridged(c.old_record)))
-			return false;
-	}
-	return true;
+	recent_set_limit(w->recent, bytes);
+	fit_archive(w);
 }
 
 void window_record(struct window *w, uint64_t time_ms, uint64_t wall_ms, const struct kv_changes *changes)
 {
-	uint64_t number = w->newest + 1, last_ms = stamp_of(w, w->newest);
-
-	if (wall_ms != 0 && wall_ms < last_ms && last_ms - wall_ms <= WINDOW_CLOCK_SLACK_MS)
-		wall_ms = last_ms;
-	if (!draft_changes(w, changes) ||
-	    !window_append(w, &(struct window_revision){ number, time_ms, buf_bytes(&w->draft), wall_ms }))
-		window_reset_timed(w, number, wall_ms);
-	if (w->draft.cap > SPARE_BYTES_MAX)
-		buf_free(&w->draft);
-	buf_clear(&w->draft);
+	recent_record(w->recent, time_ms, wall_ms, changes);
+	fit_archive(w);
 }
 
-/* --- reading --- */
-
-uint64_t window_time_ms(const struct window *w, uint64_t revision)
+bool window_append(struct window *w, const struct window_revision *revision)
 {
-	return place_at(w, revision)->time_ms;
+	bool is_taken = recent_append(w->recent, revision);
+
+	fit_archive(w);
+	return is_taken;
 }
 
-struct window_revision window_at(const struct window *w, uint64_t revision)
+void window_reset_timed(struct window *w, uint64_t revision, uint64_t wall_ms)
 {
-	const struct place *p = place_at(w, revision);
-
-	return (struct window_revision){ revision, p->time_ms, kept_changes(p->kept), p->kept->wall_ms };
+	recent_reset_timed(w->recent, revision, wall_ms);
+	archive_drop_through(w->archive, UINT64_MAX);
 }
 
-/* Finds the record that a key had before a revision that has changed it. The first change of the key has that record. */
-static enum err find_replaced(
-    const struct window *w, uint64_t revision, struct bytes key, struct bytes *record)
+void window_reset(struct window *w, uint64_t revision)
 {
-	struct window_change c;
-
-	if (kept_find(place_at(w, revision)->kept, key, 0, &c) == NULL)
-		return ERR_COMPACTED;
-	*record = c.old_record;
-	return ERR_OK;
+	window_reset_timed(w, revision, 0);
 }
 
-enum err window_find_written(
-    const struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record)
+void window_drop_below(struct window *w, uint64_t revision)
 {
-	struct window_change next;
-	uint32_t later;
-
-	if (kept_find(place_at(w, revision)->kept, key, (uint32_t)end, &next) != NULL) {
-		*record = next.old_record;
-		return ERR_OK;
-	}
-	later = *find_link(w, revision, key);
-	return later == 0 ? ERR_NOT_FOUND : find_replaced(w, revision + later, key, record);
+	archive_drop_through(w->archive, revision > 0 ? revision - 1 : 0);
+	recent_drop_below(w->recent, revision);
 }
 
-/* Returns the first tombstone at or after (key, revision), or NULL. */
-static struct tombstone *seek_tombstone(const struct window *w, struct bytes key, uint64_t revision)
+void window_drop_older(struct window *w, uint64_t time_ms)
 {
-	struct tombstone wanted = { .key = key, .revision = revision };
-	struct tombstones tree = w->deleted; /* the library takes no constant tree */
-
-	return RB_NFIND(tombstones, &tree, &wanted);
+	archive_drop_older(w->archive, time_ms);
+	if (w->archive->count == 0)
+		recent_drop_older(w->recent, time_ms);
 }
 
-/* If the key was deleted after `revision`, goes back to before the first such deletion. From there back, the chain is
- * unbroken. Returns the revision as of which *record is. */
-static uint64_t undo_deletion(
-    const struct window *w, uint64_t revision, struct bytes key, struct bytes *record)
-{
-	const struct tombstone *t = seek_tombstone(w, key, revision + 1);
-	struct window_change c;
+/* --- archiving --- */
 
-	if (t != NULL && bytes_equal(t->key, key)) {
-		kept_find(place_at(w, t->revision)->kept, key, 0, &c);
-		*record = c.old_record;
-		return t->revision - 1;
-	}
-	return w->newest;
+void window_set_reader(struct window *w, struct window_reader *reader)
+{
+	w->archive->reader = reader;
 }
 
-/* Follows the chain of a key back from the revision `writer`, and returns the key's first change after `revision`.
- * 0: the chain is broken, or *undos has reached `undos_most`. */
-static uint64_t first_change_after(const struct window *w, uint64_t revision, struct bytes key,
-    uint64_t writer, uint64_t *undos, uint64_t undos_most)
+void window_note_commit(struct window *w)
 {
-	while (++*undos < undos_most) {
-		struct window_change c;
-		uint64_t earlier;
+	w->committed = recent_extent(w->recent).newest;
+}
 
-		if (kept_find(place_at(w, writer)->kept, key, 0, &c) == NULL ||
-		    (earlier = writer_of_old(&c)) >= writer)
+bool window_wants_segment(const struct window *w)
+{
+	return w->limit >= ARCHIVING_BYTES_LEAST && w->committed != w->tried &&
+	       recent_extent(w->recent).bytes > w->limit / RECENT_SHARE;
+}
+
+/* Returns the last revision of the next segment; 0 if too little is committed to fill one. */
+static uint64_t choose_segment_end(const struct window *w, uint64_t most, size_t *bytes)
+{
+	struct window_extent recent = recent_extent(w->recent);
+	uint64_t last = recent.base;
+
+	*bytes = 0;
+	for (; *bytes < most || last == recent.base; last++) {
+		size_t next;
+
+		if (last >= MIN(w->committed, recent.newest))
 			return 0;
-		if (earlier <= revision)
-			return writer;
-		writer = earlier;
+		next = WINDOW_REVISION_HEAD_BYTES + recent_at(w->recent, last + 1).changes.size;
+		if (last > recent.base && *bytes + next > most)
+			break;
+		*bytes += next;
 	}
-	return 0;
+	return last;
 }
 
-enum err window_rewind(
-    const struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos)
+bool window_draft_segment(struct window *w, struct segment_draft *out)
 {
-	uint64_t known = undo_deletion(w, revision, key, record); /* *record is as of this revision */
-	uint64_t first;
-	struct record r;
-	enum err e;
+	uint64_t most = MIN(w->limit / SEGMENT_SHARE, SEGMENT_BYTES_MAX), last;
+	size_t bytes;
 
-	assert(revision >= w->base && revision <= w->newest);
-	if (record->size == 0)
-		return ERR_OK;
-	if ((e = record_get(*record, &r)) != ERR_OK || r.modify <= revision)
-		return e;
-	if (r.create > revision) {
-		*record = (struct bytes){ NULL, 0 };
-		return ERR_OK;
-	}
-	if (r.modify > known ||
-	    (first = first_change_after(w, revision, key, r.modify, undos, UINT64_MAX)) == 0)
-		return ERR_COMPACTED;
-	return find_replaced(w, first, key, record);
-}
-
-uint64_t window_unchanged_until(
-    const struct window *w, uint64_t revision, struct bytes key, struct bytes record)
-{
-	uint64_t until = undo_deletion(w, revision, key, &record), undos = 0, first;
-	struct record r;
-
-	if (record.size == 0)
-		return until;
-	if (record_get(record, &r) != ERR_OK || r.modify > until)
-		return revision;
-	if (r.modify <= revision)
-		return until;
-	first = first_change_after(w, revision, key, r.modify, &undos, PROBE_UNDOS_MAX);
-	return first == 0 ? revision : first - 1;
-}
-
-/* Returns the last tombstone before the end of a range, or NULL. */
-static struct tombstone *last_tombstone(const struct window *w, struct range range)
-{
-	struct tombstone *beyond = range.to.size == 0 ? NULL : seek_tombstone(w, range.to, 0);
-	struct tombstones tree = w->deleted;
-
-	return beyond == NULL ? RB_MAX(tombstones, &tree) : RB_PREV(tombstones, &tree, beyond);
-}
-
-bool window_find_deleted(const struct window *w, struct range range, bool reverse, struct bytes *key)
-{
-	const struct tombstone *t = reverse ? last_tombstone(w, range) : seek_tombstone(w, range.from, 0);
-
-	if (t == NULL)
+	if (!window_wants_segment(w))
 		return false;
-	*key = t->key;
-	return range_has(range, t->key);
-}
-
-int64_t window_growth(const struct window *w, uint64_t revision, struct range range, uint64_t *undos)
-{
-	int64_t growth = 0;
-
-	for (uint64_t later = revision + 1; later <= w->newest; later++) {
-		const struct place *p = place_at(w, later);
-
-		if (p->kept->creations > 0 || p->kept->deletions > 0)
-			growth += kept_growth(p->kept, range);
-		*undos += p->kept->count;
+	if ((last = choose_segment_end(w, most, &bytes)) == 0) {
+		w->tried = w->committed;
+		return false;
 	}
-	return growth;
-}
+	out->base = recent_extent(w->recent).base;
+	out->base_wall_ms = recent_wall_ms(w->recent, out->base);
+	out->page_bytes = (size_t)MIN(most / 2, PAGE_BYTES_MAX);
+	buf_clear(&out->revisions);
+	buf_reserve(&out->revisions, bytes);
+	for (uint64_t number = out->base + 1; number <= last; number++) {
+		struct window_revision revision = recent_at(w->recent, number);
 
-static enum err find_last_deletion(
-    const struct window *w, uint64_t revision, struct bytes key, struct window_version *out)
-{
-	struct tombstone *beyond = seek_tombstone(w, key, revision + 1);
-	struct tombstones tree = w->deleted;
-	const struct tombstone *t =
-	    beyond == NULL ? RB_MAX(tombstones, &tree) : RB_PREV(tombstones, &tree, beyond);
-
-	if (t == NULL || !bytes_equal(t->key, key))
-		return ERR_NOT_FOUND;
-	*out = (struct window_version){ .revision = t->revision };
-	return ERR_OK;
-}
-
-/* `record` is that of the key as of `revision`. */
-static enum err name_version(const struct window *w, uint64_t revision, struct bytes key, struct bytes record,
-    struct window_version *out)
-{
-	struct record r;
-	enum err e;
-
-	if (record.size == 0)
-		return find_last_deletion(w, revision, key, out);
-	if ((e = record_get(record, &r)) != ERR_OK)
-		return e;
-	*out = (struct window_version){ r.modify, record };
-	return r.modify <= revision ? ERR_OK : ERR_COMPACTED;
-}
-
-enum err window_version_at(const struct window *w, uint64_t revision, struct bytes key, struct bytes record,
-    struct window_version *out, uint64_t *undos)
-{
-	enum err e = window_rewind(w, revision, key, &record, undos);
-
-	return e != ERR_OK ? e : name_version(w, revision, key, record, out);
-}
-
-enum err window_version_before(const struct window *w, struct bytes key, struct window_version *v)
-{
-	struct bytes record;
-	enum err e = v->revision > w->base ? find_replaced(w, v->revision, key, &record) : ERR_NOT_FOUND;
-
-	return e != ERR_OK ? e : name_version(w, v->revision - 1, key, record, v);
-}
-
-uint64_t window_timed_from(const struct window *w)
-{
-	return w->timed_from > w->base ? w->timed_from : w->base;
-}
-
-uint64_t window_wall_ms(const struct window *w, uint64_t revision)
-{
-	return revision >= window_timed_from(w) && revision <= w->newest ? stamp_of(w, revision) : 0;
-}
-
-uint64_t window_revision_at(const struct window *w, uint64_t wall_ms)
-{
-	uint64_t low = window_timed_from(w), high = w->newest;
-
-	if (low > high || stamp_of(w, low) > wall_ms)
-		return 0;
-	while (low < high) {
-		uint64_t middle = high - (high - low) / 2;
-
-		if (stamp_of(w, middle) <= wall_ms)
-			low = middle;
-		else
-			high = middle - 1;
+		window_revision_put(&out->revisions, &revision);
 	}
-	return low;
+	return true;
+}
+
+bool window_can_adopt(const struct window *w, const struct segment *s)
+{
+	struct window_extent recent = recent_extent(w->recent);
+
+	return s->is.base <= recent.base && recent.base < s->is.last && s->is.last <= recent.newest;
+}
+
+void window_adopt(struct window *w, struct segment *s)
+{
+	uint64_t base = window_extent(w).base;
+
+	recent_drop_below(w->recent, s->is.last + 1);
+	archive_add(w->archive, s);
+	/* The window may have become shorter since the draft. */
+	archive_drop_through(w->archive, base);
+	fit_archive(w);
+}
+
+void window_restore(struct window *w, struct segment *const *segments, size_t count)
+{
+	struct window_extent recent = recent_extent(w->recent);
+	struct archive *a = w->archive;
+
+	for (size_t i = 0; i < count; i++)
+		archive_add(a, segments[i]);
+	if (a->count > 0 && a->base < recent.base && archive_last(a) <= recent.newest)
+		recent_drop_below(w->recent, archive_last(a) + 1);
+	else
+		archive_drop_through(a, UINT64_MAX);
+	fit_archive(w);
+}
+
+void window_take_dropped(struct window *w, struct buf *bases)
+{
+	buf_append(bases, buf_bytes(&w->archive->dropped));
+	buf_free(&w->archive->dropped);
+}
+
+void window_rest(struct window *w)
+{
+	archive_rest(w->archive);
 }

@@ -9,9 +9,9 @@
  * the present state they give the keys as of any revision from `base` on. Each node has a window of its own, which may
  * become shorter at any time. Nothing that a write does may depend on it.
  *
- * The window is an undo log (docs/decisions/0029). A change has only the record that it replaced. A record names the
- * revision that wrote it, and that revision has the record before. So the versions of a key form a chain, which begins in
- * the table. A deletion breaks the chain, so deletions are also kept in a tree, by key and revision.
+ * The window is an undo log (docs/decisions/0029). A change has only the record that it replaced. The newer
+ * revisions lie in memory (recent.h). The older ones lie in the segments of the *archive* (archive.h), if the caller writes any.
+ * A read that finds a segment damaged raises `base` beyond it, and fails with ERR_COMPACTED.
  *
  * Nobody reads a lock as of the past. Its changes are here only for watches, so they have both records and no index.
  *
@@ -25,8 +25,11 @@ struct window;
 
 struct window_extent {
 	uint64_t base, newest; /* equal if the window is empty */
-	uint64_t changes;
+	uint64_t changes; /* may include those of a page of the archive before `base` */
 	uint64_t bytes; /* of memory */
+	uint64_t recent_base, recent_changes; /* of the part in memory */
+	uint64_t archive_bytes; /* of its files */
+	uint64_t first_segment_last; /* the last revision of the oldest segment; 0: there is none */
 };
 
 /* Makes an empty window at this revision, with a limit of 0 bytes. */
@@ -52,16 +55,50 @@ void window_drop_below(struct window *w, uint64_t revision);
 /* Drops the revisions that were made before this log time. */
 void window_drop_older(struct window *w, uint64_t time_ms);
 
+/* --- archiving: the window drafts a segment, the caller writes it (segment.h), and the window adopts it --- */
+
+struct segment;
+struct segment_draft;
+
+/* Reads the files of segments, which are named by their base. */
+struct window_reader {
+	/* False: the bytes cannot be read. */
+	bool (*read)(struct window_reader *self, uint64_t base, uint64_t offset, void *to, size_t size);
+	/* The window drops the segment with the revisions after `base`, up to `last`, because of damage. */
+	void (*report)(struct window_reader *self, uint64_t base, uint64_t last);
+};
+
+/* Borrows the reader. Call it before the window gets a segment. */
+void window_set_reader(struct window *w, struct window_reader *reader);
+/* The state has committed all revisions so far. Only those are archived: a replay may give the others different stubs. */
+void window_note_commit(struct window *w);
+/* Is there more in memory than an eighth of the limit, and may enough of that be committed? */
+bool window_wants_segment(const struct window *w);
+/* If so, copies the oldest revisions that are in memory. False: *out is unchanged. */
+bool window_draft_segment(struct window *w, struct segment_draft *out);
+/* Does the window still have a use for the segment of its last draft? */
+bool window_can_adopt(const struct window *w, const struct segment *s);
+/* Takes such a segment, and frees the memory of its revisions. */
+void window_adopt(struct window *w, struct segment *s);
+/* Takes the segments that a start has found, by rising base. Keeps those that lead up to the revisions in memory. */
+void window_restore(struct window *w, struct segment *const *segments, size_t count);
+/* Appends the base (u64) of each segment that was dropped since the last call. Its file can be removed. */
+void window_take_dropped(struct window *w, struct buf *bases);
+/* Frees the pages that reads have cached. */
+void window_rest(struct window *w);
+
 /* --- reading --- */
 
-/* A revision is after `base`, up to `newest`. Bytes are borrowed until the window changes. */
+/* A revision is after `base`, up to `newest`. Bytes are borrowed until the window changes or is read again. Those of window_at()
+ * outlast the reads by key. */
 
-/* Returns the log time of a revision. */
+/* Returns the log time of a revision, and the revision itself. If it is lost, they return 0, and no changes. */
 uint64_t window_time_ms(const struct window *w, uint64_t revision);
 struct window_revision window_at(const struct window *w, uint64_t revision);
 
 /* Finds the record that a put has written. `end` is the offset at which the put ends in the changes of its revision.
- * ERR_NOT_FOUND: the record has not been replaced, so it is in the table. ERR_COMPACTED as below. */
+ * ERR_NOT_FOUND: it is the key's record in the table; or if `revision` is archived, its record as of `recent_base`.
+ * ERR_COMPACTED as below. */
 enum err window_find_written(
     const struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record);
 /* Turns the present record of a key into its record as of `revision`, which is from `base` to `newest`. Empty bytes stand
@@ -71,13 +108,20 @@ enum err window_find_written(
 enum err window_rewind(
     const struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos);
 /* Returns the last revision at which a key, given with its present record, was still as at `revision`. If it has changed
- * often, that takes too long to find, and the result is `revision`. */
+ * often, that takes too long to find, and the result is `revision`. That must be `recent_base` or later. */
 uint64_t window_unchanged_until(
     const struct window *w, uint64_t revision, struct bytes key, struct bytes record);
-/* Finds the first key of the range, or with `reverse` the last, that a revision in the window has deleted. */
-bool window_find_deleted(const struct window *w, struct range range, bool reverse, struct bytes *key);
-/* Returns how many more keys the range has now than it had at `revision`. *undos as above. */
-int64_t window_growth(const struct window *w, uint64_t revision, struct range range, uint64_t *undos);
+/* Finds the first key of the range that a revision after `recent_base` has deleted. */
+bool window_find_lately_deleted(const struct window *w, struct range range, struct bytes *key);
+/* Finds the first key of the range, or with `reverse` the last, that existed at `revision` and was deleted since. To bound its
+ * work, it may stop earlier, at another deleted key. ERR_NOT_FOUND: there is none. ERR_COMPACTED. */
+enum err window_find_deleted(
+    const struct window *w, uint64_t revision, struct range range, bool reverse, struct bytes *key);
+/* Finds how many more keys the range has now than it had at `revision`. *undos as above. ERR_COMPACTED. */
+enum err window_growth(
+    const struct window *w, uint64_t revision, struct range range, int64_t *growth, uint64_t *undos);
+/* Returns what all reads of the archive have cost so far, as a number of bytes. */
+uint64_t window_read_bytes(const struct window *w);
 
 /* --- the versions of a key --- */
 

@@ -1,5 +1,7 @@
 #include "worker/kv/history/window_format.h"
 
+#include "worker/kv/record.h"
+
 #define WIRE_TABLE "worker/kv/history/window.def"
 #define WIRE_PREFIX window
 #include "common/wire_define.h"
@@ -18,4 +20,16 @@ uint64_t window_timed_after(uint64_t timed_from, uint64_t last_wall_ms, const st
 	if (next->wall_ms == 0)
 		return next->number + 1;
 	return next->wall_ms < last_wall_ms ? next->number : timed_from;
+}
+
+int window_change_growth(uint8_t kind, struct bytes old_record)
+{
+	return (old_record.size == 0) - (kind == WINDOW_DELETE);
+}
+
+bool window_was_created_by(struct bytes record, uint64_t revision)
+{
+	struct record r;
+
+	return record.size > 0 && (record_get(record, &r) != ERR_OK || r.create <= revision);
 }

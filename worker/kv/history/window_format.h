@@ -12,6 +12,19 @@ enum window_change_kind { WINDOW_PUT = 0, WINDOW_DELETE = 1, WINDOW_LOCK = 2 };
 #define WIRE_PREFIX window
 #include "common/wire_declare.h"
 
+#define WINDOW_REVISION_HEAD_BYTES 28 /* an encoded window_revision without its changes */
+
+/* Whose window it is. */
+struct window_owner {
+	uint64_t cluster, incarnation;
+};
+
+/* Returns 1 if a change of a key creates it, -1 if it deletes it, else 0. */
+int window_change_growth(uint8_t kind, struct bytes old_record);
+/* Was the key of this record created at or before a revision? False for empty bytes. True for a malformed record, so that whoever
+ * reads it meets the error. */
+bool window_was_created_by(struct bytes record, uint64_t revision);
+
 /* Returns the first of these encoded changes, which must be well-formed. It borrows from them. */
 struct window_change window_first_change(struct bytes changes);
 

@@ -1,6 +1,7 @@
 #include "worker/replica/maintenance/collection.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "worker/kv/collector.h"
 #include "worker/kv/value_files.h"
@@ -10,7 +11,10 @@
 #include "worker/replica/maintenance/space.h"
 #include "worker/replica/maintenance/write_behind.h"
 
-#define WINDOW_DISK_DEFAULT_BYTES ((uint64_t)1 << 30)
+/* Unless an option says otherwise, the window may take a share of the space that it has or could have, within these bounds. */
+#define WINDOW_DISK_SHARE 4
+#define WINDOW_DISK_BYTES_LEAST ((uint64_t)1 << 30)
+#define WINDOW_DISK_BYTES_MOST ((uint64_t)8 << 30)
 /* Requests wait while a step runs, and steps without a pause would take a core from them. */
 #define STEP_BYTES ((size_t)64 * 1024)
 #define STEP_MS 1
@@ -30,6 +34,7 @@ struct collection {
 	uint64_t row_bytes, btree_bytes;
 	uint64_t misses; /* of the page cache, that no read has counted */
 	struct state_size size; /* for the loop, as of the last step */
+	uint64_t window_bytes; /* likewise: retired files and the archive */
 };
 
 struct removal_work {
@@ -86,8 +91,6 @@ void collection_init(struct replica *r)
 {
 	r->collection = xcalloc(1, sizeof(*r->collection));
 	r->collection->at = r->now;
-	if (r->o.window_disk == 0)
-		r->o.window_disk = WINDOW_DISK_DEFAULT_BYTES;
 	if (r->o.collector_bytes == 0)
 		r->o.collector_bytes = STEP_BYTES;
 }
@@ -122,7 +125,8 @@ static void show_values(struct replica *r)
 
 	metric_set(r->metrics->value_files_bytes, u->all);
 	metric_set(r->metrics->value_live_bytes, u->live);
-	metric_set(r->metrics->window_disk_bytes, u->retired);
+	c->window_bytes = u->retired + c->progress.archive_bytes;
+	metric_set(r->metrics->window_disk_bytes, c->window_bytes);
 	metric_add(r->metrics->value_moved_bytes_total, c->progress.moved_bytes);
 	metric_add(r->metrics->value_misses_total, c->misses);
 	c->size = (struct state_size){ c->btree_bytes + u->all, c->btree_bytes + u->live + u->retired };
@@ -148,7 +152,7 @@ static void take_collector_step(struct replica *r, struct work *w)
 		maintenance_note_rows(r, c->row_bytes);
 		maintenance_applied(r, false);
 	}
-	if (p->more || p->waits || p->usage.retired > 0)
+	if (p->more || p->waits || c->window_bytes > 0)
 		want_collector_step(r, p->more ? STEP_MS : p->waits ? LOOK_MS : WAIT_MS);
 }
 
@@ -164,6 +168,17 @@ struct instant collection_deadline(const struct replica *r)
 	return r->collection->at;
 }
 
+uint64_t collection_window_disk(const struct replica *r)
+{
+	uint64_t share =
+	    space_of(r)->seen.free / WINDOW_DISK_SHARE + r->collection->window_bytes / WINDOW_DISK_SHARE;
+
+	if (!space_has_plenty(r))
+		return 0;
+	return r->o.window_disk != 0 ? r->o.window_disk
+				     : MIN(MAX(share, WINDOW_DISK_BYTES_LEAST), WINDOW_DISK_BYTES_MOST);
+}
+
 /* Moved values may use the ballast, but not what a start needs. The other half is for the rows that point to them. */
 static struct collector_limits limit_collector(const struct replica *r)
 {
@@ -172,7 +187,7 @@ static struct collector_limits limit_collector(const struct replica *r)
 
 	return (struct collector_limits){
 		.bytes = r->o.collector_bytes,
-		.retired_bytes = space_has_plenty(r) ? r->o.window_disk : 0,
+		.retired_bytes = collection_window_disk(r),
 		.room = space > s->marks.spent ? (space - s->marks.spent) / 2 : 0,
 		.pressed = s->left != RAFT_SPACE_ENOUGH,
 	};

@@ -5,10 +5,12 @@
 
 #include "common/log.h"
 #include "worker/replica/base/work.h"
+#include "worker/replica/maintenance/archiver.h"
+#include "worker/replica/maintenance/collection.h"
 #include "worker/replica/maintenance/space.h"
 #include "worker/replica/maintenance/window_files.h"
 
-#define AGE_DEFAULT_MS (10 * 60 * 1000)
+#define AGE_DEFAULT_MS ((int64_t)24 * 60 * 60 * 1000)
 #define MEMORY_DEFAULT_BYTES (256 * 1024 * 1024)
 #define FILES_LEAST 8 /* of a full window */
 #define TRIM_MS 1000
@@ -18,6 +20,8 @@ struct trim_work {
 	struct work work;
 	uint64_t index, idle_ms; /* this entry was the last one applied, for this long */
 	bool has_room; /* the disk has space for the files */
+	uint64_t disk_bytes; /* collection_window_disk() */
+	bool steps_archiver; /* it is not busy */
 	bool is_empty; /* the result: the window has nothing left to trim */
 };
 
@@ -27,6 +31,7 @@ struct retention {
 	struct instant trim_at;
 	uint64_t index; /* the applied index that the loop saw last */
 	struct instant index_since;
+	struct archiver *archiver;
 	/* Used on the state lane only: */
 	struct window_files *files;
 	uint64_t paused_until_ms; /* no files are kept before this log time; 0: they are kept */
@@ -47,6 +52,7 @@ static void show_window(struct replica *r, uint64_t now_ms)
 	uint64_t floor = kv_floor(r->kv);
 	uint64_t since_ms = floor < extent.newest ? window_time_ms(w, floor + 1) : now_ms;
 
+	archiver_look(r->retention->archiver);
 	metric_set(r->metrics->window_bytes, extent.bytes);
 	metric_set(r->metrics->window_memory_bytes, extent.bytes);
 	metric_set(r->metrics->window_changes, extent.changes);
@@ -104,9 +110,11 @@ enum err retention_save(struct replica *r)
 
 enum err retention_restart(struct replica *r)
 {
+	enum err e;
+
 	window_set_limit(kv_window(r->kv), r->o.window_memory);
 	show_window(r, kv_meta(r->kv)->time_ms);
-	return clear_window_files(r);
+	return (e = archiver_clear(r->retention->archiver)) != ERR_OK ? e : clear_window_files(r);
 }
 
 static void drop_aged(struct replica *r, uint64_t now_ms)
@@ -115,6 +123,20 @@ static void drop_aged(struct replica *r, uint64_t now_ms)
 
 	if (now_ms > age_ms)
 		window_drop_older(kv_window(r->kv), now_ms - age_ms);
+}
+
+/* The collector counts the retired value files too, but a state may have none. */
+static void limit_archive(struct window *w, uint64_t disk_bytes)
+{
+	while (window_extent(w).archive_bytes > disk_bytes)
+		window_drop_below(w, window_extent(w).first_segment_last + 1);
+}
+
+/* An earlier version would never remove the segments. And on little disk space, an archive would hold less than the memory does. */
+static bool may_archive(const struct replica *r, uint64_t disk_bytes)
+{
+	return kv_meta(r->kv)->level >= FEATURE_LEVEL_BROWSING && r->retention->paused_until_ms == 0 &&
+	       disk_bytes / 2 >= r->o.window_memory;
 }
 
 static enum err run_trim(struct replica *r, struct work *work)
@@ -126,7 +148,10 @@ static enum err run_trim(struct replica *r, struct work *work)
 	enum err e = w->has_room ? resume_window_files(r) : pause_window_files(r, "disk space is short");
 
 	drop_aged(r, now_ms);
-	w->is_empty = window_extent(kv_window(r->kv)).changes == 0;
+	limit_archive(kv_window(r->kv), w->disk_bytes);
+	if (w->steps_archiver)
+		archiver_step(r->retention->archiver, may_archive(r, w->disk_bytes));
+	w->is_empty = w->steps_archiver && window_extent(kv_window(r->kv)).bytes == 0;
 	return e != ERR_OK ? e : save_window(r, now_ms);
 }
 
@@ -152,6 +177,7 @@ void retention_init(struct replica *r)
 	if (o.file_bytes > r->o.window_memory / FILES_LEAST)
 		o.file_bytes = r->o.window_memory / FILES_LEAST;
 	t->files = window_files_new(&o);
+	t->archiver = archiver_new(r);
 	t->trim_at = INSTANT_NEVER;
 	t->trim.has_room = true;
 }
@@ -159,6 +185,7 @@ void retention_init(struct replica *r)
 void retention_fini(struct replica *r)
 {
 	window_files_free(r->retention->files);
+	archiver_free(r->retention->archiver);
 	free(r->retention);
 }
 
@@ -171,7 +198,8 @@ enum err retention_open(struct replica *r)
 	if (r->meta.level < FEATURE_LEVEL_REVISIONS || r->quarantined != NULL || kv_is_image(r->kv))
 		return retention_restart(r);
 	window_set_limit(w, r->o.window_memory);
-	if ((e = window_files_load(r->retention->files, owner_of_window(r), w)) != ERR_OK)
+	if ((e = window_files_load(r->retention->files, owner_of_window(r), w)) != ERR_OK ||
+	    (e = archiver_load(r->retention->archiver)) != ERR_OK)
 		return e;
 	window_drop_below(w, r->meta.compacted);
 	window_drop_below(w, kv_values_floor(r->kv) + 1);
@@ -190,6 +218,8 @@ static void want_trim(struct replica *r)
 static void take_trim(struct replica *r, struct work *work)
 {
 	r->retention->busy = false;
+	if (((struct trim_work *)work)->steps_archiver)
+		archiver_submit(r->retention->archiver);
 	if (!((struct trim_work *)work)->is_empty)
 		want_trim(r);
 }
@@ -208,11 +238,14 @@ void retention_turn(struct replica *r)
 		t->index_since = r->now;
 		want_trim(r);
 	}
-	if (t->busy || (has_room == t->trim.has_room && !instant_passed(t->trim_at, r->now)))
+	if (t->busy || (has_room == t->trim.has_room && !instant_passed(t->trim_at, r->now) &&
+			   !archiver_is_due(t->archiver)))
 		return;
 	t->trim.index = t->index;
 	t->trim.idle_ms = (uint64_t)span_to_ms(instant_between(t->index_since, r->now));
 	t->trim.has_room = has_room;
+	t->trim.disk_bytes = collection_window_disk(r);
+	t->trim.steps_archiver = !archiver_is_busy(t->archiver);
 	t->trim_at = INSTANT_NEVER;
 	t->busy = true;
 	work_submit(r->state_lane, &trim_kind, &t->trim.work);

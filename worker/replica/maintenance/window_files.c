@@ -119,13 +119,13 @@ static enum err remove_window_file(struct window_files *f, size_t i)
 	return e == ERR_NOT_FOUND ? ERR_OK : e;
 }
 
-/* Removes the files whose revisions have all left the window. */
+/* Removes the files whose revisions have all left the window's memory. */
 static enum err remove_passed_files(struct window_files *f, const struct window *w)
 {
 	enum err e = ERR_OK;
 
-	while (
-	    e == ERR_OK && f->count > 0 && (f->count > 1 ? f->bases[1] : f->saved) <= window_extent(w).base)
+	while (e == ERR_OK && f->count > 0 &&
+	       (f->count > 1 ? f->bases[1] : f->saved) <= window_extent(w).recent_base)
 		e = remove_window_file(f, 0);
 	return e;
 }
@@ -315,8 +315,8 @@ enum err window_files_save(struct window_files *f, struct window_owner owner, st
 	enum err e = remove_passed_files(f, w);
 
 	/* Revisions have left the window before they were saved. All files are gone then, so none gets a gap. */
-	if (f->saved < extent.base)
-		f->saved = extent.base;
+	if (f->saved < extent.recent_base)
+		f->saved = extent.recent_base;
 	while (e == ERR_OK && f->saved < extent.newest)
 		e = append_revisions(f, owner, w);
 	return e;

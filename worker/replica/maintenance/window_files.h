@@ -5,7 +5,7 @@
 #include "worker/kv/history/window.h"
 
 /*
- * A copy of the window in DATA/window. It lets the window survive a restart. Saves are never synced.
+ * A copy in DATA/window of the revisions that the window has in memory. It lets them survive a restart. Saves are never synced.
  * Anything in them may be lost or damaged at any time; the window is then shorter, but never wrong.
  *
  * A file is named by its base revision, %016x. It begins with format (u32), cluster, incarnation and base (u64 each). The
@@ -29,11 +29,6 @@ struct window_files_options {
 };
 /* Writes wait while a file is removed, so files are small. */
 #define WINDOW_FILE_BYTES_MAX ((size_t)4 * 1024 * 1024)
-
-/* Whose window it is. */
-struct window_owner {
-	uint64_t cluster, incarnation;
-};
 
 /* Does not use the disk yet. */
 struct window_files *window_files_new(const struct window_files_options *o);

@@ -1,0 +1,233 @@
+#include "worker/kv/history/archive.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/crc.h"
+#include "common/mem.h"
+
+/* A read costs about as much as this many more bytes. */
+#define READ_COST_BYTES 4096
+/* Pages with large records could make the cache much larger than this. */
+#define CACHE_BYTES_MAX ((size_t)8 * 1024 * 1024)
+
+/* --- pages --- */
+
+static void free_entry_pages(struct archive *a)
+{
+	for (size_t i = 0; a->entry_page_bytes > 0 && i < ARCHIVE_CACHE_PAGES; i++) {
+		a->entry_pages[i].segment = NULL;
+		buf_free(&a->entry_pages[i].content);
+	}
+	a->entry_page_bytes = 0;
+}
+
+void archive_rest(struct archive *a)
+{
+	free_entry_pages(a);
+	a->revision_page.segment = NULL;
+	buf_free(&a->revision_page.content);
+}
+
+static enum err give_way_to_damage(struct archive *a, const struct segment *s)
+{
+	a->reader->report(a->reader, s->is.base, s->is.last);
+	archive_drop_through(a, s->is.last);
+	return ERR_COMPACTED;
+}
+
+/* A list goes through the keys in order, so one page for each section of each segment serves it well. */
+static struct cached_page *choose_cache_slot(struct archive *a, size_t segment, enum segment_section section)
+{
+	if (section == SECTION_REVISIONS)
+		return &a->revision_page;
+	return &a->entry_pages[(2 * segment + (section == SECTION_DELETIONS)) % ARCHIVE_CACHE_PAGES];
+}
+
+enum err archive_load(
+    struct archive *a, size_t segment, enum segment_section section, size_t page, struct bytes *content)
+{
+	const struct segment *s = a->segments[segment];
+	struct cached_page *c = choose_cache_slot(a, segment, section);
+	uint64_t offset = s->pages[section][page].offset;
+
+	if (c->segment != s || c->offset != offset) {
+		struct window_page is = segment_page(s, section, page);
+		size_t cap;
+
+		if (section != SECTION_REVISIONS && a->entry_page_bytes > CACHE_BYTES_MAX)
+			free_entry_pages(a);
+		cap = c->content.cap;
+		c->segment = NULL;
+		buf_clear(&c->content);
+		buf_extend(&c->content, is.size);
+		a->entry_page_bytes += section == SECTION_REVISIONS ? 0 : c->content.cap - cap;
+		a->read_bytes += is.size + READ_COST_BYTES;
+		if (!a->reader->read(a->reader, s->is.base, offset, c->content.data, is.size) ||
+		    crc32c(0, buf_bytes(&c->content)) != is.crc)
+			return give_way_to_damage(a, s);
+		c->segment = s;
+		c->offset = offset;
+	}
+	*content = buf_bytes(&c->content);
+	return ERR_OK;
+}
+
+/* --- revisions --- */
+
+size_t archive_segment_of(const struct archive *a, uint64_t revision)
+{
+	size_t low = 0, high = a->count;
+
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+
+		if (a->segments[middle]->is.last < revision)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+static size_t page_of_revision(const struct segment *s, uint64_t revision)
+{
+	size_t before =
+	    segment_pages_before(s, SECTION_REVISIONS, (struct segment_position){ .revision = revision + 1 });
+
+	return before > 0 ? before - 1 : 0;
+}
+
+enum err archive_revision(struct archive *a, uint64_t revision, struct window_revision *out)
+{
+	size_t i = archive_segment_of(a, revision);
+	struct bytes page;
+	enum err e = archive_load(a, i, SECTION_REVISIONS, page_of_revision(a->segments[i], revision), &page);
+
+	if (e != ERR_OK)
+		return e;
+	for (struct reader r = reader_of(page); r.left > 0 && window_revision_get(&r, out);)
+		if (out->number == revision && out->changes.size > 0)
+			return ERR_OK;
+	return give_way_to_damage(a, a->segments[i]);
+}
+
+enum err archive_stamp(struct archive *a, uint64_t revision, struct window_revision *out)
+{
+	if (a->stamp.number != revision) {
+		const struct segment *s = a->segments[archive_segment_of(a, revision)];
+		struct window_page page = segment_page(s, SECTION_REVISIONS, page_of_revision(s, revision));
+		struct window_revision found = { .time_ms = page.time_ms, .wall_ms = page.wall_ms };
+		enum err e = page.revision == revision ? ERR_OK : archive_revision(a, revision, &found);
+
+		if (e != ERR_OK)
+			return e;
+		a->stamp = (struct window_revision){
+			.number = revision, .time_ms = found.time_ms, .wall_ms = found.wall_ms
+		};
+	}
+	*out = a->stamp;
+	return ERR_OK;
+}
+
+uint64_t archive_timed_from(const struct archive *a)
+{
+	for (size_t i = a->count; i-- > 0;) {
+		const struct window_summary *is = &a->segments[i]->is;
+
+		if (is->timed_from > is->base)
+			return is->timed_from > a->base ? is->timed_from : a->base;
+	}
+	return a->base;
+}
+
+/* --- growing and shrinking --- */
+
+uint64_t archive_last(const struct archive *a)
+{
+	return a->count == 0 ? 0 : a->segments[a->count - 1]->is.last;
+}
+
+/* A later segment may get the same address. The contents stay, because a reader that meets damage may have borrowed them. */
+static void forget_cached_pages(struct archive *a)
+{
+	a->stamp.number = 0;
+	a->revision_page.segment = NULL;
+	for (size_t i = 0; i < ARCHIVE_CACHE_PAGES; i++)
+		a->entry_pages[i].segment = NULL;
+}
+
+static void drop_first_segments(struct archive *a, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		struct segment *s = a->segments[i];
+
+		wire_put_u64(&a->dropped, s->is.base);
+		a->changes -= s->is.changes;
+		a->memory_bytes -= s->memory_bytes;
+		a->file_bytes -= s->file_bytes;
+		segment_free(s);
+	}
+	a->count -= count;
+	memmove((void *)a->segments, (void *)(a->segments + count), a->count * sizeof(struct segment *));
+	a->passed_changes = 0;
+	forget_cached_pages(a);
+}
+
+void archive_drop_through(struct archive *a, uint64_t revision)
+{
+	size_t passed;
+
+	if (a->count == 0 || revision <= a->base)
+		return;
+	a->base = revision;
+	if ((passed = revision >= archive_last(a) ? a->count : archive_segment_of(a, revision + 1)) > 0)
+		drop_first_segments(a, passed);
+	if (a->count > 0)
+		a->passed_changes = segment_page(
+		    a->segments[0], SECTION_REVISIONS, page_of_revision(a->segments[0], revision + 1))
+					.sum;
+}
+
+/* Goes by whole segments, then by whole pages, and reads only the page in which the time lies. */
+void archive_drop_older(struct archive *a, uint64_t time_ms)
+{
+	struct window_revision next;
+	uint64_t passed = 0;
+
+	while (a->count > 0 && a->segments[0]->is.last_time_ms < time_ms)
+		archive_drop_through(a, a->segments[0]->is.last);
+	for (size_t i = 0; a->count > 0 && i < a->segments[0]->page_count[SECTION_REVISIONS]; i++) {
+		struct window_page page = segment_page(a->segments[0], SECTION_REVISIONS, i);
+
+		if (page.time_ms >= time_ms)
+			break;
+		passed = page.revision;
+	}
+	archive_drop_through(a, passed);
+	while (a->count > 0 && archive_stamp(a, a->base + 1, &next) == ERR_OK && next.time_ms < time_ms)
+		archive_drop_through(a, a->base + 1);
+}
+
+void archive_add(struct archive *a, struct segment *s)
+{
+	if (archive_last(a) != s->is.base)
+		archive_drop_through(a, UINT64_MAX);
+	if (a->count == 0)
+		a->base = s->is.base;
+	a->segments =
+	    (struct segment **)xreallocarray((void *)a->segments, a->count + 1, sizeof(struct segment *));
+	a->segments[a->count++] = s;
+	a->changes += s->is.changes;
+	a->memory_bytes += s->memory_bytes;
+	a->file_bytes += s->file_bytes;
+}
+
+void archive_fini(struct archive *a)
+{
+	archive_drop_through(a, UINT64_MAX);
+	archive_rest(a);
+	free((void *)a->segments);
+	buf_free(&a->dropped);
+	buf_free(&a->key);
+}

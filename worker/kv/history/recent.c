@@ -1,0 +1,450 @@
+#include "worker/kv/history/recent.h"
+
+#include <assert.h>
+#include <bsd/sys/tree.h>
+#include <stdlib.h>
+
+#include "worker/kv/history/fifo.h"
+#include "worker/kv/history/kept.h"
+#include "worker/kv/record.h"
+
+#define RING_SLOTS_LEAST 8
+#define PROBE_UNDOS_MAX 16 /* for recent_unchanged_until() */
+#define TOMBSTONE_SKIPS_MAX 32 /* for recent_find_deleted() */
+/* After a large revision, a buffer above this size is freed instead of kept. */
+#define SPARE_BYTES_MAX ((size_t)4 * 1024 * 1024)
+
+/* A deletion, in the tree. Those of a revision lie right before its `struct kept`. */
+struct tombstone {
+	RB_ENTRY(tombstone) node;
+	struct bytes key;
+	uint64_t revision; /* 0: not in the tree, because its revision has deleted the same key before */
+};
+
+struct place {
+	uint64_t time_ms;
+	struct kept *kept;
+};
+
+struct recent {
+	uint64_t base, newest, changes, limit;
+	uint64_t base_wall_ms, timed_from;
+	struct place *ring; /* by revision, modulo `slots` */
+	size_t slots; /* a power of two, or 0 */
+	struct fifo memory;
+	RB_HEAD(tombstones, tombstone) deleted;
+	struct buf draft;
+};
+
+static int compare_tombstones(const struct tombstone *a, const struct tombstone *b)
+{
+	int order = bytes_compare(a->key, b->key);
+
+	return order != 0 ? order : (a->revision > b->revision) - (a->revision < b->revision);
+}
+
+RB_GENERATE_INTERNAL(tombstones, tombstone, node, compare_tombstones, __attribute__((unused)) static)
+
+/* --- growing and shrinking --- */
+
+static struct place *place_at(const struct recent *w, uint64_t revision)
+{
+	assert(revision > w->base && revision <= w->newest);
+	return &w->ring[revision & (w->slots - 1)];
+}
+
+/* Finds the link of a key that this revision has written. NULL: it has not, so the state is corrupt. */
+static uint32_t *find_link(const struct recent *w, uint64_t revision, struct bytes key)
+{
+	struct window_change written;
+	struct locator *first = kept_find(place_at(w, revision)->kept, key, 0, &written);
+
+	return first != NULL ? &first->link : NULL;
+}
+
+static void resize_ring(struct recent *w, size_t slots)
+{
+	struct place *ring = xreallocarray(NULL, slots, sizeof(*ring));
+
+	for (uint64_t revision = w->newest; revision > w->base; revision--)
+		ring[revision & (slots - 1)] = *place_at(w, revision);
+	free(w->ring);
+	w->ring = ring;
+	w->slots = slots;
+}
+
+/* Also if it no longer counts. */
+static uint64_t stamp_of(const struct recent *w, uint64_t revision)
+{
+	return revision == w->base ? w->base_wall_ms : place_at(w, revision)->kept->wall_ms;
+}
+
+void recent_reset_timed(struct recent *w, uint64_t revision, uint64_t wall_ms)
+{
+	fifo_clear(&w->memory);
+	free(w->ring);
+	*w = (struct recent){ .base = revision, .newest = revision, .limit = w->limit, .draft = w->draft };
+	w->base_wall_ms = wall_ms;
+	w->timed_from = revision + (wall_ms == 0);
+}
+
+struct recent *recent_new(uint64_t revision)
+{
+	struct recent *w = xcalloc(1, sizeof(*w));
+
+	recent_reset_timed(w, revision, 0);
+	return w;
+}
+
+void recent_free(struct recent *w)
+{
+	recent_reset_timed(w, 0, 0);
+	buf_free(&w->draft);
+	free(w);
+}
+
+struct window_extent recent_extent(const struct recent *w)
+{
+	return (struct window_extent){ .base = w->base,
+		.newest = w->newest,
+		.changes = w->changes,
+		.bytes = w->memory.bytes + w->slots * sizeof(struct place),
+		.recent_base = w->base,
+		.recent_changes = w->changes };
+}
+
+static size_t size_with_tombstones(const struct kept *k)
+{
+	return k->deletions * sizeof(struct tombstone) + kept_size(k);
+}
+
+static void drop_kept(struct recent *w, struct kept *k)
+{
+	struct tombstone *t = (struct tombstone *)k - k->deletions;
+
+	for (uint32_t i = 0; i < k->deletions; i++)
+		if (t[i].revision != 0)
+			RB_REMOVE(tombstones, &w->deleted, &t[i]);
+	w->changes -= k->count;
+	fifo_pop(&w->memory, size_with_tombstones(k));
+}
+
+static void drop_oldest_revision(struct recent *w)
+{
+	w->base_wall_ms = stamp_of(w, w->base + 1);
+	drop_kept(w, place_at(w, w->base + 1)->kept);
+	if (++w->base == w->newest)
+		recent_reset_timed(w, w->newest, w->base_wall_ms);
+	else if (w->slots > RING_SLOTS_LEAST && w->newest - w->base < w->slots / 4)
+		resize_ring(w, w->slots / 2);
+}
+
+static void keep_recent_limit(struct recent *w)
+{
+	while (recent_extent(w).bytes > w->limit)
+		drop_oldest_revision(w);
+}
+
+void recent_set_limit(struct recent *w, uint64_t bytes)
+{
+	w->limit = bytes;
+	keep_recent_limit(w);
+}
+
+void recent_drop_below(struct recent *w, uint64_t revision)
+{
+	while (w->base < w->newest && w->base + 1 < revision)
+		drop_oldest_revision(w);
+}
+
+void recent_drop_older(struct recent *w, uint64_t time_ms)
+{
+	while (w->base < w->newest && recent_time_ms(w, w->base + 1) < time_ms)
+		drop_oldest_revision(w);
+}
+
+/* Returns the revision that wrote the old record of a change; 0: there is no such record, or it is malformed. */
+static uint64_t writer_of_old(const struct window_change *c)
+{
+	struct record old;
+
+	return c->old_record.size > 0 && record_get(c->old_record, &old) == ERR_OK ? old.modify : 0;
+}
+
+/* Tells the revision that wrote a record of this key where that record is now: in the newest revision. */
+static void link_writer(struct recent *w, uint64_t writer, struct bytes key)
+{
+	uint32_t *link = writer > w->base && writer < w->newest ? find_link(w, writer, key) : NULL;
+
+	if (link != NULL)
+		*link = (uint32_t)(w->newest - writer);
+}
+
+static void add_kept(struct recent *w, struct place *p, const struct kept *head, struct bytes changes)
+{
+	struct tombstone *t = fifo_push(&w->memory, size_with_tombstones(head));
+	struct window_change c;
+
+	p->kept = kept_fill(t + head->deletions, head, changes);
+	for (struct reader r = reader_of(kept_changes(p->kept)); r.left > 0 && window_change_get(&r, &c);) {
+		if (c.kind != WINDOW_LOCK)
+			link_writer(w, writer_of_old(&c), c.key);
+		if (c.kind != WINDOW_DELETE)
+			continue;
+		*t = (struct tombstone){ .key = c.key, .revision = w->newest };
+		if (RB_INSERT(tombstones, &w->deleted, t) != NULL)
+			t->revision = 0;
+		t++;
+	}
+}
+
+/* A larger ring that exceeds the limit would cost far more revisions than the oldest one. */
+static void make_place(struct recent *w)
+{
+	if (w->slots > 0 && recent_extent(w).bytes + w->slots * sizeof(struct place) > w->limit)
+		drop_oldest_revision(w);
+	else
+		resize_ring(w, w->slots == 0 ? RING_SLOTS_LEAST : w->slots * 2);
+}
+
+bool recent_append(struct recent *w, const struct window_revision *revision)
+{
+	struct kept head;
+	struct place *p;
+
+	if (revision->number != w->newest + 1 || !kept_measure(revision->changes, &head))
+		return false;
+	if (w->newest - w->base == w->slots)
+		make_place(w);
+	head.wall_ms = revision->wall_ms;
+	w->timed_from = window_timed_after(w->timed_from, stamp_of(w, w->newest), revision);
+	p = place_at(w, ++w->newest);
+	*p = (struct place){ .time_ms = revision->time_ms };
+	add_kept(w, p, &head, revision->changes);
+	w->changes += head.count;
+	keep_recent_limit(w);
+	return true;
+}
+
+/* Encodes the changes of keys and locks. Gives up if the window could not keep them. */
+static bool draft_changes(struct recent *w, const struct kv_changes *changes)
+{
+	for (size_t i = 0; i < kv_changes_count(changes); i++) {
+		struct kv_change c = kv_changes_at(changes, i);
+		uint8_t kind = c.table == TABLE_LOCKS   ? WINDOW_LOCK
+			       : c.new_record.size == 0 ? WINDOW_DELETE
+							: WINDOW_PUT;
+
+		if (table_has_revisions(c.table))
+			window_change_put(
+			    &w->draft, &(struct window_change){ kind, c.key, c.old_record, c.new_record });
+		if (w->draft.size > w->limit || w->draft.size > WINDOW_REVISION_BYTES_MAX ||
+		    (c.table == TABLE_KEYS && row_is_abridged(c.old_record)))
+			return false;
+	}
+	return true;
+}
+
+void recent_record(struct recent *w, uint64_t time_ms, uint64_t wall_ms, const struct kv_changes *changes)
+{
+	uint64_t number = w->newest + 1, last_ms = stamp_of(w, w->newest);
+
+	if (wall_ms != 0 && wall_ms < last_ms && last_ms - wall_ms <= WINDOW_CLOCK_SLACK_MS)
+		wall_ms = last_ms;
+	if (!draft_changes(w, changes) ||
+	    !recent_append(w, &(struct window_revision){ number, time_ms, buf_bytes(&w->draft), wall_ms }))
+		recent_reset_timed(w, number, wall_ms);
+	if (w->draft.cap > SPARE_BYTES_MAX)
+		buf_free(&w->draft);
+	buf_clear(&w->draft);
+}
+
+/* --- reading --- */
+
+uint64_t recent_time_ms(const struct recent *w, uint64_t revision)
+{
+	return place_at(w, revision)->time_ms;
+}
+
+struct window_revision recent_at(const struct recent *w, uint64_t revision)
+{
+	const struct place *p = place_at(w, revision);
+
+	return (struct window_revision){ revision, p->time_ms, kept_changes(p->kept), p->kept->wall_ms };
+}
+
+/* The first change of the key has that record. */
+enum err recent_find_replaced(
+    const struct recent *w, uint64_t revision, struct bytes key, struct bytes *record)
+{
+	struct window_change c;
+
+	if (kept_find(place_at(w, revision)->kept, key, 0, &c) == NULL)
+		return ERR_COMPACTED;
+	*record = c.old_record;
+	return ERR_OK;
+}
+
+enum err recent_find_written(
+    const struct recent *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record)
+{
+	struct window_change next;
+	uint32_t later;
+
+	if (kept_find(place_at(w, revision)->kept, key, (uint32_t)end, &next) != NULL) {
+		*record = next.old_record;
+		return ERR_OK;
+	}
+	later = *find_link(w, revision, key);
+	return later == 0 ? ERR_NOT_FOUND : recent_find_replaced(w, revision + later, key, record);
+}
+
+/* Returns the first tombstone at or after (key, revision), or NULL. */
+static struct tombstone *seek_tombstone(const struct recent *w, struct bytes key, uint64_t revision)
+{
+	struct tombstone wanted = { .key = key, .revision = revision };
+	struct tombstones tree = w->deleted; /* the library takes no constant tree */
+
+	return RB_NFIND(tombstones, &tree, &wanted);
+}
+
+/* If the key was deleted after `revision`, goes back to before the first such deletion. From there back, the chain is
+ * unbroken. Returns the revision as of which *record is. */
+static uint64_t undo_deletion(
+    const struct recent *w, uint64_t revision, struct bytes key, struct bytes *record)
+{
+	const struct tombstone *t = seek_tombstone(w, key, revision + 1);
+	struct window_change c;
+
+	if (t != NULL && bytes_equal(t->key, key)) {
+		kept_find(place_at(w, t->revision)->kept, key, 0, &c);
+		*record = c.old_record;
+		return t->revision - 1;
+	}
+	return w->newest;
+}
+
+/* Follows the chain of a key back from the revision `writer`, and returns the key's first change after `revision`.
+ * 0: the chain is broken, or *undos has reached `undos_most`. */
+static uint64_t first_change_after(const struct recent *w, uint64_t revision, struct bytes key,
+    uint64_t writer, uint64_t *undos, uint64_t undos_most)
+{
+	while (++*undos < undos_most) {
+		struct window_change c;
+		uint64_t earlier;
+
+		if (kept_find(place_at(w, writer)->kept, key, 0, &c) == NULL ||
+		    (earlier = writer_of_old(&c)) >= writer)
+			return 0;
+		if (earlier <= revision)
+			return writer;
+		writer = earlier;
+	}
+	return 0;
+}
+
+enum err recent_rewind(
+    const struct recent *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos)
+{
+	uint64_t known = undo_deletion(w, revision, key, record); /* *record is as of this revision */
+	uint64_t first;
+	struct record r;
+	enum err e;
+
+	assert(revision >= w->base && revision <= w->newest);
+	if (record->size == 0)
+		return ERR_OK;
+	if ((e = record_get(*record, &r)) != ERR_OK || r.modify <= revision)
+		return e;
+	if (r.create > revision) {
+		*record = (struct bytes){ NULL, 0 };
+		return ERR_OK;
+	}
+	if (r.modify > known ||
+	    (first = first_change_after(w, revision, key, r.modify, undos, UINT64_MAX)) == 0)
+		return ERR_COMPACTED;
+	return recent_find_replaced(w, first, key, record);
+}
+
+uint64_t recent_unchanged_until(
+    const struct recent *w, uint64_t revision, struct bytes key, struct bytes record)
+{
+	uint64_t until = undo_deletion(w, revision, key, &record), undos = 0, first;
+	struct record r;
+
+	if (record.size == 0)
+		return until;
+	if (record_get(record, &r) != ERR_OK || r.modify > until)
+		return revision;
+	if (r.modify <= revision)
+		return until;
+	first = first_change_after(w, revision, key, r.modify, &undos, PROBE_UNDOS_MAX);
+	return first == 0 ? revision : first - 1;
+}
+
+/* NULL stands for the end of the tree. Returns NULL if there is none. */
+static struct tombstone *tombstone_before(const struct recent *w, struct tombstone *beyond)
+{
+	struct tombstones tree = w->deleted;
+
+	return beyond == NULL ? RB_MAX(tombstones, &tree) : RB_PREV(tombstones, &tree, beyond);
+}
+
+static struct tombstone *last_tombstone(const struct recent *w, struct range range)
+{
+	return tombstone_before(w, range.to.size == 0 ? NULL : seek_tombstone(w, range.to, 0));
+}
+
+static bool did_exist_at(const struct recent *w, const struct tombstone *t, uint64_t revision)
+{
+	struct bytes record;
+
+	return t->revision > revision && recent_find_replaced(w, t->revision, t->key, &record) == ERR_OK &&
+	       window_was_created_by(record, revision);
+}
+
+bool recent_find_deleted(
+    const struct recent *w, uint64_t revision, struct range range, bool reverse, struct bytes *key)
+{
+	struct tombstone *t = reverse ? last_tombstone(w, range) : seek_tombstone(w, range.from, 0);
+
+	for (int skips = 0; t != NULL && range_has(range, t->key); skips++) {
+		if (revision == 0 || skips == TOMBSTONE_SKIPS_MAX || did_exist_at(w, t, revision)) {
+			*key = t->key;
+			return true;
+		}
+		t = reverse ? RB_PREV(tombstones, NULL, t) : RB_NEXT(tombstones, NULL, t);
+	}
+	return false;
+}
+
+uint64_t recent_last_deletion(const struct recent *w, uint64_t revision, struct bytes key)
+{
+	const struct tombstone *t = tombstone_before(w, seek_tombstone(w, key, revision + 1));
+
+	return t != NULL && bytes_equal(t->key, key) ? t->revision : 0;
+}
+
+int64_t recent_growth(const struct recent *w, uint64_t revision, struct range range, uint64_t *undos)
+{
+	int64_t growth = 0;
+
+	for (uint64_t later = revision + 1; later <= w->newest; later++) {
+		const struct place *p = place_at(w, later);
+
+		if (p->kept->creations > 0 || p->kept->deletions > 0)
+			growth += kept_growth(p->kept, range);
+		*undos += p->kept->count;
+	}
+	return growth;
+}
+
+uint64_t recent_timed_from(const struct recent *w)
+{
+	return w->timed_from > w->base ? w->timed_from : w->base;
+}
+
+uint64_t recent_wall_ms(const struct recent *w, uint64_t revision)
+{
+	return revision >= recent_timed_from(w) && revision <= w->newest ? stamp_of(w, revision) : 0;
+}

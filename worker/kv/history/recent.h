@@ -1,0 +1,48 @@
+#ifndef WORKER_KV_HISTORY_RECENT_H
+#define WORKER_KV_HISTORY_RECENT_H
+
+#include "worker/kv/history/window.h"
+
+/*
+ * The newer part of the window, which lies in memory. Only window.c uses it. Each function does for this part what the one of
+ * the same name in window.h does for the whole. Here, a revision outside the part is a bug (asserted).
+ *
+ * A record names the revision that wrote it, and that revision has the record before. So the versions of a key form a chain,
+ * which begins in the table. A deletion breaks the chain, so deletions are also kept in a tree, by key and revision.
+ */
+struct recent;
+
+struct recent *recent_new(uint64_t revision);
+void recent_free(struct recent *w);
+struct window_extent recent_extent(const struct recent *w);
+
+void recent_set_limit(struct recent *w, uint64_t bytes);
+void recent_record(struct recent *w, uint64_t time_ms, uint64_t wall_ms, const struct kv_changes *changes);
+bool recent_append(struct recent *w, const struct window_revision *revision);
+void recent_reset_timed(struct recent *w, uint64_t revision, uint64_t wall_ms);
+void recent_drop_below(struct recent *w, uint64_t revision);
+void recent_drop_older(struct recent *w, uint64_t time_ms);
+
+uint64_t recent_time_ms(const struct recent *w, uint64_t revision);
+struct window_revision recent_at(const struct recent *w, uint64_t revision);
+enum err recent_find_written(
+    const struct recent *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record);
+enum err recent_rewind(
+    const struct recent *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos);
+uint64_t recent_unchanged_until(
+    const struct recent *w, uint64_t revision, struct bytes key, struct bytes record);
+/* `revision` may be any. */
+bool recent_find_deleted(
+    const struct recent *w, uint64_t revision, struct range range, bool reverse, struct bytes *key);
+int64_t recent_growth(const struct recent *w, uint64_t revision, struct range range, uint64_t *undos);
+
+uint64_t recent_timed_from(const struct recent *w);
+uint64_t recent_wall_ms(const struct recent *w, uint64_t revision);
+
+/* Finds the record that a key had before a revision that has changed it. ERR_COMPACTED: it has not. */
+enum err recent_find_replaced(
+    const struct recent *w, uint64_t revision, struct bytes key, struct bytes *record);
+/* Returns the last revision up to this one that has deleted the key; 0: none. */
+uint64_t recent_last_deletion(const struct recent *w, uint64_t revision, struct bytes key);
+
+#endif

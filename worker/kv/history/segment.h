@@ -1,0 +1,91 @@
+#ifndef WORKER_KV_HISTORY_SEGMENT_H
+#define WORKER_KV_HISTORY_SEGMENT_H
+
+#include "worker/kv/history/window_format.h"
+
+/*
+ * A run of older revisions in one file that never changes (docs/decisions/0056). The file has three sections of pages, a
+ * window_summary, and a trailer: the summary's size and CRC-32C (u32 each). The summary has the CRC and the first entry of each
+ * page, and a Bloom filter of the keys. Only the summary stays in memory.
+ */
+#define SEGMENT_FORMAT 1
+#define SEGMENT_TRAILER_BYTES 8
+
+enum segment_section {
+	SECTION_REVISIONS, /* each window_revision, in order */
+	SECTION_KEYS, /* a window_entry for each change of a key, by position */
+	SECTION_DELETIONS, /* the deletions among them */
+	SECTIONS
+};
+
+/* Entries are sorted by these, in this order. In SECTION_REVISIONS, only the revision counts. */
+struct segment_position {
+	struct bytes key;
+	uint64_t revision;
+	uint32_t offset;
+};
+
+struct page_place {
+	uint64_t offset; /* in the file */
+	size_t at; /* of its window_page in the summary */
+};
+
+/* The last answer of a search for deleted keys. A list asks each segment again for each key, and mostly gets the same. */
+struct deletion_hint {
+	uint64_t revision; /* 0: there is none */
+	bool reverse;
+	struct buf asked, found; /* the latter is empty if there was no such key */
+};
+
+struct segment {
+	struct window_summary is; /* borrows from `encoded` */
+	struct blob *encoded;
+	struct page_place *pages[SECTIONS];
+	size_t page_count[SECTIONS];
+	uint64_t file_bytes, memory_bytes;
+	struct deletion_hint hint;
+};
+
+/* --- reading --- */
+
+/* Returns how many bytes at the end of a file are summary and trailer, given the trailer. */
+uint64_t segment_tail_bytes(const uint8_t trailer[SEGMENT_TRAILER_BYTES]);
+/* Makes a segment from those bytes, which it copies. NULL: they are damaged, or not of this owner or such a file. */
+struct segment *segment_new(struct bytes tail, struct window_owner owner, uint64_t file_bytes);
+/* Accepts NULL. */
+void segment_free(struct segment *s);
+
+/* Its key is borrowed from the segment. */
+struct window_page segment_page(const struct segment *s, enum segment_section section, size_t i);
+/* Returns how many pages begin before a position. */
+size_t segment_pages_before(const struct segment *s, enum segment_section section, struct segment_position p);
+int segment_compare(struct segment_position a, struct segment_position b);
+
+/* A key's place in a Bloom filter. All its bits lie in one word, so a test costs one miss of the processor's cache. */
+struct filter_key {
+	uint64_t word, bits; /* `word` is modulo the filter's number of words */
+};
+struct filter_key segment_filter_key(struct bytes key);
+/* False: no revision of the segment has changed that key. */
+bool segment_may_have(const struct segment *s, struct filter_key key);
+
+/* --- writing --- */
+
+/* The revisions of a new segment. Zeroed memory has none. */
+struct segment_draft {
+	uint64_t base, base_wall_ms;
+	size_t page_bytes; /* a page is full at this size */
+	struct buf revisions; /* encoded, well-formed, without a gap */
+};
+
+/* Takes the next bytes of the file. False: it has failed. */
+struct segment_sink {
+	bool (*write)(void *arg, struct bytes more);
+	void *arg;
+};
+
+/* Gives the whole file to the sink, and returns its segment. NULL: the sink has failed. Any thread may call it. */
+struct segment *segment_write(
+    const struct segment_draft *draft, struct window_owner owner, struct segment_sink sink);
+
+#endif

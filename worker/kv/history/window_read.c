@@ -1,0 +1,223 @@
+#include "worker/kv/history/window_parts.h"
+#include "worker/kv/record.h"
+
+/* Answers the reads of window.h. The archive knows the changes up to the recent part's base. A key that it has no later change
+ * of is still the same at that base, so the recent part answers for it. */
+
+static uint64_t recent_base(const struct window *w)
+{
+	return recent_extent(w->recent).base;
+}
+
+static bool is_readable(const struct window *w, uint64_t revision)
+{
+	return revision >= window_extent(w).base;
+}
+
+uint64_t window_read_bytes(const struct window *w)
+{
+	return w->archive->read_bytes;
+}
+
+/* --- revisions --- */
+
+static struct window_revision find_stamp(const struct window *w, uint64_t revision)
+{
+	struct window_revision stamp = { 0 };
+
+	if (revision > window_extent(w).base)
+		archive_stamp(w->archive, revision, &stamp);
+	return stamp;
+}
+
+uint64_t window_time_ms(const struct window *w, uint64_t revision)
+{
+	return revision > recent_base(w) ? recent_time_ms(w->recent, revision)
+					 : find_stamp(w, revision).time_ms;
+}
+
+struct window_revision window_at(const struct window *w, uint64_t revision)
+{
+	struct window_revision found;
+
+	if (revision > recent_base(w))
+		return recent_at(w->recent, revision);
+	if (revision > window_extent(w).base && archive_revision(w->archive, revision, &found) == ERR_OK)
+		return found;
+	return (struct window_revision){ 0 };
+}
+
+/* --- keys --- */
+
+static enum err find_archived(const struct window *w, struct segment_position from, struct bytes *record)
+{
+	struct window_entry next;
+	enum err e = archive_find_next(w->archive, from, &next);
+
+	if (e == ERR_OK)
+		*record = next.old_record;
+	return e;
+}
+
+enum err window_find_written(
+    const struct window *w, uint64_t revision, struct bytes key, size_t end, struct bytes *record)
+{
+	if (revision > recent_base(w))
+		return recent_find_written(w->recent, revision, key, end, record);
+	if (!is_readable(w, revision - 1))
+		return ERR_COMPACTED;
+	return find_archived(w, (struct segment_position){ key, revision, (uint32_t)end }, record);
+}
+
+enum err window_rewind(
+    const struct window *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos)
+{
+	struct record present;
+	enum err e;
+
+	if (revision >= recent_base(w))
+		return recent_rewind(w->recent, revision, key, record, undos);
+	if (!is_readable(w, revision))
+		return ERR_COMPACTED;
+	if (record->size > 0 && ((e = record_get(*record, &present)) != ERR_OK || present.modify <= revision))
+		return e;
+	e = find_archived(w, (struct segment_position){ key, revision + 1, 0 }, record);
+	return e == ERR_NOT_FOUND ? recent_rewind(w->recent, recent_base(w), key, record, undos) : e;
+}
+
+uint64_t window_unchanged_until(
+    const struct window *w, uint64_t revision, struct bytes key, struct bytes record)
+{
+	return recent_unchanged_until(w->recent, revision, key, record);
+}
+
+bool window_find_lately_deleted(const struct window *w, struct range range, struct bytes *key)
+{
+	return recent_find_deleted(w->recent, 0, range, false, key);
+}
+
+enum err window_find_deleted(
+    const struct window *w, uint64_t revision, struct range range, bool reverse, struct bytes *key)
+{
+	struct bytes lately, archived;
+	bool has_lately = recent_find_deleted(w->recent, revision, range, reverse, &lately);
+	enum err e = is_readable(w, revision) ? ERR_NOT_FOUND : ERR_COMPACTED;
+
+	if (e == ERR_NOT_FOUND && revision < recent_base(w))
+		e = archive_find_deleted(w->archive, revision, range, reverse, &archived);
+	if (e == ERR_OK && (!has_lately || (bytes_compare(archived, lately) > 0) == reverse)) {
+		*key = archived;
+	} else if (has_lately && e != ERR_COMPACTED) {
+		*key = lately;
+		e = ERR_OK;
+	}
+	return e;
+}
+
+enum err window_growth(
+    const struct window *w, uint64_t revision, struct range range, int64_t *growth, uint64_t *undos)
+{
+	uint64_t base = recent_base(w);
+
+	if (!is_readable(w, revision))
+		return ERR_COMPACTED;
+	*growth = recent_growth(w->recent, revision > base ? revision : base, range, undos);
+	return revision < base ? archive_growth(w->archive, revision, range, growth) : ERR_OK;
+}
+
+/* --- the versions of a key --- */
+
+static enum err find_last_deletion(
+    const struct window *w, uint64_t revision, struct bytes key, struct window_version *out)
+{
+	uint64_t found = recent_last_deletion(w->recent, revision, key);
+	enum err e = found != 0 ? ERR_OK : archive_last_deletion(w->archive, revision, key, &found);
+
+	if (e == ERR_OK)
+		*out = (struct window_version){ .revision = found };
+	return e;
+}
+
+/* `record` is that of the key as of `revision`. */
+static enum err name_version(const struct window *w, uint64_t revision, struct bytes key, struct bytes record,
+    struct window_version *out)
+{
+	struct record r;
+	enum err e;
+
+	if (record.size == 0)
+		return find_last_deletion(w, revision, key, out);
+	if ((e = record_get(record, &r)) != ERR_OK)
+		return e;
+	*out = (struct window_version){ r.modify, record };
+	return r.modify <= revision ? ERR_OK : ERR_COMPACTED;
+}
+
+enum err window_version_at(const struct window *w, uint64_t revision, struct bytes key, struct bytes record,
+    struct window_version *out, uint64_t *undos)
+{
+	enum err e = window_rewind(w, revision, key, &record, undos);
+
+	return e != ERR_OK ? e : name_version(w, revision, key, record, out);
+}
+
+enum err window_version_before(const struct window *w, struct bytes key, struct window_version *v)
+{
+	struct bytes record;
+	enum err e;
+
+	if (v->revision <= window_extent(w).base)
+		return ERR_NOT_FOUND;
+	e = v->revision > recent_base(w)
+		? recent_find_replaced(w->recent, v->revision, key, &record)
+		: find_archived(w, (struct segment_position){ key, v->revision, 0 }, &record);
+	if (e != ERR_OK)
+		return e == ERR_NOT_FOUND ? ERR_COMPACTED : e;
+	return name_version(w, v->revision - 1, key, record, v);
+}
+
+/* --- times of day --- */
+
+uint64_t window_timed_from(const struct window *w)
+{
+	uint64_t from = recent_timed_from(w->recent);
+
+	return from > recent_base(w) || w->archive->count == 0 ? from : archive_timed_from(w->archive);
+}
+
+uint64_t window_wall_ms(const struct window *w, uint64_t revision)
+{
+	struct archive *a = w->archive;
+	struct window_revision stamp;
+
+	if (revision >= recent_base(w))
+		return recent_wall_ms(w->recent, revision);
+	if (revision < window_timed_from(w))
+		return 0;
+	if (revision == a->segments[0]->is.base)
+		return a->segments[0]->is.base_wall_ms;
+	return archive_stamp(a, revision, &stamp) == ERR_OK ? stamp.wall_ms : 0;
+}
+
+uint64_t window_revision_at(const struct window *w, uint64_t wall_ms)
+{
+	uint64_t low = window_timed_from(w), high = window_extent(w).newest;
+	uint64_t found_ms = window_wall_ms(w, recent_base(w));
+
+	/* Most searches need no file. */
+	if (found_ms != 0 && found_ms <= wall_ms)
+		low = recent_base(w);
+	if ((found_ms = window_wall_ms(w, low)) == 0 || found_ms > wall_ms)
+		return 0;
+	while (low < high) {
+		uint64_t middle = high - (high - low) / 2;
+
+		if ((found_ms = window_wall_ms(w, middle)) == 0)
+			return 0;
+		if (found_ms <= wall_ms)
+			low = middle;
+		else
+			high = middle - 1;
+	}
+	return low;
+}

@@ -1,0 +1,153 @@
+#include "worker/replica/maintenance/archiver.h"
+
+#include <stdlib.h>
+
+#include "common/log.h"
+#include "worker/replica/base/work.h"
+#include "worker/replica/maintenance/segment_files.h"
+#include "worker/replica/maintenance/space.h"
+
+#define RETRY_MS 5000 /* of log time, after a failed write */
+
+struct archiver {
+	struct work work;
+	struct replica *replica;
+	atomic_bool is_due;
+	bool busy; /* on the loop: the work is on the image lane */
+	/* The image lane has these while it is busy, and the state lane otherwise: */
+	struct window_owner owner;
+	struct segment_draft draft;
+	struct buf removable;
+	struct segment *written;
+	enum err error;
+	/* Used on the state lane only: */
+	struct segment_files files;
+	bool may_grow;
+	bool is_outdated; /* the draft is of a state that has been replaced */
+	bool has_failed; /* the last write */
+	uint64_t retry_ms;
+};
+
+struct archiver *archiver_new(struct replica *r)
+{
+	struct archiver *a = xcalloc(1, sizeof(*a));
+
+	a->replica = r;
+	segment_files_init(&a->files, r->env.disk);
+	return a;
+}
+
+void archiver_free(struct archiver *a)
+{
+	segment_files_close(&a->files);
+	segment_free(a->written);
+	buf_free(&a->draft.revisions);
+	buf_free(&a->removable);
+	free(a);
+}
+
+/* ---- on the image lane ---- */
+
+static enum err run_archiving(struct replica *r, struct work *work)
+{
+	struct archiver *a = (struct archiver *)work;
+
+	segment_files_remove(r->env.disk, buf_bytes(&a->removable));
+	buf_free(&a->removable);
+	if (a->draft.revisions.size > 0)
+		a->error = segment_files_write(r->env.disk, &a->draft, a->owner, &a->written);
+	buf_free(&a->draft.revisions);
+	return ERR_OK;
+}
+
+/* ---- on the state lane ---- */
+
+static struct window_owner owner_of_archive(const struct replica *r)
+{
+	return (struct window_owner){ r->identity.cluster, r->identity.incarnation };
+}
+
+enum err archiver_load(struct archiver *a)
+{
+	return segment_files_load(&a->files, owner_of_archive(a->replica), kv_window(a->replica->kv));
+}
+
+enum err archiver_clear(struct archiver *a)
+{
+	a->is_outdated = true;
+	return segment_files_clear(&a->files, kv_window(a->replica->kv));
+}
+
+static void take_written_segment(struct archiver *a)
+{
+	struct kv *kv = a->replica->kv;
+
+	if (a->written == NULL && a->error == ERR_OK)
+		return;
+	if (a->written != NULL)
+		a->error = segment_files_adopt(&a->files, a->written, a->is_outdated ? NULL : kv_window(kv));
+	if (a->error != ERR_OK && !a->has_failed)
+		log_warnx("past revisions stay in memory, because their file cannot be written: %s",
+		    err_text(a->error));
+	a->has_failed = a->error != ERR_OK;
+	a->retry_ms = a->has_failed ? kv_meta(kv)->time_ms + RETRY_MS : 0;
+	a->written = NULL;
+	a->error = ERR_OK;
+}
+
+void archiver_step(struct archiver *a, bool may_grow)
+{
+	struct kv *kv = a->replica->kv;
+	struct window *w = kv_window(kv);
+
+	take_written_segment(a);
+	a->is_outdated = false;
+	a->owner = owner_of_archive(a->replica);
+	a->may_grow = may_grow && kv_meta(kv)->time_ms >= a->retry_ms;
+	if (a->may_grow)
+		window_draft_segment(w, &a->draft);
+	window_take_dropped(w, &a->removable);
+	window_rest(w);
+	/* An open file would keep its space after its removal. */
+	segment_files_close(&a->files);
+	atomic_store(&a->is_due, false);
+}
+
+void archiver_look(struct archiver *a)
+{
+	if (a->may_grow && window_wants_segment(kv_window(a->replica->kv)))
+		atomic_store(&a->is_due, true);
+}
+
+/* ---- on the loop ---- */
+
+static void take_archiving(struct replica *r, struct work *work)
+{
+	struct archiver *a = (struct archiver *)work;
+
+	a->busy = false;
+	if (a->written == NULL)
+		return;
+	space_written(r, a->written->file_bytes);
+	atomic_store(&a->is_due, true);
+}
+
+static const struct work_kind archiving_kind = { run_archiving, take_archiving, NULL, PART_NONE,
+	"the window" };
+
+void archiver_submit(struct archiver *a)
+{
+	a->busy = a->draft.revisions.size > 0 || a->removable.size > 0;
+	if (a->busy)
+		work_submit(a->replica->image_lane, &archiving_kind, &a->work);
+}
+
+bool archiver_is_busy(const struct archiver *a)
+{
+	return a->busy;
+}
+
+bool archiver_is_due(const struct archiver *a)
+{
+	return !a->busy && atomic_load(&a->is_due);
+}

@@ -1,0 +1,46 @@
+#ifndef WORKER_REPLICA_MAINTENANCE_SEGMENT_FILES_H
+#define WORKER_REPLICA_MAINTENANCE_SEGMENT_FILES_H
+
+#include "common/disk.h"
+#include "worker/kv/history/segment.h"
+#include "worker/kv/history/window.h"
+
+/*
+ * The files of the window's archive: DATA/window/%016x.segment, named by their base revision. A file is written as
+ * %016x.new, and gets its name when the window adopts it. None is synced, and none uses the space that is reserved for a full
+ * disk. Any of them may be lost or damaged at any time; the window is then shorter, but never wrong.
+ */
+struct segment_files {
+	struct window_reader reader;
+	struct disk *disk;
+	struct disk_file *file; /* the one that was read last, or NULL */
+	uint64_t base; /* of that file */
+};
+
+/* --- for the thread that owns the window --- */
+
+/* Borrows the disk, and does not use it yet. */
+void segment_files_init(struct segment_files *f, struct disk *disk);
+/* Closes the file that was read last. */
+void segment_files_close(struct segment_files *f);
+
+/* Call one of these two first. The window then reads from `f`. Both fail only if files cannot be listed, or durably removed. */
+
+/* Gives the segments that lead up to the window to it, which has none yet. Removes those that are ahead of it or damaged. */
+enum err segment_files_load(struct segment_files *f, struct window_owner owner, struct window *w);
+/* Removes all files. The window has no segment. */
+enum err segment_files_clear(struct segment_files *f, struct window *w);
+
+/* Takes a segment from segment_files_write(). If the window can still use it, names its file and gives it to the window. Else, or
+ * if `w` is NULL, removes it. */
+enum err segment_files_adopt(struct segment_files *f, struct segment *s, struct window *w);
+
+/* --- for any thread --- */
+
+/* Writes the file of a draft. After an error, *out is NULL. */
+enum err segment_files_write(
+    struct disk *disk, const struct segment_draft *draft, struct window_owner owner, struct segment **out);
+/* Removes the files of window_take_dropped(). One that stays is found at the next start. */
+void segment_files_remove(struct disk *disk, struct bytes bases);
+
+#endif
