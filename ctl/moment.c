@@ -111,14 +111,3 @@ bool moment_parse(struct bytes text, int64_t now_ms, int64_t *out)
 	free(plain);
 	return good;
 }
-
-void moment_put(struct buf *to, int64_t ms)
-{
-	const time_t seconds = (time_t)(ms / 1000);
-	struct tm fields = { 0 };
-	char text[64];
-
-	gmtime_r(&seconds, &fields);
-	strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &fields);
-	buf_printf(to, "%s.%03dZ", text, (int)(ms % 1000));
-}

@@ -14,7 +14,4 @@
  */
 bool moment_parse(struct bytes text, int64_t now_ms, int64_t *out);
 
-/* Appends the time in RFC 3339, in UTC. */
-void moment_put(struct buf *to, int64_t ms);
-
 #endif

@@ -5,6 +5,7 @@
 
 #include "common/encoding.h"
 #include "common/text.h"
+#include "common/timestamp.h"
 #include "ctl/command.h"
 #include "ctl/confirm.h"
 #include "ctl/failover.h"
@@ -68,7 +69,7 @@ static void find_target(struct reverting *r, const char *text)
 		r->plan.to = (long long)number;
 		query_number(&q, "revision", r->plan.to);
 	} else {
-		moment_put(&time, parse_target_time(text));
+		timestamp_put(&time, (uint64_t)parse_target_time(text));
 		query_parameter(&q, "time", buf_bytes(&time));
 	}
 	v = failover_try(&q);

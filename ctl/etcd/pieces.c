@@ -2,11 +2,8 @@
 
 #include <sys/param.h>
 
-#include "common/wire.h"
-
-#define MESSAGE_PREFIX_BYTES 5
-
-enum wire_type { WIRE_VARINT = 0, WIRE_64_BITS = 1, WIRE_COUNTED = 2, WIRE_32_BITS = 5 };
+#include "common/grpc_wire.h"
+#include "common/varint.h"
 
 void pieces_free(struct pieces *p)
 {
@@ -29,15 +26,10 @@ bool pieces_are_done(const struct pieces *p)
 /* False if it is too long. */
 static bool take_proto_varint(struct reader *r, uint64_t *out)
 {
-	*out = 0;
-	for (unsigned shift = 0; shift < 64; shift += 7) {
-		uint8_t byte = wire_get_u8(r);
+	bool whole = !r->bad && r->left >= VARINT_BYTES_MAX;
 
-		*out |= (uint64_t)(byte & 0x7f) << shift;
-		if (byte < 0x80)
-			return true;
-	}
-	return false;
+	*out = varint_get(r);
+	return !whole || !r->bad;
 }
 
 static enum pieces_result skip_proto_field(struct reader *r)
@@ -48,9 +40,9 @@ static enum pieces_result skip_proto_field(struct reader *r)
 		return PIECES_MALFORMED;
 	if (tag % 8 == WIRE_64_BITS || tag % 8 == WIRE_32_BITS)
 		size = tag % 8 == WIRE_64_BITS ? 8 : 4;
-	else if ((tag % 8 != WIRE_VARINT && tag % 8 != WIRE_COUNTED) || !take_proto_varint(r, &number))
+	else if ((tag % 8 != WIRE_VARINT && tag % 8 != WIRE_DELIMITED) || !take_proto_varint(r, &number))
 		return PIECES_MALFORMED;
-	else if (tag % 8 == WIRE_COUNTED)
+	else if (tag % 8 == WIRE_DELIMITED)
 		size = number;
 	if (size > PIECE_FIELD_BYTES_MAX)
 		return PIECES_TOO_LARGE;
@@ -60,13 +52,13 @@ static enum pieces_result skip_proto_field(struct reader *r)
 
 static enum pieces_result begin_piece_message(struct pieces *p)
 {
-	if (p->in.size - p->taken < MESSAGE_PREFIX_BYTES)
+	if (p->in.size - p->taken < GRPC_PREFIX_BYTES)
 		return PIECES_INCOMPLETE;
 	/* Compression was not offered. */
 	if (p->in.data[p->taken] != 0)
 		return PIECES_MALFORMED;
 	p->left = __builtin_bswap32(wire_load_u32(p->in.data + p->taken + 1));
-	p->taken += MESSAGE_PREFIX_BYTES;
+	p->taken += GRPC_PREFIX_BYTES;
 	p->within = true;
 	return PIECES_READ;
 }

@@ -1,7 +1,8 @@
 /*
  * Points in time as people type them.
  *
- * links: ctl/moment.c common/buf.c common/encoding.c common/escape.c common/mem.c common/quantity.c common/unicode.c
+ * links: ctl/moment.c common/buf.c common/encoding.c common/escape.c common/mem.c common/quantity.c common/timestamp.c
+ *	common/unicode.c common/wire.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,6 +14,7 @@
 
 #include <cmocka.h>
 
+#include "common/timestamp.h"
 #include "ctl/moment.h"
 
 #define NOW_MS INT64_C(1772323800000) /* 2026-03-01T00:10:00Z, which is 01:10 in the zone of these tests */
@@ -23,7 +25,7 @@ static void expect_moment(const char *text, const char *expected)
 	int64_t ms;
 
 	if (moment_parse(bytes_text(text), NOW_MS, &ms))
-		moment_put(&read, ms);
+		timestamp_put(&read, (uint64_t)ms);
 	if (strcmp(buf_text(&read), expected) != 0)
 		fail_msg("\"%s\" is read as \"%s\", not as \"%s\"", text, buf_text(&read), expected);
 	buf_free(&read);

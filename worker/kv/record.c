@@ -1,5 +1,7 @@
 #include "worker/kv/record.h"
 
+#include "common/varint.h"
+
 #define FORMAT 1
 #define FORMAT_STUB 2 /* in TABLE_KEYS, from FEATURE_LEVEL_VALUE_FILES on */
 #define FORMAT_LEVEL 2 /* of the meta record, above feature level 0 */
@@ -14,35 +16,6 @@ enum attribute {
 
 enum claim_bit { CLAIM_OWN = 1 << 0, CLAIM_GENERATION = 1 << 1 };
 
-static void put_varint(struct buf *b, uint64_t v)
-{
-	uint8_t *at = buf_reserve(b, 10); /* 64 bits, 7 in each byte */
-
-	for (; v >= 0x80; v >>= 7) {
-		*at++ = (uint8_t)(v | 0x80);
-		b->size++;
-	}
-	*at = (uint8_t)v;
-	b->size++;
-}
-
-static uint64_t get_varint(struct reader *r)
-{
-	uint64_t v = 0;
-	unsigned shift = 0;
-	uint8_t byte;
-
-	do {
-		byte = wire_get_u8(r);
-		/* Nine bytes hold 63 bits, so the tenth has room for one. */
-		if (shift == 63 && byte > 1)
-			r->bad = true;
-		v |= (uint64_t)(byte & 0x7f) << shift;
-		shift += 7;
-	} while ((byte & 0x80) != 0 && !r->bad);
-	return v;
-}
-
 static struct bytes get_rest(struct reader *r)
 {
 	return wire_get_raw(r, r->left);
@@ -50,7 +23,7 @@ static struct bytes get_rest(struct reader *r)
 
 static struct bytes get_counted(struct reader *r)
 {
-	uint64_t size = get_varint(r);
+	uint64_t size = varint_get(r);
 
 	if (size > r->left)
 		r->bad = true;
@@ -74,23 +47,23 @@ static enum err end_record(const struct reader *r)
 void record_put(struct buf *b, const struct record *r)
 {
 	wire_put_u8(b, FORMAT);
-	put_varint(b, r->create);
-	put_varint(b, r->modify);
-	put_varint(b, r->version);
-	put_varint(b, r->lease);
-	put_varint(b, r->flags);
+	varint_put(b, r->create);
+	varint_put(b, r->modify);
+	varint_put(b, r->version);
+	varint_put(b, r->lease);
+	varint_put(b, r->flags);
 	if (r->content_type.size > 0) {
 		wire_put_u8(b, ATTRIBUTE_CONTENT_TYPE);
-		put_varint(b, r->content_type.size);
+		varint_put(b, r->content_type.size);
 		buf_append(b, r->content_type);
 	}
 	if (r->expires) {
 		wire_put_u8(b, ATTRIBUTE_EXPIRES);
-		put_varint(b, 0);
+		varint_put(b, 0);
 	}
 	if (r->lock_index != 0) {
 		wire_put_u8(b, ATTRIBUTE_LOCK_INDEX);
-		put_varint(b, sizeof(r->lock_index));
+		varint_put(b, sizeof(r->lock_index));
 		wire_put_u64(b, r->lock_index);
 	}
 	wire_put_u8(b, ATTRIBUTE_END);
@@ -128,7 +101,7 @@ void stub_put(struct buf *b, const struct stub *s)
 	wire_put_u32(b, s->place.size);
 	wire_put_u64(b, s->share.low);
 	wire_put_u64(b, s->share.high);
-	put_varint(b, s->place.file);
+	varint_put(b, s->place.file);
 	buf_append(b, s->head);
 }
 
@@ -141,7 +114,7 @@ enum err stub_get(struct bytes from, struct stub *out)
 	out->place.size = wire_get_u32(&r);
 	out->share.low = wire_get_u64(&r);
 	out->share.high = wire_get_u64(&r);
-	out->place.file = get_varint(&r);
+	out->place.file = varint_get(&r);
 	out->head = get_rest(&r);
 	return is_stub && out->head.size > 0 && out->place.size <= KV_VALUE_BYTES_MAX ? end_record(&r)
 										      : ERR_DAMAGED;
@@ -173,11 +146,11 @@ enum err record_get(struct bytes from, struct record *out)
 	r = reader_of(stub.head);
 	if (!record_begins(&r, &e))
 		return e;
-	out->create = get_varint(&r);
-	out->modify = get_varint(&r);
-	out->version = get_varint(&r);
-	out->lease = get_varint(&r);
-	out->flags = get_varint(&r);
+	out->create = varint_get(&r);
+	out->modify = varint_get(&r);
+	out->version = varint_get(&r);
+	out->lease = varint_get(&r);
+	out->flags = varint_get(&r);
 	get_attributes(&r, out);
 	out->value = get_rest(&r);
 	out->value_size = out->value.size + stub.place.size;
@@ -210,8 +183,8 @@ enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, stru
 void token_record_put(struct buf *b, const struct token_record *r)
 {
 	wire_put_u8(b, FORMAT);
-	put_varint(b, r->time_ms);
-	put_varint(b, r->index);
+	varint_put(b, r->time_ms);
+	varint_put(b, r->index);
 	wire_put_u64(b, r->operation.low);
 	wire_put_u64(b, r->operation.high);
 	buf_append(b, r->result);
@@ -225,8 +198,8 @@ enum err token_record_get(struct bytes from, struct token_record *out)
 	*out = (struct token_record){ 0 };
 	if (!record_begins(&r, &e))
 		return e;
-	out->time_ms = get_varint(&r);
-	out->index = get_varint(&r);
+	out->time_ms = varint_get(&r);
+	out->index = varint_get(&r);
 	out->operation.low = wire_get_u64(&r);
 	out->operation.high = wire_get_u64(&r);
 	out->result = get_rest(&r);
@@ -236,7 +209,7 @@ enum err token_record_get(struct bytes from, struct token_record *out)
 void age_record_put(struct buf *b, const struct age_record *r)
 {
 	wire_put_u8(b, FORMAT);
-	put_varint(b, r->time_ms);
+	varint_put(b, r->time_ms);
 	buf_append(b, r->token_key);
 }
 
@@ -248,7 +221,7 @@ enum err age_record_get(struct bytes from, struct age_record *out)
 	*out = (struct age_record){ 0 };
 	if (!record_begins(&r, &e))
 		return e;
-	out->time_ms = get_varint(&r);
+	out->time_ms = varint_get(&r);
 	out->token_key = get_rest(&r);
 	return end_record(&r);
 }
@@ -256,7 +229,7 @@ enum err age_record_get(struct bytes from, struct age_record *out)
 void members_record_put(struct buf *b, const struct members_record *r)
 {
 	wire_put_u8(b, FORMAT);
-	put_varint(b, r->index);
+	varint_put(b, r->index);
 	buf_append(b, r->members);
 }
 
@@ -268,7 +241,7 @@ enum err members_record_get(struct bytes from, struct members_record *out)
 	*out = (struct members_record){ 0 };
 	if (!record_begins(&r, &e))
 		return e;
-	out->index = get_varint(&r);
+	out->index = varint_get(&r);
 	out->members = get_rest(&r);
 	return end_record(&r);
 }
@@ -276,13 +249,13 @@ enum err members_record_get(struct bytes from, struct members_record *out)
 void lease_record_put(struct buf *b, const struct lease_record *r)
 {
 	wire_put_u8(b, FORMAT);
-	put_varint(b, r->ttl_ms);
-	put_varint(b, r->until_ms);
-	put_varint(b, r->written);
-	put_varint(b, r->owner);
-	put_varint(b, r->flags);
+	varint_put(b, r->ttl_ms);
+	varint_put(b, r->until_ms);
+	varint_put(b, r->written);
+	varint_put(b, r->owner);
+	varint_put(b, r->flags);
 	if ((r->flags & LEASE_SESSION) != 0)
-		put_varint(b, r->delay_ms);
+		varint_put(b, r->delay_ms);
 }
 
 enum err lease_record_get(struct bytes from, struct lease_record *out)
@@ -293,26 +266,26 @@ enum err lease_record_get(struct bytes from, struct lease_record *out)
 	*out = (struct lease_record){ 0 };
 	if (!record_begins(&r, &e))
 		return e;
-	out->ttl_ms = get_varint(&r);
-	out->until_ms = get_varint(&r);
-	out->written = get_varint(&r);
-	out->owner = get_varint(&r);
-	out->flags = get_varint(&r);
-	out->delay_ms = (out->flags & LEASE_SESSION) != 0 ? get_varint(&r) : 0;
+	out->ttl_ms = varint_get(&r);
+	out->until_ms = varint_get(&r);
+	out->written = varint_get(&r);
+	out->owner = varint_get(&r);
+	out->flags = varint_get(&r);
+	out->delay_ms = (out->flags & LEASE_SESSION) != 0 ? varint_get(&r) : 0;
 	return end_record(&r);
 }
 
 void claim_record_put(struct buf *b, const struct claim_record *r)
 {
 	wire_put_u8(b, FORMAT);
-	put_varint(b, r->arrival);
-	put_varint(b, r->ticket);
-	put_varint(b, r->delay_ms);
-	put_varint(b, r->caller.principal);
+	varint_put(b, r->arrival);
+	varint_put(b, r->ticket);
+	varint_put(b, r->delay_ms);
+	varint_put(b, r->caller.principal);
 	wire_put_u8(
 	    b, (uint8_t)((r->own ? CLAIM_OWN : 0) | (r->caller.generation != 0 ? CLAIM_GENERATION : 0)));
 	if (r->caller.generation != 0)
-		put_varint(b, r->caller.generation);
+		varint_put(b, r->caller.generation);
 	buf_append(b, r->value);
 }
 
@@ -325,13 +298,13 @@ enum err claim_record_get(struct bytes from, struct claim_record *out)
 	*out = (struct claim_record){ 0 };
 	if (!record_begins(&r, &e))
 		return e;
-	out->arrival = get_varint(&r);
-	out->ticket = get_varint(&r);
-	out->delay_ms = get_varint(&r);
-	out->caller.principal = get_varint(&r);
+	out->arrival = varint_get(&r);
+	out->ticket = varint_get(&r);
+	out->delay_ms = varint_get(&r);
+	out->caller.principal = varint_get(&r);
 	bits = wire_get_u8(&r);
 	out->own = (bits & CLAIM_OWN) != 0;
-	out->caller.generation = (bits & CLAIM_GENERATION) != 0 ? get_varint(&r) : 0;
+	out->caller.generation = (bits & CLAIM_GENERATION) != 0 ? varint_get(&r) : 0;
 	out->value = get_rest(&r);
 	return end_record(&r);
 }
@@ -358,7 +331,7 @@ void tombstone_record_put(struct buf *b, const struct tombstone_record *r)
 	wire_put_u8(b, FORMAT);
 	for (size_t level = 0; level < TOMBSTONE_LEVELS; level++)
 		for (size_t slot = 0; slot < TOMBSTONE_SLOTS; slot++)
-			put_varint(b, r->revisions[level][slot]);
+			varint_put(b, r->revisions[level][slot]);
 }
 
 enum err tombstone_record_get(struct bytes from, struct tombstone_record *out)
@@ -370,7 +343,7 @@ enum err tombstone_record_get(struct bytes from, struct tombstone_record *out)
 		return e;
 	for (size_t level = 0; level < TOMBSTONE_LEVELS; level++)
 		for (size_t slot = 0; slot < TOMBSTONE_SLOTS; slot++)
-			out->revisions[level][slot] = get_varint(&r);
+			out->revisions[level][slot] = varint_get(&r);
 	return end_record(&r);
 }
 
@@ -394,7 +367,7 @@ enum err principal_record_get(struct bytes from, struct kv_principal *out)
 void number_record_put(struct buf *b, const struct number_record *r)
 {
 	wire_put_u8(b, FORMAT);
-	put_varint(b, r->value);
+	varint_put(b, r->value);
 }
 
 enum err number_record_get(struct bytes from, struct number_record *out)
@@ -405,7 +378,7 @@ enum err number_record_get(struct bytes from, struct number_record *out)
 	*out = (struct number_record){ 0 };
 	if (!record_begins(&r, &e))
 		return e;
-	out->value = get_varint(&r);
+	out->value = varint_get(&r);
 	return end_record(&r);
 }
 
@@ -469,8 +442,8 @@ enum err mark_record_get(struct bytes from, struct mark_record *out)
 void value_head_record_put(struct buf *b, const struct value_head_record *r)
 {
 	wire_put_u8(b, FORMAT);
-	put_varint(b, r->last);
-	put_varint(b, r->floor);
+	varint_put(b, r->last);
+	varint_put(b, r->floor);
 }
 
 enum err value_head_record_get(struct bytes from, struct value_head_record *out)
@@ -481,17 +454,17 @@ enum err value_head_record_get(struct bytes from, struct value_head_record *out)
 	*out = (struct value_head_record){ 0 };
 	if (!record_begins(&r, &e))
 		return e;
-	out->last = get_varint(&r);
-	out->floor = get_varint(&r);
+	out->last = varint_get(&r);
+	out->floor = varint_get(&r);
 	return end_record(&r);
 }
 
 void value_file_record_put(struct buf *b, const struct value_file_record *r)
 {
 	wire_put_u8(b, FORMAT);
-	put_varint(b, r->size);
-	put_varint(b, r->live);
-	put_varint(b, r->replaced);
+	varint_put(b, r->size);
+	varint_put(b, r->live);
+	varint_put(b, r->replaced);
 }
 
 enum err value_file_record_get(struct bytes from, struct value_file_record *out)
@@ -502,8 +475,8 @@ enum err value_file_record_get(struct bytes from, struct value_file_record *out)
 	*out = (struct value_file_record){ 0 };
 	if (!record_begins(&r, &e))
 		return e;
-	out->size = get_varint(&r);
-	out->live = get_varint(&r);
-	out->replaced = get_varint(&r);
+	out->size = varint_get(&r);
+	out->live = varint_get(&r);
+	out->replaced = varint_get(&r);
 	return end_record(&r);
 }

@@ -7,7 +7,7 @@
 
 /*
  * The encoding of records in the tables, the same on every node. Each record begins with a format (u8), whose numbers
- * are never reused. Numbers that are mostly small are written as LEB128: 7 bits in each byte, the lowest first. Golden
+ * are never reused. Numbers that are mostly small are written as varints (common/varint.h). Golden
  * bytes in tests/unit keep the encoding stable. Reading returns ERR_VERSION for an unknown format and ERR_DAMAGED for a
  * malformed record; fields of type bytes are borrowed.
  */

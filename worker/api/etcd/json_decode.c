@@ -1,6 +1,7 @@
 #include <ctype.h>
 
 #include "common/text.h"
+#include "common/varint.h"
 #include "worker/api/etcd/json_mapping.h"
 #include "worker/api/etcd/json_request.h"
 
@@ -27,13 +28,6 @@ static bool refuse_json_value(struct json_decoding *d, const char *name, const c
 static struct bytes string_of_json(const json_t *value)
 {
 	return bytes_of(json_is_string(value) ? json_string_value(value) : "", json_string_length(value));
-}
-
-static void append_varint(struct buf *to, uint64_t value)
-{
-	for (; value >= 0x80; value >>= 7)
-		*buf_extend(to, 1) = (uint8_t)(value | 0x80);
-	*buf_extend(to, 1) = (uint8_t)value;
 }
 
 /* --- numbers --- */
@@ -99,7 +93,7 @@ static bool decode_json_number(
 		    type == PROTOBUF_C_TYPE_UINT64 ? "an integer from 0 to 2^64 - 1"
 						   : "an integer from -2^63 to 2^63 - 1");
 	}
-	append_varint(d->to, number);
+	varint_put(d->to, number);
 	return true;
 }
 
@@ -174,7 +168,7 @@ static bool decode_json_value(struct json_decoding *d, const ProtobufCFieldDescr
 	bool delimited = m->message != NULL || m->text || field->type == PROTOBUF_C_TYPE_BYTES;
 	size_t start, size;
 
-	append_varint(d->to, (uint64_t)field->id << 3 | (delimited ? WIRE_DELIMITED : WIRE_VARINT));
+	varint_put(d->to, (uint64_t)field->id << 3 | (delimited ? WIRE_DELIMITED : WIRE_VARINT));
 	if (!delimited)
 		return decode_json_number(d, m, field->type, value);
 	buf_extend(d->to, LENGTH_BYTES);

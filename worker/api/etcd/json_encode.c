@@ -1,4 +1,5 @@
 #include "common/wire.h"
+#include "common/varint.h"
 #include "worker/api/etcd/json_mapping.h"
 
 /* From protobuf's encoding to JSON. A response is packed in parts, so its fields come in any order. Each field is therefore looked
@@ -9,24 +10,12 @@ struct wire_field {
 	struct bytes content; /* of any other */
 };
 
-static uint64_t read_varint(struct reader *r)
-{
-	uint64_t value = 0;
-	uint8_t byte = 0x80;
-
-	for (unsigned shift = 0; shift < 64 && (byte & 0x80) != 0; shift += 7) {
-		byte = wire_get_u8(r);
-		value |= (uint64_t)(byte & 0x7f) << shift;
-	}
-	return value;
-}
-
 /* Goes to the next value of the field. Leaves *out alone if there is none. */
 static bool find_wire_field(struct reader *r, uint32_t id, struct wire_field *out)
 {
 	while (r->left > 0) {
-		uint64_t tag = read_varint(r);
-		struct wire_field f = { .number = read_varint(r) };
+		uint64_t tag = varint_get(r);
+		struct wire_field f = { .number = varint_get(r) };
 
 		if ((tag & 7) == WIRE_DELIMITED)
 			f.content = wire_get_raw(r, f.number);

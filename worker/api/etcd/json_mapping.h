@@ -1,6 +1,7 @@
 #ifndef WORKER_API_ETCD_JSON_MAPPING_H
 #define WORKER_API_ETCD_JSON_MAPPING_H
 
+#include "common/grpc_wire.h"
 #include "worker/api/etcd/error.h"
 #include "worker/api/etcd/proto.h"
 #include "worker/api/json_writer.h"
@@ -16,8 +17,6 @@ enum grpc_code json_mapping_decode(
 void json_mapping_encode(struct json_writer *w, const ProtobufCMessageDescriptor *type, struct bytes encoded);
 
 /* --- for both directions --- */
-
-enum wire_type { WIRE_VARINT = 0, WIRE_DELIMITED = 2 };
 
 /* A field as etcd declares it. At most one of the last three is set. */
 struct json_mapping {

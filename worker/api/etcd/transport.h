@@ -1,12 +1,11 @@
 #ifndef WORKER_API_ETCD_TRANSPORT_H
 #define WORKER_API_ETCD_TRANSPORT_H
 
+#include "common/grpc_wire.h"
 #include "worker/api/etcd/grpc.h"
 
-/* How the messages and the status of a call travel over HTTP. The functions do what those of grpc.h promise. */
-
-/* Before each message of gRPC: whether it is compressed, and its size. grpc_begin_message() leaves this room in any transport. */
-#define GRPC_PREFIX_BYTES 5
+/* How the messages and the status of a call travel over HTTP. The functions do what those of grpc.h promise.
+ * grpc_begin_message() leaves GRPC_PREFIX_BYTES of room in any transport. */
 
 struct grpc_transport {
 	const char *hasleader; /* the name of the header with that metadata */

@@ -1,10 +1,10 @@
 #include "worker/api/native/native.h"
 
 #include "common/text.h"
+#include "common/timestamp.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/range.h"
 #include "worker/api/native/result.h"
-#include "worker/api/timestamp.h"
 
 static void put_time_member(struct buf *to, uint64_t wall_ms)
 {

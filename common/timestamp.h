@@ -1,5 +1,5 @@
-#ifndef WORKER_API_TIMESTAMP_H
-#define WORKER_API_TIMESTAMP_H
+#ifndef COMMON_TIMESTAMP_H
+#define COMMON_TIMESTAMP_H
 
 #include "common/buf.h"
 

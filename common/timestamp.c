@@ -1,4 +1,4 @@
-#include "worker/api/timestamp.h"
+#include "common/timestamp.h"
 
 #include <string.h>
 #include <sys/param.h>
