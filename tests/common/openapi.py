@@ -59,12 +59,14 @@ def operations_of(document):
 
 
 def events_of(answer, media_type):
-    """The events of a watch, up to the first one that reports progress or an error."""
+    """The events of a watch, up to an error, or until it reports progress to where the node was at its start."""
+    present = 0
     for line in answer.iter_lines(chunk_size=None):
         if media_type == "application/x-ndjson" or line.startswith(b"data: "):
             event = json.loads(line.removeprefix(b"data: "))
             yield event
-            if "error" in event or event.keys() - {"type", "id"} == {"revision"}:
+            present = event.get("present", present)
+            if "error" in event or (event.keys() - {"type", "id"} == {"revision"} and event["revision"] >= present):
                 return
 
 

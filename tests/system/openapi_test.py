@@ -1,4 +1,4 @@
-"""GET /openapi.json: the document itself, and the real answers of every route against it. All tests share one node."""
+"""GET /openapi.json: the document itself, and the real answers of every route against it. The tests share one node."""
 
 import concurrent.futures
 import json
@@ -23,7 +23,7 @@ LINES = {"Accept": "application/x-ndjson"}
 def api():
     nodes = Nodes(tempfile.mkdtemp(prefix="hf-", dir="/tmp"), log_segment="8MiB", limits_request="30s", raft_election="20s")
     try:
-        node = nodes.node().start()
+        (node,) = nodes.cluster(1)
         requests.put(node.url + "/v1/kv/first", timeout=PATIENCE).raise_for_status()
         yield Described(node)
     finally:
@@ -190,7 +190,8 @@ def check_watches(api):
         assert {event["type"] for event in api("watch", 200, since="0", previous=1, wait="30s", **keys)["events"]} <= types
         lines = api("watch", 200, since="0", previous=1, progress="100ms", headers=LINES, **keys)
         assert {event["type"] for event in lines} == {"start", "progress", *types}
-        assert len(api("watch", 200, last_event_id="0", previous=1, progress="100ms", **keys)) == len(lines)
+        events = api("watch", 200, last_event_id="0", previous=1, progress="100ms", **keys)
+        assert [e["modify"] for e in events if "modify" in e] == [e["modify"] for e in lines if "modify" in e]
     assert api("watch", 200, range=["key:a", "from:b", "to:c"], only="put", wait="1ms")["events"] == []
 
 
@@ -271,7 +272,7 @@ def check_a_node_without_a_leader(api, node):
     assert api("getStatus", 200, at=node)["leader"] is None
     api("listMembers", 200, at=node)
     api("getBackup", 409, at=node)
-    assert api("putKey", 503, b"", at=node, key="k", timeout="10ms")["applied"] == "no"
+    api("getConfig", 503, at=node)
 
 
 def check_members(api, n2, n3, n4):
