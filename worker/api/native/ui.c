@@ -2,6 +2,7 @@
 
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
+#include "common/text.h"
 
 /* The page under /ui/. Its files tell nothing about the cluster, so anybody may have them. */
 
@@ -35,9 +36,13 @@ static const struct ui_file *find_ui_file(struct bytes name)
 
 enum err native_parse_ui(const struct request *q, struct bytes rest, struct operation *op)
 {
+	struct buf name = { 0 };
+
 	if (op->ui_off)
 		return operation_refuse(op, ERR_NOT_FOUND, "[http] ui switches the page off");
-	op->note.list = blob_new(rest);
+	/* A generated client encodes the slash of lib/. */
+	op->note.list = blob_new(text_percent_decode(rest, false, &name) ? buf_bytes(&name) : rest);
+	buf_free(&name);
 	return native_parse_status(q, rest, op);
 }
 
