@@ -1,11 +1,13 @@
 /*
  * What a day of past revisions costs. One replica with the default options runs on real files, by a simulated clock, and takes 100
- * puts a second. Then it is restarted, and its oldest revision is read back and compared.
+ * puts a second. Then it is restarted, and its oldest revision is read back and compared. Last, all keys are deleted at
+ * once, and the revision before that is read back.
  *
  *	build/tests/bench/day [HOURS (24) [KEYS (10000) [VALUE_BYTES (256)]]]
  *
  * The files lie in TMPDIR. Lanes are not threads here, so the times of reads are those for which writes would wait.
  */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -169,6 +171,7 @@ static void send_step(enum request_kind kind, const struct kv_step *step)
 /* Put number n makes revision n + 2. The first ones create the keys, the others overwrite random ones. */
 static uint64_t key_of_put(uint64_t n)
 {
+	assert(key_count > 0);
 	return n < key_count ? n : (n * UINT64_C(0x9e3779b97f4a7c15) >> 20 ^ n * n >> 7) % key_count;
 }
 
@@ -331,6 +334,12 @@ int main(int argc, char **argv)
 	if (floor <= key_count && key_count < newest)
 		read_back(key_count + 1);
 	read_back(floor + (newest - floor) / 2);
+	send_step(REQUEST_WRITE, &(struct kv_step){ .kind = STEP_DELETE_RANGE, .key = bytes_text(PREFIX) });
+	for (int i = 0; i < 20; i++)
+		pass_ms(250);
+	printf("after the deletion of all keys:\n");
+	print_window();
+	read_back(newest);
 	replica_close(replica);
 	store_free(env.tables);
 	ballast_close(env.ballast);

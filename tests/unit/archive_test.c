@@ -334,6 +334,10 @@ static void archived_revisions_match_the_model(void **state)
 	assert_true(extent().recent_base > REVISIONS * 3 / 4);
 	assert_int_equal(extent().changes, window_extent(kv_window(twin.kv)).changes);
 	check_all_revisions();
+	/* Segments remember their last search, and these differ only in the revision. */
+	for (size_t k = 1; k < KEYS; k += 7)
+		for (uint64_t revision = 100; revision > 0; revision--)
+			assert_true(check_range(revision, k, k + 1, false));
 	restart();
 	assert_int_equal(extent().base, 1);
 	window_drop_below(window(), 124);

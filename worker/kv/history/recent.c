@@ -84,6 +84,7 @@ void recent_reset_timed(struct recent *w, uint64_t revision, uint64_t wall_ms)
 	fifo_clear(&w->memory);
 	free(w->ring);
 	*w = (struct recent){ .base = revision, .newest = revision, .limit = w->limit, .draft = w->draft };
+	w->ring = NULL; /* again, for the static analyzer */
 	w->base_wall_ms = wall_ms;
 	w->timed_from = revision + (wall_ms == 0);
 }

@@ -1,7 +1,6 @@
 #include "worker/replica/maintenance/collection.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "worker/kv/collector.h"
 #include "worker/kv/value_files.h"
@@ -11,10 +10,6 @@
 #include "worker/replica/maintenance/space.h"
 #include "worker/replica/maintenance/write_behind.h"
 
-/* Unless an option says otherwise, the window may take a share of the space that it has or could have, within these bounds. */
-#define WINDOW_DISK_SHARE 4
-#define WINDOW_DISK_BYTES_LEAST ((uint64_t)1 << 30)
-#define WINDOW_DISK_BYTES_MOST ((uint64_t)8 << 30)
 /* Requests wait while a step runs, and steps without a pause would take a core from them. */
 #define STEP_BYTES ((size_t)64 * 1024)
 #define STEP_MS 1
@@ -168,17 +163,6 @@ struct instant collection_deadline(const struct replica *r)
 	return r->collection->at;
 }
 
-uint64_t collection_window_disk(const struct replica *r)
-{
-	uint64_t share =
-	    space_of(r)->seen.free / WINDOW_DISK_SHARE + r->collection->window_bytes / WINDOW_DISK_SHARE;
-
-	if (!space_has_plenty(r))
-		return 0;
-	return r->o.window_disk != 0 ? r->o.window_disk
-				     : MIN(MAX(share, WINDOW_DISK_BYTES_LEAST), WINDOW_DISK_BYTES_MOST);
-}
-
 /* Moved values may use the ballast, but not what a start needs. The other half is for the rows that point to them. */
 static struct collector_limits limit_collector(const struct replica *r)
 {
@@ -187,7 +171,7 @@ static struct collector_limits limit_collector(const struct replica *r)
 
 	return (struct collector_limits){
 		.bytes = r->o.collector_bytes,
-		.retired_bytes = collection_window_disk(r),
+		.retired_bytes = space_for_window(r, r->collection->window_bytes),
 		.room = space > s->marks.spent ? (space - s->marks.spent) / 2 : 0,
 		.pressed = s->left != RAFT_SPACE_ENOUGH,
 	};

@@ -21,7 +21,4 @@ struct state_size {
 };
 struct state_size collection_state_size(const struct replica *r);
 
-/* Returns the disk space that the window may take now, in retired value files and in its archive. */
-uint64_t collection_window_disk(const struct replica *r);
-
 #endif

@@ -6,7 +6,6 @@
 #include "common/log.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/maintenance/archiver.h"
-#include "worker/replica/maintenance/collection.h"
 #include "worker/replica/maintenance/space.h"
 #include "worker/replica/maintenance/window_files.h"
 
@@ -20,8 +19,9 @@ struct trim_work {
 	struct work work;
 	uint64_t index, idle_ms; /* this entry was the last one applied, for this long */
 	bool has_room; /* the disk has space for the files */
-	uint64_t disk_bytes; /* collection_window_disk() */
+	uint64_t disk_bytes; /* space_for_window() */
 	bool steps_archiver; /* it is not busy */
+	uint64_t archive_bytes; /* a result */
 	bool is_empty; /* the result: the window has nothing left to trim */
 };
 
@@ -151,6 +151,7 @@ static enum err run_trim(struct replica *r, struct work *work)
 	limit_archive(kv_window(r->kv), w->disk_bytes);
 	if (w->steps_archiver)
 		archiver_step(r->retention->archiver, may_archive(r, w->disk_bytes));
+	w->archive_bytes = window_extent(kv_window(r->kv)).archive_bytes;
 	w->is_empty = w->steps_archiver && window_extent(kv_window(r->kv)).bytes == 0;
 	return e != ERR_OK ? e : save_window(r, now_ms);
 }
@@ -244,7 +245,7 @@ void retention_turn(struct replica *r)
 	t->trim.index = t->index;
 	t->trim.idle_ms = (uint64_t)span_to_ms(instant_between(t->index_since, r->now));
 	t->trim.has_room = has_room;
-	t->trim.disk_bytes = collection_window_disk(r);
+	t->trim.disk_bytes = space_for_window(r, t->trim.archive_bytes);
 	t->trim.steps_archiver = !archiver_is_busy(t->archiver);
 	t->trim_at = INSTANT_NEVER;
 	t->busy = true;

@@ -63,7 +63,7 @@ void segment_files_close(struct segment_files *f)
 	disk_close(&f->file);
 }
 
-static bool open_segment(struct segment_files *f, uint64_t base)
+static bool open_segment_file(struct segment_files *f, uint64_t base)
 {
 	struct segment_path path;
 
@@ -80,7 +80,8 @@ static bool read_segment(struct window_reader *reader, uint64_t base, uint64_t o
 	struct segment_files *f = (struct segment_files *)reader;
 	size_t got;
 
-	return open_segment(f, base) && disk_read(f->file, offset, to, size, &got) == ERR_OK && got == size;
+	return open_segment_file(f, base) && disk_read(f->file, offset, to, size, &got) == ERR_OK &&
+	       got == size;
 }
 
 static void report_segment(struct window_reader *reader, uint64_t base, uint64_t last)
@@ -148,7 +149,7 @@ static struct segment *load_segment(struct segment_files *f, struct window_owner
 	struct segment *s = NULL;
 	uint64_t size, bytes;
 
-	if (!open_segment(f, base) || disk_size(f->file, &size) != ERR_OK || size < sizeof(trailer) ||
+	if (!open_segment_file(f, base) || disk_size(f->file, &size) != ERR_OK || size < sizeof(trailer) ||
 	    !read_segment(&f->reader, base, size - sizeof(trailer), trailer, sizeof(trailer)) ||
 	    (bytes = segment_tail_bytes(trailer)) > size)
 		return NULL;

@@ -1,10 +1,15 @@
 #include "worker/replica/maintenance/space.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/log.h"
 #include "worker/replica/base/work.h"
 
+/* Unless an option says otherwise, the window may take a share of the space that it has or could have, within these bounds. */
+#define WINDOW_DISK_SHARE 4
+#define WINDOW_DISK_BYTES_LEAST ((uint64_t)1 << 30)
+#define WINDOW_DISK_BYTES_MOST ((uint64_t)8 << 30)
 #define MIB ((uint64_t)1024 * 1024)
 #define CHECKPOINT_LEAST (4 * MIB)
 #define CHECKPOINT_MOST (64 * MIB)
@@ -130,6 +135,17 @@ const struct space_view *space_of(const struct replica *r)
 bool space_has_plenty(const struct replica *r)
 {
 	return r->space->view.seen.free >= 2 * r->space->view.marks.full;
+}
+
+uint64_t space_for_window(const struct replica *r, uint64_t used)
+{
+	uint64_t share = r->space->view.seen.free / WINDOW_DISK_SHARE + used / WINDOW_DISK_SHARE;
+
+	if (!space_has_plenty(r))
+		return 0;
+	if (r->o.window_disk != 0)
+		return r->o.window_disk;
+	return MIN(MAX(share, WINDOW_DISK_BYTES_LEAST), WINDOW_DISK_BYTES_MOST);
 }
 
 enum err space_look(struct replica *r)
