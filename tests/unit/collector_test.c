@@ -15,6 +15,7 @@
 #include "tests/common/image_copy.h"
 #include "tests/common/kv_apart.h"
 #include "tests/common/mem_table.h"
+#include "worker/kv/history/segment.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/value_frame.h"
 
@@ -249,6 +250,41 @@ static void a_moved_value_is_still_read_in_the_past(void **state)
 	apart_expect(&a.d, key_of(0), before, apart_value(0, VALUE));
 }
 
+static bool discard_bytes(void *arg, struct bytes more)
+{
+	(void)arg, (void)more;
+	return true;
+}
+
+static void the_archive_counts_for_the_same_limit(void **state)
+{
+	struct collector_limits limits = APART_ROOMY;
+	struct window *w = kv_window(a.d.kv);
+	struct segment_draft draft = { 0 };
+	struct window_extent was;
+
+	(void)state;
+	window_set_limit(w, (uint64_t)64 * 1024);
+	for (int i = 0; i < 20; i++)
+		put_keys(0, 10);
+	while (window_draft_segment(w, &draft))
+		window_adopt(w, segment_write(&draft, (struct window_owner){ 0 },
+				    (struct segment_sink){ discard_bytes, NULL }));
+	buf_free(&draft.revisions);
+	apart_collect(&a, limits);
+	was = window_extent(w);
+	assert_true(was.archive_bytes > 0);
+	limits.retired_bytes = a.progress.usage.retired + was.archive_bytes;
+	apart_collect(&a, limits);
+	assert_int_equal(kv_floor(a.d.kv), 1);
+	limits.retired_bytes--;
+	apart_collect(&a, limits);
+	assert_in_range(kv_floor(a.d.kv), 2, was.first_segment_last);
+	limits.retired_bytes = 0;
+	apart_collect(&a, limits);
+	assert_int_equal(a.progress.archive_bytes + a.progress.usage.retired, 0);
+}
+
 static void the_window_gives_way_only_as_far_as_its_files_exceed_their_limit(void **state)
 {
 	struct collector_limits limits = APART_ROOMY;
@@ -349,6 +385,7 @@ int main(void)
 		TEST(a_file_is_handed_out_only_after_the_commit_that_drops_it),
 		TEST(a_file_stays_until_the_window_has_passed_its_last_replacement),
 		TEST(a_moved_value_is_still_read_in_the_past),
+		TEST(the_archive_counts_for_the_same_limit),
 		TEST(the_window_gives_way_only_as_far_as_its_files_exceed_their_limit),
 		TEST(an_image_scan_keeps_the_files_that_it_needs),
 		TEST(an_image_scan_keeps_no_file_that_is_newer_than_itself),
