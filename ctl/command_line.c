@@ -39,7 +39,10 @@ static char **take_client_option(char **at, char **prefix)
 static const struct wrong_guess {
 	const char *word, *advice;
 } wrong_guesses[] = {
-	{ "restore", "holdfastd --restore does that; see \"Restore a backup\" in: man holdfast-cluster" },
+	{ "restore", "holdfastd --restore does that; see \"Restore a backup\" in: man holdfast-cluster. "
+		     "To undo a write, try \"revert\"" },
+	{ "undo", "try \"revert\"" },
+	{ "rollback", "try \"revert\"" },
 	{ "replace",
 	    "start the new node on an empty data directory, then: holdfastctl add --replace ID PEER" },
 	{ "release", "try \"locks release\"" },

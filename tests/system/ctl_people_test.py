@@ -145,6 +145,8 @@ def test_hints_go_to_standard_error(ctl):
     assert re.fullmatch(r"revision \d+\n", stored.out) and "standard input" in stored.err and ctl("get dash").out == "-"
     for line, said in {
         "replace n3": "add --replace",
+        "undo k": "revert",
+        "restore k": "revert",
         "get --prefix a": "list --values",
         "lock list": "locks --help",
         "lease show 694d7a3f0e1b2c04": f"try {0x694D7A3F0E1B2C04}",
