@@ -110,6 +110,16 @@ static void show_short_value(FILE *to, const json_t *record)
 	buf_free(&value);
 }
 
+static void show_other_differences(FILE *to, const struct revert_change *c)
+{
+	if (strcmp(doc_text(c->was, "content_type"), doc_text(c->is, "content_type")) != 0)
+		fputs(", another content type", to);
+	if (strcmp(doc_text(c->was, "flags"), doc_text(c->is, "flags")) != 0)
+		fputs(", other flags", to);
+	if (!doc_has(c->was, "lease") && (doc_has(c->is, "lease") || doc_has(c->is, "expires")))
+		fputs(", becomes permanent", to);
+}
+
 static void show_change_line(FILE *to, const struct revert_change *c)
 {
 	struct buf key = { 0 };
@@ -126,6 +136,8 @@ static void show_change_line(FILE *to, const struct revert_change *c)
 		fputs(" -> ", to);
 	if (c->action == REVERT_CHANGE || c->action == REVERT_RESTORE)
 		show_short_value(to, c->was);
+	if (c->action == REVERT_CHANGE)
+		show_other_differences(to, c);
 	if (c->action != REVERT_SKIP && doc_has(c->was != NULL ? c->was : c->is, "lease"))
 		fputs(", with a lease", to);
 	if (c->note != NULL && c->action != REVERT_SKIP)

@@ -98,8 +98,8 @@ def test_keys_come_back_as_they_were_at_one_new_revision(store):
     assert store.ctl(f"revert --prefix a/ --to {good} --dry-run").out.splitlines() == [
         'restore  a/empty  ""',
         'delete   a/new  "x"',
-        'change   a/retyped  "text" -> "text"',
-        'change   a/typed  "wrong" -> "{"x": 1}"',
+        'change   a/retyped  "text" -> "text", another content type',
+        'change   a/typed  "wrong" -> "{"x": 1}", another content type, other flags',
         r"restore  a/\xff\x1b\x00  (256 bytes)",
     ]
     listed = [json.loads(line) for line in store.ctl(f"revert -p a/ --to {good} --dry-run -o json").out.splitlines()]
@@ -161,6 +161,9 @@ def test_what_would_never_end_is_skipped_unless_it_is_detached(store):
     assert store.ctl.json(f"revert --prefix d/ --to {good} --yes --detach")["restored"] == 2
     assert store.records("d/e") | store.records("d/t") == {"d/ended": {"value": "2"}, "d/ttl": {"value": "4"}}
     assert store.ctl(f"revert --prefix d/ --to {good}").err == ""
+    permanent = store.put("d/odd", "3")
+    store.put("d/odd?ttl=1h", "3")
+    assert store.ctl(f"revert d/odd --to {permanent} --dry-run").out == 'change   d/odd  "3" -> "3", becomes permanent\n'
 
 
 def test_a_large_revert_says_so_and_can_be_run_again(store):
