@@ -83,7 +83,7 @@ static void find_target(struct reverting *r, const char *text)
 	/* A revision needs no time, so an earlier version will do. */
 	if (time.size > 0 || (v.status != EXIT_ABSENT && v.status != EXIT_FAILED))
 		verdict_require(&v);
-	if (v.status == EXIT_OK && !doc_has(trip_json(v.trip), "revision"))
+	if (v.status == EXIT_OK && doc_number(trip_json(v.trip), "revision") < 1)
 		quit(EXIT_FAILED, "the answer names no revision");
 	if (v.status == EXIT_OK)
 		r->plan.to = doc_number(trip_json(v.trip), "revision");

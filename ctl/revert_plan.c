@@ -188,7 +188,7 @@ static void judge_key(struct planning *g, const json_t *name, json_t *was, const
 /* Two steps for each suspect from `first` on: its present record, and its old one. */
 static struct verdict get_suspects(const struct planning *g, size_t first, size_t count)
 {
-	const long long revisions[] = { g->plan->from, g->plan->to > 0 ? g->plan->to : g->plan->from };
+	const long long revisions[] = { g->plan->from, g->plan->to };
 	struct query q = query_new("POST", "/v1/txn");
 	json_t *steps = json_array();
 
@@ -229,7 +229,7 @@ static void judge_suspects(struct planning *g)
 			g->read_keys = MIN(2 * g->read_keys, READ_KEYS_MOST);
 		for (size_t i = 0; i < count; i++, done++)
 			judge_key(g, json_array_get(g->suspects, done),
-			    g->plan->to > 0 ? found_record(trip_json(v.trip), 2 * i + 1) : NULL,
+			    found_record(trip_json(v.trip), 2 * i + 1),
 			    found_record(trip_json(v.trip), 2 * i));
 		verdict_free(&v);
 	}
@@ -257,7 +257,6 @@ static struct listing open_listing(struct bytes prefix, long long revision, bool
 	query_number(&l.pages.first, "keys", 1);
 	l.pages.revision = revision;
 	l.pages.quiet = quiet;
-	l.pages.left = revision > 0 ? UINT64_MAX : 0;
 	advance_listing(&l);
 	return l;
 }

@@ -30,7 +30,7 @@ struct revert_plan {
 	struct bytes key;
 	bool is_prefix;
 	bool detaches; /* keys that would be skipped become permanent */
-	long long to; /* 0: before the first write */
+	long long to; /* at least 1, which is the empty store */
 
 	long long from; /* the present revision, as the plan has read it */
 	long long keys[REVERT_ACTIONS], transactions;

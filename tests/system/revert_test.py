@@ -205,6 +205,17 @@ def test_a_lost_answer_does_not_make_it_blame_its_own_write(store):
     assert lost
 
 
+def test_an_answer_without_a_revision_does_not_mean_the_empty_store(store):
+    store.put("h", "kept")
+
+    def spoil_first(number, answer):
+        return b'HTTP/1.0 200 OK\r\nHoldfast-Revision: 1\r\n\r\n{"revision":0}' if number == 1 else answer
+
+    with Relay(store.node, spoil_first) as relay:
+        assert "names no revision" in store.ctl(f"revert h --to 0s --yes -e {relay.http}", 1).err
+    assert store.ctl("get h").out == "kept"
+
+
 @pytest.mark.parametrize(
     "line, status, said",
     [
