@@ -112,8 +112,8 @@ static void plan_change(struct revert_plan *p, const struct revert_change *c)
 
 /* --- What becomes of one key --- */
 
-/* Returns why no key can be put on this lease, or NULL. */
-static const char *find_lease_obstacle(struct revert_plan *p, const char *id)
+/* Returns why no key can be put on this lease, as a string. Otherwise it returns whether the lease's keys outlast it. */
+static const json_t *study_lease(struct revert_plan *p, const char *id)
 {
 	if (json_object_get(p->leases, id) == NULL) {
 		struct query q = query_new("GET", "/v1/leases/");
@@ -125,12 +125,13 @@ static const char *find_lease_obstacle(struct revert_plan *p, const char *id)
 		if (v.status != EXIT_ABSENT && v.trip->status != 403)
 			verdict_require(&v);
 		json_object_set_new(p->leases, id,
-		    v.status == EXIT_OK ? json_null()
-					: json_sprintf("its lease %s %s", id,
-					      v.status == EXIT_ABSENT ? "has ended" : "is not yours"));
+		    v.status == EXIT_OK
+			? json_boolean(strcmp(doc_text(trip_json(v.trip), "end"), "detach") == 0)
+			: json_sprintf(
+			      "its lease %s %s", id, v.status == EXIT_ABSENT ? "has ended" : "is not yours"));
 		verdict_free(&v);
 	}
-	return json_string_value(json_object_get(p->leases, id));
+	return json_object_get(p->leases, id);
 }
 
 static bool are_records_alike(const json_t *a, const json_t *b)
@@ -152,11 +153,21 @@ static bool are_records_alike(const json_t *a, const json_t *b)
 /* Takes from the old record what cannot be had again, and returns why; or NULL. */
 static const char *drop_lost_lifetime(struct revert_plan *p, json_t *was)
 {
-	const char *why = doc_has(was, "lease") ? find_lease_obstacle(p, doc_text(was, "lease")) : NULL;
+	const char *why =
+	    doc_has(was, "lease") ? json_string_value(study_lease(p, doc_text(was, "lease"))) : NULL;
 
 	if (why != NULL)
 		json_object_del(was, "lease");
 	return json_object_del(was, "expires") == 0 ? "it had a time to live" : why;
+}
+
+/* A lease that its keys outlast only holds them, as a session holds a lock. Its owner would never release such a key twice. */
+static bool drop_released_hold(struct revert_plan *p, json_t *was, const json_t *is)
+{
+	const char *id = doc_text(was, "lease");
+
+	return *id != '\0' && strcmp(id, doc_text(is, "lease")) != 0 && json_is_true(study_lease(p, id)) &&
+	       json_object_del(was, "lease") == 0;
 }
 
 /* `was` and `is` may be NULL. */
@@ -168,6 +179,8 @@ static void judge_key(struct planning *g, const json_t *name, json_t *was, const
 	if (are_records_alike(was, is))
 		return;
 	c.note = lost = drop_lost_lifetime(g->plan, was);
+	if (drop_released_hold(g->plan, was, is))
+		c.note = "without the lease that held it";
 	if (doc_drop_unprintable_type(was) && lost == NULL)
 		c.note = "without its content type, which is not printable ASCII";
 	/* An earlier run may have done all that can be done. */

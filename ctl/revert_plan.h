@@ -35,7 +35,7 @@ struct revert_plan {
 	long long from; /* the present revision, as the plan has read it */
 	long long keys[REVERT_ACTIONS], transactions;
 
-	json_t *leases; /* by id: what keeps a key from using it, or null */
+	json_t *leases; /* by id: what study_lease() has found */
 	json_t *last; /* the transaction that is being filled */
 	size_t last_bytes;
 	FILE *earlier;

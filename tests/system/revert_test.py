@@ -166,6 +166,17 @@ def test_what_would_never_end_is_skipped_unless_it_is_detached(store):
     assert store.ctl(f"revert d/odd --to {permanent} --dry-run").out == 'change   d/odd  "3" -> "3", becomes permanent\n'
 
 
+def test_a_session_is_not_given_a_key_that_it_has_released(store):
+    session = store.ask("POST", "/v1/leases", json={"ttl": "1h", "end": "detach"}).json()["lease"]
+    good = max(store.put(f"s/{name}?lease={session}", "old") for name in ("deleted", "held", "released"))
+    store.delete("s/deleted")
+    store.put(f"s/held?lease={session}", "new")
+    store.put("s/released", "old")
+    assert 'restore  s/deleted  "old", without the lease' in store.ctl(f"revert --prefix s/ --to {good} --yes").out
+    free = {"value": "old"}
+    assert store.records("s/") == {"s/deleted": free, "s/held": {**free, "lease": session}, "s/released": free}
+
+
 def test_a_large_revert_says_so_and_can_be_run_again(store):
     keys = [f"e/{n:05}" for n in range(2005)]
     good = store.put_many(keys, "")
