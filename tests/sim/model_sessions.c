@@ -29,7 +29,9 @@ static enum kv_verdict verdict_on(const struct trial *t, const struct kv_step *s
 	case KV_IF_HOLDER:
 		return r->lease != s->number ? VERDICT_NOT_HOLDER : VERDICT_PASSED;
 	case KV_RELEASE:
-		return r->lease == 0 || r->lease != s->lease ? VERDICT_NOT_HOLDER : VERDICT_PASSED;
+		if (s->lease == 0)
+			return VERDICT_NO_SESSION;
+		return r->lease != s->lease ? VERDICT_NOT_HOLDER : VERDICT_PASSED;
 	case KV_ACQUIRE:
 		return verdict_on_acquire(t, s, r->lease);
 	default:

@@ -229,6 +229,7 @@ static void a_txn_reports_every_failure_and_changes_nothing(void **state)
 	    "{`OpIndex`:12,`What`:`key \\`l\\` doesn't exist`}]}");
 	assert_int_equal(kv_meta(store.kv)->revision, 2);
 	expect("PUT session/destroy/$", 200, "true");
+	expect("PUT kv/l?release=", 500, "missing session");
 	make_session(CREATE);
 	expect("PUT txn [{`KV`:{`Verb`:`get`,`Key`:`a`}},{`KV`:{`Verb`:`lock`,`Key`:`l`,`Session`:`$`}}]",
 	    409,

@@ -173,7 +173,7 @@ static void one_session_holds_a_key(void **state)
 	b = open_session(KV_DETACH, DELAY_MS);
 	grant(7, TTL_MS);
 	assert_int_equal(set("k", "", KV_ACQUIRE, 7), VERDICT_NO_SESSION);
-	assert_int_equal(set("k", "", KV_RELEASE, 0), VERDICT_NOT_HOLDER);
+	assert_int_equal(set("k", "", KV_RELEASE, 0), VERDICT_NO_SESSION);
 	assert_int_equal(set("k", "", KV_ACQUIRE, a), VERDICT_PASSED);
 	assert_int_equal(set("k", "again", KV_ACQUIRE, a), VERDICT_PASSED);
 	assert_int_equal(set("k", "", KV_ACQUIRE, b), VERDICT_HELD);

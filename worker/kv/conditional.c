@@ -51,7 +51,9 @@ static enum kv_verdict judge_set(struct run *r, const struct kv_step *s, const s
 	case KV_ACQUIRE:
 		return judge_acquire(r, s, old->lease);
 	case KV_RELEASE:
-		return old->lease != 0 && old->lease == s->lease ? VERDICT_PASSED : VERDICT_NOT_HOLDER;
+		if (s->lease == 0)
+			return VERDICT_NO_SESSION;
+		return old->lease == s->lease ? VERDICT_PASSED : VERDICT_NOT_HOLDER;
 	default:
 		return VERDICT_PASSED;
 	}

@@ -37,6 +37,9 @@ static struct kv_step step_that_sets(const struct consul_op *o, uint16_t option,
 		s.number = o->index;
 	else if (option != 0)
 		s.lease = consul_lease_of_uuid(o->session);
+	/* Only a missing session is an error there. Any other text just does not hold the key. */
+	if (option == KV_RELEASE && s.lease == 0 && o->session.size > 0)
+		s.lease = KV_LEASE_ID_MAX;
 	kv_step_set_flags(&s, o->flags);
 	return s;
 }
@@ -65,8 +68,7 @@ static struct kv_step step_of_verb(const struct consul_op *o, bool tell)
 	case VERB_LOCK:
 		return step_that_sets(o, KV_ACQUIRE, tell);
 	case VERB_UNLOCK:
-		/* Consul answers a missing session as it does for a lock, which fails likewise. */
-		return step_that_sets(o, o->session.size > 0 ? KV_RELEASE : KV_ACQUIRE, tell);
+		return step_that_sets(o, KV_RELEASE, tell);
 	case VERB_DELETE:
 		return (struct kv_step){ .kind = STEP_DELETE };
 	case VERB_DELETE_CAS:
