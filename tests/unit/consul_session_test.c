@@ -265,6 +265,8 @@ static void bad_input_gets_consuls_status_and_text(void **state)
 		{ "PUT session/destroy/x", 500,
 		    "failed session lookup: index error: UUID must be 36 characters" },
 		{ "GET session/node/", 400, "Missing node name" },
+		{ "PUT txn?stale [{`KV`:{`Verb`:`get-tree`}}]", 409,
+		    "{`Results`:null,`Errors`:[{`OpIndex`:0,`What`:`Must provide key`}]" OF_A_READ },
 		{ "PUT txn", 400, BAD_TXN "EOF" },
 		{ "PUT txn {}", 400,
 		    BAD_TXN "json: cannot unmarshal object into Go value of type api.TxnOps" },

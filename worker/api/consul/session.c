@@ -24,8 +24,10 @@ static enum err parse_on_session(
 	if ((e = consul_check_datacenter(op, &query)) != ERR_OK)
 		return e;
 	op->note.list = blob_new(buf_bytes(&op->key));
-	if (consul_put_uuid_mistake(&op->why, buf_bytes(&op->key)))
+	if (consul_put_uuid_mistake(&op->why, buf_bytes(&op->key))) {
+		op->note.stale = false; /* nothing is read, so the answer has no age */
 		return consul_refuse(op, 500, "%s", buf_text(&op->why));
+	}
 	step.flags = KV_EXTENDED;
 	/* The id of no session is asked for too, so that the caller's token is checked. Any lease will do that is no session. */
 	if ((step.lease = consul_lease_of_uuid(buf_bytes(&op->key))) == 0)

@@ -94,8 +94,11 @@ static enum err check_parsed_txn(
 		return consul_refuse(op, 413,
 		    "Key too large: it has %zu bytes, the limit is %zu ([limits] key)", p->longest_key,
 		    op->limits->key_bytes);
-	op->note.consul.data = p->lacks_key ? TXN_LACKS_KEY : 0;
-	return p->lacks_key ? ERR_BAD_REQUEST : ERR_OK;
+	if (!p->lacks_key)
+		return ERR_OK;
+	op->note.consul.data = TXN_LACKS_KEY;
+	op->note.stale = false; /* nothing is read, so the answer has no age */
+	return ERR_BAD_REQUEST;
 }
 
 enum err consul_parse_txn(const struct request *q, struct bytes rest, struct operation *op)
