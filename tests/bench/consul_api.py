@@ -11,14 +11,18 @@ import report
 import requests
 from machine import BUILD, ROOT, VALUE_BYTES, wrk_at
 from stores import Case, Holdfast, Store
+from usage import resident_mib
 
 from consul_nodes import leader_of_consul, start_consul, with_consul
 from nodes import PATIENCE, Nodes
 
 SECONDS = 5
+WARM_SECONDS = 10
 CONNECTIONS = 64
 KEYS = 10000
 TXN_OPERATIONS = 64
+# With few keys, most of the memory is what the programs take by themselves. So these are added at the end.
+MORE_KEYS, MORE_BYTES = 100000, 1024
 
 FIGURES = {
     "put_rate": f"puts a second, {CONNECTIONS} connections",
@@ -27,7 +31,8 @@ FIGURES = {
     "get_p99_us": "p99 of a get, µs",
     "put_cpu_us": "the servers' CPU for a put, µs",
     "get_cpu_us": "the servers' CPU for a get, µs",
-    "memory_mib": "memory of the largest node, MiB",
+    "memory_mib": f"resident memory of the largest node with those {KEYS:,} keys of {VALUE_BYTES} bytes, MiB",
+    "more_memory_mib": f"the same with {MORE_KEYS:,} more of {MORE_BYTES:,} bytes, MiB",
 }
 
 
@@ -70,13 +75,20 @@ class Consul(Store):
         return (node.ask("agent/self") or {}).get("Stats", {}).get("raft", {}).get("applied_index")
 
 
-def put_all(store, keys):
+def put_all(node, keys, size=VALUE_BYTES):
     """Gives them a new value in one transaction, and returns its index."""
-    value = base64.b64encode(os.urandom(VALUE_BYTES)).decode()
+    value = base64.b64encode(os.urandom(size)).decode()
     txn = [{"KV": {"Verb": "set", "Key": key, "Value": value}} for key in keys]
-    answer = requests.put(f"http://{store.leader().consul}/v1/txn", json=txn, timeout=PATIENCE)
+    answer = requests.put(f"http://{node.consul}/v1/txn", json=txn, timeout=PATIENCE)
     answer.raise_for_status()
     return answer.json()["Results"][0]["KV"]["ModifyIndex"]
+
+
+def fill(store, prefix, keys, size):
+    leader = store.leader()
+    for first in range(0, keys, TXN_OPERATIONS):
+        put_all(leader, [f"{prefix}{n:08}" for n in range(first, min(first + TXN_OPERATIONS, keys))], size)
+    store.settle()
 
 
 def by_wrk(node, case, seconds):
@@ -85,9 +97,9 @@ def by_wrk(node, case, seconds):
 
 def run(store, what, seconds):
     """It fails for an error, and if the index has grown by less than the number of puts, since some were then no writes."""
-    before = put_all(store, ["index"])
+    before = put_all(store.leader(), ["index"])
     figures = store.measure(by_wrk, Case(what, CONNECTIONS, keys=KEYS), seconds)
-    writes = put_all(store, ["index"]) - before
+    writes = put_all(store.leader(), ["index"]) - before
     if figures["errors"] > 0:
         sys.exit(f"{store.name} has failed {figures['errors']} {what}s")
     if what == "put" and writes < figures["requests"]:
@@ -106,14 +118,15 @@ def compare(a, results):
     """The medians go into `results`, by the names of the stores. Each round has both, because the speed of a machine changes."""
     with Consul() as consul, HoldfastAsConsul(**dict(a.option)) as holdfast:
         for store in holdfast, consul:
-            for first in range(0, KEYS, TXN_OPERATIONS):
-                put_all(store, [f"bench/{n:08}" for n in range(first, min(first + TXN_OPERATIONS, KEYS))])
+            fill(store, "bench/", KEYS, VALUE_BYTES)
             if a.pin:
                 store.pin()
-            run(store, "put", max(1, a.warm))
+            run(store, "put", WARM_SECONDS)
         rounds = [{store.name: measure(store, a.seconds or SECONDS) for store in (holdfast, consul)} for _ in range(a.rounds)]
-    for name in rounds[0]:
-        results[name] = {key: statistics.median(r[name][key] for r in rounds) for key in FIGURES}
+        for store in holdfast, consul:
+            results[store.name] = {key: statistics.median(r[store.name][key] for r in rounds) for key in rounds[0][store.name]}
+            fill(store, "more/", MORE_KEYS, MORE_BYTES)
+            results[store.name]["more_memory_mib"] = max(resident_mib(store.pids(node)) for node in store.all)
 
 
 def table(results):
