@@ -3,6 +3,7 @@
 
 #include "ctl/command.h"
 #include "ctl/confirm.h"
+#include "ctl/confirm.h"
 #include "ctl/failover.h"
 #include "ctl/input.h"
 #include "ctl/prefix.h"
@@ -115,6 +116,8 @@ int command_del(const struct call *call)
 			    "the empty prefix would delete every key; add --all if you mean that");
 		answer = prefix_delete(buf_bytes(&prefix));
 		buf_free(&prefix);
+		if (doc_number(answer, "deleted") > 0 && confirm_is_due())
+			remark("holdfastctl revert --prefix can put them back");
 	} else {
 		struct query q = begin_key_write("DELETE", call->words[0]);
 

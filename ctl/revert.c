@@ -12,7 +12,7 @@
 #include "ctl/input.h"
 #include "ctl/moment.h"
 #include "ctl/progress.h"
-#include "ctl/revert_plan.h"
+#include "ctl/revert_hints.h"
 
 #define SHOWN_KEYS_MOST 20 /* of each action */
 #define SHOWN_VALUE_BYTES_MOST 32
@@ -176,10 +176,12 @@ static void sum_up_plan(const struct reverting *r)
 		remark("back to revision %lld%s%s: %lld to restore, %lld to change, %lld to delete", p->to,
 		    r->time != NULL ? " of " : "", r->time != NULL ? r->time : "", p->keys[REVERT_RESTORE],
 		    p->keys[REVERT_CHANGE], p->keys[REVERT_DELETE]);
-	if (p->keys[REVERT_SKIP] > 0)
+	if (p->held > 0)
+		remark("%lld skipped, because a running program holds them, perhaps as locks", p->held);
+	if (p->keys[REVERT_SKIP] > p->held)
 		remark("%lld skipped, because without their lease or time to live they would never end; "
 		       "--detach puts them back as permanent keys",
-		    p->keys[REVERT_SKIP]);
+		    p->keys[REVERT_SKIP] - p->held);
 	if (p->transactions > 1)
 		remark(
 		    "this is too much for one transaction, and takes %lld; if it stops halfway, run it again "
@@ -316,8 +318,7 @@ int command_revert(const struct call *call)
 	revert_plan_make(&r.plan, show_change, &r);
 	r.keys = r.plan.keys[REVERT_RESTORE] + r.plan.keys[REVERT_CHANGE] + r.plan.keys[REVERT_DELETE];
 	sum_up_plan(&r);
-	if (r.keys == 0 && !r.plan.is_prefix && key.data[key.size - 1] == '/')
-		remark("that is one key; for all keys that begin with it, add --prefix");
+	revert_hints_give(&r.plan);
 	if (r.keys > 0 && !option_given(OPT_DRY_RUN)) {
 		if (!option_given(OPT_YES) && !confirm_is_due())
 			quit(EXIT_USAGE, "nothing is reverted: there is no terminal to ask on, so add --yes");

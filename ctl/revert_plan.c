@@ -170,6 +170,14 @@ static bool drop_released_hold(struct revert_plan *p, json_t *was, const json_t 
 	       json_object_del(was, "lease") == 0;
 }
 
+/* To take a key from a session would leave its owner believing that it has the lock. Another principal's lease may be one. */
+static bool is_newly_held(struct revert_plan *p, const json_t *was, const json_t *is)
+{
+	const char *id = doc_text(is, "lease");
+
+	return *id != '\0' && strcmp(id, doc_text(was, "lease")) != 0 && !json_is_false(study_lease(p, id));
+}
+
 /* `was` and `is` may be NULL. */
 static void judge_key(struct planning *g, const json_t *name, json_t *was, const json_t *is)
 {
@@ -190,6 +198,11 @@ static void judge_key(struct planning *g, const json_t *name, json_t *was, const
 		   : was == NULL                      ? REVERT_DELETE
 		   : is == NULL                       ? REVERT_RESTORE
 						      : REVERT_CHANGE;
+	if (is_newly_held(g->plan, was, is)) {
+		c.action = REVERT_SKIP;
+		c.note = "a session or another principal's lease holds it now";
+		g->plan->held++;
+	}
 	g->plan->keys[c.action]++;
 	if (c.action != REVERT_SKIP)
 		plan_change(g->plan, &c);

@@ -13,7 +13,7 @@ enum revert_action {
 	REVERT_RESTORE, /* the key is absent now */
 	REVERT_CHANGE,
 	REVERT_DELETE,
-	REVERT_SKIP, /* it differs, but its old lease or time to live cannot be had again */
+	REVERT_SKIP, /* it differs, but its old lease or time to live cannot be had again, or it is held */
 	REVERT_ACTIONS
 };
 
@@ -34,6 +34,7 @@ struct revert_plan {
 
 	long long from; /* the present revision, as the plan has read it */
 	long long keys[REVERT_ACTIONS], transactions;
+	long long held; /* of the skipped keys: those that a session holds now */
 
 	json_t *leases; /* by id: what study_lease() has found */
 	json_t *last; /* the transaction that is being filled */

@@ -160,7 +160,7 @@ def test_what_would_never_end_is_skipped_unless_it_is_detached(store):
     assert store.records("d/") == {"d/alive": {"value": "1", "lease": alive}, "d/odd": {"value": "3"}}
     assert store.ctl.json(f"revert --prefix d/ --to {good} --yes --detach")["restored"] == 2
     assert store.records("d/e") | store.records("d/t") == {"d/ended": {"value": "2"}, "d/ttl": {"value": "4"}}
-    assert store.ctl(f"revert --prefix d/ --to {good}").err == ""
+    assert "skipped" not in store.ctl(f"revert --prefix d/ --to {good}").err
     permanent = store.put("d/odd", "3")
     store.put("d/odd?ttl=1h", "3")
     assert store.ctl(f"revert d/odd --to {permanent} --dry-run").out == 'change   d/odd  "3" -> "3", becomes permanent\n'
@@ -175,6 +175,30 @@ def test_a_session_is_not_given_a_key_that_it_has_released(store):
     assert 'restore  s/deleted  "old", without the lease' in store.ctl(f"revert --prefix s/ --to {good} --yes").out
     free = {"value": "old"}
     assert store.records("s/") == {"s/deleted": free, "s/held": {**free, "lease": session}, "s/released": free}
+
+
+def test_a_session_keeps_a_key_that_it_has_acquired_since(store):
+    session, plain = (store.ask("POST", "/v1/leases", json={"ttl": "1h", "end": end}).json()["lease"] for end in ("detach", "delete"))
+    good = store.put("t/old", "free")
+    for key, lease in ("old", session), ("new", session), ("plain", plain):
+        store.put(f"t/{key}?lease={lease}", "held")
+    ran = store.ctl(f"revert --prefix t/ --to {good} --yes --detach")
+    assert "2 skipped, because a running program" in ran.err and "never end" not in ran.err
+    assert store.records("t/") == {key: {"value": "held", "lease": session} for key in ("t/new", "t/old")}
+
+
+def test_a_revert_that_misses_its_keys_gets_a_hint(store):
+    good = store.put_many(["u/", "u/1", "u/2"], "")
+    bad = store.delete("u/")
+    assert "add --prefix" in store.ctl(f"revert u --to {good}").err
+    assert "add --prefix" in store.ctl(f"revert u/ --to {good} --dry-run").err
+    assert f"give --to {good}" in store.ctl(f"revert --prefix u/ --to {bad}").err
+    assert f"give --to {good}" in store.ctl(f"revert u/1 --to {bad}").err
+    assert "no key begins with that, neither" in store.ctl(f"revert --prefix 'u/*' --to {good}").err
+    assert "no such key, neither" in store.ctl(f"revert u/3 --to {good}").err
+    again = store.ctl.json(f"revert --prefix u/ --to {good} --yes")["revision"]
+    assert f"give --to {again - 1}" in store.ctl(f"revert --prefix u/ --to {again}").err
+    assert store.ctl(f"revert --prefix u/ --to {store.put('v', '')}").err == ""
 
 
 def test_a_large_revert_says_so_and_can_be_run_again(store):
@@ -236,7 +260,6 @@ def test_an_answer_without_a_revision_does_not_mean_the_empty_store(store):
         ("k --to 0", 2, "no revision 0"),
         ("k --to 99999999", 1, "no revision 99999999 yet"),
         ("--prefix '' --to 1", 2, "add --all"),
-        ("a/ --to 0s", 0, "add --prefix"),
     ],
 )
 def test_mistakes_are_named(store, line, status, said):
