@@ -244,42 +244,65 @@ static bool check_range(uint64_t revision, size_t from, size_t to, bool reverse)
 	return true;
 }
 
-static bool collect_events(struct drive *from, uint64_t revision, struct buf *events)
+/* Appends the events of one piece, and moves the watch behind it. */
+static bool read_piece(struct drive *from, struct kv_watch *w, uint32_t bytes, struct buf *events)
 {
-	struct buf keys = { 0 }, encoded = { 0 };
-	struct kv_watch w = { .revision = revision, .flags = WATCH_PUTS | WATCH_DELETES | WATCH_PREVIOUS };
+	struct buf encoded = { 0 };
 	struct kv_step_result said;
 	struct kv_events piece;
 	struct reader r;
+	bool is_read;
 
-	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = bytes_text("k1") });
-	for (w.keys = buf_bytes(&keys); w.revision < extent().newest; buf_clear(&encoded)) {
-		kv_watch_put(&encoded, &w);
-		if (!read_step(from,
-			&(struct kv_step){ .kind = STEP_EVENTS, .value = buf_bytes(&encoded), .limit = 300 },
-			&said))
-			break;
-		r = reader_of(said.records);
-		assert_true(kv_events_get(&r, &piece));
-		buf_append(events, piece.events);
-		w.revision = piece.revision;
-		w.part = piece.part;
-	}
-	buf_free(&keys);
+	kv_watch_put(&encoded, w);
+	is_read = read_step(from,
+	    &(struct kv_step){ .kind = STEP_EVENTS, .value = buf_bytes(&encoded), .limit = bytes }, &said);
 	buf_free(&encoded);
-	return w.revision == extent().newest;
+	if (!is_read)
+		return false;
+	r = reader_of(said.records);
+	assert_true(kv_events_get(&r, &piece));
+	buf_append(events, piece.events);
+	w->revision = piece.revision;
+	w->part = piece.part;
+	return true;
 }
 
-static bool check_events(uint64_t revision)
+static struct kv_watch watch_of(struct bytes keys, uint64_t revision)
+{
+	return (struct kv_watch){
+		.revision = revision, .flags = WATCH_PUTS | WATCH_DELETES | WATCH_PREVIOUS, .keys = keys
+	};
+}
+
+static bool collect_events(struct drive *from, struct kv_watch w, struct buf *events)
+{
+	while (w.revision < extent().newest)
+		if (!read_piece(from, &w, 300, events))
+			return false;
+	return true;
+}
+
+static bool check_watch(struct kv_watch w)
 {
 	struct buf got = { 0 }, wanted = { 0 };
-	bool is_whole = collect_events(&d, revision, &got);
+	bool is_whole = collect_events(&d, w, &got);
 
-	assert_true(collect_events(&twin, revision, &wanted));
+	assert_true(collect_events(&twin, w, &wanted));
 	assert_true(is_whole ? bytes_equal(buf_bytes(&got), buf_bytes(&wanted))
 			     : bytes_begins(buf_bytes(&wanted), buf_bytes(&got)));
 	buf_free(&got);
 	buf_free(&wanted);
+	return is_whole;
+}
+
+static bool check_events(uint64_t revision)
+{
+	struct buf keys = { 0 };
+	bool is_whole;
+
+	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = bytes_text("k1") });
+	is_whole = check_watch(watch_of(buf_bytes(&keys), revision));
+	buf_free(&keys);
 	return is_whole;
 }
 
@@ -343,6 +366,49 @@ static void archived_revisions_match_the_model(void **state)
 	window_drop_below(window(), 124);
 	assert_int_equal(extent().base, 123);
 	check_all_revisions();
+}
+
+static void a_watch_skips_the_archived_revisions_that_do_not_concern_it(void **state)
+{
+	struct buf keys = { 0 }, events = { 0 };
+	struct kv_watch w;
+
+	(void)state;
+	grow_to(REVISIONS);
+	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_KEY, .key = bytes_text("k1") });
+	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = bytes_text("k20/") });
+	w = watch_of(buf_bytes(&keys), 1);
+	assert_true(read_piece(&d, &w, 300, &events));
+	assert_true(w.revision == REVISIONS && events.size == 0);
+	assert_int_equal(d.kv->view.undos, 0);
+	/* The last keys change least often. */
+	for (size_t k = KEYS - 12; k < KEYS; k++) {
+		buf_clear(&keys);
+		kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_KEY, .key = key_of(k) });
+		assert_true(check_watch(watch_of(buf_bytes(&keys), k)));
+		kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_INTERVAL, .key = key_of(KEYS - 3) });
+		assert_true(check_watch(watch_of(buf_bytes(&keys), 10 * k)));
+	}
+	buf_free(&keys);
+}
+
+/* Writes wait for a piece, and each of its puts may need another page. */
+static void a_piece_of_a_watch_reads_only_so_many_pages(void **state)
+{
+	struct buf keys = { 0 }, events = { 0 };
+	struct kv_watch w;
+	uint64_t before;
+
+	(void)state;
+	grow_to(REVISIONS);
+	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = bytes_text("k") });
+	w = watch_of(buf_bytes(&keys), 1);
+	before = window_read_bytes(window());
+	assert_true(read_piece(&d, &w, 1024 * 1024, &events));
+	assert_in_range(window_read_bytes(window()) - before, 1, 2560 * 1024);
+	assert_in_range(w.revision, 2, extent().recent_base);
+	buf_free(&keys);
+	buf_free(&events);
 }
 
 static void revisions_age_one_by_one_and_their_files_go(void **state)
@@ -571,6 +637,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(archived_revisions_match_the_model),
+		TEST(a_watch_skips_the_archived_revisions_that_do_not_concern_it),
+		TEST(a_piece_of_a_watch_reads_only_so_many_pages),
 		TEST(revisions_age_one_by_one_and_their_files_go),
 		TEST(summaries_count_for_the_memory),
 		TEST(damage_only_shortens_the_window),

@@ -66,6 +66,8 @@ uint64_t archive_timed_from(const struct archive *a);
 enum err archive_find_next(struct archive *a, struct segment_position from, struct window_entry *out);
 /* Finds the last revision up to this one that has deleted a key. ERR_NOT_FOUND: there is none. */
 enum err archive_last_deletion(struct archive *a, uint64_t revision, struct bytes key, uint64_t *out);
+/* As window_probe_archive(). */
+enum err archive_probe(struct archive *a, uint64_t revision, struct range range, uint64_t *until);
 /* As window_find_deleted(). ERR_NOT_FOUND: there is none. */
 enum err archive_find_deleted(
     struct archive *a, uint64_t revision, struct range range, bool reverse, struct bytes *key);

@@ -1,5 +1,10 @@
 #include "worker/kv/history/archive.h"
 
+#include <sys/param.h>
+
+/* A range with more pages in a segment has changed so often that a watch can skip little. */
+#define PROBE_PAGES_MAX 3
+
 static int compare_entry(const struct window_entry *e, struct segment_position p)
 {
 	return segment_compare((struct segment_position){ e->key, e->revision, e->offset }, p);
@@ -74,6 +79,42 @@ enum err archive_last_deletion(struct archive *a, uint64_t revision, struct byte
 			e = find_deletion_before(
 			    a, i, (struct segment_position){ key, revision + 1, 0 }, out);
 	return e;
+}
+
+/* --- the next change in a range --- */
+
+static bool is_one_key(struct range r)
+{
+	return r.to.size == r.from.size + 1 && bytes_begins(r.to, r.from) && r.to.data[r.from.size] == 0;
+}
+
+enum err archive_probe(struct archive *a, uint64_t revision, struct range range, uint64_t *until)
+{
+	size_t segment = archive_segment_of(a, revision + 1), next, end;
+	const struct segment *s = a->segments[segment];
+
+	*until = MIN(*until, s->is.last);
+	if (is_one_key(range) && !segment_may_have(s, segment_filter_key(range.from)))
+		return ERR_OK;
+	next =
+	    segment_pages_before(s, SECTION_KEYS, (struct segment_position){ range.from, revision + 1, 0 });
+	end = range.to.size == 0
+		  ? s->page_count[SECTION_KEYS]
+		  : segment_pages_before(s, SECTION_KEYS, (struct segment_position){ .key = range.to });
+	if (end >= next + PROBE_PAGES_MAX)
+		*until = revision;
+	for (size_t i = next > 0 ? next - 1 : 0; i<end && * until> revision; i++) {
+		struct window_entry entry;
+		struct bytes page;
+		enum err e = archive_load(a, segment, SECTION_KEYS, i, &page);
+
+		if (e != ERR_OK)
+			return e;
+		for (struct reader r = reader_of(page); next_entry(&r, &entry);)
+			if (entry.revision > revision && range_has(range, entry.key))
+				*until = MIN(*until, entry.revision - 1);
+	}
+	return ERR_OK;
 }
 
 /* --- deleted keys --- */

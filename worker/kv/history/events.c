@@ -6,6 +6,8 @@
 #define PIECE_BYTES_MAX ((size_t)256 * 1024)
 /* Writes wait while the window is searched. A piece takes no further revision after this many comparisons of keys. */
 #define COMPARISONS_MAX 10000
+/* Nor after this much was read from the archive, as window_read_bytes() counts it. The probe before it may read as much. */
+#define ARCHIVE_BYTES_MAX ((uint64_t)2 * 1024 * 1024)
 /* A probe gives up after this many ranges and keys, or bytes of records. */
 #define PROBE_VISITS_MAX 64
 #define PROBE_BYTES_MAX ((size_t)2 * 1024 * 1024)
@@ -274,9 +276,31 @@ static enum err skip_unchanged(struct view *v, const struct kv_watch *w, uint64_
 	return e;
 }
 
+/* Likewise in the archive, segment by segment. A client that resumes after its last event may be a day behind. */
+static enum err skip_archived(struct view *v, const struct kv_watch *w, uint64_t *revision)
+{
+	uint64_t read_most = window_read_bytes(v->window) + ARCHIVE_BYTES_MAX;
+	uint64_t recent_base = window_extent(v->window).recent_base;
+	enum err e = ERR_OK;
+
+	while (*revision < recent_base && window_read_bytes(v->window) < read_most) {
+		struct reader r = reader_of(w->keys);
+		uint64_t until = recent_base;
+		struct kv_keys k;
+
+		while (e == ERR_OK && until > *revision && r.left > 0 && kv_keys_get(&r, &k))
+			e = window_probe_archive(v->window, *revision,
+			    range_of((enum kv_scope)k.scope, k.key, k.to, &v->room), &until);
+		if (e != ERR_OK || until == *revision)
+			break;
+		*revision = until;
+	}
+	return e;
+}
+
 enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_t bytes, struct buf *out)
 {
-	uint64_t newest = window_extent(v->window).newest, done, undos_most;
+	uint64_t newest = window_extent(v->window).newest, done, undos_most, read_most;
 	struct reader r = reader_of(encoded);
 	struct event_piece p;
 	struct kv_watch watch;
@@ -294,9 +318,12 @@ enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_
 	p = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, out);
 	p.values = v->values;
 	done = watch.revision;
-	if (bytes > 0 && watched_table(&watch) == TABLE_KEYS && done >= window_extent(v->window).recent_base)
+	if (bytes > 0 && watched_table(&watch) == TABLE_KEYS &&
+	    (e = skip_archived(v, &watch, &done)) == ERR_OK && done >= window_extent(v->window).recent_base)
 		e = skip_unchanged(v, &watch, &done);
-	while (e == ERR_OK && !p.full && done < newest && v->undos < undos_most)
+	read_most = window_read_bytes(v->window) + ARCHIVE_BYTES_MAX;
+	while (e == ERR_OK && !p.full && done < newest && v->undos < undos_most &&
+	       window_read_bytes(v->window) < read_most)
 		e = offer_revision(&p, v, ++done);
 	piece_end(&p, done);
 	return e;

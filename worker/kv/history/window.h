@@ -111,6 +111,9 @@ enum err window_rewind(
  * often, that takes too long to find, and the result is `revision`. That must be `recent_base` or later. */
 uint64_t window_unchanged_until(
     const struct window *w, uint64_t revision, struct bytes key, struct bytes record);
+/* For a revision before `recent_base`: lowers *until, so that no key of the range has changed after the one up to the other. It
+ * looks at one segment, and may settle for `revision`. ERR_COMPACTED. */
+enum err window_probe_archive(const struct window *w, uint64_t revision, struct range range, uint64_t *until);
 /* Finds the first key of the range that a revision after `recent_base` has deleted. */
 bool window_find_lately_deleted(const struct window *w, struct range range, struct bytes *key);
 /* Finds the first key of the range, or with `reverse` the last, that existed at `revision` and was deleted since. To bound its

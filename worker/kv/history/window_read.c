@@ -91,6 +91,11 @@ uint64_t window_unchanged_until(
 	return recent_unchanged_until(w->recent, revision, key, record);
 }
 
+enum err window_probe_archive(const struct window *w, uint64_t revision, struct range range, uint64_t *until)
+{
+	return is_readable(w, revision) ? archive_probe(w->archive, revision, range, until) : ERR_COMPACTED;
+}
+
 bool window_find_lately_deleted(const struct window *w, struct range range, struct bytes *key)
 {
 	return recent_find_deleted(w->recent, 0, range, false, key);
