@@ -327,6 +327,33 @@ static void a_list_of_large_folders_waits_too(void **state)
 	expect_answer("GET a/?keys&separator=/&index=4", 200, "[\"a/x/\",\"a/y\",\"a/z\"]");
 }
 
+/* The clients have the index 50 of writes that the backup lacks. */
+static void a_restore_wakes_queries_and_lowers_no_index(void **state)
+{
+	struct consul_call *c;
+
+	(void)state;
+	write_key("PUT a/1 x");
+	assert_int_equal(kv_move(store.kv, 2, 1000, bytes_text("members"), FEATURE_LEVEL_MOST), ERR_OK);
+	write_key("PUT b");
+	assert_int_equal(expect_answer("GET a/1?raw&index=50", 200, "x"), 1000);
+	assert_int_equal(expect_answer("GET a/2?index=50", 404, ""), 1000);
+	assert_int_equal(expect_answer("GET a/?keys&index=50", 200, "[\"a/1\"]"), 1000);
+	assert_int_equal(expect_answer("GET a?keys&separator=/&index=50", 200, "[\"a/\"]"), 1000);
+	c = begin_waiting("GET a/1?raw&index=1000&wait=1s");
+	consul_call_wait(c, 2000);
+	assert_int_equal(expect_end(c, 200, "x"), 1000);
+
+	/* Clients also use this index for `cas`. */
+	assert_int_equal(expect_answer("GET a/1?raw", 200, "x"), 2);
+	c = begin_waiting("GET a/1?raw&index=2");
+	write_key("PUT a/1?cas=2 y");
+	assert_int_equal(expect_end(c, 200, "y"), 1002);
+
+	c = consul_call_new(&store, METHOD_GET, bytes_text("/v1/session/list?index=50"), bytes_text(""));
+	assert_int_equal(expect_end(c, 200, "[]"), 1000);
+}
+
 static void denials_are_those_of_consul(void **state)
 {
 	struct consul_call *c;
@@ -364,6 +391,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_stale_query_gets_no_lower_index, open_store, close_store),
 		cmocka_unit_test_setup_teardown(a_query_outlasts_its_watch, open_store, close_store),
 		cmocka_unit_test_setup_teardown(a_list_of_large_folders_waits_too, open_store, close_store),
+		cmocka_unit_test_setup_teardown(
+		    a_restore_wakes_queries_and_lowers_no_index, open_store, close_store),
 		cmocka_unit_test_setup_teardown(denials_are_those_of_consul, open_store, close_store),
 	};
 

@@ -1,6 +1,7 @@
 #include "worker/kv/key_steps.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "worker/kv/lease/lifetimes.h"
 #include "worker/kv/tombstones.h"
@@ -209,5 +210,6 @@ enum err step_lookup(struct run *r, const struct kv_step *s, struct kv_step_resu
 		return e;
 	told = reader_of(bytes_of(r->out->data + start, r->out->size - start));
 	said->count = kv_record_get(&told, &record) ? record.modify : tombstones_of_key(r, s->key);
+	said->count = MAX(said->count, r->kv->moved);
 	return r->error;
 }

@@ -263,6 +263,8 @@ enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes memb
 	kv->meta.applied_index = index - 1;
 	if ((e = restart_leases(kv, index, changes)) == ERR_OK &&
 	    (e = kv_apply_members(kv, index, members, level, changes)) == ERR_OK &&
+	    (level < FEATURE_LEVEL_SESSIONS ||
+		(e = setting_raise(kv, SETTING_MOVED, &(uint64_t){ index }, changes)) == ERR_OK) &&
 	    (e = kv_write_changes(kv, term, index, kv->meta.time_ms, changes)) == ERR_OK)
 		e = kv_commit(kv);
 	kv_changes_free(changes);

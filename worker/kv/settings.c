@@ -44,6 +44,7 @@ enum err settings_load(struct kv *kv)
 	enum err e;
 
 	if ((e = setting_read(kv->table, &kv->scratch, SETTING_LEVEL, &level)) != ERR_OK ||
+	    (e = setting_read(kv->table, &kv->scratch, SETTING_MOVED, &kv->moved)) != ERR_OK ||
 	    (e = setting_read(kv->table, &kv->scratch, SETTING_COMPACTED, &kv->meta.compacted)) != ERR_OK)
 		return e;
 	kv->meta.level = (unsigned)level;

@@ -3,9 +3,10 @@
 
 #include "worker/kv/state.h"
 
-/* TABLE_SETTINGS: numbers that are the same on all nodes, and only rise. kv_meta has a copy of each. */
+/* TABLE_SETTINGS: numbers that are the same on all nodes, and only rise. struct kv has a copy of each. */
 #define SETTING_LEVEL "level"
 #define SETTING_COMPACTED "compacted"
+#define SETTING_MOVED "moved" /* from FEATURE_LEVEL_SESSIONS on */
 
 /* Reads a setting from the table; 0 if it has none. */
 enum err setting_read(struct table *t, struct buf *scratch, const char *name, uint64_t *value);

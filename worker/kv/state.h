@@ -15,6 +15,7 @@ struct kv {
 	struct table *table; /* the overlay */
 	struct values values;
 	struct kv_meta meta;
+	uint64_t moved; /* the index of the last kv_move(), which may have undone any change; 0: none */
 	uint64_t row_bytes; /* kv_row_bytes() */
 	bool unwritten; /* there are changes since the last commit */
 	const struct kv_limits *limits; /* of the state's feature level */

@@ -217,6 +217,6 @@ enum err step_last_change(struct run *r, const struct kv_step *s, struct kv_step
 		search.revision = tombstones_of_prefix(r, s->key);
 	if (s->key.size > 0 && s->limit > 0)
 		search_readable_keys(&search, range_of(SCOPE_PREFIX, s->key, s->to, &r->kv->range_end));
-	said->count = search.revision;
+	said->count = later_revision(search.revision, r->kv->moved);
 	return r->error;
 }

@@ -152,6 +152,16 @@ static bool waits_for_change(struct call *c, uint64_t index, uint64_t revision)
 
 /* --- answers --- */
 
+/* A restore raises the index of every key above its modify revision. But clients also use the index for `cas`, so only
+ * those get the higher one who have seen more than the key has now. */
+static uint64_t index_of_lookup(const struct kv_step_result *found, uint64_t asked)
+{
+	struct reader records = reader_of(found->records);
+	struct kv_record record;
+
+	return kv_record_get(&records, &record) && asked <= record.modify ? record.modify : found->count;
+}
+
 void consul_render_key(const struct answer *a, struct response *out)
 {
 	struct reader steps = reader_of(a->result.steps), records;
@@ -159,7 +169,7 @@ void consul_render_key(const struct answer *a, struct response *out)
 	struct kv_record record;
 
 	kv_step_result_get(&steps, &found);
-	consul_read_headers(a, found.count, out);
+	consul_read_headers(a, index_of_lookup(&found, a->note->consul.index), out);
 	records = reader_of(found.records);
 	if (records.left == 0 || !kv_record_get(&records, &record)) {
 		out->status = 404;
@@ -280,7 +290,7 @@ static void take_lookup(struct call *c, const struct call_answer *given, const s
 	struct kv_step_result found;
 
 	if (a->error != ERR_OK || !kv_step_result_get(&steps, &found) ||
-	    !waits_for_change(c, found.count, a->result.revision))
+	    !waits_for_change(c, index_of_lookup(&found, c->note.consul.index), a->result.revision))
 		finish_with_answer(c, given);
 }
 

@@ -1,5 +1,7 @@
 #include "worker/kv/lease/sessions.h"
 
+#include <sys/param.h>
+
 #include "worker/kv/lease/leases.h"
 
 static const struct row sessions_index_row = { .kind = ROW_SESSIONS_INDEX };
@@ -89,7 +91,7 @@ static uint64_t read_sessions_index(struct run *r)
 {
 	uint64_t index = row_read_number(r, sessions_index_row);
 
-	return index > 0 ? index : 1;
+	return MAX(index, MAX(r->kv->moved, 1));
 }
 
 enum err step_get_session(struct run *r, const struct kv_step *s, struct kv_step_result *said)
