@@ -51,6 +51,8 @@ def test_the_listener_follows_reloads(nodes):
 
     assert "was reloaded" in reload(first)
     assert ask(first, "PUT kv/a", "1")[:2] == (200, "true")
+    status, text, _ = ask(first, "PUT kv/a", "2", X_Consul_Namespace="team")
+    assert status == 400 and text.startswith('Bad request: Invalid header: "X-Consul-Namespace" - ')
     assert Api(node).ask("GET /v1/kv/a").text == "1"
     assert ask(first, "GET status/leader")[1] == json.dumps(node.peer)
     assert json.loads(ask(first, "GET agent/self")[1])["Config"]["NodeName"] == "n1"

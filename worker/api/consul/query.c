@@ -70,8 +70,15 @@ enum err consul_refuse_method(struct operation *op, enum method method, unsigned
 	return consul_refuse(op, 405, "method %s not allowed", method_name(method));
 }
 
+static enum err refuse_namespace(struct operation *op, const char *named_by)
+{
+	return consul_refuse(
+	    op, 400, "Bad request: Invalid %s - Namespaces is a Consul Enterprise feature", named_by);
+}
+
 enum err consul_take_query(const struct request *q, struct operation *op, struct consul_query *out)
 {
+	const struct bytes *namespace = request_header(q, "x-consul-namespace");
 	struct pairs pairs = begin_pairs(q->query);
 	enum err e;
 
@@ -86,10 +93,10 @@ enum err consul_take_query(const struct request *q, struct operation *op, struct
 			}
 	if (pairs.malformed)
 		return consul_refuse(op, 500, "%s", "");
+	if (namespace != NULL && namespace->size > 0)
+		return refuse_namespace(op, "header: \"X-Consul-Namespace\"");
 	if (out->values[CONSUL_NS].size > 0)
-		return consul_refuse(op, 400,
-		    "Bad request: Invalid query parameter: \"ns\" - Namespaces is a Consul Enterprise "
-		    "feature");
+		return refuse_namespace(op, "query parameter: \"ns\"");
 	op->note.consul.pretty = consul_has(out, CONSUL_PRETTY);
 	return ERR_OK;
 }
