@@ -23,7 +23,8 @@ class Program:
         nodes = cluster[0].nodes
         self.output = os.path.join(nodes.directory, f"{folder}-{recipe}-{arguments[-1]}".replace("/", "-"))
         environment = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")}
-        environment |= nodes.environment() | {"HOLDFAST_NODES": " ".join(node.url for node in cluster), "PYTHONDONTWRITEBYTECODE": "1"}
+        addresses = [node.http if recipe == "registration" else node.url for node in cluster]  # http:// may be left out
+        environment |= nodes.environment() | {"HOLDFAST_NODES": " ".join(addresses), "PYTHONDONTWRITEBYTECODE": "1"}
         with open(self.output, "wb") as output:
             command = [f"{ROOT}/etc/examples/{folder}/{recipe}.py", *arguments]
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=environment)

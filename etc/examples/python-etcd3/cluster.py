@@ -25,7 +25,8 @@ class Cluster:
     """For one thread. python3-etcd3 knows one node only, so this gives it another after a failure."""
 
     def __init__(self, patience: float = 10) -> None:
-        self.nodes = [urllib.parse.urlsplit(url) for url in os.environ.get("HOLDFAST_NODES", "http://127.0.0.1:8080").split()]
+        nodes = os.environ.get("HOLDFAST_NODES", "http://127.0.0.1:8080").split()
+        self.nodes = [urllib.parse.urlsplit(node if "://" in node else f"http://{node}") for node in nodes]
         if any(node.scheme != "http" for node in self.nodes):
             raise ValueError("HOLDFAST_NODES takes http:// URLs; for TLS, give ca_cert to etcd3.client() in cluster.py")
         self.patience = patience

@@ -29,7 +29,8 @@ class Client:
     """For one thread."""
 
     def __init__(self, patience: float = 10) -> None:
-        self.nodes = os.environ.get("HOLDFAST_NODES", "http://127.0.0.1:8080").split()
+        nodes = os.environ.get("HOLDFAST_NODES", "http://127.0.0.1:8080").split()
+        self.nodes = [node if "://" in node else f"http://{node}" for node in nodes]
         self.patience = patience
         self.cluster = ""  # the id of the cluster that has answered last
 
