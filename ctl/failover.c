@@ -161,7 +161,8 @@ static void on_attempt_failed(struct failover *f, const struct attempt *a)
 	struct trip *t = a->trip;
 
 	json_object_set_new(f->verdict.problems, t->url, json_string_nocheck(trip_problem(t)));
-	f->hope |= (t->sent && t->fault != FAULT_TLS) || t->fault == FAULT_SILENCE;
+	/* 421 comes from the port of [consul] listen, which will never do better. */
+	f->hope |= (t->sent && t->fault != FAULT_TLS && t->status != 421) || t->fault == FAULT_SILENCE;
 	f->foreign_answers = t->fault == FAULT_FOREIGN ? f->foreign_answers + 1 : 0;
 	f->met_foreign |= t->fault == FAULT_FOREIGN;
 	f->met_own |=

@@ -9,6 +9,7 @@ import pytest
 import requests
 from api_client import Api
 from credentials import Authority
+from ctl import Ctl
 from nodes import PATIENCE, free_port, read_text, wait_until
 from systemd_test import bound, launch_with_sockets
 from token_leak_test import leaks, memory_of
@@ -57,7 +58,13 @@ def test_the_listener_follows_reloads(nodes):
     assert ask(first, "GET status/leader")[1] == json.dumps(node.peer)
     assert json.loads(ask(first, "GET agent/self")[1])["Config"]["NodeName"] == "n1"
     status, text, _ = ask(first, "GET catalog/services")
-    assert status == 501 and "not a Consul agent" in text
+    assert status == 501 and "not a Consul agent" in text and "[http] listen" in text
+    for line in ("put a 2", "put a 2 --if-absent", "del --prefix a", "get a", "lease grant 1h"):
+        assert "the port of [consul] listen" in Ctl(nodes)(f"-e {first} {line}", 5).err
+    assert ask(first, "GET kv/a?raw") == (200, "1", 2)
+    for path, hints in {"?prefix=a": (True, False), "a/?recurse": (True, True), "a?keys": (True, True), "a?raw": (False, True)}.items():
+        status, text, _ = ask(node.http, f"GET kv/{path}")
+        assert status == 400 and ("/v1/kv?prefix=" in text, "[consul] listen" in text) == hints
 
     with bound() as taken:
         taken.listen()

@@ -142,6 +142,8 @@ enum err dialect_parse(const struct match *m, const struct request *q, struct op
 		    op, ERR_METHOD, "this path accepts the methods %s", route_allow(m->methods));
 	if (m->route == NULL)
 		return operation_refuse(op, ERR_NOT_FOUND, "there is no such path; GET / lists them");
+	if (m->dialect->screen != NULL && (e = m->dialect->screen(q, op)) != ERR_OK)
+		return e;
 	if ((e = take_meaning(m, q, op)) != ERR_OK || (e = m->route->parse(q, m->rest, op)) != ERR_OK ||
 	    (e = add_guards(m, q, op)) != ERR_OK)
 		return e;

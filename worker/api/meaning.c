@@ -394,7 +394,29 @@ static void put_parameter_name(struct buf *to, struct bytes name)
 		buf_append(to, name);
 }
 
-static enum err refuse_parameter(struct operation *op, unsigned takes, struct bytes name)
+static bool is_name_among(struct bytes name, const char *const *names)
+{
+	while (*names != NULL && !bytes_equal(name, bytes_text(*names)))
+		names++;
+	return *names != NULL;
+}
+
+/* Says where a parameter that was refused at this path is at home. */
+static void put_parameter_hints(struct buf *to, struct bytes path, struct bytes name)
+{
+	static const char *const of_lists[] = { "prefix", "separator", "from", "to", "after", "limit",
+		"reverse", "keys", "count", "recurse", NULL };
+	static const char *const of_consul[] = { "recurse", "keys", "raw", "cas", "acquire", "release",
+		"index", "wait", "stale", "consistent", "dc", NULL };
+
+	if (bytes_begins(path, bytes_text("/v1/kv/")) && is_name_among(name, of_lists))
+		buf_append_text(to, "; lists are at /v1/kv?prefix=");
+	if ((bytes_begins(path, bytes_text("/v1/kv")) || bytes_equal(path, bytes_text("/v1/txn"))) &&
+	    is_name_among(name, of_consul))
+		buf_append_text(to, "; Consul's API is at [consul] listen");
+}
+
+static enum err refuse_parameter(struct operation *op, unsigned takes, struct bytes path, struct bytes name)
 {
 	const char *between = "";
 
@@ -409,10 +431,12 @@ static enum err refuse_parameter(struct operation *op, unsigned takes, struct by
 		}
 	if (takes == 0)
 		buf_append_text(&op->why, "none");
+	put_parameter_hints(&op->why, path, name);
 	return ERR_BAD_REQUEST;
 }
 
-static enum err take_parameter(struct operation *op, unsigned takes, struct bytes name, struct bytes value)
+static enum err take_parameter(
+    struct operation *op, unsigned takes, struct bytes path, struct bytes name, struct bytes value)
 {
 	for (size_t n = 0; n < PARAMETER_COUNT; n++) {
 		if ((takes & 1u << n) == 0 || !bytes_equal(name, bytes_text(parameters[n].name)))
@@ -423,7 +447,7 @@ static enum err take_parameter(struct operation *op, unsigned takes, struct byte
 		op->parameters.seen |= 1u << n;
 		return parameters[n].take(op, value);
 	}
-	return refuse_parameter(op, takes, name);
+	return refuse_parameter(op, takes, path, name);
 }
 
 enum err meaning_take_query(struct operation *op, const struct request *q, unsigned takes)
@@ -432,7 +456,7 @@ enum err meaning_take_query(struct operation *op, const struct request *q, unsig
 	enum err e = ERR_OK;
 
 	while (e == ERR_OK && text_query_next(&query, &name, &value))
-		e = take_parameter(op, takes, name, value);
+		e = take_parameter(op, takes, q->path, name, value);
 	return e;
 }
 

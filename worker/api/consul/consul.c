@@ -10,7 +10,7 @@
 #define WHAT_HOLDFAST_IS_NOT                                                                                 \
 	"This is Holdfast, a key-value store, and not a Consul agent: it has no service catalog, health "    \
 	"checks, DNS, mesh or ACL API. Of Consul's API it serves /v1/kv, /v1/session, /v1/txn, /v1/status "  \
-	"and /v1/agent/self."
+	"and /v1/agent/self. Holdfast's own API and its page are at [http] listen."
 
 static bool is_other_part_of_consul(struct bytes path)
 {
@@ -77,6 +77,17 @@ static const struct route consul_routes[] = {
 	{ .pattern = NULL },
 };
 
+/* Its paths are Consul's too, so its writes would take effect, and it would not understand the answers. */
+static enum err refuse_holdfastctl(const struct request *q, struct operation *op)
+{
+	const struct bytes *agent = request_header(q, "user-agent");
+
+	if (agent == NULL || !bytes_begins(*agent, bytes_text("holdfastctl/")))
+		return ERR_OK;
+	return consul_refuse(
+	    op, 421, "this is the port of [consul] listen; holdfastctl needs the port of [http] listen");
+}
+
 const struct dialect consul = {
 	.name = "consul",
 	.routes = consul_routes,
@@ -85,4 +96,5 @@ const struct dialect consul = {
 	.label = "consul:",
 	.lacks_head = true,
 	.consul_tokens = true,
+	.screen = refuse_holdfastctl,
 };
