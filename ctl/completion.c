@@ -39,8 +39,9 @@ static const struct shell zsh = {
 	"compadd -- ",
 	"",
 	"_files",
-	"}\nif [[ $funcstack[1] == _holdfastctl ]]; then _holdfastctl; else compdef _holdfastctl "
-	"holdfastctl; fi\n",
+	"}\nif [[ $funcstack[1] == _holdfastctl ]]; then\n\t_holdfastctl\nelse\n"
+	"\t(($+functions[compdef])) || { autoload -Uz compinit && compinit -D -i; }\n"
+	"\tcompdef _holdfastctl holdfastctl\nfi\n",
 };
 
 static int first_word_size(const struct command *c)
@@ -132,7 +133,7 @@ static void print_bourne(const struct shell *s)
 	print_options_with_values('|');
 	puts(") option=$word ;;\n\t\t-*) ;;\n\t\t*) said+=\"$word \" ;;\n\t\tesac\n\tdone");
 	offer_values(s);
-	puts("\tcase ${said}:$current in");
+	puts("\tcase ${said}:$current in\n\t*:--prefix=*) _holdfastctl_names \"$@\" || : ;;");
 	for (const struct command *c = commands; c->name != NULL; c++)
 		offer_options(s, c);
 	offer_options(s, NULL);

@@ -30,8 +30,27 @@ static void print_value_record(struct bytes key, struct trip *t)
 	doc_set_bytes(record, "content_type", bytes_text(trip_header(t, "Content-Type")));
 	if (*trip_header(t, "Holdfast-Lease") != '\0')
 		doc_set_bytes(record, "lease", bytes_text(trip_header(t, "Holdfast-Lease")));
+	if (*trip_header(t, "Holdfast-Flags") != '\0')
+		doc_set_bytes(record, "flags", bytes_text(trip_header(t, "Holdfast-Flags")));
 	doc_print(stdout, record);
 	json_decref(record);
+}
+
+/* False also if the cluster does not tell. */
+static bool has_keys_below(struct bytes key)
+{
+	struct query q = query_new("GET", "/v1/kv?keys=1&limit=1");
+	struct verdict v;
+	bool found;
+
+	query_parameter(&q, "prefix", key);
+	percent_encode(&q.target, bytes_text("/"));
+	query_option(&q, OPT_LEVEL);
+	query_option(&q, OPT_REVISION);
+	v = failover_try(&q);
+	found = v.status == EXIT_OK && doc_at(trip_json(v.trip), "keys", 0) != NULL;
+	verdict_free(&v);
+	return found;
 }
 
 int command_get(const struct call *call)
@@ -46,6 +65,8 @@ int command_get(const struct call *call)
 	v = failover_try(&q);
 	if (v.status == EXIT_ABSENT && looks_like_folder(call->words[0]))
 		remark("for the keys that begin with it, try: holdfastctl list --values PREFIX");
+	else if (v.status == EXIT_ABSENT && output_is_terminal(stdout) && has_keys_below(buf_bytes(&key)))
+		remark("that is a folder; for its keys, try: holdfastctl list --values %s/", buf_text(&key));
 	verdict_require(&v);
 	if (option_wants_json()) {
 		print_value_record(buf_bytes(&key), v.trip);

@@ -1,4 +1,7 @@
 /* The commands that list, show and release locks. */
+#include <stdlib.h>
+#include <string.h>
+
 #include "ctl/command.h"
 #include "ctl/confirm.h"
 #include "ctl/failover.h"
@@ -6,7 +9,47 @@
 #include "ctl/lease.h"
 #include "ctl/pages.h"
 
-/* The caller owns the result. */
+#define LOCK_KEYS_SEEN_MOST 100
+
+/* Consul's clients hold NAME or NAME/.lock. Those of etcd hold NAME/LEASE, with the lease in hexadecimal. */
+static bool is_key_of_lock(const json_t *record, const char *name)
+{
+	const char *key = doc_text(record, "key"), *lease = doc_text(record, "lease");
+	const size_t size = strlen(name);
+	char etcd_ending[24];
+
+	if (*lease == '\0' || strncmp(key, name, size) != 0)
+		return false;
+	snprintf(etcd_ending, sizeof(etcd_ending), "/%llx", strtoull(lease, NULL, 10));
+	return key[size] == '\0' || strcmp(key + size, "/.lock") == 0 || strcmp(key + size, etcd_ending) == 0;
+}
+
+/* Looks at the first keys that begin with `name` and `ending`. Returns true if it is worth looking further. */
+static bool remark_on_lock_key(const char *name, const char *ending, int limit)
+{
+	struct query q = query_new("GET", "/v1/kv?keys=1");
+	const json_t *page, *record, *oldest = NULL;
+	struct verdict v;
+
+	query_parameter(&q, "prefix", bytes_text(name));
+	percent_encode(&q.target, bytes_text(ending));
+	query_number(&q, "limit", limit);
+	v = failover_try(&q);
+	page = v.status == EXIT_OK ? trip_json(v.trip) : NULL;
+	/* The younger keys of etcd's clients only wait. */
+	for (size_t i = 0; (record = doc_at(page, "keys", i)) != NULL; i++)
+		if (is_key_of_lock(record, name) &&
+		    (oldest == NULL || doc_number(record, "create") < doc_number(oldest, "create")))
+			oldest = record;
+	if (oldest != NULL)
+		remark("the key %s has the lease %s, and may be the lock of a client of Consul or etcd; to "
+		       "take it away, try: holdfastctl lease revoke %s",
+		    doc_text(oldest, "key"), doc_text(oldest, "lease"), doc_text(oldest, "lease"));
+	verdict_free(&v);
+	return oldest == NULL && v.status != EXIT_UNAVAILABLE;
+}
+
+/* The caller owns the result. If the lock is not held, remarks on a key that may be meant. */
 static json_t *read_lock_state(const char *name)
 {
 	struct query q = query_new("GET", "/v1/locks/");
@@ -17,6 +60,8 @@ static json_t *read_lock_state(const char *name)
 	percent_encode(&q.target, bytes_text(name));
 	lock = failover_ask(&q);
 	doc_set_bytes(lock, "lock", bytes_text(name));
+	if (!doc_is(lock, "held") && remark_on_lock_key(name, "/", LOCK_KEYS_SEEN_MOST))
+		remark_on_lock_key(name, "", 1);
 	return lock;
 }
 
@@ -59,6 +104,8 @@ int command_locks_list(const struct call *call)
 			add_lock_cells(&g, lock);
 			add_bytes_cell(&g, lock, "value");
 		}
+		if (g.count == g.columns && output_is_terminal(stdout))
+			remark("the locks of Consul's and etcd's clients are keys, and are not listed here");
 		grid_finish(&g);
 	}
 	pages_free(&p);

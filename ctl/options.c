@@ -1,5 +1,6 @@
 #include "ctl/options.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +26,21 @@ uint64_t argument_number(const char *text, const char *origin)
 	return n;
 }
 
+/* The first 16 digits of a session's UUID are its lease. Returns 0 if the text is no such UUID. */
+static uint64_t lease_of_session(const char *text)
+{
+	static const char form[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
+	char digits[HEX_DIGITS + 1];
+	uint64_t lease;
+
+	for (size_t i = 0; i < sizeof(form); i++)
+		if (form[i] == 'x' ? !isxdigit((unsigned char)text[i]) : text[i] != form[i])
+			return 0;
+	snprintf(digits, sizeof(digits), "%.8s%.4s%.4s", text, text + 9, text + 14);
+	lease = strtoull(digits, NULL, 16);
+	return lease <= INT64_MAX ? lease : 0;
+}
+
 uint64_t argument_lease(const char *text, const char *origin)
 {
 	const char *digits = text + (strncasecmp(text, "0x", 2) == 0 ? 2 : 0);
@@ -33,6 +49,9 @@ uint64_t argument_lease(const char *text, const char *origin)
 	    digits[size] == '\0' && size <= HEX_DIGITS ? strtoull(digits, NULL, 16) : 0;
 	uint64_t decimal;
 
+	if (lease_of_session(text) != 0)
+		quit(EXIT_USAGE, "%s: ids are decimal here; if %s is a session of Consul's API, try %" PRIu64,
+		    origin, text, lease_of_session(text));
 	if (hexadecimal == 0 || hexadecimal > INT64_MAX)
 		return argument_number(text, origin);
 	if (!text_number(bytes_text(text), &decimal))

@@ -14,6 +14,7 @@
 
 #define LINE_BYTES_MOST 65536
 #define TIMEOUT_DEFAULT "1s"
+#define PREFIX_OPTION "--prefix="
 
 /* A list of the API that has names. The first row that fits the command and its first argument counts. */
 static const struct name_list {
@@ -36,6 +37,7 @@ struct suggesting {
 	bool
 	    quotes; /* bash gets what follows the typed word, quoted; the other shells quote whole names themselves */
 	bool folders;
+	const char *lead; /* what the last word has before the name */
 	struct buf last; /* the name that was offered last */
 };
 
@@ -108,7 +110,7 @@ static void offer_name(struct suggesting *s, struct bytes name)
 	buf_clear(&s->last);
 	buf_append(&s->last, name);
 	if (!s->quotes)
-		puts(buf_text(&s->last));
+		printf("%s%s\n", s->lead, buf_text(&s->last));
 	else if (typed_line_continue(&s->line, buf_text(&s->last) + typed.size, &quoted))
 		puts(buf_text(&quoted));
 	buf_free(&quoted);
@@ -152,6 +154,18 @@ static void offer_names(struct suggesting *s, const struct name_list *l)
 	verdict_free(&v);
 }
 
+/* Leaves only the name in the last word, and returns what stood before it. */
+static const char *cut_prefix_option(struct buf *word)
+{
+	const size_t size = strlen(PREFIX_OPTION);
+
+	if (!bytes_begins(buf_bytes(word), bytes_text(PREFIX_OPTION)))
+		return "";
+	word->size -= size;
+	memmove(word->data, word->data + size, word->size);
+	return PREFIX_OPTION;
+}
+
 int command_suggest(const struct call *call)
 {
 	struct suggesting s = { .quotes = strcmp(call->words[0], "bash") == 0 };
@@ -164,6 +178,7 @@ int command_suggest(const struct call *call)
 	if (text.size > 0 && text.data[text.size - 1] == '\n')
 		text.size--;
 	s.line = typed_line_split(buf_text(&text));
+	s.lead = cut_prefix_option(&s.line.current);
 	if (*buf_text(&s.line.current) != '-' && (l = study_typed_line(&s.line)) != NULL) {
 		if (!option_given(OPT_TIMEOUT))
 			option_set(OPT_TIMEOUT, TIMEOUT_DEFAULT, "--timeout");

@@ -64,7 +64,7 @@ class Ctl:
             process = subprocess.Popen(words, 0, None, terminal, pipe, pipe, env=self.env | env, cwd=self.directory)
             return self.finish(process, status, None)
 
-    def on_terminal(self, line, **env):
+    def on_terminal(self, line, status=0, **env):
         master, slave = pty.openpty()
         process, shown = self.start(line, {"TERM": "xterm"} | env, slave), b""
         os.close(slave)
@@ -72,7 +72,7 @@ class Ctl:
             while select.select([terminal], [], [], PATIENCE)[0]:
                 shown += terminal.read(65536)
         print(shown)
-        assert process.wait(PATIENCE) == 0
+        assert process.wait(PATIENCE) == status
         return shown.decode()
 
 

@@ -152,9 +152,16 @@ def test_hints_go_to_standard_error(ctl):
         "lease show 694d7a3f0e1b2c04": f"try {0x694D7A3F0E1B2C04}",
         "lease renew 0000000000000010": "try 16",
         "put a b --lease 0x1f": "try 31",
+        "lease revoke 694d7a3f-0e1b-2c04-aaaa-bbbbbbbbbbbb": f"try {0x694D7A3F0E1B2C04}",
+        "lease show 694d7a3f-0e1b-2c04": "not a whole number",
     }.items():
         assert said in ctl(line, 2).err
     assert "remove" not in ctl("rename a b", 2).err and "remove" in ctl("remvoe n1", 2).err
+    api(ctl, "PUT", f"/v1/kv/folder/key?flags={2**64 - 1}")
+    assert ctl.json("get folder/key")["flags"] == str(2**64 - 1) and "flags" not in ctl.json("get dash")
+    assert "list --values folder/" in ctl.on_terminal("get folder", 3)
+    assert "list" not in ctl.on_terminal("get fold", 3) + ctl("get folder", 3).err
+    assert "no wildcard" in ctl("access set starred read:a/*").err and "wildcard" not in ctl("access set starred read:a/").err
 
 
 def test_what_destroys_asks_a_person_and_no_script(ctl):
@@ -243,6 +250,18 @@ def test_locks_are_listed_shown_and_released(ctl):
     assert ctl.finish(waiter).out == "ran\n"
     assert ctl("locks show list").out == "list is free\n" and not ctl.json("unlock list")["released"]
     assert ctl("lock list -- true").out == "" and "locks release" in ctl("locks --help").out
+    assert "are keys" in ctl.on_terminal("locks none") and ctl("locks none").err == ""
+    lease = int(ctl("lease grant 1h").out)
+    for name, key in {"ka": "ka/.lock", "kb": "kb", "kc": f"kc/{lease:x}"}.items():
+        api(ctl, "PUT", f"/v1/kv/{key}?lease={lease}")
+        for line, out in {"show": "free", "release": "not held"}.items():
+            ran = ctl(f"locks {line} {name}")
+            assert ran.out == f"{name} is {out}\n" and f"key {key} " in ran.err and f"lease revoke {lease}" in ran.err
+    api(ctl, "PUT", f"/v1/kv/kd/other?lease={lease}")
+    fill(ctl, "kd/.lock")
+    assert ctl("locks show kd").err == ""
+    with Relay(ctl.node, lambda n, answer: answer if n == 1 else answer_of(403, {"code": "forbidden"})) as relay:
+        assert ctl(f"locks show ka -e {relay.http}")[:2] == ("ka is free\n", "")
 
 
 def test_a_waiter_outlasts_its_lease_and_a_lost_quorum(nodes):
@@ -280,7 +299,7 @@ def test_a_waiter_outlasts_its_lease_and_a_lost_quorum(nodes):
 NAMES = ["c/a b", "c/dir/x", "c/$(touch hit)", "c/`touch hit`;'\"", "c/k:v=*!", "c/line\ntouch hit", "c/\033c", "--all"]
 SHELLS = {
     "bash": (["--norc", "-i"], "source script"),
-    "zsh": (["-f", "-i"], "fpath=(${(M)fpath:#*/(Completion|Base)}); autoload compinit; compinit -D -u -C; source ./script"),
+    "zsh": (["-f", "-i"], "fpath=(${(M)fpath:#*/(Completion|Base)}); source ./script"),
 }
 
 
@@ -312,7 +331,8 @@ def test_a_completed_key_reaches_holdfastctl_as_it_is(ctl, name):
     place, (flags, setup) = pathlib.Path(ctl.directory), SHELLS[name]
     (place / "script").write_text(ctl(f"completion {name}").out)
     starts = ["c/a", "c/d\t", "c/\\$", "c/\\`", "c/k:", "'c/a"]
-    lines = [setup, *(f"holdfastctl -t {PATIENCE:.0f}s get {start}\t >>{name}.got" for start in starts), "exit"]
+    lines = [setup, *(f"holdfastctl -t {PATIENCE:.0f}s get {start}\t >>{name}.got" for start in starts)]
+    lines += [f"holdfastctl -t {PATIENCE:.0f}s list --prefix=c/d\tx >{name}.listed", "exit"]
     master, slave = pty.openpty()
     command, env = ["setsid", "-c", name, *flags], ctl.env | {"TERM": "xterm"}
     with subprocess.Popen(command, stdin=slave, stdout=slave, stderr=slave, env=env, cwd=place) as process:
@@ -323,3 +343,4 @@ def test_a_completed_key_reaches_holdfastctl_as_it_is(ctl, name):
                 print(terminal.read(65536).decode(errors="replace"), end="")
         process.kill()
     assert (place / f"{name}.got").read_text() == "v" * len(starts) and not (place / "hit").exists()
+    assert (place / f"{name}.listed").read_text() == "c/dir/x\n"

@@ -43,7 +43,8 @@ const timeLeft = ({ ttl, left }) =>
 
 export function locksView(signal) {
   const locks = pagedTable({
-    path: "v1/locks", member: "locks", empty: "No lock is held.",
+    path: "v1/locks", member: "locks",
+    empty: "No lock is held. The locks of Consul's and etcd's clients are keys, and are not listed here.",
     identify: (lock) => `${lock.token} ${spelled(lock, "lock")}`,
     columns: {
       Lock: (lock) => code(spelled(lock, "lock")),
