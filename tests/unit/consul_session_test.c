@@ -169,6 +169,26 @@ static void a_list_has_all_pages_and_waits_for_a_change(void **state)
 	consul_call_free(list);
 }
 
+static void a_stale_query_of_sessions_gets_no_lower_index(void **state)
+{
+	static const char *const lines[] = { "GET session/list?stale&index=9&wait=1s",
+		"GET session/info/$?stale&index=9&wait=1s" };
+
+	(void)state;
+	make_session(CREATE);
+	for (size_t i = 0; i < 2; i++) {
+		struct consul_call *c = begin_request(lines[i]);
+
+		for (int ticks = 0; ticks < 5 && consul_call_flight(c)->level == LEVEL_STALE; ticks++) {
+			assert_int_equal(consul_call_run(c), 0);
+			consul_call_wait(c, 2000);
+		}
+		assert_int_equal(consul_call_flight(c)->level, LEVEL_LINEARIZABLE);
+		assert_int_equal(consul_call_run(c), 200);
+		consul_call_free(c);
+	}
+}
+
 static void a_txn_tells_what_each_verb_has_found(void **state)
 {
 	(void)state;
@@ -300,6 +320,7 @@ int main(void)
 		TEST(a_session_lives_twice_its_ttl_and_has_a_bounded_delay),
 		TEST(a_session_is_shown_until_it_is_destroyed),
 		TEST(a_list_has_all_pages_and_waits_for_a_change),
+		TEST(a_stale_query_of_sessions_gets_no_lower_index),
 		TEST(a_txn_tells_what_each_verb_has_found),
 		TEST(a_txn_reports_every_failure_and_changes_nothing),
 		TEST(bad_input_gets_consuls_status_and_text),

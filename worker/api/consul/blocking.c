@@ -18,11 +18,42 @@ struct instant consul_wait_until(struct call *c)
 	return instant_add(now, span_ms((int64_t)wait_ms + noise % (wait_ms / JITTER_PART + 1)));
 }
 
+struct consul_poll consul_poll_begin(struct call *c)
+{
+	c->waits = c->endless = c->note.consul.index != 0;
+	return (struct consul_poll){ c->env->operation->level, consul_wait_until(c), INSTANT_NEVER };
+}
+
+static bool is_poll_over(struct call *c, const struct consul_poll *p)
+{
+	return c->env->node.stopping || instant_passed(p->until, c->env->now(c));
+}
+
+bool consul_poll_goes_on(struct call *c, struct consul_poll *p, uint64_t index)
+{
+	if (index > c->note.consul.index)
+		return false;
+	if (is_poll_over(c, p)) {
+		if (p->level != LEVEL_STALE || index == c->note.consul.index)
+			return false;
+		/* The client may have its index from a node that is ahead of this one, and must not get a lower one. */
+		p->level = LEVEL_LINEARIZABLE;
+	}
+	p->due = instant_add(c->env->now(c), span_ms(POLL_MS));
+	return true;
+}
+
+bool consul_poll_take_turn(struct call *c, struct consul_poll *p)
+{
+	if (p->due.ns == INSTANT_NEVER.ns || (!instant_passed(p->due, c->env->now(c)) && !is_poll_over(c, p)))
+		return false;
+	p->due = INSTANT_NEVER;
+	return true;
+}
+
 struct polled_read {
 	struct buf txn;
-	enum read_level level;
-	struct instant until;
-	struct instant due; /* of the next read; INSTANT_NEVER while one is in flight */
+	struct consul_poll poll;
 };
 
 static void begin_polled_read(struct call *c, const struct request *q)
@@ -33,18 +64,10 @@ static void begin_polled_read(struct call *c, const struct request *q)
 	if (c->note.consul.index != 0) {
 		struct polled_read *p = c->data = xcalloc(1, sizeof(*p));
 
-		*p = (struct polled_read){
-			.level = op->level, .until = consul_wait_until(c), .due = INSTANT_NEVER
-		};
+		p->poll = consul_poll_begin(c);
 		buf_append(&p->txn, buf_bytes(&op->txn));
-		c->waits = c->endless = true;
 	}
 	c->env->ask(c, NULL);
-}
-
-static bool is_poll_over(struct call *c, const struct polled_read *p)
-{
-	return c->env->node.stopping || instant_passed(p->until, c->env->now(c));
 }
 
 static void answer_polled_read(struct call *c, const struct call_answer *given)
@@ -56,12 +79,9 @@ static void answer_polled_read(struct call *c, const struct call_answer *given)
 
 	a.note = &c->note;
 	c->note.consul.leaderless = c->env->node.leaderless;
-	if (p == NULL || a.error != ERR_OK || is_poll_over(c, p) ||
-	    polled->index(&a) > c->note.consul.index) {
+	if (p == NULL || a.error != ERR_OK || !consul_poll_goes_on(c, &p->poll, polled->index(&a))) {
 		c->endless = false;
 		call_render(c, given);
-	} else {
-		p->due = instant_add(c->env->now(c), span_ms(POLL_MS));
 	}
 	buf_free(&why);
 }
@@ -71,13 +91,11 @@ static void tick_polled_read(struct call *c)
 	struct operation *op = c->env->operation;
 	struct polled_read *p = c->data;
 
-	if (p == NULL || p->due.ns == INSTANT_NEVER.ns ||
-	    (!instant_passed(p->due, c->env->now(c)) && !is_poll_over(c, p)))
+	if (p == NULL || !consul_poll_take_turn(c, &p->poll))
 		return;
-	p->due = INSTANT_NEVER;
 	operation_clear(op);
 	op->kind = REQUEST_READ;
-	op->level = p->level;
+	op->level = p->poll.level;
 	buf_append(&op->txn, buf_bytes(&p->txn));
 	c->env->ask(c, NULL);
 }

@@ -6,17 +6,14 @@
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
 
-#define POLL_MS 250
 #define LIST_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 /* A list of sessions. While it blocks, it asks for pages of one session, only to learn the index. */
 struct session_listing {
-	enum read_level level;
+	struct consul_poll poll;
 	bool blocks;
-	struct instant until;
-	struct instant due; /* of the next look at the index; INSTANT_NEVER while a read is in flight */
-	uint64_t
-	    index; /* of the first page, so that a change between two pages ends the client's next wait */
+	/* Of the first page, so that a change between two pages ends the client's next wait. */
+	uint64_t index;
 	struct buf json;
 };
 
@@ -63,26 +60,17 @@ static void begin_session_list(struct call *c, const struct request *q)
 	struct session_listing *l = c->data = xcalloc(1, sizeof(*l));
 
 	(void)q;
-	*l = (struct session_listing){ .level = c->env->operation->level,
-		.blocks = c->note.consul.index != 0,
-		.until = consul_wait_until(c),
-		.due = INSTANT_NEVER };
-	c->waits = c->endless = l->blocks;
+	l->poll = consul_poll_begin(c);
+	l->blocks = c->note.consul.index != 0;
 	c->env->ask(c, NULL);
 }
 
 static void ask_for_sessions(struct call *c, struct session_listing *l, uint64_t after)
 {
-	l->due = INSTANT_NEVER;
 	operation_clear(c->env->operation);
-	c->env->operation->level = l->level;
+	c->env->operation->level = l->poll.level;
 	put_sessions_page(c->env->operation, after, l->blocks);
 	c->env->ask(c, NULL);
-}
-
-static bool has_waited_enough(struct call *c, const struct session_listing *l)
-{
-	return c->env->node.stopping || instant_passed(l->until, c->env->now(c));
 }
 
 static bool is_of_wanted_node(const struct note *note, const struct kv_session *s)
@@ -150,11 +138,9 @@ static void answer_session_list(struct call *c, const struct call_answer *given)
 		call_render(c, given);
 	} else if (!l->blocks) {
 		take_sessions_page(c, l, &a);
-	} else if (consul_first_step(&a).count > c->note.consul.index || has_waited_enough(c, l)) {
+	} else if (!consul_poll_goes_on(c, &l->poll, consul_first_step(&a).count)) {
 		l->blocks = false;
 		ask_for_sessions(c, l, 0);
-	} else {
-		l->due = instant_add(c->env->now(c), span_ms(POLL_MS));
 	}
 	buf_free(&why);
 }
@@ -163,8 +149,7 @@ static void tick_session_list(struct call *c)
 {
 	struct session_listing *l = c->data;
 
-	if (l->due.ns != INSTANT_NEVER.ns &&
-	    (instant_passed(l->due, c->env->now(c)) || has_waited_enough(c, l)))
+	if (consul_poll_take_turn(c, &l->poll))
 		ask_for_sessions(c, l, 0);
 }
 
