@@ -43,6 +43,18 @@ static void marks_follow_from_the_size_of_a_segment(void **state)
 	assert_int_equal(space_marks(1024 * MIB).full, 2112 * MIB);
 }
 
+static void the_window_stops_short_of_the_space_at_which_it_gives_way(void **state)
+{
+	struct space_marks m = space_marks(64 * MIB);
+
+	(void)state;
+	assert_int_equal(space_window_default(&m, UINT64_MAX, 0), 8192 * MIB);
+	assert_int_equal(space_window_default(&m, 9000 * MIB, 3000 * MIB), 3000 * MIB);
+	assert_int_equal(space_window_default(&m, 2000 * MIB, 0), 1024 * MIB);
+	assert_int_equal(space_window_default(&m, 1184 * MIB, 0), 600 * MIB);
+	assert_int_equal(space_window_default(&m, 584 * MIB, 600 * MIB), 600 * MIB);
+}
+
 static enum raft_space judge(enum raft_space was, uint64_t free, uint64_t held)
 {
 	struct space_marks m = space_marks(64 * MIB);
@@ -166,6 +178,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(marks_follow_from_the_size_of_a_segment),
+		cmocka_unit_test(the_window_stops_short_of_the_space_at_which_it_gives_way),
 		cmocka_unit_test(full_below_the_mark_and_no_more_well_above_it),
 		cmocka_unit_test(spent_when_free_space_and_ballast_are),
 		cmocka_unit_test(full_leader_hands_over_and_takes_no_writes),

@@ -137,15 +137,22 @@ bool space_has_plenty(const struct replica *r)
 	return r->space->view.seen.free >= 2 * r->space->view.marks.full;
 }
 
+uint64_t space_window_default(const struct space_marks *m, uint64_t free, uint64_t used)
+{
+	uint64_t share = free / WINDOW_DISK_SHARE + used / WINDOW_DISK_SHARE;
+	uint64_t spare = MIN(free - MIN(free, 2 * m->full), 2 * WINDOW_DISK_BYTES_MOST) + used;
+
+	/* A window that took all spare space would lose all of its files at once, again and again. */
+	return MIN(MIN(MAX(share, WINDOW_DISK_BYTES_LEAST), WINDOW_DISK_BYTES_MOST), spare / 4 * 3);
+}
+
 uint64_t space_for_window(const struct replica *r, uint64_t used)
 {
-	uint64_t share = r->space->view.seen.free / WINDOW_DISK_SHARE + used / WINDOW_DISK_SHARE;
+	const struct space_view *v = &r->space->view;
 
 	if (!space_has_plenty(r))
 		return 0;
-	if (r->o.window_disk != 0)
-		return r->o.window_disk;
-	return MIN(MAX(share, WINDOW_DISK_BYTES_LEAST), WINDOW_DISK_BYTES_MOST);
+	return r->o.window_disk != 0 ? r->o.window_disk : space_window_default(&v->marks, v->seen.free, used);
 }
 
 enum err space_look(struct replica *r)

@@ -42,6 +42,8 @@ void space_start(struct replica *r);
 const struct space_view *space_of(const struct replica *r);
 /* Is there space for what only the window needs? That gives way long before it could make the node refuse writes. */
 bool space_has_plenty(const struct replica *r);
+/* What `[window] disk = 0` stands for, beside so many free bytes, if the window has `used` bytes. */
+uint64_t space_window_default(const struct space_marks *m, uint64_t free, uint64_t used);
 /* Returns what the window may take now in retired value files and in its archive, if it has `used` bytes of them. */
 uint64_t space_for_window(const struct replica *r, uint64_t used);
 /* Call it once a turn. Takes over the result of a check, and begins the next when it is due. */
