@@ -91,6 +91,18 @@ def test_the_listener_follows_reloads(nodes):
     assert "cannot accept" not in node.log()
 
 
+def test_a_listener_on_loopback_does_not_limit_the_names_of_the_other(nodes):
+    consul, socket_path = new_address(), f"{nodes.directory}/http.sock"
+    node = nodes.node(consul_listen=consul, http_listen=f"unix:{socket_path}", http_advertise="http://127.0.0.1:1")
+    with bound() as passed:
+        passed.listen()
+        launch_with_sockets(node, [passed])
+        http = f"127.0.0.1:{passed.getsockname()[1]}"
+    node.wait_workers()
+    assert ask(http, "PUT kv/a", Host="store.example")[0] == 201
+    assert ask(consul, "PUT kv/a", Host="store.example")[0] == 403
+
+
 def test_tokens_grants_and_limits_on_a_socket_of_systemd(nodes, monkeypatch):
     audit = pathlib.Path(nodes.directory, "audit")
     node = nodes.node(audit_file=audit, log_level="debug", limits_address_failures=3)

@@ -2,6 +2,7 @@
 
 #include "common/addr.h"
 #include "worker/http/origin.h"
+#include "worker/http_worker/role.h"
 
 void browsers_share(const struct conf *conf, const struct request *q, struct buf *head)
 {
@@ -42,10 +43,12 @@ static bool listens_on_loopback(const char *listeners)
 static bool may_be_rebound(const struct conf *conf, const struct exchange *x, const struct request *q)
 {
 	struct bytes name = origin_public_host(q);
+	/* A socket of systemd for Consul's clients may be in no option. */
+	bool is_own = x->service == &http_services[LISTENER_CONSUL] && *conf->consul_listen != '\0';
 
 	return name.size > 0 && request_header(q, "sec-holdfast-client") == NULL &&
 	       !origin_has_host(conf->http_advertise, name) && !origin_has_host(conf->http_origins, name) &&
-	       (listens_on_loopback(conf->http_listen) || listens_on_loopback(conf->consul_listen)) &&
+	       listens_on_loopback(is_own ? conf->consul_listen : conf->http_listen) &&
 	       exchange_is_plain_loopback(x);
 }
 

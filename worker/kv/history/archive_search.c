@@ -103,7 +103,7 @@ enum err archive_probe(struct archive *a, uint64_t revision, struct range range,
 		  : segment_pages_before(s, SECTION_KEYS, (struct segment_position){ .key = range.to });
 	if (end >= next + PROBE_PAGES_MAX)
 		*until = revision;
-	for (size_t i = next > 0 ? next - 1 : 0; i<end && * until> revision; i++) {
+	for (size_t i = next > 0 ? next - 1 : 0; *until > revision && i < end; i++) {
 		struct window_entry entry;
 		struct bytes page;
 		enum err e = archive_load(a, segment, SECTION_KEYS, i, &page);
