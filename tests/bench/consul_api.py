@@ -11,7 +11,7 @@ import report
 import requests
 from machine import BUILD, ROOT, VALUE_BYTES, wrk_at
 from stores import Case, Holdfast, Store
-from usage import resident_mib
+from usage import anonymous_mib, resident_mib
 
 from consul_nodes import leader_of_consul, start_consul, with_consul
 from nodes import PATIENCE, Nodes
@@ -32,7 +32,8 @@ FIGURES = {
     "put_cpu_us": "the servers' CPU for a put, µs",
     "get_cpu_us": "the servers' CPU for a get, µs",
     "memory_mib": f"resident memory of the largest node with those {KEYS:,} keys of {VALUE_BYTES} bytes, MiB",
-    "more_memory_mib": f"the same with {MORE_KEYS:,} more of {MORE_BYTES:,} bytes, MiB",
+    "anonymous_mib": "of that, without mapped programs and files, MiB",
+    "more_memory_mib": f"resident memory with {MORE_KEYS:,} more of {MORE_BYTES:,} bytes, MiB",
 }
 
 
@@ -111,6 +112,7 @@ def run(store, what, seconds):
 def measure(store, seconds):
     runs = {what: run(store, what, seconds) for what in ("put", "get")}
     figures = {f"{what}_{name}": runs[what][name] for what in runs for name in ("rate", "p99_us", "cpu_us")}
+    figures["anonymous_mib"] = max(anonymous_mib(store.pids(node)) for node in store.all)
     return figures | {"memory_mib": max(figures["memory_mib"] for figures in runs.values())}
 
 
