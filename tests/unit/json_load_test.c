@@ -1,4 +1,4 @@
-/* links: worker/api/json_load.c worker/api/json_extent.c common/random.c common/buf.c common/mem.c -ljansson */
+/* links: worker/api/json_load.c worker/api/json_extent.c common/escape.c common/quantity.c common/text.c common/unicode.c common/random.c common/buf.c common/mem.c -ljansson */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
