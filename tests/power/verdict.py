@@ -99,9 +99,12 @@ def check_past(batches, time_us, node, tally):
             found = list_at(node, "batch/", revision, limit=3), count_at(node, "batch/", revision)
         except Compacted:
             tally["compacted"] += 1
-            # The collector may have raised it since.
-            if revision >= (floor := int(metric_of(node, "window_floor"))):
-                yield f"{node.id}: revision {revision} is refused, but the floor is {floor}"
+            # The collector may have raised it since, or this read may have met a segment that the cut has torn. The gauge lags.
+            try:
+                wait_until(lambda revision=revision: metric_of(node, "window_floor") > revision)
+            except AssertionError:
+                yield f"{node.id}: revision {revision} is refused, but the floor is {metric_of(node, 'window_floor'):.0f}"
+            floor = int(metric_of(node, "window_floor"))
             continue
         tally["answered"] += 1
         tally["from files"] += floor <= revision < loaded
