@@ -5,6 +5,7 @@ HOLDFAST_NODES has the http:// URLs of the nodes, with blanks between them. HOLD
 
 import contextlib
 import os
+import signal
 import time
 import urllib.parse
 from collections.abc import Callable, Iterator
@@ -93,13 +94,31 @@ class Cluster:
 
     @contextlib.contextmanager
     def lease(self, ttl: int) -> Iterator[int]:
-        """A lease, which you must renew. It ends with the block, and so do its keys."""
+        """A lease, which you must renew. It ends with the block, and so do its keys.
+
+        SIGINT and SIGTERM end it at once, and the program too. Only the main thread can call this.
+        """
         lease = self.call(lambda etcd: etcd.lease(ttl).id)
+
+        def end() -> None:
+            # A client of its own, because a signal may have interrupted this one.
+            other = Cluster(self.patience)
+            with contextlib.suppress(Lost, TimeoutError):  # it has ended, or will expire
+                other.call(lambda etcd: etcd.revoke_lease(lease))
+            other.etcd.close()
+
+        # An exception from a signal handler gets lost if it is raised in a finalizer. So the handler does all of it.
+        def leave(*_: object) -> None:
+            end()
+            os._exit(0)
+
+        before = {number: signal.signal(number, leave) for number in (signal.SIGINT, signal.SIGTERM)}
         try:
             yield lease
         finally:
-            with contextlib.suppress(Lost, TimeoutError):  # it has ended, or will expire
-                self.call(lambda etcd: etcd.revoke_lease(lease))
+            end()
+            for number, handler in before.items():
+                signal.signal(number, handler)
 
     def renew(self, lease: int) -> None:
         if self.call(lambda etcd: list(etcd.refresh_lease(lease)))[0].TTL <= 0:

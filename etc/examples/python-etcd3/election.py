@@ -3,7 +3,6 @@
 
 import argparse
 import signal
-import sys
 import time
 
 from etcd3 import Transactions
@@ -58,6 +57,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda *_: sys.exit())  # ends the lease, so another candidate leads at once
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
     main()

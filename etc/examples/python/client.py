@@ -7,6 +7,7 @@ import contextlib
 import http.client
 import json
 import os
+import signal
 import time
 import urllib.error
 import urllib.request
@@ -67,13 +68,28 @@ class Client:
 
     @contextlib.contextmanager
     def lease(self, ttl: int) -> Iterator[str]:
-        """A lease, which you must renew. It ends with the block, and so do its keys and locks."""
+        """A lease, which you must renew. It ends with the block, and so do its keys and locks.
+
+        SIGINT and SIGTERM end it at once, and the program too. Only the main thread can call this.
+        """
         lease = self.ask("POST", "/v1/leases", {"ttl": f"{ttl}s"})["lease"]
+
+        def end() -> None:
+            with contextlib.suppress(Refused, TimeoutError):  # it has ended, or will expire
+                Client(self.patience).ask("DELETE", f"/v1/leases/{lease}")
+
+        # An exception from a signal handler gets lost if it is raised in a finalizer. So the handler does all of it.
+        def leave(*_: object) -> None:
+            end()
+            os._exit(0)
+
+        before = {number: signal.signal(number, leave) for number in (signal.SIGINT, signal.SIGTERM)}
         try:
             yield lease
         finally:
-            with contextlib.suppress(Refused, TimeoutError):  # it has ended, or will expire
-                self.ask("DELETE", f"/v1/leases/{lease}")
+            end()
+            for number, handler in before.items():
+                signal.signal(number, handler)
 
     def renew(self, lease: str) -> None:
         """Raises Refused with the code no_lease if the lease has ended."""

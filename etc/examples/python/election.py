@@ -54,6 +54,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda *_: sys.exit())  # ends the lease, so another candidate leads at once
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
     main()

@@ -39,6 +39,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda *_: sys.exit())  # ends the lease, so the key goes at once
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
     main()
