@@ -87,7 +87,9 @@ def test_a_busy_node_does_not_name_its_limit(node):
     waiting = [connect(node) for _ in range(2)]
     for s in waiting:
         s.sendall(get("/v1/kv/a?min_revision=1000000&level=stale&timeout=20s"))
-    wait_until(lambda: ask(node, get("/v1/kv/a?level=stale"))[0] == 503, "the node to be busy")
+    # A request for a key would take one of the two places, and so might have a read refused.
+    wait_until(lambda: b"\nholdfast_requests_in_flight 2\n" in ask(node, get("/metrics"))[2], "the node to be busy")
+    assert ask(node, get("/v1/kv/a?level=stale"))[0] == 503
     answer = ask(node, put("/v1/kv/a", b"1"))
     assert (answer[0], answer[1]["retry-after"]) == (503, "1")
     assert "2 requests are in flight at this node, the limit is 2 ([limits] requests)" in json.loads(answer[2])["error"]
