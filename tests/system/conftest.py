@@ -35,7 +35,7 @@ def pytest_runtest_makereport(item):
 @pytest.fixture
 def nodes(request):
     # Not pytest's own directory: the paths of sockets must be short.
-    directory = tempfile.mkdtemp(prefix="hf-", dir="/tmp")
+    directory = tempfile.mkdtemp(prefix="hf-", dir=os.environ.get("NODES_DIR", "/tmp"))
     made = Nodes(directory, log_segment=SEGMENT)
     try:
         yield made
