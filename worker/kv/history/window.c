@@ -5,12 +5,14 @@
 #include "worker/kv/history/window_parts.h"
 
 /* Of the limit of memory. Revisions beyond the first share are archived, the second share at a time. */
-#define RECENT_SHARE 8
+#define RECENT_SHARE 32
 #define SEGMENT_SHARE 64
+/* Where the first share is less than this, it is larger, up to an eighth. */
+#define RECENT_BYTES_LEAST ((uint64_t)8 * 1024 * 1024)
 /* With less memory, segments are so small that their summaries save none. */
 #define ARCHIVING_BYTES_LEAST ((uint64_t)16 * 1024)
 /* Writes wait while a segment's revisions are copied. */
-#define SEGMENT_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
+#define SEGMENT_BYTES_MAX ((uint64_t)2 * 1024 * 1024)
 #define PAGE_BYTES_MAX ((uint64_t)8 * 1024)
 
 struct window *window_new(uint64_t revision)
@@ -124,8 +126,10 @@ void window_note_commit(struct window *w)
 
 bool window_wants_segment(const struct window *w)
 {
+	uint64_t kept = MAX(w->limit / RECENT_SHARE, MIN(w->limit / 8, RECENT_BYTES_LEAST));
+
 	return w->limit >= ARCHIVING_BYTES_LEAST && w->committed != w->tried &&
-	       recent_extent(w->recent).bytes > w->limit / RECENT_SHARE;
+	       recent_extent(w->recent).bytes > kept;
 }
 
 /* Returns the last revision of the next segment; 0 if too little is committed to fill one. */

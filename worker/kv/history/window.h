@@ -72,7 +72,7 @@ struct window_reader {
 void window_set_reader(struct window *w, struct window_reader *reader);
 /* The state has committed all revisions so far. Only those are archived: a replay may give the others different stubs. */
 void window_note_commit(struct window *w);
-/* Is there more in memory than an eighth of the limit, and may enough of that be committed? */
+/* Is there more in memory than its share of the limit, and may enough of that be committed? */
 bool window_wants_segment(const struct window *w);
 /* If so, copies the oldest revisions that are in memory. False: *out is unchanged. */
 bool window_draft_segment(struct window *w, struct segment_draft *out);
