@@ -11,7 +11,7 @@
  */
 
 /* The highest level that this program knows: the last row of the table. */
-#define FEATURE_LEVEL_MOST 8
+#define FEATURE_LEVEL_MOST 9
 /* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
 #define FEATURE_LEVEL_REVISIONS 2
 #define FEATURE_LEVEL_LEASES 3
@@ -24,6 +24,8 @@
 #define FEATURE_LEVEL_ETCD 7
 #define FEATURE_LEVEL_BROWSING 8
 #define FEATURE_LEVEL_SESSIONS 8
+#define FEATURE_LEVEL_ALLOWANCES 9
+#define FEATURE_LEVEL_PURGE 9
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);
