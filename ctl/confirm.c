@@ -15,7 +15,7 @@
 #define ANSWER_BYTES_MOST 8
 #define PATIENCE_MS (10 * 60 * 1000)
 
-bool confirm_is_due(void)
+static bool may_ask_question(void)
 {
 	/* It is -1 for a terminal that is not the controlling one, which any process may read. */
 	const pid_t foreground = tcgetpgrp(STDIN_FILENO);
@@ -24,6 +24,11 @@ bool confirm_is_due(void)
 	if (getenv("HOLDFAST_LEASE") != NULL)
 		return false;
 	return !option_given(OPT_YES) && isatty(STDIN_FILENO) && (foreground <= 0 || foreground == getpgrp());
+}
+
+bool confirm_is_due(void)
+{
+	return may_ask_question();
 }
 
 static void show_question(const char *question)
@@ -59,17 +64,35 @@ static bool hears_yes(void)
 	return false;
 }
 
-void confirm_ask(const char *format, ...)
+__attribute__((format(printf, 1, 0))) static void ask_question(const char *format, va_list args)
 {
 	char question[QUESTION_BYTES_MOST];
+
+	(void)vsnprintf(question, sizeof(question), format, args);
+	show_question(question);
+	if (!hears_yes())
+		quit(EXIT_FAILED, "nothing was changed; answer y to go on, or add --yes");
+}
+
+void confirm_ask(const char *format, ...)
+{
 	va_list args;
 
 	if (!confirm_is_due())
 		return;
 	va_start(args, format);
-	(void)vsnprintf(question, sizeof(question), format, args);
+	ask_question(format, args);
 	va_end(args);
-	show_question(question);
-	if (!hears_yes())
-		quit(EXIT_FAILED, "nothing was changed; answer y to go on, or add --yes");
+}
+
+bool confirm_demand(const char *format, ...)
+{
+	va_list args;
+
+	if (!may_ask_question())
+		return option_given(OPT_YES);
+	va_start(args, format);
+	ask_question(format, args);
+	va_end(args);
+	return true;
 }

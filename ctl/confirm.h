@@ -12,9 +12,12 @@
 bool confirm_is_due(void);
 
 /*
- * If a question is due, asks it, and ends the process with EXIT_FAILED unless the answer is yes. Otherwise it does nothing,
- * so a command that must not go on unasked checks --yes itself. The text is escaped, and "[y/N]" is added.
+ * If a question is due, asks it, and ends the process with EXIT_FAILED unless the answer is yes. Otherwise it does nothing.
+ * The text is escaped, and "[y/N]" is added.
  */
 void confirm_ask(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* For a command that never goes on unasked. It asks in a script on a terminal too. False: there is neither --yes nor anybody to ask. */
+bool confirm_demand(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 #endif
