@@ -320,9 +320,8 @@ int command_revert(const struct call *call)
 	sum_up_plan(&r);
 	revert_hints_give(&r.plan);
 	if (r.keys > 0 && !option_given(OPT_DRY_RUN)) {
-		if (!option_given(OPT_YES) && !confirm_is_due())
+		if (!confirm_demand("Revert %lld key%s?", r.keys, r.keys == 1 ? "" : "s"))
 			quit(EXIT_USAGE, "nothing is reverted: there is no terminal to ask on, so add --yes");
-		confirm_ask("Revert %lld key%s?", r.keys, r.keys == 1 ? "" : "s");
 		carry_out_plan(&r);
 	}
 	if (!option_given(OPT_DRY_RUN) || (r.keys == 0 && !option_wants_json()))
