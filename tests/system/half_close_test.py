@@ -66,15 +66,15 @@ def test_no_route_drops_its_answer_at_a_fin(nodes, version):
 # The request, the status, the body or a pattern that it matches; in order, on a single node.
 FORM = "Content-Type: application/x-www-form-urlencoded"
 ANSWERS = [
-    ("native", request("PUT", "/v1/kv/x", version="1.0"), 201, rb'\{"revision":\d+\}'),
-    ("native", put("/v1/kv/a", b"1"), 201, rb'\{"revision":\d+\}'),
+    ("native", request("PUT", "/v1/kv/x", version="1.0"), 201, rb'\{"revision":\d+\}\n'),
+    ("native", put("/v1/kv/a", b"1"), 201, rb'\{"revision":\d+\}\n'),
     ("native", get("/v1/kv/a"), 200, b"1"),
-    ("native", get("/v1/kv/none"), 404, rb'.*"code":"not_found".*'),
+    ("native", get("/v1/kv/none"), 404, rb'.*"code":"not_found".*\n'),
     ("native", get("/v1/kv/a?level=stale"), 200, b"1"),
     ("native", head("HEAD /v1/kv/a HTTP/1.1", "Host: h"), 200, b""),
-    ("native", get("/v1/kv?prefix=a"), 200, rb'\{"revision":\d+,.*"key":"a".*'),
-    ("native", request("POST", "/v1/batch", b'[{"put":{"key":"b","value":"2"}}]'), 200, rb'.*"results".*'),
-    ("native", request("DELETE", "/v1/kv/a"), 200, rb'.*"deleted":1.*'),
+    ("native", get("/v1/kv?prefix=a"), 200, rb'\{"revision":\d+,.*"key":"a".*\n'),
+    ("native", request("POST", "/v1/batch", b'[{"put":{"key":"b","value":"2"}}]'), 200, rb'.*"results".*\n'),
+    ("native", request("DELETE", "/v1/kv/a"), 200, rb'.*"deleted":1.*\n'),
     ("native", get("/v1/status"), 200, rb'(?s).*"node": "n1".*'),
     ("m2", get("/set?key=k&val=v"), 200, b"ok"),
     ("m2", request("POST", "/set", b"key=l&val=w", "1.1", FORM), 200, b"ok"),

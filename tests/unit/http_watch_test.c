@@ -177,7 +177,7 @@ static void a_stop_lets_a_poll_finish_its_revision(void **state)
 	expect_heard(f, fd, &heard, "\"version\":1}\r\n", false);
 	http_role.stop(&f->worker, span_ms(0));
 	give_event(f, 2, true, 0);
-	expect_heard(f, fd, &heard, "}]}" LAST_CHUNK, true);
+	expect_heard(f, fd, &heard, "}]}\n" LAST_CHUNK, true);
 	close(fd);
 }
 

@@ -122,19 +122,12 @@ static enum err add_guards(const struct match *m, const struct request *q, struc
 	return e;
 }
 
-bool dialect_wants_newline(const struct request *q)
-{
-	return request_header(q, "user-agent") != NULL || request_header(q, "accept") != NULL ||
-	       request_header(q, "accept-encoding") != NULL;
-}
-
 enum err dialect_parse(const struct match *m, const struct request *q, struct operation *op)
 {
 	enum err e;
 
 	operation_clear(op);
 	op->note.write = match_is_write(m, q->method);
-	op->note.newline = dialect_wants_newline(q);
 	if (m->route == NULL && m->silent != 0)
 		return dialect_refuse_silent(op, m->silent);
 	if (m->route == NULL && m->methods != 0)

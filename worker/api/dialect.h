@@ -137,8 +137,6 @@ bool match_is_write(const struct match *m, enum method method);
 
 /* Parses the request into `op`. Errors: those of the route; ERR_NOT_FOUND and ERR_METHOD if there is no route. */
 enum err dialect_parse(const struct match *m, const struct request *q, struct operation *op);
-/* Does the request come from a tool or an HTTP library? A client on a bare socket may read until a closing brace. */
-bool dialect_wants_newline(const struct request *q);
 
 /* Returns the name of a dialect, such as "m2", in static memory. `n` is its number, not its bit. NULL: there is
  * none. */

@@ -51,7 +51,6 @@ struct note {
 	bool verbose; /* the answer has details */
 	bool html; /* the answer is a page for browsers */
 	bool explain; /* errors have a text, even if those of the dialect have none */
-	bool newline; /* a JSON answer of /v1 ends with one */
 	bool time_left; /* GET, ?ttl=1 */
 	bool enables; /* PUT /v1/access switches it on */
 	bool foreign_host; /* as in struct ipc_request; set by the caller after parsing */

@@ -176,7 +176,7 @@ void request_refuse(void *arg, const struct exchange *x, const struct request *q
 {
 	struct http *h = arg;
 	struct match m = find_route(h, x, q);
-	struct note note = { .write = match_is_write(&m, q->method), .newline = dialect_wants_newline(q) };
+	struct note note = { .write = match_is_write(&m, q->method) };
 
 	audit_turned_away(h->audit, x, &m, NULL, e);
 	if (m.dialect->refuse != NULL) {

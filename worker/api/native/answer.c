@@ -15,7 +15,7 @@ void native_headers(const struct answer *a, struct response *out)
 
 void native_finish_json(const struct answer *a, int status, struct response *out)
 {
-	if (a->note->newline && out->own.size > 0 && out->own.data[out->own.size - 1] != '\n')
+	if (out->own.size > 0 && out->own.data[out->own.size - 1] != '\n')
 		buf_append_text(&out->own, "\n");
 	out->status = status;
 	native_headers(a, out);

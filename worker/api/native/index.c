@@ -100,7 +100,7 @@ void native_render_index(const struct answer *a, struct response *out)
 		buf_printf(
 		    &out->own, "{\"name\":\"holdfast\",\"version\":\"%s\",\"routes\":[", about->version);
 		for_each_route(about, &out->own, put_json_route);
-		buf_append_text(&out->own, "\n]}\n");
+		buf_append_text(&out->own, "\n]}");
 		native_finish_json(a, 200, out);
 		return;
 	}

@@ -107,11 +107,10 @@ static json_t *leader_json(const struct status_node *n)
 	return json_null();
 }
 
-/* Indents the document and ends it with a newline, for people who use curl. Takes over the document. */
+/* Indents the document, for people who use curl. Takes over the document. */
 static void finish_indented_json(json_t *document, const struct answer *a, struct response *out)
 {
 	json_put(document, JSON_INDENT(2), &out->own);
-	buf_append_text(&out->own, "\n");
 	native_finish_json(a, 200, out);
 }
 

@@ -184,7 +184,6 @@ static enum err parse_long_poll(struct operation *op, struct kv_watch *wants)
 	if (w->part != 0)
 		return operation_refuse(op, ERR_BAD_REQUEST, "with wait, since must be a whole revision");
 	w->form = WATCHER_POLL;
-	w->newline = op->note.newline;
 	/* Even a short poll needs a mark. Otherwise its empty answers would repeat one revision until that leaves the window. */
 	wants->progress_ms = w->wait_ms / 3 < MARK_MS_MAX ? w->wait_ms / 3 : MARK_MS_MAX;
 	return e;

@@ -119,7 +119,7 @@ static void open_poll(struct watcher *w, uint64_t revision, struct buf *out)
 
 static void close_poll(struct watcher *w, struct buf *out)
 {
-	buf_append_text(out, w->newline ? "]}\n" : "]}");
+	buf_append_text(out, "]}\n");
 	w->complete = true;
 }
 

@@ -21,7 +21,6 @@ struct watcher {
 	uint32_t wait_ms; /* POLL */
 	uint32_t marks_per_progress; /* SSE: this many marks in a row make a progress event; 0: never */
 	bool previous;
-	bool newline; /* POLL: the body ends with one */
 	bool locks; /* the events are of a lock */
 	bool reconnects; /* it has a Last-Event-ID */
 	bool had_event; /* which is above `since`, and so no echo of it */
