@@ -16,6 +16,8 @@ struct inode {
 	struct inode *next;
 	struct buf seen, held;
 	struct buf sectors; /* one enum sector for each sector of `seen` */
+	uint64_t bad_offset; /* these two as in fake_disk_fail_reads() */
+	unsigned bad_reads;
 };
 
 struct name {
@@ -211,6 +213,10 @@ static enum err read_seen(struct disk_file *f, uint64_t offset, void *to, size_t
 	*got = 0;
 	if (of(f->disk)->dead)
 		return ERR_IO;
+	if (n->bad_reads > 0 && n->bad_offset >= offset && n->bad_offset < offset + size) {
+		n->bad_reads--;
+		return ERR_IO;
+	}
 	if (offset >= n->seen.size)
 		return ERR_OK;
 	*got = n->seen.size - offset < size ? n->seen.size - (size_t)offset : size;
@@ -638,6 +644,14 @@ void fake_disk_rot(struct fake_disk *f, const char *path, uint64_t offset, uint8
 	assert(offset < n->held.size && n->sectors.data[offset / SECTOR] == CLEAN);
 	n->held.data[offset] ^= mask;
 	n->sectors.data[offset / SECTOR] = LOST;
+}
+
+void fake_disk_fail_reads(struct fake_disk *f, const char *path, uint64_t offset, unsigned reads)
+{
+	struct inode *n = find(&f->seen, path)->inode;
+
+	n->bad_offset = offset;
+	n->bad_reads = reads;
 }
 
 void fake_disk_put(struct fake_disk *f, const char *path, struct bytes content)

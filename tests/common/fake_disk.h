@@ -46,6 +46,8 @@ struct bytes fake_disk_file(struct fake_disk *f, const char *path);
 void fake_disk_flip(struct fake_disk *f, const char *path, uint64_t offset, uint8_t mask);
 /* Changes a byte on the device only. The cached sector stays as it was, and looks clean. */
 void fake_disk_rot(struct fake_disk *f, const char *path, uint64_t offset, uint8_t mask);
+/* The next `reads` reads of the file that include this byte fail with ERR_IO. */
+void fake_disk_fail_reads(struct fake_disk *f, const char *path, uint64_t offset, unsigned reads);
 /* Creates a durable file. */
 void fake_disk_put(struct fake_disk *f, const char *path, struct bytes content);
 

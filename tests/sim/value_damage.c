@@ -27,14 +27,14 @@ static void forget_damage(struct node *n)
 	n->damage = (struct value_damage){ 0 };
 }
 
-static bool is_retired_value(const struct values *v, const struct window_change *c, struct stub *stub)
+static bool is_stored_past_value(const struct values *v, const struct window_change *c, struct stub *stub)
 {
 	const struct ledger_file *f;
 
 	if (c->kind == WINDOW_LOCK || !row_is_stub(c->old_record) || stub_get(c->old_record, stub) != ERR_OK)
 		return false;
 	f = ledger_find(&v->ledger, stub->place.file);
-	return f != NULL && values_is_retired(v, f) && f->stored_size == f->now.size;
+	return f != NULL && f->stored_size == f->now.size;
 }
 
 static void read_past_value(struct node *n, struct bytes key, uint64_t revision)
@@ -46,8 +46,8 @@ static void read_past_value(struct node *n, struct bytes key, uint64_t revision)
 	    &(struct kv_step){ .kind = STEP_GET, .key = key, .flags = KV_REVISION, .revision = revision });
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
 	e = kv_read(n->replica->kv, CALLER_NODE, buf_bytes(&txn), &result);
-	if (e == ERR_DAMAGED)
-		universe_fail(n->universe, "n%d would stop for a bad byte in the retired value file %" PRIu64,
+	if (e != ERR_OK && !node_dies(n))
+		universe_fail(n->universe, "n%d would stop for a bad byte in a past value of file %" PRIu64,
 		    n->number + 1, n->damage.file);
 	if (e == ERR_OK)
 		results_check_read(n->universe, n, buf_bytes(&txn), buf_bytes(&result));
@@ -64,7 +64,7 @@ static void set_damage(struct node *n, uint64_t file, uint64_t offset, struct ra
 	    (enum spot_kind)random_below(dice, SPOT_KINDS));
 }
 
-/* Reads the value too, because a client would seldom ask for it in time. False: the window has none in a retired file. */
+/* Reads the value too, because a client would seldom ask for it in time. False: the window has none in a file. */
 static bool damage_past_value(struct node *n, struct random *dice)
 {
 	struct kv *kv = n->replica->kv;
@@ -74,7 +74,7 @@ static bool damage_past_value(struct node *n, struct random *dice)
 	for (uint64_t revision = kv_floor(kv); revision < window_extent(kv->window).newest; revision++)
 		for (struct reader r = reader_of(window_at(kv->window, revision + 1).changes);
 		     r.left > 0 && window_change_get(&r, &c);)
-			if (is_retired_value(&kv->values, &c, &stub)) {
+			if (is_stored_past_value(&kv->values, &c, &stub)) {
 				set_damage(n, stub.place.file,
 				    stub.place.offset + random_below(dice, stub.place.size), dice);
 				read_past_value(n, c.key, revision);
@@ -102,9 +102,40 @@ bool value_damage_place(struct node *n, struct random *dice)
 	return true;
 }
 
+struct spot_search {
+	const struct value_damage *damage;
+	bool found;
+};
+
+static bool on_row_near_spot(void *arg, struct bytes key, struct bytes row)
+{
+	struct spot_search *s = arg;
+	struct stub stub;
+
+	(void)key;
+	s->found = row_is_stub(row) && stub_get(row, &stub) == ERR_OK && stub.place.file == s->damage->file &&
+		   s->damage->offset >= stub.place.offset &&
+		   s->damage->offset - stub.place.offset < stub.place.size;
+	return !s->found;
+}
+
+/* Once an image has taken the state's place on disk, the replica may have either of the two. */
+static bool may_have_hit_a_key(struct node *n)
+{
+	struct spot_search s = { &n->damage, false };
+
+	if (!node_up(n) || n->damage.state != n->tables.state)
+		return true;
+	if (lanes_error(n->replica) != ERR_DAMAGED)
+		return false;
+	return table_scan(n->replica->kv->table, TABLE_KEYS, (struct bytes){ NULL, 0 }, on_row_near_spot,
+		   &s) != ERR_OK ||
+	       s.found;
+}
+
 bool value_damage_mend(struct node *n)
 {
-	if (!sim_disk_spot_was_read(n->disk))
+	if (!sim_disk_spot_was_read(n->disk) || !may_have_hit_a_key(n))
 		return false;
 	n->universe->deeds.cases[CASE_VALUE_DAMAGE_FOUND]++;
 	forget_damage(n);
@@ -116,8 +147,8 @@ bool value_damage_explains_floor(const struct node *n, uint64_t floor)
 	const struct kv *kv = n->replica->kv;
 	const struct ledger_file *f = find_damaged_file(n, kv);
 
-	return f != NULL && values_is_retired(&kv->values, f) && f->now.replaced == floor &&
-	       sim_disk_spot_was_read(n->disk);
+	/* A file with live values may have lost more of them since the read. */
+	return f != NULL && f->damaged && floor <= f->now.replaced && sim_disk_spot_was_read(n->disk);
 }
 
 void value_damage_heal(struct node *n)
@@ -131,7 +162,7 @@ static void check_scrubbed(struct node *n, const struct kv *kv)
 {
 	const struct ledger_file *f = find_damaged_file(n, kv);
 
-	if (f == NULL || f->now.live == 0 || f->number == kv->values.head ||
+	if (f == NULL || f->damaged || f->now.live == 0 || f->number == kv->values.head ||
 	    n->damage.offset >= f->stored_size)
 		return;
 	if (n->damage.due_life == n->life)

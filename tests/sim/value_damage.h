@@ -6,10 +6,10 @@
 #include "common/random.h"
 
 /*
- * A bad byte in a node's value files, one at a time. The laws of results say that it is never served. In addition:
+ * A byte in a node's value files that is wrong or cannot be read, one at a time. The laws of results say that it is never served. In addition:
  *
  *	no scrub passes over it, as long as its file has live values
- *	in a retired file, it stops no node that reads the past
+ *	it stops a node only if it lies in a present value, and then as damage, which a repair follows
  */
 struct node;
 
@@ -20,9 +20,9 @@ struct value_damage {
 
 /* False: the node has such a byte already, or no value file. */
 bool value_damage_place(struct node *n, struct random *dice);
-/* The node has stopped. If it has read the byte, its operator restores the file, and this returns true. */
+/* The node has stopped. If it has read the byte in a present value, its operator restores the file, and this returns true. */
 bool value_damage_mend(struct node *n);
-/* Has the node read the byte in a retired file, which the revisions below this floor need? */
+/* Has the node read the byte in a file that the revisions below this floor need? */
 bool value_damage_explains_floor(const struct node *n, uint64_t floor);
 /* The faults are over. */
 void value_damage_heal(struct node *n);

@@ -1,4 +1,6 @@
-"""A value file that is damaged, short or missing: nothing wrong is served, a cluster repairs itself, a single node ends."""
+"""A value file that is damaged, short or missing: nothing wrong is served, a cluster repairs itself, a single node ends
+only if a key has lost its value.
+"""
 
 import contextlib
 import os
@@ -96,6 +98,36 @@ def test_a_single_node_outlives_damage_in_a_file_that_only_the_past_uses(nodes):
     wait_until(lambda: not os.path.exists(bad), "the damaged file to go")
     assert {k["value"] for k in requests.get(f"{node.url}/v1/kv", timeout=PATIENCE).json()["keys"]} == {"small"}
     assert node.stop() == 0 and "failed" not in node.log()
+
+
+def test_a_single_node_outlives_damaged_garbage_among_live_values(nodes):
+    node = nodes.node(**SMALL_FILES).start()
+    for key, value in [("a", "live"), ("b", "dead"), ("c", "live"), ("b", "next")]:
+        revision = requests.put(f"{node.url}/v1/kv/{key}", data=value * 100, timeout=PATIENCE).json()["revision"]
+    assert requests.post(f"{node.url}/v1/compact", json={"revision": revision}, timeout=PATIENCE).ok
+    assert node.stop() == 0
+    bad = pathlib.Path(node.value_files()[0])
+    bad.write_bytes(bad.read_bytes().replace(b"dead", b"deaf", 1))
+    node.start().wait_log("no key has lost its value")
+    node.wait_log("the scrub has found the state sound")
+    expect_named(node, bad)
+    keys = requests.get(f"{node.url}/v1/kv", timeout=PATIENCE).json()["keys"]
+    assert [k["value"] for k in keys] == ["live" * 100, "next" * 100, "live" * 100]
+    assert node.stop() == 0
+
+
+def test_a_start_without_a_retired_file_only_loses_the_past(nodes):
+    node = nodes.node(**SMALL_FILES).start()
+    writer = filled(node)
+    for k in writer.at(writer.last):
+        assert requests.put(f"{node.url}/v1/kv/{k.key}", data="small", timeout=PATIENCE).ok
+    assert node.stop() == 0
+    os.unlink(node.value_files()[1])
+    node.start().wait_log("the scrub has found the state sound")
+    past = requests.get(f"{node.url}/v1/kv?revision={writer.last}", timeout=PATIENCE)
+    assert (past.status_code, past.json()["code"]) == (410, "compacted")
+    assert {k["value"] for k in requests.get(f"{node.url}/v1/kv", timeout=PATIENCE).json()["keys"]} == {"small"}
+    assert node.stop() == 0 and "only past revisions" not in node.log()
 
 
 def test_a_cluster_repairs_a_stopped_follower_and_a_running_leader(nodes):

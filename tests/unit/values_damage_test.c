@@ -1,10 +1,11 @@
 /*
- * Whoever reads a damaged value file says so, and never passes on a wrong value.
+ * Whoever reads a damaged value file says so, and never passes on a wrong value. The state fails only if a key has lost its value.
  *
  * links: worker/kv/ worker/store/value_dir.c tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c
  *	tests/common/fake_disk.c tests/unit/kept_log.c common/buf.c common/crc.c common/disk.c common/err.c common/mem.c
  *	common/random.c common/wire.c tests/common/image_copy.c -lxxhash
  */
+#include <limits.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -17,6 +18,7 @@
 #include "tests/common/kv_apart.h"
 #include "tests/common/mem_table.h"
 #include "tests/unit/kept_log.h"
+#include "worker/kv/history/feed.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/image/image_frame.h"
 #include "worker/kv/state.h"
@@ -94,31 +96,116 @@ static void expect_damage(enum err e)
 	expect_damage_in(1, e);
 }
 
-static void scrub_and_collector_find_any_wrong_bit(void **state)
+/* The damage is logged, the file loses its live values, and a and c keep theirs. */
+static void expect_salvage(enum err e)
+{
+	assert_int_equal(e, ERR_OK);
+	expect_damage(ERR_DAMAGED);
+	assert_int_equal(collect(), ERR_OK);
+	assert_true(apart_stub(&a, "a").place.file > 1 && apart_stub(&a, "c").place.file > 1);
+	apart_expect(&a.d, "a", 0, apart_value(0, VALUE));
+	apart_expect(&a.d, "c", 0, apart_value(2, VALUE));
+	assert_int_equal(apart_scrub(&a), ERR_OK);
+}
+
+static bool is_in_live_value(size_t at)
+{
+	return at % FRAME >= KEY_END && at / FRAME != 1;
+}
+
+/* Bits 0 to 7 are flipped. With 8 the byte cannot be read. */
+static void harm_byte(size_t at, unsigned bit)
+{
+	if (bit < 8)
+		fake_disk_flip(a.disk, apart_path(1), at, (uint8_t)(1 << bit));
+	else
+		fake_disk_fail_reads(a.disk, apart_path(1), at, UINT_MAX);
+}
+
+static void scrub_and_collector_find_any_bad_bit_and_fail_only_for_a_live_value(void **state)
 {
 	(void)state;
-	for (size_t bit = 0; bit < 3 * FRAME * 8; bit++) {
-		fake_disk_flip(a.disk, apart_path(1), bit / 8, (uint8_t)(1 << bit % 8));
-		expect_damage(apart_scrub(&a));
-		expect_damage(collect());
+	for (size_t i = 0; i < 3 * FRAME * 9 * 2; i++) {
+		size_t at = i / 18;
+
+		harm_byte(at, (unsigned)(i / 2 % 9));
+		(is_in_live_value(at) ? expect_damage : expect_salvage)(i % 2 ? collect() : apart_scrub(&a));
 		begin_again();
 	}
 }
 
-static void a_read_finds_a_wrong_byte_in_its_value_and_needs_no_other(void **state)
+static void a_read_finds_a_bad_byte_in_its_value_and_needs_no_other(void **state)
 {
 	const struct kv_step past = { .kind = STEP_GET, .key = T("b"), .flags = KV_REVISION, .revision = 3 };
+	const struct kv_step still = { .kind = STEP_GET, .key = T("a"), .flags = KV_REVISION, .revision = 3 };
 
 	(void)state;
-	for (size_t at = 0; at < 3 * FRAME; at++) {
-		bool in_value = at % FRAME >= KEY_END, is_past = at / FRAME == 1;
+	for (size_t i = 0; i < 3 * FRAME * 2; i++) {
+		size_t at = i / 2;
+		bool in_value = at % FRAME >= KEY_END, is_past = in_value && at / FRAME == 1;
 
-		fake_disk_flip(a.disk, apart_path(1), at, 0x10);
-		assert_int_equal(apart_read(&a.d, list), in_value && !is_past ? ERR_DAMAGED : ERR_OK);
-		assert_int_equal(make_image(), in_value && !is_past ? ERR_DAMAGED : ERR_OK);
-		assert_int_equal(apart_read(&a.d, past), in_value && is_past ? ERR_DAMAGED : ERR_OK);
+		harm_byte(at, i % 2 ? 4 : 8);
+		assert_int_equal(apart_read(&a.d, list), is_in_live_value(at) ? ERR_DAMAGED : ERR_OK);
+		assert_int_equal(make_image(), is_in_live_value(at) ? ERR_DAMAGED : ERR_OK);
+		assert_int_equal(apart_read(&a.d, still), in_value && at < FRAME ? ERR_DAMAGED : ERR_OK);
+		assert_int_equal(apart_read(&a.d, past), is_past ? ERR_COMPACTED : ERR_OK);
+		assert_int_equal(kv_floor(a.d.kv) == 5, is_past);
+		if (is_past)
+			expect_salvage(ERR_OK);
 		begin_again();
 	}
+}
+
+static void one_failed_read_is_no_damage(void **state)
+{
+	(void)state;
+	fake_disk_fail_reads(a.disk, apart_path(1), KEY_END, 1);
+	assert_int_equal(apart_scrub(&a), ERR_OK);
+	assert_false(apart_ledger(&a)->files[0].damaged);
+	fake_disk_fail_reads(a.disk, apart_path(1), KEY_END, 1);
+	apart_expect(&a.d, "a", 0, apart_value(0, VALUE));
+}
+
+static void a_damaged_value_that_is_replaced_ends_only_the_scan_that_needs_it(void **state)
+{
+	struct image_copy image;
+	bool more;
+
+	(void)state;
+	image_copy_begin(&image, a.d.kv, mem_table_new(), 1);
+	apart_put(&a.d, "a", 5, VALUE);
+	harm_byte(KEY_END, 8);
+	assert_int_equal(image_scan_read(image.scan, 1000, &image.frames, &more), ERR_DAMAGED);
+	assert_true(image_scan_is_spoilt(image.scan));
+	mem_table_free(image_copy_end(&image));
+	assert_int_equal(make_image(), ERR_OK);
+}
+
+static void a_watch_of_previous_values_does_not_stop_the_write_that_replaces_a_damaged_one(void **state)
+{
+	struct feed feed = { 0 };
+
+	(void)state;
+	harm_byte(KEY_END, 0);
+	apart_put(&a.d, "a", 5, VALUE);
+	assert_int_equal(feed_add(&feed, a.d.kv, a.d.changes, true), ERR_OK);
+	assert_int_equal(feed.count, 1);
+	expect_damage(ERR_DAMAGED);
+	feed_free(&feed);
+}
+
+/* An append would need that block. */
+static void a_head_whose_end_is_unreadable_gets_no_more_values(void **state)
+{
+	(void)state;
+	apart_write(&a.d, (struct kv_step){ .kind = STEP_DELETE, .key = T("b") });
+	fake_disk_fail_reads(a.disk, apart_path(2), FRAME - 1, UINT_MAX);
+	assert_int_equal(apart_reopen(&a), ERR_OK);
+	apart_put(&a.d, "d", 4, VALUE);
+	assert_int_equal(apart_stub(&a, "d").place.file, 3);
+	apart_collect(&a, APART_ROOMY);
+	assert_false(apart_has_file(&a, 2));
+	apart_check(&a);
 }
 
 /* Retires file 1, whose last value is replaced by revision 7, and damages the a of revision 2. */
@@ -217,7 +304,8 @@ static void the_scrub_does_not_believe_the_cache(void **state)
 	(void)state;
 	fake_disk_rot(a.disk, apart_path(1), KEY_END, 1);
 	assert_int_equal(apart_read(&a.d, list), ERR_OK);
-	expect_damage(apart_scrub(&a));
+	/* The cache still has the value, so the collector saves it. */
+	expect_salvage(apart_scrub(&a));
 }
 
 static void write_to_first_file(size_t offset, struct bytes bytes)
@@ -256,9 +344,46 @@ static void a_missing_head_is_noticed_even_without_live_values(void **state)
 		if (!live)
 			apart_write(&a.d, (struct kv_step){ .kind = STEP_DELETE, .key = T("b") });
 		assert_int_equal(disk_unlink(fake_disk_of(a.disk), apart_path(2)), ERR_OK);
-		expect_damage_in(2, apart_scrub(&a));
+		assert_int_equal(apart_scrub(&a), live ? ERR_DAMAGED : ERR_OK);
+		expect_damage_in(2, ERR_DAMAGED);
+		if (!live) {
+			apart_put(&a.d, "d", 4, VALUE);
+			assert_int_equal(apart_reopen(&a), ERR_OK);
+			apart_expect(&a.d, "d", 0, apart_value(4, VALUE));
+		}
 		begin_again();
 	}
+}
+
+static void a_start_raises_the_floor_past_a_missing_retired_file(void **state)
+{
+	(void)state;
+	damage_a_retired_file();
+	assert_int_equal(disk_unlink(fake_disk_of(a.disk), apart_path(1)), ERR_OK);
+	assert_int_equal(apart_reopen(&a), ERR_OK);
+	expect_damage(ERR_DAMAGED);
+	assert_int_equal(kv_values_floor(a.d.kv), 7);
+	assert_int_equal(apart_scrub(&a), ERR_OK);
+	apart_collect(&a, APART_ROOMY);
+	apart_check(&a);
+}
+
+static void a_start_outlives_a_short_file_that_lacks_only_garbage(void **state)
+{
+	struct disk_file *f;
+
+	(void)state;
+	apart_put(&a.d, "c", 5, VALUE);
+	assert_int_equal(disk_open(fake_disk_of(a.disk), apart_path(1), DISK_WRITE, &f), ERR_OK);
+	assert_int_equal(disk_resize(f, FRAME), ERR_OK);
+	disk_close(&f);
+	assert_int_equal(apart_reopen(&a), ERR_OK);
+	assert_int_equal(kv_values_floor(a.d.kv), 6);
+	assert_int_equal(collect(), ERR_OK);
+	apart_collect(&a, APART_ROOMY);
+	assert_false(apart_has_file(&a, 1));
+	apart_expect(&a.d, "a", 0, apart_value(0, VALUE));
+	apart_check(&a);
 }
 
 /* Another file takes the name of the head, with the first bytes of this one. */
@@ -394,8 +519,12 @@ static void an_image_with_a_stub_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(scrub_and_collector_find_any_wrong_bit),
-		TEST(a_read_finds_a_wrong_byte_in_its_value_and_needs_no_other),
+		TEST(scrub_and_collector_find_any_bad_bit_and_fail_only_for_a_live_value),
+		TEST(a_read_finds_a_bad_byte_in_its_value_and_needs_no_other),
+		TEST(one_failed_read_is_no_damage),
+		TEST(a_damaged_value_that_is_replaced_ends_only_the_scan_that_needs_it),
+		TEST(a_watch_of_previous_values_does_not_stop_the_write_that_replaces_a_damaged_one),
+		TEST(a_head_whose_end_is_unreadable_gets_no_more_values),
 		TEST(damage_in_a_retired_file_only_shortens_the_window),
 		TEST(the_window_never_gives_way_for_a_present_value),
 		TEST(a_cached_read_finds_damage_too),
@@ -404,6 +533,8 @@ int main(void)
 		TEST(a_sound_frame_in_the_wrong_place_is_noticed),
 		TEST(a_missing_file_is_noticed),
 		TEST(a_missing_head_is_noticed_even_without_live_values),
+		TEST(a_start_raises_the_floor_past_a_missing_retired_file),
+		TEST(a_start_outlives_a_short_file_that_lacks_only_garbage),
 		TEST(a_replaced_head_is_noticed),
 		TEST(an_exact_copy_of_the_head_gets_the_values_after_a_scrub),
 		TEST(no_value_is_appended_to_a_head_of_another_size),

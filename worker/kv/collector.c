@@ -16,6 +16,7 @@
 
 struct collector {
 	struct value_cursor cursor; /* in the file that is being emptied; its `file` is 0 if there is none */
+	struct buf next_key; /* if that file is damaged: the rows before this one do not point into it */
 	uint64_t appended_bytes; /* of the values, at the last step */
 	struct buf dropped; /* numbers of files */
 	size_t committed_bytes; /* of `dropped` */
@@ -38,6 +39,7 @@ void collector_free(struct collector *c)
 	if (c == NULL)
 		return;
 	buf_free(&c->cursor.chunk);
+	buf_free(&c->next_key);
 	buf_free(&c->dropped);
 	free(c);
 }
@@ -81,6 +83,26 @@ static uint64_t choose_victim(const struct values *v, const struct collector_lim
 	return best == NULL ? 0 : best->number;
 }
 
+static uint64_t choose_damaged_victim(const struct values *v, const struct collector_limits *limits)
+{
+	for (size_t i = 0; i < v->ledger.count; i++) {
+		const struct ledger_file *f = &v->ledger.files[i];
+
+		if (f->damaged && f->now.live > 0 && f->now.live <= limits->room)
+			return f->number;
+	}
+	return 0;
+}
+
+static enum err move_live_value(struct collector_slice *s, struct bytes key, struct bytes row,
+    const struct stub *stub, struct bytes value)
+{
+	s->progress->changed = true;
+	s->kv->row_bytes += ROW_COST + key.size + 2 * row.size;
+	s->progress->moved_bytes += value_frame_bytes(key.size, value.size);
+	return values_move(&s->kv->values, key, stub, value);
+}
+
 static enum err move_if_live(void *arg, const struct value_frame *frame)
 {
 	struct collector_slice *s = arg;
@@ -94,10 +116,69 @@ static enum err move_if_live(void *arg, const struct value_frame *frame)
 	if ((e = stub_get(buf_bytes(row), &stub)) != ERR_OK || stub.place.file != frame->place.file ||
 	    stub.place.offset != frame->place.offset)
 		return e;
-	s->progress->changed = true;
-	s->kv->row_bytes += ROW_COST + frame->key.size + 2 * row->size;
-	s->progress->moved_bytes += value_frame_bytes(frame->key.size, frame->value.size);
-	return values_move(&s->kv->values, frame->key, &stub, frame->value);
+	return move_live_value(s, frame->key, buf_bytes(row), &stub, frame->value);
+}
+
+/* One scan of the keys, for the rows that point into a damaged file. */
+struct salvage_scan {
+	uint64_t file;
+	size_t left; /* bytes */
+	struct buf rows; /* each as key and row */
+	struct buf next_key; /* at which it has stopped; empty: at the end */
+};
+
+static bool on_salvaged_row(void *arg, struct bytes key, struct bytes row)
+{
+	struct salvage_scan *s = arg;
+	size_t cost = ROW_COST + key.size + row.size;
+	struct stub stub;
+
+	if (s->left == 0) {
+		buf_append(&s->next_key, key);
+		return false;
+	}
+	if (row_is_stub(row) && stub_get(row, &stub) == ERR_OK && stub.place.file == s->file) {
+		wire_put_bytes(&s->rows, key);
+		wire_put_bytes(&s->rows, row);
+		cost += stub.place.size;
+	}
+	s->left -= cost < s->left ? cost : s->left;
+	return true;
+}
+
+static enum err salvage_row(struct collector_slice *s, struct reader *rows)
+{
+	struct bytes key = wire_get_bytes(rows);
+	struct bytes row = wire_get_bytes(rows), record = row;
+	struct stub stub;
+	enum err e;
+
+	if ((e = stub_get(row, &stub)) != ERR_OK || (e = values_load(&s->kv->values, key, &record)) != ERR_OK)
+		return e;
+	return move_live_value(s, key, row, &stub, bytes_of(record.data + stub.head.size, stub.place.size));
+}
+
+/* Finds the live values of a damaged file by their rows. It gets no new ones, so one pass over the keys empties it. */
+static enum err salvage_values(struct collector_slice *s, uint64_t file, size_t bytes)
+{
+	struct collector *c = s->kv->collector;
+	struct values *v = &s->kv->values;
+	struct salvage_scan scan = { .file = file, .left = bytes };
+	enum err e = table_scan(s->kv->table, TABLE_KEYS, buf_bytes(&c->next_key), on_salvaged_row, &scan);
+
+	for (struct reader rows = reader_of(buf_bytes(&scan.rows)); e == ERR_OK && rows.left > 0;)
+		e = salvage_row(s, &rows);
+	buf_free(&scan.rows);
+	buf_free(&c->next_key);
+	c->next_key = scan.next_key;
+	if (e != ERR_OK)
+		return e;
+	if (ledger_find(&v->ledger, file)->now.live == 0)
+		s->progress->salvaged = file;
+	else if (c->next_key.size == 0)
+		return v->files->ops->report(v->files, (struct value_place){ .file = file },
+		    "no row points to values that are counted as live");
+	return ERR_OK;
 }
 
 /* Returns NULL if no file is being emptied, or if that is over. */
@@ -116,8 +197,9 @@ static bool plan_victim(struct kv *kv, const struct collector_limits *limits, co
 	if (find_victim(kv, limits) != NULL)
 		return true;
 	buf_free(&cursor->chunk);
-	*cursor = (struct value_cursor){ 0 };
-	if (limits->pressed || has_too_much_garbage(&kv->values, u))
+	buf_free(&kv->collector->next_key);
+	*cursor = (struct value_cursor){ .file = choose_damaged_victim(&kv->values, limits) };
+	if (cursor->file == 0 && (limits->pressed || has_too_much_garbage(&kv->values, u)))
 		cursor->file = choose_victim(&kv->values, limits);
 	return cursor->file != 0;
 }
@@ -130,14 +212,24 @@ static enum err empty_victim(
 	const struct ledger_file *f = find_victim(kv, limits);
 	struct collector_slice s = { kv, out };
 	size_t bytes = limits->bytes + READ_A_WRITTEN * (size_t)(v->appended_bytes - c->appended_bytes);
+	enum err e;
 
 	c->appended_bytes = v->appended_bytes;
 	if (f == NULL)
 		return ERR_OK;
-	if (c->cursor.offset == f->now.size)
-		return v->files->ops->report(v->files, (struct value_place){ .file = f->number },
-		    "no row points to values that are counted as live");
-	return value_frames_read(v->files, &c->cursor, f->now.size, bytes, VALUE_WAIT, move_if_live, &s);
+	if (f->damaged)
+		return salvage_values(&s, f->number, bytes);
+	if (c->cursor.offset == f->now.size) {
+		v->files->ops->report(v->files, (struct value_place){ .file = f->number },
+		    "its frames lack values that are counted as live");
+	} else {
+		e = value_frames_read(v->files, &c->cursor, f->now.size, bytes, VALUE_WAIT, move_if_live, &s);
+		if (!c->cursor.stuck)
+			return e;
+	}
+	/* Not `f`: the moves may have added a file to the ledger. */
+	values_mark_damaged(v, ledger_find(&v->ledger, c->cursor.file));
+	return ERR_OK;
 }
 
 /* --- dropping files --- */

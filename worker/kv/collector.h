@@ -6,7 +6,8 @@
 /*
  * Gives back the space of replaced values, in slices, while entries are applied (docs/decisions/0049). While there is too much
  * garbage, it moves the live values out of the file with the largest share of it. A file without live values is *retired*. It
- * is dropped when neither the window nor an image scan points into it.
+ * is dropped when neither the window nor an image scan points into it. A damaged file is emptied first, however little
+ * garbage it has.
  */
 struct collector;
 
@@ -25,6 +26,7 @@ struct value_usage {
 
 struct collector_progress {
 	uint64_t moved_bytes; /* in this step */
+	uint64_t salvaged; /* the damaged file whose last live value this step has moved; 0: none */
 	bool changed; /* the state needs a commit */
 	bool more; /* there is more to move */
 	bool waits; /* files are dropped, and wait for a commit */

@@ -13,6 +13,7 @@ struct ledger_file {
 	struct value_file_record now;
 	uint64_t stored_size; /* as of the last ledger_store(); 0: the table has no record of this file */
 	bool changed; /* since then */
+	bool damaged; /* values_mark_damaged(); not stored, because the scrub after a start finds it again */
 };
 
 struct ledger {
@@ -36,6 +37,8 @@ void ledger_begin(struct ledger *l);
 struct ledger_file *ledger_find(const struct ledger *l, uint64_t number);
 /* Adds an empty file with a new number. */
 struct ledger_file *ledger_add(struct ledger *l);
+/* The replaced values of this file are gone, so no window may reach back to them. */
+void ledger_raise_floor(struct ledger *l, const struct ledger_file *f);
 /* Removes a file without live bytes, also from the table. */
 enum err ledger_remove(struct ledger *l, struct table *t, struct ledger_file *f);
 

@@ -145,22 +145,21 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 	assert(!"a checked step");
 }
 
-/* If a read of the past finds damage in a retired file, the window gives way. Other files have live values, and neither the
- * scrub nor the collector could get past the damage. */
+/* If a read of the past finds damage in a value that has been replaced, the window gives way past that value's file. */
 static enum err do_kind_or_give_way(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	bool is_past = r->changes == NULL &&
 		       (r->view->revision != 0 || s->kind == STEP_EVENTS || s->kind == STEP_HISTORY);
 	struct values *v = &r->kv->values;
-	const struct ledger_file *f;
+	struct ledger_file *f;
 	enum err e;
 
-	v->damaged = 0;
+	v->damaged.file = 0;
 	if ((e = do_kind(r, s, said)) != ERR_DAMAGED || !is_past)
 		return e;
-	f = ledger_find(&v->ledger, v->damaged);
-	if (f == NULL || !values_is_retired(v, f) || f->now.replaced <= kv_floor(r->kv))
+	if ((f = values_find_past_damage(v)) == NULL || f->now.replaced <= window_extent(r->kv->window).base)
 		return e;
+	values_mark_damaged(v, f);
 	window_drop_below(r->kv->window, f->now.replaced + 1);
 	return ERR_COMPACTED;
 }

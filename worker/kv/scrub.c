@@ -19,6 +19,7 @@ struct scrub {
 	struct buf from;
 	struct kv_hash sum; /* of those records, as they are now */
 	uint64_t bytes, records;
+	bool marked; /* this step has found a value file damaged */
 };
 
 /* One scan of one table. */
@@ -69,14 +70,25 @@ static bool check_place(struct scrub_slice *p, struct bytes key)
 	return p->error == ERR_OK;
 }
 
+/* The frames of a damaged file were not all read, so its live values are checked here. */
+static enum err check_scrubbed_value(struct values *v, struct bytes key, struct bytes row, size_t *cost)
+{
+	enum err e = values_check(v, key, row);
+
+	if (e != ERR_OK || !values_is_suspect(v, row))
+		return e;
+	*cost += row_record_bytes(row);
+	return values_load(v, key, &row);
+}
+
 static bool on_scrubbed_record(void *arg, struct bytes key, struct bytes record)
 {
 	struct scrub_slice *p = arg;
 	struct scrub *s = p->scrub;
 	size_t cost = key.size + record.size + SCRUB_RECORD_COST;
 
-	if (!check_place(p, key) ||
-	    (s->table == TABLE_KEYS && (p->error = values_check(p->values, key, record)) != ERR_OK))
+	if (!check_place(p, key) || (s->table == TABLE_KEYS && (p->error = check_scrubbed_value(p->values,
+								    key, record, &cost)) != ERR_OK))
 		return false;
 	hash_add(&s->sum, s->table, key, record);
 	s->bytes += key.size + record.size;
@@ -116,15 +128,16 @@ static enum err hash_records(struct kv *kv, size_t bytes, const char **damage)
 }
 
 /* Returns NULL when all are read. A retired file has nothing that the state depends on. */
-static const struct ledger_file *next_scrubbed_file(struct scrub *s, const struct values *v)
+static struct ledger_file *next_scrubbed_file(struct scrub *s, const struct values *v)
 {
 	const struct ledger *l = &v->ledger;
 
 	for (size_t i = 0; i < l->count && l->files[i].number <= s->last_value_file; i++) {
-		const struct ledger_file *f = &l->files[i];
+		struct ledger_file *f = &l->files[i];
 		uint64_t offset = f->number == s->values.file ? s->values.offset : 0;
 
-		if (f->number < s->values.file || values_is_retired(v, f) || offset >= f->stored_size)
+		if (f->number < s->values.file || values_is_retired(v, f) || f->damaged ||
+		    offset >= f->stored_size)
 			continue;
 		s->values.file = f->number;
 		s->values.offset = offset;
@@ -136,7 +149,7 @@ static const struct ledger_file *next_scrubbed_file(struct scrub *s, const struc
 static enum err read_values_back(struct kv *kv, size_t bytes)
 {
 	struct scrub *s = kv->scrub;
-	const struct ledger_file *f = kv->values.files == NULL ? NULL : next_scrubbed_file(s, &kv->values);
+	struct ledger_file *f = kv->values.files == NULL ? NULL : next_scrubbed_file(s, &kv->values);
 	uint64_t before = s->values.offset;
 	enum err e;
 
@@ -148,7 +161,11 @@ static enum err read_values_back(struct kv *kv, size_t bytes)
 	e = value_frames_read(
 	    kv->values.files, &s->values, f->stored_size, bytes, VALUE_FROM_DEVICE, NULL, NULL);
 	s->bytes += s->values.offset - before;
-	return e;
+	if (!s->values.stuck)
+		return e;
+	values_mark_damaged(&kv->values, f);
+	s->marked = true;
+	return ERR_OK;
 }
 
 static enum err read_files_back(struct kv *kv, size_t bytes)
@@ -174,7 +191,10 @@ enum err scrub_step(struct kv *kv, size_t bytes, struct scrub_progress *out)
 	const char *damage = NULL;
 	enum err e = s->table == TABLE_META ? read_files_back(kv, bytes) : hash_records(kv, bytes, &damage);
 
-	*out = (struct scrub_progress){ .bytes = s->bytes, .records = s->records, .damage = damage };
+	*out = (struct scrub_progress){
+		.bytes = s->bytes, .records = s->records, .marked = s->marked, .damage = damage
+	};
+	s->marked = false;
 	if (e != ERR_OK || s->table <= TABLE_LAST)
 		return e;
 	if (!hash_equal(s->sum, kv->meta.hash)) {

@@ -6,12 +6,14 @@
 /*
  * Checks in slices that the device holds the state, while entries are applied (docs/decisions/0042). First the table reads
  * its files back, and then the checksums in the value files are checked. Last the records are hashed, and their sum must be the state hash.
+ * Damage in a value file is an error only if it has hit a live value.
  */
 struct scrub;
 
 struct scrub_progress {
 	uint64_t bytes, records; /* read so far */
-	bool done; /* everything is sound; the next step begins another scrub */
+	bool marked; /* this step has found a value file damaged, which the collector should empty */
+	bool done; /* every record is sound; the next step begins another scrub */
 	const char *damage; /* with ERR_DAMAGED, unless the table has found it; static */
 };
 

@@ -9,7 +9,7 @@
  * values.h decides what they hold. store/ keeps them on a disk.
  *
  * One thread at a time uses them, but `remove` may run on another. Errors are logged. After one, they can only be closed,
- * unless a read has found damage in a file that gets no more values.
+ * unless it is ERR_DAMAGED for a file that gets no more values.
  */
 
 /* Some bytes of a value file. Numbers of files begin at 1. */
@@ -38,14 +38,16 @@ struct value_files {
 };
 
 struct value_files_ops {
-	/* Call it first. `kept` has the whole of each file that the last commit knows, in rising order. Cuts what lies behind
-	 * them, and removes all other files. ERR_DAMAGED: one is missing or too short. */
-	enum err (*recover)(struct value_files *, const struct value_place *kept, size_t count);
+	/* Call it first, for the whole of each file that the last commit knows. Cuts what lies behind that. ERR_DAMAGED: the
+	 * file is missing or too short. */
+	enum err (*cut)(struct value_files *, struct value_place whole);
+	/* Call it next. Removes all files but these, whose numbers rise. */
+	enum err (*sweep)(struct value_files *, const uint64_t *kept, size_t count);
 	/* Appends at the end of a file, which is `offset`. At offset 0 it makes the file. Earlier files get nothing more. */
 	enum err (*append)(struct value_files *, uint64_t file, uint32_t offset, struct bytes from);
 	/* Makes everything durable that was appended. */
 	enum err (*sync)(struct value_files *);
-	/* Reads all of a place. ERR_DAMAGED: the file does not have it. */
+	/* Reads all of a place. ERR_DAMAGED: the file does not have it, or the device cannot read it. */
 	enum err (*read)(
 	    struct value_files *, struct value_place place, enum value_access access, uint8_t *to);
 	/* Lets the device begin to read a place, unless it is cached. Does not wait. */

@@ -62,11 +62,14 @@ enum err value_frames_read(struct value_files *files, struct value_cursor *c, ui
 	struct reader r = reader_of(buf_bytes(&c->chunk));
 	uint64_t size;
 
+	c->stuck = e == ERR_DAMAGED;
 	while (e == ERR_OK && (size = size_of_frame(r.at, r.left)) <= r.left) {
 		const uint8_t *head = wire_get_raw(&r, VALUE_FRAME_HEAD_BYTES).data;
 		struct value_frame f;
 
-		if (wire_load_u32(head) != crc32c(0, bytes_of(head + CRC_BYTES, (size_t)size - CRC_BYTES)))
+		c->stuck =
+		    wire_load_u32(head) != crc32c(0, bytes_of(head + CRC_BYTES, (size_t)size - CRC_BYTES));
+		if (c->stuck)
 			return files->ops->report(
 			    files, place_of_cursor(c, size), "the checksum of a value is wrong");
 		f.key = wire_get_raw(&r, wire_load_u32(head + CRC_BYTES));

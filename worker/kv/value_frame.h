@@ -23,6 +23,8 @@ void value_frame_head(uint8_t head[VALUE_FRAME_HEAD_BYTES], struct bytes key, st
 struct value_cursor {
 	uint64_t file, offset;
 	struct buf chunk;
+	bool
+	    stuck; /* the last read has found the file damaged here; its ERR_DAMAGED is not that of `visit` */
 };
 
 /* Reads about `bytes` of frames, and one at least. Checks each, advances the cursor and calls `visit`, which borrows the frame

@@ -8,15 +8,71 @@
 #define FILES_A_STATE 128
 #define FILE_BYTES_MAX ((uint64_t)1 << 30)
 
+/* --- opening --- */
+
+struct suspect_check {
+	struct values *values;
+	enum err error;
+};
+
+static bool on_row_at_start(void *arg, struct bytes key, struct bytes row)
+{
+	struct suspect_check *c = arg;
+
+	if (values_is_suspect(c->values, row))
+		c->error = values_load(c->values, key, &row);
+	return c->error == ERR_OK;
+}
+
+static enum err check_suspect_values(struct values *v)
+{
+	struct suspect_check c = { v, ERR_OK };
+	enum err e = table_scan(v->table, TABLE_KEYS, (struct bytes){ NULL, 0 }, on_row_at_start, &c);
+
+	return e != ERR_OK ? e : c.error;
+}
+
+/* To cut a file or append to it, the kernel must read its last block. If that fails, it would fail after every start. */
+static bool has_unreadable_end(struct values *v, const struct ledger_file *f)
+{
+	struct value_place end = { f->number, (uint32_t)f->now.size - 1, 1 };
+	uint8_t byte;
+
+	return v->files->ops->read(v->files, end, VALUE_WAIT, &byte) == ERR_DAMAGED;
+}
+
+/* Sets *lost_live if the file is missing or too short, and has live values. */
+static enum err cut_to_ledger(struct values *v, struct ledger_file *f, bool *lost_live)
+{
+	enum err e =
+	    v->files->ops->cut(v->files, (struct value_place){ f->number, 0, (uint32_t)f->now.size });
+
+	if (e == ERR_DAMAGED) {
+		*lost_live |= f->now.live > 0;
+		ledger_raise_floor(&v->ledger, f);
+	} else if (f->number != v->head || !has_unreadable_end(v, f)) {
+		return e;
+	}
+	values_mark_damaged(v, f);
+	return ERR_OK;
+}
+
 static enum err recover_value_files(struct values *v)
 {
 	const struct ledger *l = &v->ledger;
-	struct value_place *kept = xcalloc(l->count + 1, sizeof(*kept));
-	enum err e;
+	uint64_t *kept = xcalloc(l->count + 1, sizeof(*kept));
+	bool lost_live = false;
+	enum err e = ERR_OK;
 
-	for (size_t i = 0; i < l->count; i++)
-		kept[i] = (struct value_place){ l->files[i].number, 0, (uint32_t)l->files[i].now.size };
-	e = v->files->ops->recover(v->files, kept, l->count);
+	for (size_t i = 0; e == ERR_OK && i < l->count; i++) {
+		kept[i] = l->files[i].number;
+		e = cut_to_ledger(v, &l->files[i], &lost_live);
+	}
+	/* Before the sweep: a damaged state stays as it was found. */
+	if (e == ERR_OK && lost_live)
+		e = check_suspect_values(v);
+	if (e == ERR_OK)
+		e = v->files->ops->sweep(v->files, kept, l->count);
 	free(kept);
 	return e;
 }
@@ -38,6 +94,7 @@ void values_fini(struct values *v)
 	buf_free(&v->row);
 	buf_free(&v->loaded);
 	buf_free(&v->missed);
+	buf_free(&v->damaged_key);
 	read_ahead_fini(&v->ahead);
 }
 
@@ -203,8 +260,11 @@ enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 	/* Unlike the frame's CRC, this also finds another value that is sound but lies in this one's place. */
 	if (e == ERR_OK && !hash_equal(hash_share(TABLE_KEYS, key, *row), stub.share))
 		e = report_value(v, stub.place, "a value does not have the hash that its row has");
-	if (e == ERR_DAMAGED)
-		v->damaged = stub.place.file;
+	if (e == ERR_DAMAGED) {
+		v->damaged = stub.place;
+		buf_clear(&v->damaged_key);
+		buf_append(&v->damaged_key, key);
+	}
 	return e;
 }
 
@@ -232,4 +292,40 @@ enum err values_check(struct values *v, struct bytes key, struct bytes row)
 	if (!row_is_stub(row))
 		return ERR_OK;
 	return (e = stub_get(row, &stub)) != ERR_OK ? e : find_live_file(v, key, stub.place, &f);
+}
+
+/* --- damage --- */
+
+void values_mark_damaged(struct values *v, struct ledger_file *f)
+{
+	f->damaged = true;
+	if (v->head == f->number)
+		v->head = 0;
+}
+
+bool values_is_suspect(const struct values *v, struct bytes row)
+{
+	const struct ledger_file *f;
+	struct stub stub;
+
+	return row_is_stub(row) && stub_get(row, &stub) == ERR_OK &&
+	       (f = ledger_find(&v->ledger, stub.place.file)) != NULL && f->damaged;
+}
+
+struct ledger_file *values_find_past_damage(struct values *v)
+{
+	struct ledger_file *f = ledger_find(&v->ledger, v->damaged.file);
+	struct stub stub;
+	enum err e;
+
+	if (f == NULL)
+		return NULL;
+	buf_clear(&v->loaded);
+	if ((e = table_get(v->table, TABLE_KEYS, buf_bytes(&v->damaged_key), &v->loaded)) != ERR_OK)
+		return e == ERR_NOT_FOUND ? f : NULL;
+	if (!row_is_stub(buf_bytes(&v->loaded)))
+		return f;
+	if (stub_get(buf_bytes(&v->loaded), &stub) != ERR_OK)
+		return NULL;
+	return stub.place.file != v->damaged.file || stub.place.offset != v->damaged.offset ? f : NULL;
 }

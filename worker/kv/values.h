@@ -18,14 +18,17 @@ struct values {
 	uint64_t head; /* the file that takes new values; 0: the next value begins one */
 	bool impatient; /* values_load() does not wait for the device */
 	struct buf missed; /* a struct value_place for each that it has left out; the caller clears this */
-	uint64_t damaged; /* the file in which values_load() has found damage; the caller resets this */
+	struct value_place
+	    damaged; /* the last value that values_load() found damaged; the caller resets this */
+	struct buf damaged_key; /* of that value */
 	uint64_t appended_bytes; /* since the state was opened; without what the collector has moved */
 	uint64_t misses; /* values that were not cached, since kv_take_misses() */
 	struct read_ahead ahead;
 	struct buf row, loaded;
 };
 
-/* Borrows the table, which must have no uncommitted changes. Removes from its files what no commit knows. Call values_fini()
+/* Borrows the table, which must have no uncommitted changes. Removes from its files what no commit knows. A file that
+ * is missing or too short raises the ledger's floor, and is ERR_DAMAGED only if a row needs what it lacks. Call values_fini()
  * also after an error. */
 enum err values_open(struct values *v, struct table *t);
 /* Accepts zeroed memory. */
@@ -52,6 +55,14 @@ enum err values_tell(struct values *v, struct bytes key, struct bytes row, bool 
 void values_announce(struct values *v, struct bytes row);
 /* Checks that the ledger counts the value of a row as live. Reads no file. */
 enum err values_check(struct values *v, struct bytes key, struct bytes row);
+
+/* Some bytes of the file are bad, so its frames cannot be followed. It gets no more values. The scrub checks its live values by
+ * their rows, and the collector moves them. */
+void values_mark_damaged(struct values *v, struct ledger_file *f);
+/* Does the row point into such a file? */
+bool values_is_suspect(const struct values *v, struct bytes row);
+/* Returns the file of `damaged`, or NULL if that is the present value of its key. Not during a scan of the table. */
+struct ledger_file *values_find_past_damage(struct values *v);
 
 /* A retired file has no live values, and gets none. */
 static inline bool values_is_retired(const struct values *v, const struct ledger_file *f)

@@ -109,7 +109,11 @@ static void forget_value_file(struct value_files *files, uint64_t number)
 {
 	struct value_dir *d = value_dir_of(files);
 
-	assert(!is_last_value_file(d, number));
+	if (is_last_value_file(d, number)) {
+		disk_close(&d->last.file);
+		buf_clear(&d->unwritten);
+		d->unsynced = false;
+	}
 	if (d->slots[number % OPEN_FILES].number == number)
 		disk_close(&d->slots[number % OPEN_FILES].file);
 }
@@ -236,12 +240,28 @@ static enum err reopen_value_file(struct value_dir *d, uint64_t number)
 	return ERR_OK;
 }
 
+/* A read may report a write that has failed, or an error that passes. So only a second one shows an unreadable sector. */
+static enum err read_place_twice(
+    struct value_dir *d, struct disk_file *f, struct value_place p, enum value_access access, uint8_t *to)
+{
+	enum err e = ERR_IO;
+	size_t got = 0;
+
+	for (int attempt = 0; attempt < 2 && e == ERR_IO; attempt++)
+		e = (access == VALUE_FROM_DEVICE ? disk_read_device : disk_read)(
+		    f, p.offset, to, p.size, &got);
+	if (e == ERR_IO)
+		return report_value_damage(&d->files, p, "the device cannot read it");
+	if (e == ERR_OK && got < p.size)
+		return report_value_damage(&d->files, p, "it ends before this value");
+	return e;
+}
+
 static enum err read_value_bytes(
     struct value_files *files, struct value_place p, enum value_access access, uint8_t *to)
 {
 	struct value_dir *d = value_dir_of(files);
 	struct disk_file *f;
-	size_t got = 0;
 	enum err e;
 
 	if (!take_unwritten_part(d, &p, to))
@@ -258,8 +278,7 @@ static enum err read_value_bytes(
 		disk_announce(f, p.offset, p.size);
 		return ERR_BUSY;
 	}
-	e = (access == VALUE_FROM_DEVICE ? disk_read_device : disk_read)(f, p.offset, to, p.size, &got);
-	return e != ERR_OK || got == p.size ? e : report_value_damage(files, p, "it ends before this value");
+	return read_place_twice(d, f, p, access, to);
 }
 
 static void announce_value_bytes(struct value_files *files, struct value_place p)
@@ -322,8 +341,9 @@ static struct value_fetch *plan_value_fetch(
 
 /* The cached pages of these files can be believed, unlike the other files of a state (docs/decisions/0041): a commit counts
  * only bytes whose sync has succeeded. */
-static enum err cut_value_file(struct value_dir *d, struct value_place whole)
+static enum err cut_value_file(struct value_files *files, struct value_place whole)
 {
+	struct value_dir *d = value_dir_of(files);
 	/* It stays open, so that no read needs a further descriptor. */
 	struct open_value_file *f = &d->slots[whole.file % OPEN_FILES];
 	uint64_t size;
@@ -345,15 +365,15 @@ static enum err cut_value_file(struct value_dir *d, struct value_place whole)
 
 struct value_sweep {
 	struct value_dir *dir;
-	const struct value_place *kept;
+	const uint64_t *kept;
 	size_t count;
 	bool removed;
 	enum err error;
 };
 
-static int compare_kept_file(const void *number, const void *place)
+static int compare_kept_file(const void *number, const void *kept)
 {
-	uint64_t a = *(const uint64_t *)number, b = ((const struct value_place *)place)->file;
+	uint64_t a = *(const uint64_t *)number, b = *(const uint64_t *)kept;
 
 	return (a > b) - (a < b);
 }
@@ -372,21 +392,20 @@ static void remove_unless_kept(void *arg, const char *name)
 	s->error = remove_value_file(&s->dir->files, number);
 }
 
-static enum err recover_value_dir(struct value_files *files, const struct value_place *kept, size_t count)
+static enum err sweep_value_dir(struct value_files *files, const uint64_t *kept, size_t count)
 {
 	struct value_sweep s = { value_dir_of(files), kept, count, false, ERR_OK };
-	enum err e = ERR_OK;
+	enum err e = disk_list(s.dir->disk, s.dir->path, remove_unless_kept, &s);
 
-	for (size_t i = 0; e == ERR_OK && i < count; i++)
-		e = cut_value_file(s.dir, kept[i]);
-	if (e != ERR_OK || (e = disk_list(s.dir->disk, s.dir->path, remove_unless_kept, &s)) != ERR_OK)
+	if (e != ERR_OK)
 		return e;
 	/* The number of a file that no commit knew is used again. */
 	return s.error == ERR_OK && s.removed ? disk_sync_dir(s.dir->disk, s.dir->path) : s.error;
 }
 
 static const struct value_files_ops value_dir_ops = {
-	.recover = recover_value_dir,
+	.cut = cut_value_file,
+	.sweep = sweep_value_dir,
 	.append = append_value_bytes,
 	.sync = sync_value_files,
 	.read = read_value_bytes,

@@ -13,7 +13,7 @@ void feed_free(struct feed *f)
 	buf_free(&f->changes);
 }
 
-/* A stub that stays sends the watches that want its value to the window. */
+/* A stub that stays sends the watches that want its value to the window. That also deals with damage, which no key has now. */
 static enum err load_if_cached(struct feed *f, struct values *v, struct kv_change *c)
 {
 	struct bytes record = c->old_record;
@@ -26,9 +26,9 @@ static enum err load_if_cached(struct feed *f, struct values *v, struct kv_chang
 	v->impatient = true;
 	e = values_load(v, c->key, &record);
 	v->impatient = false;
-	if (v->missed.size == 0)
+	if (e == ERR_OK && v->missed.size == 0)
 		c->old_record = record;
-	return e;
+	return e == ERR_DAMAGED ? ERR_OK : e;
 }
 
 enum err feed_add(struct feed *f, struct kv *kv, const struct kv_changes *changes, bool previous)

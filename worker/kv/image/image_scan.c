@@ -105,6 +105,15 @@ static enum err copy_old_row(struct image_scan *s, const struct kv_change *c)
 	return e;
 }
 
+/* A damaged value that has been replaced is of no use to the state. It ends only the scan. */
+static bool spoil_by_old_value(struct image_scan *s, enum err e)
+{
+	if (e != ERR_DAMAGED || s->kv->values.damaged.file == 0)
+		return false;
+	s->aside_error = e;
+	return true;
+}
+
 /* Only the first old record of a key belongs to the image's index, so later ones are not copied. */
 enum err image_scan_put_aside(struct image_scan *s, const struct kv_change *c)
 {
@@ -118,8 +127,9 @@ enum err image_scan_put_aside(struct image_scan *s, const struct kv_change *c)
 	if (s->aside_error != ERR_NOT_FOUND)
 		return ERR_OK;
 	*buf_extend(&s->record, 1) = was ? WAS_THERE : WAS_ABSENT;
+	s->kv->values.damaged.file = 0;
 	if ((e = copy_old_row(s, c)) != ERR_OK)
-		return e;
+		return spoil_by_old_value(s, e) ? ERR_OK : e;
 	s->aside_error = table_put(s->aside, c->table, c->key, buf_bytes(&s->record));
 	return ERR_OK;
 }
@@ -260,8 +270,10 @@ static bool take_aside(struct pass *p)
 	struct bytes key = wire_get_bytes(&p->aside), what = wire_get_bytes(&p->aside);
 	struct bytes row = bytes_of(what.data + 1, what.size - 1);
 
+	p->s->kv->values.damaged.file = 0;
 	if (what.data[0] == WAS_THERE)
 		put_image_record(p, key, row);
+	spoil_by_old_value(p->s, p->error);
 	return spend(p, key, 1 + image_bytes_of(p, row));
 }
 

@@ -1,7 +1,9 @@
 #include "worker/replica/maintenance/collection.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/log.h"
 #include "worker/kv/collector.h"
 #include "worker/kv/value_files.h"
 #include "worker/replica/base/work.h"
@@ -76,6 +78,11 @@ static enum err run_collector_step(struct replica *r, struct work *w)
 	c->misses = kv_take_misses(r->kv);
 	if (c->progress.changed)
 		write_behind_note_own(r, c->progress.moved_bytes);
+	if (c->progress.salvaged != 0)
+		log_warnx(
+		    "no key has lost its value: the damaged value file is no longer used; check the disk "
+		    "file=values.%016" PRIx64,
+		    c->progress.salvaged);
 	retention_show(r);
 	return e;
 }
@@ -99,6 +106,11 @@ void collection_fini(struct replica *r)
 static void want_collector_step(struct replica *r, int64_t ms)
 {
 	r->collection->at = instant_least(r->collection->at, instant_add(r->now, span_ms(ms)));
+}
+
+void collection_wake(struct replica *r)
+{
+	want_collector_step(r, STEP_MS);
 }
 
 /* r->table is the one that the step has seen, because the loop takes over the work of a lane in order. If it is replaced later,

@@ -13,6 +13,8 @@ void collection_fini(struct replica *r);
 /* Call it once a turn. */
 void collection_turn(struct replica *r);
 struct instant collection_deadline(const struct replica *r);
+/* The collector has work that no entry has caused. */
+void collection_wake(struct replica *r);
 
 /* The B-tree and the value files on disk, as of the collector's last step; zeros before its first. */
 struct state_size {

@@ -7,6 +7,7 @@
 #include "common/log.h"
 #include "worker/replica/base/work.h"
 #include "worker/kv/scrub.h"
+#include "worker/replica/maintenance/collection.h"
 
 /* Requests wait while a step runs. */
 #define STEP_BYTES ((size_t)128 * 1024)
@@ -83,6 +84,8 @@ static void take_scrub_step(struct replica *r, struct work *w)
 	(void)w;
 	s->busy = false;
 	metric_set(r->metrics->scrub_progress_bytes, s->progress.done ? 0 : s->progress.bytes);
+	if (s->progress.marked)
+		collection_wake(r);
 	if (s->progress.done) {
 		end_scrub(r);
 		return;
