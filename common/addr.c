@@ -295,6 +295,16 @@ bool endpoint_next(struct bytes *list, struct endpoint *out)
 	return addr_next(list, &text) && endpoint_parse(text, out);
 }
 
+size_t endpoint_count(const char *list, bool tls_only)
+{
+	struct endpoint e;
+	size_t count = 0;
+
+	for (struct bytes rest = bytes_text(list); endpoint_next(&rest, &e);)
+		count += !tls_only || e.kind == ENDPOINT_TLS;
+	return count;
+}
+
 const char *endpoint_scheme(const struct endpoint *e)
 {
 	return e->kind == ENDPOINT_TLS ? "https" : "http";

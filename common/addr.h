@@ -28,6 +28,8 @@ struct endpoint {
 bool endpoint_parse(struct bytes text, struct endpoint *out);
 /* Takes the next endpoint of a list that conf_set() has checked; otherwise like addr_next(). */
 bool endpoint_next(struct bytes *list, struct endpoint *out);
+/* The number of endpoints in such a list, or of those with TLS. */
+size_t endpoint_count(const char *list, bool tls_only);
 /* "http" or "https". Static memory. */
 const char *endpoint_scheme(const struct endpoint *e);
 /* Returns SCHEME://HOST:PORT, which the caller frees. A text that is not an endpoint is copied. */

@@ -154,6 +154,8 @@ void conf_free(struct conf *c)
 		free(c->origins[i]);
 	}
 	free(c->literal_id);
+	free(c->former_id);
+	free(c->former_data);
 	buf_free(&c->files_read);
 	free(c);
 }

@@ -93,6 +93,8 @@ struct conf {
 	/* Where each option was set: "FILE:LINE", "--port", "PORT"; NULL: it has its default. Not encoded. */
 	char *origins[CONF_OPTIONS];
 	char *literal_id; /* [node] id as it was typed (conf_input.h), or NULL. Not encoded. */
+	/* [node] id and data without a line that versions before 0.6.0 ignored (conf_input.h), or NULL. Not encoded. */
+	char *former_id, *former_data;
 	struct buf
 	    files_read; /* the paths of the configuration files, with commas between them. Not encoded. */
 };

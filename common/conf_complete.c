@@ -32,12 +32,15 @@ static enum err set_and_free(
 
 static enum err fill_id(struct conf *c, struct buf *why)
 {
-	char name[65] = "";
+	char host[65] = "";
+	enum err e = ERR_OK;
 
-	if (c->node_id[0] != '\0')
-		return ERR_OK;
-	gethostname(name, sizeof(name) - 1);
-	return set_and_free(c, "node", "id", xstrdup(name), why);
+	gethostname(host, sizeof(host) - 1);
+	if (c->node_id[0] == '\0')
+		e = conf_set(c, "node", "id", host, why);
+	if (e == ERR_OK)
+		conf_input_settle_place(c, host);
+	return e;
 }
 
 /* systemd may pass several directories, separated by colons. Returns the first, or NULL; the caller frees it. */
@@ -342,16 +345,6 @@ static enum err check_apart(
 	return ERR_OK;
 }
 
-static size_t count_listeners(const char *list, bool tls_only)
-{
-	struct endpoint e;
-	size_t count = 0;
-
-	for (struct bytes rest = bytes_text(list); endpoint_next(&rest, &e);)
-		count += !tls_only || e.kind == ENDPOINT_TLS;
-	return count;
-}
-
 static enum err check_listeners(const struct conf *c, struct buf *why)
 {
 	const struct listen_option http = { "http", c->http_listen, "HTTP clients" },
@@ -365,7 +358,7 @@ static enum err check_listeners(const struct conf *c, struct buf *why)
 	    (e = check_apart(c, &http, &consul, why)) != ERR_OK ||
 	    (e = check_apart(c, &consul, &peer, why)) != ERR_OK)
 		return e;
-	if (count_listeners(c->http_listen, false) + count_listeners(c->consul_listen, false) >
+	if (endpoint_count(c->http_listen, false) + endpoint_count(c->consul_listen, false) >
 	    CONF_LISTENERS_MAX)
 		return conf_refuse(c, why, "consul", "listen",
 		    "together with [http] listen it may have at most %d addresses", CONF_LISTENERS_MAX);
@@ -412,8 +405,8 @@ static bool has_peer_tls(const struct conf *c)
 /* An option that would have no effect is a mistake too: the operator would believe in a protection that is not there. */
 static enum err check_tls_options(const struct conf *c, struct buf *why)
 {
-	const bool listens = count_listeners(c->http_listen, true) > 0,
-		   consul = count_listeners(c->consul_listen, true) > 0,
+	const bool listens = endpoint_count(c->http_listen, true) > 0,
+		   consul = endpoint_count(c->consul_listen, true) > 0,
 		   asks = c->http_tls_clients != CLIENTS_NO;
 	const bool http = is_file_set(&c->http_tls_certificate), http_key = is_file_set(&c->http_tls_key);
 	const bool client_ca = is_file_set(&c->http_tls_client_ca);

@@ -75,30 +75,30 @@ static const char *take_commented_items(
 static void warn_of_comment(
     const struct reading *r, const struct conf_option *o, const struct ini_entry *e, const char *comment)
 {
-	log_warnx("%s:%u: [%s] %s: \"%s\" is a comment, and no part of the list", r->path, e->line,
-	    o->section, o->name, comment);
+	log_warnx("%s:%u: [%s] %s: \"%s\" is a comment, and no part of the list; separate items with commas",
+	    r->path, e->line, o->section, o->name, comment);
+}
+
+/* Would a further item in this list open the node to more clients or nodes? */
+static bool admits_others(const struct conf_option *o)
+{
+	return strcmp(o->section, "http") == 0 || strcmp(o->section, "peer") == 0 ||
+	       strcmp(o->section, "consul") == 0;
 }
 
 /*
- * Returns the value, which the caller frees; NULL if it is refused. In "a ; b" the semicolon may separate two items, or
- * comment one out. It is taken for a separator where a wrong guess opens the node to nobody.
+ * Returns the value, which the caller frees. In "a ; b" the semicolon may separate two items, or comment one out. It is
+ * taken for a separator where a wrong guess opens the node to nobody.
  */
-static char *settle_comment(
-    const struct reading *r, const struct conf_option *o, const struct ini_entry *e, struct buf *why)
+static char *settle_comment(const struct reading *r, const struct conf_option *o, const struct ini_entry *e)
 {
 	struct buf items = { 0 };
 	const char *rest = take_commented_items(o, e, &items);
-	char *result = NULL;
+	char *result;
 
-	if (items.size > 0 && strchr(e->value, ',') != NULL) {
+	if (items.size > 0 && (strchr(e->value, ',') != NULL || admits_others(o))) {
 		warn_of_comment(r, o, e, e->comment);
 		result = xstrdup(e->value);
-	} else if (items.size > 0 && (strcmp(o->section, "http") == 0 || strcmp(o->section, "peer") == 0 ||
-					 strcmp(o->section, "consul") == 0)) {
-		buf_printf(why,
-		    "[%s] %s: \"%s\" may be a comment or a part of the list; separate items with commas, and "
-		    "begin a comment with #",
-		    o->section, o->name, e->comment);
 	} else {
 		if (items.size > 0)
 			log_warnx("%s:%u: [%s] %s: the semicolon is read as a comma; begin a comment with #",
@@ -152,6 +152,8 @@ static bool on_option(void *arg, const struct ini_entry *e, struct buf *why)
 	struct reading *r = arg;
 	const struct conf_type *type;
 	const struct conf_option *o = conf_find(e->section, e->name, &type);
+	struct buf former = { 0 };
+	struct conf_input in = { .literal = e->literal, .quoted = e->quoted };
 	char *value, *origin;
 	unsigned *seen;
 	bool good;
@@ -163,22 +165,27 @@ static bool on_option(void *arg, const struct ini_entry *e, struct buf *why)
 		buf_printf(why, "[%s] %s was given in line %u already", o->section, o->name, *seen);
 		return false;
 	}
-	if (!check_comment_marks(o, e, why) || (value = settle_comment(r, o, e, why)) == NULL)
+	if (!check_comment_marks(o, e, why))
 		return false;
+	in.value = value = settle_comment(r, o, e);
 	warn_of_second_option(r, o, e);
+	if (e->beside_section) {
+		conf_put_value(r->conf, o, &former);
+		in.former = buf_text(&former);
+	}
 	/* A list in this file replaces that of an earlier file. */
 	if (*seen == 0)
 		conf_reset(r->conf, o->section, o->name);
 	*seen = e->line;
 	r->after_list = type->repeats || strchr(value, ',') != NULL;
 	origin = xasprintf("%s:%u", r->path, e->line);
-	good =
-	    conf_input_set(r->conf, o, &(struct conf_input){ value, e->literal, e->quoted }, why) == ERR_OK;
+	good = conf_input_set(r->conf, o, &in, why) == ERR_OK;
 	if (good && why->size > 0)
 		log_warnx("%s: %s", origin, buf_text(why));
 	conf_set_origin(r->conf, o, origin);
 	free(origin);
 	free(value);
+	buf_free(&former);
 	return good;
 }
 

@@ -241,6 +241,35 @@ static bool has_stored_id(const struct conf *c, const char *id)
 	return has;
 }
 
+static void set_conf_field(char **field, const char *text)
+{
+	char *copy = text != NULL ? xstrdup(text) : NULL;
+
+	free(*field);
+	*field = copy;
+}
+
+void conf_input_settle_place(struct conf *c, const char *default_id)
+{
+	struct conf former = { .node_data = c->former_data != NULL ? c->former_data : c->node_data };
+	const char *id = c->former_id == NULL      ? c->node_id
+			 : c->former_id[0] != '\0' ? c->former_id
+						   : default_id;
+	char *data;
+
+	if ((c->former_id == NULL && c->former_data == NULL) || has_stored_id(c, c->node_id) ||
+	    !has_stored_id(&former, id))
+		return;
+	data = conf_data_path(&former, id);
+	log_warnx(
+	    "earlier versions ignored an option on the line of [node], so the node has its data as %s in %s, "
+	    "and keeps both; write those values into the file",
+	    id, data);
+	set_conf_field(&c->node_id, id);
+	set_conf_field(&c->node_data, data);
+	free(data);
+}
+
 /* The ids in the list were cleaned, and this node must find its own there. */
 static void respell_own_entry(struct conf *c)
 {
@@ -267,8 +296,7 @@ enum err conf_input_settle_id(struct conf *c, struct buf *why)
 	    has_stored_id(c, c->literal_id)) {
 		log_warnx("[node] id: the data belongs to the literal name %s, so the node keeps that name",
 		    c->literal_id);
-		free(c->node_id);
-		c->node_id = xstrdup(c->literal_id);
+		set_conf_field(&c->node_id, c->literal_id);
 	} else if (!check_typed_text(c->node_id, false, &reason) && !has_stored_id(c, c->node_id)) {
 		e = conf_refuse(c, why, "node", "id", "%s", buf_text(&reason));
 	}
@@ -308,9 +336,11 @@ enum err conf_input_set(
 	if (note.size > 0 && why->size == 0)
 		buf_printf(why, "[%s] %s: %s", o->section, o->name, buf_text(&note));
 	if (e == ERR_OK && is_node_option(o, "id")) {
-		free(c->literal_id);
-		c->literal_id = xstrdup(in->literal);
+		set_conf_field(&c->literal_id, in->literal);
+		set_conf_field(&c->former_id, in->former);
 	}
+	if (e == ERR_OK && is_node_option(o, "data"))
+		set_conf_field(&c->former_data, in->former);
 	buf_free(&value);
 	buf_free(&note);
 	return e;

@@ -166,10 +166,13 @@ static bool refuse_syntax(struct buf *why)
 	return false;
 }
 
-static bool take_ini_entry(struct ini_reader *r, struct bytes text, size_t indentation, struct buf *why)
+/* `text` is the end of the line, from the name on. */
+static bool take_ini_entry(struct ini_reader *r, struct bytes line, struct bytes text, struct buf *why)
 {
-	size_t mark = find_any(text, "=:");
-	struct ini_entry e = { .section = buf_text(&r->section), .line = r->line };
+	const size_t mark = find_any(text, "=:"), indentation = indentation_of(line);
+	struct ini_entry e = { .section = buf_text(&r->section),
+		.line = r->line,
+		.beside_section = line.data[indentation] == '[' };
 
 	if (mark == text.size)
 		return refuse_syntax(why);
@@ -192,7 +195,7 @@ static bool parse_ini_line(struct ini_reader *r, struct bytes line, struct buf *
 	if (is_blank_or_comment(text))
 		return true;
 	if (text.data[0] != '[')
-		return take_ini_entry(r, text, indentation_of(line), why);
+		return take_ini_entry(r, line, text, why);
 	if (end == text.size)
 		return refuse_syntax(why);
 	fold_name(&r->section, bytes_of(text.data + 1, end - 1));
@@ -201,7 +204,7 @@ static bool parse_ini_line(struct ini_reader *r, struct bytes line, struct buf *
 	if (is_blank_or_comment(text))
 		return true;
 	if (find_any(text, "=[") < text.size || begins_with_option(r, text))
-		return take_ini_entry(r, text, indentation_of(line), why);
+		return take_ini_entry(r, line, text, why);
 	log_warnx("%s:%u: the text after [%s] is ignored; begin a comment with #", r->path, r->line,
 	    buf_text(&r->section));
 	return true;

@@ -24,6 +24,7 @@ struct ini_entry {
 	const char *literal; /* the value with its quotation marks and invisible characters */
 	const char *comment; /* from its ; or # on; "" if there is none */
 	bool quoted;
+	bool beside_section; /* it stands on the line of its [section] */
 	unsigned line;
 };
 

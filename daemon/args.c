@@ -85,8 +85,8 @@ static void set_from_flag(struct scan *s, struct conf *c, const char *section, c
 	if (!s->given[option])
 		conf_reset(c, section, name);
 	s->given[option] = true;
-	if (conf_input_set(c, conf_option(option), &(struct conf_input){ value, literal, false }, &why) !=
-	    ERR_OK)
+	if (conf_input_set(c, conf_option(option), &(struct conf_input){ .value = value, .literal = literal },
+		&why) != ERR_OK)
 		refuse(EX_CONFIG, "%s: %s", s->flag, buf_text(&why));
 	if (why.size > 0 && !s->quiet)
 		log_warnx("%s: %s", s->flag, buf_text(&why));

@@ -79,16 +79,6 @@ static bool is_unix_listener(int fd)
 	return sd_is_socket(fd, AF_UNIX, SOCK_STREAM, 1) > 0;
 }
 
-static bool has_tls_listener(struct bytes list)
-{
-	struct endpoint e;
-
-	while (endpoint_next(&list, &e))
-		if (e.kind == ENDPOINT_TLS)
-			return true;
-	return false;
-}
-
 bool listen_needs_tls(int fd, const char *listeners)
 {
 	struct address own = { .size = sizeof(own.storage) };
@@ -98,7 +88,7 @@ bool listen_needs_tls(int fd, const char *listeners)
 	struct endpoint e;
 	struct addr a;
 
-	if (is_unix_listener(fd) || !has_tls_listener(list))
+	if (is_unix_listener(fd) || endpoint_count(listeners, true) == 0)
 		return false;
 	if (getsockname(fd, (struct sockaddr *)&own.storage, &own.size) == -1 ||
 	    !addr_parse(bytes_text(address_text(&own.storage, own.size, text)), &a))

@@ -4,6 +4,8 @@ import json
 import os
 import pathlib
 import re
+import shutil
+import socket
 import subprocess
 import textwrap
 
@@ -237,3 +239,27 @@ def test_holdfastctl_reads_times_and_addresses_like_the_server(nodes):
     ctl(f"put a 1 --ttl '1h 30m' -t '20.5 s' -e HTTP://{node.http}/")
     ctl("get a", HOLDFAST_ENDPOINTS=f'"{node.http}"\r', HOLDFAST_TIMEOUT="'1d'")
     assert requests.put(node.url + "/v1/kv/b", params={"ttl": "1h30m", "timeout": "5 s"}, timeout=PATIENCE).status_code == 201
+
+
+@pytest.mark.parametrize("lines", ["[node] data = new\nid = {host}", "[node] id = new", "[node] id = new\n[node] data = new"])
+def test_a_node_keeps_the_place_that_it_got_while_a_line_was_ignored(nodes, lines):
+    host = socket.gethostname()
+    conf = save(nodes, "a.conf", lines.format(host=host) + "\n")
+    fresh, warnings = printed(nodes, "-c", conf)
+    assert re.search(r"\ndata = \S*new\n", fresh) and warnings == ""
+    old = nodes.node("n1").start()
+    old.stop()
+    rename_node(old, host)
+    former = shutil.copytree(old.data, os.path.join(nodes.directory, f"holdfast-{host}"), symlinks=True)
+    kept, warnings = printed(nodes, "-c", conf)
+    assert f"\nid = {host}\n" in kept and f"\ndata = ./holdfast-{host}\n" in kept and "keeps both" in warnings
+    assert "\ndata = /other\n" in printed(nodes, "-c", conf, "--data", "/other")[0]
+
+    rename_node(old, re.search(r"\nid = (.*)", fresh)[1])
+    os.rename(old.data, os.path.join(nodes.directory, re.search(r"\ndata = (.*)", fresh)[1]))
+    assert os.path.exists(former) and printed(nodes, "-c", conf) == (fresh, "")
+
+
+def test_an_item_behind_a_semicolon_is_a_comment_with_a_warning(nodes):
+    text, warnings = printed(nodes, "-c", save(nodes, "a.conf", "[http]\nlisten = 127.0.0.1:1 ; 127.0.0.1:2\n"))
+    assert "\nlisten = 127.0.0.1:1\n" in text and '"; 127.0.0.1:2" is a comment' in warnings
