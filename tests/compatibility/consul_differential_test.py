@@ -40,6 +40,8 @@ def without_differences(request, answer):
         headers = {name: value for name, value in headers.items() if not name.startswith("x-consul-")}
     if REPEATS in request.target:
         body = re.sub(r'"ModifyIndex": ?\d+', '"ModifyIndex":null', body)  # the list of all keys that follows has it
+    if body.startswith("Transaction contains too many"):
+        body = body.replace("> 64)", "> 128)")
     if body.startswith("Conflicting flags"):
         body = re.sub(r"&token=\w*", "", body)
     return Answer(status, headers, body)

@@ -164,7 +164,8 @@ class Requests:
             return self.request("PUT", "kv/" + self.key(), body=bytes((512 << 10) + more))
         if self.one_in(2):
             return self.request("PUT", "txn", REPEATS, body=encode_json([{"KV": put}]).ljust((512 << 10) + more))
-        return self.request("PUT", "txn", REPEATS, body=encode_json([{"KV": put | {"Flags": n}} for n in range(64 + more)]))
+        count = 129 if more else 64  # the limit is 64 in Consul 1.7.3, and 128 in today's and in Holdfast
+        return self.request("PUT", "txn", REPEATS, body=encode_json([{"KV": put | {"Flags": n}} for n in range(count)]))
 
     def bad(self):
         choose, key = self.dice.choice, "kv/" + self.key()

@@ -114,7 +114,7 @@ static void keys_are_written_and_read(void **state)
 		"[{\"LockIndex\":0,\"Key\":\"a\",\"Flags\":16210313421097356768,\"Value\":\"MQ==\","
 		"\"CreateIndex\":2,\"ModifyIndex\":2}]"),
 	    2);
-	expect_answer("GET a?x=1;raw=false", 200, "1");
+	expect_answer("GET a?x=1%3B&raw=false", 200, "1");
 	assert_int_equal(
 	    expect_answer("GET b?keys&recurse", 200, "[\"b/c/d\",\"b/\xc3\xa9\\u003c\\\"+\\ufffd\"]"), 4);
 	assert_int_equal(

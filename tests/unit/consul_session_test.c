@@ -305,10 +305,10 @@ static void bad_input_gets_consuls_status_and_text(void **state)
 	(void)state;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
 		expect(cases[i].line, cases[i].status, cases[i].text);
-	for (int i = 0; i < 65; i++)
+	for (int i = 0; i < 129; i++)
 		buf_printf(&many, "%s{`KV`:{`Verb`:`set`,`Key`:`a`}}", i == 0 ? "PUT txn [" : ",");
 	buf_append_text(&many, "]");
-	expect(buf_text(&many), 413, "Transaction contains too many operations (65 > 64)");
+	expect(buf_text(&many), 413, "Transaction contains too many operations (129 > 128)");
 	buf_free(&many);
 	assert_int_equal(kv_meta(store.kv)->applied_index, 1);
 }

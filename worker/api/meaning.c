@@ -407,7 +407,7 @@ static void put_parameter_hints(struct buf *to, struct bytes path, struct bytes 
 	static const char *const of_lists[] = { "prefix", "separator", "from", "to", "after", "limit",
 		"reverse", "keys", "count", "recurse", NULL };
 	static const char *const of_consul[] = { "recurse", "keys", "raw", "cas", "acquire", "release",
-		"index", "wait", "stale", "consistent", "dc", NULL };
+		"index", "wait", "stale", "consistent", "dc", "ns", "partition", "token", NULL };
 
 	if (bytes_begins(path, bytes_text("/v1/kv/")) && is_name_among(name, of_lists))
 		buf_append_text(to, "; lists are at /v1/kv?prefix=");

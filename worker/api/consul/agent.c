@@ -1,7 +1,9 @@
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "common/addr.h"
 #include "worker/api/consul/consul.h"
+#include "worker/api/consul/decode.h"
 #include "worker/api/consul/json.h"
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
@@ -24,15 +26,20 @@ enum err consul_parse_status(const struct request *q, struct bytes rest, struct 
 	return consul_check_datacenter(op, &query);
 }
 
-void consul_render_leader(const struct answer *a, struct response *out)
+/* Empty if there is no leader. Borrows. */
+static struct bytes find_leaders_peer_address(const struct status_node *s)
 {
-	struct bytes address = bytes_text("");
 	struct status_member m;
 
-	for (struct reader r = reader_of(a->status.members); r.left > 0 && status_member_get(&r, &m);)
-		if (m.incarnation == a->status.leader && a->status.leader != 0)
-			address = m.peer;
-	consul_put_string(&out->own, address);
+	for (struct reader r = reader_of(s->members); r.left > 0 && status_member_get(&r, &m);)
+		if (m.incarnation == s->leader && s->leader != 0)
+			return m.peer;
+	return bytes_text("");
+}
+
+void consul_render_leader(const struct answer *a, struct response *out)
+{
+	consul_put_string(&out->own, find_leaders_peer_address(&a->status));
 	consul_reply(a->note, 200, out);
 }
 
@@ -64,6 +71,22 @@ static void put_own_member(struct buf *to, const struct status_node *s)
 	buf_printf(to, ",\"Port\":%lu,\"Tags\":{},\"Status\":1}", strtoul(peer.port, NULL, 10));
 }
 
+/* All values are strings in Consul. */
+static void put_agent_stats(struct buf *to, const struct status_node *s)
+{
+	const char *state = s->role == ROLE_LEADER      ? "Leader"
+			    : s->role == ROLE_CANDIDATE ? "Candidate"
+							: "Follower";
+
+	buf_printf(to, "{\"consul\":{\"known_datacenters\":\"1\",\"leader\":\"%s\",\"leader_addr\":",
+	    s->role == ROLE_LEADER ? "true" : "false");
+	consul_put_string(to, find_leaders_peer_address(s));
+	buf_printf(to,
+	    ",\"server\":\"true\"},\"raft\":{\"applied_index\":\"%" PRIu64 "\",\"commit_index\":\"%" PRIu64
+	    "\",\"last_log_index\":\"%" PRIu64 "\",\"state\":\"%s\",\"term\":\"%" PRIu64 "\"}}",
+	    s->applied, s->commit, s->last, state, s->term);
+}
+
 void consul_render_self(const struct answer *a, struct response *out)
 {
 	const struct status_node *s = &a->status;
@@ -78,6 +101,8 @@ void consul_render_self(const struct answer *a, struct response *out)
 	buf_append_text(
 	    to, ",\"Revision\":\"\",\"Server\":true,\"Version\":\"" CONSUL_VERSION "\"},\"Member\":");
 	put_own_member(to, s);
+	buf_append_text(to, ",\"Stats\":");
+	put_agent_stats(to, s);
 	buf_append_text(to, ",\"Meta\":{\"holdfast-version\":");
 	consul_put_string(to, bytes_text(a->about->version));
 	buf_append_text(to, "}}");
@@ -90,4 +115,48 @@ void consul_render_datacenters(const struct answer *a, struct response *out)
 	consul_put_string(&out->own, blob_bytes(a->note->list));
 	buf_append_text(&out->own, "]");
 	consul_reply(a->note, 200, out);
+}
+
+/* --- PUT /v1/catalog/register --- */
+
+static enum err check_registration(struct decoder *d, json_t *object)
+{
+	struct bytes node = { NULL, 0 }, datacenter = { NULL, 0 };
+
+	decode_container(d, object, false, NULL, "structs.RegisterRequest");
+	decode_string(d, object, "Node", &node);
+	decode_string(d, object, "Datacenter", &datacenter);
+	decode_tenant(d, object);
+	if (d->error != ERR_OK)
+		return d->error;
+	if (json_object_size(decode_member(object, "Service")) > 0 ||
+	    json_object_size(decode_member(object, "Check")) > 0 ||
+	    json_array_size(decode_member(object, "Checks")) > 0)
+		return consul_refuse(d->op, 501,
+		    "Holdfast is a store for keys and has no catalog, so a registration cannot have a "
+		    "service or a check");
+	if (node.size == 0)
+		return consul_refuse(d->op, 500, "Must provide node");
+	return consul_check_datacenter(d->op, &(struct consul_query){ .values[CONSUL_DC] = datacenter });
+}
+
+/* Clients register a node so that their sessions may name it. Here a session may name any node, so nothing is stored. */
+enum err consul_parse_register(const struct request *q, struct bytes rest, struct operation *op)
+{
+	struct decoder d = { .op = op, .failed = "Request decode failed", .fields = "RegisterRequest" };
+	json_t *document;
+	enum err e;
+
+	if ((e = consul_parse_status(q, rest, op)) != ERR_OK ||
+	    (e = consul_check_size(op, q->body.size, "kv_max_value_size")) != ERR_OK)
+		return e;
+	document = decode_body(&d, q->body);
+	e = check_registration(&d, document);
+	json_decref(document);
+	return e;
+}
+
+void consul_render_register(const struct answer *a, struct response *out)
+{
+	consul_reply_bool(a->note, true, out);
 }

@@ -70,8 +70,10 @@ static const struct route consul_routes[] = {
 	    .parse = consul_parse_status, .render = consul_render_peers },
 	{ METHOD_GET, "/v1/agent/self", "the name of this node", 0, .parse = consul_parse_status,
 	    .render = consul_render_self },
-	{ METHOD_GET, "/v1/catalog/datacenters", "the name of the datacenter", ROUTE_LOCAL,
+	{ METHOD_GET, "/v1/catalog/datacenters", "the name of the datacenter", ROUTE_LOCAL | ROUTE_PROBE,
 	    .parse = consul_parse_status, .render = consul_render_datacenters },
+	{ METHOD_PUT, "/v1/catalog/register", "accepts a node without services and checks", ROUTE_BODY,
+	    .parse = consul_parse_register, .render = consul_render_register },
 	/* It must be the last one. */
 	{ METHOD_ANY, "*", "says what is not served", ROUTE_LOCAL | ROUTE_BODY, .parse = refuse_unserved },
 	{ .pattern = NULL },

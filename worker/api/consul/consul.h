@@ -18,5 +18,7 @@ void consul_render_leader(const struct answer *a, struct response *out);
 void consul_render_peers(const struct answer *a, struct response *out);
 void consul_render_self(const struct answer *a, struct response *out);
 void consul_render_datacenters(const struct answer *a, struct response *out);
+enum err consul_parse_register(const struct request *q, struct bytes rest, struct operation *op);
+void consul_render_register(const struct answer *a, struct response *out);
 
 #endif

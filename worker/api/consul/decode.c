@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/text.h"
+#include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
 #include "worker/api/json_extent.h"
 #include "worker/api/json_field.h"
@@ -182,6 +183,20 @@ void decode_text(struct decoder *d, json_t *value, const char *name, const char 
 void decode_string(struct decoder *d, json_t *object, const char *name, struct bytes *out)
 {
 	decode_text(d, decode_member(object, name), name, "string", out);
+}
+
+void decode_tenant(struct decoder *d, json_t *object)
+{
+	static const char *const members[] = { "Namespace", "Partition" };
+
+	for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++) {
+		struct bytes name = { NULL, 0 };
+
+		decode_string(d, object, members[i], &name);
+		if (!consul_is_default_tenant(name))
+			decode_fail(d, "Invalid field \"%s\" - %ss are a Consul Enterprise feature",
+			    members[i], members[i]);
+	}
 }
 
 static void take_unsigned(struct decoder *d, json_t *value, const char *name, bool byte, uint64_t *out)

@@ -31,6 +31,9 @@ void decode_unsigned(struct decoder *d, json_t *object, const char *name, uint64
 /* Sets `out` to the bytes of a member that is base64 or an array of numbers. */
 void decode_bytes(struct decoder *d, json_t *object, const char *name, struct buf *out);
 
+/* A member Namespace or Partition is a mistake, unless it names the default one. */
+void decode_tenant(struct decoder *d, json_t *object);
+
 /* Notes a mistake, unless there has been one. */
 void decode_fail(struct decoder *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -2,18 +2,21 @@
 
 #include <sys/param.h>
 
+#include "common/escape.h"
 #include "common/text.h"
 #include "common/unicode.h"
 #include "worker/api/consul/uuid.h"
+#include "worker/api/json_extent.h"
 
 #define QUOTED_BYTES_MAX 256
 #define INDENT "    "
 
-/* Go also escapes what means something in HTML, and the two line ends of JavaScript. */
+/* Go also escapes what means something in HTML. Beyond Go, this escapes all that could act on a terminal. */
 static bool is_literal_in_json(uint32_t c)
 {
-	return c >= ' ' && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&' && c != 0x2028 &&
-	       c != 0x2029;
+	if (c < ' ' || c > '~')
+		return c > '~' && !escape_is_needed(c);
+	return c != '"' && c != '\\' && c != '<' && c != '>' && c != '&';
 }
 
 static void put_go_escape(struct buf *to, uint32_t c)
@@ -22,6 +25,8 @@ static void put_go_escape(struct buf *to, uint32_t c)
 		buf_printf(to, "\\%c", (char)c);
 	else if (c == '\n' || c == '\r' || c == '\t')
 		buf_append_text(to, c == '\n' ? "\\n" : c == '\r' ? "\\r" : "\\t");
+	else if (c > 0xffff)
+		buf_printf(to, "\\u%04x\\u%04x", 0xd800 + ((c - 0x10000) >> 10), 0xdc00 + (c & 0x3ff));
 	else
 		buf_printf(to, "\\u%04x", c);
 }
@@ -84,15 +89,9 @@ static void begin_indented_line(struct buf *to, unsigned depth)
 /* Returns the size of what stays together at the front: a string, an empty array or object, or else one byte. */
 static size_t size_of_json_token(struct bytes json)
 {
-	size_t size = 1;
-
 	if (json.size > 1 && (memcmp(json.data, "[]", 2) == 0 || memcmp(json.data, "{}", 2) == 0))
 		return 2;
-	if (json.data[0] != '"')
-		return 1;
-	while (size < json.size && json.data[size] != '"')
-		size += json.data[size] == '\\' ? 2 : 1;
-	return MIN(size + 1, json.size);
+	return json.data[0] == '"' ? MIN(json_string_end(json, 1) + 1, json.size) : 1;
 }
 
 void consul_put_indented(struct buf *to, struct bytes json, unsigned *depth)

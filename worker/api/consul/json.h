@@ -5,7 +5,7 @@
 
 /* Text as Go writes it, so that answers equal Consul's byte for byte. */
 
-/* Appends a JSON string. A byte that is not UTF-8 becomes U+FFFD. */
+/* Appends a JSON string. A byte that is not UTF-8 becomes U+FFFD. Unlike Go, it escapes all unsafe characters of escape.h. */
 void consul_put_string(struct buf *to, struct bytes text);
 /* Appends the object of a key. An empty value is null. */
 void consul_put_entry(struct buf *to, const struct kv_record *record);

@@ -10,6 +10,7 @@ void listing_reset(struct listing *l)
 	buf_free(&l->json);
 	l->revision = l->index = 0;
 	l->count = 0;
+	l->filtered = false;
 	l->depth = 0;
 }
 
@@ -76,6 +77,7 @@ bool listing_take(struct listing *l, const struct kv_result *result)
 		l->revision = result->revision;
 		l->index = change.count;
 	}
+	l->filtered |= page.partial;
 	take_listed_page(l, &page, l->pretty ? &compact : &l->json);
 	consul_put_indented(&l->json, buf_bytes(&compact), &l->depth);
 	if (l->pretty && page.more == 0)

@@ -18,6 +18,7 @@ struct listing {
 	uint64_t revision; /* that it reads; 0: no page has come */
 	uint64_t index; /* for X-Consul-Index, once it is complete */
 	size_t count;
+	bool filtered; /* the client's grants cover only a part of the prefix */
 	struct buf after;
 	struct buf json;
 	unsigned depth; /* of `json`, if it is pretty */

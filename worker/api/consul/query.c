@@ -49,7 +49,7 @@ static bool take_pair(struct pairs *p, struct header *out)
 	while (p->rest.size > 0) {
 		const uint8_t *begin = p->rest.data, *last = begin + p->rest.size, *end = begin, *equals;
 
-		while (end < last && *end != '&' && *end != ';')
+		while (end < last && *end != '&')
 			end++;
 		p->rest = end < last ? bytes_of(end + 1, (size_t)(last - end - 1)) : (struct bytes){ 0 };
 		equals = memchr(begin, '=', (size_t)(end - begin));
@@ -70,15 +70,36 @@ enum err consul_refuse_method(struct operation *op, enum method method, unsigned
 	return consul_refuse(op, 405, "method %s not allowed", method_name(method));
 }
 
-static enum err refuse_namespace(struct operation *op, const char *named_by)
+bool consul_is_default_tenant(struct bytes name)
+{
+	return name.size == 0 || text_is(name, "default");
+}
+
+static enum err refuse_tenant(struct operation *op, const char *named_by, const char *feature)
 {
 	return consul_refuse(
-	    op, 400, "Bad request: Invalid %s - Namespaces is a Consul Enterprise feature", named_by);
+	    op, 400, "Bad request: Invalid %s - %s a Consul Enterprise feature", named_by, feature);
+}
+
+/* Holdfast has one keyspace, so tenants would overwrite and delete each other's keys. */
+static enum err check_tenant(const struct request *q, struct operation *op, const struct consul_query *query)
+{
+	const struct bytes *namespace = request_header(q, "x-consul-namespace"),
+			   *partition = request_header(q, "x-consul-partition");
+
+	if (namespace != NULL && namespace->size > 0)
+		return refuse_tenant(op, "header: \"X-Consul-Namespace\"", "Namespaces is");
+	if (query->values[CONSUL_NS].size > 0)
+		return refuse_tenant(op, "query parameter: \"ns\"", "Namespaces is");
+	if (partition != NULL && !consul_is_default_tenant(*partition))
+		return refuse_tenant(op, "header: \"X-Consul-Partition\"", "Partitions are");
+	if (!consul_is_default_tenant(query->values[CONSUL_PARTITION]))
+		return refuse_tenant(op, "query parameter: \"partition\"", "Partitions are");
+	return ERR_OK;
 }
 
 enum err consul_take_query(const struct request *q, struct operation *op, struct consul_query *out)
 {
-	const struct bytes *namespace = request_header(q, "x-consul-namespace");
 	struct pairs pairs = begin_pairs(q->query);
 	enum err e;
 
@@ -93,12 +114,12 @@ enum err consul_take_query(const struct request *q, struct operation *op, struct
 			}
 	if (pairs.malformed)
 		return consul_refuse(op, 500, "%s", "");
-	if (namespace != NULL && namespace->size > 0)
-		return refuse_namespace(op, "header: \"X-Consul-Namespace\"");
-	if (out->values[CONSUL_NS].size > 0)
-		return refuse_namespace(op, "query parameter: \"ns\"");
+	/* Consul's early versions split at it, and later ones do not. Either guess could drop a `cas` or add a `recurse`. */
+	if (q->query.size > 0 && memchr(q->query.data, ';', q->query.size) != NULL)
+		return consul_refuse(op, 500,
+		    "invalid semicolon separator in query; separate parameters with &, or write %%3B");
 	op->note.consul.pretty = consul_has(out, CONSUL_PRETTY);
-	return ERR_OK;
+	return check_tenant(q, op, out);
 }
 
 /* Returns NULL, or else Go's words for what is wrong. */

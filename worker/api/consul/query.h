@@ -24,7 +24,7 @@ static inline bool consul_has(const struct consul_query *query, enum consul_para
 	return (query->seen & 1U << p) != 0;
 }
 
-/* Every parse function begins with this. It checks the path (path.h), refuses namespaces, and notes `pretty`. */
+/* Every parse function begins with this. It checks the path (path.h), refuses namespaces and partitions, and notes `pretty`. */
 enum err consul_take_query(const struct request *q, struct operation *op, struct consul_query *out);
 /* Takes the consistency into op->level, and `index` and `wait` into op->note.consul. */
 enum err consul_take_read(struct operation *op, const struct consul_query *query);
@@ -36,6 +36,9 @@ enum err consul_take_number(
 /* Refuses a query that has more than one of these parameters (bit n: enum consul_parameter n). */
 enum err consul_check_conflict(
     const struct request *q, struct operation *op, const struct consul_query *query, unsigned exclusive);
+
+/* Does this name of a namespace or a partition mean the one that Holdfast has? */
+bool consul_is_default_tenant(struct bytes name);
 
 /* Refuses a request whose method is not among these (bit n: enum method n). */
 enum err consul_refuse_method(struct operation *op, enum method method, unsigned methods);

@@ -218,6 +218,8 @@ static void render_list_head(struct call *c, struct response *out)
 	out->status = c->status;
 	if (c->status == 200)
 		response_header(out, "Content-Type", "application/json");
+	if (r->listing.filtered)
+		response_header(out, "X-Consul-Results-Filtered-By-ACLs", "true");
 	consul_read_headers(&(struct answer){ .age_ms = r->age_ms, .note = &c->note }, r->listing.index, out);
 }
 
@@ -256,6 +258,7 @@ static void take_forbidden_list(struct call *c)
 		return;
 	}
 	r->listing.index = c->env->node.revision;
+	r->listing.filtered = true;
 	buf_append_text(&r->listing.json, r->listing.pretty ? "[]\n" : "[]");
 	finish_with_list(c);
 }

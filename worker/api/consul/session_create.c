@@ -163,6 +163,7 @@ static void take_session_fields(struct session_request *r, json_t *object)
 	decode_string(d, object, "Node", &r->session.node);
 	decode_string(d, object, "Behavior", &r->behavior);
 	decode_string(d, object, "TTL", &r->session.ttl);
+	decode_tenant(d, object);
 	take_all_checks(r, object);
 	take_lock_delay(r, decode_member(object, "LockDelay"));
 }

@@ -4,7 +4,7 @@
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
 
-#define OPERATIONS_MAX 64
+#define OPERATIONS_MAX 128
 
 /* A txn that is being parsed. Its steps go into the operation. */
 struct txn_parser {
@@ -28,6 +28,7 @@ static void take_key_operation(struct txn_parser *p, json_t *object)
 	decode_unsigned(d, object, "Flags", &o.flags);
 	decode_unsigned(d, object, "Index", &o.index);
 	decode_string(d, object, "Session", &o.session);
+	decode_tenant(d, object);
 	o.verb = consul_verb_named(verb);
 	o.value = buf_bytes(&p->value);
 	p->writes |= consul_verb_writes(o.verb);

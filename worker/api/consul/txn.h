@@ -12,7 +12,7 @@ void consul_txn_error(const struct answer *a, struct response *out);
 /* note.consul.data of a txn that is refused, because an operation has no key. */
 #define TXN_LACKS_KEY 1
 
-/* note.list has the operations without their values, for the sentences about those that fail. */
+/* note.list has the operations without their values, for the sentences about those that fail, and for `get-or-empty`. */
 void consul_txn_note(struct buf *list, struct bytes verb, const struct consul_op *o);
 bool consul_op_lacks_key(const struct consul_op *o);
 

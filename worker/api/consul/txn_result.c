@@ -31,6 +31,7 @@ void consul_txn_note(struct buf *list, struct bytes verb, const struct consul_op
 	wire_put_bytes(list, o->key);
 	wire_put_bytes(list, o->session);
 	wire_put_u64(list, o->index);
+	wire_put_u64(list, o->flags);
 }
 
 static struct txn_outcomes outcomes_of(const struct answer *a)
@@ -47,6 +48,7 @@ static bool take_outcome(struct txn_outcomes *all, struct txn_outcome *out)
 	out->op.key = wire_get_bytes(&all->list);
 	out->op.session = wire_get_bytes(&all->list);
 	out->op.index = wire_get_u64(&all->list);
+	out->op.flags = wire_get_u64(&all->list);
 	kv_step_result_get(&all->steps, &out->step);
 	out->verdict = consul_verdict(&out->step);
 	return true;
@@ -66,22 +68,27 @@ static void finish_txn_reply(const struct answer *a, int status, struct response
 	consul_reply(a->note, status, out);
 }
 
+static void put_txn_entry(struct buf *to, const struct kv_record *record)
+{
+	buf_append_text(to, to->data[to->size - 1] == '[' ? "{\"KV\":" : ",{\"KV\":");
+	consul_put_entry(to, record);
+	buf_append_text(to, "}");
+}
+
 void consul_render_txn(const struct answer *a, struct response *out)
 {
-	struct reader steps = reader_of(a->result.steps);
-	struct kv_step_result step;
-	const char *between = "";
+	struct txn_outcomes all = outcomes_of(a);
+	struct txn_outcome o;
 
 	buf_append_text(&out->own, "{\"Results\":[");
-	while (kv_step_result_get(&steps, &step)) {
-		struct reader records = reader_of(step.records);
-		struct kv_record record;
+	while (take_outcome(&all, &o)) {
+		struct kv_record record = { .key = o.op.key, .flags = o.op.flags, .modify = o.op.index };
 
-		for (; kv_record_get(&records, &record); between = ",") {
-			buf_printf(&out->own, "%s{\"KV\":", between);
-			consul_put_entry(&out->own, &record);
-			buf_append_text(&out->own, "}");
-		}
+		/* For an absent key, Consul repeats the operation's own fields. */
+		if (o.op.verb == VERB_GET_OR_EMPTY && o.step.records.size == 0)
+			put_txn_entry(&out->own, &record);
+		for (struct reader records = reader_of(o.step.records); kv_record_get(&records, &record);)
+			put_txn_entry(&out->own, &record);
 	}
 	buf_append_text(&out->own, "],\"Errors\":null");
 	finish_txn_reply(a, 200, out);
@@ -163,6 +170,7 @@ static void put_failure(struct buf *to, const struct txn_outcome *o)
 	case VERB_SET:
 	case VERB_DELETE:
 	case VERB_DELETE_TREE:
+	case VERB_GET_OR_EMPTY:
 	case VERB_GET_TREE:
 		break;
 	}

@@ -77,6 +77,8 @@ static struct kv_step step_of_verb(const struct consul_op *o, bool tell)
 		return (struct kv_step){ .kind = STEP_DELETE_RANGE };
 	case VERB_GET:
 		return (struct kv_step){ .kind = STEP_CHECK };
+	case VERB_GET_OR_EMPTY:
+		return (struct kv_step){ .kind = STEP_GET };
 	case VERB_GET_TREE:
 		return (struct kv_step){ .kind = STEP_SELECT };
 	case VERB_CHECK_INDEX:

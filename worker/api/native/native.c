@@ -128,4 +128,25 @@ static const struct route routes[] = {
 	{ .pattern = NULL },
 };
 
-const struct dialect native = { .name = "native", .routes = routes, .error = native_error };
+/*
+ * Consul's paths are these too, so a write of Consul's Go client would take effect, and the client would report a failure.
+ * Only its own headers tell it from other programs in Go. Scripts that send them along understand the answers.
+ */
+static enum err refuse_consul_client(const struct request *q, struct operation *op)
+{
+	static const char *const headers[] = { "x-consul-token", "x-consul-namespace", "x-consul-partition" };
+	const struct bytes *agent = q->method == METHOD_GET ? NULL : request_header(q, "user-agent");
+
+	if (agent == NULL || !bytes_begins(*agent, bytes_text("Go-http-client/")))
+		return ERR_OK;
+	for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+		if (request_header(q, headers[i]) != NULL)
+			return operation_refuse(op, ERR_BAD_REQUEST,
+			    "this is the port of [http] listen; Consul's clients need the port of [consul] "
+			    "listen");
+	return ERR_OK;
+}
+
+const struct dialect native = {
+	.name = "native", .routes = routes, .error = native_error, .screen = refuse_consul_client
+};
