@@ -26,9 +26,15 @@ static bool may_ask_question(void)
 	return !option_given(OPT_YES) && isatty(STDIN_FILENO) && (foreground <= 0 || foreground == getpgrp());
 }
 
+/* A shell gives each typed command a process group of its own. The commands of a script share the script's. */
+static bool was_command_typed(void)
+{
+	return getpgrp() == getpid() && getsid(0) != getpid();
+}
+
 bool confirm_is_due(void)
 {
-	return may_ask_question();
+	return may_ask_question() && was_command_typed();
 }
 
 static void show_question(const char *question)

@@ -5,7 +5,8 @@
 
 /*
  * The question before a step that cannot be taken back. Only a person is asked: standard input must be a terminal, and this
- * process must neither run in its background nor be part of a job of lock or run. Otherwise standard input is left unread.
+ * process must neither run in its background nor be part of a job of lock or run. The command must also have
+ * been typed, because scripts were written for versions that did not ask. Otherwise standard input is left unread.
  */
 
 /* Is there a person to ask, and no --yes? A command may then spend a request on the facts for its question. */

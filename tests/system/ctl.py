@@ -54,14 +54,14 @@ class Ctl:
     def json(self, line, **how):
         return json.loads(self("-o json " + line, **how).out)
 
-    def answering(self, line, typed, status=0, **env):
-        """Runs it with a terminal as its standard input, on which `typed` waits."""
+    def answering(self, line, typed, status=0, wrapper="", **env):
+        """Runs it as a shell runs a typed command, with a terminal as its standard input, on which `typed` waits."""
         print(f"$ holdfastctl {line}")
         master, slave = pty.openpty()
         with open(master, "wb", 0) as keyboard, open(slave, "rb") as terminal:
             keyboard.write(typed)
-            words, pipe = ["holdfastctl", *shlex.split(line)], subprocess.PIPE
-            process = subprocess.Popen(words, 0, None, terminal, pipe, pipe, env=self.env | env, cwd=self.directory)
+            words, pipe = shlex.split(f"{wrapper} holdfastctl {line}"), subprocess.PIPE
+            process = subprocess.Popen(words, 0, None, terminal, pipe, pipe, env=self.env | env, cwd=self.directory, process_group=0)
             return self.finish(process, status, None)
 
     def on_terminal(self, line, status=0, **env):

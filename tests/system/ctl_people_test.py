@@ -196,6 +196,15 @@ def test_what_destroys_asks_a_person_and_no_script(ctl):
     assert shell(ctl, f"echo n | {{ holdfastctl lease revoke {lease} >&2 && cat; }}").out == "n\n"
 
 
+def test_a_script_on_a_terminal_is_asked_only_by_revert(ctl):
+    script = """sh -c '"$@"; exit $?' sh"""
+    for wrapper in (script, "setsid -wc", f"setsid -wc {script}"):
+        revision = ctl.json("put script/1 v")["revision"]
+        assert ctl.answering("del -p script/", b"n\n", wrapper=wrapper).out.startswith("deleted 1,")
+        assert "Revert 1 key?" in ctl.answering(f"revert script/1 --to {revision}", b"y\n", wrapper=wrapper).err
+        assert ctl("get script/1").out == "v"
+
+
 def test_a_token_file_survives_a_second_run(ctl):
     path = pathlib.Path(ctl.directory, "app.token")
     line = "access set app read:a/ --save-token app.token"
