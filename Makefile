@@ -65,7 +65,7 @@ SOURCES_common := $(wildcard common/*.c)
 SOURCES_tests := $(wildcard tests/common/*.c)
 SOURCES_daemon := $(wildcard daemon/*.c)
 SOURCES_worker := $(call below,worker) build/etcd.pb-c.c
-SOURCES_ctl := $(call below,ctl) build/etcd.pb-c.c
+SOURCES_ctl := $(call below,ctl) worker/api/json_extent.c build/etcd.pb-c.c
 SOURCES_sim := $(wildcard tests/sim/*.c)
 SOURCES_raft := $(wildcard tests/raft/*.c)
 SOURCES_load := $(wildcard tests/load/*.c)
@@ -149,7 +149,7 @@ $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PAR
 # holdfastctl checks a backup with the code that restores it.
 $(call library,$(1),libkv.a,$(filter worker/kv/%,$(HEART)))
 $(1)/holdfastctl: $(1)/libkv.a
-$(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ARCHIVE_LIBS) $$(XXHASH_LIBS) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) -lm)
+$(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ARCHIVE_LIBS) $$(ZLIB_LIBS) $$(XXHASH_LIBS) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) -lm)
 $(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART) $(SIM_HTTP) worker/store/value_dir.c,$$(XXHASH_LIBS) $$(JANSSON_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(OPENSSL_LIBS) -lm $(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
 $(call program,$(1),tests/raft-script,$(SOURCES_raft) $(filter worker/raft/%,$(HEART)),)
 $(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)
@@ -216,7 +216,8 @@ $(foreach b,$(BUILDS),$(call objects,$(b),$(call below,ctl/etcd worker/api worke
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c $(FUZZED_$(t))
 # What a target needs that is in no library.
 FUZZED_etcd_answers = ctl/etcd/pieces.c ctl/etcd/copy.c
-FUZZED_consul_export = ctl/entry_cutter.c ctl/consul_entry.c
+FUZZED_consul_export = $(wildcard ctl/entry_cutter.c ctl/consul_entry.c) $(FUZZED_import)
+FUZZED_import = $(filter-out %/import.c %/source.c,$(wildcard ctl/import/*.c))
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/asan,$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c)))
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/fuzz,$(t),$(FUZZ_COMMON) -fsanitize=fuzzer)))
 
