@@ -10,9 +10,9 @@ from api_client import Api, followers
 from credentials import Authority, with_https
 from nodes import PATIENCE, wait_until
 
-PROBES = {"/livez", "/readyz", "/leader", "/health", "/version", "/metrics", "/openapi.json"}
-# They answer everybody alike. The page has no file named 1.
-FIXED = {"GET /leader": 503, "GET /ui": 200, "GET /ui/*": 404}
+PROBES = {"/livez", "/livez/serializable_read", "/readyz", "/leader", "/health", "/version", "/metrics", "/openapi.json"}
+# They answer everybody alike. The page has no file named 1, and no check has that name.
+FIXED = {"GET /leader": 503, "GET /ui": 200, "GET /ui/*": 404, "GET /readyz/*": 404}
 FOR_ANY_PRINCIPAL = {"GET /", "GET /v1/status", "GET /v1/members", "GET /v1/revision", "any /raft/status"}
 # What makes the requests of these routes well-formed.
 BODIES = {

@@ -83,3 +83,25 @@ def test_nodes_stay_ready_under_writes_and_when_leadership_is_handed_over(nodes)
     assert [s for s in said if s[0] != 200] == []
     assert requests.post(f"{cluster[0].url}/v1/leader", timeout=PATIENCE).status_code == 200
     assert [code(n, "/readyz") for n in cluster] == [200, 200, 200]
+
+
+LIVENESS = ["/health?serializable=true", "/health?exclude=NOSPACE&serializable=true", "/livez?exclude=", "/livez/serializable_read"]
+LIVENESS += ["/readyz?exclude=linearizable_read&exclude=non_learner&exclude=place", "/readyz/data_corruption", "/readyz/serializable_read"]
+READINESS = ["/health?serializable=false", "/health?exclude=NOSPACE&exclude=CORRUPT", "/readyz?exclude=", "/readyz?exclude=unknown"]
+READINESS += ["/readyz?verbose=true&exclude=data_corruption", "/readyz/linearizable_read"]
+
+
+def test_the_probes_of_etcd_pass_and_those_of_liveness_need_no_leader(nodes):
+    def failing(node):
+        return {path: answer for path in LIVENESS + READINESS if (answer := code(node, path)) != 200}
+
+    n1, n2 = nodes.cluster(2)
+    wait_until(lambda: code(n1, "/readyz") == 200, "n1 to be ready")
+    assert failing(n1) == {}
+    n2.kill_all()
+    wait_until(lambda: code(n1, "/readyz") == 503, "n1 to notice")
+    assert failing(n1) == dict.fromkeys(READINESS, 503)
+
+    early = nodes.node("n3")
+    early.options["members"] = f"n3={early.peer}, n4={nodes.node('n4').peer}"
+    assert failing(early.start()) == dict.fromkeys(READINESS, 503)

@@ -211,8 +211,10 @@ def check_history(api):
 def check_node(api):
     for name in ("getOpenapi", "getStatus", "getConfig", "getLog", "getBackup", "getMetrics", "getVersion", "listRoutes", "listMembers"):
         api(name, 200)
-    for name in ("checkLive", "checkReady", "checkLeader", "checkHealth"):
+    for name in ("checkLive", "checkLiveAsEtcd", "checkReady", "checkLeader", "checkHealth"):
         api(name, 200)
+    api("checkOne", 200, check="room")
+    api("checkOne", 404, check="none")
     api("listRoutes", 200, headers={"Accept": "text/html"})
     api("openPage", 301)
     for file in ("index.html", *re.findall(r'(?:src|href)="([\w/.-]+\.\w+)"', api("getPageFile", 200, file="index.html").decode())):

@@ -181,7 +181,8 @@ static struct outcome ask_with(const struct http_client_answer *a, const char *q
 
 	buf_printf(&text, "%s %.*s", a->method, (int)star, a->row->pattern);
 	if (a->row->pattern[star] == '*')
-		buf_printf(&text, "7%s", a->row->pattern + star + 1);
+		buf_printf(&text, "%s%s", strcmp(a->row->pattern, "/readyz/*") == 0 ? "room" : "7",
+		    a->row->pattern + star + 1);
 	buf_printf(&text, "?%s HTTP/1.1\r\nHost: h\r\n%s\r\n", query, lines);
 	o = ask(a->row, a->method, buf_bytes(&text), bytes_text(body));
 	buf_free(&text);
@@ -289,7 +290,8 @@ static bool is_harmless(const struct http_client_answer *a, const char *name)
 		return reads;
 	if (is_listed(name, " If-Match "))
 		return reads && (a->dialect->open || is_listed(r->pattern,
-							 " /v1/status /v1/members /v1/backup /livez /readyz "
+							 " /v1/status /v1/members /v1/backup /livez "
+							 "/livez/serializable_read /readyz /readyz/* "
 							 "/leader /health /metrics /version /openapi.json "));
 	if (is_listed(name, " Content-Range Content-Encoding "))
 		return a->sample.body[0] == '\0';

@@ -283,9 +283,28 @@ static enum err take_query_reverse(struct operation *op, struct bytes value)
 	return meaning_take_switch(op, value, "reverse", &op->parameters.extent.reverse);
 }
 
+/* The probes that were written for etcd spell a switch as true or false. */
+static enum err take_probe_switch(struct operation *op, struct bytes value, const char *name, bool *on)
+{
+	*on = text_is(value, "true");
+	return *on || text_is(value, "false") ? ERR_OK : meaning_take_switch(op, value, name, on);
+}
+
 static enum err take_query_verbose(struct operation *op, struct bytes value)
 {
-	return meaning_take_switch(op, value, "verbose", &op->note.verbose);
+	return take_probe_switch(op, value, "verbose", &op->note.verbose);
+}
+
+static enum err take_query_serializable(struct operation *op, struct bytes value)
+{
+	return take_probe_switch(op, value, "serializable", &op->parameters.serializable);
+}
+
+static enum err take_query_exclude(struct operation *op, struct bytes value)
+{
+	(void)op;
+	(void)value;
+	return ERR_OK;
 }
 
 static enum err take_query_key(struct operation *op, struct bytes value)
@@ -441,7 +460,8 @@ static enum err take_parameter(
 	for (size_t n = 0; n < PARAMETER_COUNT; n++) {
 		if ((takes & 1u << n) == 0 || !bytes_equal(name, bytes_text(parameters[n].name)))
 			continue;
-		if ((op->parameters.seen & 1u << n) != 0 && n != PARAMETER_NUMBER_RANGE)
+		if ((op->parameters.seen & 1u << n) != 0 && n != PARAMETER_NUMBER_RANGE &&
+		    n != PARAMETER_NUMBER_EXCLUDE)
 			return operation_refuse(
 			    op, ERR_BAD_REQUEST, "the query has %s twice; give it once", parameters[n].name);
 		op->parameters.seen |= 1u << n;

@@ -27,8 +27,10 @@ enum parameter_number {
 	PARAMETER_COUNT
 };
 
+_Static_assert(PARAMETER_COUNT <= 32, "a set of parameters is an unsigned int");
+
 enum parameter_bit {
-#define PARAMETER(NAME, name) PARAMETER_##NAME = 1 << PARAMETER_NUMBER_##NAME,
+#define PARAMETER(NAME, name) PARAMETER_##NAME = 1U << PARAMETER_NUMBER_##NAME,
 #include "worker/api/parameter.def"
 #undef PARAMETER
 };
@@ -55,8 +57,8 @@ enum err meaning_take_headers(struct operation *op, const struct request *q, uns
 enum err meaning_check_unused_body(struct operation *op, struct bytes body, unsigned takes);
 /* If the request has a Holdfast-Fence, adds it to the complete kv_txn of `op`. Errors: ERR_BAD_REQUEST, ERR_TOO_LARGE. */
 enum err meaning_add_fence(struct operation *op, const struct request *q);
-/* Parses the parameters of the query into `op`. Each must be in `takes`, and only `range` may be repeated. Errors:
- * ERR_BAD_REQUEST, ERR_KEY_TOO_LONG. */
+/* Parses the parameters of the query into `op`. Each must be in `takes`, and only `range` and `exclude` may be
+ * repeated. Errors: ERR_BAD_REQUEST, ERR_KEY_TOO_LONG. */
 enum err meaning_take_query(struct operation *op, const struct request *q, unsigned takes);
 /* Decodes a key or prefix of the query into `to`, with the same errors. */
 enum err meaning_take_key(struct operation *op, struct bytes value, struct buf *to);

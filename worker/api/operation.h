@@ -56,6 +56,7 @@ struct note {
 	bool foreign_host; /* as in struct ipc_request; set by the caller after parsing */
 	bool orphaned; /* a consensus worker has got the request, and has ended without an answer */
 	uint32_t retry_s; /* ERR_LIMITED: for Retry-After; 0: one second */
+	unsigned excluded_checks; /* of a probe; the bits are those of native/probe.c */
 	struct shape shape; /* as the query asks for it */
 	struct watcher watcher;
 	struct consul_note consul;
@@ -72,6 +73,7 @@ struct parameters {
 	unsigned seen; /* the parameters that the query has: enum parameter_bit */
 	struct extent extent;
 	uint64_t token, before, flags;
+	bool serializable;
 	/* The route parses these itself. They are borrowed from the request, and still encoded. */
 	struct bytes wait, since, only, progress, ttl, lease, time, cluster;
 	size_t ranges; /* how many `range` parameters it has yet to parse */

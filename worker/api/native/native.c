@@ -11,6 +11,7 @@
 #define PAGES (RANGES | PARAMETER_AFTER | PARAMETER_REVERSE | PARAMETER_KEYS | PARAMETER_COUNTED)
 #define WATCHED (PARAMETER_KEY | PARAMETER_PREFIX | PARAMETER_FROM | PARAMETER_TO | PARAMETER_RANGE)
 #define EVENTS (PARAMETER_SINCE | PARAMETER_PREVIOUS | PARAMETER_ONLY | PARAMETER_PROGRESS | PARAMETER_WAIT)
+#define CHECKS (PARAMETER_VERBOSE | PARAMETER_EXCLUDE | PARAMETER_SERIALIZABLE)
 
 static const struct route routes[] = {
 	{ METHOD_GET, "/", "Show this list.", 0, 0, 0, .parse = native_parse_index,
@@ -105,18 +106,23 @@ static const struct route routes[] = {
 	    .parse = native_parse_inspect, .render = native_render_config },
 	{ METHOD_GET, "/v1/log", "Show the latest log lines of this node.", 0, 0, PARAMETER_TIMEOUT,
 	    .parse = native_parse_inspect, .render = native_render_log },
-	{ METHOD_GET, "/livez", "200 while this process is alive.", ROUTE_LOCAL | ROUTE_PROBE, 0,
-	    PARAMETER_VERBOSE, .parse = native_parse_status, .render = native_render_livez },
+	{ METHOD_GET, "/livez", "200 while this process is alive.", ROUTE_LOCAL | ROUTE_PROBE, 0, CHECKS,
+	    .parse = native_parse_status, .render = native_render_livez },
+	{ METHOD_GET, "/livez/serializable_read", "The same, under the name of etcd's check.",
+	    ROUTE_LOCAL | ROUTE_PROBE, 0, CHECKS, .parse = native_parse_status,
+	    .render = native_render_livez },
 	{ METHOD_GET, "/metrics", "Metrics for Prometheus.", ROUTE_LOCAL | ROUTE_PROBE, 0, 0,
 	    .parse = native_parse_status, .render = native_render_metrics },
 	{ METHOD_GET, "/readyz", "200 when this node can serve, else 503.", ROUTE_PROBE, 0,
-	    PARAMETER_TIMEOUT | PARAMETER_VERBOSE, .parse = native_parse_probe,
-	    .render = native_render_readyz },
+	    PARAMETER_TIMEOUT | CHECKS, .parse = native_parse_probe, .render = native_render_readyz },
+	{ METHOD_GET, "/readyz/*", "200 when this one check holds, else 503.", ROUTE_PROBE, 0,
+	    PARAMETER_TIMEOUT | CHECKS, .parse = native_parse_check, .render = native_render_readyz },
 	{ METHOD_GET, "/leader", "200 on the leader, else 503.", ROUTE_PROBE, 0,
 	    PARAMETER_TIMEOUT | PARAMETER_VERBOSE, .parse = native_parse_status,
 	    .render = native_render_leader },
-	{ METHOD_GET, "/health", "Show readiness in the format of etcd.", ROUTE_PROBE, 0, PARAMETER_TIMEOUT,
-	    .parse = native_parse_probe, .render = native_render_health, .error = native_health_error },
+	{ METHOD_GET, "/health", "Show readiness in the format of etcd.", ROUTE_PROBE, 0,
+	    PARAMETER_TIMEOUT | CHECKS, .parse = native_parse_probe, .render = native_render_health,
+	    .error = native_health_error },
 	{ METHOD_GET, "/version", "Show the version of this node.", ROUTE_LOCAL | ROUTE_PROBE, 0, 0,
 	    .parse = native_parse_status, .render = native_render_version },
 	{ METHOD_GET, "/openapi.json", "Describe these routes in OpenAPI 3.0.", ROUTE_LOCAL | ROUTE_PROBE, 0,

@@ -73,14 +73,20 @@ void native_render_compact(const struct answer *a, struct response *out);
 
 /* node.c: the status of a node, and its leader. */
 enum err native_parse_status(const struct request *q, struct bytes rest, struct operation *op);
-/* Also asks for the status, but the answer waits until the node knows whether it can serve reads. */
-enum err native_parse_probe(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_status(const struct answer *a, struct response *out);
 void native_render_members(const struct answer *a, struct response *out);
 enum err native_parse_transfer(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_transfer(const struct answer *a, struct response *out);
-void native_render_livez(const struct answer *a, struct response *out);
 void native_render_metrics(const struct answer *a, struct response *out);
+/* Removes the first sentence from the warnings of a status. Returns false if there is none. */
+bool native_next_warning(struct bytes *left, struct bytes *sentence);
+
+/* probe.c: the health of a node. */
+/* Asks for the status. If a check needs it, the answer waits until the node knows whether it can serve reads. */
+enum err native_parse_probe(const struct request *q, struct bytes rest, struct operation *op);
+/* The same for the one check that `rest` names. */
+enum err native_parse_check(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_livez(const struct answer *a, struct response *out);
 void native_render_readyz(const struct answer *a, struct response *out);
 void native_render_leader(const struct answer *a, struct response *out);
 void native_render_health(const struct answer *a, struct response *out);

@@ -1,6 +1,5 @@
 #include <string.h>
 
-#include "common/escape.h"
 #include "common/metric_text.h"
 #include "worker/api/json_body.h"
 #include "worker/api/native/native.h"
@@ -13,14 +12,6 @@ enum err native_parse_status(const struct request *q, struct bytes rest, struct 
 	(void)rest;
 	op->kind = REQUEST_STATUS;
 	return ERR_OK;
-}
-
-enum err native_parse_probe(const struct request *q, struct bytes rest, struct operation *op)
-{
-	enum err e = native_parse_status(q, rest, op);
-
-	op->kind = REQUEST_PROBE;
-	return e;
 }
 
 static json_t *text_json(struct bytes text)
@@ -131,8 +122,7 @@ static void add_place(json_t *document, const struct status_node *n)
 	json_object_set_new(document, "problem", n->foreign.size > 0 ? text_json(n->foreign) : json_null());
 }
 
-/* Removes the first sentence. Returns false if there is none. */
-static bool next_warning(struct bytes *left, struct bytes *sentence)
+bool native_next_warning(struct bytes *left, struct bytes *sentence)
 {
 	const uint8_t *end = left->size == 0 ? NULL : memchr(left->data, '\n', left->size);
 	size_t size;
@@ -150,7 +140,7 @@ static json_t *warnings_json(const struct status_node *n)
 	struct bytes left = n->warnings, sentence;
 	json_t *array = json_array();
 
-	while (next_warning(&left, &sentence))
+	while (native_next_warning(&left, &sentence))
 		json_array_append_new(array, text_json(sentence));
 	return array;
 }
@@ -248,22 +238,6 @@ void native_render_transfer(const struct answer *a, struct response *out)
 	finish_indented_json(document, a, out);
 }
 
-static void finish_text(const struct answer *a, int status, struct response *out)
-{
-	out->status = status;
-	native_headers(a, out);
-	response_header(out, "Content-Type", "text/plain; charset=utf-8");
-	if (status == 503)
-		response_header(out, "Retry-After", "1");
-	response_own_body(out);
-}
-
-void native_render_livez(const struct answer *a, struct response *out)
-{
-	buf_append_text(&out->own, "live\n");
-	finish_text(a, 200, out);
-}
-
 void native_render_metrics(const struct answer *a, struct response *out)
 {
 	out->status = 200;
@@ -271,199 +245,4 @@ void native_render_metrics(const struct answer *a, struct response *out)
 	response_header(out, "Content-Type", METRIC_TEXT_TYPE);
 	metric_put_text(a->about->board, a->about->words, &out->own);
 	response_own_body(out);
-}
-
-struct check {
-	const char *name, *good, *bad;
-	bool (*holds)(const struct status_node *n);
-	struct bytes (*says)(const struct status_node *n); /* replaces `bad` if the text varies */
-};
-
-static bool has_place(const struct status_node *n)
-{
-	return n->foreign.size == 0;
-}
-
-static struct bytes say_place(const struct status_node *n)
-{
-	return n->foreign;
-}
-
-static bool serves_reads(const struct status_node *n)
-{
-	return n->served != 0;
-}
-
-/* This check and the next explain why reads are not served. They must not fail while reads are served: otherwise a
- * change of leaders would take every node out of a load balancer. */
-static bool knows_leader(const struct status_node *n)
-{
-	return n->leader != 0 || serves_reads(n);
-}
-
-static bool is_caught_up(const struct status_node *n)
-{
-	return n->caught_up != 0 || serves_reads(n);
-}
-
-static bool does_count(const struct status_node *n)
-{
-	return n->counts != 0;
-}
-
-static bool has_space(const struct status_node *n)
-{
-	return n->full == 0;
-}
-
-static bool is_trusted(const struct status_node *n)
-{
-	return n->quarantined.size == 0;
-}
-
-static bool is_agreed_upon(const struct status_node *n)
-{
-	return n->disputed == 0;
-}
-
-/* Causes come before their effects, because the first check that fails is shown as the reason. */
-static const struct check checks[] = {
-	{ "place", "this node has its place in the cluster",
-	    "this node has no place in the cluster; see /readyz?verbose", has_place, say_place },
-	{ "trust", "its state is trusted",
-	    "this node is quarantined: its state is not trusted and waits to be replaced", is_trusted, NULL },
-	{ "agreement", "the state is not in dispute",
-	    "the states of the voters differ, and no majority of them has the same: no writes are accepted",
-	    is_agreed_upon, NULL },
-	{ "leader", "a leader is known, or was moments ago", "no leader is known", knows_leader, NULL },
-	{ "member", "this node counts in its cluster",
-	    "this node is not a full member: it is joining, catching up, or was removed", does_count, NULL },
-	{ "state", "all committed entries are applied, or were moments ago",
-	    "this node has not applied all committed entries yet", is_caught_up, NULL },
-	{ "reads", "a linearizable read is served", "no read could be confirmed for two election timeouts",
-	    serves_reads, NULL },
-	{ "room", "there is room on the filesystem", "the filesystem is full: no writes are accepted",
-	    has_space, NULL },
-};
-
-/* The sentence may have the names of other nodes. */
-static void put_report_line(struct buf *to, const char *head, struct bytes sentence)
-{
-	buf_append_text(to, head);
-	escape_text(to, sentence, "");
-	buf_append_text(to, "\n");
-}
-
-/* Warnings do not make a node unready. */
-static void put_warnings(struct buf *out, const struct status_node *n)
-{
-	struct bytes left = n->warnings, sentence;
-
-	while (next_warning(&left, &sentence))
-		put_report_line(out, "warn cluster: ", sentence);
-}
-
-static struct bytes say_bad(const struct check *c, const struct status_node *n)
-{
-	return c->says != NULL ? c->says(n) : bytes_text(c->bad);
-}
-
-/* Strangers may see this, and a text that varies names nodes and addresses. */
-static struct bytes say_openly(const struct check *c, const struct status_node *n)
-{
-	return n->access != 0 ? bytes_text(c->bad) : say_bad(c, n);
-}
-
-/* Returns NULL if every check holds. */
-static const struct check *first_failure(const struct status_node *n)
-{
-	for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++)
-		if (!checks[i].holds(n))
-			return &checks[i];
-	return NULL;
-}
-
-static void put_checks(const struct status_node *n, const struct about *about, struct buf *to)
-{
-	for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
-		const struct check *c = &checks[i];
-		bool holds = c->holds(n);
-		struct bytes text = holds ? bytes_text(c->good) : say_bad(c, n);
-
-		buf_printf(to, "%s %s", holds ? "ok  " : "FAIL", c->name);
-		put_report_line(to, ": ", text);
-	}
-	put_warnings(to, n);
-	if (about->audit_stuck)
-		buf_append_text(
-		    to, "warn audit: the audit log cannot be written; see the log of this node\n");
-	if (about->exposure != NULL)
-		buf_printf(to, "warn security: %s\n", about->exposure);
-}
-
-void native_render_readyz(const struct answer *a, struct response *out)
-{
-	const struct check *failed = first_failure(&a->status);
-	struct bytes why = failed != NULL ? say_openly(failed, &a->status) : bytes_text("");
-
-	if (a->note->verbose)
-		put_checks(&a->status, a->about, &out->own);
-	else if (failed != NULL)
-		put_report_line(&out->own, "not ready: ", why);
-	if (failed == NULL)
-		buf_append_text(&out->own, "ready\n");
-	finish_text(a, failed == NULL ? 200 : 503, out);
-}
-
-/* Prints etcd's format, in which "true" is a string. */
-static void put_health(bool healthy, struct bytes reason, struct buf *to)
-{
-	buf_printf(to, "{\"health\":\"%s\"", healthy ? "true" : "false");
-	if (!healthy) {
-		buf_append_text(to, ",\"reason\":");
-		if (!text_put_json(to, reason))
-			buf_append_text(to, "\"\"");
-	}
-	buf_append_text(to, "}");
-}
-
-void native_render_health(const struct answer *a, struct response *out)
-{
-	const struct check *failed = first_failure(&a->status);
-
-	put_health(
-	    failed == NULL, failed != NULL ? say_openly(failed, &a->status) : bytes_text(""), &out->own);
-	if (failed != NULL)
-		response_header(out, "Retry-After", "1");
-	native_finish_json(a, failed == NULL ? 200 : 503, out);
-}
-
-/* An error of the node, such as a timeout, means that it is not healthy. An error in the request does not. */
-void native_health_error(const struct answer *a, struct response *out)
-{
-	struct bytes reason = bytes_text(err_text(a->error));
-
-	if (err_http(a->error) < 500) {
-		native_error(a, out);
-		return;
-	}
-	if (a->text.size > 0)
-		reason = a->text;
-	else if (a->error == ERR_TIMEOUT)
-		reason = bytes_text("this node did not report its status in time");
-	put_health(false, reason, &out->own);
-	response_header(out, "Retry-After", "1");
-	native_finish_json(a, 503, out);
-}
-
-void native_render_leader(const struct answer *a, struct response *out)
-{
-	const struct status_node *n = &a->status;
-	bool leads = n->role == ROLE_LEADER && n->confirmed != 0;
-
-	buf_append_text(&out->own, n->accepts != 0 ? "leader\n"
-				   : leads ? "this leader accepts no writes now: it is transferring its "
-					     "leadership, or is out of disk space; see /readyz?verbose\n"
-					   : "not the leader\n");
-	finish_text(a, n->accepts != 0 ? 200 : 503, out);
 }
