@@ -151,6 +151,10 @@ static bool take_command(struct scan *s)
 		s->offline.revision_floor = number_of(s, UINT64_C(1) << 53);
 		return true;
 	}
+	if (c->what == ARGS_REVISION_BASE) {
+		s->offline.revision_base = number_of(s, UINT64_C(1) << 53);
+		return true;
+	}
 	if (c->what == ARGS_RELOAD)
 		s->offline.pid = (int)number_of(s, INT32_MAX);
 	if (c->what == ARGS_RESTORE)
@@ -177,6 +181,10 @@ static void check_commands(const struct scan *s)
 		refuse(EX_USAGE, "--yes can only be used with --recover-alone");
 	if (s->offline.revision_floor != 0 && s->offline.file == NULL && !s->recovers)
 		refuse(EX_USAGE, "--revision-floor can only be used with --restore or --recover-alone");
+	if (s->offline.revision_base != 0 && s->offline.file == NULL && !s->recovers)
+		refuse(EX_USAGE, "--revision-base can only be used with --restore or --recover-alone");
+	if (s->offline.revision_base != 0 && s->offline.revision_floor != 0)
+		refuse(EX_USAGE, "--revision-base and --revision-floor can't be combined");
 	if (s->offline.pid != 0 &&
 	    (s->offline.file != NULL || s->recovers || s->resets || s->offline.secret != NULL))
 		refuse(EX_USAGE, "--reload can't be combined with another command");

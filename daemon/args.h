@@ -16,6 +16,7 @@ enum args_what {
 	ARGS_RECOVER,
 	ARGS_YES, /* used together with ARGS_RECOVER */
 	ARGS_REVISION_FLOOR, /* used together with ARGS_RESTORE or ARGS_RECOVER */
+	ARGS_REVISION_BASE, /* likewise */
 	ARGS_RESET_ACCESS,
 	ARGS_RELOAD,
 	ARGS_MAKE_SECRET,
@@ -29,14 +30,14 @@ struct args_offline {
 	const char *file; /* the backup to restore; "-": standard input */
 	const char *secret; /* the file for --make-secret */
 	bool yes; /* --yes: don't ask */
-	uint64_t revision_floor; /* 0: none */
+	uint64_t revision_floor, revision_base; /* 0: none */
 	int pid; /* for --reload */
 };
 
 /* Reads the command line, the environment, and the file or directory that is named there or belongs to the
  * installation, and completes *conf, which the caller frees. A mistake ends the process with one line on stderr: 64
  * for an unknown flag or a wrong combination, 78 for a wrong value. *conf is NULL for ARGS_RELOAD, ARGS_MAKE_SECRET, ARGS_HELP,
- * ARGS_VERSION and ARGS_BUILD. Never returns ARGS_YES or ARGS_REVISION_FLOOR. */
+ * ARGS_VERSION and ARGS_BUILD. Never returns ARGS_YES, ARGS_REVISION_FLOOR or ARGS_REVISION_BASE. */
 enum args_what args_read(char **argv, struct conf **conf, struct args_offline *offline);
 /* Reads everything again. On a mistake appends a sentence to *why, and *conf is NULL. The caller frees *conf. */
 enum err args_reload(char **argv, struct conf **conf, struct buf *why);

@@ -42,6 +42,9 @@ static const struct command commands[] = {
 	{ "", "revision-floor", "N", ARGS_REVISION_FLOOR,
 	    "with --restore or --recover-alone: go on above revision N, even if the\n                      "
 	    "clock is wrong" },
+	{ "", "revision-base", "N", ARGS_REVISION_BASE,
+	    "likewise, but go on exactly after revision N; safe only if no client\n                      "
+	    "has seen a higher revision or fencing token" },
 	{ "", "reset-access", NULL, ARGS_RESET_ACCESS,
 	    "print a new admin token and exit; it becomes valid when the stopped node\n                      "
 	    "in DATA runs again" },

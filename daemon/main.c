@@ -100,6 +100,7 @@ int main(int argc, char **argv)
 	case ARGS_RECOVER:
 	case ARGS_YES:
 	case ARGS_REVISION_FLOOR:
+	case ARGS_REVISION_BASE:
 	case ARGS_RESET_ACCESS:
 		offline_run(c, what, &offline);
 	case ARGS_RELOAD:

@@ -56,13 +56,14 @@ void offline_run(struct conf *c, enum args_what what, const struct args_offline 
 {
 	bool restores = what == ARGS_RESTORE;
 	const char *work = restores ? "restore" : what == ARGS_RECOVER ? "recover-alone" : "reset-access";
-	char floor[24];
-	const char *argv[] = { "holdfast-worker", work, floor, restores ? o->file : (o->yes ? "yes" : NULL),
-		NULL };
+	char floor[24], base[24];
+	const char *argv[] = { "holdfast-worker", work, floor, base,
+		restores ? o->file : (o->yes ? "yes" : NULL), NULL };
 	struct user user;
 	int lock;
 
 	snprintf(floor, sizeof(floor), "%" PRIu64, o->revision_floor);
+	snprintf(base, sizeof(base), "%" PRIu64, o->revision_base);
 	log_open("supervisor");
 	log_set_level(c->log_level);
 	spawn_program();

@@ -5,6 +5,7 @@ import pty
 import re
 import shutil
 import subprocess
+import time
 
 from nodes import PATIENCE, ROOT
 
@@ -31,6 +32,11 @@ def offline(node, *more, text=None, typed=None, **environment):
             if fd is not None:
                 os.close(fd)
     return done.returncode, done.stdout.decode()
+
+
+def short_base_now():
+    """The time since 2025, in units of 10 microseconds."""
+    return time.time_ns() // 10_000 - 1735689600 * 100_000
 
 
 def base_in(said):

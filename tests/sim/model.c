@@ -121,7 +121,7 @@ const struct model_point *model_last(const struct model *m)
 
 const struct model_point *model_at_index(const struct model *m, uint64_t index)
 {
-	uint64_t i = index < MODEL_RESTORE_STEP ? index : index - MODEL_RESTORE_STEP + 1;
+	uint64_t i = index < MODEL_RESTORE_STEP ? index : index % MODEL_RESTORE_STEP + 1;
 
 	return i < m->point_count && m->points[i].index == index ? &m->points[i] : NULL;
 }
@@ -232,12 +232,12 @@ static void forget_after(struct model *m, uint64_t index)
 	model_undo(m, model_last(m)->revision);
 }
 
-void model_restore(struct model *m, uint64_t index)
+void model_restore(struct model *m, uint64_t index, uint64_t base)
 {
 	struct model_point next = *model_at_index(m, index);
 
 	forget_after(m, index);
-	next.index += MODEL_RESTORE_STEP;
+	next.index = base;
 	next.counted_from = next.revision = next.index;
 	next.level = FEATURE_LEVEL_MOST;
 	next.entry = next.result = NULL;

@@ -9,8 +9,8 @@
  * size limits but the keys of a delete, and its tokens never expire, because the clients stay far from both.
  */
 
-/* How far a restore moves the index, which the revision then equals. As a time of day, it is in the year 2112. */
-#define MODEL_RESTORE_STEP (UINT64_C(1) << 52)
+/* A restore moves the index by a multiple of this, and the revision then equals it. As a short base, it is in the year 2027. */
+#define MODEL_RESTORE_STEP (UINT64_C(1) << 43)
 
 /* A lock is kept like a key, so its name must begin with this, and no key may. */
 #define MODEL_LOCK "!"
@@ -90,7 +90,7 @@ void model_fini(struct model *m);
 /* Applies the entry that follows the last point. */
 void model_apply(struct model *m, const struct entry *e);
 /* Forgets the entries after this index, and goes on as a cluster that was restored from there. Once only. */
-void model_restore(struct model *m, uint64_t index);
+void model_restore(struct model *m, uint64_t index, uint64_t base);
 
 /* Points are valid until the model changes. */
 const struct model_point *model_last(const struct model *m);

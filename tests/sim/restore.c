@@ -1,14 +1,34 @@
 #include "tests/sim/restore.h"
 
+#include <inttypes.h>
+
 #include "tests/sim/universe.h"
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/replica/datadir/revision_base.h"
 #include "worker/kv/image/image.h"
 
+/* As a long base, it is in the year 2112. */
+#define LONG_RESTORE_STEP (MODEL_RESTORE_STEP << 9)
+
 static void must(const struct node *n, enum err e)
 {
 	if (e != ERR_OK)
 		universe_fail(n->universe, "a backup cannot be restored: %s", err_text(e));
+}
+
+/* Sets the clock so that the base is where the model can find it. */
+static uint64_t choose_simulated_base(struct universe *u, const struct image_head *head)
+{
+	bool is_short = head->level >= FEATURE_LEVEL_SHORT_REVISIONS;
+	uint64_t wanted = (is_short ? MODEL_RESTORE_STEP : LONG_RESTORE_STEP) + head->index, base;
+	const struct base_facts facts = { .last = head->index,
+		.clock_us = revision_base_time_us(is_short ? BASE_SCALE_SHORT : BASE_SCALE_LONG, wanted),
+		.level = head->level };
+
+	if (revision_base_choose(facts, &base) != BASE_BY_CLOCK || base != wanted)
+		universe_fail(u, "a backup of feature level %u goes on after %" PRIu64 ", not after %" PRIu64,
+		    head->level, base, wanted);
+	return base;
 }
 
 static void fill_state(struct node *n, struct table *t, struct bytes backup, struct new_cluster *c)
@@ -23,13 +43,12 @@ static void fill_state(struct node *n, struct table *t, struct bytes backup, str
 	must(n, image_load_end(load));
 	image_load_head(load, &head);
 	image_load_free(load);
-	revision_base_choose(
-	    (struct base_facts){ .last = head.index, .clock_us = MODEL_RESTORE_STEP + head.index }, &base);
+	base = choose_simulated_base(u, &head);
 	new_cluster_begin_at(c, base, head.term, head.time_ms);
 	must(n, kv_open(&kv, t));
 	must(n, new_cluster_move_state(c, kv));
 	kv_close(kv);
-	model_restore(&u->model, head.index);
+	model_restore(&u->model, head.index, base);
 	lease_laws_on_restore(u);
 	u->deeds.cases[head.level < FEATURE_LEVEL_REVISIONS ? CASE_RESTORE_OLD : CASE_RESTORE]++;
 }

@@ -17,7 +17,7 @@ from credentials import Authority
 from ctl import Ctl
 from etcd_peer import Client
 from nodes import PATIENCE, ROOT, free_port, wait_until
-from offline import offline
+from offline import base_in, offline
 
 ALL = {"key": b"\0", "range_end": b"\0"}
 VALUE_BYTES_MAX = 1536 * 1024
@@ -141,7 +141,7 @@ def test_a_move_keeps_records_and_leases(nodes):
     with open(f"{nodes.directory}/moved", "rb") as f:
         assert ctl(f"backup --from-etcd {etcd.http} -", TMPDIR=nodes.directory).raw == f.read()
     status, said = offline(node, "--restore", f"{nodes.directory}/moved")
-    assert status == 0, said
+    assert status == 0 and 10**12 < base_in(said) < 10**14, said
     node.start()
     ctl("wait-ready")
     check_restored(etcd, holdfast)
@@ -149,6 +149,22 @@ def test_a_move_keeps_records_and_leases(nodes):
     assert "the Holdfast cluster itself" in ctl(f"compare --etcd {node.http}", status=2).err
     # The node's own backup adds its records up to its state hash.
     ctl("backup again")
+
+
+def test_a_move_at_the_revision_of_etcd_lets_watches_resume(nodes):
+    etcd, node = Etcd(nodes), nodes.node()
+    ctl, holdfast = Ctl(nodes, node), Client(node.http)
+    last = max(etcd("Put", key=b"route", value=value).header.revision for value in (b"1", b"2"))
+    ctl(f"backup --from-etcd {etcd.http} moved")
+    status, said = offline(node, "--restore", f"{nodes.directory}/moved", "--revision-base", str(last))
+    assert status == 0, said
+    node.start()
+    ctl("wait-ready")
+    assert holdfast("Put", key=b"route", value=b"3").header.revision == last + 1
+    request = pb.WatchRequest(create_request=pb.WatchCreateRequest(start_revision=last + 1, key=b"route"))
+    responses = holdfast.methods["Watch"](iter([request]), timeout=PATIENCE)
+    assert [e.kv.value for e in next(r for r in responses if r.events or r.canceled).events] == [b"3"]
+    responses.cancel()
 
 
 def enable_auth(etcd):

@@ -3,12 +3,11 @@
 import os
 import re
 import shutil
-import time
 
 import requests
 
 from nodes import PATIENCE, wait_until
-from offline import Steps, base_in, offline
+from offline import Steps, base_in, offline, short_base_now
 from under_load import leader_of, status, wait_equal
 
 
@@ -160,7 +159,7 @@ def test_killed_in_any_step_it_is_repeated(nodes):
     taken_up = 0
     for at in range(before, calls + 1, every):
         steps.begin_again()
-        began_us = time.time_ns() // 1000
+        began = short_base_now()
         code, said, _ = steps.attempt("--yes", at=at)
         assert code == -9, said
         if steps.is_unfinished():
@@ -177,7 +176,7 @@ def test_killed_in_any_step_it_is_repeated(nodes):
         assert [m["id"] for m in status(a)["members"]] == ["n1"]
         has_all(a, written)
         revision = put(a, "again", "1").json()["revision"]
-        assert revision > began_us and (code == 64 or revision == base_in(said) + 1)
+        assert 10**14 > revision > began and (code == 64 or revision == base_in(said) + 1)
         a.kill_all()
     print(f"{calls - before} calls, killed in each {every}th; {taken_up} continued an interrupted one")
     assert taken_up > 1

@@ -2,6 +2,7 @@
 
 import glob
 import os
+import re
 import struct
 import subprocess
 import time
@@ -12,7 +13,7 @@ import requests
 import backup_file
 from lease_state_test import Client
 from nodes import BUILD, PATIENCE
-from offline import base_in, offline
+from offline import base_in, offline, short_base_now
 from restore_test import backup_of, grow
 from under_load import leader_of, metric_of, status, wait_equal
 
@@ -67,7 +68,7 @@ def test_s7_each_restore_goes_on_above_every_earlier_one(nodes):
     twins = [restored(nodes, oldest), restored(nodes, oldest)]
     go_on(twins[0])
     of_restored = backup_of(go_on(twins[1])).content
-    for backup in (of_restored, of_restored, oldest, early_backup(0, 9), early_backup(1, 9)):
+    for backup in (of_restored, of_restored, oldest):
         go_on(restored(nodes, backup)).stop()
     survivor, lost = grow(nodes, twins[0], "lost")
     wait_equal([survivor, lost])
@@ -75,7 +76,15 @@ def test_s7_each_restore_goes_on_above_every_earlier_one(nodes):
     survivor.kill_all()
     assert offline(survivor, "--recover-alone", "--yes")[0] == 0
     go_on(survivor)
-    go_on(restored(nodes, oldest))
+    go_on(restored(nodes, oldest)).stop()
+    assert given[-1][1] < 10**14
+    # An earlier version may have restored these, so they get 16 digits. So does all that descends from them.
+    go_on(restored(nodes, early_backup(0, 9))).stop()
+    long = go_on(restored(nodes, early_backup(1, 9)))
+    go_on(restored(nodes, backup_of(long).content)).stop()
+    long.stop()
+    assert "--revision-floor" in long.said
+    go_on(restored(nodes, oldest, "--revision-floor", str(given[-1][1])))
     assert len({lease for lease, _ in given}) == len(given)
 
 
@@ -102,6 +111,34 @@ def test_a_recovery_refuses_a_wrong_clock_before_it_changes_anything(nodes):
     assert code == 78 and "it shows 19" in said and not os.path.exists(os.path.join(survivor.data, "unfinished")), said
     code, said = offline(survivor, "--recover-alone", "--yes", "--revision-floor", str(floor), **clock)
     assert code == 0 and take_lock(survivor.start())[1] == floor + 1, said
+
+
+def test_an_old_backup_names_the_flag_for_short_revisions(nodes):
+    began = short_base_now()
+    said = restored(nodes, early_backup(1, 9)).said
+    offer = re.search(r"--revision-base (\d+)\. That is safe if no client has seen", said)
+    assert base_in(said) > 10**15 and began <= int(offer[1]) <= short_base_now(), said
+    node = restored(nodes, early_backup(1, 9), "--revision-base", offer[1])
+    assert take_lock(node.start())[1] == int(offer[1]) + 1 and "16 digits" not in node.said
+
+
+def test_an_exact_base_may_be_the_last_revision_but_no_lower(nodes):
+    code, said = offline(nodes.node("r"), "--restore", "-", "--revision-base", "8", text=early_backup(1, 9))
+    assert code == 78 and "--revision-base must be at least 9" in said, said
+    code, said = offline(nodes.node("s"), "--restore", "-", "--revision-base", "9", "--revision-floor", "9", text=early_backup(1, 9))
+    assert code == 64 and "can't be combined" in said, said
+    node = restored(nodes, early_backup(1, 9), "--revision-base", "9")
+    assert "use that number only once" in node.said
+    survivor, lost = grow(nodes, leader_of([node.start()]), "lost")
+    assert take_lock(survivor)[1] == 10
+    wait_equal([survivor, lost])
+    lost.kill_all()
+    survivor.kill_all()
+    code, said = offline(survivor, "--recover-alone", "--yes", "--revision-base", "10")
+    least = re.search(r"must be at least (\d+)", said)
+    assert code == 78 and least, said
+    code, said = offline(survivor, "--recover-alone", "--yes", "--revision-base", least[1])
+    assert code == 0 and take_lock(survivor.start())[1] == int(least[1]) + 1, said
 
 
 def test_a_backup_from_the_future_gets_a_warning(nodes):

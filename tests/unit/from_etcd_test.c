@@ -96,8 +96,8 @@ static void check_image(struct builder *b, int64_t revision)
 	assert_int_equal(builder_write(b, 77, (uint64_t)revision, on_image_piece, load), ERR_OK);
 	assert_int_equal(image_load_end(load), ERR_OK);
 	assert_true(image_load_head(load, &head));
-	assert_true(
-	    head.revision == (uint64_t)revision && head.cluster == 77 && head.level == FEATURE_LEVEL_ETCD);
+	assert_true(head.revision == (uint64_t)revision && head.cluster == 77 &&
+		    head.level == FEATURE_LEVEL_SHORT_REVISIONS);
 	for (size_t key = 0; key < fake.key_count; key++)
 		check_key(t, buf_bytes(&fake.keys[key]), &state[key]);
 	assert_true(has_row(t, lease_row(FAKE_LEASES), &row));

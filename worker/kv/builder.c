@@ -8,8 +8,8 @@
 #include "worker/kv/meta.h"
 #include "worker/kv/settings.h"
 
-/* The first level that allows all of etcd's leases. A restore raises it to the highest that its program knows. */
-#define BUILT_LEVEL FEATURE_LEVEL_ETCD
+/* The first level whose backups get short revisions. A restore raises it to the highest that its program knows. */
+#define BUILT_LEVEL FEATURE_LEVEL_SHORT_REVISIONS
 
 struct builder {
 	struct table *table;

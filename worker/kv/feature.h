@@ -26,6 +26,8 @@
 #define FEATURE_LEVEL_SESSIONS 8
 #define FEATURE_LEVEL_ALLOWANCES 9
 #define FEATURE_LEVEL_PURGE 9
+/* A program that restores only to revisions of 16 digits refuses the data of this level. */
+#define FEATURE_LEVEL_SHORT_REVISIONS 9
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

@@ -256,7 +256,7 @@ enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes memb
 	struct kv_changes *changes = kv_changes_new();
 	enum err e;
 
-	assert(index > kv->meta.applied_index && term >= kv->meta.applied_term);
+	assert(index >= kv->meta.applied_index && term >= kv->meta.applied_term);
 	kv->meta.revision = index;
 	window_reset(kv->window, kv->meta.revision);
 	/* The functions below accept only the entry that follows the applied index. */
@@ -269,6 +269,13 @@ enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes memb
 		e = kv_commit(kv);
 	kv_changes_free(changes);
 	return e;
+}
+
+enum err kv_date_move(struct kv *kv, uint64_t wall_ms)
+{
+	window_reset_timed(kv->window, kv->meta.revision, wall_ms);
+	kv->unwritten = true;
+	return kv_commit(kv);
 }
 
 enum err kv_commit(struct kv *kv)

@@ -378,6 +378,8 @@ const char *kv_quarantined(const struct kv *kv);
  * and the feature level. The revision becomes that index, and the window begins there. All locks are released,
  * and leases have their whole time again. Commits. */
 enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level);
+/* Call it after kv_move(). Gives the new revision a time of day, so that times before the first write find it. Commits. */
+enum err kv_date_move(struct kv *kv, uint64_t wall_ms);
 
 /* Runs the reading steps of `txn` (encoded) on the written state, and appends an encoded kv_result. A page of a RANGE ends
  * at its limit or at one of KV_PAGE_*. The error returned is the table's; a refusal is in the result. VERSION: the state's

@@ -1,4 +1,5 @@
 #include <inttypes.h>
+#include <sys/param.h>
 #include <sysexits.h>
 #include <time.h>
 
@@ -33,13 +34,23 @@ static uint64_t read_time_of_day_us(void)
 	return now.tv_sec < 0 ? 0 : (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-int base_choose(const struct offline *o, uint64_t last, uint64_t *base)
+static struct base_facts gather_facts(const struct offline *o, struct old_cluster old)
 {
-	const struct base_facts facts = { last, read_time_of_day_us(), o->revision_floor };
+	return (struct base_facts){ .last = old.last,
+		.clock_us = read_time_of_day_us(),
+		.floor = o->revision_floor,
+		.level = old.level,
+		.exact = o->revision_base };
+}
+
+int base_choose(const struct offline *o, struct old_cluster old, uint64_t *base)
+{
+	const struct base_facts facts = gather_facts(o, old);
 
 	switch (revision_base_choose(facts, base)) {
 	case BASE_BY_CLOCK:
 	case BASE_BY_FLOOR:
+	case BASE_BY_OPERATOR:
 		return EX_OK;
 	case BASE_CLOCK_UNSET:
 	case BASE_CLOCK_AHEAD:
@@ -50,26 +61,64 @@ int base_choose(const struct offline *o, uint64_t last, uint64_t *base)
 		log_errorx(
 		    "new revisions follow from the clock, and it shows %s, but the old cluster has reached "
 		    "index %" PRIu64 ", which stands for %s: " REMEDY,
-		    date_of_us(facts.clock_us).text, last, date_of_us(last).text);
+		    date_of_us(facts.clock_us).text, old.last,
+		    date_of_us(revision_base_time_us(revision_base_scale(facts), old.last)).text);
 		break;
 	case BASE_EXHAUSTED:
-		log_errorx("new revisions would come too near 2^53 index=%" PRIu64 " revision_floor=%" PRIu64
+		log_errorx("new revisions would come too near 2^53 index=%" PRIu64 " revision_%s=%" PRIu64
 			   " limit=%" PRIu64,
-		    last, facts.floor, REVISION_BASE_MAX);
+		    old.last, facts.exact != 0 ? "base" : "floor", MAX(facts.floor, facts.exact),
+		    REVISION_BASE_MAX);
+		break;
+	case BASE_TOO_LOW:
+		log_errorx("--revision-base must be at least %" PRIu64
+			   ", or revisions and fencing tokens that this data knows would be given out twice",
+		    revision_base_least(old.last));
 		break;
 	}
 	return EX_CONFIG;
 }
 
-void base_report(uint64_t base)
+/* Only the feature level has made the base long, so the operator may know better. */
+static void offer_short_revisions(struct base_facts facts)
 {
-	uint64_t now_us = read_time_of_day_us();
+	uint64_t base = revision_base_at(BASE_SCALE_SHORT, facts.clock_us);
 
-	if (base > now_us)
+	if (base > facts.last)
+		log_warnx(
+		    "the new revisions have 16 digits, and clients in Lua keep only 14: the data is of "
+		    "feature level %u, so an earlier restore may have given out such fencing tokens. For "
+		    "short revisions, restore a backup of the old cluster with --revision-base %" PRIu64
+		    ". That is safe if no client has seen a higher revision or token, from an earlier "
+		    "restore or from this one",
+		    facts.level, base);
+}
+
+void base_report(const struct offline *o, struct old_cluster old, uint64_t base)
+{
+	const struct base_facts facts = gather_facts(o, old);
+	enum base_scale scale = revision_base_scale_of(base);
+	uint64_t base_us = revision_base_time_us(scale, base);
+	bool has_grown = scale == BASE_SCALE_LONG && revision_base_scale_of(old.last) == BASE_SCALE_SHORT;
+
+	if (base_us > facts.clock_us)
 		log_warnx("the new revisions are ahead of the clock, which shows %s: until %s, every further "
 			  "restore or recovery needs --revision-floor",
-		    date_of_us(now_us).text, date_of_us(base).text);
+		    date_of_us(facts.clock_us).text, date_of_us(base_us).text);
+	else if (facts.exact != 0)
+		log_warnx("the revisions go on from --revision-base: use that number only once, because "
+			  "another cluster would give out the same revisions and fencing tokens");
 	else
 		log_info("a later restore goes on above this cluster if its clock is past %s",
-		    date_of_us(base).text);
+		    date_of_us(base_us).text);
+	if (has_grown && MAX(facts.floor, facts.exact) == 0)
+		offer_short_revisions(facts);
+	if (has_grown)
+		log_warnx("to go back to a backup with shorter revisions later, give --revision-floor with a "
+			  "number above this cluster's revisions, or fencing tokens may fall");
+}
+
+uint64_t base_time_ms(void)
+{
+	return read_time_of_day_us() / 1000;
 }

@@ -57,7 +57,7 @@ static struct offline open_directory(const struct conf *c)
 void offline_run(char **argv)
 {
 	const char *what = argv[1] != NULL ? argv[1] : "", *floor = argv[1] != NULL ? argv[2] : NULL;
-	const char *word = floor != NULL ? argv[3] : NULL;
+	const char *base = floor != NULL ? argv[3] : NULL, *word = base != NULL ? argv[4] : NULL;
 	struct conf *c;
 	struct offline o;
 	int status;
@@ -67,6 +67,7 @@ void offline_run(char **argv)
 	log_set_level(c->log_level);
 	o = open_directory(c);
 	o.revision_floor = floor != NULL ? strtoull(floor, NULL, 10) : 0;
+	o.revision_base = base != NULL ? strtoull(base, NULL, 10) : 0;
 	if (strcmp(what, "restore") == 0 && word != NULL)
 		status = restore(&o, word);
 	else if (strcmp(what, "recover-alone") == 0)

@@ -17,11 +17,13 @@ struct offline {
 	struct disk *disk; /* the data directory */
 	struct tables *tables; /* none of them open */
 	uint64_t revision_floor; /* --revision-floor; 0: none */
+	uint64_t revision_base; /* --revision-base; 0: none */
 };
 
 /* Was this process started for such work? */
 bool offline_is_wanted(void);
-/* Does it; argv[1] says what, argv[2] is the revision floor, and argv[3] the backup's name or "yes". */
+/* Does it; argv[1] says what, argv[2] is the revision floor, argv[3] the revision base, and argv[4] the backup's name or
+ * "yes". */
 void offline_run(char **argv) __attribute__((noreturn));
 
 /* restore.c: makes the first node of a new cluster from the backup on standard input; `name` is the backup's
@@ -33,9 +35,17 @@ int recover_alone(struct offline *o, bool yes);
 /* reset_access.c: leaves a note with a new admin token (admin_note.h). Prints only the token to stdout. Returns as above. */
 int reset_access(struct offline *o);
 
+/* What the data knows of the cluster that it comes from. */
+struct old_cluster {
+	uint64_t last; /* index */
+	unsigned level; /* feature level */
+};
+
 /* base_choice.c: reads the clock and chooses the base of a new cluster (revision_base.h). Returns as above. */
-int base_choose(const struct offline *o, uint64_t last, uint64_t *base);
-/* Logs what this base means for later restores. */
-void base_report(uint64_t base);
+int base_choose(const struct offline *o, struct old_cluster old, uint64_t *base);
+/* Logs what this base means for clients and for later restores. */
+void base_report(const struct offline *o, struct old_cluster old, uint64_t base);
+/* Returns the time of day that the base gets as a revision, in Unix time. */
+uint64_t base_time_ms(void);
 
 #endif

@@ -201,20 +201,30 @@ static void plan(struct recovery *r)
 	r->plan.others = blob_ref(r->members.data);
 }
 
+/* The level is that of the members, because the state may not have applied its rise yet. */
+static struct old_cluster old_cluster_of_node(const struct recovery *r)
+{
+	return (struct old_cluster){ r->found.last.index, r->members.level };
+}
+
 /* Until the state has moved, the base follows the clock: a backup may have been restored since an earlier try. */
 static int choose_recovery_base(struct recovery *r)
 {
 	uint64_t base, term = MAX(r->found.last.term, r->found.hard.term);
 	int status;
 
-	r->moved = r->again && (r->wal == NULL || kv_meta(r->kv)->applied_index == r->plan.base.index);
+	r->moved = r->again && (r->wal == NULL || new_cluster_has_moved(&r->plan, r->kv));
 	if (r->moved && r->o->revision_floor > r->plan.base.index)
 		return recovery_refuse(EX_USAGE,
 		    "the interrupted recovery has already chosen a revision below --revision-floor: "
 		    "complete it without that flag, then take a backup and restore it with the flag");
+	if (r->moved && r->o->revision_base != 0 && r->o->revision_base != r->plan.base.index)
+		return recovery_refuse(EX_USAGE,
+		    "the interrupted recovery has already chosen another revision than --revision-base: "
+		    "complete it without that flag");
 	if (r->moved)
 		return EX_OK;
-	if ((status = base_choose(r->o, r->found.last.index, &base)) == EX_OK)
+	if ((status = base_choose(r->o, old_cluster_of_node(r), &base)) == EX_OK)
 		new_cluster_begin_at(&r->plan, base, term, r->found.last_time_ms);
 	return status;
 }
@@ -253,7 +263,7 @@ static enum err move_state(struct recovery *r)
 	enum err e;
 
 	if ((e = apply_all(r)) != ERR_OK || (e = new_cluster_move_state(&r->plan, r->kv)) != ERR_OK ||
-	    (e = table_flush(r->table)) != ERR_OK)
+	    (e = kv_date_move(r->kv, base_time_ms())) != ERR_OK || (e = table_flush(r->table)) != ERR_OK)
 		goto out;
 	wal_close(r->wal);
 	r->wal = NULL;
@@ -293,7 +303,11 @@ static int end_recovery(struct recovery *r, enum err e)
 	if (e == ERR_OK)
 		e = new_cluster_finish(&r->plan, r->o->disk, r->o->conf->log_segment);
 	if (e == ERR_OK) {
-		base_report(r->plan.base.index);
+		/* Once the old log is set aside, only the base itself is known. */
+		base_report(r->o,
+		    r->found.last.index != 0 ? old_cluster_of_node(r)
+					     : (struct old_cluster){ .last = r->plan.base.index },
+		    r->plan.base.index);
 		recovery_show_end(r);
 		return EX_OK;
 	}

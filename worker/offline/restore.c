@@ -212,6 +212,11 @@ struct restoration {
 	int refusal; /* the status of base_choose() */
 };
 
+static struct old_cluster old_cluster_of_backup(const struct image_head *head)
+{
+	return (struct old_cluster){ head->index, head->level };
+}
+
 /* Loads the backup and moves the state to where the new cluster begins. All of that must be done before it is
  * put in force. */
 static enum err fill(struct restoration *r, struct table *t)
@@ -223,12 +228,13 @@ static enum err fill(struct restoration *r, struct table *t)
 	if ((e = load(t, r->name, &r->head)) != ERR_OK)
 		return e;
 	/* The clock is read after the load, during which another cluster may have given out revisions. */
-	if ((r->refusal = base_choose(r->o, r->head.index, &base)) != EX_OK)
+	if ((r->refusal = base_choose(r->o, old_cluster_of_backup(&r->head), &base)) != EX_OK)
 		return ERR_CONFLICT;
 	new_cluster_begin_at(&r->plan, base, r->head.term, r->head.time_ms);
 	if ((e = kv_open(&kv, t)) != ERR_OK)
 		return e;
-	e = new_cluster_move_state(&r->plan, kv);
+	if ((e = new_cluster_move_state(&r->plan, kv)) == ERR_OK)
+		e = kv_date_move(kv, base_time_ms());
 	kv_close(kv);
 	return e != ERR_OK ? e : table_count(t, TABLE_KEYS, bytes_text(""), bytes_text(""), &r->keys);
 }
@@ -283,13 +289,13 @@ int restore(struct offline *o, const char *name)
 	enum err e;
 
 	/* A clock that is plainly wrong is refused before the long load. */
-	if (status != EX_OK || (status = base_choose(o, 0, &base)) != EX_OK)
+	if (status != EX_OK || (status = base_choose(o, (struct old_cluster){ 0 }, &base)) != EX_OK)
 		return status;
 	log_info("restoring %s into %s", shown(name), c->node_data);
 	warn_of_future_backup(name);
 	r.plan = new_cluster_plan(NEW_CLUSTER_RESTORE, c->node_id, c->peer_advertise, o->http);
 	if ((e = build(&r)) == ERR_OK) {
-		base_report(r.plan.base.index);
+		base_report(o, old_cluster_of_backup(&r.head), r.plan.base.index);
 		printf("restored keys=%" PRIu64 " as of revision=%" PRIu64 " of the cluster %016" PRIx64 "\n"
 		       "node %s is the new cluster %016" PRIx64 ", which goes on after revision=%" PRIu64
 		       "\n",

@@ -125,10 +125,15 @@ enum err new_cluster_check(struct disk *d)
 	return ERR_CONFLICT;
 }
 
+/* The index alone does not tell, because the base may be the old cluster's last index. */
+bool new_cluster_has_moved(const struct new_cluster *r, const struct kv *kv)
+{
+	return kv_meta(kv)->applied_index == r->base.index && kv_meta(kv)->applied_term == r->base.term;
+}
+
 enum err new_cluster_move_state(const struct new_cluster *r, struct kv *kv)
 {
-	/* An interrupted run has moved it already. */
-	if (kv_meta(kv)->applied_index == r->base.index)
+	if (new_cluster_has_moved(r, kv))
 		return ERR_OK;
 	return kv_move(kv, r->base.term, r->base.index, blob_bytes(r->next.founding),
 	    raft_members_of(blob_bytes(r->next.founding)).level);

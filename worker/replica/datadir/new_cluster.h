@@ -49,6 +49,8 @@ enum err new_cluster_check(struct disk *d);
 
 /* Moves the state to the position at which the new cluster begins, unless it is there already. Commits. */
 enum err new_cluster_move_state(const struct new_cluster *r, struct kv *kv);
+/* Has that been done, perhaps by an interrupted run? */
+bool new_cluster_has_moved(const struct new_cluster *r, const struct kv *kv);
 /* Call it when the state is complete and durable. Creates the log, writes the identity, and removes the plan. */
 enum err new_cluster_finish(struct new_cluster *r, struct disk *d, uint64_t segment_bytes);
 
