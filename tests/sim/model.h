@@ -156,9 +156,12 @@ bool model_is_within(struct bytes name, enum kv_scope scope, struct bytes key, s
  * refused. */
 bool model_write(struct model *m, const struct kv_principal *viewer, struct bytes txn,
     struct model_point *next, struct buf *result);
-/* Likewise for a read on a node that is at `revision` and has forgotten nothing. Returns the oldest revision
- * that the read needs. */
-uint64_t model_read(struct model *m, const struct kv_principal *viewer, struct bytes txn, uint64_t revision,
-    struct buf *result);
+struct model_reach {
+	uint64_t named; /* the oldest revision that a step names */
+	uint64_t needed; /* the highest floor with which a node can answer */
+};
+/* Like the last, for a read on a node that is at `revision` and has forgotten nothing. */
+struct model_reach model_read(struct model *m, const struct kv_principal *viewer, struct bytes txn,
+    uint64_t revision, struct buf *result);
 
 #endif

@@ -12,7 +12,7 @@ struct trial {
 	struct model_point point; /* after it; its steps see this revision */
 	uint64_t before; /* the revision of the state that it found */
 	uint64_t guarded; /* the revision that its guards see */
-	uint64_t oldest; /* the lowest revision that a step has read */
+	struct model_reach reach; /* of the steps so far */
 	struct kv_result refusal; /* the first one */
 	bool failed; /* a step has not passed its condition */
 	uint64_t told; /* the revision in its results; 0: that of `point` */

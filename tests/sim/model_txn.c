@@ -1,4 +1,5 @@
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "tests/sim/model_trial.h"
 
@@ -305,6 +306,17 @@ static enum kv_scope scope_of(const struct kv_step *s)
 	return (s->flags & KV_INTERVAL) != 0 ? SCOPE_INTERVAL : SCOPE_PREFIX;
 }
 
+/* Returns the last revision at which a node may find the version that a key had at `revision`. */
+static uint64_t last_revision_of(const struct trial *t, const struct kv_record *version, uint64_t revision)
+{
+	const struct model_key *k = &t->model->keys[model_seek(t->model, version->key)];
+
+	for (size_t i = 0; i < k->count; i++)
+		if (k->versions[i].modify > revision)
+			return k->versions[i].modify - 1;
+	return t->before;
+}
+
 static void try_on_keys(
     struct trial *t, const struct kv_step *s, struct kv_step_result *said, struct buf *records)
 {
@@ -315,8 +327,10 @@ static void try_on_keys(
 		said->partial = !model_grants(t->viewer, RIGHT_READ, s->key);
 		keep_readable(t->viewer, &f);
 	}
-	if (revision < t->oldest)
-		t->oldest = revision;
+	t->reach.named = MIN(t->reach.named, revision);
+	t->reach.needed = MIN(t->reach.needed, s->kind == STEP_GET && s->revision != 0 && f.count > 0
+						   ? last_revision_of(t, &f.list[0], revision)
+						   : revision);
 	if (s->kind == STEP_PUT) {
 		said->count = f.count == 0;
 		replace(t, s, f.count > 0 ? f.list[0] : (struct kv_record){ .key = s->key }, records);
@@ -457,14 +471,14 @@ bool model_write(struct model *m, const struct kv_principal *viewer, struct byte
 	return true;
 }
 
-uint64_t model_read(struct model *m, const struct kv_principal *viewer, struct bytes txn, uint64_t revision,
-    struct buf *result)
+struct model_reach model_read(struct model *m, const struct kv_principal *viewer, struct bytes txn,
+    uint64_t revision, struct buf *result)
 {
 	struct trial t = { m, { .revision = revision }, .before = revision, .guarded = revision,
-		.oldest = revision, .viewer = viewer };
+		.reach = { revision, revision }, .viewer = viewer };
 
 	try_txn(&t, txn, result);
 	if (!put_refusal(&t, revision, result) && t.failed)
 		put_conflict(result);
-	return t.oldest;
+	return t.reach;
 }

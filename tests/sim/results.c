@@ -226,7 +226,8 @@ uint64_t results_check_read(struct universe *u, const struct node *n, struct byt
 	struct kv_result r = decode(result);
 	const struct model_point *p = model_at_revision(&u->model, r.revision);
 	struct buf expected = { 0 };
-	uint64_t oldest = model_read(&u->model, NULL, txn, r.revision, &expected);
+	const struct model_reach reach = model_read(&u->model, NULL, txn, r.revision, &expected);
+	uint64_t oldest = r.error == ERR_COMPACTED ? reach.named : reach.needed;
 
 	if (p == NULL)
 		universe_fail(

@@ -323,6 +323,59 @@ static void versions_equal_the_model_down_to_the_floor(void **state)
 	assert_int_equal(d.result.present, 40);
 }
 
+static struct kv_step get_as_of(const char *key, uint64_t revision)
+{
+	return (
+	    struct kv_step){ .kind = STEP_GET, .key = T(key), .flags = KV_REVISION, .revision = revision };
+}
+
+static void expect_gets_below(uint64_t floor)
+{
+	struct kv_step_result said;
+	struct kv_record record;
+
+	for (size_t k = 0; k < KEYS; k++)
+		for (uint64_t at = 1; at < floor; at++) {
+			bool lasts = modified[at][k] != 0 && modified[at][k] == modified[floor][k];
+			struct kv_step step = get_as_of(keys[k], at);
+			struct reader r;
+
+			assert_int_equal(read_step(step, &said), lasts ? ERR_OK : ERR_COMPACTED);
+			r = reader_of(said.records);
+			if (lasts)
+				assert_true(
+				    kv_record_get(&r, &record) && record.value.data[0] == modified[at][k]);
+			step.kind = STEP_RANGE;
+			assert_int_equal(read_step(step, &said), ERR_COMPACTED);
+		}
+}
+
+static void below_the_floor_a_get_answers_exactly_for_versions_that_reach_it(void **state)
+{
+	(void)state;
+	fill_model();
+	window_drop_below(kv_window(d.kv), 21);
+	expect_gets_below(20);
+	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = 40 });
+	write_steps();
+	expect_gets_below(40);
+	window_reset(kv_window(d.kv), LAST);
+	expect_gets_below(LAST);
+}
+
+static void a_get_does_not_answer_for_revisions_that_a_restore_has_lost(void **state)
+{
+	struct kv_step_result said;
+
+	(void)state;
+	begin_browsing();
+	drive_put(&d, "k", "restored");
+	assert_int_equal(kv_move(d.kv, 9, 1000, T("members"), FEATURE_LEVEL_MOST), ERR_OK);
+	assert_int_equal(read_step(get_as_of("k", 2), &said), ERR_OK);
+	assert_int_equal(read_step(get_as_of("k", 3), &said), ERR_COMPACTED);
+	assert_int_equal(read_step(get_as_of("k", 1000), &said), ERR_OK);
+}
+
 static void a_further_page_does_not_walk_the_earlier_ones(void **state)
 {
 	struct kv_step_result page;
@@ -398,6 +451,8 @@ int main(void)
 		TEST(after_may_lie_outside_the_prefix),
 		TEST(a_principal_sees_only_folders_with_keys_that_it_may_read),
 		TEST(versions_equal_the_model_down_to_the_floor),
+		TEST(below_the_floor_a_get_answers_exactly_for_versions_that_reach_it),
+		TEST(a_get_does_not_answer_for_revisions_that_a_restore_has_lost),
 		TEST(a_further_page_does_not_walk_the_earlier_ones),
 		TEST(a_time_finds_the_last_revision_up_to_it),
 		TEST(the_window_is_for_reads_from_its_level_on),

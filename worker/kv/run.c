@@ -51,7 +51,7 @@ static enum err aim_view(struct run *r, const struct kv_step *s)
 	else if (s->revision >= kv_floor(r->kv))
 		view_past(r->view, s->revision);
 	else
-		return ERR_COMPACTED;
+		return s->kind == STEP_GET ? versions_aim_below_floor(r, s) : ERR_COMPACTED;
 	return ERR_OK;
 }
 

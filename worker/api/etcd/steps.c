@@ -100,7 +100,9 @@ enum grpc_code etcd_range_step(
 		out->flags = KV_REVISION;
 		out->revision = (uint64_t)q->revision;
 	}
-	if (q->range_end.len == 0 && !q->keys_only && !q->count_only && !kv_selection_filters(selection))
+	/* A STEP_GET may answer at a compacted revision, which etcd refuses. */
+	if (q->revision <= 0 && q->range_end.len == 0 && !q->keys_only && !q->count_only &&
+	    !kv_selection_filters(selection))
 		return GRPC_OK;
 	out->kind = STEP_SELECT;
 	out->flags |= q->keys_only ? KV_KEYS_ONLY : 0;

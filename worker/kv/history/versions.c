@@ -116,6 +116,27 @@ enum err step_history(struct run *r, const struct kv_step *s, struct kv_step_res
 	return ERR_OK;
 }
 
+/* A restore has skipped the revisions below kv->moved, and the old cluster may have changed the key in them. */
+static bool has_held_since(const struct kv *kv, const struct record *record, uint64_t revision)
+{
+	return record->modify == revision || (record->modify < revision && revision >= kv->moved);
+}
+
+enum err versions_aim_below_floor(struct run *r, const struct kv_step *s)
+{
+	struct record record;
+	struct bytes row;
+	enum err e;
+
+	view_past(r->view, kv_floor(r->kv));
+	/* An absent key may have been deleted just before the floor. */
+	if ((e = view_get(r->view, TABLE_KEYS, s->key, &row)) == ERR_NOT_FOUND)
+		return ERR_COMPACTED;
+	if (e != ERR_OK || (e = record_get(row, &record)) != ERR_OK)
+		return e;
+	return has_held_since(r->kv, &record, s->revision) ? ERR_OK : ERR_COMPACTED;
+}
+
 /* --- the times of revisions --- */
 
 enum err step_revision(struct run *r, const struct kv_step *s, struct kv_step_result *said)
