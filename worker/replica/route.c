@@ -78,16 +78,6 @@ static void route_to_leader(struct replica *r, struct pending *p, const struct r
 	}
 }
 
-/* A read below this node's floor. Linearizable, because the leader may have applied
- * less than this node, for example no compaction yet. */
-static void route_past(struct replica *r, struct pending *p, const struct raft_view *v)
-{
-	if (v->leader != 0)
-		forward_whole(r, p, v->leader, LEVEL_LINEARIZABLE, false);
-	else
-		pending_move(r->pendings, p, STAGE_ROUTE);
-}
-
 /* A node without a cluster answers reads from its empty state, and its first write forms a cluster. Two cases must
  * wait instead: a node with a static list of members cannot know whether the others have formed their cluster
  * already, and a node that is to join one never forms its own. Both answer only stale reads. */
@@ -130,8 +120,8 @@ static bool is_disputed(const struct replica *r, const struct pending *p)
 
 static void route_read(struct replica *r, struct pending *p, const struct raft_view *v)
 {
-	if (past_is_due(p, v)) {
-		route_past(r, p, v);
+	if (past_is_due(p)) {
+		past_route(r, p, v);
 	} else if (p->level == LEVEL_STALE) {
 		p->known = r->now;
 		pending_move(r->pendings, p, STAGE_APPLIED);
