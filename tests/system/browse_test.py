@@ -43,6 +43,14 @@ def check_history(api, written):
     return versions
 
 
+def check_changes(api, versions):
+    changes = [change for page in pages(api, "/v1/history?prefix=app/&limit=1", "after") for change in page["changes"]]
+    assert [(c["revision"], c["time"]) for c in changes if c["key"] == "app/z"] == [(v["revision"], v["time"]) for v in versions]
+    deleted = api(f"GET /v1/history?prefix=app/&only=delete&before={versions[0]['revision']}")["changes"]
+    assert [(c["key"], c["deleted"]) for c in deleted] == [("app/old/1", True), ("app/z", True)]
+    assert [(c["key"], c["created"]) for c in changes[-4:]] == [(key, True) for key in ("app/", "app/a", "app/a/1", "app/old/1")]
+
+
 def check_times(api, versions, began):
     for version in versions:
         assert began <= datetime.datetime.fromisoformat(version["time"]) <= datetime.datetime.now(datetime.UTC)
@@ -58,6 +66,8 @@ def check_grants(admin):
     assert (names(reader, "prefix="), names(reader, "prefix=app/")) == (["app/"], ["app/a/"])
     assert len(reader("GET /v1/history/app/a/1")["versions"]) == 1
     assert reader("GET /v1/history/other/1", status=403)["needs"] == "read other/1"
+    assert reader("GET /v1/history?prefix=app/a/")["next"] is None
+    assert reader("GET /v1/history?prefix=app/", status=403)["needs"] == "read app/*"
 
 
 def test_every_node_shows_folders_and_the_whole_history(nodes):
@@ -76,7 +86,9 @@ def test_every_node_shows_folders_and_the_whole_history(nodes):
     short.node.start()
     for api in (leader, short):
         check_folders(api, written[0][0])
-        check_times(api, check_history(api, written), began)
+        versions = check_history(api, written)
+        check_times(api, versions, began)
+        check_changes(api, versions)
     assert metric_of(short.node, "window_floor") == written[-1][0]
     assert len(short("GET /v1/history/app/z?level=stale")["versions"]) == 1
     leader("POST /v1/compact", {"revision": written[3][0] + 1})

@@ -200,6 +200,10 @@ def check_history(api):
     page = api("getHistory", 200, key="app/a b?", limit=1, keys=1)
     assert api("getHistory", 200, key="app/a b?", before=page["next"])["versions"][0]["flags"]
     assert api("getRevision", 200, time=api("getRevision", 200, revision=page["next"])["time"])["revision"] >= page["next"]
+    changes = api("listChanges", 200, prefix="txn/", limit=1, only="delete")
+    assert changes["changes"][0]["deleted"]
+    changes = api("listChanges", 200, prefix="app/", limit=1, before=changes["revision"])
+    assert api("listChanges", 200, prefix="app/", after=changes["next"])["changes"][-1]["created"]
     api("compact", 200, {"revision": api("putKey", 201, b"", key="last")["revision"]})
     assert api("getHistory", 200, key="first")["versions"][0]["time"] is None
     api("getHistory", 410, key="first", before=2)

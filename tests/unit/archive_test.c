@@ -92,8 +92,8 @@ static int setup(void **state)
 	disk = fake_disk_new();
 	drive_start(&d, mem_table_new());
 	drive_start(&twin, mem_table_new());
-	drive_raise(&d, FEATURE_LEVEL_BROWSING);
-	drive_raise(&twin, FEATURE_LEVEL_BROWSING);
+	drive_raise(&d, FEATURE_LEVEL_MOST);
+	drive_raise(&twin, FEATURE_LEVEL_MOST);
 	window_set_limit(kv_window(twin.kv), UINT64_MAX);
 	open_files();
 	kept_forget();
@@ -392,6 +392,55 @@ static void a_watch_skips_the_archived_revisions_that_do_not_concern_it(void **s
 	buf_free(&keys);
 }
 
+/* Appends all kv_listed_change of a prefix. Returns how many changes the pages have searched. */
+static uint64_t list_changes(struct drive *from, struct bytes prefix, struct buf *listed)
+{
+	struct kv_step_result said = { .more = 1 };
+	struct buf keys = { 0 }, encoded = { 0 };
+	struct kv_events page = { 0 };
+	uint64_t searched = 0;
+	struct kv_reach reach;
+	struct reader r;
+
+	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = prefix });
+	while (said.more) {
+		buf_clear(&encoded);
+		kv_watch_put(&encoded, &(struct kv_watch){ .revision = page.revision,
+					   .part = page.part,
+					   .flags = WATCH_PUTS | WATCH_DELETES,
+					   .keys = buf_bytes(&keys) });
+		assert_true(read_step(from,
+		    &(struct kv_step){ .kind = STEP_LIST_CHANGES, .value = buf_bytes(&encoded), .limit = 7 },
+		    &said));
+		r = reader_of(said.records);
+		assert_true(kv_reach_get(&r, &reach) && kv_events_get(&r, &page));
+		buf_append(listed, page.events);
+		searched += from->kv->view.undos;
+	}
+	buf_free(&keys);
+	buf_free(&encoded);
+	return searched;
+}
+
+static void a_list_of_changes_skips_only_the_archived_revisions_that_do_not_concern_it(void **state)
+{
+	struct buf got = { 0 }, wanted = { 0 };
+
+	(void)state;
+	for (uint64_t revision = 2; revision <= REVISIONS; revision++) {
+		twin.wall_ms = wall_of(revision);
+		grow_to(revision);
+	}
+	for (size_t k = 0; k < KEYS; k++) {
+		list_changes(&d, key_of(k), &got);
+		list_changes(&twin, key_of(k), &wanted);
+	}
+	assert_true(wanted.size > 0 && bytes_equal(buf_bytes(&got), buf_bytes(&wanted)));
+	assert_true(list_changes(&d, bytes_text("k20/"), &got) < extent().changes / 2);
+	buf_free(&got);
+	buf_free(&wanted);
+}
+
 /* Writes wait for a piece, and each of its puts may need another page. */
 static void a_piece_of_a_watch_reads_only_so_many_pages(void **state)
 {
@@ -638,6 +687,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(archived_revisions_match_the_model),
 		TEST(a_watch_skips_the_archived_revisions_that_do_not_concern_it),
+		TEST(a_list_of_changes_skips_only_the_archived_revisions_that_do_not_concern_it),
 		TEST(a_piece_of_a_watch_reads_only_so_many_pages),
 		TEST(revisions_age_one_by_one_and_their_files_go),
 		TEST(summaries_count_for_the_memory),

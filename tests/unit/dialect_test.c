@@ -145,7 +145,7 @@ static void put_step(struct golden *g, const struct kv_step *s)
 		"time_left", "refresh", "expire", "lock", "unlock", "proclaim", "withdraw", "get_lock",
 		"put_principal", "delete_principal", "set_access", "get_access", "get_principal",
 		"list_principals", "list_locks", "select", "list_folder", "history", "find_revision",
-		"get_revision" };
+		"get_revision", [STEP_LIST_CHANGES] = "list_changes" };
 
 	buf_printf(&g->made, "= step %s", kinds[s->kind]);
 	if (s->kind == STEP_TXN) {
@@ -584,6 +584,10 @@ static void take_answer_line(struct golden *g, const char *line)
 	else if (strncmp(line, "reach", 5) == 0)
 		kv_reach_put(&g->records, &(struct kv_reach){ .floor = take_number(g, line, "floor"),
 					      .floor_ms = take_number(g, line, "floor_ms") });
+	else if (strncmp(line, "changes", 7) == 0)
+		kv_events_put(
+		    &g->records, &(struct kv_events){ take_number(g, line, "revision"),
+				     (uint32_t)take_number(g, line, "part"), take_bytes(g, line, "listed") });
 	else if (strncmp(line, "stamp", 5) == 0)
 		kv_stamp_put(&g->records,
 		    &(struct kv_stamp){ take_number(g, line, "revision"), take_number(g, line, "wall_ms") });

@@ -2,6 +2,7 @@
 
 #include "worker/kv/access/access_steps.h"
 #include "worker/kv/conditional.h"
+#include "worker/kv/history/change_list.h"
 #include "worker/kv/history/events.h"
 #include "worker/kv/lease/sessions.h"
 #include "worker/kv/select.h"
@@ -189,6 +190,8 @@ static bool is_revision_allowed(const struct check *c, const struct kv_step *s)
 {
 	if (s->kind == STEP_EVENTS)
 		return !c->writes && watch_is_valid(s->value) && watch_level(s->value) <= c->level;
+	if (s->kind == STEP_LIST_CHANGES)
+		return !c->writes && change_list_is_valid(s->value);
 	/* Tombstones are written after the last step. */
 	if (s->kind == STEP_LOOKUP || s->kind == STEP_LAST_CHANGE)
 		return !c->writes;

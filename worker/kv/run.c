@@ -5,6 +5,7 @@
 
 #include "worker/kv/access/access_steps.h"
 #include "worker/kv/conditional.h"
+#include "worker/kv/history/change_list.h"
 #include "worker/kv/history/events.h"
 #include "worker/kv/history/versions.h"
 #include "worker/kv/lease/expiry.h"
@@ -79,6 +80,8 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 		return events_read(r->view, kv_floor(r->kv), s->value, s->limit, r->out);
 	case STEP_HISTORY:
 		return step_history(r, s, said);
+	case STEP_LIST_CHANGES:
+		return step_list_changes(r, s, said);
 	case STEP_FIND_REVISION:
 	case STEP_GET_REVISION:
 		return step_revision(r, s, said);

@@ -3,6 +3,7 @@
 #include "common/text.h"
 #include "common/timestamp.h"
 #include "worker/api/native/answer.h"
+#include "worker/api/native/change_query.h"
 #include "worker/api/native/range.h"
 #include "worker/api/native/result.h"
 
@@ -86,6 +87,94 @@ void native_render_history(const struct answer *a, struct response *out)
 		native_put_number(&out->own, "],\"next\":", last.revision);
 	else
 		buf_append_text(&out->own, "],\"next\":null");
+	native_end_body(a, good, out);
+}
+
+/* --- GET /v1/history --- */
+
+static enum err take_first_change(struct operation *op, struct kv_watch *wants)
+{
+	uint64_t revision = op->parameters.before;
+
+	if ((op->parameters.seen & PARAMETER_AFTER) != 0 &&
+	    (!change_query_parse_id(buf_bytes(&op->after), &revision, &wants->part) || revision == 0))
+		return operation_refuse(op, ERR_BAD_REQUEST,
+		    "after must be the next of the previous page, such as 17 or 18.1000");
+	/* Revision 1 has no changes, so nothing lies below it either. */
+	wants->revision = wants->part == 0 && revision > 1 ? revision - 1 : revision;
+	return ERR_OK;
+}
+
+enum err native_parse_changes(const struct request *q, struct bytes rest, struct operation *op)
+{
+	struct buf keys = { 0 }, encoded = { 0 };
+	struct kv_watch wants = { 0 };
+	enum err e;
+
+	(void)q;
+	(void)rest;
+	if ((e = take_first_change(op, &wants)) != ERR_OK ||
+	    (e = change_query_take_only(op, &wants.flags)) != ERR_OK)
+		return e;
+	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = buf_bytes(&op->key) });
+	wants.keys = buf_bytes(&keys);
+	kv_watch_put(&encoded, &wants);
+	operation_of_step(op, REQUEST_READ,
+	    &(struct kv_step){ .kind = STEP_LIST_CHANGES,
+		.value = buf_bytes(&encoded),
+		.limit = native_page_limit(&op->parameters.extent) });
+	buf_free(&keys);
+	buf_free(&encoded);
+	return ERR_OK;
+}
+
+static bool put_listed_change(struct buf *to, struct reader *changes)
+{
+	struct kv_listed_change c;
+
+	if (!kv_listed_change_get(changes, &c))
+		return false;
+	put_stamp_members(to, &(struct kv_stamp){ c.revision, c.wall_ms });
+	buf_append_text(to, ",");
+	native_put_bytes(to, "key", c.key);
+	if (c.exists == 0)
+		buf_append_text(to, ",\"deleted\":true");
+	else if (c.existed == 0)
+		buf_append_text(to, ",\"created\":true");
+	return true;
+}
+
+/* It is the id of the last change that the page has dealt with. */
+static void put_next_change(struct buf *to, const struct kv_events *page)
+{
+	native_put_number(to, "\"", page->revision + (page->part == 0));
+	if (page->part != 0)
+		native_put_number(to, ".", page->part);
+	buf_append_text(to, "\"");
+}
+
+void native_render_changes(const struct answer *a, struct response *out)
+{
+	struct kv_step_result step = { 0 };
+	struct kv_reach reach = { 0 };
+	struct kv_events page = { 0 };
+	struct reader r = { 0 };
+	bool good = take_reach(a, &step, &reach, &r) && kv_events_get(&r, &page);
+
+	native_begin_body(out, a->result.revision);
+	native_put_number(&out->own, "\"floor\":", reach.floor);
+	buf_append_text(&out->own, ",\"changes\":[");
+	r = reader_of(page.events);
+	for (size_t i = 0; good && r.left > 0; i++) {
+		buf_append_text(&out->own, i == 0 ? "{" : ",{");
+		good = put_listed_change(&out->own, &r);
+		buf_append_text(&out->own, "}");
+	}
+	buf_append_text(&out->own, "],\"next\":");
+	if (step.more != 0)
+		put_next_change(&out->own, &page);
+	else
+		buf_append_text(&out->own, "null");
 	native_end_body(a, good, out);
 }
 

@@ -68,6 +68,10 @@ static const struct route routes[] = {
 	{ METHOD_GET, "/v1/history/*", "List the versions of a key, newest first, in pages.", 0, 0,
 	    WAITS | PARAMETER_LEVEL | PARAMETER_LIMIT | PARAMETER_BEFORE | PARAMETER_KEYS,
 	    .parse = native_parse_history, .render = native_render_history },
+	{ METHOD_GET, "/v1/history", "List the changes under a prefix, newest first, in pages.", 0, 0,
+	    WAITS | PARAMETER_LEVEL | PARAMETER_PREFIX | PARAMETER_LIMIT | PARAMETER_BEFORE |
+		PARAMETER_AFTER | PARAMETER_ONLY,
+	    .parse = native_parse_changes, .render = native_render_changes },
 	{ METHOD_GET, "/v1/revision", "Find the revision of a time, or the time of a revision.", 0, 0,
 	    READS | PARAMETER_TIME, .parse = native_parse_revision, .render = native_render_revision },
 	{ METHOD_POST, "/v1/compact", "Forget the past before a revision.", ROUTE_WRITE | ROUTE_BODY, WRITES,

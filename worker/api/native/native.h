@@ -61,9 +61,11 @@ void native_render_list_locks(const struct answer *a, struct response *out);
 enum err native_parse_unlock(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_unlock(const struct answer *a, struct response *out);
 
-/* history.c: the versions of a key, and the times of revisions. */
+/* history.c: the versions of a key, the changes under a prefix, and the times of revisions. */
 enum err native_parse_history(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_history(const struct answer *a, struct response *out);
+enum err native_parse_changes(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_changes(const struct answer *a, struct response *out);
 enum err native_parse_revision(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_revision(const struct answer *a, struct response *out);
 

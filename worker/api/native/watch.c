@@ -3,6 +3,7 @@
 #include "worker/api/accept.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
+#include "worker/api/native/change_query.h"
 #include "worker/api/native/range.h"
 #include "common/text.h"
 
@@ -98,21 +99,16 @@ static enum err parse_watched(struct operation *op, struct bytes query, struct b
 
 /* --- position, filter and form --- */
 
-/* The first change has revision 2. So 0 means the same as 1, and neither has parts. */
 static bool parse_event_id(struct bytes id, struct watcher *w)
 {
-	uint64_t revision, part = 0;
-	size_t dot = 0;
+	uint64_t revision;
+	uint32_t part;
 
-	while (dot < id.size && id.data[dot] != '.')
-		dot++;
-	if (!text_number(bytes_of(id.data, dot), &revision) || revision > INT64_MAX)
+	if (!change_query_parse_id(id, &revision, &part))
 		return false;
-	if (dot < id.size && (!text_number(bytes_of(id.data + dot + 1, id.size - dot - 1), &part) ||
-				 part == 0 || part > UINT32_MAX || revision < 2))
-		return false;
+	/* The first change has revision 2, so 0 means the same as 1. */
 	w->revision = revision == 0 ? 1 : revision - (part != 0);
-	w->part = (uint32_t)part;
+	w->part = part;
 	return true;
 }
 
@@ -137,25 +133,13 @@ static enum err parse_watch_position(struct operation *op, const struct request 
 
 static enum err parse_watch_filter(struct operation *op, struct kv_watch *wants)
 {
-	struct buf only = { 0 };
+	enum err e;
 
 	if (op->note.watcher.locks && query_has(op, PARAMETER_ONLY))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "only is for keys; a watch of a lock has all its events");
-	if (!query_has(op, PARAMETER_ONLY))
-		wants->flags = WATCH_PUTS | WATCH_DELETES;
-	else if (text_percent_decode(op->parameters.only, true, &only)) {
-		struct bytes text = buf_bytes(&only);
-		bool both = text_is(text, "put,delete") || text_is(text, "delete,put");
-
-		if (both || text_is(text, "put"))
-			wants->flags |= WATCH_PUTS;
-		if (both || text_is(text, "delete"))
-			wants->flags |= WATCH_DELETES;
-	}
-	buf_free(&only);
-	if (wants->flags == 0)
-		return operation_refuse(op, ERR_BAD_REQUEST, "only must be put, delete, or put,delete");
+	if ((e = change_query_take_only(op, &wants->flags)) != ERR_OK)
+		return e;
 	if (op->note.watcher.previous)
 		wants->flags |= WATCH_PREVIOUS;
 	if (op->note.watcher.locks)

@@ -6,7 +6,7 @@
 /* --- the reach --- */
 
 /* Revision 1 is the empty store, before which nothing lies. */
-static void put_reach(struct kv *kv, bool reached, struct buf *out)
+void reach_put(struct kv *kv, bool reached, struct buf *out)
 {
 	uint64_t floor = kv_floor(kv);
 
@@ -16,12 +16,16 @@ static void put_reach(struct kv *kv, bool reached, struct buf *out)
 		     .reached = reached && floor > 1 });
 }
 
+static bool has_reach(uint8_t kind)
+{
+	return (kind >= STEP_HISTORY && kind <= STEP_GET_REVISION) || kind == STEP_LIST_CHANGES;
+}
+
 bool reach_of_result(const struct kv_result *result, struct kv_step_result *step, struct kv_reach *out)
 {
 	struct reader r = reader_of(result->steps);
 
-	if (result->error != ERR_OK || !kv_step_result_get(&r, step) || step->kind < STEP_HISTORY ||
-	    step->kind > STEP_GET_REVISION)
+	if (result->error != ERR_OK || !kv_step_result_get(&r, step) || !has_reach(step->kind))
 		return false;
 	r = reader_of(step->records);
 	return kv_reach_get(&r, out);
@@ -111,7 +115,7 @@ enum err step_history(struct run *r, const struct kv_step *s, struct kv_step_res
 		return e;
 	said->more = e == ERR_OK;
 	buf_clear(reach);
-	put_reach(r->kv, !said->more, reach);
+	reach_put(r->kv, !said->more, reach);
 	memcpy(r->out->data + at, reach->data, reach->size);
 	return ERR_OK;
 }
@@ -149,7 +153,7 @@ enum err step_revision(struct run *r, const struct kv_step *s, struct kv_step_re
 		return ERR_FUTURE;
 	stamp.wall_ms = window_wall_ms(r->kv->window, stamp.revision);
 	said->count = stamp.revision >= kv_floor(r->kv);
-	put_reach(r->kv, said->count == 0 || stamp.wall_ms == 0, r->out);
+	reach_put(r->kv, said->count == 0 || stamp.wall_ms == 0, r->out);
 	if (said->count > 0)
 		kv_stamp_put(r->out, &stamp);
 	return ERR_OK;

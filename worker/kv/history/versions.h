@@ -13,7 +13,9 @@ enum err versions_aim_below_floor(struct run *r, const struct kv_step *s);
 /* STEP_FIND_REVISION and STEP_GET_REVISION. `count` is the number of stamps. Error: ERR_FUTURE. */
 enum err step_revision(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 
-/* Finds the kv_reach in the result of a read that begins with one of these steps. False: it does not, or it has failed. */
+/* Appends the kv_reach with which the result of each step on the window begins. `reached`: the step has met the floor. */
+void reach_put(struct kv *kv, bool reached, struct buf *out);
+/* Finds the kv_reach in the result of a read that begins with such a step. False: it does not, or it has failed. */
 bool reach_of_result(const struct kv_result *result, struct kv_step_result *step, struct kv_reach *out);
 
 #endif

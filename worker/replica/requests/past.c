@@ -49,7 +49,7 @@ static bool may_leader_tell_more(struct replica *r, struct pending *p, const str
 	if (!p->reached_floor)
 		return result->error == ERR_COMPACTED && may_leader_have(r, p, result->present, true);
 	/* The last page of every history reaches the floor. A stale one must not depend on the leader for that. */
-	is_miss = step.kind != STEP_HISTORY && step.count == 0;
+	is_miss = step.kind != STEP_HISTORY && step.kind != STEP_LIST_CHANGES && step.count == 0;
 	return (is_miss || p->level != LEVEL_STALE) && may_leader_have(r, p, reach.floor, is_miss);
 }
 
