@@ -194,3 +194,10 @@ void draft_remove(const char *path)
 		quit(EXIT_FAILED, "cannot remove %s: %s", path, strerror(errno));
 	free(target);
 }
+
+const char *draft_temporary_directory(void)
+{
+	const char *named = getenv("TMPDIR");
+
+	return named != NULL && *named != '\0' ? named : "/var/tmp";
+}

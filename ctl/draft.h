@@ -29,4 +29,7 @@ void draft_discard(struct draft *d);
 /* Removes what a draft has published, if it is there. A symbolic link to it stays. */
 void draft_remove(const char *path);
 
+/* Returns the directory for temporary files that have no draft to lie beside: TMPDIR, or /var/tmp, because /tmp may be memory. */
+const char *draft_temporary_directory(void);
+
 #endif

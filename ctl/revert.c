@@ -1,6 +1,6 @@
 /* The command revert: it shows a plan (revert_plan.h), asks, and carries the plan out. */
+#include <limits.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 
 #include "common/encoding.h"
@@ -13,18 +13,16 @@
 #include "ctl/moment.h"
 #include "ctl/progress.h"
 #include "ctl/revert_hints.h"
+#include "ctl/revert_preview.h"
 
 #define SHOWN_KEYS_MOST 20 /* of each action */
-#define SHOWN_VALUE_BYTES_MOST 32
 #define CLOCK_SKEW_MS 60000
 
-static const struct {
-	const char *verb, *member;
-} actions[REVERT_ACTIONS] = {
-	[REVERT_RESTORE] = { "restore", "restored" },
-	[REVERT_CHANGE] = { "change", "changed" },
-	[REVERT_DELETE] = { "delete", "deleted" },
-	[REVERT_SKIP] = { "skip", "skipped" },
+static const char *const report_members[REVERT_ACTIONS] = {
+	[REVERT_RESTORE] = "restored",
+	[REVERT_CHANGE] = "changed",
+	[REVERT_DELETE] = "deleted",
+	[REVERT_SKIP] = "skipped",
 };
 
 struct reverting {
@@ -56,12 +54,24 @@ static int64_t parse_target_time(const char *text)
 	return ms;
 }
 
+__attribute__((noreturn)) static void refuse_lost_target(const struct reverting *r, const json_t *refusal)
+{
+	const long long floor = doc_number(refusal, "floor");
+
+	remark("the past is kept only from revision %lld on%s%s", floor,
+	    doc_has(refusal, "time") ? ", and the earliest time is " : "", doc_text(refusal, "time"));
+	quit(EXIT_COMPACTED, "--to %lld goes back that far%s", floor,
+	    r->plan.is_prefix ? "; without --prefix, a key can go back to any version that history shows"
+			      : "");
+}
+
 static void find_target(struct reverting *r, const char *text)
 {
 	struct query q = query_new("GET", "/v1/revision");
 	struct buf time = { 0 };
 	struct verdict v;
 	uint64_t number;
+	bool is_below_floor;
 
 	if (text_number(encoding_strip(bytes_text(text)), &number)) {
 		if (number == 0 || number > INT64_MAX)
@@ -75,13 +85,12 @@ static void find_target(struct reverting *r, const char *text)
 	v = failover_try(&q);
 	if (v.status == EXIT_ABSENT && time.size > 0)
 		quit(EXIT_FAILED, "that node's version knows no times of revisions; give --to a revision");
-	if (v.status == EXIT_COMPACTED && !v.foreign)
-		quit(EXIT_COMPACTED, "the past is kept only from revision %lld on%s%s",
-		    doc_number(trip_json(v.trip), "floor"),
-		    doc_has(trip_json(v.trip), "time") ? ", and the earliest time is " : "",
-		    doc_text(trip_json(v.trip), "time"));
+	is_below_floor = v.status == EXIT_COMPACTED && !v.foreign;
+	/* The oldest version of a key may have been written below the floor, and then a get still finds it. */
+	if (is_below_floor && (time.size > 0 || r->plan.is_prefix))
+		refuse_lost_target(r, trip_json(v.trip));
 	/* A revision needs no time, so an earlier version will do. */
-	if (time.size > 0 || (v.status != EXIT_ABSENT && v.status != EXIT_FAILED))
+	if (time.size > 0 || (v.status != EXIT_ABSENT && v.status != EXIT_FAILED && !is_below_floor))
 		verdict_require(&v);
 	if (v.status == EXIT_OK && doc_number(trip_json(v.trip), "revision") < 1)
 		quit(EXIT_FAILED, "the answer names no revision");
@@ -95,70 +104,18 @@ static void find_target(struct reverting *r, const char *text)
 
 /* --- The preview --- */
 
-static void show_short_value(FILE *to, const json_t *record)
-{
-	struct buf value = { 0 };
-
-	doc_bytes(record, "value", &value);
-	if (value.size > SHOWN_VALUE_BYTES_MOST) {
-		fprintf(to, "(%zu bytes)", value.size);
-	} else {
-		fputc('"', to);
-		output_escaped(to, buf_bytes(&value));
-		fputc('"', to);
-	}
-	buf_free(&value);
-}
-
-static void show_other_differences(FILE *to, const struct revert_change *c)
-{
-	if (strcmp(doc_text(c->was, "content_type"), doc_text(c->is, "content_type")) != 0)
-		fputs(", another content type", to);
-	if (strcmp(doc_text(c->was, "flags"), doc_text(c->is, "flags")) != 0)
-		fputs(", other flags", to);
-	if (!doc_has(c->was, "lease") && (doc_has(c->is, "lease") || doc_has(c->is, "expires")))
-		fputs(", becomes permanent", to);
-}
-
-static void show_change_line(FILE *to, const struct revert_change *c)
-{
-	struct buf key = { 0 };
-
-	doc_bytes(c->name, "key", &key);
-	output_live("");
-	fprintf(to, "%-8s ", actions[c->action].verb);
-	output_escaped(to, buf_bytes(&key));
-	buf_free(&key);
-	fputs("  ", to);
-	if (c->action == REVERT_CHANGE || c->action == REVERT_DELETE)
-		show_short_value(to, c->is);
-	if (c->action == REVERT_CHANGE)
-		fputs(" -> ", to);
-	if (c->action == REVERT_CHANGE || c->action == REVERT_RESTORE)
-		show_short_value(to, c->was);
-	if (c->action == REVERT_CHANGE)
-		show_other_differences(to, c);
-	if (c->action != REVERT_SKIP && doc_has(c->was != NULL ? c->was : c->is, "lease"))
-		fputs(", with a lease", to);
-	if (c->note != NULL && c->action != REVERT_SKIP)
-		fputs(", ", to);
-	if (c->note != NULL)
-		output_escaped(to, bytes_text(c->note));
-	fputc('\n', to);
-}
-
 static void show_change(void *arg, const struct revert_change *c)
 {
 	const struct reverting *r = arg;
 
 	if (option_given(OPT_DRY_RUN) && option_wants_json()) {
-		json_t *line = json_pack("{ss}", "action", actions[c->action].verb);
+		json_t *line = json_pack("{ss}", "action", revert_preview_verb(c->action));
 
 		json_object_update_new(line, json_deep_copy(c->name));
 		doc_print(stdout, line);
 		json_decref(line);
 	} else if (option_given(OPT_DRY_RUN) || r->plan.keys[c->action] <= SHOWN_KEYS_MOST) {
-		show_change_line(r->preview, c);
+		revert_preview_line(r->preview, c);
 	}
 }
 
@@ -296,7 +253,7 @@ static int report_revert(const struct reverting *r)
 	    r->plan.from, "to", r->plan.to, "transactions", r->transactions);
 
 	for (int a = 0; a < REVERT_ACTIONS; a++)
-		json_object_set_new(report, actions[a].member, json_integer(r->plan.keys[a]));
+		json_object_set_new(report, report_members[a], json_integer(r->plan.keys[a]));
 	if (r->done == 0)
 		return doc_report(report, "nothing to revert to revision %lld", r->plan.to);
 	return doc_report(report, "reverted %lld key%s, revision %lld; --to %lld undoes that", r->done,
@@ -314,6 +271,10 @@ int command_revert(const struct call *call)
 		quit(EXIT_USAGE, "--to must name a revision or a time; holdfastctl history KEY shows both");
 	if (key.size == 0 && !option_given(OPT_ALL))
 		quit(EXIT_USAGE, "the empty prefix would revert every key; add --all if you mean that");
+	if (option_given(OPT_DRY_RUN))
+		r.plan.shown_deletions = option_wants_json() ? 0 : LLONG_MAX;
+	else
+		r.plan.shown_deletions = SHOWN_KEYS_MOST;
 	find_target(&r, option_text(OPT_TO));
 	revert_plan_make(&r.plan, show_change, &r);
 	r.keys = r.plan.keys[REVERT_RESTORE] + r.plan.keys[REVERT_CHANGE] + r.plan.keys[REVERT_DELETE];

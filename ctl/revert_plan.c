@@ -8,6 +8,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "ctl/draft.h"
 #include "ctl/failover.h"
 #include "ctl/input.h"
 #include "ctl/pages.h"
@@ -18,11 +19,20 @@
 #define READ_KEYS_MOST (TRANSACTION_KEYS_MOST / 2)
 #define PROGRESS_KEYS 1000
 
+/* A key that was written since the plan's revision. */
+struct suspect {
+	json_t *name;
+	json_t *listed; /* its present record without the value, if that is enough; else NULL */
+	bool gets_old, gets_present; /* the records that must be read */
+};
+
 struct planning {
 	struct revert_plan *plan;
 	void (*tell)(void *arg, const struct revert_change *c);
 	void *arg;
-	json_t *suspects; /* names of keys that were written since, and have not been read yet */
+	struct suspect suspects[READ_KEYS_MOST]; /* that have not been read yet */
+	size_t suspect_count;
+	long long deletions; /* among all suspects so far */
 	size_t read_keys; /* how many of them fit into one answer, by experience */
 };
 
@@ -30,8 +40,7 @@ struct planning {
 
 static FILE *open_spool(void)
 {
-	const char *named = getenv("TMPDIR"),
-		   *directory = named != NULL && *named != '\0' ? named : "/var/tmp";
+	const char *directory = draft_temporary_directory();
 	char *path = xasprintf("%s/holdfast-revert-XXXXXX", directory);
 	int fd = mkostemp(path, O_CLOEXEC);
 	FILE *f = fd >= 0 && unlink(path) == 0 ? fdopen(fd, "w+") : NULL;
@@ -211,18 +220,25 @@ static void judge_key(struct planning *g, const json_t *name, json_t *was, const
 
 /* --- Reading --- */
 
-/* Two steps for each suspect from `first` on: its present record, and its old one. */
+static void add_get_step(json_t *steps, const json_t *name, long long revision)
+{
+	json_t *get = copy_name(name);
+
+	json_object_set_new(get, "revision", json_integer(revision));
+	json_array_append_new(steps, json_pack("{so}", "get", get));
+}
+
+/* Up to two steps for each suspect from `first` on: its present record, and its old one. */
 static struct verdict get_suspects(const struct planning *g, size_t first, size_t count)
 {
-	const long long revisions[] = { g->plan->from, g->plan->to };
 	struct query q = query_new("POST", "/v1/txn");
 	json_t *steps = json_array();
 
-	for (size_t i = 0; i < 2 * count; i++) {
-		json_t *get = copy_name(json_array_get(g->suspects, first + i / 2));
-
-		json_object_set_new(get, "revision", json_integer(revisions[i % 2]));
-		json_array_append_new(steps, json_pack("{so}", "get", get));
+	for (const struct suspect *s = g->suspects + first; s < g->suspects + first + count; s++) {
+		if (s->gets_present)
+			add_get_step(steps, s->name, g->plan->from);
+		if (s->gets_old)
+			add_get_step(steps, s->name, g->plan->to);
 	}
 	q.repeat = REPEAT_FREELY;
 	query_json(&q, json_pack("{so}", "then", steps));
@@ -238,11 +254,21 @@ static json_t *found_record(const json_t *answer, size_t step)
 	return doc_is(result, "found") ? result : NULL;
 }
 
+/* Frees the suspect, and moves *step past its results. */
+static void judge_suspect(struct planning *g, struct suspect *s, const json_t *answer, size_t *step)
+{
+	const json_t *is = s->gets_present ? found_record(answer, (*step)++) : s->listed;
+
+	judge_key(g, s->name, s->gets_old ? found_record(answer, (*step)++) : NULL, is);
+	json_decref(s->name);
+	json_decref(s->listed);
+}
+
 /* Nothing tells the size of a value before it is read. So a refused read is halved, and a small answer doubles the next. */
 static void judge_suspects(struct planning *g)
 {
-	for (size_t done = 0; done < json_array_size(g->suspects);) {
-		size_t count = MIN(g->read_keys, json_array_size(g->suspects) - done);
+	for (size_t done = 0; done < g->suspect_count;) {
+		size_t count = MIN(g->read_keys, g->suspect_count - done), step = 0;
 		struct verdict v = get_suspects(g, done, count);
 
 		if (v.trip->status == 413 && count > 1) {
@@ -250,16 +276,33 @@ static void judge_suspects(struct planning *g)
 			verdict_free(&v);
 			continue;
 		}
+		if (v.status == EXIT_COMPACTED && !v.foreign)
+			quit(EXIT_COMPACTED,
+			    "the past is kept only from revision %lld on, and what the key held at revision "
+			    "%lld "
+			    "is no longer known; holdfastctl history KEY shows the versions that are",
+			    doc_number(trip_json(v.trip), "oldest"), g->plan->to);
 		verdict_require(&v);
 		if (v.trip->body.size < TRANSACTION_BYTES_MOST / 2)
 			g->read_keys = MIN(2 * g->read_keys, READ_KEYS_MOST);
-		for (size_t i = 0; i < count; i++, done++)
-			judge_key(g, json_array_get(g->suspects, done),
-			    found_record(trip_json(v.trip), 2 * i + 1),
-			    found_record(trip_json(v.trip), 2 * i));
+		for (size_t i = 0; i < count; i++)
+			judge_suspect(g, &g->suspects[done++], trip_json(v.trip), &step);
 		verdict_free(&v);
 	}
-	json_array_clear(g->suspects);
+	g->suspect_count = 0;
+}
+
+/* The arguments are the key's records in both listings. One may be NULL. */
+static void add_suspect(struct planning *g, const json_t *was, json_t *is)
+{
+	bool is_unshown_deletion = was == NULL && g->deletions++ >= g->plan->shown_deletions;
+
+	g->suspects[g->suspect_count++] = (struct suspect){ .name = copy_name(was != NULL ? was : is),
+		.listed = is_unshown_deletion ? json_incref(is) : NULL,
+		.gets_old = was != NULL,
+		.gets_present = is != NULL && !is_unshown_deletion };
+	if (g->suspect_count == READ_KEYS_MOST)
+		judge_suspects(g);
 }
 
 /* The keys of the prefix at one revision. */
@@ -312,9 +355,7 @@ static void compare_listings(struct planning *g)
 						: bytes_compare(buf_bytes(&was.key), buf_bytes(&is.key));
 
 		if (order != 0 || doc_number(was.record, "modify") != doc_number(is.record, "modify"))
-			json_array_append_new(g->suspects, copy_name(order < 0 ? was.record : is.record));
-		if (json_array_size(g->suspects) == READ_KEYS_MOST)
-			judge_suspects(g);
+			add_suspect(g, order <= 0 ? was.record : NULL, order >= 0 ? is.record : NULL);
 		if (keys % PROGRESS_KEYS == 0)
 			show_comparison(keys);
 		if (order <= 0)
@@ -344,7 +385,7 @@ static long long read_present_revision(void)
 void revert_plan_make(
     struct revert_plan *p, void (*tell)(void *arg, const struct revert_change *c), void *arg)
 {
-	struct planning g = { p, tell, arg, json_array(), READ_KEYS_MOST };
+	struct planning g = { .plan = p, .tell = tell, .arg = arg, .read_keys = READ_KEYS_MOST };
 
 	p->leases = json_object();
 	p->from = read_present_revision();
@@ -353,11 +394,11 @@ void revert_plan_make(
 	if (p->to < p->from && p->is_prefix) {
 		compare_listings(&g);
 	} else if (p->to < p->from) {
-		json_array_append_new(g.suspects, json_object());
-		doc_set_bytes(json_array_get(g.suspects, 0), "key", p->key);
+		g.suspects[g.suspect_count++] =
+		    (struct suspect){ .name = json_object(), .gets_old = true, .gets_present = true };
+		doc_set_bytes(g.suspects[0].name, "key", p->key);
 	}
 	judge_suspects(&g);
-	json_decref(g.suspects);
 	output_live("");
 	if (p->earlier != NULL && fseek(p->earlier, 0, SEEK_SET) != 0)
 		quit(EXIT_FAILED, "cannot read the temporary file: %s", strerror(errno));

@@ -17,7 +17,8 @@ enum revert_action {
 	REVERT_ACTIONS
 };
 
-/* One key that differs. Borrowed. The records are as a get in a transaction returns them, or NULL if the key is absent. */
+/* One key that differs. Borrowed. The records are as a get in a transaction returns them, or NULL if the key is absent.
+ * That of a key to delete may lack its value. */
 struct revert_change {
 	enum revert_action action;
 	const json_t *name; /* has `key` or `key64` */
@@ -25,12 +26,14 @@ struct revert_change {
 	const char *note; /* for people; NULL: none */
 };
 
-/* Set the first four fields, and zero the rest. */
+/* Set the first five fields, and zero the rest. */
 struct revert_plan {
 	struct bytes key;
 	bool is_prefix;
 	bool detaches; /* keys that would be skipped become permanent */
 	long long to; /* at least 1, which is the empty store */
+	long long
+	    shown_deletions; /* beyond this many, the values of keys that are only deleted are not read */
 
 	long long from; /* the present revision, as the plan has read it */
 	long long keys[REVERT_ACTIONS], transactions;

@@ -58,14 +58,13 @@ static void catch_follow_interrupt(void)
 /* Finds out at once whether the file can be written. */
 static void prepare_etcd_backup(struct etcd_backup *b)
 {
-	const char *temporary = getenv("TMPDIR");
 	char *partial;
 
 	b->draft = draft_open(b->path, 0);
 	if (isatty(fileno(b->draft.file)))
 		quit(EXIT_USAGE, "a backup is binary; name a file, or redirect the output");
 	if (b->draft.partial == NULL) {
-		b->directory = xstrdup(temporary != NULL && *temporary != '\0' ? temporary : "/var/tmp");
+		b->directory = xstrdup(draft_temporary_directory());
 		return;
 	}
 	partial = xstrdup(b->draft.partial);

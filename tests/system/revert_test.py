@@ -1,4 +1,4 @@
-"""holdfastctl revert. Most tests share one node, and each has a prefix of its own."""
+"""holdfastctl revert, and what history shows for it. Most tests share one node, and each has a prefix of its own."""
 
 import base64
 import datetime
@@ -16,9 +16,10 @@ import time
 import pytest
 import requests
 
-from ctl import Relay, next_line, ready
+from ctl import Ctl, Relay, next_line, ready
 from guarded import guarded
-from nodes import PATIENCE, Nodes, bearer
+from nodes import PATIENCE, Nodes, bearer, wait_until
+from offline import offline
 
 
 class Store:
@@ -222,6 +223,108 @@ def test_the_largest_values_outlast_their_revision(store):
     assert all(store.ask("GET", f"/v1/kv/{key}").content == value for key, value in values.items())
     store.ctl(line + " --yes", 8)
     store.ctl("revert --prefix f/ --to '1 day ago' --yes", 8)
+
+
+def test_large_values_show_where_they_differ(store):
+    def state(serial, address="10.0.0.1"):
+        return json.dumps({"version": 4, "serial": serial, "lineage": "x" * 99, "address": address}, indent=2)
+
+    pairs = {
+        "binary": (b"\xff" * 40, b"\xff" * 39 + b"\0"),
+        "line": ("é" * 40 + "a" + "é" * 40, "é" * 40 + "\x1b" + "é" * 40),
+        "longer": ("x" * 40, "x" * 40 + "\nmore"),
+        "one": (state(5), state(7)),
+        "two": (state(5), state(7, "10.0.0.2")),
+    }
+    store.put("p/gone", state(1))
+    good = max(store.put(f"p/{key}", old if key == "binary" else old.encode()) for key, (old, _) in pairs.items())
+    for key, (_, new) in pairs.items():
+        store.put(f"p/{key}", new if key == "binary" else new.encode())
+    store.delete("p/gone")
+    assert store.ctl(f"revert --prefix p/ --to {good} --dry-run").out.splitlines() == [
+        "change   p/binary  (40 bytes) -> (40 bytes), different from byte 40 on",
+        r'restore  p/gone  (174 bytes) "{\x0a  "version": 4,\x0a  "serial": 1,"',
+        f'change   p/line  (161 bytes) -> (161 bytes), line 1: ..."{"é" * 12}\\x1b{"é" * 12}"... -> ..."{"é" * 12}a{"é" * 12}"...',
+        f'change   p/longer  (45 bytes) -> (40 bytes), lines 1 to 2, first ..."{"x" * 24}\\x0amore" -> ..."{"x" * 24}"',
+        'change   p/one  (174 bytes) -> (174 bytes), line 3: "  "serial": 7," -> "  "serial": 5,"',
+        'change   p/two  (174 bytes) -> (174 bytes), lines 3 to 5, first "  "serial": 7," -> "  "serial": 5,"',
+    ]
+
+
+def test_values_that_are_only_deleted_are_read_only_for_the_preview(store):
+    session = store.ask("POST", "/v1/leases", json={"ttl": "1h", "end": "detach"}).json()["lease"]
+    good = store.put("q", "")
+    store.put_many([f"q/{n:02}" for n in range(50)], "unwanted ")
+    store.put(f"q/held?lease={session}", "lock")
+    answers = []
+    with Relay(store.node, lambda _, answer: answers.append(answer) or answer) as relay:
+        assert 'delete   q/19  "unwanted q/19"\n' in store.ctl(f"revert --prefix q/ --to {good} --yes -e {relay.http}").out
+    assert b"".join(answers).count(b"unwanted") == 20 and list(store.records("q/")) == ["q/held"]
+
+
+def test_history_finds_the_keys_and_the_revision_of_a_wrong_delete(store):
+    keys = [f"r/{n:04}" for n in range(1001)]
+    store.put_many(keys, "")
+    good = store.put("r/0000", "changed")
+    store.put("r0", "outside")
+    bad = store.delete("r/")
+    store.put("r/%1B%FF", "new")
+    newest = store.ctl("history --prefix r/ -n 2")
+    stamp = r" +\d{4}-\d\d-\d\dT[\d:.]+Z +"
+    assert re.fullmatch(rf"REVISION +TIME +CHANGE +KEY\n{bad + 1}{stamp}create  r/\\x1b\\xff\n{bad}{stamp}delete  r/0000\n", newest.out)
+    assert f"revision {bad} has more changes" in newest.err
+    deleted = [json.loads(line) for line in store.ctl("history --prefix r/ --only delete --json").out.splitlines()]
+    assert [(d["revision"], d["key"], d["deleted"]) for d in deleted] == [(bad, key, True) for key in keys]
+    assert re.search(rf"\n{good}{stamp}put     r/0000\n$", store.ctl(f"history --prefix r/ --before {bad} -n 1").out)
+    assert "no such change" in store.ctl("history --prefix never/", 3).err
+    assert "add --prefix" in store.ctl("history r/", 3).err
+    assert "lists no values" in store.ctl("history --prefix r/ --values", 2).err
+    assert "needs --prefix" in store.ctl("history r/ --only put", 2).err
+
+
+@pytest.mark.parametrize("end_of_past", ["age", "compaction"])
+def test_a_key_goes_back_to_the_oldest_version_that_history_shows(nodes, end_of_past):
+    store = Store(*ready(nodes, **({"window_age": "1s"} if end_of_past == "age" else {})))
+    ctl = store.ctl
+    secret, good = store.put("tf/network", "secret"), store.put("tf/network", "good")
+    store.put("tf/gone", "secret")
+    floor = store.delete("tf/gone")
+    if end_of_past == "age":
+        wait_until(lambda: store.ask("GET", "/v1/revision").json()["floor"] == floor, "the past to end")
+        assert store.node.stop() == 0
+        store.node.options["window-age"] = "1h"
+        store.node.start()
+        ctl("wait-ready")
+    else:
+        ctl(f"compact {floor}")
+    store.put("tf/network", "bad")
+    assert [json.loads(line)["revision"] for line in ctl("history tf/network --json").out.splitlines()] == [floor + 1, good]
+    assert [ctl(f"get tf/network --revision {revision}").out for revision in (good, good + 1)] == ["good", "good"]
+    for key, revision in ("tf/network", secret), ("tf/gone", good + 1), ("tf/never", good):
+        ctl(f"get {key} --revision {revision}", 8)
+        assert f"kept only from revision {floor} on" in ctl(f"revert {key} --to {revision} --yes", 8).err
+    # Nobody knows any more which keys the prefix had then.
+    assert f"--to {floor} goes back that far" in ctl(f"revert --prefix tf/ --to {good + 1} --yes", 8).err
+    query = {"key": base64.b64encode(b"tf/network").decode(), "revision": good}
+    for path, body in ("range", query), ("txn", {"success": [{"request_range": query}]}):
+        assert "has been compacted" in requests.post(f"{store.node.url}/v3/kv/{path}", json=body, timeout=PATIENCE).text
+    ctl(f"revert tf/network --to {good} --yes")
+    assert ctl("get tf/network").out == "good"
+
+
+def test_a_restored_key_goes_back_to_its_revision_or_to_a_time_before_the_first_write(nodes, store):
+    good = store.put("restored", "good")
+    node = nodes.node()
+    assert offline(node, "--restore", "-", text=store.ask("GET", "/v1/backup").content)[0] == 0
+    new = Store(Ctl(nodes, node.start()), node)
+    new.ctl("wait-ready")
+    for to in (datetime.datetime.now(datetime.UTC).isoformat(), good):
+        time.sleep(0.01)
+        new.put("restored", "bad")
+        new.ctl(f"revert restored --to {to} --yes")
+        assert new.ctl("get restored").out == "good"
+    # The old cluster may have changed the key at that revision.
+    new.ctl(f"get restored --revision {good + 1}", 8)
 
 
 def test_a_lost_answer_does_not_make_it_blame_its_own_write(store):
