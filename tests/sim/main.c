@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "tests/sim/long_times.h"
+#include "tests/sim/pool.h"
 #include "tests/sim/runner.h"
 #include "tests/sim/self_test.h"
 #include "tests/sim/shrink.h"
@@ -17,7 +18,7 @@
 #define ALL_FAULTS_IN 1000
 
 struct arguments {
-	uint64_t seed, universes;
+	uint64_t seed, universes, jobs;
 	int64_t seconds;
 	uint64_t without;
 	bool seed_given, aloud, self_test, long_times, shrink;
@@ -39,7 +40,7 @@ static void usage(void)
 {
 	static const char text[] =
 	    "usage: sim [--seed N] [--universes N] [--seconds S] [--without FAULTS | --only FAULTS] "
-	    "[--verbose]\n"
+	    "[--verbose] [--jobs N]\n"
 	    "       sim --shrink --seed N [--seconds S] [--without FAULTS | --only FAULTS]\n"
 	    "       sim --self-test | --long-times\n"
 	    "  Runs N universes (1 with --seed, else 200) of S simulated seconds (60), the first with the\n"
@@ -48,7 +49,7 @@ static void usage(void)
 	    "  names from tests/sim/fault.def with commas between, or none. --shrink leaves out one after "
 	    "the\n"
 	    "  other and shortens the time as long as the universe fails, and prints the command that is "
-	    "left.\n";
+	    "left. --jobs runs that many universes at once, with the same output.\n";
 
 	fputs(text, stderr);
 	exit(64);
@@ -88,7 +89,7 @@ static uint64_t fault_set(char *list)
 
 static void parse(struct arguments *a, char **argv)
 {
-	*a = (struct arguments){ .seed = 1, .seconds = 60 };
+	*a = (struct arguments){ .seed = 1, .seconds = 60, .jobs = 1 };
 	for (argv++; *argv != NULL; argv++) {
 		if (strcmp(*argv, "--verbose") == 0)
 			a->aloud = true;
@@ -100,6 +101,8 @@ static void parse(struct arguments *a, char **argv)
 			a->shrink = true;
 		else if (strcmp(*argv, "--universes") == 0)
 			a->universes = number(*++argv);
+		else if (strcmp(*argv, "--jobs") == 0)
+			a->jobs = number(*++argv);
 		else if (strcmp(*argv, "--seconds") == 0)
 			a->seconds = (int64_t)number(*++argv);
 		else if (strcmp(*argv, "--seed") == 0)
@@ -113,7 +116,7 @@ static void parse(struct arguments *a, char **argv)
 	}
 	if (a->universes == 0)
 		a->universes = a->seed_given ? 1 : 200;
-	if (a->seconds < 1)
+	if (a->seconds < 1 || a->jobs < 1)
 		usage();
 }
 
@@ -175,6 +178,46 @@ static void run_one(const struct arguments *a, uint64_t test, struct totals *t)
 	print_result(test, &run, &report);
 	add_recovery(t, &run, &report);
 	t->failed += report.verdict != VERDICT_UPHELD;
+}
+
+struct series {
+	const struct arguments *arguments;
+	struct totals *totals;
+};
+
+static void run_in_pool(void *context, uint64_t test, void *totals)
+{
+	run_one(((struct series *)context)->arguments, test, totals);
+}
+
+static void add_totals(void *context, const void *result)
+{
+	struct totals *t = ((struct series *)context)->totals;
+	const struct totals *one = result;
+
+	add_deeds(t, &one->deeds);
+	t->held += one->held;
+	t->idle += one->idle;
+	t->failed += one->failed;
+	t->recovery_ms += one->recovery_ms;
+	if (one->recovery_most_ms > t->recovery_most_ms)
+		t->recovery_most_ms = one->recovery_most_ms;
+}
+
+/* A single job needs no pool, which would hold a story back until its end. */
+static void run_series(const struct arguments *a, struct totals *t)
+{
+	if (a->jobs == 1) {
+		for (uint64_t test = 1; test <= a->universes; test++)
+			run_one(a, test, t);
+		return;
+	}
+	pool_run(&(struct pool){ .count = a->universes,
+	    .processes = a->jobs,
+	    .result_bytes = sizeof(*t),
+	    .work = run_in_pool,
+	    .collect = add_totals,
+	    .context = &(struct series){ a, t } });
 }
 
 static void print_totals(const struct totals *t)
@@ -248,8 +291,7 @@ int main(int argc, char **argv)
 			   ? 1
 			   : 0;
 	printf("1..%" PRIu64 "\n", a.universes);
-	for (uint64_t test = 1; test <= a.universes; test++)
-		run_one(&a, test, &t);
+	run_series(&a, &t);
 	print_totals(&t);
 	if (t.idle * 100 > (t.held + t.idle) * IDLE_PERCENT_MOST && a.universes > 10) {
 		printf("# too many universes did too little\n");
