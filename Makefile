@@ -33,7 +33,7 @@ DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
 
 # These targets install what is missing. All others name it and stop, unless `deps` is given with them.
-INSTALLING = deps demo check
+INSTALLING = deps demo check long
 PACKAGES = .ci/packages $(if $(filter $(INSTALLING),$(MAKECMDGOALS)),--install)
 
 # --- configuration ---
@@ -91,8 +91,10 @@ FLAGS_build/tsan = -Og -fsanitize=thread
 build/asan/% build/tsan/%: CFLAGS += -g1
 # The tests' own code needs no speed, and gold links their several hundred programs in less than half the time.
 build/obj/tests/unit/%: CFLAGS += -O1
+# The fuzz targets are written for the sanitizers' builds, which have no -Wconversion.
+build/obj/tests/fuzz/%: CFLAGS += -O1 -Wno-conversion
 FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
-build/tests/unit/% build/asan/tests/%: LDFLAGS += $(FAST_LINKER)
+build/tests/unit/% build/tests/fuzz/% build/asan/tests/%: LDFLAGS += $(FAST_LINKER)
 FLAGS_build/cover = -O0 --coverage -fprofile-update=atomic
 
 # $(call objects,directory of the build,sources)
@@ -218,7 +220,7 @@ FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c $(FUZZED_$(
 FUZZED_etcd_answers = ctl/etcd/pieces.c ctl/etcd/copy.c
 FUZZED_consul_export = $(wildcard ctl/entry_cutter.c ctl/consul_entry.c) $(FUZZED_import)
 FUZZED_import = $(filter-out %/import.c %/source.c,$(wildcard ctl/import/*.c))
-$(foreach t,$(FUZZ),$(eval $(call fuzz,build/asan,$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c)))
+$(foreach b,build build/asan,$(foreach t,$(FUZZ),$(eval $(call fuzz,$(b),$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c))))
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/fuzz,$(t),$(FUZZ_COMMON) -fsanitize=fuzzer)))
 
 # What a test preloads into a node's processes.
@@ -286,19 +288,27 @@ $(foreach b,$(GCC_BUILDS),$(call objects,$(b),$(TEST_SOURCES))): | packages-test
 # Debian 12 has promtool only in the server's package, whose installation would open port 9090 for good.
 build/prometheus: | packages-test
 	@echo "  GET  $@"; .ci/unpack prometheus $@
-check system: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
+check long system: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
 # Likewise etcd, which would open port 2379.
 build/etcd-server: | packages-test
 	@echo "  GET  $@"; .ci/unpack etcd-server $@
-check system: | $(if $(shell command -v etcd),,build/etcd-server)
+check long system: | $(if $(shell command -v etcd),,build/etcd-server)
 
 UNIT := $(UNIT_build) $(UNIT_build/asan)
-# Only these programs are built with ThreadSanitizer. tests/run has the tests' names too.
+# Only these programs are built with ThreadSanitizer. tests/runner/tiers.py has the tests' names too.
 TSAN := build/tsan/holdfastd build/tsan/holdfast-worker $(filter %/lane_test %/deputy_test,$(UNIT_build/tsan))
 
+# The tiers are the tables of tests/runner/tiers.py. The runner reports how long make took before it.
+BEGAN := $(shell date +%s)
+SHIPPED = $(PROGRAMS_build) $(PRELOADS) $(UNIT_build)
+
 .PHONY: check
-check: $(PROGRAMS_build) $(filter-out %/holdfastctl,$(PROGRAMS_build/asan)) $(PRELOADS) $(UNIT) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-nspawn packages-browser packages-tidy packages-lint ## every test of every kind, with one summary
-	@FILES= tests/run
+check: $(SHIPPED) $(FUZZ_build) | packages-nspawn packages-browser packages-tidy ## every kind of test once, in the shipped build; ONLY='unit system:join' for some kinds or jobs
+	@set -f; tests/run --tier check --began $(BEGAN) $(ONLY)
+
+.PHONY: long
+long: $(SHIPPED) $(filter-out %/holdfastctl,$(PROGRAMS_build/asan)) $(UNIT_build/asan) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-test packages-lint ## what check leaves out: sanitizers, valgrind, linters, 1,000 universes, more nemeses, mutants of changed files; ONLY as for check
+	@set -f; FILES= tests/run --tier long --began $(BEGAN) $(ONLY)
 
 .PHONY: quick
 quick: all build/tests/raft-script build/tests/sim | packages-test ## before a commit: the unit tests of what changed, the Raft scripts and a few seeds, in one build
@@ -328,11 +338,11 @@ fuzz: packages-fuzz $(FUZZ_build/asan) ## explores with every decoder that sees 
 	tests/fuzz/run $$build/tests/fuzz $(or $(MINUTES),10)
 
 .PHONY: fuzz-corpus
-fuzz-corpus: $(FUZZ_build/asan) ## the inputs that are kept, tests/fuzz/corpus, and mutations of them
+fuzz-corpus: $(FUZZ_build) $(FUZZ_build/asan) ## the inputs that are kept, tests/fuzz/corpus, and mutations of them
 	@tests/run fuzz
 
 .PHONY: sim
-sim: $(filter %/sim,$(PROGRAMS_build) $(PROGRAMS_build/asan)) | packages-test ## the simulation; SEED=n tells the story of one universe
+sim: $(filter %/sim,$(PROGRAMS_build) $(PROGRAMS_build/asan)) | packages-test ## the simulation of both tiers; SEED=n tells the story of one universe
 	@$(if $(SEED),build/tests/sim --seed $(SEED) --verbose,tests/run sim)
 
 .PHONY: cover
@@ -340,15 +350,16 @@ cover: $(UNIT_build/cover) $(filter %/raft-script %/sim,$(PROGRAMS_build/cover))
 	@tests/cover
 
 .PHONY: mutants
-mutants: | packages-test ## deliberate bugs, each of which the tests must find; M=name for one, SEEDS=n of the simulation, FIRST=1 stops at the first test that finds it, COMPILE=1 only compiles them
-	@tests/mutants/run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FIRST),--first) $(if $(COMPILE),--compile) $(M)
+mutants: $(if $(M)$(COMPILE),,$(SHIPPED)) | packages-test ## deliberate bugs, each of which the tests must find; M=name for one, SEEDS=n of the simulation, ALL=1 goes on after the first test that finds it, COMPILE=1 only compiles them
+	@tests/mutants/run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(ALL),--all) $(if $(COMPILE),--compile) $(M)
 
 .PHONY: soak
 soak: $(filter build/tests/sim,$(PROGRAMS_build)) | packages-test ## the simulation with fresh seeds on all cores, for MINUTES=n (30); SEED=n for the first
 	@tests/soak $(or $(MINUTES),30) $(SEED)
 
-.PHONY: system
-system: $(filter build/holdfast% build/linear build/tests/system/%,$(PROGRAMS_build)) $(PRELOADS) | packages-browser ## the tests with real processes
+.PHONY: system system-programs
+system-programs: $(filter build/holdfast% build/linear build/tests/system/%,$(PROGRAMS_build)) $(PRELOADS)
+system: system-programs | packages-browser ## the tests with real processes
 	@tests/run system
 
 .PHONY: browser
@@ -403,7 +414,7 @@ build/holdfast-http.7: $(patsubst %,docs/%.md,HTTP KEYS TRANSACTIONS WATCHES LOC
 $(OVERVIEWS): build/%.7: tools/print_man
 	@$(PACKAGES) lowdown
 	@echo "  GEN  $@"; mkdir -p $(@D); tools/print_man $* '$(SUMMARY)' $(filter %.md,$^) >$@
-check system install: $(OVERVIEWS)
+check long system install: $(OVERVIEWS)
 
 etc/holdfast.conf: build/tools/print_conf
 	@build/tools/print_conf >$@

@@ -12,9 +12,8 @@ import subprocess
 from checkout import ROOT, read
 
 CALL_SECONDS = 300
-# The analyser's steps for each function. Its default of 225,000 takes minutes on some files. The whole tree gets fewer than the
-# files that an author names, so that it fits into the full check.
-ANALYSER_STEPS, ANALYSER_STEPS_FOR_MANY, MANY_FILES = 40000, 8000, 100
+# The analyser's steps for each function. Its default of 225,000 takes three times as long, and minutes on some files.
+ANALYSER_BUDGET = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
 SUFFIXES = {".c": "c", ".h": "c", ".def": "table", ".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript"}
 INTERPRETERS = {"python": r"python[\d.]*", "shell": r"(ba|da)?sh", "javascript": r"node(js)?"}
 
@@ -52,9 +51,8 @@ def compiler_flags():
     return {path: [word for word in words if word.startswith(("-std", "-I", "-D", "-U", "-pthread"))] for path, words in calls.items()}
 
 
-def analyse(path, flags, new, steps):
-    budget = ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={steps}"]
-    status, said = call("clang-tidy", "--quiet", path, "--", "-xc", "-w", *budget, *flags)
+def analyse(path, flags, new):
+    status, said = call("clang-tidy", "--quiet", path, "--", "-xc", "-w", *ANALYSER_BUDGET, *flags)
     if status != 0:
         return [f"{path}: clang-tidy failed:\n{said.strip()}"]
     # A finding goes on with its source line and its notes.
@@ -70,10 +68,9 @@ def without_included(paths):
 
 def clang_tidy(paths, new):
     flags = compiler_flags()
-    steps = ANALYSER_STEPS_FOR_MANY if len(paths) > MANY_FILES else ANALYSER_STEPS
     plain = min(flags.values(), key=len)
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        found = pool.map(lambda path: analyse(path, flags.get(path, plain), new, steps), without_included(paths))
+        found = pool.map(lambda path: analyse(path, flags.get(path, plain), new), without_included(paths))
     return sorted({finding for findings in found for finding in findings})
 
 

@@ -24,14 +24,16 @@ class Mutant:
     lines: list  # of tests/README.md, or "node" for what is in none of them; none: a control
     text: str
     changes: list
+    test: str = ""  # that must catch it: tests/unit/NAME_test.c, or FILE.py::FUNCTION
 
 
 def parse(name, text):
     head, _, rest = text.partition("\n\n")
+    head, _, test = head.partition("\nCaught by: ")
     what = re.fullmatch(r"(control|node|[A-Z]\d+(?:, [A-Z]\d+)*): (.*)", head, re.DOTALL)
     if not what:
         raise Wrong("it does not begin with the lines it stands for, a colon and a sentence")
-    mutant = Mutant(name, [] if what[1] == "control" else what[1].split(", "), " ".join(what[2].split()), [])
+    mutant = Mutant(name, [] if what[1] == "control" else what[1].split(", "), " ".join(what[2].split()), [], test.strip())
     path = change = None
     for line in rest.rstrip("\n").split("\n"):
         if line.startswith("--- "):
@@ -77,11 +79,22 @@ def known_lines():
     return {"node", *", ".join(rows).split(", ")}
 
 
+def check_test(test):
+    path, _, function = test.partition("::")
+    if not re.fullmatch(r"tests/unit/\w+_test\.c|tests/system/\w+\.py::\w+(\[.*\])?", test):
+        raise Wrong(f"`Caught by:` must name tests/unit/NAME_test.c or tests/system/FILE.py::FUNCTION, not {test}")
+    text = read_source(path)
+    if function and f"def {function.partition('[')[0]}(" not in text:
+        raise Wrong(f"{path} has no {function}")
+
+
 def load(name, known):
     mutant = parse(name, read_source(f"tests/mutants/{name}.diff"))
     for line in mutant.lines:
         if line not in known:
             raise Wrong(f"tests/README.md has no line {line}")
+    if mutant.test:
+        check_test(mutant.test)
     mutate(mutant.changes, read_source)
     return mutant
 

@@ -18,13 +18,11 @@ FILLERS = set("the and that with for not are its has was does from what when whi
 class Trial:
     """One run of a test program."""
 
-    kind: str  # scripts, unit, long-times or sim
+    kind: str  # scripts, unit, long-times, sim or system
     name: str
     seeds: range = range(0)
-    # Of its run with the sources as they are:
-    seconds: float = 0
-    fails: bool = False
-    cases: list = dataclasses.field(default_factory=list)
+    seconds: float = 0  # what it is expected to take
+    cases: list = dataclasses.field(default_factory=list)  # the names of its tests
 
 
 def words_of(text):

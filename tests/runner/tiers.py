@@ -1,0 +1,230 @@
+"""What there is to run: the jobs of every kind of test, each in one of two tiers.
+
+`make check` runs the tier CHECK: every kind of test in the shipped build. `make long` runs the tier LONG.
+When CHECK outgrows its time, a job moves to LONG. No job is made smaller to save time.
+"""
+
+import dataclasses
+import fnmatch
+import glob
+import os
+import shutil
+import subprocess
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+CORES = len(os.sched_getaffinity(0))
+TIERS = CHECK, LONG = "check", "long"
+BUILDS = {"build": "", "build/asan": " (sanitized)"}  # and what the names of their jobs end with
+QUICK_UNIVERSES, CHECK_UNIVERSES, SANITIZED_UNIVERSES = 10, 50, 10
+LONG_UNIVERSES = 1000  # from this number on, the simulator checks that each of its faults and cases has occurred
+MUTATIONS = 1000
+# Universes that showed something once. When plans are drawn in another way they are universes like any other.
+KEPT_SEEDS = (
+    ("founded at a level that an older program then does not know", "--seed 4004 --seconds 10"),
+    ("a first start with too little space for the log", "--seed 1795279656854 --seconds 1 --only FULL"),
+    ("to be founded with too little space for the log", "--seed 1795279656934 --seconds 1 --only FULL"),
+    ("stale reads of a node that passes them to members of different age", "--seed 1797636127462 --seconds 51"),
+    ("a window of one entry, slow wires, many clients", "--seed 1795279656432 --seconds 15 --only LOSE,LAG,SPLIT"),
+    ("killed between the confirmation of a copy and the saving of its window", "--seed 1404"),
+    ("a leader whose log had lost entries with a later log time", "--seed 1036"),
+    ("read rounds on wires that lag by more than four heartbeats", "--seed 3141"),
+    ("a list that a lagging node began as anonymous", "--seed 533"),
+    ("a renewal whose round takes longer than an election timeout", "--seed 1645"),
+    ("a node drawn as a clone while its addition waits for a disk that hangs", "--seed 5737"),
+    ("a member without a log drawn to be set back", "--seed 1798227569422 --seconds 7 --only LAG,ISOLATE_ANY,SET_BACK"),
+    ("a follower behind a window of one entry, while the clients go on", "--seed 1798178636518"),
+    ("killed while a start drops the revisions beyond the state from its window", "--seed 400129"),
+    ("a rebuild that leaves garbage on an idle node", "--seed 600083"),
+    ("half an image, which the next leader does not need to send", "--seed 500134"),
+)
+# System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
+LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",
+           "slow_client", "members", "restore", "tls_http", "window")
+# System tests of the tier LONG.
+LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log")
+# System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
+ALONE = ("flow", "stalled_log", "locks")
+# Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
+IN_MEMORY = ("repair", "image", "kills", "ipc_kills", "http_api", "join", "agreement", "members", "restore", "tls_http", "tls_peer")
+MEMORY_DIR, MEMORY_BYTES_LEAST = "/dev/shm", 8 << 30
+
+
+@dataclasses.dataclass
+class Job:
+    kind: str
+    name: str
+    command: list
+    seconds: int = 600  # after which it is killed
+    junit: str = None  # where pytest leaves its report; else TAP on stdout is read
+    waits: bool = False  # it waits for real nodes most of the time, and runs beside jobs that keep a core busy
+    alone: bool = False  # nothing else runs meanwhile: it uses all cores, or a busy machine may make it fail
+    tell: bool = False  # what it says beside its results is shown when all is well, too
+    tier: str = CHECK  # None: it runs only when its kind is named
+
+    @property
+    def title(self):
+        return f"{self.kind}:{self.name}"
+
+
+def expected(pattern, suffix=""):
+    return sorted(os.path.basename(f)[: -len(suffix)] for f in glob.glob(os.path.join(ROOT, pattern)))
+
+
+def in_builds(kind, name, program, *arguments, **more):
+    """The shipped build's job belongs to CHECK, and the sanitizers' to LONG."""
+    return [
+        Job(kind, name + note, [f"{build}/{program}", *arguments], tier=LONG if note else CHECK, **more) for build, note in BUILDS.items()
+    ]
+
+
+def pytest_job(kind, build, name, *arguments, seconds=1200, **more):
+    report = f"{build}/tests/{kind}/{name}.xml"
+    in_memory = name in IN_MEMORY and os.path.isdir(MEMORY_DIR) and shutil.disk_usage(MEMORY_DIR).free >= MEMORY_BYTES_LEAST
+    command = ["/usr/bin/env", f"BUILD={build}", *([f"NODES_DIR={MEMORY_DIR}"] if in_memory else [])]
+    command += ["/usr/bin/python3", "-m", "pytest", "-v", "--tb=short", "-p", "no:cacheprovider"]
+    command += ["-o", "junit_family=xunit2", f"--junitxml={report}", *arguments]
+    return Job(kind, name + BUILDS.get(build, ""), command, seconds=seconds, junit=report, waits=True, **more)
+
+
+def runner_jobs():
+    tests = (("choose", "tests/quick/choose_test.py"), ("tiers", "tests/runner/tiers_test.py"))
+    return [Job("runner", "run_test", ["tests/run_test"]), *(pytest_job("runner", "build", name, path) for name, path in tests)]
+
+
+def unit_jobs():
+    names = expected(f"tests/unit/{os.environ.get('T') or '*'}_test.c", ".c")
+    return [job for name in names for job in in_builds("unit", name, f"tests/unit/{name}")]
+
+
+def raft_jobs():
+    return in_builds("raft", "scripts", "tests/raft-script", *sorted(glob.glob("tests/raft/*.txt", root_dir=ROOT)))
+
+
+def sim_job(build, first, universes, *arguments, seconds=900, **more):
+    command = [f"{build}/tests/sim", "--seed", str(first), "--universes", str(universes), *arguments]
+    return Job("sim", f"seeds {first} to {first + universes - 1}{BUILDS[build]}", command, seconds=seconds, **more)
+
+
+def sim_jobs():
+    half = CHECK_UNIVERSES // 2
+    return [
+        Job("sim", "what is broken on purpose", ["build/tests/sim", "--self-test"], tell=True),
+        sim_job("build", 1, half),
+        sim_job("build", half + 1, half),
+        Job("sim", "long leases in an idle cluster", ["build/tests/sim", "--long-times"], tell=True),
+        *(Job("sim", name, ["build/tests/sim", *arguments.split()]) for name, arguments in KEPT_SEEDS),
+        sim_job("build/asan", 1, SANITIZED_UNIVERSES, tier=LONG),
+        sim_job("build", 1, LONG_UNIVERSES, "--jobs", str(CORES), seconds=3000, alone=True, tell=True, tier=LONG),
+    ]
+
+
+def fuzz_jobs():
+    return [
+        job
+        for name in expected("tests/fuzz/*.c", ".c")
+        for job in in_builds("fuzz", name, f"tests/fuzz/{name}", "--mutations", str(MUTATIONS), f"tests/fuzz/corpus/{name}")
+    ]
+
+
+def system_jobs():
+    """A process for each file."""
+    names = [name for name in expected("tests/system/*_test.py", "_test.py") if name != "sanitizer"]
+    names.sort(key=lambda name: LONGEST.index(name) if name in LONGEST else len(LONGEST))
+    return [
+        pytest_job("system", "build", n, f"tests/system/{n}_test.py", alone=n in ALONE, tier=LONG if n in LONG_SYSTEM else CHECK)
+        for n in names
+    ]
+
+
+def sanitized_jobs():
+    """Those system tests that go through most of the code in little time."""
+    names = ("sanitizer", "http_api", "http_attack", "metrics", "tls_http", "tls_peer")
+    return [pytest_job("sanitized", "build/asan", name, f"tests/system/{name}_test.py", tier=LONG) for name in names]
+
+
+def tsan_jobs():
+    """The ThreadSanitizer of gcc 12 cannot start where the kernel randomizes addresses widely. A container may forbid
+    to turn that off."""
+    fixed = ["setarch", "--addr-no-randomize"]
+    may_fix = subprocess.run([*fixed, "true"], capture_output=True, check=False, timeout=60).returncode == 0
+    jobs = [Job("tsan", name, [f"build/tsan/tests/unit/{name}"], tier=LONG) for name in ("lane_test", "deputy_test")]
+    jobs.append(pytest_job("tsan", "build/tsan", "nodes", "tests/system/races.py", tier=LONG))
+    return [dataclasses.replace(job, command=fixed + job.command) for job in jobs] if may_fix else jobs
+
+
+def lint_jobs():
+    """FILES names the files to read. Without it, the linters' own test runs too."""
+    files = os.environ.get("FILES", "").split()
+    jobs = [Job("lint", "linters", ["tests/lint/run", *files], seconds=2400, alone=True, tell=True, tier=LONG)]
+    return jobs if files else [*jobs, pytest_job("lint", "build", "planted_mistakes", "tests/lint/lint_test.py", tier=LONG)]
+
+
+def nemesis_jobs():
+    """One job for each tier, because two clusters with all their clients would starve each other."""
+    how = {"tell": True, "waits": True}
+    return [
+        Job("nemesis", "a few rounds", ["tests/nemesis/run", "--fixed", "short"], seconds=1200, **how),
+        Job("nemesis", "more rounds", ["tests/nemesis/run", "--fixed", "faults", "access"], seconds=2400, tier=LONG, **how),
+    ]
+
+
+def power_jobs():
+    return [Job("power", "a few cuts", ["tests/power/run", "--cuts", "12", "--kills", "8"], seconds=1200, tell=True, waits=True)]
+
+
+def nspawn_jobs():
+    """One process, as all of them share a root and a machine."""
+    return [pytest_job("nspawn", "build", "all", "tests/nspawn")]
+
+
+def mutant_jobs():
+    return [Job("mutants", "of changed files", ["tests/mutants/run", "--changed"], seconds=1800, alone=True, tell=True, tier=LONG)]
+
+
+def compatibility_jobs():
+    """One after the other, because a control plane of Kubernetes keeps two cores busy."""
+    names = expected(f"tests/compatibility/{os.environ.get('T') or '*'}_test.py", "_test.py")
+    how = {"seconds": 3600, "alone": True, "tell": True, "tier": None}
+    return [pytest_job("compatibility", "build", name, "-s", f"tests/compatibility/{name}_test.py", **how) for name in names]
+
+
+# In the order in which they begin: those whose single job takes minutes come first.
+KINDS = {
+    "runner": runner_jobs,
+    "tidy": lambda: [Job("tidy", "tidy", ["tests/tidy"], tell=True)],
+    "lint": lint_jobs,
+    "sim": sim_jobs,
+    "unit": unit_jobs,
+    "raft": raft_jobs,
+    "fuzz": fuzz_jobs,
+    "nspawn": nspawn_jobs,
+    "nemesis": nemesis_jobs,
+    "power": power_jobs,
+    "sanitized": sanitized_jobs,
+    "system": system_jobs,
+    "tsan": tsan_jobs,
+    "mutants": mutant_jobs,
+    "compatibility": compatibility_jobs,
+}
+
+
+def quick_jobs(units):
+    """For `make quick`."""
+    scripts = [job for job in raft_jobs() if job.tier == CHECK]
+    return [sim_job("build", 1, QUICK_UNIVERSES), *scripts, *(Job("unit", name, [f"build/tests/unit/{name}"]) for name in units)]
+
+
+def select(tier, selectors):
+    """The jobs of the tier, or of any if it is None, that the selectors name: KIND or KIND:NAME. Without selectors, all of them.
+    A NAME may have the shell's wildcards. Raises LookupError for a selector that names no job, and for a kind without jobs."""
+    chosen = []
+    for selector in selectors or KINDS:
+        kind, _, name = selector.partition(":")
+        if kind not in KINDS:
+            raise LookupError(f"no such kind of test: {kind} (there are: {' '.join(KINDS)})")
+        every = KINDS[kind]()
+        jobs = [job for job in every if tier in (None, job.tier) and fnmatch.fnmatchcase(job.name, name or "*")]
+        if not every or (selectors and not jobs):
+            raise LookupError(f"{selector} names no job{f' of the tier {tier}' if tier else ''}; `tests/run --list` names them all")
+        chosen += [job for job in jobs if job not in chosen]
+    return chosen if selectors else [job for job in chosen if job.tier]

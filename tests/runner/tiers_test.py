@@ -1,0 +1,90 @@
+"""The tiers together leave out no test, and tests/run finds, times and repeats their jobs."""
+
+import glob
+import os
+import shutil
+import subprocess
+
+import pytest
+
+import tiers
+from tiers import CHECK, LONG, ROOT
+
+
+@pytest.fixture(autouse=True)
+def whole_tree(monkeypatch):
+    for name in ("T", "FILES"):
+        monkeypatch.delenv(name, raising=False)
+
+
+def words_of(tier):
+    return {word for job in tiers.select(tier, []) for word in job.command}
+
+
+def test_every_system_test_runs_whole_in_a_tier():
+    words = words_of(CHECK) | words_of(LONG)
+    assert set(glob.glob("tests/system/*_test.py", root_dir=ROOT)) <= words
+    assert "-k" not in words
+
+
+def test_the_lists_of_system_tests_name_files():
+    names = {*tiers.LONGEST, *tiers.LONG_SYSTEM, *tiers.ALONE, *tiers.IN_MEMORY}
+    assert names <= set(tiers.expected("tests/system/*_test.py", "_test.py"))
+
+
+def test_check_needs_one_build_and_long_repeats_its_programs_with_the_sanitizers():
+    check = words_of(CHECK)
+    assert not [word for word in check if "build/asan" in word or "build/tsan" in word]
+    programs = {word for word in check if word.startswith("build/tests/")}
+    assert len(programs) > 100 and {word.replace("build/", "build/asan/") for word in programs} <= words_of(LONG)
+
+
+def test_a_title_selects_its_job_alone():
+    for job in tiers.select(None, ["sim", "nemesis", "raft", "lint"]):
+        assert tiers.select(None, [job.title]) == [job]
+
+
+@pytest.mark.parametrize("tier, selector", [(None, "nothing"), (None, "system:nothing"), (CHECK, "tsan")])
+def test_a_selector_that_names_no_job_is_an_error(tier, selector):
+    with pytest.raises(LookupError):
+        tiers.select(tier, [selector])
+
+
+def test_a_kind_without_tests_is_an_error(monkeypatch):
+    monkeypatch.setitem(tiers.KINDS, "empty", list)
+    with pytest.raises(LookupError):
+        tiers.select(CHECK, [])
+
+
+TWO_JOBS = """
+BURNS = "import time\\nwhile time.process_time() < 0.6: pass\\nprint('1..1\\\\nok 1')"
+KINDS = {"unit": lambda: [Job("unit", "burns", ["/usr/bin/python3", "-c", BURNS]), Job("unit", "bad one", ["false"], tier=LONG)]}
+"""
+
+
+@pytest.fixture
+def run(tmp_path):
+    """tests/run in a tree whose check has a job that passes, and whose long tier has one that fails."""
+    shutil.copytree(os.path.join(ROOT, "tests/runner"), tmp_path / "tests/runner")
+    shutil.copy(os.path.join(ROOT, "tests/run"), tmp_path / "tests")
+    with open(tmp_path / "tests/runner/tiers.py", "a", encoding="utf-8") as f:
+        f.write(TWO_JOBS)
+
+    def call(*arguments):
+        done = subprocess.run([tmp_path / "tests/run", *arguments], capture_output=True, text=True, timeout=120, check=False)
+        return done.returncode, done.stdout.splitlines()
+
+    return call
+
+
+def test_the_sum_needs_both_tiers_and_the_failed_jobs_run_again(run):
+    status, lines = run("--tier", "check")
+    assert (status, lines[-1]) == (0, "1 passed, 0 failed")
+    assert next(line for line in lines if line.startswith("unit ")).split()[-1] != "0:00", "the processor time"
+    status, lines = run("--sum")
+    assert (status, lines[-1]) == (1, "1 passed, 1 failed") and "`make long` has left no result" in lines
+    assert run("--tier", "long")[0] == 1
+    assert run("--tier", "long", "unit:bad*")[0] == 1
+    status, lines = run("--sum")
+    assert (status, lines[-1]) == (1, "1 passed, 1 failed") and "tests/run 'unit:bad one'" in lines
+    assert run("--failed")[1][-1] == "0 passed, 1 failed"
