@@ -367,16 +367,18 @@ struct tls *tls_for_peers(const struct conf *c)
 
 /* --- HTTP --- */
 
-/* RFC 7301 §3.2: a client that offers only other protocols is refused. */
+/* The protocols for ALPN, each behind its length. The first one that the client offers is chosen. */
+static const char http2_first[] = "\x02h2\x08http/1.1\x08http/1.0",
+		  http1_first[] = "\x08http/1.1\x02h2\x08http/1.0";
+
+/* `arg` is one of those lists. RFC 7301 §3.2: a client that offers only other protocols is refused. */
 static int select_protocol(
     SSL *ssl, const uint8_t **out, uint8_t *out_size, const uint8_t *offered, unsigned size, void *arg)
 {
-	static const uint8_t spoken[] = "\x02h2\x08http/1.1\x08http/1.0";
 	uint8_t *chosen;
 
 	(void)ssl;
-	(void)arg;
-	if (SSL_select_next_proto(&chosen, out_size, spoken, sizeof(spoken) - 1, offered, size) !=
+	if (SSL_select_next_proto(&chosen, out_size, arg, (unsigned)strlen(arg), offered, size) !=
 	    OPENSSL_NPN_NEGOTIATED)
 		return SSL_TLSEXT_ERR_ALERT_FATAL;
 	*out = chosen;
@@ -398,7 +400,8 @@ static enum err make_for_http(
 	/* Otherwise each idle connection would keep two buffers of 16 KiB. */
 	SSL_CTX_set_mode(t->ctx, SSL_MODE_RELEASE_BUFFERS);
 	SSL_CTX_set_options(t->ctx, SSL_OP_CLEANSE_PLAINTEXT); /* requests carry tokens */
-	SSL_CTX_set_alpn_select_cb(t->ctx, select_protocol, NULL);
+	SSL_CTX_set_alpn_select_cb(
+	    t->ctx, select_protocol, (void *)(c->http_tls_prefer_http1 ? http1_first : http2_first));
 	e = load_certificate(&l, &c->http_tls_certificate, &c->http_tls_key);
 	if (c->http_tls_clients == CLIENTS_NO) {
 		must_openssl(SSL_CTX_set_tlsext_ticket_keys(

@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import signal
+import re
 import subprocess
 
 import h2.connection
@@ -179,3 +180,34 @@ def test_certificates_tokens_and_the_limit_of_connections(nodes):
     with dial(node.http), dial(node.http), dial(node.http), dial(node.http):
         status, refusal = curl.ask("/livez")
         assert status == 503 and b"connections_max" in refusal
+
+
+def test_the_content_type_of_grpc_does_not_capture_the_requests_of_other_apis(nodes):
+    """gRPC answers 200 also when it has done nothing."""
+    curl, grpc = Curl(nodes.node().start()), ("-H", "Content-Type: application/grpc")
+    assert curl.ask("/v1/kv/a", *grpc, data=b"1")[0] == 201
+    assert curl.ask("/v1/batch", *grpc, "-d", '[{"put":{"key":"b","value":"2"}}]')[0] == 200
+    assert curl.ask("/v3/kv/put", *grpc, "-d", '{"key":"Yw==","value":"Mw=="}')[0] == 200
+    assert [curl.ask(f"/v1/kv/{key}", *grpc) for key in "abc"] == [(200, b"1"), (200, b"2"), (200, b"3")]
+    assert curl.ask("/v1/kv/a", *grpc, "-d", "4")[0] == 405
+    assert curl.ask("/etcdserverpb.KV/Put", *grpc, data=b"")[0] == 404
+
+
+def test_the_recipe_for_if_match_never_writes_without_its_condition(nodes, tmp_path):
+    authority = Authority(nodes)
+    node = with_https(nodes.node(), authority).start()
+    curl = Curl(node, authority)
+    manual = (pathlib.Path(__file__).parents[2] / "docs/HTTP.md").read_text()
+    recipe = re.search(r"### A condition that cannot get lost.*?```sh\n(.*?)```", manual, re.DOTALL)[1]
+
+    def edit(key, meanwhile):
+        environment = {"PATH": os.environ["PATH"], "CURL_CA_BUNDLE": authority.path, "url": f"{curl.url}/v1/kv/{key}"}
+        script = f"edit() {{ printf mine >$1; {meanwhile}; }}\n{recipe}"
+        done = subprocess.run(["sh", "-c", script], cwd=tmp_path, env=environment, capture_output=True, timeout=PATIENCE, check=False)
+        return done.returncode == 0, curl.ask(f"/v1/kv/{key}")[1]
+
+    another_writes = 'curl -fsS -X PUT -d theirs "$url"'
+    curl.ask("/v1/kv/a", data=b"old")
+    assert edit("a", ":") == (True, b"mine")
+    assert edit("a", another_writes) == (False, b"theirs")
+    assert edit("absent", another_writes) == (False, b"theirs")

@@ -141,6 +141,15 @@ def test_alpn_chooses_http_2_or_1_1_or_refuses(nodes, authority):
     assert not is_served(node, context)
 
 
+def test_alpn_may_prefer_http_1_1_and_still_serves_clients_of_grpc(nodes, authority):
+    node = with_https(nodes.node(http_tls_prefer_http1="yes"), authority).start()
+    context = authority.client()
+    for offered, chosen in ((["h2", "http/1.1"], "http/1.1"), (["grpc-exp", "h2"], "h2")):
+        context.set_alpn_protocols(offered)
+        with connect(node, context) as s:
+            assert s.selected_alpn_protocol() == chosen
+
+
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.parametrize("clients", ["no", "ask"])
 def test_any_worker_resumes_a_session_unless_certificates_are_asked_for(nodes, authority, version, clients):

@@ -160,6 +160,39 @@ static void a_busy_client_may_ping_and_cancel_without_end(void **state)
 	assert_int_equal(server_traffic(f->server).http2.floods, 0);
 }
 
+/* A client of gRPC has sent a whole window of its request when it learns that the call is refused. */
+static void data_for_a_reset_stream_is_free_within_its_credit(void **state)
+{
+	int32_t id = 1;
+
+	(void)state;
+	open_with(calm(), WIDE);
+	for (; id < 400; id += 2) {
+		client_ask(
+		    c, id, false, "POST", "/a", "|content-type=application/grpc|content-length=999999999");
+		client_await(c, "RST 0");
+		client_zeros(c, id, 256 * KIB, false);
+	}
+	queue_ping(0);
+	client_await(c, "PONG");
+	assert_int_equal(server_traffic(f->server).http2.floods, 0);
+
+	client_zeros(c, 1, 64 * KIB * KIB, false);
+	client_await(c, "CLOSED");
+	assert_int_equal(server_traffic(f->server).http2.floods, 1);
+}
+
+/* From version 1.67 on, nghttp2 has a limit of its own for such frames. */
+static void resets_of_streams_that_never_began_count_only_against_the_budget(void **state)
+{
+	(void)state;
+	open_with(calm(), WIDE);
+	for (int32_t id = 1; id < 40000; id += 2)
+		client_number(c, NGHTTP2_RST_STREAM, id, NGHTTP2_CANCEL);
+	client_get(c, 40001, "/a");
+	client_await(c, "GET/a END");
+}
+
 static void all_streams_may_be_opened_and_cancelled_but_not_one_more(void **state)
 {
 	int32_t id = 1;
@@ -364,6 +397,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(every_flood_ends_its_connection),
+		TEST(data_for_a_reset_stream_is_free_within_its_credit),
+		TEST(resets_of_streams_that_never_began_count_only_against_the_budget),
 		TEST(a_busy_client_may_ping_and_cancel_without_end),
 		TEST(all_streams_may_be_opened_and_cancelled_but_not_one_more),
 		TEST(a_burst_of_requests_lets_another_client_in),

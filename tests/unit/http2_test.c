@@ -281,11 +281,14 @@ static void a_malformed_request_is_refused_alone(void **state)
 		START "|:authority=a\nb", START "|Upper=1", START "|a b=1", START "|=1", START "|a=b\rc",
 		START "|connection=close", START "|transfer-encoding=chunked", START "|te=gzip",
 		START "|host=a|host=b", START "|content-length=1", START "|content-length=-0",
-		START "|content-length=0|content-length=0", START "|expect=more" };
+		START "|content-length=0|content-length=0", START "|expect=more", START "|a= b",
+		START "|a=b\t", START "|:authority= a", START "|:authority=a|host=b",
+		START "|:authority=a:1|host=a", START "|:authority=a|host=a:443" };
 	/* As etcd's clients send them. */
 	static const char *const good[] = { START "|:authority=http://127.0.0.1:2379|te=trailers",
 		START "|:authority=#initially=[http://a;http://b]", START "|:authority=/run/etcd.sock", START,
-		":method=OPTIONS|:scheme=http|:path=*" };
+		":method=OPTIONS|:scheme=http|:path=*",
+		START "|a=b c|empty=", START "|:authority=a.b|host=A.B:80" };
 	int32_t id = 1;
 
 	(void)state;

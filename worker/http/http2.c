@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "worker/http/http2_conn.h"
 #include "worker/tls/client_names.h"
@@ -31,24 +32,51 @@ static void ask_http2_flush(struct http2 *c)
 
 /* --- input --- */
 
+/* DATA may be on its way when the node resets a stream (RFC 9113 §5.1). The library drops it without a word, so it is counted here. */
+static void prepay_data(struct http2 *c, size_t length)
+{
+	size_t allowed = MIN(length, c->body_credit);
+
+	c->body_credit -= allowed;
+	c->prepaid += allowed;
+}
+
 /* Python's gRPC resets a stream that it has not begun, if a deadline passes very early. The library would end the connection with
- * all its calls, and has no option against that. So such a frame gets a type that it ignores. Returns the input that it may have. */
+ * all its calls, and has no option against that. So such a frame gets a type that it ignores. Returns the frame's length. */
+static size_t preview_frame(struct http2 *c, uint8_t *header)
+{
+	uint32_t length, id;
+
+	memcpy(&length, header, sizeof(length));
+	memcpy(&id, header + FRAME_STREAM_AT, sizeof(id));
+	length = ntohl(length) >> 8;
+	id = ntohl(id) & INT32_MAX;
+	if (header[FRAME_TYPE_AT] == NGHTTP2_DATA) {
+		prepay_data(c, length);
+	} else if (id > c->last_begun && header[FRAME_TYPE_AT] == NGHTTP2_HEADERS) {
+		c->last_begun = id;
+		http2_allow_body(c, HTTP2_STREAM_WINDOW);
+	} else if (id > c->last_begun && header[FRAME_TYPE_AT] == NGHTTP2_RST_STREAM) {
+		header[FRAME_TYPE_AT] = FRAME_TYPE_UNKNOWN;
+	}
+	return length;
+}
+
+/* Sees the header of each frame before the library does. Returns the input that the library may have. */
 static struct bytes preview_frames(struct http2 *c, struct bytes in)
 {
-	while (c->previewed + HTTP2_FRAME_HEADER_BYTES <= in.size) {
-		uint8_t *header = (uint8_t *)(uintptr_t)in.data + c->previewed;
-		uint32_t length_and_type, id;
+	while (c->previewed + HTTP2_FRAME_HEADER_BYTES <= in.size)
+		c->previewed +=
+		    HTTP2_FRAME_HEADER_BYTES + preview_frame(c, (uint8_t *)(uintptr_t)in.data + c->previewed);
+	return bytes_of(in.data, MIN(c->previewed, in.size));
+}
 
-		memcpy(&length_and_type, header, sizeof(length_and_type));
-		memcpy(&id, header + FRAME_STREAM_AT, sizeof(id));
-		id = ntohl(id) & INT32_MAX;
-		if (id > c->last_begun && header[FRAME_TYPE_AT] == NGHTTP2_HEADERS)
-			c->last_begun = id;
-		else if (id > c->last_begun && header[FRAME_TYPE_AT] == NGHTTP2_RST_STREAM)
-			header[FRAME_TYPE_AT] = FRAME_TYPE_UNKNOWN;
-		c->previewed += HTTP2_FRAME_HEADER_BYTES + (ntohl(length_and_type) >> 8);
-	}
-	return bytes_of(in.data, c->previewed < in.size ? c->previewed : in.size);
+static void spend_on_input(struct http2 *c, size_t bytes)
+{
+	size_t prepaid = MIN(bytes, c->prepaid);
+
+	c->prepaid -= prepaid;
+	http2_spend(c, (int64_t)(bytes - prepaid));
 }
 
 /* After an error of its own the library allows no further call, not even for a GOAWAY. */
@@ -72,7 +100,7 @@ static void read_frames(struct http2 *c)
 	}
 	conn_io_drop(&c->io, (size_t)used);
 	c->previewed -= (size_t)used;
-	http2_spend(c, used);
+	spend_on_input(c, (size_t)used);
 	http2_check_budget(c);
 }
 

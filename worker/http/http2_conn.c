@@ -1,3 +1,5 @@
+#include <sys/param.h>
+
 #include "worker/http/http2_conn.h"
 
 /* Enough to open all streams and to cancel them, four times in a row. */
@@ -8,6 +10,9 @@
 
 /* A stream has at most a head, trailers, a window update and a reset in the library's queue. */
 #define QUEUED_FRAMES_MAX ((size_t)4 * SERVER_STREAMS_MAX)
+
+/* The credit that finished streams have left unused must not add up for ever. */
+#define BODY_CREDIT_MAX ((size_t)HTTP2_STREAM_WINDOW * SERVER_STREAMS_MAX)
 
 void http2_go_away(struct http2 *c)
 {
@@ -56,6 +61,11 @@ void http2_cut_off(struct http2 *c)
 void http2_spend(struct http2 *c, int64_t cost)
 {
 	c->budget -= cost;
+}
+
+void http2_allow_body(struct http2 *c, size_t bytes)
+{
+	c->body_credit = MIN(c->body_credit + bytes, BODY_CREDIT_MAX);
 }
 
 void http2_check_budget(struct http2 *c)

@@ -108,6 +108,10 @@ struct http2 {
 	size_t
 	    previewed; /* bytes from the start of the input to the first frame that preview_frames() has not seen */
 	uint32_t last_begun; /* the highest stream among those frames */
+	size_t
+	    body_credit; /* what the client may still send on all streams together, also on those that were reset */
+	size_t
+	    prepaid; /* bytes of previewed DATA frames that were within that credit, and are not read yet */
 	size_t decoded; /* bytes of heads in the current call of the library */
 	bool unread; /* the library was paused, and has input left */
 	int64_t budget; /* http2_spend() */
@@ -166,6 +170,8 @@ void http2_die(struct http2 *c);
 void http2_cut_off(struct http2 *c);
 /* Input takes from the budget. What has turned out useful gives back, by a negative cost. The library may call it. */
 void http2_spend(struct http2 *c, int64_t cost);
+/* The client may send this much more of a body. Such bytes take nothing from the budget, even if they come too late. */
+void http2_allow_body(struct http2 *c, size_t bytes);
 /* Ends the connection if it has overdrawn its budget. */
 void http2_check_budget(struct http2 *c);
 

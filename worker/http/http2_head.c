@@ -1,6 +1,7 @@
 #include "worker/http/http2_head.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "common/text.h"
 #include "worker/http/head.h"
@@ -68,6 +69,20 @@ static void keep_field(struct http2_head *h, struct bytes name, struct bytes val
 	buf_append(&h->fields, value);
 }
 
+/* Borrows the field at this offset, and moves the offset behind it. Returns false at the end. */
+static bool next_kept_field(const struct http2_head *h, size_t *at, struct header *field)
+{
+	struct field_sizes sizes;
+
+	if (*at >= h->fields.size)
+		return false;
+	memcpy(&sizes, h->fields.data + *at, sizeof(sizes));
+	field->name = bytes_of(h->fields.data + *at + sizeof(sizes), sizes.name);
+	field->value = bytes_of(field->name.data + sizes.name, sizes.value);
+	*at += sizeof(sizes) + sizes.name + sizes.value;
+	return true;
+}
+
 static void keep_header(struct http2_head *h, struct bytes name, struct bytes value)
 {
 	if (h->count == REQUEST_HEADERS_MAX) {
@@ -126,12 +141,14 @@ static void add_pseudo(struct http2_head *h, struct bytes name, struct bytes val
 			keep_field(h, name, h->is_asterisk ? bytes_text("/") : value);
 	} else if (is_field(name, ":authority")) {
 		if (admit_pseudo(h, FIELD_AUTHORITY))
-			keep_header(h, bytes_text("host"), text_trim(value));
-	} else if (is_field(name, ":scheme"))
-		admit_pseudo(h, FIELD_SCHEME);
-	else
+			keep_header(h, bytes_text("host"), value);
+	} else if (is_field(name, ":scheme")) {
+		if (admit_pseudo(h, FIELD_SCHEME))
+			h->is_https = text_is(value, "https");
+	} else {
 		refuse_field(
 		    h, "the only pseudo-headers accepted are :method, :scheme, :authority and :path");
+	}
 }
 
 /* --- headers --- */
@@ -168,13 +185,57 @@ static bool take_length(struct http2_head *h, struct bytes value)
 	return true;
 }
 
-/* :authority counts in its place (RFC 9113 §8.3.1). */
-static bool take_host(struct http2_head *h)
+/* Returns the first header of this name that was kept; empty if there is none. */
+static struct bytes find_kept_field(const struct http2_head *h, const char *name)
+{
+	struct header field;
+
+	for (size_t at = 0; next_kept_field(h, &at, &field);)
+		if (is_field(field.name, name))
+			return field.value;
+	return bytes_text("");
+}
+
+static struct bytes without_default_port(const struct http2_head *h, struct bytes authority)
+{
+	struct bytes port = bytes_text(h->is_https ? ":443" : ":80");
+	size_t before = authority.size - port.size;
+
+	return authority.size > port.size && bytes_equal(bytes_of(authority.data + before, port.size), port)
+		   ? bytes_of(authority.data, before)
+		   : authority;
+}
+
+static bool names_the_authority(const struct http2_head *h, struct bytes host)
+{
+	struct bytes authority = without_default_port(h, find_kept_field(h, "host"));
+
+	host = without_default_port(h, host);
+	return host.size == authority.size &&
+	       (host.size == 0 ||
+		   strncasecmp((const char *)host.data, (const char *)authority.data, host.size) == 0);
+}
+
+/* :authority counts in its place, and a proxy must not have read another name (RFC 9113 §8.3.1). */
+static bool take_host(struct http2_head *h, struct bytes value)
 {
 	if ((h->seen & FIELD_HOST) != 0)
 		return refuse_field(h, "a request may have only one Host header");
 	h->seen |= FIELD_HOST;
-	return (h->seen & FIELD_AUTHORITY) == 0;
+	if ((h->seen & FIELD_AUTHORITY) == 0)
+		return true;
+	if (!names_the_authority(h, value))
+		refuse_field(h, "the Host header contradicts :authority");
+	return false;
+}
+
+/* RFC 9113 §8.2.1. */
+static bool check_value(struct http2_head *h, struct bytes value)
+{
+	if (!head_is_value(value))
+		return refuse_field(h, HEAD_BAD_VALUE_TEXT);
+	return text_trim(value).size == value.size ||
+	       refuse_field(h, "in HTTP/2 the value of a header must not begin or end with a blank");
 }
 
 /* Returns true if the header is to be kept. */
@@ -186,9 +247,11 @@ static bool take_header(struct http2_head *h, struct bytes name, struct bytes va
 	if (is_field(name, "content-length"))
 		return take_length(h, value);
 	if (is_field(name, "host"))
-		return take_host(h);
+		return take_host(h, value);
 	if (is_field(name, "content-type"))
-		h->is_grpc = bytes_begins(value, bytes_text("application/grpc"));
+		h->is_grpc = h->method == METHOD_POST && bytes_begins(value, bytes_text("application/grpc"));
+	if (is_field(name, "grpc-encoding"))
+		h->is_compressed = !text_is(value, "identity");
 	if (is_field(name, "expect") && value.size > 0) {
 		if (!text_is(value, "100-continue"))
 			return refuse_field(h, HEAD_BAD_EXPECT_TEXT);
@@ -203,13 +266,14 @@ void http2_head_add(struct http2_head *h, struct bytes name, struct bytes value)
 	if (h->bytes > SERVER_HEAD_BYTES_MAX) {
 		http2_head_fail(h, is_field(name, ":path") ? ERR_KEY_TOO_LONG : ERR_HEADER_TOO_LARGE,
 		    HEAD_TOO_LARGE_TEXT);
-	} else if (!head_is_value(value)) {
-		refuse_field(h, HEAD_BAD_VALUE_TEXT);
-	} else if (name.size > 0 && name.data[0] == ':') {
+		return;
+	}
+	if (!check_value(h, value))
+		return;
+	if (name.size > 0 && name.data[0] == ':') {
 		add_pseudo(h, name, value);
 	} else {
 		h->seen |= FIELD_REGULAR;
-		value = text_trim(value);
 		if (check_name(h, name) && take_header(h, name, value))
 			keep_header(h, name, value);
 	}
@@ -227,25 +291,18 @@ void http2_head_end(struct http2_head *h)
 
 void http2_head_add_trailer(struct http2_head *h, struct bytes name, struct bytes value)
 {
-	if (!head_is_value(value))
-		refuse_field(h, HEAD_BAD_VALUE_TEXT);
-	else if (check_name(h, name) && field_is_header_only(name))
+	if (check_value(h, value) && check_name(h, name) && field_is_header_only(name))
 		refuse_field(h, FIELD_HEADER_ONLY_TEXT);
 }
 
 void http2_head_request(const struct http2_head *h, struct request *q)
 {
+	struct header field;
+
 	q->method = (h->seen & FIELD_METHOD) != 0 ? h->method : METHOD_OTHER;
 	q->path = q->query = q->body = (struct bytes){ 0 };
 	q->header_count = 0;
-	for (size_t at = 0; at < h->fields.size;) {
-		struct field_sizes sizes;
-		struct header field;
-
-		memcpy(&sizes, h->fields.data + at, sizeof(sizes));
-		field.name = bytes_of(h->fields.data + at + sizeof(sizes), sizes.name);
-		field.value = bytes_of(field.name.data + sizes.name, sizes.value);
-		at += sizeof(sizes) + sizes.name + sizes.value;
+	for (size_t at = 0; next_kept_field(h, &at, &field);) {
 		if (field.name.data[0] == ':')
 			head_split_target(field.value, q);
 		else

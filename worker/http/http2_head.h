@@ -20,8 +20,10 @@ struct http2_head {
 	unsigned seen; /* bits of enum field_kind */
 	enum method method;
 	bool is_options, is_asterisk; /* the method is OPTIONS; the target is "*" */
+	bool is_https; /* by its :scheme */
 	bool has_length, expects_continue;
-	bool is_grpc; /* by its Content-Type */
+	bool is_grpc; /* by its method and its Content-Type */
+	bool is_compressed; /* by its grpc-encoding */
 	uint64_t length;
 	enum err
 	    error; /* the first one; later fields are still collected, so that the refusal can depend on them */

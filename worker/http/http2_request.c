@@ -26,8 +26,10 @@ static void refuse_http2(struct http2_stream *st, enum err e, const char *why)
 
 static void credit_stream(struct http2_stream *st)
 {
-	if (st->uncredited > 0 && !st->ended)
+	if (st->uncredited > 0 && !st->ended) {
 		http2_must(nghttp2_session_consume_stream(st->conn->session, st->id, st->uncredited));
+		http2_allow_body(st->conn, st->uncredited);
+	}
 	st->uncredited = 0;
 }
 
@@ -114,6 +116,13 @@ static void examine_head(struct http2_stream *st)
 		st->body_max = s->handlers->body_max(s->arg, x, q, &st->body_option);
 }
 
+/* A few compressed bytes can stand for a large body. */
+static bool may_be_large(const struct http2_stream *st)
+{
+	return expected_bytes(st) >= CORE_LARGE_BODY_BYTES ||
+	       (st->head.is_compressed && !st->exchange.streamed);
+}
+
 static void give_http2_request(struct http2_stream *st)
 {
 	struct server_core *s = st->conn->server;
@@ -123,7 +132,7 @@ static void give_http2_request(struct http2_stream *st)
 	st->given = true;
 	if (st->exchange.streamed)
 		q->body = (struct bytes){ 0 };
-	if (q->body.size >= CORE_LARGE_BODY_BYTES)
+	if (may_be_large(st))
 		core_give_large(s, &st->exchange, q);
 	else
 		s->handlers->request(s->arg, &st->exchange, q);
@@ -136,7 +145,7 @@ static bool must_wait(const struct http2_stream *st)
 {
 	const struct server_core *s = st->conn->server;
 
-	if (s->resting && st->ended && expected_bytes(st) >= CORE_LARGE_BODY_BYTES)
+	if (s->resting && st->ended && may_be_large(st))
 		return true;
 	return s->paused && !s->handlers->passes(s->arg, &st->exchange, request_of_stream(st));
 }

@@ -111,7 +111,7 @@ static int on_data(
 	c->uncredited += size;
 	if (st == NULL || st->phase == HTTP2_OVER)
 		return 0;
-	http2_spend(c, -(HTTP2_FRAME_COST + HTTP2_FRAME_HEADER_BYTES + (int64_t)size));
+	http2_spend(c, -(HTTP2_FRAME_COST + HTTP2_FRAME_HEADER_BYTES));
 	if (st->phase < HTTP2_WRITING)
 		http2_stream_add_body(st, bytes_of(data, size));
 	st->received += size;
@@ -238,6 +238,11 @@ static nghttp2_session_callbacks *new_callbacks(void)
 	return all;
 }
 
+/* New in nghttp2 1.67. It is weak, because the library that runs may be newer or older than the headers. */
+#pragma weak nghttp2_option_set_glitch_rate_limit
+/* NOLINTNEXTLINE(readability-redundant-declaration): older headers lack it */
+void nghttp2_option_set_glitch_rate_limit(nghttp2_option *option, uint64_t burst, uint64_t rate);
+
 static nghttp2_option *new_session_options(void)
 {
 	nghttp2_option *o;
@@ -249,6 +254,9 @@ static nghttp2_option *new_session_options(void)
 	nghttp2_option_set_max_continuations(o, 8);
 	/* The library allows 33 resets a second, but gRPC ends every watch with one. The budget limits them instead. */
 	nghttp2_option_set_stream_reset_rate_limit(o, UINT32_MAX, UINT32_MAX);
+	/* The same for the frames that it ignores, among them those that preview_frame() has disguised. */
+	if (nghttp2_option_set_glitch_rate_limit != NULL)
+		nghttp2_option_set_glitch_rate_limit(o, UINT32_MAX, UINT32_MAX);
 	return o;
 }
 

@@ -6,28 +6,40 @@
 #include "worker/http_worker/named_cluster.h"
 #include "worker/tls/access_token.h"
 
-static bool is_grpc(const struct exchange *x, const struct request *q)
+static bool looks_like_grpc(const struct exchange *x, const struct request *q)
 {
-	const struct bytes *type = x->version == HTTP_2 ? request_header(q, "content-type") : NULL;
+	const struct bytes *type =
+	    x->version == HTTP_2 && q->method == METHOD_POST ? request_header(q, "content-type") : NULL;
 	const struct bytes grpc = bytes_text("application/grpc");
 
 	return type != NULL && x->service->grpc != NULL && bytes_begins(*type, grpc) &&
 	       (type->size == grpc.size || type->data[grpc.size] == '+' || type->data[grpc.size] == ';');
 }
 
-/* The content type decides for gRPC, whose paths have no common prefix. */
-static struct match find_route(const struct http *h, const struct exchange *x, const struct request *q)
+static struct match find_plain_route(const struct http *h, const struct exchange *x, const struct request *q)
 {
-	const struct dialect *const grpc[] = { x->service->grpc, NULL }, *const gateway[] = {
-		x->service->gateway, NULL
-	};
+	const struct dialect *const gateway[] = { x->service->gateway, NULL };
 	struct bytes path;
 
-	if (is_grpc(x, q))
-		return route_find(grpc, h->operation.spoken, q->method, q->path);
 	if (gateway[0] != NULL && (path = gateway[0]->path(q->path)).size > 0)
 		return route_find(gateway, h->operation.spoken, q->method, path);
 	return route_find(x->service->dialects, h->operation.spoken, q->method, q->path);
+}
+
+/* The paths of gRPC have no common prefix, so the content type decides. But gRPC answers even a failure with 200, which any other
+ * client takes for success. So its route for unknown methods must not get the paths of the other dialects. */
+static struct match find_route(const struct http *h, const struct exchange *x, const struct request *q)
+{
+	const struct dialect *const grpc[] = { x->service->grpc, NULL };
+	struct match call, plain;
+
+	if (!looks_like_grpc(x, q))
+		return find_plain_route(h, x, q);
+	call = route_find(grpc, h->operation.spoken, q->method, q->path);
+	if (call.route->method != METHOD_ANY)
+		return call;
+	plain = find_plain_route(h, x, q);
+	return plain.methods != 0 || plain.silent != 0 ? plain : call;
 }
 
 /* Only the consensus worker knows the principals. So a protected probe asks it for the status, just to be judged. */
@@ -66,7 +78,8 @@ bool request_streams(void *arg, const struct exchange *x, const struct request *
 {
 	struct match m;
 
-	if (!is_grpc(x, q) && (x->service->gateway == NULL || x->service->gateway->path(q->path).size == 0))
+	if (!looks_like_grpc(x, q) &&
+	    (x->service->gateway == NULL || x->service->gateway->path(q->path).size == 0))
 		return false;
 	m = find_route(arg, x, q);
 	return match_has(&m, ROUTE_STREAM);

@@ -52,8 +52,6 @@ static void begin_unserved_grpc(struct call *c, const struct request *q)
 		return;
 	if (c->match.silent != 0)
 		etcd_fail_with(grpc_why(c), GRPC_UNIMPLEMENTED, SWITCHED_OFF);
-	else if (q->method != METHOD_POST)
-		etcd_fail_with(grpc_why(c), GRPC_UNIMPLEMENTED, "a call of gRPC must have the method POST");
 	else if (!put_advice(grpc_why(c), q->path, false))
 		explain_unknown(grpc_why(c), q->path);
 	grpc_finish(c, GRPC_UNIMPLEMENTED);
