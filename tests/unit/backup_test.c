@@ -110,6 +110,19 @@ static void expect_no_scan(const struct alone *a)
 	assert_int_equal(replica_view(a->replica).requests, 0);
 }
 
+static void a_single_node_has_a_backup_before_its_first_write(void **state)
+{
+	struct alone *a = alone_new("");
+
+	(void)state;
+	ask(a, 1);
+	credit(a, 1, PLENTY);
+	expect_image(a, 0, 0);
+	assert_int_equal(replica_cluster(a->replica), 0);
+	expect_no_scan(a);
+	alone_free(a);
+}
+
 static void a_backup_is_the_state_as_of_its_revision(void **state)
 {
 	struct alone *a = with_state(5);
@@ -299,7 +312,7 @@ static void a_change_that_cannot_be_put_aside_ends_it_alone(void **state)
 
 static void a_node_without_a_state_has_none(void **state)
 {
-	struct alone *a = alone_new("");
+	struct alone *a = alone_new("n1=n1:1, n2=n2:1");
 
 	(void)state;
 	expect_refused(a, 1, ERR_CONFLICT);
@@ -446,6 +459,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(backup_goes_on_in_a_rebuilt_state),
+		cmocka_unit_test(a_single_node_has_a_backup_before_its_first_write),
 		cmocka_unit_test(a_backup_is_the_state_as_of_its_revision),
 		cmocka_unit_test(nothing_is_read_without_credit),
 		cmocka_unit_test(there_is_one_at_a_time),

@@ -468,6 +468,24 @@ static void claim_that_comes_while_a_cluster_is_formed_is_too_late(void **state)
 	alone_free(a);
 }
 
+/* Clients of etcd that want a leader would give up their watches. */
+static void a_single_node_is_never_leaderless_during_its_first_write(void **state)
+{
+	struct alone *a = alone_new("");
+
+	(void)state;
+	a->log_waits = true;
+	alone_write(a, 1, "key");
+	for (int i = 0; i < 40 && alone_answered(a, 1) == NULL; i++) {
+		alone_pass(a, 100);
+		assert_false(replica_standing(a->replica).leaderless);
+		alone_log_turn(a);
+		assert_false(replica_standing(a->replica).leaderless);
+	}
+	assert_int_equal(alone_answered(a, 1)->error, ERR_OK);
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -475,6 +493,7 @@ int main(void)
 		cmocka_unit_test(formed_node_tells_how_it_was_formed),
 		cmocka_unit_test(whoever_asks_from_another_address_is_dialed_and_told),
 		cmocka_unit_test(copy_that_nobody_can_answer_says_so),
+		cmocka_unit_test(a_single_node_is_never_leaderless_during_its_first_write),
 		cmocka_unit_test(unformed_node_of_a_list_asks_one_that_is_formed),
 		cmocka_unit_test(d12_listed_node_without_data_is_no_member_by_its_name),
 		cmocka_unit_test(misnamed_node_keeps_all_from_forming),

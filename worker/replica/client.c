@@ -57,6 +57,15 @@ static bool waits_for_others(const struct replica *r)
 	return r->o.joins || formation_list(r)->count > 1;
 }
 
+/* The only voter elects itself within moments of its start or its first write, so its clients need not look for another node. */
+static bool elects_itself(const struct replica *r)
+{
+	const struct quorum *q = &raft_config(r->raft)->quorum;
+
+	return q->incoming.count == 1 && q->outgoing.count == 0 &&
+	       q->incoming.ids[0] == r->identity.incarnation && r->quarantined == NULL;
+}
+
 struct ipc_cluster replica_standing(const struct replica *r)
 {
 	struct raft_view v = r->raft != NULL ? raft_view(r->raft) : (struct raft_view){ 0 };
@@ -64,7 +73,7 @@ struct ipc_cluster replica_standing(const struct replica *r)
 	return (struct ipc_cluster){ .cluster = replica_cluster(r),
 		.member = r->identity.incarnation,
 		.term = v.term,
-		.leaderless = r->raft != NULL ? v.leader == 0 : waits_for_others(r) };
+		.leaderless = r->raft != NULL ? v.leader == 0 && !elects_itself(r) : waits_for_others(r) };
 }
 
 /* A node that waits for others may be about to return to the very cluster that the request names. */

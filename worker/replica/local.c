@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "worker/replica/members/formation.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/health.h"
 #include "worker/replica/snapshot/backup.h"
@@ -31,7 +32,7 @@ static void take_backup(struct replica *r, enum read_level level, uint32_t clien
     struct bytes credential, struct instant deadline)
 {
 	const char *why;
-	enum err e = backup_ask(r, level, client, id, credential, deadline, &why);
+	enum err e = backup_ask(r, formation_is_alone(r), level, client, id, credential, deadline, &why);
 
 	if (e != ERR_OK)
 		answer_at_turn_end(r, &(struct prompt){ client, id, e, false, why });

@@ -83,13 +83,6 @@ static const char *find_problem(const struct replica *r)
 	return "";
 }
 
-/* Will the first write form a cluster with this node alone? */
-static bool forms_alone(const struct replica *r)
-{
-	return r->raft == NULL && r->foreign == NULL && r->removed == NULL && !r->o.joins &&
-	       formation_list(r)->count <= 1;
-}
-
 static void put_myself(struct replica *r, struct buf *out)
 {
 	struct status_member s = {
@@ -168,7 +161,7 @@ void status_put(struct replica *r, struct buf *out)
 		put_log(r, &v, &s, &members);
 		if (r->removed == NULL)
 			put_place(r, &v, &s);
-	} else if (forms_alone(r)) {
+	} else if (formation_is_alone(r)) {
 		put_alone(r, &s, &members);
 	}
 	s.id = bytes_text(r->identity.id);

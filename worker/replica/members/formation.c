@@ -532,6 +532,12 @@ void formation_want(struct replica *r)
 	r->formation->wanted = true;
 }
 
+bool formation_is_alone(const struct replica *r)
+{
+	return r->raft == NULL && r->foreign == NULL && r->removed == NULL && !r->o.joins &&
+	       r->formation->list.count <= 1;
+}
+
 bool formation_is_under_way(const struct replica *r)
 {
 	return r->formation->forming;

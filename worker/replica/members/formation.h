@@ -29,6 +29,8 @@ struct instant formation_deadline(const struct replica *r);
 bool formation_take_log(struct replica *r, struct wal_found *found);
 void formation_over(struct replica *r);
 
+/* Will the first write form a cluster with this node alone? */
+bool formation_is_alone(const struct replica *r);
 bool formation_is_under_way(const struct replica *r);
 /* [cluster] members, as a list and as a text; borrowed. */
 const struct member_list *formation_list(const struct replica *r);

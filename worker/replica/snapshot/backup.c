@@ -20,6 +20,7 @@ struct backup {
 	struct instant begun;
 	struct instant deadline; /* for the first answer */
 	bool waits; /* until this node is current; the scan has not begun */
+	bool unformed; /* it is of a single node before its first write, whose empty state is current */
 	struct instant stale_at; /* when it begins anyway; INSTANT_NEVER: the client wants a current one */
 	uint64_t question; /* the first for a read index; 0: none was asked */
 	struct instant ask_at; /* when to ask, or to ask again */
@@ -83,7 +84,8 @@ static void on_backup_begun(struct replica *r, struct scan_user *u, uint64_t rev
 	(void)u;
 	if (refuse_backup_if_revoked(r))
 		return;
-	put_staleness(r, &first);
+	if (!r->backup->unformed)
+		put_staleness(r, &first);
 	log_info("a backup begins revision=%" PRIu64 "%s", revision, first.stale ? " stale=yes" : "");
 	r->backup->stream.revision = revision;
 	r->put_status(r, &status);
@@ -137,24 +139,24 @@ void backup_fini(struct replica *r)
 	free(r->backup);
 }
 
-static enum err check_backup_source(const struct replica *r, const char **why)
+static enum err check_backup_source(const struct replica *r, bool alone, const char **why)
 {
 	*why = "this node was removed from its cluster: ask a member for a backup";
 	if (r->removed != NULL)
 		return ERR_FOREIGN;
 	*why = "this node belongs to no cluster yet, so there is nothing to back up";
-	if (r->raft == NULL)
+	if (r->raft == NULL && !alone)
 		return ERR_CONFLICT;
 	*why = "this node is quarantined (see /v1/status): ask another node for a backup";
 	return r->quarantined != NULL ? ERR_QUARANTINED : ERR_OK;
 }
 
-enum err backup_ask(struct replica *r, enum read_level level, uint32_t client, uint64_t id,
+enum err backup_ask(struct replica *r, bool alone, enum read_level level, uint32_t client, uint64_t id,
     struct bytes credential, struct instant deadline, const char **why)
 {
 	struct span half = { instant_between(r->now, deadline).ns / 2 };
 	struct backup *b = r->backup;
-	enum err e = check_backup_source(r, why);
+	enum err e = check_backup_source(r, alone, why);
 
 	if (e != ERR_OK)
 		return e;
@@ -169,6 +171,7 @@ enum err backup_ask(struct replica *r, enum read_level level, uint32_t client, u
 	b->begun = r->now;
 	b->deadline = deadline;
 	b->waits = true;
+	b->unformed = alone;
 	b->stale_at = level == LEVEL_STALE ? instant_add(r->now, half) : INSTANT_NEVER;
 	b->question = b->index = 0;
 	b->ask_at = r->now;
@@ -218,11 +221,12 @@ void backup_turn(struct replica *r)
 
 	if (!is_backup_waiting(b))
 		return;
-	if ((e = check_backup_source(r, &why)) != ERR_OK) {
+	if ((e = check_backup_source(r, b->unformed, &why)) != ERR_OK) {
 		answer_stream_break(r, &b->stream, e, why);
 		return;
 	}
-	if ((b->index == 0 || r->submitted < b->index) && !instant_passed(b->stale_at, r->now))
+	if (!b->unformed && (b->index == 0 || r->submitted < b->index) &&
+	    !instant_passed(b->stale_at, r->now))
 		return;
 	b->waits = false;
 	if (!scan_begin(r, &b->user))

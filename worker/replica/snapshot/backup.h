@@ -11,8 +11,11 @@ void backup_fini(struct replica *r);
  * sets *why to a text in static memory.
  *
  * The backup begins when this node has all that the leader had committed. With LEVEL_STALE it also begins when half of its time
- * is over, and its first answer then says that it is stale. */
-enum err backup_ask(struct replica *r, enum read_level level, uint32_t client, uint64_t id,
+ * is over, and its first answer then says that it is stale.
+ *
+ * `alone`: this node would form a cluster at its first write. It sends its empty state at once, and forms none for that, because
+ * it could not be added to another cluster afterwards. */
+enum err backup_ask(struct replica *r, bool alone, enum read_level level, uint32_t client, uint64_t id,
     struct bytes credential, struct instant deadline, const char **why);
 
 /* Before raft runs: is a question for a read index due? Then ask it, with an unused number. */

@@ -26,6 +26,7 @@ struct scan_work {
 	struct work work;
 	uint64_t number, index; /* of the scan; the index that it sees */
 	uint64_t revision; /* that it sees */
+	uint64_t cluster; /* a copy, because a node without one may get one while the lane runs */
 	size_t bytes; /* the size that was asked for */
 	struct buf frames;
 	bool more; /* there is more to read */
@@ -45,7 +46,7 @@ static enum err run_scan_begin(struct replica *r, struct work *work)
 	if ((w->spoilt = e != ERR_OK))
 		return ERR_OK;
 	w->revision = kv_meta(r->kv)->revision;
-	e = image_scan_begin(&s->image, r->kv, s->aside, r->identity.cluster);
+	e = image_scan_begin(&s->image, r->kv, s->aside, w->cluster);
 	assert(e != ERR_OK || image_scan_index(s->image) == w->index);
 	return e;
 }
@@ -133,6 +134,7 @@ static void submit_scan(struct replica *r, const struct work_kind *kind, size_t 
 
 	w->number = r->scan->number;
 	w->index = r->scan->index;
+	w->cluster = r->identity.cluster;
 	w->bytes = bytes;
 	work_submit(r->state_lane, kind, &w->work);
 }
@@ -146,7 +148,6 @@ bool scan_begin(struct replica *r, struct scan_user *u)
 {
 	struct scan *s = r->scan;
 
-	assert(r->raft != NULL);
 	if (s->user != NULL)
 		return false;
 	s->user = u;
