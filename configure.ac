@@ -73,6 +73,7 @@ HF_LIBRARY([SYSTEMD], [systemd/sd-daemon.h], [sd_notify], [-lsystemd], [libsyste
 HF_LIBRARY([XXHASH], [xxhash.h], [XXH3_128bits], [-lxxhash], [libxxhash-dev])
 HF_LIBRARY([ARCHIVE], [archive.h], [archive_write_new], [-larchive], [libarchive-dev])
 HF_LIBRARY([PROTOBUF], [protobuf-c/protobuf-c.h], [protobuf_c_message_unpack], [-lprotobuf-c], [libprotobuf-c-dev])
+HF_LIBRARY([ZLIB], [zlib.h], [inflateReset], [-lz], [zlib1g-dev])
 HF_LIBRARY([TREE], [bsd/sys/tree.h], [RB_NFIND], [], [libbsd-dev])
 HF_LIBRARY([UTHASH], [uthash.h], [HASH_FIND], [], [uthash-dev])
 

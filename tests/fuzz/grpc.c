@@ -104,7 +104,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	buf_append(&timeout, fuzz_next(&input));
 	f = fake_call_new(buf_text(&path));
 	fake_call_begin(f,
-	    (const char *const[]){ timeout.size > 0 ? "grpc-timeout" : "other", buf_text(&timeout), NULL },
+	    (const char *const[]){ timeout.size > 0 ? "grpc-timeout" : "other", buf_text(&timeout),
+		"grpc-encoding", "gzip", NULL },
 	    match_has(&f->call.match, ROUTE_STREAM) ? bytes_text("") : fuzz_next(&input));
 	while (input.size > 0 && f->call.state == CALL_OPEN)
 		let_happen(f, fuzz_next(&input), &ended);

@@ -183,27 +183,32 @@ static void a_range_that_cannot_be_finished_says_why(void **state)
 	expect_failure(CALL(range, q), GRPC_INVALID_ARGUMENT, "etcdserver: invalid sort option");
 }
 
-static enum grpc_code call_nested(unsigned depth)
+/* Puts a txn into so many others. */
+static void nest_txn(struct buf *txn, unsigned levels)
 {
-	struct buf inner = { 0 }, outer = { 0 };
-	enum grpc_code code;
-
-	while (--depth > 0) {
+	for (unsigned i = 0; i < levels; i++) {
 		Etcd__RequestOp op = ETCD__REQUEST_OP__INIT, *list = &op;
 		Etcd__TxnRequest q = ETCD__TXN_REQUEST__INIT;
+		struct buf outer = { 0 };
 
 		op.request_case = ETCD__REQUEST_OP__REQUEST_TXN;
-		op.txn = proto_data(buf_bytes(&inner));
+		op.txn = proto_data(buf_bytes(txn));
 		q.n_success = 1;
 		q.success = &list;
-		buf_clear(&outer);
 		proto_pack(&outer, &q.base);
-		buf_clear(&inner);
-		buf_append(&inner, buf_bytes(&outer));
+		buf_free(txn);
+		*txn = outer;
 	}
-	code = etcd_drive_call(&d, &etcd_txn, buf_bytes(&inner));
-	buf_free(&inner);
-	buf_free(&outer);
+}
+
+static enum grpc_code call_nested(unsigned depth)
+{
+	struct buf txn = { 0 };
+	enum grpc_code code;
+
+	nest_txn(&txn, depth - 1);
+	code = etcd_drive_call(&d, &etcd_txn, buf_bytes(&txn));
+	buf_free(&txn);
 	return code;
 }
 
@@ -321,6 +326,62 @@ static void a_txn_that_only_reads_may_have_any_size_and_is_of_one_revision(void 
 	d.room = SIZE_MAX;
 	d.between = compact_after_the_outline;
 	expect_failure(call_large_txn(), GRPC_UNAVAILABLE, "repeat it");
+}
+
+static void a_large_value_may_lie_at_any_depth(void **state)
+{
+	static const uint8_t zeros[1400000];
+	Etcd__RequestOp op = ETCD__REQUEST_OP__INIT, *list = &op;
+	Etcd__Compare equal = ETCD__COMPARE__INIT, *compares = &equal;
+	Etcd__PutRequest put = ETCD__PUT_REQUEST__INIT;
+	Etcd__TxnRequest q = ETCD__TXN_REQUEST__INIT;
+	Etcd__RangeRequest every = range_of_all();
+	struct buf txn = { 0 };
+
+	(void)state;
+	put_large_values();
+	put.key = DATA("deep");
+	put.value = proto_data(bytes_of(zeros, sizeof(zeros)));
+	op.request_case = ETCD__REQUEST_OP__REQUEST_PUT;
+	op.put = &put;
+	q.n_success = 1;
+	q.success = &list;
+	proto_pack(&txn, &q.base);
+	nest_txn(&txn, 127);
+	assert_int_equal(etcd_drive_call(&d, &etcd_txn, buf_bytes(&txn)), GRPC_OK);
+
+	/* The same in a txn that is read in pages. */
+	equal.key = put.key;
+	equal.target = ETCD__TARGET__VALUE;
+	equal.operand_case = ETCD__COMPARE__OPERAND_VALUE;
+	equal.value = put.value;
+	q.n_compare = 1;
+	q.compare = &compares;
+	op.request_case = ETCD__REQUEST_OP__REQUEST_RANGE;
+	op.range = &every;
+	buf_clear(&txn);
+	proto_pack(&txn, &q.base);
+	nest_txn(&txn, 40);
+	assert_int_equal(etcd_drive_call(&d, &etcd_txn, buf_bytes(&txn)), GRPC_OK);
+	assert_true(d.out.size > (6 << 20) + sizeof(zeros));
+	buf_free(&txn);
+}
+
+static void unknown_groups_are_skipped(void **state)
+{
+	/* The group 15 has a number, an empty group, and a field that would be the key outside of it. */
+#define GROUP "\x7b\x10\x01\x73\x74\x0a\x01x\x7c"
+	static const char *const malformed[] = { "\x0a\x01k\x7b", "\x0a\x01k\x7c",
+		"\x0a\x01k\x7b\x0a\x09\x7c", "\x0a\x01k\x13\x14" };
+
+	(void)state;
+	assert_int_equal(etcd_drive_call(&d, &etcd_put, bytes_text("\x0a\x01k" GROUP)), GRPC_OK);
+	assert_int_equal(
+	    etcd_drive_call(&d, &etcd_txn, bytes_text("\x12\x0e\x12\x0c\x0a\x01l" GROUP)), GRPC_OK);
+	expect_range(range_of_all(), 2, 2, false, "l");
+	for (size_t i = 0; i < sizeof(malformed) / sizeof(malformed[0]); i++)
+		expect_failure(
+		    etcd_drive_call(&d, &etcd_put, bytes_text(malformed[i])), GRPC_INTERNAL, "unmarshalling");
 }
 
 static void bad_input_changes_nothing(void **state)
@@ -470,6 +531,8 @@ int main(void)
 		TEST(a_range_that_cannot_be_finished_says_why),
 		TEST(a_txn_has_the_limits_of_etcd),
 		TEST(a_txn_that_only_reads_may_have_any_size_and_is_of_one_revision),
+		TEST(a_large_value_may_lie_at_any_depth),
+		TEST(unknown_groups_are_skipped),
 		TEST(bad_input_changes_nothing),
 		TEST(the_longest_key_can_be_read_in_every_way),
 		TEST(leases_and_their_keys_come_whole),

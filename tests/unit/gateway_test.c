@@ -47,6 +47,10 @@ static void integers_keep_all_their_bits_or_are_refused(void **state)
 	expect_mapping(TYPE(lease_id), "{\"ID\":1.5}", beyond);
 	expect_mapping(TYPE(lease_id), "{\"ID\":9.007199254740993e15}", beyond);
 	expect_mapping(TYPE(lease_id), "{\"ID\":-1e3}", "{\"ID\":\"-1000\"}");
+	expect_mapping(TYPE(lease_id), "{\"ID\":\"1e2\"}", "{\"ID\":\"100\"}");
+	expect_mapping(TYPE(lease_id), "{\"ID\":\"-2.50E1\"}", "{\"ID\":\"-25\"}");
+	expect_mapping(TYPE(lease_id), "{\"ID\":\"1e-2\"}", beyond);
+	expect_mapping(TYPE(lease_id), "{\"ID\":\"1e19\"}", beyond);
 	expect_mapping(TYPE(lease_id), "{\"ID\":\"\"}", beyond);
 	expect_mapping(TYPE(move_leader_request),
 	    "{\"x\":\"\\\" 18446744073709551615\",\"targetID\": 18446744073709551615}",

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <zlib.h>
 
 #include "tests/common/fake_call.h"
 #include "worker/api/etcd/grpc.h"
@@ -12,6 +13,9 @@
 /* gRPC's framing, metadata and status, and the methods that keep a client alive and known. */
 
 #define HEALTH "/grpc.health.v1.Health/Check"
+#define HEALTH_WATCH "/grpc.health.v1.Health/Watch"
+#define SNAPSHOT "/etcdserverpb.Maintenance/Snapshot"
+#define ACCEPTS "grpc-accept-encoding: gzip\r\n"
 #define KEEP_ALIVE "/etcdserverpb.Lease/LeaseKeepAlive"
 #define BYTES(text) bytes_of(text, sizeof(text) - 1)
 #define EMPTY BYTES("\0\0\0\0\0")
@@ -32,8 +36,9 @@ static void expect_failure(struct fake_call *f, int code, const char *text)
 
 	assert_int_equal(f->call.state, CALL_FINISHED);
 	fake_call_ops(f)->head(&f->call, &f->response);
-	buf_printf(
-	    &wanted, "content-type: application/grpc\r\ngrpc-status: %d\r\ngrpc-message: %s\r\n", code, text);
+	buf_printf(&wanted,
+	    "content-type: application/grpc\r\n" ACCEPTS "grpc-status: %d\r\ngrpc-message: %s\r\n", code,
+	    text);
 	assert_string_equal(buf_text(&f->response.head), buf_text(&wanted));
 	assert_true(f->response.status == 200 && f->response.trailers.size == 0 && f->call.out.size == 0);
 	buf_free(&wanted);
@@ -84,7 +89,7 @@ static void an_answer_has_its_status_in_the_trailers(void **state)
 	give_status(f, (struct status_node){ .served = 1 }, "");
 	assert_true(bytes_equal(buf_bytes(&f->call.out), BYTES("\0\0\0\0\2\x08\x01")));
 	fake_call_ops(f)->head(&f->call, &f->response);
-	assert_string_equal(buf_text(&f->response.head), "content-type: application/grpc+proto\r\n");
+	assert_string_equal(buf_text(&f->response.head), "content-type: application/grpc+proto\r\n" ACCEPTS);
 	assert_string_equal(buf_text(&f->response.trailers), "grpc-status: 0\r\n");
 	fake_call_free(f);
 }
@@ -209,7 +214,7 @@ static void a_stream_has_limits_and_a_proper_end(void **state)
 
 static void a_snapshot_that_breaks_off_ends_with_an_error(void **state)
 {
-	struct fake_call *f = begin("/etcdserverpb.Maintenance/Snapshot", NULL, EMPTY);
+	struct fake_call *f = begin(SNAPSHOT, NULL, EMPTY);
 
 	(void)state;
 	assert_true(f->flights[0].kind == REQUEST_BACKUP && f->flights[0].level == LEVEL_STALE);
@@ -219,6 +224,132 @@ static void a_snapshot_that_breaks_off_ends_with_an_error(void **state)
 	buf_clear(&f->call.out);
 	fake_call_answer(f, 0, &(struct ipc_answer){ .error = ERR_BUSY, .text = bytes_text("aborted") });
 	expect_failure(f, 8, "holdfast: aborted");
+}
+
+static void let_time_pass(struct fake_call *f, int64_t ms)
+{
+	f->now = instant_add(f->now, span_ms(ms));
+	fake_call_ops(f)->tick(&f->call);
+}
+
+static void a_snapshot_waits_for_its_turn_but_not_for_ever(void **state)
+{
+	const struct ipc_answer busy = { .error = ERR_BUSY, .text = bytes_text("another backup") };
+	struct fake_call *f = begin(SNAPSHOT, NULL, EMPTY);
+
+	(void)state;
+	fake_call_answer(f, 0, &busy);
+	let_time_pass(f, 100);
+	assert_true(f->call.state == CALL_OPEN && f->count == 1);
+	let_time_pass(f, 599000);
+	let_time_pass(f, 1000);
+	assert_true(f->count == 2 && f->flights[1].kind == REQUEST_BACKUP);
+	fake_call_answer(f, 1, &busy);
+	expect_failure(f, 8, "holdfast: another backup");
+
+	f = begin(SNAPSHOT, METADATA("grpc-timeout", "2S"), EMPTY);
+	fake_call_answer(f, 0, &busy);
+	let_time_pass(f, 2000);
+	expect_failure(f, 4, "context deadline exceeded");
+}
+
+static void a_health_watch_reports_only_changes(void **state)
+{
+	struct fake_call *f = begin(HEALTH_WATCH, NULL, BYTES(""));
+
+	(void)state;
+	fake_call_ops(f)->input(&f->call, EMPTY, true);
+	for (int i = 0; i < 2; i++) {
+		give_status(f, (struct status_node){ .served = 1 }, "");
+		let_time_pass(f, 1000);
+	}
+	give_status(f, (struct status_node){ .served = 0 }, "");
+	let_time_pass(f, 1000);
+	fake_call_answer(f, f->count - 1, &(struct ipc_answer){ .error = ERR_TIMEOUT });
+	let_time_pass(f, 1000);
+	let_time_pass(f, 1000);
+	give_status(f, (struct status_node){ .served = 1 }, "");
+	assert_true(f->count == 5 && f->call.state == CALL_OPEN);
+	assert_true(
+	    bytes_equal(buf_bytes(&f->call.out), BYTES("\0\0\0\0\2\x08\1\0\0\0\0\2\x08\2\0\0\0\0\2\x08\1")));
+	buf_clear(&f->call.out);
+	let_time_pass(f, 1000);
+	fake_call_answer(f, 5, &(struct ipc_answer){ .error = ERR_FORBIDDEN });
+	expect_failure(f, 7, "etcdserver: permission denied");
+
+	f = begin(HEALTH_WATCH, NULL, BYTES(""));
+	fake_call_ops(f)->input(&f->call, BYTES("\0\0\0\0\3\x0a\1x\0\0\0\0\0"), true);
+	let_time_pass(f, 60000);
+	assert_true(f->count == 0 && f->call.state == CALL_OPEN &&
+		    bytes_equal(buf_bytes(&f->call.out), BYTES("\0\0\0\0\2\x08\3")));
+	fake_call_free(f);
+
+	f = begin(HEALTH_WATCH, NULL, BYTES(""));
+	fake_call_ops(f)->input(&f->call, BYTES(""), true);
+	expect_failure(f, 2, "EOF");
+}
+
+/* --- compression --- */
+
+/* Appends a member of gzip to the only message of a body. */
+static void add_gzip_member(struct buf *body, struct bytes plain)
+{
+	z_stream z = { .next_in = (uint8_t *)plain.data, .avail_in = (uInt)plain.size, .avail_out = 65536 };
+
+	if (body->size == 0)
+		buf_append(body, BYTES("\1\0\0\0\0"));
+	z.next_out = buf_reserve(body, z.avail_out);
+	assert_int_equal(deflateInit2(&z, 6, Z_DEFLATED, MAX_WBITS + 16, 8, Z_DEFAULT_STRATEGY), Z_OK);
+	assert_int_equal(deflate(&z, Z_FINISH), Z_STREAM_END);
+	deflateEnd(&z);
+	body->size += z.total_out;
+	body->data[3] = (uint8_t)((body->size - 5) >> 8);
+	body->data[4] = (uint8_t)(body->size - 5);
+}
+
+static struct fake_call *begin_compressed(const char *path, const struct buf *body)
+{
+	return begin(path, METADATA("grpc-encoding", "gzip"), buf_bytes(body));
+}
+
+static void a_compressed_message_is_inflated_up_to_the_limit(void **state)
+{
+	static uint8_t filler[GRPC_MESSAGE_BYTES_MAX - 4];
+	struct buf body = { 0 };
+	struct fake_call *f;
+
+	(void)state;
+	/* An unknown field that fills the largest message. */
+	add_gzip_member(&body, BYTES("\x7a\xfc\xff\x7f"));
+	add_gzip_member(&body, bytes_of(filler, sizeof(filler)));
+	f = begin_compressed(HEALTH, &body);
+	assert_true(f->count == 1 && f->call.state == CALL_OPEN);
+	fake_call_free(f);
+
+	f = begin(KEEP_ALIVE, METADATA("grpc-encoding", "gzip"), BYTES(""));
+	fake_call_ops(f)->input(&f->call, buf_bytes(&body), false);
+	expect_failure(f, 8, "grpc: received message after decompression larger than max (32768)");
+	add_gzip_member(&body, BYTES("x"));
+	expect_failure(begin_compressed(HEALTH, &body), 8,
+	    "grpc: received message after decompression larger than max (2097152)");
+	buf_free(&body);
+}
+
+static void a_damaged_compressed_message_is_refused(void **state)
+{
+	static const char damaged[] = "grpc: failed to decompress the received message: it is no valid gzip";
+	struct buf body = { 0 };
+
+	(void)state;
+	add_gzip_member(&body, BYTES("\x08\7"));
+	body.data[body.size - 5] ^= 1; /* in the checksum */
+	expect_failure(begin_compressed(HEALTH, &body), 13, damaged);
+	body.data[body.size - 5] ^= 1;
+	while (body.data[4]-- > 0)
+		expect_failure(begin_compressed(HEALTH, &body), 13, damaged);
+	body.data[0] = 2;
+	expect_failure(begin_compressed(HEALTH, &body), 13, "grpc: received unexpected payload format 2");
+	buf_free(&body);
 }
 
 int main(void)
@@ -232,6 +363,10 @@ int main(void)
 		cmocka_unit_test(renewals_are_answered_in_order),
 		cmocka_unit_test(a_stream_has_limits_and_a_proper_end),
 		cmocka_unit_test(a_snapshot_that_breaks_off_ends_with_an_error),
+		cmocka_unit_test(a_snapshot_waits_for_its_turn_but_not_for_ever),
+		cmocka_unit_test(a_health_watch_reports_only_changes),
+		cmocka_unit_test(a_compressed_message_is_inflated_up_to_the_limit),
+		cmocka_unit_test(a_damaged_compressed_message_is_refused),
 	};
 
 	return cmocka_run_group_tests_name("grpc", tests, NULL, NULL);

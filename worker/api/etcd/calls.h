@@ -11,6 +11,7 @@ extern const struct call_ops etcd_watch_call;
 extern const struct call_ops etcd_keep_alive_call;
 extern const struct call_ops etcd_lock_call, etcd_campaign_call, etcd_observe_call;
 extern const struct call_ops etcd_snapshot_call;
+extern const struct call_ops etcd_health_watch_call;
 
 extern const struct unary etcd_authenticate;
 extern const struct unary etcd_health_check;

@@ -27,6 +27,9 @@ static const struct route etcd_routes[] = {
 	    .call = &etcd_unary_call,
 	    .data = &(const struct grpc_method){ .unary = &etcd_health_check,
 		.response = &etcd__health_response__descriptor } },
+	{ METHOD_POST, "/grpc.health.v1.Health/Watch", .flags = ROUTE_PROBE | ROUTE_STREAM,
+	    .dialects = DIALECT_ETCD, .call = &etcd_health_watch_call,
+	    .data = &(const struct grpc_method){ .streams = true } },
 	/* As a stream, because its client may wait for an answer before it ends the request. */
 	{ METHOD_ANY, "*", .flags = ROUTE_STREAM, .call = &unserved_grpc_call },
 	{ .pattern = NULL },

@@ -2,6 +2,7 @@
 #include <sys/param.h>
 
 #include "common/text.h"
+#include "worker/api/etcd/gzip.h"
 #include "worker/api/etcd/transport.h"
 
 /* gRPC over HTTP/2: each message behind its prefix, and the status in the trailers. */
@@ -38,6 +39,7 @@ static void begin_grpc_response(struct response *out, bool names_proto)
 	out->status = 200;
 	out->bare = true;
 	response_header(out, "content-type", names_proto ? "application/grpc+proto" : "application/grpc");
+	response_header(out, "grpc-accept-encoding", "gzip");
 }
 
 static void render_framed_trailers(struct call *c, struct buf *out)
@@ -66,8 +68,30 @@ static size_t announced_bytes(struct bytes input)
 	return be32toh(size);
 }
 
+/* Replaces *message with its content. Returns false if the call has failed. */
+static bool inflate_message(struct call *c, size_t most, struct bytes *message)
+{
+	struct grpc_call *g = c->data;
+	enum err e = gzip_inflate(*message, most, &g->decoded);
+
+	if (e == ERR_OK) {
+		*message = buf_bytes(&g->decoded);
+		return true;
+	}
+	buf_free(&g->decoded);
+	if (e == ERR_TOO_LARGE)
+		buf_printf(&g->why, "grpc: received message after decompression larger than max (%zu)", most);
+	else
+		buf_append_text(
+		    &g->why, "grpc: failed to decompress the received message: it is no valid gzip");
+	grpc_finish(c, e == ERR_TOO_LARGE ? GRPC_RESOURCE_EXHAUSTED : GRPC_INTERNAL);
+	return false;
+}
+
 static bool take_framed_message(struct call *c, struct bytes *input, size_t most, struct bytes *message)
 {
+	const struct grpc_call *g = c->data;
+	uint8_t compressed;
 	size_t size;
 
 	if (input->size < GRPC_PREFIX_BYTES)
@@ -76,8 +100,12 @@ static bool take_framed_message(struct call *c, struct bytes *input, size_t most
 		grpc_finish(c, grpc_fail_for_size(grpc_why(c), size, most));
 		return false;
 	}
-	if (input->data[0] != 0) {
-		buf_append_text(grpc_why(c), "grpc: compressed flag set with identity or empty encoding");
+	if ((compressed = input->data[0]) > g->gzip) {
+		if (compressed > 1)
+			buf_printf(grpc_why(c), "grpc: received unexpected payload format %d", compressed);
+		else
+			buf_append_text(
+			    grpc_why(c), "grpc: compressed flag set with identity or empty encoding");
 		grpc_finish(c, GRPC_INTERNAL);
 		return false;
 	}
@@ -85,7 +113,7 @@ static bool take_framed_message(struct call *c, struct bytes *input, size_t most
 		return false;
 	*message = bytes_of(input->data + GRPC_PREFIX_BYTES, size);
 	*input = bytes_of(message->data + size, input->size - GRPC_PREFIX_BYTES - size);
-	return true;
+	return compressed == 0 || inflate_message(c, most, message);
 }
 
 /* Further messages are ignored, as in etcd. */

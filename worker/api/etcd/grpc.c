@@ -152,6 +152,7 @@ static enum grpc_code read_grpc_metadata(struct call *c, const struct request *q
 	uint64_t ms = UINT64_MAX;
 
 	g->names_proto = type != NULL && text_is(*type, "application/grpc+proto");
+	g->gzip = encoding != NULL && text_is(*encoding, "gzip");
 	g->needs_leader = led != NULL && text_is(*led, "true");
 	if (timeout != NULL && !parse_grpc_timeout(*timeout, &ms)) {
 		buf_append_text(&g->why, "grpc: malformed grpc-timeout");
@@ -160,7 +161,7 @@ static enum grpc_code read_grpc_metadata(struct call *c, const struct request *q
 	/* Up to eleven thousand years can be written, which no instant holds. */
 	if (ms <= KV_TTL_MS_MAX)
 		g->deadline = instant_add(c->env->now(c), span_ms((int64_t)ms));
-	if (encoding != NULL && !text_is(*encoding, "identity")) {
+	if (encoding != NULL && !g->gzip && !text_is(*encoding, "identity")) {
 		buf_printf(&g->why, "grpc: Decompressor is not installed for grpc-encoding \"%.*s\"",
 		    (int)encoding->size, (const char *)encoding->data);
 		return GRPC_UNIMPLEMENTED;

@@ -29,6 +29,7 @@ struct grpc_call {
 
 	/* For the transports: */
 	bool names_proto; /* its content type has the suffix +proto */
+	bool gzip; /* its messages may be compressed */
 	bool has_taken, has_sent; /* a message */
 	struct json_scan scan; /* of a message that is not whole yet */
 	struct buf decoded; /* the last message that was taken; it may be freed after its use */

@@ -11,6 +11,7 @@
 /* A length is written after its content, so it has a fixed size. protobuf allows leading zeros. */
 #define LENGTH_BYTES 4
 #define FIELD_NAME_BYTES_MAX 64
+#define QUOTED_REAL_BYTES_MAX 64
 
 struct json_decoding {
 	struct buf *to, *why;
@@ -43,6 +44,19 @@ static bool read_whole_real(const json_t *value, json_int_t *out)
 	return (double)*out == real;
 }
 
+/* Such as "1.0" or "1e3". */
+static bool read_quoted_real(struct bytes text, json_int_t *out)
+{
+	bool is_numeric = text.size > 0 && text.size <= QUOTED_REAL_BYTES_MAX &&
+			  (isdigit(text.data[0]) || text.data[0] == '-');
+	json_t *real =
+	    is_numeric ? json_loadb((const char *)text.data, text.size, JSON_DECODE_ANY, NULL) : NULL;
+	bool good = read_whole_real(real, out);
+
+	json_decref(real);
+	return good;
+}
+
 /* Sets *out to its two's complement. */
 static bool read_json_integer(const json_t *value, ProtobufCType type, uint64_t *out)
 {
@@ -51,7 +65,8 @@ static bool read_json_integer(const json_t *value, ProtobufCType type, uint64_t 
 							: INT32_MAX;
 	struct bytes text = text_trim(string_of_json(value));
 	json_int_t number = json_integer_value(value);
-	bool is_number = json_is_integer(value) || read_whole_real(value, &number);
+	bool is_number =
+	    json_is_integer(value) || read_whole_real(value, &number) || read_quoted_real(text, &number);
 	bool negative = number < 0 || (text.size > 0 && text.data[0] == '-');
 	uint64_t size = (uint64_t)number;
 

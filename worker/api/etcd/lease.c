@@ -147,7 +147,17 @@ static enum grpc_code render_etcd_time_to_live(struct unary_call *c, const struc
 const struct unary etcd_lease_time_to_live = { &etcd__lease_time_to_live_request__descriptor,
 	parse_etcd_time_to_live, render_etcd_time_to_live, { ERR_NO_LEASE } };
 
-/* --- LeaseLeases --- */
+/* --- LeaseLeases: the pages come in the order of ids, but etcd lists the lease first that ends first --- */
+
+struct listed_lease {
+	uint64_t id, left_ms;
+};
+
+static void free_listed_leases(void *state)
+{
+	buf_free(state);
+	free(state);
+}
 
 static void ask_leases_above(struct unary_call *c, uint64_t id)
 {
@@ -160,8 +170,37 @@ static void ask_leases_above(struct unary_call *c, uint64_t id)
 static enum grpc_code parse_etcd_leases(struct unary_call *c, const void *request)
 {
 	(void)request;
+	c->state = xcalloc(1, sizeof(struct buf)); /* of struct listed_lease */
+	c->free_state = free_listed_leases;
 	ask_leases_above(c, 0);
 	return GRPC_OK;
+}
+
+static int compare_lease_ends(const void *first, const void *second)
+{
+	const struct listed_lease *a = first, *b = second;
+
+	if (a->left_ms != b->left_ms)
+		return a->left_ms < b->left_ms ? -1 : 1;
+	return (a->id > b->id) - (a->id < b->id);
+}
+
+static void put_leases_by_end(struct buf *listed, struct buf *out)
+{
+	struct listed_lease *all = (struct listed_lease *)listed->data;
+	size_t count = listed->size / sizeof(*all);
+
+	if (count > 0)
+		qsort(all, count, sizeof(*all), compare_lease_ends);
+	for (size_t i = 0; i < count; i++) {
+		Etcd__LeaseLeasesResponse part = ETCD__LEASE_LEASES_RESPONSE__INIT;
+		Etcd__LeaseId item = ETCD__LEASE_ID__INIT, *list = &item;
+
+		item.id = (int64_t)all[i].id;
+		part.n_leases = 1;
+		part.leases = &list;
+		proto_pack(out, &part.base);
+	}
 }
 
 static enum grpc_code render_etcd_leases(struct unary_call *c, const struct answer *a)
@@ -169,21 +208,19 @@ static enum grpc_code render_etcd_leases(struct unary_call *c, const struct answ
 	struct kv_step_result step = unary_first_step(a);
 	struct reader r = reader_of(step.records);
 	struct kv_lease lease = { 0 };
+	struct buf *listed = c->state;
 
 	/* One behind `count` only tells where the page ends. */
-	for (uint64_t i = 0; r.left > 0 && kv_lease_get(&r, &lease) && i < step.count; i++) {
-		Etcd__LeaseLeasesResponse part = ETCD__LEASE_LEASES_RESPONSE__INIT;
-		Etcd__LeaseId item = ETCD__LEASE_ID__INIT, *list = &item;
-
-		item.id = (int64_t)lease.id;
-		part.n_leases = 1;
-		part.leases = &list;
-		proto_pack(c->out, &part.base);
-	}
-	if (step.more)
+	for (uint64_t i = 0; r.left > 0 && kv_lease_get(&r, &lease) && i < step.count; i++)
+		buf_append(listed,
+		    bytes_of(&(struct listed_lease){ lease.id, lease.left_ms }, sizeof(struct listed_lease)));
+	c->held = listed->size;
+	if (step.more) {
 		ask_leases_above(c, lease.id);
-	else
-		unary_put_header(c, a->result.revision);
+		return GRPC_OK;
+	}
+	put_leases_by_end(listed, c->out);
+	unary_put_header(c, a->result.revision);
 	return GRPC_OK;
 }
 

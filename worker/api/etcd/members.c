@@ -5,19 +5,34 @@
 
 /* MemberList, MemberRemove and MoveLeader. The id of a member is its incarnation, and its name is what Holdfast calls its id. */
 
+/* An empty read lets this node catch up with a leader that a majority confirms. */
+static void ask_to_catch_up(struct unary_call *c)
+{
+	c->op->kind = REQUEST_READ;
+	operation_begin_steps(c->op);
+	operation_end(c->op);
+}
+
+/* --- MemberList --- */
+
 /* The address by which the client has reached this node. */
 struct reached {
 	struct addr addr;
 	bool tls;
-	char *url;
+	char *url; /* NULL: the address is not known */
 };
 
-static void free_reached(void *state)
-{
-	struct reached *r = state;
+struct member_listing {
+	struct reached reached;
+	bool catches_up; /* the status follows after a read */
+};
 
-	free(r->url);
-	free(r);
+static void free_member_listing(void *state)
+{
+	struct member_listing *listing = state;
+
+	free(listing->reached.url);
+	free(listing);
 }
 
 /* Some clients send anything as their authority. */
@@ -35,16 +50,19 @@ static bool is_plain_address(struct bytes text, struct addr *out)
 
 static enum grpc_code parse_etcd_member_list(struct unary_call *c, const void *request)
 {
-	struct reached r = { .tls = c->tls };
+	struct member_listing *listing = xmalloc(sizeof(*listing));
 
-	(void)request;
-	c->op->kind = REQUEST_STATUS;
-	if (!is_plain_address(c->authority, &r.addr))
-		return GRPC_OK;
-	r.url = xasprintf(
-	    "%s://%.*s", c->tls ? "https" : "http", (int)c->authority.size, (const char *)c->authority.data);
-	c->state = memcpy(xmalloc(sizeof(r)), &r, sizeof(r));
-	c->free_state = free_reached;
+	*listing = (struct member_listing){ .reached.tls = c->tls,
+		.catches_up = ((const Etcd__MemberListRequest *)request)->linearizable };
+	c->state = listing;
+	c->free_state = free_member_listing;
+	if (is_plain_address(c->authority, &listing->reached.addr))
+		listing->reached.url = xasprintf("%s://%.*s", c->tls ? "https" : "http",
+		    (int)c->authority.size, (const char *)c->authority.data);
+	if (listing->catches_up)
+		ask_to_catch_up(c);
+	else
+		c->op->kind = REQUEST_STATUS;
 	return GRPC_OK;
 }
 
@@ -93,11 +111,19 @@ static void put_etcd_members(struct unary_call *c, const struct answer *a, const
 
 static enum grpc_code render_etcd_member_list(struct unary_call *c, const struct answer *a)
 {
-	put_etcd_members(c, a, c->state);
+	struct member_listing *listing = c->state;
+
+	if (listing->catches_up) {
+		listing->catches_up = false;
+		c->op->kind = REQUEST_STATUS;
+		c->asks = true;
+	} else {
+		put_etcd_members(c, a, listing->reached.url != NULL ? &listing->reached : NULL);
+	}
 	return GRPC_OK;
 }
 
-const struct unary etcd_member_list = { &etcd__empty__descriptor, parse_etcd_member_list,
+const struct unary etcd_member_list = { &etcd__member_list_request__descriptor, parse_etcd_member_list,
 	render_etcd_member_list, { ERR_OK } };
 
 /* --- MemberRemove: the status gives the name of the member, and the change follows --- */
@@ -107,7 +133,7 @@ struct member_removal {
 	enum request_kind asked;
 };
 
-/* An empty read lets this node catch up first. In an old status, the name could belong to a member that has been replaced. */
+/* In an old status, the name could belong to a member that has been replaced. */
 static enum grpc_code parse_etcd_member_remove(struct unary_call *c, const void *request)
 {
 	struct member_removal *removal = xmalloc(sizeof(*removal));
@@ -115,9 +141,7 @@ static enum grpc_code parse_etcd_member_remove(struct unary_call *c, const void 
 	*removal = (struct member_removal){ ((const Etcd__MemberRemoveRequest *)request)->id, REQUEST_READ };
 	c->state = removal;
 	c->free_state = free;
-	c->op->kind = REQUEST_READ;
-	operation_begin_steps(c->op);
-	operation_end(c->op);
+	ask_to_catch_up(c);
 	return GRPC_OK;
 }
 

@@ -88,11 +88,16 @@ static void put_outline(struct paged_txn *t, struct operation *op, const Etcd__T
 	}
 	for (size_t i = 0; i < q->n_success + q->n_failure; i++) {
 		const Etcd__RequestOp *o = i < q->n_success ? q->success[i] : q->failure[i - q->n_success];
+		const Etcd__TxnRequest *inner;
 
 		if (o->request_case != ETCD__REQUEST_OP__REQUEST_TXN)
 			continue;
 		buf_clear(&nested);
-		put_outline(t, op, decode_kept_txn(t, proto_bytes(o->txn)), &nested);
+		inner = decode_kept_txn(t, proto_bytes(o->txn));
+		/* Each level has a copy of all below it. The branches are decoded again from the outermost one. */
+		if (q != t->decoded)
+			proto_memory_release(&t->memory, o->txn);
+		put_outline(t, op, inner, &nested);
 		kv_step_put(&branches[i >= q->n_success],
 		    &(struct kv_step){ .kind = STEP_TXN, .value = buf_bytes(&nested) });
 	}
@@ -139,6 +144,7 @@ static bool open_nested_branch(struct paged_txn *t)
 	struct kv_result outline;
 	struct reader r;
 
+	proto_memory_release(&t->memory, t->branch->ops[0]->txn);
 	kv_step_result_get(&t->branch->nested, &step);
 	r = reader_of(step.records);
 	kv_result_get(&r, &outline);

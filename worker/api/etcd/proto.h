@@ -20,6 +20,8 @@ struct proto_memory {
 
 /* Frees all its messages. It is empty afterwards. */
 void proto_memory_free(struct proto_memory *m);
+/* Frees a large field of one of its messages, which must not be read afterwards. Returns how much m->total has fallen. */
+size_t proto_memory_release(struct proto_memory *m, ProtobufCBinaryData field);
 /* Decodes a message of this type, such as &etcd__put_request__descriptor, into `m`. It does not borrow from `encoded`.
  * NULL: it is malformed, or m->exceeded is set. */
 void *proto_unpack(struct proto_memory *m, const ProtobufCMessageDescriptor *type, struct bytes encoded);

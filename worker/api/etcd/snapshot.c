@@ -9,8 +9,14 @@
 /* As in etcd. Many clients refuse a message of more than 4 MiB. */
 #define BLOB_BYTES_MAX ((size_t)32 * 1024)
 
+/* A node reads one backup or image at a time. A call asks again at these intervals, until its deadline or for this long. */
+#define ASK_AGAIN_MS 500
+#define TURN_MS_MAX ((int64_t)10 * 60 * 1000)
+
 struct snapshot_call {
 	struct grpc_call grpc;
+	struct instant ask_at; /* while it waits for its turn; otherwise INSTANT_NEVER */
+	struct instant turn_deadline;
 	struct snapshot_writer *writer; /* NULL: the backup has not begun */
 	uint64_t revision; /* of the backup */
 	struct buf file; /* the next bytes */
@@ -65,11 +71,22 @@ static void fail_snapshot(struct call *c, const struct call_answer *told)
 	buf_free(&why);
 }
 
+static bool may_wait_for_turn(const struct call *c)
+{
+	const struct snapshot_call *s = c->data;
+
+	return s->writer == NULL && !c->env->node.stopping &&
+	       !instant_passed(s->turn_deadline, c->env->now(c));
+}
+
 static void answer_snapshot(struct call *c, const struct call_answer *told)
 {
 	struct snapshot_call *s = c->data;
 
-	if (told->from->error != ERR_OK) {
+	if (told->from->error == ERR_BUSY && may_wait_for_turn(c)) {
+		c->waits = true;
+		s->ask_at = instant_add(c->env->now(c), span_ms(ASK_AGAIN_MS));
+	} else if (told->from->error != ERR_OK) {
 		if (!grpc_expire(c))
 			fail_snapshot(c, told);
 	} else if (s->writer == NULL) {
@@ -80,25 +97,39 @@ static void answer_snapshot(struct call *c, const struct call_answer *told)
 	}
 }
 
+static void ask_for_backup(struct call *c)
+{
+	struct snapshot_call *s = c->data;
+	struct operation *op = c->env->operation;
+
+	s->ask_at = INSTANT_NEVER;
+	operation_clear(op);
+	op->kind = REQUEST_BACKUP;
+	/* A node without a majority may be all that is left of a cluster. */
+	op->level = LEVEL_STALE;
+	grpc_ask(c, NULL);
+}
+
 static void begin_snapshot(struct call *c, const struct request *q)
 {
-	struct operation *op = c->env->operation;
 	struct proto_memory memory = { 0 };
 
 	if (grpc_begin_request(c, q, sizeof(struct snapshot_call), &etcd__empty__descriptor, &memory) !=
 	    NULL) {
-		operation_clear(op);
-		op->kind = REQUEST_BACKUP;
-		/* A node without a majority may be all that is left of a cluster. */
-		op->level = LEVEL_STALE;
-		grpc_ask(c, NULL);
+		struct snapshot_call *s = c->data;
+
+		s->turn_deadline = instant_add(c->env->now(c), span_ms(TURN_MS_MAX));
+		ask_for_backup(c);
 	}
 	proto_memory_free(&memory);
 }
 
 static void tick_snapshot(struct call *c)
 {
-	grpc_expire(c);
+	const struct snapshot_call *s = c->data;
+
+	if (!grpc_expire(c) && instant_passed(s->ask_at, c->env->now(c)))
+		ask_for_backup(c);
 }
 
 static void end_snapshot(struct call *c)

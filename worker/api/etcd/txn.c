@@ -10,7 +10,7 @@
 /* A Txn that is being written to op->txn. */
 struct txn_draft {
 	struct unary_call *call;
-	struct proto_memory memory; /* for nested txns */
+	struct proto_memory *memory; /* of the innermost nested txn; empty outside of them */
 	size_t steps, guards, writes;
 	size_t ranges, serializable;
 	bool reads_past;
@@ -41,16 +41,22 @@ static enum grpc_code encode_range_op(struct txn_draft *d, const Etcd__RangeRequ
 	return GRPC_OK;
 }
 
+/* Each level has a copy of all levels below it. That is freed as soon as it is decoded, so the copies do not add up. */
 static enum grpc_code encode_nested_op(
-    struct txn_draft *d, struct bytes message, size_t most, struct buf *out)
+    struct txn_draft *d, ProtobufCBinaryData message, size_t most, struct buf *out)
 {
+	struct proto_memory *outer = d->memory, memory = { .total = outer->total };
 	struct buf nested = { 0 };
 	void *request;
 	enum grpc_code code =
-	    unary_unpack(d->call, &d->memory, &etcd__txn_request__descriptor, message, &request);
+	    unary_unpack(d->call, &memory, &etcd__txn_request__descriptor, proto_bytes(message), &request);
 
+	memory.total -= proto_memory_release(outer, message);
+	d->memory = &memory;
 	if (code == GRPC_OK && (code = encode_txn(d, request, most, &nested)) == GRPC_OK)
 		kv_step_put(out, &(struct kv_step){ .kind = STEP_TXN, .value = buf_bytes(&nested) });
+	d->memory = outer;
+	proto_memory_free(&memory);
 	buf_free(&nested);
 	return code;
 }
@@ -65,7 +71,7 @@ static enum grpc_code encode_op(struct txn_draft *d, const Etcd__RequestOp *q, s
 	case ETCD__REQUEST_OP__REQUEST_RANGE:
 		return encode_range_op(d, q->range, out);
 	case ETCD__REQUEST_OP__REQUEST_TXN:
-		return encode_nested_op(d, proto_bytes(q->txn), most, out);
+		return encode_nested_op(d, q->txn, most, out);
 	case ETCD__REQUEST_OP__REQUEST_PUT:
 		code = etcd_put_step(op, q->put, &step);
 		break;
@@ -128,11 +134,11 @@ static enum grpc_code encode_txn(struct txn_draft *d, const Etcd__TxnRequest *q,
 
 static enum grpc_code parse_etcd_txn(struct unary_call *c, const void *request)
 {
-	struct txn_draft d = { .call = c };
+	struct proto_memory outermost = { 0 };
+	struct txn_draft d = { .call = c, .memory = &outermost };
 	struct operation *op = c->op;
 	enum grpc_code code = encode_txn(&d, request, OPS_MAX, &op->txn);
 
-	proto_memory_free(&d.memory);
 	if (code != GRPC_OK ||
 	    (d.writes > 1 && (code = etcd_check_overlaps(buf_bytes(&op->txn), &op->why)) != GRPC_OK))
 		return code;
