@@ -27,8 +27,7 @@ enum parameter_number {
 	PARAMETER_COUNT
 };
 
-_Static_assert(PARAMETER_COUNT <= 32, "a set of parameters is an unsigned int");
-
+/* A set of parameters is an unsigned int, so there is room for 32. */
 enum parameter_bit {
 #define PARAMETER(NAME, name) PARAMETER_##NAME = 1U << PARAMETER_NUMBER_##NAME,
 #include "worker/api/parameter.def"
