@@ -8,6 +8,7 @@ import urllib.parse
 import pytest
 import requests
 import ui_keys
+import ui_undo
 from api_client import Api
 from browser import Browser
 from nodes import PATIENCE, wait_until
@@ -118,6 +119,22 @@ def test_a_key_is_edited_and_restored_and_no_change_overwrites_another(api, page
     ui_keys.edit_and_restore(api, page)
 
 
+def test_a_restored_cluster_with_revisions_of_16_digits_can_undo(nodes, api, page):
+    put(api, {b"app/old": b"from the backup"})
+    restored = ui_undo.restore_with_16_digits(nodes, api)
+    ui_undo.use_long_revisions(restored, page)
+    ui_undo.revert_a_folder(restored, page)
+
+
+def test_the_editor_marks_characters_that_change_the_direction(api, page):
+    marks = "\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069\u200b\u2060"
+    put(api, {b"k": f"user{marks}\tadmin".encode()})
+    page.open(api.node, "keys?key=k&tab=edit")
+    page.see("admin", ".CodeMirror-line")
+    assert not set(marks) & set(page.texts(".CodeMirror-line")[0]) and len(page.texts(".cm-invalidchar")) == len(marks)
+    assert page.edited() == f"user{marks}\tadmin"
+
+
 def test_hostile_and_binary_keys_are_shown_and_saved_unchanged(api, page):
     records = {
         MARKUP: (MARKUP.encode(), MARKUP.encode()),
@@ -156,6 +173,7 @@ def test_hostile_and_binary_keys_are_shown_and_saved_unchanged(api, page):
 def test_numbers_mistakes_and_differences_are_exact(api, page):
     page.open(api.node, "cluster")
     assert page.run("return import('./json.js').then((m) => m.parse(arguments[0]))", f'[{BIG},7,"\\"{BIG}"]') == [BIG, 7, f'"{BIG}']
+    assert page.run("return import('./json.js').then((m) => m.parse(arguments[0]))", str([2**53 - 1, 2**53 + 1])) == [2**53 - 1, str(2**53 + 1)]
     lines = [f'request_seconds_bucket{{route="/set",le="{bound}"}}' for bound in ("0.001", "0.003", "+Inf")]
     lines += [f'requests_total{{route="{route}",code="{code}"}}' for route, code in (("/set", 200), ("/set", 503), ("/metrics", 200))]
     readings = ["".join(f"holdfast_http_{line} {n}\n" for line, n in zip(lines, counts)) for counts in ((5, 5, 5, 5, 0, 0), (5, 105, 105, 95, 10, 9))]

@@ -32,7 +32,8 @@ export function unspell(spelling) {
     part.startsWith("\\x") ? parseInt(part.slice(2), 16) : [...utf8(part === "\\\\" ? "\\" : part)]));
 }
 
-export const base64 = (spelling) => btoa(String.fromCharCode(...unspell(spelling)));
+export const toBase64 = (bytes) => btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
+export const base64 = (spelling) => toBase64(unspell(spelling));
 export const percent = (spelling) => (/^[\w.-]*$/.test(spelling) ? spelling : marked("%", unspell(spelling)));
 
 // For text that is only read: control characters and those that change its direction become \xFF.

@@ -1,5 +1,7 @@
 // The parts that views are made of. A string always becomes a text node, never markup.
 
+import { moment } from "./format.js";
+
 const present = (children) => children.flat(Infinity).filter((child) => child || child === 0);
 
 export const fill = (element, ...children) => element.replaceChildren(...present(children));
@@ -25,6 +27,7 @@ export const button = (label, onclick, className = "") => h("button", { type: "b
 export const badge = (text, tone = "plain") => h(`span.badge.${tone}`, text);
 export const notice = (tone, ...text) => h(`p.notice.${tone}`, { role: "alert" }, text);
 export const note = (...text) => h("p.note", text);
+export const when = (time) => (time ? h("time", { dateTime: time, title: time }, moment(time)) : "time not known");
 export const code = (text) => h("code", text);
 export const actions = (...buttons) => h("div.actions", buttons);
 export const heading = (title, ...buttons) => h("div.bar", h("h1", title), actions(buttons));

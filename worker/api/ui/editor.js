@@ -8,6 +8,9 @@ import { findMistake, looksLikeJson } from "./json_check.js";
 import { plainText } from "./value.js";
 
 const TYPING_MS = 200;
+// These are drawn as a mark: they are invisible, or would make text read otherwise than it is stored. CodeMirror's own list lacks
+// most of those that change the direction. It drops the flags of the pattern, so this cannot use \p{Bidi_Control}.
+const MARKED = /[^\t -~\u00a0-\uffff]|[\u00ad\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffc]/;
 
 // It is most of the page's size, so it is fetched when somebody first edits.
 async function loadCodeMirror() {
@@ -110,6 +113,7 @@ export async function valueEditor(initial, wantsJson) {
   function start(onchange) {
     editor = CodeMirror(frame, {
       value: initial.text, mode: null, theme: "holdfast", lineNumbers: true, lineWrapping: true, screenReaderLabel: "Value",
+      specialChars: MARKED,
       dragDrop: false, extraKeys: { "Tab": false, "Shift-Tab": false }, // Tab leaves the editor, as it leaves any field
     });
     editor.on("changes", () => {

@@ -1,11 +1,12 @@
-// JSON without rounding. JavaScript's numbers have 53 bits; revisions and stored values may have more.
+// JSON without rounding. JavaScript's numbers have 53 bits. That holds any revision, but ids and stored values may have more.
 
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g;
 const INDENT_MAX = 20;
 
-// An integer that may not fit becomes a string.
-export const parse = (text) =>
-  JSON.parse(/\d{16}/.test(text) ? text.replace(TOKEN, (token) => (/^\d{16,}$/.test(token) ? `"${token}"` : token)) : text);
+const exact = (token) => (/^\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${token}"` : token);
+
+// An integer that does not fit becomes a string.
+export const parse = (text) => JSON.parse(/\d{16}/.test(text) ? text.replace(TOKEN, exact) : text);
 
 // Splits JSON into its tokens and the white space between them. The tokens have the odd indexes.
 export const tokenize = (text) => text.split(new RegExp(`(${TOKEN.source})`));

@@ -1,9 +1,9 @@
 // The deleted keys below a folder, the latest first. A watch that begins in the past finds them.
 
-import { folderOf, within } from "./address.js";
+import { folderAddress, folderOf, within } from "./address.js";
 import { call, watch } from "./api.js";
 import { base64, spelled } from "./bytes.js";
-import { actions, button, fill, h, note, notice } from "./dom.js";
+import { actions, button, fill, h, link, note, notice } from "./dom.js";
 import { count, moment } from "./format.js";
 import { deletedRow, matcher, rowList } from "./key_list.js";
 
@@ -32,7 +32,7 @@ async function readDeletions(prefix, since, present, test, signal) {
 
 // Looks at the last `revisions`. `whole`: that was all that the node keeps.
 async function lookBack(prefix, revisions, test, signal) {
-  const present = Number((await call("GET", "v1/kv", { query: { prefix, keys: 1, limit: 1 } })).revision);
+  const present = (await call("GET", "v1/kv", { query: { prefix, keys: 1, limit: 1 } })).revision;
   let since = Math.max(0, present - revisions), whole = since === 0;
   // The floor may rise again between the refusal and the next request.
   for (let tries = 3; ; tries--) {
@@ -80,7 +80,7 @@ export function deletedKeys(signal, prefix, text, shown) {
     return [
       h("div.bar", note(summary), actions(!whole && !more && button("Look further back", () => start(revisions * FURTHER)))),
       rowList(rows),
-      keys.length > 1 && note("Open a key to restore it. To restore many at once, use holdfastctl revert."),
+      keys.length > 1 && note("Open a key to restore it. To restore many at once, ", link(folderAddress(prefix, { tab: "history" }), "revert the folder"), "."),
     ];
   }
 

@@ -4,6 +4,7 @@ import { SEPARATOR, breadcrumb, folderAddress, folderOf, pushAddress, replaceAdd
 import { call } from "./api.js";
 import { fromBase64, spell, spelled, utf8 } from "./bytes.js";
 import { actions, fill, form, h, input, link, linkButton, loading, note, notice, subnav, withArrows } from "./dom.js";
+import { folderHistory } from "./folder_history.js";
 import { count } from "./format.js";
 import { deletedKeys } from "./key_deleted.js";
 import { focusRow, folderRow, keyRow, rowList } from "./key_list.js";
@@ -51,7 +52,7 @@ async function listing(prefix, after) {
 }
 
 export function folderScreen(signal, prefix, { tab, after, search = "" }, cameFrom) {
-  const deleted = tab === "deleted", tabs = h("div"), content = h("div");
+  const deleted = tab === "deleted", past = tab === "history", tabs = h("div"), content = h("div");
   const field = input({ type: "search", value: search, ariaLabel: "Search", placeholder: prefix ? "Search this folder" : "Search all keys" });
   let run, typing;
 
@@ -59,9 +60,14 @@ export function folderScreen(signal, prefix, { tab, after, search = "" }, cameFr
     run?.abort();
     run = new AbortController();
     const until = AbortSignal.any([signal, run.signal]), refocus = () => focusRow(content, returning);
-    const parts = { Browse: folderAddress(prefix, { search }), Deleted: folderAddress(prefix, { tab: "deleted", search }) };
-    fill(tabs, subnav(parts, deleted ? "Deleted" : "Browse"));
-    if (deleted) fill(content, deletedKeys(until, prefix, search, refocus));
+    const parts = {
+      Browse: folderAddress(prefix, { search }),
+      Deleted: folderAddress(prefix, { tab: "deleted", search }),
+      History: folderAddress(prefix, { tab: "history" }),
+    };
+    fill(tabs, subnav(parts, past ? "History" : deleted ? "Deleted" : "Browse"));
+    if (past) fill(content, folderHistory(until, prefix));
+    else if (deleted) fill(content, deletedKeys(until, prefix, search, refocus));
     else if (search) fill(content, searchResults(until, prefix, search, returning, refocus));
     else fill(content, loading(listing(prefix, after), refocus));
   }
@@ -84,6 +90,6 @@ export function folderScreen(signal, prefix, { tab, after, search = "" }, cameFr
   show(cameFrom);
   return [
     h("div.title", breadcrumb(prefix), linkButton("New key", folderAddress(prefix, { tab: "new" }), "primary")),
-    withArrows(h("section.card.panel", h("div.toolbar", tabs, form("form.search", find, field)), content)),
+    withArrows(h("section.card.panel", h("div.toolbar", tabs, !past && form("form.search", find, field)), content)),
   ];
 }

@@ -3,8 +3,7 @@
 import { keyAddress, replaceAddress } from "./address.js";
 import { at, call } from "./api.js";
 import { difference } from "./diff.js";
-import { actions, badge, button, fill, h, loading, note, notice, withArrows } from "./dom.js";
-import { moment } from "./format.js";
+import { actions, badge, button, fill, h, loading, note, notice, when, withArrows } from "./dom.js";
 import { askToRestore } from "./key_restore.js";
 import { exists, readVersion } from "./record.js";
 import { valueViewer } from "./value.js";
@@ -15,8 +14,6 @@ const UPGRADING = "There is no history yet, because some node runs a version bef
 
 // Returns null for a revision that is no longer kept.
 const readIfKept = (key, revision) => readVersion(key, revision).catch((error) => (error.code === "compacted" ? null : Promise.reject(error)));
-
-const when = ({ time }) => (time ? h("time", { dateTime: time, title: time }, moment(time)) : "time not known");
 
 function kind(version, present) {
   if (version.deleted) return badge("deleted", "bad");
@@ -43,7 +40,7 @@ async function describe(version, present) {
 
   if (before || exists(record)) choose(before ? "Changes" : "Whole value");
   return [
-    h("div.bar", h("div", h("h2", `Revision ${version.revision} `, kind(version, present)), note(when(version))), actions(restore)),
+    h("div.bar", h("div", h("h2", `Revision ${version.revision} `, kind(version, present)), note(when(version.time))), actions(restore)),
     before ? h("div.tabs", { role: "group", ariaLabel: "Show" }, tabs) : note("What the key held before is no longer kept."),
     body,
   ];
@@ -60,7 +57,7 @@ export async function keyHistory(signal, present, revision) {
 
   function addRow(version) {
     const href = keyAddress(present.key, { tab: "history", revision: version.revision });
-    const row = h("a", { href }, h("span", h("b", `Revision ${version.revision}`), h("span.note", when(version))), kind(version, present));
+    const row = h("a", { href }, h("span", h("b", `Revision ${version.revision}`), h("span.note", when(version.time))), kind(version, present));
     row.onclick = (event) => {
       if (event.ctrlKey || event.metaKey || event.shiftKey) return;
       event.preventDefault();

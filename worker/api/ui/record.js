@@ -22,14 +22,16 @@ async function get(key, revision) {
   }
 }
 
-// The key as it was at a revision, or as it is. In the past, `expires` says that it had a time to live.
-export async function readVersion(key, revision) {
-  const result = await get(key, revision);
+// The record in the result of a get. In the past, `expires` says that it had a time to live.
+export function recordOf(key, result) {
   if (!result.found) return { key };
   const { flags, lease, create, modify, version, expires } = result;
   const type = String.fromCharCode(...(bytesOf(result, "content_type") ?? [])); // a header has one character for each byte
   return { key, bytes: bytesOf(result, "value"), type, flags, lease, create, modify, version, expires };
 }
+
+// The key as it was at a revision, or as it is.
+export const readVersion = async (key, revision) => recordOf(key, await get(key, revision));
 
 // The key as it is. If it expires, `deadline` says when, by Date.now().
 export async function readRecord(key) {

@@ -40,7 +40,7 @@ export function clusterView(signal) {
     refresh(tiles, facts({
       "Leader": status.leader?.id ?? "none",
       "Term": status.term,
-      "Revision": status.revision.toLocaleString("en"),
+      "Revision": h("span.unbroken", status.revision.toLocaleString("en")),
       "Apply lag": status.lag,
       "Log": size(status.log_bytes),
       "Free disk": size(status.free_bytes),
