@@ -60,6 +60,8 @@ __attribute__((noreturn)) static void refuse_lost_target(const struct reverting 
 
 	remark("the past is kept only from revision %lld on%s%s", floor,
 	    doc_has(refusal, "time") ? ", and the earliest time is " : "", doc_text(refusal, "time"));
+	if (floor == 1)
+		quit(EXIT_COMPACTED, "revision 1 is the empty store, so --to 1 would delete the keys");
 	quit(EXIT_COMPACTED, "--to %lld goes back that far%s", floor,
 	    r->plan.is_prefix ? "; without --prefix, a key can go back to any version that history shows"
 			      : "");

@@ -40,8 +40,8 @@ static bool list_page(const char *prefix, struct kv_watch *wants, uint32_t limit
 {
 	struct kv_step_result step;
 	struct kv_listed_change c;
-	struct kv_events page;
-	struct kv_reach reach;
+	struct kv_events page = { 0 };
+	struct kv_reach reach = { 0 };
 	struct reader r;
 
 	add_list_step(prefix, *wants, limit);
