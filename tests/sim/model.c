@@ -149,14 +149,57 @@ static void add_point(struct model *m, const struct model_point *p)
 
 /* ---- entries ---- */
 
-static void replay(const struct model_token *t, struct buf *result)
+static void put_without_values(struct kv_step_result step, struct buf *out)
+{
+	struct buf records = { 0 };
+	struct kv_record record;
+
+	if (step.kind == STEP_TXN) {
+		model_forget_values(step.records, &records);
+	} else if (step.kind < STEP_GRANT || step.kind == STEP_SELECT || step.kind == STEP_LIST_FOLDER ||
+		   step.kind == STEP_SET || step.kind == STEP_DELETE_IF || step.kind == STEP_CHECK) {
+		for (struct reader r = reader_of(step.records); r.left > 0 && kv_record_get(&r, &record);) {
+			step.compacted |= record.value.size > 0;
+			record.value.size = 0;
+			kv_record_put(&records, &record);
+		}
+	} else {
+		buf_append(&records, step.records);
+	}
+	step.records = buf_bytes(&records);
+	kv_step_result_put(out, &step);
+	buf_free(&records);
+}
+
+void model_forget_values(struct bytes result, struct buf *out)
+{
+	struct reader reader = reader_of(result);
+	struct kv_step_result step;
+	struct buf steps = { 0 };
+	struct kv_result head;
+
+	kv_result_get(&reader, &head);
+	for (reader = reader_of(head.steps); reader.left > 0 && kv_step_result_get(&reader, &step);)
+		put_without_values(step, &steps);
+	head.steps = buf_bytes(&steps);
+	kv_result_put(out, &head);
+	buf_free(&steps);
+}
+
+static void replay(const struct model_token *t, const struct model_point *now, struct buf *result)
 {
 	struct reader reader = reader_of(blob_bytes(t->result));
+	struct buf whole = { 0 };
 	struct kv_result first;
 
 	kv_result_get(&reader, &first);
 	first.replayed = 1;
-	kv_result_put(result, &first);
+	kv_result_put(&whole, &first);
+	if (t->index < now->compacted_at && first.revision <= now->compacted)
+		model_forget_values(buf_bytes(&whole), result);
+	else
+		buf_append(result, buf_bytes(&whole));
+	buf_free(&whole);
 }
 
 static enum err judge_write(
@@ -184,7 +227,7 @@ static void apply_write(struct model *m, struct model_point *next, struct buf *r
 		kv_result_put(
 		    result, &(struct kv_result){ .error = (uint16_t)e, .revision = next->revision });
 	} else if (t != NULL) {
-		replay(t, result);
+		replay(t, next, result);
 	} else if (model_write(m, model_viewer(next->access, p), c.txn, next, result) && c.token.size > 0) {
 		const void *kept = model_keep(m, buf_bytes(&name));
 

@@ -58,6 +58,8 @@ struct model_access {
 /* The state after one entry. */
 struct model_point {
 	uint64_t index, time_ms, revision, compacted;
+	uint64_t
+	    compacted_at; /* answers that were remembered before this index, up to `compacted`, have no values */
 	unsigned level;
 	uint64_t counted_from; /* no node knows the past before this revision */
 	uint64_t changes, replaced_bytes; /* of all entries so far; the bytes of keys and old values */
@@ -89,6 +91,8 @@ void model_fini(struct model *m);
 
 /* Applies the entry that follows the last point. */
 void model_apply(struct model *m, const struct entry *e);
+/* Appends a result as it is replayed after a compaction. */
+void model_forget_values(struct bytes result, struct buf *out);
 /* Forgets the entries after this index, and goes on as a cluster that was restored from there. Once only. */
 void model_restore(struct model *m, uint64_t index, uint64_t base);
 

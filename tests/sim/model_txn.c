@@ -372,6 +372,9 @@ static void try_step(struct trial *t, struct kv_step *s, struct buf *out)
 		try_txn(t, s->value, &records);
 	} else if (s->kind == STEP_COMPACT) {
 		said.more = t->point.level >= 7 && s->revision <= model_last(t->model)->compacted;
+		if (t->point.level >= FEATURE_LEVEL_PURGE &&
+		    (s->revision >= t->point.compacted || t->point.compacted_at == 0))
+			t->point.compacted_at = t->point.index;
 		if (s->revision > t->point.compacted)
 			t->point.compacted = s->revision;
 		said.count = t->point.compacted;

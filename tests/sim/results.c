@@ -205,6 +205,19 @@ static bool is_same_result(struct kv_result a, struct kv_result b)
 	       a.failed_guard == b.failed_guard && a.present == b.present && bytes_equal(a.steps, b.steps);
 }
 
+/* Whether a compaction has reached the answer was checked when the repetition was applied. */
+static bool is_result_of(struct kv_result r, const struct model_point *p)
+{
+	struct buf bare = { 0 };
+	bool same;
+
+	model_forget_values(blob_bytes(p->result), &bare);
+	same = is_same_result(r, decode(blob_bytes(p->result))) ||
+	       (r.replayed && is_same_result(r, decode(buf_bytes(&bare))));
+	buf_free(&bare);
+	return same;
+}
+
 static void check_written(struct universe *u, const struct ask *a, struct kv_result r)
 {
 	const struct op *o = &u->history.ops[a->op];
@@ -213,7 +226,7 @@ static void check_written(struct universe *u, const struct ask *a, struct kv_res
 	if ((r.error == ERR_FUTURE && o->too_early) || (r.error == ERR_TOO_LARGE && o->too_large) ||
 	    (r.error == ERR_NO_KEY && o->keeps_absent) || (r.error == ERR_CONFLICT && o->failed))
 		return;
-	if (o->index == 0 || !is_same_result(r, decode(blob_bytes(p->result))))
+	if (o->index == 0 || !is_result_of(r, p))
 		universe_fail(u, "operation %" PRIu32 " is told a result (%s) that no entry of it had", a->op,
 		    err_name((enum err)r.error));
 	u->history.compacted = MAX(u->history.compacted, p->compacted);

@@ -76,6 +76,128 @@ static void t3_a_repeat_is_answered_and_not_applied(void **state)
 	assert_int_equal(put("t", "k", "v")->replayed, 1);
 }
 
+static const struct kv_result *compact(uint64_t revision)
+{
+	kv_step_put(
+	    &steps, &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = revision });
+	return drive_write(&d, NONE, &guards, &steps, NULL);
+}
+
+/* Replaces the value of k in a nested txn, and returns the result of that step. */
+static struct kv_step_result swap(const char *token)
+{
+	struct buf inner = { 0 };
+	struct kv_result nested;
+	struct reader r;
+
+	kv_step_put(&inner,
+	    &(struct kv_step){ .kind = STEP_PUT, .key = T("k"), .value = T("SECRET"), .flags = KV_PREVIOUS });
+	drive_nest(&steps, &guards, &inner);
+	buf_free(&inner);
+	r = reader_of(drive_step(drive_write(&d, T(token), &guards, &steps, NULL), 0).records);
+	assert_true(kv_result_get(&r, &nested));
+	return drive_step(&nested, 0);
+}
+
+static size_t count_secrets(struct bytes b)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i + 6 <= b.size; i++)
+		count += memcmp(b.data + i, "SECRET", 6) == 0;
+	return count;
+}
+
+static size_t count_remembered_secrets(void)
+{
+	struct buf all = { 0 };
+	size_t count;
+
+	drive_dump(d.table, TABLE_TOKENS, &all);
+	count = count_secrets(buf_bytes(&all));
+	buf_free(&all);
+	return count;
+}
+
+static void a_compaction_takes_only_older_values_out_of_remembered_answers(void **state)
+{
+	struct kv_step_result again;
+	uint64_t revision;
+
+	(void)state;
+	drive_raise(&d, FEATURE_LEVEL_PURGE);
+	drive_put(&d, "k", "SECRET");
+	swap("old");
+	revision = d.result.revision;
+	swap("new");
+	compact(revision - 1);
+	assert_int_equal(count_remembered_secrets(), 2);
+	compact(revision);
+	assert_int_equal(count_remembered_secrets(), 1);
+	assert_false(kv_meta(d.kv)->forgets);
+	again = swap("old");
+	assert_true(d.result.replayed && d.result.revision == revision && again.compacted);
+	assert_string_equal(drive_keys(again), "k");
+	assert_int_equal(count_secrets(again.records), 0);
+	again = swap("new");
+	assert_true(d.result.replayed && !again.compacted && count_secrets(again.records) == 1);
+	assert_int_equal(version("k"), 3);
+}
+
+static void an_answer_after_the_compaction_keeps_its_values_at_the_same_revision(void **state)
+{
+	(void)state;
+	drive_raise(&d, FEATURE_LEVEL_PURGE);
+	compact(drive_put(&d, "k", "SECRET")->revision);
+	for (int i = 0; i < 2; i++) {
+		kv_get_step(&steps, T("k"));
+		kv_delete_step(&steps, T("absent"));
+		drive_write(&d, T("t"), &guards, &steps, NULL);
+		assert_int_equal(count_secrets(drive_step(&d.result, 0).records), 1);
+		compact(1);
+	}
+}
+
+static void many_answers_lose_their_values_in_several_entries_and_none_shows_them_meanwhile(void **state)
+{
+	char token[16];
+
+	(void)state;
+	drive_raise(&d, FEATURE_LEVEL_PURGE);
+	drive_put(&d, "k", "SECRET");
+	for (int i = 0; i < 2100; i++) {
+		snprintf(token, sizeof(token), "t%d", i);
+		swap(token);
+	}
+	compact(d.result.revision);
+	for (size_t left = 2100 - 1024; left > 0; left -= left < 1024 ? left : 1024) {
+		assert_int_equal(count_remembered_secrets(), left);
+		drive_reopen(&d);
+		assert_true(kv_meta(d.kv)->forgets);
+		assert_int_equal(count_secrets(swap(token).records), 0);
+		compact(1);
+	}
+	assert_int_equal(count_remembered_secrets(), 0);
+	assert_false(kv_meta(d.kv)->forgets);
+}
+
+static void below_its_feature_level_a_compaction_leaves_the_answers_to_the_next_one(void **state)
+{
+	(void)state;
+	drive_raise(&d, FEATURE_LEVEL_PURGE - 1);
+	drive_put(&d, "k", "SECRET");
+	swap("t");
+	compact(d.result.revision);
+	assert_int_equal(kv_changes_count(d.changes), 1);
+	assert_int_equal(count_secrets(swap("t").records), 1);
+	assert_false(kv_meta(d.kv)->forgets);
+	drive_raise(&d, FEATURE_LEVEL_PURGE);
+	assert_true(kv_meta(d.kv)->forgets);
+	compact(1);
+	assert_false(kv_meta(d.kv)->forgets);
+	assert_int_equal(count_remembered_secrets(), 0);
+}
+
 static void a_failed_condition_is_repeated_although_it_would_hold_now(void **state)
 {
 	(void)state;
@@ -260,6 +382,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 		TEST(t3_a_repeat_is_answered_and_not_applied),
+		TEST(a_compaction_takes_only_older_values_out_of_remembered_answers),
+		TEST(an_answer_after_the_compaction_keeps_its_values_at_the_same_revision),
+		TEST(many_answers_lose_their_values_in_several_entries_and_none_shows_them_meanwhile),
+		TEST(below_its_feature_level_a_compaction_leaves_the_answers_to_the_next_one),
 		TEST(a_failed_condition_is_repeated_although_it_would_hold_now),
 		TEST(d9_a_token_with_another_operation_is_refused),
 		TEST(another_principal_has_tokens_of_its_own),

@@ -89,6 +89,7 @@ void kv_close(struct kv *kv)
 	principals_free(kv->principals);
 	buf_free(&kv->needs);
 	timers_free(kv->timers);
+	buf_free(&kv->replayed);
 	buf_free(&kv->row_key);
 	buf_free(&kv->scratch);
 	free(kv);

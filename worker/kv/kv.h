@@ -141,6 +141,7 @@ struct kv_step_result {
 	 * That key follows the `count` records, in a record of version 0. */
 	struct bytes records;
 	bool partial; /* RANGE, COUNT: the caller may read only a part of the range */
+	bool compacted; /* of a replayed answer: a compaction has taken the values out of `records` */
 };
 void kv_step_result_put(struct buf *b, const struct kv_step_result *m);
 bool kv_step_result_get(struct reader *r, struct kv_step_result *m);
@@ -289,6 +290,7 @@ struct kv_meta {
 	unsigned level; /* the feature level; stored in TABLE_SETTINGS, the same on all nodes */
 	uint64_t revision; /* of the last change of a key or a lock; at least 1 */
 	uint64_t compacted; /* no node reads below this revision; stored in TABLE_SETTINGS */
+	bool forgets; /* remembered answers still have compacted values; any compaction goes on with them */
 };
 
 /* The hash by which nodes compare their states: that of the records, and the revision. */

@@ -6,13 +6,14 @@
 #define WIRE_PREFIX kv
 #include "common/wire_define.h"
 
-enum { STEP_HAS_MORE = 1 << 0, STEP_IS_PARTIAL = 1 << 1 };
+enum { STEP_HAS_MORE = 1 << 0, STEP_IS_PARTIAL = 1 << 1, STEP_IS_COMPACTED = 1 << 2 };
 
 void kv_step_result_put(struct buf *b, const struct kv_step_result *m)
 {
 	wire_put_u8(b, m->kind);
 	wire_put_u64(b, m->count);
-	wire_put_u8(b, (uint8_t)((m->more ? STEP_HAS_MORE : 0) | (m->partial ? STEP_IS_PARTIAL : 0)));
+	wire_put_u8(b, (uint8_t)((m->more ? STEP_HAS_MORE : 0) | (m->partial ? STEP_IS_PARTIAL : 0) |
+				 (m->compacted ? STEP_IS_COMPACTED : 0)));
 	wire_put_bytes(b, m->records);
 }
 
@@ -25,6 +26,7 @@ bool kv_step_result_get(struct reader *r, struct kv_step_result *m)
 	bits = wire_get_u8(r);
 	m->more = (bits & STEP_HAS_MORE) != 0;
 	m->partial = (bits & STEP_IS_PARTIAL) != 0;
+	m->compacted = (bits & STEP_IS_COMPACTED) != 0;
 	m->records = wire_get_bytes(r);
 	return !r->bad;
 }

@@ -20,12 +20,15 @@
 #include "worker/kv/page.h"
 #include "worker/kv/select.h"
 #include "worker/kv/settings.h"
+#include "worker/kv/tokens.h"
 #include "worker/kv/tombstones.h"
 
 static enum err do_txn(struct run *r, struct bytes encoded);
 
 static enum err do_compact(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
+	if (s->revision > r->compacts)
+		r->compacts = s->revision;
 	said->count = s->revision;
 	said->more = r->kv->meta.level >= FEATURE_LEVEL_ETCD && s->revision <= r->kv->meta.compacted;
 	return setting_raise(r->kv, SETTING_COMPACTED, &said->count, r->changes);
@@ -297,6 +300,8 @@ enum err run_txn(
 	if (run_ok(&r, do_txn(&r, txn))) {
 		locks_hand_over(&r);
 		tombstones_follow(&r);
+		if (r.compacts != 0 && r.error == ERR_OK && kv->meta.level >= FEATURE_LEVEL_PURGE)
+			run_ok(&r, tokens_forget_values(kv, r.index, r.compacts, r.changes));
 	}
 	buf_free(&r.vacated);
 	e = r.error;

@@ -35,6 +35,7 @@ struct run {
 	struct budget budget;
 	enum err error;
 	bool failed; /* a step has not passed its condition */
+	uint64_t compacts; /* the highest revision that a STEP_COMPACT has named; 0: there was none */
 	uint64_t holder; /* ERR_NOT_HOLDER: the token that holds the lock */
 	uint64_t ids_tried; /* for new leases */
 	size_t ended,

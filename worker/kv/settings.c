@@ -40,14 +40,19 @@ enum err setting_raise(struct kv *kv, const char *name, uint64_t *value, struct 
 
 enum err settings_load(struct kv *kv)
 {
-	uint64_t level;
+	uint64_t level, forgotten_for;
 	enum err e;
 
 	if ((e = setting_read(kv->table, &kv->scratch, SETTING_LEVEL, &level)) != ERR_OK ||
 	    (e = setting_read(kv->table, &kv->scratch, SETTING_MOVED, &kv->moved)) != ERR_OK ||
+	    (e = setting_read(kv->table, &kv->scratch, SETTING_COMPACTED_AT, &kv->compacted_at)) != ERR_OK ||
+	    (e = setting_read(kv->table, &kv->scratch, SETTING_FORGOTTEN_FOR, &forgotten_for)) != ERR_OK ||
 	    (e = setting_read(kv->table, &kv->scratch, SETTING_COMPACTED, &kv->meta.compacted)) != ERR_OK)
 		return e;
 	kv->meta.level = (unsigned)level;
+	/* The last compaction may have come before the feature level. */
+	kv->meta.forgets = level >= FEATURE_LEVEL_PURGE && kv->meta.compacted > 0 &&
+			   (kv->compacted_at == 0 || forgotten_for < kv->compacted_at);
 	kv->limits = kv_limits(kv->meta.level);
 	kv->tokens_max = kv->limits->tokens;
 	window_drop_below(kv->window, kv->meta.compacted);

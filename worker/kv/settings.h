@@ -3,10 +3,14 @@
 
 #include "worker/kv/state.h"
 
-/* TABLE_SETTINGS: numbers that are the same on all nodes, and only rise. struct kv has a copy of each. */
+/* TABLE_SETTINGS: numbers that are the same on all nodes, and only rise. struct kv has a copy of most. */
 #define SETTING_LEVEL "level"
 #define SETTING_COMPACTED "compacted"
 #define SETTING_MOVED "moved" /* from FEATURE_LEVEL_SESSIONS on */
+/* From FEATURE_LEVEL_PURGE on, indexes of entries (tokens.h): */
+#define SETTING_COMPACTED_AT "compacted-at" /* of the last compaction that was not below an earlier one */
+#define SETTING_FORGOTTEN_FOR "forgotten-for" /* the same, once no remembered answer has its values */
+#define SETTING_FORGOTTEN_BELOW "forgotten-below" /* the answers of earlier entries have no values */
 
 /* Reads a setting from the table; 0 if it has none. */
 enum err setting_read(struct table *t, struct buf *scratch, const char *name, uint64_t *value);

@@ -16,6 +16,7 @@ struct kv {
 	struct values values;
 	struct kv_meta meta;
 	uint64_t moved; /* the index of the last kv_move(), which may have undone any change; 0: none */
+	uint64_t compacted_at; /* SETTING_COMPACTED_AT */
 	uint64_t row_bytes; /* kv_row_bytes() */
 	bool unwritten; /* there are changes since the last commit */
 	const struct kv_limits *limits; /* of the state's feature level */
@@ -37,6 +38,7 @@ struct kv {
 	struct timers *timers;
 	struct principals *principals;
 	struct buf needs; /* of a struct permit */
+	struct buf replayed; /* lent by tokens_find() */
 	struct buf row_key, scratch;
 };
 

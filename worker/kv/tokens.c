@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "worker/kv/record.h"
+#include "worker/kv/redact.h"
+#include "worker/kv/settings.h"
 #include "worker/kv/tokens.h"
 
 _Static_assert(KV_TOKENS_MAX == 1000000 && KV_TOKEN_LIFE_MS == 10 * 60 * 1000, "common/err.def says so");
@@ -16,6 +18,9 @@ enum { KEY_TOKEN = 1, KEY_AGE = 2 };
 /* The most expired tokens that one command removes. If it were one, the tokens of a busy time would never become
  * fewer. */
 #define SWEEP_MAX 4
+/* What one entry looks at, to take compacted values out of answers. The last answer may exceed the bytes. */
+#define FORGET_TOKENS_MAX 1024
+#define FORGET_BYTES_MAX ((size_t)1024 * 1024)
 
 struct token_key {
 	uint8_t bytes[1 + 8 + KV_TOKEN_BYTES_MAX];
@@ -122,6 +127,21 @@ enum err tokens_sweep(struct kv *kv, uint64_t time_ms, struct kv_changes *change
 	return e;
 }
 
+/* A compaction, as remembered answers see it. */
+struct compaction_mark {
+	uint64_t index, revision;
+};
+
+/* An answer that was made later has only values that could still be read then. Revisions rise with the index, so the outdated
+ * answers are the oldest ones. */
+static bool is_outdated(const struct token_record *t, struct compaction_mark c)
+{
+	struct reader r = reader_of(t->result);
+	struct kv_result result;
+
+	return t->index < c.index && kv_result_get(&r, &result) && result.revision <= c.revision;
+}
+
 enum err tokens_find(struct kv *kv, struct token_use *use, struct kv_changes *changes, struct bytes *first)
 {
 	struct token_key key;
@@ -139,6 +159,10 @@ enum err tokens_find(struct kv *kv, struct token_use *use, struct kv_changes *ch
 	if (found.operation.high != use->operation.high || found.operation.low != use->operation.low)
 		return ERR_TOKEN_REUSED;
 	*first = found.result;
+	buf_clear(&kv->replayed);
+	if (is_outdated(&found, (struct compaction_mark){ kv->compacted_at, kv->meta.compacted }) &&
+	    redact_result(found.result, &kv->replayed))
+		*first = buf_bytes(&kv->replayed);
 	use->first_index = found.index;
 	return ERR_OK;
 }
@@ -179,6 +203,87 @@ enum err tokens_remember(
 	age_record_put(&changes->bytes, &(struct age_record){ use->time_ms, token_key });
 	changes_end(changes);
 	return ERR_OK;
+}
+
+/* One entry's share of the outdated answers. */
+struct forgetting {
+	struct compaction_mark compaction;
+	struct buf token_keys; /* from the oldest on, each as wire bytes */
+	unsigned count;
+	size_t bytes; /* read so far */
+	uint64_t below; /* SETTING_FORGOTTEN_BELOW */
+	bool done; /* it has met an answer that is not outdated */
+	enum err e;
+};
+
+static bool on_age_to_forget(void *arg, struct bytes key, struct bytes record)
+{
+	struct forgetting *f = arg;
+	struct age_record age;
+
+	(void)key;
+	if ((f->e = age_record_get(record, &age)) != ERR_OK)
+		return false;
+	wire_put_bytes(&f->token_keys, age.token_key);
+	return ++f->count < FORGET_TOKENS_MAX;
+}
+
+static enum err forget_values_of(
+    struct kv *kv, struct forgetting *f, struct bytes key, struct kv_changes *changes)
+{
+	struct token_record t;
+	struct bytes old;
+	enum err e = changes_begin(changes, kv->table, TABLE_TOKENS, key, &old);
+
+	/* Without a record, this entry's sweep has removed the token. */
+	if (e != ERR_OK || old.size == 0 || (e = token_record_get(old, &t)) != ERR_OK)
+		return e;
+	f->bytes += old.size;
+	f->done = !is_outdated(&t, f->compaction);
+	if (f->done)
+		return ERR_OK;
+	f->below = t.index + 1;
+	buf_clear(&kv->scratch);
+	if (redact_result(t.result, &kv->scratch)) {
+		t.result = buf_bytes(&kv->scratch);
+		token_record_put(&changes->bytes, &t);
+		changes_end(changes);
+	}
+	return ERR_OK;
+}
+
+/* Sets f->done if no outdated answer is left. */
+static enum err forget_next_values(struct kv *kv, struct forgetting *f, struct kv_changes *changes)
+{
+	struct age_key from;
+	struct reader keys;
+	enum err e = table_scan(kv->table, TABLE_TOKENS, make_age_key(&from, f->below), on_age_to_forget, f);
+
+	if (e != ERR_OK || (e = f->e) != ERR_OK)
+		return e;
+	keys = reader_of(buf_bytes(&f->token_keys));
+	while (e == ERR_OK && !f->done && keys.left > 0 && f->bytes < FORGET_BYTES_MAX)
+		e = forget_values_of(kv, f, wire_get_bytes(&keys), changes);
+	f->done |= keys.left == 0 && f->count < FORGET_TOKENS_MAX;
+	return e;
+}
+
+enum err tokens_forget_values(struct kv *kv, uint64_t index, uint64_t revision, struct kv_changes *changes)
+{
+	struct forgetting f = { .compaction = { index, revision } };
+	enum err e;
+
+	/* A lower revision only continues the last compaction. The first at this feature level stands for the earlier ones. */
+	if (revision < kv->meta.compacted)
+		f.compaction = (struct compaction_mark){ kv->compacted_at != 0 ? kv->compacted_at : index,
+			kv->meta.compacted };
+	if ((e = setting_read(kv->table, &kv->scratch, SETTING_FORGOTTEN_BELOW, &f.below)) == ERR_OK &&
+	    (e = forget_next_values(kv, &f, changes)) == ERR_OK &&
+	    (e = setting_raise(kv, SETTING_FORGOTTEN_BELOW, &f.below, changes)) == ERR_OK &&
+	    (e = setting_raise(kv, SETTING_COMPACTED_AT, &f.compaction.index, changes)) == ERR_OK && f.done)
+		e = setting_raise(kv, SETTING_FORGOTTEN_FOR, &f.compaction.index, changes);
+	buf_free(&f.token_keys);
+	return e;
 }
 
 bool tokens_counts(struct bytes key)

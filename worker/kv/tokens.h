@@ -21,6 +21,14 @@ enum err tokens_find(struct kv *kv, struct token_use *use, struct kv_changes *ch
 /* Stores the result of the first use. */
 enum err tokens_remember(
     struct kv *kv, const struct token_use *use, struct bytes result, struct kv_changes *changes);
+/*
+ * Call it once for an entry that compacts up to `revision`, from FEATURE_LEVEL_PURGE on. It takes the values out of the answers that
+ * were remembered before, at that revision or earlier. The rest of each answer stays, so a repetition is still not applied.
+ *
+ * One entry rewrites a bounded number of answers. While some are left, kv_meta.forgets is set, and tokens_find() leaves their
+ * values out by itself.
+ */
+enum err tokens_forget_values(struct kv *kv, uint64_t index, uint64_t revision, struct kv_changes *changes);
 /* Is this a key of TABLE_TOKENS that counts in kv_meta.tokens? */
 bool tokens_counts(struct bytes key);
 /* Call it after a change of TABLE_TOKENS was written. Updates the number of tokens and the age of the oldest one. */

@@ -79,13 +79,13 @@ void native_put_record(struct buf *to, const struct kv_record *r)
 	native_put_typed_record(to, r, r->version == 0);
 }
 
-static bool put_whole_record(struct buf *to, struct reader *records)
+static bool put_step_record(struct buf *to, const struct kv_step_result *step, struct reader *records)
 {
 	struct kv_record record;
 
 	if (!kv_record_get(records, &record))
 		return false;
-	native_put_record(to, &record);
+	native_put_typed_record(to, &record, record.version == 0 || step->compacted);
 	return true;
 }
 
@@ -98,7 +98,7 @@ static bool put_previous(struct buf *to, const struct kv_step_result *step)
 	buf_append_text(to, many ? ",\"previous\":[" : ",\"previous\":");
 	for (size_t i = 0; r.left > 0 && (many || i == 0); i++) {
 		buf_append_text(to, i == 0 ? "{" : ",{");
-		if (!put_whole_record(to, &r))
+		if (!put_step_record(to, step, &r))
 			return false;
 		buf_append_text(to, "}");
 	}
@@ -127,7 +127,7 @@ static bool put_found(struct buf *to, const struct kv_step_result *step)
 	buf_append_text(to, step->count == 0 ? "\"found\":false" : "\"found\":true,");
 	if (step->more != 0)
 		buf_append_text(to, "\"expires\":true,");
-	return step->count == 0 || put_whole_record(to, &r);
+	return step->count == 0 || put_step_record(to, step, &r);
 }
 
 /* Closes the array before, and begins that of the folders which are UTF-8, or that of the others if there are any. */
@@ -167,7 +167,7 @@ static bool put_key_page(struct buf *to, const struct shape *shape, const struct
 		if (record.version == 0)
 			continue;
 		buf_append_text(to, keys++ == 0 ? "{" : ",{");
-		put_json_record(to, &record, shape->keys_only);
+		put_json_record(to, &record, shape->keys_only || step->compacted);
 		buf_append_text(to, "}");
 	}
 	if (!reader_done(&r))
@@ -199,6 +199,8 @@ bool native_put_result(
 
 	if (!kv_step_result_get(results, &step) || step.kind != (shape->folders ? STEP_LIST_FOLDER : kind))
 		return false;
+	if (step.compacted)
+		buf_append_text(to, "\"compacted\":true,");
 	if (kind == STEP_GET)
 		return put_found(to, &step);
 	if (kind == STEP_RANGE)

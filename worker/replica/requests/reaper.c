@@ -112,6 +112,12 @@ static uint64_t tick_due_ms(const struct replica *r)
 	    last_ms + later_ms(earlier_ms(silence_ms, TICK_MS_MAX), TICK_MS_LEAST), e->rest_until_ms);
 }
 
+/* A compaction has left remembered answers with its values (worker/kv/tokens.h). */
+static uint64_t forget_due_ms(const struct replica *r)
+{
+	return r->meta.forgets && !is_reaping(r) ? r->reaper->rest_until_ms : UINT64_MAX;
+}
+
 struct instant reaper_deadline(const struct replica *r)
 {
 	uint64_t due_ms, now_ms;
@@ -119,6 +125,7 @@ struct instant reaper_deadline(const struct replica *r)
 	if (!may_reap(r))
 		return INSTANT_NEVER;
 	due_ms = earlier_ms(cutoff_due_ms(r->reaper), earlier_ms(survey_due_ms(r), tick_due_ms(r)));
+	due_ms = earlier_ms(due_ms, forget_due_ms(r));
 	if (due_ms == UINT64_MAX)
 		return INSTANT_NEVER;
 	now_ms = raft_time_ms(r->raft, r->now);
@@ -186,6 +193,9 @@ void reaper_propose(struct replica *r)
 		prepare_cutoff(r, clock.time_ms);
 	if (e->steps.size == 0 && tick_due_ms(r) <= clock.time_ms)
 		kv_step_put(&e->steps, &(struct kv_step){ .kind = STEP_EXPIRE });
+	if (forget_due_ms(r) <= clock.time_ms)
+		kv_step_put(&e->steps,
+		    &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = 1 });
 	if (e->steps.size > 0)
 		propose_ends(r, clock.time_ms);
 }

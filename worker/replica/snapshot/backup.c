@@ -225,7 +225,8 @@ void backup_turn(struct replica *r)
 		answer_stream_break(r, &b->stream, e, why);
 		return;
 	}
-	if (!b->unformed && (b->index == 0 || r->submitted < b->index) &&
+	/* The applied index, because only that tells whether a compaction has left values in remembered answers. */
+	if (!b->unformed && (b->index == 0 || r->meta.applied_index < b->index || r->meta.forgets) &&
 	    !instant_passed(b->stale_at, r->now))
 		return;
 	b->waits = false;
