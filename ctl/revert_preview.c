@@ -145,7 +145,7 @@ static void show_other_differences(FILE *to, const struct revert_change *c)
 		fputs(", becomes permanent", to);
 }
 
-static void show_values(FILE *to, const struct revert_change *c)
+static void show_change_values(FILE *to, const struct revert_change *c)
 {
 	fputs("  ", to);
 	if (c->action == REVERT_CHANGE) {
@@ -165,7 +165,7 @@ void revert_preview_line(FILE *to, const struct revert_change *c)
 	fprintf(to, "%-8s ", revert_preview_verb(c->action));
 	output_escaped(to, buf_bytes(&key));
 	buf_free(&key);
-	show_values(to, c);
+	show_change_values(to, c);
 	if (c->action != REVERT_SKIP && doc_has(c->was != NULL ? c->was : c->is, "lease"))
 		fputs(", with a lease", to);
 	if (c->note != NULL && c->action != REVERT_SKIP)
