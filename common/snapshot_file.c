@@ -7,7 +7,6 @@
 #include "common/log.h"
 #include "common/wire.h"
 
-#define SNAPSHOT_MAGIC "HFSNAP1\n"
 #define MAGIC_BYTES (sizeof(SNAPSHOT_MAGIC) - 1)
 #define SECTOR_BYTES 512
 #define COUNT_BYTES 2

@@ -15,6 +15,7 @@
  *   32 bytes   the SHA-256 of all that came before
  */
 
+#define SNAPSHOT_MAGIC "HFSNAP1\n"
 #define SNAPSHOT_DIGEST_BYTES 32
 
 /* --- writing --- */

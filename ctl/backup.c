@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/file_format.h"
 #include "common/snapshot_file.h"
 #include "ctl/command.h"
 #include "ctl/draft.h"
@@ -84,19 +85,33 @@ static int judge_backup(struct backup_check *b)
 	return b->error == ERR_VERSION ? EXIT_FAILED : EXIT_DAMAGED;
 }
 
+/* A snapshot of etcd is whole, and only of no use here. Any other file stands where a backup should be. */
+static void refuse_foreign_file(struct bytes head)
+{
+	const enum file_format format = file_format_of(head);
+
+	if (file_format_is_no_backup(format))
+		quit(format == FILE_FORMAT_ETCD_SNAPSHOT ? EXIT_FAILED : EXIT_DAMAGED,
+		    "this is no backup of Holdfast: %s", file_format_explain(format));
+}
+
 static int verify_backup_file(struct backup_check *b, const char *path)
 {
 	FILE *f = input_open(path);
 	struct snapshot_reader *reader = snapshot_reader_new();
 	struct buf backup = { 0 };
 	uint8_t piece[65536];
-	size_t size;
+	size_t size = 0;
 	enum err e;
 
 	restart_backup_check(b, NULL);
 	b->bar.total = input_size(f);
 	do {
+		const bool is_first = size == 0;
+
 		size = fread(piece, 1, sizeof(piece), f);
+		if (is_first)
+			refuse_foreign_file(bytes_of(piece, size));
 		buf_clear(&backup);
 		e = snapshot_reader_take(reader, bytes_of(piece, size), &backup);
 	} while (e == ERR_OK && on_backup_piece(b, buf_bytes(&backup)) && size > 0);
@@ -108,9 +123,8 @@ static int verify_backup_file(struct backup_check *b, const char *path)
 	if (e == ERR_OK)
 		return judge_backup(b);
 	output_live("");
-	remark("the backup %s: %s", e == ERR_VERSION ? "cannot be checked" : "is damaged",
-	    snapshot_reader_why(e));
-	return e == ERR_VERSION ? EXIT_FAILED : EXIT_DAMAGED;
+	remark("the backup is damaged: %s", snapshot_reader_why(e));
+	return EXIT_DAMAGED;
 }
 
 static const char *on_backup_head(void *arg, struct trip *t)

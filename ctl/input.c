@@ -90,21 +90,16 @@ enum line_result input_text_line(struct text_input *in, struct buf *why)
 	}
 }
 
-bool input_text_begins(struct text_input *in, char c)
+struct bytes input_text_peek(struct text_input *in, size_t least)
 {
-	struct bytes text = { 0 };
+	struct bytes rest;
 
-	while (text.size == 0 && !in->ended && in->ahead.size < READ_BYTES) {
-		struct line_decoder d = { 0 };
-		struct bytes rest;
-
+	while (!in->ended && in->ahead.size < least)
 		read_input_ahead(in);
-		rest = buf_bytes(&in->ahead);
-		buf_clear(&in->line);
-		encoding_next_piece(&d, &rest, in->ended, &in->line);
-		text = unicode_trim(buf_bytes(&in->line));
-	}
-	return text.size > 0 && text.data[0] == (uint8_t)c;
+	rest = buf_bytes(&in->ahead);
+	buf_clear(&in->line);
+	encoding_next_piece(&(struct line_decoder){ 0 }, &rest, in->ended, &in->line);
+	return buf_bytes(&in->line);
 }
 
 bool input_text_piece(struct text_input *in)

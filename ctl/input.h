@@ -28,8 +28,8 @@ struct text_input {
 };
 /* Reads the next line. LINE_INCOMPLETE at the end of the file; *why as in encoding.h. */
 enum line_result input_text_line(struct text_input *in, struct buf *why);
-/* Before anything is read: is this the first character that is no space? */
-bool input_text_begins(struct text_input *in, char c);
+/* Before anything is taken: reads `ahead` until it has `least` bytes or the file ends, and returns that as UTF-8, in `line`. */
+struct bytes input_text_peek(struct text_input *in, size_t least);
 /* Instead of lines: replaces `line` by the next piece of the text, which may be empty. `ended` is set for the last one.
  * False if the text goes on with bytes that are not in its encoding. */
 bool input_text_piece(struct text_input *in);

@@ -50,8 +50,9 @@ def check_own_exports(ctl):
     ctl("del -p '' --all")
     ctl("import", stdin=own + b'{"key":"old","value":"text","create":2,"modify":3,"version":2}\n{"key":"typed","value":"x","flags":7}')
     assert take_all(ctl) == [*ENTRIES, ("old", 0, b"text"), ("typed", 7, b"x")]
-    # Either would be read with other values than it has.
-    assert "write one object on each line" in ctl("import", 1, b"[" + own.strip().replace(b"\n", b",") + b"]").err
+    ctl("import", stdin=b"[" + own.strip().replace(b"\n", b",") + b"]")
+    assert take_all(ctl) == ENTRIES
+    # It would be read with another value than it has.
     assert "line 1 may be an entry of Consul" in ctl("import", 1, json.dumps(entries_of(ENTRIES)[1]).encode()).err
 
 

@@ -1,7 +1,8 @@
 /*
  * The export of Consul, when it comes byte by byte. tests/system/ctl_consul_test.py has its other forms, and its mistakes.
  *
- * links: ctl/entry_cutter.c ctl/consul_entry.c common/encoding.c common/unicode.c common/text.c common/escape.c
+ * links: ctl/import/entry_cutter.c ctl/import/consul_entry.c ctl/import/entry.c ctl/import/json_members.c
+ *	worker/api/json_extent.c common/encoding.c common/unicode.c common/text.c common/escape.c
  *	common/quantity.c common/mem.c common/buf.c -ljansson
  */
 #include <setjmp.h>
@@ -12,8 +13,9 @@
 #include <cmocka.h>
 
 #include "common/encoding.h"
-#include "ctl/consul_entry.h"
-#include "ctl/entry_cutter.h"
+#include "common/text.h"
+#include "ctl/import/entry.h"
+#include "ctl/import/entry_cutter.h"
 
 /* Appends "KEY VALUE FLAGS;" for each entry that ends in this piece. */
 static enum cut_result tell_entries(
@@ -22,14 +24,13 @@ static enum cut_result tell_entries(
 	enum cut_result result;
 
 	while ((result = entry_cutter_next(cutter, &piece, last, story)) == CUT_ENTRY) {
-		bool flagless;
-		json_t *put =
-		    consul_entry_read(buf_bytes(&cutter->entry), cutter->entry_line, &flagless, story);
+		json_t *put = entry_read(buf_bytes(&cutter->entry), cutter->entry_line, ENTRY_CONSUL, story);
 		const char *key, *value, *flags = "-";
 
 		assert_int_equal(
-		    json_unpack(put, "{sssss?s!}", "key", &key, "value64", &value, "flags", &flags), 0);
-		buf_printf(story, "%s %s %s;", key, value, flags);
+		    json_unpack(put, "{sssss?s!}", "key64", &key, "value64", &value, "flags", &flags), 0);
+		assert_true(text_base64_decode(bytes_text(key), story));
+		buf_printf(story, " %s %s;", value, flags);
 		json_decref(put);
 	}
 	return result;

@@ -1,7 +1,8 @@
-#ifndef CTL_ENTRY_CUTTER_H
-#define CTL_ENTRY_CUTTER_H
+#ifndef CTL_IMPORT_ENTRY_CUTTER_H
+#define CTL_IMPORT_ENTRY_CUTTER_H
 
 #include "common/buf.h"
+#include "worker/api/json_extent.h"
 
 /*
  * Cuts a JSON array of objects into the texts of these objects, which are its entries. The array comes in pieces and may have
@@ -16,8 +17,8 @@ struct entry_cutter {
 	uint64_t entry_line; /* on which the entry begins, from 1 */
 
 	uint64_t line_ends;
-	size_t depth; /* 1 between the entries */
-	bool in_string, escaped;
+	enum { CUTTER_OUTSIDE, CUTTER_IN_ARRAY, CUTTER_IN_ENTRY } place;
+	struct json_scan scan; /* of the entry */
 	uint8_t previous;
 };
 

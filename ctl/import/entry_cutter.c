@@ -1,4 +1,4 @@
-#include "ctl/entry_cutter.h"
+#include "ctl/import/entry_cutter.h"
 
 #include <inttypes.h>
 
@@ -10,48 +10,38 @@ static bool is_filler(uint8_t c)
 
 static bool take_between_entries(struct entry_cutter *a, uint8_t c)
 {
-	if (a->depth == 1 && c == '{') {
-		buf_clear(&a->entry);
-		buf_append_text(&a->entry, "{");
-		a->entry_line = a->line_ends + 1;
-		a->depth++;
-		return true;
-	}
-	if (c == (a->depth == 0 ? '[' : ']')) {
-		a->depth = 1 - a->depth;
-		return true;
-	}
-	return is_filler(c);
+	if (c != (a->place == CUTTER_OUTSIDE ? '[' : ']'))
+		return is_filler(c);
+	a->place = a->place == CUTTER_OUTSIDE ? CUTTER_IN_ARRAY : CUTTER_OUTSIDE;
+	return true;
 }
 
 /* Returns whether the entry ends here. */
 static bool take_within_entry(struct entry_cutter *a, uint8_t c)
 {
-	*buf_reserve(&a->entry, 1) = c;
-	a->entry.size++;
-	if (a->escaped) {
-		a->escaped = false;
-	} else if (a->in_string) {
-		a->escaped = c == '\\';
-		a->in_string = c != '"';
-	} else {
-		a->in_string = c == '"';
-		a->depth += c == '{';
-		a->depth -= c == '}';
-	}
-	return a->depth == 1;
+	buf_append(&a->entry, bytes_of(&c, 1));
+	if ((c != '}' && c != ']') || !json_scan_object(&a->scan, buf_bytes(&a->entry)))
+		return false;
+	a->place = CUTTER_IN_ARRAY;
+	return true;
 }
 
 static enum cut_result take_array_byte(struct entry_cutter *a, uint8_t c, struct buf *why)
 {
 	a->line_ends += c == '\r' || (c == '\n' && a->previous != '\r');
 	a->previous = c;
-	if (a->depth <= 1) {
+	if (a->place == CUTTER_IN_ARRAY && c == '{') {
+		buf_clear(&a->entry);
+		a->entry_line = a->line_ends + 1;
+		a->scan = (struct json_scan){ 0 };
+		a->place = CUTTER_IN_ENTRY;
+	}
+	if (a->place != CUTTER_IN_ENTRY) {
 		if (take_between_entries(a, c))
 			return CUT_INCOMPLETE;
 		buf_printf(why, "line %" PRIu64 " has %s", a->line_ends + 1,
-		    a->depth == 0 ? "text after the end of the array"
-				  : "something in the array that is no object");
+		    a->place == CUTTER_OUTSIDE ? "text after the end of the array"
+					       : "something in the array that is no object");
 		return CUT_REFUSED;
 	}
 	if (take_within_entry(a, c))
@@ -71,9 +61,9 @@ enum cut_result entry_cutter_next(struct entry_cutter *a, struct bytes *piece, b
 		result = take_array_byte(a, piece->data[0], why);
 		*piece = bytes_of(piece->data + 1, piece->size - 1);
 	}
-	if (result != CUT_INCOMPLETE || !last || a->depth == 0)
+	if (result != CUT_INCOMPLETE || !last || a->place == CUTTER_OUTSIDE)
 		return result;
-	if (a->depth == 1)
+	if (a->place == CUTTER_IN_ARRAY)
 		buf_printf(
 		    why, "the input ends at line %" PRIu64 ", before its array does", a->line_ends + 1);
 	else

@@ -1,0 +1,170 @@
+#include "ctl/import/entry.h"
+
+#include <assert.h>
+
+#include "common/encoding.h"
+#include "common/text.h"
+#include "ctl/import/consul_entry.h"
+#include "ctl/import/json_members.h"
+
+/* The first row that fits counts, because Holdfast's records have flags too, and etcd's a version and a lease. */
+static const struct {
+	const char *member;
+	enum entry_form form;
+} telling_members[] = {
+	{ "create_revision", ENTRY_ETCD },
+	{ "mod_revision", ENTRY_ETCD },
+	{ "key64", ENTRY_HOLDFAST },
+	{ "value64", ENTRY_HOLDFAST },
+	{ "create", ENTRY_HOLDFAST },
+	{ "modify", ENTRY_HOLDFAST },
+	{ "ttl", ENTRY_HOLDFAST },
+	{ "flags", ENTRY_CONSUL },
+	{ "LockIndex", ENTRY_CONSUL },
+	{ "CreateIndex", ENTRY_CONSUL },
+	{ "ModifyIndex", ENTRY_CONSUL },
+};
+
+enum entry_form entry_form_of(struct bytes text)
+{
+	const size_t count = sizeof(telling_members) / sizeof(telling_members[0]);
+	size_t first = count;
+
+	for (struct json_member m; json_next_member(&text, &m);)
+		for (size_t i = 0; i < first; i++)
+			if (text_is(m.name, telling_members[i].member))
+				first = i;
+	return first < count ? telling_members[first].form : ENTRY_BARE;
+}
+
+static json_t *make_plain_value(json_t *value, struct bytes text)
+{
+	struct buf compact = { 0 };
+
+	if (json_is_string(value))
+		return json_incref(value);
+	if (!json_is_null(value))
+		json_put_compact(&compact, json_find_member(text, "value"));
+	value = json_stringn(buf_text(&compact), compact.size);
+	buf_free(&compact);
+	return value;
+}
+
+static bool read_plain_entry(json_t *entry, struct bytes text, json_t *put, struct buf *why)
+{
+	for (void *at = json_object_iter(entry); at != NULL; at = json_object_iter_next(entry, at)) {
+		const struct bytes name = bytes_text(json_object_iter_key(at));
+
+		if (text_is(name, "key") && json_object_get(put, "key") == NULL) {
+			json_object_set(put, "key", json_object_iter_value(at));
+		} else if (text_is(name, "value") && json_object_get(put, "value") == NULL) {
+			json_object_set_new(put, "value", make_plain_value(json_object_iter_value(at), text));
+		} else {
+			buf_printf(why, " has the member \"%.40s\", but may have only key and value",
+			    json_object_iter_key(at));
+			return false;
+		}
+	}
+	return true;
+}
+
+/* etcd leaves out an empty value, and the lease 0. */
+static void read_etcd_entry(json_t *entry, struct bytes text, json_t *put)
+{
+	const struct bytes lease = json_unquoted(json_find_member(text, "lease"));
+	json_t *value = json_object_get(entry, "value");
+
+	json_object_set(put, "key64", json_object_get(entry, "key"));
+	json_object_set_new(
+	    put, "value64", value == NULL || json_is_null(value) ? json_string("") : json_incref(value));
+	if (lease.size > 0 && !text_is(lease, "0") && !text_is(lease, "null"))
+		json_object_set_new(put, "lease", json_true());
+}
+
+/* The server refuses members that it does not know. Revisions belong to the cluster that the key comes from. */
+static void read_holdfast_entry(json_t *entry, json_t *put)
+{
+	json_object_update(put, entry);
+	json_object_del(put, "create");
+	json_object_del(put, "modify");
+	json_object_del(put, "version");
+}
+
+/* With JSON's escapes, a large value could exceed the limit of a body. So all is sent in base64. */
+static bool recode_as_base64(
+    json_t *put, const char *name, const char *name64, enum entry_form form, struct buf *why)
+{
+	json_t *plain = json_object_get(put, name), *encoded = json_object_get(put, name64);
+	const bool has_plain = plain != NULL && !json_is_null(plain),
+		   has_encoded = encoded != NULL && !json_is_null(encoded);
+	const json_t *given = has_encoded ? encoded : plain;
+	const struct bytes text = bytes_of(json_string_value(given), json_string_length(given));
+	const size_t before = why->size;
+	struct buf other = { 0 };
+
+	if (has_plain && has_encoded)
+		buf_printf(why, " has both %s and %s", name, name64);
+	else if (given == NULL && form == ENTRY_HOLDFAST)
+		buf_printf(why, " has neither %s nor %s", name, name64);
+	else if (given == NULL || (json_is_string(given) && text.size == 0 && strcmp(name, "key") == 0))
+		buf_printf(why, ": it needs a %s", name);
+	else if (has_encoded && (!json_is_string(given) || !text_base64_decode(text, &other)))
+		buf_printf(why, ": %s must be a string in base64, with padding",
+		    form == ENTRY_HOLDFAST ? name64 : name);
+	else if (!json_is_string(given))
+		buf_printf(why, ": %s must be a string", name);
+	if (why->size == before && !has_encoded) {
+		text_put_base64(&other, text);
+		json_object_set_new(put, name64, json_string(buf_text(&other)));
+	}
+	json_object_del(put, name);
+	buf_free(&other);
+	return why->size == before;
+}
+
+static bool convert_entry(
+    json_t *entry, struct bytes text, enum entry_form form, json_t *put, struct buf *why)
+{
+	bool good = true;
+
+	assert(form != ENTRY_BARE);
+	if (form == ENTRY_PLAIN)
+		good = read_plain_entry(entry, text, put, why);
+	else if (form == ENTRY_CONSUL)
+		good = consul_entry_read(entry, text, put, why);
+	else if (form == ENTRY_ETCD)
+		read_etcd_entry(entry, text, put);
+	else
+		read_holdfast_entry(entry, put);
+	return good && recode_as_base64(put, "key", "key64", form, why) &&
+	       recode_as_base64(put, "value", "value64", form, why);
+}
+
+static void explain_entry_syntax(struct bytes text, uint64_t line, const json_error_t *error, struct buf *why)
+{
+	struct buf miscoded = { 0 };
+
+	if (encoding_check(text, line, &miscoded))
+		buf_printf(why, " is not JSON with key and value: %s", error->text);
+	else
+		buf_printf(why, ": %s", buf_text(&miscoded));
+	buf_free(&miscoded);
+}
+
+json_t *entry_read(struct bytes text, uint64_t line, enum entry_form form, struct buf *why)
+{
+	/* Only Holdfast's entries pass their numbers on. Those of the others may be too large for jansson's integers. */
+	const size_t flags =
+	    JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES | (form == ENTRY_HOLDFAST ? 0 : JSON_DECODE_INT_AS_REAL);
+	json_error_t error = { 0 };
+	json_t *entry = json_loadb((const char *)text.data, text.size, flags, &error), *put = json_object();
+
+	if (entry == NULL)
+		explain_entry_syntax(text, line, &error, why);
+	if (entry == NULL || !convert_entry(entry, text, form, put, why)) {
+		json_decref(put);
+		put = NULL;
+	}
+	json_decref(entry);
+	return put;
+}

@@ -1,0 +1,99 @@
+#include "ctl/import/guess.h"
+
+#include <ctype.h>
+
+#include "common/text.h"
+#include "ctl/import/json_members.h"
+
+/* Four characters decode to some text by accident in about one word of thirty. */
+#define SHORT_BYTES 4
+/* Random base64 of this size has letters of both cases. */
+#define OPAQUE_BYTES_LEAST 16
+
+enum looks { LOOKS_EMPTY, LOOKS_ENCODED, LOOKS_NOT_BASE64, LOOKS_WORD, LOOKS_OPAQUE };
+
+static size_t count_characters(struct bytes text, int (*is_of_class)(int))
+{
+	size_t count = 0;
+
+	for (size_t at = 0; at < text.size; at++)
+		count += is_of_class(text.data[at]) != 0;
+	return count;
+}
+
+static enum looks judge_base64(struct bytes text, struct bytes decoded)
+{
+	const bool is_text = text.size <= SHORT_BYTES ? count_characters(decoded, isalnum) == decoded.size
+						      : text_is_plain(decoded);
+
+	if (is_text || text.data[text.size - 1] == '=')
+		return LOOKS_ENCODED;
+	if (text.size >= OPAQUE_BYTES_LEAST && count_characters(text, isupper) > 0 &&
+	    count_characters(text, islower) > 0)
+		return LOOKS_OPAQUE;
+	return LOOKS_WORD;
+}
+
+/* `literal` is a value of JSON, as it is written. Some encoders escape the slash. */
+static enum looks judge_literal(struct bytes literal)
+{
+	json_t *string;
+	struct buf decoded = { 0 };
+	struct bytes text;
+	enum looks looks = LOOKS_NOT_BASE64;
+
+	if (literal.size == 0 || text_is(literal, "null") || text_is(literal, "\"\""))
+		return LOOKS_EMPTY;
+	string = json_loadb((const char *)literal.data, literal.size, JSON_DECODE_ANY, NULL);
+	text = bytes_of(json_string_value(string), json_string_length(string));
+	if (text.size > 0 && text_base64_decode(text, &decoded))
+		looks = judge_base64(text, buf_bytes(&decoded));
+	buf_free(&decoded);
+	json_decref(string);
+	return looks;
+}
+
+void guess_add(struct guess *g, struct bytes entry)
+{
+	const enum entry_form form = entry_form_of(entry);
+	enum looks value;
+
+	if (form != ENTRY_BARE) {
+		g->others = form;
+		return;
+	}
+	value = judge_literal(json_find_member(entry, "value"));
+	g->entries++;
+	g->encoded_keys += judge_literal(json_find_member(entry, "key")) == LOOKS_ENCODED;
+	g->encoded += value == LOOKS_ENCODED;
+	g->not_base64 += value == LOOKS_NOT_BASE64;
+	g->words += value == LOOKS_WORD;
+	g->opaque += value == LOOKS_OPAQUE;
+}
+
+bool guess_values_are_encoded(const struct guess *g)
+{
+	return g->encoded > 0 && g->not_base64 + g->words == 0;
+}
+
+bool guess_keys_are_encoded(const struct guess *g)
+{
+	return g->encoded_keys > 0 && g->encoded_keys == g->entries && g->not_base64 == 0;
+}
+
+enum entry_form guess_form(const struct guess *g)
+{
+	const size_t plain = g->not_base64 + g->words;
+
+	if (g->others == ENTRY_HOLDFAST)
+		return ENTRY_HOLDFAST;
+	if (g->others != ENTRY_BARE)
+		return plain == 0 ? g->others : ENTRY_BARE;
+	/* Consul takes a file without flags, but no tool writes etcd's keys without their revisions. So that is only a suspicion. */
+	if (guess_keys_are_encoded(g))
+		return ENTRY_BARE;
+	if (plain == 0)
+		return g->encoded > 0 || g->opaque == 0 ? ENTRY_CONSUL : ENTRY_BARE;
+	/* A plain file may hold a few secrets in base64. A file in base64 may hold a few mistakes. */
+	return g->encoded == 0 || (g->not_base64 > 0 && plain > g->encoded) ? ENTRY_PLAIN : ENTRY_BARE;
+}

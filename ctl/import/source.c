@@ -1,0 +1,294 @@
+#include "ctl/import/source.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+
+#include "common/file_format.h"
+#include "common/text.h"
+#include "common/unicode.h"
+#include "ctl/import/json_members.h"
+#include "ctl/options.h"
+#include "ctl/output.h"
+
+/* How much of the input is read before its form is decided. */
+#define HEAD_BYTES_MOST (8u << 20)
+#define SHOWN_KEY_BYTES_MOST 200
+#define WHAT_IMPORT_READS                                                                                    \
+	"import reads JSON: an export of Holdfast or Consul, that of etcdctl get -w json, an array of "      \
+	"objects with key and value, "                                                                       \
+	"or an object of settings"
+
+/* --- the format --- */
+
+__attribute__((noreturn)) static void refuse_source(const char *why)
+{
+	quit(EXIT_FAILED, "nothing is imported: %s", why);
+}
+
+static enum entry_form read_format_option(void)
+{
+	const char *word = option_text(OPT_FORMAT);
+
+	if (word == NULL)
+		return ENTRY_BARE;
+	return strcmp(word, "consul") == 0 ? ENTRY_CONSUL
+	       : strcmp(word, "etcd") == 0 ? ENTRY_ETCD
+					   : ENTRY_PLAIN;
+}
+
+/* The export of an empty prefix is empty too, and scripts import that. Consul and etcdctl always write something. */
+static void remark_on_empty_input(const struct source *s)
+{
+	if (s->form == ENTRY_CONSUL || s->form == ENTRY_ETCD)
+		refuse_source("the input is empty, so the export has failed");
+	remark("the input is empty: either the export had no keys, or it has failed");
+}
+
+/* Returns the first line that is not blank, and the text after it as far as it was read. */
+static struct bytes peek_first_line(struct source *s, struct bytes *line)
+{
+	for (size_t least = FILE_FORMAT_HEAD_BYTES;; least = MIN(2 * s->in.ahead.size, HEAD_BYTES_MOST)) {
+		const struct bytes text = unicode_trim(input_text_peek(&s->in, least));
+
+		*line = bytes_of(text.data, 0);
+		while (
+		    line->size < text.size && text.data[line->size] != '\n' && text.data[line->size] != '\r')
+			line->size++;
+		if (line->size < text.size || s->in.ended || s->in.ahead.size >= HEAD_BYTES_MOST)
+			return text;
+	}
+}
+
+static void check_source_format(const struct source *s, struct bytes text)
+{
+	const enum file_format format = file_format_of(buf_bytes(&s->in.ahead));
+
+	if (format == FILE_FORMAT_JSON ||
+	    (format == FILE_FORMAT_EMPTY && (json_begins_with(text, '{') || json_begins_with(text, '['))))
+		return;
+	if (format == FILE_FORMAT_EMPTY && text.size == 0 && s->in.ended) {
+		remark_on_empty_input(s);
+		return;
+	}
+	remark(WHAT_IMPORT_READS);
+	refuse_source(file_format_explain(format == FILE_FORMAT_EMPTY ? FILE_FORMAT_TEXT : format));
+}
+
+static void guess_source_form(struct source *s, struct bytes array)
+{
+	struct entry_cutter cutter = { 0 };
+	struct guess guess = { 0 };
+	struct buf why = { 0 };
+
+	/* A mistake ends the guess, and the import reports it when it gets there. */
+	while (entry_cutter_next(&cutter, &array, false, &why) == CUT_ENTRY)
+		guess_add(&guess, buf_bytes(&cutter.entry));
+	entry_cutter_fini(&cutter);
+	buf_free(&why);
+	s->form = guess_form(&guess);
+	if (s->form == ENTRY_BARE && guess_keys_are_encoded(&guess))
+		refuse_source("all keys and values look like base64; add --format etcd to decode them, or "
+			      "--format plain to keep them");
+	if (s->form == ENTRY_BARE)
+		refuse_source("it is not clear whether the values are in base64, as Consul writes them; add "
+			      "--format consul to decode "
+			      "them, or --format plain to keep them");
+	if (s->form == ENTRY_CONSUL && guess.encoded > 0)
+		remark("the entries have no flags, but their values are read as base64, as Consul does; "
+		       "--format plain keeps them");
+}
+
+static void load_source_document(struct source *s)
+{
+	struct buf text = { 0 }, why = { 0 };
+
+	do {
+		if (!input_text_piece(&s->in))
+			refuse_source(
+			    xasprintf("it is not valid UTF-%d; save it as UTF-8", s->in.decoder.unit * 8));
+		if (text.size + s->in.line.size > DOCUMENT_BYTES_MOST)
+			refuse_source("an object of JSON may have 1 GiB; write one entry on each line, or "
+				      "import a prefix at a time");
+		buf_append(&text, buf_bytes(&s->in.line));
+	} while (!s->in.ended);
+	s->document.form = s->form;
+	if (!document_read(&s->document, buf_bytes(&text), &why))
+		refuse_source(buf_text(&why));
+	buf_free(&text);
+	if (s->document.partial)
+		remark("etcd has more keys than this file; run etcdctl get without --limit to get all");
+	s->form = s->document.form;
+	s->piece = buf_bytes(&s->document.array);
+	s->size = s->piece.size;
+	s->is_last_piece = true;
+}
+
+/* A line that is too long for the head is cut short. */
+static bool is_line_of_entry(const struct source *s, struct bytes line, struct bytes text)
+{
+	const bool is_cut = line.size == text.size && !s->in.ended;
+
+	return (is_cut || json_scan_object(&(struct json_scan){ 0 }, line)) &&
+	       document_is_entry(line, s->form);
+}
+
+void source_open(struct source *s, const char *path)
+{
+	struct bytes text, line;
+	struct stat file;
+
+	*s = (struct source){ .in.file = input_open(path), .form = read_format_option() };
+	if (fstat(fileno(s->in.file), &file) == 0 && S_ISDIR(file.st_mode))
+		refuse_source(
+		    "it is a directory; import one file at a time, or make a key of each file: "
+		    "cd DIRECTORY && find * -type f -exec sh -c 'holdfastctl put \"$0\" <\"$0\"' {} ';'");
+	s->size = input_size(s->in.file);
+	text = peek_first_line(s, &line);
+	check_source_format(s, text);
+	s->has_lines = text.size == 0 || (json_begins_with(text, '{') && is_line_of_entry(s, line, text));
+	if (s->has_lines)
+		return;
+	if (json_begins_with(text, '{'))
+		load_source_document(s);
+	if (s->form == ENTRY_BARE)
+		guess_source_form(s, s->piece.size > 0 ? s->piece : input_text_peek(&s->in, HEAD_BYTES_MOST));
+}
+
+void source_close(struct source *s)
+{
+	if (guess_keys_are_encoded(&s->lines))
+		remark("all keys and values look like base64, but were imported as they are; if they come "
+		       "from etcd, delete these keys "
+		       "and add --format etcd, or name the members key64 and value64");
+	else if (guess_values_are_encoded(&s->lines))
+		remark("all values look like base64, but were imported as they are; if they come from "
+		       "Consul, repeat it with --format "
+		       "consul, or name the member value64");
+	input_text_close(&s->in);
+	entry_cutter_fini(&s->cutter);
+	buf_free(&s->document.array);
+}
+
+/* --- items --- */
+
+static bool next_source_line(struct source *s, struct buf *why)
+{
+	const enum line_result result = input_text_line(&s->in, why);
+
+	s->item = s->in.raw;
+	s->bytes += s->in.raw.size;
+	return result == LINE_READ;
+}
+
+static bool next_source_entry(struct source *s, struct buf *why)
+{
+	for (;;) {
+		const size_t before = s->piece.size;
+		const enum cut_result result =
+		    entry_cutter_next(&s->cutter, &s->piece, s->is_last_piece, why);
+
+		s->item = buf_bytes(&s->cutter.entry);
+		s->bytes += (before - s->piece.size) * (s->document.array.size > 0 ? 1 : s->in.decoder.unit);
+		if (result != CUT_INCOMPLETE || s->is_last_piece)
+			return result == CUT_ENTRY;
+		if (s->miscoded) {
+			buf_printf(why, "line %" PRIu64 " is not valid UTF-%d; save it as UTF-8",
+			    s->cutter.line_ends + 1, s->in.decoder.unit * 8);
+			return false;
+		}
+		s->miscoded = !input_text_piece(&s->in);
+		s->piece = buf_bytes(&s->in.line);
+		s->is_last_piece = s->in.ended && !s->miscoded;
+	}
+}
+
+bool source_next(struct source *s, struct buf *why)
+{
+	return s->has_lines ? next_source_line(s, why) : next_source_entry(s, why);
+}
+
+/* --- puts --- */
+
+/* The members of an entry outrank --format, except flags: Holdfast has those too. Lines are Holdfast's own form. */
+static enum entry_form choose_item_form(const struct source *s, struct bytes text)
+{
+	const enum entry_form form = entry_form_of(text);
+	const bool is_plain = s->form == ENTRY_PLAIN || s->form == ENTRY_BARE;
+
+	if (form == ENTRY_ETCD || form == ENTRY_HOLDFAST)
+		return form;
+	if (is_plain && s->has_lines)
+		return ENTRY_HOLDFAST;
+	if (form == ENTRY_CONSUL)
+		return is_plain && option_given(OPT_FORMAT) ? ENTRY_HOLDFAST : ENTRY_CONSUL;
+	return s->form;
+}
+
+/* Holdfast writes flags as a string. */
+static bool may_be_entry_of_consul(struct bytes text)
+{
+	const struct bytes flags = json_find_member(text, "flags"),
+			   value = json_unquoted(json_find_member(text, "value"));
+	struct buf decoded = { 0 };
+	bool alike = flags.size > 0 && isdigit(flags.data[0]) && value.size > 0 &&
+		     entry_form_of(text) == ENTRY_CONSUL && json_find_member(text, "type").size == 0 &&
+		     text_base64_decode(value, &decoded);
+
+	buf_free(&decoded);
+	return alike;
+}
+
+/* This and the next append what is wrong, as entry_read() does. */
+static json_t *read_source_line(struct source *s, struct bytes text, long long number, struct buf *why)
+{
+	struct buf hidden = { 0 };
+	json_t *put = NULL;
+
+	if (s->form == ENTRY_BARE)
+		guess_add(&s->lines, text);
+	if (json_begins_with(text, '['))
+		buf_append_text(why, " begins an array; write one object on each line");
+	else if (s->form == ENTRY_BARE && may_be_entry_of_consul(text))
+		buf_append_text(why, " may be an entry of Consul, with its value in base64: add --format "
+				     "consul if so, and --format plain if not");
+	else
+		put = entry_read(text, (uint64_t)number, choose_item_form(s, text), why);
+	if (put == NULL && json_begins_with(text, '{') && !json_scan_object(&(struct json_scan){ 0 }, text))
+		buf_append_text(why, "; an object must end on the line where it begins");
+	else if (put == NULL && unicode_find_hidden(text, &hidden))
+		buf_printf(why, "; the line has %s", buf_text(&hidden));
+	buf_free(&hidden);
+	return put;
+}
+
+static json_t *read_source_entry(const struct source *s, struct buf *why)
+{
+	const struct bytes key = json_find_member(s->item, "key");
+	json_t *put = entry_read(s->item, s->cutter.entry_line, choose_item_form(s, s->item), why);
+
+	if (put == NULL && key.size > 0)
+		buf_printf(
+		    why, " (key %.*s)", (int)MIN(key.size, SHOWN_KEY_BYTES_MOST), (const char *)key.data);
+	return put;
+}
+
+json_t *source_read(struct source *s, long long number, struct buf *why)
+{
+	const struct bytes line = unicode_trim(buf_bytes(&s->in.line));
+	struct buf mistake = { 0 };
+	json_t *put;
+
+	if (s->has_lines && line.size == 0)
+		return NULL;
+	put = s->has_lines ? read_source_line(s, line, number, &mistake) : read_source_entry(s, &mistake);
+	if (put == NULL && s->has_lines)
+		buf_printf(why, "line %lld%s", number, buf_text(&mistake));
+	else if (put == NULL)
+		buf_printf(why, "entry %lld, at line %" PRIu64 "%s", number, s->cutter.entry_line,
+		    buf_text(&mistake));
+	buf_free(&mistake);
+	return put;
+}

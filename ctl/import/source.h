@@ -1,0 +1,36 @@
+#ifndef CTL_IMPORT_SOURCE_H
+#define CTL_IMPORT_SOURCE_H
+
+#include "ctl/import/document.h"
+#include "ctl/import/entry_cutter.h"
+#include "ctl/import/guess.h"
+#include "ctl/input.h"
+
+/*
+ * The input of an import, as a series of items: its lines, or the entries of its arrays. Those two may have any size. Other
+ * JSON is read whole (document.h).
+ */
+struct source {
+	struct bytes item; /* the last one, as a resumed import knows it again; valid until the next */
+	uint64_t bytes, size; /* the progress: so far, and in all; a size of 0 is not known */
+	bool has_lines;
+
+	struct text_input in;
+	enum entry_form form; /* of bare entries; ENTRY_BARE for lines without --format */
+	struct guess lines; /* about the lines so far */
+	struct document document;
+	struct entry_cutter cutter;
+	struct bytes piece; /* what the cutter has not taken yet */
+	bool is_last_piece, miscoded;
+};
+
+/* Finds the format by the beginning of the file and by --format. Ends the process if it cannot be imported, or is in doubt. */
+void source_open(struct source *s, const char *path);
+/* Returns false at the end. After a mistake, it has also appended a sentence to *why. */
+bool source_next(struct source *s, struct buf *why);
+/* Returns the last item as entry_read() does. NULL: it is a blank line, or a sentence was appended to *why. `number` is the item's. */
+json_t *source_read(struct source *s, long long number, struct buf *why);
+/* Warns if the lines seem to have been in base64. */
+void source_close(struct source *s);
+
+#endif

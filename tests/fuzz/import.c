@@ -1,0 +1,95 @@
+/* What holdfastctl imports, in any format and encoding. The first byte is the size of the pieces, which must not matter. */
+#include <assert.h>
+#include <sys/param.h>
+
+#include "common/encoding.h"
+#include "common/file_format.h"
+#include "common/text.h"
+#include "ctl/import/document.h"
+#include "ctl/import/entry_cutter.h"
+#include "ctl/import/guess.h"
+#include "tests/fuzz/common/fuzz.h"
+
+/* Appends the put of each form, or the cause of its refusal. */
+static void tell_entry(const struct entry_cutter *cutter, struct buf *story)
+{
+	struct guess guess = { 0 };
+
+	guess_add(&guess, buf_bytes(&cutter->entry));
+	buf_printf(story, "form %d\n", guess_form(&guess));
+	for (enum entry_form form = ENTRY_PLAIN; form <= ENTRY_HOLDFAST; form++) {
+		const size_t before = story->size;
+		json_t *put = entry_read(buf_bytes(&cutter->entry), cutter->entry_line, form, story);
+		const char *key = json_string_value(json_object_get(put, "key64")),
+			   *value = json_string_value(json_object_get(put, "value64"));
+
+		assert((put != NULL) == (story->size == before));
+		assert(put == NULL || (text_base64_decode(bytes_text(key), story) && story->size > before &&
+					  text_base64_decode(bytes_text(value), story)));
+		json_decref(put);
+	}
+}
+
+/* The entries that are made of settings are valid JSON. */
+static void check_document(struct bytes text, enum entry_form named)
+{
+	struct document d = { .form = named };
+	struct entry_cutter cutter = { 0 };
+	struct buf why = { 0 };
+	const bool good = document_read(&d, text, &why);
+	struct bytes rest = buf_bytes(&d.array);
+
+	assert(good == (why.size == 0));
+	while (good && d.form == ENTRY_PLAIN && entry_cutter_next(&cutter, &rest, true, &why) == CUT_ENTRY) {
+		json_t *entry = json_loadb(buf_text(&cutter.entry), cutter.entry.size,
+		    JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
+
+		assert(json_is_object(entry));
+		json_decref(entry);
+	}
+	assert(good == (why.size == 0));
+	entry_cutter_fini(&cutter);
+	buf_free(&d.array);
+	buf_free(&why);
+}
+
+static void tell_export(struct bytes raw, size_t step, struct buf *story)
+{
+	struct line_decoder decoder = { 0 };
+	struct entry_cutter cutter = { 0 };
+	struct buf text = { 0 };
+	enum cut_result result = CUT_INCOMPLETE;
+	bool valid = true, last = false;
+
+	/* The marks at the beginning come in one piece. */
+	for (size_t at = 0, end = MIN(64, raw.size); valid && !last && result != CUT_REFUSED;
+	     end = MIN(end + step, raw.size)) {
+		struct bytes rest = bytes_of(raw.data + at, end - at), piece;
+
+		last = end == raw.size;
+		buf_clear(&text);
+		valid = encoding_next_piece(&decoder, &rest, last, &text);
+		at = end - rest.size;
+		piece = buf_bytes(&text);
+		while ((result = entry_cutter_next(&cutter, &piece, last && valid, story)) == CUT_ENTRY)
+			tell_entry(&cutter, story);
+	}
+	entry_cutter_fini(&cutter);
+	buf_free(&text);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct buf whole = { 0 }, cut = { 0 };
+
+	if (size == 0)
+		return 0;
+	assert(file_format_explain(file_format_of(bytes_of(data + 1, size - 1))) != NULL);
+	check_document(bytes_of(data + 1, size - 1), data[0] % 2 == 0 ? ENTRY_BARE : ENTRY_PLAIN);
+	tell_export(bytes_of(data + 1, size - 1), size, &whole);
+	tell_export(bytes_of(data + 1, size - 1), data[0] + 1U, &cut);
+	assert(bytes_equal(buf_bytes(&whole), buf_bytes(&cut)));
+	buf_free(&whole);
+	buf_free(&cut);
+	return 0;
+}

@@ -1,0 +1,157 @@
+"""holdfastctl import of etcdctl's JSON and plain JSON, and what it and its relatives say about other files."""
+
+import base64
+import bz2
+import gzip
+import io
+import json
+import lzma
+import pathlib
+import tarfile
+import zipfile
+
+import pytest
+from ctl import ready
+from ctl_consul_test import take_all
+
+
+@pytest.fixture(name="ctl")
+def fixture_ctl(nodes):
+    return ready(nodes)[0]
+
+
+def b64(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+def pairs(keys, encode_key=str, encode_value=lambda value: value):
+    return [{"key": encode_key(key), "value": encode_value(value)} for key, value in keys.items()]
+
+
+def imported(ctl, document, options="", **how):
+    ctl("import " + options, stdin=document if isinstance(document, bytes) else json.dumps(document, **how).encode())
+    return {key: value.decode() for key, _, value in take_all(ctl)}
+
+
+def refusal(ctl, document, options=""):
+    err = ctl("import " + options, 1, document if isinstance(document, bytes) else json.dumps(document).encode()).err
+    assert "nothing is imported" in err and ctl("list --count").out == "0\n"
+    return err
+
+
+def test_plain_json_keeps_its_values(ctl):
+    for keys in (
+        {"app/color": "blue", "app/debug": "true", "app/port": "8080"},
+        {"one": "each"},
+        {"hash": "d41d8cd98f00b204e9800998ecf8427e", "empty": ""},
+        {"name": "Zo\u00eb", "url": "http://a", "secret": b64("a secret")},
+    ):
+        assert imported(ctl, pairs(keys)) == imported(ctl, keys) == keys
+    assert imported(ctl, b'[{"Key":"a","Value":1.10},{"key":"b","value":{"c": [1, "x y"]}}]') == {"a": "1.10", "b": '{"c":[1,"x y"]}'}
+    nested = '{\r\n"db": {"id": 14776847366731570247, "on": true, "to": [1, 2], "a\\"": {"b": null}}, "c/": {"d": {}}\r\n}'
+    wanted = {"db/id": "14776847366731570247", "db/on": "true", "db/to": "[1,2]", 'db/a"/b': "", "c/d": "{}"}
+    assert imported(ctl, nested.encode()) == imported(ctl, nested.encode("utf-16")) == wanted
+    many = {f"k{n}": "text" for n in range(1200)}
+    assert imported(ctl, many) == many
+
+
+def test_the_json_of_etcdctl_is_decoded(ctl):
+    keys = {"/config/a": "blue", "/config/b": '{"x": 1}'}
+    kvs = [entry | {"create_revision": 2, "mod_revision": 2, "version": 1} for entry in pairs(keys, b64, b64)]
+    empty, leased = {"key": b64("empty"), "create_revision": 3}, kvs[0] | {"key": b64("lock"), "lease": 2**63 - 1}
+    header = {"header": {"cluster_id": 14776847366731570247, "revision": 3}}
+    answer = header | {"kvs": [*kvs, empty, leased], "count": 4}
+    assert imported(ctl, answer) == imported(ctl, answer, indent=2) == keys | {"empty": ""}
+    twice = "\n".join(json.dumps(part) for part in (header | {"kvs": kvs[:1]}, header, header | {"kvs": kvs[1:]}))
+    for form in (kvs, twice.encode(), *("\n".join(json.dumps(kv, indent=i) for kv in kvs).encode() for i in (None, 2))):
+        assert imported(ctl, form) == keys
+    assert "--keys-only" in refusal(ctl, header | {"kvs": [empty]})
+    assert "has no keys" in refusal(ctl, header | {"count": 2})
+    assert "--limit" in ctl("import", stdin=json.dumps(answer | {"more": True}).encode()).err
+
+
+def test_a_doubt_about_base64_is_settled_by_the_user(ctl):
+    keys = {"/config/a": "first value", "/config/b": "second value"}
+    bare = pairs(keys, b64, b64)
+    assert "--format etcd" in refusal(ctl, bare) and imported(ctl, bare, "--format etcd") == keys
+    lines = "\n".join(map(json.dumps, bare)).encode()
+    assert imported(ctl, lines, "--format etcd") == keys
+    assert "key64 and value64" in ctl("import", stdin=lines).err and take_all(ctl)[0][0] == b64("/config/a")
+
+    mixed = {"color": "blue", "secret": b64("a secret")}
+    assert "--format plain" in refusal(ctl, pairs(mixed)) and imported(ctl, pairs(mixed), "--format plain") == mixed
+    assert "--format plain" in refusal(ctl, pairs({"token": "q83vEjRWeJCrze8SNFZ4kA+/"}))
+    assert "--format plain" in refusal(ctl, [{"key": "a", "flags": 0, "value": ""}, {"key": "b", "value": "blue"}])
+    assert imported(ctl, pairs(keys, str, b64)) == imported(ctl, pairs(keys, str, b64), "--format consul") == keys
+
+
+def test_other_json_is_not_taken_for_settings(ctl):
+    for document, wanted in {
+        b'{"error":"permission denied","code":7}': "an error message",
+        b'{"action":"get","node":{"key":"/a","value":"b"}}': "API v2",
+        b'{"revision":3,"keys":[{"key":"a","value":"b"}]}': 'member "keys" is a list of keys',
+        b'{"name":"a","data":"b"}\n{"name":"c","data":"d"}': "several objects",
+        b'{"a/b":1,"a":{"b":2}}': 'two members stand for the key "a/b"',
+        b'{"a":1,\n"b":2,\n}': "line 3 is not JSON",
+        b'{"a":1,\n"b":"caf\xe9"}': "line 2 is not UTF-8",
+    }.items():
+        assert wanted in refusal(ctl, document)
+    assert imported(ctl, {"error": "red", "key": "k"}, "--format plain") == {"error": "red", "key": "k"}
+
+
+def test_an_empty_input_is_pointed_out(ctl):
+    """The export of an empty prefix is empty, and scripts import it."""
+    assert "the input is empty" in ctl("import", stdin=ctl("export none/").raw).err
+    assert "the input is empty" in refusal(ctl, b"\xef\xbb\xbf\r\n", "--format consul")
+
+
+def tar_of(*names):
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w", format=tarfile.USTAR_FORMAT) as archive:
+        for name in names:
+            archive.addfile(tarfile.TarInfo(name))
+    return packed.getvalue()
+
+
+def zip_of(name):
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w") as archive:
+        archive.writestr(name, "[]")
+    return packed.getvalue()
+
+
+CONSUL_SNAPSHOT = gzip.compress(tar_of("meta.json", "state.bin", "SHA256SUMS"))
+ETCD_SNAPSHOT = (bytes(8) + b"\4" + bytes(7) + bytes.fromhex("edda0ced02")).ljust(8192, b"\0")
+FOREIGN = {
+    CONSUL_SNAPSHOT: "a snapshot of Consul",
+    ETCD_SNAPSHOT: "a snapshot of etcd",
+    gzip.compress(b"[]"): "gzip -dc",
+    bz2.compress(b"[]"): "bzip2",
+    lzma.compress(b"[]"): "xz",
+    tar_of("keys.json"): "a tar archive",
+    zip_of("keys.json"): "a zip archive",
+    b"; mine\n[db]\nhost = a\n": "INI",
+    "[db]\r\nhost = a\r\n".encode("utf-16"): "INI",
+    b"db:\n  host: a\n": "YAML",
+    b"# app\nexport DB_HOST=a\n": ".env",
+    b"key;value\na;b\n": "CSV",
+    b"```json\n[]\n```": "Markdown",
+    b"<html>": "XML or HTML",
+    b'// mine\n{"a": 1}': "JSON with comments",
+    b"Error querying Consul agent: refused\n": "an error message",
+}
+
+
+def test_other_files_are_named(ctl):
+    path = pathlib.Path(ctl.directory, "file")
+    for content, name in FOREIGN.items():
+        assert name in refusal(ctl, content)
+        path.write_bytes(content)
+        assert name in ctl("backup --verify file", 1 if content == ETCD_SNAPSHOT else 10).err
+    assert "-w json" in refusal(ctl, b"/config/a\nblue\n") and "a directory" in refusal(ctl, b"", ".")
+    ctl("put a b")
+    ctl("backup own")
+    ctl("export '' export")
+    ctl("del a")
+    assert "holdfastd --restore" in refusal(ctl, b"", "own")
+    assert "holdfastctl import" in ctl("backup --verify export", 10).err
