@@ -4,9 +4,12 @@
 
 #include "ctl/output.h"
 
-/* etcd builds a page in memory, and the size of its values is not known in advance. So the limit grows slowly. */
+/*
+ * etcd builds a page in memory, and cannot be asked for the size of its values. So the limit grows slowly, and stays where a
+ * page of etcd's largest values, of 1.5 MiB, is far below the 2 GiB of a message. kube-apiserver asks for as many.
+ */
 #define PAGE_KEYS_FIRST 16
-#define PAGE_KEYS_MOST 2000
+#define PAGE_KEYS_MOST 500
 #define PAGE_GROWTH 4
 #define PAGE_BYTES (4 << 20)
 /* To count this many keys takes etcd about as long as to send one. */
@@ -71,7 +74,7 @@ bool keyspace_count(struct session *s, int64_t revision, uint64_t *count)
 struct key_page {
 	struct buf end; /* of its range; empty: none */
 	struct buf first; /* key */
-	int64_t keys, bytes;
+	int64_t keys, bytes, last_bytes; /* the last are those of one record */
 	int64_t count; /* of the whole range */
 	bool more;
 };
@@ -113,7 +116,8 @@ static void pass_scanned_key(struct key_scan *scan, struct key_page *page, const
 		quit(EXIT_FAILED, "etcd's answer has keys out of order");
 	if (page->keys++ == 0)
 		buf_append(&page->first, key);
-	page->bytes += (int64_t)(key.size + record->value.len);
+	page->last_bytes = (int64_t)(key.size + record->value.len);
+	page->bytes += page->last_bytes;
 	buf_clear(&scan->from);
 	buf_append(&scan->from, key);
 	buf_extend(&scan->from, 1);
@@ -148,9 +152,17 @@ static enum key_scan_result plan_next_page(struct key_scan *scan, const struct k
 		scan->depth -= MIN(scan->depth, scan->widening);
 		scan->widening = MAX(1, MIN(2 * scan->widening, scan->depth));
 	}
+	/* A page that ends with a large value may have reached a folder of those. */
 	if (page->keys > 0)
-		scan->limit = MAX(1, MIN(PAGE_BYTES * page->keys / page->bytes,
+		scan->limit = MAX(1, MIN(PAGE_BYTES / MAX(page->bytes / page->keys, page->last_bytes),
 					 MIN(PAGE_GROWTH * scan->limit, PAGE_KEYS_MOST)));
+	return SCAN_MORE;
+}
+
+/* The next page begins behind what has come. This one may have been too heavy for etcd or for --timeout. */
+static enum key_scan_result plan_page_after_failure(struct key_scan *scan)
+{
+	scan->limit = MAX(1, MIN(scan->limit / PAGE_GROWTH, PAGE_KEYS_FIRST));
 	return SCAN_MORE;
 }
 
@@ -177,8 +189,8 @@ enum key_scan_result key_scan_page(
 	etcd_call_end(c);
 	if (!wanted || heard == HEARD_COMPACTED)
 		result = wanted ? SCAN_COMPACTED : SCAN_STOPPED;
-	else /* after a failure, the next page begins behind what has come */
-		result = heard == HEARD_END ? plan_next_page(scan, &page) : SCAN_MORE;
+	else
+		result = heard == HEARD_END ? plan_next_page(scan, &page) : plan_page_after_failure(scan);
 	buf_free(&page.end);
 	buf_free(&page.first);
 	return result;

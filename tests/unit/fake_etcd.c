@@ -138,7 +138,9 @@ struct bytes fake_etcd_value(const struct fake_record *r)
 
 	for (size_t i = 0; noise[255] == 0 && i < 256; i++)
 		noise[i] = (uint8_t)i;
-	return bytes_of(noise + r->modify % 256, r->version > 0 ? fake.value_bytes : 0);
+	return bytes_of(noise + r->modify % 256, r->version == 0            ? 0
+						 : r->key < fake.short_keys ? 1
+									    : fake.value_bytes);
 }
 
 int64_t fake_etcd_ttl_s(int64_t lease)
@@ -169,16 +171,21 @@ static void answer_range(struct etcd_call *c, const Etcd__RangeRequest *q)
 	size_t to = bytes_equal(end, bytes_of("", 1)) ? fake.key_count : find_key(end);
 	struct fake_record *past = q->revision > 0 ? fake_etcd_at(q->revision) : NULL;
 	const struct fake_record *state = past != NULL ? past : fake.now;
+	uint64_t bytes = 0;
 
 	assert(q->revision <= fake.revision && !q->serializable);
 	c->compacted = q->revision > 0 && q->revision < fake.compacted;
 	for (size_t key = find_key(bytes_of(q->key.data, q->key.len)); key < to; key++)
-		if (state[key].version > 0 && ++c->number <= q->limit)
+		if (state[key].version > 0 && ++c->number <= q->limit) {
 			add_item(&c->items, state[key]);
+			bytes += fake_etcd_value(&state[key]).size;
+		}
 	c->more = !q->count_only && c->number > q->limit;
 	fake.counted += (uint64_t)c->number;
 	fake.pages += !q->count_only;
-	fake.page_bytes_most = MAX(fake.page_bytes_most, c->items.size / sizeof(*state) * fake.value_bytes);
+	fake.page_bytes_most = MAX(fake.page_bytes_most, bytes);
+	if (fake.page_bytes_limit > 0 && bytes > fake.page_bytes_limit)
+		session_note_failure(c->session, "");
 	free(past);
 }
 

@@ -18,6 +18,8 @@ struct fake_etcd {
 	unsigned writes, failures, compactions; /* their chances, in percent */
 	struct buf *keys; /* all that may exist, in order */
 	size_t key_count, value_bytes;
+	size_t short_keys; /* so many of the first keys have values of one byte instead */
+	uint64_t page_bytes_limit; /* a heavier page fails; 0: none does */
 	struct fake_record *now; /* for each key */
 	struct buf history; /* of struct fake_record, from revision 2 on */
 	int64_t revision, compacted;

@@ -212,6 +212,27 @@ static void large_values_come_in_short_pages(void **state)
 	fake_etcd_stop();
 }
 
+static void large_values_after_small_ones_do_not_stop_the_scan(void **state)
+{
+	struct session *s;
+	struct key_scan scan;
+	size_t next = 0;
+
+	(void)state;
+	start_etcd(1, SHAPE_DECIMAL, 6000);
+	fake.short_keys = 3500;
+	fake.value_bytes = (size_t)KV_VALUE_BYTES_MAX;
+	fake.page_bytes_limit = 64 << 20;
+	scan = key_scan_begin(s = session_new(), 0);
+	while (key_scan_page(&scan, on_scanned, &next) == SCAN_MORE)
+		assert_in_range(fake.pages, 1, fake.key_count);
+	assert_int_equal(next, fake.key_count);
+	assert_in_range(fake.page_bytes_most, fake.page_bytes_limit, 1 << 30);
+	key_scan_end(&scan);
+	session_free(s);
+	fake_etcd_stop();
+}
+
 /* --- pieces --- */
 
 static enum pieces_result cut_once(struct bytes input)
@@ -264,6 +285,7 @@ int main(void)
 		cmocka_unit_test(a_compaction_gives_a_right_copy_or_none),
 		cmocka_unit_test(etcd_counts_each_key_a_few_times),
 		cmocka_unit_test(large_values_come_in_short_pages),
+		cmocka_unit_test(large_values_after_small_ones_do_not_stop_the_scan),
 		cmocka_unit_test(a_long_message_comes_in_whole_fields),
 	};
 
