@@ -13,7 +13,7 @@
 struct deletion {
 	struct bytes prefix;
 	uint64_t key[2]; /* the idempotency key of its next request */
-	long long deleted, revision;
+	long long step_keys, deleted, revision;
 };
 
 static void renew_deletion_key(struct deletion *d)
@@ -50,13 +50,19 @@ static bool take_deletion_answer(struct deletion *d, struct verdict *v)
 	return more;
 }
 
+/* Returns whether keys are left. Full disks may lack the room even for one step, so a refused step is halved. */
 static bool delete_one_step(struct deletion *d)
 {
 	struct query q = query_of_deletion(d, 1);
 	struct verdict v;
 
-	query_number(&q, "limit", STEP_KEYS);
+	query_number(&q, "limit", d->step_keys);
 	v = failover_try(&q);
+	if (v.trip->status == 413 && d->step_keys > 1) {
+		d->step_keys /= 2;
+		verdict_free(&v);
+		return true;
+	}
 	renew_deletion_key(d);
 	return take_deletion_answer(d, &v);
 }
@@ -99,7 +105,7 @@ static long long estimate_keys(struct bytes prefix)
 
 static json_t *run_deletion(struct bytes prefix, bool at_once, long long keys)
 {
-	struct deletion d = { .prefix = prefix };
+	struct deletion d = { .prefix = prefix, .step_keys = STEP_KEYS };
 
 	renew_deletion_key(&d);
 	if (!at_once || !delete_at_once(&d, keys))

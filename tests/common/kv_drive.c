@@ -84,10 +84,12 @@ const struct kv_result *drive_write(
 	buf_clear(&d->command);
 	kv_command_put(&d->command,
 	    &(struct kv_command){
-		.flags = (uint8_t)((d->caller.generation != 0 ? KV_GENERATION : 0) |
-				   (d->room != 0 ? KV_ROOM : 0) | (d->wall_ms != 0 ? KV_WALL_TIME : 0)),
+		.flags =
+		    (uint8_t)((d->caller.generation != 0 ? KV_GENERATION : 0) | (d->room != 0 ? KV_ROOM : 0) |
+			      (d->allowance != 0 ? KV_ALLOWANCE : 0) | (d->wall_ms != 0 ? KV_WALL_TIME : 0)),
 		.wall_ms = d->wall_ms,
 		.room = d->room,
+		.allowance = d->allowance,
 		.principal = d->caller.principal,
 		.generation = d->caller.generation,
 		.token = token,

@@ -14,7 +14,7 @@ struct drive {
 	uint64_t time_ms;
 	struct kv_caller caller;
 	uint64_t wall_ms; /* of its commands; 0: they have none */
-	uint64_t room; /* of its commands; 0: they name none */
+	uint64_t room, allowance; /* of its commands; 0: they name none */
 	struct buf txn, command, out;
 	struct kv_result result; /* of the last entry or read; borrows from out */
 };

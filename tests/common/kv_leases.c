@@ -60,13 +60,20 @@ void attach(uint64_t id, unsigned count, size_t value_bytes)
 	buf_free(&value);
 }
 
+/* Leaves the steps of the first list that has any. The next survey finds the others again. */
 bool survey(void)
 {
+	struct buf lists[SURVEY_LISTS] = { 0 };
 	struct kv_survey found;
 
-	do
-		assert_int_equal(kv_survey(d.kv, d.time_ms, &steps, &found), ERR_OK);
-	while (found.incomplete && steps.size == 0);
+	do {
+		assert_int_equal(kv_survey(d.kv, d.time_ms, lists, &found), ERR_OK);
+		for (size_t i = 0; i < SURVEY_LISTS; i++) {
+			if (steps.size == 0)
+				buf_append(&steps, buf_bytes(&lists[i]));
+			buf_free(&lists[i]);
+		}
+	} while (found.incomplete && steps.size == 0);
 	return steps.size > 0;
 }
 

@@ -101,12 +101,13 @@ static void apply(struct buf *steps)
 
 static void let_pass(uint64_t ms)
 {
-	struct buf steps = { 0 };
+	struct buf steps[SURVEY_LISTS] = { 0 };
 	struct kv_survey found;
 
 	kv_set_clock(nodes[0].kv, term, now_ms += ms);
-	assert(kv_survey(nodes[0].kv, now_ms, &steps, &found) == ERR_OK);
-	apply(&steps);
+	assert(kv_survey(nodes[0].kv, now_ms, steps, &found) == ERR_OK);
+	for (size_t i = 0; i < SURVEY_LISTS; i++)
+		apply(&steps[i]);
 }
 
 static bool check_permanent(void *arg, struct bytes key, struct bytes encoded)

@@ -55,7 +55,8 @@ static void ask(struct universe *u, struct node *n)
 	b->life = n->life;
 	b->credit = 0;
 	b->due = instant_add(node_now(n), span_ms(q.time_ms));
-	b->misled = n->rotten;
+	/* A node that has not been added yet, and knows of no other, is an empty store of its own. */
+	b->misled = n->rotten || !node_serves(n);
 	b->may_be_stale = b->ending || b->id % 4 != 0;
 	b->told_before = u->history.told;
 	q.level = b->may_be_stale ? LEVEL_STALE : LEVEL_LINEARIZABLE;

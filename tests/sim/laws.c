@@ -471,6 +471,7 @@ void laws_on_turn(struct universe *u, struct node *n)
 		universe_fail(u, "n%d has refused an honest message: %s", n->number + 1, shown.last_lie);
 	if (node_relays(n))
 		n->relayed = u->now;
+	scarcity_on_turn(n);
 	if (shown.leader != n->leader || shown.term != n->term)
 		n->leader_since = u->now;
 	n->leader = shown.leader;

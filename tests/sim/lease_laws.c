@@ -82,18 +82,28 @@ static struct proposal *find_proposal(struct universe *u, uint64_t term, uint64_
 }
 
 __typeof__(raft_propose) __real_raft_propose, __wrap_raft_propose;
+__typeof__(raft_propose_from_reserve) __real_raft_propose_from_reserve, __wrap_raft_propose_from_reserve;
 __typeof__(timers_renew) __real_timers_renew, __wrap_timers_renew;
 
-enum err __wrap_raft_propose(
-    struct raft *r, enum entry_type type, struct blob *data, struct instant now, struct raft_pos *pos)
+static enum err watch_proposal(enum err e, const struct raft_pos *pos)
 {
-	enum err e = __real_raft_propose(r, type, data, now, pos);
-
 	if (e == ERR_OK)
 		add_proposal(universe_running, *pos, false);
 	else
 		universe_running->leases.healthy_since = universe_running->now;
 	return e;
+}
+
+enum err __wrap_raft_propose(
+    struct raft *r, enum entry_type type, struct blob *data, struct instant now, struct raft_pos *pos)
+{
+	return watch_proposal(__real_raft_propose(r, type, data, now, pos), pos);
+}
+
+enum err __wrap_raft_propose_from_reserve(
+    struct raft *r, struct blob *data, struct instant now, struct raft_pos *pos)
+{
+	return watch_proposal(__real_raft_propose_from_reserve(r, data, now, pos), pos);
 }
 
 /* A renewal may put the end off although no client hears of it. */

@@ -5,7 +5,7 @@
 
 /* What the nemesis does to processes, their machines and their disks. */
 
-static const struct event_kind spring_kind, transfer_kind, empty_kind;
+static const struct event_kind spring_kind, transfer_kind;
 
 static struct random *dice(struct universe *u)
 {
@@ -321,21 +321,13 @@ bool strike_writeback(struct universe *u)
 bool strike_full(struct universe *u)
 {
 	struct node *n = nemesis_victim(u);
-	struct span length;
+	uint64_t free;
 
 	if (node_is_filled(n))
 		return false;
-	sim_disk_set_free(n->disk, dice_chance(dice(u), 500000) ? 0 : random_below(dice(u), 8 << 20));
-	length = dice_span_skewed(dice(u), span_ms(100), span_ms(8000));
-	n->window.harmed = true;
-	n->full_until = instant_add(u->now, length);
-	universe_add(u, length, &empty_kind, NOBODY, (uint64_t)n->number, 0, NULL);
+	free = dice_chance(dice(u), 500000) ? 0 : random_below(dice(u), 8 << 20);
+	scarcity_limit(n, free, dice_span_skewed(dice(u), span_ms(100), span_ms(8000)));
 	return true;
-}
-
-static void on_empty(struct universe *u, const struct event *e)
-{
-	sim_disk_set_free(u->nodes[e->a].disk, UINT64_MAX);
 }
 
 /* While nobody runs on it. */
@@ -419,8 +411,7 @@ void machine_on_crash(struct node *n)
 }
 
 static const struct event_kind spring_kind = { "spring", on_spring },
-			       transfer_kind = { "hand over", on_transfer },
-			       empty_kind = { "empty", on_empty };
+			       transfer_kind = { "hand over", on_transfer };
 
 void machines_heal(struct universe *u)
 {

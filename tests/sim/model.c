@@ -223,7 +223,11 @@ static void apply_write(struct model *m, struct model_point *next, struct buf *r
 	wire_put_u64(&name, c.principal);
 	buf_append(&name, c.token);
 	HASH_FIND(hh, m->tokens, name.data, (unsigned)name.size, t);
-	if ((e = judge_write(next->access, p, c.txn, t)) != ERR_OK) {
+	if (m->excess_cost != 0) {
+		kv_result_put(result,
+		    &(struct kv_result){
+			.error = ERR_ALLOWANCE, .revision = next->revision, .present = m->excess_cost });
+	} else if ((e = judge_write(next->access, p, c.txn, t)) != ERR_OK) {
 		kv_result_put(
 		    result, &(struct kv_result){ .error = (uint16_t)e, .revision = next->revision });
 	} else if (t != NULL) {

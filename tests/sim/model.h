@@ -83,6 +83,8 @@ struct model {
 	size_t kept_count;
 	uint32_t small_delete_keys, large_delete_keys; /* as in the plan */
 	uint64_t large_deletes; /* entries that have deleted more than the small limit */
+	uint64_t
+	    excess_cost; /* with which the next write is refused; 0: it is not. The model has no rows, so the caller sets it */
 	uint64_t chosen_id; /* for a grant without an id: any unused one is right, so the caller sets it */
 };
 

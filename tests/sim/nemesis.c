@@ -33,6 +33,7 @@ static bool (*const strikes[FAULTS])(struct universe *u) = {
 	[FAULT_ROT] = strike_rot,
 	[FAULT_LOST] = strike_lost,
 	[FAULT_FULL] = strike_full,
+	[FAULT_SCARCE] = strike_scarce,
 	[FAULT_MEMBERS] = strike_members,
 	[FAULT_WIPE] = strike_wipe,
 	[FAULT_COPY] = strike_copy,

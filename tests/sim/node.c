@@ -549,11 +549,16 @@ bool node_misleads(const struct node *n)
 	return n->rotten && node_up(n) && !replica_view(n->replica).quarantined;
 }
 
-bool node_relays(const struct node *n)
+bool node_is_outside(const struct node *n)
 {
 	struct replica_view v = replica_view(n->replica);
 
 	return v.quarantined || v.visits || v.removed;
+}
+
+bool node_relays(const struct node *n)
+{
+	return node_is_outside(n) || replica_view(n->replica).lags;
 }
 
 bool node_serves(const struct node *n)

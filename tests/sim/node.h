@@ -4,6 +4,7 @@
 #include "common/lane.h"
 #include "common/random.h"
 #include "tests/sim/net.h"
+#include "tests/sim/scarcity.h"
 #include "tests/sim/sim_tables.h"
 #include "tests/sim/value_damage.h"
 #include "tests/sim/windows.h"
@@ -44,6 +45,7 @@ struct node {
 	struct disk_relief relief; /* the ballast's, and patience */
 	struct disk_relief *ballast_relief;
 	struct instant full_until; /* the filesystem, filled by somebody else */
+	struct scarcity scarcity;
 	bool wiped; /* it is not the disk that it began with */
 	bool rotten; /* its state is not what its log made of it */
 	struct instant relayed; /* the last moment at which it passed its requests on to other nodes */
@@ -115,6 +117,8 @@ void node_name(struct node *n, const struct node *as);
 bool node_misleads(const struct node *n);
 /* It runs, and answers from the states of others. */
 bool node_relays(const struct node *n);
+/* It does so because it is quarantined or no member, and not because it lags. */
+bool node_is_outside(const struct node *n);
 /* It may be asked for keys: one that has no cluster, nor a list of others, would form one of its own. */
 bool node_serves(const struct node *n);
 /* Stops one that runs, for as long or until all is healed, unless it is stopped: what comes for it waits. By `clock_too`

@@ -394,6 +394,15 @@ static void draw_delete_limits(struct plan *p)
 	p->large_delete_keys = p->small_delete_keys + (uint32_t)dice_between(&own, 1, 3);
 }
 
+static void draw_scarcity(struct plan *p)
+{
+	struct random own = { p->seed ^ 0x736361726365 };
+
+	p->faults[FAULT_SCARCE] = p->faults[FAULT_FULL] && dice_chance(&own, 500000);
+	if (p->faults[FAULT_SCARCE])
+		p->amplification = dice_between(&own, 20, 1000);
+}
+
 void plan_draw(struct plan *p, uint64_t seed, struct span length)
 {
 	struct random r = { seed * 2 + 1 };
@@ -429,6 +438,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_values(p);
 	draw_archive(p);
 	draw_delete_limits(p);
+	draw_scarcity(p);
 	quicken(p);
 }
 
@@ -495,6 +505,8 @@ void plan_drop(struct plan *p, uint64_t without)
 	p->without = without;
 	for (int f = 0; f < FAULTS; f++)
 		p->faults[f] = p->faults[f] && (without >> f & 1) == 0;
+	/* The laws allow for limited disks where they allow for full ones. */
+	p->faults[FAULT_SCARCE] &= p->faults[FAULT_FULL];
 	p->lose = p->faults[FAULT_LOSE] ? p->lose : 0;
 	p->duplicate = p->faults[FAULT_DUPLICATE] ? p->duplicate : 0;
 	p->reorder = p->faults[FAULT_REORDER] ? p->reorder : 0;

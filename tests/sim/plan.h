@@ -78,6 +78,7 @@ struct plan {
 	struct span turn; /* what a turn of a node's loop takes; 0: each input is one */
 
 	/* disks */
+	uint64_t amplification; /* of the cost of some entries (scarcity.h); 0: none */
 	struct span disk_least, disk_most, disk_slow_most;
 	uint64_t sweep_from; /* the first disk call to die at in turn */
 

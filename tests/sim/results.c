@@ -4,6 +4,7 @@
 #include "tests/sim/access_laws.h"
 #include "tests/sim/universe.h"
 #include "worker/replica/apply_entry.h"
+#include "worker/kv/allowance.h"
 #include "worker/kv/record.h"
 
 static struct kv_result decode(struct bytes encoded)
@@ -41,7 +42,7 @@ static void note_write(struct universe *u, const struct model_point *was, const 
 	struct op *o;
 
 	if (!kv_command_get(&reader, &c) || !txns_number(c.txn, &number) || r.replayed ||
-	    access_is_refusal(r.error))
+	    r.error == ERR_ALLOWANCE || access_is_refusal(r.error))
 		return;
 	if (number >= u->history.count || u->history.ops[number].outcome == OP_REFUSED)
 		universe_fail(u, "operation %" PRIu32 " is applied, but was refused or never made", number);
@@ -130,6 +131,7 @@ static void advance_model(
 	const struct model_point *p;
 
 	u->model.chosen_id = granted_id(result);
+	u->model.excess_cost = allowance_exceeded(result);
 	model_apply(&u->model, e);
 	p = model_last(&u->model);
 	u->deeds.cases[CASE_DELETE_LARGE] += u->model.large_deletes - large_deletes;
@@ -160,7 +162,7 @@ enum err __wrap_apply_entry(
     struct kv *kv, const struct entry *e, struct kv_changes *changes, struct buf *result)
 {
 	struct universe *u = universe_running;
-	const struct node *n = &u->nodes[u->story.speaker];
+	struct node *n = &u->nodes[u->story.speaker];
 	size_t from = result->size;
 	enum err error = __real_apply_entry(kv, e, changes, result);
 
@@ -168,6 +170,7 @@ enum err __wrap_apply_entry(
 		return error;
 	if (e->pos.index == model_last(&u->model)->index + 1)
 		advance_model(u, e, changes, bytes_of(result->data + from, result->size - from));
+	scarcity_on_entry(n, e, changes, bytes_of(result->data + from, result->size - from));
 	results_on_state(u, n, kv_meta(kv));
 	if (!is_modelled(bytes_of(result->data + from, result->size - from),
 		blob_bytes(model_at_index(&u->model, e->pos.index)->result)))

@@ -71,14 +71,16 @@ static void startle_tenant(struct universe *u, uint64_t lease)
 /* The linker sends the replicas' calls here. */
 __typeof__(kv_survey) __real_kv_survey, __wrap_kv_survey;
 
-enum err __wrap_kv_survey(struct kv *kv, uint64_t cutoff_ms, struct buf *steps, struct kv_survey *out)
+enum err __wrap_kv_survey(
+    struct kv *kv, uint64_t cutoff_ms, struct buf steps[SURVEY_LISTS], struct kv_survey *out)
 {
 	enum err e = __real_kv_survey(kv, cutoff_ms, steps, out);
-	struct reader reader = reader_of(buf_bytes(steps));
 	struct kv_step s;
 
-	while (kv_step_get(&reader, &s) && s.kind == STEP_REVOKE)
-		startle_tenant(universe_running, s.lease);
+	for (size_t i = 0; i < SURVEY_LISTS; i++)
+		for (struct reader reader = reader_of(buf_bytes(&steps[i]));
+		     kv_step_get(&reader, &s) && s.kind == STEP_REVOKE;)
+			startle_tenant(universe_running, s.lease);
 	return e;
 }
 

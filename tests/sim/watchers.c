@@ -344,7 +344,7 @@ static bool may_end_watch(const struct universe *u, const struct sim_watcher *w,
 	case ERR_TIMEOUT:
 		return !w->begun;
 	case ERR_FOREIGN:
-		return node_relays(w->node);
+		return node_is_outside(w->node);
 	case ERR_QUARANTINED:
 		return !w->begun && replica_view(w->node->replica).quarantined;
 	case ERR_FULL:
@@ -367,10 +367,11 @@ static void take_watch_end(struct universe *u, struct sim_watcher *w, const stru
 	} else if (bytes_equal(a->text, bytes_text(GATE_OUTDATED))) {
 		watch_law(
 		    u, w, u->plan.access_grace.ns > 0, "no leader: a grace ends without access control");
+	} else if (a->error == ERR_NO_LEADER && w->begun && replica_view(w->node->replica).lags) {
+		u->deeds.cases[CASE_WATCH_LAGGING]++;
 	} else if (a->error == ERR_NO_LEADER && w->begun) {
 		watch_law(u, w, w->level != LEVEL_STALE, "no leader: a stale stream is ended");
-		watch_law(
-		    u, w, !has_leader(w->node) || u->drawn.faults[FAULT_FULL], "no leader: the node has one");
+		watch_law(u, w, !has_leader(w->node), "no leader: the node has one");
 		u->deeds.cases[CASE_WATCH_NO_LEADER]++;
 	} else {
 		watch_law(u, w, may_end_watch(u, w, (enum err)a->error), "a stream ends without a reason");
@@ -426,6 +427,12 @@ void watchers_on_answer(struct universe *u, struct node *n, const struct ipc_ans
 
 /* ---- time ---- */
 
+/* A stale stream does without a leader, but not on a node that is known to lag. */
+static bool is_stranded(const struct sim_watcher *w)
+{
+	return w->level == LEVEL_STALE ? replica_view(w->node->replica).lags : !has_leader(w->node);
+}
+
 static void check_times(struct universe *u, struct sim_watcher *w)
 {
 	struct instant now = node_now(w->node);
@@ -438,8 +445,7 @@ static void check_times(struct universe *u, struct sim_watcher *w)
 	if (w->credit > PIECE_HEAD_BYTES && w->at.part == 0)
 		watch_law(u, w, now.ns - w->silent_since.ns <= w->progress.ns + SWEEP.ns,
 		    "progress: a stream is silent for too long");
-	w->unled_since = w->level == LEVEL_STALE || has_leader(w->node) ? INSTANT_NEVER
-									: instant_least(w->unled_since, now);
+	w->unled_since = is_stranded(w) ? instant_least(w->unled_since, now) : INSTANT_NEVER;
 	watch_law(u, w, now.ns - 2 * u->plan.election.ns - SWEEP.ns <= w->unled_since.ns,
 	    "no leader: the stream goes on");
 }
@@ -450,8 +456,8 @@ void watchers_on_turn(struct universe *u, struct node *n)
 		if (w->node != n || !w->begun)
 			continue;
 		/* The node may have learned of it late in a turn. Then the next turn ends the stream. */
-		watch_law(u, w, !w->outside || !node_relays(n), "outside: the stream goes on");
-		w->outside = n->relayed.ns == u->now.ns;
+		watch_law(u, w, !w->outside || !node_is_outside(n), "outside: the stream goes on");
+		w->outside = node_is_outside(n);
 		check_times(u, w);
 	}
 }

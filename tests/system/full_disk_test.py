@@ -5,7 +5,6 @@ Each node has a small filesystem of its own, and a foreign file on it takes what
 
 import os
 import re
-import subprocess
 
 import pytest
 import requests
@@ -13,58 +12,8 @@ import requests
 from nodes import wait_until
 from overwrites import Overwrites, bytes_on_disk
 from past import Compacted, list_at
+from small_disks import MIB, SEGMENT, empty, fill, free, small_fixture  # noqa: F401
 from under_load import Load, check_history, leader_of, status, wait_equal
-
-FILLER = "lost+found"  # a new filesystem has one, so that an empty node takes the directory
-MIB = 1024 * 1024
-# With segments of 1 MiB: full below 6 MiB free, room again from 7.5 MiB on, a ballast of 9 MiB.
-SEGMENT, BYTES = "1MiB", 96 * MIB
-
-
-@pytest.fixture
-def small(nodes):
-    """small(node): gives it a filesystem of its own under its data directory."""
-    made = []
-
-    def mount(node):
-        os.mkdir(node.data)
-        done = subprocess.run(
-            ["mount", "-t", "tmpfs", "-o", f"size={BYTES},mode=700", "holdfast-test", node.data],
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-        if done.returncode != 0:
-            os.rmdir(node.data)
-            pytest.skip(f"mounting is not permitted: {done.stderr.strip()}")
-        made.append(node.data)
-        return node
-
-    try:
-        yield mount
-    finally:
-        nodes.clean_up()
-        for path in made:
-            subprocess.run(["umount", "-l", path], check=True)
-
-
-def free(node):
-    v = os.statvfs(node.data)
-    return v.f_bavail * v.f_frsize
-
-
-def fill(node, leave=0):
-    """A foreign file takes all but `leave` bytes, as fast as it goes; to the last byte when 0."""
-    with open(os.path.join(node.data, FILLER), "ab", buffering=0) as f:
-        try:
-            while free(node) > leave:
-                f.write(b"x" * max(1, min(MIB, free(node) - leave)))
-        except OSError:
-            pass
-
-
-def empty(node):
-    os.unlink(os.path.join(node.data, FILLER))
 
 
 def put(node, key, value=b"1"):
@@ -128,9 +77,9 @@ def test_one_node_is_full_then_two_then_none_under_load(nodes, small):
     others = [n for n in made if n is not first]
     second = leader_of(others)
     wait_until(lambda: status(first)["role"] == "follower", "the full leader to follow")
-    refused(put(first, "refused"))
+    assert put(first, "passed", b"on").ok
     load.wait_writes(200)
-    assert get(first, "refused", "stale").status_code == 404
+    assert get(first, "passed").content == get(first, "passed", "stale").content == b"on"
 
     # The next leader's too: a majority is full, and no write is accepted, whichever node is asked.
     fill(second)

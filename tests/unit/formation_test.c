@@ -347,8 +347,9 @@ static void node_that_joins_forms_nothing_and_promises_nothing(void **state)
 	assert_null(alone_answered(a, 1));
 	assert_null(alone_answered(a, 2));
 	assert_null(alone_answered(a, 3));
-	assert_int_equal(alone_answered(a, 4)->error, ERR_OK);
+	assert_null(alone_answered(a, 4));
 	alone_pass(a, 2000);
+	assert_int_equal(alone_answered(a, 4)->error, ERR_NO_LEADER);
 	assert_int_equal(alone_answered(a, 1)->error, ERR_NO_LEADER);
 	assert_int_equal(alone_answered(a, 1)->applied, APPLIED_NO);
 	assert_int_equal(alone_answered(a, 2)->error, ERR_NO_LEADER);

@@ -185,6 +185,11 @@ static uint64_t found(struct scene *s, uint64_t id, const char *key)
 
 	alone_read(s->a, id, LEVEL_STALE, key);
 	answer = alone_answered(s->a, id);
+	/* An empty state has no key, and the node does not answer from it. */
+	if (replica_view(s->a->replica).applied == 0) {
+		assert_null(answer);
+		return 0;
+	}
 	assert_non_null(answer);
 	assert_int_equal(answer->error, ERR_OK);
 	reader = reader_of(blob_bytes(answer->result));

@@ -194,13 +194,20 @@ static void a_large_lease_ends_at_one_revision_up_to_the_limit(void **state)
 static void without_room_on_the_disk_it_ends_in_small_deletes(void **state)
 {
 	(void)state;
-	lead(1);
+	lead_at_level(1, FEATURE_LEVEL_ALLOWANCES - 1);
 	grant(7, 1000);
 	attach_many(KV_SMALL_DELETE_KEYS_MAX + 1);
 	d.room = 1;
 	assert_int_equal(write_step(STEP(REVOKE, .lease = 7)), ERR_OK);
 	assert_int_equal(drive_step(&d.result, 0).count, KV_SMALL_DELETE_KEYS_MAX);
 	assert_int_equal(reap(), 1);
+	/* Later, even those may be too much. */
+	drive_raise(&d, FEATURE_LEVEL_ALLOWANCES);
+	grant(7, 1000);
+	attach_many(2 * KV_PART_KEYS_MAX + 1);
+	assert_int_equal(write_step(STEP(REVOKE, .lease = 7)), ERR_OK);
+	assert_int_equal(drive_step(&d.result, 0).count, KV_PART_KEYS_MAX);
+	assert_int_equal(reap(), 2);
 }
 
 static void the_longest_lease_lives_that_long(void **state)

@@ -7,6 +7,7 @@
  *	worker/replica/agreement.c worker/replica/apply.c worker/replica/apply_entry.c worker/replica/client.c
  *	worker/replica/gauges.c worker/replica/local.c worker/replica/persist.c worker/replica/replica.c
  *	worker/replica/route.c worker/replica/start.c worker/replica/state_hashes.c worker/replica/status.c
+ *	worker/replica/requests/charges.c worker/replica/requests/lag.c worker/replica/requests/room.c
  *	worker/replica/requests/answer.c worker/replica/requests/attempt.c worker/replica/requests/forward.c worker/replica/requests/health.c
  *	worker/replica/requests/pending.c worker/replica/requests/proposal.c worker/replica/requests/redirect.c worker/replica/requests/relay.c
  *	worker/replica/requests/remote.c worker/replica/requests/request.c worker/replica/requests/throttle.c worker/replica/requests/timing.c

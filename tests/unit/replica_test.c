@@ -115,7 +115,7 @@ static void r1_read_at_the_leader_waits_for_the_first_commit_of_its_term(void **
 }
 
 /* The other nodes of the list may have formed the cluster and acknowledged writes. A node that does not know yet
- * answers only stale reads, which concern nobody but itself. */
+ * must not call a key absent, not even in a stale read. */
 static void unformed_node_of_a_list_does_not_answer_for_the_cluster(void **state)
 {
 	struct alone *a = alone_new(LIST);
@@ -127,9 +127,9 @@ static void unformed_node_of_a_list_does_not_answer_for_the_cluster(void **state
 	alone_pass(a, 10);
 	assert_null(alone_answered(a, 1));
 	assert_null(alone_answered(a, 2));
-	assert_non_null(alone_answered(a, 3));
-	assert_int_equal(alone_answered(a, 3)->error, ERR_OK);
+	assert_null(alone_answered(a, 3));
 	alone_pass(a, 10000);
+	assert_int_equal(alone_answered(a, 3)->error, ERR_NO_LEADER);
 	assert_int_equal(alone_answered(a, 1)->error, ERR_NO_LEADER);
 	assert_int_equal(alone_answered(a, 2)->error, ERR_NO_LEADER);
 	alone_free(a);

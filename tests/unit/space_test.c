@@ -104,7 +104,7 @@ static void expect(const struct alone *a, uint64_t id, enum err e)
 	assert_int_equal(alone_answered(a, id)->applied, APPLIED_NO);
 }
 
-static void full_leader_hands_over_and_takes_no_writes(void **state)
+static void full_leader_hands_over_and_passes_writes_on(void **state)
 {
 	struct alone *a = new_leader(100 * MIB);
 	struct raft_message m = { .type = RAFT_HEARTBEAT, .from = 2, .term = alone_view(a).term + 1 }, last;
@@ -122,7 +122,8 @@ static void full_leader_hands_over_and_takes_no_writes(void **state)
 	alone_raft(a, &m);
 	alone_write(a, 1, "k");
 	alone_pass(a, 0);
-	expect(a, 1, ERR_FULL);
+	assert_int_equal(alone_sent(a, PEER_ASK), 1);
+	assert_int_equal(alone_sent(a, PEER_FORWARD), 0);
 	/* It says so with every answer. */
 	assert_true(alone_sent_raft(a, RAFT_HEARTBEAT_ANSWER, &last) > 0);
 	assert_int_equal(last.heartbeat_answer.space, RAFT_SPACE_SHORT);
@@ -181,7 +182,7 @@ int main(void)
 		cmocka_unit_test(the_window_stops_short_of_the_space_at_which_it_gives_way),
 		cmocka_unit_test(full_below_the_mark_and_no_more_well_above_it),
 		cmocka_unit_test(spent_when_free_space_and_ballast_are),
-		cmocka_unit_test(full_leader_hands_over_and_takes_no_writes),
+		cmocka_unit_test(full_leader_hands_over_and_passes_writes_on),
 		cmocka_unit_test(room_comes_back_by_itself),
 		cmocka_unit_test(nothing_fails_when_the_last_byte_goes_under_writes),
 	};

@@ -251,8 +251,8 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 		break;
 	case BOUND_DELETE_ROOM:
 		buf_printf(why,
-		    "this node can delete only the first %llu keys at once, because its disk is short of "
-		    "space or its state is not rebuilt yet; " DELETE_IN_PARTS,
+		    "only the first %llu keys can be deleted at once, because the disks are short of "
+		    "space or a state is not rebuilt yet; " DELETE_IN_PARTS,
 		    (unsigned long long)r->present - 1);
 		break;
 	case BOUND_VISIT_BYTES:

@@ -1,5 +1,6 @@
 #include <assert.h>
 
+#include "worker/kv/allowance.h"
 #include "worker/kv/check.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/settings.h"
@@ -16,7 +17,8 @@ static enum err check_command(const struct kv *kv, struct bytes encoded, struct 
 {
 	unsigned known_flags = (kv->meta.level >= FEATURE_LEVEL_ACCESS ? KV_GENERATION : 0U) |
 			       (kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES ? KV_ROOM : 0U) |
-			       (kv->meta.level >= FEATURE_LEVEL_BROWSING ? KV_WALL_TIME : 0U);
+			       (kv->meta.level >= FEATURE_LEVEL_BROWSING ? KV_WALL_TIME : 0U) |
+			       (kv->meta.level >= FEATURE_LEVEL_ALLOWANCES ? KV_ALLOWANCE : 0U);
 	struct reader r = reader_of(encoded);
 
 	kv_command_get(&r, out);
@@ -89,13 +91,42 @@ static enum err apply_once(struct kv *kv, struct token_use *use, struct bytes tx
 	return tokens_remember(kv, use, bytes_of(result->data + start, result->size - start), changes);
 }
 
+static enum err run_command(
+    struct kv *kv, const struct kv_command *command, struct run_entry *entry, struct buf *result)
+{
+	uint64_t alive;
+	bool done;
+	enum err e;
+
+	entry->caller = (struct kv_caller){ command->principal, command->generation };
+	entry->room = (command->flags & KV_ROOM) != 0 ? command->room : KV_DELETE_ROOM_MAX;
+	entry->for_token = command->token.size > 0;
+	/* Before the token: a revoked principal does not get its first answer again. */
+	if (!admit_caller(kv, entry->caller, command->txn, &entry->permit, result))
+		return ERR_OK;
+	/* Sweep first: the number of tokens that remain decides whether there is room for this one. */
+	if ((e = tokens_sweep(kv, entry->time_ms, entry->changes, &alive)) != ERR_OK)
+		return e;
+	if (!entry->for_token)
+		return run_txn(kv, command->txn, entry, result, &done);
+	struct token_use use = {
+		.principal = command->principal,
+		.token = command->token,
+		.operation = hash_bytes(command->txn),
+		.index = entry->index,
+		.time_ms = entry->time_ms,
+	};
+	return apply_once(kv, &use, command->txn, alive, entry, result);
+}
+
 enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struct bytes encoded,
     struct kv_changes *changes, struct buf *result)
 {
 	struct kv_command command;
 	struct run_entry entry = { .changes = changes, .index = index, .time_ms = time_ms };
-	uint64_t alive;
-	bool done;
+	struct kv_result excess = { .error = ERR_ALLOWANCE,
+		.revision = meta_next_revision(&kv->meta, false) };
+	size_t start = result->size;
 	enum err e;
 
 	assert(index == kv->meta.applied_index + 1);
@@ -105,25 +136,14 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
 		return ERR_OK;
 	}
 	kv->entry_wall_ms = (command.flags & KV_WALL_TIME) != 0 ? command.wall_ms : 0;
-	entry.caller = (struct kv_caller){ command.principal, command.generation };
-	entry.room = (command.flags & KV_ROOM) != 0 ? command.room : KV_DELETE_ROOM_MAX;
-	entry.for_token = command.token.size > 0;
-	/* Before the token: a revoked principal does not get its first answer again. */
-	if (!admit_caller(kv, entry.caller, command.txn, &entry.permit, result))
-		return ERR_OK;
-	/* Sweep first: the number of tokens that remain decides whether there is room for this one. */
-	if ((e = tokens_sweep(kv, time_ms, changes, &alive)) != ERR_OK)
+	if ((e = run_command(kv, &command, &entry, result)) != ERR_OK || (command.flags & KV_ALLOWANCE) == 0)
 		return e;
-	if (!entry.for_token)
-		return run_txn(kv, command.txn, &entry, result, &done);
-	struct token_use use = {
-		.principal = command.principal,
-		.token = command.token,
-		.operation = hash_bytes(command.txn),
-		.index = index,
-		.time_ms = time_ms,
-	};
-	return apply_once(kv, &use, command.txn, alive, &entry, result);
+	if ((excess.present = allowance_cost(changes)) > command.allowance) {
+		kv_changes_clear(changes);
+		result->size = start;
+		kv_result_put(result, &excess);
+	}
+	return ERR_OK;
 }
 
 static const char members_key[] = "members";

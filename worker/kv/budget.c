@@ -29,6 +29,11 @@ enum err budget_visit(struct budget *b, const struct kv *kv)
 	return budget_check_view(b, kv);
 }
 
+bool budget_exempts_small(const struct budget *b, const struct kv *kv)
+{
+	return kv->meta.level < FEATURE_LEVEL_ALLOWANCES || b->room == 0;
+}
+
 static bool is_small_delete(const struct budget *b)
 {
 	return b->deleted <= KV_SMALL_DELETE_KEYS_MAX &&
@@ -45,7 +50,9 @@ static enum err check_delete(struct budget *b, const struct kv *kv)
 			   : budget_visit(b, kv);
 	if (b->deleted_bytes > kv->limits->delete_bytes)
 		return budget_exceed(b, BOUND_DELETE_KEY_BYTES);
-	return b->needed_room > b->room && !is_small_delete(b) ? budget_exceed(b, BOUND_DELETE_ROOM) : ERR_OK;
+	if (b->needed_room <= b->room || (budget_exempts_small(b, kv) && is_small_delete(b)))
+		return ERR_OK;
+	return budget_exceed(b, BOUND_DELETE_ROOM);
 }
 
 enum err budget_delete(

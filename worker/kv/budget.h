@@ -19,6 +19,9 @@ enum err budget_visit(struct budget *b, const struct kv *kv);
 /* Counts a key that a scan visits and deletes. */
 enum err budget_delete(
     struct budget *b, const struct kv *kv, struct bytes key, struct bytes row, const struct record *decoded);
+/* May a delete within KV_SMALL_DELETE_* exceed the room? From FEATURE_LEVEL_ALLOWANCES on only if that is 0, which says that a
+ * state has not been rebuilt yet. */
+bool budget_exempts_small(const struct budget *b, const struct kv *kv);
 /* Checks what kv's view has cost so far. Call it after each step. */
 enum err budget_check_view(struct budget *b, const struct kv *kv);
 

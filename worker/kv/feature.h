@@ -25,6 +25,7 @@
 #define FEATURE_LEVEL_BROWSING 8
 #define FEATURE_LEVEL_SESSIONS 8
 #define FEATURE_LEVEL_ALLOWANCES 9
+#define FEATURE_LEVEL_SMALL_EXPIRY 9
 #define FEATURE_LEVEL_PURGE 9
 /* A program that restores only to revisions of 16 digits refuses the data of this level. */
 #define FEATURE_LEVEL_SHORT_REVISIONS 9

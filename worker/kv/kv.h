@@ -51,7 +51,12 @@ enum kv_step_kind {
 };
 enum kv_realm { REALM_KEYS = 0, REALM_LOCKS = 1 };
 enum kv_right { RIGHT_READ = 1 << 0, RIGHT_WRITE = 1 << 1 };
-enum kv_command_flag { KV_GENERATION = 1 << 0, KV_ROOM = 1 << 1, KV_WALL_TIME = 1 << 2 };
+enum kv_command_flag {
+	KV_GENERATION = 1 << 0,
+	KV_ROOM = 1 << 1,
+	KV_WALL_TIME = 1 << 2,
+	KV_ALLOWANCE = 1 << 3
+};
 enum kv_option {
 	KV_SEQUENTIAL =
 	    1 << 0, /* PUT: append the revision to the key, as KV_SEQUENCE_DIGITS decimal digits */
@@ -342,7 +347,7 @@ bool kv_txn_is_timed(struct bytes txn);
  *
  * All guards see the state before the command. (Below FEATURE_LEVEL_REVISIONS, nested guards see the steps before them.)
  * If a guard fails and its txn has no other steps, the result of that txn is CONDITION; the steps around a nested txn
- * still count. If a limit is exceeded anywhere, nothing changes. If a step fails with a kv_verdict, the others still run, but
+ * still count. If a limit or the command's allowance is exceeded, nothing changes. If a step fails with a kv_verdict, the others still run, but
  * nothing changes; the result is CONFLICT, with the results of all steps.
  *
  * A token is remembered with the results OK, CONDITION and FENCE. Any other error is a refusal.

@@ -134,7 +134,7 @@ struct compaction_mark {
 
 /* An answer that was made later has only values that could still be read then. Revisions rise with the index, so the outdated
  * answers are the oldest ones. */
-static bool is_outdated(const struct token_record *t, struct compaction_mark c)
+static bool is_answer_outdated(const struct token_record *t, struct compaction_mark c)
 {
 	struct reader r = reader_of(t->result);
 	struct kv_result result;
@@ -160,7 +160,7 @@ enum err tokens_find(struct kv *kv, struct token_use *use, struct kv_changes *ch
 		return ERR_TOKEN_REUSED;
 	*first = found.result;
 	buf_clear(&kv->replayed);
-	if (is_outdated(&found, (struct compaction_mark){ kv->compacted_at, kv->meta.compacted }) &&
+	if (is_answer_outdated(&found, (struct compaction_mark){ kv->compacted_at, kv->meta.compacted }) &&
 	    redact_result(found.result, &kv->replayed))
 		*first = buf_bytes(&kv->replayed);
 	use->first_index = found.index;
@@ -239,7 +239,7 @@ static enum err forget_values_of(
 	if (e != ERR_OK || old.size == 0 || (e = token_record_get(old, &t)) != ERR_OK)
 		return e;
 	f->bytes += old.size;
-	f->done = !is_outdated(&t, f->compaction);
+	f->done = !is_answer_outdated(&t, f->compaction);
 	if (f->done)
 		return ERR_OK;
 	f->below = t.index + 1;

@@ -33,6 +33,7 @@ struct progress {
 	bool nudge; /* send an empty append, to find out whether messages were lost */
 	bool answered; /* in this term, so `space` is known */
 	enum raft_space space;
+	uint64_t fed_to; /* raft_feed() */
 	bool quarantined; /* as it reported last */
 	bool image_asked; /* and it has not been installed yet */
 	uint64_t image_round; /* the last round that was sent before the image was over */

@@ -102,6 +102,10 @@ void raft_receive(struct raft *r, const struct raft_message *m, struct instant n
 enum err raft_propose(
     struct raft *r, enum entry_type type, struct blob *data, struct instant now, struct raft_pos *pos);
 
+/* Like raft_propose(), for a write that frees space. It is refused for space only if this node has NONE. */
+enum err raft_propose_from_reserve(
+    struct raft *r, struct blob *data, struct instant now, struct raft_pos *pos);
+
 enum raft_change_kind {
 	/* adds a learner that is promoted to voter and replaces the member of that name; for a known member, sets its
 	 * addresses */
@@ -132,6 +136,9 @@ enum err raft_read(struct raft *r, uint64_t number);
  * transfer is under way; ERR_NOT_FOUND: there is no such other voter, or its disk is full and this node's is not. */
 enum err raft_transfer(struct raft *r, uint64_t target, struct instant now);
 
+/* Is such a transfer under way? */
+bool raft_is_handing_over(const struct raft *r);
+
 /* Tells the core that this node's disk hangs, or works again. While it hangs, the node must not lead and starts no
  * elections. A leader transfers its leadership, and steps down if nobody has taken over within an election timeout. A
  * single voter goes on leading. */
@@ -144,6 +151,9 @@ void raft_set_unfit(struct raft *r, bool unfit, struct instant now);
  * always accepted, so that the cluster can still elect leaders and serve reads.
  */
 void raft_set_space(struct raft *r, enum raft_space space, struct instant now);
+
+/* Lets the leader send this member the entries up to `index`, although its space is SHORT. It lasts for this term. */
+void raft_feed(struct raft *r, uint64_t peer, uint64_t index);
 
 /* Everything up to this ticket is durable. */
 void raft_persisted(struct raft *r, uint64_t ticket, struct instant now);

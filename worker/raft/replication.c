@@ -34,22 +34,35 @@ uint64_t raft_time_ms(const struct raft *r, struct instant now)
 	return time_ms < r->log.last_time_ms ? r->log.last_time_ms : time_ms;
 }
 
-enum err raft_propose(
-    struct raft *r, enum entry_type type, struct blob *data, struct instant now, struct raft_pos *pos)
+static enum err propose_entry(
+    struct raft *r, struct entry e, bool has_space, struct instant now, struct raft_pos *pos)
 {
-	struct entry e = { { r->hard.term, r->log.last.index + 1 }, 0, type, data };
-
 	/* During a transfer nothing is added, because the target must catch up (T1). */
 	if (r->role != RAFT_LEADER || r->transfer_to != 0)
 		return ERR_NOT_LEADER;
-	if (type == ENTRY_WRITE && !takes_writes(r, now))
+	if (!has_space)
 		return ERR_FULL;
 	if (r->log.unapplied_bytes + entry_bytes(&e) > r->o.uncommitted_bytes_max || is_crowded(r)) /* C14 */
 		return ERR_BUSY;
 	e.time_ms = raft_time_ms(r, now);
-	*pos = e.pos;
+	*pos = e.pos = (struct raft_pos){ r->hard.term, r->log.last.index + 1 };
 	add_entry(r, &e);
 	return ERR_OK;
+}
+
+enum err raft_propose(
+    struct raft *r, enum entry_type type, struct blob *data, struct instant now, struct raft_pos *pos)
+{
+	bool has_space = type != ENTRY_WRITE || (r->role == RAFT_LEADER && takes_writes(r, now));
+
+	return propose_entry(r, (struct entry){ .type = type, .data = data }, has_space, now, pos);
+}
+
+enum err raft_propose_from_reserve(
+    struct raft *r, struct blob *data, struct instant now, struct raft_pos *pos)
+{
+	return propose_entry(
+	    r, (struct entry){ .type = ENTRY_WRITE, .data = data }, r->space != RAFT_SPACE_NONE, now, pos);
 }
 
 struct span raft_backlog(const struct raft *r, struct instant now)

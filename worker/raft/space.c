@@ -1,5 +1,7 @@
 #include "worker/raft/space.h"
 
+#include <assert.h>
+
 #include "worker/raft/configs.h"
 #include "worker/raft/election.h"
 #include "worker/raft/invariants.h"
@@ -11,7 +13,8 @@
  * Nodes whose disk is full (docs/decisions/0009). The members report their free space in their answers to the leader.
  * Writes need a majority of voters with space, so that accepted writes can be stored. Everything else needs a normal
  * majority, so a cluster in which all disks are full still elects leaders and confirms reads. The leader sends a
- * member without space only entries that are already in its log and can't be committed without that member.
+ * member without space only entries that are already in its log and can't be committed without that member, and those
+ * that its caller allows (raft_feed()).
  */
 
 static bool member_has_space(const struct raft *r, const struct progress *p, struct instant now)
@@ -64,6 +67,15 @@ void raft_set_space(struct raft *r, enum raft_space space, struct instant now)
 	check(r);
 }
 
+void raft_feed(struct raft *r, uint64_t peer, uint64_t index)
+{
+	struct progress *p = progress_of(r, peer);
+
+	assert(index <= r->log.last.index);
+	if (p != NULL && index > p->fed_to)
+		p->fed_to = index;
+}
+
 /* Is there space for writes? If too few voters are heard at all, space is not the reason why nothing is committed. */
 bool takes_writes(const struct raft *r, struct instant now)
 {
@@ -77,7 +89,9 @@ uint64_t send_limit(const struct raft *r, const struct progress *p)
 
 	if (p->space == RAFT_SPACE_ENOUGH)
 		return r->log.last.index;
-	/* A full member gets nothing new, except when its vote is needed to commit what is in the log. */
+	if (p->space == RAFT_SPACE_SHORT && p->fed_to > limit)
+		limit = p->fed_to;
+	/* A full member gets nothing else, except when its vote is needed to commit what is in the log. */
 	if (r->quorum_has_space || r->log.commit == r->log.last.index ||
 	    !quorum_has(&config_now(r)->quorum, p->id))
 		return limit;

@@ -72,3 +72,8 @@ bool tick_transfer(struct raft *r, struct instant now)
 	become_follower(r, r->hard.term, 0, now);
 	return false;
 }
+
+bool raft_is_handing_over(const struct raft *r)
+{
+	return r->transfer_to != 0;
+}

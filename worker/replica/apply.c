@@ -7,12 +7,16 @@
 #include "worker/replica/base/leader_clock.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/apply_entry.h"
+#include "worker/kv/allowance.h"
 #include "worker/kv/lease/locks.h"
 #include "worker/kv/lease/timers.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/state_hashes.h"
 #include "worker/replica/requests/answer.h"
+#include "worker/replica/requests/attempt.h"
+#include "worker/replica/requests/charges.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/reaper.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/requests/waiters.h"
@@ -23,9 +27,11 @@
 #include "worker/replica/maintenance/compaction.h"
 #include "worker/replica/maintenance/maintenance.h"
 #include "worker/replica/maintenance/retention.h"
+#include "worker/replica/maintenance/space.h"
 #include "worker/replica/maintenance/write_behind.h"
 
 struct applier {
+	struct entries waiting; /* committed, and behind r->submitted: the first has not found space yet */
 	/* Used on the state lane only: */
 	struct kv_changes *changes; /* those of one entry; reused */
 	struct instant began; /* when the first entry of this turn was applied */
@@ -41,6 +47,7 @@ struct outcome {
 struct apply_work {
 	struct work work;
 	struct entries entries;
+	uint64_t reserved; /* disk space, for them */
 	struct outcome *outcomes;
 	size_t outcome_count, outcome_cap;
 	struct buf results;
@@ -177,6 +184,7 @@ void apply_init(struct replica *r)
 
 void apply_fini(struct replica *r)
 {
+	entries_free(&r->applier->waiting);
 	kv_changes_free(r->applier->changes);
 	free(r->applier);
 }
@@ -205,10 +213,18 @@ static void answer_write(struct replica *r, const struct apply_work *w, const st
 {
 	struct pending *p = pending_find(r->pendings, o->number);
 	struct bytes result = bytes_of(w->results.data + o->from, o->size);
+	uint64_t cost = allowance_exceeded(result);
 
+	if (cost != 0)
+		reaper_note_cost(r, o->index, cost);
 	/* The request may be over: its time was up, or its client has left. */
 	if (p == NULL || p->stage != STAGE_WRITTEN)
 		return;
+	if (cost != 0) {
+		p->allowance = attempt_allowance(r, cost);
+		attempt_again(r, p);
+		return;
+	}
 	p->index = o->index;
 	if (!gate_takes_result(r, p, result))
 		answer_result(r, p, result, r->meta.revision);
@@ -233,6 +249,7 @@ static void take_apply(struct replica *r, struct work *work)
 	if (w->survey_outdated)
 		reaper_note_change(r);
 	maintenance_note_rows(r, w->row_bytes);
+	space_settle(r, w->reserved);
 	take_progress(r);
 }
 
@@ -289,21 +306,75 @@ static const struct work_kind apply_kind = { run_apply, take_apply, free_apply, 
 static const struct work_kind switch_kind = { run_switch, take_state_switch, free_switch, PART_STATE,
 	"the state" };
 
-void apply_committed(struct replica *r, const struct raft_ready *rd)
+/*
+ * The state lane must never wait for space, because only that lane can free any. So an entry goes there only if its allowance
+ * fits. One that writes much more than it carries must also leave what a start needs. Any other may use that up: the marks
+ * of space.h allow for what is in the log.
+ */
+static bool reserve_for_entry(struct replica *r, const struct entry *e, uint64_t *reserved)
 {
-	struct apply_work *w = xcalloc(1, sizeof(*w));
+	struct reader reader = reader_of(blob_bytes(e->data));
+	const struct space_view *s = space_of(r);
+	struct kv_command c = { 0 };
+	uint64_t bytes = 0, spare = 0;
 
-	for (size_t i = 0; i < rd->committed_count; i++) {
+	if (e->type == ENTRY_WRITE && kv_command_get(&reader, &c))
+		bytes = charge_of_command(&c);
+	if ((c.flags & KV_ALLOWANCE) != 0 && c.allowance > allowance_estimate(c.txn).bytes)
+		spare = s->marks.spent;
+	if (!space_reserve(r, bytes, spare))
+		return false;
+	*reserved += bytes;
+	return true;
+}
+
+/* Returns how many of the entries have found space. */
+static size_t submit_entries(struct replica *r, const struct entry *entries, size_t count)
+{
+	struct apply_work *w;
+	uint64_t reserved = 0;
+	size_t taken = 0;
+
+	while (taken < count && reserve_for_entry(r, &entries[taken], &reserved))
+		taken++;
+	if (taken == 0)
+		return 0;
+	w = xcalloc(1, sizeof(*w));
+	for (size_t i = 0; i < taken; i++) {
 		/* A gap would apply entries to the wrong state: rather die than diverge. */
-		assert(rd->committed[i].pos.index == r->submitted + 1);
+		assert(entries[i].pos.index == r->submitted + 1);
 		r->submitted++;
-		entries_add(&w->entries, &rd->committed[i]);
-		maintenance_note_applied(r, entry_bytes(&rd->committed[i]));
+		entries_add(&w->entries, &entries[i]);
+		maintenance_note_applied(r, entry_bytes(&entries[i]));
 	}
+	w->reserved = reserved;
 	w->watched = watches_count(r) > 0;
 	w->previous = watches_want_previous(r);
 	w->clock = leader_clock_read(r);
 	work_submit(r->state_lane, &apply_kind, &w->work);
+	return taken;
+}
+
+void apply_committed(struct replica *r, const struct raft_ready *rd)
+{
+	struct entries *waiting = &r->applier->waiting;
+	size_t taken = waiting->count > 0 ? 0 : submit_entries(r, rd->committed, rd->committed_count);
+
+	for (size_t i = taken; i < rd->committed_count; i++)
+		entries_add(waiting, &rd->committed[i]);
+}
+
+void apply_resume(struct replica *r)
+{
+	struct entries *waiting = &r->applier->waiting, rest = { 0 };
+	size_t taken = submit_entries(r, waiting->data, waiting->count);
+
+	if (taken == 0)
+		return;
+	for (size_t i = taken; i < waiting->count; i++)
+		entries_add(&rest, &waiting->data[i]);
+	entries_free(waiting);
+	*waiting = rest;
 }
 
 void apply_image(struct replica *r)
@@ -322,5 +393,8 @@ void apply_image(struct replica *r)
 	w->kv = image.kv;
 	/* The next entry that raft hands out is the one after the image. */
 	r->submitted = image.pos.index;
+	entries_free(&r->applier->waiting);
+	space_unpause(r);
+	lag_note_commit(r, image.pos.index);
 	work_submit(r->state_lane, &switch_kind, &w->work);
 }

@@ -6,6 +6,7 @@
 #include "worker/replica/base/entry_times.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/apply.h"
+#include "worker/replica/requests/room.h"
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/maintenance/maintenance.h"
 #include "worker/replica/maintenance/space.h"
@@ -235,6 +236,7 @@ void persist_ready(struct replica *r, const struct raft_ready *rd)
 	for (size_t i = 0; i < rd->entry_count; i++) {
 		entries_add(&w->entries, &rd->entries[i]);
 		space_written(r, entry_bytes(&rd->entries[i]));
+		room_note_entry(r, &rd->entries[i]);
 	}
 	if (rd->entry_count > 0)
 		entry_times_given(r, rd->entries[0].pos.index, rd->entries[rd->entry_count - 1].pos.index);

@@ -33,10 +33,12 @@
 #include "worker/replica/requests/forward.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/health.h"
+#include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/reaper.h"
 #include "worker/replica/requests/remote.h"
 #include "worker/replica/requests/request.h"
+#include "worker/replica/requests/room.h"
 #include "worker/replica/requests/throttle.h"
 #include "worker/replica/requests/transfer.h"
 #include "worker/replica/requests/waiters.h"
@@ -128,6 +130,8 @@ static const struct part {
 	{ waiters_init, waiters_fini },
 	{ reaper_init, reaper_fini },
 	{ throttle_init, throttle_fini },
+	{ room_init, room_fini },
+	{ lag_init, lag_fini },
 	{ remote_init, remote_fini },
 	{ health_init, health_fini },
 	{ formation_init, formation_fini },
@@ -339,6 +343,8 @@ static void on_raft(struct replica *r, uint64_t from, struct bytes rest)
 	} else if (takes_part(r) && (m.type != RAFT_APPEND || level_knows(r, &m.append.entries))) {
 		rollback_note(r, &m);
 		raft_receive(r->raft, &m, r->now);
+		if (m.type == RAFT_APPEND && m.term == raft_view(r->raft).term)
+			lag_note_commit(r, m.append.commit);
 	}
 	raft_message_free(&m);
 }
@@ -384,6 +390,7 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 		FRAME(IMAGE, image)
 		FRAME(IMAGE_ACK, image_ack)
 		FRAME(BACKED_UP, backed_up)
+		FRAME(ROOM, room)
 #undef FRAME
 	case PEER_FORM_ASK:
 		on_form_ask(r, incarnation);
@@ -424,7 +431,7 @@ struct instant replica_deadline(const struct replica *r)
 		maintenance_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
 		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline,
 		rebuild_deadline, waiters_deadline, reaper_deadline, gate_deadline, write_behind_deadline,
-		scrubber_deadline, collection_deadline, image_receive_deadline };
+		scrubber_deadline, collection_deadline, image_receive_deadline, lag_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -462,6 +469,7 @@ static void note_leader(struct replica *r)
 
 static void take_read_index(struct replica *r, const struct raft_read_done *done)
 {
+	lag_read_done(r, done);
 	request_read_done(r, done);
 	health_read_done(r, done);
 	reaper_read_done(r, done);
@@ -519,6 +527,7 @@ void replica_flush(struct replica *r, struct instant now)
 		note_leader(r);
 	compaction_turn(r, image_send_keeps(r), image_receive_is_on(r));
 	rebuild_turn(r, image_receive_is_on(r));
+	lag_turn(r);
 	/* Writes and reads that have waited go before the new ones. */
 	throttle_turn(r);
 	reads_begin_turn(r);
@@ -537,6 +546,8 @@ void replica_flush(struct replica *r, struct instant now)
 		membership_turn(r);
 		removal_turn(r);
 		agreement_turn(r);
+		room_turn(r);
+		apply_resume(r);
 		run_raft(r);
 		image_send_turn(r);
 	}
@@ -569,6 +580,7 @@ struct replica_view replica_view(const struct replica *r)
 		.removed = r->removed != NULL,
 		.leaderless = addresses_are_lost(r),
 		.quarantined = r->quarantined != NULL,
+		.lags = lag_now(r) != LAG_NONE,
 		.last_lie = r->last_lie,
 		.requests = r->pendings->count + answer_count(r) + health_count(r) + answer_streams_count(r) -
 			    watches_count(r) - waiters_count(r),

@@ -105,6 +105,7 @@ struct replica_view {
 	bool visits; /* it is no member, and passes its requests on (replica_visit()) */
 	bool removed; /* it knows that it is no longer a member */
 	bool leaderless; /* it is a member, but has known no leader for some time */
+	bool lags; /* its state is too far behind to be used for answers (requests/lag.h) */
 	bool quarantined; /* its own state is not trusted and not used for answers */
 	size_t
 	    requests; /* unanswered ones, including those of other nodes; no watches and no waits for locks */

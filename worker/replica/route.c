@@ -8,6 +8,7 @@
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/forward.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/past.h"
 #include "worker/replica/requests/proposal.h"
 #include "worker/replica/requests/redirect.h"
@@ -18,15 +19,11 @@
 
 static void route_write(struct replica *r, struct pending *p, const struct raft_view *v)
 {
+	enum err e;
+
 	/* The level may have risen since the request was admitted. */
 	if (p->needs > level_now(r)) {
 		refuse_for_level(r, p);
-		return;
-	}
-	/* A follower with a full disk gets no new entries, so it would never learn the result of a write that it had
-	 * forwarded. */
-	if (v->role != RAFT_LEADER && space_of(r)->left != RAFT_SPACE_ENOUGH) {
-		refuse_for_space(r, p);
 		return;
 	}
 	if (v->role != RAFT_LEADER && v->leader != 0) {
@@ -37,10 +34,11 @@ static void route_write(struct replica *r, struct pending *p, const struct raft_
 		pending_move(r->pendings, p, STAGE_ROUTE);
 		return;
 	}
-	if (throttle_holds(r)) {
+	e = throttle_holds(r) ? ERR_LIMITED : propose_write(r, p);
+	if (e == ERR_LIMITED) {
 		throttle_note_held(r);
 		pending_move(r->pendings, p, STAGE_HELD);
-	} else if (!propose_write(r, p)) {
+	} else if (e != ERR_OK) {
 		refuse_more_writes(r, p);
 	}
 }
@@ -80,19 +78,19 @@ static void route_to_leader(struct replica *r, struct pending *p, const struct r
 
 /* A node without a cluster answers reads from its empty state, and its first write forms a cluster. Two cases must
  * wait instead: a node with a static list of members cannot know whether the others have formed their cluster
- * already, and a node that is to join one never forms its own. Both answer only stale reads. */
+ * already, and a node that is to join one never forms its own. Their empty state says nothing about the cluster's. */
 static void route_unformed(struct replica *r, struct pending *p)
 {
 	if (r->foreign != NULL) {
 		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, r->foreign);
-	} else if (r->o.joins && (p->kind != REQUEST_READ || p->level != LEVEL_STALE)) {
+	} else if (r->o.joins) {
 		pending_move(r->pendings, p, STAGE_ROUTE);
 	} else if (p->kind == REQUEST_WRITE && space_of(r)->left != RAFT_SPACE_ENOUGH) {
 		refuse_for_space(r, p);
 	} else if (p->kind == REQUEST_WRITE || p->kind == REQUEST_CHANGE) {
 		formation_want(r);
 		pending_move(r->pendings, p, STAGE_ROUTE);
-	} else if (formation_list(r)->count > 1 && p->level != LEVEL_STALE) {
+	} else if (formation_list(r)->count > 1) {
 		pending_move(r->pendings, p, STAGE_ROUTE);
 	} else {
 		pending_move(r->pendings, p, STAGE_APPLIED);
@@ -120,6 +118,9 @@ static bool is_disputed(const struct replica *r, const struct pending *p)
 
 static void route_read(struct replica *r, struct pending *p, const struct raft_view *v)
 {
+	/* Only a leader gets here with a lag. It has nobody to ask, and waits for its own state. */
+	if (p->level == LEVEL_STALE && lag_now(r) != LAG_NONE)
+		p->level = LEVEL_LINEARIZABLE;
 	if (past_is_due(p)) {
 		past_route(r, p, v);
 	} else if (p->level == LEVEL_STALE) {

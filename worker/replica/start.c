@@ -14,6 +14,7 @@
 #include "worker/replica/apply.h"
 #include "worker/replica/gauges.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/snapshot/scan.h"
 #include "worker/replica/maintenance/maintenance.h"
@@ -175,6 +176,7 @@ static enum err start_raft(struct replica *r, const struct wal_found *found)
 		/* Before the first turn: until it is told, raft believes that there is enough space. */
 		raft_set_space(r->raft, space_of(r)->left, r->now);
 		gauges_opened(r);
+		lag_open(r);
 		r->submitted = s.applied;
 		request_applied(r, r->meta.applied_term);
 		r->opened_at = (struct raft_pos){ s.hard.term, s.last.index };

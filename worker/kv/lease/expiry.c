@@ -6,10 +6,48 @@
 
 /* Of one STEP_EXPIRE. Writes wait behind it. Like every constant of apply, it can change only with a feature level. */
 #define DEADLINES_MAX 512
+/* A watcher gets a revision in one message, and gRPC's clients take 4 MiB by default. So from FEATURE_LEVEL_SMALL_EXPIRY on,
+ * what merely ends at the same time shares a revision only up to this size. */
+#define SHARED_BYTES_MAX ((size_t)1024 * 1024)
+#define EVENT_BYTES 64 /* besides key and value */
 
-bool expiry_is_entry_full(const struct run *r)
+/* Has this entry done as much for leases as one part may? */
+static bool is_entry_full(const struct run *r)
 {
-	return r->ended >= KV_PART_KEYS_MAX || r->ended_bytes >= KV_PART_BYTES_MAX;
+	return r->is_closed || r->ended >= KV_PART_KEYS_MAX || r->ended_bytes >= KV_PART_BYTES_MAX;
+}
+
+/* Stops counting beyond `most`. */
+static size_t weigh_attached_keys(struct run *r, uint64_t id, size_t most)
+{
+	struct buf last = { 0 };
+	size_t bytes = 0;
+
+	for (bool more = true; more && bytes <= most;) {
+		struct row_list list =
+		    rows_list(r, (struct row){ ROW_ATTACHED, id, buf_bytes(&last) }, KV_PART_KEYS_MAX);
+		struct row row = { 0 };
+		struct record record;
+
+		while (bytes <= most && rows_next(&list, &row)) {
+			run_read_record(r, TABLE_KEYS, row.name, &record);
+			bytes += EVENT_BYTES + row.name.size + record.value_size;
+		}
+		more = list.more;
+		buf_clear(&last);
+		buf_append(&last, row.name);
+		buf_free(&list.keys);
+	}
+	buf_free(&last);
+	return bytes;
+}
+
+bool expiry_has_place_for(struct run *r, uint64_t id)
+{
+	if (r->kv->meta.level >= FEATURE_LEVEL_SMALL_EXPIRY && r->ended_bytes > 0 && !is_entry_full(r) &&
+	    r->ended_bytes + weigh_attached_keys(r, id, SHARED_BYTES_MAX) > SHARED_BYTES_MAX)
+		r->is_closed = true;
+	return !is_entry_full(r);
 }
 
 /* Returns the size of the key and its value. */
@@ -59,7 +97,8 @@ static bool has_room_for_part(const struct run *r, uint64_t count)
 	if (r->kv->meta.level < FEATURE_LEVEL_ETCD || count + KV_PART_KEYS_MAX > r->limits->lease_keys ||
 	    bytes >= (uint64_t)KV_LEASE_BYTES_MAX)
 		return false;
-	return (count < KV_SMALL_DELETE_KEYS_MAX && bytes < (uint64_t)KV_SMALL_DELETE_BYTES_MAX) ||
+	return (budget_exempts_small(&r->budget, r->kv) && count < KV_SMALL_DELETE_KEYS_MAX &&
+		   bytes < (uint64_t)KV_SMALL_DELETE_BYTES_MAX) ||
 	       3 * (count * KV_DELETE_ROW_ROOM + 2 * bytes) < r->budget.room;
 }
 
@@ -101,7 +140,7 @@ uint64_t expiry_end_lease(struct run *r, uint64_t id, struct lease_record lease)
 		session_close(r, id);
 	lease.flags |= LEASE_ENDED;
 	/* The locks go last, so that the next holder finds no key of this one. */
-	if (!expiry_is_entry_full(r) && end_attached_keys(r, id, &lease, &count) &&
+	if (!is_entry_full(r) && end_attached_keys(r, id, &lease, &count) &&
 	    drop_claims(r, id, &lease, KV_PART_KEYS_MAX))
 		row_delete(r, lease_row(id));
 	else
@@ -112,11 +151,12 @@ uint64_t expiry_end_lease(struct run *r, uint64_t id, struct lease_record lease)
 enum err step_expire(struct run *r)
 {
 	struct row_list list = rows_list(r, (struct row){ .kind = ROW_DUE }, DEADLINES_MAX);
+	size_t most = r->kv->meta.level >= FEATURE_LEVEL_SMALL_EXPIRY ? SHARED_BYTES_MAX : KV_PART_BYTES_MAX;
 	size_t bytes = 0;
 	struct row due;
 
 	/* Log time is rounded down, so a deadline has passed only in the millisecond after it. */
-	while (bytes < KV_PART_BYTES_MAX && rows_next(&list, &due) && due.number < r->time_ms) {
+	while (bytes < most && rows_next(&list, &due) && due.number < r->time_ms) {
 		struct row deadline = row_of_key(due.name);
 
 		if (deadline.kind == ROW_KEY_DEADLINE)

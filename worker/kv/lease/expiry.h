@@ -8,8 +8,8 @@
 /* Deletes or detaches the keys of a lease, then drops its claims, then removes it. If that is too much for one entry, or the entry
  * is full, the lease is marked as ended, and the leader proposes the rest. Returns how many keys went. */
 uint64_t expiry_end_lease(struct run *r, uint64_t id, struct lease_record lease);
-/* Has this entry done as much for leases as one part may? */
-bool expiry_is_entry_full(const struct run *r);
+/* May this lease end in this entry, beside those that have ended in it? After one that may not, none may. */
+bool expiry_has_place_for(struct run *r, uint64_t id);
 
 /* STEP_EXPIRE. Returns r->error. */
 enum err step_expire(struct run *r);

@@ -55,7 +55,8 @@ enum err step_renew(struct run *r, const struct kv_step *s)
  * the entry is full, the leader proposes the end again. */
 static bool is_still_due(struct run *r, const struct kv_step *s, struct lease_record *lease)
 {
-	return !expiry_is_entry_full(r) && lease_read(r, s->lease, lease) && lease->written == s->number;
+	return expiry_has_place_for(r, s->lease) && lease_read(r, s->lease, lease) &&
+	       lease->written == s->number;
 }
 
 enum err step_revoke(struct run *r, const struct kv_step *s, struct kv_step_result *said)

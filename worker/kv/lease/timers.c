@@ -5,8 +5,8 @@
 
 #include "worker/kv/lease/leases.h"
 
-/* Writes wait behind a survey, and behind the entry that it makes. But only one such entry is under way at a time, so it
- * must be large enough for a slow disk. */
+/* Writes wait behind a survey, and behind the entries that it makes. But only one survey's entries are under way at a time,
+ * so they must be large enough for a slow disk. */
 #define LOADS_MAX 2000
 #define ENDS_MAX 512
 
@@ -205,16 +205,23 @@ static void put_lease_end(struct lease_timer *timer, struct buf *steps)
 			       .number = timer->written });
 }
 
-static void put_lease_ends(struct timers *t, uint64_t cutoff_ms, struct buf *steps)
+static void put_due_leases(struct timers *t, uint64_t cutoff_ms, struct buf *steps)
 {
 	struct lease_timer *timer;
-	size_t due = 0, ended = 0;
+	size_t due = 0;
 
 	RB_FOREACH (timer, timer_deadlines, &t->deadlines) {
 		if (timer->deadline_ms >= cutoff_ms || due++ == ENDS_MAX)
 			break;
 		put_lease_end(timer, steps);
 	}
+}
+
+static void put_ended_leases(struct timers *t, struct buf *steps)
+{
+	struct lease_timer *timer;
+	size_t ended = 0;
+
 	RB_FOREACH_REVERSE (timer, timer_deadlines, &t->deadlines) {
 		if (timer->deadline_ms != ENDED_MS || ended++ == ENDS_MAX)
 			break;
@@ -222,7 +229,7 @@ static void put_lease_ends(struct timers *t, uint64_t cutoff_ms, struct buf *ste
 	}
 }
 
-enum err kv_survey(struct kv *kv, uint64_t cutoff_ms, struct buf *steps, struct kv_survey *out)
+enum err kv_survey(struct kv *kv, uint64_t cutoff_ms, struct buf steps[SURVEY_LISTS], struct kv_survey *out)
 {
 	struct run r = run_begin(kv, &(struct run_entry){ 0 }, NULL);
 	uint64_t due_ms = rows_next_number(&r, (struct row){ .kind = ROW_DUE });
@@ -233,9 +240,10 @@ enum err kv_survey(struct kv *kv, uint64_t cutoff_ms, struct buf *steps, struct 
 		due_ms = UINT64_MAX;
 	if (t->loaded < KV_LEASE_ID_MAX)
 		load_more_timers(&r, t);
-	put_lease_ends(t, cutoff_ms, steps);
+	put_due_leases(t, cutoff_ms, &steps[SURVEY_LEASES]);
+	put_ended_leases(t, &steps[SURVEY_PARTS]);
 	if (due_ms < cutoff_ms)
-		kv_step_put(steps, &(struct kv_step){ .kind = STEP_EXPIRE });
+		kv_step_put(&steps[SURVEY_DEADLINES], &(struct kv_step){ .kind = STEP_EXPIRE });
 	first = RB_MIN(timer_deadlines, &t->deadlines);
 	bound = RB_MIN(timer_bounds, &t->bounds);
 	*out = (struct kv_survey){

@@ -24,9 +24,16 @@ struct kv_survey {
 	/* The earliest time that the state itself names: a deadline, or the bound of a long lease. UINT64_MAX: none. */
 	uint64_t stored_ms;
 };
+/* Each list of steps becomes an entry of its own. So none has to wait for a place in an entry that another keeps full. */
+enum survey_list {
+	SURVEY_LEASES,
+	SURVEY_PARTS, /* of leases that have ended, and still have keys */
+	SURVEY_DEADLINES,
+	SURVEY_LISTS
+};
 /* Appends steps that end some of what was due before `cutoff_ms`, or nothing. From now on, the leases among that cannot be
  * renewed. The caller proposes the steps in this term, or surveys again. The error returned is the table's. */
-enum err kv_survey(struct kv *kv, uint64_t cutoff_ms, struct buf *steps, struct kv_survey *out);
+enum err kv_survey(struct kv *kv, uint64_t cutoff_ms, struct buf steps[SURVEY_LISTS], struct kv_survey *out);
 /* Has a lease or a deadline been written since the last survey? */
 bool kv_survey_is_outdated(const struct kv *kv);
 

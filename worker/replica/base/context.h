@@ -92,6 +92,8 @@ struct replica {
 	struct waiters *waiters;
 	struct reaper *reaper;
 	struct throttle *throttle;
+	struct room *room;
+	struct lag_watch *lag;
 	struct forwarders *forwarders;
 	struct health *health;
 	struct requests *requests;

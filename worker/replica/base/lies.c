@@ -180,6 +180,7 @@ const char *lies_in_frame(const struct replica *r, uint64_t from, struct bytes f
 		CHECK(AGREED, agreed, find_agreed_lie(r, from, &m))
 		CHECK(IMAGE, image, find_leading_lie(r, from, m.term))
 		CHECK(IMAGE_ACK, image_ack, find_index_lie(m.index))
+		CHECK(ROOM, room, find_index_lie(m.index))
 #undef CHECK
 	case PEER_HELLO:
 	case PEER_PIECE:

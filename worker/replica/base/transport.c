@@ -51,6 +51,7 @@ enum traffic_class traffic_class(struct bytes frame)
 	case PEER_HASH:
 	case PEER_AGREED:
 	case PEER_BACKED_UP:
+	case PEER_ROOM:
 	case PEER_PIECE:
 		break;
 	}

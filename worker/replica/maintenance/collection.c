@@ -136,7 +136,8 @@ static void show_values(struct replica *r)
 	metric_set(r->metrics->window_disk_bytes, c->window_bytes);
 	metric_add(r->metrics->value_moved_bytes_total, c->progress.moved_bytes);
 	metric_add(r->metrics->value_misses_total, c->misses);
-	c->size = (struct state_size){ c->btree_bytes + u->all, c->btree_bytes + u->live + u->retired };
+	c->size =
+	    (struct state_size){ c->btree_bytes + u->all, c->btree_bytes + u->live + u->retired, u->live };
 }
 
 struct state_size collection_state_size(const struct replica *r)

@@ -20,6 +20,7 @@ void collection_wake(struct replica *r);
 struct state_size {
 	uint64_t bytes;
 	uint64_t used_bytes; /* without the garbage in value files */
+	uint64_t value_bytes; /* of the live values alone */
 };
 struct state_size collection_state_size(const struct replica *r);
 

@@ -13,6 +13,7 @@
 #define CHECKPOINT_MS 60000
 #define CHECKPOINT_QUIET_MS 10000 /* after the last write */
 #define CHECKPOINT_PRESSED_MS 1000
+#define CHECKPOINT_FULL_MS 200
 #define FULL_MS 1000 /* how long to wait before filling again on a full disk */
 
 struct chore {
@@ -165,7 +166,10 @@ void maintenance_applied(struct replica *r, bool pressed)
 	/* A start has to write all rows since the last checkpoint again, but no value that lies in a value file. */
 	bool much = m->row_bytes > space_checkpoint_bytes(r->o.segment_bytes) ||
 		    (pressed && m->entry_bytes > r->o.segment_bytes / 4);
-	int64_t ms = pressed ? CHECKPOINT_PRESSED_MS : CHECKPOINT_MS;
+	/* On a full disk, the next delete needs the space that the last one has taken in the state's log. */
+	int64_t ms = space_of(r)->left != RAFT_SPACE_ENOUGH ? CHECKPOINT_FULL_MS
+		     : pressed                              ? CHECKPOINT_PRESSED_MS
+							    : CHECKPOINT_MS;
 
 	m->quiet_at = instant_add(r->now, span_ms(CHECKPOINT_QUIET_MS));
 	maintenance_want(r, MAINTENANCE_FLUSH, span_ms(FLUSH_MS));

@@ -27,8 +27,23 @@ uint64_t space_checkpoint_bytes(uint64_t segment_bytes);
 struct space_marks space_marks(uint64_t segment_bytes);
 enum raft_space space_judge(const struct space_marks *m, enum raft_space was, struct ballast_space seen);
 
+/* What new entries may take. */
+struct space_room {
+	uint64_t
+	    to_add; /* reaches a little below the mark, so that a node whose keys fill its disk becomes SHORT */
+	uint64_t to_free; /* for writes that add nothing: most of the reserve, but never what a start needs */
+};
+struct space_room space_room(const struct space_marks *m, enum raft_space left, struct ballast_space seen);
+/* Returns the room for one delete (kv_command). It stays the same on a full disk, so a limit that a client was told goes on to
+ * work. */
+uint64_t space_for_delete(const struct space_marks *m, struct space_room room);
+
 /* The result of the last check. */
 struct space_view {
+	uint64_t looks; /* counts the checks */
+	uint64_t index; /* that was applied when it began */
+	bool is_paused; /* a committed entry does not fit. The node then counts as SHORT, and has no room */
+	struct space_room room;
 	enum raft_space left;
 	struct space_marks marks;
 	struct ballast_space seen;
@@ -49,6 +64,15 @@ uint64_t space_for_window(const struct replica *r, uint64_t used);
 /* Call it once a turn. Takes over the result of a check, and begins the next when it is due. */
 void space_turn(struct replica *r);
 struct instant space_deadline(const struct replica *r);
+/* Lets the next check come as soon as on a full disk. */
+void space_look_soon(struct replica *r);
+/* Reserves space for an entry that is to be applied, if `spare` bytes stay free or in the ballast. False: ask again after the
+ * next check. */
+bool space_reserve(struct replica *r, uint64_t bytes, uint64_t spare);
+/* Entries with this much reserved space have been applied. The next check will see what they really took. */
+void space_settle(struct replica *r, uint64_t bytes);
+/* The entry that did not fit is not going to be applied. */
+void space_unpause(struct replica *r);
 /* This many bytes were written to the log, by a rebuild of the state, or by the collector. */
 void space_written(struct replica *r, uint64_t bytes);
 

@@ -1,42 +1,54 @@
 #include "worker/replica/requests/attempt.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 #include "worker/replica/maintenance/rebuild.h"
 #include "worker/replica/maintenance/space.h"
 
 /* Encodes into the final blob, which log, peers and state share. Encoding into a buffer would copy each value once
  * more. */
-static struct blob *make_command(struct kv_command *c, struct kv_caller caller)
+struct blob *attempt_encode(const struct kv_command *c)
 {
-	size_t numbers = 4U + (caller.generation != 0) + ((c->flags & KV_ROOM) != 0);
+	/* Each flag stands for one number. */
+	size_t numbers = 4U + (size_t)__builtin_popcount(
+				  c->flags & (KV_GENERATION | KV_ROOM | KV_ALLOWANCE | KV_WALL_TIME));
 	struct blob *blob = blob_alloc(1 + numbers * 8 + 4 + c->token.size + 4 + c->txn.size);
 	struct buf b = { .data = blob->data, .cap = blob->size };
 
-	c->flags = (uint8_t)((c->flags & KV_ROOM) | (caller.generation != 0 ? KV_GENERATION : 0));
-	c->principal = caller.principal;
-	c->generation = caller.generation;
 	kv_command_put(&b, c);
 	assert(b.data == blob->data && b.size == blob->size);
 	return blob;
 }
 
-/* Once a large delete is committed, every node must find the space for it. This node's disk stands for all of them. A state that
- * is not rebuilt yet would log its values too. */
+static struct blob *make_command(struct kv_command *c, struct kv_caller caller, uint64_t allowance)
+{
+	c->flags = (uint8_t)((c->flags & KV_ROOM) | (caller.generation != 0 ? KV_GENERATION : 0) |
+			     (allowance != 0 ? KV_ALLOWANCE : 0));
+	c->principal = caller.principal;
+	c->generation = caller.generation;
+	c->allowance = allowance;
+	return attempt_encode(c);
+}
+
+/* Once a large delete is committed, every node must find the space for it. The leader sees to that (room.h). Below its feature
+ * level, this node's disk stands for all of them. A state that is not rebuilt yet would log its values too. */
 static void limit_room(const struct replica *r, struct kv_command *c)
 {
 	const struct space_view *s = space_of(r);
-	uint64_t room =
-	    rebuild_is_pending(r) || s->seen.free < s->marks.full ? 0 : s->seen.free - s->marks.full;
+	uint64_t room = KV_DELETE_ROOM_MAX;
 
+	if (rebuild_is_pending(r))
+		room = 0;
+	else if (r->meta.level < FEATURE_LEVEL_ALLOWANCES)
+		room = s->seen.free - MIN(s->seen.free, s->marks.full);
 	if (r->meta.level >= FEATURE_LEVEL_LARGE_DELETES && room < KV_DELETE_ROOM_MAX) {
 		c->flags |= KV_ROOM;
 		c->room = room;
 	}
 }
 
-struct blob *attempt_command(
-    struct replica *r, struct kv_caller caller, struct bytes token, struct bytes operation)
+static struct kv_command begin_command(const struct replica *r, struct bytes token, struct bytes operation)
 {
 	struct kv_command c = {
 		.origin_incarnation = r->identity.incarnation,
@@ -47,15 +59,29 @@ struct blob *attempt_command(
 	};
 
 	limit_room(r, &c);
-	return make_command(&c, caller);
+	return c;
 }
 
-struct blob *attempt_own_command(struct replica *r, struct bytes operation)
+struct blob *attempt_command(
+    struct replica *r, struct kv_caller caller, struct bytes token, struct bytes operation)
 {
-	struct blob *command = attempt_command(r, CALLER_NODE, (struct bytes){ NULL, 0 }, operation);
+	struct kv_command c = begin_command(r, token, operation);
+
+	return make_command(&c, caller, 0);
+}
+
+struct blob *attempt_own_command(struct replica *r, struct bytes operation, uint64_t allowance)
+{
+	struct kv_command c = begin_command(r, (struct bytes){ NULL, 0 }, operation);
 
 	pending_number(r->pendings);
-	return command;
+	return make_command(&c, CALLER_NODE, allowance);
+}
+
+/* The cost may have grown by the next attempt, as when others write into a range that is to be deleted. */
+uint64_t attempt_allowance(const struct replica *r, uint64_t cost)
+{
+	return cost + MIN(cost / 8, space_checkpoint_bytes(r->o.segment_bytes));
 }
 
 /* The next attempt gets a new number, because the leader drops numbers that it has seen. */
@@ -70,7 +96,7 @@ static void renew_attempt(struct replica *r, struct pending *p)
 	kv_command_get(&reader, &c);
 	assert(reader_done(&reader));
 	c.origin_number = p->number;
-	pending_set_data(r->pendings, p, make_command(&c, p->caller));
+	pending_set_data(r->pendings, p, make_command(&c, p->caller, p->allowance));
 }
 
 void attempt_again(struct replica *r, struct pending *p)

@@ -13,8 +13,13 @@
  * once. */
 struct blob *attempt_command(
     struct replica *r, struct kv_caller caller, struct bytes token, struct bytes operation);
-/* Encodes a write of this node itself, for whose result no request waits. The caller owns the blob. */
-struct blob *attempt_own_command(struct replica *r, struct bytes operation);
+/* Encodes a write of this node itself, for whose result no request waits. The caller owns the blob. Without an allowance, the
+ * leader estimates one. */
+struct blob *attempt_own_command(struct replica *r, struct bytes operation, uint64_t allowance);
+/* The caller owns the blob. */
+struct blob *attempt_encode(const struct kv_command *c);
+/* The allowance for the next attempt of a write that was refused with this cost. */
+uint64_t attempt_allowance(const struct replica *r, uint64_t cost);
 /* Routes a read again as a write. */
 void attempt_as_write(struct replica *r, struct pending *p);
 /* Routes the request again, under a new number and with its present caller. */

@@ -88,6 +88,7 @@ struct pending {
 	bool reached_floor; /* this node has an answer too, which ends at its floor */
 	bool
 	    last_resort; /* no other node may be asked: `remote` takes this one for the leader, or that has less */
+	uint64_t allowance; /* WRITE: that an earlier attempt has needed; 0: the leader estimates one */
 	uint64_t newcomer; /* CHANGE: the incarnation to be added; 0: not known yet */
 	struct blob *data; /* WRITE: the command; READ: the txn; TRANSFER: an id; CHANGE: a member_change */
 	/* For a request that the replica has made on behalf of the client: gets the answer in its place. It must not add or

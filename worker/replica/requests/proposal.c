@@ -2,10 +2,11 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/requests/answer.h"
+#include "worker/replica/requests/attempt.h"
+#include "worker/replica/requests/room.h"
 #include "worker/replica/maintenance/space.h"
 
 bool proposal_is_vain(const struct replica *r, struct span left)
@@ -13,53 +14,64 @@ bool proposal_is_vain(const struct replica *r, struct span left)
 	return raft_backlog(r->raft, r->now).ns > left.ns;
 }
 
-/* The flags are a command's first byte, and the time is its last field. The command itself may be in a log already. */
-static struct blob *stamp_command(const struct blob *command, uint64_t wall_ms)
+/* Below FEATURE_LEVEL_ALLOWANCES, nothing bounds what a write takes, so none may use the reserve. */
+static enum err propose_stamped(
+    struct replica *r, const struct kv_command *c, bool adds, struct raft_pos *pos)
 {
-	struct blob *stamped = blob_alloc(command->size + sizeof(wall_ms));
-
-	memcpy(stamped->data, command->data, command->size);
-	stamped->data[0] |= KV_WALL_TIME;
-	wire_store_u64(stamped->data + command->size, wall_ms);
-	return stamped;
-}
-
-enum err propose_command(struct replica *r, struct blob *command, struct raft_pos *pos)
-{
-	struct blob *data = r->env.wall_clock != NULL && level_now(r) >= FEATURE_LEVEL_BROWSING
-				? stamp_command(command, r->env.wall_clock())
-				: blob_ref(command);
-	enum err e = raft_propose(r->raft, ENTRY_WRITE, data, r->now, pos);
+	struct blob *data = attempt_encode(c);
+	enum err e = adds || (c->flags & KV_ALLOWANCE) == 0
+			 ? raft_propose(r->raft, ENTRY_WRITE, data, r->now, pos)
+			 : raft_propose_from_reserve(r->raft, data, r->now, pos);
 
 	blob_unref(data);
 	return e;
 }
 
-bool propose_write(struct replica *r, struct pending *p)
+enum err propose_command(struct replica *r, struct bytes command, struct raft_pos *pos)
+{
+	struct reader reader = reader_of(command);
+	struct allowance_estimate estimate;
+	struct kv_command c;
+	enum err e;
+
+	kv_command_get(&reader, &c);
+	estimate = allowance_estimate(c.txn);
+	if (level_now(r) >= FEATURE_LEVEL_ALLOWANCES && (e = room_admit(r, &c, &estimate)) != ERR_OK)
+		return raft_is_handing_over(r->raft) ? ERR_NOT_LEADER : e;
+	if (r->env.wall_clock != NULL && level_now(r) >= FEATURE_LEVEL_BROWSING) {
+		c.flags |= KV_WALL_TIME;
+		c.wall_ms = r->env.wall_clock();
+	}
+	if ((e = propose_stamped(r, &c, estimate.adds, pos)) == ERR_OK)
+		room_note_proposal(r, &c, &estimate, *pos);
+	return e;
+}
+
+enum err propose_write(struct replica *r, struct pending *p)
 {
 	struct span left = instant_between(r->now, p->deadline);
 	struct raft_pos pos;
+	enum err e;
 
 	/* Refuse it now: its client would give up before the entry is applied, and the work would be wasted. */
 	if (left.ns < 0 || proposal_is_vain(r, left)) {
 		answer_error(r, p, ERR_BUSY, APPLIED_NO, REFUSED_LATE);
-		return true;
+		return ERR_OK;
 	}
-	switch (propose_command(r, p->data, &pos)) {
+	switch (e = propose_command(r, blob_bytes(p->data), &pos)) {
 	case ERR_OK:
 		p->term = pos.term;
 		p->asked = r->now;
 		pending_move(r->pendings, p, STAGE_WRITTEN);
-		return true;
+		return ERR_OK;
 	case ERR_NOT_LEADER: /* a transfer of leadership is under way */
 		pending_move(r->pendings, p, STAGE_ROUTE);
-		return true;
+		return ERR_OK;
 	case ERR_FULL:
 		refuse_for_space(r, p);
-		return true;
-	/* ERR_BUSY: too many bytes are uncommitted. */
+		return ERR_OK;
 	default:
-		return false;
+		return e;
 	}
 }
 
@@ -73,12 +85,14 @@ void refuse_for_space(struct replica *r, struct pending *p)
 	if (here)
 		snprintf(text, sizeof(text),
 		    "this node's disk is full: free_bytes is %llu, free_mark is %llu, and it takes writes "
-		    "again from %llu on; free space on the filesystem of its data directory",
+		    "again from %llu on; delete keys, or free space on the filesystem of its data directory",
 		    free, mark, (unsigned long long)space_of(r)->marks.again);
 	else
 		snprintf(text, sizeof(text),
-		    "the disks of too many nodes are full, see free_bytes and free_mark in /v1/status of "
-		    "each node (here %llu and %llu); free space on the filesystems of their data directories",
+		    "the disks of too many nodes lack the room for this write, see free_bytes and free_mark "
+		    "in /v1/status of "
+		    "each node (here %llu and %llu); delete keys, or free space on the filesystems of their "
+		    "data directories",
 		    free, mark);
 	answer_error(r, p, ERR_FULL, APPLIED_NO, text);
 }

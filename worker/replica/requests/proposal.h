@@ -6,10 +6,12 @@
 
 /* On the leader, turns a write into a log entry or refuses it. */
 
-/* Returns false if the write must wait. Otherwise it was proposed, moved to another stage, or answered. */
-bool propose_write(struct replica *r, struct pending *p);
-/* Like raft_propose(), for an encoded kv_command. Adds the time of day, if the feature level allows. */
-enum err propose_command(struct replica *r, struct blob *command, struct raft_pos *pos);
+/* ERR_OK: the write was proposed, moved to another stage, or answered. Otherwise it stays where it is. ERR_BUSY: too many bytes are
+ * uncommitted. ERR_LIMITED: it must wait for room on the disks. */
+enum err propose_write(struct replica *r, struct pending *p);
+/* Like raft_propose(), for a well-formed kv_command; also ERR_LIMITED. Adds the allowance and the time of day, if the feature
+ * level has them. */
+enum err propose_command(struct replica *r, struct bytes command, struct raft_pos *pos);
 /* True if a write proposed now would be applied only after `left`: proposing it would be wasted work. */
 bool proposal_is_vain(const struct replica *r, struct span left);
 #define REFUSED_LATE                                                                                         \

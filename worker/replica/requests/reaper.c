@@ -22,9 +22,12 @@ struct survey_work {
 	struct work work;
 	struct leader_clock clock;
 	uint64_t cutoff_ms;
-	struct buf steps;
+	struct buf steps[SURVEY_LISTS];
 	struct kv_survey found;
 };
+
+/* The reaper's kinds of entries: those of a survey, and one that takes compacted values out of remembered answers. */
+enum { FORGETTING = SURVEY_LISTS, REAPINGS };
 
 /* Times are log time. All of it is for one term. */
 struct reaper {
@@ -37,9 +40,19 @@ struct reaper {
 	bool outdated, surveying;
 	uint64_t rest_until_ms;
 	struct kv_survey found;
-	struct buf steps; /* to propose */
+	struct reaping {
+		struct buf steps; /* to propose */
+		uint64_t index; /* of its last entry */
+		uint64_t allowance; /* that an entry has needed; 0: the leader's estimate will do */
+	} lists[REAPINGS];
 	uint64_t proposed; /* the index of the last entry */
 };
+
+static void free_reapings(struct reaper *e)
+{
+	for (size_t i = 0; i < REAPINGS; i++)
+		buf_free(&e->lists[i].steps);
+}
 
 void reaper_init(struct replica *r)
 {
@@ -48,13 +61,20 @@ void reaper_init(struct replica *r)
 
 void reaper_fini(struct replica *r)
 {
-	buf_free(&r->reaper->steps);
+	free_reapings(r->reaper);
 	free(r->reaper);
 }
 
 void reaper_note_change(struct replica *r)
 {
 	r->reaper->outdated = true;
+}
+
+void reaper_note_cost(struct replica *r, uint64_t index, uint64_t cost)
+{
+	for (size_t i = 0; i < REAPINGS; i++)
+		if (r->reaper->lists[i].index == index)
+			r->reaper->lists[i].allowance = attempt_allowance(r, cost);
 }
 
 void reaper_read_done(struct replica *r, const struct raft_read_done *done)
@@ -137,7 +157,7 @@ struct instant reaper_deadline(const struct replica *r)
 
 static void begin_reaping(struct replica *r, const struct leader_clock *clock)
 {
-	buf_free(&r->reaper->steps);
+	free_reapings(r->reaper);
 	*r->reaper = (struct reaper){ .term = clock->term,
 		.began_ms = clock->time_ms,
 		.outdated = true,
@@ -159,31 +179,34 @@ static void prepare_cutoff(struct replica *r, uint64_t now_ms)
 }
 
 /* Straight into this leader's log. A request would be repeated under the next leader, whose timers say otherwise. */
-static void propose_ends(struct replica *r, uint64_t now_ms)
+static void propose_ends(struct replica *r, struct reaping *list, uint64_t now_ms)
 {
 	struct reaper *e = r->reaper;
 	struct buf txn = { 0 };
 	struct blob *command;
 	struct raft_pos pos;
 
-	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&e->steps) });
-	command = attempt_own_command(r, buf_bytes(&txn));
-	if (propose_command(r, command, &pos) == ERR_OK) {
-		e->proposed = pos.index;
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&list->steps) });
+	command = attempt_own_command(r, buf_bytes(&txn), list->allowance);
+	if (propose_command(r, blob_bytes(command), &pos) == ERR_OK) {
+		e->proposed = list->index = pos.index;
 		metric_add(r->metrics->expiry_entries_total, 1);
 	} else {
 		e->rest_until_ms = now_ms + REST_MS;
+		/* What is due next time may cost less. */
+		list->allowance = 0;
 	}
 	e->outdated = true;
 	blob_unref(command);
 	buf_free(&txn);
-	buf_clear(&e->steps);
+	buf_clear(&list->steps);
 }
 
 void reaper_propose(struct replica *r)
 {
 	struct leader_clock clock = leader_clock_read(r);
 	struct reaper *e = r->reaper;
+	size_t bytes = 0;
 
 	if (clock.term != e->term)
 		begin_reaping(r, &clock);
@@ -191,13 +214,16 @@ void reaper_propose(struct replica *r)
 		return;
 	if (cutoff_due_ms(e) <= clock.time_ms)
 		prepare_cutoff(r, clock.time_ms);
-	if (e->steps.size == 0 && tick_due_ms(r) <= clock.time_ms)
-		kv_step_put(&e->steps, &(struct kv_step){ .kind = STEP_EXPIRE });
+	for (size_t i = 0; i < SURVEY_LISTS; i++)
+		bytes += e->lists[i].steps.size;
+	if (bytes == 0 && tick_due_ms(r) <= clock.time_ms)
+		kv_step_put(&e->lists[SURVEY_DEADLINES].steps, &(struct kv_step){ .kind = STEP_EXPIRE });
 	if (forget_due_ms(r) <= clock.time_ms)
-		kv_step_put(&e->steps,
+		kv_step_put(&e->lists[FORGETTING].steps,
 		    &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = 1 });
-	if (e->steps.size > 0)
-		propose_ends(r, clock.time_ms);
+	for (size_t i = 0; i < REAPINGS; i++)
+		if (e->lists[i].steps.size > 0)
+			propose_ends(r, &e->lists[i], clock.time_ms);
 }
 
 /* --- surveying --- */
@@ -207,7 +233,7 @@ static enum err run_survey(struct replica *r, struct work *work)
 	struct survey_work *w = (struct survey_work *)work;
 
 	leader_clock_set(r, &w->clock);
-	return kv_survey(r->kv, w->cutoff_ms, &w->steps, &w->found);
+	return kv_survey(r->kv, w->cutoff_ms, w->steps, &w->found);
 }
 
 static void take_survey(struct replica *r, struct work *work)
@@ -215,14 +241,20 @@ static void take_survey(struct replica *r, struct work *work)
 	struct survey_work *w = (struct survey_work *)work;
 	uint64_t lag_ms = w->clock.time_ms - earlier_ms(w->clock.time_ms, w->found.next_ms);
 	struct reaper *e = r->reaper;
+	size_t bytes = 0;
 
 	if (w->clock.term != e->term)
 		return;
 	e->surveying = false;
 	e->found = w->found;
 	e->outdated |= w->found.incomplete;
-	buf_append(&e->steps, buf_bytes(&w->steps));
-	if (w->steps.size == 0 && !w->found.incomplete && w->cutoff_ms == e->cutoff_ms)
+	for (size_t i = 0; i < SURVEY_LISTS; i++) {
+		buf_append(&e->lists[i].steps, buf_bytes(&w->steps[i]));
+		bytes += w->steps[i].size;
+		if (w->steps[i].size == 0)
+			e->lists[i].allowance = 0;
+	}
+	if (bytes == 0 && !w->found.incomplete && w->cutoff_ms == e->cutoff_ms)
 		e->rest_until_ms = w->clock.time_ms + REST_MS;
 	metric_set(r->metrics->leases, w->found.leases);
 	metric_set(r->metrics->expiry_lag_seconds, (uint64_t)span_ms((int64_t)lag_ms).ns);
@@ -230,7 +262,8 @@ static void take_survey(struct replica *r, struct work *work)
 
 static void free_survey(struct replica *r, struct work *work)
 {
-	buf_free(&((struct survey_work *)work)->steps);
+	for (size_t i = 0; i < SURVEY_LISTS; i++)
+		buf_free(&((struct survey_work *)work)->steps[i]);
 	work_free(r, work);
 }
 

@@ -17,6 +17,8 @@ void reaper_fini(struct replica *r);
 
 /* Call it when entries have written a lease or a deadline. */
 void reaper_note_change(struct replica *r);
+/* An entry of this node was refused for its allowance. If it was the reaper's, the next one gets more. */
+void reaper_note_cost(struct replica *r, uint64_t index, uint64_t cost);
 void reaper_read_done(struct replica *r, const struct raft_read_done *done);
 
 /* Call both once a turn: the first before raft runs, the second after the reads were submitted to the state lane. */

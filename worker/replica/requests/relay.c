@@ -2,7 +2,9 @@
 
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/nodes.h"
+#include "worker/replica/maintenance/space.h"
 #include "worker/replica/requests/forward.h"
+#include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/proposal.h"
 
 bool relay_is_outside(const struct replica *r)
@@ -10,15 +12,30 @@ bool relay_is_outside(const struct replica *r)
 	return r->raft == NULL || r->removed != NULL;
 }
 
+/* A follower that lacks the room for an entry would never learn the result of a write that it had forwarded. */
+static bool lacks_room_for(const struct replica *r, const struct pending *p)
+{
+	return p->kind == REQUEST_WRITE && p->allowance >= space_of(r)->room.to_add;
+}
+
+/* A new voter has the log, or has founded the cluster. A request that waits for an index will soon have it. */
+static bool lags_for(const struct replica *r, const struct pending *p)
+{
+	if (lag_now(r) == LAG_NEW && quorum_has(&raft_config(r->raft)->quorum, r->identity.incarnation))
+		return p->kind == REQUEST_READ && p->level == LEVEL_STALE;
+	return lag_now(r) != LAG_NONE;
+}
+
 bool relay_is_due(const struct replica *r, const struct pending *p)
 {
-	/* Its old state is still good enough for stale reads. */
 	if (r->removed != NULL)
-		return p->kind != REQUEST_READ || p->level != LEVEL_STALE;
+		return true;
 	if (r->raft == NULL)
 		return r->visits_why != NULL;
 	/* Changes of members and transfers of leadership don't need the state. */
-	return r->quarantined != NULL && (p->kind == REQUEST_READ || p->kind == REQUEST_WRITE);
+	if (p->kind != REQUEST_READ && p->kind != REQUEST_WRITE)
+		return false;
+	return r->quarantined != NULL || ((lags_for(r, p) || lacks_room_for(r, p)) && !leads(r));
 }
 
 /* Each attempt has a new number and so asks the next member, because some may have been removed, too. 0: no member is

@@ -98,7 +98,6 @@ void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m)
 	struct raft_view v;
 	struct raft_pos pos;
 	struct span left;
-	struct blob *data;
 	enum err e;
 
 	if (r->raft == NULL || !kv_command_get(&reader, &c))
@@ -127,15 +126,10 @@ void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m)
 		send_refuse(r, from, m->term, m->number, e);
 		return;
 	}
-	if (throttle_holds(r)) {
-		/* ERR_NOT_LEADER makes the origin try again under a new number. */
-		if (!throttle_hold_forward(r, from, m, left))
-			send_refuse(r, from, m->term, m->number, ERR_NOT_LEADER);
-		return;
-	}
-	data = blob_new(m->command);
-	e = propose_command(r, data, &pos);
-	blob_unref(data);
+	e = throttle_holds(r) ? ERR_LIMITED : propose_command(r, m->command, &pos);
+	/* ERR_NOT_LEADER makes the origin try again under a new number. */
+	if (e == ERR_LIMITED)
+		e = throttle_hold_forward(r, from, m, left) ? ERR_OK : ERR_NOT_LEADER;
 	if (e != ERR_OK)
 		send_refuse(r, from, m->term, m->number, e);
 }
@@ -146,8 +140,10 @@ static const char *refusal_text(enum err e)
 	if (e == ERR_BUSY)
 		return REFUSED_LATE;
 	if (e == ERR_FULL)
-		return "the disk of the leader, or of a majority of the nodes, is full: see free_bytes and "
-		       "free_mark in /v1/status of each node, and free space on the filesystem of the data "
+		return "the disk of the leader, or of a majority of the nodes, lacks the room for this "
+		       "write: see free_bytes and "
+		       "free_mark in /v1/status of each node; delete keys, or free space on the filesystem "
+		       "of the data "
 		       "directory";
 	return "";
 }

@@ -7,6 +7,7 @@
 #include "worker/kv/access/principals.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
+#include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/redirect.h"
 #include "worker/replica/maintenance/space.h"
@@ -168,13 +169,14 @@ void request_read_done(struct replica *r, const struct raft_read_done *done)
 	while ((p = pending_first(r->pendings, STAGE_INDEXING)) != NULL && p->batch <= done->number) {
 		p->index = done->index;
 		p->known = r->now;
-		/* The leader may not send entries to a node with a full disk, so this one may never reach the index. */
-		if (space_of(r)->left != RAFT_SPACE_ENOUGH && done->index > raft_view(r->raft).last.index)
-			answer_error(r, p, ERR_FULL, APPLIED_NO,
-			    "this node's disk is full (see /v1/status), so it lacks the latest writes: ask "
-			    "another node");
-		else
+		if (!lag_blocks(r, done->index))
 			pending_move(r->pendings, p, STAGE_APPLIED);
+		else if (leads(r))
+			answer_error(r, p, ERR_FULL, APPLIED_NO,
+			    "the leader's disk is full (see /v1/status), so it cannot apply the latest "
+			    "writes");
+		else
+			attempt_again(r, p);
 	}
 }
 
@@ -374,7 +376,7 @@ static bool waits_for_state_lane(const struct replica *r, const struct pending *
 {
 	if (p->stage == STAGE_READING)
 		return true;
-	return r->submitted > r->meta.applied_index && space_of(r)->left == RAFT_SPACE_ENOUGH &&
+	return r->submitted > r->meta.applied_index && space_of(r)->left != RAFT_SPACE_NONE &&
 	       (p->stage == STAGE_WRITTEN || p->stage == STAGE_APPLIED || p->stage == STAGE_QUEUED);
 }
 

@@ -159,10 +159,10 @@ static bool propose_forwarded(struct replica *r)
 {
 	struct held_write *w = TAILQ_FIRST(&r->throttle->forwarded);
 	struct raft_pos pos;
-	enum err e = propose_command(r, w->command, &pos);
+	enum err e = propose_command(r, blob_bytes(w->command), &pos);
 
-	/* Too much is uncommitted. The write keeps its place, and the next turn tries again. */
-	if (e == ERR_BUSY)
+	/* Too much is under way. The write keeps its place, and the next turn tries again. */
+	if (e == ERR_BUSY || e == ERR_LIMITED)
 		return false;
 	if (e == ERR_OK)
 		r->throttle->tokens -= (int64_t)w->command->size;
@@ -177,7 +177,7 @@ static bool propose_own(struct replica *r)
 	struct pending *p = pending_first(r->pendings, STAGE_HELD);
 	size_t size = p->data->size;
 
-	if (!propose_write(r, p))
+	if (propose_write(r, p) != ERR_OK)
 		return false;
 	r->throttle->tokens -= (int64_t)size;
 	return true;

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "worker/kv/history/events.h"
-#include "worker/replica/maintenance/space.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/watch_state.h"
 #include "worker/replica/requests/watch_window.h"
 
@@ -183,12 +183,23 @@ static void end_outside(struct replica *r, struct watch *w)
 	    "this node is no member of the cluster, so it learns of no changes: watch on a member");
 }
 
-/* A node without a cluster misses nothing. A follower with a full disk gets no entries. */
+/* No event would come, so a watch of any level must go elsewhere. */
+static void end_lagging(struct replica *r, struct watch *w)
+{
+	if (lag_now(r) == LAG_NEW)
+		watch_end(r, w, ERR_NO_LEADER,
+		    "this node has not caught up with its cluster yet: watch on another node");
+	else
+		watch_end(r, w, w->stream.begun ? ERR_NO_LEADER : ERR_FULL,
+		    "this node has no disk space for the latest writes: watch on another node");
+}
+
+/* A node without a cluster misses nothing. */
 static bool is_led(const struct replica *r)
 {
 	if (r->raft == NULL || leads(r))
 		return true;
-	return raft_view(r->raft).leader != 0 && space_of(r)->left == RAFT_SPACE_ENOUGH &&
+	return raft_view(r->raft).leader != 0 &&
 	       leader_age_ms(r) < LEADERLESS_ELECTIONS * (uint64_t)span_to_ms(r->o.election);
 }
 
@@ -201,8 +212,7 @@ static void sweep_watch(struct replica *r, struct watch *w)
 	if (!w->stream.begun)
 		return;
 	if (cut_off && w->level != LEVEL_STALE) {
-		watch_end(r, w, ERR_NO_LEADER,
-		    "this node has no leader, or no disk space for its entries: resume on another node");
+		watch_end(r, w, ERR_NO_LEADER, "this node has no leader: resume on another node");
 		return;
 	}
 	if (gate_ends_watches(r)) {
@@ -239,6 +249,8 @@ void watches_turn(struct replica *r)
 		watches_visit(r, end_quarantined);
 	if (r->removed != NULL || r->visits_why != NULL)
 		watches_visit(r, end_outside);
+	if (lag_lasting(r) != LAG_NONE)
+		watches_visit(r, end_lagging);
 	while ((w = TAILQ_FIRST(&all->stages[WATCH_NEW])) != NULL)
 		watch_open(r, w);
 	if (instant_passed(all->sweep_at, r->now))
