@@ -264,7 +264,9 @@ static void a_lease_belongs_to_its_maker(void **state)
 	become("second");
 	grant(3, 1000);
 	assert_int_equal(read_step(STEP(RENEW, .lease = 1)), ERR_OK);
+	administer(STEP(PUT, .key = T("theirs"), .lease = 1));
 	assert_int_equal(write_step(STEP(REVOKE, .lease = 1)), ERR_FORBIDDEN);
+	assert_int_equal(write_step(STEP(REVOKE, .lease = 2)), ERR_FORBIDDEN);
 	assert_int_equal(read_step(STEP(RENEW, .lease = 2)), ERR_FORBIDDEN);
 	assert_int_equal(write_step(STEP(PUT, .key = T("a"), .lease = 2)), ERR_FORBIDDEN);
 	read_step(PLAIN(LIST_LEASES, .limit = 0));
@@ -273,6 +275,30 @@ static void a_lease_belongs_to_its_maker(void **state)
 	assert_int_equal(read_step(STEP(GET_LEASE, .lease = 3)), ERR_FORBIDDEN);
 	become("second");
 	expect_needs(read_step(STEP(RENEW, .lease = 3)), "a grant to write");
+}
+
+static void an_unowned_lease_is_ended_by_who_may_write_all_that_it_holds(void **state)
+{
+	static const enum err outcomes[] = { ERR_OK, ERR_FORBIDDEN, ERR_FORBIDDEN, ERR_OK, ERR_OK };
+
+	(void)state;
+	lead(1);
+	for (uint64_t id = 1; id <= 5; id++)
+		grant(id, 1000);
+	write_step(STEP(PUT, .key = T("app/1"), .lease = 1));
+	write_step(STEP(PUT, .key = T("app/2"), .lease = 2));
+	write_step(STEP(PUT, .key = T("shown"), .lease = 2));
+	write_step(STEP(LOCK, .key = T("app/other"), .lease = 3));
+	write_step(STEP(LOCK, .key = T("job"), .lease = 4));
+	switch_on();
+	allow(REALM_KEYS, RIGHT_WRITE, "app/");
+	allow(REALM_KEYS, RIGHT_READ, "shown");
+	allow(REALM_LOCKS, RIGHT_WRITE, "job");
+	become("app");
+	read_step(PLAIN(LIST_LEASES, .limit = 0));
+	assert_int_equal(drive_step(&d.result, 0).count, 1);
+	for (uint64_t id = 1; id <= 5; id++)
+		assert_int_equal(write_step(STEP(REVOKE, .lease = id)), outcomes[id - 1]);
 }
 
 static void expect_no_lock_after(const char *prefix, uint16_t options)
@@ -343,6 +369,7 @@ int main(void)
 		TEST(a_repeated_answer_shows_nothing_that_is_no_longer_granted),
 		TEST(a_certificate_names_one_principal),
 		TEST(a_lease_belongs_to_its_maker),
+		TEST(an_unowned_lease_is_ended_by_who_may_write_all_that_it_holds),
 		TEST(a_waiter_without_its_grant_or_token_gets_no_lock),
 		TEST(a_release_takes_nothing_else_from_another_principal),
 		TEST(results_have_no_digest),

@@ -51,6 +51,42 @@ enum err step_renew(struct run *r, const struct kv_step *s)
 	return r->error;
 }
 
+/* Counts the keys (ROW_ATTACHED) or the locks (ROW_CLAIM) of a lease for which the caller has none of these rights. */
+static uint64_t count_ungranted(struct run *r, uint64_t lease, enum row_kind kind, unsigned rights)
+{
+	struct coverage granted;
+	uint64_t count;
+
+	if (r->permit.limited == NULL)
+		return 0;
+	granted =
+	    coverage_of(r->permit.limited->is.grants, kind == ROW_CLAIM ? REALM_LOCKS : REALM_KEYS, rights);
+	count = rows_count(r, (struct row){ .kind = kind, .number = lease });
+	for (size_t i = 0; i < granted.count; i++) {
+		count -= rows_count(r, (struct row){ kind, lease, granted.ranges[i].from });
+		if (granted.ranges[i].to.size > 0)
+			count += rows_count(r, (struct row){ kind, lease, granted.ranges[i].to });
+	}
+	coverage_free(&granted);
+	return count;
+}
+
+/* A lease from etcd, or from before access control, has no owner. As in etcd, whoever may delete all that it holds may end it. */
+static bool may_end_unowned_lease(struct run *r, uint64_t id, const struct lease_record *lease)
+{
+	return lease->owner == 0 && r->kv->meta.level >= FEATURE_LEVEL_UNOWNED_LEASES &&
+	       count_ungranted(r, id, ROW_ATTACHED, RIGHT_WRITE) == 0 &&
+	       count_ungranted(r, id, ROW_CLAIM, RIGHT_WRITE) == 0;
+}
+
+/* An unowned lease without keys could be anybody's, so only those who know its id can end it. */
+static bool is_lease_listed(struct run *r, uint64_t id, const struct lease_record *lease)
+{
+	return permit_lease(&r->permit, lease->owner) == ERR_OK ||
+	       (may_end_unowned_lease(r, id, lease) &&
+		   rows_count(r, (struct row){ .kind = ROW_ATTACHED, .number = id }) > 0);
+}
+
 /* If the lease was written after the leader decided, its time has begun again, or it is a new lease with the same id. If
  * the entry is full, the leader proposes the end again. */
 static bool is_still_due(struct run *r, const struct kv_step *s, struct lease_record *lease)
@@ -65,32 +101,13 @@ enum err step_revoke(struct run *r, const struct kv_step *s, struct kv_step_resu
 
 	if (s->number == 0 ? !require_lease_of_step(r, s, &lease) : !is_still_due(r, s, &lease))
 		return r->error;
-	if (!run_ok(r, permit_lease(&r->permit, lease.owner)))
+	if (!may_end_unowned_lease(r, s->lease, &lease) && !run_ok(r, permit_lease(&r->permit, lease.owner)))
 		return r->error;
 	if ((s->options & KV_UNCLEAN) != 0 && (lease.flags & LEASE_ENDED) == 0)
 		lease.flags |= LEASE_UNCLEAN;
 	said->count = expiry_end_lease(r, s->lease, lease);
 	said->more = lease_read(r, s->lease, &lease);
 	return r->error;
-}
-
-/* Either right allows the caller to learn the name of a key. */
-static uint64_t count_hidden_keys(struct run *r, uint64_t lease)
-{
-	struct coverage shown;
-	uint64_t hidden;
-
-	if (r->permit.limited == NULL)
-		return 0;
-	shown = coverage_of(r->permit.limited->is.grants, REALM_KEYS, RIGHT_READ | RIGHT_WRITE);
-	hidden = rows_count(r, (struct row){ .kind = ROW_ATTACHED, .number = lease });
-	for (size_t i = 0; i < shown.count; i++) {
-		hidden -= rows_count(r, (struct row){ ROW_ATTACHED, lease, shown.ranges[i].from });
-		if (shown.ranges[i].to.size > 0)
-			hidden += rows_count(r, (struct row){ ROW_ATTACHED, lease, shown.ranges[i].to });
-	}
-	coverage_free(&shown);
-	return hidden;
 }
 
 enum err step_get_lease(struct run *r, const struct kv_step *s, struct kv_step_result *said)
@@ -102,8 +119,10 @@ enum err step_get_lease(struct run *r, const struct kv_step *s, struct kv_step_r
 
 	if (!lease_require(r, s->lease, &lease))
 		return r->error;
-	/* If only this page were judged, a client could spell a hidden key by trying values of `after`. */
-	if (!run_ok(r, permit_lease_keys(&r->permit, count_hidden_keys(r, s->lease))))
+	/* If only this page were judged, a client could spell a hidden key by trying values of `after`. Either right
+	 * allows it to learn the name of a key. */
+	if (!run_ok(r, permit_lease_keys(
+			   &r->permit, count_ungranted(r, s->lease, ROW_ATTACHED, RIGHT_READ | RIGHT_WRITE))))
 		return r->error;
 	tell_lease(r, s->lease, &lease);
 	list = rows_list(r, (struct row){ ROW_ATTACHED, s->lease, s->after }, run_page_keys(r, s));
@@ -123,8 +142,7 @@ enum err step_list_leases(struct run *r, const struct kv_step *s, struct kv_step
 	bool shown = true;
 
 	while (said->count < run_page_keys(r, s) && rows_next(&list, &row)) {
-		shown =
-		    lease_is_alive(r, row.number, &lease) && permit_lease(&r->permit, lease.owner) == ERR_OK;
+		shown = lease_is_alive(r, row.number, &lease) && is_lease_listed(r, row.number, &lease);
 		if (shown)
 			tell_lease(r, row.number, &lease);
 		said->count += shown;
