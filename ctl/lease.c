@@ -6,6 +6,7 @@
 #include "ctl/command.h"
 #include "ctl/confirm.h"
 #include "ctl/failover.h"
+#include "ctl/key_locks.h"
 #include "ctl/pages.h"
 
 struct query lease_query_grant(const char *ttl)
@@ -112,15 +113,24 @@ int command_lease_show(const struct call *call)
 int command_lease_list(const struct call *call)
 {
 	struct pages p = pages_new("/v1/leases", "leases");
-	json_t *lease = pages_next(&p);
+	json_t *lease = pages_next(&p), *sessions = lease != NULL ? key_locks_sessions() : NULL;
+	/* Without sessions, LEFT is the last column. */
+	const int width = json_object_size(sessions) > 0 ? 16 : 0;
 
 	(void)call;
 	output_require();
 	if (!option_wants_json())
-		printf("%-19s  %-10s  %s\n", "LEASE", "TTL", "LEFT");
-	for (; lease != NULL && !ferror(stdout); lease = pages_next(&p))
-		doc_report(json_incref(lease), "%-19s  %-10s  %s", doc_text(lease, "lease"),
-		    show_lease_time(lease, "ttl").text, show_lease_time(lease, "left").text);
+		printf("%-19s  %-10s  %-*s%s\n", "LEASE", "TTL", width, "LEFT", width > 0 ? "  SESSION" : "");
+	for (; lease != NULL && !ferror(stdout); lease = pages_next(&p)) {
+		json_t *name = json_object_get(sessions, doc_text(lease, "lease"));
+
+		json_object_set(lease, "session", name);
+		doc_report(json_incref(lease), "%-19s  %-10s  %-*s%s%s", doc_text(lease, "lease"),
+		    show_lease_time(lease, "ttl").text, name != NULL ? width : 0,
+		    show_lease_time(lease, "left").text, name != NULL ? "  " : "",
+		    doc_text(lease, "session"));
+	}
+	json_decref(sessions);
 	pages_free(&p);
 	return EXIT_OK;
 }

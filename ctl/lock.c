@@ -7,6 +7,7 @@
 
 #include "ctl/command.h"
 #include "ctl/credentials.h"
+#include "ctl/key_locks.h"
 #include "ctl/signals.h"
 #include "ctl/tenure.h"
 
@@ -201,6 +202,18 @@ static int win_lock(struct candidacy *c)
 	return c->status;
 }
 
+/* A token may lack grants for keys. Then each run of a script would leave refusals in the audit log. */
+static void warn_of_key_lock(const char *name)
+{
+	json_t *other =
+	    credentials_token() == NULL || output_is_terminal(stderr) ? key_locks_find(name) : NULL;
+
+	if (other != NULL)
+		remark("another lock with this name is held by %s; the two do not exclude each other",
+		    doc_text(other, "value"));
+	json_decref(other);
+}
+
 int command_lock(const struct call *call)
 {
 	struct candidacy c = { .name = call->words[0], .deadline = INSTANT_NEVER };
@@ -211,6 +224,7 @@ int command_lock(const struct call *call)
 	if ((status = obtain_lease(&c)) != EXIT_OK)
 		return status;
 	signals_catch();
+	warn_of_key_lock(c.name);
 	buf_append_text(&c.path, LOCKS_PATH);
 	percent_encode(&c.path, bytes_text(call->words[0]));
 	if ((status = win_lock(&c)) == EXIT_OK) {

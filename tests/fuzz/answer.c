@@ -35,6 +35,7 @@ static const struct http_client_answer {
 	{ METHOD_GET, "/v1/kv/k", "ttl=1", "" },
 	{ METHOD_GET, "/v1/leases/7", "", "" },
 	{ METHOD_GET, "/v1/leases", "", "" },
+	{ METHOD_GET, "/v1/sessions", "", "" },
 	{ METHOD_POST, "/v1/locks/l", "", "{\"ttl\":\"1s\"}" },
 	{ METHOD_GET, "/v1/locks/l", "", "" },
 };

@@ -193,6 +193,7 @@ def test_what_destroys_asks_a_person_and_no_script(ctl):
     assert ctl.answering("del -p ask/1", b" Yes\n").out.startswith("deleted 1,")
     assert ctl.answering("del -p ask/2 --yes", b"n\n").out.startswith("deleted 1,")
     assert ctl.answering("access delete asked", b"n\n", HOLDFAST_YES="1").err == ""
+    assert ctl.answering("del -p ask/", b"", wrapper="""sh -c 'exec "$@" </dev/null' sh""").err == ""
     assert shell(ctl, f"echo n | {{ holdfastctl lease revoke {lease} >&2 && cat; }}").out == "n\n"
 
 
@@ -259,13 +260,13 @@ def test_locks_are_listed_shown_and_released(ctl):
     assert ctl.finish(waiter).out == "ran\n"
     assert ctl("locks show list").out == "list is free\n" and not ctl.json("unlock list")["released"]
     assert ctl("lock list -- true").out == "" and "locks release" in ctl("locks --help").out
-    assert "are keys" in ctl.on_terminal("locks none") and ctl("locks none").err == ""
+    assert ctl("locks none").err == ""
     lease = int(ctl("lease grant 1h").out)
     for name, key in {"ka": "ka/.lock", "kb": "kb", "kc": f"kc/{lease:x}"}.items():
         api(ctl, "PUT", f"/v1/kv/{key}?lease={lease}")
-        for line, out in {"show": "free", "release": "not held"}.items():
+        for line, out in {"show": f" with the key {key}", "release": f"{name} is not held"}.items():
             ran = ctl(f"locks {line} {name}")
-            assert ran.out == f"{name} is {out}\n" and f"key {key} " in ran.err and f"lease revoke {lease}" in ran.err
+            assert ran.out.endswith(out + "\n") and f"key {key} " in ran.err and f"lease revoke {lease}" in ran.err
     api(ctl, "PUT", f"/v1/kv/kd/other?lease={lease}")
     fill(ctl, "kd/.lock")
     assert ctl("locks show kd").err == ""

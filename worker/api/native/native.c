@@ -1,6 +1,7 @@
 #include "worker/api/native/native.h"
 
 #include "worker/api/native/answer.h"
+#include "worker/api/native/session.h"
 
 /* Headers and parameters that several routes honour. */
 #define CONDITIONS (HEADER_IF_MATCH | HEADER_IF_NONE_MATCH)
@@ -49,6 +50,9 @@ static const struct route routes[] = {
 	    .render = native_render_list_leases },
 	{ METHOD_DELETE, "/v1/leases/*", "End a lease now.", ROUTE_WRITE, WRITES, PARAMETER_TIMEOUT,
 	    .parse = native_parse_revoke, .render = native_render_revoke },
+	{ METHOD_GET, "/v1/sessions", "List the sessions of Consul's clients, in pages.", 0, 0,
+	    PARAMETER_TIMEOUT | PARAMETER_AFTER | PARAMETER_LIMIT, .parse = native_parse_list_sessions,
+	    .render = native_render_list_sessions },
 	{ METHOD_POST, "/v1/locks/*", "Take a lock, or wait for it.", ROUTE_WRITE | ROUTE_BODY, WRITES,
 	    PARAMETER_TIMEOUT, .parse = native_parse_lock, .render = native_render_lock,
 	    .error = native_lock_error },

@@ -44,7 +44,7 @@ const timeLeft = ({ ttl, left }) =>
 export function locksView(signal) {
   const locks = pagedTable({
     path: "v1/locks", member: "locks",
-    empty: "No lock is held. The locks of Consul's and etcd's clients are keys, and are not listed here.",
+    empty: "No lock is held. The locks of Consul's and etcd's clients are keys of the sessions and leases below.",
     identify: (lock) => `${lock.token} ${spelled(lock, "lock")}`,
     columns: {
       Lock: (lock) => code(spelled(lock, "lock")),
@@ -65,14 +65,26 @@ export function locksView(signal) {
       "Actions": (lease) => actions(button("Revoke", () => revoke(lease, done), "danger")),
     },
   });
+  const sessions = pagedTable({
+    path: "v1/sessions", member: "sessions", empty: "No client of Consul has a session.",
+    identify: ({ lease }) => lease,
+    columns: {
+      Name: (session) => code(spelled(session, "name", VALUE_BYTES)),
+      Node: (session) => code(spelled(session, "node", VALUE_BYTES)),
+      Lease: leaseButton,
+    },
+  });
 
   function done(text) {
     toast(text);
     locks.reload();
     leases.reload();
+    sessions.reload();
   }
 
   locks.keepFresh(signal);
   leases.keepFresh(signal);
-  return [heading("Locks and leases"), card("Locks", prefixForm("List", locks.search), locks.element), card("Leases", leases.element)];
+  sessions.keepFresh(signal);
+  return [heading("Locks and leases"), card("Locks", prefixForm("List", locks.search), locks.element), card("Leases", leases.element),
+    card("Sessions", sessions.element)];
 }
