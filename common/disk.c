@@ -89,6 +89,11 @@ enum err disk_rename(struct disk *d, const char *from, const char *to)
 	return d->ops->rename(d, from, to);
 }
 
+enum err disk_link(struct disk *d, const char *from, const char *to)
+{
+	return d->ops->link(d, from, to);
+}
+
 enum err disk_unlink(struct disk *d, const char *path)
 {
 	return d->ops->unlink(d, path);

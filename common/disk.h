@@ -37,6 +37,7 @@ struct disk_ops {
 	enum err (*resize)(struct disk_file *, uint64_t size);
 	enum err (*drop_cache)(struct disk_file *);
 	enum err (*rename)(struct disk *, const char *from, const char *to);
+	enum err (*link)(struct disk *, const char *from, const char *to);
 	enum err (*unlink)(struct disk *, const char *path);
 	enum err (*make_dir)(struct disk *, const char *path);
 	enum err (*sync_dir)(struct disk *, const char *path);
@@ -98,6 +99,8 @@ enum err disk_resize(struct disk_file *f, uint64_t size);
 enum err disk_drop_cache(struct disk_file *f);
 /* Replaces `to` if it exists. */
 enum err disk_rename(struct disk *d, const char *from, const char *to);
+/* Gives a file a second name, which must not exist. */
+enum err disk_link(struct disk *d, const char *from, const char *to);
 enum err disk_unlink(struct disk *d, const char *path);
 /* Succeeds if the directory exists. */
 enum err disk_make_dir(struct disk *d, const char *path);

@@ -260,6 +260,13 @@ static enum err posix_rename(struct disk *d, const char *from, const char *to)
 	return renameat(root, from, root, to) == -1 ? fail_disk_call("rename", from) : ERR_OK;
 }
 
+static enum err posix_link(struct disk *d, const char *from, const char *to)
+{
+	int root = posix_of(d)->root;
+
+	return linkat(root, from, root, to, 0) == -1 ? fail_disk_call("link", from) : ERR_OK;
+}
+
 static enum err posix_unlink(struct disk *d, const char *path)
 {
 	return unlinkat(posix_of(d)->root, path, 0) == -1 ? fail_disk_call("unlink", path) : ERR_OK;
@@ -331,6 +338,7 @@ static const struct disk_ops posix_ops = {
 	.resize = posix_resize,
 	.drop_cache = posix_drop_cache,
 	.rename = posix_rename,
+	.link = posix_link,
 	.unlink = posix_unlink,
 	.make_dir = posix_make_dir,
 	.sync_dir = posix_sync_dir,

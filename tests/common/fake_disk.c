@@ -384,7 +384,7 @@ static enum err fake_drop_cache(struct disk_file *f)
 	return outcome(of(f->disk));
 }
 
-static enum err fake_rename(struct disk *d, const char *from, const char *to)
+static enum err add_name(struct disk *d, const char *from, const char *to, bool keeps_old)
 {
 	struct fake_disk *f = of(d);
 	struct name *n = find(&f->seen, from);
@@ -393,8 +393,18 @@ static enum err fake_rename(struct disk *d, const char *from, const char *to)
 		return ERR_IO;
 	if (n == NULL)
 		return ERR_NOT_FOUND;
-	change(f, to, from, n->inode, false);
+	change(f, to, keeps_old ? NULL : from, n->inode, false);
 	return outcome(f);
+}
+
+static enum err fake_rename(struct disk *d, const char *from, const char *to)
+{
+	return add_name(d, from, to, false);
+}
+
+static enum err fake_link(struct disk *d, const char *from, const char *to)
+{
+	return add_name(d, from, to, true);
 }
 
 static enum err fake_unlink(struct disk *d, const char *path)
@@ -469,6 +479,7 @@ static const struct disk_ops fake_ops = {
 	.resize = fake_resize,
 	.drop_cache = fake_drop_cache,
 	.rename = fake_rename,
+	.link = fake_link,
 	.unlink = fake_unlink,
 	.make_dir = fake_make_dir,
 	.sync_dir = fake_sync_dir,

@@ -183,7 +183,8 @@ static void check_image(struct universe *u, struct node *n)
 	/* A node without entries says revision 1. */
 	if (e != ERR_OK || !image_load_head(l, &head) ||
 	    (head.index == 0 ? 1 : head.revision) != b->revision ||
-	    head.cluster != replica_view(n->replica).cluster)
+	    /* A node may form its cluster while it sends its empty state. */
+	    (head.cluster != replica_view(n->replica).cluster && (head.cluster != 0 || head.index != 0)))
 		universe_fail(u, "n%d gave a backup as of %" PRIu64 " that does not load: %s %s",
 		    n->number + 1, b->revision, err_text(e), image_load_why(l));
 	if (!b->misled && !n->rotten) {

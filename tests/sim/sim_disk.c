@@ -368,7 +368,7 @@ static enum err sim_drop_cache(struct disk_file *f)
 	return disk_of(f->disk)->dead ? ERR_IO : ERR_OK;
 }
 
-static enum err sim_rename(struct disk *disk, const char *from, const char *to)
+static enum err add_name(struct disk *disk, const char *from, const char *to, bool keeps_old)
 {
 	struct sim_disk *d = disk_of(disk);
 	struct name *name = names_find(&d->now, from);
@@ -380,8 +380,18 @@ static enum err sim_rename(struct disk *disk, const char *from, const char *to)
 		return ERR_NOT_FOUND;
 	assert(name->inode != NULL); /* nobody renames a directory */
 	if (takes_effect(d, s = strength(d)))
-		change_names(d, from, to, name->inode);
+		change_names(d, keeps_old ? NULL : from, to, name->inode);
 	return outcome(d, s);
+}
+
+static enum err sim_rename(struct disk *disk, const char *from, const char *to)
+{
+	return add_name(disk, from, to, false);
+}
+
+static enum err sim_link(struct disk *disk, const char *from, const char *to)
+{
+	return add_name(disk, from, to, true);
 }
 
 static enum err sim_unlink(struct disk *disk, const char *path)
@@ -477,6 +487,7 @@ static const struct disk_ops sim_ops = {
 	.resize = sim_resize,
 	.drop_cache = sim_drop_cache,
 	.rename = sim_rename,
+	.link = sim_link,
 	.unlink = sim_unlink,
 	.make_dir = sim_make_dir,
 	.sync_dir = sim_sync_dir,

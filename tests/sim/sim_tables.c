@@ -333,6 +333,7 @@ static void count_adopted(const struct sim_tables *s, const struct sim_table *t)
 
 	if (t->audit.live_bytes == 0)
 		return;
+	cases[CASE_DEFRAGMENTED] += t->rebuilt && s->node->replica->kv->values.ledger.apart;
 	cases[t->rebuilt ? CASE_VALUE_REBUILD : CASE_VALUE_IMAGE]++;
 	cases[CASE_VALUE_REBUILD_RISEN] += t->rebuilt && s->opened_level < FEATURE_LEVEL_VALUE_FILES;
 }

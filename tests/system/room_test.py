@@ -7,6 +7,7 @@ import os
 import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
 
+from ctl import Ctl
 from etcd_peer import Client
 from nodes import PATIENCE, restart_all, wait_until
 from small_disks import MIB, SEGMENT, empty, fill, free, small_fixture  # noqa: F401
@@ -155,3 +156,25 @@ def test_a_full_follower_that_has_missed_the_deletes_comes_back(nodes, small):
     wait_until(lambda: status(poor)["full"], "the smallest disk to be full")
     assert ask(poor, "DELETE", "kv?prefix=junk/").json()["deleted"] == 60
     wait_writable(made)
+
+
+def test_a_store_that_small_keys_have_filled_is_emptied(nodes, small):
+    node = small(nodes.node(**SMALL), 40 * MIB).start()
+
+    assert ask(node, "PUT", "kv/kept", data="large" * 1000).ok
+
+    def add(numbers=itertools.count()):
+        first = next(numbers) * 1000
+        steps = [{"put": {"key": f"junk/{i:0300}", "value": "v" * 100}} for i in range(first, first + 1000)]
+        return ask(node, "POST", "batch", json=steps).ok
+
+    # A restart gives back what the logs have taken, so that only the B-tree fills the disk.
+    while add() or (node.stop() == 0 and node.start() and add()):
+        pass
+    Ctl(nodes, node)("del --prefix junk/")
+    wait_writable([node])
+    node.wait_log("the state is rebuilt")
+    wait_until(lambda: free(node) > 12 * MIB, "the space to come back")
+    assert ask(node, "PUT", "kv/new", data="later" * 1000).ok
+    node.kill_all()
+    assert [ask(node.start(), "GET", "kv/kept").text, ask(node, "GET", "kv/new").text] == ["large" * 1000, "later" * 1000]

@@ -289,7 +289,7 @@ static void a_mirror_moves_values_into_files_while_entries_are_applied(void **st
 		apart_stop(&a);
 		apart_begin(&a, 16, 2000);
 		target = (struct mirror_target){ .table = a.d.table };
-		assert_int_equal(mirror_target_open(&target, true), ERR_OK);
+		assert_int_equal(mirror_target_open(&target, MIRROR_MOVES_VALUES), ERR_OK);
 		write_plain_randomly(&r, 200);
 		for (bool more = true; more; write_plain_randomly(&r, 3)) {
 			assert_int_equal(mirror_read(mirror, 1000, &batch, &more), ERR_OK);

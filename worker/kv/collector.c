@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "worker/kv/image/image_scan.h"
+#include "worker/kv/image/mirror.h"
 #include "worker/kv/state.h"
 #include "worker/kv/value_frame.h"
 
@@ -97,10 +98,16 @@ static uint64_t choose_damaged_victim(const struct values *v, const struct colle
 static enum err move_live_value(struct collector_slice *s, struct bytes key, struct bytes row,
     const struct stub *stub, struct bytes value)
 {
+	enum err e;
+
 	s->progress->changed = true;
 	s->kv->row_bytes += ROW_COST + key.size + 2 * row.size;
 	s->progress->moved_bytes += value_frame_bytes(key.size, value.size);
-	return values_move(&s->kv->values, key, stub, value);
+	if ((e = values_move(&s->kv->values, key, stub, value)) == ERR_OK && s->kv->mirror != NULL)
+		mirror_note(s->kv->mirror,
+		    &(struct kv_change){ .table = TABLE_KEYS, .key = key, .old_record = row },
+		    buf_bytes(&s->kv->values.row));
+	return e;
 }
 
 static enum err move_if_live(void *arg, const struct value_frame *frame)

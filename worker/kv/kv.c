@@ -172,12 +172,12 @@ static enum err write_change(struct kv *kv, const struct kv_change *change)
 
 	if (kv->scan != NULL && (e = image_scan_put_aside(kv->scan, change)) != ERR_OK)
 		return e;
-	if (kv->mirror != NULL)
-		mirror_note(kv->mirror, change);
 	if (kv->scrub != NULL)
 		scrub_note(kv->scrub, change);
 	if ((e = write_row(kv, change, &row)) != ERR_OK)
 		return e;
+	if (kv->mirror != NULL)
+		mirror_note(kv->mirror, change, row);
 	kv->row_bytes += ROW_COST + change->key.size + change->old_record.size + row.size;
 	if (change->old_record.size > 0)
 		hash_subtract(&kv->meta.hash, change->table, change->key, change->old_record);

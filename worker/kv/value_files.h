@@ -57,6 +57,9 @@ struct value_files_ops {
 	    struct value_files *, const struct value_place *places, size_t count);
 	/* Logs that a place is damaged, and returns ERR_DAMAGED. */
 	enum err (*report)(struct value_files *, struct value_place place, const char *reason);
+	/* Gives these value files a file of `from` as well, without a copy. That must be synced, and get nothing more through `from`.
+	 * `sync` makes it durable. ERR_NOT_FOUND: `from` lacks it. */
+	enum err (*link)(struct value_files *, struct value_files *from, uint64_t file);
 	/* Nobody will read this file or append to it any more. */
 	void (*forget)(struct value_files *, uint64_t file);
 	/* Removes a file that was forgotten. */

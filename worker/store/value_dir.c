@@ -129,6 +129,19 @@ static enum err remove_value_file(struct value_files *files, uint64_t number)
 	return e == ERR_NOT_FOUND ? ERR_OK : e;
 }
 
+static enum err link_value_file(struct value_files *files, struct value_files *from, uint64_t number)
+{
+	struct value_dir *d = value_dir_of(files);
+	char *old_path = path_of_value_file(value_dir_of(from)->path, number),
+	     *path = path_of_value_file(d->path, number);
+	enum err e = disk_link(d->disk, old_path, path);
+
+	d->unsynced_name = true;
+	free(old_path);
+	free(path);
+	return e;
+}
+
 /* --- writing --- */
 
 static enum err write_unwritten_values(struct value_dir *d)
@@ -412,6 +425,7 @@ static const struct value_files_ops value_dir_ops = {
 	.announce = announce_value_bytes,
 	.plan_fetch = plan_value_fetch,
 	.report = report_value_damage,
+	.link = link_value_file,
 	.forget = forget_value_file,
 	.remove = remove_value_file,
 };

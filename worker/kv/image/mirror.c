@@ -5,6 +5,9 @@
 #include "worker/kv/image/mirror.h"
 #include "worker/kv/state.h"
 
+#define SAMPLE_BYTES ((uint64_t)64 * 1024) /* of each table */
+#define ROW_OVERHEAD_BYTES 16 /* in a page */
+
 struct mirror {
 	struct kv *kv;
 	/* Everything below this table and key has been read. */
@@ -33,11 +36,12 @@ static void add_to_batch(
 	wire_put_bytes(batch, record);
 }
 
-enum err mirror_target_open(struct mirror_target *t, bool apart)
+enum err mirror_target_open(struct mirror_target *t, enum mirror_values values)
 {
 	enum err e = values_open(&t->values, t->table);
 
-	if (apart)
+	t->shares_values = values == MIRROR_SHARES_VALUES;
+	if (values == MIRROR_MOVES_VALUES)
 		values_keep_apart(&t->values);
 	return e;
 }
@@ -52,11 +56,49 @@ struct table *mirror_source(const struct kv *kv)
 	return kv->table;
 }
 
+enum mirror_values mirror_values_of(const struct kv *kv)
+{
+	if (kv->values.ledger.apart && kv->values.files != NULL)
+		return MIRROR_SHARES_VALUES;
+	return kv_lacks_value_files(kv) ? MIRROR_MOVES_VALUES : MIRROR_KEEPS_VALUES;
+}
+
+struct row_sample {
+	uint64_t rows, bytes;
+};
+
+static bool on_sampled_row(void *arg, struct bytes key, struct bytes row)
+{
+	struct row_sample *s = arg;
+
+	s->rows++;
+	s->bytes += ROW_OVERHEAD_BYTES + key.size + row.size;
+	return s->bytes < SAMPLE_BYTES;
+}
+
+enum err mirror_estimate(struct kv *kv, uint64_t *bytes)
+{
+	const struct bytes all = { NULL, 0 };
+
+	*bytes = 0;
+	for (enum kv_table table = TABLE_META + 1; table <= TABLE_LAST; table++) {
+		struct row_sample sample = { 0 };
+		uint64_t count;
+		enum err e;
+
+		if ((e = table_count(kv->table, table, all, all, &count)) != ERR_OK ||
+		    (e = table_scan(kv->table, table, all, on_sampled_row, &sample)) != ERR_OK)
+			return e;
+		*bytes += count * sample.bytes / (sample.rows > 0 ? sample.rows : 1);
+	}
+	return ERR_OK;
+}
+
 struct mirror *mirror_begin(struct kv *kv)
 {
 	struct mirror *m = xcalloc(1, sizeof(*m));
 
-	assert(kv->mirror == NULL && !kv->values.ledger.apart);
+	assert(kv->mirror == NULL);
 	m->kv = kv;
 	m->table = TABLE_META + 1;
 	kv->mirror = m;
@@ -80,14 +122,14 @@ static bool is_mirrored(const struct mirror *m, const struct kv_change *c)
 	return bytes_compare(c->key, buf_bytes(&m->from)) < 0;
 }
 
-void mirror_note(struct mirror *m, const struct kv_change *c)
+void mirror_note(struct mirror *m, const struct kv_change *c, struct bytes row)
 {
 	if (!is_mirrored(m, c))
 		return;
 	if (m->batch.size >= MIRROR_BACKLOG_BYTES_MAX)
 		m->overrun = true;
 	else
-		add_to_batch(&m->batch, c->table, c->old_record.size > 0, c->key, c->new_record);
+		add_to_batch(&m->batch, c->table, c->old_record.size > 0, c->key, row);
 }
 
 static bool on_mirror_record(void *arg, struct bytes key, struct bytes record)
@@ -152,20 +194,20 @@ static enum err write_mirrored(struct mirror_target *t, struct reader *r, struct
 	bool replaces = wire_get_u8(r) != 0;
 	struct bytes key = wire_get_bytes(r);
 	struct bytes record = wire_get_bytes(r);
+	bool has_values = table == TABLE_KEYS && !t->shares_values;
 	enum err e;
 
 	if (replaces) {
 		buf_clear(old);
 		if ((e = table_get(t->table, table, key, old)) != ERR_OK ||
-		    (table == TABLE_KEYS &&
-			(e = values_release(&t->values, key, buf_bytes(old), 0)) != ERR_OK))
+		    (has_values && (e = values_release(&t->values, key, buf_bytes(old), 0)) != ERR_OK))
 			return e;
 		hash_subtract(&t->hash, table, key, buf_bytes(old));
 		t->records--;
 	}
 	if (record.size == 0)
 		return table_remove(t->table, table, key);
-	if (table == TABLE_KEYS && (e = values_store(&t->values, key, &record)) != ERR_OK)
+	if (has_values && (e = values_store(&t->values, key, &record)) != ERR_OK)
 		return e;
 	if (table != TABLE_META)
 		hash_add(&t->hash, table, key, record);
@@ -184,7 +226,7 @@ enum err mirror_write(struct mirror_target *t, struct bytes batch)
 	buf_free(&old);
 	if (e != ERR_OK)
 		return e;
-	return t->durable ? values_commit(&t->values) : table_commit(t->table);
+	return t->durable && !t->shares_values ? values_commit(&t->values) : table_commit(t->table);
 }
 
 bool mirror_matches(const struct mirror *m, const struct mirror_target *t)
@@ -192,10 +234,31 @@ bool mirror_matches(const struct mirror *m, const struct mirror_target *t)
 	return hash_equal(t->hash, m->kv->meta.hash);
 }
 
+/* A file that is missing is damage that the state knows of, or will find. */
+enum err mirror_link_values(const struct mirror *m, struct mirror_target *t)
+{
+	const struct values *v = &m->kv->values;
+	struct value_files *files = t->values.files;
+
+	if (!t->shares_values)
+		return ERR_OK;
+	for (size_t i = 0; i < v->ledger.count; i++) {
+		enum err e = files->ops->link(files, v->files, v->ledger.files[i].number);
+
+		if (e != ERR_OK && e != ERR_NOT_FOUND)
+			return e;
+	}
+	return files->ops->sync(files);
+}
+
 void mirror_switch(struct mirror *m, struct mirror_target *t)
 {
 	assert(m->batch.size == 0 && !m->kv->unwritten && t->durable);
 	overlay_move(m->kv->overlay, t->table);
+	if (t->shares_values) {
+		m->kv->values.files = t->values.files;
+		return;
+	}
 	values_fini(&m->kv->values);
 	m->kv->values = t->values;
 	m->kv->values.table = m->kv->table;

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/log.h"
 #include "worker/replica/base/work.h"
@@ -12,12 +13,13 @@
 
 #define SLICE_BYTES ((size_t)256 * 1024)
 /* What the new table may hold in memory, and has yet to write to the filesystem. */
-#define UNWRITTEN_BYTES (32 * 1024 * 1024)
+#define UNWRITTEN_BYTES ((uint64_t)32 * 1024 * 1024)
 /* Under heavy load no batch may ever be small. After this many rounds, batches are as small as they get. */
 #define CATCH_UP_ROUNDS_MAX 16
 #define PAUSE_LEAST_MS 5000
 #define PAUSE_MOST_MS (10 * 60 * 1000)
 #define PROGRESS_MS 10000
+#define SHORT_LOOK_MS 1000 /* between two looks for free pages, while space is short */
 
 enum rebuild_phase {
 	REBUILD_OVER, /* not needed, done, or impossible */
@@ -33,7 +35,10 @@ enum rebuild_phase {
 struct rebuild_attempt {
 	struct table_facts source;
 	unsigned level; /* of the source */
-	bool lacks_value_files;
+	enum mirror_values values;
+	bool
+	    defragments; /* the source has the present layout, and is copied only to get rid of its free pages */
+	uint64_t bytes; /* about the size of the target */
 	struct mirror_target target;
 	struct buf batch;
 	bool more; /* some records have not been read yet */
@@ -52,6 +57,9 @@ struct rebuild {
 	struct mirror *mirror; /* used on the state lane only */
 	struct instant at; /* of the next attempt */
 	unsigned level; /* at which the state was last found as it should be */
+	bool is_old; /* the state may be of an earlier layout */
+	bool is_short; /* of space, when the attempt began */
+	uint64_t looked_index; /* that was applied at the last look for free pages */
 	int64_t pause_ms; /* after the next failure */
 	struct instant began, told;
 };
@@ -81,7 +89,7 @@ static enum err make_target(struct replica *r, struct rebuild_attempt *a)
 {
 	enum err e = tables_make(r->env.tables, &a->target.table);
 
-	return e != ERR_OK ? e : mirror_target_open(&a->target, a->lacks_value_files);
+	return e != ERR_OK ? e : mirror_target_open(&a->target, a->values);
 }
 
 /* An error of the new table ends only the attempt. */
@@ -100,9 +108,23 @@ static enum err run_rebuild_write(struct replica *r, struct work *w)
 
 /* ---- on the state lane ---- */
 
+static bool has_old_layout(const struct rebuild_attempt *a)
+{
+	return !a->source.counted || a->values == MIRROR_MOVES_VALUES;
+}
+
 static bool is_rebuild_needed(const struct rebuild_attempt *a)
 {
-	return !a->source.counted || a->lacks_value_files;
+	return has_old_layout(a) || a->defragments;
+}
+
+/* Berkeley DB keeps the pages of deleted keys. If those fill the disk, no delete would ever bring the node back. */
+static enum err look_for_free_pages(struct replica *r, struct rebuild_attempt *a)
+{
+	enum err e = mirror_estimate(r->kv, &a->bytes);
+
+	a->defragments = a->source.bytes > 2 * a->bytes + space_marks(r->o.segment_bytes).full / 4;
+	return e;
 }
 
 /* Not r->table: an image may have replaced the state, and the loop may not know yet. */
@@ -110,11 +132,15 @@ static enum err run_rebuild_look(struct replica *r, struct work *w)
 {
 	struct rebuild *b = r->rebuild;
 	struct rebuild_attempt *a = &b->attempt;
+	enum err e;
 
 	(void)w;
 	a->source = table_facts(mirror_source(r->kv));
+	a->bytes = a->source.bytes;
 	a->level = kv_meta(r->kv)->level;
-	a->lacks_value_files = kv_lacks_value_files(r->kv);
+	a->values = mirror_values_of(r->kv);
+	if (b->is_short && !has_old_layout(a) && (e = look_for_free_pages(r, a)) != ERR_OK)
+		return e;
 	/* Now, or the state might get value files before the first batch. */
 	if (is_rebuild_needed(a))
 		b->mirror = mirror_begin(r->kv);
@@ -167,7 +193,8 @@ static enum err run_rebuild_switch(struct replica *r, struct work *w)
 
 	if (e != ERR_OK || a->trouble != NULL)
 		return e;
-	if ((e = mirror_write(&a->target, buf_bytes(&a->batch))) != ERR_OK) {
+	if ((e = mirror_write(&a->target, buf_bytes(&a->batch))) != ERR_OK ||
+	    (e = mirror_link_values(b->mirror, &a->target)) != ERR_OK) {
 		a->trouble = err_text(e);
 		return ERR_OK;
 	}
@@ -202,8 +229,11 @@ static struct table *clear_attempt(struct replica *r)
 
 static void leave_attempt(struct replica *r, enum rebuild_phase next)
 {
-	if (next == REBUILD_OVER)
+	if (next == REBUILD_OVER) {
 		r->rebuild->level = r->rebuild->attempt.level;
+		r->rebuild->is_old = false;
+		r->rebuild->pause_ms = PAUSE_LEAST_MS;
+	}
 	maintenance_drop(r, clear_attempt(r));
 	r->rebuild->phase = next;
 }
@@ -255,23 +285,35 @@ static void postpone_rebuild(struct replica *r, const char *why)
 {
 	struct rebuild *b = r->rebuild;
 
-	log_warnx("the rebuild of the state is postponed, and it keeps its slower layout: %s retry=%" PRId64
-		  "s",
-	    why, b->pause_ms / 1000);
+	log_warnx("the rebuild of the state is postponed, and it keeps its %s: %s retry=%" PRId64 "s",
+	    b->is_old ? "slower layout" : "free pages", why, b->pause_ms / 1000);
 	b->at = instant_add(r->now, span_ms(b->pause_ms));
 	b->pause_ms = 2 * b->pause_ms < PAUSE_MOST_MS ? 2 * b->pause_ms : PAUSE_MOST_MS;
 	submit_rebuild(r, REBUILD_ENDS);
 }
 
-/* Postpones the rebuild unless the node stays well above "full" after this many bytes and a file of the new table's log. */
+/* A node stays well above "full" after these bytes and a file of the new table's log. One that is short of space only keeps its
+ * mark, and one that is full has nothing to lose but its ballast. */
+static uint64_t space_for_rebuild(const struct replica *r, uint64_t bytes)
+{
+	const struct rebuild_attempt *a = &r->rebuild->attempt;
+	const struct space_view *s = space_of(r);
+
+	if (a->defragments && r->rebuild->is_short)
+		return bytes + MIN(a->bytes / 4, UNWRITTEN_BYTES) +
+		       (s->left == RAFT_SPACE_ENOUGH ? s->marks.full : 0);
+	return bytes + UNWRITTEN_BYTES + space_checkpoint_bytes(r->o.segment_bytes) + s->marks.again;
+}
+
+/* Postpones the rebuild unless there is space for this many bytes. */
 static bool check_rebuild_space(struct replica *r, uint64_t bytes)
 {
 	const struct space_view *s = space_of(r);
-	uint64_t needed =
-	    bytes + UNWRITTEN_BYTES + space_checkpoint_bytes(r->o.segment_bytes) + s->marks.again;
+	uint64_t needed = space_for_rebuild(r, bytes);
 	char *why;
 
-	if (s->left == RAFT_SPACE_ENOUGH && s->seen.free >= needed)
+	if (s->left <= (r->rebuild->attempt.defragments ? RAFT_SPACE_SHORT : RAFT_SPACE_ENOUGH) &&
+	    s->seen.free >= needed)
 		return true;
 	why = xasprintf(
 	    "the filesystem has too little space free=%" PRIu64 " needed=%" PRIu64, s->seen.free, needed);
@@ -280,17 +322,23 @@ static bool check_rebuild_space(struct replica *r, uint64_t bytes)
 	return false;
 }
 
+static const char *describe_rebuild(const struct rebuild_attempt *a)
+{
+	if (a->defragments)
+		return "to give the pages of deleted keys back";
+	return a->source.counted ? "to move its values into files" : "to count keys without a scan";
+}
+
 static void begin_rebuild(struct replica *r)
 {
 	struct rebuild *b = r->rebuild;
 
-	metric_set(r->metrics->rebuild_pending, is_rebuild_needed(&b->attempt));
+	b->is_old = has_old_layout(&b->attempt);
+	metric_set(r->metrics->rebuild_pending, b->is_old);
 	if (!is_rebuild_needed(&b->attempt)) {
 		leave_attempt(r, REBUILD_OVER);
-	} else if (check_rebuild_space(r, b->attempt.source.bytes)) {
-		log_info("rebuilds the state, %s bytes=%" PRIu64,
-		    b->attempt.source.counted ? "to move its values into files"
-					      : "to count keys without a scan",
+	} else if (check_rebuild_space(r, b->attempt.bytes)) {
+		log_info("rebuilds the state, %s bytes=%" PRIu64, describe_rebuild(&b->attempt),
 		    b->attempt.source.bytes);
 		b->began = b->told = r->now;
 		submit_rebuild(r, REBUILD_READS);
@@ -328,6 +376,7 @@ static void continue_rebuild(struct replica *r)
 	} else if (a->differs) {
 		log_errorx(
 		    "cannot rebuild the state: its records do not match its hash; replace this node's data");
+		b->at = INSTANT_NEVER;
 		leave_attempt(r, REBUILD_OVER);
 	} else if (b->phase == REBUILD_LOOKS) {
 		begin_rebuild(r);
@@ -339,14 +388,32 @@ static void continue_rebuild(struct replica *r)
 	}
 }
 
+/* A quarantined state is about to be replaced. */
+static bool is_short_of_space(const struct replica *r)
+{
+	return !space_has_plenty(r) && r->quarantined == NULL;
+}
+
 static void await_attempt(struct replica *r, bool receives)
 {
-	if (!instant_passed(r->rebuild->at, r->now))
+	struct rebuild *b = r->rebuild;
+
+	if (!instant_passed(b->at, r->now))
 		return;
+	b->at = instant_add(r->now, span_ms(receives ? PAUSE_LEAST_MS : SHORT_LOOK_MS));
 	if (receives)
-		r->rebuild->at = instant_add(r->now, span_ms(PAUSE_LEAST_MS));
-	else
-		submit_rebuild(r, REBUILD_LOOKS);
+		return;
+	b->is_short = is_short_of_space(r);
+	b->looked_index = r->meta.applied_index;
+	submit_rebuild(r, REBUILD_LOOKS);
+}
+
+static bool may_have_free_pages(const struct replica *r)
+{
+	const struct rebuild *b = r->rebuild;
+
+	return is_short_of_space(r) && (!b->is_short || b->looked_index != r->meta.applied_index) &&
+	       instant_passed(b->at, r->now);
 }
 
 /* An image ends the attempt even while a step is out: the state lane must end the mirror before it gets to the image. */
@@ -355,7 +422,12 @@ void rebuild_turn(struct replica *r, bool receives)
 	struct rebuild *b = r->rebuild;
 
 	if (b->phase == REBUILD_OVER && b->level < FEATURE_LEVEL_VALUE_FILES &&
-	    r->meta.level >= FEATURE_LEVEL_VALUE_FILES && table_value_files(r->table) != NULL)
+	    r->meta.level >= FEATURE_LEVEL_VALUE_FILES && table_value_files(r->table) != NULL) {
+		b->phase = REBUILD_WAITS;
+		b->is_old = true;
+		b->at = r->now;
+	}
+	if (b->phase == REBUILD_OVER && may_have_free_pages(r))
 		b->phase = REBUILD_WAITS;
 	if (b->phase == REBUILD_OVER)
 		return;
@@ -374,7 +446,7 @@ struct instant rebuild_deadline(const struct replica *r)
 
 bool rebuild_is_pending(const struct replica *r)
 {
-	return r->rebuild->phase != REBUILD_OVER;
+	return r->rebuild->is_old;
 }
 
 bool rebuild_is_switching(const struct replica *r)
@@ -393,6 +465,7 @@ void rebuild_start(struct replica *r)
 
 	r->rebuild->level = r->meta.level;
 	r->rebuild->phase = pending ? REBUILD_WAITS : REBUILD_OVER;
+	r->rebuild->is_old = pending;
 	r->rebuild->at = r->now;
 	r->rebuild->pause_ms = PAUSE_LEAST_MS;
 	metric_set(r->metrics->rebuild_pending, pending);

@@ -9,6 +9,8 @@
  * batches (worker/kv/image/mirror.h), and the image lane writes them into a new table, in turns. The state lane writes the
  * last batch itself, verifies the table and puts it in force. r->table changes then; r->kv stays.
  *
+ * The same copy *defragments* a state whose free pages fill the disk. Its value files are then linked, and not copied.
+ *
  * Until then nothing depends on the new table. An attempt that fails is dropped, and repeated later.
  */
 void rebuild_init(struct replica *r);
