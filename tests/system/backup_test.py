@@ -7,7 +7,7 @@ import requests
 
 from backup_file import check_backup, read_backup
 from metric_text import scrape
-from nodes import PATIENCE, SANITIZED, wait_until
+from nodes import PATIENCE, free_port, SANITIZED, wait_until
 from raw_http import BrokenOff
 from slow_reader import WINDOW_BYTES, SlowReader, fill, is_filled
 from under_load import Load, leader_of, status
@@ -145,10 +145,12 @@ def test_a_stop_does_not_wait_for_a_reader_for_long(nodes):
     reader.close()
 
 
-def test_a_node_without_a_cluster_has_none(nodes):
-    n1 = nodes.node("n1").start()
-    answer = requests.get(n1.url + "/v1/backup", timeout=PATIENCE)
+def test_a_node_that_waits_for_its_cluster_has_none(nodes):
+    waiting = nodes.node("n2", join=f"127.0.0.1:{free_port()}").start()
+    answer = requests.get(waiting.url + "/v1/backup", timeout=PATIENCE)
     assert answer.status_code == 409 and answer.json()["code"] == "conflict"
+    n1 = nodes.node("n1").start()
+    assert requests.get(n1.url + "/v1/backup", timeout=PATIENCE).status_code == 200
     requests.put(n1.url + "/v1/kv/a", data=b"1", timeout=PATIENCE)
     head = requests.head(n1.url + "/v1/backup", timeout=PATIENCE)
     assert head.status_code == 200 and head.headers["Holdfast-Revision"] == str(status(n1)["revision"])

@@ -13,7 +13,8 @@ import pytest
 
 from credentials import Authority, new_secret, with_certificate, with_https, with_secrets, write_private
 from ctl import Ctl, Relay, ready, wait_connected
-from full_disk_test import SEGMENT, fill, metric, small, wait_full  # pylint: disable=unused-import
+from full_disk_test import metric, wait_full
+from small_disks import SEGMENT, fill, small_fixture  # pylint: disable=unused-import
 from nodes import ROOT, SANITIZED, free_port, wait_until
 from under_load import leader_of, status
 

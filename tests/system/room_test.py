@@ -130,7 +130,9 @@ def test_a_store_that_its_values_have_filled_is_emptied(nodes, small):
     revision = client("DeleteRange", key=b"junk/0").header.revision
     assert isinstance(client("Compaction", revision=revision), pb.CompactionResponse)
     assert isinstance(client("LeaseRevoke", ID=revoked), pb.LeaseRevokeResponse)
-    assert client("DeleteRange", key=b"junk/", range_end=b"junk0").deleted == (count + 1) // 2 - 1
+    junk, unleased = {"key": b"junk/", "range_end": b"junk0"}, (count + 1) // 2 - 1
+    wait_until(lambda: client("Range", **junk, count_only=True).count == unleased, "the lease to end in parts")
+    assert client("DeleteRange", **junk).deleted == unleased
     wait_writable(made)
     wait_until(lambda: all(free(node) > 25 * MIB for node in made), "the space to come back")
 
@@ -151,10 +153,14 @@ def test_a_full_follower_that_has_missed_the_deletes_comes_back(nodes, small):
     made = nodes.cluster(3, prepare=lambda node: small(node, (56 if node.id == "n3" else 160) * MIB), **SMALL)
     rich, _, poor = made
     assert ask(rich, "POST", "leader", json={"id": rich.id}).ok
-    for i in range(60):
-        assert ask(rich, "PUT", f"kv/junk/{i}", data=os.urandom(MIB)).ok
-    wait_until(lambda: status(poor)["full"], "the smallest disk to be full")
-    assert ask(poor, "DELETE", "kv?prefix=junk/").json()["deleted"] == 60
+    count = 0
+    # What it misses must fit into its reserve, and stay in the leader's log. So the writer does not run ahead of it.
+    while not status(poor)["full"]:
+        assert ask(rich, "PUT", f"kv/junk/{count}", data=os.urandom(MIB // 4)).ok
+        count += 1
+        wait_until(lambda: (s := status(poor))["full"] or s["applied"] == status(rich)["applied"], "the follower to keep up")
+    assert ask(rich, "PUT", f"kv/junk/{count}", data="missed").ok
+    assert ask(poor, "DELETE", "kv?prefix=junk/").json()["deleted"] == count + 1
     wait_writable(made)
 
 

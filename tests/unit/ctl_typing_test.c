@@ -29,6 +29,8 @@ static int ask_with_input(const char *typed, bool terminal)
 	assert_int_equal(write(ends[1], typed, strlen(typed)), strlen(typed));
 	fflush(NULL);
 	if ((child = fork()) == 0) {
+		/* As a shell does for a typed command. */
+		setpgid(0, 0);
 		dup2(ends[0], STDIN_FILENO);
 		dup2(terminal ? ends[0] : ends[1], STDERR_FILENO);
 		confirm_ask("Go on?");
