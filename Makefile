@@ -219,7 +219,6 @@ $(foreach b,$(BUILDS),$(call objects,$(b),$(call below,ctl/etcd worker/api worke
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c $(FUZZED_$(t))
 # What a target needs that is in no library.
 FUZZED_etcd_answers = ctl/etcd/pieces.c ctl/etcd/copy.c
-FUZZED_consul_export = $(wildcard ctl/entry_cutter.c ctl/consul_entry.c) $(FUZZED_import)
 FUZZED_import = $(filter-out %/import.c %/source.c,$(wildcard ctl/import/*.c))
 $(foreach b,build build/asan,$(foreach t,$(FUZZ),$(eval $(call fuzz,$(b),$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c))))
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/fuzz,$(t),$(FUZZ_COMMON) -fsanitize=fuzzer)))

@@ -13,11 +13,6 @@
 #define TRAILER_BYTES_LEAST (COUNT_BYTES + SNAPSHOT_DIGEST_BYTES)
 #define TRAILER_BYTES_MAX (SECTOR_BYTES - 1 + TRAILER_BYTES_LEAST)
 
-/* etcd's snapshot is a database of bbolt. That has this number behind the header of its first page, in its machine's byte order. */
-#define BBOLT_MAGIC 0xED0CDAEDU
-#define BBOLT_MAGIC_AT 16
-#define TELLING_BYTES (BBOLT_MAGIC_AT + sizeof(uint32_t))
-
 static void require_sha256(bool succeeded)
 {
 	if (!succeeded)
@@ -113,26 +108,14 @@ void snapshot_reader_free(struct snapshot_reader *r)
 	free(r);
 }
 
-static bool is_bbolt(struct bytes first)
-{
-	uint32_t magic;
-
-	if (first.size < TELLING_BYTES || wire_load_u64(first.data) != 0)
-		return false;
-	magic = wire_load_u32(first.data + BBOLT_MAGIC_AT);
-	return magic == BBOLT_MAGIC || magic == __builtin_bswap32(BBOLT_MAGIC);
-}
-
-static enum err tell_file_kind(struct snapshot_reader *r)
+static void tell_file_kind(struct snapshot_reader *r)
 {
 	r->knows_kind = true;
 	if (bytes_begins(buf_bytes(&r->held), bytes_text(SNAPSHOT_MAGIC))) {
 		r->hash = begin_sha256();
 		add_to_sha256(r->hash, bytes_text(SNAPSHOT_MAGIC));
 		buf_consume(&r->held, MAGIC_BYTES);
-		return ERR_OK;
 	}
-	return is_bbolt(buf_bytes(&r->held)) ? ERR_VERSION : ERR_OK;
 }
 
 static void pass_held_bytes(struct snapshot_reader *r, size_t kept, struct buf *backup)
@@ -172,22 +155,12 @@ static enum err read_snapshot_trailer(struct snapshot_reader *r, struct buf *bac
 enum err snapshot_reader_take(struct snapshot_reader *r, struct bytes file, struct buf *backup)
 {
 	bool ends = file.size == 0;
-	enum err e;
 
 	buf_append(&r->held, file);
-	if (!r->knows_kind && !ends && r->held.size < TELLING_BYTES)
+	if (!r->knows_kind && !ends && r->held.size < MAGIC_BYTES)
 		return ERR_OK;
-	if (!r->knows_kind && (e = tell_file_kind(r)) != ERR_OK)
-		return e;
+	if (!r->knows_kind)
+		tell_file_kind(r);
 	pass_held_bytes(r, r->hash != NULL ? TRAILER_BYTES_MAX : 0, backup);
 	return ends && r->hash != NULL ? read_snapshot_trailer(r, backup) : ERR_OK;
-}
-
-const char *snapshot_reader_why(enum err e)
-{
-	if (e == ERR_VERSION)
-		return "it is a snapshot of etcd, which Holdfast cannot read; start an etcd from it, and "
-		       "make a "
-		       "backup with `holdfastctl backup --from-etcd URL FILE`";
-	return "it is cut short, or the SHA-256 at its end is wrong";
 }

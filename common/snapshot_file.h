@@ -31,14 +31,13 @@ void snapshot_writer_end(struct snapshot_writer *w, struct buf *file);
 
 /* --- reading --- */
 
-/* Takes the envelope off. A file without one passes unchanged, unless it is a snapshot of a real etcd. */
+/* Takes the envelope off. A file without one passes unchanged. */
 struct snapshot_reader;
 struct snapshot_reader *snapshot_reader_new(void);
 void snapshot_reader_free(struct snapshot_reader *r);
 /* Takes the next bytes of the file, and appends some of the backup. Empty bytes are the end of the file. ERR_DAMAGED: the
- * envelope is. ERR_VERSION: etcd has made the file. After the end or an error the reader can only be freed. */
+ * envelope is. After the end or an error the reader can only be freed. */
 enum err snapshot_reader_take(struct snapshot_reader *r, struct bytes file, struct buf *backup);
-/* Explains such an error. Static memory. */
-const char *snapshot_reader_why(enum err e);
+#define SNAPSHOT_DAMAGE "it is cut short, or the SHA-256 at its end is wrong"
 
 #endif

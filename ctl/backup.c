@@ -123,7 +123,7 @@ static int verify_backup_file(struct backup_check *b, const char *path)
 	if (e == ERR_OK)
 		return judge_backup(b);
 	output_live("");
-	remark("the backup is damaged: %s", snapshot_reader_why(e));
+	remark("the backup is damaged: " SNAPSHOT_DAMAGE);
 	return EXIT_DAMAGED;
 }
 

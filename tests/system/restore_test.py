@@ -181,7 +181,7 @@ def test_what_is_no_whole_backup_is_refused_with_the_place(nodes, backup):
     flipped[len(backup) // 2] ^= 8
     for text, reason in (
         (b"", 'offset=0 reason="it is empty"'),
-        (b'{"error":"no leader is known"}', 'offset=0 reason="frame 1: it is cut short, or no frame"'),
+        (b"no leader is known", 'offset=0 reason="frame 1: it is cut short, or no frame"'),
         (backup[: len(backup) // 2], 'reason="it ends within a frame"'),
         (backup[:-1], 'reason="it ends within a frame"'),
         (bytes(flipped), "its checksum is wrong"),

@@ -84,21 +84,12 @@ static void the_envelope_stays_as_it_is(void **state)
 	assert_memory_equal(file.data + 509, "\0\xf3\1", 3);
 }
 
-static void a_snapshot_of_etcd_is_named(void **state)
-{
-	(void)state;
-	assert_int_equal(
-	    read_file(bytes_of("\0\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0\xed\xda\x0c\xed\2\0", 22), 3), ERR_VERSION);
-	assert_non_null(strstr(snapshot_reader_why(ERR_VERSION), "holdfastctl backup --from-etcd"));
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_backup_of_any_size_comes_back),
 		cmocka_unit_test(every_cut_and_every_wrong_byte_is_noticed),
 		cmocka_unit_test(the_envelope_stays_as_it_is),
-		cmocka_unit_test(a_snapshot_of_etcd_is_named),
 	};
 
 	return cmocka_run_group_tests_name("snapshot_file", tests, NULL, free_buffers);

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/file_format.h"
 #include "common/log.h"
 #include "common/snapshot_file.h"
 #include "common/wire.h"
@@ -83,11 +84,7 @@ static enum err take_from_file(struct backup *b, struct bytes piece)
 	enum err e = snapshot_reader_take(b->reader, piece, &b->buf);
 
 	b->ended = piece.size == 0;
-	if (e == ERR_DAMAGED)
-		report_backup_damage(b, snapshot_reader_why(e));
-	else if (e != ERR_OK)
-		log_errorx("%s: %s", shown(b->name), snapshot_reader_why(e));
-	return e;
+	return e == ERR_OK ? ERR_OK : report_backup_damage(b, SNAPSHOT_DAMAGE);
 }
 
 /* Reads until the buffer has `size` bytes or the input ends. */
@@ -150,6 +147,17 @@ static void log_restoring(struct backup *b)
 	log_info("restoring bytes=%" PRIu64, b->offset);
 }
 
+static enum err refuse_foreign_backup(struct backup *b)
+{
+	enum err e = read_up_to(b, FILE_FORMAT_HEAD_BYTES);
+	enum file_format format = file_format_of(buf_bytes(&b->buf));
+
+	if (e != ERR_OK || !file_format_is_no_backup(format))
+		return e;
+	log_errorx("%s is no backup of Holdfast: %s", shown(b->name), file_format_explain(format));
+	return format == FILE_FORMAT_ETCD_SNAPSHOT ? ERR_VERSION : ERR_DAMAGED;
+}
+
 static enum err load_frames(struct backup *b, struct image_load *load)
 {
 	struct bytes frame;
@@ -178,8 +186,10 @@ static enum err load(struct table *t, const char *name, struct image_head *head)
 {
 	struct backup b = { .name = name, .reader = snapshot_reader_new(), .told = clock_now() };
 	struct image_load *load = image_load_begin(t, FEATURE_LEVEL_MOST);
-	enum err e = load_frames(&b, load);
+	enum err e = refuse_foreign_backup(&b);
 
+	if (e == ERR_OK)
+		e = load_frames(&b, load);
 	if (e == ERR_OK)
 		image_load_head(load, head);
 	image_load_free(load);

@@ -1,0 +1,11 @@
+"""holdfastd --restore names a file that is no backup."""
+
+from ctl_import_test import FOREIGN
+from offline import offline
+
+
+def test_a_foreign_file_is_named(nodes):
+    node = nodes.node()
+    for content, name in (FOREIGN | {b'{"error":"no leader is known"}': "it is JSON"}).items():
+        status, message = offline(node, "--restore", "-", text=content)
+        assert status == 65 and "is no backup of Holdfast" in message and name in message
