@@ -117,8 +117,7 @@ struct overlay *kv_overlay(struct kv *kv)
 
 bool kv_lacks_value_files(const struct kv *kv)
 {
-	return kv->meta.level >= FEATURE_LEVEL_VALUE_FILES && kv->values.files != NULL &&
-	       !kv->values.ledger.apart;
+	return mirror_values_of(kv) == MIRROR_MOVES_VALUES;
 }
 
 uint64_t kv_row_bytes(const struct kv *kv)

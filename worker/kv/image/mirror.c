@@ -58,9 +58,11 @@ struct table *mirror_source(const struct kv *kv)
 
 enum mirror_values mirror_values_of(const struct kv *kv)
 {
-	if (kv->values.ledger.apart && kv->values.files != NULL)
+	if (kv->values.files == NULL)
+		return MIRROR_KEEPS_VALUES;
+	if (kv->values.ledger.apart)
 		return MIRROR_SHARES_VALUES;
-	return kv_lacks_value_files(kv) ? MIRROR_MOVES_VALUES : MIRROR_KEEPS_VALUES;
+	return kv->meta.level >= FEATURE_LEVEL_VALUE_FILES ? MIRROR_MOVES_VALUES : MIRROR_KEEPS_VALUES;
 }
 
 struct row_sample {
