@@ -111,8 +111,9 @@ def test_leases_that_end_together_fit_into_the_messages_of_a_watch(nodes):
     for i in range(400):
         client("Put", key=b"k%d" % i, value=b"v" * 16000, lease=client("LeaseGrant", TTL=8).ID)
     # A start begins all their times at one instant.
+    client.channel.close()
     assert node.stop() == 0
-    node.start()
+    client = Client(node.start().http)
     create = pb.WatchCreateRequest(key=b"k", range_end=b"l", prev_kv=True, start_revision=2, filters=["NOPUT"])
     events = []
     for response in client.methods["Watch"](iter([pb.WatchRequest(create_request=create)]), timeout=PATIENCE, wait_for_ready=True):

@@ -1,6 +1,7 @@
 """No legal request fills the disks for good (docs/decisions/0065). Each node has a small filesystem of its own."""
 
 import concurrent.futures
+import glob
 import itertools
 import os
 
@@ -174,9 +175,16 @@ def test_a_store_that_small_keys_have_filled_is_emptied(nodes, small):
         steps = [{"put": {"key": f"junk/{i:0300}", "value": "v" * 100}} for i in range(first, first + 1000)]
         return ask(node, "POST", "batch", json=steps).ok
 
-    # A restart gives back what the logs have taken, so that only the B-tree fills the disk.
-    while add() or (node.stop() == 0 and node.start() and add()):
-        pass
+    def fill_further():
+        """A restart writes the B-tree out, and soon gives back what its logs have taken."""
+        while add():
+            pass
+        assert node.stop() == 0
+        node.start()
+        wait_until(lambda: len(glob.glob(f"{node.data}/state.0/log.*")) == 1, "the old logs to go")
+        return os.path.getsize(f"{node.data}/state.0/state.db") > 17 * MIB
+
+    wait_until(fill_further, "the B-tree alone to fill the disk", 4 * PATIENCE)
     Ctl(nodes, node)("del --prefix junk/")
     wait_writable([node])
     node.wait_log("the state is rebuilt")
