@@ -31,8 +31,10 @@ static void take_probe(struct replica *r, uint32_t client, uint64_t id, struct i
 static void take_backup(struct replica *r, enum read_level level, uint32_t client, uint64_t id,
     struct bytes credential, struct instant deadline)
 {
+	/* A node that a cluster has called on is empty too, but its clients see the keys of that cluster. */
+	const bool alone = formation_is_alone(r) && r->visits_why == NULL;
 	const char *why;
-	enum err e = backup_ask(r, formation_is_alone(r), level, client, id, credential, deadline, &why);
+	enum err e = backup_ask(r, alone, level, client, id, credential, deadline, &why);
 
 	if (e != ERR_OK)
 		answer_at_turn_end(r, &(struct prompt){ client, id, e, false, why });
