@@ -55,7 +55,8 @@ enum err mirror_read_last(struct mirror *m, struct buf *batch);
 enum err mirror_write(struct mirror_target *t, struct bytes batch);
 /* Do the target's records add up to the state hash? */
 bool mirror_matches(const struct mirror *m, const struct mirror_target *t);
-/* Call it after the last batch. Gives a target that shares the values their files, durably. The error is the target's. */
+/* Call it after mirror_read_last(), and before that batch completes the target. Gives a target that shares the values their
+ * files, durably. The error is the target's. */
 enum err mirror_link_values(const struct mirror *m, struct mirror_target *t);
 /* From now on the state uses the target's table. It must not have changed since the last batch. */
 void mirror_switch(struct mirror *m, struct mirror_target *t);

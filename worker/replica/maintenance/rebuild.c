@@ -193,8 +193,8 @@ static enum err run_rebuild_switch(struct replica *r, struct work *w)
 
 	if (e != ERR_OK || a->trouble != NULL)
 		return e;
-	if ((e = mirror_write(&a->target, buf_bytes(&a->batch))) != ERR_OK ||
-	    (e = mirror_link_values(b->mirror, &a->target)) != ERR_OK) {
+	if ((e = mirror_link_values(b->mirror, &a->target)) != ERR_OK ||
+	    (e = mirror_write(&a->target, buf_bytes(&a->batch))) != ERR_OK) {
 		a->trouble = err_text(e);
 		return ERR_OK;
 	}
