@@ -36,6 +36,9 @@ KEPT_SEEDS = (
     ("killed while a start drops the revisions beyond the state from its window", "--seed 400129"),
     ("a rebuild that leaves garbage on an idle node", "--seed 600083"),
     ("half an image, which the next leader does not need to send", "--seed 500134"),
+    ("a backup of a blank node that a cluster is adding", "--seed 191"),
+    ("value files that cannot be linked into a defragmented state", "--seed 309"),
+    ("the only segment of an archive, made and lost in one step", "--seed 294"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
 LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",

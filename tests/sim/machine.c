@@ -373,6 +373,8 @@ static void on_mishap(const struct mishap *m)
 		n->universe->deeds.cases[deaths[m->call]]++;
 	else
 		n->window.harmed = true;
+	if (m->call == CALL_READ)
+		windows_note_archive(n);
 }
 
 /* A node that is down meets it in its next life, perhaps while it loads the files. */

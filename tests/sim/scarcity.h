@@ -1,6 +1,7 @@
 #ifndef TESTS_SIM_SCARCITY_H
 #define TESTS_SIM_SCARCITY_H
 
+#include "common/clock.h"
 #include "worker/kv/kv.h"
 #include "worker/raft/entry.h"
 

@@ -84,6 +84,17 @@ static void check_floor(struct node *n, uint64_t floor)
 	}
 }
 
+void windows_note_archive(struct node *n)
+{
+	struct window_extent extent;
+
+	if (n->replica == NULL || n->replica->kv == NULL)
+		return;
+	extent = window_extent(kv_window(n->replica->kv));
+	if (extent.archive_bytes > 0)
+		n->window.archived = extent.recent_base;
+}
+
 void windows_look(struct node *n)
 {
 	struct window_watch *w = &n->window;
@@ -92,8 +103,7 @@ void windows_look(struct node *n)
 
 	if (extent.bytes > n->universe->plan.window_memory[n->number])
 		universe_fail(n->universe, "n%d has a window that exceeds its memory", n->number + 1);
-	if (extent.archive_bytes > 0)
-		w->archived = extent.recent_base;
+	windows_note_archive(n);
 	if (floor != w->floor || index != w->index)
 		check_floor(n, floor);
 	w->archived = extent.archive_bytes > 0 ? extent.recent_base : 0;

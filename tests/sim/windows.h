@@ -37,6 +37,8 @@ void windows_before_start(struct node *n);
 void windows_on_start(struct node *n);
 void windows_on_work(struct node *n);
 void windows_on_crash(struct node *n, bool power);
+/* Call it before a read fails. A step may make the only segment of the archive and lose it, so that no look sees it. */
+void windows_note_archive(struct node *n);
 /* Judges the floor, as windows_on_work() does. */
 void windows_look(struct node *n);
 /* Reads the stubs of so many of the oldest revisions. */
