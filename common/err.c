@@ -66,6 +66,10 @@ enum err err_from_errno(int error)
 	case EBUSY:
 	case EADDRINUSE:
 		return ERR_IN_USE;
+	case EMFILE:
+	case ENFILE:
+	case ENOMEM:
+		return ERR_NO_RESOURCES;
 	default:
 		return ERR_IO;
 	}

@@ -83,7 +83,10 @@ static void errno_values_find_the_nearest_error(void **state)
 		{ EWOULDBLOCK, ERR_IN_USE },
 		{ EADDRINUSE, ERR_IN_USE },
 		{ EIO, ERR_IO },
-		{ EMFILE, ERR_IO },
+		{ ELOOP, ERR_IO },
+		{ EMFILE, ERR_NO_RESOURCES },
+		{ ENFILE, ERR_NO_RESOURCES },
+		{ ENOMEM, ERR_NO_RESOURCES },
 	};
 
 	(void)state;
