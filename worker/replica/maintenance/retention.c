@@ -108,6 +108,11 @@ enum err retention_save(struct replica *r)
 	return save_window(r, kv_meta(r->kv)->time_ms);
 }
 
+enum err retention_prepare_commit(struct replica *r)
+{
+	return retention_save(r);
+}
+
 enum err retention_restart(struct replica *r)
 {
 	enum err e;

@@ -15,9 +15,10 @@ enum err retention_open(struct replica *r);
 
 /* For the state lane. Updates the window's metrics. */
 void retention_show(struct replica *r);
-/* For the state lane. Saves the new revisions. Call it before they are committed: after a crash, files that end before
- * the state are of no use. */
+/* For the state lane. Appends the new revisions to the files, so that little is left for the commit. */
 enum err retention_save(struct replica *r);
+/* For the state lane. Call it before each commit of revisions: after a crash, files that end before the state are of no use. */
+enum err retention_prepare_commit(struct replica *r);
 /* For the state lane. An image has replaced the state, so its past is unknown. Call it before anything is applied. */
 enum err retention_restart(struct replica *r);
 

@@ -76,7 +76,7 @@ enum err write_behind_commit(struct replica *r)
 	struct write_behind *b = r->write_behind;
 	enum err e;
 
-	if ((e = retention_save(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
+	if ((e = retention_prepare_commit(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
 		return e;
 	b->bytes = b->window_bytes = b->owed = 0;
 	b->urgent = false;
