@@ -36,8 +36,11 @@ static void check_etcd_event(
 	    due != NULL && etcd_laws_same_record(e->kv, &due->record) &&
 		deletion == (due->record.version == 0),
 	    "reliable: an event is left out, or has another record than was written");
-	etcd_law(u, w->previous ? etcd_laws_same_record(e->prev_kv, &due->previous) : e->prev_kv == NULL,
-	    "previous: an event has another record than was replaced");
+	if (!w->previous)
+		etcd_law(u, e->prev_kv == NULL, "previous: an event has a record that was not asked for");
+	else if (e->prev_kv != NULL || revision > model_last(&u->model)->compacted)
+		etcd_law(u, etcd_laws_same_record(e->prev_kv, &due->previous),
+		    "previous: an event has another record than was replaced");
 	++*next;
 }
 

@@ -11,7 +11,7 @@
  *	reliable	no event is left out, and each has the record that was written
  *	atomic		a response has whole revisions
  *	bookmarkable	neither a progress nor the header of a response with events is ahead of an event that is still due
- *	previous	an event has the replaced record, if and only if the watch asked for it
+ *	previous	an event has the replaced record, if and only if the watch asked for it; a compacted one may be missing
  *	filtered	an event has a key and a kind that the watch asked for
  *	no future	no progress is ahead of what has been applied
  */

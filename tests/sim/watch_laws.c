@@ -71,9 +71,22 @@ static const struct model_change *check_place(
 	return due;
 }
 
-static void check_event(struct universe *u, struct sim_watcher *w, const struct watch_event *e)
+/* A compaction that comes while the watch runs may overtake an event or not. */
+static void check_previous(
+    struct universe *u, const struct sim_watcher *w, const struct watch_event *e, const struct model_change *due)
 {
 	static const struct kv_record none;
+	bool is_absent = model_same_record(&e->previous, &none);
+
+	if ((w->flags & WATCH_PREVIOUS) == 0 || e->record.modify <= w->compacted)
+		watch_law(u, w, is_absent, "previous: an event has a record that is compacted, or was not asked for");
+	else if (!is_absent || e->record.modify > model_last(&u->model)->compacted)
+		watch_law(u, w, model_same_record(&e->previous, &due->previous),
+		    "previous: an event has another record than was replaced");
+}
+
+static void check_event(struct universe *u, struct sim_watcher *w, const struct watch_event *e)
+{
 	const struct model_change *due;
 	uint64_t revision = e->record.modify;
 
@@ -81,9 +94,7 @@ static void check_event(struct universe *u, struct sim_watcher *w, const struct 
 	due = check_place(u, w, e);
 	watch_law(u, w, model_same_record(&e->record, &due->record),
 	    "reliable: an event has another record than was written");
-	watch_law(u, w,
-	    model_same_record(&e->previous, (w->flags & WATCH_PREVIOUS) != 0 ? &due->previous : &none),
-	    "previous: an event has another record than was replaced");
+	check_previous(u, w, e, due);
 	w->event = (struct watch_position){ revision - 1, e->number };
 	watch_law(u, w, e->last == (due_change(&u->model, w, w->event, revision) == NULL),
 	    "atomic: an event is wrong about the end of its revision");

@@ -13,7 +13,7 @@
  *	atomic		a revision that was begun is finished, and only its last event says so
  *	resumable	a new stream goes on exactly behind the position that it was given
  *	bookmarkable	no position is ahead of an event that is still due
- *	previous	an event has the replaced record, if and only if the watcher asked for it
+ *	previous	an event has the replaced record, if and only if the watcher asked for it and it is not compacted
  *	filtered	an event has a key and a kind that the watcher asked for
  *	no future	no event and no new position is ahead of what has been applied
  */

@@ -209,6 +209,7 @@ static void request_watch(struct universe *u, const struct sim_watcher *w, bool 
 	    (uint64_t[6]){ w->id, w->at.revision, w->at.part, w->level, resumed });
 	u->deeds.cases[CASE_WATCH_RESUMED] += resumed;
 	q.credential = users_admin_credential(u);
+	w->compacted = w->node->replica->meta.compacted;
 	w->node->in_request = true;
 	replica_request(w->node->replica, w->client, &q, node_now(w->node));
 	w->node->in_request = false;

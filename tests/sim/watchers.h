@@ -53,6 +53,7 @@ struct sim_watcher {
 	int64_t marks; /* since the last event */
 	bool credit_comes;
 	uint64_t mark_least; /* the node's revision when it asked for a mark that has not come yet; else 0 */
+	uint64_t compacted; /* its node had applied this compaction when it was asked */
 	bool outside; /* its node did not use its own state after the last turn */
 	struct instant served; /* a read that is under way for it began no earlier */
 	struct instant silent_since, unled_since; /* by the node's clock; INSTANT_NEVER: it is not */

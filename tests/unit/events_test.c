@@ -194,6 +194,45 @@ static void only_the_flag_allows_the_revision_of_a_compaction(void **state)
 	buf_free(&steps);
 }
 
+/* Returns whether each event of the next piece has a previous record, as digits. Valid until the next call. */
+static const char *previous_records_of(const struct kv_watch *w)
+{
+	static char digits[8];
+	struct reader r = reader_of(drive_step(read_window(w, 1000), 0).records);
+	struct watch_event e;
+	struct kv_events piece;
+	size_t count = 0;
+
+	assert_true(kv_events_get(&r, &piece));
+	while (count < sizeof(digits) - 1 && kv_events_next(&piece, &e))
+		digits[count++] = e.previous.version > 0 ? '1' : '0';
+	digits[count] = '\0';
+	return digits;
+}
+
+static void what_the_compacted_revision_has_replaced_is_not_told(void **state)
+{
+	struct kv_watch w = watch_prefix("", ALL_EVENTS | WATCH_PREVIOUS | WATCH_AT_COMPACTION);
+	struct buf steps = { 0 };
+
+	(void)state;
+	drive_put(&d, "replaced", "secret");
+	drive_put(&d, "deleted", "secret");
+	kv_put_step(&steps, T("replaced"), T("new"), T(""));
+	kv_delete_step(&steps, T("deleted"));
+	assert_int_equal(drive_write(&d, T(""), NULL, &steps, NULL)->revision, 4);
+	drive_put(&d, "replaced", "newer");
+	w.revision = 3;
+	assert_string_equal(previous_records_of(&w), "111");
+	buf_clear(&steps);
+	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = 4 });
+	assert_int_equal(drive_write(&d, T(""), NULL, &steps, NULL)->error, ERR_OK);
+	assert_string_equal(previous_records_of(&w), "001");
+	w.part = 1;
+	assert_string_equal(previous_records_of(&w), "01");
+	buf_free(&steps);
+}
+
 static void a_long_search_is_cut_into_pieces(void **state)
 {
 	struct kv_watch w;
@@ -321,6 +360,8 @@ int main(void)
 		    a_position_is_now_or_ahead_or_below_the_floor, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    only_the_flag_allows_the_revision_of_a_compaction, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    what_the_compacted_revision_has_replaced_is_not_told, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_long_search_is_cut_into_pieces, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    large_values_that_the_feed_leaves_out_come_from_the_window, setup, teardown),

@@ -109,7 +109,7 @@ static enum err tell_in_piece(struct event_piece *p, struct bytes key, struct by
 enum err piece_add(struct event_piece *p, const struct kv_change *c)
 {
 	struct kv_event head = { p->number,
-		(p->watch.flags & WATCH_PREVIOUS) != 0 && c->old_record.size > 0 };
+		(p->watch.flags & WATCH_PREVIOUS) != 0 && c->old_record.size > 0 && p->revision > p->floor };
 	size_t before = p->out->size;
 	enum err e = ERR_OK;
 
@@ -300,7 +300,7 @@ static enum err skip_archived(struct view *v, const struct kv_watch *w, uint64_t
 
 enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_t bytes, struct buf *out)
 {
-	uint64_t newest = window_extent(v->window).newest, done, undos_most, read_most;
+	uint64_t newest = window_extent(v->window).newest, least = floor, done, undos_most, read_most;
 	struct reader r = reader_of(encoded);
 	struct event_piece p;
 	struct kv_watch watch;
@@ -311,12 +311,13 @@ enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_
 		watch.revision = newest;
 	/* A compaction leaves the changes of its own revision in the window. */
 	if ((watch.flags & WATCH_AT_COMPACTION) != 0 && window_extent(v->window).base < floor)
-		floor--;
-	if (watch.revision < floor)
+		least--;
+	if (watch.revision < least)
 		return ERR_COMPACTED;
 	undos_most = v->undos + (bytes == 0 ? 0 : COMPARISONS_MAX / watch_count_ranges(&watch));
 	p = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, out);
 	p.values = v->values;
+	p.floor = floor;
 	done = watch.revision;
 	if (bytes > 0 && watched_table(&watch) == TABLE_KEYS &&
 	    (e = skip_archived(v, &watch, &done)) == ERR_OK && done >= window_extent(v->window).recent_base)

@@ -21,6 +21,7 @@ size_t watch_count_ranges(const struct kv_watch *w);
 struct event_piece {
 	struct kv_watch watch; /* with the position before the piece */
 	struct values *values; /* the caller may set it; NULL: a stub is an error */
+	uint64_t floor; /* the caller may set it; events up to this revision get no previous record */
 	struct buf *out;
 	size_t start, bytes;
 	uint64_t revision; /* of the last wanted change that was offered */
@@ -41,7 +42,8 @@ void piece_end(struct event_piece *p, uint64_t revision);
 
 /* Appends the next piece of an encoded watch, from the window of a view of the present. The piece also ends after a few
  * thousand changes that the watch does not want. ERR_COMPACTED: the position is
- * below the floor, but see WATCH_AT_COMPACTION. Other errors are the table's. */
+ * below the floor. With WATCH_AT_COMPACTION it may be just below a compaction, and the events of that revision then have no
+ * previous records. Other errors are the table's. */
 enum err events_read(struct view *v, uint64_t floor, struct bytes watch, size_t bytes, struct buf *out);
 
 #endif
