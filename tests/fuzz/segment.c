@@ -27,14 +27,15 @@ static bool append_fuzzed(void *arg, struct bytes more)
 	return true;
 }
 
-static bool read_fuzzed(struct window_reader *reader, uint64_t base, uint64_t offset, void *to, size_t size)
+static enum err read_fuzzed(
+    struct window_reader *reader, uint64_t base, uint64_t offset, void *to, size_t size)
 {
 	const struct buf *content = &((struct fuzzed_file *)reader)->content;
 
 	(void)base;
 	assert(offset + size <= content->size);
 	memcpy(to, content->data + offset, size);
-	return true;
+	return ERR_OK;
 }
 
 static void report_fuzzed(struct window_reader *reader, uint64_t base, uint64_t last)

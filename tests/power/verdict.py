@@ -1,5 +1,5 @@
 """What must be true of nodes that start from what a power failure has left: they start, they say no damage, and all
-that was acknowledged before the cut is there and nothing that was begun after it. Reads of the past are right or 410."""
+that was acknowledged before the cut is there and nothing that was begun after it. So is the past, back to the last compaction."""
 
 import glob
 import os
@@ -11,10 +11,11 @@ import requests
 
 from nodes import wait_until
 from past import Compacted, Model, count_at, list_at
-from under_load import CHECK_HISTORY, metric_of, status, wait_equal
+from under_load import CHECK_HISTORY, status, wait_equal
 
 TOKENS_TRIED = 3  # of each history, the last that were acknowledged
 REVISIONS_TRIED = 4  # across what the files held, and as many across the whole window
+REVISIONS_KEPT, COMPACTION_STEP = 2000, 250
 
 
 def truncate(path, to, time_us):
@@ -82,29 +83,36 @@ def spread(first, last):
     return {first + (last - first) * i // (REVISIONS_TRIED - 1) for i in range(REVISIONS_TRIED)}
 
 
-def check_past(batches, time_us, node, tally):
-    """Up to the last acknowledged batch, the batches' keys are known at every revision. Nobody may write meanwhile."""
+def compaction_after(revision):
+    """The compaction that is sent once a batch has got this revision."""
+    return max(1, (revision - REVISIONS_KEPT) // COMPACTION_STEP * COMPACTION_STEP)
+
+
+def has_replaced_its_state(node):
+    link = os.path.join(node.data, "state")
+    return os.path.islink(link) and os.readlink(link) != "state.0"
+
+
+def check_past(batches, time_us, node, has_own_past, tally):
+    """Up to the last acknowledged batch, the batches' keys are known at every revision. Nobody may write meanwhile.
+
+    A node whose state came by an image may lack the past, but must get it from the others."""
     model = Model()
     for number, _, ended, revision in batches:
-        if ended is not None and ended < time_us:
+        if ended is not None and ended <= time_us:
             model.note(revision, changes_of_batch(number))
     known = max(model.changes, default=0)
-    floor = int(metric_of(node, "window_floor"))
+    oldest = compaction_after(known)
     # Later revisions were made again from the log.
-    opened = re.search(r"the window is open floor=\d+ revision=(\d+)", node.log())
-    loaded = int(opened[1]) if opened else 0
-    tried = {floor - 1} | spread(floor, known) | spread(floor, max(floor, loaded - 1))
-    for revision in sorted(r for r in tried if 1 <= r <= known):
+    opened = re.search(r"the window is open floor=(\d+) revision=(\d+)", node.log())
+    floor, loaded = map(int, opened.groups()) if opened else (1, 0)
+    if has_own_past and floor > oldest:
+        yield f"{node.id}: the past begins at revision {floor}, but no compaction was above {oldest}"
+    for revision in sorted(r for r in spread(oldest, known) | spread(oldest, max(oldest, loaded - 1)) if oldest <= r <= known):
         try:
             found = list_at(node, "batch/", revision, limit=3), count_at(node, "batch/", revision)
-        except Compacted:
-            tally["compacted"] += 1
-            # The collector may have raised it since, or this read may have met a segment that the cut has torn. The gauge lags.
-            try:
-                wait_until(lambda revision=revision: metric_of(node, "window_floor") > revision)
-            except AssertionError:
-                yield f"{node.id}: revision {revision} is refused, but the floor is {metric_of(node, 'window_floor'):.0f}"
-            floor = int(metric_of(node, "window_floor"))
+        except Compacted as refusal:
+            yield f"{node.id}: revision {revision} is refused, but no compaction was above {oldest}: {refusal}"
             continue
         tally["answered"] += 1
         tally["from files"] += floor <= revision < loaded
@@ -151,6 +159,7 @@ def check_replay(node, before):
 def d14_nothing_acknowledged_is_lost(nodes, histories, batches, time_us, tally):
     """Starts the nodes on what is left; the complaints, none when all is well. Counts reads of the past in `tally`."""
     found = []
+    copies = [n.id for n in nodes if len(nodes) > 1 and has_replaced_its_state(n)]
     try:
         launch(nodes)
         for node in nodes:
@@ -160,7 +169,7 @@ def d14_nothing_acknowledged_is_lost(nodes, histories, batches, time_us, tally):
             for history in histories:
                 found += check_history(history, node)
             found += check_batches(batches, time_us, node)
-            found += check_past(batches, time_us, node, tally)
+            found += check_past(batches, time_us, node, node.id not in copies, tally)
             node.wait_log("the scrub has found the state sound")
         for history in histories:
             found += check_tokens(history, nodes[-1])

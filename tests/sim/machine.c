@@ -397,7 +397,12 @@ bool strike_window_death(struct universe *u)
 
 bool strike_window_error(struct universe *u)
 {
-	return set_mishap(u, dice_chance(dice(u), 500000) ? ERR_IO : ERR_NO_SPACE);
+	struct node *n = nemesis_victim(u);
+
+	if (!node_up(n) || dice_chance(dice(u), 666666))
+		return set_mishap(u, dice_chance(dice(u), 500000) ? ERR_IO : ERR_NO_SPACE);
+	windows_run_short(n, dice_span_skewed(dice(u), span_ms(100), span_ms(3000)));
+	return true;
 }
 
 void machine_on_crash(struct node *n)

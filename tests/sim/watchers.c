@@ -187,7 +187,7 @@ void watchers_on_loss(struct universe *u, const struct node *n)
 			connect_later(u, &u->watchers.list[i]);
 }
 
-static void request_watch(struct universe *u, const struct sim_watcher *w, bool resumed)
+static void request_watch(struct universe *u, struct sim_watcher *w, bool resumed)
 {
 	struct ipc_request q = { .id = w->id,
 		.kind = REQUEST_WATCH,

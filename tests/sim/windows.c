@@ -10,6 +10,7 @@
 #include "worker/replica/base/context.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/state.h"
+#include "worker/replica/maintenance/retention.h"
 
 /* A window may need twice the bytes of its keys and old values, because its blocks have unused ends. In addition it may need
  * this much for each change, and this much once. */
@@ -223,7 +224,8 @@ static void probe(struct node *n)
 	const struct kv_meta *meta = kv_meta(n->replica->kv);
 
 	n->window.probed = meta->applied_index;
-	if (meta->level < FEATURE_LEVEL_REVISIONS || node_dies(n) || lanes_error(n->replica) != ERR_OK)
+	if (meta->level < FEATURE_LEVEL_REVISIONS || node_dies(n) || lanes_error(n->replica) != ERR_OK ||
+	    n->window.descriptors.disk != NULL)
 		return;
 	windows_read_stubs(n, PROBE_ENTRIES);
 	probe_time(n, n->window.floor + meta->applied_index % (meta->revision - n->window.floor + 1));
@@ -236,10 +238,29 @@ static void probe(struct node *n)
 	n->universe->deeds.cases[CASE_PROBE]++;
 }
 
+void windows_run_short(struct node *n, struct span length)
+{
+	n->window.short_until = instant_add(n->universe->now, length);
+	few_descriptors_begin(&n->window.descriptors, n->disk);
+}
+
+static void note_harm(struct node *n)
+{
+	struct window_watch *w = &n->window;
+
+	/* The node survives a failed call only if it was one for the window's files. */
+	w->harmed = w->harmed || (sim_disk_failed(n->disk) && lanes_error(n->replica) == ERR_OK);
+	if (instant_passed(w->short_until, n->universe->now))
+		few_descriptors_end(&w->descriptors);
+	if (!retention_is_behind(n->replica))
+		w->settled_writes = w->descriptors.refused_writes;
+}
+
 void windows_on_work(struct node *n)
 {
 	if (node_dies(n))
 		return;
+	note_harm(n);
 	windows_look(n);
 	if (n->window.index >= n->window.probed + PROBE_ENTRIES)
 		probe(n);
@@ -303,8 +324,12 @@ void windows_on_start(struct node *n)
 
 void windows_on_crash(struct node *n, bool power)
 {
+	(void)power;
 	/* A turn that died before its commit may have removed files already. */
 	if (node_up(n))
 		n->window.floor = kv_floor(n->replica->kv);
-	n->window.harmed = n->window.harmed || power;
+	n->window.harmed =
+	    n->window.harmed || n->window.descriptors.refused_writes > n->window.settled_writes;
+	n->window.settled_writes = n->window.descriptors.refused_writes;
+	few_descriptors_end(&n->window.descriptors);
 }

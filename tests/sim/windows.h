@@ -2,6 +2,7 @@
 #define TESTS_SIM_WINDOWS_H
 
 #include "common/clock.h"
+#include "tests/common/few_descriptors.h"
 #include "worker/kv/kv.h"
 
 /*
@@ -10,7 +11,8 @@
  *	a read at the floor equals the model, and a read below it is refused
  *	the floor rises only for a reason: age, memory, a compaction, an image, a quarantine, value files
  *	(collector_laws.h)
- *	a restart is no reason, unless the files have suffered: by a loss of power, damage, an error or a full disk
+ *	a restart or a loss of power is no reason, unless the files have suffered: by damage, an error or a full disk
+ *	a lack of descriptors is none, unless the process ends before it has got one for the revisions that it has committed
  *	the window holds no more than its memory allows
  *	its archive gives way to damage only if the files have ever suffered
  *	a time of day is unknown, or that of the revision's entry
@@ -30,6 +32,9 @@ struct window_watch {
 	    archive_bytes; /* the archive's last revision and size, as last seen; 0: it was empty */
 	bool was_harmed; /* in an earlier life. A start does not read the pages of the archive */
 	bool harmed; /* the files have suffered since they were loaded */
+	struct few_descriptors descriptors;
+	struct instant short_until; /* of those */
+	uint64_t settled_writes; /* the refused ones that the files have caught up with */
 };
 
 /* The process is about to start, has started, has done a turn of a lane, is about to end. */
@@ -39,6 +44,8 @@ void windows_on_work(struct node *n);
 void windows_on_crash(struct node *n, bool power);
 /* Call it before a read fails. A step may make the only segment of the archive and lose it, so that no look sees it. */
 void windows_note_archive(struct node *n);
+/* For this long, the running process can open no file of the window. */
+void windows_run_short(struct node *n, struct span length);
 /* Judges the floor, as windows_on_work() does. */
 void windows_look(struct node *n);
 /* Reads the stubs of so many of the oldest revisions. */

@@ -2,7 +2,8 @@
  * The window's archive and times of day. Random writes go to a state whose past lies mostly in segments, to a twin that has it all
  * in memory, and to a model that has every key at every revision.
  *
- * links: worker/kv/ worker/replica/maintenance/segment_files.c worker/replica/maintenance/window_files.c tests/common/fake_disk.c
+ * links: worker/kv/ worker/replica/maintenance/segment_files.c worker/replica/maintenance/window_files.c
+ *	worker/replica/maintenance/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c
  *	tests/common/mem_table.c tests/common/kv_drive.c tests/unit/kept_log.c common/buf.c common/crc.c common/disk.c common/err.c
  *	common/mem.c common/random.c common/wire.c -lxxhash
  */
@@ -15,6 +16,7 @@
 #include <cmocka.h>
 
 #include "tests/common/fake_disk.h"
+#include "tests/common/few_descriptors.h"
 #include "tests/common/kv_drive.h"
 #include "tests/common/mem_table.h"
 #include "tests/unit/kept_log.h"
@@ -543,6 +545,38 @@ static void a_missing_segment_ends_the_window(void **state)
 	check_all_revisions();
 }
 
+static void a_lack_of_descriptors_drops_nothing(void **state)
+{
+	struct few_descriptors few = { 0 };
+	struct window *again;
+
+	(void)state;
+	grow_to(150);
+	restart();
+	few_descriptors_begin(&few, fake_disk_of(disk));
+	assert_int_equal(window_at(window(), 2).changes.size, 0);
+	assert_int_equal(window_failed_reads(window()), 1);
+	again = window_new(150);
+	assert_int_equal(segment_files_load(&segments, owner, again), ERR_NO_RESOURCES);
+	window_free(again);
+	few_descriptors_end(&few);
+	assert_int_equal(extent().base, 1);
+	check_all_revisions();
+	restart();
+	assert_int_equal(extent().base, 1);
+}
+
+static void the_archive_survives_a_power_failure(void **state)
+{
+	(void)state;
+	grow_to(150);
+	assert_int_equal(window_files_sync(files), ERR_OK);
+	fake_disk_after_power_cut(disk, &dice, 0);
+	restart();
+	assert_true(extent().base == 1 && extent().archive_bytes > 0);
+	check_all_revisions();
+}
+
 static void segments_beyond_the_state_never_come_back(void **state)
 {
 	struct window *earlier = window_new(2);
@@ -692,6 +726,8 @@ int main(void)
 		TEST(revisions_age_one_by_one_and_their_files_go),
 		TEST(summaries_count_for_the_memory),
 		TEST(damage_only_shortens_the_window),
+		TEST(a_lack_of_descriptors_drops_nothing),
+		TEST(the_archive_survives_a_power_failure),
 		TEST(a_missing_segment_ends_the_window),
 		TEST(segments_beyond_the_state_never_come_back),
 		TEST(only_committed_revisions_are_archived),

@@ -276,6 +276,21 @@ static void the_window_survives_a_kill_and_ages_without_writes(void **state)
 	assert_int_equal(kv_floor(a->replica->kv), 10);
 }
 
+/* Removed files may come back after a power failure, and an archive holds aged revisions beside others. */
+static void what_has_aged_stays_away_after_a_restart(void **state)
+{
+	(void)state;
+	a->replica->o.window_age = span_ms(3000);
+	a->deaf = true;
+	alone_pass(a, 100);
+	for (int i = 0; i < 5; i++)
+		alone_pass(a, 1000);
+	assert_int_equal(kv_floor(a->replica->kv), 10);
+	fake_disk_after_power_cut(a->disk, &(struct random){ 1 }, 0);
+	alone_kill(a);
+	assert_int_equal(kv_floor(a->replica->kv), 10);
+}
+
 /* A leader of an earlier version would drop the question. */
 static void a_cluster_of_a_lower_level_says_what_it_lacks(void **state)
 {
@@ -304,6 +319,7 @@ int main(void)
 		    a_read_that_has_asked_waits_for_the_next_leader, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_stale_read_without_a_leader_gets_the_own_floor, setup, teardown),
+		cmocka_unit_test_setup_teardown(what_has_aged_stays_away_after_a_restart, setup, teardown),
 		cmocka_unit_test_setup_teardown(nobody_is_asked_below_a_compaction, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_follower_that_may_lag_calls_no_revision_future, setup, teardown),

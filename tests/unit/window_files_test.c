@@ -1,5 +1,6 @@
 /*
- * links: worker/kv/ worker/replica/maintenance/window_files.c tests/common/fake_disk.c common/crc.c common/mem.c common/buf.c
+ * links: worker/kv/ worker/replica/maintenance/window_files.c
+ *	worker/replica/maintenance/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c common/crc.c common/mem.c common/buf.c
  *	common/wire.c common/random.c common/disk.c common/err.c tests/unit/kept_log.c -lxxhash
  */
 #include <setjmp.h>
@@ -10,6 +11,7 @@
 #include <cmocka.h>
 
 #include "tests/common/fake_disk.h"
+#include "tests/common/few_descriptors.h"
 #include "worker/replica/maintenance/window_files.h"
 
 #define FIRST "window/0000000000000001"
@@ -223,7 +225,63 @@ static void a_full_disk_is_not_relieved_for_the_window(void **state)
 	assert_int_equal(window_files_clear(files, w), ERR_OK);
 	fake_disk_set_free(disk, 10000);
 	assert_int_equal(grow_to(33), ERR_OK);
-	assert_int_equal(restart_at(33), 30);
+	assert_int_equal(restart_at(33), 1);
+}
+
+static void what_is_synced_survives_a_power_failure(void **state)
+{
+	struct random r = { 1 };
+
+	(void)state;
+	for (uint64_t newest = 2; newest < 60; newest += 1 + newest % 7) {
+		assert_int_equal(grow_to(newest), ERR_OK);
+		assert_int_equal(window_files_sync(files), ERR_OK);
+		fake_disk_after_power_cut(disk, &r, 0);
+		assert_int_equal(restart_at(newest), 1);
+	}
+}
+
+static void without_a_descriptor_the_last_file_goes_on(void **state)
+{
+	struct few_descriptors few = { 0 };
+
+	(void)state;
+	grow_to(6);
+	few_descriptors_begin(&few, fake_disk_of(disk));
+	assert_int_equal(grow_to(30), ERR_OK);
+	few_descriptors_end(&few);
+	assert_int_equal(count_files(), 1);
+	assert_int_equal(restart_at(30), 1);
+}
+
+static void without_any_file_a_later_save_catches_up(void **state)
+{
+	struct few_descriptors few = { 0 };
+	struct random r = { 1 };
+
+	(void)state;
+	grow_to(10);
+	assert_int_equal(window_files_sync(files), ERR_OK);
+	restart_at(10);
+	few_descriptors_begin(&few, fake_disk_of(disk));
+	assert_int_equal(grow_to(30), ERR_OK);
+	few_descriptors_end(&few);
+	assert_int_equal(grow_to(30), ERR_OK);
+	fake_disk_after_power_cut(disk, &r, 0);
+	assert_int_equal(restart_at(30), 1);
+}
+
+static void a_start_without_descriptors_fails_and_removes_nothing(void **state)
+{
+	struct few_descriptors few = { 0 };
+
+	(void)state;
+	grow_to(30);
+	window_reset(w, 30);
+	few_descriptors_begin(&few, fake_disk_of(disk));
+	assert_int_equal(window_files_load(files, owner, w), ERR_NO_RESOURCES);
+	few_descriptors_end(&few);
+	assert_int_equal(restart_at(30), 1);
 }
 
 /* Returns the last revision that was saved, which the state may have committed. */
@@ -275,6 +333,11 @@ int main(void)
 		    files_of_another_node_or_cluster_are_not_read, setup, teardown),
 		cmocka_unit_test_setup_teardown(files_leave_with_their_revisions, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_full_disk_is_not_relieved_for_the_window, setup, teardown),
+		cmocka_unit_test_setup_teardown(what_is_synced_survives_a_power_failure, setup, teardown),
+		cmocka_unit_test_setup_teardown(without_a_descriptor_the_last_file_goes_on, setup, teardown),
+		cmocka_unit_test_setup_teardown(without_any_file_a_later_save_catches_up, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_start_without_descriptors_fails_and_removes_nothing, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_crash_at_any_write_leaves_a_true_window, setup, teardown),
 	};
 

@@ -2,6 +2,7 @@
 
 static const char meta_key[] = "applied";
 static const char wall_time_key[] = "time";
+static const char aged_key[] = "aged";
 
 enum err meta_load(struct table *t, struct buf *scratch, struct kv_meta *meta)
 {
@@ -30,23 +31,43 @@ uint64_t meta_next_revision(const struct kv_meta *meta, bool changes_key)
 	return meta->revision + changes_key;
 }
 
-enum err wall_time_load(struct table *t, struct buf *scratch, uint64_t *wall_ms)
+static enum err load_meta_number(struct table *t, struct buf *scratch, const char *key, uint64_t *out)
 {
 	struct number_record record = { 0 };
 	enum err e;
 
 	buf_clear(scratch);
-	if ((e = table_get(t, TABLE_META, bytes_text(wall_time_key), scratch)) == ERR_OK)
+	if ((e = table_get(t, TABLE_META, bytes_text(key), scratch)) == ERR_OK)
 		e = number_record_get(buf_bytes(scratch), &record);
-	*wall_ms = record.value;
+	*out = record.value;
 	return e == ERR_NOT_FOUND ? ERR_OK : e;
+}
+
+static enum err store_meta_number(struct table *t, struct buf *scratch, const char *key, uint64_t number)
+{
+	buf_clear(scratch);
+	number_record_put(scratch, &(struct number_record){ number });
+	return table_put(t, TABLE_META, bytes_text(key), buf_bytes(scratch));
+}
+
+enum err wall_time_load(struct table *t, struct buf *scratch, uint64_t *wall_ms)
+{
+	return load_meta_number(t, scratch, wall_time_key, wall_ms);
 }
 
 enum err wall_time_store(struct table *t, struct buf *scratch, uint64_t wall_ms)
 {
-	buf_clear(scratch);
-	number_record_put(scratch, &(struct number_record){ wall_ms });
-	return table_put(t, TABLE_META, bytes_text(wall_time_key), buf_bytes(scratch));
+	return store_meta_number(t, scratch, wall_time_key, wall_ms);
+}
+
+enum err aged_floor_load(struct table *t, struct buf *scratch, uint64_t *revision)
+{
+	return load_meta_number(t, scratch, aged_key, revision);
+}
+
+enum err aged_floor_store(struct table *t, struct buf *scratch, uint64_t revision)
+{
+	return store_meta_number(t, scratch, aged_key, revision);
 }
 
 enum err mark_load(

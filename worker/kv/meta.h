@@ -15,6 +15,10 @@ uint64_t meta_next_revision(const struct kv_meta *meta, bool changes_key);
 enum err wall_time_load(struct table *t, struct buf *scratch, uint64_t *wall_ms);
 enum err wall_time_store(struct table *t, struct buf *scratch, uint64_t wall_ms);
 
+/* The revision up to which the window has dropped the past for its age; 0: none. */
+enum err aged_floor_load(struct table *t, struct buf *scratch, uint64_t *revision);
+enum err aged_floor_store(struct table *t, struct buf *scratch, uint64_t revision);
+
 /* Marks of the whole state, by their keys. */
 #define MARK_COPY "image" /* it came by an image, and kv_confirm() has not been called since */
 #define MARK_QUARANTINE "distrust" /* it must not be trusted; the text says why */

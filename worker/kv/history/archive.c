@@ -54,6 +54,7 @@ enum err archive_load(
 	if (c->segment != s || c->offset != offset) {
 		struct window_page is = segment_page(s, section, page);
 		size_t cap;
+		enum err e;
 
 		if (section != SECTION_REVISIONS && a->entry_page_bytes > CACHE_BYTES_MAX)
 			free_entry_pages(a);
@@ -63,8 +64,12 @@ enum err archive_load(
 		buf_extend(&c->content, is.size);
 		a->entry_page_bytes += section == SECTION_REVISIONS ? 0 : c->content.cap - cap;
 		a->read_bytes += is.size + READ_COST_BYTES;
-		if (!a->reader->read(a->reader, s->is.base, offset, c->content.data, is.size) ||
-		    crc32c(0, buf_bytes(&c->content)) != is.crc)
+		e = a->reader->read(a->reader, s->is.base, offset, c->content.data, is.size);
+		if (e != ERR_OK && e != ERR_DAMAGED) {
+			a->failed_reads++;
+			return ERR_COMPACTED;
+		}
+		if (e == ERR_DAMAGED || crc32c(0, buf_bytes(&c->content)) != is.crc)
 			return give_way_to_damage(a, s);
 		c->segment = s;
 		c->offset = offset;

@@ -8,8 +8,8 @@
  * The older part of the window: the revisions after `base`, in segments without a gap. Only window.c uses it. Zeroed memory is
  * an empty archive.
  *
- * If a page cannot be read, or fails its CRC, the archive drops that segment and all before it. The function that met the page
- * then returns ERR_COMPACTED. Results are borrowed until the next call.
+ * If a page is lost, or fails its CRC, the archive drops that segment and all before it. The function that met the page
+ * then returns ERR_COMPACTED, as it does after a read that has failed for another reason. Results are borrowed until the next call.
  */
 #define ARCHIVE_CACHE_PAGES 256
 
@@ -27,6 +27,7 @@ struct archive {
 	uint64_t changes, memory_bytes, file_bytes; /* of all segments */
 	uint64_t passed_changes; /* in the pages of the first segment that lie before `base` */
 	uint64_t read_bytes; /* window_read_bytes() */
+	uint64_t failed_reads; /* window_failed_reads() */
 	struct buf dropped; /* window_take_dropped() */
 	struct window_revision stamp; /* the times that were looked up last */
 	struct cached_page revision_page, entry_pages[ARCHIVE_CACHE_PAGES];

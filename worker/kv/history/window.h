@@ -11,7 +11,8 @@
  *
  * The window is an undo log (docs/decisions/0029). A change has only the record that it replaced. The newer
  * revisions lie in memory (recent.h). The older ones lie in the segments of the *archive* (archive.h), if the caller writes any.
- * A read that finds a segment damaged raises `base` beyond it, and fails with ERR_COMPACTED.
+ * A read that finds a segment damaged raises `base` beyond it, and fails with ERR_COMPACTED. One that cannot open a sound segment
+ * fails likewise, but drops nothing: see window_failed_reads().
  *
  * Nobody reads a lock as of the past. Its changes are here only for watches, so they have both records and no index.
  *
@@ -62,8 +63,8 @@ struct segment_draft;
 
 /* Reads the files of segments, which are named by their base. */
 struct window_reader {
-	/* False: the bytes cannot be read. */
-	bool (*read)(struct window_reader *self, uint64_t base, uint64_t offset, void *to, size_t size);
+	/* ERR_DAMAGED: the bytes are lost. After any other error they may be readable later. */
+	enum err (*read)(struct window_reader *self, uint64_t base, uint64_t offset, void *to, size_t size);
 	/* The window drops the segment with the revisions after `base`, up to `last`, because of damage. */
 	void (*report)(struct window_reader *self, uint64_t base, uint64_t last);
 };
@@ -125,6 +126,9 @@ enum err window_growth(
     const struct window *w, uint64_t revision, struct range range, int64_t *growth, uint64_t *undos);
 /* Returns what all reads of the archive have cost so far, as a number of bytes. */
 uint64_t window_read_bytes(const struct window *w);
+/* Counts the reads of the archive that have failed without damage. If that rises, whatever was read meanwhile may be wrong, and must
+ * not be used. */
+uint64_t window_failed_reads(const struct window *w);
 
 /* --- the versions of a key --- */
 

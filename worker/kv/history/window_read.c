@@ -19,6 +19,11 @@ uint64_t window_read_bytes(const struct window *w)
 	return w->archive->read_bytes;
 }
 
+uint64_t window_failed_reads(const struct window *w)
+{
+	return w->archive->failed_reads;
+}
+
 /* --- revisions --- */
 
 static struct window_revision find_stamp(const struct window *w, uint64_t revision)

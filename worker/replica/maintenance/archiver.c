@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/log.h"
+#include "worker/kv/overlay.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/maintenance/segment_files.h"
 #include "worker/replica/maintenance/space.h"
@@ -95,11 +96,15 @@ static void take_written_segment(struct archiver *a)
 	a->error = ERR_OK;
 }
 
-void archiver_step(struct archiver *a, bool may_grow)
+enum err archiver_step(struct archiver *a, bool may_grow)
 {
 	struct kv *kv = a->replica->kv;
 	struct window *w = kv_window(kv);
+	enum err e;
 
+	/* A start removes a segment that is ahead of the state, and the window's other files no longer have its revisions. */
+	if (a->written != NULL && (e = table_flush(overlay_table(kv_overlay(kv)))) != ERR_OK)
+		return e;
 	take_written_segment(a);
 	a->is_outdated = false;
 	a->owner = owner_of_archive(a->replica);
@@ -111,6 +116,7 @@ void archiver_step(struct archiver *a, bool may_grow)
 	/* An open file would keep its space after its removal. */
 	segment_files_close(&a->files);
 	atomic_store(&a->is_due, false);
+	return ERR_OK;
 }
 
 void archiver_look(struct archiver *a)

@@ -19,8 +19,9 @@ void archiver_free(struct archiver *a);
 /* As segment_files_load() and segment_files_clear(), for the replica's window. */
 enum err archiver_load(struct archiver *a);
 enum err archiver_clear(struct archiver *a);
-/* Takes the last result of the image lane, and prepares its next work. That has a new segment only if `may_grow`. */
-void archiver_step(struct archiver *a, bool may_grow);
+/* Takes the last result of the image lane, and prepares its next work. That has a new segment only if `may_grow`. Errors are the
+ * table's. */
+enum err archiver_step(struct archiver *a, bool may_grow);
 /* Notes whether a step would have a segment to write. It is cheap. */
 void archiver_look(struct archiver *a);
 

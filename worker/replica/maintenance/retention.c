@@ -4,10 +4,13 @@
 #include <stdlib.h>
 
 #include "common/log.h"
+#include "worker/kv/history/floor.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/maintenance/archiver.h"
+#include "worker/replica/maintenance/maintenance.h"
 #include "worker/replica/maintenance/space.h"
 #include "worker/replica/maintenance/window_files.h"
+#include "worker/replica/maintenance/write_behind.h"
 
 #define AGE_DEFAULT_MS ((int64_t)24 * 60 * 60 * 1000)
 #define MEMORY_DEFAULT_BYTES (256 * 1024 * 1024)
@@ -19,10 +22,12 @@ struct trim_work {
 	struct work work;
 	uint64_t index, idle_ms; /* this entry was the last one applied, for this long */
 	bool has_room; /* the disk has space for the files */
+	uint64_t spare_bytes; /* of that space */
 	uint64_t disk_bytes; /* space_for_window() */
 	bool steps_archiver; /* it is not busy */
 	uint64_t archive_bytes; /* a result */
-	bool is_empty; /* the result: the window has nothing left to trim */
+	bool has_aged; /* a result: the state has a new floor to commit */
+	bool is_empty; /* a result: the window has nothing left to trim */
 };
 
 struct retention {
@@ -57,8 +62,9 @@ static void show_window(struct replica *r, uint64_t now_ms)
 	metric_set(r->metrics->window_memory_bytes, extent.bytes);
 	metric_set(r->metrics->window_changes, extent.changes);
 	metric_set(r->metrics->window_floor, floor);
-	metric_set(
-	    r->metrics->window_floor_age_seconds, now_ms > since_ms ? (now_ms - since_ms) * 1000000 : 0);
+	if (since_ms != 0)
+		metric_set(r->metrics->window_floor_age_seconds,
+		    now_ms > since_ms ? (now_ms - since_ms) * 1000000 : 0);
 }
 
 static enum err clear_window_files(struct replica *r)
@@ -66,24 +72,30 @@ static enum err clear_window_files(struct replica *r)
 	return window_files_clear(r->retention->files, kv_window(r->kv));
 }
 
-static enum err pause_window_files(struct replica *r, const char *why)
+static enum err pause_window_files(struct replica *r, uint64_t now_ms, const char *why)
 {
 	bool was_paused = r->retention->paused_until_ms != 0;
 
-	r->retention->paused_until_ms = kv_meta(r->kv)->time_ms + PAUSE_MS;
+	r->retention->paused_until_ms = now_ms + PAUSE_MS;
 	if (was_paused)
 		return ERR_OK;
 	log_warnx("the window is kept in memory only, so a restart will lose it: %s", why);
 	return clear_window_files(r);
 }
 
-static enum err resume_window_files(struct replica *r)
+/* All revisions in memory are written at once, so they must not make the disk short of space again. */
+static enum err resume_window_files(struct replica *r, uint64_t now_ms, uint64_t spare_bytes)
 {
-	if (r->retention->paused_until_ms == 0 || kv_meta(r->kv)->time_ms < r->retention->paused_until_ms)
+	struct retention *t = r->retention;
+	enum err e;
+
+	if (t->paused_until_ms == 0 || now_ms < t->paused_until_ms ||
+	    window_extent(kv_window(r->kv)).bytes > spare_bytes)
 		return ERR_OK;
-	r->retention->paused_until_ms = 0;
-	log_info("the window is kept on disk again after revision=%" PRIu64, kv_meta(r->kv)->revision);
-	return clear_window_files(r);
+	t->paused_until_ms = 0;
+	if ((e = retention_prepare_commit(r)) == ERR_OK && t->paused_until_ms == 0)
+		log_info("the window is kept on disk again after revision=%" PRIu64, kv_floor(r->kv));
+	return e;
 }
 
 static enum err save_window(struct replica *r, uint64_t now_ms)
@@ -93,9 +105,14 @@ static enum err save_window(struct replica *r, uint64_t now_ms)
 	if (r->retention->paused_until_ms == 0)
 		e = window_files_save(r->retention->files, owner_of_window(r), kv_window(r->kv));
 	if (e != ERR_OK)
-		e = pause_window_files(r, err_text(e));
+		e = pause_window_files(r, now_ms, err_text(e));
 	show_window(r, now_ms);
 	return e;
+}
+
+bool retention_is_behind(const struct replica *r)
+{
+	return window_files_are_behind(r->retention->files);
 }
 
 void retention_show(struct replica *r)
@@ -110,7 +127,12 @@ enum err retention_save(struct replica *r)
 
 enum err retention_prepare_commit(struct replica *r)
 {
-	return retention_save(r);
+	enum err e = retention_save(r), synced;
+
+	/* A commit is not synced, but it may reach the device at any time. */
+	if (e == ERR_OK && (synced = window_files_sync(r->retention->files)) != ERR_OK)
+		e = pause_window_files(r, kv_meta(r->kv)->time_ms, err_text(synced));
+	return e;
 }
 
 enum err retention_restart(struct replica *r)
@@ -122,12 +144,11 @@ enum err retention_restart(struct replica *r)
 	return (e = archiver_clear(r->retention->archiver)) != ERR_OK ? e : clear_window_files(r);
 }
 
-static void drop_aged(struct replica *r, uint64_t now_ms)
+static uint64_t oldest_time_ms(const struct replica *r, uint64_t now_ms)
 {
 	uint64_t age_ms = (uint64_t)span_to_ms(r->o.window_age);
 
-	if (now_ms > age_ms)
-		window_drop_older(kv_window(r->kv), now_ms - age_ms);
+	return now_ms > age_ms ? now_ms - age_ms : 0;
 }
 
 /* The collector counts the retired value files too, but a state may have none. */
@@ -150,15 +171,20 @@ static enum err run_trim(struct replica *r, struct work *work)
 	const struct kv_meta *meta = kv_meta(r->kv);
 	/* Log time comes with entries. While there are none, this node's clock continues it. */
 	uint64_t now_ms = meta->time_ms + (meta->applied_index == w->index ? w->idle_ms : 0);
-	enum err e = w->has_room ? resume_window_files(r) : pause_window_files(r, "disk space is short");
+	enum err e = w->has_room ? resume_window_files(r, now_ms, w->spare_bytes)
+				 : pause_window_files(r, now_ms, "disk space is short");
 
-	drop_aged(r, now_ms);
+	if (e != ERR_OK || (e = floor_drop_older(r->kv, oldest_time_ms(r, now_ms), &w->has_aged)) != ERR_OK)
+		return e;
+	if (w->has_aged)
+		write_behind_note_own(r, 0);
 	limit_archive(kv_window(r->kv), w->disk_bytes);
-	if (w->steps_archiver)
-		archiver_step(r->retention->archiver, may_archive(r, w->disk_bytes));
+	if (w->steps_archiver &&
+	    (e = archiver_step(r->retention->archiver, may_archive(r, w->disk_bytes))) != ERR_OK)
+		return e;
 	w->archive_bytes = window_extent(kv_window(r->kv)).archive_bytes;
 	w->is_empty = w->steps_archiver && window_extent(kv_window(r->kv)).bytes == 0;
-	return e != ERR_OK ? e : save_window(r, now_ms);
+	return save_window(r, now_ms);
 }
 
 /* ---- on the loop ---- */
@@ -198,6 +224,7 @@ void retention_fini(struct replica *r)
 enum err retention_open(struct replica *r)
 {
 	struct window *w = kv_window(r->kv);
+	uint64_t least;
 	enum err e;
 
 	/* The files may come from a corrupt state: the quarantined one, or the one that the image has replaced. */
@@ -205,12 +232,12 @@ enum err retention_open(struct replica *r)
 		return retention_restart(r);
 	window_set_limit(w, r->o.window_memory);
 	if ((e = window_files_load(r->retention->files, owner_of_window(r), w)) != ERR_OK ||
-	    (e = archiver_load(r->retention->archiver)) != ERR_OK)
+	    (e = archiver_load(r->retention->archiver)) != ERR_OK ||
+	    (e = floor_find_least(r->kv, &least)) != ERR_OK)
 		return e;
-	window_drop_below(w, r->meta.compacted);
-	window_drop_below(w, kv_values_floor(r->kv) + 1);
-	drop_aged(r, r->meta.time_ms);
-	if ((e = retention_save(r)) != ERR_OK)
+	window_drop_below(w, least + 1);
+	window_drop_older(w, oldest_time_ms(r, r->meta.time_ms));
+	if ((e = retention_prepare_commit(r)) != ERR_OK)
 		return e;
 	log_info("the window is open floor=%" PRIu64 " revision=%" PRIu64, kv_floor(r->kv), r->meta.revision);
 	return ERR_OK;
@@ -223,14 +250,18 @@ static void want_trim(struct replica *r)
 
 static void take_trim(struct replica *r, struct work *work)
 {
+	const struct trim_work *w = (struct trim_work *)work;
+
 	r->retention->busy = false;
-	if (((struct trim_work *)work)->steps_archiver)
+	if (w->steps_archiver)
 		archiver_submit(r->retention->archiver);
-	if (!((struct trim_work *)work)->is_empty)
+	if (w->has_aged)
+		maintenance_applied(r, false);
+	if (!w->is_empty)
 		want_trim(r);
 }
 
-static const struct work_kind trim_kind = { run_trim, take_trim, NULL, PART_NONE, "the window" };
+static const struct work_kind trim_kind = { run_trim, take_trim, NULL, PART_STATE, "the window" };
 
 void retention_turn(struct replica *r)
 {
@@ -250,6 +281,7 @@ void retention_turn(struct replica *r)
 	t->trim.index = t->index;
 	t->trim.idle_ms = (uint64_t)span_to_ms(instant_between(t->index_since, r->now));
 	t->trim.has_room = has_room;
+	t->trim.spare_bytes = has_room ? space_of(r)->seen.free - 2 * space_of(r)->marks.full : 0;
 	t->trim.disk_bytes = space_for_window(r, t->trim.archive_bytes);
 	t->trim.steps_archiver = !archiver_is_busy(t->archiver);
 	t->trim_at = INSTANT_NEVER;

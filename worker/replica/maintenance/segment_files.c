@@ -7,14 +7,14 @@
 
 #include "common/log.h"
 #include "common/mem.h"
+#include "worker/replica/maintenance/window_dir.h"
 
-#define DIRECTORY "window"
 #define NAME_DIGITS 16
 #define ADOPTED ".segment"
 #define UNFINISHED ".new"
 
 struct segment_path {
-	char text[sizeof(DIRECTORY "/" ADOPTED) + NAME_DIGITS];
+	char text[sizeof(WINDOW_DIR "/" ADOPTED) + NAME_DIGITS];
 };
 
 /* The bases (uint64_t) of the files in the directory. */
@@ -27,7 +27,7 @@ static struct segment_path path_of_segment(uint64_t base, const char *ending)
 {
 	struct segment_path path;
 
-	snprintf(path.text, sizeof(path.text), DIRECTORY "/%016" PRIx64 "%s", base, ending);
+	snprintf(path.text, sizeof(path.text), WINDOW_DIR "/%016" PRIx64 "%s", base, ending);
 	return path;
 }
 
@@ -63,25 +63,28 @@ void segment_files_close(struct segment_files *f)
 	disk_close(&f->file);
 }
 
-static bool open_segment_file(struct segment_files *f, uint64_t base)
+static enum err open_segment_file(struct segment_files *f, uint64_t base)
 {
 	struct segment_path path;
 
 	if (f->file != NULL && f->base == base)
-		return true;
+		return ERR_OK;
 	disk_close(&f->file);
 	f->base = base;
 	path = path_of_segment(base, ADOPTED);
-	return disk_open(f->disk, path.text, DISK_READ, &f->file) == ERR_OK;
+	return disk_open(f->disk, path.text, DISK_READ, &f->file);
 }
 
-static bool read_segment(struct window_reader *reader, uint64_t base, uint64_t offset, void *to, size_t size)
+static enum err read_segment(
+    struct window_reader *reader, uint64_t base, uint64_t offset, void *to, size_t size)
 {
 	struct segment_files *f = (struct segment_files *)reader;
-	size_t got;
+	enum err e = open_segment_file(f, base);
+	size_t got = 0;
 
-	return open_segment_file(f, base) && disk_read(f->file, offset, to, size, &got) == ERR_OK &&
-	       got == size;
+	if (e == ERR_OK)
+		e = disk_read(f->file, offset, to, size, &got);
+	return window_dir_is_damage(e) || (e == ERR_OK && got < size) ? ERR_DAMAGED : e;
 }
 
 static void report_segment(struct window_reader *reader, uint64_t base, uint64_t last)
@@ -115,9 +118,9 @@ static void on_segment_name(void *arg, const char *name)
 
 static enum err list_segments(struct segment_files *f, struct segment_names *names)
 {
-	enum err e = disk_find(f->disk, "", DIRECTORY, &names->has_directory);
+	enum err e = disk_find(f->disk, "", WINDOW_DIR, &names->has_directory);
 
-	return e == ERR_OK && names->has_directory ? disk_list(f->disk, DIRECTORY, on_segment_name, names)
+	return e == ERR_OK && names->has_directory ? disk_list(f->disk, WINDOW_DIR, on_segment_name, names)
 						   : e;
 }
 
@@ -128,7 +131,7 @@ static enum err remove_named_segments(struct segment_files *f, struct segment_na
 	if (e == ERR_OK && (e = unlink_segments(f->disk, buf_bytes(&names->adopted), ADOPTED)) == ERR_OK)
 		e = unlink_segments(f->disk, buf_bytes(&names->unfinished), UNFINISHED);
 	if (e == ERR_OK && names->has_directory)
-		e = disk_sync_dir(f->disk, DIRECTORY);
+		e = disk_sync_dir(f->disk, WINDOW_DIR);
 	buf_free(&names->adopted);
 	buf_free(&names->unfinished);
 	return e;
@@ -142,22 +145,28 @@ enum err segment_files_clear(struct segment_files *f, struct window *w)
 	return remove_named_segments(f, &names, list_segments(f, &names));
 }
 
-/* NULL: the file is of no use. */
-static struct segment *load_segment(struct segment_files *f, struct window_owner owner, uint64_t base)
+/* After an error, *out is NULL. */
+static enum err load_segment(
+    struct segment_files *f, struct window_owner owner, uint64_t base, struct segment **out)
 {
 	uint8_t trailer[SEGMENT_TRAILER_BYTES], *tail;
-	struct segment *s = NULL;
 	uint64_t size, bytes;
+	enum err e;
 
-	if (!open_segment_file(f, base) || disk_size(f->file, &size) != ERR_OK || size < sizeof(trailer) ||
-	    !read_segment(&f->reader, base, size - sizeof(trailer), trailer, sizeof(trailer)) ||
-	    (bytes = segment_tail_bytes(trailer)) > size)
-		return NULL;
+	*out = NULL;
+	if ((e = open_segment_file(f, base)) != ERR_OK || (e = disk_size(f->file, &size)) != ERR_OK)
+		return e;
+	if (size < sizeof(trailer))
+		return ERR_DAMAGED;
+	if ((e = read_segment(&f->reader, base, size - sizeof(trailer), trailer, sizeof(trailer))) != ERR_OK)
+		return e;
+	if ((bytes = segment_tail_bytes(trailer)) > size)
+		return ERR_DAMAGED;
 	tail = xmalloc((size_t)bytes);
-	if (read_segment(&f->reader, base, size - bytes, tail, (size_t)bytes))
-		s = segment_new(bytes_of(tail, (size_t)bytes), owner, size);
+	if ((e = read_segment(&f->reader, base, size - bytes, tail, (size_t)bytes)) == ERR_OK)
+		*out = segment_new(bytes_of(tail, (size_t)bytes), owner, size);
 	free(tail);
-	return s;
+	return e == ERR_OK && *out == NULL ? ERR_DAMAGED : e;
 }
 
 static int compare_segment_bases(const void *a, const void *b)
@@ -180,8 +189,10 @@ enum err segment_files_load(struct segment_files *f, struct window_owner owner, 
 		qsort(found.data, files, sizeof(uint64_t), compare_segment_bases);
 	for (size_t i = 0; e == ERR_OK && i < files; i++) {
 		uint64_t base = wire_load_u64(found.data + i * sizeof(uint64_t));
-		struct segment *s = load_segment(f, owner, base);
+		struct segment *s;
 
+		if (window_dir_is_damage(e = load_segment(f, owner, base, &s)))
+			e = ERR_OK;
 		/* The replay may put values in other places, so the stubs beyond the state must never come back. */
 		if (s != NULL && s->is.base == base && s->is.last <= window_extent(w).newest) {
 			segments[count++] = s;
@@ -224,20 +235,33 @@ enum err segment_files_write(
 	*out = NULL;
 	if ((output.e = disk->ops->open(disk, path.text, DISK_CREATE, &output.file)) == ERR_OK)
 		*out = segment_write(draft, owner, (struct segment_sink){ append_to_segment, &output });
+	if (output.e == ERR_OK)
+		output.e = disk_sync(output.file);
 	disk_close(&output.file);
-	if (output.e != ERR_OK)
+	if (output.e != ERR_OK) {
 		unlink_segment(disk, draft->base, UNFINISHED);
+		segment_free(*out);
+		*out = NULL;
+	}
 	return output.e;
+}
+
+/* The name must be durable before the other copy of these revisions is removed. */
+static enum err name_segment_file(struct segment_files *f, uint64_t base)
+{
+	struct segment_path from = path_of_segment(base, UNFINISHED), to = path_of_segment(base, ADOPTED);
+	enum err e = f->disk->ops->rename(f->disk, from.text, to.text);
+
+	if (e == ERR_OK && (e = disk_sync_dir(f->disk, WINDOW_DIR)) != ERR_OK)
+		unlink_segment(f->disk, base, ADOPTED);
+	return e;
 }
 
 enum err segment_files_adopt(struct segment_files *f, struct segment *s, struct window *w)
 {
-	struct segment_path from = path_of_segment(s->is.base, UNFINISHED),
-			    to = path_of_segment(s->is.base, ADOPTED);
 	enum err e = ERR_OK;
 
-	if (w != NULL && window_can_adopt(w, s) &&
-	    (e = f->disk->ops->rename(f->disk, from.text, to.text)) == ERR_OK) {
+	if (w != NULL && window_can_adopt(w, s) && (e = name_segment_file(f, s->is.base)) == ERR_OK) {
 		window_adopt(w, s);
 		return ERR_OK;
 	}

@@ -7,8 +7,8 @@
 
 /*
  * The files of the window's archive: DATA/window/%016x.segment, named by their base revision. A file is written as
- * %016x.new, and gets its name when the window adopts it. None is synced, and none uses the space that is reserved for a full
- * disk. Any of them may be lost or damaged at any time; the window is then shorter, but never wrong.
+ * %016x.new, and gets its name when the window adopts it. By then both are durable. No file uses the space that is reserved for
+ * a full disk. If one is lost or damaged, the window is shorter, but never wrong.
  */
 struct segment_files {
 	struct window_reader reader;
@@ -24,9 +24,10 @@ void segment_files_init(struct segment_files *f, struct disk *disk);
 /* Closes the file that was read last. */
 void segment_files_close(struct segment_files *f);
 
-/* Call one of these two first. The window then reads from `f`. Both fail only if files cannot be listed, or durably removed. */
+/* Call one of these two first. The window then reads from `f`. Both fail if files cannot be listed, or durably removed. */
 
-/* Gives the segments that lead up to the window to it, which has none yet. Removes those that are ahead of it or damaged. */
+/* Gives the segments that lead up to the window to it, which has none yet. Removes those that are ahead of it or damaged.
+ * If a file cannot be read for another reason, it fails and removes nothing. */
 enum err segment_files_load(struct segment_files *f, struct window_owner owner, struct window *w);
 /* Removes all files. The window has no segment. */
 enum err segment_files_clear(struct segment_files *f, struct window *w);

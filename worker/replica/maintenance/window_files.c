@@ -4,15 +4,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/crc.h"
+#include "worker/replica/maintenance/window_dir.h"
 
-#define DIRECTORY "window"
 #define FORMAT_UNTIMED 1
 #define FORMAT_TIMED 2
 #define NAME_DIGITS 16
-/* A file that was almost full, and the largest revision. */
-#define READ_BYTES_MAX (2 * WINDOW_FILE_BYTES_MAX + WINDOW_REVISION_BYTES_MAX)
+/* While there is no descriptor for a new file, the last one grows up to this size. */
+#define OVERFULL_BYTES (2 * WINDOW_FILE_BYTES_MAX)
+/* A file that was almost that large, and the largest revision. */
+#define READ_BYTES_MAX (OVERFULL_BYTES + WINDOW_REVISION_BYTES_MAX)
 
 struct window_files {
 	struct window_files_options o;
@@ -20,20 +23,21 @@ struct window_files {
 	uint64_t *bases; /* of all files, rising */
 	size_t count;
 	uint64_t saved; /* the newest revision that needs no saving */
-	struct disk_file *file; /* the last one, while it takes revisions; else NULL */
+	bool is_behind; /* the last save could not begin a file, so a commit may have overtaken the files */
+	struct disk_file *file; /* the last one, if this run has begun it; else NULL */
 	uint64_t size; /* of that file */
-	bool is_timed; /* likewise */
+	bool is_timed, is_unsynced; /* likewise */
 	uint32_t crc;
 	struct buf unwritten;
 };
 
 struct window_path {
-	char text[sizeof(DIRECTORY "/") + NAME_DIGITS];
+	char text[sizeof(WINDOW_DIR "/") + NAME_DIGITS];
 };
 
 static const char *path_of_base(uint64_t base, struct window_path *path)
 {
-	snprintf(path->text, sizeof(path->text), DIRECTORY "/%016" PRIx64, base);
+	snprintf(path->text, sizeof(path->text), WINDOW_DIR "/%016" PRIx64, base);
 	return path->text;
 }
 
@@ -99,11 +103,11 @@ static void on_window_name(void *arg, const char *name)
 
 static enum err list_window_files(struct window_files *f)
 {
-	enum err e = disk_find(f->o.disk, "", DIRECTORY, &f->has_directory);
+	enum err e = disk_find(f->o.disk, "", WINDOW_DIR, &f->has_directory);
 
 	disk_close(&f->file);
 	f->count = 0;
-	return e == ERR_OK && f->has_directory ? disk_list(f->o.disk, DIRECTORY, on_window_name, f) : e;
+	return e == ERR_OK && f->has_directory ? disk_list(f->o.disk, WINDOW_DIR, on_window_name, f) : e;
 }
 
 static enum err remove_window_file(struct window_files *f, size_t i)
@@ -137,12 +141,12 @@ static enum err remove_later_files(struct window_files *f, uint64_t base)
 
 	while (e == ERR_OK && f->count > 0 && f->bases[f->count - 1] >= base)
 		e = remove_window_file(f, f->count - 1);
-	return e == ERR_OK && f->has_directory ? disk_sync_dir(f->o.disk, DIRECTORY) : e;
+	return e == ERR_OK && f->has_directory ? disk_sync_dir(f->o.disk, WINDOW_DIR) : e;
 }
 
 enum err window_files_clear(struct window_files *f, const struct window *w)
 {
-	f->saved = window_extent(w).newest;
+	f->saved = window_extent(w).recent_base;
 	return remove_later_files(f, 0);
 }
 
@@ -182,25 +186,55 @@ static size_t load_revisions(
 
 /* Durably zeroes the number of the revision at this offset, so that no load goes beyond it. A process that dies here keeps the
  * earlier revisions. Unlike after a truncation, the next start still sees a rest, and so repeats the sync. */
-static bool seal_last_window_file(struct window_files *f, size_t offset)
+static enum err seal_last_window_file(struct window_files *f, size_t offset)
 {
 	static const uint8_t zeros[sizeof(uint64_t)];
 	struct disk *d = f->o.disk;
 	struct disk_file *file = NULL;
 	struct window_path path;
-	bool is_sealed =
-	    d->ops->open(d, path_of_base(f->bases[f->count - 1], &path), DISK_WRITE, &file) == ERR_OK &&
-	    d->ops->write(file, offset, bytes_of(zeros, sizeof(zeros))) == ERR_OK &&
-	    disk_sync(file) == ERR_OK;
+	enum err e = d->ops->open(d, path_of_base(f->bases[f->count - 1], &path), DISK_WRITE, &file);
 
+	if (e == ERR_OK && (e = d->ops->write(file, offset, bytes_of(zeros, sizeof(zeros)))) == ERR_OK)
+		e = disk_sync(file);
 	disk_close(&file);
-	return is_sealed;
+	return e;
+}
+
+/* The replay may put values in other places, so the stubs beyond the state must never be loaded. They may also be in what
+ * could not be read. `taken` bytes of the last file are of use. */
+static enum err cancel_later_revisions(struct window_files *f, size_t taken)
+{
+	enum err e = taken > 0 ? seal_last_window_file(f, taken) : ERR_DAMAGED;
+
+	if (e != ERR_NO_SPACE && !window_dir_is_damage(e))
+		return e;
+	/* The next save writes the revisions of that file again. */
+	f->saved = f->bases[f->count - 1];
+	return remove_later_files(f, f->saved);
+}
+
+/* Sets *taken as load_revisions() does, and tells whether the file has more. Damage is no error. */
+static enum err load_window_file(struct window_files *f, size_t i, struct window_owner owner,
+    struct window *w, size_t *taken, bool *has_rest)
+{
+	struct buf head = { 0 }, content = { 0 };
+	struct window_path path;
+	enum err e = disk_read_whole(f->o.disk, path_of_base(f->bases[i], &path), READ_BYTES_MAX, &content);
+
+	*taken = 0;
+	if (e == ERR_OK) {
+		put_window_head(&head, has_timed_head(buf_bytes(&content)), owner, f->bases[i]);
+		*taken = load_revisions(w, buf_bytes(&head), buf_bytes(&content), f->bases[i],
+		    i + 1 < f->count ? f->bases[i + 1] : f->saved);
+	}
+	*has_rest = *taken == 0 || *taken < content.size;
+	buf_free(&head);
+	buf_free(&content);
+	return window_dir_is_damage(e) ? ERR_OK : e;
 }
 
 enum err window_files_load(struct window_files *f, struct window_owner owner, struct window *w)
 {
-	struct buf head = { 0 }, content = { 0 };
-	struct window_path path;
 	uint64_t state_wall_ms = window_wall_ms(w, window_extent(w).newest);
 	bool is_ahead = false;
 	size_t taken = 0;
@@ -211,34 +245,16 @@ enum err window_files_load(struct window_files *f, struct window_owner owner, st
 	if ((e = remove_later_files(f, f->saved)) != ERR_OK)
 		return e;
 	window_reset(w, 1);
-	for (size_t i = 0; i < f->count; i++) {
-		buf_clear(&head);
-		buf_clear(&content);
-		taken = 0;
-		if (disk_read_whole(f->o.disk, path_of_base(f->bases[i], &path), READ_BYTES_MAX, &content) ==
-		    ERR_OK) {
-			put_window_head(&head, has_timed_head(buf_bytes(&content)), owner, f->bases[i]);
-			taken = load_revisions(w, buf_bytes(&head), buf_bytes(&content), f->bases[i],
-			    i + 1 < f->count ? f->bases[i + 1] : f->saved);
-		}
-		is_ahead = taken == 0 || taken < content.size;
+	for (size_t i = 0; e == ERR_OK && i < f->count; i++) {
+		e = load_window_file(f, i, owner, w, &taken, &is_ahead);
 		if (f->o.progress != NULL)
 			f->o.progress(f->o.progress_arg, i + 1, f->count);
 	}
-	buf_free(&head);
-	buf_free(&content);
 	/* Undoing begins at the state, so files that end before it are of no use. */
 	if (window_extent(w).newest != f->saved)
 		window_reset_timed(w, f->saved, state_wall_ms);
-	/* The replay may put values in other places, so the stubs beyond the state must never be loaded. They may also be in what
-	 * could not be read. */
-	if (is_ahead) {
-		if (taken > 0 && seal_last_window_file(f, taken))
-			return remove_passed_files(f, w);
-		/* The next save writes the revisions of that file again. */
-		f->saved = f->bases[f->count - 1];
-		e = remove_later_files(f, f->saved);
-	}
+	if (e == ERR_OK && is_ahead)
+		e = cancel_later_revisions(f, taken);
 	return e != ERR_OK ? e : remove_passed_files(f, w);
 }
 
@@ -249,17 +265,43 @@ static bool is_next_timed(const struct window *w, uint64_t revision)
 	return window_at(w, revision + 1).wall_ms != 0;
 }
 
-static enum err begin_window_file(struct window_files *f, struct window_owner owner, const struct window *w)
+enum err window_files_sync(struct window_files *f)
+{
+	bool is_due = f->file != NULL && f->is_unsynced;
+
+	f->is_unsynced = false;
+	return is_due ? disk_sync(f->file) : ERR_OK;
+}
+
+/* Creates the next file, with a durable name. After an error, *out is NULL. */
+static enum err create_window_file(struct window_files *f, struct disk_file **out)
 {
 	struct disk *d = f->o.disk;
 	struct window_path path;
 	enum err e;
 
-	if (!f->has_directory && (e = d->ops->make_dir(d, DIRECTORY)) != ERR_OK)
+	*out = NULL;
+	if (!f->has_directory && (e = window_dir_make(d)) != ERR_OK)
 		return e;
 	f->has_directory = true;
-	if ((e = d->ops->open(d, path_of_base(f->saved, &path), DISK_CREATE, &f->file)) != ERR_OK)
+	if ((e = d->ops->open(d, path_of_base(f->saved, &path), DISK_CREATE, out)) == ERR_OK &&
+	    (e = disk_sync_dir(d, WINDOW_DIR)) != ERR_OK) {
+		disk_close(out);
+		disk_unlink(d, path.text);
+	}
+	return e;
+}
+
+/* The last file stays open until its successor exists. */
+static enum err begin_window_file(struct window_files *f, struct window_owner owner, const struct window *w)
+{
+	struct disk_file *next;
+	enum err e;
+
+	if ((e = window_files_sync(f)) != ERR_OK || (e = create_window_file(f, &next)) != ERR_OK)
 		return e;
+	disk_close(&f->file);
+	f->file = next;
 	note_base(f, f->saved);
 	f->is_timed = is_next_timed(w, f->saved);
 	put_window_head(&f->unwritten, f->is_timed, owner, f->saved);
@@ -268,6 +310,18 @@ static enum err begin_window_file(struct window_files *f, struct window_owner ow
 	f->crc = crc32c(0, buf_bytes(&f->unwritten));
 	f->size = 0;
 	return ERR_OK;
+}
+
+/* Makes sure that the last file can take the next revision. */
+static enum err prepare_window_file(struct window_files *f, struct window_owner owner, const struct window *w)
+{
+	bool can_go_on = f->file != NULL && (f->is_timed || !is_next_timed(w, f->saved));
+	enum err e;
+
+	if (can_go_on && f->size < f->o.file_bytes)
+		return ERR_OK;
+	e = begin_window_file(f, owner, w);
+	return e == ERR_NO_RESOURCES && can_go_on && f->size < OVERFULL_BYTES ? ERR_OK : e;
 }
 
 static void put_revision(struct window_files *f, struct window_revision revision)
@@ -286,26 +340,25 @@ static void put_revision(struct window_files *f, struct window_revision revision
 /* Appends as many revisions as the last file takes, in one write. */
 static enum err append_revisions(struct window_files *f, struct window_owner owner, struct window *w)
 {
-	uint64_t newest = window_extent(w).newest, last = f->saved;
+	uint64_t newest = window_extent(w).newest, last = f->saved, full;
 	enum err e;
 
 	buf_clear(&f->unwritten);
-	if (!f->is_timed && is_next_timed(w, last))
-		disk_close(&f->file);
-	if (f->file == NULL && (e = begin_window_file(f, owner, w)) != ERR_OK)
+	if ((e = prepare_window_file(f, owner, w)) != ERR_OK)
 		return e;
+	/* An overfull file takes as much as a new one, because each further try costs a sync. */
+	full = f->size < f->o.file_bytes ? f->o.file_bytes : MIN(f->size + f->o.file_bytes, OVERFULL_BYTES);
 	do
 		put_revision(f, window_at(w, ++last));
-	while (last < newest && f->size + f->unwritten.size < f->o.file_bytes &&
-	       (f->is_timed || !is_next_timed(w, last)));
+	while (
+	    last < newest && f->size + f->unwritten.size < full && (f->is_timed || !is_next_timed(w, last)));
 	if ((e = f->o.disk->ops->write(f->file, f->size, buf_bytes(&f->unwritten))) != ERR_OK)
 		return e;
 	f->saved = last;
 	f->size += f->unwritten.size;
-	if (f->size >= f->o.file_bytes) {
-		disk_close(&f->file);
+	f->is_unsynced = true;
+	if (f->size >= f->o.file_bytes)
 		buf_free(&f->unwritten);
-	}
 	return ERR_OK;
 }
 
@@ -319,5 +372,13 @@ enum err window_files_save(struct window_files *f, struct window_owner owner, st
 		f->saved = extent.recent_base;
 	while (e == ERR_OK && f->saved < extent.newest)
 		e = append_revisions(f, owner, w);
-	return e;
+	if (e == ERR_OK && f->is_behind)
+		e = window_files_sync(f);
+	f->is_behind = e == ERR_NO_RESOURCES;
+	return f->is_behind ? ERR_OK : e;
+}
+
+bool window_files_are_behind(const struct window_files *f)
+{
+	return f->is_behind;
 }

@@ -5,8 +5,8 @@
 #include "worker/kv/history/window.h"
 
 /*
- * A copy in DATA/window of the revisions that the window has in memory. It lets them survive a restart. Saves are never synced.
- * Anything in them may be lost or damaged at any time; the window is then shorter, but never wrong.
+ * A copy in DATA/window of the revisions that the window has in memory. It lets them survive a restart and a power
+ * failure. If anything in it is lost or damaged, the window is shorter, but never wrong.
  *
  * A file is named by its base revision, %016x. It begins with format (u32), cluster, incarnation and base (u64 each). The
  * revisions after the base follow, each as an encoded window_revision and a CRC-32C of the file's head and all its
@@ -35,17 +35,22 @@ struct window_files *window_files_new(const struct window_files_options *o);
 /* The files stay. */
 void window_files_free(struct window_files *f);
 
-/* Call one of these two first. Both fail only if files cannot be listed, or durably removed. */
+/* Call one of these two first. Both fail if files cannot be listed, or durably removed. */
 
 /* Fills an empty window with the revisions that lead up to its newest one without a gap. Removes files that are of no
- * use for that, and durably cancels the revisions that are ahead of the window. Call window_files_save() soon. */
+ * use for that, and durably cancels the revisions that are ahead of the window. Call window_files_save() soon. It also
+ * fails if a file cannot be read although it is not damaged, and the past is then kept for the next start. */
 enum err window_files_load(struct window_files *f, struct window_owner owner, struct window *w);
-/* Removes all files, so that no crash brings them back. The next file begins after
- * the window's newest revision. */
+/* Removes all files, so that no crash brings them back. The next save writes all revisions that the window has in memory. */
 enum err window_files_clear(struct window_files *f, const struct window *w);
 
 /* Appends the revisions that are new in the window. Removes files that have left the window. Uses no
- * space that is reserved for a full disk. After an error, call window_files_clear(). */
+ * space that is reserved for a full disk. A lack of descriptors is no error: a later save catches up. After an error of
+ * either function, call window_files_clear(). */
 enum err window_files_save(struct window_files *f, struct window_owner owner, struct window *w);
+/* Has the last save lacked a descriptor? A crash would then lose the past. */
+bool window_files_are_behind(const struct window_files *f);
+/* Makes the saved revisions durable. */
+enum err window_files_sync(struct window_files *f);
 
 #endif

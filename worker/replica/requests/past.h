@@ -13,6 +13,10 @@
  * - A key's history, or the search for a time, has reached its floor. The leader is asked too, and the longer window answers.
  */
 
+#define PAST_UNREADABLE                                                                                      \
+	"a node that has this revision cannot open its file now, for example for lack of descriptors (see "  \
+	"its log); repeat it later"
+
 /* Call it with the result of this node's own state. True: the read is routed again, and must not be answered yet. */
 bool past_tries_again(struct replica *r, struct pending *p, const struct kv_result *result);
 /* Is the leader to be asked for this read? If none is known, the read waits for one. */

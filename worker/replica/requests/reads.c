@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/log.h"
+#include "worker/kv/history/window.h"
 #include "worker/replica/base/leader_clock.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/requests/answer.h"
@@ -40,6 +41,7 @@ struct outcome {
 	bool dropped;
 	bool patient; /* it waits on the lane for values that are not cached */
 	bool cold; /* it has gone to read_work.fetches instead */
+	bool unreadable; /* a sound file of the past could not be opened */
 	bool undone; /* not read, because there was no time, or no space for its result */
 	size_t from, size;
 };
@@ -293,6 +295,7 @@ static bool has_lane_room(const struct replica *r, bool for_small)
 static enum err read_outcome(struct replica *r, struct read_work *w, struct outcome *o)
 {
 	size_t most = has_lane_room(r, false) ? o->bytes_max : o->small_bytes;
+	uint64_t failed_reads = window_failed_reads(kv_window(r->kv));
 	enum err e;
 
 	o->from = w->results.size;
@@ -304,6 +307,8 @@ static enum err read_outcome(struct replica *r, struct read_work *w, struct outc
 		fetches_add(&w->fetches, o->number, kv_plan_fetch(r->kv));
 		return ERR_OK;
 	}
+	if ((o->unreadable = window_failed_reads(kv_window(r->kv)) != failed_reads))
+		w->results.size = o->from;
 	if ((o->dropped = w->results.size - o->from > most))
 		w->results.size = o->from;
 	o->size = w->results.size - o->from;
@@ -407,7 +412,9 @@ static void take_reads(struct replica *r, struct work *work)
 
 		if (o->undone || o->cold || (p = find_reading(r, o)) == NULL)
 			continue;
-		if (o->dropped)
+		if (o->unreadable)
+			answer_error(r, p, ERR_BUSY, APPLIED_NO, PAST_UNREADABLE);
+		else if (o->dropped)
 			defer_large(r, p, QUEUE_LARGE);
 		else if (may_answer(r, p))
 			answer_read(r, p, bytes_of(w->results.data + o->from, o->size));

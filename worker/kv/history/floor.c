@@ -1,0 +1,28 @@
+#include "worker/kv/history/floor.h"
+
+#include <sys/param.h>
+
+#include "worker/kv/meta.h"
+#include "worker/kv/state.h"
+
+enum err floor_drop_older(struct kv *kv, uint64_t time_ms, bool *has_risen)
+{
+	uint64_t base = window_extent(kv->window).base;
+
+	window_drop_older(kv->window, time_ms);
+	*has_risen = window_extent(kv->window).base > base;
+	if (!*has_risen)
+		return ERR_OK;
+	kv->unwritten = true;
+	return aged_floor_store(kv->table, &kv->scratch, window_extent(kv->window).base);
+}
+
+enum err floor_find_least(struct kv *kv, uint64_t *revision)
+{
+	enum err e = aged_floor_load(kv->table, &kv->scratch, revision);
+
+	*revision = MAX(*revision, kv_values_floor(kv));
+	/* A compaction leaves the changes of its own revision, for watches. */
+	*revision = MAX(*revision, MAX(kv->meta.compacted, 2) - 1);
+	return e;
+}

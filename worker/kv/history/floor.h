@@ -1,0 +1,16 @@
+#ifndef WORKER_KV_HISTORY_FLOOR_H
+#define WORKER_KV_HISTORY_FLOOR_H
+
+#include "worker/kv/kv.h"
+
+/*
+ * Keeps a past that has ended from coming back. The window's files may still hold such revisions, and their log times do not show
+ * how long the cluster was idle. So the state remembers how far the window has aged. Errors are the table's.
+ */
+
+/* Drops the revisions that were made before this log time. *has_risen: there were some, so the state needs a commit. */
+enum err floor_drop_older(struct kv *kv, uint64_t time_ms, bool *has_risen);
+/* Finds the lowest base that the window may have, after compactions, aging, and the removal of value files. */
+enum err floor_find_least(struct kv *kv, uint64_t *revision);
+
+#endif
