@@ -10,7 +10,7 @@
 #include "worker/replica/base/context.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/state.h"
-#include "worker/replica/maintenance/retention.h"
+#include "worker/replica/maintenance/window_saver.h"
 
 /* A window may need twice the bytes of its keys and old values, because its blocks have unused ends. In addition it may need
  * this much for each change, and this much once. */
@@ -252,7 +252,7 @@ static void note_harm(struct node *n)
 	w->harmed = w->harmed || (sim_disk_failed(n->disk) && lanes_error(n->replica) == ERR_OK);
 	if (instant_passed(w->short_until, n->universe->now))
 		few_descriptors_end(&w->descriptors);
-	if (!retention_is_behind(n->replica))
+	if (!window_saver_is_behind(n->replica))
 		w->settled_writes = w->descriptors.refused_writes;
 }
 

@@ -72,6 +72,7 @@ struct replica {
 	struct space *space;
 	struct compaction *compaction;
 	struct retention *retention;
+	struct window_saver *window_saver;
 	struct write_behind *write_behind;
 	struct rebuild *rebuild;
 	struct scrubber *scrubber;

@@ -7,6 +7,7 @@
 #include "worker/replica/base/work.h"
 #include "worker/replica/maintenance/segment_files.h"
 #include "worker/replica/maintenance/space.h"
+#include "worker/replica/maintenance/window_saver.h"
 
 #define RETRY_MS 5000 /* of log time, after a failed write */
 
@@ -63,14 +64,9 @@ static enum err run_archiving(struct replica *r, struct work *work)
 
 /* ---- on the state lane ---- */
 
-static struct window_owner owner_of_archive(const struct replica *r)
-{
-	return (struct window_owner){ r->identity.cluster, r->identity.incarnation };
-}
-
 enum err archiver_load(struct archiver *a)
 {
-	return segment_files_load(&a->files, owner_of_archive(a->replica), kv_window(a->replica->kv));
+	return segment_files_load(&a->files, window_owner_of(a->replica), kv_window(a->replica->kv));
 }
 
 enum err archiver_clear(struct archiver *a)
@@ -107,7 +103,7 @@ enum err archiver_step(struct archiver *a, bool may_grow)
 		return e;
 	take_written_segment(a);
 	a->is_outdated = false;
-	a->owner = owner_of_archive(a->replica);
+	a->owner = window_owner_of(a->replica);
 	a->may_grow = may_grow && kv_meta(kv)->time_ms >= a->retry_ms;
 	if (a->may_grow)
 		window_draft_segment(w, &a->draft);

@@ -5,18 +5,17 @@
 
 #include "common/log.h"
 #include "worker/kv/history/floor.h"
+#include "worker/kv/history/window.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/maintenance/archiver.h"
 #include "worker/replica/maintenance/maintenance.h"
 #include "worker/replica/maintenance/space.h"
-#include "worker/replica/maintenance/window_files.h"
+#include "worker/replica/maintenance/window_saver.h"
 #include "worker/replica/maintenance/write_behind.h"
 
 #define AGE_DEFAULT_MS ((int64_t)24 * 60 * 60 * 1000)
 #define MEMORY_DEFAULT_BYTES (256 * 1024 * 1024)
-#define FILES_LEAST 8 /* of a full window */
 #define TRIM_MS 1000
-#define PAUSE_MS 60000 /* of log time, without files */
 
 struct trim_work {
 	struct work work;
@@ -37,17 +36,9 @@ struct retention {
 	uint64_t index; /* the applied index that the loop saw last */
 	struct instant index_since;
 	struct archiver *archiver;
-	/* Used on the state lane only: */
-	struct window_files *files;
-	uint64_t paused_until_ms; /* no files are kept before this log time; 0: they are kept */
 };
 
 /* ---- on the state lane ---- */
-
-static struct window_owner owner_of_window(const struct replica *r)
-{
-	return (struct window_owner){ r->identity.cluster, r->identity.incarnation };
-}
 
 /* The floor was the present until the revision after it was made. */
 static void show_window(struct replica *r, uint64_t now_ms)
@@ -67,72 +58,9 @@ static void show_window(struct replica *r, uint64_t now_ms)
 		    now_ms > since_ms ? (now_ms - since_ms) * 1000000 : 0);
 }
 
-static enum err clear_window_files(struct replica *r)
-{
-	return window_files_clear(r->retention->files, kv_window(r->kv));
-}
-
-static enum err pause_window_files(struct replica *r, uint64_t now_ms, const char *why)
-{
-	bool was_paused = r->retention->paused_until_ms != 0;
-
-	r->retention->paused_until_ms = now_ms + PAUSE_MS;
-	if (was_paused)
-		return ERR_OK;
-	log_warnx("the window is kept in memory only, so a restart will lose it: %s", why);
-	return clear_window_files(r);
-}
-
-/* All revisions in memory are written at once, so they must not make the disk short of space again. */
-static enum err resume_window_files(struct replica *r, uint64_t now_ms, uint64_t spare_bytes)
-{
-	struct retention *t = r->retention;
-	enum err e;
-
-	if (t->paused_until_ms == 0 || now_ms < t->paused_until_ms ||
-	    window_extent(kv_window(r->kv)).bytes > spare_bytes)
-		return ERR_OK;
-	t->paused_until_ms = 0;
-	if ((e = retention_prepare_commit(r)) == ERR_OK && t->paused_until_ms == 0)
-		log_info("the window is kept on disk again after revision=%" PRIu64, kv_floor(r->kv));
-	return e;
-}
-
-static enum err save_window(struct replica *r, uint64_t now_ms)
-{
-	enum err e = ERR_OK;
-
-	if (r->retention->paused_until_ms == 0)
-		e = window_files_save(r->retention->files, owner_of_window(r), kv_window(r->kv));
-	if (e != ERR_OK)
-		e = pause_window_files(r, now_ms, err_text(e));
-	show_window(r, now_ms);
-	return e;
-}
-
-bool retention_is_behind(const struct replica *r)
-{
-	return window_files_are_behind(r->retention->files);
-}
-
 void retention_show(struct replica *r)
 {
 	show_window(r, kv_meta(r->kv)->time_ms);
-}
-
-enum err retention_save(struct replica *r)
-{
-	return save_window(r, kv_meta(r->kv)->time_ms);
-}
-
-enum err retention_prepare_commit(struct replica *r)
-{
-	enum err e = retention_save(r), synced;
-
-	/* A commit is not synced, but it may reach the device at any time. */
-	if (e == ERR_OK && (synced = window_files_sync(r->retention->files)) != ERR_OK)
-		e = pause_window_files(r, kv_meta(r->kv)->time_ms, err_text(synced));
-	return e;
 }
 
 enum err retention_restart(struct replica *r)
@@ -141,7 +69,7 @@ enum err retention_restart(struct replica *r)
 
 	window_set_limit(kv_window(r->kv), r->o.window_memory);
 	show_window(r, kv_meta(r->kv)->time_ms);
-	return (e = archiver_clear(r->retention->archiver)) != ERR_OK ? e : clear_window_files(r);
+	return (e = archiver_clear(r->retention->archiver)) != ERR_OK ? e : window_saver_clear(r);
 }
 
 static uint64_t oldest_time_ms(const struct replica *r, uint64_t now_ms)
@@ -161,7 +89,7 @@ static void limit_archive(struct window *w, uint64_t disk_bytes)
 /* An earlier version would never remove the segments. And on little disk space, an archive would hold less than the memory does. */
 static bool may_archive(const struct replica *r, uint64_t disk_bytes)
 {
-	return kv_meta(r->kv)->level >= FEATURE_LEVEL_BROWSING && r->retention->paused_until_ms == 0 &&
+	return kv_meta(r->kv)->level >= FEATURE_LEVEL_BROWSING && !window_saver_is_paused(r) &&
 	       disk_bytes / 2 >= r->o.window_memory;
 }
 
@@ -171,8 +99,8 @@ static enum err run_trim(struct replica *r, struct work *work)
 	const struct kv_meta *meta = kv_meta(r->kv);
 	/* Log time comes with entries. While there are none, this node's clock continues it. */
 	uint64_t now_ms = meta->time_ms + (meta->applied_index == w->index ? w->idle_ms : 0);
-	enum err e = w->has_room ? resume_window_files(r, now_ms, w->spare_bytes)
-				 : pause_window_files(r, now_ms, "disk space is short");
+	enum err e = w->has_room ? window_saver_resume(r, now_ms, w->spare_bytes)
+				 : window_saver_pause(r, now_ms, "disk space is short");
 
 	if (e != ERR_OK || (e = floor_drop_older(r->kv, oldest_time_ms(r, now_ms), &w->has_aged)) != ERR_OK)
 		return e;
@@ -184,31 +112,21 @@ static enum err run_trim(struct replica *r, struct work *work)
 		return e;
 	w->archive_bytes = window_extent(kv_window(r->kv)).archive_bytes;
 	w->is_empty = w->steps_archiver && window_extent(kv_window(r->kv)).bytes == 0;
-	return save_window(r, now_ms);
+	show_window(r, now_ms);
+	return window_saver_append(r);
 }
 
 /* ---- on the loop ---- */
 
-static void on_window_read(void *arg, uint64_t done, uint64_t total)
-{
-	struct replica *r = arg;
-
-	if (r->env.progress != NULL)
-		r->env.progress(r->env.arg, "reading the window", done, total);
-}
-
 void retention_init(struct replica *r)
 {
-	struct window_files_options o = { r->env.disk, WINDOW_FILE_BYTES_MAX, on_window_read, r };
 	struct retention *t = r->retention = xcalloc(1, sizeof(*t));
 
 	if (r->o.window_age.ns == 0)
 		r->o.window_age = span_ms(AGE_DEFAULT_MS);
 	if (r->o.window_memory == 0)
 		r->o.window_memory = MEMORY_DEFAULT_BYTES;
-	if (o.file_bytes > r->o.window_memory / FILES_LEAST)
-		o.file_bytes = r->o.window_memory / FILES_LEAST;
-	t->files = window_files_new(&o);
+	window_saver_init(r);
 	t->archiver = archiver_new(r);
 	t->trim_at = INSTANT_NEVER;
 	t->trim.has_room = true;
@@ -216,7 +134,7 @@ void retention_init(struct replica *r)
 
 void retention_fini(struct replica *r)
 {
-	window_files_free(r->retention->files);
+	window_saver_fini(r);
 	archiver_free(r->retention->archiver);
 	free(r->retention);
 }
@@ -231,14 +149,14 @@ enum err retention_open(struct replica *r)
 	if (r->meta.level < FEATURE_LEVEL_REVISIONS || r->quarantined != NULL || kv_is_image(r->kv))
 		return retention_restart(r);
 	window_set_limit(w, r->o.window_memory);
-	if ((e = window_files_load(r->retention->files, owner_of_window(r), w)) != ERR_OK ||
-	    (e = archiver_load(r->retention->archiver)) != ERR_OK ||
+	if ((e = window_saver_load(r)) != ERR_OK || (e = archiver_load(r->retention->archiver)) != ERR_OK ||
 	    (e = floor_find_least(r->kv, &least)) != ERR_OK)
 		return e;
 	window_drop_below(w, least + 1);
 	window_drop_older(w, oldest_time_ms(r, r->meta.time_ms));
-	if ((e = retention_prepare_commit(r)) != ERR_OK)
+	if ((e = window_saver_sync(r)) != ERR_OK)
 		return e;
+	retention_show(r);
 	log_info("the window is open floor=%" PRIu64 " revision=%" PRIu64, kv_floor(r->kv), r->meta.revision);
 	return ERR_OK;
 }

@@ -4,7 +4,7 @@
 
 #include "worker/replica/base/work.h"
 #include "worker/kv/overlay.h"
-#include "worker/replica/maintenance/retention.h"
+#include "worker/replica/maintenance/window_saver.h"
 
 #define OVERLAY_BYTES_MAX (8 * 1024 * 1024)
 #define QUIET_MS 20 /* without a write */
@@ -76,7 +76,7 @@ enum err write_behind_commit(struct replica *r)
 	struct write_behind *b = r->write_behind;
 	enum err e;
 
-	if ((e = retention_prepare_commit(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
+	if ((e = window_saver_sync(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
 		return e;
 	b->bytes = b->window_bytes = b->owed = 0;
 	b->urgent = false;
@@ -98,7 +98,7 @@ enum err write_behind_finish(struct replica *r)
 	if (b->window_bytes < WINDOW_STEP_BYTES)
 		return ERR_OK;
 	b->window_bytes = 0;
-	return retention_save(r);
+	return window_saver_append(r);
 }
 
 static enum err run_drain_step(struct replica *r, struct work *w)
