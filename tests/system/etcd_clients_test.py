@@ -7,8 +7,9 @@ import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from etcd_peer import Client
-from nodes import PATIENCE, wait_until
+from nodes import PATIENCE, free_port, wait_until
 from offline import offline
+from under_load import status
 
 SERVING, NOT_SERVING = b"\x08\x01", b"\x08\x02"
 
@@ -72,8 +73,8 @@ def test_a_node_without_a_write_has_a_snapshot_and_stays_free_to_join(nodes):
     assert requests.get(node.url + "/v1/status", timeout=PATIENCE).json()["cluster"] is None
     for name, file in (("r1", snapshot), ("r2", backup.content)):
         restored = nodes.node(name)
-        status, output = offline(restored, "--restore", "-", text=file)
-        assert status == 0, output
+        code, output = offline(restored, "--restore", "-", text=file)
+        assert code == 0, output
         client = Client(restored.start().http)
         client("Put", key=b"k", value=b"1")
         assert [kv.key for kv in client("Range", key=b"\0", range_end=b"\0").kvs] == [b"k"]
@@ -107,3 +108,19 @@ def test_clients_learn_that_a_node_has_lost_its_majority(nodes):
     n2.thaw()
     assert next(health) == SERVING
     health.cancel()
+
+
+def test_only_a_node_that_knows_the_members_lists_them(nodes):
+    """Clients replace their endpoints with that list."""
+
+    def listed(node, **request):
+        answer = requests.post(node.url + "/v3/cluster/member/list", json=request, timeout=PATIENCE).json()
+        return grpc.StatusCode.UNAVAILABLE if answer.get("code") == 14 else [member["name"] for member in answer.get("members", [])]
+
+    assert listed(nodes.node("alone").start()) == ["alone"]
+    assert listed(nodes.node("early", join=f"127.0.0.1:{free_port()}").start()) == grpc.StatusCode.UNAVAILABLE
+    n1, _, removed = nodes.cluster(3)
+    wait_until(lambda: requests.delete(f"{n1.url}/v1/members/n3", timeout=PATIENCE).ok, "the removal")
+    wait_until(lambda: status(removed)["role"] == "removed", "the node to learn of it")
+    assert listed(removed) == listed(removed, linearizable=True) == grpc.StatusCode.UNAVAILABLE
+    assert sorted(listed(n1, linearizable=True)) == ["n1", "n2"]

@@ -117,9 +117,13 @@ static enum grpc_code render_etcd_member_list(struct unary_call *c, const struct
 		listing->catches_up = false;
 		c->op->kind = REQUEST_STATUS;
 		c->asks = true;
-	} else {
-		put_etcd_members(c, a, listing->reached.url != NULL ? &listing->reached : NULL);
+		return GRPC_OK;
 	}
+	/* Clients replace their endpoints with the list, so it must be neither empty nor frozen. */
+	if (a->status.members.size == 0 || a->status.role == ROLE_REMOVED)
+		return etcd_fail_with(&c->op->why, GRPC_UNAVAILABLE,
+		    "this node is no member of a cluster, so it does not know the members; ask a member");
+	put_etcd_members(c, a, listing->reached.url != NULL ? &listing->reached : NULL);
 	return GRPC_OK;
 }
 
