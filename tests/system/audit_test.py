@@ -1,5 +1,6 @@
 """The audit log and the limits against floods, on a real node."""
 
+import base64
 import concurrent.futures
 import fcntl
 import json
@@ -244,3 +245,32 @@ def test_a_principal_in_debt_is_refused_in_every_dialect_but_renews(nodes):
     a(f"POST /v1/leases/{lease}/renew", **app)
     a.ask("GET /readyz", **app)
     assert a.metric("limited_by_bytes_total") == 5
+
+
+def test_a_refusal_that_only_the_api_of_etcd_makes_has_its_line(nodes):
+    def keys(first, end):
+        return {"key": base64.b64encode(first).decode(), "range_end": base64.b64encode(end).decode()}
+
+    a = Audited(nodes)
+    root, app = a.protect()
+    everything, token = keys(b"a", b"z"), app["Authorization"].split()[1]
+    # Permitted calls get no line, so each refusal below has the next one.
+    a("POST /v3/kv/range", keys(b"app/", b"app0"), **app)
+    a("POST /v3/maintenance/hashkv", {}, **root)
+    a("POST /v3/auth/authenticate", {"name": "app", "password": token})
+    for path, body in [
+        ("kv/range", everything),
+        ("kv/range", everything | {"count_only": True}),
+        ("kv/range", everything | {"sort_target": "MOD", "limit": 1}),
+        ("kv/txn", {"success": [{"request_range": everything}]}),
+    ]:
+        a(f"POST /v3/{path}", body, 403, **app)
+        line = a.expect(principal="app", operation=f"POST /v3/{path}", outcome="refused", code="forbidden")
+        assert line["keys"][0] == {"do": "read", "from": "a", "to": "z"}
+    a("POST /v3/maintenance/hashkv", {}, 403, **app)
+    a.expect(principal="app", operation="POST /v3/maintenance/hashkv", outcome="refused", code="forbidden")
+    for name, password, principal in ("root", token, "app"), ("", token, "app"), ("app", "hf_wrong", None):
+        a("POST /v3/auth/authenticate", {"name": name, "password": password}, 400)
+        a.expect(principal=principal, operation="POST /v3/auth/authenticate", outcome="refused", code="unauthenticated")
+    a("PUT /v1/kv/app/k", "v", 201, **app)
+    a.expect(outcome="ok")

@@ -78,6 +78,7 @@ struct call {
 	bool input_waits; /* it wants no input() for now */
 	size_t held; /* bytes that it collects elsewhere */
 	int status; /* for the metrics, in place of the response's; 0: none */
+	enum err refusal; /* for the audit log, if it refuses after a flight with `may_refuse` */
 	void *data;
 };
 

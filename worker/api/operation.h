@@ -106,6 +106,7 @@ struct operation {
 	bool leader_only; /* a node that does not lead refuses the request, or redirects it */
 	bool
 	    signs_in; /* the call has the token `password` from now on, and the answer names its principal, if that is known */
+	bool may_refuse; /* the route may refuse its client although the answer has no error */
 	struct bytes password; /* borrowed */
 	struct bytes token; /* borrowed from the request */
 	struct buf txn; /* the `operation` of a request in common/ipc.def */
@@ -115,6 +116,7 @@ struct operation {
 	size_t section; /* the offset in txn of the length of the current section */
 	struct buf key, to, after, separator; /* keys and prefixes, decoded from the request */
 	struct buf why; /* a sentence about the error; empty: use err_text() */
+	enum err refusal; /* for `refusal` in struct call */
 };
 
 void operation_clear(struct operation *op);

@@ -41,6 +41,7 @@ static void describe_flight(struct flight *f, struct served_call *s, const struc
 	f->cluster = s->cluster;
 	f->leader_only = op->leader_only;
 	f->signs_in = op->signs_in;
+	f->may_refuse = op->may_refuse;
 	f->begun = http_now(h);
 	f->until = instant_add(f->begun, span_ms((int64_t)time_ms + op->wait_ms));
 	f->wait_ms = op->wait_ms;

@@ -176,12 +176,13 @@ void audit_exit(struct audit *au, struct worker *w, struct flights *flights)
 
 bool audit_begin(struct audit *au, struct flight *f, struct bytes operation)
 {
-	/* A watch may be ended because its principal is deleted, so it needs the name in advance. */
-	if (au == NULL || (!is_always_audited(f->kind) && f->kind != REQUEST_WATCH))
+	/* Two kinds of reads need the name in advance. A watch may be ended because its principal is deleted, and an answer
+	 * without an error does not name the principal. */
+	if (au == NULL || (!is_always_audited(f->kind) && f->kind != REQUEST_WATCH && !f->may_refuse))
 		return true;
 	f->audit = new_audit_entry(au, f->call->exchange, &f->call->call.match, f->kind, operation);
 	f->audit->reserved = au->required;
-	return f->kind == REQUEST_WATCH ||
+	return !is_always_audited(f->kind) ||
 	       (!au->exiting && (!au->required || audit_queue_keeps_up(au->queue)));
 }
 
@@ -233,6 +234,24 @@ void audit_error(struct audit *au, struct flight *f, enum err e, enum applied ap
 	else
 		audit_answer(
 		    au, f, &(struct ipc_answer){ .error = (uint16_t)e, .applied = (uint8_t)applied });
+}
+
+struct audit_entry *audit_hold(struct flight *f)
+{
+	struct audit_entry *e = f->audit;
+
+	if (!f->may_refuse)
+		return NULL;
+	f->audit = NULL;
+	return e;
+}
+
+void audit_release(struct audit *au, struct audit_entry *e, enum err refusal)
+{
+	if (e != NULL && refusal != ERR_OK)
+		write_audit_entry(au, e, &(struct ipc_answer){ .error = (uint16_t)refusal });
+	else
+		free(e);
 }
 
 void audit_turned_away(

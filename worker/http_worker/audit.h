@@ -29,6 +29,10 @@ void audit_error(struct audit *au, struct flight *f, enum err e, enum applied ap
 /* The same for a request that never was in flight. `op` is NULL if it was not parsed. */
 void audit_turned_away(struct audit *au, const struct exchange *x, const struct match *m,
     const struct operation *op, enum err e);
+/* Takes the line of an answered flight whose route may still refuse, because the flight ends first. NULL: there is none. */
+struct audit_entry *audit_hold(struct flight *f);
+/* Writes that line if the route has refused, and frees it. Accepts NULL. */
+void audit_release(struct audit *au, struct audit_entry *e, enum err refusal);
 /* The client is gone. True: do not cancel the request, because its line waits for the answer. */
 bool audit_hung_up(struct audit *au, struct flight *f);
 /* No message will come for the requests that are not in flight any more. */

@@ -330,6 +330,7 @@ void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
 	struct served_call *s = f->call;
 	struct call_answer told = { f->tag, f->kind, a };
+	struct audit_entry *line = audit_hold(f);
 
 	if (!f->stream.begun)
 		s->answered = http_now(h);
@@ -337,6 +338,7 @@ void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 	s->continues = !s->streamed && a->error == ERR_OK;
 	dispatch_note_answer(f, a);
 	s->ops->answer(enter_call(s), &told);
+	audit_release(h->audit, line, s->call.refusal);
 	settle_call(s, a);
 }
 

@@ -31,6 +31,7 @@ struct flight {
 	    cluster; /* the one that the client has named, or that a watch has had answers from; 0: none */
 	bool leader_only;
 	bool delayed; /* its token is not valid, and it gets that answer at `until` */
+	bool may_refuse; /* as in struct operation */
 	bool signs_in; /* its answer must name the caller */
 	struct blob *caller; /* that name, or NULL; owned */
 	struct audit_entry *audit; /* audit.h; one allocation, or NULL; owned */

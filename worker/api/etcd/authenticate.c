@@ -29,6 +29,7 @@ static enum grpc_code ask_to_sign_in(struct unary_call *c)
 {
 	c->op->kind = REQUEST_STATUS;
 	c->op->signs_in = true;
+	c->op->may_refuse = true;
 	c->op->password = password_of(c->state);
 	c->asks = true;
 	return GRPC_OK;
@@ -65,8 +66,10 @@ static enum grpc_code render_authenticate(struct unary_call *c, const struct ans
 		return ask_to_sign_in(c);
 	}
 	if (a->error != ERR_OK || s->name_bytes == 0 ||
-	    !bytes_equal(a->principal, bytes_of(s->text, s->name_bytes)))
+	    !bytes_equal(a->principal, bytes_of(s->text, s->name_bytes))) {
+		c->op->refusal = ERR_UNAUTHENTICATED;
 		return etcd_fail(&c->op->why, ETCD_AUTH_FAILED);
+	}
 	response.header = &header;
 	response.token = proto_data(password_of(s));
 	proto_pack(c->out, &response.base);

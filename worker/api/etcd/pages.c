@@ -21,6 +21,7 @@ void pages_ask(struct pages *p, struct unary_call *c, unsigned what, uint64_t li
 	page.limit = limit < KV_PAGE_KEYS_MAX ? (uint32_t)limit : 0;
 	c->asks = true;
 	c->op->kind = REQUEST_READ;
+	c->op->may_refuse = true;
 	/* The past is the same on every node, so later pages need no round with the leader. */
 	c->op->level = p->present == 0 ? p->level : LEVEL_STALE;
 	operation_begin_steps(c->op);
@@ -46,8 +47,10 @@ enum grpc_code pages_take(struct pages *p, struct unary_call *c, const struct an
 	p->records = reader_of((struct bytes){ NULL, 0 });
 	for (struct reader r = reader_of(a->result.steps); r.left > 0 && kv_step_result_get(&r, &step);) {
 		/* /v1 would list the keys that are granted. etcd's clients could not tell that from the whole. */
-		if (step.partial)
+		if (step.partial) {
+			c->op->refusal = ERR_FORBIDDEN;
 			return etcd_fail(&c->op->why, ETCD_PERMISSION_DENIED);
+		}
 		if (step.kind == STEP_COUNT) {
 			*count = step.count;
 		} else {

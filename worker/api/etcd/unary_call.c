@@ -43,6 +43,7 @@ static void continue_unary(struct call *c, enum grpc_code code)
 		grpc_end_message(c, 0, method_of_call(c)->response);
 	} else {
 		buf_append(grpc_why(c), buf_bytes(&u->method.op->why));
+		c->refusal = u->method.op->refusal;
 	}
 	unary_fini(&u->method);
 	c->held = 0;
