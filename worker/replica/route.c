@@ -76,16 +76,6 @@ static void route_to_leader(struct replica *r, struct pending *p, const struct r
 	}
 }
 
-/* A read below this node's floor. Linearizable, because the leader may have applied
- * less than this node, for example no compaction yet. */
-static void route_past(struct replica *r, struct pending *p, const struct raft_view *v)
-{
-	if (v->leader != 0)
-		forward_whole(r, p, v->leader, LEVEL_LINEARIZABLE, false);
-	else
-		pending_move(r->pendings, p, STAGE_ROUTE);
-}
-
 /* A node without a cluster answers reads from its empty state, and its first write forms a cluster. Two cases must
  * wait instead: a node with a static list of members cannot know whether the others have formed their cluster
  * already, and a node that is to join one never forms its own. Their empty state says nothing about the cluster's. */
@@ -131,8 +121,8 @@ static void route_read(struct replica *r, struct pending *p, const struct raft_v
 	/* Only a leader gets here with a lag. It has nobody to ask, and waits for its own state. */
 	if (p->level == LEVEL_STALE && lag_now(r) != LAG_NONE)
 		p->level = LEVEL_LINEARIZABLE;
-	if (past_is_due(p, v)) {
-		route_past(r, p, v);
+	if (past_is_due(p)) {
+		past_route(r, p, v);
 	} else if (p->level == LEVEL_STALE) {
 		p->known = r->now;
 		pending_move(r->pendings, p, STAGE_APPLIED);

@@ -3,10 +3,24 @@
 #include "worker/kv/history/versions.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
+#include "worker/replica/requests/forward.h"
 
-bool past_is_due(const struct pending *p, const struct raft_view *v)
+bool past_is_due(const struct pending *p)
 {
-	return p->needs_leader && v->role != RAFT_LEADER;
+	return p->needs_leader;
+}
+
+/* Linearizable, because the leader may have applied less than this node, for example no compaction yet. */
+void past_route(struct replica *r, struct pending *p, const struct raft_view *v)
+{
+	if (v->role == RAFT_LEADER) {
+		p->needs_leader = false;
+		attempt_again(r, p);
+	} else if (v->leader != 0) {
+		forward_whole(r, p, v->leader, LEVEL_LINEARIZABLE, false);
+	} else {
+		pending_move(r->pendings, p, STAGE_ROUTE);
+	}
 }
 
 static bool may_leader_have(struct replica *r, struct pending *p, uint64_t floor, bool is_miss)
@@ -22,7 +36,7 @@ static bool may_leader_have(struct replica *r, struct pending *p, uint64_t floor
 	v = raft_view(r->raft);
 	/* A stale read does not wait for an election. */
 	p->needs_leader = !p->last_resort && (v.leader != 0 || p->level != LEVEL_STALE);
-	return past_is_due(p, &v);
+	return p->needs_leader && v.role != RAFT_LEADER;
 }
 
 static bool may_leader_tell_more(struct replica *r, struct pending *p, const struct kv_result *result)

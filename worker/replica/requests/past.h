@@ -19,8 +19,9 @@
 
 /* Call it with the result of this node's own state. True: the read is routed again, and must not be answered yet. */
 bool past_tries_again(struct replica *r, struct pending *p, const struct kv_result *result);
-/* Is the leader to be asked for this read? If none is known, the read waits for one. */
-bool past_is_due(const struct pending *p, const struct raft_view *v);
+/* Is another node to be asked for this read? Then past_route() routes it. */
+bool past_is_due(const struct pending *p);
+void past_route(struct replica *r, struct pending *p, const struct raft_view *v);
 /* Answers a request with the encoded result of another node. If both nodes lack the revision, the client gets the lower of
  * their floors. */
 void past_answer(struct replica *r, struct pending *p, struct bytes result, uint64_t revision);
