@@ -1,6 +1,7 @@
 """The past is data: it ends by its limits, a compaction, a full disk or damage, and for no other reason. What has ended stays so."""
 
 import functools
+import json
 import os
 import pathlib
 import resource
@@ -9,8 +10,8 @@ import pytest
 import requests
 
 from nodes import PATIENCE, restart_all, wait_until
-from past import body_of
-from under_load import metric_of
+from past import body_of, list_at
+from under_load import leader_of, metric_of, status, wait_equal
 
 SMALL = {"log_segment": "64KiB", "state_cache": "4MiB", "window_memory": "512KiB"}
 
@@ -84,3 +85,33 @@ def test_a_lack_of_descriptors_delays_the_past_and_deletes_nothing(nodes):
     assert node.stop() == 0
     assert get(node.start(), "k", first) == (200, "first")
     assert segments <= segments_of(node)
+
+
+def cut_logs(cluster):
+    """From now on a newcomer gets an image."""
+    wait_until(lambda: put(cluster[0], "ballast", "b" * 50000) and all(status(n)["first"] > 1 for n in cluster), "the logs to be cut")
+
+
+def test_a_leader_that_lacks_the_past_asks_the_members(nodes):
+    old = nodes.node("n1", log_budget="256KiB").start()
+    first = put(old, "k", "first")
+    put(old, "k", "second")
+    cut_logs([old])
+    # Without an archive they fetch nothing.
+    new, other = (nodes.node(name, join=old.http, window_disk="512KiB") for name in ("n2", "n3"))
+    for node in (new, other):
+        node.start().wait_log("the state was replaced by an image")
+    wait_equal([old, new, other])
+    wait_until(lambda: requests.post(old.url + "/v1/leader", json={"id": "n2"}, timeout=PATIENCE).ok, "n2 to lead")
+    assert leader_of([old, new, other]) is new
+    for node, level in ((new, "stale"), (new, "leader"), (new, "linearizable"), (other, "leader"), (other, "linearizable")):
+        assert metric_of(node, "window_floor") > first + 1
+        assert get(node, "k", first, level=level) == (200, "first")
+        assert [k.value for k in list_at(node, "k", first, level=level)] == ["first"]
+    for node in (new, other):
+        versions = body_of(requests.get(node.url + "/v1/history/k", timeout=PATIENCE))["versions"]
+        assert [v["value"] for v in versions] == ["second", "first"]
+        assert body_of(requests.get(node.url + "/v1/revision", params={"revision": first}, timeout=PATIENCE))["time"]
+        with requests.get(node.url + "/v1/watch", params={"key": "k", "since": first}, stream=True, timeout=PATIENCE) as watch:
+            events = (json.loads(line[5:]) for line in watch.iter_lines(1) if line.startswith(b"data:"))
+            assert next(e["value"] for e in events if "value" in e) == "second"

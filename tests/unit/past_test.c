@@ -20,6 +20,7 @@
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define LEADER 2
+#define OTHER 3
 
 static struct alone *a;
 
@@ -79,9 +80,10 @@ static void ask(enum read_level level, uint64_t revision, uint64_t min_revision)
 	    min_revision);
 }
 
-static void leader_tells_result(const struct kv_result *told)
+/* Answers the one question that was sent, which must have gone to this node. */
+static void tell_as(uint64_t from, struct peer_tell m)
 {
-	struct buf result = { 0 }, frame = { 0 };
+	struct buf frame = { 0 };
 	struct peer_ask asked = { 0 };
 
 	assert_int_equal(alone_sent(a, PEER_ASK), 1);
@@ -89,22 +91,35 @@ static void leader_tells_result(const struct kv_result *told)
 	for (size_t i = 0; i < a->frame_count; i++) {
 		struct reader r = reader_of(blob_bytes(a->frames[i].bytes));
 
-		if (wire_get_u8(&r) == PEER_ASK)
-			peer_ask_get(&r, &asked);
+		if (wire_get_u8(&r) == PEER_ASK && peer_ask_get(&r, &asked))
+			assert_int_equal(a->frames[i].to, from);
 	}
-	kv_result_put(&result, told);
+	m.start = a->replica->identity.start;
+	m.number = asked.number;
+	m.revision = 10;
 	wire_put_u8(&frame, PEER_TELL);
-	peer_tell_put(&frame, &(struct peer_tell){ .start = a->replica->identity.start,
-				  .number = asked.number,
-				  .revision = 10,
-				  .result = buf_bytes(&result) });
-	alone_receive(a, LEADER, &frame);
+	peer_tell_put(&frame, &m);
+	alone_clear(a);
+	alone_receive(a, from, &frame);
+}
+
+static void tell_result(uint64_t from, const struct kv_result *told)
+{
+	struct buf result = { 0 };
+
+	kv_result_put(&result, told);
+	tell_as(from, (struct peer_tell){ .result = buf_bytes(&result) });
 	buf_free(&result);
+}
+
+static void tell(uint64_t from, enum err e, uint64_t floor)
+{
+	tell_result(from, &(struct kv_result){ .error = e, .revision = 10, .present = floor });
 }
 
 static void leader_tells(enum err e, uint64_t floor)
 {
-	leader_tells_result(&(struct kv_result){ .error = e, .revision = 10, .present = floor });
+	tell(LEADER, e, floor);
 }
 
 static void expect_result(enum err e, uint64_t floor)
@@ -129,25 +144,69 @@ static void the_leader_answers_below_the_floor(void **state)
 	expect_result(ERR_OK, 0);
 }
 
-static void a_refusal_names_the_lower_of_both_floors(void **state)
+static void a_refusal_names_the_lowest_of_all_floors(void **state)
 {
 	(void)state;
 	ask(LEVEL_STALE, 2, 0);
 	leader_tells(ERR_COMPACTED, 3);
+	tell(OTHER, ERR_COMPACTED, 4);
 	expect_result(ERR_COMPACTED, 3);
 	ask(LEVEL_STALE, 2, 0);
 	leader_tells(ERR_COMPACTED, 8);
+	tell(OTHER, ERR_COMPACTED, 9);
 	expect_result(ERR_COMPACTED, 5);
 }
 
-static void leader_reaches(uint64_t floor)
+static void another_member_answers_what_the_leader_lacks(void **state)
+{
+	(void)state;
+	ask(LEVEL_STALE, 2, 0);
+	leader_tells(ERR_COMPACTED, 8);
+	tell(OTHER, ERR_OK, 0);
+	expect_result(ERR_OK, 0);
+}
+
+static void a_read_of_the_level_leader_does_not_end_at_the_leader(void **state)
+{
+	(void)state;
+	ask(LEVEL_LEADER, 6, 0);
+	leader_tells(ERR_COMPACTED, 8);
+	assert_null(alone_answered(a, 1));
+	assert_int_not_equal(alone_asked(a), 0);
+}
+
+static void a_leader_asks_its_followers(void **state)
+{
+	(void)state;
+	alone_elect(a);
+	alone_accept_all(a);
+	ask(LEVEL_STALE, 2, 0);
+	tell(2, ERR_COMPACTED, 8);
+	tell(3, ERR_OK, 0);
+	expect_result(ERR_OK, 0);
+}
+
+static void a_member_that_fails_is_passed_over_unless_it_is_only_busy(void **state)
+{
+	(void)state;
+	ask(LEVEL_STALE, 2, 0);
+	leader_tells(ERR_COMPACTED, 4);
+	tell_as(OTHER, (struct peer_tell){ .error = ERR_NOT_LEADER });
+	expect_result(ERR_COMPACTED, 4);
+	ask(LEVEL_STALE, 2, 0);
+	leader_tells(ERR_COMPACTED, 4);
+	tell_as(OTHER, (struct peer_tell){ .error = ERR_BUSY });
+	assert_int_equal(alone_answered(a, 1)->error, ERR_BUSY);
+}
+
+static void tell_reach(uint64_t from, uint64_t floor)
 {
 	struct buf reach = { 0 }, step = { 0 };
 
 	kv_reach_put(&reach, &(struct kv_reach){ .floor = floor, .reached = 1 });
 	kv_step_result_put(
 	    &step, &(struct kv_step_result){ .kind = STEP_GET_REVISION, .records = buf_bytes(&reach) });
-	leader_tells_result(&(struct kv_result){ .revision = 10, .steps = buf_bytes(&step) });
+	tell_result(from, &(struct kv_result){ .revision = 10, .steps = buf_bytes(&step) });
 	alone_pass(a, 1);
 	buf_free(&reach);
 	buf_free(&step);
@@ -172,10 +231,17 @@ static void the_window_that_reaches_further_answers(void **state)
 
 	(void)state;
 	ask_step(LEVEL_STALE, &second, 0);
-	leader_reaches(3);
+	tell_reach(LEADER, 4);
+	tell_reach(OTHER, 3);
 	expect_reach(3);
 	ask_step(LEVEL_STALE, &second, 0);
-	leader_reaches(8);
+	tell_reach(LEADER, 3);
+	tell_reach(OTHER, 4);
+	tell_reach(LEADER, 3);
+	expect_reach(3);
+	ask_step(LEVEL_STALE, &second, 0);
+	tell_reach(LEADER, 8);
+	tell_reach(OTHER, 9);
 	expect_reach(5);
 }
 
@@ -211,6 +277,15 @@ static void a_silent_leader_causes_a_timeout_and_no_refusal(void **state)
 	ask(LEVEL_STALE, 2, 0);
 	hear_heartbeats_only(52);
 	assert_int_equal(alone_answered(a, 1)->error, ERR_TIMEOUT);
+}
+
+static void a_silent_member_is_passed_over(void **state)
+{
+	(void)state;
+	ask(LEVEL_STALE, 2, 0);
+	leader_tells(ERR_COMPACTED, 4);
+	hear_heartbeats_only(45);
+	expect_result(ERR_COMPACTED, 4);
 }
 
 static void a_read_that_has_asked_waits_for_the_next_leader(void **state)
@@ -309,7 +384,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(the_leader_answers_below_the_floor, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_refusal_names_the_lower_of_both_floors, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_refusal_names_the_lowest_of_all_floors, setup, teardown),
 		cmocka_unit_test_setup_teardown(the_window_that_reaches_further_answers, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_stale_history_ends_at_the_own_floor, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_lost_question_is_asked_again, setup, teardown),
@@ -320,6 +395,14 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    a_stale_read_without_a_leader_gets_the_own_floor, setup, teardown),
 		cmocka_unit_test_setup_teardown(what_has_aged_stays_away_after_a_restart, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    another_member_answers_what_the_leader_lacks, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_read_of_the_level_leader_does_not_end_at_the_leader, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_leader_asks_its_followers, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_member_that_fails_is_passed_over_unless_it_is_only_busy, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_silent_member_is_passed_over, setup, teardown),
 		cmocka_unit_test_setup_teardown(nobody_is_asked_below_a_compaction, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_follower_that_may_lag_calls_no_revision_future, setup, teardown),

@@ -7,10 +7,12 @@
 /*
  * Reads of a revision that this node does not have. Its own state is not enough to refuse them:
  *
- * - The revision is below its floor, but the leader's window may be longer. The leader is asked until it answers,
- *   or the time of the read is over.
  * - The revision is above its own, but the node may lag. The read is repeated as a linearizable one.
- * - A key's history, or the search for a time, has reached its floor. The leader is asked too, and the longer window answers.
+ * - The revision is below its floor, but another member's window may be longer. The members are asked in turn until one has it.
+ * - A key's history, or the search for a time, has reached its floor. They are asked too, and the longest window answers.
+ *
+ * The leader comes first, and is asked until it answers. Any other member is passed over if it is unreachable, fails, or is silent
+ * for two election timeouts. So a refusal does not wait for a node that hangs.
  */
 
 #define PAST_UNREADABLE                                                                                      \
@@ -22,8 +24,9 @@ bool past_tries_again(struct replica *r, struct pending *p, const struct kv_resu
 /* Is another node to be asked for this read? Then past_route() routes it. */
 bool past_is_due(const struct pending *p);
 void past_route(struct replica *r, struct pending *p, const struct raft_view *v);
-/* Answers a request with the encoded result of another node. If both nodes lack the revision, the client gets the lower of
- * their floors. */
+/* Takes the encoded result of another node. If all nodes lack the revision, the client gets the lowest of their floors. */
 void past_answer(struct replica *r, struct pending *p, struct bytes result, uint64_t revision);
+/* Another node has answered a request with an error. True: the search goes on without that node. */
+bool past_takes_error(struct replica *r, struct pending *p, enum err e);
 
 #endif

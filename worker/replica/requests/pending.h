@@ -44,6 +44,23 @@ enum stage {
 struct replica;
 TAILQ_HEAD(pending_list, pending);
 
+/* The search for a node that has the revision of a read (past.h). Zeroed memory: there is none. */
+struct past_search {
+	bool is_on;
+	/* The best answer so far: */
+	uint64_t floor; /* at which it has ended */
+	uint64_t best; /* the node that gave it */
+	bool is_refusal; /* it is ERR_COMPACTED, and has nothing else to tell */
+	uint64_t revision; /* the highest of all answers */
+	bool was_busy; /* a member could not look */
+	/* Who is asked: */
+	uint64_t leader; /* the one that has answered, or this node; 0: none yet */
+	uint64_t passed; /* the other members up to this incarnation are done */
+	bool is_final; /* `best` is asked again */
+	uint64_t member, term; /* whom it waits for, and since which term; 0: nobody, or the leader */
+	struct instant give_up_at;
+};
+
 struct pending {
 	uint64_t number; /* of the current attempt; log entries and messages use it */
 	uint64_t client_key[2];
@@ -82,12 +99,9 @@ struct pending {
 	bool told_before; /* CHANGE: a former leader was asked, and may have begun it */
 	/* WRITE, READ: the feature level that it needs and that the state had not reached; 0: none */
 	unsigned needs;
-	/* READ of a revision below this node's floor (past.h): */
-	uint64_t floor; /* that floor; 0: it is no such read */
-	bool needs_leader; /* only a leader may refuse it */
-	bool reached_floor; /* this node has an answer too, which ends at its floor */
+	struct past_search past; /* READ */
 	bool
-	    last_resort; /* no other node may be asked: `remote` takes this one for the leader, or that has less */
+	    last_resort; /* READ: no other node may be asked for the past, because `remote` does that, or none has more */
 	uint64_t allowance; /* WRITE: that an earlier attempt has needed; 0: the leader estimates one */
 	uint64_t newcomer; /* CHANGE: the incarnation to be added; 0: not known yet */
 	struct blob *data; /* WRITE: the command; READ: the txn; TRANSFER: an id; CHANGE: a member_change */

@@ -248,6 +248,9 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 	p->relayed = m->relayed != 0;
 	/* The sender takes this node for the leader. Asking another leader could lead in a circle. */
 	p->last_resort = m->relayed == 0;
+	/* Or it asks each member for the past, and a relayed question would come back to it. */
+	if (p->last_resort && p->kind == REQUEST_READ && relay_is_due(r, p))
+		answer_error(r, p, ERR_NOT_LEADER, APPLIED_NO, "");
 }
 
 /* May the request go to another node? A read always may; any other kind only if it was certainly not executed. */
@@ -287,9 +290,10 @@ void on_tell(struct replica *r, uint64_t from, const struct peer_tell *m)
 	} else if (m->error == ERR_OK && p->kind == REQUEST_READ) {
 		if (reads_take_told(r, p, m->result.size))
 			past_answer(r, p, m->result, m->revision);
-	} else if (is_asked_elsewhere(p, m)) {
-		pending_move(r->pendings, p, STAGE_ROUTE);
-	} else {
-		answer_as_told(r, p, m);
+	} else if (!past_takes_error(r, p, (enum err)m->error)) {
+		if (is_asked_elsewhere(p, m))
+			pending_move(r->pendings, p, STAGE_ROUTE);
+		else
+			answer_as_told(r, p, m);
 	}
 }
