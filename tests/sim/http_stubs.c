@@ -26,6 +26,11 @@ bool audit_begin(struct audit *au, struct flight *f, struct bytes operation)
 	return true;
 }
 
+struct audit_entry *audit_hold(struct flight *f)
+{
+	return NULL;
+}
+
 bool audit_hung_up(struct audit *au, struct flight *f)
 {
 	return false;
@@ -53,6 +58,7 @@ size_t ipc_waiting(const struct ipc *i)
 IGNORED(audit_caller, struct audit *au, struct flight *f, const struct ipc_caller *m)
 IGNORED(audit_answer, struct audit *au, struct flight *f, const struct ipc_answer *a)
 IGNORED(audit_error, struct audit *au, struct flight *f, enum err e, enum applied applied)
+IGNORED(audit_release, struct audit *au, struct audit_entry *e, enum err refusal)
 IGNORED(audit_give_up, struct audit *au)
 IGNORED(meter_count, struct meter *m, const struct match *match, int status)
 IGNORED(meter_answered, struct meter *m, const struct match *match, int status, struct span took)
