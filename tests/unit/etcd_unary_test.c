@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "tests/common/etcd_drive.h"
+#include "worker/kv/lease/timers.h"
 
 /* Pages, limits and bad input. tests/system/etcd_differential_test.py has the ordinary cases. */
 
@@ -456,6 +457,49 @@ static void leases_and_their_keys_come_whole(void **state)
 	assert_true(r->n_keys == 0 && r->ttl == -1);
 }
 
+static void let_time_pass(void)
+{
+	kv_set_clock(d.kv, 1, 500);
+}
+
+static void grant_alone(uint64_t id, uint64_t ttl_ms)
+{
+	kv_step_put(&steps,
+	    &(struct kv_step){ .kind = STEP_GRANT, .flags = KV_EXTENDED, .lease = id, .ttl_ms = ttl_ms });
+	write_steps();
+}
+
+/* All are granted within one millisecond, and the second page is read later than the first. */
+static void leases_that_end_together_are_listed_in_the_order_of_their_grants(void **state)
+{
+	Etcd__LeaseLeasesResponse *r;
+
+	(void)state;
+	grant_alone(5000, 9001);
+	for (uint64_t id = 1200; id > 0; id--)
+		grant_alone(id, 9000);
+	d.between = let_time_pass;
+	assert_int_equal(etcd_drive_call(&d, &etcd_lease_leases, bytes_text("")), GRPC_OK);
+	r = RESPONSE(lease_leases_response);
+	assert_true(d.operations == 2 && r->n_leases == 1201);
+	for (size_t i = 0; i < 1200; i++)
+		assert_int_equal(r->leases[i]->id, 1200 - i);
+	assert_int_equal(r->leases[1200]->id, 5000);
+}
+
+static void leases_are_listed_below_the_level_of_their_exact_ends(void **state)
+{
+	Etcd__LeaseLeasesResponse *r;
+
+	(void)state;
+	grant_alone(1, 9000);
+	grant_alone(2, 8000);
+	d.read_level = 8;
+	assert_int_equal(etcd_drive_call(&d, &etcd_lease_leases, bytes_text("")), GRPC_OK);
+	r = RESPONSE(lease_leases_response);
+	assert_true(d.operations == 2 && r->n_leases == 2 && r->leases[0]->id == 2 && r->leases[1]->id == 1);
+}
+
 static void a_member_has_a_url_that_the_client_can_use(void **state)
 {
 	static const char *const cases[][3] = {
@@ -536,6 +580,8 @@ int main(void)
 		TEST(bad_input_changes_nothing),
 		TEST(the_longest_key_can_be_read_in_every_way),
 		TEST(leases_and_their_keys_come_whole),
+		TEST(leases_that_end_together_are_listed_in_the_order_of_their_grants),
+		TEST(leases_are_listed_below_the_level_of_their_exact_ends),
 		TEST(a_member_has_a_url_that_the_client_can_use),
 		TEST(a_full_disk_is_an_alarm_that_nobody_can_disarm),
 		TEST(a_removal_takes_only_the_member_that_it_names),

@@ -100,6 +100,8 @@ static void level_3_looks_as_ever(void **state)
 		   "010000000000008000000000000000000200000000000000");
 	kv_lease_put(&b, &(struct kv_lease){ 1, 2, 3, 1 });
 	expect_hex("01000000000000000200000000000000030000000000000001");
+	kv_lease_end_put(&b, &(struct kv_lease_end){ 1, 2, 3 });
+	expect_hex("010000000000000002000000000000000300000000000000");
 	kv_lock_put(&b, &(struct kv_lock){ 1, 2, T("v"), 1, 3, 4 });
 	expect_hex("010000000000000002000000000000000100000076010300000004000000");
 }

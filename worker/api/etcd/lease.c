@@ -149,45 +149,58 @@ const struct unary etcd_lease_time_to_live = { &etcd__lease_time_to_live_request
 
 /* --- LeaseLeases: the pages come in the order of ids, but etcd lists the lease first that ends first --- */
 
-struct listed_lease {
-	uint64_t id, left_ms;
+struct lease_listing {
+	struct buf ends; /* of struct kv_lease_end */
+	bool
+	    exact; /* the pages have kv_lease_end. Below feature level 9 they tell only the time that is left */
 };
 
-static void free_listed_leases(void *state)
+static void free_lease_listing(void *state)
 {
-	buf_free(state);
-	free(state);
+	struct lease_listing *l = state;
+
+	buf_free(&l->ends);
+	free(l);
 }
 
-static void ask_leases_above(struct unary_call *c, uint64_t id)
+static enum grpc_code ask_leases_above(struct unary_call *c, uint64_t id)
 {
+	const struct lease_listing *l = c->state;
 	struct kv_step step = make_lease_step(STEP_LIST_LEASES, id);
 
+	if (l->exact)
+		step.flags |= KV_KEYS_ONLY;
 	c->asks = true;
 	operation_of_step(c->op, REQUEST_READ, &step);
+	return GRPC_OK;
 }
 
 static enum grpc_code parse_etcd_leases(struct unary_call *c, const void *request)
 {
+	struct lease_listing *l = xmalloc(sizeof(*l));
+
 	(void)request;
-	c->state = xcalloc(1, sizeof(struct buf)); /* of struct listed_lease */
-	c->free_state = free_listed_leases;
-	ask_leases_above(c, 0);
-	return GRPC_OK;
+	*l = (struct lease_listing){ .exact = true };
+	c->state = l;
+	c->free_state = free_lease_listing;
+	return ask_leases_above(c, 0);
 }
 
+/* etcd's clock is finer, so there the leases of one millisecond end in the order of their grants. */
 static int compare_lease_ends(const void *first, const void *second)
 {
-	const struct listed_lease *a = first, *b = second;
+	const struct kv_lease_end *a = first, *b = second;
 
-	if (a->left_ms != b->left_ms)
-		return a->left_ms < b->left_ms ? -1 : 1;
+	if (a->deadline_ms != b->deadline_ms)
+		return a->deadline_ms < b->deadline_ms ? -1 : 1;
+	if (a->written != b->written)
+		return a->written < b->written ? -1 : 1;
 	return (a->id > b->id) - (a->id < b->id);
 }
 
 static void put_leases_by_end(struct buf *listed, struct buf *out)
 {
-	struct listed_lease *all = (struct listed_lease *)listed->data;
+	struct kv_lease_end *all = (struct kv_lease_end *)listed->data;
 	size_t count = listed->size / sizeof(*all);
 
 	if (count > 0)
@@ -203,26 +216,42 @@ static void put_leases_by_end(struct buf *listed, struct buf *out)
 	}
 }
 
+static bool get_lease_end(struct reader *r, bool exact, struct kv_lease_end *out)
+{
+	struct kv_lease lease;
+
+	if (exact)
+		return kv_lease_end_get(r, out);
+	if (!kv_lease_get(r, &lease))
+		return false;
+	*out = (struct kv_lease_end){ .id = lease.id, .deadline_ms = lease.left_ms };
+	return true;
+}
+
 static enum grpc_code render_etcd_leases(struct unary_call *c, const struct answer *a)
 {
 	struct kv_step_result step = unary_first_step(a);
 	struct reader r = reader_of(step.records);
-	struct kv_lease lease = { 0 };
-	struct buf *listed = c->state;
+	struct lease_listing *l = c->state;
+	struct kv_lease_end end = { 0 };
 
-	/* One behind `count` only tells where the page ends. */
-	for (uint64_t i = 0; r.left > 0 && kv_lease_get(&r, &lease) && i < step.count; i++)
-		buf_append(listed,
-		    bytes_of(&(struct listed_lease){ lease.id, lease.left_ms }, sizeof(struct listed_lease)));
-	c->held = listed->size;
-	if (step.more) {
-		ask_leases_above(c, lease.id);
-		return GRPC_OK;
+	if (a->error == ERR_VERSION && l->exact) {
+		l->exact = false;
+		buf_clear(&l->ends);
+		return ask_leases_above(c, 0);
 	}
-	put_leases_by_end(listed, c->out);
+	if (a->error != ERR_OK)
+		return etcd_fail_for(&c->op->why, a);
+	/* One behind `count` only tells where the page ends. */
+	for (uint64_t i = 0; r.left > 0 && get_lease_end(&r, l->exact, &end) && i < step.count; i++)
+		buf_append(&l->ends, bytes_of(&end, sizeof(end)));
+	c->held = l->ends.size;
+	if (step.more)
+		return ask_leases_above(c, end.id);
+	put_leases_by_end(&l->ends, c->out);
 	unary_put_header(c, a->result.revision);
 	return GRPC_OK;
 }
 
 const struct unary etcd_lease_leases = { &etcd__empty__descriptor, parse_etcd_leases, render_etcd_leases,
-	{ ERR_OK } };
+	{ ERR_VERSION } };

@@ -133,6 +133,23 @@ enum err step_get_lease(struct run *r, const struct kv_step *s, struct kv_step_r
 	return r->error;
 }
 
+/* Without a record it puts only the id. */
+static void put_listed_lease(
+    struct run *r, const struct kv_step *s, uint64_t id, const struct lease_record *lease)
+{
+	bool only_end = (s->flags & KV_KEYS_ONLY) != 0;
+
+	if (only_end && lease != NULL)
+		kv_lease_end_put(r->out,
+		    &(struct kv_lease_end){ id, timers_deadline(r->kv->timers, id, lease), lease->written });
+	else if (only_end)
+		kv_lease_end_put(r->out, &(struct kv_lease_end){ .id = id });
+	else if (lease != NULL)
+		tell_lease(r, id, lease);
+	else
+		kv_lease_put(r->out, &(struct kv_lease){ .id = id });
+}
+
 enum err step_list_leases(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	struct row_list list = rows_list(
@@ -144,12 +161,12 @@ enum err step_list_leases(struct run *r, const struct kv_step *s, struct kv_step
 	while (said->count < run_page_keys(r, s) && rows_next(&list, &row)) {
 		shown = lease_is_alive(r, row.number, &lease) && is_lease_listed(r, row.number, &lease);
 		if (shown)
-			tell_lease(r, row.number, &lease);
+			put_listed_lease(r, s, row.number, &lease);
 		said->count += shown;
 	}
 	said->more = rows_remain(&list);
 	if (said->more && !shown)
-		kv_lease_put(r->out, &(struct kv_lease){ .id = row.number });
+		put_listed_lease(r, s, row.number, NULL);
 	buf_free(&list.keys);
 	return r->error;
 }
