@@ -330,7 +330,7 @@ void laws_on_adopt(struct universe *u, struct node *n, const struct kv_meta *met
 	if (n->rotten)
 		n->told_revision = 0;
 	n->rotten = false;
-	n->window.image_revision = meta->revision;
+	windows_on_image(n, meta->revision);
 	u->deeds.images += meta->applied_index > 0;
 	laws_on_commit(u, n, meta);
 }

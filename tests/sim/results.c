@@ -290,10 +290,11 @@ void results_check_floor(struct universe *u, const struct node *n, const struct 
 
 	if (!was_on_its_own(n, o))
 		return;
-	if (o->level != LEVEL_LEADER && floor > n->window.floor)
+	if (o->level != LEVEL_LEADER && n->window.lowered.ns < o->begun.ns && floor > n->window.floor)
 		universe_fail(u, "n%d names the floor %" PRIu64 ", but its own is %" PRIu64, n->number + 1,
 		    floor, n->window.floor);
-	if (leader != NULL && floor > MAX(leader->window.floor, model_last(&u->model)->compacted))
+	if (leader != NULL && leader->window.lowered.ns < o->begun.ns &&
+	    floor > MAX(leader->window.floor, model_last(&u->model)->compacted))
 		universe_fail(u, "n%d names the floor %" PRIu64 ", but its leader's is %" PRIu64,
 		    n->number + 1, floor, leader->window.floor);
 }

@@ -66,7 +66,7 @@ static void check_floor(struct node *n, uint64_t floor)
 		    ? now->replaced_row_bytes - in_memory->replaced_row_bytes
 		    : now->replaced_bytes - in_memory->replaced_bytes) > u->plan.window_memory[n->number])
 		universe_fail(u, "n%d has a window that exceeds its memory", n->number + 1);
-	if (floor <= MAX(n->window.floor, n->window.image_revision) ||
+	if (floor <= MAX(n->window.floor, n->window.has_fetched ? 0 : n->window.image_revision) ||
 	    floor <= MAX(now->compacted, now->counted_from) || kv_quarantined(n->replica->kv) != NULL)
 		return;
 	if (is_aged(n, dropped, now)) {
@@ -105,6 +105,9 @@ void windows_look(struct node *n)
 	if (extent.bytes > n->universe->plan.window_memory[n->number])
 		universe_fail(n->universe, "n%d has a window that exceeds its memory", n->number + 1);
 	windows_note_archive(n);
+	w->has_fetched |= n->replica->kv != w->outgoing && n->replica->kv->backfill != NULL;
+	if (floor < w->floor)
+		w->lowered = n->universe->now;
 	if (floor != w->floor || index != w->index)
 		check_floor(n, floor);
 	w->archived = extent.archive_bytes > 0 ? extent.recent_base : 0;
@@ -258,11 +261,14 @@ static void note_harm(struct node *n)
 
 void windows_on_work(struct node *n)
 {
+	uint64_t floor = n->window.floor;
+
 	if (node_dies(n))
 		return;
 	note_harm(n);
 	windows_look(n);
-	if (n->window.index >= n->window.probed + PROBE_ENTRIES)
+	n->universe->deeds.cases[CASE_BACKFILL] += n->window.has_fetched && n->window.floor < floor;
+	if (n->window.index >= n->window.probed + PROBE_ENTRIES || n->window.floor < floor)
 		probe(n);
 }
 
@@ -272,11 +278,20 @@ static void check_file(void *arg, const char *name)
 {
 	struct node *n = arg;
 
-	/* A segment that was being written is never read. */
-	if (strstr(name, ".new") == NULL && strtoull(name, NULL, 16) < n->window.image_revision)
+	/* A segment that was being written is never read. A fetched one is judged by what it answers. */
+	if (strstr(name, ".new") != NULL || (n->window.has_fetched && strstr(name, ".segment") != NULL))
+		return;
+	if (strtoull(name, NULL, 16) < n->window.image_revision)
 		universe_fail(n->universe,
 		    "n%d still has the window file %s from before its image of revision %" PRIu64,
 		    n->number + 1, name, n->window.image_revision);
+}
+
+void windows_on_image(struct node *n, uint64_t revision)
+{
+	n->window.image_revision = revision;
+	n->window.has_fetched = false;
+	n->window.outgoing = n->replica != NULL ? n->replica->kv : NULL;
 }
 
 void windows_before_start(struct node *n)
@@ -310,6 +325,7 @@ void windows_on_start(struct node *n)
 	struct window_watch *w = &n->window;
 	uint64_t floor = kv_floor(n->replica->kv);
 
+	w->outgoing = NULL;
 	w->opened = w->index_since = n->universe->now;
 	w->opened_revision = kv_meta(n->replica->kv)->revision;
 	count_start(n, floor, w->opened_revision);

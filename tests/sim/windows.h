@@ -17,6 +17,7 @@
  *	its archive gives way to damage only if the files have ever suffered
  *	a time of day is unknown, or that of the revision's entry
  *	every stub in it can be read
+ *	all this holds for the revisions that it fetches from other members too
  *	no file from before an image outlives it, not even after a loss of power
  */
 struct node;
@@ -28,6 +29,9 @@ struct window_watch {
 	struct instant opened; /* when this life began */
 	uint64_t opened_revision;
 	uint64_t image_revision; /* of the last image; 0: none */
+	bool has_fetched; /* since that image, it has asked other members for older revisions */
+	const struct kv *outgoing; /* the state that the image replaces; only compared */
+	struct instant lowered; /* when the floor last fell */
 	uint64_t archived,
 	    archive_bytes; /* the archive's last revision and size, as last seen; 0: it was empty */
 	bool was_harmed; /* in an earlier life. A start does not read the pages of the archive */
@@ -42,6 +46,8 @@ void windows_before_start(struct node *n);
 void windows_on_start(struct node *n);
 void windows_on_work(struct node *n);
 void windows_on_crash(struct node *n, bool power);
+/* An image of this revision is put in force. */
+void windows_on_image(struct node *n, uint64_t revision);
 /* Call it before a read fails. A step may make the only segment of the archive and lose it, so that no look sees it. */
 void windows_note_archive(struct node *n);
 /* For this long, the running process can open no file of the window. */

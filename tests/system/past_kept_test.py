@@ -115,3 +115,28 @@ def test_a_leader_that_lacks_the_past_asks_the_members(nodes):
         with requests.get(node.url + "/v1/watch", params={"key": "k", "since": first}, stream=True, timeout=PATIENCE) as watch:
             events = (json.loads(line[5:]) for line in watch.iter_lines(1) if line.startswith(b"data:"))
             assert next(e["value"] for e in events if "value" in e) == "second"
+
+
+def test_the_past_outlives_the_replacement_of_every_node(nodes):
+    budget = {"log_budget": "256KiB", "window_memory": "4MiB"}
+    cluster = nodes.cluster(3, **budget)
+    values = {put(cluster[0], "k", value): value for value in ("small", "large" * 100000, "last")}
+    steps = [{"put": {"key": f"many/{i:04}", "value": f"{i}" * 100}} for i in range(2000)]
+    body_of(requests.post(cluster[0].url + "/v1/batch", json=steps, timeout=PATIENCE))
+    deleted = body_of(requests.delete(cluster[0].url + "/v1/kv?prefix=many/", timeout=PATIENCE))["revision"]
+    made = body_of(requests.get(cluster[0].url + "/v1/revision", params={"revision": deleted}, timeout=PATIENCE))["time"]
+    cut_logs(cluster)
+    for name in ("n4", "n5", "n6"):
+        gone, *cluster = cluster
+        cluster.append(nodes.node(name, join=cluster[0].http, **budget).start())
+        cluster[-1].wait_log("the state was replaced by an image")
+        cluster[-1].wait_log("has fetched older revisions floor=1\n")
+        wait_until(lambda gone=gone: requests.delete(f"{cluster[0].url}/v1/members/{gone.id}", timeout=PATIENCE).ok, "a removal")
+        assert gone.stop() == 0
+        cut_logs(cluster)
+    restart_all(cluster)
+    for node in cluster:
+        assert all(get(node, "k", revision) == (200, value) for revision, value in values.items())
+        assert [k.value for k in list_at(node, "many/", deleted - 1)] == [step["put"]["value"] for step in steps]
+        assert body_of(requests.get(node.url + "/v1/revision", params={"revision": deleted}, timeout=PATIENCE))["time"] == made
+        assert (metric_of(node, "window_floor"), metric_of(node, "window_fetching"), metric_of(node, "window_misses_total")) == (1, 0, 0)

@@ -4,6 +4,7 @@
 #include "worker/kv/conditional.h"
 #include "worker/kv/history/change_list.h"
 #include "worker/kv/history/events.h"
+#include "worker/kv/history/excerpts.h"
 #include "worker/kv/lease/sessions.h"
 #include "worker/kv/select.h"
 #include "worker/kv/txn_walk.h"
@@ -192,6 +193,8 @@ static bool is_revision_allowed(const struct check *c, const struct kv_step *s)
 		return !c->writes && watch_is_valid(s->value) && watch_level(s->value) <= c->level;
 	if (s->kind == STEP_LIST_CHANGES)
 		return !c->writes && change_list_is_valid(s->value);
+	if (s->kind == STEP_EXCERPTS)
+		return !c->writes && excerpts_position_is_valid(s->value);
 	/* Tombstones are written after the last step. */
 	if (s->kind == STEP_LOOKUP || s->kind == STEP_LAST_CHANGE)
 		return !c->writes;

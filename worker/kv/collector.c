@@ -45,8 +45,9 @@ void collector_free(struct collector *c)
 	free(c);
 }
 
-static struct value_usage measure_values(const struct values *v)
+struct value_usage collector_measure(const struct kv *kv)
 {
+	const struct values *v = &kv->values;
 	struct value_usage u = { .all = v->ledger.size };
 
 	for (size_t i = 0; i < v->ledger.count; i++) {
@@ -322,7 +323,7 @@ enum err collector_step(struct kv *kv, const struct collector_limits *limits, st
 	}
 	kv->unwritten |= out->changed;
 	out->waits = kv->collector->dropped.size > 0;
-	out->usage = measure_values(&kv->values);
+	out->usage = collector_measure(kv);
 	out->archive_bytes = window_extent(kv->window).archive_bytes;
 	out->more = plan_victim(kv, limits, &out->usage);
 	return e;

@@ -24,6 +24,8 @@ struct value_usage {
 	uint64_t all, live, retired;
 };
 
+struct value_usage collector_measure(const struct kv *kv);
+
 struct collector_progress {
 	uint64_t moved_bytes; /* in this step */
 	uint64_t salvaged; /* the damaged file whose last live value this step has moved; 0: none */

@@ -27,6 +27,7 @@
 #define FEATURE_LEVEL_ALLOWANCES 9
 #define FEATURE_LEVEL_SMALL_EXPIRY 9
 #define FEATURE_LEVEL_PURGE 9
+#define FEATURE_LEVEL_BACKFILL 9
 #define FEATURE_LEVEL_UNOWNED_LEASES 9
 /* A program that restores only to revisions of 16 digits refuses the data of this level. */
 #define FEATURE_LEVEL_SHORT_REVISIONS 9

@@ -3,6 +3,7 @@
 
 #include "worker/kv/lease/expiry.h"
 #include "worker/kv/collector.h"
+#include "worker/kv/history/backfill.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/lease/timers.h"
 #include "worker/kv/image/image_scan.h"
@@ -79,6 +80,7 @@ void kv_close(struct kv *kv)
 	assert(kv->scan == NULL && kv->mirror == NULL);
 	scrub_free(kv->scrub);
 	collector_free(kv->collector);
+	backfill_free(kv->backfill);
 	values_fini(&kv->values);
 	free(kv->quarantine);
 	overlay_free(kv->overlay);
@@ -293,6 +295,7 @@ enum err kv_commit(struct kv *kv)
 		return e;
 	kv->unwritten = false;
 	collector_note_commit(kv->collector);
+	backfill_note_commit(kv->backfill);
 	window_note_commit(kv->window);
 	return ERR_OK;
 }

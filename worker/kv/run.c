@@ -7,6 +7,7 @@
 #include "worker/kv/conditional.h"
 #include "worker/kv/history/change_list.h"
 #include "worker/kv/history/events.h"
+#include "worker/kv/history/excerpts.h"
 #include "worker/kv/history/versions.h"
 #include "worker/kv/lease/expiry.h"
 #include "worker/kv/guards.h"
@@ -85,6 +86,8 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 		return step_history(r, s, said);
 	case STEP_LIST_CHANGES:
 		return step_list_changes(r, s, said);
+	case STEP_EXCERPTS:
+		return step_excerpts(r, s);
 	case STEP_FIND_REVISION:
 	case STEP_GET_REVISION:
 		return step_revision(r, s, said);
@@ -154,8 +157,8 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 /* If a read of the past finds damage in a value that has been replaced, the window gives way past that value's file. */
 static enum err do_kind_or_give_way(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
-	bool is_past = r->changes == NULL &&
-		       (r->view->revision != 0 || s->kind == STEP_EVENTS || s->kind == STEP_HISTORY);
+	bool is_past = r->changes == NULL && (r->view->revision != 0 || s->kind == STEP_EVENTS ||
+						 s->kind == STEP_HISTORY || s->kind == STEP_EXCERPTS);
 	struct values *v = &r->kv->values;
 	struct ledger_file *f;
 	enum err e;

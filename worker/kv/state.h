@@ -27,6 +27,7 @@ struct kv {
 	struct mirror *mirror; /* likewise */
 	struct scrub *scrub; /* likewise; owned */
 	struct collector *collector; /* NULL until its first step; owned */
+	struct backfill *backfill; /* under way, or NULL; owned */
 	bool is_copy; /* the state came by an image and is not confirmed yet */
 	uint64_t copied_index; /* the index of that image */
 	char *quarantine; /* why the state must not be trusted; NULL: it may be */

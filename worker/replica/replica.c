@@ -48,6 +48,7 @@
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/snapshot/image_send.h"
 #include "worker/replica/snapshot/scan.h"
+#include "worker/replica/maintenance/backfiller.h"
 #include "worker/replica/maintenance/collection.h"
 #include "worker/replica/maintenance/compaction.h"
 #include "worker/replica/maintenance/maintenance.h"
@@ -116,6 +117,7 @@ static const struct part {
 	{ rebuild_init, rebuild_fini },
 	{ scrubber_init, scrubber_fini },
 	{ collection_init, collection_fini },
+	{ backfiller_init, backfiller_fini },
 	{ scan_init, scan_fini },
 	{ answer_streams_init, answer_streams_fini },
 	{ backup_init, backup_fini },
@@ -431,7 +433,8 @@ struct instant replica_deadline(const struct replica *r)
 		maintenance_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
 		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline,
 		rebuild_deadline, waiters_deadline, reaper_deadline, gate_deadline, write_behind_deadline,
-		scrubber_deadline, collection_deadline, image_receive_deadline, lag_deadline };
+		scrubber_deadline, collection_deadline, image_receive_deadline, lag_deadline,
+		backfiller_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -533,6 +536,7 @@ void replica_flush(struct replica *r, struct instant now)
 	reads_begin_turn(r);
 	watches_turn(r);
 	waiters_turn(r);
+	backfiller_turn(r);
 	gate_release(r);
 	route_new(r);
 	gate_question(r);

@@ -214,18 +214,44 @@ void archive_drop_older(struct archive *a, uint64_t time_ms)
 		archive_drop_through(a, a->base + 1);
 }
 
+/* As recent_date_base(). */
+static void date_segment_base(struct segment *s, uint64_t wall_ms)
+{
+	if (wall_ms == 0 || s->is.base_wall_ms != 0 || s->is.timed_from != s->is.base + 1 ||
+	    segment_page(s, SECTION_REVISIONS, 0).wall_ms < wall_ms)
+		return;
+	s->is.base_wall_ms = wall_ms;
+	s->is.timed_from = s->is.base;
+}
+
+static void insert_segment(struct archive *a, size_t i, struct segment *s)
+{
+	if (i == 0)
+		a->base = s->is.base;
+	a->segments =
+	    (struct segment **)xreallocarray((void *)a->segments, a->count + 1, sizeof(struct segment *));
+	memmove((void *)(a->segments + i + 1), (void *)(a->segments + i),
+	    (a->count++ - i) * sizeof(struct segment *));
+	a->segments[i] = s;
+	if (i > 0)
+		date_segment_base(s, a->segments[i - 1]->is.last_wall_ms);
+	if (i + 1 < a->count)
+		date_segment_base(a->segments[i + 1], s->is.last_wall_ms);
+	a->changes += s->is.changes;
+	a->memory_bytes += s->memory_bytes;
+	a->file_bytes += s->file_bytes;
+}
+
 void archive_add(struct archive *a, struct segment *s)
 {
 	if (archive_last(a) != s->is.base)
 		archive_drop_through(a, UINT64_MAX);
-	if (a->count == 0)
-		a->base = s->is.base;
-	a->segments =
-	    (struct segment **)xreallocarray((void *)a->segments, a->count + 1, sizeof(struct segment *));
-	a->segments[a->count++] = s;
-	a->changes += s->is.changes;
-	a->memory_bytes += s->memory_bytes;
-	a->file_bytes += s->file_bytes;
+	insert_segment(a, a->count, s);
+}
+
+void archive_prepend(struct archive *a, struct segment *s)
+{
+	insert_segment(a, 0, s);
 }
 
 void archive_fini(struct archive *a)

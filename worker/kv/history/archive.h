@@ -42,6 +42,8 @@ void archive_fini(struct archive *a);
 uint64_t archive_last(const struct archive *a);
 /* Takes the next segment. If it does not continue the others, they are dropped. */
 void archive_add(struct archive *a, struct segment *s);
+/* Takes the segment before the first one, which must be whole. */
+void archive_prepend(struct archive *a, struct segment *s);
 /* Drops the revisions up to this one, and those that were made before a log time. */
 void archive_drop_through(struct archive *a, uint64_t revision);
 void archive_drop_older(struct archive *a, uint64_t time_ms);

@@ -67,8 +67,7 @@ bool kept_measure(struct bytes changes, struct kept *out)
 
 	*out = (struct kept){ .size = (uint32_t)r.left };
 	do {
-		if (!window_change_get(&r, &c) || c.key.size == 0 || c.kind > WINDOW_LOCK ||
-		    (c.kind != WINDOW_PUT && c.old_record.size == 0 && c.new_record.size == 0))
+		if (!window_change_get(&r, &c) || !window_change_is_valid(&c))
 			return false;
 		if (c.kind == WINDOW_LOCK)
 			continue;

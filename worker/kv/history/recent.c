@@ -449,3 +449,12 @@ uint64_t recent_wall_ms(const struct recent *w, uint64_t revision)
 {
 	return revision >= recent_timed_from(w) && revision <= w->newest ? stamp_of(w, revision) : 0;
 }
+
+void recent_date_base(struct recent *w, uint64_t wall_ms)
+{
+	if (wall_ms == 0 || w->base_wall_ms != 0 || w->timed_from != w->base + 1 ||
+	    (w->newest > w->base && stamp_of(w, w->base + 1) < wall_ms))
+		return;
+	w->base_wall_ms = wall_ms;
+	w->timed_from = w->base;
+}

@@ -38,6 +38,8 @@ int64_t recent_growth(const struct recent *w, uint64_t revision, struct range ra
 
 uint64_t recent_timed_from(const struct recent *w);
 uint64_t recent_wall_ms(const struct recent *w, uint64_t revision);
+/* Takes the time of day of the base, if that alone was unknown and the later times agree with it. */
+void recent_date_base(struct recent *w, uint64_t wall_ms);
 
 /* Finds the record that a key had before a revision that has changed it. ERR_COMPACTED: it has not. */
 enum err recent_find_replaced(

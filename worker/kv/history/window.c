@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -72,6 +73,11 @@ void window_set_limit(struct window *w, uint64_t bytes)
 	w->limit = bytes;
 	recent_set_limit(w->recent, bytes);
 	fit_archive(w);
+}
+
+uint64_t window_limit(const struct window *w)
+{
+	return w->limit;
 }
 
 void window_record(struct window *w, uint64_t time_ms, uint64_t wall_ms, const struct kv_changes *changes)
@@ -152,21 +158,32 @@ static uint64_t choose_segment_end(const struct window *w, uint64_t most, size_t
 	return last;
 }
 
+size_t window_segment_bytes(const struct window *w)
+{
+	return (size_t)MIN(w->limit / SEGMENT_SHARE, SEGMENT_BYTES_MAX);
+}
+
+void window_begin_draft(
+    const struct window *w, uint64_t base, uint64_t base_wall_ms, struct segment_draft *out)
+{
+	out->base = base;
+	out->base_wall_ms = base_wall_ms;
+	out->page_bytes = MIN(window_segment_bytes(w) / 2, PAGE_BYTES_MAX);
+	buf_clear(&out->revisions);
+}
+
 bool window_draft_segment(struct window *w, struct segment_draft *out)
 {
-	uint64_t most = MIN(w->limit / SEGMENT_SHARE, SEGMENT_BYTES_MAX), last;
+	uint64_t base = recent_extent(w->recent).base, last;
 	size_t bytes;
 
 	if (!window_wants_segment(w))
 		return false;
-	if ((last = choose_segment_end(w, most, &bytes)) == 0) {
+	if ((last = choose_segment_end(w, window_segment_bytes(w), &bytes)) == 0) {
 		w->tried = w->committed;
 		return false;
 	}
-	out->base = recent_extent(w->recent).base;
-	out->base_wall_ms = recent_wall_ms(w->recent, out->base);
-	out->page_bytes = (size_t)MIN(most / 2, PAGE_BYTES_MAX);
-	buf_clear(&out->revisions);
+	window_begin_draft(w, base, recent_wall_ms(w->recent, base), out);
 	buf_reserve(&out->revisions, bytes);
 	for (uint64_t number = out->base + 1; number <= last; number++) {
 		struct window_revision revision = recent_at(w->recent, number);
@@ -194,6 +211,30 @@ void window_adopt(struct window *w, struct segment *s)
 	fit_archive(w);
 }
 
+bool window_can_prepend(const struct window *w)
+{
+	const struct archive *a = w->archive;
+
+	return w->limit >= ARCHIVING_BYTES_LEAST && (a->count == 0 || a->base == a->segments[0]->is.base);
+}
+
+/* An image lacks the time of day of its revision, and all earlier times would not count without it. */
+static void date_recent_base(struct window *w)
+{
+	const struct archive *a = w->archive;
+
+	if (a->count > 0)
+		recent_date_base(w->recent, a->segments[a->count - 1]->is.last_wall_ms);
+}
+
+void window_prepend(struct window *w, struct segment *s)
+{
+	assert(window_can_prepend(w) && s->is.last == window_extent(w).base);
+	archive_prepend(w->archive, s);
+	fit_archive(w);
+	date_recent_base(w);
+}
+
 void window_restore(struct window *w, struct segment *const *segments, size_t count)
 {
 	struct window_extent recent = recent_extent(w->recent);
@@ -206,6 +247,7 @@ void window_restore(struct window *w, struct segment *const *segments, size_t co
 	else
 		archive_drop_through(a, UINT64_MAX);
 	fit_archive(w);
+	date_recent_base(w);
 }
 
 void window_take_dropped(struct window *w, struct buf *bases)

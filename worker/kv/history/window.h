@@ -43,6 +43,7 @@ struct window_extent window_extent(const struct window *w);
 
 /* Sets the most bytes to keep. Beyond it, the oldest revisions are dropped. */
 void window_set_limit(struct window *w, uint64_t bytes);
+uint64_t window_limit(const struct window *w);
 /* Adds the next revision: the changes of keys and locks. There must be one. Copies. `wall_ms` may be 0. */
 void window_record(struct window *w, uint64_t time_ms, uint64_t wall_ms, const struct kv_changes *changes);
 /* Adds a revision that window_at() once returned. Copies. False: it is malformed, or not the next one. */
@@ -81,6 +82,15 @@ bool window_draft_segment(struct window *w, struct segment_draft *out);
 bool window_can_adopt(const struct window *w, const struct segment *s);
 /* Takes such a segment, and frees the memory of its revisions. */
 void window_adopt(struct window *w, struct segment *s);
+/* Returns how many bytes of encoded revisions fill a segment. */
+size_t window_segment_bytes(const struct window *w);
+/* Prepares a draft without revisions, for those after `base`. */
+void window_begin_draft(
+    const struct window *w, uint64_t base, uint64_t base_wall_ms, struct segment_draft *out);
+/* Can a segment that ends at the base be put in front? Not if the oldest one has lost some of its revisions. */
+bool window_can_prepend(const struct window *w);
+/* Takes such a segment. */
+void window_prepend(struct window *w, struct segment *s);
 /* Takes the segments that a start has found, by rising base. Keeps those that lead up to the revisions in memory. */
 void window_restore(struct window *w, struct segment *const *segments, size_t count);
 /* Appends the base (u64) of each segment that was dropped since the last call. Its file can be removed. */

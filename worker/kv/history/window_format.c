@@ -22,6 +22,12 @@ uint64_t window_timed_after(uint64_t timed_from, uint64_t last_wall_ms, const st
 	return next->wall_ms < last_wall_ms ? next->number : timed_from;
 }
 
+bool window_change_is_valid(const struct window_change *c)
+{
+	return c->key.size > 0 && c->kind <= WINDOW_LOCK &&
+	       (c->kind == WINDOW_PUT || c->old_record.size > 0 || c->new_record.size > 0);
+}
+
 int window_change_growth(uint8_t kind, struct bytes old_record)
 {
 	return (old_record.size == 0) - (kind == WINDOW_DELETE);

@@ -19,6 +19,8 @@ struct window_owner {
 	uint64_t cluster, incarnation;
 };
 
+/* Could a revision have made this change? Does not look into its records. */
+bool window_change_is_valid(const struct window_change *c);
 /* Returns 1 if a change of a key creates it, -1 if it deletes it, else 0. */
 int window_change_growth(uint8_t kind, struct bytes old_record);
 /* Was the key of this record created at or before a revision? False for empty bytes. True for a malformed record, so that whoever

@@ -77,6 +77,7 @@ struct replica {
 	struct rebuild *rebuild;
 	struct scrubber *scrubber;
 	struct collection *collection;
+	struct backfiller *backfiller;
 	struct scan *scan;
 	struct answer_streams *answer_streams;
 	struct backup *backup;

@@ -3,10 +3,12 @@
 #include <stdlib.h>
 
 #include "common/log.h"
+#include "worker/kv/history/backfill.h"
 #include "worker/kv/overlay.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/maintenance/segment_files.h"
 #include "worker/replica/maintenance/space.h"
+#include "worker/replica/maintenance/window_dir.h"
 #include "worker/replica/maintenance/window_saver.h"
 
 #define RETRY_MS 5000 /* of log time, after a failed write */
@@ -19,6 +21,7 @@ struct archiver {
 	/* The image lane has these while it is busy, and the state lane otherwise: */
 	struct window_owner owner;
 	struct segment_draft draft;
+	bool is_backfill; /* the draft has revisions of other members, and goes in front of the window */
 	struct buf removable;
 	struct segment *written;
 	enum err error;
@@ -56,7 +59,10 @@ static enum err run_archiving(struct replica *r, struct work *work)
 
 	segment_files_remove(r->env.disk, buf_bytes(&a->removable));
 	buf_free(&a->removable);
-	if (a->draft.revisions.size > 0)
+	/* A window that has never had a revision has no directory. */
+	if (a->is_backfill)
+		a->error = window_dir_make(r->env.disk);
+	if (a->draft.revisions.size > 0 && a->error == ERR_OK)
 		a->error = segment_files_write(r->env.disk, &a->draft, a->owner, &a->written);
 	buf_free(&a->draft.revisions);
 	return ERR_OK;
@@ -75,13 +81,36 @@ enum err archiver_clear(struct archiver *a)
 	return segment_files_clear(&a->files, kv_window(a->replica->kv));
 }
 
-static void take_written_segment(struct archiver *a)
+/* Errors are the table's. */
+static enum err take_backfill_segment(struct archiver *a)
 {
 	struct kv *kv = a->replica->kv;
+	bool can_adopt = false;
+	enum err e;
+
+	if (a->written != NULL && !a->is_outdated && (e = backfill_can_adopt(kv, &can_adopt)) != ERR_OK)
+		return e;
+	if (can_adopt && (a->error = segment_files_name(&a->files, a->written)) == ERR_OK)
+		backfill_adopt(kv, a->written);
+	else if (!can_adopt && a->written != NULL)
+		segment_files_discard(&a->files, a->written);
+	backfill_end_draft(kv);
+	return ERR_OK;
+}
+
+static enum err take_written_segment(struct archiver *a)
+{
+	struct kv *kv = a->replica->kv;
+	enum err e;
 
 	if (a->written == NULL && a->error == ERR_OK)
-		return;
-	if (a->written != NULL)
+		return ERR_OK;
+	/* After a crash, a segment must neither be ahead of the state, nor point to values that the state does not know. */
+	if (a->written != NULL && (e = table_flush(overlay_table(kv_overlay(kv)))) != ERR_OK)
+		return e;
+	if (a->is_backfill && (e = take_backfill_segment(a)) != ERR_OK)
+		return e;
+	if (!a->is_backfill && a->written != NULL)
 		a->error = segment_files_adopt(&a->files, a->written, a->is_outdated ? NULL : kv_window(kv));
 	if (a->error != ERR_OK && !a->has_failed)
 		log_warnx("past revisions stay in memory, because their file cannot be written: %s",
@@ -90,6 +119,7 @@ static void take_written_segment(struct archiver *a)
 	a->retry_ms = a->has_failed ? kv_meta(kv)->time_ms + RETRY_MS : 0;
 	a->written = NULL;
 	a->error = ERR_OK;
+	return ERR_OK;
 }
 
 enum err archiver_step(struct archiver *a, bool may_grow)
@@ -98,15 +128,14 @@ enum err archiver_step(struct archiver *a, bool may_grow)
 	struct window *w = kv_window(kv);
 	enum err e;
 
-	/* A start removes a segment that is ahead of the state, and the window's other files no longer have its revisions. */
-	if (a->written != NULL && (e = table_flush(overlay_table(kv_overlay(kv)))) != ERR_OK)
+	if ((e = take_written_segment(a)) != ERR_OK)
 		return e;
-	take_written_segment(a);
 	a->is_outdated = false;
 	a->owner = window_owner_of(a->replica);
 	a->may_grow = may_grow && kv_meta(kv)->time_ms >= a->retry_ms;
-	if (a->may_grow)
-		window_draft_segment(w, &a->draft);
+	a->is_backfill = !(a->may_grow && window_draft_segment(w, &a->draft)) && backfill_has_draft(kv);
+	if (a->is_backfill)
+		backfill_draft(kv, &a->draft);
 	window_take_dropped(w, &a->removable);
 	window_rest(w);
 	/* An open file would keep its space after its removal. */
@@ -117,7 +146,9 @@ enum err archiver_step(struct archiver *a, bool may_grow)
 
 void archiver_look(struct archiver *a)
 {
-	if (a->may_grow && window_wants_segment(kv_window(a->replica->kv)))
+	struct kv *kv = a->replica->kv;
+
+	if ((a->may_grow && window_wants_segment(kv_window(kv))) || backfill_has_draft(kv))
 		atomic_store(&a->is_due, true);
 }
 
@@ -128,10 +159,10 @@ static void take_archiving(struct replica *r, struct work *work)
 	struct archiver *a = (struct archiver *)work;
 
 	a->busy = false;
-	if (a->written == NULL)
-		return;
-	space_written(r, a->written->file_bytes);
-	atomic_store(&a->is_due, true);
+	if (a->written != NULL)
+		space_written(r, a->written->file_bytes);
+	if (a->written != NULL || a->is_backfill)
+		atomic_store(&a->is_due, true);
 }
 
 static const struct work_kind archiving_kind = { run_archiving, take_archiving, NULL, PART_NONE,

@@ -6,7 +6,7 @@
 /*
  * Moves the older revisions of the window from memory to its archive, and removes the files that have left it. A step on the state
  * lane copies the revisions of one segment. The image lane sorts and writes them. The next step gives the segment to the window.
- * retention.c runs the steps.
+ * It also writes the segments of a backfill. retention.c runs the steps.
  */
 struct archiver;
 

@@ -145,6 +145,11 @@ struct state_size collection_state_size(const struct replica *r)
 	return r->collection->size;
 }
 
+uint64_t collection_window_bytes(const struct replica *r)
+{
+	return r->collection->window_bytes;
+}
+
 static void take_collector_step(struct replica *r, struct work *w)
 {
 	struct collection *c = r->collection;

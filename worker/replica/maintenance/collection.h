@@ -23,5 +23,7 @@ struct state_size {
 	uint64_t value_bytes; /* of the live values alone */
 };
 struct state_size collection_state_size(const struct replica *r);
+/* Likewise, the retired value files and the archive. */
+uint64_t collection_window_bytes(const struct replica *r);
 
 #endif

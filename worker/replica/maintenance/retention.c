@@ -72,7 +72,7 @@ enum err retention_restart(struct replica *r)
 	return (e = archiver_clear(r->retention->archiver)) != ERR_OK ? e : window_saver_clear(r);
 }
 
-static uint64_t oldest_time_ms(const struct replica *r, uint64_t now_ms)
+uint64_t retention_oldest_ms(const struct replica *r, uint64_t now_ms)
 {
 	uint64_t age_ms = (uint64_t)span_to_ms(r->o.window_age);
 
@@ -87,7 +87,7 @@ static void limit_archive(struct window *w, uint64_t disk_bytes)
 }
 
 /* An earlier version would never remove the segments. And on little disk space, an archive would hold less than the memory does. */
-static bool may_archive(const struct replica *r, uint64_t disk_bytes)
+bool retention_may_archive(const struct replica *r, uint64_t disk_bytes)
 {
 	return kv_meta(r->kv)->level >= FEATURE_LEVEL_BROWSING && !window_saver_is_paused(r) &&
 	       disk_bytes / 2 >= r->o.window_memory;
@@ -102,13 +102,14 @@ static enum err run_trim(struct replica *r, struct work *work)
 	enum err e = w->has_room ? window_saver_resume(r, now_ms, w->spare_bytes)
 				 : window_saver_pause(r, now_ms, "disk space is short");
 
-	if (e != ERR_OK || (e = floor_drop_older(r->kv, oldest_time_ms(r, now_ms), &w->has_aged)) != ERR_OK)
+	if (e != ERR_OK ||
+	    (e = floor_drop_older(r->kv, retention_oldest_ms(r, now_ms), &w->has_aged)) != ERR_OK)
 		return e;
 	if (w->has_aged)
 		write_behind_note_own(r, 0);
 	limit_archive(kv_window(r->kv), w->disk_bytes);
 	if (w->steps_archiver &&
-	    (e = archiver_step(r->retention->archiver, may_archive(r, w->disk_bytes))) != ERR_OK)
+	    (e = archiver_step(r->retention->archiver, retention_may_archive(r, w->disk_bytes))) != ERR_OK)
 		return e;
 	w->archive_bytes = window_extent(kv_window(r->kv)).archive_bytes;
 	w->is_empty = w->steps_archiver && window_extent(kv_window(r->kv)).bytes == 0;
@@ -153,7 +154,7 @@ enum err retention_open(struct replica *r)
 	    (e = floor_find_least(r->kv, &least)) != ERR_OK)
 		return e;
 	window_drop_below(w, least + 1);
-	window_drop_older(w, oldest_time_ms(r, r->meta.time_ms));
+	window_drop_older(w, retention_oldest_ms(r, r->meta.time_ms));
 	if ((e = window_saver_sync(r)) != ERR_OK)
 		return e;
 	retention_show(r);

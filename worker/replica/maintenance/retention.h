@@ -11,6 +11,10 @@ enum err retention_open(struct replica *r);
 
 /* For the state lane. Updates the window's metrics. */
 void retention_show(struct replica *r);
+/* Returns the log time of the oldest revision that may be kept at `now_ms`. */
+uint64_t retention_oldest_ms(const struct replica *r, uint64_t now_ms);
+/* For the state lane. May the window get segments, if its files may take this much? */
+bool retention_may_archive(const struct replica *r, uint64_t disk_bytes);
 /* For the state lane. An image has replaced the state, so its past is unknown. Call it before anything is applied. */
 enum err retention_restart(struct replica *r);
 

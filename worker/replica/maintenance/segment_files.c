@@ -246,26 +246,35 @@ enum err segment_files_write(
 	return output.e;
 }
 
-/* The name must be durable before the other copy of these revisions is removed. */
-static enum err name_segment_file(struct segment_files *f, uint64_t base)
+enum err segment_files_name(struct segment_files *f, struct segment *s)
 {
-	struct segment_path from = path_of_segment(base, UNFINISHED), to = path_of_segment(base, ADOPTED);
+	struct segment_path from = path_of_segment(s->is.base, UNFINISHED),
+			    to = path_of_segment(s->is.base, ADOPTED);
 	enum err e = f->disk->ops->rename(f->disk, from.text, to.text);
 
+	/* An earlier file of that name may be open. */
+	segment_files_close(f);
+	/* The name must be durable before the other copy of these revisions is removed. */
 	if (e == ERR_OK && (e = disk_sync_dir(f->disk, WINDOW_DIR)) != ERR_OK)
-		unlink_segment(f->disk, base, ADOPTED);
+		unlink_segment(f->disk, s->is.base, ADOPTED);
+	if (e != ERR_OK)
+		segment_files_discard(f, s);
 	return e;
+}
+
+void segment_files_discard(struct segment_files *f, struct segment *s)
+{
+	unlink_segment(f->disk, s->is.base, UNFINISHED);
+	segment_free(s);
 }
 
 enum err segment_files_adopt(struct segment_files *f, struct segment *s, struct window *w)
 {
 	enum err e = ERR_OK;
 
-	if (w != NULL && window_can_adopt(w, s) && (e = name_segment_file(f, s->is.base)) == ERR_OK) {
+	if (w == NULL || !window_can_adopt(w, s))
+		segment_files_discard(f, s);
+	else if ((e = segment_files_name(f, s)) == ERR_OK)
 		window_adopt(w, s);
-		return ERR_OK;
-	}
-	unlink_segment(f->disk, s->is.base, UNFINISHED);
-	segment_free(s);
 	return e;
 }

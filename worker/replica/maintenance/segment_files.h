@@ -32,8 +32,13 @@ enum err segment_files_load(struct segment_files *f, struct window_owner owner, 
 /* Removes all files. The window has no segment. */
 enum err segment_files_clear(struct segment_files *f, struct window *w);
 
-/* Takes a segment from segment_files_write(). If the window can still use it, names its file and gives it to the window. Else, or
- * if `w` is NULL, removes it. */
+/* These take a segment from segment_files_write(). */
+
+/* Removes its file, and frees it. */
+void segment_files_discard(struct segment_files *f, struct segment *s);
+/* Gives its file the lasting name. After an error it is discarded. */
+enum err segment_files_name(struct segment_files *f, struct segment *s);
+/* Names it and gives it to the window, if that can still use the segment of its last draft. Else, or if `w` is NULL, discards it. */
 enum err segment_files_adopt(struct segment_files *f, struct segment *s, struct window *w);
 
 /* --- for any thread --- */

@@ -1,0 +1,236 @@
+#include "worker/replica/maintenance/backfiller.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/log.h"
+#include "worker/kv/history/backfill.h"
+#include "worker/kv/history/window.h"
+#include "worker/replica/base/work.h"
+#include "worker/replica/maintenance/collection.h"
+#include "worker/replica/maintenance/maintenance.h"
+#include "worker/replica/maintenance/retention.h"
+#include "worker/replica/maintenance/space.h"
+#include "worker/replica/maintenance/write_behind.h"
+#include "worker/replica/requests/request.h"
+
+/* Requests wait while excerpts are read or stored, so they come in small pieces, with pauses. */
+#define PIECE_BYTES ((uint64_t)256 * 1024)
+#define PIECES_IN_WINDOW 256 /* at least, of its memory */
+#define STEP_MS 5
+#define LOOK_MS 20 /* while a segment is committed and written */
+#define RETRY_MS_LEAST 1000
+#define RETRY_MS_MAX 60000
+
+struct backfill_step {
+	struct work work;
+	uint64_t disk_bytes; /* space_for_window() */
+	struct buf excerpts; /* the result of the last read */
+	bool has_failed; /* that read, or the use of its result */
+	/* Results: */
+	enum backfill_need need;
+	struct window_position from;
+	bool has_changed; /* the state needs a commit */
+	uint64_t base; /* of the window */
+};
+
+struct backfiller {
+	struct backfill_step step;
+	bool busy; /* the step is on the lane, or a read is under way */
+	struct instant at; /* of the next step */
+	int64_t retry_ms; /* the pause after the next try in vain */
+	uint64_t index; /* the applied index that the loop saw last */
+	const struct table *table; /* likewise */
+	uint64_t asked; /* the base of the window at the last read; 0: there was none since the last pause */
+	bool is_fetching; /* the log has told of a beginning, and not of its end */
+	uint64_t reads;
+};
+
+/* ---- on the state lane ---- */
+
+static enum err add_excerpts(struct replica *r, struct backfill_step *s, const struct backfill_limits *limits)
+{
+	enum err e = backfill_add(r->kv, limits, buf_bytes(&s->excerpts));
+
+	s->has_failed = e == ERR_BAD_REQUEST || e == ERR_TOO_LARGE || e == ERR_COMPACTED;
+	if (e == ERR_BAD_REQUEST)
+		log_warnx("another member has sent a malformed part of the past revision=%" PRIu64,
+		    s->from.revision);
+	return s->has_failed ? ERR_OK : e;
+}
+
+static enum err run_backfill_step(struct replica *r, struct work *work)
+{
+	struct backfill_step *s = (struct backfill_step *)work;
+	struct backfill_limits limits = { retention_oldest_ms(r, kv_meta(r->kv)->time_ms), s->disk_bytes };
+	bool was_sealed = s->need == BACKFILL_SEGMENT;
+	enum err e;
+
+	s->need = BACKFILL_ROOM;
+	s->has_changed = false;
+	s->base = window_extent(kv_window(r->kv)).base;
+	/* A start would not keep the past of an image that is not confirmed. */
+	if (kv_is_image(r->kv) || !retention_may_archive(r, s->disk_bytes)) {
+		backfill_cancel(r->kv);
+		return ERR_OK;
+	}
+	if (s->excerpts.size > 0 && (e = add_excerpts(r, s, &limits)) != ERR_OK)
+		return e;
+	if (s->has_failed)
+		backfill_seal(r->kv);
+	if ((e = backfill_plan(r->kv, &limits, &s->need, &s->from)) != ERR_OK)
+		return e;
+	s->has_changed = s->excerpts.size > 0 || (s->need == BACKFILL_SEGMENT && !was_sealed);
+	if (s->has_changed)
+		write_behind_note_own(r, s->excerpts.size);
+	retention_show(r);
+	return ERR_OK;
+}
+
+/* ---- on the loop ---- */
+
+void backfiller_init(struct replica *r)
+{
+	r->backfiller = xcalloc(1, sizeof(*r->backfiller));
+	r->backfiller->at = INSTANT_NEVER;
+}
+
+void backfiller_fini(struct replica *r)
+{
+	buf_free(&r->backfiller->step.excerpts);
+	free(r->backfiller);
+}
+
+static void want_backfill_step(struct replica *r, int64_t ms)
+{
+	r->backfiller->at = instant_add(r->now, span_ms(ms));
+}
+
+static void on_excerpts(struct replica *r, void *arg, const struct ipc_answer *a)
+{
+	struct backfiller *b = arg;
+	struct reader reader = reader_of(a->result);
+	struct kv_step_result step;
+	struct kv_result result;
+
+	if (a->error == ERR_OK && kv_result_get(&reader, &result) && result.error == ERR_OK) {
+		reader = reader_of(result.steps);
+		if (kv_step_result_get(&reader, &step))
+			buf_append(&b->step.excerpts, step.records);
+	}
+	b->step.has_failed = b->step.excerpts.size == 0;
+	b->busy = false;
+	want_backfill_step(r, STEP_MS);
+}
+
+static void ask_for_excerpts(struct replica *r)
+{
+	struct backfiller *b = r->backfiller;
+	struct buf from = { 0 }, steps = { 0 }, txn = { 0 };
+
+	window_position_put(&from, &b->step.from);
+	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_EXCERPTS,
+				.value = buf_bytes(&from),
+				.limit = (uint32_t)MIN(PIECE_BYTES, r->o.window_memory / PIECES_IN_WINDOW) });
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	b->busy = true;
+	b->asked = b->step.base;
+	request_make(r, CLIENT_SELF, ++b->reads,
+	    &(struct request){ .kind = REQUEST_READ,
+		.level = LEVEL_LINEARIZABLE,
+		.time = r->o.request,
+		.credential = CREDENTIAL_OF_NODE,
+		.operation = buf_bytes(&txn) },
+	    on_excerpts, b);
+	buf_free(&from);
+	buf_free(&steps);
+	buf_free(&txn);
+}
+
+static void show_fetching(struct replica *r, bool is_fetching)
+{
+	struct backfiller *b = r->backfiller;
+
+	if (b->is_fetching != is_fetching)
+		log_info("%s floor=%" PRIu64,
+		    is_fetching ? "fetches older revisions from other members"
+				: "has fetched older revisions",
+		    b->step.base);
+	b->is_fetching = is_fetching;
+	metric_set(r->metrics->window_fetching, is_fetching);
+}
+
+static void pause_backfill(struct replica *r)
+{
+	struct backfiller *b = r->backfiller;
+
+	show_fetching(r, false);
+	b->asked = 0;
+	if (b->step.need == BACKFILL_NOTHING)
+		return;
+	want_backfill_step(r, b->retry_ms);
+	b->retry_ms = MIN(2 * b->retry_ms, RETRY_MS_MAX);
+}
+
+static void take_backfill_step(struct replica *r, struct work *work)
+{
+	struct backfiller *b = r->backfiller;
+	struct backfill_step *s = (struct backfill_step *)work;
+	bool has_advanced = s->base<b->asked, has_excerpts = s->excerpts.size> 0 && !s->has_failed;
+	bool goes_on = !s->has_failed && (b->asked == 0 || has_advanced || has_excerpts);
+
+	b->busy = false;
+	if (s->has_changed) {
+		space_written(r, s->excerpts.size);
+		maintenance_applied(r, false);
+		collection_wake(r);
+	}
+	if (has_excerpts)
+		show_fetching(r, true);
+	if (has_advanced)
+		b->retry_ms = RETRY_MS_LEAST;
+	buf_free(&s->excerpts);
+	s->has_failed = false;
+	if (s->need == BACKFILL_SEGMENT)
+		want_backfill_step(r, LOOK_MS);
+	else if (s->need == BACKFILL_EXCERPTS && goes_on)
+		ask_for_excerpts(r);
+	else
+		pause_backfill(r);
+}
+
+static const struct work_kind backfill_kind = { run_backfill_step, take_backfill_step, NULL, PART_STATE,
+	"the window" };
+
+static bool has_members_to_ask(const struct replica *r)
+{
+	return takes_part(r) && r->quarantined == NULL && r->meta.level >= FEATURE_LEVEL_BACKFILL &&
+	       raft_config(r->raft)->count > 1;
+}
+
+struct instant backfiller_deadline(const struct replica *r)
+{
+	return r->backfiller->busy || !has_members_to_ask(r) ? INSTANT_NEVER : r->backfiller->at;
+}
+
+void backfiller_turn(struct replica *r)
+{
+	struct backfiller *b = r->backfiller;
+
+	if (b->busy || !has_members_to_ask(r))
+		return;
+	/* A window that was complete may have lost revisions since. */
+	if (b->table != r->table || (b->index != r->meta.applied_index && b->at.ns == INSTANT_NEVER.ns)) {
+		b->retry_ms = RETRY_MS_LEAST;
+		want_backfill_step(r, RETRY_MS_LEAST);
+	}
+	b->index = r->meta.applied_index;
+	b->table = r->table;
+	if (!instant_passed(b->at, r->now))
+		return;
+	b->at = INSTANT_NEVER;
+	b->busy = true;
+	b->step.disk_bytes = space_for_window(r, collection_window_bytes(r));
+	work_submit(r->state_lane, &backfill_kind, &b->step.work);
+}
