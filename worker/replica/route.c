@@ -9,7 +9,7 @@
 #include "worker/replica/requests/forward.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/lag.h"
-#include "worker/replica/requests/past.h"
+#include "worker/replica/requests/past_ask.h"
 #include "worker/replica/requests/proposal.h"
 #include "worker/replica/requests/redirect.h"
 #include "worker/replica/requests/relay.h"

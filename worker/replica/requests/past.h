@@ -10,9 +10,6 @@
  * - The revision is above its own, but the node may lag. The read is repeated as a linearizable one.
  * - The revision is below its floor, but another member's window may be longer. The members are asked in turn until one has it.
  * - A key's history, or the search for a time, has reached its floor. They are asked too, and the longest window answers.
- *
- * The leader comes first, and is asked until it answers. Any other member is passed over if it is unreachable, fails, or is silent
- * for two election timeouts. So a refusal does not wait for a node that hangs.
  */
 
 #define PAST_UNREADABLE                                                                                      \
@@ -21,12 +18,15 @@
 
 /* Call it with the result of this node's own state. True: the read is routed again, and must not be answered yet. */
 bool past_tries_again(struct replica *r, struct pending *p, const struct kv_result *result);
-/* Is another node to be asked for this read? Then past_route() routes it. */
-bool past_is_due(const struct pending *p);
-void past_route(struct replica *r, struct pending *p, const struct raft_view *v);
-/* Takes the encoded result of another node. If all nodes lack the revision, the client gets the lowest of their floors. */
-void past_answer(struct replica *r, struct pending *p, struct bytes result, uint64_t revision);
-/* Another node has answered a request with an error. True: the search goes on without that node. */
-bool past_takes_error(struct replica *r, struct pending *p, enum err e);
+
+/* --- for past_ask.c --- */
+
+/* Returns the floor at which a result has ended; 0: it has met none. */
+uint64_t past_floor_met_by(const struct kv_result *result);
+bool past_may_others_have_more(const struct replica *r, const struct pending *p, uint64_t floor);
+/* Notes a result that has met a floor. Returns whether it is the best one so far. */
+bool past_note_short_result(struct past_search *s, uint64_t from, const struct kv_result *result);
+/* Returns the next member to ask after the leader; 0: nobody is left. */
+uint64_t past_next_member(const struct replica *r, const struct pending *p);
 
 #endif

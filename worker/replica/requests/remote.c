@@ -8,7 +8,7 @@
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/forward.h"
 #include "worker/replica/requests/gate.h"
-#include "worker/replica/requests/past.h"
+#include "worker/replica/requests/past_ask.h"
 #include "worker/replica/requests/proposal.h"
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/relay.h"
