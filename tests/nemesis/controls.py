@@ -9,6 +9,8 @@ import signal
 
 import consul_clients
 import contest
+import etcd_clients
+import etcd_elections
 import lifetimes
 import revocations
 from nodes import PATIENCE, wait_until
@@ -105,6 +107,7 @@ def accepted_of_transfers(events):
     opening, *_, last = sorted((e for e in events if e.get("succeeded")), key=lambda e: e["revision"])
     listed = next(e for e in events if e["kind"] == "list" and e["keys"] and e["revision"] < last["revision"])
     counted = next(e for e in events if e["kind"] == "count")
+    gone = {"kind": "compacted", "node": "any", "revision": opening["revision"], "oldest": last["revision"]}
     lies = {
         "a list of an earlier revision": listed | {"revision": last["revision"]},
         "a list of a later revision": listed | {"revision": opening["revision"] - 1},
@@ -112,8 +115,12 @@ def accepted_of_transfers(events):
         "a count that is off by one": counted | {"count": counted["count"] + 1},
         "a transfer that ignores its compares": last | {"revision": max(e["revision"] for e in events) + 1},
         "a transfer that fails for no reason": last | {"revision": last["revision"] - 1, "succeeded": False},
+        "410 for the oldest revision": gone | {"oldest": opening["revision"]},
+        "410 with a floor in the future": gone | {"oldest": 1 << 40},
+        "410 of a node that has lost nothing": gone | {"node": "keeper"},
     }
-    return flaws_of(events) + [f"the judge of transfers accepts {name}" for name, lie in lies.items() if not flaws_of([*events, lie])]
+    missed = [name for name, lie in lies.items() if not flaws_of([*events, lie], {"keeper"})]
+    return flaws_of([*events, gone], {"keeper"}) + [f"the judge of transfers accepts {name}" for name in missed]
 
 
 def accepted_of_watches(witness, transfers):
@@ -141,6 +148,41 @@ def accepted_of_watches(witness, transfers):
              if not str(Judge(witness, transfers).flaw_of([over, start, *lie])).startswith(law.split(",")[0])]
     flaw = Judge(witness, transfers).flaw_of(witness.events)
     return [flaw] if flaw else found
+
+
+def accepted_of_etcd_watches(world, witness, transfers):
+    """A node that was damaged, but has not found that out, ends a watch of gRPC whose revision it has."""
+    over, start = witness.events[:2]
+    node = world.all[0]
+    world.damaged.add(node.http)
+    facts = etcd_clients.facts_of_compaction(world, node, node.logged(), int(start["id"]) + 1)
+    world.damaged.clear()
+    flaw = Judge(witness, transfers).flaw_of([over, start, over | facts])
+    return [] if str(flaw).startswith("compacted") else ["the judge of etcd's watches excuses a node that trusts its state"]
+
+
+def accepted_of_elections():
+    """The same for two holds and what an observer saw of them, which are right as they stand here."""
+    first, second = etcd_elections.Hold("a", 10, 20, create=1), etcd_elections.Hold("b", 30, 40, create=2)
+    earlier, later = etcd_elections.Sighting(5, 15, "a", "1", 1, 3), etcd_elections.Sighting(5, 35, "b", "2", 2, 2)
+
+    def flaws(hold=second, sightings=(earlier, later)):
+        found = etcd_elections.flaws_of_sightings(sightings, [first, hold], {("a", "1"), ("b", "2")})
+        return etcd_elections.flaws_of_holds([first, hold]) + found + etcd_elections.flaws_at_the_end([sightings], "2")
+
+    lies = [
+        ("exclusive", flaws(hold=dataclasses.replace(second, began=19))),
+        ("kept", flaws(hold=dataclasses.replace(second, lost="its fence"))),
+        ("fair", flaws(hold=dataclasses.replace(second, create=1))),
+        ("ordered", flaws(sightings=[earlier, later, later])),
+        ("ordered", flaws(sightings=[later, dataclasses.replace(earlier, opened=6), later])),
+        ("invented", flaws(sightings=[dataclasses.replace(earlier, value="2"), later])),
+        ("early", flaws(sightings=[earlier, dataclasses.replace(later, time=19)])),
+        ("stale", flaws(sightings=[dataclasses.replace(earlier, opened=31, time=32), later])),
+        ("live", flaws(sightings=[earlier])),
+    ]
+    missed = [law for law, found in lies if not any(flaw.startswith(law) for flaw in found)]
+    return flaws() + [f"the judge of etcd's elections misses a lie against the law: {law}" for law in missed]
 
 
 def accepted_of_lifetimes(load):

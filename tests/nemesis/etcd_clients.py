@@ -10,6 +10,7 @@ import itertools
 import math
 import os
 import random
+import re
 import threading
 import time
 
@@ -22,7 +23,7 @@ from etcd3 import etcdrpc  # noqa: E402
 from joined_registers import JoinedRegisters  # noqa: E402
 from nodes import TOKEN, wait_until  # noqa: E402
 from transfers import TIMEOUT  # noqa: E402
-from under_load import clock_us  # noqa: E402
+from under_load import clock_us, status  # noqa: E402
 from watches import Watches  # noqa: E402
 
 PAUSE = 0.1  # of each client after each turn
@@ -113,6 +114,19 @@ def record_of(kv):
     return {"key": kv.key.decode(), "value": value, "create": kv.create_revision, "modify": kv.mod_revision, "version": kv.version}
 
 
+def was_quarantined(node, logged):
+    """Since its log had that many bytes. The status says so, unless the repair was quicker than the question."""
+    now = status(node)
+    return bool(now and now["quarantined"] or re.search("this node is quarantined|was replaced by an image", node.log_from(logged)))
+
+
+def facts_of_compaction(world, node, logged, compact_revision):
+    """A watch is told the first revision that it can have. A quarantined node names one even above that, and no reason."""
+    damaged = node.http in world.damaged
+    quarantined = damaged and was_quarantined(node, logged)
+    return {"oldest": compact_revision - 1 - quarantined, "damaged": damaged, "quarantined": quarantined}
+
+
 class EtcdWitness:
     """One watch over all its streams. It notes its responses as the events of /v1 that would say the same (watches.Witness)."""
 
@@ -169,7 +183,7 @@ class EtcdWatches(Watches):
 
     def listen(self, node, channel, witnesses):
         """On one stream, until it ends or a watch is compacted."""
-        over = threading.Event()
+        over, logged = threading.Event(), node.logged()
         waiting, created = collections.deque(witnesses), {}
 
         def requests(first):
@@ -182,10 +196,8 @@ class EtcdWatches(Watches):
         try:
             for r in responses:
                 if r.compact_revision:
-                    # It is told the first revision that it can have. A quarantined node names one even above that, and no reason.
-                    damaged = node.http in self.world.damaged
-                    facts = {"quarantined": damaged, "damaged": damaged, "known": max(self.transfers.revisions)}
-                    created[r.watch_id].start_over(None, oldest=r.compact_revision - 1 - damaged, **facts)
+                    facts = facts_of_compaction(self.world, node, logged, r.compact_revision)
+                    created[r.watch_id].start_over(None, known=max(self.transfers.revisions), **facts)
                     return
                 assert not r.canceled, f"{node.id} cancels a watch for good: {r.cancel_reason}"
                 if r.created:

@@ -630,6 +630,7 @@ def stalled_log(world, dice, seconds):
     end = time.monotonic() + seconds
     for node in world.all:
         node.log_pipe.stall()
+        node.may_forget = True  # the line that tells of an image may be lost
     while time.monotonic() < end:
         make_lines(world, dice)
         time.sleep(dice.uniform(0.2, 1))

@@ -2,6 +2,9 @@
 
 A transfer is sent until it is answered, so the answers say what every revision held. An empty account is deleted, so
 the number of keys varies. The history has one JSON object on each line.
+
+An audit may get 410 only below a floor that is possible, and only from a node that has a reason to lack the revision. If one
+node has no such reason, then in the end every node must answer, because it asks the others.
 """
 
 import concurrent.futures
@@ -37,7 +40,8 @@ class Transfers:
     """One client on each node. It has the methods of workloads.Recorded."""
 
     def __init__(self, world):
-        self.nodes = list(world.all)
+        self.world, self.nodes = world, list(world.all)
+        self.logged = {node.id: node.logged() for node in self.nodes}
         name = f"transfers-{uuid.uuid4().hex[:8]}"
         self.prefix, self.history = name + "/", os.path.join(world.directory, name)
         self.accounts = [f"{self.prefix}{i}" for i in range(ACCOUNTS)]
@@ -86,15 +90,18 @@ class Transfers:
         expected = {a: held[a].modify if a in held else 0 for a in (payer, payee)}
         self.commit(session, node, expected, {payer: balance(has - amount) if amount < has else None, payee: balance(gets + amount)})
 
-    def audit(self, session, node):
+    def audit(self, session, node, revision=None):
+        """False: it got 410."""
         # A read that is off by one shows only right at a transfer.
-        revision = random.choice(self.revisions) - random.randint(0, 1)
+        revision = revision or random.choice(self.revisions) - random.randint(0, 1)
         options = {"session": session, "patience": TIMEOUT, "level": random.choice(("stale", "leader", "linearizable"))}
         try:
             self.read(node, revision, limit=PAGE, **options)
             self.record("count", node, revision, count=count_at(node, self.prefix, revision, **options))
+            return True
         except Compacted as e:
             self.record("compacted", node, revision, oldest=e.oldest)
+            return False
 
     def work(self, node):
         with requests.Session() as session:
@@ -123,15 +130,34 @@ class Transfers:
         with open(self.history, "w", encoding="ascii") as f:
             f.writelines(json.dumps(event) + "\n" for event in self.events)
 
+    def keepers(self):
+        """The ids of the nodes that must still have every revision since the accounts were opened."""
+        if not self.world.keeps_past:
+            return set()
+        whole = [node for node in self.nodes if not node.may_forget and node.http not in self.world.damaged]
+        return {node.id for node in whole if "receives an image" not in node.log_from(self.logged[node.id])}
+
+    def audit_opening(self, node, must_have):
+        """By now, only an archive has that revision."""
+
+        def attempt():
+            with contextlib.suppress(requests.RequestException):
+                return self.audit(requests, node, self.revisions[0]) or not must_have
+            return False
+
+        wait_until(attempt, f"an audit of revision {self.revisions[0]} through {node.id}")
+
     def judge(self, verdict, since_us, until_us, _goes_on):
+        keepers = self.keepers()
         for node in self.nodes:
+            self.audit_opening(node, must_have=bool(keepers))
             self.read(node, None)
         answered = [e for e in self.events if e["kind"] != "compacted"]
         verdict.operations = len(answered)
         verdict.during = sum(since_us <= e["time"] <= until_us for e in answered)
         if not any(e["kind"] == "count" for e in answered):
             verdict.thin = "no audit was answered"
-        if flaws := flaws_of(self.events):
+        if flaws := flaws_of(self.events, keepers):
             verdict.flaws.append("\n".join(flaws))
 
 
@@ -153,7 +179,18 @@ def model_of(events):
     return model
 
 
-def flaws_of(events):
+def flaws_of_compactions(events, keepers):
+    present = max(e["revision"] for e in events)
+    for event in (e for e in events if e["kind"] == "compacted"):
+        if not event["revision"] < event["oldest"] <= present:
+            yield f"{json.dumps(event)}, but a floor must lie above that revision, and at most at the present, {present}"
+        if event["node"] in keepers:
+            yield f"{json.dumps(event)}, but that node has no reason to lack it"
+
+
+def flaws_of(events, keepers=()):
+    """The history must end with a read of the present. keepers: the ids of the nodes that may not answer 410."""
     model = model_of(events)
     wrong = [e for e in events if e["kind"] != "compacted" and not is_right(e, model)]
-    return [f"{json.dumps(e)}, but that revision had {json.dumps(model.at(e['revision']))}" for e in wrong]
+    flaws = [f"{json.dumps(e)}, but that revision had {json.dumps(model.at(e['revision']))}" for e in wrong]
+    return flaws + list(flaws_of_compactions(events, keepers))

@@ -3,8 +3,8 @@
 Each workload is holdfast-load with a history (tests/load/history.h), judged when all is over by check-history, which
 knows what each violation is, reads every node at the end, and takes revisions at their word; and by the checker of
 linearizability (tests/linear), which takes nothing at its word. transfers.py, watches.py, lifetimes.py, locks.py and
-revocations.py have clients and judges of their own. etcd_clients.py adds clients of gRPC to two workloads, and
-consul_clients.py has those of Consul's API.
+revocations.py have clients and judges of their own. etcd_clients.py adds clients of gRPC to two workloads,
+etcd_elections.py has those of its locks and elections, and consul_clients.py has those of Consul's API.
 """
 
 import os
@@ -13,6 +13,7 @@ import subprocess
 
 from consul_clients import ConsulLocks, ConsulRegisters
 from etcd_clients import EtcdRegisters, EtcdWatches
+from etcd_elections import EtcdElections
 from lifetimes import Deadlines, Leases
 from locks import Locks
 from nodes import BUILD
@@ -42,9 +43,9 @@ LOADS = {
     "counter": ["--tokens", "--retry", "60", "--keys", "3", "--reads", "20", "--cas", "20", "--rate", "200"],
 }
 OTHERS = {"transfers": Transfers, "locks": Locks, "leases": Leases, "ttl keys": Deadlines, "revocations": Revocations}
-OTHERS["consul locks"] = ConsulLocks
-# Workloads are asked to end in this order. Those of Consul end while the later ones still warm up.
-WORKLOADS = [*LOADS, "consul register", "consul locks"]
+OTHERS |= {"consul locks": ConsulLocks, "etcd elections": EtcdElections}
+# Workloads are asked to end in this order. Those of Consul and the elections end while the later ones still warm up.
+WORKLOADS = [*LOADS, "consul register", "consul locks", "etcd elections"]
 WORKLOADS += ["transfers", "watches", "etcd watches", "etcd register", "locks", "leases", "ttl keys", "revocations"]
 SETS = ("set",)  # no registers: keys that are written once
 SMALL_VALUES = ("leader reads", "set")  # the values of the others lie in value files

@@ -84,6 +84,7 @@ class Node(nodes.Node):
         self.url = f"http://{self.http}"
         self.consul = self.options["consul-listen"] = f"{self.address}:8500"
         self.may_end = False  # by itself: its disk was such that it cannot start
+        self.may_forget = False  # past revisions, in this round, as when its disk has failed or was short of space
         self.log_pipe = LogPipe(self.log_path)
         self.sickness, self.clock = self.data + ".disk", self.data + ".clock"
         self.set_clock(0)
@@ -112,6 +113,15 @@ class Node(nodes.Node):
         }
         return super().launch(**shims, **environment)
 
+    def logged(self):
+        """The size of its log, over all its starts."""
+        return os.path.getsize(self.log_path)
+
+    def log_from(self, logged):
+        with open(self.log_path, "rb") as f:
+            f.seek(logged)
+            return f.read().decode(errors="replace")
+
     def is_up(self):
         return self.process is not None and self.process.poll() is None
 
@@ -131,6 +141,7 @@ class Node(nodes.Node):
 
     def fall_ill(self, how):
         self.may_end = how == "broken"
+        self.may_forget |= how in ("fail", "broken")
         with open(self.sickness, "w", encoding="ascii") as f:
             f.write(how)
 
@@ -148,7 +159,7 @@ class Node(nodes.Node):
 
     def fill_up(self):
         """Somebody else takes what is left of its disk."""
-        self.may_end = True
+        self.may_end = self.may_forget = True
         # The disk is memory, and a virtual machine can take ten seconds to allocate all of it. Shrinking is immediate.
         disk = shutil.disk_usage(self.data)
         if disk.free > FILLER_BYTES:
@@ -192,8 +203,8 @@ class Clone(Node):
 
 
 class World(nodes.Nodes):
-    def __init__(self, count, tls=None, access=False):
-        """tls: None, or one of Protection.KINDS."""
+    def __init__(self, count, tls=None, access=False, keeps_past=False):
+        """tls: None, or one of Protection.KINDS. keeps_past: the archives have room for all revisions of a round."""
         run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
         run("mount", "-t", "tmpfs", "-o", "mode=1777", "tmpfs", "/dev/shm")  # where a killed libfaketime leaves something
         os.mkdir(DIRECTORY)
@@ -213,14 +224,19 @@ class World(nodes.Nodes):
         # A request is given up before its client gives up, so that what is answered then is in the histories. Logs are
         # cut within seconds, as is the window, and an image takes its time.
         small = {"log_segment": "128KiB", "log_budget": "512KiB", "raft_image_rate": "4MiB", "window_memory": "256KiB"}
-        small["window_disk"] = "512KiB"
-        self.tls = tls
+        small["window_disk"] = "128MiB" if keeps_past else "512KiB"
+        self.tls, self.keeps_past = tls, keeps_past
         self.protect = Protection(self, tls) if tls else lambda node: node
         names = {"peer_tls_names": "clone"} if tls == "certificates" else {}
         self.cluster(count, self.protect, **names, limits_request="1s", state_scrub="1s", **small)
         self.access = Access(leader_of(self.all)).switch(True) if access else None
         for node in self.all if access else []:
             node.options["cluster-token-file"] = write_private(node.data + ".token", self.access.admin)  # from its next start on
+
+    def begin_round(self):
+        self.damaged.clear()
+        for node in self.all:
+            node.may_forget = False
 
     def as_admin(self):
         """The headers for an operator's requests. Workloads show a token that is no admin's."""

@@ -12,49 +12,17 @@ import subprocess
 import grpc
 import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
-from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
+from google.protobuf import json_format
 
 from api_client import Api
 from etcd_peer import Client, start_etcd
+from etcd_services import CLASSES, stub
 from etcdctl_test import etcdctl
 from nodes import BUILD, PATIENCE, read_text, wait_until
 from offline import offline
 from under_load import leader_of
 
-# python3-etcd3 has no stubs for these services. The fields are numbered from 1, and of a header only the revision is compared.
-MESSAGES = {
-    "Header": "uint64 cluster, uint64 member, int64 revision",
-    "KeyValue": "string key, int64 create, int64 mod, int64 version, string value, int64 lease",
-    "LeaderKey": "string name, string key, int64 rev, int64 lease",
-    "Lock": "string name, int64 lease",
-    "Unlock": "string key",
-    "Campaign": "string name, int64 lease, string value",
-    "Proclaim": "LeaderKey leader, string value",
-    "Resign": "LeaderKey leader",
-    "Leader": "string name",
-    "Observe": "string name",
-    "Response": "Header header",
-    "LockResponse": "Header header, string key",
-    "CampaignResponse": "Header header, LeaderKey leader",
-    "LeaderResponse": "Header header, KeyValue kv",
-    "ObserveResponse": "Header header, KeyValue kv",
-}
 DENIED = ("PERMISSION_DENIED", "etcdserver: permission denied")
-
-
-def message_classes():
-    file, pool = descriptor_pb2.FileDescriptorProto(name="services", syntax="proto3"), descriptor_pool.DescriptorPool()
-    for name, fields in MESSAGES.items():
-        message = file.message_type.add(name=name)
-        for number, (kind, field) in enumerate(map(str.split, fields.split(", ")), 1):
-            typed = {"type": "TYPE_MESSAGE", "type_name": "." + kind} if kind in MESSAGES else {"type": "TYPE_" + kind.upper()}
-            message.field.add(name=field, number=number, label="LABEL_OPTIONAL", **typed)
-    pool.Add(file)
-    factory = message_factory.MessageFactory(pool)
-    return {name: factory.GetPrototype(pool.FindMessageTypeByName(name)) for name in MESSAGES}
-
-
-CLASSES = message_classes()
 
 
 def plain(message):
@@ -69,9 +37,7 @@ def outcome(call):
 
 class Contender(Client):
     def begin(self, method, timeout=2 * PATIENCE, **fields):
-        path = ("/v3lockpb.Lock/" if method in ("Lock", "Unlock") else "/v3electionpb.Election/") + method
-        codecs = (CLASSES[method].SerializeToString, CLASSES.get(method + "Response", CLASSES["Response"]).FromString)
-        begin = self.channel.unary_stream(path, *codecs) if method == "Observe" else self.channel.unary_unary(path, *codecs).future
+        begin = stub(self.channel, method) if method == "Observe" else stub(self.channel, method).future
         return begin(json_format.ParseDict(fields, CLASSES[method]()), timeout=timeout, metadata=self.metadata, wait_for_ready=True)
 
     def ask(self, method, **fields):
