@@ -123,7 +123,9 @@ static enum err posix_read_device(struct disk_file *f, uint64_t offset, void *to
 	       all = (before + size + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
 	uint8_t *memory = xmalloc(all + BLOCK_BYTES), *blocks = memory + -(uintptr_t)memory % BLOCK_BYTES;
 	int fd = file_of(f)->fd, flags = fcntl(fd, F_GETFL), error;
+	size_t rest;
 	ssize_t n;
+	enum err e;
 
 	fcntl(fd, F_SETFL, flags | O_DIRECT);
 	if ((n = pread(fd, blocks, all, (off_t)(offset - before))) == -1)
@@ -133,10 +135,13 @@ static enum err posix_read_device(struct disk_file *f, uint64_t offset, void *to
 	*got = n <= (ssize_t)before ? 0 : MIN((size_t)n - before, size);
 	memcpy(to, blocks + before, *got);
 	free(memory);
-	if (n != -1)
-		return ERR_OK;
 	errno = error;
-	return error == EINVAL ? posix_read(f, offset, to, size, got) : fail_file_call("read", f);
+	if (n == -1 && error != EINVAL)
+		return fail_file_call("read", f);
+	/* A short read may have stopped before a bad sector. Only reading on tells that from the end of the file. */
+	e = posix_read(f, offset + *got, (uint8_t *)to + *got, size - *got, &rest);
+	*got += rest;
+	return e;
 }
 
 static void posix_announce(struct disk_file *f, uint64_t offset, size_t size)

@@ -1,4 +1,5 @@
 /* links: common/disk.c common/disk_posix.c common/buf.c common/mem.c common/err.c common/log.c tests/common/child.c tests/common/folder.c */
+#include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -304,6 +305,36 @@ static void a_read_of_the_device_takes_any_place_and_leaves_the_file_usable(void
 	disk_close(&f);
 }
 
+static off_t bad_sector = -1;
+
+/* Replaces the C library's. Like a read through the page cache, it ends before the bad sector, and fails if it begins there. */
+ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
+{
+	if (offset == bad_sector) {
+		errno = EIO;
+		return -1;
+	}
+	if (offset < bad_sector && nbytes > (size_t)(bad_sector - offset))
+		nbytes = (size_t)(bad_sector - offset);
+	return lseek(fd, offset, SEEK_SET) == -1 ? -1 : read(fd, buf, nbytes);
+}
+
+static void a_bad_sector_is_not_the_end_of_the_file(void **state)
+{
+	static uint8_t pattern[PATTERN_BYTES], back[PATTERN_BYTES];
+	struct disk_file *f = make_pattern(disk_of(state), pattern);
+	enum err cached, direct;
+	size_t got;
+
+	bad_sector = 4096;
+	cached = disk_read(f, 100, back, 9000, &got);
+	direct = disk_read_device(f, 100, back, 9000, &got);
+	bad_sector = -1;
+	disk_close(&f);
+	assert_int_equal(cached, ERR_IO);
+	assert_int_equal(direct, ERR_IO);
+}
+
 /* Whether a page is cached is up to the kernel. */
 static void a_cached_read_gives_all_or_says_no(void **state)
 {
@@ -494,6 +525,7 @@ int main(void)
 		POSIX_TEST(a_write_beyond_the_end_leaves_zeros),
 		POSIX_TEST(a_read_is_short_only_at_the_end),
 		POSIX_TEST(a_read_of_the_device_takes_any_place_and_leaves_the_file_usable),
+		POSIX_TEST(a_bad_sector_is_not_the_end_of_the_file),
 		POSIX_TEST(a_cached_read_gives_all_or_says_no),
 		POSIX_TEST(a_rename_replaces),
 		POSIX_TEST(unlink_says_when_there_is_nothing),
