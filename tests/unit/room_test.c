@@ -180,6 +180,67 @@ static void a_write_waits_until_those_under_way_are_measured(void **state)
 	alone_free(a);
 }
 
+/* n2 takes the entries. n3 misses them all, and has reported this room. */
+static struct alone *new_leader_ahead_of_3(uint64_t room)
+{
+	struct alone *a = new_member();
+
+	a->log_budget = 1;
+	alone_kill(a);
+	alone_elect(a);
+	report(a, 3, (struct peer_room){ 1, room, room, 0 });
+	for (uint64_t id = 100; id < 120; id++) {
+		report(a, 2, (struct peer_room){ last_of(a), 100 * MIB, 100 * MIB, 0 });
+		alone_write_bytes(a, id, "k", 100 * KIB);
+		alone_accept(a, 2);
+		alone_pass(a, 10);
+		alone_clear(a);
+	}
+	return a;
+}
+
+/* After this message of n3, a write must neither wait for its next measurement, nor count on its room. */
+static void expect_full_after(struct alone *a, struct raft_message m)
+{
+	m.from = 3;
+	m.term = alone_view(a).term;
+	alone_raft(a, &m);
+	report(a, 2, (struct peer_room){ last_of(a), 0, MIB, 0 });
+	alone_write(a, 1, "k");
+	assert_non_null(alone_answered(a, 1));
+	assert_int_equal(alone_answered(a, 1)->error, ERR_FULL);
+	alone_free(a);
+}
+
+/* Too little for what n3 has missed, and plenty. */
+static const uint64_t rooms_of_3[] = { 600 * KIB, 100 * MIB };
+
+static void a_member_that_the_log_does_not_reach_lends_no_room(void **state)
+{
+	(void)state;
+	for (size_t i = 0; i < 2; i++) {
+		struct alone *a = new_leader_ahead_of_3(rooms_of_3[i]);
+		struct raft_message m = { .type = RAFT_APPEND_ANSWER };
+		struct raft_peer_view peer;
+
+		assert_true(raft_peer_view(replica_raft(a->replica), 3, &peer));
+		assert_true(alone_view(a).first > 2);
+		m.append_answer =
+		    (struct raft_append_answer){ .index = peer.next - 1, .hint_index = 1, .hint_term = 1 };
+		expect_full_after(a, m);
+	}
+}
+
+static void a_quarantined_member_lends_no_room(void **state)
+{
+	struct raft_message m = { .type = RAFT_HEARTBEAT_ANSWER };
+
+	(void)state;
+	m.heartbeat_answer = (struct raft_heartbeat_answer){ .round = 1, .quarantined = 1 };
+	for (size_t i = 0; i < 2; i++)
+		expect_full_after(new_leader_ahead_of_3(rooms_of_3[i]), m);
+}
+
 static void full_members_get_deletes_and_no_puts(void **state)
 {
 	struct alone *a = new_leader();
@@ -353,6 +414,8 @@ int main(void)
 		cmocka_unit_test(a_write_needs_the_room_of_a_majority),
 		cmocka_unit_test(a_silent_member_lends_no_room),
 		cmocka_unit_test(a_write_waits_until_those_under_way_are_measured),
+		cmocka_unit_test(a_member_that_the_log_does_not_reach_lends_no_room),
+		cmocka_unit_test(a_quarantined_member_lends_no_room),
 		cmocka_unit_test(full_members_get_deletes_and_no_puts),
 		cmocka_unit_test(one_full_member_is_fed_until_an_entry_adds_something),
 		cmocka_unit_test(a_member_that_has_become_full_gets_its_own_write),

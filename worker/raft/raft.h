@@ -311,6 +311,7 @@ struct raft_peer_view {
 	uint64_t match, next;
 	enum raft_space space; /* as it reported last */
 	struct instant heard; /* {0}: never in this term */
+	bool needs_image; /* it applies no further entries until it has installed one */
 };
 bool raft_peer_view(const struct raft *r, uint64_t peer, struct raft_peer_view *out);
 

@@ -117,13 +117,15 @@ struct room_question {
 	bool is_net; /* without what is under way */
 };
 
-static uint64_t is_voter_heard(void *arg, uint64_t id)
+/* A voter that needs an image lends no room: it measures none of the entries under way, and the image may never fit. */
+static uint64_t is_voter_following(void *arg, uint64_t id)
 {
 	const struct replica *r = arg;
 	struct raft_peer_view peer;
 
 	return !raft_peer_view(r->raft, id, &peer) ||
-	       (peer.heard.ns != 0 && !instant_passed(instant_add(peer.heard, r->o.election), r->now));
+	       (!peer.needs_image && peer.heard.ns != 0 &&
+		   !instant_passed(instant_add(peer.heard, r->o.election), r->now));
 }
 
 static uint64_t room_of_voter(void *arg, uint64_t id)
@@ -132,18 +134,18 @@ static uint64_t room_of_voter(void *arg, uint64_t id)
 	struct peer_room report = report_of(q->r, id);
 	uint64_t bytes = q->adds ? report.to_add : report.to_free;
 
-	if (!is_voter_heard(q->r, id))
+	if (!is_voter_following(q->r, id))
 		return 0;
 	return q->is_net ? less_under_way(q->r, bytes, report.index) : bytes;
 }
 
-/* If too few voters are heard at all, space is not the reason why nothing is committed. */
+/* If too few voters follow at all, space is not the reason why nothing is committed. */
 static uint64_t room_of_majority(struct room_question q)
 {
 	const struct quorum *voters = &raft_config(q.r->raft)->quorum;
 	uint64_t own = room_of_voter(&q, q.r->identity.incarnation);
 
-	if (quorum_reached(voters, is_voter_heard, q.r) == 0)
+	if (quorum_reached(voters, is_voter_following, q.r) == 0)
 		return own;
 	return MIN(own, quorum_reached(voters, room_of_voter, &q));
 }
