@@ -10,6 +10,7 @@ from nodes import bearer
 
 LIMIT_SECONDS = 60  # beyond this it has failed; within 10 s is what is wanted, on a machine that has the time
 TRY_SECONDS = 2
+READY = ("readyz", "GET", "/readyz", {}, None)
 
 
 def kinds(node):
@@ -28,7 +29,6 @@ def kinds(node):
         ("put on condition", "PUT", value + "/2", {"If-None-Match": "*"}, "3"),
         ("delete", "DELETE", value, {}, None),
         ("status", "GET", "/v1/status", {}, None),
-        ("readyz", "GET", "/readyz", {}, None),
     ]
 
 
@@ -41,13 +41,27 @@ def succeeds(node, method, path, headers, body):
     return answer.ok or (answer.status_code == 412 and "If-None-Match" in headers)
 
 
+def is_ready(node):
+    return succeeds(node, *READY[1:])
+
+
+def wait_success(node, kind, since, when):
+    name, *request = kind
+    while not succeeds(node, *request):
+        if time.monotonic() > since + LIMIT_SECONDS:
+            raise AssertionError(f"{name} on {node.id} does not succeed within {LIMIT_SECONDS} s {when}")
+        time.sleep(0.05)
+
+
+def wait_served(node, since, when):
+    for kind in kinds(node):
+        wait_success(node, kind, since, when)
+
+
 def wait_for(node, since):
-    """The seconds after `since` at which the last of the kinds has succeeded."""
-    for name, method, path, headers, body in kinds(node):
-        while not succeeds(node, method, path, headers, body):
-            if time.monotonic() > since + LIMIT_SECONDS:
-                raise AssertionError(f"{name} on {node.id} does not succeed {LIMIT_SECONDS} s after all is healed")
-            time.sleep(0.05)
+    """The seconds after `since` at which it has served all kinds, and is ready."""
+    wait_served(node, since, "after all is healed")
+    wait_success(node, READY, since, "after all is healed")
     return time.monotonic() - since
 
 

@@ -29,14 +29,15 @@ class Nemesis:
     kind: str  # one of a kind at a time
     act: Callable  # (world, dice, seconds); returns why it came to nothing, if it did
     goes_on: bool  # a majority can work all the time
+    alone: bool  # it judges the recovery itself, which another nemesis might prevent
 
 
 NEMESES = {}
 
 
-def nemesis(kind, goes_on):
+def nemesis(kind, goes_on, alone=False):
     def enlist(act):
-        NEMESES[act.__name__.replace("_", " ")] = Nemesis(kind, act, goes_on)
+        NEMESES[act.__name__.replace("_", " ")] = Nemesis(kind, act, goes_on, alone)
         return act
 
     return enlist
@@ -645,7 +646,7 @@ def draw(dice):
     kinds = dice.sample(["process", "network", "disk", "clock", "backup", "log", "client"], dice.choice([1, 1, 1, 2, 2, 3]))
     if "process" in kinds and "log" in kinds:  # that a node is up again is seen by a line of its log
         kinds.remove("log")
-    return [dice.choice([name for name, n in NEMESES.items() if n.kind == kind]) for kind in kinds]
+    return [dice.choice([name for name, n in NEMESES.items() if n.kind == kind and (len(kinds) == 1 or not n.alone)]) for kind in kinds]
 
 
 def go_on(names):

@@ -12,6 +12,7 @@ import itertools
 import os
 import shutil
 import signal
+import struct
 import subprocess
 import sys
 import threading
@@ -35,6 +36,8 @@ PEERS = "10.77.0.0/28"  # the nodes; the clients are outside of it
 CLIENTS = "10.77.0.254/24"
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 SICK_DISK = os.path.join(BUILD, "tests/system/preload/sick_disk.so")
+BAD_SECTORS = os.path.join(BUILD, "tests/nemesis/preload/bad_sectors.so")
+SECTOR_BYTES = 4096
 DELAY = os.path.join(BUILD, "tests/nemesis/delay")
 
 
@@ -87,6 +90,7 @@ class Node(nodes.Node):
         self.may_forget = False  # past revisions, in this round, as when its disk has failed or was short of space
         self.log_pipe = LogPipe(self.log_path)
         self.sickness, self.clock = self.data + ".disk", self.data + ".clock"
+        self.bad_sectors = self.data + ".sectors"
         self.set_clock(0)
         os.mkdir(self.data)
         run("mount", "-t", "tmpfs", "-o", f"mode=700,size={DISK_BYTES}", "tmpfs", self.data)
@@ -105,7 +109,8 @@ class Node(nodes.Node):
 
     def launch(self, **environment):
         shims = {
-            "LD_PRELOAD": f"{SICK_DISK} {FAKETIME}",
+            "LD_PRELOAD": f"{SICK_DISK} {BAD_SECTORS} {FAKETIME}",
+            "BAD_SECTORS": self.bad_sectors,
             "SICK_DISK": self.sickness,
             "FAKETIME_TIMESTAMP_FILE": self.clock,
             "FAKETIME_DONT_FAKE_MONOTONIC": "1",
@@ -145,8 +150,22 @@ class Node(nodes.Node):
         with open(self.sickness, "w", encoding="ascii") as f:
             f.write(how)
 
+    def spoil_sector(self, file, offset):
+        """file: its os.stat(). The sector with that byte cannot be read any more."""
+        sector = struct.pack("=3Q", file.st_dev, file.st_ino, offset - offset % SECTOR_BYTES)
+        with open(self.bad_sectors, "a+b") as f:
+            f.seek(0)
+            if sector not in f.read():
+                f.write(sector)
+
+    def limit_disk(self, room):
+        """It counts as full once it has written that many more bytes."""
+        self.may_forget = True
+        mark = wait_until(lambda: status(self), f"the status of {self.id}")["free_mark"]
+        self.resize_disk(shutil.disk_usage(self.data).used + mark + room)
+
     def recover(self):
-        for path in (self.sickness, self.filler()):
+        for path in (self.sickness, self.bad_sectors, self.filler()):
             if os.path.exists(path):
                 os.unlink(path)
         self.resize_disk(DISK_BYTES)

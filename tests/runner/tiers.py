@@ -167,7 +167,7 @@ def nemesis_jobs():
     how = {"tell": True, "waits": True}
     return [
         Job("nemesis", "a few rounds", ["tests/nemesis/run", "--fixed", "short"], seconds=1200, **how),
-        Job("nemesis", "more rounds", ["tests/nemesis/run", "--fixed", "faults", "access"], seconds=2400, tier=LONG, **how),
+        Job("nemesis", "more rounds", ["tests/nemesis/run", "--fixed", "faults", "access", "disks"], seconds=2400, tier=LONG, **how),
     ]
 
 
