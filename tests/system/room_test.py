@@ -34,6 +34,21 @@ def at_once(work, items):
         return list(pool.map(work, items))
 
 
+def count_state_logs(node):
+    return len(glob.glob(f"{node.data}/state.0/log.*"))
+
+
+def squeeze(node, leave):
+    """Leaves the node this much for good. After its last checkpoint it gives space back, so the filler must come later."""
+
+    def is_seen():
+        fill(node, leave)
+        return status(node)["free_bytes"] < leave + MIB
+
+    wait_until(lambda: count_state_logs(node) <= 2, "the old logs to go")
+    wait_until(is_seen, "the node to see its disk")
+
+
 def wait_writable(made):
     for node in made:
         wait_until(lambda node=node: ask(node, "PUT", "kv/after", data="1").ok, f"{node.id} to take a write")
@@ -77,8 +92,7 @@ def test_a_burst_of_small_deletes(nodes, small):
     for group in range(12):
         put_many(node, f"g{group:02}/", 10000)
     assert node.stop() == 0
-    fill(node.start(), 14 * MIB)
-    wait_until(lambda: status(node)["free_bytes"] < 15 * MIB, "the node to see its disk")
+    squeeze(node.start(), 14 * MIB)
 
     def delete(group):
         wait_until(lambda: ask(node, "DELETE", f"kv?prefix=g{group:02}/&limit=5000").json().get("deleted") == 0, "a delete")
@@ -93,8 +107,7 @@ def test_a_delete_must_fit_on_a_majority(nodes, small):
     put_many(rich, "many/", 60000)
     assert ask(rich, "POST", "leader", json={"id": rich.id}).ok
     for node in poor:
-        fill(node, 16 * MIB)
-        wait_until(lambda node=node: status(node)["free_bytes"] < 20 * MIB, "the node to see its disk")
+        squeeze(node, 16 * MIB)
     # The report of a member travels before its next acknowledgement.
     assert all(ask(node, "PUT", "kv/other", data="1").ok for node in poor)
     refused = ask(rich, "DELETE", "kv?prefix=many/")
@@ -109,8 +122,7 @@ def test_a_follower_pauses_before_an_entry_that_does_not_fit(nodes, small):
     poor = next(node for node in made if node is not leader)
     put_many(leader, "many/", 60000)
     wait_equal(made)
-    fill(poor, 14 * MIB)
-    wait_until(lambda: status(poor)["free_bytes"] < 20 * MIB, "the node to see its disk")
+    squeeze(poor, 14 * MIB)
     assert ask(leader, "DELETE", "kv?prefix=many/").json()["deleted"] == 60000
     poor.wait_log("this node pauses before it")
     poor.kill_all()
@@ -181,7 +193,7 @@ def test_a_store_that_small_keys_have_filled_is_emptied(nodes, small):
             pass
         assert node.stop() == 0
         node.start()
-        wait_until(lambda: len(glob.glob(f"{node.data}/state.0/log.*")) == 1, "the old logs to go")
+        wait_until(lambda: count_state_logs(node) == 1, "the old logs to go")
         return os.path.getsize(f"{node.data}/state.0/state.db") > 17 * MIB
 
     wait_until(fill_further, "the B-tree alone to fill the disk", 4 * PATIENCE)
