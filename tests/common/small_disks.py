@@ -1,9 +1,13 @@
 """Nodes on small filesystems of their own, and a foreign file that takes what is free there."""
 
+import glob
 import os
 import subprocess
 
 import pytest
+
+from nodes import wait_until
+from under_load import status
 
 FILLER = "lost+found"  # a new filesystem has one, so that an empty node takes the directory
 MIB = 1024 * 1024
@@ -51,6 +55,21 @@ def fill(node, leave=0):
                 f.write(b"x" * max(1, min(MIB, free(node) - leave)))
         except OSError:
             pass
+
+
+def count_state_logs(node):
+    return len(glob.glob(f"{node.data}/state.0/log.*"))
+
+
+def squeeze(node, leave):
+    """Leaves the node this much for good. After its last checkpoint it gives space back, so the filler must come later."""
+
+    def is_seen():
+        fill(node, leave)
+        return status(node)["free_bytes"] < leave + MIB
+
+    wait_until(lambda: count_state_logs(node) <= 2, "the old logs to go")
+    wait_until(is_seen, "the node to see its disk")
 
 
 def empty(node):

@@ -12,7 +12,7 @@ import requests
 from nodes import wait_until
 from overwrites import Overwrites, bytes_on_disk
 from past import Compacted, list_at
-from small_disks import MIB, SEGMENT, empty, fill, free, small_fixture  # noqa: F401
+from small_disks import MIB, SEGMENT, empty, fill, free, small_fixture, squeeze  # noqa: F401
 from under_load import Load, check_history, leader_of, status, wait_equal
 
 
@@ -208,11 +208,7 @@ def test_a_delete_that_would_outgrow_the_disk_is_refused(nodes, small):
     for first in range(0, 30000, 2000):
         steps = [{"put": {"key": f"many/{i:05}", "value": "v"}} for i in range(first, first + 2000)]
         assert requests.post(node.url + "/v1/batch", json=steps, timeout=60).status_code == 200
-    fill(node, 16 * MIB)
-    # A start looks at the free space at once.
-    assert node.stop() == 0
-    fill(node.start(), 16 * MIB)
-    wait_until(lambda: requests.get(node.url + "/readyz", timeout=60).ok, "the node to serve")
+    squeeze(node, 16 * MIB)
     refused = requests.delete(node.url + "/v1/kv?prefix=many/", timeout=60)
     assert refused.status_code == 413 and "short of space" in refused.text and refused.json()["applied"] == "no"
     assert requests.delete(node.url + "/v1/kv?prefix=many/0", timeout=60).json()["deleted"] == 10000

@@ -1,7 +1,6 @@
 """No legal request fills the disks for good (docs/decisions/0065). Each node has a small filesystem of its own."""
 
 import concurrent.futures
-import glob
 import itertools
 import os
 
@@ -11,7 +10,7 @@ from etcd3.etcdrpc import rpc_pb2 as pb
 from ctl import Ctl
 from etcd_peer import Client
 from nodes import PATIENCE, restart_all, wait_until
-from small_disks import MIB, SEGMENT, empty, fill, free, small_fixture  # noqa: F401
+from small_disks import MIB, SEGMENT, count_state_logs, empty, fill, free, small_fixture, squeeze  # noqa: F401
 from under_load import leader_of, status, wait_equal
 
 SMALL = {"log_segment": SEGMENT, "log_budget": "4MiB"}
@@ -32,21 +31,6 @@ def put_many(node, prefix, count):
 def at_once(work, items):
     with concurrent.futures.ThreadPoolExecutor(len(items)) as pool:
         return list(pool.map(work, items))
-
-
-def count_state_logs(node):
-    return len(glob.glob(f"{node.data}/state.0/log.*"))
-
-
-def squeeze(node, leave):
-    """Leaves the node this much for good. After its last checkpoint it gives space back, so the filler must come later."""
-
-    def is_seen():
-        fill(node, leave)
-        return status(node)["free_bytes"] < leave + MIB
-
-    wait_until(lambda: count_state_logs(node) <= 2, "the old logs to go")
-    wait_until(is_seen, "the node to see its disk")
 
 
 def wait_writable(made):

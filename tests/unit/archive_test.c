@@ -714,6 +714,26 @@ static void a_segment_looks_as_ever(void **state)
 	buf_free(&text);
 }
 
+static void archiving_never_costs_memory_or_revisions(void **state)
+{
+	struct window_extent before;
+	struct segment *s;
+
+	(void)state;
+	window_set_limit(window(), 600);
+	while (extent().newest < 20) {
+		drive_put(&d, "k", "v");
+		assert_null(write_segment());
+	}
+	/* The least that an operator can set. */
+	window_set_limit(window(), (uint64_t)64 * 1024);
+	while ((s = write_segment()) == NULL)
+		drive_put(&d, "k", "v");
+	before = extent();
+	assert_int_equal(segment_files_adopt(&segments, s, window()), ERR_OK);
+	assert_true(extent().base == before.base && extent().bytes < before.bytes);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -735,6 +755,7 @@ int main(void)
 		TEST(a_time_finds_its_revision),
 		TEST(a_clock_that_is_set_back_makes_earlier_times_unknown),
 		TEST(revisions_without_a_time_keep_the_first_format),
+		TEST(archiving_never_costs_memory_or_revisions),
 		TEST(a_segment_looks_as_ever),
 	};
 

@@ -10,7 +10,7 @@
 #define SEGMENT_SHARE 64
 /* Where the first share is less than this, it is larger, up to an eighth. */
 #define RECENT_BYTES_LEAST ((uint64_t)8 * 1024 * 1024)
-/* With less memory, segments are so small that their summaries save none. */
+/* A summary takes over 500 bytes. With less memory than this, a segment would free less, and so push revisions out. */
 #define ARCHIVING_BYTES_LEAST ((uint64_t)16 * 1024)
 /* Writes wait while a segment's revisions are copied. */
 #define SEGMENT_BYTES_MAX ((uint64_t)2 * 1024 * 1024)
