@@ -132,11 +132,6 @@ uint64_t kv_table_bytes(const struct kv *kv)
 	return table_facts(kv->table).bytes;
 }
 
-uint64_t kv_values_floor(const struct kv *kv)
-{
-	return kv->values.ledger.head.floor;
-}
-
 /* A state that is being mirrored, or will be, must not get stubs: they would point into the files of another state. */
 static enum err follow_settings(struct kv *kv)
 {

@@ -48,7 +48,7 @@
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/snapshot/image_send.h"
 #include "worker/replica/snapshot/scan.h"
-#include "worker/replica/maintenance/backfiller.h"
+#include "worker/replica/requests/backfiller.h"
 #include "worker/replica/maintenance/collection.h"
 #include "worker/replica/maintenance/compaction.h"
 #include "worker/replica/maintenance/maintenance.h"

@@ -17,6 +17,11 @@ enum err floor_drop_older(struct kv *kv, uint64_t time_ms, bool *has_risen)
 	return aged_floor_store(kv->table, &kv->scratch, window_extent(kv->window).base);
 }
 
+uint64_t kv_values_floor(const struct kv *kv)
+{
+	return kv->values.ledger.head.floor;
+}
+
 enum err floor_find_least(struct kv *kv, uint64_t *revision)
 {
 	enum err e = aged_floor_load(kv->table, &kv->scratch, revision);

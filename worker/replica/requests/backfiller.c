@@ -1,4 +1,4 @@
-#include "worker/replica/maintenance/backfiller.h"
+#include "worker/replica/requests/backfiller.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
