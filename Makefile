@@ -58,10 +58,10 @@ config.mk: configure.ac
 
 # --- what is compiled from what ---
 
-# $(call below,folders[,pattern]): the C files in them, and up to two folders deeper.
-below = $(wildcard $(foreach d,$(1:/=),$(addsuffix $(or $(2),*.c),$(d)/ $(d)/*/ $(d)/*/*/)))
+# $(call below,folders[,pattern]): the C files in them, and up to three folders deeper.
+below = $(wildcard $(foreach d,$(1:/=),$(addsuffix $(or $(2),*.c),$(d)/ $(d)/*/ $(d)/*/*/ $(d)/*/*/*/)))
 
-SOURCES_common := $(wildcard common/*.c)
+SOURCES_common := $(call below,common)
 SOURCES_tests := $(wildcard tests/common/*.c)
 SOURCES_daemon := $(wildcard daemon/*.c)
 SOURCES_worker := $(call below,worker) build/etcd.pb-c.c

@@ -6,8 +6,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "common/file_format.h"
-#include "common/snapshot_file.h"
+#include "common/format/file_format.h"
+#include "common/format/snapshot_file.h"
 #include "ctl/command.h"
 #include "ctl/draft.h"
 #include "ctl/endpoints.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "config.h"
 #include "ctl/help.h"
 #include "ctl/options.h"

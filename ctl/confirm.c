@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/escape.h"
+#include "common/text/escape.h"
 #include "ctl/options.h"
 #include "ctl/output.h"
 

@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/encoding.h"
-#include "common/pem.h"
+#include "common/text/encoding.h"
+#include "common/net/pem.h"
 #include "ctl/input.h"
 #include "ctl/output.h"
 #include "ctl/settings.h"

@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 #include "ctl/diagnose.h"
 
 /* The other members that answer, by whether they have a connection to one node. */

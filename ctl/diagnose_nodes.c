@@ -1,10 +1,10 @@
 #include <math.h>
 #include <string.h>
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "ctl/diagnose.h"
 #include "ctl/series.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define CERTIFICATE_WARNING_S (14 * 86400)
 #define CLOCK_TOLERANCE_S 2

@@ -5,7 +5,7 @@
 
 #include "ctl/options.h"
 #include "ctl/output.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 json_t *doc_parse(struct bytes text)
 {

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/quantity.h"
+#include "common/text/quantity.h"
 #include "ctl/input.h"
 #include "ctl/output.h"
 

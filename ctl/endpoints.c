@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/addr_input.h"
-#include "common/encoding.h"
+#include "common/net/addr_input.h"
+#include "common/text/encoding.h"
 #include "ctl/options.h"
 #include "ctl/output.h"
 

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "ctl/options.h"
-#include "common/unicode.h"
+#include "common/text/unicode.h"
 #include "ctl/output.h"
 
 #define READ_BYTES 65536

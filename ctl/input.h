@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "common/encoding.h"
+#include "common/text/encoding.h"
 
 /* Files that the user names. NULL and "-" mean standard input. A failure ends the process. */
 

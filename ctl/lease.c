@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "common/quantity.h"
+#include "common/text/quantity.h"
 #include "ctl/command.h"
 #include "ctl/confirm.h"
 #include "ctl/failover.h"

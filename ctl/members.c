@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/addr_input.h"
+#include "common/net/addr_input.h"
 #include "ctl/command.h"
 #include "ctl/confirm.h"
 #include "ctl/failover.h"

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/encoding.h"
-#include "common/quantity.h"
+#include "common/text/encoding.h"
+#include "common/text/quantity.h"
 
 /* A date and a time of day, as far as they have been read. */
 struct wall_time {

@@ -6,11 +6,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/encoding.h"
-#include "common/home.h"
-#include "common/quantity.h"
+#include "common/text/encoding.h"
+#include "common/os/home.h"
+#include "common/text/quantity.h"
 #include "ctl/output.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define TIME_MS_MOST (UINT64_C(366) * 24 * 3600 * 1000)
 #define HEX_DIGITS 16

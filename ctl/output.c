@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/escape.h"
+#include "common/text/escape.h"
 
 #define BRIEF_BYTES 48
 #define CHARACTER_BYTES_MOST 4

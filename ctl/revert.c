@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "common/encoding.h"
-#include "common/text.h"
-#include "common/timestamp.h"
+#include "common/text/encoding.h"
+#include "common/text/text.h"
+#include "common/text/timestamp.h"
 #include "ctl/command.h"
 #include "ctl/confirm.h"
 #include "ctl/failover.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/ini_file.h"
+#include "common/text/ini_file.h"
 #include "ctl/input.h"
 #include "ctl/options.h"
 #include "ctl/output.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/escape.h"
+#include "common/text/escape.h"
 #include "ctl/command.h"
 #include "ctl/failover.h"
 #include "ctl/input.h"

@@ -10,7 +10,7 @@
 #include "ctl/lease.h"
 #include "ctl/settings.h"
 #include "ctl/signals.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define TTL_DEFAULT "15s"
 #define GRACE_MS_LEAST 10000

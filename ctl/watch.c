@@ -15,7 +15,7 @@
 #include "ctl/program.h"
 #include "ctl/settings.h"
 #include "ctl/signals.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define VARIABLE_BYTES_MOST 65536
 #define UNREAD_BYTES_MOST (2 * INPUT_BYTES_MOST)

@@ -6,10 +6,10 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "common/addr.h"
-#include "common/quantity.h"
-#include "common/conf_input.h"
-#include "common/escape.h"
+#include "common/net/addr.h"
+#include "common/text/quantity.h"
+#include "common/conf/conf_input.h"
+#include "common/text/escape.h"
 #include "daemon/args.h"
 #include "daemon/args_names.h"
 

@@ -1,7 +1,7 @@
 #ifndef DAEMON_ARGS_H
 #define DAEMON_ARGS_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 /*
  * The command line. Every option of the table is a flag, section-name, with one dash or two, and its value is the

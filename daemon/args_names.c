@@ -7,7 +7,7 @@
 static const struct other_name flags[] = {
 #define FLAG(flag, section, option, before, alone) { flag, #section, #option, before, alone },
 #define VARIABLE(variable, section, option, before)
-#include "common/flag.def"
+#include "common/conf/flag.def"
 #undef FLAG
 #undef VARIABLE
 };
@@ -15,7 +15,7 @@ static const struct other_name flags[] = {
 static const struct other_name variables[] = {
 #define FLAG(flag, section, option, before, alone)
 #define VARIABLE(variable, section, option, before) { variable, #section, #option, before, NULL },
-#include "common/flag.def"
+#include "common/conf/flag.def"
 #undef FLAG
 #undef VARIABLE
 };

@@ -1,7 +1,7 @@
 #ifndef DAEMON_CERTIFICATE_POLL_H
 #define DAEMON_CERTIFICATE_POLL_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "daemon/reload.h"
 
 /*

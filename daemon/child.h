@@ -3,10 +3,10 @@
 
 #include <sys/types.h>
 
-#include "common/conf.h"
-#include "common/ipc.h"
-#include "common/metric.h"
-#include "common/tls.h"
+#include "common/conf/conf.h"
+#include "common/ipc/ipc.h"
+#include "common/report/metric.h"
+#include "common/net/tls.h"
 #include "daemon/restart.h"
 #include "daemon/user.h"
 

@@ -1,6 +1,6 @@
 #include "daemon/conf_report.h"
 
-#include "common/status.h"
+#include "common/report/status.h"
 
 static void report_option(
     const struct conf *running, const struct conf *wanted, const struct conf_option *o, struct buf *to)

@@ -1,7 +1,7 @@
 #ifndef DAEMON_CONF_REPORT_H
 #define DAEMON_CONF_REPORT_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 /* Replaces *to by a status_config, for GET /v1/config. `refused` says why the last reload failed, or is "". `wanted` is the
  * configuration that only a restart can bring, or NULL. The report names files, and never has their content. Pure. */

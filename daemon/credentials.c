@@ -10,11 +10,11 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "common/encoding.h"
-#include "common/ipc.h"
-#include "common/pem.h"
+#include "common/text/encoding.h"
+#include "common/ipc/ipc.h"
+#include "common/net/pem.h"
 #include "common/random.h"
-#include "common/tls.h"
+#include "common/net/tls.h"
 
 #define DAY_S (24 * 60 * 60)
 #define WARNING_S (14 * DAY_S)
@@ -28,7 +28,7 @@ static const struct certificate_option {
 	bool own;
 } certificates[METRIC_CELLS_CERTIFICATE] = {
 #define CERTIFICATE(section, name, own) { #section, #name, offsetof(struct conf, section##_##name), own },
-#include "common/certificate.def"
+#include "common/report/certificate.def"
 #undef CERTIFICATE
 };
 

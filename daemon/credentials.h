@@ -1,8 +1,8 @@
 #ifndef DAEMON_CREDENTIALS_H
 #define DAEMON_CREDENTIALS_H
 
-#include "common/conf.h"
-#include "common/metric.h"
+#include "common/conf/conf.h"
+#include "common/report/metric.h"
 
 /* The secrets, keys and certificates of a node, as files. Only the supervisor opens them. */
 

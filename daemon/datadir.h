@@ -1,7 +1,7 @@
 #ifndef DAEMON_DATADIR_H
 #define DAEMON_DATADIR_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "daemon/user.h"
 
 /*

@@ -11,8 +11,8 @@
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
-#include "common/addr.h"
-#include "common/log.h"
+#include "common/net/addr.h"
+#include "common/report/log.h"
 #include "daemon/listen.h"
 
 /* Keep-alive finds clients whose machine has gone, or that have closed both directions while they wait for an answer,

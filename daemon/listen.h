@@ -1,8 +1,8 @@
 #ifndef DAEMON_LISTEN_H
 #define DAEMON_LISTEN_H
 
-#include "common/conf.h"
-#include "common/names.h"
+#include "common/conf/conf.h"
+#include "common/net/names.h"
 #include "daemon/user.h"
 
 /*

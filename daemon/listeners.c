@@ -7,7 +7,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 
 static void list_addresses(struct listeners *all, const char *list, bool consul)
 {

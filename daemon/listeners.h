@@ -1,7 +1,7 @@
 #ifndef DAEMON_LISTENERS_H
 #define DAEMON_LISTENERS_H
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 #include "daemon/child.h"
 #include "daemon/listen.h"
 

@@ -7,7 +7,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "common/journal.h"
+#include "common/report/journal.h"
 #include "config.h"
 #include "daemon/args.h"
 #include "daemon/credentials.h"

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "daemon/datadir.h"
 #include "daemon/offline.h"
 #include "daemon/spawn.h"

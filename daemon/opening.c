@@ -1,7 +1,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "daemon/datadir.h"
 #include "daemon/notify.h"
 #include "daemon/opening.h"

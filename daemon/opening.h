@@ -1,14 +1,14 @@
 #ifndef DAEMON_OPENING_H
 #define DAEMON_OPENING_H
 
-#include "common/binding.h"
+#include "common/net/binding.h"
 #include "daemon/child.h"
 #include "daemon/listeners.h"
 
 /*
  * Gets what a node needs before its workers start, and may have to wait for it: the lock on the data directory, for
- * up to five seconds while a predecessor is exiting, and the sockets for HTTP (common/binding.h). Signals are handled
- * in the meantime. Errors end the process (common/binding.h, daemon/datadir.h).
+ * up to five seconds while a predecessor is exiting, and the sockets for HTTP (common/net/binding.h). Signals are handled
+ * in the meantime. Errors end the process (common/net/binding.h, daemon/datadir.h).
  */
 struct opening {
 	struct child_env *

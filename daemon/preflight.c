@@ -7,9 +7,9 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "common/addr.h"
-#include "common/conf_input.h"
-#include "common/encoding.h"
+#include "common/net/addr.h"
+#include "common/conf/conf_input.h"
+#include "common/text/encoding.h"
 #include "daemon/datadir.h"
 
 static char *parent_of_path(const char *path)

@@ -1,7 +1,7 @@
 #ifndef DAEMON_RELOAD_H
 #define DAEMON_RELOAD_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 /* Plans the change from one configuration to the next, all or nothing. Pure. */
 struct reload {

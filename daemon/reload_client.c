@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/escape.h"
+#include "common/text/escape.h"
 #include "daemon/reload_client.h"
 #include "daemon/reload_socket.h"
 

@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include "common/loop.h"
+#include "common/os/loop.h"
 
 /*
  * Where `holdfastd --reload PID` asks a supervisor for a reload, and learns the outcome (docs/decisions/0048). It is an

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "config.h"
-#include "common/process.h"
+#include "common/report/process.h"
 #include "common/random.h"
 #include "daemon/args.h"
 #include "daemon/certificate_poll.h"

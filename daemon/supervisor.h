@@ -1,7 +1,7 @@
 #ifndef DAEMON_SUPERVISOR_H
 #define DAEMON_SUPERVISOR_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 /*
  * The supervisor. It locks the data directory, opens the listening sockets, starts the workers, and restarts those

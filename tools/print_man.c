@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 /* Prints text with the characters escaped that are special in roff. */
 static void print_text(const char *text)
@@ -145,7 +145,7 @@ static void print_values(void)
 static void print_5(void)
 {
 	fputs(
-	    ".\\\" Made from common/option.def by tools/print_man.c (make generate).\n"
+	    ".\\\" Made from common/conf/option.def by tools/print_man.c (make generate).\n"
 	    ".TH HOLDFAST.CONF 5 \"\" holdfast \"File formats\"\n"
 	    ".SH NAME\n"
 	    "holdfast.conf \\- the configuration of a node of Holdfast\n"
@@ -219,7 +219,7 @@ static void print_other_names(bool wanted_flags)
 	} rows[] = {
 #define FLAG(flag, section, option, before, alone) { true, { flag, #section, #option, before, alone } },
 #define VARIABLE(variable, section, option, before) { false, { variable, #section, #option, before, NULL } },
-#include "common/flag.def"
+#include "common/conf/flag.def"
 #undef FLAG
 #undef VARIABLE
 	};
@@ -231,7 +231,8 @@ static void print_other_names(bool wanted_flags)
 
 static void print_8_beginning(void)
 {
-	fputs(".\\\" Made from common/option.def and common/flag.def by tools/print_man.c (make generate).\n"
+	fputs(".\\\" Made from common/conf/option.def and common/conf/flag.def by tools/print_man.c (make "
+	      "generate).\n"
 	      ".TH HOLDFASTD 8 \"\" holdfast \"System administration\"\n"
 	      ".SH NAME\n"
 	      "holdfastd \\- a node of a replicated key-value store\n"

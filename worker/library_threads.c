@@ -2,7 +2,7 @@
 #include <dlfcn.h>
 #include <unistd.h>
 
-#include "common/processors.h"
+#include "common/os/processors.h"
 
 /*
  * Libraries size their thread pools and spin locks by sysconf(3), which counts the processors of the host. NNG starts over

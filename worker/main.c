@@ -1,4 +1,4 @@
-#include "common/journal.h"
+#include "common/report/journal.h"
 #include "worker/offline/offline.h"
 #include "worker/worker.h"
 

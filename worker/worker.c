@@ -11,9 +11,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/lane_thread.h"
-#include "common/process.h"
-#include "common/scheduling.h"
+#include "common/os/lane_thread.h"
+#include "common/report/process.h"
+#include "common/os/scheduling.h"
 #include "worker/worker.h"
 
 #define FIRST_INHERITED 3 /* SD_LISTEN_FDS_START */

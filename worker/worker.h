@@ -1,11 +1,11 @@
 #ifndef WORKER_WORKER_H
 #define WORKER_WORKER_H
 
-#include "common/conf.h"
-#include "common/ipc.h"
-#include "common/loop.h"
-#include "common/metric.h"
-#include "common/tls.h"
+#include "common/conf/conf.h"
+#include "common/ipc/ipc.h"
+#include "common/os/loop.h"
+#include "common/report/metric.h"
+#include "common/net/tls.h"
 
 /*
  * The life of any worker. It is started by the supervisor alone, with one end of a socketpair and, if it serves

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "ctl/cluster.h"
 #include "ctl/command.h"
 #include "ctl/etcd/keyspace.h"

@@ -3,7 +3,7 @@
 
 #include <sys/types.h>
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 #include "common/buf.h"
 #include "common/clock.h"
 

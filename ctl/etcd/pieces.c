@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-#include "common/grpc_wire.h"
+#include "common/format/grpc_wire.h"
 #include "common/varint.h"
 
 void pieces_free(struct pieces *p)

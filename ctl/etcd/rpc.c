@@ -5,7 +5,7 @@
 #include <sys/param.h>
 #include <sys/queue.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "common/wire.h"
 #include "config.h"
 #include "ctl/output.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/encoding.h"
+#include "common/text/encoding.h"
 #include "ctl/endpoints.h"
 #include "ctl/etcd/rpc.h"
 #include "ctl/options.h"

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "ctl/import/json_members.h"
 
 struct entry_members {

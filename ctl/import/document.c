@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "common/encoding.h"
-#include "common/text.h"
-#include "common/unicode.h"
+#include "common/text/encoding.h"
+#include "common/text/text.h"
+#include "common/text/unicode.h"
 #include "ctl/import/json_members.h"
 
 /* Of a key with its escapes. It is far above any key that a node takes. */

@@ -2,8 +2,8 @@
 
 #include <assert.h>
 
-#include "common/encoding.h"
-#include "common/text.h"
+#include "common/text/encoding.h"
+#include "common/text/text.h"
 #include "ctl/import/consul_entry.h"
 #include "ctl/import/json_members.h"
 

@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "ctl/import/json_members.h"
 
 /* Four characters decode to some text by accident in about one word of thirty. */

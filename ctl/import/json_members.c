@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "worker/api/json_extent.h"
 
 bool json_begins_with(struct bytes value, char c)

@@ -6,9 +6,9 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
-#include "common/file_format.h"
-#include "common/text.h"
-#include "common/unicode.h"
+#include "common/format/file_format.h"
+#include "common/text/text.h"
+#include "common/text/unicode.h"
 #include "ctl/import/json_members.h"
 #include "ctl/options.h"
 #include "ctl/output.h"

@@ -15,7 +15,7 @@
 #include <sys/resource.h>
 #include <sysexits.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "tests/common/folder.h"
 #include "worker/kv/history/window.h"
 #include "worker/replica/base/context.h"

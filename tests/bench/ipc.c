@@ -7,8 +7,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/ipc.h"
-#include "common/log.h"
+#include "common/ipc/ipc.h"
+#include "common/report/log.h"
 
 /*
  * What it costs that an HTTP worker and a consensus worker speak to each other, and nothing else of either: this program

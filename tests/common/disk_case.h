@@ -1,7 +1,7 @@
 #ifndef TESTS_COMMON_DISK_CASE_H
 #define TESTS_COMMON_DISK_CASE_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 
 /* A cmocka fixture: a real disk in a folder of its own. */
 struct disk_case {

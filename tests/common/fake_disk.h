@@ -1,7 +1,7 @@
 #ifndef TESTS_COMMON_FAKE_DISK_H
 #define TESTS_COMMON_FAKE_DISK_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 #include "common/random.h"
 
 /*

@@ -1,7 +1,7 @@
 #ifndef TESTS_COMMON_FEW_DESCRIPTORS_H
 #define TESTS_COMMON_FEW_DESCRIPTORS_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 
 /* While it lasts, a disk opens no file in DATA/window, as if the process had no descriptor left. Zeroed memory is no shortage. */
 struct few_descriptors {

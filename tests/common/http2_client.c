@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define FRAME_HEAD 9
 #define PAYLOAD_MOST 16384

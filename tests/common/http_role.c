@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "tests/common/http_role.h"
 
 /* An HTTP worker frees nothing, because its process ends with it. This list keeps the memory of all cases reachable, so

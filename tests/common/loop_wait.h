@@ -1,7 +1,7 @@
 #ifndef TESTS_COMMON_LOOP_WAIT_H
 #define TESTS_COMMON_LOOP_WAIT_H
 
-#include "common/loop.h"
+#include "common/os/loop.h"
 
 /* Runs an event loop until something has happened. A test has one such loop at a time. */
 struct loop *loop_wait_new(void);

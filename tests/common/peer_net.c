@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "tests/common/peer_net.h"
 
 #define GUARD_MS 20000

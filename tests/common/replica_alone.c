@@ -6,7 +6,7 @@
 #include "tests/common/kv_steps.h"
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
-#include "common/status.h"
+#include "common/report/status.h"
 #include "worker/replica/base/context.h"
 
 #define ELECTION_MS 500

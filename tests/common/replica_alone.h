@@ -1,7 +1,7 @@
 #ifndef TESTS_COMMON_REPLICA_ALONE_H
 #define TESTS_COMMON_REPLICA_ALONE_H
 
-#include "common/member.h"
+#include "common/ipc/member.h"
 #include "tests/common/fake_disk.h"
 #include "worker/kv/kv.h"
 #include "worker/raft/raft.h"

@@ -6,7 +6,7 @@
 #include "worker/http/authorization.h"
 #include "worker/http/head.h"
 #include "worker/http/origin.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* The input is the head of a request, which must lose its token and stay well-formed. It is also a token, which Basic must carry. */
 

@@ -1,6 +1,6 @@
 #include <assert.h>
 
-#include "common/ipc_inside.h"
+#include "common/ipc/ipc_inside.h"
 #include "tests/fuzz/common/fuzz.h"
 
 /* Less than a real stream has, so that a length over the limit is common. */
@@ -28,12 +28,12 @@ struct hearing {
 		ipc_##name##_put(&h->again, m);                                                              \
 		wire_store_u32(h->again.data + start, (uint32_t)(h->again.size - start - 4));                \
 	}
-#include "common/ipc.def"
+#include "common/ipc/ipc.def"
 #undef MSG
 
 static const struct ipc_handlers handlers = {
 #define MSG(NAME, name, mark, fields) .name = on_##name,
-#include "common/ipc.def"
+#include "common/ipc/ipc.def"
 #undef MSG
 };
 

@@ -2,7 +2,7 @@
 #include <assert.h>
 #include <sys/param.h>
 
-#include "common/snapshot_file.h"
+#include "common/format/snapshot_file.h"
 #include "tests/fuzz/common/fuzz.h"
 
 static enum err read_snapshot(struct bytes rest, size_t piece_bytes, struct buf *backup)

@@ -2,7 +2,7 @@
 #include <jansson.h>
 
 #include "tests/fuzz/common/fuzz.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* The small texts of HTTP: what can be read in one form only is written as it was; what is written can be read. */
 

@@ -2,11 +2,11 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "common/addr_input.h"
-#include "common/encoding.h"
-#include "common/escape.h"
-#include "common/pem.h"
-#include "common/quantity.h"
+#include "common/net/addr_input.h"
+#include "common/text/encoding.h"
+#include "common/text/escape.h"
+#include "common/net/pem.h"
+#include "common/text/quantity.h"
 #include "tests/fuzz/common/fuzz.h"
 
 static void try_reader(bool (*read)(struct bytes raw, struct buf *to, struct buf *why), struct bytes in)

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "tests/load/conn.h"
 
 struct conn {

@@ -1,9 +1,9 @@
 #ifndef TESTS_LOAD_CONN_H
 #define TESTS_LOAD_CONN_H
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 #include "common/buf.h"
-#include "common/loop.h"
+#include "common/os/loop.h"
 
 /*
  * One connection that is opened when it is needed, and one request in flight on it.

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "tests/load/figures.h"
 
 /* Numbers below 64 have a bucket each; above, the six bits behind the highest one choose. */

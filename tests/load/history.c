@@ -4,7 +4,7 @@
 #include <sysexits.h>
 
 #include "common/clock.h"
-#include "common/log.h"
+#include "common/report/log.h"
 #include "common/mem.h"
 #include "tests/load/history.h"
 #include "tests/load/options.h"

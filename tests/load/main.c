@@ -11,8 +11,8 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "common/addr.h"
-#include "common/log.h"
+#include "common/net/addr.h"
+#include "common/report/log.h"
 #include "tests/load/client.h"
 
 #define WRONG_SHOWN_MAX 10

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "common/mem.h"
 #include "tests/load/options.h"
 

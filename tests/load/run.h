@@ -1,8 +1,8 @@
 #ifndef TESTS_LOAD_RUN_H
 #define TESTS_LOAD_RUN_H
 
-#include "common/addr.h"
-#include "common/loop.h"
+#include "common/net/addr.h"
+#include "common/os/loop.h"
 #include "tests/load/figures.h"
 #include "tests/load/history.h"
 #include "tests/load/options.h"

@@ -15,7 +15,7 @@
 #include <sysexits.h>
 
 #include "common/clock.h"
-#include "common/log.h"
+#include "common/report/log.h"
 #include "common/mem.h"
 #include "common/random.h"
 

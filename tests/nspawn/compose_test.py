@@ -105,7 +105,7 @@ def test_nodes_run_as_their_user_and_keep_what_they_have_in_their_volume(compose
 
 
 def test_every_variable_is_known(composed):
-    with open(os.path.join(ROOT, "common", "flag.def"), encoding="utf-8") as f:
+    with open(os.path.join(ROOT, "common", "conf", "flag.def"), encoding="utf-8") as f:
         known = set(re.findall(r'^VARIABLE\("(\w+)"', f.read(), re.MULTILINE))
     for c in composed.containers.values():
         assert {name.removeprefix("HOLDFAST_DEFAULT_") for name in c.environment()} - {"PATH"} <= known

@@ -2,7 +2,7 @@
 #define TESTS_SIM_BACKUPS_H
 
 #include "common/buf.h"
-#include "common/ipc.h"
+#include "common/ipc/ipc.h"
 #include "common/random.h"
 
 /*

@@ -1,8 +1,8 @@
 #ifndef TESTS_SIM_CHURN_H
 #define TESTS_SIM_CHURN_H
 
-#include "common/ipc.h"
-#include "common/member.h"
+#include "common/ipc/ipc.h"
+#include "common/ipc/member.h"
 #include "tests/sim/plan.h"
 
 /*

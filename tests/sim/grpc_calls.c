@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "tests/sim/http_workers.h"
 #include "tests/sim/universe.h"
 #include "worker/api/etcd/transport.h"

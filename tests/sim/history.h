@@ -3,7 +3,7 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
-#include "common/ipc.h"
+#include "common/ipc/ipc.h"
 
 /*
  * What the clients did and what they were told, kept whole; its rules are checked as the answers come and again in

@@ -1,7 +1,7 @@
 #ifndef TESTS_SIM_HTTP_WORKERS_H
 #define TESTS_SIM_HTTP_WORKERS_H
 
-#include "common/ipc.h"
+#include "common/ipc/ipc.h"
 
 /*
  * An HTTP worker on each node, in universes with clients of etcd's API. It is the product's code from calls.h down: the routes,

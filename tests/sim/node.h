@@ -1,7 +1,7 @@
 #ifndef TESTS_SIM_NODE_H
 #define TESTS_SIM_NODE_H
 
-#include "common/lane.h"
+#include "common/os/lane.h"
 #include "common/random.h"
 #include "tests/sim/net.h"
 #include "tests/sim/scarcity.h"

@@ -1,7 +1,7 @@
 #ifndef TESTS_SIM_SIM_DISK_H
 #define TESTS_SIM_SIM_DISK_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 #include "tests/sim/inode.h"
 
 /*

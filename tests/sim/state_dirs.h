@@ -1,7 +1,7 @@
 #ifndef TESTS_SIM_STATE_DIRS_H
 #define TESTS_SIM_STATE_DIRS_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 #include "tests/sim/plan.h"
 #include "worker/kv/value_files.h"
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "tests/sim/universe.h"
 
 struct universe *universe_running;
@@ -90,7 +90,7 @@ void universe_fail(struct universe *u, const char *format, ...)
 	_exit(1);
 }
 
-/* ---- what common/log.h promises, here as lines of the story ---- */
+/* ---- what common/report/log.h promises, here as lines of the story ---- */
 
 static const char *const level_names[] = { "ERROR", "warn", "info", "debug" };
 

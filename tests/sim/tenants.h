@@ -1,7 +1,7 @@
 #ifndef TESTS_SIM_TENANTS_H
 #define TESTS_SIM_TENANTS_H
 
-#include "common/ipc.h"
+#include "common/ipc/ipc.h"
 #include "common/random.h"
 #include "tests/sim/lock_laws.h"
 

@@ -12,7 +12,7 @@
 
 static const struct event_kind watch_kind;
 
-/* Instead of common/random_secret.c: secrets of a universe come from its seed. */
+/* Instead of common/os/random_secret.c: secrets of a universe come from its seed. */
 uint64_t random_secret(void)
 {
 	struct random r = { universe_running->secrets };

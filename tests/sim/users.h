@@ -1,7 +1,7 @@
 #ifndef TESTS_SIM_USERS_H
 #define TESTS_SIM_USERS_H
 
-#include "common/ipc.h"
+#include "common/ipc/ipc.h"
 #include "tests/sim/dice.h"
 
 /*

@@ -1,7 +1,7 @@
 #ifndef TESTS_SIM_WATCH_LAWS_H
 #define TESTS_SIM_WATCH_LAWS_H
 
-#include "common/ipc.h"
+#include "common/ipc/ipc.h"
 #include "worker/kv/kv.h"
 
 /*

@@ -19,7 +19,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/lane_thread.h"
+#include "common/os/lane_thread.h"
 #include "worker/worker.h"
 
 static uint64_t share;

@@ -352,11 +352,11 @@ def test_versions(fake):
 def test_help_lists_every_option(fake):
     text = run(fake, "--help").stdout
     printed = run(fake, "-T").stdout
-    for section, name in re.findall(r"OPT\((\w+), (\w+),", open(os.path.join(ROOT, "common/option.def")).read()):
+    for section, name in re.findall(r"OPT\((\w+), (\w+),", open(os.path.join(ROOT, "common/conf/option.def")).read()):
         if section != "section":
             assert f"--{section}-{name}".replace("_", "-") in text
             assert f"\n{name} = " in printed
-    table = open(os.path.join(ROOT, "common/flag.def")).read()
+    table = open(os.path.join(ROOT, "common/conf/flag.def")).read()
     for kind, name in re.findall(r"^(FLAG|VARIABLE)\(\"(\S+)\",", table, re.MULTILINE):
         assert f"  {'--' if kind == 'FLAG' else ''}{name} " in text
 

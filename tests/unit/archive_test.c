@@ -4,7 +4,7 @@
  *
  * links: worker/kv/ worker/replica/maintenance/segment_files.c worker/replica/maintenance/window_files.c
  *	worker/replica/maintenance/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c
- *	tests/common/mem_table.c tests/common/kv_drive.c tests/unit/kept_log.c common/buf.c common/crc.c common/disk.c common/err.c
+ *	tests/common/mem_table.c tests/common/kv_drive.c tests/unit/kept_log.c common/buf.c common/crc.c common/os/disk.c common/err.c
  *	common/mem.c common/random.c common/wire.c -lxxhash
  */
 #include <inttypes.h>

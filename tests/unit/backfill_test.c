@@ -3,7 +3,7 @@
  *
  * links: worker/kv/ worker/store/value_dir.c worker/replica/maintenance/segment_files.c worker/replica/maintenance/window_dir.c
  *	tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c tests/common/fake_disk.c tests/unit/kept_log.c
- *	common/buf.c common/crc.c common/disk.c common/err.c common/mem.c common/random.c common/wire.c tests/common/image_copy.c
+ *	common/buf.c common/crc.c common/os/disk.c common/err.c common/mem.c common/random.c common/wire.c tests/common/image_copy.c
  *	tests/common/kv_random.c -lxxhash
  */
 #include <setjmp.h>

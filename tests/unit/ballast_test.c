@@ -1,4 +1,4 @@
-/* links: common/ballast.c common/disk.c tests/common/fake_disk.c common/buf.c common/mem.c common/err.c common/log.c common/random.c */
+/* links: common/os/ballast.c common/os/disk.c tests/common/fake_disk.c common/buf.c common/mem.c common/err.c common/report/log.c common/random.c */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "common/ballast.h"
-#include "common/log.h"
+#include "common/os/ballast.h"
+#include "common/report/log.h"
 #include "tests/common/fake_disk.h"
 
 #define BALLAST 8000

@@ -1,4 +1,4 @@
-/* links: common/binding.c common/names.c common/addr.c common/loop.c common/polling.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/buf.c common/mem.c common/log.c common/err.c tests/common/child.c -levent_core */
+/* links: common/net/binding.c common/net/names.c common/net/addr.c common/os/loop.c common/os/polling.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/buf.c common/mem.c common/report/log.c common/err.c tests/common/child.c -levent_core */
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "common/binding.h"
-#include "common/loop.h"
+#include "common/net/binding.h"
+#include "common/os/loop.h"
 #include "tests/common/child.h"
 
 /* What a machine is like that boots: what each attempt to listen comes to, and how often the resolver has no answer. */

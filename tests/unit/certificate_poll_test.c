@@ -1,7 +1,7 @@
 /* links: daemon/certificate_poll.c daemon/credentials.c daemon/reload.c tests/common/tls_case.c tests/common/folder.c
- * common/tls.c common/tls_secrets.c common/pem.c common/conf.c common/ini_file.c common/conf_type.c common/conf_type_word.c
- * common/addr.c common/clock.c common/wire.c common/log.c common/err.c common/quantity.c common/unicode.c common/encoding.c
- * common/escape.c common/addr_input.c common/buf.c common/mem.c common/random_secret.c common/metric.c common/crc.c -lssl -lcrypto */
+ * common/net/tls.c common/net/tls_secrets.c common/net/pem.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c
+ * common/net/addr.c common/clock.c common/wire.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c
+ * common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c common/os/random_secret.c common/report/metric.c common/crc.c -lssl -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

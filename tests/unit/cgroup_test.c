@@ -1,4 +1,4 @@
-/* links: common/cgroup.c common/processors.c common/memory.c common/mem.c common/log.c tests/common/folder.c */
+/* links: common/os/cgroup.c common/os/processors.c common/os/memory.c common/mem.c common/report/log.c tests/common/folder.c */
 #define _GNU_SOURCE
 #include <sched.h>
 #include <setjmp.h>
@@ -13,8 +13,8 @@
 #include <cmocka.h>
 
 #include "common/mem.h"
-#include "common/memory.h"
-#include "common/processors.h"
+#include "common/os/memory.h"
+#include "common/os/processors.h"
 #include "tests/common/folder.h"
 
 #define GIB (UINT64_C(1) << 30)

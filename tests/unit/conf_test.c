@@ -1,4 +1,4 @@
-/* links: common/conf.c common/ini_file.c common/conf_input.c common/home.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/cgroup.c common/processors.c common/addr.c common/wire.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c common/crc.c common/log.c common/err.c common/clock.c */
+/* links: common/conf/conf.c common/text/ini_file.c common/conf/conf_input.c common/os/home.c common/conf/conf_type.c common/conf/conf_type_word.c common/conf/conf_file.c common/conf/conf_complete.c common/os/memory.c common/os/cgroup.c common/os/processors.c common/net/addr.c common/wire.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c common/crc.c common/report/log.c common/err.c common/clock.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -10,11 +10,11 @@
 
 #include <cmocka.h>
 
-#include "common/addr.h"
-#include "common/conf.h"
-#include "common/ini_file.h"
-#include "common/memory.h"
-#include "common/conf_type.h"
+#include "common/net/addr.h"
+#include "common/conf/conf.h"
+#include "common/text/ini_file.h"
+#include "common/os/memory.h"
+#include "common/conf/conf_type.h"
 #include "worker/kv/kv.h"
 #include "worker/raft/quorum.h"
 

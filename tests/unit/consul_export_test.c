@@ -2,8 +2,8 @@
  * The export of Consul, when it comes byte by byte. tests/system/ctl_consul_test.py has its other forms, and its mistakes.
  *
  * links: ctl/import/entry_cutter.c ctl/import/consul_entry.c ctl/import/entry.c ctl/import/json_members.c
- *	worker/api/json_extent.c common/encoding.c common/unicode.c common/text.c common/escape.c
- *	common/quantity.c common/mem.c common/buf.c -ljansson
+ *	worker/api/json_extent.c common/text/encoding.c common/text/unicode.c common/text/text.c common/text/escape.c
+ *	common/text/quantity.c common/mem.c common/buf.c -ljansson
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,8 +12,8 @@
 
 #include <cmocka.h>
 
-#include "common/encoding.h"
-#include "common/text.h"
+#include "common/text/encoding.h"
+#include "common/text/text.h"
 #include "ctl/import/entry.h"
 #include "ctl/import/entry_cutter.h"
 

@@ -1,8 +1,8 @@
 /*
  * What holdfastctl reads from a person, and what it lets a shell type.
  *
- * links: ctl/confirm.c ctl/typed_line.c ctl/options.c ctl/catalog.c ctl/output.c common/escape.c common/unicode.c
- * common/encoding.c common/home.c common/quantity.c common/text.c common/clock.c common/mem.c common/buf.c
+ * links: ctl/confirm.c ctl/typed_line.c ctl/options.c ctl/catalog.c ctl/output.c common/text/escape.c common/text/unicode.c
+ * common/text/encoding.c common/os/home.c common/text/quantity.c common/text/text.c common/clock.c common/mem.c common/buf.c
  */
 #include <pty.h>
 #include <setjmp.h>

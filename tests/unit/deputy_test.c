@@ -1,4 +1,4 @@
-/* links: common/loop.c common/polling.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/mem.c common/log.c -levent_core */
+/* links: common/os/loop.c common/os/polling.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/mem.c common/report/log.c -levent_core */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <unistd.h>
@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "common/lane_thread.h"
+#include "common/os/lane_thread.h"
 
 #define JOBS 3
 #define PATIENCE_S 60

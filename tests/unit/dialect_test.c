@@ -1,4 +1,4 @@
-/* links: worker/api/ common/timestamp.c common/snapshot_file.c worker/http/message.c common/text.c worker/http/head.c worker/kv/op.c common/metric.c common/metric_text.c common/status.c common/hot.c common/member.c common/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/log.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c -ljansson -lcrypto -lhttp_parser */
+/* links: worker/api/ common/text/timestamp.c common/format/snapshot_file.c worker/http/message.c common/text/text.c worker/http/head.c worker/kv/op.c common/report/metric.c common/report/metric_text.c common/report/status.c common/ipc/hot.c common/ipc/member.c common/net/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -ljansson -lcrypto -lhttp_parser */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "common/member.h"
+#include "common/ipc/member.h"
 #include "worker/api/dialect.h"
 #include "worker/api/json_extent.h"
 #include "worker/http/head.h"
@@ -670,7 +670,7 @@ static void take_place(struct golden *g, const char *word)
 #define DIALECT(NAME, name)                                                                                  \
 	if (strcmp(word, "all") == 0 || strstr(word, name) != NULL)                                          \
 		g->spoken |= DIALECT_##NAME;
-#include "common/dialect.def"
+#include "common/conf/dialect.def"
 #undef DIALECT
 	if (g->spoken == 0 && strcmp(word, "none") != 0)
 		fail_msg("no such word: %s", word);

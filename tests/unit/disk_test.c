@@ -1,4 +1,4 @@
-/* links: common/disk.c common/disk_posix.c common/buf.c common/mem.c common/err.c common/log.c tests/common/child.c tests/common/folder.c */
+/* links: common/os/disk.c common/os/disk_posix.c common/buf.c common/mem.c common/err.c common/report/log.c tests/common/child.c tests/common/folder.c */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 #include "tests/common/child.h"
 #include "tests/common/folder.h"
 

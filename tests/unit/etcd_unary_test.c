@@ -3,8 +3,8 @@
  *	worker/api/etcd/results.c worker/api/etcd/write.c worker/api/etcd/txn.c worker/api/etcd/overlap.c worker/api/etcd/paged_txn.c
  *	worker/api/etcd/pages.c worker/api/etcd/range.c worker/api/etcd/hash.c worker/api/etcd/lease.c
  *	worker/api/etcd/members.c worker/api/etcd/maintenance.c worker/api/operation.c worker/kv/ tests/common/etcd_drive.c
- *	tests/common/mem_table.c common/addr.c common/addr_input.c common/member.c common/status.c common/err.c
- *	common/unicode.c common/crc.c common/mem.c common/buf.c common/wire.c -lxxhash
+ *	tests/common/mem_table.c common/net/addr.c common/net/addr_input.c common/ipc/member.c common/report/status.c common/err.c
+ *	common/text/unicode.c common/crc.c common/mem.c common/buf.c common/wire.c -lxxhash
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,9 +2,9 @@
  * What a replica says of its health is what a client would get.
  *
  * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
- *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/ballast.c common/buf.c
- *	common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c common/member.c
- *	common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
+ *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/os/ballast.c common/buf.c
+ *	common/clock.c common/crc.c common/os/disk.c common/err.c common/os/lane.c common/report/log.c common/report/log_limit.c common/mem.c common/ipc/member.c
+ *	common/report/metric.c common/random.c common/os/random_secret.c common/report/status.c common/wire.c -lxxhash
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,8 +14,8 @@
 
 #include <cmocka.h>
 
-#include "common/log.h"
-#include "common/status.h"
+#include "common/report/log.h"
+#include "common/report/status.h"
 #include "tests/common/replica_alone.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"

@@ -1,4 +1,4 @@
-/* links: worker/http/source.c worker/http_worker/guesses.c common/wire.c common/buf.c common/mem.c common/clock.c common/err.c common/log.c */
+/* links: worker/http/source.c worker/http_worker/guesses.c common/wire.c common/buf.c common/mem.c common/clock.c common/err.c common/report/log.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

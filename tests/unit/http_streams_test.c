@@ -1,4 +1,4 @@
-/* links: tests/common/http_role.c worker/http_worker/ worker/kv/txn_walk.c worker/http/ common/text.c worker/api/ common/timestamp.c common/snapshot_file.c worker/kv/op.c common/conf.c common/ini_file.c common/conf_input.c common/home.c common/conf_type.c common/conf_type_word.c common/conf_file.c common/conf_complete.c common/memory.c common/cgroup.c common/processors.c common/addr.c common/ipc.c common/ipc_stream.c common/ipc_link.c common/ipc_shortcut.c common/metric.c common/metric_text.c common/status.c common/hot.c common/member.c common/byte_stream.c common/loop.c common/polling.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/random_secret.c common/wire.c common/crc.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/addr_input.c common/buf.c common/mem.c common/err.c common/log.c worker/tls/ common/tls.c common/tls_secrets.c common/names.c common/log_limit.c -levent_core -lhttp_parser -ljansson -lnng -lssl -lcrypto */
+/* links: tests/common/http_role.c worker/http_worker/ worker/kv/txn_walk.c worker/http/ common/text/text.c worker/api/ common/text/timestamp.c common/format/snapshot_file.c worker/kv/op.c common/conf/conf.c common/text/ini_file.c common/conf/conf_input.c common/os/home.c common/conf/conf_type.c common/conf/conf_type_word.c common/conf/conf_file.c common/conf/conf_complete.c common/os/memory.c common/os/cgroup.c common/os/processors.c common/net/addr.c common/ipc/ipc.c common/ipc/ipc_stream.c common/ipc/ipc_link.c common/ipc/ipc_shortcut.c common/report/metric.c common/report/metric_text.c common/report/status.c common/ipc/hot.c common/ipc/member.c common/net/byte_stream.c common/os/loop.c common/os/polling.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/os/random_secret.c common/wire.c common/crc.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c common/err.c common/report/log.c worker/tls/ common/net/tls.c common/net/tls_secrets.c common/net/names.c common/report/log_limit.c -levent_core -lhttp_parser -ljansson -lnng -lssl -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "common/status.h"
+#include "common/report/status.h"
 #include "tests/common/http_role.h"
 #include "worker/http_worker/role.h"
 

@@ -1,4 +1,4 @@
-/* links: common/text.c worker/api/route.c worker/http/message.c worker/http/head.c worker/http/chunk.c common/err.c common/quantity.c common/unicode.c common/encoding.c common/escape.c common/buf.c common/mem.c -lhttp_parser */
+/* links: common/text/text.c worker/api/route.c worker/http/message.c worker/http/head.c worker/http/chunk.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/buf.c common/mem.c -lhttp_parser */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "worker/http/chunk.h"
 #include "worker/api/dialect.h"
 #include "worker/http/head.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* The pure parts of HTTP: texts, routes, heads, chunks. */
 

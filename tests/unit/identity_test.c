@@ -1,8 +1,8 @@
 /*
  * DATA/identity: kept over starts, refused when damaged or foreign.
  *
- * links: worker/replica/datadir/identity.c worker/replica/datadir/checked_file.c common/mem.c common/buf.c common/wire.c common/err.c common/disk.c
- *	common/disk_posix.c common/crc.c common/random_secret.c common/log.c tests/common/disk_case.c tests/common/folder.c
+ * links: worker/replica/datadir/identity.c worker/replica/datadir/checked_file.c common/mem.c common/buf.c common/wire.c common/err.c common/os/disk.c
+ *	common/os/disk_posix.c common/crc.c common/os/random_secret.c common/report/log.c tests/common/disk_case.c tests/common/folder.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,7 +16,7 @@
 
 #include <cmocka.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "tests/common/disk_case.h"
 #include "worker/replica/datadir/identity.h"
 

@@ -1,4 +1,4 @@
-/* links: common/ipc.c common/ipc_stream.c common/ipc_link.c common/ipc_shortcut.c common/loop.c common/polling.c tests/common/loop_wait.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/err.c common/log.c -levent_core -lnng -Xlinker --wrap=nng_version -Xlinker --wrap=nng_stream_recv -Xlinker --wrap=nng_aio_cancel */
+/* links: common/ipc/ipc.c common/ipc/ipc_stream.c common/ipc/ipc_link.c common/ipc/ipc_shortcut.c common/os/loop.c common/os/polling.c tests/common/loop_wait.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/err.c common/report/log.c -levent_core -lnng -Xlinker --wrap=nng_version -Xlinker --wrap=nng_stream_recv -Xlinker --wrap=nng_aio_cancel */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -17,9 +17,9 @@
 #include <cmocka.h>
 #include <nng/nng.h>
 
-#include "common/ipc.h"
-#include "common/ipc_shortcut.h"
-#include "common/log.h"
+#include "common/ipc/ipc.h"
+#include "common/ipc/ipc_shortcut.h"
+#include "common/report/log.h"
 #include "tests/common/loop_wait.h"
 
 #define GREETING UINT64_C(0x54534146444c4f48)

@@ -1,4 +1,4 @@
-/* links: common/ipc.c common/ipc_pair.c common/loop.c common/polling.c tests/common/loop_wait.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/err.c common/log.c -levent_core */
+/* links: common/ipc/ipc.c common/ipc/ipc_pair.c common/os/loop.c common/os/polling.c tests/common/loop_wait.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/err.c common/report/log.c -levent_core */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "common/ipc.h"
+#include "common/ipc/ipc.h"
 #include "tests/common/loop_wait.h"
 
 #define PACKET_MAX (128 * 1024)

@@ -2,7 +2,7 @@
  * A job of holdfastctl ends as a whole. Each script leaves an orphan in a session of its own, which writes to a pipe if it
  * is allowed to live.
  *
- * links: ctl/job.c ctl/guard.c ctl/offspring.c ctl/program.c ctl/signals.c ctl/output.c common/escape.c common/unicode.c
+ * links: ctl/job.c ctl/guard.c ctl/offspring.c ctl/program.c ctl/signals.c ctl/output.c common/text/escape.c common/text/unicode.c
  * common/clock.c common/mem.c common/buf.c
  */
 #include <poll.h>

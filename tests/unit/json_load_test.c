@@ -1,4 +1,4 @@
-/* links: worker/api/json_load.c worker/api/json_extent.c common/escape.c common/quantity.c common/text.c common/unicode.c common/random.c common/buf.c common/mem.c -ljansson */
+/* links: worker/api/json_load.c worker/api/json_extent.c common/text/escape.c common/text/quantity.c common/text/text.c common/text/unicode.c common/random.c common/buf.c common/mem.c -ljansson */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "common/random.h"
-#include "common/text.h"
+#include "common/text/text.h"
 #include "worker/api/json_load.h"
 
 #define LONG "0123456789abcdefghijklmnopqrstuvwxyz:,{}[] 0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"

@@ -1,5 +1,5 @@
 #define _GNU_SOURCE /* pthread_getname_np */
-/* links: common/loop.c common/polling.c common/lane.c common/lane_thread.c common/deputy.c common/thread.c common/clock.c common/mem.c common/log.c -levent_core */
+/* links: common/os/loop.c common/os/polling.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/mem.c common/report/log.c -levent_core */
 #include <errno.h>
 #include <pthread.h>
 #include <sched.h>
@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "common/lane_thread.h"
-#include "common/loop.h"
+#include "common/os/lane_thread.h"
+#include "common/os/loop.h"
 #include "common/mem.h"
 
 #define MOST 10000

@@ -1,4 +1,4 @@
-/* links: worker/library_threads.c common/processors.c common/cgroup.c common/mem.c */
+/* links: worker/library_threads.c common/os/processors.c common/os/cgroup.c common/mem.c */
 #define _GNU_SOURCE
 #include <sched.h>
 #include <setjmp.h>

@@ -1,4 +1,4 @@
-/* links: common/log.c common/journal.c common/buf.c common/mem.c tests/common/child.c */
+/* links: common/report/log.c common/report/journal.c common/buf.c common/mem.c tests/common/child.c */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -19,9 +19,9 @@
 
 #include <cmocka.h>
 
-#include "common/journal.h"
-#include "common/log.h"
-#include "common/metric.h"
+#include "common/report/journal.h"
+#include "common/report/log.h"
+#include "common/report/metric.h"
 #include "tests/common/child.h"
 
 /* As systemd does for a program whose stderr is the journal's. */

@@ -1,4 +1,4 @@
-/* links: common/loop.c common/polling.c common/clock.c common/mem.c common/log.c -levent_core -Wl,--wrap=clock_now */
+/* links: common/os/loop.c common/os/polling.c common/clock.c common/mem.c common/report/log.c -levent_core -Wl,--wrap=clock_now */
 #include <sched.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "common/loop.h"
+#include "common/os/loop.h"
 #include "common/mem.h"
 
 /* What happened, in order, one letter each. */

@@ -1,4 +1,4 @@
-/* links: common/metric.c common/metric_text.c common/process.c common/status.c common/wire.c common/crc.c common/clock.c common/buf.c common/mem.c */
+/* links: common/report/metric.c common/report/metric_text.c common/report/process.c common/report/status.c common/wire.c common/crc.c common/clock.c common/buf.c common/mem.c */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
-#include "common/metric_inside.h"
-#include "common/metric_text.h"
-#include "common/process.h"
+#include "common/report/metric_inside.h"
+#include "common/report/metric_text.h"
+#include "common/report/process.h"
 
 /* What a board is shown as, with two routes and two codes. The caller frees it. */
 static char *shown(const struct metric_board *b)

@@ -1,11 +1,11 @@
-/* links: common/polling.c common/clock.c */
+/* links: common/os/polling.c common/clock.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 /* cmocka wants these before it. */
 #include <cmocka.h>
 
-#include "common/polling.h"
+#include "common/os/polling.h"
 
 #define LONGEST_US 200
 #define SHORT_US 50

@@ -1,4 +1,4 @@
-/* links: common/random.c common/random_secret.c */
+/* links: common/random.c common/os/random_secret.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,11 +1,11 @@
-/* links: worker/consensus/ranking.c common/hot.c common/wire.c common/buf.c common/mem.c */
+/* links: worker/consensus/ranking.c common/ipc/hot.c common/wire.c common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 
 #include <cmocka.h>
 
-#include "common/hot.h"
+#include "common/ipc/hot.h"
 #include "worker/consensus/ranking.h"
 
 static struct hot_item first_of(struct bytes items, const char *subject)

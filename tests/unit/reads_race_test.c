@@ -14,8 +14,8 @@
  *	worker/replica/requests/fetches.c worker/replica/requests/read_accounts.c worker/replica/requests/transfer.c worker/replica/requests/past.c worker/replica/requests/watch.c
  *	worker/replica/requests/watch_feed.c worker/replica/requests/watch_state.c worker/replica/requests/watch_window.c worker/replica/requests/gate.c worker/replica/requests/reaper.c worker/replica/requests/waiters.c
  *	tests/common/replica_alone.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c
- *	common/ballast.c common/buf.c common/clock.c common/crc.c common/disk.c common/err.c common/lane.c common/log.c common/log_limit.c common/mem.c
- *	common/member.c common/metric.c common/random.c common/random_secret.c common/status.c common/wire.c -lxxhash
+ *	common/os/ballast.c common/buf.c common/clock.c common/crc.c common/os/disk.c common/err.c common/os/lane.c common/report/log.c common/report/log_limit.c common/mem.c
+ *	common/ipc/member.c common/report/metric.c common/random.c common/os/random_secret.c common/report/status.c common/wire.c -lxxhash
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -25,7 +25,7 @@
 
 #include <cmocka.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "tests/common/replica_alone.h"
 
 static void meet_loop(void);

@@ -1,4 +1,4 @@
-/* links: common/snapshot_file.c common/wire.c common/buf.c common/mem.c common/log.c common/clock.c -lcrypto */
+/* links: common/format/snapshot_file.c common/wire.c common/buf.c common/mem.c common/report/log.c common/clock.c -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "common/snapshot_file.h"
+#include "common/format/snapshot_file.h"
 
 static struct buf backup, file, again;
 

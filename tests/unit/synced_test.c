@@ -1,5 +1,5 @@
-/* links: worker/store/synced.c tests/common/folder.c common/disk.c common/disk_posix.c common/crc.c common/mem.c
- * common/buf.c common/err.c common/log.c common/clock.c */
+/* links: worker/store/synced.c tests/common/folder.c common/os/disk.c common/os/disk_posix.c common/crc.c common/mem.c
+ * common/buf.c common/err.c common/report/log.c common/clock.c */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* What people type: encodings, quantities, addresses, and how such text is printed.
- * links: common/encoding.c common/pem.c common/unicode.c common/escape.c common/quantity.c common/addr_input.c common/addr.c
+ * links: common/text/encoding.c common/net/pem.c common/text/unicode.c common/text/escape.c common/text/quantity.c common/net/addr_input.c common/net/addr.c
  * common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,12 +9,12 @@
 
 #include <cmocka.h>
 
-#include "common/addr_input.h"
-#include "common/encoding.h"
-#include "common/escape.h"
-#include "common/pem.h"
-#include "common/quantity.h"
-#include "common/unicode.h"
+#include "common/net/addr_input.h"
+#include "common/text/encoding.h"
+#include "common/text/escape.h"
+#include "common/net/pem.h"
+#include "common/text/quantity.h"
+#include "common/text/unicode.h"
 
 #define RAW(literal)                                                                                         \
 	{                                                                                                    \

@@ -1,7 +1,7 @@
 /*
  * links: worker/kv/ worker/replica/maintenance/window_files.c
  *	worker/replica/maintenance/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c common/crc.c common/mem.c common/buf.c
- *	common/wire.c common/random.c common/disk.c common/err.c tests/unit/kept_log.c -lxxhash
+ *	common/wire.c common/random.c common/os/disk.c common/err.c tests/unit/kept_log.c -lxxhash
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 #include "worker/api/accept.h"
 
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define WEIGHT_MOST 1000
 

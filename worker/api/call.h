@@ -53,7 +53,7 @@ struct call_env {
 	uint64_t (*ask)(struct call *c, void *tag);
 	/* Ends a flight that has had an answer and is not over. It gets no further one. */
 	void (*cancel)(struct call *c, uint64_t flight);
-	/* Asks such a flight, a watch, for a progress mark (MARK in common/ipc.def). */
+	/* Asks such a flight, a watch, for a progress mark (MARK in common/ipc/ipc.def). */
 	void (*mark)(struct call *c, uint64_t flight);
 	struct instant (*now)(const struct call *c);
 	struct about (*about)(const struct call *c);

@@ -1,6 +1,6 @@
 #include "worker/api/condition.h"
 
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define REVISION_BYTES sizeof(uint64_t)
 #define NO_REVISION UINT64_MAX /* no key ever has it */

@@ -1,6 +1,6 @@
 #include "worker/api/dialect.h"
 
-#include "common/escape.h"
+#include "common/text/escape.h"
 #include "worker/api/condition.h"
 #include "worker/api/denial.h"
 
@@ -50,7 +50,7 @@ const char *dialect_name(size_t n)
 {
 	static const char *const names[] = {
 #define DIALECT(NAME, name) name,
-#include "common/dialect.def"
+#include "common/conf/dialect.def"
 #undef DIALECT
 	};
 

@@ -1,8 +1,8 @@
 #ifndef WORKER_API_DIALECT_H
 #define WORKER_API_DIALECT_H
 
-#include "common/metric_text.h"
-#include "common/status.h"
+#include "common/report/metric_text.h"
+#include "common/report/status.h"
 #include "worker/api/meaning.h"
 
 struct call_ops;

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/encoding.h"
-#include "common/escape.h"
+#include "common/text/encoding.h"
+#include "common/text/escape.h"
 #include "worker/api/json_extent.h"
 #include "worker/api/json_load.h"
 

@@ -1,6 +1,6 @@
 #include "worker/api/json_extent.h"
 
-#include "common/text.h"
+#include "common/text/text.h"
 
 size_t json_string_end(struct bytes text, size_t at)
 {

@@ -5,7 +5,7 @@
 
 #include "worker/api/json_body.h"
 #include "worker/api/native/range.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define NAME_BYTES_MAX 40
 

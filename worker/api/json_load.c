@@ -1,6 +1,6 @@
 #include "worker/api/json_load.h"
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "worker/api/json_extent.h"
 
 #define LIFTED_BYTES_LEAST 64

@@ -1,7 +1,7 @@
 #include "worker/api/json_writer.h"
 
-#include "common/escape.h"
-#include "common/text.h"
+#include "common/text/escape.h"
+#include "common/text/text.h"
 
 static struct buf *begin_json_value(struct json_writer *w)
 {

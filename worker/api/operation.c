@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/addr_input.h"
-#include "common/member.h"
+#include "common/net/addr_input.h"
+#include "common/ipc/member.h"
 
 #define ID_BYTES_MAX 255
 

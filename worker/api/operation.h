@@ -1,8 +1,8 @@
 #ifndef WORKER_API_OPERATION_H
 #define WORKER_API_OPERATION_H
 
-#include "common/conf.h"
-#include "common/ipc.h"
+#include "common/conf/conf.h"
+#include "common/ipc/ipc.h"
 #include "worker/api/native/watcher.h"
 #include "worker/http/message.h"
 #include "worker/kv/kv.h"
@@ -109,7 +109,7 @@ struct operation {
 	bool may_refuse; /* the route may refuse its client although the answer has no error */
 	struct bytes password; /* borrowed */
 	struct bytes token; /* borrowed from the request */
-	struct buf txn; /* the `operation` of a request in common/ipc.def */
+	struct buf txn; /* the `operation` of a request in common/ipc/ipc.def */
 	struct parameters parameters;
 	struct note note; /* a copy takes over its memory; then zero it here */
 
@@ -147,7 +147,7 @@ void operation_of_step(struct operation *op, enum request_kind kind, const struc
 /* Puts another guard before those of a complete operation. It may borrow from the operation. */
 void operation_insert_guard(struct operation *op, const struct kv_guard *guard);
 
-/* Make the operation a change of members (common/member.h). If the id is empty, the new member's own id is used.
+/* Make the operation a change of members (common/ipc/member.h). If the id is empty, the new member's own id is used.
  * `http` may lack its scheme; if it is empty, the new member's own address is used. Errors: ERR_BAD_REQUEST,
  * ERR_TOO_LARGE. */
 enum add_how {

@@ -1,7 +1,7 @@
 #include "worker/consensus/admin_reset.h"
 
-#include "common/lane_thread.h"
-#include "common/log.h"
+#include "common/os/lane_thread.h"
+#include "common/report/log.h"
 #include "worker/replica/datadir/admin_note.h"
 
 #define PAUSE_MS 200

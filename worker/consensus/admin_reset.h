@@ -1,7 +1,7 @@
 #ifndef WORKER_CONSENSUS_ADMIN_RESET_H
 #define WORKER_CONSENSUS_ADMIN_RESET_H
 
-#include "common/loop.h"
+#include "common/os/loop.h"
 #include "worker/replica/replica.h"
 
 /*

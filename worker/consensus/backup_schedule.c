@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/lane_thread.h"
-#include "common/log.h"
-#include "common/status.h"
+#include "common/os/lane_thread.h"
+#include "common/report/log.h"
+#include "common/report/status.h"
 #include "worker/consensus/backup_files.h"
 #include "worker/kv/kv.h"
 

@@ -1,6 +1,6 @@
 #include <inttypes.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "common/random.h"
 #include "worker/consensus/cluster_search.h"
 #include "worker/raft/raft.h"

@@ -3,10 +3,10 @@
 #include <sysexits.h>
 
 #include "config.h"
-#include "common/addr.h"
-#include "common/binding.h"
-#include "common/lane_thread.h"
-#include "common/log.h"
+#include "common/net/addr.h"
+#include "common/net/binding.h"
+#include "common/os/lane_thread.h"
+#include "common/report/log.h"
 #include "common/random.h"
 #include "worker/consensus/admin_reset.h"
 #include "worker/consensus/backup_schedule.h"
@@ -23,7 +23,7 @@
 /*
  * The consensus worker: one replica with a real disk, a real network, a loop and lanes, and a socket for each HTTP
  * worker. After the start, lanes wait for the disk and the name server. A brief turn of a lane may borrow the loop's
- * thread (common/deputy.h).
+ * thread (common/os/deputy.h).
  */
 
 struct consensus {

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "common/addr.h"
-#include "common/log.h"
+#include "common/net/addr.h"
+#include "common/report/log.h"
 #include "worker/consensus/http_client.h"
 
 #define CONNECT_MS 2000

@@ -1,7 +1,7 @@
 #ifndef WORKER_CONSENSUS_HTTP_CLIENT_H
 #define WORKER_CONSENSUS_HTTP_CLIENT_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 /*
  * Sends one HTTP request to another node, using libcurl. This blocks until the answer or a timeout, so call it on a

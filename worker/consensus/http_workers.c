@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/hot.h"
-#include "common/log.h"
+#include "common/ipc/hot.h"
+#include "common/report/log.h"
 #include "worker/consensus/ranking.h"
 #include "worker/consensus/own_token.h"
 #include "worker/consensus/rates.h"

@@ -3,10 +3,10 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 #include "common/buf.h"
-#include "common/lane_thread.h"
-#include "common/log.h"
+#include "common/os/lane_thread.h"
+#include "common/report/log.h"
 #include "common/random.h"
 #include "worker/consensus/http_client.h"
 #include "worker/consensus/join.h"

@@ -1,7 +1,7 @@
 #ifndef WORKER_CONSENSUS_OWN_TOKEN_H
 #define WORKER_CONSENSUS_OWN_TOKEN_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 /* Does this credential (enum credential_kind) come from the token in [cluster] token_file? A node without state knows no
  * principals, and recognizes its operator by that. */

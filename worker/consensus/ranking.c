@@ -3,7 +3,7 @@
 
 #include <uthash.h>
 
-#include "common/hot.h"
+#include "common/ipc/hot.h"
 
 /* A credit is its count, less what thinning has taken. A subject without any credit is dropped. */
 enum figure { REQUESTS, BYTES, REQUESTS_CREDIT, BYTES_CREDIT, FIGURES };

@@ -19,7 +19,7 @@ struct ranking {
 
 /* Copies the subject. */
 void ranking_add(struct ranking *r, struct bytes subject, uint64_t requests, uint64_t bytes);
-/* Appends a hot_lists (common/hot.def). */
+/* Appends a hot_lists (common/ipc/hot.def). */
 void ranking_put(const struct ranking *r, struct buf *to);
 void ranking_clear(struct ranking *r);
 

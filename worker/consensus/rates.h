@@ -1,7 +1,7 @@
 #ifndef WORKER_CONSENSUS_RATES_H
 #define WORKER_CONSENSUS_RATES_H
 
-#include "common/ipc.h"
+#include "common/ipc/ipc.h"
 
 /*
  * Limits the requests and bytes per second of each principal, with token buckets that hold one second's worth. A request passes

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/consensus/spare_check.h"
 #include "worker/raft/config.h"
 #include "worker/consensus/repair.h"

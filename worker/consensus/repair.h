@@ -1,7 +1,7 @@
 #ifndef WORKER_CONSENSUS_REPAIR_H
 #define WORKER_CONSENSUS_REPAIR_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "worker/replica/datadir/repair_note.h"
 
 /*

@@ -1,6 +1,6 @@
 #include "worker/consensus/roster.h"
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 
 #define ROSTER_MAX (1 + 2 * RAFT_MEMBERS_MAX + RAFT_GONE_MAX)
 

@@ -1,7 +1,7 @@
 #ifndef WORKER_CONSENSUS_ROSTER_H
 #define WORKER_CONSENSUS_ROSTER_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 #include "worker/peer/peer.h"
 #include "worker/raft/config.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 #include "common/wire.h"
 #include "worker/consensus/http_client.h"
 #include "worker/consensus/spare_check.h"

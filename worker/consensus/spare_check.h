@@ -1,7 +1,7 @@
 #ifndef WORKER_CONSENSUS_SPARE_CHECK_H
 #define WORKER_CONSENSUS_SPARE_CHECK_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 /*
  * Checks whether the other members can do without this node. That takes a leader that a majority has confirmed, and a

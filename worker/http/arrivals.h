@@ -1,7 +1,7 @@
 #ifndef WORKER_HTTP_ARRIVALS_H
 #define WORKER_HTTP_ARRIVALS_H
 
-#include "common/log_limit.h"
+#include "common/report/log_limit.h"
 #include "worker/http/core.h"
 #include "worker/tls/handshakes.h"
 

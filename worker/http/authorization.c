@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* Returns the bytes after the first `mark`; empty if there is none. */
 static struct bytes behind_mark(struct bytes text, char mark)

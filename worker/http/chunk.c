@@ -1,7 +1,7 @@
 #include "worker/http/chunk.h"
 
 #include "worker/http/message.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 static enum chunk_result refuse_chunks(struct chunks *c, const char *why)
 {

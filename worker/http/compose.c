@@ -2,7 +2,7 @@
 
 #include <time.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* RFC 9110 §6.6.1 requires a date. It is formatted once a second, and not for every answer. */
 static void put_date(struct server_core *s)

@@ -1,6 +1,6 @@
 #include <assert.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "worker/http/compose.h"
 
 /*

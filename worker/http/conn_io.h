@@ -2,8 +2,8 @@
 #define WORKER_HTTP_CONN_IO_H
 
 #include "common/buf.h"
-#include "common/byte_stream.h"
-#include "common/loop.h"
+#include "common/net/byte_stream.h"
+#include "common/os/loop.h"
 #include "worker/http/inbox.h"
 
 /*

@@ -4,7 +4,7 @@
 #include <http_parser.h>
 #include <string.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define VECTOR_BYTES 16
 

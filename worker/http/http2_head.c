@@ -3,7 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "worker/http/head.h"
 #include "worker/http/server.h"
 

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/http/http2_conn.h"
 
 /* The memory of a stream without its buffers, here and in the library. */

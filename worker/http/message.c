@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 
 const char *method_name(enum method m)
 {

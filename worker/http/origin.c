@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "common/addr.h"
-#include "common/text.h"
+#include "common/net/addr.h"
+#include "common/text/text.h"
 
 static bool is_same_name(struct bytes a, struct bytes b)
 {

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/http/arrivals.h"
 #include "worker/http/conn.h"
 #include "worker/http/http2.h"

@@ -2,7 +2,7 @@
 #define WORKER_HTTP_SERVER_H
 
 #include "common/err.h"
-#include "common/loop.h"
+#include "common/os/loop.h"
 #include "worker/http/exchange.h"
 
 /*

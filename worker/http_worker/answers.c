@@ -1,6 +1,6 @@
 #include "worker/http_worker/answers.h"
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/http_worker/admission.h"
 #include "worker/http_worker/costs.h"
 #include "worker/http_worker/credential.h"

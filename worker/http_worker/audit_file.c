@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 
 static int open_audit_file(struct audit_file *f)
 {

@@ -2,8 +2,8 @@
 
 #include <inttypes.h>
 
-#include "common/member.h"
-#include "common/text.h"
+#include "common/ipc/member.h"
+#include "common/text/text.h"
 #include "worker/kv/txn_walk.h"
 
 struct key_list {

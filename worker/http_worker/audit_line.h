@@ -1,7 +1,7 @@
 #ifndef WORKER_HTTP_WORKER_AUDIT_LINE_H
 #define WORKER_HTTP_WORKER_AUDIT_LINE_H
 
-#include "common/ipc.h"
+#include "common/ipc/ipc.h"
 
 /* The parts of a line of the audit log (docs/AUDIT.md). Each function appends JSON members, each with a comma before it. */
 

@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/lane_thread.h"
-#include "common/log_limit.h"
-#include "common/text.h"
+#include "common/os/lane_thread.h"
+#include "common/report/log_limit.h"
+#include "common/text/text.h"
 #include "worker/http_worker/audit_file.h"
 
 #define GATHER_MS 5

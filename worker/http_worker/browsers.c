@@ -1,6 +1,6 @@
 #include "worker/http_worker/browsers.h"
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 #include "worker/http/origin.h"
 #include "worker/http_worker/role.h"
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/memory.h"
+#include "common/os/memory.h"
 #include "config.h"
 #include "worker/http_worker/admission.h"
 #include "worker/http_worker/dispatch.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/hot.h"
+#include "common/ipc/hot.h"
 #include "worker/http_worker/credential.h"
 #include "worker/kv/txn_walk.h"
 

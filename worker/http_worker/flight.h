@@ -4,7 +4,7 @@
 #include <sys/queue.h>
 
 #include "common/clock.h"
-#include "common/ipc.h"
+#include "common/ipc/ipc.h"
 #include "worker/http_worker/credit.h"
 
 /*

@@ -5,8 +5,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "common/addr.h"
-#include "common/log.h"
+#include "common/net/addr.h"
+#include "common/report/log.h"
 #include "common/random.h"
 #include "config.h"
 #include "worker/http_worker/answers.h"

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/http_worker/meter.h"
 
 /* The most log lines a second about slow requests. When everything is slow, a few examples are enough. */

@@ -1,7 +1,7 @@
 #ifndef WORKER_HTTP_WORKER_METER_H
 #define WORKER_HTTP_WORKER_METER_H
 
-#include "common/metric.h"
+#include "common/report/metric.h"
 #include "worker/api/dialect.h"
 #include "worker/http/trace.h"
 

@@ -1,7 +1,7 @@
 #ifndef WORKER_LOG_WAL_H
 #define WORKER_LOG_WAL_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 #include "worker/raft/entry.h"
 
 /*

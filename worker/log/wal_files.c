@@ -1,7 +1,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/log/wal_files.h"
 
 struct wal_path wal_path_of(uint64_t number)

@@ -1,7 +1,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/log/wal_append.h"
 #include "worker/log/wal_files.h"
 #include "worker/log/wal_find.h"

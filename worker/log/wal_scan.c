@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/log/wal_scan.h"
 
 struct wal_scan wal_scan_begin(const struct wal_segment *s, uint64_t end, struct buf *buf)

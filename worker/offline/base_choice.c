@@ -3,7 +3,7 @@
 #include <sysexits.h>
 #include <time.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/datadir/revision_base.h"
 #include "worker/offline/offline.h"
 

@@ -4,8 +4,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "common/addr.h"
-#include "common/log.h"
+#include "common/net/addr.h"
+#include "common/report/log.h"
 #include "worker/offline/offline.h"
 #include "worker/replica/replica.h"
 #include "worker/store/store.h"

@@ -1,8 +1,8 @@
 #ifndef WORKER_OFFLINE_OFFLINE_H
 #define WORKER_OFFLINE_OFFLINE_H
 
-#include "common/conf.h"
-#include "common/disk.h"
+#include "common/conf/conf.h"
+#include "common/os/disk.h"
 #include "worker/kv/tables.h"
 
 /*

@@ -1,7 +1,7 @@
 #ifndef WORKER_OFFLINE_PEER_PROBE_H
 #define WORKER_OFFLINE_PEER_PROBE_H
 
-#include "common/conf.h"
+#include "common/conf/conf.h"
 
 /*
  * Finds out which nodes answer at given peer addresses, from a process that is not a node itself.

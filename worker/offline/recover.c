@@ -5,7 +5,7 @@
 #include <sysexits.h>
 #include <time.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/offline/recover.h"
 #include "worker/replica/apply_entry.h"
 #include "worker/worker.h"

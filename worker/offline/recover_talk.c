@@ -5,7 +5,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/offline/peer_probe.h"
 #include "worker/offline/recover.h"
 

@@ -1,7 +1,7 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/datadir/admin_note.h"
 #include "worker/replica/datadir/identity.h"
 #include "worker/offline/offline.h"

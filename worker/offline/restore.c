@@ -8,9 +8,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/file_format.h"
-#include "common/log.h"
-#include "common/snapshot_file.h"
+#include "common/format/file_format.h"
+#include "common/report/log.h"
+#include "common/format/snapshot_file.h"
 #include "common/wire.h"
 #include "worker/kv/image/image.h"
 #include "worker/offline/offline.h"

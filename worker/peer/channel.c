@@ -8,8 +8,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "common/byte_stream.h"
-#include "common/log.h"
+#include "common/net/byte_stream.h"
+#include "common/report/log.h"
 #include "worker/peer/channel.h"
 #include "worker/peer/frame.h"
 #include "worker/peer/send_queues.h"

@@ -1,8 +1,8 @@
 #ifndef WORKER_PEER_CHANNEL_H
 #define WORKER_PEER_CHANNEL_H
 
-#include "common/loop.h"
-#include "common/names.h"
+#include "common/os/loop.h"
+#include "common/net/names.h"
 #include "worker/replica/base/transport.h"
 #include "worker/tls/handshakes.h"
 

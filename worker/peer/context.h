@@ -3,7 +3,7 @@
 
 #include <sys/queue.h>
 
-#include "common/log_limit.h"
+#include "common/report/log_limit.h"
 #include "common/random.h"
 #include "worker/peer/channel.h"
 #include "worker/peer/peer.h"

@@ -6,8 +6,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/addr.h"
-#include "common/log.h"
+#include "common/net/addr.h"
+#include "common/report/log.h"
 #include "worker/peer/inbound.h"
 #include "worker/peer/outbound.h"
 #include "worker/peer/peer_node.h"

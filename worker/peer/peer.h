@@ -2,8 +2,8 @@
 #define WORKER_PEER_PEER_H
 
 #include "common/err.h"
-#include "common/loop.h"
-#include "common/names.h"
+#include "common/os/loop.h"
+#include "common/net/names.h"
 #include "worker/replica/base/transport.h"
 #include "worker/peer/hello.h"
 #include "worker/tls/tls_stream.h"

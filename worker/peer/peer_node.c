@@ -1,7 +1,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/peer/inbound.h"
 #include "worker/peer/outbound.h"
 #include "worker/peer/peer_node.h"

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/snapshot/image_send.h"

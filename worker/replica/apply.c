@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/leader_clock.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/apply_entry.h"

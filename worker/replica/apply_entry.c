@@ -1,6 +1,6 @@
 #include <inttypes.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/raft/config.h"
 #include "worker/replica/apply_entry.h"
 

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/entry_times.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/apply.h"

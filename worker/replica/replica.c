@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/entry_times.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/lies.h"

@@ -39,7 +39,7 @@ enum err replica_check_admin(struct replica *r, struct bytes credential);
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
 /* The client takes this much of a watch's credit back. */
 void replica_take_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
-/* The client wants a progress mark of a watch (MARK in common/ipc.def). */
+/* The client wants a progress mark of a watch (MARK in common/ipc/ipc.def). */
 void replica_mark(struct replica *r, uint32_t client, uint64_t id);
 /* Call it before a stop. Tells all watches their positions, and forgets them. Their clients resume them from there with
  * the next consensus worker. */

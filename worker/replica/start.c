@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/log_files.h"
 #include "worker/kv/access/principals.h"

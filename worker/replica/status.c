@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "common/member.h"
-#include "common/status.h"
+#include "common/ipc/member.h"
+#include "common/report/status.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/kv/access/principals.h"

@@ -1,10 +1,10 @@
 #ifndef WORKER_REPLICA_STATUS_H
 #define WORKER_REPLICA_STATUS_H
 
-#include "common/status.h"
+#include "common/report/status.h"
 #include "worker/replica/base/context.h"
 
-/* Appends the encoded status of this node and of all members (common/status.def). */
+/* Appends the encoded status of this node and of all members (common/report/status.def). */
 void status_put(struct replica *r, struct buf *out);
 /* Explains what a node without a leader waits for and what to do about it; NULL if it is nothing in particular. The
  * caller frees the text. */

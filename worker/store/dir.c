@@ -2,7 +2,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/store/dir.h"
 
 enum err dir_fail(const char *doing, const char *path)

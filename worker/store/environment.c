@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/store/btree.h"
 #include "worker/store/dir.h"
 #include "worker/store/files.h"

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "common/log.h"
+#include "common/report/log.h"
 #include "common/mem.h"
 #include "worker/store/dir.h"
 #include "worker/store/files.h"

@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 
 /* Replaces the functions with which Berkeley DB writes its files, for the whole process. */
 struct synced;

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/store/logs.h"
 
 /* The head of a record, in the machine's byte order (HDR in log.h of Berkeley DB 5.3), and the first record of a file

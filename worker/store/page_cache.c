@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/disk.h"
-#include "common/log.h"
+#include "common/os/disk.h"
+#include "common/report/log.h"
 #include "worker/store/dir.h"
 #include "worker/store/handles.h"
 #include "worker/store/state_dir.h"

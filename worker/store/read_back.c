@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/store/handles.h"
 
 /* Places in a page, in the machine's byte order (PAGE and BTMETA of Berkeley DB 5.3). Page 0 has the metadata. */

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "common/mem.h"
 #include "worker/store/dir.h"
 #include "worker/store/page_cache.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "common/mem.h"
 #include "worker/store/dir.h"
 #include "worker/store/environment.h"

@@ -1,7 +1,7 @@
 #ifndef WORKER_STORE_STORE_H
 #define WORKER_STORE_STORE_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 #include "worker/kv/tables.h"
 
 /*

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "common/crc.h"
-#include "common/disk.h"
-#include "common/log.h"
+#include "common/os/disk.h"
+#include "common/report/log.h"
 #include "common/wire.h"
 #include "worker/store/synced.h"
 

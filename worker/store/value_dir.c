@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 
 #define PREFIX "values."
 #define NAME_DIGITS 16

@@ -1,7 +1,7 @@
 #ifndef WORKER_STORE_VALUE_DIR_H
 #define WORKER_STORE_VALUE_DIR_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 #include "worker/kv/value_files.h"
 
 /* Value files in a directory of a disk. Each is named "values." and its number, as 16 hexadecimal digits. */

@@ -2,7 +2,7 @@
 #define WORKER_TLS_CLIENT_NAMES_H
 
 #include "common/buf.h"
-#include "common/byte_stream.h"
+#include "common/net/byte_stream.h"
 
 #define CLIENT_NAMES_BYTES_MAX 4000
 

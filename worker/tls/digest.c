@@ -5,7 +5,7 @@
 #include <openssl/sha.h>
 #include <sysexits.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 
 void digest_compute(struct bytes data, uint8_t out[DIGEST_BYTES])
 {

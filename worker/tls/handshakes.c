@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "common/lane_thread.h"
-#include "common/metric.h"
+#include "common/os/lane_thread.h"
+#include "common/report/metric.h"
 
 /* New handshakes wait while the lane has this many. So those that have begun find the lane nearly free, and end. */
 #define RUNNING_MOST 8

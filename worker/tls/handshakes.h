@@ -1,7 +1,7 @@
 #ifndef WORKER_TLS_HANDSHAKES_H
 #define WORKER_TLS_HANDSHAKES_H
 
-#include "common/loop.h"
+#include "common/os/loop.h"
 #include "worker/tls/tls_stream.h"
 
 /*

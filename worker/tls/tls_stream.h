@@ -1,8 +1,8 @@
 #ifndef WORKER_TLS_TLS_STREAM_H
 #define WORKER_TLS_TLS_STREAM_H
 
-#include "common/byte_stream.h"
-#include "common/tls.h"
+#include "common/net/byte_stream.h"
+#include "common/net/tls.h"
 
 /*
  * TLS over a socket, as a byte stream. Its owner gets it from worker/tls/handshakes.h, and then treats it like a plain

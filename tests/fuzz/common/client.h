@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <sys/socket.h>
 
-#include "common/loop.h"
+#include "common/os/loop.h"
 
 /* For the targets that play the client of a server. It is inline, so that the other targets need no event loop. */
 

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 
-/* Stands in for common/log.c: a decoder that complains of every input says nothing here, but its line is made, so that
+/* Stands in for common/report/log.c: a decoder that complains of every input says nothing here, but its line is made, so that
  * what is wrong with making it shows. A fatal end is a finding. */
 
 __attribute__((format(printf, 1, 0))) static void swallow(const char *format, va_list ap)

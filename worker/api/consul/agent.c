@@ -1,7 +1,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 #include "worker/api/consul/consul.h"
 #include "worker/api/consul/decode.h"
 #include "worker/api/consul/json.h"

@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
 #include "worker/api/json_extent.h"

@@ -2,9 +2,9 @@
 
 #include <sys/param.h>
 
-#include "common/escape.h"
-#include "common/text.h"
-#include "common/unicode.h"
+#include "common/text/escape.h"
+#include "common/text/text.h"
+#include "common/text/unicode.h"
 #include "worker/api/consul/uuid.h"
 #include "worker/api/json_extent.h"
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "worker/api/consul/blocking.h"
 #include "worker/api/consul/json.h"
 #include "worker/api/consul/listing.h"

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "worker/kv/kv.h"
 
 #define UUID_BYTES 36

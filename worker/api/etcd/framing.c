@@ -1,7 +1,7 @@
 #include <endian.h>
 #include <sys/param.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "worker/api/etcd/gzip.h"
 #include "worker/api/etcd/transport.h"
 

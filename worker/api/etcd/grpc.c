@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "worker/api/etcd/transport.h"
 
 #define TIMEOUT_DIGITS_MAX 8

@@ -6,7 +6,7 @@
 #define ZLIB_CONST
 #include <zlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 
 /* Added to the size of zlib's window, it selects the format gzip. */
 #define GZIP_FORMAT 16

@@ -1,6 +1,6 @@
 #include <ctype.h>
 
-#include "common/text.h"
+#include "common/text/text.h"
 #include "common/varint.h"
 #include "worker/api/etcd/json_mapping.h"
 #include "worker/api/etcd/json_request.h"

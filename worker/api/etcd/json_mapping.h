@@ -1,7 +1,7 @@
 #ifndef WORKER_API_ETCD_JSON_MAPPING_H
 #define WORKER_API_ETCD_JSON_MAPPING_H
 
-#include "common/grpc_wire.h"
+#include "common/format/grpc_wire.h"
 #include "worker/api/etcd/error.h"
 #include "worker/api/etcd/proto.h"
 #include "worker/api/json_writer.h"

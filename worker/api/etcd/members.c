@@ -1,6 +1,6 @@
 #include <stdlib.h>
 
-#include "common/addr.h"
+#include "common/net/addr.h"
 #include "worker/api/etcd/served.h"
 
 /* MemberList, MemberRemove and MoveLeader. The id of a member is its incarnation, and its name is what Holdfast calls its id. */

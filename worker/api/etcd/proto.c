@@ -3,7 +3,7 @@
 #include <stdalign.h>
 #include <stdlib.h>
 
-#include "common/grpc_wire.h"
+#include "common/format/grpc_wire.h"
 #include "common/varint.h"
 
 /* Holds a usual request whole, and is small enough for malloc's cache of each thread. */

@@ -1,10 +1,10 @@
 #include <sys/param.h>
 
-#include "common/snapshot_file.h"
+#include "common/format/snapshot_file.h"
 #include "worker/api/etcd/calls.h"
 #include "worker/api/etcd/grpc_request.h"
 
-/* Maintenance.Snapshot: a backup in the envelope of common/snapshot_file.h. The flight's credit keeps it to the client's pace. */
+/* Maintenance.Snapshot: a backup in the envelope of common/format/snapshot_file.h. The flight's credit keeps it to the client's pace. */
 
 /* As in etcd. Many clients refuse a message of more than 4 MiB. */
 #define BLOB_BYTES_MAX ((size_t)32 * 1024)

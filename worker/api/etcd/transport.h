@@ -1,7 +1,7 @@
 #ifndef WORKER_API_ETCD_TRANSPORT_H
 #define WORKER_API_ETCD_TRANSPORT_H
 
-#include "common/grpc_wire.h"
+#include "common/format/grpc_wire.h"
 #include "worker/api/etcd/grpc.h"
 
 /* How the messages and the status of a call travel over HTTP. The functions do what those of grpc.h promise.

@@ -2,7 +2,7 @@
 #include <sys/param.h>
 #include <uthash.h>
 
-#include "common/escape.h"
+#include "common/text/escape.h"
 #include "worker/api/etcd/calls.h"
 #include "worker/api/etcd/grpc_stream.h"
 #include "worker/api/etcd/watch_events.h"

@@ -1,6 +1,6 @@
 #include "worker/api/legacy/key.h"
 #include "worker/api/legacy/key_common.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* The dialect of hraft: POST /key {"K":"V",...}, GET /key/K, POST /join {"id","addr"}. */
 

@@ -1,7 +1,7 @@
 #include "worker/api/legacy/key.h"
 
 #include "worker/api/legacy/key_common.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* The routes that hraft, raftdb and raft-kv-demo share. The form of a request decides which of the three is meant. */
 

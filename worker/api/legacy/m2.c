@@ -1,9 +1,9 @@
 #include <inttypes.h>
 
-#include "common/escape.h"
+#include "common/text/escape.h"
 #include "worker/api/json_body.h"
 #include "worker/api/legacy/plain.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /*
  * The dialect of m2: /set, /get and /del with a query or a form, /raft/join, /raft/leave and /raft/status. Routes

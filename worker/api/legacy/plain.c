@@ -1,7 +1,7 @@
 #include "worker/api/legacy/plain.h"
 
 #include "worker/api/json_body.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define FORM "application/x-www-form-urlencoded"
 

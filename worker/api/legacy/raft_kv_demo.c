@@ -1,6 +1,6 @@
 #include "worker/api/legacy/key.h"
 #include "worker/api/legacy/key_common.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /*
  * The dialect of raft-kv-demo: POST /key {"key":"K","value":"V"}, GET and DELETE /key?key=K, /join?id=&addr=,

@@ -2,7 +2,7 @@
 
 #include "worker/api/denial.h"
 #include "worker/api/legacy/plain.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /*
  * The dialect of raft-kv-example: GET and POST /keys/K/, POST /cluster/join/. Any node serves any request. A path

@@ -5,7 +5,7 @@
 #include "worker/api/native/grants.h"
 #include "worker/api/native/range.h"
 #include "worker/api/native/result.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* The routes under /v1/access. */
 

@@ -1,6 +1,6 @@
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* GET /v1/backup streams this node's state as of the revision in the headers. worker/kv/image/image.h describes the
  * format. */

@@ -1,6 +1,6 @@
 #include "worker/api/native/compare.h"
 
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define TARGETS "create, modify, version, lease, value, value64, exists"
 

@@ -1,7 +1,7 @@
 #include "worker/api/native/native.h"
 
-#include "common/text.h"
-#include "common/timestamp.h"
+#include "common/text/text.h"
+#include "common/text/timestamp.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/change_query.h"
 #include "worker/api/native/range.h"

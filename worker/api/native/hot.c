@@ -1,4 +1,4 @@
-#include "common/hot.h"
+#include "common/ipc/hot.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/result.h"
 

@@ -7,7 +7,7 @@
 #include "worker/api/native/life.h"
 #include "worker/api/native/range.h"
 #include "worker/api/native/result.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 enum err native_take_key(struct operation *op, struct bytes rest)
 {

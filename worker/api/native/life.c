@@ -1,7 +1,7 @@
 #include "worker/api/native/life.h"
 
 #include "worker/api/meaning.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 #define DAY_MS (24 * 60 * 60 * 1000)
 

@@ -1,6 +1,6 @@
 #include "worker/api/json_body.h"
 #include "worker/api/native/native.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* Changes of members: POST /v1/members, DELETE /v1/members/ID. */
 

@@ -1,10 +1,10 @@
 #include <string.h>
 
-#include "common/metric_text.h"
+#include "common/report/metric_text.h"
 #include "worker/api/json_body.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 enum err native_parse_status(const struct request *q, struct bytes rest, struct operation *op)
 {

@@ -2,7 +2,7 @@
 
 #include <sysexits.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 
 /* The Makefile writes a row for each file. */
 static const struct openapi_part {

@@ -1,5 +1,5 @@
-#include "common/escape.h"
-#include "common/text.h"
+#include "common/text/escape.h"
+#include "common/text/text.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/native.h"
 

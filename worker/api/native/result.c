@@ -1,7 +1,7 @@
 #include "worker/api/native/result.h"
 
 #include "worker/api/native/answer.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 void native_put_bytes(struct buf *to, const char *name, struct bytes value)
 {

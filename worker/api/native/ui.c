@@ -2,7 +2,7 @@
 
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* The page under /ui/. Its files tell nothing about the cluster, so anybody may have them. */
 

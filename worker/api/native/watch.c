@@ -5,7 +5,7 @@
 #include "worker/api/native/answer.h"
 #include "worker/api/native/change_query.h"
 #include "worker/api/native/range.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* GET /v1/watch: the request, and the head of the answer. watcher.c makes the body. */
 

@@ -4,7 +4,7 @@
 
 #include "worker/api/denial.h"
 #include "worker/api/native/result.h"
-#include "common/text.h"
+#include "common/text/text.h"
 
 /* The milliseconds after which an EventSource connects again. It remembers them, so each start resets the short time. */
 #define RETRY_USUAL "retry: 1000\n"

@@ -6,7 +6,7 @@
 #include "worker/replica/base/context.h"
 
 /*
- * A request can be answered by a stream: many answers, sent only as far as the client has given credit (common/ipc.h).
+ * A request can be answered by a stream: many answers, sent only as far as the client has given credit (common/ipc/ipc.h).
  * Any number of streams may be open. A client here is an HTTP worker.
  *
  * To answer with a stream, embed a struct answer_stream in your own struct. The functions of struct answer_stream_kind

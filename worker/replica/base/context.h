@@ -3,7 +3,7 @@
 
 #include <stdatomic.h>
 
-#include "common/log_limit.h"
+#include "common/report/log_limit.h"
 #include "worker/replica/base/options.h"
 #include "worker/replica/datadir/identity.h"
 #include "worker/kv/kv.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
 
 #define ADVICE "upgrade this node and start it again with its existing data"

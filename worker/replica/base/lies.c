@@ -2,8 +2,8 @@
 
 #include <inttypes.h>
 
-#include "common/log.h"
-#include "common/member.h"
+#include "common/report/log.h"
+#include "common/ipc/member.h"
 #include "worker/replica/base/nodes.h"
 
 #define LINES_PER_MINUTE 10

@@ -1,12 +1,12 @@
 #ifndef WORKER_REPLICA_BASE_OPTIONS_H
 #define WORKER_REPLICA_BASE_OPTIONS_H
 
-#include "common/ballast.h"
+#include "common/os/ballast.h"
 #include "common/clock.h"
-#include "common/disk.h"
-#include "common/ipc.h"
-#include "common/lane.h"
-#include "common/metric.h"
+#include "common/os/disk.h"
+#include "common/ipc/ipc.h"
+#include "common/os/lane.h"
+#include "common/report/metric.h"
 #include "worker/replica/base/transport.h"
 #include "worker/replica/datadir/part.h"
 #include "worker/kv/tables.h"

@@ -6,7 +6,7 @@
 
 #include "common/clock.h"
 #include "common/err.h"
-#include "common/lane.h"
+#include "common/os/lane.h"
 #include "worker/replica/datadir/part.h"
 
 /*

@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_DATADIR_ADMIN_NOTE_H
 #define WORKER_REPLICA_DATADIR_ADMIN_NOTE_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 #include "worker/kv/kv.h"
 
 /* The note that --reset-access leaves for the next start: the principal ADMIN_NAME is to get the token with this digest. */

@@ -1,5 +1,5 @@
 #include "common/crc.h"
-#include "common/log.h"
+#include "common/report/log.h"
 #include "common/wire.h"
 #include "worker/replica/datadir/checked_file.h"
 

@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_DATADIR_CHECKED_FILE_H
 #define WORKER_REPLICA_DATADIR_CHECKED_FILE_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 
 /* A small file in the data directory: one record, followed by its CRC-32C. */
 

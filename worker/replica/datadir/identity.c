@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "common/random.h"
 #include "common/wire.h"
 #include "worker/replica/datadir/identity.h"

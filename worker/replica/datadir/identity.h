@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_DATADIR_IDENTITY_H
 #define WORKER_REPLICA_DATADIR_IDENTITY_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 
 /*
  * The identity of a node: its name, its random incarnation, which no other node ever has, its start counter, and its

@@ -1,7 +1,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/log/wal.h"
 #include "worker/raft/config.h"
 #include "worker/replica/datadir/new_cluster.h"

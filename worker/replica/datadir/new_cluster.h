@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_DATADIR_NEW_CLUSTER_H
 #define WORKER_REPLICA_DATADIR_NEW_CLUSTER_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 #include "worker/kv/kv.h"
 #include "worker/raft/entry.h"
 #include "worker/replica/datadir/identity.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "common/wire.h"
 #include "worker/kv/kv.h"
 #include "worker/replica/datadir/repair_note.h"

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/overlay.h"
 #include "worker/replica/base/work.h"

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/kv/collector.h"
 #include "worker/kv/value_files.h"
 #include "worker/replica/base/work.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/work.h"
 #include "worker/kv/image/mirror.h"
 #include "worker/replica/maintenance/maintenance.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/work.h"
 #include "worker/kv/scrub.h"
 #include "worker/replica/maintenance/collection.h"

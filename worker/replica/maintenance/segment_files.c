@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "common/mem.h"
 #include "worker/replica/maintenance/window_dir.h"
 

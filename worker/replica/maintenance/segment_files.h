@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_MAINTENANCE_SEGMENT_FILES_H
 #define WORKER_REPLICA_MAINTENANCE_SEGMENT_FILES_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 #include "worker/kv/history/segment.h"
 #include "worker/kv/history/window.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/work.h"
 
 /* Unless an option says otherwise, the window may take a share of the space that it has or could have, within these bounds. */

@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_MAINTENANCE_WINDOW_DIR_H
 #define WORKER_REPLICA_MAINTENANCE_WINDOW_DIR_H
 
-#include "common/disk.h"
+#include "common/os/disk.h"
 
 /* DATA/window, which window_files.h and segment_files.h share. Any thread may call these. */
 #define WINDOW_DIR "window"

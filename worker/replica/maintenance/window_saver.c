@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/maintenance/window_files.h"
 
 #define FILES_LEAST 8 /* of a full window */

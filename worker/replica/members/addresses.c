@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
 
 #define LEADERLESS_ELECTIONS 4 /* longer than an election takes */

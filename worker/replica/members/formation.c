@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/log_files.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/base/work.h"

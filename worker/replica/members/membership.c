@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
-#include "common/member.h"
+#include "common/report/log.h"
+#include "common/ipc/member.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/addresses.h"

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 
 /* When a warning is outdated. A node that still believes in a member dials it every second. */
 #define FORGET_MS 30000

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"

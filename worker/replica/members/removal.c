@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/log.h"
-#include "common/member.h"
+#include "common/report/log.h"
+#include "common/ipc/member.h"
 #include "worker/replica/base/lies.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/base/work.h"

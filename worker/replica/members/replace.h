@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_MEMBERS_REPLACE_H
 #define WORKER_REPLICA_MEMBERS_REPLACE_H
 
-#include "common/member.h"
+#include "common/ipc/member.h"
 #include "worker/replica/base/nodes.h"
 
 /*

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
 
 /* ---- on the leader ---- */

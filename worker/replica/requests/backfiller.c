@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/history/window.h"
 #include "worker/replica/base/work.h"

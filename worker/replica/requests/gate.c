@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/kv/access/permit.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"

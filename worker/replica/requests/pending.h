@@ -5,7 +5,7 @@
 #include <uthash.h>
 
 #include "common/clock.h"
-#include "common/ipc.h"
+#include "common/ipc/ipc.h"
 #include "worker/kv/kv.h"
 
 /*

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/kv/history/window.h"
 #include "worker/replica/base/leader_clock.h"
 #include "worker/replica/base/work.h"

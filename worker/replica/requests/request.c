@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "common/member.h"
+#include "common/ipc/member.h"
 #include "worker/kv/access/principals.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"

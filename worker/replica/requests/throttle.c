@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/requests/forward.h"
 #include "worker/replica/requests/pending.h"
 #include "worker/replica/requests/proposal.h"

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/forward.h"
 #include "worker/replica/requests/gate.h"

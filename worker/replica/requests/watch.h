@@ -24,7 +24,7 @@ void watches_fini(struct replica *r);
 
 /* Takes a request, which is answered in later turns. Copies. ERR_BAD_REQUEST: it is malformed. */
 enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_request *q);
-/* For MARK and CREDIT (common/ipc.def). A message for a watch that has ended is ignored. */
+/* For MARK and CREDIT (common/ipc/ipc.def). A message for a watch that has ended is ignored. */
 void watches_mark(struct replica *r, uint32_t client, uint64_t id);
 void watches_take_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
 size_t watches_count(const struct replica *r);

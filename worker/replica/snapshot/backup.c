@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/answer_streams.h"
 #include "worker/kv/access/permit.h"
 #include "worker/replica/snapshot/scan.h"

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/lies.h"
 #include "worker/replica/base/work.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
-#include "common/log.h"
+#include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/snapshot/scan.h"
 

@@ -1,0 +1,485 @@
+#define _GNU_SOURCE
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/net/addr_input.h"
+#include "common/conf/conf_input.h"
+#include "common/conf/conf_type.h"
+#include "common/crc.h"
+#include "common/os/memory.h"
+#include "common/os/processors.h"
+
+/* Fills in options that depend on others or on the machine, and checks that the options fit together. */
+
+#define HTTP_WORKERS_DEFAULT_MAX 8
+#define MIB ((uint64_t)1024 * 1024)
+#define CACHE_LEAST MIB
+#define CACHE_SHARE 16
+#define CACHE_DEFAULT_MIN (64 * MIB)
+#define CACHE_DEFAULT_MAX (1024 * MIB)
+
+static enum err set_and_free(
+    struct conf *c, const char *section, const char *name, char *value, struct buf *why)
+{
+	enum err e = conf_set(c, section, name, value, why);
+
+	free(value);
+	return e;
+}
+
+static enum err fill_id(struct conf *c, struct buf *why)
+{
+	char host[65] = "";
+	enum err e = ERR_OK;
+
+	gethostname(host, sizeof(host) - 1);
+	if (c->node_id[0] == '\0')
+		e = conf_set(c, "node", "id", host, why);
+	if (e == ERR_OK)
+		conf_input_settle_place(c, host);
+	return e;
+}
+
+/* systemd may pass several directories, separated by colons. Returns the first, or NULL; the caller frees it. */
+static char *directory_in(const char *name)
+{
+	const char *given = getenv(name);
+
+	return given == NULL || given[0] == '\0' ? NULL : strndup(given, strcspn(given, ":"));
+}
+
+static enum err fill_data(struct conf *c, struct buf *why)
+{
+	if (c->node_data[0] != '\0')
+		return ERR_OK;
+	return set_and_free(c, "node", "data", conf_data_path(c, c->node_id), why);
+}
+
+static bool sockets_fit(const char *run)
+{
+	return strlen(run) + strlen("/http-63.sock") <= CONF_SOCKET_PATH_MAX;
+}
+
+/* A directory for this node in the user's runtime directory. Several nodes may have one there, so its name contains a
+ * checksum of the data directory's full path. */
+static char *run_aside(const char *data)
+{
+	const char *base = getenv("XDG_RUNTIME_DIR");
+	char *cwd = data[0] == '/' ? xstrdup("") : getcwd(NULL, 0);
+	char *full = xasprintf("%s/%s", cwd == NULL ? "" : cwd, data);
+	char *run =
+	    base == NULL ? NULL : xasprintf("%s/holdfast-%08" PRIx32, base, crc32c(0, bytes_text(full)));
+
+	free(cwd);
+	free(full);
+	return run;
+}
+
+static enum err fill_run(struct conf *c, struct buf *why)
+{
+	char *given, *run, *aside;
+
+	if (c->node_run[0] != '\0')
+		return ERR_OK;
+	if ((given = directory_in("RUNTIME_DIRECTORY")) != NULL)
+		return set_and_free(c, "node", "run", given, why);
+	/* Inside the data directory, its lock also protects the run directory. */
+	run = xasprintf("%s/run", c->node_data);
+	aside = sockets_fit(run) ? NULL : run_aside(c->node_data);
+	if (aside != NULL) {
+		free(run);
+		run = aside;
+	}
+	return set_and_free(c, "node", "run", run, why);
+}
+
+/* This node's address in the list of members, or NULL; the caller frees it. */
+static char *listed_address(const struct conf *c)
+{
+	struct bytes list = bytes_text(c->cluster_members), id, address;
+
+	while (addr_next_member(&list, &id, &address))
+		if (bytes_equal(id, bytes_text(c->node_id)))
+			return bytes_dup_text(address);
+	return NULL;
+}
+
+/* Finds the first listener of this kind, and with this port unless that is NULL. */
+static bool find_listener(
+    const struct conf *c, enum endpoint_kind kind, const char *port, struct endpoint *out)
+{
+	struct bytes list = bytes_text(c->http_listen);
+
+	while (endpoint_next(&list, out))
+		if (out->kind == kind && (port == NULL || strcmp(out->addr.port, port) == 0))
+			return true;
+	return false;
+}
+
+/* TLS comes first, so that a redirect does not lead a client from TLS to plain text. */
+static bool find_advertised(const struct conf *c, const char *port, struct endpoint *out)
+{
+	return find_listener(c, ENDPOINT_TLS, port, out) || find_listener(c, ENDPOINT_PLAIN, port, out);
+}
+
+static void add_listener_port(char **advertised, const char *port)
+{
+	char *host = *advertised;
+	struct endpoint e;
+
+	if (host[0] == '\0' || endpoint_parse(bytes_text(host), &e))
+		return;
+	*advertised = xasprintf("%s:%s", host, port);
+	free(host);
+}
+
+static void fill_advertised_ports(struct conf *c)
+{
+	struct endpoint e;
+
+	add_listener_port(&c->http_advertise, find_advertised(c, NULL, &e) ? e.addr.port : ADDR_HTTP_PORT);
+	endpoint_parse(bytes_text(c->peer_listen), &e);
+	add_listener_port(&c->peer_advertise, e.addr.port);
+}
+
+/* Afterwards an address without a scheme is a plain one. */
+static enum err fill_http_advertise(struct conf *c, struct buf *why)
+{
+	struct endpoint given, listener;
+	bool is_given = endpoint_parse(bytes_text(c->http_advertise), &given);
+	char *listens, *address;
+	enum err e;
+
+	if (is_given && given.has_scheme)
+		return ERR_OK;
+	if (!(is_given && find_advertised(c, given.addr.port, &listener)) &&
+	    !find_advertised(c, NULL, &listener))
+		return is_given ? ERR_OK
+				: conf_refuse(c, why, "http", "listen",
+				      "other nodes cannot reach a Unix socket: add HOST:PORT, or set [http] "
+				      "advertise");
+	listens = bytes_dup_text(listener.bare);
+	address = is_given ? xstrdup(c->http_advertise) : addr_reachable(listens);
+	e = set_and_free(c, "http", "advertise",
+	    xasprintf("%s%s", listener.kind == ENDPOINT_TLS ? "https://" : "", address), why);
+	free(address);
+	free(listens);
+	return e;
+}
+
+static enum err fill_addresses(struct conf *c, struct buf *why)
+{
+	enum err e = fill_http_advertise(c, why);
+
+	if (e == ERR_OK && c->peer_advertise[0] == '\0') {
+		char *listed = listed_address(c);
+
+		e = set_and_free(
+		    c, "peer", "advertise", listed != NULL ? listed : addr_reachable(c->peer_listen), why);
+	}
+	return e;
+}
+
+static void fill_workers(struct conf *c)
+{
+	uint64_t cores = processors_count(), listed = 0;
+
+	if (c->http_workers != 0)
+		return;
+	for (struct bytes list = bytes_text(c->node_cpus), one; addr_next(&list, &one);)
+		listed++;
+	if (listed > 0 && listed < cores)
+		cores = listed;
+	c->http_workers = cores < 4 ? 1 : cores / 2;
+	if (c->http_workers > HTTP_WORKERS_DEFAULT_MAX)
+		c->http_workers = HTTP_WORKERS_DEFAULT_MAX;
+}
+
+static void fill_cache(struct conf *c)
+{
+	if (c->state_cache != 0)
+		return;
+	c->state_cache = memory_bytes() / CACHE_SHARE;
+	if (c->state_cache < CACHE_DEFAULT_MIN)
+		c->state_cache = CACHE_DEFAULT_MIN;
+	if (c->state_cache > CACHE_DEFAULT_MAX)
+		c->state_cache = CACHE_DEFAULT_MAX;
+}
+
+static bool has_default(const struct conf *c, const char *section, const char *name)
+{
+	const struct conf_type *type;
+
+	return conf_origin(c, conf_find(section, name, &type)) == NULL;
+}
+
+/* A default yields to a limit that is set. Otherwise a version with larger defaults would refuse a working file. */
+static void fit_default_sizes(struct conf *c)
+{
+	if (has_default(c, "http", "body_max") && c->http_body_max > c->limits_request_bytes / 2)
+		c->http_body_max = c->limits_request_bytes / 2;
+	if (has_default(c, "limits", "value") && c->limits_value > c->http_body_max)
+		c->limits_value = c->http_body_max;
+}
+
+static bool is_named_twice(struct bytes list, struct bytes wanted)
+{
+	struct bytes id, address;
+	unsigned times = 0;
+
+	while (addr_next_member(&list, &id, &address))
+		times += bytes_equal(id, wanted) || bytes_equal(address, wanted);
+	return times > 1;
+}
+
+static enum err check_members(const struct conf *c, struct buf *why)
+{
+	struct bytes list = bytes_text(c->cluster_members), whole = list, id, address;
+	char *own = listed_address(c);
+	bool listed = own != NULL;
+
+	free(own);
+	if (whole.size > 0 && !listed)
+		return conf_refuse(
+		    c, why, "cluster", "members", "this node, %s, is not among them", c->node_id);
+	while (addr_next_member(&list, &id, &address))
+		if (is_named_twice(whole, id) || is_named_twice(whole, address))
+			return conf_refuse(c, why, "cluster", "members", "%.*s=%.*s is listed twice",
+			    (int)id.size, id.data, (int)address.size, address.data);
+	return ERR_OK;
+}
+
+/* If the list has an outdated address of this node, the node would advertise it, and nobody would find the node. A
+ * wildcard listener is not checked, because it may be behind a port mapping. */
+static enum err check_own_entry(const struct conf *c, struct buf *why)
+{
+	char *own = listed_address(c);
+	struct addr listed, listens;
+	enum err e = ERR_OK;
+
+	if (own != NULL && c->peer_advertise[0] == '\0' && addr_parse(bytes_text(own), &listed) &&
+	    addr_parse(bytes_text(c->peer_listen), &listens) && listens.host[0] != '\0' &&
+	    strcmp(listed.port, listens.port) != 0)
+		e = conf_refuse(c, why, "cluster", "members",
+		    "this node, %s, is listed at %s and [peer] listen is %s: correct the list, or set [peer] "
+		    "advertise to the address at which the others reach it",
+		    c->node_id, own, c->peer_listen);
+	free(own);
+	return e;
+}
+
+static enum err check_node_id(const struct conf *c, struct buf *why)
+{
+	if (c->node_id[0] != '\0' && c->node_id[strcspn(c->node_id, " =,;/")] == '\0')
+		return ERR_OK;
+	return conf_refuse(c, why, "node", "id",
+	    "\"%s\" is not a valid name: it must not be empty or contain blanks or = , ; /", c->node_id);
+}
+
+static enum err check_advertised(const struct conf *c, struct buf *why)
+{
+	struct endpoint e;
+
+	/* An address that is not set gets a host later. */
+	if (endpoint_parse(bytes_text(c->http_advertise), &e) && e.addr.host[0] == '\0')
+		return conf_refuse(c, why, "http", "advertise", "it needs a host that others can reach");
+	if (endpoint_parse(bytes_text(c->peer_advertise), &e) && e.addr.host[0] == '\0')
+		return conf_refuse(c, why, "peer", "advertise", "it needs a host that others can reach");
+	return ERR_OK;
+}
+
+/* For example: PORT ([http] listen = :4001) */
+static void put_listener(const struct conf *c, const char *section, const char *address, struct buf *to)
+{
+	const struct conf_type *type;
+	const char *origin = conf_origin(c, conf_find(section, "listen", &type));
+
+	buf_printf(to, "%s ([%s] listen = %s)", origin == NULL ? "the default" : origin, section, address);
+}
+
+/* Would listening on `e` prevent listening on an endpoint of the list? */
+static bool collides(const struct endpoint *e, struct bytes list)
+{
+	struct endpoint other;
+
+	while (endpoint_next(&list, &other))
+		if (e->kind == ENDPOINT_UNIX ? bytes_equal(e->bare, other.bare)
+					     : addr_overlap(&e->addr, &other.addr))
+			return true;
+	return false;
+}
+
+static enum err check_distinct(const struct conf *c, const char *section, const char *list, struct buf *why)
+{
+	struct endpoint e;
+
+	for (struct bytes rest = bytes_text(list); endpoint_next(&rest, &e);)
+		if (collides(&e, rest))
+			return conf_refuse(c, why, section, "listen", "two of the listeners need %.*s",
+			    (int)e.bare.size, e.bare.data);
+	return ERR_OK;
+}
+
+struct listen_option {
+	const char *section, *list, *users;
+};
+
+static enum err check_apart(
+    const struct conf *c, const struct listen_option *a, const struct listen_option *b, struct buf *why)
+{
+	struct endpoint e;
+
+	for (struct bytes rest = bytes_text(b->list); endpoint_next(&rest, &e);) {
+		if (!collides(&e, bytes_text(a->list)))
+			continue;
+		put_listener(c, a->section, a->list, why);
+		buf_append_text(why, " and ");
+		put_listener(c, b->section, b->list, why);
+		buf_printf(why, " are the same port of this machine: %s and %s need one each; change either",
+		    a->users, b->users);
+		return ERR_BAD_REQUEST;
+	}
+	return ERR_OK;
+}
+
+static enum err check_listeners(const struct conf *c, struct buf *why)
+{
+	const struct listen_option http = { "http", c->http_listen, "HTTP clients" },
+				   consul = { "consul", c->consul_listen, "Consul's clients" },
+				   peer = { "peer", c->peer_listen, "the other nodes" };
+	enum err e;
+
+	if ((e = check_distinct(c, "http", c->http_listen, why)) != ERR_OK ||
+	    (e = check_distinct(c, "consul", c->consul_listen, why)) != ERR_OK ||
+	    (e = check_apart(c, &http, &peer, why)) != ERR_OK ||
+	    (e = check_apart(c, &http, &consul, why)) != ERR_OK ||
+	    (e = check_apart(c, &consul, &peer, why)) != ERR_OK)
+		return e;
+	if (endpoint_count(c->http_listen, false) + endpoint_count(c->consul_listen, false) >
+	    CONF_LISTENERS_MAX)
+		return conf_refuse(c, why, "consul", "listen",
+		    "together with [http] listen it may have at most %d addresses", CONF_LISTENERS_MAX);
+	return ERR_OK;
+}
+
+static enum err check_relations(const struct conf *c, struct buf *why)
+{
+	if (c->raft_election.ns < span_times(c->raft_heartbeat, 3).ns)
+		return conf_refuse(
+		    c, why, "raft", "election", "it must be at least three times [raft] heartbeat");
+	if (c->cluster_join[0] != '\0' && c->cluster_new_cluster)
+		return conf_refuse(c, why, "cluster", "join", "it can't be combined with new_cluster");
+	if (c->limits_value > c->http_body_max)
+		return conf_refuse(c, why, "limits", "value", "it must not exceed [http] body_max");
+	if (c->limits_request_bytes < 2 * c->http_body_max)
+		return conf_refuse(
+		    c, why, "limits", "request_bytes", "it must be at least twice [http] body_max");
+	if (c->audit_journal && c->audit_file[0] != '\0')
+		return conf_refuse(c, why, "audit", "journal", "it can't be combined with [audit] file");
+	if (c->audit_required && !c->audit_journal && c->audit_file[0] == '\0')
+		return conf_refuse(c, why, "audit", "required", "it needs [audit] file or journal");
+	if (c->backup_directory[0] != '\0' && c->backup_directory[0] != '/')
+		return conf_refuse(c, why, "backup", "directory", "it must be an absolute path");
+	if (c->state_cache < CACHE_LEAST)
+		return conf_refuse(c, why, "state", "cache", "it must be at least 1MiB, or 0");
+	if (!sockets_fit(c->node_run))
+		return conf_refuse(c, why, "node", "run",
+		    "sockets in %s would have paths over %d bytes; name a shorter directory", c->node_run,
+		    CONF_SOCKET_PATH_MAX);
+	return ERR_OK;
+}
+
+static bool is_file_set(const struct conf_file *f)
+{
+	return f->path[0] != '\0';
+}
+
+static bool has_peer_tls(const struct conf *c)
+{
+	return is_file_set(&c->peer_secret_file) || is_file_set(&c->peer_tls_certificate);
+}
+
+/* An option that would have no effect is a mistake too: the operator would believe in a protection that is not there. */
+static enum err check_tls_options(const struct conf *c, struct buf *why)
+{
+	const bool listens = endpoint_count(c->http_listen, true) > 0,
+		   consul = endpoint_count(c->consul_listen, true) > 0,
+		   asks = c->http_tls_clients != CLIENTS_NO;
+	const bool http = is_file_set(&c->http_tls_certificate), http_key = is_file_set(&c->http_tls_key);
+	const bool client_ca = is_file_set(&c->http_tls_client_ca);
+	const bool peer = is_file_set(&c->peer_tls_certificate), peer_key = is_file_set(&c->peer_tls_key);
+	const bool peer_ca = is_file_set(&c->peer_tls_ca), names = c->peer_tls_names[0] != '\0';
+	const bool cluster = is_file_set(&c->cluster_tls_certificate),
+		   cluster_key = is_file_set(&c->cluster_tls_key);
+	const struct {
+		const char *section, *name;
+		bool wrong;
+		const char *why;
+	} rules[] = {
+		{ "http", "listen", listens && !(http && http_key),
+		    "tls:// needs [http] tls_certificate and tls_key" },
+		{ "consul", "listen", consul && !(http && http_key),
+		    "tls:// needs [http] tls_certificate and tls_key" },
+		{ "http", "listen", !listens && !consul && (http || http_key || asks),
+		    "TLS options are set, but no address begins with tls://" },
+		{ "http", "tls_clients", asks && !client_ca, "it needs [http] tls_client_ca" },
+		{ "http", "tls_client_ca", client_ca && !asks,
+		    "it needs [http] tls_clients = ask or require" },
+		{ "peer", "secret_file", is_file_set(&c->peer_secret_file) && peer,
+		    "it can't be combined with [peer] tls_certificate" },
+		{ "peer", "tls_certificate", peer && !(peer_key && peer_ca),
+		    "it needs [peer] tls_key and tls_ca" },
+		{ "peer", "tls_certificate", !peer && (peer_key || peer_ca || names),
+		    "it is missing, and the other tls_ options of [peer] need it" },
+		{ "peer", "protect", c->peer_protect != PROTECT_AUTO && !has_peer_tls(c),
+		    "it needs [peer] secret_file or tls_certificate" },
+		{ "cluster", "join",
+		    c->cluster_join[0] != '\0' && c->cluster_members[0] == '\0' && peer && !names,
+		    "a node that joins does not know the members' names yet: set [peer] tls_names" },
+		{ "cluster", "tls_certificate", cluster != cluster_key,
+		    "set it together with [cluster] tls_key" },
+	};
+
+	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
+		if (rules[i].wrong)
+			return conf_refuse(c, why, rules[i].section, rules[i].name, "%s", rules[i].why);
+	return ERR_OK;
+}
+
+const char *conf_exposure(const struct conf *c)
+{
+	struct addr a;
+
+	if (c->peer_protect == PROTECT_OFFER)
+		return "the peer port is not protected yet: [peer] protect is offer, which stops no active "
+		       "attacker; "
+		       "set it to require when all nodes speak TLS";
+	if (has_peer_tls(c) || (addr_parse(bytes_text(c->peer_listen), &a) && addr_is_loopback(&a)))
+		return NULL;
+	return "the peer port is not protected: whoever reaches it can read and change all data, and remove "
+	       "members; set [peer] secret_file";
+}
+
+enum err conf_complete(struct conf *c, struct buf *why)
+{
+	enum err e;
+
+	fill_advertised_ports(c);
+	if ((e = fill_id(c, why)) != ERR_OK || (e = conf_input_settle_id(c, why)) != ERR_OK ||
+	    (e = check_node_id(c, why)) != ERR_OK)
+		return e;
+	if ((e = fill_data(c, why)) != ERR_OK || (e = fill_run(c, why)) != ERR_OK)
+		return e;
+	if ((e = check_members(c, why)) != ERR_OK || (e = check_own_entry(c, why)) != ERR_OK ||
+	    (e = check_advertised(c, why)) != ERR_OK || (e = fill_addresses(c, why)) != ERR_OK)
+		return e;
+	fill_workers(c);
+	fill_cache(c);
+	fit_default_sizes(c);
+	if ((e = check_listeners(c, why)) != ERR_OK || (e = check_tls_options(c, why)) != ERR_OK)
+		return e;
+	return check_relations(c, why);
+}

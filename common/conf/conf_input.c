@@ -1,0 +1,347 @@
+#include "common/conf/conf_input.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/net/addr_input.h"
+#include "common/conf/conf_type.h"
+#include "common/crc.h"
+#include "common/text/encoding.h"
+#include "common/os/home.h"
+#include "common/text/unicode.h"
+#include "common/wire.h"
+
+#define IDENTITY_BYTES_MOST (1u << 20)
+
+static bool has_type(const struct conf_option *o, const char *type)
+{
+	return strcmp(o->type, type) == 0;
+}
+
+static bool is_node_option(const struct conf_option *o, const char *name)
+{
+	return strcmp(o->section, "node") == 0 && strcmp(o->name, name) == 0;
+}
+
+char *conf_input_clean(const char *literal)
+{
+	return bytes_dup_text(encoding_strip(bytes_text(literal)));
+}
+
+/* --- lists --- */
+
+/* "was n1=host:9000" is a comment. */
+static bool is_typed_member(const char *item)
+{
+	const char *equals = strchr(item, '=');
+	struct bytes id;
+	char *strict;
+	bool valid;
+
+	if (equals == NULL)
+		return false;
+	id = encoding_strip(bytes_of(item, (size_t)(equals - item)));
+	strict = addr_input_peer(encoding_strip(bytes_text(equals + 1)));
+	valid = strict != NULL && id.size > 0 && memchr(id.data, ' ', id.size) == NULL;
+	free(strict);
+	return valid;
+}
+
+static bool is_typed_name(const char *item)
+{
+	size_t last = strlen(item) - 1;
+
+	return strchr(item, ' ') == NULL && strpbrk(item, "0123456789.*") != NULL && item[last] != '.';
+}
+
+/* A plain word could be a host, but is more likely a comment. */
+static bool is_typed_endpoint(const char *item)
+{
+	char *strict =
+	    strchr(item, ':') != NULL || is_typed_name(item) ? addr_input_http(bytes_text(item)) : NULL;
+	bool valid = strict != NULL;
+
+	free(strict);
+	return valid;
+}
+
+static bool is_typed_cpu(const char *item)
+{
+	return item[strspn(item, "0123456789")] == '\0';
+}
+
+static bool is_typed_dialect(const char *item)
+{
+	struct buf why = { 0 };
+	conf_dialects set;
+	bool known =
+	    conf_type_dialects.read(&set, item, NULL, &why) == ERR_OK && set != 0 && set != DIALECTS_ALL;
+
+	buf_free(&why);
+	return known;
+}
+
+static const struct list_kind {
+	const char *type, *separators;
+	bool (*is_item)(const char *item);
+} list_kinds[] = {
+	{ "members", ",;", is_typed_member },
+	{ "urls", ",;", is_typed_endpoint },
+	{ "listeners", ",;", is_typed_endpoint },
+	{ "origins", ",; \t", is_typed_endpoint },
+	{ "names", ",; \t", is_typed_name },
+	{ "cpus", ",; \t", is_typed_cpu },
+	{ "dialects", ",;", is_typed_dialect },
+};
+
+static const struct list_kind *find_list_kind(const struct conf_option *o)
+{
+	for (size_t i = 0; i < sizeof(list_kinds) / sizeof(list_kinds[0]); i++)
+		if (has_type(o, list_kinds[i].type))
+			return &list_kinds[i];
+	return NULL;
+}
+
+/* After an address with a port, "rack=b" and "db2" are comments. */
+bool conf_input_is_item(const struct conf_option *o, const char *list, const char *text)
+{
+	const struct list_kind *kind = find_list_kind(o);
+	char *item = bytes_dup_text(encoding_strip(bytes_of(text, strcspn(text, ",;"))));
+	bool is = kind != NULL && item[0] != '\0' && kind->is_item(item);
+
+	if (is && (kind->is_item == is_typed_member || kind->is_item == is_typed_endpoint))
+		is = strchr(item, ':') != NULL || strchr(list, ':') == NULL;
+	free(item);
+	return is;
+}
+
+static void put_clean_item(struct buf *to, struct bytes item, bool member)
+{
+	const uint8_t *equals = member ? memchr(item.data, '=', item.size) : NULL;
+
+	buf_append_text(to, to->size > 0 ? ", " : "");
+	if (equals != NULL) {
+		size_t size = (size_t)(equals - item.data);
+
+		buf_append(to, encoding_strip(bytes_of(item.data, size)));
+		buf_append_text(to, "=");
+		item = encoding_strip(bytes_of(equals + 1, item.size - size - 1));
+	}
+	buf_append(to, item);
+}
+
+static void clean_list(const struct conf_option *o, const char *text, struct buf *to)
+{
+	for (size_t size; *text != '\0'; text += size + (text[size] != '\0')) {
+		struct bytes item =
+		    encoding_strip(bytes_of(text, size = strcspn(text, find_list_kind(o)->separators)));
+
+		if (item.size > 0)
+			put_clean_item(to, item, has_type(o, "members"));
+	}
+}
+
+/* --- paths --- */
+
+/* Has a node used this path? A directory that this user may not enter is taken for a node's. */
+static bool is_path_in_use(const struct conf_option *o, const char *path)
+{
+	char *identity = xasprintf("%s/identity", path);
+	bool used = access(path, F_OK) == 0 &&
+		    (!is_node_option(o, "data") || access(identity, F_OK) == 0 || errno == EACCES);
+
+	free(identity);
+	return used;
+}
+
+static bool check_typed_text(const char *text, bool quoted, struct buf *why)
+{
+	struct buf name = { 0 };
+
+	if (!quoted && encoding_closing_quote(bytes_text(text)) != NULL) {
+		buf_printf(why, "%s begins with a quotation mark, which must be closed at its end", text);
+		return false;
+	}
+	if (!unicode_find_hidden(bytes_text(text), &name))
+		return true;
+	buf_printf(why, "it has %s inside", buf_text(&name));
+	buf_free(&name);
+	return false;
+}
+
+/* Returns the end of the path that does not exist. The rest is right, however odd it looks. */
+static const char *missing_part(const char *path)
+{
+	char *part = xstrdup(path);
+	size_t size = strlen(part);
+
+	while (size > 0 && access(part, F_OK) == -1) {
+		while (size > 0 && part[--size] != '/')
+			;
+		part[size] = '\0';
+	}
+	free(part);
+	return path + size;
+}
+
+static bool clean_path(
+    const struct conf_option *o, const struct conf_input *in, struct buf *to, struct buf *why)
+{
+	char *path = home_expand(in->value);
+	bool good = false;
+
+	if ((path == NULL || strcmp(path, in->literal) != 0) && is_path_in_use(o, in->literal)) {
+		buf_printf(to, "%s%s", in->literal[0] == '/' ? "" : "./", in->literal);
+		buf_printf(why,
+		    "%s exists under that literal name, and stays in use; move it to %s while the node is "
+		    "stopped",
+		    buf_text(to), path != NULL ? path : "another name");
+		good = true;
+	} else if (path == NULL) {
+		buf_printf(why, "the home directory in %s is not known; write the whole path", in->value);
+	} else if (missing_part(path)[0] == '$') {
+		buf_printf(why, "variables are not expanded in %s; write the whole path", path);
+	} else if ((good = check_typed_text(missing_part(path), in->quoted, why))) {
+		buf_append_text(to, path);
+	}
+	free(path);
+	return good;
+}
+
+/* --- the id --- */
+
+/* The file begins with its format and the id, and ends with a checksum (worker/replica/datadir/identity.def). */
+char *conf_input_stored_id(const char *data)
+{
+	char *path = xasprintf("%s/identity", data), *id = NULL;
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW);
+	uint8_t *file = xmalloc(IDENTITY_BYTES_MOST);
+	ssize_t size = fd == -1 ? -1 : read(fd, file, IDENTITY_BYTES_MOST);
+	struct bytes record = bytes_of(file, size > 4 ? (size_t)size - 4 : 0);
+	struct reader r = reader_of(record);
+
+	if (wire_get_u32(&r) == 1 && crc32c(0, record) == wire_load_u32(file + record.size))
+		id = bytes_dup_text(wire_get_bytes(&r));
+	if (fd != -1)
+		close(fd);
+	free(file);
+	free(path);
+	return id;
+}
+
+static bool has_stored_id(const struct conf *c, const char *id)
+{
+	char *data = conf_data_path(c, id), *stored = conf_input_stored_id(data);
+	bool has = stored != NULL && strcmp(stored, id) == 0;
+
+	free(stored);
+	free(data);
+	return has;
+}
+
+static void set_conf_field(char **field, const char *text)
+{
+	char *copy = text != NULL ? xstrdup(text) : NULL;
+
+	free(*field);
+	*field = copy;
+}
+
+void conf_input_settle_place(struct conf *c, const char *default_id)
+{
+	struct conf former = { .node_data = c->former_data != NULL ? c->former_data : c->node_data };
+	const char *id = c->former_id == NULL      ? c->node_id
+			 : c->former_id[0] != '\0' ? c->former_id
+						   : default_id;
+	char *data;
+
+	if ((c->former_id == NULL && c->former_data == NULL) || has_stored_id(c, c->node_id) ||
+	    !has_stored_id(&former, id))
+		return;
+	data = conf_data_path(&former, id);
+	log_warnx(
+	    "earlier versions ignored an option on the line of [node], so the node has its data as %s in %s, "
+	    "and keeps both; write those values into the file",
+	    id, data);
+	set_conf_field(&c->node_id, id);
+	set_conf_field(&c->node_data, data);
+	free(data);
+}
+
+/* The ids in the list were cleaned, and this node must find its own there. */
+static void respell_own_entry(struct conf *c)
+{
+	const struct bytes own = encoding_strip(bytes_text(c->node_id));
+	struct bytes list = bytes_text(c->cluster_members), id, address;
+	struct buf text = { 0 };
+
+	while (addr_next_member(&list, &id, &address)) {
+		buf_append_text(&text, text.size > 0 ? ", " : "");
+		buf_append(&text, bytes_equal(id, own) ? bytes_text(c->node_id) : id);
+		buf_printf(&text, "=%.*s", (int)address.size, address.data);
+	}
+	free(c->cluster_members);
+	c->cluster_members = xstrdup(buf_text(&text));
+	buf_free(&text);
+}
+
+enum err conf_input_settle_id(struct conf *c, struct buf *why)
+{
+	struct buf reason = { 0 };
+	enum err e = ERR_OK;
+
+	if (c->literal_id != NULL && strcmp(c->literal_id, c->node_id) != 0 &&
+	    has_stored_id(c, c->literal_id)) {
+		log_warnx("[node] id: the data belongs to the literal name %s, so the node keeps that name",
+		    c->literal_id);
+		set_conf_field(&c->node_id, c->literal_id);
+	} else if (!check_typed_text(c->node_id, false, &reason) && !has_stored_id(c, c->node_id)) {
+		e = conf_refuse(c, why, "node", "id", "%s", buf_text(&reason));
+	}
+	respell_own_entry(c);
+	buf_free(&reason);
+	return e;
+}
+
+/* --- all options --- */
+
+static void note_word_for_off(const struct conf_option *o, const char *word, struct buf *note)
+{
+	bool host =
+	    has_type(o, "listeners") || has_type(o, "addr") || has_type(o, "url") || has_type(o, "urls");
+
+	if (host || has_type(o, "path"))
+		buf_printf(note, "\"%s\" is taken for the name of a %s, and turns nothing off", word,
+		    host ? "host" : "file");
+}
+
+enum err conf_input_set(
+    struct conf *c, const struct conf_option *o, const struct conf_input *in, struct buf *why)
+{
+	struct buf value = { 0 }, note = { 0 };
+	enum err e = ERR_OK;
+
+	if (find_list_kind(o) != NULL)
+		clean_list(o, in->value, &value);
+	else if (!has_type(o, "path") && conf_file_of(c, o) == NULL)
+		buf_append_text(&value, in->value);
+	else if (!clean_path(o, in, &value, &note))
+		e = ERR_BAD_REQUEST;
+	if (e == ERR_OK)
+		e = conf_set(c, o->section, o->name, buf_text(&value), why);
+	if (note.size == 0 && !in->quoted && conf_means_off(in->value))
+		note_word_for_off(o, in->value, &note);
+	if (note.size > 0 && why->size == 0)
+		buf_printf(why, "[%s] %s: %s", o->section, o->name, buf_text(&note));
+	if (e == ERR_OK && is_node_option(o, "id")) {
+		set_conf_field(&c->literal_id, in->literal);
+		set_conf_field(&c->former_id, in->former);
+	}
+	if (e == ERR_OK && is_node_option(o, "data"))
+		set_conf_field(&c->former_data, in->former);
+	buf_free(&value);
+	buf_free(&note);
+	return e;
+}

@@ -1,0 +1,50 @@
+#ifndef COMMON_NET_NAMES_H
+#define COMMON_NET_NAMES_H
+
+#include <sys/socket.h>
+
+#include "common/os/loop.h"
+#include "common/mem.h"
+
+/*
+ * Converts "host:port" to socket addresses without blocking the loop. Numeric addresses are converted at once. Names
+ * are looked up with getaddrinfo(3) on a lane of its own, which is started with the first name. So names mean the
+ * same as in other programs of the machine (nsswitch, the current hosts file, resolved). libevent's own resolver
+ * doesn't guarantee that: it reads its files only once, and ignores a dead name server for up to an hour.
+ */
+#define ADDRESSES_MOST 8
+
+struct address {
+	struct sockaddr_storage storage;
+	socklen_t size;
+};
+
+struct addresses {
+	struct address list[ADDRESSES_MOST];
+	size_t count;
+};
+
+/* Converts a numeric "host:port"; false if it isn't one. Never blocks. */
+bool address_numeric(const char *text, struct address *out);
+
+/* The far end of a connected socket; of size 0 if it is unknown. */
+struct address address_far(int fd);
+
+/* "192.0.2.1:9001" or "[2001:db8::1]:9001", for log lines. Returns `out`, or a text that says that the address is
+ * unknown. */
+#define ADDRESS_TEXT_BYTES 64
+const char *address_text(const struct sockaddr_storage *a, socklen_t size, char out[ADDRESS_TEXT_BYTES]);
+
+struct names;
+struct names *names_new(struct loop *l);
+/* Waits for a lookup in progress, for as long as the resolver takes. Accepts NULL. */
+void names_free(struct names *n);
+
+/* Looks up a name. The answer comes in a later turn; `problem` is NULL, or says why nothing was found. */
+struct lookup;
+typedef void lookup_answer(void *arg, const struct addresses *found, const char *problem);
+struct lookup *names_ask(struct names *n, const char *text, lookup_answer *answer, void *arg);
+/* The answer is no longer wanted. Accepts NULL. */
+void lookup_forget(struct lookup *q);
+
+#endif

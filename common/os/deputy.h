@@ -1,0 +1,30 @@
+#ifndef COMMON_OS_DEPUTY_H
+#define COMMON_OS_DEPUTY_H
+
+#include <stdbool.h>
+
+#include "common/os/loop.h"
+
+/*
+ * A deputy lets the loop's thread do work that is nearly always short but may block, without a wake-up of another
+ * thread. If the work does take long, the deputy's thread runs the loop until the work is over. So the loop pauses for
+ * twice DEPUTY_LOOK_MS at most. Go's scheduler treats system calls in the same way.
+ *
+ * Only one thread at a time runs the loop, so its handlers need no locks. But they must keep nothing in thread-local
+ * storage from one turn to the next.
+ */
+#define DEPUTY_LOOK_MS 4
+
+struct deputy;
+
+/* Starts a thread, which sleeps while there is no such work. Borrows the loop. */
+struct deputy *deputy_new(struct loop *l);
+/* Not while the loop runs. Accepts NULL. */
+void deputy_free(struct deputy *d);
+/* Is the deputy running the loop? For the loop's handlers. */
+bool deputy_stands_in(const struct deputy *d);
+/* Calls `work`, which must not use the loop or its data. Any number of turns may have passed when this returns. Call it
+ * only between turns (loop_between_turns()), and not while the deputy stands in. */
+void deputy_cover(struct deputy *d, void (*work)(void *arg), void *arg);
+
+#endif

@@ -1,0 +1,106 @@
+#include "common/text/timestamp.h"
+
+#include <string.h>
+#include <sys/param.h>
+#include <time.h>
+
+#include "common/wire.h"
+
+#define LAST_MS UINT64_C(253402300799999) /* of the year 9999 */
+
+/* strptime() would skip blanks, and take numbers of any width and the 31st of any month. */
+
+static bool is_digit_next(const struct reader *r)
+{
+	return r->left > 0 && *r->at >= '0' && *r->at <= '9';
+}
+
+static int take_digits(struct reader *r, int digits, int most)
+{
+	int number = 0;
+
+	for (; digits > 0 && is_digit_next(r); digits--)
+		number = number * 10 + (wire_get_u8(r) - '0');
+	r->bad = r->bad || digits > 0 || number > most;
+	return number;
+}
+
+static uint8_t take_one_of(struct reader *r, const char *marks)
+{
+	uint8_t mark = wire_get_u8(r);
+
+	r->bad = r->bad || mark == 0 || strchr(marks, mark) == NULL;
+	return mark;
+}
+
+static int take_field_after(struct reader *r, const char *marks, int most)
+{
+	take_one_of(r, marks);
+	return take_digits(r, 2, most);
+}
+
+/* Returns the seconds from 1970 to the beginning of the day. */
+static int64_t take_date(struct reader *r)
+{
+	struct tm said = { .tm_year = take_digits(r, 4, 9999) - 1900 }, real;
+	int64_t seconds;
+
+	said.tm_mon = take_field_after(r, "-", 12) - 1;
+	said.tm_mday = take_field_after(r, "-", 31);
+	real = said;
+	seconds = timegm(&real);
+	r->bad = r->bad || real.tm_mon != said.tm_mon;
+	return seconds;
+}
+
+static int take_fraction_ms(struct reader *r)
+{
+	int ms = 0;
+
+	if (r->left == 0 || *r->at != '.')
+		return 0;
+	wire_get_u8(r);
+	r->bad = r->bad || !is_digit_next(r);
+	for (int weight = 100; !r->bad && is_digit_next(r); weight /= 10)
+		ms += weight * take_digits(r, 1, 9);
+	return ms;
+}
+
+static int take_offset_s(struct reader *r)
+{
+	uint8_t sign = take_one_of(r, "Zz+-");
+	int minutes;
+
+	if (sign == 'Z' || sign == 'z')
+		return 0;
+	minutes = take_digits(r, 2, 23) * 60;
+	minutes += take_field_after(r, ":", 59);
+	return (sign == '-' ? -minutes : minutes) * 60;
+}
+
+bool timestamp_parse(struct bytes text, uint64_t *ms)
+{
+	struct reader r = reader_of(text);
+	int64_t seconds = take_date(&r);
+	int fraction_ms;
+
+	seconds += (int64_t)take_field_after(&r, "Tt +", 23) * 3600;
+	seconds += (int64_t)take_field_after(&r, ":", 59) * 60;
+	seconds += take_field_after(&r, ":", 60); /* 60 is a leap second */
+	fraction_ms = take_fraction_ms(&r);
+	seconds -= take_offset_s(&r);
+	*ms = seconds < 0 ? 0 : (uint64_t)(seconds * 1000 + fraction_ms);
+	return reader_done(&r);
+}
+
+void timestamp_put(struct buf *to, uint64_t ms)
+{
+	uint64_t shown = MIN(ms, LAST_MS);
+	time_t seconds = (time_t)(shown / 1000);
+	char text[32];
+	struct tm tm;
+
+	buf_append(
+	    to, bytes_of(text, strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &tm))));
+	buf_printf(to, ".%03uZ", (unsigned)(shown % 1000));
+}
