@@ -1,7 +1,7 @@
 #ifndef CTL_COMMAND_H
 #define CTL_COMMAND_H
 
-#include "ctl/catalog.h"
+#include "ctl/cli/catalog.h"
 
 /* A parsed command line, without its options (options.h). Borrows from argv. */
 struct call {

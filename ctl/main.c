@@ -1,7 +1,7 @@
 /* holdfastctl, the command-line client. It knows a cluster only through the HTTP API. */
-#include "ctl/command_line.h"
-#include "ctl/output.h"
-#include "ctl/settings.h"
+#include "ctl/cli/command_line.h"
+#include "ctl/io/output.h"
+#include "ctl/cli/settings.h"
 
 static int (*const functions[])(const struct call *) = {
 #define COMMAND(function, ...) command_##function,

@@ -3,12 +3,12 @@
 #include <stdlib.h>
 
 #include "common/text/text.h"
-#include "ctl/cluster.h"
+#include "ctl/client/cluster.h"
 #include "ctl/command.h"
 #include "ctl/etcd/keyspace.h"
-#include "ctl/output.h"
-#include "ctl/pages.h"
-#include "ctl/progress.h"
+#include "ctl/io/output.h"
+#include "ctl/client/pages.h"
+#include "ctl/io/progress.h"
 
 #define DIFFERENCES_SHOWN 10
 

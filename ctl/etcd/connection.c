@@ -12,8 +12,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "ctl/credentials.h"
-#include "ctl/output.h"
+#include "ctl/client/credentials.h"
+#include "ctl/io/output.h"
 
 #define POLL_MS_MOST 60000
 

@@ -6,13 +6,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "ctl/doc.h"
-#include "ctl/draft.h"
+#include "ctl/client/doc.h"
+#include "ctl/io/draft.h"
 #include "ctl/etcd/scratch.h"
 #include "ctl/etcd/transfer.h"
-#include "ctl/options.h"
-#include "ctl/output.h"
-#include "ctl/progress.h"
+#include "ctl/cli/options.h"
+#include "ctl/io/output.h"
+#include "ctl/io/progress.h"
 
 #define TRANSFERS_MOST 5
 #define FOLLOW_MS 200

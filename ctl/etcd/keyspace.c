@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-#include "ctl/output.h"
+#include "ctl/io/output.h"
 
 /*
  * etcd builds a page in memory, and cannot be asked for the size of its values. So the limit grows slowly, and stays where a

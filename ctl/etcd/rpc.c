@@ -8,7 +8,7 @@
 #include "common/text/text.h"
 #include "common/wire.h"
 #include "config.h"
-#include "ctl/output.h"
+#include "ctl/io/output.h"
 
 #define WINDOW_BYTES (4 << 20)
 #define READ_BYTES (64 * 1024)

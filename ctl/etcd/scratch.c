@@ -3,7 +3,7 @@
 #include <db.h>
 #include <stdlib.h>
 
-#include "ctl/output.h"
+#include "ctl/io/output.h"
 
 #define CACHE_BYTES (8U << 20)
 /* A value above a quarter of a page takes whole pages of its own. */

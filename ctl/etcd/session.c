@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "common/text/encoding.h"
-#include "ctl/endpoints.h"
+#include "ctl/client/endpoints.h"
 #include "ctl/etcd/rpc.h"
-#include "ctl/options.h"
-#include "ctl/output.h"
+#include "ctl/cli/options.h"
+#include "ctl/io/output.h"
 
 #define SEPARATORS ",; \t\r\n"
 #define PAUSE_US 200000

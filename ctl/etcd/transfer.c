@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "ctl/etcd/leases.h"
-#include "ctl/output.h"
+#include "ctl/io/output.h"
 
 #define COUNTS_MOST 10
 

@@ -1,7 +1,7 @@
 #ifndef CTL_IMPORT_CONSUL_ENTRY_H
 #define CTL_IMPORT_CONSUL_ENTRY_H
 
-#include "ctl/doc.h"
+#include "ctl/client/doc.h"
 
 /* An entry of `consul kv export`, or of Consul's answer to `GET /v1/kv/?recurse`. Its value is in base64. */
 

@@ -1,7 +1,7 @@
 #ifndef CTL_IMPORT_ENTRY_H
 #define CTL_IMPORT_ENTRY_H
 
-#include "ctl/doc.h"
+#include "ctl/client/doc.h"
 
 /* An entry is the JSON object of one key. Its form says which members it may have, and which of them are in base64. */
 enum entry_form {

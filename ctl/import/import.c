@@ -4,11 +4,11 @@
 
 #include "common/crc.h"
 #include "common/random.h"
-#include "ctl/bookmark.h"
+#include "ctl/io/bookmark.h"
 #include "ctl/command.h"
-#include "ctl/failover.h"
+#include "ctl/client/failover.h"
 #include "ctl/import/source.h"
-#include "ctl/progress.h"
+#include "ctl/io/progress.h"
 
 #define BATCH_KEYS_MOST 500
 #define BATCH_BYTES_MOST (512u << 10)

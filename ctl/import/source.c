@@ -10,8 +10,8 @@
 #include "common/text/text.h"
 #include "common/text/unicode.h"
 #include "ctl/import/json_members.h"
-#include "ctl/options.h"
-#include "ctl/output.h"
+#include "ctl/cli/options.h"
+#include "ctl/io/output.h"
 
 /* How much of the input is read before its form is decided. */
 #define HEAD_BYTES_MOST (8u << 20)

@@ -4,7 +4,7 @@
 #include "ctl/import/document.h"
 #include "ctl/import/entry_cutter.h"
 #include "ctl/import/guess.h"
-#include "ctl/input.h"
+#include "ctl/io/input.h"
 
 /*
  * The input of an import, as a series of items: its lines, or the entries of its arrays. Those two may have any size. Other

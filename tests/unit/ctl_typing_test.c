@@ -1,7 +1,7 @@
 /*
  * What holdfastctl reads from a person, and what it lets a shell type.
  *
- * links: ctl/confirm.c ctl/typed_line.c ctl/options.c ctl/catalog.c ctl/output.c common/text/escape.c common/text/unicode.c
+ * links: ctl/io/confirm.c ctl/cli/typed_line.c ctl/cli/options.c ctl/cli/catalog.c ctl/io/output.c common/text/escape.c common/text/unicode.c
  * common/text/encoding.c common/os/home.c common/text/quantity.c common/text/text.c common/clock.c common/mem.c common/buf.c
  */
 #include <pty.h>
@@ -15,9 +15,9 @@
 
 #include <cmocka.h>
 
-#include "ctl/confirm.h"
-#include "ctl/output.h"
-#include "ctl/typed_line.h"
+#include "ctl/io/confirm.h"
+#include "ctl/io/output.h"
+#include "ctl/cli/typed_line.h"
 
 /* Returns the exit status of a process that asks, and has `typed` on its standard input. */
 static int ask_with_input(const char *typed, bool terminal)

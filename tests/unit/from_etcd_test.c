@@ -1,7 +1,7 @@
 /*
  * A copy of etcd is its state at one revision, whatever happens meanwhile.
  *
- * links: ctl/etcd/transfer.c ctl/etcd/keyspace.c ctl/etcd/leases.c ctl/etcd/copy.c ctl/etcd/pieces.c ctl/output.c worker/kv/
+ * links: ctl/etcd/transfer.c ctl/etcd/keyspace.c ctl/etcd/leases.c ctl/etcd/copy.c ctl/etcd/pieces.c ctl/io/output.c worker/kv/
  *	tests/unit/fake_etcd.c tests/common/mem_table.c common/buf.c common/clock.c common/crc.c common/err.c common/text/escape.c
  *	common/mem.c common/random.c common/text/unicode.c common/wire.c -lxxhash
  */

@@ -2,7 +2,7 @@
  * A job of holdfastctl ends as a whole. Each script leaves an orphan in a session of its own, which writes to a pipe if it
  * is allowed to live.
  *
- * links: ctl/job.c ctl/guard.c ctl/offspring.c ctl/program.c ctl/signals.c ctl/output.c common/text/escape.c common/text/unicode.c
+ * links: ctl/job/job.c ctl/job/guard.c ctl/job/offspring.c ctl/job/program.c ctl/job/signals.c ctl/io/output.c common/text/escape.c common/text/unicode.c
  * common/clock.c common/mem.c common/buf.c
  */
 #include <poll.h>
@@ -18,7 +18,7 @@
 
 #include <cmocka.h>
 
-#include "ctl/job.h"
+#include "ctl/job/job.h"
 
 static const struct job_deadline never = { { INT64_MAX }, { INT64_MAX } };
 static int witness[2];

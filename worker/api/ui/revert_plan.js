@@ -1,4 +1,4 @@
-// Finds how the keys of a prefix differ from an earlier revision, and puts them back. ctl/revert_plan.c does that without limits.
+// Finds how the keys of a prefix differ from an earlier revision, and puts them back. ctl/data/revert_plan.c does that without limits.
 //
 // A change is { was, is, skipped }, with two records (record.js).
 

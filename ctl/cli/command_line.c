@@ -1,0 +1,178 @@
+#include "ctl/cli/command_line.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/conf/conf.h"
+#include "config.h"
+#include "ctl/cli/help.h"
+#include "ctl/cli/options.h"
+#include "ctl/io/output.h"
+
+#define SLIP_LETTERS_MOST 2
+
+/* Takes the option at *at, and returns the last word that it has used. Sets *prefix for --prefix=P. Abbreviations are
+ * refused: a new option would break the scripts that use them. */
+static char **take_client_option(char **at, char **prefix)
+{
+	char *word = *at, *value = strchr(word, '=');
+	const enum option_id id = catalog_find_option(word);
+	const struct option_row *o;
+
+	if (id == OPTIONS)
+		quit(EXIT_USAGE,
+		    "there is no option %s; try --help, or put -- before an argument with a dash", word);
+	o = &option_rows[id];
+	if (id == OPT_PREFIX && value != NULL)
+		*prefix = value + 1;
+	else if (o->kind == KIND_SWITCH && value != NULL)
+		quit(EXIT_USAGE, "--%s takes no value", o->name);
+	if (o->kind != KIND_SWITCH && (value = value != NULL ? value + 1 : *++at) == NULL)
+		quit(EXIT_USAGE, "--%s needs a value: %s", o->name, o->value);
+	if (option_given(id))
+		quit(EXIT_USAGE, "--%s is given twice", o->name);
+	option_set(id, o->kind == KIND_SWITCH ? "1" : value, word);
+	return at;
+}
+
+/* Likely guesses for which the command with the nearest spelling is bad advice. */
+static const struct wrong_guess {
+	const char *word, *advice;
+} wrong_guesses[] = {
+	{ "restore", "holdfastd --restore does that; see \"Restore a backup\" in: man holdfast-cluster. "
+		     "To undo a write, try \"revert\"" },
+	{ "undo", "try \"revert\"" },
+	{ "rollback", "try \"revert\"" },
+	{ "replace",
+	    "start the new node on an empty data directory, then: holdfastctl add --replace ID PEER" },
+	{ "release", "try \"locks release\"" },
+	{ "revoke", "try \"lease revoke\", or \"access token\"" },
+	{ "delete", "try \"del\" for keys" },
+	{ "ls", "try \"list --folders\", or \"tree\"" },
+	{ "log", "try \"history\" for a key, or \"support\" for the logs of the nodes" },
+	{ "version", "try --version" },
+	{ "set", "try \"put\"" },
+	{ "rm", "try \"del\"" },
+	{ "snapshot", "try \"backup\", or \"backup --verify\"; holdfastd --restore restores one" },
+	{ "endpoint", "try \"status\", or \"wait-ready\" for the health" },
+	{ "member", "try \"members\", \"add\" or \"remove\"" },
+	{ "move-leader", "try \"transfer\"" },
+	{ "alarm", "try \"doctor\"" },
+	{ "defrag", "space comes back by itself" },
+	{ "user", "try \"access\"" },
+	{ "role", "try \"access\"" },
+	{ "auth", "try \"access\"" },
+	{ 0 },
+};
+
+static void refuse_guess(const char *word, const struct command *nearest)
+{
+	for (const struct wrong_guess *g = wrong_guesses; g->word != NULL; g++)
+		if (strcmp(word, g->word) == 0)
+			quit(EXIT_USAGE, "there is no command \"%s\"; %s", word, g->advice);
+	/* A command that destroys is good advice only for a slip of the finger. */
+	if (catalog_takes(nearest, OPT_YES) && conf_distance(word, nearest->name) > SLIP_LETTERS_MOST)
+		quit(EXIT_USAGE, "there is no command \"%s\"; try --help", word);
+	quit(EXIT_USAGE, "there is no command \"%s\"; try \"%s\", or --help", word, nearest->name);
+}
+
+/* Moves *words behind the name of the command. */
+static const struct command *pick_command(char ***words)
+{
+	const char *first = (*words)[0];
+	const bool wants_list = option_given(OPT_HELP) && (first == NULL || (*words)[1] == NULL);
+	const struct command *found = catalog_find_command(words), *nearest = commands;
+	bool group = false;
+
+	for (const struct command *c = commands; first != NULL && c->name != NULL; c++) {
+		group |= catalog_subcommand(c, first) != NULL;
+		if (conf_distance(first, c->name) < conf_distance(first, nearest->name))
+			nearest = c;
+	}
+	if (found != NULL && !(group && wants_list))
+		return found;
+	if (first != NULL && !group)
+		refuse_guess(first, nearest);
+	help_list(option_given(OPT_HELP) ? stdout : stderr, first);
+	output_flush(stdout);
+	exit(option_given(OPT_HELP) ? EXIT_OK : EXIT_USAGE);
+}
+
+/* Makes the prefix the first argument. It is one of the arguments already, or there is room for it. */
+static void put_prefix_first(char **words, char *prefix)
+{
+	size_t before = 0;
+
+	while (words[before] != NULL && words[before] != prefix)
+		before++;
+	if (words[before] == NULL)
+		words[before + 1] = NULL;
+	memmove(words + 1, words, before * sizeof(*words));
+	words[0] = prefix;
+}
+
+static void check_call(const struct call *call)
+{
+	const struct command *c = call->command;
+	bool needs_program =
+	    strstr(c->arguments, "-- CMD") != NULL && strstr(c->arguments, "[-- CMD") == NULL;
+	size_t count = 0;
+
+	while (call->words[count] != NULL)
+		count++;
+	if (strcmp(c->name, "get") == 0 && option_given(OPT_PREFIX))
+		quit(EXIT_USAGE, "get does not take --prefix; try: holdfastctl list --values PREFIX");
+	if (strcmp(c->name, "lock") == 0 && call->program == NULL)
+		remark("to list, show or release locks, try: holdfastctl locks --help");
+	for (enum option_id id = OPT_HELP + 1; id < OPTIONS; id++)
+		if (option_given(id) && !catalog_takes(c, id))
+			quit(EXIT_USAGE, "%s does not take --%s; try: holdfastctl %s --help", c->name,
+			    option_rows[id].name, c->name);
+	if (count < c->least || count > c->most || (needs_program && call->program == NULL))
+		quit(EXIT_USAGE, "usage: holdfastctl %s [OPTION...] %s", c->name, c->arguments);
+}
+
+struct call command_line_parse(char **argv)
+{
+	struct call call = { .words = argv };
+	char **end = argv, **at, *prefix = NULL, *after_prefix = NULL;
+
+	for (at = argv + 1; *at != NULL && strcmp(*at, "--") != 0; at++)
+		if ((*at)[0] == '-' && (*at)[1] != '\0') {
+			if (catalog_find_option(*at) == OPT_PREFIX)
+				after_prefix = at[1];
+			at = take_client_option(at, &prefix);
+		} else if (end == argv && strcmp(*at, "help") == 0) {
+			option_set(OPT_HELP, "1", *at);
+		} else {
+			*end++ = *at;
+		}
+	*end = NULL;
+	option_exclude(OPT_JSON, OPT_OUTPUT);
+	if (option_given(OPT_JSON))
+		option_set(OPT_OUTPUT, "json", "--json");
+	if (option_given(OPT_VERSION)) {
+		puts("holdfastctl " PACKAGE_VERSION);
+		output_flush(stdout);
+		exit(EXIT_OK);
+	}
+	call.command = pick_command(&call.words);
+	if (option_given(OPT_HELP)) {
+		help_command(call.command);
+		output_flush(stdout);
+		exit(EXIT_OK);
+	}
+	if (*at != NULL && *++at != NULL && strstr(call.command->arguments, "-- CMD") != NULL)
+		call.program = at;
+	else
+		while ((*end = *at++) != NULL)
+			end++;
+	/* --prefix is a switch, but in "export FILE --prefix P" the word after it is meant. */
+	for (char **word = call.words; prefix == NULL && *word != NULL; word++)
+		if (*word == after_prefix)
+			prefix = *word;
+	if (prefix != NULL)
+		put_prefix_first(call.words, prefix);
+	check_call(&call);
+	return call;
+}

@@ -1,0 +1,182 @@
+#define _GNU_SOURCE
+#include "ctl/cli/settings.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/text/ini_file.h"
+#include "ctl/io/input.h"
+#include "ctl/cli/options.h"
+#include "ctl/io/output.h"
+
+#ifndef SYSCONFDIR
+#define SYSCONFDIR "/etc"
+#endif
+#define SYSTEM_FILE SYSCONFDIR "/holdfast/client.conf"
+#define NAME_BYTES 48
+
+static const char *token;
+
+struct settings_file {
+	const char *path;
+	bool decided[OPT_CONFIG]; /* by a stronger source */
+};
+
+/* "token-file" is token_file in a file, and HOLDFAST_TOKEN_FILE in the environment. */
+static const char *spell_setting(enum option_id id, bool variable, char out[NAME_BYTES])
+{
+	snprintf(out, NAME_BYTES, "%s%s", variable ? "holdfast_" : "", option_rows[id].name);
+	for (char *at = out; *at != '\0'; at++)
+		*at = *at == '-' ? '_' : variable ? (char)toupper(*at) : *at;
+	return out;
+}
+
+static const char *find_variable(const char *name)
+{
+	const char *value = getenv(name);
+
+	return value != NULL && *value != '\0' ? value : NULL;
+}
+
+static void take_variable(enum option_id id)
+{
+	char name[NAME_BYTES];
+	const char *value = find_variable(spell_setting(id, true, name));
+
+	if (value != NULL && !option_given(id))
+		option_set(id, value, name);
+}
+
+/* OPT_CONFIG if there is none of that name. */
+static enum option_id find_setting(const char *section, const char *name)
+{
+	char known[NAME_BYTES];
+	enum option_id id = 0;
+
+	while (id < OPT_CONFIG && (*section != '\0' || strcmp(name, spell_setting(id, false, known)) != 0))
+		id++;
+	return id;
+}
+
+static bool is_client_setting(const char *section, const char *name)
+{
+	return find_setting(section, name) != OPT_CONFIG;
+}
+
+static bool on_client_setting(void *arg, const struct ini_entry *e, struct buf *why)
+{
+	const struct settings_file *file = arg;
+	enum option_id id = find_setting(e->section, e->name);
+	char *origin;
+
+	if (*e->section != '\0') {
+		buf_printf(why, "this file has no sections, so remove [%s]; see holdfastctl(1)", e->section);
+		return false;
+	}
+	if (id == OPT_CONFIG) {
+		buf_printf(why, "there is no setting \"%s\"; see holdfastctl(1)", e->name);
+		return false;
+	}
+	origin = xasprintf("%s:%u: %s", file->path, e->line, e->name);
+	if (!file->decided[id])
+		option_set(id, e->value, origin);
+	free(origin);
+	return true;
+}
+
+/*
+ * A file that nobody has named may be absent. It may also be out of reach, as the caller's home is after sudo. But if it is
+ * there, it may name another cluster than the default, so only other endpoints make up for it.
+ */
+static void on_unreadable_settings(const char *path, int error, bool required)
+{
+	bool there = access(path, F_OK) == 0, needed = !option_given(OPT_ENDPOINTS);
+
+	if (required || (there && needed))
+		quit(
+		    EXIT_USAGE, "cannot read %s: %s; name another file with --config", path, strerror(error));
+	if (there || (needed && error != ENOENT && error != ENOTDIR))
+		remark("cannot read %s: %s; going on without it", path, strerror(error));
+}
+
+static void take_settings_file(const char *path, bool required)
+{
+	struct settings_file file = { .path = path };
+	struct buf why = { 0 };
+	enum err e;
+
+	for (enum option_id id = 0; id < OPT_CONFIG; id++)
+		file.decided[id] = option_given(id);
+	e = ini_file_read(path, is_client_setting, on_client_setting, &file, &why);
+	if (e == ERR_BAD_REQUEST)
+		quit(EXIT_USAGE, "%s", buf_text(&why));
+	if (e != ERR_OK)
+		on_unreadable_settings(path, errno, required);
+	buf_free(&why);
+}
+
+static void take_usual_files(void)
+{
+	const char *base = find_variable("XDG_CONFIG_HOME"), *home = find_variable("HOME");
+
+	if (base != NULL || home != NULL) {
+		char *path = base != NULL ? xasprintf("%s/holdfast/client.conf", base)
+					  : xasprintf("%s/.config/holdfast/client.conf", home);
+
+		take_settings_file(path, false);
+		free(path);
+	}
+	take_settings_file(SYSTEM_FILE, false);
+}
+
+void settings_gather(void)
+{
+	const char *yes = find_variable("HOLDFAST_YES");
+
+	if (!option_given(OPT_TOKEN_FILE))
+		token = find_variable("HOLDFAST_TOKEN");
+	for (enum option_id id = 0; id <= OPT_CONFIG; id++)
+		take_variable(id);
+	take_variable(OPT_FENCE);
+	if (yes != NULL && strcmp(yes, "1") == 0)
+		take_variable(OPT_YES);
+	if (option_given(OPT_CONFIG))
+		take_settings_file(option_text(OPT_CONFIG), true);
+	else
+		take_usual_files();
+}
+
+const char *settings_token_variable(void)
+{
+	return token;
+}
+
+/* Links stay, because a secret is often rotated by pointing a link elsewhere. The caller frees the result. */
+static char *make_path_absolute(const char *path)
+{
+	char *directory = *path == '/' || path_is_standard(path) ? NULL : get_current_dir_name();
+	char *absolute = directory != NULL ? xasprintf("%s/%s", directory, path) : xstrdup(path);
+
+	free(directory);
+	return absolute;
+}
+
+void settings_export(void)
+{
+	char name[NAME_BYTES];
+
+	/* A variable that lost against --token-file here would win in the child. */
+	if (token == NULL)
+		unsetenv("HOLDFAST_TOKEN");
+	for (enum option_id id = 0; id <= OPT_CONFIG; id++) {
+		if (id == OPT_OUTPUT || !option_given(id))
+			continue;
+		char *path = option_rows[id].kind == KIND_PATH ? make_path_absolute(option_text(id)) : NULL;
+
+		setenv(spell_setting(id, true, name), path != NULL ? path : option_text(id), 1);
+		free(path);
+	}
+}

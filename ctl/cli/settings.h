@@ -1,0 +1,13 @@
+#ifndef CTL_CLI_SETTINGS_H
+#define CTL_CLI_SETTINGS_H
+
+/* The settings that come from outside the command line. The first wins: flags, environment, the user's file, the system's. */
+
+/* Fills in the options that the command line has left open. Ends the process on a mistake. */
+void settings_gather(void);
+/* HOLDFAST_TOKEN; NULL if it is not set, or if --token-file wins over it. */
+const char *settings_token_variable(void);
+/* Puts the settings for connections into the environment, so that a holdfastctl in a child reaches the same cluster. */
+void settings_export(void);
+
+#endif

@@ -1,0 +1,19 @@
+#ifndef CTL_CLIENT_CLUSTER_H
+#define CTL_CLIENT_CLUSTER_H
+
+#include <stdbool.h>
+
+/* The cluster in which the command began. Revisions, leases and tokens mean nothing in any other. */
+
+#define CLUSTER_HEADER "Holdfast-Cluster"
+
+/* "" until it is known. */
+const char *cluster_id(void);
+/* Is this 16 hexadecimal digits? */
+bool cluster_id_is_valid(const char *id);
+/* The first valid id stays. */
+void cluster_adopt(const char *id);
+/* Are both known, and different? */
+bool cluster_is_other(const char *id);
+
+#endif

@@ -1,0 +1,114 @@
+#include "ctl/client/credentials.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/text/encoding.h"
+#include "common/net/pem.h"
+#include "ctl/io/input.h"
+#include "ctl/io/output.h"
+#include "ctl/cli/settings.h"
+
+#define TOKEN_FILE_BYTES_MOST 4096
+#define FRESH_MS 100
+
+struct credential {
+	struct buf content;
+	unsigned edition; /* 0: it has no content yet */
+	bool tried, rotates;
+	struct instant read_at;
+};
+
+static struct credential credentials[OPTIONS];
+
+/* Only the first reading may wait for the writer of a pipe. */
+static bool read_credential_file(
+    struct credential *c, const char *path, size_t most, struct buf *raw, struct buf *why)
+{
+	bool standard = path_is_standard(path);
+	int fd =
+	    standard ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC | (c->tried ? O_NONBLOCK : 0));
+	ssize_t got = -1;
+	struct stat s;
+
+	if (!c->tried)
+		c->rotates = !standard && fd != -1 && fstat(fd, &s) == 0 && S_ISREG(s.st_mode);
+	while (fd != -1 && raw->size <= most && (got = read(fd, buf_reserve(raw, BUFSIZ), BUFSIZ)) > 0)
+		raw->size += (size_t)got;
+	if (got == -1)
+		buf_append_text(why, strerror(errno));
+	else if (got > 0)
+		buf_printf(why, "it has more than %zu bytes", most);
+	if (fd != -1)
+		close(fd);
+	return got == 0;
+}
+
+static void renew_content(struct credential *c, const struct buf *content)
+{
+	if (bytes_equal(buf_bytes(content), buf_bytes(&c->content)))
+		return;
+	buf_clear(&c->content);
+	buf_append(&c->content, buf_bytes(content));
+	c->edition++;
+}
+
+static void refresh_credential(enum option_id id)
+{
+	struct credential *c = &credentials[id];
+	struct buf raw = { 0 }, clean = { 0 }, why = { 0 };
+	bool token = id == OPT_TOKEN_FILE, read;
+	const char *path = option_text(id);
+
+	if (path == NULL ||
+	    (c->tried &&
+		(!c->rotates || !instant_passed(instant_add(c->read_at, span_ms(FRESH_MS)), clock_now()))))
+		return;
+	read = read_credential_file(c, path, token ? TOKEN_FILE_BYTES_MOST : INPUT_BYTES_MOST, &raw, &why);
+	if (read && (token ? encoding_read_word : pem_read)(buf_bytes(&raw), &clean, &why))
+		renew_content(c, &clean);
+	else if (!c->tried && token && read)
+		quit(EXIT_USAGE, "%s must hold the token as one word: %s", path, buf_text(&why));
+	else if (!c->tried && token)
+		quit(EXIT_FAILED, "cannot read %s: %s", path, buf_text(&why));
+	else if (!c->tried)
+		remark("--%s: %s: %s", option_rows[id].name, path, buf_text(&why));
+	c->tried = true;
+	c->read_at = clock_now();
+	buf_free(&raw);
+	buf_free(&clean);
+	buf_free(&why);
+}
+
+const char *credentials_token(void)
+{
+	struct credential *c = &credentials[OPT_TOKEN_FILE];
+	const char *variable = settings_token_variable();
+	struct buf why = { 0 };
+
+	if (variable == NULL)
+		refresh_credential(OPT_TOKEN_FILE);
+	else if (c->content.size == 0 && !encoding_read_word(bytes_text(variable), &c->content, &why))
+		quit(EXIT_USAGE, "HOLDFAST_TOKEN must hold the token as one word: %s", buf_text(&why));
+	return c->content.size > 0 ? buf_text(&c->content) : NULL;
+}
+
+unsigned credentials_token_edition(void)
+{
+	credentials_token();
+	return credentials[OPT_TOKEN_FILE].edition;
+}
+
+bool credentials_token_rotates(void)
+{
+	return credentials[OPT_TOKEN_FILE].rotates;
+}
+
+struct bytes credentials_pem(enum option_id id)
+{
+	refresh_credential(id);
+	return buf_bytes(&credentials[id].content);
+}

@@ -1,0 +1,66 @@
+#include "ctl/client/endpoints.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/net/addr_input.h"
+#include "common/text/encoding.h"
+#include "ctl/cli/options.h"
+#include "ctl/io/output.h"
+
+#define SEPARATORS ",; \t\r\n"
+
+static char *urls[ENDPOINTS_MOST];
+static size_t count;
+
+static void take_endpoint(struct bytes text)
+{
+	char *strict;
+	struct endpoint e;
+
+	if ((text = encoding_strip(text)).size == 0)
+		return;
+	if (text.size > 1 && text.data[text.size - 1] == '/')
+		text.size--;
+	strict = addr_input_http(text);
+	if (strict == NULL || !endpoint_parse(bytes_text(strict), &e) ||
+	    (e.kind != ENDPOINT_UNIX && e.addr.host[0] == '\0'))
+		quit(EXIT_USAGE, "the endpoint \"%.*s\" is not HOST:PORT, https://HOST:PORT or unix:PATH",
+		    (int)text.size, text.data);
+	if (count == ENDPOINTS_MOST)
+		quit(EXIT_USAGE, "there are more than %d endpoints", ENDPOINTS_MOST);
+	/* A user who names an authority does not expect plain text. */
+	if (e.kind == ENDPOINT_PLAIN && !e.has_scheme &&
+	    (option_given(OPT_TLS_CA) || option_given(OPT_TLS_CERTIFICATE)))
+		e.kind = ENDPOINT_TLS;
+	urls[count++] = e.kind == ENDPOINT_UNIX
+			    ? bytes_dup_text(text)
+			    : xasprintf("%s://%.*s", endpoint_scheme(&e), (int)e.bare.size, e.bare.data);
+	free(strict);
+}
+
+size_t endpoints_count(void)
+{
+	const char *list = option_text(OPT_ENDPOINTS);
+
+	if (count > 0)
+		return count;
+	for (size_t size; (size = strcspn(list += strspn(list, SEPARATORS), SEPARATORS)) > 0; list += size)
+		take_endpoint(bytes_of(list, size));
+	if (count == 0)
+		quit(EXIT_USAGE, "the list of endpoints is empty");
+	return count;
+}
+
+const char *endpoints_at(size_t n)
+{
+	return urls[n % endpoints_count()];
+}
+
+bool endpoints_trust(const char *url)
+{
+	for (size_t i = 0; i < endpoints_count(); i++)
+		if (strncmp(urls[i], "http:", 5) == 0 || strcmp(urls[i], url) == 0)
+			return true;
+	return strncmp(url, "https:", 6) == 0;
+}

@@ -1,0 +1,296 @@
+/* The command revert: it shows a plan (revert_plan.h), asks, and carries the plan out. */
+#include <limits.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "common/text/encoding.h"
+#include "common/text/text.h"
+#include "common/text/timestamp.h"
+#include "ctl/command.h"
+#include "ctl/io/confirm.h"
+#include "ctl/client/failover.h"
+#include "ctl/io/input.h"
+#include "ctl/io/moment.h"
+#include "ctl/io/progress.h"
+#include "ctl/data/revert_hints.h"
+#include "ctl/data/revert_preview.h"
+
+#define SHOWN_KEYS_MOST 20 /* of each action */
+#define CLOCK_SKEW_MS 60000
+
+static const char *const report_members[REVERT_ACTIONS] = {
+	[REVERT_RESTORE] = "restored",
+	[REVERT_CHANGE] = "changed",
+	[REVERT_DELETE] = "deleted",
+	[REVERT_SKIP] = "skipped",
+};
+
+struct reverting {
+	struct revert_plan plan;
+	FILE *preview;
+	char *time; /* of the plan's revision; owned; NULL: not known */
+	long long keys, done; /* that are to be written, and have been */
+	long long transactions, revision;
+	uint64_t bytes;
+	struct progress_bar bar;
+};
+
+/* --- The revision --- */
+
+static int64_t parse_target_time(const char *text)
+{
+	struct timespec now;
+	int64_t now_ms, ms;
+
+	timespec_get(&now, TIME_UTC);
+	now_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+	if (!moment_parse(bytes_text(text), now_ms, &ms))
+		quit(EXIT_USAGE,
+		    "--to: \"%s\" is neither a revision nor a time like 10m, 14:30, \"yesterday 23:50\" or "
+		    "2026-03-01T14:30:00Z",
+		    text);
+	if (ms > now_ms + CLOCK_SKEW_MS)
+		quit(EXIT_USAGE, "--to: \"%s\" is in the future", text);
+	return ms;
+}
+
+__attribute__((noreturn)) static void refuse_lost_target(const struct reverting *r, const json_t *refusal)
+{
+	const long long floor = doc_number(refusal, "floor");
+
+	remark("the past is kept only from revision %lld on%s%s", floor,
+	    doc_has(refusal, "time") ? ", and the earliest time is " : "", doc_text(refusal, "time"));
+	if (floor == 1)
+		quit(EXIT_COMPACTED, "revision 1 is the empty store, so --to 1 would delete the keys");
+	quit(EXIT_COMPACTED, "--to %lld goes back that far%s", floor,
+	    r->plan.is_prefix ? "; without --prefix, a key can go back to any version that history shows"
+			      : "");
+}
+
+static void find_target(struct reverting *r, const char *text)
+{
+	struct query q = query_new("GET", "/v1/revision");
+	struct buf time = { 0 };
+	struct verdict v;
+	uint64_t number;
+	bool is_below_floor;
+
+	if (text_number(encoding_strip(bytes_text(text)), &number)) {
+		if (number == 0 || number > INT64_MAX)
+			quit(EXIT_USAGE, "--to: there is no revision %s", text);
+		r->plan.to = (long long)number;
+		query_number(&q, "revision", r->plan.to);
+	} else {
+		timestamp_put(&time, (uint64_t)parse_target_time(text));
+		query_parameter(&q, "time", buf_bytes(&time));
+	}
+	v = failover_try(&q);
+	if (v.status == EXIT_ABSENT && time.size > 0)
+		quit(EXIT_FAILED, "that node's version knows no times of revisions; give --to a revision");
+	is_below_floor = v.status == EXIT_COMPACTED && !v.foreign;
+	/* The oldest version of a key may have been written below the floor, and then a get still finds it. */
+	if (is_below_floor && (time.size > 0 || r->plan.is_prefix))
+		refuse_lost_target(r, trip_json(v.trip));
+	/* A revision needs no time, so an earlier version will do. */
+	if (time.size > 0 || (v.status != EXIT_ABSENT && v.status != EXIT_FAILED && !is_below_floor))
+		verdict_require(&v);
+	if (v.status == EXIT_OK && doc_number(trip_json(v.trip), "revision") < 1)
+		quit(EXIT_FAILED, "the answer names no revision");
+	if (v.status == EXIT_OK)
+		r->plan.to = doc_number(trip_json(v.trip), "revision");
+	if (v.status == EXIT_OK && doc_has(trip_json(v.trip), "time"))
+		r->time = xstrdup(doc_text(trip_json(v.trip), "time"));
+	verdict_free(&v);
+	buf_free(&time);
+}
+
+/* --- The preview --- */
+
+static void show_change(void *arg, const struct revert_change *c)
+{
+	const struct reverting *r = arg;
+
+	if (option_given(OPT_DRY_RUN) && option_wants_json()) {
+		json_t *line = json_pack("{ss}", "action", revert_preview_verb(c->action));
+
+		json_object_update_new(line, json_deep_copy(c->name));
+		doc_print(stdout, line);
+		json_decref(line);
+	} else if (option_given(OPT_DRY_RUN) || r->plan.keys[c->action] <= SHOWN_KEYS_MOST) {
+		revert_preview_line(r->preview, c);
+	}
+}
+
+static void sum_up_plan(const struct reverting *r)
+{
+	const struct revert_plan *p = &r->plan;
+	long long hidden = 0;
+
+	for (int a = 0; a < REVERT_ACTIONS && !option_given(OPT_DRY_RUN); a++)
+		hidden += p->keys[a] > SHOWN_KEYS_MOST ? p->keys[a] - SHOWN_KEYS_MOST : 0;
+	if (hidden > 0)
+		fprintf(r->preview, "and %lld more; --dry-run lists all\n", hidden);
+	output_flush(r->preview);
+	if (r->keys > 0)
+		remark("back to revision %lld%s%s: %lld to restore, %lld to change, %lld to delete", p->to,
+		    r->time != NULL ? " of " : "", r->time != NULL ? r->time : "", p->keys[REVERT_RESTORE],
+		    p->keys[REVERT_CHANGE], p->keys[REVERT_DELETE]);
+	if (p->held > 0)
+		remark("%lld skipped, because a running program holds them, perhaps as locks", p->held);
+	if (p->keys[REVERT_SKIP] > p->held)
+		remark("%lld skipped, because without their lease or time to live they would never end; "
+		       "--detach puts them back as permanent keys",
+		    p->keys[REVERT_SKIP] - p->held);
+	if (p->transactions > 1)
+		remark(
+		    "this is too much for one transaction, and takes %lld; if it stops halfway, run it again "
+		    "with --to %lld",
+		    p->transactions, p->to);
+}
+
+/* --- Writing --- */
+
+static void tell_where_revert_stops(const struct reverting *r, bool in_doubt)
+{
+	if (r->done > 0 || in_doubt)
+		remark("%s%lld of %lld keys are reverted; for the rest, run it again with --to %lld",
+		    in_doubt ? "at least " : "", r->done, r->keys, r->plan.to);
+	else
+		remark("nothing is reverted");
+}
+
+/* The answer of a transaction does not say which compare has failed. A nested one for each does. */
+__attribute__((noreturn)) static void blame_changed_key(const struct reverting *r, const json_t *compares)
+{
+	struct query q = query_new("POST", "/v1/txn");
+	json_t *steps = json_array(), *result;
+	struct buf key = { 0 };
+	struct verdict v;
+
+	for (size_t i = 0; i < json_array_size(compares); i++)
+		json_array_append_new(
+		    steps, json_pack("{s{s[O]}}", "txn", "if", json_array_get(compares, i)));
+	q.repeat = REPEAT_FREELY;
+	query_json(&q, json_pack("{so}", "then", steps));
+	v = failover_try(&q);
+	for (size_t i = 0; key.size == 0 && (result = doc_at(trip_json(v.trip), "results", i)) != NULL; i++)
+		if (!doc_is(result, "succeeded"))
+			doc_bytes(json_array_get(compares, i), "key", &key);
+	remark("%s has changed since the plan was made", key.size > 0 ? buf_text(&key) : "a key");
+	tell_where_revert_stops(r, false);
+	quit(EXIT_CONDITION, "another run would revert that change too");
+}
+
+static json_t *slice_array(const json_t *array, size_t first, size_t count)
+{
+	json_t *part = json_array();
+
+	for (size_t i = first; i < first + count; i++)
+		json_array_append(part, json_array_get(array, i));
+	return part;
+}
+
+/* False: it is too large for this cluster, and has several keys. */
+static bool write_part(struct reverting *r, const json_t *transaction, size_t first, size_t count)
+{
+	json_t *compares = slice_array(json_object_get(transaction, "if"), first, count);
+	struct query q = query_new_keyed("POST", "/v1/txn");
+	struct verdict v;
+	bool fits;
+
+	query_fence(&q);
+	query_json(&q, json_pack("{sOso}", "if", compares, "then",
+			   slice_array(json_object_get(transaction, "then"), first, count)));
+	r->bytes += q.body.size;
+	v = failover_try(&q);
+	fits = v.status != EXIT_FAILED || v.trip->status != 413 || count == 1;
+	if (fits && v.status != EXIT_OK) {
+		verdict_explain(&v);
+		tell_where_revert_stops(r, v.status == EXIT_UNKNOWN);
+		exit((int)v.status);
+	}
+	if (fits && !doc_is(trip_json(v.trip), "succeeded"))
+		blame_changed_key(r, compares);
+	if (fits) {
+		r->done += (long long)count;
+		r->transactions++;
+		r->revision = doc_number(trip_json(v.trip), "revision");
+	}
+	verdict_free(&v);
+	json_decref(compares);
+	return fits;
+}
+
+static void carry_out_plan(struct reverting *r)
+{
+	size_t most = SIZE_MAX;
+	json_t *transaction;
+
+	r->bar.total = (uint64_t)r->keys;
+	while ((transaction = revert_plan_next(&r->plan)) != NULL) {
+		const size_t keys = json_array_size(json_object_get(transaction, "then"));
+
+		for (size_t first = 0, count; first < keys;) {
+			count = keys - first < most ? keys - first : most;
+			if (write_part(r, transaction, first, count)) {
+				first += count;
+				progress_bar_show(&r->bar, (uint64_t)r->done, r->bytes);
+				continue;
+			}
+			if (most == SIZE_MAX)
+				remark(
+				    "the cluster's limits allow only smaller transactions, so it takes more; "
+				    "if it stops halfway, run it again with --to %lld",
+				    r->plan.to);
+			most = count / 2;
+		}
+		json_decref(transaction);
+	}
+	output_live("");
+}
+
+static int report_revert(const struct reverting *r)
+{
+	json_t *report = json_pack("{sIsIsIsI}", "revision", r->done > 0 ? r->revision : r->plan.from, "from",
+	    r->plan.from, "to", r->plan.to, "transactions", r->transactions);
+
+	for (int a = 0; a < REVERT_ACTIONS; a++)
+		json_object_set_new(report, report_members[a], json_integer(r->plan.keys[a]));
+	if (r->done == 0)
+		return doc_report(report, "nothing to revert to revision %lld", r->plan.to);
+	return doc_report(report, "reverted %lld key%s, revision %lld; --to %lld undoes that", r->done,
+	    r->done == 1 ? "" : "s", r->revision, r->plan.from);
+}
+
+int command_revert(const struct call *call)
+{
+	struct buf key = input_key(call->words[0]);
+	struct reverting r = { .preview = option_wants_json() ? stderr : stdout,
+		.plan = { buf_bytes(&key), option_given(OPT_PREFIX), option_given(OPT_DETACH) } };
+	int status = EXIT_OK;
+
+	if (!option_given(OPT_TO))
+		quit(EXIT_USAGE, "--to must name a revision or a time; holdfastctl history KEY shows both");
+	if (key.size == 0 && !option_given(OPT_ALL))
+		quit(EXIT_USAGE, "the empty prefix would revert every key; add --all if you mean that");
+	if (option_given(OPT_DRY_RUN))
+		r.plan.shown_deletions = option_wants_json() ? 0 : LLONG_MAX;
+	else
+		r.plan.shown_deletions = SHOWN_KEYS_MOST;
+	find_target(&r, option_text(OPT_TO));
+	revert_plan_make(&r.plan, show_change, &r);
+	r.keys = r.plan.keys[REVERT_RESTORE] + r.plan.keys[REVERT_CHANGE] + r.plan.keys[REVERT_DELETE];
+	sum_up_plan(&r);
+	revert_hints_give(&r.plan);
+	if (r.keys > 0 && !option_given(OPT_DRY_RUN)) {
+		if (!confirm_demand("Revert %lld key%s?", r.keys, r.keys == 1 ? "" : "s"))
+			quit(EXIT_USAGE, "nothing is reverted: there is no terminal to ask on, so add --yes");
+		carry_out_plan(&r);
+	}
+	if (!option_given(OPT_DRY_RUN) || (r.keys == 0 && !option_wants_json()))
+		status = report_revert(&r);
+	revert_plan_free(&r.plan);
+	free(r.time);
+	buf_free(&key);
+	return status;
+}

@@ -1,0 +1,426 @@
+#define _GNU_SOURCE
+#include "ctl/data/revert_plan.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "ctl/io/draft.h"
+#include "ctl/client/failover.h"
+#include "ctl/io/input.h"
+#include "ctl/client/pages.h"
+
+/* A node's default limits, less the frame of the body. */
+#define TRANSACTION_KEYS_MOST 1000
+#define TRANSACTION_BYTES_MOST ((3u << 20) - 1024)
+#define READ_KEYS_MOST (TRANSACTION_KEYS_MOST / 2)
+#define PROGRESS_KEYS 1000
+
+/* A key that was written since the plan's revision. */
+struct suspect {
+	json_t *name;
+	json_t *listed; /* its present record without the value, if that is enough; else NULL */
+	bool gets_old, gets_present; /* the records that must be read */
+};
+
+struct planning {
+	struct revert_plan *plan;
+	void (*tell)(void *arg, const struct revert_change *c);
+	void *arg;
+	struct suspect suspects[READ_KEYS_MOST]; /* that have not been read yet */
+	size_t suspect_count;
+	long long deletions; /* among all suspects so far */
+	size_t read_keys; /* how many of them fit into one answer, by experience */
+};
+
+/* --- Transactions --- */
+
+static FILE *open_spool(void)
+{
+	const char *directory = draft_temporary_directory();
+	char *path = xasprintf("%s/holdfast-revert-XXXXXX", directory);
+	int fd = mkostemp(path, O_CLOEXEC);
+	FILE *f = fd >= 0 && unlink(path) == 0 ? fdopen(fd, "w+") : NULL;
+
+	if (f == NULL)
+		quit(EXIT_FAILED, "cannot make a temporary file in %s: %s; name another folder in TMPDIR",
+		    directory, strerror(errno));
+	free(path);
+	return f;
+}
+
+static void spool_transaction(struct revert_plan *p)
+{
+	struct buf line = { 0 };
+
+	if (p->earlier == NULL)
+		p->earlier = open_spool();
+	doc_put(p->last, &line);
+	buf_append_text(&line, "\n");
+	if (fwrite(line.data, 1, line.size, p->earlier) != line.size || fflush(p->earlier) != 0)
+		quit(EXIT_FAILED, "cannot write the temporary file: %s; name another folder in TMPDIR",
+		    strerror(errno));
+	buf_free(&line);
+	json_decref(p->last);
+	p->last = NULL;
+}
+
+/* Takes both. */
+static void add_guarded_step(struct revert_plan *p, json_t *compare, json_t *step)
+{
+	size_t bytes =
+	    json_dumpb(compare, NULL, 0, JSON_COMPACT) + json_dumpb(step, NULL, 0, JSON_COMPACT) + 2;
+
+	if (p->last != NULL && (json_array_size(json_object_get(p->last, "then")) == TRANSACTION_KEYS_MOST ||
+				   p->last_bytes + bytes > TRANSACTION_BYTES_MOST))
+		spool_transaction(p);
+	if (p->last == NULL) {
+		p->last = json_pack("{s[]s[]}", "if", "then");
+		p->last_bytes = 0;
+		p->transactions++;
+	}
+	json_array_append_new(json_object_get(p->last, "if"), compare);
+	json_array_append_new(json_object_get(p->last, "then"), step);
+	p->last_bytes += bytes;
+}
+
+/* Returns a new object that has only the key of this one. */
+static json_t *copy_name(const json_t *record)
+{
+	return json_pack(
+	    "{sO*sO*}", "key", json_object_get(record, "key"), "key64", json_object_get(record, "key64"));
+}
+
+static json_t *make_restoring_put(const json_t *was)
+{
+	static const char *const kept[] = { "content_type", "flags", "lease" };
+	json_t *put = copy_name(was);
+	struct buf value = { 0 };
+
+	/* With JSON's escapes, a large value could exceed the limit of a body. */
+	doc_bytes(was, "value", &value);
+	doc_set_base64(put, "value", buf_bytes(&value));
+	buf_free(&value);
+	for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
+		if (doc_has(was, kept[i]))
+			json_object_set(put, kept[i], json_object_get(was, kept[i]));
+	return json_pack("{so}", "put", put);
+}
+
+static void plan_change(struct revert_plan *p, const struct revert_change *c)
+{
+	json_t *compare = copy_name(c->name);
+
+	json_object_set_new(compare, "modify", json_pack("{sI}", "=", doc_number(c->is, "modify")));
+	add_guarded_step(p, compare,
+	    c->was != NULL ? make_restoring_put(c->was) : json_pack("{so}", "delete", copy_name(c->name)));
+}
+
+/* --- What becomes of one key --- */
+
+/* Returns why no key can be put on this lease, as a string. Otherwise it returns whether the lease's keys outlast it. */
+static const json_t *study_lease(struct revert_plan *p, const char *id)
+{
+	if (json_object_get(p->leases, id) == NULL) {
+		struct query q = query_new("GET", "/v1/leases/");
+		struct verdict v;
+
+		percent_encode(&q.target, bytes_text(id));
+		query_number(&q, "limit", 1);
+		v = failover_try(&q);
+		if (v.status != EXIT_ABSENT && v.trip->status != 403)
+			verdict_require(&v);
+		json_object_set_new(p->leases, id,
+		    v.status == EXIT_OK
+			? json_boolean(strcmp(doc_text(trip_json(v.trip), "end"), "detach") == 0)
+			: json_sprintf(
+			      "its lease %s %s", id, v.status == EXIT_ABSENT ? "has ended" : "is not yours"));
+		verdict_free(&v);
+	}
+	return json_object_get(p->leases, id);
+}
+
+static bool are_records_alike(const json_t *a, const json_t *b)
+{
+	static const char *const members[] = { "value", "value64", "content_type", "content_type64", "flags",
+		"lease", "expires" };
+
+	if (a == NULL || b == NULL)
+		return a == b;
+	for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++) {
+		const json_t *ours = json_object_get(a, members[i]), *theirs = json_object_get(b, members[i]);
+
+		if (ours != theirs && !json_equal(ours, theirs))
+			return false;
+	}
+	return true;
+}
+
+/* Takes from the old record what cannot be had again, and returns why; or NULL. */
+static const char *drop_lost_lifetime(struct revert_plan *p, json_t *was)
+{
+	const char *why =
+	    doc_has(was, "lease") ? json_string_value(study_lease(p, doc_text(was, "lease"))) : NULL;
+
+	if (why != NULL)
+		json_object_del(was, "lease");
+	return json_object_del(was, "expires") == 0 ? "it had a time to live" : why;
+}
+
+/* A lease that its keys outlast only holds them, as a session holds a lock. Its owner would never release such a key twice. */
+static bool drop_released_hold(struct revert_plan *p, json_t *was, const json_t *is)
+{
+	const char *id = doc_text(was, "lease");
+
+	return *id != '\0' && strcmp(id, doc_text(is, "lease")) != 0 && json_is_true(study_lease(p, id)) &&
+	       json_object_del(was, "lease") == 0;
+}
+
+/* To take a key from a session would leave its owner believing that it has the lock. Another principal's lease may be one. */
+static bool is_newly_held(struct revert_plan *p, const json_t *was, const json_t *is)
+{
+	const char *id = doc_text(is, "lease");
+
+	return *id != '\0' && strcmp(id, doc_text(was, "lease")) != 0 && !json_is_false(study_lease(p, id));
+}
+
+/* `was` and `is` may be NULL. */
+static void judge_key(struct planning *g, const json_t *name, json_t *was, const json_t *is)
+{
+	struct revert_change c = { .name = name, .was = was, .is = is };
+	const char *lost;
+
+	if (are_records_alike(was, is))
+		return;
+	c.note = lost = drop_lost_lifetime(g->plan, was);
+	if (drop_released_hold(g->plan, was, is))
+		c.note = "without the lease that held it";
+	if (doc_drop_unprintable_type(was) && lost == NULL)
+		c.note = "without its content type, which is not printable ASCII";
+	/* An earlier run may have done all that can be done. */
+	if (are_records_alike(was, is))
+		return;
+	c.action = lost != NULL && !g->plan->detaches ? REVERT_SKIP
+		   : was == NULL                      ? REVERT_DELETE
+		   : is == NULL                       ? REVERT_RESTORE
+						      : REVERT_CHANGE;
+	if (is_newly_held(g->plan, was, is)) {
+		c.action = REVERT_SKIP;
+		c.note = "a session or another principal's lease holds it now";
+		g->plan->held++;
+	}
+	g->plan->keys[c.action]++;
+	if (c.action != REVERT_SKIP)
+		plan_change(g->plan, &c);
+	g->tell(g->arg, &c);
+}
+
+/* --- Reading --- */
+
+static void add_get_step(json_t *steps, const json_t *name, long long revision)
+{
+	json_t *get = copy_name(name);
+
+	json_object_set_new(get, "revision", json_integer(revision));
+	json_array_append_new(steps, json_pack("{so}", "get", get));
+}
+
+/* Up to two steps for each suspect from `first` on: its present record, and its old one. */
+static struct verdict get_suspects(const struct planning *g, size_t first, size_t count)
+{
+	struct query q = query_new("POST", "/v1/txn");
+	json_t *steps = json_array();
+
+	for (const struct suspect *s = g->suspects + first; s < g->suspects + first + count; s++) {
+		if (s->gets_present)
+			add_get_step(steps, s->name, g->plan->from);
+		if (s->gets_old)
+			add_get_step(steps, s->name, g->plan->to);
+	}
+	q.repeat = REPEAT_FREELY;
+	query_json(&q, json_pack("{so}", "then", steps));
+	return failover_try(&q);
+}
+
+static json_t *found_record(const json_t *answer, size_t step)
+{
+	json_t *result = doc_at(answer, "results", step);
+
+	if (!doc_has(result, "found"))
+		quit(EXIT_FAILED, "the answer lacks a result");
+	return doc_is(result, "found") ? result : NULL;
+}
+
+/* Frees the suspect, and moves *step past its results. */
+static void judge_suspect(struct planning *g, struct suspect *s, const json_t *answer, size_t *step)
+{
+	const json_t *is = s->gets_present ? found_record(answer, (*step)++) : s->listed;
+
+	judge_key(g, s->name, s->gets_old ? found_record(answer, (*step)++) : NULL, is);
+	json_decref(s->name);
+	json_decref(s->listed);
+}
+
+/* Nothing tells the size of a value before it is read. So a refused read is halved, and a small answer doubles the next. */
+static void judge_suspects(struct planning *g)
+{
+	for (size_t done = 0; done < g->suspect_count;) {
+		size_t count = MIN(g->read_keys, g->suspect_count - done), step = 0;
+		struct verdict v = get_suspects(g, done, count);
+
+		if (v.trip->status == 413 && count > 1) {
+			g->read_keys = count / 2;
+			verdict_free(&v);
+			continue;
+		}
+		if (v.status == EXIT_COMPACTED && !v.foreign)
+			quit(EXIT_COMPACTED,
+			    "the past is kept only from revision %lld on, and what the key held at revision "
+			    "%lld "
+			    "is no longer known; holdfastctl history KEY shows the versions that are",
+			    doc_number(trip_json(v.trip), "oldest"), g->plan->to);
+		verdict_require(&v);
+		if (v.trip->body.size < TRANSACTION_BYTES_MOST / 2)
+			g->read_keys = MIN(2 * g->read_keys, READ_KEYS_MOST);
+		for (size_t i = 0; i < count; i++)
+			judge_suspect(g, &g->suspects[done++], trip_json(v.trip), &step);
+		verdict_free(&v);
+	}
+	g->suspect_count = 0;
+}
+
+/* The arguments are the key's records in both listings. One may be NULL. */
+static void add_suspect(struct planning *g, const json_t *was, json_t *is)
+{
+	bool is_unshown_deletion = was == NULL && g->deletions++ >= g->plan->shown_deletions;
+
+	g->suspects[g->suspect_count++] = (struct suspect){ .name = copy_name(was != NULL ? was : is),
+		.listed = is_unshown_deletion ? json_incref(is) : NULL,
+		.gets_old = was != NULL,
+		.gets_present = is != NULL && !is_unshown_deletion };
+	if (g->suspect_count == READ_KEYS_MOST)
+		judge_suspects(g);
+}
+
+/* The keys of the prefix at one revision. */
+struct listing {
+	struct pages pages;
+	json_t *record; /* NULL: the end */
+	struct buf key;
+};
+
+static void advance_listing(struct listing *l)
+{
+	l->record = pages_next(&l->pages);
+	doc_bytes(l->record, "key", &l->key);
+}
+
+static struct listing open_listing(struct bytes prefix, long long revision, bool quiet)
+{
+	struct listing l = { .pages = pages_new("/v1/kv", "keys") };
+
+	query_parameter(&l.pages.first, "prefix", prefix);
+	query_number(&l.pages.first, "keys", 1);
+	l.pages.revision = revision;
+	l.pages.quiet = quiet;
+	advance_listing(&l);
+	return l;
+}
+
+static void close_listing(struct listing *l)
+{
+	pages_free(&l->pages);
+	buf_free(&l->key);
+}
+
+static void show_comparison(long long keys)
+{
+	char line[64];
+
+	snprintf(line, sizeof(line), "compared %lld keys", keys);
+	output_live(line);
+}
+
+static void compare_listings(struct planning *g)
+{
+	struct listing was = open_listing(g->plan->key, g->plan->to, true);
+	struct listing is = open_listing(g->plan->key, g->plan->from, false);
+
+	for (long long keys = 1; was.record != NULL || is.record != NULL; keys++) {
+		int order = was.record == NULL  ? 1
+			    : is.record == NULL ? -1
+						: bytes_compare(buf_bytes(&was.key), buf_bytes(&is.key));
+
+		if (order != 0 || doc_number(was.record, "modify") != doc_number(is.record, "modify"))
+			add_suspect(g, order <= 0 ? was.record : NULL, order >= 0 ? is.record : NULL);
+		if (keys % PROGRESS_KEYS == 0)
+			show_comparison(keys);
+		if (order <= 0)
+			advance_listing(&was);
+		if (order >= 0)
+			advance_listing(&is);
+	}
+	close_listing(&was);
+	close_listing(&is);
+}
+
+/* An empty transaction is a linearizable read that needs no grant. */
+static long long read_present_revision(void)
+{
+	struct query q = query_new("POST", "/v1/txn");
+	json_t *answer;
+	long long revision;
+
+	q.repeat = REPEAT_FREELY;
+	query_json(&q, json_object());
+	answer = failover_ask(&q);
+	revision = doc_number(answer, "revision");
+	json_decref(answer);
+	return revision;
+}
+
+void revert_plan_make(
+    struct revert_plan *p, void (*tell)(void *arg, const struct revert_change *c), void *arg)
+{
+	struct planning g = { .plan = p, .tell = tell, .arg = arg, .read_keys = READ_KEYS_MOST };
+
+	p->leases = json_object();
+	p->from = read_present_revision();
+	if (p->to > p->from)
+		quit(EXIT_FAILED, "there is no revision %lld yet; the latest is %lld", p->to, p->from);
+	if (p->to < p->from && p->is_prefix) {
+		compare_listings(&g);
+	} else if (p->to < p->from) {
+		g.suspects[g.suspect_count++] =
+		    (struct suspect){ .name = json_object(), .gets_old = true, .gets_present = true };
+		doc_set_bytes(g.suspects[0].name, "key", p->key);
+	}
+	judge_suspects(&g);
+	output_live("");
+	if (p->earlier != NULL && fseek(p->earlier, 0, SEEK_SET) != 0)
+		quit(EXIT_FAILED, "cannot read the temporary file: %s", strerror(errno));
+}
+
+json_t *revert_plan_next(struct revert_plan *p)
+{
+	struct buf line = { 0 };
+	json_t *next = p->last;
+
+	if (p->earlier == NULL || !input_line(p->earlier, &line))
+		p->last = NULL;
+	else if ((next = doc_parse(buf_bytes(&line))) == NULL)
+		quit(EXIT_FAILED, "the temporary file is damaged");
+	buf_free(&line);
+	return next;
+}
+
+void revert_plan_free(struct revert_plan *p)
+{
+	json_decref(p->leases);
+	json_decref(p->last);
+	if (p->earlier != NULL)
+		fclose(p->earlier);
+}

@@ -1,0 +1,55 @@
+#ifndef CTL_DATA_REVERT_PLAN_H
+#define CTL_DATA_REVERT_PLAN_H
+
+#include "ctl/client/doc.h"
+
+/*
+ * The transactions that put keys back as they were at a revision. Step N of each is guarded by its compare N. A plan has all
+ * its values before the first is written, because the writes may push their revision out of the window. All but its last
+ * transaction wait in a temporary file. A failure ends the process.
+ */
+
+enum revert_action {
+	REVERT_RESTORE, /* the key is absent now */
+	REVERT_CHANGE,
+	REVERT_DELETE,
+	REVERT_SKIP, /* it differs, but its old lease or time to live cannot be had again, or it is held */
+	REVERT_ACTIONS
+};
+
+/* One key that differs. Borrowed. The records are as a get in a transaction returns them, or NULL if the key is absent.
+ * That of a key to delete may lack its value. */
+struct revert_change {
+	enum revert_action action;
+	const json_t *name; /* has `key` or `key64` */
+	const json_t *was, *is;
+	const char *note; /* for people; NULL: none */
+};
+
+/* Set the first five fields, and zero the rest. */
+struct revert_plan {
+	struct bytes key;
+	bool is_prefix;
+	bool detaches; /* keys that would be skipped become permanent */
+	long long to; /* at least 1, which is the empty store */
+	long long
+	    shown_deletions; /* beyond this many, the values of keys that are only deleted are not read */
+
+	long long from; /* the present revision, as the plan has read it */
+	long long keys[REVERT_ACTIONS], transactions;
+	long long held; /* of the skipped keys: those that a session holds now */
+
+	json_t *leases; /* by id: what study_lease() has found */
+	json_t *last; /* the transaction that is being filled */
+	size_t last_bytes;
+	FILE *earlier;
+};
+
+/* Reads both revisions, and calls `tell` for each key that differs, in their order. */
+void revert_plan_make(
+    struct revert_plan *p, void (*tell)(void *arg, const struct revert_change *c), void *arg);
+/* Returns the body of the next transaction, which the caller owns. NULL: there are no more. */
+json_t *revert_plan_next(struct revert_plan *p);
+void revert_plan_free(struct revert_plan *p);
+
+#endif

@@ -1,0 +1,270 @@
+#include <math.h>
+#include <string.h>
+
+#include "common/conf/conf.h"
+#include "ctl/doctor/diagnose.h"
+#include "ctl/doctor/series.h"
+#include "common/text/text.h"
+
+#define CERTIFICATE_WARNING_S (14 * 86400)
+#define CLOCK_TOLERANCE_S 2
+#define DESCRIPTORS_SHARE_MOST 0.7
+#define CPU_PRESSURE_MOST 0.25
+#define LAG_ENTRIES_MOST 10000
+#define WRITE_S_MOST 0.25
+#define SCRUB_S_MOST 86400 /* how long one may take */
+/* Shares of the election timeout. An election needs two syncs in a row: the candidate's and the voter's. */
+#define SYNC_SHARE_SLOW 0.5
+#define SYNC_SHARE_SLUGGISH 0.1
+
+static double election_seconds(const struct patient *p)
+{
+	const char *text = patient_option(p, "raft", "election");
+	struct conf *defaults;
+	uint64_t ms;
+
+	if (text == NULL || !text_span_ms(bytes_text(text), &ms)) {
+		defaults = conf_new();
+		ms = (uint64_t)span_to_ms(defaults->raft_election);
+		conf_free(defaults);
+	}
+	return (double)ms / 1000;
+}
+
+static void diagnose_syncs(const struct patient *p, json_t *found)
+{
+	double election = election_seconds(p),
+	       all = series_value(p->metrics, "holdfast_log_sync_seconds_count"), bound;
+	const char *name = p->site->name;
+
+	if (p->sync_hangs) {
+		findings_add(found, FINDING_DISK_SLOW, name,
+		    "has not synced a write within %s; its disk hangs, unless it is receiving a whole state",
+		    quantity_seconds((double)census_patience().ns / 1e9).text);
+		return;
+	}
+	if (p->sync_s > election * SYNC_SHARE_SLUGGISH) {
+		findings_add(found,
+		    p->sync_s > election * SYNC_SHARE_SLOW ? FINDING_DISK_SLOW : FINDING_DISK_SLUGGISH, name,
+		    "needs %s for a sync; an election timeout of %s supports at most %s",
+		    quantity_seconds(p->sync_s).text, quantity_seconds(election).text,
+		    quantity_seconds(election * SYNC_SHARE_SLOW).text);
+		return;
+	}
+	for (struct series s = { 0 }; series_next(p->metrics, "holdfast_log_sync_seconds_bucket", &s);)
+		if (sscanf(s.label, "%lf", &bound) == 1 && bound >= election && s.value < all * 0.999) {
+			findings_add(found, FINDING_DISK_SLUGGISH, name,
+			    "%.0f of %.0f syncs since its start took over %s", all - s.value, all,
+			    quantity_seconds(bound).text);
+			return;
+		}
+}
+
+static void diagnose_space(const struct site *s, json_t *found)
+{
+	double left = (double)doc_number(s->status, "free_bytes"),
+	       mark = (double)doc_number(s->status, "free_mark");
+
+	if (doc_is(s->status, "full"))
+		findings_add(found, FINDING_DISK_FULL, s->name,
+		    "takes no writes: %s are free, and it needs %s", quantity_bytes(left).text,
+		    quantity_bytes(mark * 1.25 + (double)(doc_number(s->status, "ballast_whole") -
+							  doc_number(s->status, "ballast_bytes")))
+			.text);
+	else if (doc_has(s->status, "free_bytes") && left < 4 * mark)
+		findings_add(found, FINDING_DISK_LOW, s->name, "has %s free, and takes no writes below %s",
+		    quantity_bytes(left).text, quantity_bytes(mark).text);
+}
+
+static void diagnose_scrubs(const struct patient *p, json_t *found)
+{
+	double every = series_value(p->metrics, "holdfast_scrub_interval_seconds");
+	double failures = series_value(p->metrics, "holdfast_scrub_failures_total");
+	double age = patient_scrub_age_s(p);
+
+	if (isnan(age))
+		age = (double)time(NULL) + p->clock_s -
+		      series_value(p->metrics, "process_start_time_seconds{process=\"consensus\"}");
+	if (failures > 0)
+		findings_add(found, FINDING_SCRUB_FAILED, p->site->name,
+		    "has found its state damaged since its start; times: %.0f", failures);
+	if (every == 0)
+		findings_add(found, FINDING_SCRUB_OFF, p->site->name,
+		    "does not scrub its state, so a write that its disk loses stays unseen");
+	else if (age > every + SCRUB_S_MOST)
+		findings_add(found, FINDING_SCRUB_LATE, p->site->name, "has not finished a scrub for %s",
+		    quantity_seconds(age).text);
+}
+
+static void diagnose_audit(const struct patient *p, json_t *found)
+{
+	const char *required = patient_option(p, "audit", "required");
+
+	if (!p->audit_stuck)
+		return;
+	/* Only an admin sees the options. */
+	if (required != NULL ? strcmp(required, "yes") == 0
+			     : series_value(p->metrics, "holdfast_audit_refusals_total") > 0)
+		findings_add(found, FINDING_UNAUDITED, p->site->name,
+		    "takes no writes: it cannot write its audit log, and [audit] required is set");
+	else
+		findings_add(found, FINDING_AUDIT_STUCK, p->site->name, "cannot write its audit log");
+}
+
+static bool has_option(const struct patient *p, const char *section, const char *name, const char *value)
+{
+	const char *text = patient_option(p, section, name);
+
+	return text != NULL && strcmp(text, value) == 0;
+}
+
+/* The names in a node's certificate are not known here, so it may be that of any admin who has one. */
+static void diagnose_token(const struct exam *x, const struct patient *p, json_t *found)
+{
+	bool has_certificate =
+	    !has_option(p, "cluster", "tls_certificate", "") || !has_option(p, "http", "tls_certificate", "");
+
+	if (doc_is(p->site->status, "access") && doc_at(p->site->status, "members", 1) != NULL &&
+	    has_option(p, "cluster", "token_file", "") && !has_option(p, "node", "repair", "no") &&
+	    !(has_certificate && x->admin_by_certificate))
+		findings_add(found, FINDING_NO_TOKEN, p->site->name,
+		    "could not repair itself: access control is on, and it has no [cluster] token_file");
+}
+
+static void diagnose_backups(const struct patient *p, json_t *found)
+{
+	if (series_value(p->metrics, "holdfast_backup_failing") > 0)
+		findings_add(
+		    found, FINDING_BACKUP_FAILS, p->site->name, "its last scheduled backup has failed");
+}
+
+static void diagnose_certificates(const struct patient *p, json_t *found)
+{
+	for (struct series s = { 0 };
+	     series_next(p->metrics, "holdfast_certificate_expiry_time_seconds", &s);) {
+		double left = s.value - (double)time(NULL);
+
+		if (left <= 0)
+			findings_add(found, FINDING_CERTIFICATE_EXPIRED, p->site->name,
+			    "a certificate in %s expired %s ago", s.label, quantity_seconds(-left).text);
+		else if (left < CERTIFICATE_WARNING_S)
+			findings_add(found, FINDING_CERTIFICATE_ENDING, p->site->name,
+			    "a certificate in %s expires in %s", s.label, quantity_seconds(left).text);
+	}
+}
+
+static void diagnose_processes(const struct patient *p, json_t *found)
+{
+	const char *name = p->site->name;
+
+	for (struct series s = { 0 }; series_next(p->metrics, "process_open_fds", &s);) {
+		double most = series_value(p->metrics, "process_max_fds{process=\"%s\"}", s.label);
+
+		if (s.value > most * DESCRIPTORS_SHARE_MOST)
+			findings_add(found, FINDING_DESCRIPTORS, name,
+			    "its process %s uses %.0f of %.0f file descriptors", s.label, s.value, most);
+	}
+	for (struct series s = { 0 }; series_next(p->metrics, "process_cpu_pressure_ratio", &s);)
+		if (s.value > CPU_PRESSURE_MOST)
+			findings_add(found, FINDING_CPU, name,
+			    "its process %s waits for a CPU %.0f%% of the time", s.label, s.value * 100);
+	for (struct series s = { 0 }; series_next(p->metrics, "holdfast_worker_restarts_total", &s);)
+		if (s.value > 0)
+			findings_add(found, FINDING_RESTARTS, name,
+			    "has lost %.0f %s workers since its start", s.value, s.label);
+}
+
+static void diagnose_state(const json_t *view, const struct patient *p, json_t *found)
+{
+	const struct site *s = p->site;
+	long long lag = doc_number(s->member, "lag") + doc_number(s->status, "lag");
+	json_t *warning;
+
+	if (doc_has(s->status, "disputed"))
+		findings_add(found, FINDING_DISPUTED, s->name,
+		    "the states of the voters differ at index %lld", doc_number(s->status, "disputed"));
+	if (doc_has(s->status, "quarantined"))
+		findings_add(found, FINDING_QUARANTINED, s->name, "is quarantined: %s",
+		    doc_text(s->status, "quarantined"));
+	if (lag > LAG_ENTRIES_MOST)
+		findings_add(found, FINDING_LAG, s->name, "is %lld entries behind", lag);
+	if (series_value(p->metrics, "holdfast_writes_slowed") > 0)
+		findings_add(
+		    found, FINDING_LAG, s->name, "slows writes, because its log is over [log] budget");
+	if (strcmp(doc_text(s->status, "version"), doc_text(view, "version")) != 0)
+		findings_add(found, FINDING_VERSION, s->name, "runs version %s, but %s runs %s",
+		    doc_text(s->status, "version"), doc_text(view, "node"), doc_text(view, "version"));
+	for (size_t i = 0; json_is_string(warning = doc_at(s->status, "warnings", i)); i++)
+		findings_add(found, FINDING_NODE_WARNING, s->name, "%s", json_string_value(warning));
+	if (doc_has(p->config, "refused"))
+		findings_add(found, FINDING_RELOAD_REFUSED, s->name, "has refused its last reload: %s",
+		    doc_text(p->config, "refused"));
+}
+
+static bool clocks_agree(const struct patient *a, const struct patient *b)
+{
+	return fabs(a->clock_s - b->clock_s) <= CLOCK_TOLERANCE_S + a->clock_error_s + b->clock_error_s;
+}
+
+static int count_agreeing_clocks(const struct exam *x, const struct patient *with)
+{
+	int count = clocks_agree(with, &(struct patient){ 0 });
+
+	for (size_t i = 0; i < x->census.count; i++)
+		count += clocks_agree(with, &x->patients[i]);
+	return count;
+}
+
+static void diagnose_clock(const struct patient *p, const struct patient *right, json_t *found)
+{
+	double off = p->clock_s - right->clock_s;
+
+	if (!isnan(off) && !clocks_agree(p, right))
+		findings_add(found, FINDING_CLOCK, p->site->name,
+		    "its clock is %s %s %s; this affects certificates and logs, not elections",
+		    quantity_seconds(fabs(off)).text, off > 0 ? "ahead of" : "behind", right->site->name);
+}
+
+/* The clock that most others agree with counts as right. That of this machine may be the wrong one. */
+static void diagnose_clocks(const struct exam *x, json_t *found)
+{
+	const struct patient here = { .site = &(struct site){ .name = "this machine" } }, *right = &here;
+
+	for (size_t i = 0; i < x->census.count; i++)
+		if (count_agreeing_clocks(x, &x->patients[i]) > count_agreeing_clocks(x, right))
+			right = &x->patients[i];
+	for (size_t i = 0; i < x->census.count; i++)
+		diagnose_clock(&x->patients[i], right, found);
+	diagnose_clock(&here, right, found);
+}
+
+void diagnose_nodes(const struct exam *x, json_t *found)
+{
+	bool denied = false;
+
+	for (size_t i = 0; i < x->census.count; i++) {
+		const struct patient *p = &x->patients[i];
+
+		if (p->site->status == NULL)
+			continue;
+		diagnose_state(x->census.view, p, found);
+		diagnose_syncs(p, found);
+		diagnose_space(p->site, found);
+		diagnose_scrubs(p, found);
+		diagnose_audit(p, found);
+		diagnose_token(x, p, found);
+		diagnose_backups(p, found);
+		diagnose_certificates(p, found);
+		diagnose_processes(p, found);
+		denied |= trip_is_denied(x->configs[i]);
+	}
+	diagnose_clocks(x, found);
+	if (denied)
+		findings_add(found, FINDING_UNCHECKED, NULL,
+		    "the configurations were not checked, and the default election timeout was assumed");
+	if (x->write_status == EXIT_UNAVAILABLE || x->write_status == EXIT_UNKNOWN)
+		findings_add(found, FINDING_WRITE_FAILS, NULL, "a write has failed: %s", x->write_problem);
+	if (x->write_s > WRITE_S_MOST)
+		findings_add(
+		    found, FINDING_WRITE_SLOW, NULL, "a write takes %s", quantity_seconds(x->write_s).text);
+}

@@ -1,0 +1,203 @@
+#include "ctl/doctor/exam.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ctl/client/failover.h"
+#include "ctl/locks/lease.h"
+#include "ctl/doctor/series.h"
+
+#define WRITES 3
+#define PAUSE_US 100000
+#define SYNCS "holdfast_log_sync_seconds_count"
+#define SYNC_SECONDS "holdfast_log_sync_seconds_sum"
+
+static double seconds_between(struct instant from, struct instant to)
+{
+	return (double)instant_between(from, to).ns / 1e9;
+}
+
+static void compare_clock(struct patient *p)
+{
+	struct trip *t = p->site->trip;
+	struct timespec now;
+
+	p->clock_s = NAN;
+	if (p->site->status == NULL || trip_date(t) == -1)
+		return;
+	clock_gettime(CLOCK_REALTIME, &now);
+	/* The node has read its clock at some moment of the trip, and has dropped the fraction of the second. */
+	p->clock_error_s = 0.5 + seconds_between(t->began, t->ended) / 2;
+	p->clock_s = (double)(trip_date(t) - now.tv_sec) - (double)now.tv_nsec / 1e9 +
+		     seconds_between(t->ended, clock_now()) + p->clock_error_s;
+}
+
+static void admit_patient(struct patient *p, const struct site *s)
+{
+	p->site = s;
+	p->peer = doc_text(s->member != NULL ? s->member : s->status, "peer");
+	if (*p->peer != '\0')
+		p->knock = trip_knock(p->peer, census_patience());
+	compare_clock(p);
+}
+
+/* A write would make a new node found a cluster of its own, and must not go to the wrong cluster. */
+static bool may_try_writes(const struct census *c)
+{
+	for (const struct site *s = c->sites; s < c->sites + c->count; s++)
+		if (s->status != NULL && (!doc_has(s->status, "cluster") || site_is_foreign(c, s)))
+			return false;
+	return doc_has(c->view, "leader");
+}
+
+/* A lease is a log entry that changes no key and no revision, and goes away by itself. */
+static void try_writes(struct exam *x)
+{
+	for (int i = 0; i < WRITES && x->write_problem == NULL; i++) {
+		struct query q = lease_query_grant("1s");
+		struct verdict v = failover_try(&q);
+
+		x->write_status = (int)v.status;
+		if (v.status == EXIT_OK)
+			x->write_s = fmin(x->write_s, seconds_between(v.trip->began, v.trip->ended));
+		else
+			x->write_problem = xstrdup(trip_problem(v.trip));
+		verdict_free(&v);
+	}
+}
+
+/* A write with an unknown outcome may never have reached the followers. */
+static bool must_have_synced(const struct exam *x, const json_t *status)
+{
+	if (!doc_has(status, "leader") || doc_is(status, "full") || doc_has(status, "quarantined"))
+		return false;
+	return !isnan(x->write_s) || (x->write_status == EXIT_UNKNOWN && doc_is(status, "confirmed"));
+}
+
+static void time_syncs(const struct exam *x, struct patient *p, struct trip *before)
+{
+	double count = series_value(p->metrics, SYNCS), sum = series_value(p->metrics, SYNC_SECONDS);
+	double more = count - series_value(before, SYNCS);
+
+	p->sync_s = more > 0 ? (sum - series_value(before, SYNC_SECONDS)) / more : sum / count;
+	p->sync_hangs = more == 0 && must_have_synced(x, p->site->status);
+}
+
+/* A majority answers a write without the slowest disk, so that one needs more time. */
+static void measure_disks(struct exam *x, struct trip **before)
+{
+	struct instant deadline = instant_add(clock_now(), census_patience());
+
+	for (;; usleep(PAUSE_US)) {
+		bool waiting = false;
+
+		census_forget(&x->census, x->metrics);
+		census_fetch(&x->census, "/metrics", x->metrics);
+		for (size_t i = 0; i < x->census.count; i++) {
+			x->patients[i].metrics = x->metrics[i];
+			time_syncs(x, &x->patients[i], before[i]);
+			waiting |= x->patients[i].sync_hangs;
+		}
+		if (!waiting || instant_passed(deadline, clock_now()))
+			return;
+	}
+}
+
+static void check_audit_logs(struct exam *x)
+{
+	struct trip *reports[SITES_MOST];
+
+	census_fetch(&x->census, "/readyz?verbose", reports);
+	for (size_t i = 0; i < x->census.count; i++)
+		x->patients[i].audit_stuck =
+		    reports[i] != NULL && strstr(buf_text(&reports[i]->body), "\nwarn audit:") != NULL;
+	census_forget(&x->census, reports);
+}
+
+static bool may_list_certified_admin(struct trip *list)
+{
+	json_t *principal;
+
+	for (size_t i = 0; (principal = doc_at(trip_json(list), "principals", i)) != NULL; i++)
+		if (doc_is(principal, "admin") && doc_has(principal, "certificate"))
+			return true;
+	return doc_has(trip_json(list), "next");
+}
+
+static void check_admins(struct exam *x)
+{
+	struct trip *lists[SITES_MOST];
+	bool is_admin = false;
+
+	for (size_t i = 0; i < x->census.count; i++)
+		is_admin |= x->patients[i].config != NULL;
+	if (!is_admin || !doc_is(x->census.view, "access"))
+		return;
+	x->admin_by_certificate = true;
+	/* The list needs a leader. */
+	if (!doc_has(x->census.view, "leader"))
+		return;
+	census_fetch(&x->census, "/v1/access", lists);
+	for (size_t i = 0; i < x->census.count; i++)
+		if (lists[i] != NULL && lists[i]->status == 200)
+			x->admin_by_certificate = may_list_certified_admin(lists[i]);
+	census_forget(&x->census, lists);
+}
+
+struct exam *exam_take(bool writes)
+{
+	struct exam *x = xcalloc(1, sizeof(*x));
+	struct census *c = &x->census;
+	struct trip *before[SITES_MOST];
+
+	x->write_s = NAN;
+	census_take(c, census_patience());
+	for (size_t i = 0; i < c->count; i++)
+		admit_patient(&x->patients[i], &c->sites[i]);
+	census_fetch(c, "/v1/config", x->configs);
+	for (size_t i = 0; i < c->count; i++) {
+		if (x->patients[i].knock != NULL)
+			trip_finish(x->patients[i].knock);
+		if (x->configs[i] != NULL && x->configs[i]->status == 200)
+			x->patients[i].config = trip_json(x->configs[i]);
+	}
+	census_fetch(c, "/metrics", before);
+	if (writes && may_try_writes(c))
+		try_writes(x);
+	measure_disks(x, before);
+	census_forget(c, before);
+	check_audit_logs(x);
+	check_admins(x);
+	return x;
+}
+
+void exam_free(struct exam *x)
+{
+	for (size_t i = 0; i < x->census.count; i++)
+		trip_free(x->patients[i].knock);
+	census_forget(&x->census, x->configs);
+	census_forget(&x->census, x->metrics);
+	census_free(&x->census);
+	free(x->write_problem);
+	free(x);
+}
+
+const char *patient_option(const struct patient *p, const char *section, const char *name)
+{
+	json_t *o;
+
+	for (size_t i = 0; (o = doc_at(p->config, "options", i)) != NULL; i++)
+		if (strcmp(doc_text(o, "section"), section) == 0 && strcmp(doc_text(o, "name"), name) == 0)
+			return doc_text(o, "value");
+	return NULL;
+}
+
+double patient_scrub_age_s(const struct patient *p)
+{
+	double ended = series_value(p->metrics, "holdfast_scrub_last_time_seconds");
+	double now = (double)time(NULL) + (isnan(p->clock_s) ? 0 : p->clock_s);
+
+	return ended > 0 ? fmax(0, trunc(now - ended)) : NAN;
+}

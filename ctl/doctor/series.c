@@ -1,0 +1,37 @@
+#include "ctl/doctor/series.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Returns what follows the name in the next line that begins with it and `then`. */
+static const char *find_series(const char *text, const char *name, char then)
+{
+	size_t size = strlen(name);
+
+	while ((text = strchr(text, '\n')) != NULL)
+		if (strncmp(++text, name, size) == 0 && text[size] == then)
+			return text + size;
+	return NULL;
+}
+
+double series_value(struct trip *metrics, const char *format, ...)
+{
+	const char *at;
+	char name[256];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(name, sizeof(name), format, args);
+	va_end(args);
+	at = metrics != NULL ? find_series(buf_text(&metrics->body), name, ' ') : NULL;
+	return at != NULL ? strtod(at, NULL) : NAN;
+}
+
+bool series_next(struct trip *metrics, const char *name, struct series *s)
+{
+	if (metrics == NULL)
+		return false;
+	s->at = find_series(s->at != NULL ? s->at : buf_text(&metrics->body), name, '{');
+	return s->at != NULL && sscanf(s->at, "{%*[^\"]\"%63[^\"]\"} %lf", s->label, &s->value) == 2;
+}

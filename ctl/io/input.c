@@ -1,0 +1,152 @@
+#include "ctl/io/input.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ctl/cli/options.h"
+#include "common/text/unicode.h"
+#include "ctl/io/output.h"
+
+#define READ_BYTES 65536
+#define KEY_BYTES_MOST 4096
+
+bool path_is_standard(const char *path)
+{
+	return path == NULL || strcmp(path, "-") == 0;
+}
+
+FILE *input_open(const char *path)
+{
+	FILE *f = path_is_standard(path) ? stdin : fopen(path, "re");
+
+	if (f == NULL)
+		quit(EXIT_FAILED, "cannot read %s: %s", path, strerror(errno));
+	return f;
+}
+
+uint64_t input_size(FILE *f)
+{
+	struct stat s;
+
+	return fstat(fileno(f), &s) == 0 && S_ISREG(s.st_mode) ? (uint64_t)s.st_size : 0;
+}
+
+bool input_line(FILE *f, struct buf *line)
+{
+	buf_clear(line);
+	for (int c = 0; c != '\n' && (c = getc_unlocked(f)) != EOF;) {
+		if (line->size == INPUT_BYTES_MOST)
+			quit(EXIT_FAILED, "a line of the input has more than %u bytes", INPUT_BYTES_MOST);
+		*buf_extend(line, 1) = (uint8_t)c;
+	}
+	if (ferror(f))
+		quit(EXIT_FAILED, "cannot read the input: %s", strerror(errno));
+	return line->size > 0;
+}
+
+/* Returns the bytes that it has added to `ahead`. */
+static struct bytes read_input_ahead(struct text_input *in)
+{
+	uint8_t *piece;
+	ssize_t got;
+
+	buf_consume(&in->ahead, in->used);
+	in->used = 0;
+	if (in->ahead.size > INPUT_BYTES_MOST)
+		quit(EXIT_FAILED, "a line of the input has more than %u bytes", INPUT_BYTES_MOST);
+	piece = buf_reserve(&in->ahead, READ_BYTES);
+	if ((got = read(fileno(in->file), piece, READ_BYTES)) == -1)
+		quit(EXIT_FAILED, "cannot read the input: %s", strerror(errno));
+	in->ahead.size += (size_t)got;
+	in->ended = got == 0;
+	return bytes_of(piece, (size_t)got);
+}
+
+/* Reads until a line may have ended, so that a long line is not decoded again for each piece. */
+static void read_more_input(struct text_input *in)
+{
+	struct bytes got;
+
+	do
+		got = read_input_ahead(in);
+	while (!in->ended && memchr(got.data, '\n', got.size) == NULL &&
+	       memchr(got.data, '\r', got.size) == NULL);
+}
+
+enum line_result input_text_line(struct text_input *in, struct buf *why)
+{
+	buf_clear(&in->line);
+	for (;;) {
+		struct bytes rest = in->raw = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used);
+		enum line_result result = encoding_next_line(&in->decoder, &rest, in->ended, &in->line, why);
+
+		in->raw.size -= rest.size;
+		in->used += in->raw.size;
+		if (result != LINE_INCOMPLETE || in->ended)
+			return result;
+		read_more_input(in);
+	}
+}
+
+struct bytes input_text_peek(struct text_input *in, size_t least)
+{
+	struct bytes rest;
+
+	while (!in->ended && in->ahead.size < least)
+		read_input_ahead(in);
+	rest = buf_bytes(&in->ahead);
+	buf_clear(&in->line);
+	encoding_next_piece(&(struct line_decoder){ 0 }, &rest, in->ended, &in->line);
+	return buf_bytes(&in->line);
+}
+
+bool input_text_piece(struct text_input *in)
+{
+	struct bytes rest;
+	bool valid;
+
+	if (!in->ended)
+		read_input_ahead(in);
+	rest = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used);
+	buf_clear(&in->line);
+	valid = encoding_next_piece(&in->decoder, &rest, in->ended, &in->line);
+	in->raw = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used - rest.size);
+	in->used += in->raw.size;
+	return valid;
+}
+
+void input_text_close(struct text_input *in)
+{
+	fclose(in->file);
+	buf_free(&in->ahead);
+	buf_free(&in->line);
+}
+
+void input_read(const char *path, size_t most, struct buf *to)
+{
+	FILE *f = input_open(path);
+	const char *name = f == stdin ? "standard input" : path;
+
+	for (size_t got; (got = fread(buf_reserve(to, BUFSIZ), 1, BUFSIZ, f)) > 0;)
+		if ((to->size += got) > most)
+			quit(EXIT_FAILED, "%s has more than %zu bytes", name, most);
+	if (ferror(f))
+		quit(EXIT_FAILED, "cannot read %s: %s", name, strerror(errno));
+	if (f != stdin)
+		fclose(f);
+}
+
+struct buf input_key(const char *word)
+{
+	struct buf key = { 0 };
+
+	if (strcmp(word, "-") == 0)
+		input_read(NULL, KEY_BYTES_MOST, &key);
+	else
+		buf_append_text(&key, word);
+	if (key.size == 0 && !option_given(OPT_PREFIX))
+		quit(EXIT_USAGE, "a key must not be empty");
+	return key;
+}

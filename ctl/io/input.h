@@ -1,0 +1,42 @@
+#ifndef CTL_IO_INPUT_H
+#define CTL_IO_INPUT_H
+
+#include <stdio.h>
+
+#include "common/text/encoding.h"
+
+/* Files that the user names. NULL and "-" mean standard input. A failure ends the process. */
+
+/* No node accepts a larger body. */
+#define INPUT_BYTES_MOST (16u << 20)
+
+bool path_is_standard(const char *path);
+FILE *input_open(const char *path);
+/* 0 if it is not known. */
+uint64_t input_size(FILE *f);
+/* Replaces *line by the next line, with its line feed. False at the end. */
+bool input_line(FILE *f, struct buf *line);
+/* Lines that a person may have saved, in any encoding. Set `file` and zero the rest. */
+struct text_input {
+	FILE *file;
+	struct line_decoder decoder;
+	struct buf ahead;
+	size_t used; /* of `ahead` */
+	bool ended;
+	struct buf line; /* the last line as UTF-8, without its end */
+	struct bytes raw; /* the same as it is in the file, with its end */
+};
+/* Reads the next line. LINE_INCOMPLETE at the end of the file; *why as in encoding.h. */
+enum line_result input_text_line(struct text_input *in, struct buf *why);
+/* Before anything is taken: reads `ahead` until it has `least` bytes or the file ends, and returns that as UTF-8, in `line`. */
+struct bytes input_text_peek(struct text_input *in, size_t least);
+/* Instead of lines: replaces `line` by the next piece of the text, which may be empty. `ended` is set for the last one.
+ * False if the text goes on with bytes that are not in its encoding. */
+bool input_text_piece(struct text_input *in);
+void input_text_close(struct text_input *in);
+/* Appends the whole file, which may have `most` bytes. */
+void input_read(const char *path, size_t most, struct buf *to);
+/* The key that an argument names; for "-", standard input. It may be empty only with --prefix. The caller frees it. */
+struct buf input_key(const char *word);
+
+#endif
