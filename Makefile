@@ -65,7 +65,7 @@ SOURCES_common := $(call below,common)
 SOURCES_tests := $(wildcard tests/common/*.c)
 SOURCES_daemon := $(wildcard daemon/*.c)
 SOURCES_worker := $(call below,worker) build/etcd.pb-c.c
-SOURCES_ctl := $(call below,ctl) worker/api/json_extent.c build/etcd.pb-c.c
+SOURCES_ctl := $(call below,ctl) worker/api/json/json_extent.c build/etcd.pb-c.c
 SOURCES_sim := $(wildcard tests/sim/*.c)
 SOURCES_raft := $(wildcard tests/raft/*.c)
 SOURCES_load := $(wildcard tests/load/*.c)
@@ -236,7 +236,7 @@ UNIT_LINKS := $(shell awk ' \
 	/links:/ { on = 1; sub(/.*links:/, "") } \
 	on { for (i = 1; i <= NF; i++) if ($$i ~ /^[a-z].*(\.c|\/)$$|^-/) printf "|%s", $$i } \
 	/\*\// { on = 0 }' $(UNIT_TESTS:%=tests/unit/%.c) /dev/null)
-with_generated = $(1) $(if $(filter worker/api/etcd/proto.c ctl/etcd/%,$(1)),build/etcd.pb-c.c)
+with_generated = $(1) $(if $(filter worker/api/etcd/rpc/proto.c ctl/etcd/%,$(1)),build/etcd.pb-c.c)
 linked = $(call with_generated,$(sort $(filter %.c,$(1)) $(call below,$(filter %/,$(1)))))
 # $(call unit,build,name,sources,flags)
 define unit

@@ -3,7 +3,7 @@
 
 #include "tests/common/fake_call.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/api/etcd/grpc.h"
+#include "worker/api/etcd/rpc/grpc.h"
 
 /*
  * A call of etcd's JSON gateway: its path after /v3/, a line break, and its body. A stream gets the body in pieces. Each flight

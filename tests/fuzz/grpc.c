@@ -3,7 +3,7 @@
 
 #include "tests/common/fake_call.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/api/etcd/grpc.h"
+#include "worker/api/etcd/rpc/grpc.h"
 
 /*
  * A call of gRPC: its path, its grpc-timeout, and then a list of what happens to it. Those are bytes from the client, or an answer

@@ -1,7 +1,7 @@
 #ifndef TESTS_SIM_ETCD_LAWS_H
 #define TESTS_SIM_ETCD_LAWS_H
 
-#include "worker/api/etcd/proto.h"
+#include "worker/api/etcd/rpc/proto.h"
 
 /*
  * What etcd's responses must say, by the model's versions of the keys. Nothing here knows which steps a request becomes. A failure

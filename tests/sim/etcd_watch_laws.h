@@ -1,7 +1,7 @@
 #ifndef TESTS_SIM_ETCD_WATCH_LAWS_H
 #define TESTS_SIM_ETCD_WATCH_LAWS_H
 
-#include "worker/api/etcd/proto.h"
+#include "worker/api/etcd/rpc/proto.h"
 
 /*
  * The laws of one watch of etcd's API, over all its streams, checked against the model. They have the names of watch_laws.h.

@@ -8,7 +8,7 @@
 #include "common/text/text.h"
 #include "tests/sim/http_workers.h"
 #include "tests/sim/universe.h"
-#include "worker/api/etcd/transport.h"
+#include "worker/api/etcd/rpc/transport.h"
 #include "worker/http_worker/role.h"
 
 static const struct event_kind wire_kind;

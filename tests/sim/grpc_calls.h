@@ -2,7 +2,7 @@
 #define TESTS_SIM_GRPC_CALLS_H
 
 #include "common/random.h"
-#include "worker/api/etcd/grpc.h"
+#include "worker/api/etcd/rpc/grpc.h"
 #include "worker/http/exchange.h"
 
 /*

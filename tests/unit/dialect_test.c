@@ -9,7 +9,7 @@
 
 #include "common/ipc/member.h"
 #include "worker/api/dialect.h"
-#include "worker/api/json_extent.h"
+#include "worker/api/json/json_extent.h"
 #include "worker/http/head.h"
 
 /*

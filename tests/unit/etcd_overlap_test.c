@@ -1,5 +1,5 @@
 /*
- * links: worker/api/etcd/overlap.c worker/api/etcd/error.c worker/kv/op.c common/random.c common/err.c common/mem.c common/buf.c
+ * links: worker/api/etcd/keys/overlap.c worker/api/etcd/rpc/error.c worker/kv/op.c common/random.c common/err.c common/mem.c common/buf.c
  *	common/wire.c
  */
 #include <setjmp.h>
@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "common/random.h"
-#include "worker/api/etcd/overlap.h"
+#include "worker/api/etcd/keys/overlap.h"
 #include "worker/kv/kv.h"
 
 /* Random txns over a few keys, against etcd's rule as its own code has it: each branch returns the sets of its puts and deletes. */

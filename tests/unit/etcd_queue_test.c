@@ -8,7 +8,7 @@
 
 #include "tests/common/etcd_drive.h"
 #include "tests/common/fake_call.h"
-#include "worker/api/etcd/grpc.h"
+#include "worker/api/etcd/rpc/grpc.h"
 #include "worker/kv/lease/timers.h"
 
 /* The services Lock and Election. Their calls share one state machine, and the test decides when each gets its answers. */

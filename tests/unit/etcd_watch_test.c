@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/common/fake_call.h"
-#include "worker/api/etcd/watch_events.h"
+#include "worker/api/etcd/keys/watch_events.h"
 
 /* The stream of watches. The test is the client and the consensus worker. */
 

@@ -7,8 +7,8 @@
 #include <cmocka.h>
 
 #include "tests/common/fake_call.h"
-#include "worker/api/etcd/json_mapping.h"
-#include "worker/api/etcd/transport.h"
+#include "worker/api/etcd/rpc/json_mapping.h"
+#include "worker/api/etcd/rpc/transport.h"
 
 /* The JSON mapping, and what the gateway does to a call. tests/system/etcd_gateway_test.py holds it against etcd's answers. */
 

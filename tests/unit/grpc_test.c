@@ -8,7 +8,7 @@
 #include <zlib.h>
 
 #include "tests/common/fake_call.h"
-#include "worker/api/etcd/grpc.h"
+#include "worker/api/etcd/rpc/grpc.h"
 
 /* gRPC's framing, metadata and status, and the methods that keep a client alive and known. */
 

@@ -1,4 +1,4 @@
-/* links: worker/api/json_load.c worker/api/json_extent.c common/text/escape.c common/text/quantity.c common/text/text.c common/text/unicode.c common/random.c common/buf.c common/mem.c -ljansson */
+/* links: worker/api/json/json_load.c worker/api/json/json_extent.c common/text/escape.c common/text/quantity.c common/text/text.c common/text/unicode.c common/random.c common/buf.c common/mem.c -ljansson */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 
 #include "common/random.h"
 #include "common/text/text.h"
-#include "worker/api/json_load.h"
+#include "worker/api/json/json_load.h"
 
 #define LONG "0123456789abcdefghijklmnopqrstuvwxyz:,{}[] 0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 

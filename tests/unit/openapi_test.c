@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "worker/api/json_body.h"
+#include "worker/api/json/json_body.h"
 #include "worker/api/native/native.h"
 
 /* How /openapi.json follows the tables. tests/system/openapi_test.py compares it with real answers. */

@@ -6,9 +6,9 @@
 #include "common/text/text.h"
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
-#include "worker/api/json_extent.h"
-#include "worker/api/json_field.h"
-#include "worker/api/json_load.h"
+#include "worker/api/json/json_extent.h"
+#include "worker/api/json/json_field.h"
+#include "worker/api/json/json_load.h"
 
 /* They bound the memory of a document. A value may come as an array, so there is room for the numbers of a large one. */
 #define DEPTH_MAX 32

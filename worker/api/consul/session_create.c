@@ -7,7 +7,7 @@
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
 #include "worker/api/consul/uuid.h"
-#include "worker/api/json_field.h"
+#include "worker/api/json/json_field.h"
 
 #define NS_PER_MS INT64_C(1000000)
 #define NS_PER_S (1000 * NS_PER_MS)

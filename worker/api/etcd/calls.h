@@ -2,7 +2,7 @@
 #define WORKER_API_ETCD_CALLS_H
 
 #include "worker/api/call.h"
-#include "worker/api/etcd/unary.h"
+#include "worker/api/etcd/rpc/unary.h"
 
 /* The kinds of calls in the table of methods (method.def), and the unary methods that are about the connection. */
 

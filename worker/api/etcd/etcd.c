@@ -1,6 +1,6 @@
 #include "worker/api/etcd/calls.h"
 #include "worker/api/etcd/served.h"
-#include "worker/api/etcd/transport.h"
+#include "worker/api/etcd/rpc/transport.h"
 #include "worker/api/etcd/unserved.h"
 
 /* etcd's v3 API: the routes of gRPC and of the JSON gateway, both from method.def. */

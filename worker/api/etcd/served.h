@@ -1,7 +1,7 @@
 #ifndef WORKER_API_ETCD_SERVED_H
 #define WORKER_API_ETCD_SERVED_H
 
-#include "worker/api/etcd/unary.h"
+#include "worker/api/etcd/rpc/unary.h"
 
 /* The unary methods of KV, Lease, Cluster, Maintenance, Lock and Election (docs/ETCD.md). */
 

@@ -1,6 +1,6 @@
 #include "worker/api/etcd/unserved.h"
 
-#include "worker/api/etcd/transport.h"
+#include "worker/api/etcd/rpc/transport.h"
 
 #define SWITCHED_OFF "[http] dialects switches off the dialect etcd"
 

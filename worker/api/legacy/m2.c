@@ -1,7 +1,7 @@
 #include <inttypes.h>
 
 #include "common/text/escape.h"
-#include "worker/api/json_body.h"
+#include "worker/api/json/json_body.h"
 #include "worker/api/legacy/plain.h"
 #include "common/text/text.h"
 

@@ -1,6 +1,6 @@
 #include "worker/api/legacy/plain.h"
 
-#include "worker/api/json_body.h"
+#include "worker/api/json/json_body.h"
 #include "common/text/text.h"
 
 #define FORM "application/x-www-form-urlencoded"

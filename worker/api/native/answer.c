@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "worker/api/json_body.h"
+#include "worker/api/json/json_body.h"
 
 void native_headers(const struct answer *a, struct response *out)
 {

@@ -1,5 +1,5 @@
-#include "worker/api/json_body.h"
-#include "worker/api/json_field.h"
+#include "worker/api/json/json_body.h"
+#include "worker/api/json/json_field.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/life.h"
 #include "worker/api/native/result.h"

@@ -1,7 +1,7 @@
 #ifndef WORKER_API_NATIVE_COMPARE_H
 #define WORKER_API_NATIVE_COMPARE_H
 
-#include "worker/api/json_field.h"
+#include "worker/api/json/json_field.h"
 
 /* Parses a compare of a transaction, such as {"key":"k","modify":{"=":5}}, and appends its guard. Errors: ERR_BAD_REQUEST,
  * ERR_TOO_LARGE. */

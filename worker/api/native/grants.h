@@ -1,7 +1,7 @@
 #ifndef WORKER_API_NATIVE_GRANTS_H
 #define WORKER_API_NATIVE_GRANTS_H
 
-#include "worker/api/json_field.h"
+#include "worker/api/json/json_field.h"
 
 /* Grants in JSON: [{"prefix":"app/","on":"keys","allow":["read","write"]}]. */
 

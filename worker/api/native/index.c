@@ -2,7 +2,7 @@
 
 #include "worker/api/etcd_version.h"
 #include "worker/api/accept.h"
-#include "worker/api/json_body.h"
+#include "worker/api/json/json_body.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
 

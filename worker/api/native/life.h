@@ -1,7 +1,7 @@
 #ifndef WORKER_API_NATIVE_LIFE_H
 #define WORKER_API_NATIVE_LIFE_H
 
-#include "worker/api/json_field.h"
+#include "worker/api/json/json_field.h"
 
 /*
  * How long a key, a lease or a lock lives: times to live and ids of leases in native requests. All errors are

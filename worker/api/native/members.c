@@ -1,4 +1,4 @@
-#include "worker/api/json_body.h"
+#include "worker/api/json/json_body.h"
 #include "worker/api/native/native.h"
 #include "common/text/text.h"
 

@@ -1,7 +1,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "worker/api/json_body.h"
+#include "worker/api/json/json_body.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/openapi_source.h"

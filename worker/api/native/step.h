@@ -1,7 +1,7 @@
 #ifndef WORKER_API_NATIVE_STEP_H
 #define WORKER_API_NATIVE_STEP_H
 
-#include "worker/api/json_field.h"
+#include "worker/api/json/json_field.h"
 #include "worker/api/native/outline.h"
 
 /* The steps of a transaction. Each function parses the object behind the name of the step, appends to `steps`, and fills in

@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "worker/api/json_body.h"
+#include "worker/api/json/json_body.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/compare.h"

@@ -1,0 +1,79 @@
+#include <stdlib.h>
+
+#include "common/crc.h"
+#include "worker/api/etcd/keys/pages.h"
+#include "worker/api/etcd/served.h"
+
+/* HashKV. The state hash will not do: it also covers leases, which change without a revision. So this reads the node's own
+ * keys at the revision, after its status. */
+struct hashing {
+	struct pages pages;
+	bool has_status;
+	uint64_t compacted;
+	uint32_t hash;
+};
+
+static void free_hashing(void *state)
+{
+	struct hashing *h = state;
+
+	pages_fini(&h->pages);
+	free(h);
+}
+
+static enum grpc_code parse_etcd_hash(struct unary_call *c, const void *request)
+{
+	const Etcd__HashKvRequest *q = request;
+	struct hashing *h = xmalloc(sizeof(*h));
+
+	*h = (struct hashing){ .pages = { .asked = q->revision > 0 ? (uint64_t)q->revision : 0,
+				   .level = LEVEL_STALE } };
+	c->state = h;
+	c->free_state = free_hashing;
+	c->op->kind = REQUEST_STATUS;
+	return GRPC_OK;
+}
+
+static enum grpc_code hash_page(struct hashing *h, struct unary_call *c, const struct answer *a)
+{
+	struct buf encoded = { 0 };
+	struct kv_record record;
+	uint64_t count;
+	enum grpc_code code = pages_take(&h->pages, c, a, &count);
+
+	while (code == GRPC_OK && pages_next(&h->pages, &record)) {
+		buf_clear(&encoded);
+		kv_record_put(&encoded, &record);
+		h->hash = crc32c(h->hash, buf_bytes(&encoded));
+	}
+	buf_free(&encoded);
+	return code;
+}
+
+static enum grpc_code render_etcd_hash(struct unary_call *c, const struct answer *a)
+{
+	Etcd__HashKvResponse response = ETCD__HASH_KV_RESPONSE__INIT;
+	struct hashing *h = c->state;
+	Etcd__Header header;
+	enum grpc_code code;
+
+	if (h->has_status && (code = hash_page(h, c, a)) != GRPC_OK)
+		return code;
+	if (!h->has_status)
+		h->compacted = a->status.compacted;
+	if (!h->has_status || h->pages.more) {
+		h->has_status = true;
+		pages_ask(&h->pages, c, PAGES_RECORDS, 0);
+		return GRPC_OK;
+	}
+	header = unary_header(c, h->pages.present);
+	response.header = &header;
+	response.hash = h->hash;
+	response.compact_revision = h->compacted != 0 ? (int64_t)h->compacted : -1;
+	response.hash_revision = (int64_t)(h->pages.asked != 0 ? h->pages.asked : h->pages.present);
+	proto_pack(c->out, &response.base);
+	return GRPC_OK;
+}
+
+const struct unary etcd_hash_kv = { &etcd__hash_kv_request__descriptor, parse_etcd_hash, render_etcd_hash,
+	{ ERR_COMPACTED } };

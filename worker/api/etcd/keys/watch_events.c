@@ -1,0 +1,102 @@
+#include "worker/api/etcd/keys/watch_events.h"
+
+/* A response is packed in parts: all but its events, and then each event as a response that has nothing else. */
+
+/* Returns the start of the message. */
+static size_t pack_watch_head(struct call *c, Etcd__WatchResponse response, uint64_t revision)
+{
+	Etcd__Header header = grpc_header(c, revision);
+	size_t start = grpc_begin_message(c);
+
+	response.header = &header;
+	proto_pack(&c->out, &response.base);
+	return start;
+}
+
+void watch_events_put_notice(struct call *c, Etcd__WatchResponse response, uint64_t revision)
+{
+	grpc_end_message(c, pack_watch_head(c, response, revision), &etcd__watch_response__descriptor);
+}
+
+static void pack_watch_event(struct buf *out, const struct watch_event *e)
+{
+	Etcd__KeyValue record = proto_key_value(&e->record), previous = proto_key_value(&e->previous);
+	Etcd__WatchResponse response = ETCD__WATCH_RESPONSE__INIT;
+	Etcd__Event event = ETCD__EVENT__INIT, *events = &event;
+
+	event.type = e->record.version == 0 ? ETCD__EVENT_TYPE__DELETE : ETCD__EVENT_TYPE__PUT;
+	event.kv = &record;
+	event.prev_kv = e->previous.version != 0 ? &previous : NULL;
+	response.n_events = 1;
+	response.events = &events;
+	proto_pack(out, &response.base);
+}
+
+/* Returns how many bytes at the beginning of the events make the next response. Ours are larger than etcd's encoding of them. */
+static size_t measure_response(const struct watch_events *w, struct kv_events rest)
+{
+	size_t all = rest.events.size, taken = 0;
+	struct watch_event e;
+
+	if (!w->fragment || all <= WATCH_FRAGMENT_BYTES)
+		return all;
+	while (kv_events_next(&rest, &e) && (taken == 0 || all - rest.events.size <= WATCH_FRAGMENT_BYTES))
+		taken = all - rest.events.size;
+	return taken;
+}
+
+/* The fragments follow each other without a gap, because etcd's client can merge only one response at a time. */
+static void put_whole_revisions(struct call *c, const struct watch_events *w, struct kv_events whole)
+{
+	while (whole.events.size > 0) {
+		Etcd__WatchResponse response = ETCD__WATCH_RESPONSE__INIT;
+		size_t start, left = whole.events.size - measure_response(w, whole);
+		struct watch_event e;
+
+		response.watch_id = w->id;
+		response.fragment = left > 0;
+		start = pack_watch_head(c, response, whole.revision);
+		while (whole.events.size > left && kv_events_next(&whole, &e))
+			pack_watch_event(&c->out, &e);
+		grpc_end_message(c, start, &etcd__watch_response__descriptor);
+	}
+}
+
+/* Sets *size to the bytes of the events up to the piece's revision. Returns false if an event is malformed. */
+static bool measure_whole_revisions(struct kv_events piece, size_t *size)
+{
+	size_t all = piece.events.size;
+	struct watch_event e;
+
+	*size = 0;
+	while (kv_events_next(&piece, &e))
+		if (e.record.modify <= piece.revision)
+			*size = all - piece.events.size;
+	return piece.events.size == 0;
+}
+
+bool watch_events_take(struct call *c, struct watch_events *w, struct kv_events piece)
+{
+	struct bytes whole = piece.events;
+
+	if (!measure_whole_revisions(piece, &whole.size))
+		return false;
+	c->held -= w->partial.size;
+	if (whole.size > 0 && w->partial.size > 0) {
+		buf_append(&w->partial, whole);
+		put_whole_revisions(c, w, (struct kv_events){ piece.revision, 0, buf_bytes(&w->partial) });
+		buf_free(&w->partial);
+	} else {
+		put_whole_revisions(c, w, (struct kv_events){ piece.revision, 0, whole });
+	}
+	buf_append(&w->partial, bytes_of(whole.data + whole.size, piece.events.size - whole.size));
+	c->held += w->partial.size;
+	w->revision = piece.revision;
+	return true;
+}
+
+void watch_events_fini(struct call *c, struct watch_events *w)
+{
+	c->held -= w->partial.size;
+	buf_free(&w->partial);
+}

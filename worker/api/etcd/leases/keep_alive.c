@@ -1,0 +1,134 @@
+#include <stdlib.h>
+#include <sys/queue.h>
+
+#include "worker/api/etcd/calls.h"
+#include "worker/api/etcd/rpc/grpc_stream.h"
+
+/* Lease.LeaseKeepAlive. A client renews all its leases on one stream, so several renewals are under way at a time. They are
+ * answered in the order of their requests. */
+
+#define RENEWALS_MAX 256
+
+struct renewal {
+	int64_t id, ttl_s; /* 0 seconds: the lease has ended */
+	uint64_t revision; /* 0: it is under way */
+	STAILQ_ENTRY(renewal) in_stream;
+};
+
+struct keep_alive {
+	struct grpc_stream stream;
+	STAILQ_HEAD(, renewal) renewals;
+	size_t count;
+};
+
+static void put_renewals(struct call *c)
+{
+	struct keep_alive *k = c->data;
+	struct renewal *r;
+
+	while ((r = STAILQ_FIRST(&k->renewals)) != NULL && r->revision != 0) {
+		Etcd__LeaseResponse response = ETCD__LEASE_RESPONSE__INIT;
+		Etcd__Header header = grpc_header(c, r->revision);
+
+		response.header = &header;
+		response.id = r->id;
+		response.ttl = r->ttl_s;
+		grpc_put_message(c, &response.base);
+		STAILQ_REMOVE_HEAD(&k->renewals, in_stream);
+		k->count--;
+		free(r);
+	}
+}
+
+static bool has_room_for_renewal(const struct call *c)
+{
+	return ((const struct keep_alive *)c->data)->count < RENEWALS_MAX;
+}
+
+static void take_keep_alive(struct call *c, const void *message)
+{
+	struct keep_alive *k = c->data;
+	struct renewal *r = xcalloc(1, sizeof(*r));
+
+	r->id = ((const Etcd__LeaseId *)message)->id;
+	STAILQ_INSERT_TAIL(&k->renewals, r, in_stream);
+	k->count++;
+	/* No lease has such an id. */
+	if (r->id <= 0) {
+		r->revision = c->env->node.revision;
+		put_renewals(c);
+		return;
+	}
+	operation_clear(c->env->operation);
+	operation_of_step(c->env->operation, REQUEST_READ,
+	    &(struct kv_step){ .kind = STEP_RENEW, .flags = KV_EXTENDED, .lease = (uint64_t)r->id });
+	grpc_ask(c, r);
+}
+
+static const struct stream_method keep_alive_method = { &etcd__lease_id__descriptor, has_room_for_renewal,
+	take_keep_alive, .ends_with_input = true };
+
+static void begin_keep_alive(struct call *c, const struct request *q)
+{
+	grpc_stream_begin(c, q, &keep_alive_method, sizeof(struct keep_alive));
+	STAILQ_INIT(&((struct keep_alive *)c->data)->renewals);
+}
+
+static void continue_keep_alive(struct call *c)
+{
+	const struct keep_alive *k = c->data;
+
+	grpc_stream_pump(c);
+	if (c->state == CALL_OPEN && k->count == 0 && grpc_stream_is_drained(c))
+		grpc_finish(c, GRPC_OK);
+}
+
+static void input_keep_alive(struct call *c, struct bytes more, bool last)
+{
+	grpc_stream_input(c, more, last);
+	continue_keep_alive(c);
+}
+
+static void answer_keep_alive(struct call *c, const struct call_answer *told)
+{
+	struct buf why = { 0 };
+	struct answer a = dialect_decode(told->kind, told->from, &why);
+	struct reader records = reader_of(unary_first_step(&a).records);
+	struct renewal *r = told->tag;
+	struct kv_lease lease = { 0 };
+
+	if (a.error == ERR_OK && !kv_lease_get(&records, &lease))
+		a.error = ERR_INTERNAL;
+	if (a.error == ERR_OK || a.error == ERR_NO_LEASE) {
+		r->ttl_s = (int64_t)((lease.ttl_ms + 999) / 1000);
+		r->revision = a.result.revision != 0 ? a.result.revision : c->env->node.revision;
+		put_renewals(c);
+		continue_keep_alive(c);
+	} else if (!grpc_expire(c)) {
+		grpc_finish(c, etcd_fail_for(grpc_why(c), &a));
+	}
+	buf_free(&why);
+}
+
+static void end_keep_alive(struct call *c)
+{
+	struct keep_alive *k = c->data;
+
+	for (struct renewal *r = STAILQ_FIRST(&k->renewals), *next; r != NULL; r = next) {
+		next = STAILQ_NEXT(r, in_stream);
+		free(r);
+	}
+	grpc_stream_end(c);
+}
+
+const struct call_ops etcd_keep_alive_call = {
+	.begin = begin_keep_alive,
+	.input = input_keep_alive,
+	.answer = answer_keep_alive,
+	.flows = continue_keep_alive,
+	.tick = grpc_stream_tick,
+	.stop = grpc_stream_stop,
+	.head = grpc_render_head,
+	.trailers = grpc_render_trailers,
+	.end = end_keep_alive,
+};

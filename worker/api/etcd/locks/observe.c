@@ -1,0 +1,152 @@
+#include "worker/api/etcd/calls.h"
+#include "worker/api/etcd/rpc/grpc_request.h"
+#include "worker/api/etcd/locks/queue.h"
+
+/* Election.Observe. It reads who leads, and then watches the queue until the leader's key is deleted. */
+
+struct observer {
+	struct grpc_call grpc;
+	struct buf prefix;
+	bool has_leader;
+	struct buf key; /* this and the modify revision are those of the last response */
+	uint64_t told;
+	uint64_t watch;
+};
+
+static void read_election(struct call *c)
+{
+	const struct observer *o = c->data;
+
+	operation_clear(c->env->operation);
+	queue_read_first(c->env->operation, buf_bytes(&o->prefix));
+	grpc_ask(c, NULL);
+}
+
+static void tell_leader(struct call *c, const struct kv_record *leader, uint64_t revision)
+{
+	Etcd__LeaderResponse response = ETCD__LEADER_RESPONSE__INIT;
+	Etcd__Header header = grpc_header(c, revision);
+	Etcd__KeyValue kv = proto_key_value(leader);
+	struct observer *o = c->data;
+
+	if (leader->modify == o->told && bytes_equal(leader->key, buf_bytes(&o->key)))
+		return;
+	o->told = leader->modify;
+	buf_clear(&o->key);
+	buf_append(&o->key, leader->key);
+	response.header = &header;
+	response.kv = &kv;
+	grpc_put_message(c, &response.base);
+}
+
+static void take_election(struct call *c, const struct kv_result *result)
+{
+	struct observer *o = c->data;
+	struct reader steps = reader_of(result->steps);
+	struct kv_record first = queue_take_record(&steps);
+	const struct kv_keys queue = { .scope = SCOPE_PREFIX, .key = buf_bytes(&o->prefix) };
+
+	o->has_leader = first.create != 0;
+	if (o->has_leader)
+		tell_leader(c, &first, result->revision);
+	operation_clear(c->env->operation);
+	queue_watch(c->env->operation, &queue, 1, WATCH_PUTS | WATCH_DELETES, result->revision);
+	o->watch = grpc_ask(c, NULL);
+}
+
+static void take_election_events(struct call *c, struct bytes encoded)
+{
+	struct observer *o = c->data;
+	struct reader r = reader_of(encoded);
+	struct kv_events piece;
+	struct watch_event e;
+
+	if (!kv_events_get(&r, &piece)) {
+		grpc_finish(c, etcd_fail_for(grpc_why(c), &(struct answer){ .error = ERR_INTERNAL }));
+		return;
+	}
+	while (kv_events_next(&piece, &e)) {
+		if (o->has_leader && !bytes_equal(e.record.key, buf_bytes(&o->key)))
+			continue;
+		if (e.record.version == 0) {
+			c->env->cancel(c, o->watch);
+			read_election(c);
+			return;
+		}
+		o->has_leader = true;
+		tell_leader(c, &e.record, e.record.modify);
+	}
+}
+
+static void answer_observer(struct call *c, const struct call_answer *told)
+{
+	struct buf why = { 0 };
+	struct answer a = dialect_decode(told->kind, told->from, &why);
+
+	if (a.error == ERR_OK && told->kind == REQUEST_WATCH)
+		take_election_events(c, told->from->result);
+	else if (a.error == ERR_OK)
+		take_election(c, &a.result);
+	else if (a.error == ERR_COMPACTED)
+		read_election(c);
+	else if (!grpc_expire(c))
+		grpc_finish(c, etcd_fail_for(grpc_why(c), &a));
+	buf_free(&why);
+}
+
+static void stop_observer(struct call *c)
+{
+	grpc_finish(c, etcd_fail(grpc_why(c), ETCD_STOPPED));
+}
+
+static void observe_election(struct call *c, struct bytes name)
+{
+	struct observer *o = c->data;
+	enum grpc_code code = queue_take_name(name, KV_KEY_BYTES_MAX, &o->prefix, grpc_why(c));
+
+	c->endless = c->waits = true;
+	if (code != GRPC_OK)
+		grpc_finish(c, code);
+	else if (c->env->node.stopping)
+		stop_observer(c);
+	else
+		read_election(c);
+}
+
+static void begin_observer(struct call *c, const struct request *q)
+{
+	struct proto_memory memory = { 0 };
+	const Etcd__LeaderRequest *request =
+	    grpc_begin_request(c, q, sizeof(struct observer), &etcd__leader_request__descriptor, &memory);
+
+	if (request != NULL)
+		observe_election(c, proto_bytes(request->name));
+	proto_memory_free(&memory);
+}
+
+static void tick_observer(struct call *c)
+{
+	const struct observer *o = c->data;
+
+	if (!grpc_expire(c) && o->grpc.needs_leader && c->env->node.cut_off)
+		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_NO_LEADER));
+}
+
+static void end_observer(struct call *c)
+{
+	struct observer *o = c->data;
+
+	buf_free(&o->prefix);
+	buf_free(&o->key);
+	grpc_end(c);
+}
+
+const struct call_ops etcd_observe_call = {
+	.begin = begin_observer,
+	.answer = answer_observer,
+	.tick = tick_observer,
+	.stop = stop_observer,
+	.head = grpc_render_head,
+	.trailers = grpc_render_trailers,
+	.end = end_observer,
+};

@@ -1,0 +1,27 @@
+#ifndef WORKER_API_ETCD_LOCKS_QUEUE_H
+#define WORKER_API_ETCD_LOCKS_QUEUE_H
+
+#include "worker/api/etcd/rpc/grpc.h"
+
+/*
+ * The queue of a lock or an election, as etcd's clients build it. Each contender has a key: the name, a slash, and its lease in
+ * hexadecimal. The key that was created first holds the lock, or leads.
+ */
+
+/* Appends what the keys of this name begin with. Fails if they could have more than `key_bytes_max` bytes. */
+enum grpc_code queue_take_name(struct bytes name, size_t key_bytes_max, struct buf *prefix, struct buf *why);
+
+/* These append a step whose result is one record, or none. `flags` may be KV_KEYS_ONLY. */
+void queue_put_first_step(struct buf *steps, struct bytes prefix, uint8_t flags);
+/* The key that was created last before this revision, without its value. */
+void queue_put_predecessor_step(struct buf *steps, struct bytes prefix, uint64_t create);
+/* Takes the result of a step off `steps`, and borrows its first record. That is zeroed if there is none. */
+struct kv_record queue_take_record(struct reader *steps);
+
+/* Makes the operation a read of the first record. */
+void queue_read_first(struct operation *op, struct bytes prefix);
+/* Makes the operation a watch of the changes after `revision`. `flags` are enum kv_watch_flag. It outlasts the loss of the leader. */
+void queue_watch(
+    struct operation *op, const struct kv_keys *keys, size_t count, uint8_t flags, uint64_t revision);
+
+#endif

@@ -1,0 +1,77 @@
+#ifndef WORKER_API_ETCD_RPC_GRPC_H
+#define WORKER_API_ETCD_RPC_GRPC_H
+
+#include "worker/api/etcd/rpc/error.h"
+#include "worker/api/etcd/rpc/proto.h"
+#include "worker/api/json/json_extent.h"
+
+/* What all calls of etcd's API share: the metadata of the request, messages in protobuf's encoding, and the status at the end. A
+ * method does not see whether they travel by gRPC itself or through the JSON gateway (transport.h). Where gRPC leaves a text open,
+ * it is the one that etcd's server has. */
+
+/* The largest request, as in etcd. */
+#define GRPC_MESSAGE_BYTES_MAX ((size_t)2 * 1024 * 1024)
+
+/* The data of a route (method.def). */
+struct grpc_method {
+	bool streams; /* it has any number of responses */
+	const struct unary *unary; /* these two only for etcd_unary_call */
+	const ProtobufCMessageDescriptor *response;
+};
+
+/* The first member of whatever call.data points to. */
+struct grpc_call {
+	struct instant deadline;
+	bool needs_leader; /* it has the metadata hasleader */
+	enum grpc_code code;
+	struct buf why; /* the text of a failure */
+	const ProtobufCMessageDescriptor *request_type;
+
+	/* For the transports: */
+	bool names_proto; /* its content type has the suffix +proto */
+	bool gzip; /* its messages may be compressed */
+	bool has_taken, has_sent; /* a message */
+	struct json_scan scan; /* of a message that is not whole yet */
+	struct buf decoded; /* the last message that was taken; it may be freed after its use */
+};
+
+/* Allocates call.data, of this size, and reads the metadata. Returns false if the call has failed. */
+bool grpc_begin(struct call *c, const struct request *q, size_t size);
+/* Finishes the call. The text of a failure is in grpc_why(). */
+void grpc_finish(struct call *c, enum grpc_code code);
+struct buf *grpc_why(const struct call *c);
+
+/* Starts a flight for env->operation, within the deadline of the call. */
+uint64_t grpc_ask(struct call *c, void *tag);
+/* Finishes the call and returns true if its deadline has passed. */
+bool grpc_expire(struct call *c);
+/* Returns how many bytes the call may hold, given what the others do. */
+size_t grpc_room(const struct call *c);
+
+/* Takes the only message of a request, and borrows it until begin() returns. Returns false if the call has failed. */
+bool grpc_take_request(
+    struct call *c, const struct request *q, const ProtobufCMessageDescriptor *type, struct bytes *message);
+/* Takes a message of a stream off `input`, of at most `most` bytes, and borrows it until the next one. Returns false if there is no
+ * whole one, or if the call has failed. */
+bool grpc_take_message(struct call *c, struct bytes *input, size_t most, struct bytes *message);
+
+/* Appends a message to the body. */
+void grpc_put_message(struct call *c, const ProtobufCMessage *message);
+/* The same for one that is packed in parts, which go to call.out in between. The first function returns `start`. */
+size_t grpc_begin_message(struct call *c);
+void grpc_end_message(struct call *c, size_t start, const ProtobufCMessageDescriptor *type);
+
+static inline Etcd__Header grpc_header(const struct call *c, uint64_t revision)
+{
+	return proto_header(&c->env->node, revision);
+}
+
+/* For struct call_ops. grpc_end() frees call.data. */
+void grpc_render_head(struct call *c, struct response *out);
+void grpc_render_trailers(struct call *c, struct buf *out);
+void grpc_end(struct call *c);
+
+/* The name of a code as Go prints it, such as "PermissionDenied". Static memory. */
+const char *grpc_code_name(enum grpc_code code);
+
+#endif

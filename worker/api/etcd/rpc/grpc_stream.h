@@ -1,0 +1,43 @@
+#ifndef WORKER_API_ETCD_RPC_GRPC_STREAM_H
+#define WORKER_API_ETCD_RPC_GRPC_STREAM_H
+
+#include "worker/api/etcd/rpc/grpc.h"
+
+/* A call with any number of messages in both directions. It takes the client's messages in order, each when the method is ready
+ * for it and the client reads its answers. Meanwhile flow control stops the client. */
+
+/* Several times the largest request that makes sense on a stream. */
+#define GRPC_STREAM_MESSAGE_BYTES_MAX ((size_t)32 * 1024)
+
+struct stream_method {
+	const ProtobufCMessageDescriptor *type; /* of the client's messages */
+	bool (*is_ready)(const struct call *c);
+	/* The message is valid only during the call. */
+	void (*take)(struct call *c, const void *message);
+	bool ends_with_input; /* the call finishes when the last message is answered */
+};
+
+/* The first member of whatever call.data points to. */
+struct grpc_stream {
+	struct grpc_call grpc;
+	const struct stream_method *method;
+	struct buf input; /* what was not taken yet */
+	struct instant input_since; /* when its first message began, or could go on */
+	bool whole; /* all of the request has come with its head */
+	bool half_closed; /* the client sends no more */
+};
+
+/* Like grpc_begin(). */
+void grpc_stream_begin(
+    struct call *c, const struct request *q, const struct stream_method *method, size_t size);
+/* Has the client ended its messages, and were all of them taken? */
+bool grpc_stream_is_drained(const struct call *c);
+
+/* For struct call_ops. Call grpc_stream_pump() also when the method has become ready. */
+void grpc_stream_input(struct call *c, struct bytes more, bool last);
+void grpc_stream_pump(struct call *c);
+void grpc_stream_tick(struct call *c);
+void grpc_stream_stop(struct call *c);
+void grpc_stream_end(struct call *c);
+
+#endif

@@ -1,0 +1,92 @@
+#include "common/wire.h"
+#include "common/varint.h"
+#include "worker/api/etcd/rpc/json_mapping.h"
+
+/* From protobuf's encoding to JSON. A response is packed in parts, so its fields come in any order. Each field is therefore looked
+ * for in the whole message. */
+
+struct wire_field {
+	uint64_t number; /* the value of a varint */
+	struct bytes content; /* of any other */
+};
+
+/* Goes to the next value of the field. Leaves *out alone if there is none. */
+static bool find_wire_field(struct reader *r, uint32_t id, struct wire_field *out)
+{
+	while (r->left > 0) {
+		uint64_t tag = varint_get(r);
+		struct wire_field f = { .number = varint_get(r) };
+
+		if ((tag & 7) == WIRE_DELIMITED)
+			f.content = wire_get_raw(r, f.number);
+		assert(!r->bad && ((tag & 7) == WIRE_DELIMITED || (tag & 7) == WIRE_VARINT));
+		if (tag >> 3 == id) {
+			*out = f;
+			return true;
+		}
+	}
+	return false;
+}
+
+static void write_enum_value(struct json_writer *w, const char *const *names, uint64_t number)
+{
+	for (uint64_t i = 0; names[i] != NULL; i++)
+		if (i == number) {
+			json_write_text(w, bytes_text(names[i]));
+			return;
+		}
+	json_write_number(w, (int64_t)number);
+}
+
+/* Numbers of 64 bits are strings, because JavaScript would round them. */
+static void write_mapped_value(
+    struct json_writer *w, const struct json_mapping *m, ProtobufCType type, struct wire_field f)
+{
+	if (m->message != NULL)
+		json_mapping_encode(w, m->message, f.content);
+	else if (m->values != NULL)
+		write_enum_value(w, m->values, f.number);
+	else if (m->text)
+		json_write_text(w, f.content);
+	else if (type == PROTOBUF_C_TYPE_BYTES)
+		json_write_base64(w, f.content);
+	else if (type == PROTOBUF_C_TYPE_BOOL)
+		json_write_bool(w, f.number != 0);
+	else if (type == PROTOBUF_C_TYPE_UINT64 || type == PROTOBUF_C_TYPE_INT64)
+		json_write_digits(w, f.number, type == PROTOBUF_C_TYPE_INT64);
+	else
+		json_write_number(w, (int64_t)f.number);
+}
+
+static void write_mapped_field(struct json_writer *w, const ProtobufCMessageDescriptor *type,
+    const ProtobufCFieldDescriptor *field, struct bytes encoded)
+{
+	struct reader r = reader_of(encoded);
+	struct json_mapping m;
+	struct wire_field f;
+
+	if (!find_wire_field(&r, field->id, &f))
+		return;
+	m = json_mapping_of(type, field);
+	json_write_name(w, m.name);
+	if (field->label != PROTOBUF_C_LABEL_REPEATED) {
+		/* The last one counts, as in protobuf. */
+		while (find_wire_field(&r, field->id, &f))
+			;
+		write_mapped_value(w, &m, field->type, f);
+		return;
+	}
+	json_write_begin(w, '[');
+	do
+		write_mapped_value(w, &m, field->type, f);
+	while (find_wire_field(&r, field->id, &f));
+	json_write_end(w, ']');
+}
+
+void json_mapping_encode(struct json_writer *w, const ProtobufCMessageDescriptor *type, struct bytes encoded)
+{
+	json_write_begin(w, '{');
+	for (unsigned i = 0; i < type->n_fields; i++)
+		write_mapped_field(w, type, &type->fields[i], encoded);
+	json_write_end(w, '}');
+}

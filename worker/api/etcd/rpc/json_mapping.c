@@ -1,0 +1,81 @@
+#include "worker/api/etcd/rpc/json_mapping.h"
+
+/* Where etcd.proto differs from etcd's own declarations in what only JSON shows. Every enum must be here. */
+
+#define VALUES(...) ((const char *const[]){ __VA_ARGS__, NULL })
+#define TYPE(name) (&etcd__##name##__descriptor)
+
+static const struct {
+	const ProtobufCMessageDescriptor *type;
+	const char *field;
+	struct json_mapping is; /* a name of NULL: the field's own */
+} json_exceptions[] = {
+	{ TYPE(range_request), "sort_order", { .values = VALUES("NONE", "ASCEND", "DESCEND") } },
+	{ TYPE(range_request), "sort_target",
+	    { .values = VALUES("KEY", "VERSION", "CREATE", "MOD", "VALUE") } },
+	{ TYPE(compare), "result", { .values = VALUES("EQUAL", "GREATER", "LESS", "NOT_EQUAL") } },
+	{ TYPE(compare), "target", { .values = VALUES("VERSION", "CREATE", "MOD", "VALUE", "LEASE") } },
+	{ TYPE(request_op), "range", { .name = "request_range" } },
+	{ TYPE(request_op), "put", { .name = "request_put" } },
+	{ TYPE(request_op), "delete_range", { .name = "request_delete_range" } },
+	{ TYPE(request_op), "txn", { "request_txn", .message = TYPE(txn_request) } },
+	{ TYPE(response_op), "range", { "response_range", .message = TYPE(range_response) } },
+	{ TYPE(response_op), "put", { "response_put", .message = TYPE(put_response) } },
+	{ TYPE(response_op), "delete_range",
+	    { "response_delete_range", .message = TYPE(delete_range_response) } },
+	{ TYPE(response_op), "txn", { "response_txn", .message = TYPE(txn_response) } },
+
+	{ TYPE(watch_request), "create", { .name = "create_request" } },
+	{ TYPE(watch_request), "cancel", { .name = "cancel_request" } },
+	{ TYPE(watch_request), "progress", { .name = "progress_request" } },
+	{ TYPE(watch_create_request), "filters", { .values = VALUES("NOPUT", "NODELETE") } },
+	{ TYPE(event), "type", { .values = VALUES("PUT", "DELETE") } },
+
+	{ TYPE(lease_time_to_live_response), "granted_ttl", { .name = "grantedTTL" } },
+
+	{ TYPE(member), "name", { .text = true } },
+	{ TYPE(member), "peer_urls", { "peerURLs", .text = true } },
+	{ TYPE(member), "client_urls", { "clientURLs", .text = true } },
+	{ TYPE(member), "is_learner", { .name = "isLearner" } },
+
+	{ TYPE(status_response), "db_size", { .name = "dbSize" } },
+	{ TYPE(status_response), "raft_index", { .name = "raftIndex" } },
+	{ TYPE(status_response), "raft_term", { .name = "raftTerm" } },
+	{ TYPE(status_response), "raft_applied_index", { .name = "raftAppliedIndex" } },
+	{ TYPE(status_response), "errors", { .text = true } },
+	{ TYPE(status_response), "db_size_in_use", { .name = "dbSizeInUse" } },
+	{ TYPE(status_response), "is_learner", { .name = "isLearner" } },
+	{ TYPE(alarm_request), "action", { .values = VALUES("GET", "ACTIVATE", "DEACTIVATE") } },
+	{ TYPE(alarm_request), "member_id", { .name = "memberID" } },
+	{ TYPE(alarm_request), "alarm", { .values = VALUES("NONE", "NOSPACE", "CORRUPT") } },
+	{ TYPE(alarm), "member_id", { .name = "memberID" } },
+	{ TYPE(alarm), "alarm", { .values = VALUES("NONE", "NOSPACE", "CORRUPT") } },
+	{ TYPE(move_leader_request), "target_id", { .name = "targetID" } },
+
+	{ TYPE(authenticate_request), "name", { .text = true } },
+	{ TYPE(authenticate_request), "password", { .text = true } },
+	{ TYPE(authenticate_response), "token", { .text = true } },
+};
+
+/* These two are in capitals in every message. */
+static const char *spell_field_name(const char *name)
+{
+	if (strcmp(name, "id") == 0)
+		return "ID";
+	return strcmp(name, "ttl") == 0 ? "TTL" : name;
+}
+
+struct json_mapping json_mapping_of(
+    const ProtobufCMessageDescriptor *type, const ProtobufCFieldDescriptor *field)
+{
+	struct json_mapping m = { .text = field->type == PROTOBUF_C_TYPE_STRING };
+
+	for (size_t i = 0; i < sizeof(json_exceptions) / sizeof(json_exceptions[0]); i++)
+		if (json_exceptions[i].type == type && strcmp(json_exceptions[i].field, field->name) == 0)
+			m = json_exceptions[i].is;
+	if (m.name == NULL)
+		m.name = spell_field_name(field->name);
+	if (field->type == PROTOBUF_C_TYPE_MESSAGE)
+		m.message = field->descriptor;
+	return m;
+}

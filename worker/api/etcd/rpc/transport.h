@@ -1,0 +1,39 @@
+#ifndef WORKER_API_ETCD_RPC_TRANSPORT_H
+#define WORKER_API_ETCD_RPC_TRANSPORT_H
+
+#include "common/format/grpc_wire.h"
+#include "worker/api/etcd/rpc/grpc.h"
+
+/* How the messages and the status of a call travel over HTTP. The functions do what those of grpc.h promise.
+ * grpc_begin_message() leaves GRPC_PREFIX_BYTES of room in any transport. */
+
+struct grpc_transport {
+	const char *hasleader; /* the name of the header with that metadata */
+	size_t growth; /* a response takes at most about this many times the bytes of its protobuf */
+	bool (*take_request)(struct call *c, struct bytes body, struct bytes *message);
+	bool (*take_message)(struct call *c, struct bytes *input, size_t most, struct bytes *message);
+	void (*end_message)(struct call *c, size_t start, const ProtobufCMessageDescriptor *type);
+	void (*fail)(struct call *c); /* the call finishes with an error; may be NULL */
+	void (*head)(struct call *c, struct response *out);
+	void (*trailers)(struct call *c, struct buf *out); /* may be NULL */
+};
+
+const struct grpc_transport *grpc_transport_of(const struct call *c);
+
+/* The HTTP status under which the metrics count a call. */
+int grpc_counted_status(enum grpc_code code);
+/* Like etcd_fail(), for a message that is too large. */
+enum grpc_code grpc_fail_for_size(struct buf *why, size_t size, size_t most);
+
+/* framing.c: gRPC itself. */
+extern const struct grpc_transport framing_transport;
+/* For struct dialect. */
+int framing_refuse(const struct request *q, enum err e, struct bytes why, struct response *out);
+
+/* gateway.c: JSON over any version of HTTP. */
+extern const struct grpc_transport gateway_transport;
+/* For struct dialect. */
+int gateway_refuse(const struct request *q, enum err e, struct bytes why, struct response *out);
+struct bytes gateway_path(struct bytes path);
+
+#endif

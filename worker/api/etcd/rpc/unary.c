@@ -1,0 +1,74 @@
+#include "worker/api/etcd/rpc/unary.h"
+
+/* etcd's limit for a request that writes. Kubernetes repeats a larger one with less in it. */
+#define WRITE_BYTES_MAX ((size_t)1536 * 1024)
+
+enum grpc_code unary_unpack(struct unary_call *c, struct proto_memory *memory,
+    const ProtobufCMessageDescriptor *type, struct bytes message, void **out)
+{
+	if ((*out = proto_unpack(memory, type, message)) != NULL)
+		return GRPC_OK;
+	if (memory->exceeded)
+		return etcd_fail(&c->op->why, ETCD_TOO_LARGE);
+	buf_clear(&c->op->why);
+	buf_printf(&c->op->why, "grpc: error unmarshalling request: it is no valid %s", type->short_name);
+	return GRPC_INTERNAL;
+}
+
+enum grpc_code unary_parse(const struct unary *method, struct unary_call *c, struct bytes message)
+{
+	struct proto_memory memory = { 0 };
+	void *request;
+	enum grpc_code code = unary_unpack(c, &memory, method->type, message, &request);
+
+	c->asks = true;
+	if (code == GRPC_OK)
+		code = method->parse(c, request);
+	proto_memory_free(&memory);
+	if (code == GRPC_OK && c->asks && c->op->kind == REQUEST_WRITE && message.size > WRITE_BYTES_MAX)
+		code = etcd_fail(&c->op->why, ETCD_TOO_LARGE);
+	c->asks = c->asks && code == GRPC_OK;
+	return code;
+}
+
+enum grpc_code unary_render(const struct unary *method, struct unary_call *c, const struct answer *a)
+{
+	size_t room = c->room < UNARY_RESPONSE_BYTES_MAX ? c->room : UNARY_RESPONSE_BYTES_MAX;
+	enum grpc_code code;
+
+	c->asks = false;
+	if (a->error != ERR_OK && a->error != method->expected[0] && a->error != method->expected[1] &&
+	    a->error != method->expected[2])
+		return etcd_fail_for(&c->op->why, a);
+	code = method->render(c, a);
+	if (code == GRPC_OK && c->asks && c->out->size + c->held > room)
+		code = etcd_fail_with(&c->op->why, GRPC_RESOURCE_EXHAUSTED,
+		    "the response needs more than the %zu bytes that this node has for it; ask with a limit",
+		    room);
+	c->asks = c->asks && code == GRPC_OK;
+	return code;
+}
+
+void unary_fini(struct unary_call *c)
+{
+	if (c->state != NULL)
+		c->free_state(c->state);
+	c->state = NULL;
+}
+
+void unary_put_header(struct unary_call *c, uint64_t revision)
+{
+	Etcd__HeaderResponse response = ETCD__HEADER_RESPONSE__INIT;
+	Etcd__Header header = unary_header(c, revision);
+
+	response.header = &header;
+	proto_pack(c->out, &response.base);
+}
+
+struct kv_step_result unary_first_step(const struct answer *a)
+{
+	struct reader r = reader_of(a->result.steps);
+	struct kv_step_result step;
+
+	return kv_step_result_get(&r, &step) ? step : (struct kv_step_result){ 0 };
+}

@@ -1,0 +1,126 @@
+#include "worker/api/json/json_load.h"
+
+#include "common/text/text.h"
+#include "worker/api/json/json_extent.h"
+
+#define LIFTED_BYTES_LEAST 64
+
+/* A string that is a value, in the order of the text. */
+struct json_literal {
+	size_t at, size; /* of its content; size 0: it was not lifted */
+};
+
+struct json_lift {
+	struct bytes text;
+	struct buf rest; /* the text with empty strings in place of the lifted ones */
+	struct buf literals;
+	size_t restored; /* bytes of `literals` */
+};
+
+static bool is_member_name(struct bytes text, size_t behind)
+{
+	while (behind < text.size && text.data[behind] <= ' ')
+		behind++;
+	return behind < text.size && text.data[behind] == ':';
+}
+
+/* Returns false if there is nothing to lift. */
+static bool lift_literals(struct json_lift *l)
+{
+	struct bytes text = l->text;
+	size_t copied = 0;
+
+	for (size_t at = 0; at < text.size; at++) {
+		struct json_literal s = { .at = at + 1 };
+
+		if (text.data[at] != '"')
+			continue;
+		s.size = text_literal_bytes(bytes_of(text.data + s.at, text.size - s.at));
+		if ((at = json_string_end(text, s.at + s.size)) >= text.size || is_member_name(text, at + 1))
+			continue;
+		if (at != s.at + s.size || s.size < LIFTED_BYTES_LEAST) {
+			s.size = 0;
+		} else {
+			buf_append(&l->rest, bytes_of(text.data + copied, s.at - copied));
+			copied = at;
+		}
+		buf_append(&l->literals, bytes_of(&s, sizeof(s)));
+	}
+	if (copied > 0)
+		buf_append(&l->rest, bytes_of(text.data + copied, text.size - copied));
+	return copied > 0;
+}
+
+/* jansson keeps the members of an object in the order of the text. False: it has no memory. */
+static bool restore_literals(struct json_lift *l, json_t *value)
+{
+	struct json_literal s;
+	bool good = true;
+
+	for (size_t i = 0; good && i < json_array_size(value); i++)
+		good = restore_literals(l, json_array_get(value, i));
+	for (void *at = json_object_iter(value); good && at != NULL; at = json_object_iter_next(value, at))
+		good = restore_literals(l, json_object_iter_value(at));
+	if (!json_is_string(value))
+		return good;
+	memcpy(&s, l->literals.data + l->restored, sizeof(s));
+	l->restored += sizeof(s);
+	return s.size == 0 || json_string_setn_nocheck(value, (const char *)l->text.data + s.at, s.size) == 0;
+}
+
+static json_t *load_by_jansson(struct bytes text, size_t flags, json_error_t *error)
+{
+	return json_loadb(
+	    text.size > 0 ? (const char *)text.data : "", text.size, JSON_REJECT_DUPLICATES | flags, error);
+}
+
+json_t *json_load_text(struct bytes text, size_t flags, json_error_t *error)
+{
+	struct json_lift l = { .text = text };
+	json_t *document = lift_literals(&l) ? load_by_jansson(buf_bytes(&l.rest), flags, error) : NULL;
+
+	if (document != NULL && !restore_literals(&l, document)) {
+		json_decref(document);
+		document = NULL;
+	}
+	buf_free(&l.rest);
+	buf_free(&l.literals);
+	/* An error must name its place in the text as it was sent. */
+	return document != NULL ? document : load_by_jansson(text, flags, error);
+}
+
+/* Returns the digits that follow the colon of a member. `rest` begins behind its name. */
+static struct bytes digits_of_member(struct bytes rest)
+{
+	size_t size = 0;
+
+	rest = json_skip_blanks(rest);
+	if (rest.size == 0 || rest.data[0] != ':')
+		return bytes_of(rest.data, 0);
+	rest = json_skip_blanks(bytes_of(rest.data + 1, rest.size - 1));
+	while (size < rest.size && rest.data[size] >= '0' && rest.data[size] <= '9')
+		size++;
+	return bytes_of(rest.data, size);
+}
+
+void json_quote_large(struct bytes text, const char *name, struct buf *to)
+{
+	size_t copied = 0;
+
+	for (size_t at = 0; at < text.size; at++) {
+		size_t start = at + 1;
+		struct bytes digits;
+		uint64_t number;
+
+		if (text.data[at] != '"' || (at = json_string_end(text, start)) >= text.size ||
+		    !text_is(bytes_of(text.data + start, at - start), name))
+			continue;
+		digits = digits_of_member(bytes_of(text.data + at + 1, text.size - at - 1));
+		if (!text_number(digits, &number) || number <= INT64_MAX)
+			continue;
+		buf_append(to, bytes_of(text.data + copied, (size_t)(digits.data - text.data) - copied));
+		buf_printf(to, "\"%.*s\"", (int)digits.size, (const char *)digits.data);
+		copied = (size_t)(digits.data - text.data) + digits.size;
+	}
+	buf_append(to, bytes_of(text.data + copied, text.size - copied));
+}
