@@ -11,7 +11,7 @@
 #include "worker/kv/hash.h"
 #include "worker/kv/scrub.h"
 #include "worker/kv/state.h"
-#include "worker/kv/value_frame.h"
+#include "worker/kv/values/value_frame.h"
 #include "worker/store/value_dir.h"
 
 #define STEPS_MAX 100000

@@ -3,8 +3,8 @@
 
 #include "tests/common/fake_disk.h"
 #include "tests/common/kv_drive.h"
-#include "worker/kv/collector.h"
-#include "worker/kv/values.h"
+#include "worker/kv/values/collector.h"
+#include "worker/kv/values/values.h"
 
 /* A kv_drive on a table in memory, with value files in the directory "state" of a fake disk. Errors fail the test unless they are returned. */
 struct apart {

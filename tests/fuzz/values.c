@@ -3,7 +3,7 @@
 #include "tests/common/fake_disk.h"
 #include "tests/common/mem_table.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/kv/collector.h"
+#include "worker/kv/values/collector.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/scrub.h"
 #include "worker/kv/state.h"

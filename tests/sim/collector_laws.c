@@ -6,7 +6,7 @@
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/state_dirs.h"
 #include "tests/sim/universe.h"
-#include "worker/kv/collector.h"
+#include "worker/kv/values/collector.h"
 #include "worker/kv/image/image_scan.h"
 #include "worker/kv/state.h"
 #include "worker/replica/base/context.h"

@@ -4,7 +4,7 @@
 #include "tests/sim/access_laws.h"
 #include "tests/sim/universe.h"
 #include "worker/replica/apply_entry.h"
-#include "worker/kv/allowance.h"
+#include "worker/kv/txn/allowance.h"
 #include "worker/kv/record.h"
 
 static struct kv_result decode(struct bytes encoded)

@@ -3,7 +3,7 @@
 
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/universe.h"
-#include "worker/kv/allowance.h"
+#include "worker/kv/txn/allowance.h"
 #include "worker/replica/maintenance/space.h"
 #include "worker/replica/requests/room.h"
 

@@ -3,7 +3,7 @@
 
 #include "common/os/disk.h"
 #include "tests/sim/plan.h"
-#include "worker/kv/value_files.h"
+#include "worker/kv/values/value_files.h"
 
 /* The directories of numbered states on a simulated disk. They hold only value files, because the tables are in memory. */
 

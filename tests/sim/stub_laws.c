@@ -8,7 +8,7 @@
 #include "tests/sim/state_dirs.h"
 #include "tests/sim/universe.h"
 #include "worker/kv/hash.h"
-#include "worker/kv/value_frame.h"
+#include "worker/kv/values/value_frame.h"
 
 static struct stub decode_stub(const struct node *n, struct bytes row)
 {

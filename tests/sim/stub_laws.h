@@ -1,7 +1,7 @@
 #ifndef TESTS_SIM_STUB_LAWS_H
 #define TESTS_SIM_STUB_LAWS_H
 
-#include "worker/kv/ledger.h"
+#include "worker/kv/values/ledger.h"
 
 /*
  * The laws of a state's stubs, seen from its table and its disk. They hold at each start, adoption and commit.

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_leases.h"
-#include "worker/kv/allowance.h"
+#include "worker/kv/txn/allowance.h"
 
 #define MIB ((size_t)1024 * 1024)
 

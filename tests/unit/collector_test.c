@@ -17,7 +17,7 @@
 #include "tests/common/mem_table.h"
 #include "worker/kv/history/segment.h"
 #include "worker/kv/history/window.h"
-#include "worker/kv/value_frame.h"
+#include "worker/kv/values/value_frame.h"
 
 /* Key i begins in file 1 + i / 10. */
 #define FRAME UINT64_C(1000)

@@ -1,4 +1,4 @@
-/* links: worker/http_worker/meter.c worker/api/ common/text/timestamp.c common/format/snapshot_file.c worker/http/message.c common/text/text.c worker/kv/op.c common/report/metric.c common/report/metric_text.c common/report/status.c common/ipc/hot.c common/ipc/member.c common/net/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c tests/common/child.c -ljansson -lcrypto */
+/* links: worker/http_worker/meter.c worker/api/ common/text/timestamp.c common/format/snapshot_file.c worker/http/message.c common/text/text.c worker/kv/txn/op.c common/report/metric.c common/report/metric_text.c common/report/status.c common/ipc/hot.c common/ipc/member.c common/net/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c tests/common/child.c -ljansson -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* links: worker/kv/txn_walk.c worker/kv/op.c common/wire.c common/buf.c common/mem.c */
+/* links: worker/kv/txn/txn_walk.c worker/kv/txn/op.c common/wire.c common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>
@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_steps.h"
-#include "worker/kv/txn_walk.h"
+#include "worker/kv/txn/txn_walk.h"
 
 #define T(text) bytes_text(text)
 #define NONE ((struct bytes){ NULL, 0 })

@@ -16,7 +16,7 @@
 #include "tests/common/hex.h"
 #include "tests/common/kv_apart.h"
 #include "tests/common/mem_table.h"
-#include "worker/kv/value_frame.h"
+#include "worker/kv/values/value_frame.h"
 
 #define T(text) bytes_text(text)
 

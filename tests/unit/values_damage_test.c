@@ -22,7 +22,7 @@
 #include "worker/kv/history/window.h"
 #include "worker/kv/image/image_frame.h"
 #include "worker/kv/state.h"
-#include "worker/kv/value_frame.h"
+#include "worker/kv/values/value_frame.h"
 
 #define T(text) bytes_text(text)
 #define VALUE ((size_t)20)

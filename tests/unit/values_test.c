@@ -17,7 +17,7 @@
 #include "tests/common/mem_table.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/lease/timers.h"
-#include "worker/kv/value_frame.h"
+#include "worker/kv/values/value_frame.h"
 #include "worker/store/value_dir.h"
 
 #define T(text) bytes_text(text)

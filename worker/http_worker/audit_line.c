@@ -4,7 +4,7 @@
 
 #include "common/ipc/member.h"
 #include "common/text/text.h"
-#include "worker/kv/txn_walk.h"
+#include "worker/kv/txn/txn_walk.h"
 
 struct key_list {
 	struct buf *to;

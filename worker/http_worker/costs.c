@@ -4,7 +4,7 @@
 
 #include "common/ipc/hot.h"
 #include "worker/http_worker/credential.h"
-#include "worker/kv/txn_walk.h"
+#include "worker/kv/txn/txn_walk.h"
 
 struct cost_walk {
 	struct ipc *to; /* NULL: only count the parts */

@@ -1,11 +1,11 @@
 #include <assert.h>
 
-#include "worker/kv/allowance.h"
-#include "worker/kv/check.h"
+#include "worker/kv/txn/allowance.h"
+#include "worker/kv/txn/check.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/meta.h"
-#include "worker/kv/run.h"
+#include "worker/kv/txn/run.h"
 #include "worker/kv/tokens.h"
 
 static void refuse_command(struct buf *result, uint64_t revision, enum err e)

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "worker/kv/lease/expiry.h"
-#include "worker/kv/collector.h"
+#include "worker/kv/values/collector.h"
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/lease/timers.h"

@@ -3,7 +3,7 @@
 
 #include "common/wire.h"
 #include "worker/kv/kv.h"
-#include "worker/kv/value_files.h"
+#include "worker/kv/values/value_files.h"
 
 /*
  * The encoding of records in the tables, the same on every node. Each record begins with a format (u8), whose numbers

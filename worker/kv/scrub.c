@@ -4,7 +4,7 @@
 
 #include "worker/kv/hash.h"
 #include "worker/kv/state.h"
-#include "worker/kv/value_frame.h"
+#include "worker/kv/values/value_frame.h"
 
 /* What a record costs besides its bytes. */
 #define SCRUB_RECORD_COST 256

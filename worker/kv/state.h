@@ -2,7 +2,7 @@
 #define WORKER_KV_STATE_H
 
 #include "worker/kv/overlay.h"
-#include "worker/kv/values.h"
+#include "worker/kv/values/values.h"
 #include "worker/kv/history/view.h"
 
 /* What a changed row adds to the table's own log, besides its bytes. */

@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_TOMBSTONES_H
 #define WORKER_KV_TOMBSTONES_H
 
-#include "worker/kv/run_context.h"
+#include "worker/kv/txn/run_context.h"
 
 /*
  * TABLE_TOMBSTONES: when keys were last deleted, in bounded space (docs/decisions/0057). An answer may be too high, because keys

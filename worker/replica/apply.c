@@ -7,7 +7,7 @@
 #include "worker/replica/base/leader_clock.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/apply_entry.h"
-#include "worker/kv/allowance.h"
+#include "worker/kv/txn/allowance.h"
 #include "worker/kv/lease/locks.h"
 #include "worker/kv/lease/timers.h"
 #include "worker/replica/agreement.h"

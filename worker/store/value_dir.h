@@ -2,7 +2,7 @@
 #define WORKER_STORE_VALUE_DIR_H
 
 #include "common/os/disk.h"
-#include "worker/kv/value_files.h"
+#include "worker/kv/values/value_files.h"
 
 /* Value files in a directory of a disk. Each is named "values." and its number, as 16 hexadecimal digits. */
 

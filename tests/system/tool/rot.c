@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "worker/kv/tables.h"
-#include "worker/kv/values.h"
+#include "worker/kv/values/values.h"
 #include "worker/store/store.h"
 
 /*

@@ -5,7 +5,7 @@
 
 #include "common/mem.h"
 #include "worker/kv/tables.h"
-#include "worker/kv/values.h"
+#include "worker/kv/values/values.h"
 #include "worker/store/handles.h"
 #include "worker/store/store.h"
 

@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_ACCESS_ACCESS_STEPS_H
 #define WORKER_KV_ACCESS_ACCESS_STEPS_H
 
-#include "worker/kv/run_context.h"
+#include "worker/kv/txn/run_context.h"
 
 /* Is this PUT_PRINCIPAL, DELETE_PRINCIPAL or SET_ACCESS well-formed, and within the limits? */
 bool access_change_is_valid(const struct kv_step *s);

@@ -1,6 +1,6 @@
 #include "worker/kv/access/permit.h"
 
-#include "worker/kv/txn_walk.h"
+#include "worker/kv/txn/txn_walk.h"
 
 enum err permit_for(
     const struct principals *all, struct kv_caller caller, struct buf *needs, struct permit *out)

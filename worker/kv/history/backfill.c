@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "worker/kv/collector.h"
+#include "worker/kv/values/collector.h"
 #include "worker/kv/history/floor.h"
 #include "worker/kv/state.h"
 

@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_HISTORY_CHANGE_LIST_H
 #define WORKER_KV_HISTORY_CHANGE_LIST_H
 
-#include "worker/kv/run_context.h"
+#include "worker/kv/txn/run_context.h"
 
 /* Lists the changes of a range of keys, newest revision first (docs/decisions/0062). It reads only the window, and no value. */
 

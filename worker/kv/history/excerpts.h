@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_HISTORY_EXCERPTS_H
 #define WORKER_KV_HISTORY_EXCERPTS_H
 
-#include "worker/kv/run_context.h"
+#include "worker/kv/txn/run_context.h"
 
 /* Copies revisions out of the window, for a member that lacks them (backfill.h). */
 

@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_HISTORY_VERSIONS_H
 #define WORKER_KV_HISTORY_VERSIONS_H
 
-#include "worker/kv/run_context.h"
+#include "worker/kv/txn/run_context.h"
 
 /* The steps that tell what this node's window holds: the versions of a key, and the times of revisions (steps.def). */
 

@@ -4,7 +4,7 @@
 #include "worker/kv/changes.h"
 #include "worker/kv/history/cursors.h"
 #include "worker/kv/history/window.h"
-#include "worker/kv/values.h"
+#include "worker/kv/values/values.h"
 
 /* The state as a step sees it: the written records, either with the changes of the entry being applied on top, or with the
  * changes after some revision undone. A record that it shows may be a stub, but its costs are those of the whole record. */

@@ -7,7 +7,7 @@
 #include "worker/kv/settings.h"
 #include "worker/kv/meta.h"
 #include "worker/kv/tokens.h"
-#include "worker/kv/values.h"
+#include "worker/kv/values/values.h"
 
 #define COMMIT_BYTES (1024 * 1024)
 

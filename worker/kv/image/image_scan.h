@@ -2,7 +2,7 @@
 #define WORKER_KV_IMAGE_IMAGE_SCAN_H
 
 #include "worker/kv/image/image.h"
-#include "worker/kv/ledger.h"
+#include "worker/kv/values/ledger.h"
 
 /* Keeps the old record for the image. kv_write_changes() calls it before it makes a change. The error is that of the state's
  * table. */

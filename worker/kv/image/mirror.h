@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_IMAGE_MIRROR_H
 #define WORKER_KV_IMAGE_MIRROR_H
 
-#include "worker/kv/values.h"
+#include "worker/kv/values/values.h"
 
 /*
  * Moves a state into another table while entries are applied to it. A mirror reads the records in slices, and notes

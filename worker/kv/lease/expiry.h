@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_LEASE_EXPIRY_H
 #define WORKER_KV_LEASE_EXPIRY_H
 
-#include "worker/kv/run_context.h"
+#include "worker/kv/txn/run_context.h"
 
 /* What an entry does when a lease ends or a deadline passes. The leader decides when (timers.h). */
 

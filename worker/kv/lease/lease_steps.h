@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_LEASE_LEASE_STEPS_H
 #define WORKER_KV_LEASE_LEASE_STEPS_H
 
-#include "worker/kv/run_context.h"
+#include "worker/kv/txn/run_context.h"
 
 /* The steps on leases (kv.h). They return r->error. */
 enum err step_grant(struct run *r, const struct kv_step *s);

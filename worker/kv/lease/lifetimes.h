@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_LEASE_LIFETIMES_H
 #define WORKER_KV_LEASE_LIFETIMES_H
 
-#include "worker/kv/run_context.h"
+#include "worker/kv/txn/run_context.h"
 
 /* A key is permanent, or ends with a lease, or has a deadline of its own. This file keeps the rows of the last two. */
 

@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_LEASE_LOCK_STEPS_H
 #define WORKER_KV_LEASE_LOCK_STEPS_H
 
-#include "worker/kv/run_context.h"
+#include "worker/kv/txn/run_context.h"
 
 /* The steps on locks (kv.h). They return r->error. */
 enum err step_lock(struct run *r, const struct kv_step *s, struct kv_step_result *said);

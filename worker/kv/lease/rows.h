@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_LEASE_ROWS_H
 #define WORKER_KV_LEASE_ROWS_H
 
-#include "worker/kv/run_context.h"
+#include "worker/kv/txn/run_context.h"
 
 /*
  * TABLE_LEASES: leases, deadlines, waiters, and the indexes that find them. The key of a row is its kind, a number in

@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_LEASE_SESSIONS_H
 #define WORKER_KV_LEASE_SESSIONS_H
 
-#include "worker/kv/run_context.h"
+#include "worker/kv/txn/run_context.h"
 
 /* A session is a lease with a description and a lock delay (docs/decisions/0057). It holds the keys that are attached to it. */
 

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "common/report/log.h"
-#include "worker/kv/collector.h"
-#include "worker/kv/value_files.h"
+#include "worker/kv/values/collector.h"
+#include "worker/kv/values/value_files.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/maintenance/maintenance.h"
 #include "worker/replica/maintenance/retention.h"

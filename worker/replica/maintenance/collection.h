@@ -4,7 +4,7 @@
 #include "worker/replica/base/context.h"
 
 /*
- * Runs the collector of the value files (worker/kv/collector.h) in steps on the state lane, and removes the files that it has
+ * Runs the collector of the value files (worker/kv/values/collector.h) in steps on the state lane, and removes the files that it has
  * dropped on the maintenance lane. When disk space gets short, the window gives up the files that only it needs.
  */
 void collection_init(struct replica *r);

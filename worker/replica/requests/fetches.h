@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_REQUESTS_FETCHES_H
 #define WORKER_REPLICA_REQUESTS_FETCHES_H
 
-#include "worker/kv/value_files.h"
+#include "worker/kv/values/value_files.h"
 #include "worker/replica/base/context.h"
 
 /*

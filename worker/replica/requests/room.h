@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_REQUESTS_ROOM_H
 #define WORKER_REPLICA_REQUESTS_ROOM_H
 
-#include "worker/kv/allowance.h"
+#include "worker/kv/txn/allowance.h"
 #include "worker/replica/base/context.h"
 
 /*

@@ -1,0 +1,101 @@
+#include "worker/kv/txn/allowance.h"
+
+#include "worker/kv/record.h"
+#include "worker/kv/txn/txn_walk.h"
+
+/* Any command may also sweep tokens, store its own, and hand a lock over. */
+#define COMMAND_BYTES 8192
+#define TOMBSTONE_ROW_BYTES (KV_DELETE_ROW_ROOM + 4 * TOMBSTONE_LEVELS * TOMBSTONE_SLOTS * 8)
+#define TOMBSTONE_ROWS_MAX 16
+#define RECORD_HEAD_BYTES 64
+
+struct estimator {
+	struct allowance_estimate estimate;
+	uint64_t deletions;
+};
+
+static bool step_only_removes(enum kv_step_kind kind)
+{
+	return kind == STEP_DELETE || kind == STEP_DELETE_IF || kind == STEP_DELETE_RANGE ||
+	       kind == STEP_REVOKE || kind == STEP_EXPIRE || kind == STEP_COMPACT || kind == STEP_UNLOCK ||
+	       kind == STEP_WITHDRAW || kind == STEP_DELETE_PRINCIPAL;
+}
+
+/* A key or a lease would end if these had to wait for space. */
+static bool step_only_prolongs(enum kv_step_kind kind)
+{
+	return kind == STEP_RENEW || kind == STEP_REFRESH;
+}
+
+/* Leases, locks and times to live have rows of their own. */
+static uint64_t estimate_rows(const struct txn_part *part)
+{
+	return part->subject == SUBJECT_KEYS && part->step->lease == 0 && part->step->ttl_ms == 0 ? 1 : 4;
+}
+
+static enum err estimate_part(void *arg, const struct txn_part *part)
+{
+	const struct kv_step *s = part->step;
+	struct estimator *e = arg;
+	uint64_t head;
+
+	if (s == NULL || (part->access != ACCESS_WRITE && s->kind != STEP_RENEW))
+		return ERR_OK;
+	head = s->key.size + s->content_type.size + RECORD_HEAD_BYTES;
+	e->estimate.bytes += estimate_rows(part) * (KV_DELETE_ROW_ROOM + 4 * head) + s->value.size;
+	if (!step_only_removes(s->kind))
+		e->estimate.adds |= !step_only_prolongs(s->kind);
+	else if (e->deletions++ < TOMBSTONE_ROWS_MAX)
+		e->estimate.bytes += TOMBSTONE_ROW_BYTES;
+	return ERR_OK;
+}
+
+struct allowance_estimate allowance_estimate(struct bytes txn)
+{
+	struct estimator e = { .estimate.bytes = COMMAND_BYTES };
+
+	txn_walk(txn, estimate_part, &e);
+	return e.estimate;
+}
+
+/* --- the cost. Like every rule of apply, it can change only with a feature level. --- */
+
+static uint64_t value_bytes_of(enum kv_table table, struct bytes row)
+{
+	struct record record;
+
+	return table == TABLE_KEYS && record_get(row, &record) == ERR_OK ? record.value_size : 0;
+}
+
+/* Key and record without the value are written twice: to the B-tree or the window, and to the table's log. */
+static uint64_t cost_of_row(const struct kv_change *c, struct bytes row, bool writes_value)
+{
+	uint64_t value_bytes;
+
+	if (row.size == 0)
+		return 0;
+	value_bytes = value_bytes_of(c->table, row);
+	return 2 * (c->key.size + (c->table == TABLE_KEYS ? row_record_bytes(row) : row.size) - value_bytes) +
+	       (writes_value ? value_bytes : 0);
+}
+
+uint64_t allowance_cost(const struct kv_changes *changes)
+{
+	uint64_t cost = 0;
+
+	for (size_t i = 0; i < kv_changes_count(changes); i++) {
+		struct kv_change c = kv_changes_at(changes, i);
+
+		cost += KV_DELETE_ROW_ROOM + cost_of_row(&c, c.old_record, false) +
+			cost_of_row(&c, c.new_record, true);
+	}
+	return cost;
+}
+
+uint64_t allowance_exceeded(struct bytes result)
+{
+	struct reader reader = reader_of(result);
+	struct kv_result r;
+
+	return kv_result_get(&reader, &r) && r.error == ERR_ALLOWANCE ? r.present : 0;
+}

@@ -1,0 +1,27 @@
+#ifndef WORKER_KV_TXN_ALLOWANCE_H
+#define WORKER_KV_TXN_ALLOWANCE_H
+
+#include "worker/kv/kv.h"
+
+/*
+ * What a write may take of the disk (docs/decisions/0065). A command carries an *allowance*, so that nodes can tell before they
+ * apply it whether it fits. Its *cost* is known only at apply. If that exceeds the allowance, every node refuses the command
+ * with ERR_ALLOWANCE and names the cost, and the origin tries again with more.
+ *
+ * Both are bytes in value files, the B-tree, its log and the window. They leave out the command itself in the Raft log.
+ */
+
+/* What the steps of a checked txn say about its cost. */
+struct allowance_estimate {
+	uint64_t bytes; /* enough, unless it writes much more than it carries */
+	bool adds; /* a step may add to the state. Without one, the txn may use the reserve of a full disk */
+};
+struct allowance_estimate allowance_estimate(struct bytes txn);
+
+/* The cost of these changes. It is the same on every node, wherever that keeps its values. */
+uint64_t allowance_cost(const struct kv_changes *changes);
+
+/* If this encoded kv_result refuses a command for its allowance, returns the command's cost; otherwise 0. */
+uint64_t allowance_exceeded(struct bytes result);
+
+#endif

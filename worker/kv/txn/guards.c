@@ -1,0 +1,176 @@
+#include "worker/kv/txn/guards.h"
+
+#include <assert.h>
+
+#include "worker/kv/record.h"
+#include "worker/kv/txn/txn_walk.h"
+
+/* The other kinds of guards are short forms of a compare. */
+static struct kv_guard as_compare(struct kv_guard g)
+{
+	if (guard_is_about_lock(&g)) {
+		g.target = TARGET_CREATE;
+		g.relation = RELATION_EQUAL;
+	} else if (g.kind != GUARD_COMPARE) {
+		g.target = g.kind == GUARD_MODIFY ? TARGET_MODIFY : TARGET_VERSION;
+		g.relation = g.kind == GUARD_EXISTS ? RELATION_GREATER : RELATION_EQUAL;
+	}
+	return g;
+}
+
+static int order_numbers(uint64_t a, uint64_t b)
+{
+	return (a > b) - (a < b);
+}
+
+static int order_target(const struct kv_guard *g, const struct record *record)
+{
+	switch ((enum kv_target)g->target) {
+	case TARGET_CREATE:
+		return order_numbers(record->create, g->number);
+	case TARGET_MODIFY:
+		return order_numbers(record->modify, g->number);
+	case TARGET_VERSION:
+		return order_numbers(record->version, g->number);
+	case TARGET_LEASE:
+		return order_numbers(record->lease, g->number);
+	case TARGET_VALUE:
+		return bytes_compare(record->value, g->value);
+	}
+	assert(!"a checked target");
+}
+
+static bool is_in_set(struct bytes set, uint64_t number)
+{
+	for (struct reader r = reader_of(set); r.left > 0;)
+		if (wire_get_u64(&r) == number)
+			return true;
+	return false;
+}
+
+/* The record of an absent key is all zeros. */
+static bool holds(const struct kv_guard *g, const struct record *record)
+{
+	int order = order_target(g, record);
+
+	if (g->target == TARGET_VALUE && record->version == 0)
+		return false;
+	switch ((enum kv_relation)g->relation) {
+	case RELATION_EQUAL:
+		return order == 0;
+	case RELATION_UNEQUAL:
+		return order != 0;
+	case RELATION_LESS:
+		return order < 0;
+	case RELATION_GREATER:
+		return order > 0;
+	case RELATION_IN:
+		return is_in_set(g->value, record->modify);
+	case RELATION_NOT_IN:
+		return !is_in_set(g->value, record->modify);
+	}
+	assert(!"a checked relation");
+}
+
+/* One guard that is being evaluated. */
+struct trial {
+	struct kv *kv;
+	struct budget *budget;
+	struct kv_guard guard;
+	uint64_t present; /* the modify revision or the token of the last record tried */
+	enum err e; /* ERR_CONDITION: the guard does not hold for that record */
+};
+
+/* Always waits for the value. A branch may renew a lease, so it must not be chosen by a guess. */
+static enum err load_compared(struct values *v, struct bytes key, struct bytes *row)
+{
+	bool impatient = v->impatient;
+	enum err e;
+
+	v->impatient = false;
+	e = values_load(v, key, row);
+	v->impatient = impatient;
+	return e;
+}
+
+static void try_record(struct trial *t, struct bytes key, struct bytes encoded)
+{
+	struct record record = { 0 };
+
+	if (t->guard.target == TARGET_VALUE &&
+	    (t->e = load_compared(&t->kv->values, key, &encoded)) != ERR_OK)
+		return;
+	if (encoded.size > 0 && (t->e = record_get(encoded, &record)) != ERR_OK)
+		return;
+	t->present = guard_is_about_lock(&t->guard) ? record.create : record.modify;
+	t->e = holds(&t->guard, &record) ? ERR_OK : ERR_CONDITION;
+}
+
+/* Every key passes this compare, so the first one settles it for a range of any size. */
+static bool asks_existence(const struct kv_guard *g)
+{
+	return g->target == TARGET_VERSION && g->relation == RELATION_GREATER && g->number == 0;
+}
+
+static bool on_compared(void *arg, struct bytes key, struct bytes record)
+{
+	struct trial *t = arg;
+
+	if ((t->e = budget_visit(t->budget, t->kv)) == ERR_OK)
+		try_record(t, key, record);
+	return t->e == ERR_OK && !asks_existence(&t->guard);
+}
+
+static enum err try_guard(struct trial *t)
+{
+	const struct kv_guard *g = &t->guard;
+	struct view *v = &t->kv->view;
+	struct bytes record = { NULL, 0 };
+	enum err e;
+
+	/* This outcome stands if no key is found. */
+	try_record(t, g->key, record);
+	if (g->scope != SCOPE_KEY)
+		e = view_scan(v, TABLE_KEYS,
+		    range_of((enum kv_scope)g->scope, g->key, g->to, &t->kv->range_end), false, on_compared,
+		    t);
+	else if ((e = view_get(v, guard_is_about_lock(g) ? TABLE_LOCKS : TABLE_KEYS, g->key, &record)) ==
+		 ERR_OK)
+		try_record(t, g->key, record);
+	if (e == ERR_OK || e == ERR_NOT_FOUND)
+		e = budget_check_view(t->budget, t->kv);
+	return e == ERR_OK ? t->e : e;
+}
+
+/* Evaluates either the fences or the other guards. */
+static enum err try_guards(
+    struct kv *kv, struct budget *budget, struct bytes guards, bool fences, struct kv_result *head)
+{
+	struct reader reader = reader_of(guards);
+	uint32_t number = 0;
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && reader.left > 0) {
+		struct trial t = { .kv = kv, .budget = budget };
+
+		kv_guard_get(&reader, &t.guard);
+		if ((t.guard.kind == GUARD_FENCE) != fences)
+			continue;
+		t.guard = as_compare(t.guard);
+		if ((e = try_guard(&t)) == ERR_CONDITION) {
+			head->failed_guard = number;
+			head->present = t.present;
+		}
+		number++;
+	}
+	return e;
+}
+
+enum err guards_evaluate(struct kv *kv, struct budget *budget, struct bytes guards, struct kv_result *head)
+{
+	enum err e = try_guards(kv, budget, guards, true, head);
+
+	if (e != ERR_OK)
+		return e == ERR_CONDITION ? ERR_FENCE : e;
+	return try_guards(kv, budget, guards, false, head);
+}

@@ -1,0 +1,218 @@
+#define _GNU_SOURCE /* memmem */
+#include "worker/kv/txn/page.h"
+
+#include <string.h>
+
+#include "worker/kv/txn/txn_walk.h"
+
+/* One page that is being filled. */
+struct page {
+	struct run *run;
+	const struct kv_step *step;
+	struct kv_step_result *said;
+	enum err e;
+	bool reverse;
+	uint64_t limit, skipped;
+	size_t start; /* of the page in run->out */
+	uint64_t scanned_before; /* view->scanned_bytes when the page began */
+	struct buf listed; /* the folder at which the scan has stopped, to go on beyond it; empty: none */
+	struct buf overdue; /* the folder at whose name the page should have ended; empty: none */
+};
+
+/* --- folders --- */
+
+/* Returns the folder in which the step sees a key of its prefix, as a part of that key. Empty: there is none. */
+static struct bytes folder_of_key(const struct kv_step *s, struct bytes key)
+{
+	const uint8_t *separator;
+
+	if (s->kind != STEP_LIST_FOLDER || key.size <= s->key.size)
+		return (struct bytes){ NULL, 0 };
+	separator = memmem(key.data + s->key.size, key.size - s->key.size, s->value.data, s->value.size);
+	return bytes_of(key.data, separator == NULL ? 0 : (size_t)(separator - key.data) + s->value.size);
+}
+
+static bool names_folder(const struct kv_step *s, struct bytes key)
+{
+	return key.size > 0 && folder_of_key(s, key).size == key.size;
+}
+
+/* Cuts the keys of a folder off the range, with all before them. False: no key can follow. */
+static bool pass_folder(struct page *p, struct bytes folder, struct range *rest)
+{
+	struct buf *room = &p->run->kv->page_start;
+
+	if (!p->reverse) {
+		rest->from = range_of(SCOPE_PREFIX, folder, (struct bytes){ NULL, 0 }, room).to;
+		return rest->from.size > 0;
+	}
+	buf_clear(room);
+	buf_append(room, folder);
+	rest->to = buf_bytes(room);
+	return true;
+}
+
+/* --- one key --- */
+
+static bool has_scanned_enough(const struct page *p)
+{
+	const struct run *r = p->run;
+
+	return r->view->scanned_bytes - p->scanned_before > r->limits->page_visit_bytes;
+}
+
+static bool end_page_at(struct page *p, struct bytes key)
+{
+	kv_record_put(p->run->out, &(struct kv_record){ .key = key });
+	return false;
+}
+
+/* Leaves out a key that did not exist at the revision. False: the page ends at this key, so that writes need not wait
+ * for a long search. */
+static bool skip_key(struct page *p, struct bytes key)
+{
+	if (++p->skipped < KV_PAGE_SKIPS_MAX && !has_scanned_enough(p))
+		return true;
+	if (!names_folder(p->step, key))
+		return end_page_at(p, key);
+	/* After the name of a folder, the next page would pass over the folder's other keys. */
+	buf_clear(&p->overdue);
+	buf_append(&p->overdue, key);
+	return true;
+}
+
+static enum err tell_page_key(struct page *p, struct bytes key, struct bytes row)
+{
+	struct run *r = p->run;
+	bool keys_only = (p->step->flags & KV_KEYS_ONLY) != 0;
+	enum err e = !keys_only && overlay_has_room(r->kv->overlay) ? run_load_hot(r, key, &row) : ERR_OK;
+
+	return e != ERR_OK ? e : values_tell(&r->kv->values, key, row, keys_only, r->out);
+}
+
+/* Appends the record to see how long the page becomes, and removes it again if the page is too long. The first record
+ * of a page always stays, so that a client that continues after the last key makes progress. */
+static bool add_to_page(struct page *p, struct bytes key, struct bytes row)
+{
+	struct bytes folder = folder_of_key(p->step, key);
+	struct buf *out = p->run->out;
+	size_t before = out->size;
+
+	if (p->said->count == p->limit)
+		return false;
+	if (folder.size > 0)
+		kv_record_put(out, &(struct kv_record){ .key = folder, .create = KV_FOLDER_CREATE });
+	else if ((p->e = tell_page_key(p, key, row)) != ERR_OK)
+		return false;
+	if (p->said->count > 0 &&
+	    (out->size - p->start > p->run->limits->page_bytes || has_scanned_enough(p))) {
+		out->size = before;
+		return false;
+	}
+	p->said->count++;
+	buf_append(&p->listed, folder);
+	return true;
+}
+
+/* False: the page ends. */
+static bool take_page_key(struct page *p, struct bytes key, struct bytes row)
+{
+	if (p->overdue.size > 0 && !bytes_begins(key, buf_bytes(&p->overdue)))
+		return end_page_at(p, buf_bytes(&p->overdue));
+	return row.size == 0 ? skip_key(p, key) : add_to_page(p, key, row);
+}
+
+static bool on_page(void *arg, struct bytes key, struct bytes row)
+{
+	struct page *p = arg;
+
+	if ((p->e = budget_visit(&p->run->budget, p->run->kv)) != ERR_OK)
+		return false;
+	if (take_page_key(p, key, row))
+		return p->listed.size == 0;
+	p->said->more = 1;
+	return false;
+}
+
+/* --- the range --- */
+
+static const struct coverage *readable_keys(const struct run *r, enum kv_realm realm)
+{
+	static struct range all_keys;
+	static const struct coverage everything = { .ranges = &all_keys, .count = 1 };
+
+	return r->permit.limited == NULL ? &everything : &r->permit.limited->reads[realm];
+}
+
+/* Each piece of a partial range costs a search, even if it is empty. */
+static enum err charge_piece(struct run *r, const struct kv_step_result *said)
+{
+	return said->partial ? budget_visit(&r->budget, r->kv) : ERR_OK;
+}
+
+/* Lists the keys that are both in `rest` and in one range of the caller's grants. A scan ends at the first key of a folder,
+ * and the next begins beyond that folder. False: the page is complete. */
+static bool list_piece(struct page *p, enum kv_table table, struct range granted, struct range *rest)
+{
+	struct range piece;
+	enum err e;
+
+	while (range_intersect(granted, *rest, &piece)) {
+		buf_clear(&p->listed);
+		if ((e = charge_piece(p->run, p->said)) != ERR_OK ||
+		    (e = view_scan(p->run->view, table, piece, p->reverse, on_page, p)) != ERR_OK)
+			p->e = e;
+		if (p->e != ERR_OK || p->said->more)
+			return false;
+		if (p->listed.size == 0)
+			break;
+		if (!pass_folder(p, buf_bytes(&p->listed), rest))
+			return false;
+	}
+	return true;
+}
+
+enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	bool locks = s->kind == STEP_LIST_LOCKS, goes_on = true;
+	const struct coverage *c = readable_keys(r, locks ? REALM_LOCKS : REALM_KEYS);
+	struct range rest = range_of(step_scope(s), s->key, s->to, &r->kv->range_end);
+	struct page p = {
+		.run = r,
+		.step = s,
+		.said = said,
+		.reverse = (s->flags & KV_REVERSE) != 0,
+		.limit = run_page_keys(r, s),
+		.start = r->out->size,
+		.scanned_before = r->view->scanned_bytes,
+	};
+
+	said->partial = !coverage_has_all(c, rest);
+	if (names_folder(s, s->after) && bytes_begins(s->after, s->key))
+		goes_on = pass_folder(&p, s->after, &rest);
+	else
+		rest = range_after(rest, s->after, p.reverse, &r->kv->page_start);
+	for (size_t i = 0; i < c->count && goes_on; i++)
+		goes_on = list_piece(
+		    &p, locks ? TABLE_LOCKS : TABLE_KEYS, c->ranges[p.reverse ? c->count - 1 - i : i], &rest);
+	buf_free(&p.listed);
+	buf_free(&p.overdue);
+	return p.e;
+}
+
+enum err step_count(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	struct range all = range_of(step_scope(s), s->key, s->to, &r->kv->range_end), piece;
+	const struct coverage *c = readable_keys(r, REALM_KEYS);
+	enum err e = ERR_OK;
+
+	said->partial = !coverage_has_all(c, all);
+	for (size_t i = 0; i < c->count && e == ERR_OK; i++) {
+		uint64_t count = 0;
+
+		if (range_intersect(c->ranges[i], all, &piece) && (e = charge_piece(r, said)) == ERR_OK)
+			e = view_count(r->view, TABLE_KEYS, piece, &count);
+		said->count += count;
+	}
+	return e;
+}

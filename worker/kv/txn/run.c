@@ -1,0 +1,323 @@
+#include "worker/kv/txn/run.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "worker/kv/access/access_steps.h"
+#include "worker/kv/txn/conditional.h"
+#include "worker/kv/history/change_list.h"
+#include "worker/kv/history/events.h"
+#include "worker/kv/history/excerpts.h"
+#include "worker/kv/history/versions.h"
+#include "worker/kv/lease/expiry.h"
+#include "worker/kv/txn/guards.h"
+#include "worker/kv/txn/key_steps.h"
+#include "worker/kv/lease/lease_steps.h"
+#include "worker/kv/lease/lifetimes.h"
+#include "worker/kv/lease/lock_steps.h"
+#include "worker/kv/lease/locks.h"
+#include "worker/kv/lease/sessions.h"
+#include "worker/kv/meta.h"
+#include "worker/kv/txn/page.h"
+#include "worker/kv/txn/select.h"
+#include "worker/kv/settings.h"
+#include "worker/kv/tokens.h"
+#include "worker/kv/tombstones.h"
+
+static enum err do_txn(struct run *r, struct bytes encoded);
+
+static enum err do_compact(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	if (s->revision > r->compacts)
+		r->compacts = s->revision;
+	said->count = s->revision;
+	said->more = r->kv->meta.level >= FEATURE_LEVEL_ETCD && s->revision <= r->kv->meta.compacted;
+	return setting_raise(r->kv, SETTING_COMPACTED, &said->count, r->changes);
+}
+
+/* The waiters are counted afterwards, because a scan must not read another table. */
+static enum err do_list_locks(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	size_t start = r->out->size;
+	enum err e = step_page(r, s, said);
+
+	return e != ERR_OK ? e : lock_page_add_waiters(r, start);
+}
+
+/* Lets the view show what the step asks for. */
+static enum err aim_view(struct run *r, const struct kv_step *s)
+{
+	uint64_t present = r->kv->meta.revision;
+
+	if (s->revision > present)
+		return ERR_FUTURE;
+	if (s->revision == 0 || s->revision == present || s->kind == STEP_COMPACT)
+		view_present(r->view, r->changes);
+	else if (s->revision >= kv_floor(r->kv))
+		view_past(r->view, s->revision);
+	else
+		return s->kind == STEP_GET ? versions_aim_below_floor(r, s) : ERR_COMPACTED;
+	return ERR_OK;
+}
+
+static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	switch ((enum kv_step_kind)s->kind) {
+	case STEP_PUT:
+		return step_put(r, s, said);
+	case STEP_DELETE:
+		return step_delete(r, s, said);
+	case STEP_DELETE_RANGE:
+		return step_delete_range(r, s, said);
+	case STEP_GET:
+		return step_get(r, s, said);
+	case STEP_RANGE:
+	case STEP_LIST_FOLDER:
+		return step_page(r, s, said);
+	case STEP_TXN:
+		return do_txn(r, s->value);
+	case STEP_COUNT:
+		return step_count(r, s, said);
+	case STEP_SELECT:
+		return step_select(r, s, said);
+	case STEP_EVENTS:
+		return events_read(r->view, kv_floor(r->kv), s->value, s->limit, r->out);
+	case STEP_HISTORY:
+		return step_history(r, s, said);
+	case STEP_LIST_CHANGES:
+		return step_list_changes(r, s, said);
+	case STEP_EXCERPTS:
+		return step_excerpts(r, s);
+	case STEP_FIND_REVISION:
+	case STEP_GET_REVISION:
+		return step_revision(r, s, said);
+	case STEP_COMPACT:
+		return do_compact(r, s, said);
+	case STEP_GRANT:
+		return step_grant(r, s);
+	case STEP_RENEW:
+		return step_renew(r, s);
+	case STEP_REVOKE:
+		return step_revoke(r, s, said);
+	case STEP_GET_LEASE:
+		return step_get_lease(r, s, said);
+	case STEP_LIST_LEASES:
+		return step_list_leases(r, s, said);
+	case STEP_TIME_LEFT:
+		return step_time_left(r, s, said);
+	case STEP_REFRESH:
+		return step_refresh(r, s, said);
+	case STEP_EXPIRE:
+		return step_expire(r);
+	case STEP_LOCK:
+		return step_lock(r, s, said);
+	case STEP_UNLOCK:
+		return step_unlock(r, s, said);
+	case STEP_PROCLAIM:
+		return step_proclaim(r, s, said);
+	case STEP_WITHDRAW:
+		return step_withdraw(r, s, said);
+	case STEP_GET_LOCK:
+		return step_get_lock(r, s, said);
+	case STEP_LIST_LOCKS:
+		return do_list_locks(r, s, said);
+	case STEP_SET:
+		return step_set(r, s, said);
+	case STEP_DELETE_IF:
+		return step_delete_if(r, s, said);
+	case STEP_CHECK:
+		return step_check(r, s, said);
+	case STEP_LOOKUP:
+		return step_lookup(r, s, said);
+	case STEP_LAST_CHANGE:
+		return step_last_change(r, s, said);
+	case STEP_OPEN_SESSION:
+		return step_open_session(r, s);
+	case STEP_GET_SESSION:
+		return step_get_session(r, s, said);
+	case STEP_LIST_SESSIONS:
+		return step_list_sessions(r, s, said);
+	case STEP_PUT_PRINCIPAL:
+		return step_put_principal(r, s, said);
+	case STEP_DELETE_PRINCIPAL:
+		return step_delete_principal(r, s);
+	case STEP_SET_ACCESS:
+		return step_set_access(r, s);
+	case STEP_GET_ACCESS:
+		said->count = principals_enforced(r->kv->principals) != 0;
+		return ERR_OK;
+	case STEP_GET_PRINCIPAL:
+		return step_get_principal(r, s);
+	case STEP_LIST_PRINCIPALS:
+		return step_list_principals(r, s, said);
+	}
+	assert(!"a checked step");
+}
+
+/* If a read of the past finds damage in a value that has been replaced, the window gives way past that value's file. */
+static enum err do_kind_or_give_way(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	bool is_past = r->changes == NULL && (r->view->revision != 0 || s->kind == STEP_EVENTS ||
+						 s->kind == STEP_HISTORY || s->kind == STEP_EXCERPTS);
+	struct values *v = &r->kv->values;
+	struct ledger_file *f;
+	enum err e;
+
+	v->damaged.file = 0;
+	if ((e = do_kind(r, s, said)) != ERR_DAMAGED || !is_past)
+		return e;
+	if ((f = values_find_past_damage(v)) == NULL || f->now.replaced <= window_extent(r->kv->window).base)
+		return e;
+	values_mark_damaged(v, f);
+	window_drop_below(r->kv->window, f->now.replaced + 1);
+	return ERR_COMPACTED;
+}
+
+/* The encoded message ends with an empty field. Turns the bytes that were appended after it into the content of that
+ * field. */
+static void close_last_field(struct buf *out, size_t content_at)
+{
+	wire_store_u32(out->data + content_at - 4, (uint32_t)(out->size - content_at));
+}
+
+/* Writes the head of the result twice: first to reserve its place, then with the number of records that follow it. */
+static enum err do_step(struct run *r, const struct kv_step *s)
+{
+	struct kv_step_result said = { .kind = s->kind };
+	struct buf *head = &r->kv->scratch;
+	size_t at = r->out->size, content_at;
+	enum err e;
+
+	kv_step_result_put(r->out, &said);
+	content_at = r->out->size;
+	if ((e = aim_view(r, s)) != ERR_OK || (e = do_kind_or_give_way(r, s, &said)) != ERR_OK ||
+	    (e = lifetimes_follow(r)) != ERR_OK)
+		return e;
+	/* Not earlier: the steps of a nested txn use the same buffer. */
+	buf_clear(head);
+	kv_step_result_put(head, &said);
+	memcpy(r->out->data + at, head->data, head->size);
+	close_last_field(r->out, content_at);
+	if (r->out->size - r->out_start > r->limits->result_bytes)
+		return budget_exceed(&r->budget, BOUND_RESULT);
+	return budget_check_view(&r->budget, r->kv);
+}
+
+static enum err do_txn(struct run *r, struct bytes encoded)
+{
+	struct reader reader = reader_of(encoded);
+	struct kv_result head = { .revision = r->revision };
+	struct kv_txn txn;
+	size_t content_at;
+	bool failed;
+	enum err e;
+
+	kv_txn_get(&reader, &txn);
+	/* The table does not change while a txn runs. So without the changes, nested guards see the state before it. */
+	view_present(r->view, r->kv->meta.level >= FEATURE_LEVEL_REVISIONS ? NULL : r->changes);
+	e = guards_evaluate(r->kv, &r->budget, txn.guards, &head);
+	failed = e == ERR_CONDITION || e == ERR_FENCE;
+	if (e != ERR_OK && !failed)
+		return e;
+	if (e == ERR_FENCE)
+		txn.otherwise.size = 0;
+	if (failed && txn.otherwise.size == 0)
+		head.error = (uint16_t)e;
+	head.otherwise = failed && txn.otherwise.size > 0;
+	kv_result_put(r->out, &head);
+	content_at = r->out->size;
+	reader = reader_of(!failed ? txn.steps : txn.otherwise);
+	while (reader.left > 0) {
+		struct kv_step step;
+
+		kv_step_get(&reader, &step);
+		if ((e = do_step(r, &step)) != ERR_OK)
+			return e;
+	}
+	close_last_field(r->out, content_at);
+	return ERR_OK;
+}
+
+/* Sets the revision of the encoded result at this offset, and of all nested ones. */
+static void correct_revision(struct buf *out, size_t at, uint64_t revision)
+{
+	struct reader reader = reader_of(bytes_of(out->data + at, out->size - at));
+	struct kv_step_result step;
+	struct kv_result result;
+
+	kv_result_get(&reader, &result);
+	wire_store_u64(out->data + at + sizeof(result.error), revision);
+	reader = reader_of(result.steps);
+	while (reader.left > 0 && kv_step_result_get(&reader, &step))
+		if (step.kind == STEP_TXN)
+			correct_revision(out, (size_t)(step.records.data - out->data), revision);
+}
+
+/* The changes of the token sweep are dropped too, but the next command makes them again. */
+static void refuse_txn(struct run *r, enum err e)
+{
+	struct kv_result refusal = {
+		.error = (uint16_t)e,
+		.revision = r->revision,
+		.failed_guard = r->budget.exceeded,
+		.present = e == ERR_COMPACTED    ? kv_floor(r->kv)
+			   : e == ERR_NOT_HOLDER ? r->holder
+						 : r->budget.too_many,
+	};
+
+	if (r->changes != NULL)
+		kv_changes_clear(r->changes);
+	r->out->size = r->out_start;
+	if (permit_is_refusal(e))
+		permit_put_refusal(&r->permit, e, r->revision, r->out);
+	else
+		kv_result_put(r->out, &refusal);
+}
+
+/* The results of the steps stay, because they tell which have failed. */
+static void undo_failed_txn(struct run *r)
+{
+	struct buf *error = &r->kv->scratch;
+
+	if (r->changes != NULL)
+		kv_changes_clear(r->changes);
+	buf_clear(error);
+	wire_put_u16(error, ERR_CONFLICT);
+	memcpy(r->out->data + r->out_start, error->data, error->size);
+}
+
+static bool is_refusal(enum err e)
+{
+	return e == ERR_TOO_LARGE || e == ERR_COMPACTED || e == ERR_FUTURE || e == ERR_NO_LEASE ||
+	       e == ERR_LEASE_EXISTS || e == ERR_NOT_HOLDER || e == ERR_ENDING || e == ERR_NEEDS_ENTRY ||
+	       permit_is_refusal(e) || e == ERR_NO_PRINCIPAL || e == ERR_NO_ADMIN ||
+	       e == ERR_CREDENTIAL_IN_USE || e == ERR_NO_KEY;
+}
+
+enum err run_txn(
+    struct kv *kv, struct bytes txn, const struct run_entry *entry, struct buf *result, bool *done)
+{
+	struct run r = run_begin(kv, entry, result);
+	enum err e;
+
+	if (run_ok(&r, do_txn(&r, txn))) {
+		locks_hand_over(&r);
+		tombstones_follow(&r);
+		if (r.compacts != 0 && r.error == ERR_OK && kv->meta.level >= FEATURE_LEVEL_PURGE)
+			run_ok(&r, tokens_forget_values(kv, r.index, r.compacts, r.changes));
+	}
+	buf_free(&r.vacated);
+	e = r.error;
+	if (e == ERR_OK && entry->for_token && result->size - r.out_start > r.limits->token_result_bytes)
+		e = budget_exceed(&r.budget, BOUND_TOKEN_RESULT);
+	*done = e == ERR_OK && !r.failed;
+	if (is_refusal(e))
+		refuse_txn(&r, e);
+	else if (e != ERR_OK)
+		return e;
+	else if (r.failed)
+		undo_failed_txn(&r);
+	if (r.changes != NULL && !changes_make_revision(r.changes))
+		correct_revision(result, r.out_start, meta_next_revision(&kv->meta, false));
+	return ERR_OK;
+}

@@ -1,0 +1,51 @@
+#ifndef WORKER_KV_VALUES_COLLECTOR_H
+#define WORKER_KV_VALUES_COLLECTOR_H
+
+#include "worker/kv/kv.h"
+
+/*
+ * Gives back the space of replaced values, in slices, while entries are applied (docs/decisions/0049). While there is too much
+ * garbage, it moves the live values out of the file with the largest share of it. A file without live values is *retired*. It
+ * is dropped when neither the window nor an image scan points into it. A damaged file is emptied first, however little
+ * garbage it has.
+ */
+struct collector;
+
+struct collector_limits {
+	size_t bytes; /* to read in a step; more if values came faster since the last one */
+	uint64_t
+	    retired_bytes; /* if the window keeps more, with its archive, it loses its oldest revisions */
+	uint64_t room; /* the free space that moved values may take */
+	bool pressed; /* the disk is full, so less garbage is tolerated */
+};
+
+/* The bytes of all value files. What is neither live nor retired is garbage. */
+struct value_usage {
+	uint64_t all, live, retired;
+};
+
+struct value_usage collector_measure(const struct kv *kv);
+
+struct collector_progress {
+	uint64_t moved_bytes; /* in this step */
+	uint64_t salvaged; /* the damaged file whose last live value this step has moved; 0: none */
+	bool changed; /* the state needs a commit */
+	bool more; /* there is more to move */
+	bool waits; /* files are dropped, and wait for a commit */
+	struct value_usage usage;
+	uint64_t archive_bytes; /* of the window */
+};
+
+/* Appends to *removable the number (u64) of each file that a commit has dropped. Remove those after a table_flush(). Errors:
+ * those of values.h. */
+enum err collector_step(struct kv *kv, const struct collector_limits *limits, struct buf *removable,
+    struct collector_progress *out);
+
+/* --- for the state machine --- */
+
+/* Call it after each commit. Accepts NULL. */
+void collector_note_commit(struct collector *c);
+/* Accepts NULL. */
+void collector_free(struct collector *c);
+
+#endif

@@ -1,0 +1,36 @@
+#ifndef WORKER_KV_VALUES_VALUE_FRAME_H
+#define WORKER_KV_VALUES_VALUE_FRAME_H
+
+#include "worker/kv/values/value_files.h"
+
+/*
+ * The format of a value file: frames, one after the other. A frame has a CRC-32C of its other bytes (u32), the sizes of key
+ * and value (u32 each), the key and the value. Rows point to the value. Whoever reads a file from its beginning needs the
+ * rest. Golden bytes in tests/unit keep the format stable.
+ */
+#define VALUE_FRAME_HEAD_BYTES 12
+
+struct value_frame {
+	struct bytes key, value;
+	struct value_place place; /* of the value */
+};
+
+/* Returns the size of the frame for a key and a value of these sizes. */
+uint64_t value_frame_bytes(size_t key_size, size_t value_size);
+void value_frame_head(uint8_t head[VALUE_FRAME_HEAD_BYTES], struct bytes key, struct bytes value);
+
+/* A position between two frames of a file. Begin with offset 0 and an empty buffer, which the caller frees. */
+struct value_cursor {
+	uint64_t file, offset;
+	struct buf chunk;
+	bool
+	    stuck; /* the last read has found the file damaged here; its ERR_DAMAGED is not that of `visit` */
+};
+
+/* Reads about `bytes` of frames, and one at least. Checks each, advances the cursor and calls `visit`, which borrows the frame
+ * and may be NULL.
+ * The file ends at `end`, behind the cursor. Errors: ERR_DAMAGED, those of the files, and the first of `visit`. */
+enum err value_frames_read(struct value_files *files, struct value_cursor *c, uint64_t end, size_t bytes,
+    enum value_access access, enum err (*visit)(void *arg, const struct value_frame *frame), void *arg);
+
+#endif
