@@ -408,9 +408,9 @@ deb-check: build/holdfast-load build/linear ## the packages of the last commit i
 
 OVERVIEWS = build/holdfast-cluster.7 build/holdfast-http.7
 build/holdfast-cluster.7: SUMMARY = runbooks, and how to operate a cluster of Holdfast
-build/holdfast-cluster.7: $(patsubst %,docs/%.md,RUNBOOKS OPERATIONS CLUSTER MONITORING BACKUP STORAGE PROXIES UPGRADING)
+build/holdfast-cluster.7: $(patsubst %,docs/operate/%.md,RUNBOOKS OPERATIONS CLUSTER MONITORING BACKUP STORAGE PROXIES UPGRADING)
 build/holdfast-http.7: SUMMARY = the HTTP API of Holdfast
-build/holdfast-http.7: $(patsubst %,docs/%.md,HTTP KEYS TRANSACTIONS WATCHES LOCKS ACCESS ADMIN)
+build/holdfast-http.7: $(patsubst %,docs/use/%.md,HTTP KEYS TRANSACTIONS WATCHES LOCKS) $(patsubst %,docs/operate/%.md,ACCESS ADMIN)
 $(OVERVIEWS): build/%.7: tools/print_man
 	@$(PACKAGES) lowdown
 	@echo "  GEN  $@"; mkdir -p $(@D); tools/print_man $* '$(SUMMARY)' $(filter %.md,$^) >$@
@@ -419,14 +419,14 @@ check long system install: $(OVERVIEWS)
 etc/holdfast.conf: build/tools/print_conf
 	@build/tools/print_conf >$@
 
-docs/holdfast.conf.5 docs/holdfastd.8: build/tools/print_man
+docs/man/holdfast.conf.5 docs/man/holdfastd.8: build/tools/print_man
 	@build/tools/print_man $(subst .,,$(suffix $@)) >$@
 
-docs/holdfastctl.1: build/holdfastctl
+docs/man/holdfastctl.1: build/holdfastctl
 	@$< --config /dev/null manual >$@
 
 .PHONY: generate
-generate: docs/holdfastctl.1 etc/holdfast.conf docs/holdfast.conf.5 docs/holdfastd.8 ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
+generate: docs/man/holdfastctl.1 etc/holdfast.conf docs/man/holdfast.conf.5 docs/man/holdfastd.8 ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
 
 .PHONY: tidy
 tidy: build/holdfastctl build/tools/print_conf build/tools/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting
@@ -459,10 +459,10 @@ INSTALLED = build/holdfastd:$(sbindir)/holdfastd:755 \
 	build/completion/bash:$(datadir)/bash-completion/completions/holdfastctl:644 \
 	build/completion/zsh:$(datadir)/zsh/$(if $(filter /usr/share,$(datadir)),vendor-completions,site-functions)/_holdfastctl:644 \
 	build/completion/fish:$(datadir)/fish/vendor_completions.d/holdfastctl.fish:644 \
-	docs/holdfastctl.1:$(mandir)/man1/holdfastctl.1:644 \
-	docs/holdfast.conf.5:$(mandir)/man5/holdfast.conf.5:644 \
+	docs/man/holdfastctl.1:$(mandir)/man1/holdfastctl.1:644 \
+	docs/man/holdfast.conf.5:$(mandir)/man5/holdfast.conf.5:644 \
 	$(foreach f,$(OVERVIEWS),$(f):$(f:build/%=$(mandir)/man7/%):644) \
-	docs/holdfastd.8:$(mandir)/man8/holdfastd.8:644 \
+	docs/man/holdfastd.8:$(mandir)/man8/holdfastd.8:644 \
 	systemd/holdfast.service:$(unitdir)/holdfast.service:644 \
 	systemd/holdfast@.service:$(unitdir)/holdfast@.service:644 \
 	systemd/sysusers.conf:$(prefix)/lib/sysusers.d/holdfast.conf:644 \

@@ -1,4 +1,4 @@
-/* Prints docs/holdfast.conf.5 ("5" as argument) or docs/holdfastd.8 ("8") from the tables of options and flags. */
+/* Prints docs/man/holdfast.conf.5 ("5" as argument) or docs/man/holdfastd.8 ("8") from the tables of options and flags. */
 #include <stdio.h>
 #include <string.h>
 

@@ -48,7 +48,7 @@ enum request_kind {
 	REQUEST_HOT /* the status, for admins only; a MEASURE follows */
 };
 
-/* Explained in docs/HTTP.md. */
+/* Explained in docs/use/HTTP.md. */
 enum read_level { LEVEL_LINEARIZABLE, LEVEL_LEADER, LEVEL_STALE };
 
 /* May a write that was answered with an error have taken effect? */

@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: The cluster {{ $labels.job }} has no leader.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#no-leader
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#no-leader
 
       - alert: HoldfastMajorityDown
         expr: avg by (job) (up{job=~"holdfast.*"}) <= 0.5
@@ -19,7 +19,7 @@ groups:
           severity: critical
         annotations:
           summary: At least half of the nodes of {{ $labels.job }} do not answer.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#no-leader
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#no-leader
 
       - alert: HoldfastNodeDown
         expr: up{job=~"holdfast.*"} == 0
@@ -28,7 +28,7 @@ groups:
           severity: warning
         annotations:
           summary: The node {{ $labels.instance }} does not answer.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#a-node-is-down-or-behind
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#a-node-is-down-or-behind
 
       - alert: HoldfastNodeBehind
         expr: holdfast_applied_index < on (job) group_left max by (job) (holdfast_commit_index offset 1m)
@@ -37,7 +37,7 @@ groups:
           severity: warning
         annotations:
           summary: The node {{ $labels.instance }} is more than a minute behind.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#a-node-is-down-or-behind
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#a-node-is-down-or-behind
 
       - alert: HoldfastFrequentElections
         expr: sum by (job) (increase(holdfast_elections_won_total[15m])) > 5
@@ -45,7 +45,7 @@ groups:
           severity: warning
         annotations:
           summary: The leader of {{ $labels.job }} keeps changing.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#no-leader
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#no-leader
 
       - alert: HoldfastWorkerDied
         expr: increase(holdfast_worker_restarts_total[15m]) > 0
@@ -53,7 +53,7 @@ groups:
           severity: warning
         annotations:
           summary: A worker of {{ $labels.instance }} has died.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#a-node-is-down-or-behind
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#a-node-is-down-or-behind
 
       - alert: HoldfastDiskFull
         expr: holdfast_full == 1
@@ -62,7 +62,7 @@ groups:
           severity: critical
         annotations:
           summary: The node {{ $labels.instance }} takes no writes, because its disk is full.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#disk-full
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#disk-full
 
       - alert: HoldfastDiskFilling
         expr: predict_linear((holdfast_free_bytes > 0)[1h:1m], 4 * 3600) < 256 * 1024 * 1024
@@ -71,7 +71,7 @@ groups:
           severity: warning
         annotations:
           summary: The disk of {{ $labels.instance }} will be full within four hours.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#disk-full
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#disk-full
 
       - alert: HoldfastSlowDisk
         expr: histogram_quantile(0.99, rate(holdfast_log_sync_seconds_bucket[5m])) > 0.25
@@ -80,7 +80,7 @@ groups:
           severity: warning
         annotations:
           summary: Syncs take more than 250 ms on {{ $labels.instance }}.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#slow-requests
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#slow-requests
 
       - alert: HoldfastSlowRequests
         expr: >-
@@ -91,7 +91,7 @@ groups:
           severity: warning
         annotations:
           summary: More than 1% of the requests to {{ $labels.instance }} are slow.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#slow-requests
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#slow-requests
 
       - alert: HoldfastRequestsFail
         expr: >-
@@ -102,7 +102,7 @@ groups:
           severity: warning
         annotations:
           summary: More than 5% of the requests to {{ $labels.instance }} fail.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#requests-fail
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#requests-fail
 
       - alert: HoldfastExpiryLate
         expr: holdfast_expiry_lag_seconds > 1
@@ -111,7 +111,7 @@ groups:
           severity: warning
         annotations:
           summary: Leases and keys end late on {{ $labels.instance }}.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#slow-requests
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#slow-requests
 
       - alert: HoldfastStateDamaged
         expr: increase(holdfast_scrub_failures_total[1h]) > 0
@@ -119,7 +119,7 @@ groups:
           severity: warning
         annotations:
           summary: The disk of {{ $labels.instance }} has lost or changed a write.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#a-node-is-not-trusted
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#a-node-is-not-trusted
 
       - alert: HoldfastQuarantined
         expr: holdfast_quarantined == 1
@@ -127,7 +127,7 @@ groups:
           severity: warning
         annotations:
           summary: The state of {{ $labels.instance }} is not trusted.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#a-node-is-not-trusted
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#a-node-is-not-trusted
 
       - alert: HoldfastStatesDisputed
         expr: max by (job) (holdfast_disputed_index) > 0
@@ -135,7 +135,7 @@ groups:
           severity: critical
         annotations:
           summary: The cluster {{ $labels.job }} takes no writes, because its states differ.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#a-node-is-not-trusted
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#a-node-is-not-trusted
 
       - alert: HoldfastMessagesRefused
         expr: increase(holdfast_peer_refused_messages_total[1h]) > 0
@@ -143,7 +143,7 @@ groups:
           severity: warning
         annotations:
           summary: A broken or hostile node talks to {{ $labels.instance }}.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#a-node-is-not-trusted
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#a-node-is-not-trusted
 
       - alert: HoldfastCertificateExpires
         expr: (holdfast_certificate_expiry_time_seconds > 0) - time() < 14 * 86400
@@ -151,7 +151,7 @@ groups:
           severity: warning
         annotations:
           summary: A certificate of {{ $labels.instance }} expires within 14 days.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#rotate-secrets
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#rotate-secrets
 
       - alert: HoldfastAuditLinesLost
         expr: increase(holdfast_audit_lines_lost_total[15m]) > 0
@@ -159,7 +159,7 @@ groups:
           severity: warning
         annotations:
           summary: The audit log of {{ $labels.instance }} is incomplete.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#audit-lines-are-lost
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#audit-lines-are-lost
 
       - alert: HoldfastBackupOld
         expr: time() - max by (job) (holdfast_backup_last_time_seconds) > 2 * max by (job) (holdfast_backup_interval_seconds > 0)
@@ -168,7 +168,7 @@ groups:
           severity: critical
         annotations:
           summary: No running node of {{ $labels.job }} has a backup of the last two periods.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#backups-fail
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#backups-fail
 
       - alert: HoldfastBackupFails
         expr: increase(holdfast_backup_failures_total[2h]) > 0 unless increase(holdfast_backups_total[2h]) > 0
@@ -177,4 +177,4 @@ groups:
           severity: warning
         annotations:
           summary: Scheduled backups fail on {{ $labels.instance }}.
-          runbook_url: file:///usr/share/doc/holdfast/docs/RUNBOOKS.md#backups-fail
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#backups-fail

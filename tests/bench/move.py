@@ -1,4 +1,4 @@
-"""Time and memory of the move from etcd (docs/FROM-ETCD.md)."""
+"""Time and memory of the move from etcd (docs/move/FROM-ETCD.md)."""
 
 import os
 import signal

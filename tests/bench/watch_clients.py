@@ -92,7 +92,7 @@ def show_clients():
 
 
 def documented_configuration(name, cluster, address):
-    text = re.search(rf"```{name}\n(.*?)```", documents.read("docs", "PROXIES.md"), re.DOTALL)[1]
+    text = re.search(rf"```{name}\n(.*?)```", documents.read("docs/operate/PROXIES.md"), re.DOTALL)[1]
     assert max(map(int, re.findall(r"timeout.* (\d+)s", text))) < SILENCE
     for number, actual in enumerate([address] + [n.http for n in cluster.all]):
         text = text.replace(f"127.0.0.1:800{number}", actual)
@@ -134,6 +134,6 @@ def show_proxies():
         address = f"127.0.0.1:{port}"
         with Cluster() as cluster, running(cluster, proxy_command(name, cluster, address)):
             wait_until(lambda p=port: not is_free(p), name)
-            print(f"\n{name}, as in docs/PROXIES.md:")
+            print(f"\n{name}, as in docs/operate/PROXIES.md:")
             try_silence(cluster, address)
             try_lost_node(cluster, address)

@@ -113,7 +113,7 @@ class Protection:
         return with_https(self.give(node, *self.trusted), self.https)
 
     def rotate(self, cluster, reload):
-        """The three rounds of docs/RUNBOOKS.md "Replace the secret". Each node also gets new certificates in each round."""
+        """The three rounds of docs/operate/RUNBOOKS.md "Replace the secret". Each node also gets new certificates in each round."""
         old, new = self.trusted[0], self.make()
         for self.trusted in ([old, new], [new, old], [new]):
             for node in cluster:

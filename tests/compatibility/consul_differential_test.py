@@ -30,7 +30,7 @@ Answer = collections.namedtuple("Answer", "status headers body")
 
 
 def without_differences(request, answer):
-    """Leaves out what docs/CONSUL.md "Differences" lists."""
+    """Leaves out what docs/move/CONSUL.md "Differences" lists."""
     status, headers, body = answer
     if status == 301:
         return Answer(status, {"location": headers["location"]}, "")

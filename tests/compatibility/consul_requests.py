@@ -1,4 +1,4 @@
-"""Random requests of Consul's API, on few keys, so that they meet. They leave out what docs/CONSUL.md "Differences" lists.
+"""Random requests of Consul's API, on few keys, so that they meet. They leave out what docs/move/CONSUL.md "Differences" lists.
 
 Each store has its own ids of sessions and its own indexes. So a request names them by number, as SESSION_3 or INDEX_17.
 """

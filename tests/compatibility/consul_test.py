@@ -1,4 +1,4 @@
-"""The command consul on Holdfast, and the move that docs/CONSUL.md describes."""
+"""The command consul on Holdfast, and the move that docs/move/CONSUL.md describes."""
 
 import base64
 import json

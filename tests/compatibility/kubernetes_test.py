@@ -19,7 +19,7 @@ def test_plain(nodes, hold):
 
 
 def test_with_tls_and_a_client_certificate(nodes):
-    """As docs/ETCD.md "Kubernetes" says. With access control, only the certificate lets kube-apiserver in."""
+    """As docs/move/ETCD.md "Kubernetes" says. With access control, only the certificate lets kube-apiserver in."""
     script, programs = scenario("kube.sh"), install.kubernetes()
     authority = Authority(nodes)
     cluster = Holdfast(nodes, authority)

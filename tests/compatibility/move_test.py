@@ -1,4 +1,4 @@
-"""A control plane of Kubernetes is moved from etcd to Holdfast and back, by the steps of docs/FROM-ETCD.md."""
+"""A control plane of Kubernetes is moved from etcd to Holdfast and back, by the steps of docs/move/FROM-ETCD.md."""
 
 import concurrent.futures
 import json

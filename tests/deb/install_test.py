@@ -107,7 +107,7 @@ def test_the_service_restarts_beside_an_instance(debian):
 def test_the_first_node_grows_to_three_instances(debian):
     debian.install("HEAD")
     debian.must("holdfastctl put color red")
-    debian.must("sh -e", *documents.scripts_of("docs/INSTALL.md", "Three nodes on one machine"))
+    debian.must("sh -e", *documents.scripts_of("docs/operate/INSTALL.md", "Three nodes on one machine"))
     assert debian.must("systemctl stop holdfast@$(hostname) && holdfastctl get color") == "red"
     assert re.search(r"1\. problem: holdfast@.* is inactive", debian.run("holdfastctl doctor").stdout)
 

@@ -1,4 +1,4 @@
-"""docs/UPGRADING.md "Rolling upgrade", by its own commands: three machines with systemd and apt, under load.
+"""docs/operate/UPGRADING.md "Rolling upgrade", by its own commands: three machines with systemd and apt, under load.
 
 The cluster goes from each earlier commit to HEAD, and back as far as the feature level allows. A client whose
 connection is refused or closed may ask one other node. Any 5xx or timeout is a failure.
@@ -16,7 +16,7 @@ from nodes import Nodes, free_port, wait_until
 from under_load import Load, check_history, leader_of, status, wait_equal
 
 KINDS = ["--reads 30", "--keys 20 --reads 40 --cas 20 --deletes 10"]
-UPGRADE, GO_BACK = scripts_of("docs/UPGRADING.md", "Rolling upgrade")
+UPGRADE, GO_BACK = scripts_of("docs/operate/UPGRADING.md", "Rolling upgrade")
 
 
 class Host(Debian):
@@ -115,7 +115,7 @@ def test_no_request_fails(earlier, hosts, loads):
 
 
 def test_three_installed_nodes_become_a_cluster_and_one_is_replaced():
-    """By the README's "Three machines", and docs/RUNBOOKS.md "Replace a dead node"."""
+    """By the README's "Three machines", and docs/operate/RUNBOOKS.md "Replace a dead node"."""
     with booted("replace") as hosts:
         for host in hosts:
             host.configure("")
@@ -128,5 +128,5 @@ def test_three_installed_nodes_become_a_cluster_and_one_is_replaced():
         living, _, dead = hosts
         living.must(f"holdfastctl -e {living.http} wait-ready --cluster && holdfastctl -e {living.http} put color red")
         dead.configure(f"join = {living.http}")
-        dead.follow(*scripts_of("docs/RUNBOOKS.md", "Replace a dead node"), "HEAD").check_returncode()
+        dead.follow(*scripts_of("docs/operate/RUNBOOKS.md", "Replace a dead node"), "HEAD").check_returncode()
         assert dead.must(f"holdfastctl -e {dead.http} list --level stale") == "color\n"

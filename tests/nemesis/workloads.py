@@ -24,7 +24,7 @@ from watches import Watches
 
 LINEAR = os.path.join(BUILD, "linear")
 
-# How long a leader may go on believing that it leads: what a read at level=leader may miss (docs/HTTP.md
+# How long a leader may go on believing that it leads: what a read at level=leader may miss (docs/use/HTTP.md
 # "Consistency"). The election timeout, and as much again for what lies in the buffers of a slow machine.
 LEADER_STALE_US = 1000000
 

@@ -163,7 +163,7 @@ def test_a_reload_that_needs_a_restart_fails_and_says_why(service, machine):
 
 def test_keys_that_only_root_can_read_come_as_credentials(service, machine):
     """With the two files of the document."""
-    text = documents.section(documents.read("docs", "SECURITY.md"), "With LoadCredential")
+    text = documents.section(documents.read("docs/operate/SECURITY.md"), "With LoadCredential")
     unit, conf = re.findall(r"```ini\n(.*?)```", text, re.DOTALL)
     machine.must("install -d -m 700 /etc/credstore; rm -f /etc/credstore/*; holdfastd --make-secret /etc/credstore/holdfast.secret")
     machine.must(

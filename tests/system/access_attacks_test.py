@@ -1,4 +1,4 @@
-"""Attacks on access control: docs/SECURITY.md "Threat model", and docs/SECURITY.md "Between nodes"."""
+"""Attacks on access control: docs/operate/SECURITY.md "Threat model", and docs/operate/SECURITY.md "Between nodes"."""
 
 import hashlib
 import itertools

@@ -18,7 +18,7 @@ from watcher import Stream
 
 
 def test_switching_on_fails_no_request(nodes):
-    """The steps of docs/ACCESS.md "Switch access control on"."""
+    """The steps of docs/operate/ACCESS.md "Switch access control on"."""
     cluster = nodes.cluster(3)
     node = leader_of(cluster)
 

@@ -36,7 +36,7 @@ def test_the_paths_are_followed_also_after_make_has_configured_again(tree):
     # Empty files stand in for the programs.
     made = [f"build/{name}" for name in ("holdfastd", "holdfast-worker", "holdfastctl", "holdfast-cluster.7", "holdfast-http.7")]
     made += [f"build/completion/{shell}" for shell in ("bash", "zsh", "fish")]
-    output_of(tree, f"mkdir build/completion && touch {' '.join(made)} && cp docs/MONITORING.md build/holdfast-cluster.7")
+    output_of(tree, f"mkdir build/completion && touch {' '.join(made)} && cp docs/operate/MONITORING.md build/holdfast-cluster.7")
     output_of(tree, f"make -o all -o {' -o '.join(made)} install DESTDIR=root")
     files = output_of(tree / "root", "find . -type f").split()
     assert {"./opt/hf/sbin/holdfastd", "./opt/hf/bin/holdfastctl", "./opt/hf/etc/holdfast/holdfast.conf"} < set(files)

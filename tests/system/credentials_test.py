@@ -112,7 +112,7 @@ def test_an_open_peer_port_is_warned_of(nodes, host, secret, warns):
 
 def follow_the_recipe(nodes):
     """Runs the steps of the recipe, and checks its examples. Returns the nodes' HTTPS port, their peer port and their pids."""
-    recipe = documents.section(documents.read("docs", "SECURITY.md"), "A protected cluster").split("\n### ")[0]
+    recipe = documents.section(documents.read("docs/operate/SECURITY.md"), "A protected cluster").split("\n### ")[0]
     steps, shown = re.findall(r"```sh\n(.*?)```", recipe, re.DOTALL), list(documents.examples(recipe))
     assert len(steps) == 5 and len(shown) >= 3
     script = "".join(steps) + "".join(f"{command} >shown.{i} 2>&1 || true\n" for i, (command, _) in enumerate(shown))
@@ -171,7 +171,7 @@ def test_a_node_of_the_recipe_repairs_itself(nodes, require):
 
 
 def test_the_recipe_for_an_authority_works(nodes):
-    recipe = documents.section(documents.read("docs", "SECURITY.md"), "With your own authority")
+    recipe = documents.section(documents.read("docs/operate/SECURITY.md"), "With your own authority")
     script, conf = re.findall(r"```\w+\n(.*?)```", recipe, re.DOTALL)
     subprocess.run(["bash", "-ec", script], cwd=nodes.directory, capture_output=True, timeout=PATIENCE, check=True)
     node = nodes.node(config=write_private(nodes.directory + "/conf", conf.replace("/etc/holdfast", nodes.directory)))

@@ -20,13 +20,13 @@ def man(path):
     return subprocess.run(["man", "--warnings=w", "-l", path], env=environment, capture_output=True, text=True, check=True)
 
 
-@pytest.mark.parametrize("path", sorted(glob.glob(f"{ROOT}/docs/*.[1-8]")) + MADE, ids=os.path.basename)
+@pytest.mark.parametrize("path", sorted(glob.glob(f"{ROOT}/docs/man/*.[1-8]")) + MADE, ids=os.path.basename)
 def test_man_has_no_warning_and_apropos_finds_the_page(path):
     assert man(path).stderr == ""
     assert f'"{os.path.basename(path)[:-2]} - ' in subprocess.check_output(["lexgrog", path], text=True)
 
 
-@pytest.mark.parametrize("path, document", zip(MADE, ["HTTP.md", "RUNBOOKS.md"]), ids=os.path.basename)
+@pytest.mark.parametrize("path, document", zip(MADE, ["use/HTTP.md", "operate/RUNBOOKS.md"]), ids=os.path.basename)
 def test_a_page_has_all_code_of_its_document_and_no_markdown(path, document):
     shown = "".join(man(path).stdout.split())
     pieces = re.findall(r"```\w*(.*?)```|`(.*?)`", read("docs", document), re.DOTALL)

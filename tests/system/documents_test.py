@@ -17,7 +17,8 @@ import requests
 from documents import examples, read, section
 from nodes import ROOT, wait_until
 
-DOCUMENTS = ["README.md"] + [f"docs/{page}.md" for page in ("KEYS", "TRANSACTIONS", "WATCHES", "HTTP", "ADMIN", "LOCKS", "ACCESS")]
+EXAMPLES = ("use/KEYS", "use/TRANSACTIONS", "use/WATCHES", "use/HTTP", "operate/ADMIN", "use/LOCKS", "operate/ACCESS")
+DOCUMENTS = ["README.md"] + [f"docs/{page}.md" for page in EXAMPLES]
 
 # What is another in each run, by what stands before it; what an expected output may have in its place.
 VARIES = re.compile(
@@ -98,7 +99,7 @@ class Cluster:
 @pytest.mark.parametrize("path", DOCUMENTS)
 def test_the_examples_print_what_is_shown(path, nodes):
     # This short page needs a new cluster, and leaves no key behind.
-    text = read("docs/HISTORY.md") + read(path) if path == "docs/KEYS.md" else read(path)
+    text = read("docs/use/HISTORY.md") + read(path) if path == "docs/use/KEYS.md" else read(path)
     # Port 8080 is that of the installed package, whose examples tests/deb runs.
     shown = [e for e in examples(text) if e[0].startswith("curl ") and "127.0.0.1:8080/" not in e[0]]
     cluster = Cluster(nodes)
@@ -112,7 +113,7 @@ def test_the_examples_print_what_is_shown(path, nodes):
 
 def routes_of_the_document():
     """{(method, path): (parameters, headers)}, with * for a word in capitals."""
-    rows = re.findall(r"^\| `([A-Z]+)` \| `(.*?)` \| (.*?)\| (.*?)\| .* \|$", section(read("docs/HTTP.md"), "Routes"), re.MULTILINE)
+    rows = re.findall(r"^\| `([A-Z]+)` \| `(.*?)` \| (.*?)\| (.*?)\| .* \|$", section(read("docs/use/HTTP.md"), "Routes"), re.MULTILINE)
     words = lambda cell: set(re.findall(r"`(.*?)`", cell))
     return {(method, re.sub(r"\b[A-Z]+\b", "*", path)): (words(p), words(h)) for method, path, p, h in rows}
 
@@ -128,21 +129,21 @@ def test_http_md_describes_every_field_of_a_status_and_no_other(nodes):
     n = nodes.node("n1").start()
     requests.put(n.url + "/v1/kv/a", data=b"1", timeout=30).raise_for_status()
     status = requests.get(n.url + "/v1/status", timeout=30).json()
-    assert first_column(section(read("docs/ADMIN.md"), "GET /v1/status")) == set(status)
-    assert first_column(section(read("docs/ADMIN.md"), "GET /v1/members")) == {*status["members"][0], "lag_why"}
+    assert first_column(section(read("docs/operate/ADMIN.md"), "GET /v1/status")) == set(status)
+    assert first_column(section(read("docs/operate/ADMIN.md"), "GET /v1/members")) == {*status["members"][0], "lag_why"}
 
 
 def test_http_md_has_every_error_that_a_client_may_get():
     """Those of err.def that say whether to try again, and the one that should not happen."""
     rows = re.findall(r"^ERR\((\w+),\s*(\d+), (\w+),", read("common/err.def"), re.MULTILINE)
     expected = {(status, name.lower()) for name, status, again in rows if again != "NONE" or name == "INTERNAL"}
-    shown = re.findall(r"^\| (\d{3}) \| `(\w+)` \|", section(read("docs/HTTP.md"), "Errors"), re.MULTILINE)
+    shown = re.findall(r"^\| (\d{3}) \| `(\w+)` \|", section(read("docs/use/HTTP.md"), "Errors"), re.MULTILINE)
     assert len(rows) > 30 and set(shown) == expected and len(shown) == len(expected)
 
 
 # --- the manual as a whole ---
 
-PAGES = sorted(glob.glob("docs/*.md", root_dir=ROOT))
+PAGES = sorted(page for page in glob.glob("docs/**/*.md", root_dir=ROOT, recursive=True) if "decisions" not in page)
 
 
 def test_the_pages_are_short_and_the_readme_names_them_all():
@@ -164,7 +165,7 @@ def test_tokens_are_saved_in_private_files():
 
 
 def test_a_new_feature_level_brings_a_new_version():
-    versions = dict(re.findall(r"^\| (\d+) \| ([\d.]+) \|", section(read("docs/UPGRADING.md"), "Feature levels"), re.MULTILINE))
+    versions = dict(re.findall(r"^\| (\d+) \| ([\d.]+) \|", section(read("docs/operate/UPGRADING.md"), "Feature levels"), re.MULTILINE))
     assert list(versions) == ["0", *re.findall(r"^FEATURE\((\d+),", read("worker/kv/features.def"), re.MULTILINE)]
     released = re.findall(r"^## \[?([\d.]+)", read("CHANGELOG.md"), re.MULTILINE)
     assert set(versions.values()) <= set(released) and f"AC_INIT([holdfast], [{released[0]}])" in read("configure.ac")

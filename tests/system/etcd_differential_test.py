@@ -36,7 +36,7 @@ def comparable(answer):
 
 
 def drop_previous_of_second_changes(ours, theirs):
-    """A key that changes twice in one revision is one of docs/ETCD.md "Differences"."""
+    """A key that changes twice in one revision is one of docs/move/ETCD.md "Differences"."""
     for our, their in zip(ours, theirs):
         if our.prev_kv.mod_revision == our.kv.mod_revision:
             our.ClearField("prev_kv")

@@ -197,7 +197,7 @@ def test_the_recipe_for_if_match_never_writes_without_its_condition(nodes, tmp_p
     authority = Authority(nodes)
     node = with_https(nodes.node(), authority).start()
     curl = Curl(node, authority)
-    manual = (pathlib.Path(__file__).parents[2] / "docs/HTTP.md").read_text()
+    manual = (pathlib.Path(__file__).parents[2] / "docs/use/HTTP.md").read_text()
     recipe = re.search(r"### A condition that cannot get lost.*?```sh\n(.*?)```", manual, re.DOTALL)[1]
 
     def edit(key, meanwhile):

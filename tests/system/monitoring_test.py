@@ -107,7 +107,7 @@ def test_each_alert_fires_for_its_cause_and_no_other(tmp_path):
 
 
 def test_each_alert_has_a_runbook():
-    anchors = {"RUNBOOKS.md#" + title.lower().replace(" ", "-") for title in re.findall(r"\n## (.*)", read("docs/RUNBOOKS.md"))}
+    anchors = {"RUNBOOKS.md#" + title.lower().replace(" ", "-") for title in re.findall(r"\n## (.*)", read("docs/operate/RUNBOOKS.md"))}
     assert {os.path.basename(rule["annotations"]["runbook_url"]) for rule in RULES} <= anchors
 
 
@@ -115,7 +115,7 @@ class Prometheus:
     """Configured as the document says, but faster."""
 
     def __init__(self, cluster, place):
-        conf = yaml.safe_load(re.search(r"(?s)```yaml\n(.*?)```", section(read("docs/MONITORING.md"), "Dashboard and alerts"))[1])
+        conf = yaml.safe_load(re.search(r"(?s)```yaml\n(.*?)```", section(read("docs/operate/MONITORING.md"), "Dashboard and alerts"))[1])
         conf["scrape_configs"][0] |= {"scrape_interval": "1s", "static_configs": [{"targets": [n.http for n in cluster]}]}
         (place / "prometheus.yml").write_text(yaml.dump(conf | {"global": {"evaluation_interval": "1s"}}))
         shutil.copy(ALERTS, place)

@@ -1,7 +1,7 @@
 """The READMEs of the five servers that Holdfast takes over from, command by command: readme-*.sh, one for each.
 
 A script has every command of its README, with the program's name and the host names changed and nothing else. It also has
-the commands of docs/DIALECTS.md that start a node or ask one, and expects the output that is shown there.
+the commands of docs/use/DIALECTS.md that start a node or ask one, and expects the output that is shown there.
 """
 
 import os
@@ -70,7 +70,7 @@ def test_the_script_has_every_command_of_the_readme(store):
 
 @pytest.mark.parametrize("store", STORES)
 def test_what_dialects_md_shows_is_in_the_script(store):
-    shown = [e for e in examples(section(read("docs/DIALECTS.md"), store)) if re.search(r"^curl |/holdfastd\b", e[0])]
+    shown = [e for e in examples(section(read("docs/use/DIALECTS.md"), store)) if re.search(r"^curl |/holdfastd\b", e[0])]
     assert len(shown) >= 3
     for command, output in shown:
         assert re.sub(r"\bbuild/holdfastd", "holdfastd", command) in script(store)

@@ -1,4 +1,4 @@
-"""The peer port with a secret or with certificates: strangers and their attacks (docs/SECURITY.md "Between nodes")."""
+"""The peer port with a secret or with certificates: strangers and their attacks (docs/operate/SECURITY.md "Between nodes")."""
 
 import re
 import ssl

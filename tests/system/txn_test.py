@@ -140,7 +140,7 @@ def test_swapped_ends_are_refused(c):
 
 
 def test_the_documented_transfer_loses_no_update(c):
-    transfer = python_example("docs/TRANSACTIONS.md", "Compare and swap")["transfer"]
+    transfer = python_example("docs/use/TRANSACTIONS.md", "Compare and swap")["transfer"]
     c.fill(a="20", b="0")
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(lambda _: transfer(c.node.url, "a", "b", 1), range(12)))

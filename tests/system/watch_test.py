@@ -158,7 +158,7 @@ def test_workers_that_are_replaced_or_stopped_lose_nothing_and_wait_for_no_watch
 
 
 def test_the_documented_cache_is_whole_after_pages_a_lost_worker_and_a_compaction(nodes):
-    states = python_example("docs/WATCHES.md", "A cache in Python")["states"]
+    states = python_example("docs/use/WATCHES.md", "A cache in Python")["states"]
     n = leader_of(nodes.cluster(1))
     put_all(n, [f"k+{i}" for i in range(999)])
     put(n, "k%FE")  # ends the first page

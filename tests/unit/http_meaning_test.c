@@ -278,7 +278,7 @@ static bool is_listed(const char *word, const char *list)
 	return strstr(list, blanked) != NULL;
 }
 
-/* The table of docs/HTTP.md "Requests". */
+/* The table of docs/use/HTTP.md "Requests". */
 static bool is_harmless(const struct http_client_answer *a, const char *name)
 {
 	const struct route *r = a->row;

@@ -5,7 +5,7 @@
 #include "worker/worker.h"
 
 /*
- * Follows requests, and gives each change, backup and refusal one line in the audit log (docs/AUDIT.md). If the client hangs up
+ * Follows requests, and gives each change, backup and refusal one line in the audit log (docs/operate/AUDIT.md). If the client hangs up
  * or times out, the line waits for what the consensus worker still has to say. All functions accept NULL, which is an audit log
  * that is off.
  */

@@ -3,7 +3,7 @@
 
 #include "common/ipc/ipc.h"
 
-/* The parts of a line of the audit log (docs/AUDIT.md). Each function appends JSON members, each with a comma before it. */
+/* The parts of a line of the audit log (docs/operate/AUDIT.md). Each function appends JSON members, each with a comma before it. */
 
 #define AUDIT_KEY_BYTES_MAX 256
 /* Leaves room for the other members in a line that a pipe takes whole. */

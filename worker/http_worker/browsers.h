@@ -4,7 +4,7 @@
 #include "worker/api/dialect.h"
 #include "worker/http/exchange.h"
 
-/* What web pages may do (docs/ACCESS.md, "Browsers"). */
+/* What web pages may do (docs/operate/ACCESS.md, "Browsers"). */
 
 /* If [http] origins has the request's origin, appends the header lines that let its page read the answer. */
 void browsers_share(const struct conf *conf, const struct request *q, struct buf *head);

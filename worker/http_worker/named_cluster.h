@@ -3,7 +3,7 @@
 
 #include "worker/http_worker/role.h"
 
-/* The header Holdfast-Cluster, of requests and of responses (docs/HTTP.md "Clusters"). */
+/* The header Holdfast-Cluster, of requests and of responses (docs/use/HTTP.md "Clusters"). */
 
 /* From now on every response names this cluster; 0: none. */
 void named_cluster_set(struct http *h, uint64_t cluster);

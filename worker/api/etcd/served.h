@@ -3,7 +3,7 @@
 
 #include "worker/api/etcd/rpc/unary.h"
 
-/* The unary methods of KV, Lease, Cluster, Maintenance, Lock and Election (docs/ETCD.md). */
+/* The unary methods of KV, Lease, Cluster, Maintenance, Lock and Election (docs/move/ETCD.md). */
 
 extern const struct unary etcd_range; /* range.c */
 extern const struct unary etcd_put, etcd_delete_range, etcd_compact; /* write.c */
