@@ -1,7 +1,5 @@
 #include <assert.h>
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,32 +7,19 @@
 #include <sys/socket.h>
 
 #include "common/net/byte_stream.h"
-#include "common/report/log.h"
 #include "worker/peer/channel.h"
 #include "worker/peer/frame.h"
+#include "worker/peer/frame_reader.h"
 #include "worker/peer/send_queues.h"
+#include "worker/peer/tcp_options.h"
 
-/* One event reads between these amounts: enough for a batch, but not so much that timers are delayed. */
-#define READ_BYTES_LEAST (64 * 1024)
-#define READ_BYTES_MOST (256 * 1024)
 /* A buffer that has grown beyond this is freed when it is empty. */
 #define KEEP_BYTES_MOST (1024 * 1024)
-/* The longest frame before a valid hello. Anybody can connect, and must not make this node allocate much. */
-#define HELLO_BYTES_MOST (16 * 1024)
 
-/* The kernel ends a connection if sent data stays unacknowledged for this long. Keep-alives detect a dead connection
- * that is idle. */
-#define SILENCE_MS 4000
-#define KEEPALIVE_IDLE_S 2
-#define KEEPALIVE_EVERY_S 1
-#define KEEPALIVE_COUNT 3
-
-/* The bytes taken from the queues at a time, and the unsent bytes that the kernel accepts. An urgent frame cannot
- * overtake either, so both are small. */
+/* The bytes taken from the queues at a time. An urgent frame cannot overtake them, so they are few. */
 #define READY_BYTES ((size_t)64 * 1024)
-#define NOTSENT_BYTES (64 * 1024)
 
-enum phase { PHASE_CONNECT, PHASE_HANDSHAKE, PHASE_MAGIC, PHASE_HELLO, PHASE_FRAMES, PHASE_OVER };
+enum phase { PHASE_CONNECT, PHASE_HANDSHAKE, PHASE_HELLO, PHASE_FRAMES, PHASE_OVER };
 
 struct channel {
 	struct loop *loop;
@@ -45,8 +30,7 @@ struct channel {
 	struct channel_options options;
 	bool dialed, connected, timed_out;
 	enum phase phase;
-	struct buf in;
-	struct frame_parts parts;
+	struct frame_reader reader;
 	struct send_queues send_queues;
 	bool pieces; /* the far end accepts frames in pieces */
 	struct buf out; /* frames taken from the queues */
@@ -66,24 +50,6 @@ struct channel_traffic channel_traffic(void)
 	return traffic;
 }
 
-static void set_option(int fd, int level, int name, int value)
-{
-	/* The connection works without these options, only less well. */
-	if (setsockopt(fd, level, name, &value, sizeof(value)) == -1)
-		log_debug("cannot set option %d.%d of a peer's socket", level, name);
-}
-
-static void tune(int fd)
-{
-	set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
-	set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-	set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S);
-	set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_EVERY_S);
-	set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_COUNT);
-	set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, SILENCE_MS);
-	set_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, NOTSENT_BYTES);
-}
-
 static unsigned next_steps(const struct channel *c)
 {
 	switch (c->phase) {
@@ -92,7 +58,6 @@ static unsigned next_steps(const struct channel *c)
 	case PHASE_HANDSHAKE:
 	case PHASE_OVER:
 		return 0;
-	case PHASE_MAGIC:
 	case PHASE_HELLO:
 	case PHASE_FRAMES:
 		break;
@@ -143,7 +108,6 @@ static void on_channel_timer(void *arg)
 	case PHASE_HANDSHAKE:
 		channel_fail(c, "no TLS handshake in time");
 		break;
-	case PHASE_MAGIC:
 	case PHASE_HELLO:
 		channel_fail(c, "no hello in time");
 		break;
@@ -160,11 +124,6 @@ static void fail_by_errno(struct channel *c, int error)
 	channel_fail(c, "%s", tls_stream_error(c->stream, error));
 }
 
-static struct bytes unread(const struct channel *c, size_t from)
-{
-	return bytes_of(c->in.data + from, c->in.size - from);
-}
-
 /* The far end learns from the magic whether this node speaks TLS. A new socket always has room for it. */
 static void refuse_with_magic(struct channel *c, const char *magic, const char *why)
 {
@@ -172,127 +131,58 @@ static void refuse_with_magic(struct channel *c, const char *magic, const char *
 	channel_fail(c, "%s", why);
 }
 
-/* Compares whatever has arrived, so that a client with another protocol is refused at its first wrong byte. */
-static size_t take_magic(struct channel *c)
+/* `first` is what has arrived in place of the magic. */
+static void refuse_protocol(struct channel *c, struct bytes first)
 {
-	struct bytes in = unread(c, 0);
-	size_t size = in.size < FRAME_MAGIC_BYTES ? in.size : FRAME_MAGIC_BYTES;
-
-	if (memcmp(in.data, FRAME_MAGIC, size) == 0) {
-		if (size < FRAME_MAGIC_BYTES)
-			return 0;
-		c->phase = PHASE_HELLO;
-		return size;
-	}
-	if (c->dialed && memcmp(in.data, FRAME_MAGIC_TLS, size) == 0)
+	if (c->dialed && memcmp(first.data, FRAME_MAGIC_TLS, first.size) == 0)
 		channel_fail(c, "the other side requires TLS: this node needs the cluster's [peer] "
 				"secret_file or a tls_certificate");
-	else if (c->options.tls == NULL && tls_stream_begins(in.data[0]))
+	else if (c->options.tls == NULL && tls_stream_begins(first.data[0]))
 		refuse_with_magic(c, FRAME_MAGIC,
 		    "the other side speaks TLS, and this node has no [peer] secret_file or tls_certificate");
 	else
 		channel_fail(c, "the other side speaks another protocol");
-	return 0;
 }
 
-static void take_hello(struct channel *c, struct bytes frame)
+static void begin_frames(struct channel *c, const struct peer_hello *hello)
 {
-	struct reader r = reader_of(frame);
-	struct peer_hello hello;
-
-	/* Fields that a later version appends are ignored. */
-	if (wire_get_u8(&r) != PEER_HELLO || !peer_hello_get(&r, &hello)) {
-		channel_fail(c, "the first frame is no valid hello");
-		return;
-	}
 	loop_timer_set(c->timer, INSTANT_NEVER);
 	c->phase = PHASE_FRAMES;
-	c->pieces = hello.version_most >= PEER_VERSION_PIECES;
-	c->events->hello(c->arg, c, &hello);
-}
-
-static void take_whole(struct channel *c, struct bytes frame)
-{
-	if (frame.data[0] == PEER_HELLO || frame.data[0] == PEER_PIECE)
-		channel_fail(c, "the other side sent an unexpected frame of type %u", frame.data[0]);
-	else
-		c->events->frame(c->arg, c, frame);
-}
-
-static void take_frame_piece(struct channel *c, struct bytes frame)
-{
-	struct bytes whole;
-
-	if (!parts_take(&c->parts, frame, &whole))
-		channel_fail(c, "the other side sent a malformed piece of a frame");
-	else if (whole.size > 0) {
-		take_whole(c, whole);
-		parts_drop(&c->parts, whole);
-	}
-}
-
-static void take_peer_frame(struct channel *c, struct bytes frame)
-{
-	if (c->phase == PHASE_HELLO)
-		take_hello(c, frame);
-	else if (c->events->frame == NULL)
-		channel_fail(c, "the other side sent an unexpected frame of type %u", frame.data[0]);
-	else if (frame.data[0] == PEER_PIECE)
-		take_frame_piece(c, frame);
-	else
-		take_whole(c, frame);
-}
-
-/* Delivers the frame at `at`. Returns the start of the next one, or `at` if the frame is incomplete. */
-static size_t take_next_frame(struct channel *c, size_t at)
-{
-	size_t most = c->phase == PHASE_HELLO ? HELLO_BYTES_MOST : PEER_FRAME_BYTES_TAKEN;
-	struct bytes in = unread(c, at), payload;
-
-	switch (frame_get(in, most, &payload)) {
-	case FRAME_WHOLE:
-		take_peer_frame(c, payload);
-		return at + FRAME_HEAD_BYTES + payload.size;
-	case FRAME_SHORT:
-		break;
-	case FRAME_LENGTH:
-		channel_fail(c, "the other side sent a frame of %u bytes, the limit is %zu",
-		    wire_load_u32(in.data), most);
-		break;
-	case FRAME_DAMAGED:
-		channel_fail(c, "the other side sent a frame with a wrong checksum");
-		break;
-	}
-	return at;
+	c->pieces = hello->version_most >= PEER_VERSION_PIECES;
+	c->events->hello(c->arg, c, hello);
 }
 
 static void deliver(struct channel *c)
 {
-	size_t at = 0, next;
+	union frame_input input;
 
-	if (c->phase == PHASE_MAGIC)
-		at = take_magic(c);
-	if (c->phase == PHASE_MAGIC)
-		return;
-	while (c->phase != PHASE_OVER && (next = take_next_frame(c, at)) != at)
-		at = next;
-	buf_consume(&c->in, at);
-	if (c->in.size == 0 && c->in.cap > KEEP_BYTES_MOST)
-		buf_free(&c->in);
+	while (c->phase != PHASE_OVER)
+		switch (frame_reader_next(&c->reader, &input)) {
+		case INPUT_INCOMPLETE:
+			return;
+		case INPUT_HELLO:
+			begin_frames(c, &input.hello);
+			break;
+		case INPUT_FRAME:
+			c->events->frame(c->arg, c, input.bytes);
+			break;
+		case INPUT_WRONG_MAGIC:
+			refuse_protocol(c, input.bytes);
+			break;
+		case INPUT_MALFORMED:
+			channel_fail(c, "%s", input.problem);
+			break;
+		}
 }
 
 static void read_channel(struct channel *c)
 {
-	size_t room = READ_BYTES_LEAST;
-	ssize_t got;
+	size_t room;
+	uint8_t *to = frame_reader_reserve(&c->reader, &room);
+	ssize_t got = byte_stream_read(c->stream, to, room);
 
-	/* Within a large frame, each read may double the buffer. It grows with the bytes that arrive, not with the
-	 * length that the sender claims. */
-	if (c->in.size > room)
-		room = c->in.size < READ_BYTES_MOST ? c->in.size : READ_BYTES_MOST;
-	got = byte_stream_read(c->stream, buf_reserve(&c->in, room), room);
 	if (got > 0) {
-		c->in.size += (size_t)got;
+		frame_reader_filled(&c->reader, (size_t)got);
 		traffic.received += (size_t)got;
 		deliver(c);
 	} else if (got == 0)
@@ -315,7 +205,7 @@ static void attach_stream(struct channel *c, struct byte_stream *stream)
 
 static void begin_hellos(struct channel *c)
 {
-	c->phase = PHASE_MAGIC;
+	c->phase = PHASE_HELLO;
 	watch_channel(c);
 	if (c->dialed)
 		c->events->connected(c->arg, c);
@@ -418,7 +308,7 @@ static bool make_ready(struct channel *c)
 
 void channel_flush(struct channel *c)
 {
-	while (c->phase >= PHASE_MAGIC && c->phase != PHASE_OVER && !c->blocked && make_ready(c)) {
+	while (c->phase >= PHASE_HELLO && c->phase != PHASE_OVER && !c->blocked && make_ready(c)) {
 		const struct iovec ready = { c->out.data + c->sent, c->out.size - c->sent };
 		ssize_t put = byte_stream_write(c->stream, &ready, 1);
 
@@ -473,11 +363,12 @@ static struct channel *new_channel(struct loop *l, int fd, const struct address 
 	tls_ref(o->tls);
 	c->events = events;
 	c->arg = arg;
+	c->reader.hello_only = events->frame == NULL;
 	snprintf(c->far, sizeof(c->far), "%s", address_text(&far->storage, far->size, text));
 	c->timer = loop_timer_new(l, on_channel_timer, c);
 	loop_timer_set(c->timer, instant_add(loop_now(l), o->timeout));
 	if (fd != -1) {
-		tune(fd);
+		tcp_options_set(fd);
 		attach_stream(c, byte_stream_socket(fd));
 	}
 	return c;
@@ -519,10 +410,9 @@ void channel_close(struct channel *c)
 	handshake_cancel(c->handshake);
 	byte_stream_close(c->stream);
 	tls_unref(c->options.tls);
-	buf_free(&c->in);
+	frame_reader_free(&c->reader);
 	buf_free(&c->out);
 	send_queues_free(&c->send_queues);
-	parts_free(&c->parts);
 	free(c);
 }
 
