@@ -1,16 +1,14 @@
 #include "worker/replica/members/formation.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/report/log.h"
-#include "worker/replica/base/log_files.h"
 #include "worker/replica/base/nodes.h"
-#include "worker/replica/base/work.h"
-#include "worker/replica/members/member_list.h"
+#include "worker/replica/members/first_log.h"
 #include "worker/replica/members/removal.h"
+#include "worker/replica/members/static_list.h"
 
 /* How long to listen for other nodes first. They dial a node that is down about once a second. */
 #define LISTEN_MS 1500
@@ -19,29 +17,17 @@
 #define ANSWER_MS 5000
 
 struct formation {
-	struct member_list list; /* [cluster] members */
-	char *text; /* the list as a text; empty: there is none */
-	char *difference; /* how other nodes' lists differ, which prevents a cluster; NULL: they don't */
+	struct static_list listed;
+	struct first_log log;
 	/* A member of an existing cluster was asked, and can't reach this node; NULL: it can, or was not asked. */
 	char *unanswered;
 	struct instant unanswered_since;
-	bool forming; /* the log lane is creating the log */
 	bool wanted; /* a write or a change of members waits for a cluster */
 	/* The cluster in which this node's id belongs to another incarnation; 0: none is known. */
 	uint64_t claimed;
 	struct instant claimed_at;
 	uint64_t misnamed; /* the last listed node that was logged for having another id */
 	struct instant again; /* when to try again to form a cluster */
-	struct wal_found found; /* the contents of the new log */
-	bool formed; /* `found` is ready to be taken */
-};
-
-/* Creates the log of the node's new identity, and opens it. */
-struct form_work {
-	struct work work;
-	struct identity identity;
-	struct wal *wal;
-	struct wal_found found;
 };
 
 void formation_init(struct replica *r)
@@ -55,27 +41,9 @@ static bool is_me(const struct replica *r, const struct listed_member *l)
 	return strcmp(l->id, r->identity.id) == 0;
 }
 
-static enum err parse_founders(struct replica *r)
-{
-	size_t mine = 0;
-
-	if (!member_list_parse(&r->formation->list, bytes_text(r->o.members))) {
-		log_errorx("[cluster] members is not a list of id=host:port, ...: %s", r->o.members);
-		return ERR_BAD_REQUEST;
-	}
-	for (size_t i = 0; i < r->formation->list.count; i++)
-		mine += is_me(r, &r->formation->list.nodes[i]);
-	if (r->formation->list.count > 0 && mine != 1) {
-		log_errorx("[cluster] members must name this node once id=%s", r->identity.id);
-		return ERR_BAD_REQUEST;
-	}
-	r->formation->text = member_list_text(&r->formation->list);
-	return ERR_OK;
-}
-
 enum err formation_open(struct replica *r)
 {
-	enum err e = parse_founders(r);
+	enum err e = static_list_load(r, &r->formation->listed);
 
 	if (e != ERR_OK)
 		return e;
@@ -85,63 +53,25 @@ enum err formation_open(struct replica *r)
 
 void formation_fini(struct replica *r)
 {
-	member_list_free(&r->formation->list);
-	wal_found_free(&r->formation->found);
-	free(r->formation->text);
-	free(r->formation->difference);
+	static_list_free(&r->formation->listed);
+	first_log_free(&r->formation->log);
 	free(r->formation->unanswered);
 	free(r->foreign);
 	free(r->formation);
 }
 
-/* ---- lists that differ ---- */
-
-/* A node that sends no list has none that could differ. */
-static bool is_other_list(const struct replica *r, const char *list)
+/* Has this node no cluster, and is not just getting one? */
+static bool is_unformed(const struct replica *r)
 {
-	return r->formation->list.count > 0 && list[0] != '\0' && strcmp(list, r->formation->text) != 0;
-}
-
-static bool hinders(const struct replica *r, const struct node *a)
-{
-	return a->cluster == 0 && (a->reachable || a->connected) && is_other_list(r, a->list);
-}
-
-/* Describes, for each connected node without a cluster, how its list differs. NULL if none does. */
-static char *describe_difference(const struct replica *r)
-{
-	struct buf text = { 0 };
-	const struct node *a;
-	char *made = NULL;
-	size_t i = 0;
-
-	while ((a = node_next(r, &i)) != NULL) {
-		if (!hinders(r, a))
-			continue;
-		buf_printf(&text, "%s%s at %s ",
-		    text.size > 0 ? "; "
-				  : "no cluster is formed, because the [cluster] members lists differ: ",
-		    a->id, a->peer);
-		member_list_put_difference(&text, &r->formation->list, a->list);
-	}
-	if (text.size > 0) {
-		buf_printf(&text, "; correct the wrong lists and restart these nodes");
-		made = xstrdup(buf_text(&text));
-	}
-	buf_free(&text);
-	return made;
+	return r->identity.phase == IDENTITY_UNFORMED && !r->formation->log.creating;
 }
 
 void formation_compare(struct replica *r)
 {
-	char *now =
-	    r->identity.phase == IDENTITY_UNFORMED && !r->formation->forming ? describe_difference(r) : NULL;
-
-	/* Logged only when it has changed. */
-	if (now != NULL && (r->formation->difference == NULL || strcmp(now, r->formation->difference) != 0))
-		log_warnx("%s", now);
-	free(r->formation->difference);
-	r->formation->difference = now;
+	if (is_unformed(r))
+		static_list_compare(r, &r->formation->listed);
+	else
+		static_list_forget_difference(&r->formation->listed);
 }
 
 /* ---- clusters that this node must not join by itself ---- */
@@ -171,7 +101,7 @@ static void keep_apart(
 	    "this node does not join the cluster %016" PRIx64
 	    ", which was formed with another list than its own [cluster] members: %s at %s ",
 	    cluster, who, where);
-	member_list_put_difference(&text, &r->formation->list, list);
+	member_list_put_difference(&text, formation_list(r), list);
 	buf_printf(&text, "; add this node with POST /v1/members, start it with --join, or correct its list");
 	r->foreign = xstrdup(buf_text(&text));
 	buf_free(&text);
@@ -183,8 +113,8 @@ static void look_at_founders(struct replica *r, const struct peer_hello *hello, 
 {
 	struct node *a = node_find(r, hello->incarnation);
 
-	if (r->identity.phase == IDENTITY_UNFORMED && !r->formation->forming && !r->o.joins &&
-	    dialed != NULL && a->cluster != 0 && is_other_list(r, a->list))
+	if (is_unformed(r) && !r->o.joins && dialed != NULL && a->cluster != 0 &&
+	    static_list_differs(&r->formation->listed, a->list))
 		keep_apart(r, a->cluster, a->id, a->dialed, a->list);
 }
 
@@ -220,68 +150,16 @@ void formation_hello(struct replica *r, const struct peer_hello *hello, const st
 		claim(r, hello);
 	look_at_founders(r, hello, dialed);
 	formation_compare(r);
-	if (r->identity.phase != IDENTITY_UNFORMED || r->formation->forming)
+	if (!is_unformed(r))
 		return;
 	r->formation->again = r->now;
 }
 
-static enum err run_form(struct replica *r, struct work *work)
-{
-	struct form_work *w = (struct form_work *)work;
-	struct wal_options o = log_options(r, &w->identity);
-	enum err e;
-
-	/* The identity first: if a crash follows, the next start creates the log from it (datadir/identity.h). */
-	if ((e = identity_save(&w->identity, r->env.disk)) != ERR_OK)
-		return e;
-	if ((e = log_make(r, &w->identity)) != ERR_OK)
-		return e;
-	return wal_open(&w->wal, &o, &w->found);
-}
-
-static void take_form(struct replica *r, struct work *work)
-{
-	struct form_work *w = (struct form_work *)work;
-
-	r->formation->forming = false;
-	r->formation->formed = true;
-	r->formation->found = w->found;
-	w->found = (struct wal_found){ 0 };
-	identity_free(&r->identity);
-	r->identity = w->identity;
-	w->identity = (struct identity){ 0 };
-	r->wal = w->wal;
-	w->wal = NULL;
-}
-
-static void free_form(struct replica *r, struct work *work)
-{
-	struct form_work *w = (struct form_work *)work;
-
-	(void)r;
-	identity_free(&w->identity);
-	wal_found_free(&w->found);
-	wal_close(w->wal);
-	free(w);
-}
-
-static const struct work_kind form_kind = { run_form, take_form, free_form, PART_LOG, "the log" };
-
-/* From here on this node belongs to the cluster. The log lane saves the identity first, and then
- * creates the log. */
+/* From here on this node belongs to the cluster. */
 static void form(struct replica *r, uint64_t cluster, struct bytes founding)
 {
-	struct form_work *w = xcalloc(1, sizeof(*w));
-
-	assert(!r->formation->forming && cluster != 0);
-	r->formation->forming = true;
 	r->formation->again = INSTANT_NEVER;
-	w->identity = r->identity;
-	w->identity.id = xstrdup(r->identity.id);
-	w->identity.phase = IDENTITY_FORMING;
-	w->identity.cluster = cluster;
-	w->identity.founding = blob_new(founding);
-	work_submit(r->log_lane, &form_kind, &w->work);
+	first_log_create(r, &r->formation->log, cluster, founding);
 }
 
 static struct raft_member founder_me(const struct replica *r, const char *peer)
@@ -327,22 +205,22 @@ static bool is_founder(const struct replica *r)
 {
 	bool lists = true;
 
-	for (size_t i = 0; i < r->formation->list.count; i++) {
-		const struct listed_member *l = &r->formation->list.nodes[i];
+	for (size_t i = 0; i < formation_list(r)->count; i++) {
+		const struct listed_member *l = &formation_list(r)->nodes[i];
 		const struct node *a = node_at(r, bytes_text(l->peer));
 
 		lists = lists && (is_me(r, l) || (a != NULL && a->list[0] != '\0'));
 	}
-	return is_me(r, &r->formation->list.nodes[0]) &&
-	       (lists || strcmp(r->formation->list.first, r->identity.id) == 0);
+	return is_me(r, &formation_list(r)->nodes[0]) &&
+	       (lists || strcmp(formation_list(r)->first, r->identity.id) == 0);
 }
 
 static void form_with_all(struct replica *r)
 {
 	struct raft_member founders[RAFT_MEMBERS_MAX];
 
-	for (size_t i = 0; i < r->formation->list.count; i++) {
-		const struct listed_member *l = &r->formation->list.nodes[i];
+	for (size_t i = 0; i < formation_list(r)->count; i++) {
+		const struct listed_member *l = &formation_list(r)->nodes[i];
 		struct node *a = is_me(r, l) ? NULL : node_at(r, bytes_text(l->peer));
 
 		if (is_me(r, l)) {
@@ -357,7 +235,7 @@ static void form_with_all(struct replica *r)
 		}
 		founders[i] = founder_other(a, l->peer);
 	}
-	found(r, founders, r->formation->list.count);
+	found(r, founders, formation_list(r)->count);
 }
 
 /* A member of the existing cluster answers by dialing this node's advertised address. If no answer comes, another
@@ -379,8 +257,8 @@ static void note_silence(struct replica *r, const struct node *a)
 
 static bool ask_a_formed_one(struct replica *r)
 {
-	for (size_t i = 0; i < r->formation->list.count; i++) {
-		struct node *a = node_at(r, bytes_text(r->formation->list.nodes[i].peer));
+	for (size_t i = 0; i < formation_list(r)->count; i++) {
+		struct node *a = node_at(r, bytes_text(formation_list(r)->nodes[i].peer));
 
 		if (a == NULL || a->cluster == 0)
 			continue;
@@ -403,14 +281,14 @@ void formation_tick(struct replica *r)
 {
 	struct span listen = span_ms(LISTEN_MS);
 
-	if (r->identity.phase != IDENTITY_UNFORMED || r->formation->forming || r->foreign != NULL ||
-	    !instant_passed(r->formation->again, r->now))
+	if (!is_unformed(r) || r->foreign != NULL || !instant_passed(r->formation->again, r->now))
 		return;
 	r->formation->again = instant_add(r->now, span_ms(ASK_MS));
 	/* Joining an existing cluster comes before forming one: a listed node that was wiped must not found a second
 	 * cluster. */
-	if (r->formation->list.count > 0) {
-		if (!ask_a_formed_one(r) && !r->o.joins && r->formation->difference == NULL && is_founder(r))
+	if (formation_list(r)->count > 0) {
+		if (!ask_a_formed_one(r) && !r->o.joins && r->formation->listed.difference == NULL &&
+		    is_founder(r))
 			form_with_all(r);
 	} else if (r->formation->claimed != 0 && !r->o.new_cluster) {
 		/* Wait a moment first: the cluster may be just adding this node (on_adopt()). */
@@ -428,7 +306,8 @@ static bool is_founded_for_me(
 {
 	const struct node *a = node_find(r, from);
 	char *list = member_list_text_of(founders);
-	bool mine = !raft_config_has(founders, r->identity.incarnation) || !is_other_list(r, list);
+	bool mine = !raft_config_has(founders, r->identity.incarnation) ||
+		    !static_list_differs(&r->formation->listed, list);
 
 	if (!mine)
 		keep_apart(r, cluster, a != NULL ? a->id : "a node", a != NULL ? a->peer : "unknown", list);
@@ -441,7 +320,7 @@ void on_adopt(struct replica *r, uint64_t from, const struct peer_adopt *m)
 	struct blob *founding;
 	struct raft_config c;
 
-	if (r->identity.phase != IDENTITY_UNFORMED || r->formation->forming || m->cluster == 0)
+	if (!is_unformed(r) || m->cluster == 0)
 		return;
 	founding = blob_new(m->founding);
 	if (raft_config_get(&c, 1, founding)) {
@@ -458,8 +337,7 @@ void on_adopt(struct replica *r, uint64_t from, const struct peer_adopt *m)
 void on_claim(struct replica *r, uint64_t from, const struct peer_claim *m)
 {
 	(void)from;
-	if (r->identity.phase != IDENTITY_UNFORMED || r->formation->forming || r->formation->claimed != 0 ||
-	    m->cluster == 0)
+	if (!is_unformed(r) || r->formation->claimed != 0 || m->cluster == 0)
 		return;
 	r->formation->claimed = m->cluster;
 	r->formation->claimed_at = r->formation->again = r->now;
@@ -489,8 +367,7 @@ void on_form(struct replica *r, uint64_t from, const struct peer_form *m)
 	struct blob *founding;
 	struct raft_config c;
 
-	if (r->identity.phase != IDENTITY_UNFORMED || r->formation->forming ||
-	    r->formation->list.count == 0 || m->cluster == 0)
+	if (!is_unformed(r) || formation_list(r)->count == 0 || m->cluster == 0)
 		return;
 	founding = blob_new(m->founding);
 	if (raft_config_get(&c, 1, founding)) {
@@ -506,14 +383,7 @@ void on_form(struct replica *r, uint64_t from, const struct peer_form *m)
 
 bool formation_take_log(struct replica *r, struct wal_found *found)
 {
-	struct formation *f = r->formation;
-
-	if (!f->formed)
-		return false;
-	f->formed = false;
-	*found = f->found;
-	f->found = (struct wal_found){ 0 };
-	return true;
+	return first_log_take(&r->formation->log, found);
 }
 
 void formation_over(struct replica *r)
@@ -535,29 +405,29 @@ void formation_want(struct replica *r)
 bool formation_is_alone(const struct replica *r)
 {
 	return r->raft == NULL && r->foreign == NULL && r->removed == NULL && !r->o.joins &&
-	       r->formation->list.count <= 1;
+	       formation_list(r)->count <= 1;
 }
 
 bool formation_is_under_way(const struct replica *r)
 {
-	return r->formation->forming;
+	return r->formation->log.creating;
 }
 
 const struct member_list *formation_list(const struct replica *r)
 {
-	return &r->formation->list;
+	return &r->formation->listed.members;
 }
 
 const char *formation_list_text(const struct replica *r)
 {
-	return r->formation->text;
+	return r->formation->listed.text;
 }
 
 const char *formation_problem(const struct replica *r)
 {
 	const struct formation *f = r->formation;
 
-	return f->difference != NULL ? f->difference : f->unanswered;
+	return f->listed.difference != NULL ? f->listed.difference : f->unanswered;
 }
 
 bool formation_is_answered(const struct replica *r)
@@ -568,7 +438,7 @@ bool formation_is_answered(const struct replica *r)
 struct instant formation_deadline(const struct replica *r)
 {
 	const struct formation *f = r->formation;
-	bool waits = f->list.count > 0 || f->wanted || f->claimed != 0;
+	bool waits = f->listed.members.count > 0 || f->wanted || f->claimed != 0;
 
 	return r->raft == NULL && r->foreign == NULL && waits ? f->again : INSTANT_NEVER;
 }
