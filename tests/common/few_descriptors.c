@@ -1,7 +1,5 @@
 #include "tests/common/few_descriptors.h"
 
-#include <string.h>
-
 #include "worker/replica/maintenance/window_dir.h"
 
 static enum err open_unless_of_window(
@@ -11,10 +9,6 @@ static enum err open_unless_of_window(
 
 	if (!bytes_begins(bytes_text(path), bytes_text(WINDOW_DIR "/")))
 		return f->real->open(disk, path, how, out);
-	if (how == DISK_READ)
-		f->refused_reads++;
-	else if (strstr(path, ".new") == NULL)
-		f->refused_writes++;
 	return ERR_NO_RESOURCES;
 }
 

@@ -8,8 +8,6 @@ struct few_descriptors {
 	struct disk_ops ops;
 	const struct disk_ops *real;
 	struct disk *disk; /* NULL: there is no shortage */
-	uint64_t refused_reads,
-	    refused_writes; /* of all shortages; a segment that is being written does not count */
 };
 
 /* Both do nothing if it is so already. The disk must outlive the shortage. */

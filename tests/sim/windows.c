@@ -10,7 +10,6 @@
 #include "worker/replica/base/context.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/state.h"
-#include "worker/replica/maintenance/window_saver.h"
 
 /* A window may need twice the bytes of its keys and old values, because its blocks have unused ends. In addition it may need
  * this much for each change, and this much once. */
@@ -255,8 +254,6 @@ static void note_harm(struct node *n)
 	w->harmed = w->harmed || (sim_disk_failed(n->disk) && lanes_error(n->replica) == ERR_OK);
 	if (instant_passed(w->short_until, n->universe->now))
 		few_descriptors_end(&w->descriptors);
-	if (!window_saver_is_behind(n->replica))
-		w->settled_writes = w->descriptors.refused_writes;
 }
 
 void windows_on_work(struct node *n)
@@ -344,8 +341,5 @@ void windows_on_crash(struct node *n, bool power)
 	/* A turn that died before its commit may have removed files already. */
 	if (node_up(n))
 		n->window.floor = kv_floor(n->replica->kv);
-	n->window.harmed =
-	    n->window.harmed || n->window.descriptors.refused_writes > n->window.settled_writes;
-	n->window.settled_writes = n->window.descriptors.refused_writes;
 	few_descriptors_end(&n->window.descriptors);
 }

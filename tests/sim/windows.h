@@ -12,7 +12,7 @@
  *	the floor rises only for a reason: age, memory, a compaction, an image, a quarantine, value files
  *	(collector_laws.h)
  *	a restart or a loss of power is no reason, unless the files have suffered: by damage, an error or a full disk
- *	a lack of descriptors is none, unless the process ends before it has got one for the revisions that it has committed
+ *	nor is a lack of descriptors
  *	the window holds no more than its memory allows
  *	its archive gives way to damage only if the files have ever suffered
  *	a time of day is unknown, or that of the revision's entry
@@ -38,7 +38,6 @@ struct window_watch {
 	bool harmed; /* the files have suffered since they were loaded */
 	struct few_descriptors descriptors;
 	struct instant short_until; /* of those */
-	uint64_t settled_writes; /* the refused ones that the files have caught up with */
 };
 
 /* The process is about to start, has started, has done a turn of a lane, is about to end. */

@@ -62,6 +62,14 @@ def test_an_aged_value_does_not_return_after_a_restart(nodes):
     assert get(node.start(), "secret", first)[0] == 410
 
 
+def take_descriptors(pid):
+    """Returns the former limits."""
+    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+    used = set(map(int, os.listdir(f"/proc/{pid}/fd")))
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (min(set(range(len(used) + 1)) - used) - 1, limits[1]))
+    return limits
+
+
 def test_a_lack_of_descriptors_delays_the_past_and_deletes_nothing(nodes):
     node = nodes.node(state_scrub="0s").start()
     first = put(node, "k", "first")
@@ -71,9 +79,7 @@ def test_a_lack_of_descriptors_delays_the_past_and_deletes_nothing(nodes):
     segments = segments_of(node)
     assert get(node, "k", None) == (200, "second")
     pid = node.workers()["consensus"]
-    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
-    used = set(map(int, os.listdir(f"/proc/{pid}/fd")))
-    resource.prlimit(pid, resource.RLIMIT_NOFILE, (min(set(range(len(used) + 1)) - used) - 1, limits[1]))
+    limits = take_descriptors(pid)
     for path in (f"kv/k?revision={first}", f"kv?prefix=k&revision={first}", "history/k", f"revision?revision={first + 1}"):
         answer = requests.get(f"{node.url}/v1/{path}", timeout=PATIENCE)
         assert answer.status_code == 503 and "descriptors" in answer.text, path
@@ -85,6 +91,25 @@ def test_a_lack_of_descriptors_delays_the_past_and_deletes_nothing(nodes):
     assert node.stop() == 0
     assert get(node.start(), "k", first) == (200, "first")
     assert segments <= segments_of(node)
+
+
+@pytest.mark.parametrize("ends_by", ["a stop", "many writes"])
+def test_a_worker_that_ends_without_descriptors_keeps_the_past(nodes, ends_by):
+    node = nodes.node(state_scrub="0s").start()
+    first = put(node, "k", "first")
+    fill_archive(node)
+    restart_all([node])
+    assert get(node, "k", None) == (200, "first")
+    pid = node.workers()["consensus"]
+    take_descriptors(pid)
+    second = put(node, "k", "second")
+    node.wait_log("cannot open window/")
+    if ends_by == "a stop":
+        restart_all([node])
+    while node.workers().get("consensus") == pid:
+        requests.put(f"{node.url}/v1/kv/k", data="x" * 3000, timeout=PATIENCE)
+    wait_until(lambda: get(node, "k", second) == (200, "second"), "the next worker")
+    assert get(node, "k", first) == (200, "first")
 
 
 def cut_logs(cluster):

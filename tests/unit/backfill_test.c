@@ -83,6 +83,7 @@ static void overwrite_and_copy(uint64_t newest)
 	}
 	copy_by_image();
 	young.d.time_ms = old.d.time_ms;
+	young.d.wall_ms = old.d.wall_ms;
 }
 
 static enum backfill_need plan(void)
@@ -364,6 +365,58 @@ static void it_leaves_a_part_of_the_disk_space_free(void **state)
 	expect_overwrites_from(floor, 600);
 }
 
+static void the_fetched_past_gives_way_a_segment_at_a_time_whatever_was_written_meanwhile(void **state)
+{
+	struct collector_limits tight = APART_ROOMY;
+	uint64_t floor;
+
+	(void)state;
+	overwrite_and_copy(600);
+	limits.disk_bytes = tight.retired_bytes = 200000;
+	while (fetch_once(1000)) {
+		apart_put(&young.d, "hot", 1, 50);
+		apart_collect(&young, tight);
+	}
+	for (floor = kv_floor(young.d.kv); kv_floor(young.d.kv) == floor; apart_collect(&young, tight))
+		apart_put(&young.d, "hot", 1, VALUE);
+	assert_in_range(kv_floor(young.d.kv), floor, floor + 100);
+	expect_overwrites_from(kv_floor(young.d.kv), 600);
+}
+
+static void delete_many_and_copy(void)
+{
+	char key[600];
+
+	for (int i = 0; i < 600; i++) {
+		snprintf(key, sizeof(key), "k%0500d", i);
+		apart_put(&old.d, key, 1, VALUE);
+	}
+	apart_write(&old.d, (struct kv_step){ .kind = STEP_DELETE_RANGE, .key = bytes_text("k") });
+	copy_by_image();
+}
+
+static void expect_given_up(void)
+{
+	assert_true(fetch_all() == 602 && plan() == BACKFILL_NOTHING);
+	apart_collect(&young, APART_ROOMY);
+	assert_true(young.progress.usage.all == 0 && plan() == BACKFILL_NOTHING);
+}
+
+static void a_revision_beyond_the_memory_is_tried_once_and_leaves_nothing(void **state)
+{
+	(void)state;
+	delete_many_and_copy();
+	expect_given_up();
+}
+
+static void a_revision_beyond_the_disk_space_is_tried_once_and_leaves_nothing(void **state)
+{
+	(void)state;
+	delete_many_and_copy();
+	limits.disk_bytes = 50000;
+	expect_given_up();
+}
+
 static void it_ends_at_the_floor_of_the_other(void **state)
 {
 	(void)state;
@@ -374,7 +427,7 @@ static void it_ends_at_the_floor_of_the_other(void **state)
 	from.revision = 101;
 	assert_int_equal(read_excerpts(&old.d, 1000), ERR_FUTURE);
 	from = (struct window_position){ 100, 1 };
-	assert_int_equal(read_excerpts(&old.d, 1000), ERR_BAD_REQUEST);
+	assert_true(read_excerpts(&old.d, 1000) == ERR_COMPACTED && old.d.result.error == ERR_COMPACTED);
 }
 
 /* --- what another member may send --- */
@@ -434,6 +487,9 @@ int main(void)
 		TEST(a_window_that_has_become_shorter_takes_no_segment),
 		TEST(it_ends_at_the_age_and_does_not_bring_back_what_has_aged),
 		TEST(it_leaves_a_part_of_the_disk_space_free),
+		TEST(the_fetched_past_gives_way_a_segment_at_a_time_whatever_was_written_meanwhile),
+		TEST(a_revision_beyond_the_memory_is_tried_once_and_leaves_nothing),
+		TEST(a_revision_beyond_the_disk_space_is_tried_once_and_leaves_nothing),
 		TEST(it_ends_at_the_floor_of_the_other),
 		TEST(it_takes_no_stub_no_later_record_and_no_other_revision),
 	};

@@ -43,7 +43,7 @@ struct value_files_ops {
 	enum err (*cut)(struct value_files *, struct value_place whole);
 	/* Call it next. Removes all files but these, whose numbers rise. */
 	enum err (*sweep)(struct value_files *, const uint64_t *kept, size_t count);
-	/* Appends at the end of a file, which is `offset`. At offset 0 it makes the file. Earlier files get nothing more. */
+	/* Appends at the end of a file, which is `offset`. At offset 0 it makes the file. A change of files costs a sync. */
 	enum err (*append)(struct value_files *, uint64_t file, uint32_t offset, struct bytes from);
 	/* Makes everything durable that was appended. */
 	enum err (*sync)(struct value_files *);

@@ -115,17 +115,18 @@ uint64_t values_file_bytes(const struct values *v)
 
 /* --- writing --- */
 
-/* Appends a frame, and encodes the stub with its place into v->row. */
-static enum err append_value(struct values *v, struct bytes key, struct stub stub, struct bytes value)
+/* Appends a frame to *file or to a new one, and encodes the stub with its place into v->row. */
+static enum err append_value(
+    struct values *v, uint64_t *file, struct bytes key, struct stub stub, struct bytes value)
 {
-	struct ledger_file *f = ledger_find(&v->ledger, v->head);
+	struct ledger_file *f = ledger_find(&v->ledger, *file);
 	uint8_t head[VALUE_FRAME_HEAD_BYTES];
 	const struct bytes parts[] = { bytes_of(head, sizeof(head)), key, value };
 	enum err e = ERR_OK;
 
-	if (f == NULL || f->now.size >= values_file_bytes(v))
+	if (f == NULL || f->damaged || f->now.size >= values_file_bytes(v))
 		f = ledger_add(&v->ledger);
-	v->head = f->number;
+	*file = f->number;
 	value_frame_head(head, key, value);
 	for (size_t i = 0; e == ERR_OK && i < sizeof(parts) / sizeof(parts[0]); i++) {
 		e = v->files->ops->append(v->files, f->number, (uint32_t)f->now.size, parts[i]);
@@ -148,7 +149,7 @@ struct stub values_stub_of(struct bytes key, struct bytes record, size_t value_s
 		.head = bytes_of(record.data, record.size - value_size) };
 }
 
-enum err values_store(struct values *v, struct bytes key, struct bytes *record)
+enum err values_store_in(struct values *v, uint64_t *file, struct bytes key, struct bytes *record)
 {
 	struct record r;
 	enum err e;
@@ -158,9 +159,17 @@ enum err values_store(struct values *v, struct bytes key, struct bytes *record)
 	    record_get(*record, &r) != ERR_OK || r.value.size < v->files->value_bytes_least ||
 	    r.value.size > KV_VALUE_BYTES_MAX)
 		return ERR_OK;
-	e = append_value(v, key, values_stub_of(key, *record, r.value.size), r.value);
-	v->appended_bytes += value_frame_bytes(key.size, r.value.size);
+	e = append_value(v, file, key, values_stub_of(key, *record, r.value.size), r.value);
 	*record = buf_bytes(&v->row);
+	return e;
+}
+
+enum err values_store(struct values *v, struct bytes key, struct bytes *record)
+{
+	uint64_t before = v->ledger.size;
+	enum err e = values_store_in(v, &v->head, key, record);
+
+	v->appended_bytes += v->ledger.size - before;
 	return e;
 }
 
@@ -214,7 +223,7 @@ enum err values_move(struct values *v, struct bytes key, const struct stub *stub
 
 	/* Neither the window nor a scan points to a live value, so no revision keeps its old place. */
 	if ((e = release_value(v, key, stub->place, 0)) != ERR_OK ||
-	    (e = append_value(v, key, *stub, value)) != ERR_OK)
+	    (e = append_value(v, &v->head, key, *stub, value)) != ERR_OK)
 		return e;
 	return table_put(v->table, TABLE_KEYS, key, buf_bytes(&v->row));
 }

@@ -40,6 +40,8 @@ void values_keep_apart(struct values *v);
 struct stub values_stub_of(struct bytes key, struct bytes record, size_t value_size);
 /* Turns a record into the row to put. If that is a stub, its value is appended, and it is valid until the next such call. */
 enum err values_store(struct values *v, struct bytes key, struct bytes *record);
+/* The same for a file other than the head. *file is 0 at first, and moves on to a new file when it is full. */
+enum err values_store_in(struct values *v, uint64_t *file, struct bytes key, struct bytes *record);
 /* A row is replaced or removed by this revision. Its value stays until the window has passed that revision. */
 enum err values_release(struct values *v, struct bytes key, struct bytes row, uint64_t revision);
 /* Appends the value of a stub again, and puts a stub that points there. */
@@ -64,7 +66,7 @@ bool values_is_suspect(const struct values *v, struct bytes row);
 /* Returns the file of `damaged`, or NULL if that is the present value of its key. Not during a scan of the table. */
 struct ledger_file *values_find_past_damage(struct values *v);
 
-/* A retired file has no live values, and gets none. */
+/* A retired file has no live values, and gets none. A backfill may still append replaced ones. */
 static inline bool values_is_retired(const struct values *v, const struct ledger_file *f)
 {
 	return f->now.live == 0 && f->number != v->head;

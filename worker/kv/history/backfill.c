@@ -23,6 +23,8 @@ struct backfill {
 	    revisions; /* the complete ones, newest first; each is a window_revision, and then its size as a u32 */
 	struct buf changes; /* the first next.part of next.revision */
 	uint64_t value_bytes; /* appended for all of them */
+	uint64_t file; /* that takes their values; 0: none yet */
+	struct buf files; /* all that have taken some, as u64 */
 };
 
 void backfill_free(struct backfill *b)
@@ -31,11 +33,27 @@ void backfill_free(struct backfill *b)
 		return;
 	buf_free(&b->revisions);
 	buf_free(&b->changes);
+	buf_free(&b->files);
 	free(b);
+}
+
+/* Lets the collector drop the files of values that no segment will point to. */
+static void release_backfill_files(struct kv *kv)
+{
+	for (struct reader r = reader_of(buf_bytes(&kv->backfill->files)); r.left > 0;) {
+		struct ledger_file *f = ledger_find(&kv->values.ledger, wire_get_u64(&r));
+
+		if (f != NULL) {
+			f->now.replaced = 0;
+			f->changed = kv->unwritten = true;
+		}
+	}
 }
 
 void backfill_cancel(struct kv *kv)
 {
+	if (kv->backfill != NULL && kv->backfill->phase != PHASE_WRITING)
+		release_backfill_files(kv);
 	backfill_free(kv->backfill);
 	kv->backfill = NULL;
 }
@@ -51,6 +69,7 @@ static enum err find_least_base(struct kv *kv, uint64_t *least)
 	enum err e = floor_find_least(kv, least);
 
 	*least = MAX(*least, kv->meta.compacted);
+	*least = MAX(*least, kv->unfetchable);
 	return e;
 }
 
@@ -95,6 +114,9 @@ enum err backfill_plan(struct kv *kv, const struct backfill_limits *limits, enum
 		return e;
 	if (kv->backfill != NULL && (is_backfill_outdated(kv) || kv->backfill->next.revision < least))
 		backfill_cancel(kv);
+	if (kv->backfill != NULL && !has_room && kv->backfill->next.revision == base &&
+	    kv->backfill->next.part > 0)
+		least = kv->unfetchable = base;
 	if (kv->backfill != NULL && (!has_room || kv->backfill->next.revision == least))
 		backfill_seal(kv);
 	if (kv->backfill == NULL && (base <= least || !has_room)) {
@@ -119,15 +141,17 @@ static bool is_foreign_record_valid(struct bytes encoded, uint64_t revision)
 	       (!row_is_stub(encoded) && record_get(encoded, &r) == ERR_OK && r.modify <= revision);
 }
 
-/* The value is replaced from the start. It counts as replaced just above the window's base, and not by its own revision, so the
- * collector keeps its file although the window does not reach it yet. */
+/* The values get files of their own, which can go when the window has passed their segment. They count as replaced just above the
+ * window's base, and not by their own revisions, so the collector keeps them although the window does not reach them yet. */
 static enum err store_old_value(struct kv *kv, struct window_change *c)
 {
 	struct backfill *b = kv->backfill;
-	uint64_t before = kv->values.appended_bytes;
-	enum err e = values_store(&kv->values, c->key, &c->old_record);
+	uint64_t bytes = kv->values.ledger.size, file = b->file;
+	enum err e = values_store_in(&kv->values, &b->file, c->key, &c->old_record);
 
-	b->value_bytes += kv->values.appended_bytes - before;
+	if (b->file != file)
+		wire_put_u64(&b->files, b->file);
+	b->value_bytes += kv->values.ledger.size - bytes;
 	kv->unwritten |= row_is_stub(c->old_record);
 	return e != ERR_OK ? e : values_release(&kv->values, c->key, c->old_record, b->last + 1);
 }
@@ -149,8 +173,10 @@ static enum err add_excerpt_changes(struct kv *kv, struct bytes changes)
 		window_change_put(&b->changes, &c);
 		b->next.part++;
 	} while (r.left > 0);
-	return b->changes.size > MIN(window_limit(kv->window), WINDOW_REVISION_BYTES_MAX) ? ERR_TOO_LARGE
-											  : ERR_OK;
+	if (b->changes.size <= MIN(window_limit(kv->window), WINDOW_REVISION_BYTES_MAX))
+		return ERR_OK;
+	kv->unfetchable = b->next.revision;
+	return ERR_TOO_LARGE;
 }
 
 static void complete_revision(struct backfill *b, const struct window_excerpt *x)

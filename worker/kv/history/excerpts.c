@@ -21,8 +21,9 @@ static enum err copy_changes(
 	wire_get_raw(&r, cursor->offset);
 	for (; cursor->part < x->part && window_change_get(&r, &c); cursor->part++)
 		cursor->offset = all.size - r.left;
+	/* The asker has the first changes from a window that differs from this one. */
 	if (r.left == 0 || cursor->part < x->part)
-		return ERR_BAD_REQUEST;
+		return ERR_COMPACTED;
 	while (r.left > 0 && (changes->size == 0 || changes->size < bytes) && window_change_get(&r, &c)) {
 		if (c.kind != WINDOW_LOCK && (e = values_load(v->values, c.key, &c.old_record)) != ERR_OK)
 			return e;
@@ -37,13 +38,14 @@ static enum err put_excerpt(struct run *r, struct window_excerpt *x, size_t byte
 	struct window_revision all;
 	enum err e;
 
-	/* This may read another page, so it comes before the changes are borrowed. */
-	x->base_wall_ms = window_wall_ms(r->kv->window, x->revision - 1);
 	if ((all = window_at(r->kv->window, x->revision)).changes.size == 0)
 		return ERR_COMPACTED;
 	buf_clear(changes);
 	if ((e = copy_changes(r->view, all.changes, bytes, x, changes)) != ERR_OK)
 		return e;
+	/* This may put the page of the revision out of the cache, so it waits for the last part. */
+	if (!x->more)
+		x->base_wall_ms = window_wall_ms(r->kv->window, x->revision - 1);
 	x->time_ms = all.time_ms;
 	x->wall_ms = all.wall_ms;
 	x->changes = buf_bytes(changes);

@@ -36,17 +36,30 @@ struct retention {
 	uint64_t index; /* the applied index that the loop saw last */
 	struct instant index_since;
 	struct archiver *archiver;
+	/* Used on the state lane only. A look at the archive would put a page out of its cache, so the result is kept: */
+	uint64_t shown_floor,
+	    floor_until_ms; /* the log time of the revision after that floor; 0: not known */
 };
 
 /* ---- on the state lane ---- */
 
 /* The floor was the present until the revision after it was made. */
+static uint64_t find_floor_until_ms(struct replica *r, uint64_t floor)
+{
+	struct retention *t = r->retention;
+
+	if (t->shown_floor != floor || t->floor_until_ms == 0)
+		t->floor_until_ms = window_time_ms(kv_window(r->kv), floor + 1);
+	t->shown_floor = floor;
+	return t->floor_until_ms;
+}
+
 static void show_window(struct replica *r, uint64_t now_ms)
 {
 	const struct window *w = kv_window(r->kv);
 	struct window_extent extent = window_extent(w);
 	uint64_t floor = kv_floor(r->kv);
-	uint64_t since_ms = floor < extent.newest ? window_time_ms(w, floor + 1) : now_ms;
+	uint64_t since_ms = floor < extent.newest ? find_floor_until_ms(r, floor) : now_ms;
 
 	archiver_look(r->retention->archiver);
 	metric_set(r->metrics->window_bytes, extent.bytes);

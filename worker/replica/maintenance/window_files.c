@@ -23,7 +23,7 @@ struct window_files {
 	uint64_t *bases; /* of all files, rising */
 	size_t count;
 	uint64_t saved; /* the newest revision that needs no saving */
-	bool is_behind; /* the last save could not begin a file, so a commit may have overtaken the files */
+	bool is_behind; /* the last save could not begin a file */
 	struct disk_file *file; /* the last one, if this run has begun it; else NULL */
 	uint64_t size; /* of that file */
 	bool is_timed, is_unsynced; /* likewise */

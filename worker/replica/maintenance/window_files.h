@@ -48,7 +48,7 @@ enum err window_files_clear(struct window_files *f, const struct window *w);
  * space that is reserved for a full disk. A lack of descriptors is no error: a later save catches up. After an error of
  * either function, call window_files_clear(). */
 enum err window_files_save(struct window_files *f, struct window_owner owner, struct window *w);
-/* Has the last save lacked a descriptor? A crash would then lose the past. */
+/* Has the last save lacked a descriptor? After a commit, a restart would then lose the past. */
 bool window_files_are_behind(const struct window_files *f);
 /* Makes the saved revisions durable. */
 enum err window_files_sync(struct window_files *f);

@@ -62,7 +62,7 @@ bool window_saver_is_paused(const struct replica *r)
 
 bool window_saver_is_behind(const struct replica *r)
 {
-	return window_files_are_behind(r->window_saver->files);
+	return !window_saver_is_paused(r) && window_files_are_behind(r->window_saver->files);
 }
 
 enum err window_saver_pause(struct replica *r, uint64_t now_ms, const char *why)
@@ -96,7 +96,9 @@ enum err window_saver_sync(struct replica *r)
 {
 	enum err e = window_saver_append(r);
 
-	return e != ERR_OK ? e : pause_after_error(r, window_files_sync(r->window_saver->files));
+	if (e == ERR_OK)
+		e = pause_after_error(r, window_files_sync(r->window_saver->files));
+	return e == ERR_OK && window_saver_is_behind(r) ? ERR_NO_RESOURCES : e;
 }
 
 enum err window_saver_resume(struct replica *r, uint64_t now_ms, uint64_t spare_bytes)
@@ -110,5 +112,5 @@ enum err window_saver_resume(struct replica *r, uint64_t now_ms, uint64_t spare_
 	r->window_saver->resumed_ms = now_ms;
 	if ((e = window_saver_sync(r)) == ERR_OK && !window_saver_is_paused(r))
 		log_info("the window is kept on disk again after revision=%" PRIu64, kv_floor(r->kv));
-	return e;
+	return e == ERR_NO_RESOURCES && window_saver_is_behind(r) ? ERR_OK : e;
 }

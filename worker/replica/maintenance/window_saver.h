@@ -6,7 +6,7 @@
 
 /*
  * Keeps the files of the window (window_files.h) in step with the state. When disk space gets short, or a write to them fails, it
- * *pauses*: the files are removed for a while, and the node goes on. So an error here means that they cannot even be removed.
+ * *pauses*: the files are removed for a while, and the node goes on.
  *
  * All but the first two functions are for the state lane. `now_ms` is log time.
  */
@@ -22,7 +22,7 @@ enum err window_saver_clear(struct replica *r);
 /* Appends the new revisions to the files, so that little is left for the commit. */
 enum err window_saver_append(struct replica *r);
 /* Saves the new revisions durably. Call it before they are committed: after a crash, files that end before the state are of no
- * use. */
+ * use. ERR_NO_RESOURCES: they are behind, so there must be no commit yet. */
 enum err window_saver_sync(struct replica *r);
 /* Do the files lack revisions, because the process has no descriptor for them? */
 bool window_saver_is_behind(const struct replica *r);

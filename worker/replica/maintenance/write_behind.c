@@ -13,6 +13,7 @@
 #define STEP_RECORDS 64
 /* The window's files get this much at a time, so that little is left for the commit. */
 #define WINDOW_STEP_BYTES (64 * 1024)
+#define POSTPONE_MS 500
 
 struct write_behind {
 	atomic_uint_least64_t committed; /* an index; the state lane sets it */
@@ -25,6 +26,7 @@ struct write_behind {
 	uint64_t bytes, window_bytes; /* applied since the last commit; since the window was saved */
 	size_t owed; /* how many records to drain at the end of this turn */
 	bool urgent;
+	struct instant postponed_until; /* of the commit, for lack of a descriptor */
 };
 
 /* ---- on the state lane ---- */
@@ -84,6 +86,22 @@ enum err write_behind_commit(struct replica *r)
 	return ERR_OK;
 }
 
+/* A commit waits until the window has a descriptor for its file. If too much is applied meanwhile, the worker ends instead, and
+ * the next one applies that again. Either way the past is kept. */
+static enum err commit_or_postpone(struct replica *r)
+{
+	struct write_behind *b = r->write_behind;
+	bool may_wait = b->bytes <= r->o.segment_bytes;
+	enum err e;
+
+	if (may_wait && window_saver_is_behind(r) && !instant_passed(b->postponed_until, lane_now(r)))
+		return ERR_OK;
+	if ((e = write_behind_commit(r)) != ERR_NO_RESOURCES || !may_wait || !window_saver_is_behind(r))
+		return e;
+	b->postponed_until = instant_add(lane_now(r), span_ms(POSTPONE_MS));
+	return ERR_OK;
+}
+
 enum err write_behind_finish(struct replica *r)
 {
 	struct write_behind *b = r->write_behind;
@@ -94,7 +112,7 @@ enum err write_behind_finish(struct replica *r)
 		return e;
 	b->owed = 0;
 	if (b->urgent || !more)
-		return write_behind_commit(r);
+		return commit_or_postpone(r);
 	if (b->window_bytes < WINDOW_STEP_BYTES)
 		return ERR_OK;
 	b->window_bytes = 0;

@@ -19,6 +19,7 @@
 #define PIECE_BYTES ((uint64_t)256 * 1024)
 #define PIECES_IN_WINDOW 256 /* at least, of its memory */
 #define STEP_MS 5
+#define PAUSE_A_STEP 4 /* times as long as the step took, which may have synced a file */
 #define LOOK_MS 20 /* while a segment is committed and written */
 #define RETRY_MS_LEAST 1000
 #define RETRY_MS_MAX 60000
@@ -33,6 +34,7 @@ struct backfill_step {
 	struct window_position from;
 	bool has_changed; /* the state needs a commit */
 	uint64_t base; /* of the window */
+	struct span took; /* to store the excerpts */
 };
 
 struct backfiller {
@@ -51,8 +53,10 @@ struct backfiller {
 
 static enum err add_excerpts(struct replica *r, struct backfill_step *s, const struct backfill_limits *limits)
 {
+	struct instant began = lane_now(r);
 	enum err e = backfill_add(r->kv, limits, buf_bytes(&s->excerpts));
 
+	s->took = instant_between(began, lane_now(r));
 	s->has_failed = e == ERR_BAD_REQUEST || e == ERR_TOO_LARGE || e == ERR_COMPACTED;
 	if (e == ERR_BAD_REQUEST)
 		log_warnx("another member has sent a malformed part of the past revision=%" PRIu64,
@@ -121,7 +125,7 @@ static void on_excerpts(struct replica *r, void *arg, const struct ipc_answer *a
 	}
 	b->step.has_failed = b->step.excerpts.size == 0;
 	b->busy = false;
-	want_backfill_step(r, STEP_MS);
+	want_backfill_step(r, STEP_MS + PAUSE_A_STEP * span_to_ms(b->step.took));
 }
 
 static void ask_for_excerpts(struct replica *r)

@@ -46,11 +46,6 @@ static void refuse_past(struct replica *r, struct pending *p)
 	const struct past_search *s = &p->past;
 	struct buf refusal = { 0 };
 
-	if (s->was_busy) {
-		answer_error(r, p, ERR_BUSY, APPLIED_NO,
-		    "a member that may have this revision is busy; repeat it later");
-		return;
-	}
 	kv_result_put(&refusal,
 	    &(struct kv_result){ .error = ERR_COMPACTED, .revision = s->revision, .present = s->floor });
 	answer_result(r, p, buf_bytes(&refusal), s->revision);
@@ -62,7 +57,10 @@ static void end_past_search(struct replica *r, struct pending *p, const struct r
 {
 	struct past_search *s = &p->past;
 
-	if (s->is_refusal) {
+	if (s->was_busy) {
+		answer_error(r, p, ERR_BUSY, APPLIED_NO,
+		    "a member that may have this revision is busy; repeat it later");
+	} else if (s->is_refusal) {
 		refuse_past(r, p);
 	} else if (s->best != r->identity.incarnation) {
 		s->is_final = true;
@@ -114,7 +112,7 @@ static bool note_member_result(struct replica *r, struct pending *p, const struc
 		s->leader = p->passed_to;
 	else
 		pass_over_member(r, s);
-	return !is_best || s->is_refusal || past_next_member(r, p) != 0;
+	return !is_best || s->is_refusal || s->was_busy || past_next_member(r, p) != 0;
 }
 
 void past_answer(struct replica *r, struct pending *p, struct bytes result, uint64_t revision)
