@@ -84,6 +84,14 @@ struct raft_pos wal_base(const struct wal *w);
  * wal_sweep() removes the files. */
 enum err wal_compact(struct wal *w, uint64_t index, uint64_t keep_bytes);
 
+/* Begins a new segment after *index, so that wal_compact() can drop all entries so far. Their files are never used again. */
+enum err wal_roll(struct wal *w, uint64_t *index);
+/* Have all segments from before the last wal_roll() been dropped? They stay if a later entry has replaced the one at its index. */
+bool wal_begins_after_roll(const struct wal *w);
+/* Call it like wal_sweep(), and after that. Removes the file for the next segment if it has entries from before wal_roll(), and makes
+ * all removals durable. *again: the log lane is using that file. */
+enum err wal_drop_purged_spare(struct wal *w, bool *again);
+
 /* Discards all entries. The log then continues after `base`, whose log time is `time_ms`, with this hard state. Durable
  * when it returns; a crash leaves either the old log or the new one. wal_sweep() removes the files. */
 enum err wal_reset(struct wal *w, struct raft_pos base, uint64_t time_ms, struct raft_hard hard);

@@ -71,6 +71,18 @@ enum err wal_compact(struct wal *w, uint64_t index, uint64_t keep_bytes)
 	return ERR_OK;
 }
 
+enum err wal_roll(struct wal *w, uint64_t *index)
+{
+	*index = w->last.index;
+	atomic_store(&w->purged_below, wal_last_segment(w)->head.number + 1);
+	return wal_segment_change(w, 0);
+}
+
+bool wal_begins_after_roll(const struct wal *w)
+{
+	return w->segments[0].head.number >= atomic_load(&w->purged_below);
+}
+
 enum err wal_reset(struct wal *w, struct raft_pos base, uint64_t time_ms, struct raft_hard hard)
 {
 	struct wal_head head = {
@@ -109,7 +121,7 @@ static enum err recycle_gone(struct wal *w, struct wal_gone *g)
 	    (e = disk_open(w->o.disk, WAL_NEXT, DISK_WRITE, &w->next)) != ERR_OK)
 		return e;
 	w->next_bytes = g->bytes;
-	w->next_recycled = true;
+	w->next_was = g->number;
 	g->bytes = 0; /* none are freed */
 	atomic_store(&w->spare, WAL_SPARE_READY);
 	return ERR_OK;
@@ -117,7 +129,8 @@ static enum err recycle_gone(struct wal *w, struct wal_gone *g)
 
 static enum err dispose_of_gone(struct wal *w, struct wal_gone *g, bool may_recycle)
 {
-	if (may_recycle && g->bytes == w->o.segment_bytes && !atomic_exchange(&w->filling, true)) {
+	if (may_recycle && g->number >= atomic_load(&w->purged_below) && g->bytes == w->o.segment_bytes &&
+	    !atomic_exchange(&w->filling, true)) {
 		bool wanted = w->next == NULL;
 		enum err e = wanted ? recycle_gone(w, g) : ERR_OK;
 
@@ -126,6 +139,24 @@ static enum err dispose_of_gone(struct wal *w, struct wal_gone *g, bool may_recy
 			return e;
 	}
 	return disk_unlink(w->o.disk, wal_path_of(g->number).text);
+}
+
+enum err wal_drop_purged_spare(struct wal *w, bool *again)
+{
+	enum err e = ERR_OK;
+
+	*again = atomic_exchange(&w->filling, true);
+	if (*again)
+		return ERR_OK;
+	if (wal_next_is_purged(w)) {
+		disk_close(&w->next);
+		atomic_fetch_sub(&w->disk_bytes, w->next_bytes);
+		w->next_bytes = w->next_was = 0;
+		atomic_store(&w->spare, WAL_SPARE_TAKEN);
+		e = disk_unlink(w->o.disk, WAL_NEXT);
+	}
+	atomic_store(&w->filling, false);
+	return e != ERR_OK ? e : disk_sync_dir(w->o.disk, WAL_DIR);
 }
 
 enum err wal_sweep(struct wal *w, bool may_recycle, bool *more)

@@ -63,13 +63,14 @@ struct wal {
 	atomic_bool filling;
 	struct disk_file *next; /* NULL: not begun */
 	uint64_t next_bytes;
-	bool next_recycled;
+	uint64_t next_was; /* the number of the segment whose file it has; 0: the file is new */
 	_Atomic enum wal_spare spare;
 
 	/* The log lane adds to the front of `gone`. The sweep takes the whole list and removes its files one by one. */
 	_Atomic(struct wal_gone *) gone;
 	struct wal_gone *sweeping;
 
+	atomic_uint_least64_t purged_below; /* wal_roll(): the files of earlier segments are not used again */
 	atomic_uint_least64_t disk_bytes;
 };
 

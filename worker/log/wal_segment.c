@@ -27,6 +27,11 @@ enum err wal_sync(struct wal *w)
 	return e;
 }
 
+bool wal_next_is_purged(const struct wal *w)
+{
+	return w->next_was != 0 && w->next_was < atomic_load(&w->purged_below);
+}
+
 /* Takes the file that wal_fill() has prepared so far. If wal_fill() is writing to it at the moment, the file is left
  * for a later segment. The file keeps its name until wal_segment_publish(), so `filling` stays set until then:
  * wal_fill() would otherwise open the same file again. */
@@ -34,12 +39,16 @@ static void take_next(struct wal *w, struct wal_segment *s)
 {
 	if (atomic_exchange(&w->filling, true))
 		return;
+	if (wal_next_is_purged(w)) {
+		atomic_store(&w->filling, false);
+		return;
+	}
 	s->file = w->next;
 	s->bytes = w->next_bytes;
 	w->next = NULL;
 	w->next_bytes = 0;
-	s->head.recycled = w->next_recycled;
-	w->next_recycled = false;
+	s->head.recycled = w->next_was != 0;
+	w->next_was = 0;
 	atomic_store(&w->spare, WAL_SPARE_TAKEN);
 	if (s->file == NULL)
 		atomic_store(&w->filling, false);

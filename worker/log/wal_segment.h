@@ -10,6 +10,8 @@
 enum err wal_segment_begin(struct wal *w, const struct wal_head *head, bool prepared, const char **name);
 /* Gives the last segment its final name. It must be synced already. */
 enum err wal_segment_publish(struct wal *w, const char *name);
+/* Does the file of the next segment have entries that wal_roll() wants gone? Call it while `filling` is set. */
+bool wal_next_is_purged(const struct wal *w);
 /* Extends a file of *bytes with zeros up to `to`. */
 enum err wal_zero(struct wal *w, struct disk_file *f, uint64_t *bytes, uint64_t to);
 /* Syncs the last segment and begins the next one, durably, with room for `need` bytes. */
