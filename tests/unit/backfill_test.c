@@ -16,6 +16,7 @@
 #include "tests/common/kv_apart.h"
 #include "tests/common/kv_random.h"
 #include "tests/common/mem_table.h"
+#include "worker/kv/blanker.h"
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/history/floor.h"
 #include "worker/kv/history/window.h"
@@ -267,6 +268,23 @@ static void a_restart_keeps_what_is_adopted_and_the_rest_comes_again(void **stat
 	apart_check(&young);
 }
 
+static void a_purge_blanks_no_value_that_the_window_gets_later(void **state)
+{
+	struct blanker_limits all = { 300, SIZE_MAX / 2, UINT64_MAX };
+	struct blanker_progress progress = { 0 };
+
+	(void)state;
+	overwrite_and_copy(300);
+	assert_true(fetch_once(1000) && kv_floor(young.d.kv) == 300);
+	while (progress.phase != BLANKER_FINISHED) {
+		assert_int_equal(blanker_step(young.d.kv, &all, &progress), ERR_OK);
+		assert_true(!progress.waits && progress.trouble == ERR_OK && kv_commit(young.d.kv) == ERR_OK);
+	}
+	assert_int_equal(blanker_end(young.d.kv), ERR_OK);
+	assert_int_equal(fetch_all(), 1);
+	expect_overwrites_from(1, 300);
+}
+
 static void times_reach_across_the_image_also_if_later_revisions_are_archived(void **state)
 {
 	struct segment_draft draft = { 0 };
@@ -480,6 +498,7 @@ int main(void)
 		TEST(the_fetched_past_equals_the_original_whatever_is_written_meanwhile),
 		TEST(a_large_revision_comes_in_pieces_and_its_values_go_to_files),
 		TEST(a_restart_keeps_what_is_adopted_and_the_rest_comes_again),
+		TEST(a_purge_blanks_no_value_that_the_window_gets_later),
 		TEST(times_reach_across_the_image_also_if_later_revisions_are_archived),
 		TEST(a_segment_waits_for_the_commit_of_its_values),
 		TEST(it_ends_at_a_compaction_that_the_other_has_not_applied),

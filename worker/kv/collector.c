@@ -111,20 +111,34 @@ static enum err move_live_value(struct collector_slice *s, struct bytes key, str
 	return e;
 }
 
-static enum err move_if_live(void *arg, const struct value_frame *frame)
+enum err collector_find_row(struct kv *kv, const struct value_frame *frame, struct stub *stub)
 {
-	struct collector_slice *s = arg;
-	struct buf *row = &s->kv->scratch;
-	struct stub stub;
+	struct buf *row = &kv->scratch;
 	enum err e;
 
 	buf_clear(row);
-	if ((e = overlay_peek(s->kv->overlay, frame->key, row)) != ERR_OK || !row_is_stub(buf_bytes(row)))
-		return e == ERR_NOT_FOUND ? ERR_OK : e;
-	if ((e = stub_get(buf_bytes(row), &stub)) != ERR_OK || stub.place.file != frame->place.file ||
-	    stub.place.offset != frame->place.offset)
+	if (frame->key.size == 0)
+		return ERR_NOT_FOUND;
+	if ((e = overlay_peek(kv->overlay, frame->key, row)) != ERR_OK)
 		return e;
-	return move_live_value(s, frame->key, buf_bytes(row), &stub, frame->value);
+	if (!row_is_stub(buf_bytes(row)))
+		return ERR_NOT_FOUND;
+	if ((e = stub_get(buf_bytes(row), stub)) != ERR_OK)
+		return e;
+	if (stub->place.file != frame->place.file || stub->place.offset != frame->place.offset)
+		return ERR_NOT_FOUND;
+	return ERR_OK;
+}
+
+static enum err move_if_live(void *arg, const struct value_frame *frame)
+{
+	struct collector_slice *s = arg;
+	struct stub stub;
+	enum err e = collector_find_row(s->kv, frame, &stub);
+
+	if (e != ERR_OK)
+		return e == ERR_NOT_FOUND ? ERR_OK : e;
+	return move_live_value(s, frame->key, buf_bytes(&s->kv->scratch), &stub, frame->value);
 }
 
 /* One scan of the keys, for the rows that point into a damaged file. */

@@ -1,7 +1,8 @@
 #ifndef WORKER_KV_COLLECTOR_H
 #define WORKER_KV_COLLECTOR_H
 
-#include "worker/kv/kv.h"
+#include "worker/kv/record.h"
+#include "worker/kv/value_frame.h"
 
 /*
  * Gives back the space of replaced values, in slices, while entries are applied (docs/decisions/0049). While there is too much
@@ -43,6 +44,9 @@ enum err collector_step(struct kv *kv, const struct collector_limits *limits, st
 
 /* --- for the state machine --- */
 
+/* Does a row point to this frame? Then kv->scratch has the row, and *stub borrows from it. ERR_NOT_FOUND: none does. Other errors are
+ * the table's. */
+enum err collector_find_row(struct kv *kv, const struct value_frame *frame, struct stub *stub);
 /* Call it after each commit. Accepts NULL. */
 void collector_note_commit(struct collector *c);
 /* Accepts NULL. */

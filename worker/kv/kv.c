@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "worker/kv/lease/expiry.h"
+#include "worker/kv/blanker.h"
 #include "worker/kv/collector.h"
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/hash.h"
@@ -79,6 +80,7 @@ void kv_close(struct kv *kv)
 		return;
 	assert(kv->scan == NULL && kv->mirror == NULL);
 	scrub_free(kv->scrub);
+	blanker_free(kv->blanker);
 	collector_free(kv->collector);
 	backfill_free(kv->backfill);
 	values_fini(&kv->values);

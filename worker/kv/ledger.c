@@ -133,10 +133,10 @@ struct ledger_file *ledger_add(struct ledger *l)
 	return append_ledger_file(l, ++l->head.last);
 }
 
-void ledger_raise_floor(struct ledger *l, const struct ledger_file *f)
+void ledger_raise_floor(struct ledger *l, uint64_t revision)
 {
-	if (f->now.replaced > l->head.floor) {
-		l->head.floor = f->now.replaced;
+	if (revision > l->head.floor) {
+		l->head.floor = revision;
 		l->changed = true;
 	}
 }
@@ -148,7 +148,7 @@ enum err ledger_remove(struct ledger *l, struct table *t, struct ledger_file *f)
 	    f->stored_size == 0 ? ERR_OK : table_remove(t, TABLE_META, key_of_ledger_file(f->number, &key));
 
 	assert(f->now.live == 0);
-	ledger_raise_floor(l, f);
+	ledger_raise_floor(l, f->now.replaced);
 	l->size -= f->now.size;
 	l->count--;
 	memmove(f, f + 1, (size_t)(l->files + l->count - f) * sizeof(*f));

@@ -37,8 +37,8 @@ void ledger_begin(struct ledger *l);
 struct ledger_file *ledger_find(const struct ledger *l, uint64_t number);
 /* Adds an empty file with a new number. */
 struct ledger_file *ledger_add(struct ledger *l);
-/* The replaced values of this file are gone, so no window may reach back to them. */
-void ledger_raise_floor(struct ledger *l, const struct ledger_file *f);
+/* The values that revisions up to this one have replaced may be gone, so no window may reach back to them. */
+void ledger_raise_floor(struct ledger *l, uint64_t revision);
 /* Removes a file without live bytes, also from the table. */
 enum err ledger_remove(struct ledger *l, struct table *t, struct ledger_file *f);
 

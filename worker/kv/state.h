@@ -26,6 +26,7 @@ struct kv {
 	struct image_scan *scan; /* under way, or NULL */
 	struct mirror *mirror; /* likewise */
 	struct scrub *scrub; /* likewise; owned */
+	struct blanker *blanker; /* likewise; owned */
 	struct collector *collector; /* NULL until its first step; owned */
 	struct backfill *backfill; /* under way, or NULL; owned */
 	uint64_t unfetchable; /* a backfill has found this revision too large for the window; 0: none */

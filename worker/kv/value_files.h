@@ -60,6 +60,13 @@ struct value_files_ops {
 	/* Gives these value files a file of `from` as well, without a copy. That must be synced, and get nothing more through `from`.
 	 * `sync` makes it durable. ERR_NOT_FOUND: `from` lacks it. */
 	enum err (*link)(struct value_files *, struct value_files *from, uint64_t file);
+	/* Appends to the *copy*, of which there is one at most. At offset 0 it begins again. It uses no reserved space, and a start
+	 * removes it. An error of this or the next function does not harm the files. */
+	enum err (*copy)(struct value_files *, uint32_t offset, struct bytes from);
+	/* Syncs the copy. */
+	enum err (*sync_copy)(struct value_files *);
+	/* Durably gives it the place of a file that gets no more values, and is synced. With file 0 it removes the copy, if any. */
+	enum err (*end_copy)(struct value_files *, uint64_t file);
 	/* Nobody will read this file or append to it any more. */
 	void (*forget)(struct value_files *, uint64_t file);
 	/* Removes a file that was forgotten. */

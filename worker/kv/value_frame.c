@@ -23,6 +23,21 @@ void value_frame_head(uint8_t head[VALUE_FRAME_HEAD_BYTES], struct bytes key, st
 	wire_store_u32(head, crc32c(crc32c(crc, key), value));
 }
 
+void value_frame_put(struct buf *b, const struct value_frame *frame, bool blank)
+{
+	size_t at = b->size, key_size = blank ? 0 : frame->key.size;
+	size_t size = frame->key.size + frame->value.size;
+	const uint8_t *body;
+
+	buf_extend(b, VALUE_FRAME_HEAD_BYTES + (blank ? size : 0));
+	if (!blank) {
+		buf_append(b, frame->key);
+		buf_append(b, frame->value);
+	}
+	body = b->data + at + VALUE_FRAME_HEAD_BYTES;
+	value_frame_head(b->data + at, bytes_of(body, key_size), bytes_of(body + key_size, size - key_size));
+}
+
 /* Returns the size of the frame that begins here, as far as that can be told from `left` bytes. */
 static uint64_t size_of_frame(const uint8_t *at, size_t left)
 {

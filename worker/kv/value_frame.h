@@ -6,7 +6,7 @@
 /*
  * The format of a value file: frames, one after the other. A frame has a CRC-32C of its other bytes (u32), the sizes of key
  * and value (u32 each), the key and the value. Rows point to the value. Whoever reads a file from its beginning needs the
- * rest. Golden bytes in tests/unit keep the format stable.
+ * rest. Golden bytes in tests/unit keep the format stable. A frame without a key is a *blank*: a purge has put zeros in its place.
  */
 #define VALUE_FRAME_HEAD_BYTES 12
 
@@ -18,6 +18,8 @@ struct value_frame {
 /* Returns the size of the frame for a key and a value of these sizes. */
 uint64_t value_frame_bytes(size_t key_size, size_t value_size);
 void value_frame_head(uint8_t head[VALUE_FRAME_HEAD_BYTES], struct bytes key, struct bytes value);
+/* Appends a frame, or a blank of its size. */
+void value_frame_put(struct buf *b, const struct value_frame *frame, bool blank);
 
 /* A position between two frames of a file. Begin with offset 0 and an empty buffer, which the caller frees. */
 struct value_cursor {

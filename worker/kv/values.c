@@ -49,7 +49,7 @@ static enum err cut_to_ledger(struct values *v, struct ledger_file *f, bool *los
 
 	if (e == ERR_DAMAGED) {
 		*lost_live |= f->now.live > 0;
-		ledger_raise_floor(&v->ledger, f);
+		ledger_raise_floor(&v->ledger, f->now.replaced);
 	} else if (f->number != v->head || !has_unreadable_end(v, f)) {
 		return e;
 	}
@@ -198,6 +198,7 @@ static enum err release_value(struct values *v, struct bytes key, struct value_p
 
 	if (e != ERR_OK)
 		return e;
+	pins_add(v->pins, place);
 	f->now.live -= value_frame_bytes(key.size, place.size);
 	if (revision > f->now.replaced)
 		f->now.replaced = revision;

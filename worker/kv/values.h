@@ -2,6 +2,7 @@
 #define WORKER_KV_VALUES_H
 
 #include "worker/kv/ledger.h"
+#include "worker/kv/pins.h"
 #include "worker/kv/read_ahead.h"
 
 /*
@@ -23,6 +24,7 @@ struct values {
 	struct buf damaged_key; /* of that value */
 	uint64_t appended_bytes; /* since the state was opened; without what the collector has moved */
 	uint64_t misses; /* values that were not cached, since kv_take_misses() */
+	struct pins *pins; /* borrowed from the blanker, or NULL; they get each value that is released */
 	struct read_ahead ahead;
 	struct buf row, loaded;
 };

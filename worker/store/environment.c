@@ -190,6 +190,7 @@ enum err environment_open(struct table **out, const char *home, const struct env
 	if ((e = page_cache_drop(home)) == ERR_OK && (e = check_state_files(s)) == ERR_OK &&
 	    (e = page_cache_unmark(home)) == ERR_OK) {
 		handles_enter(&s->table);
+		/* The value files need this sync too (value_dir_new()). */
 		if ((e = open_begun(s, size)) == ERR_OK && (e = btree_note_checkpoint(s)) == ERR_OK)
 			e = dir_sync(home);
 		if (e == ERR_OK)

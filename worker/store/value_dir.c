@@ -13,6 +13,8 @@
 #define UNWRITTEN_BYTES_MAX ((size_t)256 * 1024)
 /* A file is kept open in the slot of its number, modulo this. */
 #define OPEN_FILES 256
+/* No ledger has this number, so a start removes the file. */
+#define COPY_NUMBER 0
 
 struct open_value_file {
 	uint64_t number;
@@ -29,6 +31,7 @@ struct value_dir {
 	struct buf unwritten; /* what follows them */
 	bool unsynced, unsynced_name;
 	struct open_value_file slots[OPEN_FILES];
+	struct disk_file *copy; /* NULL: there is none */
 };
 
 static struct value_dir *value_dir_of(struct value_files *files)
@@ -225,6 +228,57 @@ static enum err append_value_bytes(
 	if ((e = write_unwritten_values(d)) == ERR_OK)
 		disk_write_out(d->last.file, before, d->written - before);
 	return e;
+}
+
+/* --- the copy --- */
+
+static enum err end_value_copy(struct value_files *files, uint64_t number)
+{
+	struct value_dir *d = value_dir_of(files);
+	char *from, *to;
+	enum err e;
+
+	if (d->copy == NULL)
+		return ERR_OK;
+	disk_close(&d->copy);
+	if (number == COPY_NUMBER)
+		return remove_value_file(files, COPY_NUMBER);
+	/* An open file would keep its old bytes. */
+	forget_value_file(files, number);
+	from = path_of_value_file(d->path, COPY_NUMBER);
+	to = path_of_value_file(d->path, number);
+	if ((e = disk_rename(d->disk, from, to)) == ERR_OK)
+		e = disk_sync_dir(d->disk, d->path);
+	free(from);
+	free(to);
+	return e;
+}
+
+static enum err begin_value_copy(struct value_dir *d)
+{
+	char *path = path_of_value_file(d->path, COPY_NUMBER);
+	enum err e = end_value_copy(&d->files, COPY_NUMBER);
+
+	if (e == ERR_OK)
+		e = d->disk->ops->open(d->disk, path, DISK_CREATE, &d->copy);
+	free(path);
+	return e;
+}
+
+static enum err append_to_value_copy(struct value_files *files, uint32_t offset, struct bytes from)
+{
+	struct value_dir *d = value_dir_of(files);
+	enum err e = offset == 0 ? begin_value_copy(d) : ERR_OK;
+
+	/* Requests wait for its sync, so that must find little to do. */
+	if (e == ERR_OK && (e = d->disk->ops->write(d->copy, offset, from)) == ERR_OK)
+		disk_write_out(d->copy, offset, from.size);
+	return e;
+}
+
+static enum err sync_value_copy(struct value_files *files)
+{
+	return disk_sync(value_dir_of(files)->copy);
 }
 
 /* --- reading --- */
@@ -426,6 +480,9 @@ static const struct value_files_ops value_dir_ops = {
 	.plan_fetch = plan_value_fetch,
 	.report = report_value_damage,
 	.link = link_value_file,
+	.copy = append_to_value_copy,
+	.sync_copy = sync_value_copy,
+	.end_copy = end_value_copy,
 	.forget = forget_value_file,
 	.remove = remove_value_file,
 };
@@ -453,6 +510,7 @@ void value_dir_free(struct value_files *files)
 		return;
 	close_value_slots(d);
 	disk_close(&d->last.file);
+	disk_close(&d->copy);
 	buf_free(&d->unwritten);
 	free(d->path);
 	free(d);

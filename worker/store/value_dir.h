@@ -16,7 +16,8 @@ struct value_dir_options {
 	uint32_t file_bytes;
 };
 
-/* Does not use the disk yet. */
+/* Does not use the disk yet. Sync the directory before the first append: an earlier process may have ended right after it gave a
+ * copy the name of a file, and a power failure would then bring back the file without the new values. */
 struct value_files *value_dir_new(const struct value_dir_options *o);
 /* From now on appends may use the space that is reserved for a full disk. Until then they fail with ERR_NO_SPACE. */
 void value_dir_use_reserve(struct value_files *files);
