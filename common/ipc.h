@@ -45,7 +45,9 @@ enum request_kind {
 	REQUEST_WATCH, /* worker/replica/requests/watch.h describes the answers */
 	REQUEST_LOCK, /* worker/replica/requests/waiters.h */
 	REQUEST_INSPECT, /* the status, for admins only; unlike HOT, also on a node that is cut off */
-	REQUEST_HOT /* the status, for admins only; a MEASURE follows */
+	REQUEST_HOT, /* the status, for admins only; a MEASURE follows */
+	REQUEST_PURGE, /* for admins only; worker/replica/requests/purges.h */
+	REQUEST_DEFRAGMENT /* a PURGE that cannot fail; for a caller who is no admin, only the status */
 };
 
 /* Explained in docs/HTTP.md. */

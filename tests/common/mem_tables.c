@@ -116,7 +116,7 @@ static void mem_close(struct tables *ts, struct table *t)
 	mem_table_take_back(t);
 }
 
-static void mem_drop(struct tables *ts, struct table *t)
+static bool mem_drop(struct tables *ts, struct table *t)
 {
 	struct mem_tables *m = mem_of(ts);
 
@@ -124,6 +124,7 @@ static void mem_drop(struct tables *ts, struct table *t)
 		mem_close(ts, t);
 	else
 		mem_table_free(take_from_beside(find(m, t)));
+	return true;
 }
 
 static enum err mem_set_aside(struct tables *ts, const char *suffix)

@@ -603,6 +603,16 @@ void alone_write_bytes(struct alone *a, uint64_t id, const char *key, size_t siz
 	request(a, &q, &steps);
 }
 
+void alone_compact(struct alone *a, uint64_t id, uint64_t revision)
+{
+	struct ipc_request q = { .id = id, .kind = REQUEST_WRITE };
+	struct buf steps = { 0 };
+
+	kv_step_put(
+	    &steps, &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = revision });
+	request(a, &q, &steps);
+}
+
 void alone_write_to_leader(struct alone *a, uint64_t id, const char *key)
 {
 	struct ipc_request q = { .id = id, .kind = REQUEST_WRITE, .leader_only = 1 };

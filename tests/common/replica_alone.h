@@ -152,6 +152,7 @@ void alone_write(struct alone *a, uint64_t id, const char *key);
 void alone_write_bytes(struct alone *a, uint64_t id, const char *key, size_t size);
 /* A read that only the leader may answer. */
 void alone_write_to_leader(struct alone *a, uint64_t id, const char *key);
+void alone_compact(struct alone *a, uint64_t id, uint64_t revision);
 void alone_read(struct alone *a, uint64_t id, enum read_level level, const char *key);
 /* Asks for a change of the members. */
 void alone_change(struct alone *a, uint64_t id, const struct member_change *c);

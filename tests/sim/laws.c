@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/crc.h"
+#include "tests/sim/purge_laws.h"
 #include "tests/sim/universe.h"
 
 #define TERM_MOST 1000000
@@ -484,6 +485,7 @@ void laws_on_turn(struct universe *u, struct node *n)
 		    n->number + 1, v.first, n->first);
 	u->deeds.compactions += n->first != 0 && v.first > n->first;
 	n->first = v.first;
+	purge_laws_on_turn(n);
 	if (v.commit < n->commit)
 		universe_fail(u, "n%d takes back its commit index %" PRIu64 " to %" PRIu64, n->number + 1,
 		    n->commit, v.commit);

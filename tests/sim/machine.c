@@ -2,6 +2,7 @@
 
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/universe.h"
+#include "worker/replica/maintenance/purger.h"
 
 /* What the nemesis does to processes, their machines and their disks. */
 
@@ -354,6 +355,18 @@ bool strike_value_mishap(struct universe *u)
 bool strike_value_damage(struct universe *u)
 {
 	return value_damage_place(nemesis_victim(u), dice(u));
+}
+
+/* A purge rewrites and removes files of every kind, while the other faults strike. */
+bool strike_purge(struct universe *u)
+{
+	struct node *n = nemesis_victim(u);
+
+	if (!node_up(n))
+		return false;
+	purger_ask(n->replica);
+	node_touch(n);
+	return true;
 }
 
 /* ---- window files ---- */

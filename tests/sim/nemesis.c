@@ -47,6 +47,7 @@ static bool (*const strikes[FAULTS])(struct universe *u) = {
 	[FAULT_WRITEBACK] = strike_writeback,
 	[FAULT_VALUE_MISHAP] = strike_value_mishap,
 	[FAULT_VALUE_DAMAGE] = strike_value_damage,
+	[FAULT_PURGE] = strike_purge,
 };
 
 void nemesis_count(struct universe *u, enum fault f)

@@ -87,6 +87,7 @@ bool strike_writeback(struct universe *u);
 bool strike_flip(struct universe *u);
 bool strike_value_mishap(struct universe *u);
 bool strike_value_damage(struct universe *u);
+bool strike_purge(struct universe *u);
 bool strike_rot(struct universe *u);
 bool strike_lost(struct universe *u);
 bool strike_window_death(struct universe *u);

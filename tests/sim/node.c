@@ -375,7 +375,7 @@ static void begin_life(struct node *n)
 	n->announced = n->announced > n->level_most ? n->announced : n->level_most;
 	n->doomed = NULL;
 	n->tick_at = n->paused_until = n->clock_stands_until = n->hung_until = (struct instant){ 0 };
-	n->first = n->commit = n->applied = n->led_term = n->told_revision = 0;
+	n->first = n->purged = n->commit = n->applied = n->led_term = n->told_revision = 0;
 	n->config = (struct raft_config){ 0 };
 	n->clock_offset_ns = (int64_t)dice_between(&n->dice, 1000000000, 1000000000000);
 	n->burning = n->fuse > 0;

@@ -47,6 +47,9 @@ struct node {
 	struct instant full_until; /* the filesystem, filled by somebody else */
 	struct scarcity scarcity;
 	bool wiped; /* it is not the disk that it began with */
+	uint64_t purged; /* in this life, as far as its laws were checked */
+	const char *purge_doing; /* this and the next: purge_laws_note_running() */
+	uint64_t purge_done;
 	bool rotten; /* its state is not what its log made of it */
 	struct instant relayed; /* the last moment at which it passed its requests on to other nodes */
 	bool losing; /* at its next start its state is set aside */

@@ -366,6 +366,9 @@ static void draw_values(struct plan *p)
 		    dice_chance(&own, 700000) ? FEATURE_LEVEL_VALUE_FILES - 1 : FEATURE_LEVEL_ETCD - 1;
 	else if (dice_chance(&own, 200000))
 		p->old_level = FEATURE_LEVEL_SESSIONS - 1;
+	/* A purge cuts the log, and a node that then gets an image is no witness against a rotten one. */
+	p->faults[FAULT_PURGE] =
+	    !quiet && !p->faults[FAULT_ROT] && p->compactions > 0 && dice_chance(&own, 400000);
 }
 
 /* Little memory and much disk space, so that most reads of the past go to the archive. */

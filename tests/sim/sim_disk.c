@@ -379,8 +379,12 @@ static enum err add_name(struct disk *disk, const char *from, const char *to, bo
 	if (name == NULL)
 		return ERR_NOT_FOUND;
 	assert(name->inode != NULL); /* nobody renames a directory */
-	if (takes_effect(d, s = strength(d)))
+	if (takes_effect(d, s = strength(d))) {
+		const struct name *replaced = is_of_state(to) ? names_find(&d->now, to) : NULL;
+
+		give_room(d, replaced == NULL ? 0 : replaced->inode->content.size);
 		change_names(d, keeps_old ? NULL : from, to, name->inode);
+	}
 	return outcome(d, s);
 }
 
@@ -724,6 +728,14 @@ void sim_disk_set_spot(struct disk *disk, const char *path, uint64_t offset, enu
 bool sim_disk_spot_was_read(const struct disk *d)
 {
 	return ((const struct sim_disk *)d)->spot.was_read;
+}
+
+bool sim_disk_has_spot(const struct disk *disk, const char *path)
+{
+	const struct sim_disk *d = (const struct sim_disk *)disk;
+	const struct name *name = names_find(&d->now, path);
+
+	return name != NULL && name->inode == d->spot.inode;
 }
 
 void sim_disk_mend_spot(struct disk *d)

@@ -108,6 +108,8 @@ enum spot_kind {
 void sim_disk_set_spot(struct disk *d, const char *path, uint64_t offset, enum spot_kind kind);
 /* Has a read met that byte? */
 bool sim_disk_spot_was_read(const struct disk *d);
+/* Is the bad byte in the file with this name? */
+bool sim_disk_has_spot(const struct disk *d, const char *path);
 void sim_disk_mend_spot(struct disk *d);
 
 /* The beginning of a file that no loss of power can take, also on a dead disk. Valid until the next call that changes it. */

@@ -253,6 +253,10 @@ static enum err open_state(struct tables *ts, struct table **out)
 	if (s->has_files && ((e = state_dirs_sweep(n->disk, s->state)) != ERR_OK ||
 				(e = state_dirs_make(n->disk, s->state)) != ERR_OK))
 		return e;
+	/* As environment_open() does. Only a purge needs it, and a further call would change the universes of all other seeds. */
+	if (s->has_files && n->universe->plan.faults[FAULT_PURGE] &&
+	    (e = disk_sync_dir(n->disk, state_dirs_path(s->state).text)) != ERR_OK)
+		return e;
 	if ((e = obtain(ts, tables_open, out)) != ERR_OK)
 		return e;
 	give_files(table_of(*out), s->state);
@@ -375,7 +379,7 @@ static void close_table(struct tables *ts, struct table *table)
 	free_table(t);
 }
 
-static void drop(struct tables *ts, struct table *table)
+static bool drop(struct tables *ts, struct table *table)
 {
 	struct sim_tables *s = tables_of(ts);
 	struct sim_table *t = table_of(table);
@@ -387,14 +391,13 @@ static void drop(struct tables *ts, struct table *table)
 		    s->node->universe, "n%d: a rebuilt state has a wrong hash", s->node->number + 1);
 	if (dead(table)) {
 		close_table(ts, table);
-		return;
+		return false;
 	}
 	count_abandoned(t);
 	tables_drop(s->inside, t->inside);
 	free_table(t);
 	/* If this fails, the next start removes the directory. */
-	if (gone != 0)
-		state_dirs_remove(s->node->disk, gone);
+	return gone == 0 || state_dirs_remove(s->node->disk, gone) == ERR_OK;
 }
 
 /* Nothing reads the directory of such a state again, so the next start may sweep it. */

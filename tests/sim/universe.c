@@ -3,6 +3,7 @@
 
 #include "common/crc.h"
 #include "tests/sim/collector_laws.h"
+#include "tests/sim/purge_laws.h"
 #include "tests/sim/etcd_clients.h"
 #include "tests/sim/etcd_watchers.h"
 #include "tests/sim/restore.h"
@@ -192,6 +193,8 @@ static void live(struct universe *u)
 	    u, etcd_watchers_are_current, "some stream of etcd's watches has no progress at the present");
 	backups_end(u);
 	run_until(u, given, "some node has not given a backup");
+	while (purge_laws_note_running(u))
+		run_until(u, purge_laws_have_moved, "some purge makes no progress");
 	run_until(u, collector_laws_are_met, "some node has too much garbage, or a value file lingers");
 }
 

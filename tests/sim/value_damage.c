@@ -165,6 +165,9 @@ static void check_scrubbed(struct node *n, const struct kv *kv)
 	if (f == NULL || f->damaged || f->now.live == 0 || f->number == kv->values.head ||
 	    n->damage.offset >= f->stored_size)
 		return;
+	/* A purge may have replaced the file by a copy from the page cache. */
+	if (!sim_disk_has_spot(n->disk, state_dirs_file_path(n->damage.state, f->number).text))
+		return;
 	if (n->damage.due_life == n->life)
 		universe_fail(n->universe,
 		    "a scrub of n%d has not found the bad byte at %" PRIu64 " of value file %" PRIu64,

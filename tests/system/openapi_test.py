@@ -211,6 +211,8 @@ def check_history(api):
     assert api("getRevision", 410, time="2020-01-01T00:00:00Z")["floor"] > 1
     assert api("watch", 410, since="1", wait="30s")["oldest"] > 1
     api("compact", 400, {"revision": 10**6})
+    wait_until(lambda: requests.post(api.node.url + "/v1/purge", timeout=PATIENCE).status_code == 200, "the purge")
+    assert api("purgeNode", 200)["purged"] > 1
 
 
 def check_node(api):

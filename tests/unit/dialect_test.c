@@ -258,7 +258,7 @@ static void put_watch(struct golden *g)
 static void put_operation(struct golden *g)
 {
 	static const char *const kinds[] = { "write", "read", "status", "probe", "transfer", "change",
-		"backup", "watch", "lock", "inspect", "hot" };
+		"backup", "watch", "lock", "inspect", "hot", "purge", "defragment" };
 	static const char *const levels[] = { "linearizable", "leader", "stale" };
 	const struct operation *op = &g->op;
 
@@ -530,6 +530,11 @@ static void take_status_line(struct golden *g, const char *line)
 		.quarantined = take_bytes(g, line, "distrusted"),
 		.level = (uint16_t)take_number(g, line, "level"),
 		.level_most = (uint16_t)take_number(g, line, "level_most"),
+		.compacted = take_number(g, line, "compacted"),
+		.purged = take_number(g, line, "purged"),
+		.purge_doing = take_bytes(g, line, "doing"),
+		.purge_done = take_number(g, line, "done"),
+		.purge_total = take_number(g, line, "total"),
 	};
 }
 
@@ -819,6 +824,12 @@ static void a_backup_is_a_stream(void **state)
 	check_file("tests/http/native_backup.txt");
 }
 
+static void a_purge_tells_how_far_it_is(void **state)
+{
+	(void)state;
+	check_file("tests/http/native_purge.txt");
+}
+
 static void a_measurement_has_a_bounded_time(void **state)
 {
 	(void)state;
@@ -932,6 +943,7 @@ int main(void)
 		cmocka_unit_test(a_node_says_how_it_is),
 		cmocka_unit_test(members_are_asked_for),
 		cmocka_unit_test(a_backup_is_a_stream),
+		cmocka_unit_test(a_purge_tells_how_far_it_is),
 		cmocka_unit_test(a_measurement_has_a_bounded_time),
 		cmocka_unit_test(what_is_wrong_is_refused_with_a_reason),
 		cmocka_unit_test(bodies_are_read_in_any_encoding),

@@ -7,6 +7,7 @@
 #include <db.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
@@ -105,6 +106,32 @@ static void the_environment_lies_behind_a_link(void **state)
 	snprintf(path, sizeof(path), "%s/state.0", store_dir);
 	assert_int_equal(stat(path, &st), 0);
 	assert_int_equal(st.st_mode & 0777, 0700);
+}
+
+/* M_PERTURB makes malloc() fill memory with the complement of a byte. That stands for values that the process has freed. */
+static void a_new_page_takes_nothing_from_the_heap_to_the_disk(void **state)
+{
+	char path[96], page[4096], stale[64];
+	struct table *t;
+	FILE *file;
+
+	(void)state;
+	memset(stale, 'S', sizeof(stale));
+	mallopt(M_PERTURB, 'S' ^ 0xff);
+	t = store_enter();
+	for (unsigned i = 0; i < 1000; i++) {
+		snprintf(path, sizeof(path), "%u", i);
+		put(t, path, "1");
+	}
+	assert_int_equal(table_commit(t), ERR_OK);
+	store_leave(t);
+	mallopt(M_PERTURB, 0);
+	snprintf(path, sizeof(path), "%s/state/state.db", store_dir);
+	assert_non_null(file = fopen(path, "re"));
+	while (fread(page, sizeof(page), 1, file) == 1)
+		assert_null(memmem(page, sizeof(page), stale, sizeof(stale)));
+	assert_true(ftell(file) > (long)sizeof(page));
+	fclose(file);
 }
 
 static void a_directory_that_is_not_there_is_an_error(void **state)
@@ -834,6 +861,7 @@ int main(void)
 		TEST(recovery_says_how_far_it_is),
 		TEST(what_is_committed_is_there_after_a_restart),
 		TEST(the_environment_lies_behind_a_link),
+		TEST(a_new_page_takes_nothing_from_the_heap_to_the_disk),
 		TEST(a_directory_that_is_not_there_is_an_error),
 		TEST(scans_give_every_record_in_order),
 		TEST(a_scan_that_begins_between_keys_skips_no_long_record),

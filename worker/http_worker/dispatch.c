@@ -74,6 +74,8 @@ bool dispatch_is_once(const struct flight *f)
 	case REQUEST_PROBE:
 	case REQUEST_INSPECT:
 	case REQUEST_BACKUP:
+	case REQUEST_PURGE:
+	case REQUEST_DEFRAGMENT:
 	case REQUEST_WATCH:
 	case REQUEST_LOCK: /* the same lease gets the same token or place */
 		return false;

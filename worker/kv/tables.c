@@ -25,10 +25,9 @@ enum err tables_adopt(struct tables *ts, struct table *t)
 	return ts->ops->adopt(ts, t);
 }
 
-void tables_drop(struct tables *ts, struct table *t)
+bool tables_drop(struct tables *ts, struct table *t)
 {
-	if (t != NULL)
-		ts->ops->drop(ts, t);
+	return t == NULL || ts->ops->drop(ts, t);
 }
 
 void tables_close(struct tables *ts, struct table *t)

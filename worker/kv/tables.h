@@ -21,7 +21,7 @@ struct tables_ops {
 	enum err (*make)(struct tables *, struct table **out);
 	enum err (*prepare)(struct tables *, struct table *t);
 	enum err (*adopt)(struct tables *, struct table *t);
-	void (*drop)(struct tables *, struct table *t);
+	bool (*drop)(struct tables *, struct table *t);
 	void (*close)(struct tables *, struct table *t);
 	enum err (*scratch)(struct tables *, struct table **out);
 	enum err (*set_aside)(struct tables *, const char *suffix);
@@ -42,8 +42,9 @@ enum err tables_prepare(struct tables *ts, struct table *t);
 /* Makes all commits of `t` (from tables_make()) durable, and then puts it in force. The previous state can still be
  * read until it is dropped. After an error, either of the two may be in force at the next start. */
 enum err tables_adopt(struct tables *ts, struct table *t);
-/* Closes a state and removes its files; the state in force is only closed. Takes long for a big state. Accepts NULL. */
-void tables_drop(struct tables *ts, struct table *t);
+/* Closes a state and removes its files; the state in force is only closed. Takes long for a big state. Accepts NULL.
+ * False: files are left, which is logged. The next start removes them. */
+bool tables_drop(struct tables *ts, struct table *t);
 /* Closes a state. Uncommitted changes are lost, the rest stays on disk. Accepts NULL. */
 void tables_close(struct tables *ts, struct table *t);
 /* Makes a temporary table, which needs no commits and ends with tables_drop() or a crash. It uses little memory, and a

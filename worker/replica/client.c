@@ -13,6 +13,7 @@
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/health.h"
+#include "worker/replica/requests/purges.h"
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/requests/waiters.h"
@@ -112,6 +113,8 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 	case REQUEST_INSPECT:
 	case REQUEST_BACKUP:
 	case REQUEST_HOT:
+	case REQUEST_PURGE:
+	case REQUEST_DEFRAGMENT:
 		take_request(r, client, q);
 		return;
 	case REQUEST_WATCH:
@@ -186,4 +189,5 @@ void replica_forget(struct replica *r, uint32_t client)
 	reads_forget(r, client);
 	answer_streams_forget(r, client);
 	health_forget(r, client);
+	purges_forget(r, client);
 }

@@ -4,13 +4,16 @@
 
 #include "worker/replica/members/formation.h"
 #include "worker/replica/requests/answer.h"
+#include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/health.h"
+#include "worker/replica/requests/purges.h"
 #include "worker/replica/snapshot/backup.h"
 
 bool local_serves(enum request_kind kind)
 {
 	return kind == REQUEST_STATUS || kind == REQUEST_PROBE || kind == REQUEST_BACKUP ||
-	       kind == REQUEST_HOT || kind == REQUEST_INSPECT;
+	       kind == REQUEST_HOT || kind == REQUEST_INSPECT || kind == REQUEST_PURGE ||
+	       kind == REQUEST_DEFRAGMENT;
 }
 
 static void take_probe(struct replica *r, uint32_t client, uint64_t id, struct instant deadline)
@@ -47,6 +50,9 @@ void local_serve(struct replica *r, enum request_kind kind, enum read_level leve
 		take_probe(r, client, id, deadline);
 	else if (kind == REQUEST_BACKUP)
 		take_backup(r, level, client, id, credential, deadline);
+	else if (kind == REQUEST_PURGE ||
+		 (kind == REQUEST_DEFRAGMENT && gate_judge_admin(r, credential) == ERR_OK))
+		purges_ask(r, client, id, kind == REQUEST_PURGE, deadline);
 	else
 		answer_at_turn_end(r, &(struct prompt){ .client = client, .id = id });
 }

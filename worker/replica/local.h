@@ -3,7 +3,7 @@
 
 #include "worker/replica/base/context.h"
 
-/* Requests about this node, which never go to another one: its status, its health and its backup. */
+/* Requests about this node, which never go to another one: its status, its health, its backup and its purge. */
 
 bool local_serves(enum request_kind kind);
 /* Takes a request that has passed the gate. It is answered at the end of the turn, or later. */

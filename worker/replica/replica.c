@@ -34,6 +34,7 @@
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/health.h"
 #include "worker/replica/requests/lag.h"
+#include "worker/replica/requests/purges.h"
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/reaper.h"
 #include "worker/replica/requests/remote.h"
@@ -52,6 +53,7 @@
 #include "worker/replica/maintenance/collection.h"
 #include "worker/replica/maintenance/compaction.h"
 #include "worker/replica/maintenance/maintenance.h"
+#include "worker/replica/maintenance/purger.h"
 #include "worker/replica/maintenance/rebuild.h"
 #include "worker/replica/maintenance/retention.h"
 #include "worker/replica/maintenance/scrubber.h"
@@ -118,6 +120,8 @@ static const struct part {
 	{ scrubber_init, scrubber_fini },
 	{ collection_init, collection_fini },
 	{ backfiller_init, backfiller_fini },
+	{ purger_init, purger_fini },
+	{ purges_init, purges_fini },
 	{ scan_init, scan_fini },
 	{ answer_streams_init, answer_streams_fini },
 	{ backup_init, backup_fini },
@@ -434,7 +438,7 @@ struct instant replica_deadline(const struct replica *r)
 		persist_deadline, formation_deadline, retention_deadline, backup_deadline, watches_deadline,
 		rebuild_deadline, waiters_deadline, reaper_deadline, gate_deadline, write_behind_deadline,
 		scrubber_deadline, collection_deadline, image_receive_deadline, lag_deadline,
-		backfiller_deadline };
+		backfiller_deadline, purger_deadline, purges_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -528,6 +532,7 @@ void replica_flush(struct replica *r, struct instant now)
 	/* A change of leader returns requests to STAGE_NEW, which route_new() handles below. */
 	if (r->raft != NULL)
 		note_leader(r);
+	purger_turn(r, image_receive_is_on(r));
 	compaction_turn(r, image_send_keeps(r), image_receive_is_on(r));
 	rebuild_turn(r, image_receive_is_on(r));
 	lag_turn(r);
@@ -566,6 +571,7 @@ void replica_flush(struct replica *r, struct instant now)
 	if (write_behind_turn(r) && r->raft != NULL)
 		apply_want_checkpoint(r);
 	health_answer(r);
+	purges_turn(r);
 	answer_turn(r);
 	gauges_turn(r);
 	/* Again, because the turn may have changed what this node says about itself. */

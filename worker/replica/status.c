@@ -8,6 +8,7 @@
 #include "worker/replica/base/nodes.h"
 #include "worker/kv/access/principals.h"
 #include "worker/replica/maintenance/collection.h"
+#include "worker/replica/maintenance/purger.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
 #include "worker/replica/members/other_clusters.h"
@@ -147,6 +148,17 @@ static void put_alone(struct replica *r, struct status_node *s, struct buf *memb
 	s->accepts = space_of(r)->left == RAFT_SPACE_ENOUGH;
 }
 
+static void put_purge(const struct replica *r, struct status_node *s)
+{
+	struct purger_view v = purger_view(r);
+
+	s->compacted = r->meta.compacted;
+	s->purged = v.purged;
+	s->purge_doing = bytes_text(v.doing != NULL ? v.doing : "");
+	s->purge_done = v.done;
+	s->purge_total = v.total;
+}
+
 void status_put(struct replica *r, struct buf *out)
 {
 	char *waits = outage_describe_wait(r);
@@ -193,7 +205,7 @@ void status_put(struct replica *r, struct buf *out)
 	s.access = principals_enforced(r->principals) != 0;
 	s.state_bytes = collection_state_size(r).bytes;
 	s.state_used_bytes = collection_state_size(r).used_bytes;
-	s.compacted = r->meta.compacted;
+	put_purge(r, &s);
 	s.members = buf_bytes(&members);
 	other_clusters_put_warnings(r, &warnings);
 	s.warnings = buf_bytes(&warnings);

@@ -1,4 +1,5 @@
 #include <assert.h>
+#include <db.h>
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -166,7 +167,7 @@ static void store_close(struct tables *ts, struct table *t)
 	environment_close(t);
 }
 
-static void store_drop(struct tables *ts, struct table *t)
+static bool store_drop(struct tables *ts, struct table *t)
 {
 	struct store *s = store_of(ts);
 	bool stays = environment_home(t) == NULL || t == s->in_force;
@@ -174,8 +175,7 @@ static void store_drop(struct tables *ts, struct table *t)
 
 	store_close(ts, t);
 	/* If this fails, the next start removes the directory (state_dir_sweep). */
-	if (!stays && state_dir_remove(s->data_dir, number) == ERR_OK)
-		dir_sync(s->data_dir);
+	return stays || (state_dir_remove(s->data_dir, number) == ERR_OK && dir_sync(s->data_dir) == ERR_OK);
 }
 
 static enum err store_scratch(struct tables *ts, struct table **out)
@@ -203,6 +203,13 @@ static const struct tables_ops store_ops = {
 	.set_aside = store_set_aside,
 };
 
+/* Berkeley DB clears only the head of a new page. The rest would take to the disk whatever the process had there, such as values
+ * that a purge has removed. */
+static void *allocate_cleared(size_t size)
+{
+	return calloc(1, size);
+}
+
 struct tables *store_new(const struct store_options *o)
 {
 	struct store *s = xcalloc(1, sizeof(*s));
@@ -215,6 +222,7 @@ struct tables *store_new(const struct store_options *o)
 	    (struct environment_size){ o->cache_bytes, o->log_file_bytes, o->progress, o->progress_arg };
 	files_take_over();
 	zero_pages_take_over();
+	db_env_set_func_malloc(allocate_cleared);
 	files_relieve(o->disk);
 	return &s->tables;
 }

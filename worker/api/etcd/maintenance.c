@@ -121,13 +121,20 @@ static enum grpc_code render_etcd_alarm(struct unary_call *c, const struct answe
 const struct unary etcd_alarm = { &etcd__alarm_request__descriptor, parse_etcd_alarm, render_etcd_alarm,
 	{ ERR_OK } };
 
-/* There is nothing to do, because the collector gives space back all the time. Operators' scripts call this regularly, and
- * take an error for a fault. */
+/* The collector gives space back all the time. What is left of a defragmentation is that compacted values leave the files.
+ * Operators' scripts call this regularly, and take an error for a fault. */
+static enum grpc_code parse_etcd_defragment(struct unary_call *c, const void *request)
+{
+	(void)request;
+	c->op->kind = REQUEST_DEFRAGMENT;
+	return GRPC_OK;
+}
+
 static enum grpc_code render_etcd_defragment(struct unary_call *c, const struct answer *a)
 {
 	unary_put_header(c, a->revision);
 	return GRPC_OK;
 }
 
-const struct unary etcd_defragment = { &etcd__empty__descriptor, parse_for_status, render_etcd_defragment,
-	{ ERR_OK } };
+const struct unary etcd_defragment = { &etcd__empty__descriptor, parse_etcd_defragment,
+	render_etcd_defragment, { ERR_OK } };

@@ -80,6 +80,8 @@ static const struct route routes[] = {
 	    READS | PARAMETER_TIME, .parse = native_parse_revision, .render = native_render_revision },
 	{ METHOD_POST, "/v1/compact", "Forget the past before a revision.", ROUTE_WRITE | ROUTE_BODY, WRITES,
 	    PARAMETER_TIMEOUT, .parse = native_parse_compact, .render = native_render_compact },
+	{ METHOD_POST, "/v1/purge", "Remove compacted values from the files of this node.", ROUTE_WRITE, 0,
+	    PARAMETER_TIMEOUT, .parse = native_parse_purge, .render = native_render_purge },
 	{ METHOD_GET, "/v1/status", "Show the status of this node.", ROUTE_REPORT, 0,
 	    PARAMETER_TIMEOUT | PARAMETER_VERBOSE, .parse = native_parse_status,
 	    .render = native_render_status },

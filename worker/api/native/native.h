@@ -114,6 +114,10 @@ enum err native_parse_inspect(const struct request *q, struct bytes rest, struct
 void native_render_config(const struct answer *a, struct response *out);
 void native_render_log(const struct answer *a, struct response *out);
 
+/* purge.c */
+enum err native_parse_purge(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_purge(const struct answer *a, struct response *out);
+
 /* hot.c */
 enum err native_parse_hot(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_hot(const struct answer *a, struct response *out);

@@ -254,6 +254,12 @@ void archive_prepend(struct archive *a, struct segment *s)
 	insert_segment(a, 0, s);
 }
 
+void archive_replace_first(struct archive *a, struct segment *s)
+{
+	drop_first_segments(a, 1);
+	insert_segment(a, 0, s);
+}
+
 void archive_fini(struct archive *a)
 {
 	archive_drop_through(a, UINT64_MAX);

@@ -44,6 +44,8 @@ uint64_t archive_last(const struct archive *a);
 void archive_add(struct archive *a, struct segment *s);
 /* Takes the segment before the first one, which must be whole. */
 void archive_prepend(struct archive *a, struct segment *s);
+/* Takes a segment with just the revisions that the first one still has, and drops that. */
+void archive_replace_first(struct archive *a, struct segment *s);
 /* Drops the revisions up to this one, and those that were made before a log time. */
 void archive_drop_through(struct archive *a, uint64_t revision);
 void archive_drop_older(struct archive *a, uint64_t time_ms);

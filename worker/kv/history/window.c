@@ -235,6 +235,12 @@ void window_prepend(struct window *w, struct segment *s)
 	date_recent_base(w);
 }
 
+void window_replace_first(struct window *w, struct segment *s)
+{
+	archive_replace_first(w->archive, s);
+	fit_archive(w);
+}
+
 void window_restore(struct window *w, struct segment *const *segments, size_t count)
 {
 	struct window_extent recent = recent_extent(w->recent);

@@ -91,6 +91,11 @@ void window_begin_draft(
 bool window_can_prepend(const struct window *w);
 /* Takes such a segment. */
 void window_prepend(struct window *w, struct segment *s);
+/* If the oldest segment has revisions up to `base`, copies its others into an empty draft. ERR_NOT_FOUND: it has none.
+ * ERR_COMPACTED: it cannot be read. */
+enum err window_draft_first_again(struct window *w, struct segment_draft *out);
+/* Takes the segment of that draft in place of the oldest one. The window must not have changed since. */
+void window_replace_first(struct window *w, struct segment *s);
 /* Takes the segments that a start has found, by rising base. Keeps those that lead up to the revisions in memory. */
 void window_restore(struct window *w, struct segment *const *segments, size_t count);
 /* Appends the base (u64) of each segment that was dropped since the last call. Its file can be removed. */

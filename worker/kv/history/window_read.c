@@ -52,6 +52,23 @@ struct window_revision window_at(const struct window *w, uint64_t revision)
 	return (struct window_revision){ 0 };
 }
 
+enum err window_draft_first_again(struct window *w, struct segment_draft *out)
+{
+	struct window_extent extent = window_extent(w);
+
+	if (extent.first_segment_last == 0 || w->archive->segments[0]->is.base == extent.base)
+		return ERR_NOT_FOUND;
+	window_begin_draft(w, extent.base, window_wall_ms(w, extent.base), out);
+	for (uint64_t number = extent.base + 1; number <= extent.first_segment_last; number++) {
+		struct window_revision revision = window_at(w, number);
+
+		if (revision.changes.size == 0)
+			return ERR_COMPACTED;
+		window_revision_put(&out->revisions, &revision);
+	}
+	return ERR_OK;
+}
+
 /* --- keys --- */
 
 static enum err find_archived(const struct window *w, struct segment_position from, struct bytes *record)

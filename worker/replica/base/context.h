@@ -78,6 +78,8 @@ struct replica {
 	struct scrubber *scrubber;
 	struct collection *collection;
 	struct backfiller *backfiller;
+	struct purger *purger;
+	struct purges *purges;
 	struct scan *scan;
 	struct answer_streams *answer_streams;
 	struct backup *backup;

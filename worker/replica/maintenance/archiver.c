@@ -144,6 +144,11 @@ enum err archiver_step(struct archiver *a, bool may_grow)
 	return ERR_OK;
 }
 
+enum err archiver_purge(struct archiver *a)
+{
+	return segment_files_purge(&a->files, a->owner, kv_window(a->replica->kv));
+}
+
 void archiver_look(struct archiver *a)
 {
 	struct kv *kv = a->replica->kv;

@@ -22,6 +22,8 @@ enum err archiver_clear(struct archiver *a);
 /* Takes the last result of the image lane, and prepares its next work. That has a new segment only if `may_grow`. Errors are the
  * table's. */
 enum err archiver_step(struct archiver *a, bool may_grow);
+/* As segment_files_purge(). Call it right after a step that may not grow. */
+enum err archiver_purge(struct archiver *a);
 /* Notes whether a step would have a segment to write. It is cheap. */
 void archiver_look(struct archiver *a);
 

@@ -18,6 +18,7 @@ struct compaction {
 	uint64_t index; /* compact up to here; also the last index for which a compaction was begun */
 	uint64_t keep_bytes; /* how many bytes of the log to keep */
 	struct raft_pos base; /* where the log begins afterwards */
+	uint64_t demanded; /* compaction_demand(); 0: none waits */
 	bool spare_taken; /* as it was in the last turn */
 	bool out; /* the log lane has it */
 };
@@ -98,13 +99,48 @@ void compaction_fini(struct replica *r)
 	free(r->compaction);
 }
 
+static void submit_compaction(struct replica *r, uint64_t index, uint64_t keep_bytes)
+{
+	struct compaction *c = r->compaction;
+
+	c->index = index;
+	c->keep_bytes = keep_bytes;
+	c->out = true;
+	work_submit(r->log_lane, &compact, &c->work);
+}
+
+void compaction_demand(struct replica *r, uint64_t index)
+{
+	r->compaction->demanded = index;
+}
+
+bool compaction_is_demanded(const struct replica *r)
+{
+	return r->compaction->demanded != 0 || r->compaction->out;
+}
+
+/* A new leader may have shortened the log since the demand. */
+static bool meet_demand(struct replica *r, uint64_t limit)
+{
+	struct compaction *c = r->compaction;
+	uint64_t last = raft_view(r->raft).last.index, index = c->demanded < last ? c->demanded : last;
+
+	if (limit < index)
+		return false;
+	c->demanded = 0;
+	submit_compaction(r, index, 0);
+	return true;
+}
+
 void compaction_turn(struct replica *r, uint64_t needed, bool receives)
 {
 	struct compaction *c = r->compaction;
 	/* The difference is for the next segment, and for the one that fills up until the next compaction. */
 	uint64_t keep = compaction_budget(r) - 2 * r->o.segment_bytes, limit;
 
-	if (r->raft == NULL || c->out || wal_disk_bytes(r->wal) <= keep)
+	if (r->raft == NULL || c->out ||
+	    (c->demanded != 0 && meet_demand(r, compaction_limit(r, needed, receives))) ||
+	    wal_disk_bytes(r->wal) <= keep)
 		return;
 	/* With a new segment the same index may free more, and the log has a use for that file. */
 	if (wal_spare(r->wal) == WAL_SPARE_TAKEN && !c->spare_taken)
@@ -114,10 +150,7 @@ void compaction_turn(struct replica *r, uint64_t needed, bool receives)
 	/* A compaction up to here was begun already. */
 	if (limit <= c->index)
 		return;
-	c->index = limit;
-	c->keep_bytes = keep;
-	c->out = true;
-	work_submit(r->log_lane, &compact, &c->work);
+	submit_compaction(r, limit, keep);
 }
 
 bool compaction_is_out(const struct replica *r)

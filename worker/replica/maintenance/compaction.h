@@ -20,6 +20,10 @@ uint64_t compaction_budget_with_images(const struct replica *r);
 bool compaction_presses(const struct replica *r, uint64_t needed);
 /* Call it once a turn; begins a compaction if possible. `receives`: this node is receiving an image. */
 void compaction_turn(struct replica *r, uint64_t needed, bool receives);
+/* Asks for one compaction up to this index, whatever the budget, as soon as the state and the images allow it. */
+void compaction_demand(struct replica *r, uint64_t index);
+/* Is that still to come, or running? */
+bool compaction_is_demanded(const struct replica *r);
 /* Is a compaction running on the log lane? */
 bool compaction_is_out(const struct replica *r);
 

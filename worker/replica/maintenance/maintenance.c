@@ -23,6 +23,7 @@ struct chore {
 	bool has_space; /* SWEEP: the filesystem does not need the file back */
 	bool more; /* FILL, SWEEP: there is more to do */
 	bool full; /* FILL: the disk has no space for it */
+	bool is_left; /* DROP: its files could not be removed */
 	bool busy; /* it is on the lane */
 	bool due;
 	struct instant at; /* not before this time */
@@ -32,6 +33,7 @@ struct maintenance {
 	struct chore chores[MAINTENANCE_COUNT];
 	struct table **drops; /* tables that are to be dropped */
 	size_t drop_count;
+	bool has_leftovers;
 	uint64_t entry_bytes, row_bytes; /* applied and written since the last checkpoint began */
 	struct instant quiet_at; /* a checkpoint that is due begins then at the latest */
 	/* The table of the last checkpoint, which contains everything up to saved_index durably. */
@@ -81,7 +83,7 @@ static enum err run_sweep(struct replica *r, struct work *w)
 
 static enum err run_drop(struct replica *r, struct work *w)
 {
-	tables_drop(r->env.tables, chore_of(w)->table);
+	chore_of(w)->is_left = !tables_drop(r->env.tables, chore_of(w)->table);
 	return ERR_OK;
 }
 
@@ -104,6 +106,7 @@ static void take_chore(struct replica *r, struct work *w)
 	enum maintenance_kind kind = (enum maintenance_kind)(c - m->chores);
 
 	c->busy = false;
+	m->has_leftovers |= c->is_left;
 	/* Space may become free at any time. */
 	if (c->full) {
 		maintenance_want(r, kind, span_ms(FULL_MS));
@@ -185,6 +188,16 @@ void maintenance_drop(struct replica *r, struct table *t)
 	m->drops = xreallocarray(m->drops, m->drop_count + 1, sizeof(struct table *));
 	m->drops[m->drop_count++] = t;
 	maintenance_want(r, MAINTENANCE_DROP, span_ms(0));
+}
+
+bool maintenance_has_drops(const struct replica *r)
+{
+	return r->maintenance->drop_count > 0 || r->maintenance->chores[MAINTENANCE_DROP].busy;
+}
+
+bool maintenance_has_leftovers(const struct replica *r)
+{
+	return r->maintenance->has_leftovers;
 }
 
 uint64_t maintenance_durable(const struct replica *r)

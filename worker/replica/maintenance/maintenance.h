@@ -34,6 +34,10 @@ void maintenance_note_rows(struct replica *r, uint64_t bytes);
 void maintenance_applied(struct replica *r, bool pressed);
 /* Takes a table that is no longer used, and drops it on the lane. Accepts NULL. */
 void maintenance_drop(struct replica *r, struct table *t);
+/* Is such a table not dropped yet? */
+bool maintenance_has_drops(const struct replica *r);
+/* Has one left files behind, which only the next start removes? */
+bool maintenance_has_leftovers(const struct replica *r);
 
 /* The last index that the state in use contains durably. */
 uint64_t maintenance_durable(const struct replica *r);

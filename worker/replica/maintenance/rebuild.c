@@ -38,6 +38,7 @@ struct rebuild_attempt {
 	enum mirror_values values;
 	bool
 	    defragments; /* the source has the present layout, and is copied only to get rid of its free pages */
+	bool is_demanded; /* when it began */
 	uint64_t bytes; /* about the size of the target */
 	struct mirror_target target;
 	struct buf batch;
@@ -62,6 +63,9 @@ struct rebuild {
 	uint64_t looked_index; /* that was applied at the last look for free pages */
 	int64_t pause_ms; /* after the next failure */
 	struct instant began, told;
+	bool is_demanded;
+	char *failure; /* of the last demand */
+	uint64_t done, total; /* bytes of the attempt, for the loop */
 };
 
 static size_t rebuild_slice_bytes(const struct replica *r)
@@ -115,7 +119,7 @@ static bool has_old_layout(const struct rebuild_attempt *a)
 
 static bool is_rebuild_needed(const struct rebuild_attempt *a)
 {
-	return has_old_layout(a) || a->defragments;
+	return has_old_layout(a) || a->defragments || a->is_demanded;
 }
 
 /* Berkeley DB keeps the pages of deleted keys. If those fill the disk, no delete would ever bring the node back. */
@@ -123,7 +127,8 @@ static enum err look_for_free_pages(struct replica *r, struct rebuild_attempt *a
 {
 	enum err e = mirror_estimate(r->kv, &a->bytes);
 
-	a->defragments = a->source.bytes > 2 * a->bytes + space_marks(r->o.segment_bytes).full / 4;
+	a->defragments =
+	    r->rebuild->is_short && a->source.bytes > 2 * a->bytes + space_marks(r->o.segment_bytes).full / 4;
 	return e;
 }
 
@@ -139,7 +144,8 @@ static enum err run_rebuild_look(struct replica *r, struct work *w)
 	a->bytes = a->source.bytes;
 	a->level = kv_meta(r->kv)->level;
 	a->values = mirror_values_of(r->kv);
-	if (b->is_short && !has_old_layout(a) && (e = look_for_free_pages(r, a)) != ERR_OK)
+	if ((b->is_short || a->is_demanded) && !has_old_layout(a) &&
+	    (e = look_for_free_pages(r, a)) != ERR_OK)
 		return e;
 	/* Now, or the state might get value files before the first batch. */
 	if (is_rebuild_needed(a))
@@ -235,6 +241,7 @@ static void leave_attempt(struct replica *r, enum rebuild_phase next)
 		r->rebuild->pause_ms = PAUSE_LEAST_MS;
 	}
 	maintenance_drop(r, clear_attempt(r));
+	r->rebuild->done = r->rebuild->total = 0;
 	r->rebuild->phase = next;
 }
 
@@ -257,6 +264,7 @@ static void take_rebuild_switch(struct replica *r, struct work *w)
 	    b->attempt.target.records, span_to_ms(instant_between(b->began, r->now)),
 	    span_to_ms(instant_between(w->since, r->now)));
 	metric_set(r->metrics->rebuild_pending, 0);
+	b->is_demanded = false;
 	leave_attempt(r, REBUILD_OVER);
 	/* The log is not compacted until the new table has had a checkpoint. */
 	maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(0));
@@ -281,12 +289,22 @@ static void submit_rebuild(struct replica *r, enum rebuild_phase phase)
 	    phase == REBUILD_ENDS ? &b->end : &b->step);
 }
 
+static void fail_demand(struct rebuild *b, const char *why)
+{
+	if (b->is_demanded)
+		b->failure = xstrdup(why);
+	b->is_demanded = false;
+}
+
 static void postpone_rebuild(struct replica *r, const char *why)
 {
 	struct rebuild *b = r->rebuild;
 
-	log_warnx("the rebuild of the state is postponed, and it keeps its %s: %s retry=%" PRId64 "s",
-	    b->is_old ? "slower layout" : "free pages", why, b->pause_ms / 1000);
+	fail_demand(b, why);
+	/* An attempt that was only demanded is not repeated. */
+	if (b->is_old || b->is_short)
+		log_warnx("the rebuild of the state is postponed, and it keeps its %s: %s retry=%" PRId64 "s",
+		    b->is_old ? "slower layout" : "free pages", why, b->pause_ms / 1000);
 	b->at = instant_add(r->now, span_ms(b->pause_ms));
 	b->pause_ms = 2 * b->pause_ms < PAUSE_MOST_MS ? 2 * b->pause_ms : PAUSE_MOST_MS;
 	submit_rebuild(r, REBUILD_ENDS);
@@ -326,6 +344,8 @@ static const char *describe_rebuild(const struct rebuild_attempt *a)
 {
 	if (a->defragments)
 		return "to give the pages of deleted keys back";
+	if (!has_old_layout(a))
+		return "for a purge";
 	return a->source.counted ? "to move its values into files" : "to count keys without a scan";
 }
 
@@ -341,6 +361,7 @@ static void begin_rebuild(struct replica *r)
 		log_info("rebuilds the state, %s bytes=%" PRIu64, describe_rebuild(&b->attempt),
 		    b->attempt.source.bytes);
 		b->began = b->told = r->now;
+		b->total = b->attempt.bytes;
 		submit_rebuild(r, REBUILD_READS);
 	}
 }
@@ -351,6 +372,7 @@ static void note_batch_written(struct replica *r)
 
 	metric_add(r->metrics->rebuild_bytes_total, b->attempt.batch.size);
 	space_written(r, b->attempt.batch.size);
+	b->done += b->attempt.batch.size;
 	if (!instant_passed(instant_add(b->told, span_ms(PROGRESS_MS)), r->now))
 		return;
 	b->told = r->now;
@@ -376,6 +398,7 @@ static void continue_rebuild(struct replica *r)
 	} else if (a->differs) {
 		log_errorx(
 		    "cannot rebuild the state: its records do not match its hash; replace this node's data");
+		fail_demand(b, "its records do not match its hash");
 		b->at = INSTANT_NEVER;
 		leave_attempt(r, REBUILD_OVER);
 	} else if (b->phase == REBUILD_LOOKS) {
@@ -398,12 +421,13 @@ static void await_attempt(struct replica *r, bool receives)
 {
 	struct rebuild *b = r->rebuild;
 
-	if (!instant_passed(b->at, r->now))
+	if (!b->is_demanded && !instant_passed(b->at, r->now))
 		return;
 	b->at = instant_add(r->now, span_ms(receives ? PAUSE_LEAST_MS : SHORT_LOOK_MS));
 	if (receives)
 		return;
 	b->is_short = is_short_of_space(r);
+	b->attempt.is_demanded = b->is_demanded;
 	b->looked_index = r->meta.applied_index;
 	submit_rebuild(r, REBUILD_LOOKS);
 }
@@ -427,7 +451,7 @@ void rebuild_turn(struct replica *r, bool receives)
 		b->is_old = true;
 		b->at = r->now;
 	}
-	if (b->phase == REBUILD_OVER && may_have_free_pages(r))
+	if (b->phase == REBUILD_OVER && (b->is_demanded || may_have_free_pages(r)))
 		b->phase = REBUILD_WAITS;
 	if (b->phase == REBUILD_OVER)
 		return;
@@ -442,6 +466,20 @@ void rebuild_turn(struct replica *r, bool receives)
 struct instant rebuild_deadline(const struct replica *r)
 {
 	return r->rebuild->phase == REBUILD_WAITS ? r->rebuild->at : INSTANT_NEVER;
+}
+
+void rebuild_demand(struct replica *r, bool is_demanded)
+{
+	r->rebuild->is_demanded = is_demanded;
+	free(r->rebuild->failure);
+	r->rebuild->failure = NULL;
+}
+
+struct rebuild_view rebuild_view(const struct replica *r)
+{
+	const struct rebuild *b = r->rebuild;
+
+	return (struct rebuild_view){ b->done, MAX(b->done, b->total), b->failure };
 }
 
 bool rebuild_is_pending(const struct replica *r)
@@ -476,5 +514,6 @@ void rebuild_fini(struct replica *r)
 	mirror_end(r->rebuild->mirror);
 	/* Not dropped: after a failed adoption it may be in force. If it is not, the next start removes it. */
 	tables_close(r->env.tables, clear_attempt(r));
+	free(r->rebuild->failure);
 	free(r->rebuild);
 }

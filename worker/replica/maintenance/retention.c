@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/log.h"
+#include "worker/kv/history/backfill.h"
 #include "worker/kv/history/floor.h"
 #include "worker/kv/history/window.h"
 #include "worker/replica/base/work.h"
@@ -24,6 +25,9 @@ struct trim_work {
 	uint64_t spare_bytes; /* of that space */
 	uint64_t disk_bytes; /* space_for_window() */
 	bool steps_archiver; /* it is not busy */
+	uint64_t purges; /* up to this revision; 0: nothing. Only if it steps the archiver */
+	enum err purge_error; /* a result */
+	uint64_t purged_base; /* likewise */
 	uint64_t archive_bytes; /* a result */
 	bool has_aged; /* a result: the state has a new floor to commit */
 	bool is_empty; /* a result: the window has nothing left to trim */
@@ -32,6 +36,7 @@ struct trim_work {
 struct retention {
 	struct trim_work trim;
 	bool busy; /* the trim is on the lane */
+	uint64_t wanted_purge; /* for the next trim that can; 0: none */
 	struct instant trim_at;
 	uint64_t index; /* the applied index that the loop saw last */
 	struct instant index_since;
@@ -106,6 +111,21 @@ bool retention_may_archive(const struct replica *r, uint64_t disk_bytes)
 	       disk_bytes / 2 >= r->o.window_memory;
 }
 
+/* The changes of the compaction's own revision have the values that it replaced. A backfill may have gathered some. */
+static void drop_compacted_revisions(struct kv *kv, uint64_t compacted)
+{
+	window_drop_below(kv_window(kv), compacted + 1);
+	backfill_cancel(kv);
+}
+
+/* The archive comes first, because it must have the revisions that have left the memory. */
+static enum err purge_window_files(struct replica *r)
+{
+	enum err e = archiver_purge(r->retention->archiver);
+
+	return e != ERR_OK ? e : window_saver_purge(r);
+}
+
 static enum err run_trim(struct replica *r, struct work *work)
 {
 	struct trim_work *w = (struct trim_work *)work;
@@ -121,13 +141,19 @@ static enum err run_trim(struct replica *r, struct work *work)
 	if (w->has_aged)
 		write_behind_note_own(r, 0);
 	limit_archive(kv_window(r->kv), w->disk_bytes);
-	if (w->steps_archiver &&
-	    (e = archiver_step(r->retention->archiver, retention_may_archive(r, w->disk_bytes))) != ERR_OK)
+	if (w->purges != 0)
+		drop_compacted_revisions(r->kv, w->purges);
+	if (w->steps_archiver && (e = archiver_step(r->retention->archiver,
+				      w->purges == 0 && retention_may_archive(r, w->disk_bytes))) != ERR_OK)
 		return e;
 	w->archive_bytes = window_extent(kv_window(r->kv)).archive_bytes;
 	w->is_empty = w->steps_archiver && window_extent(kv_window(r->kv)).bytes == 0;
 	show_window(r, now_ms);
-	return window_saver_append(r);
+	if ((e = window_saver_append(r)) != ERR_OK || w->purges == 0)
+		return e;
+	w->purged_base = window_extent(kv_window(r->kv)).base;
+	w->purge_error = purge_window_files(r);
+	return ERR_OK;
 }
 
 /* ---- on the loop ---- */
@@ -195,6 +221,27 @@ static void take_trim(struct replica *r, struct work *work)
 
 static const struct work_kind trim_kind = { run_trim, take_trim, NULL, PART_STATE, "the window" };
 
+void retention_ask_purge(struct replica *r, uint64_t compacted)
+{
+	r->retention->wanted_purge = compacted;
+}
+
+bool retention_is_purged(const struct replica *r, enum err *error, uint64_t *base)
+{
+	const struct retention *t = r->retention;
+
+	if (t->wanted_purge != 0 || (t->busy && t->trim.purges != 0))
+		return false;
+	*error = t->trim.purge_error;
+	*base = t->trim.purged_base;
+	return true;
+}
+
+static bool can_purge_window(const struct retention *t)
+{
+	return t->wanted_purge != 0 && !archiver_is_busy(t->archiver);
+}
+
 void retention_turn(struct replica *r)
 {
 	struct retention *t = r->retention;
@@ -208,7 +255,7 @@ void retention_turn(struct replica *r)
 		want_trim(r);
 	}
 	if (t->busy || (has_room == t->trim.has_room && !instant_passed(t->trim_at, r->now) &&
-			   !archiver_is_due(t->archiver)))
+			   !archiver_is_due(t->archiver) && !can_purge_window(t)))
 		return;
 	t->trim.index = t->index;
 	t->trim.idle_ms = (uint64_t)span_to_ms(instant_between(t->index_since, r->now));
@@ -216,6 +263,9 @@ void retention_turn(struct replica *r)
 	t->trim.spare_bytes = has_room ? space_of(r)->seen.free - 2 * space_of(r)->marks.full : 0;
 	t->trim.disk_bytes = space_for_window(r, t->trim.archive_bytes);
 	t->trim.steps_archiver = !archiver_is_busy(t->archiver);
+	t->trim.purges = can_purge_window(t) ? t->wanted_purge : 0;
+	if (t->trim.purges != 0)
+		t->wanted_purge = 0;
 	t->trim_at = INSTANT_NEVER;
 	t->busy = true;
 	work_submit(r->state_lane, &trim_kind, &t->trim.work);

@@ -18,6 +18,11 @@ bool retention_may_archive(const struct replica *r, uint64_t disk_bytes);
 /* For the state lane. An image has replaced the state, so its past is unknown. Call it before anything is applied. */
 enum err retention_restart(struct replica *r);
 
+/* Asks that the window drops the revisions up to a compaction, and that no file keeps a revision which it has dropped. */
+void retention_ask_purge(struct replica *r, uint64_t compacted);
+/* Has that ended? *error is then its result, and no file has a revision up to *base. */
+bool retention_is_purged(const struct replica *r, enum err *error, uint64_t *base);
+
 /* Call it once a turn. */
 void retention_turn(struct replica *r);
 struct instant retention_deadline(const struct replica *r);

@@ -278,3 +278,43 @@ enum err segment_files_adopt(struct segment_files *f, struct segment *s, struct 
 		window_adopt(w, s);
 	return e;
 }
+
+/* --- purging --- */
+
+/* A start that finds both files keeps the later one. */
+static enum err rewrite_first_segment(struct segment_files *f, struct window_owner owner, struct window *w)
+{
+	struct segment_draft draft = { 0 };
+	struct segment *s = NULL;
+	enum err e = window_draft_first_again(w, &draft);
+
+	if (e == ERR_NOT_FOUND)
+		e = ERR_OK;
+	else if (e == ERR_COMPACTED)
+		e = window_extent(w).base > draft.base ? ERR_OK : ERR_IO; /* a damaged one is dropped */
+	else if ((e = segment_files_write(f->disk, &draft, owner, &s)) == ERR_OK &&
+		 (e = segment_files_name(f, s)) == ERR_OK)
+		window_replace_first(w, s);
+	buf_free(&draft.revisions);
+	return e;
+}
+
+enum err segment_files_purge(struct segment_files *f, struct window_owner owner, struct window *w)
+{
+	struct segment_names names = { 0 };
+	struct buf passed = { 0 };
+	enum err e = rewrite_first_segment(f, owner, w);
+
+	segment_files_close(f);
+	if (e == ERR_OK)
+		e = list_segments(f, &names);
+	for (struct reader r = reader_of(buf_bytes(&names.adopted)); r.left > 0;) {
+		uint64_t base = wire_get_u64(&r);
+
+		if (base < window_extent(w).base)
+			wire_put_u64(&passed, base);
+	}
+	buf_free(&names.adopted);
+	names.adopted = passed;
+	return remove_named_segments(f, &names, e);
+}

@@ -40,6 +40,9 @@ void segment_files_discard(struct segment_files *f, struct segment *s);
 enum err segment_files_name(struct segment_files *f, struct segment *s);
 /* Names it and gives it to the window, if that can still use the segment of its last draft. Else, or if `w` is NULL, discards it. */
 enum err segment_files_adopt(struct segment_files *f, struct segment *s, struct window *w);
+/* Leaves no file with a revision up to the window's base: writes the oldest segment again, and durably removes all before it. No
+ * other segment may be under way. After an error the window is as it was, unless that has found damage. */
+enum err segment_files_purge(struct segment_files *f, struct window_owner owner, struct window *w);
 
 /* --- for any thread --- */
 

@@ -292,6 +292,15 @@ static enum err create_window_file(struct window_files *f, struct disk_file **ou
 	return e;
 }
 
+static void put_file_head(
+    struct window_files *f, struct window_owner owner, const struct window *w, uint64_t base)
+{
+	put_window_head(&f->unwritten, f->is_timed, owner, base);
+	if (f->is_timed)
+		wire_put_u64(&f->unwritten, window_wall_ms(w, base));
+	f->crc = crc32c(0, buf_bytes(&f->unwritten));
+}
+
 /* The last file stays open until its successor exists. */
 static enum err begin_window_file(struct window_files *f, struct window_owner owner, const struct window *w)
 {
@@ -304,10 +313,7 @@ static enum err begin_window_file(struct window_files *f, struct window_owner ow
 	f->file = next;
 	note_base(f, f->saved);
 	f->is_timed = is_next_timed(w, f->saved);
-	put_window_head(&f->unwritten, f->is_timed, owner, f->saved);
-	if (f->is_timed)
-		wire_put_u64(&f->unwritten, window_wall_ms(w, f->saved));
-	f->crc = crc32c(0, buf_bytes(&f->unwritten));
+	put_file_head(f, owner, w, f->saved);
 	f->size = 0;
 	return ERR_OK;
 }
@@ -381,4 +387,56 @@ enum err window_files_save(struct window_files *f, struct window_owner owner, st
 bool window_files_are_behind(const struct window_files *f)
 {
 	return f->is_behind;
+}
+
+/* --- purging --- */
+
+/* The name of a segment that is being written, which a start removes. No segment has this base. */
+#define DRAFT_PATH WINDOW_DIR "/0000000000000000.new"
+
+/* Durably makes a file with the revisions after `base`, up to `last`. It gets its name when it is whole. */
+static enum err write_window_file(
+    struct disk *d, struct window_owner owner, const struct window *w, uint64_t base, uint64_t last)
+{
+	struct window_files draft = { 0 };
+	struct window_path path;
+	enum err e;
+
+	for (uint64_t number = base; number < last; number++)
+		draft.is_timed |= is_next_timed(w, number);
+	put_file_head(&draft, owner, w, base);
+	for (uint64_t number = base + 1; number <= last; number++)
+		put_revision(&draft, window_at(w, number));
+	if ((e = d->ops->open(d, DRAFT_PATH, DISK_CREATE, &draft.file)) == ERR_OK &&
+	    (e = d->ops->write(draft.file, 0, buf_bytes(&draft.unwritten))) == ERR_OK &&
+	    (e = disk_sync(draft.file)) == ERR_OK)
+		e = d->ops->rename(d, DRAFT_PATH, path_of_base(base, &path));
+	if (e != ERR_OK)
+		disk_unlink(d, DRAFT_PATH);
+	disk_close(&draft.file);
+	buf_free(&draft.unwritten);
+	return e;
+}
+
+enum err window_files_purge(struct window_files *f, struct window_owner owner, struct window *w)
+{
+	uint64_t base = window_extent(w).recent_base;
+	enum err e = remove_passed_files(f, w);
+
+	if (e != ERR_OK || !f->has_directory)
+		return e;
+	if (f->count > 0 && f->bases[0] < base) {
+		if ((e = window_files_sync(f)) != ERR_OK ||
+		    (e = write_window_file(
+			 f->o.disk, owner, w, base, f->count > 1 ? f->bases[1] : f->saved)) != ERR_OK)
+			return e;
+		/* The next save must not append to the file that is replaced. */
+		if (f->count == 1)
+			disk_close(&f->file);
+		note_base(f, base);
+		if ((e = disk_sync_dir(f->o.disk, WINDOW_DIR)) != ERR_OK ||
+		    (e = remove_window_file(f, 0)) != ERR_OK)
+			return e;
+	}
+	return disk_sync_dir(f->o.disk, WINDOW_DIR);
 }

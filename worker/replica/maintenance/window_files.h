@@ -48,6 +48,8 @@ enum err window_files_clear(struct window_files *f, const struct window *w);
  * space that is reserved for a full disk. A lack of descriptors is no error: a later save catches up. After an error of
  * either function, call window_files_clear(). */
 enum err window_files_save(struct window_files *f, struct window_owner owner, struct window *w);
+/* Call it after a save. Leaves no file with a revision that has left the window's memory. After an error the files are still of use. */
+enum err window_files_purge(struct window_files *f, struct window_owner owner, struct window *w);
 /* Has the last save lacked a descriptor? After a commit, a restart would then lose the past. */
 bool window_files_are_behind(const struct window_files *f);
 /* Makes the saved revisions durable. */

@@ -101,6 +101,11 @@ enum err window_saver_sync(struct replica *r)
 	return e == ERR_OK && window_saver_is_behind(r) ? ERR_NO_RESOURCES : e;
 }
 
+enum err window_saver_purge(struct replica *r)
+{
+	return window_files_purge(r->window_saver->files, window_owner_of(r), kv_window(r->kv));
+}
+
 enum err window_saver_resume(struct replica *r, uint64_t now_ms, uint64_t spare_bytes)
 {
 	enum err e;

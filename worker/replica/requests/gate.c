@@ -223,7 +223,7 @@ static enum err permit_credential(struct replica *r, struct bytes credential, st
 static bool is_for_admins(enum request_kind kind)
 {
 	return kind == REQUEST_CHANGE || kind == REQUEST_TRANSFER || kind == REQUEST_BACKUP ||
-	       kind == REQUEST_HOT || kind == REQUEST_INSPECT;
+	       kind == REQUEST_HOT || kind == REQUEST_INSPECT || kind == REQUEST_PURGE;
 }
 
 /* Access control is on, and the caller was identified with the present principals. */
@@ -269,7 +269,8 @@ static bool shows_own_state(const struct pending *p)
 static bool must_catch_up(const struct replica *r, const struct pending *p, enum err verdict)
 {
 	bool needs_no_leader = shows_own_state(p) || p->kind == REQUEST_STATUS || p->kind == REQUEST_PROBE ||
-			       p->kind == REQUEST_INSPECT;
+			       p->kind == REQUEST_INSPECT || p->kind == REQUEST_PURGE ||
+			       p->kind == REQUEST_DEFRAGMENT;
 
 	if (p->caught_up || (verdict == ERR_OK && !is_for_admins(p->kind)) || !can_catch_up(r))
 		return false;

@@ -180,6 +180,8 @@ static bool is_passed_on(const struct peer_ask *m)
 	case REQUEST_INSPECT:
 	case REQUEST_BACKUP:
 	case REQUEST_HOT:
+	case REQUEST_PURGE:
+	case REQUEST_DEFRAGMENT:
 	case REQUEST_WATCH:
 	case REQUEST_LOCK:
 		break;
