@@ -58,7 +58,7 @@ static const struct wrong_guess {
 	{ "member", "try \"members\", \"add\" or \"remove\"" },
 	{ "move-leader", "try \"transfer\"" },
 	{ "alarm", "try \"doctor\"" },
-	{ "defrag", "space comes back by itself" },
+	{ "defrag", "space comes back by itself; \"purge\" removes compacted values from the files" },
 	{ "user", "try \"access\"" },
 	{ "role", "try \"access\"" },
 	{ "auth", "try \"access\"" },
