@@ -16,6 +16,7 @@
 #include "tests/common/kv_apart.h"
 #include "tests/common/kv_random.h"
 #include "tests/common/mem_table.h"
+#include "worker/kv/values/blanker.h"
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/history/floor.h"
 #include "worker/kv/history/window.h"
@@ -83,6 +84,7 @@ static void overwrite_and_copy(uint64_t newest)
 	}
 	copy_by_image();
 	young.d.time_ms = old.d.time_ms;
+	young.d.wall_ms = old.d.wall_ms;
 }
 
 static enum backfill_need plan(void)
@@ -266,6 +268,23 @@ static void a_restart_keeps_what_is_adopted_and_the_rest_comes_again(void **stat
 	apart_check(&young);
 }
 
+static void a_purge_blanks_no_value_that_the_window_gets_later(void **state)
+{
+	struct blanker_limits all = { 300, SIZE_MAX / 2, UINT64_MAX };
+	struct blanker_progress progress = { 0 };
+
+	(void)state;
+	overwrite_and_copy(300);
+	assert_true(fetch_once(1000) && kv_floor(young.d.kv) == 300);
+	while (progress.phase != BLANKER_FINISHED) {
+		assert_int_equal(blanker_step(young.d.kv, &all, &progress), ERR_OK);
+		assert_true(!progress.waits && progress.trouble == ERR_OK && kv_commit(young.d.kv) == ERR_OK);
+	}
+	assert_int_equal(blanker_end(young.d.kv), ERR_OK);
+	assert_int_equal(fetch_all(), 1);
+	expect_overwrites_from(1, 300);
+}
+
 static void times_reach_across_the_image_also_if_later_revisions_are_archived(void **state)
 {
 	struct segment_draft draft = { 0 };
@@ -364,6 +383,58 @@ static void it_leaves_a_part_of_the_disk_space_free(void **state)
 	expect_overwrites_from(floor, 600);
 }
 
+static void the_fetched_past_gives_way_a_segment_at_a_time_whatever_was_written_meanwhile(void **state)
+{
+	struct collector_limits tight = APART_ROOMY;
+	uint64_t floor;
+
+	(void)state;
+	overwrite_and_copy(600);
+	limits.disk_bytes = tight.retired_bytes = 200000;
+	while (fetch_once(1000)) {
+		apart_put(&young.d, "hot", 1, 50);
+		apart_collect(&young, tight);
+	}
+	for (floor = kv_floor(young.d.kv); kv_floor(young.d.kv) == floor; apart_collect(&young, tight))
+		apart_put(&young.d, "hot", 1, VALUE);
+	assert_in_range(kv_floor(young.d.kv), floor, floor + 100);
+	expect_overwrites_from(kv_floor(young.d.kv), 600);
+}
+
+static void delete_many_and_copy(void)
+{
+	char key[600];
+
+	for (int i = 0; i < 600; i++) {
+		snprintf(key, sizeof(key), "k%0500d", i);
+		apart_put(&old.d, key, 1, VALUE);
+	}
+	apart_write(&old.d, (struct kv_step){ .kind = STEP_DELETE_RANGE, .key = bytes_text("k") });
+	copy_by_image();
+}
+
+static void expect_given_up(void)
+{
+	assert_true(fetch_all() == 602 && plan() == BACKFILL_NOTHING);
+	apart_collect(&young, APART_ROOMY);
+	assert_true(young.progress.usage.all == 0 && plan() == BACKFILL_NOTHING);
+}
+
+static void a_revision_beyond_the_memory_is_tried_once_and_leaves_nothing(void **state)
+{
+	(void)state;
+	delete_many_and_copy();
+	expect_given_up();
+}
+
+static void a_revision_beyond_the_disk_space_is_tried_once_and_leaves_nothing(void **state)
+{
+	(void)state;
+	delete_many_and_copy();
+	limits.disk_bytes = 50000;
+	expect_given_up();
+}
+
 static void it_ends_at_the_floor_of_the_other(void **state)
 {
 	(void)state;
@@ -374,7 +445,7 @@ static void it_ends_at_the_floor_of_the_other(void **state)
 	from.revision = 101;
 	assert_int_equal(read_excerpts(&old.d, 1000), ERR_FUTURE);
 	from = (struct window_position){ 100, 1 };
-	assert_int_equal(read_excerpts(&old.d, 1000), ERR_BAD_REQUEST);
+	assert_true(read_excerpts(&old.d, 1000) == ERR_COMPACTED && old.d.result.error == ERR_COMPACTED);
 }
 
 /* --- what another member may send --- */
@@ -427,6 +498,7 @@ int main(void)
 		TEST(the_fetched_past_equals_the_original_whatever_is_written_meanwhile),
 		TEST(a_large_revision_comes_in_pieces_and_its_values_go_to_files),
 		TEST(a_restart_keeps_what_is_adopted_and_the_rest_comes_again),
+		TEST(a_purge_blanks_no_value_that_the_window_gets_later),
 		TEST(times_reach_across_the_image_also_if_later_revisions_are_archived),
 		TEST(a_segment_waits_for_the_commit_of_its_values),
 		TEST(it_ends_at_a_compaction_that_the_other_has_not_applied),
@@ -434,6 +506,9 @@ int main(void)
 		TEST(a_window_that_has_become_shorter_takes_no_segment),
 		TEST(it_ends_at_the_age_and_does_not_bring_back_what_has_aged),
 		TEST(it_leaves_a_part_of_the_disk_space_free),
+		TEST(the_fetched_past_gives_way_a_segment_at_a_time_whatever_was_written_meanwhile),
+		TEST(a_revision_beyond_the_memory_is_tried_once_and_leaves_nothing),
+		TEST(a_revision_beyond_the_disk_space_is_tried_once_and_leaves_nothing),
 		TEST(it_ends_at_the_floor_of_the_other),
 		TEST(it_takes_no_stub_no_later_record_and_no_other_revision),
 	};
