@@ -7,7 +7,7 @@
 #include "worker/peer/hello.h"
 
 #define QUEUE_BYTES_MAX (64 * 1024 * 1024)
-/* Before the far end's silence on a connection is noticed (worker/peer/channel.c worker/peer/send_queues.c). */
+/* Before the far end's silence on a connection is noticed (worker/peer/tcp_options.c). */
 #define HALF_OPEN_MOST span_ms(6000)
 #define HELD_MAX (sizeof(((struct link *)0)->held) / sizeof(struct blob *))
 

@@ -13,6 +13,8 @@
 #include "worker/replica/base/work.h"
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/replica/members/addresses.h"
+#include "worker/replica/members/change_queue.h"
+#include "worker/replica/members/change_request.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/hello.h"
 #include "worker/replica/members/level_raise.h"
@@ -145,6 +147,7 @@ static const struct part {
 	{ addresses_init, addresses_fini },
 	{ removal_init, removal_fini },
 	{ membership_init, membership_fini },
+	{ change_queue_init, change_queue_fini },
 	{ level_raise_init, level_raise_fini },
 	{ other_clusters_init, other_clusters_fini },
 	{ outage_init, outage_fini },
@@ -265,13 +268,13 @@ bool replica_has_forgotten(struct replica *r, const struct peer_hello *hello, st
 void replica_on_refused(struct replica *r, const struct bytes *dialed, const char *why, struct instant now)
 {
 	r->now = now;
-	membership_refused(r, *dialed, why);
+	change_queue_refused(r, *dialed, why);
 }
 
 void replica_on_unanswered(struct replica *r, const struct bytes *dialed, const char *why, struct instant now)
 {
 	r->now = now;
-	membership_unanswered(r, *dialed, why);
+	change_queue_unanswered(r, *dialed, why);
 }
 
 void replica_on_lost(struct replica *r, uint64_t incarnation, struct instant now)

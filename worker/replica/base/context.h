@@ -106,6 +106,7 @@ struct replica {
 	struct leaderless *leaderless;
 	struct removal *removal;
 	struct membership *membership;
+	struct change_queue *change_queue;
 	struct level_watch *level_watch;
 	struct other_clusters *other_clusters;
 	struct outage *outage;

@@ -5,9 +5,9 @@
 
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/addresses.h"
+#include "worker/replica/members/change_queue.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
-#include "worker/replica/members/membership.h"
 #include "worker/replica/members/visit.h"
 
 /* The founders of this node's cluster, or without a cluster, its own list. */
@@ -119,7 +119,7 @@ static void dial_peers(struct replica *r)
 		 * removes it. */
 		if (raft_config_committed(r->raft) != raft_config(r->raft))
 			add_members(r, raft_config_committed(r->raft), &d);
-		d.count += membership_newcomers(r, &d.list[d.count]);
+		d.count += change_queue_newcomers(r, &d.list[d.count]);
 		add_connected(r, &d);
 		if (addresses_are_lost(r)) {
 			add_listed(r, &d);
