@@ -6,6 +6,7 @@
 #include "worker/kv/values/collector.h"
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/hash.h"
+#include "worker/kv/lease/sessions.h"
 #include "worker/kv/lease/timers.h"
 #include "worker/kv/image/image_scan.h"
 #include "worker/kv/settings.h"
@@ -66,7 +67,7 @@ enum err kv_open(struct kv **out, struct table *t)
 	kv->view.window = kv->window = window_new(kv->meta.revision);
 	if (e != ERR_OK || (e = settings_load(kv)) != ERR_OK || (e = load_marks(kv)) != ERR_OK ||
 	    (e = load_wall_time(kv)) != ERR_OK || (e = principals_load(kv->principals, t)) != ERR_OK ||
-	    (e = values_open(&kv->values, kv->table)) != ERR_OK) {
+	    (e = sessions_load_index(kv)) != ERR_OK || (e = values_open(&kv->values, kv->table)) != ERR_OK) {
 		kv_close(kv);
 		kv = NULL;
 	}
@@ -185,8 +186,10 @@ static enum err write_change(struct kv *kv, const struct kv_change *change)
 		return follow_settings(kv);
 	if (change->table == TABLE_ACCESS)
 		return principals_set(kv->principals, change->key, change->new_record);
-	if (change->table == TABLE_LEASES)
-		return timers_note_change(kv->timers, change);
+	if (change->table == TABLE_LEASES) {
+		e = timers_note_change(kv->timers, change);
+		return e != ERR_OK ? e : sessions_note_change(kv, change);
+	}
 	return change->table == TABLE_TOKENS ? tokens_note_change(kv, change) : ERR_OK;
 }
 

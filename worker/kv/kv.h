@@ -295,6 +295,7 @@ struct kv_meta {
 	unsigned level; /* the feature level; stored in TABLE_SETTINGS, the same on all nodes */
 	uint64_t revision; /* of the last change of a key or a lock; at least 1 */
 	uint64_t compacted; /* no node reads below this revision; stored in TABLE_SETTINGS */
+	uint64_t sessions_index; /* of the last entry that opened or ended a session; in TABLE_LEASES */
 	bool forgets; /* remembered answers still have compacted values; any compaction goes on with them */
 };
 

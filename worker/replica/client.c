@@ -14,6 +14,7 @@
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/health.h"
 #include "worker/replica/requests/purges.h"
+#include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/requests/waiters.h"
@@ -70,10 +71,13 @@ static bool elects_itself(const struct replica *r)
 struct ipc_cluster replica_standing(const struct replica *r)
 {
 	struct raft_view v = r->raft != NULL ? raft_view(r->raft) : (struct raft_view){ 0 };
+	bool relays =
+	    r->quarantined != NULL || r->removed != NULL || r->visits_why != NULL || lag_now(r) != LAG_NONE;
 
 	return (struct ipc_cluster){ .cluster = replica_cluster(r),
 		.member = r->identity.incarnation,
 		.term = v.term,
+		.sessions_index = relays ? UINT64_MAX : r->meta.sessions_index,
 		.leaderless = r->raft != NULL ? v.leader == 0 && !elects_itself(r) : waits_for_others(r) };
 }
 

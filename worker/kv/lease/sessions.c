@@ -40,6 +40,26 @@ void session_tell(struct run *r, uint64_t id)
 		kv_session_put(r->out, &session);
 }
 
+/* --- the index of sessions --- */
+
+enum err sessions_load_index(struct kv *kv)
+{
+	struct number_record index = { 0 };
+	enum err e;
+
+	row_put_key(&kv->row_key, sessions_index_row);
+	buf_clear(&kv->scratch);
+	if ((e = table_get(kv->table, TABLE_LEASES, buf_bytes(&kv->row_key), &kv->scratch)) == ERR_OK)
+		e = number_record_get(buf_bytes(&kv->scratch), &index);
+	kv->meta.sessions_index = index.value;
+	return e == ERR_NOT_FOUND ? ERR_OK : e;
+}
+
+enum err sessions_note_change(struct kv *kv, const struct kv_change *change)
+{
+	return row_of_key(change->key).kind == ROW_SESSIONS_INDEX ? sessions_load_index(kv) : ERR_OK;
+}
+
 /* --- the end --- */
 
 void session_close(struct run *r, uint64_t id)

@@ -13,6 +13,11 @@ bool session_is_alive(struct run *r, uint64_t id, struct lease_record *out);
 /* Appends the kv_session of a session that is alive to the result. */
 void session_tell(struct run *r, uint64_t id);
 
+/* Sets kv_meta.sessions_index from the table. Call it when the state is opened. */
+enum err sessions_load_index(struct kv *kv);
+/* Keeps that field up to date. Call it after each change of TABLE_LEASES has been written. */
+enum err sessions_note_change(struct kv *kv, const struct kv_change *change);
+
 /* Call it once, when a session ends. */
 void session_close(struct run *r, uint64_t id);
 /* Call it for each key that an ended lease lets go. Begins the lock delay, if it has one. */
