@@ -360,6 +360,7 @@ def test_completion(nodes, shell):
 
 def test_the_examples_of_the_readme_work(nodes):
     ctl, _ = ready(nodes)
+    ctl("put greeting hello")  # as `make demo` does
     shown = [e for e in examples(read("README.md")) if e[0].startswith("build/holdfastctl ")]
     assert len(shown) >= 5
     for command, expected in shown:

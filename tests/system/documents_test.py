@@ -14,6 +14,7 @@ import subprocess
 import pytest
 import requests
 
+from ctl import ready
 from documents import examples, read, section
 from nodes import ROOT, wait_until
 
@@ -108,6 +109,16 @@ def test_the_examples_print_what_is_shown(path, nodes):
         cluster.check(command, expected)
 
 
+def test_the_undo_of_the_readme_brings_the_key_back(nodes):
+    ctl, _ = ready(nodes)
+    ctl("put greeting hello")  # as `make demo` does
+    shown = list(examples(section(read("README.md"), "Undo")))
+    assert [command.split()[1] for command, _ in shown] == ["put", "del", "revert"]
+    for command, expected in shown:
+        assert ctl(command.removeprefix("build/holdfastctl ")).out.startswith(expected.removesuffix("..."))
+    assert ctl("get app/color").out == "blue"
+
+
 # --- lists ---
 
 
@@ -144,12 +155,46 @@ def test_http_md_has_every_error_that_a_client_may_get():
 # --- the manual as a whole ---
 
 PAGES = sorted(page for page in glob.glob("docs/**/*.md", root_dir=ROOT, recursive=True) if "decisions" not in page)
+MAP = "docs/README.md"
 
 
-def test_the_pages_are_short_and_the_readme_names_them_all():
-    readme = read("README.md")
-    assert readme.count("\n") <= 150
-    assert [page for page in PAGES if read(page).count("\n") > 450 or f"]({page})" not in section(readme, "Documents")] == []
+def test_the_pages_are_short_and_the_map_names_them_all():
+    assert read("README.md").count("\n") < 150 and f"]({MAP})" in section(read("README.md"), "Documents")
+    assert [page for page in PAGES if read(page).count("\n") > 450] == []
+    assert [page for page in PAGES if page != MAP and f"]({page.removeprefix('docs/')}) |" not in read(MAP)] == []
+
+
+def test_the_package_of_the_documents_has_every_page_and_picture():
+    (line,) = [line for line in read("debian/holdfast-doc.install").splitlines() if line.startswith("docs/")]
+    packed = {path for pattern in line.split()[:-1] for path in glob.glob(pattern, root_dir=ROOT)}
+    assert packed == set(glob.glob("docs/*", root_dir=ROOT)) - {"docs/man"}
+
+
+def first_table(text):
+    """Its rows as lists of cells, with the head first."""
+    lines = re.search(r"(?:^\|.*\n)+", text, re.MULTILINE)[0].splitlines()
+    return [line.strip("| ").split(" | ") for line in lines if not line.startswith("| ---")]
+
+
+def test_the_readme_has_the_measured_speed_with_all_losses():
+    """In the README more is better, so a cost is inverted there."""
+    rates = {"puts a second": "puts/s", "gets a second": "gets/s", "pages": "pages/s"}
+    costs = {"percentile": "p99 put", "memory": "memory", "disk": "disk", "restart": "restart"}
+    (_, *figures), *measured = first_table(section(read("docs/operate/SPEED.md"), "Beside etcd"))
+    gains = {
+        (shape, figure): float(cell) if figure in rates.values() else 1 / float(cell)
+        for shape, *cells in measured
+        for figure, cell in zip(figures, cells)
+    }
+    (_, *shapes), *rows = first_table(section(read("README.md"), "Speed"))
+    losses = {key for key, gain in gains.items() if gain < 1}
+    bold = set()
+    for name, *cells in rows:
+        (figure,) = [figure for word, figure in (rates | costs).items() if word in name]
+        for shape, cell in zip(shapes, cells):
+            assert float(cell.strip("*")) == pytest.approx(gains[f"3, {shape}", figure], rel=0.04), (name, shape)
+            bold |= {(f"3, {shape}", figure)} if cell.startswith("**") else set()
+    assert bold == losses
 
 
 def test_no_recipe_can_move_one_data_directory_into_another():
