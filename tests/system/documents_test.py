@@ -14,8 +14,8 @@ import subprocess
 import pytest
 import requests
 
-from ctl import ready
-from documents import examples, read, section
+from ctl import Ctl, ready
+from documents import examples, read, scripts_of, section
 from nodes import ROOT, wait_until
 
 EXAMPLES = ("use/KEYS", "use/TRANSACTIONS", "use/WATCHES", "use/HTTP", "operate/ADMIN", "use/LOCKS", "operate/ACCESS")
@@ -97,6 +97,13 @@ class Cluster:
             self.revisions.setdefault(name, revision)
 
 
+def make_the_first_principals(nodes, cluster):
+    """What the examples of ACCESS.md presume: steps 3 and 5 of the recipe, and its own files for curl."""
+    recipe = scripts_of("docs/operate/SECURITY.md", "A protected cluster")
+    script = "".join([recipe[2], recipe[4], *scripts_of("docs/operate/ACCESS.md", "First steps")])
+    subprocess.run(["bash", "-ec", script], cwd=nodes.directory, env=Ctl(nodes, cluster.nodes[0]).env, timeout=120, check=True)
+
+
 @pytest.mark.parametrize("path", DOCUMENTS)
 def test_the_examples_print_what_is_shown(path, nodes):
     # This short page needs a new cluster, and leaves no key behind.
@@ -104,6 +111,8 @@ def test_the_examples_print_what_is_shown(path, nodes):
     # Port 8080 is that of the installed package, whose examples tests/deb runs.
     shown = [e for e in examples(text) if e[0].startswith("curl ") and "127.0.0.1:8080/" not in e[0]]
     cluster = Cluster(nodes)
+    if path == "docs/operate/ACCESS.md":
+        make_the_first_principals(nodes, cluster)
     assert len(shown) >= 5
     for command, expected in shown:
         cluster.check(command, expected)
