@@ -2,7 +2,7 @@
 #define CTL_IMPORT_ENTRY_CUTTER_H
 
 #include "common/buf.h"
-#include "worker/api/json/json_extent.h"
+#include "common/text/json_scan.h"
 
 /*
  * Cuts a JSON array of objects into the texts of these objects, which are its entries. The array comes in pieces and may have

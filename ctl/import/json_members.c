@@ -3,7 +3,7 @@
 #include <sys/param.h>
 
 #include "common/text/text.h"
-#include "worker/api/json/json_extent.h"
+#include "common/text/json_scan.h"
 
 bool json_begins_with(struct bytes value, char c)
 {

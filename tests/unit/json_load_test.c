@@ -1,4 +1,4 @@
-/* links: worker/api/json/json_load.c worker/api/json/json_extent.c common/text/escape.c common/text/quantity.c common/text/text.c common/text/unicode.c common/random.c common/buf.c common/mem.c -ljansson */
+/* links: worker/api/json/json_load.c common/text/json_scan.c common/text/escape.c common/text/quantity.c common/text/text.c common/text/unicode.c common/random.c common/buf.c common/mem.c -ljansson */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

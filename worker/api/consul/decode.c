@@ -6,7 +6,7 @@
 #include "common/text/text.h"
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
-#include "worker/api/json/json_extent.h"
+#include "common/text/json_scan.h"
 #include "worker/api/json/json_field.h"
 #include "worker/api/json/json_load.h"
 

@@ -6,7 +6,7 @@
 #include "common/text/text.h"
 #include "common/text/unicode.h"
 #include "worker/api/consul/uuid.h"
-#include "worker/api/json/json_extent.h"
+#include "common/text/json_scan.h"
 
 #define QUOTED_BYTES_MAX 256
 #define INDENT "    "

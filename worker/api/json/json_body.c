@@ -5,7 +5,7 @@
 
 #include "common/text/encoding.h"
 #include "common/text/escape.h"
-#include "worker/api/json/json_extent.h"
+#include "common/text/json_scan.h"
 #include "worker/api/json/json_load.h"
 
 /* No route takes more than the largest batch. Each of its steps has 3 objects and 4 other values. */

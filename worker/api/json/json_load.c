@@ -1,7 +1,7 @@
 #include "worker/api/json/json_load.h"
 
 #include "common/text/text.h"
-#include "worker/api/json/json_extent.h"
+#include "common/text/json_scan.h"
 
 #define LIFTED_BYTES_LEAST 64
 

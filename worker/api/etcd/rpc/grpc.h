@@ -3,7 +3,7 @@
 
 #include "worker/api/etcd/rpc/error.h"
 #include "worker/api/etcd/rpc/proto.h"
-#include "worker/api/json/json_extent.h"
+#include "common/text/json_scan.h"
 
 /* What all calls of etcd's API share: the metadata of the request, messages in protobuf's encoding, and the status at the end. A
  * method does not see whether they travel by gRPC itself or through the JSON gateway (transport.h). Where gRPC leaves a text open,

@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <malloc.h>
 
-#include "worker/api/json/json_extent.h"
+#include "common/text/json_scan.h"
 
 /* A Txn has up to 10,000 operations and as many compares. Each of its 128 levels takes three of JSON. */
 #define REQUEST_VALUES_MAX 200000

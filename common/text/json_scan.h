@@ -1,5 +1,5 @@
-#ifndef WORKER_API_JSON_JSON_EXTENT_H
-#define WORKER_API_JSON_JSON_EXTENT_H
+#ifndef COMMON_TEXT_JSON_SCAN_H
+#define COMMON_TEXT_JSON_SCAN_H
 
 #include "common/mem.h"
 

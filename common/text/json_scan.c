@@ -1,4 +1,4 @@
-#include "worker/api/json/json_extent.h"
+#include "common/text/json_scan.h"
 
 #include "common/text/text.h"
 
