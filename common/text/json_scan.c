@@ -1,6 +1,27 @@
 #include "common/text/json_scan.h"
 
+#include <ctype.h>
+#include <sys/param.h>
+
 #include "common/text/text.h"
+
+#define BLANKS " \t\r\n"
+/* No integer with fewer is beyond 2^63-1. */
+#define LARGE_DIGITS_LEAST 19
+
+/* --- tokens --- */
+
+struct bytes json_skip_blanks(struct bytes text)
+{
+	while (text.size > 0 && text.data[0] != '\0' && strchr(BLANKS, text.data[0]) != NULL)
+		text = bytes_of(text.data + 1, text.size - 1);
+	return text;
+}
+
+bool json_begins_with(struct bytes text, char c)
+{
+	return text.size > 0 && text.data[0] == (uint8_t)c;
+}
 
 size_t json_string_end(struct bytes text, size_t at)
 {
@@ -10,6 +31,41 @@ size_t json_string_end(struct bytes text, size_t at)
 		at += text.data[at] == '\\' ? 2 : 1;
 	return at;
 }
+
+/* Returns how many bytes stand before the first NUL, or the first of these. */
+static size_t count_bytes_before(struct bytes text, const char *ends)
+{
+	size_t size = 0;
+
+	while (size < text.size && strchr(ends, text.data[size]) == NULL)
+		size++;
+	return size;
+}
+
+size_t json_token_size(struct bytes text)
+{
+	const size_t word = count_bytes_before(text, "\"[]{}:," BLANKS);
+
+	if (text.data[0] == '"')
+		return MIN(json_string_end(text, 1) + 1, text.size);
+	return MAX(word, 1);
+}
+
+struct bytes json_unquoted(struct bytes value)
+{
+	return value.size >= 2 && value.data[0] == '"' ? bytes_of(value.data + 1, value.size - 2) : value;
+}
+
+/* Removes `size` bytes and the white space behind them from *rest, and returns those bytes. */
+static struct bytes cut_json_bytes(struct bytes *rest, size_t size)
+{
+	const struct bytes first = bytes_of(rest->data, MIN(size, rest->size));
+
+	*rest = json_skip_blanks(bytes_of(rest->data + first.size, rest->size - first.size));
+	return first;
+}
+
+/* --- whole values --- */
 
 /* A value follows the beginning of the text, a comma, or the beginning of a container that is not empty. */
 struct json_extent json_extent_of(struct bytes text)
@@ -57,9 +113,86 @@ bool json_scan_object(struct json_scan *s, struct bytes text)
 	return false;
 }
 
-struct bytes json_skip_blanks(struct bytes text)
+/* --- members and elements --- */
+
+/* Removes one of these marks and the value behind it from *rest. The value is empty if there is no such mark. */
+static struct bytes cut_json_value(struct bytes *rest, const char *marks)
 {
-	while (text.size > 0 && text.data[0] != '\0' && strchr(" \t\r\n", text.data[0]) != NULL)
-		text = bytes_of(text.data + 1, text.size - 1);
-	return text;
+	struct json_scan scan = { 0 };
+
+	if (rest->size == 0 || strchr(marks, rest->data[0]) == NULL)
+		return bytes_text("");
+	cut_json_bytes(rest, 1);
+	if (json_begins_with(*rest, '{') || json_begins_with(*rest, '['))
+		json_scan_object(&scan, *rest);
+	else
+		scan.at = json_begins_with(*rest, '"') ? json_token_size(*rest)
+						       : count_bytes_before(*rest, ",]}" BLANKS);
+	return cut_json_bytes(rest, scan.at);
+}
+
+bool json_next_member(struct bytes *rest, struct json_member *out)
+{
+	out->name = json_unquoted(cut_json_value(rest, "{,"));
+	out->value = cut_json_value(rest, ":");
+	return out->value.size > 0;
+}
+
+bool json_next_element(struct bytes *rest, struct bytes *out)
+{
+	*out = cut_json_value(rest, "[,");
+	return out->size > 0;
+}
+
+struct bytes json_find_member(struct bytes object, const char *name)
+{
+	for (struct json_member m; json_next_member(&object, &m);)
+		if (text_is(m.name, name))
+			return m.value;
+	return bytes_text("");
+}
+
+/* --- rewriting --- */
+
+void json_put_compact(struct buf *to, struct bytes value)
+{
+	while (value.size > 0)
+		buf_append(to, cut_json_bytes(&value, json_token_size(value)));
+}
+
+static bool is_beyond_jansson(struct bytes digits)
+{
+	uint64_t number;
+
+	return text_number(digits, &number) && number > INT64_MAX;
+}
+
+void json_quote_large(struct bytes text, const char *name, struct buf *to)
+{
+	struct bytes rest = text, before[2] = { 0 }; /* the last two tokens, the later one last */
+	const uint8_t *copied = text.data;
+
+	while (rest.size > 0) {
+		const struct bytes token = cut_json_bytes(&rest, json_token_size(rest));
+		struct bytes digits = bytes_of(token.data, 0);
+		bool is_large;
+
+		while (digits.size < token.size && isdigit(token.data[digits.size]))
+			digits.size++;
+		if (name == NULL)
+			is_large = digits.size >= LARGE_DIGITS_LEAST && token.data > text.data &&
+				   strchr(":,[" BLANKS, token.data[-1]) != NULL;
+		else
+			is_large = is_beyond_jansson(digits) && json_begins_with(before[1], ':') &&
+				   text_is(json_unquoted(before[0]), name);
+		if (is_large) {
+			buf_append(to, bytes_of(copied, (size_t)(digits.data - copied)));
+			buf_printf(to, "\"%s%.*s\"", name == NULL ? " " : "", (int)digits.size,
+			    (const char *)digits.data);
+			copied = digits.data + digits.size;
+		}
+		before[0] = before[1];
+		before[1] = token;
+	}
+	buf_append(to, bytes_of(copied, text.size - (size_t)(copied - text.data)));
 }

@@ -2,8 +2,8 @@
 
 #include <inttypes.h>
 
+#include "common/text/json_scan.h"
 #include "common/text/text.h"
-#include "ctl/import/json_members.h"
 
 struct entry_members {
 	json_t *key, *flags, *value;

@@ -4,9 +4,9 @@
 #include <sys/param.h>
 
 #include "common/text/encoding.h"
+#include "common/text/json_scan.h"
 #include "common/text/text.h"
 #include "common/text/unicode.h"
-#include "ctl/import/json_members.h"
 
 /* Of a key with its escapes. It is far above any key that a node takes. */
 #define PATH_BYTES_MOST (32u << 10)

@@ -3,9 +3,9 @@
 #include <assert.h>
 
 #include "common/text/encoding.h"
+#include "common/text/json_scan.h"
 #include "common/text/text.h"
 #include "ctl/import/consul_entry.h"
-#include "ctl/import/json_members.h"
 
 /* The first row that fits counts, because Holdfast's records have flags too, and etcd's a version and a lease. */
 static const struct {

@@ -2,8 +2,8 @@
 
 #include <ctype.h>
 
+#include "common/text/json_scan.h"
 #include "common/text/text.h"
-#include "ctl/import/json_members.h"
 
 /* Four characters decode to some text by accident in about one word of thirty. */
 #define SHORT_BYTES 4

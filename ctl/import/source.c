@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 
 #include "common/format/file_format.h"
+#include "common/text/json_scan.h"
 #include "common/text/text.h"
 #include "common/text/unicode.h"
-#include "ctl/import/json_members.h"
 #include "ctl/cli/options.h"
 #include "ctl/io/output.h"
 

@@ -1,7 +1,7 @@
 /*
  * The export of Consul, when it comes byte by byte. tests/system/ctl_consul_test.py has its other forms, and its mistakes.
  *
- * links: ctl/import/entry_cutter.c ctl/import/consul_entry.c ctl/import/entry.c ctl/import/json_members.c
+ * links: ctl/import/entry_cutter.c ctl/import/consul_entry.c ctl/import/entry.c
  *	common/text/json_scan.c common/text/encoding.c common/text/unicode.c common/text/text.c common/text/escape.c
  *	common/text/quantity.c common/mem.c common/buf.c -ljansson
  */

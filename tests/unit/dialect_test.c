@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "common/ipc/member.h"
-#include "worker/api/dialect.h"
 #include "common/text/json_scan.h"
+#include "worker/api/dialect.h"
 #include "worker/http/head.h"
 
 /*

@@ -3,10 +3,10 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "common/text/json_scan.h"
 #include "common/text/text.h"
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
-#include "common/text/json_scan.h"
 #include "worker/api/json/json_field.h"
 #include "worker/api/json/json_load.h"
 
@@ -31,16 +31,20 @@ void decode_fail(struct decoder *d, const char *format, ...)
 
 /* --- syntax --- */
 
-static void fail_at_character(struct decoder *d, char c, const char *where)
+/* Returns the text from the token on that jansson has not expected. Empty: its sentence shows none. */
+static struct bytes find_unexpected(struct bytes text, const json_error_t *error)
 {
-	if (c == '\'')
-		decode_fail(d, "invalid character '\\'' %s", where);
-	else
-		decode_fail(d, "invalid character '%c' %s", c, where);
+	static const char near[] = " near '";
+	const char *shown = strstr(error->text, near);
+	size_t end = (size_t)error->position, size = shown == NULL ? 0 : strlen(shown) - sizeof(near);
+
+	if (size == 0 || size > end || end > text.size || !isprint(text.data[end - size]))
+		return bytes_of(NULL, 0);
+	return bytes_of(text.data + end - size, text.size - end + size);
 }
 
 /* Go reads a word that begins like a literal as far as it fits. `rest` is the text from that word on. */
-static void fail_at_value(struct decoder *d, struct bytes rest)
+static void fail_within_literal(struct decoder *d, struct bytes rest)
 {
 	static const char *const literals[] = { "null", "true", "false" };
 
@@ -56,42 +60,24 @@ static void fail_at_value(struct decoder *d, struct bytes rest)
 			decode_fail(d, "invalid character '%c' in literal %s (expecting '%c')",
 			    rest.data[fit], word, word[fit]);
 	}
-	fail_at_character(d, (char)rest.data[0], "looking for beginning of value");
 }
 
-/* Returns the text from the token on that jansson has not expected. Empty: its sentence shows none. */
-static struct bytes find_unexpected(struct bytes text, const json_error_t *error)
-{
-	static const char near[] = " near '";
-	const char *shown = strstr(error->text, near);
-	size_t end = (size_t)error->position, size = shown == NULL ? 0 : strlen(shown) - sizeof(near);
-
-	if (size == 0 || size > end || end > text.size || !isprint(text.data[end - size]))
-		return bytes_of(NULL, 0);
-	return bytes_of(text.data + end - size, text.size - end + size);
-}
-
-/* The common mistakes get Go's sentences, and the others keep jansson's. */
+/* The common mistakes get Go's sentences, and the others keep jansson's. The first sentence that fits stays. */
 static void fail_for_syntax(struct decoder *d, struct bytes text, const json_error_t *error)
 {
-	static const char *const places[][2] = {
-		{ "string or '}' expected", "looking for beginning of object key string" },
-		{ "':' expected", "after object key" },
-		{ "'}' expected", "after object key:value pair" },
-		{ "']' expected", "after array element" },
-	};
-	struct bytes rest = find_unexpected(text, error), said = bytes_text(error->text);
+	const struct bytes rest = find_unexpected(text, error);
+	char unexpected;
+	const char *context = rest.size > 0 ? json_go_context(error, &unexpected) : NULL;
 
 	if (json_skip_blanks(text).size == 0)
 		decode_fail(d, "EOF");
 	if (json_error_code(error) == json_error_premature_end_of_input)
 		decode_fail(d, "unexpected EOF");
-	for (size_t i = 0; rest.size > 0 && i < sizeof(places) / sizeof(places[0]); i++)
-		if (bytes_begins(said, bytes_text(places[i][0])))
-			fail_at_character(d, (char)rest.data[0], places[i][1]);
-	if (rest.size > 0 && (bytes_begins(said, bytes_text("invalid token")) ||
-				 bytes_begins(said, bytes_text("unexpected token"))))
-		fail_at_value(d, rest);
+	if (context != NULL && strcmp(context, JSON_GO_BEFORE_VALUE) == 0)
+		fail_within_literal(d, rest);
+	if (context != NULL)
+		decode_fail(
+		    d, "invalid character '%s%c' %s", unexpected == '\'' ? "\\" : "", unexpected, context);
 	decode_fail(d, "%s", error->text);
 }
 
@@ -199,7 +185,7 @@ void decode_tenant(struct decoder *d, json_t *object)
 	}
 }
 
-static void take_unsigned(struct decoder *d, json_t *value, const char *name, bool byte, uint64_t *out)
+static void read_go_unsigned(struct decoder *d, json_t *value, const char *name, bool byte, uint64_t *out)
 {
 	json_int_t number = json_integer_value(value);
 	char kind[48];
@@ -225,7 +211,7 @@ void decode_unsigned(struct decoder *d, json_t *object, const char *name, uint64
 	if (text_number(field_text(value), &large) && large > INT64_MAX)
 		*out = large;
 	else
-		take_unsigned(d, value, name, false, out);
+		read_go_unsigned(d, value, name, false, out);
 }
 
 /* --- bytes --- */
@@ -270,7 +256,7 @@ void decode_bytes(struct decoder *d, json_t *object, const char *name, struct bu
 	for (size_t i = 0; i < json_array_size(value); i++) {
 		uint64_t byte = 0;
 
-		take_unsigned(d, json_array_get(value, i), name, true, &byte);
+		read_go_unsigned(d, json_array_get(value, i), name, true, &byte);
 		wire_put_u8(out, (uint8_t)byte);
 	}
 }

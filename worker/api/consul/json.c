@@ -3,10 +3,10 @@
 #include <sys/param.h>
 
 #include "common/text/escape.h"
+#include "common/text/json_scan.h"
 #include "common/text/text.h"
 #include "common/text/unicode.h"
 #include "worker/api/consul/uuid.h"
-#include "common/text/json_scan.h"
 
 #define QUOTED_BYTES_MAX 256
 #define INDENT "    "
@@ -86,18 +86,15 @@ static void begin_indented_line(struct buf *to, unsigned depth)
 		buf_append_text(to, INDENT);
 }
 
-/* Returns the size of what stays together at the front: a string, an empty array or object, or else one byte. */
-static size_t size_of_json_token(struct bytes json)
+static bool begins_with_empty_container(struct bytes json)
 {
-	if (json.size > 1 && (memcmp(json.data, "[]", 2) == 0 || memcmp(json.data, "{}", 2) == 0))
-		return 2;
-	return json.data[0] == '"' ? MIN(json_string_end(json, 1) + 1, json.size) : 1;
+	return bytes_begins(json, bytes_text("[]")) || bytes_begins(json, bytes_text("{}"));
 }
 
 void consul_put_indented(struct buf *to, struct bytes json, unsigned *depth)
 {
 	while (json.size > 0) {
-		size_t size = size_of_json_token(json);
+		size_t size = begins_with_empty_container(json) ? 2 : json_token_size(json);
 		int mark = size == 1 ? json.data[0] : 0;
 
 		if (mark == ']' || mark == '}')

@@ -1,7 +1,9 @@
 #include "worker/api/json/json_load.h"
 
-#include "common/text/text.h"
+#include <ctype.h>
+
 #include "common/text/json_scan.h"
+#include "common/text/text.h"
 
 #define LIFTED_BYTES_LEAST 64
 
@@ -19,9 +21,7 @@ struct json_lift {
 
 static bool is_member_name(struct bytes text, size_t behind)
 {
-	while (behind < text.size && text.data[behind] <= ' ')
-		behind++;
-	return behind < text.size && text.data[behind] == ':';
+	return json_begins_with(json_skip_blanks(bytes_of(text.data + behind, text.size - behind)), ':');
 }
 
 /* Returns false if there is nothing to lift. */
@@ -89,38 +89,27 @@ json_t *json_load_text(struct bytes text, size_t flags, json_error_t *error)
 	return document != NULL ? document : load_by_jansson(text, flags, error);
 }
 
-/* Returns the digits that follow the colon of a member. `rest` begins behind its name. */
-static struct bytes digits_of_member(struct bytes rest)
+const char *json_go_context(const json_error_t *error, char *unexpected)
 {
-	size_t size = 0;
+	static const struct {
+		const char *jansson, *go;
+	} contexts[] = {
+		{ "string or '}' expected near '", "looking for beginning of object key string" },
+		{ "':' expected near '", "after object key" },
+		{ "'}' expected near '", "after object key:value pair" },
+		{ "']' expected near '", "after array element" },
+		{ "invalid token near '", JSON_GO_BEFORE_VALUE },
+		{ "unexpected token near '", JSON_GO_BEFORE_VALUE },
+	};
 
-	rest = json_skip_blanks(rest);
-	if (rest.size == 0 || rest.data[0] != ':')
-		return bytes_of(rest.data, 0);
-	rest = json_skip_blanks(bytes_of(rest.data + 1, rest.size - 1));
-	while (size < rest.size && rest.data[size] >= '0' && rest.data[size] <= '9')
-		size++;
-	return bytes_of(rest.data, size);
-}
+	for (size_t i = 0; i < sizeof(contexts) / sizeof(contexts[0]); i++) {
+		size_t size = strlen(contexts[i].jansson);
 
-void json_quote_large(struct bytes text, const char *name, struct buf *to)
-{
-	size_t copied = 0;
-
-	for (size_t at = 0; at < text.size; at++) {
-		size_t start = at + 1;
-		struct bytes digits;
-		uint64_t number;
-
-		if (text.data[at] != '"' || (at = json_string_end(text, start)) >= text.size ||
-		    !text_is(bytes_of(text.data + start, at - start), name))
-			continue;
-		digits = digits_of_member(bytes_of(text.data + at + 1, text.size - at - 1));
-		if (!text_number(digits, &number) || number <= INT64_MAX)
-			continue;
-		buf_append(to, bytes_of(text.data + copied, (size_t)(digits.data - text.data) - copied));
-		buf_printf(to, "\"%.*s\"", (int)digits.size, (const char *)digits.data);
-		copied = (size_t)(digits.data - text.data) + digits.size;
+		if (strncmp(error->text, contexts[i].jansson, size) == 0 &&
+		    isgraph((uint8_t)error->text[size])) {
+			*unexpected = error->text[size];
+			return contexts[i].go;
+		}
 	}
-	buf_append(to, bytes_of(text.data + copied, text.size - copied));
+	return NULL;
 }

@@ -10,8 +10,12 @@
  * byte by byte, which would take a third of the time of a load by batches. So long values without escapes pass it by.
  */
 json_t *json_load_text(struct bytes text, size_t flags, json_error_t *error);
-/* jansson has no integers above 2^63-1. Appends the text, in which those that are values of members with this name, in any case,
- * have become strings. */
-void json_quote_large(struct bytes text, const char *name, struct buf *to);
+
+/*
+ * Translates a common mistake of syntax for Go's sentence "invalid character 'c' CONTEXT", which etcd and Consul answer with.
+ * Returns the context, and sets *unexpected to that character. Returns NULL for any other error.
+ */
+const char *json_go_context(const json_error_t *error, char *unexpected);
+#define JSON_GO_BEFORE_VALUE "looking for beginning of value"
 
 #endif

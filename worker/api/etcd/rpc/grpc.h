@@ -1,9 +1,9 @@
 #ifndef WORKER_API_ETCD_RPC_GRPC_H
 #define WORKER_API_ETCD_RPC_GRPC_H
 
+#include "common/text/json_scan.h"
 #include "worker/api/etcd/rpc/error.h"
 #include "worker/api/etcd/rpc/proto.h"
-#include "common/text/json_scan.h"
 
 /* What all calls of etcd's API share: the metadata of the request, messages in protobuf's encoding, and the status at the end. A
  * method does not see whether they travel by gRPC itself or through the JSON gateway (transport.h). Where gRPC leaves a text open,
