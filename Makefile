@@ -23,7 +23,7 @@ TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-r
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
-LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint
+LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint golang-go node-typescript
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf libdevel-nytprof-perl time
@@ -433,7 +433,7 @@ tidy: build/holdfastctl build/tools/print_conf build/tools/print_man | packages-
 	@tests/run tidy
 
 .PHONY: lint
-lint: compile_commands.json | packages-lint ## clang-tidy, flake8, mypy, shellcheck and eslint on all but the older files; FILES='a b' for some files or folders
+lint: compile_commands.json | packages-lint ## clang-tidy, flake8, mypy, shellcheck, eslint, gofmt, go vet and tsc on all but the older files; FILES='a b' for some files or folders
 	@tests/run lint
 
 compile_commands.json: always build/commit build/ui_files.def build/openapi_parts.def build/etcd.pb-c.h ## how each source is compiled, for clangd and clang-tidy; it compiles nothing

@@ -9,7 +9,7 @@ import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COPIED = [".clang-tidy", ".eslintrc.json", ".flake8", ".gitignore", ".mypy.ini", "tests/common/checkout.py"]
-COPIED += ["tests/lint/linters.py", "tests/lint/older.py", "tests/lint/run"]
+COPIED += ["tests/lint/imports.d.ts", "tests/lint/linters.py", "tests/lint/older.py", "tests/lint/run"]
 SECONDS = 600
 
 NULL_READ = "int planted(void)\n{\n\tint *p = 0;\n\n\treturn *p;\n}\n"
@@ -25,6 +25,9 @@ MISTAKES = {
     "tests/planted.sh": ("#!/bin/sh\nls $1\n", "shellcheck", "SC2086"),
     "debian/planted.postinst": ("#!/bin/sh\nls $1\n", "shellcheck", "SC2086"),
     "worker/api/ui/planted.js": ("export const a = unknown?.b ?? 1;\n", "eslint", "no-undef"),
+    "tests/unformatted.go": ("package main\n\nfunc main() {\n  println()\n}\n", "gofmt", "not formatted"),
+    "tests/planted.go": ('package main\n\nimport "fmt"\n\nfunc main() {\n\tfmt.Printf("%d", "one")\n}\n', "go-vet", "wrong type"),
+    "tests/planted.ts": ('import { a } from "./generated";\nexport const b: number = `${a}`;\n', "tsc", "TS2322"),
 }
 
 
@@ -68,12 +71,12 @@ class Tree:
         return done.returncode, done.stdout
 
     def assert_passes(self, *arguments):
-        status, said = self.lint(*arguments)
-        assert status == 0, said
+        status, output = self.lint(*arguments)
+        assert status == 0, output
 
     def assert_fails(self, text, *arguments):
-        status, said = self.lint(*arguments)
-        assert status == 1 and text in said, said
+        status, output = self.lint(*arguments)
+        assert status == 1 and text in output, output
 
 
 @pytest.fixture
@@ -86,9 +89,9 @@ def test_a_mistake_in_a_new_file_fails(tree, path):
     text, linter, rule = MISTAKES[path]
     tree.begin_history()
     tree.write(path, text)
-    status, said = tree.lint()
-    assert status == 1 and re.findall(r"(?m)^not ok \d+ - (\S+)", said) == [linter], said
-    assert re.search(rf"(?m)^# {re.escape(path)}:.*{rule}", said), said
+    status, output = tree.lint()
+    assert status == 1 and re.findall(r"(?m)^not ok \d+ - (\S+)", output) == [linter], output
+    assert re.search(rf"(?m)^# {re.escape(path)}[:(].*{rule}", output), output
 
 
 def test_a_mistake_fails_in_a_tree_that_is_reached_by_a_link(tree, tmp_path_factory, monkeypatch):

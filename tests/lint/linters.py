@@ -15,6 +15,7 @@ CALL_SECONDS = 300
 # The analyser's steps for each function. Its default of 225,000 takes three times as long, and minutes on some files.
 ANALYSER_BUDGET = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
 SUFFIXES = {".c": "c", ".h": "c", ".def": "table", ".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript"}
+SUFFIXES |= {".go": "go", ".ts": "typescript"}
 INTERPRETERS = {"python": r"python[\d.]*", "shell": r"(ba|da)?sh", "javascript": r"node(js)?"}
 
 
@@ -41,8 +42,8 @@ def call(*command):
 
 
 def findings_of(*command):
-    status, said = call(*command)
-    return [] if status == 0 else [said.strip() or f"{' '.join(command)} ended with status {status}"]
+    status, output = call(*command)
+    return [] if status == 0 else [output.strip() or f"{' '.join(command)} ended with status {status}"]
 
 
 def compiler_flags():
@@ -52,11 +53,11 @@ def compiler_flags():
 
 
 def analyse(path, flags, new):
-    status, said = call("clang-tidy", "--quiet", path, "--", "-xc", "-w", *ANALYSER_BUDGET, *flags)
+    status, output = call("clang-tidy", "--quiet", path, "--", "-xc", "-w", *ANALYSER_BUDGET, *flags)
     if status != 0:
-        return [f"{path}: clang-tidy failed:\n{said.strip()}"]
+        return [f"{path}: clang-tidy failed:\n{output.strip()}"]
     # A finding goes on with its source line and its notes.
-    findings = re.split(r"^(?=\S+:\d+:\d+: warning: )", re.sub(r"(?m)^\d+ warnings? generated\.\n", "", said), flags=re.MULTILINE)
+    findings = re.split(r"^(?=\S+:\d+:\d+: warning: )", re.sub(r"(?m)^\d+ warnings? generated\.\n", "", output), flags=re.MULTILINE)
     return [finding.strip().removeprefix("./") for finding in findings if os.path.normpath(finding.partition(":")[0]) in new]
 
 
@@ -92,6 +93,33 @@ def eslint(paths, _new):
     return findings_of("env", "NODE_PATH=/usr/share/nodejs", "eslint", "--format=unix", "--max-warnings=0", "--no-ignore", *paths)
 
 
+def gofmt(paths, _new):
+    status, output = call("gofmt", "-l", *paths)
+    if status != 0:
+        return [output.strip()]
+    return [f"{path}: it is not formatted; run gofmt -w" for path in output.splitlines()]
+
+
+def go_vet(paths, _new):
+    """One at a time, because each file is a program. vet needs the sources of all imports, and `make bench` installs etcd's."""
+    go = ["env", "GO111MODULE=off", "GOPATH=/usr/share/gocode", f"GOCACHE={ROOT}/build/go", "go"]
+    findings = []
+    for path in paths:
+        found = findings_of(*go, "vet", path)
+        if found and 'cannot find package "go.etcd.io/etcd/clientv3"' in found[0]:
+            print(f"# go-vet leaves out {path}: golang-etcd-server-dev is not installed")
+        else:
+            findings += found
+    return findings
+
+
+def tsc(paths, _new):
+    """The imports have no types here, so a parameter may have none either. `make compatibility` checks against the real ones."""
+    checks = ["--strict", "--noImplicitAny", "false", "--noUnusedLocals", "--noUnusedParameters", "--noImplicitReturns"]
+    setting = ["--target", "es2022", "--module", "node16", "--typeRoots", "tests/lint/no-types", "--skipDefaultLibCheck"]
+    return findings_of("tsc", "--noEmit", *checks, *setting, "tests/lint/imports.d.ts", *paths)
+
+
 # Name: (linter, language, the folders that it leaves out).
 LINTERS = {
     "clang-tidy": (clang_tidy, "c", ()),
@@ -99,4 +127,7 @@ LINTERS = {
     "mypy": (mypy, "python", ("tests/",)),
     "shellcheck": (shellcheck, "shell", ()),
     "eslint": (eslint, "javascript", ()),
+    "gofmt": (gofmt, "go", ()),
+    "go-vet": (go_vet, "go", ()),
+    "tsc": (tsc, "typescript", ()),
 }
