@@ -9,6 +9,7 @@
 #include "common/report/log.h"
 #include "common/random.h"
 #include "config.h"
+#include "worker/api/json/json_load.h"
 #include "worker/http_worker/answers.h"
 #include "worker/http_worker/requests.h"
 #include "worker/tls/handshakes.h"
@@ -195,6 +196,7 @@ static void start_http(struct worker *w)
 
 	mallopt(M_MMAP_THRESHOLD, HEAP_BUFFER_BYTES);
 	mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_BYTES);
+	json_load_init();
 	w->role_state = h;
 	h->worker = w;
 	calls_init(h);

@@ -1,6 +1,7 @@
 #include "worker/api/json/json_load.h"
 
 #include <ctype.h>
+#include <malloc.h>
 
 #include "common/text/json_scan.h"
 #include "common/text/text.h"
@@ -18,6 +19,17 @@ struct json_lift {
 	struct buf literals;
 	size_t restored; /* bytes of `literals` */
 };
+
+static void wipe_and_free(void *block)
+{
+	explicit_bzero(block, malloc_usable_size(block));
+	free(block);
+}
+
+void json_load_init(void)
+{
+	json_set_alloc_funcs(malloc, wipe_and_free);
+}
 
 static bool is_member_name(struct bytes text, size_t behind)
 {

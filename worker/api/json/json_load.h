@@ -5,6 +5,9 @@
 
 #include "common/buf.h"
 
+/* Makes jansson wipe all memory that it frees, because a body may hold a token. Call it once, before any other use of jansson. */
+void json_load_init(void);
+
 /*
  * Does what json_loadb() does with JSON_REJECT_DUPLICATES and these flags, also for a malformed text. jansson reads a string
  * byte by byte, which would take a third of the time of a load by batches. So long values without escapes pass it by.

@@ -1,5 +1,4 @@
 #include "worker/api/etcd/rpc/json_mapping.h"
-#include "worker/api/etcd/rpc/json_request.h"
 #include "worker/api/etcd/rpc/transport.h"
 
 /* etcd's JSON gateway. A request is one JSON object, and so is its response. On a stream the objects follow each other, and each
@@ -139,7 +138,7 @@ int gateway_refuse(const struct request *q, enum err e, struct bytes why, struct
 
 /* --- messages --- */
 
-/* No copy of a password or a token may stay in memory. */
+/* No copy of a password or a token may stay in memory. jansson wipes its own (json_load_init()). */
 static bool has_secrets(const struct call *c)
 {
 	return ((const struct grpc_call *)c->data)->request_type == &etcd__authenticate_request__descriptor;
@@ -152,9 +151,7 @@ static bool decode_gateway_message(struct call *c, struct bytes text, size_t mos
 
 	buf_clear(&g->decoded);
 	buf_reserve(&g->decoded, text.size + SPARE_BYTES);
-	json_request_wipe(has_secrets(c));
 	code = json_mapping_decode(text, g->request_type, &g->decoded, &g->why);
-	json_request_wipe(false);
 	if (has_secrets(c) && text.size > 0)
 		explicit_bzero((uint8_t *)text.data, text.size);
 	if (code == GRPC_OK && g->decoded.size > most)

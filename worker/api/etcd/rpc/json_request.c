@@ -1,7 +1,5 @@
 #include "worker/api/etcd/rpc/json_request.h"
 
-#include <malloc.h>
-
 #include "common/text/json_scan.h"
 #include "worker/api/json/json_load.h"
 
@@ -54,15 +52,4 @@ enum grpc_code json_request_load(struct bytes text, json_t **out, struct buf *wh
 		buf_free(&quoted);
 	}
 	return *out != NULL ? GRPC_OK : explain_syntax_error(&error, why);
-}
-
-static void wipe_and_free(void *block)
-{
-	explicit_bzero(block, malloc_usable_size(block));
-	free(block);
-}
-
-void json_request_wipe(bool on)
-{
-	json_set_alloc_funcs(malloc, on ? wipe_and_free : free);
 }

@@ -9,7 +9,5 @@
  * integer that is too large for jansson becomes a string of a blank and its digits. The caller decrefs *out. Fails like
  * etcd_fail(), and *out is NULL then. */
 enum grpc_code json_request_load(struct bytes text, json_t **out, struct buf *why);
-/* While this is on, jansson overwrites all memory that it frees. */
-void json_request_wipe(bool on);
 
 #endif
