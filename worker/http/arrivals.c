@@ -64,7 +64,7 @@ bool arrivals_drop_oldest(struct arrivals *all)
 	return true;
 }
 
-void arrivals_look_after(struct arrivals *all)
+void arrivals_check_timeouts(struct arrivals *all)
 {
 	struct server_core *s = all->server;
 	const struct arrival *a;

@@ -28,7 +28,7 @@ void arrivals_fini(struct arrivals *all);
 void arrivals_add(
     struct arrivals *all, int fd, struct tls *t, const struct service *service, struct source source);
 /* Closes those whose time is over. Called regularly. */
-void arrivals_look_after(struct arrivals *all);
+void arrivals_check_timeouts(struct arrivals *all);
 /* Closes the oldest. False if there is none. */
 bool arrivals_drop_oldest(struct arrivals *all);
 

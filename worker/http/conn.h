@@ -36,8 +36,8 @@ struct conn {
 	struct conn_io io;
 	struct exchange exchange; /* reused for every request */
 	enum conn_phase phase;
-	struct instant
-	    deadline; /* during an endless answer: the next check whether the client is still there */
+	/* During an endless answer: the next check whether the client is still there. */
+	struct instant deadline;
 	bool working; /* conn_work() is running, further up the stack */
 	bool closing; /* close the connection after this answer */
 	bool head_only;
@@ -50,8 +50,8 @@ struct conn {
 	struct chunks chunks;
 	size_t body_max;
 	const char *body_option; /* the option that sets body_max */
-	struct shared_body
-	    *shared; /* the body of the answer that waits, or NULL; the server counts it by itself */
+	/* The body of the answer that waits, or NULL; the server counts it by itself. */
+	struct shared_body *shared;
 	struct charge charge;
 	struct pace pace; /* how fast the client sends the body, or takes the answer */
 	bool chunk_begun; /* a chunk was sent without its final CRLF */

@@ -156,7 +156,7 @@ static struct conn *conn_of_connection(struct connection *connection)
 	return (struct conn *)((char *)connection - offsetof(struct conn, connection));
 }
 
-static void look_after_conn(struct connection *connection)
+static void check_conn_timeouts(struct connection *connection)
 {
 	struct conn *c = conn_of_connection(connection);
 	enum pace_found found = look_at_pace(c);
@@ -200,7 +200,7 @@ static void free_conn(struct connection *connection)
 }
 
 static const struct connection_ops conn_ops = {
-	.look_after = look_after_conn,
+	.check_timeouts = check_conn_timeouts,
 	.release = release_conn,
 	.stop = stop_conn,
 	.free = free_conn,

@@ -27,13 +27,13 @@ struct connection {
 	bool held, unflushed; /* it is on these lists */
 };
 
-/* Each of these may free its connection, but no other. */
+/* Each operation may free its connection, but no other. */
 struct connection_ops {
 	/* Checks deadlines and the client's speed. Called regularly. */
-	void (*look_after)(struct connection *c);
+	void (*check_timeouts)(struct connection *c);
 	/* Continues after core_hold(). */
 	void (*release)(struct connection *c);
-	/* After core_ask_flush(). May be NULL without that. */
+	/* Called after core_ask_flush(). May be NULL if the connection never asks. */
 	void (*flush)(struct connection *c);
 	/* The server accepts no more connections. May be NULL. */
 	void (*drain)(struct connection *c);
@@ -73,7 +73,7 @@ struct server_core {
 	uint64_t cut_off; /* see struct server_traffic */
 	struct server_http2 http2;
 	struct conn_io_traffic traffic;
-	struct span sweep_every; /* how often look_after() is called for each connection */
+	struct span sweep_every; /* how often check_timeouts() is called for each connection */
 	bool paused, stopping;
 	bool resting; /* after a costly body: large ones wait in `held` until `rest` fires */
 	struct loop_timer *rest;

@@ -109,7 +109,7 @@ static bool awaits_rest(const struct http2 *c)
 {
 	const struct http2_stream *last = TAILQ_LAST(&c->streams, http2_streams);
 
-	return last != NULL && !last->ended && last->phase <= HTTP2_BODY;
+	return last != NULL && !last->ended && last->phase <= HTTP2_RECEIVING_BODY;
 }
 
 static void on_http2_received(void *arg)
@@ -259,11 +259,11 @@ static void flush_http2(struct connection *connection)
 		ask_http2_flush(c);
 }
 
-static void look_after_http2(struct connection *connection)
+static void check_http2_timeouts(struct connection *connection)
 {
 	struct http2 *c = http2_of(connection);
 
-	http2_look_after(c);
+	http2_check_timeouts(c);
 	if (!TAILQ_EMPTY(&c->due))
 		ask_http2_flush(c);
 }
@@ -286,7 +286,7 @@ static void drain_http2(struct connection *connection)
 
 	if (c->phase != HTTP2_OPEN)
 		return;
-	c->phase = HTTP2_NOTICED;
+	c->phase = HTTP2_DRAINING;
 	http2_must(nghttp2_submit_shutdown_notice(c->session));
 	ask_http2_flush(c);
 }
@@ -314,7 +314,7 @@ static struct http2 *new_http2(
 		.ended = on_http2_lost,
 		.lost = on_http2_lost };
 	static const struct connection_ops ops = {
-		.look_after = look_after_http2,
+		.check_timeouts = check_http2_timeouts,
 		.release = release_http2,
 		.flush = flush_http2,
 		.drain = drain_http2,

@@ -67,15 +67,15 @@ static ssize_t measure_data(nghttp2_session *session, int32_t id, uint8_t *unuse
 	size_t size;
 
 	(void)unused, (void)source, (void)arg;
-	if (st == NULL || st->phase == HTTP2_OVER)
+	if (st == NULL || st->phase == HTTP2_ENDED)
 		return NGHTTP2_ERR_DEFERRED;
 	size = http2_stream_unsent(st).size;
-	if (size == 0 && st->phase == HTTP2_PIECES) {
+	if (size == 0 && st->phase == HTTP2_SENDING_PIECES) {
 		st->deferred = true;
 		return NGHTTP2_ERR_DEFERRED;
 	}
 	*flags |= NGHTTP2_DATA_FLAG_NO_COPY;
-	if (size > most || st->phase == HTTP2_PIECES)
+	if (size > most || st->phase == HTTP2_SENDING_PIECES)
 		return (ssize_t)(size > most ? most : size);
 	*flags |= NGHTTP2_DATA_FLAG_EOF;
 	if (st->trailers.size > 0) {
@@ -102,7 +102,7 @@ void http2_answer_write(struct http2_stream *st, size_t size)
 	if (size == unsent.size) /* an idle watch holds no buffer */
 		http2_stream_release_output(st);
 	http2_stream_charge(st);
-	if (st->phase == HTTP2_PIECES) {
+	if (st->phase == HTTP2_SENDING_PIECES) {
 		st->flowed = true;
 		http2_stream_wake(st);
 	}
@@ -137,7 +137,7 @@ void http2_answer_whole(struct http2_stream *st, const struct response *r)
 	struct bytes body =
 	    st->head.method == METHOD_HEAD || r->status == 304 ? (struct bytes){ 0 } : r->body;
 
-	st->phase = HTTP2_WRITING;
+	st->phase = HTTP2_SENDING_FINAL;
 	st->secret = r->secret;
 	if (body.size >= SHARED_BYTES_MIN && !r->secret && !st->exchange.endless)
 		core_share(st->conn->server, &st->shared, body);
@@ -150,9 +150,9 @@ void http2_answer_whole(struct http2_stream *st, const struct response *r)
 /* --- the operations --- */
 
 /* Returns true if the stream can still send. Otherwise the exchange ends with this operation. */
-static bool go_on_in(struct http2_stream *st, enum http2_stream_phase phase)
+static bool enter_sending_phase(struct http2_stream *st, enum http2_stream_phase phase)
 {
-	assert(st->given && (st->phase == phase || st->phase == HTTP2_OVER));
+	assert(st->given && (st->phase == phase || st->phase == HTTP2_ENDED));
 	st->given = st->phase == phase;
 	return st->given;
 }
@@ -162,7 +162,7 @@ static void answer_http2(struct exchange *x, const struct response *r)
 	struct http2_stream *st = stream_of_exchange(x);
 
 	assert(!r->stream || st->head.method == METHOD_HEAD);
-	if (go_on_in(st, HTTP2_BUSY)) {
+	if (enter_sending_phase(st, HTTP2_AWAITING_ANSWER)) {
 		st->given = false;
 		http2_answer_whole(st, r);
 	}
@@ -176,13 +176,13 @@ static bool begin_http2(struct exchange *x, const struct response *r)
 	struct http2 *c = st->conn;
 
 	assert(r->stream && st->head.method != METHOD_HEAD);
-	if (!go_on_in(st, HTTP2_BUSY))
+	if (!enter_sending_phase(st, HTTP2_AWAITING_ANSWER))
 		return false;
 	if (x->endless && !c->kernel_limited) {
 		conn_io_limit_kernel(&c->io);
 		c->kernel_limited = true;
 	}
-	st->phase = HTTP2_PIECES;
+	st->phase = HTTP2_SENDING_PIECES;
 	submit_head(st, r, true);
 	return true;
 }
@@ -192,9 +192,9 @@ static bool add_http2_piece(struct exchange *x, struct bytes piece)
 	struct http2_stream *st = stream_of_exchange(x);
 
 	assert(piece.size > 0);
-	if (!go_on_in(st, HTTP2_PIECES))
+	if (!enter_sending_phase(st, HTTP2_SENDING_PIECES))
 		return false;
-	/* Only when half of it was sent, so that each byte is moved at most once on average. */
+	/* Drop the sent bytes only when they are half of the buffer, so that each byte is moved at most once on average. */
 	if (st->out_at > st->out.size / 2) {
 		buf_consume(&st->out, st->out_at);
 		st->out_at = 0;
@@ -208,10 +208,10 @@ static void finish_http2(struct exchange *x, struct bytes trailers)
 {
 	struct http2_stream *st = stream_of_exchange(x);
 
-	if (!go_on_in(st, HTTP2_PIECES))
+	if (!enter_sending_phase(st, HTTP2_SENDING_PIECES))
 		return;
 	st->given = false;
-	st->phase = HTTP2_WRITING;
+	st->phase = HTTP2_SENDING_FINAL;
 	buf_append(&st->trailers, trailers);
 	note_output(st);
 }
@@ -220,7 +220,7 @@ static void break_http2(struct exchange *x)
 {
 	struct http2_stream *st = stream_of_exchange(x);
 
-	if (!go_on_in(st, HTTP2_PIECES))
+	if (!enter_sending_phase(st, HTTP2_SENDING_PIECES))
 		return;
 	st->given = false;
 	http2_stream_reset(st, NGHTTP2_INTERNAL_ERROR);

@@ -31,15 +31,16 @@
 /* What a frame takes from the budget, besides its bytes. */
 #define HTTP2_FRAME_COST ((int64_t)256)
 
+/* A stream only moves down this list, and may skip phases. So phases can be compared. */
 enum http2_stream_phase {
-	HTTP2_HEAD, /* the head of the request is arriving */
-	HTTP2_NEW, /* the head is complete, and no handler has seen it */
-	HTTP2_BODY, /* the body is arriving, or the request waits for the end of a pause */
-	HTTP2_BUSY, /* the request waits for its answer */
-	HTTP2_PIECES, /* the answer is being given in pieces */
-	HTTP2_WRITING, /* the answer is complete, and waits for the client to take it */
-	HTTP2_ANSWERED, /* the answer is sent; the rest of the request is dropped for a while */
-	HTTP2_OVER, /* nothing more is sent but a reset */
+	HTTP2_RECEIVING_HEAD, /* the head of the request is arriving */
+	HTTP2_HEAD_RECEIVED, /* the head is complete, and no handler has seen it */
+	HTTP2_RECEIVING_BODY, /* the body is arriving, or the request waits for the end of a pause */
+	HTTP2_AWAITING_ANSWER, /* the request waits for its answer */
+	HTTP2_SENDING_PIECES, /* the answer is being given in pieces */
+	HTTP2_SENDING_FINAL, /* the answer is complete, and waits for the client to take it */
+	HTTP2_ANSWER_SENT, /* the answer is sent; the rest of the request is dropped for a while */
+	HTTP2_ENDED, /* nothing more is sent but a reset */
 };
 
 TAILQ_HEAD(http2_streams, http2_stream);
@@ -51,7 +52,7 @@ struct http2_stream {
 	struct http2_streams *queue; /* the connection's `due` or `waiting`, or NULL */
 	int32_t id;
 	enum http2_stream_phase phase;
-	bool given; /* the handlers have the exchange, so they must end it or hear gone() */
+	bool given; /* the handlers have the exchange; it ends with their answer, or with a call of gone() */
 	bool closed; /* the library has forgotten the stream */
 	struct charge charge;
 	struct pace pace;
@@ -64,24 +65,24 @@ struct http2_stream {
 	const char *body_option; /* the option that sets body_max */
 	enum pace_found body_pace;
 	bool ended; /* the client has ended its request */
-	bool end_told; /* body() has heard that */
-	bool held; /* exchange_hold() */
+	bool end_reported; /* body() was called with that end; implies `ended` */
+	bool held; /* after exchange_hold(): body() is not called */
 
 	struct buf out; /* the answer's body, unless it is in `shared` */
 	struct shared_body *shared;
-	size_t out_at; /* this much of either was sent */
+	size_t out_at; /* the sent bytes of `out` or `shared` */
 	struct buf trailers;
 	uint64_t sent; /* bytes of the answer's body so far */
 	struct instant answered;
 	uint64_t grew_in; /* the connection's `flushes` when it last got output */
 	bool secret; /* `out` is to be wiped */
-	bool deferred; /* the library has found no output, and waits to be told of more */
+	bool deferred; /* the library has found no output, and waits to be resumed */
 	bool flowed; /* the client has taken output since the last flows() */
 };
 
 enum http2_phase {
 	HTTP2_OPEN,
-	HTTP2_NOTICED, /* a first GOAWAY has asked the client to begin no more streams */
+	HTTP2_DRAINING, /* a first GOAWAY has asked the client to begin no more streams */
 	HTTP2_LEAVING, /* the final GOAWAY is queued or sent; only the streams before it are served */
 	HTTP2_LINGER, /* all streams are over; input is dropped until the client closes, or until the deadline */
 	HTTP2_DEAD, /* the next flush frees the connection */
@@ -105,27 +106,27 @@ struct http2 {
 	bool working; /* http2_work() is running, further up the stack */
 
 	size_t uncredited; /* bytes of bodies that still take up the connection's window */
-	size_t
-	    previewed; /* bytes from the start of the input to the first frame that preview_frames() has not seen */
+	/* Bytes from the start of the input to the first frame that preview_frames() has not seen. */
+	size_t previewed;
 	uint32_t last_begun; /* the highest stream among those frames */
-	size_t
-	    body_credit; /* what the client may still send on all streams together, also on those that were reset */
-	size_t
-	    prepaid; /* bytes of previewed DATA frames that were within that credit, and are not read yet */
+	/* What the client may still send on all streams together, also on those that were reset. */
+	size_t body_credit;
+	/* Bytes of previewed DATA frames that were within that credit, and are not read yet. */
+	size_t prepaid;
 	size_t decoded; /* bytes of heads in the current call of the library */
 	bool unread; /* the library was paused, and has input left */
-	int64_t budget; /* http2_spend() */
+	int64_t budget; /* against floods of frames (http2_spend()); 0 is full, and it falls from there */
 	struct instant budget_filled;
 
 	struct charge charge; /* the output that is no longer in its streams */
 	size_t buffered; /* charge.buffered of the connection and all its streams */
-	size_t settled; /* that after the last flush */
+	size_t settled; /* `buffered` after the last flush */
 	uint64_t flushes;
 	bool finite; /* the output in `io` has bytes of an answer that is not endless */
 	bool kernel_limited, shut;
 	bool hasty; /* it closes without lingering */
 
-	struct instant deadline; /* when it dies, whatever it does */
+	struct instant deadline; /* when the connection is closed in any case */
 	struct instant active; /* the last end of a stream, or the last ping */
 	struct instant head_begun; /* of the last stream */
 	struct instant probed; /* the last check whether the client's machine is still there */
@@ -136,7 +137,7 @@ struct http2 {
 /* --- http2_pace.c --- */
 
 /* Ends the streams, or the connection, of a client that is too slow. Called regularly. */
-void http2_look_after(struct http2 *c);
+void http2_check_timeouts(struct http2 *c);
 
 /* --- http2_session.c --- */
 
@@ -168,7 +169,7 @@ void http2_linger(struct http2 *c);
 void http2_die(struct http2 *c);
 /* Resets the connection of a client that does not take its output. */
 void http2_cut_off(struct http2 *c);
-/* Input takes from the budget. What has turned out useful gives back, by a negative cost. The library may call it. */
+/* Charges input to the budget. A negative cost refunds input that has turned out useful. The library may call it. */
 void http2_spend(struct http2 *c, int64_t cost);
 /* The client may send this much more of a body. Such bytes take nothing from the budget, even if they come too late. */
 void http2_allow_body(struct http2 *c, size_t bytes);
@@ -200,7 +201,7 @@ void http2_stream_charge(struct http2_stream *st);
 void http2_stream_close(struct http2_stream *st);
 /* Drops what the stream holds, and queues RST_STREAM. */
 void http2_stream_reset(struct http2_stream *st, nghttp2_error_code code);
-/* The same for a client that is too slow. */
+/* Resets the stream of a client that is too slow. */
 void http2_stream_cut_off(struct http2_stream *st);
 
 #endif

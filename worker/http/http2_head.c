@@ -120,7 +120,7 @@ static bool admit_pseudo(struct http2_head *h, enum field_kind kind)
 	return true;
 }
 
-static void take_method(struct http2_head *h, struct bytes value)
+static void parse_method_field(struct http2_head *h, struct bytes value)
 {
 	h->method = head_method(value);
 	h->is_options = is_field(value, "OPTIONS");
@@ -132,7 +132,7 @@ static void add_pseudo(struct http2_head *h, struct bytes name, struct bytes val
 {
 	if (is_field(name, ":method")) {
 		if (admit_pseudo(h, FIELD_METHOD))
-			take_method(h, value);
+			parse_method_field(h, value);
 	} else if (is_field(name, ":path")) {
 		if (!admit_pseudo(h, FIELD_PATH))
 			return;
@@ -175,7 +175,7 @@ static bool is_about_connection(struct bytes name, struct bytes value)
 	       is_field(name, "upgrade") || (is_field(name, "te") && !text_is(value, "trailers"));
 }
 
-static bool take_length(struct http2_head *h, struct bytes value)
+static bool parse_length_field(struct http2_head *h, struct bytes value)
 {
 	while (value.size > 1 && value.data[0] == '0')
 		value = bytes_of(value.data + 1, value.size - 1);
@@ -217,7 +217,7 @@ static bool names_the_authority(const struct http2_head *h, struct bytes host)
 }
 
 /* :authority counts in its place, and a proxy must not have read another name (RFC 9113 §8.3.1). */
-static bool take_host(struct http2_head *h, struct bytes value)
+static bool check_host_field(struct http2_head *h, struct bytes value)
 {
 	if ((h->seen & FIELD_HOST) != 0)
 		return refuse_field(h, "a request may have only one Host header");
@@ -239,15 +239,15 @@ static bool check_value(struct http2_head *h, struct bytes value)
 }
 
 /* Returns true if the header is to be kept. */
-static bool take_header(struct http2_head *h, struct bytes name, struct bytes value)
+static bool examine_header(struct http2_head *h, struct bytes name, struct bytes value)
 {
 	if (is_about_connection(name, value))
 		return refuse_field(h,
 		    "HTTP/2 forbids headers about the connection, such as Connection and Transfer-Encoding");
 	if (is_field(name, "content-length"))
-		return take_length(h, value);
+		return parse_length_field(h, value);
 	if (is_field(name, "host"))
-		return take_host(h, value);
+		return check_host_field(h, value);
 	if (is_field(name, "content-type"))
 		h->is_grpc = h->method == METHOD_POST && bytes_begins(value, bytes_text("application/grpc"));
 	if (is_field(name, "grpc-encoding"))
@@ -274,7 +274,7 @@ void http2_head_add(struct http2_head *h, struct bytes name, struct bytes value)
 		add_pseudo(h, name, value);
 	} else {
 		h->seen |= FIELD_REGULAR;
-		if (check_name(h, name) && take_header(h, name, value))
+		if (check_name(h, name) && examine_header(h, name, value))
 			keep_header(h, name, value);
 	}
 }

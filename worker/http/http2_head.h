@@ -25,8 +25,8 @@ struct http2_head {
 	bool is_grpc; /* by its method and its Content-Type */
 	bool is_compressed; /* by its grpc-encoding */
 	uint64_t length;
-	enum err
-	    error; /* the first one; later fields are still collected, so that the refusal can depend on them */
+	/* The first one; later fields are still collected, so that the refusal can depend on them. */
+	enum err error;
 	const char *why; /* static memory */
 };
 

@@ -23,7 +23,7 @@ static bool has_lasted(const struct http2 *c, struct instant since, struct span 
 /* --- streams --- */
 
 /* During a pause the client gets no credit. */
-static void look_after_body(struct http2_stream *st)
+static void check_body_pace(struct http2_stream *st)
 {
 	struct http2 *c = st->conn;
 	bool waits = !st->ended && st->queue == NULL && !c->server->paused;
@@ -37,11 +37,12 @@ static void look_after_body(struct http2_stream *st)
 
 static bool has_finite_output(const struct http2_stream *st)
 {
-	return st->phase == HTTP2_WRITING ||
-	       (st->phase == HTTP2_PIECES && !st->exchange.endless && http2_stream_unsent(st).size > 0);
+	return st->phase == HTTP2_SENDING_FINAL ||
+	       (st->phase == HTTP2_SENDING_PIECES && !st->exchange.endless &&
+		   http2_stream_unsent(st).size > 0);
 }
 
-static void look_after_answer(struct http2_stream *st)
+static void check_answer_pace(struct http2_stream *st)
 {
 	struct http2 *c = st->conn;
 	bool waits =
@@ -51,20 +52,21 @@ static void look_after_answer(struct http2_stream *st)
 		http2_stream_cut_off(st);
 }
 
-/* Returns true if one of them has output that must leave in time. */
-static bool look_after_streams(struct http2 *c)
+/* Returns true if a stream has output that must leave in time. */
+static bool check_stream_timeouts(struct http2 *c)
 {
 	struct http2_stream *st;
 	bool finite = false;
 
 	TAILQ_FOREACH (st, &c->streams, link) {
-		if (st->phase == HTTP2_BODY)
-			look_after_body(st);
-		else if (st->phase == HTTP2_ANSWERED && has_lasted(c, st->answered, span_ms(CORE_LINGER_MS)))
+		if (st->phase == HTTP2_RECEIVING_BODY)
+			check_body_pace(st);
+		else if (st->phase == HTTP2_ANSWER_SENT &&
+			 has_lasted(c, st->answered, span_ms(CORE_LINGER_MS)))
 			http2_stream_reset(st, NGHTTP2_NO_ERROR);
 		else
-			look_after_answer(st);
-		finite |= has_finite_output(st) || st->phase == HTTP2_OVER;
+			check_answer_pace(st);
+		finite |= has_finite_output(st) || st->phase == HTTP2_ENDED;
 	}
 	return finite;
 }
@@ -103,7 +105,7 @@ static bool is_head_late(const struct http2 *c)
 {
 	const struct http2_stream *last = TAILQ_LAST(&c->streams, http2_streams);
 
-	return last != NULL && last->phase == HTTP2_HEAD &&
+	return last != NULL && last->phase == HTTP2_RECEIVING_HEAD &&
 	       has_lasted(c, c->head_begun, c->server->options.header);
 }
 
@@ -119,7 +121,7 @@ static void terminate_http2(struct http2 *c, nghttp2_error_code code)
 	http2_linger(c);
 }
 
-void http2_look_after(struct http2 *c)
+void http2_check_timeouts(struct http2 *c)
 {
 	bool finite;
 
@@ -127,7 +129,7 @@ void http2_look_after(struct http2 *c)
 		http2_die(c);
 	if (c->phase >= HTTP2_LINGER)
 		return;
-	finite = look_after_streams(c);
+	finite = check_stream_timeouts(c);
 	if (is_socket_slow(c, finite) || is_window_slow(c, finite)) {
 		http2_cut_off(c);
 	} else if (is_machine_gone(c)) {

@@ -90,7 +90,7 @@ static bool refuse_unfit(struct http2_stream *st)
 		    st, ERR_TOO_LARGE, refusal_large_body(st->head.length, st->body_max, st->body_option));
 	else if (has_used_its_share(st))
 		refuse_beyond_share(st);
-	return st->phase != HTTP2_BODY;
+	return st->phase != HTTP2_RECEIVING_BODY;
 }
 
 /* --- from the head to request() --- */
@@ -102,7 +102,7 @@ static void examine_head(struct http2_stream *st)
 	struct exchange *x = &st->exchange;
 	struct request *q = request_of_stream(st);
 
-	st->phase = HTTP2_BODY;
+	st->phase = HTTP2_RECEIVING_BODY;
 	x->authorization = st->head.is_grpc ? authorization_take_grpc(q) : authorization_take(q);
 	if (c->refusal != ERR_OK) {
 		http2_head_fail(&st->head, c->refusal, c->refusal_text);
@@ -128,7 +128,7 @@ static void give_http2_request(struct http2_stream *st)
 	struct server_core *s = st->conn->server;
 	struct request *q = request_of_stream(st);
 
-	st->phase = HTTP2_BUSY;
+	st->phase = HTTP2_AWAITING_ANSWER;
 	st->given = true;
 	if (st->exchange.streamed)
 		q->body = (struct bytes){ 0 };
@@ -186,7 +186,7 @@ static void give_body_piece(struct http2_stream *st)
 	struct server_core *s = st->conn->server;
 
 	credit_stream(st);
-	st->end_told = st->ended;
+	st->end_reported = st->ended;
 	s->handlers->body(s->arg, st->exchange.tag, buf_bytes(&st->body), st->ended);
 	buf_free(&st->body);
 }
@@ -201,7 +201,7 @@ static void advance_streamed(struct http2_stream *st)
 		http2_stream_reset(st, NGHTTP2_PROTOCOL_ERROR);
 		return;
 	}
-	if (st->body.size == 0 && st->ended == st->end_told)
+	if (st->body.size == 0 && st->ended == st->end_reported)
 		return;
 	if (!st->held && !s->paused)
 		give_body_piece(st);
@@ -213,7 +213,7 @@ static void advance_streamed(struct http2_stream *st)
 
 /* --- all that is due --- */
 
-static void tell_flow(struct http2_stream *st)
+static void report_flow(struct http2_stream *st)
 {
 	struct server_core *s = st->conn->server;
 
@@ -228,21 +228,22 @@ static void work_on_stream(struct http2_stream *st)
 	struct server_core *s = st->conn->server;
 
 	http2_stream_charge(st);
-	if (st->phase == HTTP2_NEW)
+	if (st->phase == HTTP2_HEAD_RECEIVED)
 		examine_head(st);
-	if (st->phase == HTTP2_BODY)
+	if (st->phase == HTTP2_RECEIVING_BODY)
 		advance_request(st);
-	if (st->exchange.streamed && (st->phase == HTTP2_BUSY || st->phase == HTTP2_PIECES))
+	if (st->exchange.streamed &&
+	    (st->phase == HTTP2_AWAITING_ANSWER || st->phase == HTTP2_SENDING_PIECES))
 		advance_streamed(st);
-	if (st->phase == HTTP2_PIECES && st->flowed)
-		tell_flow(st);
-	if (st->phase == HTTP2_OVER && st->given) {
+	if (st->phase == HTTP2_SENDING_PIECES && st->flowed)
+		report_flow(st);
+	if (st->phase == HTTP2_ENDED && st->given) {
 		st->given = false;
 		s->handlers->gone(s->arg, st->exchange.tag);
 	}
-	if (st->phase == HTTP2_WRITING || st->phase == HTTP2_ANSWERED)
+	if (st->phase == HTTP2_SENDING_FINAL || st->phase == HTTP2_ANSWER_SENT)
 		credit_stream(st); /* without credit a client may be unable to end its request */
-	if (st->phase >= HTTP2_WRITING)
+	if (st->phase >= HTTP2_SENDING_FINAL)
 		http2_stream_release_input(st);
 	if (st->closed)
 		http2_stream_free(st);
@@ -273,7 +274,7 @@ bool http2_work(struct http2 *c)
 	c->working = true;
 	credit_connection(c);
 	while ((st = TAILQ_FIRST(&c->due)) != NULL) {
-		calls |= st->given || st->phase < HTTP2_BUSY;
+		calls |= st->given || st->phase < HTTP2_AWAITING_ANSWER;
 		http2_stream_queue(st, NULL);
 		work_on_stream(st);
 	}

@@ -92,7 +92,7 @@ static int on_field(nghttp2_session *session, const nghttp2_frame *frame, const 
 	struct http2_stream *st = find_http2_stream(c, frame->hd.stream_id);
 
 	(void)session, (void)flags;
-	if (st != NULL && st->phase == HTTP2_HEAD)
+	if (st != NULL && st->phase == HTTP2_RECEIVING_HEAD)
 		http2_head_add(&st->head, bytes_of(name, name_size), bytes_of(value, value_size));
 	else if (st != NULL)
 		http2_head_add_trailer(&st->head, bytes_of(name, name_size), bytes_of(value, value_size));
@@ -109,10 +109,10 @@ static int on_data(
 
 	(void)session, (void)flags;
 	c->uncredited += size;
-	if (st == NULL || st->phase == HTTP2_OVER)
+	if (st == NULL || st->phase == HTTP2_ENDED)
 		return 0;
 	http2_spend(c, -(HTTP2_FRAME_COST + HTTP2_FRAME_HEADER_BYTES));
-	if (st->phase < HTTP2_WRITING)
+	if (st->phase < HTTP2_SENDING_FINAL)
 		http2_stream_add_body(st, bytes_of(data, size));
 	st->received += size;
 	st->uncredited += size;
@@ -122,19 +122,19 @@ static int on_data(
 
 static void end_field_block(struct http2_stream *st, const nghttp2_frame *frame)
 {
-	if (st->phase == HTTP2_HEAD) {
+	if (st->phase == HTTP2_RECEIVING_HEAD) {
 		http2_head_end(&st->head);
 		http2_spend(st->conn, -(int64_t)frame->hd.length);
-		st->phase = HTTP2_NEW;
+		st->phase = HTTP2_HEAD_RECEIVED;
 	} else if (!st->ended)
 		http2_head_fail(&st->head, ERR_BAD_REQUEST, "trailers must end the request");
 }
 
-static void take_ping(struct http2 *c, const nghttp2_ping *ping)
+static void receive_ping(struct http2 *c, const nghttp2_ping *ping)
 {
 	if ((ping->hd.flags & NGHTTP2_FLAG_ACK) == 0)
 		c->active = loop_now(c->server->loop);
-	else if (c->phase == HTTP2_NOTICED && memcmp(ping->opaque_data, drain_ping, sizeof(drain_ping)) == 0)
+	else if (c->phase == HTTP2_DRAINING && memcmp(ping->opaque_data, drain_ping, sizeof(drain_ping)) == 0)
 		http2_go_away(c);
 }
 
@@ -144,7 +144,7 @@ static int on_frame_received(nghttp2_session *session, const nghttp2_frame *fram
 
 	(void)session;
 	if (frame->hd.type == NGHTTP2_PING)
-		take_ping(arg, &frame->ping);
+		receive_ping(arg, &frame->ping);
 	if ((frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) ||
 	    (st = find_http2_stream(arg, frame->hd.stream_id)) == NULL)
 		return 0;
@@ -185,8 +185,8 @@ static void end_early_answer(struct http2_stream *st)
 {
 	if (st->head.is_grpc) {
 		http2_stream_reset(st, NGHTTP2_NO_ERROR);
-	} else if (st->phase == HTTP2_WRITING) {
-		st->phase = HTTP2_ANSWERED;
+	} else if (st->phase == HTTP2_SENDING_FINAL) {
+		st->phase = HTTP2_ANSWER_SENT;
 		st->answered = loop_now(st->conn->server->loop);
 	}
 }
@@ -196,8 +196,8 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
 	struct http2 *c = arg;
 	struct http2_stream *st;
 
-	/* Not earlier, because a ping overtakes other frames. */
-	if (frame->hd.type == NGHTTP2_GOAWAY && c->phase == HTTP2_NOTICED)
+	/* The ping is queued only after the GOAWAY has left, because it would overtake that frame. */
+	if (frame->hd.type == NGHTTP2_GOAWAY && c->phase == HTTP2_DRAINING)
 		http2_must(nghttp2_submit_ping(session, NGHTTP2_FLAG_NONE, drain_ping));
 	if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA)
 		return 0;
@@ -254,7 +254,7 @@ static nghttp2_option *new_session_options(void)
 	nghttp2_option_set_max_continuations(o, 8);
 	/* The library allows 33 resets a second, but gRPC ends every watch with one. The budget limits them instead. */
 	nghttp2_option_set_stream_reset_rate_limit(o, UINT32_MAX, UINT32_MAX);
-	/* The same for the frames that it ignores, among them those that preview_frame() has disguised. */
+	/* The budget also limits the frames that the library ignores, among them those that preview_frame() has disguised. */
 	if (nghttp2_option_set_glitch_rate_limit != NULL)
 		nghttp2_option_set_glitch_rate_limit(o, UINT32_MAX, UINT32_MAX);
 	return o;

@@ -123,7 +123,7 @@ void http2_stream_charge(struct http2_stream *st)
 /* The input stays until the stream is due, because a handler may be reading it. */
 static void end_http2_stream(struct http2_stream *st)
 {
-	st->phase = HTTP2_OVER;
+	st->phase = HTTP2_ENDED;
 	http2_stream_release_output(st);
 	http2_stream_charge(st);
 	http2_stream_wake(st);
@@ -139,7 +139,7 @@ void http2_stream_reset(struct http2_stream *st, nghttp2_error_code code)
 {
 	struct http2 *c = st->conn;
 
-	if (st->phase == HTTP2_OVER)
+	if (st->phase == HTTP2_ENDED)
 		return;
 	http2_must(nghttp2_submit_rst_stream(c->session, NGHTTP2_FLAG_NONE, st->id, code));
 	end_http2_stream(st);

@@ -64,9 +64,9 @@ static void schedule_sweep(struct server *s)
 	    server_connections(s) > 0 ? instant_add(loop_now(core->loop), core->sweep_every) : INSTANT_NEVER);
 }
 
-static void look_after_connection(struct connection *c)
+static void check_connection_timeouts(struct connection *c)
 {
-	c->ops->look_after(c);
+	c->ops->check_timeouts(c);
 }
 
 static void drain_connection(struct connection *c)
@@ -102,8 +102,8 @@ static void sweep_conns(void *arg)
 {
 	struct server *s = arg;
 
-	for_each(s, look_after_connection);
-	arrivals_look_after(&s->arrivals);
+	for_each(s, check_connection_timeouts);
+	arrivals_check_timeouts(&s->arrivals);
 	schedule_sweep(s);
 }
 

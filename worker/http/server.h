@@ -22,8 +22,8 @@ struct server;
 
 struct server_options {
 	size_t connections_max; /* further connections get 503 and are closed */
-	struct span
-	    header; /* from the first byte of a request to the end of its head; also for a TLS handshake */
+	/* From the first byte of a request to the end of its head; also for a TLS handshake. */
+	struct span header;
 	struct span idle; /* between two requests */
 	struct span silence; /* the longest time in which a client sends no byte of a body, or takes none */
 	uint64_t rate; /* the lowest rate of both in bytes per second (pace.h); 0: no limit */
