@@ -47,8 +47,8 @@ static void refuse_certificates(struct certificate_poll *p, struct buf *why)
 bool certificate_poll_run(struct certificate_poll *p, struct conf *running, struct reload *plan)
 {
 	struct conf *found = copy_conf(running);
-	struct buf told = { 0 };
-	bool readable = credentials_reread_pem(found, &told) == ERR_OK, taken = false;
+	struct buf message = { 0 };
+	bool readable = credentials_reread_pem(found, &message) == ERR_OK, loaded = false;
 
 	if (readable && conf_equal(found, running)) {
 		certificate_poll_fini(p);
@@ -57,19 +57,19 @@ bool certificate_poll_run(struct certificate_poll *p, struct conf *running, stru
 		conf_free(p->seen);
 		p->seen = found;
 		found = NULL;
-	} else if (!readable || credentials_check(found, running, &told) != ERR_OK ||
-		   reload_plan(running, found, plan, &told) != ERR_OK) {
+	} else if (!readable || credentials_check(found, running, &message) != ERR_OK ||
+		   reload_plan(running, found, plan, &message) != ERR_OK) {
 		/* The next poll checks them again: a certificate that is not valid yet may be valid then. */
-		refuse_certificates(p, &told);
+		refuse_certificates(p, &message);
 	} else {
-		log_info("changed certificates were loaded: %s", buf_text(&told));
+		log_info("changed certificates were loaded: %s", buf_text(&message));
 		swap_file_contents(running, found);
 		certificate_poll_fini(p);
-		taken = true;
+		loaded = true;
 	}
 	conf_free(found);
-	buf_free(&told);
-	return taken;
+	buf_free(&message);
+	return loaded;
 }
 
 void certificate_poll_fini(struct certificate_poll *p)

@@ -9,8 +9,8 @@
  * not matter how they are replaced. Begin with a zeroed struct.
  */
 struct certificate_poll {
-	struct conf
-	    *seen; /* the running configuration with the files of the last poll, if those were others */
+	/* The running configuration with the files of the last poll, if those were others. */
+	struct conf *seen;
 	struct buf refusal; /* the last one that was logged */
 };
 

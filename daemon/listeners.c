@@ -125,7 +125,7 @@ static const char *open_at_once(struct listener *l, const struct listeners *old,
 	return error == 0 ? NULL : strerror(error);
 }
 
-/* Opens those of `next` that `old` lacks. */
+/* Opens the listeners of `next` that `old` lacks. */
 static enum err open_new_listeners(struct listeners *next, struct listeners *old, const struct conf *c,
     const struct user *u, struct buf *why)
 {

@@ -21,7 +21,7 @@ struct listener {
 struct listeners {
 	struct listener list[CONF_LISTENERS_MAX]; /* Consul's come last */
 	size_t count;
-	/* Those from systemd, and behind them those of the list as of listeners_publish(). */
+	/* The sockets from systemd, followed by those of `list` as of listeners_publish(). */
 	int sockets[LISTEN_MAX];
 	size_t passed;
 	uint64_t passed_tls, passed_consul; /* a bit for each socket */
@@ -31,7 +31,7 @@ struct listeners {
 void listeners_init(struct listeners *all, const struct conf *c);
 /* Closes everything. */
 void listeners_fini(struct listeners *all, const struct user *u);
-/* Opens the sockets of one. Returns 0 or an errno. */
+/* Opens the sockets of one listener. Returns 0 or an errno. */
 int listener_open(struct listener *l, const struct address *a, const struct user *u);
 /* Opens and closes listeners until they are those of this [consul] listen. An address that stays keeps its sockets. It asks the
  * resolver for a name, and waits for nothing else. On ERR_BAD_REQUEST nothing has changed, and *why has only the reason. */

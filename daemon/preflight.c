@@ -100,7 +100,7 @@ static bool is_own_endpoint(const struct conf *c, struct bytes address)
 	return endpoint_same(address, bytes_text(c->http_advertise));
 }
 
-/* For a node without a cluster. */
+/* Checks the settings of a node that has no cluster yet. */
 static void check_joining(const struct conf *c)
 {
 	struct buf why = { 0 };

@@ -38,14 +38,14 @@ static bool is_holdfastd(pid_t pid)
 {
 	char path[32], name[32] = "";
 	FILE *f;
-	bool is;
+	bool matches;
 
 	snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
 	if ((f = fopen(path, "re")) == NULL)
 		return false;
-	is = fgets(name, sizeof(name), f) != NULL && strcmp(name, "holdfastd\n") == 0;
+	matches = fgets(name, sizeof(name), f) != NULL && strcmp(name, "holdfastd\n") == 0;
 	fclose(f);
-	return is;
+	return matches;
 }
 
 /* After an upgrade of the package, the earlier version runs until its restart, and has no socket. */

@@ -88,7 +88,7 @@ static bool begins_with_image_frame(struct bytes head)
 /* --- text formats --- */
 
 /* Takes lines off the text until one is neither blank nor a comment, and returns that; empty at the end. */
-static struct bytes take_significant_line(struct bytes *text)
+static struct bytes next_significant_line(struct bytes *text)
 {
 	while (text->size > 0) {
 		struct bytes line = bytes_of(text->data, 0);
@@ -139,7 +139,7 @@ static bool is_ini_section(struct bytes line)
 static enum file_format guess_text_format(struct bytes text)
 {
 	const uint8_t *start = unicode_trim(text).data;
-	const struct bytes line = take_significant_line(&text), after_name = skip_setting_name(line);
+	const struct bytes line = next_significant_line(&text), after_name = skip_setting_name(line);
 
 	if (line.size == 0)
 		return FILE_FORMAT_TEXT;
@@ -158,7 +158,7 @@ static enum file_format guess_text_format(struct bytes text)
 	if (has_magic_at(line, 0, "---") || has_magic_at(line, 0, "- ") ||
 	    has_magic_at(after_name, 0, ": ") || bytes_equal(after_name, bytes_text(":")))
 		return FILE_FORMAT_YAML;
-	return are_rows_of_a_table(line, take_significant_line(&text)) ? FILE_FORMAT_CSV : FILE_FORMAT_TEXT;
+	return are_rows_of_a_table(line, next_significant_line(&text)) ? FILE_FORMAT_CSV : FILE_FORMAT_TEXT;
 }
 
 /* What follows the first line may be wrong, or in another encoding. The reader of the format finds that out. */

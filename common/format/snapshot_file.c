@@ -108,7 +108,7 @@ void snapshot_reader_free(struct snapshot_reader *r)
 	free(r);
 }
 
-static void tell_file_kind(struct snapshot_reader *r)
+static void detect_file_kind(struct snapshot_reader *r)
 {
 	r->knows_kind = true;
 	if (bytes_begins(buf_bytes(&r->held), bytes_text(SNAPSHOT_MAGIC))) {
@@ -160,7 +160,7 @@ enum err snapshot_reader_take(struct snapshot_reader *r, struct bytes file, stru
 	if (!r->knows_kind && !ends && r->held.size < MAGIC_BYTES)
 		return ERR_OK;
 	if (!r->knows_kind)
-		tell_file_kind(r);
+		detect_file_kind(r);
 	pass_held_bytes(r, r->hash != NULL ? TRAILER_BYTES_MAX : 0, backup);
 	return ends && r->hash != NULL ? read_snapshot_trailer(r, backup) : ERR_OK;
 }

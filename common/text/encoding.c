@@ -12,8 +12,8 @@ static bool is_ascii_text(uint8_t c)
 	return (c >= ' ' && c < 0x7f) || c == '\t' || c == '\n' || c == '\r';
 }
 
-/* Returns the size of the byte order mark that `raw` begins with, and takes its encoding; 0 if there is none. */
-static size_t take_byte_order_mark(struct line_decoder *d, struct bytes raw)
+/* Returns the size of the byte order mark that `raw` begins with, and adopts its encoding; 0 if there is none. */
+static size_t read_byte_order_mark(struct line_decoder *d, struct bytes raw)
 {
 	static const struct {
 		const char *bytes;
@@ -71,11 +71,11 @@ static void guess_encoding(struct line_decoder *d, struct bytes raw)
 /* Finds the encoding of `raw`, and returns it without its marks. */
 static struct bytes detect_encoding(struct line_decoder *d, struct bytes raw)
 {
-	size_t mark = take_byte_order_mark(d, raw);
+	size_t mark = read_byte_order_mark(d, raw);
 
 	if (mark == 0)
 		guess_encoding(d, raw);
-	for (; mark > 0; mark = take_byte_order_mark(d, raw))
+	for (; mark > 0; mark = read_byte_order_mark(d, raw))
 		raw = bytes_of(raw.data + mark, raw.size - mark);
 	return raw;
 }

@@ -44,7 +44,7 @@ static struct bytes peek_ini_line(const struct ini_reader *r)
 	return bytes_of(r->rest.data, find_any(r->rest, "\n"));
 }
 
-static struct bytes take_ini_line(struct ini_reader *r)
+static struct bytes next_ini_line(struct ini_reader *r)
 {
 	struct bytes line = peek_ini_line(r);
 
@@ -96,7 +96,7 @@ static size_t find_comment(struct bytes text)
 }
 
 /* Appends the content, if the text is one quotation and perhaps a comment. Returns the end of the quotation, or 0. */
-static size_t take_quotation(struct bytes text, struct buf *to)
+static size_t parse_quotation(struct bytes text, struct buf *to)
 {
 	const char *closing = encoding_closing_quote(text_from(text, indentation_of(text)));
 	const struct bytes mark = bytes_text(closing != NULL ? closing : "");
@@ -120,9 +120,9 @@ static size_t take_quotation(struct bytes text, struct buf *to)
 }
 
 /* Appends a value, or a part of one, to r->value. Returns true if it is in quotation marks. */
-static bool take_ini_value(struct ini_reader *r, struct bytes text)
+static bool parse_ini_value(struct ini_reader *r, struct bytes text)
 {
-	size_t quotation = take_quotation(text, &r->value),
+	size_t quotation = parse_quotation(text, &r->value),
 	       end = quotation > 0 ? quotation : find_comment(text);
 
 	if (quotation == 0)
@@ -144,7 +144,7 @@ static bool is_section_line(struct bytes text)
 }
 
 /* After a comma, a list goes on in lines that are indented further than its name. */
-static void take_wrapped_lines(struct ini_reader *r, size_t indentation)
+static void parse_wrapped_lines(struct ini_reader *r, size_t indentation)
 {
 	while (r->rest.size > 0 && r->value.size > 0 && r->value.data[r->value.size - 1] == ',') {
 		struct bytes line = peek_ini_line(r), text = unicode_trim(line);
@@ -152,9 +152,9 @@ static void take_wrapped_lines(struct ini_reader *r, size_t indentation)
 		if (!is_blank_or_comment(line) && (indentation_of(line) <= indentation ||
 						      is_section_line(text) || begins_with_option(r, text)))
 			return;
-		take_ini_line(r);
+		next_ini_line(r);
 		if (!is_blank_or_comment(line))
-			take_ini_value(r, line);
+			parse_ini_value(r, line);
 	}
 }
 
@@ -167,7 +167,7 @@ static bool refuse_syntax(struct buf *why)
 }
 
 /* `text` is the end of the line, from the name on. */
-static bool take_ini_entry(struct ini_reader *r, struct bytes line, struct bytes text, struct buf *why)
+static bool parse_ini_entry(struct ini_reader *r, struct bytes line, struct bytes text, struct buf *why)
 {
 	const size_t mark = find_any(text, "=:"), indentation = indentation_of(line);
 	struct ini_entry e = { .section = buf_text(&r->section),
@@ -179,8 +179,8 @@ static bool take_ini_entry(struct ini_reader *r, struct bytes line, struct bytes
 	e.name = fold_name(&r->name, bytes_of(text.data, mark));
 	buf_clear(&r->value);
 	buf_clear(&r->literal);
-	e.quoted = take_ini_value(r, text_from(text, mark + 1));
-	take_wrapped_lines(r, indentation);
+	e.quoted = parse_ini_value(r, text_from(text, mark + 1));
+	parse_wrapped_lines(r, indentation);
 	e.value = buf_text(&r->value);
 	e.literal = buf_text(&r->literal);
 	e.comment = buf_text(&r->comment);
@@ -195,7 +195,7 @@ static bool parse_ini_line(struct ini_reader *r, struct bytes line, struct buf *
 	if (is_blank_or_comment(text))
 		return true;
 	if (text.data[0] != '[')
-		return take_ini_entry(r, line, text, why);
+		return parse_ini_entry(r, line, text, why);
 	if (end == text.size)
 		return refuse_syntax(why);
 	fold_name(&r->section, bytes_of(text.data + 1, end - 1));
@@ -204,7 +204,7 @@ static bool parse_ini_line(struct ini_reader *r, struct bytes line, struct buf *
 	if (is_blank_or_comment(text))
 		return true;
 	if (find_any(text, "=[") < text.size || begins_with_option(r, text))
-		return take_ini_entry(r, line, text, why);
+		return parse_ini_entry(r, line, text, why);
 	log_warnx("%s:%u: the text after [%s] is ignored; begin a comment with #", r->path, r->line,
 	    buf_text(&r->section));
 	return true;
@@ -228,7 +228,7 @@ static enum err parse_ini_lines(struct ini_reader *r, struct buf *why)
 	bool good = true;
 
 	while (good && r->rest.size > 0) {
-		struct bytes line = take_ini_line(r);
+		struct bytes line = next_ini_line(r);
 		unsigned number = r->line;
 
 		buf_clear(&reason);

@@ -43,7 +43,7 @@ struct amount {
 };
 
 /* Removes and returns the digits, or else the other characters, with which *text begins. */
-static struct bytes take_run(struct bytes *text, bool digits)
+static struct bytes cut_run(struct bytes *text, bool digits)
 {
 	struct bytes run = bytes_of(text->data, 0);
 
@@ -55,7 +55,7 @@ static struct bytes take_run(struct bytes *text, bool digits)
 
 bool quantity_parse_count(struct bytes text, uint64_t *out)
 {
-	struct bytes digits = take_run(&text, true);
+	struct bytes digits = cut_run(&text, true);
 	uint64_t value = 0;
 
 	if (digits.size == 0 || text.size > 0)
@@ -68,17 +68,17 @@ bool quantity_parse_count(struct bytes text, uint64_t *out)
 	return true;
 }
 
-static bool take_amount(struct bytes *text, struct amount *out)
+static bool parse_amount(struct bytes *text, struct amount *out)
 {
 	*out = (struct amount){ 0 };
-	if (!quantity_parse_count(take_run(text, true), &out->whole))
+	if (!quantity_parse_count(cut_run(text, true), &out->whole))
 		return false;
 	if (bytes_begins(*text, bytes_text("."))) {
 		*text = bytes_of(text->data + 1, text->size - 1);
-		if ((out->fraction = take_run(text, true)).size == 0)
+		if ((out->fraction = cut_run(text, true)).size == 0)
 			return false;
 	}
-	out->unit = unicode_trim(take_run(text, false));
+	out->unit = unicode_trim(cut_run(text, false));
 	return true;
 }
 
@@ -117,7 +117,7 @@ bool quantity_parse_ns(struct bytes text, uint64_t *out)
 		uint64_t factor;
 
 		/* Elsewhere "M" is a month. */
-		if (!take_amount(&text, &a) || bytes_equal(a.unit, bytes_text("M")))
+		if (!parse_amount(&text, &a) || bytes_equal(a.unit, bytes_text("M")))
 			return false;
 		if ((factor = find_factor(time_units, a.unit)) == 0 || factor >= previous)
 			return false;
@@ -145,7 +145,7 @@ bool quantity_parse_bytes(struct bytes text, uint64_t *out)
 	struct amount a;
 
 	text = unicode_trim(text);
-	if (!take_amount(&text, &a) || text.size > 0)
+	if (!parse_amount(&text, &a) || text.size > 0)
 		return false;
 	factor = a.unit.size == 0 ? 1 : find_factor(size_units, a.unit);
 	/* "4.096" may be meant as 4096. */

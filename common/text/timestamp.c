@@ -15,7 +15,7 @@ static bool is_digit_next(const struct reader *r)
 	return r->left > 0 && *r->at >= '0' && *r->at <= '9';
 }
 
-static int take_digits(struct reader *r, int digits, int most)
+static int parse_digits(struct reader *r, int digits, int most)
 {
 	int number = 0;
 
@@ -25,7 +25,7 @@ static int take_digits(struct reader *r, int digits, int most)
 	return number;
 }
 
-static uint8_t take_one_of(struct reader *r, const char *marks)
+static uint8_t accept_one_of(struct reader *r, const char *marks)
 {
 	uint8_t mark = wire_get_u8(r);
 
@@ -33,27 +33,27 @@ static uint8_t take_one_of(struct reader *r, const char *marks)
 	return mark;
 }
 
-static int take_field_after(struct reader *r, const char *marks, int most)
+static int parse_field_after(struct reader *r, const char *marks, int most)
 {
-	take_one_of(r, marks);
-	return take_digits(r, 2, most);
+	accept_one_of(r, marks);
+	return parse_digits(r, 2, most);
 }
 
 /* Returns the seconds from 1970 to the beginning of the day. */
-static int64_t take_date(struct reader *r)
+static int64_t parse_date(struct reader *r)
 {
-	struct tm said = { .tm_year = take_digits(r, 4, 9999) - 1900 }, real;
+	struct tm written = { .tm_year = parse_digits(r, 4, 9999) - 1900 }, normalized;
 	int64_t seconds;
 
-	said.tm_mon = take_field_after(r, "-", 12) - 1;
-	said.tm_mday = take_field_after(r, "-", 31);
-	real = said;
-	seconds = timegm(&real);
-	r->bad = r->bad || real.tm_mon != said.tm_mon;
+	written.tm_mon = parse_field_after(r, "-", 12) - 1;
+	written.tm_mday = parse_field_after(r, "-", 31);
+	normalized = written;
+	seconds = timegm(&normalized);
+	r->bad = r->bad || normalized.tm_mon != written.tm_mon;
 	return seconds;
 }
 
-static int take_fraction_ms(struct reader *r)
+static int parse_fraction_ms(struct reader *r)
 {
 	int ms = 0;
 
@@ -62,33 +62,33 @@ static int take_fraction_ms(struct reader *r)
 	wire_get_u8(r);
 	r->bad = r->bad || !is_digit_next(r);
 	for (int weight = 100; !r->bad && is_digit_next(r); weight /= 10)
-		ms += weight * take_digits(r, 1, 9);
+		ms += weight * parse_digits(r, 1, 9);
 	return ms;
 }
 
-static int take_offset_s(struct reader *r)
+static int parse_offset_s(struct reader *r)
 {
-	uint8_t sign = take_one_of(r, "Zz+-");
+	uint8_t sign = accept_one_of(r, "Zz+-");
 	int minutes;
 
 	if (sign == 'Z' || sign == 'z')
 		return 0;
-	minutes = take_digits(r, 2, 23) * 60;
-	minutes += take_field_after(r, ":", 59);
+	minutes = parse_digits(r, 2, 23) * 60;
+	minutes += parse_field_after(r, ":", 59);
 	return (sign == '-' ? -minutes : minutes) * 60;
 }
 
 bool timestamp_parse(struct bytes text, uint64_t *ms)
 {
 	struct reader r = reader_of(text);
-	int64_t seconds = take_date(&r);
+	int64_t seconds = parse_date(&r);
 	int fraction_ms;
 
-	seconds += (int64_t)take_field_after(&r, "Tt +", 23) * 3600;
-	seconds += (int64_t)take_field_after(&r, ":", 59) * 60;
-	seconds += take_field_after(&r, ":", 60); /* 60 is a leap second */
-	fraction_ms = take_fraction_ms(&r);
-	seconds -= take_offset_s(&r);
+	seconds += (int64_t)parse_field_after(&r, "Tt +", 23) * 3600;
+	seconds += (int64_t)parse_field_after(&r, ":", 59) * 60;
+	seconds += parse_field_after(&r, ":", 60); /* 60 is a leap second */
+	fraction_ms = parse_fraction_ms(&r);
+	seconds -= parse_offset_s(&r);
 	*ms = seconds < 0 ? 0 : (uint64_t)(seconds * 1000 + fraction_ms);
 	return reader_done(&r);
 }

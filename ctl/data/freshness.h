@@ -7,8 +7,8 @@
 struct freshness {
 	long long present; /* the revision of a linearizable read; -1: none has succeeded */
 	bool picky; /* only a current backup is accepted */
-	bool declined; /* a stale one was on offer */
-	/* These describe the last one on offer. */
+	bool declined; /* a node has offered a stale backup */
+	/* These describe the last backup that a node has offered. */
 	bool current;
 	long long revision;
 	long long age_ms; /* since its node has heard from a leader; -1: not known */

@@ -29,7 +29,7 @@ struct reverting {
 	struct revert_plan plan;
 	FILE *preview;
 	char *time; /* of the plan's revision; owned; NULL: not known */
-	long long keys, done; /* that are to be written, and have been */
+	long long keys, done; /* the keys to write, and those written so far */
 	long long transactions, revision;
 	uint64_t bytes;
 	struct progress_bar bar;
@@ -150,7 +150,7 @@ static void sum_up_plan(const struct reverting *r)
 
 /* --- Writing --- */
 
-static void tell_where_revert_stops(const struct reverting *r, bool in_doubt)
+static void report_where_revert_stops(const struct reverting *r, bool in_doubt)
 {
 	if (r->done > 0 || in_doubt)
 		remark("%s%lld of %lld keys are reverted; for the rest, run it again with --to %lld",
@@ -159,7 +159,7 @@ static void tell_where_revert_stops(const struct reverting *r, bool in_doubt)
 		remark("nothing is reverted");
 }
 
-/* The answer of a transaction does not say which compare has failed. A nested one for each does. */
+/* The answer of a transaction does not say which compare has failed. So this sends each compare in a nested transaction. */
 __attribute__((noreturn)) static void blame_changed_key(const struct reverting *r, const json_t *compares)
 {
 	struct query q = query_new("POST", "/v1/txn");
@@ -177,7 +177,7 @@ __attribute__((noreturn)) static void blame_changed_key(const struct reverting *
 		if (!doc_is(result, "succeeded"))
 			doc_bytes(json_array_get(compares, i), "key", &key);
 	remark("%s has changed since the plan was made", key.size > 0 ? buf_text(&key) : "a key");
-	tell_where_revert_stops(r, false);
+	report_where_revert_stops(r, false);
 	quit(EXIT_CONDITION, "another run would revert that change too");
 }
 
@@ -190,7 +190,7 @@ static json_t *slice_array(const json_t *array, size_t first, size_t count)
 	return part;
 }
 
-/* False: it is too large for this cluster, and has several keys. */
+/* Returns false if the part is too large for this cluster, and can be split. */
 static bool write_part(struct reverting *r, const json_t *transaction, size_t first, size_t count)
 {
 	json_t *compares = slice_array(json_object_get(transaction, "if"), first, count);
@@ -206,7 +206,7 @@ static bool write_part(struct reverting *r, const json_t *transaction, size_t fi
 	fits = v.status != EXIT_FAILED || v.trip->status != 413 || count == 1;
 	if (fits && v.status != EXIT_OK) {
 		verdict_explain(&v);
-		tell_where_revert_stops(r, v.status == EXIT_UNKNOWN);
+		report_where_revert_stops(r, v.status == EXIT_UNKNOWN);
 		exit((int)v.status);
 	}
 	if (fits && !doc_is(trip_json(v.trip), "succeeded"))

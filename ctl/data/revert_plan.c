@@ -20,7 +20,7 @@
 #define PROGRESS_KEYS 1000
 
 /* A key that was written since the plan's revision. */
-struct suspect {
+struct candidate {
 	json_t *name;
 	json_t *listed; /* its present record without the value, if that is enough; else NULL */
 	bool gets_old, gets_present; /* the records that must be read */
@@ -28,12 +28,12 @@ struct suspect {
 
 struct planning {
 	struct revert_plan *plan;
-	void (*tell)(void *arg, const struct revert_change *c);
+	void (*on_change)(void *arg, const struct revert_change *c);
 	void *arg;
-	struct suspect suspects[READ_KEYS_MOST]; /* that have not been read yet */
-	size_t suspect_count;
-	long long deletions; /* among all suspects so far */
-	size_t read_keys; /* how many of them fit into one answer, by experience */
+	struct candidate candidates[READ_KEYS_MOST]; /* the keys whose records have not been read yet */
+	size_t candidate_count;
+	long long deletions; /* among all candidates so far */
+	size_t read_keys; /* how many candidates one request reads; adapts to the size of the answers */
 };
 
 /* --- Transactions --- */
@@ -68,7 +68,7 @@ static void spool_transaction(struct revert_plan *p)
 	p->last = NULL;
 }
 
-/* Takes both. */
+/* Takes the compare and the step. */
 static void add_guarded_step(struct revert_plan *p, json_t *compare, json_t *step)
 {
 	size_t bytes =
@@ -94,19 +94,19 @@ static json_t *copy_name(const json_t *record)
 	    "{sO*sO*}", "key", json_object_get(record, "key"), "key64", json_object_get(record, "key64"));
 }
 
-static json_t *make_restoring_put(const json_t *was)
+static json_t *make_restoring_put(const json_t *old)
 {
 	static const char *const kept[] = { "content_type", "flags", "lease" };
-	json_t *put = copy_name(was);
+	json_t *put = copy_name(old);
 	struct buf value = { 0 };
 
 	/* With JSON's escapes, a large value could exceed the limit of a body. */
-	doc_bytes(was, "value", &value);
+	doc_bytes(old, "value", &value);
 	doc_set_base64(put, "value", buf_bytes(&value));
 	buf_free(&value);
 	for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
-		if (doc_has(was, kept[i]))
-			json_object_set(put, kept[i], json_object_get(was, kept[i]));
+		if (doc_has(old, kept[i]))
+			json_object_set(put, kept[i], json_object_get(old, kept[i]));
 	return json_pack("{so}", "put", put);
 }
 
@@ -114,15 +114,15 @@ static void plan_change(struct revert_plan *p, const struct revert_change *c)
 {
 	json_t *compare = copy_name(c->name);
 
-	json_object_set_new(compare, "modify", json_pack("{sI}", "=", doc_number(c->is, "modify")));
+	json_object_set_new(compare, "modify", json_pack("{sI}", "=", doc_number(c->present, "modify")));
 	add_guarded_step(p, compare,
-	    c->was != NULL ? make_restoring_put(c->was) : json_pack("{so}", "delete", copy_name(c->name)));
+	    c->old != NULL ? make_restoring_put(c->old) : json_pack("{so}", "delete", copy_name(c->name)));
 }
 
 /* --- What becomes of one key --- */
 
 /* Returns why no key can be put on this lease, as a string. Otherwise it returns whether the lease's keys outlast it. */
-static const json_t *study_lease(struct revert_plan *p, const char *id)
+static const json_t *look_up_lease(struct revert_plan *p, const char *id)
 {
 	if (json_object_get(p->leases, id) == NULL) {
 		struct query q = query_new("GET", "/v1/leases/");
@@ -159,55 +159,56 @@ static bool are_records_alike(const json_t *a, const json_t *b)
 	return true;
 }
 
-/* Takes from the old record what cannot be had again, and returns why; or NULL. */
-static const char *drop_lost_lifetime(struct revert_plan *p, json_t *was)
+/* Removes a time to live, or a lease that cannot be used any more, from the old record. Returns the reason, or NULL. */
+static const char *drop_lost_lifetime(struct revert_plan *p, json_t *old)
 {
 	const char *why =
-	    doc_has(was, "lease") ? json_string_value(study_lease(p, doc_text(was, "lease"))) : NULL;
+	    doc_has(old, "lease") ? json_string_value(look_up_lease(p, doc_text(old, "lease"))) : NULL;
 
 	if (why != NULL)
-		json_object_del(was, "lease");
-	return json_object_del(was, "expires") == 0 ? "it had a time to live" : why;
+		json_object_del(old, "lease");
+	return json_object_del(old, "expires") == 0 ? "it had a time to live" : why;
 }
 
-/* A lease that its keys outlast only holds them, as a session holds a lock. Its owner would never release such a key twice. */
-static bool drop_released_hold(struct revert_plan *p, json_t *was, const json_t *is)
+/* A lease whose keys outlast it acts as a lock on them, like a session. If its owner has released the key since, the revert must not
+ * lock it again: the owner would never release it a second time. */
+static bool drop_released_hold(struct revert_plan *p, json_t *old, const json_t *present)
 {
-	const char *id = doc_text(was, "lease");
+	const char *id = doc_text(old, "lease");
 
-	return *id != '\0' && strcmp(id, doc_text(is, "lease")) != 0 && json_is_true(study_lease(p, id)) &&
-	       json_object_del(was, "lease") == 0;
+	return *id != '\0' && strcmp(id, doc_text(present, "lease")) != 0 &&
+	       json_is_true(look_up_lease(p, id)) && json_object_del(old, "lease") == 0;
 }
 
 /* To take a key from a session would leave its owner believing that it has the lock. Another principal's lease may be one. */
-static bool is_newly_held(struct revert_plan *p, const json_t *was, const json_t *is)
+static bool is_newly_held(struct revert_plan *p, const json_t *old, const json_t *present)
 {
-	const char *id = doc_text(is, "lease");
+	const char *id = doc_text(present, "lease");
 
-	return *id != '\0' && strcmp(id, doc_text(was, "lease")) != 0 && !json_is_false(study_lease(p, id));
+	return *id != '\0' && strcmp(id, doc_text(old, "lease")) != 0 && !json_is_false(look_up_lease(p, id));
 }
 
-/* `was` and `is` may be NULL. */
-static void judge_key(struct planning *g, const json_t *name, json_t *was, const json_t *is)
+/* A record is NULL if the key is absent at its revision. */
+static void plan_key(struct planning *g, const json_t *name, json_t *old, const json_t *present)
 {
-	struct revert_change c = { .name = name, .was = was, .is = is };
+	struct revert_change c = { .name = name, .old = old, .present = present };
 	const char *lost;
 
-	if (are_records_alike(was, is))
+	if (are_records_alike(old, present))
 		return;
-	c.note = lost = drop_lost_lifetime(g->plan, was);
-	if (drop_released_hold(g->plan, was, is))
+	c.note = lost = drop_lost_lifetime(g->plan, old);
+	if (drop_released_hold(g->plan, old, present))
 		c.note = "without the lease that held it";
-	if (doc_drop_unprintable_type(was) && lost == NULL)
+	if (doc_drop_unprintable_type(old) && lost == NULL)
 		c.note = "without its content type, which is not printable ASCII";
 	/* An earlier run may have done all that can be done. */
-	if (are_records_alike(was, is))
+	if (are_records_alike(old, present))
 		return;
 	c.action = lost != NULL && !g->plan->detaches ? REVERT_SKIP
-		   : was == NULL                      ? REVERT_DELETE
-		   : is == NULL                       ? REVERT_RESTORE
+		   : old == NULL                      ? REVERT_DELETE
+		   : present == NULL                  ? REVERT_RESTORE
 						      : REVERT_CHANGE;
-	if (is_newly_held(g->plan, was, is)) {
+	if (is_newly_held(g->plan, old, present)) {
 		c.action = REVERT_SKIP;
 		c.note = "a session or another principal's lease holds it now";
 		g->plan->held++;
@@ -215,7 +216,7 @@ static void judge_key(struct planning *g, const json_t *name, json_t *was, const
 	g->plan->keys[c.action]++;
 	if (c.action != REVERT_SKIP)
 		plan_change(g->plan, &c);
-	g->tell(g->arg, &c);
+	g->on_change(g->arg, &c);
 }
 
 /* --- Reading --- */
@@ -228,13 +229,13 @@ static void add_get_step(json_t *steps, const json_t *name, long long revision)
 	json_array_append_new(steps, json_pack("{so}", "get", get));
 }
 
-/* Up to two steps for each suspect from `first` on: its present record, and its old one. */
-static struct verdict get_suspects(const struct planning *g, size_t first, size_t count)
+/* Up to two steps for each candidate from `first` on: its present record, and its old one. */
+static struct verdict fetch_candidates(const struct planning *g, size_t first, size_t count)
 {
 	struct query q = query_new("POST", "/v1/txn");
 	json_t *steps = json_array();
 
-	for (const struct suspect *s = g->suspects + first; s < g->suspects + first + count; s++) {
+	for (const struct candidate *s = g->candidates + first; s < g->candidates + first + count; s++) {
 		if (s->gets_present)
 			add_get_step(steps, s->name, g->plan->from);
 		if (s->gets_old)
@@ -254,22 +255,22 @@ static json_t *found_record(const json_t *answer, size_t step)
 	return doc_is(result, "found") ? result : NULL;
 }
 
-/* Frees the suspect, and moves *step past its results. */
-static void judge_suspect(struct planning *g, struct suspect *s, const json_t *answer, size_t *step)
+/* Frees the candidate, and moves *step past its results. */
+static void plan_candidate(struct planning *g, struct candidate *s, const json_t *answer, size_t *step)
 {
-	const json_t *is = s->gets_present ? found_record(answer, (*step)++) : s->listed;
+	const json_t *present = s->gets_present ? found_record(answer, (*step)++) : s->listed;
 
-	judge_key(g, s->name, s->gets_old ? found_record(answer, (*step)++) : NULL, is);
+	plan_key(g, s->name, s->gets_old ? found_record(answer, (*step)++) : NULL, present);
 	json_decref(s->name);
 	json_decref(s->listed);
 }
 
 /* Nothing tells the size of a value before it is read. So a refused read is halved, and a small answer doubles the next. */
-static void judge_suspects(struct planning *g)
+static void plan_candidates(struct planning *g)
 {
-	for (size_t done = 0; done < g->suspect_count;) {
-		size_t count = MIN(g->read_keys, g->suspect_count - done), step = 0;
-		struct verdict v = get_suspects(g, done, count);
+	for (size_t done = 0; done < g->candidate_count;) {
+		size_t count = MIN(g->read_keys, g->candidate_count - done), step = 0;
+		struct verdict v = fetch_candidates(g, done, count);
 
 		if (v.trip->status == 413 && count > 1) {
 			g->read_keys = count / 2;
@@ -286,51 +287,52 @@ static void judge_suspects(struct planning *g)
 		if (v.trip->body.size < TRANSACTION_BYTES_MOST / 2)
 			g->read_keys = MIN(2 * g->read_keys, READ_KEYS_MOST);
 		for (size_t i = 0; i < count; i++)
-			judge_suspect(g, &g->suspects[done++], trip_json(v.trip), &step);
+			plan_candidate(g, &g->candidates[done++], trip_json(v.trip), &step);
 		verdict_free(&v);
 	}
-	g->suspect_count = 0;
+	g->candidate_count = 0;
 }
 
 /* The arguments are the key's records in both listings. One may be NULL. */
-static void add_suspect(struct planning *g, const json_t *was, json_t *is)
+static void add_candidate(struct planning *g, const json_t *old, json_t *present)
 {
-	bool is_unshown_deletion = was == NULL && g->deletions++ >= g->plan->shown_deletions;
+	bool is_unshown_deletion = old == NULL && g->deletions++ >= g->plan->shown_deletions;
 
-	g->suspects[g->suspect_count++] = (struct suspect){ .name = copy_name(was != NULL ? was : is),
-		.listed = is_unshown_deletion ? json_incref(is) : NULL,
-		.gets_old = was != NULL,
-		.gets_present = is != NULL && !is_unshown_deletion };
-	if (g->suspect_count == READ_KEYS_MOST)
-		judge_suspects(g);
+	g->candidates[g->candidate_count++] =
+	    (struct candidate){ .name = copy_name(old != NULL ? old : present),
+		    .listed = is_unshown_deletion ? json_incref(present) : NULL,
+		    .gets_old = old != NULL,
+		    .gets_present = present != NULL && !is_unshown_deletion };
+	if (g->candidate_count == READ_KEYS_MOST)
+		plan_candidates(g);
 }
 
-/* The keys of the prefix at one revision. */
-struct listing {
+/* Goes through the keys of the prefix at one revision. */
+struct key_cursor {
 	struct pages pages;
 	json_t *record; /* NULL: the end */
 	struct buf key;
 };
 
-static void advance_listing(struct listing *l)
+static void advance_key_cursor(struct key_cursor *l)
 {
 	l->record = pages_next(&l->pages);
 	doc_bytes(l->record, "key", &l->key);
 }
 
-static struct listing open_listing(struct bytes prefix, long long revision, bool quiet)
+static struct key_cursor open_key_cursor(struct bytes prefix, long long revision, bool quiet)
 {
-	struct listing l = { .pages = pages_new("/v1/kv", "keys") };
+	struct key_cursor l = { .pages = pages_new("/v1/kv", "keys") };
 
 	query_parameter(&l.pages.first, "prefix", prefix);
 	query_number(&l.pages.first, "keys", 1);
 	l.pages.revision = revision;
 	l.pages.quiet = quiet;
-	advance_listing(&l);
+	advance_key_cursor(&l);
 	return l;
 }
 
-static void close_listing(struct listing *l)
+static void close_key_cursor(struct key_cursor *l)
 {
 	pages_free(&l->pages);
 	buf_free(&l->key);
@@ -346,25 +348,26 @@ static void show_comparison(long long keys)
 
 static void compare_listings(struct planning *g)
 {
-	struct listing was = open_listing(g->plan->key, g->plan->to, true);
-	struct listing is = open_listing(g->plan->key, g->plan->from, false);
+	struct key_cursor old = open_key_cursor(g->plan->key, g->plan->to, true);
+	struct key_cursor present = open_key_cursor(g->plan->key, g->plan->from, false);
 
-	for (long long keys = 1; was.record != NULL || is.record != NULL; keys++) {
-		int order = was.record == NULL  ? 1
-			    : is.record == NULL ? -1
-						: bytes_compare(buf_bytes(&was.key), buf_bytes(&is.key));
+	for (long long keys = 1; old.record != NULL || present.record != NULL; keys++) {
+		int order = old.record == NULL ? 1
+			    : present.record == NULL
+				? -1
+				: bytes_compare(buf_bytes(&old.key), buf_bytes(&present.key));
 
-		if (order != 0 || doc_number(was.record, "modify") != doc_number(is.record, "modify"))
-			add_suspect(g, order <= 0 ? was.record : NULL, order >= 0 ? is.record : NULL);
+		if (order != 0 || doc_number(old.record, "modify") != doc_number(present.record, "modify"))
+			add_candidate(g, order <= 0 ? old.record : NULL, order >= 0 ? present.record : NULL);
 		if (keys % PROGRESS_KEYS == 0)
 			show_comparison(keys);
 		if (order <= 0)
-			advance_listing(&was);
+			advance_key_cursor(&old);
 		if (order >= 0)
-			advance_listing(&is);
+			advance_key_cursor(&present);
 	}
-	close_listing(&was);
-	close_listing(&is);
+	close_key_cursor(&old);
+	close_key_cursor(&present);
 }
 
 /* An empty transaction is a linearizable read that needs no grant. */
@@ -383,9 +386,9 @@ static long long read_present_revision(void)
 }
 
 void revert_plan_make(
-    struct revert_plan *p, void (*tell)(void *arg, const struct revert_change *c), void *arg)
+    struct revert_plan *p, void (*on_change)(void *arg, const struct revert_change *c), void *arg)
 {
-	struct planning g = { .plan = p, .tell = tell, .arg = arg, .read_keys = READ_KEYS_MOST };
+	struct planning g = { .plan = p, .on_change = on_change, .arg = arg, .read_keys = READ_KEYS_MOST };
 
 	p->leases = json_object();
 	p->from = read_present_revision();
@@ -394,11 +397,11 @@ void revert_plan_make(
 	if (p->to < p->from && p->is_prefix) {
 		compare_listings(&g);
 	} else if (p->to < p->from) {
-		g.suspects[g.suspect_count++] =
-		    (struct suspect){ .name = json_object(), .gets_old = true, .gets_present = true };
-		doc_set_bytes(g.suspects[0].name, "key", p->key);
+		g.candidates[g.candidate_count++] =
+		    (struct candidate){ .name = json_object(), .gets_old = true, .gets_present = true };
+		doc_set_bytes(g.candidates[0].name, "key", p->key);
 	}
-	judge_suspects(&g);
+	plan_candidates(&g);
 	output_live("");
 	if (p->earlier != NULL && fseek(p->earlier, 0, SEEK_SET) != 0)
 		quit(EXIT_FAILED, "cannot read the temporary file: %s", strerror(errno));

@@ -22,7 +22,7 @@ enum revert_action {
 struct revert_change {
 	enum revert_action action;
 	const json_t *name; /* has `key` or `key64` */
-	const json_t *was, *is;
+	const json_t *old, *present;
 	const char *note; /* for people; NULL: none */
 };
 
@@ -39,15 +39,15 @@ struct revert_plan {
 	long long keys[REVERT_ACTIONS], transactions;
 	long long held; /* of the skipped keys: those that a session holds now */
 
-	json_t *leases; /* by id: what study_lease() has found */
+	json_t *leases; /* by id: what look_up_lease() has found */
 	json_t *last; /* the transaction that is being filled */
 	size_t last_bytes;
 	FILE *earlier;
 };
 
-/* Reads both revisions, and calls `tell` for each key that differs, in their order. */
+/* Reads both revisions, and calls `on_change` for each key that differs, in their order. */
 void revert_plan_make(
-    struct revert_plan *p, void (*tell)(void *arg, const struct revert_change *c), void *arg);
+    struct revert_plan *p, void (*on_change)(void *arg, const struct revert_change *c), void *arg);
 /* Returns the body of the next transaction, which the caller owns. NULL: there are no more. */
 json_t *revert_plan_next(struct revert_plan *p);
 void revert_plan_free(struct revert_plan *p);

@@ -62,41 +62,41 @@ static size_t count_lines(struct bytes text, size_t end)
 }
 
 /* Shows both texts around `same`, the offset at which they begin to differ. */
-static void show_text_difference(FILE *to, struct bytes is, struct bytes was, size_t same)
+static void show_text_difference(FILE *to, struct bytes present, struct bytes old, size_t same)
 {
-	size_t start = same, tail = 0, first = count_lines(is, same), last;
+	size_t start = same, tail = 0, first = count_lines(present, same), last;
 
-	while (tail < MIN(is.size, was.size) - same &&
-	       is.data[is.size - tail - 1] == was.data[was.size - tail - 1])
+	while (tail < MIN(present.size, old.size) - same &&
+	       present.data[present.size - tail - 1] == old.data[old.size - tail - 1])
 		tail++;
-	last = count_lines(is, MAX(is.size - tail, same + 1) - 1);
+	last = count_lines(present, MAX(present.size - tail, same + 1) - 1);
 	if (last > first)
 		fprintf(to, ", lines %zu to %zu, first", first, last);
 	else
 		fprintf(to, ", line %zu:", first);
-	while (start > 0 && is.data[start - 1] != '\n' && same - start < CONTEXT_BYTES)
+	while (start > 0 && present.data[start - 1] != '\n' && same - start < CONTEXT_BYTES)
 		start--;
-	while (is_inside_character(is, start))
+	while (is_inside_character(present, start))
 		start--;
 	/* One byte beyond `same`, because the difference may be the end of the line. */
 	for (int i = 0; i < 2; i++) {
 		fputs(i == 0 ? " " : " -> ", to);
-		fputs(start > 0 && is.data[start - 1] != '\n' ? "..." : "", to);
-		show_excerpt(to, i == 0 ? is : was, start, same + 1);
+		fputs(start > 0 && present.data[start - 1] != '\n' ? "..." : "", to);
+		show_excerpt(to, i == 0 ? present : old, start, same + 1);
 	}
 }
 
 /* Sizes alone say little: two states of Terraform often have the same. */
-static void show_difference(FILE *to, struct bytes is, struct bytes was, bool is_text)
+static void show_difference(FILE *to, struct bytes present, struct bytes old, bool is_text)
 {
 	size_t same = 0;
 
-	while (same < is.size && same < was.size && is.data[same] == was.data[same])
+	while (same < present.size && same < old.size && present.data[same] == old.data[same])
 		same++;
-	if (same == is.size && same == was.size)
+	if (same == present.size && same == old.size)
 		fputs(", the same value", to);
 	else if (is_text)
-		show_text_difference(to, is, was, same);
+		show_text_difference(to, present, old, same);
 	else
 		fprintf(to, ", different from byte %zu on", same + 1);
 }
@@ -109,17 +109,18 @@ static bool has_text(const json_t *record)
 
 static void show_replacement(FILE *to, const struct revert_change *c)
 {
-	struct buf is = { 0 }, was = { 0 };
+	struct buf present = { 0 }, old = { 0 };
 
-	doc_bytes(c->is, "value", &is);
-	doc_bytes(c->was, "value", &was);
-	show_size_or_value(to, buf_bytes(&is));
+	doc_bytes(c->present, "value", &present);
+	doc_bytes(c->old, "value", &old);
+	show_size_or_value(to, buf_bytes(&present));
 	fputs(" -> ", to);
-	show_size_or_value(to, buf_bytes(&was));
-	if (MIN(is.size, was.size) > WHOLE_VALUE_BYTES_MOST)
-		show_difference(to, buf_bytes(&is), buf_bytes(&was), has_text(c->is) && has_text(c->was));
-	buf_free(&is);
-	buf_free(&was);
+	show_size_or_value(to, buf_bytes(&old));
+	if (MIN(present.size, old.size) > WHOLE_VALUE_BYTES_MOST)
+		show_difference(
+		    to, buf_bytes(&present), buf_bytes(&old), has_text(c->present) && has_text(c->old));
+	buf_free(&present);
+	buf_free(&old);
 }
 
 static void show_lone_value(FILE *to, const json_t *record)
@@ -137,11 +138,11 @@ static void show_lone_value(FILE *to, const json_t *record)
 
 static void show_other_differences(FILE *to, const struct revert_change *c)
 {
-	if (strcmp(doc_text(c->was, "content_type"), doc_text(c->is, "content_type")) != 0)
+	if (strcmp(doc_text(c->old, "content_type"), doc_text(c->present, "content_type")) != 0)
 		fputs(", another content type", to);
-	if (strcmp(doc_text(c->was, "flags"), doc_text(c->is, "flags")) != 0)
+	if (strcmp(doc_text(c->old, "flags"), doc_text(c->present, "flags")) != 0)
 		fputs(", other flags", to);
-	if (!doc_has(c->was, "lease") && (doc_has(c->is, "lease") || doc_has(c->is, "expires")))
+	if (!doc_has(c->old, "lease") && (doc_has(c->present, "lease") || doc_has(c->present, "expires")))
 		fputs(", becomes permanent", to);
 }
 
@@ -152,7 +153,7 @@ static void show_change_values(FILE *to, const struct revert_change *c)
 		show_replacement(to, c);
 		show_other_differences(to, c);
 	} else if (c->action != REVERT_SKIP) {
-		show_lone_value(to, c->action == REVERT_RESTORE ? c->was : c->is);
+		show_lone_value(to, c->action == REVERT_RESTORE ? c->old : c->present);
 	}
 }
 
@@ -166,7 +167,7 @@ void revert_preview_line(FILE *to, const struct revert_change *c)
 	output_escaped(to, buf_bytes(&key));
 	buf_free(&key);
 	show_change_values(to, c);
-	if (c->action != REVERT_SKIP && doc_has(c->was != NULL ? c->was : c->is, "lease"))
+	if (c->action != REVERT_SKIP && doc_has(c->old != NULL ? c->old : c->present, "lease"))
 		fputs(", with a lease", to);
 	if (c->note != NULL && c->action != REVERT_SKIP)
 		fputs(", ", to);

@@ -10,7 +10,7 @@ struct entry_members {
 };
 
 /* Like Consul, this ignores the case of names. Unlike it, this refuses an unknown member, which may be a mistyped one. */
-static bool take_entry_member(struct entry_members *m, const char *name, json_t *value, struct buf *why)
+static bool note_entry_member(struct entry_members *m, const char *name, json_t *value, struct buf *why)
 {
 	static const char *const left_out[] = { "LockIndex", "CreateIndex", "ModifyIndex", "Session" };
 	const struct bytes word = bytes_text(name),
@@ -42,7 +42,7 @@ static bool take_entry_member(struct entry_members *m, const char *name, json_t 
 static bool find_entry_members(json_t *entry, struct entry_members *m, struct buf *why)
 {
 	for (void *at = json_object_iter(entry); at != NULL; at = json_object_iter_next(entry, at))
-		if (!take_entry_member(m, json_object_iter_key(at), json_object_iter_value(at), why))
+		if (!note_entry_member(m, json_object_iter_key(at), json_object_iter_value(at), why))
 			return false;
 	return true;
 }

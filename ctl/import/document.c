@@ -183,7 +183,7 @@ static bool read_settings(struct document_reader *r, struct bytes object, bool i
 /* --- the text --- */
 
 /* Takes a valid object off the text. Returns it, or nothing if it is refused. */
-static struct bytes take_valid_object(struct document_reader *r, struct bytes *text)
+static struct bytes next_valid_object(struct document_reader *r, struct bytes *text)
 {
 	json_error_t error = { 0 };
 	json_t *parsed = json_loadb((const char *)text->data, text->size,
@@ -219,7 +219,7 @@ bool document_read(struct document *d, struct bytes text, struct buf *why)
 		struct bytes object;
 
 		copy_line_ends(&r, text.data);
-		if ((object = take_valid_object(&r, &text)).size == 0)
+		if ((object = next_valid_object(&r, &text)).size == 0)
 			good = false;
 		else if (document_is_entry(object, r.named))
 			copy_entry(&r, object);

@@ -15,8 +15,8 @@
 /* Begin with zeroed memory, and set `form` if the user has named one. That also overrules doubts about the content. */
 struct document {
 	enum entry_form form; /* of the bare entries; ENTRY_BARE if the document does not tell */
-	struct buf
-	    array; /* the entries as an array of JSON, each on the line where the document has it; the caller frees it */
+	/* The entries as an array of JSON, each on the line where the document has it; the caller frees it. */
+	struct buf array;
 	bool partial; /* etcd has more keys than the document */
 };
 

@@ -11,7 +11,7 @@
 static const struct {
 	const char *member;
 	enum entry_form form;
-} telling_members[] = {
+} distinctive_members[] = {
 	{ "create_revision", ENTRY_ETCD },
 	{ "mod_revision", ENTRY_ETCD },
 	{ "key64", ENTRY_HOLDFAST },
@@ -27,14 +27,14 @@ static const struct {
 
 enum entry_form entry_form_of(struct bytes text)
 {
-	const size_t count = sizeof(telling_members) / sizeof(telling_members[0]);
+	const size_t count = sizeof(distinctive_members) / sizeof(distinctive_members[0]);
 	size_t first = count;
 
 	for (struct json_member m; json_next_member(&text, &m);)
 		for (size_t i = 0; i < first; i++)
-			if (text_is(m.name, telling_members[i].member))
+			if (text_is(m.name, distinctive_members[i].member))
 				first = i;
-	return first < count ? telling_members[first].form : ENTRY_BARE;
+	return first < count ? distinctive_members[first].form : ENTRY_BARE;
 }
 
 static json_t *make_plain_value(json_t *value, struct bytes text)

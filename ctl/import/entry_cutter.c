@@ -8,7 +8,7 @@ static bool is_filler(uint8_t c)
 	return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == ',' || c >= 0x80;
 }
 
-static bool take_between_entries(struct entry_cutter *a, uint8_t c)
+static bool scan_between_entries(struct entry_cutter *a, uint8_t c)
 {
 	if (c != (a->place == CUTTER_OUTSIDE ? '[' : ']'))
 		return is_filler(c);
@@ -17,7 +17,7 @@ static bool take_between_entries(struct entry_cutter *a, uint8_t c)
 }
 
 /* Returns whether the entry ends here. */
-static bool take_within_entry(struct entry_cutter *a, uint8_t c)
+static bool scan_within_entry(struct entry_cutter *a, uint8_t c)
 {
 	buf_append(&a->entry, bytes_of(&c, 1));
 	if ((c != '}' && c != ']') || !json_scan_object(&a->scan, buf_bytes(&a->entry)))
@@ -26,7 +26,7 @@ static bool take_within_entry(struct entry_cutter *a, uint8_t c)
 	return true;
 }
 
-static enum cut_result take_array_byte(struct entry_cutter *a, uint8_t c, struct buf *why)
+static enum cut_result scan_array_byte(struct entry_cutter *a, uint8_t c, struct buf *why)
 {
 	a->line_ends += c == '\r' || (c == '\n' && a->previous != '\r');
 	a->previous = c;
@@ -37,14 +37,14 @@ static enum cut_result take_array_byte(struct entry_cutter *a, uint8_t c, struct
 		a->place = CUTTER_IN_ENTRY;
 	}
 	if (a->place != CUTTER_IN_ENTRY) {
-		if (take_between_entries(a, c))
+		if (scan_between_entries(a, c))
 			return CUT_INCOMPLETE;
 		buf_printf(why, "line %" PRIu64 " has %s", a->line_ends + 1,
 		    a->place == CUTTER_OUTSIDE ? "text after the end of the array"
 					       : "something in the array that is no object");
 		return CUT_REFUSED;
 	}
-	if (take_within_entry(a, c))
+	if (scan_within_entry(a, c))
 		return CUT_ENTRY;
 	if (a->entry.size < ENTRY_TEXT_BYTES_MOST)
 		return CUT_INCOMPLETE;
@@ -58,7 +58,7 @@ enum cut_result entry_cutter_next(struct entry_cutter *a, struct bytes *piece, b
 	enum cut_result result = CUT_INCOMPLETE;
 
 	while (result == CUT_INCOMPLETE && piece->size > 0) {
-		result = take_array_byte(a, piece->data[0], why);
+		result = scan_array_byte(a, piece->data[0], why);
 		*piece = bytes_of(piece->data + 1, piece->size - 1);
 	}
 	if (result != CUT_INCOMPLETE || !last || a->place == CUTTER_OUTSIDE)

@@ -92,7 +92,7 @@ static void blame_item(const struct importing *im, const struct verdict *v)
 		    im, (int)v->status, xasprintf("%s %lld%s", name_item(im), im->item_of_step[step], text));
 }
 
-static void tell_where_import_stops(const struct importing *im, bool in_doubt)
+static void report_where_import_stops(const struct importing *im, bool in_doubt)
 {
 	const char *rest = im->items_done > 0 ? "; those before are imported"
 			   : in_doubt         ? ""
@@ -121,7 +121,7 @@ static void import_batch(struct importing *im)
 	if (v.status == EXIT_FAILED)
 		blame_item(im, &v);
 	if (v.status != EXIT_OK)
-		tell_where_import_stops(im, v.status == EXIT_UNKNOWN);
+		report_where_import_stops(im, v.status == EXIT_UNKNOWN);
 	verdict_require(&v);
 	verdict_free(&v);
 	im->keys += (long long)json_array_size(im->steps);

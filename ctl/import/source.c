@@ -241,7 +241,7 @@ static bool may_be_entry_of_consul(struct bytes text)
 	return alike;
 }
 
-/* This and the next append what is wrong, as entry_read() does. */
+/* This function and the next append what is wrong, as entry_read() does. */
 static json_t *read_source_line(struct source *s, struct bytes text, long long number, struct buf *why)
 {
 	struct buf hidden = { 0 };

@@ -7,11 +7,12 @@
 #include "ctl/io/input.h"
 
 /*
- * The input of an import, as a series of items: its lines, or the entries of its arrays. Those two may have any size. Other
+ * The input of an import, as a series of items: its lines, or the entries of its arrays. Lines and arrays may have any size. Other
  * JSON is read whole (document.h).
  */
 struct source {
-	struct bytes item; /* the last one, as a resumed import knows it again; valid until the next */
+	struct bytes
+	    item; /* the last item, by which a resumed import recognises its input; valid until the next */
 	uint64_t bytes, size; /* the progress: so far, and in all; a size of 0 is not known */
 	bool has_lines;
 

@@ -17,7 +17,7 @@
 
 static bool may_ask_question(void)
 {
-	/* It is -1 for a terminal that is not the controlling one, which any process may read. */
+	/* The foreground group is -1 for a terminal that is not the controlling one, which any process may read. */
 	const pid_t foreground = tcgetpgrp(STDIN_FILENO);
 
 	/* A job of lock or run may begin long after its user has left, and a question would hold its lock. */
@@ -53,7 +53,7 @@ static void show_question(const char *question)
 }
 
 /* Reads single bytes, so that the lines after the answer stay for the shell. */
-static bool hears_yes(void)
+static bool read_confirmation(void)
 {
 	struct pollfd terminal = { .fd = STDIN_FILENO, .events = POLLIN };
 	char answer[ANSWER_BYTES_MOST] = "";
@@ -76,7 +76,7 @@ __attribute__((format(printf, 1, 0))) static void ask_question(const char *forma
 
 	(void)vsnprintf(question, sizeof(question), format, args);
 	show_question(question);
-	if (!hears_yes())
+	if (!read_confirmation())
 		quit(EXIT_FAILED, "nothing was changed; answer y to go on, or add --yes");
 }
 

@@ -31,7 +31,7 @@ static bool parse_time_ago(const char *text, int64_t now_ms, int64_t *out)
 }
 
 /* Returns the rest of the text. Without a match that is all of it, and *fields is unchanged. */
-static const char *take_format(const char *text, const char *format, struct tm *fields)
+static const char *parse_by_format(const char *text, const char *format, struct tm *fields)
 {
 	struct tm read = *fields;
 	const char *rest = strptime(text, format, &read);
@@ -42,9 +42,9 @@ static const char *take_format(const char *text, const char *format, struct tm *
 	return rest;
 }
 
-static const char *take_day(const char *text, struct wall_time *t)
+static const char *parse_day(const char *text, struct wall_time *t)
 {
-	const char *rest = take_format(text, "%Y-%m-%d", &t->fields);
+	const char *rest = parse_by_format(text, "%Y-%m-%d", &t->fields);
 
 	t->dated = rest != text;
 	if (t->dated)
@@ -55,13 +55,13 @@ static const char *take_day(const char *text, struct wall_time *t)
 	return text;
 }
 
-static const char *take_time_of_day(const char *text, struct wall_time *t)
+static const char *parse_time_of_day(const char *text, struct wall_time *t)
 {
-	const char *minutes = take_format(text, " %H:%M", &t->fields), *rest;
+	const char *minutes = parse_by_format(text, " %H:%M", &t->fields), *rest;
 
 	if (minutes == text)
 		return text;
-	rest = take_format(minutes, ":%S", &t->fields);
+	rest = parse_by_format(minutes, ":%S", &t->fields);
 	if (rest != minutes && (*rest == '.' || *rest == ',') && isdigit((unsigned char)rest[1]))
 		for (int worth = 100; isdigit((unsigned char)*++rest); worth /= 10)
 			t->ms += (*rest - '0') * worth;
@@ -69,7 +69,7 @@ static const char *take_time_of_day(const char *text, struct wall_time *t)
 	t->zoned = *rest != '\0';
 	if (strcasecmp(rest, "UTC") == 0 || strcasecmp(rest, "Z") == 0)
 		return strchr(rest, '\0');
-	rest = take_format(rest, "%z", &t->fields);
+	rest = parse_by_format(rest, "%z", &t->fields);
 	t->offset_s = t->zoned ? t->fields.tm_gmtoff : 0;
 	return rest;
 }
@@ -98,7 +98,7 @@ static bool count_wall_time(struct wall_time t, int64_t now_ms, int64_t *out)
 static bool parse_wall_time(const char *text, int64_t now_ms, int64_t *out)
 {
 	struct wall_time t = { 0 };
-	const char *day = take_day(text, &t), *rest = take_time_of_day(day, &t);
+	const char *day = parse_day(text, &t), *rest = parse_time_of_day(day, &t);
 
 	return *rest == '\0' && (t.dated || rest != day) && count_wall_time(t, now_ms, out);
 }

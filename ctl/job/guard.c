@@ -31,8 +31,8 @@ struct guard {
 	pid_t owner, owner_group;
 	struct span grace;
 	timer_t watchdog;
-	struct program
-	    program; /* `leads` becomes false when its group is empty, since the number may be reused */
+	/* `leads` becomes false when its group is empty, since the number may be reused. */
+	struct program program;
 	bool program_ended;
 	struct notice notice;
 	struct job_deadline plan; /* what is due; it only moves closer */
@@ -52,7 +52,7 @@ static timer_t create_watchdog(void)
 	return timer;
 }
 
-/* It must not fire at each tick: SIGSTOP discards a pending SIGCONT, and the timer would then stand still. */
+/* The timer must not fire at each tick: SIGSTOP discards a pending SIGCONT, and the timer would then stand still. */
 static void wind_watchdog(const struct guard *g)
 {
 	struct timespec delay = { .tv_nsec = WATCHDOG_MS * 1000000L };
@@ -61,7 +61,7 @@ static void wind_watchdog(const struct guard *g)
 }
 
 /* Whoever kills every holdfastctl by its name or its arguments must not hit the guard too. */
-static void take_title(void)
+static void set_guard_title(void)
 {
 	FILE *arguments = fopen("/proc/self/cmdline", "re");
 	size_t size = 0;
@@ -132,7 +132,7 @@ static bool has_fresh_notice(const struct guard *g, struct instant now)
 	return g->notice.number != 0 && !instant_passed(instant_add(g->notice.at, g->grace), now);
 }
 
-/* After an ordinary end, the rest may be about to finish, like the last command of a pipeline. */
+/* After an ordinary end, the other processes may be about to finish, like the last command of a pipeline. */
 static void on_program_end(struct guard *g, int wait_status)
 {
 	struct instant now = clock_now(), terminate = now;
@@ -170,7 +170,7 @@ static void heed_deadline(struct guard *g, struct instant now)
 	g->result.end = JOB_OVERDUE;
 }
 
-/* Those that have just been asked to end are cleaning up, and a second signal would interrupt that. */
+/* Processes that have just been asked to end are cleaning up, and a second signal would interrupt that. */
 static void terminate_job(struct guard *g, struct instant now)
 {
 	struct notice nobody = { 0 };
@@ -204,7 +204,7 @@ static void watch_over_job(struct guard *g)
 	do {
 		await_tick(g);
 		any_left = reap_job(g);
-		/* Also after the end: if the machine was suspended, the job may have run too long. */
+		/* The deadline is checked after the end too: if the machine was suspended, the job may have run too long. */
 		heed_deadline(g, clock_now());
 		if (any_left)
 			follow_plan(g, clock_now());
@@ -228,7 +228,7 @@ void guard_run(struct guard_board *board, pid_t owner, char **argv, struct span 
 		/* CMD stays in the owner's session. The guard leaves it, so no signal for a group or a terminal comes here. */
 		setsid();
 		closefrom(0);
-		take_title();
+		set_guard_title();
 		watch_over_job(&g);
 	}
 	board->result = g.result;

@@ -88,7 +88,8 @@ struct job_result job_finish(void)
 	if (WIFSIGNALED(guard_status))
 		result = (struct job_result){ .end = JOB_UNGUARDED, .survivors = kill_unguarded() };
 	else if (WEXITSTATUS(guard_status) != EXIT_OK)
-		result.status = WEXITSTATUS(guard_status); /* it could not start CMD, and has said why */
+		result.status =
+		    WEXITSTATUS(guard_status); /* the guard could not start CMD, and has printed why */
 	munmap(board, sizeof(*board));
 	return result;
 }

@@ -26,13 +26,13 @@ struct job_result {
 	bool survivors; /* the deadline came, and some process could not be killed */
 };
 
-/* Caught signals (signals.h) go to the job from now on. `grace` is how long the rest may clean up after its SIGTERM. */
+/* Caught signals (signals.h) go to the job from now on. `grace` is how long the processes that CMD leaves may clean up after their SIGTERM. */
 void job_start(char **argv, struct job_deadline deadline, struct span grace);
 /* Moves the deadline. Once it has come, it can only move closer. */
 void job_set_deadline(struct job_deadline deadline);
-/* Is any process of it left? Does not wait. */
+/* Is any process of the job left? Does not wait. */
 bool job_runs(void);
-/* Waits until none is left. */
+/* Waits until no process is left. */
 struct job_result job_finish(void);
 
 #endif

@@ -11,7 +11,7 @@ bool signal_asks_to_end(int number)
 	return number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGTERM;
 }
 
-/* The signals that report a fault of this process are not among them. */
+/* The signals that report a fault of this process are not relayed. */
 static bool is_relayed_signal(int number)
 {
 	return signal_asks_to_end(number) || number == SIGUSR1 || number == SIGUSR2 || number == SIGALRM ||

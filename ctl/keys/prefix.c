@@ -36,7 +36,7 @@ static struct query query_of_deletion(const struct deletion *d, long long steps)
 }
 
 /* Frees the verdict. Returns whether keys are left. */
-static bool take_deletion_answer(struct deletion *d, struct verdict *v)
+static bool handle_deletion_answer(struct deletion *d, struct verdict *v)
 {
 	bool more;
 
@@ -64,7 +64,7 @@ static bool delete_one_step(struct deletion *d)
 		return true;
 	}
 	renew_deletion_key(d);
-	return take_deletion_answer(d, &v);
+	return handle_deletion_answer(d, &v);
 }
 
 /* False: the cluster has refused so many keys. The first step then has the same idempotency key, so that an earlier attempt
@@ -75,7 +75,7 @@ static bool delete_at_once(struct deletion *d, long long keys)
 	struct verdict v = failover_try(&q);
 
 	if (v.trip->status != 413)
-		return !take_deletion_answer(d, &v);
+		return !handle_deletion_answer(d, &v);
 	verdict_free(&v);
 	return false;
 }

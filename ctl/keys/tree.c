@@ -106,7 +106,7 @@ static void draw_tree_folder(struct tree *t, struct bytes prefix, size_t known, 
 	pages_free(&p);
 }
 
-/* For "app/pay" that is "app/". */
+/* Returns the size of the folder in which the prefix ends: "app/" for "app/pay". */
 static size_t measure_root_folder(const char *prefix, const char *separator)
 {
 	const char *end = prefix;

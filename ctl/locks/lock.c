@@ -25,8 +25,8 @@ struct candidacy {
 	bool looked, announced; /* it has asked for whom it waits, and told the user */
 	bool waits; /* the request has a `wait` */
 	bool withdrawn; /* we have given the request up, to send a new one */
-	bool
-	    unanswered; /* the last check has found that the request should have ended, or has never arrived */
+	/* The last check has found that the request should have ended, or has never arrived. */
+	bool unanswered;
 	int status;
 };
 

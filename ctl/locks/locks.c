@@ -36,7 +36,7 @@ static void add_bytes_cell(struct grid *g, const json_t *lock, const char *membe
 	buf_free(&b);
 }
 
-/* All but the holder, which is free text and so comes last. */
+/* Adds all cells but the holder, which is free text and so comes last. */
 static void add_lock_cells(struct grid *g, const json_t *lock)
 {
 	add_bytes_cell(g, lock, "lock");

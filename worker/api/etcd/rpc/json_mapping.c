@@ -8,7 +8,7 @@
 static const struct {
 	const ProtobufCMessageDescriptor *type;
 	const char *field;
-	struct json_mapping is; /* a name of NULL: the field's own */
+	struct json_mapping mapping; /* a name of NULL: the field's own */
 } json_exceptions[] = {
 	{ TYPE(range_request), "sort_order", { .values = VALUES("NONE", "ASCEND", "DESCEND") } },
 	{ TYPE(range_request), "sort_target",
@@ -72,7 +72,7 @@ struct json_mapping json_mapping_of(
 
 	for (size_t i = 0; i < sizeof(json_exceptions) / sizeof(json_exceptions[0]); i++)
 		if (json_exceptions[i].type == type && strcmp(json_exceptions[i].field, field->name) == 0)
-			m = json_exceptions[i].is;
+			m = json_exceptions[i].mapping;
 	if (m.name == NULL)
 		m.name = spell_field_name(field->name);
 	if (field->type == PROTOBUF_C_TYPE_MESSAGE)
