@@ -38,15 +38,17 @@ static size_t measure_cell(struct bytes text)
 static void add_grid_cell(struct grid *g, enum colour colour, struct bytes text)
 {
 	struct grid_cell *heading;
+	size_t width;
 
 	if (text.size == 0)
 		text = bytes_text("-");
+	width = measure_cell(text);
 	g->cells = xreallocarray(g->cells, g->count + 1, sizeof(*g->cells));
 	g->cells[g->count] = (struct grid_cell){ .colour = colour };
 	buf_append(&g->cells[g->count].text, text);
 	heading = &g->cells[g->count++ % g->columns];
-	if (measure_cell(text) > heading->width)
-		heading->width = measure_cell(text);
+	if (width > heading->width)
+		heading->width = width;
 }
 
 void grid_add(struct grid *g, enum colour colour, const char *format, ...)

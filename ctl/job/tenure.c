@@ -113,6 +113,11 @@ bool tenure_is_due(const struct tenure *t)
 	return is_past_mark(t, RENEW_AT);
 }
 
+void tenure_make_due(struct tenure *t)
+{
+	t->ttl = span_ms(0);
+}
+
 bool tenure_may_have_expired(const struct tenure *t)
 {
 	return is_past_mark(t, KILL_AT);

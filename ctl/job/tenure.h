@@ -23,6 +23,8 @@ void tenure_end(const struct tenure *t);
 
 /* Is it time for a renewal? */
 bool tenure_is_due(const struct tenure *t);
+/* Forgets how long the lease lasts. Until the next renewal, one is due and the lease may have expired. */
+void tenure_make_due(struct tenure *t);
 /* Is the last renewal so old that the lease may have run out? */
 bool tenure_may_have_expired(const struct tenure *t);
 /* `tick` is that of the query, without an argument; it may be NULL. */

@@ -185,7 +185,7 @@ static int win_lock(struct candidacy *c)
 			 may_wait_longer(c);
 		/* The token may have been rotated during the wait. A renewal finds out. */
 		if (v.trip->status == 401 && c->waits && credentials_token_rotates()) {
-			c->tenure.ttl = span_ms(0);
+			tenure_make_due(&c->tenure);
 			again = true;
 		}
 		if (c->status == EXIT_OK && !again) {
