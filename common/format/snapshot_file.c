@@ -152,7 +152,7 @@ static enum err read_snapshot_trailer(struct snapshot_reader *r, struct buf *bac
 	return ERR_OK;
 }
 
-enum err snapshot_reader_take(struct snapshot_reader *r, struct bytes file, struct buf *backup)
+enum err snapshot_reader_put(struct snapshot_reader *r, struct bytes file, struct buf *backup)
 {
 	bool ends = file.size == 0;
 

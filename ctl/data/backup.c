@@ -113,7 +113,7 @@ static int verify_backup_file(struct backup_check *b, const char *path)
 		if (is_first)
 			refuse_foreign_file(bytes_of(piece, size));
 		buf_clear(&backup);
-		e = snapshot_reader_take(reader, bytes_of(piece, size), &backup);
+		e = snapshot_reader_put(reader, bytes_of(piece, size), &backup);
 	} while (e == ERR_OK && on_backup_piece(b, buf_bytes(&backup)) && size > 0);
 	if (ferror(f))
 		quit(EXIT_FAILED, "cannot read %s: %s", path, strerror(errno));

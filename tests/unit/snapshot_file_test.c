@@ -43,7 +43,7 @@ static enum err read_file(struct bytes rest, size_t piece_bytes)
 	do {
 		piece = bytes_of(rest.data, MIN(rest.size, piece_bytes));
 		rest = bytes_of(rest.data + piece.size, rest.size - piece.size);
-	} while ((e = snapshot_reader_take(r, piece, &again)) == ERR_OK && piece.size > 0);
+	} while ((e = snapshot_reader_put(r, piece, &again)) == ERR_OK && piece.size > 0);
 	snapshot_reader_free(r);
 	return e;
 }

@@ -81,7 +81,7 @@ static enum err report_backup_damage(const struct backup *b, const char *reason)
 
 static enum err take_from_file(struct backup *b, struct bytes piece)
 {
-	enum err e = snapshot_reader_take(b->reader, piece, &b->buf);
+	enum err e = snapshot_reader_put(b->reader, piece, &b->buf);
 
 	b->ended = piece.size == 0;
 	return e == ERR_OK ? ERR_OK : report_backup_damage(b, SNAPSHOT_DAMAGE);
