@@ -278,16 +278,13 @@ static bool holds_node(const char *data)
  * DATA_DIR. Such a node must not start empty. */
 static void stay_with_data(struct conf *c, const char *usual)
 {
-	char *identity = xasprintf("%s/identity", c->node_data);
-
-	if (usual[0] != '\0' && holds_node(usual) && access(identity, F_OK) == -1) {
+	if (usual[0] != '\0' && holds_node(usual) && !conf_input_has_identity(c->node_data)) {
 		log_warnx("[node] data: the node's data lies in %s, so %s is not used; move it while the "
 			  "node is stopped",
 		    usual, c->node_data);
 		free(c->node_data);
 		c->node_data = xstrdup(usual);
 	}
-	free(identity);
 }
 
 static enum err read_files(const struct scan *s, struct conf *c, struct buf *why)

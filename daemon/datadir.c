@@ -12,6 +12,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/conf/conf_input.h"
 #include "common/net/addr.h"
 #include "common/report/log.h"
 #include "common/mem.h"
@@ -270,12 +271,9 @@ static int read_pid(int fd)
 
 static void refuse_foreign_data(const char *path, const struct user *u)
 {
-	char *identity = xasprintf("%s/identity", path);
-
 	/* With an identity it is certainly a node's directory. */
-	if (access(identity, F_OK) == -1)
+	if (!conf_input_has_identity(path))
 		refuse_foreign(path, "data", is_own_data, NULL, u);
-	free(identity);
 }
 
 void datadir_check(const struct conf *c, const struct user *u)

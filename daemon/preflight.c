@@ -120,15 +120,14 @@ static void check_joining(const struct conf *c)
 
 static void check_stored_node(const struct conf *c)
 {
-	char *identity = xasprintf("%s/identity", c->node_data), *id = conf_input_stored_id(c->node_data);
+	char *id = conf_input_stored_id(c->node_data);
 
 	if (id != NULL && strcmp(id, c->node_id) != 0)
 		fatalx(EX_CONFIG, "the data directory %s belongs to node %s, not to %s", c->node_data, id,
 		    c->node_id);
-	if (access(identity, F_OK) == -1 && errno == ENOENT)
+	if (!conf_input_has_identity(c->node_data) && errno == ENOENT)
 		check_joining(c);
 	free(id);
-	free(identity);
 }
 
 /* Without [node] user, the service most likely runs as the owner of its data, whoever runs this test. */

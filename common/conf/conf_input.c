@@ -148,12 +148,8 @@ static void clean_list(const struct conf_option *o, const char *text, struct buf
 /* Has a node used this path? A directory that this user may not enter is taken for a node's. */
 static bool is_path_in_use(const struct conf_option *o, const char *path)
 {
-	char *identity = xasprintf("%s/identity", path);
-	bool used = access(path, F_OK) == 0 &&
-		    (!is_node_option(o, "data") || access(identity, F_OK) == 0 || errno == EACCES);
-
-	free(identity);
-	return used;
+	return access(path, F_OK) == 0 &&
+	       (!is_node_option(o, "data") || conf_input_has_identity(path) || errno == EACCES);
 }
 
 static bool check_typed_text(const char *text, bool quoted, struct buf *why)
@@ -211,6 +207,16 @@ static bool clean_path(
 }
 
 /* --- the id --- */
+
+bool conf_input_has_identity(const char *data)
+{
+	char *path = xasprintf("%s/identity", data);
+	int error = access(path, F_OK) == 0 ? 0 : errno;
+
+	free(path);
+	errno = error;
+	return error == 0;
+}
 
 /* The file begins with its format and the id, and ends with a checksum (worker/replica/datadir/identity.def). */
 char *conf_input_stored_id(const char *data)

@@ -31,6 +31,8 @@ void conf_input_settle_place(struct conf *c, const char *default_id);
 /* For conf_complete(): chooses between the clean id and the literal one. */
 enum err conf_input_settle_id(struct conf *c, struct buf *why);
 
+/* Does this data directory have the file of a node's identity? If not, errno says why. */
+bool conf_input_has_identity(const char *data);
 /* Returns the id of the node whose data lies in the directory, which the caller frees. NULL if that is not known. */
 char *conf_input_stored_id(const char *data);
 

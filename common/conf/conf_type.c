@@ -42,13 +42,6 @@ static const struct unit no_units[] = {
 	{ NULL, 0 },
 };
 
-static bool take_quantity(const char *text, const struct unit *units, uint64_t *out)
-{
-	return (units == span_units   ? quantity_parse_ns
-		: units == byte_units ? quantity_parse_bytes
-				      : quantity_parse_count)(bytes_text(text), out);
-}
-
 static void show_quantity(uint64_t v, const struct unit *units, struct buf *to)
 {
 	const struct unit *u = units;
@@ -70,14 +63,14 @@ bool conf_means_off(const char *text)
 	return false;
 }
 
-static enum err read_quantity(uint64_t *field, const char *text, const struct unit *units, const char *form,
-    const struct conf_option *o, struct buf *why)
+static enum err read_quantity(uint64_t *field, const char *text, bool (*parse)(struct bytes, uint64_t *),
+    const char *form, const struct conf_option *o, struct buf *why)
 {
 	uint64_t v, min, max;
-	bool bounds = take_quantity(o->min, units, &min) && take_quantity(o->max, units, &max);
+	bool bounds = parse(bytes_text(o->min), &min) && parse(bytes_text(o->max), &max);
 
 	assert(bounds);
-	if (!take_quantity(text, units, &v)) {
+	if (!parse(bytes_text(text), &v)) {
 		buf_printf(why, "\"%s\" is not %s", text, form);
 		if (conf_means_off(text) && min == 0)
 			buf_printf(why, "; you may mean %s, which holdfast.conf(5) explains", o->min);
@@ -95,7 +88,7 @@ static enum err read_quantity(uint64_t *field, const char *text, const struct un
 
 static enum err read_number(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
-	return read_quantity(field, text, no_units, "a whole number", o, why);
+	return read_quantity(field, text, quantity_parse_count, "a whole number", o, why);
 }
 
 static void show_number(const void *field, struct buf *to)
@@ -108,7 +101,7 @@ const struct conf_type conf_type_number = { read_number, show_number, NULL, fals
 static enum err read_bytes(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
 	return read_quantity(
-	    field, text, byte_units, "a number of bytes like 4096, 64KiB, 1.5MiB, 1GB", o, why);
+	    field, text, quantity_parse_bytes, "a number of bytes like 4096, 64KiB, 1.5MiB, 1GB", o, why);
 }
 
 static void show_bytes(const void *field, struct buf *to)
@@ -124,8 +117,8 @@ static enum err read_size(void *field, const char *text, const struct conf_optio
 {
 	uint64_t wanted, most;
 
-	if (take_quantity(text, byte_units, &wanted) && take_quantity(o->max, byte_units, &most) &&
-	    wanted > most) {
+	if (quantity_parse_bytes(bytes_text(text), &wanted) &&
+	    quantity_parse_bytes(bytes_text(o->max), &most) && wanted > most) {
 		buf_printf(why, "%s is too large; %s is used instead", text, o->max);
 		text = o->max;
 	}
@@ -138,7 +131,7 @@ static enum err read_span(void *field, const char *text, const struct conf_optio
 {
 	uint64_t ns;
 	enum err e = read_quantity(
-	    &ns, text, span_units, "a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d", o, why);
+	    &ns, text, quantity_parse_ns, "a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d", o, why);
 
 	if (e == ERR_OK)
 		*(conf_span *)field = (struct span){ (int64_t)ns };
