@@ -169,6 +169,8 @@ void consul_call_wait(struct consul_call *c, int64_t ms)
 	struct fake_call *f = c->fake;
 
 	f->now = instant_add(f->now, span_ms(ms));
+	if (f->env.node.sessions_index != UINT64_MAX)
+		f->env.node.sessions_index = kv_meta(c->state->kv)->sessions_index;
 	if (c->status != 0 || fake_call_ops(f)->tick == NULL)
 		return;
 	fake_call_ops(f)->tick(&f->call);

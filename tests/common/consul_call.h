@@ -26,7 +26,7 @@ bool consul_call_step(struct consul_call *c);
 int consul_call_run(struct consul_call *c);
 /* Ends the last flight with an error. */
 void consul_call_fail(struct consul_call *c, enum err e, const char *text);
-/* Lets time pass, and gives the call a tick. */
+/* Lets time pass, and gives the call a tick. The node learns the index of sessions, unless the test has made it UINT64_MAX. */
 void consul_call_wait(struct consul_call *c, int64_t ms);
 /* Returns the last flight. */
 const struct fake_flight *consul_call_flight(const struct consul_call *c);

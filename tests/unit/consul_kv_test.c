@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/common/consul_call.h"
-#include "worker/api/consul/listing.h"
+#include "worker/api/consul/key_list.h"
 #include "worker/api/consul/query.h"
 
 /* /v1/kv of Consul's API, on a state machine in memory. The statuses and texts are those of Consul 1.7.3. */
@@ -318,7 +318,7 @@ static void a_list_of_large_folders_waits_too(void **state)
 	struct consul_call *c;
 
 	(void)state;
-	write_many("a/x/", LISTING_INDEX_KEYS_MAX);
+	write_many("a/x/", KEY_LIST_INDEX_KEYS_MAX);
 	write_key("PUT a/y");
 	write_key("PUT b");
 	c = begin_waiting("GET a/?keys&separator=/&index=3");

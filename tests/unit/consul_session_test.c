@@ -169,6 +169,83 @@ static void a_list_has_all_pages_and_waits_for_a_change(void **state)
 	consul_call_free(list);
 }
 
+/* Begins a query at the present index of sessions, and checks that it reads nothing for a minute, while keys change. */
+static struct consul_call *begin_quiet_query(const char *path)
+{
+	char *line = xasprintf(
+	    "GET session/%sindex=%llu", path, (unsigned long long)kv_meta(store.kv)->sessions_index);
+	struct consul_call *c = begin_request(line);
+
+	free(line);
+	for (int second = 0; second < 60; second++) {
+		expect("PUT kv/a", 200, "true");
+		consul_call_wait(c, 1000);
+		assert_int_equal(consul_call_run(c), 0);
+	}
+	assert_int_equal(c->fake->count, 1);
+	return c;
+}
+
+static void expect_wake(struct consul_call *c, bool has_session)
+{
+	consul_call_wait(c, 100);
+	assert_int_equal(consul_call_run(c), 200);
+	assert_int_equal(strstr(buf_text(&c->body), session) != NULL, has_session);
+	assert_int_equal(c->fake->count, 2);
+	assert_false(c->fake->call.endless);
+	consul_call_free(c);
+}
+
+static void a_query_of_sessions_reads_only_after_a_change(void **state)
+{
+	static const char *const paths[] = { "list?", "node/n1?stale&", "info/$?" };
+
+	(void)state;
+	make_session(CREATE);
+	for (size_t i = 0; i < 3; i++) {
+		struct consul_call *c = begin_quiet_query(paths[i]);
+
+		make_session(CREATE);
+		expect_wake(c, i < 2);
+		c = begin_quiet_query(paths[i]);
+		expect("PUT session/destroy/$", 200, "true");
+		expect_wake(c, false);
+	}
+}
+
+static void the_index_of_sessions_outlasts_a_restart(void **state)
+{
+	(void)state;
+	make_session(CREATE);
+	expect("PUT kv/a", 200, "true");
+	assert_int_equal(kv_commit(store.kv), ERR_OK);
+	kv_close(store.kv);
+	assert_int_equal(kv_open(&store.kv, store.table), ERR_OK);
+	assert_int_equal(kv_meta(store.kv)->sessions_index, 2);
+}
+
+static void a_query_of_sessions_polls_where_the_node_learns_of_no_change(void **state)
+{
+	struct consul_call *c;
+
+	(void)state;
+	make_session(CREATE);
+	c = begin_quiet_query("list?");
+	c->fake->env.node.sessions_index = UINT64_MAX;
+	for (int tick = 0; tick < 10; tick++) {
+		consul_call_wait(c, 100);
+		assert_int_equal(consul_call_run(c), 0);
+	}
+	assert_int_equal(c->fake->count, 1 + 5);
+	consul_call_free(c);
+
+	c = begin_quiet_query("list?");
+	c->fake->env.node.cut_off = true;
+	consul_call_wait(c, 100);
+	consul_call_fail(c, ERR_NO_LEADER, "");
+	expect_end(c, 500, "No cluster leader");
+}
+
 static void a_stale_query_of_sessions_gets_no_lower_index(void **state)
 {
 	static const char *const lines[] = { "GET session/list?stale&index=9&wait=1s",
@@ -179,10 +256,10 @@ static void a_stale_query_of_sessions_gets_no_lower_index(void **state)
 	for (size_t i = 0; i < 2; i++) {
 		struct consul_call *c = begin_request(lines[i]);
 
-		for (int ticks = 0; ticks < 5 && consul_call_flight(c)->level == LEVEL_STALE; ticks++) {
-			assert_int_equal(consul_call_run(c), 0);
-			consul_call_wait(c, 2000);
-		}
+		assert_int_equal(c->status, 0);
+		consul_call_wait(c, 2000);
+		assert_true(consul_call_step(c));
+		assert_int_equal(c->status, 0);
 		assert_int_equal(consul_call_flight(c)->level, LEVEL_LINEARIZABLE);
 		assert_int_equal(consul_call_run(c), 200);
 		consul_call_free(c);
@@ -320,6 +397,9 @@ int main(void)
 		TEST(a_session_lives_twice_its_ttl_and_has_a_bounded_delay),
 		TEST(a_session_is_shown_until_it_is_destroyed),
 		TEST(a_list_has_all_pages_and_waits_for_a_change),
+		TEST(a_query_of_sessions_reads_only_after_a_change),
+		TEST(the_index_of_sessions_outlasts_a_restart),
+		TEST(a_query_of_sessions_polls_where_the_node_learns_of_no_change),
 		TEST(a_stale_query_of_sessions_gets_no_lower_index),
 		TEST(a_txn_tells_what_each_verb_has_found),
 		TEST(a_txn_reports_every_failure_and_changes_nothing),

@@ -489,6 +489,7 @@ static void an_observer_hears_only_of_leaders(void **state)
 	assert_int_equal(proclaim_value(leader, "B"), GRPC_OK);
 	expect_observed(observer, "AB");
 	fail_flight(observer, ERR_COMPACTED, APPLIED_NO);
+	pass_time(observer, 200);
 	expect_observed(observer, "AB");
 	resign_key(leader);
 	expect_observed(observer, "ABC");
@@ -501,6 +502,29 @@ static void an_observer_hears_only_of_leaders(void **state)
 	resign_key(leader);
 	expect_queue("n/a=D ");
 	expect_observed(observer, "ABCD");
+}
+
+static void after_a_failed_watch_a_read_decides(void **state)
+{
+	Etcd__LeaderRequest q = ETCD__LEADER_REQUEST__INIT;
+
+	(void)state;
+	q.name = TEXT("n");
+	expect_win(begin_lock(0xa));
+	for (int observes = 0; observes < 2; observes++) {
+		struct fake_call *f = wait_in_line(
+		    observes ? begin_call("/v3electionpb.Election/Observe", &q.base, NULL) : begin_lock(0xb));
+
+		fail_flight(f, ERR_BUSY, APPLIED_NO);
+		pass_time(f, 199);
+		assert_false(step_call(f));
+		pass_time(f, 1);
+		assert_int_equal(last_flight(f)->kind, REQUEST_READ);
+		fail_flight(wait_in_line(f), ERR_FORBIDDEN, APPLIED_NO);
+		pass_time(f, 200);
+		fail_flight(f, ERR_UNAUTHENTICATED, APPLIED_NO);
+		expect_status(f, GRPC_UNAUTHENTICATED, "etcdserver: invalid auth token");
+	}
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -518,6 +542,7 @@ int main(void)
 		TEST(a_withdrawal_never_takes_what_another_call_has_won),
 		TEST(lease_0_makes_a_lease_that_lasts_through_the_wait),
 		TEST(an_observer_hears_only_of_leaders),
+		TEST(after_a_failed_watch_a_read_decides),
 	};
 
 	return cmocka_run_group_tests_name("etcd_queue", tests, NULL, NULL);

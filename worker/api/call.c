@@ -10,6 +10,13 @@ void call_render(struct call *c, const struct call_answer *a)
 	c->state = out->stream && !c->head_only ? CALL_BEGUN : CALL_ANSWERED;
 }
 
+size_t call_room(const struct call *c)
+{
+	size_t others = c->env->held - c->counted;
+
+	return others < c->env->held_max ? c->env->held_max - others : 0;
+}
+
 static void begin_single(struct call *c, const struct request *q)
 {
 	(void)q;

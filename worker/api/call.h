@@ -25,6 +25,8 @@ enum call_state {
 struct call_node {
 	uint64_t cluster, member, term; /* as in struct ipc_cluster */
 	uint64_t revision; /* the highest one that an answer has named */
+	/* As in struct ipc_cluster; also UINT64_MAX while there is no consensus worker. */
+	uint64_t sessions_index;
 	bool leaderless;
 	bool cut_off; /* leaderless for longer than an election takes */
 	bool stopping; /* this HTTP worker */
@@ -110,5 +112,7 @@ struct call_ops {
 extern const struct call_ops call_single;
 /* Makes the route's rendering of an answer the whole answer of the call, or its head if more answers follow. */
 void call_render(struct call *c, const struct call_answer *a);
+/* Returns how many bytes this call may hold: what the other calls leave of env->held_max. */
+size_t call_room(const struct call *c);
 
 #endif

@@ -49,6 +49,7 @@ static void on_cluster(void *arg, const struct ipc_cluster *m)
 		h->led_at = http_now(h);
 	node->member = m->member;
 	node->term = m->term;
+	node->sessions_index = m->sessions_index;
 	node->leaderless = m->leaderless != 0;
 	node->cut_off &= node->leaderless;
 	named_cluster_set(h, m->cluster);
@@ -148,6 +149,7 @@ static void on_consensus_gone(void *arg)
 
 	/* Set this first: answering a client may begin its next request, which must wait for the successor. */
 	h->here = false;
+	h->env.node.sessions_index = UINT64_MAX;
 	while ((f = flights_next(h->flights, &at)) != NULL) {
 		if (f->stream.begun && f->kind == REQUEST_WATCH) {
 			dispatch_suspend(f);

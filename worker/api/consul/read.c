@@ -1,40 +1,26 @@
 #include "worker/api/consul/read.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "common/text/text.h"
 #include "worker/api/consul/blocking.h"
 #include "worker/api/consul/json.h"
-#include "worker/api/consul/listing.h"
+#include "worker/api/consul/key_list.h"
 #include "worker/api/consul/reply.h"
 #include "worker/api/denial.h"
 
-/* Marks keep the position from which a watch goes on under a new consensus worker. */
-#define MARK_MS 30000
-/* After a watch has failed, the next read waits for this long, or for so many times as long as the last one took. */
-#define PAUSE_MS 200
-#define PAUSE_READS 10
 /* How often a list begins again because its revision was dropped between two pages. */
 #define RESTARTS_MAX 3
 
-enum read_stage { READ_READING, READ_WATCHING, READ_PAUSING };
-
-/* A call has one flight at a time. A read of one key that does not block needs none of this. */
+/* A read of one key that does not block needs none of this. */
 struct key_read {
-	enum read_stage stage;
-	enum read_level level;
-	struct listing listing; /* its prefix is also the one key */
-	struct instant until; /* of the wait */
-	struct instant began, due; /* of the last read, and of the next one while it pauses */
-	struct span took; /* the last read */
+	struct blocking_query query; /* the key of its step is the one key, or the prefix */
+	struct key_list list;
+	struct instant began; /* the last read */
 	uint64_t age_ms; /* of a list's first page */
-	uint64_t watch; /* its flight */
-	bool watch_is_open; /* that flight has had an answer, and is not over */
 	unsigned restarts;
 	bool polls; /* the client has no grant for the whole prefix, which a watch needs */
 	bool has_changed; /* a watch has had an event, or may have missed one */
-	uint8_t names[]; /* prefix and separator */
 };
 
 static bool is_list(const struct call *c)
@@ -42,86 +28,52 @@ static bool is_list(const struct call *c)
 	return c->note.consul.data == FORM_ENTRIES || c->note.consul.data == FORM_KEYS;
 }
 
-static bool is_wait_over(const struct call *c)
-{
-	const struct key_read *r = c->data;
-
-	return c->note.consul.index == 0 || c->env->node.stopping || instant_passed(r->until, c->env->now(c));
-}
-
 /* --- flights --- */
-
-static void ask_lookup(struct call *c, struct bytes key)
-{
-	operation_of_step(
-	    c->env->operation, REQUEST_READ, &(struct kv_step){ .kind = STEP_LOOKUP, .key = key });
-	c->env->ask(c, NULL);
-}
 
 static void ask_next_page(struct call *c)
 {
-	const struct key_read *r = c->data;
+	struct key_read *r = c->data;
 
 	operation_clear(c->env->operation);
-	listing_ask(&r->listing, r->level, c->env->operation);
-	c->env->ask(c, NULL);
+	if (is_list(c))
+		key_list_ask(&r->query.pager, c->env->operation);
+	else
+		pager_ask(&r->query.pager, NULL, c->env->operation);
+	long_poll_ask(c, &r->query.poll);
+}
+
+static void drop_list(struct call *c)
+{
+	struct key_read *r = c->data;
+
+	key_list_reset(&r->list);
+	pager_rewind(&r->query.pager);
+	c->held = 0;
 }
 
 static void begin_reading(struct call *c)
 {
 	struct key_read *r = c->data;
 
-	if (r->watch_is_open)
-		c->env->cancel(c, r->watch);
-	r->watch_is_open = false;
-	r->stage = READ_READING;
 	r->began = c->env->now(c);
-	listing_reset(&r->listing);
-	if (is_list(c)) {
-		ask_next_page(c);
-		return;
-	}
-	operation_clear(c->env->operation);
-	c->env->operation->level = r->level;
-	ask_lookup(c, r->listing.prefix);
+	drop_list(c);
+	ask_next_page(c);
 }
 
 static void begin_watching(struct call *c, uint64_t revision)
 {
-	struct operation *op = c->env->operation;
-	struct key_read *r = c->data;
-	struct buf keys = { 0 };
+	struct blocking_query *b = &((struct key_read *)c->data)->query;
+	const struct kv_keys keys = { .scope = is_list(c) ? SCOPE_PREFIX : SCOPE_KEY,
+		.key = b->pager.step.key };
 
-	kv_keys_put(&keys,
-	    &(struct kv_keys){ .scope = is_list(c) ? SCOPE_PREFIX : SCOPE_KEY, .key = r->listing.prefix });
-	operation_clear(op);
-	op->kind = REQUEST_WATCH;
-	op->level = r->level;
-	kv_watch_put(&op->txn, &(struct kv_watch){ .revision = revision,
-				   .flags = WATCH_PUTS | WATCH_DELETES,
-				   .progress_ms = MARK_MS,
-				   .keys = buf_bytes(&keys) });
-	buf_free(&keys);
-	r->stage = READ_WATCHING;
-	r->watch = c->env->ask(c, NULL);
-}
-
-static void begin_pausing(struct call *c)
-{
-	struct key_read *r = c->data;
-
-	r->stage = READ_PAUSING;
-	r->due =
-	    instant_add(c->env->now(c), (struct span){ MAX(span_ms(PAUSE_MS).ns, r->took.ns * PAUSE_READS) });
+	long_poll_watch(c, &b->poll,
+	    &(struct watch_target){ &keys, 1, WATCH_PUTS | WATCH_DELETES, b->pager.level, revision });
 }
 
 /* A query that waits holds no answer. */
 static void note_waiting(struct call *c)
 {
-	struct key_read *r = c->data;
-
-	listing_reset(&r->listing);
-	c->held = 0;
+	drop_list(c);
 	c->waits = c->endless = true;
 }
 
@@ -130,21 +82,21 @@ static bool waits_for_change(struct call *c, uint64_t index, uint64_t revision)
 {
 	struct key_read *r = c->data;
 	uint64_t asked = c->note.consul.index;
-	/* Such an index may have risen by a write elsewhere (LISTING_INDEX_KEYS_MAX). The events since the client's index tell. */
-	bool is_vague = r->listing.separator.size > 0 && index == revision && !r->has_changed;
+	/* The index of large folders is the present revision (KEY_LIST_INDEX_KEYS_MAX), so a write elsewhere may have raised it. A
+	 * watch from the client's index then shows whether the prefix has changed. */
+	bool is_inexact =
+	    r->query.pager.step.kind == STEP_LIST_FOLDER && index == revision && !r->has_changed;
 
-	r->took = instant_between(r->began, c->env->now(c));
-	/* The client may have its index from a node that is ahead of this one, and must not get a lower one. */
-	if (is_wait_over(c) && r->level == LEVEL_STALE && revision < asked) {
-		r->level = LEVEL_LINEARIZABLE;
+	if (blocking_raise_level(c, &r->query, revision)) {
 		begin_reading(c);
 		return true;
 	}
-	if (is_wait_over(c) || (index > asked && !is_vague))
+	if (blocking_is_over(c, &r->query) || (index > asked && !is_inexact))
 		return false;
 	note_waiting(c);
+	r->query.poll.read_time = instant_between(r->began, c->env->now(c));
 	if (r->polls)
-		begin_pausing(c);
+		long_poll_pause(c, &r->query.poll);
 	else
 		begin_watching(c, index > asked ? asked : revision);
 	return true;
@@ -197,13 +149,14 @@ static void finish_with_answer(struct call *c, const struct call_answer *given)
 static void finish_with_list(struct call *c)
 {
 	struct key_read *r = c->data;
-	/* Only the keys of the whole store are an empty list. */
-	bool found = r->listing.count > 0 || (r->listing.keys_only && r->listing.prefix.size == 0);
+	/* An empty list is 404, except for the keys of the whole store. */
+	bool found =
+	    r->list.count > 0 || (c->note.consul.data == FORM_KEYS && r->query.pager.step.key.size == 0);
 
 	c->status = found ? 200 : 404;
 	if (found) {
-		c->out = r->listing.json;
-		r->listing.json = (struct buf){ 0 };
+		c->out = r->list.json;
+		r->list.json = (struct buf){ 0 };
 	}
 	c->held = 0;
 	c->endless = false;
@@ -218,22 +171,22 @@ static void render_list_head(struct call *c, struct response *out)
 	out->status = c->status;
 	if (c->status == 200)
 		response_header(out, "Content-Type", "application/json");
-	if (r->listing.filtered)
+	if (r->list.filtered)
 		response_header(out, "X-Consul-Results-Filtered-By-ACLs", "true");
-	consul_read_headers(&(struct answer){ .age_ms = r->age_ms, .note = &c->note }, r->listing.index, out);
+	consul_read_headers(&(struct answer){ .age_ms = r->age_ms, .note = &c->note }, r->list.index, out);
 }
 
 /* Returns false if it has answered that the list is too large. */
 static bool has_room_for_list(struct call *c)
 {
 	const struct key_read *r = c->data;
-	size_t size = c->held = r->listing.json.size;
+	size_t size = c->held = r->list.json.size;
 
-	if (size > LISTING_BYTES_MAX)
+	if (size > KEY_LIST_BYTES_MAX)
 		consul_fail(c->env->response, 413,
 		    "the list is too large: it has more than %zu bytes; ask for a longer prefix",
-		    LISTING_BYTES_MAX);
-	else if (c->env->held - c->counted + size > c->env->held_max)
+		    KEY_LIST_BYTES_MAX);
+	else if (size > call_room(c))
 		consul_fail(c->env->response, 500,
 		    "the lists that this HTTP worker is collecting would take more than %zu bytes; repeat it "
 		    "later, "
@@ -245,44 +198,43 @@ static bool has_room_for_list(struct call *c)
 	return false;
 }
 
-/* Consul leaves out the keys that the client may not read, even if that is all of them. No index tells when that changes. */
+/* Consul leaves out the keys that the client may not read, even if that is all of them. No index shows when the grants change,
+ * so such a query waits for its whole time. */
 static void take_forbidden_list(struct call *c)
 {
 	struct key_read *r = c->data;
 
-	listing_reset(&r->listing);
-	if (!is_wait_over(c)) {
+	if (!blocking_is_over(c, &r->query)) {
 		note_waiting(c);
-		r->stage = READ_PAUSING;
-		r->due = r->until;
 		return;
 	}
-	r->listing.index = c->env->node.revision;
-	r->listing.filtered = true;
-	buf_append_text(&r->listing.json, r->listing.pretty ? "[]\n" : "[]");
+	drop_list(c);
+	r->list.index = c->env->node.revision;
+	r->list.filtered = true;
+	buf_append_text(&r->list.json, r->list.pretty ? "[]\n" : "[]");
 	finish_with_list(c);
 }
 
 static void take_list_page(struct call *c, const struct call_answer *given, const struct answer *a)
 {
 	struct key_read *r = c->data;
-	bool complete;
+	struct pager *pager = &r->query.pager;
 
 	if (denial_is(a->error) && a->needs.size > 0) {
 		take_forbidden_list(c);
-	} else if (a->error == ERR_COMPACTED && r->restarts++ < RESTARTS_MAX) {
+	} else if (pager_has_lost_revision(pager, a) && r->restarts++ < RESTARTS_MAX) {
 		begin_reading(c);
 	} else if (a->error != ERR_OK) {
 		finish_with_answer(c, given);
 	} else {
-		if (r->listing.revision == 0)
+		if (pager->revision == 0)
 			r->age_ms = a->age_ms;
-		complete = listing_take(&r->listing, &a->result);
+		key_list_add_page(&r->list, pager, &a->result);
 		if (!has_room_for_list(c))
 			return;
-		if (!complete)
+		if (pager->page.more)
 			ask_next_page(c);
-		else if (!waits_for_change(c, r->listing.index, r->listing.revision))
+		else if (!waits_for_change(c, r->list.index, pager->revision))
 			finish_with_list(c);
 	}
 }
@@ -297,67 +249,11 @@ static void take_lookup(struct call *c, const struct call_answer *given, const s
 		finish_with_answer(c, given);
 }
 
-/* Whatever has ended a watch, the next read either shows it to the client or makes up for it. */
-static void take_watch_answer(struct call *c, const struct ipc_answer *a)
-{
-	struct reader piece = reader_of(a->result);
-	struct key_read *r = c->data;
-	struct kv_events events;
-
-	r->watch_is_open = a->error == ERR_OK;
-	if (a->error != ERR_OK) {
-		r->has_changed = true;
-		r->polls |= denial_is((enum err)a->error);
-		begin_pausing(c);
-	} else if (kv_events_get(&piece, &events) && events.events.size > 0) {
-		r->has_changed = true;
-		begin_reading(c);
-	}
-	if (r->stage != READ_READING && is_wait_over(c))
-		begin_reading(c);
-}
-
-/* --- the call --- */
-
-static void begin_key_read(struct call *c, const struct request *q)
-{
-	const struct operation *op = c->env->operation;
-	struct key_read *r;
-
-	(void)q;
-	if (!is_list(c) && c->note.consul.index == 0) {
-		ask_lookup(c, buf_bytes(&op->key));
-		return;
-	}
-	r = c->data = xcalloc(1, sizeof(*r) + op->key.size + op->to.size);
-	if (op->key.size > 0)
-		memcpy(r->names, op->key.data, op->key.size);
-	if (op->to.size > 0)
-		memcpy(r->names + op->key.size, op->to.data, op->to.size);
-	r->listing = (struct listing){ .prefix = bytes_of(r->names, op->key.size),
-		.separator = bytes_of(r->names + op->key.size, op->to.size),
-		.keys_only = c->note.consul.data == FORM_KEYS,
-		.pretty = c->note.consul.pretty };
-	r->level = op->level;
-	r->until = consul_wait_until(c);
-	begin_reading(c);
-}
-
-static void answer_key_read(struct call *c, const struct call_answer *given)
+static void on_read_result(struct call *c, const struct call_answer *given)
 {
 	struct buf why = { 0 };
-	struct answer a;
+	struct answer a = dialect_decode(given->kind, given->from, &why);
 
-	c->note.consul.leaderless = c->env->node.leaderless;
-	if (c->data == NULL) {
-		call_render(c, given);
-		return;
-	}
-	if (given->kind == REQUEST_WATCH) {
-		take_watch_answer(c, given->from);
-		return;
-	}
-	a = dialect_decode(given->kind, given->from, &why);
 	if (is_list(c))
 		take_list_page(c, given, &a);
 	else
@@ -365,23 +261,81 @@ static void answer_key_read(struct call *c, const struct call_answer *given)
 	buf_free(&why);
 }
 
-/* A watch that has not begun cannot be cancelled. Its first answer comes soon. */
+/* --- the call --- */
+
+static struct kv_step step_of_read(const struct call *c)
+{
+	const struct operation *op = c->env->operation;
+	struct kv_step step = { .kind = STEP_LOOKUP, .key = buf_bytes(&op->key) };
+
+	if (is_list(c)) {
+		step.kind = op->to.size > 0 ? STEP_LIST_FOLDER : STEP_RANGE;
+		step.value = buf_bytes(&op->to);
+		step.flags = c->note.consul.data == FORM_KEYS ? KV_KEYS_ONLY : 0;
+	}
+	return step;
+}
+
+static void begin_key_read(struct call *c, const struct request *q)
+{
+	struct kv_step step = step_of_read(c);
+	struct key_read *r;
+
+	(void)q;
+	if (!is_list(c) && c->note.consul.index == 0) {
+		operation_of_step(c->env->operation, REQUEST_READ, &step);
+		c->env->ask(c, NULL);
+		return;
+	}
+	r = c->data = xcalloc(1, sizeof(*r));
+	r->list.pretty = c->note.consul.pretty;
+	blocking_init(c, &r->query, &step);
+	begin_reading(c);
+}
+
 static void tick_key_read(struct call *c)
 {
 	const struct key_read *r = c->data;
 
-	if (r == NULL || r->stage == READ_READING || (r->stage == READ_WATCHING && !r->watch_is_open))
-		return;
-	if (is_wait_over(c) || (r->stage == READ_PAUSING && instant_passed(r->due, c->env->now(c))))
+	if (r != NULL && !r->query.poll.asked &&
+	    (blocking_is_over(c, &r->query) || long_poll_is_due(c, &r->query.poll)))
 		begin_reading(c);
+}
+
+static void answer_key_read(struct call *c, const struct call_answer *given)
+{
+	struct key_read *r = c->data;
+	struct kv_events events;
+
+	c->note.consul.leaderless = c->env->node.leaderless;
+	if (r == NULL) {
+		call_render(c, given);
+		return;
+	}
+	switch (long_poll_receive(c, &r->query.poll, given, &events)) {
+	case LONG_POLL_RESULT:
+		on_read_result(c, given);
+		break;
+	case LONG_POLL_EVENTS:
+		r->has_changed = true;
+		begin_reading(c);
+		break;
+	case LONG_POLL_NOTHING:
+		r->has_changed |= r->query.poll.watch == 0;
+		r->polls |= denial_is((enum err)given->from->error);
+		tick_key_read(c);
+		break;
+	}
 }
 
 static void end_key_read(struct call *c)
 {
 	struct key_read *r = c->data;
 
-	if (r != NULL)
-		listing_reset(&r->listing);
+	if (r != NULL) {
+		key_list_reset(&r->list);
+		pager_fini(&r->query.pager);
+	}
 	free(r);
 }
 

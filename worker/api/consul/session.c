@@ -130,10 +130,3 @@ void consul_render_session(const struct answer *a, struct response *out)
 		consul_read_headers(a, step.count, out);
 	consul_reply(a->note, 200, out);
 }
-
-static uint64_t index_of_sessions(const struct answer *a)
-{
-	return consul_first_step(a).count;
-}
-
-const struct consul_polled consul_session_polled = { index_of_sessions };

@@ -2,7 +2,6 @@
 #define WORKER_API_CONSUL_SESSION_H
 
 #include "worker/api/call.h"
-#include "worker/api/consul/blocking.h"
 
 /* The routes under /v1/session/. */
 
@@ -20,15 +19,15 @@ enum err consul_parse_session_info(const struct request *q, struct bytes rest, s
 void consul_session_info_error(const struct answer *a, struct response *out);
 /* Of renew and info. */
 void consul_render_session(const struct answer *a, struct response *out);
-extern const struct consul_polled consul_session_polled;
 /* Appends the JSON object. */
 void consul_put_session(struct buf *to, const struct kv_session *s);
 /* Returns a zeroed one if the answer has none. */
 struct kv_step_result consul_first_step(const struct answer *a);
 
-/* session_list.c */
+/* session_read.c */
 enum err consul_parse_session_list(const struct request *q, struct bytes rest, struct operation *op);
 enum err consul_parse_session_node(const struct request *q, struct bytes rest, struct operation *op);
-extern const struct call_ops consul_session_list_call;
+/* Of these two and info, which may all be blocking queries. */
+extern const struct call_ops consul_session_read_call;
 
 #endif

@@ -1,13 +1,12 @@
 #include <stdlib.h>
 
 #include "common/crc.h"
-#include "worker/api/etcd/keys/pages.h"
 #include "worker/api/etcd/served.h"
 
 /* HashKV. The state hash will not do: it also covers leases, which change without a revision. So this reads the node's own
  * keys at the revision, after its status. */
 struct hashing {
-	struct pages pages;
+	struct pager pager;
 	bool has_status;
 	uint64_t compacted;
 	uint32_t hash;
@@ -17,17 +16,21 @@ static void free_hashing(void *state)
 {
 	struct hashing *h = state;
 
-	pages_fini(&h->pages);
+	pager_fini(&h->pager);
 	free(h);
 }
 
 static enum grpc_code parse_etcd_hash(struct unary_call *c, const void *request)
 {
 	const Etcd__HashKvRequest *q = request;
-	struct hashing *h = xmalloc(sizeof(*h));
+	struct hashing *h = xcalloc(1, sizeof(*h));
+	struct kv_step all = { .kind = STEP_RANGE };
 
-	*h = (struct hashing){ .pages = { .asked = q->revision > 0 ? (uint64_t)q->revision : 0,
-				   .level = LEVEL_STALE } };
+	if (q->revision > 0) {
+		all.flags = KV_REVISION;
+		all.revision = (uint64_t)q->revision;
+	}
+	pager_init(&h->pager, &all, LEVEL_STALE);
 	c->state = h;
 	c->free_state = free_hashing;
 	c->op->kind = REQUEST_STATUS;
@@ -38,10 +41,10 @@ static enum grpc_code hash_page(struct hashing *h, struct unary_call *c, const s
 {
 	struct buf encoded = { 0 };
 	struct kv_record record;
-	uint64_t count;
-	enum grpc_code code = pages_take(&h->pages, c, a, &count);
+	struct kv_step_result none;
+	enum grpc_code code = unary_receive_keys(c, &h->pager, a, &none);
 
-	while (code == GRPC_OK && pages_next(&h->pages, &record)) {
+	while (code == GRPC_OK && pager_next_key(&h->pager, &record)) {
 		buf_clear(&encoded);
 		kv_record_put(&encoded, &record);
 		h->hash = crc32c(h->hash, buf_bytes(&encoded));
@@ -61,16 +64,17 @@ static enum grpc_code render_etcd_hash(struct unary_call *c, const struct answer
 		return code;
 	if (!h->has_status)
 		h->compacted = a->status.compacted;
-	if (!h->has_status || h->pages.more) {
+	if (!h->has_status || h->pager.page.more) {
 		h->has_status = true;
-		pages_ask(&h->pages, c, PAGES_RECORDS, 0);
+		unary_ask_keys(c, &h->pager, NULL);
 		return GRPC_OK;
 	}
-	header = unary_header(c, h->pages.present);
+	header = unary_header(c, h->pager.revision);
 	response.header = &header;
 	response.hash = h->hash;
 	response.compact_revision = h->compacted != 0 ? (int64_t)h->compacted : -1;
-	response.hash_revision = (int64_t)(h->pages.asked != 0 ? h->pages.asked : h->pages.present);
+	response.hash_revision =
+	    (int64_t)(h->pager.step.revision != 0 ? h->pager.step.revision : h->pager.revision);
 	proto_pack(c->out, &response.base);
 	return GRPC_OK;
 }

@@ -1,14 +1,13 @@
 #include <stdlib.h>
 
-#include "worker/api/etcd/keys/pages.h"
 #include "worker/api/etcd/keys/results.h"
 #include "worker/api/etcd/served.h"
 #include "worker/api/etcd/keys/steps.h"
 
 /* A Range of more than one plain key. It is read in pages and selected here, so it may have any size, and does not hold up
  * the writes. */
-struct listing {
-	struct pages pages;
+struct range_read {
+	struct pager pager;
 	struct kv_selection selection;
 	bool keys_only;
 	uint64_t limit; /* UINT64_MAX: none */
@@ -17,37 +16,60 @@ struct listing {
 	struct buf unsorted; /* those records, unless the order is that of the keys */
 };
 
-static void free_listing(void *state)
+static void free_range_read(void *state)
 {
-	struct listing *l = state;
+	struct range_read *l = state;
 
-	pages_fini(&l->pages);
+	pager_fini(&l->pager);
 	buf_free(&l->unsorted);
 	free(l);
 }
 
-/* Otherwise all keys come by, and are counted then. */
-static bool may_end_early(const struct listing *l)
+/* Can the pages stop at the limit? Then a STEP_COUNT counts the keys of the range. Otherwise they are counted as they are read. */
+static bool may_end_early(const struct range_read *l)
 {
 	return l->selection.order == ORDER_KEY && l->limit != UINT64_MAX;
 }
 
-static void ask_listing_page(struct listing *l, struct unary_call *c)
+/* Returns a step of this kind for the bounds and the revision of `range`. */
+static struct kv_step step_over_range(enum kv_step_kind kind, const struct kv_step *range)
 {
-	bool first = l->pages.present == 0, exact = may_end_early(l) && !kv_selection_filters(&l->selection);
+	return (struct kv_step){ .kind = (uint8_t)kind,
+		.key = range->key,
+		.to = range->to,
+		.flags = (uint8_t)((range->flags & KV_INTERVAL) | (range->revision != 0 ? KV_REVISION : 0)),
+		.revision = range->revision };
+}
+
+static struct kv_step step_of_pages(const struct range_read *l, const struct kv_step *range)
+{
+	struct kv_step step = step_over_range(STEP_RANGE, range);
 
 	if (l->selection.count_only)
-		pages_ask(&l->pages, c, PAGES_COUNT, 0);
-	else
-		pages_ask(&l->pages, c, PAGES_RECORDS | (first && may_end_early(l) ? PAGES_COUNT : 0U),
-		    exact ? l->limit - l->admitted : 0);
+		return step_over_range(STEP_COUNT, range);
+	if (l->keys_only && l->selection.order != ORDER_VALUE)
+		step.flags |= KV_KEYS_ONLY;
+	if (l->selection.descending && l->selection.order == ORDER_KEY)
+		step.flags |= KV_REVERSE;
+	return step;
+}
+
+static void ask_range_page(struct range_read *l, struct unary_call *c)
+{
+	struct kv_step count = step_over_range(STEP_COUNT, &l->pager.step);
+	bool is_limited = may_end_early(l) && !l->selection.count_only;
+	uint64_t wanted = l->limit - l->admitted;
+
+	if (is_limited && !kv_selection_filters(&l->selection))
+		l->pager.step.limit = wanted < KV_PAGE_KEYS_MAX ? (uint32_t)wanted : 0;
+	unary_ask_keys(c, &l->pager, is_limited && l->pager.revision == 0 ? &count : NULL);
 }
 
 static enum grpc_code parse_etcd_range(struct unary_call *c, const void *request)
 {
 	const Etcd__RangeRequest *q = request;
 	struct kv_selection selection;
-	struct listing *l;
+	struct range_read *l;
 	struct kv_step step;
 	enum grpc_code code = etcd_range_step(c->op, q, &step, &selection);
 
@@ -59,24 +81,19 @@ static enum grpc_code parse_etcd_range(struct unary_call *c, const void *request
 		return GRPC_OK;
 	}
 	c->state = l = xmalloc(sizeof(*l));
-	c->free_state = free_listing;
-	*l = (struct listing){
-		.pages = { .flags = step.flags & KV_INTERVAL, .asked = step.revision, .level = c->op->level },
+	c->free_state = free_range_read;
+	*l = (struct range_read){
 		.selection = selection,
 		.keys_only = q->keys_only,
 		.limit = q->limit > 0 ? (uint64_t)q->limit : UINT64_MAX,
 	};
-	buf_append(&l->pages.key, step.key);
-	buf_append(&l->pages.to, step.to);
-	if (q->keys_only && selection.order != ORDER_VALUE)
-		l->pages.flags |= KV_KEYS_ONLY;
-	if (selection.descending && selection.order == ORDER_KEY)
-		l->pages.flags |= KV_REVERSE;
-	ask_listing_page(l, c);
+	step = step_of_pages(l, &step);
+	pager_init(&l->pager, &step, c->op->level);
+	ask_range_page(l, c);
 	return GRPC_OK;
 }
 
-static void take_listed(struct listing *l, const struct kv_record *record, struct buf *out)
+static void add_range_record(struct range_read *l, const struct kv_record *record, struct buf *out)
 {
 	l->count += !may_end_early(l);
 	if (!kv_selection_admits(&l->selection, record->create, record->modify))
@@ -88,7 +105,7 @@ static void take_listed(struct listing *l, const struct kv_record *record, struc
 		etcd_put_range_record(out, record);
 }
 
-static void put_sorted_listing(const struct listing *l, struct buf *out)
+static void put_sorted_range(const struct range_read *l, struct buf *out)
 {
 	size_t count;
 	struct kv_ranked *sorted = kv_selection_sort(&l->selection, buf_bytes(&l->unsorted), &count);
@@ -105,16 +122,16 @@ static void put_sorted_listing(const struct listing *l, struct buf *out)
 	free(sorted);
 }
 
-/* Is it known that the limit leaves records out? Without filters the count tells. */
-static bool is_cut(const struct listing *l)
+/* Is it known that the limit leaves records out? Without filters, the count of the range shows that. */
+static bool is_cut(const struct range_read *l)
 {
 	return l->admitted > l->limit ||
 	       (l->admitted == l->limit && l->count > l->limit && !kv_selection_filters(&l->selection));
 }
 
-static bool is_listing_over(const struct listing *l)
+static bool is_range_read_over(const struct range_read *l)
 {
-	if (!l->pages.more)
+	if (!l->pager.page.more)
 		return true;
 	return may_end_early(l) &&
 	       (kv_selection_filters(&l->selection) ? l->admitted > l->limit : l->admitted >= l->limit);
@@ -122,28 +139,33 @@ static bool is_listing_over(const struct listing *l)
 
 static enum grpc_code render_etcd_range(struct unary_call *c, const struct answer *a)
 {
-	struct listing *l = c->state;
+	struct range_read *l = c->state;
+	struct kv_step_result count;
 	struct kv_record record;
 	Etcd__Header header;
 	enum grpc_code code;
 
 	if (l == NULL)
 		return a->error == ERR_OK ? etcd_render_step(c, a) : etcd_fail_for(&c->op->why, a);
-	if ((code = pages_take(&l->pages, c, a, &l->count)) != GRPC_OK)
+	if ((code = unary_receive_keys(c, &l->pager, a, &count)) != GRPC_OK)
 		return code;
-	while (pages_next(&l->pages, &record))
-		take_listed(l, &record, c->out);
-	/* To sort them takes an array, and a second copy. */
+	if (l->selection.count_only)
+		count = l->pager.page;
+	if (count.kind == STEP_COUNT)
+		l->count = count.count;
+	while (pager_next_key(&l->pager, &record))
+		add_range_record(l, &record, c->out);
+	/* Sorting the records takes an array, and a second copy of them. */
 	c->held = l->selection.order == ORDER_KEY
 		      ? 0
 		      : 2 * l->unsorted.size + l->admitted * sizeof(struct kv_ranked);
-	if (!is_listing_over(l)) {
-		ask_listing_page(l, c);
+	if (!is_range_read_over(l)) {
+		ask_range_page(l, c);
 		return GRPC_OK;
 	}
 	if (l->selection.order != ORDER_KEY)
-		put_sorted_listing(l, c->out);
-	header = unary_header(c, l->pages.present);
+		put_sorted_range(l, c->out);
+	header = unary_header(c, l->pager.revision);
 	etcd_put_range_summary(c->out, &header, l->count, is_cut(l));
 	return GRPC_OK;
 }

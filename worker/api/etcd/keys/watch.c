@@ -361,12 +361,12 @@ static void answer_watch_stream(struct call *c, const struct call_answer *told)
 	else if (e == ERR_OK && !take_etcd_piece(c, w, told->from))
 		grpc_finish(c, etcd_fail_for(grpc_why(c), &(struct answer){ .error = ERR_INTERNAL }));
 	else if (e == ERR_OK && w->events.partial.size > 0 &&
-		 c->held > MIN(grpc_room(c), WATCH_HELD_BYTES_MAX))
+		 c->held > MIN(call_room(c), WATCH_HELD_BYTES_MAX))
 		grpc_finish(
 		    c, etcd_fail_with(grpc_why(c), GRPC_RESOURCE_EXHAUSTED,
 			   "the events of one revision need more than the %zu bytes that this node has for "
 			   "them; read the keys again",
-			   MIN(grpc_room(c), WATCH_HELD_BYTES_MAX)));
+			   MIN(call_room(c), WATCH_HELD_BYTES_MAX)));
 	grpc_stream_pump(c);
 }
 

@@ -63,47 +63,69 @@ static enum grpc_code render_etcd_revoke(struct unary_call *c, const struct answ
 const struct unary etcd_lease_revoke = { &etcd__lease_id__descriptor, parse_etcd_revoke, render_etcd_revoke,
 	{ ERR_OK } };
 
-/* --- LeaseTimeToLive --- */
+/* --- the methods that read in pages --- */
 
-struct lease_query {
+struct lease_read {
+	struct pager pager;
+	/* LeaseTimeToLive: */
 	int64_t id;
 	bool keys;
 	size_t key_bytes; /* in the response so far */
+	/* LeaseLeases: */
+	struct buf ends; /* of struct kv_lease_end */
 };
 
-static void ask_lease_page(struct unary_call *c, const struct lease_query *query, struct bytes after)
+static void free_lease_read(void *state)
 {
-	struct kv_step step = make_lease_step(STEP_GET_LEASE, (uint64_t)query->id);
+	struct lease_read *l = state;
 
-	step.after = after;
-	step.limit = query->keys ? 0 : 1;
-	c->asks = true;
-	c->op->kind = REQUEST_READ;
-	operation_begin_steps(c->op);
-	/* No lease has another id, but the header needs the revision. */
-	if (query->id > 0)
-		kv_step_put(&c->op->txn, &step);
-	operation_end(c->op);
+	pager_fini(&l->pager);
+	buf_free(&l->ends);
+	free(l);
 }
+
+static struct lease_read *begin_lease_read(struct unary_call *c, const struct kv_step *step)
+{
+	struct lease_read *l = c->state = xcalloc(1, sizeof(*l));
+
+	c->free_state = free_lease_read;
+	pager_init(&l->pager, step, LEVEL_LINEARIZABLE);
+	return l;
+}
+
+static enum grpc_code ask_lease_page(struct unary_call *c, const struct lease_read *l)
+{
+	pager_ask(&l->pager, NULL, c->op);
+	c->asks = true;
+	return GRPC_OK;
+}
+
+/* --- LeaseTimeToLive --- */
 
 static enum grpc_code parse_etcd_time_to_live(struct unary_call *c, const void *request)
 {
 	const Etcd__LeaseTimeToLiveRequest *q = request;
-	struct lease_query *query = xmalloc(sizeof(*query));
+	struct kv_step step = make_lease_step(STEP_GET_LEASE, (uint64_t)q->id);
+	struct lease_read *l;
 
-	*query = (struct lease_query){ .id = q->id, .keys = q->keys };
-	c->state = query;
-	c->free_state = free;
-	ask_lease_page(c, query, (struct bytes){ NULL, 0 });
+	step.limit = q->keys ? 0 : 1;
+	l = begin_lease_read(c, &step);
+	l->id = q->id;
+	l->keys = q->keys;
+	if (q->id > 0)
+		return ask_lease_page(c, l);
+	/* No lease has such an id. A read without steps gives the revision for the header. */
+	c->op->kind = REQUEST_READ;
+	operation_begin_steps(c->op);
+	operation_end(c->op);
 	return GRPC_OK;
 }
 
-/* Returns the last key. */
-static struct bytes put_lease_keys(struct reader *records, struct buf *out)
+static void put_lease_keys(struct pager *pager, struct buf *out)
 {
-	struct kv_record record = { 0 };
+	struct kv_record record;
 
-	while (records->left > 0 && kv_record_get(records, &record)) {
+	while (pager_next_key(pager, &record)) {
 		Etcd__LeaseTimeToLiveResponse part = ETCD__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
 		ProtobufCBinaryData key = proto_data(record.key);
 
@@ -111,32 +133,29 @@ static struct bytes put_lease_keys(struct reader *records, struct buf *out)
 		part.keys = &key;
 		proto_pack(out, &part.base);
 	}
-	return record.key;
 }
 
 static enum grpc_code render_etcd_time_to_live(struct unary_call *c, const struct answer *a)
 {
 	Etcd__LeaseTimeToLiveResponse response = ETCD__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
 	Etcd__Header header = unary_header(c, a->result.revision);
-	struct kv_step_result step = unary_first_step(a);
-	struct reader r = reader_of(step.records);
-	struct lease_query *query = c->state;
-	size_t start = c->out->size - query->key_bytes;
+	struct lease_read *l = c->state;
+	size_t start = c->out->size - l->key_bytes;
 	struct kv_lease lease;
 
 	response.header = &header;
-	response.id = query->id;
-	if (a->error == ERR_NO_LEASE || !kv_lease_get(&r, &lease)) {
+	response.id = l->id;
+	pager_receive(&l->pager, &a->result);
+	/* Each page begins with the lease itself. */
+	if (a->error == ERR_NO_LEASE || !kv_lease_get(&l->pager.records, &lease)) {
 		c->out->size = start;
 		response.ttl = -1;
 	} else {
-		struct bytes last = query->keys ? put_lease_keys(&r, c->out) : (struct bytes){ NULL, 0 };
-
-		query->key_bytes = c->out->size - start;
-		if (query->keys && step.more) {
-			ask_lease_page(c, query, last);
-			return GRPC_OK;
-		}
+		if (l->keys)
+			put_lease_keys(&l->pager, c->out);
+		l->key_bytes = c->out->size - start;
+		if (l->keys && l->pager.page.more)
+			return ask_lease_page(c, l);
 		response.ttl = (int64_t)(lease.left_ms / 1000);
 		response.granted_ttl = (int64_t)(lease.ttl_ms / 1000);
 	}
@@ -149,41 +168,13 @@ const struct unary etcd_lease_time_to_live = { &etcd__lease_time_to_live_request
 
 /* --- LeaseLeases: the pages come in the order of ids, but etcd lists the lease first that ends first --- */
 
-struct lease_listing {
-	struct buf ends; /* of struct kv_lease_end */
-	bool
-	    exact; /* the pages have kv_lease_end. Below feature level 9 they tell only the time that is left */
-};
-
-static void free_lease_listing(void *state)
-{
-	struct lease_listing *l = state;
-
-	buf_free(&l->ends);
-	free(l);
-}
-
-static enum grpc_code ask_leases_above(struct unary_call *c, uint64_t id)
-{
-	const struct lease_listing *l = c->state;
-	struct kv_step step = make_lease_step(STEP_LIST_LEASES, id);
-
-	if (l->exact)
-		step.flags |= KV_KEYS_ONLY;
-	c->asks = true;
-	operation_of_step(c->op, REQUEST_READ, &step);
-	return GRPC_OK;
-}
-
 static enum grpc_code parse_etcd_leases(struct unary_call *c, const void *request)
 {
-	struct lease_listing *l = xmalloc(sizeof(*l));
+	struct kv_step step = make_lease_step(STEP_LIST_LEASES, 0);
 
 	(void)request;
-	*l = (struct lease_listing){ .exact = true };
-	c->state = l;
-	c->free_state = free_lease_listing;
-	return ask_leases_above(c, 0);
+	step.flags |= KV_KEYS_ONLY;
+	return ask_lease_page(c, begin_lease_read(c, &step));
 }
 
 /* etcd's clock is finer, so there the leases of one millisecond end in the order of their grants. */
@@ -216,38 +207,26 @@ static void put_leases_by_end(struct buf *listed, struct buf *out)
 	}
 }
 
-static bool get_lease_end(struct reader *r, bool exact, struct kv_lease_end *out)
-{
-	struct kv_lease lease;
-
-	if (exact)
-		return kv_lease_end_get(r, out);
-	if (!kv_lease_get(r, &lease))
-		return false;
-	*out = (struct kv_lease_end){ .id = lease.id, .deadline_ms = lease.left_ms };
-	return true;
-}
-
 static enum grpc_code render_etcd_leases(struct unary_call *c, const struct answer *a)
 {
-	struct kv_step_result step = unary_first_step(a);
-	struct reader r = reader_of(step.records);
-	struct lease_listing *l = c->state;
-	struct kv_lease_end end = { 0 };
+	struct lease_read *l = c->state;
+	struct kv_lease_end end;
 
-	if (a->error == ERR_VERSION && l->exact) {
-		l->exact = false;
+	/* Below feature level 9 the pages have no exact ends, only the times that are left. */
+	if (a->error == ERR_VERSION && (l->pager.step.flags & KV_KEYS_ONLY) != 0) {
+		l->pager.step.flags = KV_EXTENDED;
+		pager_rewind(&l->pager);
 		buf_clear(&l->ends);
-		return ask_leases_above(c, 0);
+		return ask_lease_page(c, l);
 	}
 	if (a->error != ERR_OK)
 		return etcd_fail_for(&c->op->why, a);
-	/* One behind `count` only tells where the page ends. */
-	for (uint64_t i = 0; r.left > 0 && get_lease_end(&r, l->exact, &end) && i < step.count; i++)
+	pager_receive(&l->pager, &a->result);
+	while (pager_next_lease(&l->pager, &end))
 		buf_append(&l->ends, bytes_of(&end, sizeof(end)));
 	c->held = l->ends.size;
-	if (step.more)
-		return ask_leases_above(c, end.id);
+	if (l->pager.page.more)
+		return ask_lease_page(c, l);
 	put_leases_by_end(&l->ends, c->out);
 	unary_put_header(c, a->result.revision);
 	return GRPC_OK;

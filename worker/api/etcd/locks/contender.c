@@ -4,18 +4,9 @@
 
 #include "worker/api/etcd/locks/queue.h"
 
-/*
- * A contender has one flight at a time. Its flights ignore the deadline of the call, because it must learn their outcome.
- *
- * Several calls may have the same lease, and so the same key: a client repeats its call after a timeout. The withdrawal of one must
- * not delete a key that another has won. So each call writes the key, wins only while its write is the last, and deletes the key
- * only under that same condition.
- */
-
 /* As in etcd. */
 #define OWN_LEASE_MS 60000
 #define RENEWAL_MS (OWN_LEASE_MS / 3)
-#define RETRY_MS 500
 #define WITHDRAWAL_MS 60000
 
 static struct bytes prefix_of_contender(const struct contender *w)
@@ -49,8 +40,8 @@ static void make_join(struct operation *op, const struct contender *w)
 		.flags = KV_EXTENDED,
 		.lease = w->lease };
 
-	/* It has joined before, and another call has written the key since. Or it only needs a revision for its withdrawal, while its
-	 * client may have gone on with another call. */
+	/* Two kinds of write must neither create the key nor change its value: one that takes the key back from another call, and one
+	 * of a detached call, which only needs a revision for its withdrawal. The client may have gone on with another call. */
 	if (w->create != 0 || w->detached) {
 		put_key_guard(
 		    op, w, TARGET_CREATE, w->create != 0 ? RELATION_EQUAL : RELATION_GREATER, w->create);
@@ -65,7 +56,7 @@ static void make_join(struct operation *op, const struct contender *w)
 	operation_end(op);
 }
 
-/* The key alone would not do: it can outlive its lease for a moment. */
+/* A look reads the lease too, because a key can outlive its lease for a moment. */
 static void make_look(struct operation *op, const struct contender *w)
 {
 	op->kind = REQUEST_READ;
@@ -98,37 +89,16 @@ static bool has_key_to_withdraw(const struct contender *w)
 	return w->unsure || (w->written != 0 && !w->may_be_held);
 }
 
-static void cancel_contender_watch(struct call *c)
-{
-	struct contender *w = c->data;
-
-	if (w->watch != 0)
-		c->env->cancel(c, w->watch);
-	w->watch = 0;
-}
-
-static uint64_t ask_for_contender(struct call *c, enum contender_stage stage)
-{
-	struct contender *w = c->data;
-
-	w->stage = stage;
-	w->asked = true;
-	w->due = INSTANT_NEVER;
-	return c->env->ask(c, NULL);
-}
-
-/* Begins any stage but CONTENDER_WATCHES. */
 static void enter_stage(struct call *c, enum contender_stage stage)
 {
 	struct operation *op = c->env->operation;
 	struct contender *w = c->data;
 
-	cancel_contender_watch(c);
 	if (w->detached && !has_key_to_withdraw(w)) {
 		grpc_finish(c, GRPC_CANCELLED);
 		return;
 	}
-	/* Only a further write tells which revision the withdrawal must name. */
+	/* After a write without an answer, only a further write shows which revision the withdrawal must name. */
 	if (w->detached)
 		stage = w->unsure && !w->owns_lease ? CONTENDER_JOINS : CONTENDER_WITHDRAWS;
 	operation_clear(op);
@@ -141,7 +111,8 @@ static void enter_stage(struct call *c, enum contender_stage stage)
 		make_withdrawal(op, w);
 	else
 		make_look(op, w);
-	ask_for_contender(c, stage);
+	w->stage = stage;
+	long_poll_ask(c, &w->poll);
 }
 
 static void join_with_lease(struct call *c, uint64_t lease)
@@ -158,11 +129,9 @@ static void watch_predecessor(struct call *c, struct bytes predecessor, uint64_t
 	struct contender *w = c->data;
 	const struct kv_keys keys[] = { { .key = predecessor }, { .key = buf_bytes(&w->key) } };
 
-	operation_clear(c->env->operation);
-	queue_watch(c->env->operation, keys, 2, WATCH_DELETES, revision);
-	w->watch = ask_for_contender(c, CONTENDER_WATCHES);
+	long_poll_watch(c, &w->poll, &(struct watch_target){ keys, 2, WATCH_DELETES, LEVEL_STALE, revision });
 	if (w->owns_lease)
-		w->due = from_now(c, RENEWAL_MS);
+		w->poll.due = from_now(c, RENEWAL_MS);
 }
 
 static void win_contest(struct call *c, uint64_t revision)
@@ -228,16 +197,6 @@ static void take_queue_state(struct call *c, struct reader steps, uint64_t revis
 		win_contest(c, revision);
 }
 
-static void take_contender_piece(struct call *c, const struct ipc_answer *a)
-{
-	struct contender *w = c->data;
-	struct reader r = reader_of(a->result);
-	struct kv_events piece;
-
-	if (w->detached || !kv_events_get(&r, &piece) || piece.events.size > 0)
-		enter_stage(c, CONTENDER_LOOKS);
-}
-
 static void take_contender_failure(struct call *c, const struct answer *a)
 {
 	struct contender *w = c->data;
@@ -245,33 +204,28 @@ static void take_contender_failure(struct call *c, const struct answer *a)
 
 	if (w->stage == CONTENDER_JOINS)
 		w->unsure = passes && (w->unsure || a->applied != APPLIED_NO);
-	/* Whatever has ended a watch, the next look tells whether it matters. */
-	if (w->stage == CONTENDER_WATCHES || (passes && (w->unsure || w->written != 0))) {
-		w->watch = 0;
-		w->due = from_now(c, RETRY_MS);
-	} else if (w->written != 0 && (a->error == ERR_NO_LEASE || a->error == ERR_CONDITION)) {
+	/* A contender that may have a key in the queue keeps its place through a trouble that passes. */
+	if (passes && (w->unsure || w->written != 0))
+		long_poll_pause(c, &w->poll);
+	else if (w->written != 0 && (a->error == ERR_NO_LEASE || a->error == ERR_CONDITION))
 		lose_place(c);
-	} else {
+	else
 		grpc_finish(c, etcd_fail_for(grpc_why(c), a));
-	}
 }
 
-void contender_answer(struct call *c, const struct call_answer *told)
+static void on_contender_result(struct call *c, const struct call_answer *given)
 {
 	struct contender *w = c->data;
 	struct buf why = { 0 };
-	struct answer a = dialect_decode(told->kind, told->from, &why);
+	struct answer a = dialect_decode(given->kind, given->from, &why);
 	struct reader steps = reader_of(a.result.steps);
 
-	w->asked = false;
 	if (a.error != ERR_OK)
 		take_contender_failure(c, &a);
 	else if (w->stage == CONTENDER_GRANTS)
 		join_with_lease(c, take_lease_result(&steps).id);
 	else if (w->stage == CONTENDER_JOINS)
 		take_written_key(c, steps, a.result.revision);
-	else if (w->stage == CONTENDER_WATCHES)
-		take_contender_piece(c, told->from);
 	else if (w->stage == CONTENDER_WITHDRAWS)
 		grpc_finish(c, GRPC_CANCELLED);
 	else if (w->detached)
@@ -279,6 +233,18 @@ void contender_answer(struct call *c, const struct call_answer *told)
 	else
 		take_queue_state(c, steps, a.result.revision);
 	buf_free(&why);
+}
+
+void contender_answer(struct call *c, const struct call_answer *given)
+{
+	struct contender *w = c->data;
+	struct kv_events events;
+	enum long_poll_news news = long_poll_receive(c, &w->poll, given, &events);
+
+	if (news == LONG_POLL_RESULT)
+		on_contender_result(c, given);
+	else if (news == LONG_POLL_EVENTS || w->detached)
+		enter_stage(c, CONTENDER_LOOKS);
 }
 
 /* --- the call --- */
@@ -294,7 +260,7 @@ static enum grpc_code check_contender(struct call *c, struct bytes name, int64_t
 		return etcd_fail(grpc_why(c), ETCD_NO_LEASE);
 	if (value.size > limits->value_bytes)
 		return etcd_fail(grpc_why(c), ETCD_TOO_LARGE);
-	if (value.size > grpc_room(c))
+	if (value.size > call_room(c))
 		return etcd_fail(grpc_why(c), ETCD_TOO_MANY_REQUESTS);
 	return queue_take_name(name, limits->key_bytes, &w->key, grpc_why(c));
 }
@@ -337,8 +303,8 @@ void contender_tick(struct call *c)
 {
 	struct contender *w = c->data;
 
-	if (!expire_contender(c) && !w->asked && instant_passed(w->due, c->env->now(c)))
-		enter_stage(c, w->stage == CONTENDER_WATCHES ? CONTENDER_LOOKS : w->stage);
+	if (!expire_contender(c) && long_poll_is_due(c, &w->poll))
+		enter_stage(c, w->stage);
 }
 
 void contender_stop(struct call *c)
@@ -352,9 +318,9 @@ bool contender_detaches(struct call *c)
 	struct contender *w = c->data;
 
 	w->detached = true;
-	w->due = c->env->now(c);
+	w->poll.due = c->env->now(c);
 	w->give_up = from_now(c, WITHDRAWAL_MS);
-	return has_key_to_withdraw(w) || (w->stage == CONTENDER_JOINS && w->asked);
+	return has_key_to_withdraw(w) || (w->stage == CONTENDER_JOINS && w->poll.asked);
 }
 
 void contender_end(struct call *c)

@@ -1,6 +1,7 @@
 #include "worker/api/etcd/calls.h"
 #include "worker/api/etcd/rpc/grpc_request.h"
 #include "worker/api/etcd/locks/queue.h"
+#include "worker/api/long_poll.h"
 
 /* Election.Observe. It reads who leads, and then watches the queue until the leader's key is deleted. */
 
@@ -8,18 +9,20 @@ struct observer {
 	struct grpc_call grpc;
 	struct buf prefix;
 	bool has_leader;
-	struct buf key; /* this and the modify revision are those of the last response */
-	uint64_t told;
-	uint64_t watch;
+	/* The leader in the last response, so that a new read does not report it again. */
+	struct buf key;
+	uint64_t modify;
+	struct long_poll poll;
 };
 
 static void read_election(struct call *c)
 {
-	const struct observer *o = c->data;
+	struct observer *o = c->data;
 
 	operation_clear(c->env->operation);
 	queue_read_first(c->env->operation, buf_bytes(&o->prefix));
-	grpc_ask(c, NULL);
+	c->env->operation->patient = true;
+	long_poll_ask(c, &o->poll);
 }
 
 static void tell_leader(struct call *c, const struct kv_record *leader, uint64_t revision)
@@ -29,9 +32,9 @@ static void tell_leader(struct call *c, const struct kv_record *leader, uint64_t
 	Etcd__KeyValue kv = proto_key_value(leader);
 	struct observer *o = c->data;
 
-	if (leader->modify == o->told && bytes_equal(leader->key, buf_bytes(&o->key)))
+	if (leader->modify == o->modify && bytes_equal(leader->key, buf_bytes(&o->key)))
 		return;
-	o->told = leader->modify;
+	o->modify = leader->modify;
 	buf_clear(&o->key);
 	buf_append(&o->key, leader->key);
 	response.header = &header;
@@ -39,7 +42,7 @@ static void tell_leader(struct call *c, const struct kv_record *leader, uint64_t
 	grpc_put_message(c, &response.base);
 }
 
-static void take_election(struct call *c, const struct kv_result *result)
+static void follow_election(struct call *c, const struct kv_result *result)
 {
 	struct observer *o = c->data;
 	struct reader steps = reader_of(result->steps);
@@ -49,27 +52,19 @@ static void take_election(struct call *c, const struct kv_result *result)
 	o->has_leader = first.create != 0;
 	if (o->has_leader)
 		tell_leader(c, &first, result->revision);
-	operation_clear(c->env->operation);
-	queue_watch(c->env->operation, &queue, 1, WATCH_PUTS | WATCH_DELETES, result->revision);
-	o->watch = grpc_ask(c, NULL);
+	long_poll_watch(c, &o->poll,
+	    &(struct watch_target){ &queue, 1, WATCH_PUTS | WATCH_DELETES, LEVEL_STALE, result->revision });
 }
 
-static void take_election_events(struct call *c, struct bytes encoded)
+static void take_election_events(struct call *c, struct kv_events piece)
 {
 	struct observer *o = c->data;
-	struct reader r = reader_of(encoded);
-	struct kv_events piece;
 	struct watch_event e;
 
-	if (!kv_events_get(&r, &piece)) {
-		grpc_finish(c, etcd_fail_for(grpc_why(c), &(struct answer){ .error = ERR_INTERNAL }));
-		return;
-	}
 	while (kv_events_next(&piece, &e)) {
 		if (o->has_leader && !bytes_equal(e.record.key, buf_bytes(&o->key)))
 			continue;
 		if (e.record.version == 0) {
-			c->env->cancel(c, o->watch);
 			read_election(c);
 			return;
 		}
@@ -78,20 +73,28 @@ static void take_election_events(struct call *c, struct bytes encoded)
 	}
 }
 
-static void answer_observer(struct call *c, const struct call_answer *told)
+static void on_election_result(struct call *c, const struct call_answer *given)
 {
 	struct buf why = { 0 };
-	struct answer a = dialect_decode(told->kind, told->from, &why);
+	struct answer a = dialect_decode(given->kind, given->from, &why);
 
-	if (a.error == ERR_OK && told->kind == REQUEST_WATCH)
-		take_election_events(c, told->from->result);
-	else if (a.error == ERR_OK)
-		take_election(c, &a.result);
-	else if (a.error == ERR_COMPACTED)
-		read_election(c);
+	if (a.error == ERR_OK)
+		follow_election(c, &a.result);
 	else if (!grpc_expire(c))
 		grpc_finish(c, etcd_fail_for(grpc_why(c), &a));
 	buf_free(&why);
+}
+
+static void answer_observer(struct call *c, const struct call_answer *given)
+{
+	struct observer *o = c->data;
+	struct kv_events events;
+	enum long_poll_news news = long_poll_receive(c, &o->poll, given, &events);
+
+	if (news == LONG_POLL_RESULT)
+		on_election_result(c, given);
+	else if (news == LONG_POLL_EVENTS)
+		take_election_events(c, events);
 }
 
 static void stop_observer(struct call *c)
@@ -128,8 +131,12 @@ static void tick_observer(struct call *c)
 {
 	const struct observer *o = c->data;
 
-	if (!grpc_expire(c) && o->grpc.needs_leader && c->env->node.cut_off)
+	if (grpc_expire(c))
+		return;
+	if (o->grpc.needs_leader && c->env->node.cut_off)
 		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_NO_LEADER));
+	else if (long_poll_is_due(c, &o->poll))
+		read_election(c);
 }
 
 static void end_observer(struct call *c)

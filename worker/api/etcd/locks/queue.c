@@ -2,8 +2,6 @@
 
 /* A slash, and a lease in hexadecimal. */
 #define SUFFIX_BYTES_MAX 17
-/* The time between progress marks, which only keep the position in the window. */
-#define QUEUE_MARK_MS 10000
 
 enum grpc_code queue_take_name(struct bytes name, size_t key_bytes_max, struct buf *prefix, struct buf *why)
 {
@@ -61,17 +59,4 @@ void queue_read_first(struct operation *op, struct bytes prefix)
 	operation_begin_steps(op);
 	queue_put_first_step(&op->txn, prefix, 0);
 	operation_end(op);
-}
-
-void queue_watch(
-    struct operation *op, const struct kv_keys *keys, size_t count, uint8_t flags, uint64_t revision)
-{
-	for (size_t i = 0; i < count; i++)
-		kv_keys_put(&op->key, &keys[i]);
-	op->kind = REQUEST_WATCH;
-	op->level = LEVEL_STALE;
-	kv_watch_put(&op->txn, &(struct kv_watch){ .revision = revision,
-				   .flags = flags,
-				   .progress_ms = QUEUE_MARK_MS,
-				   .keys = buf_bytes(&op->key) });
 }

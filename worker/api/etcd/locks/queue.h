@@ -20,8 +20,5 @@ struct kv_record queue_take_record(struct reader *steps);
 
 /* Makes the operation a read of the first record. */
 void queue_read_first(struct operation *op, struct bytes prefix);
-/* Makes the operation a watch of the changes after `revision`. `flags` are enum kv_watch_flag. It outlasts the loss of the leader. */
-void queue_watch(
-    struct operation *op, const struct kv_keys *keys, size_t count, uint8_t flags, uint64_t revision);
 
 #endif

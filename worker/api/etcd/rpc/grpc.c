@@ -205,13 +205,6 @@ uint64_t grpc_ask(struct call *c, void *tag)
 	return c->env->ask(c, tag);
 }
 
-size_t grpc_room(const struct call *c)
-{
-	size_t others = c->env->held - c->counted;
-
-	return others < c->env->held_max ? c->env->held_max - others : 0;
-}
-
 void grpc_end(struct call *c)
 {
 	struct grpc_call *g = c->data;

@@ -45,8 +45,6 @@ struct buf *grpc_why(const struct call *c);
 uint64_t grpc_ask(struct call *c, void *tag);
 /* Finishes the call and returns true if its deadline has passed. */
 bool grpc_expire(struct call *c);
-/* Returns how many bytes the call may hold, given what the others do. */
-size_t grpc_room(const struct call *c);
 
 /* Takes the only message of a request, and borrows it until begin() returns. Returns false if the call has failed. */
 bool grpc_take_request(

@@ -72,3 +72,27 @@ struct kv_step_result unary_first_step(const struct answer *a)
 
 	return kv_step_result_get(&r, &step) ? step : (struct kv_step_result){ 0 };
 }
+
+void unary_ask_keys(struct unary_call *c, const struct pager *p, const struct kv_step *extra)
+{
+	pager_ask(p, extra, c->op);
+	c->op->may_refuse = true;
+	c->asks = true;
+}
+
+enum grpc_code unary_receive_keys(
+    struct unary_call *c, struct pager *p, const struct answer *a, struct kv_step_result *extra)
+{
+	if (pager_has_lost_revision(p, a))
+		return etcd_fail_with(&c->op->why, GRPC_UNAVAILABLE,
+		    "the revision of this range was dropped while it was read ([window]); repeat it");
+	if (a->error != ERR_OK)
+		return etcd_fail_for(&c->op->why, a);
+	*extra = pager_receive(p, &a->result);
+	/* /v1 would list the keys that are granted. etcd's clients could not tell that from the whole. */
+	if (p->page.partial || extra->partial) {
+		c->op->refusal = ERR_FORBIDDEN;
+		return etcd_fail(&c->op->why, ETCD_PERMISSION_DENIED);
+	}
+	return GRPC_OK;
+}

@@ -3,6 +3,7 @@
 
 #include "worker/api/etcd/rpc/error.h"
 #include "worker/api/etcd/rpc/proto.h"
+#include "worker/api/pager.h"
 
 /*
  * The methods that take one message and answer with one. They do no I/O and read no clock. A method turns its request
@@ -62,5 +63,10 @@ enum grpc_code unary_unpack(struct unary_call *c, struct proto_memory *memory,
     const ProtobufCMessageDescriptor *type, struct bytes message, void **out);
 /* Returns the result of the first step of an answer. It is zeroed if there is none. */
 struct kv_step_result unary_first_step(const struct answer *a);
+
+/* pager_ask() and pager_receive() for a list of keys. The latter takes any answer, and fails as etcd's clients need it. */
+void unary_ask_keys(struct unary_call *c, const struct pager *p, const struct kv_step *extra);
+enum grpc_code unary_receive_keys(
+    struct unary_call *c, struct pager *p, const struct answer *a, struct kv_step_result *extra);
 
 #endif

@@ -23,7 +23,7 @@ static void prepare_unary(struct call *c)
 	operation_clear(c->env->operation);
 	u->method.op = c->env->operation;
 	u->method.out = &u->response;
-	u->method.room = MIN(grpc_room(c), UNARY_RESPONSE_BYTES_MAX) / grpc_transport_of(c)->growth;
+	u->method.room = MIN(call_room(c), UNARY_RESPONSE_BYTES_MAX) / grpc_transport_of(c)->growth;
 	u->method.node = &c->env->node;
 	u->method.tls = c->secure;
 }
