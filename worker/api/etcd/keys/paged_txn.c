@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "worker/api/etcd/keys/txn_encode.h"
 #include "worker/api/etcd/served.h"
-#include "worker/api/etcd/keys/steps.h"
 
 /* A txn whose branch is being read: the whole request, or a nested one. */
 struct open_branch {
@@ -69,54 +69,22 @@ bool paged_txn_takes(const struct unary_call *c, const struct answer *a)
 
 /* --- the outline --- */
 
-/* NULL: all of them together need too much memory. */
+/* Returns NULL if the txns that were decoded so far need too much memory together. */
 static const Etcd__TxnRequest *decode_kept_txn(struct paged_txn *t, struct bytes encoded)
 {
 	return proto_unpack(&t->memory, &etcd__txn_request__descriptor, encoded);
 }
 
-static void put_outline(struct paged_txn *t, struct operation *op, const Etcd__TxnRequest *q, struct buf *out)
-{
-	struct buf guards = { 0 }, branches[2] = { { 0 } }, nested = { 0 };
-	struct kv_guard guard;
-
-	if (q == NULL)
-		return;
-	for (size_t i = 0; i < q->n_compare; i++) {
-		etcd_compare_guard(op, q->compare[i], &guard);
-		kv_guard_put(&guards, &guard);
-	}
-	for (size_t i = 0; i < q->n_success + q->n_failure; i++) {
-		const Etcd__RequestOp *o = i < q->n_success ? q->success[i] : q->failure[i - q->n_success];
-		const Etcd__TxnRequest *inner;
-
-		if (o->request_case != ETCD__REQUEST_OP__REQUEST_TXN)
-			continue;
-		buf_clear(&nested);
-		inner = decode_kept_txn(t, proto_bytes(o->txn));
-		/* Each level has a copy of all below it. The branches are decoded again from the outermost one. */
-		if (q != t->decoded)
-			proto_memory_release(&t->memory, o->txn);
-		put_outline(t, op, inner, &nested);
-		kv_step_put(&branches[i >= q->n_success],
-		    &(struct kv_step){ .kind = STEP_TXN, .value = buf_bytes(&nested) });
-	}
-	kv_txn_put(
-	    out, &(struct kv_txn){ buf_bytes(&guards), buf_bytes(&branches[0]), buf_bytes(&branches[1]) });
-	buf_free(&guards);
-	buf_free(&branches[0]);
-	buf_free(&branches[1]);
-	buf_free(&nested);
-}
-
 static enum grpc_code ask_for_outline(struct paged_txn *t, struct unary_call *c)
 {
-	t->decoded = decode_kept_txn(t, buf_bytes(&t->request));
-	put_outline(t, c->op, t->decoded, &c->op->txn);
+	struct txn_tally tally;
+
+	if ((t->decoded = decode_kept_txn(t, buf_bytes(&t->request))) == NULL)
+		return etcd_fail(&c->op->why, ETCD_TOO_LARGE);
 	c->op->kind = REQUEST_READ;
 	c->op->level = t->level;
 	c->asks = true;
-	return t->memory.exceeded ? etcd_fail(&c->op->why, ETCD_TOO_LARGE) : GRPC_OK;
+	return etcd_encode_txn(c, t->decoded, TXN_OUTLINE, &tally);
 }
 
 /* --- the branches --- */
