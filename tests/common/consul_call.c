@@ -46,7 +46,7 @@ struct consul_call *consul_call_new(
 		q.query = bytes_of(mark + 1, target.size - q.path.size - 1);
 	}
 	c->state = state;
-	op->consul_bytes = VALUE_BYTES_MAX;
+	op->write_bytes = VALUE_BYTES_MAX;
 	op->node = "n1";
 	op->datacenter = "dc1";
 	f->call.match = route_find(dialects, 0, method, q.path);

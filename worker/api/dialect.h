@@ -93,7 +93,7 @@ struct dialect {
 	const char *
 	    label; /* stands before its patterns in metrics and logs, where another dialect has the same; or NULL */
 	bool lacks_head; /* HEAD does not use its routes of GET */
-	bool consul_tokens; /* authorization_admit_consul() applies to its requests */
+	bool has_token_aliases; /* authorization_admit_aliases() applies to its requests */
 	/* Sees a request that has a route before anything else does, and may refuse it; or NULL. */
 	enum err (*screen)(const struct request *q, struct operation *op);
 };

@@ -31,7 +31,7 @@ void operation_clear(struct operation *op)
 		.scheme = op->scheme,
 		.node = op->node,
 		.datacenter = op->datacenter,
-		.consul_bytes = op->consul_bytes,
+		.write_bytes = op->write_bytes,
 		.credential = op->credential,
 		.random = op->random,
 		.new_digest = op->new_digest,

@@ -34,17 +34,6 @@ struct extent {
 	bool reverse;
 };
 
-/* What Consul's dialect notes. */
-struct consul_note {
-	uint16_t status; /* of a refusal; 0: the error decides */
-	uint8_t methods; /* with status 405: a bit for each enum method that the path has */
-	bool pretty;
-	bool leaderless; /* the node, when the answer came */
-	uint32_t wait_ms; /* of a blocking query, without its jitter */
-	uint64_t index; /* the query waits for a higher one; 0: it does not block */
-	uint64_t data; /* the route's */
-};
-
 struct note {
 	bool write; /* errors tell whether the request was applied */
 	bool stale; /* the answer has its age */
@@ -59,7 +48,14 @@ struct note {
 	unsigned excluded_checks; /* of a probe; the bits are those of native/probe.c */
 	struct shape shape; /* as the query asks for it */
 	struct watcher watcher;
-	struct consul_note consul;
+	uint16_t
+	    refusal_status; /* the HTTP status with which the parse function refuses; 0: the error decides */
+	uint8_t allowed_methods; /* with status 405: a bit for each enum method that the path has */
+	bool pretty; /* the JSON is indented */
+	bool leaderless; /* the node was, when the answer came */
+	uint64_t wait_index; /* a blocking query waits for a higher index; 0: the request does not block */
+	uint32_t wait_ms; /* of a blocking query, without its jitter */
+	unsigned variant; /* which of its requests the route has parsed; the values are the route's */
 	char *new_token; /* ROUTE_TOKEN: set by the caller after parsing; owned, and wiped at the end */
 	struct blob *list; /* data of the dialect, or NULL; owned */
 	struct blob *tags; /* the conditions of a read (condition.h), or NULL; owned */
@@ -88,7 +84,7 @@ struct operation {
 	bool ui_off; /* [http] ui = no */
 	const char *scheme; /* of [http] advertise; for HTTP addresses of members that lack one; borrowed */
 	const char *node, *datacenter; /* [node] id and [consul] datacenter; borrowed */
-	size_t consul_bytes; /* [consul] kv_max_value_size */
+	size_t write_bytes; /* [consul] kv_max_value_size, for a dialect that limits its writes itself */
 	struct bytes
 	    credential; /* of the client (enum credential_kind); borrowed until the request is parsed */
 	uint64_t random; /* a REQUEST_LOCK uses it up, for the id of a lease */

@@ -43,9 +43,9 @@ static void overwrite_value(const struct header *h)
 
 static void take_consul_token(struct authorization *a, const struct header *h)
 {
-	if (!a->has_consul && h->value.size > 0)
-		digest_compute(h->value, a->consul_digest);
-	a->has_consul |= h->value.size > 0;
+	if (!a->has_alias && h->value.size > 0)
+		digest_compute(h->value, a->alias_digest);
+	a->has_alias |= h->value.size > 0;
 	overwrite_value(h);
 }
 
@@ -77,13 +77,13 @@ void authorization_admit_bare(struct authorization *a)
 		memcpy(a->digest, a->bare_digest, sizeof(a->digest));
 }
 
-void authorization_admit_consul(struct authorization *a, struct bytes query)
+void authorization_admit_aliases(struct authorization *a, struct bytes query)
 {
 	struct buf token = { 0 };
 
-	if (a->has_consul) {
+	if (a->has_alias) {
 		a->given = true;
-		memcpy(a->digest, a->consul_digest, sizeof(a->digest));
+		memcpy(a->digest, a->alias_digest, sizeof(a->digest));
 	}
 	for (struct bytes name, value; text_query_next(&query, &name, &value);) {
 		if (!bytes_equal(name, bytes_text("token")) || value.size == 0)

@@ -11,8 +11,8 @@ struct authorization {
 	uint8_t digest[DIGEST_BYTES];
 	bool is_bare; /* the only such header has no scheme */
 	uint8_t bare_digest[DIGEST_BYTES];
-	bool has_consul; /* there is an X-Consul-Token that is not empty */
-	uint8_t consul_digest[DIGEST_BYTES];
+	bool has_alias; /* there is an X-Consul-Token that is not empty */
+	uint8_t alias_digest[DIGEST_BYTES];
 };
 
 /* Overwrites the values of these headers and of X-Consul-Token in the memory that the request borrows. The head stays well-formed. */
@@ -21,7 +21,7 @@ struct authorization authorization_take(struct request *q);
 void authorization_admit_bare(struct authorization *a);
 /* Lets the parameter `token`, or else the header X-Consul-Token, take the place of Authorization, unless it is empty. The
  * query is not overwritten, because a redirect repeats it. */
-void authorization_admit_consul(struct authorization *a, struct bytes query);
+void authorization_admit_aliases(struct authorization *a, struct bytes query);
 /* Like authorization_take(), for a call of gRPC. etcd's clients name the header `token` or `authorization`, and need no scheme. It may be
  * repeated with the same token. */
 struct authorization authorization_take_grpc(struct request *q);

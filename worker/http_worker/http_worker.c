@@ -148,7 +148,7 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->limits.key_bytes = (size_t)conf->limits_key;
 	h->limits.value_bytes = (size_t)conf->limits_value;
 	h->limits.body_bytes = (size_t)conf->http_body_max;
-	h->operation.consul_bytes = (size_t)conf->consul_kv_max_value_size;
+	h->operation.write_bytes = (size_t)conf->consul_kv_max_value_size;
 	h->operation.node = conf->node_id;
 	h->operation.datacenter = conf->consul_datacenter;
 	h->operation.on_follower = conf->http_on_follower;

@@ -144,8 +144,8 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	}
 	if (greet_page(h, x, &m, q))
 		return;
-	if (m.dialect->consul_tokens)
-		authorization_admit_consul(&x->authorization, q->query);
+	if (m.dialect->has_token_aliases)
+		authorization_admit_aliases(&x->authorization, q->query);
 	op->credential = credential_of(x);
 	if ((e = parse_operation(&m, q, op)) == ERR_OK && (e = named_cluster_take(q, op, &cluster)) == ERR_OK)
 		e = browsers_check(h->worker->conf, x, q, op);

@@ -9,7 +9,7 @@ void blocking_init(struct call *c, struct blocking_query *b, const struct kv_ste
 {
 	static uint32_t noise;
 	struct instant now = c->env->now(c);
-	uint32_t wait_ms = c->note.consul.wait_ms;
+	uint32_t wait_ms = c->note.wait_ms;
 
 	noise = crc32c(noise, bytes_of(&now, sizeof(now)));
 	*b = (struct blocking_query){
@@ -20,12 +20,12 @@ void blocking_init(struct call *c, struct blocking_query *b, const struct kv_ste
 
 bool blocking_is_over(const struct call *c, const struct blocking_query *b)
 {
-	return c->note.consul.index == 0 || c->env->node.stopping || instant_passed(b->until, c->env->now(c));
+	return c->note.wait_index == 0 || c->env->node.stopping || instant_passed(b->until, c->env->now(c));
 }
 
 bool blocking_raise_level(const struct call *c, struct blocking_query *b, uint64_t reached)
 {
-	if (!blocking_is_over(c, b) || b->pager.level != LEVEL_STALE || reached >= c->note.consul.index)
+	if (!blocking_is_over(c, b) || b->pager.level != LEVEL_STALE || reached >= c->note.wait_index)
 		return false;
 	b->pager.level = LEVEL_LINEARIZABLE;
 	return true;

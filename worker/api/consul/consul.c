@@ -97,6 +97,6 @@ const struct dialect consul = {
 	.open = true,
 	.label = "consul:",
 	.lacks_head = true,
-	.consul_tokens = true,
+	.has_token_aliases = true,
 	.screen = refuse_holdfastctl,
 };

@@ -34,16 +34,16 @@ enum err consul_parse_get(const struct request *q, struct bytes rest, struct ope
 		return e;
 	op->kind = REQUEST_READ;
 	if (consul_has(&query, CONSUL_KEYS)) {
-		op->note.consul.data = FORM_KEYS;
+		op->note.variant = FORM_KEYS;
 		buf_append(&op->to,
 		    query.values[consul_has(&query, CONSUL_SEPARATOR) ? CONSUL_SEPARATOR : CONSUL_SEPERATOR]);
 		/* No key contains such a separator. */
 		if (op->to.size > KV_KEY_BYTES_MAX)
 			buf_clear(&op->to);
 	} else if (consul_has(&query, CONSUL_RECURSE)) {
-		op->note.consul.data = FORM_ENTRIES;
+		op->note.variant = FORM_ENTRIES;
 	} else {
-		op->note.consul.data = consul_has(&query, CONSUL_RAW) ? FORM_RAW : FORM_ENTRY;
+		op->note.variant = consul_has(&query, CONSUL_RAW) ? FORM_RAW : FORM_ENTRY;
 		e = require_key_name(op);
 	}
 	return e != ERR_OK ? e : consul_check_datacenter(op, &query);

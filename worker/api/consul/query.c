@@ -64,7 +64,7 @@ static bool take_pair(struct pairs *p, struct header *out)
 
 enum err consul_refuse_method(struct operation *op, enum method method, unsigned methods)
 {
-	op->note.consul.methods = (uint8_t)methods;
+	op->note.allowed_methods = (uint8_t)methods;
 	if (method == METHOD_OTHER)
 		return consul_refuse(op, 405, "method not allowed");
 	return consul_refuse(op, 405, "method %s not allowed", method_name(method));
@@ -118,7 +118,7 @@ enum err consul_take_query(const struct request *q, struct operation *op, struct
 	if (q->query.size > 0 && memchr(q->query.data, ';', q->query.size) != NULL)
 		return consul_refuse(op, 500,
 		    "invalid semicolon separator in query; separate parameters with &, or write %%3B");
-	op->note.consul.pretty = consul_has(out, CONSUL_PRETTY);
+	op->note.pretty = consul_has(out, CONSUL_PRETTY);
 	return check_tenant(q, op, out);
 }
 
@@ -184,9 +184,9 @@ enum err consul_take_read(struct operation *op, const struct consul_query *query
 		return e;
 	if (wait.size > 0 && !consul_parse_duration(wait, &ns))
 		return consul_refuse(op, 400, "Invalid wait time");
-	if (index.size > 0 && parse_unsigned(index, &op->note.consul.index) != NULL)
+	if (index.size > 0 && parse_unsigned(index, &op->note.wait_index) != NULL)
 		return consul_refuse(op, 400, "Invalid index");
-	op->note.consul.wait_ms = (uint32_t)(ns <= 0 ? WAIT_MS_DEFAULT : MIN(ns / NS_PER_MS, WAIT_MS_MAX));
+	op->note.wait_ms = (uint32_t)(ns <= 0 ? WAIT_MS_DEFAULT : MIN(ns / NS_PER_MS, WAIT_MS_MAX));
 	return ERR_OK;
 }
 

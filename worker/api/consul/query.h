@@ -26,7 +26,7 @@ static inline bool consul_has(const struct consul_query *query, enum consul_para
 
 /* Every parse function begins with this. It checks the path (path.h), refuses namespaces and partitions, and notes `pretty`. */
 enum err consul_take_query(const struct request *q, struct operation *op, struct consul_query *out);
-/* Takes the consistency into op->level, and `index` and `wait` into op->note.consul. */
+/* Takes the consistency into op->level, and `index` and `wait` into op->note. */
 enum err consul_take_read(struct operation *op, const struct consul_query *query);
 /* Refuses a `dc` that is not [consul] datacenter. Consul finds that after all other mistakes, so call it last. */
 enum err consul_check_datacenter(struct operation *op, const struct consul_query *query);

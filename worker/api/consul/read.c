@@ -25,7 +25,7 @@ struct key_read {
 
 static bool is_list(const struct call *c)
 {
-	return c->note.consul.data == FORM_ENTRIES || c->note.consul.data == FORM_KEYS;
+	return c->note.variant == FORM_ENTRIES || c->note.variant == FORM_KEYS;
 }
 
 /* --- flights --- */
@@ -81,7 +81,7 @@ static void note_waiting(struct call *c)
 static bool waits_for_change(struct call *c, uint64_t index, uint64_t revision)
 {
 	struct key_read *r = c->data;
-	uint64_t asked = c->note.consul.index;
+	uint64_t asked = c->note.wait_index;
 	/* The index of large folders is the present revision (KEY_LIST_INDEX_KEYS_MAX), so a write elsewhere may have raised it. A
 	 * watch from the client's index then shows whether the prefix has changed. */
 	bool is_inexact =
@@ -121,11 +121,11 @@ void consul_render_key(const struct answer *a, struct response *out)
 	struct kv_record record;
 
 	kv_step_result_get(&steps, &found);
-	consul_read_headers(a, index_of_lookup(&found, a->note->consul.index), out);
+	consul_read_headers(a, index_of_lookup(&found, a->note->wait_index), out);
 	records = reader_of(found.records);
 	if (records.left == 0 || !kv_record_get(&records, &record)) {
 		out->status = 404;
-	} else if (a->note->consul.data == FORM_RAW) {
+	} else if (a->note->variant == FORM_RAW) {
 		out->status = 200;
 		out->body = record.value;
 		if (record.value.size > 0)
@@ -150,8 +150,7 @@ static void finish_with_list(struct call *c)
 {
 	struct key_read *r = c->data;
 	/* An empty list is 404, except for the keys of the whole store. */
-	bool found =
-	    r->list.count > 0 || (c->note.consul.data == FORM_KEYS && r->query.pager.step.key.size == 0);
+	bool found = r->list.count > 0 || (c->note.variant == FORM_KEYS && r->query.pager.step.key.size == 0);
 
 	c->status = found ? 200 : 404;
 	if (found) {
@@ -245,7 +244,7 @@ static void take_lookup(struct call *c, const struct call_answer *given, const s
 	struct kv_step_result found;
 
 	if (a->error != ERR_OK || !kv_step_result_get(&steps, &found) ||
-	    !waits_for_change(c, index_of_lookup(&found, c->note.consul.index), a->result.revision))
+	    !waits_for_change(c, index_of_lookup(&found, c->note.wait_index), a->result.revision))
 		finish_with_answer(c, given);
 }
 
@@ -271,7 +270,7 @@ static struct kv_step step_of_read(const struct call *c)
 	if (is_list(c)) {
 		step.kind = op->to.size > 0 ? STEP_LIST_FOLDER : STEP_RANGE;
 		step.value = buf_bytes(&op->to);
-		step.flags = c->note.consul.data == FORM_KEYS ? KV_KEYS_ONLY : 0;
+		step.flags = c->note.variant == FORM_KEYS ? KV_KEYS_ONLY : 0;
 	}
 	return step;
 }
@@ -282,13 +281,13 @@ static void begin_key_read(struct call *c, const struct request *q)
 	struct key_read *r;
 
 	(void)q;
-	if (!is_list(c) && c->note.consul.index == 0) {
+	if (!is_list(c) && c->note.wait_index == 0) {
 		operation_of_step(c->env->operation, REQUEST_READ, &step);
 		c->env->ask(c, NULL);
 		return;
 	}
 	r = c->data = xcalloc(1, sizeof(*r));
-	r->list.pretty = c->note.consul.pretty;
+	r->list.pretty = c->note.pretty;
 	blocking_init(c, &r->query, &step);
 	begin_reading(c);
 }
@@ -307,7 +306,7 @@ static void answer_key_read(struct call *c, const struct call_answer *given)
 	struct key_read *r = c->data;
 	struct kv_events events;
 
-	c->note.consul.leaderless = c->env->node.leaderless;
+	c->note.leaderless = c->env->node.leaderless;
 	if (r == NULL) {
 		call_render(c, given);
 		return;

@@ -5,7 +5,7 @@
 
 /* GET /v1/kv: one key, or a list. With `index` it is a read, then a watch from the revision of that read, then a read. */
 
-/* What the parse function leaves in note.consul.data. It leaves the key or prefix in op->key, and the separator in op->to. */
+/* What the parse function leaves in note.variant. It leaves the key or prefix in op->key, and the separator in op->to. */
 enum consul_form { FORM_ENTRY, FORM_RAW, FORM_ENTRIES, FORM_KEYS };
 
 extern const struct call_ops consul_read_call;

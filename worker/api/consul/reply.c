@@ -18,18 +18,18 @@ enum err consul_refuse(struct operation *op, int status, const char *format, ...
 	va_end(args);
 	buf_clear(&op->why);
 	buf_append_text(&op->why, text);
-	op->note.consul.status = (uint16_t)status;
+	op->note.refusal_status = (uint16_t)status;
 	return status == 413 ? ERR_TOO_LARGE : ERR_BAD_REQUEST;
 }
 
 enum err consul_check_size(struct operation *op, size_t size, const char *option)
 {
-	if (size <= op->consul_bytes)
+	if (size <= op->write_bytes)
 		return ERR_OK;
 	return consul_refuse(op, 413,
 	    "Request body(%zu bytes) too large, max size: %zu bytes. See "
 	    "https://www.consul.io/docs/agent/options.html#%s.",
-	    size, op->consul_bytes, option);
+	    size, op->write_bytes, option);
 }
 
 static void finish_plain_reply(struct response *out, int status)
@@ -66,12 +66,12 @@ static void render_refusal(const struct answer *a, struct response *out)
 {
 	const struct note *n = a->note;
 
-	if (n->consul.status == 301)
+	if (n->refusal_status == 301)
 		response_header_bytes(out, "Location", blob_bytes(n->target));
-	if (n->consul.methods != 0)
-		add_allowed_methods(n->consul.methods, out);
+	if (n->allowed_methods != 0)
+		add_allowed_methods(n->allowed_methods, out);
 	buf_append(&out->own, a->text);
-	finish_plain_reply(out, n->consul.status);
+	finish_plain_reply(out, n->refusal_status);
 }
 
 /* Consul has one status for all troubles of the cluster, and its clients try again only after that one. */
@@ -85,7 +85,7 @@ static int status_of_error(enum err e)
 
 void consul_error(const struct answer *a, struct response *out)
 {
-	if (a->note->consul.status != 0) {
+	if (a->note->refusal_status != 0) {
 		render_refusal(a, out);
 		return;
 	}
@@ -108,7 +108,7 @@ void consul_error(const struct answer *a, struct response *out)
 
 void consul_reply(const struct note *note, int status, struct response *out)
 {
-	if (note->consul.pretty) {
+	if (note->pretty) {
 		struct buf compact = out->own;
 		unsigned depth = 0;
 
@@ -135,6 +135,6 @@ void consul_read_headers(const struct answer *a, uint64_t index, struct response
 	if (index != 0)
 		response_header_number(out, "X-Consul-Index", index);
 	response_header(
-	    out, "X-Consul-Knownleader", stale && (!heard || a->note->consul.leaderless) ? "false" : "true");
+	    out, "X-Consul-Knownleader", stale && (!heard || a->note->leaderless) ? "false" : "true");
 	response_header_number(out, "X-Consul-Lastcontact", stale && heard ? a->age_ms : 0);
 }

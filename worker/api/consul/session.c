@@ -80,7 +80,7 @@ enum err consul_parse_session_info(const struct request *q, struct bytes rest, s
 void consul_session_info_error(const struct answer *a, struct response *out)
 {
 	consul_error(a, out);
-	if (a->note->consul.status != 0 && a->note->list != NULL)
+	if (a->note->refusal_status != 0 && a->note->list != NULL)
 		consul_read_headers(a, 1, out);
 }
 

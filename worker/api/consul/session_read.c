@@ -88,7 +88,7 @@ static bool waits_for_sessions(struct call *c, uint64_t index)
 		ask_for_sessions(c);
 		return true;
 	}
-	if (index > c->note.consul.index || blocking_is_over(c, &r->query))
+	if (index > c->note.wait_index || blocking_is_over(c, &r->query))
 		return false;
 	c->waits = c->endless = true;
 	/* A node that does not know its index of sessions makes the query poll, so every further read waits for a pause. */
@@ -148,7 +148,7 @@ static void answer_session_read(struct call *c, const struct call_answer *given)
 
 	long_poll_receive(c, &r->query.poll, given, &(struct kv_events){ 0 });
 	a.note = &c->note;
-	c->note.consul.leaderless = c->env->node.leaderless;
+	c->note.leaderless = c->env->node.leaderless;
 	if (!is_first_page || !waits_for_sessions(c, consul_first_step(&a).count)) {
 		if (a.error == ERR_OK && r->query.pager.step.kind == STEP_LIST_SESSIONS)
 			add_sessions_page(c, &a);
@@ -165,7 +165,7 @@ static bool may_sessions_have_changed(const struct call *c, enum read_level leve
 {
 	const struct call_node *node = &c->env->node;
 
-	return node->sessions_index > c->note.consul.index || (node->cut_off && level != LEVEL_STALE);
+	return node->sessions_index > c->note.wait_index || (node->cut_off && level != LEVEL_STALE);
 }
 
 static void tick_session_read(struct call *c)

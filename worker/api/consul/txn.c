@@ -97,7 +97,7 @@ static enum err check_parsed_txn(
 		    op->limits->key_bytes);
 	if (!p->lacks_key)
 		return ERR_OK;
-	op->note.consul.data = TXN_LACKS_KEY;
+	op->note.variant = TXN_LACKS_KEY;
 	op->note.stale = false; /* nothing is read, so the answer has no age */
 	return ERR_BAD_REQUEST;
 }

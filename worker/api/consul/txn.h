@@ -9,7 +9,7 @@ enum err consul_parse_txn(const struct request *q, struct bytes rest, struct ope
 void consul_render_txn(const struct answer *a, struct response *out);
 void consul_txn_error(const struct answer *a, struct response *out);
 
-/* note.consul.data of a txn that is refused, because an operation has no key. */
+/* note.variant of a txn that is refused, because an operation has no key. */
 #define TXN_LACKS_KEY 1
 
 /* note.list has the operations without their values, for the sentences about those that fail, and for `get-or-empty`. */

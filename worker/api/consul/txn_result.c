@@ -208,7 +208,7 @@ static size_t put_txn_errors(const struct answer *a, bool early, struct buf *to)
 
 void consul_txn_error(const struct answer *a, struct response *out)
 {
-	if (a->result.error != ERR_CONFLICT && a->note->consul.data != TXN_LACKS_KEY) {
+	if (a->result.error != ERR_CONFLICT && a->note->variant != TXN_LACKS_KEY) {
 		consul_error(a, out);
 		return;
 	}
