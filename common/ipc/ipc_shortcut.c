@@ -11,7 +11,7 @@
 #include "common/ipc/ipc_shortcut.h"
 #include "common/report/log.h"
 
-/* Those of Debian 12 and of Debian 13, whose 1.10.1 calls itself 1.10.0. docs/decisions/0047 says how to test another one. */
+/* The versions of NNG in Debian 12 and of Debian 13, whose 1.10.1 calls itself 1.10.0. docs/decisions/0047 says how to test another one. */
 static const char *const tested_versions[] = { "1.5.2", "1.10.0" };
 
 struct ipc_shortcut {
@@ -62,7 +62,7 @@ static int find_stream_socket(const char *path, bool accepted)
 	closedir(descriptors);
 	if (count == 1)
 		return found;
-	/* No warning: it also happens when the peer has gone already. */
+	/* This is no warning, because the socket is also missing when the peer has gone already. */
 	log_info(
 	    "a connection between workers goes without the shortcut: its socket was not found candidates=%d",
 	    count);

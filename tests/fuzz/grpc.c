@@ -40,7 +40,7 @@ static void check_response(struct fake_call *f)
 	struct bytes body = buf_bytes(&f->call.out), message;
 
 	while (body.size > 0)
-		assert(grpc_take_message(&f->call, &body, SIZE_MAX, &message));
+		assert(grpc_read_message(&f->call, &body, SIZE_MAX, &message));
 	fake_call_ops(f)->head(&f->call, &f->response);
 	buf_append(&f->response.head, buf_bytes(&f->response.trailers));
 	for (struct bytes lines = buf_bytes(&f->response.head); lines.size > 0;) {

@@ -454,7 +454,7 @@ static Etcd__LeaderKey *win_election(struct fake_call *f)
 
 	expect_win(f);
 	body = buf_bytes(&f->call.out);
-	assert_true(grpc_take_message(&f->call, &body, SIZE_MAX, &message));
+	assert_true(grpc_read_message(&f->call, &body, SIZE_MAX, &message));
 	return (
 	    (Etcd__CampaignResponse *)proto_unpack(&memory, &etcd__campaign_response__descriptor, message))
 	    ->leader;
@@ -466,7 +466,7 @@ static void expect_observed(struct fake_call *f, const char *wanted)
 
 	assert_false(run_call(f));
 	buf_clear(&text);
-	for (body = buf_bytes(&f->call.out); grpc_take_message(&f->call, &body, SIZE_MAX, &message);) {
+	for (body = buf_bytes(&f->call.out); grpc_read_message(&f->call, &body, SIZE_MAX, &message);) {
 		const Etcd__LeaderResponse *r =
 		    proto_unpack(&memory, &etcd__leader_response__descriptor, message);
 

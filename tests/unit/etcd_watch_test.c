@@ -89,7 +89,7 @@ static void expect_responses(const char *wanted)
 	struct proto_memory memory = { 0 };
 	struct buf text = { 0 };
 
-	while (grpc_take_message(&f->call, &rest, SIZE_MAX, &message))
+	while (grpc_read_message(&f->call, &rest, SIZE_MAX, &message))
 		describe_response(proto_unpack(&memory, &etcd__watch_response__descriptor, message), &text);
 	assert_string_equal(buf_text(&text), wanted);
 	assert_int_equal(rest.size, 0);

@@ -185,7 +185,7 @@ static void renewals_are_answered_in_order(void **state)
 	for (size_t i = 0; i < 3; i++) {
 		const Etcd__LeaseResponse *r;
 
-		assert_true(grpc_take_message(&f->call, &out, SIZE_MAX, &message));
+		assert_true(grpc_read_message(&f->call, &out, SIZE_MAX, &message));
 		r = proto_unpack(&memory, &etcd__lease_response__descriptor, message);
 		assert_true(r->id == wanted[i][0] && r->ttl == wanted[i][1]);
 	}

@@ -3,13 +3,13 @@
 #include "common/text/text.h"
 
 #define REVISION_BYTES sizeof(uint64_t)
-#define NO_REVISION UINT64_MAX /* no key ever has it */
+#define NO_REVISION UINT64_MAX /* a revision that no key ever has */
 
 /* One of the two headers, with all its lines. */
 struct tags {
 	size_t count; /* of its elements; 0: the request lacks the header */
 	bool any; /* it is "*" */
-	struct buf revisions; /* those that it names, each as a u64 */
+	struct buf revisions; /* the revisions that it names, each as a u64 */
 };
 
 static struct bytes skip_tag_bytes(struct bytes text, size_t size)
@@ -18,7 +18,7 @@ static struct bytes skip_tag_bytes(struct bytes text, size_t size)
 }
 
 /* Removes one element from the front of the list. A tag may contain commas. */
-static bool take_tag(struct bytes *list, bool weak_matches, struct tags *to)
+static bool parse_entity_tag(struct bytes *list, bool weak_matches, struct tags *to)
 {
 	bool weak = bytes_begins(*list, bytes_text("W/"));
 	size_t open = weak ? 2 : 0, close = open + 1;
@@ -42,18 +42,18 @@ static bool take_tag(struct bytes *list, bool weak_matches, struct tags *to)
 }
 
 /* Empty elements are allowed (RFC 9110 §5.6.1.2). */
-static bool take_tag_list(struct bytes list, bool weak_matches, struct tags *to)
+static bool parse_tag_list(struct bytes list, bool weak_matches, struct tags *to)
 {
 	while (list.size > 0) {
 		if (list.data[0] == ',')
 			list = skip_tag_bytes(list, 1);
-		else if (!take_tag(&list, weak_matches, to) || (list.size > 0 && list.data[0] != ','))
+		else if (!parse_entity_tag(&list, weak_matches, to) || (list.size > 0 && list.data[0] != ','))
 			return false;
 	}
 	return true;
 }
 
-static enum err take_tags(
+static enum err parse_tag_header(
     struct operation *op, const struct request *q, const char *name, bool weak_matches, struct tags *to)
 {
 	bool given = false, good = true;
@@ -61,7 +61,7 @@ static enum err take_tags(
 	for (size_t i = 0; i < q->header_count && good; i++)
 		if (text_is(q->headers[i].name, name)) {
 			given = true;
-			good = take_tag_list(q->headers[i].value, weak_matches, to);
+			good = parse_tag_list(q->headers[i].value, weak_matches, to);
 		}
 	/* A header without any tag comes from a script whose variable is not set. */
 	if (good && given == (to->count > 0) && (!to->any || to->count == 1))
@@ -71,12 +71,12 @@ static enum err take_tags(
 }
 
 /* Only If-None-Match compares weakly, which lets a compressing proxy turn "N" into W/"N". */
-static enum err take_both_tags(
+static enum err parse_both_tag_headers(
     struct operation *op, const struct request *q, struct tags *match, struct tags *none_match)
 {
-	enum err e = take_tags(op, q, "If-Match", false, match);
+	enum err e = parse_tag_header(op, q, "If-Match", false, match);
 
-	return e != ERR_OK ? e : take_tags(op, q, "If-None-Match", true, none_match);
+	return e != ERR_OK ? e : parse_tag_header(op, q, "If-None-Match", true, none_match);
 }
 
 /* --- writes --- */
@@ -124,7 +124,7 @@ static enum err guard_only_step(struct operation *op, struct kv_guard guard)
 enum err condition_add_guards(struct operation *op, const struct request *q)
 {
 	struct tags match = { 0 }, none_match = { 0 };
-	enum err e = take_both_tags(op, q, &match, &none_match);
+	enum err e = parse_both_tag_headers(op, q, &match, &none_match);
 
 	if (e == ERR_OK && (none_match.any || none_match.revisions.size > 0))
 		e = guard_only_step(op, guard_of_none_match(&none_match));
@@ -147,7 +147,7 @@ enum err condition_note(struct operation *op, const struct request *q)
 {
 	struct tags match = { 0 }, none_match = { 0 };
 	struct buf both = { 0 };
-	enum err e = take_both_tags(op, q, &match, &none_match);
+	enum err e = parse_both_tag_headers(op, q, &match, &none_match);
 
 	if (e == ERR_OK && match.count + none_match.count > 0) {
 		put_tags(&both, &match, match.any || match.count == 0);

@@ -135,7 +135,7 @@ static void on_consensus_here(void *arg, uint64_t generation)
 	h->measuring = false;
 	/* A new consensus worker counts what it sends from zero. */
 	h->received = 0;
-	h->told = (struct ipc_holds){ 0 };
+	h->holds = (struct ipc_holds){ 0 };
 	while ((f = flights_next(h->flights, &at)) != NULL)
 		if (!f->sent && !f->delayed)
 			dispatch_kept(f);

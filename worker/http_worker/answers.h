@@ -3,7 +3,7 @@
 
 #include "worker/http_worker/role.h"
 
-/* Takes what the consensus worker says. Sees to it that every flight ends with an answer, even if the consensus worker is slow or
+/* Receives the consensus worker's messages. Ensures that every flight ends with an answer, even if the consensus worker is slow or
  * dies. */
 
 /* The consensus worker itself answers a request whose time is over. If it does not, the HTTP worker answers this much

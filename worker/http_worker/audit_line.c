@@ -6,7 +6,7 @@
 #include "common/text/text.h"
 #include "worker/kv/txn/txn_walk.h"
 
-struct key_list {
+struct audited_keys {
 	struct buf *to;
 	size_t start, listed, omitted;
 	bool writes_only;
@@ -91,7 +91,7 @@ static const char *word_of_part(const struct txn_part *p)
 	return p->access == ACCESS_WRITE ? "write" : "read";
 }
 
-static bool try_to_list(struct key_list *l, const struct txn_part *p)
+static bool try_to_list(struct audited_keys *l, const struct txn_part *p)
 {
 	size_t before = l->to->size;
 
@@ -106,7 +106,7 @@ static bool try_to_list(struct key_list *l, const struct txn_part *p)
 
 static enum err list_audit_part(void *arg, const struct txn_part *p)
 {
-	struct key_list *l = arg;
+	struct audited_keys *l = arg;
 
 	if (p->access == ACCESS_NONE || (l->writes_only && p->access == ACCESS_READ))
 		return p->depth > KV_TXN_DEPTH_MAX ? ERR_TOO_LARGE : ERR_OK;
@@ -117,7 +117,7 @@ static enum err list_audit_part(void *arg, const struct txn_part *p)
 	return ERR_OK;
 }
 
-static void list_watched_keys(struct key_list *l, struct bytes operation)
+static void list_watched_keys(struct audited_keys *l, struct bytes operation)
 {
 	struct reader r = reader_of(operation);
 	struct kv_watch watch;
@@ -135,7 +135,7 @@ static void list_watched_keys(struct key_list *l, struct bytes operation)
 
 static void put_key_list(struct buf *to, enum request_kind kind, struct bytes operation)
 {
-	struct key_list l = { .to = to, .start = to->size, .writes_only = kind == REQUEST_WRITE };
+	struct audited_keys l = { .to = to, .start = to->size, .writes_only = kind == REQUEST_WRITE };
 
 	buf_append_text(to, ",\"keys\":[");
 	if (kind == REQUEST_WATCH)

@@ -15,7 +15,7 @@
 
 /* What all calls may collect, unless that is more than a quarter of the memory. */
 #define HELD_BYTES_MAX ((uint64_t)4 << 30)
-/* No connection limits them. */
+/* Detached calls have no connection, so the limit of connections does not bound them. */
 #define DETACHED_MAX 65536
 
 struct about calls_about(const struct http *h, const struct service *service)
@@ -56,7 +56,7 @@ static void free_call(struct served_call *s)
 {
 	struct calls *all = &s->http->calls;
 
-	/* The head of a stream was counted as a success. */
+	/* The head of a stream was counted as a success, so a later failure is counted in addition. */
 	if (s->call.begun && s->call.status >= 400)
 		meter_count(s->http->meter, &s->call.match, s->call.status);
 	dispatch_abandon(s);
@@ -200,7 +200,7 @@ static void write_end(struct served_call *s)
 	exchange_finish_with(close_call(s), buf_bytes(&r->trailers));
 }
 
-/* If the client has no room for all of it, calls_flow() comes back here. */
+/* If the client has no room for the whole body, calls_flow() comes back here. */
 static void write_rest(struct served_call *s, const struct ipc_answer *a)
 {
 	const struct call *c = &s->call;
@@ -329,7 +329,7 @@ void calls_begin(
 void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
 	struct served_call *s = f->call;
-	struct call_answer told = { f->tag, f->kind, a };
+	struct call_answer given = { f->tag, f->kind, a };
 	struct audit_entry *line = audit_hold(f);
 
 	if (!f->stream.begun)
@@ -337,7 +337,7 @@ void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 	s->call.note.orphaned = f->orphaned;
 	s->continues = !s->streamed && a->error == ERR_OK;
 	dispatch_note_answer(f, a);
-	s->ops->answer(enter_call(s), &told);
+	s->ops->answer(enter_call(s), &given);
 	audit_release(h->audit, line, s->call.refusal);
 	settle_call(s, a);
 }

@@ -23,8 +23,8 @@ struct served_call {
 	struct trace trace;
 	uint64_t cluster; /* the one that the client has named; 0: none */
 	struct instant begun, answered; /* the latter: when a flight last had its first answer */
-	bool
-	    continues; /* its further flights are pages of one answer, which a rate limit must not cut short */
+	/* Its further flights are pages of one answer, which a rate limit must not cut short. */
+	bool continues;
 	bool streamed; /* ROUTE_STREAM */
 	bool detached; /* as in struct call_ops; `exchange` is a copy */
 	bool signs_in; /* its response may have a token, so no copy of it may stay */
@@ -32,16 +32,17 @@ struct served_call {
 	struct call_budget budget;
 	struct buf refusals; /* struct refusal (admission.h) */
 	size_t written; /* of call.out, while a large body leaves in pieces */
-	bool endless, input_held; /* as the exchange was told */
-	bool unwritten; /* it is in that list */
+	bool endless, input_held; /* as last passed on to the exchange */
+	bool unwritten; /* it is in calls.unwritten */
 	TAILQ_ENTRY(served_call) in_all, in_unwritten;
 };
 
 struct calls {
 	TAILQ_HEAD(, served_call) all, unwritten;
-	size_t streamed; /* how many are; they may have no flight, so nothing else limits them */
-	size_t detached; /* how many are; the worker does not end before them */
-	struct served_call *next; /* while all are visited */
+	/* The number of calls with ROUTE_STREAM; they may have no flight, so nothing else limits them. */
+	size_t streamed;
+	size_t detached; /* the number of detached calls; the worker does not end before them */
+	struct served_call *next; /* the next call of a visit; freeing that call moves this on */
 };
 
 void calls_init(struct http *h);

@@ -82,7 +82,7 @@ bool dispatch_is_once(const struct flight *f)
 	case REQUEST_WRITE:
 	case REQUEST_TRANSFER:
 	case REQUEST_CHANGE:
-	case REQUEST_HOT: /* it would take twice its time */
+	case REQUEST_HOT: /* a repeated measurement would take twice its time */
 		break;
 	}
 	return true;

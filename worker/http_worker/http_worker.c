@@ -41,11 +41,11 @@ static void tell_holds(struct http *h)
 	struct ipc_holds m = { h->received, server_unsent(h->server), backlog > most,
 		backlog > most + most / 4 };
 
-	if (!differs_much(m.received, h->told.received) && !differs_much(m.unsent, h->told.unsent) &&
-	    m.watches_full == h->told.watches_full && m.watches_overdrawn == h->told.watches_overdrawn)
+	if (!differs_much(m.received, h->holds.received) && !differs_much(m.unsent, h->holds.unsent) &&
+	    m.watches_full == h->holds.watches_full && m.watches_overdrawn == h->holds.watches_overdrawn)
 		return;
 	ipc_send_holds(h->ipc, &m);
-	h->told = m;
+	h->holds = m;
 }
 
 /* Updates the metrics once a turn, which is cheaper than with every request. */

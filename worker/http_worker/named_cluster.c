@@ -52,7 +52,7 @@ static enum err add_named_cluster(
 	    "%s must be the id of a cluster: %d hexadecimal digits, as in /v1/status", name, CLUSTER_DIGITS);
 }
 
-enum err named_cluster_take(const struct request *q, struct operation *op, uint64_t *cluster)
+enum err named_cluster_parse(const struct request *q, struct operation *op, uint64_t *cluster)
 {
 	enum err e = ERR_OK;
 

@@ -147,7 +147,8 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	if (m.dialect->has_token_aliases)
 		authorization_admit_aliases(&x->authorization, q->query);
 	op->credential = credential_of(x);
-	if ((e = parse_operation(&m, q, op)) == ERR_OK && (e = named_cluster_take(q, op, &cluster)) == ERR_OK)
+	if ((e = parse_operation(&m, q, op)) == ERR_OK &&
+	    (e = named_cluster_parse(q, op, &cluster)) == ERR_OK)
 		e = browsers_check(h->worker->conf, x, q, op);
 	if (e == ERR_OK && !is_local(h, &m)) {
 		calls_begin(h, x, &m, q, cluster);

@@ -45,7 +45,7 @@ struct http {
 	struct operation operation; /* reused for every request, like the response */
 	struct response response;
 	uint64_t received; /* bytes of results from the current consensus worker */
-	struct ipc_holds told; /* the last HOLDS message that was sent */
+	struct ipc_holds holds; /* the last HOLDS message that was sent */
 	struct instant led_at; /* while the node is leaderless: since when */
 	size_t streams; /* the number of streams that have begun and not ended */
 	size_t watches; /* the same for watches, which do not count as streams */

@@ -16,17 +16,17 @@
 enum err consul_parse_status(const struct request *q, struct bytes rest, struct operation *op)
 {
 	struct consul_query query;
-	enum err e = consul_take_query(q, op, &query);
+	enum err e = consul_parse_query(q, op, &query);
 
 	(void)rest;
-	if (e != ERR_OK || (e = consul_take_read(op, &query)) != ERR_OK)
+	if (e != ERR_OK || (e = consul_parse_read_options(op, &query)) != ERR_OK)
 		return e;
 	op->kind = REQUEST_STATUS;
 	op->note.list = blob_new(bytes_text(op->datacenter));
 	return consul_check_datacenter(op, &query);
 }
 
-/* Empty if there is no leader. Borrows. */
+/* Returns empty bytes if there is no leader. The address is borrowed from the status. */
 static struct bytes find_leaders_peer_address(const struct status_node *s)
 {
 	struct status_member m;

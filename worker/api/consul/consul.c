@@ -37,7 +37,7 @@ static enum err refuse_unserved(const struct request *q, struct bytes rest, stru
 		return consul_refuse_method(op, q->method, methods);
 	if (bytes_equal(q->path, bytes_text("/v1/kv")))
 		return consul_redirect(q, op, bytes_text("/v1/kv/"));
-	/* Clients take 404 for an empty result, and their users would never see the sentence. */
+	/* Consul's other APIs get 501: clients treat 404 as an empty result, so their users would never see the sentence. */
 	return consul_refuse(op, is_other_part_of_consul(q->path) ? 501 : 404, WHAT_HOLDFAST_IS_NOT);
 }
 
@@ -74,12 +74,12 @@ static const struct route consul_routes[] = {
 	    .parse = consul_parse_status, .render = consul_render_datacenters },
 	{ METHOD_PUT, "/v1/catalog/register", "accepts a node without services and checks", ROUTE_BODY,
 	    .parse = consul_parse_register, .render = consul_render_register },
-	/* It must be the last one. */
+	/* This route must be the last, because it matches every path. */
 	{ METHOD_ANY, "*", "says what is not served", ROUTE_LOCAL | ROUTE_BODY, .parse = refuse_unserved },
 	{ .pattern = NULL },
 };
 
-/* Its paths are Consul's too, so its writes would take effect, and it would not understand the answers. */
+/* holdfastctl uses the same paths as Consul. So its writes would take effect, and it would not understand the answers. */
 static enum err refuse_holdfastctl(const struct request *q, struct operation *op)
 {
 	const struct bytes *agent = request_header(q, "user-agent");

@@ -5,8 +5,8 @@ static bool is_digit_at(struct bytes text, size_t at)
 	return at < text.size && text.data[at] >= '0' && text.data[at] <= '9';
 }
 
-/* Takes the unit at *at. Returns its nanoseconds, or 0 if there is none. */
-static int64_t take_duration_unit(struct bytes text, size_t *at)
+/* Parses the unit at *at. Returns its nanoseconds, or 0 if there is none. */
+static int64_t parse_duration_unit(struct bytes text, size_t *at)
 {
 	static const struct {
 		const char *name;
@@ -23,8 +23,8 @@ static int64_t take_duration_unit(struct bytes text, size_t *at)
 	return 0;
 }
 
-/* Takes a number with its unit, such as "1.5s". */
-static bool take_duration_term(struct bytes text, size_t *at, int64_t *ns)
+/* Parses a number with its unit, such as "1.5s". */
+static bool parse_duration_term(struct bytes text, size_t *at, int64_t *ns)
 {
 	int64_t whole = 0, fraction = 0, unit;
 	double scale = 1;
@@ -40,7 +40,7 @@ static bool take_duration_term(struct bytes text, size_t *at, int64_t *ns)
 				fraction = fraction * 10 + (text.data[*at] - '0');
 				scale *= 10;
 			}
-	unit = take_duration_unit(text, at);
+	unit = parse_duration_unit(text, at);
 	return digits > 0 && unit > 0 && !__builtin_mul_overflow(whole, unit, ns) &&
 	       !__builtin_add_overflow(*ns, (int64_t)((double)fraction * ((double)unit / scale)), ns);
 }
@@ -54,7 +54,7 @@ bool consul_parse_duration(struct bytes text, int64_t *ns)
 	if (text.size == at + 1 && text.data[at] == '0')
 		return true;
 	do {
-		if (text.size == 0 || !take_duration_term(text, &at, &term) ||
+		if (text.size == 0 || !parse_duration_term(text, &at, &term) ||
 		    __builtin_add_overflow(*ns, term, ns))
 			return false;
 	} while (at < text.size);

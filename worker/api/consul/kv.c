@@ -9,12 +9,12 @@
  * the same answer. */
 
 /* Leaves the key in op->key. Consul checks the parameters of reads in writes too. */
-static enum err take_key_request(
+static enum err parse_key_request(
     const struct request *q, struct bytes rest, struct operation *op, struct consul_query *query)
 {
-	enum err e = consul_take_query(q, op, query);
+	enum err e = consul_parse_query(q, op, query);
 
-	if (e != ERR_OK || (e = consul_take_read(op, query)) != ERR_OK)
+	if (e != ERR_OK || (e = consul_parse_read_options(op, query)) != ERR_OK)
 		return e;
 	text_percent_decode(rest, false, &op->key); /* the whole path was checked */
 	return op->key.size > 0 ? operation_check_key(op, buf_bytes(&op->key), true) : ERR_OK;
@@ -28,7 +28,7 @@ static enum err require_key_name(struct operation *op)
 enum err consul_parse_get(const struct request *q, struct bytes rest, struct operation *op)
 {
 	struct consul_query query;
-	enum err e = take_key_request(q, rest, op, &query);
+	enum err e = parse_key_request(q, rest, op, &query);
 
 	if (e != ERR_OK)
 		return e;
@@ -67,10 +67,10 @@ enum err consul_parse_put(const struct request *q, struct bytes rest, struct ope
 	struct consul_query query;
 	enum err e;
 
-	if ((e = take_key_request(q, rest, op, &query)) != ERR_OK || (e = require_key_name(op)) != ERR_OK ||
+	if ((e = parse_key_request(q, rest, op, &query)) != ERR_OK || (e = require_key_name(op)) != ERR_OK ||
 	    (e = consul_check_conflict(q, op, &query, exclusive)) != ERR_OK ||
-	    (e = consul_take_number(op, &query, CONSUL_FLAGS, &o.flags)) != ERR_OK ||
-	    (e = consul_take_number(op, &query, CONSUL_CAS, &o.index)) != ERR_OK ||
+	    (e = consul_parse_number(op, &query, CONSUL_FLAGS, &o.flags)) != ERR_OK ||
+	    (e = consul_parse_number(op, &query, CONSUL_CAS, &o.index)) != ERR_OK ||
 	    (e = consul_check_size(op, q->body.size, "kv_max_value_size")) != ERR_OK ||
 	    (e = operation_check_value(op, q->body.size)) != ERR_OK)
 		return e;
@@ -90,14 +90,14 @@ enum err consul_parse_delete(const struct request *q, struct bytes rest, struct 
 	struct consul_query query;
 	enum err e;
 
-	if ((e = take_key_request(q, rest, op, &query)) != ERR_OK ||
+	if ((e = parse_key_request(q, rest, op, &query)) != ERR_OK ||
 	    (e = consul_check_conflict(q, op, &query, 1U << CONSUL_RECURSE | 1U << CONSUL_CAS)) != ERR_OK)
 		return e;
 	op->patient = consul_has(&query, CONSUL_RECURSE);
 	if (!consul_has(&query, CONSUL_RECURSE)) {
 		o.verb = consul_has(&query, CONSUL_CAS) ? VERB_DELETE_CAS : VERB_DELETE;
 		if ((e = require_key_name(op)) != ERR_OK ||
-		    (e = consul_take_number(op, &query, CONSUL_CAS, &o.index)) != ERR_OK)
+		    (e = consul_parse_number(op, &query, CONSUL_CAS, &o.index)) != ERR_OK)
 			return e;
 	}
 	return make_write(op, &query, &o);

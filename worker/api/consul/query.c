@@ -11,7 +11,7 @@
 #define NS_PER_MS 1000000
 #define WAIT_MS_DEFAULT (5 * 60 * 1000)
 #define WAIT_MS_MAX (10 * 60 * 1000)
-/* Of a query that an error repeats. */
+/* The most parameters of a query that the text of an error repeats. */
 #define SHOWN_PARAMETERS_MAX 32
 
 static const char *const parameter_names[] = {
@@ -21,21 +21,22 @@ static const char *const parameter_names[] = {
 };
 
 /* A query that is being decoded. Its names and values stay valid until the next one begins. */
-struct pairs {
+struct query_pairs {
 	struct bytes rest;
 	bool malformed;
 };
 
 static struct buf decoded;
 
-static struct pairs begin_pairs(struct bytes query)
+static struct query_pairs begin_pairs(struct bytes query)
 {
 	buf_clear(&decoded);
-	buf_reserve(&decoded, query.size + 1); /* so that it never moves */
-	return (struct pairs){ .rest = query };
+	/* The buffer must never move, because the pairs point into it. */
+	buf_reserve(&decoded, query.size + 1);
+	return (struct query_pairs){ .rest = query };
 }
 
-static struct bytes decode_part(struct pairs *p, const uint8_t *from, const uint8_t *to)
+static struct bytes decode_part(struct query_pairs *p, const uint8_t *from, const uint8_t *to)
 {
 	size_t before = decoded.size;
 
@@ -44,7 +45,7 @@ static struct bytes decode_part(struct pairs *p, const uint8_t *from, const uint
 }
 
 /* Skips the token, so that it is neither copied nor shown. */
-static bool take_pair(struct pairs *p, struct header *out)
+static bool next_query_pair(struct query_pairs *p, struct header *out)
 {
 	while (p->rest.size > 0) {
 		const uint8_t *begin = p->rest.data, *last = begin + p->rest.size, *end = begin, *equals;
@@ -98,15 +99,15 @@ static enum err check_tenant(const struct request *q, struct operation *op, cons
 	return ERR_OK;
 }
 
-enum err consul_take_query(const struct request *q, struct operation *op, struct consul_query *out)
+enum err consul_parse_query(const struct request *q, struct operation *op, struct consul_query *out)
 {
-	struct pairs pairs = begin_pairs(q->query);
+	struct query_pairs pairs = begin_pairs(q->query);
 	enum err e;
 
 	*out = (struct consul_query){ 0 };
 	if ((e = consul_check_path(q, op)) != ERR_OK)
 		return e;
-	for (struct header pair; take_pair(&pairs, &pair);)
+	for (struct header pair; next_query_pair(&pairs, &pair);)
 		for (enum consul_parameter p = 0; p < CONSUL_PARAMETERS; p++)
 			if (bytes_equal(pair.name, bytes_text(parameter_names[p])) && !consul_has(out, p)) {
 				out->seen |= 1U << p;
@@ -114,7 +115,7 @@ enum err consul_take_query(const struct request *q, struct operation *op, struct
 			}
 	if (pairs.malformed)
 		return consul_refuse(op, 500, "%s", "");
-	/* Consul's early versions split at it, and later ones do not. Either guess could drop a `cas` or add a `recurse`. */
+	/* Consul's early versions split a query at a semicolon, and later ones do not. Either guess could drop a `cas` or add a `recurse`. */
 	if (q->query.size > 0 && memchr(q->query.data, ';', q->query.size) != NULL)
 		return consul_refuse(op, 500,
 		    "invalid semicolon separator in query; separate parameters with &, or write %%3B");
@@ -143,7 +144,7 @@ static const char *quote_value(struct operation *op, struct bytes value)
 	return buf_text(&op->why);
 }
 
-enum err consul_take_number(
+enum err consul_parse_number(
     struct operation *op, const struct consul_query *query, enum consul_parameter p, uint64_t *out)
 {
 	const char *problem = consul_has(query, p) ? parse_unsigned(query->values[p], out) : NULL;
@@ -155,7 +156,7 @@ enum err consul_take_number(
 }
 
 /* `max_stale` only permits a stale answer, so a fresh one is always right. */
-static enum err take_consistency(struct operation *op, const struct consul_query *query)
+static enum err parse_consul_consistency(struct operation *op, const struct consul_query *query)
 {
 	struct bytes max_stale = query->values[CONSUL_MAX_STALE];
 	bool stale = consul_has(query, CONSUL_STALE), consistent = consul_has(query, CONSUL_CONSISTENT);
@@ -174,10 +175,10 @@ static enum err take_consistency(struct operation *op, const struct consul_query
 	return ERR_OK;
 }
 
-enum err consul_take_read(struct operation *op, const struct consul_query *query)
+enum err consul_parse_read_options(struct operation *op, const struct consul_query *query)
 {
 	struct bytes wait = query->values[CONSUL_WAIT], index = query->values[CONSUL_INDEX];
-	enum err e = take_consistency(op, query);
+	enum err e = parse_consul_consistency(op, query);
 	int64_t ns = 0;
 
 	if (e != ERR_OK)
@@ -204,7 +205,7 @@ static int compare_pairs(const void *left, const void *right)
 	const struct header *a = left, *b = right;
 	int order = bytes_compare(a->name, b->name);
 
-	/* Equal names keep their order, which is that of their memory. */
+	/* Equal names keep the order of the query, which is the order of their addresses. */
 	return order != 0 ? order : (a->name.data > b->name.data) - (a->name.data < b->name.data);
 }
 
@@ -222,13 +223,13 @@ enum err consul_check_conflict(
     const struct request *q, struct operation *op, const struct consul_query *query, unsigned exclusive)
 {
 	struct header all[SHOWN_PARAMETERS_MAX];
-	struct pairs pairs;
+	struct query_pairs pairs;
 	size_t count = 0;
 
 	if (__builtin_popcount(query->seen & exclusive) < 2)
 		return ERR_OK;
 	pairs = begin_pairs(q->query);
-	while (count < SHOWN_PARAMETERS_MAX && take_pair(&pairs, &all[count]))
+	while (count < SHOWN_PARAMETERS_MAX && next_query_pair(&pairs, &all[count]))
 		count++;
 	qsort(all, count, sizeof(all[0]), compare_pairs);
 	buf_clear(&op->why);

@@ -16,7 +16,7 @@ enum consul_parameter {
 
 struct consul_query {
 	unsigned seen; /* bit n: enum consul_parameter n */
-	struct bytes values[CONSUL_PARAMETERS]; /* decoded; valid until the next consul_take_query() */
+	struct bytes values[CONSUL_PARAMETERS]; /* decoded; valid until the next consul_parse_query() */
 };
 
 static inline bool consul_has(const struct consul_query *query, enum consul_parameter p)
@@ -25,13 +25,13 @@ static inline bool consul_has(const struct consul_query *query, enum consul_para
 }
 
 /* Every parse function begins with this. It checks the path (path.h), refuses namespaces and partitions, and notes `pretty`. */
-enum err consul_take_query(const struct request *q, struct operation *op, struct consul_query *out);
-/* Takes the consistency into op->level, and `index` and `wait` into op->note. */
-enum err consul_take_read(struct operation *op, const struct consul_query *query);
+enum err consul_parse_query(const struct request *q, struct operation *op, struct consul_query *out);
+/* Parses the consistency into op->level, and `index` and `wait` into op->note. */
+enum err consul_parse_read_options(struct operation *op, const struct consul_query *query);
 /* Refuses a `dc` that is not [consul] datacenter. Consul finds that after all other mistakes, so call it last. */
 enum err consul_check_datacenter(struct operation *op, const struct consul_query *query);
-/* Takes a parameter that is an unsigned number, such as `cas`. *out stays as it is if the query lacks it. */
-enum err consul_take_number(
+/* Parses a parameter that is an unsigned number, such as `cas`. *out stays as it is if the query lacks it. */
+enum err consul_parse_number(
     struct operation *op, const struct consul_query *query, enum consul_parameter p, uint64_t *out);
 /* Refuses a query that has more than one of these parameters (bit n: enum consul_parameter n). */
 enum err consul_check_conflict(

@@ -12,11 +12,11 @@
 /* How often a list begins again because its revision was dropped between two pages. */
 #define RESTARTS_MAX 3
 
-/* A read of one key that does not block needs none of this. */
+/* The state of a list or a blocking query. A plain read of one key has none. */
 struct key_read {
 	struct blocking_query query; /* the key of its step is the one key, or the prefix */
 	struct key_list list;
-	struct instant began; /* the last read */
+	struct instant began; /* when the last read began */
 	uint64_t age_ms; /* of a list's first page */
 	unsigned restarts;
 	bool polls; /* the client has no grant for the whole prefix, which a watch needs */
@@ -104,8 +104,8 @@ static bool waits_for_change(struct call *c, uint64_t index, uint64_t revision)
 
 /* --- answers --- */
 
-/* A restore raises the index of every key above its modify revision. But clients also use the index for `cas`, so only
- * those get the higher one who have seen more than the key has now. */
+/* A restore raises the index of every key above its modify revision. But clients also use the index for `cas`, so
+ * a client gets the raised index only if its own is above the modify revision. */
 static uint64_t index_of_lookup(const struct kv_step_result *found, uint64_t asked)
 {
 	struct reader records = reader_of(found->records);
@@ -175,7 +175,7 @@ static void render_list_head(struct call *c, struct response *out)
 	consul_read_headers(&(struct answer){ .age_ms = r->age_ms, .note = &c->note }, r->list.index, out);
 }
 
-/* Returns false if it has answered that the list is too large. */
+/* If the list is too large, answers the call with an error and returns false. */
 static bool has_room_for_list(struct call *c)
 {
 	const struct key_read *r = c->data;
@@ -199,7 +199,7 @@ static bool has_room_for_list(struct call *c)
 
 /* Consul leaves out the keys that the client may not read, even if that is all of them. No index shows when the grants change,
  * so such a query waits for its whole time. */
-static void take_forbidden_list(struct call *c)
+static void on_forbidden_list(struct call *c)
 {
 	struct key_read *r = c->data;
 
@@ -214,13 +214,13 @@ static void take_forbidden_list(struct call *c)
 	finish_with_list(c);
 }
 
-static void take_list_page(struct call *c, const struct call_answer *given, const struct answer *a)
+static void on_list_page(struct call *c, const struct call_answer *given, const struct answer *a)
 {
 	struct key_read *r = c->data;
 	struct pager *pager = &r->query.pager;
 
 	if (denial_is(a->error) && a->needs.size > 0) {
-		take_forbidden_list(c);
+		on_forbidden_list(c);
 	} else if (pager_has_lost_revision(pager, a) && r->restarts++ < RESTARTS_MAX) {
 		begin_reading(c);
 	} else if (a->error != ERR_OK) {
@@ -238,7 +238,7 @@ static void take_list_page(struct call *c, const struct call_answer *given, cons
 	}
 }
 
-static void take_lookup(struct call *c, const struct call_answer *given, const struct answer *a)
+static void on_lookup(struct call *c, const struct call_answer *given, const struct answer *a)
 {
 	struct reader steps = reader_of(a->result.steps);
 	struct kv_step_result found;
@@ -254,9 +254,9 @@ static void on_read_result(struct call *c, const struct call_answer *given)
 	struct answer a = dialect_decode(given->kind, given->from, &why);
 
 	if (is_list(c))
-		take_list_page(c, given, &a);
+		on_list_page(c, given, &a);
 	else
-		take_lookup(c, given, &a);
+		on_lookup(c, given, &a);
 	buf_free(&why);
 }
 

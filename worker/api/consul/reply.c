@@ -5,7 +5,7 @@
 #include "worker/api/consul/json.h"
 #include "worker/api/denial.h"
 
-/* Above any sentence with a quoted text. */
+/* Enough for any error text, also one that quotes a part of the request. */
 #define SENTENCE_BYTES_MAX 2048
 
 enum err consul_refuse(struct operation *op, int status, const char *format, ...)

@@ -15,8 +15,8 @@ static enum err parse_on_session(
 	struct consul_query query;
 	enum err e;
 
-	if ((e = consul_take_query(q, op, &query)) != ERR_OK ||
-	    (step.kind != STEP_REVOKE && (e = consul_take_read(op, &query)) != ERR_OK))
+	if ((e = consul_parse_query(q, op, &query)) != ERR_OK ||
+	    (step.kind != STEP_REVOKE && (e = consul_parse_read_options(op, &query)) != ERR_OK))
 		return e;
 	text_percent_decode(rest, false, &op->key);
 	if (op->key.size == 0)
@@ -29,7 +29,7 @@ static enum err parse_on_session(
 		return consul_refuse(op, 500, "%s", buf_text(&op->why));
 	}
 	step.flags = KV_EXTENDED;
-	/* The id of no session is asked for too, so that the caller's token is checked. Any lease will do that is no session. */
+	/* An id that names no session is looked up too, so that the caller's token is checked. A lease that is no session stands in for it. */
 	if ((step.lease = consul_lease_of_uuid(buf_bytes(&op->key))) == 0)
 		step.lease = KV_LEASE_ID_MAX;
 	operation_of_step(op, step.kind == STEP_REVOKE ? REQUEST_WRITE : REQUEST_READ, &step);

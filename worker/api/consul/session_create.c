@@ -14,7 +14,7 @@
 #define TTL_NS_LEAST (10 * NS_PER_S)
 #define TTL_NS_MAX (24 * 60 * 60 * NS_PER_S)
 #define DELAY_NS_DEFAULT (15 * NS_PER_S)
-#define DELAY_NS_MAX (60 * NS_PER_S) /* a longer one is shown, but ends then */
+#define DELAY_NS_MAX (60 * NS_PER_S) /* a longer lock delay is shown as given, but ends after this time */
 #define DELAY_SECONDS_BELOW 1000 /* a smaller delay means seconds, not nanoseconds */
 /* The one check that every node of Consul has. */
 #define NODE_CHECK "serfHealth"
@@ -35,8 +35,8 @@ static int shown_bytes(struct bytes text)
 	return text.size < SHOWN_BYTES_MAX ? (int)text.size : SHOWN_BYTES_MAX;
 }
 
-/* Takes the bytes off the text that are, or are not, those of a number. */
-static struct bytes take_duration_part(struct bytes *text, bool number)
+/* Removes the leading number from the text and returns it; with `number` false, the bytes before the next number. */
+static struct bytes split_duration_part(struct bytes *text, bool number)
 {
 	struct bytes part = bytes_of(text->data, 0);
 
@@ -56,8 +56,8 @@ static void put_duration_mistake(struct buf *to, struct bytes text)
 	size_t start = to->size;
 	int64_t ns;
 
-	while (to->size == start && take_duration_part(&rest, true).size > 0) {
-		struct bytes unit = take_duration_part(&rest, false);
+	while (to->size == start && split_duration_part(&rest, true).size > 0) {
+		struct bytes unit = split_duration_part(&rest, false);
 
 		buf_clear(&one);
 		buf_append_text(&one, "1");
@@ -73,7 +73,7 @@ static void put_duration_mistake(struct buf *to, struct bytes text)
 	buf_free(&one);
 }
 
-static void take_lock_delay(struct session_request *r, json_t *value)
+static void parse_lock_delay(struct session_request *r, json_t *value)
 {
 	double number = json_number_value(value);
 	int64_t ns = number > -0x1p63 && number < 0x1p63 ? (int64_t)number : INT64_MAX;
@@ -100,7 +100,7 @@ static void note_check(struct session_request *r, struct bytes id)
 	r->missing_check = id;
 }
 
-static struct bytes take_service_check(struct decoder *d, json_t *check)
+static struct bytes parse_service_check(struct decoder *d, json_t *check)
 {
 	struct bytes id = bytes_text("");
 
@@ -111,8 +111,8 @@ static struct bytes take_service_check(struct decoder *d, json_t *check)
 	return id;
 }
 
-/* `type` is Go's. Sets `json` to the list as it is shown, or to nothing for null. */
-static void take_checks(
+/* `type` is the name of Go's type, for errors. Sets `json` to the list as it is shown, or to nothing for null. */
+static void parse_checks(
     struct session_request *r, json_t *list, const char *name, const char *type, struct buf *json)
 {
 	bool of_services = json == &r->service_checks;
@@ -125,7 +125,7 @@ static void take_checks(
 		struct bytes id = bytes_text("");
 
 		if (of_services)
-			id = take_service_check(&r->decoder, json_array_get(list, i));
+			id = parse_service_check(&r->decoder, json_array_get(list, i));
 		else
 			decode_text(&r->decoder, json_array_get(list, i), name, type + strlen("[]"), &id);
 		note_check(r, id);
@@ -137,13 +137,13 @@ static void take_checks(
 }
 
 /* "Checks" is the older name. It is not shown, but an empty one removes the default check. */
-static void take_all_checks(struct session_request *r, json_t *object)
+static void parse_all_checks(struct session_request *r, json_t *object)
 {
 	json_t *older = decode_member(object, "Checks"), *of_node = decode_member(object, "NodeChecks");
 
-	take_checks(r, older, "Checks", "[]types.CheckID", &r->node_checks);
-	take_checks(r, of_node, "NodeChecks", "[]string", &r->node_checks);
-	take_checks(r, decode_member(object, "ServiceChecks"), "ServiceChecks", "[]structs.ServiceCheck",
+	parse_checks(r, older, "Checks", "[]types.CheckID", &r->node_checks);
+	parse_checks(r, of_node, "NodeChecks", "[]string", &r->node_checks);
+	parse_checks(r, decode_member(object, "ServiceChecks"), "ServiceChecks", "[]structs.ServiceCheck",
 	    &r->service_checks);
 	if (of_node == NULL)
 		buf_append_text(&r->node_checks,
@@ -154,7 +154,7 @@ static void take_all_checks(struct session_request *r, json_t *object)
 
 /* --- the request --- */
 
-static void take_session_fields(struct session_request *r, json_t *object)
+static void parse_session_fields(struct session_request *r, json_t *object)
 {
 	struct decoder *d = &r->decoder;
 
@@ -164,11 +164,11 @@ static void take_session_fields(struct session_request *r, json_t *object)
 	decode_string(d, object, "Behavior", &r->behavior);
 	decode_string(d, object, "TTL", &r->session.ttl);
 	decode_tenant(d, object);
-	take_all_checks(r, object);
-	take_lock_delay(r, decode_member(object, "LockDelay"));
+	parse_all_checks(r, object);
+	parse_lock_delay(r, decode_member(object, "LockDelay"));
 }
 
-static enum err take_session_ttl(struct operation *op, struct bytes text, uint64_t *life_ms)
+static enum err parse_session_ttl(struct operation *op, struct bytes text, uint64_t *life_ms)
 {
 	int64_t ns = 0;
 
@@ -202,7 +202,7 @@ static enum err open_requested_session(const struct session_request *r, struct o
 	if (r->behavior.size > 0 && !deletes && !bytes_equal(r->behavior, bytes_text("release")))
 		return consul_refuse(op, 500, "Invalid Behavior setting '%.*s'", shown_bytes(r->behavior),
 		    (const char *)r->behavior.data);
-	if ((e = take_session_ttl(op, r->session.ttl, &step.ttl_ms)) != ERR_OK)
+	if ((e = parse_session_ttl(op, r->session.ttl, &step.ttl_ms)) != ERR_OK)
 		return e;
 	if (r->misses_check)
 		return consul_refuse(op, 500, "Missing check '%.*s' registration",
@@ -226,13 +226,13 @@ enum err consul_parse_session_create(const struct request *q, struct bytes rest,
 	};
 	struct consul_query query;
 	json_t *document;
-	enum err e = consul_take_query(q, op, &query);
+	enum err e = consul_parse_query(q, op, &query);
 
 	(void)rest;
 	if (e != ERR_OK)
 		return e;
 	document = q->body.size > 0 ? decode_body(&r.decoder, q->body) : NULL;
-	take_session_fields(&r, document);
+	parse_session_fields(&r, document);
 	if ((e = r.decoder.error) == ERR_OK && (e = consul_check_datacenter(op, &query)) == ERR_OK)
 		e = open_requested_session(&r, op);
 	json_decref(document);

@@ -27,7 +27,8 @@ static enum err parse_sessions(const struct request *q, const struct bytes *node
 	struct consul_query query;
 	enum err e;
 
-	if ((e = consul_take_query(q, op, &query)) != ERR_OK || (e = consul_take_read(op, &query)) != ERR_OK)
+	if ((e = consul_parse_query(q, op, &query)) != ERR_OK ||
+	    (e = consul_parse_read_options(op, &query)) != ERR_OK)
 		return e;
 	if (node != NULL) {
 		text_percent_decode(*node, false, &op->key);

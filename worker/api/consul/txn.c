@@ -15,7 +15,7 @@ struct txn_parser {
 	size_t longest_key, longest_value;
 };
 
-static void take_key_operation(struct txn_parser *p, json_t *object)
+static void parse_key_operation(struct txn_parser *p, json_t *object)
 {
 	struct decoder *d = &p->decoder;
 	struct consul_op o = { 0 };
@@ -39,15 +39,15 @@ static void take_key_operation(struct txn_parser *p, json_t *object)
 	consul_txn_note(&p->list, verb, &o);
 }
 
-/* One that has none of the kinds is left out, and does not count in OpIndex. */
-static void take_txn_operation(struct txn_parser *p, json_t *object)
+/* An operation of no known kind is left out, and does not count in OpIndex. */
+static void parse_txn_operation(struct txn_parser *p, json_t *object)
 {
 	static const char *const others[] = { "Node", "Service", "Check" };
 	json_t *on_key = decode_member(object, "KV");
 
 	p->decoder.fields = "TxnOp";
 	if (decode_container(&p->decoder, on_key, false, "KV", "api.KVTxnOp")) {
-		take_key_operation(p, on_key);
+		parse_key_operation(p, on_key);
 		return;
 	}
 	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
@@ -58,7 +58,7 @@ static void take_txn_operation(struct txn_parser *p, json_t *object)
 	}
 }
 
-static enum err take_txn_body(struct txn_parser *p, struct bytes body)
+static enum err parse_txn_body(struct txn_parser *p, struct bytes body)
 {
 	struct decoder *d = &p->decoder;
 	json_t *document = decode_body(d, body);
@@ -68,7 +68,7 @@ static enum err take_txn_body(struct txn_parser *p, struct bytes body)
 	operation_begin_steps(d->op);
 	for (size_t i = 0; i < count && d->error == ERR_OK; i++)
 		if (decode_container(d, json_array_get(document, i), false, NULL, "api.TxnOp"))
-			take_txn_operation(p, json_array_get(document, i));
+			parse_txn_operation(p, json_array_get(document, i));
 	operation_end(d->op);
 	json_decref(document);
 	if (d->error == ERR_OK && count > OPERATIONS_MAX)
@@ -87,7 +87,7 @@ static enum err check_parsed_txn(
 		    "Holdfast is a store for keys and has no catalog, so a transaction cannot have a %s "
 		    "operation",
 		    p->unserved);
-	if ((!p->writes && (e = consul_take_read(op, query)) != ERR_OK) ||
+	if ((!p->writes && (e = consul_parse_read_options(op, query)) != ERR_OK) ||
 	    (e = consul_check_datacenter(op, query)) != ERR_OK ||
 	    (e = operation_check_value(op, p->longest_value)) != ERR_OK)
 		return e;
@@ -109,9 +109,9 @@ enum err consul_parse_txn(const struct request *q, struct bytes rest, struct ope
 	enum err e;
 
 	(void)rest;
-	if ((e = consul_take_query(q, op, &query)) == ERR_OK &&
+	if ((e = consul_parse_query(q, op, &query)) == ERR_OK &&
 	    (e = consul_check_size(op, q->body.size, "txn_max_req_len")) == ERR_OK &&
-	    (e = take_txn_body(&p, q->body)) == ERR_OK) {
+	    (e = parse_txn_body(&p, q->body)) == ERR_OK) {
 		op->kind = p.writes ? REQUEST_WRITE : REQUEST_READ;
 		op->note.write = p.writes;
 		op->note.list = blob_new(buf_bytes(&p.list));

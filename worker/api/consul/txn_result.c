@@ -15,7 +15,7 @@ struct txn_outcome {
 	enum kv_verdict verdict;
 };
 
-/* Goes through the operations and their results. A txn that was not sent has none. */
+/* Goes through the operations and their results. A txn that was not sent has no results. */
 struct txn_outcomes {
 	struct reader list, steps;
 };
@@ -39,7 +39,7 @@ static struct txn_outcomes outcomes_of(const struct answer *a)
 	return (struct txn_outcomes){ reader_of(blob_bytes(a->note->list)), reader_of(a->result.steps) };
 }
 
-static bool take_outcome(struct txn_outcomes *all, struct txn_outcome *out)
+static bool next_txn_outcome(struct txn_outcomes *all, struct txn_outcome *out)
 {
 	if (all->list.left == 0)
 		return false;
@@ -81,7 +81,7 @@ void consul_render_txn(const struct answer *a, struct response *out)
 	struct txn_outcome o;
 
 	buf_append_text(&out->own, "{\"Results\":[");
-	while (take_outcome(&all, &o)) {
+	while (next_txn_outcome(&all, &o)) {
 		struct kv_record record = { .key = o.op.key, .flags = o.op.flags, .modify = o.op.index };
 
 		/* For an absent key, Consul repeats the operation's own fields. */
@@ -182,7 +182,7 @@ static bool is_early_failure(const struct txn_outcome *o)
 	return consul_op_lacks_key(&o->op) || (o->op.verb == VERB_LOCK && o->verdict == VERDICT_DELAYED);
 }
 
-/* Returns how many there are. */
+/* Appends the errors of the operations, and returns their number. */
 static size_t put_txn_errors(const struct answer *a, bool early, struct buf *to)
 {
 	struct txn_outcomes all = outcomes_of(a);
@@ -190,7 +190,7 @@ static size_t put_txn_errors(const struct answer *a, bool early, struct buf *to)
 	struct txn_outcome o;
 	size_t count = 0;
 
-	for (size_t number = 0; take_outcome(&all, &o); number++) {
+	for (size_t number = 0; next_txn_outcome(&all, &o); number++) {
 		if (early ? !is_early_failure(&o) : o.verdict == VERDICT_PASSED)
 			continue;
 		buf_clear(&what);

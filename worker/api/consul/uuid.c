@@ -12,7 +12,7 @@
 #define HYPHENS 4
 #define LOOKUP_FAILED "failed session lookup: index error: "
 
-/* Clients keep ids over upgrades, so this never changes. */
+/* Clients keep ids over upgrades, so this function must never change. */
 static uint64_t check_of_lease(uint64_t lease)
 {
 	uint64_t mixed = (lease ^ lease >> 32) * UINT64_C(0x9e3779b97f4a7c15);

@@ -26,18 +26,18 @@ bool consul_verb_writes(enum consul_verb verb)
 	return verb < VERB_UNKNOWN && verbs[verb].writes;
 }
 
-static struct kv_step step_that_sets(const struct consul_op *o, uint16_t option, bool tell)
+static struct kv_step step_that_sets(const struct consul_op *o, uint16_t option, bool returns_key)
 {
 	struct kv_step s = { .kind = STEP_SET,
 		.value = o->value,
-		.flags = (uint8_t)((option != 0 ? KV_EXTENDED : 0) | (tell ? KV_KEYS_ONLY : 0)),
+		.flags = (uint8_t)((option != 0 ? KV_EXTENDED : 0) | (returns_key ? KV_KEYS_ONLY : 0)),
 		.options = option };
 
 	if (option == KV_IF_MODIFY)
 		s.number = o->index;
 	else if (option != 0)
 		s.lease = consul_lease_of_uuid(o->session);
-	/* Only a missing session is an error there. Any other text just does not hold the key. */
+	/* In a release, Consul refuses only an empty session. Any other text is a session that does not hold the key. */
 	if (option == KV_RELEASE && s.lease == 0 && o->session.size > 0)
 		s.lease = KV_LEASE_ID_MAX;
 	kv_step_set_flags(&s, o->flags);
@@ -58,17 +58,17 @@ static uint64_t holder_named(struct bytes session)
 	return lease == 0 && session.size > 0 ? NO_HOLDER : lease;
 }
 
-static struct kv_step step_of_verb(const struct consul_op *o, bool tell)
+static struct kv_step step_of_verb(const struct consul_op *o, bool returns_key)
 {
 	switch (o->verb) {
 	case VERB_SET:
-		return step_that_sets(o, 0, tell);
+		return step_that_sets(o, 0, returns_key);
 	case VERB_CAS:
-		return step_that_sets(o, KV_IF_MODIFY, tell);
+		return step_that_sets(o, KV_IF_MODIFY, returns_key);
 	case VERB_LOCK:
-		return step_that_sets(o, KV_ACQUIRE, tell);
+		return step_that_sets(o, KV_ACQUIRE, returns_key);
 	case VERB_UNLOCK:
-		return step_that_sets(o, KV_RELEASE, tell);
+		return step_that_sets(o, KV_RELEASE, returns_key);
 	case VERB_DELETE:
 		return (struct kv_step){ .kind = STEP_DELETE };
 	case VERB_DELETE_CAS:
@@ -93,9 +93,9 @@ static struct kv_step step_of_verb(const struct consul_op *o, bool tell)
 	return step_that_checks(KV_IF_HOLDER, NO_HOLDER);
 }
 
-void consul_put_step(struct buf *steps, const struct consul_op *o, bool tell)
+void consul_put_step(struct buf *steps, const struct consul_op *o, bool returns_key)
 {
-	struct kv_step s = step_of_verb(o, tell);
+	struct kv_step s = step_of_verb(o, returns_key);
 	struct buf everything = { 0 };
 
 	s.key = o->key;

@@ -23,8 +23,8 @@ struct consul_op {
 enum consul_verb consul_verb_named(struct bytes name);
 bool consul_verb_writes(enum consul_verb verb);
 
-/* Appends the step. With `tell`, a verb that puts returns the key, without its value. The step of VERB_UNKNOWN always fails. */
-void consul_put_step(struct buf *steps, const struct consul_op *o, bool tell);
+/* Appends the step. With `returns_key`, a verb that puts returns the key, without its value. The step of VERB_UNKNOWN always fails. */
+void consul_put_step(struct buf *steps, const struct consul_op *o, bool returns_key);
 enum kv_verdict consul_verdict(const struct kv_step_result *step);
 /* The same for the first step of a result. An unlock without a session gets VERDICT_NO_SESSION. */
 enum kv_verdict consul_first_verdict(const struct kv_result *r);

@@ -5,7 +5,7 @@
 
 /* etcd's v3 API: the routes of gRPC and of the JSON gateway, both from method.def. */
 
-/* Base64 takes a third more, and names and blanks take some. */
+/* A message is larger in JSON: base64 adds a third, and the names and blanks add more. */
 #define GATEWAY_BODY_BYTES_MAX (2 * GRPC_MESSAGE_BYTES_MAX)
 
 #define ROUTE(path, route_flags, ops, ...)                                                                   \
@@ -30,7 +30,7 @@ static const struct route etcd_routes[] = {
 	{ METHOD_POST, "/grpc.health.v1.Health/Watch", .flags = ROUTE_PROBE | ROUTE_STREAM,
 	    .dialects = DIALECT_ETCD, .call = &etcd_health_watch_call,
 	    .data = &(const struct grpc_method){ .streams = true } },
-	/* As a stream, because its client may wait for an answer before it ends the request. */
+	/* An unknown method is served as a stream, because its client may wait for an answer before it ends the request. */
 	{ METHOD_ANY, "*", .flags = ROUTE_STREAM, .call = &unserved_grpc_call },
 	{ .pattern = NULL },
 };

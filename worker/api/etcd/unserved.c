@@ -61,7 +61,7 @@ const struct call_ops unserved_grpc_call = {
 	.begin = begin_unserved_grpc, .head = grpc_render_head, .end = grpc_end
 };
 
-/* etcd's gateway has no JSON for these. */
+/* etcd's gateway answers an unknown path or method in plain text, not in JSON. */
 static void answer_in_text(struct call *c, int status)
 {
 	struct response *out = c->env->response;

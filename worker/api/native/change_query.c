@@ -20,7 +20,7 @@ bool change_query_parse_id(struct bytes id, uint64_t *revision, uint32_t *part)
 	return true;
 }
 
-enum err change_query_take_only(struct operation *op, uint8_t *flags)
+enum err change_query_parse_only(struct operation *op, uint8_t *flags)
 {
 	struct buf only = { 0 };
 

@@ -26,7 +26,7 @@ static void put_stamp_members(struct buf *to, const struct kv_stamp *stamp)
 }
 
 /* Leaves *rest at what follows the reach. */
-static bool take_reach(
+static bool decode_reach(
     const struct answer *a, struct kv_step_result *step, struct kv_reach *reach, struct reader *rest)
 {
 	if (!native_first_step(a, step))
@@ -73,7 +73,7 @@ void native_render_history(const struct answer *a, struct response *out)
 	struct kv_reach reach = { 0 };
 	struct kv_stamp last = { 0 };
 	struct reader r = { 0 };
-	bool good = take_reach(a, &step, &reach, &r);
+	bool good = decode_reach(a, &step, &reach, &r);
 
 	native_begin_body(out, a->result.revision);
 	native_put_number(&out->own, "\"floor\":", reach.floor);
@@ -92,7 +92,7 @@ void native_render_history(const struct answer *a, struct response *out)
 
 /* --- GET /v1/history --- */
 
-static enum err take_first_change(struct operation *op, struct kv_watch *wants)
+static enum err parse_first_change(struct operation *op, struct kv_watch *wants)
 {
 	uint64_t revision = op->parameters.before;
 
@@ -113,8 +113,8 @@ enum err native_parse_changes(const struct request *q, struct bytes rest, struct
 
 	(void)q;
 	(void)rest;
-	if ((e = take_first_change(op, &wants)) != ERR_OK ||
-	    (e = change_query_take_only(op, &wants.flags)) != ERR_OK)
+	if ((e = parse_first_change(op, &wants)) != ERR_OK ||
+	    (e = change_query_parse_only(op, &wants.flags)) != ERR_OK)
 		return e;
 	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = buf_bytes(&op->key) });
 	wants.keys = buf_bytes(&keys);
@@ -144,7 +144,7 @@ static bool put_listed_change(struct buf *to, struct reader *changes)
 	return true;
 }
 
-/* It is the id of the last change that the page has dealt with. */
+/* The position of the next page is the id of the last change that this page has dealt with. */
 static void put_next_change(struct buf *to, const struct kv_events *page)
 {
 	native_put_number(to, "\"", page->revision + (page->part == 0));
@@ -159,7 +159,7 @@ void native_render_changes(const struct answer *a, struct response *out)
 	struct kv_reach reach = { 0 };
 	struct kv_events page = { 0 };
 	struct reader r = { 0 };
-	bool good = take_reach(a, &step, &reach, &r) && kv_events_get(&r, &page);
+	bool good = decode_reach(a, &step, &reach, &r) && kv_events_get(&r, &page);
 
 	native_begin_body(out, a->result.revision);
 	native_put_number(&out->own, "\"floor\":", reach.floor);
@@ -180,10 +180,10 @@ void native_render_changes(const struct answer *a, struct response *out)
 
 /* --- GET /v1/revision --- */
 
-static enum err take_wall_time(struct operation *op, uint64_t *wall_ms)
+static enum err parse_time_parameter(struct operation *op, uint64_t *wall_ms)
 {
 	struct buf text = { 0 };
-	/* A '+' stays, because few people encode the one of an offset. */
+	/* A '+' is not decoded as a blank, because few people encode the sign of a time zone's offset. */
 	bool good = text_percent_decode(op->parameters.time, false, &text) &&
 		    timestamp_parse(buf_bytes(&text), wall_ms);
 
@@ -208,14 +208,14 @@ enum err native_parse_revision(const struct request *q, struct bytes rest, struc
 	(void)rest;
 	if ((op->parameters.seen & PARAMETER_TIME) != 0) {
 		step.kind = STEP_FIND_REVISION;
-		if ((e = take_wall_time(op, &step.number)) != ERR_OK)
+		if ((e = parse_time_parameter(op, &step.number)) != ERR_OK)
 			return e;
 	}
 	operation_of_step(op, REQUEST_READ, &step);
 	return ERR_OK;
 }
 
-/* The usual refusal, and the earliest time that has an answer. */
+/* Renders the usual refusal, and adds the earliest time that has an answer. */
 static void render_beyond_reach(const struct answer *a, const struct kv_reach *reach, struct response *out)
 {
 	buf_printf(&out->own, "{\"error\":\"%s\",\"code\":\"%s\"",
@@ -236,7 +236,7 @@ void native_render_revision(const struct answer *a, struct response *out)
 	struct kv_reach reach = { 0 };
 	struct kv_stamp stamp = { 0 };
 	struct reader r = { 0 };
-	bool good = take_reach(a, &step, &reach, &r);
+	bool good = decode_reach(a, &step, &reach, &r);
 
 	if (good && step.count == 0) {
 		render_beyond_reach(a, &reach, out);

@@ -21,7 +21,7 @@ enum check_bit {
 /* These checks need a linearizable read, for which the node asks its leader. */
 #define CHECKS_OF_READS (CHECK_LEADER | CHECK_STATE | CHECK_READS)
 
-struct check {
+struct probe_check {
 	enum check_bit bit;
 	const char *name, *good, *bad;
 	bool (*holds)(const struct status_node *n);
@@ -76,7 +76,7 @@ static bool is_agreed_upon(const struct status_node *n)
 }
 
 /* Causes come before their effects, because the first check that fails is shown as the reason. */
-static const struct check checks[] = {
+static const struct probe_check checks[] = {
 	{ CHECK_PLACE, "place", "this node has its place in the cluster",
 	    "this node has no place in the cluster; see /readyz?verbose", has_place, say_place },
 	{ CHECK_TRUST, "trust", "its state is trusted",
@@ -192,24 +192,24 @@ static void put_warnings(struct buf *out, const struct status_node *n)
 		put_report_line(out, "warn cluster: ", sentence);
 }
 
-static struct bytes say_bad(const struct check *c, const struct status_node *n)
+static struct bytes describe_failure(const struct probe_check *c, const struct status_node *n)
 {
 	return c->says != NULL ? c->says(n) : bytes_text(c->bad);
 }
 
 /* Strangers may see this, and a text that varies names nodes and addresses. */
-static struct bytes say_openly(const struct check *c, const struct status_node *n)
+static struct bytes describe_to_stranger(const struct probe_check *c, const struct status_node *n)
 {
-	return n->access != 0 ? bytes_text(c->bad) : say_bad(c, n);
+	return n->access != 0 ? bytes_text(c->bad) : describe_failure(c, n);
 }
 
-static bool is_check_wanted(const struct check *c, const struct answer *a)
+static bool is_check_wanted(const struct probe_check *c, const struct answer *a)
 {
 	return (a->note->excluded_checks & c->bit) == 0;
 }
 
 /* Returns NULL if every wanted check holds. */
-static const struct check *first_failure(const struct answer *a)
+static const struct probe_check *first_failure(const struct answer *a)
 {
 	for (size_t i = 0; i < CHECK_COUNT; i++)
 		if (is_check_wanted(&checks[i], a) && !checks[i].holds(&a->status))
@@ -223,9 +223,9 @@ static void put_checks(const struct answer *a, struct buf *to)
 	const struct about *about = a->about;
 
 	for (size_t i = 0; i < CHECK_COUNT; i++) {
-		const struct check *c = &checks[i];
+		const struct probe_check *c = &checks[i];
 		bool holds = c->holds(n);
-		struct bytes text = holds ? bytes_text(c->good) : say_bad(c, n);
+		struct bytes text = holds ? bytes_text(c->good) : describe_failure(c, n);
 
 		if (!is_check_wanted(c, a))
 			continue;
@@ -242,8 +242,8 @@ static void put_checks(const struct answer *a, struct buf *to)
 
 void native_render_readyz(const struct answer *a, struct response *out)
 {
-	const struct check *failed = first_failure(a);
-	struct bytes why = failed != NULL ? say_openly(failed, &a->status) : bytes_text("");
+	const struct probe_check *failed = first_failure(a);
+	struct bytes why = failed != NULL ? describe_to_stranger(failed, &a->status) : bytes_text("");
 
 	if (a->note->verbose)
 		put_checks(a, &out->own);
@@ -268,10 +268,10 @@ static void put_health(bool healthy, struct bytes reason, struct buf *to)
 
 void native_render_health(const struct answer *a, struct response *out)
 {
-	const struct check *failed = first_failure(a);
+	const struct probe_check *failed = first_failure(a);
 
-	put_health(
-	    failed == NULL, failed != NULL ? say_openly(failed, &a->status) : bytes_text(""), &out->own);
+	put_health(failed == NULL, failed != NULL ? describe_to_stranger(failed, &a->status) : bytes_text(""),
+	    &out->own);
 	if (failed != NULL)
 		response_header(out, "Retry-After", "1");
 	native_finish_json(a, failed == NULL ? 200 : 503, out);

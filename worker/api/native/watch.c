@@ -138,7 +138,7 @@ static enum err parse_watch_filter(struct operation *op, struct kv_watch *wants)
 	if (op->note.watcher.locks && query_has(op, PARAMETER_ONLY))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "only is for keys; a watch of a lock has all its events");
-	if ((e = change_query_take_only(op, &wants->flags)) != ERR_OK)
+	if ((e = change_query_parse_only(op, &wants->flags)) != ERR_OK)
 		return e;
 	if (op->note.watcher.previous)
 		wants->flags |= WATCH_PREVIOUS;

@@ -6,7 +6,7 @@
 static void begin_native_watch(struct call *c, const struct request *q)
 {
 	(void)q;
-	/* Only then has the node applied all that its cluster had, so that an event of this cluster cannot be later. */
+	/* Only a linearizable watch waits until the node has applied all that its cluster had. Then no event of this cluster can be later. */
 	if (c->env->operation->level != LEVEL_LINEARIZABLE)
 		c->note.watcher.had_event = false;
 	c->env->ask(c, NULL);
@@ -34,7 +34,7 @@ static void fail_watcher(struct call *c, struct ipc_answer a)
 	}
 }
 
-static void take_watch_piece(struct call *c, const struct ipc_answer *a)
+static void receive_watch_piece(struct call *c, const struct ipc_answer *a)
 {
 	struct watcher *w = &c->note.watcher;
 
@@ -65,7 +65,7 @@ static void answer_native_watch(struct call *c, const struct call_answer *a)
 	else if (c->head_only)
 		call_render(c, a);
 	else
-		take_watch_piece(c, a->from);
+		receive_watch_piece(c, a->from);
 }
 
 /* A poll whose body has begun ends by itself. */

@@ -74,7 +74,7 @@ static bool awaits_health_request(const struct call *c)
 }
 
 /* By gRPC's protocol the stream stays open for an unknown service, too. */
-static void take_health_request(struct call *c, const void *message)
+static void on_health_request(struct call *c, const void *message)
 {
 	struct health_watch *w = c->data;
 
@@ -88,7 +88,7 @@ static void take_health_request(struct call *c, const void *message)
 static void begin_health_watch(struct call *c, const struct request *q)
 {
 	static const struct stream_method method = { &etcd__health_request__descriptor, awaits_health_request,
-		take_health_request, .ends_with_input = false };
+		on_health_request, .ends_with_input = false };
 
 	grpc_stream_begin(c, q, &method, sizeof(struct health_watch));
 	((struct health_watch *)c->data)->probe_at = INSTANT_NEVER;

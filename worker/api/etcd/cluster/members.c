@@ -137,7 +137,7 @@ struct member_removal {
 	enum request_kind asked;
 };
 
-/* In an old status, the name could belong to a member that has been replaced. */
+/* The node catches up first: in an old status, the name could belong to a member that has been replaced. */
 static enum grpc_code parse_etcd_member_remove(struct unary_call *c, const void *request)
 {
 	struct member_removal *removal = xmalloc(sizeof(*removal));
@@ -157,7 +157,7 @@ static enum grpc_code ask_for_removal(struct unary_call *c, const struct status_
 	for (struct reader r = reader_of(s->members); r.left > 0 && status_member_get(&r, &m);)
 		if (m.incarnation == id)
 			name = m.id;
-	/* The change would remove both. */
+	/* A change names its member by name, so it would also remove another member of that name. */
 	for (struct reader r = reader_of(s->members); r.left > 0 && status_member_get(&r, &m);)
 		if (m.incarnation != id && bytes_equal(m.id, name))
 			return etcd_fail_with(&c->op->why, GRPC_FAILED_PRECONDITION,

@@ -57,10 +57,10 @@ static void put_backup_slice(struct call *c, struct bytes slice, bool last)
 		grpc_finish(c, GRPC_OK);
 }
 
-static void fail_snapshot(struct call *c, const struct call_answer *told)
+static void fail_snapshot(struct call *c, const struct call_answer *given)
 {
 	struct buf why = { 0 };
-	struct answer a = dialect_decode(told->kind, told->from, &why);
+	struct answer a = dialect_decode(given->kind, given->from, &why);
 
 	/* etcd's "too many requests" would hide that another backup is running. */
 	if (a.error == ERR_BUSY && a.text.size > 0)
@@ -79,21 +79,21 @@ static bool may_wait_for_turn(const struct call *c)
 	       !instant_passed(s->turn_deadline, c->env->now(c));
 }
 
-static void answer_snapshot(struct call *c, const struct call_answer *told)
+static void answer_snapshot(struct call *c, const struct call_answer *given)
 {
 	struct snapshot_call *s = c->data;
 
-	if (told->from->error == ERR_BUSY && may_wait_for_turn(c)) {
+	if (given->from->error == ERR_BUSY && may_wait_for_turn(c)) {
 		c->waits = true;
 		s->ask_at = instant_add(c->env->now(c), span_ms(ASK_AGAIN_MS));
-	} else if (told->from->error != ERR_OK) {
+	} else if (given->from->error != ERR_OK) {
 		if (!grpc_expire(c))
-			fail_snapshot(c, told);
+			fail_snapshot(c, given);
 	} else if (s->writer == NULL) {
 		s->writer = snapshot_writer_new();
-		s->revision = told->from->revision;
+		s->revision = given->from->revision;
 	} else {
-		put_backup_slice(c, told->from->result, told->from->more == 0);
+		put_backup_slice(c, given->from->result, given->from->more == 0);
 	}
 }
 

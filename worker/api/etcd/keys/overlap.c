@@ -8,7 +8,7 @@
  */
 struct overlaps {
 	struct buf keys; /* of struct bytes */
-	size_t count; /* of those */
+	size_t count; /* of the keys */
 	int *tree; /* from 1 to `count` */
 	struct buf covered; /* of struct interval, one for each write so far */
 	bool found;
@@ -67,7 +67,7 @@ static size_t position_of_key(const struct overlaps *o, struct bytes key)
 	return low;
 }
 
-/* An interval without an end covers nothing here. etcd lets that pass, and clients empty and fill a store in that way. */
+/* An interval without an end covers nothing here. etcd allows a put inside such a delete, and clients use that to empty and fill a store. */
 static struct interval interval_of_write(const struct overlaps *o, const struct kv_step *s)
 {
 	const struct bytes *keys = (const struct bytes *)o->keys.data;

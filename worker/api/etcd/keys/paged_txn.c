@@ -15,15 +15,15 @@ struct open_branch {
 };
 
 struct paged_txn {
-	struct buf request, outline; /* the latter has the results of its steps */
+	struct buf request, outline; /* the encoded Txn, and the results of the outline's steps */
 	enum read_level level;
 	struct proto_memory memory; /* it is empty until the Txn has turned out too large */
 	const Etcd__TxnRequest *decoded;
 	uint64_t revision; /* of the outline; 0: it has not come yet */
 	struct open_branch *branch; /* the innermost */
-	struct unary_call range; /* its first operation, while that is under way */
+	struct unary_call range; /* the branch's first operation, while that is under way */
 	struct buf range_response;
-	size_t done_bytes; /* of the ranges before that */
+	size_t done_bytes; /* of the responses to all earlier ranges */
 };
 
 static void close_branch(struct paged_txn *t)
@@ -60,7 +60,7 @@ void paged_txn_keep(struct unary_call *c, const Etcd__TxnRequest *q)
 	c->held = t->request.size;
 }
 
-bool paged_txn_takes(const struct unary_call *c, const struct answer *a)
+bool paged_txn_applies(const struct unary_call *c, const struct answer *a)
 {
 	const struct paged_txn *t = c->state;
 
@@ -121,7 +121,7 @@ static bool open_nested_branch(struct paged_txn *t)
 	return q != NULL;
 }
 
-/* Adds the response to the branch's first operation, which is done with that. */
+/* Adds the response of the branch's first operation, and moves on to the next operation. */
 static void finish_branch_op(struct open_branch *b, struct bytes response)
 {
 	Etcd__ResponseOp op = ETCD__RESPONSE_OP__INIT, *list = &op;
@@ -170,7 +170,7 @@ static enum grpc_code advance_paged_txn(struct paged_txn *t, struct unary_call *
 	return GRPC_OK;
 }
 
-static enum grpc_code take_outline(struct paged_txn *t, struct unary_call *c, const struct answer *a)
+static enum grpc_code on_outline(struct paged_txn *t, struct unary_call *c, const struct answer *a)
 {
 	struct kv_result outline = a->result;
 
@@ -183,7 +183,7 @@ static enum grpc_code take_outline(struct paged_txn *t, struct unary_call *c, co
 	return advance_paged_txn(t, c);
 }
 
-static enum grpc_code take_paged_range(struct paged_txn *t, struct unary_call *c, const struct answer *a)
+static enum grpc_code on_paged_range(struct paged_txn *t, struct unary_call *c, const struct answer *a)
 {
 	enum grpc_code code;
 
@@ -191,7 +191,7 @@ static enum grpc_code take_paged_range(struct paged_txn *t, struct unary_call *c
 		return etcd_fail_with(&c->op->why, GRPC_UNAVAILABLE,
 		    "the revision of this txn was dropped while it was read ([window]); repeat it");
 	t->range.op = c->op;
-	t->range.room = SIZE_MAX; /* the whole call is measured */
+	t->range.room = SIZE_MAX; /* the limit applies to the whole Txn, not to this range */
 	if ((code = unary_render(&etcd_range, &t->range, a)) != GRPC_OK)
 		return code;
 	/* A response is copied into the one around it. */
@@ -201,7 +201,7 @@ static enum grpc_code take_paged_range(struct paged_txn *t, struct unary_call *c
 		c->asks = true;
 		return GRPC_OK;
 	}
-	/* The later header counts. The first one has the node's present revision. */
+	/* The response has a header with the node's present revision already. In protobuf a later field overrides an earlier one. */
 	unary_put_header(&t->range, t->revision);
 	finish_branch_op(t->branch, buf_bytes(&t->range_response));
 	t->done_bytes += t->range_response.size;
@@ -216,5 +216,5 @@ enum grpc_code paged_txn_render(struct unary_call *c, const struct answer *a)
 
 	if (t->decoded == NULL)
 		return ask_for_outline(t, c);
-	return t->revision == 0 ? take_outline(t, c, a) : take_paged_range(t, c, a);
+	return t->revision == 0 ? on_outline(t, c, a) : on_paged_range(t, c, a);
 }

@@ -11,7 +11,7 @@
 /* Keeps a copy of a valid request in c->state. Call it when c->op is the whole Txn. */
 void paged_txn_keep(struct unary_call *c, const Etcd__TxnRequest *q);
 /* Is this answer for paged_txn_render()? */
-bool paged_txn_takes(const struct unary_call *c, const struct answer *a);
+bool paged_txn_applies(const struct unary_call *c, const struct answer *a);
 enum grpc_code paged_txn_render(struct unary_call *c, const struct answer *a);
 
 #endif

@@ -24,7 +24,7 @@ static void put_range_response(struct buf *out, Etcd__Header *header, const stru
 {
 	struct kv_record record;
 
-	/* The `more` of a get has another meaning. */
+	/* The `more` of a STEP_GET does not mean that records were left out. */
 	etcd_put_range_summary(out, header, step->count, step->kind == STEP_SELECT && step->more);
 	for (struct reader r = reader_of(step->records); r.left > 0 && kv_record_get(&r, &record);)
 		etcd_put_range_record(out, &record);

@@ -8,8 +8,8 @@ static enum grpc_code check_etcd_key_size(struct operation *op, size_t size, siz
 	    "a key has %zu bytes, the limit is %zu ([limits] key)", size, most);
 }
 
-/* Sets *to to the end of the interval. A zero byte stands for none. */
-static enum grpc_code take_etcd_range(
+/* Sets *to to the end of the interval. A `range_end` of one zero byte means that the interval has no end. */
+static enum grpc_code parse_etcd_interval(
     struct operation *op, ProtobufCBinaryData key, ProtobufCBinaryData end, struct bytes *to)
 {
 	*to = bytes_of(end.data, end.len == 1 && end.data[0] == 0 ? 0 : end.len);
@@ -52,17 +52,17 @@ enum grpc_code etcd_delete_step(struct operation *op, const Etcd__DeleteRangeReq
 		.key = proto_bytes(q->key),
 		.flags = (uint8_t)((q->prev_kv ? KV_PREVIOUS : 0) | (one ? 0 : KV_INTERVAL)),
 	};
-	return take_etcd_range(op, q->key, q->range_end, &out->to);
+	return parse_etcd_interval(op, q->key, q->range_end, &out->to);
 }
 
 /* No revision is below a negative maximum. */
-static void take_revision_bounds(int64_t min, int64_t max, uint64_t *least, uint64_t *most)
+static void parse_revision_bounds(int64_t min, int64_t max, uint64_t *least, uint64_t *most)
 {
 	*least = max < 0 ? UINT64_MAX : min > 0 ? (uint64_t)min : 0;
 	*most = max > 0 ? (uint64_t)max : 0;
 }
 
-static bool take_selection(const Etcd__RangeRequest *q, struct kv_selection *out)
+static bool parse_selection(const Etcd__RangeRequest *q, struct kv_selection *out)
 {
 	static const uint8_t orders[] = {
 		[ETCD__SORT_TARGET__BY_KEY] = ORDER_KEY,
@@ -79,9 +79,10 @@ static bool take_selection(const Etcd__RangeRequest *q, struct kv_selection *out
 		.descending = q->sort_order == ETCD__SORT_ORDER__DESCEND,
 		.count_only = q->count_only != 0,
 	};
-	take_revision_bounds(
+	parse_revision_bounds(
 	    q->min_create_revision, q->max_create_revision, &out->create_least, &out->create_most);
-	take_revision_bounds(q->min_mod_revision, q->max_mod_revision, &out->modify_least, &out->modify_most);
+	parse_revision_bounds(
+	    q->min_mod_revision, q->max_mod_revision, &out->modify_least, &out->modify_most);
 	return true;
 }
 
@@ -92,9 +93,9 @@ enum grpc_code etcd_range_step(
 
 	*out = (struct kv_step){ .kind = STEP_GET, .key = proto_bytes(q->key) };
 	*selection = (struct kv_selection){ 0 };
-	if ((code = take_etcd_range(op, q->key, q->range_end, &out->to)) != GRPC_OK)
+	if ((code = parse_etcd_interval(op, q->key, q->range_end, &out->to)) != GRPC_OK)
 		return code;
-	if (!take_selection(q, selection))
+	if (!parse_selection(q, selection))
 		return etcd_fail(&op->why, ETCD_INVALID_SORT);
 	if (q->revision > 0) {
 		out->flags = KV_REVISION;
@@ -106,7 +107,7 @@ enum grpc_code etcd_range_step(
 		return GRPC_OK;
 	out->kind = STEP_SELECT;
 	out->flags |= q->keys_only ? KV_KEYS_ONLY : 0;
-	/* No other key begins with one of the greatest length, and its successor would be too long. */
+	/* A key of the greatest length is read as a prefix: no other key begins with it, and its successor would be too long. */
 	if (q->range_end.len == 0 && q->key.len == KV_KEY_BYTES_MAX)
 		return GRPC_OK;
 	out->flags |= KV_INTERVAL;
@@ -120,7 +121,7 @@ enum grpc_code etcd_range_step(
 }
 
 /* An operand of another target counts as 0, or as empty. */
-static int64_t take_operand(const Etcd__Compare *q, struct kv_guard *g)
+static int64_t parse_operand(const Etcd__Compare *q, struct kv_guard *g)
 {
 	switch (q->target) {
 	case ETCD__TARGET__VERSION:
@@ -160,9 +161,9 @@ enum grpc_code etcd_compare_guard(struct operation *op, const Etcd__Compare *q, 
 		return etcd_fail_with(
 		    &op->why, GRPC_INVALID_ARGUMENT, "a compare has an unknown result or target");
 	out->relation = relations[q->result];
-	operand = take_operand(q, out);
+	operand = parse_operand(q, out);
 	out->number = (uint64_t)operand;
-	/* Our numbers have no sign, and all are above a negative one. So the compare always holds, or never. */
+	/* Holdfast's numbers have no sign, so all are above a negative operand. So the compare always holds, or never. */
 	if (operand < 0) {
 		out->number =
 		    out->relation == RELATION_GREATER || out->relation == RELATION_UNEQUAL ? UINT64_MAX : 0;
@@ -170,5 +171,5 @@ enum grpc_code etcd_compare_guard(struct operation *op, const Etcd__Compare *q, 
 	}
 	if (out->value.size > (size_t)KV_VALUE_BYTES_MAX)
 		return etcd_fail(&op->why, ETCD_TOO_LARGE);
-	return take_etcd_range(op, q->key, q->range_end, &out->to);
+	return parse_etcd_interval(op, q->key, q->range_end, &out->to);
 }

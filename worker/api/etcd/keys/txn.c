@@ -29,7 +29,7 @@ static enum grpc_code render_etcd_txn(struct unary_call *c, const struct answer 
 {
 	Etcd__Header header = unary_header(c, a->result.revision);
 
-	if (paged_txn_takes(c, a))
+	if (paged_txn_applies(c, a))
 		return paged_txn_render(c, a);
 	if (a->error != ERR_OK && a->error != ERR_CONDITION)
 		return etcd_fail_for(&c->op->why, a);

@@ -38,7 +38,7 @@ struct watch_stream {
 	struct etcd_watch *opening;
 	struct buf opening_request; /* its kv_watch */
 	struct instant opening_since,
-	    retry_at; /* the latter is INSTANT_NEVER unless a rate limit has refused it */
+	    retry_at; /* the latter is INSTANT_NEVER unless a rate limit has refused the watch */
 	int64_t next_id;
 	uint64_t reach; /* the highest revision of a response or of a requested mark */
 	size_t marks_due;
@@ -83,12 +83,12 @@ static void put_progress(struct call *c)
 	bool behind = false;
 
 	for (const struct etcd_watch *w = s->watches; w != NULL; w = w->hh.next) {
-		/* Its client would resume from the progress, and get events from before the start. etcd does not answer either. */
+		/* A watch that starts in the future gets no progress, as in etcd: its client would resume from that, and get events from before the start. */
 		if (w->start > s->reach + 1)
 			return;
 		behind |= w->events.revision < s->reach;
 	}
-	/* The marks were made at different times. The next tick asks again; at once, it might never end under many writes. */
+	/* The marks were made at different times. The next tick asks for new ones. Asking at once might never end under many writes. */
 	if (behind) {
 		s->wants_progress = true;
 		return;
@@ -110,8 +110,7 @@ static void count_mark(struct call *c, struct etcd_watch *w)
 		put_progress(c);
 }
 
-static void take_watch_mark(
-    struct call *c, struct etcd_watch *w, uint64_t position, const struct ipc_answer *a)
+static void on_watch_mark(struct call *c, struct etcd_watch *w, uint64_t position, const struct ipc_answer *a)
 {
 	struct watch_stream *s = c->data;
 
@@ -259,24 +258,24 @@ static void end_compacted_watch(struct call *c, struct etcd_watch *w, const stru
 static enum grpc_code explain_watch_error(
     const struct watch_stream *s, const struct etcd_watch *w, const struct answer *a, struct buf *why)
 {
-	/* etcd's own text would make a client give up that has not asked for a leader. */
+	/* A client that has not asked for a leader would give up if it got etcd's own text. */
 	if (a->error == ERR_NO_LEADER && !s->stream.grpc.needs_leader)
 		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node is cut off; watch on another");
 	/* A cancellation would be final, although another node can serve the watch. */
 	if (a->error == ERR_FULL)
 		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node's disk is full; watch on another");
-	/* Likewise for one that was being resumed under a new consensus worker. */
+	/* The same holds for a watch that was being resumed under a new consensus worker. */
 	if (a->error == ERR_BUSY && w != s->opening)
 		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node is overloaded; watch again");
 	return etcd_fail_for(why, a);
 }
 
 /* An error that another node may not have ends the stream, because clients resume only then. Others end the watch alone. */
-static void fail_etcd_watch(struct call *c, struct etcd_watch *w, const struct call_answer *told)
+static void fail_etcd_watch(struct call *c, struct etcd_watch *w, const struct call_answer *given)
 {
 	struct watch_stream *s = c->data;
 	struct buf sentence = { 0 }, why = { 0 }, reason = { 0 };
-	struct answer a = dialect_decode(told->kind, told->from, &sentence);
+	struct answer a = dialect_decode(given->kind, given->from, &sentence);
 	enum grpc_code code = explain_watch_error(s, w, &a, &why);
 
 	buf_printf(&reason, "rpc error: code = %s desc = %s", grpc_code_name(code), buf_text(&why));
@@ -303,7 +302,7 @@ static bool has_no_opening_watch(const struct call *c)
 	return ((const struct watch_stream *)c->data)->opening == NULL;
 }
 
-static void take_watch_request(struct call *c, const void *message)
+static void on_watch_request(struct call *c, const void *message)
 {
 	const Etcd__WatchRequest *q = message;
 	struct watch_stream *s = c->data;
@@ -319,7 +318,7 @@ static void take_watch_request(struct call *c, const void *message)
 }
 
 static const struct stream_method watch_method = { &etcd__watch_request__descriptor, has_no_opening_watch,
-	take_watch_request, .ends_with_input = false };
+	on_watch_request, .ends_with_input = false };
 
 static void begin_watch_stream(struct call *c, const struct request *q)
 {
@@ -327,7 +326,7 @@ static void begin_watch_stream(struct call *c, const struct request *q)
 }
 
 /* Returns false if the piece is malformed. */
-static bool take_etcd_piece(struct call *c, struct etcd_watch *w, const struct ipc_answer *a)
+static bool receive_etcd_piece(struct call *c, struct etcd_watch *w, const struct ipc_answer *a)
 {
 	struct watch_stream *s = c->data;
 	struct reader r = reader_of(a->result);
@@ -338,27 +337,27 @@ static bool take_etcd_piece(struct call *c, struct etcd_watch *w, const struct i
 	if (w == s->opening) {
 		create_etcd_watch(c, piece.revision, a->revision);
 	} else if (piece.events.size == 0) {
-		take_watch_mark(c, w, piece.revision, a);
+		on_watch_mark(c, w, piece.revision, a);
 	} else {
 		s->reach = MAX(s->reach, piece.revision);
-		return watch_events_take(c, &w->events, piece);
+		return watch_events_receive(c, &w->events, piece);
 	}
 	return true;
 }
 
-static void answer_watch_stream(struct call *c, const struct call_answer *told)
+static void answer_watch_stream(struct call *c, const struct call_answer *given)
 {
-	struct etcd_watch *w = told->tag;
-	enum err e = (enum err)told->from->error;
+	struct etcd_watch *w = given->tag;
+	enum err e = (enum err)given->from->error;
 
 	if (e == ERR_LIMITED && w == ((struct watch_stream *)c->data)->opening &&
-	    put_off_opening_watch(c, told->from->retry_s))
+	    put_off_opening_watch(c, given->from->retry_s))
 		return;
 	if (e == ERR_COMPACTED || e == ERR_OTHER_CLUSTER)
-		end_compacted_watch(c, w, told->from);
+		end_compacted_watch(c, w, given->from);
 	else if (e != ERR_OK && !grpc_expire(c))
-		fail_etcd_watch(c, w, told);
-	else if (e == ERR_OK && !take_etcd_piece(c, w, told->from))
+		fail_etcd_watch(c, w, given);
+	else if (e == ERR_OK && !receive_etcd_piece(c, w, given->from))
 		grpc_finish(c, etcd_fail_for(grpc_why(c), &(struct answer){ .error = ERR_INTERNAL }));
 	else if (e == ERR_OK && w->events.partial.size > 0 &&
 		 c->held > MIN(call_room(c), WATCH_HELD_BYTES_MAX))

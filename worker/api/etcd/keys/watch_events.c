@@ -32,7 +32,7 @@ static void pack_watch_event(struct buf *out, const struct watch_event *e)
 	proto_pack(out, &response.base);
 }
 
-/* Returns how many bytes at the beginning of the events make the next response. Ours are larger than etcd's encoding of them. */
+/* Returns how many bytes at the beginning of the events make the next response. Their size here is an upper bound for that in etcd's encoding. */
 static size_t measure_response(const struct watch_events *w, struct kv_events rest)
 {
 	size_t all = rest.events.size, taken = 0;
@@ -75,7 +75,7 @@ static bool measure_whole_revisions(struct kv_events piece, size_t *size)
 	return piece.events.size == 0;
 }
 
-bool watch_events_take(struct call *c, struct watch_events *w, struct kv_events piece)
+bool watch_events_receive(struct call *c, struct watch_events *w, struct kv_events piece)
 {
 	struct bytes whole = piece.events;
 

@@ -19,7 +19,7 @@ struct watch_events {
 };
 
 /* Appends the responses for a piece with events, and moves `revision`. Returns false if the piece is malformed. */
-bool watch_events_take(struct call *c, struct watch_events *w, struct kv_events piece);
+bool watch_events_receive(struct call *c, struct watch_events *w, struct kv_events piece);
 void watch_events_fini(struct call *c, struct watch_events *w);
 
 /* Appends a response without events. `response` has all but its header. */

@@ -45,7 +45,7 @@ static bool has_room_for_renewal(const struct call *c)
 	return ((const struct keep_alive *)c->data)->count < RENEWALS_MAX;
 }
 
-static void take_keep_alive(struct call *c, const void *message)
+static void on_keep_alive(struct call *c, const void *message)
 {
 	struct keep_alive *k = c->data;
 	struct renewal *r = xcalloc(1, sizeof(*r));
@@ -66,7 +66,7 @@ static void take_keep_alive(struct call *c, const void *message)
 }
 
 static const struct stream_method keep_alive_method = { &etcd__lease_id__descriptor, has_room_for_renewal,
-	take_keep_alive, .ends_with_input = true };
+	on_keep_alive, .ends_with_input = true };
 
 static void begin_keep_alive(struct call *c, const struct request *q)
 {
@@ -89,12 +89,12 @@ static void input_keep_alive(struct call *c, struct bytes more, bool last)
 	continue_keep_alive(c);
 }
 
-static void answer_keep_alive(struct call *c, const struct call_answer *told)
+static void answer_keep_alive(struct call *c, const struct call_answer *given)
 {
 	struct buf why = { 0 };
-	struct answer a = dialect_decode(told->kind, told->from, &why);
+	struct answer a = dialect_decode(given->kind, given->from, &why);
 	struct reader records = reader_of(unary_first_step(&a).records);
-	struct renewal *r = told->tag;
+	struct renewal *r = given->tag;
 	struct kv_lease lease = { 0 };
 
 	if (a.error == ERR_OK && !kv_lease_get(&records, &lease))

@@ -150,7 +150,7 @@ static void lose_place(struct call *c)
 
 /* --- answers --- */
 
-static struct kv_lease take_lease_result(struct reader *steps)
+static struct kv_lease next_lease_result(struct reader *steps)
 {
 	struct kv_step_result step;
 	struct kv_lease lease;
@@ -162,14 +162,14 @@ static struct kv_lease take_lease_result(struct reader *steps)
 	return kv_lease_get(&records, &lease) ? lease : (struct kv_lease){ 0 };
 }
 
-static void take_written_key(struct call *c, struct reader steps, uint64_t revision)
+static void on_join_result(struct call *c, struct reader steps, uint64_t revision)
 {
 	struct contender *w = c->data;
 	bool is_first;
 
-	queue_take_record(&steps); /* of the put */
-	w->create = queue_take_record(&steps).create;
-	is_first = w->create != 0 && queue_take_record(&steps).create == w->create;
+	queue_next_record(&steps); /* of the put */
+	w->create = queue_next_record(&steps).create;
+	is_first = w->create != 0 && queue_next_record(&steps).create == w->create;
 	w->written = revision;
 	w->unsure = false;
 	w->may_be_held = is_first && w->create != revision && !w->owns_lease;
@@ -181,11 +181,11 @@ static void take_written_key(struct call *c, struct reader steps, uint64_t revis
 		enter_stage(c, CONTENDER_LOOKS);
 }
 
-static void take_queue_state(struct call *c, struct reader steps, uint64_t revision)
+static void on_look_result(struct call *c, struct reader steps, uint64_t revision)
 {
 	struct contender *w = c->data;
-	struct kv_lease lease = take_lease_result(&steps);
-	struct kv_record own = queue_take_record(&steps), predecessor = queue_take_record(&steps);
+	struct kv_lease lease = next_lease_result(&steps);
+	struct kv_record own = queue_next_record(&steps), predecessor = queue_next_record(&steps);
 
 	if (lease.left_ms == 0 || own.create != w->create)
 		lose_place(c);
@@ -197,7 +197,7 @@ static void take_queue_state(struct call *c, struct reader steps, uint64_t revis
 		win_contest(c, revision);
 }
 
-static void take_contender_failure(struct call *c, const struct answer *a)
+static void on_contender_failure(struct call *c, const struct answer *a)
 {
 	struct contender *w = c->data;
 	bool passes = err_retry(a->error) == RETRY_HERE || err_retry(a->error) == RETRY_LEADER;
@@ -221,17 +221,17 @@ static void on_contender_result(struct call *c, const struct call_answer *given)
 	struct reader steps = reader_of(a.result.steps);
 
 	if (a.error != ERR_OK)
-		take_contender_failure(c, &a);
+		on_contender_failure(c, &a);
 	else if (w->stage == CONTENDER_GRANTS)
-		join_with_lease(c, take_lease_result(&steps).id);
+		join_with_lease(c, next_lease_result(&steps).id);
 	else if (w->stage == CONTENDER_JOINS)
-		take_written_key(c, steps, a.result.revision);
+		on_join_result(c, steps, a.result.revision);
 	else if (w->stage == CONTENDER_WITHDRAWS)
 		grpc_finish(c, GRPC_CANCELLED);
 	else if (w->detached)
 		enter_stage(c, CONTENDER_WITHDRAWS);
 	else
-		take_queue_state(c, steps, a.result.revision);
+		on_look_result(c, steps, a.result.revision);
 	buf_free(&why);
 }
 
@@ -262,7 +262,7 @@ static enum grpc_code check_contender(struct call *c, struct bytes name, int64_t
 		return etcd_fail(grpc_why(c), ETCD_TOO_LARGE);
 	if (value.size > call_room(c))
 		return etcd_fail(grpc_why(c), ETCD_TOO_MANY_REQUESTS);
-	return queue_take_name(name, limits->key_bytes, &w->key, grpc_why(c));
+	return queue_parse_name(name, limits->key_bytes, &w->key, grpc_why(c));
 }
 
 void contender_begin(struct call *c, struct bytes name, int64_t lease, struct bytes value,

@@ -110,7 +110,7 @@ static enum grpc_code parse_etcd_resign(struct unary_call *c, const void *reques
 	    c->op, leader, &(struct kv_step){ .kind = STEP_DELETE, .key = proto_bytes(leader->key) });
 }
 
-/* It succeeds also for one who does not lead any more. */
+/* Resign also succeeds for a client that does not lead any more. */
 static enum grpc_code render_etcd_resign(struct unary_call *c, const struct answer *a)
 {
 	unary_put_header(c, a->result.revision);
@@ -126,7 +126,7 @@ static enum grpc_code parse_etcd_leader(struct unary_call *c, const void *reques
 {
 	const Etcd__LeaderRequest *q = request;
 	struct operation *op = c->op;
-	enum grpc_code code = queue_take_name(proto_bytes(q->name), KV_KEY_BYTES_MAX, &op->key, &op->why);
+	enum grpc_code code = queue_parse_name(proto_bytes(q->name), KV_KEY_BYTES_MAX, &op->key, &op->why);
 
 	if (code == GRPC_OK)
 		queue_read_first(op, buf_bytes(&op->key));
@@ -138,7 +138,7 @@ static enum grpc_code render_etcd_leader(struct unary_call *c, const struct answ
 	Etcd__LeaderResponse response = ETCD__LEADER_RESPONSE__INIT;
 	Etcd__Header header = unary_header(c, a->result.revision);
 	struct reader steps = reader_of(a->result.steps);
-	struct kv_record first = queue_take_record(&steps);
+	struct kv_record first = queue_next_record(&steps);
 	Etcd__KeyValue kv = proto_key_value(&first);
 
 	if (first.create == 0)

@@ -25,7 +25,7 @@ static void read_election(struct call *c)
 	long_poll_ask(c, &o->poll);
 }
 
-static void tell_leader(struct call *c, const struct kv_record *leader, uint64_t revision)
+static void report_leader(struct call *c, const struct kv_record *leader, uint64_t revision)
 {
 	Etcd__LeaderResponse response = ETCD__LEADER_RESPONSE__INIT;
 	Etcd__Header header = grpc_header(c, revision);
@@ -46,17 +46,17 @@ static void follow_election(struct call *c, const struct kv_result *result)
 {
 	struct observer *o = c->data;
 	struct reader steps = reader_of(result->steps);
-	struct kv_record first = queue_take_record(&steps);
+	struct kv_record first = queue_next_record(&steps);
 	const struct kv_keys queue = { .scope = SCOPE_PREFIX, .key = buf_bytes(&o->prefix) };
 
 	o->has_leader = first.create != 0;
 	if (o->has_leader)
-		tell_leader(c, &first, result->revision);
+		report_leader(c, &first, result->revision);
 	long_poll_watch(c, &o->poll,
 	    &(struct watch_target){ &queue, 1, WATCH_PUTS | WATCH_DELETES, LEVEL_STALE, result->revision });
 }
 
-static void take_election_events(struct call *c, struct kv_events piece)
+static void on_election_events(struct call *c, struct kv_events piece)
 {
 	struct observer *o = c->data;
 	struct watch_event e;
@@ -69,7 +69,7 @@ static void take_election_events(struct call *c, struct kv_events piece)
 			return;
 		}
 		o->has_leader = true;
-		tell_leader(c, &e.record, e.record.modify);
+		report_leader(c, &e.record, e.record.modify);
 	}
 }
 
@@ -94,7 +94,7 @@ static void answer_observer(struct call *c, const struct call_answer *given)
 	if (news == LONG_POLL_RESULT)
 		on_election_result(c, given);
 	else if (news == LONG_POLL_EVENTS)
-		take_election_events(c, events);
+		on_election_events(c, events);
 }
 
 static void stop_observer(struct call *c)
@@ -105,7 +105,7 @@ static void stop_observer(struct call *c)
 static void observe_election(struct call *c, struct bytes name)
 {
 	struct observer *o = c->data;
-	enum grpc_code code = queue_take_name(name, KV_KEY_BYTES_MAX, &o->prefix, grpc_why(c));
+	enum grpc_code code = queue_parse_name(name, KV_KEY_BYTES_MAX, &o->prefix, grpc_why(c));
 
 	c->endless = c->waits = true;
 	if (code != GRPC_OK)

@@ -3,7 +3,7 @@
 /* A slash, and a lease in hexadecimal. */
 #define SUFFIX_BYTES_MAX 17
 
-enum grpc_code queue_take_name(struct bytes name, size_t key_bytes_max, struct buf *prefix, struct buf *why)
+enum grpc_code queue_parse_name(struct bytes name, size_t key_bytes_max, struct buf *prefix, struct buf *why)
 {
 	if (name.size + SUFFIX_BYTES_MAX > key_bytes_max)
 		return etcd_fail_with(why, GRPC_INVALID_ARGUMENT,
@@ -41,7 +41,7 @@ void queue_put_predecessor_step(struct buf *steps, struct bytes prefix, uint64_t
 	    steps, prefix, KV_KEYS_ONLY, (struct kv_selection){ .descending = 1, .create_most = create - 1 });
 }
 
-struct kv_record queue_take_record(struct reader *steps)
+struct kv_record queue_next_record(struct reader *steps)
 {
 	struct kv_step_result step;
 	struct kv_record record;

@@ -9,14 +9,14 @@
  */
 
 /* Appends what the keys of this name begin with. Fails if they could have more than `key_bytes_max` bytes. */
-enum grpc_code queue_take_name(struct bytes name, size_t key_bytes_max, struct buf *prefix, struct buf *why);
+enum grpc_code queue_parse_name(struct bytes name, size_t key_bytes_max, struct buf *prefix, struct buf *why);
 
 /* These append a step whose result is one record, or none. `flags` may be KV_KEYS_ONLY. */
 void queue_put_first_step(struct buf *steps, struct bytes prefix, uint8_t flags);
 /* The key that was created last before this revision, without its value. */
 void queue_put_predecessor_step(struct buf *steps, struct bytes prefix, uint64_t create);
-/* Takes the result of a step off `steps`, and borrows its first record. That is zeroed if there is none. */
-struct kv_record queue_take_record(struct reader *steps);
+/* Reads the next result of `steps`, and borrows its first record. That is zeroed if there is none. */
+struct kv_record queue_next_record(struct reader *steps);
 
 /* Makes the operation a read of the first record. */
 void queue_read_first(struct operation *op, struct bytes prefix);

@@ -80,7 +80,7 @@ enum grpc_code etcd_fail_for(struct buf *why, const struct answer *a)
 {
 	struct bytes text = a->text.size > 0 ? a->text : bytes_text(err_text(a->error));
 
-	/* A caller that lacks nothing in particular has shown a token that is not valid. */
+	/* If the answer names no missing grant, the caller has shown a token that is not valid. */
 	if (a->error == ERR_UNAUTHENTICATED)
 		return etcd_fail(why, a->needs.size == 0 ? ETCD_INVALID_TOKEN : ETCD_USER_EMPTY);
 	/* With this error in its result, the request was small enough, but asked for too much. */

@@ -88,7 +88,7 @@ static bool inflate_message(struct call *c, size_t most, struct bytes *message)
 	return false;
 }
 
-static bool take_framed_message(struct call *c, struct bytes *input, size_t most, struct bytes *message)
+static bool read_framed_message(struct call *c, struct bytes *input, size_t most, struct bytes *message)
 {
 	const struct grpc_call *g = c->data;
 	uint8_t compressed;
@@ -117,9 +117,9 @@ static bool take_framed_message(struct call *c, struct bytes *input, size_t most
 }
 
 /* Further messages are ignored, as in etcd. */
-static bool take_framed_request(struct call *c, struct bytes body, struct bytes *message)
+static bool read_framed_request(struct call *c, struct bytes body, struct bytes *message)
 {
-	if (take_framed_message(c, &body, GRPC_MESSAGE_BYTES_MAX, message))
+	if (read_framed_message(c, &body, GRPC_MESSAGE_BYTES_MAX, message))
 		return true;
 	if (c->state == CALL_OPEN) {
 		buf_append_text(grpc_why(c), body.size == 0 ? "EOF" : "unexpected EOF");
@@ -139,8 +139,8 @@ static void end_framed_message(struct call *c, size_t start, const ProtobufCMess
 const struct grpc_transport framing_transport = {
 	.hasleader = "hasleader",
 	.growth = 1,
-	.take_request = take_framed_request,
-	.take_message = take_framed_message,
+	.read_request = read_framed_request,
+	.read_message = read_framed_message,
 	.end_message = end_framed_message,
 	.head = render_framed_head,
 	.trailers = render_framed_trailers,

@@ -6,10 +6,10 @@
 
 /* Longer than the path of any method. */
 #define GATEWAY_PATH_BYTES_MAX 64
-/* With this much more, the buffer for a short message need not grow, which would leave a copy. */
+/* Spare room in the buffer for a short message. Growing the buffer would leave a copy of a password in freed memory. */
 #define SPARE_BYTES 256
 
-/* The first that a path begins with decides. */
+/* The first of these prefixes that a path begins with decides. */
 static const struct {
 	const char *given, *meant;
 } path_prefixes[] = {
@@ -25,7 +25,7 @@ struct bytes gateway_path(struct bytes path)
 {
 	static uint8_t room[GATEWAY_PATH_BYTES_MAX];
 
-	/* Every request of the other dialects comes by here. */
+	/* This test comes first, because every request of the other dialects passes through this function. */
 	if (!bytes_begins(path, bytes_text("/v3")))
 		return bytes_text("");
 	for (size_t i = 0; i < sizeof(path_prefixes) / sizeof(path_prefixes[0]); i++) {
@@ -66,7 +66,7 @@ static int gateway_status_of(enum grpc_code code)
 	}
 }
 
-/* The builds of etcd differ in the members of an error, so these two have those of all. */
+/* The builds of etcd differ in the members of an error, so the next two functions write the members of all builds. */
 static void put_gateway_error(struct buf *to, enum grpc_code code, struct bytes why)
 {
 	struct json_writer w = { .to = to };
@@ -100,7 +100,7 @@ static void fail_gateway_call(struct call *c)
 {
 	const struct grpc_call *g = c->data;
 
-	if (has_many_responses(c) && g->has_taken)
+	if (has_many_responses(c) && g->has_received)
 		put_stream_error(&c->out, g->code, buf_bytes(&g->why));
 	else
 		put_gateway_error(&c->out, g->code, buf_bytes(&g->why));
@@ -160,18 +160,18 @@ static bool decode_gateway_message(struct call *c, struct bytes text, size_t mos
 		grpc_finish(c, code);
 		return false;
 	}
-	g->has_taken = true;
+	g->has_received = true;
 	*message = buf_bytes(&g->decoded);
 	return true;
 }
 
 /* What follows the first value is ignored, as in etcd. */
-static bool take_gateway_request(struct call *c, struct bytes body, struct bytes *message)
+static bool read_gateway_request(struct call *c, struct bytes body, struct bytes *message)
 {
 	return decode_gateway_message(c, json_skip_blanks(body), GRPC_MESSAGE_BYTES_MAX, message);
 }
 
-static bool take_gateway_message(struct call *c, struct bytes *input, size_t most, struct bytes *message)
+static bool read_gateway_message(struct call *c, struct bytes *input, size_t most, struct bytes *message)
 {
 	struct grpc_call *g = c->data;
 	struct bytes text = *input = json_skip_blanks(*input);
@@ -232,8 +232,8 @@ static void end_gateway_message(struct call *c, size_t start, const ProtobufCMes
 const struct grpc_transport gateway_transport = {
 	.hasleader = "grpc-metadata-hasleader",
 	.growth = 8,
-	.take_request = take_gateway_request,
-	.take_message = take_gateway_message,
+	.read_request = read_gateway_request,
+	.read_message = read_gateway_message,
 	.end_message = end_gateway_message,
 	.fail = fail_gateway_call,
 	.head = render_gateway_head,

@@ -88,16 +88,16 @@ enum grpc_code grpc_fail_for_size(struct buf *why, size_t size, size_t most)
 
 /* --- messages --- */
 
-bool grpc_take_request(
+bool grpc_read_request(
     struct call *c, const struct request *q, const ProtobufCMessageDescriptor *type, struct bytes *message)
 {
 	((struct grpc_call *)c->data)->request_type = type;
-	return grpc_transport_of(c)->take_request(c, q->body, message);
+	return grpc_transport_of(c)->read_request(c, q->body, message);
 }
 
-bool grpc_take_message(struct call *c, struct bytes *input, size_t most, struct bytes *message)
+bool grpc_read_message(struct call *c, struct bytes *input, size_t most, struct bytes *message)
 {
-	return grpc_transport_of(c)->take_message(c, input, most, message);
+	return grpc_transport_of(c)->read_message(c, input, most, message);
 }
 
 size_t grpc_begin_message(struct call *c)

@@ -30,9 +30,9 @@ struct grpc_call {
 	/* For the transports: */
 	bool names_proto; /* its content type has the suffix +proto */
 	bool gzip; /* its messages may be compressed */
-	bool has_taken, has_sent; /* a message */
+	bool has_received, has_sent; /* at least one message */
 	struct json_scan scan; /* of a message that is not whole yet */
-	struct buf decoded; /* the last message that was taken; it may be freed after its use */
+	struct buf decoded; /* the last message that was read; it may be freed after its use */
 };
 
 /* Allocates call.data, of this size, and reads the metadata. Returns false if the call has failed. */
@@ -46,12 +46,12 @@ uint64_t grpc_ask(struct call *c, void *tag);
 /* Finishes the call and returns true if its deadline has passed. */
 bool grpc_expire(struct call *c);
 
-/* Takes the only message of a request, and borrows it until begin() returns. Returns false if the call has failed. */
-bool grpc_take_request(
+/* Reads the only message of a request, and borrows it until begin() returns. Returns false if the call has failed. */
+bool grpc_read_request(
     struct call *c, const struct request *q, const ProtobufCMessageDescriptor *type, struct bytes *message);
-/* Takes a message of a stream off `input`, of at most `most` bytes, and borrows it until the next one. Returns false if there is no
+/* Removes a message of a stream from `input`, of at most `most` bytes, and borrows it until the next one. Returns false if there is no
  * whole one, or if the call has failed. */
-bool grpc_take_message(struct call *c, struct bytes *input, size_t most, struct bytes *message);
+bool grpc_read_message(struct call *c, struct bytes *input, size_t most, struct bytes *message);
 
 /* Appends a message to the body. */
 void grpc_put_message(struct call *c, const ProtobufCMessage *message);

@@ -10,10 +10,10 @@ const void *grpc_begin_request(struct call *c, const struct request *q, size_t s
 	enum grpc_code code;
 	void *request;
 
-	if (!grpc_begin(c, q, size) || !grpc_take_request(c, q, type, &message))
+	if (!grpc_begin(c, q, size) || !grpc_read_request(c, q, type, &message))
 		return NULL;
 	code = unary_unpack(&unary, memory, type, message, &request);
-	/* The call may wait for long. */
+	/* The call may wait for long, so it keeps no copy of its request. */
 	buf_free(&((struct grpc_call *)c->data)->decoded);
 	if (code == GRPC_OK)
 		return request;

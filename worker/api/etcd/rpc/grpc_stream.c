@@ -2,9 +2,9 @@
 
 /* While more than this waits for the client, its messages wait too: each would add an answer. */
 #define UNREAD_BYTES_MAX ((size_t)1024 * 1024)
-/* For all streams together. It is apart from the room for responses, because a client needs no credentials to fill it. */
+/* The limit for the input of all streams together. It is apart from the room for responses, because a client needs no credentials to fill it. */
 #define INPUT_BYTES_MAX ((size_t)64 * 1024 * 1024)
-/* For the rest of a message that has begun. */
+/* The time that a client has for the rest of a message that it has begun. */
 #define MESSAGE_MS 30000
 
 void grpc_stream_begin(
@@ -28,14 +28,14 @@ bool grpc_stream_is_drained(const struct call *c)
 	return s->half_closed && s->input.size == 0;
 }
 
-static bool takes_messages(const struct call *c)
+static bool accepts_messages(const struct call *c)
 {
 	const struct grpc_stream *s = c->data;
 
 	return c->state == CALL_OPEN && c->unsent + c->out.size <= UNREAD_BYTES_MAX && s->method->is_ready(c);
 }
 
-static void take_stream_message(struct call *c, struct bytes encoded)
+static void handle_stream_message(struct call *c, struct bytes encoded)
 {
 	struct grpc_stream *s = c->data;
 	struct proto_memory memory = { 0 };
@@ -43,7 +43,7 @@ static void take_stream_message(struct call *c, struct bytes encoded)
 
 	buf_free(&s->grpc.decoded);
 	if (message != NULL) {
-		s->method->take(c, message);
+		s->method->handle(c, message);
 	} else {
 		buf_printf(grpc_why(c), "grpc: failed to unmarshal the received message: it is no valid %s",
 		    s->method->type->short_name);
@@ -59,13 +59,13 @@ void grpc_stream_pump(struct call *c)
 
 	if (rest.size == 0)
 		return;
-	while (takes_messages(c) && grpc_take_message(c, &rest, GRPC_STREAM_MESSAGE_BYTES_MAX, &message))
-		take_stream_message(c, message);
+	while (accepts_messages(c) && grpc_read_message(c, &rest, GRPC_STREAM_MESSAGE_BYTES_MAX, &message))
+		handle_stream_message(c, message);
 	c->env->input -= s->input.size - rest.size;
 	if (rest.size < s->input.size)
 		s->input_since = c->env->now(c);
 	buf_consume(&s->input, s->input.size - rest.size);
-	c->input_waits = rest.size > 0 && !takes_messages(c);
+	c->input_waits = rest.size > 0 && !accepts_messages(c);
 	if (rest.size == 0) {
 		buf_free(&s->input); /* an idle stream holds no buffer */
 	} else if (s->half_closed && !c->input_waits) {
@@ -106,7 +106,7 @@ void grpc_stream_tick(struct call *c)
 				   "the rest of a message did not come in time"));
 }
 
-/* Clients open the stream again after Unavailable. Those of the gateway take a renewal for a plain request, and may not repeat it. */
+/* Clients open the stream again after Unavailable. The gateway's clients treat a renewal as a plain request, and may not repeat it. */
 void grpc_stream_stop(struct call *c)
 {
 	const struct grpc_stream *s = c->data;

@@ -3,7 +3,7 @@
 
 #include "worker/api/etcd/rpc/grpc.h"
 
-/* A call with any number of messages in both directions. It takes the client's messages in order, each when the method is ready
+/* A call with any number of messages in both directions. It handles the client's messages in order, each when the method is ready
  * for it and the client reads its answers. Meanwhile flow control stops the client. */
 
 /* Several times the largest request that makes sense on a stream. */
@@ -13,7 +13,7 @@ struct stream_method {
 	const ProtobufCMessageDescriptor *type; /* of the client's messages */
 	bool (*is_ready)(const struct call *c);
 	/* The message is valid only during the call. */
-	void (*take)(struct call *c, const void *message);
+	void (*handle)(struct call *c, const void *message);
 	bool ends_with_input; /* the call finishes when the last message is answered */
 };
 
@@ -21,8 +21,9 @@ struct stream_method {
 struct grpc_stream {
 	struct grpc_call grpc;
 	const struct stream_method *method;
-	struct buf input; /* what was not taken yet */
-	struct instant input_since; /* when its first message began, or could go on */
+	struct buf input; /* the bytes that were not handled yet */
+	/* When the first message in `input` began to arrive, or was last held back. */
+	struct instant input_since;
 	bool whole; /* all of the request has come with its head */
 	bool half_closed; /* the client sends no more */
 };
@@ -30,7 +31,7 @@ struct grpc_stream {
 /* Like grpc_begin(). */
 void grpc_stream_begin(
     struct call *c, const struct request *q, const struct stream_method *method, size_t size);
-/* Has the client ended its messages, and were all of them taken? */
+/* Has the client ended its messages, and were all of them handled? */
 bool grpc_stream_is_drained(const struct call *c);
 
 /* For struct call_ops. Call grpc_stream_pump() also when the method has become ready. */

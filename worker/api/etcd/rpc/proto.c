@@ -6,7 +6,7 @@
 #include "common/format/grpc_wire.h"
 #include "common/varint.h"
 
-/* Holds a usual request whole, and is small enough for malloc's cache of each thread. */
+/* A block holds a usual request whole, and is small enough for malloc's cache of each thread. */
 #define BLOCK_BYTES 960
 
 struct proto_block {

@@ -10,8 +10,8 @@
 struct grpc_transport {
 	const char *hasleader; /* the name of the header with that metadata */
 	size_t growth; /* a response takes at most about this many times the bytes of its protobuf */
-	bool (*take_request)(struct call *c, struct bytes body, struct bytes *message);
-	bool (*take_message)(struct call *c, struct bytes *input, size_t most, struct bytes *message);
+	bool (*read_request)(struct call *c, struct bytes body, struct bytes *message);
+	bool (*read_message)(struct call *c, struct bytes *input, size_t most, struct bytes *message);
 	void (*end_message)(struct call *c, size_t start, const ProtobufCMessageDescriptor *type);
 	void (*fail)(struct call *c); /* the call finishes with an error; may be NULL */
 	void (*head)(struct call *c, struct response *out);

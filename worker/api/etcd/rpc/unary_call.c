@@ -57,7 +57,7 @@ static void begin_unary(struct call *c, const struct request *q)
 	struct bytes message;
 	struct unary_run *u;
 
-	if (!grpc_begin(c, q, sizeof(*u)) || !grpc_take_request(c, q, method->type, &message))
+	if (!grpc_begin(c, q, sizeof(*u)) || !grpc_read_request(c, q, method->type, &message))
 		return;
 	u = c->data;
 	prepare_unary(c);
@@ -69,16 +69,16 @@ static void begin_unary(struct call *c, const struct request *q)
 	buf_free(&u->grpc.decoded);
 }
 
-static void answer_unary(struct call *c, const struct call_answer *told)
+static void answer_unary(struct call *c, const struct call_answer *given)
 {
 	struct unary_run *u = c->data;
 	struct about about = c->env->about(c);
 	struct buf why = { 0 };
 	struct answer a;
 
-	if (told->from->error != ERR_OK && grpc_expire(c))
+	if (given->from->error != ERR_OK && grpc_expire(c))
 		return;
-	a = dialect_decode(told->kind, told->from, &why);
+	a = dialect_decode(given->kind, given->from, &why);
 	a.note = &c->note;
 	a.about = &about;
 	prepare_unary(c);
