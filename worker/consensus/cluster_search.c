@@ -18,6 +18,13 @@ static void on_join_refused(void *arg, const struct replica_refusal *refusal)
 	replica_visit(s->replica, refusal, loop_now(s->worker->loop));
 }
 
+static void on_join_hindered(void *arg, const char *obstacle)
+{
+	struct cluster_search *s = arg;
+
+	replica_set_join_obstacle(s->replica, obstacle);
+}
+
 static void on_join_alone(void *arg)
 {
 	struct cluster_search *s = arg;
@@ -44,8 +51,8 @@ static void on_join_told(void *arg, const struct bytes *peers, size_t count)
 
 static void ask_about_cluster(struct cluster_search *s, enum join_purpose purpose, const char *addresses)
 {
-	static const struct join_hooks hooks = { on_join_refused, on_join_alone, on_join_elsewhere,
-		on_join_told };
+	static const struct join_hooks hooks = { on_join_refused, on_join_hindered, on_join_alone,
+		on_join_elsewhere, on_join_told };
 	const struct replica_view v = replica_view(s->replica);
 
 	s->purpose = purpose;

@@ -180,6 +180,7 @@ void http_client_request(struct http_client_answer *out, const struct http_clien
 		curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &out->status);
 	else if (!secure || (out->problem = tls_problem_of(e, said, out)) == NULL)
 		out->problem = problem_of(e);
+	out->failed_in_tls = out->problem == out->detail;
 	out->denial = denial_of(out->status, keys->token);
 	curl_easy_cleanup(handle);
 	curl_slist_free_all(headers);

@@ -11,6 +11,7 @@ struct http_client_answer {
 	long status; /* HTTP status; 0: there was no answer */
 	const char *problem; /* why there was no answer, valid until the next request; NULL: there was one */
 	const char *denial; /* if access control has refused the request: what to do; static. Else NULL */
+	bool failed_in_tls; /* `problem` is about the handshake or a certificate */
 	char detail[400]; /* memory for `problem` */
 	struct buf body; /* free it with buf_free() */
 };

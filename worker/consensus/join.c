@@ -20,6 +20,7 @@
 struct seed {
 	char *address; /* HOST:PORT, perhaps with a scheme */
 	char *told; /* the last answer that was logged; NULL: none */
+	bool hinders; /* `told` is an obstacle (is_join_obstacle()) */
 	bool agrees; /* the node there has said that it belongs to this node's cluster */
 };
 
@@ -116,6 +117,19 @@ static bool has_code(const struct join *j, const char *code)
 	return equal;
 }
 
+/* This node closes the leader's connection if it refuses its certificate, and the leader does not learn why. */
+static char *explain_join_refusal(const struct join *j)
+{
+	char *why = explain_join_answer(j), *longer;
+
+	if (j->worker->conf->peer_tls_certificate.path[0] == '\0' ||
+	    strstr(why, "closed by the other side") == NULL)
+		return why;
+	longer = xasprintf("%s; does this node's [peer] tls_names cover the leader's certificate?", why);
+	free(why);
+	return longer;
+}
+
 /* Returns NULL if this node is being added, else the reason why not, which the caller frees. Sets *in_use if another
  * node has its id. */
 static char *judge_join_answer(const struct join *j, bool *in_use)
@@ -123,7 +137,7 @@ static char *judge_join_answer(const struct join *j, bool *in_use)
 	*in_use = false;
 	if (j->asked.status != 200) {
 		*in_use = has_code(j, "id_in_use");
-		return explain_join_answer(j);
+		return explain_join_refusal(j);
 	}
 	if (names_me(j))
 		return NULL;
@@ -231,12 +245,34 @@ static void go_on_joining(struct join *j, bool added)
 		ask_in(j, 0);
 }
 
+/* A node that is down, or has no cluster either, is no obstacle: another address may add this node. The error of such
+ * a node also quotes its own obstacle, so two of them would quote each other without end. */
+static bool is_join_obstacle(const struct join *j)
+{
+	if (j->asked.status == 0)
+		return j->asked.failed_in_tls;
+	return !has_code(j, "no_leader");
+}
+
+static void pass_on_obstacle(const struct join *j)
+{
+	char *obstacle = NULL;
+
+	for (const struct seed *s = j->seeds; obstacle == NULL && s < j->seeds + j->count; s++)
+		if (s->hinders)
+			obstacle = xasprintf("%s: %s", s->address, s->told);
+	j->wish.hooks->hindered(j->wish.arg, obstacle);
+	free(obstacle);
+}
+
 static void on_word(struct join *j)
 {
 	bool in_use;
 	char *why = judge_join_answer(j, &in_use);
 
 	log_join_answer(&j->seeds[j->next], why);
+	j->seeds[j->next].hinders = why != NULL && is_join_obstacle(j);
+	pass_on_obstacle(j);
 	if (in_use) {
 		j->looks = true; /* ask the same node for the members */
 		ask_in(j, 0);

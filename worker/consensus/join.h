@@ -25,6 +25,9 @@ enum join_purpose {
 struct join_hooks {
 	/* JOIN_ADD: another member of the cluster has this node's id. Borrowed for the call. */
 	void (*refused)(void *arg, const struct replica_refusal *refusal);
+	/* JOIN_ADD: called after each answer, with the first address that refuses this node or fails in TLS, and its
+	 * reason. NULL if there is none. Borrowed. */
+	void (*hindered)(void *arg, const char *obstacle);
 	/* JOIN_FOUND: no address belongs to a cluster. They are not asked again. */
 	void (*alone)(void *arg);
 	/* JOIN_COMPARE: this address belongs to another cluster. Called for each answer that says so. */

@@ -315,6 +315,11 @@ void replica_visit(struct replica *r, const struct replica_refusal *refusal, str
 	visit_begin(r, refusal);
 }
 
+void replica_set_join_obstacle(struct replica *r, const char *obstacle)
+{
+	outage_set_join_obstacle(r, obstacle);
+}
+
 void replica_may_found(struct replica *r, struct instant now)
 {
 	r->now = now;

@@ -72,6 +72,8 @@ void replica_on_other_cluster(
     struct replica *r, const struct peer_hello *hello, const struct bytes *dialed, struct instant now);
 /* Until this node is added to the cluster, it passes its requests on to the members named in `refusal`. Copies. */
 void replica_visit(struct replica *r, const struct replica_refusal *refusal, struct instant now);
+/* A joining node shows in its status and its errors why it is not added; NULL: no reason is known. Copies. */
+void replica_set_join_obstacle(struct replica *r, const char *obstacle);
 /* A joining node has found no cluster to join. From now on it may form its own. */
 void replica_may_found(struct replica *r, struct instant now);
 /* An address in [cluster] join belongs to another cluster than this node. The node says so in its log and status. */

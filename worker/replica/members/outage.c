@@ -21,6 +21,7 @@ struct outage {
 	struct instant look_at; /* when to check again */
 	struct instant told_at;
 	char *told; /* the last warning of this outage; NULL: none */
+	char *join_obstacle; /* outage_set_join_obstacle() */
 };
 
 void outage_init(struct replica *r)
@@ -32,6 +33,7 @@ void outage_init(struct replica *r)
 void outage_fini(struct replica *r)
 {
 	free(r->outage->told);
+	free(r->outage->join_obstacle);
 	free(r->outage);
 }
 
@@ -126,13 +128,23 @@ static bool waits_to_join(const struct replica *r)
 	       r->visits_why == NULL;
 }
 
+void outage_set_join_obstacle(struct replica *r, const char *obstacle)
+{
+	free(r->outage->join_obstacle);
+	r->outage->join_obstacle = obstacle != NULL ? xstrdup(obstacle) : NULL;
+}
+
 char *outage_describe_wait(const struct replica *r)
 {
+	const char *obstacle = r->outage->join_obstacle;
+
 	if (waits_to_join(r))
 		return xasprintf(
-		    "this node has not been added yet to the cluster that it was told to join, and its log "
-		    "says why; if there is "
-		    "no cluster yet, start the first node, and only that one, once with --bootstrap");
+		    "this node has not been added yet to the cluster that it was told to join: %s",
+		    obstacle != NULL ? obstacle
+				     : "no node in [cluster] join answers and has a leader; if there is no "
+				       "cluster yet, start the first node, and only that one, once with "
+				       "--bootstrap, or restore a backup on it");
 	return waits_for_list(r) ? describe_unformed(r) : NULL;
 }
 
@@ -154,6 +166,7 @@ static void begin_outage(struct replica *r)
 static void end_outage(struct replica *r)
 {
 	free(r->outage->told);
+	free(r->outage->join_obstacle);
 	*r->outage = (struct outage){ .since = INSTANT_NEVER, .look_at = INSTANT_NEVER };
 }
 
