@@ -83,6 +83,10 @@ static bool make_directory(const char *path, const char *what, const struct user
 	if (as_user)
 		user_become(u);
 	made = mkdir(path, 0700) == 0;
+	if (!made && errno == EACCES)
+		fatalx(EX_CANTCREAT,
+		    "cannot create the %s directory %s: %s; run as root: install -d -m 700 -o %u -g %u %s",
+		    what, path, strerror(errno), (unsigned)u->uid, (unsigned)u->gid, path);
 	if (!made && errno != EEXIST)
 		fatal(EX_CANTCREAT, "cannot create the %s directory %s", what, path);
 	if (as_user)

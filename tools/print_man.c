@@ -292,7 +292,7 @@ static void print_commands(void)
 	      ".TP\n.BI \\-\\-restore \" file\"\n"
 	      "Make a new cluster of this node alone from a backup (GET /v1/backup), and exit.\n"
 	      ".I data\n"
-	      "must be an empty directory. If\n"
+	      "must be an empty directory, or that of a node that has never had a cluster. If\n"
 	      ".I file\n"
 	      "is \\-, the backup comes from standard input.\n"
 	      "Name and addresses come from the configuration.\n"

@@ -34,34 +34,66 @@ struct backup {
 
 /* --- the directory --- */
 
+struct directory_survey {
+	struct buf names; /* of all that a new directory lacks */
+	bool beyond_start; /* one of them is more than the first start of a node leaves */
+};
+
 /* The supervisor makes lock and run before this program starts, and a separate filesystem has lost+found. */
 static void note_foreign_name(void *arg, const char *name)
 {
-	if (strcmp(name, "lock") != 0 && strcmp(name, "run") != 0 && strcmp(name, "lost+found") != 0)
-		buf_printf(arg, "%s%s", ((struct buf *)arg)->size > 0 ? ", " : "", name);
+	struct directory_survey *survey = arg;
+
+	if (strcmp(name, "lock") == 0 || strcmp(name, "run") == 0 || strcmp(name, "lost+found") == 0)
+		return;
+	buf_printf(&survey->names, "%s%s", survey->names.size > 0 ? ", " : "", name);
+	survey->beyond_start |= strcmp(name, "identity") != 0 && strcmp(name, "ballast") != 0 &&
+				strcmp(name, "state") != 0 && strcmp(name, "state.0") != 0;
 }
 
-/* The directory must be empty, or have only the remains of an interrupted restore, which starts over. */
+/* Has the node never had a cluster, nor keys? A package starts such a node when it is installed. */
+static bool is_unused_node(const struct offline *o)
+{
+	struct identity identity;
+	struct table *t;
+	uint64_t keys;
+	bool unused;
+
+	if (identity_read(&identity, o->disk) != ERR_OK)
+		return false;
+	unused = identity.phase == IDENTITY_UNFORMED;
+	identity_free(&identity);
+	if (!unused || tables_open(o->tables, &t) != ERR_OK)
+		return false;
+	unused = table_count(t, TABLE_KEYS, bytes_text(""), bytes_text(""), &keys) == ERR_OK && keys == 0;
+	tables_close(o->tables, t);
+	return unused;
+}
+
+/* The directory must be empty, or have only an unused node, or the remains of an interrupted restore, which starts over. */
 static int check_directory(const struct offline *o)
 {
+	const char *path = o->conf->node_data;
 	struct new_cluster before;
-	struct buf there = { 0 };
+	struct directory_survey survey = { 0 };
 	enum err e = new_cluster_read(&before, o->disk);
 	bool again = e == ERR_OK && before.work == NEW_CLUSTER_RESTORE;
 	int status = EX_OK;
 
 	new_cluster_free(&before);
 	if (again)
-		log_info(
-		    "an earlier restore into %s was interrupted; this one starts over", o->conf->node_data);
-	else if ((e = disk_list(o->disk, "", note_foreign_name, &there)) != ERR_OK)
+		log_info("an earlier restore into %s was interrupted; this one starts over", path);
+	else if ((e = disk_list(o->disk, "", note_foreign_name, &survey)) != ERR_OK)
 		status = worker_status(e);
-	else if (there.size > 0) {
-		log_errorx("a backup is restored into an empty directory only; in %s there is %s",
-		    o->conf->node_data, buf_text(&there));
+	else if (survey.names.size > 0 && (survey.beyond_start || !is_unused_node(o))) {
+		log_errorx(
+		    "a backup is restored into an empty directory only; in %s there is %s; to set that "
+		    "aside, run as root: mv -T %s %s.old && install -d -m 700 -o %u -g %u %s",
+		    path, buf_text(&survey.names), path, path, (unsigned)geteuid(), (unsigned)getegid(),
+		    path);
 		status = EX_CANTCREAT;
 	}
-	buf_free(&there);
+	buf_free(&survey.names);
 	return status;
 }
 
