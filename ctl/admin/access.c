@@ -33,6 +33,8 @@ static json_t *parse_grant_argument(const char *text)
 		size = strcspn(text, ",:");
 		if (bytes_equal(bytes_of(text, size), bytes_text("locks")))
 			json_object_set_new(grant, "on", json_string("locks"));
+		else if (bytes_equal(bytes_of(text, size), bytes_text("readwrite"))) /* etcd's word */
+			json_object_set_new(grant, "allow", json_pack("[ss]", "read", "write"));
 		else
 			json_array_append_new(json_object_get(grant, "allow"), json_stringn(text, size));
 	}

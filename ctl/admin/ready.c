@@ -7,6 +7,7 @@
 #include "ctl/client/endpoints.h"
 
 #define PAUSE_US 100000
+#define HINT_MS 10000
 #define PATIENCE_MS_LEAST 250
 #define PATIENCE_MS_MOST 3000
 
@@ -61,6 +62,7 @@ static bool probe_endpoints(struct instant deadline, struct buf *why)
 int command_wait_ready(const struct call *call)
 {
 	struct instant deadline = instant_add(clock_now(), option_span(OPT_TIMEOUT));
+	struct instant hint_at = instant_add(clock_now(), span_ms(HINT_MS));
 	struct buf why = { 0 };
 
 	(void)call;
@@ -68,6 +70,11 @@ int command_wait_ready(const struct call *call)
 		if (instant_passed(deadline, clock_now()))
 			quit(EXIT_UNAVAILABLE, "not ready after %s: %s; try: holdfastctl doctor",
 			    option_text(OPT_TIMEOUT), buf_text(&why));
+		/* A person should not wait out a long timeout to learn of a wrong certificate. */
+		if (instant_passed(hint_at, clock_now()) && isatty(STDERR_FILENO)) {
+			remark("still waiting: %s", buf_text(&why));
+			hint_at = instant_add(clock_now(), span_ms(HINT_MS));
+		}
 		buf_free(&why);
 		usleep(PAUSE_US);
 	}

@@ -111,6 +111,20 @@ static void put_prefix_first(char **words, char *prefix)
 	words[0] = prefix;
 }
 
+/* In a command that does not ask etcd, etcdctl's options for TLS are other names of the common ones. */
+static void translate_etcdctl_options(const struct command *c)
+{
+	if (catalog_takes(c, OPT_ETCD) || option_given(OPT_FROM_ETCD))
+		return;
+	/* "put --key color blue" must not write the key blue. */
+	if (option_given(OPT_KEY) && !option_given(OPT_CERT) && !option_given(OPT_TLS_CERTIFICATE))
+		quit(
+		    EXIT_USAGE, "--key names the private key of --cert; try: holdfastctl %s --help", c->name);
+	option_move(OPT_CACERT, OPT_TLS_CA);
+	option_move(OPT_CERT, OPT_TLS_CERTIFICATE);
+	option_move(OPT_KEY, OPT_TLS_KEY);
+}
+
 static void check_call(const struct call *call)
 {
 	const struct command *c = call->command;
@@ -173,6 +187,7 @@ struct call command_line_parse(char **argv)
 			prefix = *word;
 	if (prefix != NULL)
 		put_prefix_first(call.words, prefix);
+	translate_etcdctl_options(call.command);
 	check_call(&call);
 	return call;
 }

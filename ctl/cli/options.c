@@ -145,6 +145,15 @@ void option_set(enum option_id id, const char *value, const char *origin)
 	values[id] = plain;
 }
 
+void option_move(enum option_id from, enum option_id to)
+{
+	option_exclude(from, to);
+	if (!option_given(from))
+		return;
+	values[to] = values[from];
+	values[from] = NULL;
+}
+
 bool option_given(enum option_id id)
 {
 	return values[id] != NULL;

@@ -8,6 +8,8 @@
 
 /* Checks the value, and keeps its plain form: "90m" for 1h30m. `origin` begins the error message. */
 void option_set(enum option_id id, const char *value, const char *origin);
+/* Gives the value of `from`, if it has one, to `to` instead. Refuses if both have one. */
+void option_move(enum option_id from, enum option_id to);
 bool option_given(enum option_id id);
 
 /* These return the value, or else the default, or else NULL or 0. */

@@ -19,6 +19,7 @@
 #define NAME_BYTES 48
 
 static const char *token;
+static bool from_etcdctl[OPTIONS];
 
 struct settings_file {
 	const char *path;
@@ -132,6 +133,13 @@ static void take_usual_files(void)
 	take_settings_file(SYSTEM_FILE, false);
 }
 
+static void read_etcdctl_variable(enum option_id id, const char *name)
+{
+	from_etcdctl[id] = !option_given(id) && find_variable(name) != NULL;
+	if (from_etcdctl[id])
+		option_set(id, find_variable(name), name);
+}
+
 void settings_gather(void)
 {
 	const char *yes = find_variable("HOLDFAST_YES");
@@ -141,12 +149,20 @@ void settings_gather(void)
 	for (enum option_id id = 0; id <= OPT_CONFIG; id++)
 		take_variable(id);
 	take_variable(OPT_FENCE);
+	read_etcdctl_variable(OPT_CACERT, "ETCDCTL_CACERT");
+	read_etcdctl_variable(OPT_CERT, "ETCDCTL_CERT");
+	read_etcdctl_variable(OPT_KEY, "ETCDCTL_KEY");
 	if (yes != NULL && strcmp(yes, "1") == 0)
 		take_variable(OPT_YES);
 	if (option_given(OPT_CONFIG))
 		take_settings_file(option_text(OPT_CONFIG), true);
 	else
 		take_usual_files();
+}
+
+bool settings_is_from_etcdctl(enum option_id id)
+{
+	return from_etcdctl[id];
 }
 
 const char *settings_token_variable(void)

@@ -75,7 +75,7 @@ static const struct name_list *study_typed_line(const struct typed_line *line)
 			continue;
 		if ((value = value != NULL ? value + 1 : line->words[++i]) == NULL)
 			return NULL;
-		if (id <= OPT_CONFIG)
+		if (id <= OPT_CONFIG || id == OPT_CACERT || id == OPT_CERT || id == OPT_KEY)
 			option_set(id, value, word);
 	}
 	c = catalog_find_command(&rest);

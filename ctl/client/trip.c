@@ -15,6 +15,7 @@
 #define ANSWER_BYTES_MOST (64u << 20)
 #define CONNECT_MS_MOST 3000
 #define MOMENT_MS 50
+#define PROBLEM_BYTES (4 * CURL_ERROR_SIZE)
 
 struct trip_inside {
 	CURL *easy;
@@ -25,10 +26,12 @@ struct trip_inside {
 	curl_off_t uploaded;
 	const char *declined; /* by the screen, and why */
 	json_t *json;
-	char problem[CURL_ERROR_SIZE];
+	bool borrows; /* it uses etcdctl's files for TLS */
+	char problem[PROBLEM_BYTES];
 };
 
 static CURLM *multi;
+static json_t *borrowers; /* its names are the URLs at which TLS has failed without etcdctl's files */
 
 static bool admit_stream(struct trip *t)
 {
@@ -116,17 +119,38 @@ static void set_trip_pem(CURL *easy, enum option_id id, CURLoption by_content, C
 		curl_easy_setopt(easy, by_name, taken ? NULL : option_text(id));
 }
 
-static void set_credentials(CURL *easy, const char *url)
+/* etcdctl's files are those of its variables, or those that compare has for etcd. They stand in only for what is not set. */
+static bool can_borrow_authority(void)
+{
+	return option_given(OPT_CACERT) && !option_given(OPT_TLS_CA);
+}
+
+static bool can_borrow_certificate(void)
+{
+	return option_given(OPT_CERT) && !option_given(OPT_TLS_CERTIFICATE);
+}
+
+static void set_tls_files(const struct trip_inside *in)
+{
+	enum option_id authority = in->borrows && can_borrow_authority() ? OPT_CACERT : OPT_TLS_CA;
+	bool borrowed = in->borrows && can_borrow_certificate();
+
+	if (option_given(authority))
+		curl_easy_setopt(in->easy, CURLOPT_CAPATH, NULL);
+	set_trip_pem(in->easy, authority, CURLOPT_CAINFO_BLOB, CURLOPT_CAINFO);
+	set_trip_pem(
+	    in->easy, borrowed ? OPT_CERT : OPT_TLS_CERTIFICATE, CURLOPT_SSLCERT_BLOB, CURLOPT_SSLCERT);
+	set_trip_pem(in->easy, borrowed ? OPT_KEY : OPT_TLS_KEY, CURLOPT_SSLKEY_BLOB, CURLOPT_SSLKEY);
+}
+
+static void set_credentials(struct trip_inside *in, const char *url)
 {
 	const char *token = credentials_token();
+	CURL *easy = in->easy;
 
-	if (strncmp(url, "https:", 6) == 0) {
-		if (option_given(OPT_TLS_CA))
-			curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
-		set_trip_pem(easy, OPT_TLS_CA, CURLOPT_CAINFO_BLOB, CURLOPT_CAINFO);
-		set_trip_pem(easy, OPT_TLS_CERTIFICATE, CURLOPT_SSLCERT_BLOB, CURLOPT_SSLCERT);
-		set_trip_pem(easy, OPT_TLS_KEY, CURLOPT_SSLKEY_BLOB, CURLOPT_SSLKEY);
-	}
+	in->borrows = json_object_get(borrowers, url) != NULL;
+	if (strncmp(url, "https:", 6) == 0)
+		set_tls_files(in);
 	if (token != NULL && endpoints_trust(url)) {
 		curl_easy_setopt(easy, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
 		curl_easy_setopt(easy, CURLOPT_XOAUTH2_BEARER, token);
@@ -174,7 +198,7 @@ struct trip *trip_start(const char *url, struct query *q, struct span limit)
 	curl_easy_setopt(in->easy, CURLOPT_WRITEDATA, t);
 	curl_easy_setopt(in->easy, CURLOPT_PREREQFUNCTION, on_trip_connected);
 	curl_easy_setopt(in->easy, CURLOPT_PREREQDATA, t);
-	set_credentials(in->easy, url);
+	set_credentials(in, url);
 	set_message(in, q);
 	curl_multi_add_handle(multi, in->easy);
 	return t;
@@ -255,6 +279,33 @@ static void end_trip(struct trip *t, CURLcode code)
 	curl_multi_remove_handle(multi, in->easy);
 }
 
+/* True only if the node has certainly not read the request, so that a write may be sent again. */
+static bool may_need_borrowed_files(const struct trip *t, CURLcode code)
+{
+	if (t->inside->query == NULL || t->inside->borrows)
+		return false;
+	if (code == CURLE_PEER_FAILED_VERIFICATION)
+		return !t->sent && can_borrow_authority();
+	if (code == CURLE_SSL_CONNECT_ERROR)
+		return !t->sent && can_borrow_certificate();
+	return code != CURLE_OK && !t->resent && can_borrow_certificate() &&
+	       strstr(t->inside->problem, "alert certificate required") != NULL;
+}
+
+static void restart_with_borrowed_files(struct trip *t)
+{
+	struct trip_inside *in = t->inside;
+
+	if (borrowers == NULL)
+		borrowers = json_object();
+	json_object_set_new_nocheck(borrowers, t->url, json_true());
+	curl_multi_remove_handle(multi, in->easy);
+	t->sent = false;
+	in->problem[0] = '\0';
+	set_credentials(in, t->url);
+	curl_multi_add_handle(multi, in->easy);
+}
+
 void trips_advance(void)
 {
 	int count;
@@ -266,7 +317,10 @@ void trips_advance(void)
 		char *t;
 
 		curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &t);
-		end_trip((struct trip *)t, m->data.result);
+		if (may_need_borrowed_files((struct trip *)t, m->data.result))
+			restart_with_borrowed_files((struct trip *)t);
+		else
+			end_trip((struct trip *)t, m->data.result);
 	}
 }
 
@@ -350,7 +404,7 @@ const char *trip_problem(struct trip *t)
 	if (doc_has(trip_json(t), "error"))
 		return doc_text(trip_json(t), "error");
 	if (t->fault == FAULT_NONE)
-		snprintf(t->inside->problem, CURL_ERROR_SIZE, "HTTP %ld: %.*s", t->status,
-		    (int)MIN(strcspn(body, "\r\n"), 230), body);
+		snprintf(t->inside->problem, PROBLEM_BYTES, "HTTP %ld: %.*s", t->status,
+		    (int)MIN(strcspn(body, "\r\n"), PROBLEM_BYTES - 32), body);
 	return t->inside->problem;
 }

@@ -164,6 +164,8 @@ void diagnose_links(const struct exam *x, json_t *found)
 			findings_add_at(found, FINDING_WIPED, s->name, doc_text(s->status, "peer"),
 			    doc_has(s->status, "problem") ? doc_text(s->status, "problem")
 							  : "has not joined the cluster");
+		else if (strstr(doc_text(s->status, "problem"), "certificate") != NULL)
+			findings_add(found, FINDING_UNTRUSTED, s->name, "%s", doc_text(s->status, "problem"));
 		else if (doc_has(s->status, "problem"))
 			findings_add(found, FINDING_NO_PLACE, s->name, "%s", doc_text(s->status, "problem"));
 		else if (s->member == NULL || (doc_has(c->view, "cluster") && !doc_has(s->status, "cluster")))

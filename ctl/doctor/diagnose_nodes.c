@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/conf/conf.h"
+#include "common/net/addr.h"
 #include "ctl/doctor/diagnose.h"
 #include "ctl/doctor/series.h"
 #include "common/text/text.h"
@@ -129,6 +130,39 @@ static void diagnose_token(const struct exam *x, const struct patient *p, json_t
 	    !(has_certificate && x->admin_by_certificate))
 		findings_add(found, FINDING_NO_TOKEN, p->site->name,
 		    "could not repair itself: access control is on, and it has no [cluster] token_file");
+}
+
+/* Finds a listener that other machines can reach, or whose TLS looks like protection. */
+static bool find_exposed_listener(const struct patient *p, const char *section, struct endpoint *out)
+{
+	const char *listen = patient_option(p, section, "listen");
+	struct bytes list = bytes_text(listen != NULL ? listen : ""), address;
+
+	while (addr_next(&list, &address))
+		if (endpoint_parse(address, out) && out->kind != ENDPOINT_UNIX &&
+		    (out->kind == ENDPOINT_TLS || !addr_is_loopback(&out->addr)))
+			return true;
+	return false;
+}
+
+static void diagnose_open_access(const struct exam *x, json_t *found)
+{
+	struct endpoint e;
+
+	if (doc_is(x->census.view, "access"))
+		return;
+	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
+		if (find_exposed_listener(p, "http", &e) || find_exposed_listener(p, "consul", &e)) {
+			bool certified =
+			    e.kind == ENDPOINT_TLS && has_option(p, "http", "tls_clients", "require");
+
+			findings_add(found, FINDING_OPEN_ACCESS, NULL,
+			    "access control is off: %s that reaches %s at %.*s may read and change "
+			    "everything",
+			    certified ? "every client with a certificate" : "every client", p->site->name,
+			    (int)e.bare.size, e.bare.data);
+			return;
+		}
 }
 
 static void diagnose_backups(const struct patient *p, json_t *found)
@@ -259,6 +293,7 @@ void diagnose_nodes(const struct exam *x, json_t *found)
 		denied |= trip_is_denied(x->configs[i]);
 	}
 	diagnose_clocks(x, found);
+	diagnose_open_access(x, found);
 	if (denied)
 		findings_add(found, FINDING_UNCHECKED, NULL,
 		    "the configurations were not checked, and the default election timeout was assumed");

@@ -12,6 +12,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "ctl/cli/settings.h"
 #include "ctl/client/credentials.h"
 #include "ctl/io/output.h"
 
@@ -81,9 +82,21 @@ struct tls_options {
 	enum option_id ca, certificate, key;
 };
 
+static bool uses_variables;
+
+static bool is_set_without_etcdctl(enum option_id id)
+{
+	return option_given(id) && !settings_is_from_etcdctl(id);
+}
+
+static bool is_tls_file_in_use(enum option_id id)
+{
+	return uses_variables ? option_given(id) : is_set_without_etcdctl(id);
+}
+
 static struct tls_options choose_tls_options(void)
 {
-	if (option_given(OPT_CACERT) || option_given(OPT_CERT) || option_given(OPT_KEY))
+	if (is_tls_file_in_use(OPT_CACERT) || is_tls_file_in_use(OPT_CERT) || is_tls_file_in_use(OPT_KEY))
 		return (struct tls_options){ OPT_CACERT, OPT_CERT, OPT_KEY };
 	return (struct tls_options){ OPT_TLS_CA, OPT_TLS_CERTIFICATE, OPT_TLS_KEY };
 }
@@ -92,13 +105,24 @@ bool connection_has_tls_files(void)
 {
 	struct tls_options o = choose_tls_options();
 
-	return option_given(o.ca) || option_given(o.certificate);
+	return is_tls_file_in_use(o.ca) || is_tls_file_in_use(o.certificate);
 }
 
+bool connection_toggle_variables(void)
+{
+	uses_variables =
+	    !uses_variables && (settings_is_from_etcdctl(OPT_CACERT) || settings_is_from_etcdctl(OPT_CERT) ||
+				   settings_is_from_etcdctl(OPT_KEY));
+	return uses_variables;
+}
+
+/* With a bad file of a variable only this connection fails, because another member may do without it. */
 static void require_tls_file(bool usable, enum option_id id, const char *content)
 {
-	if (!usable)
+	if (!usable && !uses_variables)
 		quit(EXIT_USAGE, "--%s: %s must hold %s", option_rows[id].name, option_text(id), content);
+	if (!usable)
+		remark("%s must hold %s", option_text(id), content);
 }
 
 static BIO *open_pem_option(enum option_id id)
@@ -151,12 +175,13 @@ static SSL *new_etcd_ssl(int fd, const char *host)
 	SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
 	/* HTTP/2 notices a truncated answer by itself. */
 	SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF);
-	if (option_given(o.ca))
+	if (is_tls_file_in_use(o.ca))
 		trust_etcd_authorities(context, o.ca);
 	else
 		SSL_CTX_set_default_verify_paths(context);
-	if (option_given(o.certificate))
-		show_etcd_certificate(context, o.certificate, option_given(o.key) ? o.key : o.certificate);
+	if (is_tls_file_in_use(o.certificate))
+		show_etcd_certificate(
+		    context, o.certificate, is_tls_file_in_use(o.key) ? o.key : o.certificate);
 	if ((ssl = SSL_new(context)) == NULL || SSL_set_fd(ssl, fd) != 1 || SSL_set1_host(ssl, host) != 1 ||
 	    SSL_set_alpn_protos(ssl, (const uint8_t *)"\2h2", 3) != 0)
 		quit(EXIT_FAILED, "cannot start OpenSSL");

@@ -15,6 +15,8 @@ struct connection;
 
 /* Has the user named an authority or a client certificate? */
 bool connection_has_tls_files(void);
+/* Switches later connections to etcdctl's variables for TLS, if there are any, or back. Returns whether they are now in use. */
+bool connection_toggle_variables(void);
 
 /* NULL after a failure. `limit` is also the time that each write may take. */
 struct connection *connection_open(const struct endpoint *e, struct span limit, struct buf *why);

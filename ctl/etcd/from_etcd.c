@@ -31,7 +31,7 @@ static volatile sig_atomic_t interrupted;
 
 void from_etcd_check_options(void)
 {
-	static const enum option_id own[] = { OPT_FOLLOW, OPT_USER, OPT_CACERT, OPT_CERT, OPT_KEY };
+	static const enum option_id own[] = { OPT_FOLLOW, OPT_USER };
 
 	option_exclude(OPT_FROM_ETCD, OPT_VERIFY);
 	option_exclude(OPT_FROM_ETCD, OPT_LEVEL);
@@ -171,14 +171,29 @@ static bool attempt_etcd_backup(struct etcd_backup *b)
 	return whole;
 }
 
+static void warn_of_etcd_users(int64_t users)
+{
+	const char *advice = "make principals in their place: holdfastctl access set --help";
+
+	if (users > 0)
+		remark("the backup lacks etcd's %" PRId64 " user%s and all roles; %s", users,
+		    users == 1 ? "" : "s", advice);
+	else if (users < 0)
+		remark("the backup lacks etcd's users and roles, which only root may count; %s", advice);
+}
+
 int from_etcd_backup(const char *path)
 {
 	struct etcd_backup b = { .path = path, .calls = session_new(), .watches = session_new() };
+	int64_t users;
 
 	sessions_set_endpoints(option_text(OPT_FROM_ETCD));
 	prepare_etcd_backup(&b);
 	if (option_given(OPT_FOLLOW))
 		catch_follow_interrupt();
+	/* This finds a member that answers. The users are counted early, so that etcd's writers need not wait for it. */
+	keyspace_revision(b.calls);
+	users = session_count_users(b.calls);
 	for (unsigned transfers = 1; !attempt_etcd_backup(&b); transfers++) {
 		if (transfers == TRANSFERS_MOST)
 			quit(EXIT_COMPACTED,
@@ -187,6 +202,7 @@ int from_etcd_backup(const char *path)
 			    TRANSFERS_MOST);
 		remark("etcd has compacted changes before they were copied; beginning again");
 	}
+	warn_of_etcd_users(users);
 	session_free(b.calls);
 	session_free(b.watches);
 	free(b.directory);

@@ -13,6 +13,7 @@
 
 #define SEPARATORS ",; \t\r\n"
 #define PAUSE_US 200000
+#define USER_NAMES_FIELD 2 /* of AuthUserListResponse */
 #define PASSWORD_VARIABLE "ETCDCTL_PASSWORD"
 
 static const struct {
@@ -21,6 +22,8 @@ static const struct {
 } etcd_methods[] = {
 	[METHOD_AUTHENTICATE] = { "/etcdserverpb.Auth/Authenticate",
 	    &etcd__authenticate_response__descriptor },
+	/* Holdfast does not serve this method, so its names of users arrive as unknown fields. */
+	[METHOD_USERS] = { "/etcdserverpb.Auth/UserList", &etcd__header_response__descriptor },
 	[METHOD_RANGE] = { "/etcdserverpb.KV/Range", &etcd__range_response__descriptor },
 	[METHOD_WATCH] = { "/etcdserverpb.Watch/Watch", &etcd__watch_response__descriptor },
 	[METHOD_LEASES] = { "/etcdserverpb.Lease/LeaseLeases", &etcd__lease_leases_response__descriptor },
@@ -67,8 +70,6 @@ static void take_etcd_endpoint(struct bytes text)
 	if (!endpoint_parse(text, e) || e->kind == ENDPOINT_UNIX || e->addr.host[0] == '\0')
 		quit(EXIT_USAGE, "the endpoint \"%.*s\" of etcd is not http://HOST:PORT or https://HOST:PORT",
 		    (int)text.size, text.data);
-	if (!e->has_scheme && connection_has_tls_files())
-		e->kind = ENDPOINT_TLS;
 }
 
 void sessions_set_endpoints(const char *list)
@@ -102,8 +103,19 @@ void session_note_success(struct session *s)
 	members.good = s->at;
 }
 
+static void disconnect_session(struct session *s)
+{
+	rpc_channel_close(s->channel);
+	s->channel = NULL;
+}
+
 void session_note_failure(struct session *s, const char *why)
 {
+	/* Until some member has answered, each gets a second try with etcdctl's variables. */
+	if (!members.reached && connection_toggle_variables()) {
+		disconnect_session(s);
+		return;
+	}
 	if (s->failures++ == 0)
 		s->give_up = instant_add(clock_now(), option_span(OPT_TIMEOUT));
 	if (s->failures >= members.count && (!members.reached || instant_passed(s->give_up, clock_now())))
@@ -112,8 +124,7 @@ void session_note_failure(struct session *s, const char *why)
 		remark("%s: %s; trying again", name_etcd_member(s), why);
 	else
 		usleep(PAUSE_US);
-	rpc_channel_close(s->channel);
-	s->channel = NULL;
+	disconnect_session(s);
 	s->at = (s->at + 1) % members.count;
 }
 
@@ -262,10 +273,14 @@ struct etcd_call *session_call(struct session *s, enum etcd_method method, const
 {
 	while (s->channel == NULL) {
 		struct buf why = { 0 };
+		struct endpoint *e;
 
 		if (s->failures == 0)
 			s->at = members.good;
-		s->channel = rpc_channel_open(&members.endpoints[s->at], option_span(OPT_TIMEOUT), &why);
+		e = &members.endpoints[s->at];
+		if (!e->has_scheme)
+			e->kind = connection_has_tls_files() ? ENDPOINT_TLS : ENDPOINT_PLAIN;
+		s->channel = rpc_channel_open(e, option_span(OPT_TIMEOUT), &why);
 		if (s->channel == NULL)
 			session_note_failure(s, buf_text(&why));
 		else if (option_given(OPT_USER))
@@ -273,6 +288,28 @@ struct etcd_call *session_call(struct session *s, enum etcd_method method, const
 		buf_free(&why);
 	}
 	return start_etcd_call(s, method, request);
+}
+
+int64_t session_count_users(struct session *s)
+{
+	Etcd__Empty request = ETCD__EMPTY__INIT;
+	struct etcd_call *c = session_call(s, METHOD_USERS, &request.base);
+	enum rpc_result result;
+	struct piece piece;
+	int64_t count = 0;
+
+	while ((result = rpc_read(c->rpc, option_span(OPT_TIMEOUT), &piece)) == RPC_PIECE) {
+		ProtobufCMessage *m = protobuf_c_message_unpack(
+		    etcd_methods[METHOD_USERS].response, NULL, piece.fields.size, piece.fields.data);
+
+		for (unsigned i = 0; m != NULL && i < m->n_unknown_fields; i++)
+			count += m->unknown_fields[i].tag == USER_NAMES_FIELD;
+		protobuf_c_message_free_unpacked(m, NULL);
+	}
+	if (result == RPC_ENDED && rpc_status(c->rpc) == RPC_PERMISSION_DENIED)
+		count = -1;
+	etcd_call_end(c);
+	return count;
 }
 
 struct session *session_new(void)

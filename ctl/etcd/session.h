@@ -21,7 +21,17 @@ struct session *session_new(void);
 /* Its calls must have ended. */
 void session_free(struct session *s);
 
-enum etcd_method { METHOD_AUTHENTICATE, METHOD_RANGE, METHOD_WATCH, METHOD_LEASES, METHOD_TIME_TO_LIVE };
+/* The number of etcd's users; -1 if the caller lacks the role root. It asks once, and any other failure gives 0. */
+int64_t session_count_users(struct session *s);
+
+enum etcd_method {
+	METHOD_AUTHENTICATE,
+	METHOD_USERS,
+	METHOD_RANGE,
+	METHOD_WATCH,
+	METHOD_LEASES,
+	METHOD_TIME_TO_LIVE
+};
 
 struct etcd_call;
 struct etcd_call *session_call(struct session *s, enum etcd_method method, const ProtobufCMessage *request);

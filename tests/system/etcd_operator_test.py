@@ -1,0 +1,177 @@
+"""What an operator of etcd types, or gets wrong, on the way to a protected cluster."""
+
+import os
+import pwd
+import shutil
+import subprocess
+
+import pytest
+import requests
+
+from credentials import Authority, with_certificate, with_https
+from ctl import Ctl, ready
+from ctl_etcd_test import Etcd, enable_auth
+from nodes import BUILD, PATIENCE, free_port, wait_until
+from offline import offline
+from under_load import status
+
+
+def start_with_client_certificates(nodes, authority, mode="require"):
+    """Returns (a Ctl for the node's TLS port, the node)."""
+    node = with_https(nodes.node(http_tls_clients=mode, http_tls_client_ca=authority.path), authority).start()
+    ctl = Ctl(nodes)
+    ctl.env["HOLDFAST_ENDPOINTS"] = f"https://{node.https}"
+    return ctl, node
+
+
+def etcdctl_variables(authority):
+    own = authority.issue("root")
+    return {"ETCDCTL_CACERT": authority.path, "ETCDCTL_CERT": own, "ETCDCTL_KEY": own}
+
+
+MISTAKES = [("n2", "cluster-tls-ca"), ("n1", "peer-tls-names"), ("n2", "peer-tls-names"), ("n2", "peer-tls-ca")]
+
+
+@pytest.mark.parametrize("who, option", MISTAKES)
+def test_a_join_that_fails_for_a_certificate_says_so(nodes, who, option):
+    authority = Authority(nodes)
+    n1, n2 = (with_https(with_certificate(nodes.node(name), authority), authority) for name in ("n1", "n2"))
+    n2.options |= {"join": f"127.0.0.1:{free_port()}, https://{n1.https}", "peer-tls-names": "n1, n2"}
+    n1.options["peer-tls-names"] = "n1, n2"
+    mistaken = n1 if who == "n1" else n2
+    if option == "peer-tls-ca":
+        with_certificate(mistaken, Authority(nodes))
+    else:
+        mistaken.options[option] = Authority(nodes).path if option == "cluster-tls-ca" else "other"
+    n1.start()
+    Ctl(nodes, n1)("put a 1")
+    n2.start()
+    ctl = Ctl(nodes, n2)
+    reason = wait_until(lambda: "certificate" in (err := ctl("wait-ready --timeout 1s", 5).err) and err, "the reason in wait-ready")
+    assert n1.https in reason and "bootstrap" not in reason and "its log" not in reason
+
+    def doctor_names_it():
+        return [f for f in ctl.json("doctor", status=9)["findings"] if "certificate" in f["text"] and "tls_names" in f["remedy"]]
+
+    wait_until(doctor_names_it, "the reason in doctor")
+    n2.wait_log("warning: this node has not been added yet .*certificate")
+
+
+def test_nodes_without_a_cluster_do_not_quote_each_other(nodes):
+    n1, n2 = nodes.node("n1", limits_request="100ms"), nodes.node("n2")
+    n1.options["join"], n2.options["join"] = n2.http, n1.http
+    n1.start()
+    n2.start().wait_log("is asked again: this node has not been added yet")
+    assert status(n2)["problem"].count("has not been added yet") == 1
+
+
+def test_the_options_of_etcdctl_work_in_every_command(nodes):
+    authority = Authority(nodes)
+    ctl, node = start_with_client_certificates(nodes, authority)
+    own = authority.issue("root")
+    files = f"--cacert {authority.path} --cert {own} --key {own}"
+    for line in ("wait-ready", "put a 1", "backup file", f"status -e {node.https}"):
+        ctl(f"{line} {files}")
+    assert "--cacert does not go with --tls-ca" in ctl(f"status {files} --tls-ca {authority.path}", 2).err
+    assert "--key names the private key" in ctl("put --key color blue", 2).err
+    etcd = Etcd(nodes, authority=authority)
+    etcd("Put", key=b"a", value=b"1")
+    ctl(f"compare --values-only --etcd {etcd.https} {files}")
+
+
+def test_the_variables_of_etcdctl_stand_in_for_missing_files(nodes):
+    authority, other = Authority(nodes), Authority(nodes)
+    ctl, _ = start_with_client_certificates(nodes, authority)
+    variables = etcdctl_variables(authority)
+    ctl("put a 1", 5)
+    assert not ctl("put a 1 --once", **variables).err
+    ctl(f"put b 1 --tls-ca {authority.path}", **variables)
+    assert ctl.json("get a", **variables)["version"] == 1
+    ctl(f"get a --tls-ca {other.path}", 5, **variables)
+    etcd = Etcd(nodes, authority=other)
+    for address in (etcd.https, etcd.https.removeprefix("https://")):
+        assert not ctl(f"backup file --from-etcd {address}", **etcdctl_variables(other)).err
+    own = f"--tls-ca {authority.path} --tls-certificate {variables['ETCDCTL_CERT']}"
+    assert "2 keys differ" in ctl(f"compare --etcd {etcd.https} {own}", 4, **etcdctl_variables(other)).out
+
+
+def test_the_variables_of_etcdctl_break_nothing_that_works_without_them(nodes):
+    authority = Authority(nodes)
+    ctl, node = start_with_client_certificates(nodes, authority, "ask")
+    etcd = Etcd(nodes, authority=authority)
+    own = f"--tls-ca {authority.path} --tls-certificate {authority.issue('root')}"
+    foreign = etcdctl_variables(Authority(nodes))
+    for variables in (foreign, dict.fromkeys(foreign, "/nowhere")):
+        assert not ctl(f"put a 1 -e {node.http}", **variables).err
+        assert not ctl(f"put a 1 --tls-ca {authority.path}", **variables).err
+        assert not ctl(f"backup file --from-etcd {etcd.http}", **variables).err
+        ctl(f"backup file --from-etcd {node.peer},127.0.0.1:{free_port()},{etcd.http}", **variables)
+        assert not ctl(f"backup file --from-etcd {etcd.https} {own}", **variables).err
+
+
+def test_a_copy_of_etcd_counts_the_users_that_it_lacks(nodes):
+    etcd, ctl = Etcd(nodes), Ctl(nodes)
+    line = f"backup file --from-etcd {etcd.http}"
+    assert not ctl(line).err
+    enable_auth(etcd)
+    assert "lacks etcd's 2 users" in ctl(f"{line} --user root:se:cret").err
+    for words in ("role add reader", "role grant-permission reader read  --prefix", "user grant-role guest reader"):
+        subprocess.run(["etcdctl", "--endpoints", etcd.http, "--user", "root:se:cret", *words.split(" ")], check=True, timeout=PATIENCE)
+    assert "only root may count" in ctl(f"{line} --user guest:se:cret").err
+
+
+def test_a_grant_takes_etcds_word_for_both_rights(nodes):
+    ctl, _ = ready(nodes)
+    ctl("access set app readwrite:/app/")
+    assert "read,write:/app/" in ctl("access show app").out
+
+
+def test_doctor_warns_of_open_access(nodes):
+    def warnings(ctl):
+        return [(f["severity"], f["text"]) for f in ctl.json("doctor --read-only")["findings"] if f["code"] == "open_access"]
+
+    assert warnings(ready(nodes)[0]) == []
+    node = with_https(nodes.node("tls"), Authority(nodes)).start()
+    ctl = Ctl(nodes, node)
+    text = f"access control is off: every client that reaches tls at {node.https} may read and change everything"
+    assert warnings(ctl) == [("warning", text)]
+    ctl.env["HOLDFAST_TOKEN"] = ctl("access set admin --admin").out.strip()
+    ctl("access enable")
+    assert warnings(ctl) == []
+    node = nodes.node("wide")
+    ctl = Ctl(nodes, node)
+    node.options["http-advertise"], node.http = node.http, node.http.replace("127.0.0.1", "")
+    node.start()
+    assert len(warnings(ctl)) == 1
+
+
+def test_a_backup_is_restored_over_an_unused_node_only(nodes):
+    ctl, old = ready(nodes)
+    ctl("put a 1")
+    ctl("backup file")
+    old.stop()
+    new = nodes.node("new").start()
+    new.stop()
+    # An unused identity alone does not prove that the state is empty.
+    shutil.copy(f"{new.data}/identity", old.data)
+    for name in set(os.listdir(old.data)) - set(os.listdir(new.data)):
+        subprocess.run(["rm", "-r", f"{old.data}/{name}"], check=True)
+    code, output = offline(old, "--restore", f"{nodes.directory}/file")
+    assert code == 73, output
+    subprocess.run(output.split("run as root: ")[1], shell=True, check=True)
+    for node in (old, new):
+        code, output = offline(node, "--restore", f"{nodes.directory}/file")
+        assert code == 0, output
+    assert requests.get(new.start().url + "/v1/kv/a", timeout=PATIENCE).text == "1"
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
+def test_a_restore_says_how_to_make_its_directory(nodes):
+    os.chmod(nodes.directory, 0o755)
+    for name in ("holdfastd", "holdfast-worker"):
+        shutil.copy(f"{BUILD}/{name}", nodes.directory)
+    user = pwd.getpwnam("nobody")
+    command = [f"{nodes.directory}/holdfastd", "--restore", "-", f"{nodes.directory}/data"]
+    ids = {"user": user.pw_uid, "group": user.pw_gid}
+    done = subprocess.run(command, input="", capture_output=True, text=True, **ids, timeout=PATIENCE, check=False)
+    assert done.returncode == 73 and f"run as root: install -d -m 700 -o {user.pw_uid} -g {user.pw_gid} {command[-1]}" in done.stderr
