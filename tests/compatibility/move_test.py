@@ -1,4 +1,7 @@
-"""A control plane of Kubernetes is moved from etcd to Holdfast and back, by the steps of docs/move/FROM-ETCD.md."""
+"""A control plane of Kubernetes is moved from etcd to Holdfast and back, by the steps of docs/move/FROM-ETCD.md.
+
+It leaves out TLS and the principals, which tests/system/from_etcd_page_test.py has.
+"""
 
 import concurrent.futures
 import json
@@ -90,8 +93,11 @@ def scale(plane, replicas):
 
 
 def move(nodes, plane, etcd, writer):
-    first = nodes.node("n1", raft_image_rate=0)
-    members = [first, *(nodes.node(name, join=first.http) for name in ("n2", "n3"))]
+    members = [nodes.node(name, raft_image_rate=0) for name in ("n1", "n2", "n3")]
+    first = members[0]
+    for member in members:
+        member.options["join"] = ",".join(other.http for other in members)
+        member.start()
     ctl = Ctl(nodes, *members)
     follower = ctl.start(f"backup --from-etcd {etcd.endpoints()} --follow etcd.backup")
     assert b"following etcd" in follower.stderr.readline()
@@ -101,10 +107,10 @@ def move(nodes, plane, etcd, writer):
     stopped = time.monotonic()
     follower.send_signal(signal.SIGINT)
     assert not ctl.finish(follower).err
-    status, said = offline(first, "--restore", f"{nodes.directory}/etcd.backup")
-    assert status == 0, said
-    for member in members:
-        member.start()
+    first.stop()
+    status, output = offline(first, "--restore", f"{nodes.directory}/etcd.backup")
+    assert status == 0, output
+    first.start()
     ctl("wait-ready --cluster")
     ready = time.monotonic()
     compared = ctl(f"compare --etcd {etcd.endpoints()}").out
