@@ -2,7 +2,7 @@
 #define CTL_ETCD_KEYSPACE_H
 
 #include "common/buf.h"
-#include "ctl/etcd/session.h"
+#include "ctl/etcd/client.h"
 
 /* Reads etcd's keys. All reads are linearizable, and are repeated after a failure. A revision of 0 means the present. */
 

@@ -2,7 +2,7 @@
 #define CTL_ETCD_LEASES_H
 
 #include "ctl/etcd/copy.h"
-#include "ctl/etcd/session.h"
+#include "ctl/etcd/client.h"
 
 /* etcd's leases have no revisions and cannot be watched, so they are read after the keys. Errors are those of copy.h. */
 

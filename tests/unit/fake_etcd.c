@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "ctl/etcd/session.h"
+#include "ctl/etcd/client.h"
 #include "worker/kv/kv.h"
 
 #define PIECE_ITEMS_MOST 4

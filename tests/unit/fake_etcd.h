@@ -4,7 +4,7 @@
 #include "common/buf.h"
 #include "common/random.h"
 
-/* An etcd in memory, behind the functions of ctl/etcd/session.h. A seed decides what happens between any two pieces. */
+/* An etcd in memory, behind the functions of ctl/etcd/client.h. A seed decides what happens between any two pieces. */
 
 #define FAKE_LEASES 6 /* their ids begin at 1; the last never has keys, and never ends */
 

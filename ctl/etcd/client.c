@@ -1,4 +1,4 @@
-#include "ctl/etcd/session.h"
+#include "ctl/etcd/client.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

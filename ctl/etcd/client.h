@@ -1,5 +1,5 @@
-#ifndef CTL_ETCD_SESSION_H
-#define CTL_ETCD_SESSION_H
+#ifndef CTL_ETCD_CLIENT_H
+#define CTL_ETCD_CLIENT_H
 
 #include "build/etcd.pb-c.h"
 #include "common/clock.h"
