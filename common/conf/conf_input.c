@@ -109,12 +109,12 @@ bool conf_input_is_item(const struct conf_option *o, const char *list, const cha
 {
 	const struct list_kind *kind = find_list_kind(o);
 	char *item = bytes_dup_text(encoding_strip(bytes_of(text, strcspn(text, ",;"))));
-	bool is = kind != NULL && item[0] != '\0' && kind->is_item(item);
+	bool fits = kind != NULL && item[0] != '\0' && kind->is_item(item);
 
-	if (is && (kind->is_item == is_typed_member || kind->is_item == is_typed_endpoint))
-		is = strchr(item, ':') != NULL || strchr(list, ':') == NULL;
+	if (fits && (kind->is_item == is_typed_member || kind->is_item == is_typed_endpoint))
+		fits = strchr(item, ':') != NULL || strchr(list, ':') == NULL;
 	free(item);
-	return is;
+	return fits;
 }
 
 static void put_clean_item(struct buf *to, struct bytes item, bool member)

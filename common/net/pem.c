@@ -44,7 +44,7 @@ static void end_pem_line(struct pem_reader *r)
 }
 
 /* Copies a boundary that begins with `start` from the front of *text. False if there is none. */
-static bool take_boundary(struct pem_reader *r, struct bytes *text, const char *start)
+static bool copy_pem_boundary(struct pem_reader *r, struct bytes *text, const char *start)
 {
 	const size_t dashes = strlen(DASHES);
 	const uint8_t *end;
@@ -62,7 +62,7 @@ static bool take_boundary(struct pem_reader *r, struct bytes *text, const char *
 }
 
 /* Copies base64 up to the next dash or the end of the line. */
-static void take_base64(struct pem_reader *r, struct bytes *text)
+static void copy_pem_base64(struct pem_reader *r, struct bytes *text)
 {
 	for (size_t size; text->size > 0 && text->data[0] != '-';
 	     *text = bytes_of(text->data + size, text->size - size)) {
@@ -100,15 +100,15 @@ static bool check_between_blocks(struct pem_reader *r, struct bytes text, struct
 	return false;
 }
 
-static bool take_pem_line(struct pem_reader *r, struct bytes text, struct buf *why)
+static bool parse_pem_line(struct pem_reader *r, struct bytes text, struct buf *why)
 {
 	while ((text = skip_pem_filler(text)).size > 0) {
 		if (r->begun == 0) {
-			if (!take_boundary(r, &text, DASHES "BEGIN "))
+			if (!copy_pem_boundary(r, &text, DASHES "BEGIN "))
 				return check_between_blocks(r, text, why);
 			r->begun = r->line;
 			r->disabled = false;
-		} else if (take_boundary(r, &text, DASHES "END ")) {
+		} else if (copy_pem_boundary(r, &text, DASHES "END ")) {
 			r->begun = 0;
 		} else if (bytes_begins(text, bytes_text("Proc-Type:"))) {
 			buf_printf(why, "line %u says that the key needs a passphrase", r->line);
@@ -118,7 +118,7 @@ static bool take_pem_line(struct pem_reader *r, struct bytes text, struct buf *w
 			    r->line, r->begun);
 			return false;
 		} else {
-			take_base64(r, &text);
+			copy_pem_base64(r, &text);
 		}
 	}
 	return true;
@@ -141,7 +141,7 @@ bool pem_read(struct bytes raw, struct buf *to, struct buf *why)
 		size =
 		    (size_t)((const uint8_t *)memchr(text.data + at, '\n', text.size - at) - text.data) - at;
 		r.line++;
-		good = take_pem_line(&r, bytes_of(text.data + at, size), why);
+		good = parse_pem_line(&r, bytes_of(text.data + at, size), why);
 	}
 	if (good && r.begun != 0) {
 		buf_printf(why, "line %u begins a block that has no line " DASHES "END", r.begun);

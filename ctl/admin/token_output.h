@@ -12,8 +12,8 @@ struct token_output {
 
 /* Call it before the request. Ends the process if the file cannot be written. */
 struct token_output token_output_open(void);
-/* Either of these ends it. Delivers the token in the answer about a principal, or says why there is none. Borrows the answer,
- * and returns an exit status. */
+/* Call exactly one of these two. The first delivers the token in the answer about a principal, or says why there is
+ * none. It borrows the answer, and returns an exit status. */
 int token_output_finish(struct token_output *out, const char *name, json_t *answer);
 void token_output_abandon(struct token_output *out);
 

@@ -52,7 +52,7 @@ static const struct name_list *find_name_list(const struct command *c)
 	return NULL;
 }
 
-/* Takes the options that say how to reach the cluster. Returns the list for the last word; NULL if it is no name. */
+/* Sets the options that say how to reach the cluster. Returns the list for the last word; NULL if it is no name. */
 static const struct name_list *study_typed_line(const struct typed_line *line)
 {
 	char *plain[4] = { 0 }, **rest = plain;

@@ -7,13 +7,13 @@
 
 #define CLUSTER_HEADER "Holdfast-Cluster"
 
-/* "" until it is known. */
+/* The cluster's id; "" until it is known. */
 const char *cluster_id(void);
 /* Is this 16 hexadecimal digits? */
 bool cluster_id_is_valid(const char *id);
 /* The first valid id stays. */
 void cluster_adopt(const char *id);
-/* Are both known, and different? */
+/* Does `id` name another cluster? False while either id is unknown. */
 bool cluster_is_other(const char *id);
 
 #endif

@@ -4,7 +4,7 @@
 #include "ctl/io/output.h"
 #include "ctl/client/trip.h"
 
-/* What has come of a query, and how the user hears of it. */
+/* The outcome of a query over all its attempts, and its messages for the user. */
 struct verdict {
 	enum exit_status status;
 	struct trip *trip; /* the last attempt that has ended */

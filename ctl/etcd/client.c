@@ -22,7 +22,7 @@ static const struct {
 } etcd_methods[] = {
 	[METHOD_AUTHENTICATE] = { "/etcdserverpb.Auth/Authenticate",
 	    &etcd__authenticate_response__descriptor },
-	/* Holdfast does not serve this method, so its names of users arrive as unknown fields. */
+	/* Holdfast does not serve this method, so etcd.proto lacks its response. The names arrive as unknown fields. */
 	[METHOD_USERS] = { "/etcdserverpb.Auth/UserList", &etcd__header_response__descriptor },
 	[METHOD_RANGE] = { "/etcdserverpb.KV/Range", &etcd__range_response__descriptor },
 	[METHOD_WATCH] = { "/etcdserverpb.Watch/Watch", &etcd__watch_response__descriptor },
@@ -31,16 +31,16 @@ static const struct {
 	    &etcd__lease_time_to_live_response__descriptor },
 };
 
-/* What all sessions share. */
+/* What all clients share. */
 static struct {
 	struct endpoint endpoints[ENDPOINTS_MOST];
 	size_t count;
 	size_t good; /* the endpoint that has answered last */
-	bool reached; /* one has spoken gRPC, so a failure may pass */
+	bool reached; /* some member has answered, so failures are retried until --timeout */
 	uint64_t cluster;
 } members;
 
-struct session {
+struct etcd_client {
 	struct rpc_channel *channel; /* NULL: not connected */
 	size_t at; /* its endpoint */
 	struct buf token;
@@ -49,7 +49,7 @@ struct session {
 };
 
 struct etcd_call {
-	struct session *session;
+	struct etcd_client *client;
 	enum etcd_method method;
 	struct rpc *rpc;
 	ProtobufCMessage *message; /* the last piece */
@@ -57,7 +57,7 @@ struct etcd_call {
 
 /* --- endpoints --- */
 
-static void take_etcd_endpoint(struct bytes text)
+static void add_etcd_endpoint(struct bytes text)
 {
 	struct endpoint *e = &members.endpoints[members.count];
 
@@ -72,24 +72,24 @@ static void take_etcd_endpoint(struct bytes text)
 		    (int)text.size, text.data);
 }
 
-void sessions_set_endpoints(const char *list)
+void etcd_clients_set_endpoints(const char *list)
 {
 	for (size_t size; (size = strcspn(list += strspn(list, SEPARATORS), SEPARATORS)) > 0; list += size)
-		take_etcd_endpoint(bytes_of(list, size));
+		add_etcd_endpoint(bytes_of(list, size));
 	if (members.count == 0)
 		quit(EXIT_USAGE, "the list of etcd's endpoints is empty");
 }
 
-uint64_t sessions_cluster(void)
+uint64_t etcd_clients_cluster(void)
 {
 	return members.cluster;
 }
 
 /* "etcd at HOST:PORT". Static memory. */
-static const char *name_etcd_member(const struct session *s)
+static const char *name_etcd_member(const struct etcd_client *client)
 {
 	static char text[300];
-	struct bytes address = members.endpoints[s->at].bare;
+	struct bytes address = members.endpoints[client->at].bare;
 
 	snprintf(text, sizeof(text), "etcd at %.*s", (int)address.size, address.data);
 	return text;
@@ -97,35 +97,36 @@ static const char *name_etcd_member(const struct session *s)
 
 /* --- failures --- */
 
-void session_note_success(struct session *s)
+void etcd_client_note_success(struct etcd_client *client)
 {
-	s->failures = 0;
-	members.good = s->at;
+	client->failures = 0;
+	members.good = client->at;
 }
 
-static void disconnect_session(struct session *s)
+static void disconnect_etcd_client(struct etcd_client *client)
 {
-	rpc_channel_close(s->channel);
-	s->channel = NULL;
+	rpc_channel_close(client->channel);
+	client->channel = NULL;
 }
 
-void session_note_failure(struct session *s, const char *why)
+void etcd_client_note_failure(struct etcd_client *client, const char *why)
 {
 	/* Until some member has answered, each gets a second try with etcdctl's variables. */
 	if (!members.reached && connection_toggle_variables()) {
-		disconnect_session(s);
+		disconnect_etcd_client(client);
 		return;
 	}
-	if (s->failures++ == 0)
-		s->give_up = instant_add(clock_now(), option_span(OPT_TIMEOUT));
-	if (s->failures >= members.count && (!members.reached || instant_passed(s->give_up, clock_now())))
-		quit(EXIT_UNAVAILABLE, "%s: %s", name_etcd_member(s), why);
-	if (s->failures <= members.count)
-		remark("%s: %s; trying again", name_etcd_member(s), why);
+	if (client->failures++ == 0)
+		client->give_up = instant_add(clock_now(), option_span(OPT_TIMEOUT));
+	if (client->failures >= members.count &&
+	    (!members.reached || instant_passed(client->give_up, clock_now())))
+		quit(EXIT_UNAVAILABLE, "%s: %s", name_etcd_member(client), why);
+	if (client->failures <= members.count)
+		remark("%s: %s; trying again", name_etcd_member(client), why);
 	else
 		usleep(PAUSE_US);
-	disconnect_session(s);
-	s->at = (s->at + 1) % members.count;
+	disconnect_etcd_client(client);
+	client->at = (client->at + 1) % members.count;
 }
 
 static bool is_passing_failure(uint64_t code, const char *why)
@@ -138,29 +139,29 @@ static bool is_passing_failure(uint64_t code, const char *why)
 }
 
 /* etcd's clients tell its errors by their texts, because the codes are too coarse. */
-static enum heard judge_etcd_status(struct etcd_call *c)
+static enum call_result classify_etcd_status(struct etcd_call *c)
 {
-	const char *why = rpc_why(c->rpc), *member = name_etcd_member(c->session);
+	const char *why = rpc_why(c->rpc), *member = name_etcd_member(c->client);
 	uint64_t code = rpc_status(c->rpc);
 
 	if (code == RPC_OK) {
 		if (c->method != METHOD_AUTHENTICATE)
-			session_note_success(c->session);
-		return HEARD_END;
+			etcd_client_note_success(c->client);
+		return CALL_END;
 	}
 	members.reached |= strncmp(why, "etcdserver:", strlen("etcdserver:")) == 0;
 	if (c->method == METHOD_AUTHENTICATE && strstr(why, "authentication is not enabled") != NULL)
-		return HEARD_END;
+		return CALL_END;
 	if (c->method == METHOD_RANGE && strstr(why, "required revision has been compacted") != NULL)
-		return HEARD_COMPACTED;
+		return CALL_COMPACTED;
 	if (strstr(why, "authentication failed") != NULL)
 		quit(EXIT_DENIED, "%s: %s", member, why);
 	if (code == RPC_PERMISSION_DENIED || strstr(why, "user name is empty") != NULL)
 		quit(EXIT_DENIED, "%s: %s; give --user with a user who may read all keys", member, why);
 	if (!is_passing_failure(code, why))
 		quit(EXIT_FAILED, "%s: %s", member, why);
-	session_note_failure(c->session, why);
-	return HEARD_FAILURE;
+	etcd_client_note_failure(c->client, why);
+	return CALL_FAILURE;
 }
 
 /* --- responses --- */
@@ -178,36 +179,36 @@ static void check_etcd_cluster(const struct etcd_call *c)
 		quit(EXIT_COMPACTED,
 		    "%s belongs to another cluster (%016" PRIx64 ") than this command began in (%016" PRIx64
 		    ")",
-		    name_etcd_member(c->session), header->cluster_id, members.cluster);
+		    name_etcd_member(c->client), header->cluster_id, members.cluster);
 	members.cluster = header->cluster_id;
 }
 
-enum heard etcd_call_poll(struct etcd_call *c, struct span wait, struct response_piece *out)
+enum call_result etcd_call_poll(struct etcd_call *c, struct span wait, struct response_piece *out)
 {
 	struct piece piece;
 	enum rpc_result result = rpc_read(c->rpc, wait, &piece);
 
 	if (result != RPC_PIECE)
-		return result == RPC_SILENT ? HEARD_NOTHING : judge_etcd_status(c);
+		return result == RPC_SILENT ? CALL_SILENCE : classify_etcd_status(c);
 	protobuf_c_message_free_unpacked(c->message, NULL);
 	c->message = protobuf_c_message_unpack(
 	    etcd_methods[c->method].response, NULL, piece.fields.size, piece.fields.data);
 	if (c->message == NULL)
-		quit(EXIT_FAILED, "%s: its answer is malformed", name_etcd_member(c->session));
+		quit(EXIT_FAILED, "%s: its answer is malformed", name_etcd_member(c->client));
 	members.reached = true;
 	check_etcd_cluster(c);
 	*out = (struct response_piece){ c->message, piece.last };
-	return HEARD_PIECE;
+	return CALL_PIECE;
 }
 
-enum heard etcd_call_hear(struct etcd_call *c, struct response_piece *out)
+enum call_result etcd_call_receive(struct etcd_call *c, struct response_piece *out)
 {
-	enum heard heard = etcd_call_poll(c, option_span(OPT_TIMEOUT), out);
+	enum call_result outcome = etcd_call_poll(c, option_span(OPT_TIMEOUT), out);
 
-	if (heard != HEARD_NOTHING)
-		return heard;
-	session_note_failure(c->session, "no answer within --timeout");
-	return HEARD_FAILURE;
+	if (outcome != CALL_SILENCE)
+		return outcome;
+	etcd_client_note_failure(c->client, "no answer within --timeout");
+	return CALL_FAILURE;
 }
 
 void etcd_call_end(struct etcd_call *c)
@@ -222,16 +223,16 @@ void etcd_call_end(struct etcd_call *c)
 /* --- requests --- */
 
 static struct etcd_call *start_etcd_call(
-    struct session *s, enum etcd_method method, const ProtobufCMessage *request)
+    struct etcd_client *client, enum etcd_method method, const ProtobufCMessage *request)
 {
 	size_t size = protobuf_c_message_get_packed_size(request);
 	struct etcd_call *c = xmalloc(sizeof(*c));
 	uint8_t *packed = xmalloc(size + 1);
 
 	protobuf_c_message_pack(request, packed);
-	*c = (struct etcd_call){ .session = s, .method = method };
-	c->rpc = rpc_start(s->channel, etcd_methods[method].path, method == METHOD_WATCH,
-	    buf_bytes(&s->token), bytes_of(packed, size));
+	*c = (struct etcd_call){ .client = client, .method = method };
+	c->rpc = rpc_start(client->channel, etcd_methods[method].path, method == METHOD_WATCH,
+	    buf_bytes(&client->token), bytes_of(packed, size));
 	free(packed);
 	return c;
 }
@@ -252,48 +253,50 @@ static Etcd__AuthenticateRequest make_sign_in(void)
 	return request;
 }
 
-static void sign_in_to_etcd(struct session *s)
+static void sign_in_to_etcd(struct etcd_client *client)
 {
 	Etcd__AuthenticateRequest request = make_sign_in();
 	struct response_piece piece;
 	struct etcd_call *c;
 
-	buf_clear(&s->token);
-	c = start_etcd_call(s, METHOD_AUTHENTICATE, &request.base);
-	while (etcd_call_hear(c, &piece) == HEARD_PIECE) {
+	buf_clear(&client->token);
+	c = start_etcd_call(client, METHOD_AUTHENTICATE, &request.base);
+	while (etcd_call_receive(c, &piece) == CALL_PIECE) {
+		/* NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Assign): only a piece that was set gives CALL_PIECE */
 		const Etcd__AuthenticateResponse *response = piece.message;
 
-		buf_clear(&s->token);
-		buf_append(&s->token, bytes_of(response->token.data, response->token.len));
+		buf_clear(&client->token);
+		buf_append(&client->token, bytes_of(response->token.data, response->token.len));
 	}
 	etcd_call_end(c);
 }
 
-struct etcd_call *session_call(struct session *s, enum etcd_method method, const ProtobufCMessage *request)
+struct etcd_call *etcd_call_start(
+    struct etcd_client *client, enum etcd_method method, const ProtobufCMessage *request)
 {
-	while (s->channel == NULL) {
+	while (client->channel == NULL) {
 		struct buf why = { 0 };
 		struct endpoint *e;
 
-		if (s->failures == 0)
-			s->at = members.good;
-		e = &members.endpoints[s->at];
+		if (client->failures == 0)
+			client->at = members.good;
+		e = &members.endpoints[client->at];
 		if (!e->has_scheme)
 			e->kind = connection_has_tls_files() ? ENDPOINT_TLS : ENDPOINT_PLAIN;
-		s->channel = rpc_channel_open(e, option_span(OPT_TIMEOUT), &why);
-		if (s->channel == NULL)
-			session_note_failure(s, buf_text(&why));
+		client->channel = rpc_channel_open(e, option_span(OPT_TIMEOUT), &why);
+		if (client->channel == NULL)
+			etcd_client_note_failure(client, buf_text(&why));
 		else if (option_given(OPT_USER))
-			sign_in_to_etcd(s);
+			sign_in_to_etcd(client);
 		buf_free(&why);
 	}
-	return start_etcd_call(s, method, request);
+	return start_etcd_call(client, method, request);
 }
 
-int64_t session_count_users(struct session *s)
+int64_t etcd_client_count_users(struct etcd_client *client)
 {
 	Etcd__Empty request = ETCD__EMPTY__INIT;
-	struct etcd_call *c = session_call(s, METHOD_USERS, &request.base);
+	struct etcd_call *c = etcd_call_start(client, METHOD_USERS, &request.base);
 	enum rpc_result result;
 	struct piece piece;
 	int64_t count = 0;
@@ -312,14 +315,14 @@ int64_t session_count_users(struct session *s)
 	return count;
 }
 
-struct session *session_new(void)
+struct etcd_client *etcd_client_new(void)
 {
-	return xcalloc(1, sizeof(struct session));
+	return xcalloc(1, sizeof(struct etcd_client));
 }
 
-void session_free(struct session *s)
+void etcd_client_free(struct etcd_client *client)
 {
-	rpc_channel_close(s->channel);
-	buf_free(&s->token);
-	free(s);
+	rpc_channel_close(client->channel);
+	buf_free(&client->token);
+	free(client);
 }

@@ -9,20 +9,20 @@
  * A connection to some member of etcd, signed in as --user. After a failure it goes to the next endpoint. It ends the process if
  * etcd refuses for good, if all endpoints have failed for --timeout, or if one belongs to another cluster than the first.
  */
-struct session;
+struct etcd_client;
 
-/* Takes the list of URLs for all sessions. A wrong one ends the process. */
-void sessions_set_endpoints(const char *list);
+/* Sets the list of URLs for all clients. A wrong one ends the process. */
+void etcd_clients_set_endpoints(const char *list);
 /* etcd's id of the cluster; 0 before the first answer. */
-uint64_t sessions_cluster(void);
+uint64_t etcd_clients_cluster(void);
 
-/* It connects when it is used. */
-struct session *session_new(void);
+/* The client connects at its first call. */
+struct etcd_client *etcd_client_new(void);
 /* Its calls must have ended. */
-void session_free(struct session *s);
+void etcd_client_free(struct etcd_client *client);
 
 /* The number of etcd's users; -1 if the caller lacks the role root. It asks once, and any other failure gives 0. */
-int64_t session_count_users(struct session *s);
+int64_t etcd_client_count_users(struct etcd_client *client);
 
 enum etcd_method {
 	METHOD_AUTHENTICATE,
@@ -34,16 +34,17 @@ enum etcd_method {
 };
 
 struct etcd_call;
-struct etcd_call *session_call(struct session *s, enum etcd_method method, const ProtobufCMessage *request);
+struct etcd_call *etcd_call_start(
+    struct etcd_client *client, enum etcd_method method, const ProtobufCMessage *request);
 /* Accepts NULL. */
 void etcd_call_end(struct etcd_call *c);
 
-enum heard {
-	HEARD_PIECE,
-	HEARD_END, /* the response is complete */
-	HEARD_NOTHING, /* only from etcd_call_poll() */
-	HEARD_COMPACTED,
-	HEARD_FAILURE, /* of all calls of the session; make them again */
+enum call_result {
+	CALL_PIECE,
+	CALL_END, /* the response is complete */
+	CALL_SILENCE, /* only from etcd_call_poll() */
+	CALL_COMPACTED,
+	CALL_FAILURE, /* of all calls of the client; make them again */
 };
 /* A part of a response (pieces.h), as a message of its type. It is valid until the call is used again. */
 struct response_piece {
@@ -51,12 +52,13 @@ struct response_piece {
 	bool last; /* of its response */
 };
 /* Waits for the next piece. To be silent for --timeout is a failure. */
-enum heard etcd_call_hear(struct etcd_call *c, struct response_piece *out);
+enum call_result etcd_call_receive(struct etcd_call *c, struct response_piece *out);
 /* The same, but silence is no failure. */
-enum heard etcd_call_poll(struct etcd_call *c, struct span wait, struct response_piece *out);
+enum call_result etcd_call_poll(struct etcd_call *c, struct span wait, struct response_piece *out);
 
-/* The caller judges a stream. After a failure it makes the call again. Without a success, failures add up to --timeout. */
-void session_note_failure(struct session *s, const char *why);
-void session_note_success(struct session *s);
+/* For a stream, the caller decides what counts as a failure or a success.
+ * After a failure it makes the call again. Without a success, failures add up to --timeout. */
+void etcd_client_note_failure(struct etcd_client *client, const char *why);
+void etcd_client_note_success(struct etcd_client *client);
 
 #endif

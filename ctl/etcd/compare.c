@@ -41,31 +41,31 @@ static bool note_difference(struct comparison *c, struct bytes key, const char *
 	return json_array_size(c->differences) < c->most;
 }
 
-static void compare_field(struct buf *said, const char *name, int64_t theirs, int64_t ours)
+static void compare_field(struct buf *difference, const char *name, int64_t theirs, int64_t ours)
 {
 	if (theirs != ours)
-		buf_printf(said, "%s%s %" PRId64 " in etcd, %" PRId64 " in Holdfast",
-		    said->size > 0 ? "; " : "", name, theirs, ours);
+		buf_printf(difference, "%s%s %" PRId64 " in etcd, %" PRId64 " in Holdfast",
+		    difference->size > 0 ? "; " : "", name, theirs, ours);
 }
 
 static bool compare_records(struct comparison *c, const Etcd__KeyValue *theirs)
 {
-	struct buf said = { 0 };
+	struct buf difference = { 0 };
 	uint64_t lease = 0;
 	bool goes_on;
 
 	if (!bytes_equal(bytes_of(theirs->value.data, theirs->value.len), buf_bytes(&c->value)))
-		buf_printf(&said, "another value: %zu bytes in etcd, %zu in Holdfast", theirs->value.len,
-		    c->value.size);
+		buf_printf(&difference, "another value: %zu bytes in etcd, %zu in Holdfast",
+		    theirs->value.len, c->value.size);
 	if (!option_given(OPT_VALUES_ONLY)) {
 		text_number(bytes_text(doc_text(c->ours, "lease")), &lease);
-		compare_field(&said, "create", theirs->create_revision, doc_number(c->ours, "create"));
-		compare_field(&said, "modify", theirs->mod_revision, doc_number(c->ours, "modify"));
-		compare_field(&said, "version", theirs->version, doc_number(c->ours, "version"));
-		compare_field(&said, "lease", theirs->lease, (int64_t)lease);
+		compare_field(&difference, "create", theirs->create_revision, doc_number(c->ours, "create"));
+		compare_field(&difference, "modify", theirs->mod_revision, doc_number(c->ours, "modify"));
+		compare_field(&difference, "version", theirs->version, doc_number(c->ours, "version"));
+		compare_field(&difference, "lease", theirs->lease, (int64_t)lease);
 	}
-	goes_on = said.size == 0 || note_difference(c, buf_bytes(&c->key), buf_text(&said));
-	buf_free(&said);
+	goes_on = difference.size == 0 || note_difference(c, buf_bytes(&c->key), buf_text(&difference));
+	buf_free(&difference);
 	return goes_on;
 }
 
@@ -97,15 +97,15 @@ static bool on_compared_record(void *arg, const Etcd__KeyValue *theirs)
 }
 
 /* Returns whether it has come to the end of both. */
-static bool run_comparison(struct comparison *c, struct session *s, int64_t revision)
+static bool run_comparison(struct comparison *c, struct etcd_client *client, int64_t revision)
 {
-	struct key_scan scan = key_scan_begin(s, revision);
+	struct key_scan scan = key_scan_begin(client, revision);
 	enum key_scan_result result = SCAN_COMPACTED;
 
 	advance_comparison(c);
-	if (strtoull(cluster_id(), NULL, 16) == sessions_cluster() && sessions_cluster() != 0)
+	if (strtoull(cluster_id(), NULL, 16) == etcd_clients_cluster() && etcd_clients_cluster() != 0)
 		quit(EXIT_USAGE, "--etcd names the Holdfast cluster itself; give the address of etcd");
-	if (keyspace_count(s, revision, &c->bar.total))
+	if (keyspace_count(client, revision, &c->bar.total))
 		while ((result = key_scan_page(&scan, on_compared_record, c)) == SCAN_MORE)
 			;
 	key_scan_end(&scan);
@@ -143,7 +143,7 @@ static void report_comparison(const struct comparison *c, int64_t revision, bool
 int command_compare(const struct call *call)
 {
 	struct comparison c = { .pages = pages_new("/v1/kv", "keys"), .differences = json_array() };
-	struct session *s = session_new();
+	struct etcd_client *client = etcd_client_new();
 	int64_t revision;
 	bool equal;
 
@@ -153,12 +153,12 @@ int command_compare(const struct call *call)
 	if ((c.most = option_given(OPT_LIMIT) ? option_number(OPT_LIMIT) : DIFFERENCES_SHOWN) == 0)
 		quit(EXIT_USAGE, "--limit must not be 0");
 	output_require();
-	sessions_set_endpoints(option_text(OPT_ETCD));
+	etcd_clients_set_endpoints(option_text(OPT_ETCD));
 	c.pages.revision = (long long)option_number(OPT_REVISION);
-	revision = keyspace_revision(s);
-	report_comparison(&c, revision, run_comparison(&c, s, revision));
+	revision = keyspace_revision(client);
+	report_comparison(&c, revision, run_comparison(&c, client, revision));
 	equal = json_array_size(c.differences) == 0;
-	session_free(s);
+	etcd_client_free(client);
 	pages_free(&c.pages);
 	buf_free(&c.key);
 	buf_free(&c.value);

@@ -209,7 +209,7 @@ static void explain_tls_failure(const struct connection *c, struct buf *why)
 }
 
 /* After a call that has moved no bytes, returns the event to wait for, or 0 if it has failed. */
-static short judge_transfer(const struct connection *c, ssize_t result, short event, struct buf *why)
+static short classify_transfer(const struct connection *c, ssize_t result, short event, struct buf *why)
 {
 	int error = errno, kind = c->ssl != NULL ? SSL_get_error(c->ssl, (int)result) : SSL_ERROR_SYSCALL;
 
@@ -229,7 +229,7 @@ static short judge_transfer(const struct connection *c, ssize_t result, short ev
 static bool await_transfer(
     const struct connection *c, ssize_t result, struct instant deadline, struct buf *why)
 {
-	short event = judge_transfer(c, result, POLLOUT, why);
+	short event = classify_transfer(c, result, POLLOUT, why);
 
 	if (event == 0 || await_socket(c->fd, event, deadline))
 		return event != 0;
@@ -306,7 +306,7 @@ ssize_t connection_read(struct connection *c, void *to, size_t size, struct inst
 		ERR_clear_error();
 		if ((n = c->ssl != NULL ? SSL_read(c->ssl, to, (int)size) : read(c->fd, to, size)) > 0)
 			return n;
-		if ((event = judge_transfer(c, n, POLLIN, why)) == 0)
+		if ((event = classify_transfer(c, n, POLLIN, why)) == 0)
 			return -1;
 	} while (await_socket(c->fd, event, deadline));
 	return 0;

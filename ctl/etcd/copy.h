@@ -12,14 +12,15 @@
 struct copy {
 	struct builder *builder;
 	int64_t revision; /* all events up to this one are applied */
-	int64_t needed; /* the copy has something of this revision, so it is no snapshot of an earlier one */
-	bool amid; /* the present watch has sent a part of the next revision */
-	uint64_t bytes; /* of the keys and values that it was given */
+	/* The newest revision of any copied record. The copy is consistent only once `revision` has reached it. */
+	int64_t needed;
+	bool amid; /* the current watch has sent some events of `revision` + 1, but not all */
+	uint64_t bytes; /* of all keys and values that etcd has sent */
 	struct buf why;
 };
 
 enum err copy_record(struct copy *c, const Etcd__KeyValue *record);
-/* Takes a piece of a response to a watch of all keys. ERR_COMPACTED: events are lost. */
+/* Applies a piece of a response to a watch of all keys. ERR_COMPACTED: events are lost. */
 enum err copy_events(struct copy *c, const Etcd__WatchResponse *response, bool last);
 /* Can Holdfast hold this lease, as one of `count`? */
 enum err copy_check_lease(struct copy *c, int64_t id, uint64_t count);

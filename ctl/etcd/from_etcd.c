@@ -20,7 +20,7 @@
 struct etcd_backup {
 	const char *path;
 	char *directory; /* of the temporary file */
-	struct session *calls, *watches;
+	struct etcd_client *calls, *watches;
 	struct draft
 	    draft; /* a file is open only while it is written, so that a failure before that leaves nothing */
 	uint64_t bytes;
@@ -120,7 +120,7 @@ static void on_built_piece(void *arg, struct bytes piece)
 
 static void write_etcd_backup(struct etcd_backup *b, const struct copy *c)
 {
-	uint64_t cluster = sessions_cluster(), keys = builder_keys(c->builder),
+	uint64_t cluster = etcd_clients_cluster(), keys = builder_keys(c->builder),
 		 leases = builder_leases(c->builder);
 	bool is_stdout;
 	enum err e;
@@ -184,16 +184,16 @@ static void warn_of_etcd_users(int64_t users)
 
 int from_etcd_backup(const char *path)
 {
-	struct etcd_backup b = { .path = path, .calls = session_new(), .watches = session_new() };
+	struct etcd_backup b = { .path = path, .calls = etcd_client_new(), .watches = etcd_client_new() };
 	int64_t users;
 
-	sessions_set_endpoints(option_text(OPT_FROM_ETCD));
+	etcd_clients_set_endpoints(option_text(OPT_FROM_ETCD));
 	prepare_etcd_backup(&b);
 	if (option_given(OPT_FOLLOW))
 		catch_follow_interrupt();
 	/* This finds a member that answers. The users are counted early, so that etcd's writers need not wait for it. */
 	keyspace_revision(b.calls);
-	users = session_count_users(b.calls);
+	users = etcd_client_count_users(b.calls);
 	for (unsigned transfers = 1; !attempt_etcd_backup(&b); transfers++) {
 		if (transfers == TRANSFERS_MOST)
 			quit(EXIT_COMPACTED,
@@ -203,8 +203,8 @@ int from_etcd_backup(const char *path)
 		remark("etcd has compacted changes before they were copied; beginning again");
 	}
 	warn_of_etcd_users(users);
-	session_free(b.calls);
-	session_free(b.watches);
+	etcd_client_free(b.calls);
+	etcd_client_free(b.watches);
 	free(b.directory);
 	return EXIT_OK;
 }

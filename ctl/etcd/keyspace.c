@@ -14,58 +14,59 @@
 #define PAGE_BYTES (4 << 20)
 /* To count this many keys takes etcd about as long as to send one. */
 #define COUNTED_FOR_EACH_SENT 16
-/* Well below a 256th of a range that is too long, or the prefix would grow and shrink in turn. */
+/* A range with fewer keys shortens the prefix. One more byte of prefix may divide a range by 256, so this must be well below a
+ * 256th of a range that is too long, or the prefix would grow and shrink in turn. */
 #define FEW_KEYS 32
 
 /* As a key it is the lowest, and as the end of a range it means that there is none. */
 static const ProtobufCBinaryData zero_byte = { 1, (uint8_t *)"" };
 
-struct tally {
+struct key_count {
 	int64_t revision, count;
 };
 
-static bool ask_etcd_count(struct session *s, Etcd__RangeRequest request, struct tally *out)
+static bool ask_etcd_count(struct etcd_client *client, Etcd__RangeRequest request, struct key_count *out)
 {
-	enum heard heard;
+	enum call_result outcome;
 
 	request.key = zero_byte;
 	request.count_only = true;
 	do {
-		struct etcd_call *c = session_call(s, METHOD_RANGE, &request.base);
+		struct etcd_call *c = etcd_call_start(client, METHOD_RANGE, &request.base);
 		struct response_piece piece;
 
-		*out = (struct tally){ 0 };
-		while ((heard = etcd_call_hear(c, &piece)) == HEARD_PIECE) {
+		*out = (struct key_count){ 0 };
+		while ((outcome = etcd_call_receive(c, &piece)) == CALL_PIECE) {
 			const Etcd__RangeResponse *response = piece.message;
 
-			*out = (struct tally){ response->header != NULL ? response->header->revision : 0,
+			*out = (struct key_count){ response->header != NULL ? response->header->revision : 0,
 				response->count };
 		}
 		etcd_call_end(c);
-	} while (heard == HEARD_FAILURE);
-	if ((heard == HEARD_END || request.revision == 0) && (out->revision <= 0 || out->count < 0))
+	} while (outcome == CALL_FAILURE);
+	if ((outcome == CALL_END || request.revision == 0) && (out->revision <= 0 || out->count < 0))
 		quit(EXIT_FAILED, "etcd's answer has no revision, or a negative count");
-	return heard == HEARD_END;
+	return outcome == CALL_END;
 }
 
-int64_t keyspace_revision(struct session *s)
+int64_t keyspace_revision(struct etcd_client *client)
 {
-	struct tally tally;
+	struct key_count counted;
 
-	ask_etcd_count(s, (Etcd__RangeRequest)ETCD__RANGE_REQUEST__INIT, &tally);
-	return tally.revision;
+	ask_etcd_count(client, (Etcd__RangeRequest)ETCD__RANGE_REQUEST__INIT, &counted);
+	return counted.revision;
 }
 
-bool keyspace_count(struct session *s, int64_t revision, uint64_t *count)
+bool keyspace_count(struct etcd_client *client, int64_t revision, uint64_t *count)
 {
 	Etcd__RangeRequest request = ETCD__RANGE_REQUEST__INIT;
-	struct tally tally;
+	struct key_count counted;
 	bool kept;
 
 	request.range_end = zero_byte;
 	request.revision = revision;
-	kept = ask_etcd_count(s, request, &tally);
-	*count = (uint64_t)tally.count;
+	kept = ask_etcd_count(client, request, &counted);
+	*count = (uint64_t)counted.count;
 	return kept;
 }
 
@@ -73,15 +74,15 @@ bool keyspace_count(struct session *s, int64_t revision, uint64_t *count)
 
 struct key_page {
 	struct buf end; /* of its range; empty: none */
-	struct buf first; /* key */
-	int64_t keys, bytes, last_bytes; /* the last are those of one record */
+	struct buf first; /* the page's first key */
+	int64_t keys, bytes, last_bytes; /* `last_bytes` is the size of the page's last record */
 	int64_t count; /* of the whole range */
 	bool more;
 };
 
-struct key_scan key_scan_begin(struct session *s, int64_t revision)
+struct key_scan key_scan_begin(struct etcd_client *client, int64_t revision)
 {
-	struct key_scan scan = { .session = s, .revision = revision, .limit = PAGE_KEYS_FIRST };
+	struct key_scan scan = { .client = client, .revision = revision, .limit = PAGE_KEYS_FIRST };
 
 	buf_extend(&scan.from, 1);
 	return scan;
@@ -104,7 +105,7 @@ static struct etcd_call *ask_etcd_page(struct key_scan *scan, struct buf *end)
 	request.range_end = end->size > 0 ? (ProtobufCBinaryData){ end->size, end->data } : zero_byte;
 	request.limit = scan->limit;
 	request.revision = scan->revision;
-	return session_call(scan->session, METHOD_RANGE, &request.base);
+	return etcd_call_start(scan->client, METHOD_RANGE, &request.base);
 }
 
 static void pass_scanned_key(struct key_scan *scan, struct key_page *page, const Etcd__KeyValue *record)
@@ -159,7 +160,7 @@ static enum key_scan_result plan_next_page(struct key_scan *scan, const struct k
 	return SCAN_MORE;
 }
 
-/* The next page begins behind what has come. This one may have been too heavy for etcd or for --timeout. */
+/* The next page begins after the last record that has arrived. The failed page may have been too large for etcd or for --timeout. */
 static enum key_scan_result plan_page_after_failure(struct key_scan *scan)
 {
 	scan->limit = MAX(1, MIN(scan->limit / PAGE_GROWTH, PAGE_KEYS_FIRST));
@@ -173,10 +174,10 @@ enum key_scan_result key_scan_page(
 	struct etcd_call *c = ask_etcd_page(scan, &page.end);
 	enum key_scan_result result;
 	struct response_piece piece;
-	enum heard heard;
+	enum call_result outcome;
 	bool wanted = true;
 
-	while (wanted && (heard = etcd_call_hear(c, &piece)) == HEARD_PIECE) {
+	while (wanted && (outcome = etcd_call_receive(c, &piece)) == CALL_PIECE) {
 		const Etcd__RangeResponse *response = piece.message;
 
 		for (size_t i = 0; wanted && i < response->n_kvs; i++) {
@@ -187,10 +188,10 @@ enum key_scan_result key_scan_page(
 		page.count = MAX(page.count, response->count);
 	}
 	etcd_call_end(c);
-	if (!wanted || heard == HEARD_COMPACTED)
+	if (!wanted || outcome == CALL_COMPACTED)
 		result = wanted ? SCAN_COMPACTED : SCAN_STOPPED;
 	else
-		result = heard == HEARD_END ? plan_next_page(scan, &page) : plan_page_after_failure(scan);
+		result = outcome == CALL_END ? plan_next_page(scan, &page) : plan_page_after_failure(scan);
 	buf_free(&page.end);
 	buf_free(&page.first);
 	return result;

@@ -6,24 +6,24 @@
 
 /* Reads etcd's keys. All reads are linearizable, and are repeated after a failure. A revision of 0 means the present. */
 
-int64_t keyspace_revision(struct session *s);
+int64_t keyspace_revision(struct etcd_client *client);
 /* Counts all keys. False if the revision is compacted. */
-bool keyspace_count(struct session *s, int64_t revision, uint64_t *count);
+bool keyspace_count(struct etcd_client *client, int64_t revision, uint64_t *count);
 
 /*
  * Goes through all keys in order, page by page. For each page etcd walks over the whole rest of the range, to count it. So the
  * scan asks only for the keys that share a prefix with its position, and adapts the length of that prefix.
  */
 struct key_scan {
-	struct session *session;
+	struct etcd_client *client;
 	int64_t revision;
 	struct buf from; /* the lowest key that may still come */
 	size_t depth; /* the length of the prefix */
-	size_t widening; /* by how much it gets shorter after a range with few keys */
+	size_t widening; /* the bytes that the prefix loses after a range with few keys */
 	int64_t limit; /* of a page */
 };
 
-struct key_scan key_scan_begin(struct session *s, int64_t revision);
+struct key_scan key_scan_begin(struct etcd_client *client, int64_t revision);
 void key_scan_end(struct key_scan *scan);
 
 enum key_scan_result { SCAN_MORE, SCAN_DONE, SCAN_COMPACTED, SCAN_STOPPED };

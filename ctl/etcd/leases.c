@@ -9,18 +9,18 @@
 #define ENDED_TTL_S 2
 #define ID_BYTES sizeof(uint64_t)
 
-static enum err list_etcd_leases(struct session *s, struct copy *c, struct buf *ids)
+static enum err list_etcd_leases(struct etcd_client *client, struct copy *c, struct buf *ids)
 {
 	Etcd__Empty request = ETCD__EMPTY__INIT;
-	enum heard heard = HEARD_FAILURE;
+	enum call_result outcome = CALL_FAILURE;
 	enum err e = ERR_OK;
 
-	while (heard == HEARD_FAILURE) {
-		struct etcd_call *call = session_call(s, METHOD_LEASES, &request.base);
+	while (outcome == CALL_FAILURE) {
+		struct etcd_call *call = etcd_call_start(client, METHOD_LEASES, &request.base);
 		struct response_piece piece;
 
 		buf_clear(ids);
-		while (e == ERR_OK && (heard = etcd_call_hear(call, &piece)) == HEARD_PIECE) {
+		while (e == ERR_OK && (outcome = etcd_call_receive(call, &piece)) == CALL_PIECE) {
 			const Etcd__LeaseLeasesResponse *response = piece.message;
 
 			for (size_t i = 0; e == ERR_OK && i < response->n_leases; i++) {
@@ -33,29 +33,30 @@ static enum err list_etcd_leases(struct session *s, struct copy *c, struct buf *
 	return e;
 }
 
-enum err etcd_leases_check(struct session *s, struct copy *c)
+enum err etcd_leases_check(struct etcd_client *client, struct copy *c)
 {
 	struct buf ids = { 0 };
-	enum err e = list_etcd_leases(s, c, &ids);
+	enum err e = list_etcd_leases(client, c, &ids);
 
 	buf_free(&ids);
 	return e;
 }
 
 /* False after a failure. *ttl_s is 0 for a lease that has ended. */
-static bool hear_granted_ttl(struct etcd_call *call, int64_t *ttl_s)
+static bool receive_granted_ttl(struct etcd_call *call, int64_t *ttl_s)
 {
 	struct response_piece piece;
-	enum heard heard;
+	enum call_result outcome;
 
 	*ttl_s = 0;
-	while ((heard = etcd_call_hear(call, &piece)) == HEARD_PIECE)
+	while ((outcome = etcd_call_receive(call, &piece)) == CALL_PIECE)
 		*ttl_s = ((const Etcd__LeaseTimeToLiveResponse *)piece.message)->granted_ttl;
-	return heard == HEARD_END;
+	return outcome == CALL_END;
 }
 
 /* Asks for the first few leases, and removes those from *ids that were answered. */
-static enum err copy_some_leases(struct session *s, struct copy *c, struct bytes *ids, int64_t ended_ttl_s)
+static enum err copy_some_leases(
+    struct etcd_client *client, struct copy *c, struct bytes *ids, int64_t ended_ttl_s)
 {
 	size_t count = MIN(ids->size / ID_BYTES, CALLS_AT_ONCE);
 	struct etcd_call *calls[CALLS_AT_ONCE];
@@ -66,9 +67,9 @@ static enum err copy_some_leases(struct session *s, struct copy *c, struct bytes
 		Etcd__LeaseTimeToLiveRequest request = ETCD__LEASE_TIME_TO_LIVE_REQUEST__INIT;
 
 		request.id = (int64_t)wire_load_u64(ids->data + i * ID_BYTES);
-		calls[i] = session_call(s, METHOD_TIME_TO_LIVE, &request.base);
+		calls[i] = etcd_call_start(client, METHOD_TIME_TO_LIVE, &request.base);
 	}
-	for (size_t i = 0; e == ERR_OK && i < count && hear_granted_ttl(calls[i], &ttl_s); i++) {
+	for (size_t i = 0; e == ERR_OK && i < count && receive_granted_ttl(calls[i], &ttl_s); i++) {
 		if (ttl_s != 0 || ended_ttl_s != 0)
 			e = copy_lease(
 			    c, (int64_t)wire_load_u64(ids->data), ttl_s != 0 ? ttl_s : ended_ttl_s);
@@ -80,12 +81,13 @@ static enum err copy_some_leases(struct session *s, struct copy *c, struct bytes
 }
 
 /* With an `ended_ttl_s` of 0, a lease that has ended is left out. */
-static enum err copy_listed_leases(struct session *s, struct copy *c, struct bytes ids, int64_t ended_ttl_s)
+static enum err copy_listed_leases(
+    struct etcd_client *client, struct copy *c, struct bytes ids, int64_t ended_ttl_s)
 {
 	enum err e = ERR_OK;
 
 	while (e == ERR_OK && ids.size > 0)
-		e = copy_some_leases(s, c, &ids, ended_ttl_s);
+		e = copy_some_leases(client, c, &ids, ended_ttl_s);
 	return e;
 }
 
@@ -100,16 +102,16 @@ static enum err list_missing_leases(struct copy *c, struct buf *ids)
 	return e;
 }
 
-enum err etcd_leases_copy(struct session *s, struct copy *c)
+enum err etcd_leases_copy(struct etcd_client *client, struct copy *c)
 {
 	struct buf ids = { 0 };
 	enum err e;
 
 	/* The list is that of one member, which may lag. The time to live comes from the leader. */
-	if ((e = list_etcd_leases(s, c, &ids)) == ERR_OK &&
-	    (e = copy_listed_leases(s, c, buf_bytes(&ids), 0)) == ERR_OK &&
+	if ((e = list_etcd_leases(client, c, &ids)) == ERR_OK &&
+	    (e = copy_listed_leases(client, c, buf_bytes(&ids), 0)) == ERR_OK &&
 	    (e = list_missing_leases(c, &ids)) == ERR_OK)
-		e = copy_listed_leases(s, c, buf_bytes(&ids), ENDED_TTL_S);
+		e = copy_listed_leases(client, c, buf_bytes(&ids), ENDED_TTL_S);
 	buf_free(&ids);
 	return e;
 }

@@ -6,9 +6,9 @@
 
 /* etcd's leases have no revisions and cannot be watched, so they are read after the keys. Errors are those of copy.h. */
 
-/* Can Holdfast hold those that etcd has now? Copies none. */
-enum err etcd_leases_check(struct session *s, struct copy *c);
-/* Copies all of them. One that has keys in the copy, but has ended since, gets the shortest time to live. */
-enum err etcd_leases_copy(struct session *s, struct copy *c);
+/* Can Holdfast hold the leases that etcd has now? Copies none. */
+enum err etcd_leases_check(struct etcd_client *client, struct copy *c);
+/* Copies all leases. One that has keys in the copy, but has ended since, gets the shortest time to live. */
+enum err etcd_leases_copy(struct etcd_client *client, struct copy *c);
 
 #endif

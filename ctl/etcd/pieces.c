@@ -23,8 +23,8 @@ bool pieces_are_done(const struct pieces *p)
 	return !p->within && p->taken == p->in.size;
 }
 
-/* False if it is too long. */
-static bool take_proto_varint(struct reader *r, uint64_t *out)
+/* False if the varint is too long. One that is merely incomplete sets r->bad. */
+static bool read_proto_varint(struct reader *r, uint64_t *out)
 {
 	bool whole = !r->bad && r->left >= VARINT_BYTES_MAX;
 
@@ -36,11 +36,11 @@ static enum pieces_result skip_proto_field(struct reader *r)
 {
 	uint64_t tag, number, size = 0;
 
-	if (!take_proto_varint(r, &tag))
+	if (!read_proto_varint(r, &tag))
 		return PIECES_MALFORMED;
 	if (tag % 8 == WIRE_64_BITS || tag % 8 == WIRE_32_BITS)
 		size = tag % 8 == WIRE_64_BITS ? 8 : 4;
-	else if ((tag % 8 != WIRE_VARINT && tag % 8 != WIRE_DELIMITED) || !take_proto_varint(r, &number))
+	else if ((tag % 8 != WIRE_VARINT && tag % 8 != WIRE_DELIMITED) || !read_proto_varint(r, &number))
 		return PIECES_MALFORMED;
 	else if (tag % 8 == WIRE_DELIMITED)
 		size = number;

@@ -15,9 +15,9 @@
 /* Zeroed memory is the state at the beginning of a response. */
 struct pieces {
 	struct buf in;
-	size_t taken; /* of `in` */
+	size_t taken; /* the bytes of `in` that were handed out as pieces */
 	bool within; /* a message has begun */
-	size_t left; /* of that message */
+	size_t left; /* the bytes of that message that were not handed out yet */
 };
 
 struct piece {
@@ -31,7 +31,7 @@ void pieces_free(struct pieces *p);
 void pieces_add(struct pieces *p, struct bytes more);
 /* The piece is valid until pieces_add(). */
 enum pieces_result pieces_next(struct pieces *p, struct piece *out);
-/* Has all that was added been taken, up to the end of a message? */
+/* Have all added bytes been handed out, and do they end with a whole message? */
 bool pieces_are_done(const struct pieces *p);
 
 #endif

@@ -34,7 +34,7 @@ struct rpc {
 	struct buf request; /* what is not sent yet */
 	struct pieces pieces;
 	uint64_t responses;
-	struct instant heard;
+	struct instant last_received;
 	bool has_status;
 	uint64_t status;
 	struct buf why;
@@ -114,7 +114,7 @@ static int on_rpc_data(
 	if (r == NULL)
 		return 0;
 	pieces_add(&r->pieces, bytes_of(data, size));
-	r->heard = clock_now();
+	r->last_received = clock_now();
 	if (r != c->awaited && r->pieces.in.size > UNREAD_BYTES_MAX)
 		fail_rpc(r, RPC_DATA_LOSS, "its answer is too large");
 	return 0;
@@ -299,16 +299,17 @@ enum rpc_result rpc_read(struct rpc *r, struct span silence, struct piece *out)
 {
 	enum pieces_result result;
 
-	r->heard = clock_now();
+	r->last_received = clock_now();
 	while ((result = pieces_next(&r->pieces, out)) == PIECES_INCOMPLETE) {
-		struct instant deadline = instant_add(r->heard, silence), before = r->heard;
+		struct instant deadline = instant_add(r->last_received, silence), before = r->last_received;
 
 		if (r->channel == NULL)
 			return conclude_rpc(r);
 		r->channel->awaited = r;
 		/* Pings must not keep a call alive. */
 		if (!turn_rpc_channel(r->channel, deadline) ||
-		    (r->channel != NULL && r->heard.ns == before.ns && instant_passed(deadline, clock_now())))
+		    (r->channel != NULL && r->last_received.ns == before.ns &&
+			instant_passed(deadline, clock_now())))
 			return RPC_SILENT;
 	}
 	if (result == PIECES_READ) {

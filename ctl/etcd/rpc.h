@@ -31,7 +31,7 @@ struct rpc_channel *rpc_channel_open(const struct endpoint *e, struct span limit
 void rpc_channel_close(struct rpc_channel *c);
 
 struct rpc;
-/* Sends one request. A stream has any number of responses, and never ends well. An empty token is left out. */
+/* Sends one request. A stream has any number of responses, and its end always counts as a failure. An empty token is left out. */
 struct rpc *rpc_start(
     struct rpc_channel *c, const char *path, bool stream, struct bytes token, struct bytes request);
 /* Accepts NULL, and a call that is under way. */
@@ -41,7 +41,7 @@ enum rpc_result { RPC_PIECE, RPC_SILENT, RPC_ENDED };
 /* Waits for the next piece, until the call has been silent for this time. The piece is valid until the channel is used again. */
 enum rpc_result rpc_read(struct rpc *r, struct span silence, struct piece *out);
 
-/* How it has ended. RPC_OK means that there was exactly one whole response. The text is borrowed. */
+/* How the call has ended. RPC_OK means that there was exactly one whole response. The text is borrowed. */
 uint64_t rpc_status(const struct rpc *r);
 const char *rpc_why(struct rpc *r);
 

@@ -16,7 +16,7 @@ struct scratch {
 	DB *db;
 	char *directory;
 	struct buf key;
-	struct buf complaint; /* the first of the library, which has the cause */
+	struct buf complaint; /* Berkeley DB's first error message, which names the cause */
 };
 
 static void on_scratch_complaint(const DB_ENV *env, const char *prefix, const char *text)

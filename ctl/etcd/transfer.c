@@ -16,7 +16,7 @@ static void require_copied(struct transfer *t, enum err e)
 
 /* --- the watch --- */
 
-/* It asks for no fragments: etcd takes quadratic time to make them, and pieces.h needs none. */
+/* The watch asks for no fragments: etcd takes quadratic time to make them, and pieces.h needs none. */
 static void start_etcd_watch(struct transfer *t)
 {
 	Etcd__WatchCreateRequest create = ETCD__WATCH_CREATE_REQUEST__INIT;
@@ -26,33 +26,35 @@ static void start_etcd_watch(struct transfer *t)
 	create.start_revision = t->copy.revision + (t->copy.revision < INT64_MAX);
 	request.request_case = ETCD__WATCH_REQUEST__REQUEST_CREATE;
 	request.create = &create;
-	t->watch = session_call(t->watches, METHOD_WATCH, &request.base);
+	t->watch = etcd_call_start(t->watches, METHOD_WATCH, &request.base);
 	t->copy.amid = false;
 }
 
-/* Applies the next piece of the watch. Waits until *end, or with NULL until that is a failure. False if events are lost. */
+/* Applies the next piece of the watch. Waits until *end; with NULL, silence for --timeout is a failure.
+ * False if events are lost. */
 static bool advance_etcd_watch(struct transfer *t, const struct instant *end)
 {
 	int64_t before = t->copy.revision;
 	struct response_piece piece;
 	enum err e = ERR_OK;
-	enum heard heard;
+	enum call_result outcome;
 
 	if (t->watch == NULL)
 		start_etcd_watch(t);
-	heard = end != NULL ? etcd_call_poll(t->watch, instant_between(clock_now(), *end), &piece)
-			    : etcd_call_hear(t->watch, &piece);
-	if (heard == HEARD_NOTHING)
+	outcome = end != NULL ? etcd_call_poll(t->watch, instant_between(clock_now(), *end), &piece)
+			      : etcd_call_receive(t->watch, &piece);
+	if (outcome == CALL_SILENCE)
 		return true;
-	if (heard == HEARD_PIECE && (e = copy_events(&t->copy, piece.message, piece.last)) != ERR_COMPACTED) {
+	if (outcome == CALL_PIECE &&
+	    (e = copy_events(&t->copy, piece.message, piece.last)) != ERR_COMPACTED) {
 		const Etcd__WatchResponse *response = piece.message;
 
 		require_copied(t, e);
 		if (t->copy.revision > before)
-			session_note_success(t->watches);
+			etcd_client_note_success(t->watches);
 		if (!response->canceled)
 			return true;
-		session_note_failure(t->watches,
+		etcd_client_note_failure(t->watches,
 		    *response->cancel_reason != '\0' ? response->cancel_reason : "the watch was canceled");
 	}
 	etcd_call_end(t->watch);
@@ -72,20 +74,20 @@ static bool catch_up_with_etcd(struct transfer *t)
 	while (t->copy.revision < MAX(t->present, t->copy.needed))
 		if (!advance_etcd_watch(t, NULL))
 			return false;
-	session_note_success(t->watches);
+	etcd_client_note_success(t->watches);
 	return true;
 }
 
 /* --- the phases --- */
 
-struct transfer transfer_begin(struct session *calls, struct session *watches, struct builder *b)
+struct transfer transfer_begin(struct etcd_client *calls, struct etcd_client *watches, struct builder *b)
 {
 	struct transfer t = {
 		.calls = calls, .watches = watches, .scan = key_scan_begin(calls, 0), .copy.builder = b
 	};
 
 	t.copy.revision = t.present = keyspace_revision(calls);
-	/* If this finds events lost, so will the next watch. */
+	/* The result can be ignored: if events are lost, the next watch reports that again. */
 	advance_etcd_watch(&t, NULL);
 	require_copied(&t, etcd_leases_check(calls, &t.copy));
 	return t;

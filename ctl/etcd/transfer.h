@@ -10,15 +10,15 @@
  * What Holdfast cannot hold ends the process.
  */
 struct transfer {
-	struct session *calls, *watches;
-	struct etcd_call *watch; /* NULL: it must be made again */
+	struct etcd_client *calls, *watches;
+	struct etcd_call *watch; /* NULL: none is open, and the next step starts one */
 	struct key_scan scan;
 	struct copy copy;
 	int64_t present; /* etcd's revision when it was last asked */
 };
 
-/* Borrows the sessions, and a builder that has nothing yet. */
-struct transfer transfer_begin(struct session *calls, struct session *watches, struct builder *b);
+/* Borrows the clients, and a builder that has nothing yet. */
+struct transfer transfer_begin(struct etcd_client *calls, struct etcd_client *watches, struct builder *b);
 void transfer_end(struct transfer *t);
 
 enum transfer_result {
@@ -29,7 +29,7 @@ enum transfer_result {
 
 /* Call these in this order. The first reads one page. */
 enum transfer_result transfer_scan(struct transfer *t);
-/* Applies the changes that come within about this time. It is never done. */
+/* Applies the changes that come within about this time. It never returns TRANSFER_DONE. */
 enum transfer_result transfer_follow(struct transfer *t, struct span time);
 /* Catches up with the present, and adds the leases. The builder then has etcd's state as of copy.revision. */
 enum transfer_result transfer_finish(struct transfer *t);

@@ -11,12 +11,12 @@
 
 struct fake_etcd fake;
 
-struct session {
+struct etcd_client {
 	uint64_t connection; /* rises with each failure */
 };
 
 struct etcd_call {
-	struct session *session;
+	struct etcd_client *client;
 	uint64_t connection;
 	enum etcd_method method;
 	bool begun, whole, compacted;
@@ -185,17 +185,18 @@ static void answer_range(struct etcd_call *c, const Etcd__RangeRequest *q)
 	fake.pages += !q->count_only;
 	fake.page_bytes_most = MAX(fake.page_bytes_most, bytes);
 	if (fake.page_bytes_limit > 0 && bytes > fake.page_bytes_limit)
-		session_note_failure(c->session, "");
+		etcd_client_note_failure(c->client, "");
 	free(past);
 }
 
-struct etcd_call *session_call(struct session *s, enum etcd_method method, const ProtobufCMessage *request)
+struct etcd_call *etcd_call_start(
+    struct etcd_client *s, enum etcd_method method, const ProtobufCMessage *request)
 {
 	struct etcd_call *c = xmalloc(sizeof(*c));
 
 	pass_time();
 	*c = (struct etcd_call){
-		.session = s, .connection = s->connection, .method = method, .revision = fake.revision
+		.client = s, .connection = s->connection, .method = method, .revision = fake.revision
 	};
 	if (method == METHOD_RANGE) {
 		answer_range(c, (const Etcd__RangeRequest *)request);
@@ -282,35 +283,35 @@ static struct response_piece make_piece(struct etcd_call *c)
 	return (struct response_piece){ &c->response, c->whole };
 }
 
-enum heard etcd_call_poll(struct etcd_call *c, struct span wait, struct response_piece *out)
+enum call_result etcd_call_poll(struct etcd_call *c, struct span wait, struct response_piece *out)
 {
 	(void)wait;
 	/* The watch must be faster than the writers. */
 	if (c->method != METHOD_WATCH || happens(20))
 		pass_time();
-	if (c->connection == c->session->connection && happens(fake.failures))
-		session_note_failure(c->session, "");
-	if (c->connection != c->session->connection)
-		return HEARD_FAILURE;
+	if (c->connection == c->client->connection && happens(fake.failures))
+		etcd_client_note_failure(c->client, "");
+	if (c->connection != c->client->connection)
+		return CALL_FAILURE;
 	if (c->method != METHOD_WATCH && (c->compacted || c->whole))
-		return c->compacted ? HEARD_COMPACTED : HEARD_END;
+		return c->compacted ? CALL_COMPACTED : CALL_END;
 	if (c->method == METHOD_WATCH && c->whole) {
 		gather_events(c);
 		if (c->items.size == 0 && !c->compacted)
-			return HEARD_NOTHING;
+			return CALL_SILENCE;
 	}
 	*out = make_piece(c);
-	return HEARD_PIECE;
+	return CALL_PIECE;
 }
 
-enum heard etcd_call_hear(struct etcd_call *c, struct response_piece *out)
+enum call_result etcd_call_receive(struct etcd_call *c, struct response_piece *out)
 {
-	enum heard heard = etcd_call_poll(c, span_ms(0), out);
+	enum call_result outcome = etcd_call_poll(c, span_ms(0), out);
 
-	if (heard != HEARD_NOTHING)
-		return heard;
-	session_note_failure(c->session, "");
-	return HEARD_FAILURE;
+	if (outcome != CALL_SILENCE)
+		return outcome;
+	etcd_client_note_failure(c->client, "");
+	return CALL_FAILURE;
 }
 
 void etcd_call_end(struct etcd_call *c)
@@ -320,23 +321,23 @@ void etcd_call_end(struct etcd_call *c)
 	free(c);
 }
 
-void session_note_failure(struct session *s, const char *why)
+void etcd_client_note_failure(struct etcd_client *s, const char *why)
 {
 	(void)why;
 	s->connection++;
 }
 
-void session_note_success(struct session *s)
+void etcd_client_note_success(struct etcd_client *s)
 {
 	(void)s;
 }
 
-struct session *session_new(void)
+struct etcd_client *etcd_client_new(void)
 {
-	return xcalloc(1, sizeof(struct session));
+	return xcalloc(1, sizeof(struct etcd_client));
 }
 
-void session_free(struct session *s)
+void etcd_client_free(struct etcd_client *s)
 {
 	free(s);
 }

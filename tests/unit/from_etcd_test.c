@@ -112,7 +112,7 @@ static void check_image(struct builder *b, int64_t revision)
 
 static bool transfer_once(void)
 {
-	struct session *calls = session_new(), *watches = session_new();
+	struct etcd_client *calls = etcd_client_new(), *watches = etcd_client_new();
 	struct table *table = mem_table_new();
 	struct builder *b = builder_new(table);
 	struct transfer t = transfer_begin(calls, watches, b);
@@ -131,8 +131,8 @@ static bool transfer_once(void)
 	transfer_end(&t);
 	builder_free(b);
 	mem_table_free(table);
-	session_free(calls);
-	session_free(watches);
+	etcd_client_free(calls);
+	etcd_client_free(watches);
 	return result == TRANSFER_DONE;
 }
 
@@ -177,7 +177,7 @@ static bool on_scanned(void *arg, const Etcd__KeyValue *record)
 
 static void scan_all(void)
 {
-	struct session *s = session_new();
+	struct etcd_client *s = etcd_client_new();
 	struct key_scan scan = key_scan_begin(s, 0);
 	size_t next = 0;
 
@@ -185,7 +185,7 @@ static void scan_all(void)
 		;
 	assert_int_equal(next, fake.key_count);
 	key_scan_end(&scan);
-	session_free(s);
+	etcd_client_free(s);
 }
 
 /* Pages without an end would have it count each key 25 times. */
@@ -214,7 +214,7 @@ static void large_values_come_in_short_pages(void **state)
 
 static void large_values_after_small_ones_do_not_stop_the_scan(void **state)
 {
-	struct session *s;
+	struct etcd_client *s;
 	struct key_scan scan;
 	size_t next = 0;
 
@@ -223,13 +223,13 @@ static void large_values_after_small_ones_do_not_stop_the_scan(void **state)
 	fake.short_keys = 3500;
 	fake.value_bytes = (size_t)KV_VALUE_BYTES_MAX;
 	fake.page_bytes_limit = 64 << 20;
-	scan = key_scan_begin(s = session_new(), 0);
+	scan = key_scan_begin(s = etcd_client_new(), 0);
 	while (key_scan_page(&scan, on_scanned, &next) == SCAN_MORE)
 		assert_in_range(fake.pages, 1, fake.key_count);
 	assert_int_equal(next, fake.key_count);
 	assert_in_range(fake.page_bytes_most, fake.page_bytes_limit, 1 << 30);
 	key_scan_end(&scan);
-	session_free(s);
+	etcd_client_free(s);
 	fake_etcd_stop();
 }
 
