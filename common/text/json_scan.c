@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <sys/param.h>
 
+#include "common/text/json_string.h"
 #include "common/text/text.h"
 
 #define BLANKS " \t\r\n"

@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
+#include "common/text/base64.h"
 #include "ctl/cli/options.h"
 #include "ctl/io/output.h"
-#include "common/text/text.h"
 
 json_t *doc_parse(struct bytes text)
 {

@@ -6,6 +6,7 @@
 #include <sys/queue.h>
 
 #include "common/text/text.h"
+#include "common/text/url.h"
 #include "common/wire.h"
 #include "config.h"
 #include "ctl/io/output.h"

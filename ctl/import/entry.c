@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "common/text/base64.h"
 #include "common/text/encoding.h"
 #include "common/text/json_scan.h"
 #include "common/text/text.h"

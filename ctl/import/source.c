@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 
 #include "common/format/file_format.h"
+#include "common/text/base64.h"
 #include "common/text/json_scan.h"
-#include "common/text/text.h"
 #include "common/text/unicode.h"
 #include "ctl/cli/options.h"
 #include "ctl/io/output.h"

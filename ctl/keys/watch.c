@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/text/base64.h"
 #include "ctl/io/bookmark.h"
 #include "ctl/client/cluster.h"
 #include "ctl/command.h"
@@ -15,7 +16,6 @@
 #include "ctl/job/program.h"
 #include "ctl/cli/settings.h"
 #include "ctl/job/signals.h"
-#include "common/text/text.h"
 
 #define VARIABLE_BYTES_MOST 65536
 #define UNREAD_BYTES_MOST (2 * INPUT_BYTES_MOST)

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text/base64.h"
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/http/authorization.h"
 #include "worker/http/head.h"

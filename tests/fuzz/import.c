@@ -2,9 +2,9 @@
 #include <assert.h>
 #include <sys/param.h>
 
+#include "common/text/base64.h"
 #include "common/text/encoding.h"
 #include "common/format/file_format.h"
-#include "common/text/text.h"
 #include "ctl/import/document.h"
 #include "ctl/import/entry_cutter.h"
 #include "ctl/import/guess.h"

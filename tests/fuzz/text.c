@@ -1,6 +1,9 @@
 #include <assert.h>
 #include <jansson.h>
 
+#include "common/text/base64.h"
+#include "common/text/json_string.h"
+#include "common/text/url.h"
 #include "tests/fuzz/common/fuzz.h"
 #include "common/text/text.h"
 

@@ -1,4 +1,4 @@
-/* links: worker/http/authorization.c worker/http/origin.c worker/http/head.c worker/http/message.c common/text/text.c worker/tls/digest.c common/net/addr.c common/err.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -lhttp_parser -lcrypto */
+/* links: worker/http/authorization.c worker/http/origin.c worker/http/head.c worker/http/message.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/tls/digest.c common/net/addr.c common/err.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -lhttp_parser -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* links: worker/api/json/json_load.c common/text/json_scan.c common/text/escape.c common/text/quantity.c common/text/text.c common/text/unicode.c common/random.c common/buf.c common/mem.c -ljansson */
+/* links: worker/api/json/json_load.c common/text/json_scan.c common/text/escape.c common/text/quantity.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c common/text/unicode.c common/random.c common/buf.c common/mem.c -ljansson */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "common/random.h"
-#include "common/text/text.h"
+#include "common/text/json_string.h"
 #include "worker/api/json/json_load.h"
 
 #define LONG "0123456789abcdefghijklmnopqrstuvwxyz:,{}[] 0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"

@@ -6,6 +6,7 @@
 
 #include "common/text/encoding.h"
 #include "common/text/text.h"
+#include "common/text/url.h"
 
 #define NAME_SHOWN_MAX 40 /* bytes of a client's parameter or header name in an error */
 #define UNUSED_BODY_SEARCHED_MAX ((size_t)64 * 1024)

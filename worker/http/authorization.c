@@ -2,7 +2,9 @@
 
 #include <string.h>
 
+#include "common/text/base64.h"
 #include "common/text/text.h"
+#include "common/text/url.h"
 
 /* Returns the bytes after the first `mark`; empty if there is none. */
 static struct bytes behind_mark(struct bytes text, char mark)

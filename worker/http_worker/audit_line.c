@@ -3,7 +3,8 @@
 #include <inttypes.h>
 
 #include "common/ipc/member.h"
-#include "common/text/text.h"
+#include "common/text/base64.h"
+#include "common/text/json_string.h"
 #include "worker/kv/txn/txn_walk.h"
 
 struct audited_keys {

@@ -6,7 +6,7 @@
 
 #include "common/os/lane_thread.h"
 #include "common/report/log_limit.h"
-#include "common/text/text.h"
+#include "common/text/json_string.h"
 #include "worker/http_worker/audit_file.h"
 
 #define GATHER_MS 5

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "common/text/base64.h"
 #include "common/text/json_scan.h"
 #include "common/text/text.h"
 #include "worker/api/consul/query.h"

@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "common/text/base64.h"
 #include "common/text/escape.h"
 #include "common/text/json_scan.h"
 #include "common/text/text.h"

@@ -1,4 +1,4 @@
-#include "common/text/text.h"
+#include "common/text/url.h"
 #include "worker/api/consul/consul.h"
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/read.h"

@@ -1,6 +1,6 @@
 #include "worker/api/consul/path.h"
 
-#include "common/text/text.h"
+#include "common/text/url.h"
 #include "worker/api/consul/json.h"
 #include "worker/api/consul/reply.h"
 

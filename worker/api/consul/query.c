@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "common/text/text.h"
+#include "common/text/url.h"
 #include "worker/api/consul/json.h"
 #include "worker/api/consul/path.h"
 #include "worker/api/consul/reply.h"

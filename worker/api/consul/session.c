@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "common/text/text.h"
+#include "common/text/url.h"
 #include "worker/api/consul/json.h"
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"

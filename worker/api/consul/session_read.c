@@ -1,3 +1,4 @@
+#include "common/text/url.h"
 #include "worker/api/consul/session.h"
 
 #include <stdlib.h>

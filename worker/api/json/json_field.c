@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/text/base64.h"
 #include "worker/api/json/json_body.h"
 #include "worker/api/native/range.h"
 #include "common/text/text.h"

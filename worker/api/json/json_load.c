@@ -4,7 +4,7 @@
 #include <malloc.h>
 
 #include "common/text/json_scan.h"
-#include "common/text/text.h"
+#include "common/text/json_string.h"
 
 #define LIFTED_BYTES_LEAST 64
 

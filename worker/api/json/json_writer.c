@@ -1,6 +1,8 @@
 #include "worker/api/json/json_writer.h"
 
+#include "common/text/base64.h"
 #include "common/text/escape.h"
+#include "common/text/json_string.h"
 #include "common/text/text.h"
 
 static struct buf *begin_json_value(struct json_writer *w)

@@ -1,3 +1,4 @@
+#include "common/text/json_string.h"
 #include "worker/api/legacy/key.h"
 #include "worker/api/legacy/key_common.h"
 #include "common/text/text.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "common/text/text.h"
+#include "common/text/url.h"
 
 void key_error(const struct answer *a, struct response *out)
 {

@@ -1,5 +1,6 @@
 #include "worker/api/legacy/plain.h"
 
+#include "common/text/url.h"
 #include "worker/api/json/json_body.h"
 #include "common/text/text.h"
 

@@ -1,8 +1,9 @@
 #include <string.h>
 
+#include "common/text/json_string.h"
+#include "common/text/url.h"
 #include "worker/api/denial.h"
 #include "worker/api/legacy/plain.h"
-#include "common/text/text.h"
 
 /*
  * The dialect of raft-kv-example: GET and POST /keys/K/, POST /cluster/join/. Any node serves any request. A path

@@ -1,11 +1,11 @@
 #include <string.h>
 
+#include "common/text/url.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/grants.h"
 #include "worker/api/native/range.h"
 #include "worker/api/native/result.h"
-#include "common/text/text.h"
 
 /* The routes under /v1/access. */
 

@@ -1,6 +1,7 @@
 #include "worker/api/native/change_query.h"
 
 #include "common/text/text.h"
+#include "common/text/url.h"
 #include "worker/api/dialect.h"
 
 bool change_query_parse_id(struct bytes id, uint64_t *revision, uint32_t *part)

@@ -1,6 +1,6 @@
+#include "common/text/url.h"
 #include "worker/api/native/native.h"
 
-#include "common/text/text.h"
 #include "common/text/timestamp.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/change_query.h"

@@ -1,3 +1,4 @@
+#include "common/text/url.h"
 #include "worker/api/native/native.h"
 
 #include <stdio.h>

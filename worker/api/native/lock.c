@@ -1,10 +1,10 @@
 #include "common/text/quantity.h"
+#include "common/text/url.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/life.h"
 #include "worker/api/native/range.h"
 #include "worker/api/native/result.h"
-#include "common/text/text.h"
 
 /* The routes under /v1/locks. */
 

@@ -1,6 +1,6 @@
+#include "common/text/url.h"
 #include "worker/api/json/json_body.h"
 #include "worker/api/native/native.h"
-#include "common/text/text.h"
 
 /* Changes of members: POST /v1/members, DELETE /v1/members/ID. */
 

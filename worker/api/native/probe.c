@@ -1,5 +1,6 @@
 #include "common/text/escape.h"
-#include "common/text/text.h"
+#include "common/text/json_string.h"
+#include "common/text/url.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/native.h"
 

@@ -1,5 +1,7 @@
 #include "worker/api/native/result.h"
 
+#include "common/text/base64.h"
+#include "common/text/json_string.h"
 #include "worker/api/native/answer.h"
 #include "common/text/text.h"
 

@@ -1,8 +1,8 @@
 #include <string.h>
 
+#include "common/text/url.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
-#include "common/text/text.h"
 
 /* The page under /ui/. Its files tell nothing about the cluster, so anybody may have them. */
 

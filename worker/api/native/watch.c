@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "common/text/url.h"
 #include "worker/api/accept.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"

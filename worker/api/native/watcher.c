@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "common/text/json_string.h"
 #include "worker/api/denial.h"
 #include "worker/api/native/result.h"
 #include "common/text/text.h"

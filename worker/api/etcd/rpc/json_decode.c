@@ -1,5 +1,6 @@
 #include <ctype.h>
 
+#include "common/text/base64.h"
 #include "common/text/text.h"
 #include "common/varint.h"
 #include "worker/api/etcd/rpc/json_mapping.h"

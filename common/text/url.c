@@ -1,0 +1,64 @@
+#include "common/text/url.h"
+
+#include <string.h>
+
+static uint8_t lower(uint8_t c)
+{
+	return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 'a' - 'A') : c;
+}
+
+static int hex_digit(uint8_t c)
+{
+	if (c >= '0' && c <= '9')
+		return c - '0';
+	c = lower(c);
+	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+bool text_percent_decode(struct bytes text, bool query, struct buf *to)
+{
+	uint8_t *at = buf_reserve(to, text.size);
+
+	for (size_t i = 0; i < text.size; i++) {
+		int high, low;
+
+		if (text.data[i] != '%') {
+			*at++ = query && text.data[i] == '+' ? ' ' : text.data[i];
+			continue;
+		}
+		if (text.size - i < 3 || (high = hex_digit(text.data[i + 1])) == -1 ||
+		    (low = hex_digit(text.data[i + 2])) == -1)
+			return false;
+		*at++ = (uint8_t)(high * 16 + low);
+		i += 2;
+	}
+	to->size = (size_t)(at - to->data);
+	return true;
+}
+
+/* Removes and returns the text before the first `mark`, or all of it if there is none. The mark is removed too. */
+static struct bytes cut(struct bytes *text, uint8_t mark)
+{
+	const uint8_t *found = text->size > 0 ? memchr(text->data, mark, text->size) : NULL;
+	struct bytes first = *text;
+
+	if (found == NULL) {
+		*text = bytes_of(text->data + text->size, 0);
+		return first;
+	}
+	first.size = (size_t)(found - text->data);
+	*text = bytes_of(found + 1, text->size - first.size - 1);
+	return first;
+}
+
+bool text_query_next(struct bytes *query, struct bytes *name, struct bytes *value)
+{
+	while (query->size > 0) {
+		*value = cut(query, '&');
+		if (value->size == 0)
+			continue;
+		*name = cut(value, '=');
+		return true;
+	}
+	return false;
+}

@@ -1,0 +1,16 @@
+#ifndef COMMON_TEXT_URL_H
+#define COMMON_TEXT_URL_H
+
+#include "common/buf.h"
+
+/* The parts of a URL: percent-encoding, and the fields of a query. */
+
+/* Appends the decoded bytes. Returns false if a '%' is not followed by two hexadecimal digits. In a query '+' stands
+ * for a blank, because forms and most clients encode it so. In a path '+' stands for itself. */
+bool text_percent_decode(struct bytes text, bool query, struct buf *to);
+
+/* Removes the next "name=value" or "name" from the front of a query. Borrows; both parts are still encoded. Returns
+ * false at the end of the query. */
+bool text_query_next(struct bytes *query, struct bytes *name, struct bytes *value);
+
+#endif
