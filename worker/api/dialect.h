@@ -118,6 +118,8 @@ struct match {
 	bool writes; /* a route that is switched off writes */
 };
 
+/* --- route.c --- */
+
 /* Finds the route. `dialects` ends with NULL; `spoken` has those that are switched on (enum dialect_bit). HEAD uses
  * the routes of GET. */
 struct match route_find(
@@ -135,6 +137,8 @@ bool match_has(const struct match *m, enum route_flag flag);
 /* Returns true if an error must tell whether the request was applied. */
 bool match_is_write(const struct match *m, enum method method);
 
+/* --- dialect.c: from a request to an operation --- */
+
 /* Parses the request into `op`. Errors: those of the route; ERR_NOT_FOUND and ERR_METHOD if there is no route. */
 enum err dialect_parse(const struct match *m, const struct request *q, struct operation *op);
 
@@ -144,6 +148,8 @@ const char *dialect_name(size_t n);
 
 /* Refuses a request of dialects that are switched off. Returns ERR_NOT_FOUND, with a sentence that names them. */
 enum err dialect_refuse_silent(struct operation *op, unsigned dialects);
+
+/* --- dialect_decode.c and dialect_render.c: from an answer to a response --- */
 
 /* Decodes the consensus worker's answer to a request of this kind. Sets neither `note` nor `about`. The result borrows from
  * `from` and `why`. */

@@ -6,7 +6,10 @@
 /*
  * The headers that change the meaning of a request (header.def), and the parameters of its query (parameter.def). A
  * route declares those that it honours. A request with any other is refused, unless ignoring it is harmless.
+ * meaning_headers.c has the headers, and meaning.c the parameters.
  */
+#define NAME_SHOWN_MAX 40 /* bytes of a client's parameter or header name in an error */
+
 enum header_number {
 #define HEADER(NAME, name, harmless, advice) HEADER_NUMBER_##NAME,
 #include "worker/api/header.def"
