@@ -5,7 +5,7 @@
 #include "common/ipc/ipc.h"
 #include "worker/api/native/watcher.h"
 #include "worker/http/message.h"
-#include "worker/kv/kv.h"
+#include "worker/kv/format.h"
 
 /*
  * A dialect turns a request into an operation for the consensus worker, and a note for itself. It needs the note when

@@ -187,7 +187,7 @@ static bool is_lock_granted(const struct kv_result *result)
 	struct reader r = reader_of(result->steps);
 	struct kv_step_result step;
 
-	return kv_step_result_get(&r, &step) && step.count > 0;
+	return kv_step_result_get(&r, &step) && step.holds > 0;
 }
 
 void audit_put_outcome(struct buf *to, enum request_kind kind, const struct ipc_answer *a)

@@ -43,7 +43,7 @@ void key_list_add_page(struct key_list *l, struct pager *p, const struct kv_resu
 	struct buf compact = { 0 };
 
 	if (last_change.kind == STEP_LAST_CHANGE)
-		l->index = last_change.count;
+		l->index = last_change.last_change;
 	l->filtered |= p->page.partial;
 	put_listed_records(l, p, l->pretty ? &compact : &l->json);
 	consul_put_indented(&l->json, buf_bytes(&compact), &l->depth);

@@ -111,7 +111,8 @@ static uint64_t index_of_lookup(const struct kv_step_result *found, uint64_t ask
 	struct reader records = reader_of(found->records);
 	struct kv_record record;
 
-	return kv_record_get(&records, &record) && asked <= record.modify ? record.modify : found->count;
+	return kv_record_get(&records, &record) && asked <= record.modify ? record.modify
+									  : found->last_change;
 }
 
 void consul_render_key(const struct answer *a, struct response *out)

@@ -127,6 +127,6 @@ void consul_render_session(const struct answer *a, struct response *out)
 		consul_put_session(&out->own, &session);
 	buf_append_text(&out->own, "]");
 	if (step.kind == STEP_GET_SESSION)
-		consul_read_headers(a, step.count, out);
+		consul_read_headers(a, step.sessions_index, out);
 	consul_reply(a->note, 200, out);
 }

@@ -151,7 +151,7 @@ static void answer_session_read(struct call *c, const struct call_answer *given)
 	long_poll_receive(c, &r->query.poll, given, &(struct kv_events){ 0 });
 	a.note = &c->note;
 	c->note.leaderless = c->env->node.leaderless;
-	if (!is_first_page || !waits_for_sessions(c, consul_first_step(&a).count)) {
+	if (!is_first_page || !waits_for_sessions(c, consul_first_step(&a).sessions_index)) {
 		if (a.error == ERR_OK && r->query.pager.step.kind == STEP_LIST_SESSIONS)
 			add_sessions_page(c, &a);
 		else

@@ -111,7 +111,7 @@ enum kv_verdict consul_verdict(const struct kv_step_result *step)
 {
 	bool judged = step->kind == STEP_SET || step->kind == STEP_DELETE_IF || step->kind == STEP_CHECK;
 
-	return judged ? (enum kv_verdict)step->count : VERDICT_PASSED;
+	return judged ? (enum kv_verdict)step->verdict : VERDICT_PASSED;
 }
 
 enum kv_verdict consul_first_verdict(const struct kv_result *r)

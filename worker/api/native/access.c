@@ -177,10 +177,10 @@ void native_render_principal(const struct answer *a, struct response *out)
 
 	open_json_principal(&out->own, &records);
 	good = good && reader_done(&records);
-	if (good && step.more != 0 && a->note->new_token != NULL)
+	if (good && step.got_digest != 0 && a->note->new_token != NULL)
 		put_new_token(a->note->new_token, out);
 	native_end_body(a, good, out);
-	if (good && step.count != 0)
+	if (good && step.created != 0)
 		out->status = 201;
 }
 
@@ -204,7 +204,7 @@ void native_render_get_access(const struct answer *a, struct response *out)
 	kv_step_result_get(&steps, &state);
 	kv_step_result_get(&steps, &page);
 	records = reader_of(page.records);
-	begin_access_body(state.count != 0, out);
+	begin_access_body(state.enforced != 0, out);
 	buf_append_text(&out->own, ",\"principals\":[");
 	for (uint64_t i = 0; i < page.count && !records.bad; i++) {
 		buf_append_text(&out->own, i == 0 ? "" : ",");

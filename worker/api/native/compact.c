@@ -30,6 +30,6 @@ void native_render_compact(const struct answer *a, struct response *out)
 	bool good = native_first_step(a, &step);
 
 	native_begin_body(out, a->result.revision);
-	buf_printf(&out->own, "\"oldest\":%llu", (unsigned long long)step.count);
+	buf_printf(&out->own, "\"oldest\":%llu", (unsigned long long)step.oldest);
 	native_end_body(a, good, out);
 }

@@ -63,7 +63,7 @@ void native_render_put(const struct answer *a, struct response *out)
 	buf_append_text(&out->own, "{\"revision\":");
 	text_put_number(&out->own, a->result.revision);
 	buf_append_text(&out->own, "}");
-	native_finish_json(a, step.count == 1 ? 201 : 200, out);
+	native_finish_json(a, step.created == 1 ? 201 : 200, out);
 }
 
 enum err native_parse_delete(const struct request *q, struct bytes rest, struct operation *op)
@@ -173,9 +173,9 @@ static void add_time_left(const struct answer *a, struct response *out)
 	struct kv_step_result get, left;
 	char text[32];
 
-	if (!kv_step_result_get(&r, &get) || !kv_step_result_get(&r, &left) || left.more == 0)
+	if (!kv_step_result_get(&r, &get) || !kv_step_result_get(&r, &left) || left.expires == 0)
 		return;
-	snprintf(text, sizeof(text), "%llums", (unsigned long long)left.count);
+	snprintf(text, sizeof(text), "%llums", (unsigned long long)left.left_ms);
 	response_header(out, "Holdfast-TTL", text);
 }
 

@@ -190,7 +190,7 @@ void native_render_lock(const struct answer *a, struct response *out)
 	struct kv_lock lock;
 	bool good = take_lock_result(a, &step, &lock);
 
-	if (good && step.count == 0) {
+	if (good && step.holds == 0) {
 		render_held(a, &lock, out);
 		return;
 	}

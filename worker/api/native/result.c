@@ -114,7 +114,7 @@ static bool put_previous(struct buf *to, const struct kv_step_result *step)
 static bool put_written(struct buf *to, const struct shape *shape, const struct kv_step_result *step)
 {
 	if (step->kind == STEP_PUT)
-		buf_append_text(to, step->count == 1 ? "\"created\":true" : "\"created\":false");
+		buf_append_text(to, step->created == 1 ? "\"created\":true" : "\"created\":false");
 	else
 		native_put_number(to, "\"deleted\":", step->count);
 	if (shape->more)
@@ -127,7 +127,7 @@ static bool put_found(struct buf *to, const struct kv_step_result *step)
 	struct reader r = reader_of(step->records);
 
 	buf_append_text(to, step->count == 0 ? "\"found\":false" : "\"found\":true,");
-	if (step->more != 0)
+	if (step->expires != 0)
 		buf_append_text(to, "\"expires\":true,");
 	return step->count == 0 || put_step_record(to, step, &r);
 }

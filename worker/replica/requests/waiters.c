@@ -219,7 +219,7 @@ static struct instant take_waiter_result(struct replica *r, struct waiter *w, co
 	kv_step_result_get(&reader, &step);
 	reader = reader_of(step.records);
 	kv_lock_get(&reader, &lock);
-	holds = step.count > 0;
+	holds = step.holds > 0;
 	w->confirms = !holds && w->doing == STEP_GET_LOCK && lock.lease == w->ask.lease;
 	w->in_line = w->confirms || (lock.place > 0 && w->ask.wait_ms > 0 && w->doing != STEP_WITHDRAW);
 	w->may_have_claim = !w->abandons && (holds || w->in_line);

@@ -43,7 +43,7 @@ static enum grpc_code parse_etcd_compact(struct unary_call *c, const void *reque
 
 static enum grpc_code render_etcd_compact(struct unary_call *c, const struct answer *a)
 {
-	if (unary_first_step(a).more)
+	if (unary_first_step(a).was_compacted)
 		return etcd_fail(&c->op->why, ETCD_COMPACTED);
 	unary_put_header(c, a->result.revision);
 	return GRPC_OK;
