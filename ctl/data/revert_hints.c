@@ -17,25 +17,25 @@ struct past_keys {
 	bool known, itself, longer; /* the key, and keys that begin with it */
 };
 
-static struct past_keys find_kin(const struct revert_plan *p)
+static struct past_keys find_past_keys(const struct revert_plan *p)
 {
 	struct query q = query_new("GET", "/v1/kv");
 	struct buf first = { 0 };
 	json_t *page;
-	struct past_keys past_keys;
+	struct past_keys past;
 
 	query_parameter(&q, "prefix", p->key);
 	query_number(&q, "revision", p->to);
 	query_number(&q, "keys", 1);
 	query_number(&q, "limit", 2);
 	page = ask_for_hint(&q);
-	past_keys.known = doc_bytes(doc_at(page, "keys", 0), "key", &first) ||
-			  (page != NULL && json_is_null(json_object_get(page, "next")));
-	past_keys.itself = first.size > 0 && first.size == p->key.size;
-	past_keys.longer = doc_at(page, "keys", past_keys.itself ? 1 : 0) != NULL;
+	past.known = doc_bytes(doc_at(page, "keys", 0), "key", &first) ||
+		     (page != NULL && json_is_null(json_object_get(page, "next")));
+	past.itself = first.size > 0 && first.size == p->key.size;
+	past.longer = doc_at(page, "keys", past.itself ? 1 : 0) != NULL;
 	buf_free(&first);
 	json_decref(page);
-	return past_keys;
+	return past;
 }
 
 /* Adds the plan's key or prefix to an object, and returns it. */
@@ -77,17 +77,17 @@ static bool has_revision_changed_keys(const struct revert_plan *p)
 void revert_hints_give(const struct revert_plan *p)
 {
 	bool is_empty = p->transactions == 0 && p->keys[REVERT_SKIP] == 0;
-	struct past_keys past_keys;
+	struct past_keys past;
 
 	if (!is_empty && (p->is_prefix || p->key.data[p->key.size - 1] != '/'))
 		return;
-	past_keys = find_kin(p);
-	if (!p->is_prefix && past_keys.longer)
+	past = find_past_keys(p);
+	if (!p->is_prefix && past.longer)
 		remark("that is one key; for all keys that begin with it, add --prefix");
 	else if (is_empty && p->to > 1 && has_revision_changed_keys(p))
 		remark("that is how revision %lld left things; to undo it too, give --to %lld", p->to,
 		    p->to - 1);
-	else if (is_empty && past_keys.known && !past_keys.itself && !past_keys.longer)
+	else if (is_empty && past.known && !past.itself && !past.longer)
 		remark("%s, neither then nor now",
 		    p->is_prefix ? "no key begins with that" : "there is no such key");
 }
