@@ -18,6 +18,7 @@ from principals import grants
 from roaming import Roaming, Unanswered, now
 
 LIFE = 0.15  # seconds of a token
+USE_SECONDS = 2  # it lives up to that much longer until it has been used, because a slow machine may need the time
 PAUSE = 0.03
 REFUSALS = ("unauthenticated", "forbidden")
 
@@ -28,6 +29,7 @@ class Token:
     text: str
     revocation_sent: float = math.inf
     revoked: float = math.inf
+    used: threading.Event = dataclasses.field(default_factory=threading.Event, repr=False)
 
 
 @dataclasses.dataclass
@@ -73,7 +75,8 @@ class Revocations:
         for method, body in (("PUT", rights | {"token": "new"}), random.choice([("DELETE", None), ("PUT", {"grants": []})])):
             token = Token(name, said["token"])
             self.tokens.append(token)
-            self.ending.wait(LIFE)
+            if not self.ending.wait(LIFE):
+                token.used.wait(USE_SECONDS)
             self.admin.move_on()
             token.revocation_sent = now()
             said = self.admin.ask(method, f"/v1/access/{name}", body, self.as_admin)
@@ -85,6 +88,7 @@ class Revocations:
             path = "/v1/kv/revocations/k" if method == "PUT" else "/v1/kv?prefix=revocations/"
             said = client.ask(method, path, headers=bearer(token.text), refusals=REFUSALS)
             self.uses.append(Use(token, f"{method} at {client.addresses[0]}", sent, now(), "code" in said))
+            token.used.set()
 
     def warm_up(self):
         first = len(self.uses)
