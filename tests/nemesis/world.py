@@ -10,6 +10,7 @@ and every interface and rule belongs to its namespaces: whatever happens to the 
 import errno
 import itertools
 import os
+import re
 import shutil
 import signal
 import struct
@@ -126,6 +127,11 @@ class Node(nodes.Node):
         with open(self.log_path, "rb") as f:
             f.seek(logged)
             return f.read().decode(errors="replace")
+
+    def has_paused_window(self):
+        """After a lack of space or an error, a node keeps the past only in memory for a minute."""
+        lines = re.findall("the window is (open|kept in memory only|kept on disk again)", self.log_from(0))
+        return lines[-1:] == ["kept in memory only"]
 
     def is_up(self):
         return self.process is not None and self.process.poll() is None
@@ -255,7 +261,7 @@ class World(nodes.Nodes):
     def begin_round(self):
         self.damaged.clear()
         for node in self.all:
-            node.may_forget = False
+            node.may_forget = node.has_paused_window()
 
     def as_admin(self):
         """The headers for an operator's requests. Workloads show a token that is no admin's."""
