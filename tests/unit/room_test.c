@@ -59,7 +59,8 @@ static void a_full_disk_has_room_only_to_free(void **state)
 	assert_int_equal(filled.to_add, 0);
 	assert_int_equal(filled.to_free, 32 * MIB);
 	assert_int_equal(space_room(&m, RAFT_SPACE_NONE, (struct ballast_space){ 0, m.ballast }).to_free, 0);
-	assert_int_equal(space_for_delete(&m, filled), 64 * MIB);
+	assert_int_equal(space_for_delete(&m, at_mark), 64 * MIB);
+	assert_int_equal(space_for_delete(&m, filled), 24 * MIB);
 	assert_int_equal(space_for_delete(&m, (struct space_room){ 532 * MIB, 0 }), 500 * MIB);
 }
 
@@ -259,6 +260,46 @@ static void full_members_get_deletes_and_no_puts(void **state)
 	alone_free(a);
 }
 
+static void delete_once(struct alone *a, uint64_t id)
+{
+	struct ipc_request q = { .id = id, .kind = REQUEST_WRITE, .token = bytes_of(&id, sizeof(id)) };
+	struct buf txn = { 0 };
+
+	alone_put_txn(&txn, &deletion);
+	q.operation = buf_bytes(&txn);
+	replica_request(a->replica, ALONE_CLIENT, &q, a->now);
+	alone_pass(a, 0);
+	alone_accept_all(a);
+	alone_clear(a);
+	buf_free(&txn);
+}
+
+static void pass_beside_full_members(struct alone *a, int64_t ms)
+{
+	alone_pass(a, ms);
+	alone_accept_all(a);
+	for (uint64_t from = 2; from <= 3; from++)
+		report(a, from, (struct peer_room){ last_of(a), 0, 10 * MIB, 0 });
+	alone_clear(a);
+}
+
+static void expired_answers_are_swept_while_no_write_fits(void **state)
+{
+	struct alone *a = new_leader();
+	int64_t ms = 0;
+
+	(void)state;
+	for (uint64_t id = 1; id <= 100; id++)
+		delete_once(a, id);
+	assert_int_equal(a->replica->meta.tokens, 100);
+	for (; a->replica->meta.tokens > 0; ms += 100) {
+		assert_true(ms < KV_TOKEN_LIFE_MS + 20000);
+		pass_beside_full_members(a, 100);
+	}
+	assert_true(ms >= KV_TOKEN_LIFE_MS && last_of(a) < 300);
+	alone_free(a);
+}
+
 static void one_full_member_is_fed_until_an_entry_adds_something(void **state)
 {
 	struct alone *a = new_leader();
@@ -276,6 +317,28 @@ static void one_full_member_is_fed_until_an_entry_adds_something(void **state)
 	assert_false(has_sent_last(a, 3));
 	report(a, 3, (struct peer_room){ last_of(a) - 3, 0, MIB, 10 * MIB });
 	assert_true(has_sent_last(a, 3));
+	alone_free(a);
+}
+
+static void the_charges_of_replaced_entries_end(void **state)
+{
+	struct alone *a = new_leader();
+	struct raft_pos kept = alone_view(a).last;
+
+	(void)state;
+	/* Their origin is another node, so this one does not repeat them. */
+	for (uint64_t number = 1; number <= 100; number++) {
+		forward_step(a, 2, number, &deletion);
+		alone_clear(a);
+	}
+	alone_append(a, 2, kept.term + 1, kept, 1);
+	alone_elect(a);
+	alone_accept_all(a);
+	kept = alone_view(a).last;
+	for (uint64_t from = 2; from <= 3; from++)
+		report(a, from, (struct peer_room){ kept.index, MIB, MIB, 0 });
+	alone_write_bytes(a, 1, "k", 200 * KIB);
+	assert_true(last_of(a) > kept.index);
 	alone_free(a);
 }
 
@@ -417,6 +480,8 @@ int main(void)
 		cmocka_unit_test(a_member_that_the_log_does_not_reach_lends_no_room),
 		cmocka_unit_test(a_quarantined_member_lends_no_room),
 		cmocka_unit_test(full_members_get_deletes_and_no_puts),
+		cmocka_unit_test(expired_answers_are_swept_while_no_write_fits),
+		cmocka_unit_test(the_charges_of_replaced_entries_end),
 		cmocka_unit_test(one_full_member_is_fed_until_an_entry_adds_something),
 		cmocka_unit_test(a_member_that_has_become_full_gets_its_own_write),
 		cmocka_unit_test(a_new_member_answers_only_when_it_has_caught_up_once),

@@ -1,5 +1,7 @@
 #include "worker/kv/allowance.h"
 
+#include <sys/param.h>
+
 #include "worker/kv/record.h"
 #include "worker/kv/txn_walk.h"
 
@@ -8,6 +10,8 @@
 #define TOMBSTONE_ROW_BYTES (KV_DELETE_ROW_ROOM + 4 * TOMBSTONE_LEVELS * TOMBSTONE_SLOTS * 8)
 #define TOMBSTONE_ROWS_MAX 16
 #define RECORD_HEAD_BYTES 64
+#define TOKEN_ROWS_BYTES 192 /* without the token and the results of the steps */
+#define STEP_RESULT_BYTES 16
 
 struct estimator {
 	struct allowance_estimate estimate;
@@ -39,7 +43,12 @@ static enum err estimate_part(void *arg, const struct txn_part *part)
 	struct estimator *e = arg;
 	uint64_t head;
 
-	if (s == NULL || (part->access != ACCESS_WRITE && s->kind != STEP_RENEW))
+	if (s == NULL)
+		return ERR_OK;
+	e->estimate.steps++;
+	e->estimate.returns_records |=
+	    part->access == ACCESS_READ || part->subject == SUBJECT_LOCKS || (s->flags & KV_PREVIOUS) != 0;
+	if (part->access != ACCESS_WRITE && s->kind != STEP_RENEW)
 		return ERR_OK;
 	head = s->key.size + s->content_type.size + RECORD_HEAD_BYTES;
 	e->estimate.bytes += estimate_rows(part) * (KV_DELETE_ROW_ROOM + 4 * head) + s->value.size;
@@ -56,6 +65,16 @@ struct allowance_estimate allowance_estimate(struct bytes txn)
 
 	txn_walk(txn, estimate_part, &e);
 	return e.estimate;
+}
+
+/* The cost counts a remembered answer twice. */
+uint64_t allowance_for_answer(const struct kv_command *c, const struct allowance_estimate *estimate)
+{
+	if (c->token.size == 0)
+		return 0;
+	return TOKEN_ROWS_BYTES + 2 * c->token.size +
+	       (estimate->returns_records ? MIN(c->allowance / 2, (uint64_t)KV_TOKEN_RESULT_BYTES_MAX)
+					  : estimate->steps * STEP_RESULT_BYTES);
 }
 
 /* --- the cost. Like every rule of apply, it can change only with a feature level. --- */

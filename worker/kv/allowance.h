@@ -15,8 +15,13 @@
 struct allowance_estimate {
 	uint64_t bytes; /* enough, unless it writes much more than it carries */
 	bool adds; /* a step may add to the state. Without one, the txn may use the reserve of a full disk */
+	uint64_t steps;
+	bool returns_records; /* so its result may be far larger than itself */
 };
 struct allowance_estimate allowance_estimate(struct bytes txn);
+
+/* Returns at least what the state grows by when it remembers the answer of a command that has got its allowance. */
+uint64_t allowance_for_answer(const struct kv_command *c, const struct allowance_estimate *estimate);
 
 /* The cost of these changes. It is the same on every node, wherever that keeps its values. */
 uint64_t allowance_cost(const struct kv_changes *changes);

@@ -12,6 +12,7 @@
 #define GARBAGE_PERCENT 55
 #define SPARE_FILES 2
 #define LIVE_PERCENT_MAX 75 /* of a file that is worth emptying */
+#define URGENT_LIVE_PERCENT_MAX 98
 /* To keep up, the collector must read more than is written: up to this many bytes for each. */
 #define READ_A_WRITTEN 3
 
@@ -77,7 +78,8 @@ static uint64_t choose_victim(const struct values *v, const struct collector_lim
 		const struct ledger_file *f = &v->ledger.files[i];
 
 		if (f->number == v->head || f->now.live == 0 || f->now.live > limits->room ||
-		    f->now.live * 100 > f->now.size * LIVE_PERCENT_MAX)
+		    f->now.live * 100 >
+			f->now.size * (limits->urgent ? URGENT_LIVE_PERCENT_MAX : LIVE_PERCENT_MAX))
 			continue;
 		if (best == NULL || f->now.live * best->now.size < best->now.live * f->now.size)
 			best = f;

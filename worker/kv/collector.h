@@ -18,6 +18,7 @@ struct collector_limits {
 	    retired_bytes; /* if the window keeps more, with its archive, it loses its oldest revisions */
 	uint64_t room; /* the free space that moved values may take */
 	bool pressed; /* the disk is full, so less garbage is tolerated */
+	bool urgent; /* besides, its reserve is running out, so hardly any is */
 };
 
 /* The bytes of all value files. What is neither live nor retired is garbage. */

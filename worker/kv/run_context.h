@@ -40,7 +40,10 @@ struct run {
 	uint64_t ids_tried; /* for new leases */
 	size_t ended,
 	    ended_bytes; /* keys and claims that have gone with their leases, and the bytes of those keys */
-	bool is_closed; /* a lease was too large to end beside those, so no further one does */
+	uint64_t
+	    ended_cost; /* at least what the first KV_PART_KEYS_MAX of those and of the expired keys take of the disk */
+	bool
+	    is_closed; /* a lease was too large to end beside those, or the room is used up, so nothing more ends */
 	size_t copied_value_bytes; /* that deletes of ranges have found in rows */
 	size_t kept_bytes; /* of values that puts have written again */
 	size_t followed; /* the changes that lifetimes_follow() has seen */

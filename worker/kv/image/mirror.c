@@ -5,9 +5,6 @@
 #include "worker/kv/image/mirror.h"
 #include "worker/kv/state.h"
 
-#define SAMPLE_BYTES ((uint64_t)64 * 1024) /* of each table */
-#define ROW_OVERHEAD_BYTES 16 /* in a page */
-
 struct mirror {
 	struct kv *kv;
 	/* Everything below this table and key has been read. */
@@ -63,37 +60,6 @@ enum mirror_values mirror_values_of(const struct kv *kv)
 	if (kv->values.ledger.apart)
 		return MIRROR_SHARES_VALUES;
 	return kv->meta.level >= FEATURE_LEVEL_VALUE_FILES ? MIRROR_MOVES_VALUES : MIRROR_KEEPS_VALUES;
-}
-
-struct row_sample {
-	uint64_t rows, bytes;
-};
-
-static bool on_sampled_row(void *arg, struct bytes key, struct bytes row)
-{
-	struct row_sample *s = arg;
-
-	s->rows++;
-	s->bytes += ROW_OVERHEAD_BYTES + key.size + row.size;
-	return s->bytes < SAMPLE_BYTES;
-}
-
-enum err mirror_estimate(struct kv *kv, uint64_t *bytes)
-{
-	const struct bytes all = { NULL, 0 };
-
-	*bytes = 0;
-	for (enum kv_table table = TABLE_META + 1; table <= TABLE_LAST; table++) {
-		struct row_sample sample = { 0 };
-		uint64_t count;
-		enum err e;
-
-		if ((e = table_count(kv->table, table, all, all, &count)) != ERR_OK ||
-		    (e = table_scan(kv->table, table, all, on_sampled_row, &sample)) != ERR_OK)
-			return e;
-		*bytes += count * sample.bytes / (sample.rows > 0 ? sample.rows : 1);
-	}
-	return ERR_OK;
 }
 
 struct mirror *mirror_begin(struct kv *kv)

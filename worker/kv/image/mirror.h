@@ -37,8 +37,6 @@ void mirror_target_fini(struct mirror_target *t);
 /* The table that the state is in. */
 struct table *mirror_source(const struct kv *kv);
 enum mirror_values mirror_values_of(const struct kv *kv);
-/* Estimates the size of a target from the first rows of each table. It is quick if the state has record numbers. */
-enum err mirror_estimate(struct kv *kv, uint64_t *bytes);
 /* A state has one mirror at most, which must end before the state is closed. */
 struct mirror *mirror_begin(struct kv *kv);
 /* Accepts NULL. */

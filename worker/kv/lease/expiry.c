@@ -50,6 +50,18 @@ bool expiry_has_place_for(struct run *r, uint64_t id)
 	return !is_entry_full(r);
 }
 
+/* On a full disk the entry ends after fewer keys, and after one at the least. One that did not fit would be refused for ever, and hold up
+ * all later ends. With its lease, a delay and their deadlines, a key takes up to five rows. */
+static void charge_ended_key(struct run *r, struct bytes key, const struct record *record, bool detaches)
+{
+	uint64_t row = KV_DELETE_ROW_ROOM + 2 * (key.size + record->content_type.size + EVENT_BYTES);
+
+	if (budget_exempts_small(&r->budget, r->kv) || r->ended >= KV_PART_KEYS_MAX)
+		return;
+	r->ended_cost += 5 * row + (detaches ? record->value_size : 0);
+	r->is_closed |= r->ended_cost >= r->budget.room;
+}
+
 /* Returns the size of the key and its value. */
 static size_t end_key(struct run *r, struct bytes key, bool detaches)
 {
@@ -57,6 +69,7 @@ static size_t end_key(struct run *r, struct bytes key, bool detaches)
 
 	if (!(detaches ? run_read_whole(r, key, &record) : run_read_record(r, TABLE_KEYS, key, &record)))
 		return 0;
+	charge_ended_key(r, key, &record, detaches);
 	record.lease = 0;
 	if (detaches)
 		run_write_version(r, TABLE_KEYS, key, record);
@@ -75,7 +88,7 @@ static bool end_attached_part(
 	size_t bytes = 0;
 	bool all;
 
-	for (; bytes < KV_PART_BYTES_MAX && rows_next(&list, &row); ++*count, r->ended++) {
+	for (; bytes < KV_PART_BYTES_MAX && !r->is_closed && rows_next(&list, &row); ++*count, r->ended++) {
 		bytes += end_key(r, row.name, (lease->flags & LEASE_DETACHES) != 0);
 		session_delay_key(r, lease, row.name);
 		/* Even if a corrupt state lacks the key, the lease must come to its end. */
@@ -111,7 +124,7 @@ static bool end_attached_keys(struct run *r, uint64_t id, const struct lease_rec
 
 	do
 		all = end_attached_part(r, id, lease, &last, count);
-	while (!all && !costly && has_room_for_part(r, *count));
+	while (!all && !costly && !r->is_closed && has_room_for_part(r, *count));
 	buf_free(&last);
 	/* So many changes make later counts costly, as those of a large delete do. */
 	if (*count > KV_PART_KEYS_MAX)
@@ -156,7 +169,7 @@ enum err step_expire(struct run *r)
 	struct row due;
 
 	/* Log time is rounded down, so a deadline has passed only in the millisecond after it. */
-	while (bytes < most && rows_next(&list, &due) && due.number < r->time_ms) {
+	while (bytes < most && !r->is_closed && rows_next(&list, &due) && due.number < r->time_ms) {
 		struct row deadline = row_of_key(due.name);
 
 		if (deadline.kind == ROW_KEY_DEADLINE)

@@ -192,6 +192,7 @@ static struct collector_limits limit_collector(const struct replica *r)
 		.retired_bytes = space_for_window(r, r->collection->window_bytes),
 		.room = space > s->marks.spent ? (space - s->marks.spent) / 2 : 0,
 		.pressed = s->left != RAFT_SPACE_ENOUGH,
+		.urgent = space_has_less_reserve(r, 2),
 	};
 }
 

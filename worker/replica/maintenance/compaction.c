@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/maintenance/maintenance.h"
+#include "worker/replica/maintenance/space.h"
 
 #define MIB ((uint64_t)1024 * 1024)
 #define BUDGET (256 * MIB)
@@ -132,18 +133,24 @@ static bool meet_demand(struct replica *r, uint64_t limit)
 	return true;
 }
 
+/* When the reserve runs out, deletes need the space more than a follower that lags. */
+static uint64_t log_bytes_to_keep(const struct replica *r)
+{
+	/* The difference is for the next segment, and for the one that fills up until the next compaction. */
+	return space_has_less_reserve(r, 1) ? 0 : compaction_budget(r) - 2 * r->o.segment_bytes;
+}
+
 void compaction_turn(struct replica *r, uint64_t needed, bool receives)
 {
 	struct compaction *c = r->compaction;
-	/* The difference is for the next segment, and for the one that fills up until the next compaction. */
-	uint64_t keep = compaction_budget(r) - 2 * r->o.segment_bytes, limit;
+	uint64_t keep = log_bytes_to_keep(r), limit;
 
 	if (r->raft == NULL || c->out ||
 	    (c->demanded != 0 && meet_demand(r, compaction_limit(r, needed, receives))) ||
 	    wal_disk_bytes(r->wal) <= keep)
 		return;
 	/* With a new segment the same index may free more, and the log has a use for that file. */
-	if (wal_spare(r->wal) == WAL_SPARE_TAKEN && !c->spare_taken)
+	if ((wal_spare(r->wal) == WAL_SPARE_TAKEN && !c->spare_taken) || keep < c->keep_bytes)
 		c->index = 0;
 	c->spare_taken = wal_spare(r->wal) == WAL_SPARE_TAKEN;
 	limit = compaction_limit(r, needed, receives);

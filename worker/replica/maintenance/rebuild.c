@@ -7,6 +7,7 @@
 #include "common/log.h"
 #include "worker/replica/base/work.h"
 #include "worker/kv/image/mirror.h"
+#include "worker/kv/image/row_estimate.h"
 #include "worker/replica/maintenance/maintenance.h"
 #include "worker/replica/maintenance/space.h"
 #include "worker/replica/maintenance/write_behind.h"
@@ -125,7 +126,7 @@ static bool is_rebuild_needed(const struct rebuild_attempt *a)
 /* Berkeley DB keeps the pages of deleted keys. If those fill the disk, no delete would ever bring the node back. */
 static enum err look_for_free_pages(struct replica *r, struct rebuild_attempt *a)
 {
-	enum err e = mirror_estimate(r->kv, &a->bytes);
+	enum err e = row_estimate(mirror_source(r->kv), &a->bytes);
 
 	a->defragments =
 	    r->rebuild->is_short && a->source.bytes > 2 * a->bytes + space_marks(r->o.segment_bytes).full / 4;

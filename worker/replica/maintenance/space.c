@@ -15,6 +15,7 @@
 #define CHECKPOINT_LEAST (4 * MIB)
 #define CHECKPOINT_MOST (64 * MIB)
 #define BOUNDLESS_BYTES ((uint64_t)1 << 60) /* more than any disk has, and safe to add to */
+#define DELETE_BYTES_LEAST ((uint64_t)32 * 1024) /* for the longest key */
 #define LOOK_MS 1000
 #define LOOK_SHORT_MS 100
 
@@ -85,7 +86,9 @@ struct space_room space_room(const struct space_marks *m, enum raft_space left, 
 
 uint64_t space_for_delete(const struct space_marks *m, struct space_room room)
 {
-	return MAX(room.to_add - MIN(room.to_add, checkpoint_of(m) / 2), checkpoint_of(m));
+	uint64_t from_reserve = MIN(checkpoint_of(m), MAX(room.to_free / 4 * 3, DELETE_BYTES_LEAST));
+
+	return MAX(room.to_add - MIN(room.to_add, checkpoint_of(m) / 2), from_reserve);
 }
 
 static void log_space(const struct space_view *s)
@@ -176,6 +179,13 @@ const struct space_view *space_of(const struct replica *r)
 bool space_has_plenty(const struct replica *r)
 {
 	return !r->space->view.is_paused && r->space->view.seen.free >= 2 * r->space->view.marks.full;
+}
+
+bool space_has_less_reserve(const struct replica *r, unsigned checkpoints)
+{
+	const struct space_view *v = &r->space->view;
+
+	return v->left != RAFT_SPACE_ENOUGH && v->room.to_free < checkpoints * checkpoint_of(&v->marks);
 }
 
 uint64_t space_window_default(const struct space_marks *m, uint64_t free, uint64_t used)

@@ -35,7 +35,7 @@ struct space_room {
 };
 struct space_room space_room(const struct space_marks *m, enum raft_space left, struct ballast_space seen);
 /* Returns the room for one delete (kv_command). It stays the same on a full disk, so a limit that a client was told goes on to
- * work. */
+ * work. It shrinks only when the reserve is nearly used up. */
 uint64_t space_for_delete(const struct space_marks *m, struct space_room room);
 
 /* The result of the last check. */
@@ -57,6 +57,8 @@ void space_start(struct replica *r);
 const struct space_view *space_of(const struct replica *r);
 /* Is there space for what only the window needs? That gives way long before it could make the node refuse writes. */
 bool space_has_plenty(const struct replica *r);
+/* Is the disk full, and is less left for deletes than so many checkpoints take? */
+bool space_has_less_reserve(const struct replica *r, unsigned checkpoints);
 /* What `[window] disk = 0` stands for, beside so many free bytes, if the window has `used` bytes. */
 uint64_t space_window_default(const struct space_marks *m, uint64_t free, uint64_t used);
 /* Returns what the window may take now in retired value files and in its archive, if it has `used` bytes of them. */

@@ -75,25 +75,37 @@ enum err propose_write(struct replica *r, struct pending *p)
 	}
 }
 
+const char *proposal_hint_for_full(const struct pending *p)
+{
+	struct reader reader = reader_of(blob_bytes(p->data));
+	struct kv_command c;
+
+	if (p->kind != REQUEST_WRITE || !kv_command_get(&reader, &c) || c.token.size == 0 ||
+	    allowance_estimate(c.txn).adds)
+		return "";
+	return ". A delete without an Idempotency-Key needs less, because its answer is not stored";
+}
+
 /* The disk of this node is full, or those of so many nodes that the leader accepts no writes. */
 void refuse_for_space(struct replica *r, struct pending *p)
 {
 	bool here = space_of(r)->left != RAFT_SPACE_ENOUGH;
 	unsigned long long free = space_of(r)->seen.free, mark = space_of(r)->marks.full;
-	char text[320];
+	char text[480];
 
 	if (here)
 		snprintf(text, sizeof(text),
 		    "this node's disk is full: free_bytes is %llu, free_mark is %llu, and it takes writes "
-		    "again from %llu on; delete keys, or free space on the filesystem of its data directory",
-		    free, mark, (unsigned long long)space_of(r)->marks.again);
+		    "again from %llu on; delete keys, or free space on the filesystem of its data "
+		    "directory%s",
+		    free, mark, (unsigned long long)space_of(r)->marks.again, proposal_hint_for_full(p));
 	else
 		snprintf(text, sizeof(text),
 		    "the disks of too many nodes lack the room for this write, see free_bytes and free_mark "
 		    "in /v1/status of "
 		    "each node (here %llu and %llu); delete keys, or free space on the filesystems of their "
-		    "data directories",
-		    free, mark);
+		    "data directories%s",
+		    free, mark, proposal_hint_for_full(p));
 	answer_error(r, p, ERR_FULL, APPLIED_NO, text);
 }
 

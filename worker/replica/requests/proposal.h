@@ -22,5 +22,7 @@ bool proposal_is_vain(const struct replica *r, struct span left);
 void refuse_for_space(struct replica *r, struct pending *p);
 void refuse_more_writes(struct replica *r, struct pending *p);
 void refuse_for_level(struct replica *r, struct pending *p);
+/* Returns what to append to the text of ERR_FULL for this request; mostly nothing. */
+const char *proposal_hint_for_full(const struct pending *p);
 
 #endif

@@ -7,6 +7,7 @@
 #include "worker/kv/lease/timers.h"
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/proposal.h"
+#include "worker/replica/requests/room.h"
 
 /* The time for renewals to get from sockets and HTTP workers to the loop. */
 #define GRACE_MS 100
@@ -17,6 +18,7 @@
 #define TICK_PART 100
 #define TICK_MS_LEAST 500
 #define TICK_MS_MAX 60000
+#define SWEEP_MS 5000 /* after a sweep that has found no expired answer */
 
 struct survey_work {
 	struct work work;
@@ -26,8 +28,9 @@ struct survey_work {
 	struct kv_survey found;
 };
 
-/* The reaper's kinds of entries: those of a survey, and one that takes compacted values out of remembered answers. */
-enum { FORGETTING = SURVEY_LISTS, REAPINGS };
+/* The reaper's kinds of entries: those of a survey, one that takes compacted values out of remembered answers, and one that sweeps
+ * expired answers. */
+enum { FORGETTING = SURVEY_LISTS, SWEEPING, REAPINGS };
 
 /* Times are log time. All of it is for one term. */
 struct reaper {
@@ -44,8 +47,12 @@ struct reaper {
 		struct buf steps; /* to propose */
 		uint64_t index; /* of its last entry */
 		uint64_t allowance; /* that an entry has needed; 0: the leader's estimate will do */
+		bool is_retry; /* the last entry was refused for its allowance */
 	} lists[REAPINGS];
 	uint64_t proposed; /* the index of the last entry */
+	bool lacks_room; /* as of the last turn; false if the state has no tokens */
+	uint64_t swept_ms,
+	    swept_tokens; /* when the last sweep was proposed, and how many tokens the state had then */
 };
 
 static void free_reapings(struct reaper *e)
@@ -73,8 +80,10 @@ void reaper_note_change(struct replica *r)
 void reaper_note_cost(struct replica *r, uint64_t index, uint64_t cost)
 {
 	for (size_t i = 0; i < REAPINGS; i++)
-		if (r->reaper->lists[i].index == index)
+		if (r->reaper->lists[i].index == index) {
 			r->reaper->lists[i].allowance = attempt_allowance(r, cost);
+			r->reaper->lists[i].is_retry = true;
+		}
 }
 
 void reaper_read_done(struct replica *r, const struct raft_read_done *done)
@@ -138,6 +147,17 @@ static uint64_t forget_due_ms(const struct replica *r)
 	return r->meta.forgets && !is_reaping(r) ? r->reaper->rest_until_ms : UINT64_MAX;
 }
 
+/* Each write removes a few expired answers. On full disks no write may come, although those answers have filled them. */
+static uint64_t sweep_due_ms(const struct replica *r)
+{
+	const struct reaper *e = r->reaper;
+	bool is_worth = r->meta.tokens < e->swept_tokens || e->lists[SWEEPING].is_retry;
+
+	if (!e->lacks_room || is_reaping(r))
+		return UINT64_MAX;
+	return is_worth ? 0 : e->swept_ms + SWEEP_MS;
+}
+
 struct instant reaper_deadline(const struct replica *r)
 {
 	uint64_t due_ms, now_ms;
@@ -145,7 +165,7 @@ struct instant reaper_deadline(const struct replica *r)
 	if (!may_reap(r))
 		return INSTANT_NEVER;
 	due_ms = earlier_ms(cutoff_due_ms(r->reaper), earlier_ms(survey_due_ms(r), tick_due_ms(r)));
-	due_ms = earlier_ms(due_ms, forget_due_ms(r));
+	due_ms = earlier_ms(due_ms, earlier_ms(forget_due_ms(r), sweep_due_ms(r)));
 	if (due_ms == UINT64_MAX)
 		return INSTANT_NEVER;
 	now_ms = raft_time_ms(r->raft, r->now);
@@ -196,6 +216,7 @@ static void propose_ends(struct replica *r, struct reaping *list, uint64_t now_m
 		/* What is due next time may cost less. */
 		list->allowance = 0;
 	}
+	list->is_retry = false;
 	e->outdated = true;
 	blob_unref(command);
 	buf_free(&txn);
@@ -221,6 +242,12 @@ void reaper_propose(struct replica *r)
 	if (forget_due_ms(r) <= clock.time_ms)
 		kv_step_put(&e->lists[FORGETTING].steps,
 		    &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = 1 });
+	e->lacks_room = r->meta.tokens > 0 && r->meta.level >= FEATURE_LEVEL_ALLOWANCES && room_is_lacking(r);
+	if (bytes == 0 && sweep_due_ms(r) <= clock.time_ms) {
+		kv_step_put(&e->lists[SWEEPING].steps, &(struct kv_step){ .kind = STEP_EXPIRE });
+		e->swept_ms = clock.time_ms;
+		e->swept_tokens = r->meta.tokens;
+	}
 	for (size_t i = 0; i < REAPINGS; i++)
 		if (e->lists[i].steps.size > 0)
 			propose_ends(r, &e->lists[i], clock.time_ms);

@@ -135,17 +135,21 @@ void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m)
 }
 
 /* A refusal by the leader has only an error code. This explains it to the client. */
-static const char *refusal_text(enum err e)
+static void explain_refusal(struct replica *r, struct pending *p, enum err e)
 {
+	struct buf text = { 0 };
+
 	if (e == ERR_BUSY)
-		return REFUSED_LATE;
+		buf_printf(&text, "%s", REFUSED_LATE);
 	if (e == ERR_FULL)
-		return "the disk of the leader, or of a majority of the nodes, lacks the room for this "
-		       "write: see free_bytes and "
-		       "free_mark in /v1/status of each node; delete keys, or free space on the filesystem "
-		       "of the data "
-		       "directory";
-	return "";
+		buf_printf(&text,
+		    "the disk of the leader, or of a majority of the nodes, lacks the room for this write: "
+		    "see "
+		    "free_bytes and free_mark in /v1/status of each node; delete keys, or free space on the "
+		    "filesystem of the data directory%s",
+		    proposal_hint_for_full(p));
+	answer_error(r, p, e, APPLIED_NO, buf_text(&text));
+	buf_free(&text);
 }
 
 void on_refuse(struct replica *r, uint64_t from, const struct peer_refuse *m)
@@ -164,7 +168,7 @@ void on_refuse(struct replica *r, uint64_t from, const struct peer_refuse *m)
 	else if (p->stage == STAGE_WRITTEN && e == ERR_VERSION)
 		refuse_for_level(r, p);
 	else if (p->stage == STAGE_WRITTEN)
-		answer_error(r, p, e, APPLIED_NO, refusal_text(e));
+		explain_refusal(r, p, e);
 }
 
 static bool is_passed_on(const struct peer_ask *m)
@@ -251,7 +255,7 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 	/* The sender takes this node for the leader. Asking another leader could lead in a circle. */
 	p->last_resort = m->relayed == 0;
 	/* Or it asks each member for the past, and a relayed question would come back to it. */
-	if (p->last_resort && p->kind == REQUEST_READ && relay_is_due(r, p))
+	if (p->last_resort && p->kind == REQUEST_READ && relay_is_due(r, p) && !relay_is_outside(r))
 		answer_error(r, p, ERR_NOT_LEADER, APPLIED_NO, "");
 }
 

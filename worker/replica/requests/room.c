@@ -9,6 +9,8 @@
 
 /* After a write that frees space, a checkpoint and the collector take about this long to give back what it has used. */
 #define FREEING_MS 2000
+/* Remembered answers may take this share of a checkpoint from the reserve, within their life. */
+#define ANSWERS_SHARE 4
 
 /* What the leader knows of a member, in this term. */
 struct member_room {
@@ -25,6 +27,8 @@ struct room {
 	size_t count;
 	uint64_t adding; /* no entry after this index adds to the state */
 	struct instant freeing_until;
+	uint64_t answer_bytes; /* that writes from the reserve have left in the state */
+	struct instant answers_until; /* when the first of those expires, and the count begins again */
 	/* What a majority has, as of `charges.total` == `majority_total`. It is valid for one turn at most. */
 	bool knows_majority;
 	struct space_room measured, left;
@@ -169,12 +173,48 @@ static void ask_majority(struct replica *r)
 
 static void limit_deletes(const struct replica *r, struct kv_command *c)
 {
-	uint64_t bytes = space_for_delete(&space_of(r)->marks, r->room->measured);
+	struct space_room room = r->room->measured;
+	uint64_t bytes;
 
+	/* What the last delete has taken is about to come back, so this one waits rather than be refused as too large. */
+	if (!instant_passed(r->room->freeing_until, r->now))
+		room.to_free = UINT64_MAX;
+	bytes = space_for_delete(&space_of(r)->marks, room);
 	if (bytes < ((c->flags & KV_ROOM) != 0 ? c->room : KV_DELETE_ROOM_MAX)) {
 		c->flags |= KV_ROOM;
 		c->room = bytes;
 	}
+}
+
+/* A write that adds no key still leaves its answer in the state. Returns what that takes from the reserve. */
+static uint64_t answer_from_reserve(
+    const struct replica *r, const struct kv_command *c, const struct allowance_estimate *estimate)
+{
+	if (estimate->adds || charge_of_command(c) <= r->room->measured.to_add)
+		return 0;
+	return allowance_for_answer(c, estimate);
+}
+
+static bool may_remember(struct replica *r, uint64_t bytes)
+{
+	struct room *room = r->room;
+
+	if (instant_passed(room->answers_until, r->now))
+		room->answer_bytes = 0;
+	return room->answer_bytes + bytes <= space_checkpoint_bytes(r->o.segment_bytes) / ANSWERS_SHARE;
+}
+
+static void note_answer(struct replica *r, uint64_t bytes)
+{
+	if (r->room->answer_bytes == 0)
+		r->room->answers_until = instant_add(r->now, span_ms(KV_TOKEN_LIFE_MS));
+	r->room->answer_bytes += bytes;
+}
+
+bool room_is_lacking(struct replica *r)
+{
+	ask_majority(r);
+	return r->room->measured.to_add == 0;
 }
 
 enum err room_admit(struct replica *r, struct kv_command *c, const struct allowance_estimate *estimate)
@@ -187,6 +227,8 @@ enum err room_admit(struct replica *r, struct kv_command *c, const struct allowa
 	c->flags |= KV_ALLOWANCE;
 	c->allowance = MAX(c->allowance, estimate->bytes);
 	charge = charge_of_command(c);
+	if (!may_remember(r, answer_from_reserve(r, c, estimate)))
+		return ERR_FULL;
 	if (charge + (room->charges.total - room->majority_total) <=
 	    (estimate->adds ? room->left.to_add : room->left.to_free))
 		return ERR_OK;
@@ -204,6 +246,7 @@ void room_note_proposal(struct replica *r, const struct kv_command *c,
 
 	follow_room_term(r);
 	charges_add(&room->charges, pos, charge_of_command(c));
+	note_answer(r, answer_from_reserve(r, c, estimate));
 	if (estimate->adds)
 		room->adding = pos.index;
 	/* The first attempt of a large write only measures it, and frees nothing. */
@@ -221,8 +264,10 @@ void room_note_entry(struct replica *r, const struct entry *e)
 	struct kv_command c;
 	bool is_proposal = e->pos.term == charges->last.term && e->pos.index <= charges->last.index;
 
-	if (e->type == ENTRY_WRITE && !is_proposal && kv_command_get(&reader, &c))
-		charges_add(charges, e->pos, charge_of_command(&c));
+	/* Any entry may replace others, whose charges must end. */
+	if (!is_proposal)
+		charges_add(charges, e->pos,
+		    e->type == ENTRY_WRITE && kv_command_get(&reader, &c) ? charge_of_command(&c) : 0);
 }
 
 /* --- each turn --- */

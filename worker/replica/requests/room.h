@@ -18,6 +18,8 @@ void room_fini(struct replica *r);
 /* On the leader, gives the command its allowance and its room for deletes. Returns ERR_OK if it may be proposed now; ERR_LIMITED
  * if it must wait until writes under way have been measured; ERR_FULL. */
 enum err room_admit(struct replica *r, struct kv_command *c, const struct allowance_estimate *estimate);
+/* On the leader: is every write that adds something refused? */
+bool room_is_lacking(struct replica *r);
 /* Call it after the command has been proposed. */
 void room_note_proposal(struct replica *r, const struct kv_command *c,
     const struct allowance_estimate *estimate, struct raft_pos pos);
