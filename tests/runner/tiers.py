@@ -20,25 +20,26 @@ LONG_UNIVERSES = 1000  # from this number on, the simulator checks that each of 
 MUTATIONS = 1000
 # Universes that showed something once. When plans are drawn in another way they are universes like any other.
 KEPT_SEEDS = (
-    ("founded at a level that an older program then does not know", "--seed 4004 --seconds 10"),
+    ("founded at a level that an older program then does not know", "--seed 4004 --seconds 10 --without PURGE"),
     ("a first start with too little space for the log", "--seed 1795279656854 --seconds 1 --only FULL"),
     ("to be founded with too little space for the log", "--seed 1795279656934 --seconds 1 --only FULL"),
     ("stale reads of a node that passes them to members of different age", "--seed 1797636127462 --seconds 51"),
     ("a window of one entry, slow wires, many clients", "--seed 1795279656432 --seconds 15 --only LOSE,LAG,SPLIT"),
     ("killed between the confirmation of a copy and the saving of its window", "--seed 1404"),
     ("a leader whose log had lost entries with a later log time", "--seed 1036"),
-    ("read rounds on wires that lag by more than four heartbeats", "--seed 3141"),
+    ("read rounds on wires that lag by more than four heartbeats", "--seed 3141 --without PURGE"),
     ("a list that a lagging node began as anonymous", "--seed 533"),
     ("a renewal whose round takes longer than an election timeout", "--seed 1645"),
     ("a node drawn as a clone while its addition waits for a disk that hangs", "--seed 5737"),
     ("a member without a log drawn to be set back", "--seed 1798227569422 --seconds 7 --only LAG,ISOLATE_ANY,SET_BACK"),
     ("a follower behind a window of one entry, while the clients go on", "--seed 1798178636518"),
-    ("killed while a start drops the revisions beyond the state from its window", "--seed 400129"),
+    ("killed while a start drops the revisions beyond the state from its window", "--seed 400129 --without PURGE"),
     ("a rebuild that leaves garbage on an idle node", "--seed 600083"),
     ("half an image, which the next leader does not need to send", "--seed 500134"),
-    ("a backup of a blank node that a cluster is adding", "--seed 191"),
+    ("a backup of a blank node that a cluster is adding", "--seed 191 --without PURGE"),
     ("value files that cannot be linked into a defragmented state", "--seed 309"),
     ("the only segment of an archive, made and lost in one step", "--seed 294"),
+    ("a node that ends between the rename of a blanked value file and its sync", "--seed 152"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
 LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",
