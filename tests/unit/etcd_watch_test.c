@@ -350,6 +350,14 @@ static void an_overload_ends_the_stream_of_an_open_watch_so_that_it_resumes(void
 	expect_status(GRPC_UNAVAILABLE, "overloaded");
 }
 
+static void an_overload_cancels_no_new_watch_for_good(void **state)
+{
+	(void)state;
+	CREATE(.key = TEXT("a"));
+	give_error(0, ERR_BUSY, 0);
+	expect_status(GRPC_UNAVAILABLE, "overloaded");
+}
+
 static void a_full_disk_sends_a_new_watch_to_another_node(void **state)
 {
 	(void)state;
@@ -454,6 +462,7 @@ int main(void)
 		cmocka_unit_test_prestate_setup_teardown(
 		    a_denial_ends_one_watch_and_a_lost_leader_all, open_stream, close_stream, (void *)led),
 		CASE(an_overload_ends_the_stream_of_an_open_watch_so_that_it_resumes),
+		CASE(an_overload_cancels_no_new_watch_for_good),
 		CASE(a_full_disk_sends_a_new_watch_to_another_node),
 		CASE(a_new_watch_waits_for_a_rate_limit_but_not_for_ever),
 		CASE(half_a_message_takes_no_room_from_responses_and_has_a_deadline),

@@ -35,6 +35,7 @@ struct call_answer {
 	void *tag; /* as given to ask() */
 	enum request_kind kind;
 	const struct ipc_answer *from; /* made by the HTTP worker if it refuses the flight or gives it up */
+	bool is_refusal; /* the HTTP worker has not taken the flight */
 };
 
 /* What all calls of a worker share. Tests make their own. */

@@ -236,7 +236,7 @@ static void deliver_refusals(struct served_call *s)
 		memcpy(&r, s->refusals.data + at, sizeof(r));
 		a = dispatch_error(s->http, r.error, APPLIED_NO, r.text);
 		a.retry_s = r.retry_s;
-		s->ops->answer(&s->call, &(struct call_answer){ r.tag, r.kind, &a });
+		s->ops->answer(&s->call, &(struct call_answer){ r.tag, r.kind, &a, true });
 	}
 	buf_clear(&s->refusals);
 }
@@ -329,7 +329,7 @@ void calls_begin(
 void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
 	struct served_call *s = f->call;
-	struct call_answer told = { f->tag, f->kind, a };
+	struct call_answer told = { f->tag, f->kind, a, false };
 	struct audit_entry *line = audit_hold(f);
 
 	if (!f->stream.begun)

@@ -257,7 +257,7 @@ static void end_compacted_watch(struct call *c, struct etcd_watch *w, const stru
 }
 
 static enum grpc_code explain_watch_error(
-    const struct watch_stream *s, const struct etcd_watch *w, const struct answer *a, struct buf *why)
+    const struct watch_stream *s, bool is_over_limit, const struct answer *a, struct buf *why)
 {
 	/* etcd's own text would make a client give up that has not asked for a leader. */
 	if (a->error == ERR_NO_LEADER && !s->stream.grpc.needs_leader)
@@ -265,8 +265,8 @@ static enum grpc_code explain_watch_error(
 	/* A cancellation would be final, although another node can serve the watch. */
 	if (a->error == ERR_FULL)
 		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node's disk is full; watch on another");
-	/* Likewise for one that was being resumed under a new consensus worker. */
-	if (a->error == ERR_BUSY && w != s->opening)
+	/* Likewise for an overload, which passes. A new watch beyond the limit would only end the stream again and again. */
+	if (a->error == ERR_BUSY && !is_over_limit)
 		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node is overloaded; watch again");
 	return etcd_fail_for(why, a);
 }
@@ -277,7 +277,7 @@ static void fail_etcd_watch(struct call *c, struct etcd_watch *w, const struct c
 	struct watch_stream *s = c->data;
 	struct buf sentence = { 0 }, why = { 0 }, reason = { 0 };
 	struct answer a = dialect_decode(told->kind, told->from, &sentence);
-	enum grpc_code code = explain_watch_error(s, w, &a, &why);
+	enum grpc_code code = explain_watch_error(s, told->is_refusal && w == s->opening, &a, &why);
 
 	buf_printf(&reason, "rpc error: code = %s desc = %s", grpc_code_name(code), buf_text(&why));
 	if (code == GRPC_UNAVAILABLE || code == GRPC_INTERNAL) {

@@ -135,7 +135,7 @@ void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m)
 }
 
 /* A refusal by the leader has only an error code. This explains it to the client. */
-static void explain_refusal(struct replica *r, struct pending *p, enum err e)
+static void answer_leaders_refusal(struct replica *r, struct pending *p, enum err e)
 {
 	struct buf text = { 0 };
 
@@ -168,7 +168,7 @@ void on_refuse(struct replica *r, uint64_t from, const struct peer_refuse *m)
 	else if (p->stage == STAGE_WRITTEN && e == ERR_VERSION)
 		refuse_for_level(r, p);
 	else if (p->stage == STAGE_WRITTEN)
-		explain_refusal(r, p, e);
+		answer_leaders_refusal(r, p, e);
 }
 
 static bool is_passed_on(const struct peer_ask *m)
