@@ -102,7 +102,7 @@ static void repair_decay(struct node *n)
 	node_restart_later(n, dice_span_skewed(&n->dice, span_ms(20), span_ms(3000)));
 }
 
-/* A replica that says it cannot go on is right only when its disk died, failed a call or lost a write. */
+/* A replica that says it cannot go on is right only when its disk died, failed a call, lost a write or has no descriptor. */
 static bool bury(struct node *n)
 {
 	bool dead = sim_disk_dead(n->disk);
@@ -113,7 +113,7 @@ static bool bury(struct node *n)
 		upgrade_outdated(n);
 		return true;
 	}
-	if (!dead && value_damage_mend(n)) {
+	if (!dead && (value_damage_mend(n) || windows_explain_end(n))) {
 		node_crash(n, false);
 		node_restart_later(n, dice_span_skewed(&n->dice, span_ms(20), span_ms(3000)));
 		return true;

@@ -10,6 +10,7 @@
 #include "worker/replica/base/context.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/state.h"
+#include "worker/replica/maintenance/window_saver.h"
 
 /* A window may need twice the bytes of its keys and old values, because its blocks have unused ends. In addition it may need
  * this much for each change, and this much once. */
@@ -244,6 +245,12 @@ void windows_run_short(struct node *n, struct span length)
 {
 	n->window.short_until = instant_add(n->universe->now, length);
 	few_descriptors_begin(&n->window.descriptors, n->disk);
+}
+
+bool windows_explain_end(struct node *n)
+{
+	return n->replica != NULL && lanes_error(n->replica) == ERR_NO_RESOURCES &&
+	       window_saver_is_behind(n->replica);
 }
 
 static void note_harm(struct node *n)

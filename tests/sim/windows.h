@@ -45,6 +45,8 @@ void windows_before_start(struct node *n);
 void windows_on_start(struct node *n);
 void windows_on_work(struct node *n);
 void windows_on_crash(struct node *n, bool power);
+/* Has the replica ended, rather than commit ahead of files that it could not open? */
+bool windows_explain_end(struct node *n);
 /* An image of this revision is put in force. */
 void windows_on_image(struct node *n, uint64_t revision);
 /* Call it before a read fails. A step may make the only segment of the archive and lose it, so that no look sees it. */
