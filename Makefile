@@ -410,7 +410,7 @@ OVERVIEWS = build/holdfast-cluster.7 build/holdfast-http.7
 build/holdfast-cluster.7: SUMMARY = runbooks, and how to operate a cluster of Holdfast
 build/holdfast-cluster.7: $(patsubst %,docs/operate/%.md,RUNBOOKS OPERATIONS CLUSTER MONITORING BACKUP STORAGE PROXIES UPGRADING)
 build/holdfast-http.7: SUMMARY = the HTTP API of Holdfast
-build/holdfast-http.7: $(patsubst %,docs/use/%.md,HTTP KEYS TRANSACTIONS WATCHES LOCKS) $(patsubst %,docs/operate/%.md,ACCESS ADMIN)
+build/holdfast-http.7: $(patsubst %,docs/use/%.md,HTTP KEYS HISTORY TRANSACTIONS WATCHES LOCKS) $(patsubst %,docs/operate/%.md,ACCESS ADMIN)
 $(OVERVIEWS): build/%.7: tools/print_man
 	@$(PACKAGES) lowdown
 	@echo "  GEN  $@"; mkdir -p $(@D); tools/print_man $* '$(SUMMARY)' $(filter %.md,$^) >$@

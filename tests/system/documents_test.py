@@ -165,6 +165,8 @@ def test_http_md_has_every_error_that_a_client_may_get():
 
 PAGES = sorted(page for page in glob.glob("docs/**/*.md", root_dir=ROOT, recursive=True) if "decisions" not in page)
 MAP = "docs/README.md"
+# What users and operators read.
+MANUAL = ["README.md", "CHANGELOG.md", *(page for page in PAGES if page.split("/")[1] in ("use", "operate", "move"))]
 
 
 def test_the_pages_are_short_and_the_map_names_them_all():
@@ -216,6 +218,19 @@ def test_tokens_are_saved_in_private_files():
     for page in ["README.md", *PAGES]:
         if saved := re.search(r">\w+\.(token|header)\b", read(page)):
             assert "umask 077" in read(page)[: saved.start()], page
+
+
+def test_no_user_or_operator_is_sent_to_a_decision():
+    cited = r"decisions/|\bdecisions?\s+\[?\d"
+    assert len(MANUAL) > 30 and [page for page in MANUAL if re.search(cited, read(page), re.IGNORECASE)] == []
+
+
+def test_feature_levels_have_one_place():
+    """Names of fields and quoted messages do not count."""
+    prose = {page: re.sub(r"```.*?```|`.*?`", "", read(page), flags=re.DOTALL) for page in MANUAL}
+    upgrading = prose["docs/operate/UPGRADING.md"]
+    prose["docs/operate/UPGRADING.md"] = upgrading.replace("## Feature levels\n" + section(upgrading, "Feature levels"), "")
+    assert [page for page, text in prose.items() if re.search(r"\bfeature\s+level|\blevels?\s+\d", text, re.IGNORECASE)] == []
 
 
 def test_a_new_feature_level_brings_a_new_version():
