@@ -60,3 +60,64 @@ bool text_base64_decode(struct bytes text, struct buf *to)
 	}
 	return true;
 }
+
+static bool is_line_end_byte(uint8_t c)
+{
+	return c == '\r' || c == '\n';
+}
+
+/* Turns loose base64 without line ends into the strict form, if it is base64 at all. */
+static void tighten_base64(struct buf *text)
+{
+	size_t padding = 0;
+	int last;
+
+	for (size_t i = 0; i < text->size; i++)
+		if (text->data[i] == '-' || text->data[i] == '_')
+			text->data[i] = text->data[i] == '-' ? '+' : '/';
+	while (text->size % 4 > 1)
+		buf_append_text(text, "=");
+	while (padding < 2 && padding < text->size && text->data[text->size - 1 - padding] == '=')
+		padding++;
+	/* Each '=' leaves two bits of the last digit unused. */
+	if (padding < text->size && (last = base64_value(text->data[text->size - 1 - padding])) != -1)
+		text->data[text->size - 1 - padding] =
+		    (uint8_t)base64_digits[last >> 2 * padding << 2 * padding];
+}
+
+/* Returns the offset of the first byte that is out of place, or else that of the incomplete group. */
+static size_t find_bad_base64(struct bytes text, bool passes_padding)
+{
+	for (size_t i = 0; i < text.size; i++) {
+		const uint8_t c = text.data[i];
+
+		if (base64_value(c) == -1 && !is_line_end_byte(c) &&
+		    !(passes_padding && c == '=' && i % 4 >= 2))
+			return i;
+	}
+	return text.size - text.size % 4;
+}
+
+bool text_base64_decode_leniently(
+    struct bytes text, enum base64_leniency leniency, struct buf *to, size_t *bad)
+{
+	const size_t start = to->size;
+	struct buf strict = { 0 };
+	bool good;
+
+	/* Most texts are strict, and need no copy. */
+	if (text_base64_decode(text, to))
+		return true;
+	to->size = start;
+	for (size_t i = 0; i < text.size; i++)
+		if (!is_line_end_byte(text.data[i]))
+			*buf_extend(&strict, 1) = text.data[i];
+	if (leniency == BASE64_LOOSE)
+		tighten_base64(&strict);
+	good = text_base64_decode(buf_bytes(&strict), to);
+	if (!good)
+		*bad = leniency == BASE64_LOOSE ? find_bad_base64(text, false)
+						: find_bad_base64(buf_bytes(&strict), true);
+	buf_free(&strict);
+	return good;
+}

@@ -91,6 +91,15 @@ static void read_holdfast_entry(json_t *entry, json_t *put)
 	json_object_del(put, "version");
 }
 
+static void set_base64(json_t *object, const char *name, struct bytes content)
+{
+	struct buf encoded = { 0 };
+
+	text_put_base64(&encoded, content);
+	json_object_set_new(object, name, json_string(buf_text(&encoded)));
+	buf_free(&encoded);
+}
+
 /* With JSON's escapes, a large value could exceed the limit of a body. So all is sent in base64. */
 static bool recode_as_base64(
     json_t *put, const char *name, const char *name64, enum entry_form form, struct buf *why)
@@ -101,25 +110,28 @@ static bool recode_as_base64(
 	const json_t *given = has_encoded ? encoded : plain;
 	const struct bytes text = bytes_of(json_string_value(given), json_string_length(given));
 	const size_t before = why->size;
-	struct buf other = { 0 };
+	struct buf decoded = { 0 };
+	size_t bad;
 
 	if (has_plain && has_encoded)
 		buf_printf(why, " has both %s and %s", name, name64);
 	else if (given == NULL && form == ENTRY_HOLDFAST)
 		buf_printf(why, " has neither %s nor %s", name, name64);
-	else if (given == NULL || (json_is_string(given) && text.size == 0 && strcmp(name, "key") == 0))
+	else if (given == NULL)
 		buf_printf(why, ": it needs a %s", name);
-	else if (has_encoded && (!json_is_string(given) || !text_base64_decode(text, &other)))
+	else if (has_encoded && (!json_is_string(given) ||
+				    !text_base64_decode_leniently(text, BASE64_WRAPPED, &decoded, &bad)))
 		buf_printf(why, ": %s must be a string in base64, with padding",
 		    form == ENTRY_HOLDFAST ? name64 : name);
 	else if (!json_is_string(given))
 		buf_printf(why, ": %s must be a string", name);
-	if (why->size == before && !has_encoded) {
-		text_put_base64(&other, text);
-		json_object_set_new(put, name64, json_string(buf_text(&other)));
-	}
+	else if ((has_encoded ? decoded.size : text.size) == 0 && strcmp(name, "key") == 0)
+		buf_append_text(why, ": it needs a key");
+	/* A node takes no line ends in base64. Without them, the given text is sent as it is. */
+	if (why->size == before && (!has_encoded || text.size > (decoded.size + 2) / 3 * 4))
+		set_base64(put, name64, has_encoded ? buf_bytes(&decoded) : text);
 	json_object_del(put, name);
-	buf_free(&other);
+	buf_free(&decoded);
 	return why->size == before;
 }
 

@@ -73,6 +73,23 @@ static void flags_keep_all_their_digits(void **state)
 	    CUT_INCOMPLETE, "flags  18446744073709551615;lock  3304740253564472344;");
 }
 
+static void a_wrapped_value_loses_its_line_ends(void **state)
+{
+	(void)state;
+	expect_entries(
+	    bytes_text("[{\"key\":\"k\",\"value\":\"Zm9v\\r\\nYg==\\n\"}]"), CUT_INCOMPLETE, "k Zm9vYg== -;");
+}
+
+static void a_key_of_line_ends_is_empty(void **state)
+{
+	struct buf why = { 0 };
+
+	(void)state;
+	assert_null(entry_read(bytes_text("{\"key\":\"\\n\"}"), 1, ENTRY_ETCD, &why));
+	assert_string_equal(buf_text(&why), ": it needs a key");
+	buf_free(&why);
+}
+
 static void a_character_may_lie_in_two_pieces(void **state)
 {
 	static const uint16_t wide[] = u"\ufeff[{\"key\":\"\U0001f600\",\"flags\":0,\"value\":\"\"}]";
@@ -93,6 +110,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(strings_do_not_end_an_entry),
 		cmocka_unit_test(flags_keep_all_their_digits),
+		cmocka_unit_test(a_wrapped_value_loses_its_line_ends),
+		cmocka_unit_test(a_key_of_line_ends_is_empty),
 		cmocka_unit_test(a_character_may_lie_in_two_pieces),
 		cmocka_unit_test(an_export_that_is_cut_off_between_entries_is_refused),
 	};

@@ -156,6 +156,43 @@ static void base64_goes_both_ways(void **state)
 	buf_free(&b);
 }
 
+/* `wanted` is the decoded text, or the offset of the mistake. */
+static void expect_lenient_base64(const char *encoded, enum base64_leniency leniency, const char *wanted)
+{
+	struct buf b = { 0 };
+	size_t bad;
+
+	buf_append_text(&b, ">");
+	if (!text_base64_decode_leniently(text(encoded), leniency, &b, &bad)) {
+		b.size = 1;
+		buf_printf(&b, "%zu", bad);
+	}
+	assert_int_equal(b.data[0], '>');
+	assert_string_equal(buf_text(&b) + 1, wanted);
+	buf_free(&b);
+}
+
+static void base64_has_two_degrees_of_leniency(void **state)
+{
+	/* The text, and what it gives as wrapped and as loose base64. */
+	static const char *const rows[][3] = {
+		{ "Zm9vYg==", "foob", "foob" },
+		{ "Zm9vYmFy\r\nZg\n==\n", "foobarf", "foobarf" },
+		{ "Zm9vYg", "4", "foob" },
+		{ "Zm9vYh==", "8", "foob" },
+		{ "fn5-Pz8_", "3", "~~~???" },
+		{ "Zm\n9v Yg==", "4", "5" },
+		{ "Zm9vY", "4", "4" },
+		{ "Zg==Zg==", "8", "2" },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		expect_lenient_base64(rows[i][0], BASE64_WRAPPED, rows[i][1]);
+		expect_lenient_base64(rows[i][0], BASE64_LOOSE, rows[i][2]);
+	}
+}
+
 /* --- routes --- */
 
 static const struct route one_routes[] = {
@@ -533,6 +570,7 @@ int main(void)
 		cmocka_unit_test(percent_encoding_is_strict),
 		cmocka_unit_test(a_query_comes_apart),
 		cmocka_unit_test(base64_goes_both_ways),
+		cmocka_unit_test(base64_has_two_degrees_of_leniency),
 		cmocka_unit_test(routes_are_found),
 		cmocka_unit_test(head_goes_where_get_goes),
 		cmocka_unit_test(a_star_stands_for_what_is_between),

@@ -217,40 +217,15 @@ void decode_unsigned(struct decoder *d, json_t *object, const char *name, uint64
 
 /* --- bytes --- */
 
-static size_t find_bad_base64(struct bytes text)
-{
-	for (size_t i = 0; i < text.size; i++) {
-		uint8_t c = text.data[i];
-
-		if (!isalnum(c) && c != '+' && c != '/' && (c != '=' || i % 4 < 2))
-			return i;
-	}
-	return text.size - text.size % 4;
-}
-
-/* Go passes over the ends of lines, which many encoders write. */
-static void take_wrapped_base64(struct decoder *d, struct bytes text, struct buf *out)
-{
-	struct buf joined = { 0 };
-
-	if (text_base64_decode(text, out))
-		return;
-	for (size_t i = 0; i < text.size; i++)
-		if (text.data[i] != '\r' && text.data[i] != '\n')
-			wire_put_u8(&joined, text.data[i]);
-	buf_clear(out);
-	if (!text_base64_decode(buf_bytes(&joined), out))
-		decode_fail(d, "illegal base64 data at input byte %zu", find_bad_base64(buf_bytes(&joined)));
-	buf_free(&joined);
-}
-
 void decode_bytes(struct decoder *d, json_t *object, const char *name, struct buf *out)
 {
 	json_t *value = decode_member(object, name);
+	size_t bad;
 
 	buf_clear(out);
 	if (json_is_string(value)) {
-		take_wrapped_base64(d, field_text(value), out);
+		if (!text_base64_decode_leniently(field_text(value), BASE64_WRAPPED, out, &bad))
+			decode_fail(d, "illegal base64 data at input byte %zu", bad);
 		return;
 	}
 	decode_container(d, value, true, name, "[]uint8");

@@ -115,51 +115,14 @@ static bool decode_json_number(
 
 /* --- bytes --- */
 
-static const char base64_letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-static const char *find_base64_letter(uint8_t letter)
-{
-	return memchr(base64_letters, letter, sizeof(base64_letters) - 1);
-}
-
-/* Some builds of etcd ignore line breaks, which many encoders write. Others take the alphabet of URLs, and need no padding. All
- * ignore the unused bits of the last letter. */
-static void normalize_base64(struct bytes text, struct buf *to)
-{
-	const char *last;
-	size_t padding = 0;
-
-	for (const uint8_t *at = text.data; at < text.data + text.size; at++)
-		if (*at != '\r' && *at != '\n')
-			*buf_extend(to, 1) = *at == '-' ? '+' : *at == '_' ? '/' : *at;
-	while (to->size % 4 > 1)
-		buf_append_text(to, "=");
-	while (padding < 2 && padding < to->size && to->data[to->size - 1 - padding] == '=')
-		padding++;
-	if (padding < to->size && (last = find_base64_letter(to->data[to->size - 1 - padding])) != NULL)
-		to->data[to->size - 1 - padding] =
-		    (uint8_t)base64_letters[(size_t)(last - base64_letters) >> 2 * padding << 2 * padding];
-}
-
 static bool decode_json_base64(struct json_decoding *d, struct bytes text)
 {
-	size_t start = d->to->size, at = 0;
-	struct buf normal = { 0 };
-	bool good;
+	size_t bad;
 
-	if (text_base64_decode(text, d->to))
+	if (text_base64_decode_leniently(text, BASE64_LOOSE, d->to, &bad))
 		return true;
-	d->to->size = start;
-	normalize_base64(text, &normal);
-	good = text_base64_decode(buf_bytes(&normal), d->to);
-	buf_free(&normal);
-	if (good)
-		return true;
-	while (at < text.size &&
-	       (find_base64_letter(text.data[at]) != NULL || text.data[at] == '\r' || text.data[at] == '\n'))
-		at++;
 	buf_clear(d->why);
-	buf_printf(d->why, "illegal base64 data at input byte %zu", at < text.size ? at : at - at % 4);
+	buf_printf(d->why, "illegal base64 data at input byte %zu", bad);
 	return false;
 }
 
