@@ -3,6 +3,7 @@
 
 #include "tests/common/etcd_drive.h"
 #include "tests/common/fake_call.h"
+#include "worker/kv/kv.h"
 
 /* Runs a request of Consul's API on a state machine in memory. It asserts that each operation is valid, and that the call has one
  * flight at a time. */
