@@ -23,7 +23,8 @@ TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-r
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
-LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint golang-go node-typescript
+LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint golang-go \
+	golang-etcd-server-dev node-typescript
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf libdevel-nytprof-perl time

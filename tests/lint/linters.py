@@ -101,16 +101,9 @@ def gofmt(paths, _new):
 
 
 def go_vet(paths, _new):
-    """One at a time, because each file is a program. vet needs the sources of all imports, and `make bench` installs etcd's."""
+    """One at a time, because each file is a program. vet needs the sources of all imports, also of etcd's client."""
     go = ["env", "GO111MODULE=off", "GOPATH=/usr/share/gocode", f"GOCACHE={ROOT}/build/go", "go"]
-    findings = []
-    for path in paths:
-        found = findings_of(*go, "vet", path)
-        if found and 'cannot find package "go.etcd.io/etcd/clientv3"' in found[0]:
-            print(f"# go-vet leaves out {path}: golang-etcd-server-dev is not installed")
-        else:
-            findings += found
-    return findings
+    return [finding for path in paths for finding in findings_of(*go, "vet", path)]
 
 
 def tsc(paths, _new):
