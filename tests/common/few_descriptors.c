@@ -1,6 +1,6 @@
 #include "tests/common/few_descriptors.h"
 
-#include "worker/replica/maintenance/window_dir.h"
+#include "worker/replica/state/window_dir.h"
 
 static enum err open_unless_of_window(
     struct disk *disk, const char *path, enum disk_open how, struct disk_file **out)

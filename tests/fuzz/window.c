@@ -4,7 +4,7 @@
 #include "common/crc.h"
 #include "tests/common/fake_disk.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/replica/maintenance/window_files.h"
+#include "worker/replica/state/window_files.h"
 
 /*
  * The files of the window. The input is the state's revision, the memory limit, and a list of files. Each is a base and a

@@ -3,7 +3,7 @@
 #include "tests/common/mem_table.h"
 #include "tests/sim/universe.h"
 #include "worker/kv/image/image.h"
-#include "worker/replica/snapshot/scan.h"
+#include "worker/replica/state/scan.h"
 
 /* Beyond the credit there is one slice at most, and a record in it may be long. */
 #define BEYOND_BYTES ((int64_t)(SCAN_SLICE_BYTES + IMAGE_FRAME_BYTES + KV_VALUE_BYTES_MAX))

@@ -2,7 +2,7 @@
 
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/universe.h"
-#include "worker/replica/maintenance/purger.h"
+#include "worker/replica/state/purger.h"
 
 /* What the nemesis does to processes, their machines and their disks. */
 

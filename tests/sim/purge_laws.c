@@ -7,7 +7,7 @@
 #include "tests/sim/universe.h"
 #include "worker/kv/state.h"
 #include "worker/replica/base/context.h"
-#include "worker/replica/maintenance/purger.h"
+#include "worker/replica/state/purger.h"
 
 /* A key may have had the same value again later. */
 static bool is_compacted_value(

@@ -3,7 +3,7 @@
 
 #include "tests/sim/access_laws.h"
 #include "tests/sim/universe.h"
-#include "worker/replica/apply_entry.h"
+#include "worker/replica/state/apply_entry.h"
 #include "worker/kv/txn/allowance.h"
 #include "worker/kv/record.h"
 

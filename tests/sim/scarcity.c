@@ -4,7 +4,7 @@
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/universe.h"
 #include "worker/kv/txn/allowance.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/base/space.h"
 #include "worker/replica/requests/room.h"
 
 #define COST_MAX ((uint64_t)6 << 20)

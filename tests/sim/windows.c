@@ -10,7 +10,7 @@
 #include "worker/replica/base/context.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/state.h"
-#include "worker/replica/maintenance/window_saver.h"
+#include "worker/replica/state/window_saver.h"
 
 /* A window may need twice the bytes of its keys and old values, because its blocks have unused ends. In addition it may need
  * this much for each change, and this much once. */

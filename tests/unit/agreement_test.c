@@ -23,7 +23,7 @@
 #include "common/report/status.h"
 #include "worker/replica/base/context.h"
 #include "worker/replica/agreement.h"
-#include "worker/replica/snapshot/scan.h"
+#include "worker/replica/state/scan.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define EVERY ALONE_HASH_EVERY

@@ -2,8 +2,8 @@
  * The window's archive and times of day. Random writes go to a state whose past lies mostly in segments, to a twin that has it all
  * in memory, and to a model that has every key at every revision.
  *
- * links: worker/kv/ worker/replica/maintenance/segment_files.c worker/replica/maintenance/window_files.c
- *	worker/replica/maintenance/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c
+ * links: worker/kv/ worker/replica/state/segment_files.c worker/replica/state/window_files.c
+ *	worker/replica/state/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c
  *	tests/common/mem_table.c tests/common/kv_drive.c tests/unit/kept_log.c common/buf.c common/crc.c common/os/disk.c common/err.c
  *	common/mem.c common/random.c common/wire.c -lxxhash
  */
@@ -22,8 +22,8 @@
 #include "tests/unit/kept_log.h"
 #include "worker/kv/record.h"
 #include "worker/kv/state.h"
-#include "worker/replica/maintenance/segment_files.h"
-#include "worker/replica/maintenance/window_files.h"
+#include "worker/replica/state/segment_files.h"
+#include "worker/replica/state/window_files.h"
 
 #define KEYS 30
 #define REVISIONS 400

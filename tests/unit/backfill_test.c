@@ -1,7 +1,7 @@
 /*
  * A state that came by an image fetches the past of the one that has made it. The two put different values into files.
  *
- * links: worker/kv/ worker/store/value_dir.c worker/replica/maintenance/segment_files.c worker/replica/maintenance/window_dir.c
+ * links: worker/kv/ worker/store/value_dir.c worker/replica/state/segment_files.c worker/replica/state/window_dir.c
  *	tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c tests/common/fake_disk.c tests/unit/kept_log.c
  *	common/buf.c common/crc.c common/os/disk.c common/err.c common/mem.c common/random.c common/wire.c tests/common/image_copy.c
  *	tests/common/kv_random.c -lxxhash
@@ -20,8 +20,8 @@
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/history/floor.h"
 #include "worker/kv/history/window.h"
-#include "worker/replica/maintenance/segment_files.h"
-#include "worker/replica/maintenance/window_dir.h"
+#include "worker/replica/state/segment_files.h"
+#include "worker/replica/state/window_dir.h"
 
 #define MEMORY ((uint64_t)256 * 1024) /* so a segment has 4 KiB of revisions */
 #define EPOCH_MS UINT64_C(1800000000000)

@@ -22,7 +22,7 @@
 #include "tests/common/replica_alone.h"
 #include "worker/kv/image/image.h"
 #include "worker/replica/base/context.h"
-#include "worker/replica/snapshot/scan.h"
+#include "worker/replica/state/scan.h"
 
 #define CLIENT 1
 #define VALUE_BYTES ((size_t)100 * 1024)

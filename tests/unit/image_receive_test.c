@@ -22,7 +22,7 @@
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "worker/kv/image/image.h"
-#include "worker/replica/maintenance/rebuild.h"
+#include "worker/replica/state/rebuild.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define KEYS 300

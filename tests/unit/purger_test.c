@@ -17,7 +17,7 @@
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "worker/kv/feature.h"
-#include "worker/replica/maintenance/purger.h"
+#include "worker/replica/state/purger.h"
 
 #define MIB ((uint64_t)1024 * 1024)
 #define PLENTY (1000 * MIB)

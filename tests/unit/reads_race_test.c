@@ -2,11 +2,11 @@
  * Reads that the state lane leaves undone while the loop makes room for results. The lane's thread and the loop's meet
  * at a fixed point, so reads.c is compiled into this file.
  *
- * links: worker/raft/ worker/log/ worker/kv/ worker/replica/base/ worker/replica/datadir/ worker/replica/maintenance/
+ * links: worker/raft/ worker/log/ worker/kv/ worker/replica/base/ worker/replica/datadir/ worker/replica/log/ worker/replica/state/
  *	worker/replica/members/ worker/replica/snapshot/
- *	worker/replica/agreement.c worker/replica/apply.c worker/replica/apply_entry.c worker/replica/client.c
+ *	worker/replica/agreement.c worker/replica/apply.c worker/replica/client.c
  *	worker/replica/gauges.c worker/replica/local.c worker/replica/persist.c worker/replica/replica.c
- *	worker/replica/route.c worker/replica/start.c worker/replica/state_hashes.c worker/replica/status.c
+ *	worker/replica/route.c worker/replica/start.c worker/replica/status.c
  *	worker/replica/requests/charges.c worker/replica/requests/lag.c worker/replica/requests/room.c
  *	worker/replica/requests/answer.c worker/replica/requests/attempt.c worker/replica/requests/forward.c worker/replica/requests/health.c
  *	worker/replica/requests/pending.c worker/replica/requests/proposal.c worker/replica/requests/redirect.c worker/replica/requests/relay.c

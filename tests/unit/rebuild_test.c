@@ -17,8 +17,8 @@
 #include "tests/common/mem_table.h"
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
-#include "worker/replica/maintenance/maintenance.h"
-#include "worker/replica/maintenance/rebuild.h"
+#include "worker/replica/state/maintenance.h"
+#include "worker/replica/state/rebuild.h"
 
 #define MIB ((uint64_t)1024 * 1024)
 #define KEYS 12

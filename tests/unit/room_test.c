@@ -15,7 +15,7 @@
 
 #include "common/report/log.h"
 #include "tests/common/replica_alone.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/base/space.h"
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/charges.h"
 

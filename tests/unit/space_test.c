@@ -18,7 +18,7 @@
 #include "common/report/log.h"
 #include "tests/common/replica_alone.h"
 #include "worker/log/wal.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/base/space.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define MIB ((uint64_t)1024 * 1024)

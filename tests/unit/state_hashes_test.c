@@ -1,7 +1,7 @@
 /*
  * Points of agreement: whose state is right is told by a majority of all voters, whoever speaks when.
  *
- * links: worker/replica/state_hashes.c worker/raft/quorum.c
+ * links: worker/replica/base/state_hashes.c worker/raft/quorum.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "worker/replica/state_hashes.h"
+#include "worker/replica/base/state_hashes.h"
 
 /* Hashes of states. */
 #define X 1

@@ -21,7 +21,7 @@
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "worker/kv/state.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/base/space.h"
 #include "worker/store/value_dir.h"
 
 #define MIB ((uint64_t)1024 * 1024)

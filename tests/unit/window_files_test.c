@@ -1,6 +1,6 @@
 /*
- * links: worker/kv/ worker/replica/maintenance/window_files.c
- *	worker/replica/maintenance/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c common/crc.c common/mem.c common/buf.c
+ * links: worker/kv/ worker/replica/state/window_files.c
+ *	worker/replica/state/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c common/crc.c common/mem.c common/buf.c
  *	common/wire.c common/random.c common/os/disk.c common/err.c tests/unit/kept_log.c -lxxhash
  */
 #include <setjmp.h>
@@ -12,7 +12,7 @@
 
 #include "tests/common/fake_disk.h"
 #include "tests/common/few_descriptors.h"
-#include "worker/replica/maintenance/window_files.h"
+#include "worker/replica/state/window_files.h"
 
 #define FIRST "window/0000000000000001"
 #define SECOND "window/0000000000000006" /* a file takes five revisions */

@@ -15,8 +15,8 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/common/replica_alone.h"
-#include "worker/replica/maintenance/maintenance.h"
-#include "worker/replica/maintenance/write_behind.h"
+#include "worker/replica/state/maintenance.h"
+#include "worker/replica/state/write_behind.h"
 
 #define BEHIND_MS 200
 

@@ -7,7 +7,7 @@
 
 #include "common/report/log.h"
 #include "worker/offline/recover.h"
-#include "worker/replica/apply_entry.h"
+#include "worker/replica/state/apply_entry.h"
 #include "worker/worker.h"
 
 /*

@@ -7,8 +7,8 @@
 #include "worker/replica/base/work.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/snapshot/image_send.h"
-#include "worker/replica/snapshot/scan.h"
-#include "worker/replica/maintenance/write_behind.h"
+#include "worker/replica/state/scan.h"
+#include "worker/replica/state/write_behind.h"
 
 #define HASH_EVERY 65536
 

@@ -2,7 +2,7 @@
 #define WORKER_REPLICA_AGREEMENT_H
 
 #include "worker/replica/base/context.h"
-#include "worker/replica/state_hashes.h"
+#include "worker/replica/base/state_hashes.h"
 
 /*
  * Compares the states of all members. Each node notes the hash of its state at every multiple of `hash_every`, and at

@@ -4,14 +4,14 @@
 #include <stdlib.h>
 
 #include "common/report/log.h"
-#include "worker/replica/base/leader_clock.h"
+#include "worker/replica/state/leader_clock.h"
 #include "worker/replica/base/work.h"
-#include "worker/replica/apply_entry.h"
+#include "worker/replica/state/apply_entry.h"
 #include "worker/kv/txn/allowance.h"
 #include "worker/kv/lease/locks.h"
 #include "worker/kv/lease/timers.h"
 #include "worker/replica/agreement.h"
-#include "worker/replica/state_hashes.h"
+#include "worker/replica/base/state_hashes.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/charges.h"
@@ -23,12 +23,12 @@
 #include "worker/replica/requests/watch.h"
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/snapshot/image_send.h"
-#include "worker/replica/snapshot/scan.h"
-#include "worker/replica/maintenance/compaction.h"
-#include "worker/replica/maintenance/maintenance.h"
-#include "worker/replica/maintenance/retention.h"
-#include "worker/replica/maintenance/space.h"
-#include "worker/replica/maintenance/write_behind.h"
+#include "worker/replica/state/scan.h"
+#include "worker/replica/log/compaction.h"
+#include "worker/replica/state/maintenance.h"
+#include "worker/replica/state/retention.h"
+#include "worker/replica/base/space.h"
+#include "worker/replica/state/write_behind.h"
 
 struct applier {
 	struct entries waiting; /* committed, and behind r->submitted: the first has not found space yet */

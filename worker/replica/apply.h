@@ -6,7 +6,7 @@
 /*
  * The state lane applies committed entries in order. All entries of a turn are committed in one transaction, together
  * with the applied index. The lane also answers reads (requests/reads.c) and reads slices of an image
- * (snapshot/scan.c).
+ * (state/scan.c).
  */
 void apply_init(struct replica *r);
 void apply_fini(struct replica *r);

@@ -8,7 +8,7 @@
 #include "worker/replica/status.h"
 #include "worker/replica/requests/pending.h"
 #include "worker/replica/requests/throttle.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/base/space.h"
 
 struct gauges {
 	struct metrics *own; /* used if the caller passed no metrics */

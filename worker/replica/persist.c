@@ -8,8 +8,8 @@
 #include "worker/replica/apply.h"
 #include "worker/replica/requests/room.h"
 #include "worker/replica/snapshot/image_receive.h"
-#include "worker/replica/maintenance/maintenance.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/state/maintenance.h"
+#include "worker/replica/base/space.h"
 
 #define MARK_CLEAN_MS 50
 

@@ -15,7 +15,7 @@
 #include "worker/replica/requests/relay.h"
 #include "worker/replica/requests/throttle.h"
 #include "worker/replica/requests/transfer.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/base/space.h"
 
 static void route_write(struct replica *r, struct pending *p, const struct raft_view *v)
 {

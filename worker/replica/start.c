@@ -5,7 +5,7 @@
 
 #include "common/report/log.h"
 #include "worker/replica/base/feature_level.h"
-#include "worker/replica/base/log_files.h"
+#include "worker/replica/log/log_files.h"
 #include "worker/kv/access/principals.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/removal.h"
@@ -16,9 +16,9 @@
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/request.h"
-#include "worker/replica/snapshot/scan.h"
-#include "worker/replica/maintenance/maintenance.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/state/scan.h"
+#include "worker/replica/state/maintenance.h"
+#include "worker/replica/base/space.h"
 
 #define MESSAGE_BYTES_MAX (512 * 1024)
 #define WINDOW_BYTES_MAX (8 * 1024 * 1024)

@@ -7,8 +7,8 @@
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/kv/access/principals.h"
-#include "worker/replica/maintenance/collection.h"
-#include "worker/replica/maintenance/purger.h"
+#include "worker/replica/state/collector_driver.h"
+#include "worker/replica/state/purger.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
 #include "worker/replica/members/other_clusters.h"
@@ -16,7 +16,7 @@
 #include "worker/replica/agreement.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/health.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/base/space.h"
 
 enum node_role status_role(const struct replica *r, const struct raft_view *v)
 {

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "worker/replica/base/log_files.h"
+#include "worker/replica/log/log_files.h"
 #include "worker/replica/base/work.h"
 
 struct form_work {

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <sys/param.h>
 
-#include "worker/replica/maintenance/rebuild.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/state/rebuild.h"
+#include "worker/replica/base/space.h"
 
 /* Encodes into the final blob, which log, peers and state share. Encoding into a buffer would copy each value once
  * more. */

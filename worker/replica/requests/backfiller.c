@@ -8,11 +8,11 @@
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/history/window.h"
 #include "worker/replica/base/work.h"
-#include "worker/replica/maintenance/collection.h"
-#include "worker/replica/maintenance/maintenance.h"
-#include "worker/replica/maintenance/retention.h"
-#include "worker/replica/maintenance/space.h"
-#include "worker/replica/maintenance/write_behind.h"
+#include "worker/replica/state/collector_driver.h"
+#include "worker/replica/state/maintenance.h"
+#include "worker/replica/state/retention.h"
+#include "worker/replica/base/space.h"
+#include "worker/replica/state/write_behind.h"
 #include "worker/replica/requests/request.h"
 
 /* Requests wait while excerpts are read or stored, so they come in small pieces, with pauses. */

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/base/space.h"
 #include "worker/replica/requests/attempt.h"
 
 #define ASK_MS 100 /* between two questions of a full node */

@@ -7,7 +7,7 @@
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/room.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/base/space.h"
 
 bool proposal_is_vain(const struct replica *r, struct span left)
 {

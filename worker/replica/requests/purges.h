@@ -4,7 +4,7 @@
 #include "worker/replica/base/context.h"
 
 /*
- * REQUEST_PURGE and REQUEST_DEFRAGMENT begin a purge of this node (maintenance/purger.h). Their answer is its status, when the purge
+ * REQUEST_PURGE and REQUEST_DEFRAGMENT begin a purge of this node (state/purger.h). Their answer is its status, when the purge
  * has ended, or after a few seconds while it goes on.
  */
 void purges_init(struct replica *r);

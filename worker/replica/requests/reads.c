@@ -7,7 +7,7 @@
 
 #include "common/report/log.h"
 #include "worker/kv/history/window.h"
-#include "worker/replica/base/leader_clock.h"
+#include "worker/replica/state/leader_clock.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"

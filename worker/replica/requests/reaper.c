@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "worker/replica/base/leader_clock.h"
+#include "worker/replica/state/leader_clock.h"
 #include "worker/replica/base/work.h"
 #include "worker/kv/lease/timers.h"
 #include "worker/replica/requests/attempt.h"

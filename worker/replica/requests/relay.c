@@ -2,7 +2,7 @@
 
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/nodes.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/base/space.h"
 #include "worker/replica/requests/forward.h"
 #include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/proposal.h"

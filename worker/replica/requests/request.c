@@ -10,7 +10,7 @@
 #include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/redirect.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/base/space.h"
 
 struct requests {
 	struct instant again_at; /* when to retry requests that could not be routed */

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "worker/replica/maintenance/collection.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/state/collector_driver.h"
+#include "worker/replica/base/space.h"
 #include "worker/replica/requests/charges.h"
 
 /* After a write that frees space, a checkpoint and the collector take about this long to give back what it has used. */

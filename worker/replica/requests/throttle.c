@@ -8,7 +8,7 @@
 #include "worker/replica/requests/forward.h"
 #include "worker/replica/requests/pending.h"
 #include "worker/replica/requests/proposal.h"
-#include "worker/replica/maintenance/compaction.h"
+#include "worker/replica/log/compaction.h"
 
 #define STEP_MS 20 /* how often waiting writes are checked */
 

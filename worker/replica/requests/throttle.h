@@ -4,7 +4,7 @@
 #include "worker/replica/base/context.h"
 
 /*
- * Slows down writes while the log exceeds its budget and the extra budget for images (maintenance/compaction.h). The
+ * Slows down writes while the log exceeds its budget and the extra budget for images (log/compaction.h). The
  * leader proposes writes at a rate that falls as the log grows, so that the image or checkpoint that prevents
  * compaction can finish. Writes wait in order and are not refused unless their time runs out. This node's own writes
  * wait in STAGE_HELD, forwarded ones in a separate list.

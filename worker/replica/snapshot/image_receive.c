@@ -9,9 +9,9 @@
 #include "worker/replica/base/lies.h"
 #include "worker/replica/base/work.h"
 #include "worker/kv/image/image.h"
-#include "worker/replica/maintenance/compaction.h"
-#include "worker/replica/maintenance/rebuild.h"
-#include "worker/replica/maintenance/space.h"
+#include "worker/replica/log/compaction.h"
+#include "worker/replica/state/rebuild.h"
+#include "worker/replica/base/space.h"
 
 /* How much is written between two syncs. A single sync at the end would take as long as the whole transfer. */
 #define SYNC_BYTES (64 * 1024 * 1024)

@@ -7,7 +7,7 @@
 
 #include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
-#include "worker/replica/snapshot/scan.h"
+#include "worker/replica/state/scan.h"
 
 #define PIECE_BYTES (64 * 1024)
 #define WINDOW_BYTES (8 * PIECE_BYTES)

@@ -1,0 +1,214 @@
+#include "worker/replica/state/collector_driver.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/report/log.h"
+#include "worker/kv/values/collector.h"
+#include "worker/kv/values/value_files.h"
+#include "worker/replica/base/work.h"
+#include "worker/replica/state/maintenance.h"
+#include "worker/replica/state/retention.h"
+#include "worker/replica/base/space.h"
+#include "worker/replica/state/write_behind.h"
+
+/* Requests wait while a step runs, and steps without a pause would take a core from them. */
+#define STEP_BYTES ((size_t)64 * 1024)
+#define STEP_MS 1
+#define LOOK_MS 100 /* while entries are applied */
+#define WAIT_MS 1000 /* while the window or a scan keeps files */
+
+struct collection {
+	struct work step;
+	bool busy; /* the step is on the lane */
+	struct instant at; /* of the next step */
+	uint64_t index; /* the applied index that the loop saw last */
+	const struct table *table; /* likewise; a rebuild leaves garbage without an entry */
+	struct collector_limits limits;
+	/* Results of the step: */
+	struct collector_progress progress;
+	struct buf removable;
+	uint64_t row_bytes, btree_bytes;
+	uint64_t misses; /* of the page cache, that no read has counted */
+	struct state_size size; /* for the loop, as of the last step */
+	uint64_t window_bytes; /* likewise: retired files and the archive */
+};
+
+struct removal_work {
+	struct work work;
+	struct table *table;
+	struct buf files; /* their numbers */
+};
+
+/* ---- on the maintenance lane ---- */
+
+static enum err run_value_removal(struct replica *r, struct work *work)
+{
+	struct removal_work *w = (struct removal_work *)work;
+	struct value_files *files = table_value_files(w->table);
+	/* Until the commit that has dropped them is durable, a crash could bring back rows that point into them. */
+	enum err e = table_flush(w->table);
+
+	(void)r;
+	for (struct reader numbers = reader_of(buf_bytes(&w->files)); e == ERR_OK && numbers.left > 0;)
+		e = files->ops->remove(files, wire_get_u64(&numbers));
+	return e;
+}
+
+static void free_value_removal(struct replica *r, struct work *work)
+{
+	buf_free(&((struct removal_work *)work)->files);
+	work_free(r, work);
+}
+
+static const struct work_kind removal_kind = { run_value_removal, NULL, free_value_removal, PART_STATE,
+	"the state" };
+
+/* ---- on the state lane ---- */
+
+static enum err run_collector_step(struct replica *r, struct work *w)
+{
+	struct collection *c = r->collection;
+	uint64_t before = kv_row_bytes(r->kv);
+	enum err e = collector_step(r->kv, &c->limits, &c->removable, &c->progress);
+
+	(void)w;
+	c->row_bytes = kv_row_bytes(r->kv) - before;
+	c->btree_bytes = kv_table_bytes(r->kv);
+	c->misses = kv_take_misses(r->kv);
+	if (c->progress.changed)
+		write_behind_note_own(r, c->progress.moved_bytes);
+	if (c->progress.salvaged != 0)
+		log_warnx(
+		    "no key has lost its value: the damaged value file is no longer used; check the disk "
+		    "file=values.%016" PRIx64,
+		    c->progress.salvaged);
+	retention_show(r);
+	return e;
+}
+
+/* ---- on the loop ---- */
+
+void collection_init(struct replica *r)
+{
+	r->collection = xcalloc(1, sizeof(*r->collection));
+	r->collection->at = r->now;
+	if (r->o.collector_bytes == 0)
+		r->o.collector_bytes = STEP_BYTES;
+}
+
+void collection_fini(struct replica *r)
+{
+	buf_free(&r->collection->removable);
+	free(r->collection);
+}
+
+static void want_collector_step(struct replica *r, int64_t ms)
+{
+	r->collection->at = instant_least(r->collection->at, instant_add(r->now, span_ms(ms)));
+}
+
+void collection_wake(struct replica *r)
+{
+	want_collector_step(r, STEP_MS);
+}
+
+/* r->table is the one that the step has seen, because the loop takes over the work of a lane in order. If it is replaced later,
+ * it is dropped on the same lane, after this work. */
+static void submit_value_removal(struct replica *r)
+{
+	struct removal_work *w = xcalloc(1, sizeof(*w));
+
+	w->table = r->table;
+	w->files = r->collection->removable;
+	r->collection->removable = (struct buf){ 0 };
+	work_submit(r->maintenance_lane, &removal_kind, &w->work);
+}
+
+static void show_values(struct replica *r)
+{
+	struct collection *c = r->collection;
+	const struct value_usage *u = &c->progress.usage;
+
+	metric_set(r->metrics->value_files_bytes, u->all);
+	metric_set(r->metrics->value_live_bytes, u->live);
+	c->window_bytes = u->retired + c->progress.archive_bytes;
+	metric_set(r->metrics->window_disk_bytes, c->window_bytes);
+	metric_add(r->metrics->value_moved_bytes_total, c->progress.moved_bytes);
+	metric_add(r->metrics->value_misses_total, c->misses);
+	c->size =
+	    (struct state_size){ c->btree_bytes + u->all, c->btree_bytes + u->live + u->retired, u->live };
+}
+
+struct state_size collection_state_size(const struct replica *r)
+{
+	return r->collection->size;
+}
+
+uint64_t collection_window_bytes(const struct replica *r)
+{
+	return r->collection->window_bytes;
+}
+
+static void take_collector_step(struct replica *r, struct work *w)
+{
+	struct collection *c = r->collection;
+	const struct collector_progress *p = &c->progress;
+
+	(void)w;
+	c->busy = false;
+	show_values(r);
+	if (c->removable.size > 0)
+		submit_value_removal(r);
+	if (p->changed) {
+		space_written(r, p->moved_bytes);
+		maintenance_note_rows(r, c->row_bytes);
+		maintenance_applied(r, false);
+	}
+	if (p->more || p->waits || c->window_bytes > 0)
+		want_collector_step(r, p->more ? STEP_MS : p->waits ? LOOK_MS : WAIT_MS);
+}
+
+static const struct work_kind collector_kind = { run_collector_step, take_collector_step, NULL, PART_STATE,
+	"the state" };
+
+/* A quarantined state is about to be replaced. */
+struct instant collection_deadline(const struct replica *r)
+{
+	if (r->collection->busy || r->quarantined != NULL || r->meta.level < FEATURE_LEVEL_VALUE_FILES ||
+	    table_value_files(r->table) == NULL)
+		return INSTANT_NEVER;
+	return r->collection->at;
+}
+
+/* Moved values may use the ballast, but not what a start needs. The other half is for the rows that point to them. */
+static struct collector_limits limit_collector(const struct replica *r)
+{
+	const struct space_view *s = space_of(r);
+	uint64_t space = s->seen.free + s->seen.held;
+
+	return (struct collector_limits){
+		.bytes = r->o.collector_bytes,
+		.retired_bytes = space_for_window(r, r->collection->window_bytes),
+		.room = space > s->marks.spent ? (space - s->marks.spent) / 2 : 0,
+		.pressed = s->left != RAFT_SPACE_ENOUGH,
+		.urgent = space_has_less_reserve(r, 2),
+	};
+}
+
+void collection_turn(struct replica *r)
+{
+	struct collection *c = r->collection;
+
+	if (c->index != r->meta.applied_index || c->table != r->table ||
+	    space_of(r)->left != RAFT_SPACE_ENOUGH)
+		want_collector_step(r, LOOK_MS);
+	c->index = r->meta.applied_index;
+	c->table = r->table;
+	if (!instant_passed(collection_deadline(r), r->now))
+		return;
+	c->limits = limit_collector(r);
+	c->at = INSTANT_NEVER;
+	c->busy = true;
+	work_submit(r->state_lane, &collector_kind, &c->step);
+}

@@ -1,0 +1,18 @@
+#include "worker/replica/state/leader_clock.h"
+
+#include "worker/kv/lease/timers.h"
+
+struct leader_clock leader_clock_read(const struct replica *r)
+{
+	if (!leads(r))
+		return (struct leader_clock){ 0 };
+	return (struct leader_clock){ raft_view(r->raft).term, raft_time_ms(r->raft, r->now), r->now };
+}
+
+void leader_clock_set(struct replica *r, const struct leader_clock *c)
+{
+	/* The loop's time is that of the turn's beginning. If the process was stopped since, a renewal may be younger. */
+	int64_t since_ms = c->term == 0 ? 0 : span_to_ms(instant_between(c->read, lane_now(r)));
+
+	kv_set_clock(r->kv, c->term, c->time_ms + (uint64_t)(since_ms > 0 ? since_ms : 0));
+}

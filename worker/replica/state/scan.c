@@ -1,0 +1,219 @@
+#include "worker/replica/state/scan.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "common/report/log.h"
+#include "worker/replica/base/work.h"
+#include "worker/kv/image/image.h"
+#include "worker/kv/tables.h"
+#include "worker/replica/state/maintenance.h"
+
+/* The state lane works in order. So a scan sees exactly the entries that were submitted before it, and a scan has
+ * ended before the next one begins. */
+
+struct scan {
+	struct scan_user *user; /* NULL: no scan is in progress */
+	uint64_t number; /* of this scan; results of earlier ones are dropped */
+	uint64_t index;
+	bool out; /* a slice was asked for and has not come back */
+	/* Used on the state lane only: */
+	struct image_scan *image;
+	struct table *aside;
+};
+
+struct scan_work {
+	struct work work;
+	uint64_t number, index; /* of the scan; the index that it sees */
+	uint64_t revision; /* that it sees */
+	uint64_t cluster; /* a copy, because a node without one may get one while the lane runs */
+	size_t bytes; /* the size that was asked for */
+	struct buf frames;
+	bool more; /* there is more to read */
+	bool spoilt; /* the scan can't go on */
+	struct table *aside; /* the table to drop */
+};
+
+/* ---- on the state lane ---- */
+
+/* An error of the scratch table ends only the scan. It must not end the node. */
+static enum err run_scan_begin(struct replica *r, struct work *work)
+{
+	struct scan_work *w = (struct scan_work *)work;
+	struct scan *s = r->scan;
+	enum err e = tables_scratch(r->env.tables, &s->aside);
+
+	if ((w->spoilt = e != ERR_OK))
+		return ERR_OK;
+	w->revision = kv_meta(r->kv)->revision;
+	e = image_scan_begin(&s->image, r->kv, s->aside, w->cluster);
+	assert(e != ERR_OK || image_scan_index(s->image) == w->index);
+	return e;
+}
+
+static enum err run_slice(struct replica *r, struct work *work)
+{
+	struct scan_work *w = (struct scan_work *)work;
+	struct image_scan *s = r->scan->image;
+	enum err e;
+
+	/* run_scan_begin() has failed. */
+	if (s == NULL)
+		return ERR_OK;
+	e = image_scan_read(s, w->bytes, &w->frames, &w->more);
+	if (image_scan_differs(s)) {
+		log_errorx("the state is damaged reason=\"the records of a backup or an image do not add up "
+			   "to the state hash\"");
+		metric_add(r->metrics->scrub_failures_total, 1);
+		return ERR_DAMAGED;
+	}
+	w->spoilt = image_scan_is_spoilt(s);
+	return w->spoilt ? ERR_OK : e;
+}
+
+/* Another lane drops the scratch table, because that may take long. */
+static enum err run_end(struct replica *r, struct work *work)
+{
+	struct scan *s = r->scan;
+
+	image_scan_end(s->image);
+	((struct scan_work *)work)->aside = s->aside;
+	s->image = NULL;
+	s->aside = NULL;
+	return ERR_OK;
+}
+
+/* ---- on the loop ---- */
+
+/* Returns false if nobody needs the result any more, or if the scan can't go on. */
+static bool is_good(struct replica *r, const struct scan_work *w)
+{
+	if (r->scan->user == NULL || w->number != r->scan->number)
+		return false;
+	if (w->spoilt)
+		scan_break(r, "records that changed during the scan could not be saved");
+	return !w->spoilt;
+}
+
+static void take_begin(struct replica *r, struct work *work)
+{
+	struct scan_work *w = (struct scan_work *)work;
+	struct scan_user *u = r->scan->user;
+
+	if (is_good(r, w) && u->begun != NULL)
+		u->begun(r, u, w->revision);
+}
+
+static void take_slice(struct replica *r, struct work *work);
+
+static void take_end(struct replica *r, struct work *work)
+{
+	struct scan_work *w = (struct scan_work *)work;
+
+	maintenance_drop(r, w->aside);
+	w->aside = NULL;
+}
+
+static void free_scan_work(struct replica *r, struct work *work)
+{
+	struct scan_work *w = (struct scan_work *)work;
+
+	tables_drop(r->env.tables, w->aside);
+	buf_free(&w->frames);
+	free(w);
+}
+
+static const struct work_kind begin_kind = { run_scan_begin, take_begin, free_scan_work, PART_STATE,
+	"the state" };
+static const struct work_kind slice_kind = { run_slice, take_slice, free_scan_work, PART_STATE, "the state" };
+static const struct work_kind end_kind = { run_end, take_end, free_scan_work, PART_STATE, "the state" };
+
+static void submit_scan(struct replica *r, const struct work_kind *kind, size_t bytes)
+{
+	struct scan_work *w = xcalloc(1, sizeof(*w));
+
+	w->number = r->scan->number;
+	w->index = r->scan->index;
+	w->cluster = r->identity.cluster;
+	w->bytes = bytes;
+	work_submit(r->state_lane, kind, &w->work);
+}
+
+void scan_init(struct replica *r)
+{
+	r->scan = xcalloc(1, sizeof(*r->scan));
+}
+
+bool scan_begin(struct replica *r, struct scan_user *u)
+{
+	struct scan *s = r->scan;
+
+	if (s->user != NULL)
+		return false;
+	s->user = u;
+	s->number++;
+	/* When the lane gets to this scan, it will have applied exactly these entries. */
+	s->index = r->submitted;
+	s->out = false;
+	submit_scan(r, &begin_kind, 0);
+	return true;
+}
+
+uint64_t scan_index(const struct replica *r)
+{
+	assert(r->scan->user != NULL);
+	return r->scan->index;
+}
+
+void scan_want(struct replica *r, struct scan_user *u, size_t bytes)
+{
+	assert(r->scan->user == u && bytes > 0);
+	if (r->scan->out)
+		return;
+	r->scan->out = true;
+	submit_scan(r, &slice_kind, bytes < SCAN_SLICE_BYTES ? bytes : SCAN_SLICE_BYTES);
+}
+
+static void leave_scan(struct replica *r)
+{
+	submit_scan(r, &end_kind, 0);
+	r->scan->user = NULL;
+}
+
+void scan_end(struct replica *r, struct scan_user *u)
+{
+	if (r->scan->user == u)
+		leave_scan(r);
+}
+
+void scan_break(struct replica *r, const char *why)
+{
+	struct scan_user *u = r->scan->user;
+
+	if (u == NULL)
+		return;
+	/* Before broken() is called, which may begin another scan. */
+	leave_scan(r);
+	u->broken(r, u, why);
+}
+
+void scan_fini(struct replica *r)
+{
+	image_scan_end(r->scan->image);
+	tables_drop(r->env.tables, r->scan->aside);
+	free(r->scan);
+}
+
+static void take_slice(struct replica *r, struct work *work)
+{
+	struct scan_work *w = (struct scan_work *)work;
+	struct scan_user *u = r->scan->user;
+
+	if (!is_good(r, w))
+		return;
+	r->scan->out = false;
+	/* Before slice() is called, which may begin the next scan. */
+	if (!w->more)
+		leave_scan(r);
+	u->slice(r, u, buf_bytes(&w->frames), !w->more);
+}

@@ -1,0 +1,186 @@
+#include "worker/replica/state/write_behind.h"
+
+#include <stdlib.h>
+
+#include "worker/replica/base/work.h"
+#include "worker/kv/overlay.h"
+#include "worker/replica/state/window_saver.h"
+
+#define OVERLAY_BYTES_MAX (8 * 1024 * 1024)
+#define QUIET_MS 20 /* without a write */
+/* The loop asks for a step at intervals. Steps without a pause would take a core from the requests. */
+#define STEP_MS 1
+#define STEP_RECORDS 64
+/* The window's files get this much at a time, so that little is left for the commit. */
+#define WINDOW_STEP_BYTES (64 * 1024)
+#define POSTPONE_MS 500
+
+struct write_behind {
+	atomic_uint_least64_t committed; /* an index; the state lane sets it */
+	/* Used on the loop only: */
+	struct work step;
+	bool busy; /* the step is on the lane */
+	uint64_t seen_applied, seen_committed;
+	struct instant quiet_at, due_at; /* the next step is at the earlier one */
+	/* Used on the state lane only: */
+	uint64_t bytes, window_bytes; /* applied since the last commit; since the window was saved */
+	size_t owed; /* how many records to drain at the end of this turn */
+	bool urgent;
+	struct instant postponed_until; /* of the commit, for lack of a descriptor */
+};
+
+/* ---- on the state lane ---- */
+
+void write_behind_restart(struct replica *r)
+{
+	/* A full disk must still take the dirty records, and its reserve depends on the size of a segment. */
+	uint64_t bytes = r->o.segment_bytes / 4;
+
+	overlay_set_memory(
+	    kv_overlay(r->kv), bytes < OVERLAY_BYTES_MAX ? bytes : OVERLAY_BYTES_MAX, r->env.seed);
+	atomic_store(&r->write_behind->committed, kv_meta(r->kv)->applied_index);
+}
+
+static void count_uncommitted(struct replica *r, size_t bytes)
+{
+	struct write_behind *b = r->write_behind;
+
+	b->bytes += bytes;
+	b->owed += b->bytes > r->o.segment_bytes / 2;
+	b->urgent |= b->bytes > r->o.segment_bytes || r->o.write_behind.ns == 0;
+}
+
+void write_behind_note(struct replica *r, size_t bytes, const struct kv_changes *changes)
+{
+	struct write_behind *b = r->write_behind;
+	size_t replaced = 0;
+
+	for (size_t i = 0; i < kv_changes_count(changes); i++) {
+		struct kv_change c = kv_changes_at(changes, i);
+
+		replaced += c.key.size + c.old_record.size;
+		b->urgent |= c.table == TABLE_MEMBERS || c.table == TABLE_SETTINGS || c.table == TABLE_ACCESS;
+	}
+	/* A small entry may delete much, and the store's log keeps all of that until the commit. */
+	count_uncommitted(r, bytes > replaced ? bytes : replaced);
+	b->window_bytes += replaced;
+}
+
+/* If entries wait for a commit, theirs comes soon. Otherwise none would. */
+void write_behind_note_own(struct replica *r, size_t bytes)
+{
+	r->write_behind->urgent |= r->write_behind->bytes == 0;
+	count_uncommitted(r, bytes);
+}
+
+enum err write_behind_commit(struct replica *r)
+{
+	struct write_behind *b = r->write_behind;
+	enum err e;
+
+	if ((e = window_saver_sync(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
+		return e;
+	b->bytes = b->window_bytes = b->owed = 0;
+	b->urgent = false;
+	atomic_store(&b->committed, kv_meta(r->kv)->applied_index);
+	return ERR_OK;
+}
+
+/* A commit waits until the window has a descriptor for its file. If too much is applied meanwhile, the worker ends instead, and
+ * the next one applies that again. Either way the past is kept. */
+static enum err commit_or_postpone(struct replica *r)
+{
+	struct write_behind *b = r->write_behind;
+	bool may_wait = b->bytes <= r->o.segment_bytes;
+	enum err e;
+
+	if (may_wait && window_saver_is_behind(r) && !instant_passed(b->postponed_until, lane_now(r)))
+		return ERR_OK;
+	if ((e = write_behind_commit(r)) != ERR_NO_RESOURCES || !may_wait || !window_saver_is_behind(r))
+		return e;
+	b->postponed_until = instant_add(lane_now(r), span_ms(POSTPONE_MS));
+	return ERR_OK;
+}
+
+enum err write_behind_finish(struct replica *r)
+{
+	struct write_behind *b = r->write_behind;
+	bool more = true;
+	enum err e;
+
+	if (b->owed > 0 && (e = overlay_drain(kv_overlay(r->kv), b->owed, &more)) != ERR_OK)
+		return e;
+	b->owed = 0;
+	if (b->urgent || !more)
+		return commit_or_postpone(r);
+	if (b->window_bytes < WINDOW_STEP_BYTES)
+		return ERR_OK;
+	b->window_bytes = 0;
+	return window_saver_append(r);
+}
+
+static enum err run_drain_step(struct replica *r, struct work *w)
+{
+	(void)w;
+	if (r->write_behind->bytes > 0)
+		r->write_behind->owed += STEP_RECORDS;
+	return ERR_OK;
+}
+
+/* ---- on the loop ---- */
+
+void write_behind_init(struct replica *r)
+{
+	r->write_behind = xcalloc(1, sizeof(*r->write_behind));
+	r->write_behind->quiet_at = r->write_behind->due_at = INSTANT_NEVER;
+}
+
+void write_behind_fini(struct replica *r)
+{
+	free(r->write_behind);
+}
+
+/* The lane may have gone on to another table. It has then committed all that it applied to this one. */
+uint64_t write_behind_committed(const struct replica *r)
+{
+	uint64_t index = atomic_load(&r->write_behind->committed);
+
+	return index < r->meta.applied_index ? index : r->meta.applied_index;
+}
+
+static void take_drain_step(struct replica *r, struct work *w)
+{
+	(void)w;
+	r->write_behind->busy = false;
+}
+
+static const struct work_kind drain_kind = { run_drain_step, take_drain_step, NULL, PART_STATE, "the state" };
+
+bool write_behind_turn(struct replica *r)
+{
+	struct write_behind *b = r->write_behind;
+	uint64_t committed = write_behind_committed(r), applied = r->meta.applied_index;
+	bool has_committed = committed != b->seen_committed;
+
+	if (has_committed || committed == applied)
+		b->quiet_at = b->due_at = INSTANT_NEVER;
+	if (committed < applied && (has_committed || applied != b->seen_applied)) {
+		b->quiet_at = instant_add(r->now, span_ms(QUIET_MS));
+		b->due_at = instant_least(b->due_at, instant_add(r->now, r->o.write_behind));
+	}
+	b->seen_committed = committed;
+	b->seen_applied = applied;
+	if (instant_passed(write_behind_deadline(r), r->now)) {
+		b->quiet_at = b->due_at = instant_add(r->now, span_ms(STEP_MS));
+		b->busy = true;
+		work_submit(r->state_lane, &drain_kind, &b->step);
+	}
+	return has_committed;
+}
+
+struct instant write_behind_deadline(const struct replica *r)
+{
+	const struct write_behind *b = r->write_behind;
+
+	return b->busy ? INSTANT_NEVER : instant_least(b->quiet_at, b->due_at);
+}

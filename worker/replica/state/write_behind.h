@@ -1,0 +1,36 @@
+#ifndef WORKER_REPLICA_STATE_WRITE_BEHIND_H
+#define WORKER_REPLICA_STATE_WRITE_BEHIND_H
+
+#include "worker/replica/base/context.h"
+
+/*
+ * Decides when the state commits what it has applied (docs/decisions/0036). The log has every entry, so a crash before
+ * the commit costs only time. The state commits
+ * - when writes pause, or [state] write_behind has passed, or half a segment of the log is applied: in steps;
+ * - when members, settings or principals have changed: at once, because a node needs these before it has a leader.
+ */
+void write_behind_init(struct replica *r);
+void write_behind_fini(struct replica *r);
+
+/* --- for the state lane, or while it does not run --- */
+
+/* r->kv is new, and has nothing uncommitted. */
+void write_behind_restart(struct replica *r);
+/* An entry of this size was applied, with these changes. */
+void write_behind_note(struct replica *r, size_t bytes, const struct kv_changes *changes);
+/* The node has changed its state without an entry, and written this many bytes for that. */
+void write_behind_note_own(struct replica *r, size_t bytes);
+/* Call it at the end of each turn of the lane. Errors are the table's. */
+enum err write_behind_finish(struct replica *r);
+/* Commits everything now. Call it before any function of kv.h that commits. */
+enum err write_behind_commit(struct replica *r);
+
+/* --- for the loop --- */
+
+/* An index up to which r->table has committed all entries. */
+uint64_t write_behind_committed(const struct replica *r);
+/* Call it once a turn. Returns true if the state has committed since the last call. */
+bool write_behind_turn(struct replica *r);
+struct instant write_behind_deadline(const struct replica *r);
+
+#endif
