@@ -4,11 +4,9 @@
 #include <stdlib.h>
 
 #include "common/report/log.h"
-#include "worker/replica/base/work.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/snapshot/image_send.h"
-#include "worker/replica/state/scan.h"
-#include "worker/replica/state/write_behind.h"
+#include "worker/replica/state/state.h"
 
 #define HASH_EVERY 65536
 
@@ -59,42 +57,11 @@ static void take_out_of_use(struct replica *r, struct bytes why)
 	log_errorx("%s", r->quarantined);
 }
 
-/* Writes the quarantine mark into the state, so that the next start of this node doesn't trust the state either. */
-struct mark_work {
-	struct work work;
-	struct blob *why;
-};
-
-static enum err run_mark(struct replica *r, struct work *work)
-{
-	enum err e = write_behind_commit(r);
-
-	return e != ERR_OK ? e : kv_quarantine(r->kv, blob_bytes(((struct mark_work *)work)->why));
-}
-
 /* Only when the mark is durable: a quarantined core lets the log be compacted beyond what the state has applied, and
  * without the mark the next start would report that as damage. */
-static void take_mark(struct replica *r, struct work *work)
+static void on_marked(struct replica *r)
 {
-	(void)work;
 	raft_quarantine(r->raft, r->now);
-}
-
-static void free_mark(struct replica *r, struct work *work)
-{
-	(void)r;
-	blob_unref(((struct mark_work *)work)->why);
-	free(work);
-}
-
-static const struct work_kind mark_kind = { run_mark, take_mark, free_mark, PART_STATE, "the state" };
-
-static void mark_state(struct replica *r, const char *why)
-{
-	struct mark_work *w = xcalloc(1, sizeof(*w));
-
-	w->why = blob_new(bytes_text(why));
-	work_submit(r->state_lane, &mark_kind, &w->work);
 }
 
 static void quarantine(struct replica *r, const struct state_hash *mine, const struct state_hash *right)
@@ -105,7 +72,8 @@ static void quarantine(struct replica *r, const struct state_hash *mine, const s
 
 	/* The flag first: from this call on nobody is answered from this state, though the mark is not durable yet. */
 	take_out_of_use(r, bytes_text(why));
-	mark_state(r, why);
+	/* The next start of this node must not trust the state either. */
+	marks_quarantine(r, why, on_marked);
 	/* A backup or image of this state would spread the error. */
 	scan_break(r, "this node's state is not trusted any more");
 	request_lose_state(r, "this node's state is not trusted any more");
@@ -114,9 +82,11 @@ static void quarantine(struct replica *r, const struct state_hash *mine, const s
 
 void agreement_open(struct replica *r)
 {
-	r->agreement->copy = kv_is_copy(r->kv);
-	if (kv_quarantined(r->kv) != NULL)
-		take_out_of_use(r, bytes_text(kv_quarantined(r->kv)));
+	struct state_marks marks = marks_read(r);
+
+	r->agreement->copy = marks.is_copy;
+	if (marks.quarantined != NULL)
+		take_out_of_use(r, bytes_text(marks.quarantined));
 }
 
 void agreement_replacing(struct replica *r)
@@ -138,24 +108,13 @@ void agreement_replaced(struct replica *r)
 	log_info("this node's state is trusted again: it was replaced by another member's state");
 }
 
-/* Confirming commits the entries of this turn, so the window's files come first. */
-static enum err run_confirm(struct replica *r, struct work *work)
-{
-	enum err e = write_behind_commit(r);
-
-	(void)work;
-	return e != ERR_OK ? e : kv_confirm(r->kv);
-}
-
-static const struct work_kind confirm_kind = { run_confirm, NULL, work_free, PART_STATE, "the state" };
-
 /* From now on the reports of this node count as an independent witness. The undecided hashes are reported again,
  * because the leader has them as a copy's. */
 static void confirm_state(struct replica *r)
 {
 	r->agreement->copy = false;
 	r->agreement->say_at = r->now;
-	work_submit(r->state_lane, &confirm_kind, xcalloc(1, sizeof(struct work)));
+	marks_confirm(r);
 }
 
 static void compare_hash(struct replica *r, uint64_t index)
@@ -284,11 +243,6 @@ static void ask_for_hashes(struct replica *r)
 	if (raft_propose(r->raft, ENTRY_NOOP, data, r->now, &pos) != ERR_OK)
 		log_debug("the states are compared at the next regular index only");
 	blob_unref(data);
-}
-
-bool agreement_is_due(const struct replica *r, const struct entry *e)
-{
-	return e->pos.index % r->o.hash_every == 0 || (e->type == ENTRY_NOOP && blob_bytes(e->data).size > 0);
 }
 
 /* ---- on followers ---- */

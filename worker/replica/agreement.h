@@ -15,8 +15,6 @@ void agreement_fini(struct replica *r);
 /* Call it when the state has been opened: a previous run of this node may have quarantined it. */
 void agreement_open(struct replica *r);
 
-/* Must the hash be noted after this entry? Called on the state lane. */
-bool agreement_is_due(const struct replica *r, const struct entry *e);
 /* This node's state had this hash at that index. */
 void agreement_note(struct replica *r, struct state_hash p);
 /* Call the first when an image is about to replace this node's state, the second when it has. */

@@ -15,10 +15,10 @@
 #include "worker/replica/requests/health.h"
 #include "worker/replica/requests/purges.h"
 #include "worker/replica/requests/lag.h"
-#include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/requests/waiters.h"
 #include "worker/replica/requests/watch.h"
+#include "worker/replica/requests/read_queues.h"
 
 /* Requests of a replica's clients. In the consensus worker these are the HTTP workers. */
 
@@ -190,7 +190,7 @@ void replica_forget(struct replica *r, uint32_t client)
 				pending_free(r->pendings, p);
 		}
 	answer_forget(r, client);
-	reads_forget(r, client);
+	read_queues_forget(r, client);
 	answer_streams_forget(r, client);
 	health_forget(r, client);
 	purges_forget(r, client);

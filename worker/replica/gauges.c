@@ -9,6 +9,8 @@
 #include "worker/replica/requests/pending.h"
 #include "worker/replica/requests/throttle.h"
 #include "worker/replica/base/space.h"
+#include "worker/replica/log/log_files.h"
+#include "worker/replica/state/state.h"
 
 struct gauges {
 	struct metrics *own; /* used if the caller passed no metrics */
@@ -81,8 +83,8 @@ void gauges_turn(struct replica *r)
 	metric_set(m->requests_in_flight, r->pendings->count);
 	metric_set(m->requests_in_flight_bytes, r->pendings->bytes);
 	metric_set(m->log_lane_jobs, work_count(r->log_lane));
-	metric_set(m->state_lane_jobs, work_count(r->state_lane));
-	metric_set(m->log_bytes, r->wal == NULL ? 0 : wal_disk_bytes(r->wal));
+	metric_set(m->state_lane_jobs, state_work_count(r));
+	metric_set(m->log_bytes, log_disk_bytes(r));
 	metric_set(m->writes_slowed, throttle_is_on(r));
 	metric_set(m->full, space->left != RAFT_SPACE_ENOUGH);
 	metric_set(m->quarantined, r->quarantined != NULL);

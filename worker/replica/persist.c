@@ -8,8 +8,8 @@
 #include "worker/replica/apply.h"
 #include "worker/replica/requests/room.h"
 #include "worker/replica/snapshot/image_receive.h"
-#include "worker/replica/state/maintenance.h"
 #include "worker/replica/base/space.h"
+#include "worker/replica/log/segments.h"
 
 #define MARK_CLEAN_MS 50
 
@@ -183,7 +183,7 @@ static void take_persist(struct replica *r, struct work *work)
 	if (w->install != NULL)
 		apply_image(r);
 	if (w->rebase)
-		maintenance_want(r, MAINTENANCE_SWEEP, span_ms(0));
+		segments_want_sweep(r);
 	/* Votes and acknowledgements leave only now: the sync has returned, so a crash can't undo them (§3.8). */
 	raft_persisted(r->raft, w->ticket, r->now);
 	release_promises(r, w->ticket);
@@ -191,7 +191,7 @@ static void take_persist(struct replica *r, struct work *work)
 		return;
 	entry_times_durable(r, w->entries.data[w->entries.count - 1].pos.index);
 	if (wal_spare(r->wal) == WAL_SPARE_DUE)
-		maintenance_want(r, MAINTENANCE_FILL, span_ms(0));
+		segments_want_fill(r);
 }
 
 static void free_persist(struct replica *r, struct work *work)

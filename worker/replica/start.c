@@ -6,19 +6,17 @@
 #include "common/report/log.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/log/log_files.h"
-#include "worker/kv/access/principals.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/removal.h"
 #include "worker/replica/members/visit.h"
 #include "worker/replica/agreement.h"
-#include "worker/replica/apply.h"
 #include "worker/replica/gauges.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/request.h"
-#include "worker/replica/state/scan.h"
-#include "worker/replica/state/maintenance.h"
+#include "worker/replica/state/state.h"
 #include "worker/replica/base/space.h"
+#include "worker/replica/log/segments.h"
 
 #define MESSAGE_BYTES_MAX (512 * 1024)
 #define WINDOW_BYTES_MAX (8 * 1024 * 1024)
@@ -53,7 +51,7 @@ static enum err read_logged_members(
 	struct buf members = { 0 };
 	/* An empty state has no members. A node without a cluster may also be serving reads from it. */
 	enum err e =
-	    r->meta.applied_index == 0 ? ERR_NOT_FOUND : kv_members(r->kv, &known.pos.index, &members);
+	    r->meta.applied_index == 0 ? ERR_NOT_FOUND : state_read_members(r, &known.pos.index, &members);
 
 	*index = r->quarantined != NULL ? found->base.index : r->meta.applied_index;
 	if (e == ERR_OK && known.pos.index <= *index) {
@@ -180,10 +178,10 @@ static enum err start_raft(struct replica *r, const struct wal_found *found)
 		r->submitted = s.applied;
 		request_applied(r, r->meta.applied_term);
 		r->opened_at = (struct raft_pos){ s.hard.term, s.last.index };
-		maintenance_want(r, MAINTENANCE_FILL, span_ms(0));
+		segments_want_fill(r);
 		/* A crash can leave files from before the log's beginning. */
-		maintenance_want(r, MAINTENANCE_SWEEP, span_ms(0));
-		apply_want_checkpoint(r);
+		segments_want_sweep(r);
+		state_want_checkpoint(r);
 		r->hello_due = r->peers_due = true;
 		log_info("the log is open term=%" PRIu64 " last=%" PRIu64 ".%" PRIu64 " applied=%" PRIu64,
 		    s.hard.term, s.last.term, s.last.index, s.applied);
@@ -229,7 +227,7 @@ static enum err set_state_lost(struct replica *r)
 
 	if (r->o.state_lost == NULL)
 		return ERR_OK;
-	if ((e = kv_quarantine(r->kv, bytes_text(r->o.state_lost))) == ERR_OK)
+	if ((e = marks_quarantine_now(r, r->o.state_lost)) == ERR_OK)
 		agreement_open(r);
 	return e;
 }
@@ -262,7 +260,7 @@ static enum err open_log(struct replica *r)
 		e = set_state_lost(r);
 	/* Only a state that came by an image may be ahead of the log. For any other this is damage, which
 	 * start_raft() reports. */
-	if (e == ERR_OK && kv_is_image(r->kv) && !is_agreed(r, &found))
+	if (e == ERR_OK && marks_read(r).is_image && !is_agreed(r, &found))
 		e = finish_install(r, &found);
 	if (e == ERR_OK)
 		e = start_raft(r, &found);
@@ -272,12 +270,11 @@ static enum err open_log(struct replica *r)
 
 static enum err open_state(struct replica *r)
 {
-	enum err e = tables_open(r->env.tables, &r->table);
+	enum err e = state_open(r);
 
-	if (e != ERR_OK || (e = kv_open(&r->kv, r->table)) != ERR_OK)
+	if (e != ERR_OK)
 		return e;
-	r->meta = *kv_meta(r->kv);
-	gate_take_principals(r, principals_copy(kv_principals(r->kv)));
+	gate_take_principals(r, state_copy_principals(r));
 	agreement_open(r);
 	return level_check_state(r, r->meta.level);
 }

@@ -7,8 +7,7 @@
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/kv/access/principals.h"
-#include "worker/replica/state/collector_driver.h"
-#include "worker/replica/state/purger.h"
+#include "worker/replica/state/state.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
 #include "worker/replica/members/other_clusters.h"
@@ -17,6 +16,7 @@
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/health.h"
 #include "worker/replica/base/space.h"
+#include "worker/replica/log/log_files.h"
 
 enum node_role status_role(const struct replica *r, const struct raft_view *v)
 {
@@ -186,7 +186,7 @@ void status_put(struct replica *r, struct buf *out)
 	s.hash_high = hash.high;
 	s.hash_low = hash.low;
 	s.leader_age_ms = leader_age_ms(r);
-	s.log_bytes = r->wal == NULL ? 0 : wal_disk_bytes(r->wal);
+	s.log_bytes = log_disk_bytes(r);
 	s.requests = r->pendings->count;
 	s.full = space_of(r)->left != RAFT_SPACE_ENOUGH;
 	s.free_bytes = space_of(r)->seen.free;
@@ -203,8 +203,8 @@ void status_put(struct replica *r, struct buf *out)
 	s.level = (uint16_t)r->meta.level;
 	s.level_most = (uint16_t)r->o.level_most;
 	s.access = principals_enforced(r->principals) != 0;
-	s.state_bytes = collection_state_size(r).bytes;
-	s.state_used_bytes = collection_state_size(r).used_bytes;
+	s.state_bytes = r->state_size.bytes;
+	s.state_used_bytes = r->state_size.used_bytes;
 	put_purge(r, &s);
 	s.members = buf_bytes(&members);
 	other_clusters_put_warnings(r, &warnings);

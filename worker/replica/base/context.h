@@ -10,6 +10,13 @@
 #include "worker/log/wal.h"
 #include "worker/raft/raft.h"
 
+/* The B-tree and the value files on disk. */
+struct state_size {
+	uint64_t bytes;
+	uint64_t used_bytes; /* without the garbage in value files */
+	uint64_t value_bytes; /* of the live values alone */
+};
+
 /*
  * What the parts of a replica share. Each part is a file with its own header and its own private struct, to which
  * this struct has a pointer. Facts that several parts read are kept here. Each is written by only one part, which is
@@ -28,10 +35,12 @@ struct replica {
 	struct raft *raft; /* NULL while the node has no cluster (replica/start.c) */
 	/* The term and the last entry with which this run began (replica/start.c). */
 	struct raft_pos opened_at;
-	struct kv_meta meta; /* as of the last apply that the loop has taken over (replica/apply.c) */
+	struct kv_meta meta; /* as of the last apply that the loop has taken over (state/applier.c) */
 	struct principals *principals; /* likewise (requests/gate.c) */
 	uint64_t principals_version; /* rises whenever they change */
-	uint64_t submitted; /* the last index submitted to the state lane (replica/apply.c) */
+	uint64_t submitted; /* the last index submitted to the state lane (state/applier.c) */
+	/* As of the collector's last step; zeros before its first (state/collector_driver.c). */
+	struct state_size state_size;
 	/* Why this node is no longer a member; NULL: it is one, or never was (members/removal.c). */
 	char *removed;
 	/* Why its own state must not be used; NULL: it may be used (replica/agreement.c). */
@@ -50,10 +59,11 @@ struct replica {
 	struct log_limit lie_lines, doubt_lines; /* base/lies.c */
 
 	/* On disk. */
-	struct wal *wal; /* the log; used on the log lane, and closed after that lane has ended */
+	struct wal *wal; /* the log; only for log/, persist.c and start.c, and used on the log lane */
 	struct table *table; /* the state in use */
-	struct kv *kv; /* the state machine on that table; used on the state lane */
-	struct work_lane *log_lane, *state_lane, *maintenance_lane, *image_lane, *fetch_lane, *space_lane;
+	struct kv *kv; /* the state machine on that table; only for state/, and used on the state lane */
+	struct work_lane *state_lane; /* only for state/queue.c */
+	struct work_lane *log_lane, *maintenance_lane, *image_lane, *fetch_lane, *space_lane;
 	_Atomic(struct lane_failure *) lane_failure; /* lanes_note(); owned */
 	bool failed; /* the node can't go on: fatal() was called */
 
@@ -71,12 +81,14 @@ struct replica {
 	struct maintenance *maintenance;
 	struct space *space;
 	struct compaction *compaction;
+	struct segments *segments;
+	struct log_readers *readers;
 	struct retention *retention;
 	struct window_saver *window_saver;
 	struct write_behind *write_behind;
 	struct rebuild *rebuild;
 	struct scrubber *scrubber;
-	struct collection *collection;
+	struct collector_driver *collector_driver;
 	struct backfiller *backfiller;
 	struct purger *purger;
 	struct purges *purges;
@@ -88,6 +100,8 @@ struct replica {
 	struct image_receiver *image_receiver;
 	struct pendings *pendings;
 	struct prompts *prompts;
+	struct read_accounts *read_accounts;
+	struct read_asks *read_asks;
 	struct reads *reads;
 	struct fetches *waiting_fetches; /* for the fetch lane; NULL: none */
 	bool is_fetching;
@@ -112,6 +126,8 @@ struct replica {
 	struct outage *outage;
 	struct persistence *persistence;
 	struct applier *applier;
+	struct entries *
+	    unapplied; /* committed, and behind `submitted`: the first has not found space yet (replica/apply.c) */
 	struct agreement *agreement;
 	struct gauges *gauges;
 };

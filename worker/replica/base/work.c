@@ -17,6 +17,7 @@ struct work_lane {
 	struct works out; /* on the lane, oldest first */
 	struct works over; /* done, but not taken over yet */
 	size_t count; /* of both lists */
+	size_t counts[WORK_CLASSES_MAX]; /* the same by class */
 };
 
 /* `job` is the first member of struct work. */
@@ -138,6 +139,7 @@ void work_submit(struct work_lane *l, const struct work_kind *kind, struct work 
 	w->since = l->r->now;
 	STAILQ_INSERT_TAIL(&l->out, w, link);
 	l->count++;
+	l->counts[w->work_class]++;
 	lane_submit(l->lane, &w->job);
 }
 
@@ -150,6 +152,7 @@ void work_take_over(struct work_lane *l)
 	while ((w = STAILQ_FIRST(&l->over)) != NULL) {
 		STAILQ_REMOVE_HEAD(&l->over, link);
 		l->count--;
+		l->counts[w->work_class]--;
 		/* This work may only have been refused, for the error of another. */
 		if (w->error != ERR_OK)
 			fail_by_lanes(r);
@@ -162,6 +165,11 @@ void work_take_over(struct work_lane *l)
 size_t work_count(const struct work_lane *l)
 {
 	return l->count;
+}
+
+size_t work_count_of(const struct work_lane *l, unsigned work_class)
+{
+	return l->counts[work_class];
 }
 
 const struct work *work_oldest(const struct work_lane *l)

@@ -34,9 +34,12 @@ struct work_kind {
 	const char *what; /* the subject of the error message: "the log" */
 };
 
+#define WORK_CLASSES_MAX 4
+
 struct work {
 	struct job job;
 	const struct work_kind *kind;
+	unsigned work_class; /* on the state lane its enum state_class, elsewhere 0 */
 	enum err error;
 	struct instant since; /* when it was submitted */
 	STAILQ_ENTRY(work) link;
@@ -70,6 +73,8 @@ void work_take_over(struct work_lane *l);
 
 /* The number of works that were submitted and not taken over yet. */
 size_t work_count(const struct work_lane *l);
+/* The same for one class. */
+size_t work_count_of(const struct work_lane *l, unsigned work_class);
 /* The oldest work that is not completed; NULL if there is none. */
 const struct work *work_oldest(const struct work_lane *l);
 

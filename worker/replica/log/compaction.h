@@ -5,26 +5,39 @@
 
 /*
  * Keeps the raft log within its budget (docs/decisions/0020). All files count, including the next segment, which is
- * filled ahead. Old segments are removed when a checkpoint has made their entries durable in the state, and no image
- * needs them. The rest of the budget is used to keep entries for followers that lag.
+ * filled ahead. Old segments are removed when no *holder* needs their entries (docs/decisions/0067). The rest of the
+ * budget is used to keep entries for followers that lag.
  */
+struct log_holder {
+	/* Returns the first index that the holder needs, at least 1. UINT64_MAX: it needs none. Called on the loop, and only
+	 * while the node has a log. */
+	uint64_t (*first_needed)(const struct replica *r);
+	/* Compaction passes this holder a few segments before writes would be throttled, and when a full disk
+	 * leaves too little for deletes. It never passes the others. */
+	bool yields;
+};
+
 void compaction_init(struct replica *r);
 void compaction_fini(struct replica *r);
+/* Borrows the holder for the replica's life. */
+void compaction_add_holder(struct replica *r, const struct log_holder *holder);
 
 /* The budget in bytes; at least a few segments. */
 uint64_t compaction_budget(const struct replica *r);
-/* The limit while images need the log, too. Beyond it, writes are throttled (requests/throttle.h). */
+/* The limit while holders need more of the log. Beyond it, writes are throttled (requests/throttle.h). */
 uint64_t compaction_budget_with_images(const struct replica *r);
 
-/* Is a checkpoint needed now, so that the log can be compacted? `needed`: images need the log from this index on. */
-bool compaction_presses(const struct replica *r, uint64_t needed);
-/* Call it once a turn; begins a compaction if possible. `receives`: this node is receiving an image. */
-void compaction_turn(struct replica *r, uint64_t needed, bool receives);
-/* Asks for one compaction up to this index, whatever the budget, as soon as the state and the images allow it. */
+/* Is the log about to exceed its budget, and is no other holder further behind than this one? Those that yield don't count. */
+bool compaction_waits_for(const struct replica *r, const struct log_holder *holder);
+/* Call it once a turn; begins a compaction if possible. */
+void compaction_turn(struct replica *r);
+/* Asks for one compaction up to this index, whatever the budget, as soon as all holders allow it. */
 void compaction_demand(struct replica *r, uint64_t index);
 /* Is that still to come, or running? */
 bool compaction_is_demanded(const struct replica *r);
 /* Is a compaction running on the log lane? */
 bool compaction_is_out(const struct replica *r);
+/* Returns the first index from which a holder can begin to hold the log. A running compaction may drop the earlier ones. */
+uint64_t compaction_first_kept(const struct replica *r);
 
 #endif

@@ -22,3 +22,18 @@ enum err log_make(const struct replica *r, struct identity *identity)
 	identity->phase = IDENTITY_FORMED;
 	return identity_save(identity, r->env.disk);
 }
+
+void log_adopt(struct replica *r, struct wal *wal)
+{
+	r->wal = wal;
+}
+
+void log_close(struct replica *r)
+{
+	wal_close(r->wal);
+}
+
+uint64_t log_disk_bytes(const struct replica *r)
+{
+	return r->wal == NULL ? 0 : wal_disk_bytes(r->wal);
+}

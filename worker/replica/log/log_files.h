@@ -8,5 +8,11 @@ struct wal_options log_options(const struct replica *r, const struct identity *i
 /* Creates the log of a node in the phase IDENTITY_FORMING, with its first entry, and then moves on to
  * IDENTITY_FORMED. Blocks. */
 enum err log_make(const struct replica *r, struct identity *identity);
+/* Takes the open log of a node that has just got its cluster. */
+void log_adopt(struct replica *r, struct wal *wal);
+/* Call it after the lanes have ended. */
+void log_close(struct replica *r);
+/* The size of all files of the log; 0 while the node has none. */
+uint64_t log_disk_bytes(const struct replica *r);
 
 #endif

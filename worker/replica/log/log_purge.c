@@ -1,12 +1,8 @@
 #include "worker/replica/log/log_purge.h"
 
-#include <sys/param.h>
-
 #include "worker/replica/base/work.h"
 #include "worker/replica/log/compaction.h"
-#include "worker/replica/state/maintenance.h"
 #include "worker/replica/base/space.h"
-#include "worker/replica/state/write_behind.h"
 
 /* A follower that lacks an entry which the leader has dropped needs an image. So a leader waits this long for them. */
 #define FOLLOWERS_MS 2000
@@ -72,7 +68,7 @@ void log_purge_begin(struct log_purge *p)
 	*p = (struct log_purge){ .step = LOG_PURGE_ROLLS };
 }
 
-static void take_log_roll(struct replica *r, struct work *w)
+static void finish_log_roll(struct replica *r, struct work *w)
 {
 	struct log_purge *p = (struct log_purge *)w;
 
@@ -81,7 +77,7 @@ static void take_log_roll(struct replica *r, struct work *w)
 	p->until = instant_add(r->now, span_ms(p->is_compacted ? 0 : FOLLOWERS_MS));
 }
 
-static void take_log_removal(struct replica *r, struct work *w)
+static void finish_log_removal(struct replica *r, struct work *w)
 {
 	struct log_purge *p = (struct log_purge *)w;
 
@@ -90,8 +86,9 @@ static void take_log_removal(struct replica *r, struct work *w)
 	p->until = instant_add(r->now, span_ms(SPARE_MS));
 }
 
-static const struct work_kind roll_kind = { run_log_roll, take_log_roll, NULL, PART_LOG, "the log" };
-static const struct work_kind removal_kind = { run_log_removal, take_log_removal, NULL, PART_LOG, "the log" };
+static const struct work_kind roll_kind = { run_log_roll, finish_log_roll, NULL, PART_LOG, "the log" };
+static const struct work_kind removal_kind = { run_log_removal, finish_log_removal, NULL, PART_LOG,
+	"the log" };
 
 static void submit_log_purge(struct log_purge *p, struct work_lane *lane, const struct work_kind *kind)
 {
@@ -119,13 +116,9 @@ static void await_followers(struct replica *r, struct log_purge *p)
 	p->step = LOG_PURGE_COMPACTS;
 }
 
-/* A checkpoint counts only for the entries that the state had committed before it. */
-static void await_log_compaction(struct replica *r, struct log_purge *p)
+uint64_t log_purge_awaited(const struct log_purge *p)
 {
-	if (!compaction_is_demanded(r))
-		p->step = LOG_PURGE_ROLLS;
-	else if (maintenance_durable(r) < MIN(p->rolled, write_behind_committed(r)))
-		maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(0));
+	return p->step == LOG_PURGE_COMPACTS ? p->rolled : 0;
 }
 
 struct purge_report log_purge_turn(struct replica *r, struct log_purge *p)
@@ -145,7 +138,8 @@ struct purge_report log_purge_turn(struct replica *r, struct log_purge *p)
 		await_followers(r, p);
 		break;
 	case LOG_PURGE_COMPACTS:
-		await_log_compaction(r, p);
+		if (!compaction_is_demanded(r))
+			p->step = LOG_PURGE_ROLLS;
 		break;
 	case LOG_PURGE_REMOVES:
 		if (instant_passed(p->until, r->now))

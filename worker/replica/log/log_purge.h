@@ -16,5 +16,7 @@ bool log_purge_is_busy(const struct log_purge *p);
 void log_purge_begin(struct log_purge *p);
 /* Call it once a turn, and several times a second. It may be given up at any time. */
 struct purge_report log_purge_turn(struct replica *r, struct log_purge *p);
+/* Returns the index up to which the phase waits for the holders to release the log; 0: it does not wait for them. */
+uint64_t log_purge_awaited(const struct log_purge *p);
 
 #endif

@@ -44,7 +44,7 @@ static void finish_form(struct replica *r, struct work *work)
 	identity_free(&r->identity);
 	r->identity = w->identity;
 	w->identity = (struct identity){ 0 };
-	r->wal = w->wal;
+	log_adopt(r, w->wal);
 	w->wal = NULL;
 }
 

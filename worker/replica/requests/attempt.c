@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <sys/param.h>
 
-#include "worker/replica/state/rebuild.h"
+#include "worker/replica/state/state.h"
 #include "worker/replica/base/space.h"
 
 /* Encodes into the final blob, which log, peers and state share. Encoding into a buffer would copy each value once
@@ -38,7 +38,7 @@ static void limit_room(const struct replica *r, struct kv_command *c)
 	const struct space_view *s = space_of(r);
 	uint64_t room = KV_DELETE_ROOM_MAX;
 
-	if (rebuild_is_pending(r))
+	if (state_awaits_rebuild(r))
 		room = 0;
 	else if (r->meta.level < FEATURE_LEVEL_ALLOWANCES)
 		room = s->seen.free - MIN(s->seen.free, s->marks.full);

@@ -5,37 +5,18 @@
 #include <sys/param.h>
 
 #include "common/report/log.h"
-#include "worker/kv/history/backfill.h"
 #include "worker/kv/history/window.h"
-#include "worker/replica/base/work.h"
-#include "worker/replica/state/collector_driver.h"
-#include "worker/replica/state/maintenance.h"
-#include "worker/replica/state/retention.h"
-#include "worker/replica/base/space.h"
-#include "worker/replica/state/write_behind.h"
+#include "worker/replica/state/state.h"
 #include "worker/replica/requests/request.h"
 
 /* Requests wait while excerpts are read or stored, so they come in small pieces, with pauses. */
 #define PIECE_BYTES ((uint64_t)256 * 1024)
-#define PIECES_IN_WINDOW 256 /* at least, of its memory */
+#define PIECES_IN_WINDOW 256 /* the window's memory holds at least this many pieces */
 #define STEP_MS 5
 #define PAUSE_A_STEP 4 /* times as long as the step took, which may have synced a file */
 #define LOOK_MS 20 /* while a segment is committed and written */
 #define RETRY_MS_LEAST 1000
 #define RETRY_MS_MAX 60000
-
-struct backfill_step {
-	struct work work;
-	uint64_t disk_bytes; /* space_for_window() */
-	struct buf excerpts; /* the result of the last read */
-	bool has_failed; /* that read, or the use of its result */
-	/* Results: */
-	enum backfill_need need;
-	struct window_position from;
-	bool has_changed; /* the state needs a commit */
-	uint64_t base; /* of the window */
-	struct span took; /* to store the excerpts */
-};
 
 struct backfiller {
 	struct backfill_step step;
@@ -45,54 +26,9 @@ struct backfiller {
 	uint64_t index; /* the applied index that the loop saw last */
 	const struct table *table; /* likewise */
 	uint64_t asked; /* the base of the window at the last read; 0: there was none since the last pause */
-	bool is_fetching; /* the log has told of a beginning, and not of its end */
+	bool is_fetching; /* the beginning of a backfill was logged, and its end was not */
 	uint64_t reads;
 };
-
-/* ---- on the state lane ---- */
-
-static enum err add_excerpts(struct replica *r, struct backfill_step *s, const struct backfill_limits *limits)
-{
-	struct instant began = lane_now(r);
-	enum err e = backfill_add(r->kv, limits, buf_bytes(&s->excerpts));
-
-	s->took = instant_between(began, lane_now(r));
-	s->has_failed = e == ERR_BAD_REQUEST || e == ERR_TOO_LARGE || e == ERR_COMPACTED;
-	if (e == ERR_BAD_REQUEST)
-		log_warnx("another member has sent a malformed part of the past revision=%" PRIu64,
-		    s->from.revision);
-	return s->has_failed ? ERR_OK : e;
-}
-
-static enum err run_backfill_step(struct replica *r, struct work *work)
-{
-	struct backfill_step *s = (struct backfill_step *)work;
-	struct backfill_limits limits = { retention_oldest_ms(r, kv_meta(r->kv)->time_ms), s->disk_bytes };
-	bool was_sealed = s->need == BACKFILL_SEGMENT;
-	enum err e;
-
-	s->need = BACKFILL_ROOM;
-	s->has_changed = false;
-	s->base = window_extent(kv_window(r->kv)).base;
-	/* A start would not keep the past of an image that is not confirmed. */
-	if (kv_is_image(r->kv) || !retention_may_archive(r, s->disk_bytes)) {
-		backfill_cancel(r->kv);
-		return ERR_OK;
-	}
-	if (s->excerpts.size > 0 && (e = add_excerpts(r, s, &limits)) != ERR_OK)
-		return e;
-	if (s->has_failed)
-		backfill_seal(r->kv);
-	if ((e = backfill_plan(r->kv, &limits, &s->need, &s->from)) != ERR_OK)
-		return e;
-	s->has_changed = s->excerpts.size > 0 || (s->need == BACKFILL_SEGMENT && !was_sealed);
-	if (s->has_changed)
-		write_behind_note_own(r, s->excerpts.size);
-	retention_show(r);
-	return ERR_OK;
-}
-
-/* ---- on the loop ---- */
 
 void backfiller_init(struct replica *r)
 {
@@ -177,19 +113,14 @@ static void pause_backfill(struct replica *r)
 	b->retry_ms = MIN(2 * b->retry_ms, RETRY_MS_MAX);
 }
 
-static void take_backfill_step(struct replica *r, struct work *work)
+static void on_backfill_step(struct replica *r, struct backfill_step *s)
 {
 	struct backfiller *b = r->backfiller;
-	struct backfill_step *s = (struct backfill_step *)work;
-	bool has_advanced = s->base<b->asked, has_excerpts = s->excerpts.size> 0 && !s->has_failed;
+	bool has_advanced = s->base < b->asked;
+	bool has_excerpts = s->excerpts.size > 0 && !s->has_failed;
 	bool goes_on = !s->has_failed && (b->asked == 0 || has_advanced || has_excerpts);
 
 	b->busy = false;
-	if (s->has_changed) {
-		space_written(r, s->excerpts.size);
-		maintenance_applied(r, false);
-		collection_wake(r);
-	}
 	if (has_excerpts)
 		show_fetching(r, true);
 	if (has_advanced)
@@ -203,9 +134,6 @@ static void take_backfill_step(struct replica *r, struct work *work)
 	else
 		pause_backfill(r);
 }
-
-static const struct work_kind backfill_kind = { run_backfill_step, take_backfill_step, NULL, PART_STATE,
-	"the window" };
 
 static bool has_members_to_ask(const struct replica *r)
 {
@@ -235,6 +163,6 @@ void backfiller_turn(struct replica *r)
 		return;
 	b->at = INSTANT_NEVER;
 	b->busy = true;
-	b->step.disk_bytes = space_for_window(r, collection_window_bytes(r));
-	work_submit(r->state_lane, &backfill_kind, &b->step.work);
+	b->step.done = on_backfill_step;
+	backfill_step_submit(r, &b->step);
 }

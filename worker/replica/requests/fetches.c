@@ -16,7 +16,7 @@ struct fetches {
 	size_t count, cap;
 };
 
-void fetches_add(struct fetches **fetches, uint64_t number, struct value_fetch *fetch)
+static void add_cold_read(struct fetches **fetches, uint64_t number, struct value_fetch *fetch)
 {
 	struct fetches *f = *fetches != NULL ? *fetches : xcalloc(1, sizeof(*f));
 
@@ -28,7 +28,7 @@ void fetches_add(struct fetches **fetches, uint64_t number, struct value_fetch *
 	*fetches = f;
 }
 
-void fetches_free(struct fetches *fetches)
+static void free_fetches(struct fetches *fetches)
 {
 	if (fetches == NULL)
 		return;
@@ -58,7 +58,7 @@ static enum err run_fetches(struct replica *r, struct work *w)
 	return ERR_OK;
 }
 
-static void take_fetches(struct replica *r, struct work *w)
+static void finish_fetches(struct replica *r, struct work *w)
 {
 	const struct fetches *f = (struct fetches *)w;
 
@@ -77,10 +77,10 @@ static void take_fetches(struct replica *r, struct work *w)
 static void free_fetch_work(struct replica *r, struct work *w)
 {
 	(void)r;
-	fetches_free((struct fetches *)w);
+	free_fetches((struct fetches *)w);
 }
 
-static const struct work_kind cold_read_kind = { run_fetches, take_fetches, free_fetch_work, PART_STATE,
+static const struct work_kind cold_read_kind = { run_fetches, finish_fetches, free_fetch_work, PART_STATE,
 	"the state" };
 
 /* One batch at a time, so that a slow device gets no backlog of reads that nobody waits for any more. */
@@ -104,18 +104,24 @@ static void submit_waiting_fetches(struct replica *r)
 	work_submit(r->fetch_lane, &cold_read_kind, &f->work);
 }
 
-void fetches_submit(struct replica *r, struct fetches *fetches)
+void fetches_submit(struct replica *r, struct read_batch *batch)
 {
-	if (fetches == NULL)
-		return;
-	for (size_t i = 0; i < fetches->count; i++)
-		fetches_add(&r->waiting_fetches, fetches->reads[i].number, fetches->reads[i].fetch);
-	fetches->count = 0;
-	fetches_free(fetches);
-	submit_waiting_fetches(r);
+	bool has_added = false;
+
+	for (size_t i = 0; i < batch->count; i++) {
+		struct read_outcome *o = &batch->outcomes[i];
+
+		if (o->fetch == NULL)
+			continue;
+		add_cold_read(&r->waiting_fetches, o->number, o->fetch);
+		o->fetch = NULL;
+		has_added = true;
+	}
+	if (has_added)
+		submit_waiting_fetches(r);
 }
 
 void fetches_fini(struct replica *r)
 {
-	fetches_free(r->waiting_fetches);
+	free_fetches(r->waiting_fetches);
 }

@@ -1,6 +1,5 @@
 #include "worker/replica/requests/forward.h"
-
-#include "worker/replica/requests/reads.h"
+#include "worker/replica/requests/read_asks.h"
 
 /* At least 1, because 0 means "not said". */
 static uint32_t time_left_ms(const struct replica *r, const struct pending *p)
@@ -44,7 +43,7 @@ void forward_whole(struct replica *r, struct pending *p, uint64_t whom, enum rea
 	struct reader command = reader_of(m.operation);
 	struct kv_command c;
 
-	if (p->kind == REQUEST_READ && !reads_may_ask(r, p))
+	if (p->kind == REQUEST_READ && !read_asks_admit(r, p))
 		return;
 	/* The other node makes a command of its own from it, with itself as the origin. */
 	if (p->kind == REQUEST_WRITE && kv_command_get(&command, &c)) {

@@ -64,18 +64,6 @@ void gate_take_principals(struct replica *r, struct principals *all)
 	note_principals(r, was_on);
 }
 
-void gate_copy_changes(const struct kv_changes *changes, struct buf *copy)
-{
-	for (size_t i = 0; i < kv_changes_count(changes); i++) {
-		struct kv_change c = kv_changes_at(changes, i);
-
-		if (c.table == TABLE_ACCESS) {
-			wire_put_bytes(copy, c.key);
-			wire_put_bytes(copy, c.new_record);
-		}
-	}
-}
-
 void gate_take_changes(struct replica *r, struct bytes copy)
 {
 	bool was_on = is_enforced(r);

@@ -20,8 +20,7 @@ void gate_fini(struct replica *r);
 
 /* Replaces r->principals. Takes the list. */
 void gate_take_principals(struct replica *r, struct principals *all);
-/* On the state lane: appends the changes of TABLE_ACCESS. On the loop: takes them into r->principals. */
-void gate_copy_changes(const struct kv_changes *changes, struct buf *copy);
+/* Takes the changes of a batch of entries (apply_batch.access) into r->principals. */
 void gate_take_changes(struct replica *r, struct bytes copy);
 
 /* May this request be routed? If not, it was answered, waits, or is routed again under another caller. */

@@ -31,7 +31,7 @@ static void ask_past_member(struct replica *r, struct pending *p, const struct r
 	bool is_first = s->member != member || s->term != v->term;
 
 	ask_for_past(r, p, member);
-	/* Neither a queue of this node nor an election is that member's silence. */
+	/* Time in a queue of this node, or in an election, does not count as silence of the asked member. */
 	if (p->stage == STAGE_QUEUED) {
 		s->member = 0;
 	} else if (is_first) {
@@ -52,7 +52,7 @@ static void refuse_past(struct replica *r, struct pending *p)
 	buf_free(&refusal);
 }
 
-/* The best result was not kept, because it may be large. */
+/* The search keeps no results, because they may be large. So the best one must be read again. */
 static void end_past_search(struct replica *r, struct pending *p, const struct raft_view *v)
 {
 	struct past_search *s = &p->past;
@@ -119,7 +119,7 @@ void past_answer(struct replica *r, struct pending *p, struct bytes result, uint
 {
 	struct reader reader = reader_of(result);
 	struct kv_result decoded;
-	/* A node that relays has asked a member that searches by itself. */
+	/* A node that relays does not search: the member that it has asked does. */
 	bool is_short =
 	    kv_result_get(&reader, &decoded) && past_floor_met_by(&decoded) != 0 && !relay_is_due(r, p);
 	bool goes_on = false;
@@ -138,7 +138,7 @@ void past_answer(struct replica *r, struct pending *p, struct bytes result, uint
 		answer_result(r, p, result, revision);
 }
 
-bool past_takes_error(struct replica *r, struct pending *p, enum err e)
+bool past_handle_error(struct replica *r, struct pending *p, enum err e)
 {
 	struct past_search *s = &p->past;
 

@@ -17,6 +17,6 @@ void past_route(struct replica *r, struct pending *p, const struct raft_view *v)
 /* Takes the encoded result of another node. If all nodes lack the revision, the client gets the lowest of their floors. */
 void past_answer(struct replica *r, struct pending *p, struct bytes result, uint64_t revision);
 /* Another node has answered a request with an error. True: the search goes on without that node. */
-bool past_takes_error(struct replica *r, struct pending *p, enum err e);
+bool past_handle_error(struct replica *r, struct pending *p, enum err e);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "worker/replica/state/purger.h"
+#include "worker/replica/state/state.h"
 #include "worker/replica/requests/answer.h"
 
 /* etcdctl gives up after five seconds. */

@@ -16,30 +16,14 @@
  * end for the sake of a slow reader.
  *
  * The lane stops reading when the results that the loop has not taken yet reach a bound of their own. The remaining
- * reads come back and are next. A result larger than that bound is read when no other result waits. Other nodes are
- * asked for only a few big reads at a time, because the size of their results is unknown until they arrive.
+ * reads come back and are next. A result larger than that bound is read when no other result waits. read_asks.h
+ * bounds the reads that other nodes answer.
  */
 void reads_init(struct replica *r);
 void reads_fini(struct replica *r);
-/* The client has gone, and none of its reads waits any more. */
-void reads_forget(struct replica *r, uint32_t client);
 
 /* Sets `big`, `prompt` and `timed` of a new read. A timed read is always linearizable. */
 void reads_classify(struct pending *p);
-
-/* Call it once a turn before requests are routed. Updates the accounts, and routes queued reads that may now ask
- * another node. */
-void reads_begin_turn(struct replica *r);
-/* May this read be passed to another node now? If not, it was queued. */
-bool reads_may_ask(struct replica *r, struct pending *p);
-/* Another node has answered with a result of this size. Is there room for it? If not, the read was queued again. */
-bool reads_take_told(struct replica *r, struct pending *p, size_t bytes);
-/* The first notes that another node has answered; the second returns when that happened last. */
-void reads_note_told(struct replica *r);
-struct instant reads_told_at(const struct replica *r);
-
-/* Answers a queued read whose time is up. */
-void reads_refuse_waiting(struct replica *r, struct pending *p);
 
 /* Call it once a turn. Submits the reads that wait for nothing else to the state lane, within the limits. */
 void reads_turn(struct replica *r);

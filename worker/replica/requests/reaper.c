@@ -2,8 +2,7 @@
 
 #include <stdlib.h>
 
-#include "worker/replica/state/leader_clock.h"
-#include "worker/replica/base/work.h"
+#include "worker/replica/state/state.h"
 #include "worker/kv/lease/timers.h"
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/proposal.h"
@@ -19,14 +18,6 @@
 #define TICK_MS_LEAST 500
 #define TICK_MS_MAX 60000
 #define SWEEP_MS 5000 /* after a sweep that has found no expired answer */
-
-struct survey_work {
-	struct work work;
-	struct leader_clock clock;
-	uint64_t cutoff_ms;
-	struct buf steps[SURVEY_LISTS];
-	struct kv_survey found;
-};
 
 /* The reaper's kinds of entries: those of a survey, one that takes compacted values out of remembered answers, and one that sweeps
  * expired answers. */
@@ -255,17 +246,8 @@ void reaper_propose(struct replica *r)
 
 /* --- surveying --- */
 
-static enum err run_survey(struct replica *r, struct work *work)
+static void on_survey(struct replica *r, const struct survey_work *w)
 {
-	struct survey_work *w = (struct survey_work *)work;
-
-	leader_clock_set(r, &w->clock);
-	return kv_survey(r->kv, w->cutoff_ms, w->steps, &w->found);
-}
-
-static void take_survey(struct replica *r, struct work *work)
-{
-	struct survey_work *w = (struct survey_work *)work;
 	uint64_t lag_ms = w->clock.time_ms - earlier_ms(w->clock.time_ms, w->found.next_ms);
 	struct reaper *e = r->reaper;
 	size_t bytes = 0;
@@ -287,19 +269,9 @@ static void take_survey(struct replica *r, struct work *work)
 	metric_set(r->metrics->expiry_lag_seconds, (uint64_t)span_ms((int64_t)lag_ms).ns);
 }
 
-static void free_survey(struct replica *r, struct work *work)
-{
-	for (size_t i = 0; i < SURVEY_LISTS; i++)
-		buf_free(&((struct survey_work *)work)->steps[i]);
-	work_free(r, work);
-}
-
-static const struct work_kind survey_kind = { run_survey, take_survey, free_survey, PART_STATE, "the state" };
-
 void reaper_survey(struct replica *r)
 {
 	struct reaper *e = r->reaper;
-	struct survey_work *w;
 
 	if (!may_reap(r))
 		return;
@@ -312,10 +284,7 @@ void reaper_survey(struct replica *r)
 	}
 	if (survey_due_ms(r) > raft_time_ms(r->raft, r->now))
 		return;
-	w = xcalloc(1, sizeof(*w));
-	w->clock = leader_clock_read(r);
-	w->cutoff_ms = e->cutoff_ms;
 	e->outdated = false;
 	e->surveying = true;
-	work_submit(r->state_lane, &survey_kind, &w->work);
+	survey_submit(r, e->cutoff_ms, on_survey);
 }

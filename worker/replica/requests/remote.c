@@ -10,11 +10,11 @@
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/past_ask.h"
 #include "worker/replica/requests/proposal.h"
-#include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/relay.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/requests/throttle.h"
 #include "worker/replica/requests/transfer.h"
+#include "worker/replica/requests/read_asks.h"
 
 /* How far the answers that are queued for one node may exceed the limit for results, which only holds back reads. */
 #define UNSENT_SLACK (128 * 1024 * 1024)
@@ -286,7 +286,7 @@ void on_tell(struct replica *r, uint64_t from, const struct peer_tell *m)
 {
 	struct pending *p = pending_find(r->pendings, m->number);
 
-	reads_note_told(r);
+	read_asks_note_answer(r);
 	/* The answer may be for an earlier run or attempt, or may have come too late. */
 	if (m->start != r->identity.start || p == NULL ||
 	    (p->stage != STAGE_ASKED && p->stage != STAGE_PASSED))
@@ -294,9 +294,9 @@ void on_tell(struct replica *r, uint64_t from, const struct peer_tell *m)
 	if (from != p->passed_to) {
 		lies_refuse(r, from, "TELL", "another node was asked");
 	} else if (m->error == ERR_OK && p->kind == REQUEST_READ) {
-		if (reads_take_told(r, p, m->result.size))
+		if (read_asks_admit_result(r, p, m->result.size))
 			past_answer(r, p, m->result, m->revision);
-	} else if (!past_takes_error(r, p, (enum err)m->error)) {
+	} else if (!past_handle_error(r, p, (enum err)m->error)) {
 		if (is_asked_elsewhere(p, m))
 			pending_move(r->pendings, p, STAGE_ROUTE);
 		else

@@ -11,6 +11,8 @@
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/redirect.h"
 #include "worker/replica/base/space.h"
+#include "worker/replica/requests/read_queues.h"
+#include "worker/replica/requests/read_asks.h"
 
 struct requests {
 	struct instant again_at; /* when to retry requests that could not be routed */
@@ -245,7 +247,7 @@ static void retry_indexing(struct replica *r)
 
 static void retry_asked(struct replica *r)
 {
-	bool told = !instant_passed(instant_add(reads_told_at(r), r->o.election), r->now);
+	bool told = !instant_passed(instant_add(read_asks_answered_at(r), r->o.election), r->now);
 	struct span timeout = span_times(r->o.election, told ? TIMEOUTS_WHILE_TOLD : 1);
 	struct pending *p, *next;
 
@@ -356,7 +358,7 @@ static void expire_request(struct replica *r, struct pending *p)
 			answer_error(r, p, ERR_TIMEOUT, APPLIED_NO, "the leader did not answer in time");
 		break;
 	case STAGE_QUEUED:
-		reads_refuse_waiting(r, p);
+		read_queues_refuse(r, p);
 		break;
 	case STAGE_APPLIED:
 		answer_error(r, p, ERR_TIMEOUT, APPLIED_NO, "this node did not reach the revision in time");

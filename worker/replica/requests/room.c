@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "worker/replica/state/collector_driver.h"
+#include "worker/replica/state/state.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/requests/charges.h"
 
@@ -17,7 +17,7 @@ struct member_room {
 	uint64_t incarnation;
 	bool has_reported;
 	struct peer_room report;
-	uint64_t own_write; /* the index of the last write whose origin it is */
+	uint64_t own_write; /* the index of the last write that came in at this member */
 };
 
 struct room {
@@ -83,11 +83,10 @@ static struct peer_room own_report(const struct replica *r)
 {
 	const struct space_view *s = space_of(r);
 
-	return (struct peer_room){ s->index, s->room.to_add, s->room.to_free,
-		collection_state_size(r).value_bytes };
+	return (struct peer_room){ s->index, s->room.to_add, s->room.to_free, r->state_size.value_bytes };
 }
 
-/* Until a member has reported, the leader's own disk stands for its disk. */
+/* Until a member has reported, the leader assumes that it has as much room as the leader has. */
 static struct peer_room report_of(struct replica *r, uint64_t id)
 {
 	const struct member_room *m = id == r->identity.incarnation ? NULL : member_room_of(r, id);
@@ -117,7 +116,7 @@ static uint64_t less_under_way(const struct replica *r, uint64_t bytes, uint64_t
 
 struct room_question {
 	struct replica *r;
-	bool adds; /* which of the two kinds of room */
+	bool adds; /* it asks for space_room.to_add, and not for to_free */
 	bool is_net; /* without what is under way */
 };
 
@@ -292,7 +291,7 @@ static void report_room(struct replica *r, const struct raft_view *v)
  * reserve and are worth it: none of them adds anything, or they leave fewer values than it has. */
 static bool is_worth_feeding(const struct replica *r, const struct member_room *m, uint64_t match)
 {
-	uint64_t values_after = collection_state_size(r).value_bytes + space_of(r)->marks.full / 4;
+	uint64_t values_after = r->state_size.value_bytes + space_of(r)->marks.full / 4;
 
 	return m->has_reported && less_under_way(r, m->report.to_free, m->report.index) > 0 &&
 	       (match >= r->room->adding || values_after < m->report.value_bytes);

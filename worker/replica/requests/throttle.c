@@ -9,6 +9,7 @@
 #include "worker/replica/requests/pending.h"
 #include "worker/replica/requests/proposal.h"
 #include "worker/replica/log/compaction.h"
+#include "worker/replica/log/log_files.h"
 
 #define STEP_MS 20 /* how often waiting writes are checked */
 
@@ -112,7 +113,7 @@ void throttle_leader_changed(struct replica *r)
  * log has exceeded its limit by an eighth. */
 static int64_t rate(const struct replica *r)
 {
-	uint64_t bytes = wal_disk_bytes(r->wal), limit = compaction_budget_with_images(r);
+	uint64_t bytes = log_disk_bytes(r), limit = compaction_budget_with_images(r);
 	uint64_t most = r->o.segment_bytes / 16, least = r->o.segment_bytes / 1024, over;
 
 	if (least < RATE_LEAST)
@@ -208,8 +209,7 @@ static void begin_throttling(struct replica *r)
 	s->held = 0;
 	log_warnx("the log exceeds its budget: writes are slowed until it can be compacted bytes=%" PRIu64
 		  " budget=%" PRIu64 " image_budget=%" PRIu64,
-	    wal_disk_bytes(r->wal), compaction_budget(r),
-	    compaction_budget_with_images(r) - compaction_budget(r));
+	    log_disk_bytes(r), compaction_budget(r), compaction_budget_with_images(r) - compaction_budget(r));
 }
 
 static void end_throttling(struct replica *r)
@@ -218,7 +218,7 @@ static void end_throttling(struct replica *r)
 
 	s->on = false;
 	log_info("writes are no longer slowed bytes=%" PRIu64 " after=%" PRId64 "ms held=%" PRIu64,
-	    wal_disk_bytes(r->wal), span_to_ms(instant_between(s->since, r->now)), s->held);
+	    log_disk_bytes(r), span_to_ms(instant_between(s->since, r->now)), s->held);
 }
 
 void throttle_turn(struct replica *r)
@@ -227,7 +227,7 @@ void throttle_turn(struct replica *r)
 	/* Throttling ends one segment below the limit at which it begins. Otherwise each new segment would switch it
 	 * on and off. */
 	uint64_t limit = compaction_budget_with_images(r) - (r->throttle->on ? r->o.segment_bytes : 0);
-	bool wanted = leading && wal_disk_bytes(r->wal) > limit;
+	bool wanted = leading && log_disk_bytes(r) > limit;
 
 	if (wanted && !r->throttle->on)
 		begin_throttling(r);

@@ -6,7 +6,7 @@
 #include "common/report/log.h"
 #include "worker/replica/base/answer_streams.h"
 #include "worker/kv/access/permit.h"
-#include "worker/replica/state/scan.h"
+#include "worker/replica/state/state.h"
 
 /*
  * GET /v1/backup: the state of this node at one index, answered as a stream. It uses the replica's only scan (scan.h),

@@ -10,7 +10,7 @@
 #include "worker/replica/base/work.h"
 #include "worker/kv/image/image.h"
 #include "worker/replica/log/compaction.h"
-#include "worker/replica/state/rebuild.h"
+#include "worker/replica/state/state.h"
 #include "worker/replica/base/space.h"
 
 /* How much is written between two syncs. A single sync at the end would take as long as the whole transfer. */
@@ -173,8 +173,17 @@ static const struct work_kind pieces_kind = { run_pieces, take_pieces, free_rece
 static const struct work_kind finish_kind = { run_finish, take_finish, free_receive, OF_IMAGE };
 static const struct work_kind drop_kind = { run_drop_incoming, NULL, free_drop, OF_IMAGE };
 
+/* A quarantined state holds no entries, but the log must contain those after the image that is to replace it. */
+static uint64_t first_needed_by_receiver(const struct replica *r)
+{
+	return raft_is_quarantined(r->raft) && image_receive_is_on(r) ? 1 : UINT64_MAX;
+}
+
 void image_receive_init(struct replica *r)
 {
+	static const struct log_holder holder = { first_needed_by_receiver, .yields = false };
+
+	compaction_add_holder(r, &holder);
 	r->image_receiver = xcalloc(1, sizeof(*r->image_receiver));
 }
 
@@ -281,7 +290,7 @@ static bool take_up_image(struct replica *r, uint64_t from, const struct peer_im
 
 	/* No answer: the leader asks again in a moment. A quarantined node's log may be just being compacted beyond
 	 * the image's index. */
-	if (g->phase == RECEIVING_INSTALLS || compaction_is_out(r) || rebuild_is_switching(r))
+	if (g->phase == RECEIVING_INSTALLS || compaction_is_out(r) || state_is_switching(r))
 		return false;
 	if (from == g->done_from && m->number == g->done_number) {
 		say_done(r);

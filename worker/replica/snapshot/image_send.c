@@ -7,7 +7,8 @@
 
 #include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
-#include "worker/replica/state/scan.h"
+#include "worker/replica/state/state.h"
+#include "worker/replica/log/compaction.h"
 
 #define PIECE_BYTES (64 * 1024)
 #define WINDOW_BYTES (8 * PIECE_BYTES)
@@ -63,10 +64,24 @@ struct image_sender {
 static void on_slice(struct replica *r, struct scan_user *u, struct bytes frames, bool last);
 static void on_broken(struct replica *r, struct scan_user *u, const char *why);
 
+/* The log is needed for an image that is being sent, and for members that catch up after one. */
+static uint64_t first_needed_by_images(const struct replica *r)
+{
+	const struct image_sender *s = r->image_sender;
+	uint64_t from = s->peer != 0 ? s->index + 1 : UINT64_MAX;
+
+	for (size_t i = 0; i < s->behind_count; i++)
+		if (s->behind[i].from + 1 < from)
+			from = s->behind[i].from + 1;
+	return from;
+}
+
 void image_send_init(struct replica *r)
 {
+	static const struct log_holder holder = { first_needed_by_images, .yields = false };
 	struct image_sender *s = r->image_sender = xcalloc(1, sizeof(*s));
 
+	compaction_add_holder(r, &holder);
 	s->user = (struct scan_user){ on_slice, on_broken, NULL };
 	STAILQ_INIT(&s->pieces);
 	s->held_up = INSTANT_NEVER;
@@ -379,7 +394,7 @@ static void finish_image(struct replica *r, uint64_t index)
 	metric_add(r->metrics->images_sent_total, 1);
 	s->taken_over++;
 	stop_image(r);
-	/* From now on compaction must spare the entries after the image (image_send_keeps()). */
+	/* From now on compaction must spare the entries after the image (first_needed_by_images()). */
 	if (s->behind_count < RAFT_MEMBERS_MAX)
 		s->behind[s->behind_count++] =
 		    (struct catching_up){ peer, index, raft_view(r->raft).last.index };
@@ -437,17 +452,6 @@ static void look_after(struct replica *r)
 			s->behind[kept++] = c;
 	}
 	s->behind_count = kept;
-}
-
-uint64_t image_send_keeps(const struct replica *r)
-{
-	const struct image_sender *s = r->image_sender;
-	uint64_t from = s->peer != 0 ? s->index + 1 : UINT64_MAX;
-
-	for (size_t i = 0; i < s->behind_count; i++)
-		if (s->behind[i].from + 1 < from)
-			from = s->behind[i].from + 1;
-	return from;
 }
 
 /* ---- turns ---- */

@@ -20,9 +20,6 @@ struct instant image_send_deadline(const struct replica *r);
 void image_send_reconnected(struct replica *r, uint64_t peer);
 /* How many images other nodes have installed since the start. */
 uint64_t image_send_installed(const struct replica *r);
-/* The log is needed from this index on, for an image that is being sent, or for a member that catches up after one.
- * UINT64_MAX: not needed. */
-uint64_t image_send_keeps(const struct replica *r);
 
 /* From the receiver. */
 void on_image_ack(struct replica *r, uint64_t from, const struct peer_image_ack *m);

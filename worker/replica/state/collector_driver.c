@@ -6,11 +6,11 @@
 #include "common/report/log.h"
 #include "worker/kv/values/collector.h"
 #include "worker/kv/values/value_files.h"
-#include "worker/replica/base/work.h"
 #include "worker/replica/state/maintenance.h"
 #include "worker/replica/state/retention.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/write_behind.h"
+#include "worker/replica/state/queue.h"
 
 /* Requests wait while a step runs, and steps without a pause would take a core from them. */
 #define STEP_BYTES ((size_t)64 * 1024)
@@ -18,7 +18,7 @@
 #define LOOK_MS 100 /* while entries are applied */
 #define WAIT_MS 1000 /* while the window or a scan keeps files */
 
-struct collection {
+struct collector_driver {
 	struct work step;
 	bool busy; /* the step is on the lane */
 	struct instant at; /* of the next step */
@@ -30,8 +30,7 @@ struct collection {
 	struct buf removable;
 	uint64_t row_bytes, btree_bytes;
 	uint64_t misses; /* of the page cache, that no read has counted */
-	struct state_size size; /* for the loop, as of the last step */
-	uint64_t window_bytes; /* likewise: retired files and the archive */
+	uint64_t window_bytes; /* retired files and the archive; for the loop, as of the last step */
 };
 
 struct removal_work {
@@ -68,7 +67,7 @@ static const struct work_kind removal_kind = { run_value_removal, NULL, free_val
 
 static enum err run_collector_step(struct replica *r, struct work *w)
 {
-	struct collection *c = r->collection;
+	struct collector_driver *c = r->collector_driver;
 	uint64_t before = kv_row_bytes(r->kv);
 	enum err e = collector_step(r->kv, &c->limits, &c->removable, &c->progress);
 
@@ -89,26 +88,26 @@ static enum err run_collector_step(struct replica *r, struct work *w)
 
 /* ---- on the loop ---- */
 
-void collection_init(struct replica *r)
+void collector_driver_init(struct replica *r)
 {
-	r->collection = xcalloc(1, sizeof(*r->collection));
-	r->collection->at = r->now;
+	r->collector_driver = xcalloc(1, sizeof(*r->collector_driver));
+	r->collector_driver->at = r->now;
 	if (r->o.collector_bytes == 0)
 		r->o.collector_bytes = STEP_BYTES;
 }
 
-void collection_fini(struct replica *r)
+void collector_driver_fini(struct replica *r)
 {
-	buf_free(&r->collection->removable);
-	free(r->collection);
+	buf_free(&r->collector_driver->removable);
+	free(r->collector_driver);
 }
 
 static void want_collector_step(struct replica *r, int64_t ms)
 {
-	r->collection->at = instant_least(r->collection->at, instant_add(r->now, span_ms(ms)));
+	r->collector_driver->at = instant_least(r->collector_driver->at, instant_add(r->now, span_ms(ms)));
 }
 
-void collection_wake(struct replica *r)
+void collector_driver_wake(struct replica *r)
 {
 	want_collector_step(r, STEP_MS);
 }
@@ -120,14 +119,14 @@ static void submit_value_removal(struct replica *r)
 	struct removal_work *w = xcalloc(1, sizeof(*w));
 
 	w->table = r->table;
-	w->files = r->collection->removable;
-	r->collection->removable = (struct buf){ 0 };
+	w->files = r->collector_driver->removable;
+	r->collector_driver->removable = (struct buf){ 0 };
 	work_submit(r->maintenance_lane, &removal_kind, &w->work);
 }
 
 static void show_values(struct replica *r)
 {
-	struct collection *c = r->collection;
+	struct collector_driver *c = r->collector_driver;
 	const struct value_usage *u = &c->progress.usage;
 
 	metric_set(r->metrics->value_files_bytes, u->all);
@@ -136,23 +135,18 @@ static void show_values(struct replica *r)
 	metric_set(r->metrics->window_disk_bytes, c->window_bytes);
 	metric_add(r->metrics->value_moved_bytes_total, c->progress.moved_bytes);
 	metric_add(r->metrics->value_misses_total, c->misses);
-	c->size =
+	r->state_size =
 	    (struct state_size){ c->btree_bytes + u->all, c->btree_bytes + u->live + u->retired, u->live };
 }
 
-struct state_size collection_state_size(const struct replica *r)
+uint64_t collector_driver_window_bytes(const struct replica *r)
 {
-	return r->collection->size;
+	return r->collector_driver->window_bytes;
 }
 
-uint64_t collection_window_bytes(const struct replica *r)
+static void finish_collector_step(struct replica *r, struct work *w)
 {
-	return r->collection->window_bytes;
-}
-
-static void take_collector_step(struct replica *r, struct work *w)
-{
-	struct collection *c = r->collection;
+	struct collector_driver *c = r->collector_driver;
 	const struct collector_progress *p = &c->progress;
 
 	(void)w;
@@ -169,16 +163,16 @@ static void take_collector_step(struct replica *r, struct work *w)
 		want_collector_step(r, p->more ? STEP_MS : p->waits ? LOOK_MS : WAIT_MS);
 }
 
-static const struct work_kind collector_kind = { run_collector_step, take_collector_step, NULL, PART_STATE,
+static const struct work_kind collector_kind = { run_collector_step, finish_collector_step, NULL, PART_STATE,
 	"the state" };
 
 /* A quarantined state is about to be replaced. */
-struct instant collection_deadline(const struct replica *r)
+struct instant collector_driver_deadline(const struct replica *r)
 {
-	if (r->collection->busy || r->quarantined != NULL || r->meta.level < FEATURE_LEVEL_VALUE_FILES ||
-	    table_value_files(r->table) == NULL)
+	if (r->collector_driver->busy || r->quarantined != NULL ||
+	    r->meta.level < FEATURE_LEVEL_VALUE_FILES || table_value_files(r->table) == NULL)
 		return INSTANT_NEVER;
-	return r->collection->at;
+	return r->collector_driver->at;
 }
 
 /* Moved values may use the ballast, but not what a start needs. The other half is for the rows that point to them. */
@@ -189,26 +183,26 @@ static struct collector_limits limit_collector(const struct replica *r)
 
 	return (struct collector_limits){
 		.bytes = r->o.collector_bytes,
-		.retired_bytes = space_for_window(r, r->collection->window_bytes),
+		.retired_bytes = space_for_window(r, r->collector_driver->window_bytes),
 		.room = space > s->marks.spent ? (space - s->marks.spent) / 2 : 0,
 		.pressed = s->left != RAFT_SPACE_ENOUGH,
 		.urgent = space_has_less_reserve(r, 2),
 	};
 }
 
-void collection_turn(struct replica *r)
+void collector_driver_turn(struct replica *r)
 {
-	struct collection *c = r->collection;
+	struct collector_driver *c = r->collector_driver;
 
 	if (c->index != r->meta.applied_index || c->table != r->table ||
 	    space_of(r)->left != RAFT_SPACE_ENOUGH)
 		want_collector_step(r, LOOK_MS);
 	c->index = r->meta.applied_index;
 	c->table = r->table;
-	if (!instant_passed(collection_deadline(r), r->now))
+	if (!instant_passed(collector_driver_deadline(r), r->now))
 		return;
 	c->limits = limit_collector(r);
 	c->at = INSTANT_NEVER;
 	c->busy = true;
-	work_submit(r->state_lane, &collector_kind, &c->step);
+	state_queue_submit(r, STATE_BACKGROUND, &collector_kind, &c->step);
 }

@@ -2,11 +2,13 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/report/log.h"
-#include "worker/replica/base/work.h"
+#include "worker/replica/base/chore.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/write_behind.h"
+#include "worker/replica/log/compaction.h"
 
 #define FLUSH_MS 100
 /* Under steady writes a checkpoint writes the same pages each time, so it comes late, unless much has been written. */
@@ -14,23 +16,16 @@
 #define CHECKPOINT_QUIET_MS 10000 /* after the last write */
 #define CHECKPOINT_PRESSED_MS 1000
 #define CHECKPOINT_FULL_MS 200
-#define FULL_MS 1000 /* how long to wait before filling again on a full disk */
 
-struct chore {
-	struct work work;
+struct table_chore {
+	struct chore chore;
 	struct table *table; /* the table in use when it began; for DROP, the one to drop */
 	uint64_t index; /* CHECKPOINT: the index that the table contained then */
-	bool has_space; /* SWEEP: the filesystem does not need the file back */
-	bool more; /* FILL, SWEEP: there is more to do */
-	bool full; /* FILL: the disk has no space for it */
 	bool is_left; /* DROP: its files could not be removed */
-	bool busy; /* it is on the lane */
-	bool due;
-	struct instant at; /* not before this time */
 };
 
 struct maintenance {
-	struct chore chores[MAINTENANCE_COUNT];
+	struct table_chore chores[MAINTENANCE_COUNT];
 	struct table **drops; /* tables that are to be dropped */
 	size_t drop_count;
 	bool has_leftovers;
@@ -41,9 +36,9 @@ struct maintenance {
 	uint64_t saved_index;
 };
 
-static struct chore *chore_of(struct work *w)
+static struct table_chore *chore_of(struct work *w)
 {
-	return (struct chore *)w;
+	return (struct table_chore *)w;
 }
 
 /* ---- on the lane ---- */
@@ -67,20 +62,6 @@ static enum err run_checkpoint(struct replica *r, struct work *w)
 	return ERR_OK;
 }
 
-/* A full disk doesn't end the node here: filling ahead only makes later writes faster. */
-static enum err run_fill(struct replica *r, struct work *w)
-{
-	enum err e = wal_fill(r->wal, &chore_of(w)->more);
-
-	chore_of(w)->full = e == ERR_NO_SPACE;
-	return e == ERR_NO_SPACE ? ERR_OK : e;
-}
-
-static enum err run_sweep(struct replica *r, struct work *w)
-{
-	return wal_sweep(r->wal, chore_of(w)->has_space, &chore_of(w)->more);
-}
-
 static enum err run_drop(struct replica *r, struct work *w)
 {
 	chore_of(w)->is_left = !tables_drop(r->env.tables, chore_of(w)->table);
@@ -94,42 +75,43 @@ static void take_chore(struct replica *r, struct work *w);
 static const struct work_kind kinds[MAINTENANCE_COUNT] = {
 	[MAINTENANCE_FLUSH] = { run_flush, take_chore, NULL, PART_STATE, "the state" },
 	[MAINTENANCE_CHECKPOINT] = { run_checkpoint, take_chore, NULL, PART_STATE, "the state" },
-	[MAINTENANCE_FILL] = { run_fill, take_chore, NULL, PART_LOG, "the log" },
-	[MAINTENANCE_SWEEP] = { run_sweep, take_chore, NULL, PART_LOG, "the log" },
 	[MAINTENANCE_DROP] = { run_drop, take_chore, NULL, PART_STATE, "the state" },
 };
 
 static void take_chore(struct replica *r, struct work *w)
 {
 	struct maintenance *m = r->maintenance;
-	struct chore *c = chore_of(w);
+	struct table_chore *c = chore_of(w);
 	enum maintenance_kind kind = (enum maintenance_kind)(c - m->chores);
 
-	c->busy = false;
+	c->chore.busy = false;
 	m->has_leftovers |= c->is_left;
-	/* Space may become free at any time. */
-	if (c->full) {
-		maintenance_want(r, kind, span_ms(FULL_MS));
-	} else if (kind == MAINTENANCE_CHECKPOINT) {
+	if (kind == MAINTENANCE_CHECKPOINT) {
 		/* Only now is the state durable up to that index, and the log may be compacted. */
 		m->saved = c->table;
 		m->saved_index = c->index;
-	} else if (c->more || (kind == MAINTENANCE_DROP && m->drop_count > 0)) {
+	} else if (kind == MAINTENANCE_DROP && m->drop_count > 0) {
 		maintenance_want(r, kind, span_ms(0));
 	}
 }
 
+/* A quarantined state needs no entries: the image that replaces it contains everything that is committed now. */
+static uint64_t first_needed_by_state(const struct replica *r)
+{
+	struct raft_view v = raft_view(r->raft);
+
+	if (raft_is_quarantined(r->raft))
+		return MIN(v.commit, v.durable) + 1;
+	return maintenance_durable(r) + 1;
+}
+
+static const struct log_holder checkpoint_holder = { first_needed_by_state, .yields = false };
+
 void maintenance_init(struct replica *r)
 {
 	r->maintenance = xcalloc(1, sizeof(*r->maintenance));
-	for (int i = 0; i < MAINTENANCE_COUNT; i++)
-		r->maintenance->chores[i].at = INSTANT_NEVER;
 	r->maintenance->quiet_at = INSTANT_NEVER;
-}
-
-void maintenance_start(struct replica *r)
-{
-	r->maintenance_lane = work_lane_new(r, "maintenance", NULL);
+	compaction_add_holder(r, &checkpoint_holder);
 }
 
 void maintenance_fini(struct replica *r)
@@ -144,13 +126,7 @@ void maintenance_fini(struct replica *r)
 
 void maintenance_want(struct replica *r, enum maintenance_kind kind, struct span from_now)
 {
-	struct chore *c = &r->maintenance->chores[kind];
-	struct instant at = instant_add(r->now, from_now);
-
-	/* The first request sets the time; later ones can only bring it forward. Otherwise steady writes would
-	 * postpone it forever. */
-	c->at = c->due ? instant_least(c->at, at) : at;
-	c->due = true;
+	chore_want(r, &r->maintenance->chores[kind].chore, from_now);
 }
 
 void maintenance_note_applied(struct replica *r, uint64_t bytes)
@@ -179,6 +155,11 @@ void maintenance_applied(struct replica *r, bool pressed)
 	maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(much ? 0 : ms));
 }
 
+void maintenance_want_checkpoint(struct replica *r)
+{
+	maintenance_applied(r, compaction_waits_for(r, &checkpoint_holder));
+}
+
 void maintenance_drop(struct replica *r, struct table *t)
 {
 	struct maintenance *m = r->maintenance;
@@ -192,7 +173,7 @@ void maintenance_drop(struct replica *r, struct table *t)
 
 bool maintenance_has_drops(const struct replica *r)
 {
-	return r->maintenance->drop_count > 0 || r->maintenance->chores[MAINTENANCE_DROP].busy;
+	return r->maintenance->drop_count > 0 || r->maintenance->chores[MAINTENANCE_DROP].chore.busy;
 }
 
 bool maintenance_has_leftovers(const struct replica *r)
@@ -205,54 +186,34 @@ uint64_t maintenance_durable(const struct replica *r)
 	return r->maintenance->saved == r->table ? r->maintenance->saved_index : 0;
 }
 
-/* Filling ahead must not use the space that is left on a full disk. A checkpoint frees more than it takes, but needs
- * some first. */
-static bool waits_for_space(const struct replica *r, enum maintenance_kind kind)
-{
-	switch (kind) {
-	case MAINTENANCE_FLUSH:
-	case MAINTENANCE_DROP:
-	case MAINTENANCE_SWEEP:
-	case MAINTENANCE_COUNT:
-		return false;
-	case MAINTENANCE_CHECKPOINT:
-		return space_of(r)->left == RAFT_SPACE_NONE;
-	case MAINTENANCE_FILL:
-		return space_of(r)->left != RAFT_SPACE_ENOUGH;
-	}
-	return false;
-}
-
 static void begin_chore(struct replica *r, enum maintenance_kind kind)
 {
 	struct maintenance *m = r->maintenance;
-	struct chore *c = &m->chores[kind];
+	struct table_chore *c = &m->chores[kind];
 
-	c->due = false;
-	c->busy = true;
-	c->has_space = space_of(r)->left == RAFT_SPACE_ENOUGH;
 	c->table = kind == MAINTENANCE_DROP ? m->drops[--m->drop_count] : r->table;
 	/* Not the applied index: a checkpoint makes only commits durable. */
 	c->index = write_behind_committed(r);
 	if (kind == MAINTENANCE_CHECKPOINT)
 		m->entry_bytes = m->row_bytes = 0;
-	work_submit(r->maintenance_lane, &kinds[kind], &c->work);
+	chore_begin(r, &c->chore, &kinds[kind]);
 }
 
 /* INSTANT_NEVER: it is not wanted, or cannot begin now. */
 static struct instant time_of_chore(const struct replica *r, enum maintenance_kind kind)
 {
-	const struct chore *c = &r->maintenance->chores[kind];
+	struct instant at = chore_time(&r->maintenance->chores[kind].chore);
 
-	if (!c->due || c->busy || waits_for_space(r, kind))
-		return INSTANT_NEVER;
-	return kind == MAINTENANCE_CHECKPOINT ? instant_least(c->at, r->maintenance->quiet_at) : c->at;
+	if (kind != MAINTENANCE_CHECKPOINT || at.ns == INSTANT_NEVER.ns)
+		return at;
+	/* A checkpoint frees more space than it takes, but needs some first. */
+	return space_of(r)->left == RAFT_SPACE_NONE ? INSTANT_NEVER
+						    : instant_least(at, r->maintenance->quiet_at);
 }
 
 void maintenance_turn(struct replica *r)
 {
-	work_take_over(r->maintenance_lane);
-	for (enum maintenance_kind kind = 0; kind < MAINTENANCE_COUNT && !r->failed; kind++)
+	for (enum maintenance_kind kind = 0; kind < MAINTENANCE_COUNT; kind++)
 		if (instant_passed(time_of_chore(r, kind), r->now))
 			begin_chore(r, kind);
 }

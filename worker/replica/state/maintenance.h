@@ -4,22 +4,18 @@
 #include "worker/replica/base/context.h"
 
 /*
- * Work that keeps restarts short and writes fast, on a lane of its own. The state's log is flushed steadily, and
- * checkpointed by time and volume; on the state lane a checkpoint would block writes for a third of a second. The
- * raft log's next segment is filled ahead, and compacted segments are removed. Tables that are no longer used are
- * dropped. On a full disk, work that can wait does.
+ * Work that keeps restarts short and writes fast, on the maintenance lane. The state's log is flushed steadily, and
+ * checkpointed by time and volume; on the state lane a checkpoint would block writes for a third of a second. Tables
+ * that are no longer used are dropped. The state holds the raft log from its last checkpoint on (log/compaction.h).
  */
 enum maintenance_kind {
 	MAINTENANCE_FLUSH, /* the state's log to disk */
 	MAINTENANCE_CHECKPOINT, /* the state */
-	MAINTENANCE_FILL, /* the raft log's next segment */
-	MAINTENANCE_SWEEP, /* removes compacted segments of the raft log */
 	MAINTENANCE_DROP, /* maintenance_drop() */
 	MAINTENANCE_COUNT
 };
 
 void maintenance_init(struct replica *r);
-void maintenance_start(struct replica *r);
 /* Call it after the lane has ended. */
 void maintenance_fini(struct replica *r);
 
@@ -32,6 +28,8 @@ void maintenance_note_rows(struct replica *r, uint64_t bytes);
 /* Entries were applied: schedules a flush and a checkpoint, which comes sooner the more was applied. `pressed`:
  * compaction of the log waits for the checkpoint. */
 void maintenance_applied(struct replica *r, bool pressed);
+/* The same, and finds out whether compaction waits. Needs a node with a log. */
+void maintenance_want_checkpoint(struct replica *r);
 /* Takes a table that is no longer used, and drops it on the lane. Accepts NULL. */
 void maintenance_drop(struct replica *r, struct table *t);
 /* Is such a table not dropped yet? */

@@ -10,6 +10,7 @@
 #include "worker/replica/state/rebuild.h"
 #include "worker/replica/state/retention.h"
 #include "worker/replica/state/value_purge.h"
+#include "worker/replica/state/write_behind.h"
 
 #define LOOK_MS 20 /* while it waits */
 #define STALL_MS_MAX (10 * 60 * 1000)
@@ -105,6 +106,17 @@ static struct purge_report await_old_table(const struct replica *r)
 		    maintenance_has_leftovers(r) ? "a directory is left; a restart removes it" : NULL };
 }
 
+/* The state releases the log by a checkpoint. That counts only for the entries which the state had committed before it. */
+static struct purge_report await_log_purge(struct replica *r)
+{
+	struct log_purge *log = r->purger->log;
+	struct purge_report report = log_purge_turn(r, log);
+
+	if (maintenance_durable(r) < MIN(log_purge_awaited(log), write_behind_committed(r)))
+		maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(0));
+	return report;
+}
+
 static struct purge_report continue_purge_phase(struct replica *r, bool receives)
 {
 	struct purger *p = r->purger;
@@ -123,7 +135,7 @@ static struct purge_report continue_purge_phase(struct replica *r, bool receives
 	case PURGER_OLD_TABLE:
 		return await_old_table(r);
 	case PURGER_LOG:
-		return log_purge_turn(r, p->log);
+		return await_log_purge(r);
 	}
 	return (struct purge_report){ 0 };
 }

@@ -5,12 +5,12 @@
 #include <sys/param.h>
 
 #include "common/report/log.h"
-#include "worker/replica/base/work.h"
 #include "worker/kv/image/mirror.h"
 #include "worker/kv/image/row_estimate.h"
 #include "worker/replica/state/maintenance.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/write_behind.h"
+#include "worker/replica/state/queue.h"
 
 #define SLICE_BYTES ((size_t)256 * 1024)
 /* What the new table may hold in memory, and has yet to write to the filesystem. */
@@ -286,8 +286,11 @@ static void submit_rebuild(struct replica *r, enum rebuild_phase phase)
 
 	b->phase = phase;
 	b->out++;
-	work_submit(phase == REBUILD_WRITES ? r->image_lane : r->state_lane, &kinds[phase],
-	    phase == REBUILD_ENDS ? &b->end : &b->step);
+	if (phase == REBUILD_WRITES)
+		work_submit(r->image_lane, &kinds[phase], &b->step);
+	else
+		state_queue_submit(
+		    r, STATE_BACKGROUND, &kinds[phase], phase == REBUILD_ENDS ? &b->end : &b->step);
 }
 
 static void fail_demand(struct rebuild *b, const char *why)

@@ -7,12 +7,12 @@
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/history/floor.h"
 #include "worker/kv/history/window.h"
-#include "worker/replica/base/work.h"
 #include "worker/replica/state/archiver.h"
 #include "worker/replica/state/maintenance.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/window_saver.h"
 #include "worker/replica/state/write_behind.h"
+#include "worker/replica/state/queue.h"
 
 #define AGE_DEFAULT_MS ((int64_t)24 * 60 * 60 * 1000)
 #define MEMORY_DEFAULT_BYTES (256 * 1024 * 1024)
@@ -268,7 +268,7 @@ void retention_turn(struct replica *r)
 		t->wanted_purge = 0;
 	t->trim_at = INSTANT_NEVER;
 	t->busy = true;
-	work_submit(r->state_lane, &trim_kind, &t->trim.work);
+	state_queue_submit(r, STATE_BACKGROUND, &trim_kind, &t->trim.work);
 }
 
 struct instant retention_deadline(const struct replica *r)

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "common/report/log.h"
-#include "worker/replica/base/work.h"
 #include "worker/kv/image/image.h"
 #include "worker/kv/tables.h"
 #include "worker/replica/state/maintenance.h"
+#include "worker/replica/state/queue.h"
 
 /* The state lane works in order. So a scan sees exactly the entries that were submitted before it, and a scan has
  * ended before the next one begins. */
@@ -136,7 +136,8 @@ static void submit_scan(struct replica *r, const struct work_kind *kind, size_t 
 	w->index = r->scan->index;
 	w->cluster = r->identity.cluster;
 	w->bytes = bytes;
-	work_submit(r->state_lane, kind, &w->work);
+	/* The beginning and the end have their exact places between the entries. */
+	state_queue_submit(r, kind == &slice_kind ? STATE_LARGE_READ : STATE_APPLY, kind, &w->work);
 }
 
 void scan_init(struct replica *r)

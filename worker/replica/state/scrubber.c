@@ -5,9 +5,9 @@
 #include <time.h>
 
 #include "common/report/log.h"
-#include "worker/replica/base/work.h"
 #include "worker/kv/scrub.h"
 #include "worker/replica/state/collector_driver.h"
+#include "worker/replica/state/queue.h"
 
 /* Requests wait while a step runs. */
 #define STEP_BYTES ((size_t)128 * 1024)
@@ -23,7 +23,7 @@ struct scrubber {
 	bool scrubs; /* a scrub has begun and not ended */
 	unsigned errors; /* of the disk, when the last scrub began */
 	struct instant at; /* of the next step */
-	struct instant began, told;
+	struct instant began, logged; /* of this scrub; when its progress was last logged */
 	/* Results of the step: */
 	struct scrub_progress progress;
 	struct span took;
@@ -76,7 +76,7 @@ static void end_scrub(struct replica *r)
 	    s->progress.records, span_to_ms(took));
 }
 
-static void take_scrub_step(struct replica *r, struct work *w)
+static void finish_scrub_step(struct replica *r, struct work *w)
 {
 	struct scrubber *s = r->scrubber;
 	int64_t pause_ms = span_to_ms(span_times(s->took, PAUSE_TIMES));
@@ -85,21 +85,21 @@ static void take_scrub_step(struct replica *r, struct work *w)
 	s->busy = false;
 	metric_set(r->metrics->scrub_progress_bytes, s->progress.done ? 0 : s->progress.bytes);
 	if (s->progress.marked)
-		collection_wake(r);
+		collector_driver_wake(r);
 	if (s->progress.done) {
 		end_scrub(r);
 		return;
 	}
 	pause_ms = pause_ms < PAUSE_LEAST_MS ? PAUSE_LEAST_MS : pause_ms;
 	s->at = instant_add(r->now, span_ms(pause_ms < PAUSE_MOST_MS ? pause_ms : PAUSE_MOST_MS));
-	if (span_to_ms(instant_between(s->told, r->now)) >= PROGRESS_MS) {
-		s->told = r->now;
+	if (span_to_ms(instant_between(s->logged, r->now)) >= PROGRESS_MS) {
+		s->logged = r->now;
 		log_info("the scrub goes on bytes=%" PRIu64 " records=%" PRIu64, s->progress.bytes,
 		    s->progress.records);
 	}
 }
 
-static const struct work_kind scrub_kind = { run_scrub_step, take_scrub_step, NULL, PART_STATE,
+static const struct work_kind scrub_kind = { run_scrub_step, finish_scrub_step, NULL, PART_STATE,
 	"the scrub of the state" };
 
 /* A quarantined state is about to be replaced. An error during a scrub asks for another, which reads everything again. */
@@ -121,8 +121,8 @@ void scrubber_turn(struct replica *r)
 	if (!s->scrubs) {
 		s->scrubs = true;
 		s->errors = disk_errors(r->env.disk);
-		s->began = s->told = r->now;
+		s->began = s->logged = r->now;
 	}
 	s->busy = true;
-	work_submit(r->state_lane, &scrub_kind, &s->step);
+	state_queue_submit(r, STATE_BACKGROUND, &scrub_kind, &s->step);
 }

@@ -2,10 +2,10 @@
 
 #include "worker/kv/values/blanker.h"
 #include "worker/kv/overlay.h"
-#include "worker/replica/base/work.h"
 #include "worker/replica/state/collector_driver.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/write_behind.h"
+#include "worker/replica/state/queue.h"
 
 #define COLLECTOR_STEPS 4 /* a step reads as much as these */
 /* Requests wait while a step runs, and steps without a pause would take a core from them. */
@@ -71,10 +71,10 @@ void value_purge_end(struct replica *r, struct value_purge *p)
 	static const struct work_kind kind = { run_blanker_end, NULL, work_free, PART_STATE, "the state" };
 
 	p->is_on = false;
-	work_submit(r->state_lane, &kind, xcalloc(1, sizeof(struct work)));
+	state_queue_submit(r, STATE_BACKGROUND, &kind, xcalloc(1, sizeof(struct work)));
 }
 
-static void take_blanker_step(struct replica *r, struct work *w)
+static void finish_blanker_step(struct replica *r, struct work *w)
 {
 	struct value_purge *p = (struct value_purge *)w;
 
@@ -83,19 +83,19 @@ static void take_blanker_step(struct replica *r, struct work *w)
 	p->at = instant_add(r->now, span_ms(p->shown.waits ? WAIT_MS : STEP_MS));
 	space_written(r, p->shown.written);
 	if (p->shown.waits)
-		collection_wake(r);
+		collector_driver_wake(r);
 }
 
 /* A copy leaves the node well above the mark for a full disk. */
 static void submit_blanker_step(struct replica *r, struct value_purge *p)
 {
-	static const struct work_kind kind = { run_blanker_step, take_blanker_step, NULL, PART_STATE,
+	static const struct work_kind kind = { run_blanker_step, finish_blanker_step, NULL, PART_STATE,
 		"the state" };
 	const struct space_view *s = space_of(r);
 
 	p->limits.room = s->seen.free > s->marks.again ? s->seen.free - s->marks.again : 0;
 	p->busy = true;
-	work_submit(r->state_lane, &kind, &p->step);
+	state_queue_submit(r, STATE_BACKGROUND, &kind, &p->step);
 }
 
 static const char *describe_blanker(const struct blanker_progress *b)

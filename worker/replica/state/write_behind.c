@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "worker/replica/base/work.h"
 #include "worker/kv/overlay.h"
 #include "worker/replica/state/window_saver.h"
+#include "worker/replica/state/queue.h"
 
 #define OVERLAY_BYTES_MAX (8 * 1024 * 1024)
 #define QUIET_MS 20 /* without a write */
@@ -173,7 +173,7 @@ bool write_behind_turn(struct replica *r)
 	if (instant_passed(write_behind_deadline(r), r->now)) {
 		b->quiet_at = b->due_at = instant_add(r->now, span_ms(STEP_MS));
 		b->busy = true;
-		work_submit(r->state_lane, &drain_kind, &b->step);
+		state_queue_submit(r, STATE_BACKGROUND, &drain_kind, &b->step);
 	}
 	return has_committed;
 }

@@ -1,0 +1,23 @@
+#include "worker/replica/base/chore.h"
+
+void chore_want(const struct replica *r, struct chore *c, struct span from_now)
+{
+	struct instant at = instant_add(r->now, from_now);
+
+	/* The first request sets the time; later ones can only bring it forward. Otherwise steady writes would
+	 * postpone it forever. */
+	c->at = c->due ? instant_least(c->at, at) : at;
+	c->due = true;
+}
+
+struct instant chore_time(const struct chore *c)
+{
+	return c->due && !c->busy ? c->at : INSTANT_NEVER;
+}
+
+void chore_begin(struct replica *r, struct chore *c, const struct work_kind *kind)
+{
+	c->due = false;
+	c->busy = true;
+	work_submit(r->maintenance_lane, kind, &c->work);
+}

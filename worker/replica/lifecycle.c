@@ -1,0 +1,217 @@
+#include "worker/replica/replica.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "worker/replica/base/answer_streams.h"
+#include "worker/replica/base/entry_times.h"
+#include "worker/replica/base/nodes.h"
+#include "worker/replica/base/space.h"
+#include "worker/replica/base/work.h"
+#include "worker/replica/datadir/new_cluster.h"
+#include "worker/replica/log/compaction.h"
+#include "worker/replica/log/log_files.h"
+#include "worker/replica/log/readers.h"
+#include "worker/replica/log/segments.h"
+#include "worker/replica/members/addresses.h"
+#include "worker/replica/members/change_queue.h"
+#include "worker/replica/members/formation.h"
+#include "worker/replica/members/hello.h"
+#include "worker/replica/members/level_raise.h"
+#include "worker/replica/members/membership.h"
+#include "worker/replica/members/other_clusters.h"
+#include "worker/replica/members/outage.h"
+#include "worker/replica/members/removal.h"
+#include "worker/replica/members/visit.h"
+#include "worker/replica/requests/answer.h"
+#include "worker/replica/requests/backfiller.h"
+#include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/health.h"
+#include "worker/replica/requests/lag.h"
+#include "worker/replica/requests/purges.h"
+#include "worker/replica/requests/read_asks.h"
+#include "worker/replica/requests/read_queues.h"
+#include "worker/replica/requests/reads.h"
+#include "worker/replica/requests/reaper.h"
+#include "worker/replica/requests/remote.h"
+#include "worker/replica/requests/request.h"
+#include "worker/replica/requests/room.h"
+#include "worker/replica/requests/throttle.h"
+#include "worker/replica/requests/waiters.h"
+#include "worker/replica/requests/watch.h"
+#include "worker/replica/snapshot/backup.h"
+#include "worker/replica/snapshot/backup_rota.h"
+#include "worker/replica/snapshot/image_receive.h"
+#include "worker/replica/snapshot/image_send.h"
+#include "worker/replica/state/state.h"
+#include "worker/replica/agreement.h"
+#include "worker/replica/apply.h"
+#include "worker/replica/gauges.h"
+#include "worker/replica/persist.h"
+#include "worker/replica/start.h"
+#include "worker/replica/status.h"
+
+/* Opens and closes a replica. */
+
+#define RESULT_BYTES (64 * 1024 * 1024)
+
+static void copy_options(struct replica *r, const struct replica_options *o)
+{
+	r->o = *o;
+	if (r->o.uncommitted_bytes_max == 0)
+		r->o.uncommitted_bytes_max = UNCOMMITTED_BYTES_DEFAULT;
+	if (r->o.result_bytes == 0)
+		r->o.result_bytes = RESULT_BYTES;
+	/* The caller's texts are borrowed only for replica_open(). */
+	r->o.id = xstrdup(o->id);
+	r->o.peer = xstrdup(o->peer);
+	r->o.http = xstrdup(o->http);
+	r->o.build = xstrdup(o->build);
+	r->o.members = xstrdup(o->members);
+}
+
+static void free_options(struct replica *r)
+{
+	free((char *)r->o.id);
+	free((char *)r->o.peer);
+	free((char *)r->o.http);
+	free((char *)r->o.build);
+	free((char *)r->o.members);
+}
+
+uint64_t replica_ballast_bytes(uint64_t segment_bytes)
+{
+	return space_marks(segment_bytes).ballast;
+}
+
+uint64_t replica_state_log_bytes(uint64_t segment_bytes)
+{
+	return space_checkpoint_bytes(segment_bytes);
+}
+
+uint32_t replica_value_file_bytes(uint64_t segment_bytes)
+{
+	return (uint32_t)MIN(segment_bytes, space_checkpoint_bytes(segment_bytes)) / 4;
+}
+
+/* The parts, in the order in which they are created. They are freed in the same order, because none needs another then. */
+static const struct part {
+	void (*init)(struct replica *r);
+	void (*fini)(struct replica *r);
+} parts[] = {
+	{ gauges_init, gauges_fini },
+	{ nodes_init, nodes_fini },
+	{ entry_times_init, entry_times_fini },
+	{ space_init, space_fini },
+	{ compaction_init, compaction_fini },
+	{ segments_init, segments_fini },
+	{ readers_init, readers_fini },
+	{ state_init, state_fini },
+	{ backfiller_init, backfiller_fini },
+	{ purges_init, purges_fini },
+	{ answer_streams_init, answer_streams_fini },
+	{ backup_init, backup_fini },
+	{ backup_rota_init, backup_rota_fini },
+	{ image_send_init, image_send_fini },
+	{ image_receive_init, image_receive_fini },
+	{ requests_init, requests_fini },
+	{ answer_init, answer_fini },
+	{ read_queues_init, read_queues_fini },
+	{ read_asks_init, read_asks_fini },
+	{ reads_init, reads_fini },
+	{ watches_init, watches_fini },
+	{ gate_init, gate_fini },
+	{ waiters_init, waiters_fini },
+	{ reaper_init, reaper_fini },
+	{ throttle_init, throttle_fini },
+	{ room_init, room_fini },
+	{ lag_init, lag_fini },
+	{ remote_init, remote_fini },
+	{ health_init, health_fini },
+	{ formation_init, formation_fini },
+	{ visit_init, visit_fini },
+	{ addresses_init, addresses_fini },
+	{ removal_init, removal_fini },
+	{ membership_init, membership_fini },
+	{ change_queue_init, change_queue_fini },
+	{ level_raise_init, level_raise_fini },
+	{ other_clusters_init, other_clusters_fini },
+	{ outage_init, outage_fini },
+	{ persist_init, persist_fini },
+	{ apply_init, apply_fini },
+	{ agreement_init, agreement_fini },
+};
+#define PART_COUNT (sizeof(parts) / sizeof(parts[0]))
+
+static void start_lanes(struct replica *r)
+{
+	static const struct work_finish log_finish = { persist_finish, PART_LOG, "the log" };
+
+	r->log_lane = work_lane_new(r, "log", &log_finish);
+	state_start(r);
+	r->maintenance_lane = work_lane_new(r, "maintenance", NULL);
+	image_receive_start(r);
+	r->fetch_lane = work_lane_new(r, "fetch", NULL);
+	space_start(r);
+}
+
+enum err replica_open(
+    struct replica **out, const struct replica_options *o, const struct replica_env *env, struct instant now)
+{
+	struct replica *r = xcalloc(1, sizeof(*r));
+	enum err e;
+
+	*out = NULL;
+	if (env->damaged != NULL)
+		*env->damaged = PART_NONE;
+	r->env = *env;
+	r->put_status = status_put;
+	r->describe_wait = status_describe_wait;
+	r->opened = r->now = now;
+	r->hello_due = r->peers_due = true;
+	copy_options(r, o);
+	for (size_t i = 0; i < PART_COUNT; i++)
+		parts[i].init(r);
+	/* The ballast is created last: a start that finds damage must not write to the disk. */
+	if ((e = new_cluster_check(env->disk)) != ERR_OK || (e = start_open(r)) != ERR_OK ||
+	    (e = state_open_window(r)) != ERR_OK || (e = space_look(r)) != ERR_OK) {
+		replica_close(r);
+		return e;
+	}
+	start_lanes(r);
+	hello_turn(r);
+	*out = r;
+	return ERR_OK;
+}
+
+/* All of them end before the work of any is freed: that may close a table which another lane is still writing. */
+static void end_lanes(struct replica *r)
+{
+	struct work_lane *lanes[] = { r->log_lane, r->image_lane, r->maintenance_lane, r->fetch_lane,
+		r->space_lane };
+	size_t count = sizeof(lanes) / sizeof(lanes[0]);
+
+	for (size_t i = 0; i < count; i++)
+		work_lane_end(lanes[i]);
+	state_stop(r);
+	state_drop_work(r);
+	for (size_t i = 0; i < count; i++)
+		work_lane_free(lanes[i]);
+}
+
+void replica_close(struct replica *r)
+{
+	if (r == NULL)
+		return;
+	end_lanes(r);
+	for (size_t i = 0; i < PART_COUNT; i++)
+		parts[i].fini(r);
+	raft_free(r->raft);
+	log_close(r);
+	free(atomic_load(&r->lane_failure));
+	free(r->removed);
+	identity_free(&r->identity);
+	free_options(r);
+	buf_free(&r->frame);
+	free(r);
+}

@@ -1,0 +1,200 @@
+#include "worker/replica/replica.h"
+
+#include "worker/replica/base/feature_level.h"
+#include "worker/replica/base/lies.h"
+#include "worker/replica/base/nodes.h"
+#include "worker/replica/members/addresses.h"
+#include "worker/replica/members/change_queue.h"
+#include "worker/replica/members/change_request.h"
+#include "worker/replica/members/formation.h"
+#include "worker/replica/members/other_clusters.h"
+#include "worker/replica/members/outage.h"
+#include "worker/replica/members/removal.h"
+#include "worker/replica/members/rollback.h"
+#include "worker/replica/members/visit.h"
+#include "worker/replica/requests/forward.h"
+#include "worker/replica/requests/lag.h"
+#include "worker/replica/requests/remote.h"
+#include "worker/replica/requests/room.h"
+#include "worker/replica/requests/transfer.h"
+#include "worker/replica/snapshot/backup_rota.h"
+#include "worker/replica/snapshot/image_receive.h"
+#include "worker/replica/snapshot/image_send.h"
+#include "worker/replica/agreement.h"
+
+/* Passes on what the network reports: connections, frames, and news of other clusters. */
+
+void replica_on_hello(
+    struct replica *r, const struct peer_hello *hello, const struct bytes *dialed, struct instant now)
+{
+	r->now = now;
+	formation_hello(r, hello, dialed);
+	/* Frames are sent only on dialed connections, so only these make a peer reachable. */
+	if (dialed == NULL)
+		return;
+	/* Also without a log: this node's disk may have been set back to before it had one. */
+	rollback_hear(r, hello);
+	if (r->raft == NULL)
+		return;
+	raft_reachable(r->raft, hello->incarnation);
+	forward_reconnected(r, hello->incarnation);
+	agreement_reconnected(r, hello->incarnation);
+	image_send_reconnected(r, hello->incarnation);
+}
+
+bool replica_has_forgotten(struct replica *r, const struct peer_hello *hello, struct peer_hello *reply)
+{
+	return rollback_has_forgotten(r, hello, reply);
+}
+
+void replica_on_refused(struct replica *r, const struct bytes *dialed, const char *why, struct instant now)
+{
+	r->now = now;
+	change_queue_refused(r, *dialed, why);
+}
+
+void replica_on_unanswered(struct replica *r, const struct bytes *dialed, const char *why, struct instant now)
+{
+	r->now = now;
+	change_queue_unanswered(r, *dialed, why);
+}
+
+void replica_on_lost(struct replica *r, uint64_t incarnation, struct instant now)
+{
+	r->now = now;
+	nodes_lose(r, incarnation);
+	r->peers_due = true;
+	/* A node whose list differs no longer prevents a cluster when it has gone. */
+	formation_compare(r);
+	if (r->raft != NULL)
+		raft_lost(r->raft, incarnation, now);
+}
+
+void replica_on_unreachable(struct replica *r, uint64_t incarnation, struct instant now)
+{
+	r->now = now;
+	nodes_lose_dialed(r, incarnation);
+	formation_compare(r);
+	if (r->raft != NULL)
+		raft_unreachable(r->raft, incarnation);
+}
+
+void replica_on_other_cluster(
+    struct replica *r, const struct peer_hello *hello, const struct bytes *dialed, struct instant now)
+{
+	r->now = now;
+	other_clusters_hello(r, hello, dialed);
+}
+
+void replica_warn_of_cluster(struct replica *r, const char *address, uint64_t cluster)
+{
+	other_clusters_found(r, address, cluster);
+}
+
+void replica_visit(struct replica *r, const struct replica_refusal *refusal, struct instant now)
+{
+	r->now = now;
+	visit_begin(r, refusal);
+}
+
+void replica_set_join_obstacle(struct replica *r, const char *obstacle)
+{
+	outage_set_join_obstacle(r, obstacle);
+}
+
+void replica_may_found(struct replica *r, struct instant now)
+{
+	r->now = now;
+	r->o.joins = false;
+}
+
+void replica_hint(struct replica *r, const struct bytes *peers, size_t count, struct instant now)
+{
+	r->now = now;
+	addresses_take_hints(r, peers, count);
+}
+
+/* `what` is NULL for an unknown type, which a correct node of a later version may send. */
+static void drop_unreadable(struct replica *r, uint64_t from, const char *what)
+{
+	if (what == NULL)
+		lies_doubt(r, from, "unknown", "this version does not know its type");
+	else
+		lies_refuse(r, from, what, "it is malformed");
+}
+
+static void on_raft(struct replica *r, uint64_t from, struct bytes rest)
+{
+	struct raft_message m;
+	bool readable = raft_message_get(rest, &m);
+	const char *what = raft_type_name(m.type), *lie;
+
+	if (!readable) {
+		drop_unreadable(r, from, what[0] == '?' ? NULL : what);
+	} else if ((lie = lies_in_raft(r, from, &m)) != NULL) {
+		lies_refuse(r, from, what, lie);
+	} else if (removal_is_gone(r, from)) {
+		/* A removed node may not know it yet. It is told instead of answered. */
+		removal_tell(r, from);
+	} else if (takes_part(r) && (m.type != RAFT_APPEND || level_knows(r, &m.append.entries))) {
+		rollback_note(r, &m);
+		raft_receive(r->raft, &m, r->now);
+		if (m.type == RAFT_APPEND && m.term == raft_view(r->raft).term)
+			lag_note_commit(r, m.append.commit);
+	}
+	raft_message_free(&m);
+}
+
+void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes frame, struct instant now)
+{
+	struct reader reader = reader_of(frame);
+	enum peer_type type = (enum peer_type)wire_get_u8(&reader);
+	const char *lie = lies_in_frame(r, incarnation, frame);
+
+	r->now = now;
+	if (lie != NULL) {
+		lies_refuse(r, incarnation, peer_type_name(type), lie);
+		return;
+	}
+	outage_heard(r, incarnation);
+	switch (type) {
+	case PEER_RAFT:
+		on_raft(r, incarnation, bytes_of(reader.at, reader.left));
+		return;
+#define FRAME(NAME, name)                                                                                    \
+	case PEER_##NAME: {                                                                                  \
+		struct peer_##name m;                                                                        \
+                                                                                                             \
+		if (!peer_##name##_get(&reader, &m))                                                         \
+			break;                                                                               \
+		on_##name(r, incarnation, &m);                                                               \
+		return;                                                                                      \
+	}
+		FRAME(FORWARD, forward)
+		FRAME(REFUSE, refuse)
+		FRAME(ASK, ask)
+		FRAME(TELL, tell)
+		FRAME(FORM, form)
+		FRAME(TRANSFER, transfer)
+		FRAME(ADOPT, adopt)
+		FRAME(CHANGE, change)
+		FRAME(CHANGED, changed)
+		FRAME(GONE, gone)
+		FRAME(CLAIM, claim)
+		FRAME(HASH, hash)
+		FRAME(AGREED, agreed)
+		FRAME(IMAGE, image)
+		FRAME(IMAGE_ACK, image_ack)
+		FRAME(BACKED_UP, backed_up)
+		FRAME(ROOM, room)
+#undef FRAME
+	case PEER_FORM_ASK:
+		on_form_ask(r, incarnation);
+		return;
+	/* peer/ handles these two itself. */
+	case PEER_HELLO:
+	case PEER_PIECE:
+		break;
+	}
+	drop_unreadable(r, incarnation, peer_type_name(type));
+}

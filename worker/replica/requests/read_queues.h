@@ -1,0 +1,32 @@
+#ifndef WORKER_REPLICA_REQUESTS_READ_QUEUES_H
+#define WORKER_REPLICA_REQUESTS_READ_QUEUES_H
+
+#include "worker/replica/requests/read_accounts.h"
+
+/* Reads that wait in the queues of their accounts (read_accounts.h), and the order in which they leave. */
+void read_queues_init(struct replica *r);
+void read_queues_fini(struct replica *r);
+/* The client has gone, and none of its reads waits any more. */
+void read_queues_forget(struct replica *r, uint32_t client);
+
+/* Finds or makes the account of a read. */
+struct read_account *read_queues_account(struct replica *r, const struct pending *p);
+/* Puts the read at the end of this queue of its account, or with `first` at the head. */
+void read_queues_add(struct replica *r, struct pending *p, enum read_queue queue, bool first);
+/* Queues a read whose result was dropped for its size. It is read again when there is room for any result. */
+void read_queues_defer(struct replica *r, struct pending *p, enum read_queue queue);
+/* Answers a queued read whose time is up. */
+void read_queues_refuse(struct replica *r, struct pending *p);
+
+/* Returns the older one of the reads at the heads of two queues; NULL if both are empty. */
+struct pending *read_queues_oldest(const struct read_account *a, enum read_queue big, enum read_queue large);
+/* Returns the read of `big` that should be tried out of turn now, or NULL. */
+struct pending *read_queues_trial(
+    const struct replica *r, const struct read_account *a, enum read_queue big, enum read_queue large);
+
+/* Returns the read of this account that may go now, or NULL. */
+typedef struct pending *read_choice(const struct replica *r, const struct read_account *a);
+/* Asks the accounts in turns, so that a busy one can't delay the others. The read stays queued. NULL: none may go now. */
+struct pending *read_queues_next(struct replica *r, read_choice *choose);
+
+#endif

@@ -1,0 +1,115 @@
+#include "worker/replica/state/read_batch.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/report/log.h"
+#include "worker/kv/history/window.h"
+#include "worker/replica/state/queue.h"
+
+/* The bound on results that the state lane has produced and the loop has not taken yet. Small ones may double it. */
+#define LANE_BYTES_MAX ((size_t)4 * 1024 * 1024)
+/* A job begins no further read after big or dropped ones have taken this time, because writes wait behind it. */
+#define JOB_MS 2
+
+static bool has_big_reads(const struct read_batch *w)
+{
+	return w->job == JOB_BIG || w->job == JOB_TRIAL;
+}
+
+/* ---- on the state lane ---- */
+
+static bool has_lane_room(const struct replica *r, const struct read_batch *w, bool for_small)
+{
+	size_t most = (r->o.lane_bytes != 0 ? r->o.lane_bytes : LANE_BYTES_MAX) * (for_small ? 2 : 1);
+
+	return atomic_load(w->lane_bytes) < most;
+}
+
+/* The room is checked before the read, not after: a result larger than the bound is kept when nothing else waits. */
+static enum err run_one_read(struct replica *r, struct read_batch *w, struct read_outcome *o)
+{
+	size_t most = has_lane_room(r, w, false) ? o->bytes_max : o->small_bytes;
+	uint64_t failed_reads = window_failed_reads(kv_window(r->kv));
+	enum err e;
+
+	o->from = w->results.size;
+	/* Also for a patient read, so that the device reads all that it lacks at once. */
+	e = kv_read_cached(r->kv, o->caller, blob_bytes(o->txn), &w->results);
+	if (e == ERR_BUSY && o->patient)
+		e = kv_read(r->kv, o->caller, blob_bytes(o->txn), &w->results);
+	if (e == ERR_BUSY) {
+		o->fetch = kv_plan_fetch(r->kv);
+		return ERR_OK;
+	}
+	o->unreadable = window_failed_reads(kv_window(r->kv)) != failed_reads;
+	o->dropped = !o->unreadable && w->results.size - o->from > most;
+	if (o->unreadable || o->dropped)
+		w->results.size = o->from;
+	o->size = w->results.size - o->from;
+	atomic_fetch_add(w->lane_bytes, o->size);
+	return e;
+}
+
+static enum err run_reads(struct replica *r, struct work *work)
+{
+	struct read_batch *w = (struct read_batch *)work;
+	bool big = has_big_reads(w), late = false;
+	struct instant until = big ? instant_add(lane_now(r), span_ms(JOB_MS)) : INSTANT_NEVER;
+	uint64_t floor = kv_floor(r->kv);
+	enum err e = ERR_OK;
+
+	leader_clock_set(r, &w->clock);
+	for (size_t i = 0; e == ERR_OK && i < w->count; i++) {
+		struct read_outcome *o = &w->outcomes[i];
+
+		o->undone = late || !(w->job == JOB_PROMPT || has_lane_room(r, w, w->job != JOB_BIG));
+		if (o->undone)
+			continue;
+		e = run_one_read(r, w, o);
+		/* Most jobs of gets need no clock. */
+		if (o->dropped)
+			until = instant_least(until, instant_add(lane_now(r), span_ms(JOB_MS)));
+		late = (big || o->dropped) && instant_passed(until, lane_now(r));
+	}
+	w->misses = kv_take_misses(r->kv);
+	if (e == ERR_OK && kv_floor(r->kv) != floor)
+		log_warnx("only past revisions used the damaged file, so this node drops them and goes on; "
+			  "check its disk floor=%" PRIu64,
+		    kv_floor(r->kv));
+	return e;
+}
+
+/* ---- on the loop ---- */
+
+static void finish_read_batch(struct replica *r, struct work *work)
+{
+	struct read_batch *w = (struct read_batch *)work;
+
+	w->done(r, w);
+	metric_add(r->metrics->value_misses_total, w->misses);
+	/* From now on the lane may produce more results. */
+	atomic_fetch_sub(w->lane_bytes, w->results.size);
+}
+
+static void free_read_batch(struct replica *r, struct work *work)
+{
+	struct read_batch *w = (struct read_batch *)work;
+
+	for (size_t i = 0; i < w->count; i++) {
+		blob_unref(w->outcomes[i].txn);
+		free(w->outcomes[i].fetch);
+	}
+	free(w->outcomes);
+	buf_free(&w->results);
+	work_free(r, work);
+}
+
+void read_batch_submit(struct replica *r, struct read_batch *w)
+{
+	static const struct work_kind kind = { run_reads, finish_read_batch, free_read_batch, PART_STATE,
+		"the state" };
+
+	w->clock = leader_clock_read(r);
+	state_queue_submit(r, has_big_reads(w) ? STATE_LARGE_READ : STATE_SMALL_READ, &kind, &w->work);
+}

@@ -1,0 +1,52 @@
+#ifndef WORKER_REPLICA_STATE_READ_BATCH_H
+#define WORKER_REPLICA_STATE_READ_BATCH_H
+
+#include <stdatomic.h>
+
+#include "worker/kv/values/value_files.h"
+#include "worker/replica/base/work.h"
+#include "worker/replica/state/leader_clock.h"
+
+/* Runs a batch of reads on the state lane, within bounds on time and on the size of results. requests/reads.h chooses the reads. */
+enum read_job {
+	JOB_PROMPT, /* renewals and looks at a lock, which are never left undone */
+	JOB_GETS,
+	JOB_GETS_AGAIN, /* gets that an earlier batch has left undone */
+	JOB_BIG,
+	JOB_TRIAL, /* big reads that are tried out of turn, and answered only if their results are small */
+	JOB_KINDS
+};
+
+struct read_outcome {
+	uint64_t number; /* the request's */
+	unsigned queue; /* the enum read_queue that it came from */
+	struct kv_caller caller;
+	struct blob *txn; /* a reference */
+	size_t bytes_max; /* a larger result is dropped */
+	size_t small_bytes; /* the same while the lane has no room for more */
+	bool patient; /* it waits on the lane for values that are not cached */
+	/* Results. Unless one of the first four is set, the result is the slice `from`, `size` of read_batch.results. */
+	bool undone; /* not read, because there was no time, or no room for its result */
+	struct value_fetch *fetch; /* not read, because these values are not cached; done() may take it */
+	bool unreadable; /* a sound file of the past could not be opened */
+	bool dropped; /* the result was too large */
+	size_t from, size;
+};
+
+struct read_batch {
+	struct work work;
+	void (*done)(struct replica *r, struct read_batch *w); /* on the loop; borrows the batch */
+	enum read_job job;
+	/* Shared by all batches: the size of the results that the lane has produced and the loop has not taken. */
+	atomic_size_t *lane_bytes;
+	struct leader_clock clock; /* read_batch_submit() sets it */
+	struct read_outcome *outcomes;
+	size_t count, cap;
+	struct buf results;
+	uint64_t misses; /* values that were not cached */
+};
+
+/* Takes a batch that was allocated with its results zeroed. Its reads see all entries that were submitted before it. */
+void read_batch_submit(struct replica *r, struct read_batch *w);
+
+#endif
