@@ -137,7 +137,7 @@ HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
 SIM_HTTP := $(patsubst %,worker/http_worker/%.c,admission answers calls credit dispatch flight guesses) \
 	$(patsubst %,worker/http/%.c,exchange message source trace) $(call below,worker/api) build/etcd.pb-c.c
 # The calls that it watches or changes.
-SIM_WRAPPED = allowance_cost apply_entry collector_step image_scan_begin kv_limits kv_survey raft_propose \
+SIM_WRAPPED = wal_compact allowance_cost apply_entry collector_step image_scan_begin kv_limits kv_survey raft_propose \
 	raft_propose_from_reserve room_admit scrub_step timers_renew
 
 define build

@@ -37,7 +37,7 @@ static int name_of(const struct universe *u, uint64_t incarnation)
 /* ---- elections ---- */
 
 /* §5.2, election safety. */
-static void leads(struct universe *u, uint64_t leader, uint64_t term)
+static void note_leading(struct universe *u, uint64_t leader, uint64_t term)
 {
 	struct laws *l = &u->laws;
 
@@ -203,12 +203,12 @@ static void check_message(struct universe *u, struct node *from, const struct ra
 	note_message(u, from->number, m);
 	switch (m->type) {
 	case RAFT_APPEND:
-		leads(u, m->from, m->term);
+		note_leading(u, m->from, m->term);
 		check_append(u, m);
 		break;
 	case RAFT_HEARTBEAT:
 	case RAFT_TIMEOUT_NOW:
-		leads(u, m->from, m->term);
+		note_leading(u, m->from, m->term);
 		break;
 	case RAFT_VOTE:
 		votes(u, m->from, m->from, m->term);
@@ -495,7 +495,7 @@ void laws_on_turn(struct universe *u, struct node *n)
 	if (v.role != RAFT_LEADER || n->led_term == v.term)
 		return;
 	n->led_term = v.term;
-	leads(u, n->incarnation, v.term);
+	note_leading(u, n->incarnation, v.term);
 	story_note(u, n->number, "leads in term %" PRIu64 ", last=%" PRIu64 ".%" PRIu64 " commit=%" PRIu64,
 	    (uint64_t[6]){ v.term, v.last.term, v.last.index, v.commit });
 	check_complete(u, n, r, &v);

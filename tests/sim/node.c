@@ -167,6 +167,7 @@ static void end_turn(struct node *n)
 	laws_on_turn(u, n);
 	watchers_on_turn(u, n);
 	sim_http_on_turn(n);
+	slow_reader_on_turn(n);
 	set_tick(n);
 }
 
@@ -437,6 +438,7 @@ bool node_start(struct node *n)
 	u->deeds.restarts += n->life > 1;
 	windows_on_start(n);
 	sim_http_on_start(n);
+	slow_reader_on_start(n);
 	node_touch(n);
 	return n->replica != NULL;
 }

@@ -6,6 +6,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/scarcity.h"
 #include "tests/sim/sim_tables.h"
+#include "tests/sim/slow_reader.h"
 #include "tests/sim/value_damage.h"
 #include "tests/sim/windows.h"
 #include "worker/kv/kv.h"
@@ -65,6 +66,7 @@ struct node {
 	bool outdated; /* it has stopped because of what it does not know */
 	struct sim_tables tables;
 	struct value_damage damage;
+	struct slow_reader slow_reader;
 
 	unsigned life; /* of the process, from 1 */
 	struct replica *replica; /* NULL: down */

@@ -191,6 +191,7 @@ static void live(struct universe *u)
 	run_until(u, watchers_are_current, "some watcher has not reached the present");
 	run_until(
 	    u, etcd_watchers_are_current, "some stream of etcd's watches has no progress at the present");
+	run_until(u, slow_readers_are_current, "some reader has not reached the end of the log");
 	backups_end(u);
 	run_until(u, given, "some node has not given a backup");
 	while (purge_laws_note_running(u))
