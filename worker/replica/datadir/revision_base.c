@@ -7,7 +7,7 @@
 /* 2025-01-01 */
 #define CLOCK_US_LEAST (UINT64_C(1735689600) * 1000000)
 #define SHORT_UNIT_US 10
-/* The short scale stays below this for as long as a clock is believed, and the long one has always been above it. */
+/* The short scale stays below this for every time that counts as plausible, and the long scale has always been above it. */
 #define SHORT_BASE_MAX UINT64_C(1000000000000000)
 /* More than a cluster can have written after the last entry that one of its states knows. */
 #define UNKNOWN_ENTRIES (UINT64_C(1) << 30)

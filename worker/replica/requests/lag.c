@@ -34,7 +34,7 @@ static void begin_lag(struct replica *r, enum lag lag)
 	r->lag->lag = lag;
 }
 
-/* A learner gets its vote when it has caught up. So a state that knows of that vote was current once. */
+/* A learner gets its vote when it has caught up. So a state in which this node is a voter was current once. */
 void lag_open(struct replica *r)
 {
 	if (r->meta.applied_index == 0 ||
@@ -65,7 +65,7 @@ bool lag_blocks(const struct replica *r, uint64_t index)
 	       index > (space_of(r)->is_paused ? r->submitted : raft_view(r->raft).last.index);
 }
 
-/* Only the first one counts, because a goal that moved on with the leader might never be reached. */
+/* Only the first commit index becomes the goal, because a goal that moved on with the leader might never be reached. */
 void lag_note_commit(struct replica *r, uint64_t commit)
 {
 	if (r->lag->lag == LAG_NEW && r->lag->goal == 0)

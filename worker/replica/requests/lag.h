@@ -5,12 +5,12 @@
 
 /*
  * Tells whether this member's state is too far behind to answer from, even for a stale read. Such a member passes its requests on
- * (relay.h). A member that is merely slow or cut off is not meant. A full follower gets no entries, so it keeps asking for a read
+ * (relay.h). A member that is merely slow or cut off does not lag. A full follower gets no entries, so it keeps asking for a read
  * index, to learn whether it misses any.
  */
 enum lag {
 	LAG_NONE,
-	LAG_NEW, /* it has never been current, so its state may be empty or a beginning */
+	LAG_NEW, /* it has never been current, so its state may be empty or have only the first entries */
 	LAG_FROZEN, /* its disk is full, and it does not get or cannot apply entries that are committed */
 };
 
@@ -21,7 +21,7 @@ void lag_open(struct replica *r);
 
 /* LAG_NONE without a cluster. */
 enum lag lag_now(const struct replica *r);
-/* The same, but LAG_NONE unless it has lasted for a while. */
+/* The same, but LAG_NONE unless the lag has lasted for a while. */
 enum lag lag_lasting(const struct replica *r);
 /* Will a full disk keep the state from reaching this committed index? */
 bool lag_blocks(const struct replica *r, uint64_t index);

@@ -6,7 +6,7 @@
 #define HERE_PART 4
 /* Smaller results may exceed a share by this fraction. */
 #define SMALL_PART 4
-/* One of them may take this fraction of what is left of that. */
+/* One smaller result may take this fraction of what is left of that excess. */
 #define RESULT_PART 64
 
 static struct read_account *find_account(const struct read_accounts *all, uint32_t client, uint64_t remote)
@@ -96,7 +96,7 @@ void read_account_judge(const struct replica *r, struct read_account *a)
 
 	a->unsent = u.all;
 	a->takes_big = u.all < all && u.here < here;
-	/* What waits here leaves whether or not the clients read. */
+	/* Results that wait in this process leave it whether or not the clients read. */
 	a->takes_small = u.here < here + here / SMALL_PART;
 	a->small_bytes = room_for_smaller(a) / RESULT_PART;
 	if (a->small_bytes < READ_SMALL_BYTES)

@@ -31,7 +31,7 @@ struct read_account {
 	uint64_t remote; /* the node that asked instead; 0: an HTTP worker */
 	struct pending_list queues[QUEUE_COUNT];
 	size_t share;
-	/* The rest is as of the last judgement. */
+	/* The remaining fields are as of the last read_account_judge(). */
 	size_t unsent;
 	size_t small_bytes; /* a result of this size need not wait for room in the share */
 	bool takes_small, takes_big;
@@ -48,11 +48,11 @@ void read_accounts_clear(struct read_accounts *all);
 
 /* Divides the budget, and judges all accounts. */
 void read_accounts_judge(const struct replica *r, struct read_accounts *all);
-/* Judges one by what it has not received at this moment. */
+/* Judges one account by the results that its requester has not received at this moment. */
 void read_account_judge(const struct replica *r, struct read_account *a);
 /* Have the clients left the whole share untaken? */
 bool read_account_is_full(const struct read_account *a);
-/* And the further quarter too? */
+/* Have they left the further quarter untaken too? */
 bool read_account_is_overdrawn(const struct read_account *a);
 
 #endif

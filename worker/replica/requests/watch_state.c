@@ -64,7 +64,7 @@ void watch_continue(struct replica *r, struct watch *w)
 	watch_answer_mark(r, w);
 }
 
-/* It leaves the tree, so that it costs the next feeds nothing. */
+/* The watch leaves the tree, so that it costs the next feeds nothing. */
 void watch_fall_behind(struct replica *r, struct watch *w)
 {
 	watch_leave_tree(r->watches, w);
@@ -174,7 +174,7 @@ void watch_answer_mark(struct replica *r, struct watch *w)
 	if (!w->mark_requested || w->stage != WATCH_LIVE || w->stream.credit <= 0)
 		return;
 	watch_update_position(r->watches, w);
-	/* Its client has come with a part of a revision that this node has not applied yet. */
+	/* The watch's client has resumed it inside a revision that this node has not applied yet. */
 	if (w->wants.part != 0)
 		return;
 	w->mark_requested = false;

@@ -61,7 +61,7 @@ struct watches {
 void watch_update_position(const struct watches *all, struct watch *w);
 void watch_leave_tree(struct watches *all, struct watch *w);
 void watch_move(struct watches *all, struct watch *w, enum watch_stage stage);
-/* For a watch that is behind. It reads as soon as it has credit. */
+/* Queues a watch that is behind. It reads as soon as it has credit. */
 void watch_queue(struct watches *all, struct watch *w);
 /* Call it when a watch has got a piece from the window. It becomes live, or reads on. */
 void watch_continue(struct replica *r, struct watch *w);
@@ -72,9 +72,9 @@ void watches_visit(struct replica *r, void (*visit)(struct replica *r, struct wa
 
 /* --- the end --- */
 
-/* For a watch whose stream is closed. */
+/* Frees a watch whose stream is closed. */
 void watch_free(struct watches *all, struct watch *w);
-/* Cancels the read that is under way for it, if there is one. */
+/* Cancels the read that is under way for the watch, if there is one. */
 void watch_drop_read(struct replica *r, const struct watch *w);
 /* Sends the error, and frees the watch. */
 void watch_end(struct replica *r, struct watch *w, enum err e, const char *why);
@@ -82,9 +82,9 @@ void watch_end(struct replica *r, struct watch *w, enum err e, const char *why);
 /* --- sending --- */
 
 uint32_t watch_client(const struct watch *w);
-/* In bytes; 0 if it is in debt. */
+/* Returns the watch's credit in bytes; 0 if it has sent more than that. */
 uint32_t watch_credit(const struct watch *w);
-/* What waits for its HTTP worker. */
+/* Returns the size of the results that wait for the watch's HTTP worker. */
 struct unsent watch_unsent(const struct replica *r, const struct watch *w);
 /* Sends a piece without events, whatever the credit. */
 void watch_send_position(struct replica *r, struct watch *w);

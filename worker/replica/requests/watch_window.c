@@ -22,7 +22,7 @@ static void fail_watch_read(struct replica *r, struct watch *w, enum err e, stru
 }
 
 /* The result may come from another node, so nothing in it is taken for granted. */
-static enum err take_watch_result(struct replica *r, struct watch *w, struct bytes encoded)
+static enum err handle_watch_result(struct replica *r, struct watch *w, struct bytes encoded)
 {
 	struct reader reader = reader_of(encoded);
 	struct kv_step_result step;
@@ -48,7 +48,7 @@ static void drop_watch_piece(struct watches *all, struct watch *w, size_t bytes)
 	watch_move(all, w, WATCH_STALLED);
 }
 
-static void take_watch_read(struct replica *r, void *arg, const struct ipc_answer *a)
+static void on_watch_read(struct replica *r, void *arg, const struct ipc_answer *a)
 {
 	struct watch *w = arg;
 	enum err e;
@@ -60,7 +60,7 @@ static void take_watch_read(struct replica *r, void *arg, const struct ipc_answe
 		drop_watch_piece(r->watches, w, a->result.size);
 		return;
 	}
-	e = a->error != ERR_OK ? (enum err)a->error : take_watch_result(r, w, a->result);
+	e = a->error != ERR_OK ? (enum err)a->error : handle_watch_result(r, w, a->result);
 	if (e == ERR_OK)
 		watch_continue(r, w);
 	else
@@ -72,7 +72,7 @@ static void put_watch_read(const struct replica *r, const struct watch *w, uint3
 	struct buf wants = { 0 }, steps = { 0 };
 	struct kv_watch asked = w->wants;
 
-	/* The read may go to a leader that does not know this flag, so it has it only where it matters. */
+	/* The read may go to a leader that does not know this flag, so the flag is set only where it matters. */
 	if (asked.revision + 1 != r->meta.compacted)
 		asked.flags &= (uint8_t)~WATCH_AT_COMPACTION;
 	kv_watch_put(&wants, &asked);
@@ -83,7 +83,7 @@ static void put_watch_read(const struct replica *r, const struct watch *w, uint3
 	buf_free(&steps);
 }
 
-/* As an ordinary read, it waits for the client's share of memory, and asks the leader for what this node lacks. */
+/* This is an ordinary read: it waits for the client's share of memory, and asks the leader for what this node lacks. */
 static void read_for_watch(struct replica *r, struct watch *w, struct request q, uint32_t bytes)
 {
 	struct buf txn = { 0 };
@@ -93,7 +93,7 @@ static void read_for_watch(struct replica *r, struct watch *w, struct request q,
 	q.credential = blob_bytes(w->credential);
 	q.operation = buf_bytes(&txn);
 	w->has_request = true;
-	request_make(r, watch_client(w), w->stream.key[1], &q, take_watch_read, w);
+	request_make(r, watch_client(w), w->stream.key[1], &q, on_watch_read, w);
 	buf_free(&txn);
 }
 
@@ -113,7 +113,7 @@ void watch_open(struct replica *r, struct watch *w)
 	}
 }
 
-/* A crowd often waits for the same event, and each would read it in vain. */
+/* Many watches often wait for the same large event, and each would read it in vain. */
 static bool is_known_large(struct watches *all, const struct watch *w)
 {
 	if (w->large)

@@ -82,7 +82,7 @@ enum err archiver_clear(struct archiver *a)
 }
 
 /* Errors are the table's. */
-static enum err take_backfill_segment(struct archiver *a)
+static enum err adopt_backfill_segment(struct archiver *a)
 {
 	struct kv *kv = a->replica->kv;
 	bool can_adopt = false;
@@ -98,7 +98,7 @@ static enum err take_backfill_segment(struct archiver *a)
 	return ERR_OK;
 }
 
-static enum err take_written_segment(struct archiver *a)
+static enum err adopt_written_segment(struct archiver *a)
 {
 	struct kv *kv = a->replica->kv;
 	enum err e;
@@ -108,7 +108,7 @@ static enum err take_written_segment(struct archiver *a)
 	/* After a crash, a segment must neither be ahead of the state, nor point to values that the state does not know. */
 	if (a->written != NULL && (e = table_flush(overlay_table(kv_overlay(kv)))) != ERR_OK)
 		return e;
-	if (a->is_backfill && (e = take_backfill_segment(a)) != ERR_OK)
+	if (a->is_backfill && (e = adopt_backfill_segment(a)) != ERR_OK)
 		return e;
 	if (!a->is_backfill && a->written != NULL)
 		a->error = segment_files_adopt(&a->files, a->written, a->is_outdated ? NULL : kv_window(kv));
@@ -128,7 +128,7 @@ enum err archiver_step(struct archiver *a, bool may_grow)
 	struct window *w = kv_window(kv);
 	enum err e;
 
-	if ((e = take_written_segment(a)) != ERR_OK)
+	if ((e = adopt_written_segment(a)) != ERR_OK)
 		return e;
 	a->is_outdated = false;
 	a->owner = window_owner_of(a->replica);
@@ -159,7 +159,7 @@ void archiver_look(struct archiver *a)
 
 /* ---- on the loop ---- */
 
-static void take_archiving(struct replica *r, struct work *work)
+static void finish_archiving(struct replica *r, struct work *work)
 {
 	struct archiver *a = (struct archiver *)work;
 
@@ -170,7 +170,7 @@ static void take_archiving(struct replica *r, struct work *work)
 		atomic_store(&a->is_due, true);
 }
 
-static const struct work_kind archiving_kind = { run_archiving, take_archiving, NULL, PART_NONE,
+static const struct work_kind archiving_kind = { run_archiving, finish_archiving, NULL, PART_NONE,
 	"the window" };
 
 void archiver_submit(struct archiver *a)

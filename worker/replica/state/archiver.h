@@ -19,7 +19,7 @@ void archiver_free(struct archiver *a);
 /* As segment_files_load() and segment_files_clear(), for the replica's window. */
 enum err archiver_load(struct archiver *a);
 enum err archiver_clear(struct archiver *a);
-/* Takes the last result of the image lane, and prepares its next work. That has a new segment only if `may_grow`. Errors are the
+/* Adopts the last result of the image lane, and prepares its next work. That has a new segment only if `may_grow`. Errors are the
  * table's. */
 enum err archiver_step(struct archiver *a, bool may_grow);
 /* As segment_files_purge(). Call it right after a step that may not grow. */
@@ -31,7 +31,7 @@ void archiver_look(struct archiver *a);
 
 /* Call it after each step. */
 void archiver_submit(struct archiver *a);
-/* While it is, there must be no step. */
+/* Is the archiver's work on the image lane? There must be no step meanwhile. */
 bool archiver_is_busy(const struct archiver *a);
 /* Should the next step come at once? */
 bool archiver_is_due(const struct archiver *a);

@@ -291,7 +291,7 @@ static enum err rewrite_first_segment(struct segment_files *f, struct window_own
 	if (e == ERR_NOT_FOUND)
 		e = ERR_OK;
 	else if (e == ERR_COMPACTED)
-		e = window_extent(w).base > draft.base ? ERR_OK : ERR_IO; /* a damaged one is dropped */
+		e = window_extent(w).base > draft.base ? ERR_OK : ERR_IO; /* a damaged segment is dropped */
 	else if ((e = segment_files_write(f->disk, &draft, owner, &s)) == ERR_OK &&
 		 (e = segment_files_name(f, s)) == ERR_OK)
 		window_replace_first(w, s);

@@ -26,7 +26,7 @@ void segment_files_close(struct segment_files *f);
 
 /* Call one of these two first. The window then reads from `f`. Both fail if files cannot be listed, or durably removed. */
 
-/* Gives the segments that lead up to the window to it, which has none yet. Removes those that are ahead of it or damaged.
+/* Gives the window, which has no segments yet, those that lead up to its revisions. Removes the damaged and the later ones.
  * If a file cannot be read for another reason, it fails and removes nothing. */
 enum err segment_files_load(struct segment_files *f, struct window_owner owner, struct window *w);
 /* Removes all files. The window has no segment. */
@@ -34,11 +34,11 @@ enum err segment_files_clear(struct segment_files *f, struct window *w);
 
 /* These take a segment from segment_files_write(). */
 
-/* Removes its file, and frees it. */
+/* Removes the segment's file, and frees the segment. */
 void segment_files_discard(struct segment_files *f, struct segment *s);
-/* Gives its file the lasting name. After an error it is discarded. */
+/* Gives the segment's file its final name. After an error the segment is discarded. */
 enum err segment_files_name(struct segment_files *f, struct segment *s);
-/* Names it and gives it to the window, if that can still use the segment of its last draft. Else, or if `w` is NULL, discards it. */
+/* Names the file and gives the segment to the window, if that can still use the segment of its last draft. Else, or if `w` is NULL, discards it. */
 enum err segment_files_adopt(struct segment_files *f, struct segment *s, struct window *w);
 /* Leaves no file with a revision up to the window's base: writes the oldest segment again, and durably removes all before it. No
  * other segment may be under way. After an error the window is as it was, unless that has found damage. */

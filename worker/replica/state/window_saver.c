@@ -7,7 +7,7 @@
 #include "common/report/log.h"
 #include "worker/replica/state/window_files.h"
 
-#define FILES_LEAST 8 /* of a full window */
+#define FILES_LEAST 8 /* a full window has at least this many files */
 #define PAUSE_MS 60000
 
 struct window_saver {
