@@ -226,9 +226,62 @@ static void operation_over_its_size_is_not_proposed_and_is_applied_where_a_log_h
 	buf_free(&value);
 }
 
+#define KIB UINT64_C(1024)
+#define MIB (1024 * KIB)
+
+/* The limits say what the entries in existing logs mean. So they stand here as numbers, and never change. */
+static void every_level_keeps_its_limits(void **state)
+{
+	static const struct {
+		uint64_t value_bytes, page_visit_bytes, txn_visit_bytes, token_result_bytes;
+		uint64_t delete_keys, delete_bytes, txn_depth, grant_ttl_ms, lease_keys;
+	} levels[FEATURE_LEVEL_MOST + 1] = {
+		{ MIB, SIZE_MAX, SIZE_MAX, SIZE_MAX, 10000, 16 * MIB, 4, 31622400000, 1000 },
+		{ MIB, SIZE_MAX, SIZE_MAX, SIZE_MAX, 10000, 16 * MIB, 4, 31622400000, 1000 },
+		{ 1536 * KIB, 64 * MIB, 256 * MIB, 64 * KIB, 10000, 16 * MIB, 4, 31622400000, 1000 },
+		{ 1536 * KIB, 64 * MIB, 256 * MIB, 64 * KIB, 10000, 16 * MIB, 4, 31622400000, 1000 },
+		{ 1536 * KIB, 64 * MIB, 256 * MIB, 64 * KIB, 10000, 16 * MIB, 4, 31622400000, 1000 },
+		{ 1536 * KIB, 64 * MIB, 256 * MIB, 160 * KIB, 10000, 16 * MIB, 4, 31622400000, 1000 },
+		{ 1536 * KIB, 64 * MIB, 256 * MIB, 160 * KIB, 1000000, 256 * MIB, 4, 31622400000, 1000 },
+		{ 1536 * KIB, 64 * MIB, 256 * MIB, 160 * KIB, 1000000, 256 * MIB, 129, 9000000000000,
+		    100000 },
+		{ 1536 * KIB, 64 * MIB, 256 * MIB, 160 * KIB, 1000000, 256 * MIB, 129, 9000000000000,
+		    100000 },
+		{ 1536 * KIB, 64 * MIB, 256 * MIB, 160 * KIB, 1000000, 256 * MIB, 129, 9000000000000,
+		    100000 },
+	};
+
+	(void)state;
+	for (unsigned level = 0; level <= FEATURE_LEVEL_MOST; level++) {
+		const struct kv_limits *l = kv_limits(level);
+
+		assert_int_equal(l->value_bytes, levels[level].value_bytes);
+		assert_int_equal(l->page_visit_bytes, levels[level].page_visit_bytes);
+		assert_int_equal(l->txn_visit_bytes, levels[level].txn_visit_bytes);
+		assert_int_equal(l->token_result_bytes, levels[level].token_result_bytes);
+		assert_int_equal(l->delete_keys, levels[level].delete_keys);
+		assert_int_equal(l->delete_bytes, levels[level].delete_bytes);
+		assert_int_equal(l->txn_depth, levels[level].txn_depth);
+		assert_int_equal(l->grant_ttl_ms, levels[level].grant_ttl_ms);
+		assert_int_equal(l->lease_keys, levels[level].lease_keys);
+		assert_int_equal(l->key_bytes, 4096);
+		assert_int_equal(l->content_type_bytes, 1024);
+		assert_int_equal(l->token_bytes, 256);
+		assert_int_equal(l->page_keys, 1000);
+		assert_int_equal(l->page_bytes, 2 * MIB);
+		assert_int_equal(l->txn_steps, 10000);
+		assert_int_equal(l->txn_visits, 100000);
+		assert_int_equal(l->result_bytes, 4 * MIB);
+		assert_int_equal(l->tokens, 1000000);
+		assert_int_equal(l->token_life_ms, 600000);
+	}
+	assert_ptr_equal(kv_limits(FEATURE_LEVEL_MOST + 1), kv_limits(FEATURE_LEVEL_MOST));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		TEST(every_level_keeps_its_limits),
 		TEST(nesting_is_bounded),
 		TEST(pages_end_at_1000_keys_and_at_2_mib),
 		TEST(a_result_is_bounded),
