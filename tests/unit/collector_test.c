@@ -371,6 +371,25 @@ static void an_image_scan_keeps_no_file_that_is_newer_than_itself(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void the_example_in_the_header_holds(void **state)
+{
+	(void)state;
+	apart_stop(&a);
+	apart_start(&a, 128, 4 * FRAME);
+	keep_the_past();
+	assert_int_equal(put_keys(0, 4), 5);
+	put_keys(0, 2);
+	assert_int_equal(delete_keys(2, 3), 8);
+	assert_int_equal(apart_collect(&a, pressed()), FRAME);
+	assert_int_equal(apart_stub(&a, key_of(3)).place.file, 2);
+	assert_int_equal(a.progress.usage.retired, 4 * FRAME);
+	assert_int_equal(ledger_find(apart_ledger(&a), 1)->now.replaced, 8);
+	apart_expect(&a.d, key_of(2), 7, apart_value(2, VALUE));
+	window_drop_below(kv_window(a.d.kv), 9);
+	apart_collect(&a, APART_ROOMY);
+	assert_false(apart_has_file(&a, 1));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -385,6 +404,7 @@ int main(void)
 		TEST(a_file_is_handed_out_only_after_the_commit_that_drops_it),
 		TEST(a_file_stays_until_the_window_has_passed_its_last_replacement),
 		TEST(a_moved_value_is_still_read_in_the_past),
+		TEST(the_example_in_the_header_holds),
 		TEST(the_archive_counts_for_the_same_limit),
 		TEST(the_window_gives_way_only_as_far_as_its_files_exceed_their_limit),
 		TEST(an_image_scan_keeps_the_files_that_it_needs),

@@ -157,11 +157,33 @@ static void the_rows_look_as_ever_and_begin_with_their_level(void **state)
 	buf_free(&text);
 }
 
+static void delete_at(uint64_t revision, const char *key)
+{
+	while (kv_meta(d.kv)->revision < revision - 1)
+		drive_put(&d, key, "");
+	write_step((struct kv_step){ .kind = STEP_DELETE, .key = T(key) });
+}
+
+static void the_example_in_the_header_holds(void **state)
+{
+	(void)state;
+	lead(1);
+	delete_at(20, "app/db/host");
+	delete_at(25, "app/web/port");
+	assert_int_equal(count_records(TABLE_TOMBSTONES), 1);
+	assert_int_equal(changed_at(STEP_LOOKUP, "app/db/host", 0), 20);
+	assert_int_equal(changed_at(STEP_LOOKUP, "app/db/port", 0), 1);
+	assert_int_equal(changed_at(STEP_LAST_CHANGE, "app/db/", 0), 20);
+	assert_int_equal(changed_at(STEP_LAST_CHANGE, "app/d", 0), 25);
+	assert_int_equal(changed_at(STEP_LAST_CHANGE, "ap", 0), 25);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(it_never_falls_and_misses_no_change),
 		TEST(a_busy_folder_leaves_its_neighbours_alone),
+		TEST(the_example_in_the_header_holds),
 		TEST(a_large_delete_writes_each_row_once),
 		TEST(the_rows_look_as_ever_and_begin_with_their_level),
 	};

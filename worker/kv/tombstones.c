@@ -11,8 +11,9 @@
 
 /* The slots of some keys in one row. */
 struct tombstone_place {
-	uint8_t row[2];
-	uint32_t slots[TOMBSTONE_LEVELS]; /* a bit for each */
+	uint8_t row[2]; /* the row's key: the first byte of the keys, and a hash below ROWS_OF_BYTE */
+	/* A bit for each slot of the level. If a level has none, neither has any later one. */
+	uint32_t slots[TOMBSTONE_LEVELS];
 };
 
 /* A slash at the very beginning ends no folder. Returns 0 if none ends after `from` bytes. */

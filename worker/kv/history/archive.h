@@ -5,8 +5,36 @@
 #include "worker/kv/history/window.h"
 
 /*
- * The older part of the window: the revisions after `base`, in segments without a gap. Only window.c uses it. Zeroed memory is
- * an empty archive.
+ * The older part of the window: the revisions after `base`, in segments without a gap. Only window.c and window_read.c use it.
+ * Zeroed memory is an empty archive.
+ *
+ * A change holds the record that it replaced. So the first change of a key after a revision tells what the key was at that
+ * revision. For example, the store has a=1, b=1 and d=1 at revision 10, and then:
+ *
+ *	revision	write		kept in
+ *	11		put a=2		the segment with base 10
+ *	12		delete b	the same
+ *	13		put a=3		the same
+ *	14		put c=1		the segment with base 13
+ *	15		put a=4		the same
+ *	16		put d=2		memory (recent.h)
+ *
+ * A segment lists its changes by revision, for watches, and again by key, for reads of the past (segment.h):
+ *
+ *	base	SECTION_KEYS				SECTION_DELETIONS	growth
+ *	10	a@11 was 1, a@13 was 2, b@12 was 1	b@12			-1
+ *	13	a@15 was 3, c@14 was absent		none			+1
+ *
+ * The table now has a=4, c=1 and d=2. To read the store as of revision 11:
+ *
+ *	get a	archive_find_next() from a@12 finds a@13, so a was 2.
+ *	get c	The Bloom filter rules the first segment out. The second has c@14, so c was absent.
+ *	get d	No segment has d, so it was the same as at revision 15. The recent part knows that record: 1.
+ *	list	A scan of the table would miss b. archive_find_deleted() names it, and b@12 says that it was 1.
+ *	count	archive_growth() adds -1 for b@12, and +1 from the second segment's summary. So there were 3 keys, as now.
+ *
+ * archive_drop_through(12) only raises `base` to 12, because a segment never changes. archive_drop_through(13) frees the first
+ * segment, and appends 10 to `dropped`, so that its file is removed.
  *
  * If a page is lost, or fails its CRC, the archive drops that segment and all before it. The function that met the page
  * then returns ERR_COMPACTED, as it does after a read that has failed for another reason. Results are borrowed until the next call.
@@ -15,24 +43,28 @@
 
 struct cached_page {
 	const struct segment *segment; /* NULL: the slot is free */
-	uint64_t offset;
-	struct buf content;
+	uint64_t offset; /* of the page in the segment's file */
+	struct buf content; /* has passed its CRC, unless the slot is free */
 };
 
 struct archive {
-	struct window_reader *reader;
-	struct segment **segments; /* the oldest first */
+	struct window_reader *reader; /* borrowed; set before the first segment is added */
+	/* Owned, the oldest first. The base of each is the last revision of the one before. */
+	struct segment **segments;
 	size_t count;
-	uint64_t base; /* before the last revision of the first segment */
-	uint64_t changes, memory_bytes, file_bytes; /* of all segments */
-	uint64_t passed_changes; /* in the pages of the first segment that lie before `base` */
+	/* At least the base of the first segment, and below its last revision. It means nothing while `count` is 0. */
+	uint64_t base;
+	uint64_t changes, memory_bytes, file_bytes; /* sums over all segments, with what lies before `base` */
+	uint64_t passed_changes; /* the part of `changes` in pages that end at or before `base` */
 	uint64_t read_bytes; /* window_read_bytes() */
 	uint64_t failed_reads; /* window_failed_reads() */
-	struct buf dropped; /* window_take_dropped() */
-	struct window_revision stamp; /* the times that were looked up last */
+	struct buf dropped; /* the base (u64) of each segment that was freed since window_take_dropped() */
+	/* The last result of archive_stamp(); its number is 0 if there is none. */
+	struct window_revision stamp;
+	/* Whenever a segment is freed, all slots become free. So none points to a freed segment. */
 	struct cached_page revision_page, entry_pages[ARCHIVE_CACHE_PAGES];
-	size_t entry_page_bytes;
-	struct buf key; /* the last one that archive_find_deleted() found */
+	size_t entry_page_bytes; /* the capacity of all buffers in `entry_pages`, also of free slots */
+	struct buf key; /* the last key that archive_find_deleted() found */
 };
 
 /* --- archive.c: the segments and their pages --- */

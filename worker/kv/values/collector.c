@@ -17,11 +17,14 @@
 #define READ_A_WRITTEN 3
 
 struct collector {
-	struct value_cursor cursor; /* in the file that is being emptied; its `file` is 0 if there is none */
-	struct buf next_key; /* if that file is damaged: the rows before this one do not point into it */
-	uint64_t appended_bytes; /* of the values, at the last step */
-	struct buf dropped; /* numbers of files */
-	size_t committed_bytes; /* of `dropped` */
+	/* In the victim, which has no live value before it. Its `file` is 0 if there is no victim, and is never the head. */
+	struct value_cursor cursor;
+	struct buf next_key; /* if the victim is damaged: no row before this key points into it */
+	uint64_t appended_bytes; /* that of struct values, as of the last step */
+	/* The number (u64) of each file that has left the ledger, and is not handed out yet. */
+	struct buf dropped;
+	/* The front of `dropped` that a commit covers; only those files may be removed. */
+	size_t committed_bytes;
 };
 
 /* One step. */

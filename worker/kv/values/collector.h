@@ -9,13 +9,30 @@
  * garbage, it moves the live values out of the file with the largest share of it. A file without live values is *retired*. It
  * is dropped when neither the window nor an image scan points into it. A damaged file is emptied first, however little
  * garbage it has.
+ *
+ * For example, file 1 is full with the values of a, b, c and d, and file 2 takes new values. Brackets mark garbage:
+ *
+ *	event			file 1			file 2
+ *	revisions 2 to 5	a b c d
+ *	6 puts a		(a) b c d		a
+ *	7 puts b		(a) (b) c d		a b
+ *	8 deletes c		(a) (b) (c) d		a b
+ *	collector_step()	(a) (b) (c) (d)		a b d
+ *
+ * Once there is too much garbage, a step chooses file 1 as its *victim*. The next steps read its frames and look up each key. The
+ * rows of a and b point elsewhere, and c has no row. Only d is live, so it is appended to file 2, and its row gets a new stub.
+ * That makes no revision, and no other node learns of it.
+ *
+ * File 1 is now retired, but a read of c as of revision 7 still needs it. The ledger has noted 8 as the last revision that
+ * replaced one of its values. When the window's base has reached 8, a step drops the file from the ledger. Until that is
+ * committed, a crash would bring the file's entry back. So only a step after the next commit hands file 1 out for removal.
  */
 struct collector;
 
 struct collector_limits {
 	size_t bytes; /* to read in a step; more if values came faster since the last one */
-	uint64_t
-	    retired_bytes; /* if the window keeps more, with its archive, it loses its oldest revisions */
+	/* If the window's archive and the retired files that it needs take more, it loses its oldest revisions. */
+	uint64_t retired_bytes;
 	uint64_t room; /* the free space that moved values may take */
 	bool pressed; /* the disk is full, so less garbage is tolerated */
 	bool urgent; /* besides, its reserve is running out, so hardly any is */
