@@ -47,7 +47,7 @@ uint64_t builder_leases(const struct builder *b)
 	return b->leases;
 }
 
-/* Gives the row b->record, or removes it if that is empty. */
+/* Writes b->record as the row of this key, or removes the row if b->record is empty. */
 static enum err replace_built_row(struct builder *b, enum kv_table table, struct bytes key)
 {
 	enum err e;

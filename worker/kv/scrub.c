@@ -6,7 +6,7 @@
 #include "worker/kv/state.h"
 #include "worker/kv/values/value_frame.h"
 
-/* What a record costs besides its bytes. */
+/* Each record counts as this many bytes beyond its size. */
 #define SCRUB_RECORD_COST 256
 
 struct scrub {
@@ -57,7 +57,8 @@ void scrub_note(struct scrub *s, const struct kv_change *c)
 		hash_add(&s->sum, c->table, c->key, c->new_record);
 }
 
-/* A scan follows the leaves of a tree, and a get its inner pages. A lost write may have hit either. */
+/* A scan follows the leaves of a tree, and a get its inner pages. A lost write may have hit either, so each
+ * key that the scan finds is also looked up. */
 static bool check_place(struct scrub_slice *p, struct bytes key)
 {
 	buf_clear(&p->found);

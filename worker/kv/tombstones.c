@@ -5,7 +5,7 @@
 
 #include "worker/kv/hash.h"
 
-/* Like the slots, these are part of what the state means. */
+/* These decide which rows a deletion writes. So like TOMBSTONE_SLOTS, they can change only with a feature level. */
 #define ROWS_OF_BYTE 16
 #define FOLDER_LEVELS (TOMBSTONE_LEVELS - 1)
 
@@ -25,7 +25,8 @@ static size_t end_of_next_folder(struct bytes key, size_t from)
 	return slash == NULL ? 0 : (size_t)(slash - key.data) + 1;
 }
 
-/* A whole key stands in for the folders that it lacks. A prefix has slots only for those that it has. */
+/* With `whole`, `key` is a complete key and gets a slot on every level: where it has no further folder, the whole key is hashed.
+ * Otherwise it is a prefix, and gets slots only for the folders that end within it. */
 static struct tombstone_place place_of_key(struct bytes key, bool whole)
 {
 	struct tombstone_place place = { .row = { key.data[0] } };
@@ -65,7 +66,7 @@ static bool merge_places(struct tombstone_place *into, const struct tombstone_pl
 	return true;
 }
 
-/* Not through the view, so that tombstones count against no limit of the txn. */
+/* Writes the revision into the slots of a place. It bypasses the view, so that tombstones count against no limit of the txn. */
 static void raise_tombstones(struct run *r, const struct tombstone_place *place)
 {
 	struct tombstone_record record = { 0 };
@@ -128,7 +129,7 @@ static uint64_t later_revision(uint64_t a, uint64_t b)
 	return a > b ? a : b;
 }
 
-/* Each level that has slots gives a bound, so the lowest one counts. */
+/* On each level, the highest of the place's slots is an upper bound for its last deletion. Returns the lowest of these bounds. */
 static uint64_t read_tombstones(struct run *r, const struct tombstone_place *place)
 {
 	struct tombstone_record record;
@@ -164,7 +165,7 @@ static uint64_t tombstones_of_prefix(struct run *r, struct bytes prefix)
 
 	if (place.slots[0] != 0)
 		return read_tombstones(r, &place);
-	/* It ends within the first folder, so its keys may be in any row of their first byte. */
+	/* The prefix ends within the first folder, so its keys may be in any row of their first byte. */
 	place.slots[0] = UINT32_MAX;
 	for (; place.row[1] < ROWS_OF_BYTE; place.row[1]++)
 		highest = later_revision(highest, read_tombstones(r, &place));
@@ -184,7 +185,8 @@ static bool on_changed_key(void *arg, struct bytes key, struct bytes row)
 	struct record record;
 
 	(void)key;
-	/* This does not let the answer fall later: only a deletion can bring the keys below the limit again. */
+	/* With too many keys, the answer is the present revision. No later answer is lower: only a deletion can bring the keys below
+	 * the limit again, and its tombstone is newer. */
 	if (s->keys_left == 0) {
 		s->revision = r->revision;
 		return false;
@@ -210,7 +212,7 @@ static void search_readable_keys(struct change_search *s, struct range all)
 			run_ok(r, view_scan(r->view, TABLE_KEYS, piece, false, on_changed_key, s));
 }
 
-enum err step_last_change(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_last_change(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct change_search search = { r, s->limit, r->revision };
 
@@ -218,6 +220,6 @@ enum err step_last_change(struct run *r, const struct kv_step *s, struct kv_step
 		search.revision = tombstones_of_prefix(r, s->key);
 	if (s->key.size > 0 && s->limit > 0)
 		search_readable_keys(&search, range_of(SCOPE_PREFIX, s->key, s->to, &r->kv->range_end));
-	said->count = later_revision(search.revision, r->kv->moved);
+	result->last_change = later_revision(search.revision, r->kv->moved);
 	return r->error;
 }

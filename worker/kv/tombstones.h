@@ -36,6 +36,6 @@ void tombstones_follow(struct run *r);
 /* Returns a revision after which this key has not been deleted. */
 uint64_t tombstones_of_key(struct run *r, struct bytes key);
 /* Returns r->error. */
-enum err step_last_change(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_last_change(struct run *r, const struct kv_step *s, struct kv_step_result *result);
 
 #endif

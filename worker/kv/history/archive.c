@@ -6,9 +6,9 @@
 #include "common/crc.h"
 #include "common/mem.h"
 
-/* A read costs about as much as this many more bytes. */
+/* Each read of a file counts as this many bytes beyond its size, for the system call. */
 #define READ_COST_BYTES 4096
-/* Pages with large records could make the cache much larger than this. */
+/* Beyond this, the cache of entry pages is emptied. Pages with large records could otherwise make it much larger. */
 #define CACHE_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
 /* --- pages --- */
@@ -29,7 +29,7 @@ void archive_rest(struct archive *a)
 	buf_free(&a->revision_page.content);
 }
 
-static enum err give_way_to_damage(struct archive *a, const struct segment *s)
+static enum err drop_damaged_segment(struct archive *a, const struct segment *s)
 {
 	a->reader->report(a->reader, s->is.base, s->is.last);
 	archive_drop_through(a, s->is.last);
@@ -70,7 +70,7 @@ enum err archive_load(
 			return ERR_COMPACTED;
 		}
 		if (e == ERR_DAMAGED || crc32c(0, buf_bytes(&c->content)) != is.crc)
-			return give_way_to_damage(a, s);
+			return drop_damaged_segment(a, s);
 		c->segment = s;
 		c->offset = offset;
 	}
@@ -114,7 +114,7 @@ enum err archive_revision(struct archive *a, uint64_t revision, struct window_re
 	for (struct reader r = reader_of(page); r.left > 0 && window_revision_get(&r, out);)
 		if (out->number == revision && out->changes.size > 0)
 			return ERR_OK;
-	return give_way_to_damage(a, a->segments[i]);
+	return drop_damaged_segment(a, a->segments[i]);
 }
 
 enum err archive_stamp(struct archive *a, uint64_t revision, struct window_revision *out)
@@ -153,7 +153,8 @@ uint64_t archive_last(const struct archive *a)
 	return a->count == 0 ? 0 : a->segments[a->count - 1]->is.last;
 }
 
-/* A later segment may get the same address. The contents stay, because a reader that meets damage may have borrowed them. */
+/* Slots name their segment by its address, which a later segment may get. The buffers stay, because a read that has met damage may
+ * still borrow from them. */
 static void forget_cached_pages(struct archive *a)
 {
 	a->stamp.number = 0;
@@ -194,7 +195,7 @@ void archive_drop_through(struct archive *a, uint64_t revision)
 					.sum;
 }
 
-/* Goes by whole segments, then by whole pages, and reads only the page in which the time lies. */
+/* Drops whole segments first, then whole pages. Only the page in which the time lies has to be read. */
 void archive_drop_older(struct archive *a, uint64_t time_ms)
 {
 	struct window_revision next;
@@ -214,7 +215,7 @@ void archive_drop_older(struct archive *a, uint64_t time_ms)
 		archive_drop_through(a, a->base + 1);
 }
 
-/* As recent_date_base(). */
+/* Gives a segment the time of day of its base, if only that was unknown and its later times agree with it. */
 static void date_segment_base(struct segment *s, uint64_t wall_ms)
 {
 	if (wall_ms == 0 || s->is.base_wall_ms != 0 || s->is.timed_from != s->is.base + 1 ||

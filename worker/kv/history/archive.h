@@ -74,12 +74,13 @@ void archive_fini(struct archive *a);
 uint64_t archive_last(const struct archive *a);
 /* Takes the next segment. If it does not continue the others, they are dropped. */
 void archive_add(struct archive *a, struct segment *s);
-/* Takes the segment before the first one, which must be whole. */
+/* Takes a segment that ends at `base`. The present first segment must still have all its revisions. */
 void archive_prepend(struct archive *a, struct segment *s);
-/* Takes a segment with just the revisions that the first one still has, and drops that. */
+/* Replaces the first segment by `s`, which has only its revisions after `base`. Takes `s`. */
 void archive_replace_first(struct archive *a, struct segment *s);
-/* Drops the revisions up to this one, and those that were made before a log time. */
+/* Drops the revisions up to this one. */
 void archive_drop_through(struct archive *a, uint64_t revision);
+/* Drops the revisions that were made before this log time. */
 void archive_drop_older(struct archive *a, uint64_t time_ms);
 /* Frees the cached pages. */
 void archive_rest(struct archive *a);
@@ -90,9 +91,9 @@ size_t archive_segment_of(const struct archive *a, uint64_t revision);
 enum err archive_load(
     struct archive *a, size_t segment, enum segment_section section, size_t page, struct bytes *content);
 
-/* These take a revision after `base`, up to the last. */
+/* Reads a revision, which must be after `base` and at most the last. */
 enum err archive_revision(struct archive *a, uint64_t revision, struct window_revision *out);
-/* Finds only its times. That never reads a large page. */
+/* Like archive_revision(), but finds only the times. It never reads the page of a large revision. */
 enum err archive_stamp(struct archive *a, uint64_t revision, struct window_revision *out);
 /* As window_timed_from(). The archive must not be empty. */
 uint64_t archive_timed_from(const struct archive *a);

@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-/* A range with more pages in a segment has changed so often that a watch can skip little. */
+/* If a range fills more pages of a segment, it has changed so often that a watch could skip little. A probe then gives up. */
 #define PROBE_PAGES_MAX 3
 
 static int compare_entry(const struct window_entry *e, struct segment_position p)
@@ -17,7 +17,8 @@ static bool next_entry(struct reader *r, struct window_entry *out)
 
 /* --- one key --- */
 
-/* The entry is in the last page that begins before the position, or else it begins the next page. */
+/* Finds the key's first entry at or after `from` in one segment. That entry is in the last page that begins before `from`, or else
+ * it begins the next page. */
 static enum err find_next_in(
     struct archive *a, size_t segment, struct segment_position from, struct window_entry *out)
 {
@@ -124,7 +125,8 @@ static bool is_wanted_deletion(const struct window_entry *e, uint64_t revision)
 	return e->revision > revision && window_was_created_by(e->old_record, revision);
 }
 
-/* Both searches read at most one page with keys of the range. If it has no wanted key, they settle for its furthest one. */
+/* This search and seek_deletion_back() read at most one page with keys of the range, which bounds their work. If that page has no
+ * wanted deletion, they return its furthest key, and the caller goes on from there. */
 static enum err seek_deletion(
     struct archive *a, size_t segment, uint64_t revision, struct bytes from, struct bytes *key)
 {
@@ -168,8 +170,9 @@ static enum err seek_deletion_back(
 	return e;
 }
 
-/* It does if the search now begins between the last one's beginning and its result. */
-static bool does_hint_answer(
+/* The last search of this segment went from `asked` to `found`, and met no wanted key on the way. So a new search for the same
+ * revision and direction has the same result if it starts between the two. */
+static bool is_hint_valid_for(
     const struct deletion_hint *h, uint64_t revision, struct bytes start, bool reverse)
 {
 	struct bytes asked = buf_bytes(&h->asked), found = buf_bytes(&h->found);
@@ -191,7 +194,7 @@ static enum err update_hint(
 	struct bytes key = { 0 };
 	enum err e;
 
-	if (does_hint_answer(h, revision, start, reverse))
+	if (is_hint_valid_for(h, revision, start, reverse))
 		return ERR_OK;
 	e = reverse ? seek_deletion_back(a, segment, revision, start, &key)
 		    : seek_deletion(a, segment, revision, start, &key);
@@ -225,7 +228,7 @@ enum err archive_find_deleted(
 	}
 	if (best.size == 0 || !range_has(range, best))
 		return ERR_NOT_FOUND;
-	/* Only now: the range may borrow from the last result. */
+	/* a->key is overwritten only now, because `range` may borrow from it. */
 	buf_clear(&a->key);
 	buf_append(&a->key, best);
 	*key = buf_bytes(&a->key);
@@ -265,7 +268,8 @@ static enum err add_whole_growth(struct archive *a, size_t segment, struct range
 	return e;
 }
 
-/* For the segment in which the revision lies. It is small: a large revision has a segment to itself. */
+/* Adds the growth after `revision` within the segment that holds it, entry by entry. Such a segment is small, because a large
+ * revision gets a segment to itself. */
 static enum err add_later_growth(
     struct archive *a, size_t segment, uint64_t revision, struct range range, int64_t *growth)
 {

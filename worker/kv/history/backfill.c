@@ -19,12 +19,12 @@ struct backfill {
 	uint64_t last; /* the base of the window when the gathering began */
 	struct window_position next; /* the revisions after next.revision, up to `last`, are complete */
 	uint64_t base_wall_ms; /* of next.revision */
-	struct buf
-	    revisions; /* the complete ones, newest first; each is a window_revision, and then its size as a u32 */
-	struct buf changes; /* the first next.part of next.revision */
-	uint64_t value_bytes; /* appended for all of them */
-	uint64_t file; /* that takes their values; 0: none yet */
-	struct buf files; /* all that have taken some, as u64 */
+	/* The complete revisions, newest first; each is a window_revision, and then its size as a u32. */
+	struct buf revisions;
+	struct buf changes; /* the first next.part changes of next.revision */
+	uint64_t value_bytes; /* appended to value files for all gathered changes */
+	uint64_t file; /* the value file that takes their values now; 0: none yet */
+	struct buf files; /* the number (u64) of each file that has taken some; never the head */
 };
 
 void backfill_free(struct backfill *b)
@@ -63,7 +63,7 @@ static bool is_backfill_outdated(const struct kv *kv)
 	return kv->backfill->last != window_extent(kv->window).base;
 }
 
-/* The revision of a compaction itself stays away: the values that it has replaced are compacted. */
+/* Finds how far back to fetch. The revision of a compaction is not fetched, because the values that it replaced are compacted. */
 static enum err find_least_base(struct kv *kv, uint64_t *least)
 {
 	enum err e = floor_find_least(kv, least);

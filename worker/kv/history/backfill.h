@@ -27,9 +27,9 @@ struct backfill_limits {
 
 enum backfill_need {
 	BACKFILL_NOTHING, /* the window reaches as far back as the state allows */
-	BACKFILL_ROOM, /* it is near one of its limits */
+	BACKFILL_ROOM, /* the window is near one of its limits */
 	BACKFILL_EXCERPTS,
-	BACKFILL_SEGMENT, /* one is sealed, and not adopted yet */
+	BACKFILL_SEGMENT, /* a segment is sealed, and not adopted yet */
 };
 
 /* Tells what the next step needs. For BACKFILL_EXCERPTS, *from is where they must begin. Errors are the table's. */
@@ -46,11 +46,11 @@ void backfill_cancel(struct kv *kv);
 
 /* Is a segment sealed, and committed since? */
 bool backfill_has_draft(const struct kv *kv);
-/* Hands it out. Call backfill_end_draft() when its segment is adopted, discarded, or could not be written. */
+/* Hands out the draft of that segment. Call backfill_end_draft() when the segment is adopted, discarded, or could not be written. */
 void backfill_draft(struct kv *kv, struct segment_draft *out);
 /* Does the window still have a use for the segment of that draft? Errors are the table's. */
 enum err backfill_can_adopt(struct kv *kv, bool *can);
-/* Takes such a segment. */
+/* Takes a segment that backfill_can_adopt() has allowed, and puts it in front of the window. */
 void backfill_adopt(struct kv *kv, struct segment *s);
 void backfill_end_draft(struct kv *kv);
 

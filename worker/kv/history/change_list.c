@@ -7,7 +7,7 @@
 
 /* Writes wait while the window is searched. A page takes no further revision after this many changes, wanted or not. */
 #define SEARCHED_CHANGES_MAX 50000
-/* Nor after this much was read from the archive, as window_read_bytes() counts it. */
+/* A page also ends after this much was read from the archive, as window_read_bytes() counts it. */
 #define SEARCHED_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
 /* After this many revisions without a wanted change, asking the archive's index is cheaper than reading on. */
 #define QUIET_REVISIONS 16
@@ -43,7 +43,7 @@ static bool is_change_wanted(const struct change_walk *w, const struct window_ch
 
 static void list_change(struct change_walk *w, const struct window_change *c, uint64_t wall_ms)
 {
-	/* Only a change that is due ends the page. So a position inside a revision always has another one behind it. */
+	/* A page counts as full only when one more change is wanted. So if it ends inside a revision, that has a further change. */
 	w->full = w->count == w->count_most || w->listed.size >= w->bytes_most;
 	if (w->full)
 		return;
@@ -57,7 +57,7 @@ static void list_change(struct change_walk *w, const struct window_change *c, ui
 }
 
 /* A revision may have a million changes, so a further page in it begins at a cursor. A watch with the same keys and flags
- * counts alike, and can share that. */
+ * counts changes in the same way, and can share the cursor. */
 static struct cursor *find_change_cursor(struct change_walk *w)
 {
 	struct kv_watch before = w->wants;
@@ -175,7 +175,7 @@ static struct change_walk begin_change_walk(struct run *r, const struct kv_step 
 	return w;
 }
 
-enum err step_list_changes(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_list_changes(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct change_walk w = begin_change_walk(r, s);
 	enum err e;
@@ -186,9 +186,9 @@ enum err step_list_changes(struct run *r, const struct kv_step *s, struct kv_ste
 	if (w.revision < w.floor)
 		return ERR_COMPACTED;
 	if ((e = walk_revisions(&w)) == ERR_OK) {
-		said->count = w.count;
-		said->more = w.revision > w.floor;
-		reach_put(r->kv, !said->more, r->out);
+		result->count = w.count;
+		result->more = w.revision > w.floor;
+		reach_put(r->kv, !result->more, r->out);
 		kv_events_put(r->out, &(struct kv_events){ w.revision, w.part, buf_bytes(&w.listed) });
 	}
 	buf_free(&w.listed);

@@ -8,6 +8,6 @@
 /* Is this encoded kv_watch one that STEP_LIST_CHANGES takes? It has one range of keys, and no flag but puts and deletes. */
 bool change_list_is_valid(struct bytes encoded);
 /* STEP_LIST_CHANGES. ERR_COMPACTED: the page would begin below the floor, or has met a damaged segment. */
-enum err step_list_changes(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_list_changes(struct run *r, const struct kv_step *s, struct kv_step_result *result);
 
 #endif

@@ -11,15 +11,15 @@
 
 struct cursor {
 	uint64_t revision; /* 0: the cursor is free */
-	struct blob *keys; /* these two are of the watch */
+	struct blob *keys; /* owned; watches with equal `keys` and `flags` share a cursor */
 	uint8_t flags;
 	uint32_t part; /* the watch has this many events in the changes before `offset` */
-	size_t offset;
+	size_t offset; /* in the revision's changes; always between two of them */
 };
 
 struct cursors {
 	struct cursor list[CURSORS_MAX];
-	size_t next; /* the one to reuse */
+	size_t next; /* modulo CURSORS_MAX, the cursor to reuse next */
 };
 
 /* Returns the furthest cursor that is not beyond the watch's position, or a new one at the beginning of the revision that follows

@@ -4,8 +4,9 @@
 #include "worker/kv/kv.h"
 
 /*
- * Keeps a past that has ended from coming back. The window's files may still hold such revisions, and their log times do not show
- * how long the cluster was idle. So the state remembers how far the window has aged. Errors are the table's.
+ * Keeps revisions that have aged out of the window from coming back after a restart. The window's files may still hold them, and
+ * their log times do not show how long the cluster was idle.
+ * So the state remembers how far the window has aged. Errors are the table's.
  */
 
 /* Drops the revisions that were made before this log time. *has_risen: there were some, so the state needs a commit. */

@@ -27,13 +27,17 @@ struct place {
 };
 
 struct recent {
-	uint64_t base, newest, changes, limit;
-	uint64_t base_wall_ms, timed_from;
+	uint64_t base,
+	    newest; /* it has the revisions after `base`, up to `newest`; at most `slots` of them */
+	uint64_t changes; /* of keys, in those revisions */
+	uint64_t limit; /* between calls, `memory` and `ring` together have at most this many bytes */
+	uint64_t base_wall_ms; /* 0: unknown */
+	uint64_t timed_from; /* from this revision on, times of day are known; may be below `base` */
 	struct place *ring; /* by revision, modulo `slots` */
 	size_t slots; /* a power of two, or 0 */
-	struct fifo memory;
-	RB_HEAD(tombstones, tombstone) deleted;
-	struct buf draft;
+	struct fifo memory; /* one block for each revision, the oldest first: tombstones, then struct kept */
+	RB_HEAD(tombstones, tombstone) deleted; /* by key and revision; the nodes lie in `memory` */
+	struct buf draft; /* the revision that recent_record() encodes; empty between calls */
 };
 
 static int compare_tombstones(const struct tombstone *a, const struct tombstone *b)
@@ -53,7 +57,7 @@ static struct place *place_at(const struct recent *w, uint64_t revision)
 	return &w->ring[revision & (w->slots - 1)];
 }
 
-/* Finds the link of a key that this revision has written. NULL: it has not, so the state is corrupt. */
+/* Finds the link of a key in a revision. NULL: that revision has not changed the key, so the state is corrupt. */
 static uint32_t *find_link(const struct recent *w, uint64_t revision, struct bytes key)
 {
 	struct window_change written;
@@ -73,7 +77,7 @@ static void resize_ring(struct recent *w, size_t slots)
 	w->slots = slots;
 }
 
-/* Also if it no longer counts. */
+/* Returns a revision's time of day as it was recorded, also if the revision is before `timed_from`. */
 static uint64_t stamp_of(const struct recent *w, uint64_t revision)
 {
 	return revision == w->base ? w->base_wall_ms : place_at(w, revision)->kept->wall_ms;
@@ -172,7 +176,8 @@ static uint64_t writer_of_old(const struct window_change *c)
 	return c->old_record.size > 0 && record_get(c->old_record, &old) == ERR_OK ? old.modify : 0;
 }
 
-/* Tells the revision that wrote a record of this key where that record is now: in the newest revision. */
+/* The newest revision has replaced the record that `writer` wrote for this key. Links `writer` to it, so that
+ * recent_find_written() finds the record there. */
 static void link_writer(struct recent *w, uint64_t writer, struct bytes key)
 {
 	uint32_t *link = writer > w->base && writer < w->newest ? find_link(w, writer, key) : NULL;
@@ -199,7 +204,8 @@ static void add_kept(struct recent *w, struct place *p, const struct kept *head,
 	}
 }
 
-/* A larger ring that exceeds the limit would cost far more revisions than the oldest one. */
+/* Frees a slot in a full ring. If a doubled ring exceeded the limit, many revisions would be dropped for it. Then it is cheaper to
+ * drop only the oldest. */
 static void make_place(struct recent *w)
 {
 	if (w->slots > 0 && recent_extent(w).bytes + w->slots * sizeof(struct place) > w->limit)
@@ -274,7 +280,7 @@ struct window_revision recent_at(const struct recent *w, uint64_t revision)
 	return (struct window_revision){ revision, p->time_ms, kept_changes(p->kept), p->kept->wall_ms };
 }
 
-/* The first change of the key has that record. */
+/* A revision may change a key several times. Its first change holds the record from before the revision. */
 enum err recent_find_replaced(
     const struct recent *w, uint64_t revision, struct bytes key, struct bytes *record)
 {
@@ -310,7 +316,7 @@ static struct tombstone *seek_tombstone(const struct recent *w, struct bytes key
 }
 
 /* If the key was deleted after `revision`, goes back to before the first such deletion. From there back, the chain is
- * unbroken. Returns the revision as of which *record is. */
+ * unbroken. Returns the revision at which the key had *record. */
 static uint64_t undo_deletion(
     const struct recent *w, uint64_t revision, struct bytes key, struct bytes *record)
 {
@@ -383,7 +389,7 @@ uint64_t recent_unchanged_until(
 	return first == 0 ? revision : first - 1;
 }
 
-/* NULL stands for the end of the tree. Returns NULL if there is none. */
+/* Returns the tombstone before `beyond`, or the last of all if `beyond` is NULL. Returns NULL if there is none. */
 static struct tombstone *tombstone_before(const struct recent *w, struct tombstone *beyond)
 {
 	struct tombstones tree = w->deleted;

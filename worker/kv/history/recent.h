@@ -31,7 +31,7 @@ enum err recent_rewind(
     const struct recent *w, uint64_t revision, struct bytes key, struct bytes *record, uint64_t *undos);
 uint64_t recent_unchanged_until(
     const struct recent *w, uint64_t revision, struct bytes key, struct bytes record);
-/* `revision` may be any. */
+/* Here `revision` may lie outside the part. With 0, any deleted key counts. */
 bool recent_find_deleted(
     const struct recent *w, uint64_t revision, struct range range, bool reverse, struct bytes *key);
 int64_t recent_growth(const struct recent *w, uint64_t revision, struct range range, uint64_t *undos);
@@ -41,7 +41,7 @@ uint64_t recent_wall_ms(const struct recent *w, uint64_t revision);
 /* Takes the time of day of the base, if that alone was unknown and the later times agree with it. */
 void recent_date_base(struct recent *w, uint64_t wall_ms);
 
-/* Finds the record that a key had before a revision that has changed it. ERR_COMPACTED: it has not. */
+/* Finds the record that a key had before a revision that has changed it. ERR_COMPACTED: the revision has no such change. */
 enum err recent_find_replaced(
     const struct recent *w, uint64_t revision, struct bytes key, struct bytes *record);
 /* Returns the last revision up to this one that has deleted the key; 0: none. */

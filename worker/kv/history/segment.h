@@ -27,21 +27,22 @@ struct segment_position {
 
 struct page_place {
 	uint64_t offset; /* in the file */
-	size_t at; /* of its window_page in the summary */
+	size_t at; /* the offset of the page's window_page in `encoded` */
 };
 
-/* The last answer of a search for deleted keys. A list asks each segment again for each key, and mostly gets the same. */
+/* The last search for deleted keys in a segment. A list repeats that search for each key, and mostly gets the same result. */
 struct deletion_hint {
-	uint64_t revision; /* 0: there is none */
+	uint64_t revision; /* as of which the list reads; 0: there is no hint */
 	bool reverse;
-	struct buf asked, found; /* the latter is empty if there was no such key */
+	struct buf asked; /* the key at which the search began */
+	struct buf found; /* its result; empty: no deleted key lies beyond `asked` */
 };
 
 struct segment {
 	struct window_summary is; /* borrows from `encoded` */
 	struct blob *encoded;
-	struct page_place *pages[SECTIONS];
-	size_t page_count[SECTIONS];
+	struct page_place *pages[SECTIONS]; /* sorted by position; in the file they follow each other */
+	size_t page_count[SECTIONS]; /* at least 1 for SECTION_REVISIONS */
 	uint64_t file_bytes, memory_bytes;
 	struct deletion_hint hint;
 };
@@ -50,12 +51,12 @@ struct segment {
 
 /* Returns how many bytes at the end of a file are summary and trailer, given the trailer. */
 uint64_t segment_tail_bytes(const uint8_t trailer[SEGMENT_TRAILER_BYTES]);
-/* Makes a segment from those bytes, which it copies. NULL: they are damaged, or not of this owner or such a file. */
+/* Makes a segment from those bytes, which it copies. NULL: they are damaged, or do not fit the owner or the file's size. */
 struct segment *segment_new(struct bytes tail, struct window_owner owner, uint64_t file_bytes);
 /* Accepts NULL. */
 void segment_free(struct segment *s);
 
-/* Its key is borrowed from the segment. */
+/* Returns what the summary says about a page. The key is borrowed from the segment. */
 struct window_page segment_page(const struct segment *s, enum segment_section section, size_t i);
 /* Returns how many pages begin before a position. */
 size_t segment_pages_before(const struct segment *s, enum segment_section section, struct segment_position p);
@@ -78,7 +79,7 @@ struct segment_draft {
 	struct buf revisions; /* encoded, well-formed, without a gap */
 };
 
-/* Takes the next bytes of the file. False: it has failed. */
+/* Receives the file piece by piece. `write` returns false if it has failed. */
 struct segment_sink {
 	bool (*write)(void *arg, struct bytes more);
 	void *arg;

@@ -92,7 +92,7 @@ static struct bytes key_of_sorted(const struct sorted_change *c)
 	return bytes_of(c->key, c->key_size);
 }
 
-/* The changes lie in the draft in the order in which they were made. */
+/* Changes of one key are ordered by address, because they lie in the draft in the order in which they were made. */
 static int compare_sorted_changes(const void *a, const void *b)
 {
 	const struct sorted_change *x = a, *y = b;
@@ -206,7 +206,7 @@ struct segment *segment_write(
 		.timed_from = draft->base + (draft->base_wall_ms == 0),
 	};
 	write_revision_pages(&w);
-	/* Never NULL, even if only locks have changed. */
+	/* qsort() must not get NULL, even if only locks have changed. */
 	buf_reserve(&w.changes, sizeof(*sorted));
 	sorted = (struct sorted_change *)w.changes.data;
 	qsort(sorted, w.summary.changes, sizeof(*sorted), compare_sorted_changes);

@@ -39,7 +39,8 @@ static enum err find_first_version(struct run *r, const struct kv_step *s, struc
 	struct bytes row = { NULL, 0 };
 	enum err e;
 
-	/* A further page begins before a version. From there it is one step, but from the present as many as all earlier pages had. */
+	/* A further page begins right before a known version, so one step back from that finds its first one. From the present it would
+	 * take a step for each version on the earlier pages. */
 	if (as_of < r->revision && as_of >= kv_floor(r->kv)) {
 		out->revision = as_of + 1;
 		if ((e = window_version_before(r->kv->window, s->key, out)) != ERR_COMPACTED)
@@ -52,7 +53,7 @@ static enum err find_first_version(struct run *r, const struct kv_step *s, struc
 	return window_version_at(r->kv->window, as_of, s->key, row, out, &r->view->undos);
 }
 
-static enum err tell_version(struct run *r, const struct kv_step *s, const struct window_version *v)
+static enum err append_version(struct run *r, const struct kv_step *s, const struct window_version *v)
 {
 	struct kv *kv = r->kv;
 	struct kv_stamp stamp = { .revision = v->revision };
@@ -71,8 +72,8 @@ static enum err tell_version(struct run *r, const struct kv_step *s, const struc
 	return ERR_OK;
 }
 
-/* Appends versions until the page is full. ERR_NOT_FOUND: all have been told. */
-static enum err tell_versions(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+/* Appends versions until the page is full. ERR_NOT_FOUND: there are no more. */
+static enum err append_versions(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	size_t start = r->out->size;
 	uint64_t scanned_before = r->view->scanned_bytes;
@@ -81,7 +82,7 @@ static enum err tell_versions(struct run *r, const struct kv_step *s, struct kv_
 
 	for (e = find_first_version(r, s, &v); e == ERR_OK;
 	     e = window_version_before(r->kv->window, s->key, &v)) {
-		/* After a compaction the window may still hold what nobody is to read. */
+		/* After a compaction the window may still hold versions below the floor, which must stay hidden. */
 		bool is_last = v.revision <= kv_floor(r->kv);
 		size_t bytes =
 		    s->key.size + ((s->flags & KV_KEYS_ONLY) != 0 ? 0 : row_record_bytes(v.record));
@@ -89,14 +90,14 @@ static enum err tell_versions(struct run *r, const struct kv_step *s, struct kv_
 		if (is_last && v.record.size == 0)
 			return ERR_NOT_FOUND;
 		/* The first version always fits, so that a client makes progress. */
-		if (said->count == run_page_keys(r, s) ||
-		    (said->count > 0 &&
+		if (result->count == run_page_keys(r, s) ||
+		    (result->count > 0 &&
 			(r->out->size - start + bytes > r->limits->page_bytes ||
 			    r->view->scanned_bytes - scanned_before > r->limits->page_visit_bytes)))
 			return ERR_OK;
-		if ((e = tell_version(r, s, &v)) != ERR_OK)
+		if ((e = append_version(r, s, &v)) != ERR_OK)
 			return e;
-		said->count++;
+		result->count++;
 		if (is_last)
 			return ERR_NOT_FOUND;
 	}
@@ -104,18 +105,18 @@ static enum err tell_versions(struct run *r, const struct kv_step *s, struct kv_
 }
 
 /* Writes the reach twice: first to reserve its place, then as it is after the walk. */
-enum err step_history(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_history(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct buf *reach = &r->kv->scratch;
 	size_t at = r->out->size;
 	enum err e;
 
 	kv_reach_put(r->out, &(struct kv_reach){ 0 });
-	if ((e = tell_versions(r, s, said)) != ERR_OK && e != ERR_NOT_FOUND)
+	if ((e = append_versions(r, s, result)) != ERR_OK && e != ERR_NOT_FOUND)
 		return e;
-	said->more = e == ERR_OK;
+	result->more = e == ERR_OK;
 	buf_clear(reach);
-	reach_put(r->kv, !said->more, reach);
+	reach_put(r->kv, !result->more, reach);
 	memcpy(r->out->data + at, reach->data, reach->size);
 	return ERR_OK;
 }
@@ -143,7 +144,7 @@ enum err versions_aim_below_floor(struct run *r, const struct kv_step *s)
 
 /* --- the times of revisions --- */
 
-enum err step_revision(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_revision(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct kv_stamp stamp = { .revision = s->number != 0 ? s->number : r->revision };
 
@@ -152,9 +153,9 @@ enum err step_revision(struct run *r, const struct kv_step *s, struct kv_step_re
 	if (stamp.revision > r->revision)
 		return ERR_FUTURE;
 	stamp.wall_ms = window_wall_ms(r->kv->window, stamp.revision);
-	said->count = stamp.revision >= kv_floor(r->kv);
-	reach_put(r->kv, said->count == 0 || stamp.wall_ms == 0, r->out);
-	if (said->count > 0)
+	result->count = stamp.revision >= kv_floor(r->kv);
+	reach_put(r->kv, result->count == 0 || stamp.wall_ms == 0, r->out);
+	if (result->count > 0)
 		kv_stamp_put(r->out, &stamp);
 	return ERR_OK;
 }

@@ -10,7 +10,7 @@ struct window {
 	struct archive *archive; /* a read changes its cache, and drops what it finds damaged */
 	uint64_t limit;
 	uint64_t committed; /* the last revision that may be archived */
-	uint64_t tried; /* `committed`, when that was too little for a segment */
+	uint64_t tried; /* `committed` as of the last draft that had too little for a segment */
 };
 
 #endif

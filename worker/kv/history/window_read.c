@@ -1,8 +1,8 @@
 #include "worker/kv/history/window_parts.h"
 #include "worker/kv/record.h"
 
-/* Answers the reads of window.h. The archive knows the changes up to the recent part's base. A key that it has no later change
- * of is still the same at that base, so the recent part answers for it. */
+/* Answers the reads of window.h. The archive knows the changes up to the recent part's base. If it has no later change of a key,
+ * then the key was still the same at that base, and the recent part answers for it. */
 
 static uint64_t recent_base(const struct window *w)
 {

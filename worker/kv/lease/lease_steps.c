@@ -45,7 +45,7 @@ enum err step_renew(struct run *r, const struct kv_step *s)
 	else
 		run_ok(r, timers_renew(r->kv->timers, s->lease, &lease));
 	if ((s->options & KV_SESSION) != 0)
-		session_tell(r, s->lease);
+		session_append(r, s->lease);
 	else
 		tell_lease(r, s->lease, &lease);
 	return r->error;

@@ -31,7 +31,7 @@ bool session_is_alive(struct run *r, uint64_t id, struct lease_record *out)
 	return lease_is_alive(r, id, out) && (out->flags & LEASE_SESSION) != 0;
 }
 
-void session_tell(struct run *r, uint64_t id)
+void session_append(struct run *r, uint64_t id)
 {
 	struct kv_session session;
 	struct bytes encoded;
@@ -114,17 +114,17 @@ static uint64_t read_sessions_index(struct run *r)
 	return MAX(index, MAX(r->kv->moved, 1));
 }
 
-enum err step_get_session(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_get_session(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct lease_record lease;
 
-	said->count = read_sessions_index(r);
+	result->sessions_index = read_sessions_index(r);
 	if (session_is_alive(r, s->lease, &lease) && lease_require(r, s->lease, &lease))
-		session_tell(r, s->lease);
+		session_append(r, s->lease);
 	return r->error;
 }
 
-enum err step_list_sessions(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_list_sessions(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct row_list list = rows_list(r, session_row(s->lease), run_page_keys(r, s));
 	size_t start = r->out->size;
@@ -132,14 +132,14 @@ enum err step_list_sessions(struct run *r, const struct kv_step *s, struct kv_st
 	struct row row = { 0 };
 	bool shown = true;
 
-	said->count = read_sessions_index(r);
+	result->sessions_index = read_sessions_index(r);
 	while (r->out->size - start < r->limits->page_bytes && rows_next(&list, &row)) {
 		shown = lease_read(r, row.number, &lease) && permit_lease(&r->permit, lease.owner) == ERR_OK;
 		if (shown)
-			session_tell(r, row.number);
+			session_append(r, row.number);
 	}
-	said->more = rows_remain(&list);
-	if (said->more && !shown)
+	result->more = rows_remain(&list);
+	if (result->more && !shown)
 		kv_session_put(r->out, &(struct kv_session){ .lease = row.number });
 	buf_free(&list.keys);
 	return r->error;

@@ -11,7 +11,7 @@ bool session_is_valid(const struct kv_step *s);
 /* Like lease_is_alive(), but false for other leases. */
 bool session_is_alive(struct run *r, uint64_t id, struct lease_record *out);
 /* Appends the kv_session of a session that is alive to the result. */
-void session_tell(struct run *r, uint64_t id);
+void session_append(struct run *r, uint64_t id);
 
 /* Sets kv_meta.sessions_index from the table. Call it when the state is opened. */
 enum err sessions_load_index(struct kv *kv);
@@ -26,7 +26,7 @@ bool session_is_key_delayed(struct run *r, struct bytes key);
 
 /* The steps of these names (steps.def). They return r->error. */
 enum err step_open_session(struct run *r, const struct kv_step *s);
-enum err step_get_session(struct run *r, const struct kv_step *s, struct kv_step_result *said);
-enum err step_list_sessions(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_get_session(struct run *r, const struct kv_step *s, struct kv_step_result *result);
+enum err step_list_sessions(struct run *r, const struct kv_step *s, struct kv_step_result *result);
 
 #endif

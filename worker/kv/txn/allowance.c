@@ -25,7 +25,7 @@ static bool step_only_removes(enum kv_step_kind kind)
 	       kind == STEP_WITHDRAW || kind == STEP_DELETE_PRINCIPAL;
 }
 
-/* A key or a lease would end if these had to wait for space. */
+/* These steps may use the reserve of a full disk. A key or a lease would end if they had to wait for space. */
 static bool step_only_prolongs(enum kv_step_kind kind)
 {
 	return kind == STEP_RENEW || kind == STEP_REFRESH;

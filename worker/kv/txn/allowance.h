@@ -13,7 +13,7 @@
 
 /* What the steps of a checked txn say about its cost. */
 struct allowance_estimate {
-	uint64_t bytes; /* enough, unless it writes much more than it carries */
+	uint64_t bytes; /* enough, unless the txn writes much more than it carries */
 	bool adds; /* a step may add to the state. Without one, the txn may use the reserve of a full disk */
 	uint64_t steps;
 	bool returns_records; /* so its result may be far larger than itself */

@@ -12,15 +12,15 @@ bool conditional_is_valid(const struct kv_step *s)
 	       (s->lease == 0 || (s->options & (KV_ACQUIRE | KV_RELEASE)) != 0);
 }
 
-/* True: the step goes on. */
-static bool pass_verdict(struct run *r, enum kv_verdict verdict, struct kv_step_result *said)
+/* Records the verdict in the result. Returns true if the step goes on. */
+static bool pass_verdict(struct run *r, enum kv_verdict verdict, struct kv_step_result *result)
 {
-	said->count = verdict;
+	result->verdict = verdict;
 	r->failed |= verdict != VERDICT_PASSED;
 	return verdict == VERDICT_PASSED && r->error == ERR_OK;
 }
 
-static void tell_judged_key(struct run *r, struct bytes key, bool key_only)
+static void append_checked_key(struct run *r, struct bytes key, bool key_only)
 {
 	struct bytes row;
 
@@ -30,7 +30,7 @@ static void tell_judged_key(struct run *r, struct bytes key, bool key_only)
 
 /* --- SET --- */
 
-static enum kv_verdict judge_acquire(struct run *r, const struct kv_step *s, uint64_t holder)
+static enum kv_verdict verdict_on_acquire(struct run *r, const struct kv_step *s, uint64_t holder)
 {
 	struct lease_record lease;
 
@@ -43,13 +43,13 @@ static enum kv_verdict judge_acquire(struct run *r, const struct kv_step *s, uin
 }
 
 /* Whoever may write the key may delete it, and so may also release it. */
-static enum kv_verdict judge_set(struct run *r, const struct kv_step *s, const struct record *old)
+static enum kv_verdict verdict_on_set(struct run *r, const struct kv_step *s, const struct record *old)
 {
 	switch (s->options) {
 	case KV_IF_MODIFY:
 		return old->modify == s->number ? VERDICT_PASSED : VERDICT_STALE;
 	case KV_ACQUIRE:
-		return judge_acquire(r, s, old->lease);
+		return verdict_on_acquire(r, s, old->lease);
 	case KV_RELEASE:
 		if (s->lease == 0)
 			return VERDICT_NO_SESSION;
@@ -94,35 +94,35 @@ static bool is_unchanged(struct run *r, struct bytes key, const struct record *o
 	return run_read_whole(r, key, &whole) && bytes_equal(whole.value, next->value);
 }
 
-enum err step_set(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_set(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct record old, next;
 
 	/* Only the numbers of `old` stay valid. */
 	run_read_record(r, TABLE_KEYS, s->key, &old);
-	if (!pass_verdict(r, judge_set(r, s, &old), said))
+	if (!pass_verdict(r, verdict_on_set(r, s, &old), result))
 		return r->error;
 	next = record_after_set(r, s, &old);
 	if (!is_unchanged(r, s->key, &old, &next))
 		run_write_version(r, TABLE_KEYS, s->key, next);
 	if ((s->flags & KV_KEYS_ONLY) != 0)
-		tell_judged_key(r, s->key, true);
+		append_checked_key(r, s->key, true);
 	return r->error;
 }
 
 /* --- the others --- */
 
-enum err step_delete_if(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_delete_if(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct record old;
 
 	if (run_read_record(r, TABLE_KEYS, s->key, &old) &&
-	    pass_verdict(r, old.modify == s->number ? VERDICT_PASSED : VERDICT_STALE, said))
+	    pass_verdict(r, old.modify == s->number ? VERDICT_PASSED : VERDICT_STALE, result))
 		run_delete(r, TABLE_KEYS, s->key);
 	return r->error;
 }
 
-static enum kv_verdict judge_check(const struct kv_step *s, const struct record *record)
+static enum kv_verdict verdict_on_check(const struct kv_step *s, const struct record *record)
 {
 	if (s->options == KV_IF_ABSENT)
 		return record->version == 0 ? VERDICT_PASSED : VERDICT_EXISTS;
@@ -133,12 +133,12 @@ static enum kv_verdict judge_check(const struct kv_step *s, const struct record 
 	return s->options == KV_IF_HOLDER && record->lease != s->number ? VERDICT_NOT_HOLDER : VERDICT_PASSED;
 }
 
-enum err step_check(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_check(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct record record;
 
 	run_read_record(r, TABLE_KEYS, s->key, &record);
-	pass_verdict(r, judge_check(s, &record), said);
-	tell_judged_key(r, s->key, (s->flags & KV_KEYS_ONLY) != 0);
+	pass_verdict(r, verdict_on_check(s, &record), result);
+	append_checked_key(r, s->key, (s->flags & KV_KEYS_ONLY) != 0);
 	return r->error;
 }

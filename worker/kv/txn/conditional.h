@@ -9,8 +9,8 @@
 bool conditional_is_valid(const struct kv_step *s);
 
 /* They return r->error. */
-enum err step_set(struct run *r, const struct kv_step *s, struct kv_step_result *said);
-enum err step_delete_if(struct run *r, const struct kv_step *s, struct kv_step_result *said);
-enum err step_check(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_set(struct run *r, const struct kv_step *s, struct kv_step_result *result);
+enum err step_delete_if(struct run *r, const struct kv_step *s, struct kv_step_result *result);
+enum err step_check(struct run *r, const struct kv_step *s, struct kv_step_result *result);
 
 #endif

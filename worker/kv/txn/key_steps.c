@@ -18,13 +18,13 @@ static struct range range_of_step(struct run *r, const struct kv_step *s)
 struct walk {
 	struct run *run;
 	const struct kv_step *step;
-	struct kv_step_result *said;
+	struct kv_step_result *result;
 	enum err e;
 };
 
 /* --- steps that write --- */
 
-static enum err tell_previous(struct run *r, const struct kv_step *s, struct bytes key, struct bytes old)
+static enum err append_previous(struct run *r, const struct kv_step *s, struct bytes key, struct bytes old)
 {
 	return (s->flags & KV_PREVIOUS) != 0 && old.size > 0
 		   ? values_tell(&r->kv->values, key, old, false, r->out)
@@ -37,10 +37,10 @@ static enum err begin_key_change(struct run *r, const struct kv_step *s, struct 
 
 	/* The changes may keep every old record in memory. */
 	r->view->scanned_bytes += row_record_bytes(*old);
-	return e != ERR_OK ? e : tell_previous(r, s, s->key, *old);
+	return e != ERR_OK ? e : append_previous(r, s, s->key, *old);
 }
 
-static enum err do_put(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+static enum err do_put(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct record record = { .create = r->revision };
 	struct bytes old;
@@ -49,7 +49,7 @@ static enum err do_put(struct run *r, const struct kv_step *s, struct kv_step_re
 	if ((e = begin_key_change(r, s, &old)) != ERR_OK ||
 	    (old.size > 0 && (e = record_get(old, &record)) != ERR_OK))
 		return e;
-	said->count = old.size == 0;
+	result->created = old.size == 0;
 	record.modify = r->revision;
 	record.version++;
 	record.content_type = s->content_type;
@@ -67,7 +67,7 @@ static enum err do_put(struct run *r, const struct kv_step *s, struct kv_step_re
 	return r->error;
 }
 
-static enum err do_sequential_put(struct run *r, struct kv_step s, struct kv_step_result *said)
+static enum err do_sequential_put(struct run *r, struct kv_step s, struct kv_step_result *result)
 {
 	struct buf key = { 0 };
 	enum err e;
@@ -75,12 +75,12 @@ static enum err do_sequential_put(struct run *r, struct kv_step s, struct kv_ste
 	buf_append(&key, s.key);
 	buf_printf(&key, "%0*" PRIu64, KV_SEQUENCE_DIGITS, r->revision);
 	s.key = buf_bytes(&key);
-	e = do_put(r, &s, said);
+	e = do_put(r, &s, result);
 	buf_free(&key);
 	return e;
 }
 
-static enum err do_keeping_put(struct run *r, struct kv_step s, struct kv_step_result *said)
+static enum err do_keeping_put(struct run *r, struct kv_step s, struct kv_step_result *result)
 {
 	struct buf kept = { 0 };
 	struct record old;
@@ -89,7 +89,7 @@ static enum err do_keeping_put(struct run *r, struct kv_step s, struct kv_step_r
 	if (!run_read_record(r, TABLE_KEYS, s.key, &old))
 		return r->error != ERR_OK ? r->error : ERR_NO_KEY;
 	if ((s.options & KV_KEEP_VALUE) == 0)
-		return do_put(r, &s, said);
+		return do_put(r, &s, result);
 	/* Otherwise a small entry could write any amount. */
 	if ((r->kept_bytes += old.value_size) > (size_t)KV_TXN_KEPT_BYTES_MAX)
 		return budget_exceed(&r->budget, BOUND_KEPT_BYTES);
@@ -100,25 +100,25 @@ static enum err do_keeping_put(struct run *r, struct kv_step s, struct kv_step_r
 	buf_append(&kept, old.value);
 	s.content_type = bytes_of(kept.data + sizeof(uint32_t), old.content_type.size);
 	s.value = bytes_of(s.content_type.data + s.content_type.size, old.value.size);
-	e = do_put(r, &s, said);
+	e = do_put(r, &s, result);
 	buf_free(&kept);
 	return e;
 }
 
-enum err step_put(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_put(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	if ((s->options & (KV_KEEP_VALUE | KV_KEEP_LEASE)) != 0)
-		return do_keeping_put(r, *s, said);
-	return (s->options & KV_SEQUENTIAL) != 0 ? do_sequential_put(r, *s, said) : do_put(r, s, said);
+		return do_keeping_put(r, *s, result);
+	return (s->options & KV_SEQUENTIAL) != 0 ? do_sequential_put(r, *s, result) : do_put(r, s, result);
 }
 
-enum err step_delete(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_delete(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct bytes old;
 	enum err e = begin_key_change(r, s, &old);
 
 	if (e == ERR_OK) {
-		said->count = old.size > 0;
+		result->count = old.size > 0;
 		changes_end(r->changes);
 	}
 	return e;
@@ -147,7 +147,7 @@ static enum err delete_row(struct run *r, const struct kv_step *s, struct bytes 
 
 	if ((large && (e = record_get(row, &record)) != ERR_OK) ||
 	    (e = budget_delete(&r->budget, r->kv, key, row, &record)) != ERR_OK ||
-	    (e = tell_previous(r, s, key, row)) != ERR_OK)
+	    (e = append_previous(r, s, key, row)) != ERR_OK)
 		return e;
 	if (large && r->out->size - r->out_start > r->limits->result_bytes)
 		return budget_exceed(&r->budget, BOUND_RESULT);
@@ -161,19 +161,19 @@ static bool on_delete(void *arg, struct bytes key, struct bytes record)
 	struct walk *w = arg;
 
 	/* The scan goes one key beyond the limit of the step, to tell whether more are left. */
-	if (w->step->limit > 0 && w->said->count == w->step->limit) {
-		w->said->more = 1;
+	if (w->step->limit > 0 && w->result->count == w->step->limit) {
+		w->result->more = 1;
 		return false;
 	}
 	if ((w->e = delete_row(w->run, w->step, key, record)) != ERR_OK)
 		return false;
-	w->said->count++;
+	w->result->count++;
 	return true;
 }
 
-enum err step_delete_range(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_delete_range(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
-	struct walk w = { r, s, said, ERR_OK };
+	struct walk w = { r, s, result, ERR_OK };
 	uint64_t scanned_bytes = r->view->scanned_bytes;
 	enum err e = view_scan(r->view, TABLE_KEYS, range_of_step(r, s), false, on_delete, &w);
 
@@ -184,7 +184,7 @@ enum err step_delete_range(struct run *r, const struct kv_step *s, struct kv_ste
 
 /* --- steps that read --- */
 
-enum err step_get(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_get(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct record decoded;
 	struct bytes record;
@@ -192,24 +192,25 @@ enum err step_get(struct run *r, const struct kv_step *s, struct kv_step_result 
 
 	if (e != ERR_OK)
 		return e == ERR_NOT_FOUND ? ERR_OK : e;
-	said->count = 1;
+	result->count = 1;
 	/* Only a read has a revision. The result of a write may become state, so it must not change. */
-	said->more = s->revision != 0 && record_get(record, &decoded) == ERR_OK && decoded.expires;
+	result->expires = s->revision != 0 && record_get(record, &decoded) == ERR_OK && decoded.expires;
 	return (e = run_load_hot(r, s->key, &record)) != ERR_OK ? e
 								: record_tell(s->key, record, false, r->out);
 }
 
-enum err step_lookup(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_lookup(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	size_t start = r->out->size;
-	enum err e = step_get(r, s, said);
+	enum err e = step_get(r, s, result);
 	struct kv_record record;
-	struct reader told;
+	struct reader appended;
 
 	if (e != ERR_OK)
 		return e;
-	told = reader_of(bytes_of(r->out->data + start, r->out->size - start));
-	said->count = kv_record_get(&told, &record) ? record.modify : tombstones_of_key(r, s->key);
-	said->count = MAX(said->count, r->kv->moved);
+	appended = reader_of(bytes_of(r->out->data + start, r->out->size - start));
+	result->last_change =
+	    kv_record_get(&appended, &record) ? record.modify : tombstones_of_key(r, s->key);
+	result->last_change = MAX(result->last_change, r->kv->moved);
 	return r->error;
 }

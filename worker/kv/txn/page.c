@@ -9,7 +9,7 @@
 struct page {
 	struct run *run;
 	const struct kv_step *step;
-	struct kv_step_result *said;
+	struct kv_step_result *result;
 	enum err e;
 	bool reverse;
 	uint64_t limit, skipped;
@@ -81,7 +81,7 @@ static bool skip_key(struct page *p, struct bytes key)
 	return true;
 }
 
-static enum err tell_page_key(struct page *p, struct bytes key, struct bytes row)
+static enum err append_page_record(struct page *p, struct bytes key, struct bytes row)
 {
 	struct run *r = p->run;
 	bool keys_only = (p->step->flags & KV_KEYS_ONLY) != 0;
@@ -98,24 +98,24 @@ static bool add_to_page(struct page *p, struct bytes key, struct bytes row)
 	struct buf *out = p->run->out;
 	size_t before = out->size;
 
-	if (p->said->count == p->limit)
+	if (p->result->count == p->limit)
 		return false;
 	if (folder.size > 0)
 		kv_record_put(out, &(struct kv_record){ .key = folder, .create = KV_FOLDER_CREATE });
-	else if ((p->e = tell_page_key(p, key, row)) != ERR_OK)
+	else if ((p->e = append_page_record(p, key, row)) != ERR_OK)
 		return false;
-	if (p->said->count > 0 &&
+	if (p->result->count > 0 &&
 	    (out->size - p->start > p->run->limits->page_bytes || has_scanned_enough(p))) {
 		out->size = before;
 		return false;
 	}
-	p->said->count++;
+	p->result->count++;
 	buf_append(&p->listed, folder);
 	return true;
 }
 
 /* False: the page ends. */
-static bool take_page_key(struct page *p, struct bytes key, struct bytes row)
+static bool visit_page_key(struct page *p, struct bytes key, struct bytes row)
 {
 	if (p->overdue.size > 0 && !bytes_begins(key, buf_bytes(&p->overdue)))
 		return end_page_at(p, buf_bytes(&p->overdue));
@@ -128,9 +128,9 @@ static bool on_page(void *arg, struct bytes key, struct bytes row)
 
 	if ((p->e = budget_visit(&p->run->budget, p->run->kv)) != ERR_OK)
 		return false;
-	if (take_page_key(p, key, row))
+	if (visit_page_key(p, key, row))
 		return p->listed.size == 0;
-	p->said->more = 1;
+	p->result->more = 1;
 	return false;
 }
 
@@ -145,9 +145,9 @@ static const struct coverage *readable_keys(const struct run *r, enum kv_realm r
 }
 
 /* Each piece of a partial range costs a search, even if it is empty. */
-static enum err charge_piece(struct run *r, const struct kv_step_result *said)
+static enum err charge_piece(struct run *r, const struct kv_step_result *result)
 {
-	return said->partial ? budget_visit(&r->budget, r->kv) : ERR_OK;
+	return result->partial ? budget_visit(&r->budget, r->kv) : ERR_OK;
 }
 
 /* Lists the keys that are both in `rest` and in one range of the caller's grants. A scan ends at the first key of a folder,
@@ -159,10 +159,10 @@ static bool list_piece(struct page *p, enum kv_table table, struct range granted
 
 	while (range_intersect(granted, *rest, &piece)) {
 		buf_clear(&p->listed);
-		if ((e = charge_piece(p->run, p->said)) != ERR_OK ||
+		if ((e = charge_piece(p->run, p->result)) != ERR_OK ||
 		    (e = view_scan(p->run->view, table, piece, p->reverse, on_page, p)) != ERR_OK)
 			p->e = e;
-		if (p->e != ERR_OK || p->said->more)
+		if (p->e != ERR_OK || p->result->more)
 			return false;
 		if (p->listed.size == 0)
 			break;
@@ -172,7 +172,7 @@ static bool list_piece(struct page *p, enum kv_table table, struct range granted
 	return true;
 }
 
-enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	bool locks = s->kind == STEP_LIST_LOCKS, goes_on = true;
 	const struct coverage *c = readable_keys(r, locks ? REALM_LOCKS : REALM_KEYS);
@@ -180,14 +180,14 @@ enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result
 	struct page p = {
 		.run = r,
 		.step = s,
-		.said = said,
+		.result = result,
 		.reverse = (s->flags & KV_REVERSE) != 0,
 		.limit = run_page_keys(r, s),
 		.start = r->out->size,
 		.scanned_before = r->view->scanned_bytes,
 	};
 
-	said->partial = !coverage_has_all(c, rest);
+	result->partial = !coverage_has_all(c, rest);
 	if (names_folder(s, s->after) && bytes_begins(s->after, s->key))
 		goes_on = pass_folder(&p, s->after, &rest);
 	else
@@ -200,19 +200,19 @@ enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result
 	return p.e;
 }
 
-enum err step_count(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+enum err step_count(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct range all = range_of(step_scope(s), s->key, s->to, &r->kv->range_end), piece;
 	const struct coverage *c = readable_keys(r, REALM_KEYS);
 	enum err e = ERR_OK;
 
-	said->partial = !coverage_has_all(c, all);
+	result->partial = !coverage_has_all(c, all);
 	for (size_t i = 0; i < c->count && e == ERR_OK; i++) {
 		uint64_t count = 0;
 
-		if (range_intersect(c->ranges[i], all, &piece) && (e = charge_piece(r, said)) == ERR_OK)
+		if (range_intersect(c->ranges[i], all, &piece) && (e = charge_piece(r, result)) == ERR_OK)
 			e = view_count(r->view, TABLE_KEYS, piece, &count);
-		said->count += count;
+		result->count += count;
 	}
 	return e;
 }

@@ -9,7 +9,7 @@
  */
 
 /* STEP_RANGE and STEP_LIST_FOLDER, and STEP_LIST_LOCKS without the waiters. */
-enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result *said);
-enum err step_count(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result *result);
+enum err step_count(struct run *r, const struct kv_step *s, struct kv_step_result *result);
 
 #endif

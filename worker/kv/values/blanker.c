@@ -10,13 +10,13 @@
 struct blanker {
 	struct kv *kv;
 	enum blanker_phase phase;
-	struct pins *pins; /* NULL: it has not begun, or the state has no value files */
+	struct pins *pins; /* NULL: pinning has not begun, or the state has no value files */
 	uint64_t pinned; /* the last revision of the window that has its pins */
-	uint64_t newest; /* later revisions get their pins by themselves */
-	size_t file; /* the place in the pins of the file that is read */
+	uint64_t newest; /* as pinning began; values_release() pins what later revisions replace */
+	size_t file; /* the file that is being read, as an index for pins_file() */
 	struct value_cursor cursor; /* in that file */
-	bool is_due; /* it has a value to blank */
-	bool copies; /* the cursor reads it for the second time */
+	bool is_due; /* the file has a value to blank */
+	bool copies; /* the file is read for the second time, into its copy; implies `is_due` */
 	struct buf frames; /* for the copy */
 	uint64_t passed, total; /* bytes of the window, and later of the files */
 };
@@ -51,7 +51,7 @@ static void begin_pinning(struct blanker *b, struct blanker_progress *out)
 	out->waits = kv->scan != NULL || kv->mirror != NULL;
 	if (out->waits)
 		return;
-	/* The window does not point to the values that it has gathered yet. */
+	/* The window does not point to the values of a running backfill yet, so they would get no pins. */
 	backfill_cancel(kv);
 	if (v->files == NULL || !v->ledger.apart) {
 		b->phase = BLANKER_FINISHED;
@@ -62,8 +62,8 @@ static void begin_pinning(struct blanker *b, struct blanker_progress *out)
 	b->phase = BLANKER_PINS;
 }
 
-/* No crash may bring back a stub of a blank: neither in a row, nor from a file of the window that reaches further back. The floor
- * rises only for that, because it also ends a backfill. */
+/* After a crash, no stub may point to a blank. So the rows are flushed first. If the window's files reach further back than the
+ * window, the floor rises too. It rises only then, because a higher floor also limits a backfill. */
 static void end_pinning(struct blanker *b, uint64_t files_base, struct blanker_progress *out)
 {
 	uint64_t base = window_extent(b->kv->window).base;
@@ -209,7 +209,7 @@ static enum err blank_next_values(
 		return leave_blanked_file(b, 0);
 	if (!f->damaged)
 		return read_blanked_file(b, f, limits, out);
-	/* Its frames cannot be told apart, so all of it must go. */
+	/* The frames of a damaged file cannot be followed, so the collector must remove the whole file. */
 	if (values_is_retired(v, f))
 		window_drop_below(b->kv->window, f->now.replaced + 1);
 	out->waits = true;

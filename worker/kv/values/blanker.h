@@ -18,8 +18,8 @@ struct blanker_limits {
 
 enum blanker_phase {
 	BLANKER_WAITS, /* for a scan, which may need old values, or a mirror, which may have copied some */
-	BLANKER_PINS, /* it reads the window */
-	BLANKER_BLANKS,
+	BLANKER_PINS, /* it reads the window, and pins the values that it finds there */
+	BLANKER_BLANKS, /* it reads the value files, and copies those with a value to blank */
 	BLANKER_FINISHED,
 };
 
@@ -29,7 +29,7 @@ struct blanker_progress {
 	uint64_t written; /* in this step */
 	bool waits; /* the step could do nothing; a damaged file waits for the collector */
 	bool needs_flush; /* the caller must commit the state and flush its table before the next step */
-	enum err trouble; /* why it cannot go on, although the state can */
+	enum err trouble; /* why the blanker cannot go on; the state is unharmed */
 };
 
 /* The first step begins the work. It cannot go on once the state has moved to another table. Errors: those of values.h. */

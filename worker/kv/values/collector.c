@@ -151,7 +151,7 @@ struct salvage_scan {
 	uint64_t file;
 	size_t left; /* bytes */
 	struct buf rows; /* each as key and row */
-	struct buf next_key; /* at which it has stopped; empty: at the end */
+	struct buf next_key; /* where the scan has stopped; empty: at the end */
 };
 
 static bool on_salvaged_row(void *arg, struct bytes key, struct bytes row)
@@ -185,7 +185,7 @@ static enum err salvage_row(struct collector_slice *s, struct reader *rows)
 	return move_live_value(s, key, row, &stub, bytes_of(record.data + stub.head.size, stub.place.size));
 }
 
-/* Finds the live values of a damaged file by their rows. It gets no new ones, so one pass over the keys empties it. */
+/* Finds the live values of a damaged file by their rows. Such a file gets no new values, so one pass over the keys empties it. */
 static enum err salvage_values(struct collector_slice *s, uint64_t file, size_t bytes)
 {
 	struct collector *c = s->kv->collector;
@@ -208,7 +208,7 @@ static enum err salvage_values(struct collector_slice *s, uint64_t file, size_t 
 	return ERR_OK;
 }
 
-/* Returns NULL if no file is being emptied, or if that is over. */
+/* Returns NULL if there is no victim, or if it has no live values left, or more than there is room for. */
 static const struct ledger_file *find_victim(const struct kv *kv, const struct collector_limits *limits)
 {
 	const struct ledger_file *f = ledger_find(&kv->values.ledger, kv->collector->cursor.file);
@@ -261,7 +261,7 @@ static enum err empty_victim(
 
 /* --- dropping files --- */
 
-/* Finds the retired file that the window will pass next, and adds up those that it keeps. */
+/* Finds the retired file that the window will pass next. *bytes is the size of all retired files that the window still needs. */
 static const struct ledger_file *find_kept_by_window(const struct kv *kv, uint64_t *bytes)
 {
 	const struct values *v = &kv->values;

@@ -48,7 +48,7 @@ struct value_usage collector_measure(const struct kv *kv);
 struct collector_progress {
 	uint64_t moved_bytes; /* in this step */
 	uint64_t salvaged; /* the damaged file whose last live value this step has moved; 0: none */
-	bool changed; /* the state needs a commit */
+	bool changed; /* the step has changed the state, which needs a commit */
 	bool more; /* there is more to move */
 	bool waits; /* files are dropped, and wait for a commit */
 	struct value_usage usage;

@@ -10,19 +10,19 @@
 
 struct ledger_file {
 	uint64_t number;
-	struct value_file_record now;
+	struct value_file_record now; /* with uncommitted changes; `live` is at most `size` */
 	uint64_t stored_size; /* as of the last ledger_store(); 0: the table has no record of this file */
-	bool changed; /* since then */
+	bool changed; /* `now` has changed since the last ledger_store() */
 	bool damaged; /* values_mark_damaged(); not stored, because the scrub after a start finds it again */
 };
 
 struct ledger {
 	bool apart; /* the state may have value files */
-	bool changed; /* `head`, since the last ledger_store() */
+	bool changed; /* `head` has changed since the last ledger_store() */
 	struct value_head_record head;
-	struct ledger_file *files; /* by rising number */
+	struct ledger_file *files; /* by rising number; none is 0 or above head.last */
 	size_t count;
-	uint64_t size; /* of all files */
+	uint64_t size; /* the sum of now.size over all files */
 };
 
 /* Fills an empty ledger. Errors are the table's, and those of record.h. */

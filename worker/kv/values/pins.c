@@ -6,13 +6,13 @@
 #include "worker/kv/values/value_frame.h"
 
 struct pinned_file {
-	struct value_place whole;
-	uint8_t *bits;
+	struct value_place whole; /* the file, up to its size when the pins were made */
+	uint8_t *bits; /* one for each stride; set if a pinned value begins there */
 };
 
 struct pins {
 	size_t stride; /* bytes for each bit; no two values begin within one */
-	struct pinned_file *files;
+	struct pinned_file *files; /* by rising number */
 	size_t count;
 };
 

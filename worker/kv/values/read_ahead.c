@@ -27,7 +27,7 @@ static bool lies_within(struct value_place p, struct value_place whole)
 	return p.file == whole.file && p.offset >= whole.offset && end_of_place(p) <= end_of_place(whole);
 }
 
-/* It may begin within `before`, if that is a chunk. */
+/* Is `p` a small value that closely follows `before`? If `before` is a chunk, `p` may begin within it. */
 static bool comes_after(struct value_place p, struct value_place before)
 {
 	return p.file == before.file && p.size <= SMALL_BYTES && end_of_place(p) > end_of_place(before) &&

@@ -65,7 +65,7 @@ struct value_files_ops {
 	enum err (*copy)(struct value_files *, uint32_t offset, struct bytes from);
 	/* Syncs the copy. */
 	enum err (*sync_copy)(struct value_files *);
-	/* Durably gives it the place of a file that gets no more values, and is synced. With file 0 it removes the copy, if any. */
+	/* Durably gives the copy the place of a file that gets no more values, and is synced. With file 0 it removes the copy, if any. */
 	enum err (*end_copy)(struct value_files *, uint64_t file);
 	/* Nobody will read this file or append to it any more. */
 	void (*forget)(struct value_files *, uint64_t file);

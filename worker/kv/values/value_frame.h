@@ -25,8 +25,8 @@ void value_frame_put(struct buf *b, const struct value_frame *frame, bool blank)
 struct value_cursor {
 	uint64_t file, offset;
 	struct buf chunk;
-	bool
-	    stuck; /* the last read has found the file damaged here; its ERR_DAMAGED is not that of `visit` */
+	/* The last read has found the file damaged here; its ERR_DAMAGED is not that of `visit`. */
+	bool stuck;
 };
 
 /* Reads about `bytes` of frames, and one at least. Checks each, advances the cursor and calls `visit`, which borrows the frame

@@ -16,17 +16,18 @@ struct values {
 	struct table *table;
 	struct value_files *files; /* the table's; NULL: it cannot have any */
 	struct ledger ledger;
-	uint64_t head; /* the file that takes new values; 0: the next value begins one */
+	uint64_t head; /* the file that takes new values, never a damaged one; 0: the next value begins one */
 	bool impatient; /* values_load() does not wait for the device */
-	struct buf missed; /* a struct value_place for each that it has left out; the caller clears this */
-	struct value_place
-	    damaged; /* the last value that values_load() found damaged; the caller resets this */
+	struct buf missed; /* a struct value_place for each value that was not cached; the caller clears it */
+	/* The last value that values_load() found damaged; the caller resets this. */
+	struct value_place damaged;
 	struct buf damaged_key; /* of that value */
 	uint64_t appended_bytes; /* since the state was opened; without what the collector has moved */
 	uint64_t misses; /* values that were not cached, since kv_take_misses() */
-	struct pins *pins; /* borrowed from the blanker, or NULL; they get each value that is released */
+	struct pins *pins; /* borrowed from the blanker, or NULL; each released value is pinned */
 	struct read_ahead ahead;
-	struct buf row, loaded;
+	struct buf row; /* the stub of the value that was appended last */
+	struct buf loaded; /* the record that values_load() returned last */
 };
 
 /* Borrows the table, which must have no uncommitted changes. Removes from its files what no commit knows. A file that
@@ -51,7 +52,8 @@ enum err values_move(struct values *v, struct bytes key, const struct stub *stub
 /* Commits the table, after the values that its rows point to are durable. */
 enum err values_commit(struct values *v);
 
-/* Turns a row into its record, which is valid until the next such call. An impatient one may have zeros for its value. */
+/* Turns a row into its record, which is valid until the next such call. With `impatient`, a value that is not cached
+ * reads as zeros. */
 enum err values_load(struct values *v, struct bytes key, struct bytes *row);
 /* Like record_tell(), for a row. */
 enum err values_tell(struct values *v, struct bytes key, struct bytes row, bool key_only, struct buf *out);
