@@ -44,7 +44,7 @@ static void adopt_and_read(struct kv *kv)
 
 	backfill_draft(kv, &draft);
 	s = segment_write(&draft, owner, (struct segment_sink){ append_kept, &file.content });
-	assert(s != NULL && s->is.base >= 1 && s->is.last == BASE);
+	assert(s != NULL && s->summary.base >= 1 && s->summary.last == BASE);
 	assert(backfill_can_adopt(kv, &can) == ERR_OK && can);
 	window_set_reader(kv->window, &file.reader);
 	backfill_adopt(kv, s);

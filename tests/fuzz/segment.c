@@ -60,7 +60,7 @@ static struct segment *write_fuzzed(struct bytes *input, struct buf *file)
 	}
 	if (draft.revisions.size > 0) {
 		s = segment_write(&draft, owner, (struct segment_sink){ append_fuzzed, file });
-		assert(s != NULL && s->is.last == window_extent(checker).newest);
+		assert(s != NULL && s->summary.last == window_extent(checker).newest);
 	}
 	buf_free(&draft.revisions);
 	window_free(checker);
@@ -139,7 +139,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	if (was != NULL &&
 	    (s = segment_new(mend_checksums(was, &file.content), owner, file.content.size)) != NULL)
-		read_fuzzed_segment(s, &file.reader, was->is.last);
+		read_fuzzed_segment(s, &file.reader, was->summary.last);
 	segment_free(was);
 	buf_free(&file.content);
 	return 0;

@@ -88,7 +88,8 @@ static void the_example_in_the_header_holds(void **state)
 	(void)state;
 	archive.reader = &reader;
 	write_example();
-	assert_true(archive.segments[0]->is.growth == UINT64_MAX && archive.segments[1]->is.growth == 1);
+	assert_true(
+	    archive.segments[0]->summary.growth == UINT64_MAX && archive.segments[1]->summary.growth == 1);
 
 	expect_change_after_11("a", 13, "2");
 	assert_false(segment_may_have(archive.segments[0], segment_filter_key(T("c"))));

@@ -620,13 +620,13 @@ static void the_window_may_shrink_while_a_segment_is_written(void **state)
 		write_at(wall_of(extent().newest + 1));
 	assert_int_equal(window_files_save(files, owner, window()), ERR_OK);
 	s = write_segment();
-	window_drop_below(window(), s->is.last + 1);
+	window_drop_below(window(), s->summary.last + 1);
 	assert_int_equal(segment_files_adopt(&segments, s, window()), ERR_OK);
 	assert_int_equal(extent().archive_bytes + fake_disk_file(disk, FIRST).size, 0);
 	s = write_segment();
-	window_drop_below(window(), s->is.base + 2);
+	window_drop_below(window(), s->summary.base + 2);
 	assert_int_equal(segment_files_adopt(&segments, s, window()), ERR_OK);
-	assert_true(extent().archive_bytes > 0 && extent().base == s->is.base + 1);
+	assert_true(extent().archive_bytes > 0 && extent().base == s->summary.base + 1);
 	check_all_revisions();
 }
 

@@ -31,8 +31,8 @@ void archive_rest(struct archive *a)
 
 static enum err drop_damaged_segment(struct archive *a, const struct segment *s)
 {
-	a->reader->report(a->reader, s->is.base, s->is.last);
-	archive_drop_through(a, s->is.last);
+	a->reader->report(a->reader, s->summary.base, s->summary.last);
+	archive_drop_through(a, s->summary.last);
 	return ERR_COMPACTED;
 }
 
@@ -52,7 +52,7 @@ enum err archive_load(
 	uint64_t offset = s->pages[section][page].offset;
 
 	if (c->segment != s || c->offset != offset) {
-		struct window_page is = segment_page(s, section, page);
+		struct window_page listed = segment_page(s, section, page);
 		size_t cap;
 		enum err e;
 
@@ -61,15 +61,15 @@ enum err archive_load(
 		cap = c->content.cap;
 		c->segment = NULL;
 		buf_clear(&c->content);
-		buf_extend(&c->content, is.size);
+		buf_extend(&c->content, listed.size);
 		a->entry_page_bytes += section == SECTION_REVISIONS ? 0 : c->content.cap - cap;
-		a->read_bytes += is.size + READ_COST_BYTES;
-		e = a->reader->read(a->reader, s->is.base, offset, c->content.data, is.size);
+		a->read_bytes += listed.size + READ_COST_BYTES;
+		e = a->reader->read(a->reader, s->summary.base, offset, c->content.data, listed.size);
 		if (e != ERR_OK && e != ERR_DAMAGED) {
 			a->failed_reads++;
 			return ERR_COMPACTED;
 		}
-		if (e == ERR_DAMAGED || crc32c(0, buf_bytes(&c->content)) != is.crc)
+		if (e == ERR_DAMAGED || crc32c(0, buf_bytes(&c->content)) != listed.crc)
 			return drop_damaged_segment(a, s);
 		c->segment = s;
 		c->offset = offset;
@@ -87,7 +87,7 @@ size_t archive_segment_of(const struct archive *a, uint64_t revision)
 	while (low < high) {
 		size_t middle = low + (high - low) / 2;
 
-		if (a->segments[middle]->is.last < revision)
+		if (a->segments[middle]->summary.last < revision)
 			low = middle + 1;
 		else
 			high = middle;
@@ -138,10 +138,10 @@ enum err archive_stamp(struct archive *a, uint64_t revision, struct window_revis
 uint64_t archive_timed_from(const struct archive *a)
 {
 	for (size_t i = a->count; i-- > 0;) {
-		const struct window_summary *is = &a->segments[i]->is;
+		const struct window_summary *summary = &a->segments[i]->summary;
 
-		if (is->timed_from > is->base)
-			return is->timed_from > a->base ? is->timed_from : a->base;
+		if (summary->timed_from > summary->base)
+			return summary->timed_from > a->base ? summary->timed_from : a->base;
 	}
 	return a->base;
 }
@@ -150,7 +150,7 @@ uint64_t archive_timed_from(const struct archive *a)
 
 uint64_t archive_last(const struct archive *a)
 {
-	return a->count == 0 ? 0 : a->segments[a->count - 1]->is.last;
+	return a->count == 0 ? 0 : a->segments[a->count - 1]->summary.last;
 }
 
 /* Slots name their segment by its address, which a later segment may get. The buffers stay, because a read that has met damage may
@@ -168,8 +168,8 @@ static void drop_first_segments(struct archive *a, size_t count)
 	for (size_t i = 0; i < count; i++) {
 		struct segment *s = a->segments[i];
 
-		wire_put_u64(&a->dropped, s->is.base);
-		a->changes -= s->is.changes;
+		wire_put_u64(&a->dropped, s->summary.base);
+		a->changes -= s->summary.changes;
 		a->memory_bytes -= s->memory_bytes;
 		a->file_bytes -= s->file_bytes;
 		segment_free(s);
@@ -201,8 +201,8 @@ void archive_drop_older(struct archive *a, uint64_t time_ms)
 	struct window_revision next;
 	uint64_t passed = 0;
 
-	while (a->count > 0 && a->segments[0]->is.last_time_ms < time_ms)
-		archive_drop_through(a, a->segments[0]->is.last);
+	while (a->count > 0 && a->segments[0]->summary.last_time_ms < time_ms)
+		archive_drop_through(a, a->segments[0]->summary.last);
 	for (size_t i = 0; a->count > 0 && i < a->segments[0]->page_count[SECTION_REVISIONS]; i++) {
 		struct window_page page = segment_page(a->segments[0], SECTION_REVISIONS, i);
 
@@ -218,34 +218,34 @@ void archive_drop_older(struct archive *a, uint64_t time_ms)
 /* Gives a segment the time of day of its base, if only that was unknown and its later times agree with it. */
 static void date_segment_base(struct segment *s, uint64_t wall_ms)
 {
-	if (wall_ms == 0 || s->is.base_wall_ms != 0 || s->is.timed_from != s->is.base + 1 ||
+	if (wall_ms == 0 || s->summary.base_wall_ms != 0 || s->summary.timed_from != s->summary.base + 1 ||
 	    segment_page(s, SECTION_REVISIONS, 0).wall_ms < wall_ms)
 		return;
-	s->is.base_wall_ms = wall_ms;
-	s->is.timed_from = s->is.base;
+	s->summary.base_wall_ms = wall_ms;
+	s->summary.timed_from = s->summary.base;
 }
 
 static void insert_segment(struct archive *a, size_t i, struct segment *s)
 {
 	if (i == 0)
-		a->base = s->is.base;
+		a->base = s->summary.base;
 	a->segments =
 	    (struct segment **)xreallocarray((void *)a->segments, a->count + 1, sizeof(struct segment *));
 	memmove((void *)(a->segments + i + 1), (void *)(a->segments + i),
 	    (a->count++ - i) * sizeof(struct segment *));
 	a->segments[i] = s;
 	if (i > 0)
-		date_segment_base(s, a->segments[i - 1]->is.last_wall_ms);
+		date_segment_base(s, a->segments[i - 1]->summary.last_wall_ms);
 	if (i + 1 < a->count)
-		date_segment_base(a->segments[i + 1], s->is.last_wall_ms);
-	a->changes += s->is.changes;
+		date_segment_base(a->segments[i + 1], s->summary.last_wall_ms);
+	a->changes += s->summary.changes;
 	a->memory_bytes += s->memory_bytes;
 	a->file_bytes += s->file_bytes;
 }
 
 void archive_add(struct archive *a, struct segment *s)
 {
-	if (archive_last(a) != s->is.base)
+	if (archive_last(a) != s->summary.base)
 		archive_drop_through(a, UINT64_MAX);
 	insert_segment(a, a->count, s);
 }

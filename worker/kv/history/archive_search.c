@@ -94,7 +94,7 @@ enum err archive_probe(struct archive *a, uint64_t revision, struct range range,
 	size_t segment = archive_segment_of(a, revision + 1), next, end;
 	const struct segment *s = a->segments[segment];
 
-	*until = MIN(*until, s->is.last);
+	*until = MIN(*until, s->summary.last);
 	if (is_one_key(range) && !segment_may_have(s, segment_filter_key(range.from)))
 		return ERR_OK;
 	next =
@@ -259,7 +259,7 @@ static enum err find_growth_below(struct archive *a, size_t segment, struct byte
 
 static enum err add_whole_growth(struct archive *a, size_t segment, struct range range, int64_t *growth)
 {
-	uint64_t below = 0, within = a->segments[segment]->is.growth;
+	uint64_t below = 0, within = a->segments[segment]->summary.growth;
 	enum err e = find_growth_below(a, segment, range.from, &below);
 
 	if (e == ERR_OK && range.to.size > 0)
@@ -299,11 +299,11 @@ enum err archive_growth(struct archive *a, uint64_t revision, struct range range
 	if (!range_ends_after(range, range.from))
 		return ERR_OK;
 	for (size_t i = archive_segment_of(a, revision + 1); e == ERR_OK && i < a->count; i++) {
-		const struct window_summary *is = &a->segments[i]->is;
+		const struct window_summary *summary = &a->segments[i]->summary;
 
-		if (is->resizes)
-			e = is->base < revision ? add_later_growth(a, i, revision, range, growth)
-						: add_whole_growth(a, i, range, growth);
+		if (summary->resizes)
+			e = summary->base < revision ? add_later_growth(a, i, revision, range, growth)
+						     : add_whole_growth(a, i, range, growth);
 	}
 	return e;
 }

@@ -50,17 +50,17 @@ static bool place_pages(struct segment *s, enum segment_section section, struct 
 static bool read_summary(struct segment *s, struct window_owner owner, uint64_t page_bytes)
 {
 	struct reader r = reader_of(blob_bytes(s->encoded));
-	const struct window_summary *is = &s->is;
+	const struct window_summary *summary = &s->summary;
 	uint64_t offset = 0;
 
-	window_summary_get(&r, &s->is);
-	if (!reader_done(&r) || is->format != SEGMENT_FORMAT || is->cluster != owner.cluster ||
-	    is->incarnation != owner.incarnation || is->base >= is->last ||
-	    is->filter.size < sizeof(uint64_t))
+	window_summary_get(&r, &s->summary);
+	if (!reader_done(&r) || summary->format != SEGMENT_FORMAT || summary->cluster != owner.cluster ||
+	    summary->incarnation != owner.incarnation || summary->base >= summary->last ||
+	    summary->filter.size < sizeof(uint64_t))
 		return false;
-	return place_pages(s, SECTION_REVISIONS, is->revision_pages, &offset) &&
-	       place_pages(s, SECTION_KEYS, is->key_pages, &offset) &&
-	       place_pages(s, SECTION_DELETIONS, is->deletion_pages, &offset) && offset == page_bytes &&
+	return place_pages(s, SECTION_REVISIONS, summary->revision_pages, &offset) &&
+	       place_pages(s, SECTION_KEYS, summary->key_pages, &offset) &&
+	       place_pages(s, SECTION_DELETIONS, summary->deletion_pages, &offset) && offset == page_bytes &&
 	       s->page_count[SECTION_REVISIONS] > 0;
 }
 
@@ -131,8 +131,8 @@ struct filter_key segment_filter_key(struct bytes key)
 
 bool segment_may_have(const struct segment *s, struct filter_key key)
 {
-	size_t words = s->is.filter.size / sizeof(uint64_t);
+	size_t words = s->summary.filter.size / sizeof(uint64_t);
 
-	return (wire_load_u64(s->is.filter.data + key.word % words * sizeof(uint64_t)) & key.bits) ==
+	return (wire_load_u64(s->summary.filter.data + key.word % words * sizeof(uint64_t)) & key.bits) ==
 	       key.bits;
 }

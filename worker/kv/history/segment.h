@@ -39,7 +39,7 @@ struct deletion_hint {
 };
 
 struct segment {
-	struct window_summary is; /* borrows from `encoded` */
+	struct window_summary summary; /* borrows from `encoded`; `base` is below `last` */
 	struct blob *encoded;
 	struct page_place *pages[SECTIONS]; /* sorted by position; in the file they follow each other */
 	size_t page_count[SECTIONS]; /* at least 1 for SECTION_REVISIONS */

@@ -46,7 +46,7 @@ struct window_extent window_extent(const struct window *w)
 		extent.changes += a->changes - a->passed_changes;
 		extent.bytes += a->memory_bytes;
 		extent.archive_bytes = a->file_bytes;
-		extent.first_segment_last = a->segments[0]->is.last;
+		extent.first_segment_last = a->segments[0]->summary.last;
 	}
 	return extent;
 }
@@ -65,7 +65,7 @@ static void fit_archive(struct window *w)
 	if (archive_last(a) != recent.base)
 		archive_drop_through(a, UINT64_MAX);
 	while (a->count > 0 && a->memory_bytes + recent.bytes > w->limit)
-		archive_drop_through(a, a->segments[0]->is.last);
+		archive_drop_through(a, a->segments[0]->summary.last);
 }
 
 void window_set_limit(struct window *w, uint64_t bytes)
@@ -197,14 +197,15 @@ bool window_can_adopt(const struct window *w, const struct segment *s)
 {
 	struct window_extent recent = recent_extent(w->recent);
 
-	return s->is.base <= recent.base && recent.base < s->is.last && s->is.last <= recent.newest;
+	return s->summary.base <= recent.base && recent.base < s->summary.last &&
+	       s->summary.last <= recent.newest;
 }
 
 void window_adopt(struct window *w, struct segment *s)
 {
 	uint64_t base = window_extent(w).base;
 
-	recent_drop_below(w->recent, s->is.last + 1);
+	recent_drop_below(w->recent, s->summary.last + 1);
 	archive_add(w->archive, s);
 	/* The window may have become shorter since the draft. */
 	archive_drop_through(w->archive, base);
@@ -215,7 +216,8 @@ bool window_can_prepend(const struct window *w)
 {
 	const struct archive *a = w->archive;
 
-	return w->limit >= ARCHIVING_BYTES_LEAST && (a->count == 0 || a->base == a->segments[0]->is.base);
+	return w->limit >= ARCHIVING_BYTES_LEAST &&
+	       (a->count == 0 || a->base == a->segments[0]->summary.base);
 }
 
 /* An image lacks the time of day of its revision, and all earlier times would not count without it. */
@@ -224,12 +226,12 @@ static void date_recent_base(struct window *w)
 	const struct archive *a = w->archive;
 
 	if (a->count > 0)
-		recent_date_base(w->recent, a->segments[a->count - 1]->is.last_wall_ms);
+		recent_date_base(w->recent, a->segments[a->count - 1]->summary.last_wall_ms);
 }
 
 void window_prepend(struct window *w, struct segment *s)
 {
-	assert(window_can_prepend(w) && s->is.last == window_extent(w).base);
+	assert(window_can_prepend(w) && s->summary.last == window_extent(w).base);
 	archive_prepend(w->archive, s);
 	fit_archive(w);
 	date_recent_base(w);

@@ -56,7 +56,7 @@ enum err window_draft_first_again(struct window *w, struct segment_draft *out)
 {
 	struct window_extent extent = window_extent(w);
 
-	if (extent.first_segment_last == 0 || w->archive->segments[0]->is.base == extent.base)
+	if (extent.first_segment_last == 0 || w->archive->segments[0]->summary.base == extent.base)
 		return ERR_NOT_FOUND;
 	window_begin_draft(w, extent.base, window_wall_ms(w, extent.base), out);
 	for (uint64_t number = extent.base + 1; number <= extent.first_segment_last; number++) {
@@ -221,8 +221,8 @@ uint64_t window_wall_ms(const struct window *w, uint64_t revision)
 		return recent_wall_ms(w->recent, revision);
 	if (revision < window_timed_from(w))
 		return 0;
-	if (revision == a->segments[0]->is.base)
-		return a->segments[0]->is.base_wall_ms;
+	if (revision == a->segments[0]->summary.base)
+		return a->segments[0]->summary.base_wall_ms;
 	return archive_stamp(a, revision, &stamp) == ERR_OK ? stamp.wall_ms : 0;
 }
 

@@ -194,7 +194,7 @@ enum err segment_files_load(struct segment_files *f, struct window_owner owner, 
 		if (window_dir_is_damage(e = load_segment(f, owner, base, &s)))
 			e = ERR_OK;
 		/* The replay may put values in other places, so the stubs beyond the state must never come back. */
-		if (s != NULL && s->is.base == base && s->is.last <= window_extent(w).newest) {
+		if (s != NULL && s->summary.base == base && s->summary.last <= window_extent(w).newest) {
 			segments[count++] = s;
 		} else {
 			segment_free(s);
@@ -248,15 +248,15 @@ enum err segment_files_write(
 
 enum err segment_files_name(struct segment_files *f, struct segment *s)
 {
-	struct segment_path from = path_of_segment(s->is.base, UNFINISHED),
-			    to = path_of_segment(s->is.base, ADOPTED);
+	struct segment_path from = path_of_segment(s->summary.base, UNFINISHED),
+			    to = path_of_segment(s->summary.base, ADOPTED);
 	enum err e = f->disk->ops->rename(f->disk, from.text, to.text);
 
 	/* An earlier file of that name may be open. */
 	segment_files_close(f);
 	/* The name must be durable before the other copy of these revisions is removed. */
 	if (e == ERR_OK && (e = disk_sync_dir(f->disk, WINDOW_DIR)) != ERR_OK)
-		unlink_segment(f->disk, s->is.base, ADOPTED);
+		unlink_segment(f->disk, s->summary.base, ADOPTED);
 	if (e != ERR_OK)
 		segment_files_discard(f, s);
 	return e;
@@ -264,7 +264,7 @@ enum err segment_files_name(struct segment_files *f, struct segment *s)
 
 void segment_files_discard(struct segment_files *f, struct segment *s)
 {
-	unlink_segment(f->disk, s->is.base, UNFINISHED);
+	unlink_segment(f->disk, s->summary.base, UNFINISHED);
 	segment_free(s);
 }
 
