@@ -58,7 +58,8 @@ void purge_laws_on_turn(struct node *n)
 	n->purged = purged;
 	if (n->rotten || (p = model_at_revision(&n->universe->model, purged)) == NULL)
 		return;
-	if (wal_base(r->wal).index < p->index || window_extent(r->kv->window).base < purged)
+	if (wal_base(r->wal).index < p->index ||
+	    window_extent(r->kv->window).base + window_begins_blanked(r->kv->window) < purged)
 		universe_fail(n->universe,
 		    "n%d has purged up to %" PRIu64 ", but its log or its window reaches further back",
 		    n->number + 1, purged);

@@ -131,7 +131,8 @@ static void read_stubs_of(struct node *n, uint64_t revision)
 	struct reader changes = reader_of(window_at(kv->window, revision).changes);
 	struct window_change c;
 
-	while (changes.left > 0 && window_change_get(&changes, &c)) {
+	/* Nobody reads what the revision of a compaction has replaced, so a purge may have blanked it. */
+	while (revision > kv->meta.compacted && changes.left > 0 && window_change_get(&changes, &c)) {
 		enum err e;
 
 		if (c.kind == WINDOW_LOCK || !row_is_stub(c.old_record))

@@ -1,5 +1,6 @@
 """A compacted value is gone: at once from answers and backups, and after a purge from every file."""
 
+import base64
 import contextlib
 import json
 import os
@@ -7,6 +8,7 @@ import pathlib
 import re
 import subprocess
 
+import pytest
 import requests
 
 from nodes import BUILD, PATIENCE, wait_until
@@ -162,17 +164,31 @@ def test_a_purge_names_a_member_that_is_down_and_its_successor_gets_no_secret(no
     assert holders(successor) == set() and holders(successor, "stays")
 
 
-def test_etcdctl_defrag_purges_its_node_and_a_kill_brings_nothing_back(nodes):
+def first_event(node, key, revision):
+    """Of a watch of etcd's API that begins at this revision."""
+    request = {"create_request": {"key": base64.b64encode(key).decode(), "start_revision": revision, "prev_kv": True}}
+    with requests.post(f"{node.url}/v3/watch", json=request, stream=True, timeout=PATIENCE) as watch:
+        results = (json.loads(line)["result"] for line in watch.iter_lines(1) if line)
+        return next(result.get("events", [result])[0] for result in results if "events" in result or "canceled" in result)
+
+
+@pytest.mark.parametrize("later_rounds", [1, 60], ids=["in memory", "archived"])
+def test_etcdctl_defrag_purges_its_node_and_a_kill_brings_nothing_back(nodes, later_rounds):
     node = nodes.node(**SMALL).start()
     revision = leak(node)
-    past = rounds(node, "new", 1)
+    past = rounds(node, "new", later_rounds)
+    archived = pathlib.Path(node.data, "window").glob
+    wait_until(lambda: later_rounds == 1 or any(int(path.stem, 16) >= revision for path in archived("*.segment")), "the archive")
+    event = first_event(node, b"small/10", revision)["kv"]
     for words in (["compact", str(revision)], ["defrag"]):
         command = ["etcdctl", f"--endpoints={node.http}", f"--command-timeout={PATIENCE}s", *words]
         subprocess.run(command, env={"ETCDCTL_API": "3", "PATH": os.environ["PATH"]}, capture_output=True, check=True)
     node.wait_log(f"the purge is done purged={revision} ")
     assert holders(node) == set()
     assert call(node, "POST", "/v1/purge").json() == {"node": node.id, "compacted": revision, "purged": revision}
+    assert first_event(node, b"small/10", revision) == {"kv": event}
     past |= rounds(node, "end", 30)
     node.kill()
     expect_past(node.start(), past)
+    assert first_event(node, b"small/10", revision) == {"kv": event}
     assert node.stop() == 0 and holders(node) == set()

@@ -87,3 +87,12 @@ def test_holdfastctl_deletes_with_what_is_left_of_it(nodes, small):
     wait_until(lambda: fill(node, MIB) or status(node)["full"], "the node to be full")
     Ctl(nodes, node)("del --prefix junk/")
     assert ask(node, "GET", "kv?count=1&limit=1").json()["count"] == 0
+
+
+def test_small_answers_count_with_their_own_size(nodes, small):
+    node = small(nodes.node(**SMALL)).start()
+    assert ask(node, "POST", "batch", json=[{"put": {"key": f"job/{i}", "value": "v"}} for i in range(300)]).ok
+    wait_until(lambda: fill(node, 5 * MIB) or status(node)["full"], "the node to be full")
+    for i in range(300):
+        pop = {"then": [{"delete": {"key": f"job/{i}", "previous": True}}]}
+        assert ask(node, "POST", "txn", json=pop, headers={"Idempotency-Key": uuid.uuid4().hex}).ok

@@ -146,7 +146,8 @@ def test_leases_and_times_to_live_end_on_a_full_disk(nodes, small):
     wait_until(lambda: ask(node, "GET", "kv?count=1").json()["count"] == 0, "both keys to end")
 
 
-def test_a_full_follower_that_has_missed_the_deletes_comes_back(nodes, small):
+def fill_one_follower(nodes, small):
+    """Returns the nodes, of which the first leads and the last is full and has missed a write, and the number of keys."""
     made = nodes.cluster(3, prepare=lambda node: small(node, (56 if node.id == "n3" else 160) * MIB), **SMALL)
     rich, _, poor = made
     assert ask(rich, "POST", "leader", json={"id": rich.id}).ok
@@ -157,8 +158,35 @@ def test_a_full_follower_that_has_missed_the_deletes_comes_back(nodes, small):
         count += 1
         wait_until(lambda: (s := status(poor))["full"] or s["applied"] == status(rich)["applied"], "the follower to keep up")
     assert ask(rich, "PUT", f"kv/junk/{count}", data="missed").ok
-    assert ask(poor, "DELETE", "kv?prefix=junk/").json()["deleted"] == count + 1
+    return made, count + 1
+
+
+def test_a_full_follower_that_has_missed_the_deletes_comes_back(nodes, small):
+    made, count = fill_one_follower(nodes, small)
+    assert ask(made[2], "DELETE", "kv?prefix=junk/").json()["deleted"] == count
     wait_writable(made)
+
+
+def test_a_full_follower_that_the_log_no_longer_reaches_comes_back(nodes, small):
+    made, _ = fill_one_follower(nodes, small)
+    rich, _, poor = made
+    behind = status(poor)["applied"]
+    wait_until(lambda: ask(rich, "PUT", "kv/junk/more", data=os.urandom(MIB)).ok and status(rich)["first"] > behind + 10, "the log to be cut")
+    assert ask(rich, "DELETE", "kv?prefix=junk/").ok
+    poor.wait_log("the state was replaced by an image")
+    wait_writable(made)
+
+
+def test_a_purge_keeps_the_log_that_a_full_follower_needs(nodes, small):
+    made, _ = fill_one_follower(nodes, small)
+    rich, _, poor = made
+    assert ask(rich, "POST", "compact", json={"revision": status(rich)["revision"]}).ok
+    while (purge := ask(rich, "POST", "purge")).status_code == 202:
+        pass
+    assert purge.status_code == 409 and "a member whose disk is full" in purge.text
+    assert ask(rich, "DELETE", "kv?prefix=junk/").ok
+    wait_writable(made)
+    assert "replaced by an image" not in poor.log()
 
 
 def test_a_store_that_small_keys_have_filled_is_emptied(nodes, small):

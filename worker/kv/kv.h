@@ -43,6 +43,8 @@ struct kv_meta {
 	uint64_t revision; /* of the last change of a key or a lock; at least 1 */
 	uint64_t compacted; /* no node reads below this revision; stored in TABLE_SETTINGS */
 	uint64_t sessions_index; /* of the last entry that opened or ended a session; in TABLE_LEASES */
+	int64_t
+	    token_growth; /* the bytes by which the table of tokens has grown since kv_open(); not stored */
 	bool forgets; /* remembered answers still have compacted values; any compaction goes on with them */
 };
 

@@ -257,7 +257,12 @@ void archive_prepend(struct archive *a, struct segment *s)
 
 void archive_replace_first(struct archive *a, struct segment *s)
 {
+	bool has_its_name = a->segments[0]->summary.base == s->summary.base;
+
 	drop_first_segments(a, 1);
+	/* The new file has then replaced the old one, and must not be removed. */
+	if (has_its_name)
+		a->dropped.size -= sizeof(uint64_t);
 	insert_segment(a, 0, s);
 }
 

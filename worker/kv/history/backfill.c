@@ -115,7 +115,7 @@ enum err backfill_plan(struct kv *kv, const struct backfill_limits *limits, enum
 	if (kv->backfill != NULL && (is_backfill_outdated(kv) || kv->backfill->next.revision < least))
 		backfill_cancel(kv);
 	if (kv->backfill != NULL && !has_room && kv->backfill->next.revision == base &&
-	    kv->backfill->next.part > 0)
+	    kv->backfill->value_bytes > limits->disk_bytes / 2)
 		least = kv->unfetchable = base;
 	if (kv->backfill != NULL && (!has_room || kv->backfill->next.revision == least))
 		backfill_seal(kv);

@@ -464,3 +464,10 @@ void recent_date_base(struct recent *w, uint64_t wall_ms)
 	w->base_wall_ms = wall_ms;
 	w->timed_from = w->base;
 }
+
+void recent_blank(struct recent *w, uint64_t revision)
+{
+	struct kept *k = place_at(w, revision)->kept;
+
+	window_changes_blank((uint8_t *)(k->locators + k->count), k->size);
+}

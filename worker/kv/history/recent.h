@@ -23,6 +23,9 @@ void recent_reset_timed(struct recent *w, uint64_t revision, uint64_t wall_ms);
 void recent_drop_below(struct recent *w, uint64_t revision);
 void recent_drop_older(struct recent *w, uint64_t time_ms);
 
+/* As window_changes_blank(), for one revision. */
+void recent_blank(struct recent *w, uint64_t revision);
+
 uint64_t recent_time_ms(const struct recent *w, uint64_t revision);
 struct window_revision recent_at(const struct recent *w, uint64_t revision);
 enum err recent_find_written(

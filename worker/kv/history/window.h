@@ -54,6 +54,11 @@ void window_reset(struct window *w, uint64_t revision);
 void window_reset_timed(struct window *w, uint64_t revision, uint64_t wall_ms);
 /* Drops the revisions below this one. */
 void window_drop_below(struct window *w, uint64_t revision);
+/* Drops the revisions below a compaction. Its own revision stays for watches if it can, and is then *blanked*: the values that it has
+ * replaced are zeros in memory and in later drafts, and its stubs must not be loaded. */
+void window_purge(struct window *w, uint64_t compacted);
+/* Is the oldest revision blanked? */
+bool window_begins_blanked(const struct window *w);
 /* Drops the revisions that were made before this log time. */
 void window_drop_older(struct window *w, uint64_t time_ms);
 
@@ -91,7 +96,7 @@ void window_begin_draft(
 bool window_can_prepend(const struct window *w);
 /* Takes such a segment. */
 void window_prepend(struct window *w, struct segment *s);
-/* If the oldest segment has revisions up to `base`, copies its others into an empty draft. ERR_NOT_FOUND: it has none.
+/* If the oldest segment has revisions up to `base`, or a blanked one, drafts it again. ERR_NOT_FOUND: it has neither.
  * ERR_COMPACTED: it cannot be read. */
 enum err window_draft_first_again(struct window *w, struct segment_draft *out);
 /* Takes the segment of that draft in place of the oldest one. The window must not have changed since. */

@@ -1,5 +1,7 @@
 #include "worker/kv/history/window_format.h"
 
+#include <string.h>
+
 #include "worker/kv/record.h"
 
 #define WIRE_TABLE "worker/kv/history/window.def"
@@ -38,4 +40,29 @@ bool window_was_created_by(struct bytes record, uint64_t revision)
 	struct record r;
 
 	return record.size > 0 && (record_get(record, &r) != ERR_OK || r.create <= revision);
+}
+
+bool window_changes_can_blank(struct bytes changes, uint64_t revision)
+{
+	struct reader r = reader_of(changes);
+	struct window_change c;
+	struct record old;
+
+	while (r.left > 0 && window_change_get(&r, &c))
+		if (c.kind != WINDOW_LOCK && c.old_record.size > 0 &&
+		    (record_get(c.old_record, &old) != ERR_OK || old.modify == revision))
+			return false;
+	return changes.size > 0;
+}
+
+void window_changes_blank(uint8_t *changes, size_t size)
+{
+	struct reader r = reader_of(bytes_of(changes, size));
+	struct window_change c;
+	struct record old;
+
+	while (r.left > 0 && window_change_get(&r, &c))
+		if (c.kind != WINDOW_LOCK && c.old_record.size > 0 &&
+		    record_get(c.old_record, &old) == ERR_OK && old.value.size > 0)
+			memset(changes + (old.value.data - changes), 0, old.value.size);
 }

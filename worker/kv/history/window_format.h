@@ -27,6 +27,12 @@ int window_change_growth(uint8_t kind, struct bytes old_record);
  * reads it meets the error. */
 bool window_was_created_by(struct bytes record, uint64_t revision);
 
+/* Can the values that these encoded changes have replaced be blanked? Not if an event of their revision needs one, because it has
+ * changed a key twice. */
+bool window_changes_can_blank(struct bytes changes, uint64_t revision);
+/* Overwrites those values with zeros. Values in value files are not touched. */
+void window_changes_blank(uint8_t *changes, size_t size);
+
 /* Returns the first of these encoded changes, which must be well-formed. It borrows from them. */
 struct window_change window_first_change(struct bytes changes);
 

@@ -52,11 +52,34 @@ struct window_revision window_at(const struct window *w, uint64_t revision)
 	return (struct window_revision){ 0 };
 }
 
+void window_purge(struct window *w, uint64_t compacted)
+{
+	struct bytes changes;
+
+	window_drop_below(w, compacted);
+	if (window_extent(w).base >= compacted)
+		return;
+	changes = window_at(w, compacted).changes;
+	if (!window_changes_can_blank(changes, compacted)) {
+		window_drop_below(w, compacted + 1);
+		return;
+	}
+	w->blanked = compacted;
+	if (compacted > recent_base(w))
+		recent_blank(w->recent, compacted);
+}
+
+bool window_begins_blanked(const struct window *w)
+{
+	return window_extent(w).base + 1 == w->blanked;
+}
+
 enum err window_draft_first_again(struct window *w, struct segment_draft *out)
 {
 	struct window_extent extent = window_extent(w);
 
-	if (extent.first_segment_last == 0 || w->archive->segments[0]->summary.base == extent.base)
+	if (extent.first_segment_last == 0 ||
+	    (w->archive->segments[0]->summary.base == extent.base && !window_begins_blanked(w)))
 		return ERR_NOT_FOUND;
 	window_begin_draft(w, extent.base, window_wall_ms(w, extent.base), out);
 	for (uint64_t number = extent.base + 1; number <= extent.first_segment_last; number++) {
@@ -65,6 +88,11 @@ enum err window_draft_first_again(struct window *w, struct segment_draft *out)
 		if (revision.changes.size == 0)
 			return ERR_COMPACTED;
 		window_revision_put(&out->revisions, &revision);
+		/* Only the time of day follows the changes. */
+		if (number == w->blanked)
+			window_changes_blank(out->revisions.data + out->revisions.size -
+						 sizeof(revision.wall_ms) - revision.changes.size,
+			    revision.changes.size);
 	}
 	return ERR_OK;
 }

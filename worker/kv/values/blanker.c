@@ -97,7 +97,7 @@ static void pin_past_values(
 	for (uint64_t until = b->passed + limits->bytes; b->passed < until;) {
 		struct bytes changes;
 
-		b->pinned = MAX(b->pinned, window_extent(w).base);
+		b->pinned = MAX(b->pinned, window_extent(w).base + window_begins_blanked(w));
 		if (b->pinned >= b->newest) {
 			end_pinning(b, limits->files_base, out);
 			return;

@@ -96,24 +96,30 @@ static void submit_log_purge(struct log_purge *p, struct work_lane *lane, const 
 	work_submit(lane, kind, &p->work);
 }
 
-static bool has_lagging_follower(const struct replica *r, uint64_t index)
+static bool has_lagging_follower(const struct replica *r, uint64_t index, bool is_full)
 {
 	const struct raft_config *c = raft_config(r->raft);
 	struct raft_peer_view peer;
 
 	for (size_t i = 0; leads(r) && i < c->count; i++)
 		if (c->members[i] != r->identity.incarnation &&
-		    raft_peer_view(r->raft, c->members[i], &peer) && peer.match < index)
+		    raft_peer_view(r->raft, c->members[i], &peer) && peer.match < index &&
+		    (!is_full || (peer.space != RAFT_SPACE_ENOUGH && !peer.needs_image)))
 			return true;
 	return false;
 }
 
-static void await_followers(struct replica *r, struct log_purge *p)
+/* Returns why the purge fails, or NULL. */
+static const char *await_followers(struct replica *r, struct log_purge *p)
 {
-	if (has_lagging_follower(r, p->rolled) && !instant_passed(p->until, r->now))
-		return;
+	if (has_lagging_follower(r, p->rolled, false) && !instant_passed(p->until, r->now))
+		return NULL;
+	/* The deletes in the log may be its only way back. */
+	if (has_lagging_follower(r, p->rolled, true))
+		return "a member whose disk is full still needs the log";
 	compaction_demand(r, p->rolled);
 	p->step = LOG_PURGE_COMPACTS;
+	return NULL;
 }
 
 uint64_t log_purge_awaited(const struct log_purge *p)
@@ -135,7 +141,7 @@ struct purge_report log_purge_turn(struct replica *r, struct log_purge *p)
 			report.failure = err_text(ERR_NO_SPACE);
 		break;
 	case LOG_PURGE_AWAITS_FOLLOWERS:
-		await_followers(r, p);
+		report.failure = await_followers(r, p);
 		break;
 	case LOG_PURGE_COMPACTS:
 		if (!compaction_is_demanded(r))

@@ -9,7 +9,7 @@
 
 /* After a write that frees space, a checkpoint and the collector take about this long to give back what it has used. */
 #define FREEING_MS 2000
-/* Remembered answers may take this share of a checkpoint from the reserve, within their life. */
+/* Remembered answers may take this share of a checkpoint from the reserve. */
 #define ANSWERS_SHARE 4
 
 /* What the leader knows of a member, in this term. */
@@ -27,8 +27,9 @@ struct room {
 	size_t count;
 	uint64_t adding; /* no entry after this index adds to the state */
 	struct instant freeing_until;
-	uint64_t answer_bytes; /* that writes from the reserve have left in the state */
-	struct instant answers_until; /* when the first of those expires, and the count begins again */
+	int64_t answers_base; /* kv_meta.token_growth before the writes from the reserve */
+	uint64_t answer_bytes,
+	    answers_index; /* at least what those under way will add, and the index of the last one */
 	/* What a majority has, as of `charges.total` == `majority_total`. It is valid for one turn at most. */
 	bool knows_majority;
 	struct space_room measured, left;
@@ -59,6 +60,8 @@ static void follow_room_term(struct replica *r)
 	r->room->term = v.term;
 	r->room->count = 0;
 	r->room->adding = r->room->charges.last.index;
+	r->room->answers_base = r->meta.token_growth;
+	r->room->answers_index = 0;
 	r->room->knows_majority = false;
 }
 
@@ -194,20 +197,20 @@ static uint64_t answer_from_reserve(
 	return allowance_for_answer(c, estimate);
 }
 
-static bool may_remember(struct replica *r, uint64_t bytes)
+/* ERR_LIMITED: the answers under way may be smaller than their estimates. */
+static enum err admit_answer(struct replica *r, uint64_t bytes)
 {
+	uint64_t most = space_checkpoint_bytes(r->o.segment_bytes) / ANSWERS_SHARE, stored;
 	struct room *room = r->room;
 
-	if (instant_passed(room->answers_until, r->now))
+	if (r->meta.token_growth < room->answers_base || room->measured.to_add > 0)
+		room->answers_base = r->meta.token_growth;
+	if (r->meta.applied_index >= room->answers_index)
 		room->answer_bytes = 0;
-	return room->answer_bytes + bytes <= space_checkpoint_bytes(r->o.segment_bytes) / ANSWERS_SHARE;
-}
-
-static void note_answer(struct replica *r, uint64_t bytes)
-{
-	if (r->room->answer_bytes == 0)
-		r->room->answers_until = instant_add(r->now, span_ms(KV_TOKEN_LIFE_MS));
-	r->room->answer_bytes += bytes;
+	stored = (uint64_t)(r->meta.token_growth - room->answers_base);
+	if (bytes == 0 || stored + room->answer_bytes + bytes <= most)
+		return ERR_OK;
+	return stored + bytes > most ? ERR_FULL : ERR_LIMITED;
 }
 
 bool room_is_lacking(struct replica *r)
@@ -220,14 +223,15 @@ enum err room_admit(struct replica *r, struct kv_command *c, const struct allowa
 {
 	struct room *room = r->room;
 	uint64_t charge;
+	enum err e;
 
 	ask_majority(r);
 	limit_deletes(r, c);
 	c->flags |= KV_ALLOWANCE;
 	c->allowance = MAX(c->allowance, estimate->bytes);
 	charge = charge_of_command(c);
-	if (!may_remember(r, answer_from_reserve(r, c, estimate)))
-		return ERR_FULL;
+	if ((e = admit_answer(r, answer_from_reserve(r, c, estimate))) != ERR_OK)
+		return e;
 	if (charge + (room->charges.total - room->majority_total) <=
 	    (estimate->adds ? room->left.to_add : room->left.to_free))
 		return ERR_OK;
@@ -241,11 +245,15 @@ enum err room_admit(struct replica *r, struct kv_command *c, const struct allowa
 void room_note_proposal(struct replica *r, const struct kv_command *c,
     const struct allowance_estimate *estimate, struct raft_pos pos)
 {
+	uint64_t answer_bytes = answer_from_reserve(r, c, estimate);
 	struct room *room = r->room;
 
 	follow_room_term(r);
 	charges_add(&room->charges, pos, charge_of_command(c));
-	note_answer(r, answer_from_reserve(r, c, estimate));
+	if (answer_bytes > 0) {
+		room->answer_bytes += answer_bytes;
+		room->answers_index = pos.index;
+	}
 	if (estimate->adds)
 		room->adding = pos.index;
 	/* The first attempt of a large write only measures it, and frees nothing. */

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/report/log.h"
 #include "worker/replica/base/feature_level.h"
@@ -19,6 +20,9 @@
 #define WAITING_BYTES_MAX (32 * 1024 * 1024)
 /* A sender asks how far the image is, or gives up, within half of this time. */
 #define SENDER_SILENCE_MS 60000
+/* How long a full node refuses images after one was too large. */
+#define FULL_PAUSE_MS_LEAST 2000
+#define FULL_PAUSE_MS_MAX 60000
 
 /* A state that is being built from an image. Used by the image lane until it is complete. */
 struct incoming {
@@ -47,6 +51,9 @@ struct image_receiver {
 	struct incoming *in;
 	struct instant active; /* when the sender was last heard, or a piece was written */
 	size_t waiting_bytes; /* of all work on the lane, also that of abandoned images */
+	uint64_t room; /* the bytes that its further pieces may have */
+	struct instant refuses_until; /* on a full disk */
+	int64_t pause_ms; /* the last such pause */
 	uint64_t done_from, done_number, done_index; /* the last image that was completed */
 };
 
@@ -262,10 +269,36 @@ static void conclude_image(struct replica *r, uint64_t index)
 	g->done_from = g->from;
 	g->done_number = g->number;
 	g->done_index = index;
+	g->pause_ms = 0;
 	g->phase = RECEIVING_NOTHING;
 	g->from = g->number = 0;
 	g->in = NULL;
 	say_done(r);
+}
+
+/* Returns how large an image may be. A full node takes one that is far smaller than its state, because that ends its lack of space. */
+static uint64_t room_for_image(const struct replica *r)
+{
+	const struct space_view *s = space_of(r);
+	uint64_t state_bytes = r->state_size.bytes;
+
+	if (s->left == RAFT_SPACE_ENOUGH)
+		return UINT64_MAX;
+	if (s->left == RAFT_SPACE_NONE || !instant_passed(r->image_receiver->refuses_until, r->now) ||
+	    s->seen.free + s->seen.held + state_bytes / 2 < s->marks.again + s->marks.ballast)
+		return 0;
+	/* A state takes up to twice the bytes of its image. */
+	return MIN(s->seen.free / 3, state_bytes / 4);
+}
+
+static void refuse_large_image(struct replica *r)
+{
+	struct image_receiver *g = r->image_receiver;
+
+	g->pause_ms = MIN(MAX(2 * g->pause_ms, FULL_PAUSE_MS_LEAST), FULL_PAUSE_MS_MAX);
+	g->refuses_until = instant_add(r->now, span_ms(g->pause_ms));
+	refuse_image(r, g->from, g->number);
+	abandon_image(r);
 }
 
 static void begin_incoming(struct replica *r, uint64_t from, const struct peer_image *m)
@@ -277,6 +310,7 @@ static void begin_incoming(struct replica *r, uint64_t from, const struct peer_i
 	g->from = from;
 	g->number = m->number;
 	g->next = g->written = 0;
+	g->room = room_for_image(r);
 	g->phase = RECEIVING_PIECES;
 	g->in = xcalloc(1, sizeof(*g->in));
 	g->in->image.term = m->term;
@@ -300,7 +334,7 @@ static bool take_up_image(struct replica *r, uint64_t from, const struct peer_im
 	if (g->phase == RECEIVING_PIECES && m->number > g->number)
 		abandon_image(r);
 	/* Only the first piece can begin an image. */
-	if (m->sequence != 0 || m->frames.size == 0 || space_of(r)->left != RAFT_SPACE_ENOUGH) {
+	if (m->sequence != 0 || m->frames.size == 0 || room_for_image(r) < m->frames.size) {
 		refuse_image(r, from, m->number);
 		return false;
 	}
@@ -332,6 +366,11 @@ void on_image(struct replica *r, uint64_t from, const struct peer_image *m)
 		say_how_far(r);
 		return;
 	}
+	if (m->frames.size > g->room) {
+		refuse_large_image(r);
+		return;
+	}
+	g->room -= m->frames.size;
 	g->next++;
 	submit_receive(r, &pieces_kind, g->in, m->frames);
 	if (m->last) {

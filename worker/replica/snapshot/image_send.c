@@ -432,7 +432,7 @@ void image_send_reconnected(struct replica *r, uint64_t peer)
 
 /* ---- members that catch up after an image ---- */
 
-/* Forgets members that have caught up. Those that are away are forgotten, too, or the log could never be compacted;
+/* Forgets members that have caught up. Those that are away or full are forgotten, too, or the log could never be compacted;
  * they may need another image. */
 static void look_after(struct replica *r)
 {
@@ -448,7 +448,7 @@ static void look_after(struct replica *r)
 			continue;
 		if (v.match > c.from)
 			c.from = v.match;
-		if (c.from < c.to && !is_image_wanted(s, c.peer))
+		if (c.from < c.to && v.space == RAFT_SPACE_ENOUGH && !is_image_wanted(s, c.peer))
 			s->behind[kept++] = c;
 	}
 	s->behind_count = kept;

@@ -184,6 +184,11 @@ static void begin_purge(struct replica *r)
 	struct purger *p = r->purger;
 
 	p->is_asked = false;
+	/* Revision 1 is the empty store. */
+	if (r->meta.compacted <= 1) {
+		p->purged = r->meta.compacted;
+		p->purged_level = r->meta.level;
+	}
 	if (r->meta.compacted <= purger_view(r).purged) {
 		enter_purge_phase(r, PURGER_IDLE);
 		return;

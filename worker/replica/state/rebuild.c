@@ -305,12 +305,13 @@ static void postpone_rebuild(struct replica *r, const char *why)
 	struct rebuild *b = r->rebuild;
 
 	fail_demand(b, why);
-	/* An attempt that was only demanded is not repeated. */
-	if (b->is_old || b->is_short)
+	/* An attempt that was only demanded is not repeated, and delays no other. */
+	if (b->is_old || b->is_short) {
 		log_warnx("the rebuild of the state is postponed, and it keeps its %s: %s retry=%" PRId64 "s",
 		    b->is_old ? "slower layout" : "free pages", why, b->pause_ms / 1000);
-	b->at = instant_add(r->now, span_ms(b->pause_ms));
-	b->pause_ms = 2 * b->pause_ms < PAUSE_MOST_MS ? 2 * b->pause_ms : PAUSE_MOST_MS;
+		b->at = instant_add(r->now, span_ms(b->pause_ms));
+		b->pause_ms = 2 * b->pause_ms < PAUSE_MOST_MS ? 2 * b->pause_ms : PAUSE_MOST_MS;
+	}
 	submit_rebuild(r, REBUILD_ENDS);
 }
 

@@ -111,10 +111,10 @@ bool retention_may_archive(const struct replica *r, uint64_t disk_bytes)
 	       disk_bytes / 2 >= r->o.window_memory;
 }
 
-/* The changes of the compaction's own revision have the values that it replaced. A backfill may have gathered some. */
+/* A backfill may have gathered compacted revisions too. */
 static void drop_compacted_revisions(struct kv *kv, uint64_t compacted)
 {
-	window_drop_below(kv_window(kv), compacted + 1);
+	window_purge(kv_window(kv), compacted);
 	backfill_cancel(kv);
 }
 

@@ -425,7 +425,8 @@ enum err window_files_purge(struct window_files *f, struct window_owner owner, s
 
 	if (e != ERR_OK || !f->has_directory)
 		return e;
-	if (f->count > 0 && f->bases[0] < base) {
+	if (f->count > 0 &&
+	    (f->bases[0] < base || (window_begins_blanked(w) && base == window_extent(w).base))) {
 		if ((e = window_files_sync(f)) != ERR_OK ||
 		    (e = write_window_file(
 			 f->o.disk, owner, w, base, f->count > 1 ? f->bases[1] : f->saved)) != ERR_OK)
@@ -433,6 +434,8 @@ enum err window_files_purge(struct window_files *f, struct window_owner owner, s
 		/* The next save must not append to the file that is replaced. */
 		if (f->count == 1)
 			disk_close(&f->file);
+	}
+	if (f->count > 0 && f->bases[0] < base) {
 		note_base(f, base);
 		if ((e = disk_sync_dir(f->o.disk, WINDOW_DIR)) != ERR_OK ||
 		    (e = remove_window_file(f, 0)) != ERR_OK)
