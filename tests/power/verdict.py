@@ -93,16 +93,17 @@ def has_replaced_its_state(node):
     return os.path.islink(link) and os.readlink(link) != "state.0"
 
 
-def check_past(batches, time_us, node, has_own_past, tally):
+def check_past(batches, time_us, node, has_own_past, first_floor, tally):
     """Up to the last acknowledged batch, the batches' keys are known at every revision. Nobody may write meanwhile.
 
-    A node whose state came by an image may lack the past, but must get it from the others."""
+    A node whose state came by an image may lack the past, but must get it from the others. `first_floor`: where the past
+    began when the recording did."""
     model = Model()
     for number, _, ended, revision in batches:
         if ended is not None and ended <= time_us:
             model.note(revision, changes_of_batch(number))
     known = max(model.changes, default=0)
-    oldest = compaction_after(known)
+    oldest = max(compaction_after(known), first_floor)
     # Later revisions were made again from the log.
     opened = re.search(r"the window is open floor=(\d+) revision=(\d+)", node.log())
     floor, loaded = map(int, opened.groups()) if opened else (1, 0)
@@ -156,7 +157,7 @@ def check_replay(node, before):
     return []
 
 
-def d14_nothing_acknowledged_is_lost(nodes, histories, batches, time_us, tally):
+def d14_nothing_acknowledged_is_lost(nodes, histories, batches, time_us, first_floor, tally):
     """Starts the nodes on what is left; the complaints, none when all is well. Counts reads of the past in `tally`."""
     found = []
     copies = [n.id for n in nodes if len(nodes) > 1 and has_replaced_its_state(n)]
@@ -169,7 +170,7 @@ def d14_nothing_acknowledged_is_lost(nodes, histories, batches, time_us, tally):
             for history in histories:
                 found += check_history(history, node)
             found += check_batches(batches, time_us, node)
-            found += check_past(batches, time_us, node, node.id not in copies, tally)
+            found += check_past(batches, time_us, node, node.id not in copies, first_floor, tally)
             node.wait_log("the scrub has found the state sound")
         for history in histories:
             found += check_tokens(history, nodes[-1])
