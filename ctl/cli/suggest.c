@@ -34,8 +34,8 @@ static const struct name_list {
 
 struct suggesting {
 	struct typed_line line;
-	bool
-	    quotes; /* bash gets what follows the typed word, quoted; the other shells quote whole names themselves */
+	/* Bash gets what follows the typed word, quoted; the other shells quote whole names themselves. */
+	bool quotes;
 	bool folders;
 	const char *lead; /* what the last word has before the name */
 	struct buf last; /* the name that was offered last */

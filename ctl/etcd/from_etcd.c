@@ -21,8 +21,8 @@ struct etcd_backup {
 	const char *path;
 	char *directory; /* of the temporary file */
 	struct etcd_client *calls, *watches;
-	struct draft
-	    draft; /* a file is open only while it is written, so that a failure before that leaves nothing */
+	/* A file is open only while it is written, so that a failure before that leaves nothing. */
+	struct draft draft;
 	uint64_t bytes;
 	struct progress_bar bar;
 };

@@ -11,8 +11,8 @@
  * JSON is read whole (document.h).
  */
 struct source {
-	struct bytes
-	    item; /* the last item, by which a resumed import recognises its input; valid until the next */
+	/* The last item, by which a resumed import recognises its input; valid until the next. */
+	struct bytes item;
 	uint64_t bytes, size; /* the progress: so far, and in all; a size of 0 is not known */
 	bool has_lines;
 

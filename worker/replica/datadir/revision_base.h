@@ -18,8 +18,8 @@ enum base_scale {
 };
 
 struct base_facts {
-	uint64_t
-	    last; /* the last index of the old cluster that is known here; no revision is above its index */
+	/* The last index of the old cluster that is known here; no revision is above its index. */
+	uint64_t last;
 	uint64_t clock_us; /* since 1970 */
 	uint64_t floor; /* the operator's --revision-floor; 0: none */
 	unsigned level; /* the feature level of the old cluster */

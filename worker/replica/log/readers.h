@@ -25,8 +25,8 @@ struct log_reader {
 	/* The owner may only read the rest. */
 	uint64_t next; /* the first index that it has not received */
 	size_t wanted_bytes; /* 0: it has not asked since it last received entries */
-	struct log_read
-	    *read; /* on the log lane for this reader; NULL: none. If set, `wanted_bytes` is not 0 */
+	/* On the log lane for this reader; NULL: none. If set, `wanted_bytes` is not 0. */
+	struct log_read *read;
 	LIST_ENTRY(log_reader) link;
 };
 

@@ -9,8 +9,8 @@
  */
 struct first_log {
 	bool creating; /* the log lane is at work; r->identity is still unformed */
-	bool
-	    ready; /* r->identity and r->wal are set, and `found` waits for first_log_take(); never with `creating` */
+	/* r->identity and r->wal are set, and `found` waits for first_log_take(); never with `creating`. */
+	bool ready;
 	struct wal_found found; /* the contents of the new log */
 };
 

@@ -33,8 +33,8 @@ struct apply_batch {
 	struct feed feed;
 	bool survey_outdated;
 	struct buf woken; /* locks_list_affected() */
-	struct buf
-	    access; /* the key and the new record of each change of TABLE_ACCESS, by wire_put_bytes() */
+	/* The key and the new record of each change of TABLE_ACCESS, by wire_put_bytes(). */
+	struct buf access;
 };
 
 /* Takes a batch that was allocated with its results zeroed, and raises r->submitted. */

@@ -13,8 +13,8 @@
 struct window_saver {
 	struct window_files *files;
 	uint64_t paused_until_ms; /* no files are kept before this log time; 0: they are kept */
-	uint64_t
-	    resumed_ms; /* when the last pause ended; on an idle cluster that is ahead of the state's time */
+	/* When the last pause ended; on an idle cluster that is ahead of the state's time. */
+	uint64_t resumed_ms;
 };
 
 static void on_window_read(void *arg, uint64_t done, uint64_t total)

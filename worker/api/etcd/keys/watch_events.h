@@ -14,8 +14,8 @@ struct watch_events {
 	int64_t id;
 	bool fragment;
 	uint64_t revision; /* the client has got all events up to here */
-	struct buf
-	    partial; /* the first events of the next revision, as in a kv_events; counted in call.held */
+	/* The first events of the next revision, as in a kv_events; counted in call.held. */
+	struct buf partial;
 };
 
 /* Appends the responses for a piece with events, and moves `revision`. Returns false if the piece is malformed. */

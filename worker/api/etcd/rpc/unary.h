@@ -16,11 +16,11 @@
 /* One call of a method. Begin with zeroed memory. */
 struct unary_call {
 	/* The caller sets these before each unary_parse() and unary_render(). All are borrowed for that time. */
-	struct operation
-	    *op; /* cleared; gets the next operation but for its time, or in `why` the text of a failure */
+	/* Cleared; gets the next operation but for its time, or in `why` the text of a failure. */
+	struct operation *op;
 	struct buf *out; /* the response is appended, over all answers; after a failure it means nothing */
-	size_t
-	    room; /* the call fails if it holds more than this, or UNARY_RESPONSE_BYTES_MAX, and needs another answer */
+	/* The call fails if it holds more than this, or UNARY_RESPONSE_BYTES_MAX, and needs another answer. */
+	size_t room;
 	const struct call_node *node; /* for the response's header */
 	struct bytes authority; /* of the request; only for unary_parse() */
 	bool tls; /* the request came by TLS */
