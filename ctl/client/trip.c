@@ -28,10 +28,11 @@ struct trip_inside {
 	json_t *json;
 	bool borrows; /* it uses etcdctl's files for TLS */
 	char problem[PROBLEM_BYTES];
+	char *first_problem; /* of the try without those files; NULL: there was none */
 };
 
 static CURLM *multi;
-static json_t *borrowers; /* its names are the URLs at which TLS has failed without etcdctl's files */
+static json_t *borrowers; /* its names are the URLs at which TLS has worked only with etcdctl's files */
 
 static bool admit_stream(struct trip *t)
 {
@@ -140,7 +141,8 @@ static void set_tls_files(const struct trip_inside *in)
 	set_trip_pem(in->easy, authority, CURLOPT_CAINFO_BLOB, CURLOPT_CAINFO);
 	set_trip_pem(
 	    in->easy, borrowed ? OPT_CERT : OPT_TLS_CERTIFICATE, CURLOPT_SSLCERT_BLOB, CURLOPT_SSLCERT);
-	set_trip_pem(in->easy, borrowed ? OPT_KEY : OPT_TLS_KEY, CURLOPT_SSLKEY_BLOB, CURLOPT_SSLKEY);
+	set_trip_pem(in->easy, borrowed && !option_given(OPT_TLS_KEY) ? OPT_KEY : OPT_TLS_KEY,
+	    CURLOPT_SSLKEY_BLOB, CURLOPT_SSLKEY);
 }
 
 static void set_credentials(struct trip_inside *in, const char *url)
@@ -260,6 +262,21 @@ static void note_unwanted_answer(struct trip *t)
 	in->json = NULL;
 }
 
+static void note_borrowed_try(struct trip *t)
+{
+	struct trip_inside *in = t->inside;
+
+	if (borrowers == NULL)
+		borrowers = json_object();
+	if (t->status != 0 || t->streamed) {
+		json_object_set_new_nocheck(borrowers, t->url, json_true());
+	} else if (t->fault == FAULT_TLS || t->fault == FAULT_CERTIFICATE) {
+		json_object_del(borrowers, t->url);
+		if (in->first_problem != NULL)
+			snprintf(in->problem, sizeof(in->problem), "%s", in->first_problem);
+	}
+}
+
 static void end_trip(struct trip *t, CURLcode code)
 {
 	struct trip_inside *in = t->inside;
@@ -275,6 +292,8 @@ static void end_trip(struct trip *t, CURLcode code)
 		snprintf(in->problem, sizeof(in->problem), "%s", strerror((int)error));
 	else if (in->problem[0] == '\0')
 		snprintf(in->problem, sizeof(in->problem), "%s", curl_easy_strerror(code));
+	if (in->borrows)
+		note_borrowed_try(t);
 	note_unwanted_answer(t);
 	curl_multi_remove_handle(multi, in->easy);
 }
@@ -296,13 +315,12 @@ static void restart_with_borrowed_files(struct trip *t)
 {
 	struct trip_inside *in = t->inside;
 
-	if (borrowers == NULL)
-		borrowers = json_object();
-	json_object_set_new_nocheck(borrowers, t->url, json_true());
 	curl_multi_remove_handle(multi, in->easy);
 	t->sent = false;
+	in->first_problem = xstrdup(in->problem);
 	in->problem[0] = '\0';
-	set_credentials(in, t->url);
+	in->borrows = true;
+	set_tls_files(in);
 	curl_multi_add_handle(multi, in->easy);
 }
 
@@ -369,6 +387,7 @@ void trip_free(struct trip *t)
 	curl_slist_free_all(t->inside->headers);
 	json_decref(t->inside->json);
 	buf_free(&t->body);
+	free(t->inside->first_problem);
 	free(t->inside);
 	free(t);
 }

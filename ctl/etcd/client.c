@@ -281,9 +281,8 @@ struct etcd_call *etcd_call_start(
 		if (client->failures == 0)
 			client->at = members.good;
 		e = &members.endpoints[client->at];
-		if (!e->has_scheme)
-			e->kind = connection_has_tls_files() ? ENDPOINT_TLS : ENDPOINT_PLAIN;
-		client->channel = rpc_channel_open(e, option_span(OPT_TIMEOUT), &why);
+		if (connection_choose_scheme(e, option_span(OPT_TIMEOUT), &why))
+			client->channel = rpc_channel_open(e, option_span(OPT_TIMEOUT), &why);
 		if (client->channel == NULL)
 			etcd_client_note_failure(client, buf_text(&why));
 		else if (option_given(OPT_USER))

@@ -17,6 +17,8 @@
 #include "ctl/io/output.h"
 
 #define POLL_MS_MOST 60000
+#define FRAME_TYPE_AT 3
+#define FRAME_TYPE_SETTINGS 4
 
 struct connection {
 	int fd;
@@ -78,6 +80,9 @@ static int connect_to_host(const struct addr *addr, struct span limit, struct bu
 
 /* --- TLS --- */
 
+#define NO_FILE OPTIONS
+
+/* The options that name the files, or NO_FILE. */
 struct tls_options {
 	enum option_id ca, certificate, key;
 };
@@ -89,30 +94,38 @@ static bool is_set_without_etcdctl(enum option_id id)
 	return option_given(id) && !settings_is_from_etcdctl(id);
 }
 
-static bool is_tls_file_in_use(enum option_id id)
+static enum option_id explicit_tls_option(enum option_id for_etcd, enum option_id common)
 {
-	return uses_variables ? option_given(id) : is_set_without_etcdctl(id);
+	bool has_own = is_set_without_etcdctl(OPT_CACERT) || is_set_without_etcdctl(OPT_CERT) ||
+		       is_set_without_etcdctl(OPT_KEY);
+	enum option_id id = has_own ? for_etcd : common;
+
+	return is_set_without_etcdctl(id) ? id : NO_FILE;
 }
 
-static struct tls_options choose_tls_options(void)
+/* A variable only fills a gap. ETCDCTL_KEY belongs to ETCDCTL_CERT, and to no other certificate. */
+static struct tls_options choose_tls_options(bool with_variables)
 {
-	if (is_tls_file_in_use(OPT_CACERT) || is_tls_file_in_use(OPT_CERT) || is_tls_file_in_use(OPT_KEY))
-		return (struct tls_options){ OPT_CACERT, OPT_CERT, OPT_KEY };
-	return (struct tls_options){ OPT_TLS_CA, OPT_TLS_CERTIFICATE, OPT_TLS_KEY };
-}
+	struct tls_options o = { explicit_tls_option(OPT_CACERT, OPT_TLS_CA),
+		explicit_tls_option(OPT_CERT, OPT_TLS_CERTIFICATE),
+		explicit_tls_option(OPT_KEY, OPT_TLS_KEY) };
 
-bool connection_has_tls_files(void)
-{
-	struct tls_options o = choose_tls_options();
-
-	return is_tls_file_in_use(o.ca) || is_tls_file_in_use(o.certificate);
+	if (with_variables && settings_is_from_etcdctl(OPT_CACERT) && !option_given(OPT_TLS_CA))
+		o.ca = OPT_CACERT;
+	if (with_variables && settings_is_from_etcdctl(OPT_CERT) && o.certificate == NO_FILE) {
+		o.certificate = OPT_CERT;
+		if (o.key == NO_FILE && settings_is_from_etcdctl(OPT_KEY))
+			o.key = OPT_KEY;
+	}
+	return o;
 }
 
 bool connection_toggle_variables(void)
 {
+	struct tls_options with = choose_tls_options(true), without = choose_tls_options(false);
+
 	uses_variables =
-	    !uses_variables && (settings_is_from_etcdctl(OPT_CACERT) || settings_is_from_etcdctl(OPT_CERT) ||
-				   settings_is_from_etcdctl(OPT_KEY));
+	    !uses_variables && (with.ca != without.ca || with.certificate != without.certificate);
 	return uses_variables;
 }
 
@@ -162,9 +175,8 @@ static void show_etcd_certificate(SSL_CTX *context, enum option_id id, enum opti
 	BIO_free(pem);
 }
 
-static SSL *new_etcd_ssl(int fd, const char *host)
+static SSL *new_etcd_ssl(int fd, const char *host, struct tls_options o)
 {
-	struct tls_options o = choose_tls_options();
 	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
 	struct in6_addr number;
 	SSL *ssl;
@@ -175,13 +187,12 @@ static SSL *new_etcd_ssl(int fd, const char *host)
 	SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
 	/* HTTP/2 notices a truncated answer by itself. */
 	SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF);
-	if (is_tls_file_in_use(o.ca))
+	if (o.ca != NO_FILE)
 		trust_etcd_authorities(context, o.ca);
 	else
 		SSL_CTX_set_default_verify_paths(context);
-	if (is_tls_file_in_use(o.certificate))
-		show_etcd_certificate(
-		    context, o.certificate, is_tls_file_in_use(o.key) ? o.key : o.certificate);
+	if (o.certificate != NO_FILE)
+		show_etcd_certificate(context, o.certificate, o.key != NO_FILE ? o.key : o.certificate);
 	if ((ssl = SSL_new(context)) == NULL || SSL_set_fd(ssl, fd) != 1 || SSL_set1_host(ssl, host) != 1 ||
 	    SSL_set_alpn_protos(ssl, (const uint8_t *)"\2h2", 3) != 0)
 		quit(EXIT_FAILED, "cannot start OpenSSL");
@@ -251,7 +262,8 @@ static bool shake_etcd_hands(struct connection *c, struct buf *why)
 	return result == 1;
 }
 
-struct connection *connection_open(const struct endpoint *e, struct span limit, struct buf *why)
+/* NULL after a failure. */
+static struct connection *connect_without_tls(const struct endpoint *e, struct span limit, struct buf *why)
 {
 	int fd = connect_to_host(&e->addr, limit, why);
 	struct connection *c;
@@ -261,9 +273,18 @@ struct connection *connection_open(const struct endpoint *e, struct span limit, 
 	/* OpenSSL writes without MSG_NOSIGNAL. */
 	signal(SIGPIPE, SIG_IGN);
 	c = xmalloc(sizeof(*c));
-	*c =
-	    (struct connection){ fd, e->kind == ENDPOINT_TLS ? new_etcd_ssl(fd, e->addr.host) : NULL, limit };
-	if (c->ssl == NULL || shake_etcd_hands(c, why))
+	*c = (struct connection){ fd, NULL, limit };
+	return c;
+}
+
+struct connection *connection_open(const struct endpoint *e, struct span limit, struct buf *why)
+{
+	struct connection *c = connect_without_tls(e, limit, why);
+
+	if (c == NULL || e->kind != ENDPOINT_TLS)
+		return c;
+	c->ssl = new_etcd_ssl(c->fd, e->addr.host, choose_tls_options(uses_variables));
+	if (shake_etcd_hands(c, why))
 		return c;
 	connection_close(c);
 	return NULL;
@@ -310,4 +331,56 @@ ssize_t connection_read(struct connection *c, void *to, size_t size, struct inst
 			return -1;
 	} while (await_socket(c->fd, event, deadline));
 	return 0;
+}
+
+/* --- addresses without a scheme --- */
+
+/* A server of HTTP/2 answers the preface and the client's settings with its own. Nothing secret is sent. */
+static bool answers_in_plain_text(const struct endpoint *e, struct span limit)
+{
+	static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0";
+	struct buf why = { 0 };
+	struct connection *c = connect_without_tls(e, limit, &why);
+	uint8_t head[FRAME_TYPE_AT + 1] = { 0 };
+	bool answers = c != NULL && connection_write(c, bytes_of(preface, sizeof(preface) - 1), &why) &&
+		       connection_read(c, head, sizeof(head), instant_add(clock_now(), limit), &why) > 0 &&
+		       head[0] == 0 && head[FRAME_TYPE_AT] == FRAME_TYPE_SETTINGS;
+
+	connection_close(c);
+	buf_free(&why);
+	return answers;
+}
+
+/* A handshake that breaks off proves nothing, so plain text needs an answer of its own. */
+static bool probe_scheme(struct endpoint *e, struct span limit, struct buf *why)
+{
+	struct connection *c = connect_without_tls(e, limit, why);
+
+	if (c == NULL)
+		return false;
+	c->ssl = new_etcd_ssl(c->fd, e->addr.host, choose_tls_options(false));
+	/* The session gets its cipher from the server's hello. */
+	if (shake_etcd_hands(c, why) || SSL_get_pending_cipher(c->ssl) != NULL)
+		e->kind = ENDPOINT_TLS;
+	connection_close(c);
+	if (e->kind != ENDPOINT_TLS && !answers_in_plain_text(e, limit))
+		return false;
+	if (e->kind != ENDPOINT_TLS && option_given(OPT_USER))
+		remark("etcd at %.*s does not speak TLS, so the password is sent in clear text",
+		    (int)e->bare.size, e->bare.data);
+	buf_clear(why);
+	return true;
+}
+
+bool connection_choose_scheme(struct endpoint *e, struct span limit, struct buf *why)
+{
+	struct tls_options o = choose_tls_options(false);
+
+	if (e->has_scheme)
+		return true;
+	e->kind = o.ca != NO_FILE || o.certificate != NO_FILE ? ENDPOINT_TLS : ENDPOINT_PLAIN;
+	e->has_scheme = e->kind == ENDPOINT_TLS ||
+			!(option_given(OPT_CACERT) || option_given(OPT_CERT) || option_given(OPT_KEY)) ||
+			probe_scheme(e, limit, why);
+	return e->has_scheme;
 }

@@ -13,9 +13,10 @@
  */
 struct connection;
 
-/* Has the user named an authority or a client certificate? */
-bool connection_has_tls_files(void);
-/* Switches later connections to etcdctl's variables for TLS, if there are any, or back. Returns whether they are now in use. */
+/* Gives an endpoint that has no scheme one for good: TLS if an option names an authority or a certificate, and plain text without
+ * any setting for TLS. With only etcdctl's variables it is TLS, unless the server speaks none. False: the server has not answered. */
+bool connection_choose_scheme(struct endpoint *e, struct span limit, struct buf *why);
+/* Switches later connections to etcdctl's variables for TLS, if they fill a gap, or back. Returns whether they are now in use. */
 bool connection_toggle_variables(void);
 
 /* NULL after a failure. `limit` is also the time that each write may take. */

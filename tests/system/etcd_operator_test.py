@@ -1,9 +1,13 @@
 """What an operator of etcd types, or gets wrong, on the way to a protected cluster."""
 
+import contextlib
 import os
 import pwd
 import shutil
+import socket
+import socketserver
 import subprocess
+import threading
 
 import pytest
 import requests
@@ -92,7 +96,76 @@ def test_the_variables_of_etcdctl_stand_in_for_missing_files(nodes):
     for address in (etcd.https, etcd.https.removeprefix("https://")):
         assert not ctl(f"backup file --from-etcd {address}", **etcdctl_variables(other)).err
     own = f"--tls-ca {authority.path} --tls-certificate {variables['ETCDCTL_CERT']}"
-    assert "2 keys differ" in ctl(f"compare --etcd {etcd.https} {own}", 4, **etcdctl_variables(other)).out
+    assert "2 keys differ" in ctl(f"compare --etcd {etcd.https} {own} --cacert {other.path}", 4, **etcdctl_variables(other)).out
+
+
+@contextlib.contextmanager
+def serving(handle):
+    """Yields the address of a server that calls handle() with each connection."""
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), lambda connection, *_: handle(connection)) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            yield f"127.0.0.1:{server.server_address[1]}"
+        finally:
+            server.shutdown()
+
+
+def relay_to(address, sent, drops):
+    """A handler that appends what clients send to `sent`, and closes the first `drops` connections instead of answering."""
+    host, port = address.removeprefix("https://").split(":")
+    dropped = iter(range(drops))
+
+    def copy(source, target, log):
+        with contextlib.suppress(OSError):
+            while data := source.recv(65536):
+                log.append(data)
+                target.sendall(data)
+        with contextlib.suppress(OSError):
+            target.shutdown(socket.SHUT_WR)
+
+    def handle(client):
+        if next(dropped, None) is not None:
+            sent.append(client.recv(65536))
+            return
+        with socket.create_connection((host, int(port))) as server:
+            back = threading.Thread(target=copy, args=(server, client, []))
+            back.start()
+            copy(client, server, sent)
+            back.join()
+
+    return handle
+
+
+def test_the_variables_of_etcdctl_keep_a_password_from_plain_text(nodes):
+    authority, other = Authority(nodes), Authority(nodes)
+    etcd, ctl = Etcd(nodes, authority=authority), Ctl(nodes)
+    enable_auth(etcd)
+    for signer, drops, code in ((authority, 0, 0), (authority, 1, 0), (other, 0, 5)):
+        sent = []
+        with serving(relay_to(etcd.https, sent, drops)) as address:
+            ctl(f"backup file --from-etcd {address} --user root:se:cret", code, **etcdctl_variables(signer))
+        assert sent[0][0] == 0x16 and b"se:cret" not in b"".join(sent)
+        assert (b"PRI * HTTP" in b"".join(sent)) == (drops > 0)
+    assert "in clear text" in ctl(f"backup file --from-etcd {etcd.http} --user root:se:cret", **etcdctl_variables(authority)).err
+
+
+def test_a_variable_of_etcdctl_replaces_no_option_for_etcd(nodes):
+    authority, other = Authority(nodes), Authority(nodes)
+    etcd, ctl = Etcd(nodes, authority=authority), Ctl(nodes)
+    variables = etcdctl_variables(authority)
+    own, line = variables["ETCDCTL_CERT"], f"backup file --from-etcd {etcd.https}"
+    for certificate in ("", f" --cert {own}"):
+        assert "not accepted" in ctl(f"{line} --tls-ca {other.path}{certificate}", 5, **variables).err
+    ctl(f"{line} --tls-ca {authority.path}", ETCDCTL_CERT=own, ETCDCTL_KEY=own)
+    ctl(f"{line} --tls-certificate {own}", ETCDCTL_CACERT=authority.path, ETCDCTL_KEY=other.issue("root"))
+    ctl(f"backup file --from-etcd {etcd.http} --tls-ca {authority.path}", 5, ETCDCTL_KEY=own)
+
+
+def test_a_broken_handshake_does_not_commit_to_the_variables_of_etcdctl(nodes):
+    authority = Authority(nodes)
+    ctl, node = start_with_client_certificates(nodes, authority, "ask")
+    with serving(relay_to(node.https, [], 1)) as address:
+        ctl(f"wait-ready -e https://{address} --tls-ca {authority.path}", ETCDCTL_CERT="/nowhere")
 
 
 def test_the_variables_of_etcdctl_break_nothing_that_works_without_them(nodes):
