@@ -156,11 +156,21 @@ static bool mend_refusal(struct failover *f, const struct attempt *a)
 	return a->trip->status == 401 && await_new_token(f, a->token_edition);
 }
 
+/* A full disk may have room for a delete, but not for the answer that its key remembers. Without the key, no other attempt may have
+ * taken effect or be under way. */
+static bool should_drop_key(const struct failover *f, struct trip *t)
+{
+	return f->q->repeat == REPEAT_WITH_KEY && strcmp(f->q->method, "DELETE") == 0 && !f->doubt &&
+	       f->count == 0 && strcmp(doc_text(trip_json(t), "code"), "full") == 0;
+}
+
 static void on_attempt_failed(struct failover *f, const struct attempt *a)
 {
 	struct trip *t = a->trip;
 
 	json_object_set_new(f->verdict.problems, t->url, json_string_nocheck(trip_problem(t)));
+	if (should_drop_key(f, t))
+		query_drop_key(f->q);
 	/* 421 comes from the port of [consul] listen, which will never do better. */
 	f->hope |= (t->sent && t->fault != FAULT_TLS && t->status != 421) || t->fault == FAULT_SILENCE;
 	f->foreign_answers = t->fault == FAULT_FOREIGN ? f->foreign_answers + 1 : 0;

@@ -9,6 +9,7 @@
 
 /* The cluster remembers an idempotency key for ten minutes. */
 #define KEYED_MS_MOST (5 * 60 * 1000)
+#define KEY_HEADER "Idempotency-Key"
 
 struct query query_new(const char *method, const char *path)
 {
@@ -24,7 +25,7 @@ void query_set_key(struct query *q, uint64_t high, uint64_t low)
 	char key[33];
 
 	snprintf(key, sizeof(key), "%016" PRIx64 "%016" PRIx64, high, low);
-	query_header(q, "Idempotency-Key", key);
+	query_header(q, KEY_HEADER, key);
 	q->repeat = REPEAT_WITH_KEY;
 	if (span_to_ms(q->timeout) > KEYED_MS_MOST)
 		q->timeout = span_ms(KEYED_MS_MOST);
@@ -37,6 +38,31 @@ struct query query_new_keyed(const char *method, const char *path)
 	if (!option_given(OPT_ONCE))
 		query_set_key(&q, random_secret(), random_secret());
 	return q;
+}
+
+struct query query_new_idempotent(const char *method, const char *path)
+{
+	struct query q = query_new(method, path);
+
+	if (!option_given(OPT_ONCE))
+		q.repeat = REPEAT_IDEMPOTENT;
+	return q;
+}
+
+void query_drop_key(struct query *q)
+{
+	struct buf others = { 0 };
+
+	for (size_t at = 0, size; at < q->headers.size; at += size) {
+		const char *header = (const char *)q->headers.data + at;
+
+		size = strlen(header) + 1;
+		if (strncmp(header, KEY_HEADER ":", strlen(KEY_HEADER ":")) != 0)
+			buf_append(&others, bytes_of(header, size));
+	}
+	buf_free(&q->headers);
+	q->headers = others;
+	q->repeat = REPEAT_NEVER;
 }
 
 void query_free(struct query *q)

@@ -7,7 +7,7 @@
 /* An HTTP request, before it is sent to any node. */
 
 /* May it be sent again although it may have taken effect? */
-enum repeat { REPEAT_FREELY, REPEAT_WITH_KEY, REPEAT_NEVER };
+enum repeat { REPEAT_FREELY, REPEAT_IDEMPOTENT, REPEAT_WITH_KEY, REPEAT_NEVER };
 
 struct trip;
 
@@ -36,8 +36,12 @@ struct query {
 struct query query_new(const char *method, const char *path);
 /* A write with a new idempotency key, unless --once is given. */
 struct query query_new_keyed(const char *method, const char *path);
+/* A write that may take effect twice without harm. It needs no key, for which a full disk may lack the room. */
+struct query query_new_idempotent(const char *method, const char *path);
 /* Gives a write this idempotency key. */
 void query_set_key(struct query *q, uint64_t high, uint64_t low);
+/* Removes the key that it has. The write is then never repeated if it may have taken effect. */
+void query_drop_key(struct query *q);
 void query_free(struct query *q);
 
 /* Appends percent-encoded bytes. */

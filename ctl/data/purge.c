@@ -37,7 +37,7 @@ struct cluster_purge {
 /* A compaction up to the first revision changes nothing, and names the highest one so far. */
 static long long find_compacted(void)
 {
-	struct query q = query_new_keyed("POST", "/v1/compact");
+	struct query q = query_new_idempotent("POST", "/v1/compact");
 	long long oldest;
 	json_t *answer;
 

@@ -167,7 +167,7 @@ int command_txn(const struct call *call)
 
 int command_compact(const struct call *call)
 {
-	struct query q = query_new_keyed("POST", "/v1/compact");
+	struct query q = query_new_idempotent("POST", "/v1/compact");
 	json_t *answer;
 
 	query_json(
