@@ -246,6 +246,39 @@ static void a_query_of_sessions_polls_where_the_node_learns_of_no_change(void **
 	expect_end(c, 500, "No cluster leader");
 }
 
+static uint64_t limit_of_last_read(struct consul_call *c)
+{
+	struct reader encoded = reader_of(buf_bytes(&c->fake->env.operation->txn));
+	struct kv_step step;
+	struct kv_txn txn;
+
+	kv_txn_get(&encoded, &txn);
+	encoded = reader_of(txn.steps);
+	kv_step_get(&encoded, &step);
+	return step.limit;
+}
+
+static void a_poll_of_sessions_reads_only_one(void **state)
+{
+	struct consul_call *c;
+	size_t count = 0;
+
+	(void)state;
+	make_session(CREATE);
+	make_session(CREATE);
+	c = begin_quiet_query("list?");
+	assert_int_equal(limit_of_last_read(c), 1);
+	c->fake->env.node.sessions_index = UINT64_MAX;
+	consul_call_wait(c, 200);
+	assert_int_equal(limit_of_last_read(c), 1);
+	make_session(CREATE);
+	assert_int_equal(consul_call_run(c), 200);
+	for (const char *at = buf_text(&c->body); (at = strstr(at + 1, "{\"ID\"")) != NULL;)
+		count++;
+	assert_int_equal(count, 3);
+	consul_call_free(c);
+}
+
 static void a_stale_query_of_sessions_gets_no_lower_index(void **state)
 {
 	static const char *const lines[] = { "GET session/list?stale&index=9&wait=1s",
@@ -400,6 +433,7 @@ int main(void)
 		TEST(a_query_of_sessions_reads_only_after_a_change),
 		TEST(the_index_of_sessions_outlasts_a_restart),
 		TEST(a_query_of_sessions_polls_where_the_node_learns_of_no_change),
+		TEST(a_poll_of_sessions_reads_only_one),
 		TEST(a_stale_query_of_sessions_gets_no_lower_index),
 		TEST(a_txn_tells_what_each_verb_has_found),
 		TEST(a_txn_reports_every_failure_and_changes_nothing),

@@ -527,6 +527,25 @@ static void after_a_failed_watch_a_read_decides(void **state)
 	}
 }
 
+static void an_observer_that_gets_no_watch_ends(void **state)
+{
+	Etcd__LeaderRequest q = ETCD__LEADER_REQUEST__INIT;
+	struct fake_call *f;
+
+	(void)state;
+	q.name = TEXT("n");
+	f = begin_call("/v3electionpb.Election/Observe", &q.base, NULL);
+	for (int refusals = 0; refusals < 5; refusals++) {
+		pass_time(f, 200);
+		assert_int_equal(last_flight(f)->kind, REQUEST_READ);
+		assert_true(step_call(f));
+		assert_int_equal(last_flight(f)->kind, REQUEST_WATCH);
+		assert_int_equal(f->call.state, CALL_OPEN);
+		fail_flight(f, ERR_UNAUTHENTICATED, APPLIED_NO);
+	}
+	expect_status(f, GRPC_UNAUTHENTICATED, "etcdserver: invalid auth token");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -543,6 +562,7 @@ int main(void)
 		TEST(lease_0_makes_a_lease_that_lasts_through_the_wait),
 		TEST(an_observer_hears_only_of_leaders),
 		TEST(after_a_failed_watch_a_read_decides),
+		TEST(an_observer_that_gets_no_watch_ends),
 	};
 
 	return cmocka_run_group_tests_name("etcd_queue", tests, NULL, NULL);

@@ -9,7 +9,7 @@
  * wait like this.
  *
  * There is one rule for retries. Whatever ends a watch, the call pauses and then reads again. That read either reports the trouble
- * or makes up for the missed events. So a call that can get no watch polls.
+ * or makes up for the missed events. So a call that can get no watch polls, unless it gives up.
  *
  * A long poll has one flight at a time. Begin with zeroed memory and long_poll_ask().
  */

@@ -55,10 +55,21 @@ enum err consul_parse_session_node(const struct request *q, struct bytes rest, s
 
 /* --- the call --- */
 
+/* Will the next read probably only show that the query must wait? A node that does not know its index has UINT64_MAX. */
+static bool is_probe_of_sessions(const struct call *c, const struct blocking_query *b)
+{
+	uint64_t index = c->env->node.sessions_index;
+
+	return b->pager.revision == 0 && !blocking_is_over(c, b) &&
+	       (index <= c->note.wait_index || index == UINT64_MAX);
+}
+
 static void ask_for_sessions(struct call *c)
 {
 	struct session_read *r = c->data;
 
+	if (r->query.pager.step.kind == STEP_LIST_SESSIONS)
+		r->query.pager.step.limit = is_probe_of_sessions(c, &r->query) ? 1 : 0;
 	operation_clear(c->env->operation);
 	pager_ask(&r->query.pager, NULL, c->env->operation);
 	long_poll_ask(c, &r->query.poll);

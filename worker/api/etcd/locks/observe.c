@@ -5,6 +5,9 @@
 
 /* Election.Observe. It reads who leads, and then watches the queue until the leader's key is deleted. */
 
+/* Reads alone would miss proclamations, so the stream ends when so many watches in a row are refused. */
+#define REFUSALS_MOST 5
+
 struct observer {
 	struct grpc_call grpc;
 	struct buf prefix;
@@ -13,6 +16,7 @@ struct observer {
 	struct buf key;
 	uint64_t modify;
 	struct long_poll poll;
+	unsigned refusals; /* watches in a row that have failed before their first answer */
 };
 
 static void read_election(struct call *c)
@@ -89,9 +93,12 @@ static void answer_observer(struct call *c, const struct call_answer *given)
 {
 	struct observer *o = c->data;
 	struct kv_events events;
-	enum long_poll_news news = long_poll_receive(c, &o->poll, given, &events);
+	enum long_poll_news news;
 
-	if (news == LONG_POLL_RESULT)
+	if (given->kind == REQUEST_WATCH && o->poll.asked)
+		o->refusals = given->from->error == ERR_OK ? 0 : o->refusals + 1;
+	news = long_poll_receive(c, &o->poll, given, &events);
+	if (news == LONG_POLL_RESULT || o->refusals == REFUSALS_MOST)
 		on_election_result(c, given);
 	else if (news == LONG_POLL_EVENTS)
 		on_election_events(c, events);
