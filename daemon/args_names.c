@@ -33,8 +33,9 @@ static const struct command commands[] = {
 	    "make the running node PID reload; fail and say why if it refuses" },
 	{ "", "make-secret", "FILE", ARGS_MAKE_SECRET, "write a new secret for [peer] secret_file and exit" },
 	{ "", "restore", "FILE", ARGS_RESTORE,
-	    "make a new cluster of this node alone, in the empty directory DATA, from\n                      "
-	    "the backup FILE, - for standard input, and exit" },
+	    "make a new cluster of this node alone, from the backup FILE, - for standard\n                   "
+	    "   "
+	    "input, and exit; DATA must be empty, or of a node that never had a cluster" },
 	{ "", "recover-alone", NULL, ARGS_RECOVER,
 	    "if the other members are lost for good: make a new cluster of this node\n                      "
 	    "alone from what is in DATA, and exit; asks first" },

@@ -16,6 +16,7 @@
 #include "common/net/addr.h"
 #include "common/report/log.h"
 #include "common/mem.h"
+#include "common/text/shell.h"
 #include "daemon/workers.h"
 #include "daemon/datadir.h"
 
@@ -86,7 +87,7 @@ static bool make_directory(const char *path, const char *what, const struct user
 	if (!made && errno == EACCES)
 		fatalx(EX_CANTCREAT,
 		    "cannot create the %s directory %s: %s; run as root: install -d -m 700 -o %u -g %u %s",
-		    what, path, strerror(errno), (unsigned)u->uid, (unsigned)u->gid, path);
+		    what, path, strerror(errno), (unsigned)u->uid, (unsigned)u->gid, shell_word(path));
 	if (!made && errno != EEXIST)
 		fatal(EX_CANTCREAT, "cannot create the %s directory %s", what, path);
 	if (as_user)
