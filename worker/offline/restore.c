@@ -11,6 +11,7 @@
 #include "common/format/file_format.h"
 #include "common/report/log.h"
 #include "common/format/snapshot_file.h"
+#include "common/text/shell.h"
 #include "common/wire.h"
 #include "worker/kv/image/image.h"
 #include "worker/offline/offline.h"
@@ -70,8 +71,21 @@ static bool is_unused_node(const struct offline *o)
 	return unused;
 }
 
+/* The advice moves the content, because the directory itself may be a mount point. */
+static void refuse_used_directory(const char *path, const char *names)
+{
+	char *real = realpath(path, NULL), *word = shell_word(real != NULL ? real : path);
+
+	log_errorx("a backup is restored into an empty directory only; in %s there is %s; to set that aside, "
+		   "run as root: find %s -mindepth 1 -maxdepth 1 ! -name lost+found "
+		   "-exec mv -t \"$(mktemp -d %s.old.XXXXXX)\" {} +",
+	    path, names, word, word);
+	free(word);
+	free(real);
+}
+
 /* The directory must be empty, or have only an unused node, or the remains of an interrupted restore, which starts over. */
-static int check_directory(const struct offline *o)
+static int check_directory(const struct offline *o, bool *has_node)
 {
 	const char *path = o->conf->node_data;
 	struct new_cluster before;
@@ -86,13 +100,10 @@ static int check_directory(const struct offline *o)
 	else if ((e = disk_list(o->disk, "", note_foreign_name, &survey)) != ERR_OK)
 		status = worker_status(e);
 	else if (survey.names.size > 0 && (survey.beyond_start || !is_unused_node(o))) {
-		log_errorx(
-		    "a backup is restored into an empty directory only; in %s there is %s; to set that "
-		    "aside, run as root: mv -T %s %s.old && install -d -m 700 -o %u -g %u %s",
-		    path, buf_text(&survey.names), path, path, (unsigned)geteuid(), (unsigned)getegid(),
-		    path);
+		refuse_used_directory(path, buf_text(&survey.names));
 		status = EX_CANTCREAT;
 	}
+	*has_node = survey.names.size > 0;
 	buf_free(&survey.names);
 	return status;
 }
@@ -251,6 +262,7 @@ struct restoration {
 	struct new_cluster plan;
 	struct image_head head;
 	uint64_t keys;
+	bool has_old_node; /* the directory has an unused node, whose state is certainly still in force */
 	int refusal; /* the status of base_choose() */
 };
 
@@ -291,7 +303,11 @@ static enum err make_state(struct restoration *r)
 		return e;
 	if ((e = tables_make(tables, &t)) != ERR_OK)
 		goto out;
-	if ((e = fill(r, t)) != ERR_OK || (e = tables_adopt(tables, t)) != ERR_OK) {
+	if ((e = fill(r, t)) == ERR_OK) {
+		r->has_old_node = false;
+		e = tables_adopt(tables, t);
+	}
+	if (e != ERR_OK) {
 		tables_drop(tables, t);
 		goto out;
 	}
@@ -310,13 +326,19 @@ static enum err build(struct restoration *r)
 	return new_cluster_finish(&r->plan, r->o->disk, r->o->conf->log_segment);
 }
 
-static int report_restore_failure(const struct restoration *r, enum err e)
+static int conclude_failed_restore(const struct restoration *r, enum err e)
 {
 	const char *cause = e == ERR_VERSION ? "this version cannot read that file" : err_text(e);
 
-	log_errorx("nothing was restored: %s; no node can start in %s until a restore succeeds or "
-		   "the directory is emptied",
-	    r->refusal != EX_OK ? "there is no safe revision to go on with" : cause, r->o->conf->node_data);
+	if (r->refusal != EX_OK)
+		cause = "there is no safe revision to go on with";
+	if (r->has_old_node && new_cluster_remove_note(r->o->disk) == ERR_OK)
+		log_errorx(
+		    "nothing was restored: %s; the node in %s is as it was", cause, r->o->conf->node_data);
+	else
+		log_errorx("nothing was restored: %s; no node can start in %s until a restore succeeds or "
+			   "the directory is emptied",
+		    cause, r->o->conf->node_data);
 	if (r->refusal != EX_OK)
 		return r->refusal;
 	return e == ERR_DAMAGED || e == ERR_VERSION ? EX_DATAERR : worker_status(e);
@@ -326,7 +348,7 @@ int restore(struct offline *o, const char *name)
 {
 	const struct conf *c = o->conf;
 	struct restoration r = { .o = o, .name = name };
-	int status = check_directory(o);
+	int status = check_directory(o, &r.has_old_node);
 	uint64_t base;
 	enum err e;
 
@@ -344,7 +366,7 @@ int restore(struct offline *o, const char *name)
 		    r.keys, r.head.revision, r.head.cluster, c->node_id, r.plan.next.cluster,
 		    r.plan.base.index);
 	} else {
-		status = report_restore_failure(&r, e);
+		status = conclude_failed_restore(&r, e);
 	}
 	new_cluster_free(&r.plan);
 	return status;

@@ -69,6 +69,13 @@ enum err new_cluster_note(const struct new_cluster *r, struct disk *d)
 	return checked_file_save(d, NOTE, &b);
 }
 
+enum err new_cluster_remove_note(struct disk *d)
+{
+	enum err e = disk_unlink(d, NOTE);
+
+	return e != ERR_OK ? e : disk_sync_dir(d, "");
+}
+
 static enum err take_new_cluster(struct new_cluster *out, struct bytes file)
 {
 	struct reader r = reader_of(file);
@@ -153,7 +160,5 @@ enum err new_cluster_finish(struct new_cluster *r, struct disk *d, uint64_t segm
 	r->next.phase = IDENTITY_FORMED;
 	if ((e = identity_save(&r->next, d)) != ERR_OK)
 		return e;
-	if ((e = disk_unlink(d, NOTE)) != ERR_OK)
-		return e;
-	return disk_sync_dir(d, "");
+	return new_cluster_remove_note(d);
 }

@@ -42,6 +42,8 @@ void new_cluster_begin_at(struct new_cluster *r, uint64_t base, uint64_t last_te
 
 /* Writes the plan durably. */
 enum err new_cluster_note(const struct new_cluster *r, struct disk *d);
+/* Removes the plan durably. */
+enum err new_cluster_remove_note(struct disk *d);
 /* Reads the plan. Errors: ERR_NOT_FOUND (there is none; not logged), ERR_DAMAGED (logged). */
 enum err new_cluster_read(struct new_cluster *out, struct disk *d);
 /* For a node that starts. ERR_CONFLICT if there is a plan that was not completed; logs what to do. */
