@@ -1,6 +1,7 @@
 """What an operator of etcd types, or gets wrong, on the way to a protected cluster."""
 
 import contextlib
+import json
 import os
 import pwd
 import shutil
@@ -67,6 +68,23 @@ def test_nodes_without_a_cluster_do_not_quote_each_other(nodes):
     n1.start()
     n2.start().wait_log("is asked again: this node has not been added yet")
     assert status(n2)["problem"].count("has not been added yet") == 1
+
+
+@pytest.mark.parametrize("start", ["", "x"])
+def test_a_long_refusal_of_a_seed_is_cut(nodes, start):
+    body = json.dumps({"code": "unreachable", "error": start + "é" * 5000}).encode()
+
+    def refuse(client):
+        with contextlib.suppress(OSError):
+            client.recv(65536)
+            client.sendall(b"HTTP/1.1 409 Conflict\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+            client.shutdown(socket.SHUT_WR)
+            client.recv(65536)
+
+    with serving(refuse) as address:
+        node = nodes.node(join=address).start()
+        problem = wait_until(lambda: "é" in (text := status(node).get("problem", "")) and text, "the refusal in the status")
+    assert 100 < problem.count("é") <= 200 and "\ufffd" not in problem
 
 
 def test_the_options_of_etcdctl_work_in_every_command(nodes):
@@ -236,6 +254,39 @@ def test_a_backup_is_restored_over_an_unused_node_only(nodes):
         code, output = offline(node, "--restore", f"{nodes.directory}/file")
         assert code == 0, output
     assert requests.get(new.start().url + "/v1/kv/a", timeout=PATIENCE).text == "1"
+
+
+def test_a_failed_restore_leaves_an_unused_node_as_it_was(nodes):
+    ctl, old = ready(nodes)
+    ctl("put a 1")
+    backup = requests.get(f"{old.url}/v1/backup", timeout=PATIENCE).content
+    new = nodes.node("new").start()
+    for text in (b"no backup", backup[:-1]):
+        new.stop()
+        code, output = offline(new, "--restore", "-", text=text)
+        assert code == 65 and "is as it was" in output, output
+        new.start()
+    new.stop()
+    assert offline(new, "--restore", "-", text=backup)[0] == 0
+
+
+def test_the_advice_of_a_restore_works_for_any_path(nodes):
+    ctl, node = ready(nodes)
+    ctl("put a 1")
+    ctl("backup file")
+    node.stop()
+    real = f"{nodes.directory}/it's $here"
+    os.rename(node.data, real)
+    os.symlink(real, node.data)
+    node.data += "/"
+    before = os.stat(real).st_ino
+    for _ in range(2):
+        code, output = offline(node, "--restore", f"{nodes.directory}/file")
+        assert code == 73, output
+        subprocess.run(output.split("run as root: ")[1], shell=True, check=True)
+        assert os.stat(real).st_ino == before, "a mount point could not be moved"
+        assert offline(node, "--restore", f"{nodes.directory}/file")[0] == 0
+    assert sum(os.path.exists(f"{nodes.directory}/{name}/identity") for name in os.listdir(nodes.directory) if ".old." in name) == 2
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")

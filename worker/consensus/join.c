@@ -15,6 +15,7 @@
 #define PAUSE_LEAST_MS 100
 #define PAUSE_MOST_MS 5000
 #define COMPARE_PAUSE_MOST_MS 60000
+#define OBSTACLE_BYTES_MOST 400
 
 /* An address to ask. */
 struct seed {
@@ -254,13 +255,23 @@ static bool is_join_obstacle(const struct join *j)
 	return !has_code(j, "no_leader");
 }
 
+/* The size of the part of a seed's text that is passed on. It ends between two characters of UTF-8. */
+static int quoted_obstacle_size(const char *text)
+{
+	size_t size = strnlen(text, OBSTACLE_BYTES_MOST);
+
+	while (size > 0 && (text[size] & 0xc0) == 0x80)
+		size--;
+	return (int)size;
+}
+
 static void pass_on_obstacle(const struct join *j)
 {
 	char *obstacle = NULL;
 
 	for (const struct seed *s = j->seeds; obstacle == NULL && s < j->seeds + j->count; s++)
 		if (s->hinders)
-			obstacle = xasprintf("%s: %s", s->address, s->told);
+			obstacle = xasprintf("%s: %.*s", s->address, quoted_obstacle_size(s->told), s->told);
 	j->wish.hooks->hindered(j->wish.arg, obstacle);
 	free(obstacle);
 }
