@@ -71,7 +71,7 @@ static void level_2_looks_as_ever(void **state)
 			    .revision = 9 });
 	expect_hex("0701000000610000000000000000000000000000000018010000006209000000"
 		   "00000000");
-	meta_record_put(&b, &(struct kv_meta){ 1, 9, 3, 4, { 6, 5 }, 2, 7, 0, false });
+	meta_record_put(&b, &(struct kv_meta){ 1, 9, 3, 4, { 6, 5 }, 2, .revision = 7 });
 	expect_hex("0301000000000000000900000000000000030000000000000004000000000000"
 		   "00050000000000000006000000000000000700000000000000");
 	image_frame_head_put(
