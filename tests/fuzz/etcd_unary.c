@@ -3,6 +3,7 @@
 
 #include "tests/common/etcd_drive.h"
 #include "tests/fuzz/common/fuzz.h"
+#include "worker/kv/kv.h"
 
 static const struct {
 	const struct unary *method;

@@ -126,6 +126,7 @@ def test_a_leader_that_lacks_the_past_asks_the_members(nodes):
     new, other = (nodes.node(name, join=old.http, window_disk="512KiB") for name in ("n2", "n3"))
     for node in (new, other):
         node.start().wait_log("the state was replaced by an image")
+        node.wait_log("cannot fetch the past")
     wait_equal([old, new, other])
     wait_until(lambda: requests.post(old.url + "/v1/leader", json={"id": "n2"}, timeout=PATIENCE).ok, "n2 to lead")
     assert leader_of([old, new, other]) is new

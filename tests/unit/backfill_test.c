@@ -427,11 +427,14 @@ static void a_revision_beyond_the_memory_is_tried_once_and_leaves_nothing(void *
 	expect_given_up();
 }
 
-static void a_revision_beyond_the_disk_space_is_tried_once_and_leaves_nothing(void **state)
+static void a_revision_beyond_the_disk_space_is_tried_twice_and_leaves_nothing(void **state)
 {
 	(void)state;
 	delete_many_and_copy();
 	limits.disk_bytes = 50000;
+	fetch_all();
+	apart_collect(&young, APART_ROOMY);
+	assert_int_equal(plan(), BACKFILL_EXCERPTS);
 	expect_given_up();
 }
 
@@ -508,7 +511,7 @@ int main(void)
 		TEST(it_leaves_a_part_of_the_disk_space_free),
 		TEST(the_fetched_past_gives_way_a_segment_at_a_time_whatever_was_written_meanwhile),
 		TEST(a_revision_beyond_the_memory_is_tried_once_and_leaves_nothing),
-		TEST(a_revision_beyond_the_disk_space_is_tried_once_and_leaves_nothing),
+		TEST(a_revision_beyond_the_disk_space_is_tried_twice_and_leaves_nothing),
 		TEST(it_ends_at_the_floor_of_the_other),
 		TEST(it_takes_no_stub_no_later_record_and_no_other_revision),
 	};

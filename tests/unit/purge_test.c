@@ -106,7 +106,8 @@ static void it_blanks_compacted_values_and_keeps_the_present_and_the_later_past(
 	assert_int_equal(fake_disk_calls(a.disk), calls);
 	/* The collector gets past the blanks. */
 	assert_int_equal(
-	    apart_collect(&a, (struct collector_limits){ 1, UINT64_MAX, UINT64_MAX, true }), FRAME);
+	    apart_collect(&a, (struct collector_limits){ 1, UINT64_MAX, UINT64_MAX, .pressed = true }),
+	    FRAME);
 }
 
 static void it_keeps_a_value_that_is_replaced_at_any_step(void **state)

@@ -17,6 +17,7 @@
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "worker/kv/feature.h"
+#include "worker/kv/history/window.h"
 #include "worker/replica/state/purger.h"
 
 #define MIB ((uint64_t)1024 * 1024)
@@ -182,6 +183,25 @@ static void a_node_that_is_killed_at_any_step_can_purge_again(void **state)
 	}
 }
 
+/* A start without the compaction would take the blanks for values. */
+static void a_revision_is_blanked_only_when_its_compaction_is_durable(void **state)
+{
+	struct alone *a = begin_compacted();
+
+	(void)state;
+	a->upkeep_waits = true;
+	overwrite_and_compact(a);
+	a->state_waits = true;
+	alone_ask(a, REQUEST_ID, REQUEST_PURGE);
+	for (int steps = 0; !window_begins_blanked(kv_window(a->replica->kv)); steps++) {
+		assert_true(steps < STEPS_MAX);
+		alone_pass(a, 20);
+		alone_state_turn(a);
+	}
+	assert_int_equal(mem_table_volatile(a->replica->table), 0);
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -189,6 +209,7 @@ int main(void)
 		cmocka_unit_test(defragment_is_answered_in_time_and_the_purge_goes_on),
 		cmocka_unit_test(a_request_during_a_purge_gets_its_own_compaction_purged),
 		cmocka_unit_test(a_table_that_does_not_fit_fails_the_purge_with_its_cause),
+		cmocka_unit_test(a_revision_is_blanked_only_when_its_compaction_is_durable),
 		cmocka_unit_test(a_purge_without_progress_ends),
 		cmocka_unit_test(a_node_that_is_killed_at_any_step_can_purge_again),
 	};

@@ -124,7 +124,7 @@ static void compare_a_past_revision(struct random *r)
 static void maintain(struct random *r)
 {
 	const struct collector_limits limits = { 1 + (size_t)random_below(r, 4000), 50000, UINT64_MAX,
-		random_below(r, 4) == 0 };
+		.pressed = random_below(r, 4) == 0 };
 	struct scrub_progress scrubbed;
 
 	assert_int_equal(apart_step(&a, limits), ERR_OK);

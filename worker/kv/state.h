@@ -30,6 +30,7 @@ struct kv {
 	struct collector *collector; /* NULL until its first step; owned */
 	struct backfill *backfill; /* under way, or NULL; owned */
 	uint64_t unfetchable; /* a backfill has found this revision too large for the window; 0: none */
+	uint64_t cramped; /* a backfill has run out of room within this revision; 0: none */
 	bool is_copy; /* the state came by an image and is not confirmed yet */
 	uint64_t copied_index; /* the index of that image */
 	char *quarantine; /* why the state must not be trusted; NULL: it may be */

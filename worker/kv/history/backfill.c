@@ -114,9 +114,13 @@ enum err backfill_plan(struct kv *kv, const struct backfill_limits *limits, enum
 		return e;
 	if (kv->backfill != NULL && (is_backfill_outdated(kv) || kv->backfill->next.revision < least))
 		backfill_cancel(kv);
+	/* The first lack of room within a revision may pass. */
 	if (kv->backfill != NULL && !has_room && kv->backfill->next.revision == base &&
-	    kv->backfill->value_bytes > limits->disk_bytes / 2)
-		least = kv->unfetchable = base;
+	    kv->backfill->next.part > 0) {
+		if (kv->cramped == base)
+			least = kv->unfetchable = base;
+		kv->cramped = base;
+	}
 	if (kv->backfill != NULL && (!has_room || kv->backfill->next.revision == least))
 		backfill_seal(kv);
 	if (kv->backfill == NULL && (base <= least || !has_room)) {

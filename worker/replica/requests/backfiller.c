@@ -27,6 +27,7 @@ struct backfiller {
 	const struct table *table; /* likewise */
 	uint64_t asked; /* the base of the window at the last read; 0: there was none since the last pause */
 	bool is_fetching; /* the beginning of a backfill was logged, and its end was not */
+	bool has_warned; /* that it cannot fetch */
 	uint64_t reads;
 };
 
@@ -76,6 +77,7 @@ static void ask_for_excerpts(struct replica *r)
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
 	b->busy = true;
 	b->asked = b->step.base;
+	metric_set(r->metrics->window_fetching, 1);
 	request_make(r, CLIENT_SELF, ++b->reads,
 	    &(struct request){ .kind = REQUEST_READ,
 		.level = LEVEL_LINEARIZABLE,
@@ -88,7 +90,7 @@ static void ask_for_excerpts(struct replica *r)
 	buf_free(&txn);
 }
 
-static void show_fetching(struct replica *r, bool is_fetching)
+static void log_fetching(struct replica *r, bool is_fetching)
 {
 	struct backfiller *b = r->backfiller;
 
@@ -98,14 +100,20 @@ static void show_fetching(struct replica *r, bool is_fetching)
 				: "has fetched older revisions",
 		    b->step.base);
 	b->is_fetching = is_fetching;
-	metric_set(r->metrics->window_fetching, is_fetching);
 }
 
 static void pause_backfill(struct replica *r)
 {
 	struct backfiller *b = r->backfiller;
 
-	show_fetching(r, false);
+	log_fetching(r, false);
+	metric_set(r->metrics->window_fetching, b->step.awaits_entry && !b->step.lacks_archive);
+	if (b->step.lacks_archive && !b->has_warned)
+		log_warnx("this node cannot fetch the past of the other members: [window] disk is less than "
+			  "twice [window] memory "
+			  "disk=%" PRIu64 " memory=%" PRIu64,
+		    b->step.disk_bytes, r->o.window_memory);
+	b->has_warned |= b->step.lacks_archive;
 	b->asked = 0;
 	if (b->step.need == BACKFILL_NOTHING)
 		return;
@@ -122,7 +130,7 @@ static void on_backfill_step(struct replica *r, struct backfill_step *s)
 
 	b->busy = false;
 	if (has_excerpts)
-		show_fetching(r, true);
+		log_fetching(r, true);
 	if (has_advanced)
 		b->retry_ms = RETRY_MS_LEAST;
 	buf_free(&s->excerpts);
@@ -155,7 +163,7 @@ void backfiller_turn(struct replica *r)
 	/* A window that was complete may have lost revisions since. */
 	if (b->table != r->table || (b->index != r->meta.applied_index && b->at.ns == INSTANT_NEVER.ns)) {
 		b->retry_ms = RETRY_MS_LEAST;
-		want_backfill_step(r, RETRY_MS_LEAST);
+		want_backfill_step(r, b->table != r->table ? 0 : RETRY_MS_LEAST);
 	}
 	b->index = r->meta.applied_index;
 	b->table = r->table;

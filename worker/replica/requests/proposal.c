@@ -91,7 +91,7 @@ void refuse_for_space(struct replica *r, struct pending *p)
 {
 	bool here = space_of(r)->left != RAFT_SPACE_ENOUGH;
 	unsigned long long free = space_of(r)->seen.free, mark = space_of(r)->marks.full;
-	char text[480];
+	char text[640];
 
 	if (here)
 		snprintf(text, sizeof(text),
@@ -103,9 +103,10 @@ void refuse_for_space(struct replica *r, struct pending *p)
 		snprintf(text, sizeof(text),
 		    "the disks of too many nodes lack the room for this write, see free_bytes and free_mark "
 		    "in /v1/status of "
-		    "each node (here %llu and %llu); delete keys, or free space on the filesystems of their "
+		    "each node (%s has %llu and %llu); delete keys, or free space on the filesystems of "
+		    "their "
 		    "data directories%s",
-		    free, mark, proposal_hint_for_full(p));
+		    r->o.id, free, mark, proposal_hint_for_full(p));
 	answer_error(r, p, ERR_FULL, APPLIED_NO, text);
 }
 

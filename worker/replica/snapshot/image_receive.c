@@ -291,14 +291,12 @@ static uint64_t room_for_image(const struct replica *r)
 	return MIN(s->seen.free / 3, state_bytes / 4);
 }
 
-static void refuse_large_image(struct replica *r)
+static void pause_images(struct replica *r)
 {
 	struct image_receiver *g = r->image_receiver;
 
 	g->pause_ms = MIN(MAX(2 * g->pause_ms, FULL_PAUSE_MS_LEAST), FULL_PAUSE_MS_MAX);
 	g->refuses_until = instant_add(r->now, span_ms(g->pause_ms));
-	refuse_image(r, g->from, g->number);
-	abandon_image(r);
 }
 
 static void begin_incoming(struct replica *r, uint64_t from, const struct peer_image *m)
@@ -367,7 +365,9 @@ void on_image(struct replica *r, uint64_t from, const struct peer_image *m)
 		return;
 	}
 	if (m->frames.size > g->room) {
-		refuse_large_image(r);
+		pause_images(r);
+		refuse_image(r, g->from, g->number);
+		abandon_image(r);
 		return;
 	}
 	g->room -= m->frames.size;
@@ -387,6 +387,8 @@ static void give_up_image(struct replica *r, enum err e)
 	log_warnx("could not use an image of the state: %s%s%s pieces=%" PRIu64, err_text(e),
 	    g->in->load != NULL ? ": " : "", g->in->load != NULL ? image_load_why(g->in->load) : "",
 	    g->written);
+	if (e == ERR_NO_SPACE)
+		pause_images(r);
 	refuse_image(r, g->from, g->number);
 	abandon_image(r);
 }

@@ -33,6 +33,7 @@ struct image_piece {
 /* A member that has received an image, and still lacks some of the entries after it. */
 struct catching_up {
 	uint64_t peer, from, to;
+	struct instant since;
 };
 
 struct image_sender {
@@ -397,7 +398,7 @@ static void finish_image(struct replica *r, uint64_t index)
 	/* From now on compaction must spare the entries after the image (first_needed_by_images()). */
 	if (s->behind_count < RAFT_MEMBERS_MAX)
 		s->behind[s->behind_count++] =
-		    (struct catching_up){ peer, index, raft_view(r->raft).last.index };
+		    (struct catching_up){ peer, index, raft_view(r->raft).last.index, r->now };
 	raft_image_over(r->raft, peer, index, r->now);
 }
 
@@ -448,7 +449,11 @@ static void look_after(struct replica *r)
 			continue;
 		if (v.match > c.from)
 			c.from = v.match;
-		if (c.from < c.to && v.space == RAFT_SPACE_ENOUGH && !is_image_wanted(s, c.peer))
+		/* A member that was full needs a while to remove its old state. */
+		if (v.space != RAFT_SPACE_ENOUGH &&
+		    instant_passed(instant_add(c.since, span_ms(SILENCE_MS)), r->now))
+			continue;
+		if (c.from < c.to && !is_image_wanted(s, c.peer))
 			s->behind[kept++] = c;
 	}
 	s->behind_count = kept;

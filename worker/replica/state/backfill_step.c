@@ -1,6 +1,7 @@
 #include "worker/replica/state/backfill_step.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "common/report/log.h"
 #include "worker/kv/history/window.h"
@@ -36,8 +37,11 @@ static enum err run_backfill_step(struct replica *r, struct work *work)
 	s->need = BACKFILL_ROOM;
 	s->has_changed = false;
 	s->base = window_extent(kv_window(r->kv)).base;
-	/* A start would not keep the past of an image that is not confirmed. */
-	if (kv_is_image(r->kv) || !retention_may_archive(r, s->disk_bytes)) {
+	/* A start would not keep the past of an image to which nothing is applied. */
+	s->awaits_entry = kv_is_image(r->kv);
+	s->lacks_archive = s->base > MAX(kv_meta(r->kv)->compacted, 1) &&
+			   s->disk_bytes / 2 < r->o.window_memory && kv_is_copy(r->kv);
+	if (s->awaits_entry || !retention_may_archive(r, s->disk_bytes)) {
 		backfill_cancel(r->kv);
 		return ERR_OK;
 	}

@@ -14,6 +14,8 @@ struct backfill_step {
 	bool has_failed; /* that read has failed; the step sets it if the excerpts are of no use */
 	/* Results: */
 	enum backfill_need need;
+	bool awaits_entry; /* nothing was applied since the image, so it cannot begin yet */
+	bool lacks_archive; /* the window came by an image, and its limits allow no archive */
 	struct window_position from; /* where the next read begins */
 	bool has_changed; /* the state needs a commit */
 	uint64_t base; /* of the window */

@@ -7,6 +7,7 @@
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/history/floor.h"
 #include "worker/kv/history/window.h"
+#include "worker/kv/overlay.h"
 #include "worker/replica/state/archiver.h"
 #include "worker/replica/state/maintenance.h"
 #include "worker/replica/base/space.h"
@@ -111,11 +112,18 @@ bool retention_may_archive(const struct replica *r, uint64_t disk_bytes)
 	       disk_bytes / 2 >= r->o.window_memory;
 }
 
-/* A backfill may have gathered compacted revisions too. */
-static void drop_compacted_revisions(struct kv *kv, uint64_t compacted)
+/* The compaction must be durable first, or a start could read the blanks of its revision as values. A backfill may have gathered
+ * compacted revisions too. */
+static enum err drop_compacted_revisions(struct replica *r, uint64_t compacted)
 {
-	window_purge(kv_window(kv), compacted);
-	backfill_cancel(kv);
+	enum err e;
+
+	if ((e = write_behind_commit(r)) != ERR_OK ||
+	    (e = table_flush(overlay_table(kv_overlay(r->kv)))) != ERR_OK)
+		return e;
+	window_purge(kv_window(r->kv), compacted);
+	backfill_cancel(r->kv);
+	return ERR_OK;
 }
 
 /* The archive comes first, because it must have the revisions that have left the memory. */
@@ -141,8 +149,8 @@ static enum err run_trim(struct replica *r, struct work *work)
 	if (w->has_aged)
 		write_behind_note_own(r, 0);
 	limit_archive(kv_window(r->kv), w->disk_bytes);
-	if (w->purges != 0)
-		drop_compacted_revisions(r->kv, w->purges);
+	if (w->purges != 0 && (e = drop_compacted_revisions(r, w->purges)) != ERR_OK)
+		return e;
 	if (w->steps_archiver && (e = archiver_step(r->retention->archiver,
 				      w->purges == 0 && retention_may_archive(r, w->disk_bytes))) != ERR_OK)
 		return e;

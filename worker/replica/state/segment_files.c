@@ -246,14 +246,20 @@ enum err segment_files_write(
 	return output.e;
 }
 
-enum err segment_files_name(struct segment_files *f, struct segment *s)
+static enum err rename_segment_file(struct segment_files *f, const struct segment *s)
 {
 	struct segment_path from = path_of_segment(s->summary.base, UNFINISHED),
 			    to = path_of_segment(s->summary.base, ADOPTED);
-	enum err e = f->disk->ops->rename(f->disk, from.text, to.text);
 
 	/* An earlier file of that name may be open. */
 	segment_files_close(f);
+	return f->disk->ops->rename(f->disk, from.text, to.text);
+}
+
+enum err segment_files_name(struct segment_files *f, struct segment *s)
+{
+	enum err e = rename_segment_file(f, s);
+
 	/* The name must be durable before the other copy of these revisions is removed. */
 	if (e == ERR_OK && (e = disk_sync_dir(f->disk, WINDOW_DIR)) != ERR_OK)
 		unlink_segment(f->disk, s->summary.base, ADOPTED);
@@ -281,6 +287,19 @@ enum err segment_files_adopt(struct segment_files *f, struct segment *s, struct 
 
 /* --- purging --- */
 
+/* The new file may have replaced the old one, so it stays even if its name cannot be synced. */
+static enum err replace_first_segment(struct segment_files *f, struct segment *s, struct window *w)
+{
+	enum err e = rename_segment_file(f, s);
+
+	if (e != ERR_OK) {
+		segment_files_discard(f, s);
+		return e;
+	}
+	window_replace_first(w, s);
+	return disk_sync_dir(f->disk, WINDOW_DIR);
+}
+
 /* A start that finds both files keeps the later one. */
 static enum err rewrite_first_segment(struct segment_files *f, struct window_owner owner, struct window *w)
 {
@@ -292,9 +311,8 @@ static enum err rewrite_first_segment(struct segment_files *f, struct window_own
 		e = ERR_OK;
 	else if (e == ERR_COMPACTED)
 		e = window_extent(w).base > draft.base ? ERR_OK : ERR_IO; /* a damaged segment is dropped */
-	else if ((e = segment_files_write(f->disk, &draft, owner, &s)) == ERR_OK &&
-		 (e = segment_files_name(f, s)) == ERR_OK)
-		window_replace_first(w, s);
+	else if ((e = segment_files_write(f->disk, &draft, owner, &s)) == ERR_OK)
+		e = replace_first_segment(f, s, w);
 	buf_free(&draft.revisions);
 	return e;
 }
