@@ -136,6 +136,14 @@ static bool is_ini_section(struct bytes line)
 	       memchr(line.data, ']', line.size) != NULL && memchr(line.data, '{', line.size) == NULL;
 }
 
+static bool has_ini_section(struct bytes text)
+{
+	for (struct bytes line; (line = next_significant_line(&text)).size > 0;)
+		if (is_ini_section(line))
+			return true;
+	return false;
+}
+
 static enum file_format guess_text_format(struct bytes text)
 {
 	const uint8_t *start = unicode_trim(text).data;
@@ -154,7 +162,9 @@ static enum file_format guess_text_format(struct bytes text)
 	if (has_magic_at(line, 0, "Error") || has_magic_at(line, 0, "holdfastctl: "))
 		return FILE_FORMAT_ERROR;
 	if (has_magic_at(after_name, 0, "="))
-		return FILE_FORMAT_ENV;
+		return has_ini_section(text) ? FILE_FORMAT_INI : FILE_FORMAT_ENV;
+	if (has_magic_at(line, 0, "\"ClusterID\" : "))
+		return FILE_FORMAT_ETCD_FIELDS;
 	if (has_magic_at(line, 0, "---") || has_magic_at(line, 0, "- ") ||
 	    has_magic_at(after_name, 0, ": ") || bytes_equal(after_name, bytes_text(":")))
 		return FILE_FORMAT_YAML;

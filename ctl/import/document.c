@@ -40,6 +40,11 @@ bool document_is_entry(struct bytes object, enum entry_form named)
 	return has_json_member(object, "key") || has_json_member(object, "key64");
 }
 
+bool document_may_be_settings(struct bytes object)
+{
+	return !document_is_entry(object, ENTRY_PLAIN) || entry_has_foreign_member(object);
+}
+
 static void copy_line_ends(struct document_reader *r, const uint8_t *up_to)
 {
 	for (; r->copied < up_to; r->copied++)
@@ -219,9 +224,12 @@ bool document_read(struct document *d, struct bytes text, struct buf *why)
 		struct bytes object;
 
 		copy_line_ends(&r, text.data);
-		if ((object = next_valid_object(&r, &text)).size == 0)
+		object = next_valid_object(&r, &text);
+		d->may_be_settings = first && text.size == 0 && document_may_be_settings(object);
+		if (object.size == 0)
 			good = false;
-		else if (document_is_entry(object, r.named))
+		else if (document_is_entry(object, r.named) &&
+			 !(r.named == ENTRY_PLAIN && d->may_be_settings))
 			copy_entry(&r, object);
 		else if (is_answer_of_etcd(object))
 			good = read_answer_of_etcd(&r, object);

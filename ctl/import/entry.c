@@ -38,6 +38,28 @@ enum entry_form entry_form_of(struct bytes text)
 	return first < count ? distinctive_members[first].form : ENTRY_BARE;
 }
 
+static bool is_member_of_entries(struct bytes name)
+{
+	static const char *const others[] = { "key", "value", "content_type", "content_type64", "lease",
+		"previous", "version", "Session", "namespace", "partition" };
+
+	for (size_t i = 0; i < sizeof(distinctive_members) / sizeof(distinctive_members[0]); i++)
+		if (text_is(name, distinctive_members[i].member))
+			return true;
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+		if (text_is(name, others[i]))
+			return true;
+	return false;
+}
+
+bool entry_has_foreign_member(struct bytes text)
+{
+	for (struct json_member m; json_next_member(&text, &m);)
+		if (!is_member_of_entries(m.name))
+			return true;
+	return false;
+}
+
 static json_t *make_plain_value(json_t *value, struct bytes text)
 {
 	struct buf compact = { 0 };

@@ -14,6 +14,8 @@ enum entry_form {
 
 /* Tells the form by the members beyond key and value. The text may be malformed. */
 enum entry_form entry_form_of(struct bytes text);
+/* Has the object a member that no form knows? */
+bool entry_has_foreign_member(struct bytes text);
 
 /*
  * Returns the entry as a put of /v1/txn with key64 and value64, which the caller owns. It has the member `lease` if the key has

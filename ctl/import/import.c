@@ -35,6 +35,7 @@ static const char *name_items(const struct importing *im)
 
 __attribute__((noreturn)) static void stop_import(const struct importing *im, int status, const char *why)
 {
+	source_suggest_format(&im->source);
 	quit(status, "%s; %lld %s are imported", why, im->items_done, name_items(im));
 }
 

@@ -120,6 +120,9 @@ static void load_source_document(struct source *s)
 	buf_free(&text);
 	if (s->document.partial)
 		remark("etcd has more keys than this file; run etcdctl get without --limit to get all");
+	if (s->document.form == ENTRY_ETCD && strchr(buf_text(&s->document.array), '{') == NULL)
+		remark("the answer of etcd has no keys; check the prefix, and that etcdctl get had --prefix");
+	s->may_be_settings = s->document.may_be_settings && s->document.form == s->form;
 	s->form = s->document.form;
 	s->piece = buf_bytes(&s->document.array);
 	s->size = s->piece.size;
@@ -149,6 +152,10 @@ void source_open(struct source *s, const char *path)
 	text = peek_first_line(s, &line);
 	check_source_format(s, text);
 	s->has_lines = text.size == 0 || (json_begins_with(text, '{') && is_line_of_entry(s, line, text));
+	s->may_be_settings = s->has_lines && s->in.ended && line.size == text.size && line.size > 0 &&
+			     document_may_be_settings(line);
+	if (s->may_be_settings && s->form == ENTRY_PLAIN)
+		s->has_lines = false;
 	if (s->has_lines)
 		return;
 	if (json_begins_with(text, '{'))
@@ -170,6 +177,13 @@ void source_close(struct source *s)
 	input_text_close(&s->in);
 	entry_cutter_fini(&s->cutter);
 	buf_free(&s->document.array);
+}
+
+void source_suggest_format(const struct source *s)
+{
+	if (s->may_be_settings && !option_given(OPT_FORMAT))
+		remark("the object is read as one entry, because it has the member key; to make a key of "
+		       "each member, add --format plain");
 }
 
 /* --- items --- */

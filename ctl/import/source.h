@@ -15,6 +15,7 @@ struct source {
 	struct bytes item;
 	uint64_t bytes, size; /* the progress: so far, and in all; a size of 0 is not known */
 	bool has_lines;
+	bool may_be_settings; /* the input is one object, which --format plain would read as settings */
 
 	struct text_input in;
 	enum entry_form form; /* of bare entries; ENTRY_BARE for lines without --format */
@@ -31,6 +32,8 @@ void source_open(struct source *s, const char *path);
 bool source_next(struct source *s, struct buf *why);
 /* Returns the last item as entry_read() does. NULL: it is a blank line, or a sentence was appended to *why. `number` is the item's. */
 json_t *source_read(struct source *s, long long number, struct buf *why);
+/* Call it when an item is refused. Says so if --format would help. */
+void source_suggest_format(const struct source *s);
 /* Warns if the lines seem to have been in base64. */
 void source_close(struct source *s);
 

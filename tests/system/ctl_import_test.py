@@ -99,10 +99,22 @@ def test_other_json_is_not_taken_for_settings(ctl):
     assert imported(ctl, {"error": "red", "key": "k"}, "--format plain") == {"error": "red", "key": "k"}
 
 
+def test_settings_may_have_a_member_named_key(ctl):
+    for settings in ({"key": "api-key-123", "region": "eu"}, {"key": "abc", "value": "def", "other": "x"}):
+        for indent in (None, 2):
+            assert "add --format plain" in ctl("import", 1, json.dumps(settings, indent=indent).encode()).err
+            assert imported(ctl, settings, "--format plain", indent=indent) == settings
+    assert imported(ctl, {"key": "a", "value": "b", "content_type": "text/plain"}, "--format plain") == {"a": "b"}
+    lines = b'{"key":"a","value":"b","other":"x"}\n{"key":"c","value":"d"}'
+    assert "--format plain" not in ctl("import", 1, lines).err and "line 1" in ctl("import --format plain", 1, lines).err
+
+
 def test_an_empty_input_is_pointed_out(ctl):
     """The export of an empty prefix is empty, and scripts import it."""
     assert "the input is empty" in ctl("import", stdin=ctl("export none/").raw).err
     assert "the input is empty" in refusal(ctl, b"\xef\xbb\xbf\r\n", "--format consul")
+    for options in ("", "--format etcd"):
+        assert "has no keys" in ctl("import " + options, stdin=b'{"header":{"cluster_id":1,"revision":3}}\n').err
 
 
 def tar_of(*names):
@@ -132,6 +144,8 @@ FOREIGN = {
     zip_of("keys.json"): "a zip archive",
     b"; mine\n[db]\nhost = a\n": "INI",
     "[db]\r\nhost = a\r\n".encode("utf-16"): "INI",
+    b'title = "x"\n\n[db]\nhost = "a"\n': "TOML",
+    b'"ClusterID" : 14841639068965178418\n"MemberID" : 1\n': "again with -w json",
     b"db:\n  host: a\n": "YAML",
     b"# app\nexport DB_HOST=a\n": ".env",
     b"key;value\na;b\n": "CSV",
