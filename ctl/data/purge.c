@@ -172,6 +172,16 @@ static void print_purges_as_json(const struct cluster_purge *p)
 	json_decref(all);
 }
 
+static void explain_what_stays(long long compacted, long long present)
+{
+	if (present > compacted)
+		remark("values that were replaced or deleted after revision %lld stay, and the present "
+		       "revision is %lld; "
+		       "to remove them too, which ends undo for all keys: holdfastctl compact %lld && "
+		       "holdfastctl purge",
+		    compacted, present, present);
+}
+
 int command_purge(const struct call *call)
 {
 	struct cluster_purge p = { .compacted = find_compacted() };
@@ -180,11 +190,13 @@ int command_purge(const struct call *call)
 
 	(void)call;
 	if (p.compacted <= 1)
-		remark("nothing is compacted yet, so all past values stay; see: holdfastctl compact --help");
+		remark("nothing is compacted yet, so all past values stay");
 	census_demand(&c);
 	p.query = query_new("POST", "/v1/purge");
 	purge_members(&p, &c);
 	(option_wants_json() ? print_purges_as_json : print_purges)(&p);
+	output_flush(stdout);
+	explain_what_stays(p.compacted, doc_number(c.view, "revision"));
 	for (size_t i = 0; i < p.count; i++) {
 		if (!p.members[i].done && status != EXIT_DENIED)
 			status = p.members[i].denied ? EXIT_DENIED : EXIT_UNHEALTHY;

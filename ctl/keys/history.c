@@ -139,8 +139,9 @@ static bool print_changes(struct history *h)
 static void explain_history_end(const struct history *h, bool more)
 {
 	if (more && h->is_prefix && strchr(h->after, '.') != NULL)
-		remark("revision %lld has more changes; for older ones, add --before %lld", h->before,
-		    h->before);
+		remark("revision %lld has more changes; raise -n to see them; for older revisions, add "
+		       "--before %lld",
+		    h->before, h->before);
 	else if (more)
 		remark("for older %s, add --before %lld", h->is_prefix ? "changes" : "versions", h->before);
 	else if (h->shown == 0 && h->is_prefix)
@@ -156,9 +157,19 @@ static void explain_history_end(const struct history *h, bool more)
 		remark("the history ends here; the nodes keep the revisions from %lld on", h->floor);
 }
 
+/* Without a word, --prefix means all keys. */
+static struct buf read_history_key(const char *word)
+{
+	if (option_given(OPT_ONLY) && !option_given(OPT_PREFIX))
+		quit(EXIT_USAGE, "--only needs --prefix, which without a KEY means all keys");
+	if (word == NULL && !option_given(OPT_PREFIX))
+		quit(EXIT_USAGE, "history needs a KEY; for the changes of all keys, add --prefix");
+	return input_key(word != NULL ? word : "");
+}
+
 int command_history(const struct call *call)
 {
-	struct history h = { .key = input_key(call->words[0]),
+	struct history h = { .key = read_history_key(call->words[0]),
 		.is_prefix = option_given(OPT_PREFIX),
 		.before = (long long)option_number(OPT_BEFORE),
 		.left = option_given(OPT_LIMIT) ? option_number(OPT_LIMIT) : UINT64_MAX };
@@ -169,8 +180,6 @@ int command_history(const struct call *call)
 		quit(EXIT_USAGE, "--%s must be at least 1", h.left == 0 ? "limit" : "before");
 	if (h.is_prefix && option_given(OPT_VALUES))
 		quit(EXIT_USAGE, "--prefix lists no values; for those of a key, run history KEY --values");
-	if (!h.is_prefix && option_given(OPT_ONLY))
-		quit(EXIT_USAGE, "--only needs --prefix");
 	while (more && h.left > 0)
 		more = h.is_prefix ? print_changes(&h) : print_versions(&h);
 	explain_history_end(&h, more);

@@ -11,6 +11,7 @@ import subprocess
 import pytest
 import requests
 
+from ctl import ready
 from nodes import BUILD, PATIENCE, wait_until
 from under_load import Load, check_history, leader_of, wait_equal
 
@@ -144,6 +145,19 @@ def test_a_purge_leaves_no_compacted_value_in_any_file_and_keeps_the_later_past(
         wait_equal(cluster)
         expect_past(member, past)
         assert holders(member) == set() and "damaged" not in member.log()
+
+
+def test_a_purge_says_that_values_stay_which_are_not_compacted(nodes):
+    ctl = ready(nodes)[0]
+    ctl("put a b")
+    old = ctl.json("put a c")["revision"]
+    ctl(f"compact {old}")
+    ctl("put s X")
+    present = ctl.json("del s")["revision"]
+    stays = ctl("purge").err
+    assert f"after revision {old} stay" in stays and f"holdfastctl compact {present} " in stays
+    ctl(f"compact {present}")
+    assert "stay" not in ctl("purge").err
 
 
 def test_a_purge_names_a_member_that_is_down_and_its_successor_gets_no_secret(nodes):

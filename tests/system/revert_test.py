@@ -272,7 +272,7 @@ def test_history_finds_the_keys_and_the_revision_of_a_wrong_delete(store):
     newest = store.ctl("history --prefix r/ -n 2")
     stamp = r" +\d{4}-\d\d-\d\dT[\d:.]+Z +"
     assert re.fullmatch(rf"REVISION +TIME +CHANGE +KEY\n{bad + 1}{stamp}create  r/\\x1b\\xff\n{bad}{stamp}delete  r/0000\n", newest.out)
-    assert f"revision {bad} has more changes" in newest.err
+    assert f"revision {bad} has more changes; raise -n" in newest.err
     deleted = [json.loads(line) for line in store.ctl("history --prefix r/ --only delete --json").out.splitlines()]
     assert [(d["revision"], d["key"], d["deleted"]) for d in deleted] == [(bad, key, True) for key in keys]
     assert re.search(rf"\n{good}{stamp}put     r/0000\n$", store.ctl(f"history --prefix r/ --before {bad} -n 1").out)
@@ -280,6 +280,9 @@ def test_history_finds_the_keys_and_the_revision_of_a_wrong_delete(store):
     assert "add --prefix" in store.ctl("history r/", 3).err
     assert "lists no values" in store.ctl("history --prefix r/ --values", 2).err
     assert "needs --prefix" in store.ctl("history r/ --only put", 2).err
+    assert "all keys" in store.ctl("history --only delete", 2).err and "needs a KEY" in store.ctl("history", 2).err
+    assert store.ctl("history --prefix --only delete").out == store.ctl("history --prefix r/ --only delete").out
+    assert "  r0\n" in store.ctl("history --prefix ''").out
 
 
 @pytest.mark.parametrize("end_of_past", ["age", "compaction"])
