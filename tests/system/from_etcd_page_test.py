@@ -127,6 +127,7 @@ class Site:
         output = self.first.run(self.check)
         assert f"all {len(KEYS)} keys are equal" in output and "access control is on" in output
         assert "access control is off" not in output and "could not repair itself" not in output
+        assert "a stranger is refused" in output
 
 
 @pytest.fixture(name="site")
@@ -147,6 +148,9 @@ def check_protection(first):
     first.etcdctl("app", node, "put /app/color green")
     first.etcdctl("stranger", node, "--user patroni:$(cat patroni.token) put /service/leader pg2")
     assert first.run("holdfastctl get /registry/x") == "1"
+    settings = re.search(r"```text\n(endpoints = .*?)```", PAGE, re.DOTALL)[1].replace("/root/", "$PWD/")
+    alone = "env -u ETCDCTL_CACERT -u ETCDCTL_CERT -u ETCDCTL_KEY -u HOLDFAST_ENDPOINTS HOLDFAST_CONFIG=client.conf"
+    assert first.run(f"cat >client.conf <<END\n{settings}END\n{alone} holdfastctl get /registry/x") == "1"
 
 
 def test_the_move_and_the_way_back(site):
