@@ -41,6 +41,7 @@ KEPT_SEEDS = (
     ("the only segment of an archive, made and lost in one step", "--seed 294"),
     ("a node that ends between the rename of a blanked value file and its sync", "--seed 152"),
     ("an image that is confirmed while the window has no descriptor", "--seed 123"),
+    ("a blank node that is being added is asked for the past", "--seed 21"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
 LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",

@@ -72,8 +72,8 @@ def check_grants(admin):
 
 def test_every_node_shows_folders_and_the_whole_history(nodes):
     began = datetime.datetime.now(datetime.UTC) - datetime.timedelta(milliseconds=1)
-    # The leader must stay the same, because only it is asked.
-    cluster = nodes.cluster(3, raft_election="2s")
+    # With so little disk space there is no archive, so a node does not fetch the past that it has lost.
+    cluster = nodes.cluster(3, raft_election="2s", window_disk="256MiB")
     leader = Api(leader_of(cluster))
     short = Api(next(node for node in cluster if node is not leader.node))
     leader("POST /v1/batch", [{"put": {"key": k, "value": "v"}} for k in ("app/", "app/a", "app/a/1", "app/old/1", "other/1")])

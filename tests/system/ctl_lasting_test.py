@@ -18,6 +18,7 @@ from backup_file import read_backup
 from ctl import Ctl, Relay, next_line, ready
 from guarded import guarded
 from nodes import PATIENCE, free_port, wait_until
+from under_load import metric_of
 from under_load import status as status_of
 
 
@@ -134,6 +135,7 @@ def test_a_rotated_token_is_read_again(nodes):
         watch = ctl.start("--token-file secret/token watch a --since 1 -n 1")
         wait_until(lambda: requests.get(node.url + "/v1/locks/j", headers={"Authorization": "Bearer " + admin["HOLDFAST_TOKEN"]},
                                         timeout=PATIENCE).json()["waiters"] == 1)
+        wait_until(lambda: metric_of(node, "watches") == 1, "the watch to open with the old token")
         new = ctl("access token app", **admin).out
         before = len(renewals)
         wait_until(lambda: len(renewals) > before)

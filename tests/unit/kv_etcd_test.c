@@ -204,10 +204,12 @@ static void without_room_on_the_disk_it_ends_in_small_deletes(void **state)
 	/* Later, even those may be too much. */
 	drive_raise(&d, FEATURE_LEVEL_ALLOWANCES);
 	grant(7, 1000);
-	attach_many(2 * KV_PART_KEYS_MAX + 1);
+	attach_many(2 * KV_PART_KEYS_MAX + 2);
 	assert_int_equal(write_step(STEP(REVOKE, .lease = 7)), ERR_OK);
-	assert_int_equal(drive_step(&d.result, 0).count, KV_PART_KEYS_MAX);
-	assert_int_equal(reap(), 2);
+	assert_int_equal(drive_step(&d.result, 0).count, 1);
+	/* This has room for about 300 keys. */
+	d.room = (uint64_t)1024 * 1024;
+	assert_int_equal(reap(), 7);
 }
 
 static void the_longest_lease_lives_that_long(void **state)

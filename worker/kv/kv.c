@@ -125,6 +125,11 @@ bool kv_lacks_value_files(const struct kv *kv)
 	return mirror_values_of(kv) == MIRROR_MOVES_VALUES;
 }
 
+int64_t kv_token_growth(const struct kv *kv)
+{
+	return kv->token_growth;
+}
+
 uint64_t kv_row_bytes(const struct kv *kv)
 {
 	return kv->row_bytes;

@@ -69,6 +69,8 @@ const struct principals *kv_principals(const struct kv *kv);
 bool kv_lacks_value_files(const struct kv *kv);
 /* About how much the table has had to log since kv_open(). Values in value files do not count. */
 uint64_t kv_row_bytes(const struct kv *kv);
+/* By how many bytes the table of tokens has grown since kv_open(). */
+int64_t kv_token_growth(const struct kv *kv);
 /* About how much of the disk the table takes, without its value files. */
 uint64_t kv_table_bytes(const struct kv *kv);
 /* The revision up to which value files have been dropped. The window must not begin before it. */

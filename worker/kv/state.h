@@ -18,6 +18,7 @@ struct kv {
 	uint64_t moved; /* the index of the last kv_move(), which may have undone any change; 0: none */
 	uint64_t compacted_at; /* SETTING_COMPACTED_AT */
 	uint64_t row_bytes; /* kv_row_bytes() */
+	int64_t token_growth; /* kv_token_growth() */
 	bool unwritten; /* there are changes since the last commit */
 	const struct kv_limits *limits; /* of the state's feature level */
 	uint64_t tokens_max; /* as in the limits; less in tests */

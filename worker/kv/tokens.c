@@ -297,8 +297,8 @@ enum err tokens_note_change(struct kv *kv, const struct kv_change *change)
 	struct age_record age;
 	enum err e;
 
-	kv->meta.token_growth += (is - was) * (int64_t)change->key.size + (int64_t)change->new_record.size -
-				 (int64_t)change->old_record.size;
+	kv->token_growth += (is - was) * (int64_t)change->key.size + (int64_t)change->new_record.size -
+			    (int64_t)change->old_record.size;
 	if (tokens_counts(change->key)) {
 		kv->meta.tokens += is;
 		kv->meta.tokens -= was;

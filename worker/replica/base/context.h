@@ -36,6 +36,7 @@ struct replica {
 	/* The term and the last entry with which this run began (replica/start.c). */
 	struct raft_pos opened_at;
 	struct kv_meta meta; /* as of the last apply that the loop has taken over (state/applier.c) */
+	int64_t token_growth; /* likewise */
 	struct principals *principals; /* likewise (requests/gate.c) */
 	uint64_t principals_version; /* rises whenever they change */
 	uint64_t submitted; /* the last index submitted to the state lane (state/applier.c) */

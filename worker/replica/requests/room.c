@@ -27,7 +27,7 @@ struct room {
 	size_t count;
 	uint64_t adding; /* no entry after this index adds to the state */
 	struct instant freeing_until;
-	int64_t answers_base; /* kv_meta.token_growth before the writes from the reserve */
+	int64_t answers_base; /* r->token_growth before the writes from the reserve */
 	uint64_t answer_bytes,
 	    answers_index; /* at least what those under way will add, and the index of the last one */
 	/* What a majority has, as of `charges.total` == `majority_total`. It is valid for one turn at most. */
@@ -60,7 +60,7 @@ static void follow_room_term(struct replica *r)
 	r->room->term = v.term;
 	r->room->count = 0;
 	r->room->adding = r->room->charges.last.index;
-	r->room->answers_base = r->meta.token_growth;
+	r->room->answers_base = r->token_growth;
 	r->room->answers_index = 0;
 	r->room->knows_majority = false;
 }
@@ -203,11 +203,11 @@ static enum err admit_answer(struct replica *r, uint64_t bytes)
 	uint64_t most = space_checkpoint_bytes(r->o.segment_bytes) / ANSWERS_SHARE, stored;
 	struct room *room = r->room;
 
-	if (r->meta.token_growth < room->answers_base || room->measured.to_add > 0)
-		room->answers_base = r->meta.token_growth;
+	if (r->token_growth < room->answers_base || room->measured.to_add > 0)
+		room->answers_base = r->token_growth;
 	if (r->meta.applied_index >= room->answers_index)
 		room->answer_bytes = 0;
-	stored = (uint64_t)(r->meta.token_growth - room->answers_base);
+	stored = (uint64_t)(r->token_growth - room->answers_base);
 	if (bytes == 0 || stored + room->answer_bytes + bytes <= most)
 		return ERR_OK;
 	return stored + bytes > most ? ERR_FULL : ERR_LIMITED;

@@ -113,6 +113,7 @@ static enum err run_apply(struct replica *r, struct work *work)
 	kv_changes_clear(a->changes);
 	w->row_bytes = kv_row_bytes(r->kv) - row_bytes;
 	w->meta = *kv_meta(r->kv);
+	w->token_growth = kv_token_growth(r->kv);
 	w->survey_outdated = kv_survey_is_outdated(r->kv);
 	return ERR_OK;
 }
@@ -178,6 +179,7 @@ static void finish_apply(struct replica *r, struct work *work)
 
 	/* The meta data first: answers carry the revision. */
 	adopt_meta(r, &w->meta);
+	r->token_growth = w->token_growth;
 	maintenance_note_rows(r, w->row_bytes);
 	w->done(r, w);
 	maintenance_want_checkpoint(r);

@@ -30,6 +30,7 @@ struct apply_batch {
 	struct kv_meta meta; /* after the last entry */
 	struct state_hashes hashes; /* at the indexes at which all nodes compare them */
 	uint64_t row_bytes; /* written for the entries */
+	int64_t token_growth; /* kv_token_growth() after the last entry */
 	struct feed feed;
 	bool survey_outdated;
 	struct buf woken; /* locks_list_affected() */
