@@ -226,7 +226,7 @@ static void the_fetched_past_equals_the_original_whatever_is_written_meanwhile(v
 
 static void a_large_revision_comes_in_pieces_and_its_values_go_to_files(void **state)
 {
-	char key[8];
+	char key[16];
 	unsigned pieces = 0;
 
 	(void)state;

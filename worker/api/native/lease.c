@@ -74,18 +74,9 @@ enum err native_parse_get_lease(const struct request *q, struct bytes rest, stru
 
 enum err native_parse_list_leases(const struct request *q, struct bytes rest, struct operation *op)
 {
-	struct kv_step step = { .kind = STEP_LIST_LEASES,
-		.flags = KV_EXTENDED,
-		.limit = native_page_limit(&op->parameters.extent) };
-	enum err e;
-
 	(void)q;
 	(void)rest;
-	if (op->after.size > 0 &&
-	    (e = life_parse_lease(op, buf_bytes(&op->after), "after", &step.lease)) != ERR_OK)
-		return e;
-	operation_of_step(op, REQUEST_READ, &step);
-	return ERR_OK;
+	return life_parse_list(op, STEP_LIST_LEASES);
 }
 
 enum err native_parse_revoke(const struct request *q, struct bytes rest, struct operation *op)

@@ -1,6 +1,7 @@
 #include "worker/api/native/life.h"
 
 #include "worker/api/meaning.h"
+#include "worker/api/native/range.h"
 #include "common/text/text.h"
 
 #define DAY_MS (24 * 60 * 60 * 1000)
@@ -20,6 +21,20 @@ enum err life_lease_field(struct operation *op, json_t *object, const char *name
 	if (member == NULL || json_is_integer(member))
 		return field_positive(op, object, name, id);
 	return life_parse_lease(op, field_text(member), name, id);
+}
+
+enum err life_parse_list(struct operation *op, enum kv_step_kind kind)
+{
+	struct kv_step step = { .kind = kind,
+		.flags = KV_EXTENDED,
+		.limit = native_page_limit(&op->parameters.extent) };
+	enum err e;
+
+	if (op->after.size > 0 &&
+	    (e = life_parse_lease(op, buf_bytes(&op->after), "after", &step.lease)) != ERR_OK)
+		return e;
+	operation_of_step(op, REQUEST_READ, &step);
+	return ERR_OK;
 }
 
 /* `ttl` is NULL if the request has none. */

@@ -2,23 +2,13 @@
 
 #include "worker/api/native/answer.h"
 #include "worker/api/native/life.h"
-#include "worker/api/native/range.h"
 #include "worker/api/native/result.h"
 
 enum err native_parse_list_sessions(const struct request *q, struct bytes rest, struct operation *op)
 {
-	struct kv_step step = { .kind = STEP_LIST_SESSIONS,
-		.flags = KV_EXTENDED,
-		.limit = native_page_limit(&op->parameters.extent) };
-	enum err e;
-
 	(void)q;
 	(void)rest;
-	if (op->after.size > 0 &&
-	    (e = life_parse_lease(op, buf_bytes(&op->after), "after", &step.lease)) != ERR_OK)
-		return e;
-	operation_of_step(op, REQUEST_READ, &step);
-	return ERR_OK;
+	return life_parse_list(op, STEP_LIST_SESSIONS);
 }
 
 void native_render_list_sessions(const struct answer *a, struct response *out)
