@@ -289,11 +289,11 @@ $(foreach b,$(GCC_BUILDS),$(call objects,$(b),$(TEST_SOURCES))): | packages-test
 # Debian 12 has promtool only in the server's package, whose installation would open port 9090 for good.
 build/prometheus: | packages-test
 	@echo "  GET  $@"; .ci/unpack prometheus $@
-check long system: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
+check long system mutants: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
 # Likewise etcd, which would open port 2379.
 build/etcd-server: | packages-test
 	@echo "  GET  $@"; .ci/unpack etcd-server $@
-check long system: | $(if $(shell command -v etcd),,build/etcd-server)
+check long system mutants: | $(if $(shell command -v etcd),,build/etcd-server)
 
 UNIT := $(UNIT_build) $(UNIT_build/asan)
 # Only these programs are built with ThreadSanitizer. tests/runner/tiers.py has the tests' names too.
