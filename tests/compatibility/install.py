@@ -36,7 +36,7 @@ def from_conda(name, *packages):
     with locked():
         if not all(glob.glob(os.path.join(glob.escape(prefix), "conda-meta", p.replace("=", "-") + "-*.json")) for p in packages):
             if not shutil.which("micromamba"):
-                pytest.fail(f"cannot install {name} from conda-forge: micromamba is not in PATH; see docs/develop/TESTING.md", pytrace=False)
+                pytest.fail(f"cannot install {name} from conda-forge: no micromamba in PATH; see docs/develop/TESTING.md", pytrace=False)
             tell(f"installing {' '.join(packages)} from conda-forge into {prefix}")
             command = ["micromamba", "create", "--yes", "--quiet", "--root-prefix", os.path.join(PROGRAMS, "micromamba")]
             command += ["--prefix", prefix, "--override-channels", "--channel", "conda-forge", *packages]

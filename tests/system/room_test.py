@@ -171,7 +171,9 @@ def test_a_full_follower_that_the_log_no_longer_reaches_comes_back(nodes, small)
     made, _ = fill_one_follower(nodes, small)
     rich, _, poor = made
     behind = status(poor)["applied"]
-    wait_until(lambda: ask(rich, "PUT", "kv/junk/more", data=os.urandom(MIB)).ok and status(rich)["first"] > behind + 10, "the log to be cut")
+    wait_until(
+        lambda: ask(rich, "PUT", "kv/junk/more", data=os.urandom(MIB)).ok and status(rich)["first"] > behind + 10, "the log to be cut"
+    )
     assert ask(rich, "DELETE", "kv?prefix=junk/").ok
     poor.wait_log("the state was replaced by an image")
     wait_writable(made)

@@ -231,19 +231,22 @@ enum err segment_files_write(
 {
 	struct segment_path path = path_of_segment(draft->base, UNFINISHED);
 	struct segment_output output = { 0 };
+	enum err e = disk->ops->open(disk, path.text, DISK_CREATE, &output.file);
 
 	*out = NULL;
-	if ((output.e = disk->ops->open(disk, path.text, DISK_CREATE, &output.file)) == ERR_OK)
+	if (e == ERR_OK) {
 		*out = segment_write(draft, owner, (struct segment_sink){ append_to_segment, &output });
-	if (output.e == ERR_OK)
-		output.e = disk_sync(output.file);
+		e = output.e;
+	}
+	if (e == ERR_OK)
+		e = disk_sync(output.file);
 	disk_close(&output.file);
-	if (output.e != ERR_OK) {
+	if (e != ERR_OK) {
 		unlink_segment(disk, draft->base, UNFINISHED);
 		segment_free(*out);
 		*out = NULL;
 	}
-	return output.e;
+	return e;
 }
 
 static enum err rename_segment_file(struct segment_files *f, const struct segment *s)
