@@ -42,6 +42,8 @@ KEPT_SEEDS = (
     ("a node that ends between the rename of a blanked value file and its sync", "--seed 152"),
     ("an image that is confirmed while the window has no descriptor", "--seed 123"),
     ("a blank node that is being added is asked for the past", "--seed 21"),
+    ("an empty window beside the value file of a backfill that a crash has cut off", "--seed 1099511628022"),
+    ("a lease that ends in the little room of a full disk", "--seed 1798358181426"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
 LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",

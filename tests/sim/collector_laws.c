@@ -32,14 +32,18 @@ static uint64_t base_of(const struct kv *kv)
 /* ---- steps ---- */
 
 /* Adds up the files that a window with this base would keep. The ledger from before the step has those that it dropped. */
-static uint64_t bytes_kept_after(const struct values *v, const struct ledger *before, uint64_t base)
+static uint64_t bytes_kept_after(const struct kv *kv, const struct ledger *before, uint64_t base)
 {
+	const struct values *v = &kv->values;
 	uint64_t bytes = 0;
 
 	for (size_t i = 0; i < before->count; i++) {
 		const struct ledger_file *was = &before->files[i],
 					 *now = ledger_find(&v->ledger, was->number);
 
+		/* That of an abandoned backfill, which no revision needs. */
+		if (now == NULL && base == kv->meta.revision && was->now.replaced == base + 1)
+			continue;
 		if (was->now.replaced > base && (now == NULL || is_emptied(v, now)))
 			bytes += was->now.size;
 	}
@@ -57,13 +61,12 @@ static void check_window_disk(struct node *n, const struct collector_limits *lim
 
 	if (is_short)
 		allowed = 0;
-	if (bytes_kept_after(&kv->values, before, base) + window_extent(kv->window).archive_bytes > allowed)
+	if (bytes_kept_after(kv, before, base) + window_extent(kv->window).archive_bytes > allowed)
 		universe_fail(u, "n%d keeps more than %" PRIu64 " bytes of files for its window",
 		    n->number + 1, allowed);
 	if (base == was.base)
 		return;
-	if (bytes_kept_after(&kv->values, before, base - 1) +
-		(base <= was.recent_base ? was.archive_bytes : 0) <=
+	if (bytes_kept_after(kv, before, base - 1) + (base <= was.recent_base ? was.archive_bytes : 0) <=
 	    allowed)
 		universe_fail(u,
 		    "n%d raises its floor from %" PRIu64 " to %" PRIu64 " for value files that fit",

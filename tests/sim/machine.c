@@ -51,14 +51,14 @@ bool strike_all_down(struct universe *u)
 /* One at a time, and while no state is a copy that nobody has confirmed: so the others are a majority of the voters. And none
  * once some log begins behind an image: as a leader that node sends an image to whoever lags, of a state that may be wrong,
  * or a copy beside one. Then nobody can say who is right, and the cluster waits for its operator (docs/decisions/0014):
- * here there is none. */
+ * here there is none. A full disk cuts the log too, so none is full meanwhile. */
 bool strike_rot(struct universe *u)
 {
 	struct node *n = nemesis_victim(u);
 
 	for (int i = 0; i < u->plan.nodes; i++)
 		if (u->nodes[i].rotten || u->nodes[i].lost || u->nodes[i].first != 1 ||
-		    sim_tables_copied(&u->nodes[i].tables))
+		    node_is_filled(&u->nodes[i]) || sim_tables_copied(&u->nodes[i].tables))
 			return false;
 	if (!crash(u, n, dice_chance(dice(u), 500000)))
 		return false;
@@ -324,7 +324,7 @@ bool strike_full(struct universe *u)
 	struct node *n = nemesis_victim(u);
 	uint64_t free;
 
-	if (node_is_filled(n))
+	if (node_is_filled(n) || !scarcity_may_begin(u))
 		return false;
 	free = dice_chance(dice(u), 500000) ? 0 : random_below(dice(u), 8 << 20);
 	scarcity_limit(n, free, dice_span_skewed(dice(u), span_ms(100), span_ms(8000)));

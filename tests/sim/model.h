@@ -85,6 +85,7 @@ struct model {
 	uint64_t large_deletes; /* entries that have deleted more than the small limit */
 	uint64_t
 	    excess_cost; /* with which the next write is refused; 0: it is not. The model has no rows, so the caller sets it */
+	uint64_t room; /* of the write that is being applied */
 	uint64_t chosen_id; /* for a grant without an id: any unused one is right, so the caller sets it */
 };
 

@@ -163,6 +163,25 @@ static void delay_key(struct trial *t, struct bytes key, uint64_t delay_ms)
 		set_item_time(t, delay, delay_ms);
 }
 
+/* From level 9 on, no further key ends once those before it have used up the room of the entry. */
+static bool is_out_of_room(const struct trial *t)
+{
+	return t->point.level >= FEATURE_LEVEL_ALLOWANCES && t->model->room != 0 &&
+	       t->ended_cost >= t->model->room;
+}
+
+static void charge_key(struct trial *t, struct kv_record r, bool detaches)
+{
+	if (t->ended < KV_PART_KEYS_MAX)
+		t->ended_cost += 5 * (KV_DELETE_ROW_ROOM + 2 * (r.key.size + r.content_type.size + 64)) +
+				 (detaches ? r.value.size : 0);
+}
+
+static bool is_entry_full(const struct trial *t)
+{
+	return t->ended >= KV_PART_KEYS_MAX || is_out_of_room(t);
+}
+
 /* True: none is left. */
 static bool end_part_of_keys(struct trial *t, const struct model_item *lease, uint64_t *count)
 {
@@ -175,8 +194,9 @@ static bool end_part_of_keys(struct trial *t, const struct model_item *lease, ui
 
 		if (r.lease != lease->lease)
 			continue;
-		if (*count == KV_PART_KEYS_MAX && !whole)
+		if (is_out_of_room(t) || (*count == KV_PART_KEYS_MAX && !whole))
 			return false;
+		charge_key(t, r, lease->detaches);
 		r.lease = 0;
 		if (lease->detaches)
 			trial_put(t, r);
@@ -209,7 +229,7 @@ static uint64_t end_lease_item(struct trial *t, struct model_item *lease)
 
 	lease->ended = true;
 	restart_lease(t, lease);
-	if (t->ended >= KV_PART_KEYS_MAX || !end_part_of_keys(t, lease, &count))
+	if (is_entry_full(t) || !end_part_of_keys(t, lease, &count))
 		return count;
 	for (; (c = first_claim(t, lease->lease)) != NULL; t->ended++) {
 		if (lease->unclean && !c->waits && c->delay_ms > 0)
@@ -226,8 +246,7 @@ static void try_revoke(struct trial *t, const struct kv_step *s, struct kv_step_
 {
 	struct model_item *lease = s->number == 0 ? need_lease(t, s->lease) : lease_item(t, s->lease);
 
-	if (lease == NULL ||
-	    (s->number != 0 && (s->number != lease->written || t->ended >= KV_PART_KEYS_MAX)))
+	if (lease == NULL || (s->number != 0 && (s->number != lease->written || is_entry_full(t))))
 		return;
 	if ((s->options & KV_SESSION) != 0 && !lease->session) {
 		trial_refuse(t, ERR_NO_LEASE, 0);
@@ -416,8 +435,11 @@ void trial_lease_step(
 			trial_set_lifetime(t, s, s->key);
 		break;
 	case STEP_EXPIRE:
-		while ((due = first_overdue(t)) != NULL)
+		while (!is_out_of_room(t) && (due = first_overdue(t)) != NULL) {
+			if (due->kind == ITEM_TTL)
+				charge_key(t, trial_get(t, due->name), false);
 			remove_item(t, due);
+		}
 		break;
 	default:
 		try_on_lock(t, s, said, records);

@@ -29,6 +29,14 @@ static void on_collected(struct universe *u, const struct event *e)
 static const struct event_kind unlimited_kind = { "unlimited", on_unlimited },
 			       collected_kind = { "collected", on_collected };
 
+bool scarcity_may_begin(struct universe *u)
+{
+	for (int i = 0; i < u->plan.nodes; i++)
+		if (u->nodes[i].rotten)
+			return false;
+	return true;
+}
+
 void scarcity_limit(struct node *n, uint64_t free, struct span length)
 {
 	struct universe *u = n->universe;
@@ -46,6 +54,8 @@ bool strike_scarce(struct universe *u)
 	struct span length = dice_span_skewed(dice, span_ms(1000), span_ms(8000));
 	bool any = false;
 
+	if (!scarcity_may_begin(u))
+		return false;
 	for (int i = 0; i < u->plan.nodes; i++) {
 		if (node_is_filled(&u->nodes[i]) || dice_chance(dice, 200000))
 			continue;

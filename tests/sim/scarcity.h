@@ -27,6 +27,8 @@ struct scarcity {
 
 /* Leaves this much free on the node's disk for this long. */
 void scarcity_limit(struct node *n, uint64_t free, struct span length);
+/* Not while a state is rotten: see strike_rot(). */
+bool scarcity_may_begin(struct universe *u);
 bool strike_scarce(struct universe *u);
 void scarcity_on_turn(struct node *n);
 /* The node has applied the entry, with these changes and this result. */

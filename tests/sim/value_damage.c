@@ -10,9 +10,14 @@
 #include "worker/kv/state.h"
 #include "worker/replica/base/context.h"
 
+/* A rebuild may have linked the file into the next state. */
 static const struct ledger_file *find_damaged_file(const struct node *n, const struct kv *kv)
 {
-	return n->damage.state == n->tables.state ? ledger_find(&kv->values.ledger, n->damage.file) : NULL;
+	bool is_in_state =
+	    n->damage.state == n->tables.state ||
+	    sim_disk_has_spot(n->disk, state_dirs_file_path(n->tables.state, n->damage.file).text);
+
+	return is_in_state ? ledger_find(&kv->values.ledger, n->damage.file) : NULL;
 }
 
 /* The node may have failed on the byte, and not have stopped yet. */

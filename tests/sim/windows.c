@@ -271,6 +271,9 @@ void windows_on_work(struct node *n)
 	if (node_dies(n))
 		return;
 	note_harm(n);
+	/* An entry that has failed is applied in part. The node stops, and nobody sees that state. */
+	if (lanes_error(n->replica) != ERR_OK && sim_disk_failed(n->disk))
+		return;
 	windows_look(n);
 	n->universe->deeds.cases[CASE_BACKFILL] += n->window.has_fetched && n->window.floor < floor;
 	if (n->window.index >= n->window.probed + PROBE_ENTRIES || n->window.floor < floor)
@@ -349,5 +352,8 @@ void windows_on_crash(struct node *n, bool power)
 	/* A turn that died before its commit may have removed files already. */
 	if (node_up(n))
 		n->window.floor = kv_floor(n->replica->kv);
+	/* It may also have given them all up, after a call that failed. */
+	if (node_up(n) && sim_disk_failed(n->disk) && window_saver_is_paused(n->replica))
+		n->window.harmed = true;
 	few_descriptors_end(&n->window.descriptors);
 }

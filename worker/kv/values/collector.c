@@ -304,6 +304,9 @@ static enum err drop_unneeded_files(struct kv *kv, struct collector_progress *ou
 	uint64_t passed = window_extent(kv->window).base;
 	enum err e = ERR_OK;
 
+	/* The files of a backfill count as replaced above the base. An empty window would pass them only with the next write. */
+	if (passed == kv->meta.revision && kv->backfill == NULL)
+		passed++;
 	for (size_t i = v->ledger.count; e == ERR_OK && i-- > 0;) {
 		struct ledger_file *f = &v->ledger.files[i];
 
