@@ -71,12 +71,22 @@ def test_a_lease_that_does_not_fit_ends_in_smaller_parts(nodes, small):
     wait_until(lambda: ask(node, "GET", "kv?count=1&limit=1").json()["count"] == 0, "all keys to end", 4 * PATIENCE)
 
 
+def all_keys(node):
+    after = None
+    while True:
+        page = ask(node, "GET", "kv", params={"keys": 1, "limit": 1000, "after": after}).json()
+        yield from page["keys"]
+        if not (after := page.get("next")):
+            return
+
+
 def test_the_garbage_of_detached_values_comes_back(nodes, small):
-    node = small(nodes.node(**SMALL)).start()
+    """The values of the lease are more than the reserve, and less than a quarter of each file."""
+    node = small(nodes.node(**SMALL), 160 * MIB).start()
     assert ask(node, "POST", "leases", json={"ttl": "9m", "id": "7", "end": "detach"}).ok
     fill_with_values(node, MIB // 16, lambda i: "?lease=7" if i % 6 == 0 else "")
     wait_until(lambda: ask(node, "DELETE", "leases/7").ok, "the revocation")
-    wait_until(lambda: not any("lease" in key for key in ask(node, "GET", "kv?keys=1&limit=10000").json()["keys"]), "the end", 4 * PATIENCE)
+    wait_until(lambda: not any("lease" in key for key in all_keys(node)), "the end", 4 * PATIENCE)
 
 
 def test_holdfastctl_deletes_with_what_is_left_of_it(nodes, small):

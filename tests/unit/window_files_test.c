@@ -148,6 +148,15 @@ static void revisions_beyond_the_state_never_come_back(void **state)
 		fake_disk_after_power_cut(disk, &r, (unsigned)(i % 2 * 1000));
 		assert_int_equal(restart_at(replayed + 1), i % 2 == 1 ? 1 : replayed + 1);
 	}
+	/* Nor if the replay has saved nothing at all. */
+	for (uint64_t revision = 2; revision < 12; revision++) {
+		teardown(NULL);
+		setup(NULL);
+		grow_to(14);
+		replayed = revision;
+		assert_int_equal(restart_at(revision), 1);
+		assert_int_equal(restart_at(revision + 1), revision + 1);
+	}
 }
 
 static void files_that_end_before_the_state_are_removed(void **state)
