@@ -281,7 +281,9 @@ def test_history_finds_the_keys_and_the_revision_of_a_wrong_delete(store):
     assert "lists no values" in store.ctl("history --prefix r/ --values", 2).err
     assert "needs --prefix" in store.ctl("history r/ --only put", 2).err
     assert "all keys" in store.ctl("history --only delete", 2).err and "needs a KEY" in store.ctl("history", 2).err
-    assert store.ctl("history --prefix --only delete").out == store.ctl("history --prefix r/ --only delete").out
+    recent = f"--only delete -n {len(keys)}"  # other tests have deleted keys before
+    assert store.ctl(f"history --prefix {recent}").out == store.ctl("history --prefix r/ --only delete").out
+    assert store.ctl("history --prefix --only delete").out == store.ctl("history --prefix '' --only delete").out
     assert "  r0\n" in store.ctl("history --prefix ''").out
 
 
