@@ -170,11 +170,14 @@ static bool is_out_of_room(const struct trial *t)
 	       t->ended_cost >= t->model->room;
 }
 
+#define EVENT_BYTES 64 /* what the product counts for an event besides its key */
+
 static void charge_key(struct trial *t, struct kv_record r, bool detaches)
 {
 	if (t->ended < KV_PART_KEYS_MAX)
-		t->ended_cost += 5 * (KV_DELETE_ROW_ROOM + 2 * (r.key.size + r.content_type.size + 64)) +
-				 (detaches ? r.value.size : 0);
+		t->ended_cost +=
+		    5 * (KV_DELETE_ROW_ROOM + 2 * (r.key.size + r.content_type.size + EVENT_BYTES)) +
+		    (detaches ? r.value.size : 0);
 }
 
 static bool is_entry_full(const struct trial *t)

@@ -297,20 +297,25 @@ static void shorten_window(struct kv *kv, uint64_t retired_bytes_max)
 	}
 }
 
+/* The past needs the values that its revisions have replaced, and those that a backfill has fetched for it. Without either it needs no
+ * file, whatever the ledger notes. */
+static bool is_needed_by_past(const struct kv *kv, const struct ledger_file *f, uint64_t base)
+{
+	bool has_past = base < kv->meta.revision || kv->backfill != NULL;
+
+	return has_past && f->now.replaced > base;
+}
+
 static enum err drop_unneeded_files(struct kv *kv, struct collector_progress *out)
 {
 	struct values *v = &kv->values;
-	/* Values that later revisions have replaced are still needed. */
-	uint64_t passed = window_extent(kv->window).base;
+	uint64_t base = window_extent(kv->window).base;
 	enum err e = ERR_OK;
 
-	/* The files of a backfill count as replaced above the base. An empty window would pass them only with the next write. */
-	if (passed == kv->meta.revision && kv->backfill == NULL)
-		passed++;
 	for (size_t i = v->ledger.count; e == ERR_OK && i-- > 0;) {
 		struct ledger_file *f = &v->ledger.files[i];
 
-		if (!values_is_retired(v, f) || f->now.replaced > passed ||
+		if (!values_is_retired(v, f) || is_needed_by_past(kv, f, base) ||
 		    (kv->scan != NULL && image_scan_keeps(kv->scan, f)))
 			continue;
 		out->changed = true;
