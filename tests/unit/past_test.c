@@ -23,6 +23,7 @@
 #define OTHER 3
 
 static struct alone *a;
+static uint32_t time_ms; /* of each read */
 
 static void replicate_put(void)
 {
@@ -45,6 +46,7 @@ static void follow_at(unsigned level)
 static int setup(void **state)
 {
 	(void)state;
+	time_ms = 5000;
 	follow_at(FEATURE_LEVEL_MOST);
 	window_drop_below(kv_window(a->replica->kv), 6);
 	alone_clear(a);
@@ -60,9 +62,11 @@ static int teardown(void **state)
 
 static void ask_step(enum read_level level, const struct kv_step *step, uint64_t min_revision)
 {
-	struct ipc_request q = {
-		.id = 1, .kind = REQUEST_READ, .level = level, .time_ms = 5000, .min_revision = min_revision
-	};
+	struct ipc_request q = { .id = 1,
+		.kind = REQUEST_READ,
+		.level = level,
+		.time_ms = time_ms,
+		.min_revision = min_revision };
 	struct buf txn = { 0 };
 
 	alone_put_txn(&txn, step);
@@ -288,6 +292,52 @@ static void a_silent_member_is_passed_over(void **state)
 	expect_result(ERR_COMPACTED, 4);
 }
 
+static void time_out_after_the_leader(void)
+{
+	time_ms = 300;
+	ask(LEVEL_STALE, 2, 0);
+	leader_tells(ERR_COMPACTED, 3);
+	hear_heartbeats_only(7);
+	assert_int_equal(alone_answered(a, 1)->error, ERR_TIMEOUT);
+}
+
+static void a_repeated_read_goes_on_where_its_time_ran_out(void **state)
+{
+	(void)state;
+	time_out_after_the_leader();
+	ask(LEVEL_STALE, 1, 0);
+	leader_tells(ERR_OK, 0);
+	ask(LEVEL_STALE, 2, 0);
+	tell(OTHER, ERR_COMPACTED, 4);
+	expect_result(ERR_COMPACTED, 3);
+	ask(LEVEL_STALE, 2, 0);
+	leader_tells(ERR_OK, 0);
+}
+
+static void a_read_that_is_repeated_much_later_asks_everybody(void **state)
+{
+	(void)state;
+	time_out_after_the_leader();
+	hear_heartbeats_only(110);
+	ask(LEVEL_STALE, 2, 0);
+	leader_tells(ERR_OK, 0);
+	expect_result(ERR_OK, 0);
+}
+
+static void the_silence_of_a_member_adds_up_over_repeated_reads(void **state)
+{
+	int repetitions = 0;
+
+	(void)state;
+	for (time_out_after_the_leader(); alone_answered(a, 1)->error == ERR_TIMEOUT; repetitions++) {
+		assert_true(repetitions < 10);
+		ask(LEVEL_STALE, 2, 0);
+		hear_heartbeats_only(7);
+	}
+	assert_true(repetitions >= 2);
+	expect_result(ERR_COMPACTED, 3);
+}
+
 static void a_read_that_has_asked_waits_for_the_next_leader(void **state)
 {
 	(void)state;
@@ -403,6 +453,12 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    a_member_that_fails_is_passed_over_unless_it_is_only_busy, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_silent_member_is_passed_over, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_repeated_read_goes_on_where_its_time_ran_out, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_read_that_is_repeated_much_later_asks_everybody, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    the_silence_of_a_member_adds_up_over_repeated_reads, setup, teardown),
 		cmocka_unit_test_setup_teardown(nobody_is_asked_below_a_compaction, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_follower_that_may_lag_calls_no_revision_future, setup, teardown),

@@ -28,6 +28,7 @@
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/health.h"
 #include "worker/replica/requests/lag.h"
+#include "worker/replica/requests/past_resume.h"
 #include "worker/replica/requests/purges.h"
 #include "worker/replica/requests/read_asks.h"
 #include "worker/replica/requests/read_queues.h"
@@ -126,6 +127,7 @@ static const struct part {
 	{ throttle_init, throttle_fini },
 	{ room_init, room_fini },
 	{ lag_init, lag_fini },
+	{ past_resume_init, past_resume_fini },
 	{ remote_init, remote_fini },
 	{ health_init, health_fini },
 	{ formation_init, formation_fini },

@@ -113,6 +113,7 @@ struct replica {
 	struct throttle *throttle;
 	struct room *room;
 	struct lag_watch *lag;
+	struct suspended_search *suspended_searches;
 	struct forwarders *forwarders;
 	struct health *health;
 	struct requests *requests;

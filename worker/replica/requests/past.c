@@ -5,6 +5,7 @@
 #include "worker/kv/history/versions.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/requests/attempt.h"
+#include "worker/replica/requests/past_resume.h"
 
 /* --- results --- */
 
@@ -101,8 +102,10 @@ static bool begin_past_search(struct replica *r, struct pending *p, const struct
 		return false;
 	if (v.role == RAFT_LEADER && past_next_member(r, p) == 0)
 		return false;
-	p->past = (struct past_search){ .is_on = true, .floor = floor };
-	return past_note_short_result(&p->past, r->identity.incarnation, result);
+	if (!past_resume(r, p))
+		p->past = (struct past_search){ .is_on = true, .floor = floor };
+	past_note_short_result(&p->past, r->identity.incarnation, result);
+	return true;
 }
 
 bool past_tries_again(struct replica *r, struct pending *p, const struct kv_result *result)

@@ -8,6 +8,7 @@
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/lag.h"
+#include "worker/replica/requests/past_resume.h"
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/redirect.h"
 #include "worker/replica/base/space.h"
@@ -327,6 +328,7 @@ static void expire_leaderless(struct replica *r, struct pending *p)
 
 static void expire_request(struct replica *r, struct pending *p)
 {
+	past_suspend(r, p);
 	/* Nothing was done for it, so another node may execute it. */
 	if (p->leader_only) {
 		answer_error(r, p, ERR_NOT_LEADER, APPLIED_NO, "");
