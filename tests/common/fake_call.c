@@ -35,6 +35,21 @@ static void mark_fake(struct call *c, uint64_t id)
 	find_begun_flight(c, id)->marks++;
 }
 
+static void wake_fake(struct call *other)
+{
+	((struct fake_call *)other)->wakes++;
+}
+
+static bool reserve_fake(struct call *c)
+{
+	return !((struct fake_call *)c)->is_full;
+}
+
+static size_t room_of_fake(const struct call *c)
+{
+	return ((const struct fake_call *)c)->is_full ? 0 : SIZE_MAX;
+}
+
 static struct instant now_of_fake(const struct call *c)
 {
 	return ((const struct fake_call *)c)->now;
@@ -63,6 +78,9 @@ struct fake_call *fake_call_new(const char *path)
 		.ask = ask_fake,
 		.cancel = cancel_fake,
 		.mark = mark_fake,
+		.wake = wake_fake,
+		.reserve = reserve_fake,
+		.room = room_of_fake,
 		.now = now_of_fake,
 		.about = about_fake };
 	f->call.env = &f->env;

@@ -25,6 +25,8 @@ struct fake_call {
 	struct response response;
 	struct limits limits;
 	struct instant now;
+	unsigned wakes; /* that were requested; the test calls tick() */
+	bool is_full; /* the memory budget has no room */
 	struct fake_flight flights[FAKE_FLIGHTS_MAX];
 	size_t count; /* further flights are counted, and never answered */
 };

@@ -1,5 +1,7 @@
 #include "worker/api/call.h"
 
+#include <sys/param.h>
+
 void call_render(struct call *c, const struct call_answer *a)
 {
 	struct about about = c->env->about(c);
@@ -12,9 +14,24 @@ void call_render(struct call *c, const struct call_answer *a)
 
 size_t call_room(const struct call *c)
 {
-	size_t others = c->env->held - c->counted;
+	return MIN(c->env->room(c), c->env->held_max);
+}
 
-	return others < c->env->held_max ? c->env->held_max - others : 0;
+bool call_reserve(struct call *c, size_t bytes)
+{
+	if (c->reserved > 0 && bytes <= c->reserved)
+		return true;
+	c->reserved = MAX(bytes, 1);
+	if (c->env->reserve(c))
+		return true;
+	/* With twice the room each time, all attempts together cost at most twice the last. */
+	c->reserved = MIN(2 * c->reserved, c->env->held_max);
+	return false;
+}
+
+void call_release(struct call *c)
+{
+	c->reserved = 0;
 }
 
 static void begin_single(struct call *c, const struct request *q)

@@ -10,6 +10,13 @@
  *
  * The route supplies the functions of a call (struct call_ops). They do no I/O. They start flights through the environment, append
  * the body to `out`, and set `state`. The HTTP worker acts on that when the function has returned, so none is ever entered twice.
+ *
+ * Responses share the node's memory budget. A route keeps within it in one of three ways:
+ *
+ *   It streams pages.   It appends each page to `out`, and asks for the next at once. The HTTP worker holds a read back until
+ *                       the client has taken most of the body and there is room for the answer, or else gives it ERR_BUSY.
+ *   It collects pages.  It calls call_reserve() before it asks for a further one.
+ *   It has the body.    It appends a slice to `out`, and sets `has_more`.
  */
 struct call;
 
@@ -46,8 +53,9 @@ struct call_env {
 	/* Both are reused by the next call, so fill them and use them within one function. */
 	struct operation *operation;
 	struct response *response;
-	/* The bytes that all calls hold back or have not written yet. The routes keep the limit. */
-	size_t held, held_max;
+	size_t held_max; /* the budget never has room for a call that holds more */
+	size_t shared_held; /* bytes that belong to no single call; the routes count and limit them */
+	struct shared_reads *shared_reads; /* of Consul's blocking queries; NULL: none */
 	size_t input; /* the bytes of streamed requests that the routes have not used yet; they count them */
 	uint32_t progress_ms; /* [http] watch_progress */
 
@@ -58,6 +66,12 @@ struct call_env {
 	void (*cancel)(struct call *c, uint64_t flight);
 	/* Asks such a flight, a watch, for a progress mark (MARK in common/ipc/ipc.def). */
 	void (*mark)(struct call *c, uint64_t flight);
+	/* Has tick() of any open call run before this turn ends, but not from within this function. */
+	void (*wake)(struct call *other);
+	/* Gets room for `reserved` bytes, if that needs no wait. */
+	bool (*reserve)(struct call *c);
+	/* Returns the bytes that the call has of the budget, and those that nobody has. */
+	size_t (*room)(const struct call *c);
 	struct instant (*now)(const struct call *c);
 	struct about (*about)(const struct call *c);
 };
@@ -70,7 +84,7 @@ struct call {
 	bool secure; /* the client has come by TLS */
 	bool begun; /* the client has got the head of the response */
 	size_t unsent; /* of an endless call: bytes that were written, and that the client has not taken */
-	size_t counted; /* its part of env->held */
+	size_t reserved; /* by call_reserve(): the call has this room, or its next read waits for it */
 
 	/* The route sets these: */
 	enum call_state state;
@@ -79,6 +93,7 @@ struct call {
 	bool in_lines; /* each line of the body is a piece of its own: a chunk on HTTP/1.1 */
 	bool waits; /* for a lock or a measurement, so its time says nothing about this node */
 	bool input_waits; /* it wants no input() for now */
+	bool has_more; /* it wants flows() in a later turn, when the client has taken `out`; cleared then */
 	size_t held; /* bytes that it collects elsewhere */
 	int status; /* for the metrics, in place of the response's; 0: none */
 	enum err refusal; /* for the audit log, if it refuses after a flight with `may_refuse` */
@@ -113,7 +128,13 @@ struct call_ops {
 extern const struct call_ops call_single;
 /* Makes the route's rendering of an answer the whole answer of the call, or its head if more answers follow. */
 void call_render(struct call *c, const struct call_answer *a);
-/* Returns how many bytes this call may hold: what the other calls leave of env->held_max. */
+
+/* Reserves room for holding `bytes` in all, at most env->held_max, and for one page besides. Returns false if the call has to wait.
+ * The route must then drop what it holds and begin again, or calls could wait for each other. Its next read waits for the room. */
+bool call_reserve(struct call *c, size_t bytes);
+/* Ends the reservation. What the call still holds stays counted. */
+void call_release(struct call *c);
+/* For a call that cannot wait: returns how many bytes it may hold now. */
 size_t call_room(const struct call *c);
 
 #endif

@@ -16,7 +16,7 @@
  * All pages of keys (STEP_RANGE, STEP_LIST_FOLDER) show one revision: that of the step, or else that of the first page. Leases and
  * sessions have no past, so each of their pages shows the present. Any other reading step is a list of one page.
  *
- * The caller keeps what it collects within call_room().
+ * The caller streams the records, or reserves room for them (call.h).
  */
 struct pager {
 	struct kv_step step; /* its bytes lie in `names`; the caller may change its limit between pages */

@@ -39,8 +39,8 @@ struct about calls_about(const struct http *h, const struct service *service)
 
 static void count_held(struct served_call *s, size_t bytes)
 {
-	s->http->env.held += bytes - s->call.counted;
-	s->call.counted = bytes;
+	s->http->calls.held += bytes - s->counted;
+	s->counted = bytes;
 }
 
 static void set_unwritten(struct served_call *s, bool unwritten)
@@ -50,6 +50,15 @@ static void set_unwritten(struct served_call *s, bool unwritten)
 	else if (!unwritten && s->unwritten)
 		TAILQ_REMOVE(&s->http->calls.unwritten, s, in_unwritten);
 	s->unwritten = unwritten;
+}
+
+static void set_woken(struct served_call *s, bool woken)
+{
+	if (woken && !s->woken)
+		TAILQ_INSERT_TAIL(&s->http->calls.woken, s, in_woken);
+	else if (!woken && s->woken)
+		TAILQ_REMOVE(&s->http->calls.woken, s, in_woken);
+	s->woken = woken;
 }
 
 static void free_call(struct served_call *s)
@@ -67,6 +76,7 @@ static void free_call(struct served_call *s)
 	TAILQ_REMOVE(&all->all, s, in_all);
 	all->streamed -= s->streamed;
 	set_unwritten(s, false);
+	set_woken(s, false);
 	count_held(s, 0);
 	note_fini(&s->call.note);
 	buf_free(&s->call.out);
@@ -361,6 +371,7 @@ void calls_flow(uint64_t tag)
 {
 	struct served_call *s = call_of_tag(tag);
 
+	s->call.has_more = false;
 	if (s->call.state == CALL_OPEN && s->ops->flows != NULL)
 		s->ops->flows(enter_call(s));
 	settle_call(s, NULL);
@@ -369,14 +380,6 @@ void calls_flow(uint64_t tag)
 void calls_drop(uint64_t tag)
 {
 	close_call(call_of_tag(tag));
-}
-
-void calls_flush(struct http *h)
-{
-	struct served_call *s;
-
-	while ((s = TAILQ_FIRST(&h->calls.unwritten)) != NULL)
-		write_collected(s, NULL); /* NOLINT(clang-analyzer-unix.Malloc): it has left the list */
 }
 
 static void visit_open_calls(struct http *h, void (*visit)(struct served_call *s))
@@ -390,11 +393,32 @@ static void visit_open_calls(struct http *h, void (*visit)(struct served_call *s
 
 static void tick_call(struct served_call *s)
 {
+	if (s->call.has_more && exchange_unsent(s->exchange) == 0) {
+		calls_flow((uintptr_t)s);
+		return;
+	}
 	if (s->ops->tick == NULL)
 		return;
 	s->ops->tick(enter_call(s));
 	if (s->call.state != CALL_OPEN || s->call.out.size > 0 || s->refusals.size > 0)
 		settle_call(s, NULL);
+}
+
+void calls_flush(struct http *h)
+{
+	/* NOLINTBEGIN(clang-analyzer-unix.Malloc): a call that is freed has left the lists */
+	while (!TAILQ_EMPTY(&h->calls.woken) || !TAILQ_EMPTY(&h->calls.unwritten)) {
+		struct served_call *s = TAILQ_FIRST(&h->calls.woken);
+
+		if (s == NULL) {
+			write_collected(TAILQ_FIRST(&h->calls.unwritten), NULL);
+			continue;
+		}
+		set_woken(s, false);
+		if (s->call.state == CALL_OPEN)
+			tick_call(s);
+	}
+	/* NOLINTEND(clang-analyzer-unix.Malloc) */
 }
 
 void calls_tick(struct http *h)
@@ -432,10 +456,28 @@ static struct about about_for_call(const struct call *c)
 	return calls_about(s->http, s->exchange->service);
 }
 
+static void wake_served_call(struct call *other)
+{
+	set_woken((struct served_call *)other, true);
+}
+
+static size_t room_of_call(const struct call *c)
+{
+	const struct served_call *s = (const struct served_call *)c;
+
+	return c->env->held_max - MIN(s->http->calls.held - s->counted, c->env->held_max);
+}
+
+static bool reserve_for_call(struct call *c)
+{
+	return c->reserved <= room_of_call(c);
+}
+
 void calls_init(struct http *h)
 {
 	TAILQ_INIT(&h->calls.all);
 	TAILQ_INIT(&h->calls.unwritten);
+	TAILQ_INIT(&h->calls.woken);
 	h->env = (struct call_env){
 		.node.revision = 1,
 		.operation = &h->operation,
@@ -444,6 +486,9 @@ void calls_init(struct http *h)
 		.ask = admission_ask,
 		.cancel = dispatch_cancel,
 		.mark = dispatch_mark,
+		.wake = wake_served_call,
+		.reserve = reserve_for_call,
+		.room = room_of_call,
 		.now = now_for_call,
 		.about = about_for_call,
 	};

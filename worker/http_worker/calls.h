@@ -34,11 +34,14 @@ struct served_call {
 	size_t written; /* of call.out, while a large body leaves in pieces */
 	bool endless, input_held; /* as last passed on to the exchange */
 	bool unwritten; /* it is in calls.unwritten */
-	TAILQ_ENTRY(served_call) in_all, in_unwritten;
+	bool woken; /* it is in calls.woken */
+	size_t counted;
+	TAILQ_ENTRY(served_call) in_all, in_unwritten, in_woken;
 };
 
 struct calls {
-	TAILQ_HEAD(, served_call) all, unwritten;
+	TAILQ_HEAD(, served_call) all, unwritten, woken;
+	size_t held;
 	/* The number of calls with ROUTE_STREAM; they may have no flight, so nothing else limits them. */
 	size_t streamed;
 	size_t detached; /* the number of detached calls; the worker does not end before them */
@@ -57,7 +60,7 @@ void calls_input(uint64_t tag, struct bytes more, bool last);
 void calls_flow(uint64_t tag);
 void calls_drop(uint64_t tag);
 
-/* Writes what was collected in this turn. */
+/* Runs the calls that were woken in this turn, and writes what was collected. */
 void calls_flush(struct http *h);
 void calls_tick(struct http *h);
 void calls_stop(struct http *h);
