@@ -1,5 +1,6 @@
 #include "worker/http_worker/dispatch.h"
 
+#include "common/net/flow.h"
 #include "common/report/log.h"
 #include "worker/http_worker/costs.h"
 #include "worker/http_worker/credential.h"
@@ -51,6 +52,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.leader_only = f->leader_only,
 		.open = dispatch_is_open_to_all(f->call),
 		.foreign_host = f->call->call.note.foreign_host,
+		.flow = flow_of_address(&f->call->exchange->source.ip),
 		.credential = credential_of(f->call->exchange),
 		.audited = f->audit != NULL || f->signs_in,
 		.again = f->orphaned || f->stream.begun || f->call->continues,

@@ -29,6 +29,7 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 		.time = span_ms(q->time_ms),
 		.overtime = span_ms(q->wait_ms),
 		.min_revision = q->min_revision,
+		.flow = q->flow,
 		.credential = q->credential,
 		.token = q->token,
 		.operation = q->operation,

@@ -119,6 +119,8 @@ void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 	} else {
 		/* An answer to another node (TELL) has no fields for these. */
 		a->unled = p->unled;
+		a->flow = p->flow;
+		a->work_us = p->work_us;
 		timing_put(r, p, a);
 		r->env.answer(r->env.arg, p->client, a);
 	}

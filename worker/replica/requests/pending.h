@@ -69,6 +69,8 @@ struct pending {
 	uint64_t remote; /* the node that passed it on; 0: a client of this node */
 	uint64_t remote_start;
 	uint64_t passed_to; /* STAGE_ASKED, STAGE_PASSED: the node that is to answer */
+	uint64_t flow; /* whose turn it takes (common/net/flow.h); never changes */
+	uint32_t work_us; /* what the flow has been charged for it */
 	struct buf credential; /* empty: none */
 	struct kv_caller caller;
 	bool stranger; /* its token is unknown */

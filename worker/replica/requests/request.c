@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/ipc/member.h"
+#include "common/net/flow.h"
 #include "worker/kv/access/principals.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
@@ -106,6 +107,7 @@ struct pending *request_take(
 				     : blob_new(q->operation));
 	buf_append(&p->credential, q->credential);
 	p->caller = caller;
+	p->flow = flow_of_principal(caller.principal, q->flow);
 	p->stranger = !known;
 	p->identified_at = r->principals_version;
 	p->begun = r->now;

@@ -1,0 +1,160 @@
+/* links: common/fair_queue.c common/mem.c common/buf.c common/report/log.c common/clock.c */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <string.h>
+
+#include "common/fair_queue.h"
+
+#define ITEMS 64
+
+static struct fair_queue *queue;
+static struct fair_item items[ITEMS];
+static char names[ITEMS];
+static size_t used;
+
+static int set_up(void **state)
+{
+	(void)state;
+	queue = fair_queue_new();
+	used = 0;
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	fair_queue_free(queue);
+	return 0;
+}
+
+/* Pushes an item for each letter, which is its flow. Returns the last. */
+static struct fair_item *push(const char *flows, uint64_t cost)
+{
+	for (; *flows != '\0'; flows++, used++) {
+		names[used] = *flows;
+		items[used] = (struct fair_item){ .owner = &names[used], .cost = cost };
+		fair_queue_push(queue, (uint64_t)*flows, &items[used]);
+	}
+	return &items[used - 1];
+}
+
+static void expect_turns(const char *flows)
+{
+	char taken[ITEMS + 1] = "";
+
+	for (size_t i = 0; i < strlen(flows) && fair_queue_count(queue) > 0; i++) {
+		struct fair_item *item = fair_queue_first(queue);
+
+		taken[i] = *(const char *)item->owner;
+		fair_queue_take(queue, item);
+		assert_null(item->flow);
+	}
+	assert_string_equal(taken, flows);
+}
+
+static void test_one_flow_keeps_its_order(void **state)
+{
+	struct fair_item urgent = { 0 };
+
+	(void)state;
+	assert_null(fair_queue_first(queue));
+	push("aaa", 1);
+	fair_queue_push_front(queue, 'a', &urgent);
+	assert_ptr_equal(fair_queue_first(queue), &urgent);
+	assert_ptr_equal(fair_queue_newest(queue, 'a'), &items[2]);
+	fair_queue_take(queue, &urgent);
+	for (size_t i = 0; i < used; i++) {
+		assert_ptr_equal(fair_queue_first(queue), &items[i]);
+		fair_queue_take(queue, &items[i]);
+	}
+	assert_null(fair_queue_first(queue));
+	assert_null(fair_queue_newest(queue, 'a'));
+	assert_null(fair_queue_newest(queue, 'b'));
+}
+
+static void test_flows_share_by_cost(void **state)
+{
+	(void)state;
+	push("aaa", 3);
+	push("bbbbbbb", 1);
+	assert_int_equal(fair_queue_count(queue), 10);
+	assert_int_equal(fair_queue_flows(queue), 2);
+	expect_turns("abbbabbbab");
+	assert_int_equal(fair_queue_flows(queue), 0);
+}
+
+static void test_a_newcomer_is_next_but_has_saved_nothing(void **state)
+{
+	(void)state;
+	push("aaaaaaaaaa", 1);
+	expect_turns("aaaaaa");
+	push("bbbb", 1);
+	expect_turns("babababa");
+}
+
+static void test_a_later_charge_counts_also_for_an_idle_flow(void **state)
+{
+	(void)state;
+	fair_queue_charge(queue, 'a', 1000);
+	fair_queue_charge(queue, 'a', 4);
+	assert_int_equal(fair_queue_debt(queue, push("aa", 1)), 4);
+	push("bbbbbb", 1);
+	expect_turns("bbbbab");
+	fair_queue_charge(queue, 'a', 9);
+	expect_turns("ba");
+}
+
+static void test_a_removed_item_costs_nothing(void **state)
+{
+	struct fair_item *gone = push("a", 9);
+
+	(void)state;
+	push("ab", 1);
+	fair_queue_remove(queue, gone);
+	fair_queue_remove(queue, gone);
+	fair_queue_remove(queue, push("c", 1));
+	assert_int_equal(fair_queue_flows(queue), 2);
+	expect_turns("ab");
+}
+
+static void test_a_skipped_flow_gets_no_burst(void **state)
+{
+	(void)state;
+	push("aaaabbbbbbbb", 1);
+	for (int i = 0; i < 5; i++)
+		fair_queue_take(queue, fair_queue_skip(fair_queue_first(queue)));
+	assert_null(fair_queue_skip(fair_queue_skip(fair_queue_first(queue))));
+	expect_turns("abababa");
+}
+
+static void test_idle_flows_are_forgotten(void **state)
+{
+	(void)state;
+	fair_queue_charge(queue, 'a', 9);
+	push("b", 1);
+	for (uint64_t other = 0; other < FAIR_QUEUE_IDLE_MAX; other++)
+		fair_queue_charge(queue, 1000 + other, 1);
+	push("abb", 1);
+	expect_turns("babb");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(test_one_flow_keeps_its_order, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_flows_share_by_cost, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+		    test_a_newcomer_is_next_but_has_saved_nothing, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+		    test_a_later_charge_counts_also_for_an_idle_flow, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_a_removed_item_costs_nothing, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_a_skipped_flow_gets_no_burst, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_idle_flows_are_forgotten, set_up, tear_down),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
