@@ -51,11 +51,12 @@ bool consul_parse_duration(struct bytes text, int64_t *ns)
 	int64_t term;
 
 	*ns = 0;
+	if (text.size == 0 || text.size > CONSUL_DURATION_BYTES_MAX)
+		return false;
 	if (text.size == at + 1 && text.data[at] == '0')
 		return true;
 	do {
-		if (text.size == 0 || !parse_duration_term(text, &at, &term) ||
-		    __builtin_add_overflow(*ns, term, ns))
+		if (!parse_duration_term(text, &at, &term) || __builtin_add_overflow(*ns, term, ns))
 			return false;
 	} while (at < text.size);
 	if (text.data[0] == '-')

@@ -20,16 +20,28 @@ static bool is_literal_in_json(uint32_t c)
 	return c != '"' && c != '\\' && c != '<' && c != '>' && c != '&';
 }
 
+/* A page may need two million of these, for which printf is too slow. */
+static void put_code_unit(struct buf *to, uint32_t unit)
+{
+	static const char digits[] = "0123456789abcdef";
+	const char escape[] = { '\\', 'u', digits[unit >> 12 & 15], digits[unit >> 8 & 15],
+		digits[unit >> 4 & 15], digits[unit & 15] };
+
+	buf_append(to, bytes_of(escape, sizeof(escape)));
+}
+
 static void put_go_escape(struct buf *to, uint32_t c)
 {
+	if (c > 0xffff) {
+		put_code_unit(to, 0xd800 + ((c - 0x10000) >> 10));
+		c = 0xdc00 + (c & 0x3ff);
+	}
 	if (c == '"' || c == '\\')
-		buf_printf(to, "\\%c", (char)c);
+		buf_append_text(to, c == '"' ? "\\\"" : "\\\\");
 	else if (c == '\n' || c == '\r' || c == '\t')
 		buf_append_text(to, c == '\n' ? "\\n" : c == '\r' ? "\\r" : "\\t");
-	else if (c > 0xffff)
-		buf_printf(to, "\\u%04x\\u%04x", 0xd800 + ((c - 0x10000) >> 10), 0xdc00 + (c & 0x3ff));
 	else
-		buf_printf(to, "\\u%04x", c);
+		put_code_unit(to, c);
 }
 
 void consul_put_string(struct buf *to, struct bytes text)

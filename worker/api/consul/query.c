@@ -27,7 +27,7 @@ struct query_pairs {
 	bool malformed;
 };
 
-static struct buf decoded;
+static _Thread_local struct buf decoded;
 
 static struct query_pairs begin_pairs(struct bytes query)
 {

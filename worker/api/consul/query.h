@@ -43,6 +43,8 @@ bool consul_is_default_tenant(struct bytes name);
 /* Refuses a request whose method is not among these (bit n: enum method n). */
 enum err consul_refuse_method(struct operation *op, enum method method, unsigned methods);
 
+/* A longer text is no duration. The head of a request cannot hold one. */
+#define CONSUL_DURATION_BYTES_MAX ((size_t)32 * 1024)
 /* Parses a duration as Go's time.ParseDuration() does: "1.5s", "-2h45m", "0". */
 bool consul_parse_duration(struct bytes text, int64_t *ns);
 
