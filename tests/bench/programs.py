@@ -74,6 +74,14 @@ def kube():
     return build_go("kube", os.path.join(ROOT, "tests/bench/kube.go"))
 
 
+def victim():
+    return build_go("victim", os.path.join(ROOT, "tests/bench/victim.go"))
+
+
+def neighbour():
+    return build_go("neighbour", os.path.join(ROOT, "tests/bench/neighbour.go"))
+
+
 @functools.cache
 def etcdload():
     """The gRPC client for single keys; None if the shared data does not have its source."""

@@ -1,0 +1,178 @@
+"""The part of the comparison in which a client that behaves, the victim, shares a node with a neighbour that does not."""
+
+import concurrent.futures
+import contextlib
+import dataclasses
+import glob
+import json
+import os
+import subprocess
+import time
+
+import programs
+import report
+from stores import Etcd, Holdfast  # first: the path of tests/common comes with it
+from usage import anonymous_mib
+
+import requests
+from consul_nodes import with_consul
+from nodes import TOKEN
+from principals import Access
+
+SECONDS = 10
+VALUE_BYTES = 1024
+SAMPLE_SECONDS = 0.1
+# The victim stands for a client on a machine of its own, which does not wait for a core of the nodes.
+VICTIM_NICENESS = -15
+
+
+@dataclasses.dataclass
+class Row:
+    text: str
+    callers: int
+    on_etcd: bool = True
+    has_rate: bool = False  # the neighbour is also measured without the victim
+    stranger: bool = False  # access control is on, and the neighbour has no token
+
+
+# In the order of the run, by the behaviours of neighbour.go. etcd would need 20 GB for the lists, which it builds in memory.
+ROWS = {
+    "resume": Row("20 watches that resume across the whole past", 20),
+    "past": Row("4 callers that read a cold past, 1,000 keys at a time", 4),
+    "list": Row("20 lists of everything, read fast", 20, on_etcd=False, has_rate=True),
+    "slow-list": Row("20 lists of everything, read a byte a second", 20, on_etcd=False),
+    "get": Row("2,000 callers that get", 2000, has_rate=True),
+    "put": Row("2,000 callers that put", 2000, has_rate=True),
+    "large-put": Row("64 callers that put 1.4 MB", 64, has_rate=True),
+    "silent": Row("20,000 silent streams without a token", 20000, on_etcd=False, stranger=True),
+    "unread": Row("20,000 unread streams without a token", 20000, on_etcd=False, stranger=True),
+    "costly": Row("8 callers with the costliest bodies, without a token", 8, on_etcd=False, stranger=True),
+    "delete": Row("a delete of all keys", 1),
+}
+
+
+def drop_cached_past(store, node):
+    for pattern in ("window/**", "state/values.*"):
+        for path in filter(os.path.isfile, glob.glob(os.path.join(store.data(node), pattern), recursive=True)):
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as f:
+                os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+class Neighbourhood:
+    """A store with its keys, each of which has one past version."""
+
+    def __init__(self, store, a):
+        self.store, self.seconds, self.user = store, a.seconds or SECONDS, ""
+        store.load(a.keys, VALUE_BYTES)
+        self.node = store.nodes_for(a.at)[0]
+        revision = requests.post(store.url(store.leader()) + "/v3/kv/range", json={"key": "AA=="}, timeout=10).json()["header"]["revision"]
+        store.load(a.keys, VALUE_BYTES)
+        prefix = "key-" if store.kind == "etcd" else "bench/"
+        self.flags = ["-url", store.url(self.node), "-prefix", prefix, "-keys", a.keys, "-revision", revision]
+        self.flags += [] if store.kind == "etcd" else ["-consul", f"http://{self.node.consul}"]
+        self.access = None
+
+    def neighbour(self, name):
+        """Returns its figures, and the most memory that the node had meanwhile."""
+        flags = [*self.flags, "-what", name, "-callers", ROWS[name].callers, "-seconds", 0 if name == "delete" else self.seconds]
+        pids, peak = self.store.pids(self.node), 0
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            run = pool.submit(subprocess.check_output, [programs.neighbour(), *map(str, flags)])
+            while not concurrent.futures.wait([run], SAMPLE_SECONDS).done:
+                peak = max(peak, anonymous_mib(pids))
+                if name == "past":
+                    drop_cached_past(self.store, self.node)
+        return json.loads(run.result()) | {"memory_mib": peak}
+
+    def victim(self, meanwhile):
+        """Returns its figures, and the result of meanwhile()."""
+        command = ["nice", "-n", str(VICTIM_NICENESS), programs.victim(), "-url", self.store.url(self.node), "-user", self.user]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as victim:
+            assert victim.stdout.readline() == "ready\n", "the victim did not start"
+            result = meanwhile()
+            return json.loads(victim.communicate()[0]), result
+
+    @contextlib.contextmanager
+    def access_control(self):
+        self.access = self.access or Access(self.node)
+        self.user = f"clients:{os.environ[TOKEN]}"
+        self.access.switch(True)
+        yield
+        self.access.switch(False)
+        self.user = ""
+
+    def measure(self, name):
+        self.store.settle()
+        figures = {}
+        if ROWS[name].has_rate and self.store.kind != "etcd":
+            figures["neighbour_alone"] = self.neighbour(name)
+            self.store.settle()
+        with self.access_control() if ROWS[name].stranger else contextlib.nullcontext():
+            figures["victim"], figures["neighbour"] = self.victim(lambda: self.neighbour(name))
+        return figures
+
+
+def measure_store(store, a):
+    with store:
+        place = Neighbourhood(store, a)
+        store.settle()
+        results = {"alone": {"victim": place.victim(lambda: time.sleep(place.seconds))[0]}}
+        print(f"{store.name}, alone: {results['alone']}")
+        for name, row in ROWS.items():
+            if name in (a.neighbour or ROWS) and (row.on_etcd or store.kind != "etcd"):
+                results[name] = place.measure(name)
+                print(f"{store.name}, {name}: {results[name]}")
+    return results
+
+
+def measure_holdfast(name, a, **options):
+    store = Holdfast(name, **options, **dict(a.option))
+    store.protect = with_consul
+    return measure_store(store, a)
+
+
+def compare(a, base, results):
+    """One run of each row goes into `results`, by the names of the stores."""
+    for workers in a.http_workers or (1, 8):
+        name = f"holdfast, {workers} HTTP worker{'s' * (workers > 1)}"
+        results[name] = measure_holdfast(name, a, http_workers=workers)
+    if base:
+        results["base"] = measure_holdfast("base", a, program=base)
+    if not a.no_etcd:
+        results["etcd"] = measure_store(Etcd(), a)
+
+
+def harm_of(figures):
+    victim, neighbour = figures["victim"], figures["neighbour"]
+    harms = [
+        victim["failed"] and f"{victim['failed']} of its requests failed ({victim['cause']})",
+        victim["missed_events"] and f"it missed {victim['missed_events']} events",
+        not victim["holds_lock"] and "it lost its lock",
+        neighbour["failed"] and f"{neighbour['failed']} of the neighbour's failed ({neighbour['cause']})",
+    ]
+    return "; ".join(filter(None, harms)) or "none"
+
+
+def cells_of(name, figures, alone_ms, on_etcd):
+    p99, neighbour = figures["victim"]["p99_ms"], figures["neighbour"]
+    return [
+        ROWS[name].text,
+        f"{p99:,.1f}",
+        f"{p99 / alone_ms:.1f}",
+        f"{p99 / on_etcd[name]['victim']['p99_ms']:.2f}" if name in on_etcd else "",
+        f"{p99 / neighbour['p99_ms']:.2f}" if ROWS[name].has_rate and neighbour["p99_ms"] else "",
+        f"{neighbour['rate'] / figures['neighbour_alone']['rate']:.2f}" if figures.get("neighbour_alone", {}).get("rate") else "",
+        f"{neighbour['memory_mib']:,.0f}",
+        harm_of(figures),
+    ]
+
+
+def table(results):
+    columns = ("the victim's p99, ms", "to its p99 alone", "to its p99 on etcd", "to the neighbour's p99", "the neighbour's rate, to its own alone")
+    tables = []
+    for store, rows in results.items():
+        alone_ms, on_etcd = rows["alone"]["victim"]["p99_ms"], {} if store == "etcd" else results.get("etcd", {})
+        lines = [report.head(store, *columns, "the node's memory, MiB", "harm"), report.row("no neighbour", f"{alone_ms:.1f}", *[""] * 6)]
+        lines += [report.row(*cells_of(name, rows[name], alone_ms, on_etcd)) for name in ROWS if name in rows]
+        tables.append("\n".join(lines))
+    return "\n\n".join(tables)
