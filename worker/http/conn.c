@@ -6,6 +6,9 @@
 
 #include "worker/http/compose.h"
 
+/* To copy more than this takes about as long as to write it. */
+#define DEFERRED_BYTES_MAX ((size_t)16 * 1024)
+
 void conn_set_deadline(struct conn *c, struct span s)
 {
 	c->deadline = instant_add(loop_now(c->server->loop), s);
@@ -15,6 +18,7 @@ void conn_become_idle(struct conn *c)
 {
 	c->phase = CONN_IDLE;
 	c->exchange.endless = false;
+	core_count_endless(c->server, &c->charge, false);
 	buf_free(&c->exchange.head);
 	c->search = (struct head_search){ 0 };
 	conn_set_deadline(c, c->server->options.idle);
@@ -39,6 +43,7 @@ void conn_free(struct conn *c)
 	conn_io_close(&c->io);
 	core_share(s, &c->shared, (struct bytes){ 0 });
 	core_charge(s, &c->charge, 0, 0, 0);
+	core_count_endless(s, &c->charge, false);
 	buf_free(&c->exchange.names);
 	buf_free(&c->exchange.head);
 	buf_free(&c->head);
@@ -57,13 +62,36 @@ bool conn_charge(struct conn *c)
 	if (c->shared != NULL && waiting == 0)
 		core_share(s, &c->shared, (struct bytes){ 0 });
 	core_charge(s, &c->charge, c->body.size + unsent, unsent, c->exchange.endless ? waiting : 0);
-	return c->exchange.endless || !core_is_full(s);
+	return c->exchange.endless || !core_lacks_room(s, c->connection.requester);
+}
+
+static bool send_at_once(struct conn *c, struct bytes head, struct bytes body)
+{
+	/* Nearly every answer leaves at once. Then there is nothing to charge. */
+	return conn_io_send(&c->io, head, body) && (conn_io_unsent(&c->io) == 0 || conn_charge(c));
+}
+
+/* The answers for thousands of connections may come together, and writing is the larger part of their cost. */
+static bool send_in_turn(struct conn *c, struct bytes head, struct bytes body)
+{
+	struct server_core *s = c->server;
+	bool good;
+
+	if (slices_enter(&c->connection.task)) {
+		good = send_at_once(c, head, body);
+		slices_leave(&s->slices);
+		return good;
+	}
+	if (head.size + body.size > DEFERRED_BYTES_MAX || core_lacks_room(s, c->connection.requester))
+		return send_at_once(c, head, body);
+	conn_io_send_later(&c->io, head, body);
+	conn_charge(c); /* there was room */
+	return true;
 }
 
 bool conn_send(struct conn *c, struct bytes head, struct bytes body)
 {
-	/* Nearly every answer leaves at once. Then there is nothing to charge. */
-	if (conn_io_send(&c->io, head, body) && (conn_io_unsent(&c->io) == 0 || conn_charge(c)))
+	if (send_in_turn(c, head, body))
 		return true;
 	conn_die(c);
 	return false;

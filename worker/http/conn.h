@@ -9,6 +9,7 @@
  * An HTTP/1.1 connection, for the files of this folder only. Each file calls only those below it:
  *
  *   server.c       listening sockets and the list of connections
+ *   shed.c         who gives way at a limit
  *   arrivals.c     connections of TLS listeners, until their handshake has ended
  *   conn_events.c  reacts to arriving bytes, a closed connection, a deadline, a stop
  *   conn_answer.c  the operations of the connection's exchange

@@ -48,6 +48,7 @@ static bool begin_pieces(struct exchange *x, const struct response *r)
 	if (x->endless) {
 		conn_set_deadline(c, s->options.silence);
 		conn_io_limit_kernel(&c->io);
+		core_count_endless(s, &c->charge, true);
 	}
 	/* server_shed() must learn of every bit of progress. */
 	conn_io_set_low(&c->io, x->endless ? SIZE_MAX : SERVER_PIECES_LOW);

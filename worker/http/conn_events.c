@@ -192,7 +192,17 @@ static void release_conn(struct connection *connection)
 	conn_work(c);
 }
 
+static void resume_conn(struct connection *connection)
+{
+	conn_work(conn_of_connection(connection));
+}
+
 /* --- the beginning and the end --- */
+
+static void drop_conn(struct connection *connection)
+{
+	on_conn_lost(conn_of_connection(connection));
+}
 
 static void free_conn(struct connection *connection)
 {
@@ -202,7 +212,9 @@ static void free_conn(struct connection *connection)
 static const struct connection_ops conn_ops = {
 	.check_timeouts = check_conn_timeouts,
 	.release = release_conn,
+	.flush = resume_conn,
 	.stop = stop_conn,
+	.drop = drop_conn,
 	.free = free_conn,
 };
 
@@ -216,10 +228,10 @@ struct conn *conn_open(
 	    (struct exchange){ .ops = &conn_exchange_ops, .service = service, .tls = tls_stream_is(stream) };
 	client_names_put(stream, &c->exchange.names);
 	c->exchange.source = source;
-	c->charge.shed = shed_conn;
-	conn_become_idle(c);
-	conn_io_open(&c->io, s->loop, stream, &io_events, c, &s->traffic);
 	core_add(s, &c->connection, &conn_ops, &source);
+	c->charge = (struct charge){ .requester = c->connection.requester, .shed = shed_conn };
+	conn_become_idle(c);
+	conn_io_open(&c->io, &c->connection.task, stream, &io_events, c, &s->traffic);
 	return c;
 }
 

@@ -69,7 +69,8 @@ static void begin_request(struct conn *c, struct bytes in, size_t head_size)
 		    bytes_text(refusal_large_body(c->framing.body_bytes, c->body_max, c->body_option)));
 		return;
 	}
-	if (s->paused && !s->handlers->passes(s->arg, &c->exchange, q)) {
+	if (core_pauses(s, &c->connection, c->framing.body_bytes) &&
+	    !s->handlers->passes(s->arg, &c->exchange, q)) {
 		hold_conn(c);
 		return;
 	}
@@ -215,7 +216,9 @@ void conn_refuse_body(struct conn *c, enum err e, const char *text)
 
 static bool take_body(struct conn *c)
 {
-	if (c->server->paused || (c->server->resting && has_large_body(c))) {
+	uint64_t size = c->framing.chunked ? c->body_max : c->framing.body_bytes;
+
+	if (core_pauses(c->server, &c->connection, size) || (c->server->resting && has_large_body(c))) {
 		hold_conn(c);
 		return false;
 	}
@@ -275,6 +278,23 @@ static bool parse_input(struct conn *c)
 	return false;
 }
 
+/* A client may pipeline thousands of requests that are answered at once. Those that exceed its slice wait for the next. */
+static void parse_in_turn(struct conn *c)
+{
+	struct slices *slices = &c->server->slices;
+
+	if (!slices_enter(&c->connection.task)) {
+		slices_defer(&c->connection.task);
+		return;
+	}
+	while (parse_input(c))
+		if (c->phase == CONN_IDLE && conn_io_input(&c->io).size > 0 && slices_is_over(slices)) {
+			slices_defer(&c->connection.task);
+			break;
+		}
+	slices_leave(slices);
+}
+
 /* An answer that is given within parse_input() calls this function again. The inner call returns at once, and the outer
  * loop takes the next request, so pipelined requests don't deepen the stack. */
 void conn_work(struct conn *c)
@@ -282,8 +302,11 @@ void conn_work(struct conn *c)
 	if (c->working)
 		return;
 	c->working = true;
-	while (parse_input(c))
-		;
+	if (conn_io_input(&c->io).size > 0)
+		parse_in_turn(c);
+	else
+		while (parse_input(c))
+			;
 	c->working = false;
 	if (c->phase == CONN_DEAD)
 		conn_free(c);

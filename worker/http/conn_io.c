@@ -26,12 +26,18 @@ _Static_assert(INBOX_ROOM_BYTES >= BYTE_STREAM_READ_LEAST, "a stream needs this 
 /* A client's machine is gone when it has ignored this many probes or retransmissions. */
 #define UNANSWERED_TRIES 3
 
+/* Returns the operations that there is a use for: enum byte_stream_event. */
+static unsigned wanted_operations(const struct conn_io *io)
+{
+	bool reads = !io->held && !io->full && !io->at_end, writes = conn_io_unsent(io) > 0;
+
+	return (reads ? STREAM_READ : 0u) | (writes ? STREAM_WRITE : 0u);
+}
+
 /* Call it after each operation on the stream, which may change the events that the stream waits for. */
 static void watch_stream(struct conn_io *io)
 {
-	bool reads = !io->held && !io->full && !io->at_end, writes = conn_io_unsent(io) > 0;
-	unsigned events =
-	    byte_stream_wants(io->stream, (reads ? STREAM_READ : 0u) | (writes ? STREAM_WRITE : 0u));
+	unsigned events = byte_stream_wants(io->stream, wanted_operations(io) & ~io->unwatched);
 
 	if (events == io->watched)
 		return;
@@ -101,14 +107,53 @@ static void write_output(struct conn_io *io)
 		io->events->sent(io->arg);
 }
 
+static void perform_operation(struct conn_io *io, unsigned operation)
+{
+	if (operation == STREAM_WRITE)
+		write_output(io);
+	else
+		read_input(io);
+}
+
+/* To stop watching takes two system calls. Most operations have their turn before their event comes a second time. */
+static void defer_operation(struct conn_io *io, unsigned operation)
+{
+	io->unwatched |= io->deferred & operation;
+	io->deferred |= operation;
+	watch_stream(io);
+	slices_defer(&io->task);
+}
+
+static void perform_deferred(void *arg)
+{
+	struct conn_io *io = arg;
+	unsigned operation = (io->deferred & STREAM_WRITE) != 0 ? STREAM_WRITE : STREAM_READ;
+
+	io->deferred &= ~operation;
+	io->unwatched &= ~operation;
+	if (io->deferred != 0)
+		slices_defer(&io->task);
+	if ((wanted_operations(io) & operation) != 0)
+		perform_operation(io, operation);
+}
+
 /* With a stream such as TLS, writing may have to wait for input, and reading for output. Each event causes one
  * operation. If the other one is possible too, the event comes again. */
 static void on_stream_event(struct conn_io *io, unsigned event)
 {
-	if (conn_io_unsent(io) > 0 && byte_stream_wants(io->stream, STREAM_WRITE) == event)
-		write_output(io);
-	else
-		read_input(io);
+	bool writes = conn_io_unsent(io) > 0 && byte_stream_wants(io->stream, STREAM_WRITE) == event;
+	unsigned operation = writes ? STREAM_WRITE : STREAM_READ;
+	struct slices *slices = io->task.slices;
+
+	/* The event is that of a read, if the write is not watched for. */
+	if ((io->unwatched & STREAM_WRITE) != 0)
+		operation = STREAM_READ;
+	if (slices_enter(&io->task)) {
+		perform_operation(io, operation);
+		slices_leave(slices);
+	} else {
+		defer_operation(io, operation);
+	}
 }
 
 static void on_stream_readable(void *arg)
@@ -121,18 +166,22 @@ static void on_stream_writable(void *arg)
 	on_stream_event(arg, STREAM_WRITE);
 }
 
-void conn_io_open(struct conn_io *io, struct loop *l, struct byte_stream *stream,
+void conn_io_open(struct conn_io *io, const struct slice_task *like, struct byte_stream *stream,
     const struct conn_io_events *events, void *arg, struct conn_io_traffic *traffic)
 {
 	*io = (struct conn_io){ .stream = stream, .events = events, .arg = arg, .traffic = traffic };
 	io->out = evbuffer_new();
-	io->watch = loop_io_new(l, stream->fd, on_stream_readable, on_stream_writable, io);
+	io->task = (struct slice_task){
+		.slices = like->slices, .client = like->client, .run = perform_deferred, .arg = io
+	};
+	io->watch = loop_io_new(like->slices->loop, stream->fd, on_stream_readable, on_stream_writable, io);
 	io->watched = STREAM_READ;
 	watch_stream(io);
 }
 
 void conn_io_close(struct conn_io *io)
 {
+	slices_withdraw(&io->task);
 	loop_io_free(io->watch);
 	byte_stream_close(io->stream);
 	inbox_drop(&io->in, io->in.size);
@@ -282,6 +331,21 @@ bool conn_io_send(struct conn_io *io, struct bytes head, struct bytes body)
 	if (!waits)
 		watch_stream(io);
 	return true;
+}
+
+void conn_io_send_later(struct conn_io *io, struct bytes head, struct bytes body)
+{
+	bool waits = conn_io_unsent(io) > 0;
+	size_t sent = 0;
+
+	io->traffic->sent += head.size + body.size;
+	io->given += head.size + body.size;
+	queue_from(io, head, &sent);
+	queue_from(io, body, &sent);
+	if (waits)
+		return;
+	io->unwatched |= STREAM_WRITE;
+	defer_operation(io, STREAM_WRITE);
 }
 
 size_t conn_io_unsent(const struct conn_io *io)

@@ -5,10 +5,12 @@
 #include "common/net/byte_stream.h"
 #include "common/os/loop.h"
 #include "worker/http/inbox.h"
+#include "worker/http/slices.h"
 
 /*
  * Buffered input and output of one connection. The input buffer is bounded. The output buffer holds the bytes that the
- * kernel has not taken yet. This layer knows nothing of HTTP, and reports to its owner by events.
+ * kernel has not taken yet. This layer knows nothing of HTTP, and reports to its owner by events. When its client has
+ * used up its slice of the loop, reading and writing wait for the next one.
  */
 struct evbuffer;
 
@@ -47,6 +49,9 @@ struct conn_io {
 	void *arg;
 	struct conn_io_traffic *traffic;
 	unsigned watched; /* enum byte_stream_event: the events that the loop watches */
+	struct slice_task task;
+	unsigned deferred; /* enum byte_stream_event: the operations that wait for `task` */
+	unsigned unwatched; /* those of them for which the loop does not watch the stream meanwhile */
 	size_t low; /* see conn_io_set_low() */
 	uint64_t given; /* bytes passed to conn_io_send() so far */
 	bool secret; /* set by the owner: copies of the output are wiped after use */
@@ -55,8 +60,9 @@ struct conn_io {
 	bool at_end; /* the client has closed its sending side */
 };
 
-/* Takes over the stream and borrows the rest. The owner may call conn_io_close() from within an event. */
-void conn_io_open(struct conn_io *io, struct loop *l, struct byte_stream *stream,
+/* Takes over the stream and borrows the rest. `like` is any task of the same client. The owner may call conn_io_close() from within
+ * an event. */
+void conn_io_open(struct conn_io *io, const struct slice_task *like, struct byte_stream *stream,
     const struct conn_io_events *events, void *arg, struct conn_io_traffic *traffic);
 void conn_io_close(struct conn_io *io);
 /* Gives up the stream. Only conn_io_preload() and conn_io_close() may follow. */
@@ -79,6 +85,8 @@ void conn_io_acknowledge(struct conn_io *io);
 /* Sends both. Copies and queues the bytes that the kernel does not take at once. False when the connection is
  * broken. */
 bool conn_io_send(struct conn_io *io, struct bytes head, struct bytes body);
+/* Copies both, and sends them in the client's next slice. */
+void conn_io_send_later(struct conn_io *io, struct bytes head, struct bytes body);
 size_t conn_io_unsent(const struct conn_io *io);
 /* sent() is called when at most this many bytes are unsent. 0, the initial value: when all have been sent. */
 void conn_io_set_low(struct conn_io *io, size_t unsent);

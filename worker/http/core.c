@@ -3,10 +3,40 @@
 #define COSTLY_MS 5
 #define REST_MS 2
 
+/* A client with less than the first part of buffered_max may overdraw that by the second part. */
+#define MODEST_PART 16
+#define OVERDRAFT_PART 8
+
+/* What one client, and what all, may begin during a pause. A request counts with its body and PASSED_HEAD_BYTES. */
+#define PASSED_CLIENT_BYTES_MAX ((size_t)16 * 1024)
+#define PASSED_BYTES_MAX ((size_t)4 * 1024 * 1024)
+#define PASSED_HEAD_BYTES 256
+
+static void resume_connection(void *arg)
+{
+	struct connection *c = arg;
+	bool released = c->released;
+
+	c->released = false;
+	if (released && !c->server->paused) {
+		c->ops->release(c);
+		return;
+	}
+	if (released)
+		core_hold(c->server, c);
+	c->ops->flush(c);
+}
+
 void core_add(struct server_core *s, struct connection *c, const struct connection_ops *ops,
     const struct source *source)
 {
 	c->ops = ops;
+	c->server = s;
+	c->requester = requester_ref(&s->requesters, source);
+	c->task = (struct slice_task){
+		.slices = &s->slices, .client = &c->requester->time, .run = resume_connection, .arg = c
+	};
+	shares_set(&s->connections, &c->requester->connections, &c->place, 1);
 	sources_add(&s->sources, source);
 	TAILQ_INSERT_TAIL(&s->conns, c, link);
 	s->count++;
@@ -16,6 +46,9 @@ void core_remove(struct server_core *s, struct connection *c, const struct sourc
 {
 	core_unhold(s, c);
 	core_withdraw_flush(s, c);
+	slices_withdraw(&c->task);
+	shares_set(&s->connections, NULL, &c->place, 0);
+	requester_unref(&s->requesters, c->requester, &s->slices);
 	TAILQ_REMOVE(&s->conns, c, link);
 	sources_remove(&s->sources, source);
 	s->count--;
@@ -41,6 +74,37 @@ void core_unhold(struct server_core *s, struct connection *c)
 	c->held = false;
 }
 
+void core_release(struct server_core *s, struct connection *c)
+{
+	core_unhold(s, c);
+	if (slices_enter(&c->task)) {
+		c->ops->release(c);
+		slices_leave(&s->slices);
+	} else {
+		c->released = true;
+		slices_defer(&c->task);
+	}
+}
+
+bool core_pauses(struct server_core *s, struct connection *c, uint64_t body_bytes)
+{
+	struct requester *r = c->requester;
+	uint64_t bytes = PASSED_HEAD_BYTES + body_bytes;
+
+	if (!s->paused)
+		return false;
+	if (r->pause != s->pauses) {
+		r->pause = s->pauses;
+		r->passed = 0;
+	}
+	if (r->connections.amount == s->connections.total || r->passed + bytes > PASSED_CLIENT_BYTES_MAX ||
+	    s->passed + bytes > PASSED_BYTES_MAX)
+		return true;
+	r->passed += (size_t)bytes;
+	s->passed += (size_t)bytes;
+	return false;
+}
+
 void core_ask_flush(struct server_core *s, struct connection *c)
 {
 	if (c->unflushed)
@@ -62,30 +126,46 @@ void core_withdraw_flush(struct server_core *s, struct connection *c)
 
 static void set_backlog(struct server_core *s, struct charge *c, size_t bytes)
 {
-	bool has_read = bytes < c->backlog;
+	bool has_read = bytes < c->backlog.amount;
 
 	if (has_read)
 		TAILQ_REMOVE(&s->backlogged, c, in_backlog);
-	if (bytes > 0 && (has_read || c->backlog == 0)) {
+	if (c->backlog.amount == 0)
+		c->backlog_begun = loop_now(s->loop);
+	if (bytes > 0 && (has_read || c->backlog.amount == 0)) {
 		TAILQ_INSERT_TAIL(&s->backlogged, c, in_backlog);
 		c->backlog_moved = loop_now(s->loop);
 	}
-	s->backlog = s->backlog - c->backlog + bytes;
-	c->backlog = bytes;
+	shares_set(&s->backlog, &c->requester->backlog, &c->backlog, bytes);
 }
 
 void core_charge(struct server_core *s, struct charge *c, size_t buffered, size_t unsent, size_t backlog)
 {
-	set_backlog(s, c, backlog);
+	if (backlog != c->backlog.amount)
+		set_backlog(s, c, backlog);
 	s->unsent = s->unsent - c->unsent + unsent;
 	c->unsent = unsent;
 	s->buffered = s->buffered - c->buffered + buffered;
+	c->requester->buffered = c->requester->buffered - c->buffered + buffered;
 	c->buffered = buffered;
 }
 
-bool core_is_full(const struct server_core *s)
+void core_count_endless(struct server_core *s, struct charge *c, bool endless)
 {
-	return s->buffered > s->options.buffered_max;
+	s->endless = s->endless - c->endless + endless;
+	c->requester->endless = c->requester->endless - c->endless + endless;
+	c->endless = endless;
+}
+
+bool core_lacks_room(const struct server_core *s, const struct requester *r)
+{
+	size_t most = s->options.buffered_max;
+
+	if (s->buffered <= most)
+		return false;
+	/* Shared bodies belong to no client, so a lone one would look modest beside its own. */
+	return r->buffered >= most / MODEST_PART || r->connections.amount == s->connections.total ||
+	       s->buffered > most + most / OVERDRAFT_PART;
 }
 
 void core_share(struct server_core *s, struct shared_body **shared, struct bytes body)

@@ -5,6 +5,7 @@
 
 #include "worker/http/conn_io.h"
 #include "worker/http/pace.h"
+#include "worker/http/requesters.h"
 #include "worker/http/server.h"
 #include "worker/http/shared_body.h"
 
@@ -23,8 +24,13 @@
 /* A member of struct conn and of struct http2. */
 struct connection {
 	const struct connection_ops *ops;
+	struct server_core *server;
+	struct requester *requester;
+	struct holding place; /* in the server's `connections`, unless it was dropped */
+	struct slice_task task; /* calls release() or flush() */
 	TAILQ_ENTRY(connection) link, in_held, in_unflushed;
 	bool held, unflushed; /* it is on these lists */
+	bool released; /* it has left `held`, and its task is to call release() */
 };
 
 /* Each operation may free its connection, but no other. */
@@ -33,20 +39,26 @@ struct connection_ops {
 	void (*check_timeouts)(struct connection *c);
 	/* Continues after core_hold(). */
 	void (*release)(struct connection *c);
-	/* Called after core_ask_flush(). May be NULL if the connection never asks. */
+	/* Called after core_ask_flush(), or when its `task` has its turn. */
 	void (*flush)(struct connection *c);
 	/* The server accepts no more connections. May be NULL. */
 	void (*drain)(struct connection *c);
 	/* Closes the connection now if it is idle, otherwise after its answers. */
 	void (*stop)(struct connection *c);
+	/* Ends the connection as if it were broken. */
+	void (*drop)(struct connection *c);
 	/* Calls no handler except empty(). */
 	void (*free)(struct connection *c);
 };
 
 /* What a connection or a stream has added to the totals of the same names in struct server_core. */
 struct charge {
-	size_t buffered, unsent, backlog;
+	struct requester *requester; /* of its connection */
+	size_t buffered, unsent;
+	bool endless;
+	struct holding backlog;
 	TAILQ_ENTRY(charge) in_backlog; /* while the backlog is not 0 */
+	struct instant backlog_begun;
 	struct instant backlog_moved; /* when it began, or last became smaller */
 	void (*shed)(struct charge *c); /* cuts the client off, which must end the backlog */
 };
@@ -63,18 +75,24 @@ struct server_core {
 	size_t count, unflushed_count;
 	struct loop_batch *flush;
 	bool turn_again; /* a flush has called a handler, which may have left work for the end of a turn */
+	struct slices slices;
+	struct requester *requesters;
+	struct shares connections; /* each counts 1 */
+	size_t endless; /* the number of endless exchanges */
 	struct sources sources; /* counts the arriving connections, too */
 	size_t arriving; /* connections whose TLS handshake has not ended; not in `conns` or `count` */
 	size_t buffered; /* bytes of incomplete bodies and unsent answers, of all connections */
 	size_t unsent; /* the answers' part of `buffered` */
 	struct shared_bodies shared; /* their bytes are a part of `buffered` and of `unsent` */
-	size_t backlog; /* unsent bytes of endless exchanges; no part of `buffered` */
+	struct shares backlog; /* unsent bytes of endless exchanges; no part of `buffered` */
 	TAILQ_HEAD(, charge) backlogged; /* the one whose client has read last is last */
-	uint64_t cut_off; /* see struct server_traffic */
+	uint64_t cut_off, displaced; /* see struct server_traffic */
 	struct server_http2 http2;
 	struct conn_io_traffic traffic;
 	struct span sweep_every; /* how often check_timeouts() is called for each connection */
 	bool paused, stopping;
+	uint64_t pauses; /* so far */
+	size_t passed; /* bytes of requests that all clients have begun during this pause */
 	bool resting; /* after a costly body: large ones wait in `held` until `rest` fires */
 	struct loop_timer *rest;
 	struct buf head; /* server_set_head() */
@@ -99,14 +117,20 @@ void core_report_empty(struct server_core *s);
 /* Asks for one call of release() when the server neither pauses nor rests. */
 void core_hold(struct server_core *s, struct connection *c);
 void core_unhold(struct server_core *s, struct connection *c);
+/* Takes the connection off `held`, and calls release() in its client's turn. */
+void core_release(struct server_core *s, struct connection *c);
+/* Must a request with a body of this size wait for the end of a pause? Beside another client, each may begin a few small ones. */
+bool core_pauses(struct server_core *s, struct connection *c, uint64_t body_bytes);
 /* Asks for one call of flush() at the end of this turn. */
 void core_ask_flush(struct server_core *s, struct connection *c);
 void core_withdraw_flush(struct server_core *s, struct connection *c);
 
 /* Sets a charge. `unsent` is a part of `buffered`. Set all to 0 before the charge is freed. */
 void core_charge(struct server_core *s, struct charge *c, size_t buffered, size_t unsent, size_t backlog);
-/* Do all connections together hold more than their limit? */
-bool core_is_full(const struct server_core *s);
+/* Says whether the charge is that of an endless exchange. Set false before it is freed. */
+void core_count_endless(struct server_core *s, struct charge *c, bool endless);
+/* Do all connections together hold more than their limit? A client that holds little may overdraw it. */
+bool core_lacks_room(const struct server_core *s, const struct requester *r);
 /* Makes *shared this body, or NULL if it is empty. */
 void core_share(struct server_core *s, struct shared_body **shared, struct bytes body);
 

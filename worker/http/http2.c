@@ -12,6 +12,9 @@
 /* The most system calls of one flush, before other connections have their turn. */
 #define FLUSH_WRITES_MAX 8
 
+/* The most SETTINGS frames in one call of the library, which visits every stream for each. */
+#define READ_SETTINGS_MAX 2
+
 /* The memory of a frame in the library's queue. */
 #define QUEUED_FRAME_BYTES ((size_t)256)
 
@@ -65,9 +68,17 @@ static size_t preview_frame(struct http2 *c, uint8_t *header)
 /* Sees the header of each frame before the library does. Returns the input that the library may have. */
 static struct bytes preview_frames(struct http2 *c, struct bytes in)
 {
-	while (c->previewed + HTTP2_FRAME_HEADER_BYTES <= in.size)
-		c->previewed +=
-		    HTTP2_FRAME_HEADER_BYTES + preview_frame(c, (uint8_t *)(uintptr_t)in.data + c->previewed);
+	unsigned settings = 0;
+
+	while (c->previewed + HTTP2_FRAME_HEADER_BYTES <= in.size) {
+		uint8_t *header = (uint8_t *)(uintptr_t)in.data + c->previewed;
+
+		if (header[FRAME_TYPE_AT] == NGHTTP2_SETTINGS && ++settings > READ_SETTINGS_MAX) {
+			c->unread = true;
+			break;
+		}
+		c->previewed += HTTP2_FRAME_HEADER_BYTES + preview_frame(c, header);
+	}
 	return bytes_of(in.data, MIN(c->previewed, in.size));
 }
 
@@ -160,7 +171,7 @@ static void write_frames(struct http2 *c)
 	for (int writes = 0; c->phase != HTTP2_DEAD && conn_io_unsent(&c->io) == 0 && !c->shut; writes++) {
 		bool good;
 
-		if (writes == FLUSH_WRITES_MAX) {
+		if (writes == FLUSH_WRITES_MAX || (writes > 0 && slices_is_over(&c->server->slices))) {
 			ask_http2_flush(c);
 			return;
 		}
@@ -238,33 +249,36 @@ static void flush_http2(struct connection *connection)
 	struct http2 *c = http2_of(connection);
 	struct server_core *s = c->server;
 
-	if (c->unread)
+	if (c->unread && !c->io.held)
 		read_frames(c);
 	s->turn_again |= http2_work(c);
 	core_withdraw_flush(s, connection); /* what has asked for another flush is written now */
+	http2_session_widen(c);
 	write_frames(c);
 	s->turn_again |= http2_work(c);
 	if (c->phase != HTTP2_DEAD) {
 		charge_http2(c);
 		close_if_done(c);
 	}
-	if (c->phase != HTTP2_DEAD && core_is_full(s))
+	if (c->phase != HTTP2_DEAD && core_lacks_room(s, connection->requester))
 		drop_new_output(c);
 	c->settled = c->buffered;
 	c->flushes++;
 	if (c->phase == HTTP2_DEAD) {
 		s->turn_again |= http2_work(c);
 		free_http2(connection);
-	} else if (c->unread)
+	} else if (c->unread || c->io.held)
 		ask_http2_flush(c);
 }
 
 static void check_http2_timeouts(struct connection *connection)
 {
 	struct http2 *c = http2_of(connection);
+	uint32_t streams_max = c->streams_max;
 
 	http2_check_timeouts(c);
-	if (!TAILQ_EMPTY(&c->due))
+	http2_session_widen(c);
+	if (!TAILQ_EMPTY(&c->due) || c->streams_max != streams_max)
 		ask_http2_flush(c);
 }
 
@@ -299,6 +313,11 @@ static void stop_http2(struct connection *connection)
 	http2_go_away(c);
 }
 
+static void drop_http2(struct connection *connection)
+{
+	on_http2_lost(http2_of(connection));
+}
+
 static void shed_http2(struct charge *charge)
 {
 	http2_cut_off((struct http2 *)((char *)charge - offsetof(struct http2, charge)));
@@ -319,6 +338,7 @@ static struct http2 *new_http2(
 		.flush = flush_http2,
 		.drain = drain_http2,
 		.stop = stop_http2,
+		.drop = drop_http2,
 		.free = free_http2,
 	};
 	struct http2 *c = xcalloc(1, sizeof(*c));
@@ -333,13 +353,13 @@ static struct http2 *new_http2(
 	TAILQ_INIT(&c->streams);
 	TAILQ_INIT(&c->due);
 	TAILQ_INIT(&c->waiting);
-	c->charge.shed = shed_http2;
+	core_add(s, &c->connection, &ops, &source);
+	c->charge = (struct charge){ .requester = c->connection.requester, .shed = shed_http2 };
 	c->deadline = INSTANT_NEVER;
 	c->active = c->probed = c->budget_filled = loop_now(s->loop);
-	conn_io_open(&c->io, s->loop, stream, &events, c, &s->traffic);
+	conn_io_open(&c->io, &c->connection.task, stream, &events, c, &s->traffic);
 	c->previewed = NGHTTP2_CLIENT_MAGIC_LEN;
 	http2_session_open(c);
-	core_add(s, &c->connection, &ops, &source);
 	s->http2.connections++;
 	if (s->stopping)
 		drain_http2(&c->connection);

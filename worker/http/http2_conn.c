@@ -2,14 +2,14 @@
 
 #include "worker/http/http2_conn.h"
 
-/* Enough to open all streams and to cancel them, four times in a row. */
-#define BUDGET_MOST (HTTP2_FRAME_COST * 8 * SERVER_STREAMS_MAX)
+/* Enough to open a stream and to cancel it, four times in a row. */
+#define BUDGET_EACH_STREAM (HTTP2_FRAME_COST * 8)
 
 /* A thousand frames a second. */
 #define BUDGET_EACH_MS HTTP2_FRAME_COST
 
 /* A stream has at most a head, trailers, a window update and a reset in the library's queue. */
-#define QUEUED_FRAMES_MAX ((size_t)4 * SERVER_STREAMS_MAX)
+#define QUEUED_FRAMES_EACH_STREAM ((size_t)4)
 
 /* The credit that finished streams have left unused must not add up for ever. */
 #define BODY_CREDIT_MAX ((size_t)HTTP2_STREAM_WINDOW * SERVER_STREAMS_MAX)
@@ -77,8 +77,8 @@ void http2_check_budget(struct http2 *c)
 	c->budget += ms * BUDGET_EACH_MS;
 	if (c->budget > 0)
 		c->budget = 0;
-	if (c->budget >= -BUDGET_MOST &&
-	    nghttp2_session_get_outbound_queue_size(c->session) <= QUEUED_FRAMES_MAX)
+	if (c->budget >= -BUDGET_EACH_STREAM * c->streams_max &&
+	    nghttp2_session_get_outbound_queue_size(c->session) <= QUEUED_FRAMES_EACH_STREAM * c->streams_max)
 		return;
 	c->server->http2.floods++;
 	http2_must(nghttp2_session_terminate_session(c->session, NGHTTP2_ENHANCE_YOUR_CALM));

@@ -103,6 +103,8 @@ struct http2 {
 	struct http2_streams streams;
 	struct http2_streams due; /* those that http2_work() must look at */
 	struct http2_streams waiting; /* for the end of a pause or a rest */
+	size_t endless; /* the number of its endless exchanges */
+	uint32_t streams_max; /* as last announced */
 	bool working; /* http2_work() is running, further up the stack */
 
 	size_t uncredited; /* bytes of bodies that still take up the connection's window */
@@ -143,10 +145,12 @@ void http2_check_timeouts(struct http2 *c);
 
 /* Makes c->session, and queues the server's settings. */
 void http2_session_open(struct http2 *c);
+/* Raises the limit of streams if endless exchanges take much of it. */
+void http2_session_widen(struct http2 *c);
 
 /* --- http2_request.c --- */
 
-/* Does what is due on the streams. Returns true if it may have called a handler. */
+/* Does what is due on the streams, as far as the client's slice allows; the rest is left to a flush. Returns true if it may have called a handler. */
 bool http2_work(struct http2 *c);
 
 /* --- http2_answer.c --- */

@@ -59,6 +59,9 @@ static bool check_stream_timeouts(struct http2 *c)
 	bool finite = false;
 
 	TAILQ_FOREACH (st, &c->streams, link) {
+		/* An exchange may have become endless without any event on its stream. */
+		if (st->exchange.endless != st->charge.endless)
+			http2_stream_charge(st);
 		if (st->phase == HTTP2_RECEIVING_BODY)
 			check_body_pace(st);
 		else if (st->phase == HTTP2_ANSWER_SENT &&

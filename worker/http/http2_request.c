@@ -143,11 +143,12 @@ static void give_http2_request(struct http2_stream *st)
 
 static bool must_wait(const struct http2_stream *st)
 {
-	const struct server_core *s = st->conn->server;
+	struct server_core *s = st->conn->server;
 
 	if (s->resting && st->ended && may_be_large(st))
 		return true;
-	return s->paused && !s->handlers->passes(s->arg, &st->exchange, request_of_stream(st));
+	return core_pauses(s, &st->conn->connection, expected_bytes(st)) &&
+	       !s->handlers->passes(s->arg, &st->exchange, request_of_stream(st));
 }
 
 static void ask_for_body(struct http2_stream *st)
@@ -169,7 +170,7 @@ static void advance_request(struct http2_stream *st)
 	if (!waits && (st->ended || st->exchange.streamed)) {
 		ask_for_body(st);
 		give_http2_request(st);
-	} else if (core_is_full(s)) {
+	} else if (core_lacks_room(s, st->charge.requester)) {
 		refuse_http2(st, ERR_BUSY, refusal_full(s));
 	} else if (waits) {
 		wait_for_release(st);
@@ -203,9 +204,9 @@ static void advance_streamed(struct http2_stream *st)
 	}
 	if (st->body.size == 0 && st->ended == st->end_reported)
 		return;
-	if (!st->held && !s->paused)
+	if (!st->held && !core_pauses(s, &st->conn->connection, st->body.size))
 		give_body_piece(st);
-	else if (st->body.size > 0 && (core_is_full(s) || has_used_its_share(st)))
+	else if (st->body.size > 0 && (core_lacks_room(s, st->charge.requester) || has_used_its_share(st)))
 		http2_stream_reset(st, NGHTTP2_ENHANCE_YOUR_CALM);
 	else if (!st->held)
 		wait_for_release(st);
@@ -264,6 +265,25 @@ static void credit_connection(struct http2 *c)
 	c->uncredited = 0;
 }
 
+/* A dead connection is freed at the next flush, so nothing of it can wait. */
+static bool must_yield(const struct http2_stream *st)
+{
+	bool has_input = st->phase <= HTTP2_RECEIVING_BODY || (st->body.size > 0 && !st->held);
+
+	return has_input && st->conn->phase != HTTP2_DEAD && slices_is_over(&st->conn->server->slices);
+}
+
+/* No more is read while input waits, because its bytes are not charged yet. */
+static void leave_rest_due(struct http2 *c)
+{
+	bool has_rest = !TAILQ_EMPTY(&c->due);
+
+	if (has_rest != c->io.held)
+		conn_io_hold(&c->io, has_rest);
+	if (has_rest)
+		core_ask_flush(c->server, &c->connection);
+}
+
 bool http2_work(struct http2 *c)
 {
 	struct http2_stream *st;
@@ -273,11 +293,13 @@ bool http2_work(struct http2 *c)
 		return false;
 	c->working = true;
 	credit_connection(c);
-	while ((st = TAILQ_FIRST(&c->due)) != NULL) {
+	for (bool first = true; (st = TAILQ_FIRST(&c->due)) != NULL && (first || !must_yield(st));
+	     first = false) {
 		calls |= st->given || st->phase < HTTP2_AWAITING_ANSWER;
 		http2_stream_queue(st, NULL);
 		work_on_stream(st);
 	}
+	leave_rest_due(c);
 	c->working = false;
 	return calls;
 }

@@ -15,7 +15,7 @@
 #define DECODED_FIELD_BYTES ((size_t)32)
 
 /* The library visits every stream for a SETTINGS frame. */
-#define SETTINGS_COST (HTTP2_FRAME_COST * 128)
+#define SETTINGS_COST_EACH_STREAM (HTTP2_FRAME_COST / 32)
 
 /* A client may answer each frame of an answer with a ping and two window updates. It has also sent the request. */
 #define SENT_FRAME_REFUND (HTTP2_FRAME_COST * 8)
@@ -63,8 +63,11 @@ static struct http2_stream *find_http2_stream(const struct http2 *c, int32_t id)
 /* The library does not report the frames that it ignores. They cost only their bytes. */
 static int on_frame_begun(nghttp2_session *session, const nghttp2_frame_hd *frame, void *arg)
 {
+	struct http2 *c = arg;
+
 	(void)session;
-	http2_spend(arg, frame->type == NGHTTP2_SETTINGS ? SETTINGS_COST : HTTP2_FRAME_COST);
+	http2_spend(c,
+	    frame->type == NGHTTP2_SETTINGS ? SETTINGS_COST_EACH_STREAM * c->streams_max : HTTP2_FRAME_COST);
 	return 0;
 }
 
@@ -97,8 +100,10 @@ static int on_field(nghttp2_session *session, const nghttp2_frame *frame, const 
 	else if (st != NULL)
 		http2_head_add_trailer(&st->head, bytes_of(name, name_size), bytes_of(value, value_size));
 	c->decoded += name_size + value_size + DECODED_FIELD_BYTES;
-	c->unread = c->decoded > DECODED_BYTES_MAX;
-	return c->unread ? NGHTTP2_ERR_PAUSE : 0;
+	if (c->decoded <= DECODED_BYTES_MAX)
+		return 0;
+	c->unread = true;
+	return NGHTTP2_ERR_PAUSE;
 }
 
 static int on_data(
@@ -272,6 +277,7 @@ void http2_session_open(struct http2 *c)
 	nghttp2_session_callbacks *callbacks = new_callbacks();
 	nghttp2_option *options = new_session_options();
 
+	c->streams_max = SERVER_STREAMS_MAX;
 	http2_must(nghttp2_session_server_new3(&c->session, callbacks, c, options, &memory));
 	nghttp2_session_callbacks_del(callbacks);
 	nghttp2_option_del(options);
@@ -279,4 +285,15 @@ void http2_session_open(struct http2 *c)
 	    c->session, NGHTTP2_FLAG_NONE, settings, sizeof(settings) / sizeof(settings[0])));
 	http2_must(
 	    nghttp2_session_set_local_window_size(c->session, NGHTTP2_FLAG_NONE, 0, HTTP2_CONNECTION_WINDOW));
+}
+
+/* The limit never falls again: streams that are on their way would be refused. */
+void http2_session_widen(struct http2 *c)
+{
+	nghttp2_settings_entry limit = { NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, 0 };
+
+	if (c->endless + SERVER_STREAMS_MAX / 2 <= c->streams_max || c->phase != HTTP2_OPEN)
+		return;
+	limit.value = c->streams_max = (uint32_t)c->endless + SERVER_STREAMS_MAX;
+	http2_must(nghttp2_submit_settings(c->session, NGHTTP2_FLAG_NONE, &limit, 1));
 }

@@ -26,9 +26,10 @@ struct http2_stream *http2_stream_new(struct http2 *c, int32_t id)
 {
 	struct http2_stream *st = xmalloc(sizeof(*st));
 
-	*st = (struct http2_stream){
-		.exchange = c->model, .conn = c, .id = id, .charge.shed = shed_http2_stream
-	};
+	*st = (struct http2_stream){ .exchange = c->model,
+		.conn = c,
+		.id = id,
+		.charge = { .requester = c->connection.requester, .shed = shed_http2_stream } };
 	TAILQ_INSERT_TAIL(&c->streams, st, link);
 	c->server->http2.streams++;
 	return st;
@@ -42,6 +43,14 @@ static void set_stream_charge(struct http2_stream *st, size_t buffered, size_t u
 	core_charge(c->server, &st->charge, buffered, unsent, backlog);
 }
 
+static void count_endless_stream(struct http2_stream *st, bool endless)
+{
+	if (endless == st->charge.endless)
+		return;
+	st->conn->endless = st->conn->endless - st->charge.endless + endless;
+	core_count_endless(st->conn->server, &st->charge, endless);
+}
+
 void http2_stream_free(struct http2_stream *st)
 {
 	struct http2 *c = st->conn;
@@ -49,6 +58,7 @@ void http2_stream_free(struct http2_stream *st)
 	http2_stream_release_input(st);
 	http2_stream_release_output(st);
 	set_stream_charge(st, 0, 0, 0);
+	count_endless_stream(st, false);
 	buf_free(&st->trailers);
 	buf_free(&st->exchange.head);
 	http2_stream_queue(st, NULL);
@@ -118,6 +128,7 @@ void http2_stream_charge(struct http2_stream *st)
 	size_t own = st->given ? 0 : STREAM_BYTES;
 
 	set_stream_charge(st, own + st->head.fields.size + st->body.size + unsent, unsent, waiting - unsent);
+	count_endless_stream(st, st->given && st->exchange.endless);
 }
 
 /* The input stays until the stream is due, because a handler may be reading it. */

@@ -10,6 +10,7 @@
 #include "worker/http/arrivals.h"
 #include "worker/http/conn.h"
 #include "worker/http/http2.h"
+#include "worker/http/shed.h"
 #include "worker/tls/tls_stream.h"
 
 /* The most connections accepted from one listener in a turn of the loop. */
@@ -19,9 +20,6 @@
 #define REFUSED_MAX 128
 
 #define ACCEPT_RETRY_MS 100
-
-/* A client that has taken nothing for this long has stopped reading. */
-#define STOPPED_MS 3000
 
 struct listener {
 	struct listener *next;
@@ -129,7 +127,7 @@ static enum err judge_connection(const struct server_core *s, struct source sour
 		    s->sources.connections_max);
 		return ERR_LIMITED;
 	}
-	if (s->count < s->options.connections_max)
+	if (s->connections.total < s->options.connections_max)
 		return ERR_OK;
 	snprintf(why, size,
 	    "this process has %zu connections, its limit ([http] connections_max); connect "
@@ -143,8 +141,11 @@ static void serve_stream(
     struct server *s, struct byte_stream *stream, const struct service *service, struct source source)
 {
 	char why[160] = "";
-	enum err e = judge_connection(&s->core, source, why, sizeof(why));
+	enum err e;
 
+	if (!source.excess)
+		shed_connections(&s->core, &source);
+	e = judge_connection(&s->core, source, why, sizeof(why));
 	if (tls_stream_speaks(stream, "h2"))
 		http2_open(&s->core, stream, service, source, e, why);
 	else if (e != ERR_OK)
@@ -170,10 +171,8 @@ static void release_held(struct server_core *s)
 {
 	struct connection *c;
 
-	while (!s->paused && !s->resting && (c = TAILQ_FIRST(&s->held)) != NULL) {
-		core_unhold(s, c);
-		c->ops->release(c);
-	}
+	while (!s->paused && !s->resting && (c = TAILQ_FIRST(&s->held)) != NULL)
+		core_release(s, c);
 }
 
 /* Only those that have asked so far: a connection with much work asks again, and must let others have a turn. */
@@ -185,7 +184,12 @@ void server_flush(struct server *s)
 	for (size_t left = core->unflushed_count; left > 0 && (c = TAILQ_FIRST(&core->unflushed)) != NULL;
 	     left--) {
 		core_withdraw_flush(core, c);
-		c->ops->flush(c);
+		if (slices_enter(&c->task)) {
+			c->ops->flush(c);
+			slices_leave(&core->slices);
+		} else {
+			slices_defer(&c->task);
+		}
 	}
 }
 
@@ -223,6 +227,7 @@ struct server *server_new(
 	TAILQ_INIT(&s->core.backlogged);
 	TAILQ_INIT(&s->core.held);
 	TAILQ_INIT(&s->core.unflushed);
+	slices_init(&s->core.slices, l);
 	s->core.flush = loop_batch_new(l, on_flush_due, s);
 	s->core.date_second = -1;
 	s->core.sweep_every = sweep_span(o);
@@ -259,6 +264,7 @@ void server_free(struct server *s)
 	loop_timer_free(s->core.rest);
 	response_free(&s->core.response);
 	loop_batch_free(s->core.flush);
+	slices_fini(&s->core.slices);
 	buf_free(&s->core.out);
 	buf_free(&s->core.pairs);
 	buf_free(&s->core.frames);
@@ -273,20 +279,12 @@ size_t server_unsent(const struct server *s)
 
 size_t server_backlog(const struct server *s)
 {
-	return s->core.backlog;
+	return s->core.backlog.total;
 }
 
-/* A client that reads stays. Otherwise it would come back for the same event, and push out another one. */
 void server_shed(struct server *s, size_t bytes_max)
 {
-	while (s->core.backlog > bytes_max) {
-		struct charge *c = TAILQ_FIRST(&s->core.backlogged);
-
-		if (!instant_passed(
-			instant_add(c->backlog_moved, span_ms(STOPPED_MS)), loop_now(s->core.loop)))
-			return;
-		c->shed(c);
-	}
+	shed_backlog(&s->core, bytes_max);
 }
 
 size_t server_connections(const struct server *s)
@@ -299,20 +297,23 @@ struct server_traffic server_traffic(const struct server *s)
 	const struct server_core *core = &s->core;
 
 	return (struct server_traffic){ s->accepted, core->cut_off, core->traffic.received,
-		core->traffic.sent, s->limited, core->http2 };
+		core->traffic.sent, s->limited, core->displaced, core->http2 };
 }
 
 static void take_client(
     struct server *s, int fd, const struct service *service, struct source source, bool tls)
 {
-	const struct server_core *core = &s->core;
-	size_t before = server_connections(s);
-	bool answered = sources_judge(&core->sources, &source);
+	struct server_core *core = &s->core;
+	bool answered = sources_judge(&core->sources, &source), was_empty = server_connections(s) == 0;
+	size_t most = core->options.connections_max + REFUSED_MAX;
 
 	s->limited += source.excess;
+	/* Otherwise serve_stream() does this, after the handshake. */
+	if (!source.excess && core->connections.total + core->arriving >= most)
+		shed_connections(core, &source);
 	/* Unfinished handshakes give way, so that they cannot keep clients out. */
 	if (core->stopping || !answered ||
-	    (before >= core->options.connections_max + REFUSED_MAX && !arrivals_drop_oldest(&s->arrivals))) {
+	    (core->connections.total + core->arriving >= most && !arrivals_drop_oldest(&s->arrivals))) {
 		close(fd);
 		return;
 	}
@@ -321,7 +322,7 @@ static void take_client(
 		arrivals_add(&s->arrivals, fd, s->tls, service, source);
 	else
 		serve_stream(s, byte_stream_socket(fd), service, source);
-	if (before == 0)
+	if (was_empty)
 		schedule_sweep(s);
 }
 
@@ -401,6 +402,8 @@ void server_pause(struct server *s, bool paused)
 	if (s->core.paused == paused)
 		return;
 	s->core.paused = paused;
+	s->core.pauses += paused;
+	s->core.passed = 0;
 	release_held(&s->core);
 }
 

@@ -8,7 +8,8 @@
 /*
  * A server for HTTP/1.1 and HTTP/2. It accepts connections, reads requests, and sends the answers. An HTTP/1.1 connection
  * has one request in progress. Requests that are pipelined behind it wait in a bounded buffer. An HTTP/2 connection has up
- * to SERVER_STREAMS_MAX, and writes their answers together at the end of a turn.
+ * to SERVER_STREAMS_MAX besides its endless ones, and writes their answers together at the end of a turn. Clients take turns by
+ * the time that they cause (slices.h).
  *
  * An HTTP/1.1 client may close its sending side after its last request. It still gets all answers, and then the server closes the
  * connection. The server considers a client gone only when the connection is broken. A client that has closed its
@@ -21,7 +22,8 @@
 struct server;
 
 struct server_options {
-	size_t connections_max; /* further connections get 503 and are closed */
+	/* Further connections get 503 and are closed, unless a client with many more loses one. */
+	size_t connections_max;
 	/* From the first byte of a request to the end of its head; also for a TLS handshake. */
 	struct span header;
 	struct span idle; /* between two requests */
@@ -38,7 +40,8 @@ struct server_options {
 /* The maximum size of a request's head. */
 #define SERVER_HEAD_BYTES_MAX ((size_t)32 * 1024)
 
-/* The most requests in progress on one HTTP/2 connection. Clients know it, and wait. */
+/* The most requests in progress on one HTTP/2 connection. Clients know it, and wait. They would wait for ever behind endless
+ * exchanges, so the limit rises with those. The handlers must limit them. */
 #define SERVER_STREAMS_MAX 4096
 
 struct server_handlers {
@@ -91,8 +94,8 @@ void server_set_tls(struct server *s, uint64_t mask, struct tls *t);
 /* Adds a plain connection. Takes over the connected, non-blocking socket. */
 void server_take(struct server *s, int fd, const struct service *service);
 
-/* While the server is paused, it begins only those requests for which passes() returns true. The others wait, most of
- * them in the kernel's buffers. */
+/* While the server is paused, it begins only those requests for which passes() returns true, and a few small ones of each
+ * client if there are several. The others wait, most of them in the kernel's buffers. */
 void server_pause(struct server *s, bool paused);
 /* Copies header lines, each with its CRLF, for all responses from now on. */
 void server_set_head(struct server *s, struct bytes lines);
@@ -112,9 +115,15 @@ size_t server_connections(const struct server *s);
 size_t server_unsent(const struct server *s);
 /* Returns how many bytes of endless exchanges wait for their clients. */
 size_t server_backlog(const struct server *s);
-/* While that is above the limit, cuts off those whose clients have stopped reading, beginning with the one that stopped
- * first. Must not be called from within a handler. */
+/* While that is above the limit, cuts off exchanges: those of a slow client that holds much and could hold up others, or else those
+ * that have stopped reading. Must not be called from within a handler. */
 void server_shed(struct server *s, size_t bytes_max);
+
+/* Up to this backlog, small pieces may still be added. Beyond it, a client that holds much is cut off without any patience. */
+static inline size_t server_backlog_overdraft(size_t bytes_max)
+{
+	return bytes_max + bytes_max / 4;
+}
 
 struct server_http2 {
 	uint64_t connections, streams; /* open now */
@@ -128,6 +137,7 @@ struct server_traffic {
 	uint64_t received; /* bytes of requests that were parsed */
 	uint64_t sent; /* bytes of answers, including those that are still unsent */
 	uint64_t limited; /* connections beyond address_connections_max */
+	uint64_t displaced; /* connections that were closed to make room for those of another client */
 	struct server_http2 http2;
 };
 struct server_traffic server_traffic(const struct server *s);
