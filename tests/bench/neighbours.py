@@ -168,11 +168,12 @@ def cells_of(name, figures, alone_ms, on_etcd):
 
 
 def table(results):
-    columns = ("the victim's p99, ms", "to its p99 alone", "to its p99 on etcd", "to the neighbour's p99", "the neighbour's rate, to its own alone")
+    columns = ["the victim's p99, ms", "to its p99 alone", "to its p99 on etcd", "to the neighbour's p99"]
+    columns += ["the neighbour's rate, to its own alone", "the node's memory, MiB", "harm"]
     tables = []
     for store, rows in results.items():
         alone_ms, on_etcd = rows["alone"]["victim"]["p99_ms"], {} if store == "etcd" else results.get("etcd", {})
-        lines = [report.head(store, *columns, "the node's memory, MiB", "harm"), report.row("no neighbour", f"{alone_ms:.1f}", *[""] * 6)]
+        lines = [report.head(store, *columns), report.row("no neighbour", f"{alone_ms:.1f}", *[""] * 6)]
         lines += [report.row(*cells_of(name, rows[name], alone_ms, on_etcd)) for name in ROWS if name in rows]
         tables.append("\n".join(lines))
     return "\n\n".join(tables)
