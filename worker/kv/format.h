@@ -42,7 +42,7 @@ enum kv_scope {
 	SCOPE_INTERVAL = 2, /* [key, to); with an empty `to`, all keys from `key` on */
 };
 enum kv_step_kind {
-#define STEP_KIND(NAME, number, access, subject, reach, clock) STEP_##NAME = (number),
+#define STEP_KIND(NAME, number, access, subject, reach, clock, function) STEP_##NAME = (number),
 #include "worker/kv/steps.def"
 };
 enum kv_realm { REALM_KEYS = 0, REALM_LOCKS = 1 };
@@ -121,6 +121,15 @@ enum kv_bound {
 	BOUND_DELETE_KEY_BYTES = 11, /* KV_DELETE_BYTES_MAX */
 	BOUND_DELETE_ROOM = 12, /* kv_command.room */
 	BOUND_KEPT_BYTES = 13, /* KV_TXN_KEPT_BYTES_MAX */
+	BOUND_QUOTAS = 14, /* KV_QUOTAS_MAX, or KV_QUOTA_PREFIX_BYTES_MAX */
+};
+
+/* What stands in the way of a write. In results: never reused. */
+enum kv_quota_cause {
+	QUOTA_BYTES = 1, /* of a prefix */
+	QUOTA_KEYS = 2,
+	QUOTA_STATE = 3, /* the bytes of the state quota */
+	QUOTA_ALARM = 4, /* an earlier write or an admin has raised the alarm */
 };
 
 #define WIRE_TABLE "worker/kv/kv.def"
@@ -134,7 +143,7 @@ struct kv_step_result {
 	uint8_t kind; /* of the step */
 	union {
 		uint64_t count; /* of the records that it has returned, counted or deleted */
-		uint64_t created; /* PUT, PUT_PRINCIPAL: 1 if that is new */
+		uint64_t created; /* PUT, PUT_PRINCIPAL, SET_QUOTA: 1 if that is new */
 		uint64_t verdict; /* SET, DELETE_IF, CHECK: enum kv_verdict */
 		uint64_t oldest; /* COMPACT: the highest revision up to which anybody has compacted */
 		uint64_t last_change; /* LOOKUP, LAST_CHANGE: a revision */
@@ -142,6 +151,7 @@ struct kv_step_result {
 		uint64_t left_ms; /* TIME_LEFT */
 		uint64_t holds; /* the steps of a lock: 1 if their lease holds it */
 		uint64_t enforced; /* GET_ACCESS: 1 if access control is on */
+		uint64_t was_raised; /* SET_ALARM: 1 if the alarm was on before */
 	};
 	union {
 		/* Of a page: the next one begins after the last key in `records`. DELETE_RANGE with a limit: there are keys after the
@@ -150,6 +160,7 @@ struct kv_step_result {
 		uint8_t expires; /* GET, TIME_LEFT: the key has a time to live; for the latter also a lease */
 		uint8_t was_compacted; /* COMPACT: it has changed nothing */
 		uint8_t got_digest; /* PUT_PRINCIPAL */
+		uint8_t alarm; /* LIST_QUOTAS: it is on */
 	};
 	/* GET, RANGE, KV_PREVIOUS: records. TXN: an encoded result. A page of the past may end at a key that did not exist then.
 	 * That key follows the `count` records, in a record of version 0. */

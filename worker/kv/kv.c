@@ -12,6 +12,7 @@
 #include "worker/kv/settings.h"
 #include "worker/kv/meta.h"
 #include "worker/kv/image/mirror.h"
+#include "worker/kv/quota/quotas.h"
 #include "worker/kv/scrub.h"
 #include "worker/kv/tokens.h"
 
@@ -59,6 +60,7 @@ enum err kv_open(struct kv **out, struct table *t)
 	kv->view.table = kv->table = overlay_table(kv->overlay);
 	kv->view.values = &kv->values;
 	kv->principals = principals_new();
+	kv->quotas = quotas_new();
 	kv->timers = timers_new();
 	e = meta_load(t, &kv->scratch, &kv->meta);
 	/* A state without entries is as empty as a new cluster. */
@@ -67,7 +69,8 @@ enum err kv_open(struct kv **out, struct table *t)
 	kv->view.window = kv->window = window_new(kv->meta.revision);
 	if (e != ERR_OK || (e = settings_load(kv)) != ERR_OK || (e = load_marks(kv)) != ERR_OK ||
 	    (e = load_wall_time(kv)) != ERR_OK || (e = principals_load(kv->principals, t)) != ERR_OK ||
-	    (e = sessions_load_index(kv)) != ERR_OK || (e = values_open(&kv->values, kv->table)) != ERR_OK) {
+	    (e = quotas_load(kv)) != ERR_OK || (e = sessions_load_index(kv)) != ERR_OK ||
+	    (e = values_open(&kv->values, kv->table)) != ERR_OK) {
 		kv_close(kv);
 		kv = NULL;
 	}
@@ -92,6 +95,7 @@ void kv_close(struct kv *kv)
 	buf_free(&kv->range_end);
 	buf_free(&kv->page_start);
 	principals_free(kv->principals);
+	quotas_free(kv->quotas);
 	buf_free(&kv->needs);
 	timers_free(kv->timers);
 	buf_free(&kv->replayed);
@@ -188,7 +192,7 @@ static enum err write_change(struct kv *kv, const struct kv_change *change)
 	if (row.size > 0)
 		hash_add(&kv->meta.hash, change->table, change->key, row);
 	if (change->table == TABLE_SETTINGS)
-		return follow_settings(kv);
+		return quota_is_row(change->key) ? quotas_note_change(kv, change) : follow_settings(kv);
 	if (change->table == TABLE_ACCESS)
 		return principals_set(kv->principals, change->key, change->new_record);
 	if (change->table == TABLE_LEASES) {

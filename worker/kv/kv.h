@@ -33,6 +33,15 @@ struct kv_hash {
 	uint64_t high, low;
 };
 
+/* What the rest of a node knows about the quotas. */
+struct kv_quota_facts {
+	uint64_t count; /* the state quota included */
+	uint64_t counting; /* those whose use is not complete yet */
+	uint64_t state_bytes; /* the limit of the state quota; 0: there is none */
+	bool alarm; /* no write may add bytes */
+	uint64_t alarm_member; /* that an admin has named with it, or 0 */
+};
+
 /* Kept in TABLE_META, and committed together with the records that it describes. */
 struct kv_meta {
 	uint64_t applied_term, applied_index;
@@ -46,6 +55,7 @@ struct kv_meta {
 	int64_t
 	    token_growth; /* the bytes by which the table of tokens has grown since kv_open(); not stored */
 	bool forgets; /* remembered answers still have compacted values; any compaction goes on with them */
+	struct kv_quota_facts quotas; /* of TABLE_SETTINGS */
 };
 
 /* The hash by which nodes compare their states: that of the records, and the revision. */
@@ -85,7 +95,7 @@ uint64_t kv_floor(const struct kv *kv);
  *
  * All guards see the state before the command. (Below FEATURE_LEVEL_REVISIONS, nested guards see the steps before them.)
  * If a guard fails and its txn has no other steps, the result of that txn is CONDITION; the steps around a nested txn
- * still count. If a limit or the command's allowance is exceeded, nothing changes. If a step fails with a kv_verdict, the others still run, but
+ * still count. If a limit, a quota or the command's allowance is exceeded, no key changes. If a step fails with a kv_verdict, the others still run, but
  * nothing changes; the result is CONFLICT, with the results of all steps.
  *
  * A token is remembered with the results OK, CONDITION and FENCE. Any other error is a refusal.

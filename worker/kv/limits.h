@@ -78,4 +78,10 @@
 #define KV_GRANT_BYTES_MAX (16 * 1024) /* of all prefixes of one principal */
 #define KV_ANONYMOUS "anonymous" /* has the number 0, and can have only grants */
 
+/* Likewise for quotas. All of them fit into one result. */
+#define KV_QUOTAS_MAX 10000
+#define KV_QUOTA_PREFIX_BYTES_MAX ((size_t)1024 * 1024) /* of all prefixes together */
+#define KV_QUOTA_COUNT_KEYS_MAX 2000 /* that one step counts */
+#define KV_UNLIMITED UINT64_MAX /* in place of a limit of a quota */
+
 #endif

@@ -364,6 +364,54 @@ enum err principal_record_get(struct bytes from, struct kv_principal *out)
 	return end_record(&r);
 }
 
+void quota_record_put(struct buf *b, const struct quota_record *r)
+{
+	wire_put_u8(b, FORMAT);
+	varint_put(b, r->number);
+	varint_put(b, r->max_bytes);
+	varint_put(b, r->max_keys);
+	varint_put(b, r->used_bytes);
+	varint_put(b, r->used_keys);
+	buf_append(b, r->uncounted);
+}
+
+enum err quota_record_get(struct bytes from, struct quota_record *out)
+{
+	struct reader r = reader_of(from);
+	enum err e;
+
+	*out = (struct quota_record){ 0 };
+	if (!record_begins(&r, &e))
+		return e;
+	out->number = varint_get(&r);
+	out->max_bytes = varint_get(&r);
+	out->max_keys = varint_get(&r);
+	out->used_bytes = varint_get(&r);
+	out->used_keys = varint_get(&r);
+	out->uncounted = get_rest(&r);
+	return end_record(&r);
+}
+
+void alarm_record_put(struct buf *b, const struct alarm_record *r)
+{
+	wire_put_u8(b, FORMAT);
+	varint_put(b, r->wanted);
+	varint_put(b, r->member);
+}
+
+enum err alarm_record_get(struct bytes from, struct alarm_record *out)
+{
+	struct reader r = reader_of(from);
+	enum err e;
+
+	*out = (struct alarm_record){ 0 };
+	if (!record_begins(&r, &e))
+		return e;
+	out->wanted = varint_get(&r);
+	out->member = varint_get(&r);
+	return end_record(&r);
+}
+
 void number_record_put(struct buf *b, const struct number_record *r)
 {
 	wire_put_u8(b, FORMAT);

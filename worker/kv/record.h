@@ -121,7 +121,24 @@ enum err tombstone_record_get(struct bytes from, struct tombstone_record *out);
 void principal_record_put(struct buf *b, const struct kv_principal *r);
 enum err principal_record_get(struct bytes from, struct kv_principal *out);
 
-/* TABLE_SETTINGS, and the other rows of TABLE_LEASES and TABLE_ACCESS: format, value. */
+/* TABLE_SETTINGS, a quota (quota/quotas.h): format, and these in their order. The numbers are as in kv_quota. */
+struct quota_record {
+	uint64_t number, max_bytes, max_keys, used_bytes, used_keys;
+	struct bytes uncounted; /* the use leaves out the keys from this one on; empty: it is complete */
+};
+void quota_record_put(struct buf *b, const struct quota_record *r);
+enum err quota_record_get(struct bytes from, struct quota_record *out);
+
+/* TABLE_SETTINGS, the alarm: format, and these in their order. */
+struct alarm_record {
+	uint64_t
+	    wanted; /* it ends when the state quota has room for this many bytes; KV_UNLIMITED: an admin has raised it */
+	uint64_t member; /* that the admin has named */
+};
+void alarm_record_put(struct buf *b, const struct alarm_record *r);
+enum err alarm_record_get(struct bytes from, struct alarm_record *out);
+
+/* The other rows of TABLE_SETTINGS, TABLE_LEASES and TABLE_ACCESS: format, value. */
 struct number_record {
 	uint64_t value;
 };

@@ -3,7 +3,8 @@
 
 #include "worker/kv/state.h"
 
-/* TABLE_SETTINGS: numbers that are the same on all nodes, and only rise. struct kv has a copy of most. */
+/* TABLE_SETTINGS: numbers that are the same on all nodes, and only rise. struct kv has a copy of most. The table also has
+ * the rows of quotas (quota/quotas.h). */
 #define SETTING_LEVEL "level"
 #define SETTING_COMPACTED "compacted"
 #define SETTING_MOVED "moved" /* from FEATURE_LEVEL_SESSIONS on */

@@ -42,6 +42,7 @@ struct kv {
 	struct buf range_end, page_start; /* for the bounds of a range */
 	struct timers *timers;
 	struct principals *principals;
+	struct quotas *quotas;
 	struct buf needs; /* of a struct permit */
 	struct buf replayed; /* lent by tokens_find() */
 	struct buf row_key, scratch;

@@ -100,10 +100,11 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 	return r->error;
 }
 
-enum err step_delete_principal(struct run *r, const struct kv_step *s)
+enum err step_delete_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	const struct principal *p = principal_by_name(r->kv->principals, s->key);
 
+	(void)said;
 	if (p == NULL)
 		return ERR_NO_PRINCIPAL;
 	if (is_last_admin(r->kv->principals, p))
@@ -112,10 +113,11 @@ enum err step_delete_principal(struct run *r, const struct kv_step *s)
 	return r->error;
 }
 
-enum err step_set_access(struct run *r, const struct kv_step *s)
+enum err step_set_access(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	bool on = s->number != 0;
 
+	(void)said;
 	if (on == (principals_enforced(r->kv->principals) != 0))
 		return ERR_OK;
 	if (on && principals_admins(r->kv->principals) == 0)
@@ -127,10 +129,18 @@ enum err step_set_access(struct run *r, const struct kv_step *s)
 	return r->error;
 }
 
-enum err step_get_principal(struct run *r, const struct kv_step *s)
+enum err step_get_access(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	(void)s;
+	said->enforced = principals_enforced(r->kv->principals) != 0;
+	return ERR_OK;
+}
+
+enum err step_get_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	const struct principal *p = principal_by_name(r->kv->principals, s->key);
 
+	(void)said;
 	if (p == NULL)
 		return ERR_NO_PRINCIPAL;
 	tell_principal(r, p->is);

@@ -8,9 +8,10 @@ bool access_change_is_valid(const struct kv_step *s);
 
 /* The steps of access control (kv.h). They return a refusal, or the table's error. */
 enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said);
-enum err step_delete_principal(struct run *r, const struct kv_step *s);
-enum err step_set_access(struct run *r, const struct kv_step *s);
-enum err step_get_principal(struct run *r, const struct kv_step *s);
+enum err step_delete_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_set_access(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_get_access(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_get_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_list_principals(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 
 #endif

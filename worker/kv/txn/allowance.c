@@ -12,6 +12,8 @@
 #define RECORD_HEAD_BYTES 64
 #define TOKEN_ROWS_BYTES 192 /* without the token and the results of the steps */
 #define STEP_RESULT_BYTES 16
+/* The old and the new row of a quota, each with a prefix and with the key at which counting goes on. */
+#define QUOTA_ROW_BYTES (KV_DELETE_ROW_ROOM + 8 * (KV_KEY_BYTES_MAX + RECORD_HEAD_BYTES))
 
 struct estimator {
 	struct allowance_estimate estimate;
@@ -22,7 +24,7 @@ static bool step_only_removes(enum kv_step_kind kind)
 {
 	return kind == STEP_DELETE || kind == STEP_DELETE_IF || kind == STEP_DELETE_RANGE ||
 	       kind == STEP_REVOKE || kind == STEP_EXPIRE || kind == STEP_COMPACT || kind == STEP_UNLOCK ||
-	       kind == STEP_WITHDRAW || kind == STEP_DELETE_PRINCIPAL;
+	       kind == STEP_WITHDRAW || kind == STEP_DELETE_PRINCIPAL || kind == STEP_DELETE_QUOTA;
 }
 
 /* These steps may use the reserve of a full disk. A key or a lease would end if they had to wait for space. */
@@ -52,6 +54,8 @@ static enum err estimate_part(void *arg, const struct txn_part *part)
 		return ERR_OK;
 	head = s->key.size + s->content_type.size + RECORD_HEAD_BYTES;
 	e->estimate.bytes += estimate_rows(part) * (KV_DELETE_ROW_ROOM + 4 * head) + s->value.size;
+	if (s->kind == STEP_SET_QUOTA || s->kind == STEP_DELETE_QUOTA || s->kind == STEP_TEND_QUOTAS)
+		e->estimate.bytes += QUOTA_ROW_BYTES;
 	if (!step_only_removes(s->kind))
 		e->estimate.adds |= !step_only_prolongs(s->kind);
 	else if (e->deletions++ < TOMBSTONE_ROWS_MAX)

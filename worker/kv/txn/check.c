@@ -6,6 +6,7 @@
 #include "worker/kv/history/events.h"
 #include "worker/kv/history/excerpts.h"
 #include "worker/kv/lease/sessions.h"
+#include "worker/kv/quota/quota_steps.h"
 #include "worker/kv/txn/select.h"
 #include "worker/kv/txn/txn_walk.h"
 
@@ -45,7 +46,7 @@ struct check {
 	unsigned level;
 	const struct kv_limits *limits;
 	bool writes;
-	unsigned steps, guards, locks, access_changes; /* seen so far, nested ones included */
+	unsigned steps, guards, locks, access_changes, quota_steps; /* seen so far, nested ones included */
 	struct excess excess; /* set when a limit was exceeded */
 };
 
@@ -230,6 +231,9 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 	/* Such a step sees the principals as they were before the entry. */
 	if (s->kind >= STEP_PUT_PRINCIPAL && s->kind <= STEP_SET_ACCESS &&
 	    (++c->access_changes > 1 || !access_change_is_valid(s)))
+		return ERR_BAD_REQUEST;
+	c->quota_steps += s->kind >= STEP_SET_QUOTA && s->kind <= STEP_SET_ALARM;
+	if (c->quota_steps > 0 && (c->steps > 1 || !quota_step_is_valid(s, c->writes)))
 		return ERR_BAD_REQUEST;
 	/* The value is the nested txn. It has no size limit of its own, and the walk visits its parts next. */
 	return s->kind == STEP_TXN ? ERR_OK : check_sizes(c, part);

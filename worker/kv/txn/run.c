@@ -19,6 +19,8 @@
 #include "worker/kv/lease/sessions.h"
 #include "worker/kv/meta.h"
 #include "worker/kv/txn/page.h"
+#include "worker/kv/quota/quota_steps.h"
+#include "worker/kv/quota/quota_use.h"
 #include "worker/kv/txn/select.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/tokens.h"
@@ -44,6 +46,51 @@ static enum err do_list_locks(struct run *r, const struct kv_step *s, struct kv_
 	return e != ERR_OK ? e : lock_page_add_waiters(r, start);
 }
 
+/* These steps have nothing to say in the head of their result. */
+
+static enum err do_nested_txn(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	(void)said;
+	return do_txn(r, s->value);
+}
+
+static enum err do_events(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	(void)said;
+	return events_read(r->view, kv_floor(r->kv), s->value, s->limit, r->out);
+}
+
+static enum err do_excerpts(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	(void)said;
+	return step_excerpts(r, s);
+}
+
+static enum err do_grant(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	(void)said;
+	return step_grant(r, s);
+}
+
+static enum err do_renew(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	(void)said;
+	return step_renew(r, s);
+}
+
+static enum err do_expire(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	(void)s;
+	(void)said;
+	return step_expire(r);
+}
+
+static enum err do_open_session(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	(void)said;
+	return step_open_session(r, s);
+}
+
 /* Lets the view show what the step asks for. */
 static enum err aim_view(struct run *r, const struct kv_step *s)
 {
@@ -62,96 +109,14 @@ static enum err aim_view(struct run *r, const struct kv_step *s)
 
 static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
-	switch ((enum kv_step_kind)s->kind) {
-	case STEP_PUT:
-		return step_put(r, s, said);
-	case STEP_DELETE:
-		return step_delete(r, s, said);
-	case STEP_DELETE_RANGE:
-		return step_delete_range(r, s, said);
-	case STEP_GET:
-		return step_get(r, s, said);
-	case STEP_RANGE:
-	case STEP_LIST_FOLDER:
-		return step_page(r, s, said);
-	case STEP_TXN:
-		return do_txn(r, s->value);
-	case STEP_COUNT:
-		return step_count(r, s, said);
-	case STEP_SELECT:
-		return step_select(r, s, said);
-	case STEP_EVENTS:
-		return events_read(r->view, kv_floor(r->kv), s->value, s->limit, r->out);
-	case STEP_HISTORY:
-		return step_history(r, s, said);
-	case STEP_LIST_CHANGES:
-		return step_list_changes(r, s, said);
-	case STEP_EXCERPTS:
-		return step_excerpts(r, s);
-	case STEP_FIND_REVISION:
-	case STEP_GET_REVISION:
-		return step_revision(r, s, said);
-	case STEP_COMPACT:
-		return do_compact(r, s, said);
-	case STEP_GRANT:
-		return step_grant(r, s);
-	case STEP_RENEW:
-		return step_renew(r, s);
-	case STEP_REVOKE:
-		return step_revoke(r, s, said);
-	case STEP_GET_LEASE:
-		return step_get_lease(r, s, said);
-	case STEP_LIST_LEASES:
-		return step_list_leases(r, s, said);
-	case STEP_TIME_LEFT:
-		return step_time_left(r, s, said);
-	case STEP_REFRESH:
-		return step_refresh(r, s, said);
-	case STEP_EXPIRE:
-		return step_expire(r);
-	case STEP_LOCK:
-		return step_lock(r, s, said);
-	case STEP_UNLOCK:
-		return step_unlock(r, s, said);
-	case STEP_PROCLAIM:
-		return step_proclaim(r, s, said);
-	case STEP_WITHDRAW:
-		return step_withdraw(r, s, said);
-	case STEP_GET_LOCK:
-		return step_get_lock(r, s, said);
-	case STEP_LIST_LOCKS:
-		return do_list_locks(r, s, said);
-	case STEP_SET:
-		return step_set(r, s, said);
-	case STEP_DELETE_IF:
-		return step_delete_if(r, s, said);
-	case STEP_CHECK:
-		return step_check(r, s, said);
-	case STEP_LOOKUP:
-		return step_lookup(r, s, said);
-	case STEP_LAST_CHANGE:
-		return step_last_change(r, s, said);
-	case STEP_OPEN_SESSION:
-		return step_open_session(r, s);
-	case STEP_GET_SESSION:
-		return step_get_session(r, s, said);
-	case STEP_LIST_SESSIONS:
-		return step_list_sessions(r, s, said);
-	case STEP_PUT_PRINCIPAL:
-		return step_put_principal(r, s, said);
-	case STEP_DELETE_PRINCIPAL:
-		return step_delete_principal(r, s);
-	case STEP_SET_ACCESS:
-		return step_set_access(r, s);
-	case STEP_GET_ACCESS:
-		said->count = principals_enforced(r->kv->principals) != 0;
-		return ERR_OK;
-	case STEP_GET_PRINCIPAL:
-		return step_get_principal(r, s);
-	case STEP_LIST_PRINCIPALS:
-		return step_list_principals(r, s, said);
-	}
-	assert(!"a checked step");
+	static enum err (*const functions[])(
+	    struct run *, const struct kv_step *, struct kv_step_result *) = {
+#define STEP_KIND(NAME, number, access, subject, reach, clock, function) [number] = (function),
+#include "worker/kv/steps.def"
+	};
+
+	assert(s->kind < sizeof(functions) / sizeof(functions[0]) && functions[s->kind] != NULL);
+	return functions[s->kind](r, s, said);
 }
 
 /* If a read of the past finds damage in a value that has been replaced, the window gives way past that value's file. */
@@ -270,6 +235,8 @@ static void refuse_txn(struct run *r, enum err e)
 	r->out->size = r->out_start;
 	if (permit_is_refusal(e))
 		permit_put_refusal(&r->permit, e, r->revision, r->out);
+	else if (e == ERR_QUOTA)
+		quota_refuse(r);
 	else
 		kv_result_put(r->out, &refusal);
 }
@@ -291,7 +258,7 @@ static bool is_refusal(enum err e)
 	return e == ERR_TOO_LARGE || e == ERR_COMPACTED || e == ERR_FUTURE || e == ERR_NO_LEASE ||
 	       e == ERR_LEASE_EXISTS || e == ERR_NOT_HOLDER || e == ERR_ENDING || e == ERR_NEEDS_ENTRY ||
 	       permit_is_refusal(e) || e == ERR_NO_PRINCIPAL || e == ERR_NO_ADMIN ||
-	       e == ERR_CREDENTIAL_IN_USE || e == ERR_NO_KEY;
+	       e == ERR_CREDENTIAL_IN_USE || e == ERR_NO_KEY || e == ERR_QUOTA || e == ERR_NO_QUOTA;
 }
 
 enum err run_txn(
@@ -303,6 +270,7 @@ enum err run_txn(
 	if (run_ok(&r, do_txn(&r, txn))) {
 		locks_hand_over(&r);
 		tombstones_follow(&r);
+		quota_follow(&r);
 		if (r.compacts != 0 && r.error == ERR_OK && kv->meta.level >= FEATURE_LEVEL_PURGE)
 			run_ok(&r, tokens_forget_values(kv, r.index, r.compacts, r.changes));
 	}

@@ -45,7 +45,7 @@ static const struct step_nature {
 } natures[] = {
 	/* Of an unknown kind, assume that it writes every key. */
 	[0] = { .access = ACCESS_WRITE },
-#define STEP_KIND(NAME, number, access, subject, reach, clock)                                               \
+#define STEP_KIND(NAME, number, access, subject, reach, clock, function)                                     \
 	[number] = { ACCESS_##access, SUBJECT_##subject, (reach) == ONE, (clock) == TIMED },
 #include "worker/kv/steps.def"
 };

@@ -1,0 +1,191 @@
+#include "worker/kv/quota/quota_use.h"
+
+#include "worker/kv/quota/quotas.h"
+
+/* --- rows --- */
+
+void quota_write_alarm(struct run *r, const struct alarm_record *alarm)
+{
+	const struct alarm_record *old = quotas_alarm(r->kv->quotas);
+
+	buf_clear(&r->kv->scratch);
+	if (old != NULL)
+		alarm_record_put(&r->kv->scratch, old);
+	changes_begin_known(
+	    r->changes, TABLE_SETTINGS, bytes_text(QUOTA_ROW_ALARM), buf_bytes(&r->kv->scratch));
+	if (alarm != NULL)
+		alarm_record_put(&r->changes->bytes, alarm);
+	changes_end(r->changes);
+}
+
+static bool exceeds_limit(uint64_t used, uint64_t growth, uint64_t limit)
+{
+	return used > limit || growth > limit - used;
+}
+
+void quota_write(struct run *r, struct bytes row_key, const struct quota_record *record)
+{
+	const struct alarm_record *alarm = quotas_alarm(r->kv->quotas);
+
+	buf_clear(&r->kv->scratch);
+	if (record != NULL)
+		quota_record_put(&r->kv->scratch, record);
+	run_write(r, TABLE_SETTINGS, row_key, buf_bytes(&r->kv->scratch));
+	if (alarm == NULL || alarm->wanted == KV_UNLIMITED ||
+	    !bytes_equal(row_key, bytes_text(QUOTA_ROW_STATE)))
+		return;
+	if (record == NULL || !exceeds_limit(record->used_bytes, alarm->wanted, record->max_bytes))
+		quota_write_alarm(r, NULL);
+}
+
+/* --- the net effect of an entry --- */
+
+struct quota_tally {
+	struct quota *touched; /* a list by `next_touched` */
+	int64_t bytes; /* the growth of all keys */
+};
+
+static int64_t bytes_of_key(struct run *r, struct bytes key, struct bytes row)
+{
+	struct record record;
+
+	return row.size > 0 && run_ok(r, record_get(row, &record)) ? (int64_t)(key.size + record.value_size)
+								   : 0;
+}
+
+static void add_growth(struct quota_growth *sum, struct quota_growth more)
+{
+	sum->bytes += more.bytes;
+	sum->keys += more.keys;
+}
+
+static void tally_change(struct run *r, struct quota_tally *tally, const struct kv_change *change)
+{
+	const struct quota_growth growth = {
+		.bytes = bytes_of_key(r, change->key, change->new_record) -
+			 bytes_of_key(r, change->key, change->old_record),
+		.keys = (change->new_record.size > 0) - (change->old_record.size > 0),
+	};
+
+	tally->bytes += growth.bytes;
+	for (struct quota *quota = quota_around(r->kv->quotas, change->key); quota != NULL;
+	     quota = quota->outer) {
+		add_growth(&quota->growth, growth);
+		/* Counting will find a later key as it is then. */
+		if (quota->is.uncounted.size == 0 || bytes_compare(change->key, quota->is.uncounted) < 0)
+			add_growth(&quota->counted, growth);
+		if (quota->is_touched)
+			continue;
+		quota->is_touched = true;
+		quota->next_touched = tally->touched;
+		tally->touched = quota;
+	}
+}
+
+/* --- the verdict --- */
+
+/* An incomplete use is too low, so it refuses no write that would fit. The cause is 0 if the growth fits. */
+static struct kv_quota_refusal judge_growth(const struct quota *quota)
+{
+	const struct quota_record *is = &quota->is;
+	const uint64_t bytes = (uint64_t)quota->growth.bytes;
+	const uint64_t keys = (uint64_t)quota->growth.keys;
+
+	if (quota->growth.bytes > 0 && exceeds_limit(is->used_bytes, bytes, is->max_bytes))
+		return (struct kv_quota_refusal){ is->number == 0 ? QUOTA_STATE : QUOTA_BYTES, quota->prefix,
+			1, is->max_bytes, is->used_bytes, bytes };
+	if (quota->growth.keys > 0 && exceeds_limit(is->used_keys, keys, is->max_keys))
+		return (struct kv_quota_refusal){ QUOTA_KEYS, quota->prefix, 1, is->max_keys, is->used_keys,
+			keys };
+	return (struct kv_quota_refusal){ 0 };
+}
+
+/* The longest prefix tells the client most. The state quota comes last, so that a tenant who is over its own raises no alarm. */
+static bool names_better(const struct kv_quota_refusal *one, const struct kv_quota_refusal *other)
+{
+	if (one->cause == 0 || other->cause == 0)
+		return one->cause != 0;
+	if (one->cause == QUOTA_STATE || other->cause == QUOTA_STATE)
+		return other->cause == QUOTA_STATE;
+	if (one->prefix.size != other->prefix.size)
+		return one->prefix.size > other->prefix.size;
+	return bytes_compare(one->prefix, other->prefix) < 0;
+}
+
+static struct kv_quota_refusal judge_tally(const struct run *r, const struct quota_tally *tally)
+{
+	struct kv_quota_refusal verdict = { 0 };
+
+	for (const struct quota *quota = tally->touched; quota != NULL; quota = quota->next_touched) {
+		const struct kv_quota_refusal refusal = judge_growth(quota);
+
+		if (names_better(&refusal, &verdict))
+			verdict = refusal;
+	}
+	if (verdict.cause == 0 && tally->bytes > 0 && r->kv->meta.quotas.alarm)
+		verdict.cause = QUOTA_ALARM;
+	return verdict;
+}
+
+static void write_new_use(struct run *r, const struct quota *quota)
+{
+	struct quota_record next = quota->is;
+
+	next.used_bytes += (uint64_t)quota->counted.bytes;
+	next.used_keys += (uint64_t)quota->counted.keys;
+	if (quota->counted.bytes != 0 || quota->counted.keys != 0)
+		quota_write(r, quota->row_key, &next);
+}
+
+void quota_follow(struct run *r)
+{
+	const struct kv_quota_facts *facts = &r->kv->meta.quotas;
+	struct quota_tally tally = { 0 };
+
+	if ((facts->count == 0 && !facts->alarm) || r->changes == NULL || r->error != ERR_OK || r->failed)
+		return;
+	for (size_t i = 0; i < kv_changes_count(r->changes); i++) {
+		const struct kv_change change = kv_changes_at(r->changes, i);
+
+		if (change.table == TABLE_KEYS)
+			tally_change(r, &tally, &change);
+	}
+	r->over_quota = judge_tally(r, &tally);
+	if (r->over_quota.cause != 0)
+		run_ok(r, ERR_QUOTA);
+	for (struct quota *quota = tally.touched; quota != NULL; quota = quota->next_touched) {
+		if (r->error == ERR_OK)
+			write_new_use(r, quota);
+		quota->growth = quota->counted = (struct quota_growth){ 0 };
+		quota->is_touched = false;
+	}
+}
+
+/* --- the refusal --- */
+
+bool quota_is_shown(struct run *r, struct bytes prefix)
+{
+	const struct bytes no_end = { NULL, 0 };
+
+	return r->permit.limited == NULL || coverage_has_all(&r->permit.limited->reads[REALM_KEYS],
+						range_of(SCOPE_PREFIX, prefix, no_end, &r->kv->range_end));
+}
+
+void quota_refuse(struct run *r)
+{
+	struct kv_quota_refusal why = r->over_quota;
+	struct buf encoded = { 0 };
+	struct buf step = { 0 };
+
+	/* If the write could never fit, nothing would end its alarm. */
+	if (why.cause == QUOTA_STATE && why.growth <= why.limit && !r->kv->meta.quotas.alarm)
+		quota_write_alarm(r, &(struct alarm_record){ .wanted = why.growth });
+	if (!quota_is_shown(r, why.prefix))
+		why = (struct kv_quota_refusal){ .cause = why.cause, .prefix = why.prefix };
+	kv_quota_refusal_put(&encoded, &why);
+	kv_step_result_put(&step, &(struct kv_step_result){ .records = buf_bytes(&encoded) });
+	kv_result_put(r->out,
+	    &(struct kv_result){ .error = ERR_QUOTA, .revision = r->revision, .steps = buf_bytes(&step) });
+	buf_free(&encoded);
+	buf_free(&step);
+}

@@ -1,0 +1,22 @@
+#ifndef WORKER_KV_QUOTA_QUOTA_USE_H
+#define WORKER_KV_QUOTA_QUOTA_USE_H
+
+#include "worker/kv/txn/run_context.h"
+
+/* Keeps the use of the quotas as keys change, and refuses a write that would exceed one. */
+
+/* Call it after the last change of a key. Judges the net effect of all changes, and fails the run with ERR_QUOTA or adds the new
+ * use to them. */
+void quota_follow(struct run *r);
+/* Call it after ERR_QUOTA, when the changes are cleared. Appends the refusal as a kv_result. If the state quota has refused the
+ * write, the alarm becomes the entry's only change. */
+void quota_refuse(struct run *r);
+
+/* Changes the row of a quota; NULL deletes it. If that is the state quota, the alarm may end with its cause. */
+void quota_write(struct run *r, struct bytes row_key, const struct quota_record *record);
+/* Likewise for the alarm. It reads no table, so it works after an error of the run, too. */
+void quota_write_alarm(struct run *r, const struct alarm_record *alarm);
+/* May the caller know the limits and the use under this prefix? */
+bool quota_is_shown(struct run *r, struct bytes prefix);
+
+#endif
