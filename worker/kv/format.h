@@ -103,6 +103,7 @@ enum kv_step_flag {
 	    1 << 4, /* GET, RANGE, COUNT, SELECT of a read: as of `revision`. COMPACT always has it */
 	KV_EXTENDED = 1 << 5, /* the step has the fields from `options` to `delay_ms` */
 	KV_FLAGS = 1 << 6, /* PUT, SET: the step has `key_flags` */
+	KV_SIZES = 1 << 7, /* RANGE: in place of each value its size, as a u32 */
 };
 
 /* The limit to which a TOO_LARGE result refers. In messages between nodes: never reused. */

@@ -40,7 +40,7 @@ static size_t count_prefixes_up_to(const struct quotas *all, struct bytes key)
 }
 
 /* A prefix of the key also begins every text that sorts between the two. So it is among the quotas around the last such text. */
-static struct quota *find_around(const struct quotas *all, size_t earlier, struct bytes key)
+static struct quota *find_enclosing_quota(const struct quotas *all, size_t earlier, struct bytes key)
 {
 	struct quota *quota = earlier > 0 ? all->sorted[earlier - 1] : all->state;
 
@@ -51,7 +51,7 @@ static struct quota *find_around(const struct quotas *all, size_t earlier, struc
 
 struct quota *quota_around(const struct quotas *all, struct bytes key)
 {
-	return find_around(all, count_prefixes_up_to(all, key), key);
+	return find_enclosing_quota(all, count_prefixes_up_to(all, key), key);
 }
 
 struct quota *quota_of_state(const struct quotas *all)
@@ -166,7 +166,7 @@ static void finish_quota_changes(struct kv *kv)
 	struct quotas *all = kv->quotas;
 
 	for (size_t i = 0; !all->is_linked && i < all->count; i++)
-		all->sorted[i]->outer = find_around(all, i, all->sorted[i]->prefix);
+		all->sorted[i]->outer = find_enclosing_quota(all, i, all->sorted[i]->prefix);
 	all->is_linked = true;
 	kv->meta.quotas = (struct kv_quota_facts){
 		.count = all->count + (all->state != NULL),
