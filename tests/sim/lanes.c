@@ -1,5 +1,6 @@
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/universe.h"
@@ -63,7 +64,8 @@ static void on_done(struct universe *u, const struct event *e)
 
 	if (l == NULL)
 		return;
-	if (n->hung_until.ns > u->now.ns) { /* the call does not come back */
+	/* A call does not come back, or an entry takes long. */
+	if (n->hung_until.ns > u->now.ns || (l->is_state && n->state_held_until.ns > u->now.ns)) {
 		universe_add(u, HANG_STEP, &done_kind, e->node, e->a, 0, NULL);
 		return;
 	}
@@ -108,11 +110,11 @@ static struct lane *sim_make(
 	struct node *n = (struct node *)((char *)maker - offsetof(struct node, lanes));
 	struct sim_lane *l = xcalloc(1, sizeof(*l));
 
-	(void)name;
 	(void)brief;
 	assert(n->lane_count < LANES_MAX);
 	l->lane.ops = &sim_ops;
 	l->node = n;
+	l->is_state = strcmp(name, "state") == 0;
 	l->number = n->lane_count++;
 	l->work = work;
 	STAILQ_INIT(&l->queued);

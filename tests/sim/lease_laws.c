@@ -85,25 +85,27 @@ __typeof__(raft_propose) __real_raft_propose, __wrap_raft_propose;
 __typeof__(raft_propose_from_reserve) __real_raft_propose_from_reserve, __wrap_raft_propose_from_reserve;
 __typeof__(timers_renew) __real_timers_renew, __wrap_timers_renew;
 
-static enum err watch_proposal(enum err e, const struct raft_pos *pos)
+static enum err watch_proposal(enum err e, const struct blob *data, const struct raft_pos *pos)
 {
-	if (e == ERR_OK)
-		add_proposal(universe_running, *pos, false);
-	else
+	if (e != ERR_OK) {
 		universe_running->leases.healthy_since = universe_running->now;
+		return e;
+	}
+	add_proposal(universe_running, *pos, false);
+	renewal_laws_on_proposal(universe_running, pos->index, blob_bytes(data));
 	return e;
 }
 
 enum err __wrap_raft_propose(
     struct raft *r, enum entry_type type, struct blob *data, struct instant now, struct raft_pos *pos)
 {
-	return watch_proposal(__real_raft_propose(r, type, data, now, pos), pos);
+	return watch_proposal(__real_raft_propose(r, type, data, now, pos), data, pos);
 }
 
 enum err __wrap_raft_propose_from_reserve(
     struct raft *r, struct blob *data, struct instant now, struct raft_pos *pos)
 {
-	return watch_proposal(__real_raft_propose_from_reserve(r, data, now, pos), pos);
+	return watch_proposal(__real_raft_propose_from_reserve(r, data, now, pos), data, pos);
 }
 
 /* A renewal may put the end off although no client hears of it. */
@@ -281,7 +283,7 @@ struct sending lease_laws_sending(struct universe *u, const struct node *to, uin
 
 	/* The leader rounds twice, and fast time once. */
 	return (struct sending){ u->now, lease_laws_fast_ms(u), MAX(u->laws.committed, p->index), p->time_ms,
-		v.leads && lease_laws_left_ms(u, id) > 3 ? v.term : 0 };
+		v.applied, v.leads && lease_laws_left_ms(u, id) > 3 ? v.term : 0 };
 }
 
 void lease_laws_on_renewed(struct universe *u, const struct sending *s, const struct kv_lease *told)
@@ -379,6 +381,7 @@ static void on_checkup(struct universe *u, const struct event *e)
 
 	(void)e;
 	lease_laws_start(u);
+	renewal_laws_check(u);
 	if (n == NULL || !is_healthy(u, n))
 		l->healthy_since = u->now;
 	if (n != NULL) {

@@ -41,6 +41,7 @@ struct sending {
 	struct instant at;
 	int64_t fast_ms;
 	uint64_t committed, log_ms;
+	uint64_t applied; /* by the node that it went to */
 	uint64_t timely_term; /* it went to the leader of this term before its lease was due; or 0 */
 };
 

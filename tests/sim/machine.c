@@ -439,7 +439,7 @@ void machines_heal(struct universe *u)
 	for (int i = 0; i < u->plan.nodes; i++) {
 		struct node *n = &u->nodes[i];
 
-		n->slow_until = n->hung_until = n->full_until = u->now;
+		n->slow_until = n->hung_until = n->state_held_until = n->full_until = u->now;
 		n->fuse = 0;
 		n->tables.writeback_failed = false;
 		sim_disk_set_fuse(n->disk, 0);

@@ -48,6 +48,7 @@ static bool (*const strikes[FAULTS])(struct universe *u) = {
 	[FAULT_VALUE_MISHAP] = strike_value_mishap,
 	[FAULT_VALUE_DAMAGE] = strike_value_damage,
 	[FAULT_PURGE] = strike_purge,
+	[FAULT_LONG_ENTRY] = strike_long_entry,
 };
 
 void nemesis_count(struct universe *u, enum fault f)

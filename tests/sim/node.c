@@ -144,6 +144,8 @@ bool node_is_slow(const struct node *n)
 {
 	struct instant until = n->slow_until.ns > n->hung_until.ns ? n->slow_until : n->hung_until;
 
+	if (n->state_held_until.ns > until.ns)
+		until = n->state_held_until;
 	return until.ns + n->universe->plan.disk_slow_most.ns > n->universe->now.ns;
 }
 
@@ -375,6 +377,7 @@ static void begin_life(struct node *n)
 	n->turn_open = n->in_request = n->in_lane = n->outdated = n->died_in_window = false;
 	n->announced = n->announced > n->level_most ? n->announced : n->level_most;
 	n->doomed = NULL;
+	n->state_held_until = (struct instant){ 0 };
 	n->tick_at = n->paused_until = n->clock_stands_until = n->hung_until = (struct instant){ 0 };
 	n->first = n->purged = n->commit = n->applied = n->led_term = n->told_revision = 0;
 	n->config = (struct raft_config){ 0 };

@@ -31,6 +31,7 @@ struct sim_lane {
 	struct lane_work work;
 	struct jobs queued, running;
 	bool busy;
+	bool is_state; /* it is the state lane */
 };
 
 struct node {
@@ -83,6 +84,7 @@ struct node {
 	struct instant tick_at;
 	struct instant paused_until;
 	struct instant slow_until, hung_until; /* the disk */
+	struct instant state_held_until; /* no turn of the state lane ends before */
 	uint64_t fuse; /* the disk call of its next life that it dies in; 0: none */
 	uint64_t sweeps; /* how often that was asked for */
 	bool burning; /* the fuse of its life is that one */

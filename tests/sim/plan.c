@@ -306,6 +306,7 @@ static void draw_tenants(struct plan *p)
 	p->faults[FAULT_STALL] = dice_chance(&own, 500000);
 	if (dice_chance(&own, 700000))
 		p->old_level = 2;
+	p->faults[FAULT_LONG_ENTRY] = dice_chance(&own, 500000);
 	/* The tenants take the place of some clients, so that the universe costs about the same. */
 	p->clients = MAX(2, p->clients - 2);
 }

@@ -230,10 +230,28 @@ static void draw_as_holder(struct universe *u, struct tenant *t)
 		tenant_set(t, s);
 }
 
+/* Beside a state lane that is held up, any other request would just wait. */
+static void draw_beside_long_entry(struct universe *u, struct tenant *t)
+{
+	if (!tenants_one_in(u, 6))
+		tenant_set(t, (struct kv_step){ .kind = STEP_RENEW, .lease = t->lease });
+	else if (t->own && t->token != 0)
+		draw_as_holder(u, t);
+	else
+		draw_revoke(u, t, false);
+}
+
 void tenant_draw(struct universe *u, struct tenant *t)
 {
-	if (tenant_hoards(t))
+	uint64_t given_up = t->given_up;
+
+	t->given_up = 0;
+	if (given_up != 0)
+		tenant_set(t, (struct kv_step){ .kind = STEP_RENEW, .lease = given_up });
+	else if (tenant_hoards(t))
 		draw_hoard(u, t);
+	else if (t->lease != 0 && renewal_laws_is_leader_held(u))
+		draw_beside_long_entry(u, t);
 	else if (t->overslept && t->token != 0)
 		draw_fenced(u, t);
 	else if (t->lease != 0 && tenants_one_in(u, t->hurried ? 3 : 16))

@@ -241,6 +241,8 @@ static void take_lease(struct universe *u, struct tenant *t, struct reader recor
 	    "a tenant is told of another lease");
 	if (t->step.kind == STEP_RENEW) {
 		lease_laws_on_renewed(u, &t->sent, &told);
+		t->renewed_term = t->sent.timely_term == t->node->term ? t->node->term : 0;
+		u->deeds.cases[CASE_RENEWAL_BYPASSED] += renewal_laws_is_leader_held(u);
 		u->deeds.cases[CASE_RENEWAL_OVERDUE] +=
 		    t->sent.timely_term == t->node->term &&
 		    lease_laws_fast_ms(u) > t->sent.fast_ms + t->left_ms + 100;
@@ -302,6 +304,12 @@ static void take_tenant_steps(struct universe *u, struct tenant *t, struct reade
 {
 	struct kv_step_result said;
 
+	/* A follower has applied the end of the lease, and the leader has not. */
+	if (renewal_laws_is_leader_held(u) &&
+	    (t->step.kind == STEP_REVOKE || (t->step.kind == STEP_UNLOCK && t->own))) {
+		t->given_up = t->lease;
+		u->deeds.cases[CASE_RENEWAL_BARRED]++;
+	}
 	while (kv_step_result_get(&steps, &said) && said.kind == STEP_REVOKE)
 		if (t->step.lease == t->lease)
 			forget_lease(t);

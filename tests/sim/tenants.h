@@ -23,6 +23,8 @@ struct tenant {
 	unsigned hoarded; /* keys that it has attached to make its lease large */
 	bool hurried; /* its lease is about to end */
 	bool overslept; /* it has paused for longer than its lease lasts */
+	uint64_t given_up; /* the lease that it has just ended, and is about to renew by mistake; 0: none */
+	uint64_t renewed_term; /* of the node that has acknowledged its last timely renewal */
 
 	/* its request */
 	struct kv_step step; /* the last one; only its numbers are valid */

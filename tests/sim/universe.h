@@ -11,6 +11,7 @@
 #include "tests/sim/plan.h"
 #include "tests/sim/results.h"
 #include "tests/sim/story.h"
+#include "tests/sim/renewal_laws.h"
 #include "tests/sim/tenants.h"
 #include "tests/sim/txns.h"
 #include "tests/sim/upgrade.h"
@@ -82,6 +83,7 @@ struct universe {
 	struct etcd_client *etcd_clients;
 	struct etcd_watcher *etcd_watchers;
 	struct lease_laws leases;
+	struct renewal_laws renewals;
 	struct lock_laws locks;
 	struct deeds deeds;
 	struct story story;

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_leases.h"
+#include "worker/kv/lease/timers.h"
 
 #define HOUR_MS (60 * 60 * 1000)
 
@@ -51,6 +52,20 @@ static void a_lease_ends_with_its_keys_at_one_revision(void **state)
 	assert_int_equal(d.result.revision, 3);
 	assert_int_equal(count_records(TABLE_KEYS) + count_records(TABLE_LEASES), 0);
 	assert_int_equal(renew(7), ERR_NO_LEASE);
+}
+
+static void a_lease_begins_when_its_grant_is_answered(void **state)
+{
+	(void)state;
+	lead(1);
+	grant(7, 2000);
+	kv_restart_written(d.kv, d.time_ms);
+	grant(8, 2000);
+	/* A long entry has followed the second grant in its turn of the lane. */
+	let_pass(5000);
+	kv_restart_written(d.kv, d.time_ms);
+	assert_int_equal(reap(), 1);
+	expect_end_after(2000);
 }
 
 static void a_put_under_no_lease_undoes_its_txn(void **state)
@@ -306,6 +321,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_lease_ends_with_its_keys_at_one_revision),
+		TEST(a_lease_begins_when_its_grant_is_answered),
 		TEST(a_put_under_no_lease_undoes_its_txn),
 		TEST(the_last_put_decides_how_a_key_ends),
 		TEST(detached_keys_keep_their_values),

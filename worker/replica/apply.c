@@ -11,6 +11,7 @@
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/reaper.h"
+#include "worker/replica/requests/renewals.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/requests/waiters.h"
 #include "worker/replica/requests/watch.h"
@@ -122,6 +123,7 @@ static size_t submit_entries(struct replica *r, const struct entry *entries, siz
 	w->reserved = reserved;
 	w->watched = watches_count(r) > 0;
 	w->previous = watches_want_previous(r);
+	renewals_note_entries(r, entries, taken);
 	applier_submit(r, w);
 	return taken;
 }

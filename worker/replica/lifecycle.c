@@ -35,6 +35,7 @@
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/reaper.h"
 #include "worker/replica/requests/remote.h"
+#include "worker/replica/requests/renewals.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/requests/room.h"
 #include "worker/replica/requests/throttle.h"
@@ -124,6 +125,7 @@ static const struct part {
 	{ gate_init, gate_fini },
 	{ waiters_init, waiters_fini },
 	{ reaper_init, reaper_fini },
+	{ renewals_init, renewals_fini },
 	{ throttle_init, throttle_fini },
 	{ room_init, room_fini },
 	{ lag_init, lag_fini },

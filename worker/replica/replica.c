@@ -25,6 +25,7 @@
 #include "worker/replica/requests/read_asks.h"
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/reaper.h"
+#include "worker/replica/requests/renewals.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/requests/room.h"
 #include "worker/replica/requests/throttle.h"
@@ -202,6 +203,7 @@ void replica_flush(struct replica *r, struct instant now)
 		image_send_turn(r);
 	}
 	/* After run_raft(), which has submitted the entries that these reads must see. */
+	renewals_turn(r);
 	reads_turn(r);
 	backup_turn(r);
 	reaper_survey(r);

@@ -8,8 +8,7 @@
 /* The result of a write must be the same on all nodes, and only the leader has timers. */
 static void tell_lease(struct run *r, uint64_t id, const struct lease_record *lease)
 {
-	struct kv_lease told = { id, lease->ttl_ms, lease_life_ms(lease),
-		(lease->flags & LEASE_DETACHES) != 0 };
+	struct kv_lease told = lease_with_whole_time(id, lease);
 
 	if (r->changes == NULL)
 		told.left_ms = timers_left(r->kv->timers, timers_deadline(r->kv->timers, id, lease));
@@ -40,10 +39,12 @@ enum err step_renew(struct run *r, const struct kv_step *s)
 
 	if (!require_lease_of_step(r, s, &lease))
 		return r->error;
-	if (r->changes != NULL)
+	if (r->changes != NULL) {
 		lease_update(r, s->lease, lease);
-	else
+	} else {
+		timers_load(r->kv->timers, s->lease, &lease);
 		run_ok(r, timers_renew(r->kv->timers, s->lease, &lease));
+	}
 	if ((s->options & KV_SESSION) != 0)
 		session_append(r, s->lease);
 	else

@@ -35,6 +35,12 @@ uint64_t lease_life_ms(const struct lease_record *lease)
 	return lease->ttl_ms;
 }
 
+struct kv_lease lease_with_whole_time(uint64_t id, const struct lease_record *lease)
+{
+	return (
+	    struct kv_lease){ id, lease->ttl_ms, lease_life_ms(lease), (lease->flags & LEASE_DETACHES) != 0 };
+}
+
 static void write_lease(struct run *r, uint64_t id, struct lease_record lease, uint64_t slack_ms)
 {
 	lease.written = r->index;

@@ -21,5 +21,7 @@ void lease_update(struct run *r, uint64_t id, struct lease_record lease);
 
 /* The time to live that is in force. */
 uint64_t lease_life_ms(const struct lease_record *lease);
+/* What a client is told of a lease that has just begun again. */
+struct kv_lease lease_with_whole_time(uint64_t id, const struct lease_record *lease);
 
 #endif

@@ -110,6 +110,7 @@ struct replica {
 	struct gate *gate;
 	struct waiters *waiters;
 	struct reaper *reaper;
+	struct renewals *renewals;
 	struct throttle *throttle;
 	struct room *room;
 	struct lag_watch *lag;
@@ -128,6 +129,7 @@ struct replica {
 	struct outage *outage;
 	struct persistence *persistence;
 	struct applier *applier;
+	struct leader_clock *lane_clock; /* the last one that the state lane got (state/leader_clock.c) */
 	struct entries *
 	    unapplied; /* committed, and behind `submitted`: the first has not found space yet (replica/apply.c) */
 	struct agreement *agreement;

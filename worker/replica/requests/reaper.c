@@ -6,6 +6,7 @@
 #include "worker/kv/lease/timers.h"
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/proposal.h"
+#include "worker/replica/requests/renewals.h"
 #include "worker/replica/requests/room.h"
 
 /* The time for renewals to get from sockets and HTTP workers to the loop. */
@@ -254,6 +255,7 @@ static void on_survey(struct replica *r, const struct survey_work *w)
 
 	if (w->clock.term != e->term)
 		return;
+	renewals_lend_timers(r, w->clock.term, w->timers);
 	e->surveying = false;
 	e->found = w->found;
 	e->outdated |= w->found.incomplete;
@@ -275,7 +277,7 @@ void reaper_survey(struct replica *r)
 
 	if (!may_reap(r))
 		return;
-	/* Earlier renewals waited for no later index, so they are on the lane by now. */
+	/* Earlier renewals waited for no later index, so they are answered or on the lane by now. */
 	if (e->next.index != 0 && e->next.index <= r->submitted) {
 		e->cutoff_ms = e->next.time_ms;
 		e->next = (struct next_cutoff){ 0 };

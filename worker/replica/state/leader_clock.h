@@ -12,7 +12,11 @@ struct leader_clock {
 
 /* On the loop. */
 struct leader_clock leader_clock_read(const struct replica *r);
+/* The log time now, on any thread. */
+uint64_t leader_clock_now_ms(const struct replica *r, const struct leader_clock *c);
 /* On the state lane: tells the state machine the time. */
 void leader_clock_set(struct replica *r, const struct leader_clock *c);
+/* At the end of the lane's turn: the leases that its entries have written begin now, however long the turn has taken. */
+void leader_clock_end_turn(struct replica *r);
 
 #endif

@@ -1,5 +1,7 @@
 #include "worker/replica/state/state.h"
 
+#include <stdlib.h>
+
 #include "worker/kv/access/principals.h"
 #include "worker/replica/state/collector_driver.h"
 #include "worker/replica/state/maintenance.h"
@@ -11,6 +13,7 @@
 
 void state_init(struct replica *r)
 {
+	r->lane_clock = xcalloc(1, sizeof(*r->lane_clock));
 	maintenance_init(r);
 	retention_init(r);
 	write_behind_init(r);
@@ -46,9 +49,17 @@ enum err state_open_window(struct replica *r)
 	return retention_open(r);
 }
 
+static enum err finish_state_turn(struct replica *r)
+{
+	enum err e = applier_finish(r);
+
+	leader_clock_end_turn(r);
+	return e;
+}
+
 void state_start(struct replica *r)
 {
-	static const struct work_finish finish = { applier_finish, PART_STATE, "the state" };
+	static const struct work_finish finish = { finish_state_turn, PART_STATE, "the state" };
 
 	write_behind_restart(r);
 	rebuild_start(r);
@@ -78,6 +89,7 @@ void state_fini(struct replica *r)
 	purger_fini(r);
 	scan_fini(r);
 	applier_fini(r);
+	free(r->lane_clock);
 	kv_close(r->kv);
 	tables_close(r->env.tables, r->table);
 }

@@ -7,6 +7,7 @@ static enum err run_survey(struct replica *r, struct work *work)
 	struct survey_work *w = (struct survey_work *)work;
 
 	leader_clock_set(r, &w->clock);
+	w->timers = kv_timers(r->kv);
 	return kv_survey(r->kv, w->cutoff_ms, w->steps, &w->found);
 }
 

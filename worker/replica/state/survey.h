@@ -14,6 +14,8 @@ struct survey_work {
 	/* Results: */
 	struct buf steps[SURVEY_LISTS];
 	struct kv_survey found;
+	/* Valid while this node leads in clock.term: only a follower gets an image, which would replace them. */
+	struct timers *timers;
 };
 
 /* The survey follows the renewals that were submitted before it. done() runs on the loop, and borrows the work. */

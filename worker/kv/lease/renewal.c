@@ -1,0 +1,181 @@
+#include "worker/kv/lease/renewal.h"
+
+#include <stdlib.h>
+#include <uthash.h>
+
+#include "worker/kv/lease/leases.h"
+#include "worker/kv/txn/txn_walk.h"
+
+/* A subject is the id of a lease, or the hash of a name. If a lock and a principal have the same hash, a renewal merely waits. */
+#define ANY_PRINCIPAL " any principal"
+#define ACCESS_SWITCH " access"
+
+struct barrier {
+	uint64_t subject;
+	uint64_t index; /* of the last entry that concerns the subject */
+	UT_hash_handle hh;
+};
+
+/* --- barriers --- */
+
+struct barrier_walk {
+	struct barriers *barriers;
+	uint64_t index;
+};
+
+static struct barrier *find_barrier(const struct barriers *b, uint64_t subject)
+{
+	struct barrier *found = NULL;
+
+	HASH_FIND(hh, b->by_subject, &subject, sizeof(subject), found);
+	return found;
+}
+
+static void raise_barrier(const struct barrier_walk *w, uint64_t subject)
+{
+	struct barrier *barrier = find_barrier(w->barriers, subject);
+
+	if (barrier != NULL)
+		HASH_DELETE(hh, w->barriers->by_subject, barrier);
+	else
+		barrier = xcalloc(1, sizeof(*barrier));
+	barrier->subject = subject;
+	barrier->index = w->index;
+	HASH_ADD(hh, w->barriers->by_subject, subject, sizeof(subject), barrier);
+}
+
+/* A grant is no barrier: until it is applied, its lease has no timer. Handing a lock over may end a waiter's lease, which therefore
+ * is never renewed here. */
+static enum err on_barrier_part(void *arg, const struct txn_part *part)
+{
+	const struct kv_step *s = part->step;
+
+	/* The state machine refuses such a command. */
+	if (part->depth > KV_TXN_DEPTH_MAX)
+		return ERR_BAD_REQUEST;
+	if (s == NULL)
+		return ERR_OK;
+	if (s->kind == STEP_REVOKE || s->kind == STEP_WITHDRAW || s->kind == STEP_LOCK)
+		raise_barrier(arg, s->lease);
+	if (s->kind == STEP_UNLOCK)
+		raise_barrier(arg, timers_lock_hash(s->key));
+	if (s->kind == STEP_PUT_PRINCIPAL || s->kind == STEP_DELETE_PRINCIPAL) {
+		raise_barrier(arg, timers_lock_hash(s->key));
+		raise_barrier(arg, timers_lock_hash(bytes_text(ANY_PRINCIPAL)));
+	}
+	if (s->kind == STEP_SET_ACCESS)
+		raise_barrier(arg, timers_lock_hash(bytes_text(ACCESS_SWITCH)));
+	return ERR_OK;
+}
+
+void barriers_add(struct barriers *b, uint64_t index, struct bytes command)
+{
+	struct reader reader = reader_of(command);
+	struct kv_command c;
+
+	if (kv_command_get(&reader, &c))
+		txn_walk(c.txn, on_barrier_part, &(struct barrier_walk){ b, index });
+}
+
+void barriers_drop(struct barriers *b, uint64_t applied)
+{
+	while (b->by_subject != NULL && b->by_subject->index <= applied) {
+		struct barrier *oldest = b->by_subject;
+
+		HASH_DELETE(hh, b->by_subject, oldest);
+		free(oldest);
+	}
+}
+
+static bool is_name_barred(const struct barriers *b, struct bytes name)
+{
+	return b->by_subject != NULL && find_barrier(b, timers_lock_hash(name)) != NULL;
+}
+
+static bool is_caller_barred(const struct renewal_context *c, struct bytes credential)
+{
+	const struct principal *principal = NULL;
+	struct kv_caller caller;
+
+	if (is_name_barred(c->barriers, bytes_text(ACCESS_SWITCH)))
+		return true;
+	if (principals_enforced(c->principals) == 0 ||
+	    !is_name_barred(c->barriers, bytes_text(ANY_PRINCIPAL)))
+		return false;
+	/* Any principal may get one of the names of a certificate, and then stands for it. */
+	if (credential.size > 0 && credential.data[0] == CREDENTIAL_CERTIFICATE)
+		return true;
+	principals_identify(c->principals, credential, &caller);
+	principal = principal_by_number(c->principals, caller.principal);
+	return principal == NULL || is_name_barred(c->barriers, principal->is.name);
+}
+
+/* --- a renewal --- */
+
+static bool decode_renewal(struct bytes encoded, struct kv_step *out)
+{
+	struct reader reader = reader_of(encoded);
+	struct kv_txn txn;
+
+	if (!kv_txn_get(&reader, &txn) || txn.guards.size > 0 || txn.otherwise.size > 0)
+		return false;
+	reader = reader_of(txn.steps);
+	return kv_step_get(&reader, out) && reader.left == 0 && out->kind == STEP_RENEW;
+}
+
+static bool may_caller_renew(
+    const struct renewal_context *c, struct bytes credential, struct bytes txn, uint64_t owner)
+{
+	struct buf needs = { 0 };
+	struct permit permit;
+	bool may = permit_for_credential(c->principals, credential, &needs, &permit) == ERR_OK &&
+		   permit_txn(&permit, txn, false) == ERR_OK &&
+		   (owner == 0 || permit_lease(&permit, owner) == ERR_OK);
+
+	buf_free(&needs);
+	return may && !is_caller_barred(c, credential);
+}
+
+static bool is_lease_barred(const struct barriers *b, uint64_t id, const struct lease_copy *lease)
+{
+	return (lease->record.flags & (LEASE_WAITS | LEASE_ENDED)) != 0 || find_barrier(b, id) != NULL ||
+	       (lease->lock != 0 && find_barrier(b, lease->lock) != NULL);
+}
+
+/* Appends the records of the step's result. False: it wants a session, and the copy has none. */
+static bool tell_renewed_lease(const struct kv_step *s, const struct lease_copy *lease, struct buf *records)
+{
+	struct kv_lease told = lease_with_whole_time(s->lease, &lease->record);
+	struct kv_session session;
+
+	if ((s->options & KV_SESSION) == 0)
+		kv_lease_put(records, &told);
+	else if (lease->session.size > 0 &&
+		 session_record_get(buf_bytes(&lease->session), &session) == ERR_OK)
+		kv_session_put(records, &session);
+	return records->size > 0;
+}
+
+bool renewal_try(
+    const struct renewal_context *c, struct bytes credential, struct bytes txn, struct buf *result)
+{
+	struct buf records = { 0 }, steps = { 0 };
+	struct lease_copy lease = { 0 };
+	struct kv_step s;
+	bool renewed = decode_renewal(txn, &s) && timers_copy_lease(c->timers, s.lease, &lease) &&
+		       !is_lease_barred(c->barriers, s.lease, &lease) &&
+		       may_caller_renew(c, credential, txn, lease.record.owner) &&
+		       tell_renewed_lease(&s, &lease, &records) &&
+		       timers_renew(c->timers, s.lease, &lease.record) == ERR_OK;
+
+	if (renewed) {
+		kv_step_result_put(
+		    &steps, &(struct kv_step_result){ .kind = STEP_RENEW, .records = buf_bytes(&records) });
+		kv_result_put(
+		    result, &(struct kv_result){ .revision = c->revision, .steps = buf_bytes(&steps) });
+	}
+	buf_free(&lease.session);
+	buf_free(&records);
+	buf_free(&steps);
+	return renewed;
+}
