@@ -93,6 +93,10 @@ enum kv_watch_flag {
 	/* The keys are names of locks. A grant or a new value is a put whose `create` is the token. A release is a deletion. */
 	WATCH_LOCKS = 1 << 4,
 	WATCH_AT_COMPACTION = 1 << 5, /* it may get the events of the very revision of the last compaction */
+	/* The next two are for REQUEST_WATCH, and are never sent to another node. */
+	WATCH_KEYS_ONLY = 1 << 6, /* events may lack their values */
+	/* It watches only the part of its one range that the caller may read, and ends when that part changes. */
+	WATCH_READABLE = 1 << 7,
 };
 enum kv_step_flag {
 	KV_KEYS_ONLY = 1 << 0, /* RANGE, SELECT: leave values out */

@@ -106,6 +106,24 @@ enum err permit_watch(const struct permit *p, const struct kv_watch *watch)
 	return e;
 }
 
+void permit_readable(const struct permit *p, const struct kv_watch *watch, struct buf *parts)
+{
+	struct reader r = reader_of(watch->keys);
+	const struct coverage *c;
+	struct buf room = { 0 };
+	struct range all, part;
+	struct kv_keys k;
+
+	if (p->limited == NULL || !kv_keys_get(&r, &k))
+		return;
+	c = &p->limited->reads[(watch->flags & WATCH_LOCKS) != 0 ? REALM_LOCKS : REALM_KEYS];
+	all = range_of((enum kv_scope)k.scope, k.key, k.to, &room);
+	for (size_t i = 0; i < c->count; i++)
+		if (range_intersect(c->ranges[i], all, &part))
+			kv_keys_put(parts, &(struct kv_keys){ SCOPE_INTERVAL, part.from, part.to });
+	buf_free(&room);
+}
+
 struct txn_permit {
 	const struct permit *permit;
 	bool whole;

@@ -28,6 +28,8 @@ enum err permit_for_credential(
  * for all of it. */
 enum err permit_txn(const struct permit *p, struct bytes txn, bool whole);
 enum err permit_watch(const struct permit *p, const struct kv_watch *watch);
+/* Appends a kv_keys for each part of the watch's first range that the caller may read; nothing if the caller has no limits. */
+void permit_readable(const struct permit *p, const struct kv_watch *watch, struct buf *parts);
 enum err permit_admin(const struct permit *p);
 /* The status is for every principal, but for the anonymous one only if it has a grant. */
 enum err permit_status(const struct permit *p);

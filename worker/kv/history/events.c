@@ -36,7 +36,7 @@ bool watch_is_valid(struct bytes encoded)
 	struct kv_watch w;
 
 	kv_watch_get(&r, &w);
-	if (!reader_done(&r) || w.flags >= 2 * WATCH_AT_COMPACTION)
+	if (!reader_done(&r) || (w.flags & WATCH_READABLE) != 0)
 		return false;
 	if (w.revision == 0 && (w.part != 0 || (w.flags & WATCH_RESUMED) != 0))
 		return false;
@@ -102,8 +102,10 @@ bool piece_offer(
 
 static enum err tell_in_piece(struct event_piece *p, struct bytes key, struct bytes row)
 {
-	return p->values == NULL ? record_tell(key, row, false, p->out)
-				 : values_tell(p->values, key, row, false, p->out);
+	bool key_only = (p->watch.flags & WATCH_KEYS_ONLY) != 0;
+
+	return p->values == NULL ? record_tell(key, row, key_only, p->out)
+				 : values_tell(p->values, key, row, key_only, p->out);
 }
 
 enum err piece_add(struct event_piece *p, const struct kv_change *c)

@@ -5,6 +5,7 @@
 
 #include "common/report/log.h"
 #include "worker/kv/access/permit.h"
+#include "worker/kv/history/events.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
 
@@ -349,6 +350,29 @@ bool gate_permits_watch(struct replica *r, struct bytes credential, const struct
 	struct permit permit;
 
 	return permit_credential(r, credential, &permit) == ERR_OK && permit_watch(&permit, watch) == ERR_OK;
+}
+
+struct blob *gate_narrow_watch(struct replica *r, struct bytes credential, struct bytes encoded)
+{
+	struct reader reader = reader_of(encoded);
+	struct buf parts = { 0 }, narrowed = { 0 };
+	struct blob *result;
+	struct permit permit;
+	struct kv_watch watch;
+
+	if (!kv_watch_get(&reader, &watch) || (watch.flags & WATCH_READABLE) == 0 ||
+	    watch_count_ranges(&watch) != 1)
+		return NULL;
+	if (permit_credential(r, credential, &permit) == ERR_OK)
+		permit_readable(&permit, &watch, &parts);
+	/* Without any part it keeps its range, for which its first read is refused. */
+	watch.keys = parts.size > 0 ? buf_bytes(&parts) : watch.keys;
+	watch.flags &= (uint8_t)~WATCH_READABLE;
+	kv_watch_put(&narrowed, &watch);
+	result = watch_is_valid(buf_bytes(&narrowed)) ? blob_new(buf_bytes(&narrowed)) : NULL;
+	buf_free(&parts);
+	buf_free(&narrowed);
+	return result;
 }
 
 enum err gate_judge_admin(struct replica *r, struct bytes credential)

@@ -31,9 +31,9 @@ static void on_watch_cancelled(struct replica *r, struct answer_stream *s)
 
 static const struct answer_stream_kind watch_stream = { on_watch_credit, on_watch_cancelled };
 
-static struct watch *new_watch(struct bytes operation)
+/* Takes the blob. */
+static struct watch *new_watch(struct blob *encoded)
 {
-	struct blob *encoded = blob_new(operation);
 	struct reader reader = reader_of(blob_bytes(encoded));
 	struct buf room = { 0 };
 	struct kv_watch wants;
@@ -57,11 +57,13 @@ static struct watch *new_watch(struct bytes operation)
 enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_request *q)
 {
 	struct watches *all = r->watches;
+	struct blob *narrowed = gate_narrow_watch(r, q->credential, q->operation);
 	struct watch *w;
 
-	if (!watch_is_valid(q->operation))
+	if (narrowed == NULL && !watch_is_valid(q->operation))
 		return ERR_BAD_REQUEST;
-	w = new_watch(q->operation);
+	w = new_watch(narrowed != NULL ? narrowed : blob_new(q->operation));
+	w->unnarrowed = narrowed != NULL ? blob_new(q->operation) : NULL;
 	w->credential = blob_new(q->credential);
 	w->level = (enum read_level)q->level;
 	w->time = span_ms(q->time_ms);
@@ -149,9 +151,22 @@ void watches_suspend(struct replica *r)
 	watches_visit(r, suspend_watch);
 }
 
+static bool has_other_readable_part(struct replica *r, const struct watch *w)
+{
+	struct blob *now = gate_narrow_watch(r, blob_bytes(w->credential), blob_bytes(w->unnarrowed));
+	bool differs = !bytes_equal(blob_bytes(now), blob_bytes(w->encoded));
+
+	blob_unref(now);
+	return differs;
+}
+
 /* The watch gets no more events, and begins again with a linearizable read. That read ends it, unless this node only lags. */
 static void recheck_watch(struct replica *r, struct watch *w)
 {
+	if (w->unnarrowed != NULL && has_other_readable_part(r, w)) {
+		watch_end(r, w, ERR_RESTARTED, "the grants have changed");
+		return;
+	}
 	if (w->stage == WATCH_NEW || gate_permits_watch(r, blob_bytes(w->credential), &w->wants))
 		return;
 	watch_update_position(r->watches, w);

@@ -96,6 +96,7 @@ void watch_free(struct watches *all, struct watch *w)
 	all->with_previous -= (w->wants.flags & WATCH_PREVIOUS) != 0;
 	for (size_t i = 0; i < w->range_count; i++)
 		blob_unref(w->ranges[i].end);
+	blob_unref(w->unnarrowed);
 	blob_unref(w->encoded);
 	blob_unref(w->credential);
 	free(w);

@@ -75,6 +75,7 @@ static void put_watch_read(const struct replica *r, const struct watch *w, uint3
 	/* The read may go to a leader that does not know this flag, so the flag is set only where it matters. */
 	if (asked.revision + 1 != r->meta.compacted)
 		asked.flags &= (uint8_t)~WATCH_AT_COMPACTION;
+	asked.flags &= (uint8_t)~WATCH_KEYS_ONLY;
 	kv_watch_put(&wants, &asked);
 	kv_step_put(
 	    &steps, &(struct kv_step){ .kind = STEP_EVENTS, .value = buf_bytes(&wants), .limit = bytes });
