@@ -6,7 +6,7 @@
 
 /*
  * Requests of Consul's API on one state, a line each: the first letter of the method (G, H, P for PUT, D, or any other), the target
- * after /v1/, and perhaps a blank and the body. A blocking query stays open until the next one comes. Each operation is valid, JSON
+ * after /v1/, and perhaps a blank and the body. A blocking query stays open until the next one comes, and has a twin that shares its pages. Each operation is valid, JSON
  * is JSON, an error changes nothing, and no query outlasts the longest wait.
  */
 
@@ -30,14 +30,26 @@ static void check_response(struct consul_call *c)
 	json_decref(parsed);
 }
 
-static void end_request(struct consul_call *c)
+static void run_twins(struct consul_call *twins[2])
 {
-	if (c == NULL)
+	for (bool goes_on = twins[0] != NULL; goes_on;) {
+		goes_on = consul_call_step(twins[0]);
+		goes_on = consul_call_step(twins[1]) || goes_on;
+	}
+}
+
+static void end_twins(struct consul_call *twins[2])
+{
+	if (twins[0] == NULL)
 		return;
-	consul_call_wait(c, LONGEST_WAIT_MS);
-	consul_call_run(c);
-	check_response(c);
-	consul_call_free(c);
+	consul_call_wait(twins[0], LONGEST_WAIT_MS);
+	consul_call_wait(twins[1], LONGEST_WAIT_MS);
+	run_twins(twins);
+	check_response(twins[0]);
+	assert(bytes_equal(buf_bytes(&twins[0]->head), buf_bytes(&twins[1]->head)));
+	assert(bytes_equal(buf_bytes(&twins[0]->body), buf_bytes(&twins[1]->body)));
+	consul_call_free(twins[0]);
+	consul_call_free(twins[1]);
 }
 
 /* Takes the text up to the mark off the front. */
@@ -68,25 +80,28 @@ static struct consul_call *begin_line(struct etcd_drive *store, struct bytes lin
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct bytes input = bytes_of(data, size);
-	struct consul_call *waiting = NULL;
+	struct consul_call *twins[2] = { NULL, NULL };
 	struct etcd_drive store;
 
 	etcd_drive_start(&store);
 	for (int i = 0; i < REQUESTS_MAX && input.size > 0; i++) {
 		uint64_t before = kv_meta(store.kv)->revision;
-		struct consul_call *c = begin_line(&store, take_until(&input, '\n'));
+		struct bytes line = take_until(&input, '\n');
+		struct consul_call *c = begin_line(&store, line);
 
 		if (consul_call_run(c) == 0) {
-			end_request(waiting);
-			waiting = c;
+			end_twins(twins);
+			twins[0] = c;
+			twins[1] = begin_line(&store, line);
+			run_twins(twins);
 			continue;
 		}
 		assert(c->status == 200 || kv_meta(store.kv)->revision == before);
-		end_request(c);
-		if (waiting != NULL)
-			consul_call_run(waiting);
+		check_response(c);
+		consul_call_free(c);
+		run_twins(twins);
 	}
-	end_request(waiting);
+	end_twins(twins);
 	etcd_drive_stop(&store);
 	return 0;
 }

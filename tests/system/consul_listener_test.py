@@ -134,7 +134,7 @@ def test_tokens_grants_and_limits_on_a_socket_of_systemd(nodes, monkeypatch):
         index = ask(consul, "GET kv/?keys", X_Consul_Token=token)[2]
         partly_granted = pool.submit(ask, consul, f"GET kv/?keys&index={index}", X_Consul_Token=token)
         granted = pool.submit(ask, consul, f"GET kv/app/?keys&index={index}", X_Consul_Token=token)
-        wait_watches(node, 1)
+        wait_watches(node, 2)
         assert ask(consul, f"PUT kv/app/c?token={token}", X_Consul_Token="wrong")[1] == "true"
         assert partly_granted.result()[1] == granted.result()[1] == '["app/a","app/c"]'
 

@@ -225,8 +225,11 @@ static void a_list_is_of_one_revision(void **state)
 	consul_call_free(c);
 
 	c = begin_request("GET a/?keys");
-	c->fake->env.held_max = 1000;
-	assert_int_equal(consul_call_run(c), 500);
+	c->fake->is_full = true;
+	assert_int_equal(consul_call_run(c), 200);
+	assert_int_equal(
+	    c->body.size, 1 + KV_PAGE_KEYS_MAX * strlen("\"a/00000\",") + strlen("\"a/new\",\"a/newer\","));
+	assert_int_equal(index_of(c), 5);
 	consul_call_free(c);
 }
 
@@ -366,13 +369,13 @@ static void denials_are_those_of_consul(void **state)
 	consul_call_fail(c = begin_request("GET a?keys"), ERR_FORBIDDEN, "read a");
 	assert_int_not_equal(expect_end(c, 404, ""), 0);
 
-	/* With a grant for a part of the prefix, the query asks for no second watch. */
+	/* A query that has lost a grant reads again, and does not go on with that. */
 	consul_call_fail(c = begin_waiting("GET a?keys&index=1"), ERR_FORBIDDEN, "read a");
 	consul_call_wait(c, 1000);
 	assert_int_equal(consul_call_run(c), 0);
-	assert_int_equal(consul_call_flight(c)->kind, REQUEST_READ);
-	write_key("PUT a");
 	consul_call_wait(c, 1000);
+	assert_int_equal(c->fake->count, 4);
+	write_key("PUT a");
 	expect_end(c, 200, "[\"a\"]");
 }
 

@@ -8,7 +8,7 @@
 #define PAUSE_MS 200
 #define PAUSE_READS 10
 
-static void cancel_polled_watch(struct call *c, struct long_poll *p)
+void long_poll_cancel(struct call *c, struct long_poll *p)
 {
 	if (p->watch != 0)
 		c->env->cancel(c, p->watch);
@@ -17,7 +17,7 @@ static void cancel_polled_watch(struct call *c, struct long_poll *p)
 
 static uint64_t begin_polled_flight(struct call *c, struct long_poll *p)
 {
-	cancel_polled_watch(c, p);
+	long_poll_cancel(c, p);
 	p->asked = true;
 	p->due = INSTANT_NEVER;
 	return c->env->ask(c, NULL);
@@ -63,7 +63,7 @@ enum long_poll_news long_poll_receive(
 		p->watch = 0;
 	else if (kv_events_get(&piece, events))
 		return events->events.size > 0 ? LONG_POLL_EVENTS : LONG_POLL_NOTHING;
-	cancel_polled_watch(c, p);
+	long_poll_cancel(c, p);
 	long_poll_pause(c, p);
 	return LONG_POLL_NOTHING;
 }

@@ -35,6 +35,8 @@ struct watch_target {
 void long_poll_ask(struct call *c, struct long_poll *p);
 /* Starts a watch. Call it after the answer to a read. */
 void long_poll_watch(struct call *c, struct long_poll *p, const struct watch_target *target);
+/* Cancels the watch, if there is one. It must have had an answer. */
+void long_poll_cancel(struct call *c, struct long_poll *p);
 /* Makes the next read due after the pause for retries. */
 void long_poll_pause(struct call *c, struct long_poll *p);
 

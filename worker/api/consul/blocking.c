@@ -23,6 +23,18 @@ bool blocking_is_over(const struct call *c, const struct blocking_query *b)
 	return c->note.wait_index == 0 || c->env->node.stopping || instant_passed(b->until, c->env->now(c));
 }
 
+void blocking_wait(struct call *c, const struct blocking_query *b, size_t bytes)
+{
+	c->waits = c->endless = true;
+	(void)b, (void)bytes;
+}
+
+void blocking_end_wait(struct call *c, struct blocking_query *b)
+{
+	long_poll_cancel(c, &b->poll);
+	c->endless = false;
+}
+
 bool blocking_raise_level(const struct call *c, struct blocking_query *b, uint64_t reached)
 {
 	if (!blocking_is_over(c, b) || b->pager.level != LEVEL_STALE || reached >= c->note.wait_index)

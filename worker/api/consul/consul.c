@@ -49,7 +49,7 @@ static const struct route consul_routes[] = {
 	{ METHOD_DELETE, "/v1/kv/*", "deletes a key or a prefix", ROUTE_WRITE, .parse = consul_parse_delete,
 	    .render = consul_render_write, .error = consul_write_error },
 	{ METHOD_PUT, "/v1/txn", "several operations on keys, all or none", ROUTE_WRITE | ROUTE_BODY,
-	    .parse = consul_parse_txn, .render = consul_render_txn, .error = consul_txn_error },
+	    .parse = consul_parse_txn, .error = consul_txn_error, .call = &consul_txn_call },
 	{ METHOD_PUT, "/v1/session/create", "a new session", ROUTE_WRITE | ROUTE_BODY,
 	    .parse = consul_parse_session_create, .render = consul_render_session_create },
 	{ METHOD_PUT, "/v1/session/destroy/*", "ends a session", ROUTE_WRITE,

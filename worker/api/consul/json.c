@@ -123,6 +123,14 @@ void consul_put_indented(struct buf *to, struct bytes json, unsigned *depth)
 	}
 }
 
+void consul_put_json(struct buf *to, struct bytes json, bool pretty, unsigned *depth)
+{
+	if (pretty)
+		consul_put_indented(to, json, depth);
+	else
+		buf_append(to, json);
+}
+
 static bool is_printable_character(uint32_t c)
 {
 	/* Go counts the selectors of variants, which emoji have, as marks. */

@@ -11,6 +11,8 @@ void consul_put_string(struct buf *to, struct bytes text);
 void consul_put_entry(struct buf *to, const struct kv_record *record);
 /* Appends compact JSON with four spaces for each level. It may come in pieces that end between two values. *depth begins at 0. */
 void consul_put_indented(struct buf *to, struct bytes json, unsigned *depth);
+/* The same if `pretty`; otherwise it appends the JSON as it is. */
+void consul_put_json(struct buf *to, struct bytes json, bool pretty, unsigned *depth);
 
 /* Appends the text in quotation marks, as Go's %q does. Only its beginning is shown if it is very long. */
 void consul_put_quoted(struct buf *to, struct bytes text);

@@ -33,6 +33,8 @@ enum err consul_parse_get(const struct request *q, struct bytes rest, struct ope
 	if (e != ERR_OK)
 		return e;
 	op->kind = REQUEST_READ;
+	if (op->note.wait_index != 0)
+		op->note.list = blob_new(op->credential);
 	if (consul_has(&query, CONSUL_KEYS)) {
 		op->note.variant = FORM_KEYS;
 		buf_append(&op->to,

@@ -6,26 +6,86 @@
 #include "worker/api/consul/blocking.h"
 #include "worker/api/consul/json.h"
 #include "worker/api/consul/key_list.h"
+#include "worker/api/consul/key_stream.h"
 #include "worker/api/consul/reply.h"
 #include "worker/api/denial.h"
 
-/* How often a list begins again because its revision was dropped between two pages. */
+/* How often a read begins again because its revision was dropped, or its grants have changed, before the first byte was sent. */
 #define RESTARTS_MAX 3
 
-/* The state of a list or a blocking query. A plain read of one key has none. */
+/* The state of a list or a blocking query. A plain read of one key has none. It first finds its index, then it may wait for a higher
+ * one, and then it sends the body. */
 struct key_read {
 	struct blocking_query query; /* the key of its step is the one key, or the prefix */
 	struct key_list list;
+	struct key_stream stream;
+	bool sends; /* the stream has begun, and the query has no flight */
 	struct instant began; /* when the last read began */
-	uint64_t age_ms; /* of a list's first page */
+	uint64_t age_ms; /* of what it sends */
 	unsigned restarts;
-	bool polls; /* the client has no grant for the whole prefix, which a watch needs */
 	bool has_changed; /* a watch has had an event, or may have missed one */
+	/* Of the last read, while it waits: */
+	uint64_t revision;
+	bool filtered;
 };
 
 static bool is_list(const struct call *c)
 {
 	return c->note.variant == FORM_ENTRIES || c->note.variant == FORM_KEYS;
+}
+
+/* --- one key --- */
+
+/* A restore raises the index of every key above its modify revision. But clients also use the index for `cas`, so
+ * a client gets the raised index only if its own is above the modify revision. */
+static uint64_t index_of_lookup(const struct kv_step_result *found, uint64_t asked)
+{
+	struct reader records = reader_of(found->records);
+	struct kv_record record;
+
+	return kv_record_get(&records, &record) && asked <= record.modify ? record.modify
+									  : found->last_change;
+}
+
+static const char *type_of_raw_value(struct bytes value)
+{
+	return text_is_plain(value) ? "text/plain; charset=utf-8" : "application/octet-stream";
+}
+
+const char *consul_put_key(struct buf *to, const struct kv_record *record, const struct note *note)
+{
+	struct buf compact = { 0 }, *json = note->pretty ? &compact : to;
+	unsigned depth = 0;
+
+	if (note->variant == FORM_RAW) {
+		buf_append(to, record->value);
+		return record->value.size > 0 ? type_of_raw_value(record->value) : NULL;
+	}
+	buf_append_text(json, "[");
+	consul_put_entry(json, record);
+	buf_append_text(json, note->pretty ? "]\n" : "]");
+	consul_put_indented(to, buf_bytes(&compact), &depth);
+	buf_free(&compact);
+	return "application/json";
+}
+
+void consul_render_key(const struct answer *a, struct response *out)
+{
+	struct reader steps = reader_of(a->result.steps), records;
+	struct kv_step_result found;
+	struct kv_record record;
+
+	kv_step_result_get(&steps, &found);
+	consul_read_headers(a, index_of_lookup(&found, a->note->wait_index), out);
+	records = reader_of(found.records);
+	out->status = records.left > 0 && kv_record_get(&records, &record) ? 200 : 404;
+	if (out->status == 200 && a->note->variant != FORM_RAW) {
+		response_header(out, "Content-Type", consul_put_key(&out->own, &record, a->note));
+		response_own_body(out);
+	} else if (out->status == 200 && record.value.size > 0) {
+		response_header(out, "Content-Type", type_of_raw_value(record.value));
+		out->body = record.value;
+	}
 }
 
 /* --- flights --- */
@@ -36,7 +96,7 @@ static void ask_next_page(struct call *c)
 
 	operation_clear(c->env->operation);
 	if (is_list(c))
-		key_list_ask(&r->query.pager, c->env->operation);
+		key_list_ask(&r->list, &r->query.pager, c->env->operation);
 	else
 		pager_ask(&r->query.pager, NULL, c->env->operation);
 	long_poll_ask(c, &r->query.poll);
@@ -46,38 +106,49 @@ static void drop_list(struct call *c)
 {
 	struct key_read *r = c->data;
 
-	key_list_reset(&r->list);
+	key_stream_fini(&r->stream);
+	r->sends = false;
+	key_list_reset(c, &r->list);
 	pager_rewind(&r->query.pager);
-	c->held = 0;
 }
 
+/* A query that may have to wait reads no values. After a restart it does, because a small list then needs no past. */
 static void begin_reading(struct call *c)
 {
 	struct key_read *r = c->data;
 
 	r->began = c->env->now(c);
 	drop_list(c);
+	r->list.collects = blocking_is_over(c, &r->query) || r->restarts > 0;
 	ask_next_page(c);
 }
 
 static void begin_watching(struct call *c, uint64_t revision)
 {
-	struct blocking_query *b = &((struct key_read *)c->data)->query;
+	struct key_read *r = c->data;
+	struct blocking_query *b = &r->query;
 	const struct kv_keys keys = { .scope = is_list(c) ? SCOPE_PREFIX : SCOPE_KEY,
 		.key = b->pager.step.key };
+	/* Otherwise the watch needs a grant for the whole prefix, so its events prove that the client still has one. */
+	const uint8_t narrowing = r->filtered ? WATCH_READABLE : 0;
 
 	long_poll_watch(c, &b->poll,
-	    &(struct watch_target){ &keys, 1, WATCH_PUTS | WATCH_DELETES, b->pager.level, revision });
+	    &(struct watch_target){ &keys, 1, WATCH_PUTS | WATCH_DELETES | WATCH_KEYS_ONLY | narrowing,
+		b->pager.level, revision });
 }
 
 /* A query that waits holds no answer. */
 static void note_waiting(struct call *c)
 {
+	struct key_read *r = c->data;
+
+	r->filtered = r->list.filtered;
+	r->restarts = 0;
 	drop_list(c);
-	c->waits = c->endless = true;
+	blocking_wait(c, &r->query, sizeof(*r));
 }
 
-/* Decides about a read that is complete. Returns true if the call goes on, and false if the client gets what was read. */
+/* Decides about a read that has found its index. Returns true if the call goes on, and false if the client gets what was read. */
 static bool waits_for_change(struct call *c, uint64_t index, uint64_t revision)
 {
 	struct key_read *r = c->data;
@@ -94,109 +165,56 @@ static bool waits_for_change(struct call *c, uint64_t index, uint64_t revision)
 	if (blocking_is_over(c, &r->query) || (index > asked && !is_inexact))
 		return false;
 	note_waiting(c);
+	r->revision = revision;
 	r->query.poll.read_time = instant_between(r->began, c->env->now(c));
-	if (r->polls)
-		long_poll_pause(c, &r->query.poll);
-	else
-		begin_watching(c, index > asked ? asked : revision);
+	begin_watching(c, index > asked ? asked : revision);
 	return true;
 }
 
-/* --- answers --- */
+/* --- the response --- */
 
-/* A restore raises the index of every key above its modify revision. But clients also use the index for `cas`, so
- * a client gets the raised index only if its own is above the modify revision. */
-static uint64_t index_of_lookup(const struct kv_step_result *found, uint64_t asked)
-{
-	struct reader records = reader_of(found->records);
-	struct kv_record record;
-
-	return kv_record_get(&records, &record) && asked <= record.modify ? record.modify
-									  : found->last_change;
-}
-
-void consul_render_key(const struct answer *a, struct response *out)
-{
-	struct reader steps = reader_of(a->result.steps), records;
-	struct kv_step_result found;
-	struct kv_record record;
-
-	kv_step_result_get(&steps, &found);
-	consul_read_headers(a, index_of_lookup(&found, a->note->wait_index), out);
-	records = reader_of(found.records);
-	if (records.left == 0 || !kv_record_get(&records, &record)) {
-		out->status = 404;
-	} else if (a->note->variant == FORM_RAW) {
-		out->status = 200;
-		out->body = record.value;
-		if (record.value.size > 0)
-			response_header(out, "Content-Type",
-			    text_is_plain(record.value) ? "text/plain; charset=utf-8"
-							: "application/octet-stream");
-	} else {
-		buf_append_text(&out->own, "[");
-		consul_put_entry(&out->own, &record);
-		buf_append_text(&out->own, "]");
-		consul_reply(a->note, 200, out);
-	}
-}
-
-static void finish_with_answer(struct call *c, const struct call_answer *given)
-{
-	c->endless = false;
-	call_render(c, given);
-}
-
-static void finish_with_list(struct call *c)
+static void begin_sending(struct call *c, const struct key_view *view)
 {
 	struct key_read *r = c->data;
-	/* An empty list is 404, except for the keys of the whole store. */
-	bool found = r->list.count > 0 || (c->note.variant == FORM_KEYS && r->query.pager.step.key.size == 0);
 
-	c->status = found ? 200 : 404;
-	if (found) {
-		c->out = r->list.json;
-		r->list.json = (struct buf){ 0 };
-	}
-	c->held = 0;
-	c->endless = false;
-	c->state = CALL_FINISHED;
+	blocking_end_wait(c, &r->query);
+	key_stream_init(c, &r->stream, &r->query.pager.step, view);
+	r->sends = true;
+	if (is_list(c))
+		key_stream_prepend(c, &r->stream, &r->list.json, r->list.is_whole ? NULL : &r->list.after);
+	key_list_reset(c, &r->list);
+	key_stream_continue(c, &r->stream);
 }
 
-static void render_list_head(struct call *c, struct response *out)
+static void send_list(struct call *c)
+{
+	const struct key_read *r = c->data;
+
+	begin_sending(
+	    c, &(struct key_view){ r->query.pager.revision, r->list.index, r->list.filtered, NULL });
+}
+
+static void render_read_head(struct call *c, struct response *out)
 {
 	const struct key_read *r = c->data;
 
 	response_clear(out);
-	out->status = c->status;
-	if (c->status == 200)
-		response_header(out, "Content-Type", "application/json");
-	if (r->list.filtered)
+	out->status = r->stream.found ? 200 : 404;
+	if (r->stream.found && r->stream.content_type != NULL)
+		response_header(out, "Content-Type", r->stream.content_type);
+	if (r->stream.view.filtered)
 		response_header(out, "X-Consul-Results-Filtered-By-ACLs", "true");
-	consul_read_headers(&(struct answer){ .age_ms = r->age_ms, .note = &c->note }, r->list.index, out);
+	consul_read_headers(
+	    &(struct answer){ .age_ms = r->age_ms, .note = &c->note }, r->stream.view.index, out);
 }
 
-/* If the list is too large, answers the call with an error and returns false. */
-static bool has_room_for_list(struct call *c)
+static void finish_with_answer(struct call *c, const struct call_answer *given)
 {
-	const struct key_read *r = c->data;
-	size_t size = c->held = r->list.json.size;
-
-	if (size > KEY_LIST_BYTES_MAX)
-		consul_fail(c->env->response, 413,
-		    "the list is too large: it has more than %zu bytes; ask for a longer prefix",
-		    KEY_LIST_BYTES_MAX);
-	else if (size > call_room(c))
-		consul_fail(c->env->response, 500,
-		    "the lists that this HTTP worker is collecting would take more than %zu bytes; repeat it "
-		    "later, "
-		    "or ask for a longer prefix",
-		    c->env->held_max);
-	else
-		return true;
-	c->state = CALL_ANSWERED;
-	return false;
+	blocking_end_wait(c, &((struct key_read *)c->data)->query);
+	consul_render_call(c, given);
 }
+
+/* --- answers --- */
 
 /* Consul leaves out the keys that the client may not read, even if that is all of them. No index shows when the grants change,
  * so such a query waits for its whole time. */
@@ -209,10 +227,8 @@ static void on_forbidden_list(struct call *c)
 		return;
 	}
 	drop_list(c);
-	r->list.index = c->env->node.revision;
-	r->list.filtered = true;
-	buf_append_text(&r->list.json, r->list.pretty ? "[]\n" : "[]");
-	finish_with_list(c);
+	r->list = (struct key_list){ .index = c->env->node.revision, .filtered = true, .is_whole = true };
+	send_list(c);
 }
 
 static void on_list_page(struct call *c, const struct call_answer *given, const struct answer *a)
@@ -229,13 +245,10 @@ static void on_list_page(struct call *c, const struct call_answer *given, const 
 	} else {
 		if (pager->revision == 0)
 			r->age_ms = a->age_ms;
-		key_list_add_page(&r->list, pager, &a->result);
-		if (!has_room_for_list(c))
-			return;
-		if (pager->page.more)
+		if (key_list_add_page(c, &r->list, pager, &a->result))
 			ask_next_page(c);
 		else if (!waits_for_change(c, r->list.index, pager->revision))
-			finish_with_list(c);
+			send_list(c);
 	}
 }
 
@@ -249,16 +262,54 @@ static void on_lookup(struct call *c, const struct call_answer *given, const str
 		finish_with_answer(c, given);
 }
 
+static void on_stream_page(struct call *c, const struct call_answer *given, const struct answer *a)
+{
+	struct key_read *r = c->data;
+	bool is_outdated = a->error == ERR_OK || a->error == ERR_COMPACTED || denial_is(a->error);
+
+	if (key_stream_receive(c, &r->stream, a))
+		return;
+	if (is_outdated && !c->begun && r->restarts++ < RESTARTS_MAX)
+		begin_reading(c);
+	else if (a->error != ERR_OK)
+		finish_with_answer(c, given);
+	else
+		consul_fail_call(c, 500, "the grants have changed while the list was read; repeat it");
+}
+
 static void on_read_result(struct call *c, const struct call_answer *given)
 {
+	struct key_read *r = c->data;
 	struct buf why = { 0 };
 	struct answer a = dialect_decode(given->kind, given->from, &why);
 
-	if (is_list(c))
+	if (r->sends)
+		on_stream_page(c, given, &a);
+	else if (is_list(c))
 		on_list_page(c, given, &a);
 	else
 		on_lookup(c, given, &a);
 	buf_free(&why);
+}
+
+/*
+ * A change after the query's read has happened while the client waited, so the state at its revision is a linearizable answer. That
+ * revision is the new index, and the watch has judged the client's grants at it. So the query needs no further read of its own.
+ */
+static void on_watched_change(struct call *c, struct kv_events *events)
+{
+	struct key_read *r = c->data;
+	uint64_t changed = 0;
+
+	for (struct watch_event event; kv_events_next(events, &event);)
+		changed = event.record.modify;
+	r->has_changed = true;
+	if (changed <= r->revision || changed <= c->note.wait_index) {
+		begin_reading(c);
+		return;
+	}
+	r->age_ms = 0;
+	begin_sending(c, &(struct key_view){ changed, changed, r->filtered, c->note.list });
 }
 
 /* --- the call --- */
@@ -288,17 +339,20 @@ static void begin_key_read(struct call *c, const struct request *q)
 		return;
 	}
 	r = c->data = xcalloc(1, sizeof(*r));
-	r->list.pretty = c->note.pretty;
 	blocking_init(c, &r->query, &step);
 	begin_reading(c);
 }
 
 static void tick_key_read(struct call *c)
 {
-	const struct key_read *r = c->data;
+	struct key_read *r = c->data;
 
-	if (r != NULL && !r->query.poll.asked &&
-	    (blocking_is_over(c, &r->query) || long_poll_is_due(c, &r->query.poll)))
+	if (r == NULL)
+		return;
+	if (r->sends)
+		key_stream_continue(c, &r->stream);
+	else if (!r->query.poll.asked &&
+		 (blocking_is_over(c, &r->query) || long_poll_is_due(c, &r->query.poll)))
 		begin_reading(c);
 }
 
@@ -317,13 +371,15 @@ static void answer_key_read(struct call *c, const struct call_answer *given)
 		on_read_result(c, given);
 		break;
 	case LONG_POLL_EVENTS:
-		r->has_changed = true;
-		begin_reading(c);
+		on_watched_change(c, &events);
 		break;
 	case LONG_POLL_NOTHING:
 		r->has_changed |= r->query.poll.watch == 0;
-		r->polls |= denial_is((enum err)given->from->error);
-		tick_key_read(c);
+		/* Without room for its watch the query would poll, and cost more than the watch. */
+		if (given->is_refusal && given->from->error == ERR_BUSY)
+			finish_with_answer(c, given);
+		else
+			tick_key_read(c);
 		break;
 	}
 }
@@ -333,7 +389,7 @@ static void end_key_read(struct call *c)
 	struct key_read *r = c->data;
 
 	if (r != NULL) {
-		key_list_reset(&r->list);
+		drop_list(c);
 		pager_fini(&r->query.pager);
 	}
 	free(r);
@@ -342,8 +398,9 @@ static void end_key_read(struct call *c)
 const struct call_ops consul_read_call = {
 	.begin = begin_key_read,
 	.answer = answer_key_read,
+	.flows = tick_key_read,
 	.tick = tick_key_read,
 	.stop = tick_key_read,
-	.head = render_list_head,
+	.head = render_read_head,
 	.end = end_key_read,
 };

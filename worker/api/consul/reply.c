@@ -53,6 +53,29 @@ void consul_fail(struct response *out, int status, const char *format, ...)
 	finish_plain_reply(out, status);
 }
 
+static bool break_begun_call(struct call *c)
+{
+	if (c->begun) {
+		c->status = 500;
+		c->state = CALL_BROKEN;
+	}
+	return c->begun;
+}
+
+void consul_fail_call(struct call *c, int status, const char *text)
+{
+	if (break_begun_call(c))
+		return;
+	consul_fail(c->env->response, status, "%s", text);
+	c->state = CALL_ANSWERED;
+}
+
+void consul_render_call(struct call *c, const struct call_answer *given)
+{
+	if (!break_begun_call(c))
+		call_render(c, given);
+}
+
 static void add_allowed_methods(unsigned methods, struct response *out)
 {
 	buf_append_text(&out->head, "Allow: OPTIONS");

@@ -2,14 +2,12 @@
 #include "worker/api/consul/session.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "common/text/text.h"
 #include "worker/api/consul/blocking.h"
+#include "worker/api/consul/json.h"
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
-
-#define LIST_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 /*
  * Reads one session or a list of them. Sessions are no keys, so no watch follows them. Instead the consensus worker tells the HTTP
@@ -19,7 +17,10 @@ struct session_read {
 	struct blocking_query query;
 	/* Of the first page, so that a change between two pages ends the client's next wait. */
 	uint64_t index;
-	struct buf json;
+	uint64_t age_ms;
+	struct buf json; /* not sent yet */
+	bool has_sessions;
+	unsigned depth; /* of pretty JSON */
 };
 
 /* note.list is the name of the node whose sessions are wanted, or NULL. */
@@ -92,18 +93,20 @@ static void begin_session_read(struct call *c, const struct request *q)
 }
 
 /* Decides about a first page. Returns true if the call goes on, and false if the client gets what was read. */
-static bool waits_for_sessions(struct call *c, uint64_t index)
+static bool waits_for_sessions(struct call *c, const struct answer *a)
 {
 	struct session_read *r = c->data;
+	uint64_t index = consul_first_step(a).sessions_index;
 
 	r->index = index;
+	r->age_ms = a->age_ms;
 	if (blocking_raise_level(c, &r->query, index)) {
 		ask_for_sessions(c);
 		return true;
 	}
 	if (index > c->note.wait_index || blocking_is_over(c, &r->query))
 		return false;
-	c->waits = c->endless = true;
+	blocking_wait(c, &r->query, sizeof(*r));
 	/* A node that does not know its index of sessions makes the query poll, so every further read waits for a pause. */
 	long_poll_pause(c, &r->query.poll);
 	return true;
@@ -120,36 +123,42 @@ static bool is_of_wanted_node(const struct note *note, const struct kv_session *
 	       strncasecmp((const char *)wanted.data, (const char *)s->node.data, wanted.size) == 0;
 }
 
+/* Short pages are sent together, so that a small list is either whole or an error. */
 static void add_sessions_page(struct call *c, const struct answer *a)
 {
 	struct session_read *r = c->data;
 	struct pager *pager = &r->query.pager;
-	struct response *out = c->env->response;
 	struct kv_session session;
 
 	pager_receive(pager, &a->result);
 	while (pager_next_session(pager, &session))
 		if (is_of_wanted_node(&c->note, &session)) {
-			buf_append_text(&r->json, r->json.size > 0 ? "," : "");
+			buf_append_text(&r->json, r->has_sessions ? "," : "[");
 			consul_put_session(&r->json, &session);
+			r->has_sessions = true;
 		}
+	if (!pager->page.more) {
+		buf_append_text(&r->json, r->has_sessions ? "]" : "[]");
+		buf_append_text(&r->json, c->note.pretty ? "\n" : "");
+		c->state = CALL_FINISHED;
+	}
+	if (!pager->page.more || r->json.size >= CONSUL_SLICE_BYTES) {
+		consul_put_json(&c->out, buf_bytes(&r->json), c->note.pretty, &r->depth);
+		buf_free(&r->json);
+	}
 	c->held = r->json.size;
-	if (pager->page.more && r->json.size <= MIN(LIST_BYTES_MAX, call_room(c))) {
+	if (pager->page.more)
 		ask_for_sessions(c);
-		return;
-	}
-	c->state = CALL_ANSWERED;
-	if (pager->page.more) {
-		consul_fail(out, 500,
-		    "the list of sessions needs more memory than is left for it; ask for those of one node");
-		return;
-	}
+}
+
+static void render_sessions_head(struct call *c, struct response *out)
+{
+	const struct session_read *r = c->data;
+
 	response_clear(out);
-	buf_append_text(&out->own, "[");
-	buf_append(&out->own, buf_bytes(&r->json));
-	buf_append_text(&out->own, "]");
-	consul_read_headers(a, r->index, out);
-	consul_reply(&c->note, 200, out);
+	out->status = 200;
+	consul_read_headers(&(struct answer){ .age_ms = r->age_ms, .note = &c->note }, r->index, out);
+	response_header(out, "Content-Type", "application/json");
 }
 
 static void answer_session_read(struct call *c, const struct call_answer *given)
@@ -160,16 +169,14 @@ static void answer_session_read(struct call *c, const struct call_answer *given)
 	bool is_first_page = a.error == ERR_OK && r->query.pager.revision == 0;
 
 	long_poll_receive(c, &r->query.poll, given, &(struct kv_events){ 0 });
-	a.note = &c->note;
 	c->note.leaderless = c->env->node.leaderless;
-	if (!is_first_page || !waits_for_sessions(c, consul_first_step(&a).sessions_index)) {
+	if (!is_first_page || !waits_for_sessions(c, &a)) {
+		blocking_end_wait(c, &r->query);
 		if (a.error == ERR_OK && r->query.pager.step.kind == STEP_LIST_SESSIONS)
 			add_sessions_page(c, &a);
 		else
-			call_render(c, given);
+			consul_render_call(c, given);
 	}
-	if (c->state != CALL_OPEN)
-		c->endless = false;
 	buf_free(&why);
 }
 
@@ -206,5 +213,6 @@ const struct call_ops consul_session_read_call = {
 	.answer = answer_session_read,
 	.tick = tick_session_read,
 	.stop = tick_session_read,
+	.head = render_sessions_head,
 	.end = end_session_read,
 };

@@ -7,19 +7,6 @@
 
 #define NS_PER_MS 1000000
 
-/* An operation, and what has become of it. */
-struct txn_outcome {
-	struct bytes verb;
-	struct consul_op op;
-	struct kv_step_result step;
-	enum kv_verdict verdict;
-};
-
-/* Goes through the operations and their results. A txn that was not sent has no results. */
-struct txn_outcomes {
-	struct reader list, steps;
-};
-
 bool consul_op_lacks_key(const struct consul_op *o)
 {
 	return o->key.size == 0 && o->verb != VERB_DELETE_TREE;
@@ -39,7 +26,7 @@ static struct txn_outcomes outcomes_of(const struct answer *a)
 	return (struct txn_outcomes){ reader_of(blob_bytes(a->note->list)), reader_of(a->result.steps) };
 }
 
-static bool next_txn_outcome(struct txn_outcomes *all, struct txn_outcome *out)
+bool consul_next_outcome(struct txn_outcomes *all, struct txn_outcome *out)
 {
 	if (all->list.left == 0)
 		return false;
@@ -54,44 +41,15 @@ static bool next_txn_outcome(struct txn_outcomes *all, struct txn_outcome *out)
 	return true;
 }
 
-static void finish_txn_reply(const struct answer *a, int status, struct response *out)
+void consul_put_txn_end(struct buf *to, const struct answer *a)
 {
 	bool stale = a->note->stale, heard = a->age_ms != UINT64_MAX;
 
-	if (!a->note->write) {
-		buf_printf(&out->own,
+	if (!a->note->write)
+		buf_printf(to,
 		    ",\"Index\":0,\"LastContact\":%" PRIu64 ",\"KnownLeader\":%s,\"ConsistencyLevel\":\"\"",
 		    stale && heard ? a->age_ms * NS_PER_MS : 0, stale && !heard ? "false" : "true");
-		consul_read_headers(a, 0, out);
-	}
-	buf_append_text(&out->own, "}");
-	consul_reply(a->note, status, out);
-}
-
-static void put_txn_entry(struct buf *to, const struct kv_record *record)
-{
-	buf_append_text(to, to->data[to->size - 1] == '[' ? "{\"KV\":" : ",{\"KV\":");
-	consul_put_entry(to, record);
 	buf_append_text(to, "}");
-}
-
-void consul_render_txn(const struct answer *a, struct response *out)
-{
-	struct txn_outcomes all = outcomes_of(a);
-	struct txn_outcome o;
-
-	buf_append_text(&out->own, "{\"Results\":[");
-	while (next_txn_outcome(&all, &o)) {
-		struct kv_record record = { .key = o.op.key, .flags = o.op.flags, .modify = o.op.index };
-
-		/* For an absent key, Consul repeats the operation's own fields. */
-		if (o.op.verb == VERB_GET_OR_EMPTY && o.step.records.size == 0)
-			put_txn_entry(&out->own, &record);
-		for (struct reader records = reader_of(o.step.records); kv_record_get(&records, &record);)
-			put_txn_entry(&out->own, &record);
-	}
-	buf_append_text(&out->own, "],\"Errors\":null");
-	finish_txn_reply(a, 200, out);
 }
 
 /* --- errors --- */
@@ -190,7 +148,7 @@ static size_t put_txn_errors(const struct answer *a, bool early, struct buf *to)
 	struct txn_outcome o;
 	size_t count = 0;
 
-	for (size_t number = 0; next_txn_outcome(&all, &o); number++) {
+	for (size_t number = 0; consul_next_outcome(&all, &o); number++) {
 		if (early ? !is_early_failure(&o) : o.verdict == VERDICT_PASSED)
 			continue;
 		buf_clear(&what);
@@ -216,5 +174,8 @@ void consul_txn_error(const struct answer *a, struct response *out)
 	if (put_txn_errors(a, true, &out->own) == 0)
 		put_txn_errors(a, false, &out->own);
 	buf_append_text(&out->own, "]");
-	finish_txn_reply(a, 409, out);
+	consul_put_txn_end(&out->own, a);
+	if (!a->note->write)
+		consul_read_headers(a, 0, out);
+	consul_reply(a->note, 409, out);
 }

@@ -80,7 +80,7 @@ static struct kv_step step_of_verb(const struct consul_op *o, bool returns_key)
 	case VERB_GET_OR_EMPTY:
 		return (struct kv_step){ .kind = STEP_GET };
 	case VERB_GET_TREE:
-		return (struct kv_step){ .kind = STEP_SELECT };
+		return (struct kv_step){ .kind = STEP_SELECT, .limit = o->limit };
 	case VERB_CHECK_INDEX:
 		return step_that_checks(KV_IF_MODIFY, o->index);
 	case VERB_CHECK_SESSION:

@@ -18,6 +18,7 @@ struct consul_op {
 	struct bytes key, value;
 	struct bytes session; /* as the client has written it */
 	uint64_t flags, index;
+	uint32_t limit; /* of the keys of a get-tree; 0: none */
 };
 
 enum consul_verb consul_verb_named(struct bytes name);
