@@ -103,6 +103,7 @@ static const char *const parameters[][2] = {
 	{ "lock", "l" },
 	{ "token", "6" },
 	{ "seconds", "3" },
+	{ "depth", "3" },
 	{ "levle", "stale" },
 	{ "prefx", "q" },
 	{ "Prefix", "q" },
@@ -344,7 +345,7 @@ static bool honours_parameter(const struct route *r, const char *name)
 {
 	for (size_t n = 0; parameter_name(n) != NULL; n++)
 		if (strcmp(parameter_name(n), name) == 0)
-			return (r->parameters & 1u << n) != 0;
+			return (r->parameters & UINT64_C(1) << n) != 0;
 	return false;
 }
 

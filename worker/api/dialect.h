@@ -64,7 +64,8 @@ struct route {
 	const char *pattern; /* a path; one '*' in it matches any text */
 	const char *says; /* what it does, for the list of routes at GET / */
 	unsigned flags; /* enum route_flag */
-	unsigned headers, parameters; /* those that it honours: enum header_bit, enum parameter_bit */
+	unsigned headers; /* those that it honours: enum header_bit */
+	uint64_t parameters; /* likewise: enum parameter_bit */
 	/* Turns the request into an operation. `rest` is the text that matched '*', still encoded. `op` may borrow
 	 * from `q`. */
 	enum err (*parse)(const struct request *q, struct bytes rest, struct operation *op);

@@ -101,6 +101,14 @@ static enum err take_query_limit(struct operation *op, struct bytes value)
 	return take_positive(op, value, "limit", &op->parameters.extent.limit);
 }
 
+static enum err take_query_depth(struct operation *op, struct bytes value)
+{
+	if (!text_number(value, &op->parameters.depth) || op->parameters.depth > KV_USAGE_DEPTH_MAX)
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "depth must be a number from 0 to %d", KV_USAGE_DEPTH_MAX);
+	return ERR_OK;
+}
+
 static enum err take_query_before(struct operation *op, struct bytes value)
 {
 	return take_positive(op, value, "before", &op->parameters.before);
@@ -307,7 +315,7 @@ static void put_parameter_hints(struct buf *to, struct bytes path, struct bytes 
 		buf_append_text(to, "; Consul's API is at [consul] listen");
 }
 
-static enum err refuse_parameter(struct operation *op, unsigned takes, struct bytes path, struct bytes name)
+static enum err refuse_parameter(struct operation *op, uint64_t takes, struct bytes path, struct bytes name)
 {
 	const char *between = "";
 
@@ -316,7 +324,7 @@ static enum err refuse_parameter(struct operation *op, unsigned takes, struct by
 	put_parameter_name(&op->why, name);
 	buf_append_text(&op->why, ", which this route does not accept; it accepts ");
 	for (size_t n = 0; n < PARAMETER_COUNT; n++)
-		if ((takes & 1u << n) != 0) {
+		if ((takes & UINT64_C(1) << n) != 0) {
 			buf_printf(&op->why, "%s%s", between, parameters[n].name);
 			between = ", ";
 		}
@@ -327,22 +335,22 @@ static enum err refuse_parameter(struct operation *op, unsigned takes, struct by
 }
 
 static enum err take_parameter(
-    struct operation *op, unsigned takes, struct bytes path, struct bytes name, struct bytes value)
+    struct operation *op, uint64_t takes, struct bytes path, struct bytes name, struct bytes value)
 {
 	for (size_t n = 0; n < PARAMETER_COUNT; n++) {
-		if ((takes & 1u << n) == 0 || !bytes_equal(name, bytes_text(parameters[n].name)))
+		if ((takes & UINT64_C(1) << n) == 0 || !bytes_equal(name, bytes_text(parameters[n].name)))
 			continue;
-		if ((op->parameters.seen & 1u << n) != 0 && n != PARAMETER_NUMBER_RANGE &&
+		if ((op->parameters.seen & UINT64_C(1) << n) != 0 && n != PARAMETER_NUMBER_RANGE &&
 		    n != PARAMETER_NUMBER_EXCLUDE)
 			return operation_refuse(
 			    op, ERR_BAD_REQUEST, "the query has %s twice; give it once", parameters[n].name);
-		op->parameters.seen |= 1u << n;
+		op->parameters.seen |= UINT64_C(1) << n;
 		return parameters[n].take(op, value);
 	}
 	return refuse_parameter(op, takes, path, name);
 }
 
-enum err meaning_take_query(struct operation *op, const struct request *q, unsigned takes)
+enum err meaning_take_query(struct operation *op, const struct request *q, uint64_t takes)
 {
 	struct bytes query = q->query, name, value;
 	enum err e = ERR_OK;
@@ -366,7 +374,7 @@ static bool body_has_name(struct bytes body, const char *name)
 	       bytes_begins(body, bytes_text(field + 1));
 }
 
-static enum err check_unused_text(struct operation *op, struct bytes body, unsigned takes)
+static enum err check_unused_text(struct operation *op, struct bytes body, uint64_t takes)
 {
 	const char *found = NULL;
 
@@ -376,7 +384,7 @@ static enum err check_unused_text(struct operation *op, struct bytes body, unsig
 	/* A body may repeat the key of the path. Earlier versions have ignored the names after `cluster` in any body. */
 	for (size_t n = 0; n < PARAMETER_COUNT && found == NULL; n++)
 		if (((n != PARAMETER_NUMBER_KEY && n <= PARAMETER_NUMBER_CLUSTER) ||
-			(takes & 1U << n) != 0) &&
+			(takes & UINT64_C(1) << n) != 0) &&
 		    body_has_name(body, parameters[n].name))
 			found = parameters[n].name;
 	if (found == NULL)
@@ -386,7 +394,7 @@ static enum err check_unused_text(struct operation *op, struct bytes body, unsig
 	    found);
 }
 
-enum err meaning_check_unused_body(struct operation *op, struct bytes body, unsigned takes)
+enum err meaning_check_unused_body(struct operation *op, struct bytes body, uint64_t takes)
 {
 	struct buf converted = { 0 }, why = { 0 };
 	struct bytes text;

@@ -30,9 +30,9 @@ enum parameter_number {
 	PARAMETER_COUNT
 };
 
-/* A set of parameters is an unsigned int, so there is room for 32. */
+/* A set of parameters is a uint64_t, so there is room for 64. */
 enum parameter_bit {
-#define PARAMETER(NAME, name) PARAMETER_##NAME = 1U << PARAMETER_NUMBER_##NAME,
+#define PARAMETER(NAME, name) PARAMETER_##NAME = UINT64_C(1) << PARAMETER_NUMBER_##NAME,
 #include "worker/api/parameter.def"
 #undef PARAMETER
 };
@@ -56,12 +56,12 @@ enum trait {
 enum err meaning_take_headers(struct operation *op, const struct request *q, unsigned takes, unsigned traits);
 /* For a route that takes no body, but these parameters. Returns ERR_BAD_REQUEST if the body seems to have a parameter or a
  * condition. Any other can be ignored. */
-enum err meaning_check_unused_body(struct operation *op, struct bytes body, unsigned takes);
+enum err meaning_check_unused_body(struct operation *op, struct bytes body, uint64_t takes);
 /* If the request has a Holdfast-Fence, adds it to the complete kv_txn of `op`. Errors: ERR_BAD_REQUEST, ERR_TOO_LARGE. */
 enum err meaning_add_fence(struct operation *op, const struct request *q);
 /* Parses the parameters of the query into `op`. Each must be in `takes`, and only `range` and `exclude` may be
  * repeated. Errors: ERR_BAD_REQUEST, ERR_KEY_TOO_LONG. */
-enum err meaning_take_query(struct operation *op, const struct request *q, unsigned takes);
+enum err meaning_take_query(struct operation *op, const struct request *q, uint64_t takes);
 /* Decodes a key or prefix of the query into `to`, with the same errors. */
 enum err meaning_take_key(struct operation *op, struct bytes value, struct buf *to);
 /* Like text_span_ms(), for a value of the query that is still encoded. */

@@ -66,9 +66,9 @@ void note_fini(struct note *n);
 
 /* Parameters of the query (parameter.def). */
 struct parameters {
-	unsigned seen; /* the parameters that the query has: enum parameter_bit */
+	uint64_t seen; /* the parameters that the query has: enum parameter_bit */
 	struct extent extent;
-	uint64_t token, before, flags;
+	uint64_t token, before, flags, depth;
 	bool serializable;
 	/* The route parses these itself. They are borrowed from the request, and still encoded. */
 	struct bytes wait, since, only, progress, ttl, lease, time, cluster;

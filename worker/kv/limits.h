@@ -22,6 +22,11 @@
 #define KV_PAGE_BYTES_MAX (2 * 1024 * 1024)
 #define KV_PAGE_VISIT_BYTES_MAX (64 * 1024 * 1024)
 #define KV_PAGE_SKIPS_MAX 10000 /* keys that a page of the past leaves out, because they did not exist then */
+/* A page of STEP_USAGE ends at the first of these, so that it takes about a millisecond. */
+#define KV_USAGE_KEYS_MAX 2000
+#define KV_USAGE_READ_BYTES_MAX ((size_t)1024 * 1024) /* of keys and rows */
+#define KV_USAGE_PAGE_BYTES_MAX ((size_t)64 * 1024) /* of its result */
+#define KV_USAGE_DEPTH_MAX 32
 /* Other sizes follow from this one: an operation must fit into a frame between nodes (worker/replica/start.c) and into
  * a message between processes (worker/consensus/http_workers.c). Earlier versions accepted larger operations, so a log
  * may hold them, and apply does not enforce this limit. */

@@ -20,12 +20,12 @@ enum err native_parse_index(const struct request *q, struct bytes rest, struct o
 	return native_parse_status(q, rest, op);
 }
 
-static json_t *names_of(unsigned bits, const char *(*name)(size_t n))
+static json_t *names_of(uint64_t bits, const char *(*name)(size_t n))
 {
 	json_t *array = json_array();
 
 	for (size_t n = 0; name(n) != NULL; n++)
-		if ((bits & 1u << n) != 0)
+		if ((bits & UINT64_C(1) << n) != 0)
 			json_array_append_new(array, json_string(name(n)));
 	return array;
 }

@@ -35,12 +35,12 @@ static bool lists_parameter(json_t *parameters, const char *name, const char *pl
 
 /* Appends the parameters or headers of a route's row, unless the operation has described them itself. */
 static void add_honoured(
-    json_t *parameters, unsigned bits, const char *(*name_of)(size_t n), const char *place, json_t *source)
+    json_t *parameters, uint64_t bits, const char *(*name_of)(size_t n), const char *place, json_t *source)
 {
 	for (size_t n = 0; name_of(n) != NULL; n++) {
 		json_t *parameter;
 
-		if ((bits & 1U << n) == 0 || lists_parameter(parameters, name_of(n), place))
+		if ((bits & UINT64_C(1) << n) == 0 || lists_parameter(parameters, name_of(n), place))
 			continue;
 		parameter = json_pack("{s:s, s:s}", "name", name_of(n), "in", place);
 		json_object_update(

@@ -14,7 +14,7 @@
 #define MARK_MS_MAX 10000
 #define WATCH_SPAN_MS_MAX (60 * 60 * 1000)
 
-static bool query_has(const struct operation *op, unsigned parameters)
+static bool query_has(const struct operation *op, uint64_t parameters)
 {
 	return (op->parameters.seen & parameters) != 0;
 }
