@@ -1,14 +1,19 @@
-"""GET /v1/hot of real nodes."""
+"""Measurements of real nodes: GET /v1/hot, GET /v1/clients and holdfastctl top."""
 
 import glob
 import http.client
 import json
+import os
 import pathlib
+import pty
+import select
+import signal
 import socket
 import struct
 
 import pytest
 
+from ctl import ready
 from guarded import ask, guarded, put
 from nodes import PATIENCE, bearer, wait_until
 from principals import Access
@@ -20,26 +25,27 @@ def is_at_rest(node):
     return all(pathlib.Path(path).read_text().rpartition(")")[2].split()[0] == "S" for path in paths * 3)
 
 
-def measure(node, seconds, token=""):
-    """Returns the connection when the measurement has begun."""
+def measure(node, seconds, token="", route="hot"):
+    """Returns the connection when the measurement has begun. That of clients is logged only at level debug."""
     before = node.log().count("measures the costs")
     client = http.client.HTTPConnection(node.http, timeout=PATIENCE)
-    client.request("GET", f"/v1/hot?seconds={seconds}", headers=bearer(token))
+    client.request("GET", f"/v1/{route}?seconds={seconds}", headers=bearer(token))
     wait_until(lambda: node.log().count("measures the costs") > before, "the measurement")
     wait_until(lambda: is_at_rest(node), "all HTTP workers to know of it")
     return client
 
 
 def test_an_admin_sees_the_costs_of_all_http_workers(nodes):
-    node = nodes.node(http_workers="3").start()
+    node = nodes.node(http_workers="3", log_level="debug").start()
     access, _ = guarded([node])
     busy, heavy = access.principal("busy", ""), access.principal("heavy", "")
-    assert [ask(node, token, "GET /v1/hot").status_code for token in ("", "wrong", busy)] == [401, 401, 403]
+    for route in ("hot", "clients"):
+        assert [ask(node, token, f"GET /v1/{route}").status_code for token in ("", "wrong", busy)] == [401, 401, 403]
     assert "measures" not in node.log()
     ask(node, heavy, "PUT /v1/kv/large", "x" * 100000)
 
     client = measure(node, 4, access.admin)
-    assert ask(node, access.admin, "GET /v1/hot").json()["code"] == "busy"
+    beside = measure(node, 4, access.admin, "clients")
     # Each request has its own connection, so they spread over the workers.
     for line in ["GET /v1/kv/often"] * 19 + ["PUT /v1/kv/often", "GET /v1/kv/%ff", "GET /v1/kv?prefix=o", "GET /v1/locks/l"]:
         ask(node, busy, line)
@@ -57,6 +63,76 @@ def test_an_admin_sees_the_costs_of_all_http_workers(nodes):
     assert [(c["principal"], c["requests"]) for c in clients["by_requests"]] == [("busy", 23), ("heavy", 3), ("admin", 1)]
     assert clients["by_bytes"][0].items() > {"address": "127.0.0.1", "principal": "heavy"}.items()
 
+    report = json.load(beside.getresponse())
+    clients = {c["principal"]: c for c in report["clients"]}
+    assert {name: (c["requests"], c["answers"]) for name, c in clients.items()} == {"busy": (23, 23), "heavy": (3, 3)}
+    assert all("address" not in c and 0 < c["wait_max_us"] <= c["wait_us"] for c in clients.values())
+    assert [c["work_us"] for c in report["clients"]] == sorted((c["work_us"] for c in clients.values()), reverse=True)
+    assert report["work_us"] == sum(c["work_us"] for c in clients.values()) and "often" not in str(report)
+
+
+def reset(client):
+    client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # a reset, not a FIN
+    client.close()
+
+
+def test_measurements_have_a_limit_and_end_one_by_one(nodes):
+    node = nodes.node().start()
+    clients = [measure(node, 60) for _ in range(16)]
+    refusal = ask(node, "", "GET /v1/clients").json()
+    assert refusal["code"] == "busy" and "16 measurements" in refusal["error"]
+    reset(clients.pop(0))
+    wait_until(lambda: ask(node, "", "GET /v1/clients?seconds=1"), "a free place")
+    clients.append(measure(node, 60))
+    assert ask(node, "", "GET /v1/hot").json()["code"] == "busy", "the others go on"
+    for client in clients:
+        reset(client)
+
+
+def put_from(address, node, count):
+    client = http.client.HTTPConnection(node.http, timeout=PATIENCE, source_address=(address, 0))
+    for _ in range(count):
+        client.request("PUT", "/v1/kv/k", "v")
+        assert b"revision" in client.getresponse().read()
+    client.close()
+
+
+def test_top_adds_up_all_nodes_and_names_those_that_are_missing(nodes):
+    ctl, *cluster = ready(nodes, 3, log_level="debug")
+    table, document = (ctl.start(f"top --interval 3s -e {cluster[0].http} {more}") for more in ("-n 1", "--json"))
+    for node in cluster:
+        wait_until(lambda node=node: node.log().count("measures the costs") == 2, "both measurements")
+        wait_until(lambda node=node: is_at_rest(node), "the HTTP workers to know of them")
+    for node in cluster:
+        put_from("127.0.0.2", node, 4)
+    put_from("127.0.0.3", cluster[1], 3)
+    report = json.loads(ctl.finish(document).out)
+    assert (report["nodes"], report["missing"], report["answers"]) == (["n1", "n2", "n3"], {}, 15)
+    assert [(c["address"], c["requests"], c["answers"]) for c in report["clients"][:2]] == [("127.0.0.2", 12, 12), ("127.0.0.3", 3, 3)]
+    assert report["wait_max_us"] == max(c["wait_max_us"] for c in report["clients"])
+    lines = [line.split() for line in ctl.finish(table).out.splitlines()]
+    assert [line[0] for line in lines] == ["CLIENT", "127.0.0.2", "(others)", "(total)"]
+
+    cluster[2].kill_all()
+    ran = ctl("top --interval 1s", 9)
+    assert "n3 is left out" in ran.err and "(total)" in ran.out
+
+
+def test_top_refreshes_a_terminal_and_needs_an_admin(nodes):
+    ctl, node = ready(nodes)
+    assert "whole seconds" in ctl("top --interval 1500ms", 2).err
+    master, slave = pty.openpty()
+    process, shown = ctl.start("top --interval 1s", {"TERM": "xterm"}, slave), b""
+    while shown.count(b"\033[2JThe last 1s on 1 node.") < 2:
+        assert select.select([master], [], [], PATIENCE)[0]
+        shown += os.read(master, 65536)
+    process.send_signal(signal.SIGINT)
+    assert process.wait(PATIENCE) == -signal.SIGINT
+    os.close(master)
+    os.close(slave)
+    access, _ = guarded([node])
+    assert "needs: admin" in ctl("top", 7, HOLDFAST_TOKEN=access.principal("app", "")).err
+
 
 def test_a_measurement_is_not_shown_to_a_caller_that_has_lost_the_right(nodes):
     node = nodes.node().start()
@@ -73,8 +149,7 @@ def test_an_interrupted_measurement_leaves_nothing(nodes, who):
     client = measure(node, 60)
     assert put(node, "") == 200
     if who == "client":
-        client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # a reset, not a FIN
-        client.close()
+        reset(client)
     else:
         node.kill(who)
     if who == "consensus":

@@ -196,6 +196,13 @@ def check_watches(api):
     assert api("watch", 200, range=["key:a", "from:b", "to:c"], only="put", wait="1ms")["events"] == []
 
 
+def check_usage(api):
+    page = api("getUsage", 200, separator="/", depth=2, limit=1, count=1)
+    rest = api("getUsage", 200, after=page["next"])
+    assert rest["keys"] == page["count"] - 1 and page["folders"] + rest["folders"]
+    api("getUsage", 400, depth=33)
+
+
 def check_history(api):
     assert api("getHistory", 200, key="txn/b", limit=1)["versions"][0]["deleted"]
     page = api("getHistory", 200, key="app/a b?", limit=1, keys=1)
@@ -311,9 +318,10 @@ def test_every_route_answers_as_described(api):
     waiting.options["members"] = f"n5={waiting.peer}, n6=127.0.0.1:{free_port()}"
     waiting.launch()
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        load = pool.submit(api, "measureLoad", 200, seconds=1)
+        load, clients = (pool.submit(api, name, 200, seconds=1) for name in ("measureLoad", "measureClients"))
         for check in (check_keys, check_lists, check_transactions, check_leases, check_locks, check_watches, check_history):
             check(api)
+        check_usage(api)
         check_node(api)
         check_dialects(api)
         for node in (waiting, *others):
@@ -321,5 +329,6 @@ def test_every_route_answers_as_described(api):
         check_a_node_without_a_leader(api, waiting)
         check_members(api, *others)
         load.result()
+        clients.result()
     check_access(api)
     assert set(api.operations) - api.succeeded == set(), "these operations were not tried"

@@ -4,9 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/ipc/hot.h"
 #include "common/report/log.h"
-#include "worker/consensus/ranking.h"
+#include "worker/consensus/measurements.h"
 #include "worker/consensus/own_token.h"
 #include "worker/consensus/rates.h"
 #include "worker/kv/kv.h"
@@ -31,16 +30,6 @@ struct http_worker {
 	bool watches_full, watches_overdrawn; /* as it has reported */
 };
 
-/* GET /v1/hot. */
-struct measurement {
-	struct http_worker *asker; /* NULL: none is under way */
-	struct ipc_measure asked; /* its credential is not valid any more */
-	struct blob *credential;
-	struct loop_timer *end;
-	struct ranking keys, clients;
-	struct buf subject;
-};
-
 struct http_workers {
 	struct worker *worker;
 	struct replica *replica;
@@ -48,11 +37,21 @@ struct http_workers {
 	void *arg;
 	struct http_worker of[HTTP_WORKERS_MAX];
 	struct rates rates;
-	struct measurement measurement;
+	struct measurements *measurements;
 	struct ipc_cluster cluster; /* as the HTTP workers know it */
 	uint32_t visitors; /* connections since the start */
 	bool pausing;
 };
+
+static void tell_measuring(void *arg)
+{
+	const struct http_workers *ds = arg;
+	const struct ipc_measuring m = { (uint8_t)measurements_scope(ds->measurements) };
+
+	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
+		if (ds->of[i].client != 0)
+			ipc_send_measuring(ds->of[i].ipc, &m);
+}
 
 struct http_workers *http_workers_new(
     struct worker *w, struct replica *r, void (*drained)(void *arg), void *arg)
@@ -64,105 +63,10 @@ struct http_workers *http_workers_new(
 	ds->drained = drained;
 	ds->arg = arg;
 	ds->cluster = replica_standing(r);
+	ds->measurements = measurements_new(w, r, tell_measuring, ds);
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
 		ds->of[i].all = ds;
 	return ds;
-}
-
-/* --- measurements --- */
-
-static void tell_measuring(struct http_workers *ds)
-{
-	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
-		if (ds->of[i].client != 0)
-			ipc_send_measuring(
-			    ds->of[i].ipc, &(struct ipc_measuring){ ds->measurement.asker != NULL });
-}
-
-static void end_measurement(struct http_workers *ds)
-{
-	struct measurement *m = &ds->measurement;
-
-	m->asker = NULL;
-	blob_unref(m->credential);
-	loop_timer_free(m->end);
-	ranking_clear(&m->keys);
-	ranking_clear(&m->clients);
-	tell_measuring(ds);
-}
-
-static void report_measurement(const struct measurement *m)
-{
-	struct buf keys = { 0 }, clients = { 0 }, report = { 0 };
-
-	ranking_put(&m->keys, &keys);
-	ranking_put(&m->clients, &clients);
-	hot_report_put(&report, &(struct hot_report){ m->asked.seconds, m->clients.requests, m->clients.bytes,
-				    buf_bytes(&keys), buf_bytes(&clients) });
-	ipc_send_measured(m->asker->ipc, &(struct ipc_measured){ m->asked.id, buf_bytes(&report) });
-	buf_free(&keys);
-	buf_free(&clients);
-	buf_free(&report);
-}
-
-static void refuse_measurement(const struct http_worker *d, uint64_t id, enum err e, const char *why)
-{
-	ipc_send_answer(d->ipc, &(struct ipc_answer){ .id = id,
-				    .error = (uint8_t)e,
-				    .revision = replica_view(d->all->replica).revision,
-				    .text = bytes_text(why) });
-}
-
-/* Anybody may begin a measurement on a node that has yet to join its cluster. */
-static void on_measurement_over(void *arg)
-{
-	struct http_workers *ds = arg;
-	struct measurement *m = &ds->measurement;
-	enum err e = replica_check_admin(ds->replica, blob_bytes(m->credential));
-
-	if (e == ERR_OK)
-		report_measurement(m);
-	else
-		refuse_measurement(
-		    m->asker, m->asked.id, e, "access has changed during the measurement; ask as an admin");
-	end_measurement(ds);
-}
-
-static void on_measure(void *arg, const struct ipc_measure *asked)
-{
-	static const char busy[] = "another measurement is under way on this node; repeat it later";
-	struct http_worker *d = arg;
-	struct measurement *m = &d->all->measurement;
-	struct loop *loop = d->all->worker->loop;
-
-	if (m->asker != NULL) {
-		refuse_measurement(d, asked->id, ERR_BUSY, busy);
-		return;
-	}
-	m->asker = d;
-	m->asked = *asked;
-	m->credential = blob_new(asked->credential);
-	m->end = loop_timer_new(loop, on_measurement_over, d->all);
-	loop_timer_set(m->end, instant_add(loop_now(loop), span_ms((int64_t)asked->seconds * 1000)));
-	tell_measuring(d->all);
-	log_info("measures the costs of keys and clients seconds=%" PRIu32, asked->seconds);
-}
-
-static void on_cost(void *arg, const struct ipc_cost *c)
-{
-	struct http_worker *d = arg;
-	struct measurement *m = &d->all->measurement;
-	struct hot_subject s = { .kind = c->kind, .name = c->name };
-	const struct kv_principal *p;
-
-	if (m->asker == NULL)
-		return;
-	if (c->kind == HOT_ADDRESS && (p = replica_identify(d->all->replica, c->credential)) != NULL)
-		s.principal = p->name;
-	buf_clear(&m->subject);
-	hot_subject_put(&m->subject, &s);
-	ranking_add(
-	    c->kind == HOT_ADDRESS ? &m->clients : &m->keys, buf_bytes(&m->subject), c->requests, c->bytes);
 }
 
 /* --- messages from HTTP workers --- */
@@ -256,12 +160,25 @@ static void on_mark(void *arg, const struct ipc_mark *m)
 	replica_mark(d->all->replica, d->client, m->id);
 }
 
+static void on_measure(void *arg, const struct ipc_measure *m)
+{
+	struct http_worker *d = arg;
+
+	measurements_begin(d->all->measurements, d->ipc, m);
+}
+
+static void on_cost(void *arg, const struct ipc_cost *m)
+{
+	struct http_worker *d = arg;
+
+	measurements_add(d->all->measurements, m);
+}
+
 static void on_cancel(void *arg, const struct ipc_cancel *m)
 {
 	struct http_worker *d = arg;
 
-	if (d->all->measurement.asker == d && d->all->measurement.asked.id == m->id)
-		end_measurement(d->all);
+	measurements_cancel(d->all->measurements, d->ipc, m->id);
 	rates_cancel(&d->all->rates, d->client, m->id);
 	replica_cancel(d->all->replica, d->client, m->id);
 }
@@ -295,8 +212,7 @@ static void forget_client(struct http_worker *d)
 	rates_forget(&d->all->rates, d->client);
 	replica_forget(d->all->replica, d->client);
 	d->client = 0;
-	if (d->all->measurement.asker == d)
-		end_measurement(d->all);
+	measurements_forget(d->all->measurements, d->ipc);
 }
 
 static void on_http_worker_gone(void *arg)
@@ -315,7 +231,7 @@ static void on_here(void *arg, uint64_t generation)
 	d->paused = d->watches_full = d->watches_overdrawn = false;
 	d->answered = d->received = d->unsent = 0;
 	ipc_send_cluster(d->ipc, &d->all->cluster);
-	if (d->all->measurement.asker != NULL)
+	if (measurements_scope(d->all->measurements) != HOT_NOTHING)
 		tell_measuring(d->all);
 	if (d->all->pausing)
 		ask_to_pause(d);

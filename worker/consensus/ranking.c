@@ -3,33 +3,47 @@
 
 #include <uthash.h>
 
-#include "common/ipc/hot.h"
-
-/* A credit is its count, less what thinning has taken. A subject without any credit is dropped. */
-enum figure { REQUESTS, BYTES, REQUESTS_CREDIT, BYTES_CREDIT, FIGURES };
+/* The figures by which subjects are ranked. */
+enum figure { REQUESTS, BYTES, WORK, FIGURES };
 
 struct ranked {
 	UT_hash_handle hh;
-	uint64_t figures[FIGURES];
+	struct hot_item cost; /* its subject points to `subject` */
+	/* A credit is its figure, less what thinning has taken. A subject without any credit is dropped. */
+	uint64_t credits[FIGURES];
 	uint8_t subject[];
 };
 
+struct ranking_order {
+	enum figure by;
+	bool of_credits;
+};
+
+static uint64_t figure_of(const struct hot_item *cost, enum figure figure)
+{
+	const uint64_t figures[FIGURES] = { cost->requests, cost->bytes, cost->work_us };
+
+	return figures[figure];
+}
+
 static int higher_figure_first(const void *left, const void *right, void *arg)
 {
-	enum figure by = *(enum figure *)arg;
-	uint64_t a = (*(struct ranked *const *)left)->figures[by],
-		 b = (*(struct ranked *const *)right)->figures[by];
+	const struct ranking_order *o = arg;
+	const struct ranked *l = *(struct ranked *const *)left, *r = *(struct ranked *const *)right;
+	uint64_t a = o->of_credits ? l->credits[o->by] : figure_of(&l->cost, o->by),
+		 b = o->of_credits ? r->credits[o->by] : figure_of(&r->cost, o->by);
 
 	return (a < b) - (a > b);
 }
 
-static size_t sort_ranked(const struct ranking *r, enum figure by, struct ranked *all[RANKING_SUBJECTS_MAX])
+static size_t sort_ranked(
+    const struct ranking *r, struct ranking_order order, struct ranked *all[RANKING_SUBJECTS_MAX])
 {
 	size_t count = 0;
 
 	for (struct ranked *s = r->subjects; s != NULL; s = s->hh.next)
 		all[count++] = s;
-	qsort_r(all, count, sizeof(*all), higher_figure_first, &by);
+	qsort_r(all, count, sizeof(*all), higher_figure_first, &order);
 	return count;
 }
 
@@ -37,11 +51,11 @@ static size_t sort_ranked(const struct ranking *r, enum figure by, struct ranked
 static void lower_credits(struct ranking *r, enum figure credit)
 {
 	struct ranked *all[RANKING_SUBJECTS_MAX];
-	size_t count = sort_ranked(r, credit, all);
-	uint64_t cut = all[count / 4]->figures[credit];
+	size_t count = sort_ranked(r, (struct ranking_order){ credit, true }, all);
+	uint64_t cut = all[count / 4]->credits[credit];
 
 	for (size_t i = 0; i < count; i++)
-		all[i]->figures[credit] = i < count / 4 ? all[i]->figures[credit] - cut : 0;
+		all[i]->credits[credit] = i < count / 4 ? all[i]->credits[credit] - cut : 0;
 }
 
 static void drop_ranked(struct ranking *r, struct ranked *s)
@@ -55,16 +69,27 @@ static void thin_ranking(struct ranking *r)
 	struct ranked *s, *next;
 
 	r->thinned = true;
-	lower_credits(r, REQUESTS_CREDIT);
-	lower_credits(r, BYTES_CREDIT);
+	for (enum figure f = 0; f < FIGURES; f++)
+		lower_credits(r, f);
 	HASH_ITER (hh, r->subjects, s, next)
-		if (s->figures[REQUESTS_CREDIT] == 0 && s->figures[BYTES_CREDIT] == 0)
+		if (s->credits[REQUESTS] == 0 && s->credits[BYTES] == 0 && s->credits[WORK] == 0)
 			drop_ranked(r, s);
 }
 
-void ranking_add(struct ranking *r, struct bytes subject, uint64_t requests, uint64_t bytes)
+static void add_hot_cost(struct hot_item *to, const struct hot_item *cost)
 {
-	const uint64_t more[FIGURES] = { requests, bytes, requests, bytes };
+	to->requests += cost->requests;
+	to->bytes += cost->bytes;
+	to->work_us += cost->work_us;
+	to->answers += cost->answers;
+	to->wait_us += cost->wait_us;
+	if (cost->wait_max_us > to->wait_max_us)
+		to->wait_max_us = cost->wait_max_us;
+}
+
+void ranking_add(struct ranking *r, const struct hot_item *cost)
+{
+	const struct bytes subject = cost->subject;
 	struct ranked *s;
 
 	HASH_FIND(hh, r->subjects, subject.data, (unsigned)subject.size, s);
@@ -73,33 +98,35 @@ void ranking_add(struct ranking *r, struct bytes subject, uint64_t requests, uin
 			thin_ranking(r);
 		s = xcalloc(1, sizeof(*s) + subject.size);
 		memcpy(s->subject, subject.data, subject.size);
+		s->cost.subject = bytes_of(s->subject, subject.size);
 		HASH_ADD_KEYPTR(hh, r->subjects, s->subject, (unsigned)subject.size, s);
 	}
-	for (int i = 0; i < FIGURES; i++)
-		s->figures[i] += more[i];
-	r->requests += requests;
-	r->bytes += bytes;
+	for (enum figure f = 0; f < FIGURES; f++)
+		s->credits[f] += figure_of(cost, f);
+	add_hot_cost(&s->cost, cost);
+	add_hot_cost(&r->total, cost);
 }
 
-static struct bytes put_highest(const struct ranking *r, enum figure by, struct buf *to)
+static struct bytes put_highest(const struct ranking *r, enum figure by, size_t shown, struct buf *to)
 {
 	struct ranked *all[RANKING_SUBJECTS_MAX];
-	size_t count = sort_ranked(r, by, all);
+	size_t count = sort_ranked(r, (struct ranking_order){ by, false }, all);
 
-	for (size_t i = 0; i < count && i < RANKING_SHOWN; i++)
-		hot_item_put(to, &(struct hot_item){ all[i]->figures[REQUESTS], all[i]->figures[BYTES],
-				     bytes_of(all[i]->subject, all[i]->hh.keylen) });
+	for (size_t i = 0; i < count && i < shown; i++)
+		hot_item_put(to, &all[i]->cost);
 	return buf_bytes(to);
 }
 
 void ranking_put(const struct ranking *r, struct buf *to)
 {
-	struct buf by_requests = { 0 }, by_bytes = { 0 };
+	struct buf lists[FIGURES] = { 0 };
 
-	hot_lists_put(to, &(struct hot_lists){ !r->thinned, put_highest(r, REQUESTS, &by_requests),
-			      put_highest(r, BYTES, &by_bytes) });
-	buf_free(&by_requests);
-	buf_free(&by_bytes);
+	hot_lists_put(to, &(struct hot_lists){ .exact = !r->thinned,
+			      .by_requests = put_highest(r, REQUESTS, RANKING_SHOWN, &lists[REQUESTS]),
+			      .by_bytes = put_highest(r, BYTES, RANKING_SHOWN, &lists[BYTES]),
+			      .by_work = put_highest(r, WORK, RANKING_SHOWN_BY_WORK, &lists[WORK]) });
+	for (enum figure f = 0; f < FIGURES; f++)
+		buf_free(&lists[f]);
 }
 
 void ranking_clear(struct ranking *r)

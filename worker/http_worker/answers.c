@@ -71,7 +71,7 @@ static void on_measuring(void *arg, const struct ipc_measuring *m)
 {
 	struct http *h = arg;
 
-	h->measuring = m->on != 0;
+	h->measuring = (enum hot_scope)m->scope;
 }
 
 static void on_measured(void *arg, const struct ipc_measured *m)
@@ -104,8 +104,8 @@ static void on_answer(void *arg, const struct ipc_answer *a)
 	audit_answer(h->audit, f, a);
 	if (f == NULL)
 		return;
-	if (h->measuring)
-		costs_of_answer(h->ipc, f, a->result.size);
+	if (h->measuring != HOT_NOTHING)
+		costs_of_answer(h->ipc, f, a);
 	if (a->revision > h->env.node.revision)
 		h->env.node.revision = a->revision;
 	if (delay_guess(h, f, a))
@@ -113,8 +113,7 @@ static void on_answer(void *arg, const struct ipc_answer *a)
 	if (f->watch.suspended && a->error == ERR_OK)
 		dispatch_resume(f); /* the answer only repeats the position */
 	else if (f->kind == REQUEST_HOT && a->error == ERR_OK)
-		ipc_send_measure(h->ipc,
-		    &(struct ipc_measure){ f->id, f->wait_ms / 1000, credential_of(f->call->exchange) });
+		costs_measure(h->ipc, f);
 	else if (f->signs_in)
 		answer_sign_in(h, f, *a);
 	else
@@ -132,7 +131,7 @@ static void on_consensus_here(void *arg, uint64_t generation)
 	log_info("the consensus worker is there generation=%llu waiting=%zu", (unsigned long long)generation,
 	    flights_count(h->flights));
 	h->here = true;
-	h->measuring = false;
+	h->measuring = HOT_NOTHING;
 	/* A new consensus worker counts what it sends from zero. */
 	h->received = 0;
 	h->holds = (struct ipc_holds){ 0 };

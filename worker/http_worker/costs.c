@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "common/ipc/hot.h"
+#include "common/net/flow.h"
 #include "worker/http_worker/credential.h"
+#include "worker/http_worker/role.h"
 #include "worker/kv/txn/txn_walk.h"
 
 struct cost_walk {
@@ -38,7 +40,7 @@ static enum err send_step_cost(void *arg, const struct txn_part *p)
 	return ERR_OK;
 }
 
-static void send_client_cost(struct ipc *to, const struct flight *f, uint8_t requests, size_t bytes)
+static void send_client_cost(struct ipc *to, const struct flight *f, struct ipc_cost cost)
 {
 	struct buf address = { 0 };
 	const char *port;
@@ -47,30 +49,53 @@ static void send_client_cost(struct ipc *to, const struct flight *f, uint8_t req
 	source_put(&address, &f->call->exchange->source);
 	if ((port = strrchr(buf_text(&address), ':')) != NULL)
 		address.size -= strlen(port);
-	ipc_send_cost(to, &(struct ipc_cost){ HOT_ADDRESS, buf_bytes(&address),
-			      credential_of(f->call->exchange), requests, bytes });
+	cost.kind = HOT_ADDRESS;
+	cost.flow = flow_of_address(&f->call->exchange->source.ip);
+	cost.name = buf_bytes(&address);
+	cost.credential = credential_of(f->call->exchange);
+	ipc_send_cost(to, &cost);
 	buf_free(&address);
+}
+
+static bool are_keys_measured(const struct flight *f)
+{
+	return f->call->http->measuring == HOT_CLIENTS_AND_KEYS;
+}
+
+void costs_measure(struct ipc *to, const struct flight *f)
+{
+	ipc_send_measure(to, &(struct ipc_measure){ .id = f->id,
+				 .seconds = f->wait_ms / 1000,
+				 .scope = (uint8_t)f->call->call.note.variant,
+				 .credential = credential_of(f->call->exchange) });
 }
 
 void costs_of_request(struct ipc *to, const struct flight *f, struct bytes operation)
 {
-	send_client_cost(to, f, 1, operation.size);
-	if (f->kind == REQUEST_READ || f->kind == REQUEST_WRITE || f->kind == REQUEST_LOCK)
+	send_client_cost(to, f, (struct ipc_cost){ .requests = 1, .bytes = operation.size });
+	if (are_keys_measured(f) &&
+	    (f->kind == REQUEST_READ || f->kind == REQUEST_WRITE || f->kind == REQUEST_LOCK))
 		txn_walk(operation, send_step_cost, &(struct cost_walk){ .to = to });
 }
 
-void costs_of_answer(struct ipc *to, const struct flight *f, size_t result_bytes)
+void costs_of_answer(struct ipc *to, const struct flight *f, const struct ipc_answer *a)
 {
+	struct ipc_cost cost = { .bytes = a->result.size, .work_us = a->work_us };
 	struct cost_walk count = { 0 };
 	struct bytes operation;
 
-	send_client_cost(to, f, 0, result_bytes);
+	/* A watch, or a waiter for a lock, is meant to take long. */
+	if (f->kind == REQUEST_READ || f->kind == REQUEST_WRITE) {
+		cost.answers = 1;
+		cost.wait_us = (uint64_t)(instant_between(f->begun, http_now(f->call->http)).ns / 1000);
+	}
+	send_client_cost(to, f, cost);
 	/* A write has not kept its keys. */
-	if (f->kind != REQUEST_READ || f->kept.size == 0)
+	if (!are_keys_measured(f) || f->kind != REQUEST_READ || f->kept.size == 0)
 		return;
 	operation = flight_operation(f);
 	txn_walk(operation, send_step_cost, &count);
 	if (count.parts > 0)
 		txn_walk(operation, send_step_cost,
-		    &(struct cost_walk){ .to = to, .answer = true, .share = result_bytes / count.parts });
+		    &(struct cost_walk){ .to = to, .answer = true, .share = a->result.size / count.parts });
 }

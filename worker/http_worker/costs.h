@@ -3,8 +3,10 @@
 
 #include "worker/http_worker/calls.h"
 
-/* During a measurement (GET /v1/hot), these tell the consensus worker what a flight costs, by client and by key. */
+/* Begins the measurement of a REQUEST_HOT that the consensus worker has permitted. */
+void costs_measure(struct ipc *to, const struct flight *f);
+/* During a measurement, these tell the consensus worker what a flight costs: by client, and by key if that is wanted. */
 void costs_of_request(struct ipc *to, const struct flight *f, struct bytes operation);
-void costs_of_answer(struct ipc *to, const struct flight *f, size_t result_bytes);
+void costs_of_answer(struct ipc *to, const struct flight *f, const struct ipc_answer *a);
 
 #endif

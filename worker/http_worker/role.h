@@ -1,6 +1,7 @@
 #ifndef WORKER_HTTP_WORKER_ROLE_H
 #define WORKER_HTTP_WORKER_ROLE_H
 
+#include "common/ipc/hot.h"
 #include "worker/http_worker/audit.h"
 #include "worker/http_worker/calls.h"
 #include "worker/http_worker/guesses.h"
@@ -19,7 +20,7 @@
  *   dispatch.c     sends flights and their credit
  *   browsers.c     what web pages may do
  *   named_cluster.c  the cluster that requests and responses name
- *   costs.c        what requests cost, for GET /v1/hot
+ *   costs.c        what requests cost, during a measurement
  *   credential.c   what a client has shown, and new tokens
  *   audit.c        the audit log, with audit_line.c, audit_queue.c and audit_file.c
  *   guesses.c      invalid tokens by address
@@ -49,7 +50,7 @@ struct http {
 	struct instant led_at; /* while the node is leaderless: since when */
 	size_t streams; /* the number of streams that have begun and not ended */
 	size_t watches; /* the same for watches, which do not count as streams */
-	bool measuring; /* the consensus worker wants to know the costs */
+	enum hot_scope measuring; /* the costs that the consensus worker wants to know */
 	bool deserted; /* it is stopping and has no connections, but detached calls */
 	bool here; /* the consensus worker is connected and takes requests */
 };

@@ -121,6 +121,12 @@ void native_render_purge(const struct answer *a, struct response *out);
 /* hot.c */
 enum err native_parse_hot(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_hot(const struct answer *a, struct response *out);
+enum err native_parse_clients(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_clients(const struct answer *a, struct response *out);
+
+/* usage.c */
+enum err native_parse_usage(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_usage(const struct answer *a, struct response *out);
 
 /* backup.c: a streamed answer. */
 enum err native_parse_backup(const struct request *q, struct bytes rest, struct operation *op);

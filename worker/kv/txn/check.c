@@ -220,6 +220,9 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 		return ERR_BAD_REQUEST;
 	if (!conditional_is_valid(s) || (s->kind == STEP_OPEN_SESSION && !session_is_valid(s)))
 		return ERR_BAD_REQUEST;
+	/* Where its page ends depends on which values a node keeps in its rows. */
+	if (s->kind == STEP_USAGE && (c->writes || s->number > KV_USAGE_DEPTH_MAX))
+		return ERR_BAD_REQUEST;
 	/* Some versions of levels 3 and 4 do not know this step. In an entry, all must refuse it alike. */
 	if (s->kind == STEP_LIST_LOCKS && c->writes)
 		return ERR_BAD_REQUEST;

@@ -136,7 +136,7 @@ static bool on_page(void *arg, struct bytes key, struct bytes row)
 
 /* --- the range --- */
 
-static const struct coverage *readable_keys(const struct run *r, enum kv_realm realm)
+const struct coverage *page_readable(const struct run *r, enum kv_realm realm)
 {
 	static struct range all_keys;
 	static const struct coverage everything = { .ranges = &all_keys, .count = 1 };
@@ -175,7 +175,7 @@ static bool list_piece(struct page *p, enum kv_table table, struct range granted
 enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	bool locks = s->kind == STEP_LIST_LOCKS, goes_on = true;
-	const struct coverage *c = readable_keys(r, locks ? REALM_LOCKS : REALM_KEYS);
+	const struct coverage *c = page_readable(r, locks ? REALM_LOCKS : REALM_KEYS);
 	struct range rest = range_of(step_scope(s), s->key, s->to, &r->kv->range_end);
 	struct page p = {
 		.run = r,
@@ -203,7 +203,7 @@ enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result
 enum err step_count(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct range all = range_of(step_scope(s), s->key, s->to, &r->kv->range_end), piece;
-	const struct coverage *c = readable_keys(r, REALM_KEYS);
+	const struct coverage *c = page_readable(r, REALM_KEYS);
 	enum err e = ERR_OK;
 
 	result->partial = !coverage_has_all(c, all);

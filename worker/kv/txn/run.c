@@ -22,6 +22,7 @@
 #include "worker/kv/quota/quota_steps.h"
 #include "worker/kv/quota/quota_use.h"
 #include "worker/kv/txn/select.h"
+#include "worker/kv/txn/usage.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/tokens.h"
 #include "worker/kv/tombstones.h"
