@@ -8,13 +8,14 @@ export const SEPARATOR = "/";
 const SLASH = SEPARATOR.charCodeAt(0);
 
 // Slashes stay as they are, so that people can read and change the address.
-function address(parameters) {
+function address(view, parameters) {
   const query = `${new URLSearchParams(Object.entries(parameters).filter(([, value]) => value))}`;
-  return query ? `#keys?${query.replaceAll("%2F", "/")}` : "#keys";
+  return query ? `${view}?${query.replaceAll("%2F", "/")}` : view;
 }
 
-export const folderAddress = (prefix, more) => address({ prefix, ...more });
-export const keyAddress = (key, more) => address({ key, ...more });
+export const folderAddress = (prefix, more) => address("#keys", { prefix, ...more });
+export const keyAddress = (key, more) => address("#keys", { key, ...more });
+export const usageAddress = (prefix) => address("#usage", { prefix });
 
 // Each entry of the browser's history notes the address before it, if it knows that.
 history.replaceState(history.state ?? {}, "");
@@ -50,12 +51,12 @@ export function returnToList(key) {
 // The rest of a name that begins with `folder`.
 export const within = (folder, name) => spell(unspell(name).subarray(unspell(folder).length));
 
-// A link to each folder above `name`, and then its last part as the heading.
-export function breadcrumb(name, last) {
-  const bytes = unspell(name), parts = [{ href: folderAddress(""), label: "Keys" }];
+// A link to each folder above `name`, and then its last part as the heading. addressOf(folder) says where a link leads.
+export function breadcrumb(name, last, { root = "Keys", addressOf = folderAddress } = {}) {
+  const bytes = unspell(name), parts = [{ href: addressOf(""), label: root }];
   for (let start = 0, end; start < bytes.length; start = end) {
     end = bytes.indexOf(SLASH, start) + 1 || bytes.length;
-    parts.push({ href: folderAddress(spell(bytes.subarray(0, end))), label: code(spell(bytes.subarray(start, end))) });
+    parts.push({ href: addressOf(spell(bytes.subarray(0, end))), label: code(spell(bytes.subarray(start, end))) });
   }
   const heading = last ?? parts.pop().label;
   return h("div.breadcrumb", { role: "navigation", ariaLabel: "Breadcrumb" },

@@ -1,9 +1,10 @@
-// A line chart of the monitor's points.
+// Charts over time: lines of the monitor's points, and stacked columns.
 
 import { card, h } from "./dom.js";
 import { span } from "./format.js";
 
 const WIDTHS_MS = [10_000, 30_000, 60_000, 120_000, 300_000];
+const COLUMN_FILL = 0.9; // the rest is the gap to the next column
 
 function svg(tag, attributes, ...children) {
   const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
@@ -21,6 +22,12 @@ function roundUp(n) {
 const pathOf = (points, name, x, y) => points.map((point, i) =>
   point[name] == null ? "" : `${points[i - 1]?.[name] == null ? "M" : "L"}${x(point.time)} ${y(point[name])}h0`).join("");
 
+// The axes around `shapes`, which are drawn in a square of 100 by 100.
+const plot = (top, widthMs, format, shapes) => h("div.chart", { ariaHidden: "true" },
+  h("div.scale", [top, top / 2, 0].map((value) => h("span", format(value)))),
+  svg("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, svg("path", { class: "rule", d: "M0 0H100M0 50H100M0 100H100" }), ...shapes),
+  h("div.bar", h("span", `${span(widthMs)} ago`), h("span", "now")));
+
 // `lines` maps members of the points to their labels.
 export function chart({ title, lines, format }, points) {
   const names = Object.keys(lines), last = points.at(-1);
@@ -30,10 +37,19 @@ export function chart({ title, lines, format }, points) {
   const legend = names.map((name, i) => h(`span.line${i}`, lines[name], h("b", last[name] == null ? "–" : format(last[name]))));
   return card(null,
     h("div.bar", h("h2", title), h("div.legend", legend)),
-    h("div.chart", { ariaHidden: "true" },
-      h("div.scale", [top, top / 2, 0].map((value) => h("span", format(value)))),
-      svg("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" },
-        svg("path", { class: "rule", d: "M0 0H100M0 50H100M0 100H100" }),
-        ...names.map((name, i) => svg("path", { class: `line${i}`, d: pathOf(points, name, x, y) })).reverse()),
-      h("div.bar", h("span", `${span(width)} ago`), h("span", "now"))));
+    plot(top, width, format, names.map((name, i) => svg("path", { class: `line${i}`, d: pathOf(points, name, x, y) })).reverse()));
+}
+
+// Each column has the time at which it ends, its length `ms`, and `parts` from the bottom up. Those have a value and a class `tone`.
+export function stackedChart(columns, format) {
+  const height = ({ parts }) => parts.reduce((sum, part) => sum + part.value, 0), end = columns.at(-1).time;
+  const top = roundUp(Math.max(1, ...columns.map(height)));
+  const width = WIDTHS_MS.slice(1).find((ms) => ms >= end - columns[0].time + columns[0].ms) ?? WIDTHS_MS.at(-1);
+  return plot(top, width, format, columns.flatMap(({ time, ms, parts }) => {
+    let y = 100;
+    return parts.filter(({ value }) => value > 0).map(({ value, tone }) => {
+      y -= (100 * value) / top;
+      return svg("rect", { class: tone, x: 100 - (100 * (end - time + ms)) / width, y, width: (100 * COLUMN_FILL * ms) / width, height: (100 * value) / top });
+    });
+  }));
 }

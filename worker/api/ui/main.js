@@ -4,11 +4,13 @@ import { hasToken, setToken } from "./api.js";
 import { fill, h, notice, refresh } from "./dom.js";
 import { monitor, startMonitor } from "./monitor.js";
 import { accessView } from "./view_access.js";
+import { clientsView } from "./view_clients.js";
 import { clusterView } from "./view_cluster.js";
 import { keysView } from "./view_keys.js";
 import { locksView } from "./view_locks.js";
 import { membersView } from "./view_members.js";
 import { askForToken, signInView } from "./view_sign_in.js";
+import { usageView } from "./view_usage.js";
 import { watchView } from "./view_watch.js";
 
 // view(signal, parameters) returns its elements. The signal ends whatever it has started.
@@ -19,6 +21,8 @@ const VIEWS = [
   { hash: "#locks", title: "Locks", view: locksView },
   { hash: "#members", title: "Members", view: membersView },
   { hash: "#access", title: "Access", view: accessView },
+  { hash: "#usage", title: "Usage", view: usageView },
+  { hash: "#clients", title: "Clients", view: clientsView },
 ];
 
 const find = (selector) => document.querySelector(selector);

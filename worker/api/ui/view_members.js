@@ -10,7 +10,7 @@ import { isUp, quorum } from "./quorum.js";
 import { table } from "./table.js";
 
 // The address comes from another node, and must not be a javascript: URL.
-const pageLink = ({ id, http }) => (/^https?:\/\//.test(http) ? h("a", { href: `${http}/ui/` }, id) : id);
+export const pageLink = ({ id, http }, view = "") => (/^https?:\/\//.test(http) ? h("a", { href: `${http}/ui/${view}` }, id) : id);
 
 function roleOf(member) {
   if (member.leader) return badge("leader", "accent");

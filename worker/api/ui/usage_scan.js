@@ -1,0 +1,76 @@
+// Adds up the pages of /v1/usage, two levels of folders deep, in bounded memory.
+
+import { call } from "./api.js";
+import { spelled } from "./bytes.js";
+
+// How many of the largest subfolders are kept, by their depth.
+const KEPT = { 1: 100, 2: 24 };
+
+// `folders` maps names to the subfolders that are kept. `rest` has the sums of the others.
+const newFolder = (name) => ({ name, keys: 0, bytes: 0, folders: new Map(), rest: { keys: 0, bytes: 0, count: 0 } });
+
+export const largestFirst = (folders) => [...folders].sort((a, b) => b.bytes - a.bytes);
+
+function add(sums, { keys, bytes }) {
+  sums.keys += keys;
+  sums.bytes += bytes;
+}
+
+function dropSmallest(parent, kept) {
+  for (const folder of largestFirst(parent.folders.values()).slice(kept)) {
+    parent.folders.delete(folder.name);
+    add(parent.rest, folder);
+    parent.rest.count++;
+  }
+}
+
+// Folders come in order. So when a new one comes, the sums of its siblings are final, and the small ones can go.
+function addFolder(parent, row) {
+  const name = spelled(row, "folder"), kept = KEPT[row.depth];
+  if (!parent.folders.has(name)) {
+    if (parent.folders.size >= 2 * kept) dropSmallest(parent, kept);
+    parent.folders.set(name, newFolder(name));
+  }
+  add(parent.folders.get(name), row);
+  return parent.folders.get(name);
+}
+
+// A folder follows its subfolders on a page.
+function addPage(root, page) {
+  let below = [];
+  add(root, page);
+  for (const row of page.folders) {
+    if (row.depth === 2) {
+      below.push(row);
+      continue;
+    }
+    const folder = addFolder(root, row);
+    for (const subfolder of below) addFolder(folder, subfolder);
+    below = [];
+  }
+}
+
+// Returns the folder of the prefix, with `partial` if the grants hide keys. Calls onpage(sums so far, all keys) while more follow.
+// It gives up after the signal.
+export async function scanUsage(prefix, signal, onpage) {
+  const root = newFolder(prefix);
+  for (let after, total; ; onpage(root, total)) {
+    const page = await call("GET", "v1/usage", { query: { prefix, after, depth: 2, count: after ? 0 : 1 } });
+    signal.throwIfAborted();
+    addPage(root, page);
+    total ??= page.count;
+    root.partial ||= page.partial;
+    after = spelled(page, "next");
+    if (after === null) break;
+  }
+  dropSmallest(root, KEPT[1]);
+  for (const folder of root.folders.values()) dropSmallest(folder, KEPT[2]);
+  return root;
+}
+
+// The sums of the keys that lie in no subfolder.
+export function looseKeys({ keys, bytes, folders, rest }) {
+  const loose = { keys, bytes };
+  for (const part of [...folders.values(), rest]) add(loose, { keys: -part.keys, bytes: -part.bytes });
+  return loose;
+}
