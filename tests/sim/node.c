@@ -347,6 +347,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.rebuild_bytes = p->rebuild_bytes > 0 ? p->rebuild_bytes : node_layout(n)->rebuild_bytes,
 		.collector_bytes = node_layout(n)->collector_bytes,
 		.window_disk = node_layout(n)->window_disk,
+		.listed_changes = p->listed_changes == 0 ? 0 : p->listed_changes + (size_t)n->number,
 		.scrub = p->scrub,
 		.scrub_bytes = p->scrub_bytes,
 		.message_bytes_max = p->message_bytes,

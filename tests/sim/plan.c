@@ -140,6 +140,7 @@ static void draw_savings(struct plan *p)
 	p->write_behind =
 	    dice_chance(&own, 250000) ? span_ms(0) : dice_span_skewed(&own, span_ms(20), span_ms(10000));
 	p->prompt = dice_chance(&own, 250000) ? span_ms(0) : dice_span_skewed(&own, span_ms(2), p->heartbeat);
+	p->listed_changes = dice_chance(&own, 250000) ? 0 : (size_t)dice_skewed(&own, 1, 8);
 }
 
 /* Likewise. Scrubs in small steps meet many changes, and must find nothing but what a disk has lost. */

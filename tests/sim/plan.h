@@ -62,6 +62,7 @@ struct plan {
 	    rebuild_bytes; /* every start finds a state without record numbers, unless it has value files, and copies so much at a time; 0: none does */
 	struct span scrub; /* 0: the nodes do not scrub */
 	size_t scrub_bytes;
+	size_t listed_changes; /* of the first node, and one more for each next; 0: the default for all */
 	bool decays; /* a state that goes wrong keeps the right hash, so only a scrub finds it */
 	uint64_t result_bytes, taken_per_second; /* taken: of results, by the clients of a node; 0: at once */
 	int drift_ppm[NODES_MAX];

@@ -5,7 +5,8 @@
 #include "tests/sim/universe.h"
 #include "worker/replica/state/apply_entry.h"
 #include "worker/kv/txn/allowance.h"
-#include "worker/kv/record.h"
+#include "worker/kv/changes.h"
+#include "worker/kv/removals.h"
 
 static struct kv_result decode(struct bytes encoded)
 {
@@ -87,18 +88,45 @@ static struct kv_record decode_stored(struct bytes key, struct bytes encoded, ui
 		r.flags, r.lock_index };
 }
 
+/* The table has lost the rows of a deleted range by now. So the model's next changes must be as many deletions, from its first key to
+ * its last. The state hash shows that they are the same rows. */
+static bool check_deleted_range(struct universe *u, const struct deleted_range *d, size_t *at)
+{
+	const struct model *m = &u->model;
+	struct bytes last = bytes_of(d->keys.to.data, d->keys.to.size - 1);
+
+	u->deeds.cases[CASE_DELETE_RANGE_UNLISTED]++;
+	if (d->rows > m->change_count - *at || !bytes_equal(m->changes[*at].record.key, d->keys.from) ||
+	    !bytes_equal(m->changes[*at + d->rows - 1].record.key, last))
+		return false;
+	for (uint64_t i = 0; i < d->rows; i++) {
+		const struct kv_record *is = &m->changes[(*at)++].record;
+
+		if (is->version != 0)
+			return false;
+		lock_laws_on_change(u, is, is);
+	}
+	return true;
+}
+
 /* No result shows which keys have expired, or who has got a lock. */
 static void check_changes(struct universe *u, const struct kv_changes *changes)
 {
 	const struct model *m = &u->model;
 	const struct model_point *p = model_last(m);
-	size_t at = m->change_count - (p->changes - p[-1].changes);
+	size_t at = m->change_count - (p->changes - p[-1].changes), ranges = 0;
 	bool same = true;
 
-	for (size_t i = 0; i < kv_changes_count(changes); i++) {
-		struct kv_change c = kv_changes_at(changes, i);
+	for (size_t i = 0;; i++) {
 		struct kv_record was, is;
+		struct kv_change c;
 
+		while (
+		    ranges < changes_range_count(changes) && changes_range_at(changes, ranges).position == i)
+			same &= check_deleted_range(u, changes_range_at(changes, ranges++).range, &at);
+		if (i == kv_changes_count(changes))
+			break;
+		c = kv_changes_at(changes, i);
 		if (c.table != TABLE_KEYS && c.table != TABLE_LOCKS)
 			continue;
 		was = decode_stored(c.key, c.old_record, 0);
@@ -164,10 +192,12 @@ enum err __wrap_apply_entry(
 	struct universe *u = universe_running;
 	struct node *n = &u->nodes[u->story.speaker];
 	size_t from = result->size;
+	bool is_removing = removals_pending(kv_removals(kv)) > 0;
 	enum err error = __real_apply_entry(kv, e, changes, result);
 
 	if (error != ERR_OK)
 		return error;
+	u->deeds.cases[CASE_REMOVAL_OVERTAKEN] += is_removing;
 	if (e->pos.index == model_last(&u->model)->index + 1)
 		advance_model(u, e, changes, bytes_of(result->data + from, result->size - from));
 	scarcity_on_entry(n, e, changes, bytes_of(result->data + from, result->size - from));

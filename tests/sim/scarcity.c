@@ -78,7 +78,8 @@ __typeof__(room_admit) __real_room_admit, __wrap_room_admit;
 
 uint64_t __wrap_allowance_cost(const struct kv_changes *changes)
 {
-	uint64_t cost = __real_allowance_cost(changes), keys = 0;
+	uint64_t cost = __real_allowance_cost(changes),
+		 keys = kv_changes_total(changes) - kv_changes_count(changes);
 
 	for (size_t i = 0; i < kv_changes_count(changes); i++)
 		keys += kv_changes_at(changes, i).table == TABLE_KEYS;

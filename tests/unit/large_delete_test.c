@@ -99,7 +99,7 @@ static void expect_refused(const struct kv_result *r, enum kv_bound bound, uint6
 	assert_int_equal(r->error, ERR_TOO_LARGE);
 	assert_int_equal(r->failed_guard, bound);
 	assert_int_equal(r->present, at_key);
-	assert_int_equal(kv_changes_count(a.d.changes), 0);
+	assert_int_equal(kv_changes_total(a.d.changes), 0);
 }
 
 static uint64_t count_rows(enum kv_table table)
@@ -174,7 +174,8 @@ static void a_million_keys_pass_and_one_more_is_refused(void **state)
 	(void)state;
 	raise_to(FEATURE_LEVEL_LARGE_DELETES);
 	expect_deleted(delete_made_up(1000000, 4), 1000000);
-	assert_int_equal(kv_changes_count(a.d.changes), 1000000);
+	assert_int_equal(kv_changes_total(a.d.changes), 1000000);
+	assert_int_equal(kv_changes_count(a.d.changes), KV_LISTED_DEFAULT);
 	expect_refused(delete_made_up(1000001, 4), BOUND_DELETE_KEYS, 1000001);
 }
 
@@ -403,7 +404,7 @@ static void a_feed_asks_the_device_for_no_more_than_it_can_hold(void **state)
 	assert_in_range(a.d.kv->values.misses, 1, 8);
 }
 
-/* The changes then have abridged rows, which are of no use to the window. The scan must take the records from the table. */
+/* The window cannot keep them either. The scan must get the whole records all the same. */
 static void a_state_without_value_files_does_not_load_all_values(void **state)
 {
 	struct table *loaded = mem_table_new();
@@ -413,12 +414,13 @@ static void a_state_without_value_files_does_not_load_all_values(void **state)
 	(void)state;
 	do_without_value_files();
 	raise_to(FEATURE_LEVEL_LARGE_DELETES);
+	window_set_limit(kv_window(a.d.kv), 16 * MIB);
 	put_keys(24, MIB, plain_put);
 	want = kv_meta(a.d.kv)->hash;
 	image_copy_begin(&image, a.d.kv, mem_table_new(), 1);
 	assert_true(image_copy_more(&image, MIB));
 	expect_deleted(delete_all(0), 24);
-	assert_in_range(a.d.changes->bytes.size, 1, KV_SMALL_DELETE_BYTES_MAX + 4096);
+	assert_in_range(a.d.changes->bytes.size + blob_bytes(a.d.changes->revision).size, 1, 4096);
 	drive_check_hash(&a.d);
 	assert_int_equal(kv_floor(a.d.kv), kv_meta(a.d.kv)->revision);
 	assert_int_equal(feed_add(&feed, a.d.kv, a.d.changes, true), ERR_OK);
@@ -431,7 +433,7 @@ static void a_state_without_value_files_does_not_load_all_values(void **state)
 	mem_table_free(loaded);
 }
 
-/* One delete meets a stub, whole rows, abridged rows and records that only the entry has. */
+/* One delete meets a stub, whole rows, a deleted range and records that only the entry has. */
 static void values_of_the_same_entry_are_deleted_too(void **state)
 {
 	(void)state;

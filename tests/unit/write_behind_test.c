@@ -10,15 +10,20 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
 #include "tests/common/mem_table.h"
 #include "tests/common/replica_alone.h"
+#include "worker/kv/removals.h"
+#include "worker/replica/base/space.h"
 #include "worker/replica/state/maintenance.h"
 #include "worker/replica/state/write_behind.h"
 
 #define BEHIND_MS 200
+#define MANY 10000 /* keys, whose delete is large */
+#define STEP_ROWS 256
 
 static struct alone *begin(void)
 {
@@ -146,6 +151,135 @@ static void members_are_committed_at_once(void **state)
 	alone_free(a);
 }
 
+/* --- large deletes --- */
+
+static uint64_t pending(struct alone *a)
+{
+	return removals_pending(kv_removals(a->replica->kv));
+}
+
+static void write_steps(struct alone *a, struct buf *steps)
+{
+	struct buf txn = { 0 };
+
+	alone_forget_answers(a);
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(steps) });
+	replica_request(a->replica, ALONE_CLIENT,
+	    &(struct ipc_request){
+		.id = 3, .kind = REQUEST_WRITE, .time_ms = 5000, .operation = buf_bytes(&txn) },
+	    a->now);
+	alone_pass(a, 0);
+	assert_int_equal(alone_answered(a, 3)->error, ERR_OK);
+	buf_free(&txn);
+	buf_free(steps);
+}
+
+static struct alone *delete_many(void)
+{
+	struct alone *a = alone_new_on("", (uint64_t)200 << 20);
+	struct buf steps = { 0 };
+	char key[16];
+
+	a->write_behind = span_ms(BEHIND_MS);
+	a->level_most = FEATURE_LEVEL_MOST;
+	alone_kill(a);
+	alone_write(a, 1, "key");
+	alone_pass(a, 2000);
+	for (int i = 0; i < MANY; i++) {
+		snprintf(key, sizeof(key), "many/%05d", i);
+		kv_put_step(&steps, bytes_text(key), bytes_text("v"), bytes_text(""));
+		if (i % 500 == 499)
+			write_steps(a, &steps);
+	}
+	alone_pass(a, 1000);
+	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_DELETE_RANGE, .key = bytes_text("many/") });
+	write_steps(a, &steps);
+	return a;
+}
+
+static void a_large_delete_is_answered_at_once_removed_in_steps_and_then_committed(void **state)
+{
+	struct alone *a = delete_many();
+	uint64_t committed = stored(a);
+
+	(void)state;
+	assert_in_range(pending(a), MANY - STEP_ROWS, MANY);
+	/* Neither steady writes nor a compaction put the steps off, or end them. */
+	alone_compact(a, 4, a->replica->meta.revision);
+	for (uint64_t before; (before = pending(a)) > 0;) {
+		assert_int_equal(stored(a), committed);
+		write_steadily(a, 1, 1, 1);
+		assert_in_range(before - pending(a), 1, 2 * STEP_ROWS);
+	}
+	assert_int_equal(stored(a), alone_view(a).applied);
+	alone_free(a);
+}
+
+static void large_writes_take_their_share_of_the_removal(void **state)
+{
+	struct alone *a = delete_many();
+	int writes = 0;
+
+	(void)state;
+	for (uint64_t before; (before = pending(a)) > 0; writes++) {
+		write_steadily(a, 1, WAL_SEGMENT_LEAST / 20, 0);
+		assert_in_range(before - pending(a), 1, MANY / 10);
+	}
+	assert_in_range(writes, 10, 20);
+	assert_int_equal(stored(a), alone_view(a).applied);
+	alone_free(a);
+}
+
+static void members_do_not_wait_for_a_removal(void **state)
+{
+	struct alone *a = delete_many();
+	struct kv_changes *changes = kv_changes_new();
+	uint64_t index = alone_view(a).applied + 1;
+
+	(void)state;
+	assert_int_equal(kv_apply_members(a->replica->kv, index, bytes_text("members"), 1, changes), ERR_OK);
+	write_behind_note(a->replica, 1, changes);
+	assert_int_equal(write_behind_finish(a->replica), ERR_OK);
+	assert_int_equal(stored(a), alone_view(a).applied);
+	kv_changes_free(changes);
+	alone_free(a);
+}
+
+static void a_removal_keeps_its_disk_space_reserved(void **state)
+{
+	struct alone *a = delete_many();
+	uint64_t wanted;
+
+	(void)state;
+	for (uint64_t looks = space_of(a->replica)->looks; space_of(a->replica)->looks == looks;) {
+		space_written(a->replica, WAL_SEGMENT_LEAST);
+		alone_pass(a, 1);
+	}
+	wanted =
+	    space_of(a->replica)->seen.free + space_of(a->replica)->seen.held - MANY * KV_DELETE_ROW_ROOM;
+	assert_true(pending(a) > 0);
+	assert_false(space_reserve(a->replica, wanted, 0));
+	while (pending(a) > 0)
+		alone_pass(a, 1);
+	alone_pass(a, 1000);
+	assert_true(space_reserve(a->replica, wanted, 0));
+	alone_free(a);
+}
+
+static void on_little_disk_space_rows_are_removed_at_once(void **state)
+{
+	struct alone *a = delete_many();
+	const struct space_marks *marks = &space_of(a->replica)->marks;
+
+	(void)state;
+	fake_disk_set_free(a->disk, 2 * marks->full - 1);
+	assert_int_equal(space_look(a->replica), ERR_OK);
+	assert_true(pending(a) > MANY / 2);
+	write_steadily(a, 1, 1, 0);
+	assert_int_equal(pending(a), 0);
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -155,6 +289,11 @@ int main(void)
 		cmocka_unit_test(a_checkpoint_counts_only_for_what_is_committed),
 		cmocka_unit_test(a_stop_commits_and_else_the_log_brings_the_rest),
 		cmocka_unit_test(members_are_committed_at_once),
+		cmocka_unit_test(a_large_delete_is_answered_at_once_removed_in_steps_and_then_committed),
+		cmocka_unit_test(large_writes_take_their_share_of_the_removal),
+		cmocka_unit_test(members_do_not_wait_for_a_removal),
+		cmocka_unit_test(a_removal_keeps_its_disk_space_reserved),
+		cmocka_unit_test(on_little_disk_space_rows_are_removed_at_once),
 	};
 
 	return cmocka_run_group_tests_name("write_behind", tests, NULL, NULL);

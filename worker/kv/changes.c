@@ -5,16 +5,44 @@
 
 /* After a large operation, a buffer above this size is freed instead of kept. */
 #define KEEP_BYTES_MAX ((size_t)8 * 1024 * 1024)
+/* The deletion of a range lists its keys only while the list has no more bytes than this. */
+#define LISTED_BYTES_MAX ((size_t)1024 * 1024)
 
 struct kv_changes *kv_changes_new(void)
 {
-	return xcalloc(1, sizeof(struct kv_changes));
+	struct kv_changes *c = xcalloc(1, sizeof(*c));
+
+	c->listed_max = KV_LISTED_DEFAULT;
+	c->is_fed = true;
+	return c;
+}
+
+void kv_changes_set_listed_max(struct kv_changes *c, size_t changes)
+{
+	c->listed_max = changes;
+}
+
+void kv_changes_set_fed(struct kv_changes *c, bool is_fed)
+{
+	c->is_fed = is_fed;
+}
+
+static void forget_ranges(struct kv_changes *c)
+{
+	deleted_ranges_clear(&c->deleted);
+	buf_free(&c->ranges);
+	buf_free(&c->growing.first);
+	buf_free(&c->growing.last);
+	blob_unref(c->revision);
+	c->revision = NULL;
+	c->totals = (struct range_totals){ 0 };
 }
 
 void kv_changes_free(struct kv_changes *c)
 {
 	if (c == NULL)
 		return;
+	forget_ranges(c);
 	buf_free(&c->bytes);
 	free(c->items);
 	free(c);
@@ -22,6 +50,9 @@ void kv_changes_free(struct kv_changes *c)
 
 void kv_changes_clear(struct kv_changes *c)
 {
+	assert(c->growing.rows == 0);
+	if (c->deleted.rows > 0)
+		forget_ranges(c);
 	if (c->bytes.cap > KEEP_BYTES_MAX)
 		buf_free(&c->bytes);
 	if (c->cap * sizeof(*c->items) > KEEP_BYTES_MAX) {
@@ -38,6 +69,25 @@ void kv_changes_clear(struct kv_changes *c)
 size_t kv_changes_count(const struct kv_changes *c)
 {
 	return c->count;
+}
+
+uint64_t kv_changes_total(const struct kv_changes *c)
+{
+	return c->count + c->deleted.rows;
+}
+
+uint64_t kv_changes_replaced_bytes(const struct kv_changes *c)
+{
+	uint64_t bytes = c->totals.key_bytes + c->totals.row_bytes;
+
+	for (size_t i = 0; i < c->count; i++)
+		bytes += (uint64_t)c->items[i].key_size + c->items[i].old_size;
+	return bytes;
+}
+
+bool kv_changes_are_large(const struct kv_changes *c)
+{
+	return c->deleted.rows > 0 || c->count > c->listed_max;
 }
 
 static struct bytes borrow(const struct kv_changes *c, size_t at, size_t size)
@@ -100,13 +150,16 @@ static struct change *find_change(const struct kv_changes *c, enum kv_table tabl
 	return item != NULL && item->table == table && bytes_equal(key_of_change(item), key) ? item : NULL;
 }
 
-bool changes_find(const struct kv_changes *c, enum kv_table table, struct bytes key, struct kv_change *out)
+/* A listed change of a key within a deleted range has come after that range. */
+void changes_correct_record(
+    const struct kv_changes *c, enum kv_table table, struct bytes key, struct bytes *record)
 {
 	const struct change *item = find_change(c, table, key);
 
 	if (item != NULL)
-		*out = kv_changes_at(c, (size_t)(item - c->items));
-	return item != NULL;
+		*record = borrow(c, item->new_at, item->new_size);
+	else if (deleted_ranges_find(&c->deleted, table, key) != NULL)
+		*record = (struct bytes){ NULL, 0 };
 }
 
 /* Returns the latest change of the last key before the end of a range, which may be of an earlier table; or NULL. */
@@ -135,9 +188,12 @@ bool changes_make_revision(const struct kv_changes *c)
 	return c->makes_revision;
 }
 
-int64_t changes_growth(const struct kv_changes *c, enum kv_table table, struct range range)
+enum err changes_correct_count(
+    const struct kv_changes *c, struct table *t, enum kv_table table, struct range range, uint64_t *count)
 {
 	int64_t growth = 0;
+	uint64_t deleted;
+	enum err e = deleted_ranges_count(&c->deleted, t, table, range, &deleted);
 
 	for (size_t i = 0; i < c->count; i++) {
 		struct kv_change change = kv_changes_at(c, i);
@@ -145,7 +201,8 @@ int64_t changes_growth(const struct kv_changes *c, enum kv_table table, struct r
 		if (change.table == table && range_has(range, change.key))
 			growth += (change.new_record.size > 0) - (change.old_record.size > 0);
 	}
-	return growth;
+	*count += (uint64_t)growth - deleted;
+	return e;
 }
 
 /* The tree points into the items, so it is made again when they move. */
@@ -194,7 +251,7 @@ enum err changes_begin(
 {
 	enum err e = ERR_OK;
 
-	if (begin_draft(c, table, key)) {
+	if (begin_draft(c, table, key) && deleted_ranges_find(&c->deleted, table, key) == NULL) {
 		e = table_get(t, table, key, &c->bytes);
 		c->draft.old_size = end_of_changes(c) - c->draft.old_at;
 	}
@@ -227,4 +284,90 @@ void changes_end(struct kv_changes *c)
 		c->highest = c->count;
 	c->count++;
 	c->makes_revision |= table_has_revisions(c->draft.table);
+}
+
+/* --- deleted ranges --- */
+
+void changes_close_range(struct kv_changes *c)
+{
+	struct range_change change = { .position = c->count, .has_lifetimes = c->growing.has_lifetimes };
+
+	if (c->growing.rows == 0)
+		return;
+	buf_extend(&c->growing.last, 1); /* the least key after it */
+	change.range = deleted_ranges_add(&c->deleted, TABLE_KEYS,
+	    (struct range){ buf_bytes(&c->growing.first), buf_bytes(&c->growing.last) }, c->growing.rows);
+	buf_append(&c->ranges, bytes_of(&change, sizeof(change)));
+	buf_clear(&c->growing.first);
+	c->growing.rows = 0;
+	c->growing.has_lifetimes = false;
+	c->makes_revision = true;
+}
+
+void changes_delete_next(
+    struct kv_changes *c, struct bytes key, struct bytes row, const struct record *decoded)
+{
+	bool fits = c->count < c->listed_max && c->bytes.size + key.size + row.size <= LISTED_BYTES_MAX;
+
+	/* If the entry has changed the key before, the table does not have this row. */
+	if ((fits && c->growing.rows == 0) || find_change(c, TABLE_KEYS, key) != NULL) {
+		changes_close_range(c);
+		changes_begin_known(c, TABLE_KEYS, key, row);
+		changes_end(c);
+		return;
+	}
+	if (c->growing.rows++ == 0)
+		buf_append(&c->growing.first, key);
+	buf_clear(&c->growing.last);
+	buf_append(&c->growing.last, key);
+	c->growing.has_lifetimes |= decoded->lease != 0 || decoded->expires;
+	c->totals.key_bytes += key.size;
+	c->totals.row_bytes += row.size;
+	c->totals.head_bytes += row_record_bytes(row) - decoded->value_size;
+}
+
+size_t changes_range_count(const struct kv_changes *c)
+{
+	return c->ranges.size / sizeof(struct range_change);
+}
+
+struct range_change changes_range_at(const struct kv_changes *c, size_t i)
+{
+	assert(i < changes_range_count(c));
+	return ((const struct range_change *)c->ranges.data)[i];
+}
+
+/* --- walking --- */
+
+enum err changes_walk(const struct kv_changes *c, struct table *t, kv_change_visitor visit, void *arg)
+{
+	size_t listed = 0, ranges = 0;
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && listed + ranges < c->count + changes_range_count(c)) {
+		if (ranges < changes_range_count(c) && changes_range_at(c, ranges).position == listed) {
+			e = deleted_range_walk(
+			    changes_range_at(c, ranges++).range, t, UINT64_MAX, visit, arg);
+		} else {
+			struct kv_change change = kv_changes_at(c, listed++);
+
+			e = visit(arg, &change);
+		}
+	}
+	return e;
+}
+
+enum err changes_walk_latest(const struct kv_changes *c, kv_change_visitor visit, void *arg)
+{
+	struct latest_changes tree = c->latest;
+	struct change *item;
+
+	RB_FOREACH (item, latest_changes, &tree) {
+		struct kv_change change = kv_changes_at(c, (size_t)(item - c->items));
+		enum err e = visit(arg, &change);
+
+		if (e != ERR_OK)
+			return e;
+	}
+	return ERR_OK;
 }

@@ -5,6 +5,7 @@
 #include "worker/kv/values/blanker.h"
 #include "worker/kv/values/collector.h"
 #include "worker/kv/history/backfill.h"
+#include "worker/kv/history/revision_draft.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/lease/sessions.h"
 #include "worker/kv/lease/timers.h"
@@ -18,6 +19,8 @@
 
 /* Up to this size, a state that gets value files keeps its older values in its rows. A larger one is rebuilt. */
 #define SMALL_STATE_BYTES ((uint64_t)8 * 1024 * 1024)
+/* Listed deletions go to the removals in groups of this size. If a group has only neighbours, it takes one range. */
+#define REMOVAL_GROUP_KEYS 128
 
 static enum err load_marks(struct kv *kv)
 {
@@ -57,7 +60,8 @@ enum err kv_open(struct kv **out, struct table *t)
 	enum err e;
 
 	kv->overlay = overlay_new(t);
-	kv->view.table = kv->table = overlay_table(kv->overlay);
+	kv->removals = removals_new(overlay_table(kv->overlay));
+	kv->view.table = kv->table = removals_table(kv->removals);
 	kv->view.values = &kv->values;
 	kv->principals = principals_new();
 	kv->quotas = quotas_new();
@@ -89,6 +93,7 @@ void kv_close(struct kv *kv)
 	backfill_free(kv->backfill);
 	values_fini(&kv->values);
 	free(kv->quarantine);
+	removals_free(kv->removals);
 	overlay_free(kv->overlay);
 	view_fini(&kv->view);
 	window_free(kv->window);
@@ -122,6 +127,11 @@ struct window *kv_window(struct kv *kv)
 struct overlay *kv_overlay(struct kv *kv)
 {
 	return kv->overlay;
+}
+
+struct removals *kv_removals(struct kv *kv)
+{
+	return kv->removals;
 }
 
 bool kv_lacks_value_files(const struct kv *kv)
@@ -158,8 +168,8 @@ static enum err follow_settings(struct kv *kv)
 	return ERR_OK;
 }
 
-/* Sets *row to what the table has now. */
-static enum err write_row(struct kv *kv, const struct kv_change *c, struct bytes *row)
+/* Sets *row to what the table has now. With `defers`, the caller gives the row to the removals. */
+static enum err write_row(struct kv *kv, const struct kv_change *c, bool defers, struct bytes *row)
 {
 	enum err e;
 
@@ -169,11 +179,13 @@ static enum err write_row(struct kv *kv, const struct kv_change *c, struct bytes
 	    ((e = values_release(&kv->values, c->key, c->old_record, kv->meta.revision)) != ERR_OK ||
 		(!c->superseded && (e = values_store(&kv->values, c->key, row)) != ERR_OK)))
 		return e;
+	if (defers)
+		return ERR_OK;
 	return row->size > 0 ? table_put(kv->table, c->table, c->key, *row)
 			     : table_remove(kv->table, c->table, c->key);
 }
 
-static enum err write_change(struct kv *kv, const struct kv_change *change)
+static enum err write_change(struct kv *kv, const struct kv_change *change, bool defers)
 {
 	struct bytes row;
 	enum err e;
@@ -182,7 +194,7 @@ static enum err write_change(struct kv *kv, const struct kv_change *change)
 		return e;
 	if (kv->scrub != NULL)
 		scrub_note(kv->scrub, change);
-	if ((e = write_row(kv, change, &row)) != ERR_OK)
+	if ((e = write_row(kv, change, defers, &row)) != ERR_OK)
 		return e;
 	if (kv->mirror != NULL)
 		mirror_note(kv->mirror, change, row);
@@ -202,41 +214,115 @@ static enum err write_change(struct kv *kv, const struct kv_change *change)
 	return change->table == TABLE_TOKENS ? tokens_note_change(kv, change) : ERR_OK;
 }
 
-static enum err write_all_changes(struct kv *kv, const struct kv_changes *changes)
+/* --- the deletions of a large entry --- */
+
+static enum err write_change_of_range(void *arg, const struct kv_change *change)
+{
+	return write_change(arg, change, true);
+}
+
+/* They may come first, because no earlier change has a key within them. */
+static enum err write_deleted_ranges(struct kv *kv, const struct kv_changes *changes)
 {
 	enum err e = ERR_OK;
 
-	for (size_t i = 0; e == ERR_OK && i < kv_changes_count(changes); i++) {
-		struct kv_change change = kv_changes_at(changes, i);
+	for (size_t i = 0; e == ERR_OK && i < changes_range_count(changes); i++) {
+		const struct deleted_range *d = changes_range_at(changes, i).range;
 
-		e = write_change(kv, &change);
+		if ((e = deleted_range_walk(d, kv->table, UINT64_MAX, write_change_of_range, kv)) == ERR_OK)
+			e = removals_add(kv->removals, d->table, d->keys, d->rows);
 	}
 	return e;
 }
 
-static void advance_revision(struct kv *kv, uint64_t time_ms, const struct kv_changes *changes)
+/* Only these two tables lose many rows at once, and write_change() reads no deleted row of theirs. */
+static bool can_defer_removal(const struct kv_change *c)
+{
+	return c->new_record.size == 0 && !c->superseded &&
+	       (c->table == TABLE_KEYS || c->table == TABLE_LEASES);
+}
+
+struct removal_group {
+	struct removals *removals;
+	enum kv_table table;
+	struct bytes keys[REMOVAL_GROUP_KEYS];
+	size_t count;
+};
+
+static enum err end_removal_group(struct removal_group *g)
+{
+	size_t count = g->count;
+
+	g->count = 0;
+	return count == 0 ? ERR_OK : removals_add_keys(g->removals, g->table, g->keys, count);
+}
+
+static enum err add_to_removal_group(void *arg, const struct kv_change *c)
+{
+	struct removal_group *g = arg;
+	enum err e = ERR_OK;
+
+	if (!can_defer_removal(c))
+		return ERR_OK;
+	if (c->table != g->table || g->count == REMOVAL_GROUP_KEYS)
+		e = end_removal_group(g);
+	g->table = c->table;
+	g->keys[g->count++] = c->key;
+	return e;
+}
+
+static enum err defer_listed_removals(struct kv *kv, const struct kv_changes *changes)
+{
+	struct removal_group group = { .removals = kv->removals };
+	enum err e = changes_walk_latest(changes, add_to_removal_group, &group);
+
+	return e != ERR_OK ? e : end_removal_group(&group);
+}
+
+/* --- writing an entry --- */
+
+static enum err write_all_changes(struct kv *kv, const struct kv_changes *changes)
+{
+	bool is_large = kv_changes_are_large(changes);
+	enum err e = write_deleted_ranges(kv, changes);
+
+	for (size_t i = 0; e == ERR_OK && i < kv_changes_count(changes); i++) {
+		struct kv_change change = kv_changes_at(changes, i);
+
+		e = write_change(kv, &change, is_large && can_defer_removal(&change));
+	}
+	return e == ERR_OK && is_large ? defer_listed_removals(kv, changes) : e;
+}
+
+static enum err advance_revision(struct kv *kv, uint64_t time_ms, struct kv_changes *changes)
 {
 	bool changes_key = changes_make_revision(changes);
+	enum err e = ERR_OK;
 
 	kv->meta.revision = meta_next_revision(&kv->meta, changes_key);
 	/* The window needs revisions without gaps, and old records that can be trusted. */
 	if (kv->meta.level < FEATURE_LEVEL_REVISIONS || kv->quarantine != NULL)
 		window_reset(kv->window, kv->meta.revision);
 	else if (changes_key)
-		window_record(kv->window, time_ms, kv->entry_wall_ms, changes);
+		e = window_record(kv->window, time_ms, kv->entry_wall_ms, changes, kv->table);
 	kv->entry_wall_ms = 0;
+	/* If the window has not kept the deleted ranges, live watches still need their keys. */
+	if (e == ERR_OK && changes->deleted.rows > 0 && changes->revision == NULL && changes->is_fed)
+		e = revision_draft_share(
+		    changes, kv->table, (struct window_revision){ .number = kv->meta.revision }, false);
+	return e;
 }
 
 enum err kv_write_changes(
-    struct kv *kv, uint64_t term, uint64_t index, uint64_t time_ms, const struct kv_changes *changes)
+    struct kv *kv, uint64_t term, uint64_t index, uint64_t time_ms, struct kv_changes *changes)
 {
 	enum err e;
 
 	assert(index == kv->meta.applied_index + 1);
 	kv->unwritten = true;
 	/* Before the changes are written: one of them may raise the feature level. */
-	advance_revision(kv, time_ms, changes);
-	if ((e = write_all_changes(kv, changes)) != ERR_OK)
+	if ((e = advance_revision(kv, time_ms, changes)) != ERR_OK ||
+	    (e = write_all_changes(kv, changes)) != ERR_OK)
 		return e;
 	kv->meta.applied_term = term;
 	kv->meta.applied_index = index;

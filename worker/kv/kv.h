@@ -17,15 +17,29 @@ struct kv_change {
 	struct bytes key, old_record, new_record;
 	bool superseded; /* the entry changes this key again */
 };
+typedef enum err (*kv_change_visitor)(void *arg, const struct kv_change *change);
 
 /* The changes of one entry, in order. The tables, the state hash, the window and a running image scan are updated from
- * this list alone. */
+ * this list alone. Of a large delete it lists only the first keys, and has the others as ranges (changes.h). */
 struct kv_changes;
 struct kv_changes *kv_changes_new(void);
 void kv_changes_free(struct kv_changes *c);
 void kv_changes_clear(struct kv_changes *c);
+/* These two know only the listed changes. */
 size_t kv_changes_count(const struct kv_changes *c);
 struct kv_change kv_changes_at(const struct kv_changes *c, size_t i);
+/* Returns the number of all changes, listed or not. */
+uint64_t kv_changes_total(const struct kv_changes *c);
+/* Returns the bytes of all changed keys and of their old rows. */
+uint64_t kv_changes_replaced_bytes(const struct kv_changes *c);
+/* An entry is *large* if it has deleted ranges or more than KV_LISTED_DEFAULT changes. The rows that it deletes are removed in steps
+ * (removals.h). */
+#define KV_LISTED_DEFAULT 4096
+bool kv_changes_are_large(const struct kv_changes *c);
+/* Sets another number, which outlasts kv_changes_clear(). No result depends on it, so nodes may differ. */
+void kv_changes_set_listed_max(struct kv_changes *c, size_t changes);
+/* Tells whether feed_add() will get the changes; so it is assumed until then. If not, a large delete may take less memory. */
+void kv_changes_set_fed(struct kv_changes *c, bool is_fed);
 
 /* A 128-bit sum of the hashes of (table, key, record), for all tables but TABLE_META. Equal states have equal sums, in
  * whatever order their records were written. */
@@ -73,6 +87,8 @@ const struct kv_meta *kv_meta(const struct kv *kv);
 struct window *kv_window(struct kv *kv);
 /* The records in memory (overlay.h), likewise. */
 struct overlay *kv_overlay(struct kv *kv);
+/* The rows that large entries have deleted, and that the table still has (removals.h). Borrowed. */
+struct removals *kv_removals(struct kv *kv);
 /* Who may do what (principals.h), as of the last kv_write_changes(). Borrowed. */
 const struct principals *kv_principals(const struct kv *kv);
 /* Is the state of a feature level that has value files, and has it none although it could? A rebuild gives it some. */
@@ -113,7 +129,7 @@ enum err kv_members(struct kv *kv, uint64_t *index, struct buf *members);
 /* Puts the changes into the table and the hash, and counts the entry as applied; `time_ms` is its log time. Call it for
  * every entry in order, also for one without changes: an index that does not follow is a bug (asserted). */
 enum err kv_write_changes(
-    struct kv *kv, uint64_t term, uint64_t index, uint64_t time_ms, const struct kv_changes *changes);
+    struct kv *kv, uint64_t term, uint64_t index, uint64_t time_ms, struct kv_changes *changes);
 /* Writes kv_meta and commits: everything written since the last commit is one atomic unit. */
 enum err kv_commit(struct kv *kv);
 

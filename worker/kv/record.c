@@ -120,13 +120,6 @@ enum err stub_get(struct bytes from, struct stub *out)
 										      : ERR_DAMAGED;
 }
 
-bool row_is_abridged(struct bytes row)
-{
-	struct stub s;
-
-	return row_is_stub(row) && stub_get(row, &s) == ERR_OK && s.place.file == STUB_NOWHERE;
-}
-
 size_t row_record_bytes(struct bytes row)
 {
 	struct stub s;

@@ -38,14 +38,12 @@ struct stub {
 	struct kv_hash share; /* of the record in the state hash */
 	struct bytes head; /* the encoded record without its value */
 };
-/* The `file` of a stub that stands for a record which is still whole in the table. Only a list of changes has such stubs. */
+/* The `file` of a stub whose value has no place yet. No row has such a stub. */
 #define STUB_NOWHERE 0
 void stub_put(struct buf *b, const struct stub *s);
 enum err stub_get(struct bytes from, struct stub *out);
 /* A row is a stub or a record, or empty. */
 bool row_is_stub(struct bytes row);
-/* Is it a stub at STUB_NOWHERE? */
-bool row_is_abridged(struct bytes row);
 /* Returns the size of the record, which is the same on every node. */
 size_t row_record_bytes(struct bytes row);
 

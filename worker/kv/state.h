@@ -2,6 +2,7 @@
 #define WORKER_KV_STATE_H
 
 #include "worker/kv/overlay.h"
+#include "worker/kv/removals.h"
 #include "worker/kv/values/values.h"
 #include "worker/kv/history/view.h"
 
@@ -12,7 +13,8 @@
  * part of applying an entry. */
 struct kv {
 	struct overlay *overlay;
-	struct table *table; /* the overlay */
+	struct removals *removals; /* in front of the overlay */
+	struct table *table; /* that of the removals */
 	struct values values;
 	struct kv_meta meta;
 	uint64_t moved; /* the index of the last kv_move(), which may have undone any change; 0: none */

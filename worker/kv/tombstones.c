@@ -1,6 +1,5 @@
 #include "worker/kv/tombstones.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "worker/kv/hash.h"
@@ -30,16 +29,18 @@ static size_t end_of_next_folder(struct bytes key, size_t from)
 static struct tombstone_place place_of_key(struct bytes key, bool whole)
 {
 	struct tombstone_place place = { .row = { key.data[0] } };
+	struct kv_hash hash = { 0 };
 	size_t end = 0;
 
 	for (size_t level = 0; level < TOMBSTONE_LEVELS; level++) {
-		struct kv_hash hash;
+		size_t hashed = end;
 
 		end = level < FOLDER_LEVELS ? end_of_next_folder(key, end) : 0;
 		if (end == 0 && !whole)
 			break;
 		end = end == 0 ? key.size : end;
-		hash = hash_bytes(bytes_of(key.data, end));
+		if (end != hashed)
+			hash = hash_bytes(bytes_of(key.data, end));
 		place.slots[level] = UINT32_C(1) << (hash.low % TOMBSTONE_SLOTS);
 		if (level == 0)
 			place.row[1] = (uint8_t)(hash.high % ROWS_OF_BYTE);
@@ -49,21 +50,44 @@ static struct tombstone_place place_of_key(struct bytes key, bool whole)
 
 /* --- writing --- */
 
-static int compare_tombstone_rows(const void *a, const void *b)
+/* Returns the index of the first of these sorted places whose row is not below that of `sought`. */
+static size_t seek_place(
+    const struct tombstone_place *places, size_t count, const struct tombstone_place *sought)
 {
-	const struct tombstone_place *first = a, *second = b;
+	size_t low = 0, high = count;
 
-	return memcmp(first->row, second->row, sizeof(first->row));
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+
+		if (memcmp(places[middle].row, sought->row, sizeof(sought->row)) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
 }
 
-/* Adds the slots of `more`, if they are of the same row. */
-static bool merge_places(struct tombstone_place *into, const struct tombstone_place *more)
+/* Adds the slots of a deleted key to a sorted list, which has one place for each row. */
+static enum err note_deleted_place(void *arg, const struct kv_change *c)
 {
-	if (compare_tombstone_rows(into, more) != 0)
-		return false;
+	struct buf *list = arg;
+	size_t count = list->size / sizeof(struct tombstone_place), at;
+	struct tombstone_place place, *places;
+
+	if (c->table != TABLE_KEYS || c->new_record.size > 0)
+		return ERR_OK;
+	place = place_of_key(c->key, true);
+	buf_reserve(list, sizeof(place));
+	places = (struct tombstone_place *)list->data;
+	at = seek_place(places, count, &place);
+	if (at == count || memcmp(places[at].row, place.row, sizeof(place.row)) != 0) {
+		memmove(places + at + 1, places + at, (count - at) * sizeof(place));
+		places[at] = place;
+		list->size += sizeof(place);
+	}
 	for (size_t level = 0; level < TOMBSTONE_LEVELS; level++)
-		into->slots[level] |= more->slots[level];
-	return true;
+		places[at].slots[level] |= place.slots[level];
+	return ERR_OK;
 }
 
 /* Writes the revision into the slots of a place. It bypasses the view, so that tombstones count against no limit of the txn. */
@@ -83,42 +107,15 @@ static void raise_tombstones(struct run *r, const struct tombstone_place *place)
 	changes_end(r->changes);
 }
 
-/* Appends the places of the deleted keys. Neighbours in one folder need only one. */
-static void list_deleted_places(const struct kv_changes *changes, struct buf *places)
-{
-	struct tombstone_place *last = NULL;
-
-	for (size_t i = 0; i < kv_changes_count(changes); i++) {
-		struct kv_change c = kv_changes_at(changes, i);
-		struct tombstone_place place;
-
-		if (c.table != TABLE_KEYS || c.new_record.size > 0)
-			continue;
-		place = place_of_key(c.key, true);
-		if (last == NULL || !merge_places(last, &place)) {
-			last = (struct tombstone_place *)buf_extend(places, sizeof(place));
-			*last = place;
-		}
-	}
-}
-
 void tombstones_follow(struct run *r)
 {
-	struct tombstone_place *places;
 	struct buf list = { 0 };
-	size_t count;
 
 	if (r->changes == NULL || r->kv->meta.level < FEATURE_LEVEL_SESSIONS)
 		return;
-	list_deleted_places(r->changes, &list);
-	places = (struct tombstone_place *)list.data;
-	count = list.size / sizeof(*places);
-	if (count > 1)
-		qsort(places, count, sizeof(*places), compare_tombstone_rows);
-	/* Each row is written once. */
-	for (size_t i = 0; i < count; i++)
-		if (i + 1 == count || !merge_places(&places[i + 1], &places[i]))
-			raise_tombstones(r, &places[i]);
+	run_ok(r, changes_walk(r->changes, r->kv->table, note_deleted_place, &list));
+	for (size_t at = 0; at < list.size; at += sizeof(struct tombstone_place))
+		raise_tombstones(r, (const struct tombstone_place *)(list.data + at));
 	buf_free(&list);
 }
 

@@ -4,12 +4,14 @@
 #include "worker/kv/kv.h"
 
 /* A copy of the changes of keys and locks that some entries have made, on its way from the state lane to the watches. It has all keys,
- * but only the first few MiB of records. Zeroed memory is an empty feed. */
+ * but only the first few MiB of records. The keys of deleted ranges stay in their shared revisions (revision_draft.h). Zeroed memory is an empty feed. */
 struct feed {
 	uint64_t first, last; /* the revisions that it has; 0: none */
 	size_t count;
 	uint64_t sought_bytes; /* of the replaced records that it has tried to load */
-	struct buf offsets, changes;
+	struct buf places; /* a struct feed_place for each change */
+	struct buf changes; /* those that are copied */
+	struct buf shared; /* a struct blob * for each shared revision, of which it has a reference */
 };
 
 void feed_free(struct feed *f);

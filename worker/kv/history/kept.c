@@ -6,14 +6,42 @@
 
 #include "common/crc.h"
 
+#define SIZE_MASK 0x7fffffffU /* of kept.size; no revision is that large */
+
+void kept_set_shared(struct kept *head, size_t size)
+{
+	head->size = size & SIZE_MASK;
+	head->is_shared = 1;
+}
+
 size_t kept_size(const struct kept *k)
 {
-	return sizeof(*k) + k->count * sizeof(struct locator) + k->size;
+	return sizeof(*k) + k->count * sizeof(struct locator) +
+	       (k->is_shared ? sizeof(struct blob *) : k->size);
+}
+
+struct blob *kept_shared(const struct kept *k)
+{
+	struct blob *shared = NULL;
+
+	/* The pointer is not aligned. */
+	if (k->is_shared)
+		memcpy(&shared, k->locators + k->count, sizeof(shared));
+	return shared;
 }
 
 static uint8_t *changes_of(struct kept *k)
 {
-	return (uint8_t *)(k->locators + k->count);
+	struct blob *shared = kept_shared(k);
+
+	if (shared == NULL)
+		return (uint8_t *)(k->locators + k->count);
+	return shared->data + (window_revision_changes(blob_bytes(shared)).data - shared->data);
+}
+
+void kept_blank(struct kept *k)
+{
+	window_changes_blank(changes_of(k), k->size);
 }
 
 static struct window_change change_at(struct kept *k, uint32_t offset)
@@ -65,7 +93,7 @@ bool kept_measure(struct bytes changes, struct kept *out)
 	struct reader r = reader_of(changes);
 	struct window_change c;
 
-	*out = (struct kept){ .size = (uint32_t)r.left };
+	*out = (struct kept){ .size = r.left & SIZE_MASK };
 	do {
 		if (!window_change_get(&r, &c) || !window_change_is_valid(&c))
 			return false;
@@ -83,14 +111,11 @@ struct bytes kept_changes(struct kept *k)
 	return bytes_of(changes_of(k), k->size);
 }
 
-struct kept *kept_fill(void *memory, const struct kept *head, struct bytes changes)
+static struct kept *fill_locators(struct kept *k)
 {
-	struct reader r = reader_of(changes);
-	struct kept *k = memory;
+	struct reader r = reader_of(kept_changes(k));
 	struct window_change c;
 
-	*k = *head;
-	memcpy(changes_of(k), changes.data, changes.size);
 	for (uint32_t i = 0; i < k->count;) {
 		uint32_t offset = k->size - (uint32_t)r.left;
 
@@ -101,6 +126,25 @@ struct kept *kept_fill(void *memory, const struct kept *head, struct bytes chang
 	if (k->count > 1)
 		qsort_r(k->locators, k->count, sizeof(struct locator), sort_locators, k);
 	return k;
+}
+
+struct kept *kept_fill(void *memory, const struct kept *head, struct bytes changes)
+{
+	struct kept *k = memory;
+
+	*k = *head;
+	memcpy(changes_of(k), changes.data, changes.size);
+	return fill_locators(k);
+}
+
+struct kept *kept_fill_shared(void *memory, const struct kept *head, struct blob *revision)
+{
+	struct kept *k = memory;
+
+	*k = *head;
+	blob_ref(revision);
+	memcpy(k->locators + k->count, &revision, sizeof(revision));
+	return fill_locators(k);
 }
 
 int64_t kept_growth(struct kept *k, struct range range)

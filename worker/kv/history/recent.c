@@ -3,10 +3,11 @@
 #include <assert.h>
 #include <bsd/sys/tree.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "worker/kv/changes.h"
 #include "worker/kv/history/fifo.h"
-#include "worker/kv/history/kept.h"
-#include "worker/kv/record.h"
+#include "worker/kv/history/revision_draft.h"
 
 #define RING_SLOTS_LEAST 8
 #define PROBE_UNDOS_MAX 16 /* for recent_unchanged_until() */
@@ -30,12 +31,14 @@ struct recent {
 	uint64_t base,
 	    newest; /* it has the revisions after `base`, up to `newest`; at most `slots` of them */
 	uint64_t changes; /* of keys, in those revisions */
-	uint64_t limit; /* between calls, `memory` and `ring` together have at most this many bytes */
+	uint64_t
+	    limit; /* between calls, `memory`, `ring` and the shared revisions together have at most this many bytes */
 	uint64_t base_wall_ms; /* 0: unknown */
 	uint64_t timed_from; /* from this revision on, times of day are known; may be below `base` */
 	struct place *ring; /* by revision, modulo `slots` */
 	size_t slots; /* a power of two, or 0 */
 	struct fifo memory; /* one block for each revision, the oldest first: tombstones, then struct kept */
+	uint64_t shared_bytes; /* of the shared revisions, which lie outside it */
 	RB_HEAD(tombstones, tombstone) deleted; /* by key and revision; the nodes lie in `memory` */
 	struct buf draft; /* the revision that recent_record() encodes; empty between calls */
 };
@@ -83,8 +86,16 @@ static uint64_t stamp_of(const struct recent *w, uint64_t revision)
 	return revision == w->base ? w->base_wall_ms : place_at(w, revision)->kept->wall_ms;
 }
 
+static void release_shared(struct recent *w, const struct kept *k)
+{
+	w->shared_bytes -= blob_bytes(kept_shared(k)).size;
+	blob_unref(kept_shared(k));
+}
+
 void recent_reset_timed(struct recent *w, uint64_t revision, uint64_t wall_ms)
 {
+	for (uint64_t number = w->newest; w->shared_bytes > 0; number--)
+		release_shared(w, place_at(w, number)->kept);
 	fifo_clear(&w->memory);
 	free(w->ring);
 	*w = (struct recent){ .base = revision, .newest = revision, .limit = w->limit, .draft = w->draft };
@@ -113,7 +124,7 @@ struct window_extent recent_extent(const struct recent *w)
 	return (struct window_extent){ .base = w->base,
 		.newest = w->newest,
 		.changes = w->changes,
-		.bytes = w->memory.bytes + w->slots * sizeof(struct place),
+		.bytes = w->memory.bytes + w->shared_bytes + w->slots * sizeof(struct place),
 		.recent_base = w->base,
 		.recent_changes = w->changes };
 }
@@ -131,6 +142,7 @@ static void drop_kept(struct recent *w, struct kept *k)
 		if (t[i].revision != 0)
 			RB_REMOVE(tombstones, &w->deleted, &t[i]);
 	w->changes -= k->count;
+	release_shared(w, k);
 	fifo_pop(&w->memory, size_with_tombstones(k));
 }
 
@@ -186,12 +198,16 @@ static void link_writer(struct recent *w, uint64_t writer, struct bytes key)
 		*link = (uint32_t)(w->newest - writer);
 }
 
-static void add_kept(struct recent *w, struct place *p, const struct kept *head, struct bytes changes)
+/* With `shared`, the changes are those of that revision. */
+static void add_kept(
+    struct recent *w, struct place *p, const struct kept *head, struct bytes changes, struct blob *shared)
 {
 	struct tombstone *t = fifo_push(&w->memory, size_with_tombstones(head));
 	struct window_change c;
 
-	p->kept = kept_fill(t + head->deletions, head, changes);
+	p->kept = shared == NULL ? kept_fill(t + head->deletions, head, changes)
+				 : kept_fill_shared(t + head->deletions, head, shared);
+	w->shared_bytes += blob_bytes(shared).size;
 	for (struct reader r = reader_of(kept_changes(p->kept)); r.left > 0 && window_change_get(&r, &c);) {
 		if (c.kind != WINDOW_LOCK)
 			link_writer(w, writer_of_old(&c), c.key);
@@ -214,56 +230,76 @@ static void make_place(struct recent *w)
 		resize_ring(w, w->slots == 0 ? RING_SLOTS_LEAST : w->slots * 2);
 }
 
-bool recent_append(struct recent *w, const struct window_revision *revision)
+static void append_measured(
+    struct recent *w, const struct window_revision *revision, struct kept *head, struct blob *shared)
 {
-	struct kept head;
 	struct place *p;
 
-	if (revision->number != w->newest + 1 || !kept_measure(revision->changes, &head))
-		return false;
 	if (w->newest - w->base == w->slots)
 		make_place(w);
-	head.wall_ms = revision->wall_ms;
+	head->wall_ms = revision->wall_ms;
 	w->timed_from = window_timed_after(w->timed_from, stamp_of(w, w->newest), revision);
 	p = place_at(w, ++w->newest);
 	*p = (struct place){ .time_ms = revision->time_ms };
-	add_kept(w, p, &head, revision->changes);
-	w->changes += head.count;
+	add_kept(w, p, head, revision->changes, shared);
+	w->changes += head->count;
 	keep_recent_limit(w);
+}
+
+bool recent_append(struct recent *w, const struct window_revision *revision)
+{
+	struct kept head;
+
+	if (revision->number != w->newest + 1 || !kept_measure(revision->changes, &head))
+		return false;
+	append_measured(w, revision, &head, NULL);
 	return true;
 }
 
-/* Encodes the changes of keys and locks. Gives up if the window could not keep them. */
-static bool draft_changes(struct recent *w, const struct kv_changes *changes)
+static void record_listed(struct recent *w, struct window_revision revision, const struct kv_changes *changes)
 {
-	for (size_t i = 0; i < kv_changes_count(changes); i++) {
-		struct kv_change c = kv_changes_at(changes, i);
-		uint8_t kind = c.table == TABLE_LOCKS   ? WINDOW_LOCK
-			       : c.new_record.size == 0 ? WINDOW_DELETE
-							: WINDOW_PUT;
+	bool fits = revision_draft_listed(changes, MIN(w->limit, WINDOW_REVISION_BYTES_MAX), &w->draft);
 
-		if (table_has_revisions(c.table))
-			window_change_put(
-			    &w->draft, &(struct window_change){ kind, c.key, c.old_record, c.new_record });
-		if (w->draft.size > w->limit || w->draft.size > WINDOW_REVISION_BYTES_MAX ||
-		    (c.table == TABLE_KEYS && row_is_abridged(c.old_record)))
-			return false;
-	}
-	return true;
-}
-
-void recent_record(struct recent *w, uint64_t time_ms, uint64_t wall_ms, const struct kv_changes *changes)
-{
-	uint64_t number = w->newest + 1, last_ms = stamp_of(w, w->newest);
-
-	if (wall_ms != 0 && wall_ms < last_ms && last_ms - wall_ms <= WINDOW_CLOCK_SLACK_MS)
-		wall_ms = last_ms;
-	if (!draft_changes(w, changes) ||
-	    !recent_append(w, &(struct window_revision){ number, time_ms, buf_bytes(&w->draft), wall_ms }))
-		recent_reset_timed(w, number, wall_ms);
+	revision.changes = buf_bytes(&w->draft);
+	if (!fits || !recent_append(w, &revision))
+		recent_reset_timed(w, revision.number, revision.wall_ms);
 	if (w->draft.cap > SPARE_BYTES_MAX)
 		buf_free(&w->draft);
 	buf_clear(&w->draft);
+}
+
+/* Older revisions give way before the new one takes its memory. */
+static enum err record_shared(
+    struct recent *w, struct window_revision revision, struct kv_changes *changes, struct table *t)
+{
+	struct kept head;
+	uint64_t bytes;
+	enum err e;
+
+	if (!revision_draft_measure(changes, &head) ||
+	    (bytes = size_with_tombstones(&head) + head.size) > w->limit) {
+		recent_reset_timed(w, revision.number, revision.wall_ms);
+		return ERR_OK;
+	}
+	while (recent_extent(w).bytes + bytes > w->limit)
+		drop_oldest_revision(w);
+	if ((e = revision_draft_share(changes, t, revision, true)) == ERR_OK)
+		append_measured(w, &revision, &head, changes->revision);
+	return e;
+}
+
+enum err recent_record(
+    struct recent *w, uint64_t time_ms, uint64_t wall_ms, struct kv_changes *changes, struct table *t)
+{
+	struct window_revision revision = { .number = w->newest + 1, .time_ms = time_ms, .wall_ms = wall_ms };
+	uint64_t last_ms = stamp_of(w, w->newest);
+
+	if (wall_ms != 0 && wall_ms < last_ms && last_ms - wall_ms <= WINDOW_CLOCK_SLACK_MS)
+		revision.wall_ms = last_ms;
+	if (changes_range_count(changes) > 0)
+		return record_shared(w, revision, changes, t);
+	record_listed(w, revision, changes);
+	return ERR_OK;
 }
 
 /* --- reading --- */
@@ -467,7 +503,12 @@ void recent_date_base(struct recent *w, uint64_t wall_ms)
 
 void recent_blank(struct recent *w, uint64_t revision)
 {
-	struct kept *k = place_at(w, revision)->kept;
+	kept_blank(place_at(w, revision)->kept);
+}
 
-	window_changes_blank((uint8_t *)(k->locators + k->count), k->size);
+struct blob *recent_share(const struct recent *w, uint64_t revision)
+{
+	struct blob *shared = kept_shared(place_at(w, revision)->kept);
+
+	return shared == NULL ? NULL : blob_ref(shared);
 }

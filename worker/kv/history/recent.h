@@ -17,13 +17,16 @@ void recent_free(struct recent *w);
 struct window_extent recent_extent(const struct recent *w);
 
 void recent_set_limit(struct recent *w, uint64_t bytes);
-void recent_record(struct recent *w, uint64_t time_ms, uint64_t wall_ms, const struct kv_changes *changes);
+enum err recent_record(
+    struct recent *w, uint64_t time_ms, uint64_t wall_ms, struct kv_changes *changes, struct table *t);
 bool recent_append(struct recent *w, const struct window_revision *revision);
 void recent_reset_timed(struct recent *w, uint64_t revision, uint64_t wall_ms);
 void recent_drop_below(struct recent *w, uint64_t revision);
 void recent_drop_older(struct recent *w, uint64_t time_ms);
 
-/* As window_changes_blank(), for one revision. */
+/* Returns a new reference to a shared revision (revision_draft.h). NULL: this one is not shared. */
+struct blob *recent_share(const struct recent *w, uint64_t revision);
+/* As kept_blank(). */
 void recent_blank(struct recent *w, uint64_t revision);
 
 uint64_t recent_time_ms(const struct recent *w, uint64_t revision);

@@ -77,7 +77,13 @@ struct segment_draft {
 	uint64_t base, base_wall_ms;
 	size_t page_bytes; /* a page is full at this size */
 	struct buf revisions; /* encoded, well-formed, without a gap */
+	struct blob *shared; /* in their place, one shared revision (revision_draft.h); or NULL */
 };
+
+/* Lends the encoded revisions. */
+struct bytes segment_draft_bytes(const struct segment_draft *draft);
+/* Frees them. */
+void segment_draft_clear(struct segment_draft *draft);
 
 /* Receives the file piece by piece. `write` returns false if it has failed. */
 struct segment_sink {

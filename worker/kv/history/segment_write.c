@@ -8,6 +8,9 @@
 /* 16 bits for each key. Then one absent key in 250 passes the filter. */
 #define KEYS_A_WORD 4
 #define WRITE_BYTES ((size_t)256 * 1024)
+/* The summary has the first key of each page, and stays in memory. So a page that begins with a long key is this many times as large. */
+#define PAGE_BYTES_A_KEY_BYTE 32
+#define LONG_KEY_BYTES 256
 
 /* A change of a key, to be sorted. It is small, so that qsort() moves it directly. */
 struct sorted_change {
@@ -26,6 +29,18 @@ struct segment_writer {
 	struct buf pages[SECTIONS], filter; /* for the summary */
 	struct buf unwritten;
 };
+
+struct bytes segment_draft_bytes(const struct segment_draft *draft)
+{
+	return draft->shared != NULL ? blob_bytes(draft->shared) : buf_bytes(&draft->revisions);
+}
+
+void segment_draft_clear(struct segment_draft *draft)
+{
+	buf_free(&draft->revisions);
+	blob_unref(draft->shared);
+	draft->shared = NULL;
+}
 
 static void give_to_sink(struct segment_writer *w, struct bytes more)
 {
@@ -62,7 +77,7 @@ static void collect_changes(struct segment_writer *w, const struct window_revisi
 static void write_revision_pages(struct segment_writer *w)
 {
 	struct window_summary *s = &w->summary;
-	struct reader r = reader_of(buf_bytes(&w->draft->revisions));
+	struct reader r = reader_of(segment_draft_bytes(w->draft));
 	const uint8_t *begin = r.at;
 	struct window_revision next;
 	struct window_page page = { 0 };
@@ -84,7 +99,7 @@ static void write_revision_pages(struct segment_writer *w)
 		s->last_wall_ms = next.wall_ms;
 	}
 	note_page(w, SECTION_REVISIONS, &page, bytes_of(begin, (size_t)(r.at - begin)));
-	give_to_sink(w, buf_bytes(&w->draft->revisions));
+	give_to_sink(w, segment_draft_bytes(w->draft));
 }
 
 static struct bytes key_of_sorted(const struct sorted_change *c)
@@ -101,9 +116,20 @@ static int compare_sorted_changes(const void *a, const void *b)
 	return order != 0 ? order : (x->encoded > y->encoded) - (x->encoded < y->encoded);
 }
 
+/* The deletion of a range is sorted already, and qsort() would take as much memory again. */
+static void sort_segment_changes(struct sorted_change *changes, size_t count)
+{
+	size_t rising = 1;
+
+	while (rising < count && compare_sorted_changes(&changes[rising - 1], &changes[rising]) < 0)
+		rising++;
+	if (rising < count)
+		qsort(changes, count, sizeof(*changes), compare_sorted_changes);
+}
+
 static struct window_entry entry_of_sorted(const struct segment_writer *w, const struct sorted_change *sorted)
 {
-	struct bytes all = buf_bytes(&w->draft->revisions);
+	struct bytes all = segment_draft_bytes(w->draft);
 	struct window_change c =
 	    window_first_change(bytes_of(sorted->encoded, all.size - (size_t)(sorted->encoded - all.data)));
 
@@ -142,7 +168,9 @@ static uint64_t write_entry_pages(
 			};
 		window_entry_put(&w->unwritten, &e);
 		growth += (uint64_t)window_change_growth(e.kind, e.old_record);
-		if (w->unwritten.size - begin >= w->draft->page_bytes)
+		if (w->unwritten.size - begin >= w->draft->page_bytes &&
+		    (page.key.size < LONG_KEY_BYTES ||
+			w->unwritten.size - begin >= page.key.size * PAGE_BYTES_A_KEY_BYTE))
 			begin = end_entry_page(w, section, &page, begin);
 	}
 	end_entry_page(w, section, &page, begin);
@@ -206,10 +234,8 @@ struct segment *segment_write(
 		.timed_from = draft->base + (draft->base_wall_ms == 0),
 	};
 	write_revision_pages(&w);
-	/* qsort() must not get NULL, even if only locks have changed. */
-	buf_reserve(&w.changes, sizeof(*sorted));
 	sorted = (struct sorted_change *)w.changes.data;
-	qsort(sorted, w.summary.changes, sizeof(*sorted), compare_sorted_changes);
+	sort_segment_changes(sorted, w.summary.changes);
 	w.summary.growth = write_entry_pages(&w, SECTION_KEYS, sorted);
 	write_entry_pages(&w, SECTION_DELETIONS, sorted);
 	fill_filter(&w, sorted);

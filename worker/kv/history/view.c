@@ -35,12 +35,10 @@ static enum err rewind_record(struct view *v, struct bytes key, struct bytes *re
 /* Turns the written record of a key into the one that the view shows. Empty bytes stand for "absent". */
 static enum err adjust_record(struct view *v, enum kv_table table, struct bytes key, struct bytes *record)
 {
-	struct kv_change change;
-
 	if (v->revision != 0)
 		return rewind_record(v, key, record);
-	if (v->changes != NULL && changes_find(v->changes, table, key, &change))
-		*record = change.new_record;
+	if (v->changes != NULL)
+		changes_correct_record(v->changes, table, key, record);
 	return ERR_OK;
 }
 
@@ -169,8 +167,8 @@ enum err view_count(struct view *v, enum kv_table table, struct range range, uin
 		v->scanned_bytes += window_read_bytes(v->window) - read;
 		*count -= (uint64_t)growth;
 	} else if (e == ERR_OK && v->changes != NULL) {
-		*count += (uint64_t)changes_growth(v->changes, table, range);
-		v->recounted += kv_changes_count(v->changes);
+		e = changes_correct_count(v->changes, v->table, table, range, count);
+		v->recounted += kv_changes_total(v->changes);
 	}
 	return e;
 }

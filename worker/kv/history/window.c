@@ -80,10 +80,13 @@ uint64_t window_limit(const struct window *w)
 	return w->limit;
 }
 
-void window_record(struct window *w, uint64_t time_ms, uint64_t wall_ms, const struct kv_changes *changes)
+enum err window_record(
+    struct window *w, uint64_t time_ms, uint64_t wall_ms, struct kv_changes *changes, struct table *t)
 {
-	recent_record(w->recent, time_ms, wall_ms, changes);
+	enum err e = recent_record(w->recent, time_ms, wall_ms, changes, t);
+
 	fit_archive(w);
+	return e;
 }
 
 bool window_append(struct window *w, const struct window_revision *revision)
@@ -169,7 +172,7 @@ void window_begin_draft(
 	out->base = base;
 	out->base_wall_ms = base_wall_ms;
 	out->page_bytes = MIN(window_segment_bytes(w) / 2, PAGE_BYTES_MAX);
-	buf_clear(&out->revisions);
+	segment_draft_clear(out);
 }
 
 bool window_draft_segment(struct window *w, struct segment_draft *out)
@@ -184,6 +187,8 @@ bool window_draft_segment(struct window *w, struct segment_draft *out)
 		return false;
 	}
 	window_begin_draft(w, base, recent_wall_ms(w->recent, base), out);
+	if (last == base + 1 && (out->shared = recent_share(w->recent, last)) != NULL)
+		return true;
 	buf_reserve(&out->revisions, bytes);
 	for (uint64_t number = out->base + 1; number <= last; number++) {
 		struct window_revision revision = recent_at(w->recent, number);

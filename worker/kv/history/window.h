@@ -44,8 +44,10 @@ struct window_extent window_extent(const struct window *w);
 /* Sets the most bytes to keep. Beyond it, the oldest revisions are dropped. */
 void window_set_limit(struct window *w, uint64_t bytes);
 uint64_t window_limit(const struct window *w);
-/* Adds the next revision: the changes of keys and locks. There must be one. Copies. `wall_ms` may be 0. */
-void window_record(struct window *w, uint64_t time_ms, uint64_t wall_ms, const struct kv_changes *changes);
+/* Adds the next revision: the changes of keys and locks. There must be one. `wall_ms` may be 0. The rows of deleted
+ * ranges are read from `t`, whose errors it returns. If it keeps those, the changes get its shared revision (revision_draft.h). */
+enum err window_record(
+    struct window *w, uint64_t time_ms, uint64_t wall_ms, struct kv_changes *changes, struct table *t);
 /* Adds a revision that window_at() once returned. Copies. False: it is malformed, or not the next one. */
 bool window_append(struct window *w, const struct window_revision *revision);
 /* Drops everything, and continues after this revision. */
@@ -81,7 +83,7 @@ void window_set_reader(struct window *w, struct window_reader *reader);
 void window_note_commit(struct window *w);
 /* Is there more in memory than its share of the limit, and may enough of that be committed? */
 bool window_wants_segment(const struct window *w);
-/* If so, copies the oldest revisions that are in memory. False: *out is unchanged. */
+/* If so, copies the oldest revisions that are in memory, or shares a large one. False: *out is unchanged. */
 bool window_draft_segment(struct window *w, struct segment_draft *out);
 /* Does the window still have a use for the segment of its last draft? */
 bool window_can_adopt(const struct window *w, const struct segment *s);

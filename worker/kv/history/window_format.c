@@ -8,6 +8,19 @@
 #define WIRE_PREFIX window
 #include "common/wire_define.h"
 
+void window_revision_put_before(struct buf *to, const struct window_revision *revision, size_t size)
+{
+	wire_put_u64(to, revision->number);
+	wire_put_u64(to, revision->time_ms);
+	wire_put_u32(to, (uint32_t)size);
+}
+
+struct bytes window_revision_changes(struct bytes encoded)
+{
+	return bytes_of(encoded.data + WINDOW_REVISION_HEAD_BYTES - sizeof(uint64_t),
+	    encoded.size - WINDOW_REVISION_HEAD_BYTES);
+}
+
 struct window_change window_first_change(struct bytes changes)
 {
 	struct reader r = reader_of(changes);

@@ -14,6 +14,11 @@ enum window_change_kind { WINDOW_PUT = 0, WINDOW_DELETE = 1, WINDOW_LOCK = 2 };
 
 #define WINDOW_REVISION_HEAD_BYTES 28 /* an encoded window_revision without its changes */
 
+/* Appends what an encoded revision has before its changes, if those have `size` bytes. Only the time of day follows them. */
+void window_revision_put_before(struct buf *to, const struct window_revision *revision, size_t size);
+/* Lends the changes of a well-formed encoded revision. */
+struct bytes window_revision_changes(struct bytes encoded);
+
 /* Whose window it is. */
 struct window_owner {
 	uint64_t cluster, incarnation;

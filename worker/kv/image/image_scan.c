@@ -95,12 +95,9 @@ static enum err copy_old_row(struct image_scan *s, const struct kv_change *c)
 	struct stub stub;
 	enum err e = ERR_OK;
 
-	if (c->table == TABLE_KEYS && row_is_stub(row) && (e = stub_get(row, &stub)) == ERR_OK) {
-		if (stub.place.file == STUB_NOWHERE)
-			return overlay_peek(s->kv->overlay, c->key, &s->record);
-		if (stub.place.file > s->last_value_file)
-			e = values_load(&s->kv->values, c->key, &row);
-	}
+	if (c->table == TABLE_KEYS && row_is_stub(row) && (e = stub_get(row, &stub)) == ERR_OK &&
+	    stub.place.file > s->last_value_file)
+		e = values_load(&s->kv->values, c->key, &row);
 	buf_append(&s->record, row);
 	return e;
 }

@@ -40,6 +40,14 @@ static void follow_key(struct run *r, const struct kv_change *c)
 	blob_unref(key);
 }
 
+static enum err follow_key_of_range(void *arg, const struct kv_change *c)
+{
+	struct run *r = arg;
+
+	follow_key(r, c);
+	return r->error;
+}
+
 /* After the step and not within it, because the table must not be used during a scan. */
 enum err lifetimes_follow(struct run *r)
 {
@@ -50,6 +58,13 @@ enum err lifetimes_follow(struct run *r)
 
 		if (c.table == TABLE_KEYS)
 			follow_key(r, &c);
+	}
+	while (r->followed_ranges < changes_range_count(r->changes)) {
+		struct range_change c = changes_range_at(r->changes, r->followed_ranges++);
+
+		if (c.has_lifetimes)
+			run_ok(
+			    r, deleted_range_walk(c.range, r->kv->table, UINT64_MAX, follow_key_of_range, r));
 	}
 	return r->error;
 }

@@ -41,6 +41,7 @@ void quota_write(struct run *r, struct bytes row_key, const struct quota_record 
 /* --- the net effect of an entry --- */
 
 struct quota_tally {
+	struct run *run;
 	struct quota *touched; /* a list by `next_touched` */
 	int64_t bytes; /* the growth of all keys */
 };
@@ -80,6 +81,15 @@ static void tally_change(struct run *r, struct quota_tally *tally, const struct 
 		quota->next_touched = tally->touched;
 		tally->touched = quota;
 	}
+}
+
+static enum err on_tallied_change(void *arg, const struct kv_change *change)
+{
+	struct quota_tally *tally = arg;
+
+	if (change->table == TABLE_KEYS)
+		tally_change(tally->run, tally, change);
+	return ERR_OK;
 }
 
 /* --- the verdict --- */
@@ -140,16 +150,11 @@ static void write_new_use(struct run *r, const struct quota *quota)
 void quota_follow(struct run *r)
 {
 	const struct kv_quota_facts *facts = &r->kv->meta.quotas;
-	struct quota_tally tally = { 0 };
+	struct quota_tally tally = { .run = r };
 
 	if ((facts->count == 0 && !facts->alarm) || r->changes == NULL || r->error != ERR_OK || r->failed)
 		return;
-	for (size_t i = 0; i < kv_changes_count(r->changes); i++) {
-		const struct kv_change change = kv_changes_at(r->changes, i);
-
-		if (change.table == TABLE_KEYS)
-			tally_change(r, &tally, &change);
-	}
+	run_ok(r, changes_walk(r->changes, r->kv->table, on_tallied_change, &tally));
 	r->over_quota = judge_tally(r, &tally);
 	if (r->over_quota.cause != 0)
 		run_ok(r, ERR_QUOTA);

@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-#include "worker/kv/record.h"
+#include "worker/kv/changes.h"
 #include "worker/kv/txn/txn_walk.h"
 
 /* Any command may also sweep tokens, store its own, and hand a lock over. */
@@ -104,7 +104,9 @@ static uint64_t cost_of_row(const struct kv_change *c, struct bytes row, bool wr
 
 uint64_t allowance_cost(const struct kv_changes *changes)
 {
-	uint64_t cost = 0;
+	/* The rows of deleted ranges, as cost_of_row() would count them. */
+	uint64_t cost = changes->deleted.rows * KV_DELETE_ROW_ROOM +
+			2 * (changes->totals.key_bytes + changes->totals.head_bytes);
 
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);

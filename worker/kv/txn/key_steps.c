@@ -7,8 +7,6 @@
 #include "worker/kv/tombstones.h"
 #include "worker/kv/txn/txn_walk.h"
 
-#define ABRIDGED_BYTES_LEAST 128
-
 static struct range range_of_step(struct run *r, const struct kv_step *s)
 {
 	return range_of(step_scope(s), s->key, s->to, &r->kv->range_end);
@@ -19,6 +17,7 @@ struct walk {
 	struct run *run;
 	const struct kv_step *step;
 	struct kv_step_result *result;
+	uint64_t hidden; /* as in the view, at the last key that was visited */
 	enum err e;
 };
 
@@ -124,21 +123,6 @@ enum err step_delete(struct run *r, const struct kv_step *s, struct kv_step_resu
 	return e;
 }
 
-/* A state without value files has the values in its rows, and they must not all come into memory. */
-static struct bytes abridge_deleted(
-    struct run *r, struct bytes key, struct bytes row, const struct record *record)
-{
-	struct stub stub;
-
-	if (record->value.size < ABRIDGED_BYTES_LEAST ||
-	    (r->copied_value_bytes += record->value.size) <= (size_t)KV_SMALL_DELETE_BYTES_MAX)
-		return row;
-	stub = values_stub_of(key, row, record->value.size);
-	buf_clear(&r->kv->scratch);
-	stub_put(&r->kv->scratch, &stub);
-	return buf_bytes(&r->kv->scratch);
-}
-
 static enum err delete_row(struct run *r, const struct kv_step *s, struct bytes key, struct bytes row)
 {
 	bool large = r->kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES;
@@ -151,8 +135,12 @@ static enum err delete_row(struct run *r, const struct kv_step *s, struct bytes 
 		return e;
 	if (large && r->out->size - r->out_start > r->limits->result_bytes)
 		return budget_exceed(&r->budget, BOUND_RESULT);
-	changes_begin_known(r->changes, TABLE_KEYS, key, abridge_deleted(r, key, row, &record));
-	changes_end(r->changes);
+	if (large) {
+		changes_delete_next(r->changes, key, row, &record);
+	} else {
+		changes_begin_known(r->changes, TABLE_KEYS, key, row);
+		changes_end(r->changes);
+	}
 	return ERR_OK;
 }
 
@@ -165,6 +153,9 @@ static bool on_delete(void *arg, struct bytes key, struct bytes record)
 		w->result->more = 1;
 		return false;
 	}
+	if (w->hidden != w->run->view->hidden)
+		changes_close_range(w->run->changes);
+	w->hidden = w->run->view->hidden;
 	if ((w->e = delete_row(w->run, w->step, key, record)) != ERR_OK)
 		return false;
 	w->result->count++;
@@ -173,10 +164,11 @@ static bool on_delete(void *arg, struct bytes key, struct bytes record)
 
 enum err step_delete_range(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
-	struct walk w = { r, s, result, ERR_OK };
+	struct walk w = { r, s, result, r->view->hidden, ERR_OK };
 	uint64_t scanned_bytes = r->view->scanned_bytes;
 	enum err e = view_scan(r->view, TABLE_KEYS, range_of_step(r, s), false, on_delete, &w);
 
+	changes_close_range(r->changes);
 	if (r->kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES)
 		r->view->scanned_bytes = scanned_bytes;
 	return e == ERR_OK ? w.e : e;

@@ -45,9 +45,9 @@ struct run {
 	    ended_cost; /* at least what the first KV_PART_KEYS_MAX of those and of the expired keys take of the disk */
 	bool
 	    is_closed; /* a lease was too large to end beside those, or the room is used up, so nothing more ends */
-	size_t copied_value_bytes; /* that deletes of ranges have found in rows */
 	size_t kept_bytes; /* of values that puts have written again */
-	size_t followed; /* the changes that lifetimes_follow() has seen */
+	size_t followed,
+	    followed_ranges; /* the listed changes and the deleted ranges that lifetimes_follow() has seen */
 	struct buf vacated; /* names of locks for locks_hand_over(), each as wire bytes */
 };
 

@@ -122,7 +122,7 @@ enum err collector_find_row(struct kv *kv, const struct value_frame *frame, stru
 	enum err e;
 
 	buf_clear(row);
-	if (frame->key.size == 0)
+	if (frame->key.size == 0 || removals_hide(kv->removals, TABLE_KEYS, frame->key))
 		return ERR_NOT_FOUND;
 	if ((e = overlay_peek(kv->overlay, frame->key, row)) != ERR_OK)
 		return e;

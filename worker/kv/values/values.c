@@ -142,7 +142,7 @@ static enum err append_value(
 	return e;
 }
 
-struct stub values_stub_of(struct bytes key, struct bytes record, size_t value_size)
+static struct stub make_unplaced_stub(struct bytes key, struct bytes record, size_t value_size)
 {
 	return (struct stub){ .place = { .file = STUB_NOWHERE, .size = (uint32_t)value_size },
 		.share = hash_share(TABLE_KEYS, key, record),
@@ -159,7 +159,7 @@ enum err values_store_in(struct values *v, uint64_t *file, struct bytes key, str
 	    record_get(*record, &r) != ERR_OK || r.value.size < v->files->value_bytes_least ||
 	    r.value.size > KV_VALUE_BYTES_MAX)
 		return ERR_OK;
-	e = append_value(v, file, key, values_stub_of(key, *record, r.value.size), r.value);
+	e = append_value(v, file, key, make_unplaced_stub(key, *record, r.value.size), r.value);
 	*record = buf_bytes(&v->row);
 	return e;
 }
@@ -213,7 +213,7 @@ enum err values_release(struct values *v, struct bytes key, struct bytes row, ui
 
 	if (!row_is_stub(row))
 		return ERR_OK;
-	if ((e = stub_get(row, &stub)) != ERR_OK || stub.place.file == STUB_NOWHERE)
+	if ((e = stub_get(row, &stub)) != ERR_OK)
 		return e;
 	return release_value(v, key, stub.place, revision);
 }

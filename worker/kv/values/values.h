@@ -39,8 +39,6 @@ void values_fini(struct values *v);
 /* From now on larger values go to files, if the table can have any. Earlier versions cannot read such a state. */
 void values_keep_apart(struct values *v);
 
-/* Returns the stub of a record with a value of this size, at STUB_NOWHERE. It borrows from the record. */
-struct stub values_stub_of(struct bytes key, struct bytes record, size_t value_size);
 /* Turns a record into the row to put. If that is a stub, its value is appended, and it is valid until the next such call. */
 enum err values_store(struct values *v, struct bytes key, struct bytes *record);
 /* The same for a file other than the head. *file is 0 at first, and moves on to a new file when it is full. */

@@ -83,6 +83,7 @@ struct replica_options {
 	struct span scrub; /* from one scrub of the state to the next; 0: there are none */
 	size_t scrub_bytes; /* what a scrub reads at a time; 0: the default */
 	size_t collector_bytes; /* what the collector of value files reads at a time; 0: the default */
+	size_t listed_changes; /* an entry with more is large (worker/kv/kv.h); 0: the default */
 	uint64_t cache_bytes; /* entries kept in memory for lagging followers */
 	struct span write_behind; /* how long the state may put off a commit; 0: it commits each batch */
 	/* The limits of the window of recent changes (worker/kv/history/window.h); 0: the default. */

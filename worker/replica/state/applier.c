@@ -7,6 +7,8 @@
 #include "worker/kv/access/principals.h"
 #include "worker/kv/lease/locks.h"
 #include "worker/kv/lease/timers.h"
+#include "worker/kv/removals.h"
+#include "worker/replica/base/space.h"
 #include "worker/replica/state/apply_entry.h"
 #include "worker/replica/state/maintenance.h"
 #include "worker/replica/state/queue.h"
@@ -95,13 +97,16 @@ static enum err run_apply(struct replica *r, struct work *work)
 		a->began = lane_now(r);
 	a->entries += w->entries.count;
 	leader_clock_set(r, &w->clock);
+	kv_changes_set_fed(a->changes, w->watched);
 	for (size_t i = 0; i < w->entries.count; i++) {
 		size_t from = w->results.size;
 		enum err e;
 
 		if ((e = apply_entry(r->kv, &w->entries.data[i], a->changes, &w->results)) != ERR_OK)
 			return e;
-		write_behind_note(r, entry_bytes(&w->entries.data[i]), a->changes);
+		if (!w->may_defer && (e = removals_step(kv_removals(r->kv), UINT64_MAX)) != ERR_OK)
+			return e;
+		w->has_deferred |= write_behind_note(r, entry_bytes(&w->entries.data[i]), a->changes);
 		if (w->watched && (e = feed_add(&w->feed, r->kv, a->changes, w->previous)) != ERR_OK)
 			return e;
 		locks_list_affected(a->changes, &w->woken);
@@ -157,6 +162,9 @@ void applier_init(struct replica *r)
 {
 	r->applier = xcalloc(1, sizeof(*r->applier));
 	r->applier->changes = kv_changes_new();
+	if (r->o.listed_changes == 0)
+		r->o.listed_changes = KV_LISTED_DEFAULT;
+	kv_changes_set_listed_max(r->applier->changes, r->o.listed_changes);
 }
 
 void applier_fini(struct replica *r)
@@ -175,11 +183,15 @@ static void adopt_meta(struct replica *r, const struct kv_meta *meta)
 
 static void finish_apply(struct replica *r, struct work *work)
 {
-	const struct apply_batch *w = (struct apply_batch *)work;
+	struct apply_batch *w = (struct apply_batch *)work;
 
 	/* The meta data first: answers carry the revision. */
 	adopt_meta(r, &w->meta);
 	r->token_growth = w->token_growth;
+	if (w->has_deferred) {
+		write_behind_await_removal(r, w->reserved, w->row_bytes);
+		w->reserved = w->row_bytes = 0;
+	}
 	maintenance_note_rows(r, w->row_bytes);
 	w->done(r, w);
 	maintenance_want_checkpoint(r);
@@ -210,6 +222,8 @@ void applier_submit(struct replica *r, struct apply_batch *w)
 		maintenance_note_applied(r, entry_bytes(&w->entries.data[i]));
 	}
 	w->clock = leader_clock_read(r);
+	/* A removal fills the table's log. Only an allowance reserves space for that, and a full disk needs that space back soon. */
+	w->may_defer = r->meta.level >= FEATURE_LEVEL_ALLOWANCES && space_has_plenty(r);
 	state_queue_submit(r, STATE_APPLY, &kind, &w->work);
 }
 

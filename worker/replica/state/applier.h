@@ -19,7 +19,8 @@ struct apply_batch {
 	/* Runs on the loop, when r->meta includes the entries. Borrows the batch. */
 	void (*done)(struct replica *r, const struct apply_batch *w);
 	struct entries entries; /* consecutive, beginning after r->submitted */
-	uint64_t reserved; /* the disk space for them (space_reserve()) */
+	uint64_t reserved; /* the disk space for them (space_reserve()); done() settles what is left of it */
+	bool may_defer; /* rows may be removed after the batch; applier_submit() sets it */
 	bool watched; /* there are watches, which want the feed */
 	bool previous; /* one of them wants replaced records */
 	struct leader_clock clock; /* applier_submit() sets it */
@@ -29,6 +30,7 @@ struct apply_batch {
 	struct buf results;
 	struct kv_meta meta; /* after the last entry */
 	struct state_hashes hashes; /* at the indexes at which all nodes compare them */
+	bool has_deferred; /* the table still has rows that the entries have deleted */
 	uint64_t row_bytes; /* written for the entries */
 	int64_t token_growth; /* kv_token_growth() after the last entry */
 	struct feed feed;

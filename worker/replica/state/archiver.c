@@ -46,7 +46,7 @@ void archiver_free(struct archiver *a)
 {
 	segment_files_close(&a->files);
 	segment_free(a->written);
-	buf_free(&a->draft.revisions);
+	segment_draft_clear(&a->draft);
 	buf_free(&a->removable);
 	free(a);
 }
@@ -62,9 +62,9 @@ static enum err run_archiving(struct replica *r, struct work *work)
 	/* A window that has never had a revision has no directory. */
 	if (a->is_backfill)
 		a->error = window_dir_make(r->env.disk);
-	if (a->draft.revisions.size > 0 && a->error == ERR_OK)
+	if (segment_draft_bytes(&a->draft).size > 0 && a->error == ERR_OK)
 		a->error = segment_files_write(r->env.disk, &a->draft, a->owner, &a->written);
-	buf_free(&a->draft.revisions);
+	segment_draft_clear(&a->draft);
 	return ERR_OK;
 }
 
@@ -175,7 +175,7 @@ static const struct work_kind archiving_kind = { run_archiving, finish_archiving
 
 void archiver_submit(struct archiver *a)
 {
-	a->busy = a->draft.revisions.size > 0 || a->removable.size > 0;
+	a->busy = segment_draft_bytes(&a->draft).size > 0 || a->removable.size > 0;
 	if (a->busy)
 		work_submit(a->replica->image_lane, &archiving_kind, &a->work);
 }

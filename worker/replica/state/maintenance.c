@@ -157,6 +157,7 @@ void maintenance_applied(struct replica *r, bool pressed)
 
 void maintenance_want_checkpoint(struct replica *r)
 {
+	maintenance_note_rows(r, write_behind_take_row_bytes(r));
 	maintenance_applied(r, compaction_waits_for(r, &checkpoint_holder));
 }
 

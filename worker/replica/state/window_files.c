@@ -343,7 +343,29 @@ static void put_revision(struct window_files *f, struct window_revision revision
 	wire_put_u32(&f->unwritten, f->crc);
 }
 
-/* Appends as many revisions as the last file takes, in one write. */
+/* The changes of a large revision go to the file from where they lie. So `unwritten` is written first, and keeps only what follows. */
+static enum err write_large_revision(struct window_files *f, struct window_revision revision)
+{
+	const struct disk_ops *ops = f->o.disk->ops;
+	size_t begin = f->unwritten.size;
+	enum err e;
+
+	window_revision_put_before(&f->unwritten, &revision, revision.changes.size);
+	f->crc = crc32c(
+	    crc32c(f->crc, bytes_of(f->unwritten.data + begin, f->unwritten.size - begin)), revision.changes);
+	if ((e = ops->write(f->file, f->size, buf_bytes(&f->unwritten))) != ERR_OK ||
+	    (e = ops->write(f->file, f->size + f->unwritten.size, revision.changes)) != ERR_OK)
+		return e;
+	f->size += f->unwritten.size + revision.changes.size;
+	buf_clear(&f->unwritten);
+	if (f->is_timed)
+		wire_put_u64(&f->unwritten, revision.wall_ms);
+	f->crc = crc32c(f->crc, buf_bytes(&f->unwritten));
+	wire_put_u32(&f->unwritten, f->crc);
+	return ERR_OK;
+}
+
+/* Appends as many revisions as the last file takes, in one write unless one is larger than a file. */
 static enum err append_revisions(struct window_files *f, struct window_owner owner, struct window *w)
 {
 	uint64_t newest = window_extent(w).newest, last = f->saved, full;
@@ -354,9 +376,14 @@ static enum err append_revisions(struct window_files *f, struct window_owner own
 		return e;
 	/* An overfull file takes as much as a new one, because each further try costs a sync. */
 	full = f->size < f->o.file_bytes ? f->o.file_bytes : MIN(f->size + f->o.file_bytes, OVERFULL_BYTES);
-	do
-		put_revision(f, window_at(w, ++last));
-	while (
+	do {
+		struct window_revision revision = window_at(w, ++last);
+
+		if (revision.changes.size < f->o.file_bytes)
+			put_revision(f, revision);
+		else if ((e = write_large_revision(f, revision)) != ERR_OK)
+			return e;
+	} while (
 	    last < newest && f->size + f->unwritten.size < full && (f->is_timed || !is_next_timed(w, last)));
 	if ((e = f->o.disk->ops->write(f->file, f->size, buf_bytes(&f->unwritten))) != ERR_OK)
 		return e;

@@ -1,8 +1,11 @@
 #include "worker/replica/state/write_behind.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "worker/kv/overlay.h"
+#include "worker/kv/removals.h"
+#include "worker/replica/base/space.h"
 #include "worker/replica/state/window_saver.h"
 #include "worker/replica/state/queue.h"
 
@@ -14,6 +17,10 @@
 /* The window's files get this much at a time, so that little is left for the commit. */
 #define WINDOW_STEP_BYTES (64 * 1024)
 #define POSTPONE_MS 500
+/* A step removes this share of the rows that a small entry may delete at once: by default 256, which takes about a millisecond. */
+#define STEP_ROWS_SHARE 16
+/* Large deletes that follow each other must not put the commit off for ever. */
+#define UNCOMMITTED_ROWS_MAX ((uint64_t)4 * KV_DELETE_KEYS_MAX)
 
 struct write_behind {
 	atomic_uint_least64_t committed; /* an index; the state lane sets it */
@@ -22,10 +29,17 @@ struct write_behind {
 	bool busy; /* the step is on the lane */
 	uint64_t seen_applied, seen_committed;
 	struct instant quiet_at, due_at; /* the next step is at the earlier one */
+	struct {
+		uint64_t index; /* 0: no removal is awaited */
+		uint64_t reserved, row_bytes;
+	} awaited; /* write_behind_await_removal() */
+	uint64_t removed_row_bytes; /* of committed removals, until they are taken */
 	/* Used on the state lane only: */
 	uint64_t bytes, window_bytes; /* applied since the last commit; since the window was saved */
 	size_t owed; /* how many records to drain at the end of this turn */
-	bool urgent;
+	uint64_t owed_rows; /* how many pending rows to remove then */
+	uint64_t large_rows; /* changed by large entries since the last commit */
+	bool urgent; /* commit as soon as no row is pending */
 	struct instant postponed_until; /* of the commit, for lack of a descriptor */
 };
 
@@ -41,29 +55,45 @@ void write_behind_restart(struct replica *r)
 	atomic_store(&r->write_behind->committed, kv_meta(r->kv)->applied_index);
 }
 
+/* The commit cannot wait beyond a segment. So each write pays for its share of the pending rows, and none is left by then. */
 static void count_uncommitted(struct replica *r, size_t bytes)
 {
 	struct write_behind *b = r->write_behind;
+	uint64_t pending = removals_pending(kv_removals(r->kv)),
+		 left = r->o.segment_bytes - MIN(b->bytes, r->o.segment_bytes);
 
+	if (pending > b->owed_rows)
+		b->owed_rows += bytes >= left || r->o.write_behind.ns == 0
+				    ? pending
+				    : (pending - b->owed_rows) * bytes / left;
 	b->bytes += bytes;
 	b->owed += b->bytes > r->o.segment_bytes / 2;
 	b->urgent |= b->bytes > r->o.segment_bytes || r->o.write_behind.ns == 0;
 }
 
-void write_behind_note(struct replica *r, size_t bytes, const struct kv_changes *changes)
+bool write_behind_note(struct replica *r, size_t bytes, const struct kv_changes *changes)
 {
 	struct write_behind *b = r->write_behind;
-	size_t replaced = 0;
+	uint64_t replaced = kv_changes_replaced_bytes(changes),
+		 pending = removals_pending(kv_removals(r->kv));
+	bool has_deferred = pending > 0 && kv_changes_are_large(changes), cannot_wait = false;
 
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);
 
-		replaced += c.key.size + c.old_record.size;
 		b->urgent |= c.table == TABLE_MEMBERS || c.table == TABLE_SETTINGS || c.table == TABLE_ACCESS;
+		cannot_wait |= c.table == TABLE_MEMBERS || c.table == TABLE_ACCESS;
 	}
+	if (has_deferred) {
+		b->large_rows += kv_changes_total(changes);
+		b->urgent = true;
+	}
+	if (cannot_wait || b->large_rows > UNCOMMITTED_ROWS_MAX)
+		b->owed_rows = pending;
 	/* A small entry may delete much, and the store's log keeps all of that until the commit. */
-	count_uncommitted(r, bytes > replaced ? bytes : replaced);
+	count_uncommitted(r, has_deferred ? bytes : MAX(bytes, replaced));
 	b->window_bytes += replaced;
+	return has_deferred;
 }
 
 /* If entries wait for a commit, theirs comes soon. Otherwise none would. */
@@ -80,7 +110,7 @@ enum err write_behind_commit(struct replica *r)
 
 	if ((e = window_saver_sync(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
 		return e;
-	b->bytes = b->window_bytes = b->owed = 0;
+	b->bytes = b->window_bytes = b->owed = b->owed_rows = b->large_rows = 0;
 	b->urgent = false;
 	atomic_store(&b->committed, kv_meta(r->kv)->applied_index);
 	return ERR_OK;
@@ -108,10 +138,13 @@ enum err write_behind_finish(struct replica *r)
 	bool more = true;
 	enum err e;
 
+	if (b->owed_rows > 0 && (e = removals_step(kv_removals(r->kv), b->owed_rows)) != ERR_OK)
+		return e;
+	b->owed_rows = 0;
 	if (b->owed > 0 && (e = overlay_drain(kv_overlay(r->kv), b->owed, &more)) != ERR_OK)
 		return e;
 	b->owed = 0;
-	if (b->urgent || !more)
+	if ((b->urgent || !more) && removals_pending(kv_removals(r->kv)) == 0)
 		return commit_or_postpone(r);
 	if (b->window_bytes < WINDOW_STEP_BYTES)
 		return ERR_OK;
@@ -122,7 +155,9 @@ enum err write_behind_finish(struct replica *r)
 static enum err run_drain_step(struct replica *r, struct work *w)
 {
 	(void)w;
-	if (r->write_behind->bytes > 0)
+	if (removals_pending(kv_removals(r->kv)) > 0)
+		r->write_behind->owed_rows += MAX(r->o.listed_changes / STEP_ROWS_SHARE, 1);
+	else if (r->write_behind->bytes > 0)
 		r->write_behind->owed += STEP_RECORDS;
 	return ERR_OK;
 }
@@ -156,6 +191,37 @@ static void take_drain_step(struct replica *r, struct work *w)
 
 static const struct work_kind drain_kind = { run_drain_step, take_drain_step, NULL, PART_STATE, "the state" };
 
+void write_behind_await_removal(struct replica *r, uint64_t reserved, uint64_t row_bytes)
+{
+	struct write_behind *b = r->write_behind;
+
+	b->awaited.index = r->meta.applied_index;
+	b->awaited.reserved += reserved;
+	b->awaited.row_bytes += row_bytes;
+}
+
+/* Steps follow each other until the removal is committed, whether or not writes pause. */
+static void follow_removal(struct replica *r, uint64_t committed)
+{
+	struct write_behind *b = r->write_behind;
+
+	if (committed < b->awaited.index) {
+		b->due_at = instant_least(b->due_at, instant_add(r->now, span_ms(STEP_MS)));
+		return;
+	}
+	space_settle(r, b->awaited.reserved);
+	b->removed_row_bytes += b->awaited.row_bytes;
+	b->awaited.index = b->awaited.reserved = b->awaited.row_bytes = 0;
+}
+
+uint64_t write_behind_take_row_bytes(struct replica *r)
+{
+	uint64_t bytes = r->write_behind->removed_row_bytes;
+
+	r->write_behind->removed_row_bytes = 0;
+	return bytes;
+}
+
 bool write_behind_turn(struct replica *r)
 {
 	struct write_behind *b = r->write_behind;
@@ -168,6 +234,8 @@ bool write_behind_turn(struct replica *r)
 		b->quiet_at = instant_add(r->now, span_ms(QUIET_MS));
 		b->due_at = instant_least(b->due_at, instant_add(r->now, r->o.write_behind));
 	}
+	if (b->awaited.index != 0)
+		follow_removal(r, committed);
 	b->seen_committed = committed;
 	b->seen_applied = applied;
 	if (instant_passed(write_behind_deadline(r), r->now)) {

@@ -8,6 +8,9 @@
  * the commit costs only time. The state commits
  * - when writes pause, or [state] write_behind has passed, or half a segment of the log is applied: in steps;
  * - when members, settings or principals have changed: at once, because a node needs these before it has a leader.
+ *
+ * The rows of a large delete must be removed before the next commit (docs/decisions/0070). That goes in steps too, and the commit
+ * waits for them. Only a change of members or principals does not wait, and has all rows removed at once.
  */
 void write_behind_init(struct replica *r);
 void write_behind_fini(struct replica *r);
@@ -16,8 +19,8 @@ void write_behind_fini(struct replica *r);
 
 /* r->kv is new, and has nothing uncommitted. */
 void write_behind_restart(struct replica *r);
-/* An entry of this size was applied, with these changes. */
-void write_behind_note(struct replica *r, size_t bytes, const struct kv_changes *changes);
+/* An entry of this size was applied, with these changes. True: it is large, and rows are still to be removed. */
+bool write_behind_note(struct replica *r, size_t bytes, const struct kv_changes *changes);
 /* The node has changed its state without an entry, and written this many bytes for that. */
 void write_behind_note_own(struct replica *r, size_t bytes);
 /* Call it at the end of each turn of the lane. Errors are the table's. */
@@ -29,6 +32,11 @@ enum err write_behind_commit(struct replica *r);
 
 /* An index up to which r->table has committed all entries. */
 uint64_t write_behind_committed(const struct replica *r);
+/* The entries up to r->meta have left rows to remove, which will take this reserved space and log these bytes. Both are accounted for
+ * when they are committed. */
+void write_behind_await_removal(struct replica *r, uint64_t reserved, uint64_t row_bytes);
+/* Returns those bytes of the removals that were committed since the last call. */
+uint64_t write_behind_take_row_bytes(struct replica *r);
 /* Call it once a turn. Returns true if the state has committed since the last call. */
 bool write_behind_turn(struct replica *r);
 struct instant write_behind_deadline(const struct replica *r);
