@@ -4,7 +4,7 @@
  *
  * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/os/ballast.c common/buf.c
- *	common/clock.c common/crc.c common/os/disk.c common/err.c common/os/lane.c common/report/log.c common/report/log_limit.c common/mem.c common/ipc/member.c
+ *	common/clock.c common/crc.c common/os/disk.c common/err.c common/fair_queue.c common/os/lane.c common/report/log.c common/report/log_limit.c common/mem.c common/ipc/member.c
  *	common/report/metric.c common/random.c common/os/random_secret.c common/report/status.c common/wire.c -lxxhash
  */
 #include <setjmp.h>
@@ -205,7 +205,7 @@ static void full_node_refuses_without_a_number(void **state)
 	alone_free(a);
 }
 
-/* Nobody accepts them, so none is applied. */
+/* Nobody accepts them, so none is applied. The write that does not fit waits, and is refused when it would come too late. */
 static void leader_with_too_many_writes_refuses_without_a_number(void **state)
 {
 	struct alone *a = alone_new(LIST);
@@ -217,11 +217,19 @@ static void leader_with_too_many_writes_refuses_without_a_number(void **state)
 	alone_kill(a);
 	alone_form(a);
 	alone_elect(a);
-	alone_clear(a);
-	while (id < 100 && (id == 0 || alone_answered(a, id) == NULL)) {
+	for (uint64_t last = 0; id < 100 && last < alone_view(a).last.index;) {
+		last = alone_view(a).last.index;
 		alone_clear(a);
 		alone_write_bytes(a, ++id, "k", kv_limits(0)->value_bytes);
-		alone_pass(a, 0);
+	}
+	assert_null(alone_answered(a, id));
+	for (int i = 0; i < 60 && alone_answered(a, id) == NULL; i++) {
+		alone_clear(a);
+		alone_raft(a, &(struct raft_message){ .type = RAFT_APPEND_ANSWER,
+				  .from = 2,
+				  .term = alone_view(a).term,
+				  .append_answer = { .accepted = 1, .index = 2 } });
+		alone_pass(a, 100);
 	}
 	assert_int_equal(
 	    sscanf(refused(a, id, ERR_BUSY)->text,

@@ -1,7 +1,8 @@
 /*
  * The requests that wait in a replica: stages, numbers and deadlines.
  *
- * links: worker/replica/requests/pending.c common/mem.c common/buf.c common/clock.c
+ * links: worker/replica/requests/pending.c worker/replica/requests/flow_accounts.c
+ *	worker/replica/requests/pipeline.c common/fair_queue.c common/mem.c common/buf.c common/clock.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,7 +17,7 @@ static const struct instant start = { 1000000000000 };
 
 static struct pending *add(struct pendings *s, uint32_t client, uint64_t id, int64_t ms)
 {
-	return pending_new(s, client, id, instant_add(start, span_ms(ms)), blob_new(bytes_text("data")));
+	return pending_new(s, client, id, 0, instant_add(start, span_ms(ms)), blob_new(bytes_text("data")));
 }
 
 static struct instant after(int64_t ms)

@@ -15,6 +15,7 @@
 #include "worker/replica/requests/request.h"
 #include "worker/replica/requests/waiters.h"
 #include "worker/replica/requests/watch.h"
+#include "worker/replica/requests/write_turns.h"
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/base/space.h"
 
@@ -46,6 +47,7 @@ static void answer_write(struct replica *r, const struct apply_batch *w, const s
 	/* The request may be over: its time was up, or its client has left. */
 	if (p == NULL || p->stage != STAGE_WRITTEN)
 		return;
+	write_turns_settle(r, p, slow_entries_find(&w->slow, o->index));
 	if (cost != 0) {
 		p->allowance = attempt_allowance(r, cost);
 		attempt_again(r, p);
@@ -64,6 +66,7 @@ static void on_applied(struct replica *r, const struct apply_batch *w)
 	}
 	for (size_t i = 0; i < w->hashes.count; i++)
 		agreement_note(r, w->hashes.list[i]);
+	write_turns_applied(r, w);
 	for (size_t i = 0; i < w->outcome_count; i++)
 		answer_write(r, w, &w->outcomes[i]);
 	watches_feed(r, &w->feed);

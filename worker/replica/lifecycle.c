@@ -41,6 +41,7 @@
 #include "worker/replica/requests/throttle.h"
 #include "worker/replica/requests/waiters.h"
 #include "worker/replica/requests/watch.h"
+#include "worker/replica/requests/write_turns.h"
 #include "worker/replica/snapshot/backup.h"
 #include "worker/replica/snapshot/backup_rota.h"
 #include "worker/replica/snapshot/image_receive.h"
@@ -127,6 +128,7 @@ static const struct part {
 	{ reaper_init, reaper_fini },
 	{ renewals_init, renewals_fini },
 	{ throttle_init, throttle_fini },
+	{ write_turns_init, write_turns_fini },
 	{ room_init, room_fini },
 	{ lag_init, lag_fini },
 	{ past_resume_init, past_resume_fini },

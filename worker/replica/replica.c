@@ -32,6 +32,7 @@
 #include "worker/replica/requests/transfer.h"
 #include "worker/replica/requests/waiters.h"
 #include "worker/replica/requests/watch.h"
+#include "worker/replica/requests/write_turns.h"
 #include "worker/replica/snapshot/backup.h"
 #include "worker/replica/snapshot/backup_rota.h"
 #include "worker/replica/snapshot/image_receive.h"
@@ -77,7 +78,7 @@ void replica_tick(struct replica *r, struct instant now)
 struct instant replica_deadline(const struct replica *r)
 {
 	struct instant (*const deadlines[])(const struct replica *) = { requests_deadline, state_deadline,
-		segments_deadline, space_deadline, throttle_deadline, health_deadline, outage_deadline,
+		segments_deadline, space_deadline, write_turns_deadline, health_deadline, outage_deadline,
 		persist_deadline, formation_deadline, backup_deadline, watches_deadline, waiters_deadline,
 		reaper_deadline, gate_deadline, image_receive_deadline, lag_deadline, backfiller_deadline,
 		purges_deadline };
@@ -111,7 +112,7 @@ static void note_leader(struct replica *r)
 	*seen = v;
 	level_raise_leader_changed(r);
 	transfer_leader_changed(r);
-	throttle_leader_changed(r);
+	write_turns_leader_changed(r);
 	request_leader_changed(r);
 	gate_leader_changed(r);
 }
@@ -178,14 +179,15 @@ void replica_flush(struct replica *r, struct instant now)
 	segments_turn(r);
 	compaction_turn(r);
 	lag_turn(r);
-	/* Writes and reads that have waited go before the new ones. */
 	throttle_turn(r);
+	/* Reads that have waited go before the new ones. */
 	read_asks_turn(r);
 	watches_turn(r);
 	waiters_turn(r);
 	backfiller_turn(r);
 	gate_release(r);
 	route_new(r);
+	write_turns_release(r);
 	gate_question(r);
 	reaper_propose(r);
 	health_question(r);

@@ -13,34 +13,21 @@
 #include "worker/replica/requests/proposal.h"
 #include "worker/replica/requests/redirect.h"
 #include "worker/replica/requests/relay.h"
-#include "worker/replica/requests/throttle.h"
 #include "worker/replica/requests/transfer.h"
+#include "worker/replica/requests/write_turns.h"
 #include "worker/replica/base/space.h"
 
 static void route_write(struct replica *r, struct pending *p, const struct raft_view *v)
 {
-	enum err e;
-
 	/* The level may have risen since the request was admitted. */
 	if (p->needs > level_now(r)) {
 		refuse_for_level(r, p);
 		return;
 	}
-	if (v->role != RAFT_LEADER && v->leader != 0) {
-		forward_write(r, p, v);
-		return;
-	}
-	if (v->role != RAFT_LEADER) {
+	if (v->role != RAFT_LEADER && v->leader == 0)
 		pending_move(r->pendings, p, STAGE_ROUTE);
-		return;
-	}
-	e = throttle_holds(r) ? ERR_LIMITED : propose_write(r, p);
-	if (e == ERR_LIMITED) {
-		throttle_note_held(r);
-		pending_move(r->pendings, p, STAGE_HELD);
-	} else if (e != ERR_OK) {
-		refuse_more_writes(r, p);
-	}
+	else
+		write_turns_route(r, p, v);
 }
 
 /* Until a leader has committed an entry of its own term, it does not know the commit index (§6.4). The end of its log

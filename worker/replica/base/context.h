@@ -112,6 +112,7 @@ struct replica {
 	struct reaper *reaper;
 	struct renewals *renewals;
 	struct throttle *throttle;
+	struct write_turns *write_turns;
 	struct room *room;
 	struct lag_watch *lag;
 	struct suspended_search *suspended_searches;

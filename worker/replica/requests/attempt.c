@@ -85,7 +85,7 @@ uint64_t attempt_allowance(const struct replica *r, uint64_t cost)
 }
 
 /* The next attempt gets a new number, because the leader drops numbers that it has seen. */
-static void renew_attempt(struct replica *r, struct pending *p)
+void attempt_renew(struct replica *r, struct pending *p)
 {
 	struct reader reader = reader_of(blob_bytes(p->data));
 	struct kv_command c;
@@ -101,7 +101,7 @@ static void renew_attempt(struct replica *r, struct pending *p)
 
 void attempt_again(struct replica *r, struct pending *p)
 {
-	renew_attempt(r, p);
+	attempt_renew(r, p);
 	pending_move(r->pendings, p, STAGE_NEW);
 }
 
@@ -119,7 +119,7 @@ void attempt_all(struct replica *r, enum stage from, enum stage to)
 
 	while ((p = pending_first(r->pendings, from)) != NULL) {
 		if (to == STAGE_NEW)
-			renew_attempt(r, p);
+			attempt_renew(r, p);
 		pending_move(r->pendings, p, to);
 	}
 }

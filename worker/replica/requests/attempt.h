@@ -22,6 +22,8 @@ struct blob *attempt_encode(const struct kv_command *c);
 uint64_t attempt_allowance(const struct replica *r, uint64_t cost);
 /* Routes a read again as a write. */
 void attempt_as_write(struct replica *r, struct pending *p);
+/* Gives a request that is not under way a new number, and leaves it in its stage. */
+void attempt_renew(struct replica *r, struct pending *p);
 /* Routes the request again, under a new number and with its present caller. */
 void attempt_again(struct replica *r, struct pending *p);
 /* Moves all requests of one stage to another, in order. If they are to be routed again (STAGE_NEW), they get new

@@ -1,4 +1,5 @@
 #include "worker/replica/requests/forward.h"
+#include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/read_asks.h"
 
 /* At least 1, because 0 means "not said". */
@@ -11,22 +12,27 @@ static uint32_t time_left_ms(const struct replica *r, const struct pending *p)
 
 static bool send_forward(struct replica *r, const struct pending *p, const struct raft_view *v)
 {
-	struct peer_forward m = { v->term, p->number, blob_bytes(p->data), time_left_ms(r, p) };
+	struct peer_forward m = { v->term, p->number, blob_bytes(p->data), time_left_ms(r, p), p->flow };
 
 	wire_put_u8(&r->frame, PEER_FORWARD);
 	peer_forward_put(&r->frame, &m);
 	return send_frame(r, v->leader);
 }
 
-void forward_write(struct replica *r, struct pending *p, const struct raft_view *v)
+bool forward_write(struct replica *r, struct pending *p, const struct raft_view *v)
 {
+	/* The leader takes numbers only in rising order, and other clients' writes may have overtaken this one. */
+	if (p->number <= r->pendings->forwarded_number)
+		attempt_renew(r, p);
 	if (!send_forward(r, p, v)) {
 		pending_move(r->pendings, p, STAGE_ROUTE);
-		return;
+		return false;
 	}
+	r->pendings->forwarded_number = p->number;
 	p->term = v->term;
 	p->asked = r->now;
 	pending_move(r->pendings, p, STAGE_WRITTEN);
+	return true;
 }
 
 void forward_whole(struct replica *r, struct pending *p, uint64_t whom, enum read_level level, bool relayed)
@@ -39,7 +45,8 @@ void forward_whole(struct replica *r, struct pending *p, uint64_t whom, enum rea
 		.level = (uint8_t)level,
 		.min_revision = p->min_revision,
 		.relayed = relayed,
-		.credential = buf_bytes(&p->credential) };
+		.credential = buf_bytes(&p->credential),
+		.flow = p->flow };
 	struct reader command = reader_of(m.operation);
 	struct kv_command c;
 

@@ -7,8 +7,8 @@
 /* Passes requests on to other nodes. A write goes to the leader as a command; the leader proposes it or refuses it
  * for good. Other requests are passed on whole, and the other node answers them. The answers arrive in remote.c. */
 
-/* Sends a write to the leader of v's term. */
-void forward_write(struct replica *r, struct pending *p, const struct raft_view *v);
+/* Sends a write to the leader of v's term. False: that is not possible now, and it will be routed again. */
+bool forward_write(struct replica *r, struct pending *p, const struct raft_view *v);
 /* Passes a whole request on to another node. A read may be sent again later; for any other kind, a lost answer means
  * that the outcome is unknown. `relayed`: this node can't answer it itself, so the receiver must not pass it on to
  * another such node. */

@@ -11,6 +11,8 @@ void pendings_init(struct pendings *s, struct instant now)
 	for (int i = 0; i < WHEEL_SLOTS; i++)
 		LIST_INIT(&s->wheel[i]);
 	TAILQ_INIT(&s->free);
+	flow_accounts_init(&s->accounts);
+	pipeline_init(&s->pipeline);
 }
 
 void pendings_fini(struct pendings *s)
@@ -25,6 +27,7 @@ void pendings_fini(struct pendings *s)
 		buf_free(&p->credential);
 		free(p);
 	}
+	flow_accounts_fini(&s->accounts);
 }
 
 static int64_t slot_time(struct instant t)
@@ -32,8 +35,8 @@ static int64_t slot_time(struct instant t)
 	return span_to_ms((struct span){ t.ns }) / WHEEL_MS;
 }
 
-struct pending *pending_new(
-    struct pendings *s, uint32_t client, uint64_t id, struct instant deadline, struct blob *data)
+struct pending *pending_new(struct pendings *s, uint32_t client, uint64_t id, uint64_t flow,
+    struct instant deadline, struct blob *data)
 {
 	struct pending *p = TAILQ_FIRST(&s->free);
 
@@ -46,6 +49,9 @@ struct pending *pending_new(
 		.client_key = { client, id },
 		.client = client,
 		.id = id,
+		.flow = flow,
+		.account = flow_account_ref(&s->accounts, flow),
+		.turn.owner = p,
 		.deadline = deadline,
 		.data = data,
 		.credential = p->credential, /* its memory is used again */
@@ -57,6 +63,8 @@ struct pending *pending_new(
 	HASH_ADD(by_client, s->by_client, client_key, sizeof(p->client_key), p);
 	s->count++;
 	s->bytes += data->size;
+	p->account->requests++;
+	p->account->bytes += data->size;
 	return p;
 }
 
@@ -75,6 +83,7 @@ void pending_renumber(struct pendings *s, struct pending *p)
 void pending_set_data(struct pendings *s, struct pending *p, struct blob *data)
 {
 	s->bytes = s->bytes - p->data->size + data->size;
+	p->account->bytes = p->account->bytes - p->data->size + data->size;
 	blob_unref(p->data);
 	p->data = data;
 }
@@ -86,13 +95,14 @@ void pending_set_deadline(struct pendings *s, struct pending *p, struct instant 
 	LIST_INSERT_HEAD(&s->wheel[slot_time(deadline) % WHEEL_SLOTS], p, in_wheel);
 }
 
-/* The request leaves its queue, too, and loses the right to ask another node that it had waited for. */
+/* The request leaves its queue and the pipeline, too, and loses the right to ask another node that it had waited for. */
 static void leave_stage(struct pendings *s, struct pending *p)
 {
 	TAILQ_REMOVE(&s->stages[p->stage], p, in_stage);
 	s->big_asked -= p->big && p->stage == STAGE_ASKED;
 	if (p->queued_in != NULL)
-		TAILQ_REMOVE(p->queued_in, p, in_queue);
+		fair_queue_remove(p->queued_in, &p->turn);
+	pipeline_leave(&s->pipeline, &p->passage, false);
 	p->queued_in = NULL;
 	p->may_ask = false;
 }
@@ -107,6 +117,17 @@ void pending_move(struct pendings *s, struct pending *p, enum stage stage)
 	TAILQ_INSERT_TAIL(&s->stages[stage], p, in_stage);
 }
 
+void pending_queue(
+    struct pendings *s, struct pending *p, enum stage stage, struct fair_queue *queue, bool first)
+{
+	pending_move(s, p, stage);
+	p->queued_in = queue;
+	if (first)
+		fair_queue_push_front(queue, p->flow, &p->turn);
+	else
+		fair_queue_push(queue, p->flow, &p->turn);
+}
+
 void pending_free(struct pendings *s, struct pending *p)
 {
 	leave_stage(s, p);
@@ -115,6 +136,9 @@ void pending_free(struct pendings *s, struct pending *p)
 	HASH_DELETE(by_client, s->by_client, p);
 	s->count--;
 	s->bytes -= p->data->size;
+	p->account->requests--;
+	p->account->bytes -= p->data->size;
+	flow_account_unref(&s->accounts, p->account);
 	blob_unref(p->data);
 	buf_clear(&p->credential);
 	TAILQ_INSERT_HEAD(&s->free, p, in_stage);

@@ -5,13 +5,16 @@
 #include <uthash.h>
 
 #include "common/clock.h"
+#include "common/fair_queue.h"
 #include "common/ipc/ipc.h"
 #include "worker/kv/kv.h"
+#include "worker/replica/requests/pipeline.h"
+#include "worker/replica/requests/write_cost.h"
 
 /*
  * The requests that wait in a replica. Each one is in exactly one stage and gets exactly one answer.
  *
- * 	a write			NEW -> WRITTEN, answered when this node applies its entry; HELD before that while throttled (throttle.h)
+ * 	a write			NEW -> WRITTEN, answered when this node applies its entry; HELD before that until its turn (write_turns.h)
  * 	a read	stale:		APPLIED -> QUEUED -> READING
  * 		leader:		NEW -> APPLIED -> QUEUED -> READING on the leader; on others ASKED, sometimes QUEUED before that
  * 		linearizable:	INDEX -> INDEXING -> APPLIED -> QUEUED -> READING
@@ -23,7 +26,7 @@ enum stage {
 	STAGE_NEW, /* is routed in this turn */
 	STAGE_ROUTE, /* could not be routed; retried when the leader changes, and periodically */
 	STAGE_GATED, /* waits until this node knows the present principals (gate.h) */
-	STAGE_HELD, /* a write that the leader has not proposed yet because it is throttled */
+	STAGE_HELD, /* a write that waits for its turn to be proposed or forwarded */
 	STAGE_WRITTEN, /* proposed here or forwarded to the leader, in `term` */
 	STAGE_ASKED, /* a read that was passed to another node as a whole */
 	STAGE_INDEX, /* waits for the next question for a read index */
@@ -70,6 +73,7 @@ struct pending {
 	uint64_t remote_start;
 	uint64_t passed_to; /* STAGE_ASKED, STAGE_PASSED: the node that is to answer */
 	uint64_t flow; /* whose turn it takes (common/net/flow.h); never changes */
+	struct flow_account *account; /* of that flow; a reference */
 	uint32_t work_us; /* what the flow has been charged for it */
 	struct buf credential; /* empty: none */
 	struct kv_caller caller;
@@ -93,7 +97,12 @@ struct pending {
 	bool fetched; /* READ: it has waited for the device once (fetches.h) */
 	bool relayed; /* `remote` cannot use its own state, and does not take this node for the leader */
 	bool may_ask; /* READ: its turn to ask another node has come; valid in this turn */
-	struct pending_list *queued_in; /* QUEUED: the queue that it is in; NULL: none */
+	struct fair_queue *queued_in; /* HELD, QUEUED: the queue in which `turn` is; NULL: none */
+	struct fair_item turn; /* its owner is this request */
+	struct instant queued_at; /* HELD, QUEUED: since when */
+	unsigned queue; /* QUEUED: the enum read_queue */
+	struct write_cost cost; /* HELD, WRITTEN */
+	struct passage passage; /* WRITTEN, if it was forwarded */
 	/* Only the leader may execute it, and it is not known yet whether this node leads. */
 	bool leader_only;
 	struct instant full_deadline; /* replaces `deadline` when that is known */
@@ -111,7 +120,7 @@ struct pending {
 	 * free requests. NULL: the client gets the answer. */
 	void (*take)(struct replica *r, void *arg, const struct ipc_answer *a);
 	void *take_arg;
-	TAILQ_ENTRY(pending) in_stage, in_queue;
+	TAILQ_ENTRY(pending) in_stage;
 	LIST_ENTRY(pending) in_wheel;
 	UT_hash_handle by_number, by_client;
 };
@@ -127,6 +136,9 @@ struct pendings {
 	struct pending_list free;
 	int64_t wheel_at; /* all slots before this time are done */
 	uint64_t next_number;
+	uint64_t forwarded_number; /* of the last write that was forwarded */
+	struct flow_accounts accounts;
+	struct pipeline pipeline;
 	uint32_t count; /* all requests */
 	uint32_t big_asked; /* those in STAGE_ASKED that are big */
 	uint64_t bytes; /* the size of all their data */
@@ -137,8 +149,8 @@ void pendings_init(struct pendings *s, struct instant now);
 void pendings_fini(struct pendings *s);
 
 /* Adds a request in STAGE_NEW, with a new number. Takes `data`. */
-struct pending *pending_new(
-    struct pendings *s, uint32_t client, uint64_t id, struct instant deadline, struct blob *data);
+struct pending *pending_new(struct pendings *s, uint32_t client, uint64_t id, uint64_t flow,
+    struct instant deadline, struct blob *data);
 /* Returns an unused number for a question of this node itself. */
 uint64_t pending_number(struct pendings *s);
 /* Gives the request a new number, so that late messages about the former attempt don't reach it. */
@@ -147,6 +159,9 @@ void pending_renumber(struct pendings *s, struct pending *p);
 void pending_set_data(struct pendings *s, struct pending *p, struct blob *data);
 void pending_set_deadline(struct pendings *s, struct pending *p, struct instant deadline);
 void pending_move(struct pendings *s, struct pending *p, enum stage stage);
+/* Moves it to a stage in which it waits in `queue`: behind the other requests of its flow or, with `first`, before them. */
+void pending_queue(
+    struct pendings *s, struct pending *p, enum stage stage, struct fair_queue *queue, bool first);
 void pending_free(struct pendings *s, struct pending *p);
 
 /* These return NULL if there is none. */

@@ -47,10 +47,9 @@ enum err propose_command(struct replica *r, struct bytes command, struct raft_po
 	return e;
 }
 
-enum err propose_write(struct replica *r, struct pending *p)
+enum err propose_write(struct replica *r, struct pending *p, struct raft_pos *pos)
 {
 	struct span left = instant_between(r->now, p->deadline);
-	struct raft_pos pos;
 	enum err e;
 
 	/* Refuse it now: its client would give up before the entry is applied, and the work would be wasted. */
@@ -58,9 +57,9 @@ enum err propose_write(struct replica *r, struct pending *p)
 		answer_error(r, p, ERR_BUSY, APPLIED_NO, REFUSED_LATE);
 		return ERR_OK;
 	}
-	switch (e = propose_command(r, blob_bytes(p->data), &pos)) {
+	switch (e = propose_command(r, blob_bytes(p->data), pos)) {
 	case ERR_OK:
-		p->term = pos.term;
+		p->term = pos->term;
 		p->asked = r->now;
 		pending_move(r->pendings, p, STAGE_WRITTEN);
 		return ERR_OK;

@@ -6,9 +6,9 @@
 
 /* On the leader, turns a write into a log entry or refuses it. */
 
-/* ERR_OK: the write was proposed, moved to another stage, or answered. Otherwise it stays where it is. ERR_BUSY: too many bytes are
+/* ERR_OK: the write was proposed, and only then *pos is set; or it was moved to another stage, or answered. Otherwise it stays where it is. ERR_BUSY: too many bytes are
  * uncommitted. ERR_LIMITED: it must wait for room on the disks. */
-enum err propose_write(struct replica *r, struct pending *p);
+enum err propose_write(struct replica *r, struct pending *p, struct raft_pos *pos);
 /* Like raft_propose(), for a well-formed kv_command; also ERR_LIMITED. Adds the allowance and the time of day, if the feature
  * level has them. */
 enum err propose_command(struct replica *r, struct bytes command, struct raft_pos *pos);

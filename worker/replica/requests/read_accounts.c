@@ -32,14 +32,31 @@ struct read_account *read_account_of(
 	a->share = r->o.result_bytes;
 	a->small_bytes = READ_SMALL_BYTES;
 	a->takes_small = a->takes_big = true;
-	for (int i = 0; i < QUEUE_COUNT; i++)
-		TAILQ_INIT(&a->queues[i]);
 	TAILQ_INSERT_TAIL(all, a, entry);
 	return a;
 }
 
+struct fair_queue *read_account_queue(struct read_account *a, enum read_queue queue)
+{
+	if (a->queues[queue] == NULL)
+		a->queues[queue] = fair_queue_new();
+	return a->queues[queue];
+}
+
+static bool has_reads_in(const struct read_account *a, enum read_queue queue)
+{
+	return a->queues[queue] != NULL && fair_queue_count(a->queues[queue]) > 0;
+}
+
+struct pending *read_account_first(const struct read_account *a, enum read_queue queue)
+{
+	return has_reads_in(a, queue) ? fair_queue_first(a->queues[queue])->owner : NULL;
+}
+
 static void free_account(struct read_accounts *all, struct read_account *a)
 {
+	for (int i = 0; i < QUEUE_COUNT; i++)
+		fair_queue_free(a->queues[i]);
 	TAILQ_REMOVE(all, a, entry);
 	free(a);
 }
@@ -65,7 +82,7 @@ void read_accounts_clear(struct read_accounts *all)
 static bool is_waited_in(const struct read_account *a)
 {
 	for (int i = 0; i < QUEUE_COUNT; i++)
-		if (!TAILQ_EMPTY(&a->queues[i]))
+		if (has_reads_in(a, (enum read_queue)i))
 			return true;
 	return false;
 }

@@ -6,7 +6,7 @@
 
 /*
  * Each requester, an HTTP worker or another node, has an account of the results that it has not received yet, and queues of
- * the reads that wait for room. With n accounts in use, each has an n-th of [limits] result_bytes as its share.
+ * the reads that wait for room. In each queue the clients take turns. With n accounts in use, each has an n-th of [limits] result_bytes as its share.
  *
  * Results of any size may fill the share. A further quarter is for smaller ones: the less is left of it, the smaller they must
  * be. Those of READ_SMALL_BYTES always pass, because clients that have stopped reading must not stop the others.
@@ -29,7 +29,7 @@ struct read_account {
 	TAILQ_ENTRY(read_account) entry;
 	uint32_t client; /* an HTTP worker's number */
 	uint64_t remote; /* the node that asked instead; 0: an HTTP worker */
-	struct pending_list queues[QUEUE_COUNT];
+	struct fair_queue *queues[QUEUE_COUNT]; /* NULL until they are needed */
 	size_t share;
 	/* The remaining fields are as of the last read_account_judge(). */
 	size_t unsent;
@@ -42,6 +42,10 @@ TAILQ_HEAD(read_accounts, read_account); /* in round-robin order: the first is n
 /* Finds or makes the account of a read. */
 struct read_account *read_account_of(
     const struct replica *r, struct read_accounts *all, const struct pending *p);
+/* Returns a queue of the account, and makes it if necessary. */
+struct fair_queue *read_account_queue(struct read_account *a, enum read_queue queue);
+/* Returns the read whose turn it is in a queue; NULL if that is empty. */
+struct pending *read_account_first(const struct read_account *a, enum read_queue queue);
 /* Drops the account of an HTTP worker, none of whose reads waits. */
 void read_accounts_forget(struct read_accounts *all, uint32_t client);
 void read_accounts_clear(struct read_accounts *all);

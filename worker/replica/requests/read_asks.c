@@ -29,12 +29,12 @@ static bool may_ask_more(const struct replica *r)
 
 static struct pending *choose_ask(const struct replica *r, const struct read_account *a)
 {
-	if (a->takes_small && !TAILQ_EMPTY(&a->queues[QUEUE_ASK_GET]))
-		return TAILQ_FIRST(&a->queues[QUEUE_ASK_GET]);
+	if (a->takes_small && read_account_first(a, QUEUE_ASK_GET) != NULL)
+		return read_account_first(a, QUEUE_ASK_GET);
 	if (!may_ask_more(r))
 		return NULL;
 	if (a->takes_big)
-		return read_queues_oldest(a, QUEUE_ASK_BIG, QUEUE_ASK_LARGE);
+		return read_queues_first_of(a, QUEUE_ASK_BIG, QUEUE_ASK_LARGE);
 	return read_account_is_full(a) ? read_queues_trial(r, a, QUEUE_ASK_BIG, QUEUE_ASK_LARGE) : NULL;
 }
 
@@ -46,6 +46,7 @@ void read_asks_turn(struct replica *r)
 	r->read_asks->admitted = 0;
 	while ((p = read_queues_next(r, choose_ask)) != NULL) {
 		r->read_asks->admitted += p->big;
+		read_queues_take(r, p);
 		/* They are routed again, because the leader may have changed while they waited. */
 		pending_move(r->pendings, p, STAGE_NEW);
 		p->may_ask = true;
@@ -55,12 +56,12 @@ void read_asks_turn(struct replica *r)
 static bool may_ask_at_once(const struct replica *r, const struct read_account *a, const struct pending *p)
 {
 	if (!p->big)
-		return a->takes_small && TAILQ_EMPTY(&a->queues[QUEUE_ASK_GET]);
+		return a->takes_small && read_account_first(a, QUEUE_ASK_GET) == NULL;
 	if (!may_ask_more(r))
 		return false;
 	/* Reads that queue already go first, else a steady stream of new ones would starve them. */
 	if (a->takes_big)
-		return read_queues_oldest(a, QUEUE_ASK_BIG, QUEUE_ASK_LARGE) == NULL;
+		return read_queues_first_of(a, QUEUE_ASK_BIG, QUEUE_ASK_LARGE) == NULL;
 	return a->takes_small && read_account_is_full(a);
 }
 

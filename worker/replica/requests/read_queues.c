@@ -7,6 +7,8 @@
 
 /* Big reads are tried out of turn when the first has waited this long. */
 #define TRIAL_MS 100
+/* What a read costs when it leaves its queue. Its work is charged when that is known. */
+#define TURN_US 1
 
 void read_queues_init(struct replica *r)
 {
@@ -32,42 +34,74 @@ struct read_account *read_queues_account(struct replica *r, const struct pending
 
 void read_queues_add(struct replica *r, struct pending *p, enum read_queue queue, bool first)
 {
-	struct pending_list *q = &read_queues_account(r, p)->queues[queue];
-
-	pending_move(r->pendings, p, STAGE_QUEUED);
-	p->queued_in = q;
-	if (first)
-		TAILQ_INSERT_HEAD(q, p, in_queue);
-	else
-		TAILQ_INSERT_TAIL(q, p, in_queue);
+	p->queue = queue;
+	p->queued_at = r->now;
+	p->turn.cost = TURN_US;
+	pending_queue(
+	    r->pendings, p, STAGE_QUEUED, read_account_queue(read_queues_account(r, p), queue), first);
 }
 
 void read_queues_defer(struct replica *r, struct pending *p, enum read_queue queue)
 {
-	const struct pending *first = TAILQ_FIRST(&read_queues_account(r, p)->queues[queue]);
+	const struct pending *first = read_account_first(read_queues_account(r, p), queue);
 
 	read_queues_add(r, p, queue, first != NULL && p->begun.ns < first->begun.ns);
 	p->big = true;
 }
 
-struct pending *read_queues_oldest(const struct read_account *a, enum read_queue big, enum read_queue large)
+void read_queues_take(struct replica *r, struct pending *p)
 {
-	struct pending *b = TAILQ_FIRST(&a->queues[big]), *l = TAILQ_FIRST(&a->queues[large]);
-
-	return l == NULL || (b != NULL && b->begun.ns < l->begun.ns) ? b : l;
+	fair_queue_take(p->queued_in, &p->turn);
+	if (p->queued_at.ns != r->now.ns)
+		metric_observe_span(r->metrics->read_turn_seconds, instant_between(p->queued_at, r->now));
 }
 
-/* The newest goes first, because a crowd that came earlier may take seconds to try. */
+void read_queues_charge(struct replica *r, struct pending *p, uint32_t work_us)
+{
+	struct read_account *a;
+
+	p->work_us += work_us;
+	if (!flow_accounts_compete(&r->pendings->accounts, r->now))
+		return;
+	a = read_queues_account(r, p);
+	fair_queue_charge(read_account_queue(a, (enum read_queue)p->queue), p->flow, work_us);
+	/* These two queues compete for the same jobs. */
+	if (p->queue == QUEUE_BIG || p->queue == QUEUE_LARGE)
+		fair_queue_charge(
+		    read_account_queue(a, p->queue == QUEUE_BIG ? QUEUE_LARGE : QUEUE_BIG), p->flow, work_us);
+}
+
+uint64_t read_queues_debt_us(const struct pending *p)
+{
+	return fair_queue_debt(p->queued_in, &p->turn);
+}
+
+struct pending *read_queues_first_of(const struct read_account *a, enum read_queue big, enum read_queue large)
+{
+	struct pending *b = read_account_first(a, big), *l = read_account_first(a, large);
+
+	if (b == NULL || l == NULL)
+		return b != NULL ? b : l;
+	if (b->flow != l->flow && read_queues_debt_us(b) != read_queues_debt_us(l))
+		return read_queues_debt_us(b) < read_queues_debt_us(l) ? b : l;
+	return b->begun.ns < l->begun.ns ? b : l;
+}
+
+/* The newest read of a client goes first, because a crowd that came earlier may take seconds to try. */
 struct pending *read_queues_trial(
     const struct replica *r, const struct read_account *a, enum read_queue big, enum read_queue large)
 {
-	const struct pending *oldest = read_queues_oldest(a, big, large);
+	const struct pending *b = read_account_first(a, big), *l = read_account_first(a, large);
+	struct instant since;
 
-	if (oldest == NULL || !a->takes_small ||
-	    !(read_account_is_full(a) ||
-		instant_passed(instant_add(oldest->begun, span_ms(TRIAL_MS)), r->now)))
+	if (b == NULL || !a->takes_small)
 		return NULL;
-	return TAILQ_LAST(&a->queues[big], pending_list);
+	since = l != NULL ? instant_least(b->begun, l->begun) : b->begun;
+	/* Another client's results may have taken the room. */
+	if (read_account_is_full(a) || instant_passed(instant_add(since, span_ms(TRIAL_MS)), r->now) ||
+	    (!a->takes_big && flow_accounts_compete(&r->pendings->accounts, r->now)))
+		return fair_queue_newest(a->queues[big], b->flow)->owner;
+	return NULL;
 }
 
 struct pending *read_queues_next(struct replica *r, read_choice *choose)

@@ -11,15 +11,23 @@ void read_queues_forget(struct replica *r, uint32_t client);
 
 /* Finds or makes the account of a read. */
 struct read_account *read_queues_account(struct replica *r, const struct pending *p);
-/* Puts the read at the end of this queue of its account, or with `first` at the head. */
+/* Puts the read into this queue of its account: behind the others of its client or, with `first`, before them. */
 void read_queues_add(struct replica *r, struct pending *p, enum read_queue queue, bool first);
 /* Queues a read whose result was dropped for its size. It is read again when there is room for any result. */
 void read_queues_defer(struct replica *r, struct pending *p, enum read_queue queue);
 /* Answers a queued read whose time is up. */
 void read_queues_refuse(struct replica *r, struct pending *p);
 
-/* Returns the older one of the reads at the heads of two queues; NULL if both are empty. */
-struct pending *read_queues_oldest(const struct read_account *a, enum read_queue big, enum read_queue large);
+/* Call it when a queued read goes, before it moves to its next stage. */
+void read_queues_take(struct replica *r, struct pending *p);
+/* Charges the client for what the state lane has done for a read, in the queue that it came from. */
+void read_queues_charge(struct replica *r, struct pending *p, uint32_t work_us);
+/* How much more work the client of a queued read has caused lately than the others. */
+uint64_t read_queues_debt_us(const struct pending *p);
+
+/* Returns the read whose turn it is in two queues together; NULL if both are empty. */
+struct pending *read_queues_first_of(
+    const struct read_account *a, enum read_queue big, enum read_queue large);
 /* Returns the read of `big` that should be tried out of turn now, or NULL. */
 struct pending *read_queues_trial(
     const struct replica *r, const struct read_account *a, enum read_queue big, enum read_queue large);

@@ -2,6 +2,7 @@
 
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "worker/replica/state/state.h"
 #include "worker/replica/requests/answer.h"
@@ -14,9 +15,14 @@
 
 /* The most reads in a job of a slow kind. Those that the lane can't do come back. */
 #define JOB_READS_MAX 64
+/* While several clients are active, at most this many gets are on the lane. The others wait where their clients take turns. */
+#define LANE_GETS_MAX 256
+/* A client that is this far ahead of the others joins no job of theirs. */
+#define DEBT_MAX_US 2000
 
 struct reads {
 	bool out[JOB_KINDS]; /* one is on the lane; for the kinds that have one at a time */
+	size_t gets; /* in jobs of JOB_GETS */
 	atomic_size_t lane_bytes; /* read_batch.lane_bytes */
 };
 
@@ -32,11 +38,13 @@ void reads_fini(struct replica *r)
 	free(r->reads);
 }
 
-void reads_classify(struct pending *p)
+enum read_class { READ_GET, READ_PROMPT, READ_BIG };
+
+static enum read_class class_of_read(struct bytes txn)
 {
-	struct reader whole = reader_of(blob_bytes(p->data)), steps;
+	struct reader whole = reader_of(txn), steps;
 	struct kv_step first, last;
-	struct kv_txn t;
+	struct kv_txn t = { 0 };
 	bool plain, single;
 
 	kv_txn_get(&whole, &t);
@@ -44,10 +52,25 @@ void reads_classify(struct pending *p)
 	plain = kv_step_get(&steps, &first) && t.guards.size == 0 && t.otherwise.size == 0;
 	single = steps.left == 0;
 	if (plain && single && (first.kind == STEP_GET || first.kind == STEP_LOOKUP) && first.revision == 0)
+		return READ_GET;
+	if (plain && (first.kind == STEP_RENEW || first.kind == STEP_GET_LOCK) &&
+	    (single || (kv_step_get(&steps, &last) && last.kind == STEP_RENEW && steps.left == 0)))
+		return READ_PROMPT;
+	return READ_BIG;
+}
+
+bool reads_is_prompt(struct bytes txn)
+{
+	return class_of_read(txn) == READ_PROMPT;
+}
+
+void reads_classify(struct pending *p)
+{
+	enum read_class class = class_of_read(blob_bytes(p->data));
+
+	if (class == READ_GET)
 		return;
-	if (plain && (first.kind == STEP_RENEW || first.kind == STEP_GET_LOCK))
-		p->prompt =
-		    single || (kv_step_get(&steps, &last) && last.kind == STEP_RENEW && steps.left == 0);
+	p->prompt = class == READ_PROMPT;
 	p->big = !p->prompt;
 	p->timed = kv_txn_is_timed(blob_bytes(p->data));
 	if (p->timed)
@@ -133,7 +156,10 @@ static void on_reads(struct replica *r, struct read_batch *w)
 	for (size_t i = 0; i < w->count; i++) {
 		const struct read_outcome *o = &w->outcomes[i];
 
-		if (o->undone || o->fetch != NULL || (p = find_reading(r, o)) == NULL)
+		if ((p = find_reading(r, o)) == NULL)
+			continue;
+		read_queues_charge(r, p, o->undone ? 0 : (uint32_t)(5 + o->size / 256));
+		if (o->undone || o->fetch != NULL)
 			continue;
 		if (o->unreadable)
 			answer_error(r, p, ERR_BUSY, APPLIED_NO, PAST_UNREADABLE);
@@ -148,6 +174,7 @@ static void on_reads(struct replica *r, struct read_batch *w)
 			put_back(r, w, &w->outcomes[i], p);
 	fetches_submit(r, w);
 	r->reads->out[w->job] = false;
+	r->reads->gets -= w->job == JOB_GETS ? w->count : 0;
 }
 
 /* A get with a large result must not overtake those that wait for room. */
@@ -155,7 +182,7 @@ static size_t result_bytes_max(enum read_job job, const struct read_account *a)
 {
 	if (job == JOB_PROMPT || job == JOB_BIG)
 		return SIZE_MAX;
-	if (job == JOB_TRIAL || !a->takes_big || !TAILQ_EMPTY(&a->queues[QUEUE_LARGE]))
+	if (job == JOB_TRIAL || !a->takes_big || read_account_first(a, QUEUE_LARGE) != NULL)
 		return a->small_bytes;
 	return SIZE_MAX;
 }
@@ -172,11 +199,12 @@ static void add_read_work(struct replica *r, struct read_batch *w, struct pendin
 	w->outcomes[w->count++] = (struct read_outcome){ .number = p->number,
 		.caller = p->caller,
 		.txn = blob_ref(p->data),
-		.queue = (unsigned)(p->queued_in - a->queues),
+		.queue = p->queue,
 		/* One fetch at most, or a cache that is too small would starve the read. */
 		.patient = p->fetched,
 		.bytes_max = result_bytes_max(w->job, a),
 		.small_bytes = w->job == JOB_PROMPT ? SIZE_MAX : a->small_bytes };
+	read_queues_take(r, p);
 	pending_move(r->pendings, p, STAGE_READING);
 }
 
@@ -186,6 +214,8 @@ static void submit_reads(struct replica *r, enum read_job job, read_choice *choo
 	struct pending *p;
 
 	for (size_t i = 0; i < most && (p = read_queues_next(r, choose)) != NULL; i++) {
+		if (w != NULL && job == JOB_BIG && read_queues_debt_us(p) > DEBT_MAX_US)
+			break;
 		if (w == NULL) {
 			w = xcalloc(1, sizeof(*w));
 			w->done = on_reads;
@@ -197,31 +227,32 @@ static void submit_reads(struct replica *r, enum read_job job, read_choice *choo
 	if (w == NULL)
 		return;
 	r->reads->out[job] = true;
+	r->reads->gets += job == JOB_GETS ? w->count : 0;
 	read_batch_submit(r, w);
 }
 
 static struct pending *choose_prompt(const struct replica *r, const struct read_account *a)
 {
 	(void)r;
-	return TAILQ_FIRST(&a->queues[QUEUE_PROMPT]);
+	return read_account_first(a, QUEUE_PROMPT);
 }
 
 static struct pending *choose_get(const struct replica *r, const struct read_account *a)
 {
 	(void)r;
-	return a->takes_small ? TAILQ_FIRST(&a->queues[QUEUE_GET]) : NULL;
+	return a->takes_small ? read_account_first(a, QUEUE_GET) : NULL;
 }
 
 static struct pending *choose_get_again(const struct replica *r, const struct read_account *a)
 {
 	(void)r;
-	return a->takes_small ? TAILQ_FIRST(&a->queues[QUEUE_GET_AGAIN]) : NULL;
+	return a->takes_small ? read_account_first(a, QUEUE_GET_AGAIN) : NULL;
 }
 
 static struct pending *choose_big(const struct replica *r, const struct read_account *a)
 {
 	(void)r;
-	return a->takes_big ? read_queues_oldest(a, QUEUE_BIG, QUEUE_LARGE) : NULL;
+	return a->takes_big ? read_queues_first_of(a, QUEUE_BIG, QUEUE_LARGE) : NULL;
 }
 
 static struct pending *choose_trial(const struct replica *r, const struct read_account *a)
@@ -235,13 +266,20 @@ static void submit_one_job(struct replica *r, enum read_job job, read_choice *ch
 		submit_reads(r, job, choose, JOB_READS_MAX);
 }
 
+static size_t room_for_gets(const struct replica *r)
+{
+	if (!flow_accounts_compete(&r->pendings->accounts, r->now))
+		return SIZE_MAX;
+	return LANE_GETS_MAX - MIN(r->reads->gets, LANE_GETS_MAX);
+}
+
 void reads_turn(struct replica *r)
 {
 	/* New gets go first, and only one job of each slow kind is on the lane at a time. So a get waits for three short jobs
 	 * at most. */
 	gather_ready(r);
 	submit_reads(r, JOB_PROMPT, choose_prompt, SIZE_MAX);
-	submit_reads(r, JOB_GETS, choose_get, SIZE_MAX);
+	submit_reads(r, JOB_GETS, choose_get, room_for_gets(r));
 	submit_one_job(r, JOB_GETS_AGAIN, choose_get_again);
 	submit_one_job(r, JOB_BIG, choose_big);
 	submit_one_job(r, JOB_TRIAL, choose_trial);

@@ -6,7 +6,8 @@
 
 /*
  * Decides which reads are executed next. A result takes memory until its client has received it, so the number of
- * reads is bounded by the bytes of their results (read_accounts.h). The other reads wait in order until their time is up.
+ * reads is bounded by the bytes of their results (read_accounts.h). The other reads wait until their time is up. Their
+ * clients take turns, by the work that their reads have caused on the state lane.
  *
  * A read is *big* unless it just gets one present record. The size of a result is known only after the read. So where there is
  * no room for a large result, the read is *tried*: a small result is answered, and a large one is dropped and read again when
@@ -22,6 +23,8 @@
 void reads_init(struct replica *r);
 void reads_fini(struct replica *r);
 
+/* Is this a renewal or a look at a lock? The txn need not have been checked. */
+bool reads_is_prompt(struct bytes txn);
 /* Sets `big`, `prompt` and `timed` of a new read. A timed read is always linearizable. */
 void reads_classify(struct pending *p);
 

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/net/flow.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/lies.h"
 #include "worker/replica/base/nodes.h"
@@ -12,9 +13,9 @@
 #include "worker/replica/requests/proposal.h"
 #include "worker/replica/requests/relay.h"
 #include "worker/replica/requests/request.h"
-#include "worker/replica/requests/throttle.h"
 #include "worker/replica/requests/transfer.h"
 #include "worker/replica/requests/read_asks.h"
+#include "worker/replica/requests/write_turns.h"
 
 /* How far the answers that are queued for one node may exceed the limit for results, which only holds back reads. */
 #define UNSENT_SLACK (128 * 1024 * 1024)
@@ -77,6 +78,12 @@ static struct span time_here(const struct replica *r, uint32_t said_ms)
 	return (struct span){ said.ns / 10 * 9 };
 }
 
+/* The anonymous clients of an older node count as one. */
+static uint64_t flow_as_said(uint64_t from, uint64_t said)
+{
+	return said != FLOW_NONE ? said : flow_of_node(from);
+}
+
 /* Why the leader must not propose this write now; ERR_OK if it may. */
 static enum err check_proposal(const struct replica *r, const struct kv_command *c, struct span left)
 {
@@ -96,7 +103,6 @@ void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m)
 	struct forwarder *f;
 	struct kv_command c;
 	struct raft_view v;
-	struct raft_pos pos;
 	struct span left;
 	enum err e;
 
@@ -126,10 +132,8 @@ void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m)
 		send_refuse(r, from, m->term, m->number, e);
 		return;
 	}
-	e = throttle_holds(r) ? ERR_LIMITED : propose_command(r, m->command, &pos);
-	/* ERR_NOT_LEADER makes the origin try again under a new number. */
-	if (e == ERR_LIMITED)
-		e = throttle_hold_forward(r, from, m, left) ? ERR_OK : ERR_NOT_LEADER;
+	e = write_turns_take_forwarded(
+	    r, from, m, flow_of_principal(c.principal, flow_as_said(from, m->flow)), left);
 	if (e != ERR_OK)
 		send_refuse(r, from, m->term, m->number, e);
 }
@@ -227,6 +231,7 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 		.level = (enum read_level)m->level,
 		.time = time_here(r, m->time_ms),
 		.min_revision = m->min_revision,
+		.flow = flow_as_said(from, m->flow),
 		.credential = gate_believe(r, from, m->credential),
 		.token = m->token,
 		.operation = m->operation };

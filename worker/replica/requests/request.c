@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/ipc/member.h"
 #include "common/net/flow.h"
@@ -73,11 +74,31 @@ static enum err check_operation(const struct replica *r, const struct request *q
 	return kv_txn_check(q->operation, writes, level);
 }
 
+/* Renewals may exceed the limits by this fraction, so that a client's own flood does not end its leases. */
+#define PROMPT_EXCESS_PART 16
+
+static bool is_within_limits(struct replica *r, const struct request *q, uint64_t flow)
+{
+	struct pendings *all = r->pendings;
+	struct limit_use requests = { r->o.requests_max, all->count, 0 },
+			 bytes = { r->o.request_bytes_max, all->bytes, 0 };
+	struct flow_account *a;
+
+	if (all->count < requests.limit && all->bytes + q->operation.size <= bytes.limit)
+		return true;
+	a = flow_account_ref(&all->accounts, flow);
+	requests.by_flow = a->requests;
+	bytes.by_flow = a->bytes;
+	flow_account_unref(&all->accounts, a);
+	if (q->kind == REQUEST_READ && reads_is_prompt(q->operation)) {
+		requests.limit += howmany(requests.limit, PROMPT_EXCESS_PART);
+		bytes.limit += howmany(bytes.limit, PROMPT_EXCESS_PART);
+	}
+	return limit_admits(requests, 1) && limit_admits(bytes, q->operation.size);
+}
+
 static enum err admit_request(const struct replica *r, const struct request *q, unsigned *needs)
 {
-	if (r->pendings->count >= r->o.requests_max ||
-	    r->pendings->bytes + q->operation.size > r->o.request_bytes_max)
-		return ERR_BUSY;
 	if (q->token.size > KV_TOKEN_BYTES_MAX)
 		return ERR_TOO_LARGE;
 	if (q->credential.size > CREDENTIAL_BYTES_MAX)
@@ -98,16 +119,18 @@ struct pending *request_take(
 	struct pending *p;
 	struct kv_caller caller;
 	bool known = principals_identify(r->principals, q->credential, &caller);
+	uint64_t flow = flow_of_principal(caller.principal, q->flow);
 	unsigned needs = 0;
 
-	if ((*e = admit_request(r, q, &needs)) != ERR_OK)
+	if ((*e = is_within_limits(r, q, flow) ? admit_request(r, q, &needs) : ERR_BUSY) != ERR_OK)
 		return NULL;
-	p = pending_new(r->pendings, client, id, request_deadline(r, q),
+	if (q->kind == REQUEST_WRITE || q->kind == REQUEST_READ)
+		flow_accounts_note(&r->pendings->accounts, flow, r->now);
+	p = pending_new(r->pendings, client, id, flow, request_deadline(r, q),
 	    q->kind == REQUEST_WRITE ? attempt_command(r, caller, q->token, q->operation)
 				     : blob_new(q->operation));
 	buf_append(&p->credential, q->credential);
 	p->caller = caller;
-	p->flow = flow_of_principal(caller.principal, q->flow);
 	p->stranger = !known;
 	p->identified_at = r->principals_version;
 	p->begun = r->now;
@@ -225,6 +248,7 @@ void request_lose_state(struct replica *r, const char *why)
 	attempt_all(r, STAGE_INDEXING, STAGE_NEW);
 	attempt_all(r, STAGE_APPLIED, STAGE_NEW);
 	attempt_all(r, STAGE_QUEUED, STAGE_NEW);
+	attempt_all(r, STAGE_HELD, STAGE_NEW);
 }
 
 void request_removed(struct replica *r)
@@ -352,7 +376,6 @@ static void expire_request(struct replica *r, struct pending *p)
 			break;
 		}
 		/* fall through */
-	case STAGE_HELD:
 	case STAGE_ASKED:
 	case STAGE_INDEX:
 	case STAGE_INDEXING:
@@ -360,6 +383,12 @@ static void expire_request(struct replica *r, struct pending *p)
 			expire_leaderless(r, p);
 		else
 			answer_error(r, p, ERR_TIMEOUT, APPLIED_NO, "the leader did not answer in time");
+		break;
+	case STAGE_HELD:
+		answer_error(r, p, ERR_TIMEOUT, APPLIED_NO,
+		    "this write has waited for its turn until its time was up: the cluster has more writes "
+		    "than "
+		    "it can take; repeat it later");
 		break;
 	case STAGE_QUEUED:
 		read_queues_refuse(r, p);
@@ -383,7 +412,8 @@ static bool waits_for_state_lane(const struct replica *r, const struct pending *
 	if (p->stage == STAGE_READING)
 		return true;
 	return r->submitted > r->meta.applied_index && space_of(r)->left != RAFT_SPACE_NONE &&
-	       (p->stage == STAGE_WRITTEN || p->stage == STAGE_APPLIED || p->stage == STAGE_QUEUED);
+	       (p->stage == STAGE_HELD || p->stage == STAGE_WRITTEN || p->stage == STAGE_APPLIED ||
+		   p->stage == STAGE_QUEUED);
 }
 
 void request_expire(struct replica *r)

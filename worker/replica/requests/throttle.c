@@ -2,23 +2,12 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/queue.h>
 
 #include "common/report/log.h"
-#include "worker/replica/requests/forward.h"
-#include "worker/replica/requests/pending.h"
-#include "worker/replica/requests/proposal.h"
 #include "worker/replica/log/compaction.h"
 #include "worker/replica/log/log_files.h"
 
 #define STEP_MS 20 /* how often waiting writes are checked */
-
-struct held_write {
-	uint64_t from, term, number; /* as in the FORWARD message */
-	struct instant until;
-	struct blob *command;
-	TAILQ_ENTRY(held_write) link;
-};
 
 struct throttle {
 	bool on;
@@ -26,16 +15,11 @@ struct throttle {
 	/* Bytes that may be proposed now; negative after a write that was larger than the rest. */
 	int64_t tokens;
 	uint64_t held; /* the number of writes that have waited since throttling began */
-	TAILQ_HEAD(, held_write) forwarded;
-	size_t count;
-	uint64_t bytes; /* of the forwarded ones */
-	struct instant late_at; /* when to look for expired ones again */
 };
 
 void throttle_init(struct replica *r)
 {
 	r->throttle = xcalloc(1, sizeof(*r->throttle));
-	TAILQ_INIT(&r->throttle->forwarded);
 }
 
 bool throttle_is_on(const struct replica *r)
@@ -48,60 +32,20 @@ void throttle_note_held(struct replica *r)
 	r->throttle->held++;
 }
 
-static void drop_write(struct replica *r, struct held_write *w)
+bool throttle_admits(const struct replica *r)
 {
-	struct throttle *s = r->throttle;
-
-	TAILQ_REMOVE(&s->forwarded, w, link);
-	s->count--;
-	s->bytes -= w->command->size;
-	blob_unref(w->command);
-	free(w);
+	return !r->throttle->on || r->throttle->tokens > 0;
 }
 
-static void drop_held(struct replica *r)
+void throttle_spend(struct replica *r, size_t bytes)
 {
-	while (r->throttle->count > 0)
-		drop_write(r, TAILQ_FIRST(&r->throttle->forwarded));
+	if (r->throttle->on)
+		r->throttle->tokens -= (int64_t)bytes;
 }
 
 void throttle_fini(struct replica *r)
 {
-	drop_held(r);
 	free(r->throttle);
-}
-
-/* Must a new write be queued? Writes keep their order: while some are queued, later ones are queued behind them, even
- * after throttling has ended. */
-bool throttle_holds(const struct replica *r)
-{
-	return r->throttle->on || r->throttle->count > 0 || pending_first(r->pendings, STAGE_HELD) != NULL;
-}
-
-bool throttle_hold_forward(struct replica *r, uint64_t from, const struct peer_forward *m, struct span left)
-{
-	struct throttle *s = r->throttle;
-	struct held_write *w;
-
-	if (s->count >= r->o.requests_max || s->bytes + m->command.size > r->o.request_bytes_max)
-		return false;
-	w = xcalloc(1, sizeof(*w));
-	*w = (struct held_write){ .from = from,
-		.term = m->term,
-		.number = m->number,
-		.until = instant_add(r->now, left),
-		.command = blob_new(m->command) };
-	TAILQ_INSERT_TAIL(&s->forwarded, w, link);
-	s->count++;
-	s->bytes += w->command->size;
-	s->held++;
-	return true;
-}
-
-void throttle_leader_changed(struct replica *r)
-{
-	if (!leads(r))
-		drop_held(r);
 }
 
 /* --- the rate --- */
@@ -138,65 +82,6 @@ static void refill(struct replica *r)
 		s->tokens = most;
 }
 
-/* --- proposing --- */
-
-/* The other node must receive the refusal before it gives up. The list is ordered by arrival, not by time left, so
- * all are checked. */
-static void refuse_late(struct replica *r)
-{
-	struct held_write *w, *next;
-
-	for (w = TAILQ_FIRST(&r->throttle->forwarded); w != NULL; w = next) {
-		next = TAILQ_NEXT(w, link);
-		if (!instant_passed(w->until, r->now))
-			continue;
-		send_refuse(r, w->from, w->term, w->number, ERR_BUSY);
-		drop_write(r, w);
-	}
-}
-
-/* Returns false if raft takes no more writes now. */
-static bool propose_forwarded(struct replica *r)
-{
-	struct held_write *w = TAILQ_FIRST(&r->throttle->forwarded);
-	struct raft_pos pos;
-	enum err e = propose_command(r, blob_bytes(w->command), &pos);
-
-	/* Too much is under way. The write keeps its place, and the next turn tries again. */
-	if (e == ERR_BUSY || e == ERR_LIMITED)
-		return false;
-	if (e == ERR_OK)
-		r->throttle->tokens -= (int64_t)w->command->size;
-	else
-		send_refuse(r, w->from, w->term, w->number, e);
-	drop_write(r, w);
-	return true;
-}
-
-static bool propose_own(struct replica *r)
-{
-	struct pending *p = pending_first(r->pendings, STAGE_HELD);
-	size_t size = p->data->size;
-
-	if (propose_write(r, p) != ERR_OK)
-		return false;
-	r->throttle->tokens -= (int64_t)size;
-	return true;
-}
-
-/* Alternates between forwarded writes and this node's own, so that neither waits for all of the other. */
-static void propose_held(struct replica *r)
-{
-	bool any = true;
-
-	/* A write may overdraw the tokens: otherwise one larger than the refill would wait forever. */
-	while (any && (!r->throttle->on || r->throttle->tokens > 0)) {
-		any = r->throttle->count > 0 && propose_forwarded(r);
-		if (pending_first(r->pendings, STAGE_HELD) != NULL)
-			any = propose_own(r) || any;
-	}
-}
-
 /* --- beginning and end --- */
 
 static void begin_throttling(struct replica *r)
@@ -223,34 +108,20 @@ static void end_throttling(struct replica *r)
 
 void throttle_turn(struct replica *r)
 {
-	bool leading = leads(r);
 	/* Throttling ends one segment below the limit at which it begins. Otherwise each new segment would switch it
 	 * on and off. */
 	uint64_t limit = compaction_budget_with_images(r) - (r->throttle->on ? r->o.segment_bytes : 0);
-	bool wanted = leading && log_disk_bytes(r) > limit;
+	bool wanted = leads(r) && log_disk_bytes(r) > limit;
 
 	if (wanted && !r->throttle->on)
 		begin_throttling(r);
 	else if (!wanted && r->throttle->on)
 		end_throttling(r);
-	if (!leading)
-		return;
-	if (instant_passed(r->throttle->late_at, r->now)) {
-		r->throttle->late_at = instant_add(r->now, span_ms(STEP_MS));
-		refuse_late(r);
-	}
 	if (r->throttle->on)
 		refill(r);
-	/* In a dispute the leader accepts no writes; those that wait are proposed when it is over. */
-	if (r->disputed == 0)
-		propose_held(r);
 }
 
-struct instant throttle_deadline(const struct replica *r)
+struct instant throttle_refill_at(const struct replica *r)
 {
-	bool waits = r->throttle->count > 0 || pending_first(r->pendings, STAGE_HELD) != NULL;
-
-	struct instant late_at = r->throttle->count > 0 ? r->throttle->late_at : INSTANT_NEVER;
-
-	return waits && r->throttle->on ? instant_add(r->throttle->filled, span_ms(STEP_MS)) : late_at;
+	return r->throttle->on ? instant_add(r->throttle->filled, span_ms(STEP_MS)) : INSTANT_NEVER;
 }

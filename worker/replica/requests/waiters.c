@@ -17,6 +17,7 @@ struct waiter {
 	struct answer_stream stream; /* closed when the client is answered or gone */
 	RB_ENTRY(waiter) by_lease, by_time;
 	uint64_t serial;
+	uint64_t flow; /* of its client's address */
 	struct blob *credential;
 	struct blob *operation; /* the next two borrow from it */
 	struct bytes guards;
@@ -128,6 +129,7 @@ enum err waiters_ask(struct replica *r, uint32_t client, const struct ipc_reques
 		return ERR_BAD_REQUEST;
 	}
 	w->credential = blob_new(q->credential);
+	w->flow = q->flow;
 	w->repeatable = q->token.size > 0;
 	w->serial = pending_number(r->pendings);
 	w->ask.number = make_ticket(r, w->serial);
@@ -296,6 +298,7 @@ static void act_for_waiter(struct replica *r, struct waiter *w)
 
 	put_waiter_txn(w, &s, &txn);
 	q.operation = buf_bytes(&txn);
+	q.flow = w->flow;
 	/* The client may have lost its grant. But nobody believes a node that is no member. */
 	q.credential = w->abandons && takes_part(r) ? CREDENTIAL_OF_NODE : blob_bytes(w->credential);
 	w->doing = s.kind;

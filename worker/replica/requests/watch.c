@@ -65,6 +65,7 @@ enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_reques
 	w = new_watch(narrowed != NULL ? narrowed : blob_new(q->operation));
 	w->unnarrowed = narrowed != NULL ? blob_new(q->operation) : NULL;
 	w->credential = blob_new(q->credential);
+	w->flow = q->flow;
 	w->level = (enum read_level)q->level;
 	w->time = span_ms(q->time_ms);
 	answer_stream_open(r, &w->stream, &watch_stream, client, q->id);

@@ -34,6 +34,7 @@ struct watch {
 	bool touched;
 	size_t first, last;
 	STAILQ_ENTRY(watch) in_touched;
+	uint64_t flow; /* of its client's address */
 	struct blob *credential;
 	struct blob *unnarrowed; /* the kv_watch of the request, if that has WATCH_READABLE; otherwise NULL */
 	struct blob *encoded; /* `wants` and the ranges borrow from it */

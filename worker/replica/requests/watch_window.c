@@ -91,6 +91,7 @@ static void read_for_watch(struct replica *r, struct watch *w, struct request q,
 
 	put_watch_read(r, w, bytes, &txn);
 	q.kind = REQUEST_READ;
+	q.flow = w->flow;
 	q.credential = blob_bytes(w->credential);
 	q.operation = buf_bytes(&txn);
 	w->has_request = true;

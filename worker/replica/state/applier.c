@@ -92,9 +92,10 @@ static enum err run_apply(struct replica *r, struct work *work)
 	struct apply_batch *w = (struct apply_batch *)work;
 	struct applier *a = r->applier;
 	uint64_t row_bytes = kv_row_bytes(r->kv);
+	struct instant began = lane_now(r);
 
 	if (a->entries == 0)
-		a->began = lane_now(r);
+		a->began = began;
 	a->entries += w->entries.count;
 	leader_clock_set(r, &w->clock);
 	kv_changes_set_fed(a->changes, w->watched);
@@ -111,6 +112,7 @@ static enum err run_apply(struct replica *r, struct work *work)
 			return e;
 		locks_list_affected(a->changes, &w->woken);
 		copy_access_changes(a->changes, &w->access);
+		began = slow_entries_note(&w->slow, w->entries.data[i].pos.index, began, lane_now(r));
 		keep_outcome(r, w, &w->entries.data[i], from);
 		note_hash(r, w, &w->entries.data[i]);
 	}
@@ -205,6 +207,7 @@ static void free_apply(struct replica *r, struct work *work)
 	entries_free(&w->entries);
 	free(w->outcomes);
 	feed_free(&w->feed);
+	buf_free(&w->slow.list);
 	buf_free(&w->woken);
 	buf_free(&w->access);
 	buf_free(&w->results);

@@ -2,6 +2,7 @@
 #define WORKER_REPLICA_STATE_APPLIER_H
 
 #include "worker/kv/history/feed.h"
+#include "worker/replica/base/slow_entries.h"
 #include "worker/replica/base/state_hashes.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/state/leader_clock.h"
@@ -31,6 +32,7 @@ struct apply_batch {
 	struct kv_meta meta; /* after the last entry */
 	struct state_hashes hashes; /* at the indexes at which all nodes compare them */
 	bool has_deferred; /* the table still has rows that the entries have deleted */
+	struct slow_entries slow;
 	uint64_t row_bytes; /* written for the entries */
 	int64_t token_growth; /* kv_token_growth() after the last entry */
 	struct feed feed;
