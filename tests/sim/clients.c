@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/net/flow.h"
 #include "tests/common/kv_steps.h"
 #include "tests/sim/universe.h"
 
@@ -210,6 +211,7 @@ static void on_request(struct universe *u, const struct event *e)
 	struct ipc_request q = { .id = e->a,
 		.kind = o->kind == OP_READ ? REQUEST_READ : REQUEST_WRITE,
 		.level = (uint8_t)o->level,
+		.flow = FLOW_KIND_IPV4 | a->client,
 		.min_revision = o->min_revision };
 	int64_t wait_ms = span_to_ms(u->plan.request);
 

@@ -170,6 +170,7 @@ static void end_turn(struct node *n)
 	watchers_on_turn(u, n);
 	sim_http_on_turn(n);
 	slow_reader_on_turn(n);
+	flood_on_turn(n);
 	set_tick(n);
 }
 
@@ -242,6 +243,10 @@ static void on_answer(void *arg, uint32_t client, const struct ipc_answer *answe
 		    n->number + 1, answer->id);
 	if (watchers_use(client)) {
 		watchers_on_answer(n->universe, n, answer);
+		return;
+	}
+	if (client == FLOOD_CLIENT) {
+		flood_on_answer(n, answer);
 		return;
 	}
 	if (client == SIM_HTTP_CLIENT) {
@@ -443,6 +448,7 @@ bool node_start(struct node *n)
 	windows_on_start(n);
 	sim_http_on_start(n);
 	slow_reader_on_start(n);
+	flood_on_start(n);
 	node_touch(n);
 	return n->replica != NULL;
 }

@@ -6,6 +6,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/scarcity.h"
 #include "tests/sim/sim_tables.h"
+#include "tests/sim/flood.h"
 #include "tests/sim/slow_reader.h"
 #include "tests/sim/value_damage.h"
 #include "tests/sim/windows.h"
@@ -68,6 +69,7 @@ struct node {
 	struct sim_tables tables;
 	struct value_damage damage;
 	struct slow_reader slow_reader;
+	struct flood flood;
 
 	unsigned life; /* of the process, from 1 */
 	struct replica *replica; /* NULL: down */
