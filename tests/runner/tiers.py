@@ -171,9 +171,10 @@ def lint_jobs():
 def nemesis_jobs():
     """One job for each tier, because two clusters with all their clients would starve each other."""
     how = {"tell": True, "waits": True}
+    long_series = ("faults", "access", "disks", "neighbours")
     return [
         Job("nemesis", "a few rounds", ["tests/nemesis/run", "--fixed", "short"], seconds=1200, **how),
-        Job("nemesis", "more rounds", ["tests/nemesis/run", "--fixed", "faults", "access", "disks"], seconds=2400, tier=LONG, **how),
+        Job("nemesis", "more rounds", ["tests/nemesis/run", "--fixed", *long_series], seconds=2400, tier=LONG, **how),
     ]
 
 
