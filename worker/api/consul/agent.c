@@ -119,7 +119,7 @@ void consul_render_datacenters(const struct answer *a, struct response *out)
 
 /* --- PUT /v1/catalog/register --- */
 
-static enum err check_registration(struct decoder *d, const struct tape_item *object)
+static enum err check_registration(struct decoder *d, json_t *object)
 {
 	struct bytes node = { NULL, 0 }, datacenter = { NULL, 0 };
 
@@ -129,9 +129,9 @@ static enum err check_registration(struct decoder *d, const struct tape_item *ob
 	decode_tenant(d, object);
 	if (d->error != ERR_OK)
 		return d->error;
-	if (tape_count(tape_member(object, "Service"), TAPE_OBJECT) > 0 ||
-	    tape_count(tape_member(object, "Check"), TAPE_OBJECT) > 0 ||
-	    tape_count(tape_member(object, "Checks"), TAPE_ARRAY) > 0)
+	if (json_object_size(decode_member(object, "Service")) > 0 ||
+	    json_object_size(decode_member(object, "Check")) > 0 ||
+	    json_array_size(decode_member(object, "Checks")) > 0)
 		return consul_refuse(d->op, 501,
 		    "Holdfast is a store for keys and has no catalog, so a registration cannot have a "
 		    "service or a check");
@@ -144,7 +144,7 @@ static enum err check_registration(struct decoder *d, const struct tape_item *ob
 enum err consul_parse_register(const struct request *q, struct bytes rest, struct operation *op)
 {
 	struct decoder d = { .op = op, .failed = "Request decode failed", .fields = "RegisterRequest" };
-	const struct tape_item *document;
+	json_t *document;
 	enum err e;
 
 	if ((e = consul_parse_status(q, rest, op)) != ERR_OK ||
@@ -152,7 +152,7 @@ enum err consul_parse_register(const struct request *q, struct bytes rest, struc
 		return e;
 	document = decode_body(&d, q->body);
 	e = check_registration(&d, document);
-	json_tape_free(&d.tape);
+	json_decref(document);
 	return e;
 }
 

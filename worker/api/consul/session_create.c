@@ -7,6 +7,7 @@
 #include "worker/api/consul/query.h"
 #include "worker/api/consul/reply.h"
 #include "worker/api/consul/uuid.h"
+#include "worker/api/json/json_field.h"
 
 #define NS_PER_MS INT64_C(1000000)
 #define NS_PER_S (1000 * NS_PER_MS)
@@ -73,16 +74,16 @@ static void put_duration_mistake(struct buf *to, struct bytes text)
 	buf_free(&one);
 }
 
-static void parse_lock_delay(struct session_request *r, const struct tape_item *value)
+static void parse_lock_delay(struct session_request *r, json_t *value)
 {
-	double number = decode_real(&r->decoder, value, "LockDelay");
+	double number = json_number_value(value);
 	int64_t ns = number > -0x1p63 && number < 0x1p63 ? (int64_t)number : INT64_MAX;
 	struct buf why = { 0 };
 
-	if (tape_kind_of(value) == TAPE_NULL)
+	if (value == NULL || json_is_null(value))
 		return;
-	if (tape_kind_of(value) == TAPE_STRING && !consul_parse_duration(tape_text(value), &ns)) {
-		put_duration_mistake(&why, tape_text(value));
+	if (json_is_string(value) && !consul_parse_duration(field_text(value), &ns)) {
+		put_duration_mistake(&why, field_text(value));
 		decode_fail(&r->decoder, "%s", buf_text(&why));
 	}
 	r->session.lock_delay_ns = (uint64_t)ns * (ns < DELAY_SECONDS_BELOW ? NS_PER_S : 1);
@@ -100,7 +101,7 @@ static void note_check(struct session_request *r, struct bytes id)
 	r->missing_check = id;
 }
 
-static struct bytes parse_service_check(struct decoder *d, const struct tape_item *check)
+static struct bytes parse_service_check(struct decoder *d, json_t *check)
 {
 	struct bytes id = bytes_text("");
 
@@ -112,8 +113,8 @@ static struct bytes parse_service_check(struct decoder *d, const struct tape_ite
 }
 
 /* `type` is the name of Go's type, for errors. Sets `json` to the list as it is shown, or to nothing for null. */
-static void parse_checks(struct session_request *r, const struct tape_item *list, const char *name,
-    const char *type, struct buf *json)
+static void parse_checks(
+    struct session_request *r, json_t *list, const char *name, const char *type, struct buf *json)
 {
 	bool of_services = json == &r->service_checks;
 
@@ -121,16 +122,15 @@ static void parse_checks(struct session_request *r, const struct tape_item *list
 	if (!decode_container(&r->decoder, list, true, name, type))
 		return;
 	buf_append_text(json, "[");
-	for (const struct tape_item *e = tape_next(list, NULL); e != NULL && r->decoder.error == ERR_OK;
-	     e = tape_next(list, e)) {
+	for (size_t i = 0; i < json_array_size(list); i++) {
 		struct bytes id = bytes_text("");
 
 		if (of_services)
-			id = parse_service_check(&r->decoder, e);
+			id = parse_service_check(&r->decoder, json_array_get(list, i));
 		else
-			decode_text(&r->decoder, e, name, type + strlen("[]"), &id);
+			decode_text(&r->decoder, json_array_get(list, i), name, type + strlen("[]"), &id);
 		note_check(r, id);
-		buf_append_text(json, json->size > 1 ? "," : "");
+		buf_append_text(json, i > 0 ? "," : "");
 		buf_append_text(json,
 		    of_services ? "{\"ID\":\"" NODE_CHECK "\",\"Namespace\":\"\"}" : "\"" NODE_CHECK "\"");
 	}
@@ -138,25 +138,24 @@ static void parse_checks(struct session_request *r, const struct tape_item *list
 }
 
 /* "Checks" is the older name. It is not shown, but an empty one removes the default check. */
-static void parse_all_checks(struct session_request *r, const struct tape_item *object)
+static void parse_all_checks(struct session_request *r, json_t *object)
 {
-	const struct tape_item *older = tape_member(object, "Checks"),
-			       *of_node = tape_member(object, "NodeChecks");
+	json_t *older = decode_member(object, "Checks"), *of_node = decode_member(object, "NodeChecks");
 
 	parse_checks(r, older, "Checks", "[]types.CheckID", &r->node_checks);
 	parse_checks(r, of_node, "NodeChecks", "[]string", &r->node_checks);
-	parse_checks(r, tape_member(object, "ServiceChecks"), "ServiceChecks", "[]structs.ServiceCheck",
+	parse_checks(r, decode_member(object, "ServiceChecks"), "ServiceChecks", "[]structs.ServiceCheck",
 	    &r->service_checks);
 	if (of_node == NULL)
 		buf_append_text(&r->node_checks,
-		    older != NULL && tape_count(older, TAPE_ARRAY) == 0 ? "[]" : "[\"" NODE_CHECK "\"]");
+		    older != NULL && json_array_size(older) == 0 ? "[]" : "[\"" NODE_CHECK "\"]");
 	r->session.node_checks = buf_bytes(&r->node_checks);
 	r->session.service_checks = buf_bytes(&r->service_checks);
 }
 
 /* --- the request --- */
 
-static void parse_session_fields(struct session_request *r, const struct tape_item *object)
+static void parse_session_fields(struct session_request *r, json_t *object)
 {
 	struct decoder *d = &r->decoder;
 
@@ -167,7 +166,7 @@ static void parse_session_fields(struct session_request *r, const struct tape_it
 	decode_string(d, object, "TTL", &r->session.ttl);
 	decode_tenant(d, object);
 	parse_all_checks(r, object);
-	parse_lock_delay(r, tape_member(object, "LockDelay"));
+	parse_lock_delay(r, decode_member(object, "LockDelay"));
 }
 
 static enum err parse_session_ttl(struct operation *op, struct bytes text, uint64_t *life_ms)
@@ -227,7 +226,7 @@ enum err consul_parse_session_create(const struct request *q, struct bytes rest,
 		.session = { .node = bytes_text(op->node), .lock_delay_ns = DELAY_NS_DEFAULT },
 	};
 	struct consul_query query;
-	const struct tape_item *document;
+	json_t *document;
 	enum err e = consul_parse_query(q, op, &query);
 
 	(void)rest;
@@ -237,7 +236,7 @@ enum err consul_parse_session_create(const struct request *q, struct bytes rest,
 	parse_session_fields(&r, document);
 	if ((e = r.decoder.error) == ERR_OK && (e = consul_check_datacenter(op, &query)) == ERR_OK)
 		e = open_requested_session(&r, op);
-	json_tape_free(&r.decoder.tape);
+	json_decref(document);
 	buf_free(&r.node_checks);
 	buf_free(&r.service_checks);
 	return e;

@@ -15,7 +15,7 @@ struct txn_parser {
 	size_t longest_key, longest_value;
 };
 
-static void parse_key_operation(struct txn_parser *p, const struct tape_item *object)
+static void parse_key_operation(struct txn_parser *p, json_t *object)
 {
 	struct decoder *d = &p->decoder;
 	struct consul_op o = { 0 };
@@ -40,35 +40,37 @@ static void parse_key_operation(struct txn_parser *p, const struct tape_item *ob
 }
 
 /* An operation of no known kind is left out, and does not count in OpIndex. */
-static void parse_txn_operation(struct txn_parser *p, const struct tape_item *object)
+static void parse_txn_operation(struct txn_parser *p, json_t *object)
 {
 	static const char *const others[] = { "Node", "Service", "Check" };
-	const struct tape_item *on_key = tape_member(object, "KV");
+	json_t *on_key = decode_member(object, "KV");
 
 	p->decoder.fields = "TxnOp";
 	if (decode_container(&p->decoder, on_key, false, "KV", "api.KVTxnOp")) {
 		parse_key_operation(p, on_key);
 		return;
 	}
-	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
-		if (tape_kind_of(tape_member(object, others[i])) != TAPE_NULL)
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
+		json_t *other = decode_member(object, others[i]);
+
+		if (other != NULL && !json_is_null(other))
 			p->unserved = others[i];
+	}
 }
 
 static enum err parse_txn_body(struct txn_parser *p, struct bytes body)
 {
 	struct decoder *d = &p->decoder;
-	const struct tape_item *document = decode_body(d, body);
-	size_t count = tape_count(document, TAPE_ARRAY);
+	json_t *document = decode_body(d, body);
+	size_t count = json_array_size(document);
 
 	decode_container(d, document, true, NULL, "api.TxnOps");
 	operation_begin_steps(d->op);
-	for (const struct tape_item *o = tape_next(document, NULL); o != NULL && d->error == ERR_OK;
-	     o = tape_next(document, o))
-		if (decode_container(d, o, false, NULL, "api.TxnOp"))
-			parse_txn_operation(p, o);
+	for (size_t i = 0; i < count && d->error == ERR_OK; i++)
+		if (decode_container(d, json_array_get(document, i), false, NULL, "api.TxnOp"))
+			parse_txn_operation(p, json_array_get(document, i));
 	operation_end(d->op);
-	json_tape_free(&d->tape);
+	json_decref(document);
 	if (d->error == ERR_OK && count > OPERATIONS_MAX)
 		return consul_refuse(
 		    d->op, 413, "Transaction contains too many operations (%zu > %d)", count, OPERATIONS_MAX);
