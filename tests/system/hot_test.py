@@ -66,7 +66,7 @@ def test_an_admin_sees_the_costs_of_all_http_workers(nodes):
     report = json.load(beside.getresponse())
     clients = {c["principal"]: c for c in report["clients"]}
     assert {name: (c["requests"], c["answers"]) for name, c in clients.items()} == {"busy": (23, 23), "heavy": (3, 3)}
-    assert all("address" not in c and 0 < c["wait_max_us"] <= c["wait_us"] for c in clients.values())
+    assert all("address" not in c and 0 < c["wait_max_us"] <= c["wait_us"] and c["work_us"] > 0 for c in clients.values())
     assert [c["work_us"] for c in report["clients"]] == sorted((c["work_us"] for c in clients.values()), reverse=True)
     assert report["work_us"] == sum(c["work_us"] for c in clients.values()) and "often" not in str(report)
 
@@ -112,6 +112,7 @@ def test_top_adds_up_all_nodes_and_names_those_that_are_missing(nodes):
     assert report["wait_max_us"] == max(c["wait_max_us"] for c in report["clients"])
     lines = [line.split() for line in ctl.finish(table).out.splitlines()]
     assert [line[0] for line in lines] == ["CLIENT", "127.0.0.2", "(others)", "(total)"]
+    assert (lines[1][3], lines[3][1]) == ("4.0", "100%")
 
     cluster[2].kill_all()
     ran = ctl("top --interval 1s", 9)

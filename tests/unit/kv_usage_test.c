@@ -111,12 +111,12 @@ static void add_up_model(const char *key, uint64_t bytes, const char *prefix, co
 
 	if (strncmp(key, prefix, size) != 0)
 		return;
-	for (uint8_t level = 0; level <= depth; level++) {
+	for (uint64_t level = 0; level <= depth; level++) {
 		const char *cut = strstr(key + size, separator);
 
-		add_to_word(
-		    sums, (struct kv_usage){
-			      .name = bytes_of(key, size), .depth = level, .keys = 1, .bytes = bytes });
+		add_to_word(sums,
+		    (struct kv_usage){
+			.name = bytes_of(key, size), .depth = (uint8_t)level, .keys = 1, .bytes = bytes });
 		if (cut == NULL)
 			return;
 		size = (size_t)(cut - key) + strlen(separator);
