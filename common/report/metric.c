@@ -20,6 +20,7 @@ enum {
 	FIRST_ROLE = AXIS_ROLE,
 	FIRST_CERTIFICATE = AXIS_CERTIFICATE,
 	FIRST_PROCESS = AXIS_PROCESS,
+	FIRST_QUOTA = AXIS_QUOTA,
 	FIRST_ROUTE = AXIS_ROUTE,
 	FIRST_ROUTE_CODE = AXIS_ROUTE,
 	SECOND_NONE = AXIS_NONE,
@@ -28,6 +29,7 @@ enum {
 	SECOND_ROLE = AXIS_NONE,
 	SECOND_CERTIFICATE = AXIS_NONE,
 	SECOND_PROCESS = AXIS_NONE,
+	SECOND_QUOTA = AXIS_NONE,
 	SECOND_ROUTE = AXIS_NONE,
 	SECOND_ROUTE_CODE = AXIS_CODE,
 };
@@ -38,6 +40,7 @@ enum {
 #define PREFIX_WORKER "holdfast_"
 #define PREFIX_ROLE "holdfast_"
 #define PREFIX_CERTIFICATE "holdfast_"
+#define PREFIX_QUOTA "holdfast_"
 #define PREFIX_ROUTE "holdfast_"
 #define PREFIX_ROUTE_CODE "holdfast_"
 #define PREFIX_PROCESS ""
@@ -112,6 +115,35 @@ void metric_observe_span(struct metric_histogram *h, struct span s)
 void metric_observe_count(struct metric_histogram *h, uint64_t count)
 {
 	observe(h, metric_bounds[METRIC_ONE], count);
+}
+
+static void show_quota(struct metrics *m, size_t cell, const struct metric_quota *quota)
+{
+	const double billionths = quota->ratio * 1e9;
+	struct metric_quota_name *name = &m->quota_names[cell];
+
+	name->number = quota->number;
+	name->prefix_size = quota->shows_prefix ? (uint32_t)quota->prefix.size : UINT32_MAX;
+	for (size_t i = 0; quota->shows_prefix && i < quota->prefix.size && i < METRIC_PREFIX_BYTES_MAX; i++)
+		name->prefix[i] = quota->prefix.data[i];
+	metric_set(&m->quota_used_ratio[cell],
+	    billionths < (double)INT64_MAX ? (uint64_t)(billionths + 0.5) : INT64_MAX);
+	metric_set(&m->quota_used_bytes[cell], quota->used_bytes);
+	metric_set(&m->quota_used_keys[cell], quota->used_keys);
+	metric_set(&m->quota_limit_bytes[cell], quota->max_bytes);
+	metric_set(&m->quota_limit_keys[cell], quota->max_keys);
+}
+
+void metric_show_quotas(struct metrics *m, const struct metric_quota *list, size_t count)
+{
+	/* The last process in this slot may have died in the middle. */
+	const uint64_t odd = m->quota_edition | 1;
+
+	m->quota_edition = odd;
+	for (size_t cell = 0; cell < count && cell < METRIC_CELLS_QUOTA; cell++)
+		show_quota(m, cell, &list[cell]);
+	m->quotas->value = count;
+	m->quota_edition = odd + 1;
 }
 
 /* --- the board --- */

@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
+#include "common/buf.h"
 #include "common/clock.h"
 
 /*
@@ -31,6 +32,7 @@ enum metric_axis {
 	AXIS_ROUTE,
 	AXIS_CODE,
 	AXIS_PROCESS,
+	AXIS_QUOTA,
 	AXIS_COUNT
 };
 
@@ -42,6 +44,7 @@ enum metric_cells {
 	METRIC_CELLS_WORKER = 2, /* enum metric_worker */
 	METRIC_CELLS_ROLE = 6, /* enum node_role */
 	METRIC_CELLS_PROCESS = 1, /* each slot is a series */
+	METRIC_CELLS_QUOTA = 20, /* named by struct metric_quota_name */
 	METRIC_CELLS_ROUTE = 1, /* in each route_metrics */
 	METRIC_CELLS_ROUTE_CODE = METRIC_CODES,
 	METRIC_CELLS_CERTIFICATE = 0
@@ -71,10 +74,22 @@ struct metric_histogram {
 	_Atomic uint64_t buckets[METRIC_BOUNDS + 1], sum;
 };
 
+#define METRIC_PREFIX_BYTES_MAX 128
+
+/* The labels of one cell on AXIS_QUOTA, as in struct metric_quota. */
+struct metric_quota_name {
+	_Atomic uint64_t number;
+	_Atomic uint32_t prefix_size; /* it may exceed the array; UINT32_MAX: the prefix is not shown */
+	_Atomic uint8_t prefix[METRIC_PREFIX_BYTES_MAX];
+};
+
 struct metrics {
 #define METRIC(name, type, labels, unit, help) struct metric_##type name[METRIC_CELLS_##labels];
 #include "common/report/metric.def"
 #undef METRIC
+	/* Odd while quotas change their cells. A reader who sees it change reads again. */
+	_Atomic uint64_t quota_edition;
+	struct metric_quota_name quota_names[METRIC_CELLS_QUOTA];
 };
 
 struct route_metrics {
@@ -89,6 +104,17 @@ void metric_read(struct metric_reading *r, uint64_t value);
 /* A duration, for rows in NANOSECONDS; a number, for rows in ONE. */
 void metric_observe_span(struct metric_histogram *h, struct span s);
 void metric_observe_count(struct metric_histogram *h, uint64_t count);
+
+struct metric_quota {
+	uint64_t number; /* 0: the state quota */
+	struct bytes prefix;
+	bool shows_prefix;
+	double ratio;
+	uint64_t used_bytes, used_keys;
+	uint64_t max_bytes, max_keys; /* UINT64_MAX: none */
+};
+/* Replaces all series of quotas. The cluster has `count` of them, and `list` has as many as fit into the cells. */
+void metric_show_quotas(struct metrics *m, const struct metric_quota *list, size_t count);
 
 /* Only HTTP workers know how many routes there are. Each process maps the board with the `routes` that it counts or
  * shows, and the shared memory grows to that size. */

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/report/metric_inside.h"
 #include "common/report/metric_text.h"
@@ -304,6 +305,61 @@ static void put_processes(struct buf *to, const struct metric_board *b, const st
 	buf_free(&labels);
 }
 
+/* --- the quotas --- */
+
+#define QUOTA_READS_MAX 100
+
+/* A prefix is any bytes, and a label must be UTF-8. So the prefix is percent-encoded, as in a URL. */
+static void put_quota_labels(struct buf *to, const struct metric_quota_name *name)
+{
+	const uint32_t size = name->prefix_size;
+	const uint64_t number = name->number;
+
+	if (number == 0)
+		buf_append_text(to, "quota=\"state\"");
+	else
+		buf_printf(to, "quota=\"%" PRIu64 "\"", number);
+	if (size == UINT32_MAX)
+		return;
+	buf_append_text(to, ",prefix=\"");
+	for (size_t i = 0; i < size && i < METRIC_PREFIX_BYTES_MAX; i++) {
+		const uint8_t c = name->prefix[i];
+
+		buf_printf(to, c <= ' ' || c > '~' || strchr("%\"\\<>&", c) != NULL ? "%%%02X" : "%c", c);
+	}
+	buf_append_text(to, size > METRIC_PREFIX_BYTES_MAX ? "...\"" : "\"");
+}
+
+/* Returns false if the cells have changed meanwhile. */
+static bool try_to_put_quotas(struct buf *to, const struct metrics *m, const struct metric_row *row)
+{
+	const _Atomic uint64_t *values = (const void *)((const char *)m + row->offset);
+	const uint64_t edition = m->quota_edition;
+	struct buf labels = { 0 };
+
+	for (size_t cell = 0; cell < m->quotas->value && cell < METRIC_CELLS_QUOTA; cell++) {
+		if (values[cell] == UINT64_MAX)
+			continue;
+		buf_clear(&labels);
+		put_quota_labels(&labels, &m->quota_names[cell]);
+		begin_sample(to, row->name, "", buf_bytes(&labels));
+		put_metric_number(to, row->unit, values[cell]);
+		buf_append_text(to, "\n");
+	}
+	buf_free(&labels);
+	return edition % 2 == 0 && edition == m->quota_edition;
+}
+
+static void put_quota_series(struct buf *to, const struct metric_board *b, const struct metric_row *row)
+{
+	for (size_t slot = 0; slot < slots_used(b); slot++) {
+		const size_t start = to->size;
+
+		for (int i = 0; i < QUOTA_READS_MAX && !try_to_put_quotas(to, &b->slots[slot], row); i++)
+			to->size = start;
+	}
+}
+
 void metric_put_text(const struct metric_board *b, const struct metric_words *w, struct buf *to)
 {
 	const struct metric_row *row;
@@ -315,6 +371,8 @@ void metric_put_text(const struct metric_board *b, const struct metric_words *w,
 		put_metric_head(to, row);
 		if (row->axes[0] == AXIS_PROCESS)
 			put_processes(to, b, row);
+		if (row->axes[0] == AXIS_QUOTA)
+			put_quota_series(to, b, row);
 		for (size_t i = 0; i < first->count; i++)
 			for (size_t k = 0; k < second->count; k++) {
 				buf_clear(&labels);

@@ -6,7 +6,8 @@
 
 /*
  * Writes a board in the text format of Prometheus 0.0.4: for each row of metric.def the sums over all slots. Series
- * of routes and codes are shown after their first request, those of certificates if the option is set, all others always.
+ * of routes and codes are shown after their first request, those of certificates if the option is set, those of quotas
+ * while they exist, all others always.
  */
 #define METRIC_TEXT_TYPE "text/plain; version=0.0.4; charset=utf-8"
 

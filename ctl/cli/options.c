@@ -122,7 +122,7 @@ static char *spell_option(enum option_id id, const char *value, const char *orig
 	clean = bytes_dup_text(encoding_strip(bytes_text(value)));
 	if (o->kind == KIND_TIME)
 		result = spell_time(clean, origin);
-	else if (id == OPT_SIZE)
+	else if (id == OPT_SIZE || id == OPT_MAX_BYTES)
 		result = spell_size(clean, origin);
 	else if (o->kind != KIND_PATH || (result = home_expand(clean)) == NULL)
 		result = xstrdup(clean);

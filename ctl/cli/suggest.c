@@ -27,6 +27,7 @@ static const struct name_list {
 	{ "lease ", "ID", "/v1/leases", "leases", "lease", false },
 	{ "access ", "NAME", "/v1/access", "principals", "name", false },
 	{ "", "ID", "/v1/members", "members", "id", false },
+	{ "quota remove", "PREFIX", "/v1/quotas", "quotas", "prefix", false },
 	{ "", "KEY", "/v1/kv?keys=1&level=stale", "keys", "key", true },
 	{ "", "PREFIX", "/v1/kv?keys=1&level=stale", "keys", "key", true },
 	{ 0 },

@@ -12,6 +12,8 @@ static const struct refusal {
 	{ "not_found", EXIT_ABSENT, NULL },
 	{ "no_lease", EXIT_ABSENT, NULL },
 	{ "no_principal", EXIT_ABSENT, "try: holdfastctl access list" },
+	{ "no_quota", EXIT_ABSENT, "try: holdfastctl quota list" },
+	{ "quota", EXIT_FAILED, "delete keys, or ask an admin for more; see: holdfastctl quota list" },
 	{ "condition", EXIT_CONDITION,
 	    "the revision of a key is \"modify\" in: holdfastctl get KEY -o json" },
 	{ "fence", EXIT_CONDITION, "the fence comes from --fence or HOLDFAST_FENCE" },

@@ -203,7 +203,8 @@ static bool write_part(struct reverting *r, const json_t *transaction, size_t fi
 			   slice_array(json_object_get(transaction, "then"), first, count)));
 	r->bytes += q.body.size;
 	v = failover_try(&q);
-	fits = v.status != EXIT_FAILED || v.trip->status != 413 || count == 1;
+	fits = v.status != EXIT_FAILED || strcmp(doc_text(trip_json(v.trip), "code"), "too_large") != 0 ||
+	       count == 1;
 	if (fits && v.status != EXIT_OK) {
 		verdict_explain(&v);
 		report_where_revert_stops(r, v.status == EXIT_UNKNOWN);

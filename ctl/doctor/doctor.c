@@ -27,6 +27,7 @@ json_t *doctor_report(const struct exam *x)
 		json_array_append_new(nodes, describe_patient(&x->patients[i]));
 	diagnose_links(x, found);
 	diagnose_nodes(x, found);
+	diagnose_quotas(x, found);
 	diagnose_units(x, found);
 	return json_pack("{sbsoso}", "healthy", !finding_is_problem(json_array_get(found, 0)), "nodes", nodes,
 	    "findings", found);

@@ -146,6 +146,21 @@ static void check_admins(struct exam *x)
 	census_forget(&x->census, lists);
 }
 
+/* The list needs a leader. */
+static void list_exam_quotas(struct exam *x)
+{
+	struct trip *lists[SITES_MOST];
+
+	if (!doc_has(x->census.view, "leader"))
+		return;
+	census_fetch(&x->census, "/v1/quotas", lists);
+	for (size_t i = 0; i < x->census.count && x->quotas == NULL; i++)
+		if (lists[i] != NULL && lists[i]->status == 200 &&
+		    !site_is_foreign(&x->census, &x->census.sites[i]))
+			x->quotas = json_incref(trip_json(lists[i]));
+	census_forget(&x->census, lists);
+}
+
 struct exam *exam_take(bool writes)
 {
 	struct exam *x = xcalloc(1, sizeof(*x));
@@ -170,6 +185,7 @@ struct exam *exam_take(bool writes)
 	census_forget(c, before);
 	check_audit_logs(x);
 	check_admins(x);
+	list_exam_quotas(x);
 	return x;
 }
 
@@ -180,6 +196,7 @@ void exam_free(struct exam *x)
 	census_forget(&x->census, x->configs);
 	census_forget(&x->census, x->metrics);
 	census_free(&x->census);
+	json_decref(x->quotas);
 	free(x->write_problem);
 	free(x);
 }

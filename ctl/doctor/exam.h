@@ -22,6 +22,7 @@ struct exam {
 	struct census census;
 	struct patient patients[SITES_MOST]; /* in the order of the sites */
 	struct trip *configs[SITES_MOST], *metrics[SITES_MOST];
+	json_t *quotas; /* GET /v1/quotas; NULL: no node has answered that */
 	bool admin_by_certificate; /* some admin may be known by a certificate */
 	double write_s; /* the fastest write */
 	int write_status; /* an exit status */

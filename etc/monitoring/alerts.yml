@@ -73,6 +73,24 @@ groups:
           summary: The disk of {{ $labels.instance }} will be full within four hours.
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#disk-full
 
+      - alert: HoldfastQuotaAlarm
+        expr: max by (job) (holdfast_quota_alarm) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The cluster {{ $labels.job }} takes no writes that add bytes, because the alarm NOSPACE is on.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#a-quota-is-used-up
+
+      - alert: HoldfastQuotaNearlyUsed
+        expr: max by (job, quota, prefix) (holdfast_quota_used_ratio) >= 0.9
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The quota {{ $labels.quota }} {{ $labels.prefix }} of {{ $labels.job }} is {{ $value | humanizePercentage }} used.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#a-quota-is-used-up
+
       - alert: HoldfastSlowDisk
         expr: histogram_quantile(0.99, rate(holdfast_log_sync_seconds_bucket[5m])) > 0.25
         for: 10m

@@ -27,6 +27,7 @@ TRY(token_record, result)
 TRY(claim_record, value)
 TRY(age_record, token_key)
 TRY(members_record, members)
+TRY(quota_record, uncounted)
 
 static void try_meta(struct bytes from)
 {
@@ -49,6 +50,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	try_age_record(from);
 	try_members_record(from);
 	try_claim_record(from);
+	try_quota_record(from);
+	alarm_record_get(from, &(struct alarm_record){ 0 });
 	lease_record_get(from, &(struct lease_record){ 0 });
 	principal_record_get(from, &(struct kv_principal){ 0 });
 	session_record_get(from, &(struct kv_session){ 0 });

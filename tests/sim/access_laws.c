@@ -143,7 +143,9 @@ void access_laws_on_answer(struct universe *u, const struct user *user, const st
 	else if (a->error != ERR_OK) /* watchers.c judges how watches may end */
 		access_law(u, user,
 		    user->kind == REQUEST_WATCH ||
-			clients_may_get(u, user->node, FEATURE_LEVEL_ACCESS, (enum err)a->error),
+			clients_may_get(u, user->node,
+			    user == u->users.list ? FEATURE_LEVEL_QUOTAS : FEATURE_LEVEL_ACCESS,
+			    (enum err)a->error),
 		    "an impossible error");
 	else if (user->kind == REQUEST_WATCH)
 		check_user_events(u, user, a->result);

@@ -55,6 +55,12 @@ struct model_access {
 	struct kv_principal list[MODEL_PRINCIPALS]; /* one without a name does not exist */
 };
 
+/* A quota has no use here. That is counted whenever it is needed. */
+struct model_quota {
+	struct kv_quota limits; /* the state quota has the number 0 */
+	struct bytes uncounted; /* as in struct quota_record */
+};
+
 /* The state after one entry. */
 struct model_point {
 	uint64_t index, time_ms, revision, compacted;
@@ -67,6 +73,8 @@ struct model_point {
 	const struct model_item *items; /* oldest first */
 	size_t item_count;
 	const struct model_access *access;
+	const struct model_quota *quotas; /* in the order of a list */
+	size_t quota_count;
 	struct blob *entry; /* keys and versions borrow from it */
 	struct blob *result; /* an encoded kv_result; empty if the entry is no write */
 };
@@ -152,6 +160,11 @@ bool model_grants(const struct kv_principal *p, enum kv_right right, struct byte
 /* May it run the txn? `whole`: its lists must not be partial. */
 enum err model_judge(
     const struct model_access *a, const struct kv_principal *p, struct bytes txn, bool whole);
+
+/* ---- model_quotas.c. The state quota is never reached, so there is no alarm. ---- */
+
+/* Returns the quota with its use at this revision. */
+struct kv_quota model_quota_at(const struct model *m, const struct model_quota *quota, uint64_t revision);
 
 /* ---- model_txn.c ---- */
 

@@ -53,6 +53,14 @@ void trial_lease_step(
 void trial_conditional_step(
     struct trial *t, const struct kv_step *s, struct kv_step_result *said, struct buf *records);
 
+/* ---- model_quotas.c ---- */
+
+/* Runs a step that changes quotas. */
+void trial_quota_step(
+    struct trial *t, const struct kv_step *step, struct kv_step_result *result, struct buf *records);
+/* Call it after the last change. Refuses the trial if it exceeds a quota. */
+void trial_judge_quotas(struct trial *t);
+
 /* ---- model_access.c ---- */
 
 /* Runs a step from STEP_PUT_PRINCIPAL on. */

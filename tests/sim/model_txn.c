@@ -382,6 +382,8 @@ static void try_step(struct trial *t, struct kv_step *s, struct buf *out)
 		try_on_keys(t, s, &said, &records);
 	} else if (s->kind == STEP_SET || s->kind == STEP_DELETE_IF || s->kind == STEP_CHECK) {
 		trial_conditional_step(t, s, &said, &records);
+	} else if (s->kind >= STEP_SET_QUOTA && s->kind <= STEP_SET_ALARM) {
+		trial_quota_step(t, s, &said, &records);
 	} else if (s->kind >= STEP_PUT_PRINCIPAL && s->kind != STEP_OPEN_SESSION) {
 		trial_access_step(t, s, &said, &records);
 	} else if (s->kind >= STEP_GRANT) {
@@ -446,6 +448,7 @@ static struct trial try_write(struct model *m, const struct kv_principal *viewer
 	trial_load_items(&t);
 	try_txn(&t, txn, result);
 	trial_finish(&t);
+	trial_judge_quotas(&t);
 	return t;
 }
 

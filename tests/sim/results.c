@@ -2,6 +2,7 @@
 #include <sys/param.h>
 
 #include "tests/sim/access_laws.h"
+#include "tests/sim/quota_laws.h"
 #include "tests/sim/universe.h"
 #include "worker/replica/state/apply_entry.h"
 #include "worker/kv/txn/allowance.h"
@@ -193,15 +194,17 @@ enum err __wrap_apply_entry(
 	struct node *n = &u->nodes[u->story.speaker];
 	size_t from = result->size;
 	bool is_removing = removals_pending(kv_removals(kv)) > 0;
+	bool is_first = e->pos.index == model_last(&u->model)->index + 1;
 	enum err error = __real_apply_entry(kv, e, changes, result);
 
 	if (error != ERR_OK)
 		return error;
 	u->deeds.cases[CASE_REMOVAL_OVERTAKEN] += is_removing;
-	if (e->pos.index == model_last(&u->model)->index + 1)
+	if (is_first)
 		advance_model(u, e, changes, bytes_of(result->data + from, result->size - from));
 	scarcity_on_entry(n, e, changes, bytes_of(result->data + from, result->size - from));
 	results_on_state(u, n, kv_meta(kv));
+	quota_laws_on_entry(u, n, kv, is_first);
 	if (!is_modelled(bytes_of(result->data + from, result->size - from),
 		blob_bytes(model_at_index(&u->model, e->pos.index)->result)))
 		universe_fail(u, "n%d applies %" PRIu64 " with another result than the model", n->number + 1,

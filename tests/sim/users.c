@@ -1,4 +1,5 @@
 #include "tests/sim/access_laws.h"
+#include "tests/sim/quota_laws.h"
 
 #define ADMIN 1 /* its place among the principals */
 
@@ -71,6 +72,9 @@ static void draw_admin_request(struct universe *u, struct user *user)
 
 	if (!users_await_admin(u) && pick(u, on ? 50 : 2) == 0) {
 		s = (struct kv_step){ STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = !on };
+	} else if (!users_await_admin(u) && model_last(&u->model)->level >= FEATURE_LEVEL_QUOTAS &&
+		   pick(u, 3) == 0) {
+		s = quota_draw_step(&u->users.dice, pick_user_key(u), &value);
 	} else if (pick(u, 5) == 0) {
 		s = (struct kv_step){ STEP_DELETE_PRINCIPAL, .key = s.key };
 	} else {
@@ -93,6 +97,8 @@ static void draw_user_step(struct universe *u, bool writes, int depth, struct bu
 	struct buf nested = { 0 };
 
 	s.key = pick_user_key(u);
+	if (s.kind == STEP_PUT)
+		s.value = bytes_of("value", pick(u, 6));
 	if (s.kind == STEP_RANGE) {
 		s.flags = pick(u, 2) ? KV_REVERSE : 0;
 		s.limit = pick(u, 4);

@@ -28,6 +28,8 @@ HEALTHY = {
     "elections_won_total": "9+0.1",
     "worker_restarts_total": "1+0",
     "full": "0+0",
+    "quota_alarm": "0+0",
+    'quota_used_ratio{quota="7",prefix="app/"}': "0.89+0",
     "free_bytes": "9e9-1e6",
     'log_sync_seconds_bucket{le="0.25"}': "0+100",
     'log_sync_seconds_bucket{le="1"}': "0+100",
@@ -59,6 +61,8 @@ CASES = [
     ("WorkerDied", {}, {"worker_restarts_total": "0+1"}),
     ("DiskFull", {}, {"full": "1+0"}),
     ("DiskFilling", {}, {"free_bytes": "9e9-1e8"}),
+    ("QuotaAlarm", {"quota_alarm": "1+0"}, {}),
+    ("QuotaNearlyUsed", {'quota_used_ratio{quota="7",prefix="app/"}': "0.9+0"}, {}),
     ("SlowDisk", {}, {'log_sync_seconds_bucket{le="0.25"}': "0+95"}),
     ("SlowRequests", {}, {"http_slow_requests_total": "0+50"}),
     ("RequestsFail", {}, {'http_requests_total{route="/v1/kv",code="503"}': "0+70"}),
@@ -140,7 +144,7 @@ class Prometheus:
 
 def test_every_query_finds_data_of_live_nodes(nodes, tmp_path):
     authority = Authority(nodes)
-    cluster = nodes.cluster(3, lambda n: with_https(n, authority), backup_directory=tmp_path)
+    cluster = nodes.cluster(3, lambda n: with_https(n, authority), backup_directory=tmp_path, state_quota="1GiB")
     prometheus = Prometheus(cluster, tmp_path)
     leader = leader_of(cluster)
 

@@ -257,6 +257,15 @@ def check_dialects(api):
     api("raftKvExamplePutWithoutSlash", 307, {"value": "1"}, key="a")
 
 
+def check_quotas(api):
+    api("setQuota", 201, {"max_keys": 1, "max_bytes": None}, prefix="quota-")
+    api("setQuota", 200, {"max_bytes": 3}, prefix="quota-")
+    assert api("putKey", 413, b"", key="quota-a")["quota"]["limit"] == 3
+    assert api("listQuotas", 200, prefix="q")["quotas"][0]["max_keys"] is None
+    api("deleteQuota", 200, prefix="quota-")
+    api("deleteQuota", 404, prefix="quota-")
+
+
 def check_access(api):
     api("switchAccessControl", 409, {"enabled": True})
     admin = api("putPrincipal", 201, {"admin": True}, name="admin")["token"]
@@ -323,6 +332,7 @@ def test_every_route_answers_as_described(api):
             check(api)
         check_usage(api)
         check_node(api)
+        check_quotas(api)
         check_dialects(api)
         for node in (waiting, *others):
             node.wait_workers()

@@ -145,7 +145,8 @@ static void put_step(struct golden *g, const struct kv_step *s)
 		"time_left", "refresh", "expire", "lock", "unlock", "proclaim", "withdraw", "get_lock",
 		"put_principal", "delete_principal", "set_access", "get_access", "get_principal",
 		"list_principals", "list_locks", "select", "list_folder", "history", "find_revision",
-		"get_revision", [STEP_LIST_CHANGES] = "list_changes", [STEP_EXCERPTS] = "excerpts" };
+		"get_revision", [STEP_LIST_CHANGES] = "list_changes", [STEP_EXCERPTS] = "excerpts",
+		[STEP_SET_QUOTA] = "set_quota", "delete_quota", "list_quotas" };
 
 	buf_printf(&g->made, "= step %s", kinds[s->kind]);
 	if (s->kind == STEP_TXN) {

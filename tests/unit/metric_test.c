@@ -408,7 +408,7 @@ static void rows_do_not_overlap_and_counters_end_in_total(void **state)
 		*end += row->cells * one;
 		assert_int_equal(total, (row->type == METRIC_COUNTER || row->type == METRIC_READING));
 	}
-	assert_int_equal(slot_end, sizeof(struct metrics));
+	assert_int_equal(slot_end, offsetof(struct metrics, quota_edition));
 	assert_int_equal(route_end, sizeof(struct route_metrics));
 }
 

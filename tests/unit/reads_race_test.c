@@ -13,7 +13,7 @@
  *	worker/replica/state/scrubber.c worker/replica/state/segment_files.c worker/replica/state/state.c
  *	worker/replica/state/survey.c worker/replica/state/value_purge.c worker/replica/state/window_dir.c
  *	worker/replica/state/window_files.c worker/replica/state/window_saver.c worker/replica/state/write_behind.c
- *	worker/replica/status.c
+ *	worker/replica/state/quota_gauges.c worker/replica/status.c
  *	tests/common/replica_alone.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c
  *	common/os/ballast.c common/buf.c common/clock.c common/crc.c common/os/disk.c common/err.c common/os/lane.c common/report/log.c common/report/log_limit.c common/mem.c
  *	common/ipc/member.c common/report/metric.c common/random.c common/os/random_secret.c common/report/status.c common/wire.c -lxxhash

@@ -1,5 +1,6 @@
 #include "worker/api/denial.h"
 #include "worker/api/dialect.h"
+#include "worker/api/quota_refusal.h"
 
 #define MIB (1024 * 1024)
 #define DELETE_IN_PARTS "delete the first N keys with limit=N, and repeat that while the answer says more"
@@ -127,6 +128,12 @@ struct answer dialect_decode(enum request_kind kind, const struct ipc_answer *fr
 		decode_kv_result(&a, from->result);
 	if (a.error == ERR_TOO_LARGE && a.text.size == 0) {
 		put_excess(why, &a.result);
+		a.text = buf_bytes(why);
+	}
+	if (a.result.error == ERR_QUOTA) {
+		const struct kv_quota_refusal refusal = quota_refusal_of(&a.result);
+
+		quota_refusal_put_sentence(&refusal, why);
 		a.text = buf_bytes(why);
 	}
 	if (denial_is(a.error)) {

@@ -2,7 +2,7 @@
 #include "worker/api/denial.h"
 #include "worker/api/dialect.h"
 
-/* The client needs the name of the option, even in dialects whose errors have no text. */
+/* The client needs the name of the option or of the quota, even in dialects whose errors have no text. */
 static void render_limit(const struct match *m, struct answer a, struct response *out)
 {
 	struct note note = *a.note;
@@ -16,7 +16,7 @@ static void render_limit(const struct match *m, struct answer a, struct response
 
 static void render_safe_error(const struct match *m, const struct answer *a, struct response *out)
 {
-	if (a->error == ERR_LIMITED || a->error == ERR_UNAUDITED) {
+	if (a->error == ERR_LIMITED || a->error == ERR_UNAUDITED || a->error == ERR_QUOTA) {
 		render_limit(m, *a, out);
 		return;
 	}

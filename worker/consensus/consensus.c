@@ -257,6 +257,7 @@ static enum err try_replica(struct consensus *c, enum replica_part *damaged)
 		.cache_bytes = conf->raft_cache,
 		.write_behind = conf->state_write_behind,
 		.scrub = conf->state_scrub,
+		.state_quota = conf->state_quota,
 		.window_age = conf->window_age,
 		.window_memory = conf->window_memory,
 		.window_disk = conf->window_disk,
@@ -382,6 +383,8 @@ static void reload_consensus(struct worker *w, const struct conf *before)
 		network_reload(&c->network, before);
 	if (!c->stopping)
 		backup_schedule_reload(c->backups);
+	if (c->replica != NULL)
+		replica_set_state_quota(c->replica, w->conf->state_quota);
 }
 
 const struct worker_role consensus_role = {

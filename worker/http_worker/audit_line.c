@@ -31,6 +31,8 @@ static const char *const step_words[UINT8_MAX + 1] = {
 	[STEP_OPEN_SESSION] = "grant",
 	[STEP_PUT_PRINCIPAL] = "put",
 	[STEP_DELETE_PRINCIPAL] = "delete",
+	[STEP_SET_QUOTA] = "put",
+	[STEP_DELETE_QUOTA] = "delete",
 };
 
 static void put_audit_bytes(struct buf *to, const char *name, struct bytes text)
@@ -61,6 +63,20 @@ static void put_principal_change(struct buf *to, const struct kv_step *s)
 		buf_append_text(to, ",\"new_token\":true");
 }
 
+static void put_quota_change(struct buf *to, const struct kv_step *s)
+{
+	struct reader r = reader_of(s->value);
+	struct kv_quota limits;
+
+	put_audit_bytes(to, "quota", s->key);
+	if (!kv_quota_get(&r, &limits))
+		return;
+	if (limits.max_bytes != KV_UNLIMITED)
+		buf_printf(to, ",\"max_bytes\":%" PRIu64, limits.max_bytes);
+	if (limits.max_keys != KV_UNLIMITED)
+		buf_printf(to, ",\"max_keys\":%" PRIu64, limits.max_keys);
+}
+
 static void put_audit_subject(struct buf *to, const struct txn_part *p)
 {
 	if (p->subject == SUBJECT_CLUSTER && p->scope == SCOPE_KEY)
@@ -77,6 +93,8 @@ static void put_audit_subject(struct buf *to, const struct txn_part *p)
 		put_audit_bytes(to, "to", p->to);
 	if (p->step != NULL && p->step->kind == STEP_PUT_PRINCIPAL)
 		put_principal_change(to, p->step);
+	if (p->step != NULL && (p->step->kind == STEP_SET_QUOTA || p->step->kind == STEP_DELETE_QUOTA))
+		put_quota_change(to, p->step);
 	if (p->step != NULL && p->step->lease != 0)
 		buf_printf(to, ",\"lease\":\"%" PRIu64 "\"", p->step->lease);
 }
@@ -85,6 +103,8 @@ static const char *word_of_part(const struct txn_part *p)
 {
 	if (p->step != NULL && p->step->kind == STEP_SET_ACCESS)
 		return p->step->number != 0 ? "enable" : "disable";
+	if (p->step != NULL && p->step->kind == STEP_SET_ALARM)
+		return p->step->limit != 0 ? "alarm" : "disarm";
 	if (p->step != NULL && (p->step->options & (KV_ACQUIRE | KV_RELEASE)) != 0)
 		return (p->step->options & KV_ACQUIRE) != 0 ? "acquire" : "release";
 	if (p->step != NULL && step_words[p->step->kind] != NULL)

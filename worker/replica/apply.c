@@ -10,6 +10,7 @@
 #include "worker/replica/requests/charges.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/lag.h"
+#include "worker/replica/requests/quota_keeper.h"
 #include "worker/replica/requests/reaper.h"
 #include "worker/replica/requests/renewals.h"
 #include "worker/replica/requests/request.h"
@@ -42,8 +43,10 @@ static void answer_write(struct replica *r, const struct apply_batch *w, const s
 	struct bytes result = bytes_of(w->results.data + o->from, o->size);
 	uint64_t cost = allowance_exceeded(result);
 
-	if (cost != 0)
+	if (cost != 0) {
 		reaper_note_cost(r, o->index, cost);
+		quota_keeper_note_cost(r, o->index, cost);
+	}
 	/* The request may be over: its time was up, or its client has left. */
 	if (p == NULL || p->stage != STAGE_WRITTEN)
 		return;

@@ -30,6 +30,7 @@
 #include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/past_resume.h"
 #include "worker/replica/requests/purges.h"
+#include "worker/replica/requests/quota_keeper.h"
 #include "worker/replica/requests/read_asks.h"
 #include "worker/replica/requests/read_queues.h"
 #include "worker/replica/requests/reads.h"
@@ -127,6 +128,7 @@ static const struct part {
 	{ waiters_init, waiters_fini },
 	{ reaper_init, reaper_fini },
 	{ renewals_init, renewals_fini },
+	{ quota_keeper_init, quota_keeper_fini },
 	{ throttle_init, throttle_fini },
 	{ write_turns_init, write_turns_fini },
 	{ room_init, room_fini },

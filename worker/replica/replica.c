@@ -22,6 +22,7 @@
 #include "worker/replica/requests/health.h"
 #include "worker/replica/requests/lag.h"
 #include "worker/replica/requests/purges.h"
+#include "worker/replica/requests/quota_keeper.h"
 #include "worker/replica/requests/read_asks.h"
 #include "worker/replica/requests/reads.h"
 #include "worker/replica/requests/reaper.h"
@@ -53,6 +54,11 @@ enum err replica_transfer(struct replica *r, struct instant now)
 	return !takes_part(r) ? ERR_NOT_LEADER : raft_transfer(r->raft, 0, now);
 }
 
+void replica_set_state_quota(struct replica *r, uint64_t bytes)
+{
+	r->o.state_quota = bytes;
+}
+
 struct instant replica_backup_turn(
     struct replica *r, struct instant own_due, struct span every, struct instant now)
 {
@@ -81,7 +87,7 @@ struct instant replica_deadline(const struct replica *r)
 		segments_deadline, space_deadline, write_turns_deadline, health_deadline, outage_deadline,
 		persist_deadline, formation_deadline, backup_deadline, watches_deadline, waiters_deadline,
 		reaper_deadline, gate_deadline, image_receive_deadline, lag_deadline, backfiller_deadline,
-		purges_deadline };
+		purges_deadline, quota_keeper_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
@@ -190,6 +196,7 @@ void replica_flush(struct replica *r, struct instant now)
 	write_turns_release(r);
 	gate_question(r);
 	reaper_propose(r);
+	quota_keeper_turn(r);
 	health_question(r);
 	if (backup_has_question(r))
 		backup_question(r, pending_number(r->pendings));

@@ -87,6 +87,9 @@ void replica_on_lost(struct replica *r, uint64_t incarnation, struct instant now
 /* The dialed connection to this node has closed. */
 void replica_on_unreachable(struct replica *r, uint64_t incarnation, struct instant now);
 
+/* Changes `state_quota` of the options. */
+void replica_set_state_quota(struct replica *r, uint64_t bytes);
+
 /* Returns when this node should make a scheduled backup, given those of the other nodes; INSTANT_NEVER without a leader.
  * `own_due` is `every` after its own last one. Call it several times in each period, because it also informs the others. */
 struct instant replica_backup_turn(

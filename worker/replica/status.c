@@ -189,6 +189,8 @@ void status_put(struct replica *r, struct buf *out)
 	s.log_bytes = log_disk_bytes(r);
 	s.requests = r->pendings->count;
 	s.full = space_of(r)->left != RAFT_SPACE_ENOUGH;
+	s.alarm = r->meta.quotas.alarm;
+	s.alarm_member = r->meta.quotas.alarm_member;
 	s.free_bytes = space_of(r)->seen.free;
 	s.free_mark = space_of(r)->marks.full;
 	s.ballast = space_of(r)->seen.held;

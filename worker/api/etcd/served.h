@@ -11,7 +11,8 @@ extern const struct unary etcd_txn; /* txn.c */
 extern const struct unary etcd_lease_grant, etcd_lease_revoke, etcd_lease_time_to_live,
     etcd_lease_leases; /* lease.c */
 extern const struct unary etcd_member_list, etcd_member_remove, etcd_move_leader; /* members.c */
-extern const struct unary etcd_status, etcd_alarm, etcd_defragment; /* maintenance.c */
+extern const struct unary etcd_status, etcd_defragment; /* maintenance.c */
+extern const struct unary etcd_alarm; /* alarm.c */
 extern const struct unary etcd_hash_kv; /* hash.c */
 extern const struct unary etcd_unlock; /* lock.c */
 extern const struct unary etcd_proclaim, etcd_resign, etcd_leader; /* election.c */

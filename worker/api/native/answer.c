@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "worker/api/json/json_body.h"
+#include "worker/api/native/quota_error.h"
 
 void native_headers(const struct answer *a, struct response *out)
 {
@@ -89,6 +90,8 @@ void native_error(const struct answer *a, struct response *out)
 		json_object_set_new(document, "oldest", json_integer((json_int_t)a->result.present));
 	if (a->error == ERR_FENCE || a->error == ERR_NOT_HOLDER)
 		json_object_set_new(document, "token", json_integer((json_int_t)a->result.present));
+	if (a->error == ERR_QUOTA)
+		json_object_set_new(document, "quota", native_quota_refusal(a));
 	if (a->error == ERR_FUTURE)
 		json_object_set_new(document, "revision", json_integer((json_int_t)a->result.revision));
 	if (err_http(a->error) == 503)

@@ -1,6 +1,7 @@
 #include "worker/api/native/native.h"
 
 #include "worker/api/native/answer.h"
+#include "worker/api/native/quota.h"
 #include "worker/api/native/session.h"
 
 /* Headers and parameters that several routes honour. */
@@ -111,6 +112,13 @@ static const struct route routes[] = {
 	    .parse = native_parse_get_principal, .render = native_render_principal },
 	{ METHOD_DELETE, "/v1/access/*", "Delete a principal.", ROUTE_WRITE, 0, PARAMETER_TIMEOUT,
 	    .parse = native_parse_delete_principal, .render = native_render_delete_principal },
+	{ METHOD_GET, "/v1/quotas", "List the quotas, with their use.", 0, 0,
+	    PARAMETER_TIMEOUT | PARAMETER_PREFIX, .parse = native_parse_list_quotas,
+	    .render = native_render_list_quotas },
+	{ METHOD_PUT, "/v1/quotas/*", "Set the quota of a prefix.", ROUTE_WRITE | ROUTE_BODY, WRITES,
+	    PARAMETER_TIMEOUT, .parse = native_parse_set_quota, .render = native_render_set_quota },
+	{ METHOD_DELETE, "/v1/quotas/*", "Remove the quota of a prefix.", ROUTE_WRITE, WRITES,
+	    PARAMETER_TIMEOUT, .parse = native_parse_delete_quota, .render = native_render_delete_quota },
 	{ METHOD_GET, "/v1/backup", "Download the state of this node.", ROUTE_REPORT, 0,
 	    PARAMETER_LEVEL | PARAMETER_TIMEOUT, .parse = native_parse_backup,
 	    .render = native_render_backup },

@@ -234,6 +234,8 @@ static void put_checks(const struct answer *a, struct buf *to)
 		put_report_line(to, ": ", text);
 	}
 	put_warnings(to, n);
+	if (n->alarm != 0)
+		buf_append_text(to, "warn quota: the alarm NOSPACE is on, so no write may add bytes\n");
 	if (about->audit_stuck)
 		buf_append_text(
 		    to, "warn audit: the audit log cannot be written; see the log of this node\n");
@@ -267,15 +269,19 @@ static void put_health(bool healthy, struct bytes reason, struct buf *to)
 	buf_append_text(to, "}");
 }
 
+/* As in etcd, the alarm does not count for /readyz. It is on at all nodes, and only a delete that reaches one can end it. */
 void native_render_health(const struct answer *a, struct response *out)
 {
 	const struct probe_check *failed = first_failure(a);
+	const bool is_alarmed = a->status.alarm != 0 && (a->note->excluded_checks & CHECK_ROOM) == 0;
+	const bool healthy = failed == NULL && !is_alarmed;
 
-	put_health(failed == NULL, failed != NULL ? describe_to_stranger(failed, &a->status) : bytes_text(""),
+	put_health(healthy,
+	    failed != NULL ? describe_to_stranger(failed, &a->status) : bytes_text("ALARM NOSPACE"),
 	    &out->own);
-	if (failed != NULL)
+	if (!healthy)
 		response_header(out, "Retry-After", "1");
-	native_finish_json(a, failed == NULL ? 200 : 503, out);
+	native_finish_json(a, healthy ? 200 : 503, out);
 }
 
 /* An error of the node, such as a timeout, means that it is not healthy. An error in the request does not. */

@@ -74,14 +74,14 @@ enum err step_set_quota(struct run *r, const struct kv_step *step, struct kv_ste
 	if (old == NULL)
 		count_next_keys(&count, step->key);
 	else
-		count.record = old->is;
+		count.record = old->record;
 	kv_quota_get(&reader, &quota);
 	count.record.max_bytes = quota.max_bytes;
 	count.record.max_keys = quota.max_keys;
 	buf_append_text(&row_key, QUOTA_ROW_PREFIX);
 	buf_append(&row_key, step->key);
 	quota_write(r, buf_bytes(&row_key), &count.record);
-	quota = quota_tell(step->key, &count.record);
+	quota = quota_to_message(step->key, &count.record);
 	kv_quota_put(r->out, &quota);
 	buf_free(&row_key);
 	buf_free(&count.next_key);
@@ -103,12 +103,12 @@ enum err step_list_quotas(struct run *r, const struct kv_step *step, struct kv_s
 {
 	result->alarm = r->kv->meta.quotas.alarm;
 	for (size_t i = 0; i < r->kv->meta.quotas.count; i++) {
-		const struct quota *quota = quota_at(r->kv->quotas, i);
-		const struct kv_quota told = quota_tell(quota->prefix, &quota->is);
+		const struct kv_quota quota = kv_quota_at(r->kv, i);
 
-		if (!bytes_begins(quota->prefix, step->key) || !quota_is_shown(r, quota->prefix))
+		if (!bytes_begins(quota.prefix, step->key) ||
+		    !quota_is_shown(r->kv, &r->permit, quota.prefix))
 			continue;
-		kv_quota_put(r->out, &told);
+		kv_quota_put(r->out, &quota);
 		result->count++;
 	}
 	return ERR_OK;
@@ -122,7 +122,7 @@ static void set_state_quota(struct quota_count *count, uint64_t max_bytes)
 	if (old == NULL)
 		count_next_keys(count, (struct bytes){ NULL, 0 });
 	else
-		count->record = old->is;
+		count->record = old->record;
 	count->record.max_bytes = max_bytes;
 	count->record.max_keys = KV_UNLIMITED;
 	quota_write(count->run, bytes_text(QUOTA_ROW_STATE), max_bytes == 0 ? NULL : &count->record);
@@ -135,16 +135,16 @@ static void count_first_incomplete(struct quota_count *count)
 	for (size_t i = 0; i < kv->meta.quotas.count; i++) {
 		const struct quota *quota = quota_at(kv->quotas, i);
 
-		if (quota->is.uncounted.size == 0)
+		if (quota->record.uncounted.size == 0)
 			continue;
-		count->record = quota->is;
+		count->record = quota->record;
 		count_next_keys(count, quota->prefix);
 		quota_write(count->run, quota->row_key, &count->record);
 		return;
 	}
 }
 
-enum err step_tend_quotas(struct run *r, const struct kv_step *step, struct kv_step_result *result)
+enum err step_count_quotas(struct run *r, const struct kv_step *step, struct kv_step_result *result)
 {
 	struct quota_count count = { .run = r, .keys_left = step->limit };
 

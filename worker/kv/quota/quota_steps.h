@@ -10,7 +10,7 @@ bool quota_step_is_valid(const struct kv_step *step, bool writes);
 enum err step_set_quota(struct run *r, const struct kv_step *step, struct kv_step_result *result);
 enum err step_delete_quota(struct run *r, const struct kv_step *step, struct kv_step_result *result);
 enum err step_list_quotas(struct run *r, const struct kv_step *step, struct kv_step_result *result);
-enum err step_tend_quotas(struct run *r, const struct kv_step *step, struct kv_step_result *result);
+enum err step_count_quotas(struct run *r, const struct kv_step *step, struct kv_step_result *result);
 enum err step_set_alarm(struct run *r, const struct kv_step *step, struct kv_step_result *result);
 
 #endif

@@ -73,7 +73,8 @@ static void tally_change(struct run *r, struct quota_tally *tally, const struct 
 	     quota = quota->outer) {
 		add_growth(&quota->growth, growth);
 		/* Counting will find a later key as it is then. */
-		if (quota->is.uncounted.size == 0 || bytes_compare(change->key, quota->is.uncounted) < 0)
+		if (quota->record.uncounted.size == 0 ||
+		    bytes_compare(change->key, quota->record.uncounted) < 0)
 			add_growth(&quota->counted, growth);
 		if (quota->is_touched)
 			continue;
@@ -97,16 +98,16 @@ static enum err on_tallied_change(void *arg, const struct kv_change *change)
 /* An incomplete use is too low, so it refuses no write that would fit. The cause is 0 if the growth fits. */
 static struct kv_quota_refusal judge_growth(const struct quota *quota)
 {
-	const struct quota_record *is = &quota->is;
+	const struct quota_record *record = &quota->record;
 	const uint64_t bytes = (uint64_t)quota->growth.bytes;
 	const uint64_t keys = (uint64_t)quota->growth.keys;
 
-	if (quota->growth.bytes > 0 && exceeds_limit(is->used_bytes, bytes, is->max_bytes))
-		return (struct kv_quota_refusal){ is->number == 0 ? QUOTA_STATE : QUOTA_BYTES, quota->prefix,
-			1, is->max_bytes, is->used_bytes, bytes };
-	if (quota->growth.keys > 0 && exceeds_limit(is->used_keys, keys, is->max_keys))
-		return (struct kv_quota_refusal){ QUOTA_KEYS, quota->prefix, 1, is->max_keys, is->used_keys,
-			keys };
+	if (quota->growth.bytes > 0 && exceeds_limit(record->used_bytes, bytes, record->max_bytes))
+		return (struct kv_quota_refusal){ record->number == 0 ? QUOTA_STATE : QUOTA_BYTES,
+			quota->prefix, 1, record->max_bytes, record->used_bytes, bytes };
+	if (quota->growth.keys > 0 && exceeds_limit(record->used_keys, keys, record->max_keys))
+		return (struct kv_quota_refusal){ QUOTA_KEYS, quota->prefix, 1, record->max_keys,
+			record->used_keys, keys };
 	return (struct kv_quota_refusal){ 0 };
 }
 
@@ -139,7 +140,7 @@ static struct kv_quota_refusal judge_tally(const struct run *r, const struct quo
 
 static void write_new_use(struct run *r, const struct quota *quota)
 {
-	struct quota_record next = quota->is;
+	struct quota_record next = quota->record;
 
 	next.used_bytes += (uint64_t)quota->counted.bytes;
 	next.used_keys += (uint64_t)quota->counted.keys;
@@ -168,12 +169,12 @@ void quota_follow(struct run *r)
 
 /* --- the refusal --- */
 
-bool quota_is_shown(struct run *r, struct bytes prefix)
+bool quota_is_shown(struct kv *kv, const struct permit *permit, struct bytes prefix)
 {
 	const struct bytes no_end = { NULL, 0 };
 
-	return r->permit.limited == NULL || coverage_has_all(&r->permit.limited->reads[REALM_KEYS],
-						range_of(SCOPE_PREFIX, prefix, no_end, &r->kv->range_end));
+	return permit->limited == NULL || coverage_has_all(&permit->limited->reads[REALM_KEYS],
+					      range_of(SCOPE_PREFIX, prefix, no_end, &kv->range_end));
 }
 
 void quota_refuse(struct run *r)
@@ -185,7 +186,7 @@ void quota_refuse(struct run *r)
 	/* If the write could never fit, nothing would end its alarm. */
 	if (why.cause == QUOTA_STATE && why.growth <= why.limit && !r->kv->meta.quotas.alarm)
 		quota_write_alarm(r, &(struct alarm_record){ .wanted = why.growth });
-	if (!quota_is_shown(r, why.prefix))
+	if (!quota_is_shown(r->kv, &r->permit, why.prefix))
 		why = (struct kv_quota_refusal){ .cause = why.cause, .prefix = why.prefix };
 	kv_quota_refusal_put(&encoded, &why);
 	kv_step_result_put(&step, &(struct kv_step_result){ .records = buf_bytes(&encoded) });
@@ -193,4 +194,21 @@ void quota_refuse(struct run *r)
 	    &(struct kv_result){ .error = ERR_QUOTA, .revision = r->revision, .steps = buf_bytes(&step) });
 	buf_free(&encoded);
 	buf_free(&step);
+}
+
+/* --- for the metrics --- */
+
+struct kv_quota kv_quota_at(const struct kv *kv, size_t position)
+{
+	const struct quota *quota = quota_at(kv->quotas, position);
+
+	return quota_to_message(quota->prefix, &quota->record);
+}
+
+bool kv_prefix_is_public(struct kv *kv, struct bytes prefix)
+{
+	struct permit anonymous;
+
+	return permit_for(kv->principals, (struct kv_caller){ 0 }, &kv->needs, &anonymous) == ERR_OK &&
+	       quota_is_shown(kv, &anonymous, prefix);
 }

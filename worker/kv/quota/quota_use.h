@@ -17,6 +17,13 @@ void quota_write(struct run *r, struct bytes row_key, const struct quota_record 
 /* Likewise for the alarm. It reads no table, so it works after an error of the run, too. */
 void quota_write_alarm(struct run *r, const struct alarm_record *alarm);
 /* May the caller know the limits and the use under this prefix? */
-bool quota_is_shown(struct run *r, struct bytes prefix);
+bool quota_is_shown(struct kv *kv, const struct permit *permit, struct bytes prefix);
+
+/* --- for the metrics --- */
+
+/* As quota_at(), for a position below kv_quota_facts.count. Borrows the prefix until the next change is written. */
+struct kv_quota kv_quota_at(const struct kv *kv, size_t position);
+/* May a client without a token read all keys of this prefix? */
+bool kv_prefix_is_public(struct kv *kv, struct bytes prefix);
 
 #endif

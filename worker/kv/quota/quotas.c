@@ -83,7 +83,7 @@ bool quotas_have_room(const struct quotas *all, struct bytes prefix)
 	return all->count < KV_QUOTAS_MAX && all->prefix_bytes + prefix.size <= KV_QUOTA_PREFIX_BYTES_MAX;
 }
 
-struct kv_quota quota_tell(struct bytes prefix, const struct quota_record *record)
+struct kv_quota quota_to_message(struct bytes prefix, const struct quota_record *record)
 {
 	return (struct kv_quota){
 		.prefix = prefix,
@@ -127,7 +127,7 @@ static void remove_quota(struct quotas *all, struct quota *quota)
 		all->prefix_bytes -= quota->prefix.size;
 	}
 	all->is_linked = false;
-	buf_free(&quota->record);
+	buf_free(&quota->encoded);
 	free(quota);
 }
 
@@ -149,15 +149,15 @@ static enum err set_quota_row(struct quotas *all, struct bytes key, struct bytes
 	quota = is_state ? all->state : quota_of_prefix(all, prefix);
 	if (quota == NULL)
 		quota = add_quota(all, key, prefix, is_state);
-	all->counting -= quota->is.uncounted.size > 0;
+	all->counting -= quota->record.uncounted.size > 0;
 	if (record.size == 0) {
 		remove_quota(all, quota);
 		return ERR_OK;
 	}
-	buf_clear(&quota->record);
-	buf_append(&quota->record, record);
-	e = quota_record_get(buf_bytes(&quota->record), &quota->is);
-	all->counting += quota->is.uncounted.size > 0;
+	buf_clear(&quota->encoded);
+	buf_append(&quota->encoded, record);
+	e = quota_record_get(buf_bytes(&quota->encoded), &quota->record);
+	all->counting += quota->record.uncounted.size > 0;
 	return e;
 }
 
@@ -171,7 +171,7 @@ static void finish_quota_changes(struct kv *kv)
 	kv->meta.quotas = (struct kv_quota_facts){
 		.count = all->count + (all->state != NULL),
 		.counting = all->counting,
-		.state_bytes = all->state != NULL ? all->state->is.max_bytes : 0,
+		.state_bytes = all->state != NULL ? all->state->record.max_bytes : 0,
 		.alarm = all->has_alarm,
 		.alarm_member = all->has_alarm ? all->alarm.member : 0,
 	};

@@ -23,14 +23,14 @@ struct quota_growth {
 /* Borrowed until the next change is written. */
 struct quota {
 	struct bytes row_key, prefix; /* both borrow from `text` */
-	struct quota_record is; /* borrows from `record` */
-	struct buf record;
+	struct quota_record record; /* borrows from `encoded` */
+	struct buf encoded;
 	/* The quota with the longest prefix that begins this one, or else the state quota; NULL: there is neither. */
 	struct quota *outer;
 
 	/* For quota_follow(). Zeroed between its calls. */
 	struct quota_growth growth; /* under the prefix */
-	struct quota_growth counted; /* the part of that which lies before `is.uncounted` */
+	struct quota_growth counted; /* the part of that which lies before `record.uncounted` */
 	struct quota *next_touched;
 	bool is_touched;
 
@@ -58,6 +58,6 @@ const struct alarm_record *quotas_alarm(const struct quotas *all);
 /* Is there room for another quota of this prefix? */
 bool quotas_have_room(const struct quotas *all, struct bytes prefix);
 /* A quota as clients get it. Borrows the prefix. */
-struct kv_quota quota_tell(struct bytes prefix, const struct quota_record *record);
+struct kv_quota quota_to_message(struct bytes prefix, const struct quota_record *record);
 
 #endif

@@ -54,7 +54,7 @@ static enum err estimate_part(void *arg, const struct txn_part *part)
 		return ERR_OK;
 	head = s->key.size + s->content_type.size + RECORD_HEAD_BYTES;
 	e->estimate.bytes += estimate_rows(part) * (KV_DELETE_ROW_ROOM + 4 * head) + s->value.size;
-	if (s->kind == STEP_SET_QUOTA || s->kind == STEP_DELETE_QUOTA || s->kind == STEP_TEND_QUOTAS)
+	if (s->kind == STEP_SET_QUOTA || s->kind == STEP_DELETE_QUOTA || s->kind == STEP_COUNT_QUOTAS)
 		e->estimate.bytes += QUOTA_ROW_BYTES;
 	if (!step_only_removes(s->kind))
 		e->estimate.adds |= !step_only_prolongs(s->kind);

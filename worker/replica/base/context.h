@@ -111,6 +111,7 @@ struct replica {
 	struct waiters *waiters;
 	struct reaper *reaper;
 	struct renewals *renewals;
+	struct quota_keeper *quota_keeper;
 	struct throttle *throttle;
 	struct write_turns *write_turns;
 	struct room *room;

@@ -96,6 +96,8 @@ struct replica_options {
 	/* The states of all nodes are compared at each multiple of this index. Must be the same on every node. 0: the
 	 * default. */
 	uint64_t hash_every;
+	uint64_t state_quota; /* [state] quota, which counts while this node leads; 0: none */
+	uint32_t quota_count_keys; /* that one entry counts for a new quota; 0: the default */
 	unsigned level_most; /* the highest feature level that this program knows (worker/kv/feature.h) */
 };
 

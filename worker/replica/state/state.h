@@ -5,6 +5,7 @@
 #include "worker/replica/state/backfill_step.h"
 #include "worker/replica/state/marks.h"
 #include "worker/replica/state/purger.h"
+#include "worker/replica/state/quota_gauges.h"
 #include "worker/replica/state/read_batch.h"
 #include "worker/replica/state/scan.h"
 #include "worker/replica/state/survey.h"

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "worker/kv/overlay.h"
+#include "worker/kv/quota/quotas.h"
 #include "worker/kv/removals.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/window_saver.h"
@@ -81,7 +82,8 @@ bool write_behind_note(struct replica *r, size_t bytes, const struct kv_changes 
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);
 
-		b->urgent |= c.table == TABLE_MEMBERS || c.table == TABLE_SETTINGS || c.table == TABLE_ACCESS;
+		b->urgent |= c.table == TABLE_MEMBERS || c.table == TABLE_ACCESS ||
+			     (c.table == TABLE_SETTINGS && !quota_is_row(c.key));
 		cannot_wait |= c.table == TABLE_MEMBERS || c.table == TABLE_ACCESS;
 	}
 	if (has_deferred) {

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "worker/api/quota_refusal.h"
+
 static const struct {
 	enum grpc_code code;
 	const char *text;
@@ -58,7 +60,7 @@ enum grpc_code etcd_fail_with(struct buf *why, enum grpc_code code, const char *
 /* Clients try another node after Unavailable, and after nothing else. */
 static enum grpc_code choose_grpc_code(enum err e)
 {
-	if (e == ERR_TOO_LARGE)
+	if (e == ERR_TOO_LARGE || e == ERR_QUOTA)
 		return GRPC_RESOURCE_EXHAUSTED;
 	if (err_retry(e) == RETRY_HERE || err_retry(e) == RETRY_LEADER || err_http(e) == 503)
 		return GRPC_UNAVAILABLE;
@@ -79,7 +81,10 @@ static enum grpc_code choose_grpc_code(enum err e)
 enum grpc_code etcd_fail_for(struct buf *why, const struct answer *a)
 {
 	struct bytes text = a->text.size > 0 ? a->text : bytes_text(err_text(a->error));
+	const struct kv_quota_refusal quota = quota_refusal_of(&a->result);
 
+	if (quota_refusal_is_of_state(&quota))
+		return etcd_fail(why, ETCD_NO_SPACE);
 	/* If the answer names no missing grant, the caller has shown a token that is not valid. */
 	if (a->error == ERR_UNAUTHENTICATED)
 		return etcd_fail(why, a->needs.size == 0 ? ETCD_INVALID_TOKEN : ETCD_USER_EMPTY);

@@ -1,0 +1,191 @@
+/* The commands for quotas. */
+#include "ctl/admin/quota.h"
+
+#include <math.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ctl/client/failover.h"
+#include "ctl/command.h"
+#include "ctl/io/grid.h"
+
+#define POLL_MS 100
+
+static double share_of_quota_limit(const json_t *quota, const char *used, const char *limit)
+{
+	return doc_number(quota, limit) > 0
+		   ? (double)doc_number(quota, used) / (double)doc_number(quota, limit)
+		   : 0;
+}
+
+double quota_share(const json_t *quota)
+{
+	return fmax(share_of_quota_limit(quota, "bytes", "max_bytes"),
+	    share_of_quota_limit(quota, "keys", "max_keys"));
+}
+
+void quota_put_use(const json_t *quota, struct buf *to)
+{
+	buf_append_text(to, quantity_bytes((double)doc_number(quota, "bytes")).text);
+	if (doc_has(quota, "max_bytes"))
+		buf_printf(to, " of %s", quantity_bytes((double)doc_number(quota, "max_bytes")).text);
+	buf_printf(to, ", %lld", doc_number(quota, "keys"));
+	if (doc_has(quota, "max_keys"))
+		buf_printf(to, " of %lld", doc_number(quota, "max_keys"));
+	buf_append_text(to, " keys");
+}
+
+/* --- the table --- */
+
+static void add_quota_row(struct grid *grid, const json_t *quota)
+{
+	const double share = quota_share(quota);
+	struct buf prefix = { 0 };
+
+	if (!doc_bytes(quota, "prefix", &prefix))
+		grid_add_text(grid, "[state] quota");
+	else
+		grid_add_bytes(grid, prefix.size > 0 ? buf_bytes(&prefix) : bytes_text("\"\""));
+	grid_add_text(grid, quantity_bytes((double)doc_number(quota, "bytes")).text);
+	grid_add_text(grid,
+	    doc_has(quota, "max_bytes") ? quantity_bytes((double)doc_number(quota, "max_bytes")).text : "");
+	grid_add(grid, COLOUR_NONE, "%lld", doc_number(quota, "keys"));
+	if (doc_has(quota, "max_keys"))
+		grid_add(grid, COLOUR_NONE, "%lld", doc_number(quota, "max_keys"));
+	else
+		grid_add_text(grid, "");
+	if (doc_is(quota, "counting"))
+		grid_add_text(grid, "counting");
+	else
+		grid_add(grid, share >= QUOTA_NEARLY_USED ? COLOUR_YELLOW : COLOUR_NONE, "%.0f%%",
+		    floor((share * 100) + 1e-9));
+	if (doc_has(quota, "number"))
+		grid_add(grid, COLOUR_NONE, "%lld", doc_number(quota, "number"));
+	else
+		grid_add_text(grid, "");
+	buf_free(&prefix);
+}
+
+static void print_quota_list(const json_t *list)
+{
+	struct grid grid = grid_new("PREFIX BYTES MAX-BYTES KEYS MAX-KEYS USED NUMBER");
+
+	if (doc_has(list, "state"))
+		add_quota_row(&grid, json_object_get(list, "state"));
+	for (size_t i = 0; doc_at(list, "quotas", i) != NULL; i++)
+		add_quota_row(&grid, doc_at(list, "quotas", i));
+	grid_finish(&grid);
+	if (doc_is(list, "alarm"))
+		remark("the alarm NOSPACE is on, so no write may add bytes; see: holdfastctl doctor");
+}
+
+/* --- the commands --- */
+
+static json_t *fetch_quotas(const char *prefix)
+{
+	struct query q = query_new("GET", "/v1/quotas");
+
+	query_parameter(&q, "prefix", bytes_text(prefix));
+	return failover_ask(&q);
+}
+
+static struct query query_quota(const char *method, const char *prefix)
+{
+	struct query q = query_new_keyed(method, "/v1/quotas/");
+
+	percent_encode(&q.target, bytes_text(prefix));
+	return q;
+}
+
+int command_quota_list(const struct call *call)
+{
+	json_t *list;
+
+	output_require();
+	list = fetch_quotas(call->words[0] != NULL ? call->words[0] : "");
+	if (option_wants_json())
+		doc_print(stdout, list);
+	else
+		print_quota_list(list);
+	json_decref(list);
+	return EXIT_OK;
+}
+
+/* Takes the quota, and returns it as it is a moment later. It is the first of its list, unless it was removed. */
+static json_t *poll_quota(json_t *quota, const char *prefix)
+{
+	json_t *list;
+	json_t *next;
+
+	usleep(POLL_MS * 1000);
+	list = fetch_quotas(prefix);
+	next = json_incref(doc_at(list, "quotas", 0));
+	if (doc_number(next, "number") != doc_number(quota, "number"))
+		quit(EXIT_ABSENT, "the quota was removed while its keys were counted");
+	json_decref(list);
+	json_decref(quota);
+	return next;
+}
+
+/* Takes the quota, and returns it with its whole use. If counting stands still for --timeout, the use is as far as it has come. */
+static json_t *await_quota_count(json_t *quota, const char *prefix)
+{
+	struct instant deadline = INSTANT_NEVER;
+	struct buf line = { 0 };
+	long long counted = -1;
+
+	while (doc_is(quota, "counting") && !instant_passed(deadline, clock_now())) {
+		if (doc_number(quota, "keys") != counted)
+			deadline = instant_add(clock_now(), option_span(OPT_TIMEOUT));
+		counted = doc_number(quota, "keys");
+		buf_clear(&line);
+		buf_printf(&line, "counted %lld keys, %s", counted,
+		    quantity_bytes((double)doc_number(quota, "bytes")).text);
+		output_live(buf_text(&line));
+		quota = poll_quota(quota, prefix);
+	}
+	output_live("");
+	buf_free(&line);
+	return quota;
+}
+
+static json_t *limit_of_option(enum option_id id)
+{
+	return option_given(id) ? json_integer((json_int_t)option_number(id)) : json_null();
+}
+
+int command_quota_set(const struct call *call)
+{
+	const char *prefix = call->words[0];
+	struct buf use = { 0 };
+	struct query q;
+	json_t *quota;
+
+	if (!option_given(OPT_MAX_BYTES) && !option_given(OPT_MAX_KEYS))
+		quit(EXIT_USAGE, "a quota needs --max-bytes, --max-keys or both");
+	if (*prefix == '\0' && !option_given(OPT_ALL))
+		quit(EXIT_USAGE, "the empty prefix would limit every key; add --all if you mean that");
+	if (*prefix != '\0' && prefix[strlen(prefix) - 1] == '*')
+		remark("the * in the prefix is no wildcard; leave it out to cover all that begins with the "
+		       "rest");
+	q = query_quota("PUT", prefix);
+	query_json(&q, json_pack("{soso}", "max_bytes", limit_of_option(OPT_MAX_BYTES), "max_keys",
+			   limit_of_option(OPT_MAX_KEYS)));
+	quota = await_quota_count(failover_ask(&q), prefix);
+	if (doc_is(quota, "counting"))
+		remark("the quota is set, but not all keys are counted yet; see: holdfastctl quota list");
+	else if (quota_share(quota) > 1)
+		remark("the prefix is over its quota already, so it cannot grow");
+	quota_put_use(quota, &use);
+	doc_report(quota, "%s", buf_text(&use));
+	buf_free(&use);
+	return EXIT_OK;
+}
+
+int command_quota_remove(const struct call *call)
+{
+	struct query q = query_quota("DELETE", call->words[0]);
+	json_t *answer = failover_ask(&q);
+
+	return doc_report(answer, "removed %lld", doc_number(answer, "deleted"));
+}

@@ -1,0 +1,15 @@
+#ifndef CTL_ADMIN_QUOTA_H
+#define CTL_ADMIN_QUOTA_H
+
+#include "ctl/client/doc.h"
+
+/* From this share on, a quota is nearly used. etc/monitoring/alerts.yml has the same. */
+#define QUOTA_NEARLY_USED 0.9
+
+/* The used part of a quota from GET /v1/quotas: of its bytes or of its keys, whichever is greater. A limit of 0 does not count,
+ * because it closes a prefix on purpose. */
+double quota_share(const json_t *quota);
+/* Appends its use and limits for people, such as "1.5 GiB of 2.0 GiB, 70 keys". */
+void quota_put_use(const json_t *quota, struct buf *to);
+
+#endif

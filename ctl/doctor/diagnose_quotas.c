@@ -1,0 +1,76 @@
+#include <string.h>
+
+#include "common/text/escape.h"
+#include "ctl/admin/quota.h"
+#include "ctl/doctor/diagnose.h"
+
+#define NAMED_QUOTAS_MAX 10
+
+static int compare_quota_shares(const json_t *one, const json_t *other)
+{
+	return (quota_share(one) < quota_share(other)) - (quota_share(one) > quota_share(other));
+}
+
+static void report_used_quota(const json_t *quota, json_t *found)
+{
+	struct buf prefix = { 0 };
+	struct buf text = { 0 };
+	const bool has_prefix = doc_bytes(quota, "prefix", &prefix);
+
+	buf_append_text(&text, has_prefix ? "the quota of the prefix \"" : "[state] quota");
+	escape_text(&text, buf_bytes(&prefix), "");
+	buf_printf(
+	    &text, "%s is %s: ", has_prefix ? "\"" : "", quota_share(quota) < 1 ? "nearly used" : "used up");
+	quota_put_use(quota, &text);
+	findings_add(
+	    found, has_prefix ? FINDING_QUOTA_USED : FINDING_STATE_QUOTA_USED, NULL, "%s", buf_text(&text));
+	buf_free(&prefix);
+	buf_free(&text);
+}
+
+static void diagnose_quota_use(const json_t *list, json_t *found)
+{
+	json_t *used = json_array();
+
+	if (doc_is(list, "alarm"))
+		findings_add(
+		    found, FINDING_QUOTA_ALARM, NULL, "the alarm NOSPACE is on, so no write may add bytes");
+	if (quota_share(json_object_get(list, "state")) >= QUOTA_NEARLY_USED)
+		report_used_quota(json_object_get(list, "state"), found);
+	for (size_t i = 0; doc_at(list, "quotas", i) != NULL; i++)
+		if (quota_share(doc_at(list, "quotas", i)) >= QUOTA_NEARLY_USED)
+			json_array_append(used, doc_at(list, "quotas", i));
+	doc_sort(used, compare_quota_shares);
+	for (size_t i = 0; i < json_array_size(used) && i < NAMED_QUOTAS_MAX; i++)
+		report_used_quota(json_array_get(used, i), found);
+	if (json_array_size(used) > NAMED_QUOTAS_MAX)
+		findings_add(found, FINDING_QUOTA_USED, NULL,
+		    "more quotas are nearly used: %zu; see holdfastctl quota list",
+		    json_array_size(used) - NAMED_QUOTAS_MAX);
+	json_decref(used);
+}
+
+/* The limit would change with the next leader. */
+static void diagnose_quota_option(const struct exam *x, json_t *found)
+{
+	const char *leader = doc_text(json_object_get(x->census.view, "leader"), "id");
+	const char *in_force = NULL;
+
+	for (size_t i = 0; i < x->census.count; i++)
+		if (strcmp(x->patients[i].site->name, leader) == 0)
+			in_force = patient_option(&x->patients[i], "state", "quota");
+	for (size_t i = 0; in_force != NULL && i < x->census.count; i++) {
+		const struct patient *patient = &x->patients[i];
+		const char *own = patient_option(patient, "state", "quota");
+
+		if (own != NULL && strcmp(own, in_force) != 0 && !site_is_foreign(&x->census, patient->site))
+			findings_add(found, FINDING_QUOTA_DIFFERS, patient->site->name,
+			    "has [state] quota = %s, but the leader %s has %s", own, leader, in_force);
+	}
+}
+
+void diagnose_quotas(const struct exam *x, json_t *found)
+{
+	diagnose_quota_use(x->quotas, found);
+	diagnose_quota_option(x, found);
+}

@@ -1,0 +1,70 @@
+#include "tests/sim/quota_laws.h"
+
+#include <inttypes.h>
+
+#include "worker/kv/quota/quota_use.h"
+
+#define OUT_OF_REACH ((uint64_t)1 << 40)
+#define RECOUNT_EVERY 16 /* entries, on the nodes that are not the first to apply them */
+
+uint64_t quota_option_of(const struct universe *u, const struct node *n)
+{
+	return u->plan.seed % 3 != 1 ? 0 : OUT_OF_REACH * (uint64_t)((n->number + 1) % 3);
+}
+
+struct kv_step quota_draw_step(struct random *dice, struct bytes prefix, struct buf *value)
+{
+	const uint64_t kind = random_below(dice, 4);
+	struct kv_quota limits = { .max_bytes = KV_UNLIMITED, .max_keys = KV_UNLIMITED };
+
+	if (kind == 0)
+		return (struct kv_step){ .kind = STEP_DELETE_QUOTA, .key = prefix };
+	if (kind != 1)
+		limits.max_bytes = random_below(dice, 24);
+	if (kind != 2)
+		limits.max_keys = random_below(dice, 5);
+	kv_quota_put(value, &limits);
+	return (
+	    struct kv_step){ .kind = STEP_SET_QUOTA, .key = prefix, .value = buf_bytes(value), .limit = 1 };
+}
+
+static void count_quota_cases(struct universe *u, const struct model_point *point)
+{
+	struct reader reader = reader_of(blob_bytes(point->result));
+	struct kv_result result;
+
+	kv_result_get(&reader, &result);
+	u->deeds.cases[CASE_QUOTA_REFUSED] += result.error == ERR_QUOTA;
+	for (size_t i = 0; i < point->quota_count; i++)
+		u->deeds.cases[CASE_QUOTA_COUNTING] +=
+		    point->quotas[i].uncounted.size > 0 && point->changes > point[-1].changes;
+}
+
+void quota_laws_on_entry(struct universe *u, const struct node *n, const struct kv *kv, bool is_first)
+{
+	const struct model_point *point = model_at_index(&u->model, kv_meta(kv)->applied_index);
+	struct buf kept = { 0 };
+	struct buf recounted = { 0 };
+	bool same;
+
+	if (is_first)
+		count_quota_cases(u, point);
+	else if (point->index % RECOUNT_EVERY != 0)
+		return;
+	for (size_t i = 0; i < kv_meta(kv)->quotas.count; i++) {
+		const struct kv_quota quota = kv_quota_at(kv, i);
+
+		kv_quota_put(&kept, &quota);
+	}
+	for (size_t i = 0; i < point->quota_count; i++) {
+		const struct kv_quota quota = model_quota_at(&u->model, &point->quotas[i], point->revision);
+
+		kv_quota_put(&recounted, &quota);
+	}
+	same = bytes_equal(buf_bytes(&kept), buf_bytes(&recounted));
+	buf_free(&kept);
+	buf_free(&recounted);
+	if (!same)
+		universe_fail(
+		    u, "n%d has other quotas at %" PRIu64 " than a recount", n->number + 1, point->index);
+}
