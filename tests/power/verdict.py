@@ -16,6 +16,7 @@ from under_load import CHECK_HISTORY, status, wait_equal
 TOKENS_TRIED = 3  # of each history, the last that were acknowledged
 REVISIONS_TRIED = 4  # across what the files held, and as many across the whole window
 REVISIONS_KEPT, COMPACTION_STEP = 2000, 250
+BULK_KEYS = 9000  # more than an entry lists, so their rows are removed in steps
 
 
 def truncate(path, to, time_us):
@@ -77,6 +78,13 @@ def check_batches(batches, time_us, node):
         yield f"{node.id}: half a batch: {found}"
     if n not in sent or n < max(known, default=0):
         yield f"{node.id}: batch {n} is there, up to {max(known, default=0)} were acknowledged, up to {max(sent, default=0)} sent"
+
+
+def check_bulk(node):
+    """The keys under bulk/ come and go all at once."""
+    count = count_at(node, "bulk/", status(node)["revision"])
+    if count not in (0, BULK_KEYS):
+        yield f"{node.id}: a part of a large delete: {count} keys are left"
 
 
 def spread(first, last):
@@ -170,6 +178,7 @@ def d14_nothing_acknowledged_is_lost(nodes, histories, batches, time_us, first_f
             for history in histories:
                 found += check_history(history, node)
             found += check_batches(batches, time_us, node)
+            found += check_bulk(node)
             found += check_past(batches, time_us, node, node.id not in copies, first_floor, tally)
             node.wait_log("the scrub has found the state sound")
         for history in histories:

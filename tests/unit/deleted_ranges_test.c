@@ -327,11 +327,19 @@ static size_t heap_bytes(void)
 	return heap.uordblks + heap.hblkhd;
 }
 
+static bool discard_bytes(void *arg, struct bytes more)
+{
+	(void)arg;
+	(void)more;
+	return true;
+}
+
 static void changes_window_feed_and_archive_share_one_copy_of_the_keys(void **state)
 {
 	const size_t count = 5000, key_bytes = 4000;
 	struct window *window = kv_window(stepped.d.kv);
 	struct segment_draft draft = { 0 };
+	struct segment *segment;
 	struct feed feed = { 0 };
 	size_t before;
 
@@ -346,6 +354,11 @@ static void changes_window_feed_and_archive_share_one_copy_of_the_keys(void **st
 	assert_in_range(window_extent(window).bytes, count * key_bytes, count * (key_bytes + 100));
 	assert_in_range(segment_draft_bytes(&draft).size, count * key_bytes, window_extent(window).bytes);
 	assert_in_range(heap_bytes(), 0, before + window_extent(window).bytes + 5 * MIB);
+	/* Its summary stays in memory, with the first key of each page. */
+	segment = segment_write(
+	    &draft, (struct window_owner){ 1, 1 }, (struct segment_sink){ discard_bytes, NULL });
+	assert_in_range(segment->memory_bytes, 1, count * key_bytes / 10);
+	segment_free(segment);
 	segment_draft_clear(&draft);
 	feed_free(&feed);
 }

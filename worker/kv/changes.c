@@ -62,6 +62,7 @@ void kv_changes_clear(struct kv_changes *c)
 	}
 	buf_clear(&c->bytes);
 	c->count = 0;
+	memset(c->highest, 0, sizeof(c->highest));
 	RB_INIT(&c->latest);
 	c->makes_revision = false;
 }
@@ -131,21 +132,26 @@ static int compare_changes(const struct change *a, const struct change *b)
 
 RB_GENERATE_INTERNAL(latest_changes, change, node, compare_changes, __attribute__((unused)) static)
 
+/* The deletion of a range, the end of a lease and a sorted batch go through each table in order, and so need no search. */
+static bool is_beyond_changes(const struct kv_changes *c, enum kv_table table, struct bytes key)
+{
+	uint32_t highest = c->highest[table];
+
+	return highest == 0 || bytes_compare(key, key_of_change(&c->items[highest - 1])) > 0;
+}
+
 /* Returns the latest change of the first key at or above `key`, which may be of a later table; or NULL. */
 static struct change *seek_change(const struct kv_changes *c, enum kv_table table, struct bytes key)
 {
 	struct sought_change sought = { .change.table = table, .key = key };
 	struct latest_changes tree = c->latest; /* the library takes no constant tree */
 
-	/* The deletion of a range and a sorted batch always ask beyond the end. */
-	if (c->count == 0 || compare_changes(&sought.change, &c->items[c->highest]) > 0)
-		return NULL;
 	return RB_NFIND(latest_changes, &tree, &sought.change);
 }
 
 static struct change *find_change(const struct kv_changes *c, enum kv_table table, struct bytes key)
 {
-	struct change *item = seek_change(c, table, key);
+	struct change *item = is_beyond_changes(c, table, key) ? NULL : seek_change(c, table, key);
 
 	return item != NULL && item->table == table && bytes_equal(key_of_change(item), key) ? item : NULL;
 }
@@ -205,12 +211,12 @@ enum err changes_correct_count(
 	return e;
 }
 
-/* The tree points into the items, so it is made again when they move. */
+/* The tree points into the items, so it is made again when they move. That is costly, so they grow in large steps. */
 static void make_room_for_change(struct kv_changes *c)
 {
 	if (c->count < c->cap)
 		return;
-	c->cap = c->cap == 0 ? 16 : c->cap * 2;
+	c->cap = c->cap == 0 ? 16 : c->cap * 4;
 	c->items = xreallocarray(c->items, c->cap, sizeof(*c->items));
 	RB_INIT(&c->latest);
 	for (size_t i = 0; i < c->count; i++)
@@ -280,8 +286,8 @@ void changes_end(struct kv_changes *c)
 	}
 	c->items[c->count] = c->draft;
 	RB_INSERT(latest_changes, &c->latest, &c->items[c->count]);
-	if (c->count == 0 || compare_changes(&c->items[c->count], &c->items[c->highest]) > 0)
-		c->highest = c->count;
+	if (is_beyond_changes(c, c->draft.table, key_of_change(&c->draft)))
+		c->highest[c->draft.table] = (uint32_t)c->count + 1;
 	c->count++;
 	c->makes_revision |= table_has_revisions(c->draft.table);
 }

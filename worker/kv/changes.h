@@ -47,7 +47,8 @@ struct kv_changes {
 	struct change *items;
 	size_t count, cap;
 	RB_HEAD(latest_changes, change) latest; /* of each key */
-	size_t highest; /* the item with the last key in the tree's order, unless count is 0 */
+	uint32_t
+	    highest[TABLE_LAST + 1]; /* the item with the last key of each table, counted from 1; 0: none */
 	bool makes_revision;
 	struct change draft; /* between begin and end */
 	struct change *before_draft; /* the latest change of its key, or NULL */

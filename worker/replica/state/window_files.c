@@ -356,6 +356,9 @@ static enum err write_large_revision(struct window_files *f, struct window_revis
 	if ((e = ops->write(f->file, f->size, buf_bytes(&f->unwritten))) != ERR_OK ||
 	    (e = ops->write(f->file, f->size + f->unwritten.size, revision.changes)) != ERR_OK)
 		return e;
+	/* The lane will wait for the sync of this file, so the device begins now. */
+	if (ops->write_out != NULL)
+		ops->write_out(f->file, f->size, f->unwritten.size + revision.changes.size);
 	f->size += f->unwritten.size + revision.changes.size;
 	buf_clear(&f->unwritten);
 	if (f->is_timed)
