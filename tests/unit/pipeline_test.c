@@ -27,7 +27,7 @@ static void run_rounds(struct pipeline *p, int rounds, int64_t way_ms)
 	for (int i = 0; i < rounds; i++) {
 		size_t count = 0;
 
-		while (pipeline_has_room(p)) {
+		while (pipeline_has_room(p, 500)) {
 			assert_true(count < sizeof(inside) / sizeof(inside[0]));
 			inside[count++] = pipeline_enter(p, &a, 500, now);
 		}
@@ -151,6 +151,39 @@ static void test_idle_accounts_are_forgotten(void **state)
 	flow_accounts_fini(&all);
 }
 
+static bool is_uneven_with(struct flow_accounts *all, struct flow_account *a, uint32_t requests, int64_t ms)
+{
+	const struct instant now = { span_ms(ms).ns };
+
+	a->requests = requests;
+	flow_accounts_note(all, a, now);
+	return flow_accounts_are_uneven(all, now);
+}
+
+static void test_only_a_modest_client_makes_busy_ones_uneven(void **state)
+{
+	struct flow_accounts all;
+	struct flow_account *busy, *alike, *modest;
+
+	(void)state;
+	flow_accounts_init(&all);
+	busy = flow_account_ref(&all, 1);
+	alike = flow_account_ref(&all, 2);
+	modest = flow_account_ref(&all, 3);
+	assert_false(is_uneven_with(&all, busy, 256, 1000));
+	assert_true(is_uneven_with(&all, alike, 1, 1000));
+	assert_false(is_uneven_with(&all, alike, 100, 1100));
+	assert_true(is_uneven_with(&all, busy, 2000, 1110));
+	for (int64_t ms = 1200; ms < 4000; ms += 100)
+		is_uneven_with(&all, busy, 256, ms);
+	assert_false(is_uneven_with(&all, alike, 100, 4000));
+	assert_true(is_uneven_with(&all, modest, 1, 4001));
+	assert_true(is_uneven_with(&all, alike, 100, 5000));
+	assert_true(is_uneven_with(&all, busy, 256, 5000));
+	assert_false(is_uneven_with(&all, busy, 256, 4001 + FLOW_ACTIVE_MS));
+	flow_accounts_fini(&all);
+}
+
 static void test_modest_clients_exceed_a_limit_by_an_eighth(void **state)
 {
 	(void)state;
@@ -169,6 +202,7 @@ int main(void)
 		cmocka_unit_test(test_a_slow_delete_makes_the_next_one_dearer_but_no_put),
 		cmocka_unit_test(test_only_slow_entries_are_listed),
 		cmocka_unit_test(test_idle_accounts_are_forgotten),
+		cmocka_unit_test(test_only_a_modest_client_makes_busy_ones_uneven),
 		cmocka_unit_test(test_modest_clients_exceed_a_limit_by_an_eighth),
 	};
 

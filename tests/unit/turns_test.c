@@ -16,6 +16,7 @@
 #include "common/net/flow.h"
 #include "tests/common/kv_steps.h"
 #include "tests/common/replica_alone.h"
+#include "worker/replica/base/context.h"
 #include "worker/replica/requests/pipeline.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
@@ -317,6 +318,32 @@ static void test_a_get_passes_a_flood_of_gets(void **state)
 	alone_free(a);
 }
 
+static void test_untaken_results_stop_only_their_own_client(void **state)
+{
+	struct alone *a = alone_leader_of(LIST);
+	uint64_t id = 1;
+
+	(void)state;
+	put(a, MODEST, MODEST_ID, sizeof(filler));
+	commit_all(a);
+	/* A small share has no room for such a result beyond it. */
+	a->replica->o.result_bytes = 10 * sizeof(filler);
+	for (; id < 30; id++) {
+		a->unsent += sizeof(filler);
+		look(a, GREEDY, id, STEP_GET);
+		if (alone_answered(a, id) == NULL)
+			break;
+	}
+	assert_int_equal(id, 10);
+	look(a, MODEST, MODEST_ID + 1, STEP_GET);
+	place_of(a, MODEST_ID + 1);
+	assert_null(alone_answered(a, id));
+	a->unsent = 15 * sizeof(filler);
+	look(a, MODEST + 1, MODEST_ID + 2, STEP_GET);
+	assert_null(alone_answered(a, MODEST_ID + 2));
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -331,6 +358,7 @@ int main(void)
 		cmocka_unit_test(test_the_limit_of_requests_hits_the_client_that_has_filled_it),
 		cmocka_unit_test(test_a_list_waits_for_one_job_of_another_client),
 		cmocka_unit_test(test_a_get_passes_a_flood_of_gets),
+		cmocka_unit_test(test_untaken_results_stop_only_their_own_client),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,7 +4,12 @@
 #include <sys/param.h>
 
 #include "common/net/flow.h"
+#include "worker/replica/requests/write_cost.h"
 
+#define SURVEY_MS 100
+#define FADE_PART 8 /* of a peak, at each survey */
+#define UNEVEN_TIMES 4
+/* Of a limit; see limit_admits(). */
 #define MODEST_PART 64
 #define EXCESS_PART 8
 
@@ -65,19 +70,56 @@ void flow_account_unref(struct flow_accounts *all, struct flow_account *a)
 	free(oldest);
 }
 
-void flow_accounts_note(struct flow_accounts *all, uint64_t flow, struct instant now)
+/* On the leader, a write of this node is among the requests and in the pipeline at once. */
+static uint64_t load_us_of(const struct flow_account *a)
 {
-	if (flow == FLOW_NONE)
+	return MAX(write_cost_of_sizes(a->requests, a->bytes), a->piped_us) +
+	       write_cost_of_sizes(a->forwarded, a->forwarded_bytes);
+}
+
+static void survey_accounts(struct flow_accounts *all, struct instant now)
+{
+	uint64_t heaviest_us = 0;
+
+	all->survey_at = instant_add(now, span_ms(SURVEY_MS));
+	all->lightest_us = UINT64_MAX;
+	for (struct flow_account *a = all->by_flow; a != NULL; a = a->hh.next) {
+		if (instant_passed(a->active_until, now))
+			continue;
+		a->peak_us = MAX(a->peak_us - a->peak_us / FADE_PART, load_us_of(a));
+		all->lightest_us = MIN(all->lightest_us, a->peak_us);
+		heaviest_us = MAX(heaviest_us, a->peak_us);
+	}
+	all->is_uneven = heaviest_us / UNEVEN_TIMES > all->lightest_us;
+}
+
+void flow_accounts_note(struct flow_accounts *all, struct flow_account *a, struct instant now)
+{
+	bool is_new = instant_passed(a->active_until, now);
+
+	if (a->flow == FLOW_NONE)
 		return;
-	if (flow != all->latest)
+	if (a->flow != all->latest)
 		all->others_until = all->latest_until;
-	all->latest = flow;
-	all->latest_until = instant_add(now, span_ms(FLOW_ACTIVE_MS));
+	all->latest = a->flow;
+	all->latest_until = a->active_until = instant_add(now, span_ms(FLOW_ACTIVE_MS));
+	a->peak_us = MAX(is_new ? 0 : a->peak_us, load_us_of(a));
+	if (instant_passed(all->survey_at, now))
+		survey_accounts(all, now);
+	/* A newcomer may be modest, and a flood must not have its way until the next survey. */
+	if (is_new)
+		all->lightest_us = MIN(all->lightest_us, a->peak_us);
+	all->is_uneven |= is_new || a->peak_us / UNEVEN_TIMES > all->lightest_us;
 }
 
 bool flow_accounts_compete(const struct flow_accounts *all, struct instant now)
 {
 	return now.ns < all->others_until.ns;
+}
+
+bool flow_accounts_are_uneven(const struct flow_accounts *all, struct instant now)
+{
+	return all->is_uneven && flow_accounts_compete(all, now);
 }
 
 bool limit_admits(struct limit_use use, uint64_t more)

@@ -23,9 +23,9 @@ static bool is_draining(const struct pipeline *p)
 	return p->probes % DRAIN_PROBES == DRAIN_PROBES - 1;
 }
 
-bool pipeline_has_room(const struct pipeline *p)
+bool pipeline_has_room(const struct pipeline *p, uint32_t plain_us)
 {
-	return p->used_us < (is_draining(p) ? PIPELINE_LIMIT_MIN_US : p->limit_us);
+	return p->used_us < MAX(is_draining(p) ? PIPELINE_LIMIT_MIN_US : p->limit_us, (uint64_t)2 * plain_us);
 }
 
 /* One share stays free, so that these writes alone never take all room from those that wait. */

@@ -36,8 +36,8 @@ struct passage {
 
 void pipeline_init(struct pipeline *p);
 
-/* The last write that enters may exceed the limit, so that one of any size gets through. */
-bool pipeline_has_room(const struct pipeline *p);
+/* The last write that enters may exceed the limit. Two of any size fit, so that one is sent while the other is synced. */
+bool pipeline_has_room(const struct pipeline *p, uint32_t plain_us);
 /* Would the client have no more than an equal share of the limit with this write? Then it need not wait for room. */
 bool pipeline_is_within_share(const struct pipeline *p, const struct flow_account *a, uint32_t cost_us);
 

@@ -8,6 +8,8 @@
 #define SMALL_PART 4
 /* One smaller result may take this fraction of what is left of that excess. */
 #define RESULT_PART 64
+/* A client that holds less than this fraction of a share is not the one that has filled it. */
+#define MODEST_PART 16
 
 static struct read_account *find_account(const struct read_accounts *all, uint32_t client, uint64_t remote)
 {
@@ -112,6 +114,7 @@ void read_account_judge(const struct replica *r, struct read_account *a)
 	size_t all = a->share, here = a->share / HERE_PART;
 
 	a->unsent = u.all;
+	result_holders_settle(&a->holders, u.all);
 	a->takes_big = u.all < all && u.here < here;
 	/* Results that wait in this process leave it whether or not the clients read. */
 	a->takes_small = u.here < here + here / SMALL_PART;
@@ -140,6 +143,12 @@ void read_accounts_judge(const struct replica *r, struct read_accounts *all)
 		if (a->remote != 0 && !is_account_used(r, a))
 			free_account(all, a);
 	}
+}
+
+bool read_account_spares(const struct read_account *a, uint64_t flow)
+{
+	return a->takes_small && a->unsent < a->share + a->share / 2 && a->holders.bytes >= a->share / 2 &&
+	       result_holders_bytes(&a->holders, flow) < a->share / MODEST_PART;
 }
 
 bool read_account_is_full(const struct read_account *a)

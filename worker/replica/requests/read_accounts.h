@@ -3,13 +3,15 @@
 
 #include "worker/replica/base/context.h"
 #include "worker/replica/requests/pending.h"
+#include "worker/replica/requests/result_holders.h"
 
 /*
  * Each requester, an HTTP worker or another node, has an account of the results that it has not received yet, and queues of
  * the reads that wait for room. In each queue the clients take turns. With n accounts in use, each has an n-th of [limits] result_bytes as its share.
  *
  * Results of any size may fill the share. A further quarter is for smaller ones: the less is left of it, the smaller they must
- * be. Those of READ_SMALL_BYTES always pass, because clients that have stopped reading must not stop the others.
+ * be. Those of READ_SMALL_BYTES always pass, because clients that have stopped reading must not stop the others. If some clients
+ * have filled the share, those that hold little of it may have results of any size, up to half a share more.
  */
 #define READ_SMALL_BYTES ((size_t)16 * 1024)
 
@@ -31,6 +33,7 @@ struct read_account {
 	uint64_t remote; /* the node that asked instead; 0: an HTTP worker */
 	struct fair_queue *queues[QUEUE_COUNT]; /* NULL until they are needed */
 	size_t share;
+	struct result_holders holders; /* of results above READ_SMALL_BYTES */
 	/* The remaining fields are as of the last read_account_judge(). */
 	size_t unsent;
 	size_t small_bytes; /* a result of this size need not wait for room in the share */
@@ -54,6 +57,8 @@ void read_accounts_clear(struct read_accounts *all);
 void read_accounts_judge(const struct replica *r, struct read_accounts *all);
 /* Judges one account by the results that its requester has not received at this moment. */
 void read_account_judge(const struct replica *r, struct read_account *a);
+/* Is there room for a result of any size for this client, although others have filled the share? */
+bool read_account_spares(const struct read_account *a, uint64_t flow);
 /* Have the clients left the whole share untaken? */
 bool read_account_is_full(const struct read_account *a);
 /* Have they left the further quarter untaken too? */

@@ -87,6 +87,20 @@ struct pending *read_queues_first_of(const struct read_account *a, enum read_que
 	return b->begun.ns < l->begun.ns ? b : l;
 }
 
+/* Only holders are not spared, so one more look than there are holders is enough. */
+struct pending *read_queues_first_spared(const struct read_account *a, enum read_queue queue)
+{
+	const struct fair_item *turn = a->queues[queue] != NULL ? fair_queue_first(a->queues[queue]) : NULL;
+
+	for (size_t i = 0; turn != NULL && i <= a->holders.count; i++, turn = fair_queue_skip(turn)) {
+		struct pending *p = turn->owner;
+
+		if (read_account_spares(a, p->flow))
+			return p;
+	}
+	return NULL;
+}
+
 /* The newest read of a client goes first, because a crowd that came earlier may take seconds to try. */
 struct pending *read_queues_trial(
     const struct replica *r, const struct read_account *a, enum read_queue big, enum read_queue large)

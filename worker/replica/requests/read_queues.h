@@ -28,6 +28,8 @@ uint64_t read_queues_debt_us(const struct pending *p);
 /* Returns the read whose turn it is in two queues together; NULL if both are empty. */
 struct pending *read_queues_first_of(
     const struct read_account *a, enum read_queue big, enum read_queue large);
+/* Returns the first read of this queue whose client has room although the share is full (read_account_spares()), or NULL. */
+struct pending *read_queues_first_spared(const struct read_account *a, enum read_queue queue);
 /* Returns the read of `big` that should be tried out of turn now, or NULL. */
 struct pending *read_queues_trial(
     const struct replica *r, const struct read_account *a, enum read_queue big, enum read_queue large);

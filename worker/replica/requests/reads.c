@@ -136,6 +136,8 @@ static void answer_read(struct replica *r, struct pending *p, struct bytes encod
 
 	if (gate_takes_result(r, p, encoded))
 		return;
+	if (encoded.size > READ_SMALL_BYTES)
+		result_holders_add(&read_queues_account(r, p)->holders, p->flow, encoded.size);
 	kv_result_get(&reader, &result);
 	if (p->prompt && p->timed && result.error == ERR_OK)
 		metric_add(r->metrics->lease_renewals_total, 1);
@@ -252,7 +254,9 @@ static struct pending *choose_get_again(const struct replica *r, const struct re
 static struct pending *choose_big(const struct replica *r, const struct read_account *a)
 {
 	(void)r;
-	return a->takes_big ? read_queues_first_of(a, QUEUE_BIG, QUEUE_LARGE) : NULL;
+	/* A spared client's read gets into QUEUE_LARGE by its trial. */
+	return a->takes_big ? read_queues_first_of(a, QUEUE_BIG, QUEUE_LARGE)
+			    : read_queues_first_spared(a, QUEUE_LARGE);
 }
 
 static struct pending *choose_trial(const struct replica *r, const struct read_account *a)

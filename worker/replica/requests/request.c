@@ -124,11 +124,11 @@ struct pending *request_take(
 
 	if ((*e = is_within_limits(r, q, flow) ? admit_request(r, q, &needs) : ERR_BUSY) != ERR_OK)
 		return NULL;
-	if (q->kind == REQUEST_WRITE || q->kind == REQUEST_READ)
-		flow_accounts_note(&r->pendings->accounts, flow, r->now);
 	p = pending_new(r->pendings, client, id, flow, request_deadline(r, q),
 	    q->kind == REQUEST_WRITE ? attempt_command(r, caller, q->token, q->operation)
 				     : blob_new(q->operation));
+	if (q->kind == REQUEST_WRITE || q->kind == REQUEST_READ)
+		flow_accounts_note(&r->pendings->accounts, p->account, r->now);
 	buf_append(&p->credential, q->credential);
 	p->caller = caller;
 	p->stranger = !known;

@@ -4,9 +4,6 @@
 
 #include "worker/kv/txn/allowance.h"
 
-#define WRITE_US 20
-#define STEP_US 5
-#define BYTES_PER_US 256
 /* No write counts for more, or its client would wait for seconds to pay off one stall of the disk. */
 #define COST_MAX_US 100000
 /* The latest write has this share in the surcharge. */
@@ -25,7 +22,8 @@ struct write_cost write_cost_of(struct bytes command)
 	kv_txn_get(&reader, &txn);
 	estimate = allowance_estimate(c.txn);
 	/* A command has an allowance here if an earlier attempt has measured how much it writes. */
-	us = WRITE_US + estimate.steps * STEP_US + MAX(c.txn.size, c.allowance) / BYTES_PER_US;
+	us = WRITE_COST_ENTRY_US + estimate.steps * WRITE_COST_STEP_US +
+	     MAX(c.txn.size, c.allowance) / WRITE_COST_BYTES_PER_US;
 	return (struct write_cost){ .plain_us = (uint32_t)MIN(us, COST_MAX_US),
 		.is_open = estimate.steps > 1 || !estimate.adds || txn.guards.size > 0 };
 }

@@ -15,6 +15,16 @@ struct write_cost {
 	bool is_open; /* it may turn out to be higher */
 };
 
+#define WRITE_COST_ENTRY_US 20
+#define WRITE_COST_STEP_US 5
+#define WRITE_COST_BYTES_PER_US 256
+
+/* The cost of `count` puts that have these bytes together. */
+static inline uint64_t write_cost_of_sizes(uint64_t count, uint64_t bytes)
+{
+	return count * (WRITE_COST_ENTRY_US + WRITE_COST_STEP_US) + bytes / WRITE_COST_BYTES_PER_US;
+}
+
 /* `command` is a well-formed kv_command. */
 struct write_cost write_cost_of(struct bytes command);
 uint32_t write_cost_expected(struct write_cost cost, const struct flow_account *a);

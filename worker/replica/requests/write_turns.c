@@ -150,10 +150,10 @@ static enum err send_forwarded_write(struct replica *r, const struct forwarded_w
 	return ERR_OK;
 }
 
-static bool has_room_for_writes(const struct replica *r)
+static bool has_room_for_write(const struct replica *r, struct write_cost cost)
 {
-	return pipeline_has_room(&r->pendings->pipeline) ||
-	       !flow_accounts_compete(&r->pendings->accounts, r->now);
+	return pipeline_has_room(&r->pendings->pipeline, cost.plain_us) ||
+	       !flow_accounts_are_uneven(&r->pendings->accounts, r->now);
 }
 
 static bool may_go_at_once(const struct replica *r, const struct flow_account *a, struct write_cost cost)
@@ -163,7 +163,7 @@ static bool may_go_at_once(const struct replica *r, const struct flow_account *a
 	/* Small writes must not take the room for which a large one waits. */
 	if (throttle_is_on(r) || t->obstacle != ERR_OK)
 		return false;
-	if (fair_queue_count(t->queue) == 0 && has_room_for_writes(r))
+	if (fair_queue_count(t->queue) == 0 && has_room_for_write(r, cost))
 		return true;
 	return fair_queue_newest(t->queue, a->flow) == NULL &&
 	       pipeline_is_within_share(&r->pendings->pipeline, a, write_cost_expected(cost, a));
@@ -238,18 +238,25 @@ enum err write_turns_take_forwarded(
 		.cost = write_cost_of(m->command) };
 	enum err e = ERR_OK;
 
-	flow_accounts_note(&r->pendings->accounts, flow, r->now);
 	if (!may_go_at_once(r, w.account, w.cost) || send_forwarded_write(r, &w, m->command) != ERR_OK) {
 		if (may_hold_forwarded(r, w.account, m->command.size))
 			hold_forwarded_write(r, &w, m->command);
 		else
 			e = ERR_NOT_LEADER; /* the write waits at its origin, which tries again under a new number */
 	}
+	flow_accounts_note(&r->pendings->accounts, w.account, r->now);
 	flow_account_unref(&r->pendings->accounts, w.account);
 	return e;
 }
 
 /* --- leaving the queue --- */
+
+static struct write_cost cost_of_turn(const struct fair_item *turn)
+{
+	const struct pending *p = turn->owner;
+
+	return p != NULL ? p->cost : ((const struct forwarded_write *)turn)->cost;
+}
 
 /* Errors as for send_own_write(). */
 static enum err release_write(struct replica *r, struct fair_item *turn)
@@ -258,7 +265,7 @@ static enum err release_write(struct replica *r, struct fair_item *turn)
 	struct pending *p = turn->owner;
 	struct forwarded_write *w = (struct forwarded_write *)turn;
 	const struct flow_account *a = p != NULL ? p->account : w->account;
-	const uint64_t flow = a->flow, cost_us = write_cost_expected(p != NULL ? p->cost : w->cost, a);
+	const uint64_t flow = a->flow, cost_us = write_cost_expected(cost_of_turn(turn), a);
 	const struct span waited = instant_between(p != NULL ? p->queued_at : w->arrived, r->now);
 	const struct raft_view v = raft_view(r->raft);
 	enum err e;
@@ -319,7 +326,7 @@ void write_turns_release(struct replica *r)
 	t->obstacle = ERR_OK;
 	/* In a dispute the leader accepts no writes; those that wait go when it is over. */
 	while (fair_queue_count(t->queue) > 0 && t->obstacle == ERR_OK && r->disputed == 0 &&
-	       has_room_for_writes(r) && throttle_admits(r))
+	       has_room_for_write(r, cost_of_turn(fair_queue_first(t->queue))) && throttle_admits(r))
 		t->obstacle = release_write(r, fair_queue_first(t->queue));
 }
 

@@ -8,7 +8,7 @@
  * Decides when a write enters the pipeline (pipeline.h): when the leader proposes it, or a follower forwards it. Writes that cannot go
  * at once wait in one fair queue, where their clients take turns by cost (docs/decisions/0068). They wait
  *
- *   - while several clients are active, and the pipeline is full. A client with less than its share there passes;
+ *   - while the active clients are uneven (flow_accounts.h), and the pipeline is full. A client with less than its share there passes;
  *   - on the leader, while it is throttled (throttle.h), or the first of them finds no room in the log or on the disks (room.h).
  *
  * The writes of one client keep their order. A write is refused only when too little of its time is left. This node's own wait in STAGE_HELD.
