@@ -10,14 +10,14 @@
 static void a_slot_is_reused_and_its_old_id_finds_nobody(void **state)
 {
 	struct flights *t = flights_new(2);
-	struct flight *first = flights_add(t, 0), *second;
+	struct flight *first = flights_add(t, 0, 0), *second;
 	uint64_t old = first->id;
 
 	(void)state;
 	assert_ptr_equal(flights_find(t, old), first);
 	flights_remove(t, first);
 	assert_null(flights_find(t, old));
-	second = flights_add(t, 0);
+	second = flights_add(t, 0, 0);
 	assert_ptr_equal(second, first);
 	assert_int_not_equal(second->id, old);
 	assert_null(flights_find(t, old));
@@ -30,7 +30,7 @@ static void a_slot_is_reused_and_its_old_id_finds_nobody(void **state)
 static void what_is_kept_is_counted(void **state)
 {
 	struct flights *t = flights_new(2);
-	struct flight *a = flights_add(t, 0), *b = flights_add(t, 0);
+	struct flight *a = flights_add(t, 0, 0), *b = flights_add(t, 0, 0);
 
 	(void)state;
 	flight_keep(t, a, bytes_text("token"), bytes_text("operation"));
@@ -48,16 +48,16 @@ static void what_is_kept_is_counted(void **state)
 static void a_full_table_refuses(void **state)
 {
 	struct flights *t = flights_new(3);
-	struct flight *first = flights_add(t, 2);
+	struct flight *first = flights_add(t, 2, 0);
 
 	(void)state;
 	assert_non_null(first);
-	assert_null(flights_add(t, 2));
-	assert_non_null(flights_add(t, 0));
-	assert_non_null(flights_add(t, 0));
-	assert_null(flights_add(t, 0));
+	assert_null(flights_add(t, 2, 0));
+	assert_non_null(flights_add(t, 0, 0));
+	assert_non_null(flights_add(t, 0, 0));
+	assert_null(flights_add(t, 0, 0));
 	flights_remove(t, first);
-	assert_ptr_equal(flights_add(t, 0), first);
+	assert_ptr_equal(flights_add(t, 0, 0), first);
 	flights_free(t);
 }
 
@@ -141,7 +141,7 @@ static void all_in_flight_are_met(void **state)
 
 	(void)state;
 	for (int i = 0; i < 5; i++)
-		flights_add(t, 0);
+		flights_add(t, 0, 0);
 	while ((f = flights_next(t, &at)) != NULL) {
 		if (met++ % 2 == 0)
 			flights_remove(t, f);
@@ -154,9 +154,35 @@ static void all_in_flight_are_met(void **state)
 	flights_free(t);
 }
 
+static void limits_refuse_only_the_client_that_has_filled_them(void **state)
+{
+	struct flights *t = flights_new(128);
+	struct flight *greedy = NULL, *modest;
+
+	(void)state;
+	for (int i = 0; i < 128; i++)
+		greedy = flights_add(t, 0, 1);
+	flight_keep(t, greedy, bytes_text(""), bytes_text("four"));
+	assert_null(flights_add(t, 0, 1));
+	assert_non_null(flights_add(t, 0, 2));
+	assert_non_null(modest = flights_add(t, 0, 2));
+	assert_null(flights_add(t, 0, 2));
+	assert_int_equal(flights_kept_by_client(t, modest), 0);
+	assert_int_equal(flights_kept_by_client(t, greedy), 4);
+	flight_drop_kept(t, greedy);
+	assert_int_equal(flights_kept_by_client(t, greedy), 0);
+	for (uint64_t flow = 3; flow < 100; flow++)
+		flights_add(t, 0, flow);
+	assert_int_equal(flights_count(t), 128 + 16);
+	flights_remove(t, modest);
+	assert_non_null(flights_add(t, 0, 2));
+	flights_free(t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(limits_refuse_only_the_client_that_has_filled_them),
 		cmocka_unit_test(a_slot_is_reused_and_its_old_id_finds_nobody),
 		cmocka_unit_test(what_is_kept_is_counted),
 		cmocka_unit_test(a_full_table_refuses),

@@ -12,6 +12,7 @@
 
 #include <cmocka.h>
 
+#include "common/fair_limit.h"
 #include "tests/common/kv_steps.h"
 #include "worker/replica/base/slow_entries.h"
 #include "worker/replica/requests/pipeline.h"
@@ -187,10 +188,10 @@ static void test_only_a_modest_client_makes_busy_ones_uneven(void **state)
 static void test_modest_clients_exceed_a_limit_by_an_eighth(void **state)
 {
 	(void)state;
-	assert_true(limit_admits((struct limit_use){ 6400, 6399, 6399 }, 1));
-	assert_false(limit_admits((struct limit_use){ 6400, 6400, 100 }, 1));
-	assert_true(limit_admits((struct limit_use){ 6400, 7199, 99 }, 1));
-	assert_false(limit_admits((struct limit_use){ 6400, 7200, 0 }, 1));
+	assert_true(fair_limit_admits((struct fair_limit){ 6400, 6399, 6399 }, 1));
+	assert_false(fair_limit_admits((struct fair_limit){ 6400, 6400, 100 }, 1));
+	assert_true(fair_limit_admits((struct fair_limit){ 6400, 7199, 99 }, 1));
+	assert_false(fair_limit_admits((struct fair_limit){ 6400, 7200, 0 }, 1));
 }
 
 int main(void)

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/fair_limit.h"
+#include "common/net/flow.h"
 #include "common/random.h"
 #include "worker/http_worker/dispatch.h"
 
@@ -82,7 +84,9 @@ static enum err judge_flight(struct flight *f, const struct operation *op, struc
 		snprintf(r->text, sizeof(r->text),
 		    "%zu requests and watches are in flight at this HTTP worker, the limit; repeat it later",
 		    flights_count(h->flights));
-	else if (is_kept(f) && kept + bytes > KEPT_BYTES_MAX)
+	else if (is_kept(f) && !fair_limit_admits((struct fair_limit){ KEPT_BYTES_MAX, kept,
+						      flights_kept_by_client(h->flights, f) },
+				   bytes))
 		snprintf(r->text, sizeof(r->text),
 		    "%zu bytes of requests are waiting for the consensus worker, and this one has %zu, the "
 		    "limit is %zu; repeat it later",
@@ -127,7 +131,8 @@ uint64_t admission_ask(struct call *c, void *tag)
 	struct operation *op = &h->operation;
 	/* Watches and waiters stay for long, so they must leave room for other requests. */
 	bool stays = op->kind == REQUEST_WATCH || op->wait_ms > 0;
-	struct flight *f = flights_add(h->flights, stays ? HTTP_FLIGHTS_SPARE : 0);
+	struct flight *f =
+	    flights_add(h->flights, stays ? HTTP_FLIGHTS_SPARE : 0, flow_of_address(&s->exchange->source.ip));
 
 	prepare_call(s, op);
 	if (f == NULL) {

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "common/fair_limit.h"
 #include "common/wire.h"
 
 /* A slot keeps a buffer up to this size for its next request. Larger buffers are freed. */
@@ -10,20 +11,29 @@
 
 enum kept_total { KEPT_WATCHES, KEPT_LOCKS, KEPT_OTHERS, KEPT_TOTALS };
 
+/* Clients are counted in buckets, which needs no search. Two that share one count as one, and only at a limit. */
+#define BUCKET_BITS 10
+
+struct flight_bucket {
+	size_t count, kept[KEPT_TOTALS];
+};
+
 struct flights {
 	struct flight *slots;
 	uint32_t *vacant; /* a stack, so that the next request gets a slot that is still in the CPU's cache */
 	size_t max, touched, vacant_count, count; /* touched: slots that were ever used */
 	size_t kept[KEPT_TOTALS];
+	struct flight_bucket buckets[1 << BUCKET_BITS];
 };
 
 struct flights *flights_new(size_t max)
 {
 	struct flights *t = xcalloc(1, sizeof(*t));
+	size_t slots = fair_limit_ceiling(max);
 
-	assert(max < UINT32_MAX);
-	t->slots = xcalloc(max, sizeof(*t->slots));
-	t->vacant = xreallocarray(NULL, max, sizeof(*t->vacant));
+	assert(slots < UINT32_MAX);
+	t->slots = xcalloc(slots, sizeof(*t->slots));
+	t->vacant = xreallocarray(NULL, slots, sizeof(*t->vacant));
 	t->max = max;
 	return t;
 }
@@ -47,16 +57,22 @@ static size_t slot_of(uint64_t id)
 	return (uint32_t)id;
 }
 
-struct flight *flights_add(struct flights *t, size_t spare)
+struct flight *flights_add(struct flights *t, size_t spare, uint64_t flow)
 {
+	/* Fibonacci hashing, which parts neighbouring addresses. */
+	const uint16_t bucket = (uint16_t)((flow * UINT64_C(0x9e3779b97f4a7c15)) >> (64 - BUCKET_BITS));
 	struct flight *f;
 	size_t slot;
 
-	if (t->count + spare >= t->max)
+	if (!fair_limit_admits(
+		(struct fair_limit){ t->max - MIN(spare, t->max), t->count, t->buckets[bucket].count }, 1))
 		return NULL;
 	slot = t->vacant_count > 0 ? t->vacant[--t->vacant_count] : t->touched++;
 	f = &t->slots[slot];
-	*f = (struct flight){ .id = ((f->id >> 32) + 1) << 32 | slot, .used = true, .kept = f->kept };
+	*f = (struct flight){
+		.id = ((f->id >> 32) + 1) << 32 | slot, .used = true, .bucket = bucket, .kept = f->kept
+	};
+	t->buckets[bucket].count++;
 	t->count++;
 	return f;
 }
@@ -79,6 +95,7 @@ void flights_remove(struct flights *t, struct flight *f)
 	f->used = false;
 	f->call = NULL;
 	t->vacant[t->vacant_count++] = (uint32_t)slot_of(f->id);
+	t->buckets[f->bucket].count--;
 	t->count--;
 }
 
@@ -109,11 +126,13 @@ void flight_keep(struct flights *t, struct flight *f, struct bytes token, struct
 	buf_append(&f->kept, operation);
 	f->token_bytes = token.size;
 	t->kept[total_of_kind(f->kind)] += f->kept.size;
+	t->buckets[f->bucket].kept[total_of_kind(f->kind)] += f->kept.size;
 }
 
 void flight_drop_kept(struct flights *t, struct flight *f)
 {
 	t->kept[total_of_kind(f->kind)] -= f->kept.size;
+	t->buckets[f->bucket].kept[total_of_kind(f->kind)] -= f->kept.size;
 	buf_clear(&f->kept);
 	f->token_bytes = 0;
 	if (f->kept.cap > KEPT_CAP)
@@ -128,4 +147,9 @@ struct bytes flight_operation(const struct flight *f)
 size_t flights_kept(const struct flights *t, enum request_kind kind)
 {
 	return t->kept[total_of_kind(kind)];
+}
+
+size_t flights_kept_by_client(const struct flights *t, const struct flight *f)
+{
+	return t->buckets[f->bucket].kept[total_of_kind(f->kind)];
 }

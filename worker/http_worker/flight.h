@@ -19,6 +19,7 @@
 struct flight {
 	uint64_t id;
 	bool used;
+	uint16_t bucket; /* in which its client's flights are counted */
 	bool sent; /* to the consensus worker that is running now */
 	bool orphaned; /* an earlier consensus worker has got it, and has ended without an answer */
 	struct served_call *call;
@@ -60,12 +61,12 @@ struct flight {
 
 struct flights;
 
-/* Makes a table for at most `max` flights at a time. */
+/* Makes a table for `max` flights at a time, and the excess of common/fair_limit.h. */
 struct flights *flights_new(size_t max);
 /* Accepts NULL. */
 void flights_free(struct flights *t);
-/* Uses a free slot. Returns NULL unless more than `spare` are free. */
-struct flight *flights_add(struct flights *t, size_t spare);
+/* Uses a free slot for a client (common/net/flow.h). Returns NULL if the fair limit of `max` less `spare` refuses it. */
+struct flight *flights_add(struct flights *t, size_t spare, uint64_t flow);
 /* Returns NULL if that request is not in flight any more. */
 struct flight *flights_find(const struct flights *t, uint64_t id);
 void flights_remove(struct flights *t, struct flight *f);
@@ -82,5 +83,7 @@ struct bytes flight_operation(const struct flight *f);
 void flight_drop_kept(struct flights *t, struct flight *f);
 /* The total size of these copies, in bytes. Watches and requests for locks keep theirs for long, so each has its own total. */
 size_t flights_kept(const struct flights *t, enum request_kind kind);
+/* The part of that total for the kind of this flight that its client has. */
+size_t flights_kept_by_client(const struct flights *t, const struct flight *f);
 
 #endif

@@ -9,9 +9,6 @@
 #define SURVEY_MS 100
 #define FADE_PART 8 /* of a peak, at each survey */
 #define UNEVEN_TIMES 4
-/* Of a limit; see limit_admits(). */
-#define MODEST_PART 64
-#define EXCESS_PART 8
 
 void flow_accounts_init(struct flow_accounts *all)
 {
@@ -120,12 +117,4 @@ bool flow_accounts_compete(const struct flow_accounts *all, struct instant now)
 bool flow_accounts_are_uneven(const struct flow_accounts *all, struct instant now)
 {
 	return all->is_uneven && flow_accounts_compete(all, now);
-}
-
-bool limit_admits(struct limit_use use, uint64_t more)
-{
-	if (use.by_all + more <= use.limit)
-		return true;
-	return use.by_flow < howmany(use.limit, MODEST_PART) &&
-	       use.by_all + more <= use.limit + howmany(use.limit, EXCESS_PART);
 }

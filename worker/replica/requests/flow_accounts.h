@@ -54,13 +54,4 @@ bool flow_accounts_compete(const struct flow_accounts *all, struct instant now);
 /* Does one of them also bring several times as much work at once as another? If not, the order of arrival is fair enough. */
 bool flow_accounts_are_uneven(const struct flow_accounts *all, struct instant now);
 
-/* How much of a limit is in use. */
-struct limit_use {
-	uint64_t limit, by_all, by_flow;
-};
-
-/* May a client add `more`? Clients that have filled a limit must not shut out the others. So a client with less than a 64th of the
- * limit may exceed it, until all together have an eighth more. */
-bool limit_admits(struct limit_use use, uint64_t more);
-
 #endif

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/fair_limit.h"
 #include "common/ipc/member.h"
 #include "common/net/flow.h"
 #include "worker/kv/access/principals.h"
@@ -80,8 +81,8 @@ static enum err check_operation(const struct replica *r, const struct request *q
 static bool is_within_limits(struct replica *r, const struct request *q, uint64_t flow)
 {
 	struct pendings *all = r->pendings;
-	struct limit_use requests = { r->o.requests_max, all->count, 0 },
-			 bytes = { r->o.request_bytes_max, all->bytes, 0 };
+	struct fair_limit requests = { r->o.requests_max, all->count, 0 },
+			  bytes = { r->o.request_bytes_max, all->bytes, 0 };
 	struct flow_account *a;
 
 	if (all->count < requests.limit && all->bytes + q->operation.size <= bytes.limit)
@@ -94,7 +95,7 @@ static bool is_within_limits(struct replica *r, const struct request *q, uint64_
 		requests.limit += howmany(requests.limit, PROMPT_EXCESS_PART);
 		bytes.limit += howmany(bytes.limit, PROMPT_EXCESS_PART);
 	}
-	return limit_admits(requests, 1) && limit_admits(bytes, q->operation.size);
+	return fair_limit_admits(requests, 1) && fair_limit_admits(bytes, q->operation.size);
 }
 
 static enum err admit_request(const struct replica *r, const struct request *q, unsigned *needs)

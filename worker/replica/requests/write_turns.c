@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/fair_limit.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/forward.h"
 #include "worker/replica/requests/proposal.h"
@@ -187,9 +188,10 @@ static bool may_hold_forwarded(const struct replica *r, const struct flow_accoun
 {
 	const struct write_turns *t = r->write_turns;
 
-	return limit_admits((struct limit_use){ r->o.requests_max, t->forwarded_count, a->forwarded }, 1) &&
-	       limit_admits(
-		   (struct limit_use){ r->o.request_bytes_max, t->forwarded_bytes, a->forwarded_bytes },
+	return fair_limit_admits(
+		   (struct fair_limit){ r->o.requests_max, t->forwarded_count, a->forwarded }, 1) &&
+	       fair_limit_admits(
+		   (struct fair_limit){ r->o.request_bytes_max, t->forwarded_bytes, a->forwarded_bytes },
 		   bytes);
 }
 
