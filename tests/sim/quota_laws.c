@@ -9,7 +9,10 @@
 
 uint64_t quota_option_of(const struct universe *u, const struct node *n)
 {
-	return u->plan.seed % 3 != 1 ? 0 : OUT_OF_REACH * (uint64_t)((n->number + 1) % 3);
+	/* A rotten state has lost a key, so it would count another use. */
+	return u->plan.seed % 3 != 1 || u->drawn.faults[FAULT_ROT]
+		   ? 0
+		   : OUT_OF_REACH * (uint64_t)((n->number + 1) % 3);
 }
 
 struct kv_step quota_draw_step(struct random *dice, struct bytes prefix, struct buf *value)
