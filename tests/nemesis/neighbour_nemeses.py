@@ -13,13 +13,15 @@ import socket
 import time
 import uuid
 
-import h2.connection
+import hpack
 import requests
+from hyperframe.frame import HeadersFrame, SettingsFrame
 
 from disk_nemeses import burst, insist
 from nemeses import nemesis
 from nodes import wait_until
 from transfers import ANSWER_SECONDS, PAUSE, TIMEOUT
+from watch_crowd import metric
 from world import run
 
 ADDRESS = "10.77.0.253"
@@ -140,15 +142,21 @@ def neighbour_reads_slowly(world, dice, seconds):
 
 def open_streams(address, fields):
     """Returns a connection of HTTP/2 with streams that never send or read a byte more."""
-    client = h2.connection.H2Connection()
-    client.initiate_connection()
-    for _ in range(STREAMS):
-        headers = [(":scheme", "http"), (":authority", address), *fields.items()]
-        client.send_headers(client.get_next_available_stream_id(), headers, end_stream=fields[":method"] == "GET")
+    # The time that python3-h2 takes grows with the square of the streams.
+    head = hpack.Encoder().encode([(name, value, True) for name, value in {":scheme": "http", ":authority": address, **fields}.items()])
+    flags = ["END_HEADERS", "END_STREAM"] if fields[":method"] == "GET" else ["END_HEADERS"]
+    parts = [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", SettingsFrame().serialize(), SettingsFrame(flags=["ACK"]).serialize()]
+    parts += [HeadersFrame(2 * i + 1, head, flags=flags).serialize() for i in range(STREAMS)]
     connection = socket.create_connection(address.split(":"), TIMEOUT, (ADDRESS, 0))
     with contextlib.suppress(OSError):
-        connection.sendall(client.data_to_send())
+        connection.sendall(b"".join(parts))
     return connection
+
+
+def count_streams(node):
+    with contextlib.suppress(requests.RequestException, AssertionError):
+        return metric(node, "http2_streams")
+    return 0
 
 
 @nemesis("client", goes_on=True)
@@ -156,15 +164,14 @@ def neighbour_opens_streams(world, _dice, seconds):
     """Without a token: watches and renewals of gRPC that stay silent, and blocking queries."""
     calls = [{":method": "POST", ":path": f"/etcdserverpb.{name}", "content-type": "application/grpc"} for name in ("Watch/Watch", "Lease/LeaseKeepAlive")]
     query = {":method": "GET", ":path": f"/v1/kv/{PREFIX}?recurse&index={2**60}&wait=10m"}
-    opened = 0
     with neighbour(world), contextlib.ExitStack() as stack:
         for node in world.all:
             for address, fields in [(node.http, call) for call in calls] + [(node.consul, query)]:
                 with contextlib.suppress(OSError):
                     stack.enter_context(open_streams(address, fields))
-                    opened += 1
         time.sleep(seconds)
-    return None if opened else "no node took a connection"
+        most = max(map(count_streams, world.all))
+    return None if most >= STREAMS // 2 else f"no node had more than {most} streams"
 
 
 @nemesis("client", goes_on=True)
