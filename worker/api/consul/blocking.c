@@ -18,6 +18,13 @@ void blocking_init(struct call *c, struct blocking_query *b, const struct kv_ste
 	pager_init(&b->pager, step, c->env->operation->level);
 }
 
+/* A client of Consul names no deadline, so its list may wait for memory beyond [limits] request. */
+void blocking_ask(struct call *c, struct blocking_query *b)
+{
+	c->env->operation->patient = true;
+	long_poll_ask(c, &b->poll);
+}
+
 bool blocking_is_over(const struct call *c, const struct blocking_query *b)
 {
 	return c->note.wait_index == 0 || c->env->node.stopping || instant_passed(b->until, c->env->now(c));

@@ -14,6 +14,8 @@ struct blocking_query {
 
 /* Begins the query of a call, at the level of env->operation. Starts no flight. */
 void blocking_init(struct call *c, struct blocking_query *b, const struct kv_step *step);
+/* Starts the flight for env->operation, which is a read of the query. */
+void blocking_ask(struct call *c, struct blocking_query *b);
 /* The wait is also over when this HTTP worker stops. */
 bool blocking_is_over(const struct call *c, const struct blocking_query *b);
 /* The query begins to wait, or goes on with that. `bytes` is the size of the struct that has it. */

@@ -119,6 +119,7 @@ static void ask_for_page(struct call *c, struct key_stream *s)
 
 	operation_clear(c->env->operation);
 	pager_ask(&s->pager, s->pager.revision == 0 ? &last_change : NULL, c->env->operation);
+	c->env->operation->patient = true;
 	s->asked = true;
 	c->env->ask(c, NULL);
 }

@@ -99,7 +99,7 @@ static void ask_next_page(struct call *c)
 		key_list_ask(&r->list, &r->query.pager, c->env->operation);
 	else
 		pager_ask(&r->query.pager, NULL, c->env->operation);
-	long_poll_ask(c, &r->query.poll);
+	blocking_ask(c, &r->query);
 }
 
 static void drop_list(struct call *c)

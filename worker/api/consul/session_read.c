@@ -73,7 +73,7 @@ static void ask_for_sessions(struct call *c)
 		r->query.pager.step.limit = is_probe_of_sessions(c, &r->query) ? 1 : 0;
 	operation_clear(c->env->operation);
 	pager_ask(&r->query.pager, NULL, c->env->operation);
-	long_poll_ask(c, &r->query.poll);
+	blocking_ask(c, &r->query);
 }
 
 /* The operation of the parse function has one step. */

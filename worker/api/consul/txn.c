@@ -114,6 +114,7 @@ enum err consul_parse_txn(const struct request *q, struct bytes rest, struct ope
 	    (e = parse_txn_body(&p, q->body)) == ERR_OK) {
 		op->kind = p.writes ? REQUEST_WRITE : REQUEST_READ;
 		op->note.write = p.writes;
+		op->patient = !p.writes;
 		op->note.list = blob_new(buf_bytes(&p.list));
 		e = check_parsed_txn(&p, op, &query);
 	}

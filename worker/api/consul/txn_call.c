@@ -40,6 +40,7 @@ static bool ask_with_cut_trees(struct call *c, struct txn_call *t)
 	operation_clear(op);
 	op->kind = REQUEST_READ;
 	op->level = t->level;
+	op->patient = true;
 	operation_begin_steps(op);
 	for (struct txn_outcome o; consul_next_outcome(&all, &o);) {
 		o.op.limit = 1;
