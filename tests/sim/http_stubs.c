@@ -72,7 +72,8 @@ IGNORED(server_pause, struct server *s, bool paused)
 		assert(false);                                                                               \
 	}
 UNREACHED(costs_of_request, struct ipc *to, const struct flight *f, struct bytes operation)
-UNREACHED(costs_of_answer, struct ipc *to, const struct flight *f, size_t result_bytes)
+UNREACHED(costs_of_answer, struct ipc *to, const struct flight *f, const struct ipc_answer *a)
+UNREACHED(costs_measure, struct ipc *to, const struct flight *f)
 UNREACHED(digest_compute, struct bytes text, uint8_t digest[DIGEST_BYTES])
 UNREACHED(ipc_send_measure, struct ipc *i, const struct ipc_measure *m)
 UNREACHED(ipc_send_paused, struct ipc *i, const struct ipc_paused *m)
