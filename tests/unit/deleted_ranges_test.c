@@ -239,7 +239,7 @@ static void results_costs_reads_and_events_are_equal(void **state)
 	/* The use of a quota is part of the state hash. */
 	kv_step_put(
 	    &steps, &(struct kv_step){
-			.kind = STEP_TEND_QUOTAS, .flags = KV_EXTENDED, .number = 1 << 30, .limit = 100 });
+			.kind = STEP_COUNT_QUOTAS, .flags = KV_EXTENDED, .number = 1 << 30, .limit = 100 });
 	write_both();
 	assert_int_equal(kv_meta(plain.kv)->quotas.count, 1);
 	for (int i = 0; i < 1500; i++) {
