@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/common/fake_call.h"
+#include "worker/api/etcd/rpc/grpc_stream.h"
 #include "worker/api/etcd/rpc/json_mapping.h"
 #include "worker/api/etcd/rpc/transport.h"
 
@@ -130,6 +131,7 @@ static struct fake_call *begin_renewals(const char *const *metadata, const char 
 	struct fake_call *f = fake_call_new("/v3/lease/keepalive");
 
 	fake_call_begin(f, metadata, bytes_text(body));
+	((struct grpc_stream *)f->call.data)->judged = true;
 	return f;
 }
 
@@ -175,6 +177,7 @@ static void a_whole_renewal_outlasts_a_stop(void **state)
 	(void)state;
 	f->env.node.stopping = true;
 	fake_call_begin(f, NULL, bytes_text("{}"));
+	((struct grpc_stream *)f->call.data)->judged = true;
 	fake_call_ops(f)->input(&f->call, bytes_text("{}"), true);
 	expect_end(f, 200, "{\"result\":");
 	f = begin_renewals(NULL, "");

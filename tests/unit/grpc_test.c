@@ -8,6 +8,7 @@
 #include <zlib.h>
 
 #include "tests/common/fake_call.h"
+#include "worker/api/etcd/rpc/grpc_stream.h"
 #include "worker/api/etcd/rpc/grpc.h"
 
 /* gRPC's framing, metadata and status, and the methods that keep a client alive and known. */
@@ -166,11 +167,20 @@ static void give_renewal(struct fake_call *f, size_t flight, enum err e)
 	buf_free(&result);
 }
 
+/* A stream whose caller is known. */
+static struct fake_call *begin_judged_renewals(void)
+{
+	struct fake_call *f = begin(KEEP_ALIVE, NULL, BYTES(""));
+
+	((struct grpc_stream *)f->call.data)->judged = true;
+	return f;
+}
+
 static void renewals_are_answered_in_order(void **state)
 {
 	static const int64_t wanted[][2] = { { 7, 3 }, { 0, 0 }, { 8, 0 } };
 	const struct bytes requests = BYTES("\0\0\0\0\2\x08\7\0\0\0\0\0\0\0\0\0\2\x08\x08");
-	struct fake_call *f = begin(KEEP_ALIVE, NULL, BYTES(""));
+	struct fake_call *f = begin_judged_renewals();
 	struct proto_memory memory = { 0 };
 	struct bytes out, message;
 
@@ -195,7 +205,7 @@ static void renewals_are_answered_in_order(void **state)
 
 static void a_stream_has_limits_and_a_proper_end(void **state)
 {
-	struct fake_call *f = begin(KEEP_ALIVE, NULL, BYTES(""));
+	struct fake_call *f = begin_judged_renewals();
 
 	(void)state;
 	for (int i = 0; i < 300; i++)

@@ -28,6 +28,11 @@ enum call_state {
 	CALL_BROKEN, /* the body is incomplete, and the client must notice that */
 };
 
+/* For the client of a call that is displaced. */
+#define CALL_DISPLACED_TEXT                                                                                  \
+	"this node is at a limit of streams and waiting queries ([http] connections_max, [limits] "          \
+	"request_bytes), and this client has most of them; repeat it later"
+
 /* What the HTTP worker knows about its node. */
 struct call_node {
 	uint64_t cluster, member, term; /* as in struct ipc_cluster */
@@ -57,6 +62,10 @@ struct call_env {
 	size_t shared_held; /* bytes that belong to no single call; the routes count and limit them */
 	struct shared_reads *shared_reads; /* of Consul's blocking queries; NULL: none */
 	size_t input; /* the bytes of streamed requests that the routes have not used yet; they count them */
+	size_t judging; /* the streams whose caller is being judged; they count themselves */
+	size_t health_watches; /* the streams of Health/Watch; they count themselves */
+	struct instant costly_at; /* when a stream may handle the next costly message */
+	bool backlogged; /* unread output of endless calls exceeds [http] watch_memory */
 	uint32_t progress_ms; /* [http] watch_progress */
 
 	/* Starts a flight for env->operation, and returns its id. Every flight gets an answer, also one that is refused. It is over
@@ -82,6 +91,8 @@ struct call {
 	struct note note; /* of the route's parse function, if it has one */
 	bool head_only; /* the method is HEAD */
 	bool secure; /* the client has come by TLS */
+	bool
+	    displaced; /* stop() is called because a limit needs its room, and not because the worker stops */
 	bool begun; /* the client has got the head of the response */
 	size_t unsent; /* of an endless call: bytes that were written, and that the client has not taken */
 	size_t reserved; /* by call_reserve(): the call has this room, or its next read waits for it */
@@ -95,6 +106,7 @@ struct call {
 	bool input_waits; /* it wants no input() for now */
 	bool has_more; /* it wants flows() in a later turn, when the client has taken `out`; cleared then */
 	size_t held; /* bytes that it collects elsewhere */
+	size_t stays; /* bytes that an endless call keeps of its request; it may be displaced for them */
 	int status; /* for the metrics, in place of the response's; 0: none */
 	enum err refusal; /* for the audit log, if it refuses after a flight with `may_refuse` */
 	void *data;
@@ -102,7 +114,8 @@ struct call {
 
 /* A route may leave out those that it has no use for. The last four are called in any state, the others in CALL_OPEN. */
 struct call_ops {
-	/* If the route has a parse function, its result is in env->operation. */
+	/* If the route has a parse function, its result is in env->operation. Otherwise it runs on a lane if the body is costly
+	 * (body_cost.h). Of the environment it then has only `node`, `operation`, `held_max`, room(), now(), and one ask() that returns no id. */
 	void (*begin)(struct call *c, const struct request *q);
 	/* ROUTE_STREAM: the next bytes of the request's body. */
 	void (*input)(struct call *c, struct bytes more, bool last);
@@ -111,7 +124,7 @@ struct call_ops {
 	void (*flows)(struct call *c);
 	/* Called about ten times a second. */
 	void (*tick)(struct call *c);
-	/* The worker begins to stop. A call that could last for ever must end soon. */
+	/* The worker begins to stop, or the call is `displaced`. A call that could last for ever must end soon. */
 	void (*stop)(struct call *c);
 	/* Renders the head of the response, just before the first bytes of `out` are written or the call is finished. */
 	void (*head)(struct call *c, struct response *out);

@@ -57,6 +57,7 @@ enum route_flag {
 	    64, /* it reads about the node or all its state, so a condition on one key means nothing */
 	ROUTE_STREAM =
 	    128, /* the call gets the body by input(): as it comes on HTTP/2, and whole on HTTP/1.1 */
+	ROUTE_PLAIN = 256, /* the body is copied or ignored, and never parsed */
 };
 
 struct route {
@@ -67,7 +68,7 @@ struct route {
 	unsigned headers; /* those that it honours: enum header_bit */
 	uint64_t parameters; /* likewise: enum parameter_bit */
 	/* Turns the request into an operation. `rest` is the text that matched '*', still encoded. `op` may borrow
-	 * from `q`. */
+	 * from `q`. With a costly body it runs on a lane, so it must not write to static memory. */
 	enum err (*parse)(const struct request *q, struct bytes rest, struct operation *op);
 	/* Renders an answer without error. The response may borrow from it. */
 	void (*render)(const struct answer *a, struct response *out);
@@ -95,6 +96,8 @@ struct dialect {
 	    label; /* stands before its patterns in metrics and logs, where another dialect has the same; or NULL */
 	bool lacks_head; /* HEAD does not use its routes of GET */
 	bool has_token_aliases; /* authorization_admit_aliases() applies to its requests */
+	/* As body_is_costly(), for bodies that are no text; or NULL. The body is not empty. */
+	bool (*is_costly)(const struct route *route, struct bytes body);
 	/* Sees a request that has a route before anything else does, and may refuse it; or NULL. */
 	enum err (*screen)(const struct request *q, struct operation *op);
 };

@@ -22,9 +22,9 @@ void note_fini(struct note *n)
 	*n = (struct note){ 0 };
 }
 
-void operation_clear(struct operation *op)
+struct operation operation_like(const struct operation *op)
 {
-	struct operation kept = { .limits = op->limits,
+	return (struct operation){ .limits = op->limits,
 		.on_follower = op->on_follower,
 		.spoken = op->spoken,
 		.ui_off = op->ui_off,
@@ -34,14 +34,19 @@ void operation_clear(struct operation *op)
 		.write_bytes = op->write_bytes,
 		.credential = op->credential,
 		.random = op->random,
-		.new_digest = op->new_digest,
-		.txn = op->txn,
-		.key = op->key,
-		.to = op->to,
-		.after = op->after,
-		.separator = op->separator,
-		.why = op->why };
+		.new_digest = op->new_digest };
+}
 
+void operation_clear(struct operation *op)
+{
+	struct operation kept = operation_like(op);
+
+	kept.txn = op->txn;
+	kept.key = op->key;
+	kept.to = op->to;
+	kept.after = op->after;
+	kept.separator = op->separator;
+	kept.why = op->why;
 	note_fini(&op->note);
 	*op = kept;
 	buf_clear(&op->txn);

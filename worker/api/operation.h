@@ -115,6 +115,8 @@ struct operation {
 	enum err refusal; /* for `refusal` in struct call */
 };
 
+/* Returns an empty operation with the same fields up to `new_digest`. */
+struct operation operation_like(const struct operation *op);
 void operation_clear(struct operation *op);
 void operation_free(struct operation *op);
 

@@ -179,7 +179,7 @@ void core_share(struct server_core *s, struct shared_body **shared, struct bytes
 	s->unsent = s->unsent - before + s->shared.bytes;
 }
 
-/* A handler may parse a large body for 100 ms. Bodies that began together also end together, so without a rest between them
+/* A handler may take milliseconds to copy a large body. Bodies that began together also end together, so without a rest between them
  * any other client would wait for all of them. */
 void core_give_large(struct server_core *s, struct exchange *x, const struct request *q)
 {

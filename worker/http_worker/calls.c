@@ -74,7 +74,7 @@ static void free_call(struct served_call *s)
 	if (all->next == s)
 		all->next = TAILQ_NEXT(s, in_all);
 	TAILQ_REMOVE(&all->all, s, in_all);
-	all->streamed -= s->streamed;
+	places_release(&all->places, s);
 	set_unwritten(s, false);
 	set_woken(s, false);
 	count_held(s, 0);
@@ -262,6 +262,8 @@ static void settle_call(struct served_call *s, const struct ipc_answer *a)
 		return;
 	}
 	count_held(s, c->held + c->out.size);
+	if (s->streamed || c->stays > 0 || s->place != NULL)
+		places_update(&s->http->calls.places, s, a);
 	if (s->endless != c->endless)
 		s->exchange->endless = c->endless;
 	s->endless = c->endless;
@@ -304,7 +306,8 @@ static struct call *enter_call(struct served_call *s)
 
 /* --- events --- */
 
-void calls_begin(
+/* Takes the note of h->operation. */
+static struct served_call *open_call(
     struct http *h, struct exchange *x, const struct match *m, const struct request *q, uint64_t cluster)
 {
 	struct served_call *s = xmalloc(sizeof(*s));
@@ -329,10 +332,29 @@ void calls_begin(
 	if (TAILQ_EMPTY(&h->calls.all))
 		loop_timer_set(h->sweep, instant_add(s->begun, span_ms(HTTP_SWEEP_MS)));
 	TAILQ_INSERT_TAIL(&h->calls.all, s, in_all);
-	h->calls.streamed += s->streamed;
+	return s;
+}
+
+void calls_begin(
+    struct http *h, struct exchange *x, const struct match *m, const struct request *q, uint64_t cluster)
+{
+	struct served_call *s = open_call(h, x, m, q, cluster);
+
 	s->ops->begin(&s->call, q);
 	if (s->streamed && !x->streamed && s->call.state == CALL_OPEN)
 		s->ops->input(&s->call, q->body, true);
+	settle_call(s, NULL);
+}
+
+void calls_adopt(struct http *h, struct exchange *x, const struct request *q, const struct begun_call *begun)
+{
+	struct served_call *s = open_call(h, x, &begun->call.match, q, 0);
+
+	note_fini(&s->call.note);
+	s->call = begun->call;
+	s->call.env = &h->env;
+	if (begun->asks)
+		h->env.ask(&s->call, begun->tag);
 	settle_call(s, NULL);
 }
 
@@ -440,6 +462,17 @@ static void stop_call(struct served_call *s)
 void calls_stop(struct http *h)
 {
 	visit_open_calls(h, stop_call);
+}
+
+size_t calls_displace(struct http *h)
+{
+	struct served_call *s;
+	size_t count = 0;
+
+	for (; (s = places_next_displaced(&h->calls.places, http_now(h))) != NULL; count++)
+		if (s->call.state == CALL_OPEN)
+			stop_call(s);
+	return count;
 }
 
 /* --- the environment --- */

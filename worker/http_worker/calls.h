@@ -5,6 +5,7 @@
 #include "worker/http/server.h"
 #include "worker/http/trace.h"
 #include "worker/http_worker/flight.h"
+#include "worker/http_worker/places.h"
 
 /*
  * Runs the functions of calls (worker/api/call.h), and writes what they leave to the client. The body of an endless call is
@@ -30,6 +31,7 @@ struct served_call {
 	bool signs_in; /* its response may have a token, so no copy of it may stay */
 	LIST_HEAD(, flight) flights, listed; /* all, and the streams that may need credit */
 	struct call_budget budget;
+	struct place *place; /* NULL unless it is a stream or a waiting query */
 	struct buf refusals; /* struct refusal (admission.h) */
 	size_t written; /* of call.out, while a large body leaves in pieces */
 	bool endless, input_held; /* as last passed on to the exchange */
@@ -42,8 +44,7 @@ struct served_call {
 struct calls {
 	TAILQ_HEAD(, served_call) all, unwritten, woken;
 	size_t held;
-	/* The number of calls with ROUTE_STREAM; they may have no flight, so nothing else limits them. */
-	size_t streamed;
+	struct places places;
 	size_t detached; /* the number of detached calls; the worker does not end before them */
 	struct served_call *next; /* the next call of a visit; freeing that call moves this on */
 };
@@ -52,6 +53,15 @@ void calls_init(struct http *h);
 /* Begins a call. Takes the note of h->operation. */
 void calls_begin(
     struct http *h, struct exchange *x, const struct match *m, const struct request *q, uint64_t cluster);
+/* A call whose begin() has run with another environment. */
+struct begun_call {
+	struct call call;
+	bool asks; /* it has asked for a flight, with this tag */
+	void *tag;
+};
+
+/* Like calls_begin(). Takes over the call's memory. The operation of its flight is in h->operation. */
+void calls_adopt(struct http *h, struct exchange *x, const struct request *q, const struct begun_call *begun);
 /* Passes an answer to the flight's call. Removes the flight if it is over. */
 void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a);
 
@@ -64,6 +74,8 @@ void calls_drop(uint64_t tag);
 void calls_flush(struct http *h);
 void calls_tick(struct http *h);
 void calls_stop(struct http *h);
+/* Ends calls while their places exceed a limit. Returns their number. */
+size_t calls_displace(struct http *h);
 
 /* Facts for an answer to a client of this service. */
 struct about calls_about(const struct http *h, const struct service *service);

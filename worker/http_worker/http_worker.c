@@ -21,6 +21,9 @@
 /* Each connection can have a flight. This many more are for those that have several. */
 #define FLIGHTS_SHARED 200000
 
+/* The limit for messages that wait on all streams together. A client needs no credentials to send them. */
+#define STREAM_INPUT_BYTES_MAX ((size_t)64 * 1024 * 1024)
+
 /* The heap serves buffers up to the first size, and keeps free memory up to the second. With glibc's own limits, each page of a
  * list gets new memory from the kernel, which takes half of this worker's time. */
 #define HEAP_BUFFER_BYTES (4 << 20)
@@ -39,7 +42,7 @@ static void tell_holds(struct http *h)
 {
 	uint64_t backlog = server_backlog(h->server), most = h->worker->conf->http_watch_memory;
 	struct ipc_holds m = { h->received, server_unsent(h->server), backlog > most,
-		backlog > most + most / 4 };
+		backlog > server_backlog_overdraft(most) };
 
 	if (!differs_much(m.received, h->holds.received) && !differs_much(m.unsent, h->holds.unsent) &&
 	    m.watches_full == h->holds.watches_full && m.watches_overdrawn == h->holds.watches_overdrawn)
@@ -59,6 +62,7 @@ static void count_turn(struct http *h)
 	metric_add(m->http_received_bytes_total, t.received - h->traffic.received);
 	metric_add(m->http_sent_bytes_total, t.sent - h->traffic.sent);
 	metric_add(m->limited_by_connections_total, t.limited - h->traffic.limited);
+	metric_add(m->http_displaced_total, t.displaced - h->traffic.displaced);
 	metric_add(m->http2_floods_total, t.http2.floods - h->traffic.http2.floods);
 	metric_set(m->http2_connections, t.http2.connections);
 	metric_set(m->http2_streams, t.http2.streams);
@@ -86,9 +90,11 @@ static void end_http_turn(void *arg)
 {
 	struct http *h = arg;
 
+	metric_add(h->worker->metrics->http_displaced_total, calls_displace(h));
 	calls_flush(h);
 	server_flush(h->server);
 	server_shed(h->server, (size_t)h->worker->conf->http_watch_memory);
+	h->env.backlogged = server_backlog(h->server) > h->worker->conf->http_watch_memory;
 	count_turn(h);
 	if (h->deserted)
 		on_empty(h);
@@ -106,11 +112,15 @@ static const struct server_handlers server_handlers = {
 	.empty = on_empty,
 };
 
+static size_t wanted_connections(const struct conf *conf)
+{
+	return conf->http_connections_max != 0 ? (size_t)conf->http_connections_max : CONNECTIONS_DEFAULT;
+}
+
 /* A worker that ran out of descriptors could neither refuse a client nor dial a new consensus worker. */
 static size_t fit_connections(const struct conf *conf)
 {
-	size_t wanted =
-	    conf->http_connections_max != 0 ? (size_t)conf->http_connections_max : CONNECTIONS_DEFAULT;
+	size_t wanted = wanted_connections(conf);
 	size_t files = (size_t)sysconf(_SC_OPEN_MAX);
 	size_t fit = files > DESCRIPTORS_SPARE ? files - DESCRIPTORS_SPARE : 1;
 	char text[256];
@@ -159,6 +169,9 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->guesses.failures_max = conf->limits_address_failures;
 	h->guesses.ban = conf->limits_address_ban;
 	h->env.progress_ms = (uint32_t)span_to_ms(conf->http_watch_progress);
+	h->calls.places.limits[PLACE_STREAMS] = wanted_connections(conf) + SERVER_STREAMS_MAX;
+	h->calls.places.limits[PLACE_INPUT] = STREAM_INPUT_BYTES_MAX;
+	h->calls.places.limits[PLACE_QUERIES] = (size_t)conf->limits_request_bytes / 2;
 	h->exposure = conf_exposure(conf);
 }
 
@@ -206,6 +219,7 @@ static void start_http(struct worker *w)
 	h->audit = audit_new(w);
 	h->operation.random = random_secret();
 	answers_start(h);
+	requests_start(h);
 	if ((e = ipc_dial(&h->ipc, w->loop, path, w->generation, &answers_ipc_handlers, h)) != ERR_OK)
 		fatalx(EX_CONFIG, "cannot dial the consensus worker at %s: %s", path, err_text(e));
 	free(path);

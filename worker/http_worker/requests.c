@@ -4,7 +4,7 @@
 #include "worker/http_worker/credential.h"
 #include "worker/http_worker/dispatch.h"
 #include "worker/http_worker/named_cluster.h"
-#include "worker/tls/access_token.h"
+#include "worker/http_worker/parser.h"
 
 static bool looks_like_grpc(const struct exchange *x, const struct request *q)
 {
@@ -46,15 +46,6 @@ static struct match find_route(const struct http *h, const struct exchange *x, c
 static bool is_local(const struct http *h, const struct match *m)
 {
 	return match_has(m, ROUTE_LOCAL) && (!match_has(m, ROUTE_PROBE) || dispatch_is_open_probe(h, m));
-}
-
-static enum err parse_operation(const struct match *m, const struct request *q, struct operation *op)
-{
-	char *token = match_has(m, ROUTE_TOKEN) ? access_token_new(op->new_digest.bytes) : NULL;
-	enum err e = dialect_parse(m, q, op);
-
-	op->note.new_token = token;
-	return e;
 }
 
 size_t request_body_max(void *arg, const struct exchange *x, const struct request *q, const char **option)
@@ -103,6 +94,14 @@ static bool greet_page(struct http *h, struct exchange *x, const struct match *m
 	return true;
 }
 
+/* The call reads the request itself. */
+static void begin_unparsed_call(
+    struct http *h, struct exchange *x, const struct match *m, const struct request *q)
+{
+	if (!parser_takes(h->parser, x, m, q))
+		calls_begin(h, x, m, q, 0);
+}
+
 /* The gateway takes any content type, so any page could send to it. */
 static void begin_gateway_call(
     struct http *h, struct exchange *x, const struct match *m, const struct request *q)
@@ -115,20 +114,55 @@ static void begin_gateway_call(
 	if ((e = browsers_check(h->worker->conf, x, q, op)) != ERR_OK)
 		turn_away(h, x, q, e, buf_bytes(&op->why));
 	else if (!greet_page(h, x, m, q))
-		calls_begin(h, x, m, q, 0);
+		begin_unparsed_call(h, x, m, q);
+}
+
+/* The route's parse function has left `e`, and h->operation. */
+static void serve_parsed(
+    struct http *h, struct exchange *x, const struct match *m, const struct request *q, enum err e)
+{
+	struct operation *op = &h->operation;
+	struct about about;
+	uint64_t cluster = 0;
+
+	if (e == ERR_OK && (e = named_cluster_parse(q, op, &cluster)) == ERR_OK)
+		e = browsers_check(h->worker->conf, x, q, op);
+	if (e == ERR_OK && !is_local(h, m)) {
+		calls_begin(h, x, m, q, cluster);
+		return;
+	}
+	if (e == ERR_OK && cluster != 0 && h->env.node.cluster != 0 && cluster != h->env.node.cluster)
+		e = ERR_OTHER_CLUSTER;
+	about = calls_about(h, x->service);
+	if (e == ERR_OK)
+		dialect_render_local(m, &op->note, h->env.node.revision, &about, &h->response);
+	else
+		dialect_refuse(
+		    m, &op->note, e, APPLIED_NO, buf_bytes(&op->why), h->env.node.revision, &h->response);
+	audit_turned_away(h->audit, x, m, op, e);
+	meter_answered(h->meter, m, h->response.status, span_ms(0));
+	exchange_answer(x, &h->response);
+}
+
+static void on_parsed(struct http *h, const struct parsed *p)
+{
+	if (p->match.route->parse != NULL)
+		serve_parsed(h, p->exchange, &p->match, p->request, p->error);
+	else
+		calls_adopt(h, p->exchange, p->request, &p->call);
+}
+
+void requests_start(struct http *h)
+{
+	h->parser = parser_new(h, on_parsed);
 }
 
 void request_begin(void *arg, struct exchange *x, const struct request *q)
 {
 	struct http *h = arg;
-	struct about about;
 	struct match m = find_route(h, x, q);
-	struct operation *op = &h->operation;
-	uint64_t cluster = 0;
-	enum err e;
 
-	if (match_has(&m, ROUTE_STREAM) &&
-	    h->calls.streamed >= h->worker->conf->http_connections_max + SERVER_STREAMS_MAX) {
+	if (match_has(&m, ROUTE_STREAM) && places_refuse_stream(&h->calls.places, x, http_now(h))) {
 		turn_away(h, x, q, ERR_BUSY, bytes_text(""));
 		return;
 	}
@@ -136,35 +170,19 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 		begin_gateway_call(h, x, &m, q);
 		return;
 	}
-	/* Its call reads the request. A page cannot send its content type to another site without asking first. */
+	/* A page cannot send the content type of gRPC to another site without asking first. */
 	if (m.route != NULL && m.route->parse == NULL) {
-		operation_clear(op);
-		calls_begin(h, x, &m, q, 0);
+		operation_clear(&h->operation);
+		begin_unparsed_call(h, x, &m, q);
 		return;
 	}
 	if (greet_page(h, x, &m, q))
 		return;
 	if (m.dialect->has_token_aliases)
 		authorization_admit_aliases(&x->authorization, q->query);
-	op->credential = credential_of(x);
-	if ((e = parse_operation(&m, q, op)) == ERR_OK &&
-	    (e = named_cluster_parse(q, op, &cluster)) == ERR_OK)
-		e = browsers_check(h->worker->conf, x, q, op);
-	if (e == ERR_OK && !is_local(h, &m)) {
-		calls_begin(h, x, &m, q, cluster);
-		return;
-	}
-	if (e == ERR_OK && cluster != 0 && h->env.node.cluster != 0 && cluster != h->env.node.cluster)
-		e = ERR_OTHER_CLUSTER;
-	about = calls_about(h, x->service);
-	if (e == ERR_OK)
-		dialect_render_local(&m, &op->note, h->env.node.revision, &about, &h->response);
-	else
-		dialect_refuse(
-		    &m, &op->note, e, APPLIED_NO, buf_bytes(&op->why), h->env.node.revision, &h->response);
-	audit_turned_away(h->audit, x, &m, op, e);
-	meter_answered(h->meter, &m, h->response.status, span_ms(0));
-	exchange_answer(x, &h->response);
+	h->operation.credential = credential_of(x);
+	if (!parser_takes(h->parser, x, &m, q))
+		serve_parsed(h, x, &m, q, parser_parse_now(&m, q, &h->operation));
 }
 
 void request_input(void *arg, uint64_t tag, struct bytes piece, bool last)
@@ -175,8 +193,10 @@ void request_input(void *arg, uint64_t tag, struct bytes piece, bool last)
 
 void request_gone(void *arg, uint64_t tag)
 {
-	(void)arg;
-	calls_drop(tag);
+	const struct http *h = arg;
+
+	if (!parser_drop(h->parser, tag))
+		calls_drop(tag);
 }
 
 void request_flows(void *arg, uint64_t tag)

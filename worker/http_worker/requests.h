@@ -5,6 +5,8 @@
 
 /* Takes requests. Answers those that this process can answer alone, and begins a call for each of the others. */
 
+void requests_start(struct http *h);
+
 /* The handlers of the server, as described in struct server_handlers. `arg` is the struct http. */
 size_t request_body_max(void *arg, const struct exchange *x, const struct request *q, const char **option);
 bool request_passes(void *arg, const struct exchange *x, const struct request *q);

@@ -14,10 +14,12 @@
  *
  *   http_worker.c  start, reload and stop of the worker, and its metrics
  *   requests.c     takes requests, and answers those that need no consensus worker
+ *   parser.c       parses costly requests on a lane
  *   answers.c      takes the consensus worker's answers, and stands in for it when it is late or gone
  *   calls.c        runs the functions of calls, and writes to their clients
  *   admission.c    starts or refuses flights
  *   dispatch.c     sends flights and their credit
+ *   places.c       what streams and waiting queries hold, by client
  *   browsers.c     what web pages may do
  *   named_cluster.c  the cluster that requests and responses name
  *   costs.c        what requests cost, during a measurement
@@ -36,6 +38,7 @@ struct http {
 	struct calls calls;
 	struct call_env env;
 	struct flights *flights;
+	struct parser *parser;
 	struct meter *meter;
 	struct audit *audit; /* NULL: off */
 	struct guesses guesses;

@@ -44,8 +44,9 @@ static enum err refuse_unserved(const struct request *q, struct bytes rest, stru
 static const struct route consul_routes[] = {
 	{ METHOD_GET, "/v1/kv/*", "reads a key or a prefix, or waits for its change", 0,
 	    .parse = consul_parse_get, .render = consul_render_key, .call = &consul_read_call },
-	{ METHOD_PUT, "/v1/kv/*", "writes a key, or takes or releases it", ROUTE_WRITE | ROUTE_BODY,
-	    .parse = consul_parse_put, .render = consul_render_write, .error = consul_write_error },
+	{ METHOD_PUT, "/v1/kv/*", "writes a key, or takes or releases it",
+	    ROUTE_WRITE | ROUTE_BODY | ROUTE_PLAIN, .parse = consul_parse_put, .render = consul_render_write,
+	    .error = consul_write_error },
 	{ METHOD_DELETE, "/v1/kv/*", "deletes a key or a prefix", ROUTE_WRITE, .parse = consul_parse_delete,
 	    .render = consul_render_write, .error = consul_write_error },
 	{ METHOD_PUT, "/v1/txn", "several operations on keys, all or none", ROUTE_WRITE | ROUTE_BODY,

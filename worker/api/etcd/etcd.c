@@ -1,5 +1,6 @@
 #include "worker/api/etcd/calls.h"
 #include "worker/api/etcd/served.h"
+#include "worker/api/etcd/rpc/message_cost.h"
 #include "worker/api/etcd/rpc/transport.h"
 #include "worker/api/etcd/unserved.h"
 
@@ -38,13 +39,14 @@ static const struct route etcd_routes[] = {
 const struct dialect etcd = { .name = "etcd",
 	.routes = etcd_routes,
 	.refuse = framing_refuse,
+	.is_costly = message_is_costly,
 	.body_bytes_max = GRPC_PREFIX_BYTES + GRPC_MESSAGE_BYTES_MAX };
 
 static const struct route gateway_routes[] = {
 #define PATH(grpc, gateway) gateway
 #include "worker/api/etcd/method.def"
 #undef PATH
-	{ METHOD_ANY, "/v3/*", .call = &unserved_gateway_call,
+	{ METHOD_ANY, "/v3/*", .flags = ROUTE_PLAIN, .call = &unserved_gateway_call,
 	    .data = &(const struct grpc_method){ .streams = false } },
 	{ .pattern = NULL },
 };

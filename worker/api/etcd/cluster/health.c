@@ -1,9 +1,11 @@
+#include <sys/param.h>
+
 #include "worker/api/etcd/calls.h"
 #include "worker/api/etcd/rpc/grpc_stream.h"
 
 /* grpc.health.v1.Health. A node is serving while it answers linearizable reads. */
 
-/* How often a watch asks the consensus worker. */
+/* How often a watch asks the consensus worker. Anybody may open many, so all together ask at most once a millisecond. */
 #define WATCH_PROBE_MS 1000
 
 static Etcd__HealthResponse health_of_answer(const struct answer *a)
@@ -92,6 +94,7 @@ static void begin_health_watch(struct call *c, const struct request *q)
 
 	grpc_stream_begin(c, q, &method, sizeof(struct health_watch));
 	((struct health_watch *)c->data)->probe_at = INSTANT_NEVER;
+	c->env->health_watches++;
 }
 
 /* Further messages are ignored, as in etcd. */
@@ -113,7 +116,8 @@ static void answer_health_watch(struct call *c, const struct call_answer *probe)
 	struct buf why = { 0 };
 	struct answer a = dialect_decode(probe->kind, probe->from, &why);
 
-	w->probe_at = instant_add(c->env->now(c), span_ms(WATCH_PROBE_MS));
+	w->probe_at =
+	    instant_add(c->env->now(c), span_ms((int64_t)MAX(WATCH_PROBE_MS, c->env->health_watches)));
 	if (a.error != ERR_OK && err_http(a.error) < 500)
 		grpc_finish(c, etcd_fail_for(grpc_why(c), &a));
 	else if (!grpc_expire(c))
@@ -130,6 +134,12 @@ static void tick_health_watch(struct call *c)
 		probe_health(c);
 }
 
+static void end_health_watch(struct call *c)
+{
+	c->env->health_watches--;
+	grpc_stream_end(c);
+}
+
 const struct call_ops etcd_health_watch_call = {
 	.begin = begin_health_watch,
 	.input = input_health_watch,
@@ -138,5 +148,5 @@ const struct call_ops etcd_health_watch_call = {
 	.stop = grpc_stream_stop,
 	.head = grpc_render_head,
 	.trailers = grpc_render_trailers,
-	.end = grpc_stream_end,
+	.end = end_health_watch,
 };

@@ -317,14 +317,6 @@ static void on_watch_request(struct call *c, const void *message)
 	}
 }
 
-static const struct stream_method watch_method = { &etcd__watch_request__descriptor, has_no_opening_watch,
-	on_watch_request, .ends_with_input = false };
-
-static void begin_watch_stream(struct call *c, const struct request *q)
-{
-	grpc_stream_begin(c, q, &watch_method, sizeof(struct watch_stream));
-}
-
 /* Returns false if the piece is malformed. */
 static bool receive_etcd_piece(struct call *c, struct etcd_watch *w, const struct ipc_answer *a)
 {
@@ -369,6 +361,14 @@ static void answer_watch_stream(struct call *c, const struct call_answer *given)
 	grpc_stream_pump(c);
 }
 
+static const struct stream_method watch_method = { &etcd__watch_request__descriptor, has_no_opening_watch,
+	on_watch_request, answer_watch_stream, .ends_with_input = false };
+
+static void begin_watch_stream(struct call *c, const struct request *q)
+{
+	grpc_stream_begin(c, q, &watch_method, sizeof(struct watch_stream));
+}
+
 static void tick_watch_stream(struct call *c)
 {
 	const struct watch_stream *s = c->data;
@@ -398,7 +398,7 @@ static void end_watch_stream(struct call *c)
 const struct call_ops etcd_watch_call = {
 	.begin = begin_watch_stream,
 	.input = grpc_stream_input,
-	.answer = answer_watch_stream,
+	.answer = grpc_stream_answer,
 	.flows = grpc_stream_pump,
 	.tick = tick_watch_stream,
 	.stop = grpc_stream_stop,

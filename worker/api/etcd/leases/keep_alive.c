@@ -8,6 +8,8 @@
  * answered in the order of their requests. */
 
 #define RENEWALS_MAX 256
+/* The same until the stream is judged. */
+#define RENEWALS_FEW 4
 
 struct renewal {
 	int64_t id, ttl_s; /* 0 seconds: the lease has ended */
@@ -42,7 +44,9 @@ static void put_renewals(struct call *c)
 
 static bool has_room_for_renewal(const struct call *c)
 {
-	return ((const struct keep_alive *)c->data)->count < RENEWALS_MAX;
+	const struct keep_alive *k = c->data;
+
+	return k->count < (k->stream.judged ? RENEWALS_MAX : RENEWALS_FEW);
 }
 
 static void on_keep_alive(struct call *c, const void *message)
@@ -53,25 +57,19 @@ static void on_keep_alive(struct call *c, const void *message)
 	r->id = ((const Etcd__LeaseId *)message)->id;
 	STAILQ_INSERT_TAIL(&k->renewals, r, in_stream);
 	k->count++;
-	/* No lease has such an id. */
-	if (r->id <= 0) {
+	if (r->id > 0) {
+		operation_clear(c->env->operation);
+		operation_of_step(c->env->operation, REQUEST_READ,
+		    &(struct kv_step){ .kind = STEP_RENEW, .flags = KV_EXTENDED, .lease = (uint64_t)r->id });
+		grpc_ask(c, r);
+	} else if (k->stream.judged) {
 		r->revision = c->env->node.revision;
 		put_renewals(c);
-		return;
+	} else {
+		/* No lease has such an id, but a stranger must not make the node write answers. */
+		grpc_stream_prepare_judgement(c);
+		grpc_ask(c, r);
 	}
-	operation_clear(c->env->operation);
-	operation_of_step(c->env->operation, REQUEST_READ,
-	    &(struct kv_step){ .kind = STEP_RENEW, .flags = KV_EXTENDED, .lease = (uint64_t)r->id });
-	grpc_ask(c, r);
-}
-
-static const struct stream_method keep_alive_method = { &etcd__lease_id__descriptor, has_room_for_renewal,
-	on_keep_alive, .ends_with_input = true };
-
-static void begin_keep_alive(struct call *c, const struct request *q)
-{
-	grpc_stream_begin(c, q, &keep_alive_method, sizeof(struct keep_alive));
-	STAILQ_INIT(&((struct keep_alive *)c->data)->renewals);
 }
 
 static void continue_keep_alive(struct call *c)
@@ -97,7 +95,7 @@ static void answer_keep_alive(struct call *c, const struct call_answer *given)
 	struct renewal *r = given->tag;
 	struct kv_lease lease = { 0 };
 
-	if (a.error == ERR_OK && !kv_lease_get(&records, &lease))
+	if (a.error == ERR_OK && r->id > 0 && !kv_lease_get(&records, &lease))
 		a.error = ERR_INTERNAL;
 	if (a.error == ERR_OK || a.error == ERR_NO_LEASE) {
 		r->ttl_s = (int64_t)((lease.ttl_ms + 999) / 1000);
@@ -108,6 +106,15 @@ static void answer_keep_alive(struct call *c, const struct call_answer *given)
 		grpc_finish(c, etcd_fail_for(grpc_why(c), &a));
 	}
 	buf_free(&why);
+}
+
+static const struct stream_method keep_alive_method = { &etcd__lease_id__descriptor, has_room_for_renewal,
+	on_keep_alive, answer_keep_alive, .ends_with_input = true };
+
+static void begin_keep_alive(struct call *c, const struct request *q)
+{
+	grpc_stream_begin(c, q, &keep_alive_method, sizeof(struct keep_alive));
+	STAILQ_INIT(&((struct keep_alive *)c->data)->renewals);
 }
 
 static void end_keep_alive(struct call *c)
@@ -124,7 +131,7 @@ static void end_keep_alive(struct call *c)
 const struct call_ops etcd_keep_alive_call = {
 	.begin = begin_keep_alive,
 	.input = input_keep_alive,
-	.answer = answer_keep_alive,
+	.answer = grpc_stream_answer,
 	.flows = continue_keep_alive,
 	.tick = grpc_stream_tick,
 	.stop = grpc_stream_stop,

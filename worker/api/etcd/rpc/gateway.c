@@ -1,3 +1,4 @@
+#include "worker/api/body_cost.h"
 #include "worker/api/etcd/rpc/json_mapping.h"
 #include "worker/api/etcd/rpc/transport.h"
 
@@ -194,6 +195,10 @@ static bool read_gateway_message(struct call *c, struct bytes *input, size_t mos
 		return false;
 	text.size = g->scan.at;
 	g->scan = (struct json_scan){ 0 };
+	g->is_put_off = !g->has_turn && body_has_many_parts(text);
+	g->has_turn = false;
+	if (g->is_put_off)
+		return false;
 	*input = bytes_of(text.data + text.size, input->size - text.size);
 	return decode_gateway_message(c, text, most, message);
 }

@@ -31,6 +31,8 @@ struct grpc_call {
 	bool names_proto; /* its content type has the suffix +proto */
 	bool gzip; /* its messages may be compressed */
 	bool has_received, has_sent; /* at least one message */
+	bool is_put_off; /* the next message of its stream is costly, and was not read */
+	bool has_turn; /* it may read that message now */
 	struct json_scan scan; /* of a message that is not whole yet */
 	struct buf decoded; /* the last message that was read; it may be freed after its use */
 };
