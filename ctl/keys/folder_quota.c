@@ -3,10 +3,10 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "ctl/admin/quota.h"
 #include "ctl/client/failover.h"
 #include "ctl/io/output.h"
 
-#define NEARLY_FULL 0.8
 #define COLUMN_GAP 2
 
 struct quota_cell {
@@ -14,36 +14,29 @@ struct quota_cell {
 	enum colour colour;
 };
 
-/* Returns -1 if the quota lacks this limit. */
-static double measure_quota_fullness(const json_t *quota, const char *used, const char *limit)
+static bool closes_prefix(const json_t *quota, const char *limit)
 {
-	if (!doc_has(quota, limit))
-		return -1;
-	return doc_number(quota, limit) == 0
-		   ? 1
-		   : (double)doc_number(quota, used) / (double)doc_number(quota, limit);
+	return doc_has(quota, limit) && doc_number(quota, limit) == 0;
 }
 
 static struct quota_cell describe_folder_quota(const json_t *quota)
 {
-	const double by_bytes = measure_quota_fullness(quota, "bytes", "max_bytes");
-	const double by_keys = measure_quota_fullness(quota, "keys", "max_keys");
-	const double full = MAX(by_bytes, by_keys);
-	const long long percent = (long long)(100 * full); /* rounded down, so that 100% means full */
+	const double share = quota_share(quota), max_bytes = (double)doc_number(quota, "max_bytes");
+	const long long percent = (long long)(100 * share); /* rounded down, so that 100% means full */
 	struct quota_cell cell = { "-", COLOUR_NONE };
 
-	if (full < 0)
-		return cell;
+	if (closes_prefix(quota, "max_bytes") || closes_prefix(quota, "max_keys"))
+		return (struct quota_cell){ "closed", COLOUR_NONE };
 	if (doc_is(quota, "counting"))
 		snprintf(cell.text, sizeof(cell.text), "counting");
-	else if (by_bytes >= by_keys)
-		snprintf(cell.text, sizeof(cell.text), "%lld%% of %s", percent,
-		    quantity_bytes((double)doc_number(quota, "max_bytes")).text);
-	else
+	else if (max_bytes > 0 && (double)doc_number(quota, "bytes") / max_bytes >= share)
+		snprintf(
+		    cell.text, sizeof(cell.text), "%lld%% of %s", percent, quantity_bytes(max_bytes).text);
+	else if (doc_has(quota, "max_keys"))
 		snprintf(cell.text, sizeof(cell.text), "%lld%% of %lld keys", percent,
 		    doc_number(quota, "max_keys"));
-	if (full >= NEARLY_FULL)
-		cell.colour = full >= 1 ? COLOUR_RED : COLOUR_YELLOW;
+	if (share >= QUOTA_NEARLY_USED)
+		cell.colour = share >= 1 ? COLOUR_RED : COLOUR_YELLOW;
 	return cell;
 }
 
@@ -70,7 +63,7 @@ struct folder_quotas folder_quotas_fetch(struct bytes prefix)
 	json_t *quota;
 
 	if (all == NULL)
-		remark("the quotas are left out; to see why, try: holdfastctl quota");
+		remark("the quotas are left out; to see why, try: holdfastctl quota list");
 	if (prefix.size == 0 && doc_has(all, "state"))
 		keep_folder_quota(&q, prefix, json_object_get(all, "state"));
 	for (size_t i = 0; (quota = doc_at(all, "quotas", i)) != NULL; i++)

@@ -8,6 +8,7 @@ import pytest
 from api_client import Api
 from ctl import Relay, ready
 from ctl_people_test import answer_of
+from nodes import wait_until
 
 
 @pytest.fixture(name="ctl")
@@ -45,7 +46,12 @@ def test_folders_come_largest_first_and_add_up_to_the_total(ctl):
         "     100 B          1   10.0%  (other keys)\n"
         "    1000 B          5  100.0%  total\n"
     )
-    assert rows(ctl("du b/ -n 1")) == ["500 B 1 62.5% b/c/", "200 B 1 25.0% (1 more folder)", "100 B 1 12.5% (other keys)", "800 B 3 100.0% total"]
+    assert rows(ctl("du b/ -n 1")) == [
+        "500 B 1 62.5% b/c/",
+        "200 B 1 25.0% (1 more folder)",
+        "100 B 1 12.5% (other keys)",
+        "800 B 3 100.0% total",
+    ]
     assert rows(ctl("du --prefix b --depth 0")) == ["800 B 3 100.0% total"]
     assert records(ctl("du --separator : --json")) == [
         {"folder": "c:", "depth": 1, "keys": 1, "bytes": 100},
@@ -67,10 +73,33 @@ def test_very_many_folders_with_any_bytes_span_many_pages(ctl):
     assert rows(ctl("du"))[0].endswith(r" \xff\x00\x1b[2J\x0a/")
 
 
+def test_the_keys_of_a_large_delete_are_gone_at_once(ctl):
+    put(ctl.api, {b"a/k": "", b"c/k": ""} | {b"b/%05d" % n: "" for n in range(12_000)})
+    ctl.api("DELETE /v1/kv?prefix=b/")
+    assert rows(ctl("du")) == ["3 B 1 50.0% a/", "3 B 1 50.0% c/", "6 B 2 100.0% total"]
+
+
 def test_a_long_scan_shows_progress_on_a_terminal(ctl):
     put(ctl.api, {b"a/%04d" % n: "" for n in range(4000)})
     with Relay(ctl.node, lambda _, answer: time.sleep(0.35) or answer) as relay:
         assert "]  50%  12 KiB" in ctl.on_terminal(f"du -e {relay.http}")
+
+
+def test_a_principal_sees_its_own_folders_and_their_quotas(ctl):
+    put(ctl.api, {b"t/a/k": "." * 895, b"t/b/k": "." * 95, b"t/b/l": "." * 95})
+    for prefix, limits in (("t/a/", {"max_bytes": 1000, "max_keys": 10}), ("t/b/", {"max_keys": 2})):
+        ctl.api(f"PUT /v1/quotas/{prefix}", limits, 201)
+    wait_until(lambda: "counting" not in ctl("du t/").out, "the quotas to be counted")
+    assert rows(ctl("du t/"))[:2] == ["900 B 1 81.8% 90% of 1000 B t/a/", "200 B 2 18.2% 100% of 2 keys t/b/"]
+    assert records(ctl("du t/a/ --json"))[0]["quota"]["max_bytes"] == 1000
+    ctl.api("PUT /v1/quotas/none/", {"max_keys": 0}, 201)
+    assert rows(ctl("du none/")) == ["0 B 0 0.0% closed total"]
+    token = ctl.api.principal("b", "read keys t/b/")
+    ctl.api.protect()
+    ran = ctl("du --depth 2", HOLDFAST_TOKEN=token)
+    assert rows(ran) == ["200 B 2 100.0% - t/", "200 B 2 100.0% 100% of 2 keys t/b/", "200 B 2 100.0% - total"]
+    assert "only a part" in ran.err
+    assert "needs: read t/a/*" in ctl("du t/a/", 7, HOLDFAST_TOKEN=token).err
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ import urllib.parse
 import pytest
 import requests
 import ui_keys
+import ui_shares
 import ui_undo
 from api_client import Api
 from browser import Browser
@@ -282,6 +283,22 @@ def test_access_is_managed_and_the_token_stays_in_memory(api, page):
     page.expect("#session:not([hidden])", ["Sign in"])
 
 
+def test_usage_is_drawn_in_proportion_and_leads_into_folders(api, page):
+    ui_shares.descend_into_folders(api, page)
+
+
+def test_usage_shows_progress_and_keeps_the_largest_of_very_many_folders(api, page):
+    ui_shares.add_up_very_many_folders(api, page)
+
+
+def test_clients_are_drawn_by_their_share_of_the_work(api, page):
+    ui_shares.watch_the_clients(api, page)
+
+
+def test_usage_and_clients_show_only_what_is_granted(api, page):
+    ui_shares.see_only_what_is_granted(api, page)
+
+
 def test_the_keyboard_is_enough(api, page):
     put(api, {b"a": b"1", b"b": b"2"})
     page.open(api.node, "members")
@@ -316,12 +333,13 @@ def test_the_keyboard_is_enough(api, page):
 
 def test_the_views_fit_a_phone_in_both_themes(api, page):
     long = "x" * 64
-    put(api, {long.encode(): bytes(100)})
+    put(api, {long.encode(): bytes(100), f"{long}/k".encode(): b""})
     api(f"POST /v1/locks/{long}", {"ttl": "1h"})
     api.principal(long, f"read keys {long}")
     page.screen(360, 800, "dark")
     keys = [("keys", long), (f"keys?key={long}", "0060"), (f"keys?key={long}&tab=edit", "100 B"), (f"keys?key={long}&tab=history", "0060")]
-    for view, text in (("cluster", "Healthy"), *keys, ("watch", "live"), ("locks", "Release"), ("members", "Remove"), ("access", long)):
+    shares = [("usage", f"{long}/"), ("clients", "127.0.0.1")]
+    for view, text in (("cluster", "Healthy"), *keys, *shares, ("watch", "live"), ("locks", "Release"), ("members", "Remove"), ("access", long)):
         page.open(api.node, view)
         page.see(text)
         assert page.run("return document.documentElement.scrollWidth") == 360, view

@@ -102,10 +102,10 @@ async function keepMeasuring(signal, isPaused, show, fail) {
 export function clientsView(signal) {
   const problem = h("div"), tiles = h("dl.tiles.four"), now = h("div"), past = h("div.work"), rows = clientTable();
   const waiting = h("p.empty", `Measuring for ${SECONDS} seconds…`);
-  const content = h("div.stack", { hidden: true }, tiles,
+  const content = h("div.stack", { hidden: true }, scopeNote(), tiles,
     card("Share of the work now", now),
     card(null, h("div.bar", h("h2", "Work a second"), note("Processor time, as the node estimates it")), past),
-    h("section.card.clients", rows.element), scopeNote());
+    h("section.card.clients", rows.element));
   let reports = [], owners = [], paused = false;
   const pause = button("Pause", () => {
     paused = !paused;

@@ -9,17 +9,19 @@ import { gauge, swatch, toneOf } from "./shares.js";
 import { treemap } from "./treemap.js";
 import { largestFirst, looseKeys, scanUsage } from "./usage_scan.js";
 
-const NEARLY_FULL = 0.8;
+const NEARLY_USED = 0.9; // as in ctl/admin/quota.h
 
 // --- quotas ---
 
-// Judges a quota by the limit that is nearer.
+// Judges a quota by the limit that is nearer. A limit of 0 closes a prefix on purpose.
 function judgeQuota(quota) {
-  const shareOf = (used, most) => (most == null ? -1 : most > 0 ? used / most : 1);
+  if (quota.max_bytes === 0 || quota.max_keys === 0) return { share: 1, tone: "plain", text: "closed", brief: "closed" };
+  const shareOf = (used, most) => (most == null ? -1 : used / most);
   const byBytes = shareOf(quota.bytes, quota.max_bytes), byKeys = shareOf(quota.keys, quota.max_keys), share = Math.max(byBytes, byKeys, 0);
   const limit = byBytes >= byKeys ? size(quota.max_bytes) : count(quota.max_keys, "key");
-  const tone = share >= 1 ? "bad" : share >= NEARLY_FULL ? "warn" : "good";
-  return { share, tone, text: quota.counting ? "counting…" : `${percentage(share)} of ${limit}` };
+  const tone = share >= 1 ? "bad" : share >= NEARLY_USED ? "warn" : "good";
+  if (quota.counting) return { share, tone: "plain", text: "counting…", brief: "counting…" };
+  return { share, tone, text: `${percentage(share)} of ${limit}`, brief: `${percentage(share)} full` };
 }
 
 // Maps prefixes to their judged quotas. That of the whole state counts as one on the empty prefix.
@@ -51,7 +53,7 @@ function tileOf(part, quotas, nested) {
   return {
     ...part,
     title: `${part.name ?? part.label}\n${size(part.bytes)} in ${count(part.keys, "key")}${quota ? `\nQuota: ${quota.text}` : ""}`,
-    mark: quota && (() => badge(`${percentage(quota.share)} full`, quota.tone)),
+    mark: quota && (() => badge(quota.brief, quota.tone)),
     parts: nested && part.folders?.size > 0 ? largestFirst(partsOf(part, quotas)).map((inner) => tileOf(inner, quotas, false)) : [],
   };
 }
