@@ -200,7 +200,11 @@ void measurements_add(struct measurements *all, const struct ipc_cost *cost)
 	const struct kv_principal *p = of_client ? replica_identify(all->replica, cost->credential) : NULL;
 
 	for (struct measurement *m = all->slots; m < all->slots + MEASUREMENTS_MAX; m++) {
-		if (of_client && m->scope != HOT_NOTHING)
+		/* An HTTP worker names the address only once it knows that keys are measured. */
+		if (m->scope == HOT_NOTHING ||
+		    (m->scope == HOT_CLIENTS_AND_KEYS && of_client && cost->name.size == 0))
+			continue;
+		if (of_client)
 			rank_cost(all, &m->clients, name_measured_client(all, m->scope, cost, p), cost);
 		else if (m->scope == HOT_CLIENTS_AND_KEYS)
 			rank_cost(all, &m->keys,

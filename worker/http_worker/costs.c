@@ -40,26 +40,33 @@ static enum err send_step_cost(void *arg, const struct txn_part *p)
 	return ERR_OK;
 }
 
+static bool are_keys_measured(const struct flight *f)
+{
+	return f->call->http->measuring == HOT_CLIENTS_AND_KEYS;
+}
+
+/* A client has many connections, so the port is left out. */
+static void put_client_address(struct buf *to, const struct source *source)
+{
+	const char *port;
+
+	source_put(to, source);
+	if ((port = strrchr(buf_text(to), ':')) != NULL)
+		to->size -= strlen(port);
+}
+
 static void send_client_cost(struct ipc *to, const struct flight *f, struct ipc_cost cost)
 {
 	struct buf address = { 0 };
-	const char *port;
 
-	/* A client has many connections, so the port is left out. */
-	source_put(&address, &f->call->exchange->source);
-	if ((port = strrchr(buf_text(&address), ':')) != NULL)
-		address.size -= strlen(port);
+	if (are_keys_measured(f))
+		put_client_address(&address, &f->call->exchange->source);
 	cost.kind = HOT_ADDRESS;
 	cost.flow = flow_of_address(&f->call->exchange->source.ip);
 	cost.name = buf_bytes(&address);
 	cost.credential = credential_of(f->call->exchange);
 	ipc_send_cost(to, &cost);
 	buf_free(&address);
-}
-
-static bool are_keys_measured(const struct flight *f)
-{
-	return f->call->http->measuring == HOT_CLIENTS_AND_KEYS;
 }
 
 void costs_measure(struct ipc *to, const struct flight *f)
