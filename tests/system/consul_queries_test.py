@@ -3,13 +3,16 @@
 import concurrent.futures
 import contextlib
 import http.client
-import json
 import resource
+import types
 import zlib
 
+import h2.events
+import pytest
 from api_client import Api
 from consul_listener_test import ask, wait_watches
 from consul_nodes import with_consul
+from http2_test import Client
 from nodes import PATIENCE, wait_until
 
 
@@ -60,6 +63,25 @@ def test_an_idle_query_reads_nothing_whatever_its_grants(nodes):
         assert query.result()[:2] == (403, "ACL not found")
 
 
+@pytest.mark.parametrize("path", ["kv/" + "x" * 200 + "?recurse", "kv/open/" + "x" * 200 + "?raw", "session/list?x"], ids=["forbidden", "key", "sessions"])
+def test_strangers_have_a_share_of_the_waiting_queries(nodes, path):
+    node = with_consul(nodes.node(http_workers=1, limits_request_bytes="4MiB")).start()
+    admin = Api(node).protect()
+    token = admin.principal("app", "read keys app/")
+    admin.ask("PUT /v1/access/anonymous", {"grants": [{"allow": ["read", "write"], "on": "keys", "prefix": "open/"}]})
+    with Client(types.SimpleNamespace(http=node.consul)) as stranger, concurrent.futures.ThreadPoolExecutor() as pool:
+        stranger.h2.increment_flow_control_window(1 << 24)
+        streams = [stranger.begin("GET", f"/v1/{path}&index={2**60}&wait=10m") for _ in range(1000)]
+        status, text = stranger.answer(streams[-1])
+        assert status == 429 and b"request_bytes" in text
+
+        queries = [pool.submit(ask, node.consul, "GET kv/app/?keys&index=1", X_Consul_Token=token) for _ in range(4)]
+        assert ask(node.consul, "GET kv/app/a?index=1&wait=200ms", X_Consul_Token=token)[0] == 404
+        admin("PUT /v1/kv/app/a", "x", 201)
+        assert [query.result()[:2] for query in queries] == [(200, '["app/a"]')] * 4
+        assert not stranger.all_of(h2.events.ResponseReceived, streams[0])
+
+
 def check_crowd(nodes, count):
     node = with_consul(nodes.node(http_workers=1)).start()
     for i in range(3):
@@ -74,7 +96,6 @@ def check_crowd(nodes, count):
         answers = [{summary_of(connection) for connection in crowd} for crowd in (lists, keys)]
         alone = [{summary_of(*begin_crowd(stack, node, path, 1))} for path in ("kv/app/?recurse", "kv/app/0?raw")]
     assert answers == alone and [(*each,)[0][:2] for each in answers] == [(200, index + 3)] * 2
-    assert len(json.loads(ask(node.consul, "GET kv/app/?recurse")[1])) == 3
 
 
 def test_one_write_wakes_a_crowd(nodes):

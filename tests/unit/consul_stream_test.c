@@ -214,6 +214,9 @@ static size_t wake_crowd(const char *path, size_t keys)
 	for (size_t i = 0; i < CROWD; i++)
 		crowd[i] = begin_waiting(path);
 	put("a/00", VALUE_BYTES);
+	/* The event does not bring each query a copy of the value. */
+	assert_true(consul_call_step(crowd[0]));
+	assert_in_range(crowd[0]->result.size, 1, VALUE_BYTES / 100);
 	run_together(crowd, CROWD);
 	for (size_t i = CROWD; i-- > 0;) {
 		reads += crowd[i]->value_reads;

@@ -1,9 +1,12 @@
 #include "worker/api/consul/blocking.h"
 
 #include "common/crc.h"
+#include "worker/api/consul/reply.h"
 
 /* Consul adds up to this part of the wait, so that queries which began together do not return together. */
 #define JITTER_PART 16
+/* About what the HTTP worker needs for any call, with its exchange. */
+#define CALL_BYTES 2048
 
 void blocking_init(struct call *c, struct blocking_query *b, const struct kv_step *step)
 {
@@ -33,13 +36,23 @@ bool blocking_is_over(const struct call *c, const struct blocking_query *b)
 void blocking_wait(struct call *c, const struct blocking_query *b, size_t bytes)
 {
 	c->waits = c->endless = true;
-	(void)b, (void)bytes;
+	c->stays = CALL_BYTES + bytes + b->pager.names.cap + blob_bytes(c->note.list).size;
 }
 
 void blocking_end_wait(struct call *c, struct blocking_query *b)
 {
 	long_poll_cancel(c, &b->poll);
 	c->endless = false;
+	c->stays = 0;
+}
+
+bool blocking_gives_way(struct call *c)
+{
+	if (c->displaced) {
+		c->endless = false;
+		consul_fail_call(c, 429, CALL_DISPLACED_TEXT);
+	}
+	return c->displaced;
 }
 
 bool blocking_raise_level(const struct call *c, struct blocking_query *b, uint64_t reached)

@@ -347,7 +347,7 @@ static void tick_key_read(struct call *c)
 {
 	struct key_read *r = c->data;
 
-	if (r == NULL)
+	if (r == NULL || blocking_gives_way(c))
 		return;
 	if (r->sends)
 		key_stream_continue(c, &r->stream);
