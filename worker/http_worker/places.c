@@ -68,7 +68,7 @@ static struct occupant *find_occupant(const struct places *all, struct occupant_
 	return o;
 }
 
-static void add_place(struct places *all, struct served_call *s, struct occupant_key key)
+static void occupy_place(struct places *all, struct served_call *s, struct occupant_key key)
 {
 	struct occupant *o = find_occupant(all, key);
 
@@ -118,7 +118,7 @@ void places_update(struct places *all, struct served_call *s, const struct ipc_a
 	if (key.flow != before.flow || key.standing != before.standing)
 		places_release(all, s);
 	if (s->place == NULL)
-		add_place(all, s, key);
+		occupy_place(all, s, key);
 	for (size_t kind = 0; kind < PLACE_KINDS; kind++)
 		shares_set(&all->held[kind], &s->place->occupant->shares[kind], &s->place->holdings[kind],
 		    amounts[kind]);
