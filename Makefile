@@ -134,8 +134,8 @@ JUDGE := $(patsubst %,tests/linear/%.c,linear search memo explain)
 HEART_FOLDERS = raft kv log replica
 HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
 # Its HTTP workers, for the clients of etcd's API. tests/sim/http_stubs.c stands in for the rest.
-SIM_HTTP := $(patsubst %,worker/http_worker/%.c,admission answers calls credit dispatch flight guesses places) \
-	$(patsubst %,worker/http/%.c,exchange message shares source trace) $(call below,worker/api) build/etcd.pb-c.c
+SIM_HTTP := $(patsubst %,worker/http_worker/%.c,admission answers calls credit dispatch flight guesses pacing places) \
+	$(patsubst %,worker/http/%.c,exchange memory_pool message shares source trace) $(call below,worker/api) build/etcd.pb-c.c
 # The calls that it watches or changes.
 SIM_WRAPPED = wal_compact allowance_cost apply_entry collector_step image_scan_begin kv_limits kv_survey raft_propose \
 	raft_propose_from_reserve room_admit scrub_step timers_renew

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/net/addr_input.h"
@@ -20,6 +21,7 @@
 #define CACHE_SHARE 16
 #define CACHE_DEFAULT_MIN (64 * MIB)
 #define CACHE_DEFAULT_MAX (1024 * MIB)
+#define BUDGET_LEAST (16 * MIB)
 
 static enum err set_and_free(
     struct conf *c, const char *section, const char *name, char *value, struct buf *why)
@@ -198,15 +200,15 @@ static void fill_workers(struct conf *c)
 		c->http_workers = HTTP_WORKERS_DEFAULT_MAX;
 }
 
+static uint64_t share_of_memory(void)
+{
+	return MIN(MAX(memory_bytes() / CACHE_SHARE, CACHE_DEFAULT_MIN), CACHE_DEFAULT_MAX);
+}
+
 static void fill_cache(struct conf *c)
 {
-	if (c->state_cache != 0)
-		return;
-	c->state_cache = memory_bytes() / CACHE_SHARE;
-	if (c->state_cache < CACHE_DEFAULT_MIN)
-		c->state_cache = CACHE_DEFAULT_MIN;
-	if (c->state_cache > CACHE_DEFAULT_MAX)
-		c->state_cache = CACHE_DEFAULT_MAX;
+	if (c->state_cache == 0)
+		c->state_cache = share_of_memory();
 }
 
 static bool has_default(const struct conf *c, const char *section, const char *name)
@@ -214,6 +216,16 @@ static bool has_default(const struct conf *c, const char *section, const char *n
 	const struct conf_type *type;
 
 	return conf_origin(c, conf_find(section, name, &type)) == NULL;
+}
+
+/* result_bytes alone once bounded the answers that wait for clients, so whoever has set it means those too. */
+static void fill_memory_budget(struct conf *c)
+{
+	if (c->limits_memory != 0)
+		return;
+	c->limits_memory = has_default(c, "limits", "result_bytes")
+			       ? share_of_memory()
+			       : MAX(4 * c->limits_result_bytes, 2 * BUDGET_LEAST);
 }
 
 /* A default yields to a limit that is set. Otherwise a version with larger defaults would refuse a working file. */
@@ -383,6 +395,8 @@ static enum err check_relations(const struct conf *c, struct buf *why)
 		return conf_refuse(c, why, "audit", "required", "it needs [audit] file or journal");
 	if (c->backup_directory[0] != '\0' && c->backup_directory[0] != '/')
 		return conf_refuse(c, why, "backup", "directory", "it must be an absolute path");
+	if (c->limits_memory < BUDGET_LEAST)
+		return conf_refuse(c, why, "limits", "memory", "it must be at least 16MiB, or 0");
 	if (c->state_cache < CACHE_LEAST)
 		return conf_refuse(c, why, "state", "cache", "it must be at least 1MiB, or 0");
 	if (!sockets_fit(c->node_run))
@@ -478,6 +492,7 @@ enum err conf_complete(struct conf *c, struct buf *why)
 		return e;
 	fill_workers(c);
 	fill_cache(c);
+	fill_memory_budget(c);
 	fit_default_sizes(c);
 	if ((e = check_listeners(c, why)) != ERR_OK || (e = check_tls_options(c, why)) != ERR_OK)
 		return e;

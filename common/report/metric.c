@@ -205,6 +205,11 @@ struct log_tail *metric_board_tail(struct metric_board *b)
 	return &b->tail;
 }
 
+struct memory_ledger metric_board_ledger(struct metric_board *b, unsigned slot, enum board_pool pool)
+{
+	return (struct memory_ledger){ b->accounts[pool], &b->accounts[pool][slot], &b->used };
+}
+
 struct metric_board *metric_board_map(int fd, size_t routes)
 {
 	off_t size = (off_t)board_bytes(routes);
@@ -245,6 +250,13 @@ void metric_slot_name(struct metric_board *b, unsigned slot, enum metric_process
 		b->names[slot] = 1 + process + number;
 }
 
+static void clear_memory_account(struct memory_account *a)
+{
+	a->total = 0;
+	for (size_t i = 0; i < sizeof(a->clients) / sizeof(a->clients[0]); i++)
+		a->clients[i] = 0;
+}
+
 void metric_slot_release(struct metric_board *b, unsigned slot)
 {
 	struct metrics *m = metric_slot(b, slot);
@@ -259,6 +271,8 @@ void metric_slot_release(struct metric_board *b, unsigned slot)
 		for (size_t cell = 0; ends && cell < rows[i].cells; cell++)
 			atomic_store_explicit(&values[cell], 0, memory_order_relaxed);
 	}
+	for (size_t pool = 0; pool < POOL_COUNT; pool++)
+		clear_memory_account(&b->accounts[pool][slot]);
 	/* Last, because another process may get the slot from now on. */
 	b->taken[slot] = 0;
 }

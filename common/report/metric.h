@@ -6,6 +6,7 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
+#include "common/memory_ledger.h"
 
 /*
  * The metrics of all processes of a node, in shared memory: a board with one slot for each running process. A slot is
@@ -130,6 +131,10 @@ void metric_board_free(struct metric_board *b, size_t routes);
 
 /* The board also has the latest log lines of the node. */
 struct log_tail *metric_board_tail(struct metric_board *b);
+
+/* And it has an account for each slot in each of these pools. Releasing the slot zeroes them. */
+enum board_pool { POOL_RESPONSES, POOL_BODIES, POOL_BUFFERS, POOL_COUNT };
+struct memory_ledger metric_board_ledger(struct metric_board *b, unsigned slot, enum board_pool pool);
 
 /* For the supervisor. Returns METRIC_SLOTS if none is free. */
 unsigned metric_slot_take(struct metric_board *b);

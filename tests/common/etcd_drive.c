@@ -1,6 +1,7 @@
 #include "tests/common/etcd_drive.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 #include "tests/common/mem_table.h"
 #include "worker/kv/history/window.h"
@@ -80,16 +81,24 @@ enum grpc_code etcd_drive_call(struct etcd_drive *d, const struct unary *method,
 	enum grpc_code code;
 
 	buf_clear(&d->out);
+	d->parts = 0;
+	d->most_bytes = 0;
 	operation_clear(&d->op);
 	code = unary_parse(method, &c, request);
 	for (d->operations = 0; c.asks; d->operations++) {
+		size_t left = c.announced > 0 ? d->out.size : 0;
 		struct answer a;
 
+		d->parts += c.announced > 0;
 		if (d->operations > 0 && d->between != NULL)
 			d->between();
 		a = answer_operation(d, &result);
 		operation_clear(&d->op);
 		code = unary_render(method, &c, &a);
+		d->most_bytes = MAX(d->most_bytes, d->out.size - left + c.held);
+		/* After a failure the message must be incomplete. */
+		assert(c.announced == 0 ||
+		       (code == GRPC_OK && !c.asks ? d->out.size == c.announced : d->out.size < c.announced));
 	}
 	unary_fini(&c);
 	buf_free(&result);

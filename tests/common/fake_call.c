@@ -73,6 +73,7 @@ struct fake_call *fake_call_new(const char *path)
 	f->env = (struct call_env){ .node = { .cluster = 1, .member = 2, .term = 3, .revision = 1 },
 		.operation = &f->operation,
 		.response = &f->response,
+		.held_free = 1024,
 		.held_max = SIZE_MAX,
 		.progress_ms = 5000,
 		.ask = ask_fake,

@@ -15,7 +15,7 @@
  *
  * SETTINGS and WINDOW_UPDATE make no lines.
  */
-#define CLIENT_STREAMS_COUNTED 16
+#define CLIENT_STREAMS_COUNTED 32
 
 struct client {
 	struct fixture *f;
@@ -30,6 +30,9 @@ struct client {
 	bool deaf; /* set by the test: it reads nothing */
 	bool closed;
 };
+
+/* What the server lets a client send on a new stream. */
+#define CLIENT_STREAM_WINDOW ((size_t)48 * 1024)
 
 /* Connects, and exchanges settings. `window` is what the server may send on each stream, and at least that on all. */
 struct client *client_open(struct fixture *f, uint32_t window);

@@ -151,6 +151,7 @@ int open_fixture(void **state)
 	f->directory = xstrdup(mkdtemp(directory));
 	assert_int_equal(conf_set(conf, "node", "run", f->directory, &why), ERR_OK);
 	assert_int_equal(conf_set(conf, "limits", "request", "60s", &why), ERR_OK);
+	assert_int_equal(conf_set(conf, "limits", "memory", "256MiB", &why), ERR_OK);
 	f->path = conf_socket_path(conf, 0);
 	listen_somewhere(f);
 	f->worker = (struct worker){ .loop = loop_new(),

@@ -231,7 +231,7 @@ static void say(struct bytes what, size_t most)
 static void begin(void)
 {
 	const struct span calm = span_ms(600000);
-	struct server_options o = { 16, calm, calm, calm, 0, 1 << 20, 0 };
+	struct server_options o = { 16, calm, calm, calm, 0, 1 << 20, 0, NULL };
 
 	world.events = fuzz_loop_new();
 	world.server = server_new(world.events.loop, &o, &handlers, NULL);

@@ -215,7 +215,7 @@ static void say(int fd, struct bytes what)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const struct span calm = span_ms(600000);
-	const struct server_options o = { 16, calm, calm, calm, 0, 256 * 1024, 0 };
+	const struct server_options o = { 16, calm, calm, calm, 0, 256 * 1024, 0, NULL };
 	int fds[2], made = socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds);
 
 	assert(made == 0);

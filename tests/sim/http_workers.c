@@ -38,6 +38,10 @@ struct sim_http {
 	struct ipc_cluster told;
 	void (*sweep)(void *arg);
 	struct instant sweep_at;
+	/* The memory budget. The second account is that of another HTTP worker, which now and then takes all of it. */
+	struct memory_account accounts[2];
+	_Atomic uint32_t account_count;
+	struct instant squeezed_until;
 };
 
 static const struct event_kind to_replica_kind, to_http_kind, dial_kind, sweep_kind;
@@ -336,14 +340,37 @@ void loop_timer_set(struct loop_timer *t, struct instant when)
 	    u, instant_between(u->now, when), &sweep_kind, NOBODY, (uint64_t)w->node->number, 0, NULL);
 }
 
+static void squeeze_memory(struct universe *u, struct sim_http *w)
+{
+	if (!u->healed && random_below(&w->dice, 16) == 0)
+		w->squeezed_until =
+		    instant_add(u->now, dice_span_skewed(&w->dice, span_ms(50), span_ms(3000)));
+	w->accounts[1].total = instant_passed(w->squeezed_until, u->now) ? 0 : w->http.responses.limit;
+}
+
+static void check_memory(struct universe *u, const struct sim_http *w)
+{
+	const struct served_call *s;
+	size_t claimed = 0;
+
+	TAILQ_FOREACH (s, &w->http.calls.all, in_all)
+		claimed += s->pacing.claim.bytes;
+	claimed += grpc_calls_claimed(w->node);
+	if (claimed != w->accounts[0].total)
+		universe_fail(u, "the calls of n%d claim %zu bytes, but its account has %zu",
+		    w->node->number + 1, claimed, (size_t)w->accounts[0].total);
+}
+
 static void on_sweep(struct universe *u, const struct event *e)
 {
 	struct sim_http *w = &u->http_workers[e->a];
 
 	if (w->sweep_at.ns != u->now.ns)
 		return;
+	squeeze_memory(u, w);
 	w->sweep(&w->http);
 	calls_flush(&w->http);
+	check_memory(u, w);
 }
 
 static const struct event_kind to_replica_kind = { "to replica", on_to_replica },
@@ -372,6 +399,11 @@ static void start_http_worker(struct sim_http *w, struct node *n)
 	h->limits = (struct limits){ KV_KEY_BYTES_MAX, (size_t)KV_VALUE_BYTES_MAX, 0 };
 	h->operation.limits = &h->limits;
 	calls_init(h);
+	w->account_count = 2;
+	memory_pool_init(
+	    &h->responses, (struct memory_ledger){ w->accounts, w->accounts, &w->account_count }, 0);
+	pacing_set_limit(h, (size_t)12 << 20);
+	h->env.held_free = dice_skewed(&w->dice, 16, 1024);
 	h->env.progress_ms = (uint32_t)dice_skewed(&w->dice, 100, 2000);
 	answers_start(h);
 }
@@ -390,6 +422,7 @@ void sim_http_fini(struct universe *u)
 
 		sim_http_on_crash(&u->nodes[i], true);
 		flights_free(h->flights);
+		memory_pool_fini(&h->responses);
 		operation_free(&h->operation);
 		response_free(&h->response);
 	}

@@ -1,7 +1,7 @@
 /*
  * links: worker/api/etcd/rpc/error.c worker/api/etcd/rpc/proto.c worker/api/etcd/rpc/unary.c worker/api/etcd/keys/steps.c
  *	worker/api/etcd/keys/results.c worker/api/etcd/keys/write.c worker/api/etcd/keys/txn.c worker/api/etcd/keys/txn_encode.c worker/api/etcd/keys/overlap.c worker/api/etcd/keys/paged_txn.c
- *	worker/api/pager.c worker/api/etcd/keys/range.c worker/api/etcd/cluster/hash.c worker/api/etcd/leases/lease.c
+ *	worker/api/pager.c worker/api/etcd/keys/range.c worker/api/etcd/keys/range_read.c worker/api/etcd/keys/ranked.c worker/api/etcd/cluster/hash.c worker/api/etcd/leases/lease.c
  *	worker/api/etcd/cluster/alarm.c
  *	worker/api/etcd/cluster/members.c worker/api/etcd/cluster/maintenance.c worker/api/operation.c worker/kv/ tests/common/etcd_drive.c
  *	tests/common/mem_table.c common/net/addr.c common/net/addr_input.c common/ipc/member.c common/report/status.c common/err.c
@@ -324,7 +324,10 @@ static void a_txn_that_only_reads_may_have_any_size_and_is_of_one_revision(void 
 	put_large_values();
 	d.between = NULL;
 	d.room = 1 << 20;
-	expect_failure(call_large_txn(), GRPC_RESOURCE_EXHAUSTED, "1048576 bytes");
+	assert_int_equal(call_large_txn(), GRPC_OK);
+	assert_true(d.out.size > 7 << 20 && d.most_bytes < 3 << 20);
+	d.room = 100;
+	expect_failure(call_large_txn(), GRPC_RESOURCE_EXHAUSTED, "100 bytes");
 	d.room = SIZE_MAX;
 	d.between = compact_after_the_outline;
 	expect_failure(call_large_txn(), GRPC_UNAVAILABLE, "repeat it");

@@ -167,11 +167,11 @@ static void data_for_a_reset_stream_is_free_within_its_credit(void **state)
 
 	(void)state;
 	open_with(calm(), WIDE);
-	for (; id < 400; id += 2) {
+	for (; id < 2400; id += 2) {
 		client_ask(
 		    c, id, false, "POST", "/a", "|content-type=application/grpc|content-length=999999999");
 		client_await(c, "RST 0");
-		client_zeros(c, id, 256 * KIB, false);
+		client_zeros(c, id, CLIENT_STREAM_WINDOW, false);
 	}
 	queue_ping(0);
 	client_await(c, "PONG");
@@ -242,21 +242,21 @@ static void one_connection_gets_half_of_the_memory(void **state)
 	struct client *other;
 
 	(void)state;
-	open_with(small(700 * KIB), WIDE);
+	open_with(small(140 * KIB), WIDE);
 	other = client_open(f, WIDE);
 	f->body_max = BIG_BYTES;
 	for (int32_t id = 1; id <= 3; id += 2) {
 		client_ask(c, id, false, "PUT", "/a", "");
-		client_zeros(c, id, 200 * KIB, false);
+		client_zeros(c, id, 40 * KIB, false);
 	}
 	client_expect(c, "");
 	client_get(c, 5, "/a");
 	client_expect(c, "5 HEADERS :status=503 content-length=4\n5 DATA busy END\n");
 	client_ask(other, 1, false, "PUT", "/a", "");
-	client_zeros(other, 1, 200 * KIB, false);
+	client_zeros(other, 1, 40 * KIB, false);
 	client_expect(other, "");
 	client_ask(other, 3, false, "PUT", "/a", "");
-	client_zeros(other, 3, 200 * KIB, false);
+	client_zeros(other, 3, 40 * KIB, false);
 	client_await(other, "3 HEADERS :status=503");
 	client_zeros(c, 1, 0, true);
 	client_await(c, "1 DATA PUT/a END");
@@ -266,14 +266,14 @@ static void one_connection_gets_half_of_the_memory(void **state)
 static void held_requests_cannot_fill_the_memory(void **state)
 {
 	(void)state;
-	open_with(small(300 * KIB), WIDE);
+	open_with(small(60 * KIB), WIDE);
 	for (int32_t id = 1; id <= 3; id += 2) {
 		client_ask(c, id, false, "POST", "/stream", "");
 		client_settle(c);
 		exchange_hold(f->later, true);
 	}
-	client_zeros(c, 1, 200 * KIB, false);
-	client_zeros(c, 3, 200 * KIB, false);
+	client_zeros(c, 1, 40 * KIB, false);
+	client_zeros(c, 3, 40 * KIB, false);
 	client_await(c, "RST 11\n");
 	assert_int_equal(f->gones, 1);
 }

@@ -169,19 +169,19 @@ static void a_streamed_request_goes_on_beside_its_answer(void **state)
 static void a_held_request_gets_no_credit_and_stops_no_other(void **state)
 {
 	(void)state;
-	for (int32_t id = 1; id <= 5; id += 2) {
+	for (int32_t id = 1; id <= 23; id += 2) {
 		exchange_hold(ask_for_later(id, "/stream"), true);
-		client_zeros(c, id, 256 * KIB, false);
+		client_zeros(c, id, CLIENT_STREAM_WINDOW, false);
 	}
-	client_get(c, 7, "/a");
-	client_expect(c, GOT_A("7"));
-	assert_int_equal(f->pieces.size + c->credit[5], 0);
+	client_get(c, 25, "/a");
+	client_expect(c, GOT_A("25"));
+	assert_int_equal(f->pieces.size + c->credit[23], 0);
 	assert_true(c->credit[0] >= 512 * KIB);
 	exchange_hold(f->later, false);
 	assert_int_equal(f->pieces.size, 0);
 	client_settle(c);
-	assert_int_equal(f->pieces.size, 256 * KIB);
-	assert_int_equal(c->credit[5], 256 * KIB);
+	assert_int_equal(f->pieces.size, CLIENT_STREAM_WINDOW);
+	assert_int_equal(c->credit[23], CLIENT_STREAM_WINDOW);
 }
 
 static void a_large_body_is_asked_for_and_gets_credit(void **state)
@@ -190,10 +190,10 @@ static void a_large_body_is_asked_for_and_gets_credit(void **state)
 
 	(void)state;
 	f->body_max = 2048 * KIB;
-	client_ask(c, 1, false, "PUT", "/a", "|expect=100-continue");
+	client_ask(c, 1, false, "PUT", "/a", "|expect=100-continue|content-length=2097152");
 	client_expect(c, "1 HEADERS :status=100\n");
 	for (; sent < f->body_max; sent += 128 * KIB) {
-		assert_true(sent + 128 * KIB <= 256 * KIB + c->credit[1] &&
+		assert_true(sent + 128 * KIB <= CLIENT_STREAM_WINDOW + c->credit[1] &&
 			    sent + 128 * KIB <= 1024 * KIB + c->credit[0]);
 		client_zeros(c, 1, 128 * KIB, false);
 		client_settle(c);
@@ -243,13 +243,13 @@ static void a_pause_holds_requests_but_not_pings_or_resets(void **state)
 	client_frame(c, NGHTTP2_DATA, 0, 1, bytes_text("x"));
 	client_number(c, NGHTTP2_RST_STREAM, 3, NGHTTP2_CANCEL);
 	client_get(c, 5, "/a");
-	for (int32_t id = 7; id <= 11; id += 2) {
+	for (int32_t id = 7; id <= 29; id += 2) {
 		client_ask(c, id, false, "PUT", "/b", "");
-		client_zeros(c, id, 256 * KIB, false);
+		client_zeros(c, id, CLIENT_STREAM_WINDOW, false);
 	}
 	client_frame(c, NGHTTP2_PING, 0, 0, bytes_text("12345678"));
-	client_get(c, 13, "/pass");
-	client_expect(c, "0 PONG\n13 HEADERS :status=200 content-length=8\n13 DATA GET/pass END\n");
+	client_get(c, 31, "/pass");
+	client_expect(c, "0 PONG\n31 HEADERS :status=200 content-length=8\n31 DATA GET/pass END\n");
 	assert_int_equal(f->gones, 1);
 	assert_int_equal(c->credit[0] + c->credit[7] + f->pieces.size, 0);
 	server_pause(f->server, false);

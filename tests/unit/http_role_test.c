@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "tests/common/http_role.h"
+#include "worker/http_worker/role.h"
 
 /* How an HTTP worker passes requests to the consensus worker, and answers them. */
 
@@ -72,6 +73,8 @@ static void what_a_client_has_not_taken_is_told_until_it_has(void **state)
 	size_t given;
 	int fd;
 
+	/* As if the answer were many small ones. Of a large one only the memory budget hears. */
+	((struct http *)f->worker.role_state)->env.held_free = SIZE_MAX;
 	start_consensus(f);
 	fd = ask(f, "GET /v1/kv/k?level=stale");
 	expect_seen(f, "READ ");
@@ -92,6 +95,34 @@ static void what_a_client_has_not_taken_is_told_until_it_has(void **state)
 	assert_int_equal(f->holds.unsent, 0);
 	buf_free(&heard);
 	close(fd);
+}
+
+static void an_answer_without_room_is_read_again_and_stays_counted_until_it_is_taken(void **state)
+{
+	struct fixture *f = *state;
+	struct memory_pool *pool = &((struct http *)f->worker.role_state)->responses;
+	struct memory_claim all = { 0 };
+	int fd;
+
+	memory_claim_assign(&all, pool, 0);
+	memory_claim_set(&all, pool->limit);
+	start_consensus(f);
+	fd = ask(f, "GET /v1/kv/k?level=stale");
+	expect_seen(f, "READ ");
+	answer_get(f, f->ids[0], VALUE_BYTES);
+	for (int i = 0; i < PATIENCE_TURNS && pool->waits == 0; i++)
+		turn(f);
+	assert_int_equal(pool->waits, 1);
+	memory_claim_release(&all);
+	expect_seen(f, "READ ");
+	answer_get(f, f->ids[0], VALUE_BYTES);
+	for (int i = 0; i < PATIENCE_TURNS && f->holds.received < 2 * (uint64_t)VALUE_BYTES; i++)
+		turn(f);
+	assert_true(memory_pool_taken(pool) == VALUE_BYTES && f->holds.unsent == 0);
+	close(fd);
+	for (int i = 0; i < PATIENCE_TURNS && memory_pool_taken(pool) > 0; i++)
+		turn(f);
+	assert_int_equal(memory_pool_taken(pool), 0);
 }
 
 static void a_request_waits_for_the_consensus_worker(void **state)
@@ -275,6 +306,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(a_request_is_handed_over_and_answered),
 		CASE(what_a_client_has_not_taken_is_told_until_it_has),
+		CASE(an_answer_without_room_is_read_again_and_stays_counted_until_it_is_taken),
 		CASE(a_request_waits_for_the_consensus_worker),
 		CASE(a_request_for_the_leader_is_sent_there),
 		CASE(but_no_longer_than_its_time),

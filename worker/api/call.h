@@ -11,7 +11,7 @@
  * The route supplies the functions of a call (struct call_ops). They do no I/O. They start flights through the environment, append
  * the body to `out`, and set `state`. The HTTP worker acts on that when the function has returned, so none is ever entered twice.
  *
- * Responses share the node's memory budget. A route keeps within it in one of three ways:
+ * Responses share the node's memory budget (docs/decisions/0071). A route keeps within it in one of three ways:
  *
  *   It streams pages.   It appends each page to `out`, and asks for the next at once. The HTTP worker holds a read back until
  *                       the client has taken most of the body and there is room for the answer, or else gives it ERR_BUSY.
@@ -58,8 +58,8 @@ struct call_env {
 	/* Both are reused by the next call, so fill them and use them within one function. */
 	struct operation *operation;
 	struct response *response;
+	size_t held_free; /* a call may hold this much without room in the budget */
 	size_t held_max; /* the budget never has room for a call that holds more */
-	size_t shared_held; /* bytes that belong to no single call; the routes count and limit them */
 	struct shared_reads *shared_reads; /* of Consul's blocking queries; NULL: none */
 	size_t input; /* the bytes of streamed requests that the routes have not used yet; they count them */
 	size_t judging; /* the streams whose caller is being judged; they count themselves */
@@ -104,7 +104,8 @@ struct call {
 	bool in_lines; /* each line of the body is a piece of its own: a chunk on HTTP/1.1 */
 	bool waits; /* for a lock or a measurement, so its time says nothing about this node */
 	bool input_waits; /* it wants no input() for now */
-	bool has_more; /* it wants flows() in a later turn, when the client has taken `out`; cleared then */
+	/* It has begun, and wants flows() in a later turn, when the client has taken `out`. Cleared then. */
+	bool has_more;
 	size_t held; /* bytes that it collects elsewhere */
 	size_t stays; /* bytes that an endless call keeps of its request; it may be displaced for them */
 	int status; /* for the metrics, in place of the response's; 0: none */

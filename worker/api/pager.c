@@ -26,6 +26,13 @@ void pager_rewind(struct pager *p)
 	p->revision = p->after_lease = 0;
 }
 
+void pager_follow_present(struct pager *p)
+{
+	p->step.flags &= (uint8_t)~KV_REVISION;
+	p->revision = p->step.revision = 0;
+	p->level = LEVEL_STALE;
+}
+
 static bool keeps_revision(const struct pager *p)
 {
 	return p->step.kind == STEP_RANGE || p->step.kind == STEP_LIST_FOLDER;
@@ -84,6 +91,11 @@ bool pager_next_key(struct pager *p, struct kv_record *out)
 	if (p->records.left == 0 && p->page.more) {
 		buf_clear(&p->after);
 		buf_append(&p->after, out->key);
+	}
+	if ((p->step.flags & KV_SIZES) != 0) {
+		struct reader size = reader_of(out->value);
+
+		out->value = (struct bytes){ NULL, wire_get_u32(&size) };
 	}
 	/* A page of the past may end at a key that did not exist then. */
 	return !keeps_revision(p) || out->version != 0 || kv_record_is_folder(out);

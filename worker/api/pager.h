@@ -39,6 +39,8 @@ void pager_init(struct pager *p, const struct kv_step *step, enum read_level lev
 void pager_fini(struct pager *p);
 /* Forgets the position and the revision, so the next page is a first one again. */
 void pager_rewind(struct pager *p);
+/* Keeps the position, but the next page shows what this node has now. */
+void pager_follow_present(struct pager *p);
 
 /* Makes the cleared `op` the read of the next page. `extra` is a further step for the same read, or NULL. */
 void pager_ask(const struct pager *p, const struct kv_step *extra, struct operation *op);
@@ -49,7 +51,7 @@ struct kv_step_result pager_receive(struct pager *p, const struct kv_result *res
 bool pager_has_lost_revision(const struct pager *p, const struct answer *a);
 
 /* Each of these reads the next record of the page, and borrows it. False: the page is over. They skip the record that only
- * marks the end of a page. */
+ * marks the end of a page. With KV_SIZES a value has its size, but no data. */
 bool pager_next_key(struct pager *p, struct kv_record *out);
 bool pager_next_session(struct pager *p, struct kv_session *out);
 /* For STEP_LIST_LEASES. Without KV_KEYS_ONLY the deadline is the time that is left. */

@@ -36,12 +36,20 @@ void conn_end(struct conn *c)
 	conn_die(c);
 }
 
+static void release_conn_claims(struct conn *c)
+{
+	memory_claim_release(&c->body_room.claim);
+	memory_claim_release(&c->exchange.claim);
+	c->exchange.budgeted = false;
+}
+
 void conn_free(struct conn *c)
 {
 	struct server_core *s = c->server;
 
 	conn_io_close(&c->io);
-	core_share(s, &c->shared, (struct bytes){ 0 });
+	release_conn_claims(c);
+	core_unshare(s, &c->shared);
 	core_charge(s, &c->charge, 0, 0, 0);
 	core_count_endless(s, &c->charge, false);
 	buf_free(&c->exchange.names);
@@ -57,12 +65,16 @@ bool conn_charge(struct conn *c)
 {
 	struct server_core *s = c->server;
 	size_t waiting = conn_io_unsent(&c->io);
-	size_t unsent = c->exchange.endless || c->shared != NULL ? 0 : waiting;
+	bool counts_apart = c->exchange.endless || c->exchange.budgeted;
+	size_t unsent = counts_apart || c->shared != NULL ? 0 : waiting;
+	size_t body = body_room_excess(&c->body_room, c->body.size);
 
 	if (c->shared != NULL && waiting == 0)
-		core_share(s, &c->shared, (struct bytes){ 0 });
-	core_charge(s, &c->charge, c->body.size + unsent, unsent, c->exchange.endless ? waiting : 0);
-	return c->exchange.endless || !core_lacks_room(s, c->connection.requester);
+		core_unshare(s, &c->shared);
+	core_charge(s, &c->charge, body + unsent, unsent, c->exchange.endless ? waiting : 0);
+	/* A body that arrives within its room takes nothing from the others. */
+	return counts_apart || (c->body.size > 0 && body + unsent == 0) ||
+	       !core_lacks_room(s, c->connection.requester);
 }
 
 static bool send_at_once(struct conn *c, struct bytes head, struct bytes body)
@@ -100,6 +112,7 @@ bool conn_send(struct conn *c, struct bytes head, struct bytes body)
 /* The kernel has taken the whole answer. */
 static void end_sent_answer(struct conn *c)
 {
+	release_conn_claims(c);
 	if (!c->closing) {
 		conn_become_idle(c);
 	} else if (c->io.at_end) {
@@ -118,6 +131,7 @@ void conn_end_answer(struct conn *c)
 		end_sent_answer(c);
 		return;
 	}
+	memory_claim_release(&c->body_room.claim);
 	c->phase = CONN_WRITING;
 	c->deadline = INSTANT_NEVER;
 }

@@ -48,6 +48,7 @@ struct conn {
 	struct framing framing; /* of the current request */
 	struct buf head; /* a copy of the head, made only when the body has not arrived together with it */
 	struct buf body;
+	struct body_room body_room;
 	struct chunks chunks;
 	size_t body_max;
 	const char *body_option; /* the option that sets body_max */

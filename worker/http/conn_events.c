@@ -61,7 +61,7 @@ static const uint8_t *keep_conn_body(void *arg, struct bytes body)
 
 	if (c->phase != CONN_BUSY || c->exchange.endless)
 		return NULL;
-	core_share(c->server, &c->shared, body);
+	core_share(c->server, &c->shared, body, &c->exchange.claim);
 	return shared_body_bytes(c->shared).data;
 }
 
@@ -146,6 +146,14 @@ static void expire_conn(struct conn *c)
 	conn_work(c);
 }
 
+static void end_roomless_conn(struct conn *c)
+{
+	memory_claim_cancel(&c->body_room.claim);
+	conn_io_hold(&c->io, false);
+	conn_refuse_body(c, ERR_BUSY, refusal_no_room(c->server));
+	conn_work(c);
+}
+
 static void shed_conn(struct charge *charge)
 {
 	end_slow_conn((struct conn *)((char *)charge - offsetof(struct conn, charge)), PACE_SILENT);
@@ -167,6 +175,8 @@ static void check_conn_timeouts(struct connection *connection)
 		on_conn_lost(c);
 	else if (found != PACE_GOOD)
 		end_slow_conn(c, found);
+	else if (body_room_is_late(c->server, &c->body_room))
+		end_roomless_conn(c);
 	else if (instant_passed(c->deadline, loop_now(c->server->loop)))
 		expire_conn(c);
 }

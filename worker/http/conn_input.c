@@ -178,6 +178,7 @@ static void end_body(struct conn *c)
 
 	assert(e == ERR_OK);
 	q->body = buf_bytes(&c->body);
+	body_room_fit(&c->body_room, c->body.size);
 	await_answer(c);
 	if (has_large_body(c))
 		core_give_large(c->server, &c->exchange, q);
@@ -214,6 +215,27 @@ void conn_refuse_body(struct conn *c, enum err e, const char *text)
 	release_body(c);
 }
 
+static void on_conn_body_room(struct memory_claim *claim)
+{
+	struct conn *c = (struct conn *)((char *)claim - offsetof(struct conn, body_room.claim));
+
+	conn_io_hold(&c->io, false);
+	core_ask_flush(c->server, &c->connection);
+}
+
+/* If not, the connection is not read until there is. A body in chunks counts as small until it has shown otherwise. */
+static bool has_room_for_body(struct conn *c)
+{
+	size_t size = !c->framing.chunked              ? (size_t)c->framing.body_bytes
+		      : c->body.size > BODY_FREE_BYTES ? c->body_max
+						       : 0;
+
+	if (body_room_ask(c->server, &c->body_room, &c->exchange.source, size, on_conn_body_room))
+		return true;
+	conn_io_hold(&c->io, true);
+	return false;
+}
+
 static bool take_body(struct conn *c)
 {
 	uint64_t size = c->framing.chunked ? c->body_max : c->framing.body_bytes;
@@ -222,6 +244,8 @@ static bool take_body(struct conn *c)
 		hold_conn(c);
 		return false;
 	}
+	if (!has_room_for_body(c))
+		return false;
 	switch (c->framing.chunked ? take_chunks(c) : take_plain(c)) {
 	case CHUNK_DONE:
 		end_body(c);

@@ -159,24 +159,41 @@ void core_count_endless(struct server_core *s, struct charge *c, bool endless)
 
 bool core_lacks_room(const struct server_core *s, const struct requester *r)
 {
-	size_t most = s->options.buffered_max;
+	size_t most = s->options.buffered_max, all = s->buffered + s->elsewhere;
 
-	if (s->buffered <= most)
+	if (all <= most)
 		return false;
 	/* Shared bodies belong to no client, so a lone one would look modest beside its own. */
-	return r->buffered >= most / MODEST_PART || r->connections.amount == s->connections.total ||
-	       s->buffered > most + most / OVERDRAFT_PART;
+	return r->buffered >= most / MODEST_PART ||
+	       (r->connections.amount == s->connections.total && s->buffered > most) ||
+	       all > most + most / OVERDRAFT_PART;
 }
 
-void core_share(struct server_core *s, struct shared_body **shared, struct bytes body)
+static void recount_shared(struct server_core *s, size_t before)
+{
+	s->buffered = s->buffered - before + s->shared.bytes;
+	s->unsent = s->unsent - before + s->shared.bytes;
+}
+
+void core_unshare(struct server_core *s, struct shared_body **shared)
 {
 	size_t before = s->shared.bytes;
 
 	if (*shared != NULL)
 		shared_body_unref(&s->shared, *shared);
-	*shared = body.size > 0 ? shared_body_ref(&s->shared, body) : NULL;
-	s->buffered = s->buffered - before + s->shared.bytes;
-	s->unsent = s->unsent - before + s->shared.bytes;
+	*shared = NULL;
+	recount_shared(s, before);
+}
+
+void core_share(
+    struct server_core *s, struct shared_body **shared, struct bytes body, struct memory_claim *claim)
+{
+	size_t before;
+
+	core_unshare(s, shared);
+	before = s->shared.bytes;
+	*shared = shared_body_ref(&s->shared, body, claim);
+	recount_shared(s, before);
 }
 
 /* A handler may take milliseconds to copy a large body. Bodies that began together also end together, so without a rest between them

@@ -3,6 +3,7 @@
 
 #include <sys/queue.h>
 
+#include "worker/http/body_room.h"
 #include "worker/http/conn_io.h"
 #include "worker/http/pace.h"
 #include "worker/http/requesters.h"
@@ -82,6 +83,7 @@ struct server_core {
 	struct sources sources; /* counts the arriving connections, too */
 	size_t arriving; /* connections whose TLS handshake has not ended; not in `conns` or `count` */
 	size_t buffered; /* bytes of incomplete bodies and unsent answers, of all connections */
+	size_t elsewhere; /* the same of other servers (server_set_elsewhere()) */
 	size_t unsent; /* the answers' part of `buffered` */
 	struct shared_bodies shared; /* their bytes are a part of `buffered` and of `unsent` */
 	struct shares backlog; /* unsent bytes of endless exchanges; no part of `buffered` */
@@ -131,8 +133,11 @@ void core_charge(struct server_core *s, struct charge *c, size_t buffered, size_
 void core_count_endless(struct server_core *s, struct charge *c, bool endless);
 /* Do all connections together hold more than their limit? A client that holds little may overdraw it. */
 bool core_lacks_room(const struct server_core *s, const struct requester *r);
-/* Makes *shared this body, or NULL if it is empty. */
-void core_share(struct server_core *s, struct shared_body **shared, struct bytes body);
+/* Makes *shared this body, and takes the claim, which may be empty. */
+void core_share(
+    struct server_core *s, struct shared_body **shared, struct bytes body, struct memory_claim *claim);
+/* Makes *shared NULL. */
+void core_unshare(struct server_core *s, struct shared_body **shared);
 
 /* Calls request() for a request with a large body, and begins a rest if that takes long. */
 void core_give_large(struct server_core *s, struct exchange *x, const struct request *q);

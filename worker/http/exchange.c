@@ -45,6 +45,12 @@ size_t exchange_unsent(const struct exchange *x)
 	return x->ops->unsent(x);
 }
 
+void exchange_take_claim(struct exchange *x, struct memory_claim *claim)
+{
+	memory_claim_move(&x->claim, claim);
+	x->budgeted = true;
+}
+
 bool exchange_is_plain_loopback(const struct exchange *x)
 {
 	return x->ops->is_plain_loopback(x);

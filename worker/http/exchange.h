@@ -2,6 +2,7 @@
 #define WORKER_HTTP_EXCHANGE_H
 
 #include "worker/http/authorization.h"
+#include "worker/http/memory_pool.h"
 #include "worker/http/source.h"
 
 /*
@@ -36,6 +37,9 @@ struct exchange {
 	 * the pieces as slowly as it likes, and only server_shed() limits the unsent bytes. A client that closes its sending
 	 * side of the connection is gone. The end of a streamed request does not count as that. */
 	bool endless;
+	/* The code that answers sets this if a pool has room for the answer. The server's own limits then leave that out. */
+	bool budgeted;
+	struct memory_claim claim; /* from exchange_take_claim() */
 	bool streamed; /* streams() has returned true */
 	bool tls; /* the connection has TLS */
 	enum http_version version;
@@ -73,6 +77,8 @@ void exchange_hold(struct exchange *x, bool held);
 /* Returns how many bytes of the answer wait in this process for the client to take them. On HTTP/2 every piece waits until
  * the end of the turn. */
 size_t exchange_unsent(const struct exchange *x);
+/* Takes over the room of an answer that is about to be completed, and frees it when that is sent. Sets `budgeted`. */
+void exchange_take_claim(struct exchange *x, struct memory_claim *claim);
 /* Has the client connected to a loopback address, without TLS? May take a system call. */
 bool exchange_is_plain_loopback(const struct exchange *x);
 

@@ -58,7 +58,8 @@ static size_t preview_frame(struct http2 *c, uint8_t *header)
 		prepay_data(c, length);
 	} else if (id > c->last_begun && header[FRAME_TYPE_AT] == NGHTTP2_HEADERS) {
 		c->last_begun = id;
-		http2_allow_body(c, HTTP2_STREAM_WINDOW);
+		/* That is the window until the client has read the settings. */
+		http2_allow_body(c, NGHTTP2_INITIAL_WINDOW_SIZE);
 	} else if (id > c->last_begun && header[FRAME_TYPE_AT] == NGHTTP2_RST_STREAM) {
 		header[FRAME_TYPE_AT] = FRAME_TYPE_UNKNOWN;
 	}
@@ -205,7 +206,8 @@ static void drop_new_output(struct http2 *c)
 		return;
 	}
 	TAILQ_FOREACH (st, &c->streams, link)
-		if (st->grew_in == c->flushes && !st->exchange.endless && http2_stream_unsent(st).size > 0)
+		if (st->grew_in == c->flushes && !st->exchange.endless && !st->exchange.budgeted &&
+		    http2_stream_unsent(st).size > 0)
 			http2_stream_reset(st, NGHTTP2_ENHANCE_YOUR_CALM);
 }
 

@@ -12,7 +12,7 @@
 #define QUEUED_FRAMES_EACH_STREAM ((size_t)4)
 
 /* The credit that finished streams have left unused must not add up for ever. */
-#define BODY_CREDIT_MAX ((size_t)HTTP2_STREAM_WINDOW * SERVER_STREAMS_MAX)
+#define BODY_CREDIT_MAX ((size_t)HTTP2_BODY_WINDOW * SERVER_STREAMS_MAX)
 
 void http2_go_away(struct http2 *c)
 {

@@ -21,8 +21,10 @@
  * streams are freed, only by http2_work(), outside both. See docs/decisions/0051.
  */
 
-/* What a client may send on a stream and on the connection before it gets credit. */
-#define HTTP2_STREAM_WINDOW (256 * 1024)
+/* What a client may send on a stream and on the connection before it gets credit. The first is small, because thousands of streams
+ * may wait for room with a full window. One that has got room has the second. */
+#define HTTP2_STREAM_WINDOW ((int32_t)BODY_FREE_BYTES)
+#define HTTP2_BODY_WINDOW (256 * 1024)
 #define HTTP2_CONNECTION_WINDOW (1024 * 1024)
 
 /* The frames that one system call writes. A client that stops reading leaves no more than this in the connection. */
@@ -64,6 +66,8 @@ struct http2_stream {
 	size_t body_max;
 	const char *body_option; /* the option that sets body_max */
 	enum pace_found body_pace;
+	struct body_room body_room;
+	bool has_body_window; /* HTTP2_BODY_WINDOW */
 	bool ended; /* the client has ended its request */
 	bool end_reported; /* body() was called with that end; implies `ended` */
 	bool held; /* after exchange_hold(): body() is not called */

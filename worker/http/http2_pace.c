@@ -22,12 +22,15 @@ static bool has_lasted(const struct http2 *c, struct instant since, struct span 
 
 /* --- streams --- */
 
-/* During a pause the client gets no credit. */
+/* During a pause, and while the body waits for room, the client gets no credit. */
 static void check_body_pace(struct http2_stream *st)
 {
 	struct http2 *c = st->conn;
-	bool waits = !st->ended && st->queue == NULL && !c->server->paused;
+	bool waits = !st->ended && st->queue == NULL && !c->server->paused &&
+		     !memory_claim_waits(&st->body_room.claim);
 
+	if (body_room_is_late(c->server, &st->body_room))
+		http2_stream_wake(st);
 	st->body_pace = check_pace(c, &st->pace, waits, st->received);
 	if (st->body_pace == PACE_GOOD)
 		return;

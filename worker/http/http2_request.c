@@ -1,5 +1,8 @@
+#include <endian.h>
 #include <stdio.h>
+#include <sys/param.h>
 
+#include "common/format/grpc_wire.h"
 #include "worker/http/http2_conn.h"
 #include "worker/http/refusal.h"
 
@@ -88,6 +91,8 @@ static bool refuse_unfit(struct http2_stream *st)
 	else if (expected_bytes(st) > st->body_max)
 		refuse_http2(
 		    st, ERR_TOO_LARGE, refusal_large_body(st->head.length, st->body_max, st->body_option));
+	else if (body_room_is_late(st->conn->server, &st->body_room))
+		refuse_http2(st, ERR_BUSY, refusal_no_room(st->conn->server));
 	else if (has_used_its_share(st))
 		refuse_beyond_share(st);
 	return st->phase != HTTP2_RECEIVING_BODY;
@@ -130,6 +135,7 @@ static void give_http2_request(struct http2_stream *st)
 
 	st->phase = HTTP2_AWAITING_ANSWER;
 	st->given = true;
+	body_room_fit(&st->body_room, st->body.size);
 	if (st->exchange.streamed)
 		q->body = (struct bytes){ 0 };
 	if (may_be_large(st))
@@ -159,6 +165,48 @@ static void ask_for_body(struct http2_stream *st)
 	st->head.expects_continue = false;
 }
 
+/* Without any length, a body counts as small until it has shown otherwise. */
+static size_t guess_body_bytes(const struct http2_stream *st)
+{
+	uint32_t announced;
+
+	if (st->head.has_length)
+		return (size_t)st->head.length;
+	if (st->head.is_grpc && st->body.size >= GRPC_PREFIX_BYTES) {
+		memcpy(&announced, st->body.data + 1, sizeof(announced));
+		if (st->body.size <= (size_t)be32toh(announced) + GRPC_PREFIX_BYTES)
+			return MIN((size_t)be32toh(announced) + GRPC_PREFIX_BYTES, st->body_max);
+	}
+	return st->body.size > BODY_FREE_BYTES ? st->body_max : 0;
+}
+
+static void on_stream_body_room(struct memory_claim *claim)
+{
+	struct http2_stream *st =
+	    (struct http2_stream *)((char *)claim - offsetof(struct http2_stream, body_room.claim));
+
+	http2_stream_wake(st);
+	core_ask_flush(st->conn->server, &st->conn->connection);
+}
+
+/* A body that has to wait gets no credit. */
+static void invite_body(struct http2_stream *st)
+{
+	struct http2 *c = st->conn;
+	size_t size = guess_body_bytes(st);
+
+	if (!body_room_ask(c->server, &st->body_room, &st->exchange.source, size, on_stream_body_room))
+		return;
+	if (size > BODY_FREE_BYTES && !st->has_body_window) {
+		http2_must(nghttp2_session_set_local_window_size(
+		    c->session, NGHTTP2_FLAG_NONE, st->id, HTTP2_BODY_WINDOW));
+		http2_allow_body(c, HTTP2_BODY_WINDOW - HTTP2_STREAM_WINDOW);
+		st->has_body_window = true;
+	}
+	ask_for_body(st);
+	credit_stream(st);
+}
+
 static void advance_request(struct http2_stream *st)
 {
 	struct server_core *s = st->conn->server;
@@ -175,8 +223,7 @@ static void advance_request(struct http2_stream *st)
 	} else if (waits) {
 		wait_for_release(st);
 	} else {
-		ask_for_body(st);
-		credit_stream(st);
+		invite_body(st);
 	}
 }
 

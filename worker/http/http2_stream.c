@@ -59,6 +59,7 @@ void http2_stream_free(struct http2_stream *st)
 	http2_stream_release_output(st);
 	set_stream_charge(st, 0, 0, 0);
 	count_endless_stream(st, false);
+	memory_claim_release(&st->exchange.claim);
 	buf_free(&st->trailers);
 	buf_free(&st->exchange.head);
 	http2_stream_queue(st, NULL);
@@ -106,6 +107,7 @@ void http2_stream_drop_body(struct http2_stream *st)
 
 void http2_stream_release_input(struct http2_stream *st)
 {
+	memory_claim_release(&st->body_room.claim);
 	http2_head_release(&st->head);
 	http2_stream_drop_body(st);
 }
@@ -116,18 +118,20 @@ void http2_stream_release_output(struct http2_stream *st)
 		explicit_bzero(st->out.data, st->out.size);
 	buf_free(&st->out);
 	if (st->shared != NULL)
-		core_share(st->conn->server, &st->shared, (struct bytes){ 0 });
+		core_unshare(st->conn->server, &st->shared);
 	st->out_at = 0;
 }
 
 /* The handlers limit the number of exchanges that they have. The server counts a shared body by itself. */
 void http2_stream_charge(struct http2_stream *st)
 {
-	size_t waiting = st->shared != NULL ? 0 : http2_stream_unsent(st).size;
+	size_t waiting = st->shared != NULL || st->exchange.budgeted ? 0 : http2_stream_unsent(st).size;
 	size_t unsent = st->exchange.endless ? 0 : waiting;
 	size_t own = st->given ? 0 : STREAM_BYTES;
 
-	set_stream_charge(st, own + st->head.fields.size + st->body.size + unsent, unsent, waiting - unsent);
+	set_stream_charge(st,
+	    own + st->head.fields.size + body_room_excess(&st->body_room, st->body.size) + unsent, unsent,
+	    waiting - unsent);
 	count_endless_stream(st, st->given && st->exchange.endless);
 }
 

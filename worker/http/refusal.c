@@ -28,11 +28,20 @@ const char *refusal_large_body(uint64_t announced, size_t limit, const char *opt
 	return sentence;
 }
 
+const char *refusal_no_room(const struct server_core *s)
+{
+	snprintf(sentence, sizeof(sentence),
+	    "the body found no room in time: other requests take %zu bytes of the %zu for bodies ([limits] "
+	    "memory); repeat it later",
+	    memory_pool_taken(s->options.bodies), s->options.bodies->limit);
+	return sentence;
+}
+
 const char *refusal_full(const struct server_core *s)
 {
 	snprintf(sentence, sizeof(sentence),
 	    "request bodies and unsent answers take %zu bytes here, the limit is %zu ([limits] "
 	    "request_bytes); repeat it later",
-	    s->buffered, s->options.buffered_max);
+	    s->buffered + s->elsewhere, s->options.buffered_max);
 	return sentence;
 }

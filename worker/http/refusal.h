@@ -8,6 +8,7 @@
 const char *refusal_slow_body(const struct server_options *o, enum pace_found found);
 /* `announced` is 0 if the request has not given the size. */
 const char *refusal_large_body(uint64_t announced, size_t limit, const char *option);
+const char *refusal_no_room(const struct server_core *s);
 const char *refusal_full(const struct server_core *s);
 
 #endif

@@ -272,6 +272,16 @@ void server_free(struct server *s)
 	free(s);
 }
 
+size_t server_buffered(const struct server *s)
+{
+	return s->core.buffered;
+}
+
+void server_set_elsewhere(struct server *s, size_t bytes)
+{
+	s->core.elsewhere = bytes;
+}
+
 size_t server_unsent(const struct server *s)
 {
 	return s->core.unsent;

@@ -31,6 +31,8 @@ struct server_options {
 	uint64_t rate; /* the lowest rate of both in bytes per second (pace.h); 0: no limit */
 	size_t buffered_max; /* the most bytes of incomplete bodies and unsent answers, for all connections */
 	size_t address_connections_max; /* further ones from one network (source.h) get 429; 0: no limit */
+	/* Large bodies wait for room in this pool, and do not count towards buffered_max. Borrowed, or NULL. */
+	struct memory_pool *bodies;
 };
 
 /* flows() is called when at most this many bytes of an answer in pieces are unsent. For an endless exchange it is
@@ -111,7 +113,11 @@ void server_stop(struct server *s);
 void server_flush(struct server *s);
 /* Includes those whose TLS handshake has not ended. */
 size_t server_connections(const struct server *s);
-/* Returns how many bytes of answers wait for their clients, without those of endless exchanges. */
+/* Returns the bytes that count towards buffered_max here. */
+size_t server_buffered(const struct server *s);
+/* Other servers share buffered_max, and hold this many bytes. */
+void server_set_elsewhere(struct server *s, size_t bytes);
+/* Returns how many bytes of answers wait for their clients, without those of endless or budgeted exchanges. */
 size_t server_unsent(const struct server *s);
 /* Returns how many bytes of endless exchanges wait for their clients. */
 size_t server_backlog(const struct server *s);

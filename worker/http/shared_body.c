@@ -11,6 +11,7 @@ struct shared_body {
 	uint64_t key[2]; /* size and CRC */
 	bool listed; /* not if another body has the same key */
 	size_t references;
+	struct memory_claim claim;
 	uint8_t data[];
 };
 
@@ -19,7 +20,7 @@ struct bytes shared_body_bytes(const struct shared_body *b)
 	return bytes_of(b->data, (size_t)b->key[0]);
 }
 
-struct shared_body *shared_body_ref(struct shared_bodies *all, struct bytes body)
+struct shared_body *shared_body_ref(struct shared_bodies *all, struct bytes body, struct memory_claim *claim)
 {
 	const uint64_t key[2] = { body.size, crc32c(0, body) };
 	struct shared_body *found, *b;
@@ -27,6 +28,7 @@ struct shared_body *shared_body_ref(struct shared_bodies *all, struct bytes body
 	HASH_FIND_BYHASHVALUE(hh, all->table, key, sizeof(key), (unsigned)key[1], found);
 	if (found != NULL && bytes_equal(shared_body_bytes(found), body)) {
 		found->references++;
+		memory_claim_release(claim);
 		return found;
 	}
 	b = xmalloc(sizeof(*b) + body.size);
@@ -34,7 +36,8 @@ struct shared_body *shared_body_ref(struct shared_bodies *all, struct bytes body
 	memcpy(b->data, body.data, body.size);
 	if (b->listed)
 		HASH_ADD_BYHASHVALUE(hh, all->table, key, sizeof(key), (unsigned)key[1], b);
-	all->bytes += body.size;
+	memory_claim_move(&b->claim, claim);
+	all->bytes += b->claim.bytes > 0 ? 0 : body.size;
 	return b;
 }
 
@@ -44,6 +47,7 @@ void shared_body_unref(struct shared_bodies *all, struct shared_body *b)
 		return;
 	if (b->listed)
 		HASH_DELETE(hh, all->table, b);
-	all->bytes -= shared_body_bytes(b).size;
+	all->bytes -= b->claim.bytes > 0 ? 0 : shared_body_bytes(b).size;
+	memory_claim_release(&b->claim);
 	free(b);
 }

@@ -2,6 +2,7 @@
 #define WORKER_HTTP_SHARED_BODY_H
 
 #include "common/buf.h"
+#include "worker/http/memory_pool.h"
 
 /*
  * Large bodies of answers that wait for their clients. Equal ones are kept once, so that any number of slow readers of one value
@@ -12,11 +13,11 @@ struct shared_body;
 /* Zeroed memory is an empty table. */
 struct shared_bodies {
 	struct shared_body *table;
-	size_t bytes; /* of all, each counted once */
+	size_t bytes; /* of those without a claim, each counted once */
 };
 
-/* Returns a reference to a copy. */
-struct shared_body *shared_body_ref(struct shared_bodies *all, struct bytes body);
+/* Returns a reference to a copy. A new one takes over the claim, which may be empty; otherwise that is released. */
+struct shared_body *shared_body_ref(struct shared_bodies *all, struct bytes body, struct memory_claim *claim);
 void shared_body_unref(struct shared_bodies *all, struct shared_body *b);
 /* Valid as long as the reference. */
 struct bytes shared_body_bytes(const struct shared_body *b);

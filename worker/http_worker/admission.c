@@ -150,7 +150,7 @@ uint64_t admission_ask(struct call *c, void *tag)
 	LIST_INSERT_HEAD(&s->flights, f, in_call);
 	if (is_kept(f))
 		flight_keep(h->flights, f, op->token, buf_bytes(&op->txn));
-	if (h->here)
+	if (!pacing_hold_back(f) && h->here)
 		dispatch_send(f, op->token, buf_bytes(&op->txn));
 	return f->id;
 }

@@ -101,6 +101,8 @@ static void on_answer(void *arg, const struct ipc_answer *a)
 
 	/* Late answers count too: the consensus worker has charged them. */
 	h->received += a->result.size;
+	if (f != NULL && !pacing_take_answer(f, a))
+		return;
 	audit_answer(h->audit, f, a);
 	if (f == NULL)
 		return;
@@ -136,7 +138,7 @@ static void on_consensus_here(void *arg, uint64_t generation)
 	h->received = 0;
 	h->holds = (struct ipc_holds){ 0 };
 	while ((f = flights_next(h->flights, &at)) != NULL)
-		if (!f->sent && !f->delayed)
+		if (!f->sent && !f->delayed && !pacing_is_holding(f))
 			dispatch_kept(f);
 }
 

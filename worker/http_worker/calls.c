@@ -1,9 +1,10 @@
 #include "worker/http_worker/calls.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/os/memory.h"
+#include "common/net/flow.h"
 #include "config.h"
 #include "worker/http_worker/admission.h"
 #include "worker/http_worker/dispatch.h"
@@ -13,8 +14,8 @@
 /* A larger body leaves in pieces of this size, so that the server does not copy all of it. */
 #define PIECE_BYTES ((size_t)4 * 1024 * 1024)
 
-/* What all calls may collect, unless that is more than a quarter of the memory. */
-#define HELD_BYTES_MAX ((uint64_t)4 << 30)
+/* A smaller answer costs no more than its connection does, and must pass whatever others hold. */
+#define HELD_FREE_BYTES ((size_t)16 * 1024)
 /* Detached calls have no connection, so the limit of connections does not bound them. */
 #define DETACHED_MAX 65536
 
@@ -36,12 +37,6 @@ struct about calls_about(const struct http *h, const struct service *service)
 }
 
 /* --- the end of a call --- */
-
-static void count_held(struct served_call *s, size_t bytes)
-{
-	s->http->calls.held += bytes - s->counted;
-	s->counted = bytes;
-}
 
 static void set_unwritten(struct served_call *s, bool unwritten)
 {
@@ -77,7 +72,9 @@ static void free_call(struct served_call *s)
 	places_release(&all->places, s);
 	set_unwritten(s, false);
 	set_woken(s, false);
-	count_held(s, 0);
+	if (s->resumed)
+		TAILQ_REMOVE(&all->resumed, s, in_resumed);
+	pacing_release(s);
 	note_fini(&s->call.note);
 	buf_free(&s->call.out);
 	buf_free(&s->refusals);
@@ -130,6 +127,7 @@ static bool write_call_head(struct served_call *s, const struct ipc_answer *a)
 {
 	count_response(s, a);
 	s->http->response.stream = s->call.begun = true;
+	s->exchange->budgeted = !s->call.endless;
 	if (exchange_begin(s->exchange, &s->http->response))
 		return true;
 	close_call(s);
@@ -166,11 +164,11 @@ static void write_collected(struct served_call *s, const struct ipc_answer *a)
 	set_unwritten(s, false);
 	if (!write_piece(s, s->call.out.size, a))
 		return;
-	/* An idle watch holds no buffer. */
-	if (s->call.endless)
-		buf_free(&s->call.out);
-	buf_clear(&s->call.out);
-	count_held(s, s->call.held);
+	if (!s->call.endless)
+		pacing_note_write(s, s->call.out.size);
+	/* An idle watch holds no buffer, and neither does a call that waits for its client. */
+	buf_free(&s->call.out);
+	pacing_advance(s);
 	dispatch_feed(s);
 }
 
@@ -196,6 +194,7 @@ static void write_whole(struct served_call *s, const struct ipc_answer *a)
 	}
 	count_response(s, a);
 	s->call.out = (struct buf){ 0 };
+	pacing_hand_over(s, r->body.size);
 	exchange_answer(close_call(s), r);
 	buf_free(&body);
 }
@@ -207,6 +206,7 @@ static void write_end(struct served_call *s)
 	response_clear(r);
 	if (s->ops->trailers != NULL)
 		s->ops->trailers(&s->call, &r->trailers);
+	pacing_hand_over(s, exchange_unsent(s->exchange) > 0 ? s->pacing.unsent : 0);
 	exchange_finish_with(close_call(s), buf_bytes(&r->trailers));
 }
 
@@ -221,6 +221,7 @@ static void write_rest(struct served_call *s, const struct ipc_answer *a)
 	}
 	dispatch_abandon(s);
 	set_unwritten(s, false);
+	pacing_finish(s);
 	while (s->written < c->out.size) {
 		size_t size = c->endless ? c->out.size : MIN(c->out.size - s->written, PIECE_BYTES);
 
@@ -229,6 +230,7 @@ static void write_rest(struct served_call *s, const struct ipc_answer *a)
 		if (!write_piece(s, size, a))
 			return;
 		s->written += size;
+		pacing_note_write(s, size);
 	}
 	write_end(s);
 }
@@ -261,7 +263,8 @@ static void settle_call(struct served_call *s, const struct ipc_answer *a)
 		free_call(s);
 		return;
 	}
-	count_held(s, c->held + c->out.size);
+	if (c->state == CALL_OPEN)
+		pacing_advance(s);
 	if (s->streamed || c->stays > 0 || s->place != NULL)
 		places_update(&s->http->calls.places, s, a);
 	if (s->endless != c->endless)
@@ -322,6 +325,7 @@ static struct served_call *open_call(
 		.ops = m->route->call != NULL ? m->route->call : &call_single,
 		.exchange = x,
 		.cluster = cluster,
+		.pacing.flow = flow_of_address(&x->source.ip),
 		.streamed = match_has(m, ROUTE_STREAM),
 		.begun = http_now(h),
 		.answered = http_now(h),
@@ -389,14 +393,31 @@ void calls_input(uint64_t tag, struct bytes more, bool last)
 	settle_call(s, NULL);
 }
 
-void calls_flow(uint64_t tag)
+static void flow_call(struct served_call *s)
 {
-	struct served_call *s = call_of_tag(tag);
-
-	s->call.has_more = false;
-	if (s->call.state == CALL_OPEN && s->ops->flows != NULL)
+	if (s->call.state == CALL_OPEN && s->ops->flows != NULL && !s->call.has_more)
 		s->ops->flows(enter_call(s));
 	settle_call(s, NULL);
+}
+
+void calls_flow(uint64_t tag)
+{
+	flow_call(call_of_tag(tag));
+}
+
+/* A slice may take some milliseconds to encode, so one is enough for a turn of the loop. */
+void calls_resume(struct http *h)
+{
+	struct served_call *s;
+
+	memory_pool_grant(&h->responses);
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a call that is freed has left the list */
+	if ((s = TAILQ_FIRST(&h->calls.resumed)) != NULL) {
+		TAILQ_REMOVE(&h->calls.resumed, s, in_resumed);
+		s->resumed = s->call.has_more = false;
+		s->pacing.promised = 0;
+		flow_call(s);
+	}
 }
 
 void calls_drop(uint64_t tag)
@@ -413,16 +434,42 @@ static void visit_open_calls(struct http *h, void (*visit)(struct served_call *s
 	}
 }
 
+static void fail_for_room(struct served_call *s)
+{
+	struct http *h = s->http;
+	struct flight *f = flights_find(h->flights, s->pacing.flight);
+	char text[192];
+	struct ipc_answer a;
+
+	if (s->pacing.flight == 0 || f == NULL) {
+		s->call.state = CALL_BROKEN;
+		settle_call(s, NULL);
+		return;
+	}
+	snprintf(text, sizeof(text),
+	    "the answer found no room in time: clients have yet to take %zu bytes of the %zu for answers "
+	    "([limits] memory); repeat it later",
+	    memory_pool_taken(&h->responses), h->responses.limit);
+	a = dispatch_error(h, ERR_BUSY, APPLIED_NO, text);
+	s->pacing.flight = 0;
+	audit_error(h->audit, f, ERR_BUSY, APPLIED_NO);
+	calls_answer(h, f, &a);
+}
+
 static void tick_call(struct served_call *s)
 {
-	if (s->call.has_more && exchange_unsent(s->exchange) == 0) {
-		calls_flow((uintptr_t)s);
+	const struct call *c = &s->call;
+	size_t held = c->held;
+
+	if (pacing_expire(s)) {
+		fail_for_room(s);
 		return;
 	}
 	if (s->ops->tick == NULL)
 		return;
 	s->ops->tick(enter_call(s));
-	if (s->call.state != CALL_OPEN || s->call.out.size > 0 || s->refusals.size > 0)
+	if (c->state != CALL_OPEN || c->out.size > 0 || s->refusals.size > 0 || c->held != held ||
+	    c->has_more || s->pacing.flight != 0)
 		settle_call(s, NULL);
 }
 
@@ -445,6 +492,7 @@ void calls_flush(struct http *h)
 
 void calls_tick(struct http *h)
 {
+	calls_resume(h);
 	visit_open_calls(h, tick_call);
 }
 
@@ -494,34 +542,23 @@ static void wake_served_call(struct call *other)
 	set_woken((struct served_call *)other, true);
 }
 
-static size_t room_of_call(const struct call *c)
-{
-	const struct served_call *s = (const struct served_call *)c;
-
-	return c->env->held_max - MIN(s->http->calls.held - s->counted, c->env->held_max);
-}
-
-static bool reserve_for_call(struct call *c)
-{
-	return c->reserved <= room_of_call(c);
-}
-
 void calls_init(struct http *h)
 {
 	TAILQ_INIT(&h->calls.all);
 	TAILQ_INIT(&h->calls.unwritten);
 	TAILQ_INIT(&h->calls.woken);
+	TAILQ_INIT(&h->calls.resumed);
 	h->env = (struct call_env){
 		.node.revision = 1,
 		.operation = &h->operation,
 		.response = &h->response,
-		.held_max = MIN(HELD_BYTES_MAX, memory_bytes() / 4),
+		.held_free = HELD_FREE_BYTES,
 		.ask = admission_ask,
 		.cancel = dispatch_cancel,
 		.mark = dispatch_mark,
 		.wake = wake_served_call,
-		.reserve = reserve_for_call,
-		.room = room_of_call,
+		.reserve = pacing_reserve,
+		.room = pacing_room,
 		.now = now_for_call,
 		.about = about_for_call,
 	};

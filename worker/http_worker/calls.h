@@ -5,6 +5,7 @@
 #include "worker/http/server.h"
 #include "worker/http/trace.h"
 #include "worker/http_worker/flight.h"
+#include "worker/http_worker/pacing.h"
 #include "worker/http_worker/places.h"
 
 /*
@@ -32,18 +33,19 @@ struct served_call {
 	LIST_HEAD(, flight) flights, listed; /* all, and the streams that may need credit */
 	struct call_budget budget;
 	struct place *place; /* NULL unless it is a stream or a waiting query */
+	struct pacing pacing;
 	struct buf refusals; /* struct refusal (admission.h) */
 	size_t written; /* of call.out, while a large body leaves in pieces */
 	bool endless, input_held; /* as last passed on to the exchange */
 	bool unwritten; /* it is in calls.unwritten */
 	bool woken; /* it is in calls.woken */
-	size_t counted;
-	TAILQ_ENTRY(served_call) in_all, in_unwritten, in_woken;
+	bool resumed; /* it is in calls.resumed */
+	TAILQ_ENTRY(served_call) in_all, in_unwritten, in_woken, in_resumed;
 };
 
 struct calls {
 	TAILQ_HEAD(, served_call) all, unwritten, woken;
-	size_t held;
+	TAILQ_HEAD(, served_call) resumed; /* those with `has_more` that may go on */
 	struct places places;
 	size_t detached; /* the number of detached calls; the worker does not end before them */
 	struct served_call *next; /* the next call of a visit; freeing that call moves this on */
@@ -72,6 +74,8 @@ void calls_drop(uint64_t tag);
 
 /* Runs the calls that were woken in this turn, and writes what was collected. */
 void calls_flush(struct http *h);
+/* Grants the room that has become free, and lets the first resumed call go on. */
+void calls_resume(struct http *h);
 void calls_tick(struct http *h);
 void calls_stop(struct http *h);
 /* Ends calls while their places exceed a limit. Returns their number. */

@@ -11,6 +11,7 @@
 #include "config.h"
 #include "worker/api/json/json_load.h"
 #include "worker/http_worker/answers.h"
+#include "worker/http_worker/pools.h"
 #include "worker/http_worker/requests.h"
 #include "worker/tls/handshakes.h"
 
@@ -95,6 +96,7 @@ static void end_http_turn(void *arg)
 	server_flush(h->server);
 	server_shed(h->server, (size_t)h->worker->conf->http_watch_memory);
 	h->env.backlogged = server_backlog(h->server) > h->worker->conf->http_watch_memory;
+	pools_end_turn(h);
 	count_turn(h);
 	if (h->deserted)
 		on_empty(h);
@@ -190,6 +192,7 @@ static void open_server(struct http *h, const struct conf *conf)
 	struct server_options o = options_of(conf);
 
 	o.connections_max = fit_connections(conf);
+	o.bodies = pools_for_bodies(h);
 	h->flights = flights_new(o.connections_max + FLIGHTS_SHARED + HTTP_FLIGHTS_SPARE);
 	h->server = server_new(h->worker->loop, &o, &server_handlers, h);
 	for (size_t i = 0; i < h->worker->socket_count; i++)
@@ -213,6 +216,7 @@ static void start_http(struct worker *w)
 	w->role_state = h;
 	h->worker = w;
 	calls_init(h);
+	pools_start(h);
 	take_live_options(h, w->conf);
 	h->operation.limits = &h->limits;
 	h->meter = meter_new(http_services, w->board, w->slot, PACKAGE_VERSION);
@@ -279,6 +283,7 @@ static void reload_http(struct worker *w, const struct conf *before)
 
 	(void)before;
 	take_live_options(h, w->conf);
+	pools_reload(h);
 	audit_reopen(h->audit);
 	server_set_times(h->server, &o);
 	take_http_tls(h);

@@ -13,11 +13,13 @@
  * translates them with the dialects, and passes them to the consensus worker. Each file calls only those below it:
  *
  *   http_worker.c  start, reload and stop of the worker, and its metrics
+ *   pools.c        this worker's use of the memory that all HTTP workers share
  *   requests.c     takes requests, and answers those that need no consensus worker
  *   parser.c       parses costly requests on a lane
  *   answers.c      takes the consensus worker's answers, and stands in for it when it is late or gone
  *   calls.c        runs the functions of calls, and writes to their clients
  *   admission.c    starts or refuses flights
+ *   pacing.c       holds reads back until the memory budget has room for their answers
  *   dispatch.c     sends flights and their credit
  *   places.c       what streams and waiting queries hold, by client
  *   browsers.c     what web pages may do
@@ -37,6 +39,8 @@ struct http {
 	struct ipc *ipc;
 	struct calls calls;
 	struct call_env env;
+	struct memory_pool responses; /* their part of [limits] memory */
+	struct pools *pools;
 	struct flights *flights;
 	struct parser *parser;
 	struct meter *meter;

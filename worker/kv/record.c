@@ -150,26 +150,43 @@ enum err record_get(struct bytes from, struct record *out)
 	return end_record(&r);
 }
 
+static void tell_record(struct bytes key, const struct record *record, struct bytes value, struct buf *out)
+{
+	kv_record_put(out, &(struct kv_record){
+			       .key = key,
+			       .create = record->create,
+			       .modify = record->modify,
+			       .version = record->version,
+			       .content_type = record->content_type,
+			       .value = value,
+			       .lease = record->lease,
+			       .flags = record->flags,
+			       .lock_index = record->lock_index,
+			   });
+}
+
+enum err record_tell_size(struct bytes key, struct bytes row, struct buf *out)
+{
+	struct record record;
+	uint8_t size[sizeof(uint32_t)];
+	enum err e = record_get(row, &record);
+
+	if (e != ERR_OK)
+		return e;
+	wire_store_u32(size, (uint32_t)record.value_size);
+	tell_record(key, &record, bytes_of(size, sizeof(size)), out);
+	return ERR_OK;
+}
+
 enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, struct buf *out)
 {
 	struct record record;
 	enum err e = record_get(encoded, &record);
-	struct kv_record told = {
-		.key = key,
-		.create = record.create,
-		.modify = record.modify,
-		.version = record.version,
-		.content_type = record.content_type,
-		.value = key_only ? (struct bytes){ NULL, 0 } : record.value,
-		.lease = record.lease,
-		.flags = record.flags,
-		.lock_index = record.lock_index,
-	};
 
 	if (e == ERR_OK && !key_only && row_is_stub(encoded))
 		return ERR_DAMAGED;
 	if (e == ERR_OK)
-		kv_record_put(out, &told);
+		tell_record(key, &record, key_only ? (struct bytes){ NULL, 0 } : record.value, out);
 	return e;
 }
 

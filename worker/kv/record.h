@@ -30,6 +30,8 @@ void record_put(struct buf *b, const struct record *r);
 enum err record_get(struct bytes from, struct record *out);
 /* Appends an encoded record as the kv_record that clients get. ERR_DAMAGED for a stub, unless `key_only`. */
 enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, struct buf *out);
+/* The same for a record or a stub, with the size of the value in its place (KV_SIZES). */
+enum err record_tell_size(struct bytes key, struct bytes row, struct buf *out);
 
 /* TABLE_KEYS, in place of a record whose value lies in a value file (values.h): another format, offset and size (u32 each),
  * the share (u64 each, the low half first), file, head. A stub never leaves its node. */

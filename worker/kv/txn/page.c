@@ -85,8 +85,11 @@ static enum err append_page_record(struct page *p, struct bytes key, struct byte
 {
 	struct run *r = p->run;
 	bool keys_only = (p->step->flags & KV_KEYS_ONLY) != 0;
-	enum err e = !keys_only && overlay_has_room(r->kv->overlay) ? run_load_hot(r, key, &row) : ERR_OK;
+	enum err e;
 
+	if ((p->step->flags & KV_SIZES) != 0)
+		return record_tell_size(key, row, r->out);
+	e = !keys_only && overlay_has_room(r->kv->overlay) ? run_load_hot(r, key, &row) : ERR_OK;
 	return e != ERR_OK ? e : values_tell(&r->kv->values, key, row, keys_only, r->out);
 }
 

@@ -5,7 +5,8 @@
 
 /*
  * A Txn that only reads, and that is too large for one read of the state machine. Its *outline* is read first: the compares,
- * without any range. That gives a revision and the branches. Each range of those then runs as a Range at that revision.
+ * without any range. That gives a revision and the branches. Then all ranges of those are measured at that revision, and
+ * then they are sent.
  */
 
 /* Keeps a copy of a valid request in c->state. Call it when c->op is the whole Txn. */

@@ -10,14 +10,35 @@ void etcd_put_range_record(struct buf *out, const struct kv_record *record)
 	proto_pack(out, &part.base);
 }
 
-void etcd_put_range_summary(struct buf *out, Etcd__Header *header, uint64_t count, bool more)
+size_t etcd_range_record_bytes(const struct kv_record *record)
+{
+	Etcd__KeyValue kv = proto_key_value(record);
+
+	return proto_field_bytes(protobuf_c_message_get_packed_size(&kv.base));
+}
+
+static Etcd__RangeResponse make_range_summary(Etcd__Header *header, uint64_t count, bool more)
 {
 	Etcd__RangeResponse part = ETCD__RANGE_RESPONSE__INIT;
 
 	part.header = header;
 	part.count = (int64_t)count;
 	part.more = more;
+	return part;
+}
+
+void etcd_put_range_summary(struct buf *out, Etcd__Header *header, uint64_t count, bool more)
+{
+	Etcd__RangeResponse part = make_range_summary(header, count, more);
+
 	proto_pack(out, &part.base);
+}
+
+size_t etcd_range_summary_bytes(uint64_t count, bool more)
+{
+	Etcd__RangeResponse part = make_range_summary(NULL, count, more);
+
+	return protobuf_c_message_get_packed_size(&part.base);
 }
 
 static void put_range_response(struct buf *out, Etcd__Header *header, const struct kv_step_result *step)

@@ -10,6 +10,9 @@
 /* Clients limit the size of trailers, some to 8 KiB. Each byte may take three. */
 #define STATUS_TEXT_BYTES_MAX 1024
 
+/* Holds a whole page of a list. */
+#define FRAMED_PART_BYTES ((size_t)KV_PAGE_BYTES_MAX + 65536)
+
 /* --- the status --- */
 
 static void put_grpc_status(struct buf *lines, enum grpc_code code, struct bytes why)
@@ -136,12 +139,28 @@ static void end_framed_message(struct call *c, size_t start, const ProtobufCMess
 	memcpy(c->out.data + start + 1, &size, sizeof(size));
 }
 
+static void begin_framed_parts(struct call *c, const ProtobufCMessageDescriptor *type, uint64_t size)
+{
+	uint32_t announced = htobe32((uint32_t)size);
+
+	(void)type;
+	memcpy(buf_extend(&c->out, GRPC_PREFIX_BYTES) + 1, &announced, sizeof(announced));
+}
+
+static size_t put_framed_part(struct call *c, struct bytes more)
+{
+	more.size = MIN(more.size, FRAMED_PART_BYTES);
+	buf_append(&c->out, more);
+	return more.size;
+}
+
 const struct grpc_transport framing_transport = {
 	.hasleader = "hasleader",
-	.growth = 1,
 	.read_request = read_framed_request,
 	.read_message = read_framed_message,
 	.end_message = end_framed_message,
+	.begin_parts = begin_framed_parts,
+	.put_part = put_framed_part,
 	.head = render_framed_head,
 	.trailers = render_framed_trailers,
 };

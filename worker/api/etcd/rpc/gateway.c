@@ -234,12 +234,24 @@ static void end_gateway_message(struct call *c, size_t start, const ProtobufCMes
 	buf_free(&text);
 }
 
+static void begin_gateway_parts(struct call *c, const ProtobufCMessageDescriptor *type, uint64_t size)
+{
+	((struct grpc_call *)c->data)->encoder = json_encoder_new(&c->out, type, size);
+}
+
+static size_t put_gateway_part(struct call *c, struct bytes more)
+{
+	return json_encoder_put(((struct grpc_call *)c->data)->encoder, more, GRPC_PART_BYTES);
+}
+
 const struct grpc_transport gateway_transport = {
 	.hasleader = "grpc-metadata-hasleader",
-	.growth = 8,
+	.encodes = true,
 	.read_request = read_gateway_request,
 	.read_message = read_gateway_message,
 	.end_message = end_gateway_message,
+	.begin_parts = begin_gateway_parts,
+	.put_part = put_gateway_part,
 	.fail = fail_gateway_call,
 	.head = render_gateway_head,
 };

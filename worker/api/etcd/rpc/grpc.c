@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "common/text/text.h"
+#include "worker/api/etcd/rpc/json_mapping.h"
 #include "worker/api/etcd/rpc/transport.h"
 
 #define TIMEOUT_DIGITS_MAX 8
@@ -63,6 +64,14 @@ void grpc_finish(struct call *c, enum grpc_code code)
 	/* gRPC calls a broken message an internal error. It must not look like a fault of this node. */
 	if (code == GRPC_INTERNAL && bytes_begins(buf_bytes(&g->why), bytes_text("grpc: ")))
 		c->status = 400;
+	if (code != GRPC_OK && g->in_parts) {
+		buf_clear(&c->out);
+		/* Without trailers, only a broken body can tell of the failure. */
+		if (c->begun && grpc_transport_of(c)->trailers == NULL) {
+			c->state = CALL_BROKEN;
+			return;
+		}
+	}
 	if (code != GRPC_OK && c->state != CALL_FINISHED && grpc_transport_of(c)->fail != NULL)
 		grpc_transport_of(c)->fail(c);
 	c->state = CALL_FINISHED;
@@ -117,6 +126,17 @@ void grpc_put_message(struct call *c, const ProtobufCMessage *message)
 
 	proto_pack(&c->out, message);
 	grpc_end_message(c, start, message->descriptor);
+}
+
+void grpc_begin_parts(struct call *c, const ProtobufCMessageDescriptor *type, uint64_t size)
+{
+	((struct grpc_call *)c->data)->in_parts = true;
+	grpc_transport_of(c)->begin_parts(c, type, size);
+}
+
+size_t grpc_put_part(struct call *c, struct bytes more)
+{
+	return grpc_transport_of(c)->put_part(c, more);
 }
 
 /* --- the call --- */
@@ -211,5 +231,6 @@ void grpc_end(struct call *c)
 
 	buf_free(&g->why);
 	buf_free(&g->decoded);
+	json_encoder_free(g->encoder);
 	free(g);
 }

@@ -12,6 +12,9 @@
 /* The largest request, as in etcd. */
 #define GRPC_MESSAGE_BYTES_MAX ((size_t)2 * 1024 * 1024)
 
+/* The gateway encodes about this many bytes of a response in one turn. */
+#define GRPC_PART_BYTES ((size_t)256 * 1024)
+
 /* The data of a route (method.def). */
 struct grpc_method {
 	bool streams; /* it has any number of responses */
@@ -26,8 +29,10 @@ struct grpc_call {
 	enum grpc_code code;
 	struct buf why; /* the text of a failure */
 	const ProtobufCMessageDescriptor *request_type;
+	bool in_parts; /* after grpc_begin_parts() */
 
 	/* For the transports: */
+	struct json_encoder *encoder; /* of that message; owned */
 	bool names_proto; /* its content type has the suffix +proto */
 	bool gzip; /* its messages may be compressed */
 	bool has_received, has_sent; /* at least one message */
@@ -60,6 +65,10 @@ void grpc_put_message(struct call *c, const ProtobufCMessage *message);
 /* The same for one that is packed in parts, which go to call.out in between. The first function returns `start`. */
 size_t grpc_begin_message(struct call *c);
 void grpc_end_message(struct call *c, size_t start, const ProtobufCMessageDescriptor *type);
+/* Begins the only message of a response, which leaves before it is complete. If the call fails, the client gets an incomplete one. */
+void grpc_begin_parts(struct call *c, const ProtobufCMessageDescriptor *type, uint64_t size);
+/* Appends the first bytes of `more` to that message, and returns their number. json_encoder_put() says how `more` may be cut. */
+size_t grpc_put_part(struct call *c, struct bytes more);
 
 static inline Etcd__Header grpc_header(const struct call *c, uint64_t revision)
 {

@@ -1,3 +1,5 @@
+#include <stdlib.h>
+
 #include "common/wire.h"
 #include "common/varint.h"
 #include "worker/api/etcd/rpc/json_mapping.h"
@@ -89,4 +91,100 @@ void json_mapping_encode(struct json_writer *w, const ProtobufCMessageDescriptor
 	for (unsigned i = 0; i < type->n_fields; i++)
 		write_mapped_field(w, type, &type->fields[i], encoded);
 	json_write_end(w, '}');
+}
+
+/* --- a message in parts --- */
+
+/* A message that is begun and not ended. */
+struct open_message {
+	const ProtobufCMessageDescriptor *type;
+	uint64_t left; /* its bytes after the field that is being encoded */
+	const ProtobufCFieldDescriptor *array; /* the repeated field whose array is open, or NULL */
+};
+
+struct json_encoder {
+	struct json_writer writer;
+	struct buf open; /* of struct open_message; the innermost is last */
+};
+
+static void open_json_message(struct json_encoder *e, const ProtobufCMessageDescriptor *type, uint64_t size)
+{
+	const struct open_message m = { type, size, NULL };
+
+	json_write_begin(&e->writer, '{');
+	buf_append(&e->open, bytes_of(&m, sizeof(m)));
+}
+
+static void close_json_array(struct json_encoder *e, struct open_message *m)
+{
+	if (m->array != NULL)
+		json_write_end(&e->writer, ']');
+	m->array = NULL;
+}
+
+struct json_encoder *json_encoder_new(struct buf *to, const ProtobufCMessageDescriptor *type, uint64_t size)
+{
+	struct json_encoder *e = xcalloc(1, sizeof(*e));
+
+	e->writer.to = to;
+	open_json_message(e, type, size);
+	return e;
+}
+
+/* An inner message that is large, or not all there, is only opened. */
+static void encode_next_field(struct json_encoder *e, struct open_message *m, struct reader *r, size_t most)
+{
+	size_t before = r->left;
+	uint64_t tag = varint_get(r);
+	struct wire_field f = { .number = varint_get(r) };
+	uint64_t size = (tag & 7) == WIRE_DELIMITED ? f.number : 0;
+	const ProtobufCFieldDescriptor *field =
+	    protobuf_c_message_descriptor_get_field(m->type, (unsigned)(tag >> 3));
+	struct json_mapping mapping;
+
+	assert(!r->bad && field != NULL && before - r->left + size <= m->left);
+	m->left -= before - r->left + size;
+	mapping = json_mapping_of(m->type, field);
+	if (field != m->array) {
+		close_json_array(e, m);
+		json_write_name(&e->writer, mapping.name);
+	}
+	if (field != m->array && field->label == PROTOBUF_C_LABEL_REPEATED) {
+		json_write_begin(&e->writer, '[');
+		m->array = field;
+	}
+	if (mapping.message != NULL && (size > r->left || size > most)) {
+		open_json_message(e, mapping.message, size);
+		return;
+	}
+	f.content = wire_get_raw(r, size);
+	assert(!r->bad);
+	write_mapped_value(&e->writer, &mapping, field->type, f);
+}
+
+size_t json_encoder_put(struct json_encoder *e, struct bytes more, size_t most)
+{
+	struct reader r = reader_of(more);
+
+	while (e->open.size > 0) {
+		struct open_message *m = (struct open_message *)(e->open.data + e->open.size) - 1;
+
+		if (m->left == 0) {
+			close_json_array(e, m);
+			json_write_end(&e->writer, '}');
+			e->open.size -= sizeof(*m);
+		} else if (r.left > 0 && more.size - r.left < most) {
+			encode_next_field(e, m, &r, most);
+		} else {
+			break;
+		}
+	}
+	return more.size - r.left;
+}
+
+void json_encoder_free(struct json_encoder *e)
+{
+	if (e != NULL)
+		buf_free(&e->open);
+	free(e);
 }

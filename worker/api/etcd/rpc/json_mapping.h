@@ -16,6 +16,17 @@ enum grpc_code json_mapping_decode(
  * not be there twice. */
 void json_mapping_encode(struct json_writer *w, const ProtobufCMessageDescriptor *type, struct bytes encoded);
 
+/* Does the same for a message that comes in parts. The members keep the order of the fields, so the values of a repeated field must
+ * follow each other. */
+struct json_encoder;
+
+/* Begins a message of this size. Borrows `to`, which the caller may empty at any time. */
+struct json_encoder *json_encoder_new(struct buf *to, const ProtobufCMessageDescriptor *type, uint64_t size);
+/* Encodes about `most` of the next bytes, and returns their number. `more` must end between two fields, at any depth. */
+size_t json_encoder_put(struct json_encoder *e, struct bytes more, size_t most);
+/* Accepts NULL. */
+void json_encoder_free(struct json_encoder *e);
+
 /* --- for both directions --- */
 
 /* A field as etcd declares it. At most one of the last three is set. */

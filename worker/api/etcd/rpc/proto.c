@@ -167,6 +167,21 @@ void proto_pack(struct buf *to, const ProtobufCMessage *message)
 		to->size += protobuf_c_message_pack(message, buf_reserve(to, size));
 }
 
+void proto_begin_field(struct buf *to, unsigned number, uint64_t size)
+{
+	varint_put(to, number << 3 | WIRE_DELIMITED);
+	varint_put(to, size);
+}
+
+uint64_t proto_field_bytes(uint64_t size)
+{
+	uint64_t head = 2;
+
+	for (uint64_t rest = size >> 7; rest > 0; rest >>= 7)
+		head++;
+	return head + size;
+}
+
 Etcd__KeyValue proto_key_value(const struct kv_record *r)
 {
 	Etcd__KeyValue kv = ETCD__KEY_VALUE__INIT;

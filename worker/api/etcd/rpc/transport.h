@@ -9,10 +9,12 @@
 
 struct grpc_transport {
 	const char *hasleader; /* the name of the header with that metadata */
-	size_t growth; /* a response takes at most about this many times the bytes of its protobuf */
+	bool encodes; /* a message costs more than a copy, so a large one should go in parts */
 	bool (*read_request)(struct call *c, struct bytes body, struct bytes *message);
 	bool (*read_message)(struct call *c, struct bytes *input, size_t most, struct bytes *message);
 	void (*end_message)(struct call *c, size_t start, const ProtobufCMessageDescriptor *type);
+	void (*begin_parts)(struct call *c, const ProtobufCMessageDescriptor *type, uint64_t size);
+	size_t (*put_part)(struct call *c, struct bytes more);
 	void (*fail)(struct call *c); /* the call finishes with an error; may be NULL */
 	void (*head)(struct call *c, struct response *out);
 	void (*trailers)(struct call *c, struct buf *out); /* may be NULL */

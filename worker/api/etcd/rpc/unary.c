@@ -1,5 +1,7 @@
 #include "worker/api/etcd/rpc/unary.h"
 
+#include <inttypes.h>
+
 /* etcd's limit for a request that writes. Kubernetes repeats a larger one with less in it. */
 #define WRITE_BYTES_MAX ((size_t)1536 * 1024)
 
@@ -31,22 +33,40 @@ enum grpc_code unary_parse(const struct unary *method, struct unary_call *c, str
 	return code;
 }
 
+static bool is_expected_error(const struct unary *method, enum err e)
+{
+	for (size_t i = 0; i < sizeof(method->expected) / sizeof(method->expected[0]); i++)
+		if (e == method->expected[i])
+			return true;
+	return false;
+}
+
 enum grpc_code unary_render(const struct unary *method, struct unary_call *c, const struct answer *a)
 {
-	size_t room = c->room < UNARY_RESPONSE_BYTES_MAX ? c->room : UNARY_RESPONSE_BYTES_MAX;
 	enum grpc_code code;
 
 	c->asks = false;
-	if (a->error != ERR_OK && a->error != method->expected[0] && a->error != method->expected[1] &&
-	    a->error != method->expected[2])
+	if (a->error != ERR_OK && !is_expected_error(method, a->error))
 		return etcd_fail_for(&c->op->why, a);
 	code = method->render(c, a);
-	if (code == GRPC_OK && c->asks && c->out->size + c->held > room)
+	if (code == GRPC_OK && c->asks && c->announced == 0 && c->out->size + c->held > c->room)
 		code = etcd_fail_with(&c->op->why, GRPC_RESOURCE_EXHAUSTED,
-		    "the response needs more than the %zu bytes that this node has for it; ask with a limit",
-		    room);
+		    "the response needs more than the %zu bytes that this node has for it ([limits] memory); "
+		    "ask with a limit",
+		    c->room);
 	c->asks = c->asks && code == GRPC_OK;
 	return code;
+}
+
+enum grpc_code unary_announce(struct unary_call *c, uint64_t rest)
+{
+	if (c->out->size + rest > UNARY_RESPONSE_BYTES_MAX)
+		return etcd_fail_with(&c->op->why, GRPC_RESOURCE_EXHAUSTED,
+		    "the response has %" PRIu64 " bytes, and a message of gRPC at most %" PRIu32
+		    "; ask with a limit",
+		    c->out->size + rest, UNARY_RESPONSE_BYTES_MAX);
+	c->announced = c->out->size + rest;
+	return GRPC_OK;
 }
 
 void unary_fini(struct unary_call *c)
@@ -54,6 +74,7 @@ void unary_fini(struct unary_call *c)
 	if (c->state != NULL)
 		c->free_state(c->state);
 	c->state = NULL;
+	c->held = 0;
 }
 
 void unary_put_header(struct unary_call *c, uint64_t revision)
@@ -80,12 +101,17 @@ void unary_ask_keys(struct unary_call *c, const struct pager *p, const struct kv
 	c->asks = true;
 }
 
+enum grpc_code unary_fail_for_lost_revision(struct unary_call *c)
+{
+	return etcd_fail_with(&c->op->why, GRPC_UNAVAILABLE,
+	    "the revision of this range was dropped while it was read ([window]); repeat it");
+}
+
 enum grpc_code unary_receive_keys(
     struct unary_call *c, struct pager *p, const struct answer *a, struct kv_step_result *extra)
 {
 	if (pager_has_lost_revision(p, a))
-		return etcd_fail_with(&c->op->why, GRPC_UNAVAILABLE,
-		    "the revision of this range was dropped while it was read ([window]); repeat it");
+		return unary_fail_for_lost_revision(c);
 	if (a->error != ERR_OK)
 		return etcd_fail_for(&c->op->why, a);
 	*extra = pager_receive(p, &a->result);

@@ -10,16 +10,18 @@
  * into an operation, and the answer into its response or into a further operation.
  */
 
-/* The largest response. etcd's own client takes less than 2 GiB. */
-#define UNARY_RESPONSE_BYTES_MAX ((size_t)2000 << 20)
+/* The largest response that gRPC's prefix can announce. */
+#define UNARY_RESPONSE_BYTES_MAX UINT32_MAX
 
 /* One call of a method. Begin with zeroed memory. */
 struct unary_call {
 	/* The caller sets these before each unary_parse() and unary_render(). All are borrowed for that time. */
 	/* Cleared; gets the next operation but for its time, or in `why` the text of a failure. */
 	struct operation *op;
-	struct buf *out; /* the response is appended, over all answers; after a failure it means nothing */
-	/* The call fails if it holds more than this, or UNARY_RESPONSE_BYTES_MAX, and needs another answer. */
+	/* The response is appended, over all answers; after a failure it means nothing. Once the size is announced, the caller may
+	 * take bytes away between two answers. */
+	struct buf *out;
+	/* The call fails if it holds more than this, and needs another answer. */
 	size_t room;
 	const struct call_node *node; /* for the response's header */
 	struct bytes authority; /* of the request; only for unary_parse() */
@@ -28,6 +30,7 @@ struct unary_call {
 	/* Set by both: `op` is to be sent, and its answer rendered. Otherwise the response is complete. */
 	bool asks;
 	size_t held; /* the memory that the method keeps besides `out` */
+	uint64_t announced; /* the size that `out` reaches if nothing is taken away; 0: not known */
 
 	/* For the method. */
 	void *state;
@@ -40,7 +43,7 @@ struct unary {
 	enum grpc_code (*parse)(struct unary_call *c, const void *request);
 	/* Gets an answer without an error, or with one of `expected`. `asks` is false, unless this sets it. */
 	enum grpc_code (*render)(struct unary_call *c, const struct answer *a);
-	enum err expected[3];
+	enum err expected[4];
 };
 
 /* `message` is the request without gRPC's prefix. */
@@ -58,6 +61,8 @@ static inline Etcd__Header unary_header(const struct unary_call *c, uint64_t rev
 
 /* Appends a response that has only a header, or the header of any response. */
 void unary_put_header(struct unary_call *c, uint64_t revision);
+/* Promises that exactly `rest` more bytes follow, so the response can leave before it is complete. Fails if it is too large. */
+enum grpc_code unary_announce(struct unary_call *c, uint64_t rest);
 /* Like proto_unpack(), but fails with gRPC's error. */
 enum grpc_code unary_unpack(struct unary_call *c, struct proto_memory *memory,
     const ProtobufCMessageDescriptor *type, struct bytes message, void **out);
@@ -68,5 +73,7 @@ struct kv_step_result unary_first_step(const struct answer *a);
 void unary_ask_keys(struct unary_call *c, const struct pager *p, const struct kv_step *extra);
 enum grpc_code unary_receive_keys(
     struct unary_call *c, struct pager *p, const struct answer *a, struct kv_step_result *extra);
+/* Fails for a list whose revision the client has not chosen, and that the node has dropped. */
+enum grpc_code unary_fail_for_lost_revision(struct unary_call *c);
 
 #endif

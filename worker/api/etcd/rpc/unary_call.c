@@ -1,14 +1,16 @@
-#include <sys/param.h>
-
 #include "worker/api/etcd/calls.h"
 #include "worker/api/etcd/rpc/transport.h"
 
-/* Runs a unary method (unary.h) as a call. The response is collected whole, because its size comes first. */
+/* Runs a unary method (unary.h) as a call. The size of the response comes first. So that is collected in reserved room until it is
+ * complete, or until the method announces its size. */
 
 struct unary_run {
 	struct grpc_call grpc;
 	struct unary_call method;
-	struct buf response;
+	struct buf request; /* of a read that may take several answers, for beginning again; else empty */
+	bool can_repeat; /* it is such a read */
+	struct buf response; /* begins with room for gRPC's prefix */
+	size_t passed; /* the bytes of `response` that the transport has taken */
 };
 
 static const struct grpc_method *method_of_call(const struct call *c)
@@ -23,31 +25,98 @@ static void prepare_unary(struct call *c)
 	operation_clear(c->env->operation);
 	u->method.op = c->env->operation;
 	u->method.out = &u->response;
-	u->method.room = MIN(call_room(c), UNARY_RESPONSE_BYTES_MAX) / grpc_transport_of(c)->growth;
+	u->method.room = c->env->held_max;
 	u->method.node = &c->env->node;
 	u->method.tls = c->secure;
+}
+
+static void finish_unary(struct call *c, enum grpc_code code)
+{
+	struct unary_run *u = c->data;
+
+	unary_fini(&u->method);
+	buf_free(&u->response);
+	call_release(c);
+	c->held = 0;
+	grpc_finish(c, code);
+}
+
+/* Gives the transport as much of the response as it takes in one turn. */
+static void pass_response_part(struct call *c)
+{
+	struct unary_run *u = c->data;
+
+	u->passed += grpc_put_part(c, bytes_of(u->response.data + u->passed, u->response.size - u->passed));
+	c->has_more = u->passed < u->response.size;
+	if (!c->has_more) {
+		buf_free(&u->response);
+		u->passed = 0;
+	}
+	c->held = u->response.size + u->method.held;
+	if (!c->has_more && !u->method.asks)
+		finish_unary(c, GRPC_OK);
+}
+
+static void stream_response(struct call *c)
+{
+	struct unary_run *u = c->data;
+
+	if (!u->grpc.in_parts) {
+		u->passed = GRPC_PREFIX_BYTES;
+		grpc_begin_parts(c, method_of_call(c)->response,
+		    (u->method.asks ? u->method.announced : u->response.size) - GRPC_PREFIX_BYTES);
+	}
+	/* From now on the client sets the pace, so the call should have no more than its page. */
+	if (u->method.held <= c->env->held_free)
+		call_release(c);
+	if (u->method.asks)
+		grpc_ask(c, NULL);
+	pass_response_part(c);
 }
 
 static void continue_unary(struct call *c, enum grpc_code code)
 {
 	struct unary_run *u = c->data;
 
-	if (u->method.asks) {
+	if (code != GRPC_OK) {
+		buf_append(grpc_why(c), buf_bytes(&u->method.op->why));
+		c->refusal = u->method.op->refusal;
+		finish_unary(c, code);
+	} else if (u->method.announced > 0 ||
+		   (!u->method.asks && u->response.size > GRPC_PART_BYTES && grpc_transport_of(c)->encodes)) {
+		stream_response(c);
+	} else if (u->method.asks) {
 		c->held = u->response.size + u->method.held;
 		grpc_ask(c, NULL);
-		return;
-	}
-	if (code == GRPC_OK) {
+	} else {
 		c->out = u->response;
 		u->response = (struct buf){ 0 };
 		grpc_end_message(c, 0, method_of_call(c)->response);
-	} else {
-		buf_append(grpc_why(c), buf_bytes(&u->method.op->why));
-		c->refusal = u->method.op->refusal;
+		finish_unary(c, GRPC_OK);
 	}
+}
+
+static enum grpc_code parse_unary_request(struct call *c, struct bytes message)
+{
+	struct unary_run *u = c->data;
+
+	prepare_unary(c);
+	buf_extend(&u->response, GRPC_PREFIX_BYTES);
+	return unary_parse(method_of_call(c)->unary, &u->method, message);
+}
+
+/* If there is no room for what the method has collected, it drops that and begins again when there is. */
+static enum grpc_code reserve_for_unary(struct call *c)
+{
+	struct unary_run *u = c->data;
+	size_t bytes = u->response.size + u->method.held;
+
+	if (!u->can_repeat || bytes <= c->env->held_free || call_reserve(c, bytes))
+		return GRPC_OK;
 	unary_fini(&u->method);
-	c->held = 0;
-	grpc_finish(c, code);
+	buf_free(&u->response);
+	u->method.authority = bytes_text("");
+	return parse_unary_request(c, buf_bytes(&u->request));
 }
 
 static void begin_unary(struct call *c, const struct request *q)
@@ -56,14 +125,17 @@ static void begin_unary(struct call *c, const struct request *q)
 	const struct unary *method = method_of_call(c)->unary;
 	struct bytes message;
 	struct unary_run *u;
+	enum grpc_code code;
 
 	if (!grpc_begin(c, q, sizeof(*u)) || !grpc_read_request(c, q, method->type, &message))
 		return;
 	u = c->data;
-	prepare_unary(c);
 	u->method.authority = authority != NULL ? *authority : bytes_text("");
-	buf_extend(&u->response, GRPC_PREFIX_BYTES);
-	continue_unary(c, unary_parse(method, &u->method, message));
+	code = parse_unary_request(c, message);
+	u->can_repeat = u->method.asks && u->method.state != NULL && u->method.op->kind == REQUEST_READ;
+	if (u->can_repeat)
+		buf_append(&u->request, message);
+	continue_unary(c, code);
 	if (method == &etcd_authenticate && u->grpc.decoded.size > 0)
 		explicit_bzero(u->grpc.decoded.data, u->grpc.decoded.size);
 	buf_free(&u->grpc.decoded);
@@ -75,6 +147,7 @@ static void answer_unary(struct call *c, const struct call_answer *given)
 	struct about about = c->env->about(c);
 	struct buf why = { 0 };
 	struct answer a;
+	enum grpc_code code;
 
 	if (given->from->error != ERR_OK && grpc_expire(c))
 		return;
@@ -82,8 +155,17 @@ static void answer_unary(struct call *c, const struct call_answer *given)
 	a.note = &c->note;
 	a.about = &about;
 	prepare_unary(c);
-	continue_unary(c, unary_render(method_of_call(c)->unary, &u->method, &a));
+	code = unary_render(method_of_call(c)->unary, &u->method, &a);
+	continue_unary(c, u->method.asks && u->method.announced == 0 ? reserve_for_unary(c) : code);
 	buf_free(&why);
+}
+
+static void flow_unary(struct call *c)
+{
+	const struct unary_run *u = c->data;
+
+	if (u->grpc.in_parts && u->passed < u->response.size)
+		pass_response_part(c);
 }
 
 static void tick_unary(struct call *c)
@@ -96,6 +178,7 @@ static void end_unary(struct call *c)
 	struct unary_run *u = c->data;
 
 	unary_fini(&u->method);
+	buf_free(&u->request);
 	buf_free(&u->response);
 	grpc_end(c);
 }
@@ -103,6 +186,7 @@ static void end_unary(struct call *c)
 const struct call_ops etcd_unary_call = {
 	.begin = begin_unary,
 	.answer = answer_unary,
+	.flows = flow_unary,
 	.tick = tick_unary,
 	.head = grpc_render_head,
 	.trailers = grpc_render_trailers,

@@ -1,0 +1,200 @@
+"""Large requests and answers of all HTTP workers share [limits] memory. They wait for room, and no client takes all of it."""
+
+import base64
+import contextlib
+import json
+import signal
+import socket
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import requests
+from etcd3.etcdrpc import rpc_pb2 as pb
+
+from api_client import Api
+from etcd_peer import Client
+from metric_text import scrape
+from nodes import PATIENCE, read_text, wait_until
+from raw_http import BrokenOff, get, head, put, read_answer, read_chunks, read_head
+
+MIB = 1 << 20
+KEYS, VALUE_BYTES = 300, 100000
+EVERYTHING = {"key": b"k", "range_end": b"l"}
+OPTIONS = {"limits_memory": "16MiB", "limits_request": "10m", "http_body_timeout": "10m"}
+# An HTTP worker's heap keeps up to 8 MiB that are free, and a page is copied twice on its way.
+WORKER_SLACK = 14 * MIB
+
+
+def value_of(i):
+    return b"%010d" % i * (VALUE_BYTES // 10)
+
+
+def start_filled(nodes, **options):
+    node = nodes.node(**OPTIONS | options).start()
+    client = Client(node.http)
+    for first in range(0, KEYS, 10):
+        puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"k%04d" % i, value=value_of(i))) for i in range(first, first + 10)]
+        assert client("Txn", success=puts).succeeded
+    return node, client
+
+
+def is_everything(records):
+    return list(records) == [(b"k%04d" % i, value_of(i)) for i in range(KEYS)]
+
+
+def from_grpc(response):
+    return ((kv.key, kv.value) for kv in response.kvs)
+
+
+def from_json(response):
+    return ((base64.b64decode(kv["key"]), base64.b64decode(kv["value"])) for kv in response["kvs"])
+
+
+def post(path, body):
+    text = json.dumps(body).encode()
+    return head(f"POST {path} HTTP/1.1", "Host: h", f"Content-Length: {len(text)}") + text
+
+
+JSON_EVERYTHING = {name: base64.b64encode(key).decode() for name, key in EVERYTHING.items()}
+GATEWAY_RANGE = post("/v3/kv/range", JSON_EVERYTHING)
+
+
+def begin(stack, node, request, source="127.0.0.2"):
+    """Sends from a second address. With the segments of a real network, the kernel takes little of the answer."""
+    s = stack.enter_context(socket.socket())
+    s.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
+    s.settimeout(PATIENCE)
+    s.bind((source, 0))
+    host, port = node.http.split(":")
+    s.connect((host, int(port)))
+    s.sendall(request)
+    return s
+
+
+def metric(node, name):
+    return scrape(node).value("holdfast_memory_" + name)
+
+
+def peaks(node):
+    """The most memory that each HTTP worker has had."""
+    status = [read_text(f"/proc/{pid}/status") for name, pid in node.workers().items() if name != "consensus"]
+    return [int(text.split("VmHWM:")[1].split()[0]) << 10 for text in status]
+
+
+def assert_growth(node, before, most):
+    if "libasan" not in read_text(f"/proc/{node.workers()['consensus']}/maps"):
+        assert sum(peaks(node)) - sum(before) < most
+
+
+def wait_until_all_is_free(node):
+    wait_until(lambda: metric(node, "response_bytes") + metric(node, "body_bytes") + metric(node, "waiting") == 0, "all room to be free")
+
+
+@pytest.mark.parametrize("workers", [1, 4])
+def test_stalled_lists_stay_within_the_budget_and_hold_up_no_other_client(nodes, workers):
+    node, client = start_filled(nodes, http_workers=workers, limits_memory="32MiB")
+    before = peaks(node)
+    with contextlib.ExitStack() as stack:
+        stalled = [begin(stack, node, request) for request in [GATEWAY_RANGE, get("/v1/kv?prefix=k")] * 12]
+        wait_until(lambda: metric(node, "waiting") >= 12, "lists to wait")
+        assert is_everything(from_grpc(client("Range", **EVERYTHING)))
+        assert len(Api(node)("GET /v1/kv?prefix=k")["keys"]) > 10
+        assert metric(node, "response_bytes") <= 24 * MIB
+        assert_growth(node, before, 32 * MIB + workers * WORKER_SLACK)
+        for s in stalled[4:]:
+            s.close()
+        with ThreadPoolExecutor(4) as pool:
+            answers = list(pool.map(lambda s: read_answer(stack.enter_context(s.makefile("rb"))), stalled[:4]))
+        assert [status for status, _, _ in answers] == [200] * 4
+        assert is_everything(from_json(json.loads(answers[0][2])))
+    wait_until_all_is_free(node)
+
+
+def test_lists_of_every_kind_are_larger_than_the_budget_and_wait_for_each_other(nodes):
+    node, client = start_filled(nodes, http_workers=1)
+    before = peaks(node)
+    inner = pb.TxnRequest(success=[pb.RequestOp(request_range=pb.RangeRequest(**EVERYTHING))])
+    requests_ = [pb.RangeRequest(**EVERYTHING), pb.RangeRequest(**EVERYTHING, sort_target="MOD")] * 3
+    with ThreadPoolExecutor(6) as pool:
+        assert all(pool.map(lambda request: is_everything(from_grpc(client.send(request))), requests_))
+    nested = client("Txn", success=[pb.RequestOp(request_txn=inner)]).responses[0].response_txn
+    assert is_everything(from_grpc(nested.responses[0].response_range))
+    txn = {"success": [{"request_txn": {"success": [{"request_range": JSON_EVERYTHING}]}}]}
+    nested = requests.post(node.url + "/v3/kv/txn", json=txn, timeout=PATIENCE).json()["responses"][0]["response_txn"]
+    assert is_everything(from_json(nested["responses"][0]["response_range"]))
+    newest = requests.post(node.url + "/v3/kv/range", json=JSON_EVERYTHING | {"limit": 1, "sort_target": "VALUE", "sort_order": "DESCEND"}, timeout=PATIENCE)
+    assert list(from_json(newest.json())) == [(b"k0299", value_of(299))]
+    assert_growth(node, before, 12 * MIB + WORKER_SLACK)
+    code, text = client("Range", **EVERYTHING, sort_target="VALUE")
+    assert code == "RESOURCE_EXHAUSTED" and "[limits] memory" in text
+    assert metric(node, "waits_total") > 0
+    wait_until_all_is_free(node)
+
+
+def test_a_slow_reader_outlasts_a_compaction_unless_its_keys_have_changed(nodes):
+    node, client = start_filled(nodes, limits_memory="64MiB")
+    with contextlib.ExitStack() as stack:
+        for changed in b"other", b"k0299":
+            stream = stack.enter_context(begin(stack, node, GATEWAY_RANGE).makefile("rb"))
+            assert read_head(stream)[0] == 200
+            client("Compaction", revision=client("Put", key=changed, value=b"new").header.revision)
+            if changed == b"other":
+                assert is_everything(from_json(json.loads(read_chunks(stream))))
+            else:
+                pytest.raises(BrokenOff, read_chunks, stream)
+
+
+def test_a_read_that_finds_no_room_in_its_time_says_so_and_a_dead_worker_frees_its_part(nodes):
+    node, _ = start_filled(nodes, http_workers=1)
+    with contextlib.ExitStack() as stack:
+        for i in range(6):
+            begin(stack, node, get(f"/v1/kv?prefix=k0{i // 3}{i % 3}&limit=10"))
+        for i in range(6):
+            begin(stack, node, get(f"/v1/kv?prefix=k&after=k000{i}"))
+        wait_until(lambda: metric(node, "waiting") >= 3, "reads to wait")
+        late = begin(stack, node, get("/v1/kv?prefix=k&timeout=500ms"))
+        status, _, body = read_answer(stack.enter_context(late.makefile("rb")))
+        assert status == 503 and b"[limits] memory" in body
+        assert metric(node, "timeouts_total") == 1
+        node.signal(signal.SIGKILL, next(name for name in node.workers() if name != "consensus"))
+        wait_until(lambda: is_answered_at(node), "another worker")
+        assert read_answer(stack.enter_context(begin(stack, node, GATEWAY_RANGE).makefile("rb")))[0] == 200
+
+
+def is_answered_at(node):
+    try:
+        return metric(node, "timeouts_total") == 1 and metric(node, "waiting") == 0
+    except requests.ConnectionError:
+        return False
+
+
+def test_large_bodies_wait_unread_and_none_fails(nodes):
+    node = nodes.node(http_workers=1, **OPTIONS).start()
+    client, value = Client(node.http), bytes(1400000)
+    before = peaks(node)
+    with contextlib.ExitStack() as stack:
+        # The first has its room, and never uses it.
+        silent = [begin(stack, node, put("/v1/kv/silent", value)[:1000]) for _ in range(3)]
+        wait_until(lambda: metric(node, "waiting") == 2, "bodies to wait")
+        calls = [client.methods["Put"].future(pb.PutRequest(key=b"large", value=value), timeout=10 * PATIENCE) for _ in range(60)]
+        chunked = requests.put(node.url + "/v1/kv/chunked", data=iter([value[:700000]] * 2), timeout=10 * PATIENCE)
+        assert {call.code().name for call in calls} == {"OK"} and chunked.status_code == 201
+        silent[0].close()
+        silent[1].close()
+        silent[2].sendall(put("/v1/kv/silent", value)[1000:])
+        assert read_answer(stack.enter_context(silent[2].makefile("rb")))[0] == 201
+    assert_growth(node, before, 8 * MIB + WORKER_SLACK)
+    wait_until_all_is_free(node)
+
+
+def test_a_body_does_not_wait_for_ever(nodes):
+    node = nodes.node(http_workers=1, limits_memory="16MiB", http_body_timeout="100ms", limits_request="10m").start()
+    request = put("/v1/kv/large", bytes(1400000))
+    Api(node)("PUT /v1/kv/first", "x", 201)
+    node.signal(signal.SIGSTOP, "consensus")
+    with contextlib.ExitStack() as stack:
+        stack.callback(node.signal, signal.SIGCONT, "consensus")
+        begin(stack, node, request)
+        wait_until(lambda: metric(node, "body_bytes") > 0, "the first body to have its room")
+        status, _, body = read_answer(stack.enter_context(begin(stack, node, request[:1000]).makefile("rb")))
+        assert status == 503 and b"[limits] memory" in body

@@ -1,0 +1,228 @@
+#include "worker/http_worker/pacing.h"
+
+#include <sys/param.h>
+
+#include "worker/http_worker/dispatch.h"
+
+/* A reservation includes this for the next page, so that a call never waits while it holds what it has collected. */
+#define PAGE_ROOM_BYTES ((size_t)KV_PAGE_BYTES_MAX)
+/* The room for the slice of a call with `has_more`. */
+#define SLICE_ROOM_BYTES ((size_t)64 * 1024)
+/* How long a patient call waits for room, unless [limits] request is longer. */
+#define ROOM_WAIT_MS 60000
+
+static struct memory_claim *claim_of_call(struct served_call *s)
+{
+	memory_claim_assign(&s->pacing.claim, &s->http->responses, s->pacing.flow);
+	return &s->pacing.claim;
+}
+
+/* [http] watch_memory bounds the body of an endless call. */
+static size_t bytes_in_use(const struct served_call *s, size_t reserved)
+{
+	const struct call *c = &s->call;
+	size_t bytes = c->held + (c->endless ? 0 : c->out.size + s->pacing.unsent);
+
+	return reserved > 0 ? MAX(bytes, reserved + PAGE_ROOM_BYTES) : bytes + s->pacing.promised;
+}
+
+static void update_claim(struct served_call *s)
+{
+	size_t bytes;
+
+	s->pacing.reserved = MIN(s->pacing.reserved, s->call.reserved);
+	bytes = bytes_in_use(s, s->pacing.reserved);
+	if (bytes > s->http->env.held_free || s->pacing.claim.bytes > 0)
+		memory_claim_set(claim_of_call(s), bytes);
+}
+
+bool pacing_reserve(struct call *c)
+{
+	struct served_call *s = (struct served_call *)c;
+
+	if (!memory_claim_try(claim_of_call(s), c->reserved + PAGE_ROOM_BYTES))
+		return false;
+	s->pacing.reserved = c->reserved;
+	return true;
+}
+
+size_t pacing_room(const struct call *c)
+{
+	const struct served_call *s = (const struct served_call *)c;
+
+	return s->pacing.claim.bytes + memory_pool_left(&s->http->responses);
+}
+
+void pacing_set_limit(struct http *h, size_t bytes)
+{
+	h->responses.limit = bytes;
+	h->env.held_max = MAX(memory_pool_largest(&h->responses), 2 * PAGE_ROOM_BYTES) - PAGE_ROOM_BYTES;
+}
+
+/* --- reads --- */
+
+/* A call waits with one read at most. */
+static bool can_hold_back(const struct flight *f)
+{
+	return f->kind == REQUEST_READ && f->call->pacing.flight == 0 && !f->call->detached;
+}
+
+static void hold_flight(struct flight *f)
+{
+	f->call->pacing.flight = f->id;
+	f->call->pacing.due = f->until;
+	f->until = INSTANT_NEVER;
+}
+
+bool pacing_hold_back(struct flight *f)
+{
+	const struct served_call *s = f->call;
+	const struct call *c = &s->call;
+	bool has_body = !c->endless && (c->begun || c->out.size > 0);
+
+	if (!can_hold_back(f) || !(has_body || s->pacing.expected > 0 || c->reserved > s->pacing.reserved))
+		return false;
+	hold_flight(f);
+	return true;
+}
+
+bool pacing_is_holding(const struct flight *f)
+{
+	return f->call->pacing.flight == f->id;
+}
+
+bool pacing_take_answer(struct flight *f, const struct ipc_answer *a)
+{
+	struct served_call *s = f->call;
+	struct pacing *r = &s->pacing;
+
+	r->flow = a->flow != 0 ? a->flow : r->flow;
+	if (!can_hold_back(f))
+		return true;
+	r->promised = 0;
+	r->expected = a->result.size > s->http->env.held_free ? a->result.size : 0;
+	if (r->expected == 0 || r->reserved > 0 || memory_claim_waits(&r->claim) ||
+	    memory_claim_try(claim_of_call(s), bytes_in_use(s, 0) + r->expected))
+		return true;
+	f->sent = false;
+	/* The rate limits have let this read pass. */
+	s->continues = true;
+	hold_flight(f);
+	pacing_advance(s);
+	return false;
+}
+
+/* --- going on --- */
+
+/* A single read keeps the time that its client has given it. */
+static bool is_patient_call(const struct served_call *s, const struct flight *f)
+{
+	return f == NULL || f->overtime_ms > 0 || s->call.begun || s->call.reserved > 0;
+}
+
+static struct flight *find_held_flight(const struct served_call *s)
+{
+	return s->pacing.flight != 0 ? flights_find(s->http->flights, s->pacing.flight) : NULL;
+}
+
+static size_t size_of_next_part(const struct served_call *s)
+{
+	if (!s->call.has_more)
+		return s->pacing.expected;
+	/* A call that holds its body frees memory by going on. */
+	return s->call.held > s->http->env.held_free ? 0 : SLICE_ROOM_BYTES;
+}
+
+static void go_on_with_call(struct memory_claim *claim)
+{
+	struct served_call *s =
+	    (struct served_call *)((char *)claim - offsetof(struct served_call, pacing.claim));
+	struct flight *f = find_held_flight(s);
+	struct http *h = s->http;
+
+	s->pacing.reserved = s->call.reserved;
+	s->pacing.promised = size_of_next_part(s);
+	if (s->call.has_more) {
+		if (!s->resumed)
+			TAILQ_INSERT_TAIL(&h->calls.resumed, s, in_resumed);
+		s->resumed = true;
+		return;
+	}
+	s->pacing.flight = 0;
+	if (f == NULL)
+		return;
+	f->until =
+	    is_patient_call(s, f) ? instant_add(http_now(h), h->worker->conf->limits_request) : s->pacing.due;
+	if (h->here)
+		dispatch_kept(f);
+}
+
+static void wait_for_room(struct served_call *s, size_t bytes)
+{
+	struct span time = { MAX(span_ms(ROOM_WAIT_MS).ns, s->http->worker->conf->limits_request.ns) };
+
+	s->pacing.until =
+	    is_patient_call(s, find_held_flight(s)) ? instant_add(http_now(s->http), time) : s->pacing.due;
+	memory_claim_wait(&s->pacing.claim, bytes, go_on_with_call);
+}
+
+/* The server keeps the buffer of a piece until the last of it is sent. */
+void pacing_note_write(struct served_call *s, size_t bytes)
+{
+	s->pacing.unsent = MAX(bytes, exchange_unsent(s->exchange));
+	s->pacing.promised = 0;
+}
+
+void pacing_advance(struct served_call *s)
+{
+	const struct call *c = &s->call;
+	struct pacing *r = &s->pacing;
+	size_t bytes;
+
+	if (r->unsent > 0 && exchange_unsent(s->exchange) == 0)
+		r->unsent = 0;
+	update_claim(s);
+	if ((r->flight == 0 && !c->has_more) || s->resumed || memory_claim_waits(&r->claim))
+		return;
+	/* The server cuts off a client that is too slow, so this wait needs no deadline. */
+	if (!c->endless && (r->unsent > 0 || c->out.size > 0))
+		return;
+	r->promised = 0;
+	bytes = bytes_in_use(s, c->reserved) + (c->reserved > 0 ? 0 : size_of_next_part(s));
+	if (bytes <= s->http->env.held_free || memory_claim_try(claim_of_call(s), bytes))
+		go_on_with_call(&r->claim);
+	else
+		wait_for_room(s, bytes);
+}
+
+bool pacing_expire(struct served_call *s)
+{
+	if (!memory_claim_waits(&s->pacing.claim) || !instant_passed(s->pacing.until, http_now(s->http)))
+		return false;
+	memory_claim_cancel(&s->pacing.claim);
+	metric_add(s->http->worker->metrics->memory_timeouts_total, 1);
+	return true;
+}
+
+/* --- the end --- */
+
+void pacing_finish(struct served_call *s)
+{
+	memory_claim_cancel(&s->pacing.claim);
+	s->pacing.flight = 0;
+	s->pacing.reserved = s->pacing.promised = 0;
+	update_claim(s);
+}
+
+void pacing_hand_over(struct served_call *s, size_t bytes)
+{
+	if (bytes <= s->http->env.held_free || s->call.endless)
+		return;
+	memory_claim_set(claim_of_call(s), bytes);
+	exchange_take_claim(s->exchange, &s->pacing.claim);
+}
+
+void pacing_release(struct served_call *s)
+{
+	memory_claim_release(&s->pacing.claim);
+}

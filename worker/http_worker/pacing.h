@@ -1,0 +1,55 @@
+#ifndef WORKER_HTTP_WORKER_PACING_H
+#define WORKER_HTTP_WORKER_PACING_H
+
+#include "worker/api/call.h"
+#include "worker/http/memory_pool.h"
+
+/*
+ * Keeps the calls within the node's memory budget (docs/decisions/0071). Each call has one claim, for all that it holds and that its
+ * client has not taken. A call goes on only when its client has taken the body so far, and there is room for the next part.
+ *
+ * The size of a first answer is not known before. If there is no room for it, it is dropped, and read again when there is.
+ * Nothing here calls a route or writes to a client.
+ */
+struct flight;
+struct http;
+struct served_call;
+
+struct pacing {
+	struct memory_claim claim;
+	uint64_t flow; /* as the last answer has named it */
+	size_t reserved; /* the part of call.reserved that is granted */
+	size_t unsent; /* the size of the last write, until the client has taken all of it */
+	size_t expected; /* the size of the last answer, if that was large; the next is taken to be alike */
+	size_t promised; /* room that is granted for the next part, which has not come yet */
+	uint64_t flight; /* the read that is held back; 0: none */
+	struct instant due; /* when its answer was due */
+	struct instant until; /* while the claim waits: the deadline */
+};
+
+/* Functions of struct call_env. */
+bool pacing_reserve(struct call *c);
+size_t pacing_room(const struct call *c);
+/* Sets the limit of the pool of responses, and env.held_max. */
+void pacing_set_limit(struct http *h, size_t bytes);
+
+/* Call it for a new flight. Returns true if that must not be sent yet; pacing_advance() sends it. */
+bool pacing_hold_back(struct flight *f);
+bool pacing_is_holding(const struct flight *f);
+/* Call it for each answer, before anything else sees it. False: it is dropped, and the flight is held back. */
+bool pacing_take_answer(struct flight *f, const struct ipc_answer *a);
+/* Call it when a piece of the body was written. */
+void pacing_note_write(struct served_call *s, size_t bytes);
+/* Call it after each change of an open call. Updates the claim. If the call may go on, now or later, this sends the read that is
+ * held back, or puts a call with `has_more` on calls.resumed. */
+void pacing_advance(struct served_call *s);
+/* Has the call waited for room beyond its deadline? It then waits no more. */
+bool pacing_expire(struct served_call *s);
+/* The call has all of its body in `out`, and waits for nothing but its client. Updates the claim. */
+void pacing_finish(struct served_call *s);
+/* The call is about to end, and to leave this many bytes with its exchange. The exchange keeps the claim until they are sent. */
+void pacing_hand_over(struct served_call *s, size_t bytes);
+/* Frees the claim. */
+void pacing_release(struct served_call *s);
+
+#endif

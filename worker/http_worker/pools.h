@@ -1,0 +1,22 @@
+#ifndef WORKER_HTTP_WORKER_POOLS_H
+#define WORKER_HTTP_WORKER_POOLS_H
+
+#include "worker/http_worker/role.h"
+
+/*
+ * Connects an HTTP worker with the memory that all of them share (docs/decisions/0071). There are three pools:
+ *
+ *   responses   [limits] memory, but for the next
+ *   bodies      a quarter of it, and at most half of [limits] request_bytes: the large bodies of requests, until their answers
+ *   buffers     [limits] request_bytes: all else that connections hold. Nothing waits for it; the server refuses
+ */
+
+/* Call it after calls_init(). Sets h->pools and h->responses. */
+void pools_start(struct http *h);
+/* Takes the limits from the configuration. */
+void pools_reload(struct http *h);
+struct memory_pool *pools_for_bodies(struct http *h);
+/* Call it at the end of each turn, when the server has written. */
+void pools_end_turn(struct http *h);
+
+#endif
