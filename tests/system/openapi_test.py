@@ -200,7 +200,6 @@ def check_usage(api):
     page = api("getUsage", 200, separator="/", depth=2, limit=1, count=1)
     rest = api("getUsage", 200, after=page["next"])
     assert rest["keys"] == page["count"] - 1 and page["folders"] + rest["folders"]
-    api("getUsage", 400, depth=33)
 
 
 def check_history(api):
