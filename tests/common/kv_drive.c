@@ -1,5 +1,6 @@
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 /* cmocka wants these before it. */
 #include <cmocka.h>
@@ -7,6 +8,7 @@
 #include "tests/common/kv_drive.h"
 #include "tests/common/kv_steps.h"
 #include "worker/kv/hash.h"
+#include "worker/kv/read.h"
 
 void drive_start(struct drive *d, struct table *t)
 {
@@ -118,6 +120,17 @@ const struct kv_result *drive_read(struct drive *d, struct buf *steps)
 	buf_clear(&d->out);
 	assert_int_equal(kv_read(d->kv, d->caller, buf_bytes(&d->txn), &d->out), ERR_OK);
 	return decode(d);
+}
+
+enum err drive_read_cached(struct drive *d, struct bytes txn)
+{
+	struct kv_slice slice = { .work_most = UINT64_MAX };
+	struct kv_reading *reading = NULL;
+	enum err e = kv_read_slice(d->kv, d->caller, txn, &reading, &slice, &d->out);
+
+	kv_reading_free(reading);
+	free(slice.fetch);
+	return e;
 }
 
 bool drive_get(struct drive *d, struct bytes key, struct kv_record *out)

@@ -34,6 +34,8 @@ const struct kv_result *drive_write(
 const struct kv_result *drive_put(struct drive *d, const char *key, const char *value);
 /* Reads with these steps, and clears the buffer. */
 const struct kv_result *drive_read(struct drive *d, struct buf *steps);
+/* Reads in one slice, and forgets the read if that has missed the cache. */
+enum err drive_read_cached(struct drive *d, struct bytes txn);
 /* Gets a key's record; false if there is none. */
 bool drive_get(struct drive *d, struct bytes key, struct kv_record *out);
 

@@ -343,6 +343,8 @@ static struct layout draw_layout(const struct plan *p, struct random *r)
 	l.file_bytes = (uint32_t)dice_skewed(r, 256 + p->value_most / 2, 2048 + 8 * p->value_most);
 	l.collector_bytes = (size_t)dice_skewed(r, 64, 16 * 1024);
 	l.rebuild_bytes = (size_t)dice_skewed(r, 256, 64 * 1024);
+	/* Without a draw of its own, which would change the plans of the seeds that were kept. */
+	l.slice_work = l.collector_bytes % 3 == 0 ? 0 : 1000 + 4 * l.collector_bytes;
 	l.window_disk = dice_skewed(r, l.file_bytes / 2, 16 * (uint64_t)l.file_bytes);
 	l.misses = dice_chance(r, 300000) ? 0 : dice_skewed(r, 10000, 1000000);
 	return l;

@@ -30,6 +30,7 @@ bool fault_find(const char *name, enum fault *out);
 struct layout {
 	struct instant from; /* a life that begins earlier has no value files; may be INSTANT_NEVER */
 	size_t value_bytes_least, collector_bytes, rebuild_bytes;
+	uint64_t slice_work; /* of a read */
 	uint32_t file_bytes;
 	uint64_t window_disk;
 	uint64_t misses; /* of the page cache, in a million reads */

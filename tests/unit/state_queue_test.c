@@ -58,7 +58,7 @@ static void work_is_counted_in_its_class_until_it_is_taken_over(void **state)
 	alone_free(a);
 }
 
-static void results_are_taken_in_the_order_of_submission(void **state)
+static void results_are_taken_in_the_order_in_which_the_work_ran(void **state)
 {
 	struct alone *a = begin_at_rest();
 
@@ -78,11 +78,116 @@ static void results_are_taken_in_the_order_of_submission(void **state)
 	alone_free(a);
 }
 
+static struct buf order; /* the letters of the test's works, as they run */
+
+struct lettered_work {
+	struct work work;
+	char letter[2];
+};
+
+static enum err run_lettered(struct replica *r, struct work *w)
+{
+	(void)r;
+	buf_append_text(&order, ((struct lettered_work *)w)->letter);
+	return ERR_OK;
+}
+
+static void submit_lettered(struct alone *a, enum state_class work_class, char letter)
+{
+	static const struct work_kind kind = { run_lettered, NULL, work_free, PART_STATE, "the test" };
+	struct lettered_work *w = xcalloc(1, sizeof(*w));
+
+	w->letter[0] = letter;
+	state_queue_submit(a->replica, work_class, &kind, &w->work);
+	alone_pass(a, 0);
+}
+
+static void expect_order(struct alone *a, const char *letters)
+{
+	a->state_waits = false;
+	alone_pass(a, 0);
+	assert_string_equal(buf_text(&order), letters);
+	buf_free(&order);
+	alone_free(a);
+}
+
+static struct alone *begin_with_slow_work(void)
+{
+	struct alone *a = begin_at_rest();
+
+	submit_lettered(a, STATE_LARGE_READ, '1');
+	submit_lettered(a, STATE_BACKGROUND, '2');
+	submit_lettered(a, STATE_LARGE_READ, '3');
+	return a;
+}
+
+static void quick_work_overtakes_slow_work_that_waits(void **state)
+{
+	struct alone *a = begin_with_slow_work();
+
+	(void)state;
+	submit_lettered(a, STATE_APPLY, 'a');
+	submit_lettered(a, STATE_SMALL_READ, 'b');
+	expect_order(a, "1ab23");
+}
+
+static void slow_work_is_not_starved(void **state)
+{
+	struct alone *a = begin_with_slow_work();
+
+	(void)state;
+	alone_pass(a, 10);
+	submit_lettered(a, STATE_APPLY, 'a');
+	expect_order(a, "123a");
+}
+
+static void a_barrier_overtakes_nothing(void **state)
+{
+	struct alone *a = begin_with_slow_work();
+
+	(void)state;
+	submit_lettered(a, STATE_BARRIER, 'a');
+	expect_order(a, "123a");
+}
+
+static void a_write_is_applied_between_the_slices_of_a_list(void **state)
+{
+	struct alone *a = alone_new("");
+	struct blob *before;
+
+	(void)state;
+	a->level_most = FEATURE_LEVEL_MOST;
+	alone_kill(a);
+	alone_write(a, 1, "a");
+	for (int i = 0; i < 30; i++)
+		alone_pass(a, 100);
+	alone_write(a, 2, "b");
+	alone_write(a, 3, "c");
+	alone_list(a, 4, LEVEL_STALE);
+	before = alone_answered(a, 4)->result;
+	a->replica->o.slice_work = 1;
+	a->state_waits = true;
+	alone_list(a, 5, LEVEL_STALE);
+	alone_write(a, 6, "c");
+	alone_state_turn(a);
+	alone_state_turn(a);
+	assert_true(alone_answered(a, 6) != NULL && alone_answered(a, 5) == NULL);
+	a->state_waits = false;
+	alone_pass(a, 0);
+	assert_true(bytes_equal(blob_bytes(alone_answered(a, 5)->result), blob_bytes(before)));
+	assert_int_equal(a->replica->paused_read_bytes, 0);
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(work_is_counted_in_its_class_until_it_is_taken_over),
-		cmocka_unit_test(results_are_taken_in_the_order_of_submission),
+		cmocka_unit_test(results_are_taken_in_the_order_in_which_the_work_ran),
+		cmocka_unit_test(quick_work_overtakes_slow_work_that_waits),
+		cmocka_unit_test(slow_work_is_not_starved),
+		cmocka_unit_test(a_barrier_overtakes_nothing),
+		cmocka_unit_test(a_write_is_applied_between_the_slices_of_a_list),
 	};
 
 	return cmocka_run_group_tests_name("state_queue", tests, NULL, NULL);

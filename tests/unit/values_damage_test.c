@@ -268,7 +268,7 @@ static void a_cached_read_finds_damage_too(void **state)
 	(void)state;
 	assert_int_equal(apart_read(&a.d, list), ERR_OK);
 	fake_disk_flip(a.disk, apart_path(1), KEY_END, 1);
-	expect_damage(kv_read_cached(a.d.kv, a.d.caller, buf_bytes(&a.d.txn), &a.d.out));
+	expect_damage(drive_read_cached(&a.d, buf_bytes(&a.d.txn)));
 }
 
 /* A refusal would be this node's alone, and its state would differ from the others'. */

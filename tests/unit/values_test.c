@@ -210,7 +210,7 @@ static enum err read_cached(void)
 {
 	buf_clear(&a.d.txn);
 	kv_txn_put(&a.d.txn, &(struct kv_txn){ buf_bytes(&guards), buf_bytes(&steps), NONE });
-	return kv_read_cached(a.d.kv, a.d.caller, buf_bytes(&a.d.txn), &a.d.out);
+	return drive_read_cached(&a.d, buf_bytes(&a.d.txn));
 }
 
 static void a_cached_read_announces_all_that_it_lacks_and_waits_for_nothing(void **state)
@@ -271,7 +271,7 @@ static void a_list_reads_values_that_follow_each_other_in_chunks(void **state)
 	expect_list_by("cccccccc");
 }
 
-static void a_cached_read_waits_for_the_value_that_chooses_its_branch(void **state)
+static void a_cached_read_chooses_no_branch_without_the_compared_value(void **state)
 {
 	struct kv_result result;
 	struct reader r;
@@ -282,6 +282,9 @@ static void a_cached_read_waits_for_the_value_that_chooses_its_branch(void **sta
 	kv_get_step(&steps, T("other"));
 	fake_disk_set_cold(a.disk, true);
 	buf_clear(&a.d.out);
+	assert_int_equal(read_cached(), ERR_BUSY);
+	assert_int_equal(a.d.out.size, 0);
+	fake_disk_set_cold(a.disk, false);
 	assert_int_equal(read_cached(), ERR_OK);
 	r = reader_of(buf_bytes(&a.d.out));
 	assert_true(kv_result_get(&r, &result));
@@ -450,7 +453,7 @@ int main(void)
 		TEST(a_compare_sees_the_whole_value),
 		TEST(a_cached_read_announces_all_that_it_lacks_and_waits_for_nothing),
 		TEST(a_list_reads_values_that_follow_each_other_in_chunks),
-		TEST(a_cached_read_waits_for_the_value_that_chooses_its_branch),
+		TEST(a_cached_read_chooses_no_branch_without_the_compared_value),
 		TEST(files_grow_with_the_state),
 		TEST(more_files_than_stay_open_are_read_rightly),
 		TEST(reads_go_on_when_descriptors_are_short),

@@ -27,17 +27,6 @@ static enum err check_command(const struct kv *kv, struct bytes encoded, struct 
 	return check_rules(out->txn, true, kv->meta.level);
 }
 
-/* If the caller may not run the txn, appends the refusal and returns false. */
-static bool admit_caller(
-    struct kv *kv, struct kv_caller caller, struct bytes txn, struct permit *permit, struct buf *result)
-{
-	enum err e = permit_for(kv->principals, caller, &kv->needs, permit);
-
-	if (e != ERR_OK || (e = permit_txn(permit, txn, false)) != ERR_OK)
-		permit_put_refusal(permit, e, kv->meta.revision, result);
-	return e == ERR_OK;
-}
-
 /* If the grants have changed since, a list in the first result may have keys that the caller can no longer read. */
 static enum err permit_repetition(
     const struct kv *kv, const struct permit *p, struct bytes txn, uint64_t first_index)
@@ -102,7 +91,7 @@ static enum err run_command(
 	entry->room = (command->flags & KV_ROOM) != 0 ? command->room : KV_DELETE_ROOM_MAX;
 	entry->for_token = command->token.size > 0;
 	/* Before the token: a revoked principal does not get its first answer again. */
-	if (!admit_caller(kv, entry->caller, command->txn, &entry->permit, result))
+	if (!run_admit_caller(kv, entry->caller, command->txn, &entry->permit, result))
 		return ERR_OK;
 	/* Sweep first: the number of tokens that remain decides whether there is room for this one. */
 	if ((e = tokens_sweep(kv, entry->time_ms, entry->changes, &alive)) != ERR_OK)
@@ -177,58 +166,4 @@ enum err kv_members(struct kv *kv, uint64_t *index, struct buf *members)
 	*index = found.index;
 	buf_append(members, found.members);
 	return ERR_OK;
-}
-
-static enum err check_read(const struct kv *kv, struct bytes txn)
-{
-	enum err e = check_rules(txn, false, kv->meta.level);
-
-	if (e == ERR_OK || check_rules(txn, false, FEATURE_LEVEL_MOST) != ERR_OK)
-		return e;
-	/* A state has no level before its first entry, and is empty at any. */
-	return kv->meta.applied_index == 0 ? ERR_OK : ERR_VERSION;
-}
-
-enum err kv_read(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result)
-{
-	struct run_entry entry = { 0 };
-	enum err e = check_read(kv, txn);
-	bool done;
-
-	if (e != ERR_OK)
-		refuse_command(result, kv->meta.revision, e);
-	else if (admit_caller(kv, caller, txn, &entry.permit, result))
-		return run_txn(kv, txn, &entry, result, &done);
-	return ERR_OK;
-}
-
-enum err kv_read_cached(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result)
-{
-	size_t start = result->size;
-	enum err e;
-
-	buf_clear(&kv->values.missed);
-	kv->values.impatient = true;
-	e = kv_read(kv, caller, txn, result);
-	kv->values.impatient = false;
-	if (e != ERR_OK || kv->values.missed.size == 0)
-		return e;
-	result->size = start;
-	return ERR_BUSY;
-}
-
-uint64_t kv_take_misses(struct kv *kv)
-{
-	uint64_t misses = kv->values.misses;
-
-	kv->values.misses = 0;
-	return misses;
-}
-
-struct value_fetch *kv_plan_fetch(struct kv *kv)
-{
-	const struct values *v = &kv->values;
-
-	return v->files->ops->plan_fetch(v->files, (const struct value_place *)v->missed.data,
-	    v->missed.size / sizeof(struct value_place));
 }

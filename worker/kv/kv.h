@@ -156,12 +156,7 @@ enum err kv_date_move(struct kv *kv, uint64_t wall_ms);
  * at its limit or at one of KV_PAGE_*. The error returned is the table's; a refusal is in the result. VERSION: the state's
  * feature level is too low. COMPACTED, FUTURE: a step's revision is below this node's floor, or above its revision. */
 enum err kv_read(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result);
-/* Like kv_read(), but does not wait for values that are not cached. ERR_BUSY: nothing is appended, and the device has begun to
- * read all of them. */
-enum err kv_read_cached(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result);
 /* Returns how many values were not cached for reads and watches, since the last call. */
 uint64_t kv_take_misses(struct kv *kv);
-/* Call it right after an ERR_BUSY of kv_read_cached(). Returns a way to wait for those values (value_files.h), which the caller frees. */
-struct value_fetch *kv_plan_fetch(struct kv *kv);
 
 #endif

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "worker/kv/hash.h"
+#include "worker/kv/txn/slice.h"
 
 /* These decide which rows a deletion writes. So like TOMBSTONE_SLOTS, they can change only with a feature level. */
 #define ROWS_OF_BYTE 16
@@ -173,6 +174,7 @@ struct change_search {
 	struct run *run;
 	uint32_t keys_left;
 	uint64_t revision;
+	size_t piece; /* the range of the caller's grants that is being searched */
 };
 
 static bool on_changed_key(void *arg, struct bytes key, struct bytes row)
@@ -204,19 +206,24 @@ static void search_readable_keys(struct change_search *s, struct range all)
 	const struct coverage *c = r->permit.limited == NULL ? &whole : &r->permit.limited->reads[REALM_KEYS];
 	struct range piece;
 
-	for (size_t i = 0; i < c->count && r->error == ERR_OK; i++)
-		if (range_intersect(c->ranges[i], all, &piece) && run_ok(r, budget_visit(&r->budget, r->kv)))
-			run_ok(r, view_scan(r->view, TABLE_KEYS, piece, false, on_changed_key, s));
+	for (; s->piece < c->count; s->piece++)
+		if (range_intersect(c->ranges[s->piece], all, &piece) &&
+		    !((slice_is_resuming(r) || run_ok(r, budget_visit(&r->budget, r->kv))) &&
+			run_ok(r, slice_scan(r, piece, false, on_changed_key, s))))
+			return;
 }
 
 enum err step_last_change(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
-	struct change_search search = { r, s->limit, r->revision };
+	struct change_search search = { r, s->limit, r->revision, 0 };
 
-	if (s->key.size > 0)
-		search.revision = tombstones_of_prefix(r, s->key);
+	/* Tombstones have no past. One that is later than the read allows only its own revision as an answer. */
+	if (!slice_resume(r, &search, sizeof(search)) && s->key.size > 0 &&
+	    (search.revision = tombstones_of_prefix(r, s->key)) > r->revision)
+		search.revision = r->revision;
+	search.run = r;
 	if (s->key.size > 0 && s->limit > 0)
 		search_readable_keys(&search, range_of(SCOPE_PREFIX, s->key, s->to, &r->kv->range_end));
 	result->last_change = later_revision(search.revision, r->kv->moved);
-	return r->error;
+	return slice_pause(r, r->error, bytes_of(&search, sizeof(search)));
 }

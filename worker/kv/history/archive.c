@@ -8,6 +8,7 @@
 
 /* Each read of a file counts as this many bytes beyond its size, for the system call. */
 #define READ_COST_BYTES 4096
+#define PAGE_SEARCH_WORK 2000 /* to find an entry in a page */
 /* Beyond this, the cache of entry pages is emptied. Pages with large records could otherwise make it much larger. */
 #define CACHE_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
@@ -27,6 +28,8 @@ void archive_rest(struct archive *a)
 	free_entry_pages(a);
 	a->revision_page.segment = NULL;
 	buf_free(&a->revision_page.content);
+	a->large_page.segment = NULL;
+	buf_free(&a->large_page.content);
 }
 
 static enum err drop_damaged_segment(struct archive *a, const struct segment *s)
@@ -37,34 +40,65 @@ static enum err drop_damaged_segment(struct archive *a, const struct segment *s)
 }
 
 /* A list goes through the keys in order, so one page for each section of each segment serves it well. */
-static struct cached_page *choose_cache_slot(struct archive *a, size_t segment, enum segment_section section)
+static struct cached_page *choose_cache_slot(
+    struct archive *a, size_t segment, enum segment_section section, struct page_span page)
 {
 	if (section == SECTION_REVISIONS)
-		return &a->revision_page;
+		return page.size > ARCHIVE_LARGE_PAGE_BYTES ? &a->large_page : &a->revision_page;
 	return &a->entry_pages[(2 * segment + (section == SECTION_DELETIONS)) % ARCHIVE_CACHE_PAGES];
+}
+
+static bool is_page_missed(const struct archive *a, struct page_span page)
+{
+	for (size_t at = a->impatient ? a->missed.size : 0; at > 0; at -= sizeof(page))
+		if (memcmp(a->missed.data + at - sizeof(page), &page, sizeof(page)) == 0)
+			return true;
+	return false;
+}
+
+/* Returns the errors of the reader. */
+static enum err read_archive_page(struct archive *a, struct page_span page, struct buf *content)
+{
+	struct window_reader *reader = a->reader;
+	uint8_t *to;
+	enum err e;
+
+	buf_clear(content);
+	to = buf_reserve(content, (size_t)page.size);
+	a->read_bytes += page.size + READ_COST_BYTES;
+	e = a->impatient && reader->read_cached != NULL
+		? reader->read_cached(reader, page, to)
+		: reader->read(reader, page.base, page.offset, to, (size_t)page.size);
+	if (e == ERR_OK)
+		content->size = (size_t)page.size;
+	return e;
 }
 
 enum err archive_load(
     struct archive *a, size_t segment, enum segment_section section, size_t page, struct bytes *content)
 {
 	const struct segment *s = a->segments[segment];
-	struct cached_page *c = choose_cache_slot(a, segment, section);
-	uint64_t offset = s->pages[section][page].offset;
+	const struct window_page listed = segment_page(s, section, page);
+	const struct page_span span = { s->summary.base, s->pages[section][page].offset, listed.size };
+	struct cached_page *c = choose_cache_slot(a, segment, section, span);
 
-	if (c->segment != s || c->offset != offset) {
-		struct window_page listed = segment_page(s, section, page);
+	a->search_work += PAGE_SEARCH_WORK;
+	if (c->segment != s || c->offset != span.offset) {
 		size_t cap;
 		enum err e;
 
+		if (is_page_missed(a, span))
+			return ERR_BUSY;
 		if (section != SECTION_REVISIONS && a->entry_page_bytes > CACHE_BYTES_MAX)
 			free_entry_pages(a);
 		cap = c->content.cap;
 		c->segment = NULL;
-		buf_clear(&c->content);
-		buf_extend(&c->content, listed.size);
+		e = read_archive_page(a, span, &c->content);
 		a->entry_page_bytes += section == SECTION_REVISIONS ? 0 : c->content.cap - cap;
-		a->read_bytes += listed.size + READ_COST_BYTES;
-		e = a->reader->read(a->reader, s->summary.base, offset, c->content.data, listed.size);
+		if (e == ERR_BUSY && a->impatient) {
+			buf_append(&a->missed, bytes_of(&span, sizeof(span)));
+			return e;
+		}
 		if (e != ERR_OK && e != ERR_DAMAGED) {
 			a->failed_reads++;
 			return ERR_COMPACTED;
@@ -72,7 +106,7 @@ enum err archive_load(
 		if (e == ERR_DAMAGED || crc32c(0, buf_bytes(&c->content)) != listed.crc)
 			return drop_damaged_segment(a, s);
 		c->segment = s;
-		c->offset = offset;
+		c->offset = span.offset;
 	}
 	*content = buf_bytes(&c->content);
 	return ERR_OK;
@@ -158,7 +192,7 @@ uint64_t archive_last(const struct archive *a)
 static void forget_cached_pages(struct archive *a)
 {
 	a->stamp.number = 0;
-	a->revision_page.segment = NULL;
+	a->revision_page.segment = a->large_page.segment = NULL;
 	for (size_t i = 0; i < ARCHIVE_CACHE_PAGES; i++)
 		a->entry_pages[i].segment = NULL;
 }
@@ -273,4 +307,5 @@ void archive_fini(struct archive *a)
 	free((void *)a->segments);
 	buf_free(&a->dropped);
 	buf_free(&a->key);
+	buf_free(&a->missed);
 }

@@ -40,6 +40,8 @@
  * then returns ERR_COMPACTED, as it does after a read that has failed for another reason. Results are borrowed until the next call.
  */
 #define ARCHIVE_CACHE_PAGES 256
+/* A page of revisions beyond this size has one large revision. */
+#define ARCHIVE_LARGE_PAGE_BYTES ((size_t)256 * 1024)
 
 struct cached_page {
 	const struct segment *segment; /* NULL: the slot is free */
@@ -58,11 +60,14 @@ struct archive {
 	uint64_t passed_changes; /* the part of `changes` in pages that end at or before `base` */
 	uint64_t read_bytes; /* window_read_bytes() */
 	uint64_t failed_reads; /* window_failed_reads() */
+	uint64_t search_work; /* for window_work(): what searches have cost besides their reads */
+	bool impatient; /* window_set_impatient() */
+	struct buf missed; /* window_missed() */
 	struct buf dropped; /* the base (u64) of each segment that was freed since window_take_dropped() */
 	/* The last result of archive_stamp(); its number is 0 if there is none. */
 	struct window_revision stamp;
 	/* Whenever a segment is freed, all slots become free. So none points to a freed segment. */
-	struct cached_page revision_page, entry_pages[ARCHIVE_CACHE_PAGES];
+	struct cached_page revision_page, large_page, entry_pages[ARCHIVE_CACHE_PAGES];
 	size_t entry_page_bytes; /* the capacity of all buffers in `entry_pages`, also of free slots */
 	struct buf key; /* the last key that archive_find_deleted() found */
 };
@@ -87,7 +92,8 @@ void archive_rest(struct archive *a);
 
 /* Returns the index of the segment with a revision; `count` if it is later than all. */
 size_t archive_segment_of(const struct archive *a, uint64_t revision);
-/* Reads a page of a segment. Pages of revisions and pages of entries do not displace each other. */
+/* Reads a page of a segment. Pages of revisions, those of large ones, and pages of entries do not displace each other.
+ * ERR_BUSY: it is not cached, and the archive is impatient. */
 enum err archive_load(
     struct archive *a, size_t segment, enum segment_section section, size_t page, struct bytes *content);
 
@@ -111,5 +117,7 @@ enum err archive_find_deleted(
     struct archive *a, uint64_t revision, struct range range, bool reverse, struct bytes *key);
 /* Adds how many more keys the range has after the last revision than after this one. */
 enum err archive_growth(struct archive *a, uint64_t revision, struct range range, int64_t *growth);
+/* Adds the growth from *revision to the end of the segment that has the next one, and raises *revision to there. */
+enum err archive_pass_growth(struct archive *a, uint64_t *revision, struct range range, int64_t *growth);
 
 #endif

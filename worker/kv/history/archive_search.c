@@ -5,6 +5,14 @@
 /* If a range fills more pages of a segment, it has changed so often that a watch could skip little. A probe then gives up. */
 #define PROBE_PAGES_MAX 3
 
+#define SEGMENT_SEARCH_WORK 30 /* for window_work(): a look at a segment's filter or hint */
+
+/* A search goes on beyond a page that an impatient archive has missed, so that the slice finds all that it lacks at once. */
+static enum err instead_of_miss(enum err e, enum err instead)
+{
+	return e == ERR_BUSY ? instead : e;
+}
+
 static int compare_entry(const struct window_entry *e, struct segment_position p)
 {
 	return segment_compare((struct segment_position){ e->key, e->revision, e->offset }, p);
@@ -45,10 +53,12 @@ enum err archive_find_next(struct archive *a, struct segment_position from, stru
 	struct filter_key key = segment_filter_key(from.key);
 	enum err e = ERR_NOT_FOUND;
 
-	for (size_t i = archive_segment_of(a, from.revision); e == ERR_NOT_FOUND && i < a->count; i++)
+	for (size_t i = archive_segment_of(a, from.revision); e == ERR_NOT_FOUND && i < a->count; i++) {
+		a->search_work += SEGMENT_SEARCH_WORK;
 		if (segment_may_have(a->segments[i], key))
 			e = find_next_in(a, i, from, out);
-	return e;
+	}
+	return instead_of_miss(e, ERR_NOT_FOUND);
 }
 
 static enum err find_deletion_before(
@@ -79,7 +89,7 @@ enum err archive_last_deletion(struct archive *a, uint64_t revision, struct byte
 		if (segment_may_have(a->segments[i], filtered))
 			e = find_deletion_before(
 			    a, i, (struct segment_position){ key, revision + 1, 0 }, out);
-	return e;
+	return instead_of_miss(e, ERR_NOT_FOUND);
 }
 
 /* --- the next change in a range --- */
@@ -95,6 +105,7 @@ enum err archive_probe(struct archive *a, uint64_t revision, struct range range,
 	const struct segment *s = a->segments[segment];
 
 	*until = MIN(*until, s->summary.last);
+	a->search_work += SEGMENT_SEARCH_WORK;
 	if (is_one_key(range) && !segment_may_have(s, segment_filter_key(range.from)))
 		return ERR_OK;
 	next =
@@ -110,7 +121,7 @@ enum err archive_probe(struct archive *a, uint64_t revision, struct range range,
 		enum err e = archive_load(a, segment, SECTION_KEYS, i, &page);
 
 		if (e != ERR_OK)
-			return e;
+			return instead_of_miss(e, ERR_OK);
 		for (struct reader r = reader_of(page); next_entry(&r, &entry);)
 			if (entry.revision > revision && range_has(range, entry.key))
 				*until = MIN(*until, entry.revision - 1);
@@ -218,9 +229,11 @@ enum err archive_find_deleted(
 		struct bytes found;
 		enum err e;
 
-		if (a->segments[i]->page_count[SECTION_DELETIONS] == 0)
+		a->search_work += SEGMENT_SEARCH_WORK;
+		if (a->segments[i]->page_count[SECTION_DELETIONS] == 0 ||
+		    (e = update_hint(a, i, revision, reverse ? range.to : range.from, reverse)) == ERR_BUSY)
 			continue;
-		if ((e = update_hint(a, i, revision, reverse ? range.to : range.from, reverse)) != ERR_OK)
+		if (e != ERR_OK)
 			return e;
 		found = buf_bytes(&a->segments[i]->hint.found);
 		if (found.size > 0 && (best.size == 0 || (bytes_compare(found, best) > 0) == reverse))
@@ -250,7 +263,7 @@ static enum err find_growth_below(struct archive *a, size_t segment, struct byte
 	if (pages == 0)
 		return ERR_OK;
 	if ((e = archive_load(a, segment, SECTION_KEYS, pages - 1, &page)) != ERR_OK)
-		return e;
+		return instead_of_miss(e, ERR_OK);
 	*growth = segment_page(s, SECTION_KEYS, pages - 1).sum;
 	for (struct reader r = reader_of(page); next_entry(&r, &entry) && bytes_compare(entry.key, key) < 0;)
 		*growth += (uint64_t)window_change_growth(entry.kind, entry.old_record);
@@ -283,7 +296,9 @@ static enum err add_later_growth(
 
 		if (!range_ends_after(range, segment_page(s, SECTION_KEYS, i).key))
 			break;
-		if ((e = archive_load(a, segment, SECTION_KEYS, i, &page)) != ERR_OK)
+		if ((e = archive_load(a, segment, SECTION_KEYS, i, &page)) == ERR_BUSY)
+			continue;
+		if (e != ERR_OK)
 			return e;
 		for (struct reader r = reader_of(page); next_entry(&r, &entry);)
 			if (entry.revision > revision && range_has(range, entry.key))
@@ -292,18 +307,25 @@ static enum err add_later_growth(
 	return ERR_OK;
 }
 
+enum err archive_pass_growth(struct archive *a, uint64_t *revision, struct range range, int64_t *growth)
+{
+	size_t segment = archive_segment_of(a, *revision + 1);
+	const struct window_summary *summary = &a->segments[segment]->summary;
+	uint64_t from = *revision;
+
+	*revision = summary->last;
+	a->search_work += SEGMENT_SEARCH_WORK;
+	if (!summary->resizes || !range_ends_after(range, range.from))
+		return ERR_OK;
+	return summary->base < from ? add_later_growth(a, segment, from, range, growth)
+				    : add_whole_growth(a, segment, range, growth);
+}
+
 enum err archive_growth(struct archive *a, uint64_t revision, struct range range, int64_t *growth)
 {
 	enum err e = ERR_OK;
 
-	if (!range_ends_after(range, range.from))
-		return ERR_OK;
-	for (size_t i = archive_segment_of(a, revision + 1); e == ERR_OK && i < a->count; i++) {
-		const struct window_summary *summary = &a->segments[i]->summary;
-
-		if (summary->resizes)
-			e = summary->base < revision ? add_later_growth(a, i, revision, range, growth)
-						     : add_whole_growth(a, i, range, growth);
-	}
+	while (e == ERR_OK && revision < archive_last(a))
+		e = archive_pass_growth(a, &revision, range, growth);
 	return e;
 }

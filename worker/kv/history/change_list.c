@@ -4,6 +4,7 @@
 
 #include "worker/kv/history/events.h"
 #include "worker/kv/history/versions.h"
+#include "worker/kv/txn/slice.h"
 
 /* Writes wait while the window is searched. A page takes no further revision after this many changes, wanted or not. */
 #define SEARCHED_CHANGES_MAX 50000
@@ -12,16 +13,27 @@
 /* After this many revisions without a wanted change, asking the archive's index is cheaper than reading on. */
 #define QUIET_REVISIONS 16
 
+/* What a walk keeps when it pauses. */
+struct change_place {
+	uint64_t revision; /* the walk has listed all later ones */
+	uint32_t part; /* and this many changes of this one */
+	size_t offset; /* the search of that revision has come this far; 0: it has not begun */
+	uint32_t passed; /* the wanted changes before `offset` */
+	size_t count;
+	unsigned quiet; /* revisions in a row without a wanted change */
+	uint64_t undos_most, read_bytes; /* the latter is what earlier slices have read */
+};
+
 struct change_walk {
+	struct run *run;
 	struct view *view;
 	struct kv_watch wants;
 	struct range range;
 	uint64_t floor;
-	uint64_t revision; /* the walk has listed all later ones */
-	uint32_t part; /* and this many changes of this one */
+	struct change_place at;
 	struct buf listed; /* kv_listed_change */
-	size_t count, count_most, bytes_most;
-	uint64_t undos_most, read_most;
+	size_t count_most, bytes_most;
+	uint64_t read_before; /* window_read_bytes(), less at.read_bytes */
 	bool full;
 };
 
@@ -44,16 +56,18 @@ static bool is_change_wanted(const struct change_walk *w, const struct window_ch
 static void list_change(struct change_walk *w, const struct window_change *c, uint64_t wall_ms)
 {
 	/* A page counts as full only when one more change is wanted. So if it ends inside a revision, that has a further change. */
-	w->full = w->count == w->count_most || w->listed.size >= w->bytes_most;
+	w->full = w->at.count == w->count_most || w->listed.size >= w->bytes_most;
 	if (w->full)
 		return;
-	kv_listed_change_put(&w->listed, &(struct kv_listed_change){ .revision = w->revision,
+	kv_listed_change_put(&w->listed, &(struct kv_listed_change){ .revision = w->at.revision,
 					     .wall_ms = wall_ms,
 					     .existed = c->old_record.size > 0,
 					     .exists = c->kind != WINDOW_DELETE,
 					     .key = c->key });
-	w->count++;
-	w->part++;
+	w->at.count++;
+	w->at.quiet = 0;
+	w->view->work += SLICE_WORK_OF_BYTE * c->key.size;
+	w->at.part++;
 }
 
 /* A revision may have a million changes, so a further page in it begins at a cursor. A watch with the same keys and flags
@@ -62,90 +76,100 @@ static struct cursor *find_change_cursor(struct change_walk *w)
 {
 	struct kv_watch before = w->wants;
 
-	before.revision = w->revision - 1;
-	before.part = w->part;
+	before.revision = w->at.revision - 1;
+	before.part = w->at.part;
 	return cursors_seek(&w->view->cursors, &before);
 }
 
-/* Lists the wanted changes of w->revision that are still due. Unless the page becomes full, it moves to the revision before. */
+/* Lists the wanted changes of w->at.revision that are still due. Unless the page becomes full, it moves to the revision before. */
 static enum err list_revision(struct change_walk *w)
 {
 	const struct window *window = w->view->window;
-	const struct window_revision all = window_at(window, w->revision);
-	const uint64_t wall_ms = w->revision >= window_timed_from(window) ? all.wall_ms : 0;
-	struct cursor start = { 0 }, *cursor = w->part > 0 ? find_change_cursor(w) : &start;
-	const uint32_t skipped = w->part;
+	const struct window_revision all = slice_read_revision(w->run, w->at.revision);
+	const uint64_t wall_ms = w->at.revision >= window_timed_from(window) ? all.wall_ms : 0;
+	struct cursor *cursor = w->at.passed < w->at.part ? find_change_cursor(w) : NULL;
 	struct reader r = reader_of(all.changes);
 	struct window_change c;
 
 	if (all.changes.size == 0)
 		return ERR_COMPACTED;
-	wire_get_raw(&r, cursor->offset);
+	if (cursor != NULL && cursor->offset > w->at.offset) {
+		w->at.offset = cursor->offset;
+		w->at.passed = cursor->part;
+	}
+	wire_get_raw(&r, w->at.offset);
 	while (!w->full && r.left > 0 && window_change_get(&r, &c)) {
 		w->view->undos++;
-		if (!is_change_wanted(w, &c))
-			continue;
-		if (cursor->part == skipped) {
+		w->at.offset = all.changes.size - r.left;
+		if (is_change_wanted(w, &c) && w->at.passed++ == w->at.part) {
 			list_change(w, &c, wall_ms);
-		} else {
-			cursor->part++;
-			cursor->offset = all.changes.size - r.left;
+			cursor = NULL;
+		} else if (cursor != NULL) {
+			cursor->part = w->at.passed;
+			cursor->offset = w->at.offset;
 		}
+		if (!w->full && r.left > 0 && slice_is_over(w->run))
+			return ERR_BUSY;
 	}
 	if (!w->full) {
-		w->revision--;
-		w->part = 0;
+		w->at.revision--;
+		w->at.part = w->at.passed = 0;
+		w->at.offset = 0;
 	}
 	return ERR_OK;
 }
 
 static bool may_search_on(const struct change_walk *w)
 {
-	return w->view->undos < w->undos_most && window_read_bytes(w->view->window) < w->read_most;
+	return w->view->undos < w->at.undos_most &&
+	       window_read_bytes(w->view->window) - w->read_before < SEARCHED_BYTES_MAX;
 }
 
-/* Sets *quiet if the archive is certain that the range has no change after `from`, up to w->revision. */
+/* Sets *quiet if the archive is certain that the range has no change after `from`, up to w->at.revision. */
 static enum err probe_span(const struct change_walk *w, uint64_t from, bool *quiet)
 {
 	enum err e = ERR_OK;
 
 	/* Each probe looks at one segment. */
-	for (uint64_t known = 0; e == ERR_OK && known < from && from < w->revision && may_search_on(w);) {
+	for (uint64_t known = 0; e == ERR_OK && known < from && from < w->at.revision && may_search_on(w) &&
+				 !slice_is_over(w->run);) {
 		known = from;
-		from = w->revision;
+		from = w->at.revision;
 		e = window_probe_archive(w->view->window, known, w->range, &from);
 	}
-	*quiet = e == ERR_OK && from == w->revision;
+	*quiet = e == ERR_OK && from == w->at.revision;
 	return e;
 }
 
 /* The archive's index looks only forward. So this tries ever longer spans that end at the walk's position. */
 static enum err skip_quiet_revisions(struct change_walk *w)
 {
-	bool quiet = w->revision <= window_extent(w->view->window).recent_base;
+	bool quiet = w->at.revision <= window_extent(w->view->window).recent_base;
 	enum err e = ERR_OK;
 
-	for (uint64_t span = QUIET_REVISIONS; quiet && w->revision > w->floor; span *= 2) {
-		uint64_t from = w->revision - MIN(span, w->revision - w->floor);
+	for (uint64_t span = QUIET_REVISIONS; quiet && w->at.revision > w->floor; span *= 2) {
+		uint64_t from = w->at.revision - MIN(span, w->at.revision - w->floor);
 
 		if ((e = probe_span(w, from, &quiet)) == ERR_OK && quiet)
-			w->revision = from;
+			w->at.revision = from;
 	}
 	return e;
 }
 
+/* A revision that was begun is finished, whatever the bounds of the search. */
 static enum err walk_revisions(struct change_walk *w)
 {
-	unsigned quiet = 0;
+	bool has_progressed = false;
 	enum err e = ERR_OK;
 
-	while (e == ERR_OK && !w->full && w->revision > w->floor && may_search_on(w)) {
-		size_t count = w->count;
-
-		e = list_revision(w);
-		quiet = w->full || w->count > count ? 0 : quiet + 1;
-		if (e == ERR_OK && quiet == QUIET_REVISIONS) {
-			quiet = 0;
+	while (
+	    e == ERR_OK && !w->full && w->at.revision > w->floor && (w->at.offset > 0 || may_search_on(w))) {
+		if (has_progressed && slice_is_over(w->run))
+			return ERR_BUSY;
+		has_progressed = true;
+		w->at.quiet += w->at.offset == 0;
+		if ((e = list_revision(w)) == ERR_OK && !w->full && w->at.quiet == QUIET_REVISIONS) {
+			w->at.quiet = 0;
 			e = skip_quiet_revisions(w);
 		}
 	}
@@ -154,13 +178,12 @@ static enum err walk_revisions(struct change_walk *w)
 
 static struct change_walk begin_change_walk(struct run *r, const struct kv_step *s)
 {
-	struct change_walk w = { .view = r->view,
+	struct change_walk w = { .run = r,
+		.view = r->view,
 		.floor = kv_floor(r->kv),
-		.revision = r->revision,
+		.at = { .revision = r->revision, .undos_most = r->view->undos + SEARCHED_CHANGES_MAX },
 		.count_most = run_page_keys(r, s),
-		.bytes_most = r->limits->page_bytes,
-		.undos_most = r->view->undos + SEARCHED_CHANGES_MAX,
-		.read_most = window_read_bytes(r->view->window) + SEARCHED_BYTES_MAX };
+		.bytes_most = r->limits->page_bytes };
 	struct reader reader = reader_of(s->value);
 	struct kv_keys keys;
 
@@ -169,9 +192,12 @@ static struct change_walk begin_change_walk(struct run *r, const struct kv_step 
 	kv_keys_get(&reader, &keys);
 	w.range = range_of((enum kv_scope)keys.scope, keys.key, keys.to, &r->kv->range_end);
 	if (w.wants.revision != 0) {
-		w.revision = w.wants.revision;
-		w.part = w.wants.part;
+		w.at.revision = w.wants.revision;
+		w.at.part = w.wants.part;
 	}
+	if (slice_resume(r, &w.at, sizeof(w.at)))
+		buf_append(&w.listed, slice_resume_bytes(r));
+	w.read_before = window_read_bytes(r->view->window) - w.at.read_bytes;
 	return w;
 }
 
@@ -181,16 +207,18 @@ enum err step_list_changes(struct run *r, const struct kv_step *s, struct kv_ste
 	enum err e;
 
 	/* A further page may come to a node that lags. To begin lower would leave changes out. */
-	if (w.revision > r->revision)
-		return ERR_FUTURE;
-	if (w.revision < w.floor)
-		return ERR_COMPACTED;
-	if ((e = walk_revisions(&w)) == ERR_OK) {
-		result->count = w.count;
-		result->more = w.revision > w.floor;
+	if (w.at.revision > r->revision)
+		e = ERR_FUTURE;
+	else if (w.at.revision < w.floor)
+		e = ERR_COMPACTED;
+	else if ((e = walk_revisions(&w)) == ERR_OK) {
+		result->count = w.at.count;
+		result->more = w.at.revision > w.floor;
 		reach_put(r->kv, !result->more, r->out);
-		kv_events_put(r->out, &(struct kv_events){ w.revision, w.part, buf_bytes(&w.listed) });
+		kv_events_put(r->out, &(struct kv_events){ w.at.revision, w.at.part, buf_bytes(&w.listed) });
 	}
+	w.at.read_bytes = window_read_bytes(r->view->window) - w.read_before;
+	slice_pause(r, e, buf_bytes(&w.listed));
 	buf_free(&w.listed);
-	return e;
+	return slice_pause(r, e, bytes_of(&w.at, sizeof(w.at)));
 }

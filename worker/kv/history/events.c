@@ -1,6 +1,8 @@
 #include "worker/kv/history/events.h"
 
+#include "worker/kv/history/watch_filter.h"
 #include "worker/kv/record.h"
+#include "worker/kv/txn/slice.h"
 
 /* Of a piece from the window. With one more event of any size, it is still a possible result. */
 #define PIECE_BYTES_MAX ((size_t)256 * 1024)
@@ -8,6 +10,9 @@
 #define COMPARISONS_MAX 10000
 /* Nor after this much was read from the archive, as window_read_bytes() counts it. The probe before it may read as much. */
 #define ARCHIVE_BYTES_MAX ((uint64_t)2 * 1024 * 1024)
+/* With more ranges than this, a watch_filter is worth its making. */
+#define LINEAR_RANGES_MAX 4
+#define WORK_OF_RANGE 15 /* for slice.h: a comparison of a key with a range */
 /* A probe gives up after this many ranges and keys, or bytes of records. */
 #define PROBE_VISITS_MAX 64
 #define PROBE_BYTES_MAX ((size_t)2 * 1024 * 1024)
@@ -173,46 +178,84 @@ static enum err find_new_record(struct view *v, uint64_t revision, size_t end, s
 	return e == ERR_NOT_FOUND || (e == ERR_OK && record.modify != revision) ? ERR_COMPACTED : e;
 }
 
-/* If the piece begins within this revision, skips changes that the watch is known to have. Else returns NULL. */
-static struct cursor *resume_revision(
-    struct event_piece *p, struct view *v, uint64_t revision, struct reader *changes)
+/* A position within a revision counts events, and cannot say how many other changes were passed. So a piece pauses there. */
+struct events_place {
+	uint64_t done; /* the changes up to this revision were offered */
+	size_t offset; /* and those before this offset in the next one */
+	size_t start; /* of the events in the run's result */
+	uint64_t revision; /* this and the next: those of the piece */
+	uint32_t number;
+};
+
+struct events_search {
+	struct run *run;
+	struct event_piece piece;
+	struct events_place place;
+	size_t range_count;
+	struct watch_filter filter;
+};
+
+/* If the piece begins within the next revision, skips changes that the watch is known to have. Else returns NULL. */
+static struct cursor *resume_revision(struct events_search *s)
 {
+	struct event_piece *p = &s->piece;
 	struct cursor *c;
 
-	if (revision != p->watch.revision + 1 || p->watch.part == 0)
+	if (s->place.done != p->watch.revision || p->watch.part == 0)
 		return NULL;
-	c = cursors_seek(&v->cursors, &p->watch);
-	wire_get_raw(changes, c->offset);
-	p->revision = revision;
-	p->number = c->part;
+	c = cursors_seek(&s->run->view->cursors, &p->watch);
+	if (c->offset > s->place.offset) {
+		s->place.offset = c->offset;
+		p->revision = s->place.done + 1;
+		p->number = c->part;
+	}
 	return c;
 }
 
-static enum err offer_revision(struct event_piece *p, struct view *v, uint64_t revision)
+static enum err offer_change(struct events_search *s, const struct window_change *kept)
 {
-	struct window_revision all = window_at(v->window, revision);
-	struct reader r = reader_of(all.changes);
-	struct cursor *cursor = resume_revision(p, v, revision, &r);
+	struct kv_change c = { kept->kind == WINDOW_LOCK ? TABLE_LOCKS : TABLE_KEYS, kept->key,
+		kept->old_record, kept->new_record, false };
+	struct view *v = s->run->view;
+	uint64_t revision = s->place.done + 1;
+	bool complete = kept->kind != WINDOW_PUT;
+	enum err e = ERR_OK;
+
+	v->undos++;
+	if (!watch_filter_admits(&s->filter, c.key))
+		return e;
+	v->work += WORK_OF_RANGE * s->range_count;
+	if (!piece_offer(&s->piece, revision, c.table, c.key, complete && c.new_record.size == 0))
+		return e;
+	if (complete || (e = find_new_record(v, revision, s->place.offset, &c)) == ERR_OK)
+		return piece_add(&s->piece, &c);
+	/* The slice goes on, to find the other pages that it lacks. */
+	return e == ERR_COMPACTED && slice_has_missed(s->run) ? ERR_OK : e;
+}
+
+static enum err offer_revision(struct events_search *s)
+{
+	struct bytes all = slice_read_revision(s->run, s->place.done + 1).changes;
+	struct cursor *cursor = resume_revision(s);
+	struct event_piece *p = &s->piece;
+	struct reader r = reader_of(all);
 	struct window_change kept;
-	enum err e = all.changes.size > 0 ? ERR_OK : ERR_COMPACTED;
+	enum err e = all.size > 0 ? ERR_OK : ERR_COMPACTED;
 
+	wire_get_raw(&r, s->place.offset);
 	while (e == ERR_OK && !p->full && r.left > 0 && window_change_get(&r, &kept)) {
-		struct kv_change c = { kept.kind == WINDOW_LOCK ? TABLE_LOCKS : TABLE_KEYS, kept.key,
-			kept.old_record, kept.new_record, false };
-		bool complete = kept.kind != WINDOW_PUT;
-
-		v->undos++;
-		if (!piece_offer(p, revision, c.table, c.key, complete && c.new_record.size == 0)) {
-			/* Not beyond the beginning of the piece, which may be read again. */
-			if (cursor != NULL && p->number <= p->watch.part) {
-				cursor->part = p->number;
-				cursor->offset = all.changes.size - r.left;
-			}
-			continue;
+		s->place.offset = all.size - r.left;
+		e = offer_change(s, &kept);
+		/* Not beyond the beginning of the piece, which may be read again. */
+		if (cursor != NULL && p->number <= p->watch.part) {
+			cursor->part = p->number;
+			cursor->offset = s->place.offset;
 		}
-		if (complete || (e = find_new_record(v, revision, all.changes.size - r.left, &c)) == ERR_OK)
-			e = piece_add(p, &c);
+		if (e == ERR_OK && !p->full && r.left > 0 && slice_is_over(s->run))
+			return ERR_BUSY;
 	}
+	s->place.done++;
+	s->place.offset = 0;
 	return e;
 }
 
@@ -279,13 +322,14 @@ static enum err skip_unchanged(struct view *v, const struct kv_watch *w, uint64_
 }
 
 /* Likewise in the archive, segment by segment. A client that resumes after its last event may be a day behind. */
-static enum err skip_archived(struct view *v, const struct kv_watch *w, uint64_t *revision)
+static enum err skip_archived(struct run *run, const struct kv_watch *w, uint64_t *revision)
 {
+	struct view *v = run->view;
 	uint64_t read_most = window_read_bytes(v->window) + ARCHIVE_BYTES_MAX;
 	uint64_t recent_base = window_extent(v->window).recent_base;
 	enum err e = ERR_OK;
 
-	while (*revision < recent_base && window_read_bytes(v->window) < read_most) {
+	while (*revision < recent_base && window_read_bytes(v->window) < read_most && !slice_is_over(run)) {
 		struct reader r = reader_of(w->keys);
 		uint64_t until = recent_base;
 		struct kv_keys k;
@@ -300,34 +344,77 @@ static enum err skip_archived(struct view *v, const struct kv_watch *w, uint64_t
 	return e;
 }
 
-enum err events_read(struct view *v, uint64_t floor, struct bytes encoded, size_t bytes, struct buf *out)
+static enum err skip_without_events(struct run *r, const struct kv_watch *w, uint64_t *revision)
 {
-	uint64_t newest = window_extent(v->window).newest, least = floor, done, undos_most, read_most;
-	struct reader r = reader_of(encoded);
-	struct event_piece p;
+	enum err e = skip_archived(r, w, revision);
+
+	if (e == ERR_OK && *revision >= window_extent(r->view->window).recent_base)
+		e = skip_unchanged(r->view, w, revision);
+	/* An earlier slice may have fixed the run's revision. */
+	if (*revision > r->revision)
+		*revision = r->revision;
+	return e;
+}
+
+static enum err offer_revisions(struct events_search *s)
+{
+	const struct view *v = s->run->view;
+	/* A piece that has paused ends with that revision. */
+	uint64_t undos_most = v->undos + (s->place.offset > 0 ? 0 : COMPARISONS_MAX / s->range_count);
+	uint64_t read_most = window_read_bytes(v->window) + ARCHIVE_BYTES_MAX;
+	enum err e = ERR_OK;
+
+	if (s->range_count > LINEAR_RANGES_MAX)
+		watch_filter_init(&s->filter, s->piece.watch.keys, s->range_count);
+	do
+		e = offer_revision(s);
+	while (e == ERR_OK && !s->piece.full && s->place.done < s->run->revision && v->undos < undos_most &&
+	       window_read_bytes(v->window) < read_most && !slice_is_over(s->run));
+	watch_filter_fini(&s->filter);
+	return e;
+}
+
+/* The lowest position from which the watch can go on. */
+static uint64_t least_position(struct kv *kv, const struct kv_watch *w)
+{
+	uint64_t floor = kv_floor(kv);
+
+	/* A compaction leaves the changes of its own revision in the window. */
+	if ((w->flags & WATCH_AT_COMPACTION) != 0 && window_extent(kv->window).base < floor)
+		return floor - 1;
+	return floor;
+}
+
+enum err events_read(struct run *r, struct bytes encoded, size_t bytes)
+{
+	struct events_search s = { .run = r };
+	struct reader reader = reader_of(encoded);
 	struct kv_watch watch;
 	enum err e = ERR_OK;
 
-	kv_watch_get(&r, &watch);
+	kv_watch_get(&reader, &watch);
 	if (watch.revision == 0)
-		watch.revision = newest;
-	/* A compaction leaves the changes of its own revision in the window. */
-	if ((watch.flags & WATCH_AT_COMPACTION) != 0 && window_extent(v->window).base < floor)
-		least--;
-	if (watch.revision < least)
+		watch.revision = r->revision;
+	if (watch.revision < least_position(r->kv, &watch))
 		return ERR_COMPACTED;
-	undos_most = v->undos + (bytes == 0 ? 0 : COMPARISONS_MAX / watch_count_ranges(&watch));
-	p = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, out);
-	p.values = v->values;
-	p.floor = floor;
-	done = watch.revision;
-	if (bytes > 0 && watched_table(&watch) == TABLE_KEYS &&
-	    (e = skip_archived(v, &watch, &done)) == ERR_OK && done >= window_extent(v->window).recent_base)
-		e = skip_unchanged(v, &watch, &done);
-	read_most = window_read_bytes(v->window) + ARCHIVE_BYTES_MAX;
-	while (e == ERR_OK && !p.full && done < newest && v->undos < undos_most &&
-	       window_read_bytes(v->window) < read_most)
-		e = offer_revision(&p, v, ++done);
-	piece_end(&p, done);
-	return e;
+	s.range_count = watch_count_ranges(&watch);
+	s.piece = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, r->out);
+	s.piece.values = r->view->values;
+	s.piece.floor = kv_floor(r->kv);
+	s.place = (struct events_place){ .done = watch.revision, .start = r->out->size - r->out_start };
+	if (slice_resume(r, &s.place, sizeof(s.place))) {
+		/* The piece has its head already. */
+		r->out->size -= PIECE_HEAD_BYTES;
+		s.piece.start = r->out_start + s.place.start;
+		s.piece.revision = s.place.revision;
+		s.piece.number = s.place.number;
+	} else if (bytes > 0 && watched_table(&watch) == TABLE_KEYS) {
+		e = skip_without_events(r, &watch, &s.place.done);
+	}
+	if (e == ERR_OK && bytes > 0 && s.place.done < r->revision)
+		e = offer_revisions(&s);
+	piece_end(&s.piece, s.place.done);
+	s.place.revision = s.piece.revision;
+	s.place.number = s.piece.number;
+	return slice_pause(r, e, bytes_of(&s.place, sizeof(s.place)));
 }

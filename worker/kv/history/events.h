@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_HISTORY_EVENTS_H
 #define WORKER_KV_HISTORY_EVENTS_H
 
-#include "worker/kv/history/view.h"
+#include "worker/kv/txn/run_context.h"
 
 /*
  * Turns changes into the events of one watch. They come from the window (events_read()), or from entries that were just
@@ -41,9 +41,9 @@ enum err piece_add(struct event_piece *p, const struct kv_change *change);
 void piece_end(struct event_piece *p, uint64_t revision);
 
 /* Appends the next piece of an encoded watch, from the window of a view of the present. The piece also ends after a few
- * thousand changes that the watch does not want. ERR_COMPACTED: the position is
+ * thousand changes that the watch does not want, or with its slice. Within a revision it pauses instead. ERR_COMPACTED: the position is
  * below the floor. With WATCH_AT_COMPACTION it may be just below a compaction, and the events of that revision then have no
  * previous records. Other errors are the table's. */
-enum err events_read(struct view *v, uint64_t floor, struct bytes watch, size_t bytes, struct buf *out);
+enum err events_read(struct run *r, struct bytes watch, size_t bytes);
 
 #endif

@@ -3,6 +3,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "worker/kv/txn/slice.h"
+
 /* --- the reach --- */
 
 /* Revision 1 is the empty store, before which nothing lies. */
@@ -72,16 +74,30 @@ static enum err append_version(struct run *r, const struct kv_step *s, const str
 	return ERR_OK;
 }
 
-/* Appends versions until the page is full. ERR_NOT_FOUND: there are no more. */
-static enum err append_versions(struct run *r, const struct kv_step *s, struct kv_step_result *result)
-{
-	size_t start = r->out->size;
-	uint64_t scanned_before = r->view->scanned_bytes;
-	struct window_version v = { 0 };
-	enum err e;
+/* Offsets count from the beginning of the run's result. */
+struct history_place {
+	size_t reach_at, start;
+	uint64_t scanned_before; /* view->scanned_bytes when the page began */
+	uint64_t listed; /* the revision of the last version on the page; 0: there is none yet */
+};
 
-	for (e = find_first_version(r, s, &v); e == ERR_OK;
-	     e = window_version_before(r->kv->window, s->key, &v)) {
+/* The floor may have risen during a pause. */
+static enum err find_version_after_pause(struct run *r, const struct kv_step *s, struct window_version *v)
+{
+	return v->revision <= kv_floor(r->kv) ? ERR_NOT_FOUND
+					      : window_version_before(r->kv->window, s->key, v);
+}
+
+/* Appends versions until the page is full. ERR_NOT_FOUND: there are no more. */
+static enum err append_versions(
+    struct run *r, const struct kv_step *s, struct history_place *place, struct kv_step_result *result)
+{
+	size_t start = r->out_start + place->start;
+	uint64_t scanned_before = place->scanned_before;
+	struct window_version v = { .revision = place->listed };
+	enum err e = place->listed == 0 ? find_first_version(r, s, &v) : find_version_after_pause(r, s, &v);
+
+	for (; e == ERR_OK; e = window_version_before(r->kv->window, s->key, &v)) {
 		/* After a compaction the window may still hold versions below the floor, which must stay hidden. */
 		bool is_last = v.revision <= kv_floor(r->kv);
 		size_t bytes =
@@ -100,6 +116,9 @@ static enum err append_versions(struct run *r, const struct kv_step *s, struct k
 		result->count++;
 		if (is_last)
 			return ERR_NOT_FOUND;
+		place->listed = v.revision;
+		if (slice_is_over(r))
+			return ERR_BUSY;
 	}
 	return e;
 }
@@ -108,16 +127,20 @@ static enum err append_versions(struct run *r, const struct kv_step *s, struct k
 enum err step_history(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct buf *reach = &r->kv->scratch;
-	size_t at = r->out->size;
+	struct history_place place = { .reach_at = r->out->size - r->out_start,
+		.scanned_before = r->view->scanned_bytes };
 	enum err e;
 
-	kv_reach_put(r->out, &(struct kv_reach){ 0 });
-	if ((e = append_versions(r, s, result)) != ERR_OK && e != ERR_NOT_FOUND)
-		return e;
+	if (!slice_resume(r, &place, sizeof(place))) {
+		kv_reach_put(r->out, &(struct kv_reach){ 0 });
+		place.start = r->out->size - r->out_start;
+	}
+	if ((e = append_versions(r, s, &place, result)) != ERR_OK && e != ERR_NOT_FOUND)
+		return slice_pause(r, e, bytes_of(&place, sizeof(place)));
 	result->more = e == ERR_OK;
 	buf_clear(reach);
 	reach_put(r->kv, !result->more, reach);
-	memcpy(r->out->data + at, reach->data, reach->size);
+	memcpy(r->out->data + r->out_start + place.reach_at, reach->data, reach->size);
 	return ERR_OK;
 }
 

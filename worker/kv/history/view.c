@@ -1,5 +1,11 @@
 #include "worker/kv/history/view.h"
 
+/* For view.work. */
+#define WORK_OF_SEARCH 1000 /* in a tree */
+#define WORK_OF_NEXT 250 /* record of a scan */
+#define WORK_OF_REWIND 200
+#define WORK_OF_CHANGE 50
+
 void view_fini(struct view *v)
 {
 	cursors_fini(&v->cursors);
@@ -12,30 +18,51 @@ void view_present(struct view *v, struct kv_changes *changes)
 {
 	v->changes = changes;
 	v->revision = 0;
+	v->stands_in = false;
 }
 
 void view_past(struct view *v, uint64_t revision)
 {
 	v->changes = NULL;
 	v->revision = revision;
+	v->stands_in = false;
+}
+
+void view_stand_in(struct view *v, uint64_t revision)
+{
+	view_past(v, revision);
+	v->stands_in = true;
+}
+
+/* `read` is window_read_bytes() as of before the look at the window. */
+static void charge_window(struct view *v, uint64_t read, uint64_t undos)
+{
+	if (v->stands_in) {
+		v->work += WORK_OF_CHANGE * undos;
+		return;
+	}
+	v->scanned_bytes += window_read_bytes(v->window) - read;
+	v->undos += undos;
 }
 
 static enum err rewind_record(struct view *v, struct bytes key, struct bytes *record)
 {
-	const uint8_t *present = record->data;
-	uint64_t read = window_read_bytes(v->window);
-	enum err e = window_rewind(v->window, v->revision, key, record, &v->undos);
+	const struct bytes present = *record;
+	uint64_t read = window_read_bytes(v->window), undos = 0;
+	enum err e = window_rewind(v->window, v->revision, key, record, &undos);
 
-	v->scanned_bytes += window_read_bytes(v->window) - read;
-	if (record->data != present)
-		v->scanned_bytes += row_record_bytes(*record);
+	v->work += WORK_OF_REWIND;
+	charge_window(v, read, undos);
+	if (record->data != present.data)
+		v->scanned_bytes +=
+		    row_record_bytes(*record) - (v->stands_in ? row_record_bytes(present) : 0);
 	return e;
 }
 
 /* Turns the written record of a key into the one that the view shows. Empty bytes stand for "absent". */
 static enum err adjust_record(struct view *v, enum kv_table table, struct bytes key, struct bytes *record)
 {
-	if (v->revision != 0)
+	if (v->revision != 0 && table == TABLE_KEYS)
 		return rewind_record(v, key, record);
 	if (v->changes != NULL)
 		changes_correct_record(v->changes, table, key, record);
@@ -46,6 +73,7 @@ enum err view_get(struct view *v, enum kv_table table, struct bytes key, struct 
 {
 	enum err e;
 
+	v->work += WORK_OF_SEARCH;
 	buf_clear(&v->record);
 	if ((e = table_get(v->table, table, key, &v->record)) != ERR_OK && e != ERR_NOT_FOUND)
 		return e;
@@ -74,7 +102,8 @@ static bool find_deleted_extra(struct scan *s, struct range rest, struct bytes *
 	uint64_t read = window_read_bytes(v->window);
 	enum err e = window_find_deleted(v->window, v->revision, rest, s->reverse, key);
 
-	v->scanned_bytes += window_read_bytes(v->window) - read;
+	v->work += WORK_OF_SEARCH;
+	charge_window(v, read, 0);
 	if (e != ERR_OK && e != ERR_NOT_FOUND) {
 		s->e = e;
 		s->stopped = true;
@@ -101,6 +130,7 @@ static void visit_key(struct scan *s, struct bytes key, struct bytes record)
 {
 	struct view *v = s->view;
 
+	v->work += WORK_OF_NEXT + key.size;
 	v->scanned_bytes += key.size + row_record_bytes(record);
 	if ((s->e = adjust_record(v, s->table, key, &record)) != ERR_OK)
 		s->stopped = true;
@@ -145,6 +175,7 @@ enum err view_scan(struct view *v, enum kv_table table, struct range range, bool
 	};
 	enum err e;
 
+	v->work += WORK_OF_SEARCH;
 	buf_clear(&v->extra);
 	next_extra(&s);
 	e = reverse ? table_scan_back(v->table, table, range.to, on_view_record, &s)
@@ -159,6 +190,7 @@ enum err view_count(struct view *v, enum kv_table table, struct range range, uin
 {
 	enum err e = table_count(v->table, table, range.from, range.to, count);
 
+	v->work += WORK_OF_SEARCH + WORK_OF_SEARCH;
 	if (e == ERR_OK && v->revision != 0) {
 		uint64_t read = window_read_bytes(v->window);
 		int64_t growth = 0;
@@ -170,5 +202,14 @@ enum err view_count(struct view *v, enum kv_table table, struct range range, uin
 		e = changes_correct_count(v->changes, v->table, table, range, count);
 		v->recounted += kv_changes_total(v->changes);
 	}
+	return e;
+}
+
+enum err view_walk_growth(struct view *v, struct range range, struct growth_walk *walk)
+{
+	uint64_t read = window_read_bytes(v->window), undos = 0;
+	enum err e = window_walk_growth(v->window, range, walk, &undos);
+
+	charge_window(v, read, undos);
 	return e;
 }

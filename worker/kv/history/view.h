@@ -14,6 +14,9 @@ struct view {
 	struct window *window;
 	struct kv_changes *changes; /* NULL: none */
 	uint64_t revision; /* 0: the present */
+	/* That revision stands in for the present. The view then charges only what a view of that present would have charged. */
+	bool stands_in;
+	uint64_t work; /* a counter of estimated nanoseconds, for slice.h */
 	/* What the view has cost; the caller resets these. */
 	uint64_t scanned_bytes, undos;
 	uint64_t hidden; /* keys that scans have passed, because the changes delete them */
@@ -28,6 +31,8 @@ void view_fini(struct view *v);
 void view_present(struct view *v, struct kv_changes *changes);
 /* From now on it shows TABLE_KEYS as of a revision that the window covers. Reading may then fail like window_rewind(). */
 void view_past(struct view *v, uint64_t revision);
+/* The same for a revision that stands in for the present. Other tables show what is written. */
+void view_stand_in(struct view *v, uint64_t revision);
 
 /* Borrows the record of a key until the next call or change. ERR_NOT_FOUND, or the table's error. */
 enum err view_get(struct view *v, enum kv_table table, struct bytes key, struct bytes *record);
@@ -42,5 +47,7 @@ enum err view_scan(struct view *v, enum kv_table table, struct range range, bool
 
 /* Counts the keys in a range. */
 enum err view_count(struct view *v, enum kv_table table, struct range range, uint64_t *count);
+/* For a view of the past: one step of window_walk_growth(). */
+enum err view_walk_growth(struct view *v, struct range range, struct growth_walk *walk);
 
 #endif

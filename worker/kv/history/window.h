@@ -69,12 +69,22 @@ void window_drop_older(struct window *w, uint64_t time_ms);
 struct segment;
 struct segment_draft;
 
+/* Some bytes of a segment's file. */
+struct page_span {
+	uint64_t base, offset, size;
+};
+
 /* Reads the files of segments, which are named by their base. */
 struct window_reader {
 	/* ERR_DAMAGED: the bytes are lost. After any other error they may be readable later. */
 	enum err (*read)(struct window_reader *self, uint64_t base, uint64_t offset, void *to, size_t size);
 	/* The window drops the segment with the revisions after `base`, up to `last`, because of damage. */
 	void (*report)(struct window_reader *self, uint64_t base, uint64_t last);
+	/* Both or neither may be NULL. Like `read`, but ERR_BUSY instead of a wait; the device then begins to read. */
+	enum err (*read_cached)(struct window_reader *self, struct page_span page, void *to);
+	/* As that of value_files.h. */
+	struct value_fetch *(*plan_fetch)(
+	    struct window_reader *self, const struct page_span *pages, size_t count);
 };
 
 /* Borrows the reader. Call it before the window gets a segment. */
@@ -146,11 +156,33 @@ enum err window_find_deleted(
 /* Finds how many more keys the range has now than it had at `revision`. *undos as above. ERR_COMPACTED. */
 enum err window_growth(
     const struct window *w, uint64_t revision, struct range range, int64_t *growth, uint64_t *undos);
+/* window_growth() in small steps, between which the window may change. It begins with `revision` and zeros. */
+struct growth_walk {
+	uint64_t revision; /* `growth` has the changes up to here; the walk is over when that is `newest` */
+	int64_t growth;
+	size_t offset; /* in the changes of the next revision */
+	int64_t partial; /* the growth of those before `offset` */
+};
+/* Passes a segment, or a few hundred changes. The walk must not be over. */
+enum err window_walk_growth(
+    const struct window *w, struct range range, struct growth_walk *walk, uint64_t *undos);
 /* Returns what all reads of the archive have cost so far, as a number of bytes. */
 uint64_t window_read_bytes(const struct window *w);
 /* Counts the reads of the archive that have failed without damage. If that rises, whatever was read meanwhile may be wrong, and must
  * not be used. */
 uint64_t window_failed_reads(const struct window *w);
+
+/* A counter of the estimated nanoseconds that reads of the archive have taken. */
+uint64_t window_work(const struct window *w);
+
+/* While the window is impatient, no read waits for a page that is not cached. It notes the page, and goes on or fails as if the page
+ * had nothing for it. So whatever was read since the first such miss must not be used. */
+void window_set_impatient(struct window *w, bool impatient);
+/* Lends the pages (struct page_span) that were missed since window_forget_missed(). */
+struct bytes window_missed(const struct window *w);
+void window_forget_missed(struct window *w);
+/* Returns a way to wait for those pages, which the caller frees. There must be one. */
+struct value_fetch *window_plan_fetch(const struct window *w);
 
 /* --- the versions of a key --- */
 

@@ -4,6 +4,8 @@
 /* Answers the reads of window.h. The archive knows the changes up to the recent part's base. If it has no later change of a key,
  * then the key was still the same at that base, and the recent part answers for it. */
 
+#define WALK_CHANGES 256 /* of one step of a growth_walk */
+
 static uint64_t recent_base(const struct window *w)
 {
 	return recent_extent(w->recent).base;
@@ -22,6 +24,36 @@ uint64_t window_read_bytes(const struct window *w)
 uint64_t window_failed_reads(const struct window *w)
 {
 	return w->archive->failed_reads;
+}
+
+uint64_t window_work(const struct window *w)
+{
+	return w->archive->read_bytes + w->archive->search_work;
+}
+
+/* --- pages that are not cached --- */
+
+void window_set_impatient(struct window *w, bool impatient)
+{
+	w->archive->impatient = impatient;
+}
+
+struct bytes window_missed(const struct window *w)
+{
+	return buf_bytes(&w->archive->missed);
+}
+
+void window_forget_missed(struct window *w)
+{
+	buf_clear(&w->archive->missed);
+}
+
+struct value_fetch *window_plan_fetch(const struct window *w)
+{
+	const struct archive *a = w->archive;
+
+	return a->reader->plan_fetch(
+	    a->reader, (const struct page_span *)a->missed.data, a->missed.size / sizeof(struct page_span));
 }
 
 /* --- revisions --- */
@@ -178,6 +210,41 @@ enum err window_growth(
 		return ERR_COMPACTED;
 	*growth = recent_growth(w->recent, revision > base ? revision : base, range, undos);
 	return revision < base ? archive_growth(w->archive, revision, range, growth) : ERR_OK;
+}
+
+static void walk_recent_growth(
+    const struct window *w, struct range range, struct growth_walk *walk, uint64_t *undos)
+{
+	uint64_t newest = recent_extent(w->recent).newest, undos_most = *undos + WALK_CHANGES;
+
+	while (walk->revision < newest && *undos < undos_most) {
+		struct bytes changes = recent_at(w->recent, walk->revision + 1).changes;
+		struct reader r =
+		    reader_of(bytes_of(changes.data + walk->offset, changes.size - walk->offset));
+		struct window_change c;
+
+		for (; *undos < undos_most && r.left > 0 && window_change_get(&r, &c); ++*undos)
+			if (c.kind != WINDOW_LOCK && range_has(range, c.key))
+				walk->partial += window_change_growth(c.kind, c.old_record);
+		walk->offset = changes.size - r.left;
+		if (r.left == 0)
+			*walk = (struct growth_walk){ .revision = walk->revision + 1,
+				.growth = walk->growth + walk->partial };
+	}
+}
+
+enum err window_walk_growth(
+    const struct window *w, struct range range, struct growth_walk *walk, uint64_t *undos)
+{
+	if (!is_readable(w, walk->revision))
+		return ERR_COMPACTED;
+	if (walk->revision >= recent_base(w)) {
+		walk_recent_growth(w, range, walk, undos);
+		return ERR_OK;
+	}
+	/* A revision that was begun in memory may have been archived since. */
+	*walk = (struct growth_walk){ .revision = walk->revision, .growth = walk->growth };
+	return archive_pass_growth(w->archive, &walk->revision, range, &walk->growth);
 }
 
 /* --- the versions of a key --- */

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "worker/kv/record.h"
+#include "worker/kv/txn/slice.h"
 #include "worker/kv/txn/txn_walk.h"
 
 /* The other kinds of guards are short forms of a compare. */
@@ -74,32 +75,24 @@ static bool holds(const struct kv_guard *g, const struct record *record)
 
 /* One guard that is being evaluated. */
 struct trial {
-	struct kv *kv;
-	struct budget *budget;
+	struct run *run;
 	struct kv_guard guard;
 	uint64_t present; /* the modify revision or the token of the last record tried */
 	enum err e; /* ERR_CONDITION: the guard does not hold for that record */
 };
 
-/* Always waits for the value. A branch may renew a lease, so it must not be chosen by a guess. */
-static enum err load_compared(struct values *v, struct bytes key, struct bytes *row)
-{
-	bool impatient = v->impatient;
-	enum err e;
-
-	v->impatient = false;
-	e = values_load(v, key, row);
-	v->impatient = impatient;
-	return e;
-}
-
+/* A value that is not cached passes, so that the slice goes on to find the others. */
 static void try_record(struct trial *t, struct bytes key, struct bytes encoded)
 {
+	struct values *values = &t->run->kv->values;
+	size_t missed = values->missed.size;
 	struct record record = { 0 };
 
-	if (t->guard.target == TARGET_VALUE &&
-	    (t->e = load_compared(&t->kv->values, key, &encoded)) != ERR_OK)
-		return;
+	if (t->guard.target == TARGET_VALUE) {
+		t->run->view->work += SLICE_WORK_OF_BYTE * row_record_bytes(encoded);
+		if ((t->e = values_load(values, key, &encoded)) != ERR_OK || values->missed.size > missed)
+			return;
+	}
 	if (encoded.size > 0 && (t->e = record_get(encoded, &record)) != ERR_OK)
 		return;
 	t->present = guard_is_about_lock(&t->guard) ? record.create : record.modify;
@@ -116,7 +109,7 @@ static bool on_compared(void *arg, struct bytes key, struct bytes record)
 {
 	struct trial *t = arg;
 
-	if ((t->e = budget_visit(t->budget, t->kv)) == ERR_OK)
+	if ((t->e = budget_visit(&t->run->budget, t->run->kv)) == ERR_OK)
 		try_record(t, key, record);
 	return t->e == ERR_OK && !asks_existence(&t->guard);
 }
@@ -124,53 +117,74 @@ static bool on_compared(void *arg, struct bytes key, struct bytes record)
 static enum err try_guard(struct trial *t)
 {
 	const struct kv_guard *g = &t->guard;
-	struct view *v = &t->kv->view;
+	struct run *r = t->run;
 	struct bytes record = { NULL, 0 };
 	enum err e;
 
+	if (guard_is_about_lock(g) && (e = slice_require_present(r)) != ERR_OK)
+		return e;
 	/* This outcome stands if no key is found. */
-	try_record(t, g->key, record);
+	if (!slice_resume(r, &t->e, sizeof(t->e)))
+		try_record(t, g->key, record);
 	if (g->scope != SCOPE_KEY)
-		e = view_scan(v, TABLE_KEYS,
-		    range_of((enum kv_scope)g->scope, g->key, g->to, &t->kv->range_end), false, on_compared,
-		    t);
-	else if ((e = view_get(v, guard_is_about_lock(g) ? TABLE_LOCKS : TABLE_KEYS, g->key, &record)) ==
-		 ERR_OK)
+		e = slice_scan(r, range_of((enum kv_scope)g->scope, g->key, g->to, &r->kv->range_end), false,
+		    on_compared, t);
+	else if ((e = view_get(
+		      r->view, guard_is_about_lock(g) ? TABLE_LOCKS : TABLE_KEYS, g->key, &record)) == ERR_OK)
 		try_record(t, g->key, record);
 	if (e == ERR_OK || e == ERR_NOT_FOUND)
-		e = budget_check_view(t->budget, t->kv);
-	return e == ERR_OK ? t->e : e;
+		e = budget_check_view(&r->budget, r->kv);
+	return e == ERR_OK ? t->e : slice_pause(r, e, bytes_of(&t->e, sizeof(t->e)));
 }
+
+struct guard_place {
+	bool has_passed_fences;
+	size_t left; /* the bytes of guards that are still to try */
+	uint32_t number;
+};
 
 /* Evaluates either the fences or the other guards. */
 static enum err try_guards(
-    struct kv *kv, struct budget *budget, struct bytes guards, bool fences, struct kv_result *head)
+    struct run *r, struct bytes guards, struct guard_place *place, struct kv_result *head)
 {
-	struct reader reader = reader_of(guards);
-	uint32_t number = 0;
-	enum err e = ERR_OK;
+	while (place->left > 0) {
+		struct reader reader =
+		    reader_of(bytes_of(guards.data + guards.size - place->left, place->left));
+		struct trial t = { .run = r };
+		bool is_due = kv_guard_get(&reader, &t.guard) &&
+			      (t.guard.kind == GUARD_FENCE) != place->has_passed_fences;
+		enum err e = ERR_OK;
 
-	while (e == ERR_OK && reader.left > 0) {
-		struct trial t = { .kv = kv, .budget = budget };
-
-		kv_guard_get(&reader, &t.guard);
-		if ((t.guard.kind == GUARD_FENCE) != fences)
-			continue;
 		t.guard = as_compare(t.guard);
-		if ((e = try_guard(&t)) == ERR_CONDITION) {
-			head->failed_guard = number;
+		if (is_due && (e = try_guard(&t)) == ERR_CONDITION) {
+			head->failed_guard = place->number;
 			head->present = t.present;
 		}
-		number++;
+		if (e != ERR_OK)
+			return e;
+		place->number += is_due;
+		place->left = reader.left;
+		if (is_due && place->left > 0 && slice_is_over(r))
+			return ERR_BUSY;
 	}
-	return e;
+	return ERR_OK;
 }
 
-enum err guards_evaluate(struct kv *kv, struct budget *budget, struct bytes guards, struct kv_result *head)
+enum err guards_evaluate(struct run *r, struct bytes guards, struct kv_result *head)
 {
-	enum err e = try_guards(kv, budget, guards, true, head);
+	struct guard_place place = { .left = guards.size };
+	size_t missed = r->kv->values.missed.size;
+	enum err e = ERR_OK;
 
-	if (e != ERR_OK)
-		return e == ERR_CONDITION ? ERR_FENCE : e;
-	return try_guards(kv, budget, guards, false, head);
+	slice_resume(r, &place, sizeof(place));
+	if (!place.has_passed_fences && (e = try_guards(r, guards, &place, head)) == ERR_OK)
+		place = (struct guard_place){ .has_passed_fences = true, .left = guards.size };
+	if (e == ERR_CONDITION)
+		return ERR_FENCE;
+	if (e == ERR_OK)
+		e = try_guards(r, guards, &place, head);
+	/* A branch may renew a lease, so it must not be chosen by a guess. */
+	if ((e == ERR_OK || e == ERR_CONDITION) && r->kv->values.missed.size > missed)
+		e = ERR_BUSY;
+	return slice_pause(r, e, bytes_of(&place, sizeof(place)));
 }

@@ -3,7 +3,16 @@
 
 #include <string.h>
 
+#include "worker/kv/txn/slice.h"
 #include "worker/kv/txn/txn_walk.h"
+
+/* What a page keeps when it pauses, besides `overdue` and the key or the folder that it has visited last. */
+struct page_progress {
+	uint64_t skipped;
+	size_t start; /* of the page in the run's result */
+	uint64_t scanned_before; /* view->scanned_bytes when the page began */
+	bool is_after_folder;
+};
 
 /* One page that is being filled. */
 struct page {
@@ -12,9 +21,8 @@ struct page {
 	struct kv_step_result *result;
 	enum err e;
 	bool reverse;
-	uint64_t limit, skipped;
-	size_t start; /* of the page in run->out */
-	uint64_t scanned_before; /* view->scanned_bytes when the page began */
+	uint64_t limit;
+	struct page_progress done;
 	struct buf listed; /* the folder at which the scan has stopped, to go on beyond it; empty: none */
 	struct buf overdue; /* the folder at whose name the page should have ended; empty: none */
 };
@@ -58,7 +66,7 @@ static bool has_scanned_enough(const struct page *p)
 {
 	const struct run *r = p->run;
 
-	return r->view->scanned_bytes - p->scanned_before > r->limits->page_visit_bytes;
+	return r->view->scanned_bytes - p->done.scanned_before > r->limits->page_visit_bytes;
 }
 
 static bool end_page_at(struct page *p, struct bytes key)
@@ -71,7 +79,10 @@ static bool end_page_at(struct page *p, struct bytes key)
  * for a long search. */
 static bool skip_key(struct page *p, struct bytes key)
 {
-	if (++p->skipped < KV_PAGE_SKIPS_MAX && !has_scanned_enough(p))
+	/* A page of the present never ends so. */
+	if (p->run->view->stands_in)
+		return true;
+	if (++p->done.skipped < KV_PAGE_SKIPS_MAX && !has_scanned_enough(p))
 		return true;
 	if (!names_folder(p->step, key))
 		return end_page_at(p, key);
@@ -108,7 +119,8 @@ static bool add_to_page(struct page *p, struct bytes key, struct bytes row)
 	else if ((p->e = append_page_record(p, key, row)) != ERR_OK)
 		return false;
 	if (p->result->count > 0 &&
-	    (out->size - p->start > p->run->limits->page_bytes || has_scanned_enough(p))) {
+	    (out->size - p->run->out_start - p->done.start > p->run->limits->page_bytes ||
+		has_scanned_enough(p))) {
 		out->size = before;
 		return false;
 	}
@@ -125,14 +137,27 @@ static bool visit_page_key(struct page *p, struct bytes key, struct bytes row)
 	return row.size == 0 ? skip_key(p, key) : add_to_page(p, key, row);
 }
 
+/* Locks have no past, so their pages do not pause. */
+static bool pause_page(struct page *p, struct bytes key)
+{
+	if (p->step->kind == STEP_LIST_LOCKS || !slice_is_over(p->run))
+		return false;
+	p->done.is_after_folder = p->listed.size > 0;
+	p->e = slice_pause(p->run, ERR_BUSY, p->done.is_after_folder ? buf_bytes(&p->listed) : key);
+	slice_pause(p->run, p->e, buf_bytes(&p->overdue));
+	slice_pause(p->run, p->e, bytes_of(&p->done, sizeof(p->done)));
+	return true;
+}
+
 static bool on_page(void *arg, struct bytes key, struct bytes row)
 {
 	struct page *p = arg;
+	struct run *r = p->run;
 
-	if ((p->e = budget_visit(&p->run->budget, p->run->kv)) != ERR_OK)
+	if ((row.size > 0 || !r->view->stands_in) && (p->e = budget_visit(&r->budget, r->kv)) != ERR_OK)
 		return false;
 	if (visit_page_key(p, key, row))
-		return p->listed.size == 0;
+		return !pause_page(p, key) && p->listed.size == 0;
 	p->result->more = 1;
 	return false;
 }
@@ -186,15 +211,21 @@ enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result
 		.result = result,
 		.reverse = (s->flags & KV_REVERSE) != 0,
 		.limit = run_page_keys(r, s),
-		.start = r->out->size,
-		.scanned_before = r->view->scanned_bytes,
+		.done = { .start = r->out->size - r->out_start,
+		    .scanned_before = r->view->scanned_bytes,
+		    .is_after_folder = names_folder(s, s->after) && bytes_begins(s->after, s->key) },
 	};
+	struct bytes after = s->after;
 
 	result->partial = !coverage_has_all(c, rest);
-	if (names_folder(s, s->after) && bytes_begins(s->after, s->key))
-		goes_on = pass_folder(&p, s->after, &rest);
+	if (slice_resume(r, &p.done, sizeof(p.done))) {
+		buf_append(&p.overdue, slice_resume_bytes(r));
+		after = slice_resume_bytes(r);
+	}
+	if (p.done.is_after_folder)
+		goes_on = pass_folder(&p, after, &rest);
 	else
-		rest = range_after(rest, s->after, p.reverse, &r->kv->page_start);
+		rest = range_after(rest, after, p.reverse, &r->kv->page_start);
 	for (size_t i = 0; i < c->count && goes_on; i++)
 		goes_on = list_piece(
 		    &p, locks ? TABLE_LOCKS : TABLE_KEYS, c->ranges[p.reverse ? c->count - 1 - i : i], &rest);
@@ -207,15 +238,20 @@ enum err step_count(struct run *r, const struct kv_step *s, struct kv_step_resul
 {
 	struct range all = range_of(step_scope(s), s->key, s->to, &r->kv->range_end), piece;
 	const struct coverage *c = page_readable(r, REALM_KEYS);
-	enum err e = ERR_OK;
+	bool is_resumed = false;
+	size_t i = 0;
 
 	result->partial = !coverage_has_all(c, all);
-	for (size_t i = 0; i < c->count && e == ERR_OK; i++) {
+	for (is_resumed = slice_resume(r, &i, sizeof(i)); i < c->count; i++, is_resumed = false) {
 		uint64_t count = 0;
+		enum err e = ERR_OK;
 
-		if (range_intersect(c->ranges[i], all, &piece) && (e = charge_piece(r, result)) == ERR_OK)
-			e = view_count(r->view, TABLE_KEYS, piece, &count);
+		if (range_intersect(c->ranges[i], all, &piece) &&
+		    (is_resumed || (e = charge_piece(r, result)) == ERR_OK))
+			e = slice_count(r, piece, &count);
+		if (e != ERR_OK)
+			return slice_pause(r, e, bytes_of(&i, sizeof(i)));
 		result->count += count;
 	}
-	return e;
+	return ERR_OK;
 }

@@ -22,6 +22,7 @@
 #include "worker/kv/quota/quota_steps.h"
 #include "worker/kv/quota/quota_use.h"
 #include "worker/kv/txn/select.h"
+#include "worker/kv/txn/slice.h"
 #include "worker/kv/txn/usage.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/tokens.h"
@@ -58,7 +59,7 @@ static enum err do_nested_txn(struct run *r, const struct kv_step *s, struct kv_
 static enum err do_events(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	(void)said;
-	return events_read(r->view, kv_floor(r->kv), s->value, s->limit, r->out);
+	return events_read(r, s->value, s->limit);
 }
 
 static enum err do_excerpts(struct run *r, const struct kv_step *s, struct kv_step_result *said)
@@ -92,19 +93,42 @@ static enum err do_open_session(struct run *r, const struct kv_step *s, struct k
 	return step_open_session(r, s);
 }
 
+/* Can the step read the keys as of an earlier revision? */
+static bool reads_only_keys(uint8_t kind)
+{
+	return kind == STEP_GET || kind == STEP_RANGE || kind == STEP_LIST_FOLDER || kind == STEP_COUNT ||
+	       kind == STEP_SELECT || kind == STEP_CHECK || kind == STEP_LAST_CHANGE;
+}
+
+/* These read the window up to the run's revision, or nothing themselves. */
+static bool reads_no_present(uint8_t kind)
+{
+	return kind == STEP_TXN || kind == STEP_EVENTS || kind == STEP_HISTORY || kind == STEP_LIST_CHANGES ||
+	       kind == STEP_EXCERPTS || kind == STEP_GET_REVISION;
+}
+
+static enum err aim_at_present(struct run *r, uint8_t kind)
+{
+	view_present(r->view, r->changes);
+	if (reads_only_keys(kind))
+		return slice_is_behind(r) ? slice_aim_behind(r) : ERR_OK;
+	return reads_no_present(kind) ? ERR_OK : slice_require_present(r);
+}
+
 /* Lets the view show what the step asks for. */
 static enum err aim_view(struct run *r, const struct kv_step *s)
 {
-	uint64_t present = r->kv->meta.revision;
+	uint64_t present = r->changes == NULL ? r->revision : r->kv->meta.revision;
 
 	if (s->revision > present)
 		return ERR_FUTURE;
 	if (s->revision == 0 || s->revision == present || s->kind == STEP_COMPACT)
-		view_present(r->view, r->changes);
-	else if (s->revision >= kv_floor(r->kv))
-		view_past(r->view, s->revision);
-	else
+		return aim_at_present(r, s->kind);
+	if (s->revision < kv_floor(r->kv)) {
+		view_present(r->view, NULL);
 		return s->kind == STEP_GET ? versions_aim_below_floor(r, s) : ERR_COMPACTED;
+	}
+	view_past(r->view, s->revision);
 	return ERR_OK;
 }
 
@@ -146,62 +170,95 @@ static void close_last_field(struct buf *out, size_t content_at)
 	wire_store_u32(out->data + content_at - 4, (uint32_t)(out->size - content_at));
 }
 
+/* Offsets count from the beginning of the run's result. */
+struct step_place {
+	struct kv_step_result said;
+	size_t at, content_at;
+};
+
 /* Writes the head of the result twice: first to reserve its place, then with the number of records that follow it. */
 static enum err do_step(struct run *r, const struct kv_step *s)
 {
-	struct kv_step_result said = { .kind = s->kind };
+	struct step_place place = { .said.kind = s->kind, .at = r->out->size - r->out_start };
 	struct buf *head = &r->kv->scratch;
-	size_t at = r->out->size, content_at;
 	enum err e;
 
-	kv_step_result_put(r->out, &said);
-	content_at = r->out->size;
-	if ((e = aim_view(r, s)) != ERR_OK || (e = do_kind_or_give_way(r, s, &said)) != ERR_OK ||
+	if (!slice_resume(r, &place, sizeof(place))) {
+		kv_step_result_put(r->out, &place.said);
+		place.content_at = r->out->size - r->out_start;
+	}
+	if ((e = aim_view(r, s)) != ERR_OK || (e = do_kind_or_give_way(r, s, &place.said)) != ERR_OK ||
 	    (e = lifetimes_follow(r)) != ERR_OK)
-		return e;
+		return slice_pause(r, e, bytes_of(&place, sizeof(place)));
 	/* Not earlier: the steps of a nested txn use the same buffer. */
 	buf_clear(head);
-	kv_step_result_put(head, &said);
-	memcpy(r->out->data + at, head->data, head->size);
-	close_last_field(r->out, content_at);
+	kv_step_result_put(head, &place.said);
+	memcpy(r->out->data + r->out_start + place.at, head->data, head->size);
+	close_last_field(r->out, r->out_start + place.content_at);
 	if (r->out->size - r->out_start > r->limits->result_bytes)
 		return budget_exceed(&r->budget, BOUND_RESULT);
 	return budget_check_view(&r->budget, r->kv);
 }
 
-static enum err do_txn(struct run *r, struct bytes encoded)
-{
-	struct reader reader = reader_of(encoded);
-	struct kv_result head = { .revision = r->revision };
-	struct kv_txn txn;
-	size_t content_at;
-	bool failed;
-	enum err e;
+struct txn_place {
+	bool has_branch, otherwise; /* the guards have chosen one; which */
+	size_t left; /* the bytes of that branch that are still to do */
+	size_t content_at; /* as in struct step_place */
+};
 
-	kv_txn_get(&reader, &txn);
+/* Evaluates the guards, and appends the head of the txn's result. */
+static enum err choose_branch(struct run *r, const struct kv_txn *txn, struct txn_place *place)
+{
+	struct kv_result head = { .revision = r->revision };
+	enum err e = ERR_OK;
+
 	/* The table does not change while a txn runs. So without the changes, nested guards see the state before it. */
 	view_present(r->view, r->kv->meta.level >= FEATURE_LEVEL_REVISIONS ? NULL : r->changes);
-	e = guards_evaluate(r->kv, &r->budget, txn.guards, &head);
-	failed = e == ERR_CONDITION || e == ERR_FENCE;
-	if (e != ERR_OK && !failed)
+	if (txn->guards.size > 0 && (!slice_is_behind(r) || (e = slice_aim_behind(r)) == ERR_OK))
+		e = guards_evaluate(r, txn->guards, &head);
+	if (e != ERR_OK && e != ERR_CONDITION && e != ERR_FENCE)
 		return e;
-	if (e == ERR_FENCE)
-		txn.otherwise.size = 0;
-	if (failed && txn.otherwise.size == 0)
-		head.error = (uint16_t)e;
-	head.otherwise = failed && txn.otherwise.size > 0;
+	place->has_branch = true;
+	place->otherwise = e != ERR_OK;
+	place->left = e == ERR_OK ? txn->steps.size : e == ERR_CONDITION ? txn->otherwise.size : 0;
+	head.otherwise = place->otherwise && place->left > 0;
+	head.error = (uint16_t)(head.otherwise ? ERR_OK : e);
 	kv_result_put(r->out, &head);
-	content_at = r->out->size;
-	reader = reader_of(!failed ? txn.steps : txn.otherwise);
-	while (reader.left > 0) {
+	place->content_at = r->out->size - r->out_start;
+	return ERR_OK;
+}
+
+static enum err do_branch(struct run *r, struct bytes branch, struct txn_place *place)
+{
+	while (place->left > 0) {
+		struct reader reader =
+		    reader_of(bytes_of(branch.data + branch.size - place->left, place->left));
 		struct kv_step step;
+		enum err e;
 
 		kv_step_get(&reader, &step);
 		if ((e = do_step(r, &step)) != ERR_OK)
 			return e;
+		place->left = reader.left;
+		if (place->left > 0 && slice_is_over(r))
+			return ERR_BUSY;
 	}
-	close_last_field(r->out, content_at);
+	close_last_field(r->out, r->out_start + place->content_at);
 	return ERR_OK;
+}
+
+static enum err do_txn(struct run *r, struct bytes encoded)
+{
+	struct reader reader = reader_of(encoded);
+	struct txn_place place = { 0 };
+	struct kv_txn txn;
+	enum err e = ERR_OK;
+
+	kv_txn_get(&reader, &txn);
+	slice_resume(r, &place, sizeof(place));
+	if (place.has_branch || (e = choose_branch(r, &txn, &place)) == ERR_OK)
+		e = do_branch(r, place.otherwise ? txn.otherwise : txn.steps, &place);
+	return slice_pause(r, e, bytes_of(&place, sizeof(place)));
 }
 
 /* Sets the revision of the encoded result at this offset, and of all nested ones. */
@@ -268,6 +325,8 @@ enum err run_txn(
 	struct run r = run_begin(kv, entry, result);
 	enum err e;
 
+	if (r.slice != NULL)
+		slice_begin(&r);
 	if (run_ok(&r, do_txn(&r, txn))) {
 		locks_hand_over(&r);
 		tombstones_follow(&r);
@@ -277,6 +336,8 @@ enum err run_txn(
 	}
 	buf_free(&r.vacated);
 	e = r.error;
+	if (r.slice != NULL && (e == ERR_OK || e == ERR_BUSY || is_refusal(e)) && slice_end(&r))
+		return ERR_BUSY;
 	if (e == ERR_OK && entry->for_token && result->size - r.out_start > r.limits->token_result_bytes)
 		e = budget_exceed(&r.budget, BOUND_TOKEN_RESULT);
 	*done = e == ERR_OK && !r.failed;

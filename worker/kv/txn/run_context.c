@@ -18,11 +18,22 @@ struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *r
 		.time_ms = entry->time_ms,
 		.caller = entry->caller,
 		.permit = entry->permit,
+		.slice = entry->slice,
 		.revision = entry->changes == NULL ? kv->meta.revision : meta_next_revision(&kv->meta, true),
 		.budget.room = entry->room,
 		.out = result,
 		.out_start = result == NULL ? 0 : result->size,
 	};
+}
+
+bool run_admit_caller(
+    struct kv *kv, struct kv_caller caller, struct bytes txn, struct permit *permit, struct buf *result)
+{
+	enum err e = permit_for(kv->principals, caller, &kv->needs, permit);
+
+	if (e != ERR_OK || (e = permit_txn(permit, txn, false)) != ERR_OK)
+		permit_put_refusal(permit, e, kv->meta.revision, result);
+	return e == ERR_OK;
 }
 
 uint64_t kv_floor(const struct kv *kv)

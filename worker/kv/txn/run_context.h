@@ -5,7 +5,7 @@
 #include "worker/kv/access/permit.h"
 #include "worker/kv/record.h"
 
-/* The entry that a write belongs to. A read has only the permit. */
+/* The entry that a write belongs to. A read has only the permit and the slice. */
 struct run_entry {
 	struct kv_changes *changes;
 	uint64_t index, time_ms;
@@ -13,6 +13,7 @@ struct run_entry {
 	uint64_t room; /* on the disk, for a large delete */
 	bool for_token; /* the result will be kept, so it has a lower limit */
 	struct permit permit; /* the txn has passed permit_txn() */
+	struct slice *slice; /* of a read that may pause (slice.h), or NULL */
 };
 
 /*
@@ -29,6 +30,7 @@ struct run {
 	uint64_t index, time_ms;
 	struct kv_caller caller;
 	struct permit permit;
+	struct slice *slice;
 	uint64_t revision; /* of the state afterwards, assuming that a write changes a key */
 	struct buf *out;
 	size_t out_start;
@@ -53,6 +55,9 @@ struct run {
 
 /* Lets kv's view show the present. `result` may be NULL if no step will run. */
 struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *result);
+/* If the caller may not run the txn, appends the refusal and returns false. */
+bool run_admit_caller(
+    struct kv *kv, struct kv_caller caller, struct bytes txn, struct permit *permit, struct buf *result);
 /* The most items on a page of this step. */
 size_t run_page_keys(const struct run *r, const struct kv_step *s);
 /* Keeps `e` if it is the first error. True: there has been none. */

@@ -2,7 +2,29 @@
 
 #include <stdlib.h>
 
+#include "worker/kv/txn/slice.h"
 #include "worker/kv/txn/txn_walk.h"
+
+/*
+ * An order other than that of the keys is a merge sort. The scan collects candidates, and sorts them into *runs* whenever it pauses
+ * or has many. A run keeps only as many as the limit can use. The merge reads the rows again, so that only the values of the result
+ * are loaded.
+ */
+#define RUN_BYTES ((size_t)1024 * 1024)
+#define WORK_OF_SORTING 300 /* for each candidate */
+#define WORK_OF_COMPARISON 15
+
+enum select_phase { SELECT_COUNTS, SELECT_SCANS, SELECT_MERGES };
+
+struct select_place {
+	enum select_phase phase;
+	uint64_t appended; /* records in the result; `count` is that of the whole range */
+};
+
+/* The part of a run that is not merged yet, as offsets in the spill. */
+struct sorted_run {
+	size_t at, end;
+};
 
 /* One STEP_SELECT that is being run. */
 struct selecting {
@@ -10,8 +32,10 @@ struct selecting {
 	const struct kv_step *step;
 	struct kv_selection selection;
 	struct kv_step_result *result;
-	uint64_t appended; /* records in the result; `count` is that of the whole range */
+	struct select_place place;
 	struct buf unsorted; /* records; with values only if those decide the order */
+	struct buf *spill; /* the records of the runs */
+	struct buf runs; /* struct sorted_run, in the order of the scan */
 	enum err e;
 };
 
@@ -29,20 +53,39 @@ static bool append_selected(struct selecting *w, struct bytes key, struct bytes 
 {
 	struct run *r = w->run;
 
-	if (w->step->limit > 0 && w->appended == w->step->limit) {
+	if (w->step->limit > 0 && w->place.appended == w->step->limit) {
 		w->result->more = 1;
 		return false;
 	}
-	w->appended++;
+	w->place.appended++;
 	w->e = values_tell(&r->kv->values, key, row, (w->step->flags & KV_KEYS_ONLY) != 0, r->out);
 	if (w->e == ERR_OK && r->out->size - r->out_start > r->limits->result_bytes)
 		w->e = budget_exceed(&r->budget, BOUND_RESULT);
 	return w->e == ERR_OK;
 }
 
+/* --- the scan --- */
+
+/* One record beyond the limit shows that there are more. */
+static void close_sorted_run(struct selecting *w)
+{
+	struct sorted_run run = { .at = w->spill->size };
+	size_t count = 0;
+	struct kv_ranked *sorted = kv_selection_sort(&w->selection, buf_bytes(&w->unsorted), &count);
+
+	for (size_t i = 0; i < count && (w->step->limit == 0 || i <= w->step->limit); i++)
+		buf_append(w->spill, sorted[i].record);
+	run.end = w->spill->size;
+	if (count > 0)
+		buf_append(&w->runs, bytes_of(&run, sizeof(run)));
+	buf_clear(&w->unsorted);
+	free(sorted);
+}
+
 static bool on_candidate(void *arg, struct bytes key, struct bytes row)
 {
 	struct selecting *w = arg;
+	size_t before = w->unsorted.size;
 	struct record record;
 
 	if ((w->e = budget_visit(&w->run->budget, w->run->kv)) != ERR_OK)
@@ -56,46 +99,135 @@ static bool on_candidate(void *arg, struct bytes key, struct bytes row)
 	if (w->selection.order == ORDER_KEY)
 		return append_selected(w, key, row);
 	w->e = values_tell(&w->run->kv->values, key, row, w->selection.order != ORDER_VALUE, &w->unsorted);
+	w->run->view->work += WORK_OF_SORTING + (SLICE_WORK_OF_BYTE * (w->unsorted.size - before));
+	if (w->e == ERR_OK && w->unsorted.size >= RUN_BYTES)
+		close_sorted_run(w);
 	return w->e == ERR_OK;
 }
 
-/* The rows are read again, so that only the values of the result are loaded. */
-static enum err append_sorted(struct selecting *w)
+static enum err scan_candidates(struct selecting *w, struct range range)
 {
-	size_t count;
-	struct kv_ranked *sorted = kv_selection_sort(&w->selection, buf_bytes(&w->unsorted), &count);
+	enum err e = slice_scan(
+	    w->run, range, w->selection.order == ORDER_KEY && w->selection.descending, on_candidate, w);
 
-	for (size_t i = 0; i < count; i++) {
-		struct reader reader = reader_of(sorted[i].record);
-		struct kv_record record;
-		struct bytes row;
+	if (w->e != ERR_OK)
+		return w->e;
+	if (w->unsorted.size > 0)
+		close_sorted_run(w);
+	return e;
+}
 
-		kv_record_get(&reader, &record);
-		if ((w->e = view_get(w->run->view, TABLE_KEYS, record.key, &row)) != ERR_OK ||
-		    !append_selected(w, record.key, row))
-			break;
+/* --- the merge --- */
+
+/* The first record of a run. */
+struct run_head {
+	struct kv_record record; /* borrows from the spill */
+	size_t end; /* of its encoding there */
+	uint64_t number; /* by which it is ordered, before its value */
+};
+
+static struct run_head read_run_head(const struct selecting *w, struct sorted_run run)
+{
+	struct reader reader = reader_of(bytes_of(w->spill->data + run.at, run.end - run.at));
+	struct run_head head = { 0 };
+
+	kv_record_get(&reader, &head.record);
+	head.end = run.end - reader.left;
+	if (w->selection.order == ORDER_VERSION)
+		head.number = head.record.version;
+	else if (w->selection.order != ORDER_VALUE)
+		head.number = w->selection.order == ORDER_CREATE ? head.record.create : head.record.modify;
+	return head;
+}
+
+static bool precedes_head(const struct selecting *w, const struct run_head *a, const struct run_head *b)
+{
+	int order = (a->number > b->number) - (a->number < b->number);
+
+	if (order == 0)
+		order = bytes_compare(a->record.value, b->record.value);
+	return w->selection.descending ? order > 0 : order < 0;
+}
+
+/* Of equal records, that of the earliest run is next. Returns `count` if all runs are used up. */
+static size_t find_next_run(const struct selecting *w, const struct run_head *heads, size_t count)
+{
+	const struct sorted_run *runs = (const struct sorted_run *)w->runs.data;
+	size_t next = count;
+
+	for (size_t i = 0; i < count; i++)
+		if (runs[i].at < runs[i].end && (next == count || precedes_head(w, &heads[i], &heads[next])))
+			next = i;
+	w->run->view->work += WORK_OF_COMPARISON * count;
+	return next;
+}
+
+static bool append_merged(struct selecting *w, struct bytes key)
+{
+	struct bytes row;
+
+	w->e = view_get(w->run->view, TABLE_KEYS, key, &row);
+	/* The scan has seen that key. */
+	if (w->e == ERR_NOT_FOUND)
+		w->e = slice_has_missed(w->run) ? ERR_BUSY : ERR_DAMAGED;
+	return w->e == ERR_OK && append_selected(w, key, row);
+}
+
+static enum err merge_runs(struct selecting *w)
+{
+	struct sorted_run *runs = (struct sorted_run *)w->runs.data;
+	size_t count = w->runs.size / sizeof(*runs), next = 0;
+	struct run_head *heads = xcalloc(count + 1, sizeof(*heads));
+
+	for (size_t i = 0; i < count; i++)
+		heads[i] = read_run_head(w, runs[i]);
+	while (w->e == ERR_OK && (next = find_next_run(w, heads, count)) < count &&
+	       append_merged(w, heads[next].record.key)) {
+		runs[next].at = heads[next].end;
+		heads[next] = read_run_head(w, runs[next]);
+		if (slice_is_over(w->run))
+			w->e = ERR_BUSY;
 	}
-	free(sorted);
-	/* The scan has just seen that key. */
-	return w->e == ERR_NOT_FOUND ? ERR_DAMAGED : w->e;
+	free(heads);
+	return w->e;
+}
+
+/* --- the step --- */
+
+static enum err select_in_phases(struct selecting *w, struct range range)
+{
+	enum err e = ERR_OK;
+
+	if (w->place.phase == SELECT_COUNTS) {
+		if ((e = slice_count(w->run, range, &w->result->count)) != ERR_OK || w->selection.count_only)
+			return e;
+		w->place.phase = SELECT_SCANS;
+	}
+	if (w->place.phase == SELECT_SCANS && (e = scan_candidates(w, range)) != ERR_OK)
+		return e;
+	w->place.phase = SELECT_MERGES;
+	return w->runs.size > 0 ? merge_runs(w) : ERR_OK;
 }
 
 enum err step_select(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct range range = range_of(step_scope(s), s->key, s->to, &r->kv->range_end);
-	struct selecting w = { .run = r, .step = s, .result = result };
+	struct buf spill = { 0 };
+	struct selecting w = {
+		.run = r, .step = s, .result = result, .spill = r->slice != NULL ? r->slice->spill : &spill
+	};
 	struct reader reader = reader_of(s->value);
 	enum err e;
 
 	kv_selection_get(&reader, &w.selection);
 	if (!range_ends_after(range, range.from))
 		return ERR_OK;
-	if ((e = view_count(r->view, TABLE_KEYS, range, &result->count)) != ERR_OK || w.selection.count_only)
-		return e;
-	e = view_scan(r->view, TABLE_KEYS, range, w.selection.order == ORDER_KEY && w.selection.descending,
-	    on_candidate, &w);
-	if (e == ERR_OK)
-		e = w.e != ERR_OK || w.selection.order == ORDER_KEY ? w.e : append_sorted(&w);
+	if (slice_resume(r, &w.place, sizeof(w.place)))
+		buf_append(&w.runs, slice_resume_bytes(r));
+	e = select_in_phases(&w, range);
+	slice_pause(r, e, buf_bytes(&w.runs));
 	buf_free(&w.unsorted);
-	return e;
+	buf_free(&w.runs);
+	buf_free(&spill);
+	return slice_pause(r, e, bytes_of(&w.place, sizeof(w.place)));
 }

@@ -79,6 +79,7 @@ struct replica {
 	/* The parts. */
 	struct nodes *nodes;
 	struct entry_times *entry_times;
+	struct state_queue *state_queue;
 	struct maintenance *maintenance;
 	struct space *space;
 	struct compaction *compaction;
@@ -106,6 +107,7 @@ struct replica {
 	struct reads *reads;
 	struct fetches *waiting_fetches; /* for the fetch lane; NULL: none */
 	bool is_fetching;
+	atomic_size_t paused_read_bytes; /* state/read_progress.c */
 	struct watches *watches;
 	struct gate *gate;
 	struct waiters *waiters;

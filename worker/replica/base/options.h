@@ -81,6 +81,7 @@ struct replica_options {
 	size_t lane_bytes;
 	size_t rebuild_bytes; /* what a rebuild of the state reads at a time; 0: the default */
 	struct span scrub; /* from one scrub of the state to the next; 0: there are none */
+	uint64_t slice_work; /* of a read on the state lane (worker/kv/read.h); 0: the default */
 	size_t scrub_bytes; /* what a scrub reads at a time; 0: the default */
 	size_t collector_bytes; /* what the collector of value files reads at a time; 0: the default */
 	size_t listed_changes; /* an entry with more is large (worker/kv/kv.h); 0: the default */

@@ -34,7 +34,7 @@ struct work_kind {
 	const char *what; /* the subject of the error message: "the log" */
 };
 
-#define WORK_CLASSES_MAX 4
+#define WORK_CLASSES_MAX 5
 
 struct work {
 	struct job job;

@@ -65,10 +65,8 @@ static void finish_fetches(struct replica *r, struct work *w)
 	for (size_t i = 0; i < f->count; i++) {
 		struct pending *p = find_cold_read(r, &f->reads[i]);
 
-		if (p == NULL)
-			continue;
-		p->fetched = true;
-		pending_move(r->pendings, p, STAGE_APPLIED);
+		if (p != NULL)
+			pending_move(r->pendings, p, STAGE_APPLIED);
 	}
 	r->is_fetching = false;
 	submit_waiting_fetches(r);

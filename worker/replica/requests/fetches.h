@@ -5,10 +5,10 @@
 #include "worker/replica/state/state.h"
 
 /*
- * Reads whose values are not in the page cache wait for the device on the fetch lane, so that the state lane goes on with
- * writes and other reads (docs/decisions/0049). The device reads all of their values at the same time.
+ * Reads whose values or pages of the archive are not in the page cache wait for the device on the fetch lane, so that the state lane goes on with
+ * writes and other reads (docs/decisions/0049). The device reads all of them at the same time.
  *
- * Such a read stays in STAGE_READING. Afterwards it is marked as `fetched`, and is queued again.
+ * Such a read stays in STAGE_READING. Afterwards it is queued again, and repeats its slice.
  */
 
 /* Takes the fetches of a batch that has come back from the state lane, and gives them to the fetch lane. */

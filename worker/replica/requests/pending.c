@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "worker/replica/requests/pending.h"
+#include "worker/replica/state/state.h"
 
 void pendings_init(struct pendings *s, struct instant now)
 {
@@ -76,6 +77,7 @@ uint64_t pending_number(struct pendings *s)
 void pending_renumber(struct pendings *s, struct pending *p)
 {
 	HASH_DELETE(by_number, s->by_number, p);
+	read_progress_drop(&p->progress);
 	p->number = s->next_number++;
 	HASH_ADD(by_number, s->by_number, number, sizeof(p->number), p);
 }
@@ -139,6 +141,7 @@ void pending_free(struct pendings *s, struct pending *p)
 	p->account->requests--;
 	p->account->bytes -= p->data->size;
 	flow_account_unref(&s->accounts, p->account);
+	read_progress_drop(&p->progress);
 	blob_unref(p->data);
 	buf_clear(&p->credential);
 	TAILQ_INSERT_HEAD(&s->free, p, in_stage);

@@ -94,7 +94,8 @@ struct pending {
 	bool big; /* READ: see reads.h */
 	bool timed; /* READ: see kv_txn_is_timed(). It runs on the leader of `term` */
 	bool prompt; /* READ: a renewal or a look at a lock; see reads.h */
-	bool fetched; /* READ: it has waited for the device once (fetches.h) */
+	struct read_progress
+	    *progress; /* READ: of this attempt, between two slices; owned. NULL: it has none */
 	bool relayed; /* `remote` cannot use its own state, and does not take this node for the leader */
 	bool may_ask; /* READ: its turn to ask another node has come; valid in this turn */
 	struct fair_queue *queued_in; /* HELD, QUEUED: the queue in which `turn` is; NULL: none */

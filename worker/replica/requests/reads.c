@@ -87,7 +87,11 @@ static void gather_ready(struct replica *r)
 		 * entries. But which revision they make is known only when they are applied. */
 		if (p->index > r->submitted || p->min_revision > r->meta.revision)
 			continue;
-		read_queues_add(r, p, p->prompt ? QUEUE_PROMPT : p->big ? QUEUE_BIG : QUEUE_GET, false);
+		read_queues_add(r, p,
+		    p->prompt ? QUEUE_PROMPT
+		    : p->big  ? QUEUE_BIG
+			      : QUEUE_GET,
+		    p->progress != NULL);
 	}
 }
 
@@ -156,11 +160,13 @@ static void on_reads(struct replica *r, struct read_batch *w)
 	struct pending *p;
 
 	for (size_t i = 0; i < w->count; i++) {
-		const struct read_outcome *o = &w->outcomes[i];
+		struct read_outcome *o = &w->outcomes[i];
 
 		if ((p = find_reading(r, o)) == NULL)
 			continue;
-		read_queues_charge(r, p, o->undone ? 0 : (uint32_t)(5 + o->size / 256));
+		read_queues_charge(r, p, o->work_us);
+		p->progress = o->progress;
+		o->progress = NULL;
 		if (o->undone || o->fetch != NULL)
 			continue;
 		if (o->unreadable)
@@ -202,10 +208,10 @@ static void add_read_work(struct replica *r, struct read_batch *w, struct pendin
 		.caller = p->caller,
 		.txn = blob_ref(p->data),
 		.queue = p->queue,
-		/* One fetch at most, or a cache that is too small would starve the read. */
-		.patient = p->fetched,
+		.progress = p->progress,
 		.bytes_max = result_bytes_max(w->job, a),
 		.small_bytes = w->job == JOB_PROMPT ? SIZE_MAX : a->small_bytes };
+	p->progress = NULL;
 	read_queues_take(r, p);
 	pending_move(r->pendings, p, STAGE_READING);
 }

@@ -273,5 +273,5 @@ void applier_switch(struct replica *r, struct table *table, struct kv *kv, uint6
 	w->table = table;
 	w->kv = kv;
 	r->submitted = index;
-	state_queue_submit(r, STATE_APPLY, &kind, &w->work);
+	state_queue_submit(r, STATE_BARRIER, &kind, &w->work);
 }

@@ -23,6 +23,13 @@ void leader_clock_set(struct replica *r, const struct leader_clock *c)
 	kv_set_clock(r->kv, c->term, leader_clock_now_ms(r, c));
 }
 
+/* An earlier term would start all timers again, and so forget which ends are proposed. */
+void leader_clock_set_late(struct replica *r, const struct leader_clock *c)
+{
+	if (c->term == r->lane_clock->term)
+		leader_clock_set(r, c);
+}
+
 void leader_clock_end_turn(struct replica *r)
 {
 	if (kv_has_written_leases(r->kv))

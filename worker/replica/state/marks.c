@@ -59,12 +59,12 @@ void marks_quarantine(struct replica *r, const char *why, void (*done)(struct re
 
 	w->why = xstrdup(why);
 	w->done = done;
-	state_queue_submit(r, STATE_APPLY, &kind, &w->work);
+	state_queue_submit(r, STATE_BARRIER, &kind, &w->work);
 }
 
 void marks_confirm(struct replica *r)
 {
 	static const struct work_kind kind = { run_confirm, NULL, work_free, PART_STATE, "the state" };
 
-	state_queue_submit(r, STATE_APPLY, &kind, xcalloc(1, sizeof(struct work)));
+	state_queue_submit(r, STATE_BARRIER, &kind, xcalloc(1, sizeof(struct work)));
 }

@@ -9,8 +9,11 @@
 
 /* The bound on results that the state lane has produced and the loop has not taken yet. Small ones may double it. */
 #define LANE_BYTES_MAX ((size_t)4 * 1024 * 1024)
-/* A job begins no further read after big or dropped ones have taken this time, because writes wait behind it. */
-#define JOB_MS 2
+/* A read pauses after this much work. A job of big reads begins no further one after half as much. */
+#define SLICE_WORK 700000
+/* Work is only an estimate. So a job also begins no further read after big or dropped ones have taken this time. */
+#define JOB_MS 1
+#define WORK_OF_READ 4000 /* besides its steps */
 
 static bool has_big_reads(const struct read_batch *w)
 {
@@ -26,23 +29,41 @@ static bool has_lane_room(const struct replica *r, const struct read_batch *w, b
 	return atomic_load(w->lane_bytes) < most;
 }
 
+static uint64_t work_of_a_slice(const struct replica *r)
+{
+	return r->o.slice_work != 0 ? r->o.slice_work : SLICE_WORK;
+}
+
+/* The read has paused, or needs a fetch. */
+static void take_unfinished_read(struct read_outcome *o, struct value_fetch *fetch)
+{
+	o->dropped = kv_reading_result_bytes(o->progress->reading) > o->bytes_max;
+	o->undone = fetch == NULL && !o->dropped && !o->unreadable;
+	if (o->dropped || o->unreadable) {
+		read_progress_drop(&o->progress);
+		free(fetch);
+	} else {
+		o->fetch = fetch;
+	}
+}
+
 /* The room is checked before the read, not after: a result larger than the bound is kept when nothing else waits. */
-static enum err run_one_read(struct replica *r, struct read_batch *w, struct read_outcome *o)
+static enum err run_one_read(struct replica *r, struct read_batch *w, struct read_outcome *o, uint64_t *work)
 {
 	size_t most = has_lane_room(r, w, false) ? o->bytes_max : o->small_bytes;
 	uint64_t failed_reads = window_failed_reads(kv_window(r->kv));
+	struct kv_slice slice = { .work_most = w->job == JOB_PROMPT ? UINT64_MAX : work_of_a_slice(r) };
 	enum err e;
 
 	o->from = w->results.size;
-	/* Also for a patient read, so that the device reads all that it lacks at once. */
-	e = kv_read_cached(r->kv, o->caller, blob_bytes(o->txn), &w->results);
-	if (e == ERR_BUSY && o->patient)
-		e = kv_read(r->kv, o->caller, blob_bytes(o->txn), &w->results);
+	e = read_progress_step(r, &o->progress, o->caller, blob_bytes(o->txn), &slice, &w->results);
+	*work += slice.work;
+	o->work_us = (uint32_t)((slice.work + WORK_OF_READ) / 1000);
+	o->unreadable = window_failed_reads(kv_window(r->kv)) != failed_reads;
 	if (e == ERR_BUSY) {
-		o->fetch = kv_plan_fetch(r->kv);
+		take_unfinished_read(o, slice.fetch);
 		return ERR_OK;
 	}
-	o->unreadable = window_failed_reads(kv_window(r->kv)) != failed_reads;
 	o->dropped = !o->unreadable && w->results.size - o->from > most;
 	if (o->unreadable || o->dropped)
 		w->results.size = o->from;
@@ -56,21 +77,25 @@ static enum err run_reads(struct replica *r, struct work *work)
 	struct read_batch *w = (struct read_batch *)work;
 	bool big = has_big_reads(w), late = false;
 	struct instant until = big ? instant_add(lane_now(r), span_ms(JOB_MS)) : INSTANT_NEVER;
-	uint64_t floor = kv_floor(r->kv);
+	uint64_t floor = kv_floor(r->kv), work_done = 0;
 	enum err e = ERR_OK;
 
-	leader_clock_set(r, &w->clock);
+	if (big)
+		leader_clock_set_late(r, &w->clock);
+	else
+		leader_clock_set(r, &w->clock);
 	for (size_t i = 0; e == ERR_OK && i < w->count; i++) {
 		struct read_outcome *o = &w->outcomes[i];
 
 		o->undone = late || !(w->job == JOB_PROMPT || has_lane_room(r, w, w->job != JOB_BIG));
 		if (o->undone)
 			continue;
-		e = run_one_read(r, w, o);
+		e = run_one_read(r, w, o, &work_done);
 		/* Most jobs of gets need no clock. */
 		if (o->dropped)
 			until = instant_least(until, instant_add(lane_now(r), span_ms(JOB_MS)));
-		late = (big || o->dropped) && instant_passed(until, lane_now(r));
+		late = (big && work_done > work_of_a_slice(r) / 2) ||
+		       ((big || o->dropped) && instant_passed(until, lane_now(r)));
 	}
 	w->misses = kv_take_misses(r->kv);
 	if (e == ERR_OK && kv_floor(r->kv) != floor)
@@ -99,6 +124,7 @@ static void free_read_batch(struct replica *r, struct work *work)
 	for (size_t i = 0; i < w->count; i++) {
 		blob_unref(w->outcomes[i].txn);
 		free(w->outcomes[i].fetch);
+		read_progress_drop(&w->outcomes[i].progress);
 	}
 	free(w->outcomes);
 	buf_free(&w->results);

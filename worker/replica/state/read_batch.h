@@ -6,6 +6,7 @@
 #include "worker/kv/values/value_files.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/state/leader_clock.h"
+#include "worker/replica/state/read_progress.h"
 
 /* Runs a batch of reads on the state lane, within bounds on time and on the size of results. requests/reads.h chooses the reads. */
 enum read_job {
@@ -24,10 +25,13 @@ struct read_outcome {
 	struct blob *txn; /* a reference */
 	size_t bytes_max; /* a larger result is dropped */
 	size_t small_bytes; /* the same while the lane has no room for more */
-	bool patient; /* it waits on the lane for values that are not cached */
+	struct read_progress
+	    *progress; /* of its earlier slices, or NULL. The lane updates it, and done() may take it */
+	uint32_t work_us; /* a result: about what this slice has cost */
 	/* Results. Unless one of the first four is set, the result is the slice `from`, `size` of read_batch.results. */
-	bool undone; /* not read, because there was no time, or no room for its result */
-	struct value_fetch *fetch; /* not read, because these values are not cached; done() may take it */
+	bool undone; /* not read to its end, because there was no time, or no room for its result */
+	struct value_fetch
+	    *fetch; /* not read, because these values or pages are not cached; done() may take it */
 	bool unreadable; /* a sound file of the past could not be opened */
 	bool dropped; /* the result was too large */
 	size_t from, size;

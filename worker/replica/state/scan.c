@@ -9,7 +9,7 @@
 #include "worker/replica/state/maintenance.h"
 #include "worker/replica/state/queue.h"
 
-/* The state lane works in order. So a scan sees exactly the entries that were submitted before it, and a scan has
+/* The beginning and the end of a scan are barriers in the state's queue. So a scan sees exactly the entries that were submitted before it, and a scan has
  * ended before the next one begins. */
 
 struct scan {
@@ -137,7 +137,7 @@ static void submit_scan(struct replica *r, const struct work_kind *kind, size_t 
 	w->cluster = r->identity.cluster;
 	w->bytes = bytes;
 	/* The beginning and the end have their exact places between the entries. */
-	state_queue_submit(r, kind == &slice_kind ? STATE_LARGE_READ : STATE_APPLY, kind, &w->work);
+	state_queue_submit(r, kind == &slice_kind ? STATE_LARGE_READ : STATE_BARRIER, kind, &w->work);
 }
 
 void scan_init(struct replica *r)

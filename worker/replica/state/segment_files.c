@@ -4,14 +4,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/report/log.h"
 #include "common/mem.h"
+#include "worker/kv/values/value_files.h"
 #include "worker/replica/state/window_dir.h"
 
 #define NAME_DIGITS 16
 #define ADOPTED ".segment"
 #define UNFINISHED ".new"
+#define FETCH_CHUNK_BYTES ((uint64_t)256 * 1024)
 
 struct segment_path {
 	char text[sizeof(WINDOW_DIR "/" ADOPTED) + NAME_DIGITS];
@@ -87,6 +90,54 @@ static enum err read_segment(
 	return window_dir_is_damage(e) || (e == ERR_OK && got < size) ? ERR_DAMAGED : e;
 }
 
+static enum err read_cached_segment(struct window_reader *reader, struct page_span page, void *to)
+{
+	struct segment_files *f = (struct segment_files *)reader;
+	enum err e = open_segment_file(f, page.base);
+
+	if (e != ERR_OK)
+		return window_dir_is_damage(e) ? ERR_DAMAGED : e;
+	if (disk_read_cached(f->file, page.offset, to, (size_t)page.size))
+		return ERR_OK;
+	disk_announce(f->file, page.offset, (size_t)page.size);
+	return ERR_BUSY;
+}
+
+struct page_fetch {
+	struct value_fetch fetch;
+	struct disk *disk;
+	size_t count;
+	struct page_span pages[];
+};
+
+/* It opens the files by itself, because their owner may close or remove them meanwhile. */
+static void wait_for_pages(const struct value_fetch *fetch)
+{
+	const struct page_fetch *f = (const struct page_fetch *)fetch;
+	struct segment_files files = { .disk = f->disk };
+	uint8_t *chunk = xmalloc(FETCH_CHUNK_BYTES);
+
+	for (const struct page_span *page = f->pages; page < f->pages + f->count; page++) {
+		enum err e = ERR_OK;
+
+		for (uint64_t at = 0; e == ERR_OK && at < page->size; at += FETCH_CHUNK_BYTES)
+			e = read_segment(&files.reader, page->base, page->offset + at, chunk,
+			    (size_t)MIN(page->size - at, FETCH_CHUNK_BYTES));
+	}
+	segment_files_close(&files);
+	free(chunk);
+}
+
+static struct value_fetch *plan_page_fetch(
+    struct window_reader *reader, const struct page_span *pages, size_t count)
+{
+	struct page_fetch *f = xmalloc(sizeof(*f) + count * sizeof(*pages));
+
+	*f = (struct page_fetch){ { wait_for_pages }, ((struct segment_files *)reader)->disk, count };
+	memcpy(f->pages, pages, count * sizeof(*pages));
+	return &f->fetch;
+}
+
 static void report_segment(struct window_reader *reader, uint64_t base, uint64_t last)
 {
 	struct segment_path path = path_of_segment(base, ADOPTED);
@@ -99,7 +150,9 @@ static void report_segment(struct window_reader *reader, uint64_t base, uint64_t
 
 void segment_files_init(struct segment_files *f, struct disk *disk)
 {
-	*f = (struct segment_files){ .reader = { read_segment, report_segment }, .disk = disk };
+	*f = (struct segment_files){
+		.reader = { read_segment, report_segment, read_cached_segment, plan_page_fetch }, .disk = disk
+	};
 }
 
 /* --- loading and clearing --- */

@@ -114,13 +114,14 @@ void state_end_turn(struct replica *r)
 	collector_driver_turn(r);
 	if (write_behind_turn(r) && r->raft != NULL)
 		maintenance_want_checkpoint(r);
+	state_queue_turn(r);
 }
 
 struct instant state_deadline(const struct replica *r)
 {
 	struct instant (*const deadlines[])(const struct replica *) = { maintenance_deadline,
 		retention_deadline, rebuild_deadline, write_behind_deadline, scrubber_deadline,
-		collector_driver_deadline, purger_deadline };
+		collector_driver_deadline, purger_deadline, state_queue_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)

@@ -1,0 +1,35 @@
+#ifndef WORKER_KV_READ_H
+#define WORKER_KV_READ_H
+
+#include "worker/kv/kv.h"
+
+/*
+ * Runs a read in slices, between which entries may be applied (docs/decisions/0069). The result is that of kv_read() at the
+ * first slice that made progress. If the window loses that state meanwhile, the read begins again, in one piece.
+ *
+ * A slice does not wait for values, or for pages of the archive. It finds out all that it lacks, and is repeated when they were
+ * fetched. Only if the cache has lost them again by then does it wait.
+ */
+
+/* A read that is under way. It belongs to no state machine, and any thread may free it. */
+struct kv_reading;
+
+struct kv_slice {
+	uint64_t work_most; /* in estimated nanoseconds; UINT64_MAX: the read does not pause */
+	/* Results: */
+	uint64_t work;
+	struct value_fetch *fetch; /* to wait for before the next slice, or NULL. The caller frees it */
+};
+
+/* *reading is NULL at first. ERR_BUSY: nothing is appended; call it again with the same caller, txn and *reading. After any other
+ * outcome, which is as for kv_read(), *reading is NULL again. */
+enum err kv_read_slice(struct kv *kv, struct kv_caller caller, struct bytes txn, struct kv_reading **reading,
+    struct kv_slice *slice, struct buf *result);
+
+/* Accepts NULL. */
+void kv_reading_free(struct kv_reading *reading);
+size_t kv_reading_memory(const struct kv_reading *reading);
+/* The size of the result so far. */
+size_t kv_reading_result_bytes(const struct kv_reading *reading);
+
+#endif
