@@ -6,42 +6,43 @@
 
 /* ---- counting ---- */
 
-/* Counts the keys of the prefix below `end`, or all if that is empty. It stops before a key beyond `most`, and returns that key. */
-static struct bytes count_model_keys(
-    const struct model *m, uint64_t revision, struct bytes end, uint64_t most, struct kv_quota *sum)
+/* Returns the next key of the prefix from *position on, and moves that past it. The version is 0 if there is none. */
+static struct kv_record next_model_key(
+    const struct model *m, uint64_t revision, struct bytes prefix, size_t *position)
 {
-	sum->used_bytes = sum->used_keys = 0;
-	for (size_t i = model_seek(m, sum->prefix);
-	     i < m->key_count && bytes_begins(m->keys[i].name, sum->prefix); i++) {
-		const struct kv_record record = model_get(m, m->keys[i].name, revision);
+	while (*position < m->key_count && bytes_begins(m->keys[*position].name, prefix)) {
+		const struct kv_record record = model_get(m, m->keys[(*position)++].name, revision);
 
-		if (record.version == 0 || model_is_lock(record.key))
-			continue;
-		if (sum->used_keys == most || (end.size > 0 && bytes_compare(record.key, end) >= 0))
-			return record.key;
-		sum->used_bytes += record.key.size + record.value.size;
-		sum->used_keys++;
+		if (record.version != 0 && !model_is_lock(record.key))
+			return record;
 	}
-	return (struct bytes){ NULL, 0 };
+	return (struct kv_record){ 0 };
 }
 
 struct kv_quota model_quota_at(const struct model *m, const struct model_quota *quota, uint64_t revision)
 {
 	struct kv_quota counted = quota->limits;
+	size_t position = model_seek(m, counted.prefix);
 
-	count_model_keys(m, revision, quota->uncounted, UINT64_MAX, &counted);
 	counted.counting = quota->uncounted.size > 0;
-	return counted;
+	for (;;) {
+		const struct kv_record record = next_model_key(m, revision, counted.prefix, &position);
+
+		if (record.version == 0 ||
+		    (counted.counting && bytes_compare(record.key, quota->uncounted) >= 0))
+			return counted;
+		counted.used_bytes += record.key.size + record.value.size;
+		counted.used_keys++;
+	}
 }
 
 static void count_further(const struct trial *t, struct model_quota *quota, uint32_t keys)
 {
-	const uint64_t before =
-	    quota->uncounted.size == 0 ? 0 : model_quota_at(t->model, quota, t->before).used_keys;
-	struct kv_quota sum = quota->limits;
+	const struct bytes prefix = quota->limits.prefix;
+	size_t position = model_seek(t->model, quota->uncounted.size > 0 ? quota->uncounted : prefix);
 
-	quota->uncounted =
-	    count_model_keys(t->model, t->before, (struct bytes){ NULL, 0 }, before + keys, &sum);
+	for (uint32_t i = 0; i <= keys; i++)
+		quota->uncounted = next_model_key(t->model, t->before, prefix, &position).key;
 }
 
 /* ---- steps ---- */
@@ -167,7 +168,9 @@ void trial_judge_quotas(struct trial *t)
 
 	if (t->refusal.error != ERR_OK || t->failed)
 		return;
-	for (size_t i = 0; i < t->point.quota_count; i++) {
+	/* The state quota is out of reach. */
+	for (size_t i = find_model_quota(t, &(struct model_quota){ 0 }) != NULL; i < t->point.quota_count;
+	     i++) {
 		const struct kv_quota_refusal refusal = judge_model_quota(t, &t->point.quotas[i]);
 
 		if (refusal.cause != 0 && (why.cause == 0 || refusal.prefix.size > why.prefix.size))

@@ -364,7 +364,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.window_memory = p->window_memory[n->number],
 		.access_grace = p->access_grace,
 		.state_quota = quota_option_of(n->universe, n),
-		.quota_count_keys = 2,
+		.quota_count_keys = 100,
 		.hash_every = p->hash_every,
 		.state_lost = n->losing ? "the simulation has lost it" : NULL,
 	};

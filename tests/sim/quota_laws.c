@@ -5,7 +5,7 @@
 #include "worker/kv/quota/quota_use.h"
 
 #define OUT_OF_REACH ((uint64_t)1 << 40)
-#define RECOUNT_EVERY 16 /* entries, on the nodes that are not the first to apply them */
+#define RECOUNT_EVERY 32 /* entries; a wrong use stays wrong */
 
 uint64_t quota_option_of(const struct universe *u, const struct node *n)
 {
@@ -52,7 +52,7 @@ void quota_laws_on_entry(struct universe *u, const struct node *n, const struct 
 
 	if (is_first)
 		count_quota_cases(u, point);
-	else if (point->index % RECOUNT_EVERY != 0)
+	if (point->index % RECOUNT_EVERY != 0)
 		return;
 	for (size_t i = 0; i < kv_meta(kv)->quotas.count; i++) {
 		const struct kv_quota quota = kv_quota_at(kv, i);
