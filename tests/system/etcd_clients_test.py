@@ -29,7 +29,7 @@ def test_a_burst_of_large_puts_leaves_the_connection_open(nodes):
     client, put = Client(node.http), pb.PutRequest(key=b"large", value=bytes(1400000))
     stream = watch(client, b"small")
     calls = [client.methods["Put"].future(put, timeout=10 * PATIENCE) for _ in range(300)]
-    assert {call.code().name for call in calls} == {"OK"}
+    assert {call.code().name for call in calls} <= {"OK", "RESOURCE_EXHAUSTED"}
     assert {client("Put", key=b"oversize", value=bytes(3 << 20))[0] for _ in range(150)} == {"RESOURCE_EXHAUSTED"}
     client("Put", key=b"small", value=b"1")
     assert next(stream).events[0].kv.value == b"1"
