@@ -45,7 +45,7 @@ static void send_modest_write(struct node *n)
 	if (pending_find_client(n->replica->pendings, FLOOD_CLIENT, f->modest_id) != NULL)
 		f->modest_at = node_now(n);
 	f->overtaken = 0;
-	f->was_waiting = false;
+	f->waiting_term = 0;
 }
 
 static void on_modest_step(struct universe *u, const struct event *e)
@@ -107,23 +107,50 @@ void flood_on_answer(struct node *n, const struct ipc_answer *a)
 	f->unanswered--;
 }
 
-/* Returns how many writes have entered the pipeline in this turn, and sets how many are in it. */
-static uint64_t count_entering(struct node *n, uint64_t *inside)
+/* The greedy client's writes in the pipeline. */
+struct flood_census {
+	uint64_t inside;
+	uint64_t entering; /* in this turn */
+	uint64_t ahead; /* those of them that went before the modest client's write */
+};
+
+static struct flood_census count_flood(struct node *n, uint64_t term)
 {
-	const uint64_t term = replica_view(n->replica).term;
+	struct flood_census c = { 0 };
 	struct flood *f = &n->flood;
 	const struct pending *p;
-	uint64_t entering = 0;
+	bool is_behind = false;
 
-	*inside = 0;
 	TAILQ_FOREACH (p, &n->replica->pendings->stages[STAGE_WRITTEN], in_stage) {
-		if (p->client != FLOOD_CLIENT || p->flow != GREEDY)
+		is_behind |= p->flow == MODEST;
+		if (p->flow != GREEDY)
 			continue;
-		*inside += p->term == term;
-		entering += f->writes[p->id - f->first_id] == FLOOD_SENT;
+		c.inside += p->term == term;
+		if (f->writes[p->id - f->first_id] == FLOOD_SENT) {
+			c.entering++;
+			c.ahead += !is_behind;
+		}
 		f->writes[p->id - f->first_id] = FLOOD_ENTERED;
 	}
-	return entering;
+	return c;
+}
+
+static void check_served(struct node *n, const struct flood_census *c, uint64_t term)
+{
+	struct universe *u = n->universe;
+	struct flood *f = &n->flood;
+	const struct pendings *all = n->replica->pendings;
+	const struct pending *modest = pending_find_client(all, FLOOD_CLIENT, f->modest_id);
+	const bool waits = modest != NULL && modest->stage == STAGE_HELD;
+	const bool is_inside = modest != NULL && modest->stage == STAGE_WRITTEN;
+
+	f->overtaken = (waits || is_inside) && f->waiting_term == term ? f->overtaken + c->ahead : 0;
+	f->waiting_term = waits ? term : 0;
+	if (f->overtaken > OVERTAKEN_MAX)
+		universe_fail(u,
+		    "served: at n%d, %" PRIu64 " writes of one client overtake a write of another",
+		    n->number + 1, f->overtaken);
+	u->deeds.cases[CASE_FLOOD_PASSED] += is_inside && pending_first(all, STAGE_HELD) != NULL;
 }
 
 void flood_on_turn(struct node *n)
@@ -132,29 +159,20 @@ void flood_on_turn(struct node *n)
 	struct flood *f = &n->flood;
 	const struct pendings *all = n->replica->pendings;
 	const uint64_t limit_us = MAX(f->limit_us, all->pipeline.limit_us);
-	const struct pending *modest;
-	uint64_t inside, entering;
-	bool waits;
+	struct flood_census c;
+	uint64_t term;
 
 	f->limit_us = all->pipeline.limit_us;
 	if (f->unanswered == 0)
 		return;
-	entering = count_entering(n, &inside);
-	if (entering > 0 && f->modest_at.ns != 0 && (inside - MIN(inside, 1)) * WRITE_US >= limit_us &&
+	term = replica_view(n->replica).term;
+	c = count_flood(n, term);
+	if (c.entering > 0 && f->modest_at.ns != 0 && (c.inside - MIN(c.inside, 1)) * WRITE_US >= limit_us &&
 	    instant_between(f->modest_at, node_now(n)).ns < span_ms(FLOW_ACTIVE_MS / 2).ns)
 		universe_fail(u, "bounded: n%d lets %" PRIu64 " writes of one client into its pipeline",
-		    n->number + 1, inside);
-	modest = pending_find_client(all, FLOOD_CLIENT, f->modest_id);
-	waits = modest != NULL && modest->stage == STAGE_HELD;
-	f->overtaken = waits && f->was_waiting ? f->overtaken + entering : 0;
-	f->was_waiting = waits;
-	if (f->overtaken > OVERTAKEN_MAX)
-		universe_fail(u,
-		    "served: at n%d, %" PRIu64 " writes of one client overtake a write of another",
-		    n->number + 1, f->overtaken);
-	u->deeds.cases[CASE_FLOOD_HELD] += entering > 0 && pending_first(all, STAGE_HELD) != NULL;
-	u->deeds.cases[CASE_FLOOD_PASSED] +=
-	    modest != NULL && modest->stage == STAGE_WRITTEN && pending_first(all, STAGE_HELD) != NULL;
+		    n->number + 1, c.inside);
+	check_served(n, &c, term);
+	u->deeds.cases[CASE_FLOOD_HELD] += c.entering > 0 && pending_first(all, STAGE_HELD) != NULL;
 }
 
 /* With access control all clients have one principal. A cluster with tight limits would need too long for a burst. */

@@ -27,7 +27,7 @@ struct flood {
 	uint64_t modest_id; /* its write; 0: none is unanswered */
 	struct instant modest_at; /* by the node's clock, when it last had a write there */
 	uint64_t overtaken; /* by so many writes, while it has waited */
-	bool was_waiting; /* at the end of the last turn */
+	uint64_t waiting_term; /* in which it waited at the end of the last turn; 0: it did not */
 	uint64_t limit_us; /* of the pipeline, likewise */
 };
 
