@@ -171,7 +171,7 @@ static enum err run_admitted_slice(const struct read_attempt *a, struct run_entr
 }
 
 /* A state that an image has replaced may have been corrupt. */
-static bool may_go_on(const struct read_attempt *a, struct permit *permit)
+static bool may_read_on(const struct read_attempt *a, struct permit *permit)
 {
 	struct kv *kv = a->kv;
 
@@ -188,7 +188,7 @@ static enum err attempt_slice(const struct read_attempt *a, bool waits)
 
 	buf_clear(&kv->values.missed);
 	window_forget_missed(kv->window);
-	if (has_begun(a->reading) && !may_go_on(a, &entry.permit))
+	if (has_begun(a->reading) && !may_read_on(a, &entry.permit))
 		begin_again(a->reading);
 	if (!has_begun(a->reading) && !admit_read(kv, a->caller, a->txn, &entry.permit, a->result))
 		return ERR_OK;

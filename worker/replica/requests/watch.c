@@ -1,6 +1,7 @@
 #include "worker/replica/requests/watch.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "worker/kv/history/events.h"
 #include "worker/replica/requests/answer.h"
@@ -10,6 +11,7 @@
 #include "worker/replica/requests/watch_window.h"
 
 #define SWEEP_MS 100
+#define SWEEP_WATCHES_MAX 1000 /* in one turn of the loop */
 #define LEADERLESS_ELECTIONS 2
 
 /* --- beginning and end --- */
@@ -70,6 +72,7 @@ enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_reques
 	w->time = span_ms(q->time_ms);
 	answer_stream_open(r, &w->stream, &watch_stream, client, q->id);
 	TAILQ_INSERT_TAIL(&all->stages[WATCH_NEW], w, in_stage);
+	TAILQ_INSERT_TAIL(&all->by_sweep, w, in_sweep);
 	all->with_previous += (w->wants.flags & WATCH_PREVIOUS) != 0;
 	if (all->count++ == 0) {
 		all->revision = r->meta.revision;
@@ -82,6 +85,7 @@ void watches_init(struct replica *r)
 {
 	r->watches = xcalloc(1, sizeof(*r->watches));
 	r->watches->tree.serial = r->env.seed;
+	TAILQ_INIT(&r->watches->by_sweep);
 	for (int i = 0; i < WATCH_STAGES; i++)
 		TAILQ_INIT(&r->watches->stages[i]);
 }
@@ -244,16 +248,34 @@ static void sweep_watch(struct replica *r, struct watch *w)
 		watch_queue(all, w);
 }
 
-static void sweep_watches(struct replica *r)
+static void begin_sweep(struct replica *r)
 {
 	struct watches *all = r->watches;
 
 	if (all->count > 0 && is_led(r))
 		all->led_at = r->now;
 	all->slowest = all->revision;
-	watches_visit(r, sweep_watch);
-	metric_set(r->metrics->watch_lag_revisions, all->revision - all->slowest);
+	all->unswept = all->count;
 	all->sweep_at = instant_add(r->now, span_ms(SWEEP_MS));
+}
+
+static void sweep_watches(struct replica *r)
+{
+	struct watches *all = r->watches;
+	struct watch *w;
+
+	if (all->unswept == 0)
+		begin_sweep(r);
+	for (size_t i = 0; i < SWEEP_WATCHES_MAX && all->unswept > 0; i++) {
+		all->unswept--;
+		if ((w = TAILQ_FIRST(&all->by_sweep)) == NULL)
+			continue;
+		TAILQ_REMOVE(&all->by_sweep, w, in_sweep);
+		TAILQ_INSERT_TAIL(&all->by_sweep, w, in_sweep);
+		sweep_watch(r, w);
+	}
+	if (all->unswept == 0)
+		metric_set(r->metrics->watch_lag_revisions, all->revision - MIN(all->slowest, all->revision));
 }
 
 void watches_turn(struct replica *r)
@@ -269,7 +291,7 @@ void watches_turn(struct replica *r)
 		watches_visit(r, end_lagging);
 	while ((w = TAILQ_FIRST(&all->stages[WATCH_NEW])) != NULL)
 		watch_open(r, w);
-	if (instant_passed(all->sweep_at, r->now))
+	if (all->unswept > 0 || instant_passed(all->sweep_at, r->now))
 		sweep_watches(r);
 	watches_read(r);
 	metric_set(r->metrics->watches, all->count);
@@ -277,5 +299,7 @@ void watches_turn(struct replica *r)
 
 struct instant watches_deadline(const struct replica *r)
 {
+	if (r->watches->unswept > 0)
+		return r->now;
 	return r->watches->count == 0 ? INSTANT_NEVER : r->watches->sweep_at;
 }

@@ -92,6 +92,7 @@ void watch_free(struct watches *all, struct watch *w)
 {
 	unlink_watch(all, w);
 	watch_leave_tree(all, w);
+	TAILQ_REMOVE(&all->by_sweep, w, in_sweep);
 	all->count--;
 	all->with_previous -= (w->wants.flags & WATCH_PREVIOUS) != 0;
 	for (size_t i = 0; i < w->range_count; i++)

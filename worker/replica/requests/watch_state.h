@@ -19,7 +19,7 @@ enum watch_stage {
 struct watch {
 	struct answer_stream stream;
 	enum watch_stage stage;
-	TAILQ_ENTRY(watch) in_stage;
+	TAILQ_ENTRY(watch) in_stage, in_sweep;
 	struct kv_watch wants; /* while it is live, watch_update_position() brings the position up to date */
 	enum read_level level;
 	struct span time; /* for the first read */
@@ -47,6 +47,8 @@ struct watch {
 
 struct watches {
 	TAILQ_HEAD(watch_list, watch) stages[WATCH_STAGES];
+	struct watch_list by_sweep; /* all watches; the one that a sweep has visited last is at the end */
+	size_t unswept; /* how many more the sweep under way visits; 0: there is none */
 	size_t count, reading;
 	size_t with_previous; /* those that want replaced records */
 	struct range_tree tree;
