@@ -37,7 +37,8 @@ def new_principal(world):
     body = {"grants": [{"allow": ["read", "write"], "on": "keys", "prefix": PREFIX}]}
     for node in world.all:
         with contextlib.suppress(requests.RequestException):
-            answer = requests.put(f"{node.url}/v1/access/neighbour-{uuid.uuid4().hex}", json=body, headers=world.as_admin(), timeout=TIMEOUT)
+            url = f"{node.url}/v1/access/neighbour-{uuid.uuid4().hex}"
+            answer = requests.put(url, json=body, headers=world.as_admin(), timeout=TIMEOUT)
             if answer.status_code == 201:
                 return {"Authorization": f"Bearer {answer.json()['token']}"}
     return None
@@ -162,7 +163,8 @@ def count_streams(node):
 @nemesis("client", goes_on=True)
 def neighbour_opens_streams(world, _dice, seconds):
     """Without a token: watches and renewals of gRPC that stay silent, and blocking queries."""
-    calls = [{":method": "POST", ":path": f"/etcdserverpb.{name}", "content-type": "application/grpc"} for name in ("Watch/Watch", "Lease/LeaseKeepAlive")]
+    methods = ("/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive")
+    calls = [{":method": "POST", ":path": method, "content-type": "application/grpc"} for method in methods]
     query = {":method": "GET", ":path": f"/v1/kv/{PREFIX}?recurse&index={2**60}&wait=10m"}
     with neighbour(world), contextlib.ExitStack() as stack:
         for node in world.all:

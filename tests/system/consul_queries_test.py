@@ -15,6 +15,8 @@ from consul_nodes import with_consul
 from http2_test import Client
 from nodes import PATIENCE, wait_until
 
+WAITING = {"forbidden": "kv/app/?recurse", "key": "kv/open/a?raw", "sessions": "session/list?x"}
+
 
 def begin_crowd(stack, node, path, count):
     """Returns connections that have each sent the request."""
@@ -63,15 +65,15 @@ def test_an_idle_query_reads_nothing_whatever_its_grants(nodes):
         assert query.result()[:2] == (403, "ACL not found")
 
 
-@pytest.mark.parametrize("path", ["kv/" + "x" * 200 + "?recurse", "kv/open/" + "x" * 200 + "?raw", "session/list?x"], ids=["forbidden", "key", "sessions"])
-def test_strangers_have_a_share_of_the_waiting_queries(nodes, path):
+@pytest.mark.parametrize("kind", WAITING)
+def test_strangers_have_a_share_of_the_waiting_queries(nodes, kind):
     node = with_consul(nodes.node(http_workers=1, limits_request_bytes="4MiB")).start()
     admin = Api(node).protect()
     token = admin.principal("app", "read keys app/")
     admin.ask("PUT /v1/access/anonymous", {"grants": [{"allow": ["read", "write"], "on": "keys", "prefix": "open/"}]})
     with Client(types.SimpleNamespace(http=node.consul)) as stranger, concurrent.futures.ThreadPoolExecutor() as pool:
         stranger.h2.increment_flow_control_window(1 << 24)
-        streams = [stranger.begin("GET", f"/v1/{path}&index={2**60}&wait=10m") for _ in range(1000)]
+        streams = [stranger.begin("GET", f"/v1/{WAITING[kind]}&index={2**60}&wait=10m") for _ in range(1000)]
         status, text = stranger.answer(streams[-1])
         assert status == 429 and b"request_bytes" in text
 

@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "worker/api/consul/json.h"
 #include "worker/api/consul/key_list.h"
 #include "worker/api/consul/read.h"
 #include "worker/api/consul/reply.h"
@@ -140,15 +141,33 @@ void key_stream_continue(struct call *c, struct key_stream *s)
 	c->held = shared_page_held(&s->reader);
 }
 
+static void fill_page_of_key(const struct call *c, struct pager *p, struct shared_page *page)
+{
+	struct buf compact = { 0 };
+	struct kv_record record;
+	unsigned depth = 0;
+
+	page->found = pager_next_key(p, &record);
+	if (page->found && c->note.variant == FORM_RAW) {
+		buf_append(&page->text, record.value);
+		page->content_type = record.value.size > 0 ? consul_type_of_raw(record.value) : NULL;
+	} else if (page->found) {
+		buf_append_text(&compact, "[");
+		consul_put_entry(&compact, &record);
+		buf_append_text(&compact, c->note.pretty ? "]\n" : "]");
+		consul_put_json(&page->text, buf_bytes(&compact), c->note.pretty, &depth);
+		page->content_type = "application/json";
+	}
+	buf_free(&compact);
+}
+
 /* Returns false if the page has a key that is newer than the view. */
 static bool fill_shared_page(const struct call *c, struct key_stream *s, struct shared_page *page)
 {
 	struct pager *p = &s->pager;
-	struct kv_record record;
 
 	if (!streams_list(s)) {
-		if ((page->found = pager_next_key(p, &record)))
-			page->content_type = consul_put_key(&page->text, &record, &c->note);
+		fill_page_of_key(c, p, page);
 		return true;
 	}
 	if (key_list_put_page(&page->text, p, c->note.pretty) > s->view.revision) {

@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "common/text/text.h"
 #include "worker/api/consul/blocking.h"
 #include "worker/api/consul/json.h"
 #include "worker/api/consul/key_list.h"
@@ -47,28 +46,6 @@ static uint64_t index_of_lookup(const struct kv_step_result *found, uint64_t ask
 									  : found->last_change;
 }
 
-static const char *type_of_raw_value(struct bytes value)
-{
-	return text_is_plain(value) ? "text/plain; charset=utf-8" : "application/octet-stream";
-}
-
-const char *consul_put_key(struct buf *to, const struct kv_record *record, const struct note *note)
-{
-	struct buf compact = { 0 }, *json = note->pretty ? &compact : to;
-	unsigned depth = 0;
-
-	if (note->variant == FORM_RAW) {
-		buf_append(to, record->value);
-		return record->value.size > 0 ? type_of_raw_value(record->value) : NULL;
-	}
-	buf_append_text(json, "[");
-	consul_put_entry(json, record);
-	buf_append_text(json, note->pretty ? "]\n" : "]");
-	consul_put_indented(to, buf_bytes(&compact), &depth);
-	buf_free(&compact);
-	return "application/json";
-}
-
 void consul_render_key(const struct answer *a, struct response *out)
 {
 	struct reader steps = reader_of(a->result.steps), records;
@@ -78,13 +55,18 @@ void consul_render_key(const struct answer *a, struct response *out)
 	kv_step_result_get(&steps, &found);
 	consul_read_headers(a, index_of_lookup(&found, a->note->wait_index), out);
 	records = reader_of(found.records);
-	out->status = records.left > 0 && kv_record_get(&records, &record) ? 200 : 404;
-	if (out->status == 200 && a->note->variant != FORM_RAW) {
-		response_header(out, "Content-Type", consul_put_key(&out->own, &record, a->note));
-		response_own_body(out);
-	} else if (out->status == 200 && record.value.size > 0) {
-		response_header(out, "Content-Type", type_of_raw_value(record.value));
+	if (records.left == 0 || !kv_record_get(&records, &record)) {
+		out->status = 404;
+	} else if (a->note->variant == FORM_RAW) {
+		out->status = 200;
 		out->body = record.value;
+		if (record.value.size > 0)
+			response_header(out, "Content-Type", consul_type_of_raw(record.value));
+	} else {
+		buf_append_text(&out->own, "[");
+		consul_put_entry(&out->own, &record);
+		buf_append_text(&out->own, "]");
+		consul_reply(a->note, 200, out);
 	}
 }
 

@@ -13,7 +13,5 @@ extern const struct call_ops consul_read_call;
 
 /* The route's render function, for the forms of one key. */
 void consul_render_key(const struct answer *a, struct response *out);
-/* Appends the body of such a form. Returns its content type, which is static memory or NULL. */
-const char *consul_put_key(struct buf *to, const struct kv_record *record, const struct note *note);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "common/text/text.h"
 #include "worker/api/consul/json.h"
 #include "worker/api/denial.h"
 
@@ -149,6 +150,11 @@ void consul_reply_bool(const struct note *note, bool value, struct response *out
 {
 	buf_append_text(&out->own, value ? "true" : "false");
 	consul_reply(note, 200, out);
+}
+
+const char *consul_type_of_raw(struct bytes value)
+{
+	return text_is_plain(value) ? "text/plain; charset=utf-8" : "application/octet-stream";
 }
 
 void consul_read_headers(const struct answer *a, uint64_t index, struct response *out)

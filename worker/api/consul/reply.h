@@ -26,6 +26,8 @@ void consul_render_call(struct call *c, const struct call_answer *given);
 void consul_reply(const struct note *note, int status, struct response *out);
 /* Answers 200 with true or false. */
 void consul_reply_bool(const struct note *note, bool value, struct response *out);
+/* Returns the content type of a value that is sent as it is. Static memory. */
+const char *consul_type_of_raw(struct bytes value);
 /* Adds X-Consul-Knownleader and X-Consul-Lastcontact, which every read needs, and X-Consul-Index unless `index` is 0. */
 void consul_read_headers(const struct answer *a, uint64_t index, struct response *out);
 
