@@ -50,7 +50,7 @@ KEPT_SEEDS = (
 LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",
            "slow_client", "members", "restore", "tls_http", "window")
 # System tests of the tier LONG.
-LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log")
+LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log", "consul_large")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
