@@ -3,6 +3,7 @@
 
 #include "tests/common/fake_call.h"
 #include "tests/fuzz/common/fuzz.h"
+#include "worker/api/body_cost.h"
 #include "worker/api/etcd/rpc/grpc.h"
 
 /*
@@ -97,16 +98,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct bytes input = bytes_of(data, size);
 	struct buf path = { 0 }, timeout = { 0 };
 	struct fake_call *f;
+	struct bytes body;
 	bool ended = false;
 
 	buf_append_text(&path, "/");
 	buf_append(&path, fuzz_next(&input));
 	buf_append(&timeout, fuzz_next(&input));
 	f = fake_call_new(buf_text(&path));
+	body = match_has(&f->call.match, ROUTE_STREAM) ? bytes_text("") : fuzz_next(&input);
+	body_is_costly(&f->call.match, body);
+	/* The rest of the input serves as a body too, because only a long one is looked into. */
+	body_is_costly(&f->call.match, input);
 	fake_call_begin(f,
 	    (const char *const[]){ timeout.size > 0 ? "grpc-timeout" : "other", buf_text(&timeout),
 		"grpc-encoding", "gzip", NULL },
-	    match_has(&f->call.match, ROUTE_STREAM) ? bytes_text("") : fuzz_next(&input));
+	    body);
 	while (input.size > 0 && f->call.state == CALL_OPEN)
 		let_happen(f, fuzz_next(&input), &ended);
 	check_operations(f);

@@ -19,7 +19,9 @@ from nodes import PATIENCE, wait_until
 from principals import Access
 
 WATCH, KEEP_ALIVE = "/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"
-DATA, HEADERS, SETTINGS, END_HEADERS = 0, 1, 4, 4
+DATA, HEADERS, SETTINGS, PING = 0, 1, 4, 6
+ACK = END_STREAM = 1
+END_HEADERS = 4
 
 
 def frame(kind, flags, stream, payload=b""):
@@ -32,7 +34,7 @@ def message(content, compressed=False):
 
 @contextlib.contextmanager
 def streams(node, path, count, body=b"", source="127.0.0.2", **metadata):
-    """Opens streams on one connection, gives them no window, and reads nothing."""
+    """Opens streams on one connection, and gives them no window. Waits until the node has read all of that."""
     fields = {":method": "POST", ":scheme": "http", ":authority": "a", ":path": path, "content-type": "application/grpc", **metadata}
     head = b"".join(b"\0%c%s%c%s" % (len(name), name.encode(), len(value), value.encode()) for name, value in fields.items())
     out = [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0))]
@@ -41,7 +43,11 @@ def streams(node, path, count, body=b"", source="127.0.0.2", **metadata):
         out += [frame(DATA, 0, stream, body[at : at + 16384]) for at in range(0, len(body), 16384)]
     host, port = node.http.rsplit(":", 1)
     with socket.create_connection((host, int(port)), PATIENCE, (source, 0)) as connection:
-        connection.sendall(b"".join(out))
+        connection.sendall(b"".join(out) + frame(PING, 0, 0, b"all sent"))
+        heard = b""
+        while frame(PING, ACK, 0, b"all sent") not in heard:
+            assert (more := connection.recv(65536))
+            heard += more
         yield
 
 
@@ -195,7 +201,7 @@ def test_clients_may_leave_while_their_requests_are_parsed(nodes):
     bomb = message(gzip.compress(b"xx" * 900_000), True)
     fields = b"\0\x07:method\x04POST\0\x07:scheme\x04http\0\x0a:authority\x01a\0\x05:path\x14/etcdserverpb.KV/Put"
     fields += b"\0\x0ccontent-type\x10application/grpc\0\x0dgrpc-encoding\x04gzip"
-    calls = [frame(HEADERS, END_HEADERS, stream, fields) + frame(DATA, 1, stream, bomb) for stream in range(1, 200, 2)]
+    calls = [frame(HEADERS, END_HEADERS, stream, fields) + frame(DATA, END_STREAM, stream, bomb) for stream in range(1, 200, 2)]
     host, port = node.http.rsplit(":", 1)
     with socket.create_connection((host, int(port)), PATIENCE) as connection:
         connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0) + b"".join(calls))

@@ -5,8 +5,9 @@
 /* A request passes the loop twice, and may wait for a slice each time. Shorter slices make smaller batches for the consensus worker. */
 #define SLICE_NS ((int64_t)250 * 1000)
 
-/* A client counts as active for this long, so that one with few requests finds the turns short too. */
-#define ACTIVE_MS 10000
+/* A client counts as active for this long, so that one with few requests finds the turns short too. Deferring costs system
+ * calls, so a rare probe must not keep it going. */
+#define ACTIVE_MS 3000
 
 static void begin_timing(struct slices *s, struct slice_client *client, struct instant now, int64_t left_ns)
 {
