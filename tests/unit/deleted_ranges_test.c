@@ -22,6 +22,7 @@
 #include "worker/kv/history/segment.h"
 #include "worker/kv/state.h"
 #include "worker/kv/txn/allowance.h"
+#include "worker/kv/values/value_frame.h"
 
 #define MIB ((size_t)1024 * 1024)
 #define KEYS 120
@@ -295,6 +296,22 @@ static void an_image_is_of_one_index_whatever_is_deleted_meanwhile(void **state)
 	}
 }
 
+static void the_collector_takes_a_pending_value_for_garbage(void **state)
+{
+	struct value_frame frame = { .key = bytes_text("k/1") };
+	struct stub stub;
+
+	(void)state;
+	apart_put(&stepped.d, "k/1", 1, 100);
+	frame.place = apart_stub(&stepped, "k/1").place;
+	assert_int_equal(collector_find_row(stepped.d.kv, &frame, &stub), ERR_OK);
+	kv_changes_set_listed_max(stepped.d.changes, 0);
+	kv_delete_prefix_step(&steps, bytes_text("k/"));
+	apply_steps(&stepped.d);
+	assert_int_equal(pending_rows(), 1);
+	assert_int_equal(collector_find_row(stepped.d.kv, &frame, &stub), ERR_NOT_FOUND);
+}
+
 /* --- the costs --- */
 
 static void fill_state(unsigned count, size_t key_bytes, uint64_t lease)
@@ -425,6 +442,7 @@ int main(void)
 		TEST(results_costs_reads_and_events_are_equal),
 		TEST(live_watches_get_what_the_window_cannot_keep),
 		TEST(an_image_is_of_one_index_whatever_is_deleted_meanwhile),
+		TEST(the_collector_takes_a_pending_value_for_garbage),
 		TEST(changes_window_feed_and_archive_share_one_copy_of_the_keys),
 		TEST(without_window_and_watches_there_is_no_copy),
 		TEST(a_crash_before_the_commit_keeps_all_keys),
