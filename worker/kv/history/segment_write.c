@@ -1,5 +1,6 @@
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/crc.h"
 #include "common/mem.h"
@@ -8,9 +9,10 @@
 /* 16 bits for each key. Then one absent key in 250 passes the filter. */
 #define KEYS_A_WORD 4
 #define WRITE_BYTES ((size_t)256 * 1024)
-/* The summary has the first key of each page, and stays in memory. So a page that begins with a long key is this many times as large. */
+/* The summary has the first key of each page, and stays in memory. So in a segment as large as only a large revision makes it, a page is
+ * at least this many times as large as that key. */
 #define PAGE_BYTES_A_KEY_BYTE 32
-#define LONG_KEY_BYTES 256
+#define LARGE_SEGMENT_BYTES ((size_t)4 * 1024 * 1024)
 
 /* A change of a key, to be sorted. It is small, so that qsort() moves it directly. */
 struct sorted_change {
@@ -149,6 +151,13 @@ static size_t end_entry_page(
 	return w->unwritten.size;
 }
 
+static size_t choose_page_bytes(const struct segment_draft *draft, struct bytes first_key)
+{
+	bool is_large = segment_draft_bytes(draft).size > LARGE_SEGMENT_BYTES;
+
+	return MAX(draft->page_bytes, is_large ? first_key.size * PAGE_BYTES_A_KEY_BYTE : 0);
+}
+
 /* Returns the growth by all entries of the section. */
 static uint64_t write_entry_pages(
     struct segment_writer *w, enum segment_section section, const struct sorted_change *sorted)
@@ -168,9 +177,7 @@ static uint64_t write_entry_pages(
 			};
 		window_entry_put(&w->unwritten, &e);
 		growth += (uint64_t)window_change_growth(e.kind, e.old_record);
-		if (w->unwritten.size - begin >= w->draft->page_bytes &&
-		    (page.key.size < LONG_KEY_BYTES ||
-			w->unwritten.size - begin >= page.key.size * PAGE_BYTES_A_KEY_BYTE))
+		if (w->unwritten.size - begin >= choose_page_bytes(w->draft, page.key))
 			begin = end_entry_page(w, section, &page, begin);
 	}
 	end_entry_page(w, section, &page, begin);
