@@ -77,6 +77,8 @@ static void a_client_leaves_room_for_the_next(void **state)
 	assert_int_equal(memory_pool_taken(&pools[0]), 48 * MIB);
 	assert_int_equal(ask(0, 3, 12 * MIB)->bytes, 12 * MIB);
 	assert_true(memory_claim_waits(ask(0, 4, 4 * MIB)));
+	assert_int_equal(memory_claim_most(&claims[claim_count - 1]), 3 * MIB);
+	assert_int_equal(memory_claim_most(&claims[0]), MIB);
 }
 
 static void a_small_claim_passes_those_of_its_client_and_a_large_one_does_not(void **state)

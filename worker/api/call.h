@@ -79,7 +79,7 @@ struct call_env {
 	void (*wake)(struct call *other);
 	/* Gets room for `reserved` bytes, if that needs no wait. */
 	bool (*reserve)(struct call *c);
-	/* Returns the bytes that the call has of the budget, and those that nobody has. */
+	/* Returns the bytes that the budget leaves to the call now. */
 	size_t (*room)(const struct call *c);
 	struct instant (*now)(const struct call *c);
 	struct about (*about)(const struct call *c);

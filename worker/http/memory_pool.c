@@ -32,7 +32,7 @@ size_t memory_pool_taken(const struct memory_pool *p)
 	return taken;
 }
 
-size_t memory_pool_left(const struct memory_pool *p)
+static size_t count_unclaimed(const struct memory_pool *p)
 {
 	size_t taken = memory_pool_taken(p);
 
@@ -94,7 +94,7 @@ static struct client_use find_client_use(const struct memory_claim *c)
 static bool is_within_share(const struct memory_claim *c, size_t bytes)
 {
 	struct client_use use = find_client_use(c);
-	size_t more = bytes - c->bytes, left = memory_pool_left(c->pool);
+	size_t more = bytes - c->bytes, left = count_unclaimed(c->pool);
 
 	if (more > left)
 		return false;
@@ -127,6 +127,13 @@ bool memory_claim_try(struct memory_claim *c, size_t bytes)
 	if (bytes > c->bytes && bytes > MEMORY_SMALL_CLAIM_BYTES && has_waiting_claims(c))
 		return false;
 	return raise_claim(c, bytes);
+}
+
+size_t memory_claim_most(const struct memory_claim *c)
+{
+	size_t allowed = 3 * count_unclaimed(c->pool), held = find_client_use(c).bytes;
+
+	return c->bytes + (allowed > held ? (allowed - held) / 4 : 0);
 }
 
 void memory_claim_wait(struct memory_claim *c, size_t bytes, void (*granted)(struct memory_claim *c))

@@ -41,9 +41,8 @@ struct memory_claim {
 void memory_pool_init(struct memory_pool *p, struct memory_ledger ledger, size_t limit);
 /* No claim may be left. Accepts zeroed memory. */
 void memory_pool_fini(struct memory_pool *p);
-/* Returns the bytes that all processes have claimed, and those that are left. */
+/* Returns the bytes that all processes have claimed. */
 size_t memory_pool_taken(const struct memory_pool *p);
-size_t memory_pool_left(const struct memory_pool *p);
 /* Returns the largest claim that an empty pool grants. A larger one is treated as if it had this size. */
 size_t memory_pool_largest(const struct memory_pool *p);
 /* Grants the waiting claims that fit now. Nothing tells of bytes that another process has freed, so call it regularly. */
@@ -58,6 +57,8 @@ static inline bool memory_claim_waits(const struct memory_claim *c)
 void memory_claim_assign(struct memory_claim *c, struct memory_pool *p, uint64_t flow);
 /* Raises an assigned claim to `bytes`, if it has less, and if that needs no wait. */
 bool memory_claim_try(struct memory_claim *c, size_t bytes);
+/* Returns the bytes to which an assigned claim could rise now, if it were the first of its client. */
+size_t memory_claim_most(const struct memory_claim *c);
 /* Waits for `bytes`. memory_pool_grant() raises the claim and calls `granted`, which must not change any other claim. */
 void memory_claim_wait(struct memory_claim *c, size_t bytes, void (*granted)(struct memory_claim *c));
 /* Sets an assigned claim to memory that is in use already, even beyond the limit. */

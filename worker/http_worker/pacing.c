@@ -8,6 +8,7 @@
 #define PAGE_ROOM_BYTES ((size_t)KV_PAGE_BYTES_MAX)
 /* The room for the slice of a call with `has_more`. */
 #define SLICE_ROOM_BYTES ((size_t)64 * 1024)
+#define OVERDRAFT_PART 8
 /* How long a patient call waits for room, unless [limits] request is longer. */
 #define ROOM_WAIT_MS 60000
 
@@ -46,11 +47,16 @@ bool pacing_reserve(struct call *c)
 	return true;
 }
 
+/* A call that cannot wait would have to fail, so it may overdraw the pool for as much as a page. */
 size_t pacing_room(const struct call *c)
 {
 	const struct served_call *s = (const struct served_call *)c;
+	struct memory_pool *pool = &s->http->responses;
+	struct memory_claim claim = s->pacing.claim;
+	bool may_overdraw = memory_pool_taken(pool) < pool->limit + pool->limit / OVERDRAFT_PART;
 
-	return s->pacing.claim.bytes + memory_pool_left(&s->http->responses);
+	memory_claim_assign(&claim, pool, s->pacing.flow);
+	return MAX(memory_claim_most(&claim), may_overdraw ? PAGE_ROOM_BYTES : 0);
 }
 
 void pacing_set_limit(struct http *h, size_t bytes)
