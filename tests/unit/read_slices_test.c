@@ -412,6 +412,33 @@ static void a_watch_and_a_list_of_changes_pause_within_a_large_revision(void **s
 	}
 }
 
+static void a_large_revision_of_the_archive_is_loaded_in_parts(void **state)
+{
+	struct buf puts = { 0 }, none = { 0 };
+	uint64_t before = 0;
+	char key[1000];
+
+	(void)state;
+	window_set_limit(kv_window(a.d.kv), 16 * MEMORY);
+	for (unsigned i = 0; i < KEYS; i++) {
+		snprintf(key, sizeof(key), "%s/%0900u", key_of(i), 0U);
+		kv_put_step(&puts, bytes_text(key), NONE, NONE);
+	}
+	assert_int_equal(drive_write(&a.d, NONE, &none, &puts, &none)->error, ERR_OK);
+	before = present();
+	delete_prefix("k/");
+	while (window_extent(kv_window(a.d.kv)).recent_base <= before)
+		put_all_keys(50);
+	add_search(STEP_EVENTS, (struct kv_watch){ .revision = before }, KV_WATCH_RANGES_MAX);
+	make_txn();
+	read_in_slices(WORK, write_nothing);
+	/* The revision has almost 4 MB. */
+	assert_true(tally.fetches >= 10 && tally.work_most < 10 * WORK);
+	read_whole();
+	assert_true(whole.size > 50000 && bytes_equal(buf_bytes(&sliced), buf_bytes(&whole)));
+	buf_free(&puts);
+}
+
 static void lose_the_window(void)
 {
 	write_some_key();
@@ -507,6 +534,7 @@ int main(void)
 		SLICE_TEST(gets_of_a_cold_past_fetch_their_pages_together),
 		SLICE_TEST(a_history_pauses),
 		SLICE_TEST(a_watch_and_a_list_of_changes_pause_within_a_large_revision),
+		SLICE_TEST(a_large_revision_of_the_archive_is_loaded_in_parts),
 		SLICE_TEST(a_read_that_loses_its_revision_begins_again_in_one_piece),
 		SLICE_TEST(a_step_without_a_past_sees_the_same_state_as_the_others),
 		SLICE_TEST(a_read_is_judged_again_when_its_grants_change),

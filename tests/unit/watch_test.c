@@ -173,6 +173,31 @@ static void a_feed_serves_only_as_many_watches_as_it_can_afford(void **state)
 		expect_seen(id, 11, 1000);
 }
 
+static size_t count_marked_watches(void)
+{
+	size_t count = 0;
+
+	for (uint64_t id = 1; id < WATCHES; id++)
+		count += seen[id].credit < PLENTY;
+	return count;
+}
+
+static void a_sweep_of_many_watches_takes_several_turns(void **state)
+{
+	(void)state;
+	for (uint64_t id = 1; id < WATCHES; id++) {
+		watch(id, 10, "k", 1, PLENTY);
+		alone_pass(a, 0);
+	}
+	assert_int_equal(count_marked_watches(), 0);
+	a->now = instant_add(a->now, span_ms(200));
+	replica_flush(a->replica, a->now);
+	assert_in_range(count_marked_watches(), 1, WATCHES - 2);
+	assert_true(instant_passed(replica_deadline(a->replica), a->now));
+	replica_flush(a->replica, a->now);
+	assert_int_equal(count_marked_watches(), WATCHES - 1);
+}
+
 static void records_that_the_feed_lacks_come_from_the_window(void **state)
 {
 	(void)state;
@@ -395,6 +420,7 @@ int main(void)
 		    the_full_disk_of_a_former_leader_ends_no_watch, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_requested_mark_waits_for_the_events_and_for_credit, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_sweep_of_many_watches_takes_several_turns, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_malformed_watch_is_refused, setup, teardown),
 		cmocka_unit_test_setup_teardown(metrics_show_a_slow_watch_until_it_is_gone, setup, teardown),
 	};

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/crc.h"
 #include "common/mem.h"
@@ -28,8 +29,12 @@ void archive_rest(struct archive *a)
 	free_entry_pages(a);
 	a->revision_page.segment = NULL;
 	buf_free(&a->revision_page.content);
-	a->large_page.segment = NULL;
-	buf_free(&a->large_page.content);
+	if (!a->is_large_page_used) {
+		a->large_page.segment = NULL;
+		a->partial.span.size = 0;
+		buf_free(&a->large_page.content);
+	}
+	a->is_large_page_used = false;
 }
 
 static enum err drop_damaged_segment(struct archive *a, const struct segment *s)
@@ -56,21 +61,21 @@ static bool is_page_missed(const struct archive *a, struct page_span page)
 	return false;
 }
 
-/* Returns the errors of the reader. */
+/* Appends to `content`. Returns the errors of the reader. */
 static enum err read_archive_page(struct archive *a, struct page_span page, struct buf *content)
 {
 	struct window_reader *reader = a->reader;
 	uint8_t *to;
 	enum err e;
 
-	buf_clear(content);
 	to = buf_reserve(content, (size_t)page.size);
-	a->read_bytes += page.size + READ_COST_BYTES;
 	e = a->impatient && reader->read_cached != NULL
 		? reader->read_cached(reader, page, to)
 		: reader->read(reader, page.base, page.offset, to, (size_t)page.size);
 	if (e == ERR_OK)
-		content->size = (size_t)page.size;
+		content->size += (size_t)page.size;
+	else if (e == ERR_BUSY && a->impatient)
+		buf_append(&a->missed, bytes_of(&page, sizeof(page)));
 	return e;
 }
 
@@ -83,6 +88,7 @@ enum err archive_load(
 	struct cached_page *c = choose_cache_slot(a, segment, section, span);
 
 	a->search_work += PAGE_SEARCH_WORK;
+	a->is_large_page_used |= c == &a->large_page;
 	if (c->segment != s || c->offset != span.offset) {
 		size_t cap;
 		enum err e;
@@ -93,12 +99,14 @@ enum err archive_load(
 			free_entry_pages(a);
 		cap = c->content.cap;
 		c->segment = NULL;
+		if (c == &a->large_page)
+			a->partial.span.size = 0;
+		buf_clear(&c->content);
+		a->read_bytes += span.size + READ_COST_BYTES;
 		e = read_archive_page(a, span, &c->content);
 		a->entry_page_bytes += section == SECTION_REVISIONS ? 0 : c->content.cap - cap;
-		if (e == ERR_BUSY && a->impatient) {
-			buf_append(&a->missed, bytes_of(&span, sizeof(span)));
+		if (e == ERR_BUSY && a->impatient)
 			return e;
-		}
 		if (e != ERR_OK && e != ERR_DAMAGED) {
 			a->failed_reads++;
 			return ERR_COMPACTED;
@@ -151,6 +159,49 @@ enum err archive_revision(struct archive *a, uint64_t revision, struct window_re
 	return drop_damaged_segment(a, a->segments[i]);
 }
 
+static void begin_partial_page(struct archive *a, struct page_span span)
+{
+	a->partial = (struct partial_page){ .span = span };
+	a->large_page.segment = NULL;
+	buf_free(&a->large_page.content);
+	buf_reserve(&a->large_page.content, (size_t)span.size);
+}
+
+/* It leaves all errors to archive_load(), which reads the page again. */
+bool archive_load_part(struct archive *a, uint64_t revision)
+{
+	const struct segment *s = a->segments[archive_segment_of(a, revision)];
+	const size_t page = page_of_revision(s, revision);
+	const struct window_page listed = segment_page(s, SECTION_REVISIONS, page);
+	const struct page_span span = { s->summary.base, s->pages[SECTION_REVISIONS][page].offset,
+		listed.size };
+	struct cached_page *c = &a->large_page;
+	struct page_span part = span;
+	enum err e;
+
+	if (span.size <= ARCHIVE_LARGE_PAGE_BYTES || (c->segment == s && c->offset == span.offset))
+		return false;
+	if (a->partial.span.size == 0)
+		begin_partial_page(a, span);
+	/* If two reads took the buffer from each other, neither would ever finish. */
+	if (memcmp(&a->partial.span, &span, sizeof(span)) != 0)
+		return false;
+	a->is_large_page_used = true;
+	part.offset += c->content.size;
+	part.size = MIN(span.size - c->content.size, ARCHIVE_LARGE_PAGE_BYTES);
+	a->search_work += 2 * part.size;
+	if ((e = read_archive_page(a, part, &c->content)) != ERR_OK)
+		return e == ERR_BUSY && a->impatient;
+	a->partial.crc = crc32c(
+	    a->partial.crc, bytes_of(c->content.data + c->content.size - part.size, (size_t)part.size));
+	if (c->content.size < span.size)
+		return true;
+	a->partial.span.size = 0;
+	c->segment = a->partial.crc == listed.crc ? s : NULL;
+	c->offset = span.offset;
+	return false;
+}
+
 enum err archive_stamp(struct archive *a, uint64_t revision, struct window_revision *out)
 {
 	if (a->stamp.number != revision) {
@@ -192,6 +243,7 @@ uint64_t archive_last(const struct archive *a)
 static void forget_cached_pages(struct archive *a)
 {
 	a->stamp.number = 0;
+	a->partial.span.size = 0;
 	a->revision_page.segment = a->large_page.segment = NULL;
 	for (size_t i = 0; i < ARCHIVE_CACHE_PAGES; i++)
 		a->entry_pages[i].segment = NULL;
@@ -303,6 +355,7 @@ void archive_replace_first(struct archive *a, struct segment *s)
 void archive_fini(struct archive *a)
 {
 	archive_drop_through(a, UINT64_MAX);
+	a->is_large_page_used = false;
 	archive_rest(a);
 	free((void *)a->segments);
 	buf_free(&a->dropped);

@@ -49,6 +49,12 @@ struct cached_page {
 	struct buf content; /* has passed its CRC, unless the slot is free */
 };
 
+/* A large page that archive_load_part() is reading into the buffer of `large_page`, which is free meanwhile. */
+struct partial_page {
+	struct page_span span; /* of the whole page; its size is 0 if there is none */
+	uint32_t crc; /* of what the buffer has so far */
+};
+
 struct archive {
 	struct window_reader *reader; /* borrowed; set before the first segment is added */
 	/* Owned, the oldest first. The base of each is the last revision of the one before. */
@@ -68,6 +74,8 @@ struct archive {
 	struct window_revision stamp;
 	/* Whenever a segment is freed, all slots become free. So none points to a freed segment. */
 	struct cached_page revision_page, large_page, entry_pages[ARCHIVE_CACHE_PAGES];
+	struct partial_page partial;
+	bool is_large_page_used; /* since the last archive_rest() */
 	size_t entry_page_bytes; /* the capacity of all buffers in `entry_pages`, also of free slots */
 	struct buf key; /* the last key that archive_find_deleted() found */
 };
@@ -87,7 +95,7 @@ void archive_replace_first(struct archive *a, struct segment *s);
 void archive_drop_through(struct archive *a, uint64_t revision);
 /* Drops the revisions that were made before this log time. */
 void archive_drop_older(struct archive *a, uint64_t time_ms);
-/* Frees the cached pages. */
+/* Frees the cached pages, but a large one only if it was not used since the last call. */
 void archive_rest(struct archive *a);
 
 /* Returns the index of the segment with a revision; `count` if it is later than all. */
@@ -99,6 +107,8 @@ enum err archive_load(
 
 /* Reads a revision, which must be after `base` and at most the last. */
 enum err archive_revision(struct archive *a, uint64_t revision, struct window_revision *out);
+/* As window_load_part(). */
+bool archive_load_part(struct archive *a, uint64_t revision);
 /* Like archive_revision(), but finds only the times. It never reads the page of a large revision. */
 enum err archive_stamp(struct archive *a, uint64_t revision, struct window_revision *out);
 /* As window_timed_from(). The archive must not be empty. */

@@ -85,14 +85,16 @@ static struct cursor *find_change_cursor(struct change_walk *w)
 static enum err list_revision(struct change_walk *w)
 {
 	const struct window *window = w->view->window;
-	const struct window_revision all = slice_read_revision(w->run, w->at.revision);
+	struct window_revision all = { 0 };
+	enum err e = slice_read_revision(w->run, w->at.revision, &all);
 	const uint64_t wall_ms = w->at.revision >= window_timed_from(window) ? all.wall_ms : 0;
 	struct cursor *cursor = w->at.passed < w->at.part ? find_change_cursor(w) : NULL;
 	struct reader r = reader_of(all.changes);
 	struct window_change c;
 
-	if (all.changes.size == 0)
-		return ERR_COMPACTED;
+	if (e != ERR_OK)
+		return e;
+	w->at.quiet += w->at.offset == 0;
 	if (cursor != NULL && cursor->offset > w->at.offset) {
 		w->at.offset = cursor->offset;
 		w->at.passed = cursor->part;
@@ -167,7 +169,6 @@ static enum err walk_revisions(struct change_walk *w)
 		if (has_progressed && slice_is_over(w->run))
 			return ERR_BUSY;
 		has_progressed = true;
-		w->at.quiet += w->at.offset == 0;
 		if ((e = list_revision(w)) == ERR_OK && !w->full && w->at.quiet == QUIET_REVISIONS) {
 			w->at.quiet = 0;
 			e = skip_quiet_revisions(w);

@@ -235,13 +235,16 @@ static enum err offer_change(struct events_search *s, const struct window_change
 
 static enum err offer_revision(struct events_search *s)
 {
-	struct bytes all = slice_read_revision(s->run, s->place.done + 1).changes;
+	struct window_revision found = { 0 };
+	enum err e = slice_read_revision(s->run, s->place.done + 1, &found);
+	const struct bytes all = found.changes;
 	struct cursor *cursor = resume_revision(s);
 	struct event_piece *p = &s->piece;
 	struct reader r = reader_of(all);
 	struct window_change kept;
-	enum err e = all.size > 0 ? ERR_OK : ERR_COMPACTED;
 
+	if (e != ERR_OK)
+		return e;
 	wire_get_raw(&r, s->place.offset);
 	while (e == ERR_OK && !p->full && r.left > 0 && window_change_get(&r, &kept)) {
 		s->place.offset = all.size - r.left;

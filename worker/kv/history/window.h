@@ -128,6 +128,8 @@ void window_rest(struct window *w);
 /* Returns the log time of a revision, and the revision itself. If it is lost, they return 0, and no changes. */
 uint64_t window_time_ms(const struct window *w, uint64_t revision);
 struct window_revision window_at(const struct window *w, uint64_t revision);
+/* If window_at() would have to load a large revision, loads a part of it. True: parts are left, so call it again first. */
+bool window_load_part(const struct window *w, uint64_t revision);
 
 /* Finds the record that a put has written. `end` is the offset at which the put ends in the changes of its revision.
  * ERR_NOT_FOUND: it is the key's record in the table; or if `revision` is archived, its record as of `recent_base`.

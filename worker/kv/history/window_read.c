@@ -84,6 +84,12 @@ struct window_revision window_at(const struct window *w, uint64_t revision)
 	return (struct window_revision){ 0 };
 }
 
+bool window_load_part(const struct window *w, uint64_t revision)
+{
+	return revision <= recent_base(w) && revision > window_extent(w).base &&
+	       archive_load_part(w->archive, revision);
+}
+
 void window_purge(struct window *w, uint64_t compacted)
 {
 	struct bytes changes;

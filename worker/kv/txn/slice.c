@@ -133,15 +133,21 @@ bool slice_resume(struct run *r, void *place, size_t size)
 
 /* --- the window and the view --- */
 
-struct window_revision slice_read_revision(struct run *r, uint64_t revision)
+enum err slice_read_revision(struct run *r, uint64_t revision, struct window_revision *out)
 {
-	uint64_t before = window_read_bytes(r->kv->window), loaded = 0;
-	struct window_revision found = window_at(r->kv->window, revision);
+	const struct window *window = r->kv->window;
+	bool may_pause = r->slice != NULL && r->slice->work_most < UINT64_MAX / 2;
+	uint64_t loaded = window_read_bytes(window);
 
-	loaded = window_read_bytes(r->kv->window) - before;
-	if (r->slice != NULL && loaded > r->slice->work_most && r->slice->work_most < UINT64_MAX / 2)
+	while (may_pause && window_load_part(window, revision))
+		if (slice_is_over(r) || slice_has_missed(r))
+			return ERR_BUSY;
+	*out = window_at(window, revision);
+	loaded = window_read_bytes(window) - loaded;
+	/* Two reads compete for the buffer of large revisions. This one must make use of what it has loaded. */
+	if (may_pause && loaded > r->slice->work_most)
 		r->slice->work_most += 2 * loaded;
-	return found;
+	return out->changes.size > 0 ? ERR_OK : ERR_COMPACTED;
 }
 
 struct sliced_scan {

@@ -66,8 +66,8 @@ struct bytes slice_resume_bytes(struct run *r);
 /* The same for a struct, which is copied. False: *place is unchanged. */
 bool slice_resume(struct run *r, void *place, size_t size);
 
-/* Like window_at(). Loading a large revision may take many slices' time, so it gives this slice as much for using it. */
-struct window_revision slice_read_revision(struct run *r, uint64_t revision);
+/* Like window_at(), but may pause while a large revision is loaded. It saves no place. ERR_COMPACTED: the revision is lost. */
+enum err slice_read_revision(struct run *r, uint64_t revision, struct window_revision *out);
 /* Like view_scan() of TABLE_KEYS, but may pause between two keys. */
 enum err slice_scan(struct run *r, struct range range, bool reverse,
     bool (*visit)(void *arg, struct bytes key, struct bytes record), void *arg);
