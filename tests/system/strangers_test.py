@@ -115,9 +115,9 @@ def test_a_connection_with_many_streams_takes_further_calls(nodes):
     node = nodes.node(http_workers=1).start()
     create = etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(key=b"k"))
     with connect(node) as channel:
-        # A call with one request needs no thread for it.
+        # A call with one request needs no thread for it. The watches outlast the put, which their end would let through.
         watch = channel.unary_stream(WATCH, etcdrpc.WatchRequest.SerializeToString, etcdrpc.WatchResponse.FromString)
-        kept = [watch(create, PATIENCE) for _ in range(4200)]
+        kept = [watch(create, 3 * PATIENCE) for _ in range(4200)]
         etcdrpc.KVStub(channel).Put(etcdrpc.PutRequest(key=b"other"), PATIENCE)
         assert next(kept[-1]).created
 

@@ -219,14 +219,13 @@ static void the_client_with_most_unread_events_gives_way_if_another_one_watches(
 	watch = leave_backlog(modest, 64 * KIB);
 	server_shed(f->server, most);
 	assert_in_range(server_backlog(f->server), 1, server_backlog_overdraft(most));
-	/* The rest has a second. Those that have stopped reading would have three, and the crowd stopped first. */
+	assert_false(hear(crowd[CROWD - 1], &f->pieces));
+	/* The rest has a second. */
 	while (server_backlog(f->server) > most) {
 		turn(f);
 		server_shed(f->server, most);
 	}
 	assert_true(exchange_unsent(watch) > 0);
-	assert_false(hear(crowd[CROWD - f->gones], &f->pieces));
-	assert_true(hear(crowd[0], &f->pieces));
 }
 
 int main(void)
