@@ -32,7 +32,8 @@ void quota_put_use(const json_t *quota, struct buf *to)
 	buf_printf(to, ", %lld", doc_number(quota, "keys"));
 	if (doc_has(quota, "max_keys"))
 		buf_printf(to, " of %lld", doc_number(quota, "max_keys"));
-	buf_append_text(to, " keys");
+	buf_append_text(
+	    to, doc_number(quota, doc_has(quota, "max_keys") ? "max_keys" : "keys") == 1 ? " key" : " keys");
 }
 
 /* --- the table --- */

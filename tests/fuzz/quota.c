@@ -96,7 +96,7 @@ static enum err apply_steps(struct kv *kv, struct kv_changes *changes, struct by
 static void write_keys(struct kv *kv, struct kv_changes *changes, struct bytes steps)
 {
 	const struct kv_meta meta = *kv_meta(kv);
-	struct kv_quota before[QUOTAS_MAX];
+	struct kv_quota before[QUOTAS_MAX] = { 0 };
 	enum err e;
 
 	for (size_t i = 0; i < meta.quotas.count; i++)

@@ -17,7 +17,7 @@ from reload_test import Configured
 from under_load import leader_of, wait_equal
 
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
-SENTENCE = 'the quota of the prefix "app/" is 20 bytes; 10 are used, and this write would add 15'
+SENTENCE = 'the quota of the prefix "app/" allows 20 bytes, with 10 in use; this write would add 15'
 
 
 def ask(node, method, path, token="", **more):
@@ -45,7 +45,7 @@ def test_every_protocol_is_refused_in_its_own_form(nodes):
     (node,) = nodes.cluster(1, with_consul)
     ctl, value = Ctl(nodes, node), "0123456789"
     ctl("put app/a 12345")
-    assert ctl("quota set app/ --max-bytes 20").out == "10 B of 20 B, 1 keys\n"
+    assert ctl("quota set app/ --max-bytes 20").out == "10 B of 20 B, 1 key\n"
 
     native = ask(node, "PUT", "/v1/kv/app/b", data=value)
     details = {"cause": "bytes", "prefix": "app/", "limit": 20, "used": 10, "growth": 15}
@@ -65,7 +65,7 @@ def test_every_protocol_is_refused_in_its_own_form(nodes):
         ask(node, "POST", "/key", json={"app/b": value}),
         ask(node, "POST", "/key", json={"key": "app/b", "value": value}),
     ):
-        assert legacy.status_code == 413 and "10 are used, and this write would add 15" in legacy.text
+        assert legacy.status_code == 413 and "with 10 in use; this write would add 15" in legacy.text
     assert ctl("list").out == "app/a\n"
 
 
@@ -86,11 +86,17 @@ def test_holdfastctl_counts_lists_and_removes(nodes):
         'the quota of the prefix "big/" is nearly used: 44 KiB of 1.5 MiB, 4500 of 5000 keys',
     ]
     assert "\x1b" not in ctl("put '\x1b[2J\"' 1", 1).err + etcdctl(node, 'put \x1b[2J" 1')
-    wait_until(lambda: {p: v for (_, p), v in series(node, "holdfast_quota_used_ratio").items()} == {"big/": 0.9, "big/00": 10, "%1B[2J%22": 0})
+    ratios = {"big/": 0.9, "big/00": 10, "%1B[2J%22": 0}
+    wait_until(lambda: {prefix: value for (_, prefix), value in series(node, "holdfast_quota_used_ratio").items()} == ratios)
     assert series(node, "holdfast_quota_limit_bytes") == {(str(counted["number"]), "big/"): 1572864}
 
     ctl("del --prefix big/00")
     assert [quota["keys"] for quota in ctl.json("quota list big")["quotas"]] == [4400, 0]
+    everything, usage = ctl.json("quota set '' --all --max-keys 9999"), json.loads(ctl("du --json").out.splitlines()[-1])
+    assert (everything["prefix"], everything["bytes"], everything["keys"]) == ("", usage["bytes"], usage["keys"])
+    assert [ctl.json(f"quota set {odd} --max-keys 1")["prefix"] for odd in ("..", "/a//%2F?#", "ü")] == ["..", "/a//%2F?#", "ü"]
+    assert ask(node, "PUT", "/v1/quotas/%FF%00", json={"max_keys": 0}).json()["prefix64"] == "/wA="
+    assert ask(node, "PUT", "/v1/kv/%FF%00").json()["quota"]["prefix64"] == "/wA="
     ctl("quota remove big/00")
     ctl("quota remove big/00", 3)
     for wrong in ("set a/", "set '' --max-keys 1", "set a/ --max-bytes lots", "set a/ --max-keys -1"):
@@ -107,7 +113,7 @@ def test_a_revert_that_does_not_fit_is_not_split(nodes):
     revision = ctl.json("put a/2 x")["revision"]
     ctl("del --prefix a/")
     ctl("quota set a/ --max-keys 1")
-    assert "is 1 keys" in ctl(f"revert --prefix a/ --to {revision} --yes", 1).err
+    assert "allows 1 key," in ctl(f"revert --prefix a/ --to {revision} --yes", 1).err
     assert ctl("list").out == ""
 
 
@@ -125,7 +131,8 @@ def test_strangers_and_tenants_learn_nothing_about_others(nodes):
     assert refusal["quota"] == {"cause": "keys", "prefix": "t/"}
     assert refusal["error"] == 'the quota of the prefix "t/" has no room for the keys of this write'
     assert [quota["prefix"] for quota in ask(node, "GET", "/v1/quotas", token).json()["quotas"]] == ["t/app/"]
-    assert [ask(node, method, "/v1/quotas/t/app/", token, json=body).status_code for method, body in (("PUT", {"max_keys": 99}), ("DELETE", None))] == [403, 403]
+    assert ask(node, "PUT", "/v1/quotas/t/app/", token, json={"max_keys": 99}).status_code == 403
+    assert ask(node, "DELETE", "/v1/quotas/t/app/", token).status_code == 403
     assert ask(node, "GET", "/v1/quotas").status_code == 401
     wait_until(lambda: series(node, "holdfast_quota_used_ratio").get((str(number), None)) == 1, "the fullest quota")
     assert len(series(node, "holdfast_quota_used_ratio")) == 20 and scrape(node).value("holdfast_quotas") == 27
@@ -150,7 +157,7 @@ def test_the_state_quota_raises_etcds_alarm_which_ends_with_its_cause(nodes):
     assert ask(node, "GET", "/health?exclude=NOSPACE").ok and ask(node, "GET", "/readyz").ok
     assert [code for code, _, _ in findings(ctl, 9)] == ["quota_alarm"] and scrape(node).value("holdfast_quota_alarm") == 1
     assert "alarm:NOSPACE" in etcdctl(node, "alarm disarm") and etcdctl(node, "alarm list") == ""
-    assert "[state] quota) is 1000 bytes; 600 are used" in ctl(f"put b {value}", 1).err
+    assert "[state] quota) allows 1000 bytes, with 600 in use" in ctl(f"put b {value}", 1).err
     ctl("del a")
     assert etcdctl(node, "alarm list") == "" and etcdctl(node, f"put b {value}") == "OK\n"
 

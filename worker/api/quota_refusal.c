@@ -17,7 +17,7 @@ static void put_quoted_prefix(struct bytes prefix, struct buf *to)
 
 void quota_refusal_put_sentence(const struct kv_quota_refusal *refusal, struct buf *to)
 {
-	const char *unit = refusal->cause == QUOTA_KEYS ? "keys" : "bytes";
+	const char *unit = refusal->cause == QUOTA_KEYS ? "key" : "byte";
 
 	if (refusal->cause == QUOTA_ALARM) {
 		buf_append_text(
@@ -29,8 +29,9 @@ void quota_refusal_put_sentence(const struct kv_quota_refusal *refusal, struct b
 	else
 		put_quoted_prefix(refusal->prefix, to);
 	if (refusal->shown)
-		buf_printf(to, " is %" PRIu64 " %s; %" PRIu64 " are used, and this write would add %" PRIu64,
-		    refusal->limit, unit, refusal->used, refusal->growth);
+		buf_printf(to,
+		    " allows %" PRIu64 " %s%s, with %" PRIu64 " in use; this write would add %" PRIu64,
+		    refusal->limit, unit, refusal->limit == 1 ? "" : "s", refusal->used, refusal->growth);
 	else
-		buf_printf(to, " has no room for the %s of this write", unit);
+		buf_printf(to, " has no room for the %ss of this write", unit);
 }
