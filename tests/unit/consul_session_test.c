@@ -1,4 +1,5 @@
 /* links: tests/common/consul_call.c tests/common/fake_call.c worker/api/ common/text/timestamp.c common/format/snapshot_file.c worker/http/message.c common/text/json_scan.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/kv/ tests/common/etcd_drive.c tests/common/mem_table.c common/report/metric.c common/report/metric_text.c common/report/status.c common/ipc/hot.c common/ipc/member.c common/net/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -ljansson -lcrypto -lxxhash */
+#include <jansson.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -367,6 +368,57 @@ static void a_txn_reports_every_failure_and_changes_nothing(void **state)
 	    "delay`}]}");
 }
 
+static size_t allocations;
+
+static void *count_allocation(size_t size)
+{
+	allocations++;
+	return malloc(size);
+}
+
+/* Returns how often jansson allocates for a body that has many members between these two parts. */
+static size_t allocations_for(const char *before, const char *after, int status)
+{
+	struct buf line = { 0 };
+	struct consul_call *c;
+
+	buf_append_text(&line, before);
+	for (int i = 0; i < 10000; i++)
+		buf_printf(&line, "`%d`:1,", i);
+	buf_append_text(&line, after);
+	allocations = 0;
+	json_set_alloc_funcs(count_allocation, free);
+	c = begin_request(buf_text(&line));
+	json_set_alloc_funcs(malloc, free);
+	assert_int_equal(c->status, status);
+	consul_call_free(c);
+	buf_free(&line);
+	return allocations;
+}
+
+static void a_large_body_is_parsed_once(void **state)
+{
+	size_t most = allocations_for(CREATE "{", "`x`:1}", 200) + 100;
+	struct buf line = { 0 };
+	struct consul_call *c;
+
+	(void)state;
+	assert_in_range(allocations_for(CREATE "{", "`0`:1}", 200), 1, most);
+	assert_in_range(allocations_for(CREATE "{", "}", 400), 1, most);
+	assert_in_range(allocations_for("PUT txn [{`KV`:{",
+			    "`Verb`:`set`,`Key`:`a`,`Flags`:18446744073709551615}}]", 200),
+	    1, most);
+
+	/* Nor is a duration of any length parsed. */
+	for (int i = 0; i < 20000; i++)
+		buf_append_text(&line, i == 0 ? CREATE "{`LockDelay`:`" : "0h");
+	buf_append_text(&line, "`}");
+	c = begin_request(buf_text(&line));
+	assert_int_equal(c->status, 400);
+	consul_call_free(c);
+	buf_free(&line);
+}
+
 static void bad_input_gets_consuls_status_and_text(void **state)
 {
 	static const struct {
@@ -437,6 +489,7 @@ int main(void)
 		TEST(a_stale_query_of_sessions_gets_no_lower_index),
 		TEST(a_txn_tells_what_each_verb_has_found),
 		TEST(a_txn_reports_every_failure_and_changes_nothing),
+		TEST(a_large_body_is_parsed_once),
 		TEST(bad_input_gets_consuls_status_and_text),
 	};
 
