@@ -457,6 +457,19 @@ static void a_read_that_loses_its_revision_begins_again_in_one_piece(void **stat
 	assert_true(bytes_equal(buf_bytes(&sliced), buf_bytes(&whole)));
 }
 
+static void a_refusal_after_a_pause_is_of_the_present(void **state)
+{
+	const uint64_t past = make_past();
+
+	(void)state;
+	add_select((struct kv_selection){ 0 }, 0, past);
+	make_txn();
+	read_in_slices(WORK, lose_the_window);
+	read_whole();
+	assert_int_equal(result_of(&sliced).error, ERR_COMPACTED);
+	assert_true(bytes_equal(buf_bytes(&sliced), buf_bytes(&whole)));
+}
+
 static void grant_some_lease(void)
 {
 	apart_write(&a.d, (struct kv_step){ .kind = STEP_GRANT, .flags = KV_EXTENDED, .ttl_ms = 1000 });
@@ -536,6 +549,7 @@ int main(void)
 		SLICE_TEST(a_watch_and_a_list_of_changes_pause_within_a_large_revision),
 		SLICE_TEST(a_large_revision_of_the_archive_is_loaded_in_parts),
 		SLICE_TEST(a_read_that_loses_its_revision_begins_again_in_one_piece),
+		SLICE_TEST(a_refusal_after_a_pause_is_of_the_present),
 		SLICE_TEST(a_step_without_a_past_sees_the_same_state_as_the_others),
 		SLICE_TEST(a_read_is_judged_again_when_its_grants_change),
 	};

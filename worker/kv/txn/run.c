@@ -325,9 +325,7 @@ enum err run_txn(
 	struct run r = run_begin(kv, entry, result);
 	enum err e;
 
-	if (r.slice != NULL)
-		slice_begin(&r);
-	if (run_ok(&r, do_txn(&r, txn))) {
+	if ((r.slice == NULL || run_ok(&r, slice_begin(&r))) && run_ok(&r, do_txn(&r, txn))) {
 		locks_hand_over(&r);
 		tombstones_follow(&r);
 		quota_follow(&r);

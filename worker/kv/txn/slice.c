@@ -13,7 +13,18 @@ static uint64_t count_work(const struct run *r)
 	       (SLICE_WORK_OF_BYTE * r->out->size);
 }
 
-void slice_begin(struct run *r)
+static enum err lose_slice(struct run *r)
+{
+	r->slice->is_lost = true;
+	return ERR_COMPACTED;
+}
+
+static bool is_revision_readable(const struct run *r)
+{
+	return r->revision >= kv_floor(r->kv) && r->revision <= r->kv->meta.revision;
+}
+
+enum err slice_begin(struct run *r)
 {
 	struct slice *s = r->slice;
 	const struct bookmark *from = s->from;
@@ -32,6 +43,7 @@ void slice_begin(struct run *r)
 	}
 	s->to.revision = r->revision;
 	s->work_before = count_work(r);
+	return !slice_is_behind(r) || is_revision_readable(r) ? ERR_OK : lose_slice(r);
 }
 
 static uint64_t work_of_slice(const struct run *r)
@@ -47,7 +59,8 @@ bool slice_end(struct run *r)
 	struct slice *s = r->slice;
 
 	s->work = work_of_slice(r);
-	s->is_lost |= r->error == ERR_COMPACTED && r->view->stands_in;
+	/* A refusal names the present floor, so it must be of the present state. */
+	s->is_lost |= r->error == ERR_COMPACTED && slice_is_behind(r);
 	s->to.budget = r->budget;
 	s->to.failed = r->failed;
 	s->to.scanned_bytes = r->view->scanned_bytes;
@@ -62,15 +75,9 @@ bool slice_is_behind(const struct run *r)
 	return r->slice != NULL && r->revision != r->kv->meta.revision;
 }
 
-static enum err lose_slice(struct run *r)
-{
-	r->slice->is_lost = true;
-	return ERR_COMPACTED;
-}
-
 enum err slice_aim_behind(struct run *r)
 {
-	if (r->revision < kv_floor(r->kv) || r->revision > r->kv->meta.revision)
+	if (!is_revision_readable(r))
 		return lose_slice(r);
 	view_stand_in(r->view, r->revision);
 	return ERR_OK;

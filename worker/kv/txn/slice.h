@@ -40,7 +40,8 @@ struct slice {
 
 /* --- for run.c --- */
 
-void slice_begin(struct run *r);
+/* ERR_COMPACTED: the slice is lost. */
+enum err slice_begin(struct run *r);
 /* True: the run must not give a result, because it has paused, is lost, or has met something that is not cached. */
 bool slice_end(struct run *r);
 /* Is this a later slice, and have keys changed since the first? */
