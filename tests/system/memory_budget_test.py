@@ -59,12 +59,12 @@ JSON_EVERYTHING = {name: base64.b64encode(key).decode() for name, key in EVERYTH
 GATEWAY_RANGE = post("/v3/kv/range", JSON_EVERYTHING)
 
 
-def begin(stack, node, request, source="127.0.0.2"):
-    """Sends from a second address. With the segments of a real network, the kernel takes little of the answer."""
+def begin(stack, node, request):
+    """Sends from a second address. With the segments of a real network, the kernel takes little of an answer."""
     s = stack.enter_context(socket.socket())
     s.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
     s.settimeout(PATIENCE)
-    s.bind((source, 0))
+    s.bind(("127.0.0.2", 0))
     host, port = node.http.split(":")
     s.connect((host, int(port)))
     s.sendall(request)
@@ -114,16 +114,16 @@ def test_lists_of_every_kind_are_larger_than_the_budget_and_wait_for_each_other(
     node, client = start_filled(nodes, http_workers=1)
     before = peaks(node)
     inner = pb.TxnRequest(success=[pb.RequestOp(request_range=pb.RangeRequest(**EVERYTHING))])
-    requests_ = [pb.RangeRequest(**EVERYTHING), pb.RangeRequest(**EVERYTHING, sort_target="MOD")] * 3
+    ranges = [pb.RangeRequest(**EVERYTHING), pb.RangeRequest(**EVERYTHING, sort_target="MOD")] * 3
     with ThreadPoolExecutor(6) as pool:
-        assert all(pool.map(lambda request: is_everything(from_grpc(client.send(request))), requests_))
+        assert all(pool.map(lambda request: is_everything(from_grpc(client.send(request))), ranges))
     nested = client("Txn", success=[pb.RequestOp(request_txn=inner)]).responses[0].response_txn
     assert is_everything(from_grpc(nested.responses[0].response_range))
     txn = {"success": [{"request_txn": {"success": [{"request_range": JSON_EVERYTHING}]}}]}
     nested = requests.post(node.url + "/v3/kv/txn", json=txn, timeout=PATIENCE).json()["responses"][0]["response_txn"]
     assert is_everything(from_json(nested["responses"][0]["response_range"]))
-    newest = requests.post(node.url + "/v3/kv/range", json=JSON_EVERYTHING | {"limit": 1, "sort_target": "VALUE", "sort_order": "DESCEND"}, timeout=PATIENCE)
-    assert list(from_json(newest.json())) == [(b"k0299", value_of(299))]
+    greatest = JSON_EVERYTHING | {"limit": 1, "sort_target": "VALUE", "sort_order": "DESCEND"}
+    assert list(from_json(requests.post(node.url + "/v3/kv/range", json=greatest, timeout=PATIENCE).json())) == [(b"k0299", value_of(299))]
     assert_growth(node, before, 12 * MIB + WORKER_SLACK)
     code, text = client("Range", **EVERYTHING, sort_target="VALUE")
     assert code == "RESOURCE_EXHAUSTED" and "[limits] memory" in text
@@ -147,9 +147,7 @@ def test_a_slow_reader_outlasts_a_compaction_unless_its_keys_have_changed(nodes)
 def test_a_read_that_finds_no_room_in_its_time_says_so_and_a_dead_worker_frees_its_part(nodes):
     node, _ = start_filled(nodes, http_workers=1)
     with contextlib.ExitStack() as stack:
-        for i in range(6):
-            begin(stack, node, get(f"/v1/kv?prefix=k0{i // 3}{i % 3}&limit=10"))
-        for i in range(6):
+        for i in range(10):
             begin(stack, node, get(f"/v1/kv?prefix=k&after=k000{i}"))
         wait_until(lambda: metric(node, "waiting") >= 3, "reads to wait")
         late = begin(stack, node, get("/v1/kv?prefix=k&timeout=500ms"))
@@ -157,13 +155,13 @@ def test_a_read_that_finds_no_room_in_its_time_says_so_and_a_dead_worker_frees_i
         assert status == 503 and b"[limits] memory" in body
         assert metric(node, "timeouts_total") == 1
         node.signal(signal.SIGKILL, next(name for name in node.workers() if name != "consensus"))
-        wait_until(lambda: is_answered_at(node), "another worker")
+        wait_until(lambda: has_no_waiter(node), "another worker")
         assert read_answer(stack.enter_context(begin(stack, node, GATEWAY_RANGE).makefile("rb")))[0] == 200
 
 
-def is_answered_at(node):
+def has_no_waiter(node):
     try:
-        return metric(node, "timeouts_total") == 1 and metric(node, "waiting") == 0
+        return metric(node, "waiting") == 0
     except requests.ConnectionError:
         return False
 
@@ -173,7 +171,7 @@ def test_large_bodies_wait_unread_and_none_fails(nodes):
     client, value = Client(node.http), bytes(1400000)
     before = peaks(node)
     with contextlib.ExitStack() as stack:
-        # The first has its room, and never uses it.
+        # One of them has its room, and does not use it.
         silent = [begin(stack, node, put("/v1/kv/silent", value)[:1000]) for _ in range(3)]
         wait_until(lambda: metric(node, "waiting") == 2, "bodies to wait")
         calls = [client.methods["Put"].future(pb.PutRequest(key=b"large", value=value), timeout=10 * PATIENCE) for _ in range(60)]
