@@ -127,7 +127,7 @@ static void read_fuzzed_segment(struct segment *s, struct window_reader *reader,
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct fuzzed_file file = { .reader = { read_fuzzed, report_fuzzed } };
+	struct fuzzed_file file = { .reader = { .read = read_fuzzed, .report = report_fuzzed } };
 	struct bytes input = bytes_of(data, size);
 	struct segment *was = write_fuzzed(&input, &file.content), *s;
 
