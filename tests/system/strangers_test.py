@@ -7,6 +7,7 @@ import json
 import pathlib
 import socket
 import struct
+import threading
 
 import grpc
 import pytest
@@ -19,7 +20,7 @@ from nodes import PATIENCE, wait_until
 from principals import Access
 
 WATCH, KEEP_ALIVE = "/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"
-DATA, HEADERS, SETTINGS, PING = 0, 1, 4, 6
+DATA, HEADERS, SETTINGS, PING, WINDOW_UPDATE = 0, 1, 4, 6, 8
 ACK = END_STREAM = 1
 END_HEADERS = 4
 
@@ -34,7 +35,7 @@ def message(content, compressed=False):
 
 @contextlib.contextmanager
 def streams(node, path, count, body=b"", source="127.0.0.2", **metadata):
-    """Opens streams on one connection, and gives them no window. Waits until the node has read all of that."""
+    """Opens streams on one connection, each of which takes a few bytes a second. Waits until the node has read all of that."""
     fields = {":method": "POST", ":scheme": "http", ":authority": "a", ":path": path, "content-type": "application/grpc", **metadata}
     head = b"".join(b"\0%c%s%c%s" % (len(name), name.encode(), len(value), value.encode()) for name, value in fields.items())
     out = [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0))]
@@ -48,7 +49,19 @@ def streams(node, path, count, body=b"", source="127.0.0.2", **metadata):
         while frame(PING, ACK, 0, b"all sent") not in heard:
             assert (more := connection.recv(65536))
             heard += more
-        yield
+        over, credit = threading.Event(), b"".join(frame(WINDOW_UPDATE, 0, stream, b"\0\0\0\1") for stream in range(1, 2 * count, 2))
+
+        def trickle():
+            while body and not over.wait(0.3):
+                connection.sendall(credit)
+
+        reader = threading.Thread(target=trickle)
+        reader.start()
+        try:
+            yield
+        finally:
+            over.set()
+            reader.join()
 
 
 def metric(node, name):
@@ -109,6 +122,13 @@ def test_unread_renewals_stop_no_watch_of_another_address(nodes):
         wait_until(lambda: metric(node, "http_slow_clients_total") > 0, "the first that gives way")
         etcdrpc.KVStub(channel).Put(etcdrpc.PutRequest(key=b"k", value=b"v" * 100_000), PATIENCE)
         assert len(next(watches).events) == 1
+
+
+def test_a_stranger_that_reads_slowly_stops_no_watch(nodes):
+    node = nodes.node(http_workers=1, http_watch_memory="1MiB").start()
+    token = guard(node)
+    with streams(node, KEEP_ALIVE, 20, message(b"") * 9000, "127.0.0.1"):
+        check_watch_and_renewal(node, token)
 
 
 def test_a_connection_with_many_streams_takes_further_calls(nodes):
