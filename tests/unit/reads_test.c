@@ -158,6 +158,42 @@ static void overtime_outlasts_a_busy_state_lane_and_has_an_end(void **state)
 	alone_free(a);
 }
 
+static void say_all_is_here(void *arg, uint32_t client, struct unsent *out)
+{
+	(void)client;
+	out->all = out->here = ((const struct alone *)arg)->unsent;
+}
+
+static void a_read_that_has_paused_takes_overtime(void **state)
+{
+	struct ipc_request q = {
+		.id = 1, .kind = REQUEST_READ, .level = LEVEL_STALE, .time_ms = 5000, .wait_ms = 10000
+	};
+	struct alone *a = begin();
+	struct buf txn = { 0 };
+
+	(void)state;
+	alone_write(a, 2, "a");
+	alone_write(a, 3, "b");
+	a->replica->o.slice_work = 1;
+	a->replica->env.unsent = say_all_is_here;
+	a->state_waits = true;
+	alone_put_txn(&txn, &(struct kv_step){ .kind = STEP_RANGE });
+	q.operation = buf_bytes(&txn);
+	replica_request(a->replica, ALONE_CLIENT, &q, a->now);
+	alone_pass(a, 0);
+	/* Its next slice waits for room. */
+	a->unsent = SIZE_MAX / 2;
+	a->state_waits = false;
+	pass_seconds(a, 8);
+	assert_null(alone_answered(a, 1));
+	a->unsent = 0;
+	pass_seconds(a, 1);
+	assert_int_equal(alone_answered(a, 1)->error, ERR_OK);
+	buf_free(&txn);
+	alone_free(a);
+}
+
 static void a_node_that_is_cut_off_takes_no_overtime(void **state)
 {
 	struct alone *a = alone_leader_of(LIST);
@@ -450,6 +486,7 @@ int main(void)
 		cmocka_unit_test(a_large_result_of_the_leader_is_asked_again_when_there_is_room),
 		cmocka_unit_test(a_list_that_waits_in_vain_is_answered_in_time),
 		cmocka_unit_test(overtime_outlasts_a_busy_state_lane_and_has_an_end),
+		cmocka_unit_test(a_read_that_has_paused_takes_overtime),
 		cmocka_unit_test(a_node_that_is_cut_off_takes_no_overtime),
 		cmocka_unit_test(readers_of_one_worker_do_not_hold_up_another),
 		cmocka_unit_test(the_lane_makes_no_more_than_the_loop_has_room_for),

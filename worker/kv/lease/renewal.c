@@ -79,6 +79,7 @@ void barriers_add(struct barriers *b, uint64_t index, struct bytes command)
 
 void barriers_drop(struct barriers *b, uint64_t applied)
 {
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a barrier that is freed has left the table */
 	while (b->by_subject != NULL && b->by_subject->index <= applied) {
 		struct barrier *oldest = b->by_subject;
 

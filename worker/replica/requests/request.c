@@ -410,7 +410,7 @@ static void expire_request(struct replica *r, struct pending *p)
 /* A node that is cut off, or whose log hangs, has nothing to apply. Its clients should soon try another. */
 static bool waits_for_state_lane(const struct replica *r, const struct pending *p)
 {
-	if (p->stage == STAGE_READING)
+	if (p->stage == STAGE_READING || p->progress != NULL)
 		return true;
 	return r->submitted > r->meta.applied_index && space_of(r)->left != RAFT_SPACE_NONE &&
 	       (p->stage == STAGE_HELD || p->stage == STAGE_WRITTEN || p->stage == STAGE_APPLIED ||
