@@ -27,6 +27,13 @@ static void resume_connection(void *arg)
 	c->ops->flush(c);
 }
 
+static void leave_held(struct server_core *s, struct connection *c)
+{
+	if (c->held)
+		TAILQ_REMOVE(&s->held, c, in_held);
+	c->held = false;
+}
+
 void core_add(struct server_core *s, struct connection *c, const struct connection_ops *ops,
     const struct source *source)
 {
@@ -44,7 +51,7 @@ void core_add(struct server_core *s, struct connection *c, const struct connecti
 
 void core_remove(struct server_core *s, struct connection *c, const struct source *source)
 {
-	core_unhold(s, c);
+	leave_held(s, c);
 	core_withdraw_flush(s, c);
 	slices_withdraw(&c->task);
 	shares_set(&s->connections, NULL, &c->place, 0);
@@ -67,16 +74,9 @@ void core_hold(struct server_core *s, struct connection *c)
 	c->held = true;
 }
 
-void core_unhold(struct server_core *s, struct connection *c)
-{
-	if (c->held)
-		TAILQ_REMOVE(&s->held, c, in_held);
-	c->held = false;
-}
-
 void core_release(struct server_core *s, struct connection *c)
 {
-	core_unhold(s, c);
+	leave_held(s, c);
 	if (slices_enter(&c->task)) {
 		c->ops->release(c);
 		slices_leave(&s->slices);

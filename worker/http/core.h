@@ -118,7 +118,6 @@ void core_report_empty(struct server_core *s);
 
 /* Asks for one call of release() when the server neither pauses nor rests. */
 void core_hold(struct server_core *s, struct connection *c);
-void core_unhold(struct server_core *s, struct connection *c);
 /* Takes the connection off `held`, and calls release() in its client's turn. */
 void core_release(struct server_core *s, struct connection *c);
 /* Must a request with a body of this size wait for the end of a pause? Beside another client, each may begin a few small ones. */
