@@ -158,23 +158,28 @@ static uint64_t pending(struct alone *a)
 	return removals_pending(kv_removals(a->replica->kv));
 }
 
-static void write_steps(struct alone *a, struct buf *steps)
+static void request_steps(struct alone *a, uint64_t id, struct buf *steps)
 {
 	struct buf txn = { 0 };
 
-	alone_forget_answers(a);
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(steps) });
 	replica_request(a->replica, ALONE_CLIENT,
 	    &(struct ipc_request){
-		.id = 3, .kind = REQUEST_WRITE, .time_ms = 5000, .operation = buf_bytes(&txn) },
+		.id = id, .kind = REQUEST_WRITE, .time_ms = 5000, .operation = buf_bytes(&txn) },
 	    a->now);
-	alone_pass(a, 0);
-	assert_int_equal(alone_answered(a, 3)->error, ERR_OK);
 	buf_free(&txn);
 	buf_free(steps);
 }
 
-static struct alone *delete_many(void)
+static void write_steps(struct alone *a, struct buf *steps)
+{
+	alone_forget_answers(a);
+	request_steps(a, 3, steps);
+	alone_pass(a, 0);
+	assert_int_equal(alone_answered(a, 3)->error, ERR_OK);
+}
+
+static struct alone *put_many(void)
 {
 	struct alone *a = alone_new_on("", (uint64_t)200 << 20);
 	struct buf steps = { 0 };
@@ -192,6 +197,14 @@ static struct alone *delete_many(void)
 			write_steps(a, &steps);
 	}
 	alone_pass(a, 1000);
+	return a;
+}
+
+static struct alone *delete_many(void)
+{
+	struct alone *a = put_many();
+	struct buf steps = { 0 };
+
 	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_DELETE_RANGE, .key = bytes_text("many/") });
 	write_steps(a, &steps);
 	return a;
@@ -245,6 +258,37 @@ static void members_do_not_wait_for_a_removal(void **state)
 	alone_free(a);
 }
 
+/* The delete's first entry only measures its cost. The principal comes just before the second one. */
+static void principals_do_not_wait_for_a_removal_that_follows_in_their_turn(void **state)
+{
+	struct alone *a = put_many();
+	struct buf steps = { 0 }, grant = { 0 }, principal = { 0 };
+
+	(void)state;
+	alone_forget_answers(a);
+	a->state_waits = true;
+	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_DELETE_RANGE, .key = bytes_text("many/") });
+	request_steps(a, 3, &steps);
+	alone_pass(a, 0);
+	kv_grant_put(&grant, &(struct kv_grant){ .rights = RIGHT_READ });
+	kv_principal_put(&principal, &(struct kv_principal){ .grants = buf_bytes(&grant) });
+	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_PUT_PRINCIPAL,
+				.key = bytes_text(KV_ANONYMOUS),
+				.value = buf_bytes(&principal) });
+	request_steps(a, 4, &steps);
+	alone_pass(a, 0);
+	alone_state_turn(a);
+	assert_null(alone_answered(a, 4));
+	a->state_waits = false;
+	alone_pass(a, 0);
+	assert_int_equal(alone_answered(a, 3)->error, ERR_OK);
+	assert_int_equal(alone_answered(a, 4)->error, ERR_OK);
+	assert_int_equal(stored(a), alone_view(a).applied);
+	buf_free(&grant);
+	buf_free(&principal);
+	alone_free(a);
+}
+
 static void a_removal_keeps_its_disk_space_reserved(void **state)
 {
 	struct alone *a = delete_many();
@@ -292,6 +336,7 @@ int main(void)
 		cmocka_unit_test(a_large_delete_is_answered_at_once_removed_in_steps_and_then_committed),
 		cmocka_unit_test(large_writes_take_their_share_of_the_removal),
 		cmocka_unit_test(members_do_not_wait_for_a_removal),
+		cmocka_unit_test(principals_do_not_wait_for_a_removal_that_follows_in_their_turn),
 		cmocka_unit_test(a_removal_keeps_its_disk_space_reserved),
 		cmocka_unit_test(on_little_disk_space_rows_are_removed_at_once),
 	};

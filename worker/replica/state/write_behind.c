@@ -41,6 +41,7 @@ struct write_behind {
 	uint64_t owed_rows; /* how many pending rows to remove then */
 	uint64_t large_rows; /* changed by large entries since the last commit */
 	bool urgent; /* commit as soon as no row is pending */
+	bool cannot_wait; /* remove all pending rows for that, also those of later entries */
 	struct instant postponed_until; /* of the commit, for lack of a descriptor */
 };
 
@@ -77,20 +78,20 @@ bool write_behind_note(struct replica *r, size_t bytes, const struct kv_changes 
 	struct write_behind *b = r->write_behind;
 	uint64_t replaced = kv_changes_replaced_bytes(changes),
 		 pending = removals_pending(kv_removals(r->kv));
-	bool has_deferred = pending > 0 && kv_changes_are_large(changes), cannot_wait = false;
+	bool has_deferred = pending > 0 && kv_changes_are_large(changes);
 
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);
 
 		b->urgent |= c.table == TABLE_MEMBERS || c.table == TABLE_ACCESS ||
 			     (c.table == TABLE_SETTINGS && !quota_is_row(c.key));
-		cannot_wait |= c.table == TABLE_MEMBERS || c.table == TABLE_ACCESS;
+		b->cannot_wait |= c.table == TABLE_MEMBERS || c.table == TABLE_ACCESS;
 	}
 	if (has_deferred) {
 		b->large_rows += kv_changes_total(changes);
 		b->urgent = true;
 	}
-	if (cannot_wait || b->large_rows > UNCOMMITTED_ROWS_MAX)
+	if (b->cannot_wait || b->large_rows > UNCOMMITTED_ROWS_MAX)
 		b->owed_rows = pending;
 	/* A small entry may delete much, and the store's log keeps all of that until the commit. */
 	count_uncommitted(r, has_deferred ? bytes : MAX(bytes, replaced));
@@ -113,7 +114,7 @@ enum err write_behind_commit(struct replica *r)
 	if ((e = window_saver_sync(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
 		return e;
 	b->bytes = b->window_bytes = b->owed = b->owed_rows = b->large_rows = 0;
-	b->urgent = false;
+	b->urgent = b->cannot_wait = false;
 	atomic_store(&b->committed, kv_meta(r->kv)->applied_index);
 	return ERR_OK;
 }
