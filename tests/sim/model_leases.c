@@ -171,13 +171,28 @@ static bool is_out_of_room(const struct trial *t)
 }
 
 #define EVENT_BYTES 64 /* what the product counts for an event besides its key */
+#define QUOTA_HEAD_BYTES 64 /* and for the row of a quota besides its keys */
+
+static uint64_t cost_of_quotas(const struct trial *t, struct bytes key)
+{
+	uint64_t cost = 0;
+
+	for (size_t i = 0; i < t->point.quota_count; i++) {
+		const struct model_quota *quota = &t->point.quotas[i];
+
+		if (bytes_begins(key, quota->limits.prefix))
+			cost += KV_DELETE_ROW_ROOM +
+				4 * (quota->limits.prefix.size + quota->uncounted.size + QUOTA_HEAD_BYTES);
+	}
+	return cost;
+}
 
 static void charge_key(struct trial *t, struct kv_record r, bool detaches)
 {
 	if (t->ended < KV_PART_KEYS_MAX)
 		t->ended_cost +=
 		    5 * (KV_DELETE_ROW_ROOM + 2 * (r.key.size + r.content_type.size + EVENT_BYTES)) +
-		    (detaches ? r.value.size : 0);
+		    cost_of_quotas(t, r.key) + (detaches ? r.value.size : 0);
 }
 
 static bool is_entry_full(const struct trial *t)

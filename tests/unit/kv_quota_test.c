@@ -414,6 +414,29 @@ static void the_rows_keep_their_bytes(void **state)
 	buf_free(&made);
 }
 
+/* An entry that needed more than its room might never be admitted on a full disk, and would hold up all later ends. */
+static void expiry_on_a_full_disk_leaves_room_for_the_rows_of_quotas(void **state)
+{
+	enum { KEYS = 20, DEPTH = 12, ROOM = 40000 };
+	char key[32];
+
+	(void)state;
+	lead(1);
+	for (int i = 0; i < KEYS; i++) {
+		for (int depth = 1; depth <= DEPTH; depth++) {
+			snprintf(key, sizeof(key), "%02d%.*s", i, depth, "////////////");
+			set_quota(key, ANY, ANY);
+		}
+		assert_int_equal(write_step(STEP(PUT, .key = T(key), .ttl_ms = 1000)), ERR_OK);
+	}
+	let_pass(2000);
+	d.room = ROOM;
+	d.allowance = (uint64_t)ROOM / 3 * 4;
+	while (survey())
+		assert_int_equal(write_steps()->error, ERR_OK);
+	assert_int_equal(count_records(TABLE_KEYS), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -434,6 +457,7 @@ int main(void)
 		TEST(the_most_quotas_fit_into_one_list),
 		TEST(the_rows_of_quotas_are_part_of_the_cost),
 		TEST(the_rows_keep_their_bytes),
+		TEST(expiry_on_a_full_disk_leaves_room_for_the_rows_of_quotas),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,7 @@
 #include "worker/kv/lease/leases.h"
 #include "worker/kv/lease/locks.h"
 #include "worker/kv/lease/sessions.h"
+#include "worker/kv/quota/quota_use.h"
 
 /* Of one STEP_EXPIRE. Writes wait behind it. Like every constant of apply, it can change only with a feature level. */
 #define DEADLINES_MAX 512
@@ -51,14 +52,14 @@ bool expiry_has_place_for(struct run *r, uint64_t id)
 }
 
 /* On a full disk the entry ends after fewer keys, and after one at the least. One that did not fit would be refused for ever, and hold up
- * all later ends. With its lease, a delay and their deadlines, a key takes up to five rows. */
+ * all later ends. With its lease, a delay and their deadlines, a key takes up to five rows, and those of its quotas. */
 static void charge_ended_key(struct run *r, struct bytes key, const struct record *record, bool detaches)
 {
 	uint64_t row = KV_DELETE_ROW_ROOM + 2 * (key.size + record->content_type.size + EVENT_BYTES);
 
 	if (budget_exempts_small(&r->budget, r->kv) || r->ended >= KV_PART_KEYS_MAX)
 		return;
-	r->ended_cost += 5 * row + (detaches ? record->value_size : 0);
+	r->ended_cost += 5 * row + quota_rows_cost(r->kv, key) + (detaches ? record->value_size : 0);
 	r->is_closed |= r->ended_cost >= r->budget.room;
 }
 
