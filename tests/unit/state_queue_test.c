@@ -16,6 +16,7 @@
 #include "tests/common/replica_alone.h"
 #include "tests/unit/kept_log.h"
 #include "worker/replica/state/queue.h"
+#include "worker/replica/state/read_progress.h"
 #include "worker/replica/state/state.h"
 
 /* A single node with nothing on its state lane, which works only when the test says so. */
@@ -179,6 +180,38 @@ static void a_write_is_applied_between_the_slices_of_a_list(void **state)
 	alone_free(a);
 }
 
+static enum err list_one_slice(struct alone *a, struct read_progress **progress)
+{
+	struct buf txn = { 0 }, result = { 0 };
+	enum err e;
+
+	alone_put_txn(&txn, &(struct kv_step){ .kind = STEP_RANGE });
+	e = read_progress_step(a->replica, progress, (struct kv_caller){ 0 }, buf_bytes(&txn),
+	    &(struct kv_slice){ .work_most = 1 }, &result);
+	buf_free(&txn);
+	buf_free(&result);
+	return e;
+}
+
+/* In one piece it would take as much. */
+static void a_read_that_alone_has_filled_the_memory_goes_on_in_slices(void **state)
+{
+	struct read_progress *large = NULL, *other = NULL;
+	struct alone *a = begin_at_rest();
+
+	(void)state;
+	a->state_waits = false;
+	alone_write(a, 1, "a");
+	alone_write(a, 2, "b");
+	a->replica->o.result_bytes = 2;
+	assert_int_equal(list_one_slice(a, &large), ERR_BUSY);
+	assert_int_equal(list_one_slice(a, &large), ERR_BUSY);
+	assert_int_equal(list_one_slice(a, &other), ERR_OK);
+	read_progress_drop(&large);
+	assert_int_equal(a->replica->paused_read_bytes, 0);
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -188,6 +221,7 @@ int main(void)
 		cmocka_unit_test(slow_work_is_not_starved),
 		cmocka_unit_test(a_barrier_overtakes_nothing),
 		cmocka_unit_test(a_write_is_applied_between_the_slices_of_a_list),
+		cmocka_unit_test(a_read_that_alone_has_filled_the_memory_goes_on_in_slices),
 	};
 
 	return cmocka_run_group_tests_name("state_queue", tests, NULL, NULL);

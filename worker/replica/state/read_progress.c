@@ -16,7 +16,8 @@ enum err read_progress_step(struct replica *r, struct read_progress **progress, 
 	struct kv_reading *reading = p != NULL ? p->reading : NULL;
 	enum err e = ERR_OK;
 
-	if (atomic_load(&r->paused_read_bytes) > r->o.result_bytes / 2)
+	/* Its own memory does not count, because it would take as much in one piece. */
+	if (atomic_load(&r->paused_read_bytes) - (p != NULL ? p->bytes : 0) > r->o.result_bytes / 2)
 		slice->work_most = UINT64_MAX;
 	e = kv_read_slice(r->kv, caller, txn, &reading, slice, result);
 	if (p == NULL && reading == NULL)

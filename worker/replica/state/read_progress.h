@@ -7,7 +7,7 @@
 /*
  * A read that has paused between two slices, or for a fetch (worker/kv/read.h). Its request keeps it.
  *
- * Together they may take half of [limits] result_bytes. Beyond that no read pauses, so each ends with its next slice.
+ * While the others take more than half of [limits] result_bytes, a read does not pause, and so ends with its next slice.
  */
 struct read_progress {
 	void (*free)(struct read_progress *self);
