@@ -4,6 +4,8 @@
 
 /* This fraction of a share may wait in this process. The rest may wait in the HTTP worker. */
 #define HERE_PART 4
+/* Answers reach an HTTP worker in order. So while clients compete, a further large one is read only if less than this is on its way. */
+#define SHARED_WAY_BYTES ((size_t)256 * 1024)
 /* Smaller results may exceed a share by this fraction. */
 #define SMALL_PART 4
 /* One smaller result may take this fraction of what is left of that excess. */
@@ -116,6 +118,8 @@ void read_account_judge(const struct replica *r, struct read_account *a)
 	a->unsent = u.all;
 	result_holders_settle(&a->holders, u.all);
 	a->takes_big = u.all < all && u.here < here;
+	a->is_crowded = a->remote == 0 && u.here >= SHARED_WAY_BYTES &&
+			flow_accounts_are_uneven(&r->pendings->accounts, r->now);
 	/* Results that wait in this process leave it whether or not the clients read. */
 	a->takes_small = u.here < here + here / SMALL_PART;
 	a->small_bytes = room_for_smaller(a) / RESULT_PART;

@@ -260,6 +260,8 @@ static struct pending *choose_get_again(const struct replica *r, const struct re
 static struct pending *choose_big(const struct replica *r, const struct read_account *a)
 {
 	(void)r;
+	if (a->is_crowded)
+		return NULL;
 	/* A spared client's read gets into QUEUE_LARGE by its trial. */
 	return a->takes_big ? read_queues_first_of(a, QUEUE_BIG, QUEUE_LARGE)
 			    : read_queues_first_spared(a, QUEUE_LARGE);
