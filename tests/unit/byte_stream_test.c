@@ -1,4 +1,4 @@
-/* links: common/net/byte_stream.c worker/http/conn_io.c worker/http/inbox.c common/os/loop.c common/os/polling.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/os/lane.c common/clock.c common/report/log.c common/err.c common/buf.c common/mem.c -levent_core */
+/* links: common/net/byte_stream.c worker/http/conn_io.c worker/http/inbox.c worker/http/slices.c common/fair_queue.c common/os/loop.c common/os/polling.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/os/lane.c common/clock.c common/report/log.c common/err.c common/buf.c common/mem.c -levent_core */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -170,14 +170,19 @@ static void run_for_a_while(struct loop *l)
 	loop_timer_free(t);
 }
 
+static struct slices slices;
+
 static struct loop *open_io(struct byte_stream *s)
 {
 	static const struct conn_io_events events = { on_received, on_sent, on_end, on_end, NULL };
 	static struct conn_io_traffic traffic;
+	static struct slice_client client;
 	struct loop *l = loop_new();
 
 	times_received = times_sent = 0;
-	conn_io_open(&io, l, s, &events, NULL, &traffic);
+	slices_init(&slices, l);
+	conn_io_open(
+	    &io, &(struct slice_task){ .slices = &slices, .client = &client }, s, &events, NULL, &traffic);
 	return l;
 }
 
@@ -185,6 +190,7 @@ static void close_io(struct loop *l)
 {
 	conn_io_close(&io);
 	close(far_end);
+	slices_fini(&slices);
 	loop_free(l);
 }
 
