@@ -42,11 +42,11 @@ enum request_kind {
 	REQUEST_TRANSFER,
 	REQUEST_CHANGE,
 	REQUEST_BACKUP,
-	REQUEST_WATCH, /* worker/replica/requests/watch.h describes the answers */
-	REQUEST_LOCK, /* worker/replica/requests/waiters.h */
+	REQUEST_WATCH, /* worker/replica/requests/watches/watch.h describes the answers */
+	REQUEST_LOCK, /* worker/replica/requests/leases/waiters.h */
 	REQUEST_INSPECT, /* the status, for admins only; unlike HOT, also on a node that is cut off */
 	REQUEST_HOT, /* the status, for admins only; a MEASURE follows */
-	REQUEST_PURGE, /* for admins only; worker/replica/requests/purges.h */
+	REQUEST_PURGE, /* for admins only; worker/replica/requests/admin/purges.h */
 	REQUEST_DEFRAGMENT /* a PURGE that cannot fail; for a caller who is no admin, only the status */
 };
 

@@ -5,7 +5,7 @@
 #include "tests/sim/universe.h"
 #include "worker/kv/txn/allowance.h"
 #include "worker/replica/base/space.h"
-#include "worker/replica/requests/room.h"
+#include "worker/replica/requests/writes/room.h"
 
 #define COST_MAX ((uint64_t)6 << 20)
 #define FREE_MAX ((uint64_t)16 << 20)

@@ -19,7 +19,7 @@
 #include "worker/replica/log/compaction.h"
 #include "worker/replica/log/log_files.h"
 #include "worker/replica/log/readers.h"
-#include "worker/replica/requests/throttle.h"
+#include "worker/replica/requests/writes/throttle.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define VALUE_BYTES 4000

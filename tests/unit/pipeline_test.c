@@ -1,7 +1,7 @@
 /*
  * The limit of the pipeline of writes, their costs, and the accounts of their clients.
  *
- * links: worker/replica/requests/pipeline.c worker/replica/requests/flow_accounts.c worker/replica/requests/write_cost.c
+ * links: worker/replica/requests/writes/pipeline.c worker/replica/requests/flow_accounts.c worker/replica/requests/writes/write_cost.c
  *	worker/replica/base/slow_entries.c worker/kv/ common/buf.c common/clock.c common/crc.c common/err.c common/mem.c
  *	common/random.c common/report/log.c common/wire.c -lxxhash
  */
@@ -15,8 +15,8 @@
 #include "common/fair_limit.h"
 #include "tests/common/kv_steps.h"
 #include "worker/replica/base/slow_entries.h"
-#include "worker/replica/requests/pipeline.h"
-#include "worker/replica/requests/write_cost.h"
+#include "worker/replica/requests/writes/pipeline.h"
+#include "worker/replica/requests/writes/write_cost.h"
 
 /* One client keeps the pipeline full. A round takes `way_ms`, and the processor time of all that is inside. */
 static void run_rounds(struct pipeline *p, int rounds, int64_t way_ms)

@@ -19,8 +19,8 @@
 #include "tests/common/kv_steps.h"
 #include "tests/common/replica_alone.h"
 #include "worker/replica/base/context.h"
-#include "worker/replica/requests/read_accounts.h"
-#include "worker/replica/requests/reads.h"
+#include "worker/replica/requests/reads/read_accounts.h"
+#include "worker/replica/requests/reads/reads.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 

@@ -17,7 +17,7 @@
 #include "tests/common/replica_alone.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/requests/attempt.h"
-#include "worker/replica/requests/charges.h"
+#include "worker/replica/requests/writes/charges.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define KIB ((uint64_t)1024)

@@ -17,7 +17,7 @@
 #include "tests/common/kv_steps.h"
 #include "tests/common/replica_alone.h"
 #include "worker/replica/base/context.h"
-#include "worker/replica/requests/pipeline.h"
+#include "worker/replica/requests/writes/pipeline.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define GREEDY (FLOW_KIND_IPV4 | 1)

@@ -12,13 +12,13 @@
 #include "worker/replica/local.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
-#include "worker/replica/requests/health.h"
-#include "worker/replica/requests/purges.h"
-#include "worker/replica/requests/lag.h"
+#include "worker/replica/requests/admin/health.h"
+#include "worker/replica/requests/admin/purges.h"
+#include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/request.h"
-#include "worker/replica/requests/waiters.h"
-#include "worker/replica/requests/watch.h"
-#include "worker/replica/requests/read_queues.h"
+#include "worker/replica/requests/leases/waiters.h"
+#include "worker/replica/requests/watches/watch.h"
+#include "worker/replica/requests/reads/read_queues.h"
 
 /* Requests of a replica's clients. In the consensus worker these are the HTTP workers. */
 

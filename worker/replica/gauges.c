@@ -7,7 +7,7 @@
 #include "worker/replica/agreement.h"
 #include "worker/replica/status.h"
 #include "worker/replica/requests/pending.h"
-#include "worker/replica/requests/throttle.h"
+#include "worker/replica/requests/writes/throttle.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/log/log_files.h"
 #include "worker/replica/state/state.h"

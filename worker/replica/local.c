@@ -5,8 +5,8 @@
 #include "worker/replica/members/formation.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
-#include "worker/replica/requests/health.h"
-#include "worker/replica/requests/purges.h"
+#include "worker/replica/requests/admin/health.h"
+#include "worker/replica/requests/admin/purges.h"
 #include "worker/replica/snapshot/backup.h"
 
 bool local_serves(enum request_kind kind)

@@ -6,7 +6,7 @@
 #include "worker/replica/base/entry_times.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/apply.h"
-#include "worker/replica/requests/room.h"
+#include "worker/replica/requests/writes/room.h"
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/log/segments.h"

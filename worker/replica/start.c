@@ -12,7 +12,7 @@
 #include "worker/replica/agreement.h"
 #include "worker/replica/gauges.h"
 #include "worker/replica/requests/gate.h"
-#include "worker/replica/requests/lag.h"
+#include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/state/state.h"
 #include "worker/replica/base/space.h"

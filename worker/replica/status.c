@@ -14,7 +14,7 @@
 #include "worker/replica/members/outage.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/requests/answer.h"
-#include "worker/replica/requests/health.h"
+#include "worker/replica/requests/admin/health.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/log/log_files.h"
 

@@ -6,7 +6,7 @@
 #include "common/err.h"
 
 /*
- * The body of an answer to GET /v1/watch. A watcher turns the pieces of the consensus worker (worker/replica/requests/watch.h) into
+ * The body of an answer to GET /v1/watch. A watcher turns the pieces of the consensus worker (worker/replica/requests/watches/watch.h) into
  * text, and remembers how far the client has got. All functions append to `out`.
  */
 enum watcher_form {

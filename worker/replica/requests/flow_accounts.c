@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "common/net/flow.h"
-#include "worker/replica/requests/write_cost.h"
+#include "worker/replica/requests/writes/write_cost.h"
 
 #define SURVEY_MS 100
 #define FADE_PART 8 /* of a peak, at each survey */

@@ -8,8 +8,8 @@
 #include "common/fair_queue.h"
 #include "common/ipc/ipc.h"
 #include "worker/kv/kv.h"
-#include "worker/replica/requests/pipeline.h"
-#include "worker/replica/requests/write_cost.h"
+#include "worker/replica/requests/writes/pipeline.h"
+#include "worker/replica/requests/writes/write_cost.h"
 
 /*
  * The requests that wait in a replica. Each one is in exactly one stage and gets exactly one answer.

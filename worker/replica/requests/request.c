@@ -10,13 +10,13 @@
 #include "worker/kv/access/principals.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
-#include "worker/replica/requests/lag.h"
-#include "worker/replica/requests/past_resume.h"
-#include "worker/replica/requests/reads.h"
-#include "worker/replica/requests/redirect.h"
+#include "worker/replica/requests/passing/lag.h"
+#include "worker/replica/requests/past/past_resume.h"
+#include "worker/replica/requests/reads/reads.h"
+#include "worker/replica/requests/passing/redirect.h"
 #include "worker/replica/base/space.h"
-#include "worker/replica/requests/read_queues.h"
-#include "worker/replica/requests/read_asks.h"
+#include "worker/replica/requests/reads/read_queues.h"
+#include "worker/replica/requests/reads/read_asks.h"
 
 struct requests {
 	struct instant again_at; /* when to retry requests that could not be routed */

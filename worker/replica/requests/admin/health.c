@@ -1,0 +1,185 @@
+#include "worker/replica/requests/admin/health.h"
+
+#include <stdlib.h>
+
+#include "worker/replica/requests/answer.h"
+
+#define SHARED_MS 100
+
+struct probe {
+	uint32_t client;
+	uint64_t id;
+	struct instant deadline;
+	bool unled; /* at some time while it waited, no leader was known */
+};
+
+struct health {
+	struct probe *probes; /* the waiting ones */
+	size_t count, cap;
+	uint64_t number; /* of the question that raft has not answered yet; 0: none */
+	uint64_t index; /* raft's answer, until it is applied here; 0: none */
+	struct instant asked; /* when raft was asked last; {0}: never */
+	struct instant since; /* no question since then has succeeded; {0}: the last one has */
+	struct instant served; /* when the last question that succeeded was asked; {0}: none yet */
+};
+
+void health_init(struct replica *r)
+{
+	r->health = xcalloc(1, sizeof(*r->health));
+}
+
+void health_fini(struct replica *r)
+{
+	free(r->health->probes);
+	free(r->health);
+}
+
+size_t health_count(const struct replica *r)
+{
+	return r->health->count;
+}
+
+static struct span limit(const struct replica *r)
+{
+	return span_times(r->o.election, 2);
+}
+
+/* Does this node answer reads from its own state? */
+static bool serves(const struct replica *r)
+{
+	return takes_part(r) && r->quarantined == NULL;
+}
+
+bool health_is_good(const struct replica *r)
+{
+	const struct health *h = r->health;
+
+	return h->served.ns != 0 && !instant_passed(instant_add(h->served, limit(r)), r->now);
+}
+
+void health_ask(struct replica *r, uint32_t client, uint64_t id, struct instant deadline)
+{
+	struct health *h = r->health;
+
+	if (h->count == h->cap) {
+		h->cap = h->cap == 0 ? 8 : h->cap * 2;
+		h->probes = xreallocarray(h->probes, h->cap, sizeof(*h->probes));
+	}
+	h->probes[h->count++] = (struct probe){ .client = client, .id = id, .deadline = deadline };
+}
+
+/* Drops one probe of the client, or all of them if `all` is set. */
+static void drop_probes(struct replica *r, uint32_t client, uint64_t id, bool all)
+{
+	struct health *h = r->health;
+	size_t kept = 0;
+
+	for (size_t i = 0; i < h->count; i++)
+		if (h->probes[i].client != client || (!all && h->probes[i].id != id))
+			h->probes[kept++] = h->probes[i];
+	h->count = kept;
+}
+
+void health_cancel(struct replica *r, uint32_t client, uint64_t id)
+{
+	drop_probes(r, client, id, false);
+}
+
+void health_forget(struct replica *r, uint32_t client)
+{
+	drop_probes(r, client, 0, true);
+}
+
+/* The answer to a later question is good for this one, too: its index was taken after this one was asked. */
+void health_read_done(struct replica *r, const struct raft_read_done *done)
+{
+	struct health *h = r->health;
+
+	if (h->number == 0 || done->number < h->number)
+		return;
+	h->number = 0;
+	h->index = done->index;
+}
+
+static void take_applied(struct replica *r)
+{
+	struct health *h = r->health;
+
+	if (h->index == 0 || r->meta.applied_index < h->index)
+		return;
+	h->index = 0;
+	/* The time of the question, not of the answer: only then was the index known to be current. */
+	h->served = h->asked;
+	h->since = (struct instant){ 0 };
+}
+
+/* Asks raft for a read index, at most once in SHARED_MS. Failures are counted from the first question after a pause:
+ * during the pause nobody knows whether reads would have worked. */
+static void ask_raft(struct replica *r)
+{
+	struct health *h = r->health;
+	uint64_t number;
+
+	if (h->asked.ns != 0 && !instant_passed(instant_add(h->asked, span_ms(SHARED_MS)), r->now))
+		return;
+	if (h->since.ns == 0 || instant_passed(instant_add(h->asked, limit(r)), r->now))
+		h->since = r->now;
+	h->asked = r->now;
+	/* The new question replaces one that was not answered or not applied in time. */
+	h->index = 0;
+	h->number = 0;
+	number = pending_number(r->pendings);
+	if (raft_read(r->raft, number) == ERR_OK)
+		h->number = number;
+}
+
+/* Is it certain by now whether this node is healthy? */
+static bool is_health_known(const struct replica *r)
+{
+	const struct health *h = r->health;
+
+	return !serves(r) || health_is_good(r) ||
+	       (h->since.ns != 0 && instant_passed(instant_add(h->since, limit(r)), r->now));
+}
+
+void health_question(struct replica *r)
+{
+	if (r->health->count > 0 && serves(r))
+		ask_raft(r);
+}
+
+void health_answer(struct replica *r)
+{
+	struct health *h = r->health;
+	size_t kept = 0;
+	bool known, unled;
+
+	take_applied(r);
+	known = is_health_known(r);
+	unled = r->raft == NULL || raft_view(r->raft).leader == 0;
+	for (size_t i = 0; i < h->count; i++) {
+		struct probe *p = &h->probes[i];
+
+		p->unled = p->unled || unled;
+		if (known || instant_passed(p->deadline, r->now))
+			answer_at_turn_end(
+			    r, &(struct prompt){ .client = p->client, .id = p->id, .unled = p->unled });
+		else
+			h->probes[kept++] = *p;
+	}
+	h->count = kept;
+}
+
+struct instant health_deadline(const struct replica *r)
+{
+	const struct health *h = r->health;
+	struct instant at = INSTANT_NEVER;
+
+	for (size_t i = 0; i < h->count; i++)
+		at = instant_least(at, h->probes[i].deadline);
+	if (h->count > 0) {
+		at = instant_least(at, instant_add(h->asked, span_ms(SHARED_MS)));
+		at = instant_least(at, instant_add(h->since, limit(r)));
+	}
+	return at;
+}

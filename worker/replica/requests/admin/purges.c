@@ -1,0 +1,81 @@
+#include "worker/replica/requests/admin/purges.h"
+
+#include <stdlib.h>
+
+#include "worker/replica/state/state.h"
+#include "worker/replica/requests/answer.h"
+
+/* etcdctl gives up after five seconds. */
+#define ANSWER_MS 3000
+/* Further requests are answered at once. */
+#define WAITING_MAX 64
+
+struct purge_request {
+	uint32_t client;
+	uint64_t id;
+	bool tells_failure;
+	struct instant until;
+};
+
+struct purges {
+	struct purge_request waiting[WAITING_MAX];
+	size_t count;
+};
+
+void purges_init(struct replica *r)
+{
+	r->purges = xcalloc(1, sizeof(*r->purges));
+}
+
+void purges_fini(struct replica *r)
+{
+	free(r->purges);
+}
+
+void purges_ask(struct replica *r, uint32_t client, uint64_t id, bool tells_failure, struct instant deadline)
+{
+	struct span half = { instant_between(r->now, deadline).ns / 2 };
+	struct purges *p = r->purges;
+
+	purger_ask(r);
+	if (p->count == WAITING_MAX)
+		answer_at_turn_end(r, &(struct prompt){ .client = client, .id = id });
+	else
+		p->waiting[p->count++] = (struct purge_request){ client, id, tells_failure,
+			instant_least(instant_add(r->now, half), instant_add(r->now, span_ms(ANSWER_MS))) };
+}
+
+void purges_forget(struct replica *r, uint32_t client)
+{
+	struct purges *p = r->purges;
+
+	for (size_t i = p->count; i-- > 0;)
+		if (p->waiting[i].client == client)
+			p->waiting[i] = p->waiting[--p->count];
+}
+
+void purges_turn(struct replica *r)
+{
+	struct purges *p = r->purges;
+
+	for (size_t i = p->count; i-- > 0;) {
+		struct purge_request q = p->waiting[i];
+		struct purger_view v = purger_view(r);
+		const char *failure = q.tells_failure ? v.failure : NULL;
+
+		if (v.doing != NULL && !instant_passed(q.until, r->now))
+			continue;
+		answer_at_turn_end(r, &(struct prompt){ q.client, q.id,
+					  failure != NULL ? ERR_CONFLICT : ERR_OK, false, failure });
+		p->waiting[i] = p->waiting[--p->count];
+	}
+}
+
+struct instant purges_deadline(const struct replica *r)
+{
+	struct instant at = INSTANT_NEVER;
+
+	for (size_t i = 0; i < r->purges->count; i++)
+		at = instant_least(at, r->purges->waiting[i].until);
+	return at;
+}

@@ -1,0 +1,122 @@
+#include "worker/replica/requests/admin/quota_keeper.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/report/log.h"
+#include "worker/replica/requests/attempt.h"
+#include "worker/replica/requests/writes/proposal.h"
+#include "worker/replica/state/state.h"
+
+#define RETRY_MS 100 /* after a proposal that was refused */
+#define GAUGES_MS 1000 /* the least time between two updates of the metrics */
+
+struct quota_keeper {
+	struct raft_pos proposed; /* the last entry */
+	uint64_t allowance; /* that the next entry needs; 0: the leader's estimate will do */
+	struct instant propose_at, gauges_at; /* not before these times */
+	struct kv_quota_facts logged;
+	uint64_t gauged_index; /* the applied index of the metrics; 0: they show no quota */
+};
+
+void quota_keeper_init(struct replica *r)
+{
+	r->quota_keeper = xcalloc(1, sizeof(*r->quota_keeper));
+	if (r->o.quota_count_keys == 0)
+		r->o.quota_count_keys = KV_QUOTA_COUNT_KEYS_MAX;
+}
+
+void quota_keeper_fini(struct replica *r)
+{
+	free(r->quota_keeper);
+}
+
+/* --- on the leader --- */
+
+void quota_keeper_note_cost(struct replica *r, uint64_t index, uint64_t cost)
+{
+	if (index == r->quota_keeper->proposed.index)
+		r->quota_keeper->allowance = attempt_allowance(r, cost);
+}
+
+static bool is_quota_entry_due(const struct replica *r)
+{
+	const struct raft_pos proposed = r->quota_keeper->proposed;
+	const struct kv_meta *meta = &r->meta;
+
+	if (meta->quotas.counting == 0 && meta->quotas.state_bytes == r->o.state_quota)
+		return false;
+	if (meta->level < FEATURE_LEVEL_QUOTAS || !takes_part(r) || !leads(r) || r->quarantined != NULL ||
+	    r->disputed != 0)
+		return false;
+	/* The state must show what earlier leaders and the last entry have done. */
+	return meta->applied_term == raft_view(r->raft).term &&
+	       (proposed.term < meta->applied_term || proposed.index <= meta->applied_index);
+}
+
+/* Straight into this leader's log. A request would be repeated under the next leader, whose option may differ. */
+static void propose_quota_entry(struct replica *r)
+{
+	struct quota_keeper *keeper = r->quota_keeper;
+	struct buf steps = { 0 };
+	struct buf txn = { 0 };
+	struct blob *command;
+	struct raft_pos pos;
+
+	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_COUNT_QUOTAS,
+				.flags = KV_EXTENDED,
+				.number = r->o.state_quota,
+				.limit = r->o.quota_count_keys });
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	command = attempt_own_command(r, buf_bytes(&txn), keeper->allowance);
+	if (propose_command(r, blob_bytes(command), &pos) == ERR_OK)
+		keeper->proposed = pos;
+	else
+		keeper->propose_at = instant_add(r->now, span_ms(RETRY_MS));
+	keeper->allowance = 0;
+	blob_unref(command);
+	buf_free(&txn);
+	buf_free(&steps);
+}
+
+/* --- on every node --- */
+
+static void log_quota_changes(struct replica *r)
+{
+	const struct kv_quota_facts *now = &r->meta.quotas;
+	struct kv_quota_facts *logged = &r->quota_keeper->logged;
+
+	if (now->state_bytes != logged->state_bytes)
+		log_info("the cluster follows the leader's [state] quota bytes=%" PRIu64, now->state_bytes);
+	if (now->alarm && !logged->alarm)
+		log_warnx("the alarm NOSPACE is on, so no write may add bytes; see holdfastctl quota list");
+	if (!now->alarm && logged->alarm)
+		log_info("the alarm NOSPACE has ended");
+	*logged = *now;
+}
+
+static bool are_gauges_stale(const struct replica *r)
+{
+	return r->quota_keeper->gauged_index != (r->meta.quotas.count > 0 ? r->meta.applied_index : 0);
+}
+
+void quota_keeper_turn(struct replica *r)
+{
+	struct quota_keeper *keeper = r->quota_keeper;
+
+	log_quota_changes(r);
+	metric_set(r->metrics->quota_alarm, r->meta.quotas.alarm);
+	if (is_quota_entry_due(r) && instant_passed(keeper->propose_at, r->now))
+		propose_quota_entry(r);
+	if (are_gauges_stale(r) && instant_passed(keeper->gauges_at, r->now)) {
+		keeper->gauged_index = r->meta.quotas.count > 0 ? r->meta.applied_index : 0;
+		keeper->gauges_at = instant_add(r->now, span_ms(GAUGES_MS));
+		quota_gauges_submit(r);
+	}
+}
+
+struct instant quota_keeper_deadline(const struct replica *r)
+{
+	return instant_least(is_quota_entry_due(r) ? r->quota_keeper->propose_at : INSTANT_NEVER,
+	    are_gauges_stale(r) ? r->quota_keeper->gauges_at : INSTANT_NEVER);
+}

@@ -1,0 +1,133 @@
+#include "worker/replica/requests/passing/lag.h"
+
+#include <stdlib.h>
+
+#include "worker/replica/base/space.h"
+#include "worker/replica/requests/attempt.h"
+
+#define ASK_MS 100 /* between two questions of a full node */
+#define LASTING_ELECTIONS 2
+
+struct lag_watch {
+	enum lag lag;
+	struct instant since;
+	uint64_t goal; /* the lag ends when the state has this index; 0: none is known */
+	uint64_t question; /* that raft has not answered yet; 0: none */
+	uint64_t asked_leader;
+	struct instant asked;
+};
+
+void lag_init(struct replica *r)
+{
+	r->lag = xcalloc(1, sizeof(*r->lag));
+}
+
+void lag_fini(struct replica *r)
+{
+	free(r->lag);
+}
+
+static void begin_lag(struct replica *r, enum lag lag)
+{
+	if (r->lag->lag == LAG_NONE)
+		r->lag->since = r->now;
+	r->lag->lag = lag;
+}
+
+/* A learner gets its vote when it has caught up. So a state in which this node is a voter was current once. */
+void lag_open(struct replica *r)
+{
+	if (r->meta.applied_index == 0 ||
+	    !quorum_has(&raft_config_committed(r->raft)->quorum, r->identity.incarnation))
+		begin_lag(r, LAG_NEW);
+}
+
+enum lag lag_now(const struct replica *r)
+{
+	return r->lag->lag;
+}
+
+enum lag lag_lasting(const struct replica *r)
+{
+	struct instant lasts = instant_add(r->lag->since, span_times(r->o.election, LASTING_ELECTIONS));
+
+	return instant_passed(lasts, r->now) ? r->lag->lag : LAG_NONE;
+}
+
+static bool is_disk_full(const struct replica *r)
+{
+	return space_of(r)->left != RAFT_SPACE_ENOUGH;
+}
+
+bool lag_blocks(const struct replica *r, uint64_t index)
+{
+	return is_disk_full(r) &&
+	       index > (space_of(r)->is_paused ? r->submitted : raft_view(r->raft).last.index);
+}
+
+/* Only the first commit index becomes the goal, because a goal that moved on with the leader might never be reached. */
+void lag_note_commit(struct replica *r, uint64_t commit)
+{
+	if (r->lag->lag == LAG_NEW && r->lag->goal == 0)
+		r->lag->goal = commit;
+}
+
+void lag_read_done(struct replica *r, const struct raft_read_done *done)
+{
+	struct lag_watch *l = r->lag;
+	bool is_blocked = lag_blocks(r, done->index);
+
+	if (is_blocked && l->lag == LAG_NONE)
+		attempt_all(r, STAGE_APPLIED, STAGE_NEW);
+	if (is_blocked) {
+		begin_lag(r, LAG_FROZEN);
+		l->goal = done->index;
+	}
+	if (done->number >= l->question)
+		l->question = 0;
+}
+
+static bool has_reached_goal(const struct replica *r)
+{
+	return r->lag->goal != 0 && r->meta.applied_index >= r->lag->goal;
+}
+
+static struct instant lag_question_due(const struct replica *r)
+{
+	const struct lag_watch *l = r->lag;
+	bool has_doubt = is_disk_full(r) && !leads(r);
+	uint64_t leader =
+	    has_doubt && takes_part(r) && r->quarantined == NULL ? raft_view(r->raft).leader : 0;
+
+	if (leader == 0)
+		return INSTANT_NEVER;
+	if (leader != l->asked_leader)
+		return r->now;
+	/* A question may have been lost. */
+	return instant_add(l->asked, l->question != 0 ? r->o.election : span_ms(ASK_MS));
+}
+
+void lag_turn(struct replica *r)
+{
+	struct lag_watch *l = r->lag;
+
+	if (l->lag == LAG_NEW && leads(r))
+		lag_note_commit(r, raft_view(r->raft).last.index);
+	if (has_reached_goal(r)) {
+		l->lag = LAG_NONE;
+		l->goal = 0;
+	}
+	if (!instant_passed(lag_question_due(r), r->now))
+		return;
+	l->question = pending_number(r->pendings);
+	l->asked = r->now;
+	l->asked_leader = raft_view(r->raft).leader;
+	raft_read(r->raft, l->question);
+}
+
+/* raft answers in the middle of a turn, and may give requests back to be routed. */
+struct instant lag_deadline(const struct replica *r)
+{
+	return has_reached_goal(r) || pending_first(r->pendings, STAGE_NEW) != NULL ? r->now
+										    : lag_question_due(r);
+}

@@ -1,0 +1,53 @@
+#include "worker/replica/requests/past/past_resume.h"
+
+#include <stdlib.h>
+
+#include "worker/kv/hash.h"
+
+/* A search takes the slot of its operation's hash, and displaces the one that was there. */
+#define SLOTS 256
+/* A member that lacked the revision may fetch it, so its answer counts only for this many election timeouts. */
+#define KEPT_ELECTIONS 10
+
+struct suspended_search {
+	struct kv_hash operation;
+	struct instant since;
+	struct past_search search; /* the slot is empty unless this is on */
+};
+
+void past_resume_init(struct replica *r)
+{
+	r->suspended_searches = xcalloc(SLOTS, sizeof(*r->suspended_searches));
+}
+
+void past_resume_fini(struct replica *r)
+{
+	free(r->suspended_searches);
+}
+
+void past_suspend(struct replica *r, const struct pending *p)
+{
+	struct kv_hash operation;
+
+	/* A member that was busy deserves another question. */
+	if (!p->past.is_on || p->past.was_busy)
+		return;
+	operation = hash_bytes(blob_bytes(p->data));
+	r->suspended_searches[operation.low % SLOTS] =
+	    (struct suspended_search){ operation, r->now, p->past };
+}
+
+bool past_resume(struct replica *r, struct pending *p)
+{
+	struct kv_hash operation = hash_bytes(blob_bytes(p->data));
+	struct suspended_search *s = &r->suspended_searches[operation.low % SLOTS];
+
+	if (!s->search.is_on || !hash_equal(s->operation, operation) ||
+	    instant_passed(instant_add(s->since, span_times(r->o.election, KEPT_ELECTIONS)), r->now))
+		return false;
+	p->past = s->search;
+	/* The pause does not count as silence of the member that was being asked. */
+	p->past.give_up_at = instant_add(p->past.give_up_at, instant_between(s->since, r->now));
+	s->search.is_on = false;
+	return true;
+}

@@ -1,0 +1,163 @@
+#include "worker/replica/requests/watches/watch_window.h"
+
+#include <stdlib.h>
+
+#include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/reads/read_accounts.h"
+#include "worker/replica/requests/request.h"
+
+/* The most watches that read the window at a time. */
+#define READING_MAX 64
+
+static void fail_watch_read(struct replica *r, struct watch *w, enum err e, struct bytes text)
+{
+	char *why = bytes_dup_text(text);
+
+	/* ERR_FULL comes from a node that was asked as the leader, and has given that up. */
+	if (w->stream.begun && (e == ERR_FULL || e == ERR_BUSY || e == ERR_TIMEOUT || e == ERR_NO_LEADER))
+		watch_move(r->watches, w, WATCH_STALLED);
+	else
+		watch_end(r, w, e, why);
+	free(why);
+}
+
+/* The result may come from another node, so nothing in it is taken for granted. */
+static enum err handle_watch_result(struct replica *r, struct watch *w, struct bytes encoded)
+{
+	struct reader reader = reader_of(encoded);
+	struct kv_step_result step;
+	struct kv_result result;
+
+	if (kv_result_get(&reader, &result) && result.error == ERR_COMPACTED) {
+		w->stream.floor = result.present;
+		return ERR_COMPACTED;
+	}
+	w->stream.revision = result.revision;
+	reader = reader_of(result.steps);
+	return kv_step_result_get(&reader, &step) && watch_deliver(r, w, step.records) ? ERR_OK
+										       : ERR_INTERNAL;
+}
+
+/* A piece that is much larger than was asked for has a large event. Another may just have many small ones. */
+static void drop_watch_piece(struct watches *all, struct watch *w, size_t bytes)
+{
+	if ((w->large = bytes > w->asked + READ_SMALL_BYTES / 2)) {
+		buf_clear(&all->large);
+		kv_watch_put(&all->large, &w->wants);
+	}
+	watch_move(all, w, WATCH_STALLED);
+}
+
+static void on_watch_read(struct replica *r, void *arg, const struct ipc_answer *a)
+{
+	struct watch *w = arg;
+	enum err e;
+
+	w->has_request = false;
+	w->large = false;
+	if (w->stage == WATCH_READING && a->result.size > READ_SMALL_BYTES &&
+	    watch_unsent(r, w).watches_full) {
+		drop_watch_piece(r->watches, w, a->result.size);
+		return;
+	}
+	e = a->error != ERR_OK ? (enum err)a->error : handle_watch_result(r, w, a->result);
+	if (e == ERR_OK)
+		watch_continue(r, w);
+	else
+		fail_watch_read(r, w, e, a->text);
+}
+
+static void put_watch_read(const struct replica *r, const struct watch *w, uint32_t bytes, struct buf *txn)
+{
+	struct buf wants = { 0 }, steps = { 0 };
+	struct kv_watch asked = w->wants;
+
+	/* The read may go to a leader that does not know this flag, so the flag is set only where it matters. */
+	if (asked.revision + 1 != r->meta.compacted)
+		asked.flags &= (uint8_t)~WATCH_AT_COMPACTION;
+	asked.flags &= (uint8_t)~WATCH_KEYS_ONLY;
+	kv_watch_put(&wants, &asked);
+	kv_step_put(
+	    &steps, &(struct kv_step){ .kind = STEP_EVENTS, .value = buf_bytes(&wants), .limit = bytes });
+	kv_txn_put(txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	buf_free(&wants);
+	buf_free(&steps);
+}
+
+/* This is an ordinary read: it waits for the client's share of memory, and asks the leader for what this node lacks. */
+static void read_for_watch(struct replica *r, struct watch *w, struct request q, uint32_t bytes)
+{
+	struct buf txn = { 0 };
+
+	put_watch_read(r, w, bytes, &txn);
+	q.kind = REQUEST_READ;
+	q.flow = w->flow;
+	q.credential = blob_bytes(w->credential);
+	q.operation = buf_bytes(&txn);
+	w->has_request = true;
+	request_make(r, watch_client(w), w->stream.key[1], &q, on_watch_read, w);
+	buf_free(&txn);
+}
+
+void watch_open(struct replica *r, struct watch *w)
+{
+	bool resumed = (w->wants.flags & WATCH_RESUMED) != 0;
+	struct request q = { .level = w->level, .time = w->time };
+
+	if (resumed || w->stream.begun)
+		q = (struct request){ .level = LEVEL_LINEARIZABLE, .time = r->o.request };
+	if (resumed && !w->stream.begun && gate_permits_watch(r, blob_bytes(w->credential), &w->wants)) {
+		watch_send_position(r, w);
+		watch_continue(r, w);
+	} else {
+		watch_move(r->watches, w, WATCH_OPENING);
+		read_for_watch(r, w, q, 0);
+	}
+}
+
+/* Many watches often wait for the same large event, and each would read it in vain. */
+static bool is_known_large(struct watches *all, const struct watch *w)
+{
+	if (w->large)
+		return true;
+	buf_clear(&all->piece);
+	kv_watch_put(&all->piece, &w->wants);
+	return bytes_equal(buf_bytes(&all->piece), buf_bytes(&all->large));
+}
+
+/* Watchers that have stopped reading must not hold up the small events of the others. */
+static void read_next_piece(struct replica *r, struct watch *w)
+{
+	struct unsent u = watch_unsent(r, w);
+	uint32_t bytes = watch_credit(w);
+
+	if (u.watches_overdrawn || (u.watches_full && is_known_large(r->watches, w))) {
+		watch_move(r->watches, w, WATCH_STALLED);
+		return;
+	}
+	if (u.watches_full && bytes > READ_SMALL_BYTES / 2)
+		bytes = READ_SMALL_BYTES / 2;
+	w->asked = bytes;
+	watch_move(r->watches, w, WATCH_READING);
+	read_for_watch(r, w, (struct request){ .level = LEVEL_STALE, .time = r->o.request }, bytes);
+}
+
+/* While an HTTP worker is full, the newest goes first: a crowd that came earlier may take seconds to try. */
+static struct watch *next_to_read(const struct replica *r)
+{
+	const struct watch_list *queue = &r->watches->stages[WATCH_QUEUED];
+	struct watch *last;
+
+	if (r->watches->reading >= READING_MAX || TAILQ_EMPTY(queue))
+		return NULL;
+	last = TAILQ_LAST(queue, watch_list);
+	return watch_unsent(r, last).watches_full ? last : TAILQ_FIRST(queue);
+}
+
+void watches_read(struct replica *r)
+{
+	struct watch *w;
+
+	while ((w = next_to_read(r)) != NULL)
+		read_next_piece(r, w);
+}
