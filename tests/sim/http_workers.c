@@ -402,6 +402,7 @@ static void start_http_worker(struct sim_http *w, struct node *n)
 	w->account_count = 2;
 	memory_pool_init(
 	    &h->responses, (struct memory_ledger){ w->accounts, w->accounts, &w->account_count }, 0);
+	memory_pool_init(&h->buffers, h->responses.ledger, (size_t)256 << 20);
 	pacing_set_limit(h, (size_t)12 << 20);
 	h->env.held_free = dice_skewed(&w->dice, 16, 1024);
 	h->env.progress_ms = (uint32_t)dice_skewed(&w->dice, 100, 2000);
@@ -423,6 +424,7 @@ void sim_http_fini(struct universe *u)
 		sim_http_on_crash(&u->nodes[i], true);
 		flights_free(h->flights);
 		memory_pool_fini(&h->responses);
+		memory_pool_fini(&h->buffers);
 		operation_free(&h->operation);
 		response_free(&h->response);
 	}

@@ -16,6 +16,7 @@ from etcd_peer import Client
 from metric_text import scrape
 from nodes import PATIENCE, read_text, wait_until
 from raw_http import BrokenOff, get, head, put, read_answer, read_chunks, read_head
+from strangers_test import message, streams
 
 MIB = 1 << 20
 KEYS, VALUE_BYTES = 300, 100000
@@ -164,6 +165,54 @@ def has_no_waiter(node):
         return metric(node, "waiting") == 0
     except requests.ConnectionError:
         return False
+
+
+@contextlib.contextmanager
+def unread_writes(node, count, in_json=False):
+    """Txns from the second address that put one key, and get the key k. Waits until all are applied."""
+    txn = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"o")), pb.RequestOp(request_range=pb.RangeRequest(key=b"k"))])
+    path, body, fields = "/etcdserverpb.KV/Txn", message(txn.SerializeToString()), {}
+    if in_json:
+        path, fields = "/v3/kv/txn", {"content-type": "application/json"}
+        body = json.dumps({"success": [{"request_put": {"key": "bw=="}}, {"request_range": {"key": "aw=="}}]}).encode()
+    client = Client(node.http)
+    with streams(node, path, count, body, ends=True, **fields):
+        wait_until(lambda: [kv.version for kv in client("Range", key=b"o").kvs] == [count], "the writes")
+        yield
+
+
+@pytest.mark.parametrize("in_json", [False, True], ids=["whole", "in parts"])
+def test_unread_answers_of_writes_are_bounded_and_leave_room_for_other_clients(nodes, in_json):
+    node = nodes.node(http_workers=1, limits_request_bytes="16MiB", **OPTIONS).start()
+    client = Client(node.http)
+    client("Put", key=b"k", value=bytes(500000))
+    with unread_writes(node, 60, in_json):
+        assert metric(node, "response_bytes") <= 12 * MIB
+        assert 0 < metric(node, "timeouts_total") < 40
+        assert len(client("Range", key=b"k").kvs[0].value) == 500000
+    wait_until_all_is_free(node)
+
+
+def test_a_burst_of_renewals_needs_no_room(nodes):
+    node = nodes.node(http_workers=1, **OPTIONS).start()
+    client = Client(node.http)
+    client("Put", key=b"k", value=bytes(30000))
+    renewals = json.dumps({"ID": client("LeaseGrant", TTL=600).ID}).encode() * 1000
+    request = head("POST /v3/lease/keepalive HTTP/1.1", "Host: h", f"Content-Length: {len(renewals)}") + renewals
+    with unread_writes(node, 400), contextlib.ExitStack() as stack:
+        assert read_answer(stack.enter_context(begin(stack, node, request).makefile("rb")))[2].count(b'"TTL"') == 1000
+
+
+def test_an_endless_request_gives_back_the_room_of_its_body(nodes):
+    node = nodes.node(http_workers=1, **OPTIONS).start()
+    client = Client(node.http)
+    leases = [client("LeaseGrant", TTL=600).ID for _ in range(2)]
+    campaigns = [{"name": "ZQ==", "lease": lease, "value": "dmFs" * 100000} for lease in leases]
+    assert requests.post(node.url + "/v3/election/campaign", json=campaigns[0], timeout=PATIENCE).status_code == 200
+    with contextlib.ExitStack() as stack:
+        begin(stack, node, post("/v3/election/campaign", campaigns[1]))
+        wait_until(lambda: client("Range", key=b"e/", range_end=b"e0", count_only=True).count == 2, "the second candidate")
+        wait_until(lambda: metric(node, "body_bytes") == 0, "its room to be free")
 
 
 def test_large_bodies_wait_unread_and_none_fails(nodes):

@@ -5,6 +5,7 @@ import contextlib
 import gzip
 import json
 import pathlib
+import random
 import socket
 import struct
 import threading
@@ -34,7 +35,7 @@ def message(content, compressed=False):
 
 
 @contextlib.contextmanager
-def streams(node, path, count, body=b"", source="127.0.0.2", **metadata):
+def streams(node, path, count, body=b"", source="127.0.0.2", ends=False, **metadata):
     """Opens streams on one connection, each of which takes a few bytes a second. Waits until the node has read all of that."""
     fields = {":method": "POST", ":scheme": "http", ":authority": "a", ":path": path, "content-type": "application/grpc", **metadata}
     head = b"".join(b"\0%c%s%c%s" % (len(name), name.encode(), len(value), value.encode()) for name, value in fields.items())
@@ -42,6 +43,7 @@ def streams(node, path, count, body=b"", source="127.0.0.2", **metadata):
     for stream in range(1, 2 * count, 2):
         out.append(frame(HEADERS, END_HEADERS, stream, head))
         out += [frame(DATA, 0, stream, body[at : at + 16384]) for at in range(0, len(body), 16384)]
+        out += [frame(DATA, END_STREAM, stream)] * ends
     host, port = node.http.rsplit(":", 1)
     with socket.create_connection((host, int(port)), PATIENCE, (source, 0)) as connection:
         connection.sendall(b"".join(out) + frame(PING, 0, 0, b"all sent"))
@@ -52,7 +54,7 @@ def streams(node, path, count, body=b"", source="127.0.0.2", **metadata):
         over, credit = threading.Event(), b"".join(frame(WINDOW_UPDATE, 0, stream, b"\0\0\0\1") for stream in range(1, 2 * count, 2))
 
         def trickle():
-            while body and not over.wait(0.3):
+            while body and not ends and not over.wait(0.3):
                 connection.sendall(credit)
 
         reader = threading.Thread(target=trickle)
@@ -229,3 +231,14 @@ def test_clients_may_leave_while_their_requests_are_parsed(nodes):
     body = {"key": "aw==", "ignored": [0] * 1000}
     assert requests.post(node.url + "/v3/kv/put", json=body, timeout=PATIENCE).status_code == 200
     assert node.workers()["http 0"] == worker
+
+
+def test_requests_that_wait_for_the_lane_are_bounded(nodes):
+    node = nodes.node(http_workers=1, limits_request_bytes="4MiB").start()
+    # Each takes the lane a hundred times as long as the loop.
+    bomb = b"xx" * 900_000 + random.Random(1).randbytes(40_000)
+    body = message(gzip.compress(bomb), True)
+    with streams(node, "/etcdserverpb.KV/Put", 300, body, ends=True, **{"grpc-encoding": "gzip"}):
+        refused = {"method": "POST", "route": "/etcdserverpb.KV/Put", "code": "429"}
+        wait_until(lambda: scrape(node).value("holdfast_http_requests_total", **refused) > 0, "the refusals")
+        assert requests.post(node.url + "/v3/kv/put", json={"key": "aw==", "ignored": [0] * 1000}, timeout=PATIENCE).status_code == 200

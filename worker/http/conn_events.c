@@ -169,6 +169,9 @@ static void check_conn_timeouts(struct connection *connection)
 	struct conn *c = conn_of_connection(connection);
 	enum pace_found found = look_at_pace(c);
 
+	/* Other bodies cannot wait for the end of an endless exchange. */
+	if (c->exchange.endless)
+		memory_claim_release(&c->body_room.claim);
 	/* The socket is not read any more after the client has closed its sending side, and while the buffer is full. So
 	 * no event reports a lost connection. */
 	if (has_left_endless(c) || ((c->io.at_end || c->io.full) && conn_io_is_lost(&c->io)))

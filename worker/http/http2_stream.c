@@ -47,6 +47,8 @@ static void count_endless_stream(struct http2_stream *st, bool endless)
 {
 	if (endless == st->charge.endless)
 		return;
+	/* Other bodies cannot wait for the end of an endless exchange. */
+	memory_claim_release(&st->body_room.claim);
 	st->conn->endless = st->conn->endless - st->charge.endless + endless;
 	core_count_endless(st->conn->server, &st->charge, endless);
 }

@@ -94,6 +94,16 @@ static void answer_sign_in(struct http *h, struct flight *f, struct ipc_answer a
 	blob_unref(caller);
 }
 
+/* No client takes a timeout as proof that nothing was written. The audit log has the true outcome already. */
+static void withhold_result(struct http *h, struct flight *f)
+{
+	const struct ipc_answer a = dispatch_error(h, ERR_TIMEOUT, APPLIED_UNKNOWN,
+	    "the answer of this write was dropped, because this client has yet to take too many others "
+	    "([limits] memory and request_bytes)");
+
+	calls_answer(h, f, &a);
+}
+
 static void on_answer(void *arg, const struct ipc_answer *a)
 {
 	struct http *h = arg;
@@ -118,8 +128,10 @@ static void on_answer(void *arg, const struct ipc_answer *a)
 		costs_measure(h->ipc, f);
 	else if (f->signs_in)
 		answer_sign_in(h, f, *a);
-	else
+	else if (pacing_fit_written(f, a))
 		calls_answer(h, f, a);
+	else
+		withhold_result(h, f);
 }
 
 /* --- the connection --- */

@@ -411,6 +411,7 @@ void calls_resume(struct http *h)
 	struct served_call *s;
 
 	memory_pool_grant(&h->responses);
+	memory_pool_grant(&h->buffers);
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a call that is freed has left the list */
 	if ((s = TAILQ_FIRST(&h->calls.resumed)) != NULL) {
 		TAILQ_REMOVE(&h->calls.resumed, s, in_resumed);

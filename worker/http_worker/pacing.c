@@ -118,6 +118,28 @@ bool pacing_take_answer(struct flight *f, const struct ipc_answer *a)
 	return false;
 }
 
+static bool move_claim_to(struct served_call *s, struct memory_pool *pool, size_t bytes)
+{
+	memory_claim_release(&s->pacing.claim);
+	memory_claim_assign(&s->pacing.claim, pool, s->pacing.flow);
+	return memory_claim_try(&s->pacing.claim, bytes);
+}
+
+bool pacing_fit_written(struct flight *f, const struct ipc_answer *a)
+{
+	struct served_call *s = f->call;
+	struct http *h = s->http;
+	size_t bytes;
+
+	if (f->kind != REQUEST_WRITE || a->result.size <= h->env.held_free || s->call.endless)
+		return true;
+	bytes = bytes_in_use(s, 0) + a->result.size;
+	if (move_claim_to(s, &h->responses, bytes) || move_claim_to(s, &h->buffers, bytes))
+		return true;
+	metric_add(h->worker->metrics->memory_timeouts_total, 1);
+	return false;
+}
+
 /* --- going on --- */
 
 /* A single read keeps the time that its client has given it. */
@@ -135,8 +157,8 @@ static size_t size_of_next_part(const struct served_call *s)
 {
 	if (!s->call.has_more)
 		return s->pacing.expected;
-	/* A call that holds its body frees memory by going on. */
-	return s->call.held > s->http->env.held_free ? 0 : SLICE_ROOM_BYTES;
+	/* [http] watch_memory bounds what an endless call adds. A call that holds its body frees memory by going on. */
+	return s->call.endless || s->call.held > s->http->env.held_free ? 0 : SLICE_ROOM_BYTES;
 }
 
 static void go_on_with_call(struct memory_claim *claim)

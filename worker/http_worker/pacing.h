@@ -38,6 +38,9 @@ bool pacing_hold_back(struct flight *f);
 bool pacing_is_holding(const struct flight *f);
 /* Call it for each answer, before anything else sees it. False: it is dropped, and the flight is held back. */
 bool pacing_take_answer(struct flight *f, const struct ipc_answer *a);
+/* The result of a write can neither wait nor be read again. Without room in the budget it counts among the buffers. Returns false if
+ * those are full too; the route must not get it then. */
+bool pacing_fit_written(struct flight *f, const struct ipc_answer *a);
 /* Call it when a piece of the body was written. */
 void pacing_note_write(struct served_call *s, size_t bytes);
 /* Call it after each change of an open call. Updates the claim. If the call may go on, now or later, this sends the read that is

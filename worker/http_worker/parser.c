@@ -2,13 +2,14 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/fair_queue.h"
 #include "common/net/flow.h"
 #include "common/os/lane_thread.h"
 #include "common/os/scheduling.h"
 #include "common/random.h"
-#include "worker/api/body_cost.h"
+#include "worker/http/body_room.h"
 #include "worker/tls/access_token.h"
 
 /* The lane gets further requests while it has less than both, so that small ones share a wake-up. The rest wait in their turns. */
@@ -23,6 +24,7 @@ struct parse_job {
 	struct job job; /* first */
 	struct fair_item item;
 	uint64_t flow;
+	struct memory_claim claim; /* among the buffers */
 	struct parsed parsed; /* its exchange is NULL once the client is gone */
 	struct instant arrived;
 	struct span took;
@@ -184,6 +186,7 @@ static struct parse_job *new_parse_job(
 /* The query may have a token. */
 static void free_parse_job(struct parse_job *j)
 {
+	memory_claim_release(&j->claim);
 	explicit_bzero(j->head.data, j->head.size);
 	buf_free(&j->head);
 	buf_free(&j->body);
@@ -245,16 +248,24 @@ struct parser *parser_new(struct http *h, void (*done)(struct http *h, const str
 	return p;
 }
 
-bool parser_takes(struct parser *p, struct exchange *x, const struct match *m, const struct request *q)
+/* A large body has its room among the bodies. */
+static bool claim_room_for_job(struct http *h, struct parse_job *j)
 {
-	struct parse_job *j;
+	memory_claim_assign(&j->claim, &h->buffers, j->flow);
+	return memory_claim_try(&j->claim, sizeof(*j) + j->head.size + MIN(j->body.size, BODY_FREE_BYTES));
+}
 
-	if (!body_is_costly(m, q->body))
+bool parser_take(struct parser *p, struct exchange *x, const struct match *m, const struct request *q)
+{
+	struct parse_job *j = new_parse_job(p->http, x, m, q);
+
+	if (!claim_room_for_job(p->http, j)) {
+		free_parse_job(j);
 		return false;
+	}
 	if (p->lane == NULL)
 		p->lane = lane_thread_new(
 		    p->http->worker->loop, "parser", (struct lane_work){ parse_jobs, on_job_parsed, p });
-	j = new_parse_job(p->http, x, m, q);
 	x->tag = (uintptr_t)j | PARSER_TAG;
 	fair_queue_push(p->queue, j->flow, &j->item);
 	submit_parse_jobs(p);

@@ -8,7 +8,7 @@
 #define BUFFERS_STEP_BYTES ((size_t)256 * 1024)
 
 struct pools {
-	struct memory_pool bodies, buffers;
+	struct memory_pool bodies;
 	struct memory_claim buffered;
 	struct loop_timer *timer;
 	bool polls; /* the timer is set */
@@ -35,8 +35,8 @@ void pools_start(struct http *h)
 
 	open_pool(&h->responses, h->worker, POOL_RESPONSES);
 	open_pool(&p->bodies, h->worker, POOL_BODIES);
-	open_pool(&p->buffers, h->worker, POOL_BUFFERS);
-	memory_claim_assign(&p->buffered, &p->buffers, 0);
+	open_pool(&h->buffers, h->worker, POOL_BUFFERS);
+	memory_claim_assign(&p->buffered, &h->buffers, 0);
 	p->timer = loop_timer_new(h->worker->loop, on_pools_timer, h);
 	pools_reload(h);
 }
@@ -47,6 +47,7 @@ void pools_reload(struct http *h)
 
 	/* The consensus worker has a copy of each, and refuses requests beyond request_bytes. */
 	h->pools->bodies.limit = MIN(conf->limits_memory / 4, conf->limits_request_bytes / 2);
+	h->buffers.limit = conf->limits_request_bytes;
 	pacing_set_limit(h, conf->limits_memory - h->pools->bodies.limit);
 }
 
@@ -61,7 +62,7 @@ static void share_buffers(struct http *h)
 	size_t own = server_buffered(h->server) / BUFFERS_STEP_BYTES * BUFFERS_STEP_BYTES;
 
 	memory_claim_set(&p->buffered, own);
-	server_set_elsewhere(h->server, own > 0 ? memory_pool_taken(&p->buffers) - own : 0);
+	server_set_elsewhere(h->server, own > 0 ? memory_pool_taken(&h->buffers) - own : 0);
 }
 
 static bool can_grant(const struct memory_pool *p)
@@ -73,7 +74,8 @@ void pools_end_turn(struct http *h)
 {
 	struct metrics *m = h->worker->metrics;
 	struct pools *p = h->pools;
-	size_t waiting = fair_queue_count(h->responses.waiting) + fair_queue_count(p->bodies.waiting);
+	size_t waiting = fair_queue_count(h->responses.waiting) + fair_queue_count(p->bodies.waiting) +
+			 fair_queue_count(h->buffers.waiting);
 	uint64_t waits = h->responses.waits + p->bodies.waits;
 
 	share_buffers(h);

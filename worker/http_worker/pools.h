@@ -8,10 +8,11 @@
  *
  *   responses   [limits] memory, but for the next
  *   bodies      a quarter of it, and at most half of [limits] request_bytes: the large bodies of requests, until their answers
- *   buffers     [limits] request_bytes: all else that connections hold. Nothing waits for it; the server refuses
+ *   buffers     [limits] request_bytes: all else that connections hold, requests that wait for the parser, and answers of writes
+ *               that find no room among the responses. Beyond it they are refused
  */
 
-/* Call it after calls_init(). Sets h->pools and h->responses. */
+/* Call it after calls_init(). Sets h->pools, h->responses and h->buffers. */
 void pools_start(struct http *h);
 /* Takes the limits from the configuration. */
 void pools_reload(struct http *h);

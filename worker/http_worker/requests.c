@@ -1,5 +1,6 @@
 #include "worker/http_worker/requests.h"
 
+#include "worker/api/body_cost.h"
 #include "worker/http_worker/browsers.h"
 #include "worker/http_worker/credential.h"
 #include "worker/http_worker/dispatch.h"
@@ -94,11 +95,22 @@ static bool greet_page(struct http *h, struct exchange *x, const struct match *m
 	return true;
 }
 
+static void parse_on_lane(struct http *h, struct exchange *x, const struct match *m, const struct request *q)
+{
+	if (!parser_take(h->parser, x, m, q))
+		turn_away(h, x, q, ERR_BUSY,
+		    bytes_text(
+			"too many requests of this address wait to be parsed ([limits] request_bytes); "
+			"repeat it later"));
+}
+
 /* The call reads the request itself. */
 static void begin_unparsed_call(
     struct http *h, struct exchange *x, const struct match *m, const struct request *q)
 {
-	if (!parser_takes(h->parser, x, m, q))
+	if (body_is_costly(m, q->body))
+		parse_on_lane(h, x, m, q);
+	else
 		calls_begin(h, x, m, q, 0);
 }
 
@@ -181,7 +193,9 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	if (m.dialect->has_token_aliases)
 		authorization_admit_aliases(&x->authorization, q->query);
 	h->operation.credential = credential_of(x);
-	if (!parser_takes(h->parser, x, &m, q))
+	if (body_is_costly(&m, q->body))
+		parse_on_lane(h, x, &m, q);
+	else
 		serve_parsed(h, x, &m, q, parser_parse_now(&m, q, &h->operation));
 }
 
