@@ -132,6 +132,12 @@ def test_lists_of_every_kind_are_larger_than_the_budget_and_wait_for_each_other(
     wait_until_all_is_free(node)
 
 
+def test_json_that_is_encoded_in_parts_keeps_the_order_of_its_members(nodes):
+    node = nodes.node().start()
+    Client(node.http)("Put", key=b"k", value=bytes(400000))
+    assert list(requests.post(node.url + "/v3/kv/range", json={"key": "aw=="}, timeout=PATIENCE).json()) == ["header", "kvs", "count"]
+
+
 def test_a_slow_reader_outlasts_a_compaction_unless_its_keys_have_changed(nodes):
     node, client = start_filled(nodes, limits_memory="64MiB")
     with contextlib.ExitStack() as stack:

@@ -45,10 +45,12 @@ static void put_range_response(struct buf *out, Etcd__Header *header, const stru
 {
 	struct kv_record record;
 
-	/* The `more` of a STEP_GET does not mean that records were left out. */
-	etcd_put_range_summary(out, header, step->count, step->kind == STEP_SELECT && step->more);
+	/* The gateway keeps the order of the fields if it encodes in parts. */
+	etcd_put_range_summary(out, header, 0, false);
 	for (struct reader r = reader_of(step->records); r.left > 0 && kv_record_get(&r, &record);)
 		etcd_put_range_record(out, &record);
+	/* The `more` of a STEP_GET does not mean that records were left out. */
+	etcd_put_range_summary(out, NULL, step->count, step->kind == STEP_SELECT && step->more);
 }
 
 static void put_put_response(struct buf *out, Etcd__Header *header, const struct kv_step_result *step)
