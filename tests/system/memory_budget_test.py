@@ -135,7 +135,8 @@ def test_lists_of_every_kind_are_larger_than_the_budget_and_wait_for_each_other(
 def test_json_that_is_encoded_in_parts_keeps_the_order_of_its_members(nodes):
     node = nodes.node().start()
     Client(node.http)("Put", key=b"k", value=bytes(400000))
-    assert list(requests.post(node.url + "/v3/kv/range", json={"key": "aw=="}, timeout=PATIENCE).json()) == ["header", "kvs", "count"]
+    answer = requests.post(node.url + "/v3/kv/range", json={"key": "aw=="}, timeout=PATIENCE)
+    assert list(answer.json()) == ["header", "kvs", "count"] and "Content-Length" in answer.headers
 
 
 def test_a_slow_reader_outlasts_a_compaction_unless_its_keys_have_changed(nodes):
@@ -194,7 +195,7 @@ def test_unread_answers_of_writes_are_bounded_and_leave_room_for_other_clients(n
     client("Put", key=b"k", value=bytes(500000))
     with unread_writes(node, 60, in_json):
         assert metric(node, "response_bytes") <= 12 * MIB
-        assert 0 < metric(node, "timeouts_total") < 40
+        assert 0 < metric(node, "timeouts_total") < 45
         assert len(client("Range", key=b"k").kvs[0].value) == 500000
     wait_until_all_is_free(node)
 

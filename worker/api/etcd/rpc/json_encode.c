@@ -95,6 +95,9 @@ void json_mapping_encode(struct json_writer *w, const ProtobufCMessageDescriptor
 
 /* --- a message in parts --- */
 
+/* The fields after the last record get no part of their own. So an answer with one large value is whole, and has a Content-Length. */
+#define SUMMARY_BYTES_MAX 16
+
 /* A message that is begun and not ended. */
 struct open_message {
 	const ProtobufCMessageDescriptor *type;
@@ -173,7 +176,7 @@ size_t json_encoder_put(struct json_encoder *e, struct bytes more, size_t most)
 			close_json_array(e, m);
 			json_write_end(&e->writer, '}');
 			e->open.size -= sizeof(*m);
-		} else if (r.left > 0 && more.size - r.left < most) {
+		} else if (r.left > 0 && (more.size - r.left < most || r.left <= SUMMARY_BYTES_MAX)) {
 			encode_next_field(e, m, &r, most);
 		} else {
 			break;
