@@ -110,7 +110,7 @@ static void an_answer_without_room_is_read_again_and_stays_counted_until_it_is_t
 	fd = ask(f, "GET /v1/kv/k?level=stale");
 	expect_seen(f, "READ ");
 	answer_get(f, f->ids[0], VALUE_BYTES);
-	for (int i = 0; i < PATIENCE_TURNS && pool->waits == 0; i++)
+	for (int i = 0; i < PATIENCE_TURNS && f->holds.received == 0; i++)
 		turn(f);
 	assert_int_equal(pool->waits, 1);
 	memory_claim_release(&all);
