@@ -145,6 +145,9 @@ def test_a_slow_reader_outlasts_a_compaction_unless_its_keys_have_changed(nodes)
         for changed in b"other", b"k0299":
             stream = stack.enter_context(begin(stack, node, GATEWAY_RANGE).makefile("rb"))
             assert read_head(stream)[0] == 200
+            # In the time of another whole list, it has not run ahead of its client.
+            assert client("Range", **EVERYTHING).count == KEYS
+            wait_until(lambda: metric(node, "response_bytes") < 3 * MIB, "one page to be held")
             client("Compaction", revision=client("Put", key=changed, value=b"new").header.revision)
             if changed == b"other":
                 assert is_everything(from_json(json.loads(read_chunks(stream))))
