@@ -11,17 +11,18 @@ import time
 
 import programs
 import report
-from stores import Etcd, Holdfast  # first: the path of tests/common comes with it
-from usage import anonymous_mib
+from stores import SETTLE_SECONDS, Etcd, Holdfast  # first: the path of tests/common comes with it
+from usage import anonymous_mib, thread_usage
 
 import requests
 from consul_nodes import with_consul
-from nodes import TOKEN
+from nodes import TOKEN, wait_until
 from principals import Access
 
 SECONDS = 10
 VALUE_BYTES = 1024
 SAMPLE_SECONDS = 0.1
+IDLE_CORES = 0.1
 # The victim stands for a client on a machine of its own, which does not wait for a core of the nodes.
 VICTIM_NICENESS = -15
 
@@ -56,6 +57,23 @@ def drop_cached_past(store, node):
         for path in filter(os.path.isfile, glob.glob(os.path.join(store.data(node), pattern), recursive=True)):
             with contextlib.suppress(FileNotFoundError), open(path, "rb") as f:
                 os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def wait_idle(store):
+    """What a load leaves to be done in the background must not count for the next one, least of all for the victim alone."""
+
+    def cpu_seconds():
+        usage = thread_usage([process for node in store.all for process in store.processes(node)])
+        return sum(n for (_, cost), n in usage.items() if cost == "cpu_us") / 1e6
+
+    def is_idle():
+        before = cpu_seconds()
+        time.sleep(1)
+        return cpu_seconds() - before < IDLE_CORES
+
+    store.settle()
+    wait_until(is_idle, "idle nodes", SETTLE_SECONDS)
+    os.sync()
 
 
 class Neighbourhood:
@@ -102,11 +120,11 @@ class Neighbourhood:
         self.user = ""
 
     def measure(self, name):
-        self.store.settle()
+        wait_idle(self.store)
         figures = {}
         if ROWS[name].has_rate and self.store.kind != "etcd":
             figures["neighbour_alone"] = self.neighbour(name)
-            self.store.settle()
+            wait_idle(self.store)
         with self.access_control() if ROWS[name].stranger else contextlib.nullcontext():
             figures["victim"], figures["neighbour"] = self.victim(lambda: self.neighbour(name))
         return figures
@@ -115,7 +133,7 @@ class Neighbourhood:
 def measure_store(store, a):
     with store:
         place = Neighbourhood(store, a)
-        store.settle()
+        wait_idle(store)
         results = {"alone": {"victim": place.victim(lambda: time.sleep(place.seconds))[0]}}
         print(f"{store.name}, alone: {results['alone']}")
         for name, row in ROWS.items():
