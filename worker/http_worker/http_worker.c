@@ -212,6 +212,8 @@ static void start_http(struct worker *w)
 
 	mallopt(M_MMAP_THRESHOLD, HEAP_BUFFER_BYTES);
 	mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_BYTES);
+	/* Or the loop, when it frees a result of the parser lane, would merge all small blocks that the lane has freed. */
+	mallopt(M_MXFAST, 0);
 	json_load_init();
 	w->role_state = h;
 	h->worker = w;
