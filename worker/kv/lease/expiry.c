@@ -3,7 +3,7 @@
 #include "worker/kv/lease/leases.h"
 #include "worker/kv/lease/locks.h"
 #include "worker/kv/lease/sessions.h"
-#include "worker/kv/quota/quota_use.h"
+#include "worker/kv/txn/allowance.h"
 
 /* Of one STEP_EXPIRE. Writes wait behind it. Like every constant of apply, it can change only with a feature level. */
 #define DEADLINES_MAX 512
@@ -59,7 +59,7 @@ static void charge_ended_key(struct run *r, struct bytes key, const struct recor
 
 	if (budget_exempts_small(&r->budget, r->kv) || r->ended >= KV_PART_KEYS_MAX)
 		return;
-	r->ended_cost += 5 * row + quota_rows_cost(r->kv, key) + (detaches ? record->value_size : 0);
+	r->ended_cost += 5 * row + allowance_for_quotas(r->kv, key) + (detaches ? record->value_size : 0);
 	r->is_closed |= r->ended_cost >= r->budget.room;
 }
 

@@ -2,8 +2,6 @@
 
 #include "worker/kv/quota/quotas.h"
 
-#define ROW_HEAD_BYTES 64 /* of a quota's row and its key, besides the prefix and the first uncounted key */
-
 /* --- rows --- */
 
 void quota_write_alarm(struct run *r, const struct alarm_record *alarm)
@@ -38,17 +36,6 @@ void quota_write(struct run *r, struct bytes row_key, const struct quota_record 
 		return;
 	if (record == NULL || !exceeds_limit(record->used_bytes, alarm->wanted, record->max_bytes))
 		quota_write_alarm(r, NULL);
-}
-
-/* The old and the new row count twice each. */
-uint64_t quota_rows_cost(const struct kv *kv, struct bytes key)
-{
-	uint64_t cost = 0;
-
-	for (const struct quota *quota = quota_around(kv->quotas, key); quota != NULL; quota = quota->outer)
-		cost += KV_DELETE_ROW_ROOM +
-			(4 * (quota->prefix.size + quota->record.uncounted.size + ROW_HEAD_BYTES));
-	return cost;
 }
 
 /* --- the net effect of an entry --- */

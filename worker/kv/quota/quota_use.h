@@ -16,8 +16,6 @@ void quota_refuse(struct run *r);
 void quota_write(struct run *r, struct bytes row_key, const struct quota_record *record);
 /* Likewise for the alarm. It reads no table, so it works after an error of the run, too. */
 void quota_write_alarm(struct run *r, const struct alarm_record *alarm);
-/* Returns at least what the rows of the quotas around a key add to the cost of changing it (txn/allowance.h). */
-uint64_t quota_rows_cost(const struct kv *kv, struct bytes key);
 /* May the caller know the limits and the use under this prefix? */
 bool quota_is_shown(struct kv *kv, const struct permit *permit, struct bytes prefix);
 

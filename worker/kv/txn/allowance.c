@@ -3,6 +3,8 @@
 #include <sys/param.h>
 
 #include "worker/kv/changes.h"
+#include "worker/kv/quota/quotas.h"
+#include "worker/kv/state.h"
 #include "worker/kv/txn/txn_walk.h"
 
 /* Any command may also sweep tokens, store its own, and hand a lock over. */
@@ -115,6 +117,17 @@ uint64_t allowance_cost(const struct kv_changes *changes)
 			cost_of_row(&c, c.new_record, true);
 	}
 	return cost;
+}
+
+/* The old and the new row count twice each. */
+uint64_t allowance_for_quotas(const struct kv *kv, struct bytes key)
+{
+	uint64_t bytes = 0;
+
+	for (const struct quota *q = quota_around(kv->quotas, key); q != NULL; q = q->outer)
+		bytes +=
+		    KV_DELETE_ROW_ROOM + 4 * (q->prefix.size + q->record.uncounted.size + RECORD_HEAD_BYTES);
+	return bytes;
 }
 
 uint64_t allowance_exceeded(struct bytes result)

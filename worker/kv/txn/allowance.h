@@ -25,6 +25,8 @@ uint64_t allowance_for_answer(const struct kv_command *c, const struct allowance
 
 /* The cost of these changes. It is the same on every node, wherever that keeps its values. */
 uint64_t allowance_cost(const struct kv_changes *changes);
+/* Returns at least what the rows of the quotas around a key add to the cost of changing it. */
+uint64_t allowance_for_quotas(const struct kv *kv, struct bytes key);
 
 /* If this encoded kv_result refuses a command for its allowance, returns the command's cost; otherwise 0. */
 uint64_t allowance_exceeded(struct bytes result);
