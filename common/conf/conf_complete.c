@@ -22,6 +22,8 @@
 #define CACHE_DEFAULT_MIN (64 * MIB)
 #define CACHE_DEFAULT_MAX (1024 * MIB)
 #define BUDGET_LEAST (16 * MIB)
+#define SORT_SHARE 4
+#define SORT_DEFAULT_MAX (4096 * MIB)
 
 static enum err set_and_free(
     struct conf *c, const char *section, const char *name, char *value, struct buf *why)
@@ -223,6 +225,8 @@ static void fill_memory_budget(struct conf *c)
 {
 	if (c->limits_memory != 0)
 		return;
+	if (c->limits_sort_memory == 0)
+		c->limits_sort_memory = MIN(memory_bytes() / SORT_SHARE, SORT_DEFAULT_MAX);
 	c->limits_memory = has_default(c, "limits", "result_bytes")
 			       ? share_of_memory()
 			       : MAX(4 * c->limits_result_bytes, 2 * BUDGET_LEAST);

@@ -132,6 +132,16 @@ def test_lists_of_every_kind_are_larger_than_the_budget_and_wait_for_each_other(
     wait_until_all_is_free(node)
 
 
+def test_a_sort_beyond_the_budget_is_served_one_at_a_time(nodes):
+    node, client = start_filled(nodes, http_workers=2, limits_sort_memory="256MiB")
+    with ThreadPoolExecutor(3) as pool:
+        answers = list(pool.map(client.send, [pb.RangeRequest(**EVERYTHING, sort_target="VALUE")] * 3))
+    assert [answer for answer in answers if isinstance(answer, tuple)] == []
+    assert all(is_everything(from_grpc(answer)) for answer in answers)
+    assert metric(node, "waits_total") > 0
+    wait_until_all_is_free(node)
+
+
 def test_json_that_is_encoded_in_parts_keeps_the_order_of_its_members(nodes):
     node = nodes.node().start()
     Client(node.http)("Put", key=b"k", value=bytes(400000))

@@ -59,7 +59,7 @@ struct call_env {
 	struct operation *operation;
 	struct response *response;
 	size_t held_free; /* a call may hold this much without room in the budget */
-	size_t held_max; /* the budget never has room for a call that holds more */
+	size_t held_max; /* no call may hold more */
 	struct shared_reads *shared_reads; /* of Consul's blocking queries; NULL: none */
 	size_t input; /* the bytes of streamed requests that the routes have not used yet; they count them */
 	size_t judging; /* the streams whose caller is being judged; they count themselves */

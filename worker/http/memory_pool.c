@@ -124,6 +124,8 @@ static bool raise_claim(struct memory_claim *c, size_t bytes)
 
 bool memory_claim_try(struct memory_claim *c, size_t bytes)
 {
+	/* A claim that has the most that there is must not wait behind those that wait for it. */
+	bytes = MIN(bytes, memory_pool_largest(c->pool));
 	if (bytes > c->bytes && bytes > MEMORY_SMALL_CLAIM_BYTES && has_waiting_claims(c))
 		return false;
 	return raise_claim(c, bytes);

@@ -33,18 +33,21 @@ static void update_claim(struct served_call *s)
 
 	s->pacing.reserved = MIN(s->pacing.reserved, s->call.reserved);
 	bytes = bytes_in_use(s, s->pacing.reserved);
+	/* A reservation beyond the pool ([limits] sort_memory) keeps a second one out, but must leave room for other clients. */
+	if (s->pacing.reserved > 0)
+		bytes = MIN(bytes, memory_pool_largest(&s->http->responses));
 	if (bytes > s->http->env.held_free || s->pacing.claim.bytes > 0)
-		memory_claim_set(claim_of_call(s), bytes);
+		memory_claim_set(claim_of_call(s), bytes > s->http->env.held_free ? bytes : 0);
 }
 
 bool pacing_reserve(struct call *c)
 {
 	struct served_call *s = (struct served_call *)c;
+	bool has_room = memory_claim_try(claim_of_call(s), c->reserved + PAGE_ROOM_BYTES);
 
-	if (!memory_claim_try(claim_of_call(s), c->reserved + PAGE_ROOM_BYTES))
-		return false;
-	s->pacing.reserved = c->reserved;
-	return true;
+	/* A call that has to wait gives its earlier reservation up, or calls would wait for each other's. */
+	s->pacing.reserved = has_room ? c->reserved : 0;
+	return has_room;
 }
 
 /* A call that cannot wait would have to fail, so it may overdraw the pool for as much as a page. */

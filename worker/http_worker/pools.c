@@ -49,6 +49,7 @@ void pools_reload(struct http *h)
 	h->pools->bodies.limit = MIN(conf->limits_memory / 4, conf->limits_request_bytes / 2);
 	h->buffers.limit = conf->limits_request_bytes;
 	pacing_set_limit(h, conf->limits_memory - h->pools->bodies.limit);
+	h->env.held_max = MAX(h->env.held_max, conf->limits_sort_memory);
 }
 
 struct memory_pool *pools_for_bodies(struct http *h)
