@@ -52,39 +52,90 @@ static FILE *open_spool(void)
 	return f;
 }
 
-static void spool_transaction(struct revert_plan *p)
+static void spool_transaction(struct revert_queue *q)
 {
 	struct buf line = { 0 };
 
-	if (p->earlier == NULL)
-		p->earlier = open_spool();
-	doc_put(p->last, &line);
+	if (q->earlier == NULL)
+		q->earlier = open_spool();
+	doc_put(q->last, &line);
 	buf_append_text(&line, "\n");
-	if (fwrite(line.data, 1, line.size, p->earlier) != line.size || fflush(p->earlier) != 0)
+	if (fwrite(line.data, 1, line.size, q->earlier) != line.size || fflush(q->earlier) != 0)
 		quit(EXIT_FAILED, "cannot write the temporary file: %s; name another folder in TMPDIR",
 		    strerror(errno));
 	buf_free(&line);
-	json_decref(p->last);
-	p->last = NULL;
+	json_decref(q->last);
+	q->last = NULL;
+}
+
+static size_t count_last_steps(const struct revert_queue *q)
+{
+	return json_array_size(json_object_get(q->last, "then"));
+}
+
+static bool has_room_for_steps(const struct revert_queue *q, size_t steps, size_t bytes)
+{
+	return count_last_steps(q) + steps <= TRANSACTION_KEYS_MOST &&
+	       q->last_bytes + bytes <= TRANSACTION_BYTES_MOST;
 }
 
 /* Takes the compare and the step. */
-static void add_guarded_step(struct revert_plan *p, json_t *compare, json_t *step)
+static void add_guarded_step(struct revert_plan *p, struct revert_queue *q, json_t *compare, json_t *step)
 {
 	size_t bytes =
 	    json_dumpb(compare, NULL, 0, JSON_COMPACT) + json_dumpb(step, NULL, 0, JSON_COMPACT) + 2;
 
-	if (p->last != NULL && (json_array_size(json_object_get(p->last, "then")) == TRANSACTION_KEYS_MOST ||
-				   p->last_bytes + bytes > TRANSACTION_BYTES_MOST))
-		spool_transaction(p);
-	if (p->last == NULL) {
-		p->last = json_pack("{s[]s[]}", "if", "then");
-		p->last_bytes = 0;
+	if (q->last != NULL && !has_room_for_steps(q, 1, bytes))
+		spool_transaction(q);
+	if (q->last == NULL) {
+		q->last = json_pack("{s[]s[]}", "if", "then");
+		q->last_bytes = 0;
 		p->transactions++;
 	}
-	json_array_append_new(json_object_get(p->last, "if"), compare);
-	json_array_append_new(json_object_get(p->last, "then"), step);
-	p->last_bytes += bytes;
+	json_array_append_new(json_object_get(q->last, "if"), compare);
+	json_array_append_new(json_object_get(q->last, "then"), step);
+	q->last_bytes += bytes;
+}
+
+/* A revert that fits one transaction must stay one. */
+static void join_queues(struct revert_plan *p)
+{
+	struct revert_queue *first = &p->shrinking, *second = &p->others;
+
+	if (first->last == NULL || second->last == NULL || second->earlier != NULL ||
+	    !has_room_for_steps(first, count_last_steps(second), second->last_bytes))
+		return;
+	json_array_extend(json_object_get(first->last, "if"), json_object_get(second->last, "if"));
+	json_array_extend(json_object_get(first->last, "then"), json_object_get(second->last, "then"));
+	json_decref(second->last);
+	second->last = NULL;
+	p->transactions--;
+}
+
+static void rewind_queue(struct revert_queue *q)
+{
+	if (q->earlier != NULL && fseek(q->earlier, 0, SEEK_SET) != 0)
+		quit(EXIT_FAILED, "cannot read the temporary file: %s", strerror(errno));
+}
+
+static json_t *take_transaction(struct revert_queue *q)
+{
+	struct buf line = { 0 };
+	json_t *next = q->last;
+
+	if (q->earlier == NULL || !input_line(q->earlier, &line))
+		q->last = NULL;
+	else if ((next = doc_parse(buf_bytes(&line))) == NULL)
+		quit(EXIT_FAILED, "the temporary file is damaged");
+	buf_free(&line);
+	return next;
+}
+
+static void free_queue(struct revert_queue *q)
+{
+	json_decref(q->last);
+	if (q->earlier != NULL)
+		fclose(q->earlier);
 }
 
 /* Returns a new object that has only the key of this one. */
@@ -110,12 +161,27 @@ static json_t *make_restoring_put(const json_t *old)
 	return json_pack("{so}", "put", put);
 }
 
+static size_t size_of_record_value(const json_t *record)
+{
+	struct buf value = { 0 };
+	const size_t size = doc_bytes(record, "value", &value) ? value.size : 0;
+
+	buf_free(&value);
+	return size;
+}
+
+static bool is_shrinking(const struct revert_change *c)
+{
+	return c->old == NULL ||
+	       (c->present != NULL && size_of_record_value(c->old) < size_of_record_value(c->present));
+}
+
 static void plan_change(struct revert_plan *p, const struct revert_change *c)
 {
 	json_t *compare = copy_name(c->name);
 
 	json_object_set_new(compare, "modify", json_pack("{sI}", "=", doc_number(c->present, "modify")));
-	add_guarded_step(p, compare,
+	add_guarded_step(p, is_shrinking(c) ? &p->shrinking : &p->others, compare,
 	    c->old != NULL ? make_restoring_put(c->old) : json_pack("{so}", "delete", copy_name(c->name)));
 }
 
@@ -403,27 +469,21 @@ void revert_plan_make(
 	}
 	plan_candidates(&g);
 	output_live("");
-	if (p->earlier != NULL && fseek(p->earlier, 0, SEEK_SET) != 0)
-		quit(EXIT_FAILED, "cannot read the temporary file: %s", strerror(errno));
+	join_queues(p);
+	rewind_queue(&p->shrinking);
+	rewind_queue(&p->others);
 }
 
 json_t *revert_plan_next(struct revert_plan *p)
 {
-	struct buf line = { 0 };
-	json_t *next = p->last;
+	json_t *next = take_transaction(&p->shrinking);
 
-	if (p->earlier == NULL || !input_line(p->earlier, &line))
-		p->last = NULL;
-	else if ((next = doc_parse(buf_bytes(&line))) == NULL)
-		quit(EXIT_FAILED, "the temporary file is damaged");
-	buf_free(&line);
-	return next;
+	return next != NULL ? next : take_transaction(&p->others);
 }
 
 void revert_plan_free(struct revert_plan *p)
 {
 	json_decref(p->leases);
-	json_decref(p->last);
-	if (p->earlier != NULL)
-		fclose(p->earlier);
+	free_queue(&p->shrinking);
+	free_queue(&p->others);
 }

@@ -5,8 +5,10 @@
 
 /*
  * The transactions that put keys back as they were at a revision. Step N of each is guarded by its compare N. A plan has all
- * its values before the first is written, because the writes may push their revision out of the window. All but its last
- * transaction wait in a temporary file. A failure ends the process.
+ * its values before the first is written, because the writes may push their revision out of the window. Full transactions
+ * wait in temporary files. A failure ends the process.
+ *
+ * The steps that free bytes or keys come first. So a quota that has room for the result has room for each transaction.
  */
 
 enum revert_action {
@@ -26,6 +28,13 @@ struct revert_change {
 	const char *note; /* for people; NULL: none */
 };
 
+/* Transactions, in the order of their keys. */
+struct revert_queue {
+	FILE *earlier; /* NULL: there is only `last` */
+	json_t *last; /* the transaction that is being filled; NULL: none */
+	size_t last_bytes;
+};
+
 /* Set the first five fields, and zero the rest. */
 struct revert_plan {
 	struct bytes key;
@@ -40,9 +49,7 @@ struct revert_plan {
 	long long held; /* of the skipped keys: those that a session holds now */
 
 	json_t *leases; /* by id: what look_up_lease() has found */
-	json_t *last; /* the transaction that is being filled */
-	size_t last_bytes;
-	FILE *earlier;
+	struct revert_queue shrinking, others;
 };
 
 /* Reads both revisions, and calls `on_change` for each key that differs, in their order. */
