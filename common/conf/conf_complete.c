@@ -400,9 +400,13 @@ static enum err check_relations(const struct conf *c, struct buf *why)
 	if (c->backup_directory[0] != '\0' && c->backup_directory[0] != '/')
 		return conf_refuse(c, why, "backup", "directory", "it must be an absolute path");
 	if (c->limits_memory < BUDGET_LEAST)
-		return conf_refuse(c, why, "limits", "memory", "it must be at least 16MiB, or 0");
+		return conf_refuse(c, why, "limits", "memory",
+		    "it must be 0 or at least 16MiB, which is %zu bytes, but it is %zu bytes",
+		    (size_t)BUDGET_LEAST, (size_t)c->limits_memory);
 	if (c->state_cache < CACHE_LEAST)
-		return conf_refuse(c, why, "state", "cache", "it must be at least 1MiB, or 0");
+		return conf_refuse(c, why, "state", "cache",
+		    "it must be 0 or at least 1MiB, which is %zu bytes, but it is %zu bytes",
+		    (size_t)CACHE_LEAST, (size_t)c->state_cache);
 	if (!sockets_fit(c->node_run))
 		return conf_refuse(c, why, "node", "run",
 		    "sockets in %s would have paths over %d bytes; name a shorter directory", c->node_run,

@@ -80,6 +80,9 @@ static enum err read_quantity(uint64_t *field, const char *text, bool (*parse)(s
 	}
 	if (v < min || v > max) {
 		buf_printf(why, "%s is not between %s and %s", text, o->min, o->max);
+		/* 1MB looks as if it reached 1MiB. */
+		if (parse == quantity_parse_bytes && v < min && v > 0 && v % 1000 == 0)
+			buf_printf(why, "; it is %" PRIu64 " bytes, and %s is %" PRIu64, v, o->min, min);
 		return ERR_BAD_REQUEST;
 	}
 	*field = v;

@@ -153,6 +153,8 @@ static void what_is_wrong_is_said(void **state)
 	assert_complaint("log", "segment", "64 KiBi",
 	    "[log] segment: \"64 KiBi\" is not a number of bytes like 4096, 64KiB, 1.5MiB, 1GB");
 	assert_complaint("log", "segment", "63KiB", "[log] segment: 63KiB is not between 64KiB and 1GiB");
+	assert_complaint("log", "segment", "64kB",
+	    "[log] segment: 64kB is not between 64KiB and 1GiB; it is 64000 bytes, and 64KiB is 65536");
 	assert_complaint("limits", "requests", "0x10", "[limits] requests: \"0x10\" is not a whole number");
 	assert_complaint(
 	    "cluster", "new_cluster", "maybe", "[cluster] new_cluster: \"maybe\" is neither yes nor no");
@@ -618,7 +620,11 @@ static void options_must_agree(void **state)
 	assert_disagree("cluster", "members", "n1=b:2, n2=b:2", "[cluster] members: n1=b:2 is listed twice");
 	assert_disagree("node", "id", "a b",
 	    "[node] id: \"a b\" is not a valid name: it must not be empty or contain blanks or = , ; /");
-	assert_disagree("state", "cache", "1023KiB", "[state] cache: it must be at least 1MiB, or 0");
+	assert_disagree("state", "cache", "1023KiB",
+	    "[state] cache: it must be 0 or at least 1MiB, which is 1048576 bytes, but it is 1047552 bytes");
+	assert_disagree("limits", "memory", "16MB",
+	    "[limits] memory: it must be 0 or at least 16MiB, which is 16777216 bytes, but it is 16000000 "
+	    "bytes");
 	assert_disagree("peer", "advertise", ":9", "[peer] advertise: it needs a host that others can reach");
 }
 
