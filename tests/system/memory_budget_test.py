@@ -173,7 +173,7 @@ def test_a_read_that_finds_no_room_in_its_time_says_so_and_a_dead_worker_frees_i
         wait_until(lambda: metric(node, "waiting") >= 3, "reads to wait")
         late = begin(stack, node, get("/v1/kv?prefix=k&timeout=500ms"))
         status, _, body = read_answer(stack.enter_context(late.makefile("rb")))
-        assert status == 503 and b"[limits] memory" in body
+        assert status == 503 and b"this client has used up its share of [limits] memory" in body
         assert metric(node, "timeouts_total") == 1
         node.signal(signal.SIGKILL, next(name for name in node.workers() if name != "consensus"))
         wait_until(lambda: has_no_waiter(node), "another worker")

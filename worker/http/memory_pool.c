@@ -138,6 +138,11 @@ size_t memory_claim_most(const struct memory_claim *c)
 	return c->bytes + (allowed > held ? (allowed - held) / 4 : 0);
 }
 
+size_t memory_claim_client_bytes(const struct memory_claim *c)
+{
+	return find_client_use(c).bytes;
+}
+
 void memory_claim_wait(struct memory_claim *c, size_t bytes, void (*granted)(struct memory_claim *c))
 {
 	assert(!memory_claim_waits(c));

@@ -59,6 +59,8 @@ void memory_claim_assign(struct memory_claim *c, struct memory_pool *p, uint64_t
 bool memory_claim_try(struct memory_claim *c, size_t bytes);
 /* Returns the bytes to which an assigned claim could rise now, if it were the first of its client. */
 size_t memory_claim_most(const struct memory_claim *c);
+/* Returns the bytes that the client of an assigned claim has in all processes. */
+size_t memory_claim_client_bytes(const struct memory_claim *c);
 /* Waits for `bytes`. memory_pool_grant() raises the claim and calls `granted`, which must not change any other claim. */
 void memory_claim_wait(struct memory_claim *c, size_t bytes, void (*granted)(struct memory_claim *c));
 /* Sets an assigned claim to memory that is in use already, even beyond the limit. */
