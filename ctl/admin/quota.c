@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/text/unicode.h"
 #include "ctl/client/failover.h"
 #include "ctl/command.h"
 #include "ctl/io/grid.h"
@@ -24,6 +25,16 @@ double quota_share(const json_t *quota)
 	    share_of_quota_limit(quota, "keys", "max_keys"));
 }
 
+static bool is_limit_zero(const json_t *quota, const char *limit)
+{
+	return doc_has(quota, limit) && doc_number(quota, limit) == 0;
+}
+
+bool quota_is_closed(const json_t *quota)
+{
+	return is_limit_zero(quota, "max_bytes") || is_limit_zero(quota, "max_keys");
+}
+
 void quota_put_use(const json_t *quota, struct buf *to)
 {
 	buf_append_text(to, quantity_bytes((double)doc_number(quota, "bytes")).text);
@@ -36,7 +47,40 @@ void quota_put_use(const json_t *quota, struct buf *to)
 	    to, doc_number(quota, doc_has(quota, "max_keys") ? "max_keys" : "keys") == 1 ? " key" : " keys");
 }
 
+bool quota_alarm_is_by_admin(const json_t *list)
+{
+	return strcmp(doc_text(list, "alarm_cause"), "admin") == 0;
+}
+
+void quota_put_alarm(const json_t *list, struct buf *to)
+{
+	const long long bytes = doc_number(list, "bytes_to_free");
+
+	buf_append_text(to, "the alarm NOSPACE is on, so no write may add bytes: ");
+	buf_append_text(
+	    to, quota_alarm_is_by_admin(list) ? "an admin has raised it" : "[state] quota is nearly used");
+	if (bytes > 0)
+		buf_printf(to, ", and %lld byte%s must be freed", bytes, bytes == 1 ? "" : "s");
+}
+
+static bool has_outer_blank(struct bytes prefix)
+{
+	return unicode_trim(prefix).size < prefix.size;
+}
+
 /* --- the table --- */
+
+static void add_prefix_cell(struct grid *grid, struct bytes prefix)
+{
+	const char *mark = prefix.size == 0 || has_outer_blank(prefix) ? "\"" : "";
+	struct buf cell = { 0 };
+
+	buf_append_text(&cell, mark);
+	buf_append(&cell, prefix);
+	buf_append_text(&cell, mark);
+	grid_add_bytes(grid, buf_bytes(&cell));
+	buf_free(&cell);
+}
 
 static void add_quota_row(struct grid *grid, const json_t *quota)
 {
@@ -46,7 +90,7 @@ static void add_quota_row(struct grid *grid, const json_t *quota)
 	if (!doc_bytes(quota, "prefix", &prefix))
 		grid_add_text(grid, "[state] quota");
 	else
-		grid_add_bytes(grid, prefix.size > 0 ? buf_bytes(&prefix) : bytes_text("\"\""));
+		add_prefix_cell(grid, buf_bytes(&prefix));
 	grid_add_text(grid, quantity_bytes((double)doc_number(quota, "bytes")).text);
 	grid_add_text(grid,
 	    doc_has(quota, "max_bytes") ? quantity_bytes((double)doc_number(quota, "max_bytes")).text : "");
@@ -55,7 +99,9 @@ static void add_quota_row(struct grid *grid, const json_t *quota)
 		grid_add(grid, COLOUR_NONE, "%lld", doc_number(quota, "max_keys"));
 	else
 		grid_add_text(grid, "");
-	if (doc_is(quota, "counting"))
+	if (quota_is_closed(quota))
+		grid_add_text(grid, "closed");
+	else if (doc_is(quota, "counting"))
 		grid_add_text(grid, "counting");
 	else
 		grid_add(grid, share >= QUOTA_NEARLY_USED ? COLOUR_YELLOW : COLOUR_NONE, "%.0f%%",
@@ -65,6 +111,17 @@ static void add_quota_row(struct grid *grid, const json_t *quota)
 	else
 		grid_add_text(grid, "");
 	buf_free(&prefix);
+}
+
+static void remark_on_alarm(const json_t *list)
+{
+	struct buf text = { 0 };
+
+	quota_put_alarm(list, &text);
+	remark("%s", buf_text(&text));
+	remark("%s", quota_alarm_is_by_admin(list) ? "an admin can end it with: holdfastctl quota disarm"
+						   : "delete keys (holdfastctl du), or raise [state] quota");
+	buf_free(&text);
 }
 
 static void print_quota_list(const json_t *list)
@@ -77,7 +134,7 @@ static void print_quota_list(const json_t *list)
 		add_quota_row(&grid, doc_at(list, "quotas", i));
 	grid_finish(&grid);
 	if (doc_is(list, "alarm"))
-		remark("the alarm NOSPACE is on, so no write may add bytes; see: holdfastctl doctor");
+		remark_on_alarm(list);
 }
 
 /* --- the commands --- */
@@ -150,43 +207,101 @@ static json_t *await_quota_count(json_t *quota, const char *prefix)
 	return quota;
 }
 
-static json_t *limit_of_option(enum option_id id)
+static const char *choose_quota_prefix(const struct call *call)
 {
-	return option_given(id) ? json_integer((json_int_t)option_number(id)) : json_null();
+	if (call->words[0] == NULL && !option_given(OPT_ALL))
+		quit(EXIT_USAGE, "%s needs a PREFIX, or --all for the quota of the empty prefix",
+		    call->command->name);
+	return call->words[0] != NULL ? call->words[0] : "";
+}
+
+static void refuse_mistyped_prefix(const char *prefix)
+{
+	if (*prefix == '\0' && !option_given(OPT_ALL))
+		quit(EXIT_USAGE, "the empty prefix would limit every key; add --all if you mean that");
+	if (*prefix != '\0' && prefix[strlen(prefix) - 1] == '*')
+		quit(EXIT_USAGE,
+		    "the * in the prefix \"%s\" is no wildcard; leave it out to cover all that begins with "
+		    "the rest",
+		    prefix);
+	if (has_outer_blank(bytes_text(prefix)))
+		quit(EXIT_USAGE, "the prefix \"%s\" begins or ends with a blank; leave that out", prefix);
+}
+
+/* Returns the quota of exactly this prefix, which the caller owns, or NULL. */
+static json_t *fetch_present_quota(const char *prefix)
+{
+	json_t *list = fetch_quotas(prefix);
+	json_t *first = doc_at(list, "quotas", 0);
+	struct buf name = { 0 };
+	const bool is_same = doc_bytes(first, "prefix", &name) && name.size == strlen(prefix);
+	json_t *quota = is_same ? json_incref(first) : NULL;
+
+	buf_free(&name);
+	json_decref(list);
+	return quota;
+}
+
+static json_t *choose_limit(enum option_id id, const json_t *present, const char *name)
+{
+	if (!option_given(id))
+		return doc_has(present, name) ? json_integer(doc_number(present, name)) : json_null();
+	return option_is_none(id) ? json_null() : json_integer((json_int_t)option_number(id));
+}
+
+/* Returns the body of the PUT. That replaces both limits, so the one that is not named is read first. */
+static json_t *choose_limits(const char *prefix)
+{
+	json_t *present =
+	    option_given(OPT_MAX_BYTES) && option_given(OPT_MAX_KEYS) ? NULL : fetch_present_quota(prefix);
+	json_t *limits = json_pack("{soso}", "max_bytes", choose_limit(OPT_MAX_BYTES, present, "max_bytes"),
+	    "max_keys", choose_limit(OPT_MAX_KEYS, present, "max_keys"));
+
+	if (!doc_has(limits, "max_bytes") && !doc_has(limits, "max_keys"))
+		quit(EXIT_USAGE, "that would leave the quota without a limit; try: holdfastctl quota remove");
+	json_decref(present);
+	return limits;
 }
 
 int command_quota_set(const struct call *call)
 {
-	const char *prefix = call->words[0];
-	struct buf use = { 0 };
+	const char *prefix = choose_quota_prefix(call);
+	struct buf line = { 0 };
 	struct query q;
 	json_t *quota;
 
 	if (!option_given(OPT_MAX_BYTES) && !option_given(OPT_MAX_KEYS))
 		quit(EXIT_USAGE, "a quota needs --max-bytes, --max-keys or both");
-	if (*prefix == '\0' && !option_given(OPT_ALL))
-		quit(EXIT_USAGE, "the empty prefix would limit every key; add --all if you mean that");
-	if (*prefix != '\0' && prefix[strlen(prefix) - 1] == '*')
-		remark("the * in the prefix is no wildcard; leave it out to cover all that begins with the "
-		       "rest");
+	refuse_mistyped_prefix(prefix);
 	q = query_quota("PUT", prefix);
-	query_json(&q, json_pack("{soso}", "max_bytes", limit_of_option(OPT_MAX_BYTES), "max_keys",
-			   limit_of_option(OPT_MAX_KEYS)));
+	query_json(&q, choose_limits(prefix));
 	quota = await_quota_count(failover_ask(&q), prefix);
+	if (*prefix != '\0' && prefix[strlen(prefix) - 1] != '/')
+		remark("the prefix has no final slash, so it also covers keys such as \"%s2/a\"", prefix);
 	if (doc_is(quota, "counting"))
 		remark("the quota is set, but not all keys are counted yet; see: holdfastctl quota list");
 	else if (quota_share(quota) > 1)
 		remark("the prefix is over its quota already, so it cannot grow");
-	quota_put_use(quota, &use);
-	doc_report(quota, "%s", buf_text(&use));
-	buf_free(&use);
+	quota_put_use(quota, &line);
+	doc_report(quota, "\"%s\": %s", prefix, buf_text(&line));
+	buf_free(&line);
 	return EXIT_OK;
 }
 
 int command_quota_remove(const struct call *call)
 {
-	struct query q = query_quota("DELETE", call->words[0]);
+	const char *prefix = choose_quota_prefix(call);
+	struct query q = query_quota("DELETE", prefix);
+
+	return doc_report(failover_ask(&q), "removed the quota of \"%s\"", prefix);
+}
+
+int command_quota_disarm(const struct call *call)
+{
+	struct query q = query_new_keyed("DELETE", "/v1/alarm");
 	json_t *answer = failover_ask(&q);
 
-	return doc_report(answer, "removed %lld", doc_number(answer, "deleted"));
+	(void)call;
+	return doc_report(
+	    answer, "the alarm NOSPACE %s", doc_is(answer, "disarmed") ? "has ended" : "was not on");
 }

@@ -23,6 +23,14 @@ static const char *find_trouble(const struct census *c, const struct site *s)
 	return doc_has(s->status, "leader") ? NULL : "it knows no leader";
 }
 
+static bool has_quota_alarm(const struct census *c)
+{
+	for (const struct site *s = c->sites; s < c->sites + c->count; s++)
+		if (doc_is(s->status, "alarm") && !site_is_foreign(c, s))
+			return true;
+	return false;
+}
+
 static void add_number_cell(struct grid *g, bool known, long long number)
 {
 	if (known)
@@ -93,6 +101,10 @@ int command_status(const struct call *call)
 			remark("%s: %s", s->name, find_trouble(&c, s));
 			status = EXIT_UNHEALTHY;
 		}
+	if (has_quota_alarm(&c)) {
+		remark("the alarm NOSPACE is on, so no write may add bytes");
+		status = EXIT_UNHEALTHY;
+	}
 	if (status != EXIT_OK)
 		remark("try: holdfastctl doctor");
 	census_free(&c);

@@ -77,6 +77,13 @@ bool catalog_next_option(const struct command *c, const struct option_row **o)
 	return false;
 }
 
+const char *catalog_meaning(const struct command *c, const struct option_row *o)
+{
+	if (o == &option_rows[OPT_LIMIT] && strcmp(c->name, "du") == 0)
+		return "Show only the N largest folders of each folder";
+	return o->meaning;
+}
+
 void catalog_put_option(const struct option_row *o, struct buf *to)
 {
 	if (o->letter != 0)

@@ -38,6 +38,8 @@ enum option_id catalog_find_option(const char *word);
 bool catalog_takes(const struct command *c, enum option_id id);
 /* Iterates over the options of `c`, or with NULL over the common ones. Begin with *o = NULL. */
 bool catalog_next_option(const struct command *c, const struct option_row **o);
+/* Returns the help of an option that catalog_next_option() has found for this command. */
+const char *catalog_meaning(const struct command *c, const struct option_row *o);
 /* Appends "-e, --endpoints LIST". */
 void catalog_put_option(const struct option_row *o, struct buf *to);
 /* For "lease grant" in the group "lease", returns "grant". NULL if the command is not in the group. */

@@ -4,12 +4,25 @@
 #include <string.h>
 
 #include "common/conf/conf.h"
+#include "common/text/quantity.h"
 #include "config.h"
 #include "ctl/cli/help.h"
 #include "ctl/cli/options.h"
 #include "ctl/io/output.h"
 
 #define SLIP_LETTERS_MOST 2
+
+/* In "--max-bytes 10 GiB", the unit would become the prefix. */
+static void refuse_loose_unit(const char *number, const char *next)
+{
+	char *joined = xasprintf("%s %s", number, next);
+	uint64_t bytes;
+
+	if (*next != '\0' && quantity_parse_bytes(bytes_text(joined), &bytes))
+		quit(EXIT_USAGE, "--max-bytes: write %s%s as one word; if \"%s\" is the prefix, put it first",
+		    number, next, next);
+	free(joined);
+}
 
 /* Takes the option at *at, and returns the last word that it has used. Sets *prefix for --prefix=P. Abbreviations are
  * refused: a new option would break the scripts that use them. */
@@ -31,6 +44,8 @@ static char **take_client_option(char **at, char **prefix)
 		quit(EXIT_USAGE, "--%s needs a value: %s", o->name, o->value);
 	if (option_given(id))
 		quit(EXIT_USAGE, "--%s is given twice", o->name);
+	if (id == OPT_MAX_BYTES && at[1] != NULL)
+		refuse_loose_unit(value, at[1]);
 	option_set(id, o->kind == KIND_SWITCH ? "1" : value, word);
 	return at;
 }
@@ -57,7 +72,12 @@ static const struct wrong_guess {
 	{ "endpoint", "try \"status\", or \"wait-ready\" for the health" },
 	{ "member", "try \"members\", \"add\" or \"remove\"" },
 	{ "move-leader", "try \"transfer\"" },
-	{ "alarm", "try \"doctor\"" },
+	{ "alarm", "try \"doctor\", or \"quota disarm\"" },
+	{ "quota delete", "try \"quota remove\"" },
+	{ "quota del", "try \"quota remove\"" },
+	{ "quota rm", "try \"quota remove\"" },
+	{ "quota get", "try \"quota list\"" },
+	{ "quota show", "try \"quota list\"" },
 	{ "defrag", "space comes back by itself; \"purge\" removes compacted values from the files" },
 	{ "user", "try \"access\"" },
 	{ "role", "try \"access\"" },
@@ -65,11 +85,25 @@ static const struct wrong_guess {
 	{ 0 },
 };
 
-static void refuse_guess(const char *word, const struct command *nearest)
+static void refuse_known_guess(const char *word)
 {
 	for (const struct wrong_guess *g = wrong_guesses; g->word != NULL; g++)
 		if (strcmp(word, g->word) == 0)
 			quit(EXIT_USAGE, "there is no command \"%s\"; %s", word, g->advice);
+}
+
+static void remark_on_subcommand(const char *group, const char *word)
+{
+	char *name = xasprintf("%s %s", group, word);
+
+	refuse_known_guess(name);
+	remark("there is no command \"%s\"", name);
+	free(name);
+}
+
+static void refuse_guess(const char *word, const struct command *nearest)
+{
+	refuse_known_guess(word);
 	/* A command that destroys is good advice only for a slip of the finger. */
 	if (catalog_takes(nearest, OPT_YES) && conf_distance(word, nearest->name) > SLIP_LETTERS_MOST)
 		quit(EXIT_USAGE, "there is no command \"%s\"; try --help", word);
@@ -93,6 +127,8 @@ static const struct command *pick_command(char ***words)
 		return found;
 	if (first != NULL && !group)
 		refuse_guess(first, nearest);
+	if (first != NULL && (*words)[1] != NULL)
+		remark_on_subcommand(first, (*words)[1]);
 	help_list(option_given(OPT_HELP) ? stdout : stderr, first);
 	output_flush(stdout);
 	exit(option_given(OPT_HELP) ? EXIT_OK : EXIT_USAGE);
@@ -136,6 +172,11 @@ static void check_call(const struct call *call)
 		count++;
 	if (strcmp(c->name, "get") == 0 && option_given(OPT_PREFIX))
 		quit(EXIT_USAGE, "get does not take --prefix; try: holdfastctl list --values PREFIX");
+	if (strcmp(c->name, "quota set") == 0 && count > 1)
+		quit(EXIT_USAGE,
+		    "quota set takes one prefix, and \"%s\" is a second; a limit follows --max-bytes or "
+		    "--max-keys",
+		    call->words[1]);
 	if (strcmp(c->name, "lock") == 0 && call->program == NULL)
 		remark("to list, show or release locks, try: holdfastctl locks --help");
 	for (enum option_id id = OPT_HELP + 1; id < OPTIONS; id++)

@@ -155,7 +155,7 @@ static void print_fish_options(const struct command *c)
 			printf(FISH_IF "\"%s\"; or __holdfastctl_said \"%s *\"'", c->name, c->name);
 		else
 			fputs("complete -c holdfastctl", stdout);
-		printf(" -l %s -d \"%s\"", o->name, o->meaning);
+		printf(" -l %s -d \"%s\"", o->name, catalog_meaning(c, o));
 		if (o->letter != 0)
 			printf(" -s %c", o->letter);
 		if (o->kind == KIND_CHOICE)

@@ -10,7 +10,7 @@ static void list_options(FILE *to, const struct command *c)
 		struct buf form = { 0 };
 
 		catalog_put_option(o, &form);
-		fprintf(to, "  %-24s %s", buf_text(&form), o->meaning);
+		fprintf(to, "  %-24s %s", buf_text(&form), catalog_meaning(c, o));
 		if (o->preset != NULL)
 			fprintf(to, " (%s)", o->preset);
 		fputc('\n', to);

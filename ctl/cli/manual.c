@@ -81,7 +81,7 @@ static void print_roff_options(const struct command *c)
 
 		catalog_put_option(o, &form);
 		print_roff(".TP\n.B ", buf_text(&form), "\n");
-		print_roff("", o->meaning, ".\n");
+		print_roff("", catalog_meaning(c, o), ".\n");
 		if (o->preset != NULL)
 			print_roff("The default is ", o->preset, ".\n");
 		buf_free(&form);

@@ -22,7 +22,8 @@ uint64_t argument_number(const char *text, const char *origin)
 	uint64_t n;
 
 	if (!text_number(bytes_text(text), &n) || n > INT64_MAX)
-		quit(EXIT_USAGE, "%s: \"%s\" is not a whole number below 2^63", origin, text);
+		quit(EXIT_USAGE, "%s: \"%s\" is not a whole number below 2^63; write only digits, like 10000",
+		    origin, text);
 	return n;
 }
 
@@ -109,6 +110,11 @@ static char *spell_size(const char *text, const char *origin)
 	return xasprintf("%" PRIu64, bytes);
 }
 
+static bool removes_limit(enum option_id id, const char *value)
+{
+	return (id == OPT_MAX_BYTES || id == OPT_MAX_KEYS) && strcasecmp(value, "none") == 0;
+}
+
 /* Keys and values are exact. Everything else loses the spaces and quotation marks around it. */
 static char *spell_option(enum option_id id, const char *value, const char *origin)
 {
@@ -122,7 +128,7 @@ static char *spell_option(enum option_id id, const char *value, const char *orig
 	clean = bytes_dup_text(encoding_strip(bytes_text(value)));
 	if (o->kind == KIND_TIME)
 		result = spell_time(clean, origin);
-	else if (id == OPT_SIZE || id == OPT_MAX_BYTES)
+	else if (id == OPT_SIZE || (id == OPT_MAX_BYTES && !removes_limit(id, clean)))
 		result = spell_size(clean, origin);
 	else if (o->kind != KIND_PATH || (result = home_expand(clean)) == NULL)
 		result = xstrdup(clean);
@@ -135,7 +141,7 @@ void option_set(enum option_id id, const char *value, const char *origin)
 	const struct option_row *o = &option_rows[id];
 	char *plain = spell_option(id, value, origin);
 
-	if (o->kind == KIND_NUMBER)
+	if (o->kind == KIND_NUMBER && !removes_limit(id, plain))
 		(id == OPT_LEASE ? argument_lease : argument_number)(plain, origin);
 	if (o->kind == KIND_TIME && parse_time(plain, origin).ns == 0 && o->preset != NULL)
 		quit(EXIT_USAGE, "%s: the time must not be 0", origin);
@@ -162,6 +168,11 @@ bool option_given(enum option_id id)
 const char *option_text(enum option_id id)
 {
 	return option_given(id) ? values[id] : option_rows[id].preset;
+}
+
+bool option_is_none(enum option_id id)
+{
+	return option_given(id) && removes_limit(id, values[id]);
 }
 
 uint64_t option_number(enum option_id id)

@@ -11,6 +11,8 @@ void option_set(enum option_id id, const char *value, const char *origin);
 /* Gives the value of `from`, if it has one, to `to` instead. Refuses if both have one. */
 void option_move(enum option_id from, enum option_id to);
 bool option_given(enum option_id id);
+/* Is it a limit that was given as "none"? It has no number then. */
+bool option_is_none(enum option_id id);
 
 /* These return the value, or else the default, or else NULL or 0. */
 const char *option_text(enum option_id id);

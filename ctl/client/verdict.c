@@ -75,6 +75,8 @@ static const char *choose_advice(const struct verdict *v)
 	if (!v->trip->sent)
 		return "is holdfastd running there? Name the nodes with --endpoints, or try: holdfastctl "
 		       "doctor";
+	if (strcmp(doc_text(json_object_get(trip_json(v->trip), "quota"), "cause"), "alarm") == 0)
+		return "to see what ends it, try: holdfastctl quota list";
 	return v->status == EXIT_UNAVAILABLE ? "try: holdfastctl doctor" : find_refusal(v->trip)->advice;
 }
 

@@ -28,13 +28,22 @@ static void report_used_quota(const json_t *quota, json_t *found)
 	buf_free(&text);
 }
 
+static void report_quota_alarm(const json_t *list, json_t *found)
+{
+	struct buf text = { 0 };
+
+	quota_put_alarm(list, &text);
+	findings_add(found, quota_alarm_is_by_admin(list) ? FINDING_ADMIN_ALARM : FINDING_QUOTA_ALARM, NULL,
+	    "%s", buf_text(&text));
+	buf_free(&text);
+}
+
 static void diagnose_quota_use(const json_t *list, json_t *found)
 {
 	json_t *used = json_array();
 
 	if (doc_is(list, "alarm"))
-		findings_add(
-		    found, FINDING_QUOTA_ALARM, NULL, "the alarm NOSPACE is on, so no write may add bytes");
+		report_quota_alarm(list, found);
 	if (quota_share(json_object_get(list, "state")) >= QUOTA_NEARLY_USED)
 		report_used_quota(json_object_get(list, "state"), found);
 	for (size_t i = 0; doc_at(list, "quotas", i) != NULL; i++)

@@ -14,18 +14,13 @@ struct quota_cell {
 	enum colour colour;
 };
 
-static bool closes_prefix(const json_t *quota, const char *limit)
-{
-	return doc_has(quota, limit) && doc_number(quota, limit) == 0;
-}
-
 static struct quota_cell describe_folder_quota(const json_t *quota)
 {
 	const double share = quota_share(quota), max_bytes = (double)doc_number(quota, "max_bytes");
 	const long long percent = (long long)(100 * share); /* rounded down, so that 100% means full */
 	struct quota_cell cell = { "-", COLOUR_NONE };
 
-	if (closes_prefix(quota, "max_bytes") || closes_prefix(quota, "max_keys"))
+	if (quota_is_closed(quota))
 		return (struct quota_cell){ "closed", COLOUR_NONE };
 	if (doc_is(quota, "counting"))
 		snprintf(cell.text, sizeof(cell.text), "counting");

@@ -7,7 +7,7 @@
 
 /*
  * Quotas on short prefixes, and writes under them, a few bytes for each step. Whatever they are, each use equals a recount, no write
- * makes a counted quota grow beyond its limit, and a refusal changes no key.
+ * makes a counted quota grow beyond its limit, and a refusal changes no key. A write raises the alarm only from nine tenths on.
  */
 #define ENTRIES_MAX 200
 #define QUOTAS_MAX 32 /* the texts below, and the state quota */
@@ -103,6 +103,9 @@ static void write_keys(struct kv *kv, struct kv_changes *changes, struct bytes s
 		before[i] = kv_quota_at(kv, i);
 	e = apply_steps(kv, changes, steps);
 	assert(e == ERR_OK || (e == ERR_QUOTA && kv_meta(kv)->revision == meta.revision));
+	if (kv_meta(kv)->quotas.alarm && !meta.quotas.alarm)
+		assert(e == ERR_QUOTA && meta.quotas.state_bytes > 0 &&
+		       10 * before[0].used_bytes >= 9 * meta.quotas.state_bytes);
 	for (size_t i = 0; i < meta.quotas.count; i++) {
 		const struct kv_quota after = kv_quota_at(kv, i);
 

@@ -263,6 +263,7 @@ def check_quotas(api):
     assert api("listQuotas", 200, prefix="q")["quotas"][0]["max_keys"] is None
     api("deleteQuota", 200, prefix="quota-")
     api("deleteQuota", 404, prefix="quota-")
+    assert not api("disarmAlarm", 200)["disarmed"]
 
 
 def check_access(api):

@@ -45,7 +45,7 @@ def test_every_protocol_is_refused_in_its_own_form(nodes):
     (node,) = nodes.cluster(1, with_consul)
     ctl, value = Ctl(nodes, node), "0123456789"
     ctl("put app/a 12345")
-    assert ctl("quota set app/ --max-bytes 20").out == "10 B of 20 B, 1 key\n"
+    assert ctl("quota set app/ --max-bytes 20").out == '"app/": 10 B of 20 B, 1 key\n'
 
     native = ask(node, "PUT", "/v1/kv/app/b", data=value)
     details = {"cause": "bytes", "prefix": "app/", "limit": 20, "used": 10, "growth": 15}
@@ -77,7 +77,7 @@ def test_holdfastctl_counts_lists_and_removes(nodes):
     assert "over its quota" in ctl("quota set big/00 --max-keys 10").err
     ctl("quota set '\x1b[2J\"' --max-keys 0")
     assert [line.split()[:-1] for line in ctl("quota list").out.splitlines()[1:]] == [
-        ['\\x1b[2J"', "0", "B", "-", "0", "0", "0%"],
+        ['\\x1b[2J"', "0", "B", "-", "0", "0", "closed"],
         ["big/", "44", "KiB", "1.5", "MiB", "4500", "5000", "90%"],
         ["big/00", "1000", "B", "-", "100", "10", "1000%"],
     ]
@@ -117,6 +117,72 @@ def test_a_revert_that_does_not_fit_is_not_split(nodes):
     assert ctl("list").out == ""
 
 
+def test_a_revert_whose_result_fits_is_not_refused(nodes):
+    ctl, _ = ready(nodes)
+
+    def fill(folder, value):
+        ctl("import -", stdin="".join(json.dumps({"key": f"{folder}{i:04}", "value": value}) + "\n" for i in range(1200)).encode())
+
+    fill("keys/a", "x")
+    fill("bytes/a", "long")
+    fill("bytes/b", "x")
+    revision = ctl.json("put mark x")["revision"]
+    ctl("del --prefix keys/")
+    fill("keys/b", "x")
+    fill("bytes/a", "x")
+    fill("bytes/b", "long")
+    ctl("quota set keys/ --max-keys 1200")
+    ctl(f"quota set bytes/ --max-bytes {1200 * (2 * len('bytes/a0000') + 5)}")
+    assert ctl.json(f"revert --prefix keys/ --to {revision} --yes").items() >= {"restored": 1200, "deleted": 1200}.items()
+    assert ctl.json(f"revert --prefix bytes/ --to {revision} --yes")["changed"] == 2400
+    assert (ctl("list keys/a --count").out, ctl("get bytes/a1199").out) == ("1200\n", "long")
+
+
+def test_a_limit_that_is_not_named_stays(nodes):
+    ctl, _ = ready(nodes)
+
+    def limits(line):
+        quota = ctl.json("quota set " + line)
+        return quota["max_bytes"], quota["max_keys"]
+
+    assert limits("t/sub/ --max-keys 3") == (None, 3)
+    assert limits("t/ --max-bytes 10k") == (10240, None)
+    assert limits("t/ --max-keys 0") == (10240, 0)
+    assert limits("t/ --max-bytes 2MB") == (2000000, 0)
+    assert limits("t/ --max-keys none") == (2000000, None)
+    assert "quota remove" in ctl("quota set t/ --max-bytes none", 2).err
+    assert limits("t/ --max-bytes None --max-keys 7") == (None, 7)
+    assert limits("--all --max-keys 9") == (None, 9)
+    assert ctl("quota remove --all").out == 'removed the quota of ""\n'
+    assert [quota["prefix"] for quota in ctl.json("quota list")["quotas"]] == ["t/", "t/sub/"]
+
+
+def test_slips_are_named(nodes):
+    ctl, node = ready(nodes)
+    for line, said in {
+        "set 't/*' --max-keys 1": "no wildcard",
+        "set 't/ ' --max-keys 1": '"t/ " begins or ends with a blank',
+        "set 't/\u00a0' --max-keys 1": "with a blank",
+        "set --max-bytes 10 GiB": "write 10GiB as one word",
+        "set t/ --max-bytes=1.5 gb": "write 1.5gb as one word",
+        "set t/ 10GB": "a limit follows --max-bytes",
+        "set t/ --max-keys 10k": "like 10000",
+        "set t/ --max-keys 1,000": "like 10000",
+        "set --max-keys 1": "needs a PREFIX",
+        "remove": "needs a PREFIX",
+        "delete t/": 'try "quota remove"',
+        "get t/": 'try "quota list"',
+        "show": 'try "quota list"',
+        "raise t/": 'there is no command "quota raise"',
+    }.items():
+        assert said in ctl("quota " + line, 2).err
+    assert ctl.json("quota list")["quotas"] == []
+    assert "no final slash" in ctl("quota set t --max-bytes 10").err and ctl("quota set --max-bytes 10 t/").err == ""
+    assert ask(node, "PUT", "/v1/quotas/u/%20", json={"max_keys": 1}).ok and '\n"u/ " ' in ctl("quota list").out
+    ctl("quota remove 'u/ '")
+    assert "no wildcard" in ctl("du 't/*'").err and "N largest folders" in ctl("du --help").out
+
+
 def test_strangers_and_tenants_learn_nothing_about_others(nodes):
     _, node = ready(nodes)
     access = Access(node)
@@ -133,6 +199,7 @@ def test_strangers_and_tenants_learn_nothing_about_others(nodes):
     assert [quota["prefix"] for quota in ask(node, "GET", "/v1/quotas", token).json()["quotas"]] == ["t/app/"]
     assert ask(node, "PUT", "/v1/quotas/t/app/", token, json={"max_keys": 99}).status_code == 403
     assert ask(node, "DELETE", "/v1/quotas/t/app/", token).status_code == 403
+    assert ask(node, "DELETE", "/v1/alarm", token).status_code == 403
     assert ask(node, "GET", "/v1/quotas").status_code == 401
     wait_until(lambda: series(node, "holdfast_quota_used_ratio").get((str(number), None)) == 1, "the fullest quota")
     assert len(series(node, "holdfast_quota_used_ratio")) == 20 and scrape(node).value("holdfast_quotas") == 27
@@ -151,13 +218,17 @@ def test_the_state_quota_raises_etcds_alarm_which_ends_with_its_cause(nodes):
 
     ctl(f"put a {value}")
     reload_quota(1000)
+    assert NO_SPACE in etcdctl(node, f"put b {value}") and etcdctl(node, "alarm list") == ""
+    ctl(f"put fill {'x' * 346}")
     assert NO_SPACE in etcdctl(node, f"put b {value}") and NO_SPACE in etcdctl(node, "put c 1")
     assert "alarm:NOSPACE" in etcdctl(node, "alarm list") and "alarm:NOSPACE" in etcdctl(node, "endpoint status")
     assert ask(node, "GET", "/health").json() == {"health": "false", "reason": "ALARM NOSPACE"}
     assert ask(node, "GET", "/health?exclude=NOSPACE").ok and ask(node, "GET", "/readyz").ok
-    assert [code for code, _, _ in findings(ctl, 9)] == ["quota_alarm"] and scrape(node).value("holdfast_quota_alarm") == 1
+    assert [code for code, _, _ in findings(ctl, 9)] == ["quota_alarm", "quota_used"] and scrape(node).value("holdfast_quota_alarm") == 1
+    assert "51 bytes must be freed" in findings(ctl, 9)[0][2] and "51 bytes must be freed" in ctl("quota list").err
+    assert "NOSPACE" in ctl("status", 9).err
     assert "alarm:NOSPACE" in etcdctl(node, "alarm disarm") and etcdctl(node, "alarm list") == ""
-    assert "[state] quota) allows 1000 bytes, with 600 in use" in ctl(f"put b {value}", 1).err
+    assert "[state] quota) allows 1000 bytes, with 950 in use" in ctl(f"put b {value}", 1).err
     ctl("del a")
     assert etcdctl(node, "alarm list") == "" and etcdctl(node, f"put b {value}") == "OK\n"
 
@@ -167,6 +238,14 @@ def test_the_state_quota_raises_etcds_alarm_which_ends_with_its_cause(nodes):
     assert ask(node, "PUT", "/v1/kv/c").json()["quota"] == {"cause": "alarm"}
     assert "memberID:7 alarm:NOSPACE" in etcdctl(node, "alarm disarm")
     ctl(f"put a {value}")
+
+    assert ask(node, "POST", "/v3/maintenance/alarm", json={"action": "ACTIVATE", "alarm": "NOSPACE"}).ok
+    for said in (ctl("quota list").err, ctl("doctor --read-only", 9).out):
+        assert "an admin has raised it" in said and "quota disarm" in said and "delete keys (holdfastctl du)" not in said
+    assert "delete keys" not in ctl("put c 1", 1).err
+    assert [ctl.json("quota disarm")["disarmed"] for _ in range(2)] == [True, False]
+    ctl("put c 1")
+    ctl("status")
 
 
 def test_the_leaders_option_counts_and_doctor_names_the_others(nodes):

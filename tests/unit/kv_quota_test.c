@@ -245,23 +245,50 @@ static void counting_reads_no_values(void **state)
 
 /* --- the state quota and the alarm --- */
 
+static struct kv_quota_alarm listed_alarm(void)
+{
+	struct kv_quota_alarm alarm;
+	struct reader reader;
+
+	assert_int_equal(read_step(PLAIN(LIST_QUOTAS, .key = NONE)), ERR_OK);
+	reader = reader_of(drive_step(&d.result, 0).records);
+	assert_true(drive_step(&d.result, 0).alarm && kv_quota_alarm_get(&reader, &alarm));
+	return alarm;
+}
+
+static void a_large_write_raises_and_keeps_the_alarm_only_from_nine_tenths_on(void **state)
+{
+	(void)state;
+	lead(1);
+	count_as_leader(1000, 1);
+	assert_int_equal(put_bytes("a", 898), ERR_OK);
+	assert_string_equal(refusal_of(put_bytes("b", 994)), "state  1000 899 995");
+	assert_false(is_alarmed());
+	assert_int_equal(put_bytes("c", 0), ERR_OK);
+	assert_string_equal(refusal_of(put_bytes("b", 994)), "state  1000 900 995");
+	assert_true(!listed_alarm().by_admin && listed_alarm().bytes_to_free == 1);
+	delete_key("c");
+	assert_false(is_alarmed());
+}
+
 static void the_alarm_ends_when_the_refused_write_would_fit(void **state)
 {
 	(void)state;
 	lead(1);
 	count_as_leader(100, 1);
 	assert_int_equal(put_bytes("a", 9), ERR_OK);
-	assert_int_equal(put_bytes("b", 69), ERR_OK);
-	assert_string_equal(refusal_of(put_bytes("c", 100)), "state  100 80 101");
+	assert_int_equal(put_bytes("b", 85), ERR_OK);
+	assert_string_equal(refusal_of(put_bytes("c", 100)), "state  100 96 101");
 	assert_false(is_alarmed());
-	assert_string_equal(refusal_of(put_bytes("c", 29)), "state  100 80 30");
+	assert_string_equal(refusal_of(put_bytes("c", 8)), "state  100 96 9");
 	drive_reopen(&d);
+	assert_int_equal(listed_alarm().bytes_to_free, 5);
 	assert_string_equal(refusal_of(put_bytes("d", 0)), "alarm  0 0 0");
-	assert_int_equal(put_bytes("a", 0), ERR_OK);
-	assert_true(is_alarmed());
-	delete_key("a");
+	assert_int_equal(put_bytes("a", 5), ERR_OK);
+	assert_int_equal(listed_alarm().bytes_to_free, 1);
+	assert_int_equal(put_bytes("a", 4), ERR_OK);
 	assert_false(is_alarmed());
-	assert_int_equal(put_bytes("c", 29), ERR_OK);
+	assert_int_equal(put_bytes("c", 8), ERR_OK);
 }
 
 static void another_option_or_an_admin_ends_the_alarm(void **state)
@@ -292,6 +319,7 @@ static void an_admins_alarm_needs_no_quota_and_stays(void **state)
 	delete_key("a");
 	count_as_leader(0, 1);
 	assert_true(is_alarmed() && kv_meta(d.kv)->quotas.alarm_member == 7);
+	assert_true(listed_alarm().by_admin && listed_alarm().bytes_to_free == 0);
 }
 
 static void a_tenant_over_its_own_quota_raises_no_alarm(void **state)
@@ -347,6 +375,11 @@ static void only_a_reader_of_the_whole_prefix_learns_its_use(void **state)
 	assert_int_equal(write_step(PLAIN(DELETE_QUOTA, .key = T("t/a/"))), ERR_FORBIDDEN);
 	assert_int_equal(write_step(STEP(SET_ALARM, .limit = 1)), ERR_FORBIDDEN);
 	assert_int_equal(write_step(STEP(COUNT_QUOTAS, .limit = 1)), ERR_FORBIDDEN);
+	d.caller = (struct kv_caller){ principal_by_name(kv_principals(d.kv), T("root"))->is.number, 1 };
+	assert_int_equal(put_bytes("x", 990), ERR_OK);
+	assert_true(put_bytes("y", 9) == ERR_QUOTA && listed_alarm().bytes_to_free == 6);
+	d.caller = (struct kv_caller){ principal_by_name(kv_principals(d.kv), T("app"))->is.number, 1 };
+	assert_int_equal(listed_alarm().bytes_to_free, 0);
 }
 
 /* --- the rules --- */
@@ -448,6 +481,7 @@ int main(void)
 		TEST(the_use_falls_with_every_end_of_a_key),
 		TEST(writes_during_a_count_are_counted_once),
 		TEST(counting_reads_no_values),
+		TEST(a_large_write_raises_and_keeps_the_alarm_only_from_nine_tenths_on),
 		TEST(the_alarm_ends_when_the_refused_write_would_fit),
 		TEST(another_option_or_an_admin_ends_the_alarm),
 		TEST(an_admins_alarm_needs_no_quota_and_stays),

@@ -20,8 +20,7 @@ void quota_refusal_put_sentence(const struct kv_quota_refusal *refusal, struct b
 	const char *unit = refusal->cause == QUOTA_KEYS ? "key" : "byte";
 
 	if (refusal->cause == QUOTA_ALARM) {
-		buf_append_text(
-		    to, "the alarm NOSPACE is on, so no write may add bytes; delete keys, or ask an admin");
+		buf_append_text(to, "the alarm NOSPACE is on, so no write may add bytes");
 		return;
 	}
 	if (refusal->cause == QUOTA_STATE)

@@ -119,6 +119,8 @@ static const struct route routes[] = {
 	    PARAMETER_TIMEOUT, .parse = native_parse_set_quota, .render = native_render_set_quota },
 	{ METHOD_DELETE, "/v1/quotas/*", "Remove the quota of a prefix.", ROUTE_WRITE, WRITES,
 	    PARAMETER_TIMEOUT, .parse = native_parse_delete_quota, .render = native_render_delete_quota },
+	{ METHOD_DELETE, "/v1/alarm", "End the alarm NOSPACE.", ROUTE_WRITE, WRITES, PARAMETER_TIMEOUT,
+	    .parse = native_parse_disarm, .render = native_render_disarm },
 	{ METHOD_GET, "/v1/backup", "Download the state of this node.", ROUTE_REPORT, 0,
 	    PARAMETER_LEVEL | PARAMETER_TIMEOUT, .parse = native_parse_backup,
 	    .render = native_render_backup },

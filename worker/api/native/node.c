@@ -176,6 +176,7 @@ void native_render_status(const struct answer *a, struct response *out)
 	json_object_set_new(document, "log_bytes", number_json(n->log_bytes));
 	json_object_set_new(document, "requests", number_json(n->requests));
 	json_object_set_new(document, "full", json_boolean(n->full != 0));
+	json_object_set_new(document, "alarm", json_boolean(n->alarm != 0));
 	json_object_set_new(document, "free_bytes", number_json(n->free_bytes));
 	json_object_set_new(document, "free_mark", number_json(n->free_mark));
 	json_object_set_new(document, "ballast_bytes", number_json(n->ballast));

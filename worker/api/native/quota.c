@@ -79,6 +79,15 @@ enum err native_parse_list_quotas(const struct request *q, struct bytes rest, st
 	return ERR_OK;
 }
 
+enum err native_parse_disarm(const struct request *q, struct bytes rest, struct operation *op)
+{
+	(void)q;
+	(void)rest;
+	operation_of_step(
+	    op, REQUEST_WRITE, &(struct kv_step){ .kind = STEP_SET_ALARM, .flags = KV_EXTENDED });
+	return ERR_OK;
+}
+
 /* --- answers --- */
 
 static void put_quota_limit(struct buf *to, const char *before, uint64_t limit)
@@ -125,6 +134,29 @@ void native_render_delete_quota(const struct answer *a, struct response *out)
 	native_end_body(a, true, out);
 }
 
+void native_render_disarm(const struct answer *a, struct response *out)
+{
+	struct kv_step_result step = { 0 };
+	const bool good = native_first_step(a, &step);
+
+	buf_append_text(&out->own, step.was_raised != 0 ? "{\"disarmed\":true" : "{\"disarmed\":false");
+	native_end_body(a, good, out);
+}
+
+/* Appends members of the list, each with a comma. */
+static void put_alarm_details(struct buf *to, struct reader *records)
+{
+	struct kv_quota_alarm alarm;
+
+	if (!kv_quota_alarm_get(records, &alarm))
+		return;
+	buf_printf(to, "\"alarm_cause\":\"%s\",", alarm.by_admin ? "admin" : "state");
+	if (alarm.bytes_to_free > 0) {
+		native_put_number(to, "\"bytes_to_free\":", alarm.bytes_to_free);
+		buf_append_text(to, ",");
+	}
+}
+
 void native_render_list_quotas(const struct answer *a, struct response *out)
 {
 	struct kv_step_result step = { 0 };
@@ -135,6 +167,8 @@ void native_render_list_quotas(const struct answer *a, struct response *out)
 	struct kv_quota quota;
 
 	native_begin_body(out, a->result.revision);
+	if (step.alarm)
+		put_alarm_details(&out->own, &records);
 	buf_append_text(&out->own, "\"quotas\":[");
 	while (records.left > 0 && kv_quota_get(&records, &quota)) {
 		if (quota.number == 0) {

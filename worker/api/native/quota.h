@@ -10,5 +10,7 @@ enum err native_parse_list_quotas(const struct request *q, struct bytes rest, st
 void native_render_set_quota(const struct answer *a, struct response *out);
 void native_render_delete_quota(const struct answer *a, struct response *out);
 void native_render_list_quotas(const struct answer *a, struct response *out);
+enum err native_parse_disarm(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_disarm(const struct answer *a, struct response *out);
 
 #endif

@@ -99,9 +99,21 @@ enum err step_delete_quota(struct run *r, const struct kv_step *step, struct kv_
 	return r->error;
 }
 
+static void describe_alarm(struct run *r, const struct alarm_record *record)
+{
+	const struct quota *state = quota_of_state(r->kv->quotas);
+	struct kv_quota_alarm alarm = { .by_admin = record->wanted == KV_UNLIMITED };
+
+	if (!alarm.by_admin && state != NULL && quota_is_shown(r->kv, &r->permit, state->prefix))
+		alarm.bytes_to_free = state->record.used_bytes + record->wanted - state->record.max_bytes;
+	kv_quota_alarm_put(r->out, &alarm);
+}
+
 enum err step_list_quotas(struct run *r, const struct kv_step *step, struct kv_step_result *result)
 {
 	result->alarm = r->kv->meta.quotas.alarm;
+	if (result->alarm)
+		describe_alarm(r, quotas_alarm(r->kv->quotas));
 	for (size_t i = 0; i < r->kv->meta.quotas.count; i++) {
 		const struct kv_quota quota = kv_quota_at(r->kv, i);
 

@@ -1,6 +1,10 @@
 #include "worker/kv/quota/quota_use.h"
 
+#include <sys/param.h>
+
 #include "worker/kv/quota/quotas.h"
+
+#define ALARM_FREE_PART 10 /* the alarm needs a state quota of which at most a tenth is free */
 
 /* --- rows --- */
 
@@ -177,15 +181,23 @@ bool quota_is_shown(struct kv *kv, const struct permit *permit, struct bytes pre
 					      range_of(SCOPE_PREFIX, prefix, no_end, &kv->range_end));
 }
 
+/* The alarm stops all clients. So one large write must neither raise it in a store that has room, nor keep it on there. */
+static void raise_alarm_if_full(struct run *r, const struct kv_quota_refusal *why)
+{
+	const uint64_t ample_room = (why->limit / ALARM_FREE_PART) + 1;
+
+	if (why->growth <= why->limit && exceeds_limit(why->used, ample_room, why->limit))
+		quota_write_alarm(r, &(struct alarm_record){ .wanted = MIN(why->growth, ample_room) });
+}
+
 void quota_refuse(struct run *r)
 {
 	struct kv_quota_refusal why = r->over_quota;
 	struct buf encoded = { 0 };
 	struct buf step = { 0 };
 
-	/* If the write could never fit, nothing would end its alarm. */
-	if (why.cause == QUOTA_STATE && why.growth <= why.limit && !r->kv->meta.quotas.alarm)
-		quota_write_alarm(r, &(struct alarm_record){ .wanted = why.growth });
+	if (why.cause == QUOTA_STATE && !r->kv->meta.quotas.alarm)
+		raise_alarm_if_full(r, &why);
 	if (!quota_is_shown(r->kv, &r->permit, why.prefix))
 		why = (struct kv_quota_refusal){ .cause = why.cause, .prefix = why.prefix };
 	kv_quota_refusal_put(&encoded, &why);
