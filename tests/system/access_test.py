@@ -13,7 +13,7 @@ from nodes import PATIENCE, wait_until
 PROBES = {"/livez", "/livez/serializable_read", "/readyz", "/leader", "/health", "/version", "/metrics", "/openapi.json"}
 # They answer everybody alike. The page has no file named 1, and no check has that name.
 FIXED = {"GET /leader": 503, "GET /ui": 200, "GET /ui/*": 404, "GET /readyz/*": 404}
-FOR_ANY_PRINCIPAL = {"GET /", "GET /v1/status", "GET /v1/members", "GET /v1/revision", "any /raft/status"}
+FOR_ANY_PRINCIPAL = {"GET /", "GET /v1/status", "GET /v1/members", "GET /v1/revision", "GET /v1/quotas", "any /raft/status"}
 # What makes the requests of these routes well-formed.
 BODIES = {
     "POST /v1/batch": [{"delete": {"key": "k"}}],
@@ -23,6 +23,7 @@ BODIES = {
     "POST /v1/compact": {"revision": 1},
     "POST /v1/members": {"id": "n9", "peer": "127.0.0.1:1"},
     "PUT /v1/access": {"enabled": False},
+    "PUT /v1/quotas/*": {"max_keys": 1},
     "POST /key": {"k": "v"},
     "POST /key/": {"k": "v"},
     "POST /keys/*/": {"value": "v"},
