@@ -124,19 +124,22 @@ static void stop_image(struct replica *r)
 /* ---- members that need an image ---- */
 
 /* Ends everything when the term or the leader changes. A quarantined leader must not send its state, nor what it has
- * read of it before. */
+ * read of it before. But it keeps the queue, because raft asks only once in a term: a node can be elected while its state
+ * lane is still switching to an image. */
 static void follow_term(struct replica *r)
 {
 	struct image_sender *s = r->image_sender;
 	struct raft_view v = raft_view(r->raft);
-	bool sends = v.role == RAFT_LEADER && r->quarantined == NULL;
+	uint64_t term = v.role == RAFT_LEADER ? v.term : 0;
 
-	if (sends && v.term == s->term)
+	if (term != s->term)
+		s->wanted_count = 0;
+	else if (r->quarantined == NULL)
 		return;
 	stop_image(r);
-	s->wanted_count = s->behind_count = 0;
+	s->behind_count = 0;
 	s->held_up = INSTANT_NEVER;
-	s->term = sends ? v.term : 0;
+	s->term = term;
 }
 
 static bool is_image_wanted(const struct image_sender *s, uint64_t peer)
@@ -464,7 +467,7 @@ static void look_after(struct replica *r)
 void image_send_turn(struct replica *r)
 {
 	follow_term(r);
-	if (r->image_sender->term == 0)
+	if (r->image_sender->term == 0 || r->quarantined != NULL)
 		return;
 	look_after(r);
 	if (r->image_sender->peer == 0)
@@ -479,7 +482,7 @@ struct instant image_send_deadline(const struct replica *r)
 	struct instant at = INSTANT_NEVER;
 
 	if (s->peer == 0)
-		return s->wanted_count > 0 ? s->again_at : at;
+		return s->wanted_count > 0 && r->quarantined == NULL ? s->again_at : at;
 	at = s->ask_at;
 	if (!s->complete && s->waiting_bytes < WINDOW_BYTES && s->rate_at.ns > r->now.ns)
 		at = instant_least(at, s->rate_at);
