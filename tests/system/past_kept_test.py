@@ -62,6 +62,12 @@ def test_an_aged_value_does_not_return_after_a_restart(nodes):
     assert get(node.start(), "secret", first)[0] == 410
 
 
+def restart_without_open_window_file(node):
+    """After a kill, the node might apply the last entries again, and open a file for them."""
+    assert node.stop() == 0
+    node.start()
+
+
 def take_descriptors(pid):
     """Returns the former limits."""
     limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
@@ -75,7 +81,7 @@ def test_a_lack_of_descriptors_delays_the_past_and_deletes_nothing(nodes):
     first = put(node, "k", "first")
     put(node, "k", "second")
     fill_archive(node)
-    restart_all([node])
+    restart_without_open_window_file(node)
     segments = segments_of(node)
     assert get(node, "k", None) == (200, "second")
     pid = node.workers()["consensus"]
@@ -98,7 +104,7 @@ def test_a_worker_that_ends_without_descriptors_keeps_the_past(nodes, ends_by):
     node = nodes.node(state_scrub="0s").start()
     first = put(node, "k", "first")
     fill_archive(node)
-    restart_all([node])
+    restart_without_open_window_file(node)
     assert get(node, "k", None) == (200, "first")
     pid = node.workers()["consensus"]
     take_descriptors(pid)

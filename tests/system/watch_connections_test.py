@@ -39,7 +39,7 @@ def send_a_body(s):
 
 @pytest.mark.skipif(SANITIZED, reason="the sanitizers keep freed memory")
 def test_an_idle_watch_takes_under_4_kib(nodes):
-    node, count, groups = nodes.node().start(), 2000, 50
+    node, count, groups = nodes.node().start(), 6000, 50  # so many that one huge page more hardly counts
     put_key(node, "first", "1")
     before = pss_bytes(node)
     with Crowd(node.http, [f"key={i % groups}" for i in range(count)], send_a_body) as crowd:
