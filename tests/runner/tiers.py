@@ -46,6 +46,8 @@ KEPT_SEEDS = (
     ("a lease that ends in the little room of a full disk", "--seed 1798358181426"),
     ("a watch from below all floors, whose time does not suffice to ask all members", "--seed 1798358180586"),
     ("a node that is elected while it switches to an image, and another needs one", "--seed 31"),
+    ("a disk set back to a copy from the middle of a backfill", "--seed 341"),
+    ("a Range of several pages at a program that cannot tell the sizes of values", "--seed 378"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
 LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",

@@ -537,6 +537,7 @@ void node_copy(struct node *n)
 	n->copy = sim_disk_copy(n->disk, random_next(&n->dice));
 	n->state_copy = sim_tables_copy(&n->tables);
 	n->copied_life = n->life;
+	n->window.copied_floor = n->window.floor;
 }
 
 void node_set_back(struct node *n)
@@ -552,6 +553,8 @@ void node_set_back(struct node *n)
 	n->set_back = true;
 	n->damage = (struct value_damage){ 0 };
 	n->window.image_revision = 0;
+	/* What it has fetched since the copy is gone. */
+	n->window.floor = MAX(n->window.floor, n->window.copied_floor);
 }
 
 void node_name(struct node *n, const struct node *as)

@@ -25,6 +25,7 @@ struct node;
 struct window_watch {
 	uint64_t floor, index; /* as last seen */
 	struct instant index_since;
+	uint64_t copied_floor; /* when the disk was last copied (node_copy()) */
 	uint64_t probed; /* the index at which it was last read */
 	struct instant opened; /* when this life began */
 	uint64_t opened_revision;
