@@ -183,7 +183,7 @@ static struct alone *put_many(void)
 {
 	struct alone *a = alone_new_on("", (uint64_t)200 << 20);
 	struct buf steps = { 0 };
-	char key[16];
+	char key[24];
 
 	a->write_behind = span_ms(BEHIND_MS);
 	a->level_most = FEATURE_LEVEL_MOST;
