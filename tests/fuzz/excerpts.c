@@ -54,7 +54,7 @@ static void adopt_and_read(struct kv *kv)
 		assert(changes.size > 0 && !row_is_stub(window_first_change(changes).old_record));
 		assert(window_revision_at(kv->window, window_wall_ms(kv->window, revision)) <= BASE);
 	}
-	buf_free(&draft.revisions);
+	segment_draft_clear(&draft);
 	buf_free(&file.content);
 }
 

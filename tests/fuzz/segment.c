@@ -62,7 +62,7 @@ static struct segment *write_fuzzed(struct bytes *input, struct buf *file)
 		s = segment_write(&draft, owner, (struct segment_sink){ append_fuzzed, file });
 		assert(s != NULL && s->summary.last == window_extent(checker).newest);
 	}
-	buf_free(&draft.revisions);
+	segment_draft_clear(&draft);
 	window_free(checker);
 	return s;
 }

@@ -42,7 +42,7 @@ static void add_segment(uint64_t base, uint64_t last)
 		window_revision_put(&draft.revisions, &revision);
 	}
 	archive_add(&archive, segment_write(&draft, (struct window_owner){ 1, 1 }, sink));
-	buf_free(&draft.revisions);
+	segment_draft_clear(&draft);
 }
 
 static void write_example(void)

@@ -126,7 +126,7 @@ static struct segment *write_segment(void)
 		draft.page_bytes = PAGE_BYTES;
 		assert_int_equal(segment_files_write(fake_disk_of(disk), &draft, owner, &s), ERR_OK);
 	}
-	buf_free(&draft.revisions);
+	segment_draft_clear(&draft);
 	return s;
 }
 
@@ -709,7 +709,7 @@ static void a_segment_looks_as_ever(void **state)
 	    "0000000000000000000027000000405bfa68000000000000000004000000000000000500000000000000210000000100"
 	    "00006b0200000000000000000000001700000078d1dade000000000000000021000000010000006b0200000000000000"
 	    "000000001700000078d1dade0000000000000000df000000c83a2e2d");
-	buf_free(&draft.revisions);
+	segment_draft_clear(&draft);
 	buf_free(&changes);
 	buf_free(&text);
 }

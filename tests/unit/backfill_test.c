@@ -123,7 +123,7 @@ static struct segment *write_sealed(void)
 	assert_true(backfill_has_draft(young.d.kv));
 	backfill_draft(young.d.kv, &draft);
 	assert_int_equal(segment_files_write(fake_disk_of(young.disk), &draft, owner, &s), ERR_OK);
-	buf_free(&draft.revisions);
+	segment_draft_clear(&draft);
 	return s;
 }
 
@@ -300,7 +300,7 @@ static void times_reach_across_the_image_also_if_later_revisions_are_archived(vo
 	assert_int_equal(segment_files_adopt(&segments, s, kv_window(young.d.kv)), ERR_OK);
 	assert_int_equal(fetch_all(), 1);
 	expect_overwrites_from(1, young.d.time_ms - 1);
-	buf_free(&draft.revisions);
+	segment_draft_clear(&draft);
 }
 
 static void a_segment_waits_for_the_commit_of_its_values(void **state)

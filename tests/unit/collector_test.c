@@ -270,7 +270,7 @@ static void the_archive_counts_for_the_same_limit(void **state)
 	while (window_draft_segment(w, &draft))
 		window_adopt(w, segment_write(&draft, (struct window_owner){ 0 },
 				    (struct segment_sink){ discard_bytes, NULL }));
-	buf_free(&draft.revisions);
+	segment_draft_clear(&draft);
 	apart_collect(&a, limits);
 	was = window_extent(w);
 	assert_true(was.archive_bytes > 0);

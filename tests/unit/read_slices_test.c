@@ -82,7 +82,7 @@ static void archive(void)
 		assert_int_equal(segment_files_write(fake_disk_of(a.disk), &draft, owner, &s), ERR_OK);
 		assert_int_equal(segment_files_adopt(&segments, s, w), ERR_OK);
 	}
-	buf_free(&draft.revisions);
+	segment_draft_clear(&draft);
 }
 
 /* Ten keys share a folder. Valid until the next call. */
