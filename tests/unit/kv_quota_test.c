@@ -247,7 +247,7 @@ static void counting_reads_no_values(void **state)
 
 static struct kv_quota_alarm listed_alarm(void)
 {
-	struct kv_quota_alarm alarm;
+	struct kv_quota_alarm alarm = { 0 };
 	struct reader reader;
 
 	assert_int_equal(read_step(PLAIN(LIST_QUOTAS, .key = NONE)), ERR_OK);
