@@ -36,9 +36,9 @@ class Row:
     stranger: bool = False  # access control is on, and the neighbour has no token
 
 
-# In the order of the run, by the behaviours of neighbour.go. etcd would need 20 GB for the lists, which it builds in memory.
+# In the order of the run, by the behaviours of neighbour.go. etcd builds lists and past events in memory, and needs 20 GB for them.
 ROWS = {
-    "resume": Row("20 watches that resume across the whole past", 20),
+    "resume": Row("20 watches that resume across the whole past", 20, on_etcd=False),
     "past": Row("4 callers that read a cold past, 1,000 keys at a time", 4),
     "list": Row("20 lists of everything, read fast", 20, on_etcd=False, has_rate=True),
     "slow-list": Row("20 lists of everything, read a byte a second", 20, on_etcd=False),
