@@ -55,6 +55,12 @@ static inline uint64_t flow_principal(uint64_t flow)
 	return (flow & FLOW_KIND_MASK) == FLOW_KIND_PRINCIPAL ? flow & ~FLOW_KIND_MASK : 0;
 }
 
+/* Maps a flow to one of 2^bits buckets. Fibonacci hashing spreads consecutive addresses and principals evenly. */
+static inline unsigned flow_bucket(uint64_t flow, unsigned bits)
+{
+	return (unsigned)(flow * UINT64_C(0x9e3779b97f4a7c15) >> (64 - bits));
+}
+
 /* Appends "192.0.2.1", "2001:db8::/64", "::1", "unix", "principal 17", "another node" or "this node". */
 void flow_put(struct buf *to, uint64_t flow);
 

@@ -3,8 +3,7 @@
 #include <assert.h>
 #include <sys/param.h>
 
-/* 2^64 divided by the golden ratio. It spreads consecutive addresses and principals evenly. */
-#define FIBONACCI_FACTOR UINT64_C(0x9e3779b97f4a7c15)
+#include "common/net/flow.h"
 
 /* What a client has in all processes. */
 struct client_use {
@@ -49,7 +48,7 @@ void memory_claim_assign(struct memory_claim *c, struct memory_pool *p, uint64_t
 	if (c->bytes > 0 || memory_claim_waits(c))
 		return;
 	c->pool = p;
-	c->client = (unsigned)(flow * FIBONACCI_FACTOR >> (64 - MEMORY_CLIENT_BITS));
+	c->client = flow_bucket(flow, MEMORY_CLIENT_BITS);
 }
 
 void memory_claim_set(struct memory_claim *c, size_t bytes)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/fair_limit.h"
+#include "common/net/flow.h"
 #include "common/wire.h"
 
 /* A slot keeps a buffer up to this size for its next request. Larger buffers are freed. */
@@ -59,8 +60,7 @@ static size_t slot_of(uint64_t id)
 
 struct flight *flights_add(struct flights *t, size_t spare, uint64_t flow)
 {
-	/* Fibonacci hashing, which parts neighbouring addresses. */
-	const uint16_t bucket = (uint16_t)((flow * UINT64_C(0x9e3779b97f4a7c15)) >> (64 - BUCKET_BITS));
+	const uint16_t bucket = (uint16_t)flow_bucket(flow, BUCKET_BITS);
 	struct flight *f;
 	size_t slot;
 
