@@ -7,6 +7,7 @@
 
 #include "tests/common/kv_case.h"
 #include "tests/common/mem_table.h"
+#include "worker/kv/access/principals.h"
 
 struct drive d;
 struct buf guards, steps, otherwise;
@@ -48,4 +49,31 @@ void expect_held(const char *key, const char *value)
 	assert_int_equal(there, value != NULL);
 	if (value != NULL)
 		assert_true(bytes_equal(r.value, T(value)));
+}
+
+void become_reader_of(const char *const *prefixes)
+{
+	uint8_t credential[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN };
+	struct buf grants = { 0 }, value = { 0 };
+
+	for (; *prefixes != NULL; prefixes++)
+		kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ, T(*prefixes) });
+	for (uint8_t admin = 0; admin < 2; admin++) {
+		credential[1] = admin;
+		buf_clear(&value);
+		kv_principal_put(&value, &(struct kv_principal){ .admin = admin,
+					     .digest = bytes_of(credential + 1, KV_DIGEST_BYTES),
+					     .grants = admin ? NONE : buf_bytes(&grants) });
+		kv_step_put(&steps, &(struct kv_step){ .kind = STEP_PUT_PRINCIPAL,
+					.key = T(admin ? "root" : "reader"),
+					.value = buf_bytes(&value) });
+		assert_int_equal(write_steps()->error, ERR_OK);
+	}
+	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = 1 });
+	assert_int_equal(write_steps()->error, ERR_OK);
+	credential[1] = 0;
+	assert_true(
+	    principals_identify(kv_principals(d.kv), bytes_of(credential, sizeof(credential)), &d.caller));
+	buf_free(&grants);
+	buf_free(&value);
 }

@@ -23,5 +23,7 @@ const struct kv_result *write_steps(void);
 void put(const char *key, const char *value);
 /* NULL: the key must not exist. */
 void expect_held(const char *key, const char *value);
+/* Turns access control on, and makes the caller a principal that may read only these prefixes. NULL ends them. */
+void become_reader_of(const char *const *prefixes);
 
 #endif

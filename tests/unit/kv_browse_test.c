@@ -13,7 +13,6 @@
 
 #include "common/random.h"
 #include "tests/common/kv_case.h"
-#include "worker/kv/access/principals.h"
 #include "worker/kv/history/versions.h"
 
 #define LETTERS "/a\xff"
@@ -222,39 +221,16 @@ static void after_may_lie_outside_the_prefix(void **state)
 
 static void a_principal_sees_only_folders_with_keys_that_it_may_read(void **state)
 {
-	static const char *const prefixes[] = { "a/x", "a/z", "b/none", "c/d/" };
-	uint8_t credential[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN };
-	struct buf grants = { 0 }, value = { 0 };
-
 	(void)state;
 	begin_browsing();
 	for (const char *const *k =
 		 (const char *const[]){ "a/x", "a/y", "a/z", "b/1", "c/c/1", "c/d/1", NULL };
 	     *k != NULL; k++)
 		drive_put(&d, *k, "");
-	for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++)
-		kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ, T(prefixes[i]) });
-	for (uint8_t admin = 0; admin < 2; admin++) {
-		credential[1] = admin;
-		buf_clear(&value);
-		kv_principal_put(&value, &(struct kv_principal){ .admin = admin,
-					     .digest = bytes_of(credential + 1, KV_DIGEST_BYTES),
-					     .grants = admin ? NONE : buf_bytes(&grants) });
-		kv_step_put(&steps, &(struct kv_step){ .kind = STEP_PUT_PRINCIPAL,
-					.key = T(admin ? "root" : "reader"),
-					.value = buf_bytes(&value) });
-		assert_int_equal(write_steps()->error, ERR_OK);
-	}
-	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = 1 });
-	assert_int_equal(write_steps()->error, ERR_OK);
-	credential[1] = 0;
-	assert_true(
-	    principals_identify(kv_principals(d.kv), bytes_of(credential, sizeof(credential)), &d.caller));
+	become_reader_of((const char *const[]){ "a/x", "a/z", "b/none", "c/d/", NULL });
 	expect_entries("", "", 0, "a/* c/* ");
 	expect_entries("a/", "", 0, "a/x a/z ");
 	expect_entries("c/", "", 0, "c/d/* ");
-	buf_free(&grants);
-	buf_free(&value);
 }
 
 /* --- versions and times --- */

@@ -14,7 +14,6 @@
 
 #include "common/random.h"
 #include "tests/common/kv_case.h"
-#include "worker/kv/access/principals.h"
 #include "worker/kv/record.h"
 #include "worker/kv/state.h"
 
@@ -219,33 +218,6 @@ static void values_are_neither_read_nor_charged(void **state)
 	buf_free(&row);
 }
 
-static void become_reader_of(const char *first, const char *second)
-{
-	uint8_t credential[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN };
-	struct buf grants = { 0 }, value = { 0 };
-
-	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ, T(first) });
-	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ, T(second) });
-	for (uint8_t admin = 0; admin < 2; admin++) {
-		credential[1] = admin;
-		buf_clear(&value);
-		kv_principal_put(&value, &(struct kv_principal){ .admin = admin,
-					     .digest = bytes_of(credential + 1, KV_DIGEST_BYTES),
-					     .grants = admin ? NONE : buf_bytes(&grants) });
-		kv_step_put(&steps, &(struct kv_step){ .kind = STEP_PUT_PRINCIPAL,
-					.key = T(admin ? "root" : "reader"),
-					.value = buf_bytes(&value) });
-		assert_int_equal(write_steps()->error, ERR_OK);
-	}
-	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = 1 });
-	assert_int_equal(write_steps()->error, ERR_OK);
-	credential[1] = 0;
-	assert_true(
-	    principals_identify(kv_principals(d.kv), bytes_of(credential, sizeof(credential)), &d.caller));
-	buf_free(&grants);
-	buf_free(&value);
-}
-
 static void a_principal_adds_up_only_what_it_may_read(void **state)
 {
 	struct word_sums got[WORDS] = { 0 }, wanted[WORDS] = { 0 };
@@ -257,7 +229,7 @@ static void a_principal_adds_up_only_what_it_may_read(void **state)
 	for (size_t w = 1; w < WORDS; w++)
 		kv_put_step(&steps, T(words[w]), NONE, NONE);
 	assert_int_equal(write_steps()->error, ERR_OK);
-	become_reader_of("a//", "a/\xff");
+	become_reader_of((const char *const[]){ "a//", "a/\xff", NULL });
 	for (size_t w = 1; w < WORDS; w++)
 		if (strncmp(words[w], "a//", 3) == 0 || strncmp(words[w], "a/\xff", 3) == 0)
 			add_up_model(words[w], strlen(words[w]), "", "/", s.number, wanted);
