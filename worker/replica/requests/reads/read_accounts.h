@@ -38,8 +38,8 @@ struct read_account {
 	size_t unsent;
 	size_t small_bytes; /* a result of this size need not wait for room in the share */
 	bool takes_small, takes_big;
-	bool
-	    is_crowded; /* a further large result would delay other clients' answers, so big reads wait a moment */
+	/* A further large result would delay other clients' answers, so big reads wait a moment. */
+	bool is_crowded;
 };
 
 TAILQ_HEAD(read_accounts, read_account); /* in round-robin order: the first is next */
