@@ -504,17 +504,39 @@ def slow_disks(world, _dice, seconds):
         node.recover()
 
 
+def is_dispensable(node, path):
+    """The past is also in memory, and a state that is being built fails alone. So a node gives these files up, and goes on."""
+    folder = os.path.relpath(path, node.data).split(os.sep)[0]
+    return folder == "window" or (folder.startswith("state.") and folder != os.readlink(os.path.join(node.data, "state")))
+
+
 @nemesis("disk", goes_on=True)
 def sync_fails(world, dice, seconds):
     """Once, on the leader or a follower: the process ends, and its successor carries on."""
     victim = leader_of(world) if dice.random() < 0.5 else dice.choice(world.all)
-    before = victim.workers().get("consensus")
     victim.fall_ill("fail")
     time.sleep(seconds)
-    if os.path.exists(victim.sickness):
+    if not (failed := victim.take_failed_sync()):
         return f"{victim.id} had nothing to sync"
-    assert before is None or not is_alive(before), f"{victim.id} outlived a sync that failed"
+    process, path = failed
+    if is_dispensable(victim, path):
+        return f"the sync that failed was of {path}, which {victim.id} can do without"
+    wait_until(lambda: not is_alive(process), f"{victim.id} to end, because its sync of {path} has failed")
     return None
+
+
+@nemesis("disk", goes_on=True, alone=True)
+def sync_of_the_past_fails(world, dice, seconds):
+    """Once: the node says that it keeps the past in memory, and goes on."""
+    victim = dice.choice(world.all)
+    if victim.has_paused_window():
+        return f"{victim.id} keeps no past on its disk"
+    logged = victim.logged()
+    victim.fall_ill(f"fail {victim.data}/window/")
+    process, path = wait_until(victim.take_failed_sync, f"{victim.id} to sync its past")
+    wait_until(lambda: re.search("kept in memory only|stay in memory", victim.log_from(logged)), f"{victim.id} to give up {path}")
+    time.sleep(seconds)
+    assert is_alive(process), f"{victim.id} ended, although it can do without {path}"
 
 
 @nemesis("disk", goes_on=True)

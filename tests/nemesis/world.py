@@ -7,6 +7,7 @@ Everything that the nodes write lies in memory (/run and /dev/shm, mounted anew)
 and every interface and rule belongs to its namespaces: whatever happens to the test, SIGKILL included, nothing stays.
 """
 
+import contextlib
 import errno
 import itertools
 import os
@@ -152,9 +153,17 @@ class Node(nodes.Node):
 
     def fall_ill(self, how):
         self.may_end = how == "broken"
-        self.may_forget |= how in ("fail", "broken")
+        self.may_forget |= how.split()[0] in ("fail", "broken")
         with open(self.sickness, "w", encoding="ascii") as f:
             f.write(how)
+
+    def take_failed_sync(self):
+        """The process and the file of the sync that fall_ill("fail") has hit; None if there is none yet."""
+        with contextlib.suppress(FileNotFoundError), open(self.sickness + ".failed", encoding="utf-8") as f:
+            if note := re.fullmatch(r"(\d+) (.*)\n", f.read()):
+                os.unlink(f.name)
+                return int(note[1]), note[2]
+        return None
 
     def spoil_sector(self, file, offset):
         """file: its os.stat(). The sector with that byte cannot be read any more."""
@@ -171,7 +180,7 @@ class Node(nodes.Node):
         self.resize_disk(shutil.disk_usage(self.data).used + mark + room)
 
     def recover(self):
-        for path in (self.sickness, self.bad_sectors, self.filler()):
+        for path in (self.sickness, self.sickness + ".failed", self.bad_sectors, self.filler()):
             if os.path.exists(path):
                 os.unlink(path)
         self.resize_disk(DISK_BYTES)

@@ -14,11 +14,14 @@
  *
  *	hang	it does not come back as long as the file says so
  *	slow MS	it takes so much longer
- *	fail	it fails with EIO; the file is gone then, so that this happens once
+ *	fail	it fails with EIO; the file is gone then, so that this happens once. SICK_DISK.failed says "PID PATH"
+ *	fail P	the same, for a file whose path begins with P
  *	broken	it fails with EIO each time
  *
  * Without the file all is well. With SICK_PATH, only files whose path begins so are affected.
  */
+#define PATH_BYTES 512
+
 static int (*real)(int);
 
 /* What the file says; empty without it. */
@@ -34,19 +37,41 @@ static const char *illness(char *out, size_t size)
 	return out;
 }
 
+static bool path_begins(int fd, const char *only, char path[PATH_BYTES])
+{
+	char link[32];
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	memset(path, 0, PATH_BYTES);
+	return readlink(link, path, PATH_BYTES - 1) != -1 && strncmp(path, only, strlen(only)) == 0;
+}
+
 static bool is_spared(int fd)
 {
 	const char *only = getenv("SICK_PATH");
-	char link[32], path[512] = "";
+	char path[PATH_BYTES];
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	return only != NULL &&
-	       (readlink(link, path, sizeof(path) - 1) == -1 || strncmp(path, only, strlen(only)) != 0);
+	return only != NULL && !path_begins(fd, only, path);
+}
+
+static bool fails_once(int fd, const char *only)
+{
+	char path[PATH_BYTES], note[PATH_BYTES];
+	FILE *f;
+
+	if (!path_begins(fd, only + strspn(only, " "), path) || unlink(getenv("SICK_DISK")) == -1)
+		return false;
+	snprintf(note, sizeof(note), "%s.failed", getenv("SICK_DISK"));
+	if ((f = fopen(note, "we")) != NULL) {
+		fprintf(f, "%d %s\n", (int)getpid(), path);
+		fclose(f);
+	}
+	return true;
 }
 
 int fdatasync(int fd)
 {
-	char text[32];
+	char text[PATH_BYTES];
 
 	if (real == NULL)
 		real = (int (*)(int))dlsym(RTLD_NEXT, "fdatasync");
@@ -56,8 +81,7 @@ int fdatasync(int fd)
 		usleep(10000);
 	if (strncmp(text, "slow ", 5) == 0)
 		usleep((useconds_t)atoi(text + 5) * 1000);
-	if (strncmp(text, "broken", 6) == 0 ||
-	    (strncmp(text, "fail", 4) == 0 && unlink(getenv("SICK_DISK")) == 0)) {
+	if (strncmp(text, "broken", 6) == 0 || (strncmp(text, "fail", 4) == 0 && fails_once(fd, text + 4))) {
 		errno = EIO;
 		return -1;
 	}
