@@ -17,7 +17,7 @@ static bool on_recounted_key(void *arg, struct bytes key, struct bytes row)
 	if (!bytes_begins(key, sum->quota->prefix) || (end.size > 0 && bytes_compare(key, end) >= 0))
 		return false;
 	record_get(row, &record);
-	sum->bytes += key.size + record.value_size;
+	sum->bytes += key.size + record.content_type.size + record.value_size;
 	sum->keys++;
 	return true;
 }

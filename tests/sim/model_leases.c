@@ -173,6 +173,7 @@ static bool is_out_of_room(const struct trial *t)
 #define EVENT_BYTES 64 /* what the product counts for an event besides its key */
 #define QUOTA_HEAD_BYTES 64 /* and for the row of a quota besides its keys */
 
+/* The key that has ended before has paid for the quotas around it. */
 static uint64_t cost_of_quotas(const struct trial *t, struct bytes key)
 {
 	uint64_t cost = 0;
@@ -180,7 +181,8 @@ static uint64_t cost_of_quotas(const struct trial *t, struct bytes key)
 	for (size_t i = 0; i < t->point.quota_count; i++) {
 		const struct model_quota *quota = &t->point.quotas[i];
 
-		if (bytes_begins(key, quota->limits.prefix))
+		if (bytes_begins(key, quota->limits.prefix) &&
+		    (t->last_ended.size == 0 || !bytes_begins(t->last_ended, quota->limits.prefix)))
 			cost += KV_DELETE_ROW_ROOM +
 				4 * (quota->limits.prefix.size + quota->uncounted.size + QUOTA_HEAD_BYTES);
 	}
@@ -189,10 +191,11 @@ static uint64_t cost_of_quotas(const struct trial *t, struct bytes key)
 
 static void charge_key(struct trial *t, struct kv_record r, bool detaches)
 {
-	if (t->ended < KV_PART_KEYS_MAX)
-		t->ended_cost +=
-		    5 * (KV_DELETE_ROW_ROOM + 2 * (r.key.size + r.content_type.size + EVENT_BYTES)) +
-		    cost_of_quotas(t, r.key) + (detaches ? r.value.size : 0);
+	uint64_t rows = t->ended < KV_PART_KEYS_MAX ? 5 : 3;
+
+	t->ended_cost += rows * (KV_DELETE_ROW_ROOM + 2 * (r.key.size + r.content_type.size + EVENT_BYTES)) +
+			 cost_of_quotas(t, r.key) + (detaches ? r.value.size : 0);
+	t->last_ended = r.key;
 }
 
 static bool is_entry_full(const struct trial *t)

@@ -31,7 +31,7 @@ struct kv_quota model_quota_at(const struct model *m, const struct model_quota *
 		if (record.version == 0 ||
 		    (counted.counting && bytes_compare(record.key, quota->uncounted) >= 0))
 			return counted;
-		counted.used_bytes += record.key.size + record.value.size;
+		counted.used_bytes += record.key.size + record.content_type.size + record.value.size;
 		counted.used_keys++;
 	}
 }

@@ -21,6 +21,7 @@ struct trial {
 	uint64_t deleted; /* keys that deletes of ranges have found */
 	size_t ended; /* keys and claims that have gone with their leases */
 	uint64_t ended_cost; /* what the keys that have ended or expired take of the room */
+	struct bytes last_ended; /* of those keys */
 	struct bytes freed[MODEL_FREED_MAX]; /* names of locks */
 	size_t freed_count;
 	const struct kv_principal *viewer; /* lists and counts see only what it may read; NULL: everything */

@@ -160,6 +160,19 @@ static void every_kind_of_put_is_judged(void **state)
 	expect_use(0, 0, 0);
 }
 
+static void a_content_type_counts_like_a_value(void **state)
+{
+	(void)state;
+	lead(1);
+	assert_int_equal(write_step(PLAIN(PUT, .key = T("a"), .content_type = T("text/css"))), ERR_OK);
+	set_quota("a", 10, ANY);
+	assert_string_equal(
+	    refusal_of(write_step(PLAIN(PUT, .key = T("a"), .content_type = T("text/plain")))),
+	    "bytes a 10 9 2");
+	assert_int_equal(put_bytes("a", 9), ERR_OK);
+	expect_use(0, 10, 1);
+}
+
 static void a_refusal_does_not_use_up_its_token(void **state)
 {
 	(void)state;
@@ -470,6 +483,65 @@ static void expiry_on_a_full_disk_leaves_room_for_the_rows_of_quotas(void **stat
 	assert_int_equal(count_records(TABLE_KEYS), 0);
 }
 
+enum { PLAIN_KEYS = 1000, KEYS_WITH_QUOTAS = 900 };
+
+/* Puts keys "1/..." under lease 1, and behind them keys "2/...", each with quotas of its own. */
+static void attach_keys_with_quotas(int depth)
+{
+	char key[32];
+
+	grant(1, 100000);
+	attach(1, PLAIN_KEYS, 0);
+	for (int i = 0; i < KEYS_WITH_QUOTAS; i++) {
+		for (int slashes = 1; slashes <= depth; slashes++) {
+			snprintf(key, sizeof(key), "2/%03d%.*s", i, slashes, "////////////");
+			set_quota(key, ANY, ANY);
+		}
+		assert_int_equal(write_step(STEP(PUT, .key = T(key), .lease = 1)), ERR_OK);
+	}
+}
+
+static void later_parts_of_a_lease_leave_room_for_the_rows_of_quotas(void **state)
+{
+	(void)state;
+	lead(1);
+	attach_keys_with_quotas(11);
+	d.room = d.allowance = UINT64_C(4) << 20;
+	assert_int_equal(write_step(STEP(REVOKE, .lease = 1)), ERR_OK);
+	assert_in_range(count_records(TABLE_KEYS), 1, KEYS_WITH_QUOTAS - 1);
+	reap();
+	assert_int_equal(count_records(TABLE_KEYS), 0);
+}
+
+/* The refusal tells the client how many keys it can delete at once. */
+static void a_delete_that_fits_its_room_fits_with_the_rows_of_quotas(void **state)
+{
+	(void)state;
+	lead(1);
+	attach_keys_with_quotas(3);
+	d.room = d.allowance = UINT64_C(2) << 20;
+	assert_int_equal(write_step(PLAIN(DELETE_RANGE, .key = T("2/"))), ERR_TOO_LARGE);
+	assert_int_equal(d.result.failed_guard, BOUND_DELETE_ROOM);
+	assert_int_equal(
+	    write_step(PLAIN(DELETE_RANGE, .key = T("2/"), .limit = (uint32_t)d.result.present - 1)), ERR_OK);
+}
+
+static void a_quota_takes_room_once_for_all_keys_of_a_delete(void **state)
+{
+	uint64_t without;
+
+	(void)state;
+	lead(1);
+	grant(1, 100000);
+	attach(1, PLAIN_KEYS, 0);
+	d.room = UINT64_C(1) << 20;
+	assert_int_equal(write_step(PLAIN(DELETE_RANGE, .key = T("1/"))), ERR_TOO_LARGE);
+	without = d.result.present;
+	set_quota("1/", ANY, ANY);
+	assert_int_equal(write_step(PLAIN(DELETE_RANGE, .key = T("1/"))), ERR_TOO_LARGE);
+	assert_in_range(d.result.present, without - 1, without);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -477,6 +549,7 @@ int main(void)
 		TEST(a_write_that_does_not_grow_passes_above_the_limit),
 		TEST(the_innermost_of_nested_quotas_is_named),
 		TEST(every_kind_of_put_is_judged),
+		TEST(a_content_type_counts_like_a_value),
 		TEST(a_refusal_does_not_use_up_its_token),
 		TEST(the_use_falls_with_every_end_of_a_key),
 		TEST(writes_during_a_count_are_counted_once),
@@ -492,6 +565,9 @@ int main(void)
 		TEST(the_rows_of_quotas_are_part_of_the_cost),
 		TEST(the_rows_keep_their_bytes),
 		TEST(expiry_on_a_full_disk_leaves_room_for_the_rows_of_quotas),
+		TEST(later_parts_of_a_lease_leave_room_for_the_rows_of_quotas),
+		TEST(a_delete_that_fits_its_room_fits_with_the_rows_of_quotas),
+		TEST(a_quota_takes_room_once_for_all_keys_of_a_delete),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -133,7 +133,7 @@ static void sums_equal_the_model_wherever_a_page_ends(void **state)
 	for (size_t w = 1; w < WORDS; w++) {
 		exists[w] = random_below(&dice, 3) > 0;
 		if (exists[w])
-			kv_put_step(&steps, T(words[w]), bytes_of(value, w), T("not/counted"));
+			kv_put_step(&steps, T(words[w]), bytes_of(value, w), T("a/b"));
 	}
 	assert_int_equal(write_steps()->error, ERR_OK);
 	for (int round = 0; round < 300; round++) {
@@ -146,8 +146,8 @@ static void sums_equal_the_model_wherever_a_page_ends(void **state)
 		add_up_pages(s, got);
 		for (size_t w = 1; w < WORDS; w++)
 			if (exists[w])
-				add_up_model(
-				    words[w], strlen(words[w]) + w, prefix, separator, s.number, wanted);
+				add_up_model(words[w], strlen(words[w]) + strlen("a/b") + w, prefix,
+				    separator, s.number, wanted);
 		assert_memory_equal(got, wanted, sizeof(got));
 	}
 }

@@ -28,6 +28,11 @@ struct record {
 void record_put(struct buf *b, const struct record *r);
 /* Also reads a stub. */
 enum err record_get(struct bytes from, struct record *out);
+/* What a key counts for quotas and for STEP_USAGE: all that its client can make long. */
+static inline uint64_t record_usage(struct bytes key, const struct record *r)
+{
+	return key.size + r->content_type.size + r->value_size;
+}
 /* Appends an encoded record as the kv_record that clients get. ERR_DAMAGED for a stub, unless `key_only`. */
 enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, struct buf *out);
 /* The same for a record or a stub, with the size of the value in its place (KV_SIZES). */

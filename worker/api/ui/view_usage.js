@@ -83,7 +83,7 @@ function showFolder(folder, quotas, signal) {
     withArrows(h(`section.card.usage${titles.includes("Quota") ? ".with-quotas" : ""}`,
       h("div.titles", { ariaHidden: "true" }, titles.map((title) => h("span", title))),
       h("ul.rows", parts.map((part) => rowOf(part, folder.bytes))))),
-    note("Sizes are those of keys and values, without their past.", folder.partial && " Only what your grants allow."),
+    note("Sizes are those of keys, values and content types, without their past.", folder.partial && " Only what your grants allow."),
   ];
 }
 

@@ -52,14 +52,17 @@ bool expiry_has_place_for(struct run *r, uint64_t id)
 }
 
 /* On a full disk the entry ends after fewer keys, and after one at the least. One that did not fit would be refused for ever, and hold up
- * all later ends. With its lease, a delay and their deadlines, a key takes up to five rows, and those of its quotas. */
+ * all later ends. With its lease, a delay and their deadlines, a key takes up to five rows, and those of its quotas. Only a lease
+ * whose keys take three rows goes on beyond one part. */
 static void charge_ended_key(struct run *r, struct bytes key, const struct record *record, bool detaches)
 {
 	uint64_t row = KV_DELETE_ROW_ROOM + 2 * (key.size + record->content_type.size + EVENT_BYTES);
+	uint64_t rows = r->ended < KV_PART_KEYS_MAX ? 5 : 3;
 
-	if (budget_exempts_small(&r->budget, r->kv) || r->ended >= KV_PART_KEYS_MAX)
+	if (budget_exempts_small(&r->budget, r->kv))
 		return;
-	r->ended_cost += 5 * row + allowance_for_quotas(r->kv, key) + (detaches ? record->value_size : 0);
+	r->ended_cost += rows * row + (detaches ? record->value_size : 0);
+	r->ended_cost += allowance_for_quotas(r->kv, key, &r->ended_quota);
 	r->is_closed |= r->ended_cost >= r->budget.room;
 }
 
@@ -103,7 +106,8 @@ static bool end_attached_part(
 	return all;
 }
 
-/* The entry must stay far within its limits, because a refused end would be proposed for ever. A key takes three rows. */
+/* The entry must stay far within its limits, because a refused end would be proposed for ever. A key takes three rows.
+ * Which quotas the next part meets is not known here, so charge_ended_key() may close the entry within that part. */
 static bool has_room_for_part(const struct run *r, uint64_t count)
 {
 	uint64_t bytes = r->view->scanned_bytes;

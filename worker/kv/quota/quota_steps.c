@@ -39,7 +39,7 @@ static bool on_counted_key(void *arg, struct bytes key, struct bytes row)
 	}
 	if (!run_ok(count->run, record_get(row, &record)))
 		return false;
-	count->record.used_bytes += key.size + record.value_size;
+	count->record.used_bytes += record_usage(key, &record);
 	count->record.used_keys++;
 	return true;
 }

@@ -54,8 +54,7 @@ static int64_t bytes_of_key(struct run *r, struct bytes key, struct bytes row)
 {
 	struct record record;
 
-	return row.size > 0 && run_ok(r, record_get(row, &record)) ? (int64_t)(key.size + record.value_size)
-								   : 0;
+	return row.size > 0 && run_ok(r, record_get(row, &record)) ? (int64_t)record_usage(key, &record) : 0;
 }
 
 static void add_growth(struct quota_growth *sum, struct quota_growth more)

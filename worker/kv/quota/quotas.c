@@ -78,6 +78,11 @@ const struct alarm_record *quotas_alarm(const struct quotas *all)
 	return all->has_alarm ? &all->alarm : NULL;
 }
 
+bool quota_encloses(const struct quota *quota, const struct quota *inner)
+{
+	return inner != NULL && bytes_begins(inner->prefix, quota->prefix);
+}
+
 bool quotas_have_room(const struct quotas *all, struct bytes prefix)
 {
 	return all->count < KV_QUOTAS_MAX && all->prefix_bytes + prefix.size <= KV_QUOTA_PREFIX_BYTES_MAX;

@@ -55,6 +55,8 @@ struct quota *quota_around(const struct quotas *all, struct bytes key);
 struct quota *quota_at(const struct quotas *all, size_t position);
 const struct alarm_record *quotas_alarm(const struct quotas *all);
 
+/* Is `quota` the same as `inner`, or one of its outer ones? `inner` may be NULL. */
+bool quota_encloses(const struct quota *quota, const struct quota *inner);
 /* Is there room for another quota of this prefix? */
 bool quotas_have_room(const struct quotas *all, struct bytes prefix);
 /* A quota as clients get it. Borrows the prefix. */

@@ -120,13 +120,15 @@ uint64_t allowance_cost(const struct kv_changes *changes)
 }
 
 /* The old and the new row count twice each. */
-uint64_t allowance_for_quotas(const struct kv *kv, struct bytes key)
+uint64_t allowance_for_quotas(const struct kv *kv, struct bytes key, const struct quota **last)
 {
+	const struct quota *innermost = quota_around(kv->quotas, key);
 	uint64_t bytes = 0;
 
-	for (const struct quota *q = quota_around(kv->quotas, key); q != NULL; q = q->outer)
+	for (const struct quota *q = innermost; q != NULL && !quota_encloses(q, *last); q = q->outer)
 		bytes +=
 		    KV_DELETE_ROW_ROOM + 4 * (q->prefix.size + q->record.uncounted.size + RECORD_HEAD_BYTES);
+	*last = innermost;
 	return bytes;
 }
 

@@ -11,6 +11,8 @@
  * Both are bytes in value files, the B-tree, its log and the window. They leave out the command itself in the Raft log.
  */
 
+struct quota;
+
 /* What the steps of a checked txn say about its cost. */
 struct allowance_estimate {
 	uint64_t bytes; /* enough, unless the txn writes much more than it carries */
@@ -25,8 +27,9 @@ uint64_t allowance_for_answer(const struct kv_command *c, const struct allowance
 
 /* The cost of these changes. It is the same on every node, wherever that keeps its values. */
 uint64_t allowance_cost(const struct kv_changes *changes);
-/* Returns at least what the rows of the quotas around a key add to the cost of changing it. */
-uint64_t allowance_for_quotas(const struct kv *kv, struct bytes key);
+/* Returns at least what the rows of the quotas around a key add to the cost of changing it. An entry writes each row once, so this
+ * leaves out the quotas around the key of the last call. It remembers them in *last, which begins as NULL. */
+uint64_t allowance_for_quotas(const struct kv *kv, struct bytes key, const struct quota **last);
 
 /* If this encoded kv_result refuses a command for its allowance, returns the command's cost; otherwise 0. */
 uint64_t allowance_exceeded(struct bytes result);

@@ -1,5 +1,7 @@
 #include "worker/kv/txn/budget.h"
 
+#include "worker/kv/txn/allowance.h"
+
 enum err budget_exceed(struct budget *b, enum kv_bound bound)
 {
 	b->exceeded = bound;
@@ -67,6 +69,7 @@ enum err budget_delete(
 	b->deleted_bytes += bytes;
 	b->deleted_value_bytes += decoded->value_size;
 	b->needed_room += rows * (KV_DELETE_ROW_ROOM + 2 * bytes);
+	b->needed_room += allowance_for_quotas(kv, key, &b->last_quota);
 	if ((e = check_delete(b, kv)) != ERR_OK)
 		b->too_many = b->deleted;
 	return e;

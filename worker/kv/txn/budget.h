@@ -9,6 +9,7 @@ struct budget {
 	size_t visits, deleted;
 	uint64_t deleted_bytes, deleted_value_bytes; /* of keys and records: all but the values, and those */
 	uint64_t room, needed_room;
+	const struct quota *last_quota; /* for allowance_for_quotas() */
 	enum kv_bound exceeded;
 	uint64_t too_many; /* which deleted key exceeded it, counted from 1; 0: it was no deletion */
 };

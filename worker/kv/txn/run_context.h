@@ -43,8 +43,8 @@ struct run {
 	uint64_t ids_tried; /* for new leases */
 	size_t ended,
 	    ended_bytes; /* keys and claims that have gone with their leases, and the bytes of those keys */
-	uint64_t
-	    ended_cost; /* at least what the first KV_PART_KEYS_MAX of those and of the expired keys take of the disk */
+	uint64_t ended_cost; /* at least what those and the expired keys take of the disk */
+	const struct quota *ended_quota; /* for allowance_for_quotas() */
 	bool
 	    is_closed; /* a lease was too large to end beside those, or the room is used up, so nothing more ends */
 	size_t kept_bytes; /* of values that puts have written again */

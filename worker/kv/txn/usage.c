@@ -86,7 +86,7 @@ static bool count_usage_of_key(void *arg, struct bytes key, struct bytes row)
 	close_folders_before(p, key);
 	open_folders_of(p, key);
 	p->open[p->depth].keys++;
-	p->open[p->depth].bytes += key.size + record.value_size;
+	p->open[p->depth].bytes += record_usage(key, &record);
 	p->keys_left--;
 	p->read_bytes += key.size + row.size;
 	buf_clear(&p->last);
