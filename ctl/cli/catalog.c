@@ -80,7 +80,7 @@ bool catalog_next_option(const struct command *c, const struct option_row **o)
 const char *catalog_meaning(const struct command *c, const struct option_row *o)
 {
 	if (o == &option_rows[OPT_LIMIT] && strcmp(c->name, "du") == 0)
-		return "Show only the N largest folders of each folder";
+		return "Show only the N largest folders of each folder, and N keys";
 	return o->meaning;
 }
 

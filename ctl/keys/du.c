@@ -11,6 +11,7 @@
 #include "ctl/keys/folder_quota.h"
 
 #define DEPTH_MOST 32
+#define LARGEST_KEYS 10 /* as many as a page names */
 #define QUIET_MS 300 /* a shorter scan shows no progress */
 
 struct sums {
@@ -27,6 +28,7 @@ struct usage {
 	/* After merge_folders_by_name(), the prefix is first, and each folder is followed by those below it. */
 	struct folder *folders;
 	size_t count, capacity;
+	json_t *largest; /* keys as the pages name them, in falling order */
 	struct folder_quotas quotas;
 	bool partial; /* the grants hide some keys */
 };
@@ -44,6 +46,19 @@ static void add_usage_row(struct usage *u, struct bytes name, uint64_t depth, co
 		.depth = depth };
 }
 
+/* Pages come in the order of their keys, so of equal keys the first stays. */
+static void rank_large_key(json_t *largest, json_t *key)
+{
+	size_t place = json_array_size(largest);
+
+	while (
+	    place > 0 && doc_number(json_array_get(largest, place - 1), "bytes") < doc_number(key, "bytes"))
+		place--;
+	json_array_insert(largest, place, key);
+	json_array_remove(
+	    largest, option_given(OPT_LIMIT) ? MIN(option_number(OPT_LIMIT), LARGEST_KEYS) : LARGEST_KEYS);
+}
+
 static void add_usage_page(struct usage *u, struct bytes prefix, const json_t *page)
 {
 	struct buf name = { 0 };
@@ -58,6 +73,8 @@ static void add_usage_page(struct usage *u, struct bytes prefix, const json_t *p
 			quit(EXIT_FAILED, "the node lists a folder that is not below the prefix");
 		add_usage_row(u, buf_bytes(&name), (uint64_t)depth, folder);
 	}
+	for (size_t i = 0; doc_at(page, "largest", i) != NULL; i++)
+		rank_large_key(u->largest, doc_at(page, "largest", i));
 	u->partial |= doc_is(page, "partial");
 	buf_free(&name);
 }
@@ -159,13 +176,18 @@ static const struct folder **list_subfolders(
 
 /* --- printing --- */
 
-/* Prints all of a line but its name. */
-static void print_usage_figures(const struct usage *u, struct sums sums, const json_t *quota, uint64_t depth)
+static double percent_of_total(const struct usage *u, uint64_t bytes)
 {
 	const uint64_t total = u->folders[0].sums.bytes;
 
+	return total == 0 ? 0 : 100.0 * (double)bytes / (double)total;
+}
+
+/* Prints all of a line but its name. */
+static void print_usage_figures(const struct usage *u, struct sums sums, const json_t *quota, uint64_t depth)
+{
 	printf("%10s  %9" PRIu64 "  %5.1f%%  ", quantity_bytes((double)sums.bytes).text, sums.keys,
-	    total == 0 ? 0 : 100.0 * (double)sums.bytes / (double)total);
+	    percent_of_total(u, sums.bytes));
 	folder_quotas_print_cell(&u->quotas, quota);
 	printf("%*s", depth > 1 ? (int)(2 * (depth - 1)) : 0, "");
 }
@@ -180,6 +202,8 @@ static void print_usage_record(const struct usage *u, const struct folder *f, js
 	json_object_set_new(record, "bytes", json_integer((json_int_t)f->sums.bytes));
 	if (quota != NULL)
 		json_object_set(record, "quota", quota);
+	if (f->depth == 0)
+		json_object_set(record, "largest", u->largest);
 	if (f->depth == 0 && u->partial)
 		json_object_set_new(record, "partial", json_true());
 	doc_print(stdout, record);
@@ -247,10 +271,28 @@ static void print_usage_heading(const struct usage *u)
 	putchar('\n');
 }
 
+static void print_largest_keys(const struct usage *u)
+{
+	struct buf name = { 0 };
+	const json_t *key;
+
+	putchar('\n');
+	output_coloured(COLOUR_BOLD, "      SIZE   SHARE  LARGEST KEYS");
+	putchar('\n');
+	for (size_t i = 0; doc_bytes(key = json_array_get(u->largest, i), "key", &name); i++) {
+		const uint64_t bytes = (uint64_t)doc_number(key, "bytes");
+
+		printf("%10s  %5.1f%%  ", quantity_bytes((double)bytes).text, percent_of_total(u, bytes));
+		output_escaped(stdout, buf_bytes(&name));
+		putchar('\n');
+	}
+	buf_free(&name);
+}
+
 int command_du(const struct call *call)
 {
 	const struct bytes prefix = bytes_text(call->words[0] != NULL ? call->words[0] : "");
-	struct usage u = { 0 };
+	struct usage u = { .largest = json_array() };
 
 	if (option_given(OPT_SEPARATOR) && *option_text(OPT_SEPARATOR) == '\0')
 		quit(EXIT_USAGE, "--separator must not be empty");
@@ -269,6 +311,9 @@ int command_du(const struct call *call)
 		print_usage_heading(&u);
 	print_usage_below(&u, &u.folders[0]);
 	print_usage_folder(&u, &u.folders[0]);
+	if (!option_wants_json() && json_array_size(u.largest) > 0)
+		print_largest_keys(&u);
+	json_decref(u.largest);
 	for (size_t i = 0; i < u.count; i++)
 		blob_unref(u.folders[i].name);
 	free(u.folders);

@@ -25,8 +25,12 @@ def put(api, pairs):
 
 
 def rows(ran):
-    """The lines after the heading, with single blanks."""
-    return [" ".join(line.split()) for line in ran.out.splitlines()[1:]]
+    """The lines of the folders, with single blanks."""
+    return [" ".join(line.split()) for line in ran.out.split("\n\n")[0].splitlines()[1:]]
+
+
+def largest_keys(ran):
+    return [line.split()[-1] for line in ran.out.split("\n\n")[1].splitlines()[1:]]
 
 
 def records(ran):
@@ -45,6 +49,13 @@ def test_folders_come_largest_first_and_add_up_to_the_total(ctl):
         "     100 B          1   10.0%  a/\n"
         "     100 B          1   10.0%  (other keys)\n"
         "    1000 B          5  100.0%  total\n"
+        "\n"
+        "      SIZE   SHARE  LARGEST KEYS\n"
+        "     500 B   50.0%  b/c/x\n"
+        "     200 B   20.0%  b/d/x\n"
+        "     100 B   10.0%  a/x\n"
+        "     100 B   10.0%  b/y\n"
+        "     100 B   10.0%  c:d\n"
     )
     assert rows(ctl("du b/ -n 1")) == [
         "500 B 1 62.5% b/c/",
@@ -53,9 +64,9 @@ def test_folders_come_largest_first_and_add_up_to_the_total(ctl):
         "800 B 3 100.0% total",
     ]
     assert rows(ctl("du --prefix b --depth 0")) == ["800 B 3 100.0% total"]
-    assert records(ctl("du --separator : --json")) == [
+    assert records(ctl("du --separator : -n 1 --json")) == [
         {"folder": "c:", "depth": 1, "keys": 1, "bytes": 100},
-        {"prefix": "", "depth": 0, "keys": 5, "bytes": 1000},
+        {"prefix": "", "depth": 0, "keys": 5, "bytes": 1000, "largest": [{"key": "b/c/x", "bytes": 500}]},
     ]
     assert "at most 32" in ctl("du --depth 33", 2).err
     assert "must not be empty" in ctl("du --separator ''", 2).err
@@ -71,6 +82,14 @@ def test_very_many_folders_with_any_bytes_span_many_pages(ctl):
     assert found[1] == {"folder": "u/", "depth": 1, "keys": folders, "bytes": sum(8 + n % 50 for n in range(folders))}
     assert [r["folder"] for r in found[2:-1]] == [f"u/{n:04}/" for n in sorted(range(folders), key=lambda n: -(n % 50))]
     assert rows(ctl("du"))[0].endswith(r" \xff\x00\x1b[2J\x0a/")
+
+
+def test_the_largest_keys_are_found_on_any_page(ctl):
+    large = {b"u/%04d" % n: "." * (n + 1) for n in (7, 1999, 2000, 4500)} | {b"\xff\n": "." * 5000}
+    put(ctl.api, {b"u/%04d" % n: "" for n in range(5000)} | large)
+    assert largest_keys(ctl("du")) == [r"\xff\x0a", "u/4500", "u/2000", "u/1999", "u/0007", *(f"u/000{n}" for n in range(5))]
+    assert largest_keys(ctl("du u/1 -n 2")) == ["u/1999", "u/1000"]
+    assert records(ctl("du -n 1 --json"))[-1]["largest"] == [{"key64": "/wo=", "bytes": 5002}]
 
 
 def test_the_keys_of_a_large_delete_are_gone_at_once(ctl):
@@ -98,7 +117,7 @@ def test_a_principal_sees_its_own_folders_and_their_quotas(ctl):
     ctl.api.protect()
     ran = ctl("du --depth 2", HOLDFAST_TOKEN=token)
     assert rows(ran) == ["200 B 2 100.0% - t/", "200 B 2 100.0% 100% of 2 keys t/b/", "200 B 2 100.0% - total"]
-    assert "only a part" in ran.err
+    assert "only a part" in ran.err and largest_keys(ran) == ["t/b/k", "t/b/l"]
     assert "needs: read t/a/*" in ctl("du t/a/", 7, HOLDFAST_TOKEN=token).err
 
 

@@ -32,6 +32,7 @@ def descend_into_folders(api, page):
     page.expect(".usage .share", ["60 %", "30 %", "6 %", "4 %"])
     page.expect(".usage .quota.warn", ["94 % of 6.3 KiB"])
     page.expect(".treemap .inner bdi", ["a/", "b/"])
+    page.expect(".largest .name", ["big/a/k", f"{MARKUP}/k", "big/b/k", r"\xFF\x0A/k", "k"])
     areas = page.run(AREAS)
     assert [area / sum(areas) for area in areas] == pytest.approx([0.6, 0.3, 0.06, 0.04], abs=0.005)
 
@@ -43,6 +44,10 @@ def descend_into_folders(api, page):
     page.expect(".breadcrumb code", ["big/", "b/"])
     page.click("Browse")
     page.expect("ul.rows code", ["k"])
+    page.open(api.node, "usage?prefix=big/")
+    page.expect(".largest li:first-child a > *", ["a/k", "83 %", "4.9 KiB"])
+    page.find("//ul[contains(@class, 'largest')]/li[1]/a").click()
+    page.expect(".breadcrumb code", ["big/", "a/", "k"])
 
 
 def add_up_very_many_folders(api, page):
@@ -60,6 +65,7 @@ def add_up_very_many_folders(api, page):
     page.expect(".tiles dd", ["30.3 KiB", "3,000", "3,000"])
     names = page.texts(FOLDERS)
     assert (names[0], len(names), names[-1]) == ("0007/", 101, "2,900 more folders")
+    assert page.texts(".largest .name") == ["0007/k", *(f"000{n}/k" for n in range(10) if n != 7)]
 
 
 def report_of(*clients):
@@ -100,6 +106,7 @@ def see_only_what_is_granted(api, page):
     page.open(api.node, "usage")
     page.fill(Token=token + "\n")
     page.expect(FOLDERS, ["mine/"])
+    page.expect(".largest .name", ["mine/k"])
     page.see("Only what your grants allow")
     page.press("8")
     page.see("needs: admin", ".notice.bad")

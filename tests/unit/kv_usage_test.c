@@ -27,6 +27,7 @@ struct word_sums {
 };
 
 static char words[WORDS][6];
+static struct kv_usage largest[KV_USAGE_LARGEST]; /* of the page that was read last */
 
 static void spell_words(void)
 {
@@ -60,17 +61,21 @@ static enum err try_usage(struct kv_step s)
 	return (enum err)drive_read(&d, &steps)->error;
 }
 
-/* Returns the last record of the page, which has its sums. */
+/* Returns the record after the folders, which has the sums of the page. */
 static struct kv_usage read_usage(struct kv_step s, struct kv_step_result *page)
 {
 	struct kv_usage usage = { 0 };
-	uint64_t records = 0;
+	uint64_t records;
+	struct reader r;
 
 	assert_int_equal(try_usage(s), ERR_OK);
 	*page = drive_step(&d.result, 0);
-	for (struct reader r = reader_of(page->records); r.left > 0; records++)
+	r = reader_of(page->records);
+	for (records = 0; records <= page->count; records++)
 		assert_true(kv_usage_get(&r, &usage));
-	assert_int_equal(records, page->count + 1);
+	for (records = 0; r.left > 0; records++)
+		assert_true(kv_usage_get(&r, &largest[records % KV_USAGE_LARGEST]));
+	assert_int_equal(records, usage.keys < KV_USAGE_LARGEST ? usage.keys : KV_USAGE_LARGEST);
 	assert_int_equal(usage.depth, 0);
 	return usage;
 }
@@ -191,6 +196,27 @@ static void a_page_is_short_whatever_its_keys_are(void **state)
 	assert_true(page.more);
 }
 
+static void a_page_names_its_largest_keys_and_of_equal_ones_the_first(void **state)
+{
+	struct kv_step s = usage_of("", "/", 1);
+	struct kv_step_result page;
+	char key[8];
+
+	(void)state;
+	drive_raise(&d, USAGE_LEVEL);
+	put_numbered_keys("a/", 20, NONE, T("1"));
+	put_numbered_keys("b/", 2, NONE, T("123"));
+	put_numbered_keys("c/", 2, NONE, T("12"));
+	put_numbered_keys("d/", 1, NONE, T("1234"));
+	s.limit = 24;
+	read_usage(s, &page);
+	for (unsigned i = 0; i < KV_USAGE_LARGEST; i++) {
+		snprintf(key, sizeof(key), "%c/%05u", "bbccaaaaaa"[i], i < 4 ? i % 2 : i - 4);
+		assert_true(bytes_equal(largest[i].name, T(key)));
+		assert_int_equal(largest[i].bytes, i < 2 ? 10 : i < 4 ? 9 : 8);
+	}
+}
+
 /* The table has no value files, so the step would fail if it loaded a value. */
 static void values_are_neither_read_nor_charged(void **state)
 {
@@ -266,6 +292,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(sums_equal_the_model_wherever_a_page_ends),
 		TEST(a_page_is_short_whatever_its_keys_are),
+		TEST(a_page_names_its_largest_keys_and_of_equal_ones_the_first),
 		TEST(values_are_neither_read_nor_charged),
 		TEST(a_principal_adds_up_only_what_it_may_read),
 		TEST(it_is_a_read_of_bounded_depth_from_its_level_on),

@@ -27,6 +27,7 @@
 #define KV_USAGE_READ_BYTES_MAX ((size_t)1024 * 1024) /* of keys and rows */
 #define KV_USAGE_PAGE_BYTES_MAX ((size_t)64 * 1024) /* of its result */
 #define KV_USAGE_DEPTH_MAX 32
+#define KV_USAGE_LARGEST 10 /* the keys that a page names */
 /* Other sizes follow from this one: an operation must fit into a frame between nodes (worker/replica/start.c) and into
  * a message between processes (worker/consensus/http_workers.c). Earlier versions accepted larger operations, so a log
  * may hold them, and apply does not enforce this limit. */

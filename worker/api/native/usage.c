@@ -36,6 +36,22 @@ static void put_usage_sums(struct buf *to, const struct kv_usage *usage)
 	native_put_number(to, ",\"bytes\":", usage->bytes);
 }
 
+static bool put_largest_of_page(struct buf *to, struct reader *rest)
+{
+	const char *opening = "{";
+	struct kv_usage key;
+
+	buf_append_text(to, ",\"largest\":[");
+	for (; rest->left > 0 && kv_usage_get(rest, &key); opening = ",{") {
+		buf_append_text(to, opening);
+		native_put_bytes(to, "key", key.name);
+		native_put_number(to, ",\"bytes\":", key.bytes);
+		buf_append_text(to, "}");
+	}
+	buf_append_text(to, "]");
+	return reader_done(rest);
+}
+
 static bool put_usage_page(struct buf *to, const struct kv_step_result *page)
 {
 	struct reader r = reader_of(page->records);
@@ -57,7 +73,7 @@ static bool put_usage_page(struct buf *to, const struct kv_step_result *page)
 	put_usage_sums(to, &usage);
 	if (page->partial)
 		buf_append_text(to, ",\"partial\":true");
-	return reader_done(&r);
+	return put_largest_of_page(to, &r);
 }
 
 void native_render_usage(const struct answer *a, struct response *out)

@@ -5,6 +5,7 @@ import { spelled } from "./bytes.js";
 
 // How many of the largest subfolders are kept, by their depth.
 const KEPT = { 1: 100, 2: 24 };
+const LARGEST_KEYS = 10; // as many as a page names
 
 // `folders` maps names to the subfolders that are kept. `rest` has the sums of the others.
 const newFolder = (name) => ({ name, keys: 0, bytes: 0, folders: new Map(), rest: { keys: 0, bytes: 0, count: 0 } });
@@ -39,6 +40,7 @@ function addFolder(parent, row) {
 function addPage(root, page) {
   let below = [];
   add(root, page);
+  root.largest = largestFirst([...root.largest, ...page.largest.map((row) => ({ name: spelled(row, "key"), bytes: row.bytes }))]).slice(0, LARGEST_KEYS);
   for (const row of page.folders) {
     if (row.depth === 2) {
       below.push(row);
@@ -50,10 +52,10 @@ function addPage(root, page) {
   }
 }
 
-// Returns the folder of the prefix, with `partial` if the grants hide keys. Calls onpage(sums so far, all keys) while more follow.
-// It gives up after the signal.
+// Returns the folder of the prefix, with its `largest` keys, and `partial` if the grants hide keys. Calls onpage(sums so far, all keys)
+// while more follow. It gives up after the signal.
 export async function scanUsage(prefix, signal, onpage) {
-  const root = newFolder(prefix);
+  const root = { ...newFolder(prefix), largest: [] };
   for (let after, total; ; onpage(root, total)) {
     const page = await call("GET", "v1/usage", { query: { prefix, after, depth: 2, count: after ? 0 : 1 } });
     signal.throwIfAborted();

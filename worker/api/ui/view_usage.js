@@ -1,6 +1,6 @@
 // What fills the store: the bytes and keys of each folder, and how full the quotas are.
 
-import { breadcrumb, folderAddress, folderOf, replaceView, usageAddress, within } from "./address.js";
+import { breadcrumb, folderAddress, folderOf, keyAddress, replaceView, usageAddress, within } from "./address.js";
 import { call } from "./api.js";
 import { spell, spelled, unspell } from "./bytes.js";
 import { actions, badge, button, card, facts, fill, h, heading, keyName, linkButton, note, notice, withArrows } from "./dom.js";
@@ -67,6 +67,15 @@ function rowOf({ name, label, href, tone, keys, bytes, quota }, total) {
     quota && quotaGauge(quota)));
 }
 
+// A key has the colour of the part that holds it.
+function largestKeys(folder, parts) {
+  const toneOfKey = (key) => parts.find(({ name }) => name && key.startsWith(name))?.tone ?? toneOf(-1);
+  return withArrows(card("Largest keys", h("ul.rows.largest", folder.largest.map(({ name, bytes }) => h("li", h("a", { href: keyAddress(name) },
+    h("span.name", swatch(toneOfKey(name)), keyName(within(folderOf(folder.name), name))),
+    h("span.part", percentage(bytes / folder.bytes)),
+    h("b", size(bytes))))))));
+}
+
 function showFolder(folder, quotas, signal) {
   const parts = partsOf(folder, quotas).map((part, i) => ({ ...part, tone: toneOf(part.name ? i : -1) })), own = quotas.get(folder.name);
   const titles = ["Folder", "Share", "Size", "Keys", parts.some(({ quota }) => quota) && "Quota"].filter(Boolean);
@@ -83,6 +92,7 @@ function showFolder(folder, quotas, signal) {
     withArrows(h(`section.card.usage${titles.includes("Quota") ? ".with-quotas" : ""}`,
       h("div.titles", { ariaHidden: "true" }, titles.map((title) => h("span", title))),
       h("ul.rows", parts.map((part) => rowOf(part, folder.bytes))))),
+    largestKeys(folder, parts),
     note("Sizes are those of keys, values and content types, without their past.", folder.partial && " Only what your grants allow."),
   ];
 }

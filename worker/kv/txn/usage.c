@@ -11,6 +11,11 @@ struct open_folder {
 	uint64_t keys, bytes;
 };
 
+struct large_key {
+	struct buf name;
+	uint64_t bytes; /* 0: the place is free */
+};
+
 /* One page that is being added up. The keys of a folder follow each other, so only the folders of the last key are open. */
 struct usage_page {
 	struct run *run;
@@ -23,6 +28,7 @@ struct usage_page {
 	struct buf last; /* the last key that was counted */
 	size_t depth; /* of the innermost open folder */
 	struct open_folder open[KV_USAGE_DEPTH_MAX + 1]; /* by depth; the first is the prefix */
+	struct large_key largest[KV_USAGE_LARGEST]; /* in falling order */
 };
 
 static void put_open_folder(const struct usage_page *p, struct bytes name)
@@ -66,6 +72,30 @@ static void open_folders_of(struct usage_page *p, struct bytes key)
 	}
 }
 
+static void rank_key_by_size(struct usage_page *p, struct bytes key, uint64_t bytes)
+{
+	size_t place = KV_USAGE_LARGEST - 1;
+	struct buf name = p->largest[place].name; /* of the key that drops out */
+
+	if (bytes <= p->largest[place].bytes)
+		return;
+	for (; place > 0 && bytes > p->largest[place - 1].bytes; place--)
+		p->largest[place] = p->largest[place - 1];
+	buf_clear(&name);
+	buf_append(&name, key);
+	p->largest[place] = (struct large_key){ name, bytes };
+}
+
+/* Frees their names. */
+static void put_largest_keys(struct usage_page *p)
+{
+	for (struct large_key *k = p->largest; k < p->largest + KV_USAGE_LARGEST && k->bytes > 0; k++) {
+		kv_usage_put(p->run->out,
+		    &(struct kv_usage){ .name = buf_bytes(&k->name), .keys = 1, .bytes = k->bytes });
+		buf_free(&k->name);
+	}
+}
+
 static bool is_usage_page_full(const struct usage_page *p)
 {
 	return p->keys_left == 0 || p->read_bytes > KV_USAGE_READ_BYTES_MAX ||
@@ -87,6 +117,7 @@ static bool count_usage_of_key(void *arg, struct bytes key, struct bytes row)
 	open_folders_of(p, key);
 	p->open[p->depth].keys++;
 	p->open[p->depth].bytes += record_usage(key, &record);
+	rank_key_by_size(p, key, record_usage(key, &record));
 	p->keys_left--;
 	p->read_bytes += key.size + row.size;
 	buf_clear(&p->last);
@@ -116,6 +147,7 @@ enum err step_usage(struct run *r, const struct kv_step *s, struct kv_step_resul
 			e = view_scan(r->view, TABLE_KEYS, piece, false, count_usage_of_key, &p);
 	close_folders_before(&p, bytes_text(""));
 	put_open_folder(&p, buf_bytes(&p.last));
+	put_largest_keys(&p);
 	buf_free(&p.last);
 	/* The view has charged each row with its value. A page of large values would exceed the budget, although none was read. */
 	r->view->scanned_bytes = scanned_before + p.read_bytes;
