@@ -74,14 +74,25 @@ def test_strangers_have_a_share_of_the_waiting_queries(nodes, kind):
     with Client(types.SimpleNamespace(http=node.consul)) as stranger, concurrent.futures.ThreadPoolExecutor() as pool:
         stranger.h2.increment_flow_control_window(1 << 24)
         streams = [stranger.begin("GET", f"/v1/{WAITING[kind]}&index={2**60}&wait=10m") for _ in range(1000)]
-        status, text = stranger.answer(streams[-1])
-        assert status == 429 and b"request_bytes" in text
+        # The newest returns early, with what it would have got at the end of its wait.
+        assert stranger.answer(streams[-1])[0] == (200 if kind == "sessions" else 404)
+        node.wait_log("bytes of waiting queries")
 
         queries = [pool.submit(ask, node.consul, "GET kv/app/?keys&index=1", X_Consul_Token=token) for _ in range(4)]
         assert ask(node.consul, "GET kv/app/a?index=1&wait=200ms", X_Consul_Token=token)[0] == 404
         admin("PUT /v1/kv/app/a", "x", 201)
         assert [query.result()[:2] for query in queries] == [(200, '["app/a"]')] * 4
         assert not stranger.all_of(h2.events.ResponseReceived, streams[0])
+
+
+def test_no_query_of_a_flood_is_refused(nodes):
+    node = with_consul(nodes.node(http_workers=1, limits_request_bytes="4MiB")).start()
+    assert ask(node.consul, "PUT kv/a", b"x")[0] == 200
+    index = ask(node.consul, "GET kv/a")[2]
+    with Client(types.SimpleNamespace(http=node.consul)) as client:
+        streams = [client.begin("GET", f"/v1/kv/a?raw&index={index}&wait=10m") for _ in range(2000)]
+        assert {client.answer(stream) for stream in streams[1024::100]} == {(200, b"x")}
+        assert not client.all_of(h2.events.ResponseReceived, streams[0])
 
 
 def check_crowd(nodes, count):

@@ -352,6 +352,42 @@ static void no_query_depends_on_the_one_that_reads(void **state)
 	expect_list(hangs, 1, revision());
 }
 
+static void a_query_without_room_for_its_watch_polls(void **state)
+{
+	struct consul_call *c;
+
+	(void)state;
+	put("a/x", 1);
+	c = begin_get("a/?keys", revision());
+	assert_true(consul_call_step(c));
+	assert_int_equal(consul_call_flight(c)->kind, REQUEST_WATCH);
+	c->fake->refuses = true;
+	consul_call_fail(c, ERR_BUSY, "");
+	c->fake->refuses = false;
+	assert_int_equal(consul_call_run(c), 0);
+	put("a/y", 1);
+	consul_call_wait(c, 1000);
+	expect_list(c, 2, revision());
+}
+
+static void a_hurried_query_returns_unchanged_after_a_second(void **state)
+{
+	struct consul_call *hurried, *displaced;
+
+	(void)state;
+	put("a/x", 1);
+	hurried = begin_waiting("a/?keys");
+	displaced = begin_waiting("a/?keys");
+	hurried->fake->call.hurried = displaced->fake->call.hurried = displaced->fake->call.displaced = true;
+	consul_call_wait(displaced, 0);
+	expect_list(displaced, 1, revision());
+	consul_call_wait(hurried, 0);
+	consul_call_wait(hurried, 999);
+	assert_int_equal(consul_call_run(hurried), 0);
+	consul_call_wait(hurried, 1);
+	expect_list(hurried, 1, revision());
+}
+
 static void one_reader_is_charged_for_a_page(void **state)
 {
 	struct consul_call *first, *second;
@@ -439,6 +475,8 @@ int main(void)
 		TEST(no_page_outlives_the_grant_that_it_was_read_with),
 		TEST(a_later_query_gets_no_earlier_page),
 		TEST(no_query_depends_on_the_one_that_reads),
+		TEST(a_query_without_room_for_its_watch_polls),
+		TEST(a_hurried_query_returns_unchanged_after_a_second),
 		TEST(one_reader_is_charged_for_a_page),
 		TEST(a_query_whose_revision_is_lost_reads_the_present),
 		TEST(a_large_tree_is_streamed),

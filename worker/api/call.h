@@ -28,10 +28,10 @@ enum call_state {
 	CALL_BROKEN, /* the body is incomplete, and the client must notice that */
 };
 
-/* For the client of a call that is displaced. */
+/* For the client of a stream that is displaced. */
 #define CALL_DISPLACED_TEXT                                                                                  \
-	"this node is at a limit of streams and waiting queries ([http] connections_max, [limits] "          \
-	"request_bytes), and this client has most of them; repeat it later"
+	"this node is at a limit of streams ([http] connections_max), and this client has most of them; "    \
+	"repeat it later"
 
 /* What the HTTP worker knows about its node. */
 struct call_node {
@@ -93,6 +93,8 @@ struct call {
 	bool secure; /* the client has come by TLS */
 	bool
 	    displaced; /* stop() is called because a limit needs its room, and not because the worker stops */
+	bool
+	    hurried; /* a waiting query is beyond its limit: it gets stop(), and should end within a second */
 	bool begun; /* the client has got the head of the response */
 	size_t unsent; /* of an endless call: bytes that were written, and that the client has not taken */
 	size_t reserved; /* by call_reserve(): the call has this room, or its next read waits for it */
@@ -125,7 +127,7 @@ struct call_ops {
 	void (*flows)(struct call *c);
 	/* Called about ten times a second. */
 	void (*tick)(struct call *c);
-	/* The worker begins to stop, or the call is `displaced`. A call that could last for ever must end soon. */
+	/* The worker begins to stop, or the call is `hurried` or `displaced`. A call that could last for ever must end soon. */
 	void (*stop)(struct call *c);
 	/* Renders the head of the response, just before the first bytes of `out` are written or the call is finished. */
 	void (*head)(struct call *c, struct response *out);

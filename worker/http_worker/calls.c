@@ -534,9 +534,12 @@ size_t calls_displace(struct http *h)
 	struct served_call *s;
 	size_t count = 0;
 
-	for (; (s = places_next_displaced(&h->calls.places, http_now(h))) != NULL; count++)
+	while ((s = places_next_displaced(&h->calls.places, http_now(h))) != NULL) {
+		/* A query may give way twice, and counts once. */
+		count += !(s->call.hurried && s->call.displaced);
 		if (s->call.state == CALL_OPEN)
 			stop_call(s);
+	}
 	return count;
 }
 

@@ -174,6 +174,7 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->calls.places.limits[PLACE_STREAMS] = wanted_connections(conf) + SERVER_STREAMS_MAX;
 	h->calls.places.limits[PLACE_INPUT] = STREAM_INPUT_BYTES_MAX;
 	h->calls.places.limits[PLACE_QUERIES] = (size_t)conf->limits_request_bytes / 2;
+	h->calls.places.limits[PLACE_HURRIED] = (size_t)conf->limits_request_bytes / 4;
 	h->exposure = conf_exposure(conf);
 }
 

@@ -34,6 +34,7 @@ static const char *const limit_names[PLACE_KINDS] = {
 	[PLACE_STREAMS] = "streams ([http] connections_max, and 4096 more)",
 	[PLACE_INPUT] = "bytes of messages that wait on streams",
 	[PLACE_QUERIES] = "bytes of waiting queries (half of [limits] request_bytes)",
+	[PLACE_HURRIED] = "bytes of queries whose wait was shortened (a quarter of [limits] request_bytes)",
 };
 
 static struct place *place_of_holding(struct holding *h, enum place_kind kind)
@@ -110,7 +111,8 @@ void places_update(struct places *all, struct served_call *s, const struct ipc_a
 	const size_t amounts[PLACE_KINDS] = {
 		[PLACE_STREAMS] = s->streamed,
 		[PLACE_INPUT] = s->streamed ? s->call.stays : 0,
-		[PLACE_QUERIES] = s->streamed ? 0 : s->call.stays,
+		[PLACE_QUERIES] = s->streamed || s->call.hurried ? 0 : s->call.stays,
+		[PLACE_HURRIED] = s->call.hurried ? s->call.stays : 0,
 	};
 
 	if (s->call.displaced)
@@ -161,12 +163,12 @@ bool places_refuse_stream(struct places *all, const struct exchange *x, struct i
 	return largest->amount <= streams->total / HEAVY_PART || is_same_caller(x, newest->call->exchange);
 }
 
-/* Among unjudged calls, the newest may be a principal's that has had no time to show it. */
+/* Among unjudged calls, the newest may be a principal's that has had no time to show it. Among hurried ones, the oldest is nearest to its end. */
 static struct place *choose_displaced(const struct share *largest, enum place_kind kind)
 {
 	struct place *newest = place_of_holding(share_newest(largest), kind);
 
-	return newest->occupant->key.standing == STANDING_UNJUDGED
+	return kind == PLACE_HURRIED || newest->occupant->key.standing == STANDING_UNJUDGED
 		   ? place_of_holding(share_oldest(largest), kind)
 		   : newest;
 }
@@ -180,8 +182,13 @@ struct served_call *places_next_displaced(struct places *all, struct instant now
 			continue;
 		s = choose_displaced(shares_largest(&all->held[kind]), kind)->call;
 		report_limit(all, kind, s->place->occupant, now);
-		places_release(all, s);
-		s->call.displaced = true;
+		if (kind == PLACE_QUERIES) {
+			s->call.hurried = true;
+			places_update(all, s, NULL);
+		} else {
+			places_release(all, s);
+			s->call.displaced = true;
+		}
 		return s;
 	}
 	return NULL;

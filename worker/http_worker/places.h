@@ -20,6 +20,7 @@ enum place_kind {
 	PLACE_STREAMS, /* calls with ROUTE_STREAM; they may have no flight, so nothing else limits them */
 	PLACE_INPUT, /* their `stays` */
 	PLACE_QUERIES, /* `stays` of the other calls */
+	PLACE_HURRIED, /* the same of those that have given way there, and are about to end */
 	PLACE_KINDS,
 };
 
@@ -38,7 +39,8 @@ void places_release(struct places *all, struct served_call *s);
 
 /* Must a new stream be refused, because the limit is reached and no other client holds much? */
 bool places_refuse_stream(struct places *all, const struct exchange *x, struct instant now);
-/* Returns a call that must end because a limit is exceeded, and releases its place. NULL: all are kept. */
+/* Returns a call that must give way because a limit is exceeded, or NULL. A waiting query is `hurried` first. Any other call is
+ * `displaced`, and loses its place. */
 struct served_call *places_next_displaced(struct places *all, struct instant now);
 
 #endif

@@ -1,12 +1,13 @@
 #include "worker/api/consul/blocking.h"
 
 #include "common/crc.h"
-#include "worker/api/consul/reply.h"
 
 /* Consul adds up to this part of the wait, so that queries which began together do not return together. */
 #define JITTER_PART 16
 /* About what the HTTP worker needs for any call, with its exchange. */
 #define CALL_BYTES 2048
+/* The client of a query that returns early asks again at once. This keeps it from spinning. */
+#define HURRIED_WAIT_MS 1000
 
 void blocking_init(struct call *c, struct blocking_query *b, const struct kv_step *step)
 {
@@ -46,13 +47,12 @@ void blocking_end_wait(struct call *c, struct blocking_query *b)
 	c->stays = 0;
 }
 
-bool blocking_gives_way(struct call *c)
+void blocking_give_way(const struct call *c, struct blocking_query *b)
 {
-	if (c->displaced) {
-		c->endless = false;
-		consul_fail_call(c, 429, CALL_DISPLACED_TEXT);
-	}
-	return c->displaced;
+	struct span left = span_ms(c->displaced ? 0 : HURRIED_WAIT_MS);
+
+	if (c->hurried)
+		b->until = instant_least(b->until, instant_add(c->env->now(c), left));
 }
 
 bool blocking_raise_level(const struct call *c, struct blocking_query *b, uint64_t reached)

@@ -22,8 +22,8 @@ bool blocking_is_over(const struct call *c, const struct blocking_query *b);
 void blocking_wait(struct call *c, const struct blocking_query *b, size_t bytes);
 /* Call it before the response begins. Cancels the watch, if there is one. */
 void blocking_end_wait(struct call *c, struct blocking_query *b);
-/* Call it first in stop(). If the HTTP worker needs the room of this query, this answers it with an error and returns true. */
-bool blocking_gives_way(struct call *c);
+/* Call it first in stop(). If the HTTP worker needs the room of this query, this shortens its wait, as Consul's protocol allows. */
+void blocking_give_way(const struct call *c, struct blocking_query *b);
 /*
  * The client may have its index from a node that is ahead of this one, and must not get a lower one. `reached` is how far this node
  * was at the last read. If that read was stale and behind the client, and would be the answer, this makes the query linearizable and

@@ -329,8 +329,9 @@ static void tick_key_read(struct call *c)
 {
 	struct key_read *r = c->data;
 
-	if (r == NULL || blocking_gives_way(c))
+	if (r == NULL)
 		return;
+	blocking_give_way(c, &r->query);
 	if (r->sends)
 		key_stream_continue(c, &r->stream);
 	else if (!r->query.poll.asked &&
@@ -357,11 +358,7 @@ static void answer_key_read(struct call *c, const struct call_answer *given)
 		break;
 	case LONG_POLL_NOTHING:
 		r->has_changed |= r->query.poll.watch == 0;
-		/* Without room for its watch the query would poll, and cost more than the watch. */
-		if (given->is_refusal && given->from->error == ERR_BUSY)
-			finish_with_answer(c, given);
-		else
-			tick_key_read(c);
+		tick_key_read(c);
 		break;
 	}
 }

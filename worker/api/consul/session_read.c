@@ -190,10 +190,9 @@ static bool may_sessions_have_changed(const struct call *c, enum read_level leve
 
 static void tick_session_read(struct call *c)
 {
-	const struct blocking_query *b = &((struct session_read *)c->data)->query;
+	struct blocking_query *b = &((struct session_read *)c->data)->query;
 
-	if (blocking_gives_way(c))
-		return;
+	blocking_give_way(c, b);
 	if ((!b->poll.asked && blocking_is_over(c, b)) ||
 	    (long_poll_is_due(c, &b->poll) && may_sessions_have_changed(c, b->pager.level)))
 		ask_for_sessions(c);

@@ -1,0 +1,46 @@
+/* links: worker/http_worker/places.c worker/http/shares.c common/net/flow.c common/net/addr.c common/report/log.c common/report/log_limit.c common/text/text.c common/text/quantity.c common/wire.c common/buf.c common/mem.c common/clock.c */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "worker/http_worker/calls.h"
+
+#define QUERY_BYTES ((size_t)1000)
+
+static void queries_beyond_the_limit_are_hurried_and_those_are_bounded_too(void **state)
+{
+	struct places all = { .limits = {
+				  [PLACE_QUERIES] = 2 * QUERY_BYTES, [PLACE_HURRIED] = QUERY_BYTES } };
+	const struct instant now = { 0 };
+	struct exchange x = { 0 };
+	struct served_call queries[4];
+
+	(void)state;
+	for (size_t i = 0; i < 4; i++)
+		queries[i] = (struct served_call){ .call.stays = QUERY_BYTES, .exchange = &x };
+	for (size_t i = 0; i < 3; i++)
+		places_update(&all, &queries[i], NULL);
+	assert_ptr_equal(places_next_displaced(&all, now), &queries[2]);
+	assert_true(queries[2].call.hurried && !queries[2].call.displaced);
+	assert_null(places_next_displaced(&all, now));
+
+	places_update(&all, &queries[3], NULL);
+	assert_ptr_equal(places_next_displaced(&all, now), &queries[3]);
+	assert_ptr_equal(places_next_displaced(&all, now), &queries[2]);
+	assert_true(queries[2].call.displaced && !queries[3].call.displaced);
+	assert_null(places_next_displaced(&all, now));
+	for (size_t i = 0; i < 4; i++)
+		places_release(&all, &queries[i]);
+	assert_null(all.occupants);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(queries_beyond_the_limit_are_hurried_and_those_are_bounded_too),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
