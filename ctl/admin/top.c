@@ -11,6 +11,8 @@
 
 #define SECONDS_MOST 60
 #define CLIENTS_SHOWN 20
+#define HOLDERS_SHOWN 3 /* besides those */
+#define HOLDER_BYTES_LEAST 65536 /* a client that reads has less under way */
 #define SHARE_BAR "##########"
 #define LINES_AROUND_CLIENTS 6 /* the title, a gap, the heading, the others, the total and the cursor */
 #define CLEAR_SCREEN "\033[H\033[2J"
@@ -49,7 +51,8 @@ static void measure_sites(const struct census *c, long long seconds, struct trip
 /* --- adding up --- */
 
 /* The figures that add up. The longest wait does not. */
-static const char *const client_sums[] = { "work_us", "requests", "bytes", "answers", "wait_us" };
+static const char *const client_sums[] = { "work_us", "requests", "bytes", "answers", "wait_us",
+	"held_bytes" };
 #define CLIENT_SUMS (sizeof(client_sums) / sizeof(client_sums[0]))
 
 static void add_client_figures(json_t *to, const json_t *more)
@@ -147,6 +150,7 @@ static void add_client_row(struct grid *g, const json_t *report, const json_t *c
 		     work = (double)doc_number(report, "work_us");
 	const double share = work == 0 ? 0 : (double)doc_number(client, "work_us") / work;
 	const double answers = (double)doc_number(client, "answers");
+	const double held = (double)doc_number(client, "held_bytes");
 	const int bar = client == report ? 0 : (int)(share * (sizeof(SHARE_BAR) - 1) + 0.5);
 
 	grid_add_text(g, name);
@@ -159,6 +163,7 @@ static void add_client_row(struct grid *g, const json_t *report, const json_t *c
 	grid_add_text(g, answers == 0 || !doc_has(client, "wait_max_us")
 			     ? ""
 			     : quantity_seconds((double)doc_number(client, "wait_max_us") / 1e6).text);
+	grid_add_text(g, held == 0 ? "" : quantity_bytes(held).text);
 }
 
 /* Returns what the total has beyond the listed clients. Their longest wait is not known. The caller owns it. */
@@ -179,26 +184,49 @@ static json_t *sum_unlisted_clients(const json_t *report)
 
 static void print_client_table(const json_t *report)
 {
-	struct grid g = grid_new("CLIENT WORK REQUESTS/S BYTES/S WAIT LONGEST");
+	struct grid g = grid_new("CLIENT WORK REQUESTS/S BYTES/S WAIT LONGEST MEMORY");
 	json_t *others = sum_unlisted_clients(report);
 	const json_t *client;
 
 	for (size_t i = 0; (client = doc_at(report, "clients", i)) != NULL; i++)
 		add_client_row(&g, report, client, client_name_of(client));
-	if (doc_number(others, "requests") > 0 || doc_number(others, "bytes") > 0)
+	if (doc_number(others, "requests") > 0 || doc_number(others, "bytes") > 0 ||
+	    doc_number(others, "held_bytes") > 0)
 		add_client_row(&g, report, others, "(others)");
 	add_client_row(&g, report, report, "(total)");
 	grid_finish(&g);
 	json_decref(others);
 }
 
+static int compare_client_memory(const json_t *a, const json_t *b)
+{
+	const long long more = doc_number(b, "held_bytes") - doc_number(a, "held_bytes");
+
+	return more == 0 ? compare_client_work(a, b) : more > 0 ? 1 : -1;
+}
+
+/* Keeps the first clients, and a few others that hold much memory. A client that does not read causes no work. */
+static void choose_shown_clients(json_t *clients, size_t most)
+{
+	json_t *holders = json_array();
+
+	for (size_t i = json_array_size(clients); i-- > most;) {
+		if (doc_number(json_array_get(clients, i), "held_bytes") >= HOLDER_BYTES_LEAST)
+			json_array_append(holders, json_array_get(clients, i));
+		json_array_remove(clients, i);
+	}
+	doc_sort(holders, compare_client_memory);
+	for (size_t i = 0; i < json_array_size(holders) && i < HOLDERS_SHOWN; i++)
+		json_array_append(clients, json_array_get(holders, i));
+	json_decref(holders);
+}
+
 static void print_top_report(json_t *report, size_t clients_most)
 {
-	json_t *clients = json_object_get(report, "clients"), *problem;
 	const char *node;
+	json_t *problem;
 
-	while (json_array_size(clients) > clients_most)
-		json_array_remove(clients, json_array_size(clients) - 1);
+	choose_shown_clients(json_object_get(report, "clients"), clients_most);
 	if (option_wants_json())
 		doc_print(stdout, report);
 	else if (doc_at(report, "nodes", 0) != NULL)
@@ -222,7 +250,8 @@ static bool can_refresh_screen(void)
 /* Each missing node takes a line too. */
 static size_t count_screen_rows(const json_t *report)
 {
-	const size_t taken = LINES_AROUND_CLIENTS + json_object_size(json_object_get(report, "missing"));
+	const size_t taken =
+	    LINES_AROUND_CLIENTS + HOLDERS_SHOWN + json_object_size(json_object_get(report, "missing"));
 	struct winsize size;
 
 	if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row == 0)

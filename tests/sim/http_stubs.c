@@ -73,6 +73,7 @@ IGNORED(server_pause, struct server *s, bool paused)
 	}
 UNREACHED(costs_of_request, struct ipc *to, const struct flight *f, struct bytes operation)
 UNREACHED(costs_of_answer, struct ipc *to, const struct flight *f, const struct ipc_answer *a)
+UNREACHED(costs_of_memory, struct http *h, uint64_t sample)
 UNREACHED(costs_measure, struct ipc *to, const struct flight *f)
 UNREACHED(digest_compute, struct bytes text, uint8_t digest[DIGEST_BYTES])
 UNREACHED(ipc_send_measure, struct ipc *i, const struct ipc_measure *m)

@@ -1,5 +1,6 @@
 """Measurements of real nodes: GET /v1/hot, GET /v1/clients and holdfastctl top."""
 
+import contextlib
 import glob
 import http.client
 import json
@@ -10,13 +11,17 @@ import select
 import signal
 import socket
 import struct
+import time
 
 import pytest
 
-from ctl import ready
+from ctl import Ctl, ready
 from guarded import ask, guarded, put
+from memory_budget_test import EVERYTHING, GATEWAY_RANGE, MIB, begin, pb, start_filled
 from nodes import PATIENCE, bearer, wait_until
 from principals import Access
+from raw_http import head, read_chunks, read_head
+from strangers_test import message, streams
 
 
 def is_at_rest(node):
@@ -117,6 +122,57 @@ def test_top_adds_up_all_nodes_and_names_those_that_are_missing(nodes):
     cluster[2].kill_all()
     ran = ctl("top --interval 1s", 9)
     assert "n3 is left out" in ran.err and "(total)" in ran.out
+
+
+def held_by_client(node, token=""):
+    report = ask(node, token, "GET /v1/clients?seconds=1").json()
+    assert report["held_bytes"] == sum(c["held_bytes"] for c in report["clients"])
+    return {c.get("principal") or c["address"]: c["held_bytes"] for c in report["clients"] if c["held_bytes"] > 0}
+
+
+def test_top_shows_readers_that_hold_memory_and_cause_no_work(nodes):
+    node, client = start_filled(nodes, http_workers=2, limits_memory="64MiB", log_level="debug")
+    ctl, everything = Ctl(nodes, node), message(pb.RangeRequest(**EVERYTHING).SerializeToString())
+    with contextlib.ExitStack() as stack:
+        begin(stack, node, GATEWAY_RANGE)
+        stack.enter_context(streams(node, "/etcdserverpb.KV/Range", 1, everything, "127.0.0.3", ends=True))
+        wait_until(lambda: sum(MIB / 2 < held < 8 * MIB for held in held_by_client(node).values()) == 2, "a page of each list")
+        before = node.log().count("measures the costs")
+        table = ctl.start("top --interval 3s -n 1")
+        wait_until(lambda: node.log().count("measures the costs") > before and is_at_rest(node), "the measurement")
+        client("Put", key=b"other")
+        lines = [line.split() for line in ctl.finish(table).out.splitlines()]
+        assert (lines[0][-1], lines[1][0], lines[1][-1]) == ("MEMORY", "127.0.0.1", "-")
+        assert {line[0] for line in lines if line[-1] in ("KiB", "MiB")} == {"127.0.0.2", "127.0.0.3", "(total)"}
+    wait_until(lambda: held_by_client(node) == {}, "the memory to be free")
+
+
+def test_an_unread_answer_counts_once_for_its_principal_in_each_measurement(nodes):
+    node = nodes.node(http_workers=1, log_level="debug", http_body_timeout="10m").start()
+    access, _ = guarded([node])
+    token = access.principal("slow", "")
+    ask(node, token, "PUT /v1/kv/large", "x" * MIB)
+    with contextlib.ExitStack() as stack:
+        for _ in range(4):
+            assert begin(stack, node, head("GET /v1/kv/large HTTP/1.1", "Host: h", f"Authorization: Bearer {token}")).recv(1)
+        earlier = measure(node, 3, access.admin, "clients")
+        held = held_by_client(node, access.admin)
+        assert list(held) == ["slow"] and MIB / 2 < held["slow"] < 1.5 * MIB, "equal answers share their memory"
+        assert json.load(earlier.getresponse())["held_bytes"] < 1.5 * MIB
+
+
+def test_the_pause_of_a_reader_is_no_wait_for_the_node(nodes):
+    node, _ = start_filled(nodes, limits_memory="64MiB", log_level="debug")
+    with contextlib.ExitStack() as stack:
+        stream = stack.enter_context(begin(stack, node, GATEWAY_RANGE).makefile("rb"))
+        assert read_head(stream)[0] == 200
+        paused = time.monotonic()
+        ask(node, "", "GET /v1/clients?seconds=3")
+        measurement = measure(node, 3, route="clients")
+        pause_us = 1e6 * (time.monotonic() - paused)
+        read_chunks(stream)
+        report = json.load(measurement.getresponse())
+        assert report["answers"] > 0 and report["wait_max_us"] < 0.9 * pause_us
 
 
 def test_top_refreshes_a_terminal_and_needs_an_admin(nodes):

@@ -70,7 +70,7 @@ def add_up_very_many_folders(api, page):
 
 def report_of(*clients):
     """Each client is (kind, name, work_us). The report also has work of clients that it does not list."""
-    figures = {"requests": 10, "bytes": 2048, "answers": 10, "wait_us": 50_000, "wait_max_us": 20_000}
+    figures = {"requests": 10, "bytes": 2048, "answers": 10, "wait_us": 50_000, "wait_max_us": 20_000, "held_bytes": 1024}
     listed = [{kind: name, "work_us": work, **figures} for kind, name, work in clients]
     totals = {name: value * (len(listed) + 1) for name, value in figures.items()} | {"wait_max_us": 20_000}
     return {"seconds": 2, "exact": True, "work_us": 100_000, **totals, "clients": listed}
@@ -86,12 +86,16 @@ def watch_the_clients(api, page):
     page.open(api.node, "clients")
     release(page, report_of(("principal", "app", 60_000), ("address", MARKUP, 30_000)))
     page.expect(".band > span", ["60 %app", f"30 %{MARKUP}", "10 %others"])
-    page.expect("tbody tr:first-child td", ["app", "60 %", "5/s", "1 KiB/s", "5 ms", "20 ms"])
+    page.expect("tbody tr:first-child td", ["app", "60 %", "5/s", "1 KiB/s", "5 ms", "20 ms", "1 KiB"])
     release(page, report_of(("address", MARKUP, 80_000), ("principal", "app", 10_000)))
     page.expect("[data-title=Client]", [MARKUP, "app", "others"])
     page.expect(".band > .tone0", ["10 %app"])  # a client keeps its colour
     heights = page.run("return [...document.querySelectorAll('.work rect.tone0')].map((rect) => rect.height.baseVal.value)")
     assert heights[0] == pytest.approx(6 * heights[1])
+    crowd = report_of(*(("address", f"10.0.0.{n}", 100) for n in range(30)))
+    crowd["clients"][-1]["held_bytes"] += 3 << 20
+    release(page, crowd | {"held_bytes": crowd["held_bytes"] + (3 << 20)})
+    page.expect("tbody tr:nth-child(n + 21) :is([data-title=Client], [data-title=Memory])", ["10.0.0.29", "3 MiB", "others", "10 KiB"])
     release(page, {"error": "no leader"}, 503)
     page.see("No leader.", ".notice.bad")
     release(page, report_of() | {"work_us": 0})

@@ -59,6 +59,26 @@ static void the_costly_are_found_among_many_others(void **state)
 	buf_free(&b);
 }
 
+static void an_idle_holder_of_memory_follows_the_busy(void **state)
+{
+	struct ranking ranking = { 0 };
+	struct buf b = { 0 };
+	struct hot_item item;
+	struct reader r;
+
+	(void)state;
+	ranking_add(&ranking, &(struct hot_item){ .held_bytes = 7, .subject = bytes_text("holder") });
+	for (uint32_t i = 0; i < 100000; i++)
+		add(&ranking, bytes_of(&i, sizeof(i)), 100, 10);
+	r = reader_of(lists_of(&ranking, &b).by_work);
+	for (size_t i = 0; i <= RANKING_SHOWN_BY_WORK; i++)
+		assert_true(hot_item_get(&r, &item));
+	assert_true(reader_done(&r) && bytes_equal(item.subject, bytes_text("holder")));
+	assert_int_equal(item.held_bytes, 7);
+	ranking_clear(&ranking);
+	buf_free(&b);
+}
+
 static void waits_add_up_and_the_longest_stays(void **state)
 {
 	const uint64_t waits_us[] = { 30, 500, 70 };
@@ -84,6 +104,7 @@ static void waits_add_up_and_the_longest_stays(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(the_costly_are_found_among_many_others),
+		cmocka_unit_test(an_idle_holder_of_memory_follows_the_busy),
 		cmocka_unit_test(waits_add_up_and_the_longest_stays) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

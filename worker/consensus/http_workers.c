@@ -43,10 +43,10 @@ struct http_workers {
 	bool pausing;
 };
 
-static void tell_measuring(void *arg)
+static void tell_measuring(void *arg, uint64_t sample)
 {
 	const struct http_workers *ds = arg;
-	const struct ipc_measuring m = { (uint8_t)measurements_scope(ds->measurements) };
+	const struct ipc_measuring m = { (uint8_t)measurements_scope(ds->measurements), sample };
 
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
 		if (ds->of[i].client != 0)
@@ -232,7 +232,7 @@ static void on_here(void *arg, uint64_t generation)
 	d->answered = d->received = d->unsent = 0;
 	ipc_send_cluster(d->ipc, &d->all->cluster);
 	if (measurements_scope(d->all->measurements) != HOT_NOTHING)
-		tell_measuring(d->all);
+		tell_measuring(d->all, 0);
 	if (d->all->pausing)
 		ask_to_pause(d);
 	log_debug("http worker %u is here generation=%" PRIu64, number, generation);

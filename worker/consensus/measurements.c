@@ -12,6 +12,7 @@ struct measurement {
 	struct measurements *all;
 	struct ipc *asker; /* NULL: the slot is free */
 	uint64_t id; /* of the asker's request */
+	uint64_t sample; /* names the reports of held memory that were asked for at its beginning; 0: none */
 	uint32_t seconds;
 	enum hot_scope scope;
 	struct blob *credential;
@@ -22,19 +23,20 @@ struct measurement {
 struct measurements {
 	struct worker *worker;
 	struct replica *replica;
-	void (*on_scope)(void *arg);
+	void (*tell)(void *arg, uint64_t sample);
 	void *arg;
+	uint64_t samples; /* so far */
 	enum hot_scope scope; /* the widest among the slots */
 	struct measurement slots[MEASUREMENTS_MAX];
 	struct buf subject, address; /* kept to reuse their memory */
 };
 
 struct measurements *measurements_new(
-    struct worker *w, struct replica *r, void (*on_scope)(void *arg), void *arg)
+    struct worker *w, struct replica *r, void (*tell)(void *arg, uint64_t sample), void *arg)
 {
 	struct measurements *all = xcalloc(1, sizeof(*all));
 
-	*all = (struct measurements){ .worker = w, .replica = r, .on_scope = on_scope, .arg = arg };
+	*all = (struct measurements){ .worker = w, .replica = r, .tell = tell, .arg = arg };
 	return all;
 }
 
@@ -43,7 +45,7 @@ enum hot_scope measurements_scope(const struct measurements *all)
 	return all->scope;
 }
 
-static void update_measured_scope(struct measurements *all)
+static void update_measured_scope(struct measurements *all, uint64_t sample)
 {
 	const enum hot_scope before = all->scope;
 
@@ -51,8 +53,8 @@ static void update_measured_scope(struct measurements *all)
 	for (size_t i = 0; i < MEASUREMENTS_MAX; i++)
 		if (all->slots[i].scope > all->scope)
 			all->scope = all->slots[i].scope;
-	if (all->scope != before)
-		all->on_scope(all->arg);
+	if (all->scope != before || sample != 0)
+		all->tell(all->arg, sample);
 }
 
 /* --- the end --- */
@@ -66,7 +68,7 @@ static void end_measurement(struct measurement *m)
 	ranking_clear(&m->keys);
 	ranking_clear(&m->clients);
 	*m = (struct measurement){ 0 };
-	update_measured_scope(all);
+	update_measured_scope(all, 0);
 }
 
 static void report_measurement(const struct measurement *m)
@@ -147,12 +149,13 @@ void measurements_begin(struct measurements *all, struct ipc *asker, const struc
 	*m = (struct measurement){ .all = all,
 		.asker = asker,
 		.id = asked->id,
+		.sample = asked->scope == HOT_CLIENTS ? ++all->samples : 0,
 		.seconds = asked->seconds,
 		.scope = (enum hot_scope)asked->scope,
 		.credential = blob_new(asked->credential),
 		.end = loop_timer_new(loop, on_measurement_over, m) };
 	loop_timer_set(m->end, instant_add(loop_now(loop), span_ms((int64_t)asked->seconds * 1000)));
-	update_measured_scope(all);
+	update_measured_scope(all, m->sample);
 	/* holdfastctl top and the web UI measure clients again and again, which would flood the log. */
 	if (m->scope == HOT_CLIENTS)
 		log_debug("measures the costs of clients seconds=%" PRIu32, asked->seconds);
@@ -191,6 +194,7 @@ static void rank_cost(
 				 .answers = c->answers,
 				 .wait_us = c->wait_us,
 				 .wait_max_us = c->wait_us,
+				 .held_bytes = c->held_bytes,
 				 .subject = buf_bytes(&all->subject) });
 }
 
@@ -200,9 +204,10 @@ void measurements_add(struct measurements *all, const struct ipc_cost *cost)
 	const struct kv_principal *p = of_client ? replica_identify(all->replica, cost->credential) : NULL;
 
 	for (struct measurement *m = all->slots; m < all->slots + MEASUREMENTS_MAX; m++) {
+		if (m->scope == HOT_NOTHING || (cost->sample != 0 && cost->sample != m->sample))
+			continue;
 		/* An HTTP worker names the address only once it knows that keys are measured. */
-		if (m->scope == HOT_NOTHING ||
-		    (m->scope == HOT_CLIENTS_AND_KEYS && of_client && cost->name.size == 0))
+		if (m->scope == HOT_CLIENTS_AND_KEYS && of_client && cost->name.size == 0)
 			continue;
 		if (of_client)
 			rank_cost(all, &m->clients, name_measured_client(all, m->scope, cost, p), cost);

@@ -13,9 +13,9 @@
 
 struct measurements;
 
-/* Calls on_scope() when measurements_scope() has changed. They live as long as the process. */
+/* Calls tell() when the HTTP workers need a new ipc_measuring. They live as long as the process. */
 struct measurements *measurements_new(
-    struct worker *w, struct replica *r, void (*on_scope)(void *arg), void *arg);
+    struct worker *w, struct replica *r, void (*tell)(void *arg, uint64_t sample), void *arg);
 /* What the HTTP workers must report. */
 enum hot_scope measurements_scope(const struct measurements *all);
 

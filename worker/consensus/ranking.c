@@ -1,10 +1,11 @@
 #define _GNU_SOURCE /* qsort_r */
 #include "worker/consensus/ranking.h"
 
+#include <sys/param.h>
 #include <uthash.h>
 
 /* The figures by which subjects are ranked. */
-enum figure { REQUESTS, BYTES, WORK, FIGURES };
+enum figure { REQUESTS, BYTES, WORK, HELD, FIGURES };
 
 struct ranked {
 	UT_hash_handle hh;
@@ -21,7 +22,7 @@ struct ranking_order {
 
 static uint64_t figure_of(const struct hot_item *cost, enum figure figure)
 {
-	const uint64_t figures[FIGURES] = { cost->requests, cost->bytes, cost->work_us };
+	const uint64_t figures[FIGURES] = { cost->requests, cost->bytes, cost->work_us, cost->held_bytes };
 
 	return figures[figure];
 }
@@ -47,15 +48,16 @@ static size_t sort_ranked(
 	return count;
 }
 
-/* At most a quarter of the subjects keep some of this credit. */
+/* So few subjects keep some of each credit that a fifth of all are left with none. */
 static void lower_credits(struct ranking *r, enum figure credit)
 {
 	struct ranked *all[RANKING_SUBJECTS_MAX];
 	size_t count = sort_ranked(r, (struct ranking_order){ credit, true }, all);
-	uint64_t cut = all[count / 4]->credits[credit];
+	size_t kept = count / (FIGURES + 1);
+	uint64_t cut = all[kept]->credits[credit];
 
 	for (size_t i = 0; i < count; i++)
-		all[i]->credits[credit] = i < count / 4 ? all[i]->credits[credit] - cut : 0;
+		all[i]->credits[credit] = i < kept ? all[i]->credits[credit] - cut : 0;
 }
 
 static void drop_ranked(struct ranking *r, struct ranked *s)
@@ -72,7 +74,7 @@ static void thin_ranking(struct ranking *r)
 	for (enum figure f = 0; f < FIGURES; f++)
 		lower_credits(r, f);
 	HASH_ITER (hh, r->subjects, s, next)
-		if (s->credits[REQUESTS] == 0 && s->credits[BYTES] == 0 && s->credits[WORK] == 0)
+		if ((s->credits[REQUESTS] | s->credits[BYTES] | s->credits[WORK] | s->credits[HELD]) == 0)
 			drop_ranked(r, s);
 }
 
@@ -83,6 +85,7 @@ static void add_hot_cost(struct hot_item *to, const struct hot_item *cost)
 	to->work_us += cost->work_us;
 	to->answers += cost->answers;
 	to->wait_us += cost->wait_us;
+	to->held_bytes += cost->held_bytes;
 	if (cost->wait_max_us > to->wait_max_us)
 		to->wait_max_us = cost->wait_max_us;
 }
@@ -107,26 +110,41 @@ void ranking_add(struct ranking *r, const struct hot_item *cost)
 	add_hot_cost(&r->total, cost);
 }
 
-static struct bytes put_highest(const struct ranking *r, enum figure by, size_t shown, struct buf *to)
+static void put_highest(const struct ranking *r, enum figure by, struct buf *to)
 {
 	struct ranked *all[RANKING_SUBJECTS_MAX];
 	size_t count = sort_ranked(r, (struct ranking_order){ by, false }, all);
 
-	for (size_t i = 0; i < count && i < shown; i++)
+	for (size_t i = 0; i < count && i < RANKING_SHOWN; i++)
 		hot_item_put(to, &all[i]->cost);
-	return buf_bytes(to);
+}
+
+/* A client that holds memory by not reading causes no work, and must be seen all the same. */
+static void put_busy_and_holding(const struct ranking *r, struct buf *to)
+{
+	struct ranked *all[RANKING_SUBJECTS_MAX];
+	const size_t count = sort_ranked(r, (struct ranking_order){ WORK, false }, all);
+	const size_t busy = MIN(count, RANKING_SHOWN_BY_WORK);
+
+	qsort_r(all + busy, count - busy, sizeof(*all), higher_figure_first,
+	    &(struct ranking_order){ HELD, false });
+	for (size_t i = 0; i < count && i < busy + RANKING_SHOWN; i++)
+		if (i < busy || all[i]->cost.held_bytes > 0)
+			hot_item_put(to, &all[i]->cost);
 }
 
 void ranking_put(const struct ranking *r, struct buf *to)
 {
-	struct buf lists[FIGURES] = { 0 };
+	struct buf by_requests = { 0 }, by_bytes = { 0 }, by_work = { 0 };
 
-	hot_lists_put(to, &(struct hot_lists){ .exact = !r->thinned,
-			      .by_requests = put_highest(r, REQUESTS, RANKING_SHOWN, &lists[REQUESTS]),
-			      .by_bytes = put_highest(r, BYTES, RANKING_SHOWN, &lists[BYTES]),
-			      .by_work = put_highest(r, WORK, RANKING_SHOWN_BY_WORK, &lists[WORK]) });
-	for (enum figure f = 0; f < FIGURES; f++)
-		buf_free(&lists[f]);
+	put_highest(r, REQUESTS, &by_requests);
+	put_highest(r, BYTES, &by_bytes);
+	put_busy_and_holding(r, &by_work);
+	hot_lists_put(to, &(struct hot_lists){ !r->thinned, buf_bytes(&by_requests), buf_bytes(&by_bytes),
+			      buf_bytes(&by_work) });
+	buf_free(&by_requests);
+	buf_free(&by_bytes);
+	buf_free(&by_work);
 }
 
 void ranking_clear(struct ranking *r)

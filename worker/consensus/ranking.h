@@ -4,11 +4,11 @@
 #include "common/ipc/hot.h"
 
 /*
- * Finds the subjects with the most requests, the most bytes and the most work, in bounded memory (Misra and Gries, "Finding
- * repeated elements", 1982). Counts are exact up to RANKING_SUBJECTS_MAX subjects. Beyond that, each of the three is too low by at
+ * Finds the subjects with the most requests, bytes, work and held memory, in bounded space (Misra and Gries, "Finding
+ * repeated elements", 1982). Counts are exact up to RANKING_SUBJECTS_MAX subjects. Beyond that, each of the four is too low by at
  * most 1/512 of its total. Zeroed memory is an empty ranking.
  */
-#define RANKING_SUBJECTS_MAX 2048
+#define RANKING_SUBJECTS_MAX 2560
 #define RANKING_SHOWN 20
 #define RANKING_SHOWN_BY_WORK 100 /* more, because holdfastctl adds up the lists of all nodes */
 

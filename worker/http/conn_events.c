@@ -217,6 +217,13 @@ static void drop_conn(struct connection *connection)
 	on_conn_lost(conn_of_connection(connection));
 }
 
+static void visit_held_of_conn(struct connection *connection, exchange_held_visitor visit, void *arg)
+{
+	const struct conn *c = conn_of_connection(connection);
+
+	visit(arg, &c->exchange, c->shared != NULL ? shared_body_part(c->shared) : conn_io_unsent(&c->io));
+}
+
 static void free_conn(struct connection *connection)
 {
 	conn_free(conn_of_connection(connection));
@@ -228,6 +235,7 @@ static const struct connection_ops conn_ops = {
 	.flush = resume_conn,
 	.stop = stop_conn,
 	.drop = drop_conn,
+	.visit_held = visit_held_of_conn,
 	.free = free_conn,
 };
 

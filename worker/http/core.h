@@ -48,6 +48,8 @@ struct connection_ops {
 	void (*stop)(struct connection *c);
 	/* Ends the connection as if it were broken. */
 	void (*drop)(struct connection *c);
+	/* For server_visit_held(). */
+	void (*visit_held)(struct connection *c, exchange_held_visitor visit, void *arg);
 	/* Calls no handler except empty(). */
 	void (*free)(struct connection *c);
 };

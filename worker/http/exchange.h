@@ -56,6 +56,9 @@ struct exchange_ops {
 	bool (*is_plain_loopback)(const struct exchange *x);
 };
 
+/* Gets the memory that the answer of an exchange takes while it waits for its client. It must change nothing. */
+typedef void (*exchange_held_visitor)(void *arg, const struct exchange *x, size_t bytes);
+
 /* Sends a complete answer. Borrows the response for the call. */
 void exchange_answer(struct exchange *x, const struct response *r);
 

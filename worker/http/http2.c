@@ -320,6 +320,17 @@ static void drop_http2(struct connection *connection)
 	on_http2_lost(http2_of(connection));
 }
 
+/* Unsent frames count for the first stream, because only streams have tokens. */
+static void visit_held_of_http2(struct connection *connection, exchange_held_visitor visit, void *arg)
+{
+	const struct http2 *c = http2_of(connection);
+	const struct http2_stream *st = TAILQ_FIRST(&c->streams);
+
+	visit(arg, st != NULL ? &st->exchange : &c->model, conn_io_unsent(&c->io));
+	for (; st != NULL; st = TAILQ_NEXT(st, link))
+		visit(arg, &st->exchange, st->shared != NULL ? shared_body_part(st->shared) : st->out.size);
+}
+
 static void shed_http2(struct charge *charge)
 {
 	http2_cut_off((struct http2 *)((char *)charge - offsetof(struct http2, charge)));
@@ -341,6 +352,7 @@ static struct http2 *new_http2(
 		.drain = drain_http2,
 		.stop = stop_http2,
 		.drop = drop_http2,
+		.visit_held = visit_held_of_http2,
 		.free = free_http2,
 	};
 	struct http2 *c = xcalloc(1, sizeof(*c));

@@ -277,6 +277,12 @@ size_t server_buffered(const struct server *s)
 	return s->core.buffered;
 }
 
+void server_visit_held(struct server *s, exchange_held_visitor visit, void *arg)
+{
+	for (struct connection *c = TAILQ_FIRST(&s->core.conns); c != NULL; c = TAILQ_NEXT(c, link))
+		c->ops->visit_held(c, visit, arg);
+}
+
 void server_set_elsewhere(struct server *s, size_t bytes)
 {
 	s->core.elsewhere = bytes;

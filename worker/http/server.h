@@ -125,6 +125,8 @@ void server_flush(struct server *s);
 size_t server_connections(const struct server *s);
 /* Returns the bytes that count towards buffered_max here. */
 size_t server_buffered(const struct server *s);
+/* Visits all exchanges, also those whose answer is complete but not sent. */
+void server_visit_held(struct server *s, exchange_held_visitor visit, void *arg);
 /* Other servers share buffered_max, and hold this many bytes. */
 void server_set_elsewhere(struct server *s, size_t bytes);
 /* Returns how many bytes of answers wait for their clients, without those of endless or budgeted exchanges. */

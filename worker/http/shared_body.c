@@ -20,6 +20,11 @@ struct bytes shared_body_bytes(const struct shared_body *b)
 	return bytes_of(b->data, (size_t)b->key[0]);
 }
 
+size_t shared_body_part(const struct shared_body *b)
+{
+	return shared_body_bytes(b).size / b->references;
+}
+
 struct shared_body *shared_body_ref(struct shared_bodies *all, struct bytes body, struct memory_claim *claim)
 {
 	const uint64_t key[2] = { body.size, crc32c(0, body) };

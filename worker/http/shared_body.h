@@ -19,6 +19,8 @@ struct shared_bodies {
 /* Returns a reference to a copy. A new one takes over the claim, which may be empty; otherwise that is released. */
 struct shared_body *shared_body_ref(struct shared_bodies *all, struct bytes body, struct memory_claim *claim);
 void shared_body_unref(struct shared_bodies *all, struct shared_body *b);
+/* Returns the part of its size that falls to one reference. */
+size_t shared_body_part(const struct shared_body *b);
 /* Valid as long as the reference. */
 struct bytes shared_body_bytes(const struct shared_body *b);
 

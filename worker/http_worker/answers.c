@@ -72,6 +72,8 @@ static void on_measuring(void *arg, const struct ipc_measuring *m)
 	struct http *h = arg;
 
 	h->measuring = (enum hot_scope)m->scope;
+	if (m->sample != 0)
+		costs_of_memory(h, m->sample);
 }
 
 static void on_measured(void *arg, const struct ipc_measured *m)

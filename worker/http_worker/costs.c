@@ -1,6 +1,7 @@
 #include "worker/http_worker/costs.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/ipc/hot.h"
 #include "common/net/flow.h"
@@ -85,6 +86,14 @@ void costs_of_request(struct ipc *to, const struct flight *f, struct bytes opera
 		txn_walk(operation, send_step_cost, &(struct cost_walk){ .to = to });
 }
 
+/* A read is held back until its client has taken the part before it, and that pause is the client's own. */
+static struct span time_at_node(const struct flight *f)
+{
+	const struct instant taken = f->call->pacing.taken;
+
+	return instant_between(taken.ns > f->begun.ns ? taken : f->begun, http_now(f->call->http));
+}
+
 void costs_of_answer(struct ipc *to, const struct flight *f, const struct ipc_answer *a)
 {
 	struct ipc_cost cost = { .bytes = a->result.size, .work_us = a->work_us };
@@ -94,7 +103,7 @@ void costs_of_answer(struct ipc *to, const struct flight *f, const struct ipc_an
 	/* A watch, or a waiter for a lock, is meant to take long. */
 	if (f->kind == REQUEST_READ || f->kind == REQUEST_WRITE) {
 		cost.answers = 1;
-		cost.wait_us = (uint64_t)(instant_between(f->begun, http_now(f->call->http)).ns / 1000);
+		cost.wait_us = (uint64_t)(time_at_node(f).ns / 1000);
 	}
 	send_client_cost(to, f, cost);
 	/* A write has not kept its keys. */
@@ -105,4 +114,54 @@ void costs_of_answer(struct ipc *to, const struct flight *f, const struct ipc_an
 	if (count.parts > 0)
 		txn_walk(operation, send_step_cost,
 		    &(struct cost_walk){ .to = to, .answer = true, .share = a->result.size / count.parts });
+}
+
+/* Exchanges of one client that follow each other make one message, so that its thousands of streams cost little. */
+struct held_walk {
+	struct ipc *to;
+	struct ipc_cost cost;
+	struct buf credential;
+};
+
+static void send_held_cost(struct held_walk *w)
+{
+	w->cost.credential = buf_bytes(&w->credential);
+	if (w->cost.held_bytes > 0)
+		ipc_send_cost(w->to, &w->cost);
+	w->cost.held_bytes = 0;
+}
+
+static void add_held_cost(void *arg, const struct exchange *x, size_t bytes)
+{
+	const uint64_t flow = flow_of_address(&x->source.ip);
+	struct held_walk *w = arg;
+
+	if (bytes == 0)
+		return;
+	if (flow != w->cost.flow || !bytes_equal(credential_of(x), buf_bytes(&w->credential))) {
+		send_held_cost(w);
+		w->cost.flow = flow;
+		buf_clear(&w->credential);
+		buf_append(&w->credential, credential_of(x));
+	}
+	w->cost.held_bytes += bytes;
+}
+
+/* A call's claim also covers what it has written, which the server counts. */
+static size_t held_by_call(const struct served_call *s)
+{
+	const struct pacing *p = &s->pacing;
+
+	return MAX(s->call.held + s->call.out.size, p->claim.bytes - MIN(p->claim.bytes, p->unsent));
+}
+
+void costs_of_memory(struct http *h, uint64_t sample)
+{
+	struct held_walk w = { .to = h->ipc, .cost = { .kind = HOT_ADDRESS, .sample = sample } };
+
+	server_visit_held(h->server, add_held_cost, &w);
+	for (const struct served_call *s = TAILQ_FIRST(&h->calls.all); s != NULL; s = TAILQ_NEXT(s, in_all))
+		add_held_cost(&w, s->exchange, held_by_call(s));
+	send_held_cost(&w);
+	buf_free(&w.credential);
 }

@@ -210,8 +210,11 @@ void pacing_advance(struct served_call *s)
 	struct pacing *r = &s->pacing;
 	size_t bytes;
 
-	if (r->unsent > 0 && exchange_unsent(s->exchange) == 0)
+	if (r->unsent > 0 && exchange_unsent(s->exchange) == 0) {
 		r->unsent = 0;
+		if (r->flight != 0 && !c->endless)
+			r->taken = http_now(s->http);
+	}
 	update_claim(s);
 	if ((r->flight == 0 && !c->has_more) || s->resumed || memory_claim_waits(&r->claim))
 		return;

@@ -20,6 +20,7 @@ struct pacing {
 	uint64_t flow; /* as the last answer has named it */
 	size_t reserved; /* the part of call.reserved that is granted */
 	size_t unsent; /* the size of the last write, until the client has taken all of it */
+	struct instant taken; /* when it last did so while a read was held back */
 	size_t expected; /* the size of the last answer, if that was large; the next is taken to be alike */
 	size_t promised; /* room that is granted for the next part, which has not come yet */
 	uint64_t flight; /* the read that is held back; 0: none */

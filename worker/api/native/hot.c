@@ -3,7 +3,7 @@
 #include "worker/api/native/result.h"
 
 /* These routes measure for some seconds. GET /v1/hot lists the keys and clients that cost this node most, and GET /v1/clients the
- * clients that cause the most work. */
+ * clients that cause the most work or hold the most memory. */
 
 #define HOT_DEFAULT_MS 10000
 #define CLIENTS_DEFAULT_MS 2000
@@ -122,6 +122,7 @@ static void put_client_figures(struct buf *to, const struct hot_item *item)
 	native_put_number(to, ",\"answers\":", item->answers);
 	native_put_number(to, ",\"wait_us\":", item->wait_us);
 	native_put_number(to, ",\"wait_max_us\":", item->wait_max_us);
+	native_put_number(to, ",\"held_bytes\":", item->held_bytes);
 }
 
 static bool put_client_item(struct buf *to, const struct hot_item *item)

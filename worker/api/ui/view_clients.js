@@ -13,7 +13,8 @@ const SECONDS = 2;
 const HISTORY_MS = 120_000;
 const PAUSE_MS = 500; // how often a page that does not measure looks whether it should
 const CLIENTS_SHOWN = 20;
-const SUMS = ["work_us", "requests", "bytes", "answers", "wait_us"];
+const HOLDERS_SHOWN = 3, HOLDER_BYTES_LEAST = 65536; // as in ctl/admin/top.c
+const SUMS = ["work_us", "requests", "bytes", "answers", "wait_us", "held_bytes"];
 
 const idOf = ({ principal, address }) => (principal ? `principal ${principal}` : `address ${address}`);
 const nameOf = ({ principal, address }) => principal ?? address ?? "others";
@@ -54,9 +55,11 @@ const workChart = (reports, owners) => stackedChart(reports.map((report) => ({
   time: report.time, ms: 1000 * SECONDS, parts: partsOf(report, owners).map(({ work_us: us, tone }) => ({ value: workRate(us), tone })),
 })), span);
 
+// A client that does not read causes no work, so a few that hold much memory follow the busiest.
 function rowsOf(report, owners) {
-  const shown = report.clients.slice(0, CLIENTS_SHOWN), others = othersOf(report, shown);
-  return [...shown, ...(others.requests + others.bytes > 0 ? [others] : [])].map((client) => ({
+  const holders = report.clients.slice(CLIENTS_SHOWN).filter((client) => client.held_bytes >= HOLDER_BYTES_LEAST).sort((a, b) => b.held_bytes - a.held_bytes);
+  const shown = [...report.clients.slice(0, CLIENTS_SHOWN), ...holders.slice(0, HOLDERS_SHOWN)], others = othersOf(report, shown);
+  return [...shown, ...(others.requests + others.bytes + others.held_bytes > 0 ? [others] : [])].map((client) => ({
     ...client, share: client.work_us / (report.work_us || 1), tone: toneOf(owners.indexOf(idOf(client))),
   }));
 }
@@ -71,6 +74,7 @@ const clientTable = () => table({
     "Bytes": ({ bytes }) => `${size(bytes / SECONDS)}/s`,
     "Wait": meanWait,
     "Longest": ({ answers, wait_max_us: us }) => (answers > 0 && us != null ? span(us / 1000) : "–"),
+    "Memory": ({ held_bytes: bytes }) => (bytes > 0 ? size(bytes) : "–"),
   },
 });
 
@@ -100,7 +104,7 @@ async function keepMeasuring(signal, isPaused, show, fail) {
 }
 
 export function clientsView(signal) {
-  const problem = h("div"), tiles = h("dl.tiles.four"), now = h("div"), past = h("div.work"), rows = clientTable();
+  const problem = h("div"), tiles = h("dl.tiles.many"), now = h("div"), past = h("div.work"), rows = clientTable();
   const waiting = h("p.empty", `Measuring for ${SECONDS} seconds…`);
   const content = h("div.stack", { hidden: true }, scopeNote(), tiles,
     card("Share of the work now", now),
@@ -121,6 +125,7 @@ export function clientsView(signal) {
       "Bytes a second": size(report.bytes / SECONDS),
       "Mean wait": meanWait(report),
       "Longest wait": report.answers > 0 ? span(report.wait_max_us / 1000) : "–",
+      "Memory held": size(report.held_bytes),
     }));
     refresh(now, shareBar(report, owners));
     fill(past, workChart(reports, owners));
