@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* vasprintf */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/conf/conf_type.h"
 #include "common/text/ini_file.h"
@@ -162,27 +163,23 @@ void conf_free(struct conf *c)
 
 unsigned conf_distance(const char *a, const char *b)
 {
-	unsigned line[128];
-	size_t size = strnlen(b, sizeof(line) / sizeof(line[0]) - 1);
+	unsigned lines[3][128]; /* of the last three letters of a */
+	size_t size = strnlen(b, sizeof(lines[0]) / sizeof(lines[0][0]) - 1), i;
 
 	for (unsigned j = 0; j <= size; j++)
-		line[j] = j;
-	for (unsigned i = 1; *a != '\0'; a++, i++) {
-		unsigned diagonal = line[0];
+		lines[0][j] = j;
+	for (i = 1; a[i - 1] != '\0'; i++) {
+		const unsigned *above = lines[(i + 2) % 3], *two_above = lines[(i + 1) % 3];
+		unsigned *line = lines[i % 3];
 
-		line[0] = i;
+		line[0] = (unsigned)i;
 		for (size_t j = 1; j <= size; j++) {
-			unsigned least = diagonal + (*a != b[j - 1]);
-
-			diagonal = line[j];
-			if (least > line[j] + 1)
-				least = line[j] + 1;
-			if (least > line[j - 1] + 1)
-				least = line[j - 1] + 1;
-			line[j] = least;
+			line[j] = MIN(above[j - 1] + (a[i - 1] != b[j - 1]), MIN(above[j], line[j - 1]) + 1);
+			if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
+				line[j] = MIN(line[j], two_above[j - 2] + 1);
 		}
 	}
-	return line[size];
+	return lines[(i - 1) % 3][size];
 }
 
 void conf_put_nearest(const char *section, const char *name, struct buf *to)

@@ -162,7 +162,7 @@ void conf_put_origin(const struct conf *c, const struct conf_option *o, struct b
 /* Appends to *why where the option was set, its name, and what is wrong with it. Returns ERR_BAD_REQUEST. */
 enum err conf_refuse(const struct conf *c, struct buf *why, const char *section, const char *name,
     const char *format, ...) __attribute__((format(printf, 5, 6)));
-/* The Levenshtein distance of two words. Only the first 127 bytes of b count. */
+/* The edit distance of two words; to swap two neighbours is one edit. Only the first 127 bytes of b count. */
 unsigned conf_distance(const char *a, const char *b);
 /* Appends the most similar option, as "[section] name". */
 void conf_put_nearest(const char *section, const char *name, struct buf *to);

@@ -25,9 +25,7 @@ static json_t *parse_grant_argument(const char *text)
 	if (colon == NULL)
 		quit(EXIT_USAGE, "the grant \"%s\" is not RIGHTS:PREFIX, such as read,write:app/", text);
 	if (text[strlen(text) - 1] == '*')
-		remark("the * in the grant \"%s\" is no wildcard; leave it out to cover all that begins with "
-		       "the rest",
-		    text);
+		remark(ARGUMENT_NO_WILDCARD, text);
 	doc_set_bytes(grant, "prefix", bytes_text(colon + 1));
 	for (size_t size; text < colon; text += size + 1) {
 		size = strcspn(text, ",:");

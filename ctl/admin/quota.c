@@ -2,7 +2,9 @@
 #include "ctl/admin/quota.h"
 
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/text/unicode.h"
@@ -25,6 +27,17 @@ double quota_share(const json_t *quota)
 	    share_of_quota_limit(quota, "keys", "max_keys"));
 }
 
+static long long percent_of_quota_limit(const json_t *quota, const char *used, const char *limit)
+{
+	return doc_number(quota, limit) > 0 ? 100 * doc_number(quota, used) / doc_number(quota, limit) : 0;
+}
+
+long long quota_percent(const json_t *quota)
+{
+	return MAX(percent_of_quota_limit(quota, "bytes", "max_bytes"),
+	    percent_of_quota_limit(quota, "keys", "max_keys"));
+}
+
 static bool is_limit_zero(const json_t *quota, const char *limit)
 {
 	return doc_has(quota, limit) && doc_number(quota, limit) == 0;
@@ -37,14 +50,19 @@ bool quota_is_closed(const json_t *quota)
 
 void quota_put_use(const json_t *quota, struct buf *to)
 {
+	const long long keys = doc_number(quota, "keys"), max_keys = doc_number(quota, "max_keys");
+
 	buf_append_text(to, quantity_bytes((double)doc_number(quota, "bytes")).text);
-	if (doc_has(quota, "max_bytes"))
+	if (is_limit_zero(quota, "max_bytes"))
+		buf_append_text(to, " (closed)");
+	else if (doc_has(quota, "max_bytes"))
 		buf_printf(to, " of %s", quantity_bytes((double)doc_number(quota, "max_bytes")).text);
-	buf_printf(to, ", %lld", doc_number(quota, "keys"));
-	if (doc_has(quota, "max_keys"))
-		buf_printf(to, " of %lld", doc_number(quota, "max_keys"));
-	buf_append_text(
-	    to, doc_number(quota, doc_has(quota, "max_keys") ? "max_keys" : "keys") == 1 ? " key" : " keys");
+	buf_printf(to, ", %lld", keys);
+	if (max_keys > 0)
+		buf_printf(to, " of %lld", max_keys);
+	buf_append_text(to, (max_keys > 0 ? max_keys : keys) == 1 ? " key" : " keys");
+	if (is_limit_zero(quota, "max_keys"))
+		buf_append_text(to, " (closed)");
 }
 
 bool quota_alarm_is_by_admin(const json_t *list)
@@ -104,8 +122,8 @@ static void add_quota_row(struct grid *grid, const json_t *quota)
 	else if (doc_is(quota, "counting"))
 		grid_add_text(grid, "counting");
 	else
-		grid_add(grid, share >= QUOTA_NEARLY_USED ? COLOUR_YELLOW : COLOUR_NONE, "%.0f%%",
-		    floor((share * 100) + 1e-9));
+		grid_add(grid, share >= QUOTA_NEARLY_USED ? COLOUR_YELLOW : COLOUR_NONE, "%lld%%",
+		    quota_percent(quota));
 	if (doc_has(quota, "number"))
 		grid_add(grid, COLOUR_NONE, "%lld", doc_number(quota, "number"));
 	else
@@ -220,10 +238,7 @@ static void refuse_mistyped_prefix(const char *prefix)
 	if (*prefix == '\0' && !option_given(OPT_ALL))
 		quit(EXIT_USAGE, "the empty prefix would limit every key; add --all if you mean that");
 	if (*prefix != '\0' && prefix[strlen(prefix) - 1] == '*')
-		quit(EXIT_USAGE,
-		    "the * in the prefix \"%s\" is no wildcard; leave it out to cover all that begins with "
-		    "the rest",
-		    prefix);
+		quit(EXIT_USAGE, ARGUMENT_NO_WILDCARD, prefix);
 	if (has_outer_blank(bytes_text(prefix)))
 		quit(EXIT_USAGE, "the prefix \"%s\" begins or ends with a blank; leave that out", prefix);
 }
@@ -288,12 +303,33 @@ int command_quota_set(const struct call *call)
 	return EXIT_OK;
 }
 
+/* Names the quota whose prefix differs from this one by a final slash, if there is one. */
+static void remark_on_similar_quota(const char *prefix)
+{
+	const size_t size = strlen(prefix);
+	char *similar = size > 0 && prefix[size - 1] == '/' ? bytes_dup_text(bytes_of(prefix, size - 1))
+							    : xasprintf("%s/", prefix);
+	json_t *quota = fetch_present_quota(similar);
+
+	if (quota != NULL)
+		remark("did you mean \"%s\"? It has a quota", similar);
+	json_decref(quota);
+	free(similar);
+}
+
 int command_quota_remove(const struct call *call)
 {
 	const char *prefix = choose_quota_prefix(call);
 	struct query q = query_quota("DELETE", prefix);
+	struct verdict v = failover_try(&q);
+	int status;
 
-	return doc_report(failover_ask(&q), "removed the quota of \"%s\"", prefix);
+	if (v.status == EXIT_OK)
+		doc_report(json_incref(trip_json(v.trip)), "removed the quota of \"%s\"", prefix);
+	status = verdict_conclude(&v);
+	if (status == EXIT_ABSENT)
+		remark_on_similar_quota(prefix);
+	return status;
 }
 
 int command_quota_disarm(const struct call *call)

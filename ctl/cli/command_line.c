@@ -24,6 +24,31 @@ static void refuse_loose_unit(const char *number, const char *next)
 	free(joined);
 }
 
+/* An abbreviation is as near as a slip of one letter. */
+static unsigned distance_to_option(const char *name, const struct option_row *o)
+{
+	const unsigned distance = conf_distance(name, o->name);
+
+	return distance > 1 && bytes_begins(bytes_text(o->name), bytes_text(name)) ? 1 : distance;
+}
+
+__attribute__((noreturn)) static void refuse_unknown_option(const char *word)
+{
+	const char *after_dashes = word + strspn(word, "-");
+	char *name = bytes_dup_text(bytes_of(after_dashes, strcspn(after_dashes, "=")));
+	const struct option_row *nearest = option_rows;
+	unsigned distance;
+
+	for (const struct option_row *o = option_rows; o < option_rows + OPTIONS; o++)
+		if (distance_to_option(name, o) < distance_to_option(name, nearest))
+			nearest = o;
+	distance = distance_to_option(name, nearest);
+	/* A short word is near to anything, and may be an argument such as -5. */
+	if (distance <= SLIP_LETTERS_MOST && (size_t)2 * distance < strlen(name))
+		quit(EXIT_USAGE, "there is no option %s; did you mean --%s?", word, nearest->name);
+	quit(EXIT_USAGE, "there is no option %s; try --help, or put -- before an argument with a dash", word);
+}
+
 /* Takes the option at *at, and returns the last word that it has used. Sets *prefix for --prefix=P. Abbreviations are
  * refused: a new option would break the scripts that use them. */
 static char **take_client_option(char **at, char **prefix)
@@ -33,8 +58,7 @@ static char **take_client_option(char **at, char **prefix)
 	const struct option_row *o;
 
 	if (id == OPTIONS)
-		quit(EXIT_USAGE,
-		    "there is no option %s; try --help, or put -- before an argument with a dash", word);
+		refuse_unknown_option(word);
 	o = &option_rows[id];
 	if (id == OPT_PREFIX && value != NULL)
 		*prefix = value + 1;
@@ -65,6 +89,7 @@ static const struct wrong_guess {
 	{ "delete", "try \"del\" for keys" },
 	{ "ls", "try \"list --folders\", or \"tree\"" },
 	{ "log", "try \"history\" for a key, or \"support\" for the logs of the nodes" },
+	{ "usage", "try \"du\" for what fills the store, or --help" },
 	{ "version", "try --version" },
 	{ "set", "try \"put\"" },
 	{ "rm", "try \"del\"" },
@@ -101,13 +126,29 @@ static void remark_on_subcommand(const char *group, const char *word)
 	free(name);
 }
 
-static void refuse_guess(const char *word, const struct command *nearest)
+/* Only the first word of a name counts, so that a slip can find a group of commands. */
+static unsigned distance_to_command(const char *word, const struct command *c)
 {
+	char *first = bytes_dup_text(bytes_of(c->name, strcspn(c->name, " ")));
+	const unsigned distance = conf_distance(word, first);
+
+	free(first);
+	return distance;
+}
+
+static void refuse_guess(const char *word)
+{
+	const struct command *nearest = commands;
+
 	refuse_known_guess(word);
+	for (const struct command *c = commands; c->name != NULL; c++)
+		if (distance_to_command(word, c) < distance_to_command(word, nearest))
+			nearest = c;
 	/* A command that destroys is good advice only for a slip of the finger. */
-	if (catalog_takes(nearest, OPT_YES) && conf_distance(word, nearest->name) > SLIP_LETTERS_MOST)
+	if (catalog_takes(nearest, OPT_YES) && distance_to_command(word, nearest) > SLIP_LETTERS_MOST)
 		quit(EXIT_USAGE, "there is no command \"%s\"; try --help", word);
-	quit(EXIT_USAGE, "there is no command \"%s\"; try \"%s\", or --help", word, nearest->name);
+	quit(EXIT_USAGE, "there is no command \"%s\"; try \"%.*s\", or --help", word,
+	    (int)strcspn(nearest->name, " "), nearest->name);
 }
 
 /* Moves *words behind the name of the command. */
@@ -115,18 +156,15 @@ static const struct command *pick_command(char ***words)
 {
 	const char *first = (*words)[0];
 	const bool wants_list = option_given(OPT_HELP) && (first == NULL || (*words)[1] == NULL);
-	const struct command *found = catalog_find_command(words), *nearest = commands;
+	const struct command *found = catalog_find_command(words);
 	bool group = false;
 
-	for (const struct command *c = commands; first != NULL && c->name != NULL; c++) {
+	for (const struct command *c = commands; first != NULL && c->name != NULL; c++)
 		group |= catalog_subcommand(c, first) != NULL;
-		if (conf_distance(first, c->name) < conf_distance(first, nearest->name))
-			nearest = c;
-	}
 	if (found != NULL && !(group && wants_list))
 		return found;
 	if (first != NULL && !group)
-		refuse_guess(first, nearest);
+		refuse_guess(first);
 	if (first != NULL && (*words)[1] != NULL)
 		remark_on_subcommand(first, (*words)[1]);
 	help_list(option_given(OPT_HELP) ? stdout : stderr, first);

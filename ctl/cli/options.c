@@ -66,10 +66,12 @@ static struct span parse_time(const char *text, const char *origin)
 {
 	uint64_t ms = 0;
 
-	if (!quantity_parse_ms(bytes_text(text), &ms) || ms > TIME_MS_MOST)
-		quit(EXIT_USAGE, "%s: \"%s\" is not a time like 500ms, 10s or 1h30m, up to 366d", origin,
-		    text);
-	return span_ms((int64_t)ms);
+	if (quantity_parse_ms(bytes_text(text), &ms) && ms <= TIME_MS_MOST)
+		return span_ms((int64_t)ms);
+	if (isdigit((unsigned char)*text) && text[strspn(text, "0123456789.")] == '\0')
+		quit(EXIT_USAGE, "%s: \"%s\" is not a time, because it has no unit; did you mean %ss?",
+		    origin, text, text);
+	quit(EXIT_USAGE, "%s: \"%s\" is not a time like 500ms, 10s or 1h30m, up to 366d", origin, text);
 }
 
 static bool is_choice(const char *words, const char *value)

@@ -28,4 +28,8 @@ uint64_t argument_number(const char *text, const char *origin);
 /* The same for the id of a lease. It explains one that is written as etcdctl writes it. */
 uint64_t argument_lease(const char *text, const char *origin);
 
+/* The format of a message about an argument that is a prefix, or ends with one. */
+#define ARGUMENT_NO_WILDCARD                                                                                 \
+	"the * in \"%s\" is no wildcard; leave it out to cover all that begins with the rest"
+
 #endif

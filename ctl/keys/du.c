@@ -303,8 +303,7 @@ int command_du(const struct call *call)
 	merge_folders_by_name(&u);
 	u.quotas = folder_quotas_fetch(prefix);
 	if (u.folders[0].sums.keys == 0 && prefix.size > 0 && memchr(prefix.data, '*', prefix.size) != NULL)
-		remark("the * in the prefix is no wildcard; leave it out to cover all that begins with the "
-		       "rest");
+		remark(ARGUMENT_NO_WILDCARD, call->words[0]);
 	if (u.partial)
 		remark("your grants cover only a part of these keys");
 	if (!option_wants_json())

@@ -17,7 +17,7 @@ struct quota_cell {
 static struct quota_cell describe_folder_quota(const json_t *quota)
 {
 	const double share = quota_share(quota), max_bytes = (double)doc_number(quota, "max_bytes");
-	const long long percent = (long long)(100 * share); /* rounded down, so that 100% means full */
+	const long long percent = quota_percent(quota);
 	struct quota_cell cell = { "-", COLOUR_NONE };
 
 	if (quota_is_closed(quota))

@@ -5,6 +5,7 @@ import json
 import os
 import subprocess
 
+import pytest
 import requests
 
 from consul_nodes import with_consul
@@ -181,6 +182,37 @@ def test_slips_are_named(nodes):
     assert ask(node, "PUT", "/v1/quotas/u/%20", json={"max_keys": 1}).ok and '\n"u/ " ' in ctl("quota list").out
     ctl("quota remove 'u/ '")
     assert "no wildcard" in ctl("du 't/*'").err and "N largest folders" in ctl("du --help").out
+
+
+@pytest.mark.parametrize(
+    "line, status, said",
+    [
+        ("qouta list", 2, 'try "quota"'),
+        ("tpo", 2, 'try "top"'),
+        ("usage", 2, 'try "du"'),
+        ("du --dpeth=2", 2, "did you mean --depth?"),
+        ("du -depth 2", 2, "did you mean --depth?"),
+        ("top --inter 2s", 2, "did you mean --interval?"),
+        ("put k -5", 2, "there is no option -5; try --help, or put -- before"),
+        ("top --interval 2", 2, '"2" is not a time, because it has no unit; did you mean 2s?'),
+        ("quota remove ci", 3, 'did you mean "ci/"?'),
+        ("quota remove db/", 3, 'did you mean "db"?'),
+    ],
+)
+def test_a_slip_is_told_what_was_probably_meant(nodes, line, status, said):
+    ctl, node = ready(nodes)
+    assert all(ask(node, "PUT", f"/v1/quotas/{prefix}", json={"max_keys": 1}).ok for prefix in ("ci/", "db"))
+    assert said in ctl(line, status).err
+    assert "did you mean" not in ctl("quota remove c", 3).err and len(ctl.json("quota list")["quotas"]) == 2
+
+
+def test_a_use_is_rounded_down_and_a_limit_of_zero_is_closed(nodes):
+    ctl, _ = ready(nodes)
+    ctl("put a/k " + "v" * 26)
+    assert ctl("quota set a/ --max-keys 0").out == '"a/": 29 B, 1 key (closed)\n'
+    assert ctl("quota set a/ --max-keys 5 --max-bytes 0").out == '"a/": 29 B (closed), 1 of 5 keys\n'
+    ctl("quota set a/ --max-bytes 100")
+    assert " 29% " in ctl("quota list").out and " 29% of 100 B" in ctl("du").out
 
 
 def test_strangers_and_tenants_learn_nothing_about_others(nodes):

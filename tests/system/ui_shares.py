@@ -30,7 +30,7 @@ def descend_into_folders(api, page):
     page.click("Refresh")
     page.expect(FOLDERS, ["big/", f"{MARKUP}/", r"\xFF\x0A/", "other keys"])
     page.expect(".usage .share", ["60 %", "30 %", "6 %", "4 %"])
-    page.expect(".usage .quota.warn", ["94 % of 6.3 KiB"])
+    page.expect(".usage .quota.warn", ["93 % of 6.3 KiB"])
     page.expect(".treemap .inner bdi", ["a/", "b/"])
     page.expect(".largest .name", ["big/a/k", f"{MARKUP}/k", "big/b/k", r"\xFF\x0A/k", "k"])
     areas = page.run(AREAS)
@@ -38,7 +38,7 @@ def descend_into_folders(api, page):
 
     page.press(Keys.DOWN, Keys.ENTER)
     page.expect(FOLDERS, ["a/", "b/"])
-    page.see("94 % of 6.3 KiB", ".tiles")
+    page.see("93 % of 6.3 KiB", ".tiles")
     page.press(Keys.ESCAPE)
     page.find("//figure/a[span/bdi='b/']").click()
     page.expect(".breadcrumb code", ["big/", "b/"])

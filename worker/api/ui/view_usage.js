@@ -19,9 +19,11 @@ function judgeQuota(quota) {
   const shareOf = (used, most) => (most == null ? -1 : used / most);
   const byBytes = shareOf(quota.bytes, quota.max_bytes), byKeys = shareOf(quota.keys, quota.max_keys), share = Math.max(byBytes, byKeys, 0);
   const limit = byBytes >= byKeys ? size(quota.max_bytes) : count(quota.max_keys, "key");
+  // Rounded down, so that 90 % means nearly used, and 100 % full.
+  const percent = Math.floor(Math.max(shareOf(100 * quota.bytes, quota.max_bytes), shareOf(100 * quota.keys, quota.max_keys), 0));
   const tone = share >= 1 ? "bad" : share >= NEARLY_USED ? "warn" : "good";
   if (quota.counting) return { share, tone: "plain", text: "counting…", brief: "counting…" };
-  return { share, tone, text: `${percentage(share)} of ${limit}`, brief: `${percentage(share)} full` };
+  return { share, tone, text: `${percent} % of ${limit}`, brief: `${percent} % full` };
 }
 
 // Maps prefixes to their judged quotas. That of the whole state counts as one on the empty prefix.
