@@ -43,16 +43,25 @@ def settle(cluster, keys):
     return leader, listed["revision"]
 
 
+def fill_folders(node, keys):
+    """Returns how many keys it has put: about as many."""
+    each = keys // len(FOLDERS)
+    for folder in FOLDERS:
+        if each >= BATCH:
+            fill(node, 0, each // BATCH * BATCH, prefix=folder)
+        else:
+            puts = [{"put": {"key": f"{folder}{i:08}", "value": "v" * VALUE_BYTES}} for i in range(each)]
+            body_of(requests.post(node.url + "/v1/batch", json=puts, timeout=PATIENCE))
+    return len(FOLDERS) * (each // BATCH * BATCH or each)
+
+
 def bench_folders(keys):
-    each = max(1, keys // len(FOLDERS) // BATCH) * BATCH
     with Cluster() as small, Cluster() as large:
         show_machine(small.nodes.directory)
-        for folder in FOLDERS:
-            puts = [{"put": {"key": f"{folder}{i:08}", "value": "v" * VALUE_BYTES}} for i in range(FEW // len(FOLDERS))]
-            body_of(requests.post(leader_of(small.all).url + "/v1/batch", json=puts, timeout=PATIENCE))
-            fill(leader_of(large.all), 0, each, prefix=folder)
-        sides = [settle(small, FEW), settle(large, each * len(FOLDERS))]
-        print(f"\n{'a list of 10 folders, median us':34}{FEW:>9} keys{each * len(FOLDERS):>9} keys   ratio")
+        fill_folders(leader_of(small.all), FEW)
+        keys = fill_folders(leader_of(large.all), keys)
+        sides = [settle(small, FEW), settle(large, keys)]
+        print(f"\n{'a list of 10 folders, median us':34}{FEW:>9} keys{keys:>9} keys   ratio")
         for name, query in (("present", ""), ("in reverse", "reverse=1"), ("at a past revision", "revision={}")):
             took = [[], []]
             # In turn, so that both meet the same noise.
