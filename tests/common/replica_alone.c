@@ -16,6 +16,7 @@
 #define LANE_STATE 1
 #define LANE_UPKEEP 2
 #define LANE_FETCH 4
+#define LANE_PREFETCH 6
 
 static struct alone *alone_of(struct transport *t)
 {
@@ -105,7 +106,9 @@ static bool work_off(struct alone_lane *l, size_t most)
 		STAILQ_REMOVE_HEAD(&l->queued, link);
 		STAILQ_INSERT_TAIL(&jobs, job, link);
 	}
+	l->is_running = true;
 	l->work.turn(l->work.arg, &jobs);
+	l->is_running = false;
 	while ((job = STAILQ_FIRST(&jobs)) != NULL) {
 		STAILQ_REMOVE_HEAD(&jobs, link);
 		l->work.done(l->work.arg, job);
@@ -116,7 +119,8 @@ static bool work_off(struct alone_lane *l, size_t most)
 static bool is_waiting(const struct alone *a, size_t lane)
 {
 	return (lane == LANE_STATE && a->state_waits) || (lane == LANE_LOG && a->log_waits) ||
-	       (lane == LANE_UPKEEP && a->upkeep_waits) || (lane == LANE_FETCH && a->fetch_waits);
+	       (lane == LANE_UPKEEP && a->upkeep_waits) || (lane == LANE_FETCH && a->fetch_waits) ||
+	       (lane == LANE_PREFETCH && a->prefetch_waits);
 }
 
 static void settle(struct alone *a)
@@ -329,6 +333,11 @@ void alone_state_turn(struct alone *a)
 {
 	work_off(&a->lanes[LANE_STATE], 1);
 	settle(a);
+}
+
+bool alone_is_on_state_lane(const struct alone *a)
+{
+	return a->lanes[LANE_STATE].is_running;
 }
 
 void alone_state_then_kill(struct alone *a)

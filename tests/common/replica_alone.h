@@ -20,6 +20,7 @@ struct alone_lane {
 	struct lane_work work;
 	struct jobs queued;
 	const bool *finishes;
+	bool is_running;
 };
 
 struct alone_answer {
@@ -49,7 +50,7 @@ struct alone {
 	struct fake_disk *disk;
 	struct ballast *ballast; /* NULL: the disk never gets full */
 	struct tables *tables; /* mem_tables */
-	struct alone_lane lanes[6]; /* log, state, maintenance, image, fetch, space */
+	struct alone_lane lanes[7]; /* log, state, maintenance, image, fetch, space, prefetch */
 	size_t lane_count;
 	struct replica *replica;
 	struct instant now;
@@ -73,6 +74,7 @@ struct alone {
 	bool log_waits; /* the log lane works only in alone_log_turn() */
 	bool upkeep_waits; /* the maintenance lane doesn't work */
 	bool fetch_waits; /* nor does the fetch lane */
+	bool prefetch_waits; /* nor the prefetch lane */
 	bool
 	    lanes_finish; /* closing lets the lanes finish their work; otherwise it is lost, as when a process dies */
 	/* Used from the next start on; 0: the default. */
@@ -104,6 +106,8 @@ void alone_pass(struct alone *a, int64_t ms);
 /* Lets the log lane do only the oldest of its waiting jobs. */
 void alone_log_turn(struct alone *a);
 void alone_state_turn(struct alone *a);
+/* For a disk's functions: is their caller the state lane? */
+bool alone_is_on_state_lane(const struct alone *a);
 /* Lets the state lane do all its work, and kills the process before the loop hears of it. */
 void alone_state_then_kill(struct alone *a);
 /* Lets the maintenance lane and then the state lane do all their work, before the loop hears of it. */

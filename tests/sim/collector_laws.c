@@ -125,6 +125,7 @@ enum err __wrap_collector_step(struct kv *kv, const struct collector_limits *lim
 	struct node *n = &universe_running->nodes[universe_running->story.speaker];
 	struct ledger before = kv->values.ledger;
 	struct window_extent was = window_extent(kv->window);
+	struct prefetch *prefetch = kv->values.prefetch;
 	enum err e;
 
 	if (node_dies(n) || (before.count == 0 && was.archive_bytes == 0))
@@ -137,8 +138,11 @@ enum err __wrap_collector_step(struct kv *kv, const struct collector_limits *lim
 		check_window_disk(n, limits, &before, was);
 		check_scan_files(n, &before);
 		count_step(n, limits, out);
+		/* The judge's own reads must not be ordered for later. */
+		kv->values.prefetch = NULL;
 		if (out->changed)
 			windows_read_stubs(n, OLDEST_REVISIONS);
+		kv->values.prefetch = prefetch;
 	}
 	free(before.files);
 	return e;

@@ -155,7 +155,7 @@ static struct value_files *sim_value_files(struct table *t)
 }
 
 static const struct table_ops table_ops = { sim_get, sim_put, sim_remove, sim_scan, sim_scan_back, sim_count,
-	sim_commit, sim_flush, sim_flush, sim_facts, NULL, sim_value_files };
+	sim_commit, sim_flush, sim_flush, sim_facts, NULL, NULL, sim_value_files };
 
 /* ---- the tables ---- */
 

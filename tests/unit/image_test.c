@@ -217,7 +217,8 @@ static struct table_facts count_facts(struct table *t)
 }
 
 static const struct table_ops counting_ops = { count_get, count_put, count_remove, count_scan,
-	count_scan_back, count_keys, count_commit, count_commit, count_commit, count_facts, NULL, NULL };
+	count_scan_back, count_keys, count_commit, count_commit, count_commit, count_facts, NULL, NULL,
+	NULL };
 
 #define SLICE 4096
 #define VISITS_MOST 400 /* what a slice may look at in either table */

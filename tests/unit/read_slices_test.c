@@ -20,6 +20,8 @@
 #include "tests/common/kv_steps.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/read.h"
+#include "worker/kv/values/blanker.h"
+#include "worker/kv/values/prefetch.h"
 #include "worker/replica/state/segment_files.h"
 #include "worker/replica/state/window_dir.h"
 
@@ -534,6 +536,45 @@ static void a_read_is_judged_again_when_its_grants_change(void **state)
 	assert_int_equal(result_of(&sliced).error, ERR_UNAUTHENTICATED);
 }
 
+/* The cache is cold for each step, also for one that follows a prefetch. */
+static void the_blanker_orders_the_pages_of_the_archive(void **state)
+{
+	const struct blanker_limits limits = { .bytes = 100000, .room = UINT64_MAX };
+	const uint64_t past = make_past();
+	struct blanker_progress progress = { 0 };
+	struct prefetch prefetch = { 0 };
+	struct buf trace = { 0 };
+	unsigned orders = 0;
+
+	(void)state;
+	add_select((struct kv_selection){ 0 }, 0, past);
+	make_txn();
+	read_whole();
+	fake_disk_set_cold(a.disk, true);
+	fake_disk_trace(a.disk, &trace);
+	while (progress.phase != BLANKER_FINISHED) {
+		bool may_wait = prefetch_has_order(&prefetch) && progress.phase == BLANKER_PINS;
+
+		buf_clear(&trace);
+		prefetch_begin_step(&prefetch, kv_values(a.d.kv));
+		assert_int_equal(blanker_step(a.d.kv, &limits, &progress), ERR_OK);
+		prefetch_end_step(&prefetch, kv_values(a.d.kv));
+		assert_true(progress.trouble == ERR_OK && kv_commit(a.d.kv) == ERR_OK);
+		/* At most for the one page that was fetched. */
+		assert_ptr_equal(
+		    may_wait ? strrchr(buf_text(&trace), 'r') : NULL, strchr(buf_text(&trace), 'r'));
+		orders += prefetch_has_order(&prefetch) && progress.phase == BLANKER_PINS;
+		if (prefetch_has_order(&prefetch))
+			prefetch_wait(&prefetch);
+	}
+	fake_disk_trace(a.disk, NULL);
+	assert_true(orders > 3);
+	assert_int_equal(blanker_end(a.d.kv), ERR_OK);
+	assert_int_equal(kv_read(a.d.kv, a.d.caller, buf_bytes(&txn), &sliced), ERR_OK);
+	assert_true(bytes_equal(buf_bytes(&sliced), buf_bytes(&whole)));
+	buf_free(&trace);
+}
+
 #define SLICE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -552,6 +593,7 @@ int main(void)
 		SLICE_TEST(a_refusal_after_a_pause_is_of_the_present),
 		SLICE_TEST(a_step_without_a_past_sees_the_same_state_as_the_others),
 		SLICE_TEST(a_read_is_judged_again_when_its_grants_change),
+		SLICE_TEST(the_blanker_orders_the_pages_of_the_archive),
 	};
 
 	return cmocka_run_group_tests_name("read_slices", tests, NULL, NULL);

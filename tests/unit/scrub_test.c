@@ -131,9 +131,11 @@ static enum err scan_in_a_circle(struct table *t, enum kv_table table, struct by
 	    t, table, bytes_begins(from, bytes_text("k07")) ? bytes_text("") : from, visit, arg);
 }
 
-static enum err read_back_in_vain(struct table *t, uint64_t *offset, size_t bytes, bool *more)
+static enum err read_back_in_vain(
+    struct table *t, const struct value_fetch *fetched, uint64_t *offset, size_t bytes, bool *more)
 {
 	(void)t;
+	(void)fetched;
 	*offset += bytes;
 	*more = true;
 	return *offset < 3 ? ERR_OK : ERR_DAMAGED;

@@ -19,6 +19,7 @@
 #include <cmocka.h>
 
 #include "tests/common/store_case.h"
+#include "worker/kv/values/value_files.h"
 
 #define PAGE 4096
 #define KEYS 2000
@@ -287,17 +288,59 @@ static void failed_sync_of_a_new_state_leaves_the_one_in_force_at_work(void **st
 
 /* ---- lost writes ---- */
 
-static enum err read_all_back(struct table *t)
+#define SLICE ((size_t)8 * PAGE)
+
+static enum err read_back_by(struct table *t, bool fetches)
 {
 	uint64_t offset = 0;
 	bool more = true;
 	enum err e = ERR_OK;
 
-	while (e == ERR_OK && more)
-		e = table_read_back(t, &offset, (size_t)8 * PAGE, &more);
+	while (e == ERR_OK && more) {
+		struct value_fetch *fetch = fetches ? table_plan_read_back(t, offset, SLICE) : NULL;
+
+		if (fetches)
+			fetch->wait(fetch);
+		e = table_read_back(t, fetch, &offset, SLICE, &more);
+		free(fetch);
+	}
 	if (e == ERR_OK)
 		assert_true(offset >= (uint64_t)KEYS * VALUE_BYTES);
 	return e;
+}
+
+static enum err read_all_back(struct table *t)
+{
+	enum err e = read_back_by(t, true);
+
+	assert_int_equal(read_back_by(t, false), e);
+	return e;
+}
+
+/* The file is zeros while the pages are compared, so another read of the device would find damage. */
+static void fetched_pages_are_not_read_again_although_they_change_meanwhile(void **state)
+{
+	static const uint8_t zeros[SLICE];
+	struct table *t = enter_filled();
+	struct value_fetch *fetch = table_plan_read_back(t, 0, SLICE);
+	char path[sizeof(sick.path)];
+	struct buf content = { 0 };
+	uint64_t offset = 0;
+	bool more;
+
+	(void)state;
+	fetch->wait(fetch);
+	put_all(t, 'n');
+	assert_int_equal(table_checkpoint(t), ERR_OK);
+	state_path(path, sizeof(path), "state.0/state.db");
+	read_file(path, &content);
+	write_at(path, 0, zeros, SLICE);
+	assert_int_equal(table_read_back(t, fetch, &offset, SLICE, &more), ERR_OK);
+	assert_int_equal(offset, SLICE);
+	write_at(path, 0, content.data, SLICE);
+	free(fetch);
+	buf_free(&content);
+	store_leave(t);
 }
 
 static void changed_pages_are_no_damage(void **state)
@@ -360,6 +403,7 @@ int main(void)
 		TEST(d6_pages_that_fail_while_the_state_is_closed_are_redone),
 		TEST(cache_outlives_an_orderly_close_until_the_file_changes),
 		TEST(failed_sync_of_a_new_state_leaves_the_one_in_force_at_work),
+		TEST(fetched_pages_are_not_read_again_although_they_change_meanwhile),
 		TEST(changed_pages_are_no_damage),
 		TEST(page_that_the_device_has_lost_is_damage),
 		TEST(bit_that_flips_under_a_cached_page_is_damage),

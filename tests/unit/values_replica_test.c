@@ -1,5 +1,6 @@
 /*
- * A single node whose state has value files: their collection, the floor, reads that miss the cache, and the rebuild.
+ * A single node whose state has value files: their collection, the floor, reads and background work that miss the cache, and the
+ * rebuild.
  *
  * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ worker/store/value_dir.c tests/common/replica_alone.c
  *	tests/common/kv_drive.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/os/ballast.c
@@ -20,8 +21,11 @@
 #include "tests/common/mem_table.h"
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
+#include "worker/kv/image/image.h"
 #include "worker/kv/state.h"
+#include "worker/kv/values/value_frame.h"
 #include "worker/replica/base/space.h"
+#include "worker/replica/state/purger.h"
 #include "worker/store/value_dir.h"
 
 #define MIB ((uint64_t)1024 * 1024)
@@ -38,6 +42,7 @@ static const char *const directories[STATES] = { "first", "rebuilt" };
 static const struct tables_ops *plain_tables;
 static const struct disk_ops *plain_disk;
 static unsigned removed; /* value files */
+static unsigned waits; /* reads for which the state lane has waited */
 
 static struct table_facts facts_of_large(struct table *t)
 {
@@ -94,6 +99,18 @@ static enum err unlink_checked(struct disk *disk, const char *path)
 	return plain_disk->unlink(disk, path);
 }
 
+static enum err read_counted(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+{
+	waits += alone_is_on_state_lane(a);
+	return plain_disk->read(f, offset, to, size, got);
+}
+
+static enum err read_device_counted(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+{
+	waits += alone_is_on_state_lane(a);
+	return plain_disk->read_device(f, offset, to, size, got);
+}
+
 static void pass_seconds(int seconds)
 {
 	for (int i = 0; i < seconds * 10; i++)
@@ -123,6 +140,8 @@ static int setup(void **state)
 	a->tables->ops = &tables;
 	disk = *(plain_disk = fake_disk_of(a->disk)->ops);
 	disk.unlink = unlink_checked;
+	disk.read = read_counted;
+	disk.read_device = read_device_counted;
 	fake_disk_of(a->disk)->ops = &disk;
 	removed = 0;
 	return 0;
@@ -338,6 +357,175 @@ static void reads_whose_time_is_up_are_not_fetched(void **state)
 	buf_free(&trace);
 }
 
+/* --- background work --- */
+
+/* Nothing is cached from now on, and the device does not answer background work. */
+static void block_the_device(void)
+{
+	fake_disk_set_cold(a->disk, true);
+	a->prefetch_waits = true;
+	waits = 0;
+}
+
+/* Meanwhile a client writes, and reads a cold value. Then the device answers. */
+static void expect_only_background_work_to_wait(bool (*is_done)(void))
+{
+	pass_seconds(3);
+	assert_int_equal(waits, 0);
+	assert_false(is_done());
+	alone_write(a, 20, "other");
+	ask_for_key(KEYS - 1);
+	alone_pass(a, 0);
+	assert_int_equal(alone_answered(a, 20)->error, ERR_OK);
+	expect_value_in_answer(KEYS - 1, VALUE);
+	waits = 0; /* this cache keeps nothing, not even for that read */
+	a->prefetch_waits = false;
+	for (int i = 0; i < 2000 && !is_done(); i++)
+		alone_pass(a, 10);
+	assert_true(is_done());
+	assert_int_equal(waits, 0);
+}
+
+static void begin_with_keys(void)
+{
+	restart_at_level(FEATURE_LEVEL_MOST);
+	write_keys(KEYS, VALUE);
+	pass_seconds(1);
+}
+
+static bool has_scrubbed(void)
+{
+	return a->replica->metrics->scrubs_total->value > 0;
+}
+
+static void a_scrub_waits_for_the_device_alone(void **state)
+{
+	(void)state;
+	begin_with_keys();
+	block_the_device();
+	a->replica->o.scrub = span_ms(1000000);
+	a->replica->o.scrub_bytes = VALUE / 2; /* so a frame takes two reads */
+	expect_only_background_work_to_wait(has_scrubbed);
+}
+
+static bool has_moved_values(void)
+{
+	return a->replica->metrics->value_moved_bytes_total->value > 0;
+}
+
+/* Only the device has the bad byte, in the key of a frame. So the scrub and then the collector go by the rows. */
+static void a_damaged_file_is_found_and_emptied_without_a_wait(void **state)
+{
+	(void)state;
+	begin_with_keys();
+	fake_disk_rot(a->disk, "first/values.0000000000000001", VALUE_FRAME_HEAD_BYTES, 1);
+	block_the_device();
+	a->replica->o.scrub = span_ms(1000000);
+	expect_only_background_work_to_wait(has_moved_values);
+	pass_seconds(3);
+	assert_true(has_scrubbed());
+	assert_null(ledger_find(&a->replica->kv->values.ledger, 1));
+	assert_int_equal(waits, 0);
+	assert_int_equal(list_at(a->replica->meta.revision), ERR_OK);
+}
+
+static void the_collector_waits_for_the_device_alone(void **state)
+{
+	char key[16];
+
+	(void)state;
+	begin_with_keys();
+	block_the_device();
+	for (unsigned i = 0; i < 10 * KEYS; i++) {
+		snprintf(key, sizeof(key), "more%u", i % 4 == 0 ? i : 0);
+		alone_write_bytes(a, 1, key, VALUE);
+		alone_forget_answers(a);
+	}
+	expect_only_background_work_to_wait(has_moved_values);
+	assert_int_equal(list_at(a->replica->meta.revision), ERR_OK);
+}
+
+static bool has_purged(void)
+{
+	return purger_view(a->replica).purged > 0;
+}
+
+static void the_blanker_waits_for_the_device_alone(void **state)
+{
+	(void)state;
+	begin_with_keys();
+	write_keys(1, VALUE);
+	write_keys(1, VALUE);
+	alone_compact(a, 30, a->replica->meta.revision);
+	pass_seconds(1);
+	block_the_device();
+	alone_ask(a, 31, REQUEST_DEFRAGMENT);
+	expect_only_background_work_to_wait(has_purged);
+	assert_int_equal(list_at(a->replica->meta.revision), ERR_OK);
+}
+
+static bool has_backup(void)
+{
+	return a->stream_over;
+}
+
+static void ask_for_backup(uint64_t id)
+{
+	alone_ask(a, id, REQUEST_BACKUP);
+	replica_credit(a->replica, ALONE_CLIENT, id, (uint32_t)MIB);
+	alone_pass(a, 0);
+}
+
+static void expect_sound_backup(void)
+{
+	struct image_load *load = image_load_begin(NULL, FEATURE_LEVEL_MOST);
+
+	assert_int_equal(image_load_frames(load, buf_bytes(&a->stream)), ERR_OK);
+	assert_int_equal(image_load_end(load), ERR_OK);
+	image_load_free(load);
+}
+
+static void a_backup_waits_for_the_device_alone(void **state)
+{
+	(void)state;
+	begin_with_keys();
+	block_the_device();
+	ask_for_backup(30);
+	write_keys(KEYS / 2, 1);
+	expect_only_background_work_to_wait(has_backup);
+	expect_sound_backup();
+}
+
+static void a_backup_fetches_the_values_of_a_slice_together(void **state)
+{
+	struct buf trace = { 0 };
+
+	(void)state;
+	begin_with_keys();
+	block_the_device();
+	ask_for_backup(30);
+	fake_disk_trace(a->disk, &trace);
+	a->prefetch_waits = false;
+	alone_pass(a, 0);
+	fake_disk_trace(a->disk, NULL);
+	assert_string_equal(buf_text(&trace), "aaaaaaaaaaaarrrrrrrrrrrr");
+	expect_sound_backup();
+	buf_free(&trace);
+}
+
+static void a_backup_may_begin_while_the_last_one_waits_for_the_device(void **state)
+{
+	(void)state;
+	begin_with_keys();
+	block_the_device();
+	ask_for_backup(30);
+	replica_cancel(a->replica, ALONE_CLIENT, 30);
+	write_keys(KEYS / 2, 2 * VALUE);
+	ask_for_backup(31);
+	expect_only_background_work_to_wait(has_backup);
+	expect_sound_backup();
+}
+
 /* --- the rebuild --- */
 
 static bool expect_stub(void *arg, struct bytes key, struct bytes row)
@@ -442,6 +630,13 @@ int main(void)
 		TEST(a_full_disk_is_collected_without_writes),
 		TEST(reads_that_miss_the_cache_wait_together_and_hold_up_nothing),
 		TEST(reads_whose_time_is_up_are_not_fetched),
+		TEST(a_scrub_waits_for_the_device_alone),
+		TEST(a_damaged_file_is_found_and_emptied_without_a_wait),
+		TEST(the_collector_waits_for_the_device_alone),
+		TEST(the_blanker_waits_for_the_device_alone),
+		TEST(a_backup_waits_for_the_device_alone),
+		TEST(a_backup_fetches_the_values_of_a_slice_together),
+		TEST(a_backup_may_begin_while_the_last_one_waits_for_the_device),
 		TEST(a_large_state_is_rebuilt_into_value_files_while_it_is_written),
 		TEST(the_values_of_a_rebuilt_state_are_durable_when_it_is_adopted),
 	};

@@ -129,6 +129,11 @@ struct overlay *kv_overlay(struct kv *kv)
 	return kv->overlay;
 }
 
+struct values *kv_values(struct kv *kv)
+{
+	return &kv->values;
+}
+
 struct removals *kv_removals(struct kv *kv)
 {
 	return kv->removals;

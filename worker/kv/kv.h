@@ -89,6 +89,8 @@ struct window *kv_window(struct kv *kv);
 struct overlay *kv_overlay(struct kv *kv);
 /* The rows that large entries have deleted, and that the table still has (removals.h). Borrowed. */
 struct removals *kv_removals(struct kv *kv);
+/* The values that lie in files (values.h). Borrowed. */
+struct values *kv_values(struct kv *kv);
 /* Who may do what (principals.h), as of the last kv_write_changes(). Borrowed. */
 const struct principals *kv_principals(const struct kv *kv);
 /* Is the state of a feature level that has value files, and has it none although it could? A rebuild gives it some. */

@@ -235,7 +235,7 @@ static struct value_fetch *plan_fetch(struct kv *kv, struct kv_reading *reading)
 	}
 	buf_append(&reading->fetched_values, buf_bytes(&v->missed));
 	return v->files->ops->plan_fetch(v->files, (const struct value_place *)v->missed.data,
-	    v->missed.size / sizeof(struct value_place));
+	    v->missed.size / sizeof(struct value_place), NULL);
 }
 
 enum err kv_read_slice(struct kv *kv, struct kv_caller caller, struct bytes txn, struct kv_reading **reading,

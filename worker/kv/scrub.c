@@ -88,8 +88,9 @@ static bool on_scrubbed_record(void *arg, struct bytes key, struct bytes record)
 	struct scrub *s = p->scrub;
 	size_t cost = key.size + record.size + SCRUB_RECORD_COST;
 
-	if (!check_place(p, key) || (s->table == TABLE_KEYS && (p->error = check_scrubbed_value(p->values,
-								    key, record, &cost)) != ERR_OK))
+	if (check_place(p, key) && s->table == TABLE_KEYS)
+		p->error = check_scrubbed_value(p->values, key, record, &cost);
+	if (p->error != ERR_OK)
 		return false;
 	hash_add(&s->sum, s->table, key, record);
 	s->bytes += key.size + record.size;
@@ -117,7 +118,7 @@ static enum err hash_records(struct kv *kv, size_t bytes, const char **damage)
 		buf_append(&from, buf_bytes(&s->from));
 		if ((e = table_scan(kv->table, s->table, buf_bytes(&from), on_scrubbed_record, &p)) == ERR_OK)
 			e = p.error;
-		if (p.left > 0) {
+		if (e == ERR_OK && p.left > 0) {
 			s->table++;
 			buf_clear(&s->from);
 		}
@@ -125,7 +126,8 @@ static enum err hash_records(struct kv *kv, size_t bytes, const char **damage)
 	buf_free(&from);
 	buf_free(&p.found);
 	*damage = p.damage;
-	return e;
+	/* A value is ordered, and the next step begins with its row. */
+	return e == ERR_BUSY ? ERR_OK : e;
 }
 
 /* Returns NULL when all are read. A retired file has nothing that the state depends on. */
@@ -140,8 +142,8 @@ static struct ledger_file *next_scrubbed_file(struct scrub *s, const struct valu
 		if (f->number < s->values.file || values_is_retired(v, f) || f->damaged ||
 		    offset >= f->stored_size)
 			continue;
-		s->values.file = f->number;
-		s->values.offset = offset;
+		if (f->number != s->values.file)
+			s->values = (struct value_cursor){ .file = f->number, .chunk = s->values.chunk };
 		return f;
 	}
 	return NULL;
@@ -150,17 +152,22 @@ static struct ledger_file *next_scrubbed_file(struct scrub *s, const struct valu
 static enum err read_values_back(struct kv *kv, size_t bytes)
 {
 	struct scrub *s = kv->scrub;
-	struct ledger_file *f = kv->values.files == NULL ? NULL : next_scrubbed_file(s, &kv->values);
+	struct value_files *files = kv->values.files;
+	struct ledger_file *f = files == NULL ? NULL : next_scrubbed_file(s, &kv->values);
 	uint64_t before = s->values.offset;
-	enum err e;
+	enum err e = ERR_OK;
 
 	if (f == NULL) {
 		buf_free(&s->values.chunk);
 		s->table++;
 		return ERR_OK;
 	}
-	e = value_frames_read(
-	    kv->values.files, &s->values, f->stored_size, bytes, VALUE_FROM_DEVICE, NULL, NULL);
+	if (before == 0 && s->values.ordered == 0)
+		e = files->ops->reopen(files, f->number);
+	s->values.stuck = e == ERR_DAMAGED;
+	if (e == ERR_OK)
+		e = value_frames_read(
+		    &kv->values, &s->values, f->stored_size, bytes, VALUE_FROM_DEVICE, NULL, NULL);
 	s->bytes += s->values.offset - before;
 	if (!s->values.stuck)
 		return e;
@@ -169,15 +176,21 @@ static enum err read_values_back(struct kv *kv, size_t bytes)
 	return ERR_OK;
 }
 
-static enum err read_files_back(struct kv *kv, size_t bytes)
+static enum err read_table_back(struct kv *kv, size_t bytes)
 {
 	struct scrub *s = kv->scrub;
+	struct table *stored = overlay_below(kv->overlay);
+	struct prefetch *prefetch = kv->values.prefetch;
+	struct value_fetch *fetched = prefetch == NULL ? NULL : prefetch->last.fetch, *planned = NULL;
 	bool more;
 	enum err e;
 
-	if (s->table_is_read)
-		return read_values_back(kv, bytes);
-	e = table_read_back(overlay_below(kv->overlay), &s->offset, bytes, &more);
+	if (prefetch != NULL && fetched == NULL &&
+	    (planned = table_plan_read_back(stored, s->offset, bytes)) != NULL) {
+		prefetch_order_fetch(prefetch, planned);
+		return ERR_OK;
+	}
+	e = table_read_back(stored, fetched, &s->offset, bytes, &more);
 	s->bytes = s->offset;
 	s->table_is_read = !more;
 	s->last_value_file = kv->values.ledger.head.last;
@@ -190,8 +203,12 @@ enum err scrub_step(struct kv *kv, size_t bytes, struct scrub_progress *out)
 {
 	struct scrub *s = kv->scrub != NULL ? kv->scrub : (kv->scrub = xcalloc(1, sizeof(*s)));
 	const char *damage = NULL;
-	enum err e = s->table == TABLE_META ? read_files_back(kv, bytes) : hash_records(kv, bytes, &damage);
+	enum err e;
 
+	if (s->table != TABLE_META)
+		e = hash_records(kv, bytes, &damage);
+	else
+		e = s->table_is_read ? read_values_back(kv, bytes) : read_table_back(kv, bytes);
 	*out = (struct scrub_progress){
 		.bytes = s->bytes, .records = s->records, .marked = s->marked, .damage = damage
 	};

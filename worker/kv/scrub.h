@@ -17,7 +17,8 @@ struct scrub_progress {
 	const char *damage; /* with ERR_DAMAGED, unless the table has found it; static */
 };
 
-/* Reads about this many bytes. A state's first step begins its scrub. Errors: ERR_DAMAGED, and those of the table. */
+/* Reads about this many bytes. A state's first step begins its scrub. Errors: ERR_DAMAGED, and those of the table.
+ * It may order a prefetch (values/prefetch.h). */
 enum err scrub_step(struct kv *kv, size_t bytes, struct scrub_progress *out);
 
 /* --- for the state machine --- */

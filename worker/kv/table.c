@@ -61,10 +61,16 @@ struct table_facts table_facts(struct table *t)
 	return t->ops->facts(t);
 }
 
-enum err table_read_back(struct table *t, uint64_t *offset, size_t bytes, bool *more)
+enum err table_read_back(
+    struct table *t, const struct value_fetch *fetched, uint64_t *offset, size_t bytes, bool *more)
 {
 	*more = false;
-	return t->ops->read_back == NULL ? ERR_OK : t->ops->read_back(t, offset, bytes, more);
+	return t->ops->read_back == NULL ? ERR_OK : t->ops->read_back(t, fetched, offset, bytes, more);
+}
+
+struct value_fetch *table_plan_read_back(struct table *t, uint64_t offset, size_t bytes)
+{
+	return t->ops->plan_read_back == NULL ? NULL : t->ops->plan_read_back(t, offset, bytes);
 }
 
 struct value_files *table_value_files(struct table *t)

@@ -29,6 +29,8 @@ enum kv_table {
 /* Do changes of this table move the revision, and can they be watched? */
 bool table_has_revisions(enum kv_table table);
 
+struct value_fetch;
+
 struct table {
 	const struct table_ops *ops;
 };
@@ -52,8 +54,10 @@ struct table_ops {
 	enum err (*checkpoint)(struct table *);
 	struct table_facts (*facts)(struct table *);
 	/* NULL: the table has no files of its own. */
-	enum err (*read_back)(struct table *, uint64_t *offset, size_t bytes, bool *more);
+	enum err (*read_back)(
+	    struct table *, const struct value_fetch *fetched, uint64_t *offset, size_t bytes, bool *more);
 	/* NULL: likewise. */
+	struct value_fetch *(*plan_read_back)(struct table *, uint64_t offset, size_t bytes);
 	struct value_files *(*value_files)(struct table *);
 };
 
@@ -83,8 +87,12 @@ enum err table_flush(struct table *t);
 enum err table_checkpoint(struct table *t);
 struct table_facts table_facts(struct table *t);
 /* Checks that the device holds what the table has in its caches, for about `bytes` of its files from *offset on. Begin at 0.
- * Advances *offset, and tells whether there is more. ERR_DAMAGED: file and place are logged. */
-enum err table_read_back(struct table *t, uint64_t *offset, size_t bytes, bool *more);
+ * Advances *offset, and tells whether there is more. ERR_DAMAGED: file and place are logged. `fetched` is NULL, or was planned for
+ * the same bytes and waited for. Then the device is read again only if it seems to differ. */
+enum err table_read_back(
+    struct table *t, const struct value_fetch *fetched, uint64_t *offset, size_t bytes, bool *more);
+/* Returns a fetch (value_files.h) that reads those bytes from the device, or NULL. The caller passes it to free(). */
+struct value_fetch *table_plan_read_back(struct table *t, uint64_t offset, size_t bytes);
 /* Returns the table's value files (value_files.h), which live as long as it does. NULL: it cannot have any. Any thread may ask. */
 struct value_files *table_value_files(struct table *t);
 

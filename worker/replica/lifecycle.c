@@ -161,6 +161,7 @@ static void start_lanes(struct replica *r)
 	image_receive_start(r);
 	r->fetch_lane = work_lane_new(r, "fetch", NULL);
 	space_start(r);
+	r->prefetch_lane = work_lane_new(r, "prefetch", NULL);
 }
 
 enum err replica_open(
@@ -196,7 +197,7 @@ enum err replica_open(
 static void end_lanes(struct replica *r)
 {
 	struct work_lane *lanes[] = { r->log_lane, r->image_lane, r->maintenance_lane, r->fetch_lane,
-		r->space_lane };
+		r->space_lane, r->prefetch_lane };
 	size_t count = sizeof(lanes) / sizeof(lanes[0]);
 
 	for (size_t i = 0; i < count; i++)

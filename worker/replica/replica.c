@@ -162,6 +162,7 @@ static void take_over_work(struct replica *r)
 	state_take_over(r);
 	work_take_over(r->image_lane);
 	work_take_over(r->fetch_lane);
+	work_take_over(r->prefetch_lane);
 	space_turn(r);
 	work_take_over(r->maintenance_lane);
 	if (!r->failed)

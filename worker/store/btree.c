@@ -464,5 +464,6 @@ const struct table_ops btree_ops = {
 	.checkpoint = btree_checkpoint,
 	.facts = btree_facts,
 	.read_back = read_back_pages,
+	.plan_read_back = read_back_plan,
 	.value_files = btree_value_files,
 };

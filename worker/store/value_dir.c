@@ -298,13 +298,21 @@ static bool take_unwritten_part(const struct value_dir *d, struct value_place *p
 	return true;
 }
 
-/* Makes the next use of a file find it by its name, as the next start will. */
-static enum err reopen_value_file(struct value_dir *d, uint64_t number)
+static enum err reopen_value_file(struct value_files *files, uint64_t number)
 {
+	struct value_dir *d = value_dir_of(files);
+	struct disk_file *f;
+
 	if (is_last_value_file(d, number))
 		return switch_last_value_file(d, number, d->written + (uint32_t)d->unwritten.size);
-	forget_value_file(&d->files, number);
-	return ERR_OK;
+	forget_value_file(files, number);
+	return find_value_file(d, number, &f);
+}
+
+static enum err read_place_once(
+    struct disk_file *f, struct value_place p, enum value_access access, uint8_t *to, size_t *got)
+{
+	return (access == VALUE_FROM_DEVICE ? disk_read_device : disk_read)(f, p.offset, to, p.size, got);
 }
 
 /* A read may report a write that has failed, or an error that passes. So only a second one shows an unreadable sector. */
@@ -315,8 +323,7 @@ static enum err read_place_twice(
 	size_t got = 0;
 
 	for (int attempt = 0; attempt < 2 && e == ERR_IO; attempt++)
-		e = (access == VALUE_FROM_DEVICE ? disk_read_device : disk_read)(
-		    f, p.offset, to, p.size, &got);
+		e = read_place_once(f, p, access, to, &got);
 	if (e == ERR_IO)
 		return report_value_damage(&d->files, p, "the device cannot read it");
 	if (e == ERR_OK && got < p.size)
@@ -335,8 +342,6 @@ static enum err read_value_bytes(
 		return report_value_damage(files, p, "it ends before this value");
 	if (p.size == 0)
 		return ERR_OK;
-	if (access == VALUE_FROM_DEVICE && p.offset == 0 && (e = reopen_value_file(d, p.file)) != ERR_OK)
-		return e;
 	if ((e = find_value_file(d, p.file, &f)) != ERR_OK)
 		return e;
 	if (access == VALUE_IF_CACHED && disk_read_cached(f, p.offset, to, p.size))
@@ -348,57 +353,70 @@ static enum err read_value_bytes(
 	return read_place_twice(d, f, p, access, to);
 }
 
-static void announce_value_bytes(struct value_files *files, struct value_place p)
-{
-	struct disk_file *f;
-
-	/* The read that follows meets the same error. */
-	if (find_value_file(value_dir_of(files), p.file, &f) == ERR_OK)
-		disk_announce(f, p.offset, p.size);
-}
+/* --- fetches --- */
 
 struct dir_fetch {
 	struct value_fetch fetch;
 	struct disk *disk;
 	const char *path; /* of the directory; it lies behind the places */
+	struct value_load *load; /* NULL: nothing is kept */
 	size_t count;
 	struct value_place places[];
 };
 
-/* It opens the files by itself, because their owner may close or remove them meanwhile. */
-static void wait_for_value_bytes(const struct value_fetch *fetch)
+/* A fetch opens the files by itself, because their owner may close or remove them meanwhile. False: this one cannot be opened. */
+static bool open_fetched_file(const struct dir_fetch *f, uint64_t number, struct open_value_file *opened)
+{
+	if (opened->number != number) {
+		char *path = path_of_value_file(f->path, number);
+
+		disk_close(&opened->file);
+		opened->number = number;
+		f->disk->ops->open(f->disk, path, DISK_READ, &opened->file);
+		free(path);
+	}
+	return opened->file != NULL;
+}
+
+static void wait_for_value_bytes(struct value_fetch *fetch)
 {
 	const struct dir_fetch *f = (const struct dir_fetch *)fetch;
-	struct disk_file *file = NULL;
-	struct buf scratch = { 0 };
+	const struct value_place *end = f->places + f->count;
+	struct value_load scratch = { .access = VALUE_WAIT }, *load = f->load != NULL ? f->load : &scratch;
+	struct open_value_file opened = { 0 };
 
-	for (size_t i = 0; i < f->count; i++) {
-		struct value_place p = f->places[i];
-		size_t got;
+	/* One at a time, each place would wait for the device. A client's read has announced its own, by missing them. */
+	if (f->load != NULL && f->count > 1)
+		for (const struct value_place *p = f->places;
+		     p < end && open_fetched_file(f, p->file, &opened); p++)
+			disk_announce(opened.file, p->offset, p->size);
+	for (const struct value_place *p = f->places; p < end && open_fetched_file(f, p->file, &opened);
+	     p++) {
+		size_t got = 0;
 
-		if (i == 0 || p.file != f->places[i - 1].file) {
-			char *path = path_of_value_file(f->path, p.file);
-
-			disk_close(&file);
-			f->disk->ops->open(f->disk, path, DISK_READ, &file);
-			free(path);
-		}
-		if (file == NULL ||
-		    disk_read(file, p.offset, buf_reserve(&scratch, p.size), p.size, &got) != ERR_OK)
+		if (read_place_once(
+			opened.file, *p, load->access, buf_reserve(&load->bytes, p->size), &got) != ERR_OK)
 			break;
+		if (f->load == NULL)
+			continue;
+		if (got < p->size)
+			break;
+		load->bytes.size += got;
 	}
-	disk_close(&file);
-	buf_free(&scratch);
+	disk_close(&opened.file);
+	buf_free(&scratch.bytes);
 }
 
 static struct value_fetch *plan_value_fetch(
-    struct value_files *files, const struct value_place *places, size_t count)
+    struct value_files *files, const struct value_place *places, size_t count, struct value_load *load)
 {
 	const struct value_dir *d = value_dir_of(files);
 	size_t path_bytes = strlen(d->path) + 1;
 	struct dir_fetch *f = xmalloc(sizeof(*f) + count * sizeof(*places) + path_bytes);
 
-	*f = (struct dir_fetch){ .fetch.wait = wait_for_value_bytes, .disk = d->disk, .count = count };
+	*f = (struct dir_fetch){
+		.fetch.wait = wait_for_value_bytes, .disk = d->disk, .load = load, .count = count
+	};
 	memcpy(f->places, places, count * sizeof(*places));
 	f->path = memcpy(f->places + count, d->path, path_bytes);
 	return &f->fetch;
@@ -476,7 +494,7 @@ static const struct value_files_ops value_dir_ops = {
 	.append = append_value_bytes,
 	.sync = sync_value_files,
 	.read = read_value_bytes,
-	.announce = announce_value_bytes,
+	.reopen = reopen_value_file,
 	.plan_fetch = plan_value_fetch,
 	.report = report_value_damage,
 	.link = link_value_file,

@@ -21,7 +21,8 @@ enum err image_scan_begin(struct image_scan **out, struct kv *kv, struct table *
 uint64_t image_scan_index(const struct image_scan *s);
 /* Appends at least one whole frame, and about bytes_max in all. Reads little more than that from the tables. *more
  * becomes false with the END frame. Returns the errors of both tables. An error of the scratch table, even one from an
- * earlier copy, is reported here and does the state no harm. */
+ * earlier copy, is reported here and does the state no harm. If it orders a prefetch (values/prefetch.h), it may append
+ * less, or nothing. */
 enum err image_scan_read(struct image_scan *s, size_t bytes_max, struct buf *out, bool *more);
 /* Did image_scan_read() fail because of the scratch table? The state is sound then. */
 bool image_scan_is_spoilt(const struct image_scan *s);

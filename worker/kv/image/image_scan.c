@@ -198,7 +198,7 @@ struct pass {
 	struct reader aside; /* the rest of the batch */
 	bool aside_cut; /* there are more old records than the batch has */
 	bool stopped; /* before the end of the table */
-	enum err error; /* of a value */
+	enum err error; /* of a value; ERR_BUSY: it is ordered */
 };
 
 /* Lets the scan continue at this key, or with `behind` at the least key after it. */
@@ -237,7 +237,7 @@ static bool spend(struct pass *p, struct bytes key, size_t size)
 {
 	size_t cost = key.size + size + RECORD_COST;
 
-	move_to(p->s, key, true);
+	move_to(p->s, key, p->error != ERR_BUSY);
 	p->left -= cost < p->left ? cost : p->left;
 	p->stopped = p->left == 0 || is_frame_full(p) || p->error != ERR_OK;
 	return !p->stopped;
@@ -300,40 +300,12 @@ static bool on_scan_record(void *arg, struct bytes key, struct bytes record)
 	return spend(p, key, image_bytes_of(p, record));
 }
 
-struct lookahead {
-	struct values *values;
-	size_t left; /* bytes */
-};
-
-static bool on_row_ahead(void *arg, struct bytes key, struct bytes row)
-{
-	struct lookahead *a = arg;
-	size_t cost = key.size + row_record_bytes(row) + RECORD_COST;
-
-	values_announce(a->values, row);
-	a->left -= cost < a->left ? cost : a->left;
-	return a->left > 0;
-}
-
-/* Values do not lie in the order of their keys. One at a time, each would wait for the device. */
-static enum err announce_pass(const struct pass *p)
-{
-	struct kv *kv = p->s->kv;
-	struct lookahead a = { &kv->values, p->left < IMAGE_FRAME_BYTES ? p->left : IMAGE_FRAME_BYTES };
-
-	if (p->s->table != TABLE_KEYS || kv->values.ledger.count == 0)
-		return ERR_OK;
-	return table_scan(kv->table, TABLE_KEYS, buf_bytes(&p->s->from), on_row_ahead, &a);
-}
-
 static enum err run_pass(struct pass *p)
 {
 	struct image_scan *s = p->s;
 	struct buf from = { 0 };
 	enum err e;
 
-	if ((e = announce_pass(p)) != ERR_OK)
-		return e;
 	/* A copy, because spend() moves s->from during the scans. */
 	buf_append(&from, buf_bytes(&s->from));
 	buf_clear(&s->batch);
@@ -355,7 +327,7 @@ static enum err run_pass(struct pass *p)
 }
 
 /* Appends one frame of records, from as many tables as needed. Keeps an empty frame only if `wanted`, because each call
- * of image_scan_read() must append one. */
+ * of image_scan_read() must append one. ERR_BUSY: the frame ends before a value that is ordered. */
 static enum err put_records(struct image_scan *s, struct buf *out, size_t *left, bool wanted)
 {
 	struct pass p = {
@@ -367,11 +339,42 @@ static enum err put_records(struct image_scan *s, struct buf *out, size_t *left,
 	while (e == ERR_OK && !p.stopped && s->table <= TABLE_LAST)
 		e = run_pass(&p);
 	*left = p.left;
-	if (e != ERR_OK || (s->records == before && !wanted))
+	if (e == ERR_BUSY ? s->records == before : e != ERR_OK || (s->records == before && !wanted))
 		out->size = p.frame_at;
 	else
 		end_image_frame(s, out, p.frame_at);
 	return e;
+}
+
+struct lookahead {
+	struct prefetch *prefetch;
+	size_t left; /* bytes */
+};
+
+static bool on_row_ahead(void *arg, struct bytes key, struct bytes row)
+{
+	struct lookahead *a = arg;
+	size_t cost = key.size + row_record_bytes(row) + RECORD_COST;
+
+	prefetch_order_row(a->prefetch, row);
+	a->left -= cost < a->left ? cost : a->left;
+	return a->left > 0;
+}
+
+static bool on_old_row_ahead(void *arg, struct bytes key, struct bytes what)
+{
+	return on_row_ahead(arg, key, bytes_of(what.data + 1, what.size - 1));
+}
+
+/* Values do not lie in the order of their keys. One at a time, each would wait for the device. */
+static enum err order_next_values(struct image_scan *s, size_t bytes)
+{
+	struct lookahead old = { s->kv->values.prefetch, bytes }, present = old;
+
+	s->aside_error = table_scan(s->aside, TABLE_KEYS, buf_bytes(&s->from), on_old_row_ahead, &old);
+	if (s->aside_error != ERR_OK)
+		return s->aside_error;
+	return table_scan(s->kv->table, TABLE_KEYS, buf_bytes(&s->from), on_row_ahead, &present);
 }
 
 enum err image_scan_read(struct image_scan *s, size_t bytes_max, struct buf *out, bool *more)
@@ -386,6 +389,8 @@ enum err image_scan_read(struct image_scan *s, size_t bytes_max, struct buf *out
 		if (e == ERR_OK)
 			e = put_records(s, out, &left, out->size == before);
 	} while (e == ERR_OK && s->table <= TABLE_LAST && left > 0);
+	if (e == ERR_BUSY)
+		e = order_next_values(s, bytes_max);
 	if (e == ERR_OK && s->table > TABLE_LAST)
 		put_end(s, out);
 	*more = !s->end_sent;

@@ -89,12 +89,29 @@ static void pin_replaced_values(struct pins *pins, struct bytes changes)
 			pins_add(pins, stub.place);
 }
 
+/* False: its page of the archive is not cached, and is ordered. The step after that waits, if the cache has lost the page again. */
+static bool read_revision_to_pin(struct blanker *b, bool may_wait, struct bytes *changes)
+{
+	struct window *w = b->kv->window;
+
+	window_forget_missed(w);
+	window_set_impatient(w, !may_wait);
+	*changes = window_at(w, b->pinned + 1).changes;
+	window_set_impatient(w, false);
+	if (window_missed(w).size == 0)
+		return true;
+	prefetch_order_fetch(b->kv->values.prefetch, window_plan_fetch(w));
+	return false;
+}
+
 static void pin_past_values(
     struct blanker *b, const struct blanker_limits *limits, struct blanker_progress *out)
 {
 	const struct window *w = b->kv->window;
+	const struct prefetch *prefetch = b->kv->values.prefetch;
 
-	for (uint64_t until = b->passed + limits->bytes; b->passed < until;) {
+	for (uint64_t from = b->passed; b->passed < from + limits->bytes;) {
+		bool may_wait = prefetch == NULL || (b->passed == from && prefetch_has_order(prefetch));
 		struct bytes changes;
 
 		b->pinned = MAX(b->pinned, window_extent(w).base + window_begins_blanked(w));
@@ -102,7 +119,9 @@ static void pin_past_values(
 			end_pinning(b, limits->files_base, out);
 			return;
 		}
-		changes = window_at(w, ++b->pinned).changes;
+		if (!read_revision_to_pin(b, may_wait, &changes))
+			return;
+		b->pinned++;
 		/* The archive cannot be read now, but it still has the revision. */
 		if (changes.size == 0 && window_extent(w).base < b->pinned) {
 			out->trouble = ERR_IO;
@@ -177,12 +196,12 @@ static enum err read_blanked_file(struct blanker *b, struct ledger_file *f,
 	enum err e;
 
 	buf_clear(&b->frames);
-	e = value_frames_read(v->files, &b->cursor, end, limits->bytes, VALUE_WAIT, on_frame_to_blank, b);
+	e = value_frames_read(v, &b->cursor, end, limits->bytes, VALUE_WAIT, on_frame_to_blank, b);
 	if (b->cursor.stuck) {
 		values_mark_damaged(v, f);
 		return ERR_OK;
 	}
-	if (e != ERR_OK)
+	if (e != ERR_OK || b->cursor.ordered != 0)
 		return e;
 	if (b->is_due && !b->copies) {
 		begin_blanked_copy(b, f, limits->room, out);

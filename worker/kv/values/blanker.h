@@ -32,7 +32,8 @@ struct blanker_progress {
 	enum err trouble; /* why the blanker cannot go on; the state is unharmed */
 };
 
-/* The first step begins the work. It cannot go on once the state has moved to another table. Errors: those of values.h. */
+/* The first step begins the work. It cannot go on once the state has moved to another table. Errors: those of values.h.
+ * It may order a prefetch (prefetch.h). */
 enum err blanker_step(struct kv *kv, const struct blanker_limits *limits, struct blanker_progress *out);
 /* Ends the work, if there is any, and removes an unfinished copy. Errors: those of the value files. */
 enum err blanker_end(struct kv *kv);

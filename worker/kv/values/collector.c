@@ -173,16 +173,35 @@ static bool on_salvaged_row(void *arg, struct bytes key, struct bytes row)
 	return true;
 }
 
-static enum err salvage_row(struct collector_slice *s, struct reader *rows)
+static enum err salvage_row(struct collector_slice *s, struct bytes key, struct bytes row)
 {
-	struct bytes key = wire_get_bytes(rows);
-	struct bytes row = wire_get_bytes(rows), record = row;
+	struct bytes record = row;
 	struct stub stub;
 	enum err e;
 
 	if ((e = stub_get(row, &stub)) != ERR_OK || (e = values_load(&s->kv->values, key, &record)) != ERR_OK)
 		return e;
 	return move_live_value(s, key, row, &stub, bytes_of(record.data + stub.head.size, stub.place.size));
+}
+
+/* Stops before a value that is not cached, and orders the rest with it. */
+static enum err salvage_rows(struct collector_slice *s, struct salvage_scan *scan)
+{
+	enum err e = ERR_OK;
+
+	for (struct reader rows = reader_of(buf_bytes(&scan->rows));
+	     rows.left > 0 && (e == ERR_OK || e == ERR_BUSY);) {
+		struct bytes key = wire_get_bytes(&rows);
+		struct bytes row = wire_get_bytes(&rows);
+
+		if (e == ERR_BUSY) {
+			prefetch_order_row(s->kv->values.prefetch, row);
+		} else if ((e = salvage_row(s, key, row)) == ERR_BUSY) {
+			buf_clear(&scan->next_key);
+			buf_append(&scan->next_key, key);
+		}
+	}
+	return e == ERR_BUSY ? ERR_OK : e;
 }
 
 /* Finds the live values of a damaged file by their rows. Such a file gets no new values, so one pass over the keys empties it. */
@@ -193,8 +212,8 @@ static enum err salvage_values(struct collector_slice *s, uint64_t file, size_t 
 	struct salvage_scan scan = { .file = file, .left = bytes };
 	enum err e = table_scan(s->kv->table, TABLE_KEYS, buf_bytes(&c->next_key), on_salvaged_row, &scan);
 
-	for (struct reader rows = reader_of(buf_bytes(&scan.rows)); e == ERR_OK && rows.left > 0;)
-		e = salvage_row(s, &rows);
+	if (e == ERR_OK)
+		e = salvage_rows(s, &scan);
 	buf_free(&scan.rows);
 	buf_free(&c->next_key);
 	c->next_key = scan.next_key;
@@ -241,7 +260,9 @@ static enum err empty_victim(
 	size_t bytes = limits->bytes + READ_A_WRITTEN * (size_t)(v->appended_bytes - c->appended_bytes);
 	enum err e;
 
-	c->appended_bytes = v->appended_bytes;
+	/* The size of an ordered read is fixed, so the values that came since then count for the next one. */
+	if (f == NULL || f->damaged || c->cursor.ordered == 0)
+		c->appended_bytes = v->appended_bytes;
 	if (f == NULL)
 		return ERR_OK;
 	if (f->damaged)
@@ -250,7 +271,7 @@ static enum err empty_victim(
 		v->files->ops->report(v->files, (struct value_place){ .file = f->number },
 		    "its frames lack values that are counted as live");
 	} else {
-		e = value_frames_read(v->files, &c->cursor, f->now.size, bytes, VALUE_WAIT, move_if_live, &s);
+		e = value_frames_read(v, &c->cursor, f->now.size, bytes, VALUE_WAIT, move_if_live, &s);
 		if (!c->cursor.stuck)
 			return e;
 	}

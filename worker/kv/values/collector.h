@@ -56,7 +56,7 @@ struct collector_progress {
 };
 
 /* Appends to *removable the number (u64) of each file that a commit has dropped. Remove those after a table_flush(). Errors:
- * those of values.h. */
+ * those of values.h. It may order a prefetch (prefetch.h). */
 enum err collector_step(struct kv *kv, const struct collector_limits *limits, struct buf *removable,
     struct collector_progress *out);
 

@@ -21,13 +21,19 @@ struct value_place {
 enum value_access {
 	VALUE_WAIT, /* read from the cache, or else from the device */
 	VALUE_IF_CACHED, /* ERR_BUSY instead of a wait; the device then begins to read */
-	VALUE_FROM_DEVICE, /* past the cache; only what was synced; at offset 0 it opens the file again */
+	VALUE_FROM_DEVICE, /* past the cache; only what was synced */
 };
 
 /* Waits until some places are in the cache. It may outlive the value files that made it, but not their disk. */
 struct value_fetch {
 	/* For any thread. It reports no error: the read that follows meets the same. */
-	void (*wait)(const struct value_fetch *);
+	void (*wait)(struct value_fetch *);
+};
+
+/* What a fetch keeps. */
+struct value_load {
+	enum value_access access; /* VALUE_WAIT or VALUE_FROM_DEVICE */
+	struct buf bytes; /* of its places, one after the other, up to the first that cannot be read whole */
 };
 
 /* An implementation begins its own struct with this. */
@@ -50,11 +56,11 @@ struct value_files_ops {
 	/* Reads all of a place. ERR_DAMAGED: the file does not have it, or the device cannot read it. */
 	enum err (*read)(
 	    struct value_files *, struct value_place place, enum value_access access, uint8_t *to);
-	/* Lets the device begin to read a place, unless it is cached. Does not wait. */
-	void (*announce)(struct value_files *, struct value_place place);
-	/* Uses no file yet. The caller passes the result to free(). */
+	/* Opens a file again by its name, as the next start will. ERR_DAMAGED: it is missing, or another has taken its name. */
+	enum err (*reopen)(struct value_files *, uint64_t file);
+	/* Uses no file yet. The fetch borrows `load`, which may be NULL. The caller passes the result to free(). */
 	struct value_fetch *(*plan_fetch)(
-	    struct value_files *, const struct value_place *places, size_t count);
+	    struct value_files *, const struct value_place *places, size_t count, struct value_load *load);
 	/* Logs that a place is damaged, and returns ERR_DAMAGED. */
 	enum err (*report)(struct value_files *, struct value_place place, const char *reason);
 	/* Gives these value files a file of `from` as well, without a copy. That must be synced, and get nothing more through `from`.

@@ -51,29 +51,32 @@ static struct value_place place_of_cursor(const struct value_cursor *c, uint64_t
 	return (struct value_place){ c->file, (uint32_t)c->offset, (uint32_t)size };
 }
 
-/* Afterwards the chunk begins with a whole frame. */
+/* Afterwards the chunk begins with a whole frame, or is empty because that is ordered. */
 static enum err read_value_chunk(
-    struct value_files *files, struct value_cursor *c, uint64_t end, size_t bytes, enum value_access access)
+    struct values *v, struct value_cursor *c, uint64_t end, size_t bytes, enum value_access access)
 {
 	uint64_t left = end - c->offset, size = bytes < left ? bytes : left;
 	enum err e;
 
+	c->ordered = 0;
 	do {
 		if (size > left || (size > bytes && size > FRAME_BYTES_MAX))
-			return files->ops->report(
-			    files, place_of_cursor(c, 0), "the size of a value is impossible");
+			return v->files->ops->report(
+			    v->files, place_of_cursor(c, 0), "the size of a value is impossible");
 		buf_clear(&c->chunk);
-		e = files->ops->read(
-		    files, place_of_cursor(c, size), access, buf_reserve(&c->chunk, (size_t)size));
+		e = prefetch_read(v, place_of_cursor(c, size), access, buf_reserve(&c->chunk, (size_t)size));
 		c->chunk.size = e == ERR_OK ? (size_t)size : 0;
 	} while (e == ERR_OK && (size = size_of_frame(c->chunk.data, c->chunk.size)) > c->chunk.size);
-	return e;
+	if (e != ERR_BUSY)
+		return e;
+	c->ordered = (size_t)size;
+	return ERR_OK;
 }
 
-enum err value_frames_read(struct value_files *files, struct value_cursor *c, uint64_t end, size_t bytes,
+enum err value_frames_read(struct values *v, struct value_cursor *c, uint64_t end, size_t bytes,
     enum value_access access, enum err (*visit)(void *arg, const struct value_frame *frame), void *arg)
 {
-	enum err e = read_value_chunk(files, c, end, bytes, access);
+	enum err e = read_value_chunk(v, c, end, c->ordered != 0 ? c->ordered : bytes, access);
 	struct reader r = reader_of(buf_bytes(&c->chunk));
 	uint64_t size;
 
@@ -85,8 +88,8 @@ enum err value_frames_read(struct value_files *files, struct value_cursor *c, ui
 		c->stuck =
 		    wire_load_u32(head) != crc32c(0, bytes_of(head + CRC_BYTES, (size_t)size - CRC_BYTES));
 		if (c->stuck)
-			return files->ops->report(
-			    files, place_of_cursor(c, size), "the checksum of a value is wrong");
+			return v->files->ops->report(
+			    v->files, place_of_cursor(c, size), "the checksum of a value is wrong");
 		f.key = wire_get_raw(&r, wire_load_u32(head + CRC_BYTES));
 		f.value = wire_get_raw(&r, wire_load_u32(head + VALUE_SIZE_AT));
 		c->offset += size;

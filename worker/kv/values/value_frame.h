@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_VALUES_VALUE_FRAME_H
 #define WORKER_KV_VALUES_VALUE_FRAME_H
 
-#include "worker/kv/values/value_files.h"
+#include "worker/kv/values/values.h"
 
 /*
  * The format of a value file: frames, one after the other. A frame has a CRC-32C of its other bytes (u32), the sizes of key
@@ -25,14 +25,16 @@ void value_frame_put(struct buf *b, const struct value_frame *frame, bool blank)
 struct value_cursor {
 	uint64_t file, offset;
 	struct buf chunk;
+	size_t ordered; /* the last read has ordered this many bytes, which the next one takes; else 0 */
 	/* The last read has found the file damaged here; its ERR_DAMAGED is not that of `visit`. */
 	bool stuck;
 };
 
 /* Reads about `bytes` of frames, and one at least. Checks each, advances the cursor and calls `visit`, which borrows the frame
  * and may be NULL.
- * The file ends at `end`, behind the cursor. Errors: ERR_DAMAGED, those of the files, and the first of `visit`. */
-enum err value_frames_read(struct value_files *files, struct value_cursor *c, uint64_t end, size_t bytes,
+ * The file ends at `end`, behind the cursor. Errors: ERR_DAMAGED, those of the files, and the first of `visit`. If it has to order
+ * the bytes (prefetch.h), it reads no frame. */
+enum err value_frames_read(struct values *v, struct value_cursor *c, uint64_t end, size_t bytes,
     enum value_access access, enum err (*visit)(void *arg, const struct value_frame *frame), void *arg);
 
 #endif

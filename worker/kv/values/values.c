@@ -242,6 +242,17 @@ enum err values_commit(struct values *v)
 
 /* --- reading --- */
 
+static enum err read_value(struct values *v, struct value_place place, uint8_t *to)
+{
+	enum value_access access = v->impatient || v->prefetch != NULL ? VALUE_IF_CACHED : VALUE_WAIT;
+	enum err e = ERR_BUSY;
+
+	/* After a prefetch, most values are there. */
+	if (v->prefetch == NULL || !prefetch_has_order(v->prefetch))
+		e = read_ahead_value(&v->ahead, v->files, &v->ledger, place, access, to);
+	return e == ERR_BUSY && v->prefetch != NULL ? prefetch_read(v, place, VALUE_WAIT, to) : e;
+}
+
 enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 {
 	struct stub stub;
@@ -259,8 +270,7 @@ enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 	value = buf_reserve(&v->loaded, stub.place.size);
 	v->loaded.size += stub.place.size;
 	*row = buf_bytes(&v->loaded);
-	e = read_ahead_value(
-	    &v->ahead, v->files, &v->ledger, stub.place, v->impatient ? VALUE_IF_CACHED : VALUE_WAIT, value);
+	e = read_value(v, stub.place, value);
 	if (e == ERR_BUSY && v->impatient) {
 		memset(value, 0, stub.place.size);
 		buf_append(&v->missed, bytes_of(&stub.place, sizeof(stub.place)));
@@ -283,14 +293,6 @@ enum err values_tell(struct values *v, struct bytes key, struct bytes row, bool 
 	enum err e = key_only ? ERR_OK : values_load(v, key, &row);
 
 	return e != ERR_OK ? e : record_tell(key, row, key_only, out);
-}
-
-void values_announce(struct values *v, struct bytes row)
-{
-	struct stub stub;
-
-	if (v->files != NULL && row_is_stub(row) && stub_get(row, &stub) == ERR_OK)
-		v->files->ops->announce(v->files, stub.place);
 }
 
 enum err values_check(struct values *v, struct bytes key, struct bytes row)

@@ -3,6 +3,7 @@
 
 #include "worker/kv/values/ledger.h"
 #include "worker/kv/values/pins.h"
+#include "worker/kv/values/prefetch.h"
 #include "worker/kv/values/read_ahead.h"
 
 /*
@@ -19,6 +20,7 @@ struct values {
 	uint64_t head; /* the file that takes new values, never a damaged one; 0: the next value begins one */
 	bool impatient; /* values_load() does not wait for the device */
 	struct buf missed; /* a struct value_place for each value that was not cached; the caller clears it */
+	struct prefetch *prefetch; /* borrowed during a step of background work, or NULL */
 	/* The last value that values_load() found damaged; the caller resets this. */
 	struct value_place damaged;
 	struct buf damaged_key; /* of that value */
@@ -51,12 +53,10 @@ enum err values_move(struct values *v, struct bytes key, const struct stub *stub
 enum err values_commit(struct values *v);
 
 /* Turns a row into its record, which is valid until the next such call. With `impatient`, a value that is not cached
- * reads as zeros. */
+ * reads as zeros. With `prefetch` it is ERR_BUSY, as in prefetch_read(). */
 enum err values_load(struct values *v, struct bytes key, struct bytes *row);
 /* Like record_tell(), for a row. */
 enum err values_tell(struct values *v, struct bytes key, struct bytes row, bool key_only, struct buf *out);
-/* Lets the device begin to read the value of a row. */
-void values_announce(struct values *v, struct bytes row);
 /* Checks that the ledger counts the value of a row as live. Reads no file. */
 enum err values_check(struct values *v, struct bytes key, struct bytes row);
 

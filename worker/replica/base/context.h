@@ -65,6 +65,8 @@ struct replica {
 	struct kv *kv; /* the state machine on that table; only for state/, and used on the state lane */
 	struct work_lane *state_lane; /* only for state/queue.c */
 	struct work_lane *log_lane, *maintenance_lane, *image_lane, *fetch_lane, *space_lane;
+	struct work_lane *prefetch_lane; /* state/prefetcher.c */
+	uint64_t table_switches; /* how often `kv` has gone on to another table; used on the state lane */
 	_Atomic(struct lane_failure *) lane_failure; /* lanes_note(); owned */
 	bool failed; /* the node can't go on: fatal() was called */
 

@@ -137,6 +137,7 @@ static enum err run_switch(struct replica *r, struct work *work)
 	r->kv = w->kv;
 	w->kv = old;
 	w->switched = true;
+	r->table_switches++;
 	if (e == ERR_OK)
 		write_behind_restart(r);
 	w->principals = principals_copy(kv_principals(r->kv));

@@ -10,6 +10,7 @@
 #include "worker/replica/state/retention.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/write_behind.h"
+#include "worker/replica/state/prefetcher.h"
 #include "worker/replica/state/queue.h"
 
 /* Requests wait while a step runs, and steps without a pause would take a core from them. */
@@ -21,6 +22,7 @@
 struct collector_driver {
 	struct work step;
 	bool busy; /* the step is on the lane */
+	struct prefetcher prefetcher;
 	struct instant at; /* of the next step */
 	uint64_t index; /* the applied index that the loop saw last */
 	const struct table *table; /* likewise; a rebuild leaves garbage without an entry */
@@ -69,9 +71,12 @@ static enum err run_collector_step(struct replica *r, struct work *w)
 {
 	struct collector_driver *c = r->collector_driver;
 	uint64_t before = kv_row_bytes(r->kv);
-	enum err e = collector_step(r->kv, &c->limits, &c->removable, &c->progress);
+	enum err e;
 
 	(void)w;
+	prefetcher_begin_step(r, &c->prefetcher);
+	e = collector_step(r->kv, &c->limits, &c->removable, &c->progress);
+	prefetcher_end_step(r, &c->prefetcher);
 	c->row_bytes = kv_row_bytes(r->kv) - before;
 	c->btree_bytes = kv_table_bytes(r->kv);
 	c->misses = kv_take_misses(r->kv);
@@ -98,6 +103,7 @@ void collector_driver_init(struct replica *r)
 
 void collector_driver_fini(struct replica *r)
 {
+	prefetcher_fini(&r->collector_driver->prefetcher);
 	buf_free(&r->collector_driver->removable);
 	free(r->collector_driver);
 }
@@ -151,6 +157,7 @@ static void finish_collector_step(struct replica *r, struct work *w)
 
 	(void)w;
 	c->busy = false;
+	prefetcher_submit(r, &c->prefetcher);
 	show_values(r);
 	if (c->removable.size > 0)
 		submit_value_removal(r);
@@ -169,7 +176,7 @@ static const struct work_kind collector_kind = { run_collector_step, finish_coll
 /* A quarantined state is about to be replaced. */
 struct instant collector_driver_deadline(const struct replica *r)
 {
-	if (r->collector_driver->busy || r->quarantined != NULL ||
+	if (r->collector_driver->busy || r->collector_driver->prefetcher.busy || r->quarantined != NULL ||
 	    r->meta.level < FEATURE_LEVEL_VALUE_FILES || table_value_files(r->table) == NULL)
 		return INSTANT_NEVER;
 	return r->collector_driver->at;

@@ -51,7 +51,7 @@ void purger_init(struct replica *r)
 
 void purger_fini(struct replica *r)
 {
-	free(r->purger->values);
+	value_purge_free(r->purger->values);
 	free(r->purger->log);
 	free(r->purger->failure);
 	free(r->purger);

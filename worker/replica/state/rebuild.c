@@ -213,6 +213,7 @@ static enum err run_rebuild_switch(struct replica *r, struct work *w)
 		return e;
 	mirror_switch(b->mirror, &a->target);
 	a->switched = true;
+	r->table_switches++;
 	return run_rebuild_end(r, w);
 }
 

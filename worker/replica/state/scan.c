@@ -7,6 +7,7 @@
 #include "worker/kv/image/image.h"
 #include "worker/kv/tables.h"
 #include "worker/replica/state/maintenance.h"
+#include "worker/replica/state/prefetcher.h"
 #include "worker/replica/state/queue.h"
 
 /* The beginning and the end of a scan are barriers in the state's queue. So a scan sees exactly the entries that were submitted before it, and a scan has
@@ -16,7 +17,9 @@ struct scan {
 	struct scan_user *user; /* NULL: no scan is in progress */
 	uint64_t number; /* of this scan; results of earlier ones are dropped */
 	uint64_t index;
-	bool out; /* a slice was asked for and has not come back */
+	size_t wanted; /* the size of the slice that was asked for, until its user has it; else 0 */
+	bool busy; /* a slice is on the state lane, perhaps of an earlier scan */
+	struct prefetcher prefetcher;
 	/* Used on the state lane only: */
 	struct image_scan *image;
 	struct table *aside;
@@ -60,7 +63,9 @@ static enum err run_slice(struct replica *r, struct work *work)
 	/* run_scan_begin() has failed. */
 	if (s == NULL)
 		return ERR_OK;
+	prefetcher_begin_step(r, &r->scan->prefetcher);
 	e = image_scan_read(s, w->bytes, &w->frames, &w->more);
+	prefetcher_end_step(r, &r->scan->prefetcher);
 	if (image_scan_differs(s)) {
 		log_errorx("the state is damaged reason=\"the records of a backup or an image do not add up "
 			   "to the state hash\"");
@@ -155,7 +160,6 @@ bool scan_begin(struct replica *r, struct scan_user *u)
 	s->number++;
 	/* When the lane gets to this scan, it will have applied exactly these entries. */
 	s->index = r->submitted;
-	s->out = false;
 	submit_scan(r, &begin_kind, 0);
 	return true;
 }
@@ -166,19 +170,29 @@ uint64_t scan_index(const struct replica *r)
 	return r->scan->index;
 }
 
+void scan_turn(struct replica *r)
+{
+	struct scan *s = r->scan;
+
+	if (s->wanted == 0 || s->busy || s->prefetcher.busy)
+		return;
+	s->busy = true;
+	submit_scan(r, &slice_kind, s->wanted);
+}
+
 void scan_want(struct replica *r, struct scan_user *u, size_t bytes)
 {
 	assert(r->scan->user == u && bytes > 0);
-	if (r->scan->out)
-		return;
-	r->scan->out = true;
-	submit_scan(r, &slice_kind, bytes < SCAN_SLICE_BYTES ? bytes : SCAN_SLICE_BYTES);
+	if (r->scan->wanted == 0)
+		r->scan->wanted = bytes < SCAN_SLICE_BYTES ? bytes : SCAN_SLICE_BYTES;
+	scan_turn(r);
 }
 
 static void leave_scan(struct replica *r)
 {
 	submit_scan(r, &end_kind, 0);
 	r->scan->user = NULL;
+	r->scan->wanted = 0;
 }
 
 void scan_end(struct replica *r, struct scan_user *u)
@@ -200,6 +214,7 @@ void scan_break(struct replica *r, const char *why)
 
 void scan_fini(struct replica *r)
 {
+	prefetcher_fini(&r->scan->prefetcher);
 	image_scan_end(r->scan->image);
 	tables_drop(r->env.tables, r->scan->aside);
 	free(r->scan);
@@ -210,9 +225,12 @@ static void take_slice(struct replica *r, struct work *work)
 	struct scan_work *w = (struct scan_work *)work;
 	struct scan_user *u = r->scan->user;
 
-	if (!is_good(r, w))
+	r->scan->busy = false;
+	prefetcher_submit(r, &r->scan->prefetcher);
+	/* Without frames, the slice is read again after its prefetch. */
+	if (!is_good(r, w) || w->frames.size == 0)
 		return;
-	r->scan->out = false;
+	r->scan->wanted = 0;
 	/* Before slice() is called, which may begin the next scan. */
 	if (!w->more)
 		leave_scan(r);

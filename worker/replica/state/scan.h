@@ -34,6 +34,8 @@ bool scan_begin(struct replica *r, struct scan_user *u);
 uint64_t scan_index(const struct replica *r);
 /* Asks for the next slice, of about this size. Does nothing while one is being read. */
 void scan_want(struct replica *r, struct scan_user *u, size_t bytes);
+/* Call it once a turn. Goes on with a slice that has waited for the device. */
+void scan_turn(struct replica *r);
 /* Ends the scan without another call to its user. Does nothing if the scan is over, or belongs to another user. */
 void scan_end(struct replica *r, struct scan_user *u);
 /* Ends any scan, and tells its user. Call it before the state is replaced, and when it is quarantined. Work that is

@@ -2,16 +2,18 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "common/report/log.h"
 #include "worker/kv/scrub.h"
 #include "worker/replica/state/collector_driver.h"
+#include "worker/replica/state/prefetcher.h"
 #include "worker/replica/state/queue.h"
 
 /* Requests wait while a step runs. */
 #define STEP_BYTES ((size_t)128 * 1024)
-/* The pause after a step is this many times as long as the step, within these bounds. */
+/* The pause after a step is this many times as long as the step and its prefetch, within these bounds. */
 #define PAUSE_TIMES 9
 #define PAUSE_LEAST_MS 1
 #define PAUSE_MOST_MS 1000
@@ -21,6 +23,7 @@ struct scrubber {
 	struct work step;
 	bool busy; /* the step is on the lane */
 	bool scrubs; /* a scrub has begun and not ended */
+	struct prefetcher prefetcher;
 	unsigned errors; /* of the disk, when the last scrub began */
 	struct instant at; /* of the next step */
 	struct instant began, logged; /* of this scrub; when its progress was last logged */
@@ -35,9 +38,12 @@ static enum err run_scrub_step(struct replica *r, struct work *w)
 {
 	struct scrubber *s = r->scrubber;
 	struct instant began = lane_now(r);
-	enum err e = scrub_step(r->kv, r->o.scrub_bytes, &s->progress);
+	enum err e;
 
 	(void)w;
+	prefetcher_begin_step(r, &s->prefetcher);
+	e = scrub_step(r->kv, r->o.scrub_bytes, &s->progress);
+	prefetcher_end_step(r, &s->prefetcher);
 	s->took = instant_between(began, lane_now(r));
 	if (s->progress.damage != NULL)
 		log_errorx("the state is damaged reason=\"%s\"", s->progress.damage);
@@ -59,6 +65,7 @@ void scrubber_init(struct replica *r)
 
 void scrubber_fini(struct replica *r)
 {
+	prefetcher_fini(&r->scrubber->prefetcher);
 	free(r->scrubber);
 }
 
@@ -76,10 +83,18 @@ static void end_scrub(struct replica *r)
 	    s->progress.records, span_to_ms(took));
 }
 
+static struct span choose_scrub_pause(struct scrubber *s)
+{
+	int64_t ms = span_to_ms(span_times((struct span){ s->took.ns + s->prefetcher.took.ns }, PAUSE_TIMES));
+
+	s->prefetcher.took = span_ms(0);
+	return span_ms(MIN(MAX(ms, PAUSE_LEAST_MS), PAUSE_MOST_MS));
+}
+
 static void finish_scrub_step(struct replica *r, struct work *w)
 {
 	struct scrubber *s = r->scrubber;
-	int64_t pause_ms = span_to_ms(span_times(s->took, PAUSE_TIMES));
+	struct span pause = choose_scrub_pause(s);
 
 	(void)w;
 	s->busy = false;
@@ -90,8 +105,8 @@ static void finish_scrub_step(struct replica *r, struct work *w)
 		end_scrub(r);
 		return;
 	}
-	pause_ms = pause_ms < PAUSE_LEAST_MS ? PAUSE_LEAST_MS : pause_ms;
-	s->at = instant_add(r->now, span_ms(pause_ms < PAUSE_MOST_MS ? pause_ms : PAUSE_MOST_MS));
+	s->at = instant_add(r->now, pause);
+	prefetcher_submit(r, &s->prefetcher);
 	if (span_to_ms(instant_between(s->logged, r->now)) >= PROGRESS_MS) {
 		s->logged = r->now;
 		log_info("the scrub goes on bytes=%" PRIu64 " records=%" PRIu64, s->progress.bytes,
@@ -107,7 +122,7 @@ struct instant scrubber_deadline(const struct replica *r)
 {
 	const struct scrubber *s = r->scrubber;
 
-	if (r->o.scrub.ns == 0 || s->busy || r->quarantined != NULL)
+	if (r->o.scrub.ns == 0 || s->busy || s->prefetcher.busy || r->quarantined != NULL)
 		return INSTANT_NEVER;
 	return !s->scrubs && s->errors != disk_errors(r->env.disk) ? r->now : s->at;
 }

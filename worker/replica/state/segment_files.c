@@ -111,7 +111,7 @@ struct page_fetch {
 };
 
 /* It opens the files by itself, because their owner may close or remove them meanwhile. */
-static void wait_for_pages(const struct value_fetch *fetch)
+static void wait_for_pages(struct value_fetch *fetch)
 {
 	const struct page_fetch *f = (const struct page_fetch *)fetch;
 	struct segment_files files = { .disk = f->disk };

@@ -110,6 +110,7 @@ void state_begin_turn(struct replica *r, bool receives)
 void state_end_turn(struct replica *r)
 {
 	retention_turn(r);
+	scan_turn(r);
 	scrubber_turn(r);
 	collector_driver_turn(r);
 	if (write_behind_turn(r) && r->raft != NULL)

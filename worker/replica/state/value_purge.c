@@ -1,10 +1,13 @@
 #include "worker/replica/state/value_purge.h"
 
+#include <stdlib.h>
+
 #include "worker/kv/values/blanker.h"
 #include "worker/kv/overlay.h"
 #include "worker/replica/state/collector_driver.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/write_behind.h"
+#include "worker/replica/state/prefetcher.h"
 #include "worker/replica/state/queue.h"
 
 #define COLLECTOR_STEPS 4 /* a step reads as much as these */
@@ -15,6 +18,7 @@
 struct value_purge {
 	struct work step;
 	bool busy; /* the step is on the lane */
+	struct prefetcher prefetcher;
 	bool is_on;
 	struct instant at; /* of the next step */
 	struct blanker_progress shown; /* the loop's copy of `progress` */
@@ -34,7 +38,9 @@ static enum err run_blanker_step(struct replica *r, struct work *w)
 	/* A rebuild or an image has brought other files, and the loop is about to learn of it. */
 	if (overlay_below(kv_overlay(r->kv)) != p->table)
 		return ERR_OK;
+	prefetcher_begin_step(r, &p->prefetcher);
 	e = blanker_step(r->kv, &p->limits, &p->progress);
+	prefetcher_end_step(r, &p->prefetcher);
 	if (e == ERR_OK && p->progress.needs_flush && (e = write_behind_commit(r)) == ERR_OK)
 		e = table_flush(p->table);
 	return e;
@@ -53,13 +59,20 @@ struct value_purge *value_purge_new(void)
 	return xcalloc(1, sizeof(struct value_purge));
 }
 
+void value_purge_free(struct value_purge *p)
+{
+	prefetcher_fini(&p->prefetcher);
+	free(p);
+}
+
 bool value_purge_is_busy(const struct value_purge *p)
 {
-	return p->busy;
+	return p->busy || p->prefetcher.busy;
 }
 
 void value_purge_begin(struct replica *r, struct value_purge *p, uint64_t files_base)
 {
+	prefetcher_fini(&p->prefetcher);
 	*p = (struct value_purge){ .is_on = true,
 		.at = r->now,
 		.table = r->table,
@@ -79,6 +92,7 @@ static void finish_blanker_step(struct replica *r, struct work *w)
 	struct value_purge *p = (struct value_purge *)w;
 
 	p->busy = false;
+	prefetcher_submit(r, &p->prefetcher);
 	p->shown = p->progress;
 	p->at = instant_add(r->now, span_ms(p->shown.waits ? WAIT_MS : STEP_MS));
 	space_written(r, p->shown.written);
@@ -126,5 +140,5 @@ struct purge_report value_purge_turn(struct replica *r, struct value_purge *p)
 
 struct instant value_purge_deadline(const struct value_purge *p)
 {
-	return p->is_on && !p->busy ? p->at : INSTANT_NEVER;
+	return p->is_on && !value_purge_is_busy(p) ? p->at : INSTANT_NEVER;
 }

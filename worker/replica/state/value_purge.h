@@ -7,9 +7,10 @@
 /* The phase of a purge (purger.h) that runs the steps of the blanker (worker/kv/values/blanker.h) on the state lane. */
 struct value_purge;
 
-/* Release it with free(), after the lanes have ended. */
 struct value_purge *value_purge_new(void);
-/* Is a step on the lane? Nothing may begin then. */
+/* The lanes must have ended. */
+void value_purge_free(struct value_purge *p);
+/* Is a step or its prefetch on a lane? Nothing may begin then. */
 bool value_purge_is_busy(const struct value_purge *p);
 
 /* Begins with the table in use, and `files_base` as in struct blanker_limits. */
