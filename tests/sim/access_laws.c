@@ -96,6 +96,17 @@ static bool is_beyond_grace(const struct universe *u, const struct user *user, s
 	return instant_between(applied_at[point + 1], user->sent).ns > u->plan.access_grace.ns / 10 * 11;
 }
 
+static void count_usage_cases(struct universe *u, const struct kv_result *r)
+{
+	struct reader reader = reader_of(r->steps);
+	struct kv_step_result step;
+
+	if (!kv_step_result_get(&reader, &step) || step.kind != STEP_USAGE || step.count == 0)
+		return;
+	u->deeds.cases[CASE_USAGE]++;
+	u->deeds.cases[CASE_USAGE_PARTIAL] += step.partial;
+}
+
 static void check_user_read(
     struct universe *u, const struct user *user, const struct kv_result *r, struct bytes result)
 {
@@ -110,6 +121,7 @@ static void check_user_read(
 	}
 	access_law(
 	    u, user, found, "a read shows what was not granted at its index, or is older than the grace");
+	count_usage_cases(u, r);
 }
 
 static void check_user_events(struct universe *u, const struct user *user, struct bytes result)
@@ -143,9 +155,7 @@ void access_laws_on_answer(struct universe *u, const struct user *user, const st
 	else if (a->error != ERR_OK) /* watchers.c judges how watches may end */
 		access_law(u, user,
 		    user->kind == REQUEST_WATCH ||
-			clients_may_get(u, user->node,
-			    user == u->users.list ? FEATURE_LEVEL_QUOTAS : FEATURE_LEVEL_ACCESS,
-			    (enum err)a->error),
+			clients_may_get(u, user->node, user->level_needed, (enum err)a->error),
 		    "an impossible error");
 	else if (user->kind == REQUEST_WATCH)
 		check_user_events(u, user, a->result);

@@ -7,6 +7,7 @@
 #include "common/net/flow.h"
 #include "tests/common/kv_steps.h"
 #include "tests/sim/universe.h"
+#include "tests/sim/quota_laws.h"
 
 /* An ordinary one is patient for at most this much longer than the node. */
 #define PATIENCE span_ms(500)
@@ -385,6 +386,16 @@ static bool may_be_misled(const struct universe *u, const struct node *n, const 
 	return false;
 }
 
+/* Such a write has changed no key, and has not used up its token. */
+static bool is_refused_by_quota(const struct universe *u, const struct ipc_answer *answer)
+{
+	struct reader reader = reader_of(answer->result);
+	struct kv_result r;
+
+	return answer->error == ERR_OK && quota_laws_may_refuse(u) && kv_result_get(&reader, &r) &&
+	       r.error == ERR_QUOTA;
+}
+
 void clients_on_answer(struct universe *u, struct node *n, uint32_t client, const struct ipc_answer *answer)
 {
 	struct ask *a;
@@ -404,6 +415,11 @@ void clients_on_answer(struct universe *u, struct node *n, uint32_t client, cons
 	if (answer->error == ERR_OK && may_be_misled(u, n, &u->history.ops[a->op])) {
 		if (waited_for)
 			fail_attempt(u, client, true);
+		return;
+	}
+	if (is_refused_by_quota(u, answer)) {
+		if (waited_for)
+			fail_attempt(u, client, false);
 		return;
 	}
 	if (answer->error == ERR_OK)

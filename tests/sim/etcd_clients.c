@@ -11,6 +11,7 @@
 #include "tests/sim/etcd_watchers.h"
 #include "tests/sim/grpc_calls.h"
 #include "tests/sim/http_workers.h"
+#include "tests/sim/quota_laws.h"
 #include "tests/sim/universe.h"
 
 #define ETCD_CLIENTS 2
@@ -295,7 +296,7 @@ static bool is_possible_failure(
 		return true;
 	case GRPC_RESOURCE_EXHAUSTED:
 		if (strstr(why, "database space exceeded") != NULL)
-			return u->drawn.faults[FAULT_FULL];
+			return u->drawn.faults[FAULT_FULL] || quota_laws_may_refuse(u);
 		return strstr(why, "too many requests") != NULL ||
 		       (u->plan.small_delete_keys > 0 && (c->method == DELETE || c->method == TXN));
 	case GRPC_OUT_OF_RANGE:

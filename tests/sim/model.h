@@ -75,6 +75,8 @@ struct model_point {
 	const struct model_access *access;
 	const struct model_quota *quotas; /* in the order of a list */
 	size_t quota_count;
+	uint64_t key_bytes; /* of all keys, by model_bytes_of() */
+	uint64_t alarm; /* as alarm_record.wanted; 0: it is off */
 	struct blob *entry; /* keys and versions borrow from it */
 	struct blob *result; /* an encoded kv_result; empty if the entry is no write */
 };
@@ -161,8 +163,10 @@ bool model_grants(const struct kv_principal *p, enum kv_right right, struct byte
 enum err model_judge(
     const struct model_access *a, const struct kv_principal *p, struct bytes txn, bool whole);
 
-/* ---- model_quotas.c. The state quota is never reached, so there is no alarm. ---- */
+/* ---- model_quotas.c. ---- */
 
+/* What a record counts for quotas. A lock and an absent key count nothing. */
+uint64_t model_bytes_of(const struct kv_record *r);
 /* Returns the quota with its use at this revision. */
 struct kv_quota model_quota_at(const struct model *m, const struct model_quota *quota, uint64_t revision);
 

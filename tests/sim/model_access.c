@@ -64,7 +64,7 @@ static bool may_do_step(const struct kv_principal *p, const struct kv_step *s, b
 {
 	if (s->kind == STEP_TXN)
 		return may_run(p, s->value, whole);
-	if (s->kind == STEP_GET || s->kind == STEP_RANGE || s->kind == STEP_COUNT)
+	if (s->kind == STEP_GET || s->kind == STEP_RANGE || s->kind == STEP_COUNT || s->kind == STEP_USAGE)
 		return has_grant(p, RIGHT_READ, s->key, s->kind != STEP_GET && !whole);
 	return s->kind <= STEP_DELETE_RANGE && model_grants(p, RIGHT_WRITE, s->key) &&
 	       ((s->flags & KV_PREVIOUS) == 0 || model_grants(p, RIGHT_READ, s->key));

@@ -1,10 +1,17 @@
 #include <assert.h>
+#include <sys/param.h>
 
 #include "tests/sim/model_trial.h"
 
 #define MODEL_QUOTAS_MAX 16
 
 /* ---- counting ---- */
+
+uint64_t model_bytes_of(const struct kv_record *r)
+{
+	return r->version == 0 || model_is_lock(r->key) ? 0
+							: r->key.size + r->content_type.size + r->value.size;
+}
 
 /* Returns the next key of the prefix from *position on, and moves that past it. The version is 0 if there is none. */
 static struct kv_record next_model_key(
@@ -31,7 +38,7 @@ struct kv_quota model_quota_at(const struct model *m, const struct model_quota *
 		if (record.version == 0 ||
 		    (counted.counting && bytes_compare(record.key, quota->uncounted) >= 0))
 			return counted;
-		counted.used_bytes += record.key.size + record.content_type.size + record.value.size;
+		counted.used_bytes += model_bytes_of(&record);
 		counted.used_keys++;
 	}
 }
@@ -128,6 +135,9 @@ void trial_quota_step(
 	quota.limits.number = t->point.index;
 	if (step->kind == STEP_COUNT_QUOTAS) {
 		count_model_quotas(t, step);
+	} else if (step->kind == STEP_SET_ALARM) {
+		result->was_raised = t->point.alarm != 0;
+		t->point.alarm = step->limit == 1 ? KV_UNLIMITED : 0;
 	} else if (step->kind == STEP_SET_QUOTA) {
 		result->created = set_model_quota(t, &quota, step->limit);
 		counted = model_quota_at(t->model, &quota, t->before);
@@ -160,24 +170,46 @@ static struct kv_quota_refusal judge_model_quota(const struct trial *t, const st
 	return (struct kv_quota_refusal){ 0 };
 }
 
-void trial_judge_quotas(struct trial *t)
+/* The model's sum spares each write a recount of all keys. */
+static uint64_t use_of_state_quota(
+    const struct trial *t, const struct model_quota *state, const struct model_point *p)
 {
-	struct kv_quota_refusal why = { 0 };
+	return state->uncounted.size == 0 ? p->key_bytes
+					  : model_quota_at(t->model, state, p->revision).used_bytes;
+}
+
+/* `state` may be NULL. Raises the alarm if the write does not fit into a store that is nine tenths full. */
+static struct kv_quota_refusal judge_model_state(struct trial *t, const struct model_quota *state)
+{
+	const struct model_point *before = model_last(t->model);
+	const uint64_t growth = t->point.key_bytes - before->key_bytes;
+	uint64_t used, limit;
+
+	if (t->point.key_bytes <= before->key_bytes)
+		return (struct kv_quota_refusal){ 0 };
+	used = state != NULL ? use_of_state_quota(t, state, before) : 0;
+	limit = state != NULL ? state->limits.max_bytes : KV_UNLIMITED;
+	if (used + growth <= limit)
+		return (struct kv_quota_refusal){ .cause = t->point.alarm != 0 ? QUOTA_ALARM : 0 };
+	if (t->point.alarm == 0 && growth <= limit && used + limit / 10 >= limit)
+		t->point.alarm = MIN(growth, limit / 10 + 1);
+	return (struct kv_quota_refusal){ QUOTA_STATE, { NULL, 0 }, 1, limit, used, growth };
+}
+
+static void end_model_alarm_if_due(struct trial *t, const struct model_quota *state)
+{
+	if (t->point.alarm == 0 || t->point.alarm == KV_UNLIMITED)
+		return;
+	if (state == NULL ||
+	    use_of_state_quota(t, state, &t->point) + t->point.alarm <= state->limits.max_bytes)
+		t->point.alarm = 0;
+}
+
+static void refuse_by_model_quota(struct trial *t, struct kv_quota_refusal why)
+{
 	struct buf encoded = { 0 };
 	struct buf step = { 0 };
 
-	if (t->refusal.error != ERR_OK || t->failed)
-		return;
-	/* The state quota is out of reach. */
-	for (size_t i = find_model_quota(t, &(struct model_quota){ 0 }) != NULL; i < t->point.quota_count;
-	     i++) {
-		const struct kv_quota_refusal refusal = judge_model_quota(t, &t->point.quotas[i]);
-
-		if (refusal.cause != 0 && (why.cause == 0 || refusal.prefix.size > why.prefix.size))
-			why = refusal;
-	}
-	if (why.cause == 0)
-		return;
 	if (t->viewer != NULL && !model_grants(t->viewer, RIGHT_READ, why.prefix))
 		why = (struct kv_quota_refusal){ .cause = why.cause, .prefix = why.prefix };
 	kv_quota_refusal_put(&encoded, &why);
@@ -186,4 +218,25 @@ void trial_judge_quotas(struct trial *t)
 	t->refusal.steps = bytes_of(model_keep(t->model, buf_bytes(&step)), step.size);
 	buf_free(&encoded);
 	buf_free(&step);
+}
+
+void trial_judge_quotas(struct trial *t)
+{
+	const struct model_quota *state = find_model_quota(t, &(struct model_quota){ 0 });
+	struct kv_quota_refusal why = { 0 };
+
+	if (t->refusal.error != ERR_OK || t->failed)
+		return;
+	for (size_t i = state != NULL; i < t->point.quota_count; i++) {
+		const struct kv_quota_refusal refusal = judge_model_quota(t, &t->point.quotas[i]);
+
+		if (refusal.cause != 0 && (why.cause == 0 || refusal.prefix.size > why.prefix.size))
+			why = refusal;
+	}
+	if (why.cause == 0)
+		why = judge_model_state(t, state);
+	if (why.cause == 0)
+		end_model_alarm_if_due(t, state);
+	else
+		refuse_by_model_quota(t, why);
 }

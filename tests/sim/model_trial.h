@@ -35,6 +35,8 @@ struct kv_record trial_get(const struct trial *t, struct bytes key);
 /* Writes the next version of a key or a lock. */
 void trial_put(struct trial *t, struct kv_record record);
 void trial_delete(struct trial *t, struct bytes key);
+/* Returns the shortest beginning of a key that ends with the step's separator after its prefix. Empty: there is none. */
+struct bytes model_folder(const struct kv_step *s, struct bytes key);
 
 /* ---- model_leases.c ---- */
 
@@ -56,11 +58,17 @@ void trial_conditional_step(
 
 /* ---- model_quotas.c ---- */
 
-/* Runs a step that changes quotas. */
+/* Runs a step that changes quotas or the alarm. */
 void trial_quota_step(
     struct trial *t, const struct kv_step *step, struct kv_step_result *result, struct buf *records);
-/* Call it after the last change. Refuses the trial if it exceeds a quota. */
+/* Call it after the last change. Refuses the trial if it exceeds a quota, and raises or ends the alarm in its point. */
 void trial_judge_quotas(struct trial *t);
+
+/* ---- model_usage.c ---- */
+
+/* Runs STEP_USAGE on the readable records of its prefix, and spoils them. The prefix must not be empty. */
+void model_usage_page(const struct kv_step *s, struct kv_record *list, size_t count,
+    struct kv_step_result *said, struct buf *records);
 
 /* ---- model_access.c ---- */
 

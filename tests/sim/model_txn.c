@@ -145,6 +145,7 @@ static void add_version(struct trial *t, struct kv_record old, struct kv_record 
 	now.modify = t->point.revision;
 	model_add(t->model, &now);
 	t->point.changes++;
+	t->point.key_bytes += model_bytes_of(&now) - model_bytes_of(&old);
 	t->point.replaced_bytes += old.key.size + old.content_type.size + old.value.size;
 	t->point.replaced_row_bytes += old.key.size + old.content_type.size +
 				       (old.value.size < STUB_BYTES ? old.value.size : STUB_BYTES);
@@ -222,8 +223,7 @@ static void walk(struct trial *t, const struct kv_step *s, const struct found *f
 	}
 }
 
-/* Returns the shortest beginning of a key that ends with the separator after the prefix. Empty: there is none. */
-static struct bytes model_folder(const struct kv_step *s, struct bytes key)
+struct bytes model_folder(const struct kv_step *s, struct bytes key)
 {
 	for (size_t end = s->key.size + s->value.size; bytes_begins(key, s->key) && end <= key.size; end++)
 		if (bytes_equal(bytes_of(key.data + end - s->value.size, s->value.size), s->value))
@@ -323,7 +323,7 @@ static void try_on_keys(
 	uint64_t revision = s->revision != 0 ? s->revision : t->point.revision;
 	struct found f = find(t->model, revision, scope_of(s), s->key, s->to);
 
-	if (t->viewer != NULL && (s->kind == STEP_RANGE || s->kind == STEP_COUNT)) {
+	if (t->viewer != NULL && (s->kind == STEP_RANGE || s->kind == STEP_COUNT || s->kind == STEP_USAGE)) {
 		said->partial = !model_grants(t->viewer, RIGHT_READ, s->key);
 		keep_readable(t->viewer, &f);
 	}
@@ -338,6 +338,8 @@ static void try_on_keys(
 		try_select(s, &f, said, records);
 	} else if (s->kind == STEP_LIST_FOLDER) {
 		walk_folders(s, &f, said, records);
+	} else if (s->kind == STEP_USAGE) {
+		model_usage_page(s, f.list, f.count, said, records);
 	} else if (s->kind == STEP_COUNT) {
 		said->count = f.count;
 	} else {
@@ -378,7 +380,7 @@ static void try_step(struct trial *t, struct kv_step *s, struct buf *out)
 		if (s->revision > t->point.compacted)
 			t->point.compacted = s->revision;
 		said.count = t->point.compacted;
-	} else if (s->kind == STEP_SELECT || s->kind == STEP_LIST_FOLDER) {
+	} else if (s->kind == STEP_SELECT || s->kind == STEP_LIST_FOLDER || s->kind == STEP_USAGE) {
 		try_on_keys(t, s, &said, &records);
 	} else if (s->kind == STEP_SET || s->kind == STEP_DELETE_IF || s->kind == STEP_CHECK) {
 		trial_conditional_step(t, s, &said, &records);
@@ -459,6 +461,7 @@ bool model_write(struct model *m, const struct kv_principal *viewer, struct byte
 
 	if (put_refusal(&t, next->revision, result)) {
 		model_undo(m, t.before);
+		next->alarm = t.point.alarm;
 		return false;
 	}
 	/* Its steps have seen the revision that it would have made, but its results name the old one. */

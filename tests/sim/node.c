@@ -9,7 +9,6 @@
 #include "tests/common/mem_tables.h"
 #include "tests/sim/http_workers.h"
 #include "tests/sim/sim_disk.h"
-#include "tests/sim/quota_laws.h"
 #include "tests/sim/universe.h"
 
 static const struct event_kind turn_kind, tick_kind, start_kind;
@@ -363,7 +362,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.window_age = p->window_age[n->number],
 		.window_memory = p->window_memory[n->number],
 		.access_grace = p->access_grace,
-		.state_quota = quota_option_of(n->universe, n),
+		.state_quota = squeeze_option_of(n->universe, n),
 		.quota_count_keys = 100,
 		.hash_every = p->hash_every,
 		.state_lost = n->losing ? "the simulation has lost it" : NULL,

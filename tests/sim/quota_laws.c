@@ -4,15 +4,11 @@
 
 #include "worker/kv/quota/quota_use.h"
 
-#define OUT_OF_REACH ((uint64_t)1 << 40)
 #define RECOUNT_EVERY 32 /* entries; a wrong use stays wrong */
 
-uint64_t quota_option_of(const struct universe *u, const struct node *n)
+bool quota_laws_may_refuse(const struct universe *u)
 {
-	/* A rotten state has lost a key, so it would count another use. */
-	return u->plan.seed % 3 != 1 || u->drawn.faults[FAULT_ROT]
-		   ? 0
-		   : OUT_OF_REACH * (uint64_t)((n->number + 1) % 3);
+	return u->deeds.cases[CASE_QUOTA_STATE] + u->deeds.cases[CASE_ALARM_REFUSED] > 0;
 }
 
 struct kv_step quota_draw_step(struct random *dice, struct bytes prefix, struct buf *value)
@@ -31,15 +27,37 @@ struct kv_step quota_draw_step(struct random *dice, struct bytes prefix, struct 
 	    struct kv_step){ .kind = STEP_SET_QUOTA, .key = prefix, .value = buf_bytes(value), .limit = 1 };
 }
 
-static void count_quota_cases(struct universe *u, const struct model_point *point)
+/* Returns 0 if no quota has refused the entry. */
+static uint8_t cause_of_refusal(const struct model_point *point)
 {
 	struct reader reader = reader_of(blob_bytes(point->result));
+	struct kv_quota_refusal why;
+	struct kv_step_result step;
 	struct kv_result result;
 
-	kv_result_get(&reader, &result);
-	u->deeds.cases[CASE_QUOTA_REFUSED] += result.error == ERR_QUOTA;
+	if (!kv_result_get(&reader, &result) || result.error != ERR_QUOTA)
+		return 0;
+	reader = reader_of(result.steps);
+	kv_step_result_get(&reader, &step);
+	reader = reader_of(step.records);
+	kv_quota_refusal_get(&reader, &why);
+	return why.cause;
+}
+
+static void count_quota_cases(struct universe *u, const struct model_point *point)
+{
+	const uint8_t cause = cause_of_refusal(point);
+	const bool was_on = point[-1].alarm != 0;
+	uint64_t *cases = u->deeds.cases;
+
+	cases[CASE_QUOTA_REFUSED] += cause == QUOTA_BYTES || cause == QUOTA_KEYS;
+	cases[CASE_QUOTA_STATE] += cause == QUOTA_STATE;
+	cases[CASE_ALARM_REFUSED] += cause == QUOTA_ALARM;
+	cases[point->alarm == KV_UNLIMITED ? CASE_ALARM_BY_ADMIN : CASE_ALARM_RAISED] +=
+	    !was_on && point->alarm != 0;
+	cases[CASE_ALARM_FREED] += was_on && point->alarm == 0 && point->key_bytes < point[-1].key_bytes;
 	for (size_t i = 0; i < point->quota_count; i++)
-		u->deeds.cases[CASE_QUOTA_COUNTING] +=
+		cases[CASE_QUOTA_COUNTING] +=
 		    point->quotas[i].uncounted.size > 0 && point->changes > point[-1].changes;
 }
 
@@ -52,6 +70,9 @@ void quota_laws_on_entry(struct universe *u, const struct node *n, const struct 
 
 	if (is_first)
 		count_quota_cases(u, point);
+	if (kv_meta(kv)->quotas.alarm != (point->alarm != 0))
+		universe_fail(
+		    u, "n%d has another alarm at %" PRIu64 " than the model", n->number + 1, point->index);
 	if (point->index % RECOUNT_EVERY != 0)
 		return;
 	for (size_t i = 0; i < kv_meta(kv)->quotas.count; i++) {

@@ -44,7 +44,7 @@ static void note_write(struct universe *u, const struct model_point *was, const 
 	struct op *o;
 
 	if (!kv_command_get(&reader, &c) || !txns_number(c.txn, &number) || r.replayed ||
-	    r.error == ERR_ALLOWANCE || access_is_refusal(r.error))
+	    r.error == ERR_ALLOWANCE || r.error == ERR_QUOTA || access_is_refusal(r.error))
 		return;
 	if (number >= u->history.count || u->history.ops[number].outcome == OP_REFUSED)
 		universe_fail(u, "operation %" PRIu32 " is applied, but was refused or never made", number);

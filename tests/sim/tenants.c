@@ -1,6 +1,7 @@
 #include <inttypes.h>
 
 #include "tests/sim/universe.h"
+#include "tests/sim/quota_laws.h"
 #include "worker/kv/lease/timers.h"
 
 /* As for the other clients. */
@@ -339,7 +340,7 @@ static void take_tenant_result(struct universe *u, struct tenant *t, const struc
 	} else if (r->error == ERR_FENCE || r->error == ERR_CONDITION || r->error == ERR_NOT_HOLDER) {
 		u->deeds.cases[CASE_FENCE_REFUSED] += r->error == ERR_FENCE && r->present != 0;
 		lose_lock(t);
-	} else {
+	} else if (r->error != ERR_QUOTA || !quota_laws_may_refuse(u)) {
 		lease_law(u, t->step.lease, r->error == ERR_LEASE_EXISTS && t->step.kind == STEP_GRANT,
 		    "a tenant gets an impossible result");
 	}

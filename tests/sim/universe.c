@@ -237,6 +237,7 @@ void universe_begin(struct universe *u, const struct plan *p, enum sabotage sabo
 	watchers_start(u);
 	tenants_start(u);
 	users_start(u);
+	squeeze_start(u);
 	etcd_clients_start(u);
 	universe_add(u, SECOND, &watch_kind, NOBODY, 0, 0, NULL);
 }

@@ -10,6 +10,7 @@
 #include "tests/sim/node.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/results.h"
+#include "tests/sim/squeeze.h"
 #include "tests/sim/story.h"
 #include "tests/sim/renewal_laws.h"
 #include "tests/sim/tenants.h"
@@ -77,6 +78,7 @@ struct universe {
 	struct watchers watchers;
 	struct tenants tenants;
 	struct users users;
+	struct squeeze squeeze;
 	/* These four are NULL without clients of etcd's API. */
 	struct sim_http *http_workers; /* by node */
 	struct sim_calls *calls;

@@ -63,6 +63,17 @@ static void draw_principal(struct universe *u, size_t place, struct buf *out)
 	buf_free(&grants);
 }
 
+static bool knows_quotas(const struct universe *u)
+{
+	return model_last(&u->model)->level >= FEATURE_LEVEL_QUOTAS;
+}
+
+/* Such an alarm stops all clients, and does not end by itself. */
+static bool has_admins_alarm(const struct universe *u)
+{
+	return model_last(&u->model)->alarm == KV_UNLIMITED;
+}
+
 static void draw_admin_request(struct universe *u, struct user *user)
 {
 	size_t place = users_await_admin(u) ? ADMIN : pick(u, MODEL_PRINCIPALS);
@@ -70,10 +81,11 @@ static void draw_admin_request(struct universe *u, struct user *user)
 	bool on = model_last(&u->model)->access->since != 0;
 	struct buf value = { 0 };
 
-	if (!users_await_admin(u) && pick(u, on ? 50 : 2) == 0) {
+	if (has_admins_alarm(u) || (on && knows_quotas(u) && dice_chance(&u->users.quota_dice, 30000))) {
+		s = (struct kv_step){ STEP_SET_ALARM, .flags = KV_EXTENDED, .limit = !has_admins_alarm(u) };
+	} else if (!users_await_admin(u) && pick(u, on ? 50 : 2) == 0) {
 		s = (struct kv_step){ STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = !on };
-	} else if (!users_await_admin(u) && model_last(&u->model)->level >= FEATURE_LEVEL_QUOTAS &&
-		   pick(u, 3) == 0) {
+	} else if (!users_await_admin(u) && knows_quotas(u) && pick(u, 3) == 0) {
 		s = quota_draw_step(&u->users.dice, pick_user_key(u), &value);
 	} else if (pick(u, 5) == 0) {
 		s = (struct kv_step){ STEP_DELETE_PRINCIPAL, .key = s.key };
@@ -146,6 +158,21 @@ static void draw_credential(struct universe *u, struct user *user)
 	}
 }
 
+/* One page of du. Each letter of the keys serves as a separator. */
+static void draw_usage_request(struct universe *u, struct user *user)
+{
+	struct random *dice = &u->users.quota_dice;
+	struct kv_step s = { STEP_USAGE, user->prefix, .flags = KV_EXTENDED };
+
+	s.key.size = dice_between(dice, 1, s.key.size);
+	s.value = bytes_text(dice_chance(dice, 700000) ? "a" : "b");
+	s.after = bytes_of("zab", random_below(dice, 4));
+	s.number = random_below(dice, 3);
+	s.limit = (uint32_t)random_below(dice, 5);
+	user->level_needed = FEATURE_LEVEL_QUOTAS;
+	put_single_step(&s, &user->txn);
+}
+
 static void draw_user_request(struct universe *u, struct user *user)
 {
 	if (pick(u, 3) == 0)
@@ -157,9 +184,12 @@ static void draw_user_request(struct universe *u, struct user *user)
 	user->level = user->kind == REQUEST_WRITE ? LEVEL_LINEARIZABLE : (enum read_level)pick(u, 3);
 	user->once = user->kind == REQUEST_WRITE && pick(u, 2) ? random_next(&u->users.dice) : 0;
 	user->prefix = pick_user_key(u);
+	user->level_needed = FEATURE_LEVEL_ACCESS;
 	buf_clear(&user->txn);
 	if (user->kind == REQUEST_WATCH)
 		put_single_step(&(struct kv_step){ STEP_RANGE, .key = user->prefix }, &user->txn);
+	else if (user->kind == REQUEST_READ && knows_quotas(u) && dice_chance(&u->users.quota_dice, 300000))
+		draw_usage_request(u, user);
 	else
 		draw_user_txn(u, user->kind == REQUEST_WRITE, 1, &user->txn);
 }
@@ -189,13 +219,14 @@ static void on_user_wake(struct universe *u, const struct event *e)
 	struct node *n = &u->nodes[pick(u, (uint8_t)u->plan.nodes)];
 	struct user *user = find_user(u, e->b);
 
-	if (user == NULL || (user->node == NULL && u->healed))
+	/* The admin stays, because an alarm of its own may still be on its way. */
+	if (user == NULL || (user->node == NULL && u->healed && user != u->users.list))
 		return;
 	if (user->node != NULL)
 		universe_add(
 		    u, span_us(0), &user_leave_kind, user->node->number, USER_CLIENT, user->id, NULL);
-	if (user->node != NULL || !node_serves(n) || n->level_most < FEATURE_LEVEL_ACCESS ||
-	    model_last(&u->model)->level < FEATURE_LEVEL_ACCESS) {
+	if (user->node != NULL || (u->healed && !has_admins_alarm(u)) || !node_serves(n) ||
+	    n->level_most < FEATURE_LEVEL_ACCESS || model_last(&u->model)->level < FEATURE_LEVEL_ACCESS) {
 		rest_user(u, user);
 		return;
 	}
@@ -218,7 +249,7 @@ static void on_user_ask(struct universe *u, const struct event *e)
 	struct node *n = &u->nodes[e->node];
 	struct buf keys = { 0 }, watch = { 0 };
 
-	if (user == NULL || u->healed)
+	if (user == NULL || (u->healed && user != u->users.list))
 		return;
 	kv_keys_put(&keys, &(struct kv_keys){ SCOPE_PREFIX, .key = user->prefix });
 	kv_watch_put(
@@ -265,7 +296,9 @@ void users_on_answer(struct universe *u, const struct ipc_answer *a)
 void users_start(struct universe *u)
 {
 	u->users.dice.state = u->plan.seed ^ 0x7573657273;
+	u->users.quota_dice.state = u->plan.seed ^ 0x71756f746173;
 	u->users.list[0].kind = REQUEST_WRITE;
+	u->users.list[0].level_needed = FEATURE_LEVEL_QUOTAS;
 	buf_append(&u->users.list[0].credential, users_admin_credential(u));
 	for (int i = 0; i < USERS && u->plan.access_grace.ns > 0; i++)
 		rest_user(u, &u->users.list[i]);

@@ -6,8 +6,8 @@
 
 /*
  * Clients under access control. The first user is the admin: it switches access control on and off, and makes, changes and
- * deletes principals. The others show those principals' tokens and certificates, also revoked ones, and write, read and watch a
- * few keys of their own. access_laws.h judges the answers. All other clients of the universe show the admin's token.
+ * deletes principals. The others show those principals' tokens and certificates, also revoked ones, and write, read, add up and
+ * watch a few keys of their own. access_laws.h judges the answers. All other clients of the universe show the admin's token.
  */
 struct universe;
 struct node;
@@ -23,6 +23,7 @@ struct user {
 	struct buf credential;
 	struct buf txn; /* of a watch: a list of its prefix */
 	struct bytes prefix; /* of a watch */
+	unsigned level_needed; /* the feature level of its request */
 	uint64_t once; /* its idempotency token; 0: none */
 	bool streams;
 	struct instant sent;
@@ -31,6 +32,7 @@ struct user {
 
 struct users {
 	struct random dice;
+	struct random quota_dice; /* for the alarm and for usage */
 	struct user list[USERS];
 	uint64_t ids;
 	struct buf applied_at; /* a struct instant for each point of the model */
