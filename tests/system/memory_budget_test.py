@@ -12,6 +12,7 @@ import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 from api_client import Api
+from consul_nodes import with_consul
 from etcd_peer import Client
 from metric_text import scrape
 from nodes import PATIENCE, read_text, wait_until
@@ -31,7 +32,7 @@ def value_of(i):
 
 
 def start_filled(nodes, **options):
-    node = nodes.node(**OPTIONS | options).start()
+    node = with_consul(nodes.node(**OPTIONS | options)).start()
     client = Client(node.http)
     for first in range(0, KEYS, 10):
         puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"k%04d" % i, value=value_of(i))) for i in range(first, first + 10)]
@@ -60,13 +61,13 @@ JSON_EVERYTHING = {name: base64.b64encode(key).decode() for name, key in EVERYTH
 GATEWAY_RANGE = post("/v3/kv/range", JSON_EVERYTHING)
 
 
-def begin(stack, node, request):
+def begin(stack, node, request, address=None, source="127.0.0.2"):
     """Sends from a second address. With the segments of a real network, the kernel takes little of an answer."""
     s = stack.enter_context(socket.socket())
     s.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
     s.settimeout(PATIENCE)
-    s.bind(("127.0.0.2", 0))
-    host, port = node.http.split(":")
+    s.bind((source, 0))
+    host, port = (address or node.http).split(":")
     s.connect((host, int(port)))
     s.sendall(request)
     return s
@@ -149,20 +150,76 @@ def test_json_that_is_encoded_in_parts_keeps_the_order_of_its_members(nodes):
     assert list(answer.json()) == ["header", "kvs", "count"] and "Content-Length" in answer.headers
 
 
-def test_a_slow_reader_outlasts_a_compaction_unless_its_keys_have_changed(nodes):
+GATEWAY_TXN = post("/v3/kv/txn", {"success": [{"request_range": JSON_EVERYTHING}]})
+SLOW_LISTS = {
+    "range": (GATEWAY_RANGE, from_json),
+    "txn": (GATEWAY_TXN, lambda answer: from_json(answer["responses"][0]["response_range"])),
+    "consul": (get("/v1/kv/k?recurse"), lambda answer: ((each["Key"].encode(), base64.b64decode(each["Value"])) for each in answer)),
+}
+
+
+def stall_list(stack, node, client, kind="range"):
+    """Returns a list that has begun, and waits for its client."""
+    stream = stack.enter_context(begin(stack, node, SLOW_LISTS[kind][0], node.consul if kind == "consul" else None).makefile("rb"))
+    assert read_head(stream)[0] == 200
+    # In the time of another whole list, it has not run ahead of its client.
+    assert client("Range", **EVERYTHING).count == KEYS
+    wait_until(lambda: metric(node, "response_bytes") < 3 * MIB, "one page to be held")
+    return stream
+
+
+def change_and_compact(client, key):
+    """Returns the revision before."""
+    revisions = [client("Put", key=key, value=b"new").header.revision for _ in range(2)]
+    client("Compaction", revision=revisions[-1])
+    return revisions[0] - 1
+
+
+def kept_changes(node):
+    return scrape(node).value("holdfast_window_changes")
+
+
+@pytest.mark.parametrize("kind", SLOW_LISTS)
+def test_a_compaction_spares_a_slow_list_and_nobody_else(nodes, kind):
     node, client = start_filled(nodes, limits_memory="64MiB")
     with contextlib.ExitStack() as stack:
-        for changed in b"other", b"k0299":
-            stream = stack.enter_context(begin(stack, node, GATEWAY_RANGE).makefile("rb"))
-            assert read_head(stream)[0] == 200
-            # In the time of another whole list, it has not run ahead of its client.
-            assert client("Range", **EVERYTHING).count == KEYS
-            wait_until(lambda: metric(node, "response_bytes") < 3 * MIB, "one page to be held")
-            client("Compaction", revision=client("Put", key=changed, value=b"new").header.revision)
-            if changed == b"other":
-                assert is_everything(from_json(json.loads(read_chunks(stream))))
-            else:
-                pytest.raises(BrokenOff, read_chunks, stream)
+        stream = stall_list(stack, node, client, kind)
+        client("DeleteRange", key=b"k0298")
+        revision = change_and_compact(client, b"k0299") - 1
+        for keys in EVERYTHING, {"key": b"k0299"}:
+            assert client("Range", **keys, revision=revision) == ("OUT_OF_RANGE", "etcdserver: mvcc: required revision has been compacted")
+        assert is_everything(SLOW_LISTS[kind][1](json.loads(read_chunks(stream))))
+        wait_until(lambda: kept_changes(node) == 1, "the compacted revisions to go")
+
+
+@pytest.mark.parametrize("end", ["client", "worker"])
+def test_a_list_that_fails_is_spared_no_longer(nodes, end):
+    node, client = start_filled(nodes, limits_memory="64MiB", http_workers=1)
+    with contextlib.ExitStack() as stack:
+        stall_list(stack, node, client)
+        change_and_compact(client, b"k0299")
+        wait_until(lambda: 1 < kept_changes(node) < KEYS, "only the earlier revisions to go")
+        if end == "worker":
+            node.signal(signal.SIGKILL, next(name for name in node.workers() if name != "consensus"))
+            wait_until(lambda: has_no_waiter(node), "another worker")
+        else:
+            stack.close()
+        wait_until(lambda: kept_changes(node) == 1, "the compacted revisions to go")
+
+
+@pytest.mark.parametrize("changed", [b"other", b"k0299"])
+def test_a_slow_list_outlasts_a_purge_unless_its_keys_have_changed(nodes, changed):
+    node, client = start_filled(nodes, limits_memory="64MiB")
+    with contextlib.ExitStack() as stack:
+        stream = stall_list(stack, node, client)
+        # The window keeps this one revision, with blanks for the value that it has replaced.
+        revision = client("Put", key=changed, value=b"new").header.revision
+        client("Compaction", revision=revision)
+        wait_until(lambda: Api(node)("POST /v1/purge")["purged"] == revision, "the purge")
+        if changed == b"other":
+            assert is_everything(from_json(json.loads(read_chunks(stream))))
+        else:
+            pytest.raises(BrokenOff, read_chunks, stream)
 
 
 def test_a_read_that_finds_no_room_in_its_time_says_so_and_a_dead_worker_frees_its_part(nodes):

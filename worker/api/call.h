@@ -110,6 +110,8 @@ struct call {
 	bool has_more;
 	size_t held; /* bytes that it collects elsewhere */
 	size_t stays; /* bytes that an endless call keeps of its request; it may be displaced for them */
+	/* The oldest revision of which it has more pages to read; 0: none. A compaction spares it for this call's reads. */
+	uint64_t spared;
 	int status; /* for the metrics, in place of the response's; 0: none */
 	enum err refusal; /* for the audit log, if it refuses after a flight with `may_refuse` */
 	void *data;

@@ -28,6 +28,7 @@ struct http_worker {
 	    received; /* bytes of results: sent to this process, and reported by it as received */
 	uint64_t unsent; /* bytes that it has reported as waiting for its own clients */
 	bool watches_full, watches_overdrawn; /* as it has reported */
+	uint64_t spared; /* likewise */
 };
 
 struct http_workers {
@@ -183,6 +184,18 @@ static void on_cancel(void *arg, const struct ipc_cancel *m)
 	replica_cancel(d->all->replica, d->client, m->id);
 }
 
+static void set_spared(struct http_worker *d, uint64_t revision)
+{
+	uint64_t oldest = 0;
+
+	if (revision == d->spared)
+		return;
+	d->spared = revision;
+	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
+		oldest = kv_older_revision(oldest, d->all->of[i].spared);
+	replica_spare(d->all->replica, oldest);
+}
+
 static void on_holds(void *arg, const struct ipc_holds *m)
 {
 	struct http_worker *d = arg;
@@ -191,6 +204,7 @@ static void on_holds(void *arg, const struct ipc_holds *m)
 	d->unsent = m->unsent;
 	d->watches_full = m->watches_full != 0;
 	d->watches_overdrawn = m->watches_overdrawn != 0;
+	set_spared(d, m->spared);
 }
 
 static void on_paused(void *arg, const struct ipc_paused *m)
@@ -211,6 +225,7 @@ static void forget_client(struct http_worker *d)
 {
 	rates_forget(&d->all->rates, d->client);
 	replica_forget(d->all->replica, d->client);
+	set_spared(d, 0);
 	d->client = 0;
 	measurements_forget(d->all->measurements, d->ipc);
 }

@@ -253,6 +253,11 @@ static void deliver_refusals(struct served_call *s)
 	buf_clear(&s->refusals);
 }
 
+static void note_spared(const struct served_call *s)
+{
+	s->http->calls.spared = kv_older_revision(s->http->calls.spared, s->call.spared);
+}
+
 /* Does what the route has asked for. `a` is the answer that the route has just had, or NULL. */
 static void settle_call(struct served_call *s, const struct ipc_answer *a)
 {
@@ -263,8 +268,10 @@ static void settle_call(struct served_call *s, const struct ipc_answer *a)
 		free_call(s);
 		return;
 	}
-	if (c->state == CALL_OPEN)
+	if (c->state == CALL_OPEN) {
+		note_spared(s);
 		pacing_advance(s);
+	}
 	if (s->streamed || c->stays > 0 || s->place != NULL)
 		places_update(&s->http->calls.places, s, a);
 	if (s->endless != c->endless)
@@ -507,10 +514,17 @@ void calls_flush(struct http *h)
 	/* NOLINTEND(clang-analyzer-unix.Malloc) */
 }
 
+static void sweep_call(struct served_call *s)
+{
+	note_spared(s);
+	tick_call(s);
+}
+
 void calls_tick(struct http *h)
 {
 	calls_resume(h);
-	visit_open_calls(h, tick_call);
+	h->calls.spared = 0;
+	visit_open_calls(h, sweep_call);
 }
 
 static void stop_call(struct served_call *s)

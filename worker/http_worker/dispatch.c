@@ -48,6 +48,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.time_ms = flight_ms_between(instant_passed(wait_until, now) ? now : wait_until, f->until),
 		.wait_ms = f->wait_ms > 0 ? flight_ms_between(now, wait_until) : f->overtime_ms,
 		.min_revision = f->min_revision,
+		.spared = f->call->call.spared,
 		.cluster = f->cluster,
 		.leader_only = f->leader_only,
 		.open = dispatch_is_open_to_all(f->call),

@@ -43,10 +43,11 @@ static void tell_holds(struct http *h)
 {
 	uint64_t backlog = server_backlog(h->server), most = h->worker->conf->http_watch_memory;
 	struct ipc_holds m = { h->received, server_unsent(h->server), backlog > most,
-		backlog > server_backlog_overdraft(most) };
+		backlog > server_backlog_overdraft(most), h->calls.spared };
 
 	if (!differs_much(m.received, h->holds.received) && !differs_much(m.unsent, h->holds.unsent) &&
-	    m.watches_full == h->holds.watches_full && m.watches_overdrawn == h->holds.watches_overdrawn)
+	    m.watches_full == h->holds.watches_full && m.watches_overdrawn == h->holds.watches_overdrawn &&
+	    m.spared == h->holds.spared)
 		return;
 	ipc_send_holds(h->ipc, &m);
 	h->holds = m;

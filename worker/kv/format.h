@@ -137,6 +137,12 @@ enum kv_quota_cause {
 	QUOTA_ALARM = 4, /* an earlier write or an admin has raised the alarm */
 };
 
+/* Of two revisions, either of which may be 0 for "none". */
+static inline uint64_t kv_older_revision(uint64_t a, uint64_t b)
+{
+	return a == 0 || (b != 0 && b < a) ? b : a;
+}
+
 #define WIRE_TABLE "worker/kv/kv.def"
 #define WIRE_PREFIX kv
 #include "common/wire_declare.h"

@@ -105,6 +105,9 @@ uint64_t kv_table_bytes(const struct kv *kv);
 uint64_t kv_values_floor(const struct kv *kv);
 /* The oldest revision that this node can read. */
 uint64_t kv_floor(const struct kv *kv);
+/* Lets the window keep this revision and the later ones when they are compacted, in place of those of an earlier call; 0: none.
+ * Only a list that has begun before may read them (kv_slice). The window's own limits still apply, and so does a purge. */
+void kv_spare(struct kv *kv, uint64_t revision);
 
 /* Applies one command (kv_command, encoded) as of index and log time. The state does not change yet: `changes`, which
  * is cleared first, lists the changes to make, and an encoded kv_result is appended to `result`. A malformed command,

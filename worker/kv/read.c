@@ -146,6 +146,7 @@ static enum err run_admitted_slice(const struct read_attempt *a, struct run_entr
 	size_t start = out->size, spilled = reading->spill.size;
 	struct slice s = { .from = &reading->bookmark,
 		.spill = &reading->spill,
+		.spared = a->slice->spared,
 		.work_most = reading->is_whole ? UINT64_MAX : a->slice->work_most };
 	bool done = false;
 	enum err e = ERR_OK;
@@ -247,7 +248,7 @@ enum err kv_read_slice(struct kv *kv, struct kv_caller caller, struct bytes txn,
 		result };
 	enum err e = ERR_OK;
 
-	*slice = (struct kv_slice){ .work_most = slice->work_most };
+	*slice = (struct kv_slice){ .work_most = slice->work_most, .spared = slice->spared };
 	e = attempt_slice(&a, false);
 	/* That attempt has let the device begin to read all that the slice lacks. */
 	if (e == ERR_BUSY && has_missed(kv) && is_fetch_vain(kv, a.reading))

@@ -16,6 +16,8 @@ struct kv_reading;
 
 struct kv_slice {
 	uint64_t work_most; /* in estimated nanoseconds; UINT64_MAX: the read does not pause */
+	uint64_t
+	    spared; /* the read goes on with a list, and may see compacted revisions from this one on; 0: none */
 	/* Results: */
 	uint64_t work;
 	struct value_fetch *fetch; /* to wait for before the next slice, or NULL. The caller frees it */

@@ -1,5 +1,7 @@
 #include "worker/kv/settings.h"
 
+#include <sys/param.h>
+
 #include "worker/kv/record.h"
 
 static enum err decode_setting(struct bytes encoded, uint64_t *value)
@@ -38,6 +40,18 @@ enum err setting_raise(struct kv *kv, const char *name, uint64_t *value, struct 
 	return ERR_OK;
 }
 
+static void drop_compacted_past(struct kv *kv)
+{
+	window_drop_below(
+	    kv->window, kv->spared != 0 ? MIN(kv->spared, kv->meta.compacted) : kv->meta.compacted);
+}
+
+void kv_spare(struct kv *kv, uint64_t revision)
+{
+	kv->spared = revision;
+	drop_compacted_past(kv);
+}
+
 enum err settings_load(struct kv *kv)
 {
 	uint64_t level, forgotten_for;
@@ -55,6 +69,6 @@ enum err settings_load(struct kv *kv)
 			   (kv->compacted_at == 0 || forgotten_for < kv->compacted_at);
 	kv->limits = kv_limits(kv->meta.level);
 	kv->tokens_max = kv->limits->tokens;
-	window_drop_below(kv->window, kv->meta.compacted);
+	drop_compacted_past(kv);
 	return ERR_OK;
 }

@@ -19,6 +19,7 @@
 #include "worker/replica/requests/leases/waiters.h"
 #include "worker/replica/requests/watches/watch.h"
 #include "worker/replica/requests/reads/read_queues.h"
+#include "worker/replica/state/state.h"
 
 /* Requests of a replica's clients. In the consensus worker these are the HTTP workers. */
 
@@ -29,6 +30,7 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 		.time = span_ms(q->time_ms),
 		.overtime = span_ms(q->wait_ms),
 		.min_revision = q->min_revision,
+		.spared = q->spared,
 		.flow = q->flow,
 		.credential = q->credential,
 		.token = q->token,
@@ -178,6 +180,11 @@ void replica_cancel(struct replica *r, uint32_t client, uint64_t id)
 		pending_free(r->pendings, p);
 	answer_streams_cancel(r, client, id);
 	health_cancel(r, client, id);
+}
+
+void replica_spare(struct replica *r, uint64_t revision)
+{
+	state_spare(r, revision);
 }
 
 void replica_forget(struct replica *r, uint32_t client)

@@ -46,6 +46,8 @@ void replica_mark(struct replica *r, uint32_t client, uint64_t id);
 void replica_suspend_watches(struct replica *r);
 /* The client does not want an answer any more. */
 void replica_cancel(struct replica *r, uint32_t client, uint64_t id);
+/* Names the oldest revision that a list of any client still reads, or 0. Compactions spare it for those lists (docs/decisions/0071). */
+void replica_spare(struct replica *r, uint64_t revision);
 /* Forgets all requests of this client. */
 void replica_forget(struct replica *r, uint32_t client);
 

@@ -90,6 +90,7 @@ static void drop_list(struct call *c)
 
 	key_stream_fini(&r->stream);
 	r->sends = false;
+	c->spared = 0;
 	key_list_reset(c, &r->list);
 	pager_rewind(&r->query.pager);
 }
@@ -162,6 +163,7 @@ static void begin_sending(struct call *c, const struct key_view *view)
 	blocking_end_wait(c, &r->query);
 	key_stream_init(c, &r->stream, &r->query.pager.step, view);
 	r->sends = true;
+	c->spared = view->revision;
 	if (is_list(c))
 		key_stream_prepend(c, &r->stream, &r->list.json, r->list.is_whole ? NULL : &r->list.after);
 	key_list_reset(c, &r->list);
@@ -227,10 +229,12 @@ static void on_list_page(struct call *c, const struct call_answer *given, const 
 	} else {
 		if (pager->revision == 0)
 			r->age_ms = a->age_ms;
-		if (key_list_add_page(c, &r->list, pager, &a->result))
+		if (key_list_add_page(c, &r->list, pager, &a->result)) {
+			c->spared = pager->revision;
 			ask_next_page(c);
-		else if (!waits_for_change(c, r->list.index, pager->revision))
+		} else if (!waits_for_change(c, r->list.index, pager->revision)) {
 			send_list(c);
+		}
 	}
 }
 

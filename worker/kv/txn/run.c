@@ -115,6 +115,13 @@ static enum err aim_at_present(struct run *r, uint8_t kind)
 	return reads_no_present(kind) ? ERR_OK : slice_require_present(r);
 }
 
+/* The base itself is out of reach, because a purge may have blanked the values that the next revision has replaced. */
+static bool is_spared_revision(const struct run *r, uint64_t revision)
+{
+	return r->slice != NULL && r->slice->spared != 0 && revision >= r->slice->spared &&
+	       revision > window_extent(r->kv->window).base;
+}
+
 /* Lets the view show what the step asks for. */
 static enum err aim_view(struct run *r, const struct kv_step *s)
 {
@@ -124,7 +131,7 @@ static enum err aim_view(struct run *r, const struct kv_step *s)
 		return ERR_FUTURE;
 	if (s->revision == 0 || s->revision == present || s->kind == STEP_COMPACT)
 		return aim_at_present(r, s->kind);
-	if (s->revision < kv_floor(r->kv)) {
+	if (s->revision < kv_floor(r->kv) && !is_spared_revision(r, s->revision)) {
 		view_present(r->view, NULL);
 		return s->kind == STEP_GET ? versions_aim_below_floor(r, s) : ERR_COMPACTED;
 	}

@@ -25,11 +25,11 @@ struct bookmark {
 	bool failed; /* of the run */
 };
 
-/* The caller sets the first three fields, and zeroes the others. */
+/* The caller sets the first four fields, and zeroes the others. */
 struct slice {
 	const struct bookmark *from;
 	struct buf *spill; /* what steps keep for later slices; they only append */
-	uint64_t work_most;
+	uint64_t work_most, spared; /* as in struct kv_slice */
 	size_t unread; /* of from->places */
 	uint64_t work_before; /* the counters of work, when the slice began */
 	/* Results: */

@@ -111,6 +111,7 @@ struct pending {
 	bool told_before; /* CHANGE: a former leader was asked, and may have begun it */
 	/* WRITE, READ: the feature level that it needs and that the state had not reached; 0: none */
 	unsigned needs;
+	uint64_t spared; /* READ: as in struct request */
 	struct past_search past; /* READ */
 	bool
 	    last_resort; /* READ: no other node may be asked for the past, because `remote` does that, or none has more */

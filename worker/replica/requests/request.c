@@ -141,6 +141,7 @@ struct pending *request_take(
 	p->kind = q->kind;
 	p->level = q->level;
 	p->min_revision = q->min_revision;
+	p->spared = q->spared;
 	if (p->kind == REQUEST_READ)
 		reads_classify(p);
 	if (q->leader_only)

@@ -21,6 +21,7 @@ struct request {
 	struct span time; /* how long the requester waits */
 	struct span overtime; /* how much longer it waits while only the state lane holds the request up */
 	uint64_t min_revision;
+	uint64_t spared; /* as in struct ipc_request; it is not passed on to other nodes */
 	uint64_t flow; /* common/net/flow.h; the principal of `credential` replaces it */
 	struct bytes credential, token, operation;
 	bool leader_only; /* if another node leads, refuse or redirect it (redirect.h) */

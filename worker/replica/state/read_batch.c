@@ -52,7 +52,8 @@ static enum err run_one_read(struct replica *r, struct read_batch *w, struct rea
 {
 	size_t most = has_lane_room(r, w, false) ? o->bytes_max : o->small_bytes;
 	uint64_t failed_reads = window_failed_reads(kv_window(r->kv));
-	struct kv_slice slice = { .work_most = w->job == JOB_PROMPT ? UINT64_MAX : work_of_a_slice(r) };
+	struct kv_slice slice = { .work_most = w->job == JOB_PROMPT ? UINT64_MAX : work_of_a_slice(r),
+		.spared = o->spared };
 	enum err e;
 
 	o->from = w->results.size;

@@ -23,6 +23,7 @@ struct read_outcome {
 	unsigned queue; /* the enum read_queue that it came from */
 	struct kv_caller caller;
 	struct blob *txn; /* a reference */
+	uint64_t spared; /* as in struct kv_slice */
 	size_t bytes_max; /* a larger result is dropped */
 	size_t small_bytes; /* the same while the lane has no room for more */
 	struct read_progress

@@ -14,6 +14,7 @@
 #include "worker/replica/state/window_saver.h"
 #include "worker/replica/state/write_behind.h"
 #include "worker/replica/state/queue.h"
+#include "worker/replica/state/state.h"
 
 #define AGE_DEFAULT_MS ((int64_t)24 * 60 * 60 * 1000)
 #define MEMORY_DEFAULT_BYTES (256 * 1024 * 1024)
@@ -34,6 +35,11 @@ struct trim_work {
 	bool is_empty; /* a result: the window has nothing left to trim */
 };
 
+struct spare_work {
+	struct work work;
+	uint64_t revision;
+};
+
 struct retention {
 	struct trim_work trim;
 	bool busy; /* the trim is on the lane */
@@ -42,6 +48,8 @@ struct retention {
 	uint64_t index; /* the applied index that the loop saw last */
 	struct instant index_since;
 	struct archiver *archiver;
+	uint64_t spared; /* state_spare() */
+	uint64_t lane_spared; /* the same, as far as the state lane has come */
 	/* Used on the state lane only. A look at the archive would put a page out of its cache, so the result is kept: */
 	uint64_t shown_floor,
 	    floor_until_ms; /* the log time of the revision after that floor; 0: not known */
@@ -87,6 +95,7 @@ enum err retention_restart(struct replica *r)
 	enum err e;
 
 	window_set_limit(kv_window(r->kv), r->o.window_memory);
+	kv_spare(r->kv, r->retention->lane_spared);
 	show_window(r, kv_meta(r->kv)->time_ms);
 	return (e = archiver_clear(r->retention->archiver)) != ERR_OK ? e : window_saver_clear(r);
 }
@@ -164,6 +173,13 @@ static enum err run_trim(struct replica *r, struct work *work)
 	return ERR_OK;
 }
 
+static enum err run_spare(struct replica *r, struct work *work)
+{
+	r->retention->lane_spared = ((struct spare_work *)work)->revision;
+	kv_spare(r->kv, r->retention->lane_spared);
+	return ERR_OK;
+}
+
 /* ---- on the loop ---- */
 
 void retention_init(struct replica *r)
@@ -228,6 +244,20 @@ static void take_trim(struct replica *r, struct work *work)
 }
 
 static const struct work_kind trim_kind = { run_trim, take_trim, NULL, PART_STATE, "the window" };
+
+void state_spare(struct replica *r, uint64_t revision)
+{
+	static const struct work_kind kind = { run_spare, NULL, work_free, PART_STATE, "the window" };
+	struct spare_work *w;
+
+	if (revision == r->retention->spared)
+		return;
+	w = xcalloc(1, sizeof(*w));
+	r->retention->spared = w->revision = revision;
+	/* As background work, the next compaction could overtake it. */
+	state_queue_submit(r, STATE_SMALL_READ, &kind, &w->work);
+	want_trim(r);
+}
 
 void retention_ask_purge(struct replica *r, uint64_t compacted)
 {

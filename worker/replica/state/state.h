@@ -47,6 +47,9 @@ struct instant state_deadline(const struct replica *r);
 /* Asks for a checkpoint. How soon it comes depends on the volume applied and on the log's length. Needs a node with a log. */
 void state_want_checkpoint(struct replica *r);
 
+/* Has kv_spare() called before any later entry is applied, and again for each state that an image brings. */
+void state_spare(struct replica *r, uint64_t revision);
+
 /* --- facts --- */
 
 /* The number of works that were submitted to the lane and not taken over yet. */

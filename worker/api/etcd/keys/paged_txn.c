@@ -213,6 +213,7 @@ static enum grpc_code on_outline(struct paged_txn *t, struct unary_call *c, cons
 	if (a->error != ERR_OK && a->error != ERR_CONDITION)
 		return etcd_fail_for(&c->op->why, a);
 	t->header = unary_header(c, a->result.revision);
+	c->spared = a->result.revision;
 	if (!plan_branch(t, c->op, t->decoded, &a->result, 0))
 		return etcd_fail(&c->op->why, ETCD_TOO_LARGE);
 	proto_memory_free(&t->memory);

@@ -195,6 +195,7 @@ static enum grpc_code survey_page(struct range_read *l, struct unary_call *c, co
 		return code;
 	if (l->revision == 0)
 		l->revision = l->pager.revision;
+	c->spared = kv_older_revision(c->spared, l->revision);
 	if (l->selection.count_only)
 		count = l->pager.page;
 	if (count.kind == STEP_COUNT)

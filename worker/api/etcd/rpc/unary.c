@@ -75,6 +75,7 @@ void unary_fini(struct unary_call *c)
 		c->free_state(c->state);
 	c->state = NULL;
 	c->held = 0;
+	c->spared = 0;
 }
 
 void unary_put_header(struct unary_call *c, uint64_t revision)

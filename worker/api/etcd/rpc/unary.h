@@ -30,6 +30,7 @@ struct unary_call {
 	/* Set by both: `op` is to be sent, and its answer rendered. Otherwise the response is complete. */
 	bool asks;
 	size_t held; /* the memory that the method keeps besides `out` */
+	uint64_t spared; /* as in struct call; a read must have shown that it was not compacted */
 	uint64_t announced; /* the size that `out` reaches if nothing is taken away; 0: not known */
 
 	/* For the method. */

@@ -78,6 +78,7 @@ static void continue_unary(struct call *c, enum grpc_code code)
 {
 	struct unary_run *u = c->data;
 
+	c->spared = u->method.asks ? u->method.spared : 0;
 	if (code != GRPC_OK) {
 		buf_append(grpc_why(c), buf_bytes(&u->method.op->why));
 		c->refusal = u->method.op->refusal;

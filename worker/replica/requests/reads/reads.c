@@ -207,6 +207,7 @@ static void add_read_work(struct replica *r, struct read_batch *w, struct pendin
 	w->outcomes[w->count++] = (struct read_outcome){ .number = p->number,
 		.caller = p->caller,
 		.txn = blob_ref(p->data),
+		.spared = p->spared,
 		.queue = p->queue,
 		.progress = p->progress,
 		.bytes_max = result_bytes_max(w->job, a),
