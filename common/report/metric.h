@@ -133,7 +133,7 @@ void metric_board_free(struct metric_board *b, size_t routes);
 struct log_tail *metric_board_tail(struct metric_board *b);
 
 /* And it has an account for each slot in each of these pools. Releasing the slot zeroes them. */
-enum board_pool { POOL_RESPONSES, POOL_BODIES, POOL_BUFFERS, POOL_COUNT };
+enum board_pool { POOL_RESPONSES, POOL_BODIES, POOL_BUFFERS, POOL_EXCESS, POOL_COUNT };
 struct memory_ledger metric_board_ledger(struct metric_board *b, unsigned slot, enum board_pool pool);
 
 /* For the supervisor. Returns METRIC_SLOTS if none is free. */

@@ -420,7 +420,8 @@ static void start_http_worker(struct sim_http *w, struct node *n)
 	memory_pool_init(
 	    &h->responses, (struct memory_ledger){ w->accounts, w->accounts, &w->account_count }, 0);
 	memory_pool_init(&h->buffers, h->responses.ledger, (size_t)256 << 20);
-	pacing_set_limit(h, (size_t)12 << 20);
+	memory_pool_init(&h->excess, h->responses.ledger, 0);
+	pacing_set_limits(h, (size_t)12 << 20, 0);
 	h->env.held_free = dice_skewed(&w->dice, 16, 1024);
 	h->env.progress_ms = (uint32_t)dice_skewed(&w->dice, 100, 2000);
 	answers_start(h);
@@ -442,6 +443,7 @@ void sim_http_fini(struct universe *u)
 		flights_free(h->flights);
 		memory_pool_fini(&h->responses);
 		memory_pool_fini(&h->buffers);
+		memory_pool_fini(&h->excess);
 		operation_free(&h->operation);
 		response_free(&h->response);
 	}

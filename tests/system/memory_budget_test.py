@@ -14,6 +14,7 @@ from etcd3.etcdrpc import rpc_pb2 as pb
 from api_client import Api
 from consul_nodes import with_consul
 from etcd_peer import Client
+from etcd_streams_test import Watches
 from metric_text import scrape
 from nodes import PATIENCE, read_text, wait_until
 from raw_http import BrokenOff, get, head, put, read_answer, read_chunks, read_head
@@ -89,7 +90,7 @@ def assert_growth(node, before, most):
 
 
 def wait_until_all_is_free(node):
-    wait_until(lambda: metric(node, "response_bytes") + metric(node, "body_bytes") + metric(node, "waiting") == 0, "all room to be free")
+    wait_until(lambda: not any(metric(node, name) for name in ("response_bytes", "excess_bytes", "body_bytes", "waiting")), "all room to be free")
 
 
 @pytest.mark.parametrize("workers", [1, 4])
@@ -140,6 +141,21 @@ def test_a_sort_beyond_the_budget_is_served_one_at_a_time(nodes):
     assert [answer for answer in answers if isinstance(answer, tuple)] == []
     assert all(is_everything(from_grpc(answer)) for answer in answers)
     assert metric(node, "waits_total") > 0
+    wait_until_all_is_free(node)
+
+
+@pytest.mark.parametrize("excess", ["0", "256MiB"])
+def test_a_revision_beyond_the_budget_reaches_its_watchers_if_the_node_has_an_excess(nodes, excess):
+    node, client = start_filled(nodes, http_workers=1, limits_sort_memory=excess)
+    with contextlib.ExitStack() as stack:
+        streams = [stack.enter_context(Watches(client.channel)) for _ in range(3)]
+        assert all(watches.create(**EVERYTHING, prev_kv=True).created for watches in streams)
+        assert client("DeleteRange", **EVERYTHING).deleted == KEYS
+        for watches in streams:
+            if excess == "0":
+                assert watches.failure()[0].name == "RESOURCE_EXHAUSTED"
+            else:
+                assert is_everything((event.prev_kv.key, event.prev_kv.value) for event in next(watches).events)
     wait_until_all_is_free(node)
 
 
@@ -268,6 +284,18 @@ def test_unread_answers_of_writes_are_bounded_and_leave_room_for_other_clients(n
         assert 0 < metric(node, "timeouts_total") < 45
         assert len(client("Range", key=b"k").kvs[0].value) == 500000
     wait_until_all_is_free(node)
+
+
+def test_unread_answers_of_writes_go_to_the_excess_before_one_is_dropped(nodes):
+    node = nodes.node(http_workers=1, limits_request_bytes="16MiB", limits_sort_memory="32MiB", **OPTIONS).start()
+    Client(node.http)("Put", key=b"k", value=bytes(500000))
+    with unread_writes(node, 60):
+        assert metric(node, "timeouts_total") == 0
+        assert metric(node, "response_bytes") <= 12 * MIB and metric(node, "excess_bytes") > 0
+    wait_until_all_is_free(node)
+    Client(node.http)("DeleteRange", key=b"o")
+    with unread_writes(node, 150):
+        assert metric(node, "timeouts_total") > 0 and metric(node, "excess_bytes") <= 33 * MIB
 
 
 def test_a_burst_of_renewals_needs_no_room(nodes):

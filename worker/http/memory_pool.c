@@ -31,7 +31,7 @@ size_t memory_pool_taken(const struct memory_pool *p)
 	return taken;
 }
 
-static size_t count_unclaimed(const struct memory_pool *p)
+size_t memory_pool_unclaimed(const struct memory_pool *p)
 {
 	size_t taken = memory_pool_taken(p);
 
@@ -93,7 +93,7 @@ static struct client_use find_client_use(const struct memory_claim *c)
 static bool is_within_share(const struct memory_claim *c, size_t bytes)
 {
 	struct client_use use = find_client_use(c);
-	size_t more = bytes - c->bytes, left = count_unclaimed(c->pool);
+	size_t more = bytes - c->bytes, left = memory_pool_unclaimed(c->pool);
 
 	if (more > left)
 		return false;
@@ -132,7 +132,7 @@ bool memory_claim_try(struct memory_claim *c, size_t bytes)
 
 size_t memory_claim_most(const struct memory_claim *c)
 {
-	size_t allowed = 3 * count_unclaimed(c->pool), held = find_client_use(c).bytes;
+	size_t allowed = 3 * memory_pool_unclaimed(c->pool), held = find_client_use(c).bytes;
 
 	return c->bytes + (allowed > held ? (allowed - held) / 4 : 0);
 }

@@ -43,6 +43,8 @@ void memory_pool_init(struct memory_pool *p, struct memory_ledger ledger, size_t
 void memory_pool_fini(struct memory_pool *p);
 /* Returns the bytes that all processes have claimed. */
 size_t memory_pool_taken(const struct memory_pool *p);
+/* Returns what that leaves of the limit. */
+size_t memory_pool_unclaimed(const struct memory_pool *p);
 /* Returns the largest claim that an empty pool grants. A larger one is treated as if it had this size. */
 size_t memory_pool_largest(const struct memory_pool *p);
 /* Grants the waiting claims that fit now. Nothing tells of bytes that another process has freed, so call it regularly. */

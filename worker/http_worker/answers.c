@@ -101,7 +101,7 @@ static void withhold_result(struct http *h, struct flight *f)
 {
 	const struct ipc_answer a = dispatch_error(h, ERR_TIMEOUT, APPLIED_UNKNOWN,
 	    "the answer of this write was dropped, because this client has yet to take too many others "
-	    "([limits] memory and request_bytes)");
+	    "([limits] memory, request_bytes and sort_memory)");
 
 	calls_answer(h, f, &a);
 }

@@ -1,6 +1,5 @@
 #include "worker/http_worker/calls.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -418,6 +417,7 @@ void calls_resume(struct http *h)
 	struct served_call *s;
 
 	memory_pool_grant(&h->responses);
+	memory_pool_grant(&h->excess);
 	memory_pool_grant(&h->buffers);
 	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a call that is freed has left the list */
 	if ((s = TAILQ_FIRST(&h->calls.resumed)) != NULL) {
@@ -442,25 +442,6 @@ static void visit_open_calls(struct http *h, void (*visit)(struct served_call *s
 	}
 }
 
-/* No client gets all that is free, so the pool is seldom full when a claim is refused. */
-static void explain_lack_of_room(const struct served_call *s, char *text, size_t size)
-{
-	const size_t own = memory_claim_client_bytes(&s->pacing.claim);
-	const size_t taken = memory_pool_taken(&s->http->responses);
-
-	if (2 * own > taken)
-		snprintf(text, size,
-		    "the answer found no room in time: this client has used up its share of [limits] memory, "
-		    "with %zu bytes of answers that it has yet to take; repeat it later",
-		    own);
-	else
-		snprintf(text, size,
-		    "the answer found no room in time: clients have yet to take %zu bytes of the %zu for "
-		    "answers "
-		    "([limits] memory), and this client's share of the rest is too small; repeat it later",
-		    taken, s->http->responses.limit);
-}
-
 static void fail_for_room(struct served_call *s)
 {
 	struct http *h = s->http;
@@ -473,7 +454,7 @@ static void fail_for_room(struct served_call *s)
 		settle_call(s, NULL);
 		return;
 	}
-	explain_lack_of_room(s, text, sizeof(text));
+	pacing_explain(s, text, sizeof(text));
 	a = dispatch_error(h, ERR_BUSY, APPLIED_NO, text);
 	s->pacing.flight = 0;
 	audit_error(h->audit, f, ERR_BUSY, APPLIED_NO);

@@ -1,5 +1,6 @@
 #include "worker/http_worker/pacing.h"
 
+#include <stdio.h>
 #include <sys/param.h>
 
 #include "worker/http_worker/dispatch.h"
@@ -18,6 +19,47 @@ static struct memory_claim *claim_of_call(struct served_call *s)
 	return &s->pacing.claim;
 }
 
+static struct memory_claim *move_claim_to(struct served_call *s, struct memory_pool *pool)
+{
+	struct memory_claim *claim = &s->pacing.claim;
+	size_t bytes = claim->bytes;
+
+	if (claim->pool != pool)
+		memory_claim_release(claim);
+	memory_claim_assign(claim, pool, s->pacing.flow);
+	memory_claim_set(claim, bytes);
+	return claim;
+}
+
+/* A reservation that the budget could never grant belongs to the excess. */
+static struct memory_claim *claim_for_reservation(struct served_call *s)
+{
+	struct http *h = s->http;
+	bool exceeds = s->call.reserved + PAGE_ROOM_BYTES > memory_pool_largest(&h->responses);
+
+	return move_claim_to(s, exceeds && h->excess.limit > 0 ? &h->excess : &h->responses);
+}
+
+/* A call that cannot wait would have to fail, so it may overdraw the pool for as much as a page. */
+static size_t room_in_budget(const struct served_call *s)
+{
+	struct memory_pool *pool = &s->http->responses;
+	struct memory_claim claim =
+	    s->pacing.claim.pool == pool ? s->pacing.claim : (struct memory_claim){ 0 };
+	bool may_overdraw = memory_pool_taken(pool) < pool->limit + pool->limit / OVERDRAFT_PART;
+
+	memory_claim_assign(&claim, pool, s->pacing.flow);
+	return MAX(memory_claim_most(&claim), may_overdraw ? PAGE_ROOM_BYTES : 0);
+}
+
+/* Such a call may take all that is free here. Other clients still have their shares of the budget. */
+static size_t room_in_excess(const struct served_call *s)
+{
+	const struct memory_pool *pool = &s->http->excess;
+
+	return memory_pool_unclaimed(pool) + (s->pacing.claim.pool == pool ? s->pacing.claim.bytes : 0);
+}
+
 /* [http] watch_memory bounds the body of an endless call. */
 static size_t bytes_in_use(const struct served_call *s, size_t reserved)
 {
@@ -27,45 +69,55 @@ static size_t bytes_in_use(const struct served_call *s, size_t reserved)
 	return reserved > 0 ? MAX(bytes, reserved + PAGE_ROOM_BYTES) : bytes + s->pacing.promised;
 }
 
+/* What a watch collects comes unasked, so its claim goes where there is room. */
+static struct memory_claim *claim_for_use(struct served_call *s, size_t bytes)
+{
+	const struct pacing *r = &s->pacing;
+
+	if (!s->call.endless || bytes <= r->claim.bytes || r->reserved > 0 || memory_claim_waits(&r->claim))
+		return claim_of_call(s);
+	return move_claim_to(s,
+	    bytes > room_in_budget(s) && bytes <= room_in_excess(s) ? &s->http->excess : &s->http->responses);
+}
+
 static void update_claim(struct served_call *s)
 {
 	size_t bytes;
 
 	s->pacing.reserved = MIN(s->pacing.reserved, s->call.reserved);
 	bytes = bytes_in_use(s, s->pacing.reserved);
-	/* A reservation beyond the pool ([limits] sort_memory) keeps a second one out, but must leave room for other clients. */
-	if (s->pacing.reserved > 0)
+	/* A sort briefly has its records twice, and must still leave room for other clients. */
+	if (s->pacing.reserved > 0 && s->pacing.claim.pool != &s->http->excess)
 		bytes = MIN(bytes, memory_pool_largest(&s->http->responses));
-	if (bytes > s->http->env.held_free || s->pacing.claim.bytes > 0)
-		memory_claim_set(claim_of_call(s), bytes > s->http->env.held_free ? bytes : 0);
+	if (bytes > s->http->env.held_free)
+		memory_claim_set(claim_for_use(s, bytes), bytes);
+	else
+		memory_claim_set(&s->pacing.claim, 0);
 }
 
 bool pacing_reserve(struct call *c)
 {
 	struct served_call *s = (struct served_call *)c;
-	bool has_room = memory_claim_try(claim_of_call(s), c->reserved + PAGE_ROOM_BYTES);
+	bool has_room = memory_claim_try(claim_for_reservation(s), c->reserved + PAGE_ROOM_BYTES);
 
 	/* A call that has to wait gives its earlier reservation up, or calls would wait for each other's. */
 	s->pacing.reserved = has_room ? c->reserved : 0;
 	return has_room;
 }
 
-/* A call that cannot wait would have to fail, so it may overdraw the pool for as much as a page. */
 size_t pacing_room(const struct call *c)
 {
 	const struct served_call *s = (const struct served_call *)c;
-	struct memory_pool *pool = &s->http->responses;
-	struct memory_claim claim = s->pacing.claim;
-	bool may_overdraw = memory_pool_taken(pool) < pool->limit + pool->limit / OVERDRAFT_PART;
 
-	memory_claim_assign(&claim, pool, s->pacing.flow);
-	return MAX(memory_claim_most(&claim), may_overdraw ? PAGE_ROOM_BYTES : 0);
+	return MAX(room_in_budget(s), room_in_excess(s));
 }
 
-void pacing_set_limit(struct http *h, size_t bytes)
+void pacing_set_limits(struct http *h, size_t responses, size_t excess)
 {
-	h->responses.limit = bytes;
-	h->env.held_max = MAX(memory_pool_largest(&h->responses), 2 * PAGE_ROOM_BYTES) - PAGE_ROOM_BYTES;
+	h->responses.limit = responses;
+	h->excess.limit = excess;
+	h->env.held_max =
+	    MAX(MAX(memory_pool_largest(&h->responses), 2 * PAGE_ROOM_BYTES) - PAGE_ROOM_BYTES, excess);
 }
 
 /* --- reads --- */
@@ -121,13 +173,6 @@ bool pacing_take_answer(struct flight *f, const struct ipc_answer *a)
 	return false;
 }
 
-static bool move_claim_to(struct served_call *s, struct memory_pool *pool, size_t bytes)
-{
-	memory_claim_release(&s->pacing.claim);
-	memory_claim_assign(&s->pacing.claim, pool, s->pacing.flow);
-	return memory_claim_try(&s->pacing.claim, bytes);
-}
-
 bool pacing_fit_written(struct flight *f, const struct ipc_answer *a)
 {
 	struct served_call *s = f->call;
@@ -137,8 +182,14 @@ bool pacing_fit_written(struct flight *f, const struct ipc_answer *a)
 	if (f->kind != REQUEST_WRITE || a->result.size <= h->env.held_free || s->call.endless)
 		return true;
 	bytes = bytes_in_use(s, 0) + a->result.size;
-	if (move_claim_to(s, &h->responses, bytes) || move_claim_to(s, &h->buffers, bytes))
+	memory_claim_release(&s->pacing.claim);
+	if (memory_claim_try(move_claim_to(s, &h->responses), bytes) ||
+	    memory_claim_try(move_claim_to(s, &h->buffers), bytes))
 		return true;
+	if (bytes <= room_in_excess(s)) {
+		memory_claim_set(move_claim_to(s, &h->excess), bytes);
+		return true;
+	}
 	metric_add(h->worker->metrics->memory_timeouts_total, 1);
 	return false;
 }
@@ -223,7 +274,8 @@ void pacing_advance(struct served_call *s)
 		return;
 	r->promised = 0;
 	bytes = bytes_in_use(s, c->reserved) + (c->reserved > 0 ? 0 : size_of_next_part(s));
-	if (bytes <= s->http->env.held_free || memory_claim_try(claim_of_call(s), bytes))
+	if (bytes <= s->http->env.held_free ||
+	    memory_claim_try(c->reserved > 0 ? claim_for_reservation(s) : claim_of_call(s), bytes))
 		go_on_with_call(&r->claim);
 	else
 		wait_for_room(s, bytes);
@@ -236,6 +288,26 @@ bool pacing_expire(struct served_call *s)
 	memory_claim_cancel(&s->pacing.claim);
 	metric_add(s->http->worker->metrics->memory_timeouts_total, 1);
 	return true;
+}
+
+/* No client gets all that is free, so a pool is seldom full when a claim is refused. */
+void pacing_explain(const struct served_call *s, char *text, size_t size)
+{
+	const struct memory_pool *pool = s->pacing.claim.pool;
+	const char *option = pool == &s->http->excess ? "sort_memory" : "memory";
+	const size_t own = memory_claim_client_bytes(&s->pacing.claim), taken = memory_pool_taken(pool);
+
+	if (2 * own > taken)
+		snprintf(text, size,
+		    "the answer found no room in time: this client has used up its share of [limits] %s, "
+		    "with %zu bytes of answers that it has yet to take; repeat it later",
+		    option, own);
+	else
+		snprintf(text, size,
+		    "the answer found no room in time: clients have yet to take %zu bytes of the %zu for "
+		    "answers ([limits] %s), and this client's share of the rest is too small; "
+		    "repeat it later",
+		    taken, pool->limit, option);
 }
 
 /* --- the end --- */

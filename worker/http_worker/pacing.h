@@ -9,6 +9,7 @@
  * client has not taken. A call goes on only when its client has taken the body so far, and there is room for the next part.
  *
  * The size of a first answer is not known before. If there is no room for it, it is dropped, and read again when there is.
+ * What cannot be streamed, and does not fit into the budget, counts in the *excess* instead (pools.h).
  * Nothing here calls a route or writes to a client.
  */
 struct flight;
@@ -31,16 +32,16 @@ struct pacing {
 /* Functions of struct call_env. */
 bool pacing_reserve(struct call *c);
 size_t pacing_room(const struct call *c);
-/* Sets the limit of the pool of responses, and env.held_max. */
-void pacing_set_limit(struct http *h, size_t bytes);
+/* Sets the limits of these two pools, and env.held_max. */
+void pacing_set_limits(struct http *h, size_t responses, size_t excess);
 
 /* Call it for a new flight. Returns true if that must not be sent yet; pacing_advance() sends it. */
 bool pacing_hold_back(struct flight *f);
 bool pacing_is_holding(const struct flight *f);
 /* Call it for each answer, before anything else sees it. False: it is dropped, and the flight is held back. */
 bool pacing_take_answer(struct flight *f, const struct ipc_answer *a);
-/* The result of a write can neither wait nor be read again. Without room in the budget it counts among the buffers. Returns false if
- * those are full too; the route must not get it then. */
+/* The result of a write can neither wait nor be read again. Without room in the budget it counts among the buffers, or else in
+ * the excess. Returns false if all are full; the route must not get it then. */
 bool pacing_fit_written(struct flight *f, const struct ipc_answer *a);
 /* Call it when a piece of the body was written. */
 void pacing_note_write(struct served_call *s, size_t bytes);
@@ -49,6 +50,8 @@ void pacing_note_write(struct served_call *s, size_t bytes);
 void pacing_advance(struct served_call *s);
 /* Has the call waited for room beyond its deadline? It then waits no more. */
 bool pacing_expire(struct served_call *s);
+/* Says why, for its client. */
+void pacing_explain(const struct served_call *s, char *text, size_t size);
 /* The call has all of its body in `out`, and waits for nothing but its client. Updates the claim. */
 void pacing_finish(struct served_call *s);
 /* The call is about to end, and to leave this many bytes with its exchange. The exchange keeps the claim until they are sent. */

@@ -34,6 +34,7 @@ void pools_start(struct http *h)
 	struct pools *p = h->pools = xcalloc(1, sizeof(*p));
 
 	open_pool(&h->responses, h->worker, POOL_RESPONSES);
+	open_pool(&h->excess, h->worker, POOL_EXCESS);
 	open_pool(&p->bodies, h->worker, POOL_BODIES);
 	open_pool(&h->buffers, h->worker, POOL_BUFFERS);
 	memory_claim_assign(&p->buffered, &h->buffers, 0);
@@ -48,8 +49,7 @@ void pools_reload(struct http *h)
 	/* The consensus worker has a copy of each, and refuses requests beyond request_bytes. */
 	h->pools->bodies.limit = MIN(conf->limits_memory / 4, conf->limits_request_bytes / 2);
 	h->buffers.limit = conf->limits_request_bytes;
-	pacing_set_limit(h, conf->limits_memory - h->pools->bodies.limit);
-	h->env.held_max = MAX(h->env.held_max, conf->limits_sort_memory);
+	pacing_set_limits(h, conf->limits_memory - h->pools->bodies.limit, conf->limits_sort_memory);
 }
 
 struct memory_pool *pools_for_bodies(struct http *h)
@@ -76,16 +76,18 @@ void pools_end_turn(struct http *h)
 	struct metrics *m = h->worker->metrics;
 	struct pools *p = h->pools;
 	size_t waiting = fair_queue_count(h->responses.waiting) + fair_queue_count(p->bodies.waiting) +
-			 fair_queue_count(h->buffers.waiting);
-	uint64_t waits = h->responses.waits + p->bodies.waits;
+			 fair_queue_count(h->excess.waiting) + fair_queue_count(h->buffers.waiting);
+	uint64_t waits = h->responses.waits + h->excess.waits + p->bodies.waits;
 
 	share_buffers(h);
 	metric_set(m->memory_response_bytes, h->responses.ledger.own->total);
+	metric_set(m->memory_excess_bytes, h->excess.ledger.own->total);
 	metric_set(m->memory_body_bytes, p->bodies.ledger.own->total);
 	metric_set(m->memory_waiting, waiting);
 	metric_add(m->memory_waits_total, waits - p->counted_waits);
 	p->counted_waits = waits;
-	if (!TAILQ_EMPTY(&h->calls.resumed) || can_grant(&h->responses) || can_grant(&p->bodies))
+	if (!TAILQ_EMPTY(&h->calls.resumed) || can_grant(&h->responses) || can_grant(&h->excess) ||
+	    can_grant(&p->bodies))
 		loop_timer_set(p->timer, http_now(h));
 	else if (waiting > 0 && !p->polls)
 		loop_timer_set(p->timer, instant_add(http_now(h), span_ms(POLL_MS)));

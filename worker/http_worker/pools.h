@@ -4,15 +4,16 @@
 #include "worker/http_worker/role.h"
 
 /*
- * Connects an HTTP worker with the memory that all of them share (docs/decisions/0071). There are three pools:
+ * Connects an HTTP worker with the memory that all of them share (docs/decisions/0071). There are four pools:
  *
  *   responses   [limits] memory, but for the next
  *   bodies      a quarter of it, and at most half of [limits] request_bytes: the large bodies of requests, until their answers
  *   buffers     [limits] request_bytes: all else that connections hold, requests that wait for the parser, and answers of writes
  *               that find no room among the responses. Beyond it they are refused
+ *   excess      [limits] sort_memory: answers that cannot be streamed, and that the other pools have no room for
  */
 
-/* Call it after calls_init(). Sets h->pools, h->responses and h->buffers. */
+/* Call it after calls_init(). Sets h->pools, h->responses, h->excess and h->buffers. */
 void pools_start(struct http *h);
 /* Takes the limits from the configuration. */
 void pools_reload(struct http *h);

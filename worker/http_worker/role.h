@@ -40,6 +40,7 @@ struct http {
 	struct calls calls;
 	struct call_env env;
 	struct memory_pool responses; /* their part of [limits] memory */
+	struct memory_pool excess; /* [limits] sort_memory */
 	struct memory_pool buffers; /* [limits] request_bytes */
 	struct pools *pools;
 	struct flights *flights;
