@@ -339,6 +339,30 @@ def test_large_bodies_wait_unread_and_none_fails(nodes):
     wait_until_all_is_free(node)
 
 
+def has_room_or_waits(node, count):
+    return metric(node, "body_bytes") // 200000 + metric(node, "waiting") >= count
+
+
+@pytest.mark.parametrize("workers", [1, 4])
+@pytest.mark.parametrize("protocol", ["http1", "http2"])
+def test_slow_uploads_give_way_to_another_client_and_none_fails(nodes, protocol, workers):
+    node = nodes.node(http_workers=workers, **OPTIONS).start()
+    request = put("/v1/kv/slow", bytes(200000))
+    with contextlib.ExitStack() as stack:
+        slow = []
+        for source in (f"127.0.0.{2 + i}" for i in range(4)):
+            if protocol == "http1":
+                slow += [begin(stack, node, request[:1000], source=source) for _ in range(4)]
+            else:
+                stack.enter_context(streams(node, "/etcdserverpb.KV/Put", 4, message(bytes(200000))[:1000], source))
+        wait_until(lambda: has_room_or_waits(node, 16), "the slow uploads to begin")
+        assert Client(node.http)("Put", key=b"large", value=bytes(1400000)).header.revision > 0
+        for s in slow:
+            s.sendall(request[1000:])
+        assert all(read_answer(stack.enter_context(s.makefile("rb")))[0] in (200, 201) for s in slow)
+    wait_until_all_is_free(node)
+
+
 def test_a_body_does_not_wait_for_ever(nodes):
     node = nodes.node(http_workers=1, limits_memory="16MiB", http_body_timeout="100ms", limits_request="10m").start()
     request = put("/v1/kv/large", bytes(1400000))

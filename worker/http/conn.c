@@ -38,7 +38,7 @@ void conn_end(struct conn *c)
 
 static void release_conn_claims(struct conn *c)
 {
-	memory_claim_release(&c->body_room.claim);
+	body_room_release(&c->body_room);
 	memory_claim_release(&c->exchange.claim);
 	c->exchange.budgeted = false;
 }
@@ -131,7 +131,7 @@ void conn_end_answer(struct conn *c)
 		end_sent_answer(c);
 		return;
 	}
-	memory_claim_release(&c->body_room.claim);
+	body_room_release(&c->body_room);
 	c->phase = CONN_WRITING;
 	c->deadline = INSTANT_NEVER;
 }

@@ -148,7 +148,7 @@ static void expire_conn(struct conn *c)
 
 static void end_roomless_conn(struct conn *c)
 {
-	memory_claim_cancel(&c->body_room.claim);
+	body_room_release(&c->body_room);
 	conn_io_hold(&c->io, false);
 	conn_refuse_body(c, ERR_BUSY, refusal_no_room(c->server));
 	conn_work(c);
@@ -171,7 +171,7 @@ static void check_conn_timeouts(struct connection *connection)
 
 	/* Other bodies cannot wait for the end of an endless exchange. */
 	if (c->exchange.endless)
-		memory_claim_release(&c->body_room.claim);
+		body_room_release(&c->body_room);
 	/* The socket is not read any more after the client has closed its sending side, and while the buffer is full. So
 	 * no event reports a lost connection. */
 	if (has_left_endless(c) || ((c->io.at_end || c->io.full) && conn_io_is_lost(&c->io)))

@@ -88,6 +88,7 @@ struct server_core {
 	size_t elsewhere; /* the same of other servers (server_set_elsewhere()) */
 	size_t unsent; /* the answers' part of `buffered` */
 	struct shared_bodies shared; /* their bytes are a part of `buffered` and of `unsent` */
+	struct body_rooms rooms;
 	struct shares backlog; /* unsent bytes of endless exchanges; no part of `buffered` */
 	TAILQ_HEAD(, charge) backlogged; /* the one whose client has read last is last */
 	uint64_t cut_off, displaced; /* see struct server_traffic */

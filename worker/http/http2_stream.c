@@ -48,7 +48,7 @@ static void count_endless_stream(struct http2_stream *st, bool endless)
 	if (endless == st->charge.endless)
 		return;
 	/* Other bodies cannot wait for the end of an endless exchange. */
-	memory_claim_release(&st->body_room.claim);
+	body_room_release(&st->body_room);
 	st->conn->endless = st->conn->endless - st->charge.endless + endless;
 	core_count_endless(st->conn->server, &st->charge, endless);
 }
@@ -109,7 +109,7 @@ void http2_stream_drop_body(struct http2_stream *st)
 
 void http2_stream_release_input(struct http2_stream *st)
 {
-	memory_claim_release(&st->body_room.claim);
+	body_room_release(&st->body_room);
 	http2_head_release(&st->head);
 	http2_stream_drop_body(st);
 }

@@ -43,6 +43,26 @@ size_t memory_pool_largest(const struct memory_pool *p)
 	return p->limit / 4 * 3;
 }
 
+size_t memory_pool_neediest(const struct memory_pool *p)
+{
+	size_t least = SIZE_MAX;
+
+	for (size_t client = 0; client < (size_t)1 << MEMORY_CLIENT_BITS; client++) {
+		size_t bytes = 0;
+		bool waits = false;
+
+		for (uint32_t i = 0, count = *p->ledger.count; i < count; i++) {
+			uint64_t cell = p->ledger.accounts[i].clients[client];
+
+			bytes += cell / 2;
+			waits |= (cell & 1) != 0;
+		}
+		if (waits)
+			least = MIN(least, bytes);
+	}
+	return least;
+}
+
 void memory_claim_assign(struct memory_claim *c, struct memory_pool *p, uint64_t flow)
 {
 	if (c->bytes > 0 || memory_claim_waits(c))

@@ -47,6 +47,8 @@ size_t memory_pool_taken(const struct memory_pool *p);
 size_t memory_pool_unclaimed(const struct memory_pool *p);
 /* Returns the largest claim that an empty pool grants. A larger one is treated as if it had this size. */
 size_t memory_pool_largest(const struct memory_pool *p);
+/* Returns the fewest bytes that a client has whose claim waits, in any process. SIZE_MAX: none waits. */
+size_t memory_pool_neediest(const struct memory_pool *p);
 /* Grants the waiting claims that fit now. Nothing tells of bytes that another process has freed, so call it regularly. */
 void memory_pool_grant(struct memory_pool *p);
 

@@ -232,6 +232,7 @@ struct server *server_new(
 	s->core.date_second = -1;
 	s->core.sweep_every = sweep_span(o);
 	s->sweep = loop_timer_new(l, sweep_conns, s);
+	body_rooms_init(&s->core);
 	s->core.rest = loop_timer_new(l, on_rest_over, &s->core);
 	s->retry = loop_timer_new(l, on_accept_retry, s);
 	s->arrivals = (struct arrivals){ .server = &s->core, .arrived = on_arrived, .arg = s };
@@ -262,6 +263,7 @@ void server_free(struct server *s)
 	loop_timer_free(s->sweep);
 	loop_timer_free(s->retry);
 	loop_timer_free(s->core.rest);
+	body_rooms_fini(&s->core);
 	response_free(&s->core.response);
 	loop_batch_free(s->core.flush);
 	slices_fini(&s->core.slices);
