@@ -169,6 +169,12 @@ static bool is_beyond_program(const struct node *n, const struct message *m)
 	return kv_step_get(&reader, &page) && page.kind == STEP_RANGE && (page.flags & KV_SIZES) != 0;
 }
 
+/* Most of the time there seems to be a list that never ends. No other client may notice what is spared for it. */
+static uint64_t oldest_listed_revision(const struct sim_http *w, uint64_t request)
+{
+	return (request >> 32) % 8 != 0 ? 1 : w->http.calls.spared;
+}
+
 static void give_to_replica(struct sim_http *w, struct message *m)
 {
 	struct node *n = w->node;
@@ -178,6 +184,7 @@ static void give_to_replica(struct sim_http *w, struct message *m)
 	} else if (m->type == IPC_REQUEST) {
 		m->request.operation = blob_bytes(m->data);
 		m->request.credential = users_admin_credential(n->universe);
+		replica_spare(n->replica, oldest_listed_revision(w, m->request.id));
 		n->in_request = true;
 		replica_request(n->replica, SIM_HTTP_CLIENT, &m->request, node_now(n));
 		n->in_request = false;

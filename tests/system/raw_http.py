@@ -24,18 +24,18 @@ class BrokenOff(Exception):
 
 
 def read_chunks(stream):
-    body = b""
+    body = bytearray()
     while True:
         size = stream.readline().rstrip(b"\r\n")
         if not size:
-            raise BrokenOff(body)
+            raise BrokenOff(bytes(body))
         chunk = stream.read(int(size, 16) + 2)
         if len(chunk) < int(size, 16) + 2:
-            raise BrokenOff(body + chunk)
+            raise BrokenOff(bytes(body) + chunk)
         assert chunk.endswith(b"\r\n")
         body += chunk[:-2]
         if size == b"0":
-            return body
+            return bytes(body)
 
 
 def read_head(stream):
