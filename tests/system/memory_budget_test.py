@@ -10,14 +10,16 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
+from h2.settings import SettingCodes
 
 from api_client import Api
 from consul_nodes import with_consul
 from etcd_peer import Client
 from etcd_streams_test import Watches
+from http2_test import Client as Http2Client
 from metric_text import scrape
 from nodes import PATIENCE, read_text, wait_until
-from raw_http import BrokenOff, get, head, put, read_answer, read_chunks, read_head
+from raw_http import BrokenOff, connect, get, head, put, read_answer, read_chunks, read_head
 from strangers_test import message, streams
 
 MIB = 1 << 20
@@ -110,6 +112,34 @@ def test_stalled_lists_stay_within_the_budget_and_hold_up_no_other_client(nodes,
             answers = list(pool.map(lambda s: read_answer(stack.enter_context(s.makefile("rb"))), stalled[:4]))
         assert [status for status, _, _ in answers] == [200] * 4
         assert is_everything(from_json(json.loads(answers[0][2])))
+    wait_until_all_is_free(node)
+
+
+def unsent_in_kernel(node):
+    port = ":%04X" % int(node.http.split(":")[1])
+    rows = [line.split() for line in read_text("/proc/net/tcp").splitlines()[1:]]
+    return sum(int(row[4].split(":")[0], 16) for row in rows if row[1].endswith(port))
+
+
+@pytest.mark.parametrize("protocol", ["http1", "http2"])
+def test_stalled_gets_wait_in_the_budget_and_not_in_the_kernel(nodes, protocol):
+    """With the large segments of the loopback, a socket's buffer can take a whole value."""
+    node, count = nodes.node(http_workers=1, **OPTIONS).start(), 20
+    client = Client(node.http)
+    for i in range(count):
+        client("Put", key=b"k%d" % i, value=value_of(i) * 14)
+    with contextlib.ExitStack() as stack:
+        for i in range(count):
+            if protocol == "http1":
+                stack.enter_context(connect(node)).sendall(get(f"/v1/kv/k{i}"))
+            else:
+                h2 = stack.enter_context(Http2Client(node))
+                h2.h2.update_settings({SettingCodes.INITIAL_WINDOW_SIZE: 16 * MIB})
+                h2.h2.increment_flow_control_window(16 * MIB)
+                h2.begin("GET", f"/v1/kv/k{i}")
+                h2.flush()
+        wait_until(lambda: metric(node, "waiting") >= count // 2, "gets to wait")
+        assert metric(node, "response_bytes") + unsent_in_kernel(node) <= 12 * MIB
     wait_until_all_is_free(node)
 
 

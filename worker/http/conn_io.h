@@ -48,6 +48,7 @@ struct conn_io {
 	const struct conn_io_events *events;
 	void *arg;
 	struct conn_io_traffic *traffic;
+	bool limits_kernel; /* conn_io_limit_kernel() */
 	unsigned watched; /* enum byte_stream_event: the events that the loop watches */
 	struct slice_task task;
 	unsigned deferred; /* enum byte_stream_event: the operations that wait for `task` */
@@ -104,7 +105,7 @@ bool conn_io_is_loopback(const struct conn_io *io);
 bool conn_io_is_unanswered(const struct conn_io *io, struct span silence);
 
 /* From now on the kernel holds little output that it has not sent. It would otherwise take megabytes for a client that has
- * stopped reading, and hide the progress of a slow one. */
-void conn_io_limit_kernel(const struct conn_io *io);
+ * stopped reading, and hide the progress of a slow one. A large conn_io_send() does this by itself. */
+void conn_io_limit_kernel(struct conn_io *io);
 
 #endif

@@ -178,10 +178,8 @@ static bool begin_http2(struct exchange *x, const struct response *r)
 	assert(r->stream && st->head.method != METHOD_HEAD);
 	if (!enter_sending_phase(st, HTTP2_AWAITING_ANSWER))
 		return false;
-	if (x->endless && !c->kernel_limited) {
+	if (x->endless)
 		conn_io_limit_kernel(&c->io);
-		c->kernel_limited = true;
-	}
 	st->phase = HTTP2_SENDING_PIECES;
 	submit_head(st, r, true);
 	return true;

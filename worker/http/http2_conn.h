@@ -129,7 +129,7 @@ struct http2 {
 	size_t settled; /* `buffered` after the last flush */
 	uint64_t flushes;
 	bool finite; /* the output in `io` has bytes of an answer that is not endless */
-	bool kernel_limited, shut;
+	bool shut;
 	bool hasty; /* it closes without lingering */
 
 	struct instant deadline; /* when the connection is closed in any case */
