@@ -55,9 +55,9 @@ def from_json(response):
     return ((base64.b64decode(kv["key"]), base64.b64decode(kv["value"])) for kv in response["kvs"])
 
 
-def post(path, body):
+def post(path, body, method="POST"):
     text = json.dumps(body).encode()
-    return head(f"POST {path} HTTP/1.1", "Host: h", f"Content-Length: {len(text)}") + text
+    return head(f"{method} {path} HTTP/1.1", "Host: h", f"Content-Length: {len(text)}") + text
 
 
 JSON_EVERYTHING = {name: base64.b64encode(key).decode() for name, key in EVERYTHING.items()}
@@ -196,17 +196,23 @@ def test_json_that_is_encoded_in_parts_keeps_the_order_of_its_members(nodes):
     assert list(answer.json()) == ["header", "kvs", "count"] and "Content-Length" in answer.headers
 
 
+def from_consul(entries):
+    return ((each["Key"].encode(), base64.b64decode(each["Value"])) for each in entries)
+
+
+CONSUL_TXN = post("/v1/txn", [{"KV": {"Verb": "get-tree", "Key": "k"}}], "PUT")
 GATEWAY_TXN = post("/v3/kv/txn", {"success": [{"request_range": JSON_EVERYTHING}]})
 SLOW_LISTS = {
     "range": (GATEWAY_RANGE, from_json),
     "txn": (GATEWAY_TXN, lambda answer: from_json(answer["responses"][0]["response_range"])),
-    "consul": (get("/v1/kv/k?recurse"), lambda answer: ((each["Key"].encode(), base64.b64decode(each["Value"])) for each in answer)),
+    "consul": (get("/v1/kv/k?recurse"), from_consul),
+    "consul txn": (CONSUL_TXN, lambda answer: from_consul(each["KV"] for each in answer["Results"])),
 }
 
 
 def stall_list(stack, node, client, kind="range"):
     """Returns a list that has begun, and waits for its client."""
-    stream = stack.enter_context(begin(stack, node, SLOW_LISTS[kind][0], node.consul if kind == "consul" else None).makefile("rb"))
+    stream = stack.enter_context(begin(stack, node, SLOW_LISTS[kind][0], node.consul if "consul" in kind else None).makefile("rb"))
     assert read_head(stream)[0] == 200
     # In the time of another whole list, it has not run ahead of its client.
     assert client("Range", **EVERYTHING).count == KEYS

@@ -119,6 +119,7 @@ static void on_txn_result(struct call *c, struct txn_call *t, const struct answe
 	t->outcomes =
 	    (struct txn_outcomes){ reader_of(blob_bytes(c->note.list)), reader_of(buf_bytes(&t->result)) };
 	t->revision = a->result.revision;
+	c->spared = t->cuts_trees ? t->revision : 0;
 	t->age_ms = a->age_ms;
 	send_txn_slice(c, t, &(struct buf){ 0 });
 }
