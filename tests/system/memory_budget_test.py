@@ -92,7 +92,8 @@ def assert_growth(node, before, most):
 
 
 def wait_until_all_is_free(node):
-    wait_until(lambda: not any(metric(node, name) for name in ("response_bytes", "excess_bytes", "body_bytes", "waiting")), "all room to be free")
+    gauges = "response_bytes", "excess_bytes", "body_bytes", "waiting"
+    wait_until(lambda: not any(metric(node, name) for name in gauges), "all room to be free")
 
 
 @pytest.mark.parametrize("workers", [1, 4])

@@ -22,24 +22,24 @@ struct served_call {
 	struct http *http;
 	const struct call_ops *ops;
 	struct exchange *exchange;
-	struct trace trace;
 	uint64_t cluster; /* the one that the client has named; 0: none */
 	struct instant begun, answered; /* the latter: when a flight last had its first answer */
-	/* Its further flights are pages of one answer, which a rate limit must not cut short. */
-	bool continues;
-	bool streamed; /* ROUTE_STREAM */
-	bool detached; /* as in struct call_ops; `exchange` is a copy */
-	bool signs_in; /* its response may have a token, so no copy of it may stay */
 	LIST_HEAD(, flight) flights, listed; /* all, and the streams that may need credit */
 	struct call_budget budget;
 	struct place *place; /* NULL unless it is a stream or a waiting query */
 	struct pacing pacing;
 	struct buf refusals; /* struct refusal (admission.h) */
 	size_t written; /* of call.out, while a large body leaves in pieces */
+	/* Its further flights are pages of one answer, which a rate limit must not cut short. */
+	bool continues;
+	bool streamed; /* ROUTE_STREAM */
+	bool detached; /* as in struct call_ops; `exchange` is a copy */
+	bool signs_in; /* its response may have a token, so no copy of it may stay */
 	bool endless, input_held; /* as last passed on to the exchange */
 	bool unwritten; /* it is in calls.unwritten */
 	bool woken; /* it is in calls.woken */
 	bool resumed; /* it is in calls.resumed */
+	struct trace trace;
 	TAILQ_ENTRY(served_call) in_all, in_unwritten, in_woken, in_resumed;
 };
 
