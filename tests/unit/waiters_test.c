@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "common/net/flow.h"
 #include "tests/common/replica_alone.h"
 #include "worker/replica/base/context.h"
 #include "worker/kv/feature.h"
@@ -108,11 +109,84 @@ static void a_hang_up_releases_the_lock_unless_the_request_may_be_repeated(void 
 	assert_int_equal(holder_after_a_hang_up("key"), 7);
 }
 
+/* Returns the flow of the one write that was forwarded, which must begin with a step of this kind. */
+static uint64_t take_forwarded(struct alone *a, enum kv_step_kind kind)
+{
+	struct peer_forward m = { 0 };
+	struct kv_command command;
+	struct kv_step step;
+	struct kv_txn txn;
+	struct reader r;
+
+	assert_int_equal(alone_sent(a, PEER_FORWARD), 1);
+	for (size_t i = 0; i < a->frame_count; i++) {
+		r = reader_of(blob_bytes(a->frames[i].bytes));
+		assert_true(wire_get_u8(&r) != PEER_FORWARD || peer_forward_get(&r, &m));
+	}
+	r = reader_of(m.command);
+	assert_true(kv_command_get(&r, &command));
+	r = reader_of(command.txn);
+	assert_true(kv_txn_get(&r, &txn));
+	r = reader_of(txn.steps);
+	assert_true(kv_step_get(&r, &step));
+	assert_int_equal(step.kind, kind);
+	alone_clear(a);
+	return m.flow;
+}
+
+/* The leader keeps the order only within a flow, and may still hold the request when its time is up here. */
+static void check_flow_of_withdrawal(bool deletes_principal)
+{
+	static const uint8_t token[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN, 7 };
+	struct alone *a = alone_new("n1=n1:1, n2=n2:1, n3=n3:1");
+	struct buf principal = { 0 }, txn = { 0 };
+	uint64_t flow;
+
+	a->level_most = a->level_said = FEATURE_LEVEL_MOST;
+	alone_kill(a);
+	alone_form(a);
+	alone_append(a, 2, 2, alone_view(a).last, 1);
+	kv_principal_put(
+	    &principal, &(struct kv_principal){ .admin = 1, .digest = bytes_of(token + 1, KV_DIGEST_BYTES) });
+	alone_replicate(
+	    a, 2, &(struct kv_step){ STEP_PUT_PRINCIPAL, bytes_text("app"), .value = buf_bytes(&principal) });
+	alone_put_txn(&txn, &(struct kv_step){ STEP_LOCK, bytes_text("job"), .flags = KV_EXTENDED, .lease = 7,
+				.ttl_ms = 5000 });
+	replica_request(a->replica, ALONE_CLIENT,
+	    &(struct ipc_request){ .id = 1,
+		.kind = REQUEST_LOCK,
+		.time_ms = 100,
+		.flow = FLOW_KIND_IPV4 | 1,
+		.credential = bytes_of(token, sizeof(token)),
+		.operation = buf_bytes(&txn) },
+	    a->now);
+	alone_pass(a, 0);
+	flow = take_forwarded(a, STEP_LOCK);
+	assert_int_not_equal(flow_principal(flow), 0);
+	if (deletes_principal)
+		alone_replicate(a, 2, &(struct kv_step){ STEP_DELETE_PRINCIPAL, .key = bytes_text("app") });
+	replica_cancel(a->replica, ALONE_CLIENT, 1);
+	for (int i = 0; i < 40 && alone_sent(a, PEER_FORWARD) == 0; i++)
+		alone_pass(a, 10);
+	assert_int_equal(take_forwarded(a, STEP_WITHDRAW), flow);
+	buf_free(&principal);
+	buf_free(&txn);
+	alone_free(a);
+}
+
+static void a_withdrawal_takes_the_turns_of_the_request_that_it_withdraws(void **state)
+{
+	(void)state;
+	check_flow_of_withdrawal(false);
+	check_flow_of_withdrawal(true);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_waiter_behind_a_crowd_is_answered_in_time),
 		cmocka_unit_test(a_hang_up_releases_the_lock_unless_the_request_may_be_repeated),
+		cmocka_unit_test(a_withdrawal_takes_the_turns_of_the_request_that_it_withdraws),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

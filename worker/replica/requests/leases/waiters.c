@@ -3,7 +3,9 @@
 #include <bsd/sys/tree.h>
 #include <stdlib.h>
 
+#include "common/net/flow.h"
 #include "worker/replica/base/answer_streams.h"
+#include "worker/kv/access/principals.h"
 #include "worker/kv/hash.h"
 #include "worker/replica/requests/request.h"
 
@@ -17,7 +19,7 @@ struct waiter {
 	struct answer_stream stream; /* closed when the client is answered or gone */
 	RB_ENTRY(waiter) by_lease, by_time;
 	uint64_t serial;
-	uint64_t flow; /* of its client's address */
+	uint64_t flow; /* its client's principal, once that is known, or else its address */
 	struct blob *credential;
 	struct blob *operation; /* the next two borrow from it */
 	struct bytes guards;
@@ -295,10 +297,13 @@ static void act_for_waiter(struct replica *r, struct waiter *w)
 			    : instant_between(instant_least(r->now, w->answer_until), w->answer_until),
 	};
 	struct buf txn = { 0 };
+	struct kv_caller client;
 
 	put_waiter_txn(w, &s, &txn);
 	q.operation = buf_bytes(&txn);
-	q.flow = w->flow;
+	/* A withdrawal in another flow could overtake a request for the lock that the leader still holds back. */
+	principals_identify(r->principals, blob_bytes(w->credential), &client);
+	q.flow = w->flow = flow_of_principal(client.principal, w->flow);
 	/* The client may have lost its grant. But nobody believes a node that is no member. */
 	q.credential = w->abandons && takes_part(r) ? CREDENTIAL_OF_NODE : blob_bytes(w->credential);
 	w->doing = s.kind;
