@@ -240,6 +240,59 @@ static void test_a_follower_holds_a_flood_back_and_its_numbers_rise(void **state
 	alone_free(a);
 }
 
+/* The leader says that the state of this follower, as of its last hash, is not that of the majority. */
+static void quarantine_follower(struct alone *a, struct peer_hash mine)
+{
+	struct buf frame = { 0 };
+
+	wire_put_u8(&frame, PEER_AGREED);
+	peer_agreed_put(&frame, &(struct peer_agreed){ 2, mine.index, mine.high, mine.low + 1, 0 });
+	alone_receive(a, 2, &frame);
+	assert_true(replica_view(a->replica).quarantined);
+}
+
+/* A forwarded write is answered from this node's state. So those that were held must be passed on whole instead. */
+static void test_a_quarantine_reroutes_the_held_writes_in_their_order(void **state)
+{
+	struct alone *a = alone_follower_of(LIST, 2);
+	struct peer_hash mine = { 0 };
+	uint64_t id = PUTS_IN_PIPELINE;
+
+	(void)state;
+	alone_hello(a, 2, replica_view(a->replica).cluster, true);
+	alone_append(a, 2, 2, alone_view(a).last, ALONE_HASH_EVERY - alone_view(a).last.index);
+	for (size_t i = 0; i < a->frame_count; i++) {
+		struct reader reader = reader_of(blob_bytes(a->frames[i].bytes));
+
+		assert_true(wire_get_u8(&reader) != PEER_HASH || peer_hash_get(&reader, &mine));
+	}
+	show_modest_client(a);
+	for (uint64_t i = 1; i <= FLOOD; i++)
+		put(a, GREEDY, i, i <= PUTS_IN_PIPELINE ? 1 : i);
+	assert_int_equal(alone_sent(a, PEER_FORWARD), PUTS_IN_PIPELINE);
+	alone_clear(a);
+	quarantine_follower(a, mine);
+	assert_int_equal(a->answer_count, PUTS_IN_PIPELINE);
+	assert_int_equal(alone_answered(a, PUTS_IN_PIPELINE)->applied, APPLIED_UNKNOWN);
+	assert_int_equal(alone_sent(a, PEER_FORWARD), 0);
+	for (size_t i = 0; i < a->frame_count; i++) {
+		struct reader reader = reader_of(blob_bytes(a->frames[i].bytes));
+		struct buf txn = { 0 };
+		struct kv_step step;
+		struct peer_ask ask;
+
+		if (wire_get_u8(&reader) != PEER_ASK)
+			continue;
+		step = put_of(++id);
+		alone_put_txn(&txn, &step);
+		assert_true(peer_ask_get(&reader, &ask) && ask.kind == REQUEST_WRITE && ask.flow == GREEDY);
+		assert_true(bytes_equal(ask.operation, buf_bytes(&txn)));
+		buf_free(&txn);
+	}
+	assert_int_equal(id, FLOOD);
+	alone_free(a);
+}
+
 static void test_an_unknown_token_buys_no_new_identity(void **state)
 {
 	struct alone *a = alone_follower_of(LIST, 2);
@@ -354,6 +407,7 @@ int main(void)
 		cmocka_unit_test(test_the_leader_tells_the_clients_of_a_follower_apart),
 		cmocka_unit_test(test_an_older_follower_counts_as_one_client),
 		cmocka_unit_test(test_a_follower_holds_a_flood_back_and_its_numbers_rise),
+		cmocka_unit_test(test_a_quarantine_reroutes_the_held_writes_in_their_order),
 		cmocka_unit_test(test_an_unknown_token_buys_no_new_identity),
 		cmocka_unit_test(test_the_limit_of_requests_hits_the_client_that_has_filled_it),
 		cmocka_unit_test(test_a_list_waits_for_one_job_of_another_client),
