@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 /* cmocka wants these before it. */
 #include <cmocka.h>
 
@@ -40,6 +41,7 @@ static struct buf guards, steps, txn, whole, sliced, room;
 static struct tally {
 	unsigned slices, fetches, waits; /* the last counts reads of the device within slices */
 	uint64_t work_most;
+	size_t memory_most; /* between two slices */
 } tally;
 
 static int setup(void **state)
@@ -184,6 +186,7 @@ static void read_in_slices(uint64_t work, void (*between)(void))
 	while ((e = run_slice(&reading, &slice, is_cold)) == ERR_BUSY) {
 		assert_int_equal(sliced.size, 0);
 		assert_true(tally.slices < 100000);
+		tally.memory_most = MAX(tally.memory_most, kv_reading_memory(reading));
 		is_cold = slice.fetch == NULL;
 		if (is_cold)
 			between();
@@ -316,6 +319,58 @@ static void selections_pause_in_each_order(void **state)
 		    order % 2 == 0 ? past : 0);
 		expect_short_slices(write_some_key);
 	}
+}
+
+static struct bytes records_of(const struct buf *encoded, size_t step)
+{
+	struct kv_result result = result_of(encoded);
+
+	return drive_step(&result, step).records;
+}
+
+/* The later a key, the lower its value, and seven keys in a row have the same. So in ascending order each key displaces another. */
+static void put_falling_values(void)
+{
+	char value[800] = { 0 };
+
+	for (unsigned i = 0; i < KEYS; i++) {
+		snprintf(value, sizeof(value), "%04u", (KEYS - i) / 7);
+		apart_write(&a.d, (struct kv_step){ .kind = STEP_PUT,
+				      .key = bytes_text(key_of(i)),
+				      .value = bytes_of(value, sizeof(value)) });
+	}
+}
+
+static void a_sort_with_a_limit_keeps_about_that_many_records(void **state)
+{
+	const uint64_t works[] = { WORK / 10, WORK, 100 * WORK };
+	const uint32_t limit = 100;
+	struct buf all = { 0 };
+
+	(void)state;
+	put_falling_values();
+	for (size_t i = 0; i < 6; i++) {
+		const struct kv_selection by_value = { .order = ORDER_VALUE, .descending = i % 2 };
+
+		add_select(by_value, 0, 0);
+		make_txn();
+		read_whole();
+		buf_clear(&all);
+		buf_append(&all, records_of(&whole, 0));
+		/* The second step must not keep what the first has left. */
+		add_select(by_value, limit, 0);
+		add_select(by_value, limit, 0);
+		make_txn();
+		expect_same_result(works[i / 2], write_nothing);
+		for (size_t step = 0; step < 2; step++) {
+			assert_in_range(records_of(&sliced, step).size, limit * 800, limit * 900);
+			assert_true(bytes_begins(buf_bytes(&all), records_of(&sliced, step)));
+		}
+		/* Twice the limit, a run, a trim and two results, in buffers that double. */
+		assert_in_range(tally.memory_most, 1, 12 * limit * 900);
+		assert_true(tally.work_most < MAX(2 * works[i / 2], WORK));
+	}
+	buf_free(&all);
 }
 
 static void a_count_of_the_past_pauses(void **state)
@@ -583,6 +638,7 @@ int main(void)
 		SLICE_TEST(any_read_gives_the_result_of_its_first_slice),
 		SLICE_TEST(pages_and_folders_pause),
 		SLICE_TEST(selections_pause_in_each_order),
+		SLICE_TEST(a_sort_with_a_limit_keeps_about_that_many_records),
 		SLICE_TEST(a_count_of_the_past_pauses),
 		SLICE_TEST(guards_and_the_last_change_pause),
 		SLICE_TEST(gets_of_a_cold_past_fetch_their_pages_together),

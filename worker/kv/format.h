@@ -252,6 +252,9 @@ bool kv_selection_filters(const struct kv_selection *s);
 /* Is a record with these revisions within them? */
 bool kv_selection_admits(const struct kv_selection *s, uint64_t create, uint64_t modify);
 
+/* The number by which a selection orders a record. It is 0 for ORDER_KEY and ORDER_VALUE. */
+uint64_t kv_selection_rank(const struct kv_selection *s, const struct kv_record *record);
+
 struct kv_ranked {
 	struct bytes record; /* encoded */
 	uint64_t number; /* these two give its place */

@@ -133,6 +133,7 @@ static void keep_progress(const struct read_attempt *a, struct slice *s, size_t 
 	}
 	reading->bookmark = s->to;
 	s->to.places = places;
+	buf_consume(&reading->spill, s->spill.unneeded);
 	buf_clear(&reading->fetched_values);
 	buf_clear(&reading->fetched_pages);
 	reading->fetches = 0;
@@ -143,9 +144,9 @@ static enum err run_admitted_slice(const struct read_attempt *a, struct run_entr
 {
 	struct kv_reading *reading = a->reading;
 	struct buf *out = has_begun(reading) ? &reading->result : a->result;
-	size_t start = out->size, spilled = reading->spill.size;
+	size_t start = out->size;
 	struct slice s = { .from = &reading->bookmark,
-		.spill = &reading->spill,
+		.spill = { .bytes = &reading->spill, .settled = reading->spill.size },
 		.spared = a->slice->spared,
 		.work_most = reading->is_whole ? UINT64_MAX : a->slice->work_most };
 	bool done = false;
@@ -161,7 +162,7 @@ static enum err run_admitted_slice(const struct read_attempt *a, struct run_entr
 		buf_append(a->result, buf_bytes(out));
 	} else if (e == ERR_BUSY && has_missed(a->kv)) {
 		out->size = start;
-		reading->spill.size = spilled;
+		reading->spill.size = s.spill.settled;
 	} else if (e == ERR_BUSY && s.is_lost) {
 		begin_again(reading);
 	} else if (e == ERR_BUSY) {

@@ -123,6 +123,15 @@ bool kv_selection_admits(const struct kv_selection *s, uint64_t create, uint64_t
 	       is_between(modify, s->modify_least, s->modify_most);
 }
 
+uint64_t kv_selection_rank(const struct kv_selection *s, const struct kv_record *record)
+{
+	const uint64_t numbers[ORDER_VALUE + 1] = { [ORDER_VERSION] = record->version,
+		[ORDER_CREATE] = record->create,
+		[ORDER_MODIFY] = record->modify };
+
+	return numbers[s->order];
+}
+
 /* No two records are equal in this order, so the result does not depend on the C library's algorithm. */
 static int compare_ranked(const struct kv_ranked *a, const struct kv_ranked *b, bool descending)
 {
@@ -151,11 +160,8 @@ struct kv_ranked *kv_selection_sort(const struct kv_selection *s, struct bytes r
 	struct kv_record m;
 
 	for (const uint8_t *at = r.at; r.left > 0 && kv_record_get(&r, &m); at = r.at) {
-		const uint64_t numbers[ORDER_VALUE + 1] = {
-			[ORDER_VERSION] = m.version, [ORDER_CREATE] = m.create, [ORDER_MODIFY] = m.modify
-		};
 		struct kv_ranked item = { .record = bytes_of(at, (size_t)(r.at - at)),
-			.number = numbers[s->order] };
+			.number = kv_selection_rank(s, &m) };
 
 		if (s->order == ORDER_VALUE)
 			item.value = m.value;

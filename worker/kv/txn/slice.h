@@ -25,10 +25,17 @@ struct bookmark {
 	bool failed; /* of the run */
 };
 
+/* What steps keep for later slices. */
+struct spill {
+	struct buf *bytes;
+	size_t settled; /* the bytes of earlier slices, which must not change: this one may be taken back */
+	size_t unneeded; /* a result: if the slice is kept, the caller drops this many from the front */
+};
+
 /* The caller sets the first four fields, and zeroes the others. */
 struct slice {
 	const struct bookmark *from;
-	struct buf *spill; /* what steps keep for later slices; they only append */
+	struct spill spill;
 	uint64_t work_most, spared; /* as in struct kv_slice */
 	size_t unread; /* of from->places */
 	uint64_t work_before; /* the counters of work, when the slice began */
