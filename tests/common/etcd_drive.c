@@ -82,11 +82,11 @@ enum grpc_code etcd_drive_call(struct etcd_drive *d, const struct unary *method,
 
 	buf_clear(&d->out);
 	d->parts = 0;
-	d->most_bytes = 0;
+	d->most_appended = d->most_bytes = 0;
 	operation_clear(&d->op);
 	code = unary_parse(method, &c, request);
 	for (d->operations = 0; c.asks; d->operations++) {
-		size_t left = c.announced > 0 ? d->out.size : 0;
+		size_t before = d->out.size, left = c.announced > 0 ? before : 0;
 		struct answer a;
 
 		d->parts += c.announced > 0;
@@ -95,6 +95,7 @@ enum grpc_code etcd_drive_call(struct etcd_drive *d, const struct unary *method,
 		a = answer_operation(d, &result);
 		operation_clear(&d->op);
 		code = unary_render(method, &c, &a);
+		d->most_appended = MAX(d->most_appended, d->out.size - before);
 		d->most_bytes = MAX(d->most_bytes, d->out.size - left + c.held);
 		/* After a failure the message must be incomplete. */
 		assert(c.announced == 0 ||

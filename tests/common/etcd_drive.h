@@ -12,6 +12,7 @@ struct etcd_drive {
 	struct buf out; /* the last response */
 	unsigned operations; /* of the last call */
 	unsigned parts; /* how many of its answers came after the response's size was announced */
+	size_t most_appended; /* to the response, for one answer */
 	size_t most_bytes; /* the most that it has had in memory, if each part leaves at once */
 
 	/* The test may set these. */

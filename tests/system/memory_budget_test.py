@@ -19,6 +19,7 @@ from etcd_streams_test import Watches
 from http2_test import Client as Http2Client
 from metric_text import scrape
 from nodes import PATIENCE, read_text, wait_until
+from principals import Access
 from raw_http import BrokenOff, connect, get, head, put, read_answer, read_chunks, read_head
 from strangers_test import message, streams
 
@@ -188,6 +189,14 @@ def test_a_revision_beyond_the_budget_reaches_its_watchers_if_the_node_has_an_ex
             else:
                 assert is_everything((event.prev_kv.key, event.prev_kv.value) for event in next(watches).events)
     wait_until_all_is_free(node)
+
+
+def test_a_sort_by_value_comes_in_parts_for_a_principal_that_has_only_its_keys(nodes):
+    node, _ = start_filled(nodes, limits_memory="256MiB")
+    token = Access(node).switch(True).principal("app", "k")
+    answer = requests.post(node.url + "/v3/kv/range", json=JSON_EVERYTHING | {"sort_target": "VALUE"}, headers={"Authorization": token},
+                           timeout=PATIENCE)
+    assert is_everything(from_json(answer.json()))
 
 
 def test_json_that_is_encoded_in_parts_keeps_the_order_of_its_members(nodes):

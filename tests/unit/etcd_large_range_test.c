@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #include "tests/common/etcd_drive.h"
+#include "worker/api/etcd/keys/range_read.h"
 #include "worker/api/etcd/rpc/json_mapping.h"
 
 /* Ranges that are measured first and then sent. etcd_drive_call() checks each against the size that it has announced. */
@@ -192,6 +193,26 @@ static void a_sorted_range_keeps_no_values_but_those_that_it_sorts_by(void **sta
 	assert_int_equal(call_range(&q), GRPC_RESOURCE_EXHAUSTED);
 }
 
+static void a_sort_of_the_records_at_hand_is_sent_in_parts(void **state)
+{
+	Etcd__RangeRequest q = range_of_all();
+
+	(void)state;
+	q.sort_target = ETCD__SORT_TARGET__BY_VALUE;
+	q.sort_order = ETCD__SORT_ORDER__ASCEND;
+	expect_records(&q, KEYS, false, descending);
+	assert_in_range(d.most_appended, 1, RANGE_COLLECTED_BYTES + 2 * VALUE_BYTES);
+	q.limit = KEYS / 2;
+	expect_records(&q, KEYS / 2, true, descending);
+	assert_in_range(d.most_appended, 1, RANGE_COLLECTED_BYTES + 2 * VALUE_BYTES);
+	q.limit = 0;
+	q.keys_only = true;
+	q.sort_target = ETCD__SORT_TARGET__BY_MOD;
+	q.sort_order = ETCD__SORT_ORDER__DESCEND;
+	expect_records(&q, KEYS, false, newest_first);
+	assert_in_range(d.most_appended, 1, d.out.size / 2);
+}
+
 /* --- a compaction while the client reads --- */
 
 static struct kv_step change;
@@ -230,6 +251,18 @@ static void nor_a_sorted_one(void **state)
 	q.sort_order = ETCD__SORT_ORDER__DESCEND;
 	plan_change(STEP_PUT, "k2000+");
 	expect_streamed(&q, KEYS, false, newest_first);
+}
+
+static void a_sort_by_value_outlives_its_records(void **state)
+{
+	Etcd__RangeRequest q = range_of_all();
+
+	(void)state;
+	q.sort_target = ETCD__SORT_TARGET__BY_VALUE;
+	q.sort_order = ETCD__SORT_ORDER__ASCEND;
+	plan_change(STEP_DELETE, "k0000");
+	expect_records(&q, KEYS, false, descending);
+	assert_true(d.parts > 1);
 }
 
 static void a_range_whose_record_is_gone_fails(void **state)
@@ -300,8 +333,10 @@ int main(void)
 		TEST(a_large_range_holds_one_page),
 		TEST(a_page_of_kubernetes_is_read_once),
 		TEST(a_sorted_range_keeps_no_values_but_those_that_it_sorts_by),
+		TEST(a_sort_of_the_records_at_hand_is_sent_in_parts),
 		TEST(a_new_key_and_a_compaction_do_not_disturb_a_range),
 		TEST(nor_a_sorted_one),
+		TEST(a_sort_by_value_outlives_its_records),
 		TEST(a_range_whose_record_is_gone_fails),
 		TEST(a_key_beyond_the_limit_does_not_fill_the_gap),
 		TEST(a_sorted_range_does_not_take_a_newer_value),

@@ -93,7 +93,7 @@ void range_read_free(void *state)
 
 size_t range_read_held(const struct range_read *l)
 {
-	return sizeof(*l) + l->pager.names.size + ranked_bytes(&l->ranked);
+	return sizeof(*l) + l->pager.names.size + l->ranked.bytes;
 }
 
 static void limit_next_page(struct range_read *l, uint64_t wanted)
@@ -127,6 +127,33 @@ static void owe_record(struct range_read *l, const struct kv_record *record)
 	l->bytes_left += etcd_range_record_bytes(record);
 }
 
+/* Returns the record as the response has it, but perhaps with only the size of its value. */
+static struct kv_record get_ranked_record(const struct range_read *l, const struct ranked_entry *e)
+{
+	struct kv_record record = ranked_record(&l->ranked, e);
+
+	if (l->keys_only)
+		record.value.size = 0;
+	return record;
+}
+
+static void rank_record(struct range_read *l, struct kv_record record)
+{
+	struct ranked_entry *last = NULL;
+
+	ranked_add(&l->ranked, &l->selection, &record);
+	if (l->keys_only)
+		record.value.size = 0;
+	owe_record(l, &record);
+	if (l->ranked.count <= l->limit)
+		return;
+	last = ranked_last(&l->ranked);
+	record = get_ranked_record(l, last);
+	l->records_left--;
+	l->bytes_left -= etcd_range_record_bytes(&record);
+	ranked_remove(&l->ranked, last);
+}
+
 static void survey_record(struct range_read *l, const struct kv_record *record, struct buf *out)
 {
 	l->count += !may_end_early(l);
@@ -134,7 +161,7 @@ static void survey_record(struct range_read *l, const struct kv_record *record, 
 		return;
 	l->admitted++;
 	if (is_ranked(l)) {
-		ranked_add(&l->ranked, record);
+		rank_record(l, *record);
 	} else if (l->admitted <= l->limit && l->phase == RANGE_COLLECTING) {
 		etcd_put_range_record(out, record);
 	} else if (l->admitted <= l->limit) {
@@ -162,28 +189,6 @@ static bool seems_small(const struct range_read *l, const struct unary_call *c)
 	return may_end_early(l) && MIN(l->limit, l->count) <= most / (l->collected / l->admitted);
 }
 
-static struct kv_record get_ranked_record(const struct range_read *l, size_t place)
-{
-	struct kv_record record = ranked_get(&l->ranked, place);
-
-	if (l->keys_only)
-		record.value.size = 0;
-	return record;
-}
-
-static void end_first_pass(struct range_read *l)
-{
-	l->phase = RANGE_MEASURED;
-	if (!is_ranked(l))
-		return;
-	ranked_sort(&l->ranked, &l->selection, l->limit);
-	for (size_t i = 0; i < l->ranked.count; i++) {
-		struct kv_record record = get_ranked_record(l, i);
-
-		owe_record(l, &record);
-	}
-}
-
 static enum grpc_code survey_page(struct range_read *l, struct unary_call *c, const struct answer *a)
 {
 	size_t before = c->out->size;
@@ -205,9 +210,8 @@ static enum grpc_code survey_page(struct range_read *l, struct unary_call *c, co
 	while (pager_next_key(&l->pager, &record))
 		survey_record(l, &record, c->out);
 	l->collected += c->out->size - before;
-	ranked_trim(&l->ranked, &l->selection, l->limit);
 	if (is_first_pass_over(l)) {
-		end_first_pass(l);
+		l->phase = RANGE_MEASURED;
 		return GRPC_OK;
 	}
 	if (l->phase == RANGE_COLLECTING && (is_ranked(l) || !seems_small(l, c)))
@@ -223,21 +227,38 @@ uint64_t range_read_rest(const struct range_read *l)
 
 /* --- the second pass --- */
 
-static size_t next_place(const struct range_read *l)
+static bool has_records_at_hand(const struct range_read *l)
 {
-	return l->ranked.count - l->records_left;
+	return is_ranked(l) && !l->ranked.has_sizes;
 }
 
-static void ask_ranked_values(const struct range_read *l, struct unary_call *c)
+static void send_records_at_hand(struct range_read *l, struct buf *out)
 {
-	size_t end = MIN(l->ranked.count, next_place(l) + KV_PAGE_KEYS_MAX), bytes = 0;
+	size_t until = out->size + RANGE_COLLECTED_BYTES;
+
+	for (size_t i = 0; i < KV_PAGE_KEYS_MAX && l->records_left > 0 && out->size < until; i++) {
+		struct ranked_entry *first = ranked_first(&l->ranked);
+		struct kv_record record = get_ranked_record(l, first);
+
+		etcd_put_range_record(out, &record);
+		ranked_remove(&l->ranked, first);
+		l->records_left--;
+	}
+}
+
+/* With the records at hand the read is empty. It only lets the next part wait for the client, and for the turns of other calls. */
+static void ask_ranked_values(struct range_read *l, struct unary_call *c)
+{
+	struct ranked_entry *e = l->ranked.has_sizes ? ranked_first(&l->ranked) : NULL;
+	size_t bytes = 0;
 
 	c->op->kind = REQUEST_READ;
 	c->op->level = LEVEL_STALE;
 	c->asks = true;
 	operation_begin_steps(c->op);
-	for (size_t i = next_place(l); i < end && bytes < RANGE_COLLECTED_BYTES; i++) {
-		struct kv_record record = ranked_get(&l->ranked, i);
+	for (size_t i = 0; e != NULL && i < KV_PAGE_KEYS_MAX && bytes < RANGE_COLLECTED_BYTES;
+	     i++, e = ranked_next(e)) {
+		struct kv_record record = ranked_record(&l->ranked, e);
 
 		bytes += record.key.size + record.content_type.size + record.value.size;
 		kv_step_put(&c->op->txn, &(struct kv_step){ .kind = STEP_GET,
@@ -251,6 +272,8 @@ static void ask_ranked_values(const struct range_read *l, struct unary_call *c)
 /* The summary comes last, so a client never has a whole message unless all records were right. */
 static void continue_sending(struct range_read *l, struct unary_call *c)
 {
+	if (has_records_at_hand(l))
+		send_records_at_hand(l, c->out);
 	if (l->records_left == 0) {
 		etcd_put_range_summary(c->out, NULL, l->count, is_cut(l));
 	} else if (is_ranked(l)) {
@@ -269,11 +292,6 @@ void range_read_send(struct range_read *l, struct unary_call *c)
 	l->pager.step.flags &= (uint8_t)~KV_SIZES;
 	buf_clear(&l->pager.after);
 	buf_append(&l->pager.after, buf_bytes(&l->after_key));
-	for (; is_ranked(l) && !l->ranked.has_sizes && l->records_left > 0; l->records_left--) {
-		struct kv_record record = get_ranked_record(l, next_place(l));
-
-		etcd_put_range_record(c->out, &record);
-	}
 	continue_sending(l, c);
 }
 
@@ -295,6 +313,7 @@ static bool send_ranked_values(struct range_read *l, const struct kv_result *res
 	struct kv_step_result got;
 
 	for (struct reader steps = reader_of(result->steps); steps.left > 0 && l->records_left > 0;) {
+		struct ranked_entry *first = ranked_first(&l->ranked);
 		struct kv_record record;
 		struct reader records;
 
@@ -302,9 +321,9 @@ static bool send_ranked_values(struct range_read *l, const struct kv_result *res
 			return false;
 		records = reader_of(got.records);
 		if (!kv_record_get(&records, &record) ||
-		    record.modify != ranked_get(&l->ranked, next_place(l)).modify ||
-		    !send_record(l, &record, out))
+		    record.modify != ranked_record(&l->ranked, first).modify || !send_record(l, &record, out))
 			return false;
+		ranked_remove(&l->ranked, first);
 	}
 	return true;
 }
@@ -336,6 +355,10 @@ static enum grpc_code send_answer(struct range_read *l, struct unary_call *c, co
 	struct kv_step_result none;
 	enum grpc_code code;
 
+	if (has_records_at_hand(l)) {
+		continue_sending(l, c);
+		return GRPC_OK;
+	}
 	if (a->error == ERR_COMPACTED && !l->reads_present) {
 		l->reads_present = true;
 		continue_sending(l, c);

@@ -1,27 +1,37 @@
 #ifndef WORKER_API_ETCD_KEYS_RANKED_H
 #define WORKER_API_ETCD_KEYS_RANKED_H
 
+#include <bsd/sys/tree.h>
+
 #include "worker/kv/format.h"
 
-/* The records of a Range that is not sorted by key. With a limit, only about that many are kept. Begin with zeroed memory. */
+/*
+ * The records of a Range that is not sorted by key. Each is put in its place as it comes, so no single call has to sort them all.
+ * Begin with zeroed memory.
+ */
+struct ranked_entry;
+
 struct ranked {
 	/* Set this before the first record. The values are not kept then: in a record, `value` has no data, but only its size. */
 	bool has_sizes;
-	struct buf records; /* encoded; those that rank alike are in the order of their keys */
+	RB_HEAD(ranked_tree, ranked_entry) entries;
 	size_t count;
-	struct kv_ranked *order; /* after ranked_sort(); borrows from `records` */
+	size_t bytes; /* the memory that they take; that of the first ones stays when they are removed */
+	bool has_removed;
+	struct buf blocks; /* of struct buf; they have the entries that came before the first removal */
+	size_t loose; /* the other entries */
+	struct buf scratch;
 };
 
-/* Add the records in the order of their keys. */
-void ranked_add(struct ranked *r, const struct kv_record *record);
-/* Drops the records beyond the limit, if enough of them have gathered. */
-void ranked_trim(struct ranked *r, const struct kv_selection *s, uint64_t limit);
-/* Call it after the last record. `count` is at most the limit afterwards. */
-void ranked_sort(struct ranked *r, const struct kv_selection *s, uint64_t limit);
-/* Borrows the record at this place of the order, from 0. */
-struct kv_record ranked_get(const struct ranked *r, size_t place);
-/* Returns the memory that it takes while it is sorted, and while the records with their values are copied into a response. */
-size_t ranked_bytes(const struct ranked *r);
+/* Copies the record. It goes behind those that rank alike, so add them in the order of their keys. */
+void ranked_add(struct ranked *r, const struct kv_selection *s, const struct kv_record *record);
+/* These return NULL if there is none. */
+struct ranked_entry *ranked_first(struct ranked *r);
+struct ranked_entry *ranked_next(struct ranked_entry *e);
+struct ranked_entry *ranked_last(struct ranked *r);
+/* Borrows from the entry. */
+struct kv_record ranked_record(const struct ranked *r, const struct ranked_entry *e);
+void ranked_remove(struct ranked *r, struct ranked_entry *e);
 void ranked_free(struct ranked *r);
 
 #endif
