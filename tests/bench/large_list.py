@@ -54,6 +54,6 @@ def bench_large_list(megabytes: int) -> None:
         node = leader_of(cluster.all)
         fill(node, 0, keys, FIRST.decode(), value_bytes=VALUE_BYTES)
         print(f"\n{keys} values of {VALUE_BYTES} bytes in one list, with [limits] memory = {BUDGET}; anonymous memory in MiB")
-        print(f"{'':16}{'bytes received':>16}{'seconds':>9}{'the node, before':>18}{'at most':>9}{'HTTP workers, before':>22}{'at most':>9}")
+        print(f"{'':16}{'bytes received':>16}{'seconds':>9}{'node, before':>18}{'at most':>9}{'HTTP workers, before':>22}{'at most':>9}")
         for name, (arguments, body) in lists_of(node, consul).items():
             measure_list(node, name, arguments, body, keys * VALUE_BYTES)
