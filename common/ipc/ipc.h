@@ -50,6 +50,9 @@ enum request_kind {
 	REQUEST_DEFRAGMENT /* a PURGE that cannot fail; for a caller who is no admin, only the status */
 };
 
+/* Both ends remember this many results of ANSWER.shared, each in the slot of its number modulo this. */
+#define IPC_SHARED_SLOTS 8
+
 /* Explained in docs/use/HTTP.md. */
 enum read_level { LEVEL_LINEARIZABLE, LEVEL_LEADER, LEVEL_STALE };
 

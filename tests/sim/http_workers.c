@@ -5,6 +5,7 @@
 #include "tests/sim/grpc_calls.h"
 #include "tests/sim/universe.h"
 #include "worker/http_worker/answers.h"
+#include "worker/replica/base/answer_streams.h"
 
 #define PAGE_KEYS_MOST 4
 
@@ -192,10 +193,27 @@ static void give_to_replica(struct sim_http *w, struct message *m)
 		replica_cancel(n->replica, SIM_HTTP_CLIENT, m->cancel.id);
 	} else if (m->type == IPC_MARK) {
 		replica_mark(n->replica, SIM_HTTP_CLIENT, m->mark.id);
-	} else if (m->credit.back > 0) {
-		replica_take_credit(n->replica, SIM_HTTP_CLIENT, m->credit.id, m->credit.back);
 	} else {
 		replica_credit(n->replica, SIM_HTTP_CLIENT, m->credit.id, m->credit.bytes);
+	}
+}
+
+/* A difference would never be made up for: the call would stall, or outgrow its window. */
+static void check_credit_of_calls(const struct sim_http *w)
+{
+	const struct served_call *s;
+
+	if (!w->connected || !STAILQ_EMPTY(&w->to_replica) || !STAILQ_EMPTY(&w->to_http))
+		return;
+	TAILQ_FOREACH (s, &w->http.calls.all, in_all) {
+		const struct answer_stream *group =
+		    answer_streams_find(w->node->replica, SIM_HTTP_CLIENT, s->credit.group);
+		int64_t credit = group != NULL ? group->credit : 0;
+
+		if (s->credit.group != 0 && credit != s->credit.owed)
+			universe_fail(w->node->universe,
+			    "credit: a call at n%d has given %lld bytes, and its watches have %lld",
+			    w->node->number + 1, (long long)s->credit.owed, (long long)credit);
 	}
 }
 
@@ -204,6 +222,7 @@ static void on_to_replica(struct universe *u, const struct event *e)
 	struct sim_http *w = &u->http_workers[e->a];
 
 	drain_messages(w, &w->to_replica, give_to_replica);
+	check_credit_of_calls(w);
 	node_touch(w->node);
 }
 
@@ -451,6 +470,7 @@ void sim_http_fini(struct universe *u)
 		memory_pool_fini(&h->responses);
 		memory_pool_fini(&h->buffers);
 		memory_pool_fini(&h->excess);
+		shared_pieces_free(&h->env.shared_pieces);
 		operation_free(&h->operation);
 		response_free(&h->response);
 	}

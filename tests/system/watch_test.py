@@ -137,6 +137,25 @@ def test_thousands_of_streams_outlive_their_consensus_worker(nodes):
             assert column(s.changes(4), "modify") == revisions
 
 
+def test_equal_watches_get_all_events_in_their_own_form_also_from_a_new_consensus_worker(nodes):
+    n = leader_of(nodes.cluster(1, http_workers=1, limits_request="30s"))
+
+    def write_and_expect(streams, word):
+        written = [(put(n, "k", f"{word} {i}"), f"{word} {i}") for i in range(3)]
+        for s in streams:
+            assert [(e["modify"], e["value"]) for e in s.changes(3)] == written
+
+    streams = [Stream(n.http, form, key="k", **query) for form in ("sse", "lines") for query in ({}, {"previous": 1}) for _ in range(3)]
+    write_and_expect(streams, "first")
+    n.kill("consensus")
+    n.wait_log("the consensus worker is gone")
+    write_and_expect(streams, "second")
+    put(n, "k")
+    assert ["previous" in s.changes(1)[0] for s in streams] == ([False] * 3 + [True] * 3) * 2
+    for s in streams:
+        s.close()
+
+
 def test_workers_that_are_replaced_or_stopped_lose_nothing_and_wait_for_no_watch(nodes):
     configured = Configured(nodes)
     configured.write(http_drain="1h")

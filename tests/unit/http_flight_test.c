@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "worker/http_worker/credit.h"
 #include "worker/http_worker/flight.h"
 
 static void a_slot_is_reused_and_its_old_id_finds_nobody(void **state)
@@ -65,72 +66,36 @@ static void a_full_table_refuses(void **state)
 
 static void credit_is_what_is_neither_owed_nor_unsent(void **state)
 {
-	struct call_budget b = { .streams = 1 };
 	struct credit c = { 0 };
 
 	(void)state;
-	assert_int_equal(credit_grant(&b, &c, WINDOW, 0), WINDOW);
-	assert_int_equal(credit_grant(&b, &c, WINDOW, 0), 0);
+	assert_int_equal(credit_grant(&c, WINDOW, 0), WINDOW);
+	assert_int_equal(credit_grant(&c, WINDOW, 0), 0);
 	/* What came waits for the client: there is no room yet. */
-	credit_spend(&b, &c, WINDOW / 2);
-	assert_int_equal(credit_grant(&b, &c, WINDOW, WINDOW / 2), 0);
+	credit_spend(&c, WINDOW / 2);
+	assert_int_equal(credit_grant(&c, WINDOW, WINDOW / 2), 0);
 	/* A little is not worth a message. */
-	assert_int_equal(credit_grant(&b, &c, WINDOW, WINDOW / 4 + 1), 0);
-	assert_int_equal(credit_grant(&b, &c, WINDOW, WINDOW / 4), WINDOW / 4);
-	assert_int_equal(credit_reclaim(&b, &c, WINDOW) + credit_reclaim(&b, &c, WINDOW), 0);
+	assert_int_equal(credit_grant(&c, WINDOW, WINDOW / 4 + 1), 0);
+	assert_int_equal(credit_grant(&c, WINDOW, WINDOW / 4), WINDOW / 4);
 }
 
 /* The consensus worker sends a piece whole, and then counts its credit as negative. It sends nothing more until the
  * HTTP worker has made up for that. */
 static void a_piece_larger_than_its_credit_is_made_up_for(void **state)
 {
-	struct call_budget b = { .streams = 1 };
 	struct credit c = { 0 };
-	int64_t balance = credit_grant(&b, &c, WINDOW, 0);
+	int64_t balance = credit_grant(&c, WINDOW, 0);
 
 	(void)state;
-	credit_spend(&b, &c, 3 * WINDOW);
+	credit_spend(&c, 3 * WINDOW);
 	balance -= 3 * (int64_t)WINDOW;
 	/* The client reads it slowly. */
 	for (size_t unsent = 3 * WINDOW; unsent >= WINDOW; unsent -= 1024) {
-		balance += credit_grant(&b, &c, WINDOW, unsent);
+		balance += credit_grant(&c, WINDOW, unsent);
 		assert_true(balance <= 0);
 	}
-	balance += credit_grant(&b, &c, WINDOW, 0);
+	balance += credit_grant(&c, WINDOW, 0);
 	assert_int_equal(balance, WINDOW);
-}
-
-static void a_thousand_streams_share_one_window(void **state)
-{
-	static struct credit all[1000];
-	struct call_budget b = { 0 };
-	int64_t given = 0;
-
-	(void)state;
-	for (size_t i = 0; i < 1000; i++) {
-		b.streams++;
-		given += credit_grant(&b, &all[i], WINDOW, 0);
-	}
-	for (size_t i = 0; i < 1000; i++) {
-		given -= credit_reclaim(&b, &all[i], WINDOW);
-		assert_true(all[i].owed >= (int64_t)WINDOW / 2000);
-	}
-	assert_int_equal(b.promised, given);
-	assert_true(given < (int64_t)WINDOW * 3 / 4);
-
-	/* A busy one borrows what is left. The next gets its share all the same. */
-	credit_spend(&b, &all[7], (size_t)all[7].owed);
-	assert_true(credit_grant(&b, &all[7], WINDOW, 0) > (int64_t)WINDOW / 4);
-	assert_true(b.promised <= (int64_t)WINDOW);
-	credit_spend(&b, &all[8], WINDOW);
-	assert_int_equal(credit_grant(&b, &all[8], WINDOW, WINDOW), 0);
-	credit_grant(&b, &all[8], WINDOW, WINDOW / 2);
-	assert_int_equal(all[8].owed, WINDOW / 2000);
-
-	/* The loan ends when the stream has been quiet from one time to the next. */
-	assert_int_equal(credit_reclaim(&b, &all[7], WINDOW), 0);
-	assert_true(credit_reclaim(&b, &all[7], WINDOW) > 0);
-	assert_int_equal(all[7].owed, WINDOW / 2000);
 }
 
 static void all_in_flight_are_met(void **state)
@@ -186,7 +151,6 @@ int main(void)
 		cmocka_unit_test(a_slot_is_reused_and_its_old_id_finds_nobody),
 		cmocka_unit_test(what_is_kept_is_counted),
 		cmocka_unit_test(a_full_table_refuses),
-		cmocka_unit_test(a_thousand_streams_share_one_window),
 		cmocka_unit_test(credit_is_what_is_neither_owed_nor_unsent),
 		cmocka_unit_test(a_piece_larger_than_its_credit_is_made_up_for),
 		cmocka_unit_test(all_in_flight_are_met),

@@ -21,6 +21,7 @@
 #define LEADER 2
 #define WATCHES 1100
 #define PLENTY (1 << 24)
+#define GROUP ((uint64_t)1 << 40)
 
 static struct alone *a;
 static size_t backlog;
@@ -28,9 +29,12 @@ static bool watches_full, watches_overdrawn;
 /* By the id of the watch. */
 static struct seen {
 	uint64_t revision, events, requested; /* the last: the position of a requested mark */
+	uint64_t shared; /* as in its last answer */
 	int64_t credit;
 	enum err error;
 } seen[WATCHES];
+/* The group of new watches, and the bytes that it was charged. */
+static uint64_t group, group_bytes;
 
 static void note_answer(void *arg, uint32_t client, const struct ipc_answer *answer)
 {
@@ -44,12 +48,16 @@ static void note_answer(void *arg, uint32_t client, const struct ipc_answer *ans
 	assert_int_equal(s->error, ERR_OK);
 	if ((s->error = (enum err)answer->error) != ERR_OK)
 		return;
-	if (s->revision != 0) {
+	if (s->revision != 0 && group != 0) {
+		assert_int_equal(answer->group, group);
+		group_bytes += answer->result.size;
+	} else if (s->revision != 0) {
 		assert_true(s->credit > 0);
 		s->credit -= (int64_t)answer->result.size;
 	}
 	assert_true(kv_events_get(&r, &piece));
 	s->revision = piece.revision;
+	s->shared = answer->shared;
 	if (answer->requested)
 		s->requested = piece.revision;
 	while (kv_events_next(&piece, &e))
@@ -98,7 +106,7 @@ static int setup(void **state)
 	window_drop_below(kv_window(a->replica->kv), 6);
 	a->replica->env.answer = note_answer;
 	a->replica->env.unsent = say_backlog;
-	backlog = 0;
+	backlog = group = group_bytes = 0;
 	return 0;
 }
 
@@ -129,6 +137,7 @@ static void watch(uint64_t id, uint64_t since, const char *prefix, int ranges, u
 				     .progress_ms = 200,
 				     .keys = buf_bytes(&keys) });
 	q.operation = buf_bytes(&operation);
+	q.group = group;
 	seen[id] = (struct seen){ 0 };
 	replica_request(a->replica, ALONE_CLIENT, &q, a->now);
 	grant(id, credit);
@@ -165,8 +174,9 @@ static void w5_a_feed_that_is_too_costly_to_match_is_read_from_the_window(void *
 static void a_feed_serves_only_as_many_watches_as_it_can_afford(void **state)
 {
 	(void)state;
+	/* They differ, so each needs a piece of its own. */
 	for (uint64_t id = 1; id <= 7; id++)
-		watch(id, 10, "k", KV_WATCH_RANGES_MAX, PLENTY);
+		watch(id, 10, "k", KV_WATCH_RANGES_MAX - (int)id, PLENTY);
 	replicate_puts(1000, 0);
 	assert_in_range(returns(), 1, 6);
 	for (uint64_t id = 1; id <= 7; id++)
@@ -347,10 +357,8 @@ static void the_full_disk_of_a_former_leader_ends_no_watch(void **state)
 static void a_requested_mark_waits_for_the_events_and_for_credit(void **state)
 {
 	(void)state;
-	watch(0, 10, "k", 1, 1000);
+	watch(0, 10, "k", 1, 1);
 	replicate_puts(1, 0);
-	seen[0].credit -= 1000;
-	replica_take_credit(a->replica, ALONE_CLIENT, 0, 1000);
 	replicate_puts(2, 0);
 	replica_mark(a->replica, ALONE_CLIENT, 0);
 	grant(0, (uint32_t)(1 - seen[0].credit));
@@ -363,6 +371,135 @@ static void a_requested_mark_waits_for_the_events_and_for_credit(void **state)
 	replicate_puts(1, 0);
 	replica_mark(a->replica, ALONE_CLIENT, 1);
 	assert_int_equal(seen[1].requested, 13);
+}
+
+static void grant_group(uint32_t bytes)
+{
+	replica_credit(a->replica, ALONE_CLIENT, GROUP, bytes);
+	alone_pass(a, 0);
+}
+
+static void a_thousand_watches_of_a_call_stay_live_while_it_has_credit(void **state)
+{
+	(void)state;
+	group = GROUP;
+	for (uint64_t id = 1; id <= 1000; id++)
+		watch(id, 10, id == 1 ? "k" : "other", 1, 0);
+	grant_group(256 * 1024);
+	for (int i = 0; i < 20; i++)
+		replicate_puts(5, 2000);
+	expect_seen(1, 30, 100);
+	assert_int_equal(returns(), 0);
+}
+
+static void watches_that_are_behind_read_no_more_than_their_group_has_and_take_turns(void **state)
+{
+	(void)state;
+	for (int i = 0; i < 20; i++)
+		replicate_puts(1, 1000);
+	group = GROUP;
+	for (uint64_t id = 1; id <= 100; id++)
+		watch(id, 10, "k", 1, 0);
+	for (uint64_t credit = 16000; seen[100].events == 0; credit += 16000) {
+		grant_group(16000);
+		/* Four read at a time, and the last event of each may be too much. */
+		assert_in_range(group_bytes, credit, credit + 4 * 1200);
+	}
+	assert_in_range(seen[1].events, 1, 10);
+	grant_group(PLENTY);
+	for (uint64_t id = 1; id <= 100; id++)
+		expect_seen(id, 30, 20);
+}
+
+static void a_mark_waits_for_the_credit_of_its_group(void **state)
+{
+	(void)state;
+	group = GROUP;
+	watch(1, 10, "k", 1, 0);
+	watch(2, 10, "other", 1, 0);
+	grant_group(1);
+	replicate_puts(1, 0);
+	replica_mark(a->replica, ALONE_CLIENT, 2);
+	alone_pass(a, 0);
+	assert_int_equal(seen[2].requested, 0);
+	grant_group(1000);
+	assert_int_equal(seen[2].requested, 11);
+}
+
+static void a_group_keeps_its_credit_until_it_is_cancelled(void **state)
+{
+	(void)state;
+	group = GROUP;
+	watch(1, 10, "k", 1, 0);
+	grant_group(PLENTY);
+	replica_cancel(a->replica, ALONE_CLIENT, 1);
+	assert_int_equal(replica_view(a->replica).requests, 0);
+	watch(2, 9, "k", 1, 0);
+	expect_seen(2, 10, 1);
+	replica_cancel(a->replica, ALONE_CLIENT, 2);
+	replica_cancel(a->replica, ALONE_CLIENT, GROUP);
+	watch(3, 9, "k", 1, 0);
+	expect_seen(3, 9, 0);
+}
+
+static void equal_watches_share_a_piece_and_others_get_their_own(void **state)
+{
+	(void)state;
+	for (uint64_t id = 1; id <= 3; id++)
+		watch(id, 10, "k", 1, PLENTY);
+	replicate_puts(2, 100);
+	assert_int_equal(!seen[1].shared + !seen[2].shared + !seen[3].shared, 1);
+	watch(4, 12, "k", 1, PLENTY);
+	watch(5, 11, "k", 1, 1);
+	watch(6, 11, "k0", 1, PLENTY);
+	replicate_puts(2, 100);
+	for (uint64_t id = 1; id <= 3; id++)
+		expect_seen(id, 12, 4);
+	expect_seen(4, 12, 0);
+	expect_seen(5, 11, 1);
+	expect_seen(6, 12, 1);
+}
+
+static void equal_watches_that_are_behind_take_the_piece_of_one_read(void **state)
+{
+	(void)state;
+	watch(1, 5, "k", 1, 0);
+	watch(2, 5, "k", 1, 0);
+	watch(3, 7, "k", 1, 0);
+	watch(4, 5, "k1", 1, 0);
+	watch(5, 5, "k", 1, 0);
+	watch(6, 5, "k", 1, 0);
+	grant(1, PLENTY);
+	a->state_waits = true;
+	for (uint64_t id = 2; id <= 4; id++)
+		grant(id, PLENTY);
+	grant(5, 10);
+	expect_seen(2, 10, 5);
+	expect_seen(3, 10, 3);
+	expect_seen(4, 5, 0);
+	expect_seen(5, 5, 0);
+	/* A piece that nobody uses does not stay. */
+	alone_pass(a, 100);
+	alone_pass(a, 100);
+	grant(6, PLENTY);
+	expect_seen(6, 5, 0);
+	a->state_waits = false;
+	replicate_puts(1, 0);
+	expect_seen(2, 11, 6);
+	expect_seen(6, 11, 6);
+}
+
+static void a_cached_piece_does_not_bring_back_what_was_compacted(void **state)
+{
+	(void)state;
+	watch(1, 5, "k", 1, 0);
+	watch(2, 5, "k", 1, 0);
+	grant(1, PLENTY);
+	a->state_waits = true;
+	a->replica->meta.compacted = 8;
+	grant(2, PLENTY);
+	expect_seen(2, 5, 0);
+	a->state_waits = false;
 }
 
 static void a_malformed_watch_is_refused(void **state)
@@ -421,6 +558,20 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    a_requested_mark_waits_for_the_events_and_for_credit, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_sweep_of_many_watches_takes_several_turns, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_thousand_watches_of_a_call_stay_live_while_it_has_credit, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    watches_that_are_behind_read_no_more_than_their_group_has_and_take_turns, setup,
+		    teardown),
+		cmocka_unit_test_setup_teardown(a_mark_waits_for_the_credit_of_its_group, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_group_keeps_its_credit_until_it_is_cancelled, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    equal_watches_share_a_piece_and_others_get_their_own, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    equal_watches_that_are_behind_take_the_piece_of_one_read, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_cached_piece_does_not_bring_back_what_was_compacted, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_malformed_watch_is_refused, setup, teardown),
 		cmocka_unit_test_setup_teardown(metrics_show_a_slow_watch_until_it_is_gone, setup, teardown),
 	};

@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "worker/api/dialect.h"
+#include "worker/api/shared_pieces.h"
 
 /*
  * A call is one exchange with a client, and the requests to the consensus worker that it takes: its *flights*. A put has one
@@ -61,6 +62,7 @@ struct call_env {
 	size_t held_free; /* a call may hold this much without room in the budget */
 	size_t held_max; /* no call may hold more */
 	struct shared_reads *shared_reads; /* of Consul's blocking queries; NULL: none */
+	struct shared_pieces shared_pieces;
 	size_t input; /* the bytes of streamed requests that the routes have not used yet; they count them */
 	size_t judging; /* the streams whose caller is being judged; they count themselves */
 	size_t health_watches; /* the streams of Health/Watch; they count themselves */
@@ -105,6 +107,7 @@ struct call {
 	bool endless; /* as in struct exchange; a call that has only waited clears it for its answer */
 	bool in_lines; /* each line of the body is a piece of its own: a chunk on HTTP/1.1 */
 	bool waits; /* for a lock or a measurement, so its time says nothing about this node */
+	bool many_watches; /* it may have several at a time; set it before the first */
 	bool input_waits; /* it wants no input() for now */
 	/* It has begun, and wants flows() in a later turn, when the client has taken `out`. Cleared then. */
 	bool has_more;

@@ -27,6 +27,7 @@ struct http_worker {
 	uint64_t answered,
 	    received; /* bytes of results: sent to this process, and reported by it as received */
 	uint64_t unsent; /* bytes that it has reported as waiting for its own clients */
+	uint64_t shared[IPC_SHARED_SLOTS]; /* the numbers of the results that it remembers */
 	bool watches_full, watches_overdrawn; /* as it has reported */
 	uint64_t spared; /* likewise */
 };
@@ -148,10 +149,7 @@ static void on_credit(void *arg, const struct ipc_credit *m)
 {
 	struct http_worker *d = arg;
 
-	if (m->back > 0)
-		replica_take_credit(d->all->replica, d->client, m->id, m->back);
-	else
-		replica_credit(d->all->replica, d->client, m->id, m->bytes);
+	replica_credit(d->all->replica, d->client, m->id, m->bytes);
 }
 
 static void on_mark(void *arg, const struct ipc_mark *m)
@@ -245,6 +243,7 @@ static void on_here(void *arg, uint64_t generation)
 	d->client = ++d->all->visitors << HTTP_WORKER_BITS | number;
 	d->paused = d->watches_full = d->watches_overdrawn = false;
 	d->answered = d->received = d->unsent = 0;
+	memset(d->shared, 0, sizeof(d->shared));
 	ipc_send_cluster(d->ipc, &d->all->cluster);
 	if (measurements_scope(d->all->measurements) != HOT_NOTHING)
 		tell_measuring(d->all, 0);
@@ -289,6 +288,16 @@ void http_workers_tell_cluster(struct http_workers *ds)
 			ipc_send_cluster(ds->of[i].ipc, &now);
 }
 
+static void send_shared_answer(struct http_worker *d, struct ipc_answer a)
+{
+	uint64_t *slot = &d->shared[a.shared % IPC_SHARED_SLOTS];
+
+	if (*slot == a.shared)
+		a.result.size = 0;
+	*slot = a.shared;
+	ipc_send_answer(d->ipc, &a);
+}
+
 void http_workers_answer(struct http_workers *ds, uint32_t client, const struct ipc_answer *a)
 {
 	struct http_worker *d = &ds->of[client % HTTP_WORKERS_MAX];
@@ -298,7 +307,10 @@ void http_workers_answer(struct http_workers *ds, uint32_t client, const struct 
 	http_workers_tell_cluster(ds);
 	rates_answer(&ds->rates, client, a, loop_now(ds->worker->loop));
 	d->answered += a->result.size;
-	ipc_send_answer(d->ipc, a);
+	if (a->shared != 0)
+		send_shared_answer(d, *a);
+	else
+		ipc_send_answer(d->ipc, a);
 }
 
 /* An HTTP worker reports only every IPC_HOLDS_STEP bytes. So up to this many of the bytes may have left already. */

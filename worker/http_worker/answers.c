@@ -53,6 +53,7 @@ static void on_cluster(void *arg, const struct ipc_cluster *m)
 	node->leaderless = m->leaderless != 0;
 	node->cut_off &= node->leaderless;
 	named_cluster_set(h, m->cluster);
+	shared_pieces_drop_forms(&h->env.shared_pieces); /* etcd's has the term */
 }
 
 static void on_caller(void *arg, const struct ipc_caller *m)
@@ -106,9 +107,8 @@ static void withhold_result(struct http *h, struct flight *f)
 	calls_answer(h, f, &a);
 }
 
-static void on_answer(void *arg, const struct ipc_answer *a)
+static void take_answer(struct http *h, const struct ipc_answer *a)
 {
-	struct http *h = arg;
 	struct flight *f = flights_find(h->flights, a->id);
 
 	/* Late answers count too: the consensus worker has charged them. */
@@ -116,8 +116,10 @@ static void on_answer(void *arg, const struct ipc_answer *a)
 	if (f != NULL && !pacing_take_answer(f, a))
 		return;
 	audit_answer(h->audit, f, a);
-	if (f == NULL)
+	if (f == NULL) {
+		dispatch_note_late(h, a);
 		return;
+	}
 	if (h->measuring != HOT_NOTHING)
 		costs_of_answer(h->ipc, f, a);
 	if (a->revision > h->env.node.revision)
@@ -134,6 +136,20 @@ static void on_answer(void *arg, const struct ipc_answer *a)
 		calls_answer(h, f, a);
 	else
 		withhold_result(h, f);
+}
+
+static void take_shared_answer(struct http *h, struct ipc_answer a)
+{
+	a.result = buf_bytes(&shared_pieces_take(&h->env.shared_pieces, &a)->events);
+	take_answer(h, &a);
+}
+
+static void on_answer(void *arg, const struct ipc_answer *a)
+{
+	if (a->shared != 0)
+		take_shared_answer(arg, *a);
+	else
+		take_answer(arg, a);
 }
 
 /* --- the connection --- */
@@ -165,6 +181,8 @@ static void on_consensus_gone(void *arg)
 	/* Set this first: answering a client may begin its next request, which must wait for the successor. */
 	h->here = false;
 	h->env.node.sessions_index = UINT64_MAX;
+	shared_pieces_free(&h->env.shared_pieces);
+	dispatch_forget_credit(h);
 	while ((f = flights_next(h->flights, &at)) != NULL) {
 		if (f->stream.begun && f->kind == REQUEST_WATCH) {
 			dispatch_suspend(f);
@@ -240,9 +258,7 @@ static void sweep_flights(void *arg)
 		struct span slack =
 		    span_ms(f->sent && !f->watch.suspended ? ANSWERS_SLACK_MS + f->overtime_ms : 0);
 
-		if (f->stream.begun && f->kind == REQUEST_WATCH && !f->watch.suspended)
-			dispatch_reclaim(f);
-		else if (instant_passed(instant_add(f->until, slack), http_now(h)))
+		if (instant_passed(instant_add(f->until, slack), http_now(h)))
 			expire_flight(h, f);
 	}
 	h->env.node.cut_off =

@@ -4,6 +4,7 @@
 #include "worker/api/call.h"
 #include "worker/http/server.h"
 #include "worker/http/trace.h"
+#include "worker/http_worker/credit.h"
 #include "worker/http_worker/flight.h"
 #include "worker/http_worker/pacing.h"
 #include "worker/http_worker/places.h"
@@ -24,8 +25,8 @@ struct served_call {
 	struct exchange *exchange;
 	uint64_t cluster; /* the one that the client has named; 0: none */
 	struct instant begun, answered; /* the latter: when a flight last had its first answer */
-	LIST_HEAD(, flight) flights, listed; /* all, and the streams that may need credit */
-	struct call_budget budget;
+	LIST_HEAD(, flight) flights;
+	struct credit credit;
 	struct place *place; /* NULL unless it is a stream or a waiting query */
 	struct pacing pacing;
 	struct buf refusals; /* struct refusal (admission.h) */

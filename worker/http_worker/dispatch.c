@@ -37,6 +37,17 @@ bool dispatch_is_open_to_all(const struct served_call *s)
 	return dispatch_is_open_probe(s->http, &s->call.match) && !s->call.note.verbose;
 }
 
+static uint64_t group_of_flight(const struct flight *f)
+{
+	struct served_call *s = f->call;
+
+	if (f->kind != REQUEST_WATCH || !s->call.many_watches)
+		return 0;
+	if (s->credit.group == 0)
+		s->credit.group = flights_name_group(s->http->flights);
+	return s->credit.group;
+}
+
 void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 {
 	struct http *h = f->call->http;
@@ -54,6 +65,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.open = dispatch_is_open_to_all(f->call),
 		.foreign_host = f->call->call.note.foreign_host,
 		.flow = flow_of_address(&f->call->exchange->source.ip),
+		.group = group_of_flight(f),
 		.credential = credential_of(f->call->exchange),
 		.audited = f->audit != NULL || f->signs_in,
 		.again = f->orphaned || f->stream.begun || f->call->continues,
@@ -106,52 +118,71 @@ void dispatch_withdraw(struct flight *f)
 
 /* --- streams --- */
 
-static void set_listed(struct flight *f, bool listed)
+static bool is_flowing(const struct flight *f)
 {
-	if (listed && !f->stream.listed)
-		LIST_INSERT_HEAD(&f->call->listed, f, stream.in_listed);
-	else if (!listed && f->stream.listed)
-		LIST_REMOVE(f, stream.in_listed);
-	f->stream.listed = listed;
+	return f->stream.begun && !f->watch.suspended;
 }
 
-static size_t window_of_stream(const struct flight *f)
+/* Returns a flight that uses the call's credit, which must have streams. */
+static struct flight *find_flowing(const struct served_call *s)
 {
-	return f->kind == REQUEST_WATCH ? (size_t)f->call->http->worker->conf->http_watch_buffer
-					: FLIGHT_WINDOW_BYTES;
+	struct flight *f = LIST_FIRST(&s->flights);
+
+	while (!is_flowing(f))
+		f = LIST_NEXT(f, in_call);
+	return f;
+}
+
+static void give_credit(struct served_call *s, uint64_t id, size_t window)
+{
+	int64_t bytes = credit_grant(&s->credit, window, exchange_unsent(s->exchange) + s->call.out.size);
+
+	if (bytes > 0)
+		ipc_send_credit(s->http->ipc, &(struct ipc_credit){ .id = id, .bytes = (uint32_t)bytes });
 }
 
 void dispatch_feed(struct served_call *s)
 {
-	struct http *h = s->http;
-	size_t unsent = LIST_EMPTY(&s->listed) ? 0 : exchange_unsent(s->exchange) + s->call.out.size;
+	const struct conf *conf = s->http->worker->conf;
+	struct flight *f;
 
-	for (struct flight *f = LIST_FIRST(&s->listed), *next; f != NULL; f = next) {
-		int64_t bytes = credit_grant(&s->budget, &f->stream.credit, window_of_stream(f), unsent);
-		bool has_credit = f->stream.credit.owed > 0;
-
-		next = LIST_NEXT(f, stream.in_listed);
-		if (bytes > 0)
-			ipc_send_credit(
-			    h->ipc, &(struct ipc_credit){ .id = f->id, .bytes = (uint32_t)bytes });
+	if (s->credit.streams == 0)
+		return;
+	if (s->credit.group != 0) {
+		give_credit(s, s->credit.group, (size_t)conf->http_watch_buffer);
+	} else if ((f = find_flowing(s))->kind == REQUEST_WATCH) {
+		give_credit(s, f->id, (size_t)conf->http_watch_buffer);
+	} else {
+		give_credit(s, f->id, FLIGHT_WINDOW_BYTES);
 		/* While the consensus worker has credit, its next piece is due like any answer. Without credit the stream waits
 		 * for the client, and the server decides whether that one is too slow. A watch may be silent for any time. */
-		f->until = has_credit && f->kind != REQUEST_WATCH
-			       ? instant_add(http_now(h), h->worker->conf->limits_request)
-			       : INSTANT_NEVER;
-		if (!has_credit)
-			return; /* the window is full */
-		set_listed(f, s->budget.streams == 1);
+		f->until =
+		    s->credit.owed > 0 ? instant_add(http_now(s->http), conf->limits_request) : INSTANT_NEVER;
 	}
 }
 
-void dispatch_reclaim(struct flight *f)
+/* The call has not counted a piece of a watch that it had cancelled, so its group gets that credit back. */
+void dispatch_note_late(struct http *h, const struct ipc_answer *a)
 {
-	int64_t bytes = credit_reclaim(&f->call->budget, &f->stream.credit, window_of_stream(f));
-
-	if (bytes > 0)
+	if (a->group != 0)
 		ipc_send_credit(
-		    f->call->http->ipc, &(struct ipc_credit){ .id = f->id, .back = (uint32_t)bytes });
+		    h->ipc, &(struct ipc_credit){ .id = a->group, .bytes = (uint32_t)a->result.size });
+}
+
+static void stop_flowing(struct flight *f)
+{
+	struct credit *c = &f->call->credit;
+
+	if (is_flowing(f) && --c->streams == 0 && c->group == 0)
+		c->owed = 0;
+}
+
+void dispatch_forget_credit(struct http *h)
+{
+	struct served_call *s;
+
+	TAILQ_FOREACH (s, &h->calls.all, in_all)
+		s->credit.owed = 0;
 }
 
 void dispatch_mark(struct call *c, uint64_t flight)
@@ -184,17 +215,16 @@ void dispatch_suspend(struct flight *f)
 	/* Workers that die one after the other must not keep the client waiting for ever. */
 	if (!f->watch.suspended)
 		f->until = instant_add(http_now(h), h->worker->conf->limits_request);
+	stop_flowing(f);
 	f->watch.suspended = true;
 	f->sent = false;
-	credit_reset(&f->call->budget, &f->stream.credit);
-	set_listed(f, false);
 }
 
 void dispatch_resume(struct flight *f)
 {
 	f->watch.suspended = false;
 	f->until = INSTANT_NEVER;
-	set_listed(f, true);
+	f->call->credit.streams++;
 	dispatch_feed(f->call);
 	if (f->watch.wants_mark)
 		dispatch_mark(&f->call->call, f->id);
@@ -212,14 +242,13 @@ static void note_piece(struct flight *f, const struct ipc_answer *a)
 
 	/* The first answer costs no credit. */
 	if (f->stream.begun) {
-		credit_spend(&f->call->budget, &f->stream.credit, a->result.size);
+		credit_spend(&f->call->credit, a->result.size);
 	} else {
 		f->stream.begun = true;
 		f->until = INSTANT_NEVER;
-		f->call->budget.streams++;
+		f->call->credit.streams++;
 		++*count_of_streams(f);
 	}
-	set_listed(f, true);
 	if (f->kind == REQUEST_WATCH && kv_events_get(&r, &piece)) {
 		f->watch.revision = piece.revision;
 		f->watch.part = piece.part;
@@ -240,12 +269,9 @@ static void remove_flight(struct flight *f, bool whole)
 
 	if (!whole && is_download(f))
 		metric_add(h->worker->metrics->http_broken_streams_total, 1);
-	if (f->stream.begun) {
-		credit_reset(&f->call->budget, &f->stream.credit);
-		f->call->budget.streams--;
+	if (f->stream.begun)
 		--*count_of_streams(f);
-		set_listed(f, false);
-	}
+	stop_flowing(f);
 	LIST_REMOVE(f, in_call);
 	flights_remove(h->flights, f);
 }
@@ -281,4 +307,7 @@ void dispatch_abandon(struct served_call *s)
 {
 	while (!LIST_EMPTY(&s->flights))
 		abandon_flight(LIST_FIRST(&s->flights));
+	if (s->credit.group != 0)
+		ipc_send_cancel(s->http->ipc, &(struct ipc_cancel){ .id = s->credit.group });
+	s->credit = (struct credit){ 0 };
 }

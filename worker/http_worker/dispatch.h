@@ -22,12 +22,14 @@ void dispatch_withdraw(struct flight *f);
 
 /* Call it with each answer that the call gets. Begins the stream, charges the piece, or removes the flight. */
 void dispatch_note_answer(struct flight *f, const struct ipc_answer *a);
+/* Call it with each answer whose flight is over. */
+void dispatch_note_late(struct http *h, const struct ipc_answer *a);
 /* Gives the streams of the call new credit for the bytes that the client has taken. */
 void dispatch_feed(struct served_call *s);
-/* Call it regularly for a watch that has begun. Takes back the credit that it does not need. */
-void dispatch_reclaim(struct flight *f);
-/* The consensus worker of such a watch is gone. The kept request then asks the next one to continue. */
+/* The consensus worker of a watch that has begun is gone. The kept request then asks the next one to continue. */
 void dispatch_suspend(struct flight *f);
+/* Call it when the consensus worker is gone, before its flights are dealt with. */
+void dispatch_forget_credit(struct http *h);
 /* The next one has answered. */
 void dispatch_resume(struct flight *f);
 /* Removes all flights of the call, and cancels those whose outcome the audit log does not wait for. */

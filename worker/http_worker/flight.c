@@ -24,6 +24,7 @@ struct flights {
 	uint32_t *vacant; /* a stack, so that the next request gets a slot that is still in the CPU's cache */
 	size_t max, touched, vacant_count, count; /* touched: slots that were ever used */
 	size_t kept[KEPT_TOTALS];
+	uint64_t groups; /* that were named */
 	struct flight_bucket buckets[1 << BUCKET_BITS];
 };
 
@@ -113,6 +114,11 @@ struct flight *flights_next(const struct flights *t, size_t *at)
 			return f;
 	}
 	return NULL;
+}
+
+uint64_t flights_name_group(struct flights *t)
+{
+	return ++t->groups << 32 | UINT32_MAX;
 }
 
 static enum kept_total total_of_kind(enum request_kind kind)

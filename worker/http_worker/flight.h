@@ -5,7 +5,6 @@
 
 #include "common/clock.h"
 #include "common/ipc/ipc.h"
-#include "worker/http_worker/credit.h"
 
 /*
  * The table of flights. A flight is one request of a call (calls.h) to the consensus worker. It lasts until its answer, or until
@@ -38,9 +37,6 @@ struct flight {
 	struct audit_entry *audit; /* audit.h; one allocation, or NULL; owned */
 	struct {
 		bool begun; /* it has had an answer, and more follow */
-		struct credit credit;
-		bool listed; /* it may need credit */
-		LIST_ENTRY(flight) in_listed;
 	} stream;
 	struct {
 		uint64_t revision; /* with `part` its position, as in kv_watch */
@@ -74,6 +70,9 @@ size_t flights_count(const struct flights *t);
 /* Returns the next flight, or NULL after the last one. Begin with *at = 0. The caller may add and remove flights
  * while it iterates. It may or may not see those that it adds. */
 struct flight *flights_next(const struct flights *t, size_t *at);
+
+/* Returns a new id that no flight ever has, for a group of watches. */
+uint64_t flights_name_group(struct flights *t);
 
 /* Copies token and operation, for sending them later or again. */
 void flight_keep(struct flights *t, struct flight *f, struct bytes token, struct bytes operation);

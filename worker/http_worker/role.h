@@ -29,7 +29,7 @@
  *   audit.c        the audit log, with audit_line.c, audit_queue.c and audit_file.c
  *   guesses.c      invalid tokens by address
  *   flight.c       the table of flights
- *   credit.c       the credit of streams
+ *   credit.c       the credit of a call
  *
  * services.c lists which dialects each kind of listener serves.
  */

@@ -157,11 +157,6 @@ void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t by
 	answer_streams_credit(r, client, id, bytes);
 }
 
-void replica_take_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes)
-{
-	watches_take_credit(r, client, id, bytes);
-}
-
 void replica_mark(struct replica *r, uint32_t client, uint64_t id)
 {
 	watches_mark(r, client, id);

@@ -243,7 +243,7 @@ struct replica_view replica_view(const struct replica *r)
 		.lags = lag_now(r) != LAG_NONE,
 		.last_lie = r->last_lie,
 		.requests = r->pendings->count + answer_count(r) + health_count(r) + answer_streams_count(r) -
-			    watches_count(r) - waiters_count(r),
+			    watches_count_streams(r) - waiters_count(r),
 	};
 	struct raft_view v;
 

@@ -35,10 +35,8 @@ struct kv_principal;
 const struct kv_principal *replica_identify(const struct replica *r, struct bytes credential);
 /* Does the credential stand for an admin, as far as this node knows? Errors: those of permit.h. */
 enum err replica_check_admin(struct replica *r, struct bytes credential);
-/* The client can take this many more bytes of the stream that answers the request. */
+/* The client can take this many more bytes of the stream that answers the request, or of a group of watches. */
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
-/* The client takes this much of a watch's credit back. */
-void replica_take_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
 /* The client wants a progress mark of a watch (MARK in common/ipc/ipc.def). */
 void replica_mark(struct replica *r, uint32_t client, uint64_t id);
 /* Call it before a stop. Tells all watches their positions, and forgets them. Their clients resume them from there with

@@ -41,7 +41,9 @@ static void receive_watch_piece(struct call *c, const struct ipc_answer *a)
 	if (!c->endless)
 		w->poll_until = instant_add(c->env->now(c), span_ms(w->wait_ms));
 	c->endless = true;
-	if (!watcher_take(w, a->result, a->revision, &c->out))
+	if (a->shared != 0
+		? !watcher_take_shared(w, shared_pieces_take(&c->env->shared_pieces, a), a->revision, &c->out)
+		: !watcher_take(w, a->result, a->revision, &c->out))
 		fail_watcher(c, (struct ipc_answer){ .error = ERR_INTERNAL });
 	else if (c->env->node.stopping && w->poll_revision == 0)
 		dismiss_watcher(c);

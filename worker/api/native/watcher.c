@@ -177,6 +177,23 @@ bool watcher_take(struct watcher *w, struct bytes encoded, uint64_t present, str
 	return false;
 }
 
+bool watcher_take_shared(struct watcher *w, struct shared_piece *p, uint64_t present, struct buf *out)
+{
+	struct buf *text = &p->forms[w->form == WATCHER_SSE ? PIECE_SSE : PIECE_LINES];
+	struct reader r = reader_of(buf_bytes(&p->events));
+	struct kv_events piece;
+
+	if (w->form == WATCHER_POLL)
+		return watcher_take(w, buf_bytes(&p->events), present, out);
+	if (text->size == 0 && !watcher_take(w, buf_bytes(&p->events), present, text))
+		return false;
+	kv_events_get(&r, &piece);
+	w->revision = piece.revision;
+	w->part = w->marks = 0;
+	buf_append(out, buf_bytes(text));
+	return true;
+}
+
 void watcher_end(struct watcher *w, struct buf *out)
 {
 	assert(w->poll_revision == 0);

@@ -4,6 +4,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/err.h"
+#include "worker/api/shared_pieces.h"
 
 /*
  * The body of an answer to GET /v1/watch. A watcher turns the pieces of the consensus worker (worker/replica/requests/watches/watch.h) into
@@ -37,6 +38,8 @@ struct watcher {
 /* Takes an encoded kv_events from a node whose revision is `present`. A poll appends nothing until it has an event. Returns
  * false, and changes nothing, if the piece is malformed. */
 bool watcher_take(struct watcher *w, struct bytes piece, uint64_t present, struct buf *out);
+/* Like watcher_take() for a shared piece, whose text it copies if another watcher has made it. */
+bool watcher_take_shared(struct watcher *w, struct shared_piece *p, uint64_t present, struct buf *out);
 /* Completes the body, so that the client asks again from its position. Not for a poll whose body has begun. */
 void watcher_end(struct watcher *w, struct buf *out);
 /* Completes the body with an event that is named after the error. `text` may be empty; `oldest` is for ERR_COMPACTED. Not

@@ -31,7 +31,7 @@ void answer_stream_open(struct replica *r, struct answer_stream *s, const struct
     uint32_t client, uint64_t id)
 {
 	assert(s->kind == NULL);
-	*s = (struct answer_stream){ .kind = kind, .key = { client, id } };
+	*s = (struct answer_stream){ .kind = kind, .key = { client, id }, .payer = s };
 	HASH_ADD(by_key, r->answer_streams->open, key, sizeof(s->key), s);
 }
 
@@ -67,7 +67,7 @@ void answer_stream_begin_with(struct replica *r, struct answer_stream *s, struct
 	a.revision = s->revision;
 	s->begun = true;
 	r->env.answer(r->env.arg, (uint32_t)s->key[0], &a);
-	feed_if_due(r, s);
+	feed_if_due(r, s->payer);
 }
 
 void answer_stream_send(struct replica *r, struct answer_stream *s, struct bytes piece, bool last)
@@ -76,16 +76,19 @@ void answer_stream_send(struct replica *r, struct answer_stream *s, struct bytes
 		.more = !last,
 		.revision = s->revision,
 		.requested = s->requested,
+		.shared = s->shared,
+		.group = s->payer != s ? s->payer->key[1] : 0,
 		.result = piece };
 
 	s->requested = false;
-	s->credit -= (int64_t)piece.size;
-	s->busy = false;
+	s->shared = 0;
+	s->payer->credit -= (int64_t)piece.size;
+	s->payer->busy = false;
 	if (last)
 		forget_stream(r, s);
 	r->env.answer(r->env.arg, (uint32_t)s->key[0], &a);
 	if (!last)
-		feed_if_due(r, s);
+		feed_if_due(r, s->payer);
 }
 
 void answer_stream_end(struct replica *r, struct answer_stream *s, struct ipc_answer a)
@@ -118,8 +121,8 @@ void answer_streams_credit(struct replica *r, uint32_t client, uint64_t id, uint
 
 	if (s == NULL)
 		return;
-	s->credit += bytes;
-	feed_if_due(r, s);
+	s->payer->credit += bytes;
+	feed_if_due(r, s->payer);
 }
 
 void answer_streams_cancel(struct replica *r, uint32_t client, uint64_t id)

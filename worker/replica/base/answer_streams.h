@@ -30,8 +30,11 @@ struct answer_stream {
 	uint64_t key[2]; /* the client, and the id of its request */
 	uint64_t revision; /* sent with each answer */
 	uint64_t floor; /* sent with an error */
+	struct answer_stream
+	    *payer; /* the stream whose credit and feed() it uses: itself, unless its owner sets another */
 	int64_t credit; /* in bytes; negative after a piece that was larger than the credit */
-	bool requested; /* sent with the next piece only */
+	uint64_t shared; /* this and the next: sent with the next piece only */
+	bool requested;
 	bool begun; /* the first answer was sent */
 	bool busy; /* feed() was called, and its piece has not been sent yet */
 	UT_hash_handle by_key;

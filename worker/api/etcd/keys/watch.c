@@ -332,7 +332,10 @@ static bool receive_etcd_piece(struct call *c, struct etcd_watch *w, const struc
 		on_watch_mark(c, w, piece.revision, a);
 	} else {
 		s->reach = MAX(s->reach, piece.revision);
-		return watch_events_receive(c, &w->events, piece);
+		if (a->shared == 0)
+			return watch_events_receive(c, &w->events, piece);
+		return watch_events_receive_shared(
+		    c, &w->events, piece, shared_pieces_take(&c->env->shared_pieces, a));
 	}
 	return true;
 }
@@ -366,6 +369,7 @@ static const struct stream_method watch_method = { &etcd__watch_request__descrip
 
 static void begin_watch_stream(struct call *c, const struct request *q)
 {
+	c->many_watches = true;
 	grpc_stream_begin(c, q, &watch_method, sizeof(struct watch_stream));
 }
 

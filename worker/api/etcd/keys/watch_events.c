@@ -2,6 +2,8 @@
 
 /* A response is packed in parts: all but its events, and then each event as a response that has nothing else. */
 
+#define FIELD_WATCH_ID 2
+
 /* Returns the start of the message. */
 static size_t pack_watch_head(struct call *c, Etcd__WatchResponse response, uint64_t revision)
 {
@@ -91,6 +93,37 @@ bool watch_events_receive(struct call *c, struct watch_events *w, struct kv_even
 	}
 	buf_append(&w->partial, bytes_of(whole.data + whole.size, piece.events.size - whole.size));
 	c->held += w->partial.size;
+	w->revision = piece.revision;
+	return true;
+}
+
+/* All of a response but the watch's id. */
+static void pack_shared_response(const struct call *c, struct kv_events piece, struct buf *out)
+{
+	Etcd__WatchResponse response = ETCD__WATCH_RESPONSE__INIT;
+	Etcd__Header header = grpc_header(c, piece.revision);
+	struct watch_event e;
+
+	response.header = &header;
+	proto_pack(out, &response.base);
+	while (kv_events_next(&piece, &e))
+		pack_watch_event(out, &e);
+}
+
+bool watch_events_receive_shared(
+    struct call *c, struct watch_events *w, struct kv_events piece, struct shared_piece *shared)
+{
+	struct buf *response = &shared->forms[PIECE_ETCD];
+	size_t start;
+
+	if (w->partial.size > 0)
+		return watch_events_receive(c, w, piece);
+	if (response->size == 0)
+		pack_shared_response(c, piece, response);
+	start = grpc_begin_message(c);
+	buf_append(&c->out, buf_bytes(response));
+	proto_put_integer(&c->out, FIELD_WATCH_ID, w->id);
+	grpc_end_message(c, start, &etcd__watch_response__descriptor);
 	w->revision = piece.revision;
 	return true;
 }

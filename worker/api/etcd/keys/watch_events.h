@@ -20,6 +20,9 @@ struct watch_events {
 
 /* Appends the responses for a piece with events, and moves `revision`. Returns false if the piece is malformed. */
 bool watch_events_receive(struct call *c, struct watch_events *w, struct kv_events piece);
+/* The same for a piece that is packed once for all watches, in `shared`. */
+bool watch_events_receive_shared(
+    struct call *c, struct watch_events *w, struct kv_events piece, struct shared_piece *shared);
 void watch_events_fini(struct call *c, struct watch_events *w);
 
 /* Appends a response without events. `response` has all but its header. */

@@ -167,6 +167,14 @@ void proto_pack(struct buf *to, const ProtobufCMessage *message)
 		to->size += protobuf_c_message_pack(message, buf_reserve(to, size));
 }
 
+void proto_put_integer(struct buf *to, unsigned number, int64_t value)
+{
+	if (value == 0)
+		return;
+	varint_put(to, number << 3 | WIRE_VARINT);
+	varint_put(to, (uint64_t)value);
+}
+
 void proto_begin_field(struct buf *to, unsigned number, uint64_t size)
 {
 	varint_put(to, number << 3 | WIRE_DELIMITED);

@@ -16,22 +16,13 @@
 
 /* --- beginning and end --- */
 
-static void on_watch_credit(struct replica *r, struct answer_stream *s)
-{
-	struct watch *w = (struct watch *)s;
-
-	if (w->stage == WATCH_STALLED)
-		watch_queue(r->watches, w);
-	watch_answer_mark(r, w);
-}
-
 /* Its read was cancelled with it, because both have the same id. */
 static void on_watch_cancelled(struct replica *r, struct answer_stream *s)
 {
 	watch_free(r->watches, (struct watch *)s);
 }
 
-static const struct answer_stream_kind watch_stream = { on_watch_credit, on_watch_cancelled };
+static const struct answer_stream_kind watch_stream = { .cancelled = on_watch_cancelled };
 
 /* Takes the blob. */
 static struct watch *new_watch(struct blob *encoded)
@@ -71,6 +62,7 @@ enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_reques
 	w->level = (enum read_level)q->level;
 	w->time = span_ms(q->time_ms);
 	answer_stream_open(r, &w->stream, &watch_stream, client, q->id);
+	watch_group_join(r, &all->groups, &w->member, &w->stream, q->group);
 	TAILQ_INSERT_TAIL(&all->stages[WATCH_NEW], w, in_stage);
 	TAILQ_INSERT_TAIL(&all->by_sweep, w, in_sweep);
 	all->with_previous += (w->wants.flags & WATCH_PREVIOUS) != 0;
@@ -85,6 +77,7 @@ void watches_init(struct replica *r)
 {
 	r->watches = xcalloc(1, sizeof(*r->watches));
 	r->watches->tree.serial = r->env.seed;
+	watch_groups_init(&r->watches->groups);
 	TAILQ_INIT(&r->watches->by_sweep);
 	for (int i = 0; i < WATCH_STAGES; i++)
 		TAILQ_INIT(&r->watches->stages[i]);
@@ -97,6 +90,7 @@ void watches_fini(struct replica *r)
 	for (int i = 0; i < WATCH_STAGES; i++)
 		while ((w = TAILQ_FIRST(&r->watches->stages[i])) != NULL)
 			watch_free(r->watches, w);
+	watch_groups_fini(&r->watches->groups);
 	buf_free(&r->watches->piece);
 	buf_free(&r->watches->large);
 	free(r->watches);
@@ -105,6 +99,11 @@ void watches_fini(struct replica *r)
 size_t watches_count(const struct replica *r)
 {
 	return r->watches->count;
+}
+
+size_t watches_count_streams(const struct replica *r)
+{
+	return r->watches->count + r->watches->groups.named_count;
 }
 
 bool watches_want_previous(const struct replica *r)
@@ -129,17 +128,6 @@ void watches_mark(struct replica *r, uint32_t client, uint64_t id)
 		return;
 	w->mark_requested = true;
 	watch_answer_mark(r, w);
-}
-
-void watches_take_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes)
-{
-	struct watch *w = find_watch(r, client, id);
-
-	if (w == NULL)
-		return;
-	w->stream.credit -= bytes;
-	/* So that the next credit wakes it. */
-	w->stream.busy &= w->stream.credit > 0;
 }
 
 /* --- all watches --- */
@@ -244,8 +232,8 @@ static void sweep_watch(struct replica *r, struct watch *w)
 		watch_mark_progress(r, w);
 	if (w->stage != WATCH_LIVE && w->wants.revision < all->slowest)
 		all->slowest = w->wants.revision;
-	if (w->stage == WATCH_STALLED && w->stream.credit > 0)
-		watch_queue(all, w);
+	if (w->stage == WATCH_STALLED)
+		watch_move(all, w, WATCH_QUEUED);
 }
 
 static void begin_sweep(struct replica *r)
@@ -254,6 +242,7 @@ static void begin_sweep(struct replica *r)
 
 	if (all->count > 0 && is_led(r))
 		all->led_at = r->now;
+	piece_cache_sweep(&all->cache);
 	all->slowest = all->revision;
 	all->unswept = all->count;
 	all->sweep_at = instant_add(r->now, span_ms(SWEEP_MS));

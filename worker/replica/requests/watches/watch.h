@@ -24,10 +24,11 @@ void watches_fini(struct replica *r);
 
 /* Takes a request, which is answered in later turns. Copies. ERR_BAD_REQUEST: it is malformed. */
 enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_request *q);
-/* For MARK and CREDIT (common/ipc/ipc.def). A message for a watch that has ended is ignored. */
+/* For MARK (common/ipc/ipc.def). A message for a watch that has ended is ignored. */
 void watches_mark(struct replica *r, uint32_t client, uint64_t id);
-void watches_take_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes);
 size_t watches_count(const struct replica *r);
+/* The answer streams of watches and of their groups. */
+size_t watches_count_streams(const struct replica *r);
 /* Does one of them want replaced records? */
 bool watches_want_previous(const struct replica *r);
 

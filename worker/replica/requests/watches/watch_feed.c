@@ -5,13 +5,13 @@
 
 /* The loop must stay responsive. Watches that would need more comparisons than this for one feed read the window instead. */
 #define FEED_COMPARISONS_MAX 1000000
-/* Live events stop when this fraction of the budget for results waits for their HTTP worker. */
-#define BACKLOG_PART 16
 
 struct handout {
 	STAILQ_HEAD(, watch) touched;
 	size_t at; /* the change that is being matched */
 	size_t comparisons;
+	struct kv_watch made_for; /* the watch for which the last piece was made, as it was then */
+	struct piece piece; /* that piece, which is in watches.piece */
 };
 
 static void touch_watch(void *arg, void *owner)
@@ -27,30 +27,41 @@ static void touch_watch(void *arg, void *owner)
 	w->last = h->at;
 }
 
-/* Credit alone is no bound: thousands of watches may want the same large value. */
-static bool is_backed_up(const struct replica *r, const struct watch *w)
+/* Watches of the same keys are neighbours in the tree, so it is enough to remember one piece. */
+static bool has_piece_for(const struct handout *h, const struct watch *w, const struct feed *f)
 {
-	struct unsent u = watch_unsent(r, w);
+	const struct kv_watch *a = &h->made_for, *b = &w->wants;
 
-	return u.watches_full || u.here > r->o.result_bytes / BACKLOG_PART;
+	return h->piece.revision == f->last && h->piece.encoded.size <= watch_group_credit(&w->member) &&
+	       a->revision == b->revision && a->part == b->part && piece_suits_both(a, b);
 }
 
-static void hand_to_watch(struct replica *r, struct watch *w, const struct feed *f, struct handout *h)
+static bool make_piece_for(
+    struct watches *all, struct handout *h, const struct watch *w, const struct feed *f)
+{
+	buf_clear(&all->piece);
+	feed_read(f, w->first, w->last, &w->wants, watch_group_credit(&w->member), &all->piece);
+	h->made_for = w->wants;
+	return piece_check(buf_bytes(&all->piece), &h->piece);
+}
+
+/* Returns false if the watch has to read the window instead. */
+static bool hand_to_watch(struct replica *r, struct watch *w, const struct feed *f, struct handout *h)
 {
 	struct watches *all = r->watches;
 
-	if (w->stage == WATCH_LIVE)
-		h->comparisons += (w->last - w->first + 1) * w->range_count;
-	if (w->stage != WATCH_LIVE || h->comparisons > FEED_COMPARISONS_MAX || is_backed_up(r, w)) {
-		watch_fall_behind(r, w);
-		return;
-	}
+	if (w->stage != WATCH_LIVE || watch_is_backed_up(r, w))
+		return false;
 	watch_update_position(all, w);
-	buf_clear(&all->piece);
-	feed_read(f, w->first, w->last, &w->wants, watch_credit(w), &all->piece);
-	watch_deliver(r, w, buf_bytes(&all->piece));
-	if (w->wants.revision < f->last)
-		watch_fall_behind(r, w);
+	if (has_piece_for(h, w, f)) {
+		piece_share(&all->cache, &h->piece);
+	} else {
+		h->comparisons += (w->last - w->first + 1) * w->range_count;
+		if (h->comparisons > FEED_COMPARISONS_MAX || !make_piece_for(all, h, w, f))
+			return false;
+	}
+	watch_deliver(r, w, &h->piece);
+	return w->wants.revision >= f->last;
 }
 
 static void hand_to_touched(struct replica *r, const struct feed *f, struct handout *h)
@@ -59,7 +70,8 @@ static void hand_to_touched(struct replica *r, const struct feed *f, struct hand
 
 	STAILQ_FOREACH (w, &h->touched, in_touched) {
 		w->touched = false;
-		hand_to_watch(r, w, f, h);
+		if (!hand_to_watch(r, w, f, h))
+			watch_fall_behind(r, w);
 	}
 	STAILQ_INIT(&h->touched);
 }

@@ -5,6 +5,9 @@
 #include "worker/kv/history/events.h"
 #include "worker/replica/requests/pending.h"
 
+/* Events stop when this fraction of the budget for results waits for their HTTP worker. */
+#define BACKLOG_PART 16
+
 /* --- stages --- */
 
 void watch_update_position(const struct watches *all, struct watch *w)
@@ -44,11 +47,8 @@ void watch_move(struct watches *all, struct watch *w, enum watch_stage stage)
 	w->stage = stage;
 	TAILQ_INSERT_TAIL(&all->stages[stage], w, in_stage);
 	all->reading += stage == WATCH_READING;
-}
-
-void watch_queue(struct watches *all, struct watch *w)
-{
-	watch_move(all, w, w->stream.credit > 0 ? WATCH_QUEUED : WATCH_STALLED);
+	watch_group_release(&w->member);
+	watch_group_set_waiting(&w->member, stage == WATCH_QUEUED);
 }
 
 /* The seam between window and feed: a watch need not read the revisions whose feeds had nothing for it. */
@@ -57,10 +57,7 @@ void watch_continue(struct replica *r, struct watch *w)
 	struct watches *all = r->watches;
 
 	enter_tree(all, w);
-	if (w->wants.revision >= w->quiet_after)
-		watch_move(all, w, WATCH_LIVE);
-	else
-		watch_queue(all, w);
+	watch_move(all, w, w->wants.revision >= w->quiet_after ? WATCH_LIVE : WATCH_QUEUED);
 	watch_answer_mark(r, w);
 }
 
@@ -71,7 +68,7 @@ void watch_fall_behind(struct replica *r, struct watch *w)
 	if (w->stage != WATCH_LIVE)
 		return;
 	watch_update_position(r->watches, w);
-	watch_queue(r->watches, w);
+	watch_move(r->watches, w, WATCH_QUEUED);
 	metric_add(r->metrics->watch_returns_total, 1);
 }
 
@@ -92,8 +89,10 @@ void watch_free(struct watches *all, struct watch *w)
 {
 	unlink_watch(all, w);
 	watch_leave_tree(all, w);
+	watch_group_leave(&w->member);
 	TAILQ_REMOVE(&all->by_sweep, w, in_sweep);
-	all->count--;
+	if (--all->count == 0)
+		piece_cache_clear(&all->cache);
 	all->with_previous -= (w->wants.flags & WATCH_PREVIOUS) != 0;
 	for (size_t i = 0; i < w->range_count; i++)
 		blob_unref(w->ranges[i].end);
@@ -125,13 +124,6 @@ void watch_end(struct replica *r, struct watch *w, enum err e, const char *why)
 
 /* --- sending --- */
 
-uint32_t watch_credit(const struct watch *w)
-{
-	return w->stream.credit <= 0           ? 0
-	       : w->stream.credit < UINT32_MAX ? (uint32_t)w->stream.credit
-					       : UINT32_MAX;
-}
-
 struct unsent watch_unsent(const struct replica *r, const struct watch *w)
 {
 	struct unsent u = { 0 };
@@ -139,6 +131,14 @@ struct unsent watch_unsent(const struct replica *r, const struct watch *w)
 	if (r->env.unsent != NULL)
 		r->env.unsent(r->env.arg, watch_client(w), &u);
 	return u;
+}
+
+/* Credit alone is no bound: thousands of watches may want the same large value. */
+bool watch_is_backed_up(const struct replica *r, const struct watch *w)
+{
+	struct unsent u = watch_unsent(r, w);
+
+	return u.watches_full || u.here > r->o.result_bytes / BACKLOG_PART;
 }
 
 static void send_to_watcher(struct replica *r, struct watch *w, struct bytes piece)
@@ -164,16 +164,19 @@ void watch_send_position(struct replica *r, struct watch *w)
 void watch_mark_progress(struct replica *r, struct watch *w)
 {
 	/* The piece that is being read needs some credit too. */
-	int64_t reserved = w->stage == WATCH_READING ? PIECE_HEAD_BYTES : 0;
+	uint32_t reserved = w->stage == WATCH_READING ? PIECE_HEAD_BYTES : 0;
 
 	watch_update_position(r->watches, w);
-	if (w->stream.begun && w->stream.credit > reserved && w->wants.part == 0)
+	if (w->stream.begun && watch_group_credit(&w->member) > reserved && w->wants.part == 0)
 		watch_send_position(r, w);
 }
 
 void watch_answer_mark(struct replica *r, struct watch *w)
 {
-	if (!w->mark_requested || w->stage != WATCH_LIVE || w->stream.credit <= 0)
+	if (!w->mark_requested || w->stage != WATCH_LIVE)
+		return;
+	watch_group_set_waiting(&w->member, watch_group_credit(&w->member) == 0);
+	if (w->member.waits)
 		return;
 	watch_update_position(r->watches, w);
 	/* The watch's client has resumed it inside a revision that this node has not applied yet. */
@@ -184,23 +187,12 @@ void watch_answer_mark(struct replica *r, struct watch *w)
 	watch_send_position(r, w);
 }
 
-bool watch_deliver(struct replica *r, struct watch *w, struct bytes encoded)
+void watch_deliver(struct replica *r, struct watch *w, const struct piece *piece)
 {
-	struct reader reader = reader_of(encoded);
-	struct watch_event event;
-	struct kv_events piece;
-	uint64_t count = 0;
-
-	if (!kv_events_get(&reader, &piece) || piece.revision == 0 || piece.revision < w->wants.revision)
-		return false;
-	while (kv_events_next(&piece, &event))
-		count++;
-	if (piece.events.size > 0)
-		return false;
-	w->wants.revision = piece.revision;
-	w->wants.part = piece.part;
-	metric_add(r->metrics->watch_events_total, count);
-	if (count > 0 || !w->stream.begun)
-		send_to_watcher(r, w, encoded);
-	return true;
+	w->wants.revision = piece->revision;
+	w->wants.part = piece->part;
+	metric_add(r->metrics->watch_events_total, piece->events);
+	w->stream.shared = piece->shared;
+	if (piece->events > 0 || !w->stream.begun)
+		send_to_watcher(r, w, piece->encoded);
 }

@@ -2,7 +2,8 @@
 #define WORKER_REPLICA_REQUESTS_WATCHES_WATCH_STATE_H
 
 #include "worker/kv/history/range_tree.h"
-#include "worker/replica/base/answer_streams.h"
+#include "worker/replica/requests/watches/watch_group.h"
+#include "worker/replica/requests/watches/watch_pieces.h"
 
 /* The stages of a watch, its position, and what it sends. Only for watch.c, watch_window.c and watch_feed.c. */
 
@@ -10,14 +11,16 @@ enum watch_stage {
 	WATCH_NEW,
 	WATCH_OPENING, /* its first read is under way */
 	WATCH_LIVE, /* gets its events from the feed */
-	WATCH_STALLED, /* behind; waits for credit, or for the next sweep if it could not read */
-	WATCH_QUEUED, /* behind; waits for its turn to read */
+	WATCH_STALLED, /* behind; could not read, and waits for the next sweep */
+	WATCH_QUEUED, /* behind; waits for credit and for its turn to read */
 	WATCH_READING, /* behind; a read is under way */
 	WATCH_STAGES
 };
 
 struct watch {
 	struct answer_stream stream;
+	struct group_member
+	    member; /* it waits there while it is queued, or live with a mark that lacks credit */
 	enum watch_stage stage;
 	TAILQ_ENTRY(watch) in_stage, in_sweep;
 	struct kv_watch wants; /* while it is live, watch_update_position() brings the position up to date */
@@ -25,7 +28,6 @@ struct watch {
 	struct span time; /* for the first read */
 	struct instant sent; /* when its last piece was */
 	bool has_request; /* a read waits in r->pendings, under the client's id */
-	uint32_t asked; /* bytes, by the read under way */
 	bool large; /* its next piece was too large for an HTTP worker that is short of memory */
 	bool mark_requested; /* by a MARK that was not answered yet */
 	bool in_tree; /* always while it is live; while it is behind, until a feed touches it */
@@ -51,11 +53,13 @@ struct watches {
 	size_t unswept; /* how many more the sweep under way visits; 0: there is none */
 	size_t count, reading;
 	size_t with_previous; /* those that want replaced records */
+	struct watch_groups groups;
 	struct range_tree tree;
 	uint64_t revision; /* live watches have all events up to here */
 	uint64_t slowest; /* the lowest position that the last sweep saw */
 	struct instant sweep_at;
 	struct instant led_at; /* when this node last had a leader that can send it entries */
+	struct piece_cache cache;
 	struct buf piece;
 	struct buf large; /* the last kv_watch whose piece had a large event */
 };
@@ -65,8 +69,6 @@ struct watches {
 void watch_update_position(const struct watches *all, struct watch *w);
 void watch_leave_tree(struct watches *all, struct watch *w);
 void watch_move(struct watches *all, struct watch *w, enum watch_stage stage);
-/* Queues a watch that is behind. It reads as soon as it has credit. */
-void watch_queue(struct watches *all, struct watch *w);
 /* Call it when a watch has got a piece from the window. It becomes live, or reads on. */
 void watch_continue(struct replica *r, struct watch *w);
 /* The watch does not get the rest of this feed. */
@@ -86,17 +88,17 @@ void watch_end(struct replica *r, struct watch *w, enum err e, const char *why);
 /* --- sending --- */
 
 uint32_t watch_client(const struct watch *w);
-/* Returns the watch's credit in bytes; 0 if it has sent more than that. */
-uint32_t watch_credit(const struct watch *w);
 /* Returns the size of the results that wait for the watch's HTTP worker. */
 struct unsent watch_unsent(const struct replica *r, const struct watch *w);
+/* Must the watch get no events but by a read, which waits for room? */
+bool watch_is_backed_up(const struct replica *r, const struct watch *w);
 /* Sends a piece without events, whatever the credit. */
 void watch_send_position(struct replica *r, struct watch *w);
 /* Sends a progress mark, if the watch can take one. */
 void watch_mark_progress(struct replica *r, struct watch *w);
-/* Sends the progress mark that was requested, if the watch is live and has credit. */
+/* Sends the progress mark that was requested, if the watch is live. It may have to wait for credit. */
 void watch_answer_mark(struct replica *r, struct watch *w);
-/* Moves the watch behind an encoded kv_events, and sends it unless it says nothing else. False: it is malformed. */
-bool watch_deliver(struct replica *r, struct watch *w, struct bytes encoded);
+/* Moves the watch behind the piece, and sends that unless it says nothing else. */
+void watch_deliver(struct replica *r, struct watch *w, const struct piece *piece);
 
 #endif

@@ -26,6 +26,7 @@ static enum err handle_watch_result(struct replica *r, struct watch *w, struct b
 {
 	struct reader reader = reader_of(encoded);
 	struct kv_step_result step;
+	struct piece piece;
 	struct kv_result result;
 
 	if (kv_result_get(&reader, &result) && result.error == ERR_COMPACTED) {
@@ -34,14 +35,19 @@ static enum err handle_watch_result(struct replica *r, struct watch *w, struct b
 	}
 	w->stream.revision = result.revision;
 	reader = reader_of(result.steps);
-	return kv_step_result_get(&reader, &step) && watch_deliver(r, w, step.records) ? ERR_OK
-										       : ERR_INTERNAL;
+	if (!kv_step_result_get(&reader, &step) || !piece_check(step.records, &piece) ||
+	    piece.revision < w->wants.revision)
+		return ERR_INTERNAL;
+	if (r->watches->count > 1)
+		piece_cache_keep(&r->watches->cache, &w->wants, &piece);
+	watch_deliver(r, w, &piece);
+	return ERR_OK;
 }
 
 /* A piece that is much larger than was asked for has a large event. Another may just have many small ones. */
 static void drop_watch_piece(struct watches *all, struct watch *w, size_t bytes)
 {
-	if ((w->large = bytes > w->asked + READ_SMALL_BYTES / 2)) {
+	if ((w->large = bytes > w->member.reserved + READ_SMALL_BYTES / 2)) {
 		buf_clear(&all->large);
 		kv_watch_put(&all->large, &w->wants);
 	}
@@ -129,35 +135,51 @@ static bool is_known_large(struct watches *all, const struct watch *w)
 static void read_next_piece(struct replica *r, struct watch *w)
 {
 	struct unsent u = watch_unsent(r, w);
-	uint32_t bytes = watch_credit(w);
 
 	if (u.watches_overdrawn || (u.watches_full && is_known_large(r->watches, w))) {
 		watch_move(r->watches, w, WATCH_STALLED);
 		return;
 	}
-	if (u.watches_full && bytes > READ_SMALL_BYTES / 2)
-		bytes = READ_SMALL_BYTES / 2;
-	w->asked = bytes;
 	watch_move(r->watches, w, WATCH_READING);
-	read_for_watch(r, w, (struct request){ .level = LEVEL_STALE, .time = r->o.request }, bytes);
+	read_for_watch(r, w, (struct request){ .level = LEVEL_STALE, .time = r->o.request },
+	    watch_group_reserve(&w->member, u.watches_full ? READ_SMALL_BYTES / 2 : UINT32_MAX));
+}
+
+/* watches_recheck() vouches for its grants, as for those of a live watch. */
+static bool take_cached_piece(struct replica *r, struct watch *w)
+{
+	const struct piece *p;
+
+	if (w->wants.revision < r->meta.compacted || watch_is_backed_up(r, w) ||
+	    (p = piece_cache_find(&r->watches->cache, &w->wants)) == NULL ||
+	    !watch_group_affords(&w->member, p->encoded.size))
+		return false;
+	watch_deliver(r, w, p);
+	watch_continue(r, w);
+	return true;
 }
 
 /* While an HTTP worker is full, the newest goes first: a crowd that came earlier may take seconds to try. */
-static struct watch *next_to_read(const struct replica *r)
+static struct watch *next_to_serve(const struct replica *r)
 {
-	const struct watch_list *queue = &r->watches->stages[WATCH_QUEUED];
-	struct watch *last;
+	struct watches *all = r->watches;
+	const struct watch *last = TAILQ_LAST(&all->stages[WATCH_QUEUED], watch_list);
+	struct group_member *m;
 
-	if (r->watches->reading >= READING_MAX || TAILQ_EMPTY(queue))
+	if (all->reading >= READING_MAX)
 		return NULL;
-	last = TAILQ_LAST(queue, watch_list);
-	return watch_unsent(r, last).watches_full ? last : TAILQ_FIRST(queue);
+	m = watch_groups_next(&all->groups, last != NULL && watch_unsent(r, last).watches_full);
+	return m != NULL ? (struct watch *)((char *)m - offsetof(struct watch, member)) : NULL;
 }
 
 void watches_read(struct replica *r)
 {
 	struct watch *w;
 
-	while ((w = next_to_read(r)) != NULL)
-		read_next_piece(r, w);
+	while ((w = next_to_serve(r)) != NULL) {
+		if (w->stage == WATCH_LIVE)
+			watch_answer_mark(r, w);
+		else if (!take_cached_piece(r, w))
+			read_next_piece(r, w);
+	}
 }

@@ -7,7 +7,7 @@
 
 /* Starts the first read of a new watch. May end the watch. */
 void watch_open(struct replica *r, struct watch *w);
-/* Starts the reads of the watches whose turn it is. */
+/* Starts the reads of the watches whose turn it is, and sends the marks that have waited for credit. */
 void watches_read(struct replica *r);
 
 #endif
