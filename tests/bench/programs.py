@@ -82,10 +82,19 @@ def neighbour():
     return build_go("neighbour", os.path.join(ROOT, "tests/bench/neighbour.go"))
 
 
+def shared_source(name):
+    return os.path.join(ROOT, os.environ.get("SHARED", "../shared"), name, "main.go")
+
+
+def apiload():
+    source = shared_source("apiload")
+    return build_go("apiload", source) if os.path.exists(source) else sys.exit(f"there is no {source}; set SHARED")
+
+
 @functools.cache
 def etcdload():
     """The gRPC client for single keys; None if the shared data does not have its source."""
-    source = os.path.join(ROOT, os.environ.get("SHARED", "../shared"), "etcdload/main.go")
+    source = shared_source("etcdload")
     if not os.path.exists(source):
         print(f"there is no {source}: etcd's puts and gets go through its JSON gateway, which is the slower interface")
         return None
