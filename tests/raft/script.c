@@ -40,6 +40,7 @@
  *	crash I [KEEP [half]]	power is lost; KEEP begun writes reached the disk all the same; of the next one the state
  *				that an image brings, not the log
  *	start I
+ *	started I		I is told that it has just started
  *	checkpoint I		I's state is durable as far as it is applied
  *	compact I INDEX		I's log is cut: it begins behind INDEX, or what is durable of the state; of a
  *				frozen node, or what is committed
@@ -457,6 +458,13 @@ static void cmd_lost(struct cluster *c, const struct words *w)
 	    instant_passed(raft_deadline(n->raft), instant_add(n->now, span_ms(50))) ? "yes" : "no");
 }
 
+static void cmd_started(struct cluster *c, const struct words *w)
+{
+	struct node *n = cluster_node(c, number(w, 1, 0));
+
+	raft_started(n->raft, n->now);
+}
+
 static void cmd_unreachable(struct cluster *c, const struct words *w)
 {
 	raft_unreachable(cluster_node(c, number(w, 1, 0))->raft, number(w, 2, 0));
@@ -561,6 +569,7 @@ static const struct {
 	{ "quarantine", cmd_quarantine },
 	{ "lose", cmd_lose },
 	{ "lost", cmd_lost },
+	{ "started", cmd_started },
 	{ "unreachable", cmd_unreachable },
 	{ "reachable", cmd_reachable },
 	{ "show", cmd_show },

@@ -328,6 +328,15 @@ void count_own_vote(struct raft *r, struct instant now)
 	count_votes(r, now);
 }
 
+/* A leader that lives sends to this node as soon as they are connected, and its followers ignore pre-votes. */
+void raft_started(struct raft *r, struct instant now)
+{
+	struct instant soon = instant_add(instant_add(now, r->o.heartbeat), random_span(r, r->o.heartbeat));
+
+	if (r->space == RAFT_SPACE_ENOUGH)
+		r->election_at = instant_least(r->election_at, soon);
+}
+
 /* A new connection may follow within milliseconds. If none does, the leader's process is gone. */
 void raft_lost(struct raft *r, uint64_t peer, struct instant now)
 {

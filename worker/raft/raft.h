@@ -214,6 +214,8 @@ void raft_image_over(struct raft *r, uint64_t peer, uint64_t index, struct insta
 
 /* ---- connections ---- */
 
+/* The node has just started, and knows its space. If it hears no leader within one or two heartbeats, it asks for pre-votes (E15). */
+void raft_started(struct raft *r, struct instant now);
 /* The connection on which this peer's messages arrive has closed. If the peer is the leader and isn't heard again
  * within 5 to 50 ms, an election starts. So a crashed leader costs milliseconds, not an election timeout. */
 void raft_lost(struct raft *r, uint64_t peer, struct instant now);

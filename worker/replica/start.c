@@ -173,6 +173,7 @@ static enum err start_raft(struct replica *r, const struct wal_found *found)
 	if (e == ERR_OK) {
 		/* Before the first turn: until it is told, raft believes that there is enough space. */
 		raft_set_space(r->raft, space_of(r)->left, r->now);
+		raft_started(r->raft, r->now);
 		gauges_opened(r);
 		lag_open(r);
 		r->submitted = s.applied;
