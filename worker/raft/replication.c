@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "worker/raft/append.h"
 #include "worker/raft/apply.h"
@@ -261,6 +262,7 @@ void on_append(struct raft *r, const struct raft_message *m, struct instant now)
 	const struct raft_append *a = &m->append;
 	uint64_t verified = a->prev_index + a->entries.count;
 	size_t i, count;
+	bool only_commits;
 
 	accept_leader(r, m, now);
 	/* A delayed append: everything in it is committed, so it equals the leader's log. */
@@ -284,8 +286,11 @@ void on_append(struct raft *r, const struct raft_message *m, struct instant now)
 	/* Acknowledge and commit only what this append has checked. Later entries in this log may conflict with the
 	 * leader's (C4). */
 	verified = a->prev_index + i;
-	advance_commit(r, a->commit < verified ? a->commit : verified);
-	answer_append(r, m->from, verified);
+	only_commits = a->entries.count == 0 && MIN(a->commit, verified) > r->log.commit;
+	advance_commit(r, MIN(a->commit, verified));
+	/* Its entries were answered when they came. If that answer was lost, the leader asks again after a heartbeat. */
+	if (!only_commits)
+		answer_append(r, m->from, verified);
 }
 
 static void on_append_accepted(struct raft *r, struct progress *p, uint64_t index)
