@@ -235,7 +235,8 @@ void net_speak(struct member *m)
 bool net_send(struct member *from, const struct member *to, const char *text)
 {
 	char *frame = xasprintf("%c%s", PEER_RAFT, text);
-	bool sent = transport_send(from->transport, to->hello.incarnation, bytes_text(frame));
+	bool sent = transport_send(
+	    from->transport, to->hello.incarnation, (struct rope){ .text = bytes_text(frame) });
 
 	free(frame);
 	return sent;

@@ -43,15 +43,18 @@ static void hear_peers(struct transport *t, const struct bytes *addresses, size_
 		    a->peers + used, "%.*s ", (int)addresses[i].size, (const char *)addresses[i].data);
 }
 
-static bool keep_frame(struct transport *t, uint64_t to, struct bytes frame)
+static bool keep_frame(struct transport *t, uint64_t to, struct rope frame)
 {
 	struct alone *a = alone_of(t);
+	struct buf flat = { 0 };
 
-	assert(frame.size <= PEER_FRAME_BYTES_TAKEN); /* as channel_send() does */
+	assert(rope_size(frame) <= PEER_FRAME_BYTES_TAKEN); /* as channel_send() does */
 	if (a->deaf)
 		return false;
 	assert(a->frame_count < ALONE_KEPT_MAX);
-	a->frames[a->frame_count++] = (struct alone_frame){ to, blob_new(frame) };
+	rope_copy(frame, 0, rope_size(frame), &flat);
+	a->frames[a->frame_count++] = (struct alone_frame){ to, blob_new(buf_bytes(&flat)) };
+	buf_free(&flat);
 	return true;
 }
 

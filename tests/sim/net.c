@@ -479,7 +479,7 @@ void net_readdress(struct universe *u)
 			dial_wanted(u, &u->nodes[i]);
 }
 
-static bool sim_send(struct transport *transport, uint64_t incarnation, struct bytes frame)
+static bool send_flat_frame(struct transport *transport, uint64_t incarnation, struct bytes frame)
 {
 	struct node *n = transport_of(transport)->node;
 	struct universe *u = n->universe;
@@ -503,6 +503,17 @@ static bool sim_send(struct transport *transport, uint64_t incarnation, struct b
 	if (incarnation == n->leader)
 		n->leader_since = u->now;
 	return false;
+}
+
+static bool sim_send(struct transport *transport, uint64_t incarnation, struct rope frame)
+{
+	struct buf flat = { 0 };
+	bool sent;
+
+	rope_copy(frame, 0, rope_size(frame), &flat);
+	sent = send_flat_frame(transport, incarnation, buf_bytes(&flat));
+	buf_free(&flat);
+	return sent;
 }
 
 static const struct transport_ops sim_ops = {

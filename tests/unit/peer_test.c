@@ -81,7 +81,8 @@ static void the_largest_frame_passes(void **state)
 	(void)state;
 	join_two();
 	memset(buf_extend(&frame, PEER_FRAME_BYTES_TAKEN), PEER_RAFT, PEER_FRAME_BYTES_TAKEN);
-	assert_true(transport_send(A->transport, B->hello.incarnation, buf_bytes(&frame)));
+	assert_true(
+	    transport_send(A->transport, B->hello.incarnation, (struct rope){ .text = buf_bytes(&frame) }));
 	net_await(b_has_a_frame);
 	assert_true(bytes_equal(buf_bytes(&B->frames), buf_bytes(&frame)));
 	buf_free(&frame);
@@ -91,7 +92,7 @@ static uint64_t bytes_sent_to_b(struct bytes frame)
 {
 	uint64_t before = channel_traffic().sent;
 
-	assert_true(transport_send(A->transport, B->hello.incarnation, frame));
+	assert_true(transport_send(A->transport, B->hello.incarnation, (struct rope){ .text = frame }));
 	net_await(b_has_a_frame);
 	return channel_traffic().sent - before;
 }
@@ -132,7 +133,8 @@ static void answers_find_room_and_a_heartbeat_does_not_wait_for_them(void **stat
 	join_two();
 	memset(buf_extend(&frame, ANSWER_BYTES), PEER_TELL, ANSWER_BYTES);
 	for (int i = 0; i < ANSWERS; i++)
-		assert_true(transport_send(A->transport, B->hello.incarnation, buf_bytes(&frame)));
+		assert_true(transport_send(
+		    A->transport, B->hello.incarnation, (struct rope){ .text = buf_bytes(&frame) }));
 	assert_int_equal(transport_unsent(A->transport, B->hello.incarnation) / ANSWER_BYTES, ANSWERS);
 	assert_true(net_send(A, B, "it lives"));
 	net_await(b_has_them_all);
@@ -160,7 +162,8 @@ static void a_heartbeat_overtakes_answers_that_have_begun_to_leave(void **state)
 	join_two();
 	memset(buf_extend(&frame, ANSWER_BYTES), PEER_TELL, ANSWER_BYTES);
 	for (int i = 0; i < ANSWERS; i++)
-		assert_true(transport_send(A->transport, B->hello.incarnation, buf_bytes(&frame)));
+		assert_true(transport_send(
+		    A->transport, B->hello.incarnation, (struct rope){ .text = buf_bytes(&frame) }));
 	net_await(an_answer_leaves);
 	assert_true(transport_unsent(A->transport, B->hello.incarnation) > ANSWER_BYTES);
 	assert_true(net_send(A, B, "it lives"));
@@ -244,7 +247,8 @@ static unsigned fill_queue(void)
 	unsigned count = 0;
 
 	memset(buf_extend(&frame, 1000), PEER_RAFT, 1000);
-	while (count < 100000 && transport_send(A->transport, B->hello.incarnation, buf_bytes(&frame)))
+	while (count < 100000 &&
+	       transport_send(A->transport, B->hello.incarnation, (struct rope){ .text = buf_bytes(&frame) }))
 		count++;
 	buf_free(&frame);
 	return count;

@@ -1,4 +1,4 @@
-/* links: worker/peer/send_queues.c worker/peer/frame.c worker/replica/base/transport.c common/wire.c common/buf.c common/mem.c common/crc.c */
+/* links: worker/peer/send_queues.c worker/peer/frame.c worker/raft/message.c worker/raft/entry.c worker/replica/base/transport.c common/wire.c common/buf.c common/mem.c common/crc.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -28,7 +28,7 @@ static void put(struct ends *e, uint8_t type, uint8_t second, size_t size)
 	memset(buf_extend(&frame, size), 'x', size);
 	frame.data[0] = type;
 	frame.data[1] = second;
-	send_queues_put(&e->send_queues, buf_bytes(&frame));
+	send_queues_put(&e->send_queues, (struct rope){ .text = buf_bytes(&frame) });
 	buf_free(&frame);
 }
 
@@ -190,9 +190,49 @@ static void pieces_of_no_frame_are_refused(void **state)
 	end(&e);
 }
 
+static void lent_entries_arrive_as_if_they_were_copied_and_may_be_dropped_meanwhile(void **state)
+{
+	static const size_t sizes[] = { 5000, 0, 70000, 1024, 1023, 32 * 1024, 9 };
+	struct raft_message m = { .type = RAFT_APPEND, .term = 3 };
+	struct buf copied = { 0 }, text = { 0 }, loans = { 0 };
+	struct ends e = { 0 };
+	struct bytes whole;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+		struct entry entry = { .pos = { 3, i + 1 }, .data = blob_alloc(sizes[i]) };
+
+		for (size_t j = 0; j < sizes[i]; j++)
+			entry.data->data[j] = (uint8_t)(i + j % 251);
+		entries_add(&m.append.entries, &entry);
+		blob_unref(entry.data);
+	}
+	wire_put_u8(&copied, PEER_RAFT);
+	raft_message_put(&copied, &m);
+	wire_put_u8(&text, PEER_RAFT);
+	raft_message_put_lending(&text, &loans, &m);
+	assert_in_range(text.size, 1, 2000);
+	/* The last is never sent. */
+	for (int i = 0; i < 3; i++)
+		send_queues_put(&e.send_queues, rope_of(buf_bytes(&text), buf_bytes(&loans)));
+	raft_message_free(&m);
+	assert_true(bytes_equal(next(&e, false), buf_bytes(&copied)));
+	do
+		assert_true(parts_take(&e.parts, next(&e, true), &whole));
+	while (whole.size == 0);
+	assert_true(bytes_equal(whole, buf_bytes(&copied)));
+	assert_int_equal(send_queues_unsent(&e.send_queues, CLASS_ENTRIES), 4 + copied.size);
+	send_queues_free(&e.send_queues);
+	end(&e);
+	buf_free(&copied);
+	buf_free(&text);
+	buf_free(&loans);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(lent_entries_arrive_as_if_they_were_copied_and_may_be_dropped_meanwhile),
 		cmocka_unit_test(a_heartbeat_waits_for_a_piece_and_not_for_what_is_long),
 		cmocka_unit_test(pieces_make_their_frames_again),
 		cmocka_unit_test(bulk_and_the_log_both_get_on),

@@ -323,12 +323,13 @@ void channel_flush(struct channel *c)
 	}
 }
 
-bool channel_send(struct channel *c, struct bytes frame, size_t queue_most)
+bool channel_send(struct channel *c, struct rope frame, size_t queue_most)
 {
-	size_t waits = send_queues_unsent(&c->send_queues, traffic_class(frame));
+	size_t waits = send_queues_unsent(&c->send_queues, traffic_class(frame.text)),
+	       size = rope_size(frame);
 
-	assert(frame.size <= PEER_FRAME_BYTES_TAKEN);
-	if (c->phase == PHASE_OVER || (waits > 0 && (waits > queue_most || frame.size > queue_most - waits)))
+	assert(size <= PEER_FRAME_BYTES_TAKEN);
+	if (c->phase == PHASE_OVER || (waits > 0 && (waits > queue_most || size > queue_most - waits)))
 		return false;
 	send_queues_put(&c->send_queues, frame);
 	return true;

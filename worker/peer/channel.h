@@ -50,7 +50,7 @@ void channel_close(struct channel *c);
 void channel_greet(struct channel *c, const struct peer_hello *hello);
 /* Queues a copy of the frame. Returns false and does nothing if more than `queue_most` bytes would then wait in its
  * class, or if the connection has ended. An empty queue accepts a frame of any length. */
-bool channel_send(struct channel *c, struct bytes frame, size_t queue_most);
+bool channel_send(struct channel *c, struct rope frame, size_t queue_most);
 /* The bytes of this class that wait in the queue. */
 size_t channel_unsent(const struct channel *c, enum traffic_class class);
 /* Writes queued frames until the kernel's buffer is full. The rest follows without another call. */

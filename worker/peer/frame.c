@@ -11,15 +11,28 @@ static uint32_t checksum(const uint8_t *length, struct bytes payload)
 	return crc32c(crc32c(0, bytes_of(length, LENGTH_BYTES)), payload);
 }
 
-void frame_put(struct buf *out, struct bytes payload)
+size_t frame_begin(struct buf *out)
 {
-	uint8_t head[FRAME_HEAD_BYTES];
+	buf_extend(out, FRAME_HEAD_BYTES);
+	return out->size - FRAME_HEAD_BYTES;
+}
+
+void frame_end(struct buf *out, size_t start)
+{
+	uint8_t *head = out->data + start;
+	const struct bytes payload = bytes_of(head + FRAME_HEAD_BYTES, out->size - start - FRAME_HEAD_BYTES);
 
 	assert(payload.size > 0 && payload.size <= UINT32_MAX);
 	wire_store_u32(head, (uint32_t)payload.size);
 	wire_store_u32(head + LENGTH_BYTES, checksum(head, payload));
-	buf_append(out, bytes_of(head, sizeof(head)));
+}
+
+void frame_put(struct buf *out, struct bytes payload)
+{
+	const size_t start = frame_begin(out);
+
 	buf_append(out, payload);
+	frame_end(out, start);
 }
 
 enum frame_found frame_get(struct bytes in, size_t payload_most, struct bytes *payload)

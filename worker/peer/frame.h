@@ -26,6 +26,9 @@ enum frame_found {
 
 /* Appends head and payload. */
 void frame_put(struct buf *out, struct bytes payload);
+/* The same for a payload that the caller appends between the two calls. The first returns the frame's `start`. */
+size_t frame_begin(struct buf *out);
+void frame_end(struct buf *out, size_t start);
 
 /* Parses the frame at the beginning of `in`. Its payload may have at most `payload_most` bytes. On FRAME_WHOLE,
  * *payload borrows from `in`; the frame is longer by FRAME_HEAD_BYTES. */

@@ -85,14 +85,14 @@ static void replace_peers(struct transport *t, const struct bytes *addresses, si
 	}
 }
 
-static bool send_peer_frame(struct transport *t, uint64_t incarnation, struct bytes frame)
+static bool send_peer_frame(struct transport *t, uint64_t incarnation, struct rope frame)
 {
 	struct peer *p = peer_of(t);
 	struct peer_node *n = peer_node_find(p, incarnation);
 
 	/* The answer to a forwarded request is queued without a limit. If it were dropped, the other node would wait
 	 * for it in vain. */
-	size_t most = frame.data[0] == PEER_TELL ? SIZE_MAX : p->options.queue_bytes_max;
+	size_t most = frame.text.data[0] == PEER_TELL ? SIZE_MAX : p->options.queue_bytes_max;
 
 	if (n == NULL || n->outbound == NULL || !channel_send(n->outbound->channel, frame, most))
 		return false;

@@ -1,35 +1,85 @@
 #include "worker/peer/send_queues.h"
 
+#include <sys/param.h>
+
 #include "worker/peer/frame.h"
 
 /* While both classes wait, log entries get this many times the bytes of bulk frames. */
 #define LOG_SHARE 4
 #define LENGTH_BYTES 4
+#define QUEUED_HEAD_BYTES 8
 /* A buffer that has grown beyond this is freed when it is empty. */
 #define KEEP_BYTES_MAX ((size_t)1024 * 1024)
 
-void send_queues_free(struct send_queues *w)
+static struct bytes fifo_bytes(const struct fifo *f)
 {
-	for (int i = 0; i < CLASS_COUNT; i++)
-		buf_free(&w->of[i].frames);
-	buf_free(&w->piece);
+	return bytes_of(f->all.data + f->from, f->all.size - f->from);
 }
 
-void send_queues_put(struct send_queues *w, struct bytes frame)
+static void drop_from_fifo(struct fifo *f, size_t size)
 {
-	wire_put_bytes(&w->of[traffic_class(frame)].frames, frame);
+	f->from += size;
+	/* Move the rest to the front only when it is the smaller half. That way no more bytes are moved than were
+	 * sent. */
+	if (f->from >= f->all.size / 2) {
+		buf_consume(&f->all, f->from);
+		f->from = 0;
+	}
+	if (f->all.size == 0 && f->all.cap > KEEP_BYTES_MAX)
+		buf_free(&f->all);
 }
 
-size_t send_queues_unsent(const struct send_queues *w, enum traffic_class class)
+static struct rope first_of(const struct class_queue *q)
 {
-	const struct class_queue *q = &w->of[class];
+	const uint8_t *at = fifo_bytes(&q->frames).data;
 
-	return q->frames.size - q->from - q->sent;
+	return (struct rope){ bytes_of(at + QUEUED_HEAD_BYTES, wire_load_u32(at)),
+		(const void *)fifo_bytes(&q->loans).data, wire_load_u32(at + LENGTH_BYTES) };
+}
+
+static void drop_first(struct class_queue *q)
+{
+	const struct rope frame = first_of(q);
+
+	q->unsent -= LENGTH_BYTES + rope_size(frame) - q->sent;
+	q->sent = 0;
+	for (size_t i = 0; i < frame.loan_count; i++)
+		blob_unref(frame.loans[i].blob);
+	drop_from_fifo(&q->loans, frame.loan_count * sizeof(*frame.loans));
+	drop_from_fifo(&q->frames, QUEUED_HEAD_BYTES + frame.text.size);
 }
 
 static bool waits(const struct send_queues *w, enum traffic_class class)
 {
-	return w->of[class].frames.size > w->of[class].from;
+	return w->of[class].unsent > 0;
+}
+
+void send_queues_free(struct send_queues *w)
+{
+	for (enum traffic_class class = 0; class < CLASS_COUNT; class ++) {
+		while (waits(w, class))
+			drop_first(&w->of[class]);
+		buf_free(&w->of[class].frames.all);
+		buf_free(&w->of[class].loans.all);
+	}
+}
+
+void send_queues_put(struct send_queues *w, struct rope frame)
+{
+	struct class_queue *q = &w->of[traffic_class(frame.text)];
+
+	wire_put_u32(&q->frames.all, (uint32_t)frame.text.size);
+	wire_put_u32(&q->frames.all, (uint32_t)frame.loan_count);
+	buf_append(&q->frames.all, frame.text);
+	buf_append(&q->loans.all, bytes_of(frame.loans, frame.loan_count * sizeof(*frame.loans)));
+	for (size_t i = 0; i < frame.loan_count; i++)
+		blob_ref(frame.loans[i].blob);
+	q->unsent += LENGTH_BYTES + rope_size(frame);
+}
+
+size_t send_queues_unsent(const struct send_queues *w, enum traffic_class class)
+{
+	return w->of[class].unsent;
 }
 
 /* Returns the class of the next frame. The caller must check that a frame of it waits. */
@@ -52,58 +102,27 @@ static void count_shares(struct send_queues *w, enum traffic_class class, size_t
 		w->ahead -= LOG_SHARE * size < w->ahead ? LOG_SHARE * size : w->ahead;
 }
 
-static struct bytes first_of(const struct class_queue *q)
-{
-	const uint8_t *at = q->frames.data + q->from;
-
-	return bytes_of(at + LENGTH_BYTES, wire_load_u32(at));
-}
-
-static void drop_first(struct class_queue *q)
-{
-	q->from += LENGTH_BYTES + first_of(q).size;
-	q->sent = 0;
-	/* Move the rest to the front only when it is the smaller half. That way no more bytes are moved than were
-	 * sent. */
-	if (q->from >= q->frames.size / 2) {
-		buf_consume(&q->frames, q->from);
-		q->from = 0;
-	}
-	if (q->frames.size == 0 && q->frames.cap > KEEP_BYTES_MAX)
-		buf_free(&q->frames);
-}
-
-static size_t put_piece(struct send_queues *w, enum traffic_class class, struct bytes frame, struct buf *out)
-{
-	size_t at = w->of[class].sent, left = frame.size - at;
-	size_t size = left < SEND_QUEUES_PIECE_BYTES ? left : SEND_QUEUES_PIECE_BYTES;
-
-	buf_clear(&w->piece);
-	wire_put_u8(&w->piece, PEER_PIECE);
-	peer_piece_put(&w->piece, &(struct peer_piece){ (uint8_t) class, size == left });
-	buf_append(&w->piece, bytes_of(frame.data + at, size));
-	frame_put(out, buf_bytes(&w->piece));
-	return size;
-}
-
 bool send_queues_next(struct send_queues *w, bool pieces, struct buf *out)
 {
 	enum traffic_class class = pick(w);
 	struct class_queue *q = &w->of[class];
-	struct bytes frame;
-	size_t size;
+	size_t start, whole, size;
 
 	if (!waits(w, class))
 		return false;
-	frame = first_of(q);
-	size = frame.size;
-	if (pieces && frame.size > SEND_QUEUES_PIECE_BYTES)
-		size = put_piece(w, class, frame, out);
-	else
-		frame_put(out, frame);
+	start = frame_begin(out);
+	size = whole = rope_size(first_of(q));
+	if (pieces && whole > SEND_QUEUES_PIECE_BYTES) {
+		size = MIN(whole - q->sent, SEND_QUEUES_PIECE_BYTES);
+		wire_put_u8(out, PEER_PIECE);
+		peer_piece_put(out, &(struct peer_piece){ (uint8_t) class, q->sent + size == whole });
+	}
+	rope_copy(first_of(q), q->sent, size, out);
+	frame_end(out, start);
 	q->sent += size;
+	q->unsent -= size;
 	count_shares(w, class, size);
-	if (q->sent == frame.size)
+	if (q->sent == whole)
 		drop_first(q);
 	return true;
 }

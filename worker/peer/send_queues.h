@@ -11,21 +11,28 @@
 /* Longer frames are sent in pieces of this size, if the far end supports that. */
 #define SEND_QUEUES_PIECE_BYTES ((size_t)32 * 1024)
 
+/* Bytes that are appended at the end, and taken from the front. */
+struct fifo {
+	struct buf all;
+	size_t from; /* those before were taken */
+};
+
 struct class_queue {
-	struct buf frames; /* each preceded by its length, a u32 */
-	size_t from; /* the offset of the first frame */
+	struct fifo
+	    frames; /* of each the size of its text and the number of its loans, two u32, and then the text */
+	struct fifo loans; /* struct rope_loan, each with a reference */
+	size_t unsent; /* as send_queues_unsent() counts */
 	size_t sent; /* bytes of the first frame that were taken in pieces */
 };
 
 struct send_queues {
 	struct class_queue of[CLASS_COUNT];
 	size_t ahead; /* the bytes of log entries sent while bulk frames waited, less those made up for */
-	struct buf piece; /* a piece being encoded; its memory is reused */
 };
 
 void send_queues_free(struct send_queues *w);
-/* Copies the frame. */
-void send_queues_put(struct send_queues *w, struct bytes frame);
+/* Copies the frame's text, and takes references of its loans. */
+void send_queues_put(struct send_queues *w, struct rope frame);
 size_t send_queues_unsent(const struct send_queues *w, enum traffic_class class);
 /* Appends the next frame to `out`, with its head. With `pieces`, appends only the next piece of a long frame. Returns
  * false if no frame waits. */

@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "common/rope.h"
 #include "worker/raft/entry.h"
 
 /* The size of an entry without its data: term, index, time, type, length. */
@@ -40,7 +41,15 @@ size_t entry_bytes(const struct entry *e)
 	return ENTRY_OVERHEAD + e->data->size;
 }
 
+/* Smaller data costs less to copy than to refer to. */
+#define LENT_BYTES_LEAST 1024
+
 void wire_put_entries(struct buf *b, struct entries list)
+{
+	entries_put_lending(b, NULL, list);
+}
+
+void entries_put_lending(struct buf *b, struct buf *loans, struct entries list)
 {
 	wire_put_u32(b, (uint32_t)list.count);
 	for (size_t i = 0; i < list.count; i++) {
@@ -50,7 +59,13 @@ void wire_put_entries(struct buf *b, struct entries list)
 		wire_put_u64(b, e->pos.index);
 		wire_put_u64(b, e->time_ms);
 		wire_put_u8(b, (uint8_t)e->type);
-		wire_put_bytes(b, blob_bytes(e->data));
+		if (loans == NULL || blob_bytes(e->data).size < LENT_BYTES_LEAST) {
+			wire_put_bytes(b, blob_bytes(e->data));
+			continue;
+		}
+		wire_put_u32(b, (uint32_t)e->data->size);
+		buf_append(
+		    loans, bytes_of(&(struct rope_loan){ b->size, e->data }, sizeof(struct rope_loan)));
 	}
 }
 

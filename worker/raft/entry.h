@@ -57,6 +57,8 @@ void entries_free(struct entries *list);
 size_t entry_bytes(const struct entry *e);
 
 void wire_put_entries(struct buf *b, struct entries list);
+/* The same for a rope (common/rope.h), which borrows the larger data. `loans` NULL: it copies all. */
+void entries_put_lending(struct buf *b, struct buf *loans, struct entries list);
 /* Copies the data into new blobs. The caller frees the list with entries_free(), also after an error. */
 struct entries wire_get_entries(struct reader *r);
 

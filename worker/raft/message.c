@@ -32,6 +32,21 @@ void raft_message_put(struct buf *b, const struct raft_message *m)
 	}
 }
 
+void raft_message_put_lending(struct buf *b, struct buf *loans, const struct raft_message *m)
+{
+	struct raft_message head = *m;
+
+	if (m->type != RAFT_APPEND) {
+		raft_message_put(b, m);
+		return;
+	}
+	/* The entries are the last field, and an empty list is only its count. */
+	head.append.entries.count = 0;
+	raft_message_put(b, &head);
+	b->size -= sizeof(uint32_t);
+	entries_put_lending(b, loans, m->append.entries);
+}
+
 bool raft_message_get(struct bytes from, struct raft_message *m)
 {
 	struct reader r = reader_of(from);

@@ -33,6 +33,8 @@ struct raft_message {
 const char *raft_type_name(enum raft_type type);
 
 void raft_message_put(struct buf *b, const struct raft_message *m);
+/* The same for a rope (common/rope.h), which borrows the data of large entries. */
+void raft_message_put_lending(struct buf *b, struct buf *loans, const struct raft_message *m);
 /* False if the message is malformed. In both cases the caller must call raft_message_free(). */
 bool raft_message_get(struct bytes from, struct raft_message *m);
 /* Frees the entries of an APPEND. The message must not be used afterwards. */

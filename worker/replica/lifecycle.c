@@ -222,5 +222,6 @@ void replica_close(struct replica *r)
 	identity_free(&r->identity);
 	free_options(r);
 	buf_free(&r->frame);
+	buf_free(&r->frame_loans);
 	free(r);
 }

@@ -139,7 +139,7 @@ void send_messages(struct replica *r, const struct raft_message *messages, size_
 {
 	for (size_t i = 0; i < count; i++) {
 		wire_put_u8(&r->frame, PEER_RAFT);
-		raft_message_put(&r->frame, &messages[i]);
+		raft_message_put_lending(&r->frame, &r->frame_loans, &messages[i]);
 		send_frame(r, messages[i].to);
 	}
 }

@@ -98,9 +98,11 @@ void fail_by_lanes(struct replica *r)
 
 bool send_frame(struct replica *r, uint64_t to)
 {
-	bool sent = transport_send(r->env.transport, to, buf_bytes(&r->frame));
+	bool sent =
+	    transport_send(r->env.transport, to, rope_of(buf_bytes(&r->frame), buf_bytes(&r->frame_loans)));
 
 	buf_clear(&r->frame);
+	buf_clear(&r->frame_loans);
 	return sent;
 }
 

@@ -76,7 +76,7 @@ struct replica {
 	 * caller frees the text (replica/status.c). */
 	char *(*describe_wait)(const struct replica *r);
 	struct metrics *metrics; /* the caller's, or if it has none, the replica's own */
-	struct buf frame; /* reused for every frame that is sent */
+	struct buf frame, frame_loans; /* a rope; reused for every frame that is sent */
 
 	/* The parts. */
 	struct nodes *nodes;

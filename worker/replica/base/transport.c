@@ -63,7 +63,7 @@ size_t transport_unsent(struct transport *t, uint64_t incarnation)
 	return t->ops->unsent == NULL ? 0 : t->ops->unsent(t, incarnation);
 }
 
-bool transport_send(struct transport *t, uint64_t incarnation, struct bytes frame)
+bool transport_send(struct transport *t, uint64_t incarnation, struct rope frame)
 {
 	return t->ops->send(t, incarnation, frame);
 }

@@ -1,6 +1,7 @@
 #ifndef WORKER_REPLICA_BASE_TRANSPORT_H
 #define WORKER_REPLICA_BASE_TRANSPORT_H
 
+#include "common/rope.h"
 #include "common/wire.h"
 
 /*
@@ -65,7 +66,7 @@ struct transport {
 struct transport_ops {
 	void (*set_hello)(struct transport *, const struct peer_hello *);
 	void (*set_peers)(struct transport *, const struct bytes *addresses, size_t count);
-	bool (*send)(struct transport *, uint64_t incarnation, struct bytes frame);
+	bool (*send)(struct transport *, uint64_t incarnation, struct rope frame);
 	size_t (*unsent)(struct transport *, uint64_t incarnation);
 };
 
@@ -74,10 +75,10 @@ struct transport_ops {
 void transport_set_hello(struct transport *t, const struct peer_hello *hello);
 /* Keeps a connection to each of these addresses (host:port), and closes all others. Retries with back-off. Copies. */
 void transport_set_peers(struct transport *t, const struct bytes *addresses, size_t count);
-/* Queues a frame on the dialed connection to the node with this incarnation; copies. Returns false and does nothing
- * if there is no connection, or the queue of the frame's class is full. Answers (TELL) are always queued: whoever
- * produces them must check transport_unsent() first. */
-bool transport_send(struct transport *t, uint64_t incarnation, struct bytes frame);
+/* Queues a frame on the dialed connection to the node with this incarnation. Copies its text, and takes references of its
+ * loans. Returns false and does nothing if there is no connection, or the queue of the frame's class is full. Answers (TELL)
+ * are always queued: whoever produces them must check transport_unsent() first. */
+bool transport_send(struct transport *t, uint64_t incarnation, struct rope frame);
 /* The bytes of CLASS_BULK that are queued for this node. When they have been sent, a turn of the loop follows. */
 size_t transport_unsent(struct transport *t, uint64_t incarnation);
 
