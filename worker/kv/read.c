@@ -121,16 +121,28 @@ static bool has_missed(const struct kv *kv)
 	return kv->values.missed.size > 0 || window_missed(kv->window).size > 0;
 }
 
+/* Moves the bytes of `from` behind `start` to the end of `to`. A large read is mostly alone, and then nothing is copied. */
+static void move_result(struct buf *from, size_t start, struct buf *to)
+{
+	const struct buf empty = *to;
+
+	if (start == 0 && to->size == 0) {
+		*to = *from;
+		*from = empty;
+	} else {
+		buf_append(to, bytes_of(from->data + start, from->size - start));
+		from->size = start;
+	}
+}
+
 /* The first slice writes straight into the caller's result, because most reads have no second one. */
 static void keep_progress(const struct read_attempt *a, struct slice *s, size_t start)
 {
 	struct kv_reading *reading = a->reading;
 	struct buf places = reading->bookmark.places;
 
-	if (!has_begun(reading)) {
-		buf_append(&reading->result, bytes_of(a->result->data + start, a->result->size - start));
-		a->result->size = start;
-	}
+	if (!has_begun(reading))
+		move_result(a->result, start, &reading->result);
 	reading->bookmark = s->to;
 	s->to.places = places;
 	buf_consume(&reading->spill, s->spill.unneeded);
@@ -159,7 +171,7 @@ static enum err run_admitted_slice(const struct read_attempt *a, struct run_entr
 	entry->slice = NULL;
 	a->slice->work += s.work;
 	if (e == ERR_OK && has_begun(reading)) {
-		buf_append(a->result, buf_bytes(out));
+		move_result(out, 0, a->result);
 	} else if (e == ERR_BUSY && has_missed(a->kv)) {
 		out->size = start;
 		reading->spill.size = s.spill.settled;

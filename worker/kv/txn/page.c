@@ -2,9 +2,13 @@
 #include "worker/kv/txn/page.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "worker/kv/txn/slice.h"
 #include "worker/kv/txn/txn_walk.h"
+
+/* A page of this size gets the memory for its likely rest at once. Each doubling of a buffer would copy it. */
+#define LARGE_PAGE_BYTES ((size_t)128 * 1024)
 
 /* What a page keeps when it pauses, besides `overdue` and the key or the folder that it has visited last. */
 struct page_progress {
@@ -104,13 +108,21 @@ static enum err append_page_record(struct page *p, struct bytes key, struct byte
 	return e != ERR_OK ? e : values_tell(&r->kv->values, key, row, keys_only, r->out);
 }
 
+static void reserve_rest_of_page(const struct page *p, size_t bytes)
+{
+	const size_t record = bytes / p->result->count,
+		     room = p->run->limits->page_bytes - MIN(bytes, p->run->limits->page_bytes);
+
+	buf_reserve(p->run->out, MIN(record * (p->limit - p->result->count), room + record));
+}
+
 /* Appends the record to see how long the page becomes, and removes it again if the page is too long. The first record
  * of a page always stays, so that a client that continues after the last key makes progress. */
 static bool add_to_page(struct page *p, struct bytes key, struct bytes row)
 {
 	struct bytes folder = folder_of_key(p->step, key);
 	struct buf *out = p->run->out;
-	size_t before = out->size;
+	size_t before = out->size, start = p->run->out_start + p->done.start;
 
 	if (p->result->count == p->limit)
 		return false;
@@ -119,12 +131,13 @@ static bool add_to_page(struct page *p, struct bytes key, struct bytes row)
 	else if ((p->e = append_page_record(p, key, row)) != ERR_OK)
 		return false;
 	if (p->result->count > 0 &&
-	    (out->size - p->run->out_start - p->done.start > p->run->limits->page_bytes ||
-		has_scanned_enough(p))) {
+	    (out->size - start > p->run->limits->page_bytes || has_scanned_enough(p))) {
 		out->size = before;
 		return false;
 	}
 	p->result->count++;
+	if (before - start < LARGE_PAGE_BYTES && out->size - start >= LARGE_PAGE_BYTES)
+		reserve_rest_of_page(p, out->size - start);
 	buf_append(&p->listed, folder);
 	return true;
 }
