@@ -6,7 +6,10 @@ import dataclasses
 import glob
 import json
 import os
+import statistics
 import subprocess
+import tempfile
+import threading
 import time
 
 import programs
@@ -23,6 +26,7 @@ SECONDS = 10
 VALUE_BYTES = 1024
 SAMPLE_SECONDS = 0.1
 IDLE_CORES = 0.1
+SYNC_SECONDS = 0.02
 # The victim stands for a client on a machine of its own, which does not wait for a core of the nodes.
 VICTIM_NICENESS = -15
 
@@ -59,6 +63,26 @@ def drop_cached_past(store, node):
                 os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
+@contextlib.contextmanager
+def device_probe(directory):
+    """Syncs a block of its own now and then, and yields the times in ms. A stall of the device stalls every store."""
+    times, over = [], threading.Event()
+
+    def probe(fd):
+        while not over.wait(SYNC_SECONDS):
+            begun = time.monotonic()
+            os.pwrite(fd, bytes(512), 0)
+            os.fdatasync(fd)
+            times.append(1000 * (time.monotonic() - begun))
+
+    with tempfile.TemporaryFile(dir=directory) as file, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        pool.submit(probe, file.fileno())
+        try:
+            yield times
+        finally:
+            over.set()
+
+
 def wait_idle(store):
     """What a load leaves to be done in the background must not count for the next one, least of all for the victim alone."""
 
@@ -80,7 +104,7 @@ class Neighbourhood:
     """A store with its keys, each of which has one past version."""
 
     def __init__(self, store, a):
-        self.store, self.seconds, self.user = store, a.seconds or SECONDS, ""
+        self.store, self.keys, self.seconds, self.user = store, a.keys, a.seconds or SECONDS, ""
         store.load(a.keys, VALUE_BYTES)
         self.node = store.nodes_for(a.at)[0]
         revision = requests.post(store.url(store.leader()) + "/v3/kv/range", json={"key": "AA=="}, timeout=10).json()["header"]["revision"]
@@ -88,7 +112,7 @@ class Neighbourhood:
         prefix = "key-" if store.kind == "etcd" else "bench/"
         self.flags = ["-url", store.url(self.node), "-prefix", prefix, "-keys", a.keys, "-revision", revision]
         self.flags += [] if store.kind == "etcd" else ["-consul", f"http://{self.node.consul}"]
-        self.access = None
+        self.access, self.is_empty = None, False
 
     def neighbour(self, name):
         """Returns its figures, and the most memory that the node had meanwhile."""
@@ -107,8 +131,9 @@ class Neighbourhood:
         command = ["nice", "-n", str(VICTIM_NICENESS), programs.victim(), "-url", self.store.url(self.node), "-user", self.user]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as victim:
             assert victim.stdout.readline() == "ready\n", "the victim did not start"
-            result = meanwhile()
-            return json.loads(victim.communicate()[0]), result
+            with device_probe(self.store.directory) as syncs:
+                result = meanwhile()
+            return json.loads(victim.communicate()[0]) | {"slowest_sync_ms": max(syncs, default=0)}, result
 
     @contextlib.contextmanager
     def access_control(self):
@@ -120,6 +145,9 @@ class Neighbourhood:
         self.user = ""
 
     def measure(self, name):
+        if self.is_empty:
+            self.store.load(self.keys, VALUE_BYTES)
+        self.is_empty = name == "delete"
         wait_idle(self.store)
         figures = {}
         if ROWS[name].has_rate and self.store.kind != "etcd":
@@ -134,11 +162,11 @@ def measure_store(store, a):
     with store:
         place = Neighbourhood(store, a)
         wait_idle(store)
-        results = {"alone": {"victim": place.victim(lambda: time.sleep(place.seconds))[0]}}
+        results = {"alone": [{"victim": place.victim(lambda: time.sleep(place.seconds))[0]} for _ in range(a.rounds)]}
         print(f"{store.name}, alone: {results['alone']}")
         for name, row in ROWS.items():
             if name in (a.neighbour or ROWS) and (row.on_etcd or store.kind != "etcd"):
-                results[name] = place.measure(name)
+                results[name] = [place.measure(name) for _ in range(a.rounds)]
                 print(f"{store.name}, {name}: {results[name]}")
     return results
 
@@ -150,7 +178,7 @@ def measure_holdfast(name, a, **options):
 
 
 def compare(a, base, results):
-    """One run of each row goes into `results`, by the names of the stores."""
+    """The runs of each row go into `results`, by the names of the stores."""
     for workers in a.http_workers or (1, 8):
         name = f"holdfast, {workers} HTTP worker{'s' * (workers > 1)}"
         results[name] = measure_holdfast(name, a, http_workers=workers)
@@ -160,38 +188,54 @@ def compare(a, base, results):
         results["etcd"] = measure_store(Etcd(), a)
 
 
-def harm_of(figures):
-    victim, neighbour = figures["victim"], figures["neighbour"]
+def harms_of(run):
+    victim, neighbour = run["victim"], run["neighbour"]
     harms = [
         victim["failed"] and f"{victim['failed']} of its requests failed ({victim['cause']})",
         victim["missed_events"] and f"it missed {victim['missed_events']} events",
         not victim["holds_lock"] and "it lost its lock",
         neighbour["failed"] and f"{neighbour['failed']} of the neighbour's failed ({neighbour['cause']})",
     ]
-    return "; ".join(filter(None, harms)) or "none"
+    return filter(None, harms)
 
 
-def cells_of(name, figures, alone_ms, on_etcd):
-    p99, neighbour = figures["victim"]["p99_ms"], figures["neighbour"]
+def median_of(runs, who, figure):
+    return statistics.median(run.get(who, {}).get(figure, 0) for run in runs)
+
+
+def ratio_cell(a, b):
+    return f"{a / b:.2f}" if b else ""
+
+
+def victim_cells(runs):
+    def each(figure):
+        return " / ".join(f"{run['victim'][figure]:,.0f}" for run in runs)
+
+    return [f"{median_of(runs, 'victim', 'p99_ms'):,.1f}", each("p99_ms"), each("slowest_sync_ms")]
+
+
+def cells_of(name, runs, alone_ms, on_etcd):
+    p99 = median_of(runs, "victim", "p99_ms")
     return [
         ROWS[name].text,
-        f"{p99:,.1f}",
-        f"{p99 / alone_ms:.1f}",
-        f"{p99 / on_etcd[name]['victim']['p99_ms']:.2f}" if name in on_etcd else "",
-        f"{p99 / neighbour['p99_ms']:.2f}" if ROWS[name].has_rate and neighbour["p99_ms"] else "",
-        f"{neighbour['rate'] / figures['neighbour_alone']['rate']:.2f}" if figures.get("neighbour_alone", {}).get("rate") else "",
-        f"{neighbour['memory_mib']:,.0f}",
-        harm_of(figures),
+        *victim_cells(runs),
+        ratio_cell(p99, alone_ms),
+        ratio_cell(p99, name in on_etcd and median_of(on_etcd[name], "victim", "p99_ms")),
+        ratio_cell(p99, ROWS[name].has_rate and median_of(runs, "neighbour", "p99_ms")),
+        ratio_cell(median_of(runs, "neighbour", "rate"), median_of(runs, "neighbour_alone", "rate")),
+        f"{max(run['neighbour']['memory_mib'] for run in runs):,.0f}",
+        "; ".join(dict.fromkeys(harm for run in runs for harm in harms_of(run))) or "none",
     ]
 
 
 def table(results):
-    columns = ["the victim's p99, ms", "to its p99 alone", "to its p99 on etcd", "to the neighbour's p99"]
-    columns += ["the neighbour's rate, to its own alone", "the node's memory, MiB", "harm"]
+    """Ratios are those of medians. Memory and harm are those of all runs."""
+    columns = ["the victim's p99, ms", "of each run", "the device's slowest sync in each", "to its p99 alone", "to its p99 on etcd"]
+    columns += ["to the neighbour's p99", "the neighbour's rate, to its own alone", "the node's memory, MiB", "harm"]
     tables = []
     for store, rows in results.items():
-        alone_ms, on_etcd = rows["alone"]["victim"]["p99_ms"], {} if store == "etcd" else results.get("etcd", {})
-        lines = [report.head(store, *columns), report.row("no neighbour", f"{alone_ms:.1f}", *[""] * 6)]
+        alone_ms, on_etcd = median_of(rows["alone"], "victim", "p99_ms"), {} if store == "etcd" else results.get("etcd", {})
+        lines = [report.head(store, *columns), report.row("no neighbour", *victim_cells(rows["alone"]), *[""] * 6)]
         lines += [report.row(*cells_of(name, rows[name], alone_ms, on_etcd)) for name in ROWS if name in rows]
         tables.append("\n".join(lines))
     return "\n\n".join(tables)
