@@ -269,9 +269,11 @@ def test_a_list_that_fails_is_spared_no_longer(nodes, end):
         wait_until(lambda: kept_changes(node) == 1, "the compacted revisions to go")
 
 
-@pytest.mark.parametrize("changed", [b"other", b"k0299"])
+@pytest.mark.parametrize("changed", [b"other", b"k0299", b"k0298"], ids=["other", "large", "small"])
 def test_a_slow_list_outlasts_a_purge_unless_its_keys_have_changed(nodes, changed):
     node, client = start_filled(nodes, limits_memory="64MiB")
+    if changed == b"k0298":
+        client("Put", key=changed, value=b"in its row, and not in a value file")
     with contextlib.ExitStack() as stack:
         stream = stall_list(stack, node, client)
         # The window keeps this one revision, with blanks for the value that it has replaced.
