@@ -8,7 +8,7 @@
  *	worker/replica/network.c worker/replica/persist.c worker/replica/replica.c worker/replica/route.c worker/replica/start.c
  *	worker/replica/state/applier.c worker/replica/state/apply_entry.c worker/replica/state/archiver.c
  *	worker/replica/state/backfill_step.c worker/replica/state/collector_driver.c worker/replica/state/leader_clock.c
- *	worker/replica/state/maintenance.c worker/replica/state/marks.c worker/replica/state/purger.c worker/replica/state/queue.c
+ *	worker/replica/state/maintenance.c worker/replica/state/marks.c worker/replica/state/prefetcher.c worker/replica/state/purger.c worker/replica/state/queue.c
  *	worker/replica/state/read_progress.c worker/replica/state/rebuild.c worker/replica/state/retention.c worker/replica/state/scan.c
  *	worker/replica/state/scrubber.c worker/replica/state/segment_files.c worker/replica/state/state.c
  *	worker/replica/state/survey.c worker/replica/state/value_purge.c worker/replica/state/window_dir.c
