@@ -125,6 +125,47 @@ static void an_answer_without_room_is_read_again_and_stays_counted_until_it_is_t
 	assert_int_equal(memory_pool_taken(pool), 0);
 }
 
+static void answer_page(struct fixture *f, uint64_t id, const char *key, bool more)
+{
+	struct buf record = { 0 }, step = { 0 }, result = { 0 };
+
+	kv_record_put(
+	    &record, &(struct kv_record){ .key = bytes_text(key), .create = 1, .modify = 1, .version = 1 });
+	kv_step_result_put(
+	    &step, &(struct kv_step_result){
+		       .kind = STEP_RANGE, .count = 1, .more = more, .records = buf_bytes(&record) });
+	kv_result_put(&result, &(struct kv_result){ .revision = 5, .steps = buf_bytes(&step) });
+	ipc_send_answer(
+	    f->consensus, &(struct ipc_answer){ .id = id, .revision = 5, .result = buf_bytes(&result) });
+	buf_free(&record);
+	buf_free(&step);
+	buf_free(&result);
+}
+
+/* Requests that follow each other put the next sweep off for ever, so this must not wait for one. */
+static void the_revision_of_a_list_is_given_up_with_the_last_call(void **state)
+{
+	struct fixture *f = *state;
+	int fd;
+
+	start_consensus(f);
+	fd = ask_with_body(f, "POST /v3/kv/range", "{\"key\":\"YQ==\",\"range_end\":\"eg==\"}");
+	expect_seen(f, "READ ");
+	answer_page(f, f->ids[0], "a", true);
+	expect_seen(f, "READ READ ");
+	for (int i = 0; i < PATIENCE_TURNS && f->holds.spared == 0; i++)
+		turn(f);
+	assert_int_equal(f->holds.spared, 5);
+	answer_page(f, f->ids[1], "b", false);
+	expect(f, fd, "200 OK", "application/json");
+
+	fd = ask(f, "PUT /v1/kv/a");
+	expect_seen(f, "READ READ WRITE ");
+	assert_int_equal(f->holds.spared, 0);
+	answer_put(f, f->ids[2]);
+	expect(f, fd, "201 Created", "{\"revision\":7}");
+}
+
 static void a_request_waits_for_the_consensus_worker(void **state)
 {
 	struct fixture *f = *state;
@@ -307,6 +348,7 @@ int main(void)
 		CASE(a_request_is_handed_over_and_answered),
 		CASE(what_a_client_has_not_taken_is_told_until_it_has),
 		CASE(an_answer_without_room_is_read_again_and_stays_counted_until_it_is_taken),
+		CASE(the_revision_of_a_list_is_given_up_with_the_last_call),
 		CASE(a_request_waits_for_the_consensus_worker),
 		CASE(a_request_for_the_leader_is_sent_there),
 		CASE(but_no_longer_than_its_time),

@@ -68,6 +68,9 @@ static void free_call(struct served_call *s)
 	if (all->next == s)
 		all->next = TAILQ_NEXT(s, in_all);
 	TAILQ_REMOVE(&all->all, s, in_all);
+	/* Without calls there is no sweep, and the next call puts it off. */
+	if (TAILQ_EMPTY(&all->all))
+		all->spared = 0;
 	places_release(&all->places, s);
 	set_unwritten(s, false);
 	set_woken(s, false);
