@@ -502,6 +502,23 @@ static void a_cached_piece_does_not_bring_back_what_was_compacted(void **state)
 	a->state_waits = false;
 }
 
+/* The leader may have revoked the grant of the second watch before that revision. */
+static void a_piece_from_beyond_this_nodes_revision_is_only_for_the_watch_that_asked(void **state)
+{
+	struct buf event = { 0 };
+
+	(void)state;
+	watch(1, 3, "k", 1, PLENTY);
+	watch(2, 3, "k", 1, 0);
+	kv_event_put(&event, &(struct kv_event){ .number = 1 });
+	kv_record_put(&event, &(struct kv_record){ .key = bytes_text("k"), .modify = 11, .version = 1 });
+	leader_tells(ERR_OK, (struct kv_events){ .revision = 11, .events = buf_bytes(&event) }, 0);
+	buf_free(&event);
+	expect_seen(1, 11, 1);
+	grant(2, PLENTY);
+	expect_seen(2, 3, 0);
+}
+
 static void a_malformed_watch_is_refused(void **state)
 {
 	(void)state;
@@ -572,6 +589,9 @@ int main(void)
 		    equal_watches_that_are_behind_take_the_piece_of_one_read, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_cached_piece_does_not_bring_back_what_was_compacted, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_piece_from_beyond_this_nodes_revision_is_only_for_the_watch_that_asked, setup,
+		    teardown),
 		cmocka_unit_test_setup_teardown(a_malformed_watch_is_refused, setup, teardown),
 		cmocka_unit_test_setup_teardown(metrics_show_a_slow_watch_until_it_is_gone, setup, teardown),
 	};

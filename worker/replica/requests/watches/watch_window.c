@@ -38,7 +38,8 @@ static enum err handle_watch_result(struct replica *r, struct watch *w, struct b
 	if (!kv_step_result_get(&reader, &step) || !piece_check(step.records, &piece) ||
 	    piece.revision < w->wants.revision)
 		return ERR_INTERNAL;
-	if (r->watches->count > 1)
+	/* Beyond its own revision, this node does not know who else may see the events. */
+	if (r->watches->count > 1 && piece.revision <= r->meta.revision)
 		piece_cache_keep(&r->watches->cache, &w->wants, &piece);
 	watch_deliver(r, w, &piece);
 	return ERR_OK;
