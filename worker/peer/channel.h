@@ -48,7 +48,7 @@ void channel_close(struct channel *c);
 
 /* Sends magic and hello. */
 void channel_greet(struct channel *c, const struct peer_hello *hello);
-/* Queues a copy of the frame. Returns false and does nothing if more than `queue_most` bytes would then wait in its
+/* Queues the frame, as send_queues_put() does. Returns false and does nothing if more than `queue_most` bytes would then wait in its
  * class, or if the connection has ended. An empty queue accepts a frame of any length. */
 bool channel_send(struct channel *c, struct rope frame, size_t queue_most);
 /* The bytes of this class that wait in the queue. */
