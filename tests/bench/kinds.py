@@ -24,7 +24,8 @@ CORES = (8, 16)
 def busy_us(store):
     """So far, by node and thread."""
     usage = {number: thread_usage(store.processes(node)) for number, node in enumerate(store.all)}
-    return collections.Counter({(number, thread): us for number in usage for (thread, cost), us in usage[number].items() if cost == "cpu_us"})
+    busy = {(number, thread): us for number in usage for (thread, cost), us in usage[number].items() if cost == "cpu_us"}
+    return collections.Counter(busy)
 
 
 def threads_of_busiest_node(used, cpu_us):
@@ -99,11 +100,13 @@ def ceiling(threads, cores):
 
 
 def table_of_threads(rounds):
-    rows = [report.head("kind", "µs of the busiest node's threads for one operation", *(f"estimated ceiling on {n} cores, /s" for n in CORES))]
+    ceilings = [f"estimated ceiling on {n} cores, /s" for n in CORES]
+    rows = [report.head("kind", "µs of the busiest node's threads for one operation", *ceilings)]
     for kind in rounds[0]["threads"]:
         names = {thread for r in rounds for thread in r["threads"][kind]}
         threads = {thread: statistics.median(r["threads"][kind].get(thread, 0) for r in rounds) for thread in names}
-        busy = ", ".join(f"{thread} {us:,.1f}" for thread, us in collections.Counter(threads).most_common() if us >= sum(threads.values()) / 100)
+        least = sum(threads.values()) / 100
+        busy = ", ".join(f"{thread} {us:,.1f}" for thread, us in collections.Counter(threads).most_common() if us >= least)
         rows.append(report.row(kind, busy, *(f"{ceiling(threads, n):,.0f}" for n in CORES)))
     return "\n".join(rows)
 
