@@ -249,6 +249,29 @@ static void fragments_come_together_and_only_on_request(void **state)
 			 "[1@6 fragment put6 put6][1@6 fragment put6 put6][1@6 put6]");
 }
 
+static void give_shared_put(size_t flight, uint64_t revision, uint32_t number, uint64_t shared)
+{
+	add_event(revision, number, 1);
+	give(flight, revision, 0, (struct ipc_answer){ .revision = revision, .shared = shared });
+}
+
+static void a_shared_piece_goes_to_each_watch_with_its_id_and_behind_what_it_holds(void **state)
+{
+	(void)state;
+	open_at_5(2);
+	give_shared_put(1, 6, 1, 1);
+	give_shared_put(0, 6, 1, 1);
+	expect_responses("[1@6 put6][0@6 put6]");
+	/* It takes the slot of the first. */
+	give_shared_put(0, 7, 1, 1 + IPC_SHARED_SLOTS);
+	expect_responses("[0@7 put7]");
+	add_event(8, 1, 0);
+	give(0, 7, 1, (struct ipc_answer){ .revision = 8 });
+	give_shared_put(0, 8, 2, 2);
+	expect_responses("[0@8 delete8+previous put8]");
+	shared_pieces_free(&f->env.shared_pieces);
+}
+
 static void a_revision_that_does_not_fit_ends_the_stream(void **state)
 {
 	(void)state;
@@ -454,6 +477,7 @@ int main(void)
 		CASE(a_request_becomes_a_position_and_filters),
 		CASE(a_response_has_whole_revisions),
 		CASE(fragments_come_together_and_only_on_request),
+		CASE(a_shared_piece_goes_to_each_watch_with_its_id_and_behind_what_it_holds),
 		CASE(a_revision_that_does_not_fit_ends_the_stream),
 		CASE(progress_waits_for_every_watch),
 		CASE(progress_is_not_below_an_event),
