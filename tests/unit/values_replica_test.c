@@ -25,6 +25,7 @@
 #include "worker/kv/state.h"
 #include "worker/kv/values/value_frame.h"
 #include "worker/replica/base/space.h"
+#include "worker/replica/state/prefetcher.h"
 #include "worker/replica/state/purger.h"
 #include "worker/store/value_dir.h"
 
@@ -526,6 +527,37 @@ static void a_backup_may_begin_while_the_last_one_waits_for_the_device(void **st
 	expect_sound_backup();
 }
 
+/* One step that reads the first byte of the first value file, and the wait for what it has ordered. */
+static enum err read_in_a_step(struct prefetcher *p)
+{
+	uint8_t byte;
+	enum err e;
+
+	prefetcher_begin_step(a->replica, p);
+	e = prefetch_read(
+	    kv_values(a->replica->kv), (struct value_place){ 1, 0, 1 }, VALUE_FROM_DEVICE, &byte);
+	prefetcher_end_step(a->replica, p);
+	prefetcher_submit(a->replica, p);
+	alone_pass(a, 0);
+	return e;
+}
+
+static void a_prefetch_does_not_outlive_its_table(void **state)
+{
+	struct prefetcher p = { 0 };
+
+	(void)state;
+	begin_with_keys();
+	alone_compact(a, 30, a->replica->meta.revision);
+	assert_int_equal(read_in_a_step(&p), ERR_BUSY);
+	alone_ask(a, 31, REQUEST_DEFRAGMENT);
+	pass_seconds(20);
+	assert_int_equal(mem_tables_adopted(a->tables), 1);
+	assert_int_equal(read_in_a_step(&p), ERR_BUSY);
+	assert_int_equal(read_in_a_step(&p), ERR_OK);
+	prefetcher_fini(&p);
+}
+
 /* --- the rebuild --- */
 
 static bool expect_stub(void *arg, struct bytes key, struct bytes row)
@@ -637,6 +669,7 @@ int main(void)
 		TEST(a_backup_waits_for_the_device_alone),
 		TEST(a_backup_fetches_the_values_of_a_slice_together),
 		TEST(a_backup_may_begin_while_the_last_one_waits_for_the_device),
+		TEST(a_prefetch_does_not_outlive_its_table),
 		TEST(a_large_state_is_rebuilt_into_value_files_while_it_is_written),
 		TEST(the_values_of_a_rebuilt_state_are_durable_when_it_is_adopted),
 	};
