@@ -90,6 +90,7 @@ struct raft {
 	struct instant heartbeat_at, quorum_check_at;
 	struct instant heard; /* when the leader was heard last */
 	bool lost; /* the leader's connection has closed, and it has not been heard since */
+	struct raft_pos answered; /* its last acceptance of an append on this connection */
 
 	/* Elections. */
 	enum quorum_vote votes[RAFT_MEMBERS_MAX]; /* parallel to the configuration's members */

@@ -345,6 +345,7 @@ void raft_lost(struct raft *r, uint64_t peer, struct instant now)
 	if (r->role != RAFT_FOLLOWER || peer != r->leader || r->lost)
 		return;
 	r->lost = true;
+	r->answered = (struct raft_pos){ 0 }; /* the leader probes, and waits for the answer */
 	if (r->space != RAFT_SPACE_ENOUGH) /* nodes with space start their elections first */
 		return;
 	r->election_at = instant_least(r->election_at, instant_add(now, wait));

@@ -245,6 +245,7 @@ static size_t find_new(const struct raft *r, const struct entries *list)
 
 static void answer_append(struct raft *r, uint64_t to, uint64_t index)
 {
+	r->answered = (struct raft_pos){ r->hard.term, index };
 	promise(r, RAFT_APPEND_ANSWER, to)->append_answer =
 	    (struct raft_append_answer){ .accepted = 1, .index = index, .space = (uint8_t)r->space };
 }
@@ -288,8 +289,8 @@ void on_append(struct raft *r, const struct raft_message *m, struct instant now)
 	verified = a->prev_index + i;
 	only_commits = a->entries.count == 0 && MIN(a->commit, verified) > r->log.commit;
 	advance_commit(r, MIN(a->commit, verified));
-	/* Its entries were answered when they came. If that answer was lost, the leader asks again after a heartbeat. */
-	if (!only_commits)
+	/* The answer would repeat the last one. If that was lost, the leader asks again after a heartbeat. */
+	if (!only_commits || r->answered.term != r->hard.term || r->answered.index != verified)
 		answer_append(r, m->from, verified);
 }
 
