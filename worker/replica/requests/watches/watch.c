@@ -16,13 +16,19 @@
 
 /* --- beginning and end --- */
 
+static void on_watch_credit(struct replica *r, struct answer_stream *s)
+{
+	(void)r;
+	watch_group_note_credit(&((struct watch *)s)->member);
+}
+
 /* Its read was cancelled with it, because both have the same id. */
 static void on_watch_cancelled(struct replica *r, struct answer_stream *s)
 {
 	watch_free(r->watches, (struct watch *)s);
 }
 
-static const struct answer_stream_kind watch_stream = { .cancelled = on_watch_cancelled };
+static const struct answer_stream_kind watch_stream = { on_watch_credit, on_watch_cancelled };
 
 /* Takes the blob. */
 static struct watch *new_watch(struct blob *encoded)

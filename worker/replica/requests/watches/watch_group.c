@@ -9,14 +9,20 @@
 #define READ_BYTES_LEAST 4096
 
 struct watch_group {
-	struct answer_stream stream; /* has the credit, and sends nothing */
+	struct answer_stream
+	    *payer; /* has the credit: the stream of its name, or else that of its only member */
 	struct watch_groups *all;
-	size_t members;
 	int64_t reserved;
-	bool named, ready; /* it is in those lists */
+	uint32_t members;
+	bool ready; /* it is in that list */
 	TAILQ_HEAD(member_queue, group_member) queue;
-	LIST_ENTRY(watch_group) in_named;
 	TAILQ_ENTRY(watch_group) in_ready;
+};
+
+struct named_group {
+	struct answer_stream stream; /* sends nothing; closed when the client has cancelled it */
+	struct watch_group group;
+	LIST_ENTRY(named_group) in_named;
 };
 
 /* --- turns --- */
@@ -32,7 +38,7 @@ static void set_group_ready(struct watch_group *g, bool ready)
 
 static bool can_serve_a_member(const struct watch_group *g)
 {
-	return !TAILQ_EMPTY(&g->queue) && g->stream.credit > g->reserved;
+	return !TAILQ_EMPTY(&g->queue) && g->payer->credit > g->reserved;
 }
 
 static void update_group(struct watch_group *g)
@@ -73,7 +79,7 @@ struct group_member *watch_groups_next(struct watch_groups *all, bool newest)
 
 uint32_t watch_group_credit(const struct group_member *m)
 {
-	return (uint32_t)MIN(MAX(m->group->stream.credit, 0), UINT32_MAX);
+	return (uint32_t)MIN(MAX(m->group->payer->credit, 0), UINT32_MAX);
 }
 
 bool watch_group_affords(const struct group_member *m, size_t bytes)
@@ -84,7 +90,7 @@ bool watch_group_affords(const struct group_member *m, size_t bytes)
 uint32_t watch_group_reserve(struct group_member *m, uint32_t most)
 {
 	struct watch_group *g = m->group;
-	int64_t bytes = g->stream.credit - g->reserved;
+	int64_t bytes = g->payer->credit - g->reserved;
 
 	if (g->members > 1)
 		bytes = MIN(bytes, MAX(bytes / READ_PART, READ_BYTES_LEAST));
@@ -101,73 +107,84 @@ void watch_group_release(struct group_member *m)
 	update_group(m->group);
 }
 
+void watch_group_note_credit(struct group_member *m)
+{
+	m->group->payer->busy = false;
+	update_group(m->group);
+}
+
 static void on_group_credit(struct replica *r, struct answer_stream *s)
 {
 	(void)r;
 	s->busy = false;
-	update_group((struct watch_group *)s);
+	update_group(&((struct named_group *)s)->group);
 }
 
 /* --- beginning and end --- */
 
-static void free_group_if_unused(struct watch_group *g)
+static void drop_group_name(struct named_group *named)
 {
-	if (g->members == 0 && !g->named)
-		free(g);
-}
-
-static void drop_group_name(struct watch_group *g)
-{
-	LIST_REMOVE(g, in_named);
-	g->all->named_count--;
-	g->named = g->stream.begun = false;
-	free_group_if_unused(g);
+	LIST_REMOVE(named, in_named);
+	named->group.all->named_count--;
+	named->stream.begun = false;
+	if (named->group.members == 0)
+		free(named);
 }
 
 static void on_group_cancelled(struct replica *r, struct answer_stream *s)
 {
 	(void)r;
-	drop_group_name((struct watch_group *)s);
+	drop_group_name((struct named_group *)s);
 }
 
 static const struct answer_stream_kind group_stream = { on_group_credit, on_group_cancelled };
 
-static struct watch_group *new_group(
+static struct watch_group *init_group(
+    struct watch_group *g, struct watch_groups *all, struct answer_stream *payer)
+{
+	*g = (struct watch_group){ .payer = payer, .all = all };
+	TAILQ_INIT(&g->queue);
+	return g;
+}
+
+static struct watch_group *find_named_group(
     struct replica *r, struct watch_groups *all, uint32_t client, uint64_t id)
 {
-	struct watch_group *g = xcalloc(1, sizeof(*g));
+	struct named_group *named = (struct named_group *)answer_streams_find(r, client, id);
 
-	g->all = all;
-	TAILQ_INIT(&g->queue);
-	if ((g->named = id != 0)) {
-		answer_stream_open(r, &g->stream, &group_stream, client, id);
-		LIST_INSERT_HEAD(&all->named, g, in_named);
-		all->named_count++;
+	if (named != NULL) {
+		assert(named->stream.kind == &group_stream);
+		return &named->group;
 	}
-	g->stream.kind = &group_stream;
-	g->stream.begun = true;
-	return g;
+	named = xcalloc(1, sizeof(*named));
+	answer_stream_open(r, &named->stream, &group_stream, client, id);
+	named->stream.begun = true;
+	LIST_INSERT_HEAD(&all->named, named, in_named);
+	all->named_count++;
+	return init_group(&named->group, all, &named->stream);
 }
 
 void watch_group_join(
     struct replica *r, struct watch_groups *all, struct group_member *m, struct answer_stream *s, uint64_t id)
 {
-	const uint32_t client = (uint32_t)s->key[0];
-	struct answer_stream *found = id != 0 ? answer_streams_find(r, client, id) : NULL;
-	struct watch_group *g = found != NULL ? (struct watch_group *)found : new_group(r, all, client, id);
+	struct watch_group *g = id != 0 ? find_named_group(r, all, (uint32_t)s->key[0], id)
+					: init_group(xmalloc(sizeof(*g)), all, s);
 
-	assert(g->stream.kind == &group_stream);
-	*m = (struct group_member){ .group = g };
+	*m = (struct group_member){ .group = g, .is_alone = id == 0 };
 	g->members++;
-	s->payer = &g->stream;
+	s->payer = g->payer;
 }
 
 void watch_group_leave(struct group_member *m)
 {
+	struct watch_group *g = m->group;
+
 	watch_group_release(m);
 	watch_group_set_waiting(m, false);
-	m->group->members--;
-	free_group_if_unused(m->group);
+	if (m->is_alone)
+		free(g);
+	else if (--g->members == 0 && !g->payer->begun)
+		free((struct named_group *)g->payer);
 }
 
 void watch_groups_init(struct watch_groups *all)
@@ -178,7 +195,7 @@ void watch_groups_init(struct watch_groups *all)
 
 void watch_groups_fini(struct watch_groups *all)
 {
-	for (struct watch_group *g = LIST_FIRST(&all->named), *next; g != NULL; g = next) {
+	for (struct named_group *g = LIST_FIRST(&all->named), *next; g != NULL; g = next) {
 		next = LIST_NEXT(g, in_named);
 		drop_group_name(g);
 	}

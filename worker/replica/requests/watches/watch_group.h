@@ -16,11 +16,12 @@ struct group_member {
 	struct watch_group *group;
 	uint32_t reserved; /* bytes of credit, for the piece that it is reading */
 	bool waits;
+	bool is_alone; /* the group has no name */
 	TAILQ_ENTRY(group_member) in_queue;
 };
 
 struct watch_groups {
-	LIST_HEAD(, watch_group) named; /* they last until their client cancels them */
+	LIST_HEAD(, named_group) named; /* they last until their client cancels them */
 	size_t named_count;
 	TAILQ_HEAD(ready_groups, watch_group) ready; /* a member waits, and there is credit for it */
 };
@@ -36,6 +37,8 @@ void watch_group_join(struct replica *r, struct watch_groups *all, struct group_
     struct answer_stream *s, uint64_t id);
 void watch_group_leave(struct group_member *m);
 
+/* Call it from the feed() of the member's stream, which only one without a named group gets. */
+void watch_group_note_credit(struct group_member *m);
 /* Returns the group's credit in bytes; 0 if it has sent more than that. */
 uint32_t watch_group_credit(const struct group_member *m);
 /* May a member whose turn it is take a finished piece of this size? Beside others it may overdraw, or each would need its own. */
