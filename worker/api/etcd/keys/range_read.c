@@ -328,6 +328,13 @@ static bool send_ranked_values(struct range_read *l, const struct kv_result *res
 	return true;
 }
 
+/* The message would fail at its end anyway, but a client that parses as it reads would have missed this key by then. */
+static bool has_replaced_measured(const struct range_read *l, const struct kv_record *record)
+{
+	return record->modify > l->revision && record->create <= l->revision &&
+	       !kv_selection_filters(&l->selection);
+}
+
 /* A record of the present that is no newer than the revision was there at the revision too. So if as many of those come as were
  * measured, and the last is the same, then none is missing. */
 static bool send_page(struct range_read *l, struct buf *out)
@@ -335,6 +342,8 @@ static bool send_page(struct range_read *l, struct buf *out)
 	struct kv_record record;
 
 	while (l->records_left > 0 && pager_next_key(&l->pager, &record)) {
+		if (has_replaced_measured(l, &record))
+			return false;
 		if (record.modify > l->revision ||
 		    !kv_selection_admits(&l->selection, record.create, record.modify))
 			continue;
