@@ -5,6 +5,7 @@ import contextlib
 import json
 import signal
 import socket
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -131,18 +132,29 @@ def test_stalled_gets_wait_in_the_budget_and_not_in_the_kernel(nodes, protocol):
     for i in range(count):
         client("Put", key=b"k%d" % i, value=value_of(i) * 14)
     with contextlib.ExitStack() as stack:
-        for i in range(count):
+        connections = [stack.enter_context(connect(node) if protocol == "http1" else Http2Client(node)) for _ in range(count)]
+        wait_until(lambda: scrape(node).value("holdfast_http_connections") > count, "all connections")
+        for i, connection in enumerate(connections):
             if protocol == "http1":
-                stack.enter_context(connect(node)).sendall(get(f"/v1/kv/k{i}"))
+                connection.sendall(get(f"/v1/kv/k{i}"))
             else:
-                h2 = stack.enter_context(Http2Client(node))
-                h2.h2.update_settings({SettingCodes.INITIAL_WINDOW_SIZE: 16 * MIB})
-                h2.h2.increment_flow_control_window(16 * MIB)
-                h2.begin("GET", f"/v1/kv/k{i}")
-                h2.flush()
+                connection.h2.update_settings({SettingCodes.INITIAL_WINDOW_SIZE: 16 * MIB})
+                connection.h2.increment_flow_control_window(16 * MIB)
+                connection.begin("GET", f"/v1/kv/k{i}")
+                connection.flush()
         wait_until(lambda: metric(node, "waiting") >= count // 2, "gets to wait")
         assert metric(node, "response_bytes") + unsent_in_kernel(node) <= 12 * MIB
     wait_until_all_is_free(node)
+
+
+def test_a_client_with_few_connections_may_pause_before_it_reads_a_value(nodes):
+    node, value = nodes.node(http_body_timeout="200ms").start(), value_of(1) * 6
+    Client(node.http)("Put", key=b"k", value=value)
+    with connect(node) as paused:
+        paused.sendall(get("/v1/kv/k"))
+        paused.recv(1, socket.MSG_PEEK)
+        time.sleep(1)
+        assert read_answer(paused.makefile("rb"))[2] == value
 
 
 def test_lists_of_every_kind_are_larger_than_the_budget_and_wait_for_each_other(nodes):
@@ -284,6 +296,16 @@ def test_a_slow_list_outlasts_a_purge_unless_its_keys_have_changed(nodes, change
             assert is_everything(from_json(json.loads(read_chunks(stream))))
         else:
             pytest.raises(BrokenOff, read_chunks, stream)
+
+
+def test_a_list_that_a_purge_has_spoilt_ends_at_the_first_changed_key(nodes):
+    node, client = start_filled(nodes, limits_memory="64MiB")
+    with contextlib.ExitStack() as stack:
+        stream = stall_list(stack, node, client)
+        change_and_compact(client, b"k0150")
+        wait_until(lambda: Api(node)("POST /v1/purge")["purged"] > 0, "the purge")
+        sent = stream.read()
+    assert [i for i in range(150, KEYS) if base64.b64encode(b"k%04d" % i) in sent] == []
 
 
 def test_a_read_that_finds_no_room_in_its_time_says_so_and_a_dead_worker_frees_its_part(nodes):

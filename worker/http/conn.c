@@ -80,7 +80,8 @@ bool conn_charge(struct conn *c)
 static bool send_at_once(struct conn *c, struct bytes head, struct bytes body)
 {
 	/* Nearly every answer leaves at once. Then there is nothing to charge. */
-	return conn_io_send(&c->io, head, body) && (conn_io_unsent(&c->io) == 0 || conn_charge(c));
+	return core_send(&c->connection, &c->io, head, body) &&
+	       (conn_io_unsent(&c->io) == 0 || conn_charge(c));
 }
 
 /* The answers for thousands of connections may come together, and writing is the larger part of their cost. */

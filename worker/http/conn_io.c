@@ -23,9 +23,6 @@ _Static_assert(INBOX_ROOM_BYTES >= BYTE_STREAM_READ_LEAST, "a stream needs this 
 /* A shorter rest of a body is not worth asking the owner to keep it. */
 #define KEEP_BYTES_MIN ((size_t)64 * 1024)
 
-/* The unsent output that a limited kernel takes. A write of this size limits it. */
-#define KERNEL_UNSENT_BYTES (64 * 1024)
-
 /* A client's machine is gone when it has ignored this many probes or retransmissions. */
 #define UNANSWERED_TRIES 3
 
@@ -321,9 +318,6 @@ bool conn_io_send(struct conn_io *io, struct bytes head, struct bytes body)
 
 	io->traffic->sent += head.size + body.size;
 	io->given += head.size + body.size;
-	/* What the kernel holds counts in no budget. */
-	if (head.size + body.size >= (size_t)KERNEL_UNSENT_BYTES)
-		conn_io_limit_kernel(io);
 	if (!waits) {
 		n = byte_stream_write(io->stream, parts, body.size > 0 ? 2 : 1);
 		if (n == -1 && errno != EAGAIN && errno != EINTR)
@@ -428,7 +422,7 @@ bool conn_io_is_loopback(const struct conn_io *io)
 /* It fails on a Unix socket, whose buffer is small anyway. */
 void conn_io_limit_kernel(struct conn_io *io)
 {
-	const int bytes = KERNEL_UNSENT_BYTES;
+	const int bytes = CONN_IO_KERNEL_BYTES;
 
 	if (!io->limits_kernel)
 		setsockopt(io->stream->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));

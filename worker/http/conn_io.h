@@ -104,8 +104,10 @@ bool conn_io_is_loopback(const struct conn_io *io);
  * client that merely does not read still answers. */
 bool conn_io_is_unanswered(const struct conn_io *io, struct span silence);
 
-/* From now on the kernel holds little output that it has not sent. It would otherwise take megabytes for a client that has
- * stopped reading, and hide the progress of a slow one. A large conn_io_send() does this by itself. */
+#define CONN_IO_KERNEL_BYTES (64 * 1024)
+
+/* From now on the kernel holds about that much output that it has not sent. It would otherwise take megabytes for a client that has
+ * stopped reading, and hide the progress of a slow one. */
 void conn_io_limit_kernel(struct conn_io *io);
 
 #endif

@@ -1,5 +1,8 @@
 #include "worker/http/core.h"
 
+/* The kernel may buffer whole answers for a client with up to this many connections. */
+#define BUFFERED_CONNECTIONS_MAX 8
+
 #define COSTLY_MS 5
 #define REST_MS 2
 
@@ -137,6 +140,15 @@ static void set_backlog(struct server_core *s, struct charge *c, size_t bytes)
 		c->backlog_moved = loop_now(s->loop);
 	}
 	shares_set(&s->backlog, &c->requester->backlog, &c->backlog, bytes);
+}
+
+bool core_send(const struct connection *c, struct conn_io *io, struct bytes head, struct bytes body)
+{
+	/* What the kernel holds counts in no budget. But it lets a client pause for any time, as `curl | less` does. */
+	if (head.size + body.size >= (size_t)CONN_IO_KERNEL_BYTES && c->place.share != NULL &&
+	    c->place.share->amount > BUFFERED_CONNECTIONS_MAX)
+		conn_io_limit_kernel(io);
+	return conn_io_send(io, head, body);
 }
 
 void core_charge(struct server_core *s, struct charge *c, size_t buffered, size_t unsent, size_t backlog)

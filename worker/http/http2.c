@@ -176,8 +176,8 @@ static void write_frames(struct http2 *c)
 			ask_http2_flush(c);
 			return;
 		}
-		good = gather_frames(c) &&
-		       (frames->size == 0 || conn_io_send(&c->io, buf_bytes(frames), (struct bytes){ 0 }));
+		good = gather_frames(c) && (frames->size == 0 || core_send(&c->connection, &c->io,
+								     buf_bytes(frames), (struct bytes){ 0 }));
 		if (c->io.secret)
 			explicit_bzero(frames->data, frames->size);
 		if (!good)
