@@ -2,6 +2,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -81,6 +82,19 @@ static void the_pieces_of_a_turn_are_one_chunk_and_leaving_is_normal(void **stat
 	close(fd);
 	expect_seen(f, "WATCH CANCEL ");
 	assert_int_equal(f->worker.metrics->http_broken_streams_total[0].value, 0);
+}
+
+static void a_client_that_shuts_its_side_in_the_turn_of_the_first_piece_gets_the_head(void **state)
+{
+	struct fixture *f = *state;
+	int fd = ask_watch(f, "GET /v1/watch");
+
+	give_piece(f, (struct kv_events){ .revision = 5 });
+	ipc_flush(f->consensus);
+	shutdown(fd, SHUT_WR);
+	expect_heard(f, fd, &heard, "", true);
+	expect_text("HTTP/1.1 200 OK");
+	close(fd);
 }
 
 static void a_new_consensus_worker_continues_inside_a_revision(void **state)
@@ -215,6 +229,7 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_fixture, close_fixture)
 	const struct CMUnitTest tests[] = {
 		CASE(the_pieces_of_a_turn_are_one_chunk_and_leaving_is_normal),
+		CASE(a_client_that_shuts_its_side_in_the_turn_of_the_first_piece_gets_the_head),
 		CASE(a_new_consensus_worker_continues_inside_a_revision),
 		CASE(a_new_consensus_worker_of_another_cluster_ends_it),
 		CASE(without_a_consensus_worker_it_ends_cleanly),

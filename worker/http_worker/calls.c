@@ -286,7 +286,8 @@ static void settle_call(struct served_call *s, const struct ipc_answer *a)
 	case CALL_OPEN:
 		if (c->out.size == 0)
 			dispatch_feed(s);
-		else if (c->endless && c->out.size < COLLECTED_BYTES_MAX)
+		/* The head does not wait: a client that shuts its sending side later in this turn is dropped. */
+		else if (c->endless && c->begun && c->out.size < COLLECTED_BYTES_MAX)
 			set_unwritten(s, true);
 		else
 			write_collected(s, a);
