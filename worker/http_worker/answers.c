@@ -182,7 +182,6 @@ static void on_consensus_gone(void *arg)
 	h->here = false;
 	h->env.node.sessions_index = UINT64_MAX;
 	shared_pieces_free(&h->env.shared_pieces);
-	dispatch_forget_credit(h);
 	while ((f = flights_next(h->flights, &at)) != NULL) {
 		if (f->stream.begun && f->kind == REQUEST_WATCH) {
 			dispatch_suspend(f);
@@ -196,6 +195,7 @@ static void on_consensus_gone(void *arg)
 			f->sent = false;
 		}
 	}
+	dispatch_forget_credit(h);
 	audit_give_up(h->audit);
 	log_warnx("the consensus worker is gone unknown=%zu waiting=%zu", lost, flights_count(h->flights));
 	/* The messages that the server was paused for were dropped with the connection. */

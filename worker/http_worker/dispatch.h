@@ -28,7 +28,7 @@ void dispatch_note_late(struct http *h, const struct ipc_answer *a);
 void dispatch_feed(struct served_call *s);
 /* The consensus worker of a watch that has begun is gone. The kept request then asks the next one to continue. */
 void dispatch_suspend(struct flight *f);
-/* Call it when the consensus worker is gone, before its flights are dealt with. */
+/* Call it when the consensus worker is gone, and its watches are suspended. */
 void dispatch_forget_credit(struct http *h);
 /* The next one has answered. */
 void dispatch_resume(struct flight *f);
