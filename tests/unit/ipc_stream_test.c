@@ -465,6 +465,9 @@ static void p1_the_last_answers_of_a_peer_that_did_not_read_everything_come_in(v
 	for (unsigned n = 1; n <= 20; n++) {
 		int fd = accept_plain(listener);
 
+		/* Nobody reads while they are written. */
+		assert_int_equal(
+		    setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){ (int)answers.size }, sizeof(int)), 0);
 		http.answers = 0;
 		greet(fd, 100);
 		loop_wait_for(loop, &http.here, n);
