@@ -126,6 +126,9 @@ static struct flood_census count_flood(struct node *n, uint64_t term)
 		if (p->flow != GREEDY)
 			continue;
 		c.inside += p->term == term;
+		/* It is one of another node's flood, which has waited for its turn here. */
+		if (p->client != FLOOD_CLIENT)
+			continue;
 		if (f->writes[p->id - f->first_id] == FLOOD_SENT) {
 			c.entering++;
 			c.ahead += !is_behind;
