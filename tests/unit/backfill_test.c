@@ -303,6 +303,42 @@ static void times_reach_across_the_image_also_if_later_revisions_are_archived(vo
 	segment_draft_clear(&draft);
 }
 
+/* Adopts a segment from a member whose times are later than those of `old`. */
+static void fetch_with_later_times(void)
+{
+	struct window_excerpt x;
+	struct buf later = { 0 };
+
+	assert_int_equal(plan(), BACKFILL_EXCERPTS);
+	assert_int_equal(read_excerpts(&old.d, 2000), ERR_OK);
+	for (struct reader r = reader_of(drive_step(&old.d.result, 0).records);
+	     r.left > 0 && window_excerpt_get(&r, &x);) {
+		x.wall_ms += 1000;
+		x.base_wall_ms += x.base_wall_ms != 0 ? 1000 : 0;
+		window_excerpt_put(&later, &x);
+	}
+	assert_int_equal(backfill_add(young.d.kv, &limits, buf_bytes(&later)), ERR_OK);
+	backfill_seal(young.d.kv);
+	assert_true(offer(write_sealed()));
+	buf_free(&later);
+}
+
+static void times_that_fall_between_two_members_make_the_earlier_ones_unknown(void **state)
+{
+	const struct window *w;
+	uint64_t seam;
+
+	(void)state;
+	overwrite_and_copy(300);
+	while ((seam = kv_floor(young.d.kv)) == 300)
+		assert_true(fetch_once(1000));
+	fetch_with_later_times();
+	w = kv_window(young.d.kv);
+	assert_true(kv_floor(young.d.kv) < seam);
+	assert_int_equal(window_timed_from(w), seam + 1);
+	assert_int_equal(window_revision_at(w, EPOCH_MS + seam + 1), seam + 1);
+}
+
 static void a_segment_waits_for_the_commit_of_its_values(void **state)
 {
 	(void)state;
@@ -502,6 +538,7 @@ int main(void)
 		TEST(a_large_revision_comes_in_pieces_and_its_values_go_to_files),
 		TEST(a_restart_keeps_what_is_adopted_and_the_rest_comes_again),
 		TEST(a_purge_blanks_no_value_that_the_window_gets_later),
+		TEST(times_that_fall_between_two_members_make_the_earlier_ones_unknown),
 		TEST(times_reach_across_the_image_also_if_later_revisions_are_archived),
 		TEST(a_segment_waits_for_the_commit_of_its_values),
 		TEST(it_ends_at_a_compaction_that_the_other_has_not_applied),

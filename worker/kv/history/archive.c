@@ -227,6 +227,9 @@ uint64_t archive_timed_from(const struct archive *a)
 
 		if (summary->timed_from > summary->base)
 			return summary->timed_from > a->base ? summary->timed_from : a->base;
+		/* Backfilled segments may come from members whose times have stood still at different revisions. */
+		if (i > 0 && a->segments[i - 1]->summary.last_wall_ms > summary->base_wall_ms)
+			return summary->base + 1 > a->base ? summary->base + 1 : a->base;
 	}
 	return a->base;
 }

@@ -308,9 +308,15 @@ enum err window_version_before(const struct window *w, struct bytes key, struct 
 
 uint64_t window_timed_from(const struct window *w)
 {
+	const struct archive *a = w->archive;
 	uint64_t from = recent_timed_from(w->recent);
 
-	return from > recent_base(w) || w->archive->count == 0 ? from : archive_timed_from(w->archive);
+	if (from > recent_base(w) || a->count == 0)
+		return from;
+	/* A backfill has the times of another member, which may be later than those that follow here. */
+	return a->segments[a->count - 1]->summary.last_wall_ms > recent_wall_ms(w->recent, from)
+		   ? from
+		   : archive_timed_from(a);
 }
 
 uint64_t window_wall_ms(const struct window *w, uint64_t revision)
