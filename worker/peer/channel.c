@@ -13,9 +13,6 @@
 #include "worker/peer/send_queues.h"
 #include "worker/peer/tcp_options.h"
 
-/* A buffer that has grown beyond this is freed when it is empty. */
-#define KEEP_BYTES_MOST (1024 * 1024)
-
 /* The bytes taken from the queues at a time. An urgent frame cannot overtake them, so they are few. */
 #define READY_BYTES ((size_t)64 * 1024)
 
@@ -33,8 +30,7 @@ struct channel {
 	struct frame_reader reader;
 	struct send_queues send_queues;
 	bool pieces; /* the far end accepts frames in pieces */
-	struct buf out; /* frames taken from the queues */
-	size_t sent; /* bytes at the front of `out` that the kernel has accepted */
+	struct send_buffer out; /* frames taken from the queues, until the kernel has accepted them */
 	bool blocked; /* the kernel's buffer is full */
 	unsigned watched; /* the events that the loop watches for: enum byte_stream_event */
 	const struct channel_events *events;
@@ -285,36 +281,24 @@ static void on_channel_writable(void *arg)
 	on_channel_event(arg, STREAM_WRITE);
 }
 
-static void drop_sent(struct channel *c, size_t more)
-{
-	c->sent += more;
-	/* Move the rest to the front only when it is the smaller half. That way no more bytes are moved than were
-	 * sent. */
-	if (c->sent >= c->out.size / 2) {
-		buf_consume(&c->out, c->sent);
-		c->sent = 0;
-	}
-	if (c->out.size == 0 && c->out.cap > KEEP_BYTES_MOST)
-		buf_free(&c->out);
-}
-
 /* Moves frames from the queues to `out`. Returns false if there is nothing to send. */
 static bool make_ready(struct channel *c)
 {
-	while (c->out.size - c->sent < READY_BYTES && send_queues_next(&c->send_queues, c->pieces, &c->out))
+	while (send_buffer_rest(&c->out).size < READY_BYTES &&
+	       send_queues_next(&c->send_queues, c->pieces, &c->out.all))
 		;
-	return c->sent < c->out.size;
+	return send_buffer_rest(&c->out).size > 0;
 }
 
 void channel_flush(struct channel *c)
 {
 	while (c->phase >= PHASE_HELLO && c->phase != PHASE_OVER && !c->blocked && make_ready(c)) {
-		const struct iovec ready = { c->out.data + c->sent, c->out.size - c->sent };
+		const struct iovec ready = { c->out.all.data + c->out.from, send_buffer_rest(&c->out).size };
 		ssize_t put = byte_stream_write(c->stream, &ready, 1);
 
 		if (put > 0) {
 			traffic.sent += (size_t)put;
-			drop_sent(c, (size_t)put);
+			send_buffer_drop(&c->out, (size_t)put);
 		} else if (errno == EAGAIN) {
 			c->blocked = true;
 			watch_channel(c);
@@ -347,8 +331,8 @@ void channel_greet(struct channel *c, const struct peer_hello *hello)
 	wire_put_u8(&frame, PEER_HELLO);
 	peer_hello_put(&frame, hello);
 	/* These bypass the queues, because they must come before all other frames. */
-	buf_append(&c->out, bytes_of(FRAME_MAGIC, FRAME_MAGIC_BYTES));
-	frame_put(&c->out, buf_bytes(&frame));
+	buf_append(&c->out.all, bytes_of(FRAME_MAGIC, FRAME_MAGIC_BYTES));
+	frame_put(&c->out.all, buf_bytes(&frame));
 	buf_free(&frame);
 	channel_flush(c);
 }
@@ -412,7 +396,7 @@ void channel_close(struct channel *c)
 	byte_stream_close(c->stream);
 	tls_unref(c->options.tls);
 	frame_reader_free(&c->reader);
-	buf_free(&c->out);
+	buf_free(&c->out.all);
 	send_queues_free(&c->send_queues);
 	free(c);
 }

@@ -11,12 +11,12 @@
 /* A buffer that has grown beyond this is freed when it is empty. */
 #define KEEP_BYTES_MAX ((size_t)1024 * 1024)
 
-static struct bytes fifo_bytes(const struct fifo *f)
+struct bytes send_buffer_rest(const struct send_buffer *f)
 {
 	return bytes_of(f->all.data + f->from, f->all.size - f->from);
 }
 
-static void drop_from_fifo(struct fifo *f, size_t size)
+void send_buffer_drop(struct send_buffer *f, size_t size)
 {
 	f->from += size;
 	/* Move the rest to the front only when it is the smaller half. That way no more bytes are moved than were
@@ -31,10 +31,10 @@ static void drop_from_fifo(struct fifo *f, size_t size)
 
 static struct rope first_of(const struct class_queue *q)
 {
-	const uint8_t *at = fifo_bytes(&q->frames).data;
+	const uint8_t *at = send_buffer_rest(&q->frames).data;
 
 	return (struct rope){ bytes_of(at + QUEUED_HEAD_BYTES, wire_load_u32(at)),
-		(const void *)fifo_bytes(&q->loans).data, wire_load_u32(at + LENGTH_BYTES) };
+		(const void *)send_buffer_rest(&q->loans).data, wire_load_u32(at + LENGTH_BYTES) };
 }
 
 static void drop_first(struct class_queue *q)
@@ -45,8 +45,8 @@ static void drop_first(struct class_queue *q)
 	q->sent = 0;
 	for (size_t i = 0; i < frame.loan_count; i++)
 		blob_unref(frame.loans[i].blob);
-	drop_from_fifo(&q->loans, frame.loan_count * sizeof(*frame.loans));
-	drop_from_fifo(&q->frames, QUEUED_HEAD_BYTES + frame.text.size);
+	send_buffer_drop(&q->loans, frame.loan_count * sizeof(*frame.loans));
+	send_buffer_drop(&q->frames, QUEUED_HEAD_BYTES + frame.text.size);
 }
 
 static bool waits(const struct send_queues *w, enum traffic_class class)
@@ -56,11 +56,11 @@ static bool waits(const struct send_queues *w, enum traffic_class class)
 
 void send_queues_free(struct send_queues *w)
 {
-	for (enum traffic_class class = 0; class < CLASS_COUNT; class ++) {
-		while (waits(w, class))
-			drop_first(&w->of[class]);
-		buf_free(&w->of[class].frames.all);
-		buf_free(&w->of[class].loans.all);
+	for (struct class_queue *q = w->of; q < w->of + CLASS_COUNT; q++) {
+		while (q->unsent > 0)
+			drop_first(q);
+		buf_free(&q->frames.all);
+		buf_free(&q->loans.all);
 	}
 }
 

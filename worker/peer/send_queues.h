@@ -12,15 +12,20 @@
 #define SEND_QUEUES_PIECE_BYTES ((size_t)32 * 1024)
 
 /* Bytes that are appended at the end, and taken from the front. */
-struct fifo {
+struct send_buffer {
 	struct buf all;
 	size_t from; /* those before were taken */
 };
 
+/* Borrows the bytes that were not taken yet. */
+struct bytes send_buffer_rest(const struct send_buffer *f);
+/* Takes this many from the front. */
+void send_buffer_drop(struct send_buffer *f, size_t size);
+
 struct class_queue {
-	struct fifo
+	struct send_buffer
 	    frames; /* of each the size of its text and the number of its loans, two u32, and then the text */
-	struct fifo loans; /* struct rope_loan, each with a reference */
+	struct send_buffer loans; /* struct rope_loan, each with a reference */
 	size_t unsent; /* as send_queues_unsent() counts */
 	size_t sent; /* bytes of the first frame that were taken in pieces */
 };
