@@ -312,6 +312,20 @@ bool etcd_watchers_are_current(struct universe *u)
 	return true;
 }
 
+uint64_t etcd_watchers_slowest(const struct universe *u)
+{
+	uint64_t slowest = model_last(&u->model)->revision;
+
+	for (size_t i = 0; u->etcd_watchers != NULL && i < ETCD_WATCHERS; i++) {
+		const struct etcd_watcher *s = &u->etcd_watchers[i];
+
+		for (const struct client_watch *w = s->watches; w < s->watches + s->count; w++)
+			if (w->phase == WATCH_OPEN && w->wish.at != 0 && w->wish.at < slowest)
+				slowest = w->wish.at;
+	}
+	return slowest;
+}
+
 void etcd_watchers_fini(struct universe *u)
 {
 	free(u->etcd_watchers);

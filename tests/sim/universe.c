@@ -109,6 +109,8 @@ static const struct event_kind watch_kind = { "watch", on_watch };
 
 /* ---- the end ---- */
 
+#define CATCH_UP_REVISIONS_LEAST 100 /* in PLAN_RECOVERY */
+
 static bool all_equal(struct universe *u)
 {
 	bool first = true;
@@ -132,14 +134,40 @@ static bool all_equal(struct universe *u)
 	return true;
 }
 
+static void fail_to_recover(struct universe *u, const char *what)
+{
+	universe_fail(
+	    u, "%d seconds after everything was healed %s", (int)(span_to_ms(PLAN_RECOVERY) / 1000), what);
+}
+
 static void run_until(struct universe *u, bool (*done)(struct universe *), const char *what)
 {
 	struct instant limit = instant_add(u->now, PLAN_RECOVERY);
 
 	while (!done(u)) {
 		if (instant_passed(limit, u->now))
-			universe_fail(u, "%d seconds after everything was healed %s",
-			    (int)(span_to_ms(PLAN_RECOVERY) / 1000), what);
+			fail_to_recover(u, what);
+		universe_step(u);
+	}
+}
+
+/*
+ * A piece of events ends with its slice, and a plan's slices may hold one revision only. If another member must supply them, each
+ * revision costs two round trips. So watchers get more time for as long as the slowest of them comes on.
+ */
+static void run_until_watchers(struct universe *u, bool (*current)(struct universe *),
+    uint64_t (*slowest)(const struct universe *), const char *what)
+{
+	uint64_t reached = slowest(u);
+	struct instant limit = instant_add(u->now, PLAN_RECOVERY);
+
+	while (!current(u)) {
+		if (instant_passed(limit, u->now)) {
+			if (slowest(u) < reached + CATCH_UP_REVISIONS_LEAST)
+				fail_to_recover(u, what);
+			reached = slowest(u);
+			limit = instant_add(u->now, PLAN_RECOVERY);
+		}
 		universe_step(u);
 	}
 }
@@ -188,9 +216,10 @@ static void live(struct universe *u)
 	run_until(u, etcd_clients_are_served, "some client of etcd's API is not served");
 	run_until(u, tenants_are_gone, "some lease, waiter or deadline lives on");
 	run_until(u, all_equal, "the nodes have not come to one state");
-	run_until(u, watchers_are_current, "some watcher has not reached the present");
-	run_until(
-	    u, etcd_watchers_are_current, "some stream of etcd's watches has no progress at the present");
+	run_until_watchers(
+	    u, watchers_are_current, watchers_slowest, "some watcher has not reached the present");
+	run_until_watchers(u, etcd_watchers_are_current, etcd_watchers_slowest,
+	    "some stream of etcd's watches has no progress at the present");
 	run_until(u, slow_readers_are_current, "some reader has not reached the end of the log");
 	backups_end(u);
 	run_until(u, given, "some node has not given a backup");

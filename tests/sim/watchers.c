@@ -472,6 +472,16 @@ bool watchers_are_current(struct universe *u)
 	return true;
 }
 
+uint64_t watchers_slowest(const struct universe *u)
+{
+	uint64_t slowest = model_last(&u->model)->revision;
+
+	for (const struct sim_watcher *w = u->watchers.list; w < u->watchers.list + u->watchers.count; w++)
+		if (w->at.revision != 0)
+			slowest = MIN(slowest, w->at.revision);
+	return slowest;
+}
+
 void watchers_start(struct universe *u)
 {
 	struct watchers *all = &u->watchers;

@@ -80,5 +80,7 @@ bool watchers_use(uint32_t client);
 /* The bytes that wait for such a worker. */
 size_t watchers_unsent(const struct node *n, uint32_t client);
 bool watchers_are_current(struct universe *u);
+/* Returns the lowest revision that a watcher has reached. */
+uint64_t watchers_slowest(const struct universe *u);
 
 #endif
