@@ -22,6 +22,15 @@ void buf_grow(struct buf *b, size_t size)
 	b->cap = cap;
 }
 
+void buf_reserve_exactly(struct buf *b, size_t size)
+{
+	if (b->cap - b->size >= size)
+		return;
+	assert(size <= SIZE_MAX / 2 - b->size);
+	b->cap = b->size + size;
+	b->data = xrealloc(b->data, b->cap);
+}
+
 uint8_t *buf_extend(struct buf *b, size_t size)
 {
 	uint8_t *at = buf_reserve(b, size);

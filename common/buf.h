@@ -18,6 +18,8 @@ void buf_free(struct buf *b); /* frees the memory; the buffer is empty and can b
 static inline void buf_clear(struct buf *b);
 /* Makes space for `size` more bytes, and returns where they go. Doesn't change buf->size. */
 static inline uint8_t *buf_reserve(struct buf *b, size_t size);
+/* The same if the size is final, so the buffer need not double. */
+void buf_reserve_exactly(struct buf *b, size_t size);
 /* Appends `size` zero bytes, and returns their position, which is valid until the buffer grows. */
 uint8_t *buf_extend(struct buf *b, size_t size);
 static inline void buf_append(struct buf *b, struct bytes more);

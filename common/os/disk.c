@@ -16,9 +16,15 @@ enum err disk_open(struct disk *d, const char *path, enum disk_open how, struct 
 
 void disk_close(struct disk_file **f)
 {
-	if (*f != NULL)
+	if (*f != NULL && atomic_fetch_sub(&(*f)->sharers, 1) == 0)
 		(*f)->disk->ops->close(*f);
 	*f = NULL;
+}
+
+struct disk_file *disk_share(struct disk_file *f)
+{
+	atomic_fetch_add(&f->sharers, 1);
+	return f;
 }
 
 enum err disk_read(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)

@@ -16,7 +16,7 @@
  *
  * The implementation logs errors with path and reason, and callers only pass them on. Lack of space is not logged:
  * the disk's relief is asked for space (common/os/ballast.h), and the call is repeated. Several threads may use the
- * disk, but only one thread at a time may use a file.
+ * disk, but only one thread at a time may use a file, except as disk_share() allows.
  */
 struct disk;
 struct disk_file;
@@ -66,6 +66,7 @@ struct disk {
 
 struct disk_file {
 	struct disk *disk;
+	atomic_uint sharers; /* disk_share(); 0 at first */
 };
 
 /* Opens the directory `root`. NULL (logged) if that is no directory. Free it with disk_posix_free(), which accepts
@@ -76,6 +77,8 @@ void disk_posix_free(struct disk *d);
 enum err disk_open(struct disk *d, const char *path, enum disk_open how, struct disk_file **out);
 /* Closes the file without a sync, and sets *f to NULL; accepts NULL in *f. */
 void disk_close(struct disk_file **f);
+/* Returns the file for one more user, who may call disk_read_cached() on any thread. It stays open until each user has closed it. */
+struct disk_file *disk_share(struct disk_file *f);
 /* Reads `size` bytes. *got is smaller only at the end of the file. */
 enum err disk_read(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got);
 /* Reads `size` bytes, unless that would wait for the device. False: use disk_read(), which also reports an error. */

@@ -74,7 +74,7 @@ static enum err posix_open(struct disk *d, const char *path, enum disk_open how,
 	if (fd == -1)
 		return fail_disk_call("open", path);
 	f = xmalloc(sizeof(*f) + strlen(path) + 1);
-	f->file.disk = d;
+	f->file = (struct disk_file){ .disk = d };
 	f->fd = fd;
 	strcpy(f->path, path);
 	*out = &f->file;

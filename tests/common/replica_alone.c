@@ -17,6 +17,7 @@
 #define LANE_UPKEEP 2
 #define LANE_FETCH 4
 #define LANE_PREFETCH 6
+#define LANE_LOAD 7
 
 static struct alone *alone_of(struct transport *t)
 {
@@ -123,7 +124,7 @@ static bool is_waiting(const struct alone *a, size_t lane)
 {
 	return (lane == LANE_STATE && a->state_waits) || (lane == LANE_LOG && a->log_waits) ||
 	       (lane == LANE_UPKEEP && a->upkeep_waits) || (lane == LANE_FETCH && a->fetch_waits) ||
-	       (lane == LANE_PREFETCH && a->prefetch_waits);
+	       (lane == LANE_PREFETCH && a->prefetch_waits) || (lane == LANE_LOAD && a->load_waits);
 }
 
 static void settle(struct alone *a)

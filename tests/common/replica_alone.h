@@ -50,7 +50,7 @@ struct alone {
 	struct fake_disk *disk;
 	struct ballast *ballast; /* NULL: the disk never gets full */
 	struct tables *tables; /* mem_tables */
-	struct alone_lane lanes[7]; /* log, state, maintenance, image, fetch, space, prefetch */
+	struct alone_lane lanes[8]; /* log, state, maintenance, image, fetch, space, prefetch, load */
 	size_t lane_count;
 	struct replica *replica;
 	struct instant now;
@@ -75,6 +75,7 @@ struct alone {
 	bool upkeep_waits; /* the maintenance lane doesn't work */
 	bool fetch_waits; /* nor does the fetch lane */
 	bool prefetch_waits; /* nor the prefetch lane */
+	bool load_waits; /* nor the load lane */
 	bool
 	    lanes_finish; /* closing lets the lanes finish their work; otherwise it is lost, as when a process dies */
 	/* Used from the next start on; 0: the default. */

@@ -21,7 +21,7 @@
 struct universe;
 struct node;
 
-#define LANES_MAX 8
+#define LANES_MAX 9
 
 /* Work beside the loop: everything that is queued when the lane gets to it is one turn. Its effect comes at one
  * moment of the time that it takes, its completions at the end of it. */

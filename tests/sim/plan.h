@@ -31,6 +31,7 @@ struct layout {
 	struct instant from; /* a life that begins earlier has no value files; may be INSTANT_NEVER */
 	size_t value_bytes_least, collector_bytes, rebuild_bytes;
 	uint64_t slice_work; /* of a read */
+	size_t gaps_from; /* in its result */
 	uint32_t file_bytes;
 	uint64_t window_disk;
 	uint64_t misses; /* of the page cache, in a million reads */

@@ -194,7 +194,7 @@ static enum err sim_open(struct disk *disk, const char *path, enum disk_open how
 			return ERR_NOT_FOUND;
 		inode = name->inode;
 	}
-	f = xmalloc(sizeof(*f));
+	f = xcalloc(1, sizeof(*f));
 	f->file.disk = disk;
 	f->inode = inode_ref(inode);
 	f->of_window = is_of_window(path);

@@ -358,6 +358,109 @@ static void reads_whose_time_is_up_are_not_fetched(void **state)
 	buf_free(&trace);
 }
 
+/* --- the load lane --- */
+
+#define LARGE_VALUE ((size_t)20000)
+
+static void ask_for_list(uint64_t id)
+{
+	struct buf txn = { 0 };
+
+	alone_put_txn(&txn, &(struct kv_step){ .kind = STEP_RANGE, .key = bytes_text("key") });
+	replica_request(a->replica, ALONE_CLIENT,
+	    &(struct ipc_request){ .id = id,
+		.kind = REQUEST_READ,
+		.level = LEVEL_STALE,
+		.time_ms = 50000,
+		.operation = buf_bytes(&txn) },
+	    a->now);
+	buf_free(&txn);
+	alone_pass(a, 0);
+}
+
+static void expect_list_in_answer(uint64_t id, size_t bytes)
+{
+	struct reader r = reader_of(blob_bytes(alone_answered(a, id)->result));
+	struct kv_result result;
+	struct kv_record record;
+
+	assert_true(kv_result_get(&r, &result));
+	r = reader_of(drive_step(&result, 0).records);
+	for (size_t i = 0; i < KEYS; i++) {
+		assert_true(kv_record_get(&r, &record));
+		assert_int_equal(record.value.size, bytes);
+		for (size_t at = 0; at < bytes; at++)
+			assert_int_equal(record.value.data[at], 'x');
+	}
+}
+
+static void begin_with_a_waiting_list(void)
+{
+	restart_at_level(FEATURE_LEVEL_MOST);
+	write_keys(KEYS, LARGE_VALUE);
+	pass_seconds(1);
+	a->load_waits = true;
+	ask_for_list(30);
+	assert_null(alone_answered(a, 30));
+}
+
+static void writes_and_small_lists_pass_a_large_one_whose_files_go_meanwhile(void **state)
+{
+	(void)state;
+	begin_with_a_waiting_list();
+	a->replica->o.window_disk = 1;
+	write_keys(KEYS, VALUE);
+	pass_seconds(3);
+	assert_true(removed >= KEYS - 1);
+	ask_for_list(31);
+	expect_list_in_answer(31, VALUE);
+	a->load_waits = false;
+	alone_pass(a, 0);
+	expect_list_in_answer(30, LARGE_VALUE);
+}
+
+static void the_state_lane_reads_values_while_the_load_lanes_are_full(void **state)
+{
+	(void)state;
+	begin_with_a_waiting_list();
+	a->replica->o.lane_bytes = KEYS * LARGE_VALUE;
+	ask_for_list(31);
+	expect_list_in_answer(31, LARGE_VALUE);
+	a->load_waits = false;
+	alone_pass(a, 0);
+	a->load_waits = true;
+	ask_for_list(32);
+	assert_null(alone_answered(a, 32));
+}
+
+static void a_list_whose_values_are_cold_waits_on_the_fetch_lane(void **state)
+{
+	(void)state;
+	begin_with_a_waiting_list();
+	fake_disk_set_cold(a->disk, true);
+	a->load_waits = false;
+	a->fetch_waits = true;
+	alone_pass(a, 0);
+	assert_null(alone_answered(a, 30));
+	fake_disk_set_cold(a->disk, false);
+	a->load_waits = true;
+	a->fetch_waits = false;
+	alone_pass(a, 0);
+	expect_list_in_answer(30, LARGE_VALUE);
+}
+
+static void a_load_lane_passes_no_damaged_value_on(void **state)
+{
+	(void)state;
+	begin_with_a_waiting_list();
+	fake_disk_flip(a->disk, "first/values.0000000000000009", LARGE_VALUE / 2, 1);
+	a->may_die = true;
+	a->load_waits = false;
+	alone_pass(a, 0);
+	assert_true(a->died);
+	assert_true(alone_answered(a, 30) == NULL || alone_answered(a, 30)->error != ERR_OK);
+}
+
 /* --- background work --- */
 
 /* Nothing is cached from now on, and the device does not answer background work. */
@@ -662,6 +765,10 @@ int main(void)
 		TEST(a_full_disk_is_collected_without_writes),
 		TEST(reads_that_miss_the_cache_wait_together_and_hold_up_nothing),
 		TEST(reads_whose_time_is_up_are_not_fetched),
+		TEST(writes_and_small_lists_pass_a_large_one_whose_files_go_meanwhile),
+		TEST(the_state_lane_reads_values_while_the_load_lanes_are_full),
+		TEST(a_list_whose_values_are_cold_waits_on_the_fetch_lane),
+		TEST(a_load_lane_passes_no_damaged_value_on),
 		TEST(a_scrub_waits_for_the_device_alone),
 		TEST(a_damaged_file_is_found_and_emptied_without_a_wait),
 		TEST(the_collector_waits_for_the_device_alone),

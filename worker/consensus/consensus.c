@@ -6,6 +6,7 @@
 #include "common/net/addr.h"
 #include "common/net/binding.h"
 #include "common/os/lane_thread.h"
+#include "common/os/processors.h"
 #include "common/report/log.h"
 #include "common/random.h"
 #include "worker/consensus/admin_reset.h"
@@ -254,6 +255,7 @@ static enum err try_replica(struct consensus *c, enum replica_part *damaged)
 		.requests_max = (uint32_t)conf->limits_requests,
 		.request_bytes_max = conf->limits_request_bytes,
 		.result_bytes = conf->limits_result_bytes,
+		.load_lanes = processors_count() / 2,
 		.cache_bytes = conf->raft_cache,
 		.write_behind = conf->state_write_behind,
 		.scrub = conf->state_scrub,

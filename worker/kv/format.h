@@ -192,6 +192,8 @@ struct kv_record {
 	uint64_t lock_index; /* how often a session has taken it since the last plain write */
 };
 void kv_record_put(struct buf *b, const struct kv_record *m);
+/* The same, but only makes room for the value, whose data may be NULL. Returns the offset of that room. */
+size_t kv_record_put_around_value(struct buf *b, const struct kv_record *m);
 bool kv_record_get(struct reader *r, struct kv_record *m);
 
 /* A folder is listed as a record that has only a key, and this as `create`. */

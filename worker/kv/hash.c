@@ -22,35 +22,42 @@ bool hash_equal(struct kv_hash a, struct kv_hash b)
 	return a.high == b.high && a.low == b.low;
 }
 
-static XXH128_hash_t hash_record(enum kv_table table, struct bytes key, struct bytes record)
+/* The record is `head` and then `rest`. */
+static struct kv_hash hash_record(enum kv_table table, struct bytes key, struct bytes head, struct bytes rest)
 {
 	XXH3_state_t state;
+	XXH128_hash_t h;
 	uint8_t text[JOINED_BYTES_MAX];
-	size_t size = HASHED_HEAD_BYTES + key.size + record.size;
+	const struct bytes parts[] = { key, head, rest };
+	size_t size = HASHED_HEAD_BYTES, joined = 0;
 
 	text[0] = (uint8_t)table;
 	wire_store_u32(text + 1, (uint32_t)key.size);
-	if (size <= sizeof(text) && key.size > 0 && record.size > 0) {
-		memcpy(text + HASHED_HEAD_BYTES, key.data, key.size);
-		memcpy(text + HASHED_HEAD_BYTES + key.size, record.data, record.size);
-		return XXH3_128bits(text, size);
-	}
+	for (; joined < 3 && parts[joined].size <= sizeof(text) - size; size += parts[joined++].size)
+		if (parts[joined].size > 0)
+			memcpy(text + size, parts[joined].data, parts[joined].size);
+	if (joined == 3)
+		return hash_bytes(bytes_of(text, size));
 	XXH3_128bits_reset(&state);
-	XXH3_128bits_update(&state, text, HASHED_HEAD_BYTES);
-	XXH3_128bits_update(&state, key.data, key.size);
-	XXH3_128bits_update(&state, record.data, record.size);
-	return XXH3_128bits_digest(&state);
+	XXH3_128bits_update(&state, text, size);
+	for (; joined < 3; joined++)
+		XXH3_128bits_update(&state, parts[joined].data, parts[joined].size);
+	h = XXH3_128bits_digest(&state);
+	return (struct kv_hash){ .high = h.high64, .low = h.low64 };
 }
 
 struct kv_hash hash_share(enum kv_table table, struct bytes key, struct bytes row)
 {
 	struct stub stub;
-	XXH128_hash_t h;
 
 	if (table == TABLE_KEYS && row_is_stub(row) && stub_get(row, &stub) == ERR_OK)
 		return stub.share;
-	h = hash_record(table, key, row);
-	return (struct kv_hash){ .high = h.high64, .low = h.low64 };
+	return hash_record(table, key, row, (struct bytes){ NULL, 0 });
+}
+
+struct kv_hash hash_share_of_parts(struct bytes key, struct bytes head, struct bytes value)
+{
+	return hash_record(TABLE_KEYS, key, head, value);
 }
 
 void hash_add(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes row)

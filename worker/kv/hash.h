@@ -11,6 +11,8 @@ bool hash_equal(struct kv_hash a, struct kv_hash b);
 /* Returns a record's share of the state hash: the hash of (table u8, size of the key u32, key, record). A stub has that of its
  * record in it. */
 struct kv_hash hash_share(enum kv_table table, struct bytes key, struct bytes row);
+/* The same for a record of TABLE_KEYS whose value does not follow its head in memory. */
+struct kv_hash hash_share_of_parts(struct bytes key, struct bytes head, struct bytes value);
 /* Adds that share to the state hash, or removes it. */
 void hash_add(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes row);
 void hash_subtract(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes row);

@@ -9,7 +9,6 @@
 
 /* Larger records pass through, which bounds the time that one step of a drain takes. */
 #define CACHED_RECORD_BYTES_MAX 8192
-#define NOTE_BYTES_MAX 2048
 #define BYTES_A_BUCKET 128
 /* Finding the end of a gap costs as much as two gets, so keys in random order should rarely get this far. */
 #define GAP_AFTER_MISSES 8
@@ -169,7 +168,7 @@ bool overlay_has_room(const struct overlay *o)
 
 void overlay_offer_note(struct overlay *o, struct bytes key, struct bytes row, struct bytes note)
 {
-	struct cached *c = note.size <= NOTE_BYTES_MAX ? find_cached(o, TABLE_KEYS, key) : NULL;
+	struct cached *c = note.size <= OVERLAY_NOTE_BYTES_MAX ? find_cached(o, TABLE_KEYS, key) : NULL;
 	enum cached_state state;
 
 	if (c == NULL || !bytes_equal(record_of_cached(c), row))

@@ -33,6 +33,8 @@ enum err overlay_peek(struct overlay *o, struct bytes key, struct buf *record);
 /* While it has room, it also keeps what a scan finds. Without room the state is large, and few rows of a scan are kept. */
 bool overlay_has_room(const struct overlay *o);
 
+#define OVERLAY_NOTE_BYTES_MAX 2048
+
 /* A kept row may have a *note*, which goes when the row changes. For a hot stub that is its whole record, so that a get finds both
  * with one access to memory. The first offer for a row is ignored, because most rows are not asked for again. */
 void overlay_offer_note(struct overlay *o, struct bytes key, struct bytes row, struct bytes note);

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "worker/kv/txn/check.h"
 #include "worker/kv/txn/run.h"
@@ -13,6 +14,8 @@
 struct kv_reading {
 	struct bookmark bookmark;
 	struct buf result, spill; /* of the slices so far */
+	struct gaps gaps; /* of that result */
+	bool is_cold; /* a slice has missed a value, so a gap would hardly be filled */
 	uint64_t grants, copied_index; /* version_of_grants() and that of the state, at the first slice */
 	bool is_whole; /* it was lost, and has begun again */
 	/* What was fetched for the next slice: */
@@ -30,10 +33,20 @@ struct read_attempt {
 	struct buf *result;
 };
 
+void kv_draft_free(struct kv_draft *draft)
+{
+	if (draft == NULL)
+		return;
+	buf_free(&draft->result);
+	gaps_clear(&draft->gaps);
+	free(draft);
+}
+
 void kv_reading_free(struct kv_reading *reading)
 {
 	if (reading == NULL)
 		return;
+	gaps_clear(&reading->gaps);
 	buf_free(&reading->bookmark.places);
 	buf_free(&reading->result);
 	buf_free(&reading->spill);
@@ -45,7 +58,7 @@ void kv_reading_free(struct kv_reading *reading)
 size_t kv_reading_memory(const struct kv_reading *reading)
 {
 	return sizeof(*reading) + reading->bookmark.places.cap + reading->result.cap + reading->spill.cap +
-	       reading->fetched_values.cap + reading->fetched_pages.cap;
+	       reading->fetched_values.cap + reading->fetched_pages.cap + gaps_memory(&reading->gaps);
 }
 
 size_t kv_reading_result_bytes(const struct kv_reading *reading)
@@ -113,6 +126,7 @@ static void begin_again(struct kv_reading *reading)
 	reading->bookmark = (struct bookmark){ 0 };
 	buf_free(&reading->result);
 	buf_free(&reading->spill);
+	gaps_clear(&reading->gaps);
 	reading->is_whole = true;
 }
 
@@ -135,13 +149,37 @@ static void move_result(struct buf *from, size_t start, struct buf *to)
 	}
 }
 
-/* The first slice writes straight into the caller's result, because most reads have no second one. */
+static bool may_leave_gaps(const struct read_attempt *a)
+{
+	return a->slice->gaps_from != 0 && !a->reading->is_cold;
+}
+
+/* The first slice writes straight into the caller's result, because most reads have no second one. A draft needs its own. */
+static bool has_own_result(const struct read_attempt *a)
+{
+	return has_begun(a->reading) || may_leave_gaps(a);
+}
+
+static void give_own_result(const struct read_attempt *a)
+{
+	struct kv_reading *reading = a->reading;
+
+	if (reading->gaps.bytes == 0) {
+		move_result(&reading->result, 0, a->result);
+		return;
+	}
+	a->slice->draft = xmalloc(sizeof(*a->slice->draft));
+	*a->slice->draft = (struct kv_draft){ reading->result, reading->gaps };
+	reading->result = (struct buf){ 0 };
+	reading->gaps = (struct gaps){ 0 };
+}
+
 static void keep_progress(const struct read_attempt *a, struct slice *s, size_t start)
 {
 	struct kv_reading *reading = a->reading;
 	struct buf places = reading->bookmark.places;
 
-	if (!has_begun(reading))
+	if (!has_own_result(a))
 		move_result(a->result, start, &reading->result);
 	reading->bookmark = s->to;
 	s->to.places = places;
@@ -155,25 +193,29 @@ static void keep_progress(const struct read_attempt *a, struct slice *s, size_t 
 static enum err run_admitted_slice(const struct read_attempt *a, struct run_entry *entry)
 {
 	struct kv_reading *reading = a->reading;
-	struct buf *out = has_begun(reading) ? &reading->result : a->result;
-	size_t start = out->size;
+	struct buf *out = has_own_result(a) ? &reading->result : a->result;
+	size_t start = out->size, gap_bytes = reading->gaps.bytes;
 	struct slice s = { .from = &reading->bookmark,
 		.spill = { .bytes = &reading->spill, .settled = reading->spill.size },
+		.gaps = has_own_result(a) ? &reading->gaps : NULL,
 		.spared = a->slice->spared,
 		.work_most = reading->is_whole ? UINT64_MAX : a->slice->work_most };
 	bool done = false;
 	enum err e = ERR_OK;
 
 	entry->slice = &s;
+	reading->gaps.from = may_leave_gaps(a) ? a->slice->gaps_from : SIZE_MAX;
 	reading->grants = version_of_grants(&entry->permit);
 	reading->copied_index = a->kv->copied_index;
 	e = run_txn(a->kv, a->txn, entry, out, &done);
 	entry->slice = NULL;
-	a->slice->work += s.work;
-	if (e == ERR_OK && has_begun(reading)) {
-		move_result(out, 0, a->result);
+	a->slice->work += s.work + (SLICE_WORK_OF_BYTE * (MAX(reading->gaps.bytes, gap_bytes) - gap_bytes));
+	if (e == ERR_OK && has_own_result(a)) {
+		give_own_result(a);
 	} else if (e == ERR_BUSY && has_missed(a->kv)) {
 		out->size = start;
+		gaps_cut(s.gaps, start);
+		reading->is_cold |= a->kv->values.missed.size > 0;
 		reading->spill.size = s.spill.settled;
 	} else if (e == ERR_BUSY && s.is_lost) {
 		begin_again(reading);
@@ -261,7 +303,9 @@ enum err kv_read_slice(struct kv *kv, struct kv_caller caller, struct bytes txn,
 		result };
 	enum err e = ERR_OK;
 
-	*slice = (struct kv_slice){ .work_most = slice->work_most, .spared = slice->spared };
+	*slice = (struct kv_slice){
+		.work_most = slice->work_most, .spared = slice->spared, .gaps_from = slice->gaps_from
+	};
 	e = attempt_slice(&a, false);
 	/* That attempt has let the device begin to read all that the slice lacks. */
 	if (e == ERR_BUSY && has_missed(kv) && is_fetch_vain(kv, a.reading))
@@ -270,6 +314,8 @@ enum err kv_read_slice(struct kv *kv, struct kv_caller caller, struct bytes txn,
 		slice->fetch = plan_fetch(kv, a.reading);
 	if (e != ERR_BUSY) {
 		buf_free(&first.spill);
+		buf_free(&first.result);
+		gaps_clear(&first.gaps);
 		kv_reading_free(*reading);
 		*reading = NULL;
 	} else if (*reading == NULL) {

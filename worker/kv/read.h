@@ -2,6 +2,7 @@
 #define WORKER_KV_READ_H
 
 #include "worker/kv/kv.h"
+#include "worker/kv/values/gaps.h"
 
 /*
  * Runs a read in slices, between which entries may be applied (docs/decisions/0069). The result is that of kv_read() at the
@@ -14,12 +15,21 @@
 /* A read that is under way. It belongs to no state machine, and any thread may free it. */
 struct kv_reading;
 
+/* A result that lacks values. It belongs to no state machine either. */
+struct kv_draft {
+	struct buf result;
+	struct gaps gaps;
+};
+
 struct kv_slice {
 	uint64_t work_most; /* in estimated nanoseconds; UINT64_MAX: the read does not pause */
 	uint64_t
 	    spared; /* the read goes on with a list, and may see compacted revisions from this one on; 0: none */
+	size_t gaps_from; /* the result may get gaps behind this many bytes; 0: no further ones */
 	/* Results: */
-	uint64_t work;
+	uint64_t work; /* with that of filling its gaps */
+	struct kv_draft
+	    *draft; /* the read has ended with this, and has appended nothing; or NULL. The caller frees it */
 	struct value_fetch *fetch; /* to wait for before the next slice, or NULL. The caller frees it */
 };
 
@@ -28,7 +38,8 @@ struct kv_slice {
 enum err kv_read_slice(struct kv *kv, struct kv_caller caller, struct bytes txn, struct kv_reading **reading,
     struct kv_slice *slice, struct buf *result);
 
-/* Accepts NULL. */
+/* These accept NULL. */
+void kv_draft_free(struct kv_draft *draft);
 void kv_reading_free(struct kv_reading *reading);
 size_t kv_reading_memory(const struct kv_reading *reading);
 /* The size of the result so far. */

@@ -150,19 +150,42 @@ enum err record_get(struct bytes from, struct record *out)
 	return end_record(&r);
 }
 
+static struct kv_record told_record(struct bytes key, const struct record *record, struct bytes value)
+{
+	return (struct kv_record){
+		.key = key,
+		.create = record->create,
+		.modify = record->modify,
+		.version = record->version,
+		.content_type = record->content_type,
+		.value = value,
+		.lease = record->lease,
+		.flags = record->flags,
+		.lock_index = record->lock_index,
+	};
+}
+
 static void tell_record(struct bytes key, const struct record *record, struct bytes value, struct buf *out)
 {
-	kv_record_put(out, &(struct kv_record){
-			       .key = key,
-			       .create = record->create,
-			       .modify = record->modify,
-			       .version = record->version,
-			       .content_type = record->content_type,
-			       .value = value,
-			       .lease = record->lease,
-			       .flags = record->flags,
-			       .lock_index = record->lock_index,
-			   });
+	const struct kv_record told = told_record(key, record, value);
+
+	kv_record_put(out, &told);
+}
+
+enum err record_tell_around_value(
+    struct bytes key, const struct stub *stub, struct buf *out, size_t *value_at)
+{
+	struct record record;
+	struct kv_record told;
+	enum err e = record_get(stub->head, &record);
+
+	if (e != ERR_OK)
+		return e;
+	if (record.value_size > 0)
+		return ERR_DAMAGED;
+	told = told_record(key, &record, (struct bytes){ NULL, stub->place.size });
+	*value_at = kv_record_put_around_value(out, &told);
+	return ERR_OK;
 }
 
 enum err record_tell_size(struct bytes key, struct bytes row, struct buf *out)

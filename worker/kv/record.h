@@ -38,6 +38,11 @@ enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, stru
 /* The same for a record or a stub, with the size of the value in its place (KV_SIZES). */
 enum err record_tell_size(struct bytes key, struct bytes row, struct buf *out);
 
+struct stub;
+/* The same for a stub, with room for the value. Sets *value_at to the offset of that room. */
+enum err record_tell_around_value(
+    struct bytes key, const struct stub *stub, struct buf *out, size_t *value_at);
+
 /* TABLE_KEYS, in place of a record whose value lies in a value file (values.h): another format, offset and size (u32 each),
  * the share (u64 each, the low half first), file, head. A stub never leaves its node. */
 struct stub {

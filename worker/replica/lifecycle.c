@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
+#include <sys/param.h>
 
 #include "worker/replica/base/answer_streams.h"
 #include "worker/replica/base/entry_times.h"
@@ -162,6 +163,9 @@ static void start_lanes(struct replica *r)
 	r->fetch_lane = work_lane_new(r, "fetch", NULL);
 	space_start(r);
 	r->prefetch_lane = work_lane_new(r, "prefetch", NULL);
+	r->load_lane_count = MIN(MAX(r->o.load_lanes, 1), LOAD_LANES_MAX);
+	for (size_t i = 0; i < r->load_lane_count; i++)
+		r->load_lanes[i].lane = work_lane_new(r, "load", NULL);
 }
 
 enum err replica_open(
@@ -202,10 +206,14 @@ static void end_lanes(struct replica *r)
 
 	for (size_t i = 0; i < count; i++)
 		work_lane_end(lanes[i]);
+	for (size_t i = 0; i < r->load_lane_count; i++)
+		work_lane_end(r->load_lanes[i].lane);
 	state_stop(r);
 	state_drop_work(r);
 	for (size_t i = 0; i < count; i++)
 		work_lane_free(lanes[i]);
+	for (size_t i = 0; i < r->load_lane_count; i++)
+		work_lane_free(r->load_lanes[i].lane);
 }
 
 void replica_close(struct replica *r)

@@ -163,6 +163,8 @@ static void take_over_work(struct replica *r)
 	work_take_over(r->image_lane);
 	work_take_over(r->fetch_lane);
 	work_take_over(r->prefetch_lane);
+	for (size_t i = 0; i < r->load_lane_count; i++)
+		work_take_over(r->load_lanes[i].lane);
 	space_turn(r);
 	work_take_over(r->maintenance_lane);
 	if (!r->failed)

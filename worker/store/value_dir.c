@@ -353,6 +353,38 @@ static enum err read_value_bytes(
 	return read_place_twice(d, f, p, access, to);
 }
 
+/* --- loans: each is a shared disk_file --- */
+
+static struct value_loan *lend_value_file(struct value_files *files, uint64_t number)
+{
+	struct value_dir *d = value_dir_of(files);
+	const struct open_value_file *f =
+	    is_last_value_file(d, number) ? &d->last : &d->slots[number % OPEN_FILES];
+
+	return f->file != NULL && f->number == number ? (struct value_loan *)disk_share(f->file) : NULL;
+}
+
+static bool is_value_written(struct value_files *files, struct value_place p)
+{
+	const struct value_dir *d = value_dir_of(files);
+
+	return !is_last_value_file(d, p.file) || (uint64_t)p.offset + p.size <= d->written;
+}
+
+static bool read_lent_value(struct value_loan *loan, struct value_place p, uint8_t *to)
+{
+	return disk_read_cached((struct disk_file *)loan, p.offset, to, p.size);
+}
+
+static void end_value_loan(struct value_loan *loan)
+{
+	struct disk_file *f = (struct disk_file *)loan;
+
+	disk_close(&f);
+}
+
+static const struct value_loan_ops value_dir_loans = { read_lent_value, end_value_loan };
+
 /* --- fetches --- */
 
 struct dir_fetch {
@@ -496,6 +528,9 @@ static const struct value_files_ops value_dir_ops = {
 	.read = read_value_bytes,
 	.reopen = reopen_value_file,
 	.plan_fetch = plan_value_fetch,
+	.lend = lend_value_file,
+	.loans = &value_dir_loans,
+	.is_written = is_value_written,
 	.report = report_value_damage,
 	.link = link_value_file,
 	.copy = append_to_value_copy,

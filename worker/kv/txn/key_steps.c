@@ -5,6 +5,7 @@
 
 #include "worker/kv/lease/lifetimes.h"
 #include "worker/kv/tombstones.h"
+#include "worker/kv/txn/slice.h"
 #include "worker/kv/txn/txn_walk.h"
 
 static struct range range_of_step(struct run *r, const struct kv_step *s)
@@ -187,8 +188,7 @@ enum err step_get(struct run *r, const struct kv_step *s, struct kv_step_result 
 	result->count = 1;
 	/* Only a read has a revision. The result of a write may become state, so it must not change. */
 	result->expires = s->revision != 0 && record_get(record, &decoded) == ERR_OK && decoded.expires;
-	return (e = run_load_hot(r, s->key, &record)) != ERR_OK ? e
-								: record_tell(s->key, record, false, r->out);
+	return (e = run_load_hot(r, s->key, &record)) != ERR_OK ? e : slice_tell(r, s->key, record, false);
 }
 
 enum err step_lookup(struct run *r, const struct kv_step *s, struct kv_step_result *result)

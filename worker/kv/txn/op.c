@@ -35,22 +35,35 @@ bool kv_step_result_get(struct reader *r, struct kv_step_result *m)
 #define HAS_LEASE (UINT64_C(1) << 63)
 #define HAS_FLAGS (UINT64_C(1) << 62) /* likewise for the flags and the lock index */
 
-void kv_record_put(struct buf *b, const struct kv_record *m)
+size_t kv_record_put_around_value(struct buf *b, const struct kv_record *m)
 {
 	bool has_flags = (m->flags | m->lock_index) != 0;
+	size_t value_at = 0;
 
 	wire_put_bytes(b, m->key);
 	wire_put_u64(b, m->create);
 	wire_put_u64(b, m->modify);
 	wire_put_u64(b, m->version | (m->lease != 0 ? HAS_LEASE : 0) | (has_flags ? HAS_FLAGS : 0));
 	wire_put_bytes(b, m->content_type);
-	wire_put_bytes(b, m->value);
+	wire_put_u32(b, (uint32_t)m->value.size);
+	buf_reserve(b, m->value.size);
+	value_at = b->size;
+	b->size += m->value.size;
 	if (m->lease != 0)
 		wire_put_u64(b, m->lease);
 	if (has_flags) {
 		wire_put_u64(b, m->flags);
 		wire_put_u64(b, m->lock_index);
 	}
+	return value_at;
+}
+
+void kv_record_put(struct buf *b, const struct kv_record *m)
+{
+	size_t value_at = kv_record_put_around_value(b, m);
+
+	if (m->value.size > 0)
+		memcpy(b->data + value_at, m->value.data, m->value.size);
 }
 
 bool kv_record_get(struct reader *r, struct kv_record *m)

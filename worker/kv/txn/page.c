@@ -8,7 +8,7 @@
 #include "worker/kv/txn/txn_walk.h"
 
 /* A page of this size gets the memory for its likely rest at once. Each doubling of a buffer would copy it. */
-#define LARGE_PAGE_BYTES ((size_t)128 * 1024)
+#define LARGE_PAGE_BYTES ((size_t)32 * 1024)
 
 /* What a page keeps when it pauses, besides `overdue` and the key or the folder that it has visited last. */
 struct page_progress {
@@ -105,7 +105,7 @@ static enum err append_page_record(struct page *p, struct bytes key, struct byte
 	if ((p->step->flags & KV_SIZES) != 0)
 		return record_tell_size(key, row, r->out);
 	e = !keys_only && overlay_has_room(r->kv->overlay) ? run_load_hot(r, key, &row) : ERR_OK;
-	return e != ERR_OK ? e : values_tell(&r->kv->values, key, row, keys_only, r->out);
+	return e != ERR_OK ? e : slice_tell(r, key, row, keys_only);
 }
 
 static void reserve_rest_of_page(const struct page *p, size_t bytes)
@@ -113,7 +113,7 @@ static void reserve_rest_of_page(const struct page *p, size_t bytes)
 	const size_t record = bytes / p->result->count,
 		     room = p->run->limits->page_bytes - MIN(bytes, p->run->limits->page_bytes);
 
-	buf_reserve(p->run->out, MIN(record * (p->limit - p->result->count), room + record));
+	buf_reserve_exactly(p->run->out, MIN(record * (p->limit - p->result->count), room + record));
 }
 
 /* Appends the record to see how long the page becomes, and removes it again if the page is too long. The first record
@@ -133,6 +133,7 @@ static bool add_to_page(struct page *p, struct bytes key, struct bytes row)
 	if (p->result->count > 0 &&
 	    (out->size - start > p->run->limits->page_bytes || has_scanned_enough(p))) {
 		out->size = before;
+		gaps_cut(slice_gaps(p->run), before);
 		return false;
 	}
 	p->result->count++;

@@ -86,7 +86,8 @@ enum err run_load_hot(struct run *r, struct bytes key, struct bytes *row)
 	size_t missed = kv->values.missed.size;
 	enum err e;
 
-	if (!row_is_stub(stub) || overlay_find_note(kv->overlay, key, stub, row))
+	if (!row_is_stub(stub) || row_record_bytes(stub) > OVERLAY_NOTE_BYTES_MAX ||
+	    overlay_find_note(kv->overlay, key, stub, row))
 		return ERR_OK;
 	if ((e = values_load(&kv->values, key, row)) == ERR_OK && kv->values.missed.size == missed)
 		overlay_offer_note(kv->overlay, key, stub, *row);

@@ -68,7 +68,7 @@ bool run_read(struct run *r, enum kv_table table, struct bytes key, struct bytes
 bool run_read_record(struct run *r, enum kv_table table, struct bytes key, struct record *out);
 /* The same for TABLE_KEYS, with the value. */
 bool run_read_whole(struct run *r, struct bytes key, struct record *out);
-/* Like values_load(), but keeps the records of keys that are read often in memory. */
+/* Like values_load(), but keeps the records of keys that are read often in memory. A row whose record is too large for that stays as it is. */
 enum err run_load_hot(struct run *r, struct bytes key, struct bytes *row);
 /* Changes a record; empty bytes delete it. Neither argument may be borrowed from the changes. */
 void run_write(struct run *r, enum kv_table table, struct bytes key, struct bytes record);

@@ -61,7 +61,7 @@ static bool append_selected(struct selecting *w, struct bytes key, struct bytes 
 		return false;
 	}
 	w->place.appended++;
-	w->e = values_tell(&r->kv->values, key, row, (w->step->flags & KV_KEYS_ONLY) != 0, r->out);
+	w->e = slice_tell(r, key, row, (w->step->flags & KV_KEYS_ONLY) != 0);
 	if (w->e == ERR_OK && r->out->size - r->out_start > r->limits->result_bytes)
 		w->e = budget_exceed(&r->budget, BOUND_RESULT);
 	return w->e == ERR_OK;

@@ -9,8 +9,11 @@
 
 static uint64_t count_work(const struct run *r)
 {
+	/* Gaps are filled on another thread. */
+	size_t bytes = r->out->size - (r->slice->gaps != NULL ? r->slice->gaps->bytes : 0);
+
 	return r->view->work + (WORK_OF_UNDO * r->view->undos) + window_work(r->kv->window) +
-	       (SLICE_WORK_OF_BYTE * r->out->size);
+	       (SLICE_WORK_OF_BYTE * bytes);
 }
 
 static enum err lose_slice(struct run *r)
@@ -86,6 +89,19 @@ enum err slice_aim_behind(struct run *r)
 enum err slice_require_present(struct run *r)
 {
 	return r->slice == NULL || r->slice->to.index == r->kv->meta.applied_index ? ERR_OK : lose_slice(r);
+}
+
+/* --- gaps --- */
+
+struct gaps *slice_gaps(const struct run *r)
+{
+	return r->slice != NULL ? r->slice->gaps : NULL;
+}
+
+enum err slice_tell(struct run *r, struct bytes key, struct bytes row, bool key_only)
+{
+	return key_only ? record_tell(key, row, true, r->out)
+			: values_tell_with_gap(&r->kv->values, key, row, slice_gaps(r), r->out);
 }
 
 /* --- pauses --- */

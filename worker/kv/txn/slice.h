@@ -32,10 +32,11 @@ struct spill {
 	size_t unneeded; /* a result: if the slice is kept, the caller drops this many from the front */
 };
 
-/* The caller sets the first four fields, and zeroes the others. */
+/* The caller sets the first five fields, and zeroes the others. */
 struct slice {
 	const struct bookmark *from;
 	struct spill spill;
+	struct gaps *gaps; /* of the result; NULL: it cannot have any */
 	uint64_t work_most, spared; /* as in struct kv_slice */
 	size_t unread; /* of from->places */
 	uint64_t work_before; /* the counters of work, when the slice began */
@@ -62,6 +63,10 @@ enum err slice_aim_behind(struct run *r);
 enum err slice_require_present(struct run *r);
 /* Has the slice met a value or a page that is not cached? All that it reads is then dropped, and may be wrong. */
 bool slice_has_missed(const struct run *r);
+/* Returns the gaps that a step may add to, or NULL. A step that does so must cut them whenever it cuts the result. */
+struct gaps *slice_gaps(const struct run *r);
+/* Like values_tell() for the run's result, with slice_gaps(). */
+enum err slice_tell(struct run *r, struct bytes key, struct bytes row, bool key_only);
 /* Should the caller pause? */
 bool slice_is_over(const struct run *r);
 

@@ -36,6 +36,15 @@ struct value_load {
 	struct buf bytes; /* of its places, one after the other, up to the first that cannot be read whole */
 };
 
+/* One file, for reading on any thread. It may outlive the value files that have lent it, but not their disk. */
+struct value_loan;
+
+struct value_loan_ops {
+	/* Reads all of a place in that file, unless that would wait for the device. It reports no error. */
+	bool (*read)(struct value_loan *, struct value_place place, uint8_t *to);
+	void (*end)(struct value_loan *);
+};
+
 /* An implementation begins its own struct with this. */
 struct value_files {
 	const struct value_files_ops *ops;
@@ -61,6 +70,11 @@ struct value_files_ops {
 	/* Uses no file yet. The fetch borrows `load`, which may be NULL. The caller passes the result to free(). */
 	struct value_fetch *(*plan_fetch)(
 	    struct value_files *, const struct value_place *places, size_t count, struct value_load *load);
+	/* Lends a file that is open, and else returns NULL. */
+	struct value_loan *(*lend)(struct value_files *, uint64_t file);
+	const struct value_loan_ops *loans; /* static */
+	/* Would a loan see this place? The last appends may still wait in memory. */
+	bool (*is_written)(struct value_files *, struct value_place place);
 	/* Logs that a place is damaged, and returns ERR_DAMAGED. */
 	enum err (*report)(struct value_files *, struct value_place place, const char *reason);
 	/* Gives these value files a file of `from` as well, without a copy. That must be synced, and get nothing more through `from`.

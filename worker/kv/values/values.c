@@ -253,6 +253,28 @@ static enum err read_value(struct values *v, struct value_place place, uint8_t *
 	return e == ERR_BUSY && v->prefetch != NULL ? prefetch_read(v, place, VALUE_WAIT, to) : e;
 }
 
+static enum err read_checked_value(struct values *v, struct bytes key, const struct stub *stub, uint8_t *to)
+{
+	enum err e = read_value(v, stub->place, to);
+
+	if (e == ERR_BUSY && v->impatient) {
+		memset(to, 0, stub->place.size);
+		buf_append(&v->missed, bytes_of(&stub->place, sizeof(stub->place)));
+		v->misses++;
+		return ERR_OK;
+	}
+	/* Unlike the frame's CRC, this also finds another value that is sound but lies in this one's place. */
+	if (e == ERR_OK &&
+	    !hash_equal(hash_share_of_parts(key, stub->head, bytes_of(to, stub->place.size)), stub->share))
+		e = report_value(v, stub->place, "a value does not have the hash that its row has");
+	if (e == ERR_DAMAGED) {
+		v->damaged = stub->place;
+		buf_clear(&v->damaged_key);
+		buf_append(&v->damaged_key, key);
+	}
+	return e;
+}
+
 enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 {
 	struct stub stub;
@@ -270,29 +292,35 @@ enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 	value = buf_reserve(&v->loaded, stub.place.size);
 	v->loaded.size += stub.place.size;
 	*row = buf_bytes(&v->loaded);
-	e = read_value(v, stub.place, value);
-	if (e == ERR_BUSY && v->impatient) {
-		memset(value, 0, stub.place.size);
-		buf_append(&v->missed, bytes_of(&stub.place, sizeof(stub.place)));
-		v->misses++;
+	return read_checked_value(v, key, &stub, value);
+}
+
+enum err values_tell_with_gap(
+    struct values *v, struct bytes key, struct bytes row, struct gaps *gaps, struct buf *out)
+{
+	const size_t before = out->size;
+	struct stub stub;
+	size_t at = 0;
+	enum err e = ERR_OK;
+
+	if (!row_is_stub(row))
+		return record_tell(key, row, false, out);
+	if (v->files == NULL || stub_get(row, &stub) != ERR_OK)
+		return ERR_DAMAGED;
+	if ((e = record_tell_around_value(key, &stub, out, &at)) != ERR_OK)
+		return e;
+	/* After one miss, the caller wants to know all others too. */
+	if (gaps != NULL && before >= gaps->from && v->missed.size == 0 &&
+	    gaps_add(gaps, v->files, key, &stub, at))
 		return ERR_OK;
-	}
-	/* Unlike the frame's CRC, this also finds another value that is sound but lies in this one's place. */
-	if (e == ERR_OK && !hash_equal(hash_share(TABLE_KEYS, key, *row), stub.share))
-		e = report_value(v, stub.place, "a value does not have the hash that its row has");
-	if (e == ERR_DAMAGED) {
-		v->damaged = stub.place;
-		buf_clear(&v->damaged_key);
-		buf_append(&v->damaged_key, key);
-	}
+	if ((e = read_checked_value(v, key, &stub, out->data + at)) != ERR_OK)
+		out->size = before;
 	return e;
 }
 
 enum err values_tell(struct values *v, struct bytes key, struct bytes row, bool key_only, struct buf *out)
 {
-	enum err e = key_only ? ERR_OK : values_load(v, key, &row);
-
-	return e != ERR_OK ? e : record_tell(key, row, key_only, out);
+	return key_only ? record_tell(key, row, true, out) : values_tell_with_gap(v, key, row, NULL, out);
 }
 
 enum err values_check(struct values *v, struct bytes key, struct bytes row)

@@ -17,6 +17,14 @@ struct state_size {
 	uint64_t value_bytes; /* of the live values alone */
 };
 
+#define LOAD_LANES_MAX 4
+
+/* For requests/reads/loaders.c. */
+struct load_lane {
+	struct work_lane *lane;
+	size_t bytes; /* of the results that it was given, and that the loop has not taken back */
+};
+
 /*
  * What the parts of a replica share. Each part is a file with its own header and its own private struct, to which
  * this struct has a pointer. Facts that several parts read are kept here. Each is written by only one part, which is
@@ -66,6 +74,8 @@ struct replica {
 	struct work_lane *state_lane; /* only for state/queue.c */
 	struct work_lane *log_lane, *maintenance_lane, *image_lane, *fetch_lane, *space_lane;
 	struct work_lane *prefetch_lane; /* state/prefetcher.c */
+	struct load_lane load_lanes[LOAD_LANES_MAX];
+	size_t load_lane_count;
 	uint64_t table_switches; /* how often `kv` has gone on to another table; used on the state lane */
 	_Atomic(struct lane_failure *) lane_failure; /* lanes_note(); owned */
 	bool failed; /* the node can't go on: fatal() was called */

@@ -79,6 +79,8 @@ struct replica_options {
 	uint64_t result_bytes; /* bytes of results on their way to clients; 0: the default */
 	/* Bytes of results that the state lane produces before the loop takes them; 0: the default. */
 	size_t lane_bytes;
+	unsigned load_lanes; /* that read the values of large results; 0: one */
+	size_t gaps_from; /* the bytes of a result whose values the state lane reads itself; 0: the default */
 	size_t rebuild_bytes; /* what a rebuild of the state reads at a time; 0: the default */
 	struct span scrub; /* from one scrub of the state to the next; 0: there are none */
 	uint64_t slice_work; /* of a read on the state lane (worker/kv/read.h); 0: the default */

@@ -33,7 +33,7 @@ enum stage {
 	STAGE_INDEXING, /* raft is working on question `batch` */
 	STAGE_APPLIED, /* waits until entries up to `index` are submitted to the state lane */
 	STAGE_QUEUED, /* a read that waits until earlier results have been sent (reads.h) */
-	STAGE_READING, /* is on the state lane */
+	STAGE_READING, /* is on the state lane, the fetch lane or a load lane */
 	STAGE_TRANSFER, /* the leader of `term` was asked to transfer its leadership */
 	STAGE_PASSED, /* a request of a node that cannot use its own state: passed to a member, once */
 	STAGE_CHANGING, /* the leader of `term` was asked for the change */
@@ -96,6 +96,7 @@ struct pending {
 	bool prompt; /* READ: a renewal or a look at a lock; see reads.h */
 	struct read_progress
 	    *progress; /* READ: of this attempt, between two slices; owned. NULL: it has none */
+	bool has_failed_loading; /* READ: a load lane could not complete its result (loaders.h) */
 	bool relayed; /* `remote` cannot use its own state, and does not take this node for the leader */
 	bool may_ask; /* READ: its turn to ask another node has come; valid in this turn */
 	struct fair_queue *queued_in; /* HELD, QUEUED: the queue in which `turn` is; NULL: none */

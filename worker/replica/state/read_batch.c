@@ -13,6 +13,8 @@
 #define SLICE_WORK 700000
 /* Work is only an estimate. So a job also begins no further read after big or dropped ones have taken this time. */
 #define JOB_MS 1
+/* A smaller result is not worth waking a load lane. */
+#define GAPS_FROM_BYTES ((size_t)32 * 1024)
 #define WORK_OF_READ 4000 /* besides its steps */
 
 static bool has_big_reads(const struct read_batch *w)
@@ -34,6 +36,11 @@ static uint64_t work_of_a_slice(const struct replica *r)
 	return r->o.slice_work != 0 ? r->o.slice_work : SLICE_WORK;
 }
 
+static size_t bytes_before_gaps(const struct replica *r)
+{
+	return r->o.gaps_from != 0 ? r->o.gaps_from : GAPS_FROM_BYTES;
+}
+
 /* The read has paused, or needs a fetch. */
 static void take_unfinished_read(struct read_outcome *o, struct value_fetch *fetch)
 {
@@ -53,7 +60,9 @@ static enum err run_one_read(struct replica *r, struct read_batch *w, struct rea
 	size_t most = has_lane_room(r, w, false) ? o->bytes_max : o->small_bytes;
 	uint64_t failed_reads = window_failed_reads(kv_window(r->kv));
 	struct kv_slice slice = { .work_most = w->job == JOB_PROMPT ? UINT64_MAX : work_of_a_slice(r),
-		.spared = o->spared };
+		.spared = o->spared,
+		.gaps_from = o->may_draft ? bytes_before_gaps(r) : 0 };
+	size_t bytes = 0;
 	enum err e;
 
 	o->from = w->results.size;
@@ -65,7 +74,9 @@ static enum err run_one_read(struct replica *r, struct read_batch *w, struct rea
 		take_unfinished_read(o, slice.fetch);
 		return ERR_OK;
 	}
-	o->dropped = !o->unreadable && w->results.size - o->from > most;
+	o->draft = slice.draft;
+	bytes = o->draft != NULL ? o->draft->result.size : w->results.size - o->from;
+	o->dropped = !o->unreadable && bytes > most;
 	if (o->unreadable || o->dropped)
 		w->results.size = o->from;
 	o->size = w->results.size - o->from;
@@ -125,6 +136,7 @@ static void free_read_batch(struct replica *r, struct work *work)
 	for (size_t i = 0; i < w->count; i++) {
 		blob_unref(w->outcomes[i].txn);
 		free(w->outcomes[i].fetch);
+		kv_draft_free(w->outcomes[i].draft);
 		read_progress_drop(&w->outcomes[i].progress);
 	}
 	free(w->outcomes);

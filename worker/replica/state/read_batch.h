@@ -24,17 +24,19 @@ struct read_outcome {
 	struct kv_caller caller;
 	struct blob *txn; /* a reference */
 	uint64_t spared; /* as in struct kv_slice */
+	bool may_draft; /* a large result may lack its values */
 	size_t bytes_max; /* a larger result is dropped */
 	size_t small_bytes; /* the same while the lane has no room for more */
 	struct read_progress
 	    *progress; /* of its earlier slices, or NULL. The lane updates it, and done() may take it */
 	uint32_t work_us; /* a result: about what this slice has cost */
-	/* Results. Unless one of the first four is set, the result is the slice `from`, `size` of read_batch.results. */
+	/* Results. Unless one of the first five is set, the result is the slice `from`, `size` of read_batch.results. */
 	bool undone; /* not read to its end, because there was no time, or no room for its result */
 	struct value_fetch
 	    *fetch; /* not read, because these values or pages are not cached; done() may take it */
 	bool unreadable; /* a sound file of the past could not be opened */
 	bool dropped; /* the result was too large */
+	struct kv_draft *draft; /* the result, which lacks values; done() may take it */
 	size_t from, size;
 };
 

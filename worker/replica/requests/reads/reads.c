@@ -8,6 +8,7 @@
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/reads/fetches.h"
+#include "worker/replica/requests/reads/loaders.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/past/past.h"
 #include "worker/replica/requests/writes/proposal.h"
@@ -155,6 +156,22 @@ static void answer_read(struct replica *r, struct pending *p, struct bytes encod
 		answer_result(r, p, encoded, result.revision);
 }
 
+static void on_loaded(struct replica *r, struct pending *p, struct bytes result)
+{
+	if (may_answer(r, p))
+		answer_read(r, p, result);
+}
+
+static void take_read_result(
+    struct replica *r, const struct read_batch *w, struct read_outcome *o, struct pending *p)
+{
+	if (o->draft == NULL)
+		answer_read(r, p, bytes_of(w->results.data + o->from, o->size));
+	else
+		loaders_submit(r, p, o->draft, on_loaded);
+	o->draft = NULL;
+}
+
 static void on_reads(struct replica *r, struct read_batch *w)
 {
 	struct pending *p;
@@ -174,7 +191,7 @@ static void on_reads(struct replica *r, struct read_batch *w)
 		else if (o->dropped)
 			read_queues_defer(r, p, QUEUE_LARGE);
 		else if (may_answer(r, p))
-			answer_read(r, p, bytes_of(w->results.data + o->from, o->size));
+			take_read_result(r, w, o, p);
 	}
 	/* From the last to the first, so that they keep their order. */
 	for (size_t i = w->count; i-- > 0;)
@@ -210,6 +227,7 @@ static void add_read_work(struct replica *r, struct read_batch *w, struct pendin
 		.spared = p->spared,
 		.queue = p->queue,
 		.progress = p->progress,
+		.may_draft = w->job == JOB_BIG && loaders_accept(r, p),
 		.bytes_max = result_bytes_max(w->job, a),
 		.small_bytes = w->job == JOB_PROMPT ? SIZE_MAX : a->small_bytes };
 	p->progress = NULL;

@@ -1,0 +1,151 @@
+#include "worker/kv/values/gaps.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "worker/kv/hash.h"
+
+/* A file is borrowed in the slot of its number, modulo this. */
+#define LOAN_SLOTS 256
+/* Small values that lie this close to each other are read by one call, and copied again. */
+#define NEIGHBOUR_BYTES 2048
+#define CHUNK_BYTES ((size_t)32 * 1024)
+
+struct gap_loan {
+	uint64_t file; /* 0: the slot is free */
+	struct value_loan *loan;
+};
+
+struct gap {
+	struct value_place place;
+	struct kv_hash share;
+	size_t at; /* in the result */
+	size_t name_at;
+	uint32_t key_size, head_size;
+};
+
+static struct gap *list_gaps(const struct gaps *g, size_t *count)
+{
+	*count = g->list.size / sizeof(struct gap);
+	return (struct gap *)g->list.data;
+}
+
+void gaps_clear(struct gaps *g)
+{
+	for (size_t i = 0; g->loans != NULL && i < LOAN_SLOTS; i++)
+		if (g->loans[i].file != 0)
+			g->ops->end(g->loans[i].loan);
+	free(g->loans);
+	buf_free(&g->list);
+	buf_free(&g->names);
+	*g = (struct gaps){ 0 };
+}
+
+size_t gaps_memory(const struct gaps *g)
+{
+	return g->list.cap + g->names.cap + (g->loans != NULL ? LOAN_SLOTS * sizeof(*g->loans) : 0);
+}
+
+/* --- on the state machine's thread --- */
+
+static bool borrow_value_file(struct gaps *g, struct value_files *files, uint64_t file)
+{
+	struct gap_loan *slot = NULL;
+
+	if (g->loans == NULL) {
+		g->loans = xcalloc(LOAN_SLOTS, sizeof(*g->loans));
+		g->ops = files->ops->loans;
+	}
+	slot = &g->loans[file % LOAN_SLOTS];
+	if (slot->file == 0 && (slot->loan = files->ops->lend(files, file)) != NULL)
+		slot->file = file;
+	return slot->loan != NULL && slot->file == file;
+}
+
+bool gaps_add(struct gaps *g, struct value_files *files, struct bytes key, const struct stub *stub, size_t at)
+{
+	const struct gap gap = { stub->place, stub->share, at, g->names.size, (uint32_t)key.size,
+		(uint32_t)stub->head.size };
+
+	if (!files->ops->is_written(files, stub->place) || !borrow_value_file(g, files, stub->place.file))
+		return false;
+	buf_append(&g->list, bytes_of(&gap, sizeof(gap)));
+	buf_append(&g->names, key);
+	buf_append(&g->names, stub->head);
+	g->bytes += stub->place.size;
+	return true;
+}
+
+void gaps_cut(struct gaps *g, size_t size)
+{
+	size_t count = 0;
+	const struct gap *all = g != NULL ? list_gaps(g, &count) : NULL;
+
+	for (; count > 0 && all[count - 1].at >= size; count--) {
+		g->list.size -= sizeof(*all);
+		g->names.size = all[count - 1].name_at;
+		g->bytes -= all[count - 1].place.size;
+	}
+}
+
+/* --- on any thread --- */
+
+static int compare_gap_places(const void *one, const void *other)
+{
+	const struct value_place *a = &((const struct gap *)one)->place,
+				 *b = &((const struct gap *)other)->place;
+
+	if (a->file != b->file)
+		return a->file < b->file ? -1 : 1;
+	return (a->offset > b->offset) - (a->offset < b->offset);
+}
+
+/* Returns how many gaps from the first on are read together, and sets *chunk to the place that covers them. */
+static size_t count_neighbours(const struct gap *first, size_t most, struct value_place *chunk)
+{
+	size_t count = 1;
+
+	for (*chunk = first->place; count < most && first->place.size <= NEIGHBOUR_BYTES; count++) {
+		const struct value_place next = first[count].place;
+		const size_t distance = next.offset - chunk->offset, end = distance + next.size;
+
+		if (next.file != chunk->file || next.size > NEIGHBOUR_BYTES ||
+		    distance > chunk->size + NEIGHBOUR_BYTES || end < chunk->size || end > CHUNK_BYTES)
+			break;
+		chunk->size = (uint32_t)end;
+	}
+	return count;
+}
+
+static bool has_right_value(const struct gaps *g, const struct gap *gap, const uint8_t *result)
+{
+	const struct bytes key = bytes_of(g->names.data + gap->name_at, gap->key_size);
+
+	return hash_equal(gap->share, hash_share_of_parts(key, bytes_of(key.data + key.size, gap->head_size),
+					  bytes_of(result + gap->at, gap->place.size)));
+}
+
+bool gaps_fill(struct gaps *g, uint8_t *result)
+{
+	uint8_t room[CHUNK_BYTES];
+	size_t count = 0;
+	struct gap *next = list_gaps(g, &count), *end = next + count;
+
+	qsort(next, count, sizeof(*next), compare_gap_places);
+	while (next < end) {
+		struct value_place chunk;
+		const size_t together = count_neighbours(next, (size_t)(end - next), &chunk);
+
+		if (!g->ops->read(g->loans[chunk.file % LOAN_SLOTS].loan, chunk,
+			together > 1 ? room : result + next->at))
+			return false;
+		for (size_t i = 0; i < together; i++, next++) {
+			if (together > 1)
+				memcpy(result + next->at, room + (next->place.offset - chunk.offset),
+				    next->place.size);
+			if (!has_right_value(g, next, result))
+				return false;
+		}
+	}
+	return true;
+}
