@@ -258,6 +258,30 @@ static void a_pause_holds_requests_but_not_pings_or_resets(void **state)
 	assert_string_equal(buf_text(&f->pieces), "x");
 }
 
+static void queue_probe(void)
+{
+	client_frame(c, NGHTTP2_PING, 0, 0, bytes_of("\2\4\20\20\11\16\7\7", 8));
+}
+
+/* A sweep may answer a probe at any time, but not each of many. */
+static void probes_of_grpc_go_wait_for_a_large_answer_or_a_sweep(void **state)
+{
+	bool was_held = false;
+
+	(void)state;
+	for (int i = 0; i < 3; i++) {
+		queue_probe();
+		client_settle(c);
+		was_held |= c->lines.size == 0;
+		client_await(c, "0 PONG\n");
+	}
+	assert_true(was_held);
+	queue_probe();
+	client_get(c, 1, "/big");
+	client_settle(c);
+	assert_non_null(strstr(buf_text(&c->lines), "0 PONG\n1 DATA"));
+}
+
 static void expect_status(int32_t id, const char *fields, int status)
 {
 	char *line = xasprintf("%d HEADERS :status=%d", id, status);
@@ -436,6 +460,7 @@ int main(void)
 		TEST(an_answer_waits_for_credit_and_others_pass_it),
 		TEST(streams_take_turns),
 		TEST(a_pause_holds_requests_but_not_pings_or_resets),
+		TEST(probes_of_grpc_go_wait_for_a_large_answer_or_a_sweep),
 		TEST(a_malformed_request_is_refused_alone),
 		TEST(heads_and_bodies_have_the_limits_of_http_1),
 		TEST(a_drain_serves_what_is_on_its_way),

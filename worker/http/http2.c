@@ -280,7 +280,7 @@ static void check_http2_timeouts(struct connection *connection)
 
 	http2_check_timeouts(c);
 	http2_session_widen(c);
-	if (!TAILQ_EMPTY(&c->due) || c->streams_max != streams_max)
+	if (http2_ping_release(c) || !TAILQ_EMPTY(&c->due) || c->streams_max != streams_max)
 		ask_http2_flush(c);
 }
 

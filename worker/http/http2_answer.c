@@ -97,6 +97,7 @@ void http2_answer_write(struct http2_stream *st, size_t size)
 	c->io.secret |= st->secret;
 	c->finite |= !st->exchange.endless;
 	c->sent += size;
+	http2_ping_note_output(c);
 	st->sent += size;
 	st->out_at += size;
 	if (size == unsent.size) /* an idle watch holds no buffer */

@@ -138,7 +138,20 @@ struct http2 {
 	struct instant probed; /* the last check whether the client's machine is still there */
 	uint64_t sent; /* bytes of all bodies so far */
 	struct pace socket_pace, window_pace;
+	struct {
+		bool is_held; /* a probe waits for its answer */
+		uint64_t sent_before; /* `sent` at the answer to the last one */
+	} ping;
 };
+
+/* --- http2_ping.c; the library may call these --- */
+
+/* Answers a ping with these 8 bytes, now or later. False: too many answers wait for the client. */
+bool http2_ping_receive(struct http2 *c, const uint8_t *data);
+/* Call it when `sent` has grown. */
+void http2_ping_note_output(struct http2 *c);
+/* Queues the answer that is held. False if it has queued none. */
+bool http2_ping_release(struct http2 *c);
 
 /* --- http2_pace.c --- */
 

@@ -135,12 +135,15 @@ static void end_field_block(struct http2_stream *st, const nghttp2_frame *frame)
 		http2_head_fail(&st->head, ERR_BAD_REQUEST, "trailers must end the request");
 }
 
-static void receive_ping(struct http2 *c, const nghttp2_ping *ping)
+static int receive_ping(struct http2 *c, const nghttp2_ping *ping)
 {
-	if ((ping->hd.flags & NGHTTP2_FLAG_ACK) == 0)
+	if ((ping->hd.flags & NGHTTP2_FLAG_ACK) == 0) {
 		c->active = loop_now(c->server->loop);
-	else if (c->phase == HTTP2_DRAINING && memcmp(ping->opaque_data, drain_ping, sizeof(drain_ping)) == 0)
+		return http2_ping_receive(c, ping->opaque_data) ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
+	}
+	if (c->phase == HTTP2_DRAINING && memcmp(ping->opaque_data, drain_ping, sizeof(drain_ping)) == 0)
 		http2_go_away(c);
+	return 0;
 }
 
 static int on_frame_received(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
@@ -149,7 +152,7 @@ static int on_frame_received(nghttp2_session *session, const nghttp2_frame *fram
 
 	(void)session;
 	if (frame->hd.type == NGHTTP2_PING)
-		receive_ping(arg, &frame->ping);
+		return receive_ping(arg, &frame->ping);
 	if ((frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) ||
 	    (st = find_http2_stream(arg, frame->hd.stream_id)) == NULL)
 		return 0;
@@ -255,6 +258,7 @@ static nghttp2_option *new_session_options(void)
 	http2_must(nghttp2_option_new(&o));
 	nghttp2_option_set_no_http_messaging(o, 1); /* see http2_head.h */
 	nghttp2_option_set_no_auto_window_update(o, 1);
+	nghttp2_option_set_no_auto_ping_ack(o, 1);
 	nghttp2_option_set_no_closed_streams(o, 1);
 	nghttp2_option_set_max_continuations(o, 8);
 	/* The library allows 33 resets a second, but gRPC ends every watch with one. The budget limits them instead. */
