@@ -1,7 +1,9 @@
 #include "common/os/deputy.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/timerfd.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -15,8 +17,8 @@ struct deputy {
 	pthread_t thread;
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
-	uint64_t absences; /* how often the loop's thread has left */
 	bool absent, stands_in, ending;
+	int alarm_fd; /* a timer that runs while the loop's thread is absent */
 	int back_fd; /* ends the deputy's wait for events */
 	struct loop_io *back;
 };
@@ -44,37 +46,38 @@ static void stand_in(struct deputy *d)
 	thread_must(pthread_cond_broadcast(&d->changed));
 }
 
-/* The deputy looks at intervals. A timer for each absence would cost about as much as the wake-up that it saves. */
 static void *run_deputy(void *arg)
 {
 	struct deputy *d = arg;
-	uint64_t seen = 0;
+	uint64_t count;
 
-	thread_must(pthread_mutex_lock(&d->lock));
-	while (!d->ending) {
-		if (d->absences == seen) {
-			thread_must(pthread_cond_wait(&d->changed, &d->lock));
-			continue;
-		}
-		seen = d->absences;
-		thread_must(pthread_mutex_unlock(&d->lock));
-		usleep(DEPUTY_LOOK_MS * 1000);
+	for (bool ending = false; !ending;) {
+		if (read(d->alarm_fd, &count, sizeof(count)) == -1 && errno != EINTR)
+			fatal(EX_OSERR, "cannot read the timer of the loop's deputy");
 		thread_must(pthread_mutex_lock(&d->lock));
-		if (d->absent && d->absences == seen)
+		if (d->absent)
 			stand_in(d);
+		ending = d->ending;
+		thread_must(pthread_mutex_unlock(&d->lock));
 	}
-	thread_must(pthread_mutex_unlock(&d->lock));
 	return NULL;
+}
+
+/* Wakes the deputy after less than a second. Zero: never. */
+static void set_deputy_alarm(const struct deputy *d, struct span after)
+{
+	if (timerfd_settime(d->alarm_fd, 0, &(struct itimerspec){ .it_value.tv_nsec = after.ns }, NULL) == -1)
+		fatal(EX_OSERR, "cannot set the timer of the loop's deputy");
 }
 
 void deputy_cover(struct deputy *d, void (*work)(void *arg), void *arg)
 {
 	thread_must(pthread_mutex_lock(&d->lock));
-	d->absences++;
 	d->absent = true;
 	thread_must(pthread_mutex_unlock(&d->lock));
-	thread_must(pthread_cond_broadcast(&d->changed));
+	set_deputy_alarm(d, span_ms(DEPUTY_WAIT_MS));
 	work(arg);
+	set_deputy_alarm(d, span_ms(0));
 	thread_must(pthread_mutex_lock(&d->lock));
 	d->absent = false;
 	if (d->stands_in)
@@ -98,6 +101,8 @@ struct deputy *deputy_new(struct loop *l)
 	thread_must(pthread_cond_init(&d->changed, NULL));
 	if ((d->back_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) == -1)
 		fatal(EX_OSERR, "cannot make an eventfd for the deputy of the loop");
+	if ((d->alarm_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) == -1)
+		fatal(EX_OSERR, "cannot make a timer for the deputy of the loop");
 	d->back = loop_io_new(l, d->back_fd, on_thread_back, NULL, d);
 	d->thread = thread_start("deputy", run_deputy, d);
 	return d;
@@ -110,10 +115,11 @@ void deputy_free(struct deputy *d)
 	thread_must(pthread_mutex_lock(&d->lock));
 	d->ending = true;
 	thread_must(pthread_mutex_unlock(&d->lock));
-	thread_must(pthread_cond_broadcast(&d->changed));
+	set_deputy_alarm(d, span_us(1));
 	thread_must(pthread_join(d->thread, NULL));
 	loop_io_free(d->back);
 	close(d->back_fd);
+	close(d->alarm_fd);
 	thread_must(pthread_cond_destroy(&d->changed));
 	thread_must(pthread_mutex_destroy(&d->lock));
 	free(d);

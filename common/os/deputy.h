@@ -8,16 +8,18 @@
 /*
  * A deputy lets the loop's thread do work that is nearly always short but may block, without a wake-up of another
  * thread. If the work does take long, the deputy's thread runs the loop until the work is over. So the loop pauses for
- * twice DEPUTY_LOOK_MS at most. Go's scheduler treats system calls in the same way.
+ * DEPUTY_WAIT_MS at most. Go's scheduler treats system calls in the same way.
  *
  * Only one thread at a time runs the loop, so its handlers need no locks. But they must keep nothing in thread-local
  * storage from one turn to the next.
  */
-#define DEPUTY_LOOK_MS 4
+
+/* Longer than the kernel's usual tick of 4 ms. An earlier timer would have to be set in the hardware, which is slow in a virtual machine. */
+#define DEPUTY_WAIT_MS 5
 
 struct deputy;
 
-/* Starts a thread, which sleeps while there is no such work. Borrows the loop. */
+/* Starts a thread, which sleeps unless such work takes long. Borrows the loop. */
 struct deputy *deputy_new(struct loop *l);
 /* Not while the loop runs. Accepts NULL. */
 void deputy_free(struct deputy *d);

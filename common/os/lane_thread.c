@@ -31,6 +31,7 @@ struct lane_thread {
 	struct lane_threads *shares; /* NULL: only its own thread runs its turns */
 	struct span brief;
 	struct jobs submitted; /* with `shares`: in this turn of the loop, and not queued yet */
+	bool is_next; /* `submitted` has waited for another lane's turn on the loop's thread */
 	bool waits_outside;
 	int over_fd;
 	struct loop_io *io;
@@ -178,31 +179,65 @@ static void take_turn_here(void *arg)
 	thread_must(pthread_mutex_unlock(&t->lock));
 }
 
-/* Queues what a turn of the loop has submitted. Returns true if the caller must do it; else the lane's thread does. */
-static bool pass_submitted(struct lane_thread *t, bool may_stay)
+/* Returns how long the jobs that the loop has submitted will probably take. INT64_MAX if the lane has others. */
+static int64_t guess_turn_ns(struct lane_thread *t)
 {
-	bool stays;
+	int64_t ns;
 
 	thread_must(pthread_mutex_lock(&t->lock));
-	stays = may_stay && !t->busy && STAILQ_EMPTY(&t->queued) && t->mean_ns < t->brief.ns;
+	ns = !t->busy && STAILQ_EMPTY(&t->queued) ? t->mean_ns : INT64_MAX;
+	thread_must(pthread_mutex_unlock(&t->lock));
+	return ns;
+}
+
+/* Queues what the loop has submitted, for the caller if it `stays`, and else for the lane's thread. */
+static void pass_submitted(struct lane_thread *t, bool stays)
+{
+	t->is_next = false;
+	thread_must(pthread_mutex_lock(&t->lock));
 	t->busy |= stays;
 	STAILQ_CONCAT(&t->queued, &t->submitted);
 	thread_must(pthread_mutex_unlock(&t->lock));
 	if (!stays)
 		thread_must(pthread_cond_signal(&t->wake));
-	return stays;
 }
 
-/* One lane at most gets the loop's thread, because a second one would wait for the first. */
+static bool has_submitted(const struct lane_threads *s, const struct lane_thread *t)
+{
+	return t->shares == s && !STAILQ_EMPTY(&t->submitted);
+}
+
+/* Returns the lane that gets the loop's thread, or NULL: one that has waited for it, or else the quickest. Sets *ns to the guess
+ * for its turn. */
+static struct lane_thread *choose_lane(const struct lane_threads *s, int64_t *ns)
+{
+	struct lane_thread *t, *best = NULL;
+	int64_t guess;
+
+	LIST_FOREACH (t, &lanes, link)
+		if (has_submitted(s, t) && (guess = guess_turn_ns(t)) < t->brief.ns &&
+		    (best == NULL || t->is_next || (!best->is_next && guess < *ns))) {
+			best = t;
+			*ns = guess;
+		}
+	return best;
+}
+
+/* Another lane waits for the next call if both turns together are brief. That is cheaper than to wake its thread. */
 static bool start_submitted(void *arg)
 {
 	struct lane_threads *s = arg;
-	struct lane_thread *t, *here = NULL;
+	int64_t ns = 0;
+	struct lane_thread *t, *here = deputy_stands_in(s->deputy) ? NULL : choose_lane(s, &ns);
 
-	LIST_FOREACH (t, &lanes, link)
-		if (t->shares == s && !STAILQ_EMPTY(&t->submitted) &&
-		    pass_submitted(t, here == NULL && !deputy_stands_in(s->deputy)))
-			here = t;
+	LIST_FOREACH (t, &lanes, link) {
+		if (!has_submitted(s, t))
+			continue;
+		if (here != NULL && t != here && !t->is_next && guess_turn_ns(t) < t->brief.ns - ns)
+			t->is_next = true;
+		else
+			pass_submitted(t, t == here);
+	}
 	if (here == NULL)
 		return false;
 	deputy_cover(s->deputy, take_turn_here, here);
