@@ -35,6 +35,7 @@
  *	describe I MEMBER [peer=N] [start=N] [level=N]	leader I is told what it says of itself
  *	raise I 0 level=N	leader I raises the feature level
  *	read I NUMBER
+ *	await I PEER INDEX	a client of PEER waits for this entry of leader I
  *	transfer I [TARGET]
  *	unfit I | fit I		I's disk hangs, or works again
  *	crash I [KEEP [half]]	power is lost; KEEP begun writes reached the disk all the same; of the next one the state
@@ -320,10 +321,15 @@ static void cmd_raise(struct cluster *c, const struct words *w)
 static void cmd_read(struct cluster *c, const struct words *w)
 {
 	struct node *n = cluster_node(c, number(w, 1, 0));
-	enum err e = raft_read(n->raft, number(w, 2, 0));
+	enum err e = raft_read(n->raft, number(w, 2, 0), n->now);
 
 	if (e != ERR_OK)
 		buf_printf(c->out, "%s\n", err_name(e));
+}
+
+static void cmd_await(struct cluster *c, const struct words *w)
+{
+	raft_await(cluster_node(c, number(w, 1, 0))->raft, number(w, 2, 0), number(w, 3, 0));
 }
 
 static void cmd_transfer(struct cluster *c, const struct words *w)
@@ -552,6 +558,7 @@ static const struct {
 	{ "raise", cmd_raise },
 	{ "remove", cmd_remove },
 	{ "read", cmd_read },
+	{ "await", cmd_await },
 	{ "transfer", cmd_transfer },
 	{ "forge", cmd_forge },
 	{ "unfit", cmd_unfit },

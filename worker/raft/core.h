@@ -39,6 +39,9 @@ struct progress {
 	uint64_t image_round; /* the last round that was sent before the image was over */
 	uint64_t match_before; /* `match` at the last heartbeat's answer */
 	uint64_t commit_sent;
+	struct instant appended; /* when its last append was made */
+	uint64_t awaited; /* up to here, entries and their commit are not held back (thrift.h) */
+	struct instant reads_until; /* nor is anything until then */
 	uint64_t round; /* the highest round that it has answered (§6.4) */
 	bool prompt; /* it was in the majority that confirmed the last round */
 	/* When that round was sent; before the first answer, when the vote was requested. {0}: never. */
@@ -50,6 +53,13 @@ struct progress {
 	struct instant goal_at;
 	struct in_flight window[WINDOW_MESSAGES]; /* a ring */
 	size_t window_head, window_count, window_bytes;
+};
+
+struct thrift {
+	struct instant begins; /* nothing is held back before */
+	uint64_t index; /* was sent to a majority alone, and must be committed at `due` */
+	struct instant due;
+	uint64_t late_index; /* the last one that was not */
 };
 
 struct ticket {
@@ -104,6 +114,7 @@ struct raft {
 	size_t peer_count;
 	struct instant led_since;
 	uint64_t led_from_ms; /* log time at that moment */
+	struct thrift thrift;
 
 	/* Transfer, §3.10. */
 	uint64_t transfer_to; /* 0: none under way */

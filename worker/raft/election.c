@@ -10,6 +10,7 @@
 #include "worker/raft/outbox.h"
 #include "worker/raft/progress.h"
 #include "worker/raft/read.h"
+#include "worker/raft/thrift.h"
 
 /* Elections (§3.4, §3.6.1, §6.2, §9.6). Only the become_* functions in this file change the role. */
 
@@ -116,6 +117,7 @@ static void become_leader(struct raft *r, struct instant now)
 	assert(r->role == RAFT_CANDIDATE);
 	r->role = RAFT_LEADER;
 	r->leader = r->o.self;
+	thrift_begin(r, now);
 	start_leading(r, now);
 	check(r);
 }

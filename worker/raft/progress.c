@@ -41,6 +41,11 @@ void probe(struct progress *p, uint64_t next)
 	p->window_count = p->window_bytes = 0;
 }
 
+bool window_full(const struct raft *r, const struct progress *p)
+{
+	return p->window_count == WINDOW_MESSAGES || p->window_bytes >= r->o.window_bytes_max;
+}
+
 void need_image(struct progress *p)
 {
 	probe(p, p->match + 1);

@@ -12,6 +12,8 @@ void follow_config(struct raft *r);
 
 /* Sends a single append from `next` on, to find out where the logs agree. */
 void probe(struct progress *p, uint64_t next);
+/* Must further appends wait for an answer? */
+bool window_full(const struct raft *r, const struct progress *p);
 /* The member needs an image, because the log no longer has the entries that it lacks. */
 void need_image(struct progress *p);
 /* Notes what the member's answer to this round of heartbeats said about its state. */

@@ -15,6 +15,7 @@
 #include "worker/raft/replication.h"
 #include "worker/raft/space.h"
 #include "worker/raft/rounds.h"
+#include "worker/raft/thrift.h"
 #include "worker/raft/transfer.h"
 
 /* The public functions of the core: creation, inputs and raft_ready(). Most of the algorithm is in election.c,
@@ -89,6 +90,7 @@ static void tick_leader(struct raft *r, struct instant now)
 	if (!tick_transfer(r, now))
 		return;
 	tick_space(r, now);
+	thrift_tick(r, now);
 	if (instant_passed(instant_least(r->heartbeat_at, round_deadline(r)), now)) {
 		r->heartbeat_at = instant_add(now, r->o.heartbeat);
 		send_heartbeats(r);
@@ -110,7 +112,8 @@ void raft_tick(struct raft *r, struct instant now)
 struct instant raft_deadline(const struct raft *r)
 {
 	if (r->role == RAFT_LEADER)
-		return instant_least(instant_least(r->heartbeat_at, r->quorum_check_at), round_deadline(r));
+		return instant_least(instant_least(r->heartbeat_at, r->quorum_check_at),
+		    instant_least(round_deadline(r), thrift_deadline(r)));
 	return r->election_at;
 }
 

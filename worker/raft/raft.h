@@ -50,7 +50,8 @@ struct raft_options {
 	/* Together with uncommitted_bytes_max this bounds the log's memory. A follower ignores entries beyond the
 	 * sum, as if they had been lost, until it has applied those that are committed. */
 	size_t cache_bytes; /* applied entries kept in memory for lagging followers */
-	/* While a majority answers within this time, rounds for reads go to it alone (rounds.h). 0: always to all. */
+	/* While a majority answers within this time, rounds for reads go to it alone (rounds.h), and entries go to it
+	 * first (thrift.h). 0: always to all. */
 	struct span prompt;
 	uint64_t seed;
 };
@@ -128,7 +129,10 @@ enum err raft_change(struct raft *r, enum raft_change_kind kind, const struct ra
 /* Asks for the index that the state must have applied before it can answer a linearizable read (§6.4). The index
  * arrives as a raft_read_done with this number. It may never arrive, because messages are lost and leaders change;
  * then ask again with a new number. ERR_NO_LEADER: there is nobody to ask. */
-enum err raft_read(struct raft *r, uint64_t number);
+enum err raft_read(struct raft *r, uint64_t number, struct instant now);
+
+/* Tells the leader that a client of this member waits for the entry at `index`, so it must not be held back (thrift.h). */
+void raft_await(struct raft *r, uint64_t peer, uint64_t index);
 
 /* Transfers leadership (§3.10) to this voter, or if `target` is 0 to the most up-to-date one, preferably one with
  * free disk space. The target receives the rest of the log and is then told to start an election. Until it leads, or

@@ -6,6 +6,7 @@
 #include "worker/raft/outbox.h"
 #include "worker/raft/progress.h"
 #include "worker/raft/rounds.h"
+#include "worker/raft/thrift.h"
 
 /*
  * Linearizable reads without log entries (§6.4). The leader notes its commit index, and confirms by one round of
@@ -33,10 +34,11 @@ static void take_read(struct raft *r, uint64_t from, uint64_t start, uint64_t nu
 	add_read(r, (struct read_wait){ from, start, number, knows_commit(r) ? r->log.commit : 0, 0 });
 }
 
-enum err raft_read(struct raft *r, uint64_t number)
+enum err raft_read(struct raft *r, uint64_t number, struct instant now)
 {
 	struct raft_message *m;
 
+	r->now = now;
 	if (r->role == RAFT_LEADER) {
 		take_read(r, r->o.self, r->o.start, number);
 		return ERR_OK;
@@ -49,9 +51,32 @@ enum err raft_read(struct raft *r, uint64_t number)
 	return ERR_OK;
 }
 
+static enum quorum_vote vote_by_question(void *arg, uint64_t id)
+{
+	const struct raft_message *m = arg;
+
+	return id == m->from || id == m->to ? VOTE_YES : VOTE_NO;
+}
+
+/* The question proves what an answer to a round would: its sender was still in this term after the read had begun. So if it is a
+ * majority together with this node, no round is needed (R8). */
+static bool is_confirmed_by_question(const struct raft *r, struct raft_message m)
+{
+	return quorum_decide(&config_now(r)->quorum, vote_by_question, &m) == QUORUM_WON;
+}
+
 void on_read(struct raft *r, const struct raft_message *m)
 {
-	if (r->role == RAFT_LEADER && m->term == r->hard.term && r->read_count < RAFT_READS_MAX)
+	struct progress *p = progress_of(r, m->from);
+
+	if (r->role != RAFT_LEADER || m->term != r->hard.term)
+		return;
+	if (p != NULL)
+		thrift_note_read(r, p);
+	if (knows_commit(r) && is_confirmed_by_question(r, *m))
+		send_now(r, RAFT_READ_ANSWER, m->from)->read_answer =
+		    (struct raft_read_answer){ m->read.start, m->read.number, r->log.commit };
+	else if (r->read_count < RAFT_READS_MAX)
 		take_read(r, m->from, m->read.start, m->read.number);
 }
 

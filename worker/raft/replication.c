@@ -13,6 +13,7 @@
 #include "worker/raft/read.h"
 #include "worker/raft/space.h"
 #include "worker/raft/rounds.h"
+#include "worker/raft/thrift.h"
 
 /* Replication of the leader's log (§3.5, §3.6.2, §10.2). */
 
@@ -45,6 +46,7 @@ static enum err propose_entry(
 		return ERR_FULL;
 	if (r->log.unapplied_bytes + entry_bytes(&e) > r->o.uncommitted_bytes_max || is_crowded(r)) /* C14 */
 		return ERR_BUSY;
+	r->now = now;
 	e.time_ms = raft_time_ms(r, now);
 	*pos = e.pos = (struct raft_pos){ r->hard.term, r->log.last.index + 1 };
 	add_entry(r, &e);
@@ -101,11 +103,6 @@ void count_commit(struct raft *r)
 	give_reads_index(r);
 }
 
-static bool window_full(const struct raft *r, const struct progress *p)
-{
-	return p->window_count == WINDOW_MESSAGES || p->window_bytes >= r->o.window_bytes_max;
-}
-
 static void window_add(struct progress *p, uint64_t index, size_t bytes)
 {
 	p->window[(p->window_head + p->window_count++) % WINDOW_MESSAGES] =
@@ -129,6 +126,7 @@ static struct raft_append *new_append(struct raft *r, struct progress *p)
 	a->prev_index = p->next - 1;
 	a->prev_term = raft_log_term(&r->log, p->next - 1);
 	a->commit = p->commit_sent = r->log.commit;
+	thrift_note_append(r, p);
 	return a;
 }
 
@@ -190,8 +188,11 @@ static void send_to(struct raft *r, struct progress *p)
 void send_appends(struct raft *r)
 {
 	for (size_t i = 0; i < r->peer_count; i++)
-		if (!r->peers[i].down)
+		if (!r->peers[i].down && !thrift_holds(r, &r->peers[i]))
 			send_to(r, &r->peers[i]);
+	for (struct progress *p; (p = thrift_find_needed(r)) != NULL;)
+		send_to(r, p);
+	thrift_watch_majority(r);
 }
 
 void raft_fetched(struct raft *r, uint64_t peer, const struct entries *entries)

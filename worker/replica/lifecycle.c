@@ -28,6 +28,7 @@
 #include "worker/replica/requests/past/backfiller.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/admin/health.h"
+#include "worker/replica/requests/passing/interest.h"
 #include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/past/past_resume.h"
 #include "worker/replica/requests/admin/purges.h"
@@ -134,6 +135,7 @@ static const struct part {
 	{ write_turns_init, write_turns_fini },
 	{ room_init, room_fini },
 	{ lag_init, lag_fini },
+	{ interest_init, interest_fini },
 	{ past_resume_init, past_resume_fini },
 	{ remote_init, remote_fini },
 	{ health_init, health_fini },

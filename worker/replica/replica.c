@@ -20,6 +20,7 @@
 #include "worker/replica/requests/past/backfiller.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/admin/health.h"
+#include "worker/replica/requests/passing/interest.h"
 #include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/admin/purges.h"
 #include "worker/replica/requests/admin/quota_keeper.h"
@@ -210,6 +211,7 @@ void replica_flush(struct replica *r, struct instant now)
 		removal_turn(r);
 		agreement_turn(r);
 		room_turn(r);
+		interest_turn(r, watches_count(r) + waiters_count(r) > 0);
 		apply_resume(r);
 		run_raft(r);
 		image_send_turn(r);

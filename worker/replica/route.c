@@ -174,7 +174,7 @@ static void ask_index(struct replica *r)
 		return;
 	number = pending_number(r->pendings);
 	/* No leader is known. The reads stay where they are, and the next turn tries again. */
-	if (raft_read(r->raft, number) != ERR_OK)
+	if (raft_read(r->raft, number, r->now) != ERR_OK)
 		return;
 	while ((p = pending_first(r->pendings, STAGE_INDEX)) != NULL) {
 		p->batch = number;

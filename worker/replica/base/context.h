@@ -130,6 +130,7 @@ struct replica {
 	struct write_turns *write_turns;
 	struct room *room;
 	struct lag_watch *lag;
+	struct interest *interest;
 	struct suspended_search *suspended_searches;
 	struct forwarders *forwarders;
 	struct health *health;

@@ -166,7 +166,7 @@ void gate_question(struct replica *r)
 		return;
 	g->question = pending_number(r->pendings);
 	g->asked = r->now;
-	raft_read(r->raft, g->question);
+	raft_read(r->raft, g->question, r->now);
 }
 
 void gate_read_done(struct replica *r, const struct raft_read_done *done)

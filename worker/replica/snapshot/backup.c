@@ -201,7 +201,7 @@ void backup_question(struct replica *r, uint64_t number)
 	if (b->question == 0)
 		b->question = number;
 	b->ask_at = instant_add(r->now, r->o.election); /* it may be lost */
-	raft_read(r->raft, number);
+	raft_read(r->raft, number, r->now);
 }
 
 /* The answer to an earlier question may be older than the request (R4). */

@@ -129,7 +129,7 @@ static void ask_raft(struct replica *r)
 	h->index = 0;
 	h->number = 0;
 	number = pending_number(r->pendings);
-	if (raft_read(r->raft, number) == ERR_OK)
+	if (raft_read(r->raft, number, r->now) == ERR_OK)
 		h->number = number;
 }
 

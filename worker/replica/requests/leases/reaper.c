@@ -186,7 +186,7 @@ static void prepare_cutoff(struct replica *r, uint64_t now_ms)
 		next->time_ms = now_ms;
 	} else {
 		next->question = pending_number(r->pendings);
-		raft_read(r->raft, next->question);
+		raft_read(r->raft, next->question, r->now);
 	}
 }
 

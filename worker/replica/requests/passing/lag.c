@@ -122,7 +122,7 @@ void lag_turn(struct replica *r)
 	l->question = pending_number(r->pendings);
 	l->asked = r->now;
 	l->asked_leader = raft_view(r->raft).leader;
-	raft_read(r->raft, l->question);
+	raft_read(r->raft, l->question, r->now);
 }
 
 /* raft answers in the middle of a turn, and may give requests back to be routed. */

@@ -143,6 +143,7 @@ static enum err send_forwarded_write(struct replica *r, const struct forwarded_w
 	if (e == ERR_BUSY || e == ERR_LIMITED)
 		return e;
 	if (e == ERR_OK) {
+		raft_await(r->raft, w->from, pos.index);
 		add_proposed_write(r, w->account->flow, w->cost, pos);
 		throttle_spend(r, command.size);
 	} else {
