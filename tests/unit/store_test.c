@@ -321,6 +321,52 @@ static void counts_and_backward_scans_agree_with_a_model(void **state)
 	store_leave(t);
 }
 
+static void change_like_the_model(struct table *t, struct table *model, struct bytes key, struct random *r)
+{
+	uint8_t record[3000];
+	struct bytes next =
+	    bytes_of(record, 1 + random_below(r, random_below(r, 20) == 0 ? sizeof(record) : 200));
+	struct buf is = { 0 }, want = { 0 };
+	enum err found = table_get(model, TABLE_KEYS, key, &want);
+
+	memset(record, (int)random_below(r, 256), next.size);
+	if (random_below(r, 2) == 0) {
+		assert_int_equal(table_get(t, TABLE_KEYS, key, &is), found);
+		assert_true(bytes_equal(buf_bytes(&is), buf_bytes(&want)));
+	}
+	if (found == ERR_OK && random_below(r, 3) > 0) {
+		assert_int_equal(table_remove(t, TABLE_KEYS, key), ERR_OK);
+		table_remove(model, TABLE_KEYS, key);
+	} else if (random_below(r, 4) > 0) {
+		assert_int_equal(table_put(t, TABLE_KEYS, key, next), ERR_OK);
+		table_put(model, TABLE_KEYS, key, next);
+	}
+	buf_free(&is);
+	buf_free(&want);
+}
+
+/* The cursor stays where it was, so the same key and its neighbours take other ways than random keys. */
+static void changes_of_neighbours_agree_with_a_model(void **state)
+{
+	struct table *t = store_enter(), *model = mem_table_new();
+	struct random r = { 15 };
+	unsigned n = 0;
+	char key[2048];
+
+	(void)state;
+	for (int i = 0; i < 40000; i++) {
+		n = (n + 599 + (unsigned)random_below(&r, 4)) % 600;
+		snprintf(key, sizeof(key), "%03u%*s", n, n % 16 == 0 ? 2000 : 60, "");
+		change_like_the_model(t, model, T(key), &r);
+		if (random_below(&r, 100) == 0)
+			assert_int_equal(table_commit(t), ERR_OK);
+		if (random_below(&r, 100) == 0)
+			expect_same_range(t, model, &r);
+	}
+	mem_table_free(model);
+	store_leave(t);
+}
+
 /* The keys are the numbers of five digits. Returns the CPU time. */
 static clock_t count_numbered(struct table *t, unsigned from, unsigned to, uint64_t expected)
 {
@@ -868,6 +914,7 @@ int main(void)
 		TEST(ranges_include_their_beginning_and_not_their_end),
 		TEST(counts_without_record_numbers_share_one_scan),
 		TEST(counts_and_backward_scans_agree_with_a_model),
+		TEST(changes_of_neighbours_agree_with_a_model),
 		TEST(c12_the_same_log_gives_the_same_state_on_any_table),
 		TEST(c11_kill_9_at_any_time_leaves_one_moment_of_the_history),
 		TEST(record_numbers_are_right_after_kill_9),

@@ -21,17 +21,12 @@
 /* A count may have to scan this many keys again at each end of its range. */
 #define STRETCH_KEYS_MAX 256
 
-static DBT make_key(struct environment *s, enum kv_table table, struct bytes key)
+static struct bytes make_key(struct environment *s, enum kv_table table, struct bytes key)
 {
 	buf_clear(&s->key);
 	*buf_extend(&s->key, 1) = (uint8_t)table;
 	buf_append(&s->key, key);
-	return (DBT){
-		.data = s->key.data,
-		.size = (uint32_t)s->key.size,
-		.ulen = (uint32_t)s->key.size,
-		.flags = DB_DBT_USERMEM,
-	};
+	return buf_bytes(&s->key);
 }
 
 /* Returns the free part of a buffer, with room for at least `least` bytes. */
@@ -50,12 +45,13 @@ static DBT dbt_behind(struct buf *b, size_t least)
 static enum err btree_get(struct table *t, enum kv_table table, struct bytes key, struct buf *record)
 {
 	struct environment *s = handles_enter(t);
-	DBT k = make_key(s, table, key), data = dbt_behind(record, GUESS_BYTES);
-	int error = s->db->get(s->db, s->txn, &k, &data, 0);
+	struct bytes k = make_key(s, table, key);
+	DBT data = dbt_behind(record, GUESS_BYTES);
+	int error = row_cursor_open(&s->cursor, s->db, s->txn);
 
-	if (error == DB_BUFFER_SMALL) {
+	if (error == 0 && (error = row_cursor_get(&s->cursor, k, &data)) == DB_BUFFER_SMALL) {
 		data = dbt_behind(record, data.size);
-		error = s->db->get(s->db, s->txn, &k, &data, 0);
+		error = row_cursor_get(&s->cursor, k, &data);
 	}
 	if (error == DB_NOTFOUND)
 		return ERR_NOT_FOUND;
@@ -68,46 +64,51 @@ static enum err btree_get(struct table *t, enum kv_table table, struct bytes key
 /* The first log record of a transaction must change nothing, because of a bug in Berkeley DB 5.3 (__db_apprec). A
  * checkpoint tells recovery to start at the first record of the open transaction. Recovery looks for transactions only
  * after that record, and undoes nothing if it finds none. An uncommitted change in that record would survive a crash. */
-static enum err begin_txn(struct environment *s)
+static int begin_txn(struct environment *s)
 {
 	int error;
 
-	if (s->txn != NULL || !s->has_log)
-		return ERR_OK;
-	if ((error = s->env->txn_begin(s->env, NULL, &s->txn, 0)) == 0)
-		error = s->env->log_printf(s->env, s->txn, "begin");
-	return error == 0 ? ERR_OK : handles_fail(s, "begin a transaction", error);
+	if ((error = row_cursor_close(&s->cursor)) != 0 ||
+	    (error = s->env->txn_begin(s->env, NULL, &s->txn, 0)) != 0)
+		return error;
+	return s->env->log_printf(s->env, s->txn, "begin");
+}
+
+static int begin_change(struct environment *s)
+{
+	int error = s->txn == NULL && s->has_log ? begin_txn(s) : 0;
+
+	stretches_clear(&s->stretches);
+	return error != 0 ? error : row_cursor_open(&s->cursor, s->db, s->txn);
 }
 
 static enum err btree_put(struct table *t, enum kv_table table, struct bytes key, struct bytes record)
 {
 	struct environment *s = handles_enter(t);
-	DBT k = make_key(s, table, key), data = { 0 };
-	enum err e = begin_txn(s);
-	int error;
+	int error = begin_change(s);
 
-	if (e != ERR_OK)
-		return e;
-	data.data = (void *)(uintptr_t)record.data;
-	data.size = (uint32_t)record.size;
-	stretches_clear(&s->stretches);
-	error = s->db->put(s->db, s->txn, &k, &data, 0);
+	if (error == 0)
+		error = row_cursor_put(&s->cursor, make_key(s, table, key), record);
 	return error == 0 ? ERR_OK : handles_fail(s, "write", error);
 }
 
 static enum err btree_remove(struct table *t, enum kv_table table, struct bytes key)
 {
 	struct environment *s = handles_enter(t);
-	DBT k = make_key(s, table, key);
-	enum err e = begin_txn(s);
-	int error;
+	int error = begin_change(s);
 
-	if (e != ERR_OK)
-		return e;
-	stretches_clear(&s->stretches);
-	error = s->db->del(s->db, s->txn, &k, 0);
+	if (error == 0)
+		error = row_cursor_remove(&s->cursor, make_key(s, table, key));
 	assert(error != DB_NOTFOUND);
 	return error == 0 ? ERR_OK : handles_fail(s, "delete", error);
+}
+
+/* For a scan or a count. */
+static int open_cursor(struct environment *s, DBC **cursor)
+{
+	int error = row_cursor_close(&s->cursor);
+
+	return error != 0 ? error : s->db->cursor(s->db, s->txn, cursor, 0);
 }
 
 /* Reads as many records as fit into the scan's buffer, which grows if a single one does not fit. Berkeley DB overwrites
@@ -167,7 +168,7 @@ static enum err btree_scan(struct table *t, enum kv_table table, struct bytes fr
 	int error;
 
 	make_key(s, table, from);
-	if ((error = s->db->cursor(s->db, s->txn, &cursor, 0)) != 0)
+	if ((error = open_cursor(s, &cursor)) != 0)
 		return handles_fail(s, "begin a scan", error);
 	while (
 	    (error = read_ahead(s, cursor, where, size, &data)) == 0 && visit_all(&data, table, visit, arg)) {
@@ -214,7 +215,7 @@ static enum err btree_scan_back(struct table *t, enum kv_table table, struct byt
 	DBC *cursor;
 	int error;
 
-	if ((error = s->db->cursor(s->db, s->txn, &cursor, 0)) != 0)
+	if ((error = open_cursor(s, &cursor)) != 0)
 		return handles_fail(s, "begin a scan", error);
 	make_upper_bound(s, table, below);
 	if ((error = move_below(s, cursor, &key)) == 0)
@@ -308,7 +309,7 @@ static enum err btree_count(
 	DBC *cursor;
 	int error;
 
-	if ((error = s->db->cursor(s->db, s->txn, &cursor, 0)) != 0)
+	if ((error = open_cursor(s, &cursor)) != 0)
 		return handles_fail(s, "begin a count", error);
 	if (has_record_numbers(s->db))
 		error = count_by_numbers(s, cursor, table, from, to, count);
@@ -321,13 +322,13 @@ static enum err btree_commit(struct table *t)
 {
 	struct environment *s = handles_enter(t);
 	DB_TXN *txn = s->txn;
-	int error;
+	int error = row_cursor_close(&s->cursor);
 
-	if (txn == NULL)
-		return ERR_OK;
-	/* The handle is invalid after commit(), even if that fails. */
-	s->txn = NULL;
-	error = txn->commit(txn, 0);
+	if (error == 0 && txn != NULL) {
+		/* The handle is invalid after commit(), even if that fails. */
+		s->txn = NULL;
+		error = txn->commit(txn, 0);
+	}
 	return error == 0 ? ERR_OK : handles_fail(s, "commit", error);
 }
 

@@ -92,6 +92,25 @@ static enum err open_with_log(struct environment *s, const struct environment_si
 	return error == 0 ? ERR_OK : handles_fail(s, "recover", error);
 }
 
+/* The order is Berkeley DB's own, but that compares byte by byte. */
+static int compare_keys(DB *db, const DBT *a, const DBT *b)
+{
+	(void)db;
+	return bytes_compare(bytes_of(a->data, a->size), bytes_of(b->data, b->size));
+}
+
+/* Returns how much of `b` an inner page needs to tell it from the lower key `a`. Without this, it would keep whole keys. */
+static size_t measure_separator(DB *db, const DBT *a, const DBT *b)
+{
+	const uint8_t *x = a->data, *y = b->data;
+	size_t same = 0;
+
+	(void)db;
+	while (same < a->size && same < b->size && x[same] == y[same])
+		same++;
+	return same < b->size ? same + 1 : same;
+}
+
 /* `file` NULL: a temporary table. Only a new file is given DB_RECNUM. An existing one tells Berkeley DB itself whether
  * it has record numbers, and asking for them where there are none would fail like damage does. */
 static enum err open_tables(struct environment *s, const char *file, uint32_t flags)
@@ -102,6 +121,8 @@ static enum err open_tables(struct environment *s, const char *file, uint32_t fl
 	if (error != 0)
 		return handles_fail(s, "make a table", error);
 	if ((error = s->db->set_flags(s->db, DB_CHKSUM | numbers)) != 0 ||
+	    (error = s->db->set_bt_compare(s->db, compare_keys)) != 0 ||
+	    (error = s->db->set_bt_prefix(s->db, measure_separator)) != 0 ||
 	    (error = s->db->set_pagesize(s->db, PAGE_BYTES)) != 0)
 		return handles_fail(s, "configure a table", error);
 	error = s->db->open(s->db, NULL, file, NULL, DB_BTREE, flags | DB_THREAD, 0600);
@@ -228,14 +249,22 @@ enum err environment_scratch(struct table **out, const char *dir)
 	return give(s, e, out);
 }
 
+static int first_error(int earlier, int later)
+{
+	return earlier != 0 ? earlier : later;
+}
+
+/* Uncommitted changes are lost. */
 static enum err close_handles(struct environment *s, uint32_t flags)
 {
-	int error = 0, worse = 0;
+	int error = row_cursor_close(&s->cursor);
 
+	if (s->txn != NULL)
+		s->txn->abort(s->txn);
 	if (s->db != NULL)
-		error = s->db->close(s->db, flags);
+		error = first_error(error, s->db->close(s->db, flags));
 	if (s->env != NULL)
-		worse = s->env->close(s->env, 0);
+		error = first_error(error, s->env->close(s->env, 0));
 	zero_pages_watch(s->pages, false);
 	if (s->pages != -1)
 		close(s->pages);
@@ -243,7 +272,7 @@ static enum err close_handles(struct environment *s, uint32_t flags)
 	files_take_time(-1);
 	s->db = NULL;
 	s->env = NULL;
-	error = error == 0 ? worse : error;
+	s->txn = NULL;
 	return error == 0 ? ERR_OK : handles_fail(s, "close", error);
 }
 
@@ -287,14 +316,13 @@ void environment_close(struct table *t)
 	if (t == NULL)
 		return;
 	s = handles_enter(t);
-	if (s->txn != NULL)
-		s->txn->abort(s->txn);
 	/* This writes and syncs all pages, and so learns of every write that has failed. */
 	if (close_handles(s, s->has_log ? 0 : DB_NOSYNC) == ERR_OK && s->has_log && s->faults.sync_error == 0)
 		page_cache_mark(s->home);
 	files_write_for(NULL, 0, NULL);
 	synced_close(s->synced);
 	value_dir_free(s->value_files);
+	buf_free(&s->cursor.key);
 	buf_free(&s->key);
 	buf_free(&s->found);
 	buf_free(&s->bulk);

@@ -5,6 +5,7 @@
 
 #include "worker/store/environment.h"
 #include "worker/store/files.h"
+#include "worker/store/row_cursor.h"
 #include "worker/store/stretches.h"
 
 /* The open Berkeley DB handles of one state, and the errors that Berkeley DB reports about it. environment.c opens and
@@ -20,6 +21,7 @@ struct environment {
 	DB_ENV *env;
 	DB *db;
 	DB_TXN *txn; /* of the uncommitted changes; NULL: there are none */
+	struct row_cursor cursor; /* of that transaction */
 	struct buf key; /* table number and key */
 	struct buf found; /* the last key that a scan has found */
 	struct buf bulk; /* records that a scan has read ahead */
