@@ -14,6 +14,8 @@
 #define NAME_DIGITS 16
 #define ADOPTED ".segment"
 #define UNFINISHED ".new"
+/* All nodes write their segments at the same moment. One sync of a whole segment would delay the syncs of all their logs. */
+#define SYNC_STEP_BYTES ((size_t)256 * 1024)
 #define FETCH_CHUNK_BYTES ((uint64_t)256 * 1024)
 
 struct segment_path {
@@ -274,8 +276,15 @@ static bool append_to_segment(void *arg, struct bytes more)
 {
 	struct segment_output *out = arg;
 
-	out->e = out->file->disk->ops->write(out->file, out->size, more);
-	out->size += more.size;
+	while (out->e == ERR_OK && more.size > 0) {
+		size_t size = MIN(more.size, SYNC_STEP_BYTES - out->size % SYNC_STEP_BYTES);
+
+		out->e = out->file->disk->ops->write(out->file, out->size, bytes_of(more.data, size));
+		out->size += size;
+		more = bytes_of(more.data + size, more.size - size);
+		if (out->e == ERR_OK && out->size % SYNC_STEP_BYTES == 0)
+			out->e = disk_sync(out->file);
+	}
 	return out->e == ERR_OK;
 }
 

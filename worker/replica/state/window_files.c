@@ -343,23 +343,30 @@ static void put_revision(struct window_files *f, struct window_revision revision
 	wire_put_u32(&f->unwritten, f->crc);
 }
 
+/* The lane will wait for the sync of this file, so the device begins now. */
+static enum err append_to_window_file(struct window_files *f, struct bytes more)
+{
+	enum err e = f->o.disk->ops->write(f->file, f->size, more);
+
+	if (e == ERR_OK) {
+		disk_write_out(f->file, f->size, more.size);
+		f->size += more.size;
+	}
+	return e;
+}
+
 /* The changes of a large revision go to the file from where they lie. So `unwritten` is written first, and keeps only what follows. */
 static enum err write_large_revision(struct window_files *f, struct window_revision revision)
 {
-	const struct disk_ops *ops = f->o.disk->ops;
 	size_t begin = f->unwritten.size;
 	enum err e;
 
 	window_revision_put_before(&f->unwritten, &revision, revision.changes.size);
 	f->crc = crc32c(
 	    crc32c(f->crc, bytes_of(f->unwritten.data + begin, f->unwritten.size - begin)), revision.changes);
-	if ((e = ops->write(f->file, f->size, buf_bytes(&f->unwritten))) != ERR_OK ||
-	    (e = ops->write(f->file, f->size + f->unwritten.size, revision.changes)) != ERR_OK)
+	if ((e = append_to_window_file(f, buf_bytes(&f->unwritten))) != ERR_OK ||
+	    (e = append_to_window_file(f, revision.changes)) != ERR_OK)
 		return e;
-	/* The lane will wait for the sync of this file, so the device begins now. */
-	if (ops->write_out != NULL)
-		ops->write_out(f->file, f->size, f->unwritten.size + revision.changes.size);
-	f->size += f->unwritten.size + revision.changes.size;
 	buf_clear(&f->unwritten);
 	if (f->is_timed)
 		wire_put_u64(&f->unwritten, revision.wall_ms);
@@ -388,10 +395,9 @@ static enum err append_revisions(struct window_files *f, struct window_owner own
 			return e;
 	} while (
 	    last < newest && f->size + f->unwritten.size < full && (f->is_timed || !is_next_timed(w, last)));
-	if ((e = f->o.disk->ops->write(f->file, f->size, buf_bytes(&f->unwritten))) != ERR_OK)
+	if ((e = append_to_window_file(f, buf_bytes(&f->unwritten))) != ERR_OK)
 		return e;
 	f->saved = last;
-	f->size += f->unwritten.size;
 	f->is_unsynced = true;
 	if (f->size >= f->o.file_bytes)
 		buf_free(&f->unwritten);
