@@ -381,6 +381,37 @@ static void a_cut_keeps_so_many_bytes_and_always_the_last_segment(void **state)
 	model_check_reads(m);
 }
 
+/* Returns how many of the syncs found that the log had to grow for them. */
+static unsigned append_and_sync(struct model *m, unsigned count, size_t size)
+{
+	unsigned grown = 0;
+
+	while (count-- > 0) {
+		uint64_t before = wal_disk_bytes(m->wal);
+
+		assert_int_equal(model_append(m, m->last.index + 1, 1, 1, size), ERR_OK);
+		assert_int_equal(model_sync(m), ERR_OK);
+		grown += wal_disk_bytes(m->wal) > before;
+	}
+	return grown;
+}
+
+static void zeros_are_written_ahead_of_small_syncs_only(void **state)
+{
+	struct model *m = *state;
+
+	m->o.segment_bytes = 8 * 1024 * 1024;
+	begin(m);
+	while (wal_spare(m->wal) != WAL_SPARE_READY)
+		assert_int_equal(model_fill(m, 1), ERR_OK);
+	append_and_sync(m, 90, 200000);
+	assert_int_equal(wal_spare(m->wal), WAL_SPARE_TAKEN);
+	assert_int_equal(append_and_sync(m, 10, 200000), 10);
+	assert_in_range(append_and_sync(m, 100, 1000), 1, 10);
+	reopen(m);
+	model_check_reads(m);
+}
+
 static void a_recycled_segment_shows_none_of_its_old_entries(void **state)
 {
 	struct model *m = *state;
@@ -607,6 +638,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(opening_tells_how_far_it_has_read, setup, teardown),
 		cmocka_unit_test_setup_teardown(another_nodes_log_is_damage, setup, teardown),
 		cmocka_unit_test_setup_teardown(an_interrupted_creation_is_removed_first, setup, teardown),
+		cmocka_unit_test_setup_teardown(zeros_are_written_ahead_of_small_syncs_only, setup, teardown),
 		cmocka_unit_test(golden_bytes),
 	};
 

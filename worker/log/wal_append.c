@@ -5,12 +5,15 @@
 #include "worker/log/wal_index.h"
 #include "worker/log/wal_segment.h"
 
-/* Writes w->out at the end of the last segment. If the file has to grow, also writes zeros after it, because a sync is
- * slow when the file has grown. */
+/* A sync is slow when the file has grown, so zeros are written ahead. From this size on, a sync loses less than its zeros would cost. */
+#define LARGE_SYNC_BYTES ((uint64_t)128 * 1024)
+
+/* Writes w->out at the end of the last segment. */
 static enum err write_out(struct wal *w)
 {
 	struct wal_segment *s = wal_last_segment(w);
 	uint64_t end = s->end + w->out.size, ahead;
+	bool wants_zeros = w->bytes_a_sync < LARGE_SYNC_BYTES;
 	enum err e;
 
 	/* For a write to a part of a block that is not in the page cache, the kernel would first read the block. */
@@ -19,7 +22,7 @@ static enum err write_out(struct wal *w)
 	if ((e = disk_write(s->file, s->end, buf_bytes(&w->out))) != ERR_OK)
 		return e;
 	s->end = end;
-	if (end > w->limit / 4 * 3)
+	if (wants_zeros && end > w->limit / 4 * 3)
 		atomic_compare_exchange_strong(
 		    &w->spare, &(enum wal_spare){ WAL_SPARE_TAKEN }, WAL_SPARE_DUE);
 	if (end <= s->bytes)
@@ -27,7 +30,7 @@ static enum err write_out(struct wal *w)
 	atomic_fetch_add(&w->disk_bytes, end - s->bytes);
 	s->bytes = end;
 	ahead = wal_round_up(end, WAL_BLOCK) + WAL_FILL_STEP;
-	return wal_zero(w, s->file, &s->bytes, ahead < w->limit ? ahead : w->limit);
+	return wants_zeros ? wal_zero(w, s->file, &s->bytes, ahead < w->limit ? ahead : w->limit) : ERR_OK;
 }
 
 static size_t records_bytes(const struct raft_hard *hard, const struct entry *entries, size_t count)

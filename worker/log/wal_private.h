@@ -53,6 +53,7 @@ struct wal {
 
 	uint32_t chain; /* at the end of the last segment */
 	uint64_t synced; /* the last segment is synced up to here */
+	uint64_t bytes_a_sync; /* a moving average */
 	uint64_t limit; /* where the last segment should end */
 	bool clean; /* the log itself says that all of it is synced, so wal_mark_clean() has nothing to do */
 	struct buf out; /* the batch that is being built */

@@ -6,6 +6,8 @@
 #include "worker/log/wal_files.h"
 #include "worker/log/wal_segment.h"
 
+#define AVERAGED_SYNCS 8
+
 /* Only read, to be written to files. */
 static uint8_t zeros[WAL_FILL_STEP];
 
@@ -22,9 +24,11 @@ enum err wal_sync(struct wal *w)
 
 	if (w->synced == s->end)
 		return ERR_OK;
-	if ((e = disk_sync(s->file)) == ERR_OK)
-		w->synced = s->end;
-	return e;
+	if ((e = disk_sync(s->file)) != ERR_OK)
+		return e;
+	w->bytes_a_sync = (w->bytes_a_sync * (AVERAGED_SYNCS - 1) + s->end - w->synced) / AVERAGED_SYNCS;
+	w->synced = s->end;
+	return ERR_OK;
 }
 
 bool wal_next_is_purged(const struct wal *w)
