@@ -9,6 +9,8 @@
 
 /* A larger buffer is freed when it is empty, so that a burst doesn't keep its memory. */
 #define KEEP_BYTES_MAX (1024 * 1024)
+/* From this size on, a copy of a result costs more than two system calls. */
+#define THROUGH_BYTES_LEAST ((size_t)128 * 1024)
 
 /* For each message, a function that decodes it and calls its handler. */
 #define MSG(NAME, name, direction, fields)                                                                   \
@@ -124,6 +126,25 @@ static void end_ipc_frame(struct ipc *i, size_t start)
 	}
 #include "common/ipc/ipc.def"
 #undef MSG
+
+/* The result is the last field, so its size ends the frame of an answer without it. */
+void ipc_send_any_answer(struct ipc *i, const struct ipc_answer *a)
+{
+	struct ipc_answer head = *a;
+	size_t start = i->gathered.size, sent = 0;
+
+	if (!i->here || a->result.size < THROUGH_BYTES_LEAST) {
+		ipc_send_answer(i, a);
+		return;
+	}
+	head.result.size = 0;
+	ipc_send_answer(i, &head);
+	assert(i->gathered.size - start + a->result.size - IPC_FRAME_HEAD <= i->bytes_max);
+	wire_store_u32(i->gathered.data + i->gathered.size - 4, (uint32_t)a->result.size);
+	wire_store_u32(i->gathered.data + start, (uint32_t)(i->gathered.size - start - 4 + a->result.size));
+	sent = i->ops->send_through(i, a->result);
+	buf_append(&i->gathered, bytes_of(a->result.data + sent, a->result.size - sent));
+}
 
 struct bytes ipc_next(const struct ipc *i, size_t most)
 {

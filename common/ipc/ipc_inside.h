@@ -16,6 +16,8 @@ struct ipc_ops {
 	void (*send)(struct ipc *i);
 	/* Closes the connection and frees it. Must call ipc_fini(). */
 	void (*close)(struct ipc *i);
+	/* Sends the collected frames and then a beginning of `more`, if that is possible now. Returns its size. NULL on a socketpair. */
+	size_t (*send_through)(struct ipc *i, struct bytes more);
 };
 
 struct ipc {

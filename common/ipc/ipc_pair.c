@@ -61,7 +61,7 @@ static void close_pair(struct ipc *i)
 	free(p);
 }
 
-static const struct ipc_ops pair_ops = { send_on_pair, close_pair };
+static const struct ipc_ops pair_ops = { .send = send_on_pair, .close = close_pair };
 
 static void lose_pair(struct ipc_pair *p)
 {

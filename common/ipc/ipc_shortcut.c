@@ -14,6 +14,9 @@
 /* The versions of NNG in Debian 12 and of Debian 13, whose 1.10.1 calls itself 1.10.0. docs/decisions/0047 says how to test another one. */
 static const char *const tested_versions[] = { "1.5.2", "1.10.0" };
 
+/* So a page of a list leaves in one call, and wakes no thread of NNG. The kernel doubles it, up to twice net.core.wmem_max. */
+#define ANSWERS_BUFFER_BYTES (1280 * 1024)
+
 struct ipc_shortcut {
 	nng_stream *stream;
 	nng_aio *aio; /* has no callback */
@@ -77,6 +80,8 @@ struct ipc_shortcut *ipc_shortcut_open(struct loop *l, struct nng_stream *stream
 
 	if (fd == -1)
 		return NULL;
+	if (accepted)
+		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){ ANSWERS_BUFFER_BYTES }, sizeof(int));
 	s = xcalloc(1, sizeof(*s));
 	s->stream = stream;
 	if ((error = nng_aio_alloc(&s->aio, NULL, NULL)) != 0)

@@ -53,6 +53,14 @@ static void send_on_stream(struct ipc *i)
 		ipc_link_send_rest(s->link, ipc_take(i, &s->out));
 }
 
+static size_t send_through_stream(struct ipc *i, struct bytes more)
+{
+	struct ipc_stream *s = stream_of(i);
+
+	send_on_stream(i);
+	return s->up && ipc_waiting(i) == 0 ? ipc_link_send(s->link, more) : 0;
+}
+
 /* Goes on with the unsent bytes of `out`. */
 static void send_out(struct ipc_stream *s)
 {
@@ -189,7 +197,7 @@ static void close_stream(struct ipc *i)
 	free(s);
 }
 
-static const struct ipc_ops stream_ops = { send_on_stream, close_stream };
+static const struct ipc_ops stream_ops = { send_on_stream, close_stream, send_through_stream };
 static const struct ipc_link_events link_events = { on_up, on_stream_received, on_stream_sent, on_down };
 
 static struct ipc_stream *new_stream(

@@ -58,6 +58,11 @@ void ipc_send_answer(struct ipc *i, const struct ipc_answer *m)
 	i->result_bytes = m->result.size;
 }
 
+void ipc_send_any_answer(struct ipc *i, const struct ipc_answer *a)
+{
+	ipc_send_answer(i, a);
+}
+
 #define DROP_MESSAGE(name)                                                                                   \
 	void ipc_send_##name(struct ipc *i, const struct ipc_##name *m)                                      \
 	{                                                                                                    \

@@ -423,7 +423,7 @@ static void a_peer_that_dies_at_any_byte_leaves_nothing_behind(void **state)
 /* It has asked for more than the kernel takes, and reads nothing of it. */
 static void p6_what_was_for_an_earlier_connection_reaches_nobody(void **state)
 {
-	struct end consensus = { .answer_bytes = 5 * 1024 * 1024 };
+	struct end consensus = { .answer_bytes = 8 * 1024 * 1024 };
 	struct buf request = { 0 };
 	uint8_t answer[1024];
 	ssize_t got;
@@ -719,6 +719,49 @@ static void p3_what_the_kernel_has_no_room_for_waits(void **state)
 	close_end(&http);
 	close_end(&consensus);
 	free(operation);
+}
+
+/* Its id tells what it has: as many bytes of the pattern, from a place of its own. */
+#define PATTERN_BYTES ((size_t)9 * 1024 * 1024)
+static uint8_t *answer_pattern;
+
+static struct bytes pattern_of_answer(uint64_t id)
+{
+	return bytes_of(answer_pattern + (id % 251), (size_t)id);
+}
+
+static void on_patterned_answer(void *arg, const struct ipc_answer *m)
+{
+	struct end *e = arg;
+
+	assert_int_equal(m->revision, e->answers++);
+	assert_true(bytes_equal(m->text, bytes_text("text")));
+	assert_true(bytes_equal(m->result, pattern_of_answer(m->id)));
+}
+
+/* The kernel takes the first large one whole or in part, and none of the later ones. */
+static void large_results_keep_their_bytes_and_their_places(void **state)
+{
+	static const struct ipc_handlers handlers = { .answer = on_patterned_answer, .here = on_here };
+	const uint64_t sizes[] = { 1, 140000, 2, 8000000, 3, 150000, 0, 300000 };
+	struct end http = { 0 }, consensus = { 0 };
+
+	(void)state;
+	answer_pattern = xmalloc(PATTERN_BYTES);
+	for (size_t i = 0; i < PATTERN_BYTES; i++)
+		answer_pattern[i] = (uint8_t)(i % 253);
+	listen_as(&consensus, 1);
+	assert_int_equal(ipc_dial(&http.ipc, loop, path, 2, &handlers, &http), ERR_OK);
+	loop_wait_for(loop, &http.here, 1);
+	for (uint64_t i = 0; i < 8; i++)
+		ipc_send_any_answer(consensus.ipc, &(struct ipc_answer){ .id = sizes[i],
+						       .revision = i,
+						       .text = bytes_text("text"),
+						       .result = pattern_of_answer(sizes[i]) });
+	loop_wait_for(loop, &http.answers, 8);
+	close_end(&http);
+	close_end(&consensus);
+	free(answer_pattern);
 }
 
 static void a_long_message_keeps_its_place_among_short_ones(void **state)
@@ -1097,6 +1140,7 @@ int main(int argc, char **argv)
 		TEST(a_restarted_consensus_worker_is_found_again),
 		TEST(a_second_dialer_waits_until_the_first_is_gone),
 		TEST(p3_what_the_kernel_has_no_room_for_waits),
+		TEST(large_results_keep_their_bytes_and_their_places),
 		TEST(a_long_message_keeps_its_place_among_short_ones),
 		TEST(what_waits_for_a_peer_that_dies_is_dropped),
 		TEST(another_file_at_the_path_is_left_alone),

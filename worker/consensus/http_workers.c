@@ -310,7 +310,7 @@ void http_workers_answer(struct http_workers *ds, uint32_t client, const struct 
 	if (a->shared != 0)
 		send_shared_answer(d, *a);
 	else
-		ipc_send_answer(d->ipc, a);
+		ipc_send_any_answer(d->ipc, a);
 }
 
 /* An HTTP worker reports only every IPC_HOLDS_STEP bytes. So up to this many of the bytes may have left already. */
