@@ -1,6 +1,9 @@
 #ifndef COMMON_TEXT_JSON_STRING_H
 #define COMMON_TEXT_JSON_STRING_H
 
+#include <endian.h>
+#include <limits.h>
+
 #include "common/buf.h"
 
 /* Writes text as a string of JSON. */
@@ -8,16 +11,19 @@
 /* Returns how many bytes at the beginning stand for themselves in a JSON string: printable ASCII but '"' and '\'. */
 static inline size_t text_literal_bytes(struct bytes text)
 {
-	const uint64_t ones = UINT64_MAX / 255;
+	typedef int8_t sixteen __attribute__((vector_size(16)));
 	size_t at = 0;
 
-	/* Eight at a time. Each term sets the high bit of a byte of one kind, and may set others only if there is one. */
-	for (uint64_t w; text.size - at >= sizeof(w); at += sizeof(w)) {
-		memcpy(&w, text.data + at, sizeof(w));
-		if (((w | (w + ones) | (w - ones * ' ') | ((w ^ ones * '"') - ones) |
-			 ((w ^ ones * '\\') - ones)) &
-			ones * 0x80) != 0)
-			break;
+	/* Bytes beyond ASCII are negative. */
+	for (sixteen v; text.size - at >= sizeof(v); at += sizeof(v)) {
+		uint64_t found[2];
+
+		memcpy(&v, text.data + at, sizeof(v));
+		v = (v < ' ') | (v == 0x7f) | (v == '"') | (v == '\\');
+		memcpy(found, &v, sizeof(v));
+		if ((found[0] | found[1]) != 0)
+			return at + (found[0] != 0 ? 0 : sizeof(found[0])) +
+			       ((size_t)__builtin_ctzll(le64toh(found[found[0] == 0])) / CHAR_BIT);
 	}
 	while (at < text.size && text.data[at] >= ' ' && text.data[at] < 0x7f && text.data[at] != '"' &&
 	       text.data[at] != '\\')

@@ -10,6 +10,10 @@
 /* Up to this size, joining the parts and hashing them at once is faster than a stream. The hash is the same. */
 #define JOINED_BYTES_MAX 1024
 
+/* Debian's libxxhash has this on x86, where it uses the widest vectors of the processor. The hash is the same. */
+#pragma weak XXH3_128bits_update_dispatch
+XXH_errorcode XXH3_128bits_update_dispatch(XXH3_state_t *state, const void *input, size_t size);
+
 struct kv_hash hash_bytes(struct bytes b)
 {
 	XXH128_hash_t h = XXH3_128bits(b.data, b.size);
@@ -41,7 +45,8 @@ static struct kv_hash hash_record(enum kv_table table, struct bytes key, struct 
 	XXH3_128bits_reset(&state);
 	XXH3_128bits_update(&state, text, size);
 	for (; joined < 3; joined++)
-		XXH3_128bits_update(&state, parts[joined].data, parts[joined].size);
+		(XXH3_128bits_update_dispatch != NULL ? XXH3_128bits_update_dispatch : XXH3_128bits_update)(
+		    &state, parts[joined].data, parts[joined].size);
 	h = XXH3_128bits_digest(&state);
 	return (struct kv_hash){ .high = h.high64, .low = h.low64 };
 }
