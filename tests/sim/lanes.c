@@ -87,6 +87,7 @@ static void sim_submit(struct lane *lane, struct job *job)
 {
 	struct sim_lane *l = lane_of(lane);
 
+	l->node->universe->deeds.cases[CASE_LOADING] += l->is_load;
 	STAILQ_INSERT_TAIL(&l->queued, job, link);
 	begin(l);
 }
@@ -115,6 +116,7 @@ static struct lane *sim_make(
 	l->lane.ops = &sim_ops;
 	l->node = n;
 	l->is_state = strcmp(name, "state") == 0;
+	l->is_load = strcmp(name, "load") == 0;
 	l->number = n->lane_count++;
 	l->work = work;
 	STAILQ_INIT(&l->queued);

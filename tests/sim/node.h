@@ -33,6 +33,7 @@ struct sim_lane {
 	struct jobs queued, running;
 	bool busy;
 	bool is_state; /* it is the state lane */
+	bool is_load; /* or a load lane */
 };
 
 struct node {
