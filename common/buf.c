@@ -56,6 +56,19 @@ void buf_printf(struct buf *b, const char *format, ...)
 	b->size += (size_t)size;
 }
 
+void buf_move(struct buf *b, struct buf *from)
+{
+	const struct buf before = *b;
+
+	if (before.size == 0) {
+		*b = *from;
+		*from = before;
+	} else {
+		buf_append(b, buf_bytes(from));
+		buf_clear(from);
+	}
+}
+
 void buf_consume(struct buf *b, size_t size)
 {
 	assert(size <= b->size);

@@ -25,6 +25,8 @@ uint8_t *buf_extend(struct buf *b, size_t size);
 static inline void buf_append(struct buf *b, struct bytes more);
 static inline void buf_append_text(struct buf *b, const char *text);
 void buf_printf(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Appends all of `from`, which is empty afterwards. If `b` is empty they swap their memory, and nothing is copied. */
+void buf_move(struct buf *b, struct buf *from);
 /* Drops `size` bytes from the front. */
 void buf_consume(struct buf *b, size_t size);
 /* Borrows; valid until the buffer changes. */

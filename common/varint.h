@@ -19,6 +19,15 @@ static inline void varint_put(struct buf *b, uint64_t v)
 	b->size++;
 }
 
+static inline size_t varint_bytes(uint64_t v)
+{
+	size_t bytes = 1;
+
+	for (; v >= 0x80; v >>= 7)
+		bytes++;
+	return bytes;
+}
+
 /* A number of more than 64 bits makes the reader bad. */
 static inline uint64_t varint_get(struct reader *r)
 {

@@ -372,6 +372,37 @@ static void a_large_value_may_lie_at_any_depth(void **state)
 	buf_free(&txn);
 }
 
+static void a_record_is_encoded_as_protobuf_c_does_it(void **state)
+{
+	static const uint64_t numbers[] = { 0, 1, 127, 128, 16384, INT64_MAX, UINT64_MAX };
+	static const uint8_t text[16384] = { 1, 2, 3 };
+	struct buf ours = { 0 }, theirs = { 0 };
+
+	(void)state;
+	/* Each digit of i chooses one field. */
+	for (size_t i = 0; i < (size_t)7 * 7 * 7 * 7 * 5 * 5; i += 11) {
+		const struct kv_record record = { .create = numbers[i % 7],
+			.modify = numbers[i / 7 % 7],
+			.version = numbers[i / 49 % 7],
+			.lease = numbers[i / 343 % 7],
+			.key = bytes_of(text, numbers[i / 2401 % 5]),
+			.value = bytes_of(text, numbers[i / 12005]) };
+		Etcd__RangeResponse response = ETCD__RANGE_RESPONSE__INIT;
+		Etcd__KeyValue kv = proto_key_value(&record), *list = &kv;
+
+		response.n_kvs = 1;
+		response.kvs = &list;
+		buf_clear(&theirs);
+		proto_pack(&theirs, &response.base);
+		buf_clear(&ours);
+		proto_put_key_value(&ours, 2, &record);
+		assert_true(bytes_equal(buf_bytes(&ours), buf_bytes(&theirs)));
+		assert_int_equal(proto_key_value_bytes(&record), theirs.size);
+	}
+	buf_free(&ours);
+	buf_free(&theirs);
+}
+
 static void unknown_groups_are_skipped(void **state)
 {
 	/* The group 15 has a number, an empty group, and a field that would be the key outside of it. */
@@ -580,6 +611,7 @@ int main(void)
 		TEST(a_txn_has_the_limits_of_etcd),
 		TEST(a_txn_that_only_reads_may_have_any_size_and_is_of_one_revision),
 		TEST(a_large_value_may_lie_at_any_depth),
+		TEST(a_record_is_encoded_as_protobuf_c_does_it),
 		TEST(unknown_groups_are_skipped),
 		TEST(bad_input_changes_nothing),
 		TEST(the_longest_key_can_be_read_in_every_way),

@@ -197,14 +197,14 @@ void core_unshare(struct server_core *s, struct shared_body **shared)
 	recount_shared(s, before);
 }
 
-void core_share(
-    struct server_core *s, struct shared_body **shared, struct bytes body, struct memory_claim *claim)
+void core_share(struct server_core *s, struct shared_body **shared, struct bytes body, struct buf *movable,
+    struct memory_claim *claim)
 {
 	size_t before;
 
 	core_unshare(s, shared);
 	before = s->shared.bytes;
-	*shared = shared_body_ref(&s->shared, body, claim);
+	*shared = shared_body_ref(&s->shared, body, movable, claim);
 	recount_shared(s, before);
 }
 

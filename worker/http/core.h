@@ -138,9 +138,9 @@ void core_charge(struct server_core *s, struct charge *c, size_t buffered, size_
 void core_count_endless(struct server_core *s, struct charge *c, bool endless);
 /* Do all connections together hold more than their limit? A client that holds little may overdraw it. */
 bool core_lacks_room(const struct server_core *s, const struct requester *r);
-/* Makes *shared this body, and takes the claim, which may be empty. */
-void core_share(
-    struct server_core *s, struct shared_body **shared, struct bytes body, struct memory_claim *claim);
+/* Makes *shared this body, and takes the claim, which may be empty. `movable` is as in struct response. */
+void core_share(struct server_core *s, struct shared_body **shared, struct bytes body, struct buf *movable,
+    struct memory_claim *claim);
 /* Makes *shared NULL. */
 void core_unshare(struct server_core *s, struct shared_body **shared);
 

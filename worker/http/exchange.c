@@ -19,6 +19,11 @@ bool exchange_piece(struct exchange *x, struct bytes piece)
 	return x->ops->piece(x, piece);
 }
 
+bool exchange_move_piece(struct exchange *x, struct buf *piece)
+{
+	return x->ops->move_piece != NULL ? x->ops->move_piece(x, piece) : x->ops->piece(x, buf_bytes(piece));
+}
+
 void exchange_finish(struct exchange *x)
 {
 	x->ops->finish(x, (struct bytes){ 0 });

@@ -49,6 +49,7 @@ struct exchange_ops {
 	void (*answer)(struct exchange *x, const struct response *r);
 	bool (*begin)(struct exchange *x, const struct response *r);
 	bool (*piece)(struct exchange *x, struct bytes piece);
+	bool (*move_piece)(struct exchange *x, struct buf *piece); /* NULL: it gains nothing by that */
 	void (*finish)(struct exchange *x, struct bytes trailers);
 	void (*break_off)(struct exchange *x);
 	void (*hold)(struct exchange *x, bool held); /* NULL if no request is streamed */
@@ -68,6 +69,8 @@ void exchange_answer(struct exchange *x, const struct response *r);
 bool exchange_begin(struct exchange *x, const struct response *r);
 /* Sends a piece, which must not be empty. Returns false like exchange_begin(). */
 bool exchange_piece(struct exchange *x, struct bytes piece);
+/* The same, but may take the memory of the piece. The caller still frees the buffer. */
+bool exchange_move_piece(struct exchange *x, struct buf *piece);
 /* Ends a complete answer. */
 void exchange_finish(struct exchange *x);
 /* Like exchange_finish(), with lines from header_put(), which only HTTP/2 sends. Borrows them for the call. */

@@ -5,7 +5,7 @@
 #include "worker/http/http2_conn.h"
 
 /*
- * The operations of an exchange on an HTTP/2 stream. They copy the answer into the stream, and the flush at the end of the
+ * The operations of an exchange on an HTTP/2 stream. They copy or move the answer into the stream, and the flush at the end of the
  * turn writes as much as the client's windows allow. The stream may be over already, with its gone() still to come.
  */
 
@@ -141,7 +141,7 @@ void http2_answer_whole(struct http2_stream *st, const struct response *r)
 	st->phase = HTTP2_SENDING_FINAL;
 	st->secret = r->secret;
 	if (body.size >= SHARED_BYTES_MIN && !r->secret && !st->exchange.endless)
-		core_share(st->conn->server, &st->shared, body, &st->exchange.claim);
+		core_share(st->conn->server, &st->shared, body, r->movable, &st->exchange.claim);
 	else
 		buf_append(&st->out, body);
 	buf_append(&st->trailers, buf_bytes(&r->trailers));
@@ -203,6 +203,19 @@ static bool add_http2_piece(struct exchange *x, struct bytes piece)
 	return true;
 }
 
+static bool move_http2_piece(struct exchange *x, struct buf *piece)
+{
+	struct http2_stream *st = stream_of_exchange(x);
+
+	if (st->out.size > 0)
+		return add_http2_piece(x, buf_bytes(piece));
+	if (!enter_sending_phase(st, HTTP2_SENDING_PIECES))
+		return false;
+	buf_move(&st->out, piece);
+	note_output(st);
+	return true;
+}
+
 static void finish_http2(struct exchange *x, struct bytes trailers)
 {
 	struct http2_stream *st = stream_of_exchange(x);
@@ -250,6 +263,7 @@ const struct exchange_ops http2_exchange_ops = {
 	.answer = answer_http2,
 	.begin = begin_http2,
 	.piece = add_http2_piece,
+	.move_piece = move_http2_piece,
 	.finish = finish_http2,
 	.break_off = break_http2,
 	.hold = hold_http2,

@@ -136,6 +136,7 @@ void response_clear(struct response *r)
 	buf_clear(&r->trailers);
 	buf_clear(&r->own);
 	r->body = (struct bytes){ 0 };
+	r->movable = NULL;
 	r->stream = r->secret = r->own_policy = r->bare = false;
 }
 

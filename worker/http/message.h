@@ -76,6 +76,7 @@ struct response {
 	struct buf trailers; /* lines like those of `head`, for exchange_answer(); only HTTP/2 sends them */
 	struct bytes body; /* borrowed; must stay valid until the response has been sent */
 	struct buf own; /* a buffer for the body, see response_own_body() */
+	struct buf *movable; /* holds exactly the body, and the server may take its memory; or NULL */
 	bool secret; /* exchange_answer() wipes `own`, and its copies once they are sent */
 	bool own_policy; /* `head` has a Content-Security-Policy, in place of the sandbox */
 	bool bare; /* on HTTP/2 the server adds no header to `head`, not even the length: for gRPC */

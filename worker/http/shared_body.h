@@ -16,8 +16,10 @@ struct shared_bodies {
 	size_t bytes; /* of those without a claim, each counted once */
 };
 
-/* Returns a reference to a copy. A new one takes over the claim, which may be empty; otherwise that is released. */
-struct shared_body *shared_body_ref(struct shared_bodies *all, struct bytes body, struct memory_claim *claim);
+/* Returns a reference to an equal body. A new one takes over the claim, which may be empty; otherwise that is released. It also takes the
+ * memory of `movable`, which holds exactly the body. If that is NULL, it is a copy. */
+struct shared_body *shared_body_ref(
+    struct shared_bodies *all, struct bytes body, struct buf *movable, struct memory_claim *claim);
 void shared_body_unref(struct shared_bodies *all, struct shared_body *b);
 /* Returns the part of its size that falls to one reference. */
 size_t shared_body_part(const struct shared_body *b);

@@ -123,7 +123,7 @@ static void count_response(const struct served_call *s, const struct ipc_answer 
 		meter_slow(h->meter, &s->call.match, status, took, a, &s->trace, http_now(h));
 }
 
-/* The next three return false if the client is gone. The call is closed then. */
+/* The next four return false if the client is gone. The call is closed then. */
 
 static bool write_call_head(struct served_call *s, const struct ipc_answer *a)
 {
@@ -151,23 +151,33 @@ static bool write_in_pieces(struct served_call *s, struct bytes rest)
 	return true;
 }
 
-static bool write_piece(struct served_call *s, size_t size, const struct ipc_answer *a)
+static bool begin_call_body(struct served_call *s, const struct ipc_answer *a)
 {
-	if (!s->call.begun) {
-		s->ops->head(&s->call, &s->http->response);
-		if (!write_call_head(s, a))
-			return false;
-	}
-	return write_in_pieces(s, bytes_of(s->call.out.data + s->written, size));
+	if (s->call.begun)
+		return true;
+	s->ops->head(&s->call, &s->http->response);
+	return write_call_head(s, a);
+}
+
+static bool move_collected(struct served_call *s)
+{
+	if (s->call.in_lines)
+		return write_in_pieces(s, buf_bytes(&s->call.out));
+	if (exchange_move_piece(s->exchange, &s->call.out))
+		return true;
+	close_call(s);
+	return false;
 }
 
 static void write_collected(struct served_call *s, const struct ipc_answer *a)
 {
+	const size_t size = s->call.out.size;
+
 	set_unwritten(s, false);
-	if (!write_piece(s, s->call.out.size, a))
+	if (!begin_call_body(s, a) || (size > 0 && !move_collected(s)))
 		return;
 	if (!s->call.endless)
-		pacing_note_write(s, s->call.out.size);
+		pacing_note_write(s, size);
 	/* An idle watch holds no buffer, and neither does a call that waits for its client. */
 	buf_free(&s->call.out);
 	pacing_advance(s);
@@ -193,6 +203,8 @@ static void write_whole(struct served_call *s, const struct ipc_answer *a)
 		r->body = buf_bytes(&body);
 		if (s->signs_in && body.size > 0)
 			move_secret_body(r, &body);
+		else
+			r->movable = &body;
 	}
 	count_response(s, a);
 	s->call.out = (struct buf){ 0 };
@@ -229,7 +241,7 @@ static void write_rest(struct served_call *s, const struct ipc_answer *a)
 
 		if (s->written > 0 && exchange_unsent(s->exchange) > SERVER_PIECES_LOW)
 			return;
-		if (!write_piece(s, size, a))
+		if (!begin_call_body(s, a) || !write_in_pieces(s, bytes_of(c->out.data + s->written, size)))
 			return;
 		s->written += size;
 		pacing_note_write(s, size);

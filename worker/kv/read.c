@@ -138,11 +138,8 @@ static bool has_missed(const struct kv *kv)
 /* Moves the bytes of `from` behind `start` to the end of `to`. A large read is mostly alone, and then nothing is copied. */
 static void move_result(struct buf *from, size_t start, struct buf *to)
 {
-	const struct buf empty = *to;
-
-	if (start == 0 && to->size == 0) {
-		*to = *from;
-		*from = empty;
+	if (start == 0) {
+		buf_move(to, from);
 	} else {
 		buf_append(to, bytes_of(from->data + start, from->size - start));
 		from->size = start;

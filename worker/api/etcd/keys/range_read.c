@@ -124,7 +124,7 @@ void range_read_ask(struct range_read *l, struct unary_call *c)
 static void owe_record(struct range_read *l, const struct kv_record *record)
 {
 	l->records_left++;
-	l->bytes_left += etcd_range_record_bytes(record);
+	l->bytes_left += proto_key_value_bytes(record);
 }
 
 /* Returns the record as the response has it, but perhaps with only the size of its value. */
@@ -150,7 +150,7 @@ static void rank_record(struct range_read *l, struct kv_record record)
 	last = ranked_last(&l->ranked);
 	record = get_ranked_record(l, last);
 	l->records_left--;
-	l->bytes_left -= etcd_range_record_bytes(&record);
+	l->bytes_left -= proto_key_value_bytes(&record);
 	ranked_remove(&l->ranked, last);
 }
 
@@ -169,6 +169,13 @@ static void survey_record(struct range_read *l, const struct kv_record *record, 
 		buf_clear(&l->last_key);
 		buf_append(&l->last_key, record->key);
 	}
+}
+
+/* A record takes fewer bytes in the response than in the page. Each doubling of the buffer would copy it. */
+static void reserve_for_page(const struct range_read *l, struct buf *out)
+{
+	if (!is_ranked(l) && l->phase != RANGE_MEASURING && !kv_selection_filters(&l->selection))
+		buf_reserve(out, l->pager.records.left);
 }
 
 static bool is_first_pass_over(const struct range_read *l)
@@ -207,6 +214,7 @@ static enum grpc_code survey_page(struct range_read *l, struct unary_call *c, co
 		l->count = count.count;
 	/* The values of a single page are at hand. Those of several are read again, for the records that win. */
 	l->ranked.has_sizes |= l->pager.page.more && can_do_with_sizes(l);
+	reserve_for_page(l, c->out);
 	while (pager_next_key(&l->pager, &record))
 		survey_record(l, &record, c->out);
 	l->collected += c->out->size - before;
@@ -341,6 +349,7 @@ static bool send_page(struct range_read *l, struct buf *out)
 {
 	struct kv_record record;
 
+	reserve_for_page(l, out);
 	while (l->records_left > 0 && pager_next_key(&l->pager, &record)) {
 		if (has_replaced_measured(l, &record))
 			return false;

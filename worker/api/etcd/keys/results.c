@@ -1,20 +1,11 @@
 #include "worker/api/etcd/keys/results.h"
 
+#define FIELD_RANGE_KVS 2
+#define FIELD_DELETE_PREV_KVS 3
+
 void etcd_put_range_record(struct buf *out, const struct kv_record *record)
 {
-	Etcd__RangeResponse part = ETCD__RANGE_RESPONSE__INIT;
-	Etcd__KeyValue kv = proto_key_value(record), *list = &kv;
-
-	part.n_kvs = 1;
-	part.kvs = &list;
-	proto_pack(out, &part.base);
-}
-
-size_t etcd_range_record_bytes(const struct kv_record *record)
-{
-	Etcd__KeyValue kv = proto_key_value(record);
-
-	return proto_field_bytes(protobuf_c_message_get_packed_size(&kv.base));
+	proto_put_key_value(out, FIELD_RANGE_KVS, record);
 }
 
 static Etcd__RangeResponse make_range_summary(Etcd__Header *header, uint64_t count, bool more)
@@ -76,14 +67,8 @@ static void put_delete_response(struct buf *out, Etcd__Header *header, const str
 	summary.header = header;
 	summary.deleted = (int64_t)step->count;
 	proto_pack(out, &summary.base);
-	for (struct reader r = reader_of(step->records); r.left > 0 && kv_record_get(&r, &record);) {
-		Etcd__DeleteRangeResponse part = ETCD__DELETE_RANGE_RESPONSE__INIT;
-		Etcd__KeyValue kv = proto_key_value(&record), *list = &kv;
-
-		part.n_prev_kvs = 1;
-		part.prev_kvs = &list;
-		proto_pack(out, &part.base);
-	}
+	for (struct reader r = reader_of(step->records); r.left > 0 && kv_record_get(&r, &record);)
+		proto_put_key_value(out, FIELD_DELETE_PREV_KVS, &record);
 }
 
 static bool is_deletion(const struct kv_step_result *step)

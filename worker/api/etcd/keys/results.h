@@ -10,8 +10,7 @@ void etcd_put_step_response(struct buf *out, Etcd__Header *header, const struct 
 /* The parts of a RangeResponse: one of its records, and all its other fields. */
 void etcd_put_range_record(struct buf *out, const struct kv_record *record);
 void etcd_put_range_summary(struct buf *out, Etcd__Header *header, uint64_t count, bool more);
-/* The sizes of those parts, without a header. Of the record's value only the size is used. */
-size_t etcd_range_record_bytes(const struct kv_record *record);
+/* The size of that part, without a header. proto_key_value_bytes() tells that of a record. */
 size_t etcd_range_summary_bytes(uint64_t count, bool more);
 /* A TxnResponse. */
 void etcd_put_txn_response(struct buf *out, Etcd__Header *header, const struct kv_result *result);

@@ -3,6 +3,9 @@
 /* A response is packed in parts: all but its events, and then each event as a response that has nothing else. */
 
 #define FIELD_WATCH_ID 2
+#define FIELD_WATCH_EVENTS 11
+enum { FIELD_EVENT_TYPE = 1, FIELD_EVENT_KV, FIELD_EVENT_PREV_KV };
+#define EVENT_TYPE_BYTES 2 /* of that field; a put has none */
 
 /* Returns the start of the message. */
 static size_t pack_watch_head(struct call *c, Etcd__WatchResponse response, uint64_t revision)
@@ -22,16 +25,15 @@ void watch_events_put_notice(struct call *c, Etcd__WatchResponse response, uint6
 
 static void pack_watch_event(struct buf *out, const struct watch_event *e)
 {
-	Etcd__KeyValue record = proto_key_value(&e->record), previous = proto_key_value(&e->previous);
-	Etcd__WatchResponse response = ETCD__WATCH_RESPONSE__INIT;
-	Etcd__Event event = ETCD__EVENT__INIT, *events = &event;
+	const bool deletes = e->record.version == 0, has_previous = e->previous.version != 0;
 
-	event.type = e->record.version == 0 ? ETCD__EVENT_TYPE__DELETE : ETCD__EVENT_TYPE__PUT;
-	event.kv = &record;
-	event.prev_kv = e->previous.version != 0 ? &previous : NULL;
-	response.n_events = 1;
-	response.events = &events;
-	proto_pack(out, &response.base);
+	proto_begin_field(out, FIELD_WATCH_EVENTS,
+	    (deletes ? EVENT_TYPE_BYTES : 0) + proto_key_value_bytes(&e->record) +
+		(has_previous ? proto_key_value_bytes(&e->previous) : 0));
+	proto_put_integer(out, FIELD_EVENT_TYPE, deletes ? ETCD__EVENT_TYPE__DELETE : ETCD__EVENT_TYPE__PUT);
+	proto_put_key_value(out, FIELD_EVENT_KV, &e->record);
+	if (has_previous)
+		proto_put_key_value(out, FIELD_EVENT_PREV_KV, &e->previous);
 }
 
 /* Returns how many bytes at the beginning of the events make the next response. Their size here is an upper bound for that in etcd's encoding. */
@@ -58,6 +60,7 @@ static void put_whole_revisions(struct call *c, const struct watch_events *w, st
 		response.watch_id = w->id;
 		response.fragment = left > 0;
 		start = pack_watch_head(c, response, whole.revision);
+		buf_reserve(&c->out, whole.events.size - left);
 		while (whole.events.size > left && kv_events_next(&whole, &e))
 			pack_watch_event(&c->out, &e);
 		grpc_end_message(c, start, &etcd__watch_response__descriptor);

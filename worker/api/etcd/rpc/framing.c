@@ -147,11 +147,15 @@ static void begin_framed_parts(struct call *c, const ProtobufCMessageDescriptor 
 	memcpy(buf_extend(&c->out, GRPC_PREFIX_BYTES) + 1, &announced, sizeof(announced));
 }
 
-static size_t put_framed_part(struct call *c, struct bytes more)
+static size_t put_framed_part(struct call *c, struct buf *all, size_t from)
 {
-	more.size = MIN(more.size, FRAMED_PART_BYTES);
-	buf_append(&c->out, more);
-	return more.size;
+	const size_t size = MIN(all->size - from, FRAMED_PART_BYTES);
+
+	if (size == all->size)
+		buf_move(&c->out, all);
+	else
+		buf_append(&c->out, bytes_of(all->data + from, size));
+	return size;
 }
 
 const struct grpc_transport framing_transport = {

@@ -239,8 +239,10 @@ static void begin_gateway_parts(struct call *c, const ProtobufCMessageDescriptor
 	((struct grpc_call *)c->data)->encoder = json_encoder_new(&c->out, type, size);
 }
 
-static size_t put_gateway_part(struct call *c, struct bytes more)
+static size_t put_gateway_part(struct call *c, struct buf *all, size_t from)
 {
+	const struct bytes more = bytes_of(all->data + from, all->size - from);
+
 	return json_encoder_put(((struct grpc_call *)c->data)->encoder, more, GRPC_PART_BYTES);
 }
 

@@ -134,9 +134,9 @@ void grpc_begin_parts(struct call *c, const ProtobufCMessageDescriptor *type, ui
 	grpc_transport_of(c)->begin_parts(c, type, size);
 }
 
-size_t grpc_put_part(struct call *c, struct bytes more)
+size_t grpc_put_part(struct call *c, struct buf *all, size_t from)
 {
-	return grpc_transport_of(c)->put_part(c, more);
+	return grpc_transport_of(c)->put_part(c, all, from);
 }
 
 /* --- the call --- */

@@ -67,8 +67,9 @@ size_t grpc_begin_message(struct call *c);
 void grpc_end_message(struct call *c, size_t start, const ProtobufCMessageDescriptor *type);
 /* Begins the only message of a response, which leaves before it is complete. If the call fails, the client gets an incomplete one. */
 void grpc_begin_parts(struct call *c, const ProtobufCMessageDescriptor *type, uint64_t size);
-/* Appends the first bytes of `more` to that message, and returns their number. json_encoder_put() says how `more` may be cut. */
-size_t grpc_put_part(struct call *c, struct bytes more);
+/* Appends some bytes of `all` to that message, beginning at `from`, and returns their number. json_encoder_put() says where they may
+ * be cut. If it takes the whole buffer, that may be empty afterwards. */
+size_t grpc_put_part(struct call *c, struct buf *all, size_t from);
 
 static inline Etcd__Header grpc_header(const struct call *c, uint64_t revision)
 {

@@ -183,11 +183,59 @@ void proto_begin_field(struct buf *to, unsigned number, uint64_t size)
 
 uint64_t proto_field_bytes(uint64_t size)
 {
-	uint64_t head = 2;
+	return 1 + varint_bytes(size) + size;
+}
 
-	for (uint64_t rest = size >> 7; rest > 0; rest >>= 7)
-		head++;
-	return head + size;
+/* --- KeyValue, without protobuf-c, which takes longer for its fields than for a copy of its value --- */
+
+enum {
+	FIELD_KEY = 1,
+	FIELD_CREATE_REVISION,
+	FIELD_MOD_REVISION,
+	FIELD_VERSION,
+	FIELD_VALUE,
+	FIELD_KEY_LEASE
+};
+
+static uint64_t measure_integer_field(uint64_t value)
+{
+	return value != 0 ? 1 + varint_bytes(value) : 0;
+}
+
+static uint64_t measure_bytes_field(struct bytes value)
+{
+	return value.size != 0 ? proto_field_bytes(value.size) : 0;
+}
+
+static void put_bytes_field(struct buf *to, unsigned number, struct bytes value)
+{
+	if (value.size == 0)
+		return;
+	proto_begin_field(to, number, value.size);
+	buf_append(to, value);
+}
+
+static uint64_t measure_key_value(const struct kv_record *r)
+{
+	return measure_bytes_field(r->key) + measure_integer_field(r->create) +
+	       measure_integer_field(r->modify) + measure_integer_field(r->version) +
+	       measure_bytes_field(r->value) + measure_integer_field(r->lease);
+}
+
+uint64_t proto_key_value_bytes(const struct kv_record *r)
+{
+	return proto_field_bytes(measure_key_value(r));
+}
+
+void proto_put_key_value(struct buf *to, unsigned number, const struct kv_record *r)
+{
+	proto_begin_field(to, number, measure_key_value(r));
+	put_bytes_field(to, FIELD_KEY, r->key);
+	proto_put_integer(to, FIELD_CREATE_REVISION, (int64_t)r->create);
+	proto_put_integer(to, FIELD_MOD_REVISION, (int64_t)r->modify);
+	proto_put_integer(to, FIELD_VERSION, (int64_t)r->version);
+	put_bytes_field(to, FIELD_VALUE, r->value);
+	proto_put_integer(to, FIELD_KEY_LEASE, (int64_t)r->lease);
 }
 
 Etcd__KeyValue proto_key_value(const struct kv_record *r)

@@ -34,6 +34,10 @@ void proto_put_integer(struct buf *to, unsigned number, int64_t value);
 void proto_begin_field(struct buf *to, unsigned number, uint64_t size);
 /* Returns the size of that whole field. */
 uint64_t proto_field_bytes(uint64_t size);
+/* Appends a field that is a KeyValue. Its number must be below 16. */
+void proto_put_key_value(struct buf *to, unsigned number, const struct kv_record *r);
+/* Returns the size of that whole field. The value needs no data. */
+uint64_t proto_key_value_bytes(const struct kv_record *r);
 
 /* These three borrow. */
 static inline struct bytes proto_bytes(ProtobufCBinaryData d)

@@ -14,7 +14,7 @@ struct grpc_transport {
 	bool (*read_message)(struct call *c, struct bytes *input, size_t most, struct bytes *message);
 	void (*end_message)(struct call *c, size_t start, const ProtobufCMessageDescriptor *type);
 	void (*begin_parts)(struct call *c, const ProtobufCMessageDescriptor *type, uint64_t size);
-	size_t (*put_part)(struct call *c, struct bytes more);
+	size_t (*put_part)(struct call *c, struct buf *all, size_t from);
 	void (*fail)(struct call *c); /* the call finishes with an error; may be NULL */
 	void (*head)(struct call *c, struct response *out);
 	void (*trailers)(struct call *c, struct buf *out); /* may be NULL */

@@ -46,7 +46,7 @@ static void pass_response_part(struct call *c)
 {
 	struct unary_run *u = c->data;
 
-	u->passed += grpc_put_part(c, bytes_of(u->response.data + u->passed, u->response.size - u->passed));
+	u->passed += grpc_put_part(c, &u->response, u->passed);
 	c->has_more = u->passed < u->response.size;
 	if (!c->has_more) {
 		buf_free(&u->response);
