@@ -211,6 +211,7 @@ static enum err open_replica(struct alone *a)
 		.replace_after = a->replace_after,
 		.write_behind = a->write_behind,
 		.scrub = a->scrub,
+		.load_lanes = a->load_lanes,
 		.level_most = a->level_most,
 		.repairs = a->repairs,
 		.state_lost = a->state_lost,

@@ -45,12 +45,13 @@ struct alone {
 	const char *members;
 	struct span replace_after, write_behind, scrub; /* used from the next start on */
 	unsigned level_most; /* the highest feature level that it knows; used from the next start on */
+	unsigned load_lanes; /* 0: one; used from the next start on */
 	unsigned level_said; /* the level in the hellos of the other nodes */
 	bool joins; /* it waits to join a cluster; used from the next start on */
 	struct fake_disk *disk;
 	struct ballast *ballast; /* NULL: the disk never gets full */
 	struct tables *tables; /* mem_tables */
-	struct alone_lane lanes[8]; /* log, state, maintenance, image, fetch, space, prefetch, load */
+	struct alone_lane lanes[9]; /* log, state, maintenance, image, fetch, space, prefetch, two to load */
 	size_t lane_count;
 	struct replica *replica;
 	struct instant now;
@@ -75,7 +76,7 @@ struct alone {
 	bool upkeep_waits; /* the maintenance lane doesn't work */
 	bool fetch_waits; /* nor does the fetch lane */
 	bool prefetch_waits; /* nor the prefetch lane */
-	bool load_waits; /* nor the load lane */
+	bool load_waits; /* nor the first load lane */
 	bool
 	    lanes_finish; /* closing lets the lanes finish their work; otherwise it is lost, as when a process dies */
 	/* Used from the next start on; 0: the default. */

@@ -307,7 +307,8 @@ static bool read_with_gaps(uint64_t work, void (*between)(void))
 	if (slice.draft == NULL)
 		return false;
 	assert_int_equal(sliced.size, 0);
-	assert_true(gaps_fill(&slice.draft->gaps, slice.draft->result.data));
+	for (size_t part = 1 + random_below(&dice, 4), parts = part; part-- > 0;)
+		assert_true(gaps_fill(&slice.draft->gaps, part, parts, slice.draft->result.data));
 	buf_append(&sliced, buf_bytes(&slice.draft->result));
 	kv_draft_free(slice.draft);
 	return true;

@@ -461,6 +461,30 @@ static void a_load_lane_passes_no_damaged_value_on(void **state)
 	assert_true(alone_answered(a, 30) == NULL || alone_answered(a, 30)->error != ERR_OK);
 }
 
+/* The second lane has the later keys, and is done first. */
+static void two_lanes_share_a_list_and_either_can_fail_it(void **state)
+{
+	(void)state;
+	a->load_lanes = 2;
+	restart_at_level(FEATURE_LEVEL_MOST);
+	a->replica->o.gaps_from = 1;
+	write_keys(KEYS, LARGE_VALUE);
+	pass_seconds(1);
+	for (uint64_t id = 30; id < 32; id++) {
+		a->load_waits = true;
+		ask_for_list(id);
+		assert_null(alone_answered(a, id));
+		/* Only the next list reads this byte. */
+		if (id == 30)
+			fake_disk_flip(a->disk, "first/values.0000000000000009", LARGE_VALUE / 2, 1);
+		a->may_die = id == 31;
+		a->load_waits = false;
+		alone_pass(a, 0);
+	}
+	expect_list_in_answer(30, LARGE_VALUE);
+	assert_true(a->died);
+}
+
 /* --- background work --- */
 
 /* Nothing is cached from now on, and the device does not answer background work. */
@@ -769,6 +793,7 @@ int main(void)
 		TEST(the_state_lane_reads_values_while_the_load_lanes_are_full),
 		TEST(a_list_whose_values_are_cold_waits_on_the_fetch_lane),
 		TEST(a_load_lane_passes_no_damaged_value_on),
+		TEST(two_lanes_share_a_list_and_either_can_fail_it),
 		TEST(a_scrub_waits_for_the_device_alone),
 		TEST(a_damaged_file_is_found_and_emptied_without_a_wait),
 		TEST(the_collector_waits_for_the_device_alone),

@@ -125,13 +125,14 @@ static bool has_right_value(const struct gaps *g, const struct gap *gap, const u
 					  bytes_of(result + gap->at, gap->place.size)));
 }
 
-bool gaps_fill(struct gaps *g, uint8_t *result)
+bool gaps_fill(struct gaps *g, size_t part, size_t parts, uint8_t *result)
 {
 	uint8_t room[CHUNK_BYTES];
 	size_t count = 0;
-	struct gap *next = list_gaps(g, &count), *end = next + count;
+	struct gap *all = list_gaps(g, &count);
+	struct gap *next = all + (count * part / parts), *end = all + (count * (part + 1) / parts);
 
-	qsort(next, count, sizeof(*next), compare_gap_places);
+	qsort(next, (size_t)(end - next), sizeof(*next), compare_gap_places);
 	while (next < end) {
 		struct value_place chunk;
 		const size_t together = count_neighbours(next, (size_t)(end - next), &chunk);

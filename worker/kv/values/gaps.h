@@ -30,8 +30,9 @@ bool gaps_add(
 /* Call it whenever the result is cut to `size`. Accepts NULL. */
 void gaps_cut(struct gaps *g, size_t size);
 
-/* Reads all values into the result, without waiting for the device. Call it once. False: a value is not cached, or is not what its stub
- * says. The result is then useless, and only values_load() can tell why. */
-bool gaps_fill(struct gaps *g, uint8_t *result);
+/* Reads one of `parts` equal parts of the values into the result, without waiting for the device. Call it once for each part; several
+ * threads may do that at a time. False: a value is not cached, or is not what its stub says. The result is then useless, and only
+ * values_load() can tell why. */
+bool gaps_fill(struct gaps *g, size_t part, size_t parts, uint8_t *result);
 
 #endif

@@ -22,7 +22,7 @@ struct state_size {
 /* For requests/reads/loaders.c. */
 struct load_lane {
 	struct work_lane *lane;
-	size_t bytes; /* of the results that it was given, and that the loop has not taken back */
+	size_t bytes; /* its share of the results that the loop has not taken back */
 };
 
 /*
