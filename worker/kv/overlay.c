@@ -12,6 +12,8 @@
 #define BYTES_A_BUCKET 128
 /* Finding the end of a gap costs as much as two gets, so keys in random order should rarely get this far. */
 #define GAP_AFTER_MISSES 8
+/* Rising keys may also lie far apart, as in a batch with one key for each folder. So the misses double after a gap that was of no use. */
+#define GAP_DOUBLINGS_MAX 5
 
 enum cached_state {
 	CACHED_READ,
@@ -34,8 +36,9 @@ LIST_HEAD(cached_bucket, cached);
 /* A range in which the table has no key. An import or another sorted batch of new keys then needs no search for each. */
 struct gap {
 	struct buf from, to; /* an empty `to` is the end of the table */
-	/* Of rising keys in a row, the last of which is `from`. At GAP_AFTER_MISSES the range is known. */
-	unsigned misses;
+	bool is_known;
+	unsigned misses; /* until then: of rising keys in a row, the last of which is `from` */
+	unsigned doublings; /* how many gaps were found since one was of use */
 };
 
 struct overlay {
@@ -212,8 +215,13 @@ enum err overlay_peek(struct overlay *o, struct bytes key, struct buf *record)
 
 static bool is_in_gap(const struct gap *g, struct bytes key)
 {
-	return g->misses == GAP_AFTER_MISSES &&
-	       range_has((struct range){ buf_bytes(&g->from), buf_bytes(&g->to) }, key);
+	return g->is_known && range_has((struct range){ buf_bytes(&g->from), buf_bytes(&g->to) }, key);
+}
+
+static void forget_gap(struct gap *g)
+{
+	g->is_known = false;
+	g->misses = 0;
 }
 
 static bool on_end_of_gap(void *arg, struct bytes key, struct bytes record)
@@ -227,20 +235,22 @@ static bool on_end_of_gap(void *arg, struct bytes key, struct bytes record)
 static enum err note_absent_key(struct overlay *o, struct bytes key)
 {
 	struct gap *g = &o->gap;
-	bool rises = g->misses < GAP_AFTER_MISSES && bytes_compare(key, buf_bytes(&g->from)) > 0;
+	bool rises = !g->is_known && bytes_compare(key, buf_bytes(&g->from)) > 0;
 	enum err e;
 
 	/* A table has one scan at a time. */
 	g->misses = o->scanning ? 0 : rises ? g->misses + 1 : 1;
+	g->is_known = false;
 	buf_clear(&g->from);
 	buf_append(&g->from, key);
-	if (g->misses < GAP_AFTER_MISSES)
+	if (g->misses < (unsigned)GAP_AFTER_MISSES << g->doublings)
 		return ERR_NOT_FOUND;
 	buf_clear(&g->to);
-	if ((e = table_scan(o->below, TABLE_KEYS, key, on_end_of_gap, &g->to)) == ERR_OK)
-		return ERR_NOT_FOUND;
-	g->misses = 0;
-	return e;
+	if ((e = table_scan(o->below, TABLE_KEYS, key, on_end_of_gap, &g->to)) != ERR_OK)
+		return e;
+	g->is_known = true;
+	g->doublings += g->doublings < GAP_DOUBLINGS_MAX;
+	return ERR_NOT_FOUND;
 }
 
 /* --- as a table --- */
@@ -254,8 +264,10 @@ static enum err get_overlaid(struct table *t, enum kv_table table, struct bytes 
 
 	if (table != TABLE_KEYS)
 		return table_get(o->below, table, key, record);
-	if (is_in_gap(&o->gap, key))
+	if (is_in_gap(&o->gap, key)) {
+		o->gap.doublings = 0;
 		return ERR_NOT_FOUND;
+	}
 	if ((c = find_cached(o, table, key)) != NULL)
 		buf_append(record, record_of_cached(c));
 	else if ((e = table_get(o->below, table, key, record)) == ERR_OK)
@@ -270,7 +282,7 @@ static enum err put_overlaid(struct table *t, enum kv_table table, struct bytes 
 	struct cached *c = find_cached(o, table, key);
 	bool waits = c != NULL && (c->state == CACHED_DIRTY || (c->state == CACHED_WRITTEN && !o->draining));
 
-	o->gap.misses = 0;
+	forget_gap(&o->gap);
 	if (c != NULL && (c = replace_cached(o, c, key, record)) != NULL)
 		set_cached_state(o, c, waits ? CACHED_DIRTY : CACHED_WRITTEN);
 	return waits && c != NULL ? ERR_OK : table_put(o->below, table, key, record);
@@ -425,6 +437,6 @@ void overlay_move(struct overlay *o, struct table *below)
 	assert(TAILQ_EMPTY(&o->dirty));
 	while (!TAILQ_EMPTY(&o->clean))
 		forget_cached(o, TAILQ_FIRST(&o->clean));
-	o->gap.misses = 0;
+	forget_gap(&o->gap);
 	o->below = below;
 }
