@@ -66,6 +66,34 @@ static void a_full_disk_has_room_only_to_free(void **state)
 
 /* --- the leader --- */
 
+static void a_stamp_gives_the_bytes_of_a_new_encoding(void **state)
+{
+	(void)state;
+	for (unsigned i = 0; i < 64; i++) {
+		struct kv_command c = { .flags = i % 16,
+			.origin_number = 7,
+			.room = 9,
+			.token = bytes_of("token", i / 16 % 2 * 5),
+			.txn = bytes_text("steps") };
+		struct blob *command = attempt_encode(&c), *shared = i < 32 ? NULL : blob_ref(command),
+			    *stamped, *want;
+		bool is_final = (c.flags & ~KV_GENERATION) == (KV_ALLOWANCE | KV_WALL_TIME);
+
+		c.flags |= KV_ALLOWANCE | KV_WALL_TIME;
+		c.room = 8;
+		c.allowance = 1000;
+		c.wall_ms = 2000;
+		stamped = attempt_stamp(command, &c);
+		want = attempt_encode(&c);
+		assert_true(bytes_equal(blob_bytes(stamped), blob_bytes(want)));
+		assert_int_equal(stamped == command, is_final && shared == NULL);
+		blob_unref(command);
+		blob_unref(shared);
+		blob_unref(stamped);
+		blob_unref(want);
+	}
+}
+
 static struct alone *new_member(void)
 {
 	struct alone *a = alone_new_on(LIST, 100 * MIB);
@@ -474,6 +502,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(charges_are_never_too_low_and_at_most_a_step_too_high),
 		cmocka_unit_test(a_full_disk_has_room_only_to_free),
+		cmocka_unit_test(a_stamp_gives_the_bytes_of_a_new_encoding),
 		cmocka_unit_test(a_write_needs_the_room_of_a_majority),
 		cmocka_unit_test(a_silent_member_lends_no_room),
 		cmocka_unit_test(a_write_waits_until_those_under_way_are_measured),

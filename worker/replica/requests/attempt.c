@@ -6,6 +6,9 @@
 #include "worker/replica/state/state.h"
 #include "worker/replica/base/space.h"
 
+/* The fields that the leader fills. */
+#define STAMPS (KV_ALLOWANCE | KV_WALL_TIME)
+
 /* Encodes into the final blob, which log, peers and state share. Encoding into a buffer would copy each value once
  * more. */
 struct blob *attempt_encode(const struct kv_command *c)
@@ -21,10 +24,33 @@ struct blob *attempt_encode(const struct kv_command *c)
 	return blob;
 }
 
-static struct blob *make_command(struct kv_command *c, struct kv_caller caller, uint64_t allowance)
+struct blob *attempt_stamp(struct blob *command, const struct kv_command *c)
 {
-	c->flags = (uint8_t)((c->flags & KV_ROOM) | (caller.generation != 0 ? KV_GENERATION : 0) |
-			     (allowance != 0 ? KV_ALLOWANCE : 0));
+	/* Behind the allowance come the origin's three numbers, the token, the txn and the time. */
+	size_t behind = (3 * 8) + 4 + c->token.size + 4 + c->txn.size + 8;
+
+	if ((c->flags & (STAMPS | KV_ROOM)) != STAMPS || command->data[0] != c->flags ||
+	    atomic_load(&command->refs) > 1)
+		return attempt_encode(c);
+	wire_store_u64(command->data + command->size - behind - 8, c->allowance);
+	wire_store_u64(command->data + command->size - 8, c->wall_ms);
+	return blob_ref(command);
+}
+
+/* On the leader a command has its final form at once, so that attempt_stamp() need not copy it. */
+static unsigned blank_stamps(const struct replica *r)
+{
+	bool will_stamp = r->meta.level >= FEATURE_LEVEL_ALLOWANCES && r->env.wall_clock != NULL;
+
+	return will_stamp && r->raft != NULL && raft_view(r->raft).role == RAFT_LEADER ? STAMPS : 0;
+}
+
+static struct blob *make_command(
+    const struct replica *r, struct kv_command *c, struct kv_caller caller, uint64_t allowance)
+{
+	c->flags =
+	    (uint8_t)((c->flags & KV_ROOM) | blank_stamps(r) | (caller.generation != 0 ? KV_GENERATION : 0) |
+		      (allowance != 0 ? KV_ALLOWANCE : 0));
 	c->principal = caller.principal;
 	c->generation = caller.generation;
 	c->allowance = allowance;
@@ -67,7 +93,7 @@ struct blob *attempt_command(
 {
 	struct kv_command c = begin_command(r, token, operation);
 
-	return make_command(&c, caller, 0);
+	return make_command(r, &c, caller, 0);
 }
 
 struct blob *attempt_own_command(struct replica *r, struct bytes operation, uint64_t allowance)
@@ -75,7 +101,7 @@ struct blob *attempt_own_command(struct replica *r, struct bytes operation, uint
 	struct kv_command c = begin_command(r, (struct bytes){ NULL, 0 }, operation);
 
 	pending_number(r->pendings);
-	return make_command(&c, CALLER_NODE, allowance);
+	return make_command(r, &c, CALLER_NODE, allowance);
 }
 
 /* The cost may have grown by the next attempt, as when others write into a range that is to be deleted. */
@@ -96,7 +122,7 @@ void attempt_renew(struct replica *r, struct pending *p)
 	kv_command_get(&reader, &c);
 	assert(reader_done(&reader));
 	c.origin_number = p->number;
-	pending_set_data(r->pendings, p, make_command(&c, p->caller, p->allowance));
+	pending_set_data(r->pendings, p, make_command(r, &c, p->caller, p->allowance));
 }
 
 void attempt_again(struct replica *r, struct pending *p)

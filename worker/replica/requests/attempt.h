@@ -18,6 +18,8 @@ struct blob *attempt_command(
 struct blob *attempt_own_command(struct replica *r, struct bytes operation, uint64_t allowance);
 /* The caller owns the blob. */
 struct blob *attempt_encode(const struct kv_command *c);
+/* The same for a command that was decoded from `command`, and has got the leader's room, allowance and time since. May change that blob. */
+struct blob *attempt_stamp(struct blob *command, const struct kv_command *c);
 /* The allowance for the next attempt of a write that was refused with this cost. */
 uint64_t attempt_allowance(const struct replica *r, uint64_t cost);
 /* Routes a read again as a write. */

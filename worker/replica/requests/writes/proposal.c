@@ -16,20 +16,18 @@ bool proposal_is_vain(const struct replica *r, struct span left)
 
 /* Below FEATURE_LEVEL_ALLOWANCES, nothing bounds what a write takes, so none may use the reserve. */
 static enum err propose_stamped(
-    struct replica *r, const struct kv_command *c, bool adds, struct raft_pos *pos)
+    struct replica *r, struct blob *data, const struct kv_command *c, bool adds, struct raft_pos *pos)
 {
-	struct blob *data = attempt_encode(c);
-	enum err e = adds || (c->flags & KV_ALLOWANCE) == 0
-			 ? raft_propose(r->raft, ENTRY_WRITE, data, r->now, pos)
-			 : raft_propose_from_reserve(r->raft, data, r->now, pos);
-
-	blob_unref(data);
-	return e;
+	return adds || (c->flags & KV_ALLOWANCE) == 0 ? raft_propose(r->raft, ENTRY_WRITE, data, r->now, pos)
+						      : raft_propose_from_reserve(r->raft, data, r->now, pos);
 }
 
-enum err propose_command(struct replica *r, struct bytes command, struct raft_pos *pos)
+/* `own` is the blob of the command, or NULL. */
+static enum err propose_encoded(
+    struct replica *r, struct bytes command, struct blob *own, struct raft_pos *pos)
 {
 	struct reader reader = reader_of(command);
+	struct blob *data;
 	struct allowance_estimate estimate;
 	struct kv_command c;
 	enum err e;
@@ -42,9 +40,16 @@ enum err propose_command(struct replica *r, struct bytes command, struct raft_po
 		c.flags |= KV_WALL_TIME;
 		c.wall_ms = r->env.wall_clock();
 	}
-	if ((e = propose_stamped(r, &c, estimate.adds, pos)) == ERR_OK)
+	data = own != NULL ? attempt_stamp(own, &c) : attempt_encode(&c);
+	if ((e = propose_stamped(r, data, &c, estimate.adds, pos)) == ERR_OK)
 		room_note_proposal(r, &c, &estimate, *pos);
+	blob_unref(data);
 	return e;
+}
+
+enum err propose_command(struct replica *r, struct bytes command, struct raft_pos *pos)
+{
+	return propose_encoded(r, command, NULL, pos);
 }
 
 enum err propose_write(struct replica *r, struct pending *p, struct raft_pos *pos)
@@ -57,7 +62,7 @@ enum err propose_write(struct replica *r, struct pending *p, struct raft_pos *po
 		answer_error(r, p, ERR_BUSY, APPLIED_NO, REFUSED_LATE);
 		return ERR_OK;
 	}
-	switch (e = propose_command(r, blob_bytes(p->data), pos)) {
+	switch (e = propose_encoded(r, blob_bytes(p->data), p->data, pos)) {
 	case ERR_OK:
 		p->term = pos->term;
 		p->asked = r->now;
