@@ -5,8 +5,8 @@
 #include "worker/raft/entry.h"
 
 /*
- * The Raft log on disk: segments in the directory log/, named %016x.log by number. They are append-only, and filled
- * with zeros before they are used. Entries and hard state are in one stream, so that one sync covers both. Compaction
+ * The Raft log on disk: segments in the directory log/, named %016x.log by number. They are append-only. While syncs
+ * are small, zeros are written ahead. Entries and hard state are in one stream, so that one sync covers both. Compaction
  * removes the oldest segments when their entries are no longer needed. wal_format.h describes the bytes, and how
  * recovery tells a torn tail from damage and a compacted segment from a lost one.
  *

@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
-#include <sys/param.h>
 
 #include "worker/replica/base/answer_streams.h"
 #include "worker/replica/base/entry_times.h"
