@@ -14,6 +14,7 @@
 #define GAP_AFTER_MISSES 8
 /* Rising keys may also lie far apart, as in a batch with one key for each folder. So the misses double after a gap that was of no use. */
 #define GAP_DOUBLINGS_MAX 5
+#define DIRTY_FILTER_WORDS ((size_t)512)
 
 enum cached_state {
 	CACHED_READ,
@@ -48,6 +49,8 @@ struct overlay {
 	    *buckets; /* not uthash, whose longer chains cost a miss of the processor's cache for each link */
 	size_t bucket_count;
 	struct cached_list clean, dirty; /* oldest first */
+	/* A bit for each key that was dirty since none was. It spares a scan two misses of the processor's cache for each key. */
+	uint64_t dirty_filter[DIRTY_FILTER_WORDS];
 	size_t bytes, limit;
 	uint64_t seed;
 	struct gap gap;
@@ -90,10 +93,36 @@ static struct cached *find_cached(const struct overlay *o, enum kv_table table, 
 	return c;
 }
 
+static size_t bit_in_dirty_filter(const struct overlay *o, struct bytes key)
+{
+	return XXH3_64bits_withSeed(key.data, key.size, o->seed) % (DIRTY_FILTER_WORDS * 64);
+}
+
+static void note_dirty_key(struct overlay *o, struct bytes key)
+{
+	const size_t bit = bit_in_dirty_filter(o, key);
+
+	if (TAILQ_EMPTY(&o->dirty))
+		memset(o->dirty_filter, 0, sizeof(o->dirty_filter));
+	o->dirty_filter[bit / 64] |= UINT64_C(1) << (bit % 64);
+}
+
+static bool may_be_dirty(const struct overlay *o, struct bytes key)
+{
+	size_t bit = 0;
+
+	if (TAILQ_EMPTY(&o->dirty))
+		return false;
+	bit = bit_in_dirty_filter(o, key);
+	return (o->dirty_filter[bit / 64] >> (bit % 64) & 1) != 0;
+}
+
 static void set_cached_state(struct overlay *o, struct cached *c, enum cached_state state)
 {
 	if (c->state == state)
 		return;
+	if (state == CACHED_DIRTY)
+		note_dirty_key(o, key_of_cached(c));
 	TAILQ_REMOVE(list_of_cached(o, c), c, link);
 	c->state = state;
 	TAILQ_INSERT_TAIL(list_of_cached(o, c), c, link);
@@ -310,7 +339,7 @@ static bool on_overlaid_record(void *arg, struct bytes key, struct bytes record)
 	struct overlay *o = s->overlay;
 	/* So the pages of a small state get notes, and a long scan displaces nothing. */
 	bool keeps = s->table == TABLE_KEYS && overlay_has_room(o);
-	const struct cached *c = !keeps && TAILQ_EMPTY(&o->dirty) ? NULL : find_cached(o, s->table, key);
+	const struct cached *c = keeps || may_be_dirty(o, key) ? find_cached(o, s->table, key) : NULL;
 	bool more;
 
 	if (c == NULL && keeps)
