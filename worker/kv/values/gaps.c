@@ -16,7 +16,7 @@ struct gap_loan {
 	struct value_loan *loan;
 };
 
-struct gap {
+struct value_gap {
 	struct value_place place;
 	struct kv_hash share;
 	size_t at; /* in the result */
@@ -24,10 +24,10 @@ struct gap {
 	uint32_t key_size, head_size;
 };
 
-static struct gap *list_gaps(const struct gaps *g, size_t *count)
+static struct value_gap *list_gaps(const struct gaps *g, size_t *count)
 {
-	*count = g->list.size / sizeof(struct gap);
-	return (struct gap *)g->list.data;
+	*count = g->list.size / sizeof(struct value_gap);
+	return (struct value_gap *)g->list.data;
 }
 
 void gaps_clear(struct gaps *g)
@@ -64,7 +64,7 @@ static bool borrow_value_file(struct gaps *g, struct value_files *files, uint64_
 
 bool gaps_add(struct gaps *g, struct value_files *files, struct bytes key, const struct stub *stub, size_t at)
 {
-	const struct gap gap = { stub->place, stub->share, at, g->names.size, (uint32_t)key.size,
+	const struct value_gap gap = { stub->place, stub->share, at, g->names.size, (uint32_t)key.size,
 		(uint32_t)stub->head.size };
 
 	if (!files->ops->is_written(files, stub->place) || !borrow_value_file(g, files, stub->place.file))
@@ -79,7 +79,7 @@ bool gaps_add(struct gaps *g, struct value_files *files, struct bytes key, const
 void gaps_cut(struct gaps *g, size_t size)
 {
 	size_t count = 0;
-	const struct gap *all = g != NULL ? list_gaps(g, &count) : NULL;
+	const struct value_gap *all = g != NULL ? list_gaps(g, &count) : NULL;
 
 	for (; count > 0 && all[count - 1].at >= size; count--) {
 		g->list.size -= sizeof(*all);
@@ -92,8 +92,8 @@ void gaps_cut(struct gaps *g, size_t size)
 
 static int compare_gap_places(const void *one, const void *other)
 {
-	const struct value_place *a = &((const struct gap *)one)->place,
-				 *b = &((const struct gap *)other)->place;
+	const struct value_place *a = &((const struct value_gap *)one)->place,
+				 *b = &((const struct value_gap *)other)->place;
 
 	if (a->file != b->file)
 		return a->file < b->file ? -1 : 1;
@@ -101,7 +101,7 @@ static int compare_gap_places(const void *one, const void *other)
 }
 
 /* Returns how many gaps from the first on are read together, and sets *chunk to the place that covers them. */
-static size_t count_neighbours(const struct gap *first, size_t most, struct value_place *chunk)
+static size_t count_neighbours(const struct value_gap *first, size_t most, struct value_place *chunk)
 {
 	size_t count = 1;
 
@@ -117,7 +117,7 @@ static size_t count_neighbours(const struct gap *first, size_t most, struct valu
 	return count;
 }
 
-static bool has_right_value(const struct gaps *g, const struct gap *gap, const uint8_t *result)
+static bool has_right_value(const struct gaps *g, const struct value_gap *gap, const uint8_t *result)
 {
 	const struct bytes key = bytes_of(g->names.data + gap->name_at, gap->key_size);
 
@@ -129,8 +129,8 @@ bool gaps_fill(struct gaps *g, size_t part, size_t parts, uint8_t *result)
 {
 	uint8_t room[CHUNK_BYTES];
 	size_t count = 0;
-	struct gap *all = list_gaps(g, &count);
-	struct gap *next = all + (count * part / parts), *end = all + (count * (part + 1) / parts);
+	struct value_gap *all = list_gaps(g, &count);
+	struct value_gap *next = all + (count * part / parts), *end = all + (count * (part + 1) / parts);
 
 	qsort(next, (size_t)(end - next), sizeof(*next), compare_gap_places);
 	while (next < end) {

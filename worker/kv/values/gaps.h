@@ -12,7 +12,7 @@
  */
 struct gaps {
 	size_t from; /* the owner sets this: records that begin before this offset get their values at once */
-	struct buf list; /* struct gap, in the order of the result */
+	struct buf list; /* struct value_gap, in the order of the result */
 	struct buf names; /* the key of each gap and the head of its record, which its hash covers too */
 	const struct value_loan_ops *ops;
 	struct gap_loan *loans; /* by the number of the file; NULL: there is none */
