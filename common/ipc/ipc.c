@@ -85,12 +85,8 @@ void ipc_send_waiting(struct ipc *i)
 		return;
 	/* Before the handler is called, which may send again. */
 	i->owes_drained = false;
-	if (i->handlers->drained == NULL)
-		return;
-	i->handlers->drained(i->arg);
-	/* The functions for the end of this turn have run already. Without this, the handler's messages would wait
-	 * for the next event. */
-	loop_batch_ask(i->batch);
+	if (i->handlers->drained != NULL)
+		i->handlers->drained(i->arg);
 }
 
 static size_t begin_ipc_frame(struct ipc *i, enum ipc_type type)

@@ -93,8 +93,8 @@ struct ipc_handlers {
 	/* The peer has gone, or has sent a malformed message. Messages that were not answered are lost. A socketpair
 	 * stays dead, and no handler is called after this; a stream waits for the next peer. */
 	void (*gone)(void *arg);
-	/* All waiting bytes have been sent, at the end of a turn or later. Not called when the peer has gone. These
-	 * three handlers may be NULL. */
+	/* All waiting bytes have been sent, at the end of a turn or later. Not called when the peer has gone. The functions
+	 * of loop_at_turn_end() may have run already, and no further turn need follow. These three handlers may be NULL. */
 	void (*drained)(void *arg);
 };
 

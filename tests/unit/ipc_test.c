@@ -171,7 +171,8 @@ static void a_turn_leaves_as_one_packet(void **state)
 		ipc_send_ping(e.ipc, &(struct ipc_ping){ n });
 	assert_int_equal(ipc_waiting(e.ipc), 64 * 13);
 	assert_int_equal(count_frames(fd, &size), 0);
-	loop_wait_for(loop, &e.drained, 1);
+	loop_wait_ms(loop, 0);
+	assert_int_equal(e.drained, 1);
 	assert_int_equal(ipc_waiting(e.ipc), 0);
 	assert_int_equal(count_frames(fd, &size), 64);
 	assert_int_equal(size, 64 * 13);

@@ -423,6 +423,9 @@ void server_pause(struct server *s, bool paused)
 	s->core.pauses += paused;
 	s->core.passed = 0;
 	release_held(&s->core);
+	/* This may be the very end of a turn. */
+	s->core.turn_again = true;
+	loop_batch_ask(s->core.flush);
 }
 
 void server_set_head(struct server *s, struct bytes lines)

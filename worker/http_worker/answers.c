@@ -216,6 +216,7 @@ static void on_requests_drained(void *arg)
 {
 	struct http *h = arg;
 
+	metric_set(h->worker->metrics->http_waiting_bytes, 0);
 	server_pause(h->server, false);
 }
 
