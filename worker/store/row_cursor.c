@@ -56,7 +56,7 @@ int row_cursor_put(struct row_cursor *c, struct bytes key, struct bytes record)
 	    c, key, c->handle->put(c->handle, &k, &data, stands_at(c, key) ? DB_CURRENT : DB_KEYLAST));
 }
 
-static int move_to(struct row_cursor *c, struct bytes key)
+static int move_to_row(struct row_cursor *c, struct bytes key)
 {
 	DBT next = { 0 }, nothing = { .flags = DB_DBT_USERMEM | DB_DBT_PARTIAL };
 	int error;
@@ -71,7 +71,7 @@ static int move_to(struct row_cursor *c, struct bytes key)
 
 int row_cursor_remove(struct row_cursor *c, struct bytes key)
 {
-	int error = move_to(c, key);
+	int error = move_to_row(c, key);
 
 	if (error == 0)
 		error = c->handle->del(c->handle, 0);
