@@ -16,8 +16,8 @@ STEADY_RATES = "200,1000"
 TICK_MS = 10  # in which the kernel counts the processor time of a process
 # These kinds prepare nothing, so all that the threads do since the previous figure is their work.
 BY_THREAD = ("fill", "put_64", "get_64", "put_1", "get_1", "list_namespace")
-# A node can have more HTTP workers, but only one of each other thread.
-MULTIPLIED = "http"
+# A node has one of these for every two cores, up to this many, and only one of each other thread.
+MULTIPLIED = {"http": 8, "load": 4}
 CORES = (8, 16)
 
 
@@ -96,7 +96,7 @@ def table_of_leads(ours, theirs, other):
 
 def ceiling(threads, cores):
     """Operations a second, if each node had that many cores, and its threads never waited for each other."""
-    return 1e6 / max(sum(threads.values()) / cores, *(us for thread, us in threads.items() if thread != MULTIPLIED))
+    return 1e6 / max(sum(threads.values()) / cores, *(us / min(MULTIPLIED.get(thread, 1), cores // 2) for thread, us in threads.items()))
 
 
 def table_of_threads(rounds):

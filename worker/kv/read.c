@@ -11,6 +11,8 @@
 /* Of one slice. Each fetch brings something new, but writes may keep changing what the slice needs. */
 #define FETCHES_MAX 200
 
+#define DRAFT_SLACK_MAX 4
+
 struct kv_reading {
 	struct bookmark bookmark;
 	struct buf result, spill; /* of the slices so far */
@@ -164,6 +166,11 @@ static void give_own_result(const struct read_attempt *a)
 	if (reading->gaps.bytes == 0) {
 		move_result(&reading->result, 0, a->result);
 		return;
+	}
+	/* A page may have reserved far more than it needed, and only its size is counted from here on. */
+	if (reading->result.cap / DRAFT_SLACK_MAX > reading->result.size) {
+		reading->result.cap = reading->result.size;
+		reading->result.data = xrealloc(reading->result.data, reading->result.cap);
 	}
 	a->slice->draft = xmalloc(sizeof(*a->slice->draft));
 	*a->slice->draft = (struct kv_draft){ reading->result, reading->gaps };
