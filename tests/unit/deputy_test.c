@@ -141,11 +141,50 @@ static void the_deputy_may_free_the_lane_and_stop_the_loop(void **state)
 	assert_int_equal(w.over, 0);
 }
 
+static void note_turn(void *arg, struct jobs *jobs)
+{
+	(void)jobs;
+	*(bool *)arg = pthread_equal(pthread_self(), w.own);
+}
+
+static void stop_after_two(void *arg, struct job *job)
+{
+	(void)arg;
+	(void)job;
+	if (++w.over == 2)
+		loop_stop(w.loop);
+}
+
+static void a_lane_that_waits_for_the_loops_thread_needs_no_further_event(void **state)
+{
+	struct lane *lanes[2];
+
+	(void)state;
+	w = (struct world){ .loop = loop_new(), .own = pthread_self() };
+	alarm(PATIENCE_S);
+	lane_threads_init(&w.threads, w.loop);
+	for (size_t i = 0; i < 2; i++) {
+		const struct lane_work work = { note_turn, stop_after_two, &w.ran_here[i] };
+
+		lanes[i] = w.threads.maker.make(&w.threads.maker, "brief", work, span_ms(PATIENCE_S * 1000));
+		lane_submit(lanes[i], &w.jobs[i]);
+	}
+	loop_run(w.loop);
+	lane_free(lanes[0]);
+	lane_free(lanes[1]);
+	lane_threads_fini(&w.threads);
+	loop_free(w.loop);
+	/* If the machine has held up the first turn, the deputy has passed the second to its lane. */
+	assert_true(w.ran_here[0] || w.ran_here[1]);
+	assert_int_equal(w.over, 2);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(brief_turns_run_on_the_loops_thread),
 		cmocka_unit_test(the_loop_goes_on_while_a_turn_blocks_and_lends_its_thread_no_more),
+		cmocka_unit_test(a_lane_that_waits_for_the_loops_thread_needs_no_further_event),
 		cmocka_unit_test(jobs_from_the_deputy_follow_the_blocked_one),
 		cmocka_unit_test(the_deputy_may_free_the_lane_and_stop_the_loop),
 	};

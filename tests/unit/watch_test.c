@@ -171,6 +171,42 @@ static void w5_a_feed_that_is_too_costly_to_match_is_read_from_the_window(void *
 		expect_seen(id, 11, id <= 12 ? 1000 : 1);
 }
 
+/* Lets an election timeout pass, in which the log may grow. The leader answers each question. */
+static bool asks_for_an_index(bool grows)
+{
+	struct raft_message m;
+	bool has_asked = false;
+
+	for (int i = 0; i < 5; i++) {
+		alone_clear(a);
+		if (grows)
+			replicate_puts(1, 0);
+		alone_raft(a, &(struct raft_message){ .type = RAFT_HEARTBEAT, .from = LEADER, .term = 2 });
+		alone_pass(a, 100);
+		if (alone_sent_raft(a, RAFT_READ, &m) == 0)
+			continue;
+		has_asked = true;
+		alone_raft(a, &(struct raft_message){ .type = RAFT_READ_ANSWER,
+				  .from = LEADER,
+				  .term = 2,
+				  .read_answer = { m.read.start, m.read.number, alone_view(a).last.index } });
+	}
+	return has_asked;
+}
+
+static void a_follower_with_a_watch_keeps_the_leader_from_holding_entries_back(void **state)
+{
+	(void)state;
+	assert_false(asks_for_an_index(true));
+	watch(1, 10, "k", 1, PLENTY);
+	/* A resumed watch has a question of its own. */
+	asks_for_an_index(false);
+	asks_for_an_index(false);
+	assert_false(asks_for_an_index(false));
+	assert_true(asks_for_an_index(true));
+	assert_true(asks_for_an_index(true));
+}
+
 static void a_feed_serves_only_as_many_watches_as_it_can_afford(void **state)
 {
 	(void)state;
@@ -592,6 +628,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    a_piece_from_beyond_this_nodes_revision_is_only_for_the_watch_that_asked, setup,
 		    teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_follower_with_a_watch_keeps_the_leader_from_holding_entries_back, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_malformed_watch_is_refused, setup, teardown),
 		cmocka_unit_test_setup_teardown(metrics_show_a_slow_watch_until_it_is_gone, setup, teardown),
 	};
