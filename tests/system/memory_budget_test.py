@@ -281,6 +281,20 @@ def test_a_list_that_fails_is_spared_no_longer(nodes, end):
         wait_until(lambda: kept_changes(node) == 1, "the compacted revisions to go")
 
 
+def test_a_list_that_fails_is_spared_no_longer_while_other_calls_go_on(nodes):
+    node, client = start_filled(nodes, limits_memory="64MiB", http_workers=1)
+    with Watches(client.channel) as watches:
+        assert watches.create(b"other").created
+        with contextlib.ExitStack() as stack:
+            stall_list(stack, node, client)
+            change_and_compact(client, b"k0299")
+            wait_until(lambda: 1 < kept_changes(node) < KEYS, "only the earlier revisions to go")
+        wait_until(lambda: kept_changes(node) == 1, "the compacted revisions to go")
+        # The end of the last call would have freed them too.
+        client("Put", key=b"other", value=b"new")
+        assert next(watches).events
+
+
 @pytest.mark.parametrize("changed", [b"other", b"k0299", b"k0298"], ids=["other", "large", "small"])
 def test_a_slow_list_outlasts_a_purge_unless_its_keys_have_changed(nodes, changed):
     node, client = start_filled(nodes, limits_memory="64MiB")
