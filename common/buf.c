@@ -31,6 +31,13 @@ void buf_reserve_exactly(struct buf *b, size_t size)
 	b->data = xrealloc(b->data, b->cap);
 }
 
+void buf_shrink(struct buf *b)
+{
+	assert(b->size > 0);
+	b->cap = b->size;
+	b->data = xrealloc(b->data, b->cap);
+}
+
 uint8_t *buf_extend(struct buf *b, size_t size)
 {
 	uint8_t *at = buf_reserve(b, size);

@@ -20,6 +20,8 @@ static inline void buf_clear(struct buf *b);
 static inline uint8_t *buf_reserve(struct buf *b, size_t size);
 /* The same if the size is final, so the buffer need not double. */
 void buf_reserve_exactly(struct buf *b, size_t size);
+/* Gives back the memory beyond the content, which must not be empty. */
+void buf_shrink(struct buf *b);
 /* Appends `size` zero bytes, and returns their position, which is valid until the buffer grows. */
 uint8_t *buf_extend(struct buf *b, size_t size);
 static inline void buf_append(struct buf *b, struct bytes more);

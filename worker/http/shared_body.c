@@ -48,7 +48,8 @@ static uint8_t *keep_body_bytes(struct bytes body, struct buf *movable)
 	if (movable == NULL)
 		return memcpy(xmalloc(body.size), body.data, body.size);
 	/* Only its size is counted. */
-	data = xrealloc(movable->data, body.size);
+	buf_shrink(movable);
+	data = movable->data;
 	*movable = (struct buf){ 0 };
 	return data;
 }

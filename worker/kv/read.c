@@ -168,10 +168,8 @@ static void give_own_result(const struct read_attempt *a)
 		return;
 	}
 	/* A page may have reserved far more than it needed, and only its size is counted from here on. */
-	if (reading->result.cap / DRAFT_SLACK_MAX > reading->result.size) {
-		reading->result.cap = reading->result.size;
-		reading->result.data = xrealloc(reading->result.data, reading->result.cap);
-	}
+	if (reading->result.cap / DRAFT_SLACK_MAX > reading->result.size)
+		buf_shrink(&reading->result);
 	a->slice->draft = xmalloc(sizeof(*a->slice->draft));
 	*a->slice->draft = (struct kv_draft){ reading->result, reading->gaps };
 	reading->result = (struct buf){ 0 };
