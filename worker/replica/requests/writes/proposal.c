@@ -14,14 +14,6 @@ bool proposal_is_vain(const struct replica *r, struct span left)
 	return raft_backlog(r->raft, r->now).ns > left.ns;
 }
 
-/* Below FEATURE_LEVEL_ALLOWANCES, nothing bounds what a write takes, so none may use the reserve. */
-static enum err propose_stamped(
-    struct replica *r, struct blob *data, const struct kv_command *c, bool adds, struct raft_pos *pos)
-{
-	return adds || (c->flags & KV_ALLOWANCE) == 0 ? raft_propose(r->raft, ENTRY_WRITE, data, r->now, pos)
-						      : raft_propose_from_reserve(r->raft, data, r->now, pos);
-}
-
 /* `own` is the blob of the command, or NULL. */
 static enum err propose_encoded(
     struct replica *r, struct bytes command, struct blob *own, struct raft_pos *pos)
@@ -41,7 +33,12 @@ static enum err propose_encoded(
 		c.wall_ms = r->env.wall_clock();
 	}
 	data = own != NULL ? attempt_stamp(own, &c) : attempt_encode(&c);
-	if ((e = propose_stamped(r, data, &c, estimate.adds, pos)) == ERR_OK)
+	/* Below FEATURE_LEVEL_ALLOWANCES, nothing bounds what a write takes, so none may use the reserve. */
+	if (estimate.adds || (c.flags & KV_ALLOWANCE) == 0)
+		e = raft_propose(r->raft, ENTRY_WRITE, data, r->now, pos);
+	else
+		e = raft_propose_from_reserve(r->raft, data, r->now, pos);
+	if (e == ERR_OK)
 		room_note_proposal(r, &c, &estimate, *pos);
 	blob_unref(data);
 	return e;
