@@ -3,6 +3,7 @@
 import concurrent.futures
 import itertools
 import os
+import time
 
 import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
@@ -146,6 +147,16 @@ def test_leases_and_times_to_live_end_on_a_full_disk(nodes, small):
     wait_until(lambda: ask(node, "GET", "kv?count=1").json()["count"] == 0, "both keys to end")
 
 
+def wait_for_contact(leader, member):
+    began = time.monotonic()
+
+    def has_heard():
+        passed_ms = 1000 * (time.monotonic() - began)
+        return next(m for m in ask(leader, "GET", "members").json()["members"] if m["id"] == member.id)["contact_ms"] + 1 < passed_ms
+
+    wait_until(has_heard, f"an answer of {member.id}")
+
+
 def fill_one_follower(nodes, small):
     """Returns the nodes, of which the first leads and the last is full and has missed a write, and the number of keys."""
     made = nodes.cluster(3, prepare=lambda node: small(node, (56 if node.id == "n3" else 160) * MIB), **SMALL)
@@ -157,6 +168,9 @@ def fill_one_follower(nodes, small):
         assert ask(rich, "PUT", f"kv/junk/{count}", data=os.urandom(MIB // 4)).ok
         count += 1
         wait_until(lambda: (s := status(poor))["full"] or s["applied"] == status(rich)["applied"], "the follower to keep up")
+    # The leader sends entries until an answer says that the follower is full. The first may have been on its way.
+    for _ in range(2):
+        wait_for_contact(rich, poor)
     assert ask(rich, "PUT", f"kv/junk/{count}", data="missed").ok
     return made, count + 1
 
