@@ -190,7 +190,7 @@ def first_table(text):
 def test_the_readme_has_the_measured_speed_with_all_losses():
     """In the README more is better, so a cost is inverted there."""
     rates = {"puts a second": "puts/s", "gets a second": "gets/s", "pages": "pages/s"}
-    costs = {"percentile": "p99 put", "memory": "memory", "disk": "disk", "restart": "restart"}
+    costs = {"percentile": "p99 put", "slow gets": "p99 get", "memory": "memory", "disk": "disk", "restart": "restart"}
     (_, *figures), *measured = first_table(section(read("docs/operate/SPEED.md"), "Beside etcd"))
     gains = {
         (shape, figure): float(cell) if figure in rates.values() else 1 / float(cell)
@@ -203,8 +203,8 @@ def test_the_readme_has_the_measured_speed_with_all_losses():
     for name, *cells in rows:
         (figure,) = [figure for word, figure in (rates | costs).items() if word in name]
         for shape, cell in zip(shapes, cells):
-            assert float(cell.strip("*")) == pytest.approx(gains[f"3, {shape}", figure], rel=0.04), (name, shape)
-            bold |= {(f"3, {shape}", figure)} if cell.startswith("**") else set()
+            assert float(cell.strip("*")) == pytest.approx(gains[shape, figure], rel=0.04), (name, shape)
+            bold |= {(shape, figure)} if cell.startswith("**") else set()
     assert bold == losses
 
 
