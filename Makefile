@@ -122,7 +122,7 @@ endef
 define fuzz
 $(1)/tests/fuzz/$(2): $(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))) $(1)/libtests.a $(1)/libworker.a $(1)/libcommon.a
 	$$(link) $$(FLAGS_$(1)) $(filter -%,$(3)) $$^ \
-		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS)
+		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(YAML_LIBS)
 FUZZ_$(1) += $(1)/tests/fuzz/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))))
 endef
@@ -134,7 +134,7 @@ JUDGE := $(patsubst %,tests/linear/%.c,linear search memo explain)
 HEART_FOLDERS = raft kv log replica
 HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
 # Its HTTP workers, for the clients of etcd's API. tests/sim/http_stubs.c stands in for the rest.
-SIM_HTTP := $(patsubst %,worker/http_worker/%.c,admission answers calls credit dispatch flight guesses pacing places) \
+SIM_HTTP := $(patsubst %,worker/http_worker/%.c,admission answers calls credit dispatch flight grpc_meter guesses pacing places) \
 	$(patsubst %,worker/http/%.c,exchange memory_pool message shares source trace) $(call below,worker/api) build/etcd.pb-c.c
 # The calls that it watches or changes.
 SIM_WRAPPED = wal_compact allowance_cost apply_entry collector_step image_scan_begin kv_limits kv_survey raft_propose \
@@ -149,6 +149,7 @@ $(call library,$(1),libcommon.a,$(SOURCES_common))
 $(call library,$(1),libtests.a,$(SOURCES_tests))
 $(call library,$(1),libworker.a,$(filter-out worker/main.c worker/library_threads.c,$(SOURCES_worker)))
 $(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(SYSTEMD_LIBS) $$(OPENSSL_LIBS))
+$(call program,$(1),etcd,$(wildcard launcher/*.c),$$(YAML_LIBS))
 $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(NNG_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS))
 # holdfastctl checks a backup with the code that restores it.
 $(call library,$(1),libkv.a,$(filter worker/kv/%,$(HEART)))
@@ -186,6 +187,7 @@ $(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/main.o): DEFINES += -DCOMMIT='"$(shell
 # The paths that the programs know. holdfastd also knows the way from its own directory to its worker's.
 WORKERDIR = $(libexecdir)/holdfast
 $(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/%.o $(b)/obj/ctl/%.o): DEFINES += -DSYSCONFDIR='"$(sysconfdir)"'
+$(foreach b,$(GCC_BUILDS),$(b)/obj/launcher/main.o): DEFINES += -DSBINDIR='"$(sbindir)"'
 $(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/spawn.o): DEFINES += -DWORKERDIR='"$(WORKERDIR)"' \
 	-DWORKERDIR_FROM_SBINDIR='"$(shell realpath -ms --relative-to=$(sbindir) $(WORKERDIR))"'
 
@@ -220,6 +222,7 @@ $(foreach b,$(BUILDS),$(call objects,$(b),$(call below,ctl/etcd worker/api worke
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c $(FUZZED_$(t))
 # What a target needs that is in no library.
 FUZZED_etcd_answers = ctl/etcd/pieces.c ctl/etcd/copy.c
+FUZZED_etcd_config = launcher/config_file.c launcher/settings.c
 FUZZED_import = $(filter-out %/import.c %/source.c,$(wildcard ctl/import/*.c))
 $(foreach b,build build/asan,$(foreach t,$(FUZZ),$(eval $(call fuzz,$(b),$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c))))
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/fuzz,$(t),$(FUZZ_COMMON) -fsanitize=fuzzer)))
@@ -258,7 +261,7 @@ $(COMPLETIONS): build/holdfastctl
 	@mkdir -p $(@D); $< --config /dev/null completion $(@F) >$@
 
 .PHONY: all
-all: $(filter build/holdfastd build/holdfast-worker build/holdfastctl,$(PROGRAMS_build)) $(COMPLETIONS) ## build/holdfastd, build/holdfast-worker and build/holdfastctl
+all: $(filter build/holdfastd build/holdfast-worker build/holdfastctl build/etcd,$(PROGRAMS_build)) $(COMPLETIONS) ## build/holdfastd, build/holdfast-worker, build/holdfastctl and build/etcd
 
 .PHONY: help
 help: ## this list
@@ -359,7 +362,7 @@ soak: $(filter build/tests/sim,$(PROGRAMS_build)) | packages-test ## the simulat
 	@tests/soak $(or $(MINUTES),30) $(SEED)
 
 .PHONY: system system-programs
-system-programs: $(filter build/holdfast% build/linear build/tests/system/%,$(PROGRAMS_build)) $(PRELOADS)
+system-programs: $(filter build/holdfast% build/etcd build/linear build/tests/system/%,$(PROGRAMS_build)) $(PRELOADS)
 system: system-programs | packages-browser ## the tests with real processes
 	@tests/run system
 
@@ -426,11 +429,14 @@ docs/man/holdfast.conf.5 docs/man/holdfastd.8: build/tools/print_man
 docs/man/holdfastctl.1: build/holdfastctl
 	@$< --config /dev/null manual >$@
 
+docs/man/etcd.1: build/etcd
+	@$< --manual >$@
+
 .PHONY: generate
-generate: docs/man/holdfastctl.1 etc/holdfast.conf docs/man/holdfast.conf.5 docs/man/holdfastd.8 ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
+generate: docs/man/etcd.1 docs/man/holdfastctl.1 etc/holdfast.conf docs/man/holdfast.conf.5 docs/man/holdfastd.8 ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
 
 .PHONY: tidy
-tidy: build/holdfastctl build/tools/print_conf build/tools/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting
+tidy: build/etcd build/holdfastctl build/tools/print_conf build/tools/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting
 	@tests/run tidy
 
 .PHONY: lint
@@ -439,11 +445,11 @@ lint: compile_commands.json | packages-lint ## clang-tidy, flake8, mypy, shellch
 
 compile_commands.json: always build/commit build/ui_files.def build/openapi_parts.def build/etcd.pb-c.h ## how each source is compiled, for clangd and clang-tidy; it compiles nothing
 	@$(PACKAGES) python3
-	@tools/compile_commands $(call below,common ctl daemon tests tools worker) >$@
+	@tools/compile_commands $(call below,common ctl daemon launcher tests tools worker) >$@
 
 .PHONY: format
 format: packages-tidy ## formats the C sources in place
-	@clang-format -i $(call below,common ctl daemon tests tools worker,*.[ch])
+	@clang-format -i $(call below,common ctl daemon launcher tests tools worker,*.[ch])
 
 .PHONY: bench
 bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) | packages-bench ## six shapes of data beside etcd, in about an hour; PARTS=main takes six; BASE=rev adds that commit, PIN=1 gives each node one core

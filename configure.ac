@@ -1,6 +1,6 @@
 dnl Finds the compiler and the libraries; writes config.mk (for the Makefile) and config.h. `make` runs it by itself.
 AC_PREREQ([2.69])
-AC_INIT([holdfast], [0.8.0])
+AC_INIT([holdfast], [0.9.0])
 AC_CONFIG_SRCDIR([common/mem.h])
 AC_CONFIG_HEADERS([config.h:build/config.h.in])
 
@@ -74,6 +74,7 @@ HF_LIBRARY([XXHASH], [xxhash.h], [XXH3_128bits], [-lxxhash], [libxxhash-dev])
 HF_LIBRARY([ARCHIVE], [archive.h], [archive_write_new], [-larchive], [libarchive-dev])
 HF_LIBRARY([PROTOBUF], [protobuf-c/protobuf-c.h], [protobuf_c_message_unpack], [-lprotobuf-c], [libprotobuf-c-dev])
 HF_LIBRARY([ZLIB], [zlib.h], [inflateReset], [-lz], [zlib1g-dev])
+HF_LIBRARY([YAML], [yaml.h], [yaml_parser_load], [-lyaml], [libyaml-dev])
 HF_LIBRARY([TREE], [bsd/sys/tree.h], [RB_NFIND], [], [libbsd-dev])
 HF_LIBRARY([UTHASH], [uthash.h], [HASH_FIND], [], [uthash-dev])
 

@@ -66,6 +66,13 @@ static void on_child_progress(void *arg, const struct ipc_progress *m)
 	c->env->on_progress(c->env->arg, c, m->doing, m->percent);
 }
 
+static void on_child_membership(void *arg, const struct ipc_membership *m)
+{
+	const struct child *c = arg;
+
+	c->env->on_membership(c->env->arg, m);
+}
+
 static void on_pong(void *arg, const struct ipc_pong *m)
 {
 	struct child *c = arg;
@@ -83,6 +90,7 @@ static void on_child_gone(void *arg)
 static const struct ipc_handlers handlers = {
 	.hello = on_child_hello,
 	.progress = on_child_progress,
+	.membership = on_child_membership,
 	.pong = on_pong,
 	.gone = on_child_gone,
 };
@@ -110,6 +118,7 @@ static void send_config(struct child *c)
 		.ticket_key = ticket_key_of(c),
 		.tls_sockets = c->env->tls_sockets,
 		.consul_sockets = c->env->consul_sockets,
+		.metrics_sockets = c->env->metrics_sockets,
 	};
 
 	encode_conf_for(c, &options);

@@ -32,6 +32,7 @@ struct child_env {
 	size_t socket_count;
 	uint64_t tls_sockets; /* bit n: sockets[n] speaks TLS */
 	uint64_t consul_sockets; /* bit n: it serves Consul's API */
+	uint64_t metrics_sockets; /* bit n: it serves only metrics and probes */
 	struct tls_ticket_key ticket_key;
 	int lock; /* for the consensus worker */
 	struct user user; /* the user for the workers */
@@ -45,6 +46,7 @@ struct child_env {
 	void (*on_ready)(void *arg, struct child *c);
 	/* A start is making progress; borrowed for the call. `doing` empty: it is done. */
 	void (*on_progress)(void *arg, struct child *c, struct bytes doing, unsigned percent);
+	void (*on_membership)(void *arg, const struct ipc_membership *m);
 	void *arg;
 };
 

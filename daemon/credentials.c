@@ -80,7 +80,7 @@ static enum err read_credential(struct conf *c, const struct conf_option *o, siz
 		conf_refuse(c, why, o->section, o->name, "cannot read %s: %s", f->path, strerror(errno));
 	} else if (!S_ISREG(st.st_mode)) {
 		conf_refuse(c, why, o->section, o->name, "%s is not a regular file", f->path);
-	} else if (strcmp(o->type, "key") == 0 && !is_private(&st)) {
+	} else if (strcmp(o->type, "key") == 0 && !is_private(&st) && !c->etcd_process) {
 		e = ERR_PERMISSION;
 		conf_refuse(c, why, o->section, o->name,
 		    "other users have access to %s (mode %04o); run chmod 600 on it", f->path,

@@ -130,7 +130,7 @@ static bool is_listener_file(const char *name, const char *listeners)
 static bool is_own_socket(const char *name, const struct conf *c)
 {
 	return is_listener_file(name, c->http_listen) || is_listener_file(name, c->consul_listen) ||
-	       fnmatch("http-*.sock", name, 0) == 0;
+	       is_listener_file(name, c->metrics_listen) || fnmatch("http-*.sock", name, 0) == 0;
 }
 
 /* What people and their tools put into a directory that is meant for a node. */

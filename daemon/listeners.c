@@ -9,13 +9,13 @@
 
 #include "common/report/log.h"
 
-static void list_addresses(struct listeners *all, const char *list, bool consul)
+static void list_addresses(struct listeners *all, const char *list, enum listener_use use)
 {
 	struct endpoint e;
 
 	for (struct bytes rest = bytes_text(list); endpoint_next(&rest, &e);)
 		all->list[all->count++] =
-		    (struct listener){ .kind = e.kind, .consul = consul, .where = bytes_dup_text(e.bare) };
+		    (struct listener){ .kind = e.kind, .use = use, .where = bytes_dup_text(e.bare) };
 }
 
 static bool has_room(const struct listeners *all)
@@ -38,12 +38,13 @@ void listeners_init(struct listeners *all, const struct conf *c)
 	if (http > 0)
 		log_info("http clients are served on sockets passed by systemd sockets=%zu", http);
 	else
-		list_addresses(all, c->http_listen, false);
+		list_addresses(all, c->http_listen, FOR_HTTP);
 	if (all->passed_consul != 0)
 		log_info("Consul's clients are served on sockets passed by systemd sockets=%zu",
 		    all->passed - http);
 	else
-		list_addresses(all, c->consul_listen, true);
+		list_addresses(all, c->consul_listen, FOR_CONSUL);
+	list_addresses(all, c->metrics_listen, FOR_METRICS);
 	if (!has_room(all))
 		fatalx(EX_CONFIG, "systemd has passed %zu sockets, which leaves no room for %zu addresses",
 		    all->passed, all->count);
@@ -95,8 +96,8 @@ static bool has_port_of(const struct listeners *all, const struct addr *wanted)
 	struct addr a;
 
 	for (const struct listener *l = all->list; l < all->list + all->count; l++)
-		if (l->consul && l->kind != ENDPOINT_UNIX && addr_parse(bytes_text(l->where), &a) &&
-		    addr_overlap(&a, wanted))
+		if (l->use == FOR_CONSUL && l->kind != ENDPOINT_UNIX &&
+		    addr_parse(bytes_text(l->where), &a) && addr_overlap(&a, wanted))
 			return true;
 	return false;
 }
@@ -161,9 +162,10 @@ enum err listeners_follow(struct listeners *all, const struct conf *c, const str
 	enum err e;
 
 	next.count = 0;
-	if (all->count > 0 && !all->list[0].consul)
-		list_addresses(&next, c->http_listen, false);
-	list_addresses(&next, c->consul_listen, true);
+	if (all->count > 0 && all->list[0].use == FOR_HTTP)
+		list_addresses(&next, c->http_listen, FOR_HTTP);
+	list_addresses(&next, c->consul_listen, FOR_CONSUL);
+	list_addresses(&next, c->metrics_listen, FOR_METRICS);
 	if (all->passed_consul != 0 || !has_room(&next)) {
 		buf_clear(why);
 		e = conf_refuse(c, why, "consul", "listen",
@@ -187,10 +189,12 @@ void listeners_publish(struct listeners *all, struct child_env *env)
 	env->socket_count = all->passed;
 	env->tls_sockets = all->passed_tls;
 	env->consul_sockets = all->passed_consul;
+	env->metrics_sockets = 0;
 	for (const struct listener *l = all->list; l < all->list + all->count; l++)
 		for (size_t i = 0; i < l->fd_count; i++) {
 			env->tls_sockets |= (uint64_t)(l->kind == ENDPOINT_TLS) << env->socket_count;
-			env->consul_sockets |= (uint64_t)l->consul << env->socket_count;
+			env->consul_sockets |= (uint64_t)(l->use == FOR_CONSUL) << env->socket_count;
+			env->metrics_sockets |= (uint64_t)(l->use == FOR_METRICS) << env->socket_count;
 			all->sockets[env->socket_count++] = l->fds[i];
 		}
 }

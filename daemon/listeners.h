@@ -11,7 +11,7 @@
  */
 struct listener {
 	enum endpoint_kind kind;
-	bool consul;
+	enum listener_use { FOR_HTTP, FOR_CONSUL, FOR_METRICS } use;
 	char *where; /* HOST:PORT or a path; owned, because a reload frees the configuration */
 	int fds[LISTEN_SOCKETS];
 	size_t fd_count; /* 0: it is not open */

@@ -4,6 +4,7 @@
 #include <linux/close_range.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -59,6 +60,8 @@ static void must_read_credentials(struct conf *c, bool tests)
 	conf_free(running);
 	if (e == ERR_OK)
 		return;
+	if (c->etcd_process)
+		fatalx(EX_CONFIG, "%s", buf_text(&why));
 	warnx("%s", buf_text(&why));
 	_exit(e == ERR_PERMISSION ? EX_NOPERM : EX_CONFIG);
 }
@@ -83,6 +86,10 @@ int main(int argc, char **argv)
 	(void)argc;
 	tidy_descriptors();
 	what = args_read(argv, &c, &offline);
+	if (c != NULL) {
+		log_set_json(c->etcd_json_log);
+		log_set_fatal_status(c->etcd_process ? EXIT_FAILURE : 0);
+	}
 	if (what == ARGS_RUN || what == ARGS_TEST || what == ARGS_RECOVER)
 		must_read_credentials(c, what == ARGS_TEST);
 	switch (what) {

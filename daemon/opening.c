@@ -7,6 +7,10 @@
 #include "daemon/opening.h"
 #include "daemon/spawn.h"
 
+static const char *const listen_options[] = {
+	[FOR_HTTP] = "[http] listen", [FOR_CONSUL] = "[consul] listen", [FOR_METRICS] = "[metrics] listen"
+};
+
 static int open_sockets(void *arg, const struct address *a)
 {
 	struct opening *o = arg;
@@ -43,8 +47,7 @@ static void open_listeners(struct opening *o)
 	if (o->opened < o->listeners.count) {
 		const struct listener *l = &o->listeners.list[o->opened];
 
-		o->binding = binding_new(
-		    o->env->loop, l->where, l->consul ? "[consul] listen" : "[http] listen", &events, o);
+		o->binding = binding_new(o->env->loop, l->where, listen_options[l->use], &events, o);
 		return;
 	}
 	o->is_over = true;

@@ -157,6 +157,7 @@ void preflight_check(const struct conf *c)
 	datadir_check(c, &u);
 	check_socket_places(c, c->http_listen, "[http] listen");
 	check_socket_places(c, c->consul_listen, "[consul] listen");
+	check_socket_places(c, c->metrics_listen, "[metrics] listen");
 	check_output_places(c);
 	check_stored_node(c);
 }

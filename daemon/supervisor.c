@@ -43,11 +43,13 @@ struct supervisor {
 	struct reload_socket *reloads;
 	bool starting; /* a start or reload is in progress */
 	bool started; /* the start is complete */
+	bool established; /* the node has its place in a cluster; only known with [etcd] process */
 	bool watched; /* systemd expects notify_alive() every `watchdog` */
 	struct span watchdog;
 
 	enum phase phase;
 	int status; /* the exit status */
+	int stop_signal; /* 0: none has come */
 	struct loop_timer *check;
 	struct instant check_due;
 	struct loop_timer *tls_upkeep;
@@ -68,6 +70,10 @@ static void report_ready(struct supervisor *s)
 
 	if (s->phase != RUNNING || !s->starting || !workers_are_ready(&s->workers))
 		return;
+	if (s->conf->etcd_process && !s->established) {
+		notify_status("waiting for a majority of the cluster");
+		return;
+	}
 	s->starting = false;
 	s->started = true;
 	log_info("all workers are at work http_workers=%" PRIu64, s->conf->http_workers);
@@ -131,12 +137,23 @@ static void begin_stop(struct supervisor *s, int status)
 	proceed(s);
 }
 
+static void on_membership(void *arg, const struct ipc_membership *m)
+{
+	struct supervisor *s = arg;
+
+	if (m->removed && s->phase == RUNNING)
+		begin_stop(s, EX_OK);
+	s->established = !m->removed;
+	report_ready(s);
+}
+
 static void on_stop_signal(void *arg, int number)
 {
 	struct supervisor *s = arg;
 
 	if (s->phase <= RUNNING) {
 		log_info("stopping signal=%d", number);
+		s->stop_signal = number;
 		begin_stop(s, EX_OK);
 	} else if (s->phase != KILLING) {
 		log_warnx(
@@ -360,7 +377,8 @@ static struct span check_every(const struct supervisor *s)
  * worker is replaced here; so systemd has to act only if that doesn't help, as with a disk that hangs. */
 static void tell_systemd(struct supervisor *s)
 {
-	bool starting = !s->started && workers_progress(&s->workers, EXTENSION);
+	bool starting =
+	    !s->started && !workers_are_ready(&s->workers) && workers_progress(&s->workers, EXTENSION);
 
 	if (starting || s->phase > RUNNING)
 		notify_extend(EXTENSION);
@@ -464,6 +482,16 @@ static void close_node(struct supervisor *s)
 	metric_board_free(s->env.board, 0);
 }
 
+/* etcd ends by the signal that has stopped it, except as process 1, which that cannot kill. */
+static int end_as_etcd(const struct supervisor *s)
+{
+	if (s->stop_signal != 0) {
+		signal(s->stop_signal, SIG_DFL);
+		raise(s->stop_signal);
+	}
+	return s->status == EX_OK ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
 int supervise(struct conf *conf, char **argv)
 {
 	struct supervisor s = { .conf = conf, .argv = argv, .loop = loop_new(), .starting = true };
@@ -479,6 +507,7 @@ int supervise(struct conf *conf, char **argv)
 		.start = clock_now(),
 		.on_ready = on_ready,
 		.on_progress = on_start_progress,
+		.on_membership = on_membership,
 		.arg = &s };
 	/* Higher than the generations of an earlier supervisor, whose workers may still be sending messages. */
 	s.env.generation = (uint64_t)s.env.start.ns / 1000;
@@ -502,6 +531,8 @@ int supervise(struct conf *conf, char **argv)
 	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
 		loop_signal_free(signals[i]);
 	loop_free(s.loop);
+	if (s.conf->etcd_process)
+		s.status = end_as_etcd(&s);
 	conf_free(s.conf);
 	return s.status;
 }

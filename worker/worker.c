@@ -183,6 +183,7 @@ static void take_sent_conf(struct worker *w, struct bytes options, struct bytes 
 	w->conf = life.conf;
 	memcpy(&w->ticket_key, ticket_key.data, ticket_key.size);
 	log_set_level(w->conf->log_level);
+	log_set_json(w->conf->etcd_json_log);
 	loop_poll(w->loop, w->conf->node_poll);
 }
 
@@ -197,6 +198,7 @@ static void on_config(void *arg, const struct ipc_config *m)
 	w->number = m->number;
 	w->tls_sockets = m->tls_sockets;
 	w->consul_sockets = m->consul_sockets;
+	w->metrics_sockets = m->metrics_sockets;
 	w->started = (struct instant){ (int64_t)m->start_us * 1000 };
 	w->role = find_role(m->role);
 	name_process(w);

@@ -27,6 +27,7 @@ struct worker {
 	size_t socket_count;
 	uint64_t tls_sockets; /* bit n: sockets[n] speaks TLS */
 	uint64_t consul_sockets; /* bit n: it serves Consul's API */
+	uint64_t metrics_sockets; /* bit n: it serves only metrics and probes */
 	struct tls_ticket_key ticket_key; /* changes together with `conf` */
 	struct metric_board *board; /* the node's metrics */
 	unsigned slot; /* this process's place on it */

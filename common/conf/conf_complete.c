@@ -365,6 +365,7 @@ static enum err check_listeners(const struct conf *c, struct buf *why)
 {
 	const struct listen_option http = { "http", c->http_listen, "HTTP clients" },
 				   consul = { "consul", c->consul_listen, "Consul's clients" },
+				   metrics = { "metrics", c->metrics_listen, "metrics" },
 				   peer = { "peer", c->peer_listen, "the other nodes" };
 	enum err e;
 
@@ -372,11 +373,16 @@ static enum err check_listeners(const struct conf *c, struct buf *why)
 	    (e = check_distinct(c, "consul", c->consul_listen, why)) != ERR_OK ||
 	    (e = check_apart(c, &http, &peer, why)) != ERR_OK ||
 	    (e = check_apart(c, &http, &consul, why)) != ERR_OK ||
-	    (e = check_apart(c, &consul, &peer, why)) != ERR_OK)
+	    (e = check_apart(c, &consul, &peer, why)) != ERR_OK ||
+	    (e = check_distinct(c, "metrics", c->metrics_listen, why)) != ERR_OK ||
+	    (e = check_apart(c, &http, &metrics, why)) != ERR_OK ||
+	    (e = check_apart(c, &consul, &metrics, why)) != ERR_OK ||
+	    (e = check_apart(c, &metrics, &peer, why)) != ERR_OK)
 		return e;
-	if (endpoint_count(c->http_listen, false) + endpoint_count(c->consul_listen, false) >
+	if (endpoint_count(c->http_listen, false) + endpoint_count(c->consul_listen, false) +
+		endpoint_count(c->metrics_listen, false) >
 	    CONF_LISTENERS_MAX)
-		return conf_refuse(c, why, "consul", "listen",
+		return conf_refuse(c, why, c->consul_listen[0] != '\0' ? "consul" : "metrics", "listen",
 		    "together with [http] listen it may have at most %d addresses", CONF_LISTENERS_MAX);
 	return ERR_OK;
 }
@@ -388,6 +394,9 @@ static enum err check_relations(const struct conf *c, struct buf *why)
 		    c, why, "raft", "election", "it must be at least three times [raft] heartbeat");
 	if (c->cluster_join[0] != '\0' && c->cluster_new_cluster)
 		return conf_refuse(c, why, "cluster", "join", "it can't be combined with new_cluster");
+	if (c->etcd_peer_urls[0] != '\0' && (c->cluster_join[0] != '\0' || c->cluster_members[0] != '\0'))
+		return conf_refuse(
+		    c, why, "etcd", "peer_urls", "it can't be combined with [cluster] members or join");
 	if (c->limits_value > c->http_body_max)
 		return conf_refuse(c, why, "limits", "value", "it must not exceed [http] body_max");
 	if (c->limits_request_bytes < 2 * c->http_body_max)
@@ -427,7 +436,8 @@ static bool has_peer_tls(const struct conf *c)
 /* An option that would have no effect is a mistake too: the operator would believe in a protection that is not there. */
 static enum err check_tls_options(const struct conf *c, struct buf *why)
 {
-	const bool listens = endpoint_count(c->http_listen, true) > 0,
+	const bool listens =
+		       endpoint_count(c->http_listen, true) + endpoint_count(c->metrics_listen, true) > 0,
 		   consul = endpoint_count(c->consul_listen, true) > 0,
 		   asks = c->http_tls_clients != CLIENTS_NO;
 	const bool http = is_file_set(&c->http_tls_certificate), http_key = is_file_set(&c->http_tls_key);
@@ -459,7 +469,8 @@ static enum err check_tls_options(const struct conf *c, struct buf *why)
 		{ "peer", "protect", c->peer_protect != PROTECT_AUTO && !has_peer_tls(c),
 		    "it needs [peer] secret_file or tls_certificate" },
 		{ "cluster", "join",
-		    c->cluster_join[0] != '\0' && c->cluster_members[0] == '\0' && peer && !names,
+		    c->cluster_join[0] != '\0' && c->cluster_members[0] == '\0' && peer && !names &&
+			!c->peer_tls_by_address,
 		    "a node that joins does not know the members' names yet: set [peer] tls_names" },
 		{ "cluster", "tls_certificate", cluster != cluster_key,
 		    "set it together with [cluster] tls_key" },

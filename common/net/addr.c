@@ -288,6 +288,12 @@ bool endpoint_parse(struct bytes text, struct endpoint *out)
 	return false;
 }
 
+bool endpoint_parse_url(struct bytes text, struct endpoint *out)
+{
+	return endpoint_parse(text, out) && out->has_scheme && bytes_begins(text, bytes_text("http")) &&
+	       out->addr.host[0] != '\0';
+}
+
 bool endpoint_next(struct bytes *list, struct endpoint *out)
 {
 	struct bytes text;
@@ -324,4 +330,9 @@ bool endpoint_same(struct bytes a, struct bytes b)
 	struct endpoint x, y;
 
 	return endpoint_parse(a, &x) && endpoint_parse(b, &y) && bytes_equal(x.bare, y.bare);
+}
+
+bool endpoint_parse_named_url(struct bytes text, struct bytes *name, struct bytes *url, struct endpoint *out)
+{
+	return addr_next_member(&text, name, url) && name->size > 0 && endpoint_parse_url(*url, out);
 }

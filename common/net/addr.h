@@ -26,6 +26,10 @@ struct endpoint {
 
 /* False if the text is not an endpoint. */
 bool endpoint_parse(struct bytes text, struct endpoint *out);
+/* The same for a URL of a member of etcd: http:// or https://, a host and a port. */
+bool endpoint_parse_url(struct bytes text, struct endpoint *out);
+/* The same for NAME=URL. Blanks around both are left out. */
+bool endpoint_parse_named_url(struct bytes text, struct bytes *name, struct bytes *url, struct endpoint *out);
 /* Takes the next endpoint of a list that conf_set() has checked; otherwise like addr_next(). */
 bool endpoint_next(struct bytes *list, struct endpoint *out);
 /* The number of endpoints in such a list, or of those with TLS. */

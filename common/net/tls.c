@@ -287,11 +287,30 @@ bool tls_names_node(struct x509_st *certificate, struct bytes id, struct bytes p
 	       (addr_parse(peer, &a) && has_alternative_name(certificate, bytes_text(a.host)));
 }
 
+bool tls_names_some_host(struct x509_st *certificate)
+{
+	int found;
+	GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, &found, NULL);
+	/* An extension that is there but unreadable must not pass for none. */
+	bool named = names == NULL && found != -1;
+
+	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+		int type = sk_GENERAL_NAME_value(names, i)->type;
+
+		named |= type == GEN_DNS || type == GEN_IPADD;
+	}
+	GENERAL_NAMES_free(names);
+	return named;
+}
+
 static enum err check_own_name(const struct loading *l)
 {
 	X509 *own = SSL_CTX_get0_certificate(l->ctx);
 	const struct conf *c = l->conf;
 
+	/* A member that was started in etcd's way is dialed at the URL that its cluster has for it. */
+	if (c->peer_tls_by_address && tls_names_some_host(own))
+		return ERR_OK;
 	if (tls_names_node(own, bytes_text(c->node_id), bytes_text(c->peer_advertise)) ||
 	    tls_names_any(own, c->peer_tls_names))
 		return ERR_OK;
@@ -385,6 +404,35 @@ static int select_protocol(
 	return SSL_TLSEXT_ERR_OK;
 }
 
+/* Go also knows two suites without the hash at the end of their names. */
+static bool is_suite_listed(const SSL_CIPHER *suite, const char *names)
+{
+	const char *standard = SSL_CIPHER_standard_name(suite);
+	struct bytes list = bytes_text(names), name;
+
+	while (addr_next(&list, &name))
+		if (bytes_begins(bytes_text(standard), name) &&
+		    (standard[name.size] == '\0' || strcmp(standard + name.size, "_SHA256") == 0))
+			return true;
+	return false;
+}
+
+static void restrict_ciphers(SSL_CTX *ctx, const char *names)
+{
+	STACK_OF(SSL_CIPHER) *all = SSL_CTX_get_ciphers(ctx);
+	struct buf kept = { 0 };
+
+	for (int i = 0; i < sk_SSL_CIPHER_num(all); i++) {
+		const SSL_CIPHER *suite = sk_SSL_CIPHER_value(all, i);
+
+		if (SSL_CIPHER_get_kx_nid(suite) != NID_kx_any && is_suite_listed(suite, names))
+			buf_printf(&kept, "%s:", SSL_CIPHER_get_name(suite));
+	}
+	must_openssl(kept.size > 0 ? SSL_CTX_set_cipher_list(ctx, buf_text(&kept))
+				   : SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION));
+	buf_free(&kept);
+}
+
 static enum err make_for_http(
     const struct conf *c, const struct tls_ticket_key *key, struct tls **out, struct buf *why)
 {
@@ -397,6 +445,8 @@ static enum err make_for_http(
 		return ERR_OK;
 	t = new_tls(c->http_tls_min == PROTOCOL_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION, SUITES_HTTP);
 	l.ctx = t->ctx;
+	if (c->http_tls_ciphers[0] != '\0')
+		restrict_ciphers(t->ctx, c->http_tls_ciphers);
 	/* Otherwise each idle connection would keep two buffers of 16 KiB. */
 	SSL_CTX_set_mode(t->ctx, SSL_MODE_RELEASE_BUFFERS);
 	SSL_CTX_set_options(t->ctx, SSL_OP_CLEANSE_PLAINTEXT); /* requests carry tokens */

@@ -45,6 +45,8 @@ void tls_explain(const struct tls *t, const struct ssl_st *ssl, char *out);
 /* Does the certificate name this node's id, or the host of its peer address? Only subject alternative names count. */
 struct x509_st;
 bool tls_names_node(struct x509_st *certificate, struct bytes id, struct bytes peer);
+/* Does it have any alternative name that is a host name or an IP address? */
+bool tls_names_some_host(struct x509_st *certificate);
 /* Does it have any name of a list like [peer] tls_names? */
 bool tls_names_any(struct x509_st *certificate, const char *names);
 

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -22,6 +23,8 @@
 
 static char process_name[32];
 static enum log_level most_level = LOG_LEVEL_INFO;
+static _Atomic bool as_json;
+static int fatal_status; /* in place of any other; 0: none */
 static bool (*journal_sink)(const struct log_entry *e);
 
 static _Atomic uint64_t lost; /* lost lines that were not reported yet */
@@ -46,6 +49,16 @@ void log_open(const char *process)
 void log_set_level(enum log_level most)
 {
 	most_level = most;
+}
+
+void log_set_json(bool on)
+{
+	as_json = on;
+}
+
+void log_set_fatal_status(int status)
+{
+	fatal_status = status;
 }
 
 /* Is stderr the journal? $JOURNAL_STREAM alone doesn't tell: a user's shell passes it on to programs that write to a
@@ -98,6 +111,30 @@ static size_t put_printable(char *line, size_t at, const char *text)
 		else
 			at += (size_t)snprintf(line + at, 5, "\\x%02x", c);
 	}
+	return at;
+}
+
+/* Replaces the line, after its leading line feed, by JSON with its text from `head` on. Returns the new size. Scripts take the
+ * level "fatal" for the end of the node, so it is not for the statuses after which a worker is started again. */
+static size_t rewrite_as_json(char *line, size_t head, size_t size, enum log_level level, int status)
+{
+	bool ends_node = status != 0 && (fatal_status != 0 || (status != EX_SOFTWARE && status != EX_OSERR));
+	const char *word = level == LOG_LEVEL_WARN ? "warn" : levels[level].word;
+	char text[LINE_MAX_BYTES], now[LOG_TIME_BYTES];
+	size_t at = 1;
+
+	memcpy(text, line + head, size - head);
+	log_put_time(now);
+	at += (size_t)snprintf(line + at, LINE_MAX_BYTES - at,
+	    "{\"level\":\"%s\",\"ts\":\"%s\",\"logger\":\"holdfast %s\",\"msg\":\"",
+	    ends_node ? "fatal" : word, now, process_name);
+	for (size_t i = 0; i < size - head && at + 5 < LINE_MAX_BYTES; i++) {
+		if (text[i] == '"' || text[i] == '\\')
+			line[at++] = '\\';
+		line[at++] = text[i];
+	}
+	line[at++] = '"';
+	line[at++] = '}';
 	return at;
 }
 
@@ -241,8 +278,9 @@ static void copy_to_tail(enum log_level level, const char *text, size_t size)
 		    &tail->text[(at + i) % LOG_TAIL_BYTES], (uint8_t)line[i], memory_order_relaxed);
 }
 
-__attribute__((format(printf, 3, 0))) static void write_line(
-    enum log_level level, int error, const char *format, va_list ap)
+/* `status` is that of a process that is about to end, or else 0. */
+__attribute__((format(printf, 4, 0))) static void write_line(
+    enum log_level level, int status, int error, const char *format, va_list ap)
 {
 	char line[LINE_MAX_BYTES] = "\n", text[LINE_MAX_BYTES];
 	size_t head, size;
@@ -259,6 +297,8 @@ __attribute__((format(printf, 3, 0))) static void write_line(
 	copy_to_tail(level, line + head, size - head);
 	if (offer_line(level, line + 1, line + head))
 		return;
+	if (as_json && !is_journal())
+		size = rewrite_as_json(line, head, size, level, status);
 	line[size++] = '\n';
 	/* The report about lost lines comes first, so that it stands where they are missing. */
 	if (!tell_lost() || !write_text(line, size))
@@ -272,7 +312,7 @@ __attribute__((format(printf, 3, 0))) static void write_line(
 		va_list ap;                                                                                  \
                                                                                                              \
 		va_start(ap, format);                                                                        \
-		write_line(level, error, format, ap);                                                        \
+		write_line(level, 0, error, format, ap);                                                     \
 		va_end(ap);                                                                                  \
 		errno = saved;                                                                               \
 	}
@@ -284,6 +324,15 @@ LOG_FUNCTION(log_warnx, LOG_LEVEL_WARN, 0)
 LOG_FUNCTION(log_info, LOG_LEVEL_INFO, 0)
 LOG_FUNCTION(log_debug, LOG_LEVEL_DEBUG, 0)
 
+void log_end(int status, const char *format, ...)
+{
+	va_list ap;
+
+	va_start(ap, format);
+	write_line(LOG_LEVEL_ERROR, status, 0, format, ap);
+	va_end(ap);
+}
+
 #define FATAL_FUNCTION(name, error)                                                                          \
 	void name(int status, const char *format, ...)                                                       \
 	{                                                                                                    \
@@ -292,9 +341,9 @@ LOG_FUNCTION(log_debug, LOG_LEVEL_DEBUG, 0)
                                                                                                              \
 		(void)saved;                                                                                 \
 		va_start(ap, format);                                                                        \
-		write_line(LOG_LEVEL_ERROR, error, format, ap);                                              \
+		write_line(LOG_LEVEL_ERROR, status, error, format, ap);                                      \
 		va_end(ap);                                                                                  \
-		_exit(status);                                                                               \
+		_exit(fatal_status != 0 ? fatal_status : status);                                            \
 	}
 
 FATAL_FUNCTION(fatal, saved)

@@ -26,6 +26,12 @@ enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARN, LOG_LEVEL_INFO, LOG_LEVEL_DEBU
 /* Sets the name of this process for its lines ("supervisor", "consensus", "http 2"); copies. */
 void log_open(const char *process);
 void log_set_level(enum log_level most);
+/* Lines become JSON with etcd's keys, unless they go to the journal. */
+void log_set_json(bool on);
+/* fatal() and fatalx() exit with this status, whichever they are given. */
+void log_set_fatal_status(int status);
+/* Logs as fatalx() does, for a process that ends by itself. */
+void log_end(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* For the supervisor, before it starts other processes. Reopens stderr if it is a pipe or a terminal. So it can be
  * non-blocking for this process and its children, but not for the shell that shares it. */

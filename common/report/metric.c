@@ -57,6 +57,11 @@ static const struct metric_row rows[] = {
 #include "common/report/metric_route.def"
 #undef FIELDS
 #undef METRIC
+#define METRIC(name, type, labels, unit, help)                                                               \
+	{ #name, help, (enum metric_type)TYPE_##type, METRIC_##unit, { AXIS_##labels, AXIS_NONE },           \
+		offsetof(struct metrics, name), METRIC_CELLS_##labels },
+#include "common/report/metric_etcd.def"
+#undef METRIC
 };
 
 #define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))

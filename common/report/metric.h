@@ -34,10 +34,20 @@ enum metric_axis {
 	AXIS_CODE,
 	AXIS_PROCESS,
 	AXIS_QUOTA,
+	AXIS_ETCD, /* it has one empty word if etcd's metrics are shown; the axes from here on are for those */
+	AXIS_SERVER_VERSION,
+	AXIS_CLUSTER_VERSION,
+	AXIS_SERVER_ID,
+	AXIS_TO,
+	AXIS_FROM,
+	AXIS_GRPC_METHOD,
+	AXIS_GRPC_CODE,
 	AXIS_COUNT
 };
 
 #define METRIC_CODES 24
+#define METRIC_GRPC_CODES 17
+#define METRIC_MEMBERS 32
 
 enum metric_cells {
 	METRIC_CELLS_NONE = 1,
@@ -48,6 +58,14 @@ enum metric_cells {
 	METRIC_CELLS_QUOTA = 20, /* named by struct metric_quota_name */
 	METRIC_CELLS_ROUTE = 1, /* in each route_metrics */
 	METRIC_CELLS_ROUTE_CODE = METRIC_CODES,
+	METRIC_CELLS_ETCD = 1,
+	METRIC_CELLS_SERVER_VERSION = 1,
+	METRIC_CELLS_CLUSTER_VERSION = 1,
+	METRIC_CELLS_SERVER_ID = 1, /* the value is the id */
+	METRIC_CELLS_TO = METRIC_MEMBERS, /* named by member_ids */
+	METRIC_CELLS_FROM = METRIC_MEMBERS,
+	METRIC_CELLS_GRPC_METHOD = 40,
+	METRIC_CELLS_GRPC_CODE = METRIC_CELLS_GRPC_METHOD * METRIC_GRPC_CODES,
 	METRIC_CELLS_CERTIFICATE = 0
 #define CERTIFICATE(section, name, own) +1
 #include "common/report/certificate.def"
@@ -87,7 +105,9 @@ struct metric_quota_name {
 struct metrics {
 #define METRIC(name, type, labels, unit, help) struct metric_##type name[METRIC_CELLS_##labels];
 #include "common/report/metric.def"
+#include "common/report/metric_etcd.def"
 #undef METRIC
+	_Atomic uint64_t member_ids[METRIC_MEMBERS]; /* 0: the cell is unused */
 	/* Odd while quotas change their cells. A reader who sees it change reads again. */
 	_Atomic uint64_t quota_edition;
 	struct metric_quota_name quota_names[METRIC_CELLS_QUOTA];

@@ -19,6 +19,11 @@ static const size_t axis_cap[AXIS_COUNT] = {
 	[AXIS_ROUTE] = SIZE_MAX,
 	[AXIS_CODE] = METRIC_CODES,
 	[AXIS_PROCESS] = 1,
+	[AXIS_ETCD] = 1,
+	[AXIS_SERVER_VERSION] = 1,
+	[AXIS_CLUSTER_VERSION] = 1,
+	[AXIS_GRPC_METHOD] = METRIC_CELLS_GRPC_METHOD,
+	[AXIS_GRPC_CODE] = METRIC_CELLS_GRPC_CODE,
 };
 
 struct metric_words {
@@ -102,6 +107,7 @@ static size_t slots_used(const struct metric_board *b)
 /* One series of a row. `route` counts only with AXIS_ROUTE. */
 struct cell {
 	size_t route, number;
+	size_t slot, slots_end; /* those that are added up */
 };
 
 static const void *metric_field_of(
@@ -116,7 +122,7 @@ static uint64_t sum_values(const struct metric_board *b, const struct metric_row
 {
 	uint64_t sum = 0;
 
-	for (size_t slot = 0; slot < slots_used(b); slot++) {
+	for (size_t slot = cell.slot; slot < cell.slots_end; slot++) {
 		const _Atomic uint64_t *values = metric_field_of(b, slot, row, cell.route);
 
 		sum += atomic_load_explicit(&values[cell.number], memory_order_relaxed);
@@ -139,7 +145,7 @@ static struct sums sum_histograms(
 {
 	struct sums s = { 0 };
 
-	for (size_t slot = 0; slot < slots_used(b); slot++) {
+	for (size_t slot = cell.slot; slot < cell.slots_end; slot++) {
 		const struct metric_histogram *h =
 		    (const struct metric_histogram *)metric_field_of(b, slot, row, cell.route) + cell.number;
 
@@ -218,6 +224,8 @@ static void put_histogram(
 
 static bool is_shown(const struct metric_row *row, uint64_t count)
 {
+	if (row->axes[0] == AXIS_GRPC_METHOD && row->type == METRIC_HISTOGRAM)
+		return count > 0;
 	return count > 0 || (row->axes[0] != AXIS_ROUTE && row->axes[0] != AXIS_CERTIFICATE);
 }
 
@@ -360,16 +368,62 @@ static void put_quota_series(struct buf *to, const struct metric_board *b, const
 	}
 }
 
+/* --- etcd's metrics --- */
+
+static void put_member_series(
+    struct buf *to, const struct metric_board *b, const struct metric_row *row, size_t slot)
+{
+	const struct metrics *m = &b->slots[slot];
+	char label[32];
+
+	if (row->axes[0] == AXIS_SERVER_ID) {
+		buf_printf(
+		    to, "%s{server_id=\"%" PRIx64 "\"} 1\n", row->name, (uint64_t)m->etcd_server_id->value);
+		return;
+	}
+	for (size_t cell = 0; cell < METRIC_MEMBERS; cell++) {
+		const uint64_t id = m->member_ids[cell];
+
+		snprintf(
+		    label, sizeof(label), "%s=\"%" PRIx64 "\"", row->axes[0] == AXIS_TO ? "To" : "From", id);
+		if (id != 0)
+			put_cell(to, b, row, (struct cell){ 0, cell, slot, slot + 1 }, bytes_text(label));
+	}
+}
+
+/* Only a running consensus worker has an id. The cells of an earlier one may stand for other members. */
+static void put_series_of_members(struct buf *to, const struct metric_board *b, const struct metric_row *row)
+{
+	for (size_t slot = 0; slot < slots_used(b); slot++)
+		if (b->slots[slot].etcd_server_id->value != 0)
+			put_member_series(to, b, row, slot);
+}
+
+/* etcd is one process, so its tools expect one series. */
+static bool is_summed_for_etcd(const struct metric_row *row)
+{
+	return row->offset == offsetof(struct metrics, process_resident_memory_bytes) ||
+	       row->offset == offsetof(struct metrics, process_cpu_seconds_total);
+}
+
 void metric_put_text(const struct metric_board *b, const struct metric_words *w, struct buf *to)
 {
+	const bool as_etcd = w->axes[AXIS_ETCD].count > 0;
 	const struct metric_row *row;
 	struct buf labels = { 0 };
 
 	for (size_t n = 0; (row = metric_row(n)) != NULL; n++) {
 		const struct axis *first = &w->axes[row->axes[0]], *second = &w->axes[row->axes[1]];
 
+		if (row->axes[0] >= AXIS_ETCD && !as_etcd)
+			continue;
 		put_metric_head(to, row);
-		if (row->axes[0] == AXIS_PROCESS)
+		if (row->axes[0] == AXIS_SERVER_ID || row->axes[0] == AXIS_TO || row->axes[0] == AXIS_FROM)
+			put_series_of_members(to, b, row);
+		if (row->axes[0] == AXIS_PROCESS && as_etcd && is_summed_for_etcd(row))
+			put_cell(
+			    to, b, row, (struct cell){ .slots_end = slots_used(b) }, (struct bytes){ 0 });
+		else if (row->axes[0] == AXIS_PROCESS)
 			put_processes(to, b, row);
 		if (row->axes[0] == AXIS_QUOTA)
 			put_quota_series(to, b, row);
@@ -379,7 +433,8 @@ void metric_put_text(const struct metric_board *b, const struct metric_words *w,
 				buf_append_text(&labels, first->words[i]);
 				if (row->axes[1] != AXIS_NONE)
 					buf_printf(&labels, ",%s", second->words[k]);
-				put_cell(to, b, row, (struct cell){ i, row->axes[0] == AXIS_ROUTE ? k : i },
+				put_cell(to, b, row,
+				    (struct cell){ i, row->axes[0] == AXIS_ROUTE ? k : i, 0, slots_used(b) },
 				    buf_bytes(&labels));
 			}
 	}

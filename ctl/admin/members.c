@@ -59,10 +59,11 @@ int command_add(const struct call *call)
 	if (option_given(OPT_REPLACE))
 		confirm_ask(
 		    "Replace the member %s for good by the node at %s?", call->words[0], call->words[1]);
-	/* The node explains what is not an address. */
+	/* The node explains what is not an address. Earlier versions refuse any "learner". */
 	query_json(&q,
-	    json_pack("{ssssss*sb}", "id", call->words[0], "peer", peer != NULL ? peer : call->words[1],
-		"http", http != NULL ? http : option_text(OPT_HTTP), "replace", option_given(OPT_REPLACE)));
+	    json_pack("{ssssss*sbso*}", "id", call->words[0], "peer", peer != NULL ? peer : call->words[1],
+		"http", http != NULL ? http : option_text(OPT_HTTP), "replace", option_given(OPT_REPLACE),
+		"learner", option_given(OPT_LEARNER) ? json_true() : NULL));
 	free(peer);
 	free(http);
 	return ask_for_members(&q);

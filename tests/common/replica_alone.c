@@ -208,6 +208,8 @@ static enum err open_replica(struct alone *a)
 		.build = "1.0",
 		.members = a->members,
 		.joins = a->joins,
+		.initial = a->initial,
+		.learners_max = 1,
 		.replace_after = a->replace_after,
 		.write_behind = a->write_behind,
 		.scrub = a->scrub,

@@ -47,6 +47,7 @@ struct alone {
 	unsigned level_most; /* the highest feature level that it knows; used from the next start on */
 	unsigned load_lanes; /* 0: one; used from the next start on */
 	unsigned level_said; /* the level in the hellos of the other nodes */
+	struct initial_cluster initial; /* borrowed; used from the next start on */
 	bool joins; /* it waits to join a cluster; used from the next start on */
 	struct fake_disk *disk;
 	struct ballast *ballast; /* NULL: the disk never gets full */

@@ -81,7 +81,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct operation op = { .limits = &limits, .spoken = DIALECTS_ALL, .scheme = "http" };
 	struct response out = { 0 };
 	struct about about = { "1.0", "a compiler", 1000, NULL, NULL, dialects, DIALECTS_ALL, NULL, false,
-		NULL, NULL };
+		NULL, NULL, false };
 	struct reader r = reader_of(input);
 	struct ipc_answer a;
 	struct match m;

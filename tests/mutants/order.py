@@ -8,7 +8,7 @@ import os
 import re
 
 SETUP_SECONDS = 0.4  # for make and the linker
-NOT_SIMULATED = ("ctl", "daemon", "worker/consensus", "worker/api", "worker/http", "worker/offline", "worker/peer")
+NOT_SIMULATED = ("ctl", "daemon", "launcher", "worker/consensus", "worker/api", "worker/http", "worker/offline", "worker/peer")
 NOT_SIMULATED += ("worker/store", "worker/tls")
 SIMULATED = ("worker/api/etcd", "worker/http_worker/dispatch", "worker/http_worker/credit")  # in spite of that
 FILLERS = set("the and that with for not are its has was does from what when which than then all any one test worker common".split())

@@ -48,6 +48,8 @@ KEPT_SEEDS = (
     ("a node that is elected while it switches to an image, and another needs one", "--seed 31"),
     ("a disk set back to a copy from the middle of a backfill", "--seed 341"),
     ("a Range of several pages at a program that cannot tell the sizes of values", "--seed 378"),
+    ("a removal while a late founder has joined, but has no vote yet", "--seed 540"),
+    ("the same, long after the founding", "--seed 760"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
 LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",

@@ -29,6 +29,7 @@ static void want(struct universe *u, enum member_kind kind, struct node *n, bool
 	c->kind = kind;
 	c->subject = n->number;
 	c->tries = 0;
+	c->member_id = 0;
 	ask_later(u, span_us(10), span_ms(500));
 }
 
@@ -57,7 +58,7 @@ static void try_again(struct universe *u)
 	c->waits = false;
 	if (++c->tries >= TRIES_MOST && c->clone)
 		unmask_later(u);
-	else if (c->tries >= TRIES_MOST && !c->lost)
+	else if (c->tries >= TRIES_MOST && !c->lost && !installer_is_adding(u))
 		give_up(u);
 	else
 		ask_later(u, span_ms(5), span_ms(1000));
@@ -96,6 +97,10 @@ static void on_ask(struct universe *u, const struct event *e)
 		ask_later(u, span_ms(5), span_ms(200));
 		return;
 	}
+	if (installer_is_adding(u) && installer_start_subject(u)) {
+		ask_later(u, span_ms(5), span_ms(200));
+		return;
+	}
 	c->request++;
 	c->waits = true;
 	c->asked = n->number;
@@ -119,6 +124,8 @@ static void on_change(struct universe *u, const struct event *e)
 
 	if (c->kind == MEMBER_ADD)
 		change.peer = bytes_text(subject->address);
+	if (u->plan.installed)
+		change = installer_next_change(u);
 	member_change_put(&operation, &change);
 	q.operation = buf_bytes(&operation);
 	q.time_ms = (uint32_t)dice_between(dice(u), 500, 3000);
@@ -238,7 +245,8 @@ void churn_on_answer(struct universe *u, struct node *n, const struct ipc_answer
 	if (!c->waits || a->id != c->request || n->number != c->asked || n->life != c->life)
 		universe_fail(
 		    u, "n%d answers a change of members twice, or that nobody asked of it", n->number + 1);
-	if (a->error != ERR_OK && !may_happen(c, (enum err)a->error))
+	if (a->error != ERR_OK && !may_happen(c, (enum err)a->error) &&
+	    !installer_expects(u, (enum err)a->error))
 		universe_fail(u, "n%d answers a change of members with %s: %.*s", n->number + 1,
 		    err_name((enum err)a->error), (int)a->text.size, (const char *)a->text.data);
 	see_members(u);
@@ -249,6 +257,13 @@ void churn_on_answer(struct universe *u, struct node *n, const struct ipc_answer
 		c->waits = false;
 		send_visiting(u, &u->nodes[c->subject]);
 		unmask_later(u);
+		return;
+	}
+	if (installer_is_adding(u)) {
+		if (installer_has_added(u, (enum err)a->error))
+			c->waits = c->busy = false;
+		else
+			try_again(u);
 		return;
 	}
 	/* For a moment a leader may take the process that was on a lost disk for the one that is there. */

@@ -23,6 +23,8 @@ struct churn {
 	bool lost; /* of a node whose disk is lost: never given up */
 	enum member_kind kind;
 	int subject;
+	uint64_t member_id; /* that the installer reserves for it */
+	enum member_kind step; /* of the installer's last request */
 	int tries;
 	uint64_t request; /* the last one made */
 	bool waits; /* for its answer */

@@ -41,7 +41,7 @@ bool audit_is_stuck(const struct audit *au)
 	return false;
 }
 
-const struct metric_words *meter_words(const struct meter *m)
+struct metric_words *meter_words(const struct meter *m)
 {
 	return NULL;
 }

@@ -398,6 +398,7 @@ void laws_see_members(struct universe *u, const struct raft *r)
 
 	if (sure->index <= u->laws.config.index)
 		return;
+	installer_check_members(u, sure);
 	raft_config_free(&u->laws.config);
 	u->laws.config = *sure;
 	blob_ref(u->laws.config.data);

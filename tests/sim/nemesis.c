@@ -82,7 +82,7 @@ static void on_strike(struct universe *u, const struct event *e)
 	(void)e;
 	if (u->nemesis.stopped)
 		return;
-	for (int i = 0; i < FAULTS; i++) {
+	for (int i = 0; i < FAULTS && !installer_is_founding(u); i++) {
 		enum fault f = (enum fault)(u->nemesis.next++ % FAULTS);
 
 		if (!u->plan.faults[f] || strikes[f] == NULL || !strikes[f](u))

@@ -113,7 +113,7 @@ static bool bury(struct node *n)
 		upgrade_outdated(n);
 		return true;
 	}
-	if (!dead && (value_damage_mend(n) || windows_explain_end(n))) {
+	if (!dead && (n->denied || value_damage_mend(n) || windows_explain_end(n))) {
 		node_crash(n, false);
 		node_restart_later(n, dice_span_skewed(&n->dice, span_ms(20), span_ms(3000)));
 		return true;
@@ -281,7 +281,8 @@ static void on_fatal(void *arg, int status, const char *why)
 
 	story_tell(n->universe, n->number, "cannot go on (%d): %s", status, why);
 	n->doomed = "fatal";
-	n->outdated = status == EX_CONFIG;
+	n->outdated = status == EX_CONFIG && !n->universe->plan.installed;
+	n->denied = status == EX_CONFIG && n->universe->plan.installed;
 }
 
 /* Every operator wrote the list in an order of their own. */
@@ -374,10 +375,13 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		return e;
 	/* A process that dies before this is noted in the new state leaves one that is empty, as if there had been none. */
 	n->losing = false;
-	if (!n->unlisted)
+	if (p->installed)
+		installer_configure(n, &o);
+	else if (!n->unlisted)
 		members_text(n, &members);
 	o.members = buf_text(&members);
 	e = replica_open(&n->replica, &o, &env, node_now(n));
+	blob_unref(o.initial.members);
 	buf_free(&members);
 	return e;
 }
@@ -385,7 +389,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 static void begin_life(struct node *n)
 {
 	n->life++;
-	n->turn_open = n->in_request = n->in_lane = n->outdated = n->died_in_window = false;
+	n->turn_open = n->in_request = n->in_lane = n->outdated = n->denied = n->died_in_window = false;
 	n->announced = n->announced > n->level_most ? n->announced : n->level_most;
 	n->doomed = NULL;
 	n->state_held_until = (struct instant){ 0 };
@@ -673,6 +677,8 @@ void sim_nodes_init(struct universe *u)
 		n->unlisted = i >= u->plan.members;
 		n->level_most = u->plan.faults[FAULT_UPGRADE] ? u->plan.old_level : FEATURE_LEVEL_MOST;
 		lanes_init(n);
+		if (installer_starts_late(n))
+			continue;
 		node_restart_later(
 		    n, u->plan.together ? span_ms(1) : dice_span_skewed(&n->dice, span_us(1), span_ms(300)));
 	}

@@ -63,6 +63,8 @@ struct node {
 	unsigned copied_life; /* in which it was made */
 	bool set_back; /* the copy has been put back, and nobody has noticed yet */
 	bool may_be_added; /* with this disk: an addition was given up, but may still be committed */
+	size_t initial_count; /* of the initial cluster on its command line (installer.h) */
+	bool denied; /* its place in the cluster, which has ended this life */
 	bool unlisted; /* its command line names no members */
 	unsigned level_most; /* the highest feature level that its program knows */
 	unsigned announced; /* the highest that a program knew which ran on this disk */

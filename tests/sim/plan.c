@@ -226,7 +226,9 @@ static void quicken(struct plan *p)
 static void draw_members(struct plan *p, struct random *r)
 {
 	p->members = p->nodes;
-	if (p->nodes < rows[FAULT_MEMBERS].nodes || !dice_chance(r, 350000))
+	/* None of the seeds that were kept for earlier bugs, or that the mutants are given. */
+	p->installed = p->nodes >= rows[FAULT_MEMBERS].nodes && p->seed % 10 == 0 && p->seed > 100;
+	if (p->nodes < rows[FAULT_MEMBERS].nodes || (!dice_chance(r, 350000) && !p->installed))
 		return;
 	/* Who is added gets the whole log, and must have it soon. */
 	p->message_bytes = 0;
@@ -431,8 +433,10 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_members(p, &r);
 	draw_rot(p, &r);
 	draw_lost(p, &r);
-	draw_clone(p, &r);
-	draw_upgrade(p, &r);
+	if (!p->installed) {
+		draw_clone(p, &r);
+		draw_upgrade(p, &r);
+	}
 	draw_move(p, &r);
 	draw_set_back(p, &r);
 	draw_results(p);
@@ -477,7 +481,7 @@ void plan_restore(struct plan *p)
 		p->faults[unfit[i]] = false;
 	p->faults[FAULT_MEMBERS] = p->nodes > 1;
 	p->restored = true;
-	p->etcd = false;
+	p->etcd = p->installed = false;
 	p->seed = ~p->seed;
 	p->length.ns /= 6;
 	p->members = 1;

@@ -71,6 +71,7 @@ static void draw_cold_start(struct plan *p, uint64_t number)
 	plan_drop(p, ~UINT64_C(0));
 	p->nodes = p->members = (int)(number % NODES_MAX) + 1;
 	p->together = true;
+	p->installed = false;
 	p->election = span_ms(500);
 	p->heartbeat = span_ms(50);
 	p->latency_least = span_us(20);

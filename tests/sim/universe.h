@@ -3,6 +3,7 @@
 
 #include "tests/sim/backups.h"
 #include "tests/sim/churn.h"
+#include "tests/sim/installer.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/laws.h"
 #include "tests/sim/nemesis.h"

@@ -283,7 +283,7 @@ static void nonsense_is_refused(void **state)
 static struct blob *configuration(unsigned level)
 {
 	struct raft_member m = { 7, RAFT_VOTER, bytes_text("n1"), bytes_text("h:1"), bytes_text("u"), 0x0102,
-		1 };
+		1, { 0 } };
 	struct buf b = { 0 };
 	struct blob *data;
 

@@ -3,7 +3,7 @@
  *	worker/api/etcd/keys/results.c worker/api/etcd/keys/write.c worker/api/etcd/keys/txn.c worker/api/etcd/keys/txn_encode.c worker/api/etcd/keys/overlap.c worker/api/etcd/keys/paged_txn.c
  *	worker/api/pager.c worker/api/etcd/keys/range.c worker/api/etcd/keys/range_read.c worker/api/etcd/keys/ranked.c worker/api/etcd/cluster/hash.c worker/api/etcd/leases/lease.c
  *	worker/api/etcd/cluster/alarm.c
- *	worker/api/etcd/cluster/members.c worker/api/etcd/cluster/maintenance.c worker/api/operation.c worker/kv/ tests/common/etcd_drive.c
+ *	worker/api/etcd/cluster/members.c worker/api/etcd/cluster/member_changes.c worker/api/etcd/cluster/maintenance.c worker/api/operation.c worker/kv/ tests/common/etcd_drive.c
  *	tests/common/mem_table.c common/net/addr.c common/net/addr_input.c common/ipc/member.c common/report/status.c common/err.c
  *	common/text/unicode.c common/crc.c common/mem.c common/buf.c common/wire.c -lxxhash
  */
@@ -547,15 +547,15 @@ static void a_member_has_a_url_that_the_client_can_use(void **state)
 	};
 
 	(void)state;
-	d.status.incarnation = 2;
+	d.status.member_id = 2;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		Etcd__MemberListResponse *r;
 
 		buf_clear(&steps);
 		for (uint64_t member = 1; member <= 2; member++)
-			status_member_put(&steps, &(struct status_member){ .incarnation = member,
-						      .http = bytes_text(cases[i][0]) });
-		d.status.members = buf_bytes(&steps);
+			status_listing_put(&steps,
+			    &(struct status_listing){ .member_id = member, .http = bytes_text(cases[i][0]) });
+		d.status.listings = buf_bytes(&steps);
 		d.authority = bytes_text(cases[i][1]);
 		assert_int_equal(etcd_drive_call(&d, &etcd_member_list, bytes_text("")), GRPC_OK);
 		r = RESPONSE(member_list_response);
@@ -570,7 +570,7 @@ static void a_full_disk_is_an_alarm_that_nobody_can_disarm(void **state)
 	Etcd__AlarmResponse *r;
 
 	(void)state;
-	d.status = (struct status_node){ .incarnation = 2, .leader = 2, .full = 1 };
+	d.status = (struct status_node){ .member_id = 2, .leader = 2, .full = 1 };
 	assert_int_equal(CALL(alarm, q), GRPC_OK);
 	r = RESPONSE(alarm_response);
 	assert_true(r->n_alarms == 1 && r->alarms[0]->member_id == 2 &&
@@ -587,10 +587,10 @@ static void a_removal_takes_only_the_member_that_it_names(void **state)
 	struct buf members = { 0 };
 
 	(void)state;
-	status_member_put(&members, &(struct status_member){ .incarnation = 1, .id = bytes_text("n1") });
-	status_member_put(&members, &(struct status_member){ .incarnation = 2, .id = bytes_text("n2") });
-	status_member_put(&members, &(struct status_member){ .incarnation = 3, .id = bytes_text("n2") });
-	d.status.members = buf_bytes(&members);
+	status_listing_put(&members, &(struct status_listing){ .member_id = 1, .id = bytes_text("n1") });
+	status_listing_put(&members, &(struct status_listing){ .member_id = 2, .id = bytes_text("n2") });
+	status_listing_put(&members, &(struct status_listing){ .member_id = 3, .id = bytes_text("n2") });
+	d.status.listings = buf_bytes(&members);
 	expect_failure(CALL(member_remove, q), GRPC_NOT_FOUND, "member not found");
 	q.id = 2;
 	expect_failure(CALL(member_remove, q), GRPC_FAILED_PRECONDITION, "n2 is being replaced");

@@ -41,7 +41,7 @@ struct scene {
 static void put_member(struct buf *b, uint64_t incarnation, const char *id, const char *peer)
 {
 	raft_member_put(b, &(struct raft_member){ incarnation, RAFT_VOTER, bytes_text(id), bytes_text(peer),
-			       bytes_text("http://there"), 0, 0 });
+			       bytes_text("http://there"), 0, 0, { 0 } });
 }
 
 static void add_members(struct drive *d, uint64_t self)

@@ -120,7 +120,7 @@ static void send_config(struct end *e, uint64_t generation, size_t size)
 
 	memset(options, (int)generation, size);
 	ipc_send_config(e->ipc, &(struct ipc_config){ generation, IPC_HTTP, 7, UINT64_MAX, 3,
-				    bytes_of(options, size), { 0 }, 0, 0 });
+				    bytes_of(options, size), { 0 }, 0, 0, 0 });
 	free(options);
 }
 
@@ -219,10 +219,10 @@ static void the_longest_message_fits_into_a_packet(void **state)
 	(void)state;
 	open_both(&supervisor, &worker);
 	/* generation, role, number, start_us and the length of the options */
-	send_config(&supervisor, 0, IPC_PAIR_BYTES_MAX - 49);
-	send_config(&supervisor, 1, IPC_PAIR_BYTES_MAX - 49);
+	send_config(&supervisor, 0, IPC_PAIR_BYTES_MAX - 57);
+	send_config(&supervisor, 1, IPC_PAIR_BYTES_MAX - 57);
 	loop_wait_for(loop, &worker.config, 2);
-	assert_int_equal(worker.bytes, 2 * (IPC_PAIR_BYTES_MAX - 49));
+	assert_int_equal(worker.bytes, 2 * (IPC_PAIR_BYTES_MAX - 57));
 	ipc_close(supervisor.ipc);
 	ipc_close(worker.ipc);
 }

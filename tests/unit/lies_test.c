@@ -87,8 +87,8 @@ static struct blob *config_of(uint64_t incarnation, struct bytes http)
 	struct buf b = { 0 };
 	struct blob *data;
 
-	raft_member_put(&b, &(struct raft_member){
-				incarnation, RAFT_VOTER, bytes_text("n2"), bytes_text("n2:1"), http, 0, 0 });
+	raft_member_put(&b, &(struct raft_member){ incarnation, RAFT_VOTER, bytes_text("n2"),
+				bytes_text("n2:1"), http, 0, 0, { 0 } });
 	data = blob_new(buf_bytes(&b));
 	buf_free(&b);
 	return data;

@@ -406,9 +406,12 @@ static void rows_do_not_overlap_and_counters_end_in_total(void **state)
 
 		assert_int_equal(row->offset, *end);
 		*end += row->cells * one;
-		assert_int_equal(total, (row->type == METRIC_COUNTER || row->type == METRIC_READING));
+		/* These two are gauges in etcd. */
+		if (strcmp(row->name, "etcd_server_proposals_committed_total") != 0 &&
+		    strcmp(row->name, "etcd_server_proposals_applied_total") != 0)
+			assert_int_equal(total, (row->type == METRIC_COUNTER || row->type == METRIC_READING));
 	}
-	assert_int_equal(slot_end, offsetof(struct metrics, quota_edition));
+	assert_int_equal(slot_end, offsetof(struct metrics, member_ids));
 	assert_int_equal(route_end, sizeof(struct route_metrics));
 }
 

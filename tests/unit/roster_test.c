@@ -1,4 +1,4 @@
-/* links: worker/consensus/roster.c worker/raft/config.c worker/raft/quorum.c tests/common/tls_case.c worker/tls/tls_stream.c common/net/tls.c common/net/tls_secrets.c common/net/byte_stream.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/net/addr.c common/clock.c common/wire.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -lssl -lcrypto */
+/* links: worker/consensus/roster.c common/ipc/member.c worker/raft/config.c worker/raft/quorum.c tests/common/tls_case.c worker/tls/tls_stream.c common/net/tls.c common/net/tls_secrets.c common/net/byte_stream.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/net/addr.c common/clock.c common/wire.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -lssl -lcrypto */
 #include <openssl/x509.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -58,7 +58,7 @@ static enum hello_verdict shows(const char *name, const char *id, uint64_t incar
 	const struct peer_hello hello = {
 		.id = bytes_text(id), .incarnation = incarnation, .peer = bytes_text("www:9000")
 	};
-	const struct peer_evidence e = { NULL, true, tls_case_certificate(name, NULL) };
+	const struct peer_evidence e = { NULL, true, tls_case_certificate(name, NULL), "192.0.2.1:5" };
 	enum hello_verdict v = roster_identify(conf, &config, &hello, &e);
 
 	X509_free(e.certificate);
@@ -98,7 +98,7 @@ static enum hello_verdict answers(const char *dialed, const char *id, const char
 		.id = bytes_text(id), .incarnation = 9, .peer = bytes_text(claimed)
 	};
 
-	return roster_identify(conf, &config, &hello, &(struct peer_evidence){ dialed, true, NULL });
+	return roster_identify(conf, &config, &hello, &(struct peer_evidence){ dialed, true, NULL, NULL });
 }
 
 static void another_node_must_claim_the_address_that_was_dialed(void **state)

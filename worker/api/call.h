@@ -36,7 +36,7 @@ enum call_state {
 
 /* What the HTTP worker knows about its node. */
 struct call_node {
-	uint64_t cluster, member, term; /* as in struct ipc_cluster */
+	uint64_t cluster, listed_cluster, member, term; /* as in struct ipc_cluster */
 	uint64_t revision; /* the highest one that an answer has named */
 	/* As in struct ipc_cluster; also UINT64_MAX while there is no consensus worker. */
 	uint64_t sessions_index;
@@ -116,6 +116,7 @@ struct call {
 	/* The oldest revision of which it has more pages to read; 0: none. A compaction spares it for this call's reads. */
 	uint64_t spared;
 	int status; /* for the metrics, in place of the response's; 0: none */
+	uint8_t grpc_code; /* likewise, if `status` is set */
 	enum err refusal; /* for the audit log, if it refuses after a flight with `may_refuse` */
 	void *data;
 };

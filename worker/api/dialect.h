@@ -26,6 +26,7 @@ struct about {
 	bool audit_stuck;
 	const struct buf *conf_report; /* a status_config */
 	const struct log_tail *log_tail;
+	bool etcd_probes; /* [etcd] probes */
 };
 
 /* An answer to be rendered. It comes from the consensus worker, or from this process in its place. Borrowed. */
@@ -58,6 +59,7 @@ enum route_flag {
 	ROUTE_STREAM =
 	    128, /* the call gets the body by input(): as it comes on HTTP/2, and whole on HTTP/1.1 */
 	ROUTE_PLAIN = 256, /* the body is copied or ignored, and never parsed */
+	ROUTE_MONITORING = 512, /* [metrics] listen serves it too */
 };
 
 struct route {
@@ -94,6 +96,7 @@ struct dialect {
 	size_t body_bytes_max; /* 0: as the options say */
 	const char *
 	    label; /* stands before its patterns in metrics and logs, where another dialect has the same; or NULL */
+	bool has_grpc_methods; /* the positions of its routes of POST are cells of AXIS_GRPC_METHOD */
 	bool lacks_head; /* HEAD does not use its routes of GET */
 	bool has_token_aliases; /* authorization_admit_aliases() applies to its requests */
 	/* As body_is_costly(), for bodies that are no text; or NULL. The body is not empty. */
@@ -110,6 +113,7 @@ struct service {
 	const struct dialect *grpc; /* for calls of gRPC, which has a route for any path; NULL: none */
 	const struct dialect
 	    *gateway; /* the same calls in JSON, with a route for any path that it claims; NULL: none */
+	enum route_flag only; /* routes without this flag are not served; 0: all are */
 };
 
 /* The route of a request. If there is none, the fields explain why. */
@@ -176,5 +180,8 @@ extern const struct dialect consul; /* consul.c */
 extern const struct dialect m2; /* m2.c */
 extern const struct dialect shared_key; /* key.c: hraft, raftdb and raft-kv-demo */
 extern const struct dialect raft_kv_example; /* raft_kv_example.c */
+
+/* Adds the words without which etcd's metrics are not shown (etcd/metric_words.c). */
+void etcd_add_metric_words(struct metric_words *w);
 
 #endif

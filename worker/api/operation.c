@@ -234,7 +234,8 @@ enum err operation_add_member(
 						.id = id,
 						.peer = buf_bytes(&strict_peer),
 						.http = buf_bytes(&strict_http),
-						.replace = (how & ADD_REPLACE) != 0 });
+						.replace = (how & ADD_REPLACE) != 0,
+						.learner = (how & ADD_LEARNER) != 0 });
 	}
 	buf_free(&strict_peer);
 	buf_free(&strict_http);

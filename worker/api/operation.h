@@ -87,7 +87,8 @@ struct operation {
 	size_t write_bytes; /* [consul] kv_max_value_size, for a dialect that limits its writes itself */
 	struct bytes
 	    credential; /* of the client (enum credential_kind); borrowed until the request is parsed */
-	uint64_t random; /* a REQUEST_LOCK uses it up, for the id of a lease */
+	uint64_t
+	    random; /* a REQUEST_LOCK or a REQUEST_CHANGE uses it up, for the id of a lease or a member */
 	struct {
 		uint8_t bytes[KV_DIGEST_BYTES];
 	} new_digest; /* of a new token; a route with ROUTE_TOKEN uses it up */
@@ -152,6 +153,7 @@ enum add_how {
 	ADD_PLAINLY = 0,
 	ADD_WAIT = 1 << 0, /* answer when the new member is a voter */
 	ADD_REPLACE = 1 << 1, /* replace a member with this id, even if it may be alive */
+	ADD_LEARNER = 1 << 2, /* it stays a learner */
 };
 enum err operation_add_member(
     struct operation *op, struct bytes id, struct bytes peer, struct bytes http, unsigned how);

@@ -115,6 +115,8 @@ static void say_cluster(const struct cluster_search *s, const struct replica_vie
 		return;
 	if (replica_raft(s->replica) != NULL)
 		say_members(s, v->cluster);
+	else if (conf->etcd_peer_urls[0] != '\0')
+		log_info("belongs to no cluster yet; its initial cluster is %s", conf->etcd_initial_cluster);
 	else if (conf->cluster_join[0] != '\0')
 		log_info("belongs to no cluster yet, and joins the one at %s", conf->cluster_join);
 	else if (conf->cluster_members[0] != '\0')

@@ -13,6 +13,8 @@
 #include "worker/consensus/backup_schedule.h"
 #include "worker/consensus/cluster_search.h"
 #include "worker/consensus/http_workers.h"
+#include "worker/consensus/initial_cluster.h"
+#include "worker/consensus/membership_report.h"
 #include "worker/consensus/network.h"
 #include "worker/consensus/repair.h"
 #include "worker/kv/feature.h"
@@ -39,6 +41,7 @@ struct consensus {
 	struct replica *replica;
 	struct repair repair;
 	struct cluster_search search;
+	struct membership_report membership;
 	struct admin_reset *admin_reset; /* NULL: none was asked for */
 	struct backup_schedule *backups; /* NULL until the node serves */
 	struct loop_timer *begin, *deadline, *stop_limit;
@@ -114,7 +117,7 @@ static void on_fatal(void *arg, int status, const char *why)
 {
 	struct consensus *c = arg;
 
-	log_errorx("cannot go on: %s", why);
+	log_end(status, "cannot go on: %s", why);
 	worker_exit(c->worker, status);
 }
 
@@ -176,6 +179,7 @@ static void on_turn_end(void *arg)
 	if (c->replay_to > c->replay_from)
 		tell_replay(c);
 	cluster_search_turn(&c->search);
+	membership_report_turn(&c->membership, c->worker, c->replica);
 	next = replica_deadline(c->replica);
 	if (next.ns != c->armed.ns) {
 		c->armed = next;
@@ -229,7 +233,8 @@ static void on_recovery_progress(void *arg, const char *doing, uint64_t done, ui
 	worker_progress(c->worker, doing, done, total);
 }
 
-static enum err try_replica(struct consensus *c, enum replica_part *damaged)
+static enum err try_replica(
+    struct consensus *c, const struct initial_cluster *initial, enum replica_part *damaged)
 {
 	const struct conf *conf = c->worker->conf;
 	char *http = endpoint_url(conf->http_advertise);
@@ -243,6 +248,11 @@ static enum err try_replica(struct consensus *c, enum replica_part *damaged)
 		.new_cluster = conf->cluster_new_cluster,
 		.replace_after = conf->cluster_replace_after,
 		.joins = conf->cluster_join[0] != '\0' || c->repair.join != NULL,
+		.peer_urls = conf->etcd_peer_urls,
+		.client_urls = conf->etcd_client_urls,
+		/* A node under repair knows the members better: its list may have shrunk to itself. */
+		.initial = c->repair.join == NULL ? *initial : (struct initial_cluster){ 0 },
+		.learners_max = (unsigned)conf->etcd_max_learners,
 		.repairs = conf->node_repair != REPAIR_NO,
 		.state_lost = c->repair.lost,
 		.election = conf->raft_election,
@@ -293,18 +303,27 @@ static enum err try_replica(struct consensus *c, enum replica_part *damaged)
 
 static void open_replica(struct consensus *c)
 {
+	const struct conf *conf = c->worker->conf;
+	struct initial_cluster initial = { 0 };
+	struct buf why = { 0 };
+	bool valid = conf->etcd_peer_urls[0] == '\0' || initial_cluster_parse(conf, &initial, &why);
 	enum replica_part damaged;
 	enum err e;
 
 	repair_begin(&c->repair, c->worker->conf, c->disk, c->tables);
 	/* This ends, because repair_damage() ends the process if the same part is damaged again. */
-	while ((e = try_replica(c, &damaged)) == ERR_DAMAGED && damaged != PART_NONE)
+	while ((e = try_replica(c, &initial, &damaged)) == ERR_DAMAGED && damaged != PART_NONE)
 		repair_damage(&c->repair, damaged);
 	if (e == ERR_CONFLICT)
 		fatalx(worker_status(e), "cannot start from %s, which belongs to another node",
 		    c->worker->conf->node_data);
 	worker_must(e, "start from", c->worker->conf->node_data);
+	/* The initial cluster of a node that has a cluster may say anything. */
+	if (!valid && replica_view(c->replica).cluster == 0 && c->repair.join == NULL)
+		fatalx(EX_CONFIG, "%s", buf_text(&why));
 	repair_done(&c->repair);
+	blob_unref(initial.members);
+	buf_free(&why);
 }
 
 static void on_http_worker_numbers(struct worker *w, uint64_t numbers)

@@ -279,8 +279,9 @@ void http_workers_tell_cluster(struct http_workers *ds)
 {
 	struct ipc_cluster now = replica_standing(ds->replica), told = ds->cluster;
 
-	if (now.cluster == told.cluster && now.member == told.member && now.term == told.term &&
-	    now.leaderless == told.leaderless && now.sessions_index == told.sessions_index)
+	if (now.cluster == told.cluster && now.listed_cluster == told.listed_cluster &&
+	    now.member == told.member && now.term == told.term && now.leaderless == told.leaderless &&
+	    now.sessions_index == told.sessions_index)
 		return;
 	ds->cluster = now;
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)

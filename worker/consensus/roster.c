@@ -1,5 +1,9 @@
 #include "worker/consensus/roster.h"
 
+#include <arpa/inet.h>
+#include <string.h>
+
+#include "common/ipc/member.h"
 #include "common/net/addr.h"
 
 #define ROSTER_MAX (1 + 2 * RAFT_MEMBERS_MAX + RAFT_GONE_MAX)
@@ -28,7 +32,7 @@ static void fill_roster(struct roster *r, const struct conf *c, const struct raf
 		struct raft_member m;
 
 		while (raft_members_next(&all, &m))
-			enrol(r, m.id, m.peer, (m.roles & RAFT_GONE) == 0);
+			enrol(r, m.id, m.peer, (m.roles & RAFT_GONE) == 0 && !m.listing.unstarted);
 	}
 	while (addr_next_member(&listed, &id, &peer))
 		enrol(r, id, peer, config == NULL);
@@ -49,6 +53,67 @@ static bool has_known_name(const struct roster *r, struct x509_st *certificate, 
 		names_any |= named;
 	}
 	return names_any && !id_known;
+}
+
+static bool names_host_of(struct x509_st *certificate, struct bytes address)
+{
+	return tls_names_node(certificate, (struct bytes){ 0 }, address);
+}
+
+static bool names_by_dns(struct x509_st *certificate, struct bytes address)
+{
+	struct in_addr ip;
+	struct addr a;
+
+	return addr_parse(address, &a) && strchr(a.host, ':') == NULL &&
+	       inet_pton(AF_INET, a.host, &ip) != 1 && names_host_of(certificate, address);
+}
+
+/* etcd resolves the host names of a certificate. The loop must not wait for that, so those of known nodes count instead. */
+static bool names_known_host(const struct roster *r, const struct conf *c, struct x509_st *certificate)
+{
+	struct bytes initial = bytes_text(c->etcd_initial_cluster), item, name, url;
+	struct endpoint e;
+
+	for (size_t i = 0; i < r->count; i++)
+		if (names_by_dns(certificate, r->list[i].peer))
+			return true;
+	while (member_urls_next(&initial, &item))
+		if (endpoint_parse_named_url(item, &name, &url, &e) && names_by_dns(certificate, e.bare))
+			return true;
+	return false;
+}
+
+/* A listener on all addresses sees a caller of IPv4 under an address of IPv6. */
+static bool names_caller(struct x509_st *certificate, const char *from)
+{
+	const struct bytes mapped = bytes_text("::ffff:");
+	struct addr a;
+
+	return addr_parse(bytes_text(from), &a) &&
+	       tls_names_any(
+		   certificate, a.host + (bytes_begins(bytes_text(a.host), mapped) ? mapped.size : 0));
+}
+
+static bool is_certified(
+    const struct roster *r, const struct conf *c, struct bytes id, const struct peer_evidence *e)
+{
+	if (tls_names_any(e->certificate, c->peer_tls_names))
+		return true;
+	if (!c->peer_tls_by_address)
+		return has_known_name(r, e->certificate, id);
+	if (e->dialed != NULL)
+		return names_host_of(e->certificate, bytes_text(e->dialed));
+	return !tls_names_some_host(e->certificate) || names_caller(e->certificate, e->from) ||
+	       names_known_host(r, c, e->certificate);
+}
+
+/* Where a certificate vouches for a name, the name must stay with its incarnation. */
+static bool allows_renaming(
+    const struct conf *c, const struct peer_hello *hello, const struct peer_evidence *e)
+{
+	return c->etcd_peer_urls[0] != '\0' && hello->peer_urls.size > 0 &&
+	       (e->certificate == NULL || c->peer_tls_by_address);
 }
 
 /* Whoever controls the network can lead a connection to another node, or back to this one, without any key. Another
@@ -74,11 +139,10 @@ enum hello_verdict roster_identify(const struct conf *c, const struct raft_confi
 	struct raft_member m;
 
 	fill_roster(&r, c, config);
-	if (e->certificate != NULL && !tls_names_any(e->certificate, c->peer_tls_names) &&
-	    !has_known_name(&r, e->certificate, hello->id))
+	if (e->certificate != NULL && !is_certified(&r, c, hello->id, e))
 		return HELLO_UNNAMED;
 	if (config != NULL && raft_config_find(config, hello->incarnation, &m) &&
-	    !bytes_equal(m.id, hello->id))
+	    !bytes_equal(m.id, hello->id) && !allows_renaming(c, hello, e))
 		return HELLO_IMPOSTOR;
 	if (e->authentic && e->dialed != NULL && is_diverted(&r, hello, bytes_text(e->dialed)))
 		return HELLO_DIVERTED;

@@ -117,7 +117,7 @@ static void prepare_call(struct served_call *s, struct operation *op)
 		s->exchange->authorization.given = true;
 		digest_compute(op->password, s->exchange->authorization.digest);
 	}
-	if (op->kind == REQUEST_LOCK)
+	if (op->kind == REQUEST_LOCK || op->kind == REQUEST_CHANGE)
 		op->random = random_secret();
 	s->call.waits |= op->wait_ms > 0;
 	/* A waiter that has closed its connection must leave the line before it gets the lock. */

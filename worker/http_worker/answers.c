@@ -47,6 +47,7 @@ static void on_cluster(void *arg, const struct ipc_cluster *m)
 
 	if (!node->leaderless)
 		h->led_at = http_now(h);
+	node->listed_cluster = m->listed_cluster;
 	node->member = m->member;
 	node->term = m->term;
 	node->sessions_index = m->sessions_index;

@@ -180,8 +180,11 @@ void audit_put_keys(struct buf *to, enum request_kind kind, struct bytes operati
 	else if (kind != REQUEST_CHANGE)
 		put_key_list(to, kind, operation);
 	else if (member_change_get(&r, &change)) {
-		put_audit_bytes(to, "member", change.id);
-		if (change.kind == MEMBER_ADD)
+		if (change.kind <= MEMBER_REMOVE)
+			put_audit_bytes(to, "member", change.id);
+		else
+			buf_printf(to, ",\"member\":\"%" PRIx64 "\"", change.member_id);
+		if (change.peer.size > 0)
 			put_audit_bytes(to, "peer", change.peer);
 	}
 }

@@ -7,6 +7,7 @@
 #include "config.h"
 #include "worker/http_worker/admission.h"
 #include "worker/http_worker/dispatch.h"
+#include "worker/http_worker/grpc_meter.h"
 
 /* This much of an endless body is worth a write of its own. */
 #define COLLECTED_BYTES_MAX ((size_t)32 * 1024)
@@ -31,6 +32,7 @@ struct about calls_about(const struct http *h, const struct service *service)
 		.exposure = h->exposure,
 		.conf_report = &h->worker->conf_report,
 		.log_tail = h->worker->log_tail,
+		.etcd_probes = h->worker->conf->etcd_probes,
 		.audit_stuck = audit_is_stuck(h->audit),
 	};
 }
@@ -62,6 +64,7 @@ static void free_call(struct served_call *s)
 	/* The head of a stream was counted as a success, so a later failure is counted in addition. */
 	if (s->call.begun && s->call.status >= 400)
 		meter_count(s->http->meter, &s->call.match, s->call.status);
+	grpc_meter_end(s);
 	dispatch_abandon(s);
 	if (s->ops->end != NULL)
 		s->ops->end(&s->call);
@@ -173,6 +176,7 @@ static void write_collected(struct served_call *s, const struct ipc_answer *a)
 {
 	const size_t size = s->call.out.size;
 
+	grpc_meter_bytes(s, 0, size);
 	set_unwritten(s, false);
 	if (!begin_call_body(s, a) || (size > 0 && !move_collected(s)))
 		return;
@@ -198,6 +202,7 @@ static void write_whole(struct served_call *s, const struct ipc_answer *a)
 	struct response *r = &s->http->response;
 	struct buf body = s->call.out;
 
+	grpc_meter_bytes(s, 0, body.size);
 	if (s->call.state == CALL_FINISHED) {
 		s->ops->head(&s->call, r);
 		r->body = buf_bytes(&body);
@@ -353,6 +358,7 @@ static struct served_call *open_call(
 		.answered = http_now(h),
 	};
 	h->operation.note = (struct note){ 0 };
+	grpc_meter_begin(s, q->body.size);
 	trace_read(q, &s->trace);
 	x->tag = (uintptr_t)s;
 	if (TAILQ_EMPTY(&h->calls.all))
@@ -411,6 +417,7 @@ void calls_input(uint64_t tag, struct bytes more, bool last)
 
 	if (s->call.state != CALL_OPEN)
 		return;
+	grpc_meter_bytes(s, more.size, 0);
 	s->ops->input(enter_call(s), more, last);
 	settle_call(s, NULL);
 }

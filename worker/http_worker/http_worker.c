@@ -189,6 +189,13 @@ static void take_http_tls(struct http *h)
 		server_set_tls(h->server, w->tls_sockets, t);
 }
 
+static enum listener_kind kind_of_socket(const struct worker *w, size_t n)
+{
+	if ((w->metrics_sockets >> n & 1) != 0)
+		return LISTENER_METRICS;
+	return (w->consul_sockets >> n & 1) != 0 ? LISTENER_CONSUL : LISTENER_HTTP;
+}
+
 static void open_server(struct http *h, const struct conf *conf)
 {
 	struct server_options o = options_of(conf);
@@ -198,9 +205,8 @@ static void open_server(struct http *h, const struct conf *conf)
 	h->flights = flights_new(o.connections_max + FLIGHTS_SHARED + HTTP_FLIGHTS_SPARE);
 	h->server = server_new(h->worker->loop, &o, &server_handlers, h);
 	for (size_t i = 0; i < h->worker->socket_count; i++)
-		server_listen(h->server, &h->worker->sockets[i], 1,
-		    &http_services[(h->worker->consul_sockets >> i & 1) != 0 ? LISTENER_CONSUL
-									     : LISTENER_HTTP]);
+		server_listen(
+		    h->server, &h->worker->sockets[i], 1, &http_services[kind_of_socket(h->worker, i)]);
 	take_http_tls(h);
 	handshakes_count(
 	    h->worker->metrics->http_tls_handshakes_total, h->worker->metrics->http_tls_failures_total);
@@ -224,6 +230,8 @@ static void start_http(struct worker *w)
 	take_live_options(h, w->conf);
 	h->operation.limits = &h->limits;
 	h->meter = meter_new(http_services, w->board, w->slot, PACKAGE_VERSION);
+	if (w->conf->etcd_metrics)
+		etcd_add_metric_words(meter_words(h->meter));
 	h->audit = audit_new(w);
 	h->operation.random = random_secret();
 	answers_start(h);

@@ -208,7 +208,7 @@ void meter_slow(struct meter *m, const struct match *match, int status, struct s
 	m->unlogged = 0;
 }
 
-const struct metric_words *meter_words(const struct meter *m)
+struct metric_words *meter_words(const struct meter *m)
 {
 	return m->words;
 }

@@ -30,6 +30,6 @@ void meter_slow(struct meter *m, const struct match *match, int status, struct s
     const struct ipc_answer *a, const struct trace *trace, struct instant now);
 
 /* The labels of the board's rows and columns, for metric_put_text(). */
-const struct metric_words *meter_words(const struct meter *m);
+struct metric_words *meter_words(const struct meter *m);
 
 #endif

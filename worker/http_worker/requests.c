@@ -21,10 +21,14 @@ static struct match find_plain_route(const struct http *h, const struct exchange
 {
 	const struct dialect *const gateway[] = { x->service->gateway, NULL };
 	struct bytes path;
+	struct match m;
 
 	if (gateway[0] != NULL && (path = gateway[0]->path(q->path)).size > 0)
 		return route_find(gateway, h->operation.spoken, q->method, path);
-	return route_find(x->service->dialects, h->operation.spoken, q->method, q->path);
+	m = route_find(x->service->dialects, h->operation.spoken, q->method, q->path);
+	return x->service->only == 0 || match_has(&m, x->service->only)
+		   ? m
+		   : (struct match){ .dialect = m.dialect };
 }
 
 /* The paths of gRPC have no common prefix, so the content type decides. But gRPC answers even a failure with 200, which any other

@@ -77,6 +77,7 @@ static inline struct instant http_now(const struct http *h)
 enum listener_kind {
 	LISTENER_HTTP, /* [http] listen */
 	LISTENER_CONSUL, /* [consul] listen */
+	LISTENER_METRICS, /* [metrics] listen */
 };
 
 /* Indexed by enum listener_kind. The last element has no dialects. */

@@ -2,7 +2,9 @@
 
 /* One line for each kind of listener. Its first dialect also renders the errors of requests without a route. */
 const struct service http_services[] = {
-	[LISTENER_HTTP] = { { &native, &m2, &shared_key, &raft_kv_example }, &etcd, &etcd_gateway },
-	[LISTENER_CONSUL] = { { &consul }, NULL, NULL },
-	{ { NULL }, NULL, NULL },
+	[LISTENER_HTTP] = { { &native, &m2, &shared_key, &raft_kv_example }, .grpc = &etcd,
+	    .gateway = &etcd_gateway },
+	[LISTENER_CONSUL] = { .dialects = { &consul } },
+	[LISTENER_METRICS] = { { &native }, .only = ROUTE_MONITORING },
+	{ .dialects = { NULL } },
 };

@@ -11,7 +11,7 @@
  */
 
 /* The highest level that this program knows: the last row of the table. */
-#define FEATURE_LEVEL_MOST 10
+#define FEATURE_LEVEL_MOST 11
 /* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
 #define FEATURE_LEVEL_REVISIONS 2
 #define FEATURE_LEVEL_LEASES 3
@@ -32,6 +32,7 @@
 /* A program that restores only to revisions of 16 digits refuses the data of this level. */
 #define FEATURE_LEVEL_SHORT_REVISIONS 9
 #define FEATURE_LEVEL_QUOTAS 10
+#define FEATURE_LEVEL_ETCD_MEMBERS 11
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

@@ -40,7 +40,7 @@ static int check_identity(const struct recovery *r)
 {
 	const struct identity *i = &r->identity;
 
-	if (strcmp(i->id, r->o->conf->node_id) != 0) {
+	if (strcmp(i->id, r->o->conf->node_id) != 0 && r->o->conf->etcd_peer_urls[0] == '\0') {
 		log_errorx("the directory is that of node %s, not of %s: give it the node's own "
 			   "configuration, or --id %s, --http and --peer",
 		    i->id, r->o->conf->node_id, i->id);
@@ -193,10 +193,14 @@ static char *date_suffix(void)
 static void plan(struct recovery *r)
 {
 	const struct conf *c = r->o->conf;
+	struct raft_member me;
 
 	if (r->again)
 		return;
-	r->plan = new_cluster_plan(NEW_CLUSTER_RECOVER, c->node_id, c->peer_advertise, r->o->http);
+	if (c->etcd_peer_urls[0] != '\0' && raft_config_find(&r->members, r->identity.incarnation, &me))
+		r->plan = new_cluster_plan_for(NEW_CLUSTER_RECOVER, c->node_id, &me);
+	else
+		r->plan = new_cluster_plan(NEW_CLUSTER_RECOVER, c->node_id, c->peer_advertise, r->o->http);
 	r->plan.aside = date_suffix();
 	r->plan.others = blob_ref(r->members.data);
 }
@@ -315,11 +319,29 @@ static int end_recovery(struct recovery *r, enum err e)
 	return worker_status(e);
 }
 
+/* etcd's --force-new-cluster may be given at any start, also at the first. */
+static bool has_no_cluster(struct disk *d)
+{
+	struct identity i;
+	enum err e = identity_read(&i, d);
+	bool none = e == ERR_NOT_FOUND || (e == ERR_OK && i.phase < IDENTITY_FORMED);
+
+	identity_free(&i);
+	return none;
+}
+
+static bool is_only_member(const struct recovery *r)
+{
+	return !r->again && r->members.count == 1 && r->members.members[0] == r->identity.incarnation;
+}
+
 static int recover(struct recovery *r, bool yes)
 {
 	int status;
 	enum err e;
 
+	if (r->o->conf->etcd_process && has_no_cluster(r->o->disk))
+		return EX_OK;
 	if ((status = read_identity(r)) != EX_OK)
 		return status;
 	/* The new identity is written last, so only the plan remains to be removed. */
@@ -329,6 +351,8 @@ static int recover(struct recovery *r, bool yes)
 		log_errorx("this node cannot be recovered from: %s", err_text(e));
 		return worker_status(e);
 	}
+	if (r->o->conf->etcd_process && is_only_member(r))
+		return EX_OK;
 	plan(r);
 	recovery_show(r);
 	if ((status = recovery_check_others(r)) != EX_OK || (status = choose_recovery_base(r)) != EX_OK)

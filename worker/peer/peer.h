@@ -26,6 +26,7 @@ struct peer_evidence {
 	const char *dialed; /* the address; NULL: the other node has dialed */
 	bool authentic; /* the other node has the secret, or a certificate of a trusted authority */
 	struct x509_st *certificate; /* or NULL */
+	const char *from; /* the far end of the connection, IP:PORT */
 };
 
 struct peer_events {

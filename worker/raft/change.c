@@ -33,6 +33,9 @@ static bool can_go_on(const struct raft *r, const struct raft_draft *d, struct i
 {
 	struct quorum next = { 0 };
 
+	/* A new leader takes all members for heard at first. An unstarted one never answers, and only a majority can replace it. */
+	if (2 * draft_unstarted_voters(d) >= draft_voters(d))
+		return false;
 	for (size_t i = 0; i < d->count; i++)
 		if (d->members[i].roles & RAFT_VOTER)
 			next.incoming.ids[next.incoming.count++] = d->members[i].incarnation;
@@ -62,11 +65,17 @@ static bool same_name(const struct raft_member *a, const struct raft_member *b)
 	return bytes_equal(a->id, b->id);
 }
 
-/* Removes members that have the same name as `m` but another incarnation, if they have one of these roles. */
+/* Does `m` name the place of this member? */
+static bool same_place(const struct raft_member *member, const struct raft_member *m)
+{
+	return same_name(member, m) || raft_member_id(member) == m->listing.member_id;
+}
+
+/* Removes members that have the place of `m` but another incarnation, if they have one of these roles. */
 static void drop_rivals(struct raft_draft *d, const struct raft_member *m, unsigned roles)
 {
 	for (size_t i = d->count; i-- > 0;)
-		if (d->members[i].incarnation != m->incarnation && same_name(&d->members[i], m) &&
+		if (d->members[i].incarnation != m->incarnation && same_place(&d->members[i], m) &&
 		    d->members[i].roles & roles)
 			draft_remove(d, d->members[i].incarnation);
 }
@@ -95,6 +104,7 @@ static enum err add_new_member(
 			return ERR_CONFLICT;
 		if (bytes_equal(known->peer, m->peer) && bytes_equal(known->http, m->http))
 			return already_there(r, pos);
+		known->listing.peer_urls = m->listing.peer_urls;
 		known->peer = m->peer;
 		known->http = m->http;
 		known->start = m->start;
@@ -109,6 +119,52 @@ static enum err add_new_member(
 	return propose_draft(r, &d, now, pos);
 }
 
+/* Gives `m` what outlasts the incarnation of the member that it replaces. */
+static void inherit_place(struct raft_member *m, const struct raft_member *old)
+{
+	if (old->roles == RAFT_LEARNER)
+		m->roles = RAFT_LEARNER;
+	if (!raft_member_has_urls(old))
+		return;
+	m->listing.member_id = raft_member_id(old);
+	if (bytes_equal(m->peer, old->peer))
+		m->listing.peer_urls = old->listing.peer_urls;
+}
+
+static enum err add_with_roles(
+    struct raft *r, struct raft_member m, uint8_t roles, struct instant now, struct raft_pos *pos)
+{
+	const struct raft_config *c = config_now(r);
+	struct raft_member old;
+
+	m.roles = roles;
+	m.listing.cluster_id = c->cluster_id;
+	for (size_t i = 0; i < c->count; i++) {
+		if (!raft_config_find(c, c->members[i], &old) || !same_place(&old, &m))
+			continue;
+		/* A voter leaves only when its successor is promoted. */
+		if (roles == RAFT_LEARNER && old.roles != RAFT_LEARNER)
+			return ERR_CONFLICT;
+		inherit_place(&m, &old);
+	}
+	return add_new_member(r, &m, now, pos);
+}
+
+static enum err want_as_voter(struct raft *r, uint64_t incarnation, struct instant now, struct raft_pos *pos)
+{
+	struct raft_member *learner;
+	struct raft_draft d;
+
+	if (!raft_config_has(config_now(r), incarnation))
+		return ERR_NOT_FOUND;
+	draft_of(&d, config_now(r));
+	learner = draft_find(&d, incarnation);
+	if (learner->roles != RAFT_LEARNER)
+		return already_there(r, pos);
+	learner->roles |= RAFT_WANTED;
+	return propose_draft(r, &d, now, pos);
+}
+
 static enum err remove_named(
     struct raft *r, const struct raft_member *m, struct instant now, struct raft_pos *pos)
 {
@@ -117,7 +173,7 @@ static enum err remove_named(
 
 	draft_of(&d, config_now(r));
 	for (size_t i = 0; i < d.count; i++)
-		if (d.members[i].roles != RAFT_GONE && same_name(&d.members[i], m)) {
+		if (d.members[i].roles != RAFT_GONE && same_place(&d.members[i], m)) {
 			any = true;
 			voter |= (d.members[i].roles & RAFT_VOTER) != 0;
 		}
@@ -127,7 +183,7 @@ static enum err remove_named(
 	if (voter && draft_enter(&d) != ERR_OK)
 		return ERR_CONFLICT;
 	for (size_t i = d.count; i-- > 0;)
-		if (same_name(&d.members[i], m))
+		if (same_place(&d.members[i], m))
 			draft_remove(&d, d.members[i].incarnation);
 	/* Without voters nobody could ever add one again. */
 	if (draft_voters(&d) == 0)
@@ -142,6 +198,11 @@ static bool same_attributes(unsigned level, const struct raft_member *a, const s
 	       (level == 0 || (a->start == b->start && a->level == b->level));
 }
 
+static bool same_urls(const struct raft_listing *a, const struct raft_listing *b)
+{
+	return bytes_equal(a->peer_urls, b->peer_urls) && bytes_equal(a->client_urls, b->client_urls);
+}
+
 static enum err change_attributes(
     struct raft *r, const struct raft_member *m, struct instant now, struct raft_pos *pos)
 {
@@ -152,10 +213,15 @@ static enum err change_attributes(
 	known = draft_find(&d, m->incarnation);
 	if (known == NULL || known->roles == RAFT_GONE)
 		return ERR_NOT_FOUND;
-	if (!same_name(known, m))
+	if (!same_name(known, m) &&
+	    (!raft_member_has_urls(m) || raft_config_has_name(config_now(r), m->id, 0)))
 		return ERR_CONFLICT;
-	if (same_attributes(d.level, known, m))
+	if (same_name(known, m) && same_attributes(d.level, known, m) &&
+	    same_urls(&known->listing, &m->listing))
 		return already_there(r, pos);
+	known->id = m->id;
+	known->listing.peer_urls = m->listing.peer_urls;
+	known->listing.client_urls = m->listing.client_urls;
 	known->peer = m->peer;
 	known->http = m->http;
 	known->start = m->start;
@@ -184,21 +250,26 @@ static enum err raise_level(struct raft *r, unsigned level, struct instant now, 
 	return propose_draft(r, &d, now, pos);
 }
 
+bool raft_may_change(const struct raft *r)
+{
+	return is_config_committed(r) && !is_joint(r);
+}
+
 enum err raft_change(struct raft *r, enum raft_change_kind kind, const struct raft_member *m,
     struct instant now, struct raft_pos *pos)
 {
 	/* During a transfer nothing is added to the log (T1). */
 	if (r->role != RAFT_LEADER || r->transfer_to != 0)
 		return ERR_NOT_LEADER;
-	if (!is_config_committed(r) || is_joint(r))
+	if (!raft_may_change(r))
 		return ERR_CHANGING;
 	switch (kind) {
-	case RAFT_ADD: {
-		struct raft_member learner = *m;
-
-		learner.roles = RAFT_LEARNER | RAFT_WANTED;
-		return add_new_member(r, &learner, now, pos);
-	}
+	case RAFT_ADD:
+		return add_with_roles(r, *m, RAFT_LEARNER | RAFT_WANTED, now, pos);
+	case RAFT_ADD_LEARNER:
+		return add_with_roles(r, *m, RAFT_LEARNER, now, pos);
+	case RAFT_PROMOTE:
+		return want_as_voter(r, m->incarnation, now, pos);
 	case RAFT_REMOVE:
 		return remove_named(r, m, now, pos);
 	case RAFT_DESCRIBE:
@@ -246,8 +317,8 @@ static void promote(struct raft *r, struct instant now)
 	struct raft_draft d;
 	struct raft_pos pos;
 
-	if (c->count == c->quorum.incoming.count)
-		return; /* no learners: return early, because this runs for every message */
+	if (c->wanted_count == 0)
+		return; /* return early, because this runs for every message */
 	for (size_t i = 0; i < c->count; i++) {
 		if (!raft_config_find(c, c->members[i], &m) || !(m.roles & RAFT_WANTED) ||
 		    !has_caught_up(r, m.incarnation, now))

@@ -24,6 +24,7 @@ void raft_config_put(struct buf *b, unsigned level, const struct raft_member *m)
 {
 	const struct config_full full = { m->incarnation, m->roles, m->id, m->peer, m->http, m->start,
 		(uint16_t)m->level };
+	const struct raft_listing *l = &m->listing;
 	size_t at = b->size;
 
 	if (level == 0) {
@@ -32,6 +33,9 @@ void raft_config_put(struct buf *b, unsigned level, const struct raft_member *m)
 	}
 	wire_put_u32(b, 0);
 	config_full_put(b, &full);
+	if (level >= RAFT_LEVEL_LISTINGS)
+		config_listing_put(b, &(struct config_listing){ l->member_id, l->cluster_id, l->peer_urls,
+					  l->client_urls, l->unstarted });
 	wire_store_u32(b->data + at, (uint32_t)(b->size - at - 4));
 }
 
@@ -58,21 +62,24 @@ static bool next_plain(struct reader *r, struct raft_member *out)
 
 	if (!config_plain_get(r, &m))
 		return false;
-	*out = (struct raft_member){ m.incarnation, m.roles, m.id, m.peer, m.http, 0, 0 };
+	*out = (struct raft_member){ m.incarnation, m.roles, m.id, m.peer, m.http, 0, 0, { 0 } };
 	return true;
 }
 
 /* Fields that a later version has appended to a member are ignored. */
-static bool next_full(struct reader *r, struct raft_member *out)
+static bool next_full(struct reader *r, unsigned level, struct raft_member *out)
 {
 	struct reader one = reader_of(wire_get_bytes(r));
+	struct config_listing l = { 0 };
 	struct config_full m;
 
-	if (r->bad || !config_full_get(&one, &m)) {
+	if (r->bad || !config_full_get(&one, &m) ||
+	    (level >= RAFT_LEVEL_LISTINGS && !config_listing_get(&one, &l))) {
 		r->bad = true;
 		return false;
 	}
-	*out = (struct raft_member){ m.incarnation, m.roles, m.id, m.peer, m.http, m.start, m.level };
+	*out = (struct raft_member){ m.incarnation, m.roles, m.id, m.peer, m.http, m.start, m.level,
+		{ l.member_id, l.cluster_id, l.peer_urls, l.client_urls, l.unstarted != 0 } };
 	return true;
 }
 
@@ -80,7 +87,7 @@ bool raft_members_next(struct raft_members *of, struct raft_member *out)
 {
 	if (of->r.bad || of->r.left == 0)
 		return false;
-	return of->level == 0 ? next_plain(&of->r, out) : next_full(&of->r, out);
+	return of->level == 0 ? next_plain(&of->r, out) : next_full(&of->r, of->level, out);
 }
 
 static bool roles_are_known(unsigned roles)
@@ -107,6 +114,9 @@ static bool add_member(struct raft_config *c, const struct raft_member *m)
 	}
 	if (m->roles == RAFT_GONE || c->count == RAFT_MEMBERS_MAX)
 		return false;
+	c->wanted_count += (m->roles & RAFT_WANTED) != 0;
+	c->cluster_id = m->listing.cluster_id;
+	c->member_ids[c->count] = raft_member_id(m);
 	c->members[c->count++] = m->incarnation;
 	if (m->roles & RAFT_VOTER)
 		in->ids[in->count++] = m->incarnation;
@@ -144,6 +154,17 @@ bool raft_config_has(const struct raft_config *c, uint64_t id)
 	return false;
 }
 
+bool raft_config_has_name(const struct raft_config *c, struct bytes name, uint64_t except)
+{
+	struct raft_members all = raft_members_of(blob_bytes(c->data));
+	struct raft_member m;
+
+	while (raft_members_next(&all, &m))
+		if (m.roles != RAFT_GONE && bytes_equal(m.id, name) && raft_member_id(&m) != except)
+			return true;
+	return false;
+}
+
 bool raft_config_is_gone(const struct raft_config *c, uint64_t id)
 {
 	for (size_t i = 0; i < c->gone_count; i++)
@@ -159,5 +180,14 @@ bool raft_config_find(const struct raft_config *c, uint64_t id, struct raft_memb
 	while (raft_members_next(&all, out))
 		if (out->incarnation == id)
 			return true;
+	return false;
+}
+
+/* New members are appended, so a successor comes last. */
+bool raft_config_find_listed(const struct raft_config *c, uint64_t member_id, struct raft_member *out)
+{
+	for (size_t i = c->count; i-- > 0;)
+		if (c->member_ids[i] == member_id)
+			return raft_config_find(c, c->members[i], out);
 	return false;
 }

@@ -41,6 +41,15 @@ size_t draft_voters(const struct raft_draft *d)
 	return count_with(d, RAFT_VOTER);
 }
 
+size_t draft_unstarted_voters(const struct raft_draft *d)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < d->count; i++)
+		count += (d->members[i].roles & RAFT_VOTER) && d->members[i].listing.unstarted;
+	return count;
+}
+
 static void take_out(struct raft_draft *d, size_t i)
 {
 	memmove(&d->members[i], &d->members[i + 1], (d->count - i - 1) * sizeof(d->members[0]));
@@ -54,6 +63,8 @@ static void bury(struct raft_draft *d, size_t i)
 	struct raft_member gone = d->members[i];
 
 	take_out(d, i);
+	if (gone.listing.unstarted)
+		return;
 	if (count_with(d, RAFT_GONE) == RAFT_GONE_MAX)
 		for (size_t j = 0; j < d->count; j++)
 			if (d->members[j].roles == RAFT_GONE) {

@@ -109,9 +109,11 @@ enum err raft_propose_from_reserve(
 
 enum raft_change_kind {
 	/* adds a learner that is promoted to voter and replaces the member of that name; for a known member, sets its
-	 * addresses */
+	 * addresses. With a member id, it replaces the member of that id too. The successor of a learner for good is one itself. */
 	RAFT_ADD,
-	RAFT_REMOVE, /* removes the member of this name; the other fields are ignored */
+	RAFT_ADD_LEARNER, /* the same, but it stays a learner; it cannot be or replace a voter */
+	RAFT_PROMOTE, /* lets the learner with this incarnation become a voter when it has caught up */
+	RAFT_REMOVE, /* removes the member of this name or member id; the other fields are ignored */
 	RAFT_DESCRIBE, /* replaces the attributes of the member with this incarnation, but not its roles */
 	/* Raises the cluster's feature level to m->level, which all members must have announced. */
 	RAFT_RAISE,
@@ -125,6 +127,8 @@ enum raft_change_kind {
  * ERR_TOO_LARGE; ERR_VERSION: the new member, or at RAFT_RAISE a current one, has not announced the feature level. */
 enum err raft_change(struct raft *r, enum raft_change_kind kind, const struct raft_member *m,
     struct instant now, struct raft_pos *pos);
+/* For a leader: false while raft_change() would return ERR_CHANGING. */
+bool raft_may_change(const struct raft *r);
 
 /* Asks for the index that the state must have applied before it can answer a linearizable read (§6.4). The index
  * arrives as a raft_read_done with this number. It may never arrive, because messages are lost and leaders change;

@@ -6,6 +6,7 @@
 
 #include "worker/replica/base/context.h"
 #include "worker/replica/base/answer_streams.h"
+#include "worker/replica/base/nodes.h"
 #include "worker/kv/access/principals.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
@@ -78,7 +79,8 @@ struct ipc_cluster replica_standing(const struct replica *r)
 	    r->quarantined != NULL || r->removed != NULL || r->visits_why != NULL || lag_now(r) != LAG_NONE;
 
 	return (struct ipc_cluster){ .cluster = replica_cluster(r),
-		.member = r->identity.incarnation,
+		.listed_cluster = r->raft != NULL ? raft_config(r->raft)->cluster_id : 0,
+		.member = replica_member_id(r, r->identity.incarnation),
 		.term = v.term,
 		.sessions_index = relays ? UINT64_MAX : r->meta.sessions_index,
 		.leaderless = r->raft != NULL ? v.leader == 0 && !elects_itself(r) : waits_for_others(r) };

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "worker/replica/base/entry_times.h"
+#include "worker/replica/base/nodes.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/status.h"
@@ -14,7 +15,7 @@
 
 struct gauges {
 	struct metrics *own; /* used if the caller passed no metrics */
-	uint64_t seen_term;
+	uint64_t seen_term, seen_leader;
 	bool led;
 };
 
@@ -68,6 +69,40 @@ static void show_raft(const struct replica *r, const struct raft_view *v)
 	metric_set(m->feature_level_most, r->o.level_most);
 }
 
+static void show_as_etcd(struct replica *r, const struct raft_view *v)
+{
+	struct metrics *m = r->metrics;
+
+	metric_add(
+	    m->etcd_server_leader_changes_seen_total, v->leader != 0 && v->leader != r->gauges->seen_leader);
+	r->gauges->seen_leader = v->leader;
+	metric_set(m->etcd_server_version, 1);
+	metric_set(m->etcd_cluster_version, r->raft != NULL);
+	metric_set(m->etcd_server_id, replica_member_id(r, r->identity.incarnation));
+	metric_set(m->etcd_server_has_leader, v->leader != 0);
+	metric_set(m->etcd_server_is_leader, m->role[ROLE_LEADER].value);
+	metric_set(m->etcd_server_is_learner, m->role[ROLE_LEARNER].value);
+	metric_set(m->etcd_server_proposals_committed_total, v->commit);
+	metric_set(m->etcd_server_proposals_applied_total, r->meta.applied_index);
+	metric_set(m->etcd_server_proposals_pending, r->pendings->written);
+	metric_set(m->etcd_debugging_mvcc_current_revision, r->meta.revision);
+	metric_set(m->etcd_debugging_mvcc_compact_revision, m->window_floor->value);
+	metric_read(m->etcd_debugging_mvcc_events_total, m->watch_events_total->value);
+}
+
+/* etcd's alerts divide the size by the quota, so both must count the same bytes. The state quota has the first cell. */
+static void show_sizes_as_etcd(const struct replica *r)
+{
+	struct metrics *m = r->metrics;
+	const uint64_t quota = r->meta.quotas.state_bytes, counted = m->quota_used_bytes[0].value;
+
+	metric_set(m->etcd_server_quota_backend_bytes,
+	    quota != 0 ? quota : r->state_size.bytes + m->free_bytes->value);
+	metric_set(m->etcd_mvcc_db_total_size_in_bytes, quota != 0 ? counted : r->state_size.bytes);
+	metric_set(
+	    m->etcd_mvcc_db_total_size_in_use_in_bytes, quota != 0 ? counted : r->state_size.used_bytes);
+}
+
 void gauges_turn(struct replica *r)
 {
 	const struct space_view *space = space_of(r);
@@ -80,6 +115,8 @@ void gauges_turn(struct replica *r)
 		entry_times_committed(r, v.commit);
 	}
 	show_raft(r, &v);
+	show_as_etcd(r, &v);
+	show_sizes_as_etcd(r);
 	metric_set(m->requests_in_flight, r->pendings->count);
 	metric_set(m->requests_in_flight_bytes, r->pendings->bytes);
 	metric_set(m->log_lane_jobs, work_count(r->log_lane));

@@ -14,6 +14,7 @@
 #include "worker/replica/log/readers.h"
 #include "worker/replica/log/segments.h"
 #include "worker/replica/members/addresses.h"
+#include "worker/replica/members/bootstrap.h"
 #include "worker/replica/members/change_queue.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/hello.h"
@@ -55,6 +56,7 @@
 #include "worker/replica/persist.h"
 #include "worker/replica/start.h"
 #include "worker/replica/status.h"
+#include "worker/replica/base/peer_meter.h"
 
 /* Opens and closes a replica. */
 
@@ -73,6 +75,9 @@ static void copy_options(struct replica *r, const struct replica_options *o)
 	r->o.http = xstrdup(o->http);
 	r->o.build = xstrdup(o->build);
 	r->o.members = xstrdup(o->members);
+	r->o.peer_urls = xstrdup(o->peer_urls != NULL ? o->peer_urls : "");
+	r->o.client_urls = xstrdup(o->client_urls != NULL ? o->client_urls : "");
+	r->o.joins |= o->initial.members != NULL;
 }
 
 static void free_options(struct replica *r)
@@ -82,6 +87,8 @@ static void free_options(struct replica *r)
 	free((char *)r->o.http);
 	free((char *)r->o.build);
 	free((char *)r->o.members);
+	free((char *)r->o.peer_urls);
+	free((char *)r->o.client_urls);
 }
 
 uint64_t replica_ballast_bytes(uint64_t segment_bytes)
@@ -106,6 +113,7 @@ static const struct part {
 } parts[] = {
 	{ gauges_init, gauges_fini },
 	{ nodes_init, nodes_fini },
+	{ peer_meter_init, peer_meter_fini },
 	{ entry_times_init, entry_times_fini },
 	{ space_init, space_fini },
 	{ compaction_init, compaction_fini },
@@ -139,6 +147,7 @@ static const struct part {
 	{ remote_init, remote_fini },
 	{ health_init, health_fini },
 	{ formation_init, formation_fini },
+	{ bootstrap_init, bootstrap_fini },
 	{ visit_init, visit_fini },
 	{ addresses_init, addresses_fini },
 	{ removal_init, removal_fini },

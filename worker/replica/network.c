@@ -4,9 +4,11 @@
 #include "worker/replica/base/lies.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/addresses.h"
+#include "worker/replica/members/bootstrap.h"
 #include "worker/replica/members/change_queue.h"
 #include "worker/replica/members/change_request.h"
 #include "worker/replica/members/formation.h"
+#include "worker/replica/members/joiners.h"
 #include "worker/replica/members/other_clusters.h"
 #include "worker/replica/members/outage.h"
 #include "worker/replica/members/removal.h"
@@ -21,6 +23,7 @@
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/snapshot/image_send.h"
 #include "worker/replica/agreement.h"
+#include "worker/replica/base/peer_meter.h"
 
 /* Passes on what the network reports: connections, frames, and news of other clusters. */
 
@@ -137,6 +140,7 @@ static void on_raft(struct replica *r, uint64_t from, struct bytes rest)
 		/* A removed node may not know it yet. It is told instead of answered. */
 		removal_tell(r, from);
 	} else if (takes_part(r) && (m.type != RAFT_APPEND || level_knows(r, &m.append.entries))) {
+		peer_meter_time(r, &m);
 		rollback_note(r, &m);
 		raft_receive(r->raft, &m, r->now);
 		if (m.type == RAFT_APPEND && m.term == raft_view(r->raft).term)
@@ -156,6 +160,7 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 		lies_refuse(r, incarnation, peer_type_name(type), lie);
 		return;
 	}
+	peer_meter_received(r, incarnation, frame.size);
 	outage_heard(r, incarnation);
 	switch (type) {
 	case PEER_RAFT:
@@ -187,6 +192,9 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 		FRAME(IMAGE_ACK, image_ack)
 		FRAME(BACKED_UP, backed_up)
 		FRAME(ROOM, room)
+		FRAME(PLEDGE, pledge)
+		FRAME(JOIN, join)
+		FRAME(JOIN_DENIED, join_denied)
 #undef FRAME
 	case PEER_FORM_ASK:
 		on_form_ask(r, incarnation);

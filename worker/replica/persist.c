@@ -10,6 +10,7 @@
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/log/segments.h"
+#include "worker/replica/base/peer_meter.h"
 
 #define MARK_CLEAN_MS 50
 
@@ -116,6 +117,8 @@ enum err persist_finish(struct replica *r)
 	if ((e = wal_sync(r->wal)) != ERR_OK)
 		return e;
 	metric_observe_span(r->metrics->log_sync_seconds, instant_between(began, lane_now(r)));
+	metric_observe_span(
+	    r->metrics->etcd_disk_wal_fsync_duration_seconds, instant_between(began, lane_now(r)));
 	metric_observe_count(r->metrics->log_sync_entries, p->entries);
 	p->unsynced = false;
 	p->entries = 0;
@@ -138,6 +141,7 @@ void persist_fini(struct replica *r)
 void send_messages(struct replica *r, const struct raft_message *messages, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
+		peer_meter_time(r, &messages[i]);
 		wire_put_u8(&r->frame, PEER_RAFT);
 		raft_message_put_lending(&r->frame, &r->frame_loans, &messages[i]);
 		send_frame(r, messages[i].to);

@@ -10,6 +10,7 @@
 #include "worker/replica/log/readers.h"
 #include "worker/replica/log/segments.h"
 #include "worker/replica/members/addresses.h"
+#include "worker/replica/members/bootstrap.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/hello.h"
 #include "worker/replica/members/level_raise.h"
@@ -79,6 +80,7 @@ void replica_tick(struct replica *r, struct instant now)
 	request_again(r);
 	backup_tick(r);
 	formation_tick(r);
+	bootstrap_tick(r);
 	outage_tick(r);
 }
 
@@ -86,9 +88,9 @@ struct instant replica_deadline(const struct replica *r)
 {
 	struct instant (*const deadlines[])(const struct replica *) = { requests_deadline, state_deadline,
 		segments_deadline, space_deadline, write_turns_deadline, health_deadline, outage_deadline,
-		persist_deadline, formation_deadline, backup_deadline, watches_deadline, waiters_deadline,
-		reaper_deadline, gate_deadline, image_receive_deadline, lag_deadline, backfiller_deadline,
-		purges_deadline, quota_keeper_deadline };
+		persist_deadline, formation_deadline, bootstrap_deadline, backup_deadline, watches_deadline,
+		waiters_deadline, reaper_deadline, gate_deadline, image_receive_deadline, lag_deadline,
+		backfiller_deadline, purges_deadline, quota_keeper_deadline };
 	struct instant at = INSTANT_NEVER;
 
 	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)

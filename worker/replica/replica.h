@@ -117,6 +117,8 @@ struct replica_view {
 	const char *last_lie; /* why another node's message was last refused; static; NULL: none was */
 };
 struct replica_view replica_view(const struct replica *r);
+/* Does it know a leader, and have the role for which it was added? */
+bool replica_is_established(const struct replica *r);
 /* The cluster that this node's answers come from: its own, or the one that it passes requests to; 0: none. */
 uint64_t replica_cluster(const struct replica *r);
 /* The same, with the other facts that HTTP workers put into their answers. */

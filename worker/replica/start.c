@@ -280,9 +280,16 @@ static enum err open_state(struct replica *r)
 	return level_check_state(r, r->meta.level);
 }
 
+static enum err open_identity(struct replica *r)
+{
+	enum err e = r->o.peer_urls[0] != '\0' ? identity_rename(r->env.disk, r->o.id) : ERR_OK;
+
+	return e != ERR_OK ? e : identity_open(&r->identity, r->env.disk, r->o.id);
+}
+
 enum err start_open(struct replica *r)
 {
-	enum err e = say_damaged(r, PART_IDENTITY, identity_open(&r->identity, r->env.disk, r->o.id));
+	enum err e = say_damaged(r, PART_IDENTITY, open_identity(r));
 
 	if (e != ERR_OK || (e = say_damaged(r, PART_STATE, open_state(r))) != ERR_OK)
 		return e;

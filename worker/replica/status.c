@@ -9,9 +9,11 @@
 #include "worker/kv/access/principals.h"
 #include "worker/replica/state/state.h"
 #include "worker/replica/members/formation.h"
+#include "worker/replica/members/listed_changes.h"
 #include "worker/replica/members/member_list.h"
 #include "worker/replica/members/other_clusters.h"
 #include "worker/replica/members/outage.h"
+#include "worker/replica/replica.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/admin/health.h"
@@ -73,6 +75,37 @@ static void put_member(struct replica *r, struct buf *out, uint64_t incarnation,
 	status_member_put(out, &s);
 }
 
+/* A member that was added as a voter in etcd's way is listed as one, although it gets its vote only when it has caught up. */
+static void put_listing(struct buf *out, const struct raft_member *m)
+{
+	bool learner = (m->roles & RAFT_LEARNER) != 0;
+
+	status_listing_put(
+	    out, &(struct status_listing){ .member_id = raft_member_id(m),
+		     .id = m->id,
+		     .peer = m->peer,
+		     .http = m->http,
+		     .peer_urls = m->listing.peer_urls,
+		     .client_urls = m->listing.client_urls,
+		     .learner = learner && !(raft_member_has_urls(m) && (m->roles & RAFT_WANTED)),
+		     .nameless = learner && m->listing.unstarted });
+}
+
+static void put_listings(const struct replica *r, struct buf *out)
+{
+	const struct node self = node_of_self(r);
+	struct listed_members all = { .count = 0 };
+
+	if (r->raft != NULL)
+		all = listed_members_of(raft_config(r->raft));
+	else if (formation_is_alone(r))
+		all.list[all.count++] =
+		    node_in_place_of(&self, &(struct raft_member){ .peer = bytes_text(self.peer) });
+	for (size_t i = 0; i < all.count; i++)
+		if (r->removed == NULL || all.list[i].incarnation != self.incarnation)
+			put_listing(out, &all.list[i]);
+}
+
 /* Returns what prevents this node from being a member, or an empty text. */
 static const char *find_problem(const struct replica *r)
 {
@@ -108,6 +141,11 @@ static bool counts_as_wanted(const struct replica *r)
 	if (c->quorum.outgoing.count > 0 || !raft_config_find(c, r->identity.incarnation, &m))
 		return false;
 	return (m.roles & RAFT_VOTER) != 0 || (m.roles & RAFT_WANTED) == 0;
+}
+
+bool replica_is_established(const struct replica *r)
+{
+	return takes_part(r) && raft_view(r->raft).leader != 0 && counts_as_wanted(r);
 }
 
 /* A removed node may not have received the configuration that removed it, so it leaves itself out of the list. */
@@ -163,7 +201,7 @@ void status_put(struct replica *r, struct buf *out)
 {
 	char *waits = outage_describe_wait(r);
 	struct status_node s = { .role = ROLE_UNFORMED };
-	struct buf members = { 0 }, warnings = { 0 };
+	struct buf members = { 0 }, listings = { 0 }, warnings = { 0 };
 	struct state_hash agreed = agreement_last(r);
 	struct kv_hash hash = kv_state_hash(&r->meta);
 	struct raft_view v;
@@ -209,10 +247,15 @@ void status_put(struct replica *r, struct buf *out)
 	s.state_used_bytes = r->state_size.used_bytes;
 	put_purge(r, &s);
 	s.members = buf_bytes(&members);
+	s.member_id = replica_member_id(r, s.incarnation);
+	s.leader_id = replica_member_id(r, s.leader);
+	put_listings(r, &listings);
+	s.listings = buf_bytes(&listings);
 	other_clusters_put_warnings(r, &warnings);
 	s.warnings = buf_bytes(&warnings);
 	status_node_put(out, &s);
 	buf_free(&members);
+	buf_free(&listings);
 	buf_free(&warnings);
 	free(waits);
 }

@@ -16,3 +16,15 @@ void digest_compute(struct bytes data, uint8_t out[DIGEST_BYTES])
 		fatalx(EX_OSERR, "OpenSSL cannot compute SHA-256");
 	explicit_bzero(&context, sizeof(context));
 }
+
+uint64_t digest_etcd_id(struct bytes data)
+{
+	uint8_t digest[SHA_DIGEST_LENGTH];
+	uint64_t id = 0;
+
+	if (SHA1(data.data, data.size, digest) == NULL)
+		fatalx(EX_OSERR, "OpenSSL cannot compute SHA-1");
+	for (size_t i = 0; i < sizeof(id); i++)
+		id = id << 8 | digest[i];
+	return id;
+}

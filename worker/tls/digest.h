@@ -7,5 +7,7 @@
 
 /* Computes SHA-256, and keeps no copy of the data. For one thread only. */
 void digest_compute(struct bytes data, uint8_t out[DIGEST_BYTES]);
+/* The first eight bytes of the SHA-1, big endian, from which etcd makes the ids of members and clusters. */
+uint64_t digest_etcd_id(struct bytes data);
 
 #endif

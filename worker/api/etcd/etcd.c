@@ -36,8 +36,12 @@ static const struct route etcd_routes[] = {
 	{ .pattern = NULL },
 };
 
+_Static_assert(
+    sizeof(etcd_routes) / sizeof(etcd_routes[0]) <= METRIC_CELLS_GRPC_METHOD, "each method has a cell");
+
 const struct dialect etcd = { .name = "etcd",
 	.routes = etcd_routes,
+	.has_grpc_methods = true,
 	.refuse = framing_refuse,
 	.is_costly = message_is_costly,
 	.body_bytes_max = GRPC_PREFIX_BYTES + GRPC_MESSAGE_BYTES_MAX };
@@ -53,6 +57,7 @@ static const struct route gateway_routes[] = {
 
 const struct dialect etcd_gateway = { .name = "etcd's gateway",
 	.routes = gateway_routes,
+	.has_grpc_methods = true,
 	.refuse = gateway_refuse,
 	.path = gateway_path,
 	.body_bytes_max = GATEWAY_BODY_BYTES_MAX };

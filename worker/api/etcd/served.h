@@ -10,7 +10,9 @@ extern const struct unary etcd_put, etcd_delete_range, etcd_compact; /* write.c 
 extern const struct unary etcd_txn; /* txn.c */
 extern const struct unary etcd_lease_grant, etcd_lease_revoke, etcd_lease_time_to_live,
     etcd_lease_leases; /* lease.c */
-extern const struct unary etcd_member_list, etcd_member_remove, etcd_move_leader; /* members.c */
+extern const struct unary etcd_member_list, etcd_move_leader; /* members.c */
+extern const struct unary etcd_member_add, etcd_member_promote, etcd_member_update,
+    etcd_member_remove; /* member_changes.c */
 extern const struct unary etcd_status, etcd_defragment; /* maintenance.c */
 extern const struct unary etcd_alarm; /* alarm.c */
 extern const struct unary etcd_hash_kv; /* hash.c */

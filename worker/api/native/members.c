@@ -13,18 +13,25 @@ static struct bytes text_of(const json_t *value)
 static enum err take_member(json_t *document, struct operation *op)
 {
 	json_t *id = json_object_get(document, "id"), *peer = json_object_get(document, "peer"),
-	       *http = json_object_get(document, "http"), *replace = json_object_get(document, "replace");
-	unsigned how =
-	    (op->parameters.wait.size > 0 ? ADD_WAIT : 0) | (json_is_true(replace) ? ADD_REPLACE : 0);
+	       *http = json_object_get(document, "http"), *replace = json_object_get(document, "replace"),
+	       *learner = json_object_get(document, "learner");
+	unsigned how = (op->parameters.wait.size > 0 ? ADD_WAIT : 0) |
+		       (json_is_true(replace) ? ADD_REPLACE : 0) | (json_is_true(learner) ? ADD_LEARNER : 0);
 
 	if (!json_is_string(id) || !json_is_string(peer) || (http != NULL && !json_is_string(http)) ||
 	    (replace != NULL && !json_is_boolean(replace)) ||
-	    json_object_size(document) != 2 + (size_t)(http != NULL) + (size_t)(replace != NULL))
+	    (learner != NULL && !json_is_boolean(learner)) ||
+	    json_object_size(document) !=
+		2 + (size_t)(http != NULL) + (size_t)(replace != NULL) + (size_t)(learner != NULL))
 		return operation_refuse(op, ERR_BAD_REQUEST,
 		    "the body is {\"id\":\"N\",\"peer\":\"HOST:PORT\"}, with \"http\" if it differs from the "
-		    "address that the node reports, and \"replace\":true to replace a member");
+		    "address that the node reports, \"learner\":true for one without a vote, and "
+		    "\"replace\":true to replace a member");
 	if (json_string_length(id) == 0)
 		return operation_refuse(op, ERR_BAD_REQUEST, "id must be the name of the new member");
+	if ((how & ADD_LEARNER) && (how & ADD_WAIT))
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "a member cannot both stay a learner and become a voter");
 	return operation_add_member(op, text_of(id), text_of(peer), text_of(http), how);
 }
 

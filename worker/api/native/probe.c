@@ -3,21 +3,11 @@
 #include "common/text/url.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/native.h"
+#include "worker/api/native/probe_etcd.h"
 
 /* The probes of load balancers and of kubelet: /livez, /readyz, /health and /leader. They take etcd's parameters too. */
 
 /* --- the checks --- */
-
-enum check_bit {
-	CHECK_PLACE = 1 << 0,
-	CHECK_TRUST = 1 << 1,
-	CHECK_AGREEMENT = 1 << 2,
-	CHECK_LEADER = 1 << 3,
-	CHECK_MEMBER = 1 << 4,
-	CHECK_STATE = 1 << 5,
-	CHECK_READS = 1 << 6,
-	CHECK_ROOM = 1 << 7,
-};
 
 /* These checks need a linearizable read, for which the node asks its leader. */
 #define CHECKS_OF_READS (CHECK_LEADER | CHECK_STATE | CHECK_READS)
@@ -107,7 +97,7 @@ static const struct {
 	{ "NOSPACE", CHECK_ROOM },
 	{ "CORRUPT", CHECK_TRUST | CHECK_AGREEMENT },
 	{ "data_corruption", CHECK_TRUST | CHECK_AGREEMENT },
-	{ "serializable_read", 0 }, /* it is enough that the consensus worker answers */
+	{ "serializable_read", CHECK_ANSWER },
 	{ "linearizable_read", CHECKS_OF_READS },
 	{ "non_learner", CHECK_MEMBER },
 };
@@ -172,7 +162,7 @@ static void finish_text(const struct answer *a, int status, struct response *out
 
 void native_render_livez(const struct answer *a, struct response *out)
 {
-	buf_append_text(&out->own, "live\n");
+	buf_append_text(&out->own, a->about->etcd_probes ? "ok\n" : "live\n");
 	finish_text(a, 200, out);
 }
 
@@ -248,6 +238,10 @@ void native_render_readyz(const struct answer *a, struct response *out)
 	const struct probe_check *failed = first_failure(a);
 	struct bytes why = failed != NULL ? describe_to_stranger(failed, &a->status) : bytes_text("");
 
+	if (a->about->etcd_probes) {
+		finish_text(a, probe_etcd_readyz(a, &out->own), out);
+		return;
+	}
 	if (a->note->verbose)
 		put_checks(a, &out->own);
 	else if (failed != NULL)
@@ -276,6 +270,10 @@ void native_render_health(const struct answer *a, struct response *out)
 	const bool is_alarmed = a->status.alarm != 0 && (a->note->excluded_checks & CHECK_ROOM) == 0;
 	const bool healthy = failed == NULL && !is_alarmed;
 
+	if (a->about->etcd_probes) {
+		native_finish_json(a, probe_etcd_health(a, &out->own), out);
+		return;
+	}
 	put_health(healthy,
 	    failed != NULL ? describe_to_stranger(failed, &a->status) : bytes_text("ALARM NOSPACE"),
 	    &out->own);

@@ -4,6 +4,7 @@
 #include <sysexits.h>
 
 #include "worker/replica/datadir/repair_note.h"
+#include "worker/replica/base/peer_meter.h"
 
 struct lane_failure {
 	enum err error;
@@ -98,9 +99,10 @@ void fail_by_lanes(struct replica *r)
 
 bool send_frame(struct replica *r, uint64_t to)
 {
-	bool sent =
-	    transport_send(r->env.transport, to, rope_of(buf_bytes(&r->frame), buf_bytes(&r->frame_loans)));
+	const struct rope frame = rope_of(buf_bytes(&r->frame), buf_bytes(&r->frame_loans));
+	bool sent = transport_send(r->env.transport, to, frame);
 
+	peer_meter_sent(r, to, rope_size(frame), sent);
 	buf_clear(&r->frame);
 	buf_clear(&r->frame_loans);
 	return sent;

@@ -136,6 +136,8 @@ struct replica {
 	struct health *health;
 	struct requests *requests;
 	struct formation *formation;
+	struct bootstrap *bootstrap;
+	struct peer_meter *peer_meter;
 	struct visit *visit;
 	struct leaderless *leaderless;
 	struct removal *removal;

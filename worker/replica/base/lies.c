@@ -54,7 +54,8 @@ static const char *find_config_lie(const struct replica *r, struct bytes data)
 	if (!is_readable_config(data))
 		return "its configuration is malformed";
 	while (lie == NULL && raft_members_next(&all, &m))
-		lie = find_text_lie(m.id, m.peer, m.http);
+		if ((lie = find_text_lie(m.id, m.peer, m.http)) == NULL)
+			lie = find_text_lie(m.id, m.listing.peer_urls, m.listing.client_urls);
 	return lie;
 }
 
@@ -65,6 +66,8 @@ static const char *find_change_lie(struct bytes what)
 
 	if (what.size > CONFIG_BYTES_MAX || !member_change_get(&reader, &c))
 		return "its change of members is malformed";
+	if (c.peer_urls.size > MEMBER_URLS_BYTES_MAX || (c.kind == MEMBER_RESERVE && c.member_id == 0))
+		return "its change of members has too long URLs, or no member id";
 	return find_text_lie(c.id, c.peer, c.http);
 }
 
@@ -88,7 +91,8 @@ static const char *find_gone_lie(const struct replica *r, const struct peer_gone
 /* May a node without a cluster send it? Unknown types of later versions pass. */
 static bool is_for_anybody(enum peer_type type)
 {
-	return type == PEER_FORM_ASK || type == PEER_ASK || type == PEER_TELL || peer_type_name(type) == NULL;
+	return type == PEER_FORM_ASK || type == PEER_ASK || type == PEER_TELL || type == PEER_PLEDGE ||
+	       type == PEER_JOIN || peer_type_name(type) == NULL;
 }
 
 static const char *find_cluster_lie(const struct replica *r, uint64_t from, uint64_t cluster)
@@ -189,6 +193,9 @@ const char *lies_in_frame(const struct replica *r, uint64_t from, struct bytes f
 	case PEER_TELL: /* on_tell() knows who was asked */
 	case PEER_BACKED_UP:
 	case PEER_FORM_ASK:
+	case PEER_PLEDGE:
+	case PEER_JOIN:
+	case PEER_JOIN_DENIED:
 	case PEER_TRANSFER:
 		break;
 	}

@@ -13,6 +13,8 @@ static void free_node(struct node *n)
 	free(n->peer);
 	free(n->http);
 	free(n->build);
+	free(n->peer_urls);
+	free(n->client_urls);
 	free(n->list);
 	free(n->dialed);
 	free(n->dialed_me);
@@ -53,6 +55,44 @@ struct node *node_at(const struct replica *r, struct bytes address)
 			return n;
 	}
 	return NULL;
+}
+
+struct node node_of_self(const struct replica *r)
+{
+	return (struct node){ .incarnation = r->identity.incarnation,
+		.start = r->identity.start,
+		.level = r->o.level_most,
+		.id = r->identity.id,
+		.peer = (char *)r->o.peer,
+		.http = (char *)r->o.http,
+		.build = (char *)r->o.build,
+		.peer_urls = (char *)r->o.peer_urls,
+		.client_urls = (char *)r->o.client_urls };
+}
+
+struct raft_member node_in_place_of(const struct node *n, const struct raft_member *place)
+{
+	struct raft_member m = *place;
+
+	m.incarnation = n->incarnation;
+	m.id = bytes_text(n->id);
+	m.http = bytes_text(n->http);
+	m.start = n->start;
+	m.level = n->level;
+	m.listing.member_id = raft_member_id(place);
+	m.listing.client_urls = bytes_text(n->client_urls);
+	m.listing.unstarted = false;
+	return m;
+}
+
+uint64_t replica_member_id(const struct replica *r, uint64_t incarnation)
+{
+	const struct raft_config *c = r->raft != NULL ? raft_config(r->raft) : NULL;
+
+	for (size_t i = 0; c != NULL && i < c->count; i++)
+		if (c->members[i] == incarnation)
+			return c->member_ids[i];
+	return incarnation;
 }
 
 /* Only one node answers at an address, so the one that did before no longer does. */
@@ -114,6 +154,9 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 	set_node_text(&n->http, hello->http);
 	set_node_text(&n->build, hello->build);
 	set_node_text(&n->list, hello->list);
+	set_node_text(&n->peer_urls, hello->peer_urls);
+	set_node_text(&n->client_urls, hello->client_urls);
+	n->founds = hello->founds;
 	n->visits = hello->visits;
 	n->removed = hello->removed != 0;
 	if (dialed != NULL) {

@@ -10,6 +10,9 @@ struct node {
 	uint64_t incarnation, cluster, start;
 	unsigned level; /* the highest feature level that it knows */
 	char *id, *peer, *http, *build;
+	char *peer_urls, *client_urls;
+	uint64_t founds;
+	struct instant pledged_until; /* members/bootstrap.c */
 	char *list; /* the nodes that form or formed its cluster; empty: not said */
 	char *dialed; /* the address at which this node dialed it; NULL: not dialed */
 	char *dialed_me; /* the address at which it says it dialed this node; NULL: not said */
@@ -38,6 +41,13 @@ struct node *node_find(const struct replica *r, uint64_t incarnation);
 struct node *node_at(const struct replica *r, struct bytes address);
 /* Iterates over all nodes; set *i to 0 first. NULL at the end. */
 struct node *node_next(const struct replica *r, size_t *i);
+
+/* This node, as its hello describes it. Borrows the texts. */
+struct node node_of_self(const struct replica *r);
+/* The member that a node becomes when it takes this place. It borrows from both. */
+struct raft_member node_in_place_of(const struct node *n, const struct raft_member *place);
+/* The id under which etcd's clients know a member. For any other node it is the incarnation. */
+uint64_t replica_member_id(const struct replica *r, uint64_t incarnation);
 
 /* Notes the hello of a connection. `dialed` is the address if this node dialed, otherwise NULL. */
 void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct bytes *dialed);

@@ -53,6 +53,14 @@ struct unsent {
 	bool watches_overdrawn; /* not even for those */
 };
 
+/* The cluster that a node gets in etcd's way, if it has none (worker/replica/members/bootstrap.h). */
+struct initial_cluster {
+	struct blob
+	    *members; /* a configuration of unstarted voters, sorted by member id; NULL: there is none */
+	uint64_t member_id; /* of this node among them */
+	bool exists; /* the node joins it, and founds none */
+};
+
 /* Borrowed for replica_open(). */
 struct replica_options {
 	const char *id;
@@ -60,7 +68,10 @@ struct replica_options {
 	const char *http; /* the address for clients, with scheme */
 	const char *build; /* the program's version, which other nodes are told */
 	const char *members; /* [cluster] members, "n1=host:port, n2=..."; "" if empty */
-	bool joins; /* it waits to be added to a cluster, and never forms its own */
+	bool joins; /* it waits for other nodes to give it a cluster; its first write forms none */
+	const char *peer_urls, *client_urls; /* as in struct raft_listing; NULL is empty */
+	struct initial_cluster initial; /* implies `joins` */
+	unsigned learners_max; /* for MEMBER_RESERVE */
 	/* If damage is found at work and there are other voters, leave a note for the next start
 	 * (datadir/repair_note.h). */
 	bool repairs;

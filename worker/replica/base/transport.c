@@ -52,6 +52,9 @@ enum traffic_class traffic_class(struct bytes frame)
 	case PEER_AGREED:
 	case PEER_BACKED_UP:
 	case PEER_ROOM:
+	case PEER_PLEDGE:
+	case PEER_JOIN:
+	case PEER_JOIN_DENIED:
 	case PEER_PIECE:
 		break;
 	}

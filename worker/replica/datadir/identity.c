@@ -149,6 +149,21 @@ enum err identity_open(struct identity *out, struct disk *d, const char *id)
 	return e;
 }
 
+enum err identity_rename(struct disk *d, const char *id)
+{
+	struct identity i;
+	enum err e = identity_read(&i, d);
+
+	if (e == ERR_OK && strcmp(i.id, id) != 0) {
+		log_warnx("this node was called %s, and is now called %s", i.id, id);
+		free(i.id);
+		i.id = xstrdup(id);
+		e = identity_save(&i, d);
+	}
+	identity_free(&i);
+	return e == ERR_NOT_FOUND ? ERR_OK : e;
+}
+
 void identity_free(struct identity *i)
 {
 	free(i->id);

@@ -32,6 +32,8 @@ struct identity {
 /* Reads DATA/identity, or creates it in an empty directory. Increments the start counter and saves it durably.
  * Errors, all logged: ERR_CONFLICT (the directory belongs to another id), ERR_DAMAGED, ERR_VERSION. */
 enum err identity_open(struct identity *out, struct disk *d, const char *id);
+/* Gives an existing identity this id, durably. Errors as for identity_read(), but a missing file is none. */
+enum err identity_rename(struct disk *d, const char *id);
 /* Only reads the file; `boot` is 0. Errors: ERR_NOT_FOUND (not logged), ERR_DAMAGED, ERR_VERSION (logged). */
 enum err identity_read(struct identity *out, struct disk *d);
 /* Returns a random id for a new cluster; never 0. */

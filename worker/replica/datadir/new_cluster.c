@@ -18,20 +18,28 @@
 #define NOTE "unfinished"
 #define NOTE_BYTES_MAX 65536
 
-struct new_cluster new_cluster_plan(
-    enum new_cluster_work work, const char *id, const char *peer, const char *http)
+struct new_cluster new_cluster_plan_for(
+    enum new_cluster_work work, const char *id, const struct raft_member *old)
 {
 	struct new_cluster r = { .work = work, .next = identity_new(id) };
-	struct raft_member m = { r.next.incarnation, RAFT_VOTER, bytes_text(id), bytes_text(peer),
-		bytes_text(http), 0, FEATURE_LEVEL_MOST };
+	struct raft_member m = { r.next.incarnation, RAFT_VOTER, bytes_text(id), old->peer, old->http, 0,
+		FEATURE_LEVEL_MOST, old->listing };
 	struct buf members = { 0 };
 
+	m.listing.member_id = raft_member_id(old);
 	raft_config_begin(&members, FEATURE_LEVEL_MOST);
 	raft_config_put(&members, FEATURE_LEVEL_MOST, &m);
 	r.next.cluster = identity_new_cluster();
 	r.next.founding = blob_new(buf_bytes(&members));
 	buf_free(&members);
 	return r;
+}
+
+struct new_cluster new_cluster_plan(
+    enum new_cluster_work work, const char *id, const char *peer, const char *http)
+{
+	return new_cluster_plan_for(
+	    work, id, &(struct raft_member){ .peer = bytes_text(peer), .http = bytes_text(http) });
 }
 
 void new_cluster_free(struct new_cluster *r)

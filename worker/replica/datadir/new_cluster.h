@@ -3,6 +3,7 @@
 
 #include "common/os/disk.h"
 #include "worker/kv/kv.h"
+#include "worker/raft/config.h"
 #include "worker/raft/entry.h"
 #include "worker/replica/datadir/identity.h"
 
@@ -36,6 +37,9 @@ struct new_cluster {
 /* Plans a new incarnation of node `id`, alone in a new cluster. Its numbers are random. */
 struct new_cluster new_cluster_plan(
     enum new_cluster_work work, const char *id, const char *peer, const char *http);
+/* The same with the addresses of an old member, and the ids under which etcd's clients know it and its cluster. */
+struct new_cluster new_cluster_plan_for(
+    enum new_cluster_work work, const char *id, const struct raft_member *old);
 void new_cluster_free(struct new_cluster *r);
 /* Sets the new cluster's beginning: `base` is its index and its revision. The other two are the old cluster's last. */
 void new_cluster_begin_at(struct new_cluster *r, uint64_t base, uint64_t last_term, uint64_t time_ms);

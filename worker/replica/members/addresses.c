@@ -92,6 +92,36 @@ static bool has_news(const struct replica *r, const struct raft_config *c, struc
 	return moved || (c->level > 0 && old.start == 0 && m->start != 0);
 }
 
+/* The same for a node that was started in etcd's way. Its peer URLs count only until the cluster has some for it, because
+ * installers let these flags go stale. */
+static bool has_listed_news(const struct raft_config *c, const struct node *n, struct raft_member *m)
+{
+	const struct raft_member old = *m;
+
+	if (n->start < m->start)
+		return false;
+	*m = node_in_place_of(n, &old);
+	if (raft_config_has_name(c, m->id, 0))
+		m->id = old.id;
+	if (!raft_member_has_urls(m))
+		m->listing.peer_urls = bytes_text(n->peer_urls);
+	return !bytes_equal(m->id, old.id) || !bytes_equal(m->http, old.http) ||
+	       !bytes_equal(m->listing.client_urls, old.listing.client_urls) || !raft_member_has_urls(&old);
+}
+
+static bool follows_node(const struct replica *r, const struct raft_config *c, struct raft_member *m)
+{
+	const struct node self = node_of_self(r);
+	const struct node *n = m->incarnation == self.incarnation ? &self : node_find(r, m->incarnation);
+
+	if (n == NULL || (n != &self && !n->reachable))
+		return false;
+	if (raft_member_has_urls(m) || (c->level >= RAFT_LEVEL_LISTINGS && n->peer_urls[0] != '\0' &&
+					   bytes_equal(m->peer, bytes_text(n->peer))))
+		return has_listed_news(c, n, m);
+	return has_news(r, c, m);
+}
+
 void addresses_follow(struct replica *r)
 {
 	const struct raft_config *config = raft_config_committed(r->raft);
@@ -99,7 +129,7 @@ void addresses_follow(struct replica *r)
 	struct raft_member m;
 
 	for (size_t i = 0; i < config->count; i++) {
-		if (!raft_config_find(config, config->members[i], &m) || !has_news(r, config, &m))
+		if (!raft_config_find(config, config->members[i], &m) || !follows_node(r, config, &m))
 			continue;
 		if (raft_change(r->raft, RAFT_DESCRIBE, &m, r->now, &pos) == ERR_OK)
 			log_info("member %.*s has announced its addresses %.*s, %.*s", (int)m.id.size,

@@ -7,6 +7,7 @@
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/change_request.h"
+#include "worker/replica/members/listed_changes.h"
 #include "worker/replica/members/replace.h"
 #include "worker/replica/requests/gate.h"
 
@@ -187,11 +188,25 @@ static enum err propose_addition(
 		/* An HTTP address that only the operator knows has no start counter (addresses.c). */
 		.start = c->http.size == 0 || bytes_equal(c->http, bytes_text(a->http)) ? a->start : 0,
 		.level = a->level };
-	enum err e = raft_change(r->raft, RAFT_ADD, &m, r->now, pos);
+	enum err e = raft_change(r->raft, c->learner ? RAFT_ADD_LEARNER : RAFT_ADD, &m, r->now, pos);
 
 	if (e == ERR_OK)
 		warn_of_replacement(r, &m);
+	/* If the addition has just been proposed, this waits for it, and both are tried again. */
+	if (e == ERR_OK && c->wait && raft_config_find(raft_config(r->raft), a->incarnation, &m) &&
+	    m.roles == RAFT_LEARNER)
+		return raft_change(r->raft, RAFT_PROMOTE, &m, r->now, pos);
 	return e;
+}
+
+static bool is_name_of_voter(const struct replica *r, const char *name)
+{
+	const struct listed_members all = listed_members_of(raft_config(r->raft));
+
+	for (size_t i = 0; i < all.count; i++)
+		if (all.list[i].roles != RAFT_LEARNER && bytes_equal(all.list[i].id, bytes_text(name)))
+			return true;
+	return false;
 }
 
 /* Explains why the change is refused, as a whole sentence that the caller frees; NULL if there is no objection. */
@@ -209,6 +224,10 @@ static char *find_objection(const struct replica *r, const struct change_ask *a,
 		return xasprintf("the node %s at that address was removed from this cluster: stop it, empty "
 				 "its data directory, and start it with --join or add it again",
 		    there->id);
+	if (there != NULL && c->learner && is_name_of_voter(r, there->id))
+		return xasprintf(
+		    "the member %s is a voter, or about to be one: to make it a learner, remove it first",
+		    there->id);
 	if (there != NULL && there->level < level_now(r))
 		return xasprintf("the node %s at that address runs %s, which does not know feature level %u "
 				 "of this cluster: upgrade it first",
@@ -225,6 +244,8 @@ static enum err carry_out_change(struct replica *r, const struct change_ask *a, 
 	struct raft_member named = { .id = c->id };
 	enum err e;
 
+	if (c->member_id != 0)
+		return listed_change_propose(r, c, pos);
 	if (c->kind == MEMBER_REMOVE)
 		return raft_change(r->raft, RAFT_REMOVE, &named, r->now, pos);
 	if ((*why = find_objection(r, a, c, there, &e)) != NULL)
@@ -254,12 +275,7 @@ static const struct node *newcomer_of(
 		return NULL;
 	if (!is_myself(r, c))
 		return node_at(r, c->peer);
-	*myself = (struct node){ .incarnation = r->identity.incarnation,
-		.start = r->identity.start,
-		.level = r->o.level_most,
-		.id = r->identity.id,
-		.http = (char *)r->o.http,
-		.build = (char *)r->o.build };
+	*myself = node_of_self(r);
 	return myself;
 }
 

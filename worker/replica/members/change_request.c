@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "worker/replica/base/nodes.h"
+#include "worker/replica/members/listed_changes.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
 
@@ -54,6 +55,8 @@ bool change_request_is_done(const struct replica *r, const struct pending *p)
 
 	if (config->index < p->index)
 		return false; /* this node lags */
+	if (c.member_id != 0)
+		return listed_change_is_done(config, &c);
 	if (c.kind == MEMBER_REMOVE)
 		return is_away(config, &c);
 	return is_member_there(r, config, &c, p);
@@ -87,6 +90,12 @@ void change_request_turn(struct replica *r)
 	}
 }
 
+static bool is_made_already(const struct pending *p, enum err refusal)
+{
+	return refusal ==
+	       (change_request_decode(p->data).kind == MEMBER_REMOVE ? ERR_NOT_FOUND : ERR_NOT_LEARNER);
+}
+
 void on_changed(struct replica *r, uint64_t from, const struct peer_changed *m)
 {
 	struct pending *p = pending_find(r->pendings, m->number);
@@ -102,8 +111,8 @@ void on_changed(struct replica *r, uint64_t from, const struct peer_changed *m)
 		p->accepted = true;
 	} else if (e == ERR_NOT_LEADER) {
 		pending_move(r->pendings, p, STAGE_ROUTE);
-	} else if (e == ERR_NOT_FOUND && p->told_before) {
-		answer_status(r, p); /* an earlier leader had removed it */
+	} else if (p->told_before && is_made_already(p, e)) {
+		answer_status(r, p); /* by an earlier leader */
 	} else {
 		text = bytes_dup_text(m->text);
 		answer_error(r, p, e, p->told_before ? APPLIED_UNKNOWN : APPLIED_NO, text);

@@ -165,17 +165,17 @@ static void form(struct replica *r, uint64_t cluster, struct bytes founding)
 static struct raft_member founder_me(const struct replica *r, const char *peer)
 {
 	return (struct raft_member){ r->identity.incarnation, RAFT_VOTER, bytes_text(r->identity.id),
-		bytes_text(peer), bytes_text(r->o.http), r->identity.start, r->o.level_most };
+		bytes_text(peer), bytes_text(r->o.http), r->identity.start, r->o.level_most, { 0 } };
 }
 
 static struct raft_member founder_other(const struct node *a, const char *peer)
 {
 	return (struct raft_member){ a->incarnation, RAFT_VOTER, bytes_text(a->id), bytes_text(peer),
-		bytes_text(a->http), a->start, a->level };
+		bytes_text(a->http), a->start, a->level, { 0 } };
 }
 
 /* A new cluster begins at the highest feature level that all its founders know. */
-static void found(struct replica *r, const struct raft_member *founders, size_t count)
+void formation_found(struct replica *r, const struct raft_member *founders, size_t count)
 {
 	struct buf founding = { 0 };
 	unsigned level = r->o.level_most;
@@ -235,7 +235,7 @@ static void form_with_all(struct replica *r)
 		}
 		founders[i] = founder_other(a, l->peer);
 	}
-	found(r, founders, formation_list(r)->count);
+	formation_found(r, founders, formation_list(r)->count);
 }
 
 /* A member of the existing cluster answers by dialing this node's advertised address. If no answer comes, another
@@ -274,7 +274,7 @@ static void form_alone(struct replica *r)
 {
 	struct raft_member me = founder_me(r, r->o.peer);
 
-	found(r, &me, 1);
+	formation_found(r, &me, 1);
 }
 
 void formation_tick(struct replica *r)
@@ -315,6 +315,15 @@ static bool is_founded_for_me(
 	return mine;
 }
 
+void formation_adopt(struct replica *r, uint64_t incarnation)
+{
+	struct peer_adopt m = { r->identity.cluster, blob_bytes(r->identity.founding) };
+
+	wire_put_u8(&r->frame, PEER_ADOPT);
+	peer_adopt_put(&r->frame, &m);
+	send_frame(r, incarnation);
+}
+
 void on_adopt(struct replica *r, uint64_t from, const struct peer_adopt *m)
 {
 	struct blob *founding;
@@ -337,25 +346,29 @@ void on_adopt(struct replica *r, uint64_t from, const struct peer_adopt *m)
 void on_claim(struct replica *r, uint64_t from, const struct peer_claim *m)
 {
 	(void)from;
-	if (!is_unformed(r) || r->formation->claimed != 0 || m->cluster == 0)
+	if (!is_unformed(r) || r->formation->claimed != 0 || m->cluster == 0 || r->o.initial.members != NULL)
 		return;
 	r->formation->claimed = m->cluster;
 	r->formation->claimed_at = r->formation->again = r->now;
 }
 
-void on_form_ask(struct replica *r, uint64_t from)
+void formation_dial_back(struct replica *r, uint64_t incarnation)
 {
-	struct node *a = node_find(r, from);
-	struct peer_form m;
+	struct node *a = node_find(r, incarnation);
 
-	if (r->identity.phase != IDENTITY_FORMED)
-		return;
-	/* The node may have a member's id and another address, so it isn't dialed yet. From now on it is, and gets
-	 * its answer when it asks again. */
 	if (a != NULL && a->visits != r->identity.cluster) {
 		a->visits = r->identity.cluster;
 		r->peers_due = true;
 	}
+}
+
+void on_form_ask(struct replica *r, uint64_t from)
+{
+	struct peer_form m;
+
+	if (r->identity.phase != IDENTITY_FORMED)
+		return;
+	formation_dial_back(r, from);
 	m = (struct peer_form){ r->identity.cluster, blob_bytes(r->identity.founding) };
 	wire_put_u8(&r->frame, PEER_FORM);
 	peer_form_put(&r->frame, &m);

@@ -7,7 +7,7 @@
  * How a node without a cluster gets one. Without a static list it forms a cluster alone at its first write, unless it
  * was told to join one. With a static list, the node with the lowest id asks all others. It forms the cluster only
  * when every one of them has said that it has no cluster and has the same list. Ids are random and not derived from
- * the list, and nobody votes before that.
+ * the list, and nobody votes before that. bootstrap.h has etcd's way.
  */
 struct member_list;
 
@@ -23,6 +23,14 @@ void formation_hello(struct replica *r, const struct peer_hello *hello, const st
 void formation_compare(struct replica *r);
 void formation_tick(struct replica *r);
 struct instant formation_deadline(const struct replica *r);
+
+/* Forms a new cluster of these members, among them this node. */
+void formation_found(struct replica *r, const struct raft_member *founders, size_t count);
+/* Tells a member without a cluster that it belongs to this node's. */
+void formation_adopt(struct replica *r, uint64_t incarnation);
+/* A node without a cluster has asked this member something, perhaps from an address that is not dialed. From now on it is, so
+ * the node gets its answer when it asks again. */
+void formation_dial_back(struct replica *r, uint64_t incarnation);
 
 /* Returns true once, when this node has got a cluster and an open log. The caller takes *found and must free it,
  * starts raft, and then calls formation_over(). */

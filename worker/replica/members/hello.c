@@ -5,6 +5,7 @@
 
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/addresses.h"
+#include "worker/replica/members/bootstrap.h"
 #include "worker/replica/members/change_queue.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
@@ -44,6 +45,9 @@ static void say_hello(struct replica *r)
 		.level = (uint16_t)r->o.level_most,
 		.opened_term = r->opened_at.term,
 		.opened_index = r->opened_at.index,
+		.peer_urls = bytes_text(r->o.peer_urls),
+		.client_urls = bytes_text(r->o.client_urls),
+		.founds = bootstrap_founds(r),
 	};
 
 	if (r->raft != NULL)
@@ -56,7 +60,7 @@ static void say_hello(struct replica *r)
 
 /* The addresses to dial: members of two configurations, connected nodes, listed ones and so on. */
 struct dialed {
-	struct bytes list[RAFT_MEMBERS_MAX * 7 + NEWCOMERS_MAX + HINTS_MAX];
+	struct bytes list[RAFT_MEMBERS_MAX * 9 + NEWCOMERS_MAX + HINTS_MAX];
 	size_t count;
 };
 
@@ -73,6 +77,7 @@ static void add_listed(const struct replica *r, struct dialed *d)
 	for (size_t i = 0; i < l->count; i++)
 		if (strcmp(l->nodes[i].id, r->identity.id) != 0)
 			d->list[d->count++] = bytes_text(l->nodes[i].peer);
+	d->count += bootstrap_peers(r, &d->list[d->count]);
 }
 
 /* A member that is still listed with this node's own address is skipped, except for this node's former address:

@@ -4,13 +4,17 @@
 #include <stdlib.h>
 
 #include "common/report/log.h"
+#include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/addresses.h"
 #include "worker/replica/members/change_queue.h"
 #include "worker/replica/members/change_request.h"
+#include "worker/replica/members/formation.h"
 #include "worker/replica/members/level_raise.h"
 #include "worker/replica/members/removal.h"
 #include "worker/replica/requests/answer.h"
+#include "worker/replica/requests/writes/proposal.h"
+#include "worker/replica/base/peer_meter.h"
 
 struct membership {
 	uint64_t config_seen; /* the index of the configuration for which peers were last dialed */
@@ -29,6 +33,8 @@ void membership_route(struct replica *r, struct pending *p, const struct raft_vi
 
 	if (v->leader == 0) {
 		pending_move(r->pendings, p, STAGE_ROUTE);
+	} else if (p->needs > level_now(r)) {
+		refuse_for_level(r, p);
 	} else if (p->newcomer != 0 && change_request_is_done(r, p)) {
 		answer_status(r, p);
 	} else if (v->role != RAFT_LEADER) {
@@ -51,12 +57,14 @@ static void tell_difference(const struct raft_config *was, const struct raft_con
 
 		if (!raft_config_find(is, is->members[i], &m) || (known && old.roles == m.roles))
 			continue;
-		log_info("member %.*s at %.*s is a %s incarnation=%016" PRIx64 " index=%" PRIu64,
+		log_info("member %.*s at %.*s is a %s%s incarnation=%016" PRIx64 " index=%" PRIu64,
 		    (int)m.id.size, (const char *)m.id.data, (int)m.peer.size, (const char *)m.peer.data,
-		    m.roles & RAFT_LEARNER ? "learner" : "voter", m.incarnation, is->index);
+		    m.roles & RAFT_LEARNER ? "learner" : "voter",
+		    m.listing.unstarted ? ", not started yet" : "", m.incarnation, is->index);
 	}
 	for (size_t i = 0; i < was->count; i++)
-		if (!raft_config_has(is, was->members[i]) && raft_config_find(was, was->members[i], &old))
+		if (!raft_config_has(is, was->members[i]) && raft_config_find(was, was->members[i], &old) &&
+		    !(old.listing.unstarted && raft_config_find_listed(is, raft_member_id(&old), &m)))
 			log_info("member %.*s at %.*s was removed incarnation=%016" PRIx64 " index=%" PRIu64,
 			    (int)old.id.size, (const char *)old.id.data, (int)old.peer.size,
 			    (const char *)old.peer.data, old.incarnation, is->index);
@@ -83,6 +91,7 @@ void membership_turn(struct replica *r)
 
 	if (now->index != r->membership->config_seen) {
 		r->membership->config_seen = now->index;
+		peer_meter_follow(r);
 		r->peers_due = true;
 	}
 	if (sure->index != r->membership->config_sure.index && sure->quorum.outgoing.count == 0)
@@ -96,16 +105,13 @@ void membership_turn(struct replica *r)
 static void adopt_newcomers(struct replica *r)
 {
 	const struct raft_config *config = raft_config_committed(r->raft);
-	struct peer_adopt m = { r->identity.cluster, blob_bytes(r->identity.founding) };
 
 	for (size_t i = 0; i < config->count; i++) {
 		const struct node *a = node_find(r, config->members[i]);
 
 		if (a == NULL || !a->reachable || a->cluster != 0)
 			continue;
-		wire_put_u8(&r->frame, PEER_ADOPT);
-		peer_adopt_put(&r->frame, &m);
-		send_frame(r, a->incarnation);
+		formation_adopt(r, a->incarnation);
 	}
 }
 

@@ -5,6 +5,7 @@
 
 #include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
+#include "worker/replica/members/bootstrap.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
 
@@ -138,6 +139,8 @@ char *outage_describe_wait(const struct replica *r)
 {
 	const char *obstacle = r->outage->join_obstacle;
 
+	if (waits_to_join(r) && r->o.initial.members != NULL)
+		return bootstrap_describe_wait(r);
 	if (waits_to_join(r))
 		return xasprintf(
 		    "this node has not been added yet to the cluster that it was told to join: %s",

@@ -19,12 +19,25 @@ void rollback_note(struct replica *r, const struct raft_message *m)
 	a->accepted_boot = a->boot;
 }
 
+/* Such a node is refused whatever its log has. kubeadm puts a copy back after a failed upgrade, and nobody would wipe it. */
+static bool is_copy_of_listed(
+    const struct replica *r, const struct node *known, const struct peer_hello *hello)
+{
+	return leads(r) && known != NULL && hello->peer_urls.size > 0 && hello->start <= known->start &&
+	       hello->boot != known->boot;
+}
+
 bool rollback_has_forgotten(struct replica *r, const struct peer_hello *hello, struct peer_hello *reply)
 {
 	const struct node *a = node_find(r, hello->incarnation);
 	struct raft_pos opened_at = { hello->opened_term, hello->opened_index };
 	struct raft_view v;
 
+	if (is_copy_of_listed(r, a, hello)) {
+		raft_forgot(r->raft, hello->incarnation);
+		reply->copied_boot = hello->boot;
+		return true;
+	}
 	if (r->raft == NULL || a == NULL || hello->boot == a->accepted_boot)
 		return false;
 	/* Nodes of earlier versions don't say it. A disk from before the cluster was formed has no log, so 0 is a
@@ -45,11 +58,24 @@ bool rollback_has_forgotten(struct replica *r, const struct peer_hello *hello, s
 
 /* ---- on the member ---- */
 
+/* Reported as damage, because entries may be missing in the log; the usual repair follows. */
+static void give_log_up(struct replica *r)
+{
+	lanes_note(r, PART_LOG, "finding in the log what this node has acknowledged", ERR_DAMAGED);
+	fail_by_lanes(r);
+}
+
 void rollback_hear(struct replica *r, const struct peer_hello *hello)
 {
 	struct raft_pos accepted = { hello->forgot_term, hello->forgot_index };
 	bool is_foreign = r->identity.phase >= IDENTITY_FORMED && hello->cluster != r->identity.cluster;
 
+	if (!r->failed && !is_foreign && hello->copied_boot != 0 && hello->copied_boot == r->identity.boot) {
+		log_errorx("this data directory was set back to an earlier copy: %.*s knows a later run of "
+			   "this node",
+		    (int)hello->id.size, (const char *)hello->id.data);
+		give_log_up(r);
+	}
 	if (r->failed || is_foreign || hello->forgot_boot == r->identity.boot ||
 	    raft_pos_compare(r->opened_at, accepted) >= 0)
 		return;
@@ -59,7 +85,5 @@ void rollback_hear(struct replica *r, const struct peer_hello *hello)
 		   " term=%" PRIu64,
 	    (int)hello->id.size, (const char *)hello->id.data, accepted.index, accepted.term,
 	    r->opened_at.index, r->opened_at.term);
-	/* Reported as damage, because entries are missing in the log; the usual repair follows. */
-	lanes_note(r, PART_LOG, "finding in the log what this node has acknowledged", ERR_DAMAGED);
-	fail_by_lanes(r);
+	give_log_up(r);
 }

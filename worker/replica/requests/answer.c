@@ -129,6 +129,8 @@ void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 
 void answer_error(struct replica *r, struct pending *p, enum err e, enum applied applied, const char *text)
 {
+	if (p->kind == REQUEST_WRITE && (e == ERR_TIMEOUT || e == ERR_NO_LEADER || e == ERR_LOST))
+		metric_add(r->metrics->etcd_server_proposals_failed_total, 1);
 	answer_by(r, p,
 	    &(struct ipc_answer){
 		.id = p->id,

@@ -101,6 +101,7 @@ void pending_set_deadline(struct pendings *s, struct pending *p, struct instant 
 static void leave_stage(struct pendings *s, struct pending *p)
 {
 	TAILQ_REMOVE(&s->stages[p->stage], p, in_stage);
+	s->written -= p->stage == STAGE_WRITTEN;
 	s->big_asked -= p->big && p->stage == STAGE_ASKED;
 	if (p->queued_in != NULL)
 		fair_queue_remove(p->queued_in, &p->turn);
@@ -112,6 +113,7 @@ static void leave_stage(struct pendings *s, struct pending *p)
 void pending_move(struct pendings *s, struct pending *p, enum stage stage)
 {
 	leave_stage(s, p);
+	s->written += stage == STAGE_WRITTEN;
 	s->big_asked += p->big && stage == STAGE_ASKED;
 	p->stage = stage;
 	/* Requests nearly always get into STAGE_ROUTE because there is no leader. */

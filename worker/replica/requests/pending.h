@@ -143,6 +143,7 @@ struct pendings {
 	struct flow_accounts accounts;
 	struct pipeline pipeline;
 	uint32_t count; /* all requests */
+	uint32_t written; /* those in STAGE_WRITTEN */
 	uint32_t big_asked; /* those in STAGE_ASKED that are big */
 	uint64_t bytes; /* the size of all their data */
 };

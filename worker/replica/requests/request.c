@@ -50,12 +50,17 @@ struct instant requests_deadline(const struct replica *r)
 	return at;
 }
 
-static bool is_change(struct bytes operation)
+/* Fields that a later version appends are ignored. */
+static enum err check_change(struct bytes operation, unsigned *needs)
 {
 	struct reader reader = reader_of(operation);
 	struct member_change c;
 
-	return member_change_get(&reader, &c); /* fields that a later version appends are ignored */
+	if (!member_change_get(&reader, &c))
+		return ERR_BAD_REQUEST;
+	if (c.kind > MEMBER_REMOVE || c.learner)
+		*needs = FEATURE_LEVEL_ETCD_MEMBERS;
+	return ERR_OK;
 }
 
 /* An operation may need a higher feature level than this node's state has: the node lags, or the level is about to
@@ -105,7 +110,7 @@ static enum err admit_request(const struct replica *r, const struct request *q, 
 	if (q->credential.size > CREDENTIAL_BYTES_MAX)
 		return ERR_BAD_REQUEST;
 	if (q->kind == REQUEST_CHANGE)
-		return is_change(q->operation) ? ERR_OK : ERR_BAD_REQUEST;
+		return check_change(q->operation, needs);
 	return q->kind == REQUEST_WRITE || q->kind == REQUEST_READ ? check_operation(r, q, needs) : ERR_OK;
 }
 

@@ -109,10 +109,13 @@ void write_behind_note_own(struct replica *r, size_t bytes)
 enum err write_behind_commit(struct replica *r)
 {
 	struct write_behind *b = r->write_behind;
+	const struct instant began = lane_now(r);
 	enum err e;
 
 	if ((e = window_saver_sync(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
 		return e;
+	metric_observe_span(
+	    r->metrics->etcd_disk_backend_commit_duration_seconds, instant_between(began, lane_now(r)));
 	b->bytes = b->window_bytes = b->owed = b->owed_rows = b->large_rows = 0;
 	b->urgent = b->cannot_wait = false;
 	atomic_store(&b->committed, kv_meta(r->kv)->applied_index);

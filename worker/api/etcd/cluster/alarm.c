@@ -17,7 +17,7 @@ static Etcd__Alarm make_alarm(Etcd__AlarmType type, uint64_t member)
 
 static uint64_t member_of_quota_alarm(const struct status_node *status)
 {
-	return status->alarm_member != 0 ? status->alarm_member : status->incarnation;
+	return status->alarm_member != 0 ? status->alarm_member : status->member_id;
 }
 
 static bool is_state_doubted(const struct status_node *status)
@@ -30,12 +30,12 @@ struct alarms alarms_of_status(const struct status_node *status)
 	struct alarms alarms = { .count = 0 };
 
 	if (status->full != 0)
-		alarms.list[alarms.count++] = make_alarm(ETCD__ALARM_TYPE__NOSPACE, status->incarnation);
-	if (status->alarm != 0 && (status->full == 0 || member_of_quota_alarm(status) != status->incarnation))
+		alarms.list[alarms.count++] = make_alarm(ETCD__ALARM_TYPE__NOSPACE, status->member_id);
+	if (status->alarm != 0 && (status->full == 0 || member_of_quota_alarm(status) != status->member_id))
 		alarms.list[alarms.count++] =
 		    make_alarm(ETCD__ALARM_TYPE__NOSPACE, member_of_quota_alarm(status));
 	if (is_state_doubted(status))
-		alarms.list[alarms.count++] = make_alarm(ETCD__ALARM_TYPE__CORRUPT, status->incarnation);
+		alarms.list[alarms.count++] = make_alarm(ETCD__ALARM_TYPE__CORRUPT, status->member_id);
 	return alarms;
 }
 

@@ -52,7 +52,7 @@ static enum grpc_code render_etcd_status(struct unary_call *c, const struct answ
 	response.version = version;
 	response.db_size = (int64_t)s->state_bytes;
 	response.db_size_in_use = (int64_t)s->state_used_bytes;
-	response.leader = s->leader;
+	response.leader = s->leader_id;
 	response.raft_index = s->commit;
 	response.raft_term = s->term;
 	response.raft_applied_index = s->applied;

@@ -1,12 +1,15 @@
+#include "worker/api/etcd/cluster/members.h"
+
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "common/ipc/member.h"
 #include "common/net/addr.h"
 #include "worker/api/etcd/served.h"
 
-/* MemberList, MemberRemove and MoveLeader. The id of a member is its incarnation, and its name is what Holdfast calls its id. */
+/* MemberList and MoveLeader. The name of a member is what Holdfast calls its id. */
 
-/* An empty read lets this node catch up with a leader that a majority confirms. */
-static void ask_to_catch_up(struct unary_call *c)
+void members_ask_to_catch_up(struct unary_call *c)
 {
 	c->op->kind = REQUEST_READ;
 	operation_begin_steps(c->op);
@@ -60,7 +63,7 @@ static enum grpc_code parse_etcd_member_list(struct unary_call *c, const void *r
 		listing->reached.url = xasprintf("%s://%.*s", c->tls ? "https" : "http",
 		    (int)c->authority.size, (const char *)c->authority.data);
 	if (listing->catches_up)
-		ask_to_catch_up(c);
+		members_ask_to_catch_up(c);
 	else
 		c->op->kind = REQUEST_STATUS;
 	return GRPC_OK;
@@ -75,37 +78,84 @@ static bool is_of_no_use(struct bytes advertised, const struct reached *r)
 	       (addr_is_loopback(&e.addr) && !addr_is_loopback(&r->addr));
 }
 
-/* The peers do not speak HTTP, but clients refuse a URL of another scheme. */
-static void put_etcd_member(struct buf *out, const struct status_member *m, struct bytes url)
-{
-	Etcd__MemberListResponse part = ETCD__MEMBER_LIST_RESPONSE__INIT;
-	Etcd__Member member = ETCD__MEMBER__INIT, *list = &member;
-	char *peer = xasprintf("http://%.*s", (int)m->peer.size, (const char *)m->peer.data);
-	ProtobufCBinaryData peer_url = proto_data(bytes_text(peer)), client_url = proto_data(url);
+/* No list of valid URLs has more. */
+#define URLS_MAX (MEMBER_URLS_BYTES_MAX / sizeof("http://h:1"))
 
-	member.id = m->incarnation;
-	member.name = proto_data(m->id);
-	member.n_peer_urls = m->peer.size > 0;
-	member.peer_urls = &peer_url;
-	member.n_client_urls = url.size > 0;
-	member.client_urls = &client_url;
-	member.is_learner = !m->voter;
-	part.n_members = 1;
-	part.members = &list;
-	proto_pack(out, &part.base);
-	free(peer);
+/* A Member with the memory that it points to, apart from the status. */
+struct member_message {
+	Etcd__Member member;
+	ProtobufCBinaryData peer_urls[URLS_MAX], client_urls[URLS_MAX];
+	char peer_url[MEMBER_URLS_BYTES_MAX];
+};
+
+static size_t split_urls(struct bytes urls, ProtobufCBinaryData out[static URLS_MAX])
+{
+	size_t count = 0;
+
+	for (struct bytes url; count < URLS_MAX && member_urls_next(&urls, &url);)
+		out[count++] = proto_data(url);
+	return count;
 }
 
-static void put_etcd_members(struct unary_call *c, const struct answer *a, const struct reached *reached)
+static Etcd__Member *make_etcd_member(struct member_message *out, struct status_listing m)
 {
-	struct status_member m;
+	Etcd__Member *member = &out->member;
+
+	/* The peers do not speak HTTP, but clients refuse a URL of another scheme. */
+	if (m.peer_urls.size == 0 && m.peer.size > 0) {
+		snprintf(out->peer_url, sizeof(out->peer_url), "http://%.*s", (int)m.peer.size,
+		    (const char *)m.peer.data);
+		m.peer_urls = bytes_text(out->peer_url);
+	}
+	etcd__member__init(member);
+	member->id = m.member_id;
+	if (!m.nameless)
+		member->name = proto_data(m.id);
+	member->n_peer_urls = split_urls(m.peer_urls, out->peer_urls);
+	member->peer_urls = out->peer_urls;
+	member->n_client_urls = split_urls(m.client_urls.size > 0 ? m.client_urls : m.http, out->client_urls);
+	member->client_urls = out->client_urls;
+	member->is_learner = m.learner;
+	return member;
+}
+
+static void put_etcd_members(struct unary_call *c, const struct status_node *s, const struct reached *reached)
+{
+	Etcd__MemberListResponse part = ETCD__MEMBER_LIST_RESPONSE__INIT;
+	struct member_message message;
+	struct status_listing m;
+	Etcd__Member *member;
 
 	unary_put_header(c, 0);
-	for (struct reader r = reader_of(a->status.members); r.left > 0 && status_member_get(&r, &m);) {
-		bool replaced = m.incarnation == a->status.incarnation && reached != NULL &&
-				is_of_no_use(m.http, reached);
+	part.n_members = 1;
+	part.members = &member;
+	for (struct reader r = reader_of(s->listings); r.left > 0 && status_listing_get(&r, &m);) {
+		if (m.member_id == s->member_id && reached != NULL && is_of_no_use(m.http, reached))
+			m.http = bytes_text(reached->url);
+		member = make_etcd_member(&message, m);
+		proto_pack(c->out, &part.base);
+	}
+}
 
-		put_etcd_member(c->out, &m, replaced ? bytes_text(reached->url) : m.http);
+void members_put_list(struct unary_call *c, const struct status_node *s)
+{
+	put_etcd_members(c, s, NULL);
+}
+
+void members_put_added(struct unary_call *c, const struct status_node *s, uint64_t member_id)
+{
+	Etcd__MemberAddResponse part = ETCD__MEMBER_ADD_RESPONSE__INIT;
+	struct member_message message;
+	struct status_listing m;
+	Etcd__Member *member;
+
+	unary_put_header(c, 0);
+	part.n_members = 1;
+	part.members = &member;
+	for (struct reader r = reader_of(s->listings); r.left > 0 && status_listing_get(&r, &m);) {
+		member = make_etcd_member(&message, m);
+		part.member = m.member_id == member_id ? member : NULL;
+		proto_pack(c->out, &part.base);
 	}
 }
 
@@ -120,78 +170,15 @@ static enum grpc_code render_etcd_member_list(struct unary_call *c, const struct
 		return GRPC_OK;
 	}
 	/* Clients replace their endpoints with the list, so it must be neither empty nor frozen. */
-	if (a->status.members.size == 0 || a->status.role == ROLE_REMOVED)
+	if (a->status.listings.size == 0 || a->status.role == ROLE_REMOVED)
 		return etcd_fail_with(&c->op->why, GRPC_UNAVAILABLE,
 		    "this node is no member of a cluster, so it does not know the members; ask a member");
-	put_etcd_members(c, a, listing->reached.url != NULL ? &listing->reached : NULL);
+	put_etcd_members(c, &a->status, listing->reached.url != NULL ? &listing->reached : NULL);
 	return GRPC_OK;
 }
 
 const struct unary etcd_member_list = { &etcd__member_list_request__descriptor, parse_etcd_member_list,
 	render_etcd_member_list, { ERR_OK } };
-
-/* --- MemberRemove: the status gives the name of the member, and the change follows --- */
-
-struct member_removal {
-	uint64_t id;
-	enum request_kind asked;
-};
-
-/* The node catches up first: in an old status, the name could belong to a member that has been replaced. */
-static enum grpc_code parse_etcd_member_remove(struct unary_call *c, const void *request)
-{
-	struct member_removal *removal = xmalloc(sizeof(*removal));
-
-	*removal = (struct member_removal){ ((const Etcd__MemberRemoveRequest *)request)->id, REQUEST_READ };
-	c->state = removal;
-	c->free_state = free;
-	ask_to_catch_up(c);
-	return GRPC_OK;
-}
-
-static enum grpc_code ask_for_removal(struct unary_call *c, const struct status_node *s, uint64_t id)
-{
-	struct bytes name = { 0 };
-	struct status_member m;
-
-	for (struct reader r = reader_of(s->members); r.left > 0 && status_member_get(&r, &m);)
-		if (m.incarnation == id)
-			name = m.id;
-	/* A change names its member by name, so it would also remove another member of that name. */
-	for (struct reader r = reader_of(s->members); r.left > 0 && status_member_get(&r, &m);)
-		if (m.incarnation != id && bytes_equal(m.id, name))
-			return etcd_fail_with(&c->op->why, GRPC_FAILED_PRECONDITION,
-			    "%.*s is being replaced by a node with the same name; wait until that is a "
-			    "voter, or "
-			    "remove both with holdfastctl remove",
-			    (int)name.size, (const char *)name.data);
-	if (operation_remove_member(c->op, name) != ERR_OK)
-		return etcd_fail(&c->op->why, ETCD_NO_MEMBER);
-	c->asks = true;
-	return GRPC_OK;
-}
-
-static enum grpc_code render_etcd_member_remove(struct unary_call *c, const struct answer *a)
-{
-	struct member_removal *removal = c->state;
-
-	if (a->error != ERR_OK)
-		return etcd_fail(
-		    &c->op->why, a->error == ERR_NOT_FOUND ? ETCD_NO_MEMBER : ETCD_TOO_FEW_MEMBERS);
-	if (removal->asked == REQUEST_READ) {
-		removal->asked = c->op->kind = REQUEST_STATUS;
-		c->asks = true;
-	} else if (removal->asked == REQUEST_STATUS) {
-		removal->asked = REQUEST_CHANGE;
-		return ask_for_removal(c, &a->status, removal->id);
-	} else {
-		put_etcd_members(c, a, NULL);
-	}
-	return GRPC_OK;
-}
-
-const struct unary etcd_member_remove = { &etcd__member_remove_request__descriptor, parse_etcd_member_remove,
-	render_etcd_member_remove, { ERR_NOT_FOUND, ERR_CONFLICT } };
 
 /* --- MoveLeader: the status gives the name of the target, and the transfer follows --- */
 
@@ -214,12 +201,12 @@ static enum grpc_code parse_etcd_move_leader(struct unary_call *c, const void *r
 
 static enum grpc_code ask_for_transfer(struct unary_call *c, const struct status_node *s, uint64_t target)
 {
-	struct status_member m;
+	struct status_listing m;
 
 	if (s->leader != s->incarnation)
 		return etcd_fail(&c->op->why, ETCD_NOT_LEADER);
-	for (struct reader r = reader_of(s->members); r.left > 0 && status_member_get(&r, &m);)
-		if (m.incarnation == target && m.voter) {
+	for (struct reader r = reader_of(s->listings); r.left > 0 && status_listing_get(&r, &m);)
+		if (m.member_id == target && !m.learner) {
 			c->asks = true;
 			c->op->kind = REQUEST_TRANSFER;
 			buf_append(&c->op->txn, m.id);

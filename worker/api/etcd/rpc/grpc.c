@@ -60,6 +60,7 @@ void grpc_finish(struct call *c, enum grpc_code code)
 	struct grpc_call *g = c->data;
 
 	g->code = code;
+	c->grpc_code = (uint8_t)code;
 	c->status = grpc_codes[code].status;
 	/* gRPC calls a broken message an internal error. It must not look like a fault of this node. */
 	if (code == GRPC_INTERNAL && bytes_begins(buf_bytes(&g->why), bytes_text("grpc: ")))

@@ -37,6 +37,9 @@ static const struct {
 	{ TYPE(member), "peer_urls", { "peerURLs", .text = true } },
 	{ TYPE(member), "client_urls", { "clientURLs", .text = true } },
 	{ TYPE(member), "is_learner", { .name = "isLearner" } },
+	{ TYPE(member_add_request), "peer_urls", { "peerURLs", .text = true } },
+	{ TYPE(member_add_request), "is_learner", { .name = "isLearner" } },
+	{ TYPE(member_update_request), "peer_urls", { "peerURLs", .text = true } },
 
 	{ TYPE(status_response), "db_size", { .name = "dbSize" } },
 	{ TYPE(status_response), "raft_index", { .name = "raftIndex" } },

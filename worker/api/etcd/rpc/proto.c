@@ -255,7 +255,7 @@ Etcd__Header proto_header(const struct call_node *node, uint64_t revision)
 {
 	Etcd__Header h = ETCD__HEADER__INIT;
 
-	h.cluster_id = node->cluster;
+	h.cluster_id = node->listed_cluster != 0 ? node->listed_cluster : node->cluster;
 	h.member_id = node->member;
 	h.revision = (int64_t)revision;
 	h.raft_term = node->term;

@@ -1,0 +1,131 @@
+#include "launcher/command_line.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/report/log.h"
+#include "common/text/escape.h"
+#include "launcher/config_file.h"
+#include "launcher/manual.h"
+
+#define VARIABLE_PREFIX "ETCD_"
+#define USAGE_STATUS 2
+
+/* The words are those of Go's package flag, which scripts look for. */
+__attribute__((noreturn)) static void refuse_flag(const char *problem, const char *name)
+{
+	struct buf line = { 0 };
+
+	escape_text(&line, bytes_text(name), "");
+	fprintf(stderr, "%s: -%s\netcd --help lists the flags.\n", problem, buf_text(&line));
+	exit(USAGE_STATUS);
+}
+
+/* Returns whether it has used the next argument as its value. */
+static bool read_flag(struct settings *s, const char *name, const char *value, const char *next)
+{
+	const enum flag_id id = flag_find(name);
+	const bool is_bool = id != FLAG_COUNT && etcd_flags[id].type == FLAG_IS_BOOL;
+	const bool uses_next =
+	    value == NULL && !is_bool && next != NULL && (id != FLAG_COUNT || next[0] != '-');
+	const char *expected;
+
+	if (manual_print_for_flag(name))
+		exit(EXIT_SUCCESS);
+	if (uses_next)
+		value = next;
+	if (settings_add_own(s, name, value))
+		return uses_next;
+	if (id == FLAG_COUNT)
+		refuse_flag("flag provided but not defined", name);
+	/* An empty value, as from a variable that a script has not set, must not turn a protection off. */
+	if (is_bool ? value != NULL && value[0] == '\0' : value == NULL)
+		refuse_flag("flag needs an argument", name);
+	if ((expected = settings_set(s, id, value != NULL ? value : "true")) != NULL)
+		refuse_flag(xasprintf("invalid value, expected %s for flag", expected), name);
+	return uses_next;
+}
+
+static void read_flags(struct settings *s, char **argv)
+{
+	for (char **word = argv + 1; *word != NULL; word++) {
+		char *name, *value;
+
+		if ((*word)[0] != '-')
+			fatalx(EXIT_FAILURE,
+			    "'%s' is not a valid flag; this program has no commands, and a switch takes its "
+			    "value after =",
+			    *word);
+		value = xstrdup(*word + 1 + ((*word)[1] == '-'));
+		name = strsep(&value, "=");
+		word += read_flag(s, name, value, word[1]);
+		free(name);
+	}
+}
+
+/* Unknown variables pass in silence: Kubernetes makes many for a service named etcd. */
+static void read_variable(struct settings *s, const char *variable, bool own_only)
+{
+	char *value = xstrdup(variable + strlen(VARIABLE_PREFIX)), *name = strsep(&value, "=");
+	const int size = (int)strcspn(variable, "=");
+	const char *expected;
+	enum flag_id id;
+
+	for (char *c = name; *c != '\0'; c++)
+		*c = (char)(*c == '_' ? '-' : tolower((unsigned char)*c));
+	if (value != NULL && value[0] != '\0' && !settings_add_own(s, name, value) && !own_only &&
+	    (id = flag_find(name)) != FLAG_COUNT) {
+		if (s->values[id] != NULL)
+			fatalx(EXIT_FAILURE,
+			    "conflicting environment variable is shadowed by corresponding command-line "
+			    "flag: unset %.*s, or leave --%s out",
+			    size, variable, name);
+		if ((expected = settings_set(s, id, value)) != NULL)
+			fatalx(EXIT_FAILURE, "%.*s must be %s", size, variable, expected);
+	}
+	free(name);
+}
+
+static void read_config_file(struct settings *s, const char *path)
+{
+	struct buf text = { 0 }, why = { 0 };
+	FILE *f = fopen(path, "re");
+
+	if (f == NULL)
+		fatal(EXIT_FAILURE, "cannot open %s", path);
+	text.size = fread(buf_reserve(&text, CONFIG_FILE_BYTES_MAX + 1), 1, CONFIG_FILE_BYTES_MAX + 1, f);
+	if (ferror(f))
+		fatal(EXIT_FAILURE, "cannot read %s", path);
+	fclose(f);
+	if (!config_file_parse(s, buf_bytes(&text), &why))
+		fatalx(EXIT_FAILURE, "%s: %s", path, buf_text(&why));
+	buf_free(&text);
+	buf_free(&why);
+}
+
+void command_line_read(struct settings *s, char **argv, char **environment)
+{
+	struct settings file = { 0 };
+	const char *path;
+	bool has_file;
+
+	read_flags(s, argv);
+	path = s->values[FLAG_CONFIG_FILE] != NULL ? s->values[FLAG_CONFIG_FILE]
+						   : getenv(VARIABLE_PREFIX "CONFIG_FILE");
+	has_file = path != NULL && path[0] != '\0';
+	for (char **variable = environment; *variable != NULL; variable++)
+		if (strncmp(*variable, VARIABLE_PREFIX, strlen(VARIABLE_PREFIX)) == 0)
+			read_variable(s, *variable, has_file);
+	if (!has_file)
+		return;
+	read_config_file(&file, path);
+	for (enum flag_id id = 0; id < FLAG_COUNT; id++)
+		if (id != FLAG_CONFIG_FILE && s->values[id] != NULL)
+			log_warnx("--%s does not count beside a configuration file", etcd_flags[id].name);
+	for (size_t i = 0; i < s->own.count; i++)
+		arguments_add(&file.own, "%s", s->own.list[i]);
+	settings_free(s);
+	*s = file;
+}

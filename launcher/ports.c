@@ -1,0 +1,209 @@
+#include "launcher/ports.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/conf/conf.h"
+#include "common/net/addr.h"
+#include "common/report/log.h"
+
+/* Borrows from the settings. */
+struct url_list {
+	struct listed_url {
+		struct bytes text;
+		struct endpoint endpoint;
+	} list[CONF_LISTENERS_MAX];
+	size_t count;
+	bool has_tls;
+};
+
+/* A listener may leave its host out, and one for clients may be a Unix socket. */
+static bool parse_listed_url(enum flag_id id, struct bytes text, struct endpoint *out)
+{
+	const struct bytes unix_scheme = bytes_text("unix://");
+
+	if (id == FLAG_INITIAL_ADVERTISE_PEER_URLS)
+		return endpoint_parse_url(text, out);
+	if (id == FLAG_LISTEN_PEER_URLS || !bytes_begins(text, unix_scheme))
+		return endpoint_parse(text, out) && out->has_scheme && out->kind != ENDPOINT_UNIX;
+	*out = (struct endpoint){ ENDPOINT_UNIX,
+		.bare = bytes_of(text.data + unix_scheme.size, text.size - unix_scheme.size) };
+	return out->bare.size > 0;
+}
+
+static struct url_list parse_url_list(const struct settings *s, enum flag_id id)
+{
+	struct url_list urls = { .count = 0 };
+	struct listed_url url;
+
+	for (struct bytes rest = bytes_text(settings_text(s, id)); addr_next(&rest, &url.text);) {
+		if (!parse_listed_url(id, url.text, &url.endpoint) || urls.count == CONF_LISTENERS_MAX)
+			fatalx(EXIT_FAILURE,
+			    "--%s takes up to %d URLs such as http://HOST:PORT or https://HOST:PORT, without "
+			    "a path: %.*s",
+			    etcd_flags[id].name, CONF_LISTENERS_MAX, (int)url.text.size,
+			    (const char *)url.text.data);
+		urls.list[urls.count++] = url;
+		urls.has_tls |= url.endpoint.kind == ENDPOINT_TLS;
+	}
+	return urls;
+}
+
+/* With a name, each URL becomes NAME=URL. */
+static void add_url_list(
+    struct arguments *out, const char *option, const struct url_list *urls, const char *name)
+{
+	struct buf text = { 0 };
+
+	for (size_t i = 0; i < urls->count; i++) {
+		buf_append_text(&text, i > 0 ? "," : "");
+		if (name != NULL)
+			buf_printf(&text, "%s=", name);
+		buf_append(&text, urls->list[i].text);
+	}
+	arguments_add(out, "--%s=%s", option, buf_text(&text));
+	buf_free(&text);
+}
+
+/* Go takes localhost for 127.0.0.1, where getaddrinfo(3) may prefer ::1. */
+static void add_listen_address(
+    struct arguments *out, const char *section, const char *scheme, const struct endpoint *e)
+{
+	if (strcmp(e->addr.host, "localhost") == 0)
+		arguments_add(out, "--%s-listen=%s127.0.0.1:%s", section, scheme, e->addr.port);
+	else
+		arguments_add(out, "--%s-listen=%s%.*s", section, scheme, (int)e->bare.size,
+		    (const char *)e->bare.data);
+}
+
+/* Returns whether one of them has TLS. */
+static bool add_listeners(
+    const struct settings *s, enum flag_id id, const char *section, struct arguments *out)
+{
+	static const char *const schemes[] = {
+		[ENDPOINT_PLAIN] = "", [ENDPOINT_TLS] = "tls://", [ENDPOINT_UNIX] = "unix:"
+	};
+	const struct url_list urls = parse_url_list(s, id);
+
+	for (size_t i = 0; i < urls.count; i++)
+		add_listen_address(out, section, schemes[urls.list[i].endpoint.kind], &urls.list[i].endpoint);
+	return urls.has_tls;
+}
+
+static void add_needed_file(const struct settings *s, enum flag_id id, const char *option,
+    const char *needed_by, struct arguments *out)
+{
+	if (s->values[id] == NULL)
+		fatalx(EXIT_FAILURE, "%s needs --%s", needed_by, etcd_flags[id].name);
+	arguments_add(out, "--%s=%s", option, s->values[id]);
+}
+
+/* etcd only warns, and then serves everybody in plain text. `flags` ends with FLAG_COUNT. */
+static void refuse_idle_protection(const struct settings *s, const enum flag_id *flags, enum flag_id urls)
+{
+	for (; *flags != FLAG_COUNT; flags++)
+		if (strcmp(settings_text(s, *flags), etcd_flags[*flags].preset) != 0)
+			fatalx(EXIT_FAILURE, "--%s would protect nothing, because --%s has no https:// URL",
+			    etcd_flags[*flags].name, etcd_flags[urls].name);
+}
+
+static void translate_client_tls(const struct settings *s, struct arguments *out)
+{
+	add_needed_file(s, FLAG_CERT_FILE, "http-tls-certificate", "an https:// URL", out);
+	add_needed_file(s, FLAG_KEY_FILE, "http-tls-key", "an https:// URL", out);
+	if (s->values[FLAG_TRUSTED_CA_FILE] != NULL || settings_is_on(s, FLAG_CLIENT_CERT_AUTH)) {
+		add_needed_file(s, FLAG_TRUSTED_CA_FILE, "http-tls-client-ca", "--client-cert-auth", out);
+		arguments_add(out, "--http-tls-clients=require");
+		arguments_add(out, "--cluster-tls-ca=%s", s->values[FLAG_TRUSTED_CA_FILE]);
+	}
+	if (s->values[FLAG_CLIENT_CERT_FILE] != NULL) {
+		arguments_add(out, "--cluster-tls-certificate=%s", s->values[FLAG_CLIENT_CERT_FILE]);
+		add_needed_file(s, FLAG_CLIENT_KEY_FILE, "cluster-tls-key", "--client-cert-file", out);
+	}
+	if (s->values[FLAG_CIPHER_SUITES] != NULL)
+		arguments_add(out, "--http-tls-ciphers=%s", s->values[FLAG_CIPHER_SUITES]);
+}
+
+/* Other members use [http] advertise, so a loopback address is the last choice. NULL if no URL has a host. */
+static const struct listed_url *choose_advertised(const struct url_list *urls)
+{
+	const struct listed_url *best = NULL;
+
+	for (const struct listed_url *url = urls->list; url < urls->list + urls->count; url++)
+		if (url->endpoint.addr.host[0] != '\0' &&
+		    (best == NULL ||
+			(addr_is_loopback(&best->endpoint.addr) && !addr_is_loopback(&url->endpoint.addr))))
+			best = url;
+	return best;
+}
+
+static void translate_client_ports(const struct settings *s, struct arguments *out)
+{
+	static const enum flag_id protections[] = { FLAG_CERT_FILE, FLAG_TRUSTED_CA_FILE,
+		FLAG_CLIENT_CERT_AUTH, FLAG_COUNT };
+	const struct url_list advertised =
+	    parse_url_list(s, s->values[FLAG_ADVERTISE_CLIENT_URLS] != NULL ? FLAG_ADVERTISE_CLIENT_URLS
+									    : FLAG_LISTEN_CLIENT_URLS);
+	const struct listed_url *first = choose_advertised(&advertised);
+	bool tls = add_listeners(s, FLAG_LISTEN_CLIENT_URLS, "http", out);
+
+	tls |= add_listeners(s, FLAG_LISTEN_CLIENT_HTTP_URLS, "http", out);
+	tls |= add_listeners(s, FLAG_LISTEN_METRICS_URLS, "metrics", out);
+	if (tls)
+		translate_client_tls(s, out);
+	else
+		refuse_idle_protection(s, protections, FLAG_LISTEN_CLIENT_URLS);
+	add_url_list(out, "etcd-client-urls", &advertised, NULL);
+	if (first != NULL)
+		arguments_add(
+		    out, "--http-advertise=%.*s", (int)first->text.size, (const char *)first->text.data);
+}
+
+/* TLS counts most, so that a plain URL beside it opens nothing. */
+static int rank_peer_listener(const struct endpoint *e, const struct endpoint *dialed)
+{
+	return 8 * (e->kind == ENDPOINT_TLS) + 4 * addr_includes(&e->addr, &dialed->addr) +
+	       2 * !addr_is_loopback(&e->addr) + (strcmp(e->addr.port, dialed->addr.port) == 0);
+}
+
+static void translate_peer_port(
+    const struct settings *s, const struct endpoint *dialed, struct arguments *out)
+{
+	static const enum flag_id protections[] = { FLAG_PEER_CERT_FILE, FLAG_PEER_TRUSTED_CA_FILE,
+		FLAG_PEER_CLIENT_CERT_AUTH, FLAG_COUNT };
+	const struct url_list urls = parse_url_list(s, FLAG_LISTEN_PEER_URLS);
+	const struct endpoint *best = &urls.list[0].endpoint;
+
+	for (size_t i = 1; i < urls.count; i++)
+		if (rank_peer_listener(&urls.list[i].endpoint, dialed) > rank_peer_listener(best, dialed))
+			best = &urls.list[i].endpoint;
+	if (urls.count > 1)
+		log_warnx("of --listen-peer-urls, only %.*s is opened", (int)best->bare.size,
+		    (const char *)best->bare.data);
+	add_listen_address(out, "peer", "", best);
+	arguments_add(out, "--peer-advertise=%.*s", (int)dialed->bare.size, (const char *)dialed->bare.data);
+	if (!urls.has_tls) {
+		refuse_idle_protection(s, protections, FLAG_LISTEN_PEER_URLS);
+		if (dialed->kind == ENDPOINT_TLS)
+			fatalx(EXIT_FAILURE,
+			    "--initial-advertise-peer-urls has https://, but --listen-peer-urls has not");
+		return;
+	}
+	add_needed_file(s, FLAG_PEER_CERT_FILE, "peer-tls-certificate", "an https:// peer URL", out);
+	add_needed_file(s, FLAG_PEER_KEY_FILE, "peer-tls-key", "an https:// peer URL", out);
+	add_needed_file(s, FLAG_PEER_TRUSTED_CA_FILE, "peer-tls-ca", "an https:// peer URL", out);
+	arguments_add(out, "--peer-tls-by-address=yes");
+}
+
+void ports_translate(const struct settings *s, struct arguments *out)
+{
+	const struct url_list advertised = parse_url_list(s, FLAG_INITIAL_ADVERTISE_PEER_URLS);
+
+	translate_client_ports(s, out);
+	translate_peer_port(s, &advertised.list[0].endpoint, out);
+	add_url_list(out, "etcd-peer-urls", &advertised, NULL);
+	if (s->values[FLAG_INITIAL_CLUSTER] != NULL)
+		arguments_add(out, "--etcd-initial-cluster=%s", s->values[FLAG_INITIAL_CLUSTER]);
+	else
+		add_url_list(out, "etcd-initial-cluster", &advertised, settings_text(s, FLAG_NAME));
+}

@@ -1,0 +1,157 @@
+#include "launcher/translate.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "common/net/addr.h"
+#include "common/report/log.h"
+#include "common/text/quantity.h"
+#include "launcher/ports.h"
+
+#define HOUR_MS UINT64_C(3600000)
+#define QUOTA_DEFAULT (INT64_C(2) << 30)
+
+/* Returns the position of the word in a list with commas; -1 if it is not there. */
+static int position_of_word(struct bytes wanted, const char *words)
+{
+	struct bytes rest = bytes_text(words), word;
+
+	for (int i = 0; addr_next(&rest, &word); i++)
+		if (bytes_equal(word, wanted))
+			return i;
+	return -1;
+}
+
+static int choose_word(const struct settings *s, enum flag_id id, const char *words)
+{
+	int found = position_of_word(bytes_text(settings_text(s, id)), words);
+
+	if (found == -1)
+		fatalx(EXIT_FAILURE, "--%s is %s, and must be one of: %s", etcd_flags[id].name,
+		    settings_text(s, id), words);
+	return found;
+}
+
+static void redirect_log(const struct settings *s)
+{
+	struct bytes rest = bytes_text(settings_text(s, FLAG_LOG_OUTPUTS)), first;
+	char *path;
+	int fd;
+
+	addr_next(&rest, &first);
+	path = bytes_dup_text(first);
+	if (rest.size > 0)
+		log_warnx("of --log-outputs, only %s is used", path);
+	if (position_of_word(first, "default, stderr, systemd/journal") == -1) {
+		fd = strcmp(path, "stdout") == 0
+			 ? STDOUT_FILENO
+			 : open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+		if (fd == -1 || dup2(fd, STDERR_FILENO) == -1)
+			fatal(EXIT_FAILURE, "--log-outputs: cannot write to %s", path);
+	}
+	free(path);
+}
+
+void translate_log_flags(const struct settings *s, struct arguments *out)
+{
+	static const char *const names[] = { [LOG_LEVEL_ERROR] = "error",
+		[LOG_LEVEL_WARN] = "warn",
+		[LOG_LEVEL_INFO] = "info",
+		[LOG_LEVEL_DEBUG] = "debug" };
+	static const enum log_level levels[] = { LOG_LEVEL_DEBUG, LOG_LEVEL_INFO, LOG_LEVEL_WARN,
+		LOG_LEVEL_ERROR, LOG_LEVEL_ERROR, LOG_LEVEL_ERROR };
+	const enum log_level level =
+	    settings_is_on(s, FLAG_DEBUG)
+		? LOG_LEVEL_DEBUG
+		: levels[choose_word(s, FLAG_LOG_LEVEL, "debug, info, warn, error, panic, fatal")];
+	const bool json = choose_word(s, FLAG_LOG_FORMAT, "console, json");
+
+	log_set_level(level);
+	log_set_json(json);
+	redirect_log(s);
+	arguments_add(out, "--log-level=%s", names[level]);
+	arguments_add(out, "--etcd-json-log=%s", json ? "yes" : "no");
+}
+
+/* The value is not logged, because it may be a password. */
+static void judge_flag(const struct settings *s, enum flag_id id)
+{
+	const struct etcd_flag *f = &etcd_flags[id];
+
+	if (f->fate == FATE_HONOURED || strcmp(settings_text(s, id), f->preset) == 0)
+		return;
+	if (f->fate == FATE_IGNORED)
+		log_info("--%s is ignored. %s", f->name, flag_doc(id));
+	else if (f->fate == FATE_FIXED && settings_number(s, id) > strtoll(f->preset, NULL, 10))
+		log_warnx("--%s stays at %s. %s", f->name, f->preset, flag_doc(id));
+	else
+		fatalx(EXIT_FAILURE, "--%s is refused. %s", f->name, flag_doc(id));
+}
+
+/* 0 leaves the option at its default. */
+static void add_duration(
+    struct arguments *out, const char *option, uint64_t ms, uint64_t least_ms, uint64_t most_ms)
+{
+	if (ms != 0)
+		arguments_add(out, "--%s=%" PRIu64 "ms", option, MIN(MAX(ms, least_ms), most_ms));
+}
+
+static uint64_t duration_ms_of(const struct settings *s, enum flag_id id)
+{
+	uint64_t ms;
+
+	return quantity_parse_ms(bytes_text(settings_text(s, id)), &ms) ? ms : 0;
+}
+
+static void translate_compaction(const struct settings *s, struct arguments *out)
+{
+	const struct bytes retention = bytes_text(settings_text(s, FLAG_AUTO_COMPACTION_RETENTION));
+	const uint64_t hours_max = 720;
+	uint64_t hours, ms;
+
+	if (quantity_parse_count(retention, &hours))
+		ms = MIN(hours, hours_max) * HOUR_MS;
+	else if (!quantity_parse_ms(retention, &ms))
+		fatalx(
+		    EXIT_FAILURE, "--auto-compaction-retention must be a number, or a duration such as 30m");
+	if (choose_word(s, FLAG_AUTO_COMPACTION_MODE, "periodic, revision") == 0)
+		add_duration(out, "window-age", ms, 1000, hours_max * HOUR_MS);
+	else if (ms != 0)
+		log_info("--auto-compaction-retention is ignored: the past ends by [window] age, not by "
+			 "revisions");
+}
+
+void translate_flags(const struct settings *s, struct arguments *out)
+{
+	static const char *const always[] = { "--etcd-process=yes", "--etcd-probes=yes", "--etcd-metrics=yes",
+		"--http-dialects=etcd" };
+	const int64_t quota = settings_number(s, FLAG_QUOTA_BACKEND_BYTES);
+
+	for (enum flag_id id = 0; id < FLAG_COUNT; id++)
+		judge_flag(s, id);
+	for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++)
+		arguments_add(out, "%s", always[i]);
+	ports_translate(s, out);
+	translate_compaction(s, out);
+	arguments_add(out, "--node-id=%s", settings_text(s, FLAG_NAME));
+	arguments_add(out, "--etcd-initial-cluster-exists=%s",
+	    choose_word(s, FLAG_INITIAL_CLUSTER_STATE, "new, existing") ? "yes" : "no");
+	arguments_add(out, "--etcd-initial-cluster-token=%s", settings_text(s, FLAG_INITIAL_CLUSTER_TOKEN));
+	arguments_add(out, "--etcd-max-learners=%" PRId64, MIN(settings_number(s, FLAG_MAX_LEARNERS), 32));
+	arguments_add(out, "--etcd-handling-seconds=%s",
+	    choose_word(s, FLAG_METRICS, "basic, extensive") ? "yes" : "no");
+	arguments_add(
+	    out, "--http-tls-min=%s", choose_word(s, FLAG_TLS_MIN_VERSION, "TLS1.2, TLS1.3") ? "1.3" : "1.2");
+	arguments_add(out, "--raft-heartbeat=%sms", settings_text(s, FLAG_HEARTBEAT_INTERVAL));
+	arguments_add(out, "--raft-election=%sms", settings_text(s, FLAG_ELECTION_TIMEOUT));
+	arguments_add(out, "--state-quota=%" PRId64, quota == 0 ? QUOTA_DEFAULT : MAX(quota, 0));
+	add_duration(
+	    out, "http-watch-progress", duration_ms_of(s, FLAG_WATCH_PROGRESS_NOTIFY_INTERVAL), 100, HOUR_MS);
+	add_duration(out, "log-slow", duration_ms_of(s, FLAG_WARNING_UNARY_REQUEST_DURATION), 10, HOUR_MS);
+	if (s->values[FLAG_CORS] != NULL && strcmp(s->values[FLAG_CORS], "*") != 0)
+		arguments_add(out, "--http-origins=%s", s->values[FLAG_CORS]);
+}

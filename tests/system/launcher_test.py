@@ -1,0 +1,139 @@
+"""The program etcd: its flags, its file and its directory, and the probes and metrics that it turns on."""
+
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+
+import pytest
+import requests
+
+from credentials import Authority
+from etcd_members import call, peer_url
+from nodes import BUILD, PATIENCE, ROOT, free_port, wait_until
+from under_load import leader_of
+
+LAUNCHER = os.path.join(BUILD, "etcd")
+REAL_ETCD = shutil.which("etcd") or os.path.join(ROOT, "build/etcd-server/usr/bin/etcd")
+YAML = "name: one\nwal-dir:\nwatch-progress-notify-interval: 7000000000\npeer-transport-security:\n  auto-tls: false\n"
+
+
+def run(directory, *flags, program=LAUNCHER, **variables):
+    return subprocess.run([program, *flags], cwd=directory, env=variables, capture_output=True, text=True, timeout=PATIENCE, check=False)
+
+
+def flags_of(node):
+    return [f"--name={node.id}", f"--data-dir={node.data}", f"--listen-client-urls={node.url}", f"--advertise-client-urls={node.url}",
+            f"--listen-peer-urls={peer_url(node)}", f"--initial-advertise-peer-urls={peer_url(node)}"]
+
+
+def launch(node, *flags):
+    node.command = lambda: [LAUNCHER, *flags_of(node), "--holdfast-log-segment=8MiB", *flags]
+    return node.launch()
+
+
+def get(url):
+    return requests.get(url, timeout=PATIENCE)
+
+
+@pytest.mark.parametrize("flags, variables, status, cause", [
+    ("--no-such", {}, 2, "flag provided but not defined: -no-such"),
+    ("--election-timeout soon", {}, 2, "a whole number"),
+    ("-name a", {"ETCD_NAME": "a"}, 1, "conflicting environment variable"),
+    ("--peer-crl-file=a", {}, 1, "--peer-crl-file is refused"),
+    ("", {"ETCD_CLIENT_CERT_AUTH": "true"}, 1, "would protect nothing"),
+    ("--listen-client-urls=127.0.0.1:1", {}, 1, "URLs such as"),
+    ("--holdfast-http-workers=many", {}, 1, "http-workers"),
+])
+def test_a_wrong_flag_gets_its_cause_and_leaves_no_directory(tmp_path, flags, variables, status, cause):
+    done = run(tmp_path, *flags.split(), "--holdfast-print", **variables)
+    assert done.returncode == status and cause in done.stderr and not os.listdir(tmp_path)
+
+
+def test_yaml_as_people_save_it_reads_like_the_flags(tmp_path):
+    def read(data):
+        (tmp_path / "c.yaml").write_bytes(data)
+        return run(tmp_path, "--config-file=c.yaml", "--name=flag", "--holdfast-print", ETCD_DATA_DIR="variable", JOIN="127.0.0.1:1")
+
+    wanted = run(tmp_path, "-name", "one", "--experimental-watch-progress-notify-interval=7s", "--holdfast-print").stdout
+    assert "watch_progress = 7s" in wanted
+    for text in YAML, YAML.replace("\n", "\r\n"), YAML.replace("  ", "\t"), YAML.replace(" ", "\xa0"):
+        assert [read(text.encode(encoding)).stdout for encoding in ("utf-8", "utf-8-sig", "utf-16")] == [wanted] * 3
+    for wrong in "election-timeout: soon", "  trusted-ca: a", "a: b: c":
+        done = read((YAML + wrong).encode())
+        assert done.returncode == 1 and "c.yaml: line 6: " in done.stderr
+
+
+def test_neither_program_starts_on_the_directory_of_the_other(nodes):
+    ours, theirs = launch(nodes.node("ours"), "--force-new-cluster"), nodes.node("theirs")
+    wait_until(lambda: "header" in call(ours, "kv/put", key="YQ=="), "a write")
+    assert ours.stop() == -signal.SIGTERM and os.listdir(ours.data) == ["member"]
+    assert "this is Holdfast" in [json.loads(line) for line in ours.log().splitlines()][0]["msg"]
+    for _ in range(2):
+        done = run(nodes.directory, *flags_of(ours), program=REAL_ETCD)
+        assert done.returncode != 0 and "illegal tag" in done.stderr
+    ours.launch()
+    wait_until(lambda: call(ours, "kv/range", key="YQ==").get("count") == "1", "the key")
+
+    def files():
+        return {path: path.stat().st_mtime_ns for path in pathlib.Path(theirs.data).rglob("*")}
+
+    theirs.command = lambda: [REAL_ETCD, *flags_of(theirs), f"--initial-cluster=theirs={peer_url(theirs)}"]
+    theirs.launch().wait_log("ready to serve")
+    theirs.kill()
+    before = files()
+    assert launch(theirs).wait_exit() == 1 and "has data of etcd" in theirs.log() and files() == before
+
+
+def test_clients_need_a_certificate_and_a_listed_suite(nodes):
+    authority, node = Authority(nodes), nodes.node()
+    own, node.url = authority.issue("127.0.0.1"), f"https://{node.http}"
+    launch(node, f"--cert-file={own}", f"--key-file={own}", f"--trusted-ca-file={authority.path}",
+           "--cipher-suites=TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305").wait_log("all workers are at work")
+
+    def suite_for(context):
+        context.maximum_version = ssl.TLSVersion.TLSv1_2
+        with context.wrap_socket(socket.create_connection(node.http.split(":"), PATIENCE), server_hostname="127.0.0.1") as s:
+            return s.cipher()[0]
+
+    assert "CHACHA20" in suite_for(authority.client(own))
+    with pytest.raises(OSError):
+        suite_for(authority.client())
+
+
+def test_the_metrics_port_has_probes_and_metrics_as_in_etcd_and_no_keys(nodes):
+    ports = {nodes.node(name): f"http://127.0.0.1:{free_port()}" for name in "ab"}
+    members = ",".join(f"{n.id}={peer_url(n)}" for n in ports)
+    for n, url in ports.items():
+        launch(n, f"--initial-cluster={members}", f"--listen-metrics-urls={url}", "--quota-backend-bytes=5000", "--election-timeout=500")
+    node = leader_of(list(ports))
+    port, other = ports[node], next(n for n in ports if n is not node)
+
+    def probes():
+        return [get(f"{port}/{path}").ok for path in ("livez", "readyz", "health", "health?serializable=true", "health?exclude=NOSPACE")]
+
+    def metric(series):
+        return float(re.search(rf"(?m)^{series} (\S+)$", get(port + "/metrics").text)[1])
+
+    wait_until(lambda: all(probes()), "the probes")
+    assert get(port + "/readyz").text == "ok\n" and get(port + "/health").json() == {"health": "true", "reason": ""}
+    assert "header" in call(node, "kv/put", key="YQ==", value="eHh4" * 100) and call(node, "kv/put")["code"] == 3
+    assert {get(port + path).status_code for path in ("/v1/kv/a", "/v1/backup", "/v3/kv/range", "/ui/")} == {404}
+    for code in "OK", "InvalidArgument":
+        assert metric(f'grpc_server_handled_total{{grpc_code="{code}",grpc_method="Put",.*}}') == 1
+    wait_until(lambda: metric("etcd_mvcc_db_total_size_in_bytes") == 301, "the size")
+    assert metric("etcd_server_quota_backend_bytes") == 5000 and metric("etcd_server_has_leader") == 1
+    to = f'{{To="{int(call(other, "maintenance/status")["header"]["member_id"]):x}"}}'
+    for series in "process_resident_memory_bytes", "etcd_disk_wal_fsync_duration_seconds_count", "etcd_network_peer_round_trip.*count" + to:
+        assert metric(series) > 0
+    call(node, "maintenance/alarm", action="ACTIVATE", alarm="NOSPACE")
+    assert probes() == [True, True, False, False, True]
+    call(node, "maintenance/alarm", action="DEACTIVATE", alarm="NOSPACE")
+    other.kill_all()
+    wait_until(lambda: metric("etcd_server_has_leader") == 0, "the loss of the leader")
+    assert probes() == [True, False, False, True, False] and metric("etcd_network_peer_sent_failures_total" + to) > 0

@@ -1,0 +1,14 @@
+#ifndef WORKER_CONSENSUS_MEMBERSHIP_REPORT_H
+#define WORKER_CONSENSUS_MEMBERSHIP_REPORT_H
+
+#include "worker/replica/replica.h"
+#include "worker/worker.h"
+
+/* With [etcd] process, tells the supervisor when the node has its place in a cluster, and when it was removed. Begin with zeros. */
+struct membership_report {
+	bool established, removed; /* what it was told */
+};
+
+void membership_report_turn(struct membership_report *told, struct worker *w, const struct replica *r);
+
+#endif

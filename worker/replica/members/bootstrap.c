@@ -1,0 +1,236 @@
+#include "worker/replica/members/bootstrap.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sysexits.h>
+
+#include "worker/replica/base/nodes.h"
+#include "worker/replica/members/formation.h"
+
+#define REPEAT span_ms(100)
+#define PLEDGE_COUNTS span_ms(500)
+/* The receiver of the last pledge has had the time to found the cluster, and to say so in its hello. */
+#define PLEDGE_BINDS span_ms(1500)
+/* A majority waits this long for the others, one of which may have a cluster. Nodes are dialed about once a second. */
+#define WAIT_FOR_ALL span_ms(1500)
+/* One refusal is not final: the leader may not have dialed this node's URL yet, or not have noticed the end of its predecessor. */
+#define REFUSALS_FOR span_ms(3000)
+
+struct bootstrap {
+	struct raft_config initial; /* has the reference of r->o.initial.members; empty if there is none */
+	struct raft_member members[RAFT_MEMBERS_MAX]; /* of `initial` */
+	struct instant again;
+	uint64_t pledged_to; /* an incarnation */
+	struct instant bound_until; /* nobody else gets this node's pledge before then */
+	struct instant found_at; /* INSTANT_NEVER: this node lacks the pledges of a majority */
+	struct instant refused_since, refused_at;
+};
+
+void bootstrap_init(struct replica *r)
+{
+	struct bootstrap *b = r->bootstrap = xcalloc(1, sizeof(*b));
+	bool valid = r->o.initial.members == NULL || raft_config_get(&b->initial, 0, r->o.initial.members);
+
+	assert(valid);
+	for (size_t i = 0; i < b->initial.count; i++)
+		raft_config_find(&b->initial, b->initial.members[i], &b->members[i]);
+	b->again = r->now;
+	b->found_at = INSTANT_NEVER;
+}
+
+void bootstrap_fini(struct replica *r)
+{
+	raft_config_free(&r->bootstrap->initial);
+	free(r->bootstrap);
+}
+
+static bool is_bootstrapping(const struct replica *r)
+{
+	return r->bootstrap->initial.count > 0 && r->identity.phase == IDENTITY_UNFORMED &&
+	       !formation_is_under_way(r);
+}
+
+static bool is_own_place(const struct replica *r, const struct raft_member *m)
+{
+	return m->listing.member_id == r->o.initial.member_id;
+}
+
+uint64_t bootstrap_founds(const struct replica *r)
+{
+	return r->o.initial.exists ? 0 : r->bootstrap->initial.cluster_id;
+}
+
+size_t bootstrap_peers(const struct replica *r, struct bytes *addresses)
+{
+	const struct bootstrap *b = r->bootstrap;
+	size_t count = 0, next = 0;
+	const struct node *n;
+
+	/* The leader may have been added after this node's list was written. */
+	while (is_bootstrapping(r) && count < RAFT_MEMBERS_MAX && (n = node_next(r, &next)) != NULL)
+		if (n->connected && n->cluster != 0)
+			addresses[count++] = bytes_text(n->peer);
+	for (size_t i = 0; i < b->initial.count; i++)
+		if (!is_own_place(r, &b->members[i]))
+			addresses[count++] = b->members[i].peer;
+	return count;
+}
+
+/* ---- joining ---- */
+
+/* Asks all that have a cluster, because this node does not know the leader. False if there is none. */
+static bool ask_to_join(struct replica *r)
+{
+	const struct peer_join m = { (uint8_t)r->bootstrap->initial.count };
+	const struct node *n;
+	bool asked = false;
+	size_t i = 0;
+
+	while ((n = node_next(r, &i)) != NULL) {
+		if (!n->reachable || n->cluster == 0)
+			continue;
+		wire_put_u8(&r->frame, PEER_JOIN);
+		peer_join_put(&r->frame, &m);
+		send_frame(r, n->incarnation);
+		asked = true;
+	}
+	return asked;
+}
+
+void on_join_denied(struct replica *r, uint64_t from, const struct peer_join_denied *m)
+{
+	const struct node *n = node_find(r, from);
+	struct bootstrap *b = r->bootstrap;
+	char *why;
+
+	if (!is_bootstrapping(r) || n == NULL || !n->reachable)
+		return;
+	if (b->refused_at.ns == 0 || instant_passed(instant_add(b->refused_at, REFUSALS_FOR), r->now))
+		b->refused_since = r->now;
+	b->refused_at = r->now;
+	if (!instant_passed(instant_add(b->refused_since, REFUSALS_FOR), r->now))
+		return;
+	why = xasprintf(
+	    "%s refuses this node: %.*s", n->id, (int)MIN(m->text.size, 1024), (const char *)m->text.data);
+	fail_with(r, EX_CONFIG, why);
+	free(why);
+}
+
+/* ---- founding ---- */
+
+/* Returns the node at the address of an initial member, if it is that member of the same initial cluster. */
+static const struct node *find_cofounder(const struct replica *r, const struct raft_member *m)
+{
+	const struct node *n = node_at(r, m->peer);
+
+	return n != NULL && n->founds == bootstrap_founds(r) && bytes_equal(bytes_text(n->id), m->id) ? n
+												      : NULL;
+}
+
+static uint64_t choose_founder(const struct replica *r)
+{
+	const struct node *n;
+
+	for (const struct raft_member *m = r->bootstrap->members; !is_own_place(r, m); m++)
+		if ((n = find_cofounder(r, m)) != NULL)
+			return n->incarnation;
+	return r->identity.incarnation;
+}
+
+/* Returns true if this node's pledge is for itself. */
+static bool give_pledge(struct replica *r)
+{
+	struct bootstrap *b = r->bootstrap;
+	uint64_t founder = choose_founder(r);
+
+	if (founder != b->pledged_to && !instant_passed(b->bound_until, r->now))
+		return false;
+	b->pledged_to = founder;
+	if (founder == r->identity.incarnation)
+		return true;
+	b->bound_until = instant_add(r->now, PLEDGE_BINDS);
+	wire_put_u8(&r->frame, PEER_PLEDGE);
+	peer_pledge_put(&r->frame, &(struct peer_pledge){ bootstrap_founds(r) });
+	send_frame(r, founder);
+	return false;
+}
+
+void on_pledge(struct replica *r, uint64_t from, const struct peer_pledge *m)
+{
+	struct node *n = node_find(r, from);
+
+	if (n != NULL && m->cluster_id == bootstrap_founds(r))
+		n->pledged_until = instant_add(r->now, PLEDGE_COUNTS);
+}
+
+/* Writes all initial members, and returns how many of them have pledged themselves. The others stay unstarted. */
+static size_t list_founders(const struct replica *r, struct raft_member *founders)
+{
+	const struct node self = node_of_self(r);
+	size_t started = 0;
+
+	for (size_t i = 0; i < r->bootstrap->initial.count; i++) {
+		const struct raft_member *m = &r->bootstrap->members[i];
+		const struct node *n = is_own_place(r, m) ? &self : find_cofounder(r, m);
+		bool pledged = n == &self || (n != NULL && !instant_passed(n->pledged_until, r->now));
+
+		founders[i] = pledged ? node_in_place_of(n, m) : *m;
+		started += pledged;
+	}
+	return started;
+}
+
+void bootstrap_tick(struct replica *r)
+{
+	struct bootstrap *b = r->bootstrap;
+	struct raft_member founders[RAFT_MEMBERS_MAX];
+	size_t started = 0;
+
+	if (!is_bootstrapping(r) || !instant_passed(b->again, r->now))
+		return;
+	b->again = instant_add(r->now, REPEAT);
+	if (!ask_to_join(r) && !r->o.initial.exists && give_pledge(r))
+		started = list_founders(r, founders);
+	if (started <= b->initial.count / 2)
+		b->found_at = INSTANT_NEVER;
+	else if (started == b->initial.count || instant_passed(b->found_at, r->now))
+		formation_found(r, founders, b->initial.count);
+	else
+		b->found_at = instant_least(b->found_at, instant_add(r->now, WAIT_FOR_ALL));
+}
+
+struct instant bootstrap_deadline(const struct replica *r)
+{
+	return is_bootstrapping(r) ? r->bootstrap->again : INSTANT_NEVER;
+}
+
+static const char *describe_initial_member(const struct replica *r, const struct raft_member *m)
+{
+	const struct node *n = node_at(r, m->peer);
+
+	if (n == NULL)
+		return "does not answer";
+	if (n->cluster != 0)
+		return "has a cluster, which needs a leader that reaches this node's peer URL";
+	if (r->o.initial.exists || find_cofounder(r, m) != NULL)
+		return "waits too";
+	return "has another name, or another initial cluster, state or token";
+}
+
+char *bootstrap_describe_wait(const struct replica *r)
+{
+	const struct bootstrap *b = r->bootstrap;
+	struct buf text = { 0 };
+	char *made;
+
+	buf_append_text(&text, r->o.initial.exists ? "this node waits to join its cluster"
+						   : "this node waits for a majority of its initial cluster");
+	for (const struct raft_member *m = b->members; m < b->members + b->initial.count; m++)
+		if (!is_own_place(r, m))
+			buf_printf(&text, "; %.*s at %.*s %s", (int)m->id.size, (const char *)m->id.data,
+			    (int)m->peer.size, (const char *)m->peer.data, describe_initial_member(r, m));
+	made = xstrdup(buf_text(&text));
+	buf_free(&text);
+	return made;
+}
