@@ -21,15 +21,15 @@ TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-r
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
 	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema openapi-specification
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
-DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) git lintian
+DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
 LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint golang-go \
 	golang-etcd-server-dev node-typescript
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf libdevel-nytprof-perl time
-COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq golang-go golang-etcd-server-dev \
-	patroni python3-etcd postgresql-common libicu72 libxml2 liblz4-1
+COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
+PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu72 libxml2 liblz4-1
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
 
@@ -404,8 +404,14 @@ deb: ## the Debian packages, in build/deb
 	@$(PACKAGES) $(DEB_PACKAGES) $(and $(filter deps,$(MAKECMDGOALS)),$(wildcard .git),git)
 	@debian/build
 
+IMAGE = localhost/holdfast/etcd:$(shell build/etcd --version | sed -n 's/^etcd Version: //p')-0
+.PHONY: image
+image: all ## the OCI archive build/holdfast-etcd.tar, with the program etcd; IMAGE=name:tag names the image, WITH='files' adds programs
+	@$(PACKAGES) umoci
+	@docker/etcd-image build/holdfast-etcd.tar $(IMAGE) build/etcd build/holdfastd build/holdfast-worker build/holdfastctl $(WITH)
+
 .PHONY: deb-check
-deb-check: build/holdfast-load build/linear ## the packages of the last commit in a clean Debian; T=build|install|upgrade for a part; FROM=commit upgrades from that too; takes root and the network
+deb-check: build/holdfast-load build/linear ## the packages of the last commit in a clean Debian; T=build|etcd|install|upgrade for a part; FROM=commit upgrades from that too; takes root and the network
 	@$(PACKAGES) $(DEB_CHECK_PACKAGES)
 	@tests/deb/packages.py
 	@/usr/bin/python3 -B -m pytest -v -s -p no:cacheprovider tests/deb/$(or $(T),*)_test.py

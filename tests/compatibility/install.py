@@ -68,8 +68,17 @@ def from_debian_13(package, path, version_flag="--version"):
 
 
 def kubernetes():
-    """The folder with kube-apiserver, kube-controller-manager, kube-scheduler and kubectl."""
-    return from_conda("kubernetes", "kubernetes-server=1.34.3", "kubernetes-client=1.34.3")
+    """The folder with kube-apiserver, kube-controller-manager, kube-scheduler, kubectl, kubeadm and kubelet."""
+    return from_conda("kubernetes", "kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "kubernetes-node=1.34.3")
+
+
+def container_tools(script):
+    """The folder with containerd, runc, busybox, etcdctl and etcdutl, which this script unpacks from Debian's packages."""
+    folder = os.path.join(PROGRAMS, "drop-in")
+    with locked():
+        if not os.path.exists(os.path.join(folder, "etcdutl")):
+            subprocess.run([script, os.path.join(ROOT, ".ci/unpack"), folder], timeout=INSTALL_SECONDS, check=True)
+    return folder
 
 
 def consul():

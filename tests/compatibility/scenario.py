@@ -16,11 +16,11 @@ SHARED = os.path.join(ROOT, os.environ.get("SHARED", "../shared"))
 SCENARIO_SECONDS = 1500
 
 
-def scenario(name):
+def scenario(name, folder="scenarios"):
     """Returns its path. Call it first, so that nothing is installed for a test that is skipped."""
-    path = os.path.abspath(os.path.join(SHARED, "scenarios", name))
+    path = os.path.abspath(os.path.join(SHARED, folder, name))
     if not os.path.exists(path):
-        pytest.skip(f"the shared data has no scenarios/{name}")
+        pytest.skip(f"the shared data has no {folder}/{name}")
     return path
 
 

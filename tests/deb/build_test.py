@@ -3,13 +3,10 @@
 import hashlib
 import os
 import re
-import shutil
 import subprocess
 import tempfile
 
-import pytest
-
-from packages import APT, PLACE, copy_clean_root, export, packages_of, snapshot_of  # first: it sets the path
+from packages import APT, export, packages_of, snapshot_of  # first: it sets the path
 
 from containers import Composed, Dockerfile, wait_healthy
 from machine import Machine
@@ -22,15 +19,6 @@ def test_lintian_has_no_error_and_no_warning():
 
 def hashes_in(folder):
     return {path.name: hashlib.sha256(path.read_bytes()).hexdigest() for path in sorted(folder.glob("*.deb"))}
-
-
-@pytest.fixture
-def root():
-    """A clean Debian that the test may change."""
-    made = PLACE / f"changed-{os.getpid()}"
-    copy_clean_root(made)
-    yield made
-    shutil.rmtree(made)
 
 
 def test_make_deb_in_another_debian_gives_the_same_hashes(root):

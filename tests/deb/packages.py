@@ -12,11 +12,12 @@ import contextlib
 import functools
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("common", "nspawn")]
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("common", "nspawn", "compatibility")]
 
 # pylint: disable=wrong-import-position
 from machine import Machine, debootstrap_command, output_of, release  # noqa: E402
@@ -71,6 +72,8 @@ def lend_packaging(source):
     changelog = source / "debian/changelog"
     entries = changelog.read_text()
     changelog.write_text(entries[entries.index("holdfast (0.2.0)") :])
+    rules = source / "debian/rules"
+    rules.write_text(re.sub(r".* -pholdfast-etcd .*\n| -Nholdfast-etcd", "", rules.read_text()))
     control = source / "debian/control"
     text = control.read_text().replace("Build-Depends:", "Build-Depends: libinih-dev,")
     control.write_text("\n\n".join(text.split("\n\n")[:2]) + "\n")
@@ -101,6 +104,7 @@ def packages_of(revision):
         with making(folder) as new:
             build(revision, new)
             download = f"{APT} update; {APT} install --download-only autopkgtest openssl dpkg-dev /debs/*.deb"
+            download += f"; {APT} install --download-only etcd-server etcd-client"
             Machine(clean_root(), online=True, shared={new: "/debs"}).change(download)
     return folder
 
@@ -108,8 +112,9 @@ def packages_of(revision):
 class Debian(Machine):
     """A clean one, with the packages of all commits below /debs."""
 
-    def __init__(self, name, online=False):
-        super().__init__(clean_root(), online, {DEBS: "/debs"}, PLACE / "transcripts" / name)
+    def __init__(self, name, online=False, root=None):
+        super().__init__(root or clean_root(), online, {DEBS: "/debs"}, PLACE / "transcripts" / name)
+        self.volatile = root is None
 
     def __enter__(self):
         super().__enter__()

@@ -143,6 +143,7 @@ class Machine:
         self.transcript = os.path.join(place, "transcript")
         self.cgroups = None
         self.process = None
+        self.volatile = True  # False: what it writes stays in the tree
 
     def launch(self, *arguments, output=None):
         if not os.path.isdir("/run/systemd/system"):
@@ -170,7 +171,7 @@ class Machine:
             os.unlink(self.transcript)
         try:
             with open(self.console, "wb") as console:
-                self.launch("--volatile=overlay", "--boot", output=console)
+                self.launch("--volatile=overlay" if self.volatile else "--volatile=no", "--boot", output=console)
             wait_until(self.is_up, "the machine to boot", BOOT_SECONDS)
         except BaseException as e:
             self.__exit__()

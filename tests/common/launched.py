@@ -1,0 +1,33 @@
+"""Nodes that are started with etcd's flags, by Holdfast's program etcd or by the real one."""
+
+import os
+import shutil
+
+from etcd_members import peer_url
+from nodes import BUILD, ROOT
+
+LAUNCHER = os.path.join(BUILD, "etcd")
+REAL_ETCD = os.environ.get("ETCD") or shutil.which("etcd") or os.path.join(ROOT, "build/etcd-server/usr/bin/etcd")
+
+
+def flags_of(node):
+    return [f"--name={node.id}", f"--data-dir={node.data}", f"--listen-client-urls={node.url}", f"--advertise-client-urls={node.url}",
+            f"--listen-peer-urls={peer_url(node)}", f"--initial-advertise-peer-urls={peer_url(node)}"]
+
+
+def initial_cluster(members):
+    return "--initial-cluster=" + ",".join(f"{n.id}={peer_url(n)}" for n in members)
+
+
+def launch(node, *flags, **variables):
+    node.command = lambda: [LAUNCHER, *flags_of(node), "--holdfast-log-segment=8MiB", *flags]
+    return node.launch(**variables)
+
+
+def launch_cluster(nodes, count, *flags, **variables):
+    members = [nodes.node(f"n{i + 1}") for i in range(count)]
+    for node in members:
+        launch(node, initial_cluster(members), *flags, **variables)
+    for node in members:
+        node.wait_workers()
+    return members

@@ -1,0 +1,61 @@
+"""The package holdfast-etcd in the place of Debian's etcd-server."""
+
+import contextlib
+import os
+import tempfile
+
+from packages import Debian, packages_of  # first: it sets the path
+
+from install import postgresql
+from nodes import Nodes, free_port, wait_until
+from scenario import run_scenario, scenario
+
+OURS = ["holdfast-etcd"]
+
+
+def test_an_installation_serves_etcdctl_and_a_purge_keeps_the_data():
+    with Debian("etcd-alone") as debian:
+        debian.must("apt-get install etcd-client")
+        debian.install("HEAD", OURS)
+        assert debian.must("etcdctl put color red") == "OK\n" and "Holdfast" in debian.must("etcd --version")
+        before = debian.pid("etcd")
+        debian.install("HEAD", OURS)
+        assert debian.pid("etcd") not in (0, before)
+        assert "is kept" in debian.must("apt-get purge holdfast-etcd 2>&1") and debian.run("pgrep holdfast").returncode == 1
+        debian.install("HEAD", OURS)
+        assert debian.must("etcdctl get --print-value-only color") == "red\n"
+
+
+def test_the_purge_of_the_replaced_package_costs_nothing(root):
+    packages_of("HEAD")
+    etcdctl = "etcdctl --endpoints 127.0.0.1:3379"
+    with Debian("etcd-replaced", root=root) as debian:
+        debian.must("apt-get install etcd-server etcd-client")
+        debian.must("for u in LISTEN ADVERTISE; do echo ETCD_${u}_CLIENT_URLS=http://127.0.0.1:3379; done >>/etc/default/etcd")
+        debian.must("systemctl stop etcd; mv /var/lib/etcd/default /var/lib/etcd/old")
+        before = debian.must("id etcd; cat /etc/default/etcd")
+        debian.install("HEAD", OURS)
+        debian.must(f"{etcdctl} put color red; apt-get purge etcd-server")
+        assert debian.run("dpkg -s etcd-server").returncode == 1
+    with Debian("etcd-rebooted", root=root) as debian:
+        assert debian.must(f"{etcdctl} get --print-value-only color") == "red\n" and debian.runs("HEAD", "etcd")
+        assert debian.must("id etcd; cat /etc/default/etcd") == before
+
+
+def test_three_machines_form_a_cluster_by_their_defaults_and_serve_patroni():
+    script = scenario("patroni.sh")
+    urls = {name: [f"http://127.0.0.1:{free_port()}" for _ in range(2)] for name in ("a", "b", "c")}
+    members = ",".join(f"{name}={peer}" for name, (_, peer) in urls.items())
+    with contextlib.ExitStack() as stack:
+        hosts = [stack.enter_context(Debian(f"etcd-{name}", online=True)) for name in urls]
+        for host, (name, (client, peer)) in zip(hosts, urls.items()):
+            variables = {"NAME": name, "LISTEN_CLIENT_URLS": client, "ADVERTISE_CLIENT_URLS": client, "LISTEN_PEER_URLS": peer,
+                         "INITIAL_ADVERTISE_PEER_URLS": peer, "INITIAL_CLUSTER": members}
+            host.write("/etc/default/etcd", "".join(f'ETCD_{key}="{value}"\n' for key, value in variables.items()))
+            host.install("HEAD", OURS)
+        wait_until(lambda: all(host.run("systemctl is-active etcd").returncode == 0 for host in hosts), "three ready nodes")
+        nodes = Nodes(stack.enter_context(tempfile.TemporaryDirectory(prefix="hf-")))
+        stack.callback(nodes.clean_up)
+        os.chmod(nodes.directory, 0o755)
+        addresses = ",".join(client.removeprefix("http://") for client, _ in urls.values())
+        assert run_scenario(nodes, script, f"etcd://{addresses}", BIN="/usr/bin", PGBIN=postgresql()) == 4
