@@ -18,6 +18,7 @@
  * the latest.
  */
 static char *state, *status; /* unsent lines; NULL: none */
+static struct instant quiet_until;
 
 static bool put_address(struct sockaddr_un *to, socklen_t *size)
 {
@@ -59,10 +60,24 @@ static void replace(char **kept, char *line)
 	*kept = line;
 }
 
+void notify_keep_quiet(struct span s)
+{
+	quiet_until = instant_add(clock_now(), s);
+}
+
+static bool is_quiet(void)
+{
+	if (state != NULL)
+		quiet_until = (struct instant){ 0 };
+	return !instant_passed(quiet_until, clock_now());
+}
+
 void notify_flush(void)
 {
 	struct buf text = { 0 };
 
+	if (is_quiet())
+		return;
 	if (state != NULL)
 		buf_append_text(&text, state);
 	if (status != NULL)
@@ -115,7 +130,8 @@ void notify_extend(struct span s)
 {
 	char *line = xasprintf("EXTEND_TIMEOUT_USEC=%" PRIi64, s.ns / 1000);
 
-	say_once(line);
+	if (!is_quiet())
+		say_once(line);
 	free(line);
 }
 

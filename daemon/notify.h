@@ -8,6 +8,8 @@
  * message for which there is no space is sent later.
  */
 
+/* For this long, nothing is sent before the node is ready or stops. */
+void notify_keep_quiet(struct span s);
 /* The node is ready, for the first time or after notify_reloading(). `status` is a line for people. */
 void notify_ready(const char *status) __attribute__((nonnull));
 void notify_reloading(void);

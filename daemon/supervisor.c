@@ -511,6 +511,9 @@ int supervise(struct conf *conf, char **argv)
 		.arg = &s };
 	/* Higher than the generations of an earlier supervisor, whose workers may still be sending messages. */
 	s.env.generation = (uint64_t)s.env.start.ns / 1000;
+	/* etcd's only message is READY=1, and some who start it take the first for that. */
+	if (conf->etcd_process)
+		notify_keep_quiet(span_ms(20000));
 	s.watched = notify_watchdog(&s.watchdog);
 	s.check = loop_timer_new(s.loop, on_check, &s);
 	s.tls_upkeep = loop_timer_new(s.loop, on_tls_upkeep, &s);

@@ -66,28 +66,38 @@ static void add_url_list(
 }
 
 /* Go takes localhost for 127.0.0.1, where getaddrinfo(3) may prefer ::1. */
-static void add_listen_address(
-    struct arguments *out, const char *section, const char *scheme, const struct endpoint *e)
+static void put_listen_address(struct buf *out, const struct endpoint *e)
 {
 	if (strcmp(e->addr.host, "localhost") == 0)
-		arguments_add(out, "--%s-listen=%s127.0.0.1:%s", section, scheme, e->addr.port);
+		buf_printf(out, "127.0.0.1:%s", e->addr.port);
 	else
-		arguments_add(out, "--%s-listen=%s%.*s", section, scheme, (int)e->bare.size,
-		    (const char *)e->bare.data);
+		buf_append(out, e->bare);
 }
 
-/* Returns whether one of them has TLS. */
+/* `flags` ends with FLAG_COUNT. Returns whether one of their URLs has TLS. */
 static bool add_listeners(
-    const struct settings *s, enum flag_id id, const char *section, struct arguments *out)
+    const struct settings *s, const enum flag_id *flags, const char *section, struct arguments *out)
 {
 	static const char *const schemes[] = {
 		[ENDPOINT_PLAIN] = "", [ENDPOINT_TLS] = "tls://", [ENDPOINT_UNIX] = "unix:"
 	};
-	const struct url_list urls = parse_url_list(s, id);
+	struct buf list = { 0 };
+	bool has_tls = false;
 
-	for (size_t i = 0; i < urls.count; i++)
-		add_listen_address(out, section, schemes[urls.list[i].endpoint.kind], &urls.list[i].endpoint);
-	return urls.has_tls;
+	for (; *flags != FLAG_COUNT; flags++) {
+		const struct url_list urls = parse_url_list(s, *flags);
+
+		for (size_t i = 0; i < urls.count; i++) {
+			buf_printf(
+			    &list, "%s%s", list.size > 0 ? "," : "", schemes[urls.list[i].endpoint.kind]);
+			put_listen_address(&list, &urls.list[i].endpoint);
+		}
+		has_tls |= urls.has_tls;
+	}
+	if (list.size > 0)
+		arguments_add(out, "--%s-listen=%s", section, buf_text(&list));
+	buf_free(&list);
+	return has_tls;
 }
 
 static void add_needed_file(const struct settings *s, enum flag_id id, const char *option,
@@ -141,14 +151,16 @@ static void translate_client_ports(const struct settings *s, struct arguments *o
 {
 	static const enum flag_id protections[] = { FLAG_CERT_FILE, FLAG_TRUSTED_CA_FILE,
 		FLAG_CLIENT_CERT_AUTH, FLAG_COUNT };
+	static const enum flag_id clients[] = { FLAG_LISTEN_CLIENT_URLS, FLAG_LISTEN_CLIENT_HTTP_URLS,
+		FLAG_COUNT };
+	static const enum flag_id metrics[] = { FLAG_LISTEN_METRICS_URLS, FLAG_COUNT };
 	const struct url_list advertised =
 	    parse_url_list(s, s->values[FLAG_ADVERTISE_CLIENT_URLS] != NULL ? FLAG_ADVERTISE_CLIENT_URLS
 									    : FLAG_LISTEN_CLIENT_URLS);
 	const struct listed_url *first = choose_advertised(&advertised);
-	bool tls = add_listeners(s, FLAG_LISTEN_CLIENT_URLS, "http", out);
+	bool tls = add_listeners(s, clients, "http", out);
 
-	tls |= add_listeners(s, FLAG_LISTEN_CLIENT_HTTP_URLS, "http", out);
-	tls |= add_listeners(s, FLAG_LISTEN_METRICS_URLS, "metrics", out);
+	tls |= add_listeners(s, metrics, "metrics", out);
 	if (tls)
 		translate_client_tls(s, out);
 	else
@@ -173,6 +185,7 @@ static void translate_peer_port(
 		FLAG_PEER_CLIENT_CERT_AUTH, FLAG_COUNT };
 	const struct url_list urls = parse_url_list(s, FLAG_LISTEN_PEER_URLS);
 	const struct endpoint *best = &urls.list[0].endpoint;
+	struct buf address = { 0 };
 
 	for (size_t i = 1; i < urls.count; i++)
 		if (rank_peer_listener(&urls.list[i].endpoint, dialed) > rank_peer_listener(best, dialed))
@@ -180,7 +193,9 @@ static void translate_peer_port(
 	if (urls.count > 1)
 		log_warnx("of --listen-peer-urls, only %.*s is opened", (int)best->bare.size,
 		    (const char *)best->bare.data);
-	add_listen_address(out, "peer", "", best);
+	put_listen_address(&address, best);
+	arguments_add(out, "--peer-listen=%s", buf_text(&address));
+	buf_free(&address);
 	arguments_add(out, "--peer-advertise=%.*s", (int)dialed->bare.size, (const char *)dialed->bare.data);
 	if (!urls.has_tls) {
 		refuse_idle_protection(s, protections, FLAG_LISTEN_PEER_URLS);

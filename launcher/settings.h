@@ -15,7 +15,7 @@ enum flag_id {
 struct etcd_flag {
 	const char *name;
 	enum flag_type { FLAG_IS_TEXT, FLAG_IS_BOOL, FLAG_IS_NUMBER, FLAG_IS_DURATION } type;
-	enum flag_fate { FATE_HONOURED, FATE_FIXED, FATE_IGNORED, FATE_REFUSED } fate;
+	enum flag_fate { FATE_HONOURED, FATE_IGNORED, FATE_REFUSED } fate;
 	const char *preset, *doc;
 };
 extern const struct etcd_flag etcd_flags[FLAG_COUNT];

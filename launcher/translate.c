@@ -86,10 +86,17 @@ static void judge_flag(const struct settings *s, enum flag_id id)
 		return;
 	if (f->fate == FATE_IGNORED)
 		log_info("--%s is ignored. %s", f->name, flag_doc(id));
-	else if (f->fate == FATE_FIXED && settings_number(s, id) > strtoll(f->preset, NULL, 10))
-		log_warnx("--%s stays at %s. %s", f->name, f->preset, flag_doc(id));
 	else
 		fatalx(EXIT_FAILURE, "--%s is refused. %s", f->name, flag_doc(id));
+}
+
+/* Many configurations raise a limit far beyond their needs, so that does not stop the node. */
+static void add_limit(const struct settings *s, enum flag_id id, int64_t most, struct arguments *out)
+{
+	if (settings_number(s, id) > most)
+		log_warnx("--%s is lowered to %" PRId64 ", the most that Holdfast takes", etcd_flags[id].name,
+		    most);
+	arguments_add(out, "--etcd-%s=%" PRId64, etcd_flags[id].name, MIN(settings_number(s, id), most));
 }
 
 /* 0 leaves the option at its default. */
@@ -141,7 +148,9 @@ void translate_flags(const struct settings *s, struct arguments *out)
 	arguments_add(out, "--etcd-initial-cluster-exists=%s",
 	    choose_word(s, FLAG_INITIAL_CLUSTER_STATE, "new, existing") ? "yes" : "no");
 	arguments_add(out, "--etcd-initial-cluster-token=%s", settings_text(s, FLAG_INITIAL_CLUSTER_TOKEN));
-	arguments_add(out, "--etcd-max-learners=%" PRId64, MIN(settings_number(s, FLAG_MAX_LEARNERS), 32));
+	add_limit(s, FLAG_MAX_LEARNERS, 32, out);
+	add_limit(s, FLAG_MAX_REQUEST_BYTES, 8 << 20, out);
+	add_limit(s, FLAG_MAX_TXN_OPS, 10000, out);
 	arguments_add(out, "--etcd-handling-seconds=%s",
 	    choose_word(s, FLAG_METRICS, "basic, extensive") ? "yes" : "no");
 	arguments_add(

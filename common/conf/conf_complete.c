@@ -235,6 +235,10 @@ static void fill_memory_budget(struct conf *c)
 /* A default yields to a limit that is set. Otherwise a version with larger defaults would refuse a working file. */
 static void fit_default_sizes(struct conf *c)
 {
+	if (has_default(c, "limits", "value"))
+		c->limits_value = MAX(c->limits_value, c->etcd_max_request_bytes);
+	if (has_default(c, "http", "body_max"))
+		c->http_body_max = MAX(c->http_body_max, 2 * c->limits_value);
 	if (has_default(c, "http", "body_max") && c->http_body_max > c->limits_request_bytes / 2)
 		c->http_body_max = c->limits_request_bytes / 2;
 	if (has_default(c, "limits", "value") && c->limits_value > c->http_body_max)

@@ -33,6 +33,16 @@ bool text_number(struct bytes text, uint64_t *out)
 	return true;
 }
 
+bool text_signed_number(struct bytes text, uint64_t *out)
+{
+	if (text.size == 0 || text.data[0] != '-')
+		return text_number(text, out) && *out <= INT64_MAX;
+	if (!text_number(bytes_of(text.data + 1, text.size - 1), out))
+		return false;
+	*out = -*out;
+	return *out > INT64_MAX;
+}
+
 bool text_span_ms(struct bytes text, uint64_t *out)
 {
 	return quantity_parse_ms(text, out) && *out > 0;

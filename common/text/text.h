@@ -21,6 +21,8 @@ struct bytes text_trim(struct bytes text);
 
 /* Parses a decimal number without sign, blanks or leading zeros, up to UINT64_MAX. */
 bool text_number(struct bytes text, uint64_t *out);
+/* The same from -2^63 to 2^63-1. *out is the two's complement. */
+bool text_signed_number(struct bytes text, uint64_t *out);
 /* Like quantity_parse_ms(), but refuses zero. */
 bool text_span_ms(struct bytes text, uint64_t *out);
 void text_put_number(struct buf *to, uint64_t value);

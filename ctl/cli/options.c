@@ -53,6 +53,8 @@ uint64_t argument_lease(const char *text, const char *origin)
 	if (lease_of_session(text) != 0)
 		quit(EXIT_USAGE, "%s: ids are decimal here; if %s is a session of Consul's API, try %" PRIu64,
 		    origin, text, lease_of_session(text));
+	if (text[0] == '-' && text_signed_number(bytes_text(text), &decimal))
+		return decimal;
 	if (hexadecimal == 0 || hexadecimal > INT64_MAX)
 		return argument_number(text, origin);
 	if (!text_number(bytes_text(text), &decimal))

@@ -58,7 +58,7 @@ static bool compare_records(struct comparison *c, const Etcd__KeyValue *theirs)
 		buf_printf(&difference, "another value: %zu bytes in etcd, %zu in Holdfast",
 		    theirs->value.len, c->value.size);
 	if (!option_given(OPT_VALUES_ONLY)) {
-		text_number(bytes_text(doc_text(c->ours, "lease")), &lease);
+		text_signed_number(bytes_text(doc_text(c->ours, "lease")), &lease);
 		compare_field(&difference, "create", theirs->create_revision, doc_number(c->ours, "create"));
 		compare_field(&difference, "modify", theirs->mod_revision, doc_number(c->ours, "modify"));
 		compare_field(&difference, "version", theirs->version, doc_number(c->ours, "version"));

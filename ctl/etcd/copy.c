@@ -24,15 +24,11 @@ static enum err refuse_malformed(struct copy *c, const char *what)
 
 enum err copy_check_lease(struct copy *c, int64_t id, uint64_t count)
 {
-	if (id <= 0)
-		buf_printf(&c->why,
-		    "etcd has the lease %" PRId64
-		    ", and Holdfast takes only positive ids; revoke it, or wait for its end",
-		    id);
-	else if (count > KV_LEASES_MAX)
-		buf_printf(&c->why, "etcd has more than the %d leases that Holdfast takes", KV_LEASES_MAX);
-	else
+	if (id == 0)
+		return refuse_malformed(c, "lease");
+	if (count <= KV_LEASES_MAX)
 		return ERR_OK;
+	buf_printf(&c->why, "etcd has more than the %d leases that Holdfast takes", KV_LEASES_MAX);
 	return ERR_BAD_REQUEST;
 }
 
@@ -55,17 +51,14 @@ enum err copy_record(struct copy *c, const Etcd__KeyValue *record)
 		.version = (uint64_t)record->version,
 		.value = bytes_of(record->value.data, record->value.len),
 		.lease = (uint64_t)record->lease };
-	enum err e;
 
 	if (r.key.size == 0 || record->create_revision <= 0 ||
 	    record->mod_revision < record->create_revision || record->version <= 0)
 		return refuse_malformed(c, "record");
 	if (r.key.size > KV_KEY_BYTES_MAX)
 		return refuse_copied_key(c, r.key, "", r.key.size, KV_KEY_BYTES_MAX);
-	if (r.value.size > KV_VALUE_BYTES_MAX)
-		return refuse_copied_key(c, r.key, "a value of ", r.value.size, KV_VALUE_BYTES_MAX);
-	if (record->lease != 0 && (e = copy_check_lease(c, record->lease, 1)) != ERR_OK)
-		return e;
+	if (r.value.size > KV_LARGE_VALUE_BYTES_MAX)
+		return refuse_copied_key(c, r.key, "a value of ", r.value.size, KV_LARGE_VALUE_BYTES_MAX);
 	c->needed = MAX(c->needed, record->mod_revision);
 	c->bytes += r.key.size + r.value.size;
 	return builder_put(c->builder, &r);

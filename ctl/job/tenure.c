@@ -103,7 +103,7 @@ void tenure_end(const struct tenure *t)
 		q.timeout.ns = MIN(q.timeout.ns, span_ms(LAST_TRY_MS).ns);
 	v = failover_try(&q);
 	if (v.status != EXIT_OK && v.status != EXIT_ABSENT && !v.foreign)
-		remark("cannot revoke lease %" PRIu64 ", so it ends by itself: %s", t->lease,
+		remark("cannot revoke lease %" PRId64 ", so it ends by itself: %s", (int64_t)t->lease,
 		    trip_problem(v.trip));
 	verdict_free(&v);
 }
@@ -248,7 +248,7 @@ int tenure_run(struct tenure *t, char **program)
 		remark("the cluster answers too slowly for this time to live; try a longer --ttl");
 		return EXIT_LOST;
 	}
-	snprintf(id, sizeof(id), "%" PRIu64, t->lease);
+	snprintf(id, sizeof(id), "%" PRId64, (int64_t)t->lease);
 	setenv("HOLDFAST_LEASE", id, 1);
 	settings_export();
 	job_start(program, deadline_of_tenure(t),

@@ -105,7 +105,8 @@ static void add_key_lock(struct lock_search *s, json_t *lock)
 static void note_leased_key(struct lock_search *s, const json_t *record)
 {
 	const char *key = doc_text(record, "key"), *lease = doc_text(record, "lease");
-	char *etcd_ending = xasprintf("/%llx", strtoull(lease, NULL, 10));
+	char *etcd_ending =
+	    xasprintf(*lease == '-' ? "/-%llx" : "/%llx", strtoull(lease + (*lease == '-'), NULL, 10));
 	const size_t of_etcd = size_before_ending(key, etcd_ending),
 		     of_consul = size_before_ending(key, CONSUL_ENDING);
 	json_t *session;

@@ -25,7 +25,7 @@ struct query lease_query_renew(uint64_t id)
 {
 	struct query q = query_new("POST", "/v1/leases/");
 
-	buf_printf(&q.target, "%" PRIu64 "/renew", id);
+	buf_printf(&q.target, "%" PRId64 "/renew", (int64_t)id);
 	q.repeat = REPEAT_FREELY;
 	return q;
 }
@@ -34,7 +34,7 @@ struct query lease_query_revoke(uint64_t id)
 {
 	struct query q = query_new_keyed("DELETE", "/v1/leases/");
 
-	buf_printf(&q.target, "%" PRIu64, id);
+	buf_printf(&q.target, "%" PRId64, (int64_t)id);
 	return q;
 }
 
@@ -97,7 +97,7 @@ int command_lease_show(const struct call *call)
 	json_t *key;
 
 	output_require();
-	buf_printf(&p.first.target, "%" PRIu64, argument_lease(call->words[0], "ID"));
+	buf_printf(&p.first.target, "%" PRId64, (int64_t)argument_lease(call->words[0], "ID"));
 	key = pages_next(&p);
 	report_lease(json_pack("{ssssss}", "lease", doc_text(p.page, "lease"), "ttl", doc_text(p.page, "ttl"),
 	    "left", doc_text(p.page, "left")));

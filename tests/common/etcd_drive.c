@@ -7,7 +7,7 @@
 #include "worker/kv/history/window.h"
 #include "worker/kv/lease/timers.h"
 
-static const struct limits etcd_limits = { KV_KEY_BYTES_MAX, (size_t)KV_VALUE_BYTES_MAX, 0 };
+static const struct limits etcd_limits = { KV_KEY_BYTES_MAX, (size_t)KV_VALUE_BYTES_MAX, 0, 1536 << 10, 128 };
 
 static void require_ok(enum err e)
 {

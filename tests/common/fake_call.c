@@ -67,7 +67,8 @@ struct fake_call *fake_call_new(const char *path)
 		NULL };
 	struct fake_call *f = xcalloc(1, sizeof(*f));
 
-	f->limits = (struct limits){ KV_KEY_BYTES_MAX, KV_VALUE_BYTES_MAX, KV_TXN_BYTES_MAX };
+	f->limits =
+	    (struct limits){ KV_KEY_BYTES_MAX, KV_VALUE_BYTES_MAX, KV_TXN_BYTES_MAX, 1536 << 10, 128 };
 	f->operation.limits = &f->limits;
 	f->operation.scheme = "http";
 	f->env = (struct call_env){ .node = { .cluster = 1, .member = 2, .term = 3, .revision = 1 },

@@ -10,7 +10,8 @@
  * addresses that others chose. Whatever it holds, the head is lines of printable text, and JSON is JSON.
  */
 static const struct dialect *const dialects[] = { &native, NULL };
-static const struct limits limits = { KV_KEY_BYTES_MAX, KV_VALUE_BYTES_MAX, 4 * 1024 * 1024 };
+static const struct limits limits = { KV_KEY_BYTES_MAX, KV_VALUE_BYTES_MAX, 4 * 1024 * 1024, 1536 << 10,
+	128 };
 
 static const struct http_client_answer {
 	enum method method;

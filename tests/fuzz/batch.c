@@ -6,7 +6,8 @@
 /* The JSON of POST /v1/batch. What a dialect makes of it, the consensus worker's check passes; what it refuses, it
  * says why. */
 static const struct dialect *const dialects[] = { &native, NULL };
-static const struct limits limits = { KV_KEY_BYTES_MAX, KV_VALUE_BYTES_MAX, 4 * 1024 * 1024 };
+static const struct limits limits = { KV_KEY_BYTES_MAX, KV_VALUE_BYTES_MAX, 4 * 1024 * 1024, 1536 << 10,
+	128 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -18,7 +18,7 @@
  * dialect makes of a request, the consensus worker's check passes.
  */
 static const struct service service = { .dialects = { &native, &m2, &shared_key, &raft_kv_example } };
-static const struct limits limits = { 64, 512, 4096 };
+static const struct limits limits = { 64, 512, 4096, 1536 << 10, 128 };
 
 #define TURNS_MOST 20000
 #define HEAD_BYTES_PLAIN (31 * 1024) /* room for the lines that the plain stream adds */

@@ -9,7 +9,8 @@
 /* The JSON of POST /v1/txn, run on a small state that has a past. An accepted transaction passes the consensus worker's
  * check, and its answer has a fitting result for each step of the branch that was taken. A refusal has a reason. */
 static const struct dialect *const dialects[] = { &native, NULL };
-static const struct limits limits = { KV_KEY_BYTES_MAX, KV_VALUE_BYTES_MAX, 4 * 1024 * 1024 };
+static const struct limits limits = { KV_KEY_BYTES_MAX, KV_VALUE_BYTES_MAX, 4 * 1024 * 1024, 1536 << 10,
+	128 };
 static const char *const past[] = {
 	"{\"then\":[{\"put\":{\"key\":\"a\",\"value\":\"1\"}},{\"put\":{\"key\":\"b\",\"value\":\"\"}}]}",
 	"{\"then\":[{\"put\":{\"key\":\"a\",\"value\":\"2\",\"content_type\":\"a/b\"}}]}",

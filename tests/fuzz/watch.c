@@ -9,7 +9,7 @@
 /* The input is the query of GET /v1/watch, a piece, and the key and value of events. An accepted watch is valid, and a refusal
  * has a reason. No bytes can break out of their event, in any form. */
 static const struct dialect *const dialects[] = { &native, NULL };
-static const struct limits limits = { KV_KEY_BYTES_MAX, KV_VALUE_BYTES_MAX, 1024 };
+static const struct limits limits = { KV_KEY_BYTES_MAX, KV_VALUE_BYTES_MAX, 1024, 1536 << 10, 128 };
 
 static void check_line(enum watcher_form form, const char *line)
 {

@@ -439,7 +439,7 @@ static void start_http_worker(struct sim_http *w, struct node *n)
 	h->worker = &w->worker;
 	h->ipc = (struct ipc *)w;
 	h->flights = flights_new(HTTP_FLIGHTS_SPARE + 1024);
-	h->limits = (struct limits){ KV_KEY_BYTES_MAX, (size_t)KV_VALUE_BYTES_MAX, 0 };
+	h->limits = (struct limits){ KV_KEY_BYTES_MAX, (size_t)KV_VALUE_BYTES_MAX, 0, 1536 << 10, 128 };
 	h->operation.limits = &h->limits;
 	calls_init(h);
 	w->account_count = 2;

@@ -14,7 +14,8 @@ class Client:
     def __init__(self, address, token=None):
         self.address = address
         options = [("grpc.enable_http_proxy", 0), ("grpc.max_receive_message_length", -1), ("grpc.max_reconnect_backoff_ms", 100)]
-        self.channel = grpc.insecure_channel(address, options + [("grpc.initial_reconnect_backoff_ms", 100)])
+        options += [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.use_local_subchannel_pool", 1)]
+        self.channel = grpc.insecure_channel(address, options)
         self.metadata = [("token", token)] if token else []
         services = (stubs.KVStub, stubs.LeaseStub, stubs.WatchStub, stubs.ClusterStub, stubs.MaintenanceStub)
         self.methods = {name: method for service in services for name, method in vars(service(self.channel)).items()}

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives import serialization
 import documents
 from credentials import PEM, Authority, write_private
 from ctl_etcd_test import Etcd, wait_said
-from nodes import BUILD, PATIENCE, ROOT, free_port, read_text
+from nodes import BUILD, PATIENCE, free_port, read_text
 
 PAGE = documents.read("docs/move/FROM-ETCD.md")
 ADDRESSES = ("10.0.0.4", "10.0.0.5", "10.0.0.6")
@@ -65,7 +65,7 @@ class Machine:
         script = self.site.localize(script).replace("/etc/holdfast", f"{self.root}/etc").replace("/var/lib/holdfast", f"{self.root}/data")
         whole = self.variables + script
         self.variables += "".join(re.findall(r"^(?:export |etcd=).*\n", script, re.MULTILINE))
-        path = f"{self.site.nodes.directory}/bin:{BUILD}:{os.environ['PATH']}:{ROOT}/build/etcd-server/usr/bin"
+        path = f"{self.site.nodes.directory}/bin:{BUILD}:{os.environ['PATH']}"
         environment = self.site.nodes.environment() | {"PATH": path, "MACHINE": self.root, "HOLDFAST_CONFIG": os.devnull}
         environment["HOLDFAST_TIMEOUT"] = f"{PATIENCE:.0f}s"
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
@@ -92,6 +92,7 @@ class Site:
         self.etcd = Etcd(nodes, authority=self.authority)
         self.ports = {port: str(free_port()) for port in ("8443", "9000", "2379", "2380")}
         os.mkdir(f"{nodes.directory}/bin")
+        os.symlink(self.etcd.process.args[0], f"{nodes.directory}/bin/etcd")  # build/etcd is Holdfast
         for name, script in {"systemctl": SYSTEMCTL, "runuser": RUNUSER}.items():
             os.chmod(write_private(f"{nodes.directory}/bin/{name}", script), 0o700)
         self.machines = [Machine(self, address) for address in ADDRESSES]

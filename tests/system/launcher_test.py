@@ -4,7 +4,6 @@ import json
 import os
 import pathlib
 import re
-import shutil
 import signal
 import socket
 import ssl
@@ -15,26 +14,15 @@ import requests
 
 from credentials import Authority
 from etcd_members import call, peer_url
-from nodes import BUILD, PATIENCE, ROOT, free_port, wait_until
+from launched import LAUNCHER, REAL_ETCD, flags_of, launch
+from nodes import PATIENCE, free_port, wait_until
 from under_load import leader_of
 
-LAUNCHER = os.path.join(BUILD, "etcd")
-REAL_ETCD = shutil.which("etcd") or os.path.join(ROOT, "build/etcd-server/usr/bin/etcd")
 YAML = "name: one\nwal-dir:\nwatch-progress-notify-interval: 7000000000\npeer-transport-security:\n  auto-tls: false\n"
 
 
 def run(directory, *flags, program=LAUNCHER, **variables):
     return subprocess.run([program, *flags], cwd=directory, env=variables, capture_output=True, text=True, timeout=PATIENCE, check=False)
-
-
-def flags_of(node):
-    return [f"--name={node.id}", f"--data-dir={node.data}", f"--listen-client-urls={node.url}", f"--advertise-client-urls={node.url}",
-            f"--listen-peer-urls={peer_url(node)}", f"--initial-advertise-peer-urls={peer_url(node)}"]
-
-
-def launch(node, *flags):
-    node.command = lambda: [LAUNCHER, *flags_of(node), "--holdfast-log-segment=8MiB", *flags]
-    return node.launch()
 
 
 def get(url):
@@ -88,6 +76,25 @@ def test_neither_program_starts_on_the_directory_of_the_other(nodes):
     theirs.kill()
     before = files()
     assert launch(theirs).wait_exit() == 1 and "has data of etcd" in theirs.log() and files() == before
+
+
+def test_every_listed_url_is_opened(nodes):
+    node, urls = nodes.node(), [f"http://127.0.0.1:{free_port()}" for _ in range(5)]
+    launch(node, f"--listen-client-urls={urls[0]},{urls[1]}", f"--listen-client-http-urls={urls[2]}",
+           f"--listen-metrics-urls={urls[3]},{urls[4]}").wait_workers()
+    assert all(get(url + "/livez").ok for url in urls)
+
+
+def test_the_first_message_to_systemd_is_ready_and_a_new_name_is_listed_by_then(nodes):
+    node = nodes.node()
+    for name in "first", "second":
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+            systemd.bind(f"{nodes.directory}/{name}")
+            systemd.settimeout(PATIENCE)
+            launch(node, f"--name={name}", NOTIFY_SOCKET=systemd.getsockname())
+            assert systemd.recv(999).startswith(b"READY=1")
+        assert [m["name"] for m in call(node, "cluster/member/list")["members"]] == [name]
+        node.stop()
 
 
 def test_clients_need_a_certificate_and_a_listed_suite(nodes):

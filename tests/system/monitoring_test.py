@@ -118,11 +118,11 @@ def test_each_alert_has_a_runbook():
 class Prometheus:
     """Configured as the document says, but faster."""
 
-    def __init__(self, cluster, place):
+    def __init__(self, cluster, place, alerts=ALERTS):
         conf = yaml.safe_load(re.search(r"(?s)```yaml\n(.*?)```", section(read("docs/operate/MONITORING.md"), "Dashboard and alerts"))[1])
         conf["scrape_configs"][0] |= {"scrape_interval": "1s", "static_configs": [{"targets": [n.http for n in cluster]}]}
         (place / "prometheus.yml").write_text(yaml.dump(conf | {"global": {"evaluation_interval": "1s"}}))
-        shutil.copy(ALERTS, place)
+        shutil.copy(alerts, place / "alerts.yml")
         self.address = f"127.0.0.1:{free_port()}"
         flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=data", f"--web.listen-address={self.address}", "--log.level=warn"]
         self.process = subprocess.Popen(["prometheus", *flags], cwd=place, env=PATH | cluster[0].nodes.environment())

@@ -44,7 +44,7 @@ struct golden {
 };
 
 static const struct dialect *const dialects[] = { &native, &m2, &shared_key, &raft_kv_example, NULL };
-static const struct limits limits = { 16, 32, 1024 };
+static const struct limits limits = { 16, 32, 1024, 1536 << 10, 128 };
 
 static void put_escaped(struct buf *to, struct bytes b)
 {

@@ -324,7 +324,7 @@ static struct fake_call *begin_compressed(const char *path, const struct buf *bo
 
 static void a_compressed_message_is_inflated_up_to_the_limit(void **state)
 {
-	static uint8_t filler[GRPC_MESSAGE_BYTES_MAX - 4];
+	static uint8_t filler[(2 << 20) - 4];
 	struct buf body = { 0 };
 	struct fake_call *f;
 

@@ -16,7 +16,7 @@
  * sentence that names it. A new row needs a sample here.
  */
 static const struct dialect *const dialects[] = { &native, &m2, &shared_key, &raft_kv_example, NULL };
-static const struct limits limits = { 64, 64, 1024 };
+static const struct limits limits = { 64, 64, 1024, 1536 << 10, 128 };
 
 /* A request that a row takes. Without a sample the pattern is the path, with 7 for its '*'. */
 static const struct sample {

@@ -293,7 +293,7 @@ static void methods_of_a_path_are_told(void **state)
 
 static void a_value_has_its_own_limit(void **state)
 {
-	static const struct limits limits = { 10, 20, 30 };
+	static const struct limits limits = { 10, 20, 30, 1536 << 10, 128 };
 	struct match value = route_find(dialects, DIALECTS_ALL, METHOD_PUT, text("/a/b"));
 	struct match body = route_find(dialects, DIALECTS_ALL, METHOD_POST, text("/a"));
 

@@ -64,7 +64,7 @@ static void a_stub_looks_as_ever(void **state)
 	assert_int_equal(row_record_bytes(buf_bytes(&b)), 4 + 0x22);
 	for (size_t size = 0; size <= b.size - 4; size++)
 		assert_int_equal(stub_get(bytes_of(b.data, size), &got), ERR_DAMAGED);
-	wire_store_u32(b.data + 5, KV_VALUE_BYTES_MAX + 1);
+	wire_store_u32(b.data + 5, KV_LARGE_VALUE_BYTES_MAX + 1);
 	assert_int_equal(stub_get(buf_bytes(&b), &got), ERR_DAMAGED);
 }
 

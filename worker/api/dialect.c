@@ -131,8 +131,9 @@ enum err dialect_parse(const struct match *m, const struct request *q, struct op
 		op->token = (struct bytes){ 0 };
 	else if (op->kind == REQUEST_WRITE)
 		op->min_revision = 0;
-	/* An operation can be longer than the JSON body that it was made from, so it has a limit of its own. */
-	if (op->txn.size > KV_TXN_BYTES_MAX)
+	/* An operation can be longer than the JSON body that it was made from, so it has a limit of its own. With large
+	 * values that depends on the feature level, and the consensus worker checks it. */
+	if (op->txn.size > KV_TXN_BYTES_MAX && op->limits->value_bytes <= KV_VALUE_BYTES_MAX)
 		return operation_refuse(op, ERR_TOO_LARGE, "the operation has %zu bytes, the limit is %d",
 		    op->txn.size, KV_TXN_BYTES_MAX);
 	apply_on_follower(m, op);

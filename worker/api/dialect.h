@@ -90,10 +90,11 @@ struct dialect {
 	bool follows; /* [http] on_follower applies to its requests */
 	/* A dialect whose routes have calls and no parse functions has this in place of error(). It renders a request that the server
 	 * refuses, and returns the status for the metrics. */
-	int (*refuse)(const struct request *q, enum err e, struct bytes why, struct response *out);
+	int (*refuse)(const struct request *q, const struct limits *limits, enum err e, struct bytes why,
+	    struct response *out);
 	/* Of a service's gateway: returns a path as its routes have it, valid until the next call. Empty: it is another dialect's. */
 	struct bytes (*path)(struct bytes given);
-	size_t body_bytes_max; /* 0: as the options say */
+	size_t (*body_bytes_max)(const struct limits *limits); /* NULL: [http] body_max */
 	const char *
 	    label; /* stands before its patterns in metrics and logs, where another dialect has the same; or NULL */
 	bool has_grpc_methods; /* the positions of its routes of POST are cells of AXIS_GRPC_METHOD */

@@ -15,6 +15,7 @@
 /* Limits that an HTTP worker checks before it sends a request to the consensus worker. */
 struct limits {
 	size_t key_bytes, value_bytes, body_bytes;
+	size_t etcd_write_bytes, etcd_txn_ops;
 };
 
 /* What the result of a step shows. Results do not repeat what was asked. */

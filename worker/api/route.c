@@ -87,10 +87,10 @@ size_t route_body_max(const struct match *m, const struct limits *limits, const 
 {
 	bool value = m->route != NULL && (m->route->flags & ROUTE_VALUE) != 0;
 
-	if (m->dialect->body_bytes_max != 0) {
+	if (m->dialect->body_bytes_max != NULL) {
 		*option = m->dialect->name;
 		return (m->route->flags & ROUTE_STREAM) != 0 ? STREAM_BODY_BYTES_MAX
-							     : m->dialect->body_bytes_max;
+							     : m->dialect->body_bytes_max(limits);
 	}
 	value = value && limits->value_bytes < limits->body_bytes;
 	*option = value ? "[limits] value" : "[http] body_max";

@@ -13,8 +13,8 @@
 /* Refuse an HTTP worker's requests while more bytes of answers than this wait for it. */
 #define WAITING_BYTES_MAX (64 * 1024 * 1024)
 /* The largest request and the largest answer must each fit into one message between the processes. */
-_Static_assert(KV_TXN_BYTES_MAX + KV_TOKEN_BYTES_MAX + 1024 <= IPC_STREAM_BYTES_MAX, "a request");
-_Static_assert(KV_RESULT_BYTES_MAX + 64 * 1024 <= IPC_STREAM_BYTES_MAX, "an answer");
+_Static_assert(KV_LARGE_TXN_BYTES_MAX + KV_TOKEN_BYTES_MAX + 1024 <= IPC_STREAM_BYTES_MAX, "a request");
+_Static_assert(KV_LARGE_RESULT_BYTES_MAX + 64 * 1024 <= IPC_STREAM_BYTES_MAX, "an answer");
 /* The low bits of a client's number are the HTTP worker's number; the high bits count connections. */
 #define HTTP_WORKER_BITS 6
 #define HTTP_WORKERS_MAX (1u << HTTP_WORKER_BITS)

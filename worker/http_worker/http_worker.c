@@ -157,10 +157,12 @@ static void take_live_options(struct http *h, const struct conf *conf)
 {
 	struct endpoint advertised;
 
-	assert(conf->limits_key <= KV_KEY_BYTES_MAX && conf->limits_value <= KV_VALUE_BYTES_MAX);
+	assert(conf->limits_key <= KV_KEY_BYTES_MAX && conf->limits_value <= KV_LARGE_VALUE_BYTES_MAX);
 	h->limits.key_bytes = (size_t)conf->limits_key;
 	h->limits.value_bytes = (size_t)conf->limits_value;
 	h->limits.body_bytes = (size_t)conf->http_body_max;
+	h->limits.etcd_write_bytes = (size_t)conf->etcd_max_request_bytes;
+	h->limits.etcd_txn_ops = (size_t)conf->etcd_max_txn_ops;
 	h->operation.write_bytes = (size_t)conf->consul_kv_max_value_size;
 	h->operation.node = conf->node_id;
 	h->operation.datacenter = conf->consul_datacenter;

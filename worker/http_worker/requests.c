@@ -232,7 +232,7 @@ void request_refuse(void *arg, const struct exchange *x, const struct request *q
 
 	audit_turned_away(h->audit, x, &m, NULL, e);
 	if (m.dialect->refuse != NULL) {
-		meter_count(h->meter, &m, m.dialect->refuse(q, e, why, out));
+		meter_count(h->meter, &m, m.dialect->refuse(q, &h->limits, e, why, out));
 	} else {
 		dialect_refuse(&m, &note, e, APPLIED_NO, why, h->env.node.revision, out);
 		meter_count(h->meter, &m, out->status);

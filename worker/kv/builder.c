@@ -8,13 +8,12 @@
 #include "worker/kv/meta.h"
 #include "worker/kv/settings.h"
 
-/* The first level whose backups get short revisions. A restore raises it to the highest that its program knows. */
-#define BUILT_LEVEL FEATURE_LEVEL_SHORT_REVISIONS
-
 struct builder {
 	struct table *table;
 	struct kv_hash hash;
 	uint64_t keys, leases;
+	uint16_t
+	    level; /* the lowest that has all this; a restore raises it to the highest that its program knows */
 	struct buf row_key, record;
 	struct buf old; /* what replace_built_row() has found; empty: nothing */
 };
@@ -24,6 +23,7 @@ struct builder *builder_new(struct table *t)
 	struct builder *b = xcalloc(1, sizeof(*b));
 
 	b->table = t;
+	b->level = FEATURE_LEVEL_SHORT_REVISIONS;
 	return b;
 }
 
@@ -103,6 +103,8 @@ enum err builder_put(struct builder *b, const struct kv_record *r)
 		.content_type = r->content_type,
 		.value = r->value };
 
+	if (r->value.size > (size_t)KV_VALUE_BYTES_MAX)
+		b->level = FEATURE_LEVEL_LARGE_VALUES;
 	buf_clear(&b->record);
 	record_put(&b->record, &record);
 	return replace_built_key(b, r->key, r->lease);
@@ -124,6 +126,8 @@ enum err builder_grant(struct builder *b, uint64_t id, uint64_t ttl_ms)
 	};
 	enum err e;
 
+	if (id > KV_LEASE_ID_MAX)
+		b->level = FEATURE_LEVEL_NEGATIVE_LEASES;
 	buf_clear(&b->record);
 	lease_record_put(&b->record, &lease);
 	e = replace_built_row(b, TABLE_LEASES, key_of_built_row(b, lease_row(id)));
@@ -147,8 +151,11 @@ enum err builder_next_missing_lease(struct builder *b, uint64_t *id)
 	do {
 		struct bytes from =
 		    key_of_built_row(b, (struct row){ .kind = ROW_ATTACHED, .number = *id + 1 });
+		const bool was_last = *id == UINT64_MAX;
 
 		*id = 0;
+		if (was_last)
+			return ERR_OK;
 		if ((e = table_scan(b->table, TABLE_LEASES, from, on_first_attachment, id)) != ERR_OK ||
 		    *id == 0)
 			return e;
@@ -163,12 +170,12 @@ enum err builder_next_missing_lease(struct builder *b, uint64_t *id)
 static enum err complete_built_state(struct builder *b, uint64_t revision)
 {
 	struct kv_meta meta = {
-		.applied_term = 1, .applied_index = revision, .level = BUILT_LEVEL, .revision = revision
+		.applied_term = 1, .applied_index = revision, .level = b->level, .revision = revision
 	};
 	enum err e;
 
 	buf_clear(&b->record);
-	number_record_put(&b->record, &(struct number_record){ BUILT_LEVEL });
+	number_record_put(&b->record, &(struct number_record){ b->level });
 	if ((e = replace_built_row(b, TABLE_SETTINGS, bytes_text(SETTING_LEVEL))) != ERR_OK)
 		return e;
 	meta.hash = b->hash;

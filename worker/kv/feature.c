@@ -22,7 +22,7 @@ const char *feature_text(unsigned level)
 /* clang-format off */
 #define FEATURE(level, text) [level] = { \
 	.key_bytes = KV_KEY_BYTES_MAX, \
-	.value_bytes = (level) < 2 ? 1024 * 1024 : KV_VALUE_BYTES_MAX, \
+	.value_bytes = (level) < 2 ? 1024 * 1024 : (level) < 11 ? KV_VALUE_BYTES_MAX : KV_LARGE_VALUE_BYTES_MAX, \
 	.content_type_bytes = KV_CONTENT_TYPE_BYTES_MAX, \
 	.token_bytes = KV_TOKEN_BYTES_MAX, \
 	.delete_keys = (level) < 6 ? KV_SMALL_DELETE_KEYS_MAX : KV_DELETE_KEYS_MAX, \
@@ -32,6 +32,7 @@ const char *feature_text(unsigned level)
 	.page_visit_bytes = (level) < 2 ? SIZE_MAX : KV_PAGE_VISIT_BYTES_MAX, \
 	.txn_steps = KV_TXN_STEPS_MAX, \
 	.txn_depth = (level) < 7 ? KV_SMALL_TXN_DEPTH_MAX : KV_TXN_DEPTH_MAX, \
+	.txn_bytes = (level) < 11 ? KV_TXN_BYTES_MAX : KV_LARGE_TXN_BYTES_MAX, \
 	.txn_visits = KV_TXN_VISITS_MAX, \
 	.txn_visit_bytes = (level) < 2 ? SIZE_MAX : KV_TXN_VISIT_BYTES_MAX, \
 	.result_bytes = KV_RESULT_BYTES_MAX, \

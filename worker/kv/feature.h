@@ -33,6 +33,8 @@
 #define FEATURE_LEVEL_SHORT_REVISIONS 9
 #define FEATURE_LEVEL_QUOTAS 10
 #define FEATURE_LEVEL_ETCD_MEMBERS 11
+#define FEATURE_LEVEL_LARGE_VALUES 11
+#define FEATURE_LEVEL_NEGATIVE_LEASES 11
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);
@@ -46,6 +48,7 @@ struct kv_limits {
 	size_t page_visit_bytes; /* a page ends when this much was read for it */
 	size_t txn_steps; /* and the same number of guards, nested ones included */
 	size_t txn_depth;
+	size_t txn_bytes; /* checked only before a proposal */
 	size_t txn_visits; /* records that it looks at in ranges */
 	size_t txn_visit_bytes; /* of those, and of the records that it compares, gets or replaces */
 	size_t result_bytes, token_result_bytes;

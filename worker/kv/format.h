@@ -25,7 +25,8 @@ enum kv_target {
 	TARGET_MODIFY = 2,
 	TARGET_VERSION = 3,
 	TARGET_LEASE = 4,
-	TARGET_VALUE = 5
+	TARGET_VALUE = 5,
+	TARGET_SIGNED_LEASE = 6 /* like TARGET_LEASE, but the operand may be negative */
 };
 enum kv_relation {
 	RELATION_EQUAL = 1,

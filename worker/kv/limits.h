@@ -8,7 +8,7 @@
 /* Limits that apply enforces, as of FEATURE_LEVEL_MOST. Apply itself takes them from kv_limits(), because a limit may
  * change with a feature level, never with the program's version. */
 #define KV_KEY_BYTES_MAX 4096
-#define KV_VALUE_BYTES_MAX (1536 * 1024)
+#define KV_VALUE_BYTES_MAX (1536 * 1024) /* unless an option allows large values */
 #define KV_DELETE_KEYS_MAX 1000000
 #define KV_DELETE_BYTES_MAX (256 * 1024 * 1024) /* of keys and records, without the values */
 /* The same below FEATURE_LEVEL_LARGE_DELETES, with the values. */
@@ -55,12 +55,18 @@
 #define KV_LEASE_KEYS_MAX 100000
 #define KV_LEASE_BYTES_MAX (128 * 1024 * 1024)
 
+/* From FEATURE_LEVEL_LARGE_VALUES on. An operation has room for one such value and KV_TXN_STEPS_MAX steps. A result has room for two,
+ * because an event brings the previous value along. */
+#define KV_LARGE_VALUE_BYTES_MAX ((size_t)8 * 1024 * 1024)
+#define KV_LARGE_TXN_BYTES_MAX ((size_t)9 * 1024 * 1024)
+#define KV_LARGE_RESULT_BYTES_MAX (KV_RESULT_BYTES_MAX + 2 * KV_LARGE_VALUE_BYTES_MAX)
+
 /* These are the same at all levels that have leases. To change one, move it to kv_limits() first. */
 #define KV_TABLE_KEY_BYTES_MAX (KV_KEY_BYTES_MAX + 32) /* a key or a name, and some numbers */
 #define KV_SEQUENCE_DIGITS 20
 #define KV_TTL_MS_LEAST 1000
 #define KV_TTL_MS_MAX (UINT64_C(366) * 24 * 60 * 60 * 1000)
-#define KV_LEASE_ID_MAX ((uint64_t)INT64_MAX)
+#define KV_LEASE_ID_MAX ((uint64_t)INT64_MAX) /* higher ones stand for negative ids */
 #define KV_LEASES_MAX 1000000
 /* Other leases with more keys or bytes than this end in several parts. */
 #define KV_PART_KEYS_MAX 1000

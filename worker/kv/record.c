@@ -116,8 +116,8 @@ enum err stub_get(struct bytes from, struct stub *out)
 	out->share.high = wire_get_u64(&r);
 	out->place.file = varint_get(&r);
 	out->head = get_rest(&r);
-	return is_stub && out->head.size > 0 && out->place.size <= KV_VALUE_BYTES_MAX ? end_record(&r)
-										      : ERR_DAMAGED;
+	return is_stub && out->head.size > 0 && out->place.size <= KV_LARGE_VALUE_BYTES_MAX ? end_record(&r)
+											    : ERR_DAMAGED;
 }
 
 size_t row_record_bytes(struct bytes row)

@@ -31,8 +31,10 @@ _Static_assert(KV_RESULT_BYTES_MAX + RESERVE <= PEER_FRAME_BYTES_MAX, "an answer
 _Static_assert(MESSAGE_BYTES_MAX + RESERVE <= PEER_FRAME_BYTES_MAX, "entries");
 _Static_assert(
     SCAN_SLICE_BYTES + KV_RESULT_BYTES_MAX + RESERVE <= PEER_FRAME_BYTES_MAX, "a piece of an image");
+_Static_assert(KV_LARGE_RESULT_BYTES_MAX + RESERVE <= PEER_FRAME_BYTES_TAKEN, "large values");
 /* The largest write must fit into the sum of all that a leader may have proposed and not yet applied. */
-_Static_assert(KV_TXN_BYTES_MAX + KV_TOKEN_BYTES_MAX + RESERVE <= UNCOMMITTED_BYTES_DEFAULT, "a proposal");
+_Static_assert(
+    KV_LARGE_TXN_BYTES_MAX + KV_TOKEN_BYTES_MAX + RESERVE <= UNCOMMITTED_BYTES_DEFAULT, "a proposal");
 
 /* Notes which part is damaged, and passes the error on. The first call wins: it is closest to the cause. */
 static enum err say_damaged(const struct replica *r, enum replica_part part, enum err e)

@@ -8,6 +8,7 @@
 #include "worker/replica/base/nodes.h"
 #include "worker/kv/access/principals.h"
 #include "worker/replica/state/state.h"
+#include "worker/replica/members/addresses.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/listed_changes.h"
 #include "worker/replica/members/member_list.h"
@@ -101,6 +102,9 @@ static void put_listings(const struct replica *r, struct buf *out)
 	else if (formation_is_alone(r))
 		all.list[all.count++] =
 		    node_in_place_of(&self, &(struct raft_member){ .peer = bytes_text(self.peer) });
+	/* etcd serves only once its new name is listed. */
+	for (size_t i = 0; r->raft != NULL && i < all.count; i++)
+		addresses_anticipate(r, &all.list[i]);
 	for (size_t i = 0; i < all.count; i++)
 		if (r->removed == NULL || all.list[i].incarnation != self.incarnation)
 			put_listing(out, &all.list[i]);
@@ -229,6 +233,7 @@ void status_put(struct replica *r, struct buf *out)
 	s.full = space_of(r)->left != RAFT_SPACE_ENOUGH;
 	s.alarm = r->meta.quotas.alarm;
 	s.alarm_member = r->meta.quotas.alarm_member;
+	s.quota_bytes = r->meta.quotas.state_bytes;
 	s.free_bytes = space_of(r)->seen.free;
 	s.free_mark = space_of(r)->marks.full;
 	s.ballast = space_of(r)->seen.held;

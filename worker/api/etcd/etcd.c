@@ -6,14 +6,25 @@
 
 /* etcd's v3 API: the routes of gRPC and of the JSON gateway, both from method.def. */
 
+static size_t framed_body_bytes_max(const struct limits *limits)
+{
+	return GRPC_PREFIX_BYTES + grpc_message_bytes_max(limits);
+}
+
 /* A message is larger in JSON: base64 adds a third, and the names and blanks add more. */
-#define GATEWAY_BODY_BYTES_MAX (2 * GRPC_MESSAGE_BYTES_MAX)
+static size_t gateway_body_bytes_max(const struct limits *limits)
+{
+	return 2 * grpc_message_bytes_max(limits);
+}
 
 #define ROUTE(path, route_flags, ops, ...)                                                                   \
 	{ METHOD_POST, path, .flags = (route_flags), .dialects = DIALECT_ETCD, .call = &(ops),               \
 		.data = &(const struct grpc_method){ __VA_ARGS__ } },
 #define UNARY(grpc, gateway, method, type)                                                                   \
 	ROUTE(PATH(grpc, gateway), 0, etcd_unary_call, .unary = &(method),                                   \
+	    .response = &etcd__##type##__descriptor)
+#define CHUNKED(grpc, gateway, method, type)                                                                 \
+	ROUTE(PATH(grpc, gateway), 0, etcd_unary_call, .streams = true, .unary = &(method),                  \
 	    .response = &etcd__##type##__descriptor)
 #define CALL(grpc, gateway, ops) ROUTE(PATH(grpc, gateway), 0, ops, .streams = false)
 #define SERVER_STREAM(grpc, gateway, ops) ROUTE(PATH(grpc, gateway), 0, ops, .streams = true)
@@ -44,7 +55,7 @@ const struct dialect etcd = { .name = "etcd",
 	.has_grpc_methods = true,
 	.refuse = framing_refuse,
 	.is_costly = message_is_costly,
-	.body_bytes_max = GRPC_PREFIX_BYTES + GRPC_MESSAGE_BYTES_MAX };
+	.body_bytes_max = framed_body_bytes_max };
 
 static const struct route gateway_routes[] = {
 #define PATH(grpc, gateway) gateway
@@ -60,4 +71,4 @@ const struct dialect etcd_gateway = { .name = "etcd's gateway",
 	.has_grpc_methods = true,
 	.refuse = gateway_refuse,
 	.path = gateway_path,
-	.body_bytes_max = GATEWAY_BODY_BYTES_MAX };
+	.body_bytes_max = gateway_body_bytes_max };

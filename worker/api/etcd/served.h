@@ -5,7 +5,7 @@
 
 /* The unary methods of KV, Lease, Cluster, Maintenance, Lock and Election (docs/move/ETCD.md). */
 
-extern const struct unary etcd_range; /* range.c */
+extern const struct unary etcd_range, etcd_range_stream; /* range.c */
 extern const struct unary etcd_put, etcd_delete_range, etcd_compact; /* write.c */
 extern const struct unary etcd_txn; /* txn.c */
 extern const struct unary etcd_lease_grant, etcd_lease_revoke, etcd_lease_time_to_live,
@@ -13,7 +13,7 @@ extern const struct unary etcd_lease_grant, etcd_lease_revoke, etcd_lease_time_t
 extern const struct unary etcd_member_list, etcd_move_leader; /* members.c */
 extern const struct unary etcd_member_add, etcd_member_promote, etcd_member_update,
     etcd_member_remove; /* member_changes.c */
-extern const struct unary etcd_status, etcd_defragment; /* maintenance.c */
+extern const struct unary etcd_status, etcd_hash, etcd_defragment; /* maintenance.c */
 extern const struct unary etcd_alarm; /* alarm.c */
 extern const struct unary etcd_hash_kv; /* hash.c */
 extern const struct unary etcd_unlock; /* lock.c */

@@ -9,6 +9,7 @@ static const struct {
 	const char *advice; /* NULL: the method is served */
 } known_paths[] = {
 #define UNARY(grpc, gateway, ...) { grpc, gateway, NULL },
+#define CHUNKED UNARY
 #define CALL UNARY
 #define SERVER_STREAM UNARY
 #define STREAM UNARY

@@ -58,7 +58,7 @@ static enum err take_number_operand(
 	else if (t->operand != OPERAND_ID)
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "%s must be compared with a whole number, at least 0", t->name);
-	else if (!text_number(field_text(operand), number) || *number > INT64_MAX)
+	else if (!text_signed_number(field_text(operand), number))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "%s must be compared with a decimal id below 2^63", t->name);
 	return ERR_OK;
@@ -88,8 +88,12 @@ static enum err take_comparison(struct operation *op, json_t *compare, struct kv
 	if ((operand = take_relation(json_object_get(compare, t->name), g)) == NULL)
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "%s must be an object with exactly one of =, !=, <, >", t->name);
-	if (t->target != TARGET_VALUE)
-		return take_number_operand(op, t, operand, &g->number);
+	if (t->target != TARGET_VALUE) {
+		e = take_number_operand(op, t, operand, &g->number);
+		if (g->number > KV_LEASE_ID_MAX)
+			g->target = TARGET_SIGNED_LEASE;
+		return e;
+	}
 	e = field_decode(op, operand, "value", t->operand == OPERAND_BASE64, value);
 	return e != ERR_OK ? e : operation_check_value(op, value->size);
 }

@@ -126,6 +126,7 @@ void native_render_version(const struct answer *a, struct response *out)
 	if ((a->about->spoken & DIALECT_ETCD) != 0) {
 		json_object_set_new(document, "etcdserver", json_string(ETCD_VERSION));
 		json_object_set_new(document, "etcdcluster", json_string(ETCD_CLUSTER_VERSION));
+		json_object_set_new(document, "storage", json_string(ETCD_CLUSTER_VERSION));
 	}
 	native_finish_document(document, a, 200, out);
 }

@@ -206,7 +206,7 @@ void native_render_get(const struct answer *a, struct response *out)
 	native_headers(a, out);
 	response_etag(out, record.modify);
 	if (record.lease != 0)
-		response_header_number(out, "Holdfast-Lease", record.lease);
+		buf_printf(&out->head, "Holdfast-Lease: %lld\r\n", (long long)record.lease);
 	if (record.flags != 0)
 		response_header_number(out, "Holdfast-Flags", record.flags);
 	if (a->note->time_left)

@@ -95,7 +95,7 @@ static uint64_t put_json_lease(struct buf *to, struct reader *records, bool with
 
 	kv_lease_get(records, &lease);
 	seconds = lease.ttl_ms % 1000 == 0;
-	native_put_id(to, "\"lease\":", lease.id);
+	native_put_lease_id(to, "\"lease\":", lease.id);
 	native_put_number(to, ",\"ttl\":\"", seconds ? lease.ttl_ms / 1000 : lease.ttl_ms);
 	buf_append_text(to, seconds ? "s\"" : "ms\"");
 	if (with_left) {
@@ -173,7 +173,7 @@ void native_render_list_leases(const struct answer *a, struct response *out)
 	if (records.left > 0 && kv_lease_get(&records, &left_out))
 		last = left_out.id;
 	if (step.more != 0)
-		native_put_id(&out->own, "],\"next\":", last);
+		native_put_lease_id(&out->own, "],\"next\":", last);
 	else
 		buf_append_text(&out->own, "],\"next\":null");
 	native_end_body(a, reader_done(&records), out);

@@ -8,7 +8,7 @@
 
 enum err life_parse_lease(struct operation *op, struct bytes text, const char *name, uint64_t *id)
 {
-	if (!text_number(text, id) || *id == 0 || *id > KV_LEASE_ID_MAX)
+	if (!text_signed_number(text, id) || *id == 0)
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "%s must be a decimal id from 1 to 2^63-1", name);
 	return ERR_OK;

@@ -195,7 +195,7 @@ void native_render_lock(const struct answer *a, struct response *out)
 		return;
 	}
 	native_put_number(&out->own, "{\"token\":", lock.token);
-	native_put_id(&out->own, ",\"lease\":", lock.lease);
+	native_put_lease_id(&out->own, ",\"lease\":", lock.lease);
 	native_end_body(a, good, out);
 }
 

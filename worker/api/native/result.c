@@ -27,17 +27,19 @@ void native_put_number(struct buf *to, const char *before, uint64_t number)
 	text_put_number(to, number);
 }
 
-void native_put_id(struct buf *to, const char *before, uint64_t id)
+void native_put_lease_id(struct buf *to, const char *before, uint64_t id)
 {
+	const bool negative = id > KV_LEASE_ID_MAX;
+
 	buf_append_text(to, before);
-	native_put_number(to, "\"", id);
+	native_put_number(to, negative ? "\"-" : "\"", negative ? -id : id);
 	buf_append_text(to, "\"");
 }
 
 void native_put_holder(struct buf *to, uint64_t token, uint64_t lease, struct bytes value)
 {
 	native_put_number(to, ",\"token\":", token);
-	native_put_id(to, ",\"lease\":", lease);
+	native_put_lease_id(to, ",\"lease\":", lease);
 	buf_append_text(to, ",");
 	native_put_bytes(to, "value", value);
 }
@@ -62,9 +64,9 @@ static void put_json_record(struct buf *to, const struct kv_record *r, bool keys
 	native_put_number(to, ",\"modify\":", r->modify);
 	native_put_number(to, ",\"version\":", r->version);
 	if (r->lease != 0)
-		native_put_id(to, ",\"lease\":", r->lease);
+		native_put_lease_id(to, ",\"lease\":", r->lease);
 	if (r->flags != 0)
-		native_put_id(to, ",\"flags\":", r->flags);
+		buf_printf(to, ",\"flags\":\"%llu\"", (unsigned long long)r->flags);
 }
 
 void native_put_typed_record(struct buf *to, const struct kv_record *r, bool keys_only)

@@ -19,7 +19,7 @@ void native_put_typed_record(struct buf *to, const struct kv_record *r, bool key
 /* Appends the text, then the number. */
 void native_put_number(struct buf *to, const char *before, uint64_t number);
 /* The same for the id of a lease. It is a string, because many parsers of JSON round large numbers. */
-void native_put_id(struct buf *to, const char *before, uint64_t id);
+void native_put_lease_id(struct buf *to, const char *before, uint64_t id);
 /* Appends "name":text if the bytes are UTF-8, else "name64":base64. */
 void native_put_bytes(struct buf *to, const char *name, struct bytes value);
 /* Appends a comma, and the members that describe the holder of a lock. */

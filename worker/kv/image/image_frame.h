@@ -10,7 +10,7 @@
 enum image_format { IMAGE_FORMAT_PLAIN = 1, IMAGE_FORMAT_LEVEL = 2, IMAGE_FORMAT_REVISION = 3 };
 #define IMAGE_FRAME_HEAD_BYTES 8
 /* The longest payload: an almost full frame and one more record of any size. */
-#define IMAGE_PAYLOAD_BYTES_MAX (IMAGE_FRAME_BYTES + KV_RESULT_BYTES_MAX + 64 * 1024)
+#define IMAGE_PAYLOAD_BYTES_MAX (IMAGE_FRAME_BYTES + KV_LARGE_VALUE_BYTES_MAX + 64 * 1024)
 
 enum image_format image_format_of(unsigned level);
 

@@ -411,7 +411,7 @@ static void load_more_timers(struct run *r, struct timers *t)
 
 	while (rows_next(&list, &row) && lease_read(r, row.number, &lease))
 		load_described_timer(r, row.number, &lease);
-	t->loaded = list.more ? row.number : KV_LEASE_ID_MAX;
+	t->loaded = list.more ? row.number : UINT64_MAX;
 	buf_free(&list.keys);
 }
 
@@ -458,7 +458,7 @@ enum err kv_survey(struct kv *kv, uint64_t cutoff_ms, struct buf steps[SURVEY_LI
 
 	if (due_ms == 0)
 		due_ms = UINT64_MAX;
-	if (t->loaded < KV_LEASE_ID_MAX)
+	if (t->loaded < UINT64_MAX)
 		load_more_timers(&r, t);
 	if (due_ms < cutoff_ms)
 		kv_step_put(&steps[SURVEY_DEADLINES], &(struct kv_step){ .kind = STEP_EXPIRE });
@@ -468,7 +468,7 @@ enum err kv_survey(struct kv *kv, uint64_t cutoff_ms, struct buf steps[SURVEY_LI
 	first = RB_MIN(timer_deadlines, &t->deadlines);
 	bound = RB_MIN(timer_bounds, &t->bounds);
 	*out = (struct kv_survey){
-		.incomplete = t->loaded < KV_LEASE_ID_MAX,
+		.incomplete = t->loaded < UINT64_MAX,
 		.leases = t->count,
 		.next_ms = first != NULL && first->deadline_ms < due_ms ? first->deadline_ms : due_ms,
 		.stored_ms =

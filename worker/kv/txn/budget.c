@@ -74,3 +74,19 @@ enum err budget_delete(
 		b->too_many = b->deleted;
 	return e;
 }
+
+void budget_exempt_step(struct budget *b, const struct kv *kv, enum kv_step_kind kind, size_t bytes)
+{
+	if (bytes > KV_RESULT_BYTES_MAX * 3 / 4 && b->exempt_bytes == 0 &&
+	    kv->meta.level >= FEATURE_LEVEL_LARGE_VALUES && kind != STEP_TXN && kind != STEP_SELECT &&
+	    kind != STEP_DELETE_RANGE)
+		b->exempt_bytes = bytes;
+}
+
+enum err budget_check_result(struct budget *b, const struct kv *kv, size_t bytes)
+{
+	if (bytes > kv_limits(kv->meta.level)->result_bytes + b->exempt_bytes ||
+	    bytes > KV_LARGE_RESULT_BYTES_MAX)
+		return budget_exceed(b, BOUND_RESULT);
+	return ERR_OK;
+}

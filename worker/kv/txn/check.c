@@ -80,11 +80,14 @@ static enum err check_value_size(struct check *c, struct bytes value)
 
 static bool is_compare(const struct kv_guard *g, unsigned level)
 {
+	const enum kv_target last =
+	    level < FEATURE_LEVEL_NEGATIVE_LEASES ? TARGET_VALUE : TARGET_SIGNED_LEASE;
+
 	if (g->relation == RELATION_IN || g->relation == RELATION_NOT_IN)
 		return level >= FEATURE_LEVEL_SETS && g->target == TARGET_MODIFY && g->scope == SCOPE_KEY &&
 		       g->to.size == 0 && g->number == 0 && g->value.size > 0 &&
 		       g->value.size % sizeof(uint64_t) == 0;
-	if (g->target < TARGET_CREATE || g->target > TARGET_VALUE || g->relation < RELATION_EQUAL ||
+	if (g->target < TARGET_CREATE || g->target > last || g->relation < RELATION_EQUAL ||
 	    g->relation > RELATION_GREATER || g->scope > SCOPE_INTERVAL)
 		return false;
 	if (g->scope != SCOPE_INTERVAL && g->to.size > 0)
@@ -214,7 +217,7 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 	if (rule == NULL || (part->access == ACCESS_WRITE && !c->writes))
 		return ERR_BAD_REQUEST;
 	if (!follows_rule(s, rule) || !is_revision_allowed(c, s) || !are_times_allowed(c, part) ||
-	    s->lease > KV_LEASE_ID_MAX)
+	    (s->lease > KV_LEASE_ID_MAX && c->level < FEATURE_LEVEL_NEGATIVE_LEASES))
 		return ERR_BAD_REQUEST;
 	if (!is_keeping_valid(s) || (s->kind == STEP_SELECT && !selection_is_valid(s->value)))
 		return ERR_BAD_REQUEST;
@@ -265,8 +268,9 @@ static struct check begin_check(bool writes, unsigned level)
 
 static enum err check_whole(struct check *c, struct bytes txn)
 {
-	if (txn.size > KV_TXN_BYTES_MAX)
-		return note_excess(c, ERR_TOO_LARGE, "the operation", "bytes", txn.size, KV_TXN_BYTES_MAX);
+	if (txn.size > c->limits->txn_bytes)
+		return note_excess(
+		    c, ERR_TOO_LARGE, "the operation", "bytes", txn.size, c->limits->txn_bytes);
 	return txn_walk(txn, check_part, c);
 }
 

@@ -130,7 +130,10 @@ static enum kv_verdict verdict_on_check(const struct kv_step *s, const struct re
 		return VERDICT_ABSENT;
 	if (s->options == KV_IF_MODIFY && record->modify != s->number)
 		return VERDICT_STALE;
-	return s->options == KV_IF_HOLDER && record->lease != s->number ? VERDICT_NOT_HOLDER : VERDICT_PASSED;
+	/* No session has a negative id. */
+	if (s->options == KV_IF_HOLDER && (record->lease != s->number || s->number > KV_LEASE_ID_MAX))
+		return VERDICT_NOT_HOLDER;
+	return VERDICT_PASSED;
 }
 
 enum err step_check(struct run *r, const struct kv_step *s, struct kv_step_result *result)

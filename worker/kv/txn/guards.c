@@ -34,7 +34,11 @@ static int order_target(const struct kv_guard *g, const struct record *record)
 	case TARGET_VERSION:
 		return order_numbers(record->version, g->number);
 	case TARGET_LEASE:
+		if (record->lease > KV_LEASE_ID_MAX && g->number <= KV_LEASE_ID_MAX)
+			return -1;
 		return order_numbers(record->lease, g->number);
+	case TARGET_SIGNED_LEASE:
+		return order_numbers(record->lease ^ ~KV_LEASE_ID_MAX, g->number ^ ~KV_LEASE_ID_MAX);
 	case TARGET_VALUE:
 		return bytes_compare(record->value, g->value);
 	}

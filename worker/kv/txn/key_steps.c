@@ -134,8 +134,8 @@ static enum err delete_row(struct run *r, const struct kv_step *s, struct bytes 
 	    (e = budget_delete(&r->budget, r->kv, key, row, &record)) != ERR_OK ||
 	    (e = append_previous(r, s, key, row)) != ERR_OK)
 		return e;
-	if (large && r->out->size - r->out_start > r->limits->result_bytes)
-		return budget_exceed(&r->budget, BOUND_RESULT);
+	if (large && (e = budget_check_result(&r->budget, r->kv, r->out->size - r->out_start)) != ERR_OK)
+		return e;
 	if (large) {
 		changes_delete_next(r->changes, key, row, &record);
 	} else {

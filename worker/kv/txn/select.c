@@ -62,8 +62,8 @@ static bool append_selected(struct selecting *w, struct bytes key, struct bytes 
 	}
 	w->place.appended++;
 	w->e = slice_tell(r, key, row, (w->step->flags & KV_KEYS_ONLY) != 0);
-	if (w->e == ERR_OK && r->out->size - r->out_start > r->limits->result_bytes)
-		w->e = budget_exceed(&r->budget, BOUND_RESULT);
+	if (w->e == ERR_OK)
+		w->e = budget_check_result(&r->budget, r->kv, r->out->size - r->out_start);
 	return w->e == ERR_OK;
 }
 

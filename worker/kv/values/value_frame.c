@@ -6,7 +6,7 @@
 
 #define CRC_BYTES 4
 #define VALUE_SIZE_AT 8
-#define FRAME_BYTES_MAX (VALUE_FRAME_HEAD_BYTES + KV_TABLE_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX)
+#define FRAME_BYTES_MAX (VALUE_FRAME_HEAD_BYTES + KV_TABLE_KEY_BYTES_MAX + KV_LARGE_VALUE_BYTES_MAX)
 
 uint64_t value_frame_bytes(size_t key_size, size_t value_size)
 {

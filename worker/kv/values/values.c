@@ -157,7 +157,7 @@ enum err values_store_in(struct values *v, uint64_t *file, struct bytes key, str
 	/* Only an image can bring a record that no put makes. It stays as it is. */
 	if (!v->ledger.apart || v->files == NULL || record->size < v->files->value_bytes_least ||
 	    record_get(*record, &r) != ERR_OK || r.value.size < v->files->value_bytes_least ||
-	    r.value.size > KV_VALUE_BYTES_MAX)
+	    r.value.size > KV_LARGE_VALUE_BYTES_MAX)
 		return ERR_OK;
 	e = append_value(v, file, key, make_unplaced_stub(key, *record, r.value.size), r.value);
 	*record = buf_bytes(&v->row);

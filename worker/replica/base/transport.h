@@ -38,12 +38,12 @@ enum image_state {
 #define PEER_VERSION_PIECES 2
 #define PEER_VERSION_MOST 2
 
-/* A frame is a u8 of enum peer_type, followed by its message. Nodes send at most this much: earlier versions close a
- * connection on which a longer frame arrives. */
+/* A frame is a u8 of enum peer_type, followed by its message. Without large values, nodes send at most this much:
+ * earlier versions close a connection on which a longer frame arrives. */
 #define PEER_FRAME_BYTES_MAX (8 * 1024 * 1024)
-/* Nodes accept longer frames than they send. The log of a single node of an earlier version may contain operations of
+/* Frames with large values are longer. Also, the log of a single node of an earlier version may contain operations of
  * up to 16 MiB, which a node that is added later must receive. */
-#define PEER_FRAME_BYTES_TAKEN (17 * 1024 * 1024)
+#define PEER_FRAME_BYTES_TAKEN (21 * 1024 * 1024)
 /* Of a node's id, of each of its addresses, and of its build. Options and HTTP requests allow less. */
 #define PEER_TEXT_BYTES_MAX 512
 

@@ -122,6 +122,14 @@ static bool follows_node(const struct replica *r, const struct raft_config *c, s
 	return has_news(r, c, m);
 }
 
+void addresses_anticipate(const struct replica *r, struct raft_member *m)
+{
+	const struct node self = node_of_self(r);
+
+	if (m->incarnation == self.incarnation && raft_member_has_urls(m))
+		has_listed_news(raft_config(r->raft), &self, m);
+}
+
 void addresses_follow(struct replica *r)
 {
 	const struct raft_config *config = raft_config_committed(r->raft);

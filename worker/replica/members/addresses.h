@@ -21,6 +21,8 @@ void addresses_fini(struct replica *r);
 void addresses_tick(struct replica *r);
 /* For the leader: logs the addresses that members announce. */
 void addresses_follow(struct replica *r);
+/* If the member is this node, gives it the name and the client URLs that the leader is about to log. */
+void addresses_anticipate(const struct replica *r, struct raft_member *m);
 
 /* Somebody has named peer addresses at which members may be found; copies. */
 void addresses_take_hints(struct replica *r, const struct bytes *peers, size_t count);

@@ -4,7 +4,7 @@
 #include "worker/api/etcd/served.h"
 #include "worker/api/etcd_version.h"
 
-/* Status and Defragment, which concern only this node. */
+/* Status, Hash and Defragment, which concern only this node. */
 
 static enum grpc_code parse_for_status(struct unary_call *c, const void *request)
 {
@@ -46,7 +46,8 @@ static enum grpc_code render_etcd_status(struct unary_call *c, const struct answ
 	Etcd__StatusResponse response = ETCD__STATUS_RESPONSE__INIT;
 	Etcd__Header header = unary_header(c, a->revision);
 	const struct status_node *s = &a->status;
-	char version[] = ETCD_VERSION;
+	char version[] = ETCD_VERSION, storage_version[] = ETCD_CLUSTER_VERSION;
+	Etcd__Empty downgrade = ETCD__EMPTY__INIT;
 
 	response.header = &header;
 	response.version = version;
@@ -57,6 +58,9 @@ static enum grpc_code render_etcd_status(struct unary_call *c, const struct answ
 	response.raft_term = s->term;
 	response.raft_applied_index = s->applied;
 	response.is_learner = s->role == ROLE_LEARNER;
+	response.storage_version = storage_version;
+	response.db_size_quota = (int64_t)s->quota_bytes;
+	response.downgrade_info = &downgrade;
 	proto_pack(c->out, &response.base);
 	put_status_errors(c->out, s);
 	return GRPC_OK;
@@ -64,6 +68,19 @@ static enum grpc_code render_etcd_status(struct unary_call *c, const struct answ
 
 const struct unary etcd_status = { &etcd__empty__descriptor, parse_for_status, render_etcd_status,
 	{ ERR_OK } };
+
+static enum grpc_code render_state_hash(struct unary_call *c, const struct answer *a)
+{
+	Etcd__HashKvResponse response = ETCD__HASH_KV_RESPONSE__INIT;
+	Etcd__Header header = unary_header(c, a->revision);
+
+	response.header = &header;
+	response.hash = (uint32_t)a->status.hash_low;
+	proto_pack(c->out, &response.base);
+	return GRPC_OK;
+}
+
+const struct unary etcd_hash = { &etcd__empty__descriptor, parse_for_status, render_state_hash, { ERR_OK } };
 
 /* The collector gives space back all the time. What is left of a defragmentation is that compacted values leave the files.
  * Operators' scripts call this regularly, and take an error for a fault. */

@@ -3,6 +3,7 @@
 #include "common/format/snapshot_file.h"
 #include "worker/api/etcd/calls.h"
 #include "worker/api/etcd/rpc/grpc_request.h"
+#include "worker/api/etcd_version.h"
 
 /* Maintenance.Snapshot: a backup in the envelope of common/format/snapshot_file.h. The flight's credit keeps it to the client's pace. */
 
@@ -26,6 +27,7 @@ struct snapshot_call {
 static void put_snapshot_blobs(struct call *c, struct bytes file, size_t later_bytes)
 {
 	const struct snapshot_call *s = c->data;
+	char version[] = ETCD_CLUSTER_VERSION;
 
 	while (file.size > 0) {
 		Etcd__SnapshotResponse response = ETCD__SNAPSHOT_RESPONSE__INIT;
@@ -36,6 +38,7 @@ static void put_snapshot_blobs(struct call *c, struct bytes file, size_t later_b
 		response.header = &header;
 		response.remaining_bytes = file.size + later_bytes;
 		response.blob = proto_data(blob);
+		response.version = version;
 		grpc_put_message(c, &response.base);
 	}
 }

@@ -47,3 +47,24 @@ static enum grpc_code render_etcd_range(struct unary_call *c, const struct answe
 
 const struct unary etcd_range = { &etcd__range_request__descriptor, parse_etcd_range, render_etcd_range,
 	{ ERR_COMPACTED, ERR_VERSION } };
+
+/* Only the last chunk has the header, with the revision of the first. */
+static enum grpc_code render_range_chunk(struct unary_call *c, const struct answer *a)
+{
+	struct range_read *l = c->state;
+	enum grpc_code code;
+
+	if (l == NULL)
+		return render_etcd_range(c, a);
+	l->in_chunks = true;
+	code = range_read_receive(l, c, a);
+	c->held = range_read_held(l);
+	if (code == GRPC_OK && l->phase == RANGE_MEASURED)
+		range_read_send(l, c);
+	if (!c->asks)
+		unary_put_header(c, l->names_revision ? a->result.revision : l->revision);
+	return code;
+}
+
+const struct unary etcd_range_stream = { &etcd__range_request__descriptor, parse_etcd_range,
+	render_range_chunk, { ERR_COMPACTED, ERR_VERSION } };

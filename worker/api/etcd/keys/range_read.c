@@ -191,7 +191,7 @@ static bool seems_small(const struct range_read *l, const struct unary_call *c)
 {
 	size_t most = MIN(LIMITED_BYTES_MAX, c->room / LIMITED_ROOM_PART);
 
-	if (l->collected < RANGE_COLLECTED_BYTES)
+	if (l->in_chunks || l->collected < RANGE_COLLECTED_BYTES)
 		return true;
 	return may_end_early(l) && MIN(l->limit, l->count) <= most / (l->collected / l->admitted);
 }

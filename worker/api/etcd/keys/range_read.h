@@ -28,6 +28,8 @@ struct range_read {
 	struct pager pager;
 	struct kv_selection selection;
 	bool keys_only;
+	bool
+	    in_chunks; /* set by a caller that sends each page as a message: the order of keys then takes one pass */
 	uint64_t limit; /* UINT64_MAX: none */
 	bool names_revision; /* the step has one */
 	uint64_t revision; /* at which the range is read; 0: that of the first page, which has not come */

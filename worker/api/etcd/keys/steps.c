@@ -38,8 +38,6 @@ enum grpc_code etcd_put_step(struct operation *op, const Etcd__PutRequest *q, st
 		return etcd_fail(&op->why, ETCD_LEASE_PROVIDED);
 	if (q->value.len > op->limits->value_bytes)
 		return etcd_fail(&op->why, ETCD_TOO_LARGE);
-	if (q->lease < 0)
-		return etcd_fail(&op->why, ETCD_NO_LEASE);
 	return check_etcd_key_size(op, q->key.len, op->limits->key_bytes);
 }
 
@@ -163,13 +161,17 @@ enum grpc_code etcd_compare_guard(struct operation *op, const Etcd__Compare *q, 
 	out->relation = relations[q->result];
 	operand = parse_operand(q, out);
 	out->number = (uint64_t)operand;
-	/* Holdfast's numbers have no sign, so all are above a negative operand. So the compare always holds, or never. */
-	if (operand < 0) {
+	if (operand < 0 && out->target == TARGET_LEASE) {
+		/* Equality needs no sign, and so no feature level. */
+		if (out->relation == RELATION_LESS || out->relation == RELATION_GREATER)
+			out->target = TARGET_SIGNED_LEASE;
+	} else if (operand < 0) {
+		/* The other numbers are all above a negative operand. So the compare always holds, or never. */
 		out->number =
 		    out->relation == RELATION_GREATER || out->relation == RELATION_UNEQUAL ? UINT64_MAX : 0;
 		out->relation = RELATION_LESS;
 	}
-	if (out->value.size > (size_t)KV_VALUE_BYTES_MAX)
+	if (out->value.size > (size_t)KV_VALUE_BYTES_MAX && out->value.size > op->limits->value_bytes)
 		return etcd_fail(&op->why, ETCD_TOO_LARGE);
 	return parse_etcd_interval(op, q->key, q->range_end, &out->to);
 }

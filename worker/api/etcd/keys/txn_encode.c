@@ -2,16 +2,12 @@
 
 #include "worker/api/etcd/keys/steps.h"
 
-/* The most compares of a txn, and the most operations of a branch. A nested txn may have as many as the longest list around it
- * leaves of that. */
-#define OPS_MAX 128
-
 /* A Txn that is being written to op->txn. */
 struct txn_draft {
 	struct unary_call *call;
 	struct proto_memory *memory; /* of the innermost nested txn; empty outside of them */
 	enum txn_form form;
-	size_t steps, guards;
+	size_t steps, guards, nesting;
 	struct txn_tally *tally;
 };
 
@@ -52,8 +48,10 @@ static enum grpc_code encode_nested_op(
 
 	memory.total -= proto_memory_release(outer, message);
 	d->memory = &memory;
+	d->nesting++;
 	if (code == GRPC_OK && (code = encode_txn(d, request, most, &nested)) == GRPC_OK)
 		kv_step_put(out, &(struct kv_step){ .kind = STEP_TXN, .value = buf_bytes(&nested) });
+	d->nesting--;
 	d->memory = outer;
 	proto_memory_free(&memory);
 	buf_free(&nested);
@@ -109,6 +107,7 @@ static enum grpc_code encode_branch(
 	return code;
 }
 
+/* `most` limits the compares, and the operations of a branch. A nested txn gets what the longest of these lists leaves of it. */
 static enum grpc_code encode_txn(struct txn_draft *d, const Etcd__TxnRequest *q, size_t most, struct buf *out)
 {
 	size_t longest = q->n_success > q->n_failure ? q->n_success : q->n_failure, at = begin_txn_part(out);
@@ -117,7 +116,8 @@ static enum grpc_code encode_txn(struct txn_draft *d, const Etcd__TxnRequest *q,
 	longest = q->n_compare > longest ? q->n_compare : longest;
 	d->guards += q->n_compare;
 	d->steps += q->n_success + q->n_failure;
-	if (longest > most || d->guards > KV_TXN_STEPS_MAX || d->steps > KV_TXN_STEPS_MAX)
+	if (longest > most || d->guards > KV_TXN_STEPS_MAX || d->steps > KV_TXN_STEPS_MAX ||
+	    d->nesting == KV_TXN_DEPTH_MAX)
 		return etcd_fail(&d->call->op->why, ETCD_TOO_MANY_OPS);
 	for (size_t i = 0; i < q->n_compare; i++) {
 		struct kv_guard guard;
@@ -138,5 +138,5 @@ enum grpc_code etcd_encode_txn(
 	struct txn_draft d = { .call = c, .memory = &outermost, .form = form, .tally = tally };
 
 	*tally = (struct txn_tally){ 0 };
-	return encode_txn(&d, q, OPS_MAX, &c->op->txn);
+	return encode_txn(&d, q, c->op->limits->etcd_txn_ops, &c->op->txn);
 }

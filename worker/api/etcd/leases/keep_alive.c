@@ -57,7 +57,7 @@ static void on_keep_alive(struct call *c, const void *message)
 	r->id = ((const Etcd__LeaseId *)message)->id;
 	STAILQ_INSERT_TAIL(&k->renewals, r, in_stream);
 	k->count++;
-	if (r->id > 0) {
+	if (r->id != 0) {
 		operation_clear(c->env->operation);
 		operation_of_step(c->env->operation, REQUEST_READ,
 		    &(struct kv_step){ .kind = STEP_RENEW, .flags = KV_EXTENDED, .lease = (uint64_t)r->id });
@@ -95,9 +95,9 @@ static void answer_keep_alive(struct call *c, const struct call_answer *given)
 	struct renewal *r = given->tag;
 	struct kv_lease lease = { 0 };
 
-	if (a.error == ERR_OK && r->id > 0 && !kv_lease_get(&records, &lease))
+	if (a.error == ERR_OK && r->id != 0 && !kv_lease_get(&records, &lease))
 		a.error = ERR_INTERNAL;
-	if (a.error == ERR_OK || a.error == ERR_NO_LEASE) {
+	if (a.error == ERR_OK || a.error == ERR_NO_LEASE || (a.error == ERR_VERSION && r->id < 0)) {
 		r->ttl_s = (int64_t)((lease.ttl_ms + 999) / 1000);
 		r->revision = a.result.revision != 0 ? a.result.revision : c->env->node.revision;
 		put_renewals(c);

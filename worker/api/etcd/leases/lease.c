@@ -17,9 +17,6 @@ static enum grpc_code parse_etcd_grant(struct unary_call *c, const void *request
 
 	if (q->ttl > (int64_t)(KV_GRANT_TTL_MS_MAX / 1000))
 		return etcd_fail(&c->op->why, ETCD_TTL_TOO_LARGE);
-	if (q->id < 0)
-		return etcd_fail_with(
-		    &c->op->why, GRPC_INVALID_ARGUMENT, "the id of a lease must not be negative");
 	step.ttl_ms = (uint64_t)(q->ttl > TTL_S_LEAST ? q->ttl : TTL_S_LEAST) * 1000;
 	operation_of_step(c->op, REQUEST_WRITE, &step);
 	return GRPC_OK;
@@ -48,7 +45,7 @@ static enum grpc_code parse_etcd_revoke(struct unary_call *c, const void *reques
 	const Etcd__LeaseId *q = request;
 	struct kv_step step = make_lease_step(STEP_REVOKE, (uint64_t)q->id);
 
-	if (q->id <= 0)
+	if (q->id == 0)
 		return etcd_fail(&c->op->why, ETCD_NO_LEASE);
 	operation_of_step(c->op, REQUEST_WRITE, &step);
 	return GRPC_OK;
@@ -112,7 +109,7 @@ static enum grpc_code parse_etcd_time_to_live(struct unary_call *c, const void *
 	l = begin_lease_read(c, &step);
 	l->id = q->id;
 	l->keys = q->keys;
-	if (q->id > 0)
+	if (q->id != 0)
 		return ask_lease_page(c, l);
 	/* No lease has such an id. A read without steps gives the revision for the header. */
 	c->op->kind = REQUEST_READ;
@@ -146,8 +143,10 @@ static enum grpc_code render_etcd_time_to_live(struct unary_call *c, const struc
 	response.header = &header;
 	response.id = l->id;
 	pager_receive(&l->pager, &a->result);
+	if (a->error == ERR_VERSION && l->id > 0)
+		return etcd_fail_for(&c->op->why, a);
 	/* Each page begins with the lease itself. */
-	if (a->error == ERR_NO_LEASE || !kv_lease_get(&l->pager.records, &lease)) {
+	if (a->error != ERR_OK || !kv_lease_get(&l->pager.records, &lease)) {
 		c->out->size = start;
 		response.ttl = -1;
 	} else {
@@ -164,7 +163,7 @@ static enum grpc_code render_etcd_time_to_live(struct unary_call *c, const struc
 }
 
 const struct unary etcd_lease_time_to_live = { &etcd__lease_time_to_live_request__descriptor,
-	parse_etcd_time_to_live, render_etcd_time_to_live, { ERR_NO_LEASE } };
+	parse_etcd_time_to_live, render_etcd_time_to_live, { ERR_NO_LEASE, ERR_VERSION } };
 
 /* --- LeaseLeases: the pages come in the order of ids, but etcd lists the lease first that ends first --- */
 

@@ -120,7 +120,10 @@ static void join_with_lease(struct call *c, uint64_t lease)
 	struct contender *w = c->data;
 
 	w->lease = lease;
-	buf_printf(&w->key, "%" PRIx64, lease);
+	if (lease > KV_LEASE_ID_MAX)
+		buf_printf(&w->key, "-%" PRIx64, -lease);
+	else
+		buf_printf(&w->key, "%" PRIx64, lease);
 	enter_stage(c, CONTENDER_JOINS);
 }
 
@@ -249,15 +252,13 @@ void contender_answer(struct call *c, const struct call_answer *given)
 
 /* --- the call --- */
 
-static enum grpc_code check_contender(struct call *c, struct bytes name, int64_t lease, struct bytes value)
+static enum grpc_code check_contender(struct call *c, struct bytes name, struct bytes value)
 {
 	const struct limits *limits = c->env->operation->limits;
 	struct contender *w = c->data;
 
 	if (c->env->node.stopping)
 		return etcd_fail(grpc_why(c), ETCD_STOPPED);
-	if (lease < 0)
-		return etcd_fail(grpc_why(c), ETCD_NO_LEASE);
 	if (value.size > limits->value_bytes)
 		return etcd_fail(grpc_why(c), ETCD_TOO_LARGE);
 	if (value.size > call_room(c))
@@ -268,7 +269,7 @@ static enum grpc_code check_contender(struct call *c, struct bytes name, int64_t
 void contender_begin(struct call *c, struct bytes name, int64_t lease, struct bytes value,
     void (*respond)(struct call *c, uint64_t revision))
 {
-	enum grpc_code code = check_contender(c, name, lease, value);
+	enum grpc_code code = check_contender(c, name, value);
 	struct contender *w = c->data;
 
 	if (code != GRPC_OK) {

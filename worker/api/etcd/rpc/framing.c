@@ -122,7 +122,7 @@ static bool read_framed_message(struct call *c, struct bytes *input, size_t most
 /* Further messages are ignored, as in etcd. */
 static bool read_framed_request(struct call *c, struct bytes body, struct bytes *message)
 {
-	if (read_framed_message(c, &body, GRPC_MESSAGE_BYTES_MAX, message))
+	if (read_framed_message(c, &body, grpc_message_bytes_max(c->env->operation->limits), message))
 		return true;
 	if (c->state == CALL_OPEN) {
 		buf_append_text(grpc_why(c), body.size == 0 ? "EOF" : "unexpected EOF");
@@ -169,17 +169,18 @@ const struct grpc_transport framing_transport = {
 	.trailers = render_framed_trailers,
 };
 
-int framing_refuse(const struct request *q, enum err e, struct bytes why, struct response *out)
+int framing_refuse(
+    const struct request *q, const struct limits *limits, enum err e, struct bytes why, struct response *out)
 {
+	const size_t most = grpc_message_bytes_max(limits);
 	struct buf text = { 0 };
 	enum grpc_code code;
 
-	if (e == ERR_TOO_LARGE && q->body.size >= GRPC_PREFIX_BYTES &&
-	    announced_bytes(q->body) > GRPC_MESSAGE_BYTES_MAX)
-		code = grpc_fail_for_size(&text, announced_bytes(q->body), GRPC_MESSAGE_BYTES_MAX);
+	if (e == ERR_TOO_LARGE && q->body.size >= GRPC_PREFIX_BYTES && announced_bytes(q->body) > most)
+		code = grpc_fail_for_size(&text, announced_bytes(q->body), most);
 	else if (e == ERR_TOO_LARGE)
-		code = etcd_fail_with(&text, GRPC_RESOURCE_EXHAUSTED,
-		    "the request has more than %zu bytes, the limit", GRPC_MESSAGE_BYTES_MAX);
+		code = etcd_fail_with(
+		    &text, GRPC_RESOURCE_EXHAUSTED, "the request has more than %zu bytes, the limit", most);
 	else
 		code = etcd_fail_for(&text, &(struct answer){ .error = e, .text = why });
 	begin_grpc_response(out, false);

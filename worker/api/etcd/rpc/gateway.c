@@ -121,7 +121,8 @@ static void render_gateway_head(struct call *c, struct response *out)
 	begin_gateway_response(out, g->has_sent ? GRPC_OK : g->code);
 }
 
-int gateway_refuse(const struct request *q, enum err e, struct bytes why, struct response *out)
+int gateway_refuse(
+    const struct request *q, const struct limits *limits, enum err e, struct bytes why, struct response *out)
 {
 	struct buf text = { 0 };
 	enum grpc_code code = e == ERR_TOO_LARGE
@@ -130,6 +131,7 @@ int gateway_refuse(const struct request *q, enum err e, struct bytes why, struct
 				  : etcd_fail_for(&text, &(struct answer){ .error = e, .text = why });
 
 	(void)q;
+	(void)limits;
 	begin_gateway_response(out, code);
 	put_gateway_error(&out->own, code, buf_bytes(&text));
 	response_own_body(out);
@@ -169,7 +171,8 @@ static bool decode_gateway_message(struct call *c, struct bytes text, size_t mos
 /* What follows the first value is ignored, as in etcd. */
 static bool read_gateway_request(struct call *c, struct bytes body, struct bytes *message)
 {
-	return decode_gateway_message(c, json_skip_blanks(body), GRPC_MESSAGE_BYTES_MAX, message);
+	return decode_gateway_message(
+	    c, json_skip_blanks(body), grpc_message_bytes_max(c->env->operation->limits), message);
 }
 
 static bool read_gateway_message(struct call *c, struct bytes *input, size_t most, struct bytes *message)

@@ -10,7 +10,10 @@
  * it is the one that etcd's server has. */
 
 /* The largest request, as in etcd. */
-#define GRPC_MESSAGE_BYTES_MAX ((size_t)2 * 1024 * 1024)
+static inline size_t grpc_message_bytes_max(const struct limits *limits)
+{
+	return limits->etcd_write_bytes + (size_t)512 * 1024;
+}
 
 /* The gateway encodes about this many bytes of a response in one turn. */
 #define GRPC_PART_BYTES ((size_t)256 * 1024)

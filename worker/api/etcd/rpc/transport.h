@@ -30,12 +30,14 @@ enum grpc_code grpc_fail_for_size(struct buf *why, size_t size, size_t most);
 /* framing.c: gRPC itself. */
 extern const struct grpc_transport framing_transport;
 /* For struct dialect. */
-int framing_refuse(const struct request *q, enum err e, struct bytes why, struct response *out);
+int framing_refuse(
+    const struct request *q, const struct limits *limits, enum err e, struct bytes why, struct response *out);
 
 /* gateway.c: JSON over any version of HTTP. */
 extern const struct grpc_transport gateway_transport;
 /* For struct dialect. */
-int gateway_refuse(const struct request *q, enum err e, struct bytes why, struct response *out);
+int gateway_refuse(
+    const struct request *q, const struct limits *limits, enum err e, struct bytes why, struct response *out);
 struct bytes gateway_path(struct bytes path);
 
 #endif

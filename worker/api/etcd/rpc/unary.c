@@ -2,9 +2,6 @@
 
 #include <inttypes.h>
 
-/* etcd's limit for a request that writes. Kubernetes repeats a larger one with less in it. */
-#define WRITE_BYTES_MAX ((size_t)1536 * 1024)
-
 enum grpc_code unary_unpack(struct unary_call *c, struct proto_memory *memory,
     const ProtobufCMessageDescriptor *type, struct bytes message, void **out)
 {
@@ -27,7 +24,8 @@ enum grpc_code unary_parse(const struct unary *method, struct unary_call *c, str
 	if (code == GRPC_OK)
 		code = method->parse(c, request);
 	proto_memory_free(&memory);
-	if (code == GRPC_OK && c->asks && c->op->kind == REQUEST_WRITE && message.size > WRITE_BYTES_MAX)
+	if (code == GRPC_OK && c->asks && c->op->kind == REQUEST_WRITE &&
+	    message.size > c->op->limits->etcd_write_bytes)
 		code = etcd_fail(&c->op->why, ETCD_TOO_LARGE);
 	c->asks = c->asks && code == GRPC_OK;
 	return code;

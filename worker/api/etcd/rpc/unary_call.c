@@ -2,7 +2,7 @@
 #include "worker/api/etcd/rpc/transport.h"
 
 /* Runs a unary method (unary.h) as a call. The size of the response comes first. So that is collected in reserved room until it is
- * complete, or until the method announces its size. */
+ * complete, or until the method announces its size. A CHUNKED method sends what it has after each answer. */
 
 struct unary_run {
 	struct grpc_call grpc;
@@ -74,6 +74,33 @@ static void stream_response(struct call *c)
 	pass_response_part(c);
 }
 
+static bool has_chunk(const struct call *c)
+{
+	const struct unary_run *u = c->data;
+
+	return method_of_call(c)->streams && u->response.size > GRPC_PREFIX_BYTES;
+}
+
+static void send_response_chunk(struct call *c)
+{
+	struct unary_run *u = c->data;
+	const struct bytes chunk =
+	    bytes_of(u->response.data + GRPC_PREFIX_BYTES, u->response.size - GRPC_PREFIX_BYTES);
+	const size_t start = grpc_begin_message(c);
+
+	proto_begin_field(&c->out, 1, chunk.size);
+	buf_append(&c->out, chunk);
+	grpc_end_message(c, start, method_of_call(c)->response);
+	buf_free(&u->response);
+	buf_extend(&u->response, GRPC_PREFIX_BYTES);
+	u->can_repeat = false;
+	c->held = u->method.held;
+	if (u->method.asks)
+		grpc_ask(c, NULL);
+	else
+		finish_unary(c, GRPC_OK);
+}
+
 static void continue_unary(struct call *c, enum grpc_code code)
 {
 	struct unary_run *u = c->data;
@@ -83,6 +110,8 @@ static void continue_unary(struct call *c, enum grpc_code code)
 		buf_append(grpc_why(c), buf_bytes(&u->method.op->why));
 		c->refusal = u->method.op->refusal;
 		finish_unary(c, code);
+	} else if (has_chunk(c)) {
+		send_response_chunk(c);
 	} else if (u->method.announced > 0 ||
 		   (!u->method.asks && u->response.size > GRPC_PART_BYTES && grpc_transport_of(c)->encodes)) {
 		stream_response(c);
@@ -112,7 +141,7 @@ static enum grpc_code reserve_for_unary(struct call *c)
 	struct unary_run *u = c->data;
 	size_t bytes = u->response.size + u->method.held;
 
-	if (!u->can_repeat || bytes <= c->env->held_free || call_reserve(c, bytes))
+	if (!u->can_repeat || has_chunk(c) || bytes <= c->env->held_free || call_reserve(c, bytes))
 		return GRPC_OK;
 	unary_fini(&u->method);
 	buf_free(&u->response);

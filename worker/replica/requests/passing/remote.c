@@ -109,7 +109,7 @@ void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m)
 	if (r->raft == NULL || !kv_command_get(&reader, &c))
 		return;
 	/* Nodes of earlier versions accept larger operations. */
-	if (c.txn.size > KV_TXN_BYTES_MAX) {
+	if (c.txn.size > kv_limits(r->meta.level)->txn_bytes) {
 		send_refuse(r, from, m->term, m->number, ERR_TOO_LARGE);
 		return;
 	}

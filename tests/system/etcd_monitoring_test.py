@@ -1,0 +1,53 @@
+"""A real Prometheus scrapes three nodes under the program etcd, with rules that were written for etcd's metrics."""
+
+import json
+import os
+
+from etcd_peer import Client
+from launched import launch_cluster
+from monitoring_test import Prometheus
+from nodes import BUILD, wait_until
+from under_load import leader_of
+
+RULES = {
+    "NoLeader": "etcd_server_has_leader == 0",
+    "SlowSyncs": "histogram_quantile(0.5, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5s])) > 0.5",
+    "QuotaNearlyFull": "etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.95",
+}
+OF_DASHBOARDS = {
+    "etcd_server_": "has_leader leader_changes_seen_total quota_backend_bytes proposals_pending proposals_failed_total "
+                    "proposals_committed_total proposals_applied_total id version is_leader is_learner",
+    "etcd_mvcc_db_total_size_": "in_bytes in_use_in_bytes",
+    "etcd_disk_": "wal_fsync_duration_seconds_bucket backend_commit_duration_seconds_bucket",
+    "etcd_network_": 'peer_round_trip_time_seconds_bucket{To!=""} peer_sent_failures_total{To!=""} peer_sent_bytes_total '
+                     "peer_received_bytes_total client_grpc_sent_bytes_total client_grpc_received_bytes_total",
+    "grpc_server_": 'started_total{grpc_type="unary"} handled_total{grpc_code="OK"} handling_seconds_bucket{grpc_method="Put"}',
+    "etcd_debugging_mvcc_": "events_total current_revision compact_revision",
+    "": "etcd_cluster_version process_resident_memory_bytes",
+}
+
+
+def test_etcds_rules_fire_on_their_faults_and_not_before(nodes, tmp_path):
+    illness, rules = tmp_path / "illness", tmp_path / "rules"
+    cluster = launch_cluster(nodes, 3, "--metrics=extensive", "--quota-backend-bytes=1000000", "--election-timeout=3000",
+                             LD_PRELOAD=os.path.join(BUILD, "tests/system/preload/sick_disk.so"), SICK_DISK=str(illness))
+    rules.write_text(json.dumps({"groups": [{"name": "etcd", "rules": [{"alert": name, "expr": expr} for name, expr in RULES.items()]}]}))
+    client, prometheus = Client(leader_of(cluster).http), Prometheus(cluster, tmp_path, rules)
+
+    def have_fired():
+        return {series["alertname"] for series in prometheus.query("last_over_time(ALERTS[1h])")}
+
+    client("Put", key=b"large", value=bytes(900000))
+    wait_until(lambda: client("Put", key=b"k") and prometheus.query("sum(count_over_time(up[1h]) > bool 2) == 3"), "some scrapes")
+    assert not [prefix + name for prefix, names in OF_DASHBOARDS.items() for name in names.split() if not prometheus.query(prefix + name)]
+    assert not have_fired()
+    client("Put", key=b"large", value=bytes(960000))
+    assert wait_until(have_fired, "the quota's alert") == {"QuotaNearlyFull"}
+    illness.write_text("slow 600")
+    assert wait_until(lambda: client("Put", key=b"k") and have_fired() - {"QuotaNearlyFull"}, "the disk's alert") == {"SlowSyncs"}
+    illness.unlink()
+    for node in cluster[1:]:
+        node.kill_all()
+    wait_until(lambda: "NoLeader" in have_fired(), "the leader's alert")
+    prometheus.process.kill()
+    prometheus.process.wait()
