@@ -150,3 +150,8 @@ def test_hash_follows_the_state_and_status_has_the_fields_of_3_6(nodes):
     assert client("Range", key=b"k").count == 1 and client("Hash").hash == before
     client("Put", key=b"k")
     assert client("Hash").hash != before
+
+
+def test_a_value_limit_that_earlier_versions_lowered_still_starts_a_node(nodes):
+    url = nodes.node(limits_value="4MiB", http_body_max="2MiB").start().url + "/v1/kv/k"
+    assert requests.put(url, bytes(2 << 20), timeout=PATIENCE).ok

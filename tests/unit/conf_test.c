@@ -125,7 +125,8 @@ static void assert_lowered(const char *name, const char *value, const char *expe
 	assert_int_equal(conf_set(c, "limits", name, value, &why), ERR_OK);
 	assert_string_equal(buf_text(&why), expected);
 	assert_int_equal(c->limits_key, KV_KEY_BYTES_MAX);
-	assert_int_equal(c->limits_value, KV_VALUE_BYTES_MAX);
+	assert_int_equal(
+	    c->limits_value, strcmp(name, "value") == 0 ? KV_LARGE_VALUE_BYTES_MAX : KV_VALUE_BYTES_MAX);
 	conf_free(c);
 	buf_free(&why);
 }
@@ -136,7 +137,7 @@ static void key_and_value_are_not_larger_than_the_state_takes(void **state)
 	(void)state;
 	assert_lowered("key", "4KiB", "");
 	assert_lowered("key", "16KiB", "[limits] key: 16KiB is too large; 4KiB is used instead");
-	assert_lowered("value", "8MiB", "[limits] value: 8MiB is too large; 1536KiB is used instead");
+	assert_lowered("value", "9MiB", "[limits] value: 9MiB is too large; 8MiB is used instead");
 }
 
 static void what_is_wrong_is_said(void **state)

@@ -281,7 +281,6 @@ static void impossible_steps_are_refused(void **state)
 		STEP(GRANT, .lease = 1),
 		STEP(GRANT, .ttl_ms = 999),
 		STEP(GRANT, .ttl_ms = KV_GRANT_TTL_MS_MAX + 1),
-		STEP(GRANT, .ttl_ms = 1000, .lease = KV_LEASE_ID_MAX + 1),
 		STEP(PUT, .key = T("k"), .lease = 1, .ttl_ms = 1000),
 		STEP(PUT, .key = T("k"), .options = KV_DETACH),
 		STEP(GET_LEASE, .lease = 1),
@@ -295,6 +294,9 @@ static void impossible_steps_are_refused(void **state)
 		assert_int_equal(write_step(bad[i]), ERR_BAD_REQUEST);
 	grant(7, 1000);
 	assert_int_equal(kv_txn_level(buf_bytes(&d.txn), true, 0, FEATURE_LEVEL_MOST), FEATURE_LEVEL_LEASES);
+	grant(KV_LEASE_ID_MAX + 1, 1000);
+	assert_int_equal(
+	    kv_txn_level(buf_bytes(&d.txn), true, 0, FEATURE_LEVEL_MOST), FEATURE_LEVEL_NEGATIVE_LEASES);
 }
 
 /* The hash covers the keys and records of all kinds of rows, and the id that apply chooses. */

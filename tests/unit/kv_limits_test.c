@@ -217,7 +217,7 @@ static void operation_over_its_size_is_not_proposed_and_is_applied_where_a_log_h
 
 	(void)state;
 	buf_extend(&value, kv_limits(0)->value_bytes);
-	for (size_t i = 0; i <= KV_TXN_BYTES_MAX / kv_limits(0)->value_bytes; i++)
+	for (size_t i = 0; i <= KV_LARGE_TXN_BYTES_MAX / kv_limits(0)->value_bytes; i++)
 		kv_put_step(&steps, T("k"), buf_bytes(&value), NONE);
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
 	assert_int_equal(kv_txn_check(buf_bytes(&txn), true, FEATURE_LEVEL_MOST), ERR_TOO_LARGE);
@@ -251,8 +251,7 @@ static void every_level_keeps_its_limits(void **state)
 		    100000 },
 		{ 1536 * KIB, 64 * MIB, 256 * MIB, 160 * KIB, 1000000, 256 * MIB, 129, 9000000000000,
 		    100000 },
-		{ 1536 * KIB, 64 * MIB, 256 * MIB, 160 * KIB, 1000000, 256 * MIB, 129, 9000000000000,
-		    100000 },
+		{ 8 * MIB, 64 * MIB, 256 * MIB, 160 * KIB, 1000000, 256 * MIB, 129, 9000000000000, 100000 },
 	};
 
 	(void)state;

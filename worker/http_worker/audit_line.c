@@ -96,7 +96,7 @@ static void put_audit_subject(struct buf *to, const struct txn_part *p)
 	if (p->step != NULL && (p->step->kind == STEP_SET_QUOTA || p->step->kind == STEP_DELETE_QUOTA))
 		put_quota_change(to, p->step);
 	if (p->step != NULL && p->step->lease != 0)
-		buf_printf(to, ",\"lease\":\"%" PRIu64 "\"", p->step->lease);
+		buf_printf(to, ",\"lease\":\"%" PRId64 "\"", (int64_t)p->step->lease);
 }
 
 static const char *word_of_part(const struct txn_part *p)
