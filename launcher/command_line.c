@@ -75,14 +75,15 @@ static void read_variable(struct settings *s, const char *variable, bool own_onl
 
 	for (char *c = name; *c != '\0'; c++)
 		*c = (char)(*c == '_' ? '-' : tolower((unsigned char)*c));
-	if (value != NULL && value[0] != '\0' && !settings_add_own(s, name, value) && !own_only &&
-	    (id = flag_find(name)) != FLAG_COUNT) {
-		if (s->values[id] != NULL)
+	if (value != NULL && value[0] != '\0' && !settings_add_own(s, name, value) && !own_only) {
+		if ((id = flag_find(name)) == FLAG_COUNT)
+			log_warnx("unrecognized environment variable %.*s", size, variable);
+		else if (s->values[id] != NULL)
 			fatalx(EXIT_FAILURE,
 			    "conflicting environment variable is shadowed by corresponding command-line "
 			    "flag: unset %.*s, or leave --%s out",
 			    size, variable, name);
-		if ((expected = settings_set(s, id, value)) != NULL)
+		else if ((expected = settings_set(s, id, value)) != NULL)
 			fatalx(EXIT_FAILURE, "%.*s must be %s", size, variable, expected);
 	}
 	free(name);

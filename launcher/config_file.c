@@ -20,6 +20,7 @@ enum yaml_section { SECTION_TOP, SECTION_CLIENT, SECTION_PEER, SECTION_OTHER };
 
 struct yaml_reading {
 	yaml_document_t document;
+	bool in_section[FLAG_COUNT]; /* its value stood there */
 	struct settings *settings;
 	struct buf *why;
 	size_t keys;
@@ -81,6 +82,33 @@ static enum flag_id find_flag_of_key(enum yaml_section section, const char *key)
 	return id == FLAG_COUNT && section == SECTION_PEER ? flag_find(key) : id;
 }
 
+/* Helm prints a large number as 8.589934592e+09. A duration that is a number counts nanoseconds. */
+static void normalize_number(enum flag_type type, struct buf *value)
+{
+	char *end;
+	const double n = strtod(buf_text(value), &end);
+
+	if (*end != '\0' || !(n >= 0 && n < 1e18) || n != (double)(uint64_t)n ||
+	    (type != FLAG_IS_NUMBER && type != FLAG_IS_DURATION))
+		return;
+	buf_clear(value);
+	if (type == FLAG_IS_DURATION)
+		buf_printf(value, "%" PRIu64 "ms", (uint64_t)n / 1000000);
+	else
+		buf_printf(value, "%" PRIu64, (uint64_t)n);
+}
+
+/* Neither an empty value nor one outside its section takes a protection away. */
+static const char *set_from_yaml(
+    struct yaml_reading *y, enum yaml_section section, enum flag_id id, struct buf *value)
+{
+	if (encoding_strip(buf_bytes(value)).size == 0 || (section == SECTION_TOP && y->in_section[id]))
+		return NULL;
+	y->in_section[id] = section != SECTION_TOP;
+	normalize_number(etcd_flags[id].type, value);
+	return settings_set(y->settings, id, buf_text(value));
+}
+
 static bool read_setting(
     struct yaml_reading *y, enum yaml_section section, const char *key, const yaml_node_t *node)
 {
@@ -88,15 +116,9 @@ static bool read_setting(
 	struct buf value = { 0 };
 	const bool is_flat = flatten_node(y, node, &value);
 	const char *expected = NULL;
-	uint64_t ns;
 
 	if (id != FLAG_COUNT) {
-		if (etcd_flags[id].type == FLAG_IS_DURATION && quantity_parse_count(buf_bytes(&value), &ns)) {
-			buf_clear(&value);
-			buf_printf(&value, "%" PRIu64 "ms", ns / 1000000);
-		}
-		expected =
-		    is_flat ? settings_set(y->settings, id, buf_text(&value)) : "a value or a list of values";
+		expected = is_flat ? set_from_yaml(y, section, id, &value) : "a value or a list of values";
 	} else if ((section == SECTION_CLIENT || section == SECTION_PEER) && (value.size > 0 || !is_flat)) {
 		expected = "spelled as one of etcd's keys, because it may be meant to protect something";
 	} else if (!is_flat || !settings_add_own(y->settings, key, buf_text(&value))) {
@@ -138,6 +160,14 @@ static bool read_mapping(
 
 	if (text != NULL && text[0] == '\0')
 		return true;
+	/* A merge may list several mappings, of which the first wins. */
+	if (node->type == YAML_SEQUENCE_NODE && depth > 0 && depth <= DEPTH_MAX && y->keys++ < KEYS_MAX) {
+		for (const yaml_node_item_t *item = node->data.sequence.items.top;
+		     valid && item > node->data.sequence.items.start;)
+			valid = read_mapping(
+			    y, yaml_document_get_node(&y->document, *--item), section, depth + 1);
+		return valid;
+	}
 	if (node->type != YAML_MAPPING_NODE || depth > DEPTH_MAX)
 		return refuse_node(
 		    y, node, "this", "lines of the form key: value, with a blank after the colon");

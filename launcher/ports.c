@@ -160,6 +160,8 @@ static void translate_client_ports(const struct settings *s, struct arguments *o
 	const struct listed_url *first = choose_advertised(&advertised);
 	bool tls = add_listeners(s, clients, "http", out);
 
+	if (!tls && s->values[FLAG_TRUSTED_CA_FILE] != NULL)
+		log_warnx("--listen-client-urls has no https:// URL, so clients need no certificate");
 	tls |= add_listeners(s, metrics, "metrics", out);
 	if (tls)
 		translate_client_tls(s, out);

@@ -149,7 +149,8 @@ void translate_flags(const struct settings *s, struct arguments *out)
 	    choose_word(s, FLAG_INITIAL_CLUSTER_STATE, "new, existing") ? "yes" : "no");
 	arguments_add(out, "--etcd-initial-cluster-token=%s", settings_text(s, FLAG_INITIAL_CLUSTER_TOKEN));
 	add_limit(s, FLAG_MAX_LEARNERS, 32, out);
-	add_limit(s, FLAG_MAX_REQUEST_BYTES, 8 << 20, out);
+	if (settings_number(s, FLAG_MAX_REQUEST_BYTES) != 0)
+		add_limit(s, FLAG_MAX_REQUEST_BYTES, 8 << 20, out);
 	add_limit(s, FLAG_MAX_TXN_OPS, 10000, out);
 	arguments_add(out, "--etcd-handling-seconds=%s",
 	    choose_word(s, FLAG_METRICS, "basic, extensive") ? "yes" : "no");
@@ -161,6 +162,6 @@ void translate_flags(const struct settings *s, struct arguments *out)
 	add_duration(
 	    out, "http-watch-progress", duration_ms_of(s, FLAG_WATCH_PROGRESS_NOTIFY_INTERVAL), 100, HOUR_MS);
 	add_duration(out, "log-slow", duration_ms_of(s, FLAG_WARNING_UNARY_REQUEST_DURATION), 10, HOUR_MS);
-	if (s->values[FLAG_CORS] != NULL && strcmp(s->values[FLAG_CORS], "*") != 0)
+	if (s->values[FLAG_CORS] != NULL && position_of_word(bytes_text("*"), s->values[FLAG_CORS]) == -1)
 		arguments_add(out, "--http-origins=%s", s->values[FLAG_CORS]);
 }

@@ -53,7 +53,10 @@ static void diagnose_silent(const struct census *c, const struct patient *p, jso
 {
 	const struct site *s = p->site;
 
-	if (p->knock == NULL)
+	if (s->member != NULL && *doc_text(s->member, "http") == '\0')
+		findings_add(found, FINDING_UNSTARTED, s->name, "is listed at %s, but has never started",
+		    doc_text(s->member, "peer"));
+	else if (p->knock == NULL)
 		findings_add(found, explain_silence(c, p), s->name, "gives no status (%s)", site_problem(s));
 	else
 		findings_add(found, explain_silence(c, p), s->name,

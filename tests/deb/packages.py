@@ -17,7 +17,7 @@ import shutil
 import subprocess
 import sys
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("common", "nspawn", "compatibility")]
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("common", "nspawn", "compatibility", "bench")]
 
 # pylint: disable=wrong-import-position
 from machine import Machine, debootstrap_command, output_of, release  # noqa: E402

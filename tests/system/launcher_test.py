@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import socket
 import ssl
@@ -13,8 +14,9 @@ import pytest
 import requests
 
 from credentials import Authority
+from ctl import Ctl
 from etcd_members import call, peer_url
-from launched import LAUNCHER, REAL_ETCD, flags_of, launch
+from launched import LAUNCHER, REAL_ETCD, flags_of, launch, launch_cluster
 from nodes import PATIENCE, free_port, wait_until
 from under_load import leader_of
 
@@ -55,6 +57,41 @@ def test_yaml_as_people_save_it_reads_like_the_flags(tmp_path):
     for wrong in "election-timeout: soon", "  trusted-ca: a", "a: b: c":
         done = read((YAML + wrong).encode())
         assert done.returncode == 1 and "c.yaml: line 6: " in done.stderr
+
+
+def test_yaml_keeps_a_protection_and_takes_the_forms_that_templates_make(nodes, tmp_path):
+    authority = Authority(nodes)
+    own = authority.issue("127.0.0.1")
+    (tmp_path / "c.yaml").write_text(f"""listen-client-urls: https://127.0.0.1:1
+client-transport-security: {{cert-file: {own}, key-file: {own}, trusted-ca-file: {authority.path}}}
+trusted-ca-file:
+<<: [{{quota-backend-bytes: 8.589934592e+09}}, {{quota-backend-bytes: 1, max-request-bytes: 0, cors: "*,http://a"}}]
+""")
+    said = run(tmp_path, "--config-file=c.yaml", "--holdfast-print").stdout
+    assert "tls_clients = require" in said and "quota = 8GiB" in said
+    assert "unrecognized environment variable ETCD_NAEM" in run(tmp_path, "--holdfast-print", ETCD_NAEM="a").stderr
+
+
+def test_a_list_that_contradicts_the_advertised_url_is_refused(nodes):
+    node = launch(nodes.node(), "--initial-cluster=n1=http://127.0.0.1:1")
+    assert node.wait_exit() == 1 and "another address than --initial-advertise-peer-urls" in node.log()
+
+
+def test_a_copy_under_another_name_and_address_takes_no_members_place(nodes):
+    *others, original = launch_cluster(nodes, 3)
+    original.stop()
+    copy = nodes.node("copy")
+    shutil.copytree(original.data, copy.data, symlinks=True, ignore=shutil.ignore_patterns("run"))
+    launch(copy).wait_log("refuse")
+    copy.stop()
+    assert "header" in call(original.start(), "kv/put", key="YQ==")
+    assert {m["name"] for m in call(others[0], "cluster/member/list")["members"]} == {"n1", "n2", "n3"}
+
+
+def test_doctor_names_a_member_that_has_never_started(nodes):
+    (node,) = launch_cluster(nodes, 1)
+    call(node, "cluster/member/add", peerURLs=[f"http://127.0.0.1:{free_port()}"])
+    assert b"has never started" in Ctl(nodes, node).start("doctor").communicate(timeout=PATIENCE)[0]
 
 
 def test_neither_program_starts_on_the_directory_of_the_other(nodes):

@@ -1,5 +1,6 @@
 #include "worker/consensus/initial_cluster.h"
 
+#include <arpa/inet.h>
 #include <endian.h>
 #include <stdlib.h>
 #include <string.h>
@@ -126,7 +127,21 @@ static struct blob *encode_initial_members(const struct initial_members *all, ui
 	return made;
 }
 
-/* The two options may name one host differently, which only the resolver knows. But the URL of another member is a mistake. */
+/* Two names may mean one host, which only the resolver knows. Two ports or two numbers do not. */
+static bool may_be_advertised(struct bytes listed_url, const struct conf *c)
+{
+	struct endpoint listed, own;
+
+	endpoint_parse(listed_url, &listed);
+	for (struct bytes rest = bytes_text(c->etcd_peer_urls), url; member_urls_next(&rest, &url);)
+		if (endpoint_parse_url(url, &own) && strcmp(own.addr.port, listed.addr.port) == 0 &&
+		    (strcmp(own.addr.host, listed.addr.host) == 0 ||
+			inet_addr(own.addr.host) == INADDR_NONE ||
+			inet_addr(listed.addr.host) == INADDR_NONE))
+			return true;
+	return false;
+}
+
 static bool check_own_member(struct initial_members *all, const struct conf *c, struct buf *why)
 {
 	const struct initial_member *own = find_initial_member(all, bytes_text(c->node_id));
@@ -140,6 +155,9 @@ static bool check_own_member(struct initial_members *all, const struct conf *c, 
 		if (m != own && member_urls_overlap(buf_bytes(&m->urls), bytes_text(c->etcd_peer_urls)))
 			return refuse_initial(
 			    why, "has this node's --initial-advertise-peer-urls under another name", m->name);
+	if (!may_be_advertised(own->peer, c))
+		return refuse_initial(
+		    why, "gives this node another address than --initial-advertise-peer-urls", own->peer);
 	if (c->etcd_initial_cluster_exists && all->count == 1)
 		return refuse_initial(
 		    why, "must name the members of the existing cluster, but has only this node", own->name);

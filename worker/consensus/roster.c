@@ -108,11 +108,14 @@ static bool is_certified(
 	       names_known_host(r, c, e->certificate);
 }
 
-/* Where a certificate vouches for a name, the name must stay with its incarnation. */
-static bool allows_renaming(
-    const struct conf *c, const struct peer_hello *hello, const struct peer_evidence *e)
+/* Where a certificate vouches for a name, the name must stay with its incarnation. A node with a new name at an address that
+ * nobody has listed runs on a copy of the member's directory. */
+static bool allows_renaming(const struct conf *c, const struct raft_member *m, const struct peer_hello *hello,
+    const struct peer_evidence *e)
 {
 	return c->etcd_peer_urls[0] != '\0' && hello->peer_urls.size > 0 &&
+	       (bytes_equal(m->peer, hello->peer) ||
+		   (e->dialed != NULL && bytes_equal(m->peer, bytes_text(e->dialed)))) &&
 	       (e->certificate == NULL || c->peer_tls_by_address);
 }
 
@@ -142,7 +145,7 @@ enum hello_verdict roster_identify(const struct conf *c, const struct raft_confi
 	if (e->certificate != NULL && !is_certified(&r, c, hello->id, e))
 		return HELLO_UNNAMED;
 	if (config != NULL && raft_config_find(config, hello->incarnation, &m) &&
-	    !bytes_equal(m.id, hello->id) && !allows_renaming(c, hello, e))
+	    !bytes_equal(m.id, hello->id) && !allows_renaming(c, &m, hello, e))
 		return HELLO_IMPOSTOR;
 	if (e->authentic && e->dialed != NULL && is_diverted(&r, hello, bytes_text(e->dialed)))
 		return HELLO_DIVERTED;

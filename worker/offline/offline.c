@@ -65,6 +65,7 @@ void offline_run(char **argv)
 	log_open(what);
 	c = take_inherited_conf();
 	log_set_level(c->log_level);
+	log_set_json(c->etcd_json_log);
 	o = open_directory(c);
 	o.revision_floor = floor != NULL ? strtoull(floor, NULL, 10) : 0;
 	o.revision_base = base != NULL ? strtoull(base, NULL, 10) : 0;

@@ -13,7 +13,8 @@ void native_put_bytes(struct buf *to, const char *name, struct bytes value)
 	buf_append_text(to, name);
 	named = to->size;
 	buf_append_text(to, "\":");
-	if (text_put_json(to, value))
+	/* Escapes make up to six bytes of one, which for a large value no request could bring back. */
+	if (text_put_json(to, value) && to->size - named <= 7 * (size_t)KV_VALUE_BYTES_MAX)
 		return;
 	to->size = named;
 	buf_append_text(to, "64\":\"");

@@ -75,11 +75,10 @@ enum err budget_delete(
 	return e;
 }
 
-void budget_exempt_step(struct budget *b, const struct kv *kv, enum kv_step_kind kind, size_t bytes)
+void budget_exempt_large(struct budget *b, const struct kv *kv, size_t bytes)
 {
 	if (bytes > KV_RESULT_BYTES_MAX * 3 / 4 && b->exempt_bytes == 0 &&
-	    kv->meta.level >= FEATURE_LEVEL_LARGE_VALUES && kind != STEP_TXN && kind != STEP_SELECT &&
-	    kind != STEP_DELETE_RANGE)
+	    kv->meta.level >= FEATURE_LEVEL_LARGE_VALUES)
 		b->exempt_bytes = bytes;
 }
 

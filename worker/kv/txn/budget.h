@@ -10,7 +10,7 @@ struct budget {
 	uint64_t deleted_bytes, deleted_value_bytes; /* of keys and records: all but the values, and those */
 	uint64_t room, needed_room;
 	const struct quota *last_quota; /* for allowance_for_quotas() */
-	size_t exempt_bytes; /* of the result, by budget_exempt_step() */
+	size_t exempt_bytes; /* of the result, by budget_exempt_large() */
 	enum kv_bound exceeded;
 	uint64_t too_many; /* which deleted key exceeded it, counted from 1; 0: it was no deletion */
 };
@@ -24,9 +24,9 @@ enum err budget_delete(
 /* May a delete within KV_SMALL_DELETE_* exceed the room? From FEATURE_LEVEL_ALLOWANCES on only if that is 0, which says that a
  * state has not been rebuilt yet. */
 bool budget_exempts_small(const struct budget *b, const struct kv *kv);
-/* Call this with the size of each step's result. A key or a page must be readable whatever the size of its values. So the first
- * that a large value has swollen does not count towards the limit of the result. */
-void budget_exempt_step(struct budget *b, const struct kv *kv, enum kv_step_kind kind, size_t bytes);
+/* Call this with the size of each key or page in the result. It must be readable whatever the size of its values. So the first that
+ * a large value has swollen does not count towards the limit. */
+void budget_exempt_large(struct budget *b, const struct kv *kv, size_t bytes);
 /* Checks the size of the result so far. */
 enum err budget_check_result(struct budget *b, const struct kv *kv, size_t bytes);
 /* Checks what kv's view has cost so far. Call it after each step. */

@@ -127,6 +127,7 @@ enum err step_delete(struct run *r, const struct kv_step *s, struct kv_step_resu
 static enum err delete_row(struct run *r, const struct kv_step *s, struct bytes key, struct bytes row)
 {
 	bool large = r->kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES;
+	const size_t before = r->out->size;
 	struct record record = { 0 };
 	enum err e;
 
@@ -134,6 +135,7 @@ static enum err delete_row(struct run *r, const struct kv_step *s, struct bytes 
 	    (e = budget_delete(&r->budget, r->kv, key, row, &record)) != ERR_OK ||
 	    (e = append_previous(r, s, key, row)) != ERR_OK)
 		return e;
+	budget_exempt_large(&r->budget, r->kv, r->out->size - before);
 	if (large && (e = budget_check_result(&r->budget, r->kv, r->out->size - r->out_start)) != ERR_OK)
 		return e;
 	if (large) {

@@ -202,7 +202,8 @@ static enum err do_step(struct run *r, const struct kv_step *s)
 	kv_step_result_put(head, &place.said);
 	memcpy(r->out->data + r->out_start + place.at, head->data, head->size);
 	close_last_field(r->out, r->out_start + place.content_at);
-	budget_exempt_step(&r->budget, r->kv, s->kind, r->out->size - r->out_start - place.at);
+	if (s->kind != STEP_TXN && s->kind != STEP_SELECT && s->kind != STEP_DELETE_RANGE)
+		budget_exempt_large(&r->budget, r->kv, r->out->size - r->out_start - place.at);
 	if ((e = budget_check_result(&r->budget, r->kv, r->out->size - r->out_start)) != ERR_OK)
 		return e;
 	return budget_check_view(&r->budget, r->kv);

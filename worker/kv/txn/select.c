@@ -55,6 +55,7 @@ bool selection_is_valid(struct bytes encoded)
 static bool append_selected(struct selecting *w, struct bytes key, struct bytes row)
 {
 	struct run *r = w->run;
+	const size_t before = r->out->size;
 
 	if (w->step->limit > 0 && w->place.appended == w->step->limit) {
 		w->result->more = 1;
@@ -62,6 +63,7 @@ static bool append_selected(struct selecting *w, struct bytes key, struct bytes 
 	}
 	w->place.appended++;
 	w->e = slice_tell(r, key, row, (w->step->flags & KV_KEYS_ONLY) != 0);
+	budget_exempt_large(&r->budget, r->kv, r->out->size - before);
 	if (w->e == ERR_OK)
 		w->e = budget_check_result(&r->budget, r->kv, r->out->size - r->out_start);
 	return w->e == ERR_OK;

@@ -113,7 +113,9 @@ static void warn_of_member(struct replica *r, const struct peer_hello *hello, st
 			warn_of(r, WARNING_MEMBER, hello->cluster, span_ms(0),
 			    xasprintf("the node at %.*s, where this cluster, %016" PRIx64
 				      ", has its member %.*s, belongs to another cluster, %016" PRIx64
-				      ": if it lost its data directory and formed a cluster of its own, stop "
+				      ": if that one was recovered or restored, empty this node instead, and "
+				      "add it there; "
+				      "if it lost its data directory and formed a cluster of its own, stop "
 				      "it, empty its data directory and start it with --join (the data "
 				      "written to it is lost)",
 				(int)dialed.size, (const char *)dialed.data, r->identity.cluster,
@@ -126,7 +128,8 @@ static void warn_of_caller(struct replica *r, const struct peer_hello *hello)
 	    xasprintf(
 		"the node %.*s at %.*s takes this one for a member of its cluster, %016" PRIx64
 		", but this node belongs to another cluster, %016" PRIx64
-		": if it lost its data directory and formed a cluster of its own, stop it, empty its data "
+		": if this one was recovered or restored, keep it, and empty the other; "
+		"if it lost its data directory and formed a cluster of its own, stop it, empty its data "
 		"directory and start it with --join (the data written to it is lost); else remove it there",
 		(int)hello->id.size, (const char *)hello->id.data, (int)hello->peer.size,
 		(const char *)hello->peer.data, hello->cluster, r->identity.cluster));
