@@ -82,7 +82,8 @@ def test_a_copy_under_another_name_and_address_takes_no_members_place(nodes):
     original.stop()
     copy = nodes.node("copy")
     shutil.copytree(original.data, copy.data, symlinks=True, ignore=shutil.ignore_patterns("run"))
-    launch(copy).wait_log("refuse")
+    launch(copy)
+    others[0].wait_log("claims the incarnation of a member")
     copy.stop()
     assert "header" in call(original.start(), "kv/put", key="YQ==")
     assert {m["name"] for m in call(others[0], "cluster/member/list")["members"]} == {"n1", "n2", "n3"}
