@@ -122,7 +122,7 @@ endef
 define fuzz
 $(1)/tests/fuzz/$(2): $(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))) $(1)/libtests.a $(1)/libworker.a $(1)/libcommon.a
 	$$(link) $$(FLAGS_$(1)) $(filter -%,$(3)) $$^ \
-		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(YAML_LIBS)
+		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(YAML_LIBS) $$(CRYPT_LIBS)
 FUZZ_$(1) += $(1)/tests/fuzz/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))))
 endef
@@ -150,7 +150,7 @@ $(call library,$(1),libtests.a,$(SOURCES_tests))
 $(call library,$(1),libworker.a,$(filter-out worker/main.c worker/library_threads.c,$(SOURCES_worker)))
 $(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(SYSTEMD_LIBS) $$(OPENSSL_LIBS))
 $(call program,$(1),etcd,$(wildcard launcher/*.c),$$(YAML_LIBS))
-$(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(NNG_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS))
+$(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(NNG_LIBS) $$(CRYPT_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS))
 # holdfastctl checks a backup with the code that restores it.
 $(call library,$(1),libkv.a,$(filter worker/kv/%,$(HEART)))
 $(1)/holdfastctl: $(1)/libkv.a
@@ -245,7 +245,7 @@ linked = $(call with_generated,$(sort $(filter %.c,$(1)) $(call below,$(filter %
 # $(call unit,build,name,sources,flags)
 define unit
 $(1)/tests/unit/$(2): $(call objects,$(1),tests/unit/$(2).c $(3))
-	$$(link) $$(FLAGS_$(1)) $$^ $(4) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) -lcmocka
+	$$(link) $$(FLAGS_$(1)) $$^ $(4) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(CRYPT_LIBS) -lcmocka
 UNIT_$(1) += $(1)/tests/unit/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/unit/$(2).c $(3)))
 endef

@@ -132,10 +132,23 @@ static void translate_compaction(const struct settings *s, struct arguments *out
 			 "revisions");
 }
 
+static void translate_auth(const struct settings *s, struct arguments *out)
+{
+	const char *of_jwt = strstr(settings_text(s, FLAG_AUTH_TOKEN), ",ttl=");
+	uint64_t ms = (uint64_t)MIN(settings_number(s, FLAG_AUTH_TOKEN_TTL), INT32_MAX) * 1000;
+
+	if (of_jwt != NULL && !quantity_parse_ms(bytes_of(of_jwt + 5, strcspn(of_jwt + 5, ",")), &ms))
+		fatalx(EXIT_FAILURE, "the ttl of --auth-token must be a duration such as 10m");
+	add_duration(out, "access-login-ttl", ms, 1000, 720 * HOUR_MS);
+	arguments_add(out, "--access-bcrypt-cost=%s", settings_text(s, FLAG_BCRYPT_COST));
+	arguments_add(
+	    out, "--etcd-certificate-users=%s", settings_is_on(s, FLAG_CLIENT_CERT_AUTH) ? "yes" : "no");
+}
+
 void translate_flags(const struct settings *s, struct arguments *out)
 {
 	static const char *const always[] = { "--etcd-process=yes", "--etcd-probes=yes", "--etcd-metrics=yes",
-		"--http-dialects=etcd" };
+		"--etcd-open-members=yes", "--http-dialects=etcd" };
 	const int64_t quota = settings_number(s, FLAG_QUOTA_BACKEND_BYTES);
 
 	for (enum flag_id id = 0; id < FLAG_COUNT; id++)
@@ -144,6 +157,7 @@ void translate_flags(const struct settings *s, struct arguments *out)
 		arguments_add(out, "%s", always[i]);
 	ports_translate(s, out);
 	translate_compaction(s, out);
+	translate_auth(s, out);
 	arguments_add(out, "--node-id=%s", settings_text(s, FLAG_NAME));
 	arguments_add(out, "--etcd-initial-cluster-exists=%s",
 	    choose_word(s, FLAG_INITIAL_CLUSTER_STATE, "new, existing") ? "yes" : "no");

@@ -53,6 +53,8 @@ enum request_kind {
 /* Both ends remember this many results of ANSWER.shared, each in the slot of its number modulo this. */
 #define IPC_SHARED_SLOTS 8
 
+#define IPC_LOGIN_KEY_BYTES 40
+
 /* Explained in docs/use/HTTP.md. */
 enum read_level { LEVEL_LINEARIZABLE, LEVEL_LEADER, LEVEL_STALE };
 

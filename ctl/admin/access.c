@@ -1,6 +1,8 @@
 /* The commands for access control. */
 #include <string.h>
 
+#include "ctl/admin/grant_words.h"
+#include "ctl/io/input.h"
 #include "ctl/command.h"
 #include "ctl/io/confirm.h"
 #include "ctl/client/failover.h"
@@ -16,60 +18,40 @@ static struct query query_principal(const char *method, const char *name)
 	return q;
 }
 
-/* "locks,read,write:app/". The server checks the rights. */
-static json_t *parse_grant_argument(const char *text)
+static bool has_roles_or_passwords(const json_t *principals)
 {
-	const char *colon = strchr(text, ':');
-	json_t *grant = json_pack("{s[]}", "allow");
+	json_t *p;
 
-	if (colon == NULL)
-		quit(EXIT_USAGE, "the grant \"%s\" is not RIGHTS:PREFIX, such as read,write:app/", text);
-	if (text[strlen(text) - 1] == '*')
-		remark(ARGUMENT_NO_WILDCARD, text);
-	doc_set_bytes(grant, "prefix", bytes_text(colon + 1));
-	for (size_t size; text < colon; text += size + 1) {
-		size = strcspn(text, ",:");
-		if (bytes_equal(bytes_of(text, size), bytes_text("locks")))
-			json_object_set_new(grant, "on", json_string("locks"));
-		else if (bytes_equal(bytes_of(text, size), bytes_text("readwrite"))) /* etcd's word */
-			json_object_set_new(grant, "allow", json_pack("[ss]", "read", "write"));
-		else
-			json_array_append_new(json_object_get(grant, "allow"), json_stringn(text, size));
-	}
-	return grant;
-}
-
-static void put_grant_argument(const json_t *grant, struct buf *to)
-{
-	struct buf prefix = { 0 };
-	json_t *right;
-
-	buf_printf(
-	    to, "%s%s", to->size > 0 ? " " : "", strcmp(doc_text(grant, "on"), "locks") == 0 ? "locks," : "");
-	for (size_t i = 0; json_is_string(right = doc_at(grant, "allow", i)); i++)
-		buf_printf(to, "%s%s", i > 0 ? "," : "", json_string_value(right));
-	doc_bytes(grant, "prefix", &prefix);
-	buf_printf(to, ":%s", buf_text(&prefix));
-	if (strlen(buf_text(&prefix)) < prefix.size)
-		buf_append_text(to, "(binary)");
-	buf_free(&prefix);
+	for (size_t i = 0; (p = json_array_get(principals, i)) != NULL; i++)
+		if (doc_has(p, "roles") || doc_has(p, "has_password"))
+			return true;
+	return false;
 }
 
 static void print_principals(const json_t *principals)
 {
-	struct grid g = grid_new("NAME ADMIN CERTIFICATE GRANTS");
-	json_t *p, *grant;
+	const bool wide = has_roles_or_passwords(principals);
+	struct grid g =
+	    grid_new(wide ? "NAME ADMIN CERTIFICATE PASSWORD ROLES GRANTS" : "NAME ADMIN CERTIFICATE GRANTS");
+	json_t *p, *role;
 
 	for (size_t i = 0; (p = json_array_get(principals, i)) != NULL; i++) {
-		struct buf grants = { 0 };
+		bool admin = doc_is(p, "admin");
+		struct buf roles = { 0 };
 
-		for (size_t k = 0; (grant = doc_at(p, "grants", k)) != NULL; k++)
-			put_grant_argument(grant, &grants);
+		for (size_t k = 0; json_is_string(role = doc_at(p, "roles", k)); k++) {
+			buf_printf(&roles, "%s%s", k > 0 ? "," : "", json_string_value(role));
+			admin |= strcmp(json_string_value(role), "root") == 0;
+		}
 		grid_add_text(&g, doc_text(p, "name"));
-		grid_add_text(&g, doc_is(p, "admin") ? "yes" : "no");
+		grid_add_text(&g, admin ? "yes" : "no");
 		grid_add_text(&g, doc_text(p, "certificate"));
-		grid_add_text(&g, buf_text(&grants));
-		buf_free(&grants);
+		if (wide) {
+			grid_add_text(&g, doc_is(p, "has_password") ? "yes" : "no");
+			grid_add_text(&g, buf_text(&roles));
+		}
+		grant_words_add_cell(&g, p);
+		buf_free(&roles);
 	}
 	grid_finish(&g);
 }
@@ -127,15 +109,41 @@ static int send_principal(const char *name, json_t *body)
 	return status;
 }
 
+/* These two return NULL without their option, so that earlier versions take the request. */
+static json_t *roles_of_option(void)
+{
+	const char *text = option_text(OPT_ROLES);
+	json_t *roles = text != NULL ? json_array() : NULL;
+
+	for (size_t size; text != NULL && *text != '\0'; text += size + (text[size] == ',')) {
+		size = strcspn(text, ",");
+		json_array_append_new(roles, json_stringn(text, size));
+	}
+	return roles;
+}
+
+static json_t *password_of_option(void)
+{
+	struct text_input in = { 0 };
+	struct buf why = { 0 };
+	json_t *password;
+
+	if (!option_given(OPT_PASSWORD_FILE))
+		return NULL;
+	in.file = input_open(option_text(OPT_PASSWORD_FILE));
+	input_text_line(&in, &why);
+	if (why.size > 0 || (password = json_string(buf_text(&in.line))) == NULL)
+		quit(EXIT_USAGE, "the first line of --password-file is no text");
+	input_text_close(&in);
+	return password;
+}
+
 int command_access_set(const struct call *call)
 {
-	json_t *grants = json_array();
-
-	for (char **word = call->words + 1; *word != NULL; word++)
-		json_array_append_new(grants, parse_grant_argument(*word));
-	return send_principal(
-	    call->words[0], json_pack("{sosbss*}", "grants", grants, "admin", option_given(OPT_ADMIN),
-				"certificate", option_text(OPT_CERTIFICATE_NAME)));
+	return send_principal(call->words[0],
+	    json_pack("{sosbss*so*so*}", "grants", grant_words_parse(call->words + 1), "admin",
+		option_given(OPT_ADMIN), "certificate", option_text(OPT_CERTIFICATE_NAME), "roles",
+		roles_of_option(), "password", password_of_option()));
 }
 
 int command_access_token(const struct call *call)

@@ -105,7 +105,6 @@ static const struct wrong_guess {
 	{ "quota show", "try \"quota list\"" },
 	{ "defrag", "space comes back by itself; \"purge\" removes compacted values from the files" },
 	{ "user", "try \"access\"" },
-	{ "role", "try \"access\"" },
 	{ "auth", "try \"access\"" },
 	{ 0 },
 };

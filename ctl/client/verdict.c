@@ -11,6 +11,7 @@ static const struct refusal {
 } refusals[] = {
 	{ "not_found", EXIT_ABSENT, NULL },
 	{ "no_lease", EXIT_ABSENT, NULL },
+	{ "no_role", EXIT_ABSENT, "try: holdfastctl role list" },
 	{ "no_principal", EXIT_ABSENT, "try: holdfastctl access list" },
 	{ "no_quota", EXIT_ABSENT, "try: holdfastctl quota list" },
 	{ "quota", EXIT_FAILED, "delete keys, or ask an admin for more; see: holdfastctl quota list" },

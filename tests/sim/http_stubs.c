@@ -3,6 +3,7 @@
 #include "worker/http_worker/costs.h"
 #include "worker/http_worker/credential.h"
 #include "worker/http_worker/named_cluster.h"
+#include "worker/http_worker/passwords.h"
 #include "worker/tls/digest.h"
 
 /* The parts of an HTTP worker that those of the simulator do without: sockets, tokens, the audit log and the metrics. */
@@ -16,9 +17,31 @@ void named_cluster_set(struct http *h, uint64_t cluster)
 }
 
 /* The admin's is added on the way. */
-struct bytes credential_of(const struct exchange *x)
+struct bytes credential_of(const struct http *h, const struct exchange *x)
 {
 	return bytes_text("");
+}
+
+void credential_check_login(struct http *h, struct exchange *x)
+{
+}
+
+void passwords_take(struct flight *f, struct operation *op)
+{
+	assert(!"no client of the simulator has a password");
+}
+
+bool passwords_check_login(struct flight *f, const struct ipc_answer *a)
+{
+	return false;
+}
+
+void passwords_drop(struct flight *f)
+{
+}
+
+void passwords_tick(struct passwords *p)
+{
 }
 
 bool audit_begin(struct audit *au, struct flight *f, struct bytes operation)

@@ -40,6 +40,8 @@ struct call_node {
 	uint64_t revision; /* the highest one that an answer has named */
 	/* As in struct ipc_cluster; also UINT64_MAX while there is no consensus worker. */
 	uint64_t sessions_index;
+	unsigned level; /* the feature level of its state */
+	bool open_members; /* [etcd] open_members */
 	bool leaderless;
 	bool cut_off; /* leaderless for longer than an election takes */
 	bool stopping; /* this HTTP worker */

@@ -70,6 +70,12 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 		buf_printf(why, "the puts keep values of more than %d MiB, the limit; ask for less at a time",
 		    KV_TXN_KEPT_BYTES_MAX / MIB);
 		break;
+	case BOUND_ROLES:
+		buf_printf(why,
+		    "the limits are %d roles, %zu bytes of grants in each, and %zu bytes of their names for "
+		    "a principal",
+		    KV_ROLES_MAX, KV_ROLE_GRANT_BYTES_MAX, KV_PRINCIPAL_ROLE_BYTES_MAX);
+		break;
 	case BOUND_QUOTAS:
 		buf_printf(why,
 		    "the cluster would have more than %d quotas, or prefixes of %zu bytes in them, the "

@@ -121,6 +121,20 @@ enum err operation_check_lock(struct operation *op, struct bytes name, bool in_p
 	return check_key_size(op, "the name of the lock", name, in_path);
 }
 
+enum err operation_take_password(struct operation *op, struct bytes password)
+{
+	const size_t size =
+	    password.size < OPERATION_PASSWORD_BYTES ? password.size : OPERATION_PASSWORD_BYTES;
+
+	if (size > 0 && memchr(password.data, '\0', size) != NULL)
+		return operation_refuse(op, ERR_BAD_REQUEST, "a password must have no zero byte");
+	if (size > 0)
+		memcpy(op->plain, password.data, size);
+	op->plain[size] = '\0';
+	op->has_plain = true;
+	return ERR_OK;
+}
+
 enum err operation_check_value(struct operation *op, size_t size)
 {
 	if (size > op->limits->value_bytes)

@@ -76,6 +76,9 @@ struct parameters {
 	size_t ranges; /* how many `range` parameters it has yet to parse */
 };
 
+#define OPERATION_PASSWORD_BYTES 72 /* bcrypt ignores the rest */
+#define OPERATION_HASH_PLACEHOLDER "\1 the HTTP worker writes the hash of the password over this\1"
+
 /* Begin with zeroed memory, and set the fields up to `new_digest`. The struct is reused for all requests: operation_clear()
  * keeps these fields and the buffers. */
 struct operation {
@@ -105,7 +108,13 @@ struct operation {
 	bool
 	    signs_in; /* the call has the token `password` from now on, and the answer names its principal, if that is known */
 	bool may_refuse; /* the route may refuse its client although the answer has no error */
+	bool
+	    as_node; /* it is asked in the node's name, so the route alone decides what its client may learn */
 	struct bytes password; /* borrowed */
+	/* In a write, the hash of `plain` takes the place of OPERATION_HASH_PLACEHOLDER. A read is a STEP_GET_LOGIN: if `plain` fits the
+	 * principal, the `principal` of its answer is a token; if not, its error is ERR_UNAUTHENTICATED. */
+	bool has_plain;
+	char plain[OPERATION_PASSWORD_BYTES + 1];
 	struct bytes token; /* borrowed from the request */
 	struct buf txn; /* the `operation` of a request in common/ipc/ipc.def */
 	struct parameters parameters;
@@ -134,6 +143,8 @@ void operation_put_target(struct buf *to, const struct request *q, const char *s
 enum err operation_check_key(struct operation *op, struct bytes key, bool in_path);
 /* The same for the name of a lock. */
 enum err operation_check_lock(struct operation *op, struct bytes name, bool in_path);
+/* Sets op->plain. Error: ERR_BAD_REQUEST. */
+enum err operation_take_password(struct operation *op, struct bytes password);
 /* Error: ERR_TOO_LARGE. */
 enum err operation_check_value(struct operation *op, size_t size);
 

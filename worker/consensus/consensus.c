@@ -233,6 +233,16 @@ static void on_recovery_progress(void *arg, const char *doing, uint64_t done, ui
 	worker_progress(c->worker, doing, done, total);
 }
 
+static struct login_key make_login_key(void)
+{
+	const uint64_t made_ms = htobe64(clock_wall_ms());
+	struct login_key key = { .is_set = true };
+
+	random_secret_bytes(key.bytes, sizeof(key.bytes));
+	memcpy(key.bytes, &made_ms, sizeof(made_ms));
+	return key;
+}
+
 static enum err try_replica(
     struct consensus *c, const struct initial_cluster *initial, enum replica_part *damaged)
 {
@@ -273,6 +283,7 @@ static enum err try_replica(
 		.window_age = conf->window_age,
 		.window_memory = conf->window_memory,
 		.window_disk = conf->window_disk,
+		.login_key = make_login_key(),
 		.access_grace = conf->access_grace,
 		.image_rate = conf->raft_image_rate,
 		.level_most = FEATURE_LEVEL_MOST,

@@ -40,6 +40,7 @@ struct http_workers {
 	struct http_worker of[HTTP_WORKERS_MAX];
 	struct rates rates;
 	struct measurements *measurements;
+	uint8_t login_key[IPC_LOGIN_KEY_BYTES]; /* as last told; `cluster` only borrows it */
 	struct ipc_cluster cluster; /* as the HTTP workers know it */
 	uint32_t visitors; /* connections since the start */
 	bool pausing;
@@ -281,8 +282,10 @@ void http_workers_tell_cluster(struct http_workers *ds)
 
 	if (now.cluster == told.cluster && now.listed_cluster == told.listed_cluster &&
 	    now.member == told.member && now.term == told.term && now.leaderless == told.leaderless &&
-	    now.sessions_index == told.sessions_index)
+	    now.sessions_index == told.sessions_index && now.level == told.level &&
+	    memcmp(now.login_key.data, ds->login_key, sizeof(ds->login_key)) == 0)
 		return;
+	memcpy(ds->login_key, now.login_key.data, sizeof(ds->login_key));
 	ds->cluster = now;
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
 		if (ds->of[i].client != 0)

@@ -14,27 +14,36 @@ static struct bytes behind_mark(struct bytes text, char mark)
 	return at != NULL ? bytes_of(at + 1, text.size - (size_t)(at + 1 - text.data)) : (struct bytes){ 0 };
 }
 
+static void hash_token(struct authorization *a, struct bytes token, uint8_t digest[DIGEST_BYTES])
+{
+	const struct bytes prefix = bytes_text(LOGIN_PREFIX);
+
+	digest_compute(token, digest);
+	if (token.size > prefix.size + sizeof(a->claim) && bytes_begins(token, prefix))
+		memcpy(a->claim, token.data + prefix.size, sizeof(a->claim));
+}
+
 /* RFC 7617 §2. The user's name is ignored. */
-static void hash_password(struct bytes encoded, uint8_t digest[DIGEST_BYTES])
+static void hash_password(struct authorization *a, struct bytes encoded, uint8_t digest[DIGEST_BYTES])
 {
 	struct buf pair = { 0 };
 	struct bytes password;
 
 	buf_reserve(&pair, encoded.size); /* growing would leave copies */
 	if (text_base64_decode(encoded, &pair) && (password = behind_mark(buf_bytes(&pair), ':')).size > 0)
-		digest_compute(password, digest);
+		hash_token(a, password, digest);
 	explicit_bzero(pair.data, pair.cap);
 	buf_free(&pair);
 }
 
-static void hash_authorization(struct bytes value, uint8_t digest[DIGEST_BYTES])
+static void hash_authorization(struct authorization *a, struct bytes value, uint8_t digest[DIGEST_BYTES])
 {
 	struct bytes rest = behind_mark(value, ' '), scheme = bytes_of(value.data, value.size - rest.size);
 
 	if (text_is(scheme, "bearer "))
-		digest_compute(text_trim(rest), digest);
+		hash_token(a, text_trim(rest), digest);
 	else if (text_is(scheme, "basic "))
-		hash_password(text_trim(rest), digest);
+		hash_password(a, text_trim(rest), digest);
 }
 
 static void overwrite_value(const struct header *h)
@@ -46,7 +55,7 @@ static void overwrite_value(const struct header *h)
 static void take_consul_token(struct authorization *a, const struct header *h)
 {
 	if (!a->has_alias && h->value.size > 0)
-		digest_compute(h->value, a->alias_digest);
+		hash_token(a, h->value, a->alias_digest);
 	a->has_alias |= h->value.size > 0;
 	overwrite_value(h);
 }
@@ -63,10 +72,10 @@ struct authorization authorization_take(struct request *q)
 		if (a.given)
 			memset(a.digest, 0, sizeof(a.digest));
 		else
-			hash_authorization(h->value, a.digest);
+			hash_authorization(&a, h->value, a.digest);
 		a.is_bare = !a.given && behind_mark(h->value, ' ').size == 0;
 		if (a.is_bare)
-			digest_compute(h->value, a.bare_digest);
+			hash_token(&a, h->value, a.bare_digest);
 		a.given = true;
 		overwrite_value(h);
 	}
@@ -94,7 +103,7 @@ void authorization_admit_aliases(struct authorization *a, struct bytes query)
 		memset(a->digest, 0, sizeof(a->digest));
 		buf_reserve(&token, value.size); /* growing would leave copies */
 		if (text_percent_decode(value, true, &token))
-			digest_compute(buf_bytes(&token), a->digest);
+			hash_token(a, buf_bytes(&token), a->digest);
 		explicit_bzero(token.data, token.cap);
 		buf_free(&token);
 		return;
@@ -111,9 +120,9 @@ struct authorization authorization_take_grpc(struct request *q)
 		if (!text_is(h->name, "authorization") && !text_is(h->name, "token"))
 			continue;
 		if (behind_mark(h->value, ' ').size > 0)
-			hash_authorization(h->value, digest);
+			hash_authorization(&a, h->value, digest);
 		else
-			digest_compute(h->value, digest);
+			hash_token(&a, h->value, digest);
 		if (a.given && memcmp(a.digest, digest, sizeof(digest)) != 0)
 			memset(digest, 0, sizeof(digest));
 		memcpy(a.digest, digest, sizeof(digest));

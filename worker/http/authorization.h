@@ -4,6 +4,10 @@
 #include "worker/http/message.h"
 #include "worker/tls/digest.h"
 
+/* The token of a login is this prefix, a claim and a signature (worker/http_worker/logins.h). */
+#define LOGIN_PREFIX "hfl_"
+#define LOGIN_CLAIM_DIGITS 48
+
 /* What remains of the Authorization header: "Bearer TOKEN", or Basic with the token as the password. */
 struct authorization {
 	bool given;
@@ -13,6 +17,8 @@ struct authorization {
 	uint8_t bare_digest[DIGEST_BYTES];
 	bool has_alias; /* there is an X-Consul-Token that is not empty */
 	uint8_t alias_digest[DIGEST_BYTES];
+	char claim[LOGIN_CLAIM_DIGITS]; /* of the last token that looked like a login's; otherwise zeros */
+	bool logged_in; /* `digest` is of a valid token with that claim */
 };
 
 /* Overwrites the values of these headers and of X-Consul-Token in the memory that the request borrows. The head stays well-formed. */

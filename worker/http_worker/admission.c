@@ -8,6 +8,7 @@
 #include "common/net/flow.h"
 #include "common/random.h"
 #include "worker/http_worker/dispatch.h"
+#include "worker/http_worker/passwords.h"
 
 /* The limit for all copies of requests that are kept for sending them later or again. Watches and locks each have as much again. */
 #define KEPT_BYTES_MAX ((size_t)32 * 1024 * 1024)
@@ -43,6 +44,8 @@ static void describe_flight(struct flight *f, struct served_call *s, const struc
 	f->cluster = s->cluster;
 	f->leader_only = op->leader_only;
 	f->signs_in = op->signs_in;
+	f->as_node = op->as_node;
+	f->hashing = op->has_plain && op->kind == REQUEST_WRITE;
 	f->may_refuse = op->may_refuse;
 	f->begun = http_now(h);
 	f->until = instant_add(f->begun, span_ms((int64_t)time_ms + op->wait_ms));
@@ -52,7 +55,7 @@ static void describe_flight(struct flight *f, struct served_call *s, const struc
 
 static bool is_kept(const struct flight *f)
 {
-	return !f->call->http->here || !dispatch_is_once(f);
+	return !f->call->http->here || !dispatch_is_once(f) || f->hashing;
 }
 
 /* Returns ERR_OK, or else the error of the refusal, whose text and retry_s it may set. */
@@ -114,7 +117,7 @@ static void prepare_call(struct served_call *s, struct operation *op)
 {
 	if (op->signs_in) {
 		s->signs_in = true;
-		s->exchange->authorization.given = true;
+		s->exchange->authorization = (struct authorization){ .given = true };
 		digest_compute(op->password, s->exchange->authorization.digest);
 	}
 	if (op->kind == REQUEST_LOCK || op->kind == REQUEST_CHANGE)
@@ -150,7 +153,9 @@ uint64_t admission_ask(struct call *c, void *tag)
 	LIST_INSERT_HEAD(&s->flights, f, in_call);
 	if (is_kept(f))
 		flight_keep(h->flights, f, op->token, buf_bytes(&op->txn));
-	if (!pacing_hold_back(f) && h->here)
+	if (op->has_plain)
+		passwords_take(f, op);
+	if (!f->hashing && !pacing_hold_back(f) && h->here)
 		dispatch_send(f, op->token, buf_bytes(&op->txn));
 	return f->id;
 }

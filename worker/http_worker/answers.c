@@ -6,6 +6,7 @@
 #include "worker/http_worker/credential.h"
 #include "worker/http_worker/dispatch.h"
 #include "worker/http_worker/named_cluster.h"
+#include "worker/http_worker/passwords.h"
 
 /* A node without a leader is cut off after this many election timeouts. */
 #define CUT_OFF_ELECTIONS 4
@@ -50,6 +51,10 @@ static void on_cluster(void *arg, const struct ipc_cluster *m)
 	node->listed_cluster = m->listed_cluster;
 	node->member = m->member;
 	node->term = m->term;
+	node->level = m->level;
+	h->logins.has_key = m->login_key.size == sizeof(h->logins.key);
+	if (h->logins.has_key)
+		memcpy(h->logins.key, m->login_key.data, m->login_key.size);
 	node->sessions_index = m->sessions_index;
 	node->leaderless = m->leaderless != 0;
 	node->cut_off &= node->leaderless;
@@ -116,6 +121,8 @@ static void take_answer(struct http *h, const struct ipc_answer *a)
 	h->received += a->result.size;
 	if (f != NULL && !pacing_take_answer(f, a))
 		return;
+	if (f != NULL && f->password != NULL && passwords_check_login(f, a))
+		return;
 	audit_answer(h->audit, f, a);
 	if (f == NULL) {
 		dispatch_note_late(h, a);
@@ -137,6 +144,16 @@ static void take_answer(struct http *h, const struct ipc_answer *a)
 		calls_answer(h, f, a);
 	else
 		withhold_result(h, f);
+}
+
+void answers_conclude_login(struct flight *f, const struct ipc_answer *a)
+{
+	struct http *h = f->call->http;
+
+	if (a->error != ERR_OK)
+		audit_answer(h->audit, f, a);
+	if (!delay_guess(h, f, a))
+		calls_answer(h, f, a);
 }
 
 static void take_shared_answer(struct http *h, struct ipc_answer a)
@@ -169,7 +186,7 @@ static void on_consensus_here(void *arg, uint64_t generation)
 	h->received = 0;
 	h->holds = (struct ipc_holds){ 0 };
 	while ((f = flights_next(h->flights, &at)) != NULL)
-		if (!f->sent && !f->delayed && !pacing_is_holding(f))
+		if (!f->sent && !f->delayed && !f->hashing && !pacing_is_holding(f))
 			dispatch_kept(f);
 }
 
@@ -241,6 +258,9 @@ static void expire_flight(struct http *h, struct flight *f)
 	if (f->delayed)
 		calls_answer(h, f,
 		    &(struct ipc_answer){ .error = ERR_UNAUTHENTICATED, .revision = h->env.node.revision });
+	else if (f->hashing)
+		fail_flight(
+		    h, f, ERR_BUSY, APPLIED_NO, "the password was not hashed in time; repeat it later");
 	else if (f->watch.suspended || !f->sent)
 		fail_flight(h, f, ERR_STARTING, APPLIED_NO, "");
 	else if (f->stream.begun)
@@ -266,6 +286,8 @@ static void sweep_flights(void *arg)
 	h->env.node.cut_off =
 	    h->env.node.leaderless && instant_passed(instant_add(h->led_at, patience), http_now(h));
 	calls_tick(h);
+	if (h->passwords != NULL)
+		passwords_tick(h->passwords);
 	if (!TAILQ_EMPTY(&h->calls.all))
 		loop_timer_set(h->sweep, instant_add(http_now(h), span_ms(HTTP_SWEEP_MS)));
 }

@@ -16,7 +16,7 @@ struct audit_entry {
 	enum err error; /* that the client of an orphan has got */
 	UT_hash_handle hh;
 	size_t name_size, text_size;
-	uint8_t name[KV_NAME_BYTES_MAX];
+	uint8_t name[KV_USER_NAME_BYTES_MAX];
 	uint8_t text[]; /* address, operation and keys */
 };
 

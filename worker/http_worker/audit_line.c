@@ -31,6 +31,16 @@ static const char *const step_words[UINT8_MAX + 1] = {
 	[STEP_OPEN_SESSION] = "grant",
 	[STEP_PUT_PRINCIPAL] = "put",
 	[STEP_DELETE_PRINCIPAL] = "delete",
+	[STEP_ADD_USER] = "put",
+	[STEP_DELETE_USER] = "delete",
+	[STEP_SET_PASSWORD] = "password",
+	[STEP_GRANT_ROLE] = "grant",
+	[STEP_REVOKE_ROLE] = "revoke",
+	[STEP_PUT_ROLE] = "put",
+	[STEP_DELETE_ROLE] = "delete",
+	[STEP_ADD_GRANT] = "grant",
+	[STEP_REMOVE_GRANT] = "revoke",
+	[STEP_GET_LOGIN] = "login",
 	[STEP_SET_QUOTA] = "put",
 	[STEP_DELETE_QUOTA] = "delete",
 };
@@ -57,10 +67,30 @@ static void put_principal_change(struct buf *to, const struct kv_step *s)
 	struct reader r = reader_of(s->value);
 	struct kv_principal p;
 
-	if (kv_principal_get(&r, &p) && p.admin)
+	if (kv_principal_get(&r, &p) && (p.admin || kv_roles_have(p.roles, bytes_text(KV_ROOT))))
 		buf_append_text(to, ",\"admin\":true");
 	if ((s->options & (KV_NEW_TOKEN | KV_TOKEN_ONLY)) != 0)
 		buf_append_text(to, ",\"new_token\":true");
+	if (p.password.size > 0)
+		buf_append_text(to, ",\"new_password\":true");
+}
+
+static void put_user_edit(struct buf *to, const struct kv_step *s)
+{
+	struct reader r = reader_of(s->value);
+	struct kv_grant g;
+
+	put_audit_bytes(to, s->kind < STEP_PUT_ROLE ? "principal" : "role", s->key);
+	if (s->kind == STEP_GRANT_ROLE || s->kind == STEP_REVOKE_ROLE)
+		put_audit_bytes(to, "role", s->value);
+	if (s->kind < STEP_ADD_GRANT || !kv_grant_get(&r, &g))
+		return;
+	put_audit_bytes(to, g.end.size == 0 ? "key" : "from", g.prefix);
+	if (g.end.size > 0 && !kv_end_is_open(g.end))
+		put_audit_bytes(to, "to", g.end);
+	if (s->kind == STEP_ADD_GRANT)
+		buf_printf(to, ",\"allow\":\"%s%s\"", g.rights & RIGHT_READ ? "read" : "",
+		    g.rights & RIGHT_WRITE ? "write" : "");
 }
 
 static void put_quota_change(struct buf *to, const struct kv_step *s)
@@ -79,7 +109,9 @@ static void put_quota_change(struct buf *to, const struct kv_step *s)
 
 static void put_audit_subject(struct buf *to, const struct txn_part *p)
 {
-	if (p->subject == SUBJECT_CLUSTER && p->scope == SCOPE_KEY)
+	if (p->step != NULL && kv_step_edits_users(p->step) && p->scope == SCOPE_KEY)
+		put_user_edit(to, p->step);
+	else if (p->subject == SUBJECT_CLUSTER && p->scope == SCOPE_KEY)
 		put_audit_bytes(to, "principal", p->key);
 	else if (p->subject == SUBJECT_LOCKS)
 		put_audit_bytes(to, "lock", p->key);
@@ -101,7 +133,7 @@ static void put_audit_subject(struct buf *to, const struct txn_part *p)
 
 static const char *word_of_part(const struct txn_part *p)
 {
-	if (p->step != NULL && p->step->kind == STEP_SET_ACCESS)
+	if (p->step != NULL && (p->step->kind == STEP_SET_ACCESS || p->step->kind == STEP_SET_AUTH))
 		return p->step->number != 0 ? "enable" : "disable";
 	if (p->step != NULL && p->step->kind == STEP_SET_ALARM)
 		return p->step->limit != 0 ? "alarm" : "disarm";
@@ -192,7 +224,7 @@ void audit_put_keys(struct buf *to, enum request_kind kind, struct bytes operati
 void audit_put_principal(struct buf *to, struct bytes name)
 {
 	/* The name may come from another node. */
-	if (name.size == 0 || name.size > KV_NAME_BYTES_MAX)
+	if (name.size == 0 || name.size > KV_USER_NAME_BYTES_MAX)
 		buf_append_text(to, ",\"principal\":null");
 	else
 		put_audit_bytes(to, "principal", name);

@@ -65,7 +65,7 @@ static void send_client_cost(struct ipc *to, const struct flight *f, struct ipc_
 	cost.kind = HOT_ADDRESS;
 	cost.flow = flow_of_address(&f->call->exchange->source.ip);
 	cost.name = buf_bytes(&address);
-	cost.credential = credential_of(f->call->exchange);
+	cost.credential = credential_of(f->call->http, f->call->exchange);
 	ipc_send_cost(to, &cost);
 	buf_free(&address);
 }
@@ -75,7 +75,7 @@ void costs_measure(struct ipc *to, const struct flight *f)
 	ipc_send_measure(to, &(struct ipc_measure){ .id = f->id,
 				 .seconds = f->wait_ms / 1000,
 				 .scope = (uint8_t)f->call->call.note.variant,
-				 .credential = credential_of(f->call->exchange) });
+				 .credential = credential_of(f->call->http, f->call->exchange) });
 }
 
 void costs_of_request(struct ipc *to, const struct flight *f, struct bytes operation)
@@ -118,7 +118,7 @@ void costs_of_answer(struct ipc *to, const struct flight *f, const struct ipc_an
 
 /* Exchanges of one client that follow each other make one message, so that its thousands of streams cost little. */
 struct held_walk {
-	struct ipc *to;
+	const struct http *http;
 	struct ipc_cost cost;
 	struct buf credential;
 };
@@ -127,7 +127,7 @@ static void send_held_cost(struct held_walk *w)
 {
 	w->cost.credential = buf_bytes(&w->credential);
 	if (w->cost.held_bytes > 0)
-		ipc_send_cost(w->to, &w->cost);
+		ipc_send_cost(w->http->ipc, &w->cost);
 	w->cost.held_bytes = 0;
 }
 
@@ -138,11 +138,11 @@ static void add_held_cost(void *arg, const struct exchange *x, size_t bytes)
 
 	if (bytes == 0)
 		return;
-	if (flow != w->cost.flow || !bytes_equal(credential_of(x), buf_bytes(&w->credential))) {
+	if (flow != w->cost.flow || !bytes_equal(credential_of(w->http, x), buf_bytes(&w->credential))) {
 		send_held_cost(w);
 		w->cost.flow = flow;
 		buf_clear(&w->credential);
-		buf_append(&w->credential, credential_of(x));
+		buf_append(&w->credential, credential_of(w->http, x));
 	}
 	w->cost.held_bytes += bytes;
 }
@@ -157,7 +157,7 @@ static size_t held_by_call(const struct served_call *s)
 
 void costs_of_memory(struct http *h, uint64_t sample)
 {
-	struct held_walk w = { .to = h->ipc, .cost = { .kind = HOT_ADDRESS, .sample = sample } };
+	struct held_walk w = { .http = h, .cost = { .kind = HOT_ADDRESS, .sample = sample } };
 
 	server_visit_held(h->server, add_held_cost, &w);
 	for (const struct served_call *s = TAILQ_FIRST(&h->calls.all); s != NULL; s = TAILQ_NEXT(s, in_all))

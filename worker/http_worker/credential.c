@@ -8,15 +8,40 @@
 _Static_assert(DIGEST_BYTES == KV_DIGEST_BYTES && CLIENT_NAMES_BYTES_MAX < CREDENTIAL_BYTES_MAX,
     "both must fit a credential");
 
-struct bytes credential_of(const struct exchange *x)
+void credential_check_login(struct http *h, struct exchange *x)
 {
-	static uint8_t room[CREDENTIAL_BYTES_MAX];
-	const struct authorization *a = &x->authorization;
-	struct bytes data = a->given ? bytes_of(a->digest, sizeof(a->digest)) : buf_bytes(&x->names);
+	if (x->authorization.claim[0] != '\0')
+		logins_check(&h->logins, &x->authorization, clock_wall_ms(), http_now(h));
+}
 
-	if (data.size == 0)
-		return data;
-	room[0] = a->given ? CREDENTIAL_TOKEN : CREDENTIAL_CERTIFICATE;
-	memcpy(room + 1, data.data, data.size);
-	return bytes_of(room, 1 + data.size);
+static void put_certificate_names(const struct http *h, struct bytes names, struct buf *out)
+{
+	for (struct reader r = reader_of(names); r.left > 0;) {
+		const struct bytes name = wire_get_bytes(&r);
+
+		if (name.data[0] != 0 || h->worker->conf->etcd_certificate_users)
+			wire_put_bytes(out, name);
+	}
+}
+
+struct bytes credential_of(const struct http *h, const struct exchange *x)
+{
+	static struct buf room;
+	const struct authorization *a = &x->authorization;
+
+	buf_clear(&room);
+	if (a->logged_in) {
+		const struct login_claim claim = logins_claim_of(a);
+
+		wire_put_u8(&room, CREDENTIAL_LOGIN);
+		wire_put_u64(&room, claim.principal);
+		wire_put_u64(&room, claim.stamp);
+	} else if (a->given) {
+		wire_put_u8(&room, CREDENTIAL_TOKEN);
+		buf_append(&room, bytes_of(a->digest, sizeof(a->digest)));
+	} else if (x->names.size > 0) {
+		wire_put_u8(&room, CREDENTIAL_CERTIFICATE);
+		put_certificate_names(h, buf_bytes(&x->names), &room);
+	}
+	return buf_bytes(&room);
 }

@@ -4,6 +4,7 @@
 #include "common/report/log.h"
 #include "worker/http_worker/costs.h"
 #include "worker/http_worker/credential.h"
+#include "worker/http_worker/passwords.h"
 
 /* While more bytes than this wait to be sent to the consensus worker, the server begins no further requests. */
 #define WAITING_BYTES_MAX ((size_t)8 * 1024 * 1024)
@@ -66,13 +67,14 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.foreign_host = f->call->call.note.foreign_host,
 		.flow = flow_of_address(&f->call->exchange->source.ip),
 		.group = group_of_flight(f),
-		.credential = credential_of(f->call->exchange),
 		.audited = f->audit != NULL || f->signs_in,
 		.again = f->orphaned || f->stream.begun || f->call->continues,
 		.token = token,
 		.operation = operation,
 	};
 
+	credential_check_login(h, f->call->exchange);
+	q.credential = f->as_node ? CREDENTIAL_OF_NODE : credential_of(h, f->call->exchange);
 	ipc_send_request(h->ipc, &q);
 	if (h->measuring)
 		costs_of_request(h->ipc, f, operation);
@@ -272,6 +274,8 @@ static void remove_flight(struct flight *f, bool whole)
 	if (f->stream.begun)
 		--*count_of_streams(f);
 	stop_flowing(f);
+	if (f->password != NULL)
+		passwords_drop(f);
 	LIST_REMOVE(f, in_call);
 	flights_remove(h->flights, f);
 }

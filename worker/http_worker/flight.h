@@ -32,6 +32,9 @@ struct flight {
 	bool leader_only;
 	bool delayed; /* its token is not valid, and it gets that answer at `until` */
 	bool may_refuse; /* as in struct operation */
+	bool as_node; /* likewise */
+	bool hashing; /* it waits for bcrypt, and is not sent meanwhile */
+	struct password_job *password; /* passwords.h; or NULL */
 	bool signs_in; /* its answer must name the caller */
 	struct blob *caller; /* that name, or NULL; owned */
 	struct audit_entry *audit; /* audit.h; one allocation, or NULL; owned */

@@ -196,7 +196,8 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 		return;
 	if (m.dialect->has_token_aliases)
 		authorization_admit_aliases(&x->authorization, q->query);
-	h->operation.credential = credential_of(x);
+	credential_check_login(h, x);
+	h->operation.credential = credential_of(h, x);
 	if (body_is_costly(&m, q->body))
 		parse_on_lane(h, x, &m, q);
 	else

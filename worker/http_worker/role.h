@@ -5,6 +5,7 @@
 #include "worker/http_worker/audit.h"
 #include "worker/http_worker/calls.h"
 #include "worker/http_worker/guesses.h"
+#include "worker/http_worker/logins.h"
 #include "worker/http_worker/meter.h"
 #include "worker/worker.h"
 
@@ -28,6 +29,8 @@
  *   credential.c   what a client has shown, and new tokens
  *   audit.c        the audit log, with audit_line.c, audit_queue.c and audit_file.c
  *   guesses.c      invalid tokens by address
+ *   passwords.c    hashes and checks passwords on a lane
+ *   logins.c       the tokens that passwords get
  *   flight.c       the table of flights
  *   credit.c       the credit of a call
  *
@@ -48,6 +51,8 @@ struct http {
 	struct meter *meter;
 	struct audit *audit; /* NULL: off */
 	struct guesses guesses;
+	struct passwords *passwords; /* NULL until it is needed */
+	struct logins logins;
 	struct server_traffic traffic; /* the part that was already added to the metrics */
 	struct loop_timer *sweep, *drain_over, *last_moment;
 	struct limits limits;

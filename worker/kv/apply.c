@@ -32,7 +32,7 @@ static enum err permit_repetition(
     const struct kv *kv, const struct permit *p, struct bytes txn, uint64_t first_index)
 {
 	if (p->limited == NULL ||
-	    (p->limited->is.written < first_index && principals_enforced(kv->principals) < first_index))
+	    (p->limited->written < first_index && principals_enforced(kv->principals) < first_index))
 		return ERR_OK;
 	return permit_txn(p, txn, true);
 }

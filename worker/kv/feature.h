@@ -11,7 +11,7 @@
  */
 
 /* The highest level that this program knows: the last row of the table. */
-#define FEATURE_LEVEL_MOST 11
+#define FEATURE_LEVEL_MOST 12
 /* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
 #define FEATURE_LEVEL_REVISIONS 2
 #define FEATURE_LEVEL_LEASES 3
@@ -35,6 +35,7 @@
 #define FEATURE_LEVEL_ETCD_MEMBERS 11
 #define FEATURE_LEVEL_LARGE_VALUES 11
 #define FEATURE_LEVEL_NEGATIVE_LEASES 11
+#define FEATURE_LEVEL_ROLES 12
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

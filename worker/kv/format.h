@@ -4,6 +4,7 @@
 #include "common/err.h"
 #include "worker/kv/feature.h"
 #include "worker/kv/limits.h"
+#include "worker/kv/principal.h"
 
 /* Operations and their results, as the log and the messages have them. The APIs know only this, and not the state machine (kv.h). */
 
@@ -46,8 +47,6 @@ enum kv_step_kind {
 #define STEP_KIND(NAME, number, access, subject, reach, clock, function) STEP_##NAME = (number),
 #include "worker/kv/steps.def"
 };
-enum kv_realm { REALM_KEYS = 0, REALM_LOCKS = 1 };
-enum kv_right { RIGHT_READ = 1 << 0, RIGHT_WRITE = 1 << 1 };
 enum kv_command_flag {
 	KV_GENERATION = 1 << 0,
 	KV_ROOM = 1 << 1,
@@ -67,7 +66,7 @@ enum kv_option {
 	KV_KEEP_LEASE = 1 << 7, /* it keeps its lease, or the end of its time to live */
 	/* SET, CHECK: the key must have the modify revision `number`. For SET, 0 means that it must be absent. */
 	KV_IF_MODIFY = 1 << 8,
-	KV_IF_ABSENT = 1 << 9, /* CHECK */
+	KV_IF_ABSENT = 1 << 9, /* CHECK, PUT_ROLE */
 	KV_IF_HOLDER = 1 << 10, /* CHECK: the key must have the lease `number`; 0: none */
 	KV_ACQUIRE = 1 << 11, /* SET: the session `lease` takes the key, unless another lease has it */
 	KV_RELEASE = 1 << 12, /* SET: `lease` must have the key, and lets it go */
@@ -128,6 +127,7 @@ enum kv_bound {
 	BOUND_DELETE_ROOM = 12, /* kv_command.room */
 	BOUND_KEPT_BYTES = 13, /* KV_TXN_KEPT_BYTES_MAX */
 	BOUND_QUOTAS = 14, /* KV_QUOTAS_MAX, or KV_QUOTA_PREFIX_BYTES_MAX */
+	BOUND_ROLES = 15, /* KV_ROLES_MAX, KV_ROLE_GRANT_BYTES_MAX or KV_PRINCIPAL_ROLE_BYTES_MAX */
 };
 
 /* What stands in the way of a write. In results: never reused. */
@@ -163,6 +163,7 @@ struct kv_step_result {
 		uint64_t left_ms; /* TIME_LEFT */
 		uint64_t holds; /* the steps of a lock: 1 if their lease holds it */
 		uint64_t enforced; /* GET_ACCESS: 1 if access control is on */
+		uint64_t stamp; /* GET_LOGIN */
 		uint64_t was_raised; /* SET_ALARM: 1 if the alarm was on before */
 	};
 	union {
@@ -204,9 +205,6 @@ static inline bool kv_record_is_folder(const struct kv_record *m)
 	return m->version == 0 && m->create == KV_FOLDER_CREATE;
 }
 
-/* A name has letters, digits and ". _ - @", and begins with a letter or a digit. */
-bool kv_name_is_valid(struct bytes name);
-
 /* Who makes a request. Zeroed memory is the anonymous caller. */
 struct kv_caller {
 	uint64_t principal, generation;
@@ -217,9 +215,12 @@ struct kv_caller {
 /* What a client has shown: one of these as a byte, and its data. Empty: nothing. Sent between nodes: never reused. */
 enum credential_kind {
 	CREDENTIAL_TOKEN = 1, /* the SHA-256 of the token */
-	CREDENTIAL_CERTIFICATE =
-	    2, /* the names of a verified certificate, each as wire bytes; the first known one counts */
+	/* The names of a verified certificate, each as wire bytes; the first known one counts. One that begins with a zero goes on with
+	 * the common name, and stands for etcd's user of that name. */
+	CREDENTIAL_CERTIFICATE = 2,
 	CREDENTIAL_NODE = 3, /* no data; never from a client */
+	CREDENTIAL_LOGIN =
+	    4, /* u64 number and u64 stamp of a principal whose password a member has checked */
 };
 #define CREDENTIAL_OF_NODE bytes_of("\3", 1)
 #define CREDENTIAL_BYTES_MAX 4096
@@ -236,6 +237,11 @@ void kv_txn_excess(struct bytes txn, bool writes, unsigned level, struct buf *wh
 /* Returns the lowest feature level from `level` to `most` at which the check passes. If there is none, returns `most`
  * if the operation exceeds a limit there, else `level`. */
 unsigned kv_txn_level(struct bytes txn, bool writes, unsigned level, unsigned most);
+
+static inline bool kv_step_edits_users(const struct kv_step *s)
+{
+	return s->kind >= STEP_ADD_USER && s->kind <= STEP_SET_AUTH;
+}
 
 /* Has this checked operation a timed step? */
 bool kv_txn_is_timed(struct bytes txn);

@@ -89,6 +89,14 @@
 #define KV_GRANTS_MAX 100
 #define KV_GRANT_BYTES_MAX (16 * 1024) /* of all prefixes of one principal */
 #define KV_ANONYMOUS "anonymous" /* has the number 0, and can have only grants */
+#define KV_USER_NAME_BYTES_MAX 256 /* of one of etcd's users, or of a role */
+#define KV_ROLES_MAX 100000
+#define KV_ROLE_GRANT_BYTES_MAX ((size_t)512 * 1024) /* of the encoded grants of one role */
+#define KV_PRINCIPAL_ROLE_BYTES_MAX ((size_t)64 * 1024) /* of the encoded names of one principal's roles */
+#define KV_ROOT "root" /* as a role it makes an admin, and need not exist */
+#define KV_PASSWORD_HASH_BYTES 60 /* bcrypt */
+#define KV_BCRYPT_COST_MAX 16 /* a login then takes seconds */
+#define KV_NO_PASSWORD "!" /* in place of a hash, as in shadow(5) */
 
 /* Likewise for quotas. All of them fit into one result. */
 #define KV_QUOTAS_MAX 10000

@@ -114,7 +114,7 @@ uint64_t kv_take_misses(struct kv *kv)
 /* Changes with the grants that limit a caller. */
 static uint64_t version_of_grants(const struct permit *permit)
 {
-	return permit->limited == NULL ? 0 : permit->limited->is.written + 1;
+	return permit->limited == NULL ? 0 : permit->limited->written + 1;
 }
 
 static bool has_begun(const struct kv_reading *reading)

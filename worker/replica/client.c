@@ -82,6 +82,8 @@ struct ipc_cluster replica_standing(const struct replica *r)
 		.listed_cluster = r->raft != NULL ? raft_config(r->raft)->cluster_id : 0,
 		.member = replica_member_id(r, r->identity.incarnation),
 		.term = v.term,
+		.level = (uint16_t)r->meta.level,
+		.login_key = bytes_of(r->o.login_key.bytes, sizeof(r->o.login_key.bytes)),
 		.sessions_index = relays ? UINT64_MAX : r->meta.sessions_index,
 		.leaderless = r->raft != NULL ? v.leader == 0 && !elects_itself(r) : waits_for_others(r) };
 }

@@ -9,6 +9,7 @@
 #include "worker/replica/members/change_request.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/joiners.h"
+#include "worker/replica/members/login_key.h"
 #include "worker/replica/members/other_clusters.h"
 #include "worker/replica/members/outage.h"
 #include "worker/replica/members/removal.h"
@@ -195,6 +196,7 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 		FRAME(PLEDGE, pledge)
 		FRAME(JOIN, join)
 		FRAME(JOIN_DENIED, join_denied)
+		FRAME(LOGIN_KEY, login_key)
 #undef FRAME
 	case PEER_FORM_ASK:
 		on_form_ask(r, incarnation);

@@ -13,6 +13,7 @@
 #include "worker/replica/members/bootstrap.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/hello.h"
+#include "worker/replica/members/login_key.h"
 #include "worker/replica/members/level_raise.h"
 #include "worker/replica/members/membership.h"
 #include "worker/replica/members/outage.h"
@@ -184,6 +185,7 @@ void replica_flush(struct replica *r, struct instant now)
 	if (r->failed)
 		return;
 	hello_turn(r);
+	login_key_spread(r);
 	/* A change of leader returns requests to STAGE_NEW, which route_new() handles below. */
 	if (r->raft != NULL)
 		note_leader(r);

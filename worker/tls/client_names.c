@@ -6,14 +6,17 @@
 #include "common/wire.h"
 #include "worker/tls/tls_stream.h"
 
-static void put_client_name(const ASN1_STRING *name, struct buf *to)
+static void put_client_name(const ASN1_STRING *name, size_t zeros, struct buf *to)
 {
 	unsigned char *text = NULL;
 	int size = ASN1_STRING_to_UTF8(&text, name);
 
 	if (size > 0 && memchr(text, '\0', (size_t)size) == NULL &&
-	    to->size + sizeof(uint32_t) + (size_t)size <= CLIENT_NAMES_BYTES_MAX)
-		wire_put_bytes(to, bytes_of(text, (size_t)size));
+	    to->size + sizeof(uint32_t) + zeros + (size_t)size <= CLIENT_NAMES_BYTES_MAX) {
+		wire_put_u32(to, (uint32_t)(zeros + (size_t)size));
+		buf_extend(to, zeros);
+		buf_append(to, bytes_of(text, (size_t)size));
+	}
 	OPENSSL_free(text);
 }
 
@@ -25,7 +28,7 @@ static void put_alternative_names(const X509 *certificate, struct buf *to)
 		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
 
 		if (name->type == GEN_DNS || name->type == GEN_URI || name->type == GEN_EMAIL)
-			put_client_name(name->d.ia5, to);
+			put_client_name(name->d.ia5, 0, to);
 	}
 	GENERAL_NAMES_free(names);
 }
@@ -33,12 +36,18 @@ static void put_alternative_names(const X509 *certificate, struct buf *to)
 void client_names_put(const struct byte_stream *s, struct buf *to)
 {
 	const X509 *certificate = tls_stream_certificate(s);
+	const ASN1_STRING *common = NULL;
 	const X509_NAME *subject;
 
 	if (certificate == NULL)
 		return;
 	put_alternative_names(certificate, to);
 	subject = X509_get_subject_name(certificate);
-	for (int i = -1; (i = X509_NAME_get_index_by_NID(subject, NID_commonName, i)) >= 0;)
-		put_client_name(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, i)), to);
+	for (int i = -1; (i = X509_NAME_get_index_by_NID(subject, NID_commonName, i)) >= 0;) {
+		common = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, i));
+		put_client_name(common, 0, to);
+	}
+	/* etcd knows a user only by the last common name. That comes once more, behind a zero, which no other name can have. */
+	if (common != NULL)
+		put_client_name(common, 1, to);
 }

@@ -2,6 +2,7 @@
 #define OPENSSL_SUPPRESS_DEPRECATED
 #include "worker/tls/digest.h"
 
+#include <openssl/hmac.h>
 #include <openssl/sha.h>
 #include <sysexits.h>
 
@@ -15,6 +16,17 @@ void digest_compute(struct bytes data, uint8_t out[DIGEST_BYTES])
 	    SHA256_Final(out, &context) != 1)
 		fatalx(EX_OSERR, "OpenSSL cannot compute SHA-256");
 	explicit_bzero(&context, sizeof(context));
+}
+
+void digest_sign(struct bytes key, struct bytes data, uint8_t out[DIGEST_BYTES])
+{
+	if (HMAC(EVP_sha256(), key.data, (int)key.size, data.data, data.size, out, NULL) == NULL)
+		fatalx(EX_OSERR, "OpenSSL cannot compute an HMAC");
+}
+
+bool digest_equal(const void *a, const void *b, size_t size)
+{
+	return CRYPTO_memcmp(a, b, size) == 0;
 }
 
 uint64_t digest_etcd_id(struct bytes data)

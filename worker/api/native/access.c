@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "common/text/json_string.h"
 #include "common/text/url.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
@@ -8,6 +9,8 @@
 #include "worker/api/native/result.h"
 
 /* The routes under /v1/access. */
+
+#define ROLES_GIVEN_MAX 1000
 
 /* --- requests --- */
 
@@ -33,6 +36,38 @@ static enum err take_certificate_name(struct operation *op, json_t *member, stru
 	return ERR_OK;
 }
 
+/* They borrow from op->to. */
+static enum err take_role_names(struct operation *op, json_t *array, struct bytes *roles)
+{
+	bool valid = array == NULL || json_is_array(array);
+
+	for (size_t i = 0; valid && i < json_array_size(array); i++) {
+		const struct bytes name = field_text(json_array_get(array, i));
+		struct buf more = { 0 };
+
+		kv_roles_change(*roles, name, true, &more);
+		buf_free(&op->to);
+		op->to = more;
+		*roles = buf_bytes(&op->to);
+		valid = kv_user_name_is_valid(name) && i < ROLES_GIVEN_MAX &&
+			roles->size <= KV_PRINCIPAL_ROLE_BYTES_MAX;
+	}
+	return valid ? ERR_OK
+		     : operation_refuse(op, ERR_BAD_REQUEST,
+			   "roles must be an array of up to %d names of roles", ROLES_GIVEN_MAX);
+}
+
+static enum err take_new_password(struct operation *op, json_t *member, struct bytes *hash)
+{
+	if (member == NULL)
+		return ERR_OK;
+	if (!json_is_string(member))
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "password must be a text; an empty one removes it");
+	*hash = bytes_text(field_text(member).size == 0 ? KV_NO_PASSWORD : OPERATION_HASH_PLACEHOLDER);
+	return field_text(member).size == 0 ? ERR_OK : operation_take_password(op, field_text(member));
+}
+
 static void make_principal_step(struct operation *op, const struct kv_principal *p, uint16_t options)
 {
 	struct kv_step step = { .kind = STEP_PUT_PRINCIPAL,
@@ -56,14 +91,16 @@ static enum err take_principal_body(struct operation *op, json_t *body)
 
 	if ((e = field_switch(op, body, "admin", &admin)) != ERR_OK ||
 	    (e = take_certificate_name(op, json_object_get(body, "certificate"), &p.certificate)) != ERR_OK ||
-	    (e = grants_take(op, json_object_get(body, "grants"), &op->after)) != ERR_OK)
+	    (e = grants_take(op, json_object_get(body, "grants"), false, &op->after)) != ERR_OK ||
+	    (e = take_role_names(op, json_object_get(body, "roles"), &p.roles)) != ERR_OK ||
+	    (e = take_new_password(op, json_object_get(body, "password"), &p.password)) != ERR_OK)
 		return e;
 	if (token != NULL && !field_is(token, "new"))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "token must be \"new\"; only the server makes tokens");
 	if (!bytes_equal(buf_bytes(&op->key), bytes_text(KV_ANONYMOUS)))
 		p.digest = bytes_of(op->new_digest.bytes, KV_DIGEST_BYTES);
-	else if (admin || token != NULL || p.certificate.size > 0)
+	else if (admin || token != NULL || p.certificate.size > 0 || kv_principal_is_extended(&p))
 		return operation_refuse(op, ERR_BAD_REQUEST, KV_ANONYMOUS " can have only grants");
 	p.admin = admin;
 	p.grants = buf_bytes(&op->after);
@@ -78,9 +115,9 @@ enum err native_parse_put_principal(const struct request *q, struct bytes rest, 
 {
 	enum err e = take_principal_name(op, rest);
 
-	return e != ERR_OK
-		   ? e
-		   : field_take_body(op, q->body, "grants, admin, certificate, token", take_principal_body);
+	return e != ERR_OK ? e
+			   : field_take_body(op, q->body,
+				 "grants, admin, certificate, token, roles, password", take_principal_body);
 }
 
 static enum err ask_about_principal(
@@ -141,6 +178,18 @@ enum err native_parse_set_access(const struct request *q, struct bytes rest, str
 
 /* --- answers --- */
 
+/* Each member is left out if there is nothing to say. */
+static void put_roles_and_traits(struct buf *to, const struct kv_principal *p)
+{
+	buf_append_text(to, p->traits & TRAIT_ETCD_USER ? "\"etcd_user\":true," : "");
+	buf_append_text(to, p->traits & TRAIT_HAS_PASSWORD ? "\"has_password\":true," : "");
+	for (struct reader r = reader_of(p->roles); r.left > 0 && !r.bad;) {
+		buf_append_text(to, r.left == p->roles.size ? "\"roles\":[" : ",");
+		text_put_json(to, wire_get_bytes(&r));
+	}
+	buf_append_text(to, p->roles.size > 0 ? "]," : "");
+}
+
 /* Appends the next principal as an object that is still open, and returns its name. */
 static struct bytes open_json_principal(struct buf *to, struct reader *records)
 {
@@ -154,6 +203,7 @@ static struct bytes open_json_principal(struct buf *to, struct reader *records)
 		native_put_bytes(to, "certificate", p.certificate);
 		buf_append_text(to, ",");
 	}
+	put_roles_and_traits(to, &p);
 	buf_append_text(to, "\"grants\":");
 	records->bad |= !grants_put_json(to, p.grants);
 	return p.name;

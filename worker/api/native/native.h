@@ -98,6 +98,12 @@ void native_health_error(const struct answer *a, struct response *out);
 enum err native_parse_add_member(const struct request *q, struct bytes rest, struct operation *op);
 enum err native_parse_remove_member(const struct request *q, struct bytes rest, struct operation *op);
 
+/* roles.c */
+enum err native_parse_role(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_roles(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_role(const struct answer *a, struct response *out);
+void native_render_roles(const struct answer *a, struct response *out);
+
 /* access.c: principals, and the switch of access control. */
 enum err native_parse_put_principal(const struct request *q, struct bytes rest, struct operation *op);
 enum err native_parse_get_principal(const struct request *q, struct bytes rest, struct operation *op);

@@ -1,4 +1,4 @@
-// Principals, their grants and tokens, and the switch of access control.
+// Principals, their grants, roles and tokens, and the switch of access control.
 
 import { at, call, setToken } from "./api.js";
 import { base64, spelled } from "./bytes.js";
@@ -18,13 +18,23 @@ function showToken(name, token) {
     field("Token", input({ value: token, readOnly: true, onfocus: (event) => event.target.select() })));
 }
 
-// The row's read() returns the grant as it was edited.
+const has = (grant, name) => name in grant || `${name}64` in grant;
+
+function describeGrant(grant) {
+  let keys;
+  if (has(grant, "from")) keys = `${spelled(grant, "from")} .. ${spelled(grant, "to")}`;
+  else keys = has(grant, "key") ? spelled(grant, "key") : `${spelled(grant, "prefix")}*`;
+  return h("div", `${grant.allow.join(", ")} ${grant.on} `, code(keys));
+}
+
+// The row's read() returns the grant as it was edited. One of a range or a single key can only be removed.
 function grantRow(grant) {
+  const removal = button("Remove", () => removal.parentNode.remove());
+  if (!has(grant, "prefix")) return h("div.bar", { read: () => grant }, describeGrant(grant), removal);
   const allow = select(["read", "write", "read, write"], grant.allow.join(", ")), on = select(["keys", "locks"], grant.on);
   const prefix = input({ value: spelled(grant, "prefix"), placeholder: "empty: everything" });
   const read = () => ({ allow: allow.value.split(", "), on: on.value, prefix64: base64(prefix.value) });
-  const row = h("div.grant", { read }, field("Allow", allow), field("On", on), field("Prefix", prefix), button("Remove", () => row.remove()));
-  return row;
+  return h("div.grant", { read }, field("Allow", allow), field("On", on), field("Prefix", prefix), removal);
 }
 
 // A PUT would silently replace the grants of an existing principal.
@@ -42,8 +52,10 @@ async function requireUnused(name) {
 function edit(principal, done) {
   const name = input({ value: principal.name ?? "", required: true }), admin = input({ type: "checkbox", checked: principal.admin });
   const certificate = input({ value: principal.certificate ?? "" }), grants = h("div.stack", principal.grants?.map(grantRow));
+  const roles = input({ value: principal.roles?.join(", ") ?? "" });
   const act = async () => {
     const json = { admin: admin.checked, certificate: certificate.value || undefined, grants: [...grants.children].map((row) => row.read()) };
+    if (roles.value.trim()) json.roles = roles.value.split(",").map((role) => role.trim());
     if (!principal.name) await requireUnused(name.value);
     const { token } = await call("PUT", pathOf(name.value), { json });
     done("Saved");
@@ -51,7 +63,7 @@ function edit(principal, done) {
   };
   ask({ title: principal.name ? `Edit ${principal.name}` : "New principal", verb: "Save", act },
     !principal.name && field("Name", name), field("Admin: may do everything", admin),
-    field("Certificate name (optional)", certificate),
+    field("Certificate name (optional)", certificate), field("Roles, with commas (optional)", roles),
     grants, h("div", button("Add grant", () => grants.appendChild(grantRow(NEW_GRANT)).querySelector("select").focus())));
 }
 
@@ -77,10 +89,21 @@ const describeSwitch = (enabled, done) => card(null, h("div.bar",
   h("p", "Access control is ", enabled ? badge("on", "good") : [badge("off", "warn"), " so every client may do everything."]),
   button(enabled ? "Switch off" : "Switch on", () => switchTo(!enabled, done))));
 
-function describeRights({ admin, grants }) {
-  if (admin) return badge("admin", "accent");
-  if (grants.length === 0) return note("none");
-  return grants.map((grant) => h("div", `${grant.allow.join(", ")} ${grant.on} `, code(`${spelled(grant, "prefix")}*`)));
+function describeRights({ admin, grants, roles = [] }) {
+  if (admin || roles.includes("root")) return badge("admin", "accent");
+  if (grants.length + roles.length === 0) return note("none");
+  return [...roles.map((role) => h("div", "role ", code(role))), ...grants.map(describeGrant)];
+}
+
+// A cluster without roles, or one that is too old for them, gets no card.
+function rolesCard() {
+  const place = h("div");
+  const list = pagedTable({
+    path: "v1/roles", member: "roles", empty: "No roles.", identify: JSON.stringify,
+    onpage: (page) => page.roles.length > 0 && !place.firstChild && place.append(card("Roles", list.element)),
+    columns: { Name: (role) => h("b", role.name), Rights: describeRights },
+  });
+  return place;
 }
 
 export function accessView() {
@@ -89,7 +112,7 @@ export function accessView() {
     path: "v1/access", member: "principals", empty: "No principals yet. Begin with an admin.", identify: JSON.stringify,
     onpage: (page) => refresh(state, describeSwitch(page.enabled, done)),
     columns: {
-      Name: (p) => h("b", p.name),
+      Name: (p) => [h("b", p.name), p.has_password && [" ", badge("password")]],
       Rights: describeRights,
       Certificate: (p) => code(p.certificate ?? "–"),
       Actions: (p) => actions(
@@ -104,5 +127,5 @@ export function accessView() {
     list.reload();
   }
 
-  return [heading("Access", button("New principal", () => edit({}, done), "primary")), state, card("Principals", list.element)];
+  return [heading("Access", button("New principal", () => edit({}, done), "primary")), state, card("Principals", list.element), rolesCard()];
 }

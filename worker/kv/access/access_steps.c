@@ -1,34 +1,61 @@
 #include "worker/kv/access/access_steps.h"
 
+#include "worker/kv/access/users.h"
+
 static bool is_anonymous(struct bytes name)
 {
 	return bytes_equal(name, bytes_text(KV_ANONYMOUS));
 }
 
-static bool are_grants_valid(struct bytes grants)
+static bool are_grants_valid(struct bytes grants, unsigned level)
 {
 	size_t count = 0, bytes = 0;
 	struct kv_grant g;
 
 	for (struct reader r = reader_of(grants); r.left > 0; count++) {
-		if (!kv_grant_get(&r, &g) || g.realm > REALM_LOCKS || g.rights == 0 ||
-		    g.rights > (RIGHT_READ | RIGHT_WRITE) || g.prefix.size > KV_KEY_BYTES_MAX)
+		if (!kv_grant_get(&r, &g) || !users_grant_is_valid(&g) ||
+		    (g.has_end && level < FEATURE_LEVEL_ROLES))
 			return false;
-		bytes += g.prefix.size;
+		bytes += g.prefix.size + g.end.size;
 	}
 	return count <= KV_GRANTS_MAX && bytes <= KV_GRANT_BYTES_MAX;
 }
 
-bool access_change_is_valid(const struct kv_step *s)
+static bool removes_password(const struct kv_principal *p)
+{
+	return bytes_equal(p->password, bytes_text(KV_NO_PASSWORD));
+}
+
+static bool is_extension_valid(const struct kv_principal *p)
+{
+	struct bytes last = { NULL, 0 };
+
+	for (struct reader r = reader_of(p->roles); r.left > 0;) {
+		const struct bytes role = wire_get_bytes(&r);
+
+		if (bytes_compare(last, role) >= 0)
+			return false;
+		last = role;
+	}
+	return p->traits == 0 && p->roles.size <= KV_PRINCIPAL_ROLE_BYTES_MAX &&
+	       (p->password.size == 0 || removes_password(p) || kv_password_hash_is_valid(p->password));
+}
+
+bool access_change_is_valid(const struct kv_step *s, unsigned level)
 {
 	struct reader r = reader_of(s->value);
 	struct kv_principal p;
 
+	if (kv_step_edits_users(s))
+		return users_edit_is_valid(s);
 	if (s->kind != STEP_PUT_PRINCIPAL)
 		return s->number <= 1;
 	kv_principal_get(&r, &p);
 	if (!reader_done(&r) || p.name.size > 0 || (p.number | p.generation | p.written) != 0 ||
-	    !kv_name_is_valid(s->key) || !are_grants_valid(p.grants))
+	    !kv_name_is_valid(s->key) || !are_grants_valid(p.grants, level))
+		return false;
+	if (kv_principal_is_extended(&p) &&
+	    (level < FEATURE_LEVEL_ROLES || is_anonymous(s->key) || !is_extension_valid(&p)))
 		return false;
 	if (is_anonymous(s->key))
 		return p.admin == 0 && p.digest.size == 0 && p.certificate.size == 0 && s->options == 0;
@@ -38,13 +65,14 @@ bool access_change_is_valid(const struct kv_step *s)
 
 static void tell_principal(struct run *r, struct kv_principal p)
 {
-	p.digest = (struct bytes){ NULL, 0 };
+	p.traits |= p.password.size > 0 ? TRAIT_HAS_PASSWORD : 0;
+	p.digest = p.password = (struct bytes){ NULL, 0 };
 	kv_principal_put(r->out, &p);
 }
 
 static bool is_last_admin(const struct principals *all, const struct principal *p)
 {
-	return p != NULL && p->is.admin && principals_admins(all) == 1;
+	return p != NULL && p->admin && principals_admins(all) == 1;
 }
 
 static enum err check_new_principal(
@@ -57,7 +85,10 @@ static enum err check_new_principal(
 	if ((same_token != NULL && same_token != old) ||
 	    (same_certificate != NULL && same_certificate != old))
 		return ERR_CREDENTIAL_IN_USE;
-	if (!next->admin && is_last_admin(all, old))
+	for (struct reader roles = reader_of(next->roles); roles.left > 0;)
+		if (!users_have_role(all, wire_get_bytes(&roles)))
+			return ERR_NO_ROLE;
+	if (!next->admin && !kv_roles_have(next->roles, bytes_text(KV_ROOT)) && is_last_admin(all, old))
 		return ERR_NO_ADMIN;
 	/* An operator who has lost the admin's token must get one even then. */
 	if (old == NULL && principals_count(all) >= KV_PRINCIPALS_MAX &&
@@ -73,7 +104,8 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 	struct kv_principal next;
 
 	said->count = old == NULL;
-	said->more = old == NULL || (s->options & (KV_NEW_TOKEN | KV_TOKEN_ONLY)) != 0;
+	said->more = old == NULL || (old->is.digest.size == 0 && old->is.number != 0) ||
+		     (s->options & (KV_NEW_TOKEN | KV_TOKEN_ONLY)) != 0;
 	kv_principal_get(&reader, &next);
 	if ((s->options & KV_TOKEN_ONLY) != 0) {
 		if (old == NULL)
@@ -81,6 +113,7 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 		next.admin = old->is.admin;
 		next.certificate = old->is.certificate;
 		next.grants = old->is.grants;
+		next.roles = old->is.roles;
 	}
 	next.name = s->key;
 	next.number = next.written = r->index;
@@ -88,9 +121,14 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 	if (old != NULL) {
 		next.number = old->is.number;
 		next.generation =
-		    old->is.generation + (said->more || !bytes_equal(next.certificate, old->is.certificate));
+		    old->is.generation + (said->more || next.password.size > 0 ||
+					     !bytes_equal(next.certificate, old->is.certificate));
 		next.digest = said->more ? next.digest : old->is.digest;
+		next.traits = next.password.size > 0 ? old->is.traits & TRAIT_ETCD_USER : old->is.traits;
+		next.password = next.password.size > 0 ? next.password : old->is.password;
 	}
+	if (removes_password(&next))
+		next.password.size = 0;
 	if (!run_ok(r, check_new_principal(r, old, &next)))
 		return r->error;
 	buf_clear(&r->kv->scratch);
@@ -133,6 +171,8 @@ enum err step_get_access(struct run *r, const struct kv_step *s, struct kv_step_
 {
 	(void)s;
 	said->enforced = principals_enforced(r->kv->principals) != 0;
+	if (principals_revision(r->kv->principals) > 1)
+		wire_put_u64(r->out, principals_revision(r->kv->principals));
 	return ERR_OK;
 }
 
@@ -144,6 +184,66 @@ enum err step_get_principal(struct run *r, const struct kv_step *s, struct kv_st
 	if (p == NULL)
 		return ERR_NO_PRINCIPAL;
 	tell_principal(r, p->is);
+	return ERR_OK;
+}
+
+enum err step_edit_users(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	struct buf rows = { 0 };
+	enum err e = users_edit(r->kv->principals, s, r->index, &rows);
+
+	if (e == ERR_TOO_LARGE)
+		budget_exceed(&r->budget, s->kind == STEP_ADD_USER ? BOUND_PRINCIPALS : BOUND_ROLES);
+	for (struct reader reader = reader_of(buf_bytes(&rows)); e == ERR_OK && reader.left > 0;
+	     e = r->error) {
+		const struct bytes key = wire_get_bytes(&reader);
+
+		run_write(r, TABLE_ACCESS, key, wire_get_bytes(&reader));
+	}
+	buf_free(&rows);
+	if (s->kind == STEP_PUT_ROLE) {
+		said->created = role_by_name(r->kv->principals, s->key) == NULL;
+		tell_principal(r, (struct kv_principal){ .name = s->key, .grants = s->value });
+	}
+	return e;
+}
+
+enum err step_get_user(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	const struct principal *caller = r->permit.limited;
+
+	if (caller != NULL && !bytes_equal(caller->is.name, s->key))
+		return permit_admin(&r->permit);
+	return is_anonymous(s->key) ? ERR_NO_PRINCIPAL : step_get_principal(r, s, said);
+}
+
+enum err step_get_role(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	const struct kv_principal *role = role_by_name(r->kv->principals, s->key);
+
+	(void)said;
+	if (r->permit.limited != NULL && !kv_roles_have(r->permit.limited->is.roles, s->key))
+		return permit_admin(&r->permit);
+	if (role == NULL)
+		return ERR_NO_ROLE;
+	tell_principal(r, *role);
+	return ERR_OK;
+}
+
+enum err step_get_login(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	const struct principal *p = principal_by_name(r->kv->principals, s->key);
+	struct kv_principal login = { 0 };
+
+	if (principals_enforced(r->kv->principals) == 0)
+		return ERR_OK;
+	if (p != NULL) {
+		said->stamp = p->stamp;
+		login = (struct kv_principal){
+			.number = p->is.number, .traits = p->is.traits, .password = p->is.password
+		};
+	}
+	kv_principal_put(r->out, &login);
 	return ERR_OK;
 }
 
@@ -159,8 +259,7 @@ static bool on_listed_principal(void *arg, struct bytes key, struct bytes record
 	struct run *r = page->run;
 	struct kv_principal p;
 
-	if (!kv_name_is_valid(key))
-		return true;
+	(void)key;
 	page->said->more =
 	    page->said->count == page->limit || r->out->size - page->start >= r->limits->page_bytes;
 	if (page->said->more || !run_ok(r, principal_record_get(record, &p)))
@@ -173,8 +272,18 @@ static bool on_listed_principal(void *arg, struct bytes key, struct bytes record
 enum err step_list_principals(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	struct principal_page page = { r, said, run_page_keys(r, s), r->out->size };
-	struct range rest = range_after((struct range){ 0 }, s->after, false, &r->kv->page_start);
+	struct range rest = { 0 };
+	struct buf after = { 0 };
 
+	if (s->kind == STEP_LIST_ROLES) {
+		buf_append_text(&after, ACCESS_ROLE_PREFIX);
+		rest.to = bytes_text(ACCESS_REVISION_KEY);
+	} else if (bytes_compare(s->after, bytes_text(ACCESS_SWITCH_KEY)) < 0) {
+		buf_append_text(&after, ACCESS_SWITCH_KEY);
+	}
+	buf_append(&after, s->after);
+	rest = range_after(rest, buf_bytes(&after), false, &r->kv->page_start);
 	run_ok(r, view_scan(r->view, TABLE_ACCESS, rest, false, on_listed_principal, &page));
+	buf_free(&after);
 	return r->error;
 }

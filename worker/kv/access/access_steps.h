@@ -4,7 +4,7 @@
 #include "worker/kv/txn/run_context.h"
 
 /* Is this PUT_PRINCIPAL, DELETE_PRINCIPAL or SET_ACCESS well-formed, and within the limits? */
-bool access_change_is_valid(const struct kv_step *s);
+bool access_change_is_valid(const struct kv_step *s, unsigned level);
 
 /* The steps of access control (kv.h). They return a refusal, or the table's error. */
 enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said);
@@ -13,5 +13,9 @@ enum err step_set_access(struct run *r, const struct kv_step *s, struct kv_step_
 enum err step_get_access(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_get_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_list_principals(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_edit_users(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_get_user(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_get_role(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_get_login(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 
 #endif

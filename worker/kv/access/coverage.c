@@ -25,20 +25,34 @@ static void join_neighbours(struct coverage *c)
 	c->count = (size_t)(last - c->ranges) + 1;
 }
 
+struct range coverage_range_of(const struct kv_grant *g, struct buf *room)
+{
+	const struct bytes none = { NULL, 0 };
+	struct range range;
+
+	if (!g->has_end)
+		return range_of(SCOPE_PREFIX, g->prefix, none, room);
+	range = range_of(g->end.size == 0 ? SCOPE_KEY : SCOPE_INTERVAL, g->prefix,
+	    kv_end_is_open(g->end) ? none : g->end, room);
+	/* No key is empty, so etcd's first key covers the prefix "" too. */
+	range.from = kv_end_is_open(g->prefix) ? none : g->prefix;
+	return range;
+}
+
 struct coverage coverage_of(struct bytes grants, enum kv_realm realm, unsigned rights)
 {
 	struct reader r = reader_of(grants);
 	struct coverage c = { 0 };
 	struct buf room = { 0 };
+	struct range range;
 	struct kv_grant g;
 
 	while (kv_grant_get(&r, &g)) {
 		if (g.realm != realm || (g.rights & rights) == 0)
 			continue;
 		c.ranges = xreallocarray(c.ranges, c.count + 1, sizeof(*c.ranges));
-		c.ranges[c.count++].from = g.prefix;
-		wire_put_bytes(
-		    &c.ends, range_of(SCOPE_PREFIX, g.prefix, (struct bytes){ NULL, 0 }, &room).to);
+		c.ranges[c.count++] = range = coverage_range_of(&g, &room);
+		wire_put_bytes(&c.ends, range.to);
 	}
 	/* Only now, because the buffer moves while it grows. */
 	r = reader_of(buf_bytes(&c.ends));
@@ -58,10 +72,17 @@ void coverage_free(struct coverage *c)
 
 static const struct range *find_covering(const struct coverage *c, struct bytes key)
 {
-	for (size_t i = 0; i < c->count; i++)
-		if (range_has(c->ranges[i], key))
-			return &c->ranges[i];
-	return NULL;
+	size_t low = 0, high = c->count;
+
+	while (high - low > 1) {
+		const size_t middle = (low + high) / 2;
+
+		if (bytes_compare(c->ranges[middle].from, key) <= 0)
+			low = middle;
+		else
+			high = middle;
+	}
+	return c->count > 0 && range_has(c->ranges[low], key) ? &c->ranges[low] : NULL;
 }
 
 bool coverage_has_key(const struct coverage *c, struct bytes key)

@@ -10,7 +10,9 @@ struct coverage {
 	struct buf ends; /* the ranges borrow from it, and from the grants */
 };
 
-/* Joins the prefixes of the encoded grants that give one of these rights in this realm. Borrows the grants. */
+/* The result borrows from the grant and from `room`. */
+struct range coverage_range_of(const struct kv_grant *g, struct buf *room);
+/* Joins the encoded grants that give one of these rights in this realm. Borrows the grants. */
 struct coverage coverage_of(struct bytes grants, enum kv_realm realm, unsigned rights);
 void coverage_free(struct coverage *c);
 

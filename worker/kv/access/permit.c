@@ -14,7 +14,7 @@ enum err permit_for(
 	p = principal_by_number(all, caller.principal);
 	if (p == NULL || p->is.generation != caller.generation)
 		return ERR_UNAUTHENTICATED;
-	out->limited = p->is.admin ? NULL : p;
+	out->limited = p->admin ? NULL : p;
 	return ERR_OK;
 }
 
@@ -176,10 +176,13 @@ static enum err permit_part(void *arg, const struct txn_part *part)
 	case SUBJECT_EVENTS:
 		return permit_events(t->permit, part->step);
 	case SUBJECT_LEASES: /* the step itself asks who owns the lease */
-		return writes[REALM_KEYS].count + writes[REALM_LOCKS].count > 0
+		return writes[REALM_KEYS].count + writes[REALM_LOCKS].count > 0 ||
+			       principal_is_etcd_user(t->permit->limited)
 			   ? ERR_OK
 			   : deny(t->permit, "a grant to write");
 	case SUBJECT_CLUSTER:
+		if (part->step->kind == STEP_COMPACT && principal_is_etcd_user(t->permit->limited))
+			return ERR_OK;
 		break;
 	}
 	return permit_admin(t->permit);

@@ -2,14 +2,22 @@
 
 #include <stdlib.h>
 
+#include "worker/kv/hash.h"
 #include "worker/kv/record.h"
 
 /* The first half of a digest finds the principal. The time of that search tells nothing about the second half. */
 #define DIGEST_SEARCH_BYTES (KV_DIGEST_BYTES / 2)
 
+struct role {
+	struct kv_principal is; /* borrows from `record` */
+	struct blob *record;
+	UT_hash_handle hh;
+};
+
 struct principals {
 	struct principal *by_name, *by_number, *by_digest, *by_certificate;
-	uint64_t enforced;
+	struct role *roles;
+	uint64_t enforced, revision;
 	size_t admins;
 };
 
@@ -17,6 +25,37 @@ static const struct principal anonymous = { .is.name = {
 						(const uint8_t *)KV_ANONYMOUS, sizeof(KV_ANONYMOUS) - 1 } };
 
 /* --- changes --- */
+
+static void gather_grants(const struct principals *all, struct principal *p)
+{
+	struct bytes grants;
+
+	p->written = p->is.written;
+	buf_append(&p->grants, p->is.grants);
+	for (struct reader r = reader_of(p->is.roles); r.left > 0 && !r.bad;) {
+		const struct kv_principal *role = role_by_name(all, wire_get_bytes(&r));
+
+		if (role != NULL) {
+			buf_append(&p->grants, role->grants);
+			p->written = role->written > p->written ? role->written : p->written;
+		}
+	}
+	grants = buf_bytes(&p->grants);
+	p->reads[REALM_KEYS] = coverage_of(grants, REALM_KEYS, RIGHT_READ);
+	p->writes[REALM_KEYS] = coverage_of(grants, REALM_KEYS, RIGHT_WRITE);
+	/* Whoever asks for a lock learns who holds it. */
+	p->reads[REALM_LOCKS] = coverage_of(grants, REALM_LOCKS, RIGHT_READ | RIGHT_WRITE);
+	p->writes[REALM_LOCKS] = coverage_of(grants, REALM_LOCKS, RIGHT_WRITE);
+}
+
+static void forget_grants(struct principal *p)
+{
+	for (int realm = REALM_KEYS; realm <= REALM_LOCKS; realm++) {
+		coverage_free(&p->reads[realm]);
+		coverage_free(&p->writes[realm]);
+	}
+	buf_free(&p->grants);
+}
 
 /* Takes the record. */
 static enum err add_principal(struct principals *all, struct blob *record)
@@ -32,11 +71,9 @@ static enum err add_principal(struct principals *all, struct blob *record)
 	p = xcalloc(1, sizeof(*p));
 	p->is = is;
 	p->record = record;
-	p->reads[REALM_KEYS] = coverage_of(is.grants, REALM_KEYS, RIGHT_READ);
-	p->writes[REALM_KEYS] = coverage_of(is.grants, REALM_KEYS, RIGHT_WRITE);
-	/* Whoever asks for a lock learns who holds it. */
-	p->reads[REALM_LOCKS] = coverage_of(is.grants, REALM_LOCKS, RIGHT_READ | RIGHT_WRITE);
-	p->writes[REALM_LOCKS] = coverage_of(is.grants, REALM_LOCKS, RIGHT_WRITE);
+	p->admin = is.admin || kv_roles_have(is.roles, bytes_text(KV_ROOT));
+	p->stamp = hash_bytes(is.password).low + is.generation;
+	gather_grants(all, p);
 	HASH_ADD_KEYPTR(by_name, all->by_name, is.name.data, (unsigned)is.name.size, p);
 	HASH_ADD(by_number, all->by_number, is.number, sizeof(is.number), p);
 	if (is.digest.size == KV_DIGEST_BYTES)
@@ -44,7 +81,7 @@ static enum err add_principal(struct principals *all, struct blob *record)
 	if (is.certificate.size > 0)
 		HASH_ADD_KEYPTR(by_certificate, all->by_certificate, is.certificate.data,
 		    (unsigned)is.certificate.size, p);
-	all->admins += is.admin;
+	all->admins += p->admin;
 	return ERR_OK;
 }
 
@@ -56,11 +93,8 @@ static void remove_principal(struct principals *all, struct principal *p)
 		HASH_DELETE(by_digest, all->by_digest, p);
 	if (p->is.certificate.size > 0)
 		HASH_DELETE(by_certificate, all->by_certificate, p);
-	all->admins -= p->is.admin;
-	for (int realm = REALM_KEYS; realm <= REALM_LOCKS; realm++) {
-		coverage_free(&p->reads[realm]);
-		coverage_free(&p->writes[realm]);
-	}
+	all->admins -= p->admin;
+	forget_grants(p);
 	blob_unref(p->record);
 	free(p);
 }
@@ -73,17 +107,67 @@ static struct principal *find_stored_principal(const struct principals *all, str
 	return p;
 }
 
+static struct role *find_stored_role(const struct principals *all, struct bytes name)
+{
+	struct role *role;
+
+	HASH_FIND(hh, all->roles, name.data, (unsigned)name.size, role);
+	return role;
+}
+
+/* Takes the record. */
+static enum err add_stored_role(struct principals *all, struct blob *record)
+{
+	struct role *role = xcalloc(1, sizeof(*role));
+	enum err e = principal_record_get(blob_bytes(record), &role->is);
+
+	role->record = record;
+	HASH_ADD_KEYPTR(hh, all->roles, role->is.name.data, (unsigned)role->is.name.size, role);
+	return e;
+}
+
+static void remove_stored_role(struct principals *all, struct role *role)
+{
+	HASH_DELETE(hh, all->roles, role);
+	blob_unref(role->record);
+	free(role);
+}
+
+static enum err set_stored_role(struct principals *all, struct bytes name, struct bytes record)
+{
+	struct role *old = find_stored_role(all, name);
+	enum err e;
+
+	if (old != NULL)
+		remove_stored_role(all, old);
+	e = record.size == 0 ? ERR_OK : add_stored_role(all, blob_new(record));
+	for (struct principal *p = all->by_name; p != NULL; p = p->by_name.next)
+		if (kv_roles_have(p->is.roles, name)) {
+			forget_grants(p);
+			gather_grants(all, p);
+		}
+	return e;
+}
+
+static enum err set_stored_number(uint64_t *number, struct bytes record)
+{
+	struct number_record decoded = { 0 };
+	enum err e = record.size == 0 ? ERR_OK : number_record_get(record, &decoded);
+
+	*number = decoded.value;
+	return e;
+}
+
 enum err principals_set(struct principals *all, struct bytes key, struct bytes record)
 {
 	struct principal *old = find_stored_principal(all, key);
 
-	if (bytes_equal(key, bytes_text(ACCESS_SWITCH_KEY))) {
-		struct number_record since = { 0 };
-		enum err e = record.size == 0 ? ERR_OK : number_record_get(record, &since);
-
-		all->enforced = since.value;
-		return e;
-	}
+	if (bytes_equal(key, bytes_text(ACCESS_SWITCH_KEY)))
+		return set_stored_number(&all->enforced, record);
+	if (bytes_equal(key, bytes_text(ACCESS_REVISION_KEY)))
+		return set_stored_number(&all->revision, record);
+	if (bytes_begins(key, bytes_text(ACCESS_ROLE_PREFIX)))
+		return set_stored_role(all, bytes_of(key.data + 1, key.size - 1), record);
 	if (old != NULL)
 		remove_principal(all, old);
 	return record.size == 0 ? ERR_OK : add_principal(all, blob_new(record));
@@ -119,6 +203,9 @@ struct principals *principals_copy(const struct principals *from)
 	struct principals *all = principals_new();
 
 	all->enforced = from->enforced;
+	all->revision = from->revision;
+	for (const struct role *role = from->roles; role != NULL; role = role->hh.next)
+		add_stored_role(all, blob_ref(role->record));
 	for (const struct principal *p = from->by_name; p != NULL; p = p->by_name.next)
 		add_principal(all, blob_ref(p->record));
 	return all;
@@ -128,6 +215,8 @@ void principals_free(struct principals *all)
 {
 	while (all != NULL && all->by_name != NULL)
 		remove_principal(all, all->by_name);
+	while (all != NULL && all->roles != NULL)
+		remove_stored_role(all, all->roles);
 	free(all);
 }
 
@@ -146,6 +235,28 @@ size_t principals_count(const struct principals *all)
 size_t principals_admins(const struct principals *all)
 {
 	return all->admins;
+}
+
+size_t principals_roles(const struct principals *all)
+{
+	return HASH_COUNT(all->roles);
+}
+
+uint64_t principals_revision(const struct principals *all)
+{
+	return all->revision != 0 ? all->revision : 1;
+}
+
+const struct principal *principals_first(const struct principals *all)
+{
+	return all->by_name;
+}
+
+const struct kv_principal *role_by_name(const struct principals *all, struct bytes name)
+{
+	const struct role *role = find_stored_role(all, name);
+
+	return role != NULL ? &role->is : NULL;
 }
 
 const struct principal *principal_by_name(const struct principals *all, struct bytes name)
@@ -179,8 +290,19 @@ const struct principal *principal_by_certificate(const struct principals *all, s
 {
 	const struct principal *p;
 
+	if (name.size > 0 && name.data[0] == 0) {
+		p = find_stored_principal(all, bytes_of(name.data + 1, name.size - 1));
+		return principal_is_etcd_user(p) ? p : NULL;
+	}
 	HASH_FIND(by_certificate, all->by_certificate, name.data, (unsigned)name.size, p);
 	return p;
+}
+
+static const struct principal *find_logged_in(const struct principals *all, struct reader *login)
+{
+	const struct principal *p = principal_by_number(all, wire_get_u64(login));
+
+	return p != NULL && p->is.password.size > 0 && p->stamp == wire_get_u64(login) ? p : NULL;
 }
 
 bool principals_identify(const struct principals *all, struct bytes credential, struct kv_caller *out)
@@ -191,11 +313,13 @@ bool principals_identify(const struct principals *all, struct bytes credential, 
 
 	if (kind == CREDENTIAL_TOKEN)
 		p = principal_by_digest(all, wire_get_raw(&r, r.left));
+	if (kind == CREDENTIAL_LOGIN)
+		p = find_logged_in(all, &r);
 	while (kind == CREDENTIAL_CERTIFICATE && p == NULL && r.left > 0 && !r.bad)
 		p = principal_by_certificate(all, wire_get_bytes(&r));
 	if (p != NULL)
 		*out = (struct kv_caller){ p->is.number, p->is.generation };
 	else
 		*out = kind == CREDENTIAL_NODE ? CALLER_NODE : (struct kv_caller){ 0 };
-	return p != NULL || kind != CREDENTIAL_TOKEN;
+	return p != NULL || (kind != CREDENTIAL_TOKEN && kind != CREDENTIAL_LOGIN);
 }

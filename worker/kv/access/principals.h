@@ -13,11 +13,18 @@
  */
 struct principals;
 
-#define ACCESS_SWITCH_KEY "!" /* sorts before all names */
+#define ACCESS_SWITCH_KEY "!" /* like the next two, it sorts before all names */
+#define ACCESS_ROLE_PREFIX "\1" /* followed by the name */
+#define ACCESS_REVISION_KEY "\2"
 
 struct principal {
 	struct kv_principal is; /* borrows from `record` */
+	/* The next five include what its roles give it. */
+	bool admin;
+	uint64_t written;
+	struct buf grants;
 	struct coverage reads[2], writes[2]; /* by enum kv_realm */
+	uint64_t stamp; /* of its password and generation; a login counts only while it is the same */
 	struct blob *record;
 	UT_hash_handle by_name, by_number, by_digest, by_certificate;
 };
@@ -35,14 +42,26 @@ enum err principals_load(struct principals *all, struct table *t);
 uint64_t principals_enforced(const struct principals *all);
 size_t principals_count(const struct principals *all);
 size_t principals_admins(const struct principals *all);
+size_t principals_roles(const struct principals *all);
+/* etcd's auth revision. It begins at 1, and counts the edits of users.h. */
+uint64_t principals_revision(const struct principals *all);
+/* Begins a walk along `by_name.next`. Its order differs from node to node. */
+const struct principal *principals_first(const struct principals *all);
 
 /* These return NULL if there is none. The anonymous principal always exists. */
 const struct principal *principal_by_name(const struct principals *all, struct bytes name);
 const struct principal *principal_by_number(const struct principals *all, uint64_t number);
 const struct principal *principal_by_digest(const struct principals *all, struct bytes digest);
 const struct principal *principal_by_certificate(const struct principals *all, struct bytes name);
+const struct kv_principal *role_by_name(const struct principals *all, struct bytes name);
 
-/* Finds out who has shown a credential (enum credential_kind). An unknown certificate is anonymous. So is an unknown token, but
+/* Accepts NULL. */
+static inline bool principal_is_etcd_user(const struct principal *p)
+{
+	return p != NULL && (p->is.traits & TRAIT_ETCD_USER) != 0;
+}
+
+/* Finds out who has shown a credential (enum credential_kind). An unknown certificate is anonymous. So is an unknown token or login, but
  * then the result is false. */
 bool principals_identify(const struct principals *all, struct bytes credential, struct kv_caller *out);
 

@@ -52,38 +52,19 @@ enum err step_renew(struct run *r, const struct kv_step *s)
 	return r->error;
 }
 
-/* Counts the keys (ROW_ATTACHED) or the locks (ROW_CLAIM) of a lease for which the caller has none of these rights. */
-static uint64_t count_ungranted(struct run *r, uint64_t lease, enum row_kind kind, unsigned rights)
-{
-	struct coverage granted;
-	uint64_t count;
-
-	if (r->permit.limited == NULL)
-		return 0;
-	granted =
-	    coverage_of(r->permit.limited->is.grants, kind == ROW_CLAIM ? REALM_LOCKS : REALM_KEYS, rights);
-	count = rows_count(r, (struct row){ .kind = kind, .number = lease });
-	for (size_t i = 0; i < granted.count; i++) {
-		count -= rows_count(r, (struct row){ kind, lease, granted.ranges[i].from });
-		if (granted.ranges[i].to.size > 0)
-			count += rows_count(r, (struct row){ kind, lease, granted.ranges[i].to });
-	}
-	coverage_free(&granted);
-	return count;
-}
-
 /* A lease from etcd, or from before access control, has no owner. As in etcd, whoever may delete all that it holds may end it. */
 static bool may_end_unowned_lease(struct run *r, uint64_t id, const struct lease_record *lease)
 {
 	return lease->owner == 0 && r->kv->meta.level >= FEATURE_LEVEL_UNOWNED_LEASES &&
-	       count_ungranted(r, id, ROW_ATTACHED, RIGHT_WRITE) == 0 &&
-	       count_ungranted(r, id, ROW_CLAIM, RIGHT_WRITE) == 0;
+	       lease_count_ungranted(r, id, ROW_ATTACHED, RIGHT_WRITE) == 0 &&
+	       lease_count_ungranted(r, id, ROW_CLAIM, RIGHT_WRITE) == 0;
 }
 
-/* An unowned lease without keys could be anybody's, so only those who know its id can end it. */
+/* An unowned lease without keys could be anybody's, so only those who know its id can end it. etcd lists all. */
 static bool is_lease_listed(struct run *r, uint64_t id, const struct lease_record *lease)
 {
 	return permit_lease(&r->permit, lease->owner) == ERR_OK ||
+	       (lease->owner == 0 && principal_is_etcd_user(r->permit.limited)) ||
 	       (may_end_unowned_lease(r, id, lease) &&
 		   rows_count(r, (struct row){ .kind = ROW_ATTACHED, .number = id }) > 0);
 }
@@ -113,6 +94,7 @@ enum err step_revoke(struct run *r, const struct kv_step *s, struct kv_step_resu
 
 enum err step_get_lease(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
+	const bool is_user = principal_is_etcd_user(r->permit.limited);
 	size_t start = r->out->size;
 	struct lease_record lease;
 	struct row_list list;
@@ -120,10 +102,14 @@ enum err step_get_lease(struct run *r, const struct kv_step *s, struct kv_step_r
 
 	if (!lease_require(r, s->lease, &lease))
 		return r->error;
+	if (is_user && (s->flags & KV_KEYS_ONLY) != 0) {
+		tell_lease(r, s->lease, &lease);
+		return r->error;
+	}
 	/* If only this page were judged, a client could spell a hidden key by trying values of `after`. Either right
-	 * allows it to learn the name of a key. */
-	if (!run_ok(r, permit_lease_keys(
-			   &r->permit, count_ungranted(r, s->lease, ROW_ATTACHED, RIGHT_READ | RIGHT_WRITE))))
+	 * allows it to learn the name of a key, but not in etcd. */
+	if (!run_ok(r, permit_lease_keys(&r->permit, lease_count_ungranted(r, s->lease, ROW_ATTACHED,
+							 is_user ? RIGHT_READ : RIGHT_READ | RIGHT_WRITE))))
 		return r->error;
 	tell_lease(r, s->lease, &lease);
 	list = rows_list(r, (struct row){ ROW_ATTACHED, s->lease, s->after }, run_page_keys(r, s));

@@ -27,6 +27,25 @@ bool lease_require(struct run *r, uint64_t id, struct lease_record *out)
 	return out->owner == 0 || run_ok(r, permit_lease(&r->permit, out->owner));
 }
 
+uint64_t lease_count_ungranted(struct run *r, uint64_t lease, enum row_kind kind, unsigned rights)
+{
+	struct coverage granted;
+	uint64_t count;
+
+	if (r->permit.limited == NULL)
+		return 0;
+	granted = coverage_of(
+	    buf_bytes(&r->permit.limited->grants), kind == ROW_CLAIM ? REALM_LOCKS : REALM_KEYS, rights);
+	count = rows_count(r, (struct row){ .kind = kind, .number = lease });
+	for (size_t i = 0; i < granted.count; i++) {
+		count -= rows_count(r, (struct row){ kind, lease, granted.ranges[i].from });
+		if (granted.ranges[i].to.size > 0)
+			count += rows_count(r, (struct row){ kind, lease, granted.ranges[i].to });
+	}
+	coverage_free(&granted);
+	return count;
+}
+
 uint64_t lease_life_ms(const struct lease_record *lease)
 {
 	/* If the waiter's node dies, the waiter must not stay in line for hours. */
@@ -70,7 +89,9 @@ void lease_create(struct run *r, uint64_t id, struct lease_record lease)
 {
 	struct lease_record other;
 
-	lease.owner = r->caller.principal;
+	lease.owner = principal_is_etcd_user(principal_by_number(r->kv->principals, r->caller.principal))
+			  ? 0
+			  : r->caller.principal;
 	if (lease_read(r, id, &other))
 		run_ok(r, ERR_LEASE_EXISTS);
 	else if (rows_count(r, lease_row(0)) >= KV_LEASES_MAX)

@@ -11,6 +11,8 @@ bool lease_read(struct run *r, uint64_t id, struct lease_record *out);
 bool lease_is_alive(struct run *r, uint64_t id, struct lease_record *out);
 /* The same, but if it is not, the txn fails with ERR_NO_LEASE. It also fails if the caller may not use the lease. */
 bool lease_require(struct run *r, uint64_t id, struct lease_record *out);
+/* Counts the keys (ROW_ATTACHED) or the locks (ROW_CLAIM) of a lease for which the caller has none of these rights. */
+uint64_t lease_count_ungranted(struct run *r, uint64_t lease, enum row_kind kind, unsigned rights);
 
 /* Returns an id that no lease has. */
 uint64_t lease_choose_id(struct run *r);

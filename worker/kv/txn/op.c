@@ -81,18 +81,6 @@ bool kv_record_get(struct reader *r, struct kv_record *m)
 	return !r->bad;
 }
 
-bool kv_name_is_valid(struct bytes name)
-{
-	for (size_t i = 0; i < name.size; i++) {
-		uint8_t c = name.data[i];
-		bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-
-		if (!plain && (i == 0 || (c != '.' && c != '_' && c != '-' && c != '@')))
-			return false;
-	}
-	return name.size > 0 && name.size <= KV_NAME_BYTES_MAX;
-}
-
 void kv_put_step(struct buf *steps, struct bytes key, struct bytes value, struct bytes content_type)
 {
 	kv_step_put(steps,

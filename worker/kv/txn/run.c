@@ -326,7 +326,8 @@ static bool is_refusal(enum err e)
 	return e == ERR_TOO_LARGE || e == ERR_COMPACTED || e == ERR_FUTURE || e == ERR_NO_LEASE ||
 	       e == ERR_LEASE_EXISTS || e == ERR_NOT_HOLDER || e == ERR_ENDING || e == ERR_NEEDS_ENTRY ||
 	       permit_is_refusal(e) || e == ERR_NO_PRINCIPAL || e == ERR_NO_ADMIN ||
-	       e == ERR_CREDENTIAL_IN_USE || e == ERR_NO_KEY || e == ERR_QUOTA || e == ERR_NO_QUOTA;
+	       e == ERR_CREDENTIAL_IN_USE || e == ERR_NO_KEY || e == ERR_QUOTA || e == ERR_NO_QUOTA ||
+	       e == ERR_NO_ROLE || e == ERR_NAME_IN_USE || e == ERR_NOT_GRANTED;
 }
 
 enum err run_txn(

@@ -158,6 +158,7 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 	set_node_text(&n->client_urls, hello->client_urls);
 	n->founds = hello->founds;
 	n->visits = hello->visits;
+	n->has_login_key = false;
 	n->removed = hello->removed != 0;
 	if (dialed != NULL) {
 		set_node_text(&n->dialed, *dialed);

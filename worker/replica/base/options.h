@@ -103,6 +103,11 @@ struct replica_options {
 	/* The limits of the window of recent changes (worker/kv/history/window.h); 0: the default. */
 	struct span window_age;
 	uint64_t window_memory, window_disk;
+	struct login_key {
+		bool is_set;
+		uint8_t bytes
+		    [IPC_LOGIN_KEY_BYTES]; /* the time of its making, big endian, and then random bytes */
+	} login_key;
 	struct span access_grace; /* how old this node's knowledge of the principals may be; 0: the default */
 	uint64_t image_rate; /* bytes per second for an image to another node; 0: unlimited */
 	/* Limits for the entries in one message, on their way to one follower, and uncommitted; 0: the default. */

@@ -55,6 +55,7 @@ enum traffic_class traffic_class(struct bytes frame)
 	case PEER_PLEDGE:
 	case PEER_JOIN:
 	case PEER_JOIN_DENIED:
+	case PEER_LOGIN_KEY:
 	case PEER_PIECE:
 		break;
 	}

@@ -13,6 +13,12 @@ static enum grpc_code parse_for_status(struct unary_call *c, const void *request
 	return GRPC_OK;
 }
 
+static enum grpc_code parse_etcd_status(struct unary_call *c, const void *request)
+{
+	c->op->as_node = c->node->open_members;
+	return parse_for_status(c, request);
+}
+
 static void put_status_error(struct buf *out, const struct buf *text)
 {
 	Etcd__StatusResponse part = ETCD__STATUS_RESPONSE__INIT;
@@ -66,7 +72,7 @@ static enum grpc_code render_etcd_status(struct unary_call *c, const struct answ
 	return GRPC_OK;
 }
 
-const struct unary etcd_status = { &etcd__empty__descriptor, parse_for_status, render_etcd_status,
+const struct unary etcd_status = { &etcd__empty__descriptor, parse_etcd_status, render_etcd_status,
 	{ ERR_OK } };
 
 static enum grpc_code render_state_hash(struct unary_call *c, const struct answer *a)

@@ -62,6 +62,7 @@ static enum grpc_code parse_etcd_member_list(struct unary_call *c, const void *r
 	if (is_plain_address(c->authority, &listing->reached.addr))
 		listing->reached.url = xasprintf("%s://%.*s", c->tls ? "https" : "http",
 		    (int)c->authority.size, (const char *)c->authority.data);
+	c->op->as_node = c->node->open_members;
 	if (listing->catches_up)
 		members_ask_to_catch_up(c);
 	else
@@ -165,6 +166,7 @@ static enum grpc_code render_etcd_member_list(struct unary_call *c, const struct
 
 	if (listing->catches_up) {
 		listing->catches_up = false;
+		c->op->as_node = c->node->open_members;
 		c->op->kind = REQUEST_STATUS;
 		c->asks = true;
 		return GRPC_OK;

@@ -106,6 +106,7 @@ static enum grpc_code parse_etcd_time_to_live(struct unary_call *c, const void *
 	struct lease_read *l;
 
 	step.limit = q->keys ? 0 : 1;
+	step.flags |= !q->keys && c->node->level >= FEATURE_LEVEL_ROLES ? KV_KEYS_ONLY : 0;
 	l = begin_lease_read(c, &step);
 	l->id = q->id;
 	l->keys = q->keys;

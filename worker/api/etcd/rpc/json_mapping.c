@@ -61,6 +61,22 @@ static const struct {
 	{ TYPE(authenticate_request), "name", { .text = true } },
 	{ TYPE(authenticate_request), "password", { .text = true } },
 	{ TYPE(authenticate_response), "token", { .text = true } },
+	{ TYPE(auth_status_response), "auth_revision", { .name = "authRevision" } },
+	{ TYPE(user_add_request), "name", { .text = true } },
+	{ TYPE(user_add_request), "password", { .text = true } },
+	{ TYPE(user_add_request), "hashed_password", { "hashedPassword", .text = true } },
+	{ TYPE(password_request), "name", { .text = true } },
+	{ TYPE(password_request), "password", { .text = true } },
+	{ TYPE(password_request), "hashed_password", { "hashedPassword", .text = true } },
+	{ TYPE(name_request), "name", { .text = true } },
+	{ TYPE(name_request), "role", { .text = true } },
+	{ TYPE(grant_role_request), "user", { .text = true } },
+	{ TYPE(grant_role_request), "role", { .text = true } },
+	{ TYPE(role_request), "role", { .text = true } },
+	{ TYPE(grant_permission_request), "name", { .text = true } },
+	{ TYPE(users_response), "users", { .text = true } },
+	{ TYPE(roles_response), "roles", { .text = true } },
+	{ TYPE(permission), "perm_type", { "permType", .values = VALUES("READ", "WRITE", "READWRITE") } },
 };
 
 /* These two are in capitals in every message. */

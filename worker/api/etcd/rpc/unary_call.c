@@ -162,7 +162,8 @@ static void begin_unary(struct call *c, const struct request *q)
 	u = c->data;
 	u->method.authority = authority != NULL ? *authority : bytes_text("");
 	code = parse_unary_request(c, message);
-	u->can_repeat = u->method.asks && u->method.state != NULL && u->method.op->kind == REQUEST_READ;
+	u->can_repeat = u->method.asks && u->method.state != NULL && u->method.op->kind == REQUEST_READ &&
+			!u->method.op->signs_in;
 	if (u->can_repeat)
 		buf_append(&u->request, message);
 	continue_unary(c, code);

@@ -1,0 +1,277 @@
+#define _GNU_SOURCE /* memmem */
+#include "worker/http_worker/passwords.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <uthash.h>
+
+#include "common/fair_queue.h"
+#include "common/net/flow.h"
+#include "common/os/lane_thread.h"
+#include "common/os/scheduling.h"
+#include "worker/http_worker/answers.h"
+#include "worker/http_worker/dispatch.h"
+#include "worker/tls/bcrypt.h"
+
+#define FREE_FAILURES 3
+#define PAUSE_STEP_MS 250
+#define PAUSE_MS_MAX 2000
+/* Beyond this, the suspect whose last failure is the oldest is forgotten. */
+#define SUSPECTS_MAX 16384
+
+_Static_assert(sizeof(OPERATION_HASH_PLACEHOLDER) - 1 == BCRYPT_HASH_BYTES &&
+		   BCRYPT_HASH_BYTES == KV_PASSWORD_HASH_BYTES,
+    "one takes the place of the other");
+
+struct attempt {
+	uint64_t flow;
+	uint64_t principal; /* 0 for all names that have no password */
+};
+
+struct suspect {
+	struct attempt attempt;
+	int64_t failures;
+	struct instant pause_until;
+	UT_hash_handle hh;
+};
+
+/* While it runs, the loop touches only `flight`. */
+struct password_job {
+	struct job job; /* first */
+	struct fair_item item;
+	struct fair_queue *queue; /* that has the item */
+	struct flight *flight; /* NULL: it has ended */
+	struct attempt attempt;
+	uint64_t stamp;
+	unsigned cost;
+	char plain[OPERATION_PASSWORD_BYTES + 1], hash[BCRYPT_HASH_BYTES + 1];
+	bool matches;
+};
+
+struct passwords {
+	struct http *http;
+	struct lane *lane;
+	struct fair_queue *ready, *paused;
+	struct password_job *running;
+	struct suspect *suspects;
+	bool lowered; /* the lane's priority; only the lane uses this */
+};
+
+/* --- wrong passwords --- */
+
+static struct suspect *find_suspect(const struct passwords *p, const struct attempt *attempt)
+{
+	struct suspect *s;
+
+	HASH_FIND(hh, p->suspects, attempt, sizeof(*attempt), s);
+	return s;
+}
+
+static void note_attempt(struct passwords *p, const struct password_job *j)
+{
+	struct suspect *s = find_suspect(p, &j->attempt);
+	const int64_t failures = s != NULL ? s->failures + 1 : 1;
+
+	if (s == NULL && HASH_COUNT(p->suspects) == SUSPECTS_MAX)
+		s = p->suspects;
+	if (s != NULL)
+		HASH_DELETE(hh, p->suspects, s);
+	free(s);
+	if (j->matches)
+		return;
+	s = xmalloc(sizeof(*s));
+	*s = (struct suspect){ .attempt = j->attempt,
+		.failures = failures,
+		.pause_until = instant_add(http_now(p->http),
+		    span_ms(MIN((failures - FREE_FAILURES) * PAUSE_STEP_MS, PAUSE_MS_MAX))) };
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a suspect that is freed has left the table */
+	HASH_ADD(hh, p->suspects, attempt, sizeof(s->attempt), s);
+}
+
+static bool must_pause(const struct passwords *p, const struct password_job *j)
+{
+	const struct suspect *s = find_suspect(p, &j->attempt);
+
+	return s != NULL && j->flight->kind == REQUEST_READ &&
+	       !instant_passed(s->pause_until, http_now(p->http));
+}
+
+/* --- the lane --- */
+
+/* A name without a password costs the same time, so the time does not tell which names exist. */
+static void run_password_job(void *arg, struct jobs *jobs)
+{
+	struct password_job *j = (struct password_job *)STAILQ_FIRST(jobs);
+	struct passwords *p = arg;
+
+	if (!p->lowered)
+		scheduling_lower();
+	p->lowered = true;
+	if (j->hash[0] == '\0')
+		bcrypt_hash(j->plain, j->cost, j->hash);
+	else
+		j->matches = bcrypt_matches(j->plain, j->hash);
+}
+
+static void queue_password_job(struct password_job *j, struct fair_queue *queue)
+{
+	if (j->queue != NULL)
+		fair_queue_remove(j->queue, &j->item);
+	j->queue = queue;
+	fair_queue_push(queue, j->attempt.flow, &j->item);
+}
+
+static void submit_password_job(struct passwords *p)
+{
+	struct fair_item *first;
+
+	while (p->running == NULL && (first = fair_queue_first(p->ready)) != NULL) {
+		if (must_pause(p, first->owner)) {
+			queue_password_job(first->owner, p->paused);
+			continue;
+		}
+		fair_queue_take(p->ready, first);
+		p->running = first->owner;
+		lane_submit(p->lane, &p->running->job);
+	}
+}
+
+static void begin_hashing(struct passwords *p, struct flight *f)
+{
+	f->hashing = true;
+	f->sent = false;
+	f->until = instant_add(f->until, span_ms(f->overtime_ms));
+	f->overtime_ms = 0;
+	queue_password_job(f->password, p->ready);
+	submit_password_job(p);
+}
+
+void passwords_tick(struct passwords *p)
+{
+	for (struct fair_item *first; (first = fair_queue_first(p->paused)) != NULL;)
+		queue_password_job(first->owner, p->ready);
+	submit_password_job(p);
+}
+
+/* --- flights --- */
+
+static void free_password_job(struct password_job *j)
+{
+	explicit_bzero(j, sizeof(*j));
+	free(j);
+}
+
+static void send_with_hash(struct flight *f, const char *hash)
+{
+	void *place = memmem(f->kept.data, f->kept.size, OPERATION_HASH_PLACEHOLDER, BCRYPT_HASH_BYTES);
+
+	assert(place != NULL);
+	memcpy(place, hash, BCRYPT_HASH_BYTES);
+	if (f->call->http->here)
+		dispatch_kept(f);
+}
+
+static void answer_login(struct http *h, const struct password_job *j)
+{
+	char token[LOGIN_TOKEN_BYTES + 1] = "";
+	struct ipc_answer a = { .error = j->matches ? ERR_OK : ERR_UNAUTHENTICATED,
+		.revision = h->env.node.revision };
+	struct buf result = { 0 };
+
+	if (j->matches) {
+		logins_issue(&h->logins,
+		    (struct login_claim){ j->attempt.principal, j->stamp, clock_wall_ms() }, token);
+		kv_result_put(&result, &(struct kv_result){ .revision = a.revision });
+	}
+	a.result = buf_bytes(&result);
+	a.principal = bytes_text(token);
+	answers_conclude_login(j->flight, &a);
+	explicit_bzero(token, sizeof(token));
+	buf_free(&result);
+}
+
+static void on_password_job(void *arg, struct job *job)
+{
+	struct password_job *j = (struct password_job *)job;
+	struct passwords *p = arg;
+	struct flight *f = j->flight;
+
+	if (f == NULL || f->kind == REQUEST_READ)
+		note_attempt(p, j);
+	p->running = NULL;
+	submit_password_job(p);
+	if (f != NULL) {
+		f->password = NULL;
+		f->hashing = false;
+		if (f->kind == REQUEST_READ)
+			answer_login(p->http, j);
+		else
+			send_with_hash(f, j->hash);
+	}
+	free_password_job(j);
+}
+
+static struct passwords *new_passwords(struct http *h)
+{
+	struct passwords *p = xmalloc(sizeof(*p));
+
+	*p = (struct passwords){ .http = h, .ready = fair_queue_new(), .paused = fair_queue_new() };
+	p->lane = lane_thread_new(
+	    h->worker->loop, "bcrypt", (struct lane_work){ run_password_job, on_password_job, p });
+	return p;
+}
+
+void passwords_take(struct flight *f, struct operation *op)
+{
+	struct password_job *j = f->password = xmalloc(sizeof(*j));
+	struct http *h = f->call->http;
+
+	*j = (struct password_job){ .item = { .owner = j, .cost = 1 },
+		.flight = f,
+		.attempt.flow = flow_of_address(&f->call->exchange->source.ip),
+		.cost = (unsigned)h->worker->conf->access_bcrypt_cost };
+	memcpy(j->plain, op->plain, sizeof(j->plain));
+	explicit_bzero(op->plain, sizeof(op->plain));
+	if (h->passwords == NULL)
+		h->passwords = new_passwords(h);
+	if (f->hashing)
+		begin_hashing(h->passwords, f);
+}
+
+bool passwords_check_login(struct flight *f, const struct ipc_answer *a)
+{
+	struct password_job *j = f->password;
+	struct reader r = reader_of(a->result);
+	struct kv_step_result step;
+	struct kv_principal login;
+	struct kv_result result;
+
+	if (a->error != ERR_OK || !kv_result_get(&r, &result) || result.error != ERR_OK)
+		return false;
+	r = reader_of(result.steps);
+	kv_step_result_get(&r, &step);
+	r = reader_of(step.records);
+	if (!kv_principal_get(&r, &login) || (login.traits & TRAIT_NO_PASSWORD) != 0)
+		return false;
+	if (kv_password_hash_is_valid(login.password)) {
+		memcpy(j->hash, login.password.data, BCRYPT_HASH_BYTES);
+		j->attempt.principal = login.number;
+		j->stamp = step.stamp;
+	}
+	begin_hashing(f->call->http->passwords, f);
+	return true;
+}
+
+void passwords_drop(struct flight *f)
+{
+	struct password_job *j = f->password;
+
+	f->password = NULL;
+	j->flight = NULL;
+	if (j == f->call->http->passwords->running)
+		return;
+	if (j->queue != NULL)
+		fair_queue_remove(j->queue, &j->item);
+	free_password_job(j);
+}

@@ -1,0 +1,21 @@
+#ifndef WORKER_HTTP_WORKER_PASSWORDS_H
+#define WORKER_HTTP_WORKER_PASSWORDS_H
+
+#include "worker/http_worker/role.h"
+
+/*
+ * Runs bcrypt for the flights that have a password (`has_plain` in struct operation). It has a lane of low priority, on which
+ * addresses take turns. After some wrong passwords, an address must pause before it tries that name again. Other addresses and
+ * other names do not wait for that.
+ */
+
+/* Takes the password of a new flight, which has kept its operation. A write is sent when it has its hash. */
+void passwords_take(struct flight *f, struct operation *op);
+/* Returns true if this answer has a hash to compare. answers_conclude_login() then follows. */
+bool passwords_check_login(struct flight *f, const struct ipc_answer *a);
+/* Call it when a flight with a password ends. */
+void passwords_drop(struct flight *f);
+/* Ends the pauses that are over. */
+void passwords_tick(struct passwords *p);
+
+#endif

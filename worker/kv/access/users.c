@@ -1,0 +1,272 @@
+#include "worker/kv/access/users.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "worker/kv/record.h"
+
+struct user_edit {
+	const struct principals *all;
+	const struct kv_step *step;
+	uint64_t index;
+	struct buf *rows;
+	struct buf list; /* new roles or grants */
+};
+
+/* --- rows --- */
+
+/* Without `content` it is deleted. */
+static void put_access_row(
+    struct buf *rows, const char *prefix, struct bytes name, const struct kv_principal *content)
+{
+	struct buf record = { 0 };
+
+	wire_put_u32(rows, (uint32_t)(strlen(prefix) + name.size));
+	buf_append_text(rows, prefix);
+	buf_append(rows, name);
+	if (content != NULL)
+		principal_record_put(&record, content);
+	wire_put_bytes(rows, buf_bytes(&record));
+	buf_free(&record);
+}
+
+void users_put_principal(struct buf *rows, const struct kv_principal *p)
+{
+	put_access_row(rows, "", p->name, p);
+}
+
+void users_put_role(struct buf *rows, const struct kv_principal *role)
+{
+	put_access_row(rows, ACCESS_ROLE_PREFIX, role->name, role);
+}
+
+void users_put_number(struct buf *rows, const char *key, uint64_t number)
+{
+	struct buf record = { 0 };
+
+	wire_put_bytes(rows, bytes_text(key));
+	if (number != 0)
+		number_record_put(&record, &(struct number_record){ number });
+	wire_put_bytes(rows, buf_bytes(&record));
+	buf_free(&record);
+}
+
+/* --- checks --- */
+
+static bool is_root_name(struct bytes name)
+{
+	return bytes_equal(name, bytes_text(KV_ROOT));
+}
+
+bool users_have_role(const struct principals *all, struct bytes name)
+{
+	return is_root_name(name) || role_by_name(all, name) != NULL;
+}
+
+bool users_grant_is_valid(const struct kv_grant *g)
+{
+	if (g->realm > REALM_LOCKS || g->rights == 0 || g->rights > (RIGHT_READ | RIGHT_WRITE) ||
+	    g->prefix.size > KV_KEY_BYTES_MAX || g->end.size > KV_KEY_BYTES_MAX + 1)
+		return false;
+	return !g->has_end || (g->prefix.size > 0 && (g->end.size == 0 || kv_end_is_open(g->end) ||
+							 bytes_compare(g->prefix, g->end) < 0));
+}
+
+bool users_edit_is_valid(const struct kv_step *s)
+{
+	struct reader r = reader_of(s->value);
+	struct kv_grant g;
+
+	if ((s->kind == STEP_ADD_USER || s->kind == STEP_PUT_ROLE) && !kv_user_name_is_valid(s->key))
+		return false;
+	if (s->kind == STEP_ADD_USER || s->kind == STEP_SET_PASSWORD)
+		return s->value.size == 0 || kv_password_hash_is_valid(s->value);
+	if (s->kind == STEP_ADD_GRANT || s->kind == STEP_REMOVE_GRANT)
+		return kv_grant_get(&r, &g) && reader_done(&r) && g.has_end &&
+		       (s->kind == STEP_REMOVE_GRANT || users_grant_is_valid(&g));
+	while (s->kind == STEP_PUT_ROLE && r.left > 0)
+		if (!kv_grant_get(&r, &g) || !users_grant_is_valid(&g))
+			return false;
+	return s->number <= 1;
+}
+
+/* --- users --- */
+
+static enum err add_user(struct user_edit *e)
+{
+	const struct kv_step *s = e->step;
+
+	if (principal_by_name(e->all, s->key) != NULL)
+		return ERR_NAME_IN_USE;
+	users_put_principal(
+	    e->rows, &(struct kv_principal){ .name = s->key,
+			 .number = e->index,
+			 .generation = 1,
+			 .written = e->index,
+			 .traits = TRAIT_ETCD_USER | (s->value.size == 0 ? TRAIT_NO_PASSWORD : 0),
+			 .password = s->value });
+	return principals_count(e->all) < KV_PRINCIPALS_MAX ? ERR_OK : ERR_TOO_LARGE;
+}
+
+static bool must_stay_admin(const struct user_edit *e, const struct principal *p)
+{
+	return principals_enforced(e->all) != 0 && p->admin &&
+	       (is_root_name(p->is.name) || principals_admins(e->all) == 1);
+}
+
+static enum err change_roles(struct user_edit *e, struct kv_principal next, struct bytes role, bool has)
+{
+	buf_clear(&e->list);
+	kv_roles_change(next.roles, role, has, &e->list);
+	next.roles = buf_bytes(&e->list);
+	next.written = e->index;
+	users_put_principal(e->rows, &next);
+	return has && next.roles.size > KV_PRINCIPAL_ROLE_BYTES_MAX ? ERR_TOO_LARGE : ERR_OK;
+}
+
+static enum err change_password(struct user_edit *e, struct kv_principal next)
+{
+	if ((next.traits & TRAIT_NO_PASSWORD) == 0)
+		next.password = e->step->value;
+	next.generation++;
+	next.written = e->index;
+	users_put_principal(e->rows, &next);
+	return ERR_OK;
+}
+
+static enum err edit_user(struct user_edit *e)
+{
+	const struct kv_step *s = e->step;
+	const struct principal *p = principal_by_name(e->all, s->key);
+
+	if (p == NULL || p->is.number == 0)
+		return ERR_NO_PRINCIPAL;
+	switch (s->kind) {
+	case STEP_SET_PASSWORD:
+		return change_password(e, p->is);
+	case STEP_GRANT_ROLE:
+		if (!users_have_role(e->all, s->value))
+			return ERR_NO_ROLE;
+		return kv_roles_have(p->is.roles, s->value) ? ERR_OK : change_roles(e, p->is, s->value, true);
+	case STEP_REVOKE_ROLE:
+		if (is_root_name(s->value) && must_stay_admin(e, p))
+			return ERR_NO_ADMIN;
+		return kv_roles_have(p->is.roles, s->value) ? change_roles(e, p->is, s->value, false)
+							    : ERR_NOT_GRANTED;
+	default:
+		put_access_row(e->rows, "", s->key, NULL);
+		return must_stay_admin(e, p) ? ERR_NO_ADMIN : ERR_OK;
+	}
+}
+
+/* --- roles --- */
+
+static enum err write_role(struct user_edit *e, struct bytes grants)
+{
+	users_put_role(
+	    e->rows, &(struct kv_principal){ .name = e->step->key, .written = e->index, .grants = grants });
+	return grants.size > KV_ROLE_GRANT_BYTES_MAX ? ERR_TOO_LARGE : ERR_OK;
+}
+
+static int compare_holders(const void *a, const void *b)
+{
+	return bytes_compare(((const struct kv_principal *)a)->name, ((const struct kv_principal *)b)->name);
+}
+
+/* In the order of their names, which is the same on every node. */
+static void take_role_from_all(struct user_edit *e)
+{
+	struct kv_principal *holders = xcalloc(principals_count(e->all) + 1, sizeof(*holders));
+	size_t count = 0;
+
+	for (const struct principal *p = principals_first(e->all); p != NULL; p = p->by_name.next)
+		if (kv_roles_have(p->is.roles, e->step->key))
+			holders[count++] = p->is;
+	qsort(holders, count, sizeof(*holders), compare_holders);
+	for (size_t i = 0; i < count; i++)
+		change_roles(e, holders[i], e->step->key, false);
+	free(holders);
+}
+
+/* The new grant replaces those of the same range, or else goes before the first that begins later. */
+static enum err change_grants(struct user_edit *e, struct bytes grants)
+{
+	struct reader given = reader_of(e->step->value);
+	bool adds = e->step->kind == STEP_ADD_GRANT;
+	struct kv_grant wanted, g;
+	struct buf room = { 0 };
+
+	kv_grant_get(&given, &wanted);
+	for (struct reader r = reader_of(grants); kv_grant_get(&r, &g);) {
+		const struct kv_grant old = kv_grant_with_end(g, &room);
+		const int order = bytes_compare(old.prefix, wanted.prefix);
+		const bool same = order == 0 && old.realm == wanted.realm && bytes_equal(old.end, wanted.end);
+
+		if (adds && (same || order > 0)) {
+			kv_grant_put(&e->list, &wanted);
+			adds = false;
+		}
+		if (!same)
+			kv_grant_put(&e->list, &g);
+	}
+	buf_free(&room);
+	if (adds)
+		kv_grant_put(&e->list, &wanted);
+	if (e->step->kind == STEP_REMOVE_GRANT && e->list.size == grants.size)
+		return ERR_NOT_GRANTED;
+	return write_role(e, buf_bytes(&e->list));
+}
+
+static enum err edit_role(struct user_edit *e)
+{
+	const struct kv_step *s = e->step;
+	const struct kv_principal *role = role_by_name(e->all, s->key);
+
+	if (s->kind == STEP_PUT_ROLE && role == NULL)
+		return principals_roles(e->all) < KV_ROLES_MAX ? write_role(e, s->value) : ERR_TOO_LARGE;
+	if (s->kind == STEP_PUT_ROLE)
+		return (s->options & KV_IF_ABSENT) != 0 ? ERR_NAME_IN_USE : write_role(e, s->value);
+	if (s->kind == STEP_DELETE_ROLE && is_root_name(s->key) && principals_enforced(e->all) != 0)
+		return ERR_NO_ADMIN;
+	if (role == NULL)
+		return ERR_NO_ROLE;
+	if (s->kind != STEP_DELETE_ROLE)
+		return change_grants(e, role->grants);
+	put_access_row(e->rows, ACCESS_ROLE_PREFIX, s->key, NULL);
+	take_role_from_all(e);
+	return ERR_OK;
+}
+
+/* --- all of them --- */
+
+static enum err switch_auth(struct user_edit *e, bool on)
+{
+	const struct principal *root = principal_by_name(e->all, bytes_text(KV_ROOT));
+
+	if (on == (principals_enforced(e->all) != 0))
+		return ERR_OK;
+	if (on && (root == NULL || !root->admin))
+		return root == NULL ? ERR_NO_PRINCIPAL : ERR_NO_ADMIN;
+	users_put_number(e->rows, ACCESS_SWITCH_KEY, on ? e->index : 0);
+	return ERR_OK;
+}
+
+enum err users_edit(const struct principals *all, const struct kv_step *s, uint64_t index, struct buf *rows)
+{
+	const bool enables = s->kind == STEP_SET_AUTH && s->number != 0;
+	struct user_edit edit = { .all = all, .step = s, .index = index, .rows = rows };
+	const size_t before = rows->size;
+	enum err e;
+
+	if (s->kind == STEP_SET_AUTH)
+		e = switch_auth(&edit, enables);
+	else if (s->kind == STEP_ADD_USER)
+		e = add_user(&edit);
+	else
+		e = s->kind < STEP_PUT_ROLE ? edit_user(&edit) : edit_role(&edit);
+	/* Exactly as etcd counts, because the entries of its log are judged by this number. */
+	if (rows->size > before && !enables)
+		users_put_number(rows, ACCESS_REVISION_KEY, principals_revision(all) + 1);
+	buf_free(&edit.list);
+	return e;
+}
