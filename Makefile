@@ -152,7 +152,7 @@ $(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(SYSTEMD_LIBS) 
 $(call program,$(1),etcd,$(wildcard launcher/*.c),$$(YAML_LIBS))
 $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(NNG_LIBS) $$(CRYPT_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS))
 # holdfastctl checks a backup with the code that restores it.
-$(call library,$(1),libkv.a,$(filter worker/kv/%,$(HEART)))
+$(call library,$(1),libkv.a,$(call below,worker/kv worker/etcdfile))
 $(1)/holdfastctl: $(1)/libkv.a
 $(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ARCHIVE_LIBS) $$(ZLIB_LIBS) $$(XXHASH_LIBS) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) -lm)
 $(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART) $(SIM_HTTP) worker/store/value_dir.c,$$(XXHASH_LIBS) $$(JANSSON_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(OPENSSL_LIBS) -lm $(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
@@ -216,7 +216,7 @@ $(foreach b,$(BUILDS),$(b)/obj/worker/api/native/openapi_source.o): build/openap
 build/%.pb-c.c build/%.pb-c.h: worker/api/etcd/%.proto
 	@$(PACKAGES) protobuf-c-compiler
 	@echo "  GEN  build/$*.pb-c.c"; mkdir -p build; protoc-c --proto_path=$(<D) --c_out=build $<
-$(foreach b,$(BUILDS),$(call objects,$(b),$(call below,ctl/etcd worker/api worker/http_worker tests/common tests/unit tests/fuzz tests/sim))): | build/etcd.pb-c.h
+$(foreach b,$(BUILDS),$(call objects,$(b),$(call below,ctl/etcd $(addprefix worker/,api consensus etcdfile http_worker offline) tests/common tests/unit tests/fuzz tests/sim))): | build/etcd.pb-c.h
 .SECONDARY: build/etcd.pb-c.c
 
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c $(FUZZED_$(t))

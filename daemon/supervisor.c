@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 #include <time.h>
@@ -24,7 +25,7 @@
 #include "daemon/supervisor.h"
 
 #define CHECK_MAX span_ms(3000)
-#define STATUS_BYTES 128
+#define STATUS_BYTES 512
 #define STOPPING "the node is stopping; its log says why"
 /* How much more time systemd is asked for, while a start or stop makes progress. */
 #define EXTENSION span_ms(30000)
@@ -43,6 +44,7 @@ struct supervisor {
 	struct reload_socket *reloads;
 	bool starting; /* a start or reload is in progress */
 	bool started; /* the start is complete */
+	bool waited; /* the status for systemd says what for */
 	bool established; /* the node has its place in a cluster; only known with [etcd] process */
 	bool watched; /* systemd expects notify_alive() every `watchdog` */
 	struct span watchdog;
@@ -140,11 +142,27 @@ static void begin_stop(struct supervisor *s, int status)
 static void on_membership(void *arg, const struct ipc_membership *m)
 {
 	struct supervisor *s = arg;
+	char status[STATUS_BYTES];
 
-	if (m->removed && s->phase == RUNNING)
+	if (s->phase != RUNNING)
+		return;
+	if (m->state == MEMBERSHIP_REMOVED) {
 		begin_stop(s, EX_OK);
-	s->established = !m->removed;
-	report_ready(s);
+	} else if (m->state == MEMBERSHIP_IMPORTS) {
+		workers_reload(&s->workers, false, true);
+	} else {
+		/* Whoever replaces etcd node by node goes on only when this one has started. */
+		s->established |= m->state != MEMBERSHIP_PENDING;
+		report_ready(s);
+		put_status(s, status);
+		if (m->text.size > 0)
+			snprintf(
+			    status, sizeof(status), "%.*s", (int)m->text.size, (const char *)m->text.data);
+		status[strcspn(status, "\n")] = '\0';
+		if (m->text.size > 0 || s->waited)
+			notify_status(status);
+		s->waited = m->text.size > 0;
+	}
 }
 
 static void on_stop_signal(void *arg, int number)

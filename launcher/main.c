@@ -76,6 +76,7 @@ int main(int argc, char **argv)
 	struct arguments a = { 0 };
 	struct settings s = { 0 };
 	char *data_dir, *node_dir;
+	bool alone;
 
 	(void)argc;
 	log_open("launcher");
@@ -97,9 +98,13 @@ int main(int argc, char **argv)
 	if (!run_holdfastd(&a, (const char *[]){ "-T", NULL }))
 		fatalx(EXIT_FAILURE, "holdfastd refuses the options that these flags stand for");
 
-	member_dir_claim(data_dir);
-	if (settings_is_on(&s, FLAG_FORCE_NEW_CLUSTER) && access(node_dir, F_OK) == 0 &&
-	    !run_holdfastd(&a, (const char *[]){ "--recover-alone", "--yes", NULL }))
+	alone = settings_is_on(&s, FLAG_FORCE_NEW_CLUSTER);
+	if (!member_dir_claim(data_dir)) {
+		arguments_add(&a, "--etcd-take-over=%s", data_dir);
+		arguments_add(&a, "--etcd-take-over-alone=%s", alone ? "yes" : "no");
+	} else if (alone && access(node_dir, F_OK) == 0 &&
+		   !run_holdfastd(&a, (const char *[]){ "--recover-alone", "--yes", NULL })) {
 		fatalx(EXIT_FAILURE, "--force-new-cluster has failed");
+	}
 	become_holdfastd(&a);
 }

@@ -148,7 +148,7 @@ static void translate_auth(const struct settings *s, struct arguments *out)
 void translate_flags(const struct settings *s, struct arguments *out)
 {
 	static const char *const always[] = { "--etcd-process=yes", "--etcd-probes=yes", "--etcd-metrics=yes",
-		"--etcd-open-members=yes", "--http-dialects=etcd" };
+		"--etcd-open-members=yes", "--etcd-snapshots=yes", "--http-dialects=etcd" };
 	const int64_t quota = settings_number(s, FLAG_QUOTA_BACKEND_BYTES);
 
 	for (enum flag_id id = 0; id < FLAG_COUNT; id++)

@@ -34,6 +34,14 @@ enum ipc_direction {
 	IPC_CONSENSUS_TO_HTTP,
 };
 
+enum membership_state {
+	MEMBERSHIP_ESTABLISHED, /* replica_is_established() */
+	MEMBERSHIP_REMOVED,
+	MEMBERSHIP_WAITS, /* for other members of etcd to be replaced, which may take days */
+	MEMBERSHIP_PENDING, /* for the source of a takeover */
+	MEMBERSHIP_IMPORTS, /* this node is the source, and needs a new consensus worker for that */
+};
+
 enum request_kind {
 	REQUEST_WRITE,
 	REQUEST_READ,

@@ -210,6 +210,11 @@ struct log_tail *metric_board_tail(struct metric_board *b)
 	return &b->tail;
 }
 
+_Atomic bool *metric_board_taking_over(struct metric_board *b)
+{
+	return &b->taking_over;
+}
+
 struct memory_ledger metric_board_ledger(struct metric_board *b, unsigned slot, enum board_pool pool)
 {
 	return (struct memory_ledger){ b->accounts[pool], &b->accounts[pool][slot], &b->used };

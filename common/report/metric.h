@@ -152,6 +152,9 @@ void metric_board_free(struct metric_board *b, size_t routes);
 /* The board also has the latest log lines of the node. */
 struct log_tail *metric_board_tail(struct metric_board *b);
 
+/* Is the node taking over from etcd? That outlasts a consensus worker. */
+_Atomic bool *metric_board_taking_over(struct metric_board *b);
+
 /* And it has an account for each slot in each of these pools. Releasing the slot zeroes them. */
 enum board_pool { POOL_RESPONSES, POOL_BODIES, POOL_BUFFERS, POOL_EXCESS, POOL_COUNT };
 struct memory_ledger metric_board_ledger(struct metric_board *b, unsigned slot, enum board_pool pool);

@@ -34,6 +34,7 @@ struct metric_board {
 	_Atomic uint32_t names[METRIC_SLOTS];
 	struct metrics slots[METRIC_SLOTS];
 	struct log_tail tail;
+	_Atomic bool taking_over;
 	struct memory_account accounts[POOL_COUNT][METRIC_SLOTS];
 	struct route_metrics routes[][METRIC_SLOTS];
 };

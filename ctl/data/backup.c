@@ -12,6 +12,7 @@
 #include "ctl/io/draft.h"
 #include "ctl/client/endpoints.h"
 #include "ctl/etcd/from_etcd.h"
+#include "ctl/etcd/snapshot.h"
 #include "ctl/client/failover.h"
 #include "ctl/data/freshness.h"
 #include "ctl/io/input.h"
@@ -85,36 +86,30 @@ static int judge_backup(struct backup_check *b)
 	return b->error == ERR_VERSION ? EXIT_FAILED : EXIT_DAMAGED;
 }
 
-/* A snapshot of etcd is whole, and only of no use here. Any other file stands where a backup should be. */
-static void refuse_foreign_file(struct bytes head)
-{
-	const enum file_format format = file_format_of(head);
-
-	if (file_format_is_no_backup(format))
-		quit(format == FILE_FORMAT_ETCD_SNAPSHOT ? EXIT_FAILED : EXIT_DAMAGED,
-		    "this is no backup of Holdfast: %s", file_format_explain(format));
-}
-
 static int verify_backup_file(struct backup_check *b, const char *path)
 {
 	FILE *f = input_open(path);
-	struct snapshot_reader *reader = snapshot_reader_new();
-	struct buf backup = { 0 };
 	uint8_t piece[65536];
-	size_t size = 0;
+	size_t size = fread(piece, 1, sizeof(piece), f);
+	const enum file_format format = file_format_of(bytes_of(piece, size));
+	struct snapshot_reader *reader;
+	struct buf backup = { 0 };
 	enum err e;
 
 	restart_backup_check(b, NULL);
+	if (format == FILE_FORMAT_ETCD_SNAPSHOT) {
+		etcd_snapshot_verify(f, bytes_of(piece, size), path);
+		return EXIT_OK;
+	}
+	if (file_format_is_no_backup(format))
+		quit(EXIT_DAMAGED, "this is no backup of Holdfast: %s", file_format_explain(format));
 	b->bar.total = input_size(f);
-	do {
-		const bool is_first = size == 0;
-
-		size = fread(piece, 1, sizeof(piece), f);
-		if (is_first)
-			refuse_foreign_file(bytes_of(piece, size));
+	reader = snapshot_reader_new();
+	while ((e = snapshot_reader_put(reader, bytes_of(piece, size), &backup)) == ERR_OK &&
+	       on_backup_piece(b, buf_bytes(&backup)) && size > 0) {
 		buf_clear(&backup);
-		e = snapshot_reader_put(reader, bytes_of(piece, size), &backup);
-	} while (e == ERR_OK && on_backup_piece(b, buf_bytes(&backup)) && size > 0);
+		size = fread(piece, 1, sizeof(piece), f);
+	}
 	if (ferror(f))
 		quit(EXIT_FAILED, "cannot read %s: %s", path, strerror(errno));
 	fclose(f);

@@ -13,7 +13,6 @@
 
 #define SEPARATORS ",; \t\r\n"
 #define PAUSE_US 200000
-#define USER_NAMES_FIELD 2 /* of AuthUserListResponse */
 #define PASSWORD_VARIABLE "ETCDCTL_PASSWORD"
 
 static const struct {
@@ -22,8 +21,8 @@ static const struct {
 } etcd_methods[] = {
 	[METHOD_AUTHENTICATE] = { "/etcdserverpb.Auth/Authenticate",
 	    &etcd__authenticate_response__descriptor },
-	/* Holdfast does not serve this method, so etcd.proto lacks its response. The names arrive as unknown fields. */
-	[METHOD_USERS] = { "/etcdserverpb.Auth/UserList", &etcd__header_response__descriptor },
+	[METHOD_USERS] = { "/etcdserverpb.Auth/UserList", &etcd__users_response__descriptor },
+	[METHOD_SNAPSHOT] = { "/etcdserverpb.Maintenance/Snapshot", &etcd__snapshot_response__descriptor },
 	[METHOD_RANGE] = { "/etcdserverpb.KV/Range", &etcd__range_response__descriptor },
 	[METHOD_WATCH] = { "/etcdserverpb.Watch/Watch", &etcd__watch_response__descriptor },
 	[METHOD_LEASES] = { "/etcdserverpb.Lease/LeaseLeases", &etcd__lease_leases_response__descriptor },
@@ -292,26 +291,29 @@ struct etcd_call *etcd_call_start(
 	return start_etcd_call(client, method, request);
 }
 
-int64_t etcd_client_count_users(struct etcd_client *client)
+enum err etcd_client_ask_once(struct etcd_client *client, enum etcd_method method,
+    void (*take)(void *arg, const void *message), void *arg)
 {
 	Etcd__Empty request = ETCD__EMPTY__INIT;
-	struct etcd_call *c = etcd_call_start(client, METHOD_USERS, &request.base);
+	struct etcd_call *c = etcd_call_start(client, method, &request.base);
 	enum rpc_result result;
+	enum err e = ERR_IO;
 	struct piece piece;
-	int64_t count = 0;
 
 	while ((result = rpc_read(c->rpc, option_span(OPT_TIMEOUT), &piece)) == RPC_PIECE) {
 		ProtobufCMessage *m = protobuf_c_message_unpack(
-		    etcd_methods[METHOD_USERS].response, NULL, piece.fields.size, piece.fields.data);
+		    etcd_methods[method].response, NULL, piece.fields.size, piece.fields.data);
 
-		for (unsigned i = 0; m != NULL && i < m->n_unknown_fields; i++)
-			count += m->unknown_fields[i].tag == USER_NAMES_FIELD;
+		if (m != NULL)
+			take(arg, m);
 		protobuf_c_message_free_unpacked(m, NULL);
 	}
-	if (result == RPC_ENDED && rpc_status(c->rpc) == RPC_PERMISSION_DENIED)
-		count = -1;
+	if (result == RPC_ENDED && rpc_status(c->rpc) == RPC_OK)
+		e = ERR_OK;
+	else if (result == RPC_ENDED && rpc_status(c->rpc) == RPC_PERMISSION_DENIED)
+		e = ERR_FORBIDDEN;
 	etcd_call_end(c);
-	return count;
+	return e;
 }
 
 struct etcd_client *etcd_client_new(void)

@@ -3,6 +3,7 @@
 
 #include "build/etcd.pb-c.h"
 #include "common/clock.h"
+#include "common/err.h"
 #include "common/mem.h"
 
 /*
@@ -21,17 +22,19 @@ struct etcd_client *etcd_client_new(void);
 /* Its calls must have ended. */
 void etcd_client_free(struct etcd_client *client);
 
-/* The number of etcd's users; -1 if the caller lacks the role root. It asks once, and any other failure gives 0. */
-int64_t etcd_client_count_users(struct etcd_client *client);
-
 enum etcd_method {
 	METHOD_AUTHENTICATE,
 	METHOD_USERS,
+	METHOD_SNAPSHOT,
 	METHOD_RANGE,
 	METHOD_WATCH,
 	METHOD_LEASES,
 	METHOD_TIME_TO_LIVE
 };
+
+/* Calls a method without parameters, and passes on each piece of its answer. A failure does not end the process: ERR_FORBIDDEN, ERR_IO. */
+enum err etcd_client_ask_once(struct etcd_client *client, enum etcd_method method,
+    void (*take)(void *arg, const void *message), void *arg);
 
 struct etcd_call;
 struct etcd_call *etcd_call_start(

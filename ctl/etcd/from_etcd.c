@@ -10,6 +10,7 @@
 #include "ctl/io/draft.h"
 #include "ctl/etcd/scratch.h"
 #include "ctl/etcd/transfer.h"
+#include "ctl/etcd/users.h"
 #include "ctl/cli/options.h"
 #include "ctl/io/output.h"
 #include "ctl/io/progress.h"
@@ -21,6 +22,7 @@ struct etcd_backup {
 	const char *path;
 	char *directory; /* of the temporary file */
 	struct etcd_client *calls, *watches;
+	struct etcd_users *users;
 	/* A file is open only while it is written, so that a failure before that leaves nothing. */
 	struct draft draft;
 	uint64_t bytes;
@@ -125,6 +127,7 @@ static void write_etcd_backup(struct etcd_backup *b, const struct copy *c)
 	bool is_stdout;
 	enum err e;
 
+	etcd_users_add(b->users, c->builder);
 	if (b->draft.file == NULL)
 		b->draft = draft_open(b->path, 0);
 	if ((e = builder_write(c->builder, cluster, (uint64_t)c->revision, on_built_piece, b)) != ERR_OK) {
@@ -171,29 +174,17 @@ static bool attempt_etcd_backup(struct etcd_backup *b)
 	return whole;
 }
 
-static void warn_of_etcd_users(int64_t users)
-{
-	const char *advice = "make principals in their place: holdfastctl access set --help";
-
-	if (users > 0)
-		remark("the backup lacks etcd's %" PRId64 " user%s and all roles; %s", users,
-		    users == 1 ? "" : "s", advice);
-	else if (users < 0)
-		remark("the backup lacks etcd's users and roles, which only root may count; %s", advice);
-}
-
 int from_etcd_backup(const char *path)
 {
 	struct etcd_backup b = { .path = path, .calls = etcd_client_new(), .watches = etcd_client_new() };
-	int64_t users;
 
 	etcd_clients_set_endpoints(option_text(OPT_FROM_ETCD));
 	prepare_etcd_backup(&b);
 	if (option_given(OPT_FOLLOW))
 		catch_follow_interrupt();
-	/* This finds a member that answers. The users are counted early, so that etcd's writers need not wait for it. */
+	/* This finds a member that answers. The users are copied early, so that etcd's writers need not wait for it. */
 	keyspace_revision(b.calls);
-	users = etcd_client_count_users(b.calls);
+	b.users = etcd_users_fetch(b.calls, b.directory);
 	for (unsigned transfers = 1; !attempt_etcd_backup(&b); transfers++) {
 		if (transfers == TRANSFERS_MOST)
 			quit(EXIT_COMPACTED,
@@ -202,7 +193,6 @@ int from_etcd_backup(const char *path)
 			    TRANSFERS_MOST);
 		remark("etcd has compacted changes before they were copied; beginning again");
 	}
-	warn_of_etcd_users(users);
 	etcd_client_free(b.calls);
 	etcd_client_free(b.watches);
 	free(b.directory);

@@ -11,6 +11,7 @@
 #include "common/text/json_scan.h"
 #include "common/text/unicode.h"
 #include "ctl/cli/options.h"
+#include "ctl/etcd/snapshot.h"
 #include "ctl/io/output.h"
 
 /* How much of the input is read before its form is decided. */
@@ -138,6 +139,20 @@ static bool is_line_of_entry(const struct source *s, struct bytes line, struct b
 	       document_is_entry(line, s->form);
 }
 
+static void convert_etcd_snapshot(struct source *s)
+{
+	struct text_input snapshot;
+
+	input_text_peek(&s->in, FILE_FORMAT_HEAD_BYTES);
+	if (file_format_of(buf_bytes(&s->in.ahead)) != FILE_FORMAT_ETCD_SNAPSHOT)
+		return;
+	snapshot = s->in;
+	*s = (struct source){ .in.file = etcd_snapshot_export(snapshot.file, buf_bytes(&snapshot.ahead)),
+		.form = ENTRY_BARE };
+	buf_free(&snapshot.ahead);
+	buf_free(&snapshot.line);
+}
+
 void source_open(struct source *s, const char *path)
 {
 	struct bytes text, line;
@@ -148,6 +163,7 @@ void source_open(struct source *s, const char *path)
 		refuse_source(
 		    "it is a directory; import one file at a time, or make a key of each file: "
 		    "cd DIRECTORY && find * -type f -exec sh -c 'holdfastctl put \"$0\" <\"$0\"' {} ';'");
+	convert_etcd_snapshot(s);
 	s->size = input_size(s->in.file);
 	text = peek_first_line(s, &line);
 	check_source_format(s, text);

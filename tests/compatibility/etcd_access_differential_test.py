@@ -65,9 +65,9 @@ def draw_edit(dice):
 
 
 def draw_request(dice):
-    def keys():
+    def keys(open_end=b"\0"):
         key = dice.choice(KEYS)
-        return {"key": key, "range_end": dice.choice([b"", b"", b"\0", *(k for k in KEYS if k > key)])}
+        return {"key": key, "range_end": dice.choice([b"", b"", open_end, *(k for k in KEYS if k > key)])}
 
     def op():
         return dice.choice([{"request_put": {"key": dice.choice(KEYS)}}, {"request_range": keys()},
@@ -76,7 +76,7 @@ def draw_request(dice):
     flag, lease = dice.random() < 0.4, dice.randrange(1, 4)
     return dice.choice([
         *[("Put", {"key": dice.choice(KEYS), "prev_kv": flag, "lease": dice.choice([0, lease])})] * 3,
-        ("Range", keys() | {"count_only": flag}), ("DeleteRange", keys() | {"prev_kv": flag}), ("Watch", keys()),
+        ("Range", keys() | {"count_only": flag}), ("DeleteRange", keys() | {"prev_kv": flag}), ("Watch", keys(b"")),
         ("Txn", {"compare": [keys()] * dice.randrange(2), "success": [op()], "failure": [op()] * dice.randrange(2)}),
         ("LeaseGrant", {"ID": lease, "TTL": 9000}), ("LeaseRevoke", {"ID": lease}), ("LeaseTimeToLive", {"ID": lease, "keys": flag}),
         ("LeaseLeases", {}), ("Compact", {"revision": dice.randrange(1, 50)}), draw_edit(dice)])

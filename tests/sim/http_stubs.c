@@ -22,8 +22,9 @@ struct bytes credential_of(const struct http *h, const struct exchange *x)
 	return bytes_text("");
 }
 
-void credential_check_login(struct http *h, struct exchange *x)
+bool credential_check_login(struct http *h, struct exchange *x)
 {
+	return true;
 }
 
 void passwords_take(struct flight *f, struct operation *op)

@@ -120,11 +120,11 @@ def test_holdfastctl_and_the_audit_log_show_them_and_no_password(nodes):
     node = nodes.node(access_bcrypt_cost=4, audit_file=audit).start()
     root, ctl = enable_auth(node), Ctl(nodes, node)
     token = {"HOLDFAST_TOKEN": root.headers["Authorization"]}
-    assert "read,write:a/ range,read:r..t key,write:w" in ctl("role list", **token)
+    assert "read,write:a/ range,read:r..t key,write:w" in ctl("role list", **token).out
     ctl("role set more write:m/ range,read:x..", **token)
     assert root.rights()[1]["more"] == [{"permType": "WRITE", **span("m/", "m0")}, span("x", "\0")]
-    own = ctl("access set eve key,read:k --roles more,app --password-file -", stdin=b"\xef\xbb\xbfeve-pw\r\n", **token).strip()
-    assert ctl("access show eve", **token).split()[-3:] == ["yes", "app,more", "key,read:k"]
+    own = ctl("access set eve key,read:k --roles more,app --password-file -", stdin=b"\xef\xbb\xbfeve-pw\r\n", **token).out.strip()
+    assert ctl("access show eve", **token).out.split()[-3:] == ["yes", "app,more", "key,read:k"]
     for eve in User(node, "eve"), User(node, "eve", own):
         assert eve.must("kv/put", key=b64("m/1")) and eve.must("kv/range", key=b64("k")) and eve("kv/range", key=b64("k2")) == DENIED
     ctl("role delete more --yes", **token)

@@ -95,8 +95,8 @@ def test_doctor_names_a_member_that_has_never_started(nodes):
     assert b"has never started" in Ctl(nodes, node).start("doctor").communicate(timeout=PATIENCE)[0]
 
 
-def test_neither_program_starts_on_the_directory_of_the_other(nodes):
-    ours, theirs = launch(nodes.node("ours"), "--force-new-cluster"), nodes.node("theirs")
+def test_etcd_does_not_start_on_the_directory(nodes):
+    ours = launch(nodes.node("ours"), "--force-new-cluster")
     wait_until(lambda: "header" in call(ours, "kv/put", key="YQ=="), "a write")
     assert ours.stop() == -signal.SIGTERM and os.listdir(ours.data) == ["member"]
     assert "this is Holdfast" in [json.loads(line) for line in ours.log().splitlines()][0]["msg"]
@@ -105,15 +105,6 @@ def test_neither_program_starts_on_the_directory_of_the_other(nodes):
         assert done.returncode != 0 and "illegal tag" in done.stderr
     ours.launch()
     wait_until(lambda: call(ours, "kv/range", key="YQ==").get("count") == "1", "the key")
-
-    def files():
-        return {path: path.stat().st_mtime_ns for path in pathlib.Path(theirs.data).rglob("*")}
-
-    theirs.command = lambda: [REAL_ETCD, *flags_of(theirs), f"--initial-cluster=theirs={peer_url(theirs)}"]
-    theirs.launch().wait_log("ready to serve")
-    theirs.kill()
-    before = files()
-    assert launch(theirs).wait_exit() == 1 and "has data of etcd" in theirs.log() and files() == before
 
 
 def test_every_listed_url_is_opened(nodes):

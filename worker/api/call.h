@@ -41,6 +41,7 @@ struct call_node {
 	/* As in struct ipc_cluster; also UINT64_MAX while there is no consensus worker. */
 	uint64_t sessions_index;
 	unsigned level; /* the feature level of its state */
+	bool etcd_snapshots; /* [etcd] snapshots */
 	bool open_members; /* [etcd] open_members */
 	bool leaderless;
 	bool cut_off; /* leaderless for longer than an election takes */

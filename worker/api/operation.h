@@ -104,6 +104,7 @@ struct operation {
 	    patient; /* READ, WRITE: while the node works towards the answer, `time_ms` may exceed [limits] request */
 	uint32_t wait_ms; /* LOCK, HOT: the time to wait for the lock or to measure, in addition */
 	uint64_t min_revision;
+	bool as_bolt; /* BACKUP: as a snapshot of etcd */
 	bool leader_only; /* a node that does not lead refuses the request, or redirects it */
 	bool
 	    signs_in; /* the call has the token `password` from now on, and the answer names its principal, if that is known */

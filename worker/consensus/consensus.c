@@ -12,6 +12,7 @@
 #include "worker/consensus/admin_reset.h"
 #include "worker/consensus/backup_schedule.h"
 #include "worker/consensus/cluster_search.h"
+#include "worker/consensus/etcd_takeover.h"
 #include "worker/consensus/http_workers.h"
 #include "worker/consensus/initial_cluster.h"
 #include "worker/consensus/membership_report.h"
@@ -42,6 +43,7 @@ struct consensus {
 	struct repair repair;
 	struct cluster_search search;
 	struct membership_report membership;
+	struct etcd_takeover *takeover; /* or NULL */
 	struct admin_reset *admin_reset; /* NULL: none was asked for */
 	struct backup_schedule *backups; /* NULL until the node serves */
 	struct loop_timer *begin, *deadline, *stop_limit;
@@ -179,6 +181,7 @@ static void on_turn_end(void *arg)
 	if (c->replay_to > c->replay_from)
 		tell_replay(c);
 	cluster_search_turn(&c->search);
+	etcd_takeover_turn(c->takeover, c->replica);
 	membership_report_turn(&c->membership, c->worker, c->replica);
 	next = replica_deadline(c->replica);
 	if (next.ns != c->armed.ns) {
@@ -321,6 +324,8 @@ static void open_replica(struct consensus *c)
 	enum replica_part damaged;
 	enum err e;
 
+	c->takeover = etcd_takeover_begin(c->worker, c->disk, c->tables, &initial);
+	c->network.initial = etcd_takeover_members(c->takeover);
 	repair_begin(&c->repair, c->worker->conf, c->disk, c->tables);
 	/* This ends, because repair_damage() ends the process if the same part is damaged again. */
 	while ((e = try_replica(c, &initial, &damaged)) == ERR_DAMAGED && damaged != PART_NONE)
@@ -330,7 +335,8 @@ static void open_replica(struct consensus *c)
 		    c->worker->conf->node_data);
 	worker_must(e, "start from", c->worker->conf->node_data);
 	/* The initial cluster of a node that has a cluster may say anything. */
-	if (!valid && replica_view(c->replica).cluster == 0 && c->repair.join == NULL)
+	if (!valid && initial.takeover == NULL && replica_view(c->replica).cluster == 0 &&
+	    c->repair.join == NULL)
 		fatalx(EX_CONFIG, "%s", buf_text(&why));
 	repair_done(&c->repair);
 	blob_unref(initial.members);

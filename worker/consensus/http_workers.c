@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/report/log.h"
+#include "worker/consensus/etcd_snapshots.h"
 #include "worker/consensus/measurements.h"
 #include "worker/consensus/own_token.h"
 #include "worker/consensus/rates.h"
@@ -40,6 +41,7 @@ struct http_workers {
 	struct http_worker of[HTTP_WORKERS_MAX];
 	struct rates rates;
 	struct measurements *measurements;
+	struct etcd_snapshots *snapshots;
 	uint8_t login_key[IPC_LOGIN_KEY_BYTES]; /* as last told; `cluster` only borrows it */
 	struct ipc_cluster cluster; /* as the HTTP workers know it */
 	uint32_t visitors; /* connections since the start */
@@ -56,6 +58,8 @@ static void tell_measuring(void *arg, uint64_t sample)
 			ipc_send_measuring(ds->of[i].ipc, &m);
 }
 
+static void send_to_http_worker(void *arg, uint32_t client, const struct ipc_answer *a);
+
 struct http_workers *http_workers_new(
     struct worker *w, struct replica *r, void (*drained)(void *arg), void *arg)
 {
@@ -67,6 +71,7 @@ struct http_workers *http_workers_new(
 	ds->arg = arg;
 	ds->cluster = replica_standing(r);
 	ds->measurements = measurements_new(w, r, tell_measuring, ds);
+	ds->snapshots = etcd_snapshots_new(w, r, send_to_http_worker, ds);
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
 		ds->of[i].all = ds;
 	return ds;
@@ -142,7 +147,11 @@ static void on_worker_request(void *arg, const struct ipc_request *m)
 		tell_caller(d, m);
 	if (ipc_waiting(d->ipc) > WAITING_BYTES_MAX)
 		refuse_another(d, m->id);
-	else if (is_within_rates(d, m))
+	else if (!is_within_rates(d, m))
+		return;
+	else if (m->kind == REQUEST_BACKUP && m->as_bolt)
+		etcd_snapshots_request(d->all->snapshots, d->client, m);
+	else
 		replica_request(d->all->replica, d->client, m, loop_now(d->all->worker->loop));
 }
 
@@ -150,7 +159,8 @@ static void on_credit(void *arg, const struct ipc_credit *m)
 {
 	struct http_worker *d = arg;
 
-	replica_credit(d->all->replica, d->client, m->id, m->bytes);
+	if (!etcd_snapshots_credit(d->all->snapshots, d->client, m))
+		replica_credit(d->all->replica, d->client, m->id, m->bytes);
 }
 
 static void on_mark(void *arg, const struct ipc_mark *m)
@@ -180,6 +190,7 @@ static void on_cancel(void *arg, const struct ipc_cancel *m)
 
 	measurements_cancel(d->all->measurements, d->ipc, m->id);
 	rates_cancel(&d->all->rates, d->client, m->id);
+	etcd_snapshots_cancel(d->all->snapshots, d->client, m->id);
 	replica_cancel(d->all->replica, d->client, m->id);
 }
 
@@ -223,6 +234,7 @@ static void ask_to_pause(struct http_worker *d)
 static void forget_client(struct http_worker *d)
 {
 	rates_forget(&d->all->rates, d->client);
+	etcd_snapshots_forget(d->all->snapshots, d->client);
 	replica_forget(d->all->replica, d->client);
 	set_spared(d, 0);
 	d->client = 0;
@@ -302,8 +314,9 @@ static void send_shared_answer(struct http_worker *d, struct ipc_answer a)
 	ipc_send_answer(d->ipc, &a);
 }
 
-void http_workers_answer(struct http_workers *ds, uint32_t client, const struct ipc_answer *a)
+static void send_to_http_worker(void *arg, uint32_t client, const struct ipc_answer *a)
 {
+	struct http_workers *ds = arg;
 	struct http_worker *d = &ds->of[client % HTTP_WORKERS_MAX];
 
 	if (d->client != client)
@@ -315,6 +328,12 @@ void http_workers_answer(struct http_workers *ds, uint32_t client, const struct 
 		send_shared_answer(d, *a);
 	else
 		ipc_send_any_answer(d->ipc, a);
+}
+
+void http_workers_answer(struct http_workers *ds, uint32_t client, const struct ipc_answer *a)
+{
+	if (!etcd_snapshots_answer(ds->snapshots, client, a))
+		send_to_http_worker(ds, client, a);
 }
 
 /* An HTTP worker reports only every IPC_HOLDS_STEP bytes. So up to this many of the bytes may have left already. */

@@ -2,11 +2,13 @@
 
 #include <arpa/inet.h>
 #include <endian.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/ipc/member.h"
 #include "common/net/addr.h"
+#include "worker/etcdfile/directory.h"
 #include "worker/kv/feature.h"
 #include "worker/raft/config.h"
 #include "worker/tls/digest.h"
@@ -183,4 +185,56 @@ bool initial_cluster_parse(const struct conf *c, struct initial_cluster *out, st
 	for (size_t i = 0; i < all.count; i++)
 		buf_free(&all.list[i].urls);
 	return out->members != NULL;
+}
+
+/* --- the members of a takeover --- */
+
+static void put_etcd_member(const struct etcd_directory *d, size_t i, struct buf *data)
+{
+	const struct etcd_member *from = &d->members.list[i];
+	struct raft_member m = { .incarnation = i + 1,
+		.roles = from->learner ? RAFT_LEARNER : RAFT_VOTER,
+		.id = buf_bytes(&from->name),
+		.level = FEATURE_LEVEL_MOST,
+		.listing = { from->id, d->wal.cluster_id, buf_bytes(&from->peer_urls),
+		    buf_bytes(&from->client_urls), .unstarted = true } };
+	struct bytes urls = m.listing.peer_urls, url;
+	struct endpoint e;
+
+	if (m.id.size > NAME_BYTES_MAX || urls.size > MEMBER_URLS_BYTES_MAX ||
+	    from->client_urls.size > MEMBER_URLS_BYTES_MAX || !member_urls_next(&urls, &url) ||
+	    !endpoint_parse_url(url, &e)) {
+		work_fail(d->work, ERR_TOO_LARGE,
+		    "member %" PRIx64
+		    " needs a name of up to 64 bytes, and up to 512 bytes of URLs with http:// or https://",
+		    from->id);
+		return;
+	}
+	for (size_t other = 0; other < i; other++)
+		if (m.id.size > 0 && bytes_equal(m.id, buf_bytes(&d->members.list[other].name)))
+			work_fail(d->work, ERR_CONFLICT,
+			    "two members have the name %.*s; restart etcd with a different --name on each",
+			    (int)m.id.size, (const char *)m.id.data);
+	m.peer = e.bare;
+	raft_config_put(data, FEATURE_LEVEL_MOST, &m);
+}
+
+bool initial_cluster_of_etcd(
+    const struct conf *c, const struct etcd_directory *d, struct initial_cluster *out)
+{
+	struct buf data = { 0 };
+	struct raft_config config;
+
+	raft_config_begin(&data, FEATURE_LEVEL_MOST);
+	for (size_t i = 0; i < d->members.count; i++)
+		put_etcd_member(d, i, &data);
+	*out = (struct initial_cluster){ blob_new(buf_bytes(&data)), d->wal.member_id,
+		.exists = c->etcd_initial_cluster_exists };
+	buf_free(&data);
+	if (raft_config_get(&config, 0, out->members))
+		raft_config_free(&config);
+	else
+		work_fail(d->work, ERR_DAMAGED,
+		    "its log has no voters; let etcd join its cluster first, or empty the directory");
+	return d->work->error == ERR_OK;
 }

@@ -7,5 +7,9 @@
 /* Reads [etcd] initial_cluster, and derives the ids of its members and of itself as etcd does. Returns false and says why if the
  * list is malformed or does not fit this node; *out is then empty. The caller releases out->members. */
 bool initial_cluster_parse(const struct conf *c, struct initial_cluster *out, struct buf *why);
+/* The same for the members in etcd's files. A failure is in their work. */
+struct etcd_directory;
+bool initial_cluster_of_etcd(
+    const struct conf *c, const struct etcd_directory *d, struct initial_cluster *out);
 
 #endif

@@ -3,6 +3,12 @@
 #include "common/report/log.h"
 #include "worker/raft/raft.h"
 
+void membership_report_send(struct worker *w, enum membership_state state, const char *text)
+{
+	ipc_send_membership(w->supervisor, &(struct ipc_membership){ (uint8_t)state, bytes_text(text) });
+	ipc_flush(w->supervisor);
+}
+
 /* Bitnami's scripts start a member on trial, and wait without a limit for one of etcd's two phrases. */
 void membership_report_turn(struct membership_report *told, struct worker *w, const struct replica *r)
 {
@@ -19,6 +25,5 @@ void membership_report_turn(struct membership_report *told, struct worker *w, co
 	} else {
 		return;
 	}
-	ipc_send_membership(w->supervisor, &(struct ipc_membership){ told->removed });
-	ipc_flush(w->supervisor);
+	membership_report_send(w, told->removed ? MEMBERSHIP_REMOVED : MEMBERSHIP_ESTABLISHED, "");
 }

@@ -10,5 +10,6 @@ struct membership_report {
 };
 
 void membership_report_turn(struct membership_report *told, struct worker *w, const struct replica *r);
+void membership_report_send(struct worker *w, enum membership_state state, const char *text);
 
 #endif

@@ -13,7 +13,7 @@ static enum hello_verdict on_identify(
 	const struct network *n = arg;
 	const struct raft *raft = replica_raft(n->replica);
 
-	return roster_identify(n->worker->conf, raft == NULL ? NULL : raft_config(raft), hello, e);
+	return roster_identify(n->worker->conf, raft == NULL ? n->initial : raft_config(raft), hello, e);
 }
 
 static void on_peer_hello(void *arg, const struct peer_hello *hello, const struct bytes *dialed)

@@ -114,7 +114,7 @@ static bool allows_renaming(const struct conf *c, const struct raft_member *m, c
     const struct peer_evidence *e)
 {
 	return c->etcd_peer_urls[0] != '\0' && hello->peer_urls.size > 0 &&
-	       (bytes_equal(m->peer, hello->peer) ||
+	       (member_urls_overlap(m->listing.peer_urls, hello->peer_urls) ||
 		   (e->dialed != NULL && bytes_equal(m->peer, bytes_text(e->dialed)))) &&
 	       (e->certificate == NULL || c->peer_tls_by_address);
 }

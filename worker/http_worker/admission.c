@@ -7,6 +7,7 @@
 #include "common/fair_limit.h"
 #include "common/net/flow.h"
 #include "common/random.h"
+#include "worker/http_worker/credential.h"
 #include "worker/http_worker/dispatch.h"
 #include "worker/http_worker/passwords.h"
 
@@ -43,7 +44,9 @@ static void describe_flight(struct flight *f, struct served_call *s, const struc
 	f->min_revision = op->min_revision;
 	f->cluster = s->cluster;
 	f->leader_only = op->leader_only;
+	f->as_bolt = op->as_bolt;
 	f->signs_in = op->signs_in;
+	f->unproven = !credential_check_login(h, s->exchange);
 	f->as_node = op->as_node;
 	f->hashing = op->has_plain && op->kind == REQUEST_WRITE;
 	f->may_refuse = op->may_refuse;
@@ -55,7 +58,7 @@ static void describe_flight(struct flight *f, struct served_call *s, const struc
 
 static bool is_kept(const struct flight *f)
 {
-	return !f->call->http->here || !dispatch_is_once(f) || f->hashing;
+	return !f->call->http->here || !dispatch_is_once(f) || f->hashing || f->unproven;
 }
 
 /* Returns ERR_OK, or else the error of the refusal, whose text and retry_s it may set. */

@@ -4,6 +4,7 @@
 #include "worker/http_worker/admission.h"
 #include "worker/http_worker/costs.h"
 #include "worker/http_worker/credential.h"
+#include "worker/http_worker/credential.h"
 #include "worker/http_worker/dispatch.h"
 #include "worker/http_worker/named_cluster.h"
 #include "worker/http_worker/passwords.h"
@@ -113,13 +114,25 @@ static void withhold_result(struct http *h, struct flight *f)
 	calls_answer(h, f, &a);
 }
 
+/* A node that has just started may have got the key of the logins only after the request. */
+static bool repeat_with_login(struct http *h, struct flight *f, const struct ipc_answer *a)
+{
+	if (!f->unproven || a->error != ERR_UNAUTHENTICATED || f->stream.begun ||
+	    !credential_check_login(h, f->call->exchange))
+		return false;
+	f->unproven = f->sent = false;
+	if (h->here)
+		dispatch_kept(f);
+	return true;
+}
+
 static void take_answer(struct http *h, const struct ipc_answer *a)
 {
 	struct flight *f = flights_find(h->flights, a->id);
 
 	/* Late answers count too: the consensus worker has charged them. */
 	h->received += a->result.size;
-	if (f != NULL && !pacing_take_answer(f, a))
+	if (f != NULL && (!pacing_take_answer(f, a) || repeat_with_login(h, f, a)))
 		return;
 	if (f != NULL && f->password != NULL && passwords_check_login(f, a))
 		return;

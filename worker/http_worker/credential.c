@@ -8,10 +8,12 @@
 _Static_assert(DIGEST_BYTES == KV_DIGEST_BYTES && CLIENT_NAMES_BYTES_MAX < CREDENTIAL_BYTES_MAX,
     "both must fit a credential");
 
-void credential_check_login(struct http *h, struct exchange *x)
+bool credential_check_login(struct http *h, struct exchange *x)
 {
-	if (x->authorization.claim[0] != '\0')
-		logins_check(&h->logins, &x->authorization, clock_wall_ms(), http_now(h));
+	if (x->authorization.claim[0] == '\0')
+		return true;
+	logins_check(&h->logins, &x->authorization, clock_wall_ms(), http_now(h));
+	return x->authorization.logged_in;
 }
 
 static void put_certificate_names(const struct http *h, struct bytes names, struct buf *out)

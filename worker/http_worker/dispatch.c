@@ -63,18 +63,18 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.spared = f->call->call.spared,
 		.cluster = f->cluster,
 		.leader_only = f->leader_only,
+		.as_bolt = f->as_bolt,
 		.open = dispatch_is_open_to_all(f->call),
 		.foreign_host = f->call->call.note.foreign_host,
 		.flow = flow_of_address(&f->call->exchange->source.ip),
 		.group = group_of_flight(f),
+		.credential = f->as_node ? CREDENTIAL_OF_NODE : credential_of(h, f->call->exchange),
 		.audited = f->audit != NULL || f->signs_in,
 		.again = f->orphaned || f->stream.begun || f->call->continues,
 		.token = token,
 		.operation = operation,
 	};
 
-	credential_check_login(h, f->call->exchange);
-	q.credential = f->as_node ? CREDENTIAL_OF_NODE : credential_of(h, f->call->exchange);
 	ipc_send_request(h->ipc, &q);
 	if (h->measuring)
 		costs_of_request(h->ipc, f, operation);
@@ -108,7 +108,7 @@ bool dispatch_is_once(const struct flight *f)
 void dispatch_kept(struct flight *f)
 {
 	dispatch_send(f, bytes_of(f->kept.data, f->token_bytes), flight_operation(f));
-	if (dispatch_is_once(f))
+	if (dispatch_is_once(f) && !f->unproven)
 		flight_drop_kept(f->call->http->flights, f);
 }
 

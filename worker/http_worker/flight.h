@@ -29,10 +29,12 @@ struct flight {
 	uint64_t min_revision;
 	uint64_t
 	    cluster; /* the one that the client has named, or that a watch has had answers from; 0: none */
-	bool leader_only;
+	bool leader_only, as_bolt;
 	bool delayed; /* its token is not valid, and it gets that answer at `until` */
 	bool may_refuse; /* as in struct operation */
 	bool as_node; /* likewise */
+	bool
+	    unproven; /* it has the token of a login that this worker could not verify; it is kept until its answer */
 	bool hashing; /* it waits for bcrypt, and is not sent meanwhile */
 	struct password_job *password; /* passwords.h; or NULL */
 	bool signs_in; /* its answer must name the caller */

@@ -26,6 +26,10 @@ static struct match find_plain_route(const struct http *h, const struct exchange
 	if (gateway[0] != NULL && (path = gateway[0]->path(q->path)).size > 0)
 		return route_find(gateway, h->operation.spoken, q->method, path);
 	m = route_find(x->service->dialects, h->operation.spoken, q->method, q->path);
+	/* kubelet asks this port. It would kill a node that waits to take over from etcd, and kubeadm would roll it back. */
+	if (x->service->only != 0 && match_has(&m, ROUTE_MONITORING) && !match_has(&m, ROUTE_LOCAL) &&
+	    *metric_board_taking_over(h->worker->board))
+		return route_find(x->service->dialects, h->operation.spoken, q->method, bytes_text("/livez"));
 	return x->service->only == 0 || match_has(&m, x->service->only)
 		   ? m
 		   : (struct match){ .dialect = m.dialect };

@@ -353,24 +353,29 @@ static enum err restart_leases(struct kv *kv, uint64_t index, struct kv_changes 
 	return e;
 }
 
-enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level)
+enum err kv_move_log(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level)
 {
 	struct kv_changes *changes = kv_changes_new();
 	enum err e;
 
 	assert(index >= kv->meta.applied_index && term >= kv->meta.applied_term);
-	kv->meta.revision = index;
-	window_reset(kv->window, kv->meta.revision);
 	/* The functions below accept only the entry that follows the applied index. */
 	kv->meta.applied_index = index - 1;
 	if ((e = restart_leases(kv, index, changes)) == ERR_OK &&
 	    (e = kv_apply_members(kv, index, members, level, changes)) == ERR_OK &&
-	    (level < FEATURE_LEVEL_SESSIONS ||
-		(e = setting_raise(kv, SETTING_MOVED, &(uint64_t){ index }, changes)) == ERR_OK) &&
+	    (level < FEATURE_LEVEL_SESSIONS || (e = setting_raise(kv, SETTING_MOVED,
+						    &(uint64_t){ kv->meta.revision }, changes)) == ERR_OK) &&
 	    (e = kv_write_changes(kv, term, index, kv->meta.time_ms, changes)) == ERR_OK)
 		e = kv_commit(kv);
 	kv_changes_free(changes);
 	return e;
+}
+
+enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level)
+{
+	kv->meta.revision = index;
+	window_reset(kv->window, kv->meta.revision);
+	return kv_move_log(kv, term, index, members, level);
 }
 
 enum err kv_date_move(struct kv *kv, uint64_t wall_ms)

@@ -154,6 +154,8 @@ const char *kv_quarantined(const struct kv *kv);
  * and the feature level. The revision becomes that index, and the window begins there. All locks are released,
  * and leases have their whole time again. Commits. */
 enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level);
+/* The same, but the revision and the window stay. */
+enum err kv_move_log(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level);
 /* Call it after kv_move(). Gives the new revision a time of day, so that times before the first write find it. Commits. */
 enum err kv_date_move(struct kv *kv, uint64_t wall_ms);
 

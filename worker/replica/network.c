@@ -14,6 +14,7 @@
 #include "worker/replica/members/outage.h"
 #include "worker/replica/members/removal.h"
 #include "worker/replica/members/rollback.h"
+#include "worker/replica/members/takeover.h"
 #include "worker/replica/members/visit.h"
 #include "worker/replica/requests/passing/forward.h"
 #include "worker/replica/requests/passing/lag.h"
@@ -104,6 +105,11 @@ void replica_visit(struct replica *r, const struct replica_refusal *refusal, str
 void replica_set_join_obstacle(struct replica *r, const char *obstacle)
 {
 	outage_set_join_obstacle(r, obstacle);
+}
+
+char *replica_describe_wait(const struct replica *r)
+{
+	return bootstrap_describe_wait(r);
 }
 
 void replica_may_found(struct replica *r, struct instant now)
@@ -197,6 +203,7 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 		FRAME(JOIN, join)
 		FRAME(JOIN_DENIED, join_denied)
 		FRAME(LOGIN_KEY, login_key)
+		FRAME(TAKEOVER, takeover)
 #undef FRAME
 	case PEER_FORM_ASK:
 		on_form_ask(r, incarnation);

@@ -74,6 +74,8 @@ void replica_on_other_cluster(
 void replica_visit(struct replica *r, const struct replica_refusal *refusal, struct instant now);
 /* A joining node shows in its status and its errors why it is not added; NULL: no reason is known. Copies. */
 void replica_set_join_obstacle(struct replica *r, const char *obstacle);
+/* Says what a node with an initial cluster waits for. The caller frees the text. */
+char *replica_describe_wait(const struct replica *r);
 /* A joining node has found no cluster to join. From now on it may form its own. */
 void replica_may_found(struct replica *r, struct instant now);
 /* An address in [cluster] join belongs to another cluster than this node. The node says so in its log and status. */

@@ -9,7 +9,7 @@
 #define DIGEST_SEARCH_BYTES (KV_DIGEST_BYTES / 2)
 
 struct role {
-	struct kv_principal is; /* borrows from `record` */
+	struct kv_principal is; /* first; borrows from `record` */
 	struct blob *record;
 	UT_hash_handle hh;
 };
@@ -250,6 +250,11 @@ uint64_t principals_revision(const struct principals *all)
 const struct principal *principals_first(const struct principals *all)
 {
 	return all->by_name;
+}
+
+const struct kv_principal *role_next(const struct principals *all, const struct kv_principal *before)
+{
+	return before != NULL ? ((const struct role *)before)->hh.next : (const void *)all->roles;
 }
 
 const struct kv_principal *role_by_name(const struct principals *all, struct bytes name)

@@ -47,6 +47,8 @@ size_t principals_roles(const struct principals *all);
 uint64_t principals_revision(const struct principals *all);
 /* Begins a walk along `by_name.next`. Its order differs from node to node. */
 const struct principal *principals_first(const struct principals *all);
+/* Likewise for roles: begin with NULL. */
+const struct kv_principal *role_next(const struct principals *all, const struct kv_principal *before);
 
 /* These return NULL if there is none. The anonymous principal always exists. */
 const struct principal *principal_by_name(const struct principals *all, struct bytes name);

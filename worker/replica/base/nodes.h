@@ -13,6 +13,8 @@ struct node {
 	char *peer_urls, *client_urls;
 	uint64_t founds;
 	struct instant pledged_until; /* members/bootstrap.c */
+	struct peer_takeover report; /* members/takeover.c */
+	struct instant report_until;
 	char *list; /* the nodes that form or formed its cluster; empty: not said */
 	char *dialed; /* the address at which this node dialed it; NULL: not dialed */
 	char *dialed_me; /* the address at which it says it dialed this node; NULL: not said */

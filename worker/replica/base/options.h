@@ -7,7 +7,7 @@
 #include "common/ipc/ipc.h"
 #include "common/os/lane.h"
 #include "common/report/metric.h"
-#include "worker/replica/base/transport.h"
+#include "worker/replica/base/takeover_rule.h"
 #include "worker/replica/datadir/part.h"
 #include "worker/kv/tables.h"
 
@@ -55,10 +55,12 @@ struct unsent {
 
 /* The cluster that a node gets in etcd's way, if it has none (worker/replica/members/bootstrap.h). */
 struct initial_cluster {
-	struct blob
-	    *members; /* a configuration of unstarted voters, sorted by member id; NULL: there is none */
+	struct blob *
+	    members; /* a configuration of unstarted members, in the same order on all founders; NULL: there is none */
 	uint64_t member_id; /* of this node among them */
 	bool exists; /* the node joins it, and founds none */
+	struct takeover *
+	    takeover; /* the members are those of an etcd, whose data the node has; borrowed for good. Or NULL */
 };
 
 /* Borrowed for replica_open(). */

@@ -140,6 +140,24 @@ enum err new_cluster_check(struct disk *d)
 	return ERR_CONFLICT;
 }
 
+enum err new_cluster_replace_state(
+    struct tables *tables, enum err (*fill)(void *arg, struct table *t), void *arg)
+{
+	struct table *before, *t;
+	enum err e = tables_open(tables, &before);
+
+	if (e != ERR_OK)
+		return e;
+	if ((e = tables_make(tables, &t)) == ERR_OK) {
+		if ((e = fill(arg, t)) == ERR_OK && (e = tables_adopt(tables, t)) == ERR_OK)
+			tables_close(tables, t);
+		else
+			tables_drop(tables, t);
+	}
+	tables_drop(tables, before);
+	return e;
+}
+
 /* The index alone does not tell, because the base may be the old cluster's last index. */
 bool new_cluster_has_moved(const struct new_cluster *r, const struct kv *kv)
 {

@@ -3,6 +3,7 @@
 
 #include "common/os/disk.h"
 #include "worker/kv/kv.h"
+#include "worker/kv/tables.h"
 #include "worker/raft/config.h"
 #include "worker/raft/entry.h"
 #include "worker/replica/datadir/identity.h"
@@ -53,6 +54,9 @@ enum err new_cluster_read(struct new_cluster *out, struct disk *d);
 /* For a node that starts. ERR_CONFLICT if there is a plan that was not completed; logs what to do. */
 enum err new_cluster_check(struct disk *d);
 
+/* Lets `fill` make a new state, and puts that in force in place of the old one. */
+enum err new_cluster_replace_state(
+    struct tables *tables, enum err (*fill)(void *arg, struct table *t), void *arg);
 /* Moves the state to the position at which the new cluster begins, unless it is there already. Commits. */
 enum err new_cluster_move_state(const struct new_cluster *r, struct kv *kv);
 /* Has that been done, perhaps by an interrupted run? */

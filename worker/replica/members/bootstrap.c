@@ -7,6 +7,7 @@
 
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/formation.h"
+#include "worker/replica/members/takeover.h"
 
 #define REPEAT span_ms(100)
 #define PLEDGE_COUNTS span_ms(500)
@@ -69,7 +70,7 @@ size_t bootstrap_peers(const struct replica *r, struct bytes *addresses)
 
 	/* The leader may have been added after this node's list was written. */
 	while (is_bootstrapping(r) && count < RAFT_MEMBERS_MAX && (n = node_next(r, &next)) != NULL)
-		if (n->connected && n->cluster != 0)
+		if (n->connected && (n->cluster != 0 || r->o.initial.takeover != NULL))
 			addresses[count++] = bytes_text(n->peer);
 	for (size_t i = 0; i < b->initial.count; i++)
 		if (!is_own_place(r, &b->members[i]))
@@ -82,7 +83,8 @@ size_t bootstrap_peers(const struct replica *r, struct bytes *addresses)
 /* Asks all that have a cluster, because this node does not know the leader. False if there is none. */
 static bool ask_to_join(struct replica *r)
 {
-	const struct peer_join m = { (uint8_t)r->bootstrap->initial.count };
+	const struct peer_join m = { r->o.initial.takeover != NULL ? 0
+								   : (uint8_t)r->bootstrap->initial.count };
 	const struct node *n;
 	bool asked = false;
 	size_t i = 0;
@@ -190,6 +192,12 @@ void bootstrap_tick(struct replica *r)
 	if (!is_bootstrapping(r) || !instant_passed(b->again, r->now))
 		return;
 	b->again = instant_add(r->now, REPEAT);
+	if (r->o.initial.takeover != NULL) {
+		takeover_tick(r, b->members, b->initial.count);
+		if (!formation_is_held_by_etcd(r))
+			ask_to_join(r);
+		return;
+	}
 	if (!ask_to_join(r) && !r->o.initial.exists && give_pledge(r))
 		started = list_founders(r, founders);
 	if (started <= b->initial.count / 2)
@@ -218,18 +226,27 @@ static const char *describe_initial_member(const struct replica *r, const struct
 	return "has another name, or another initial cluster, state or token";
 }
 
-char *bootstrap_describe_wait(const struct replica *r)
+static void describe_initial_wait(const struct replica *r, struct buf *text)
 {
 	const struct bootstrap *b = r->bootstrap;
+
+	buf_append_text(text, r->o.initial.exists ? "this node waits to join its cluster"
+						  : "this node waits for a majority of its initial cluster");
+	for (const struct raft_member *m = b->members; m < b->members + b->initial.count; m++)
+		if (!is_own_place(r, m))
+			buf_printf(text, "; %.*s at %.*s %s", (int)m->id.size, (const char *)m->id.data,
+			    (int)m->peer.size, (const char *)m->peer.data, describe_initial_member(r, m));
+}
+
+char *bootstrap_describe_wait(const struct replica *r)
+{
 	struct buf text = { 0 };
 	char *made;
 
-	buf_append_text(&text, r->o.initial.exists ? "this node waits to join its cluster"
-						   : "this node waits for a majority of its initial cluster");
-	for (const struct raft_member *m = b->members; m < b->members + b->initial.count; m++)
-		if (!is_own_place(r, m))
-			buf_printf(&text, "; %.*s at %.*s %s", (int)m->id.size, (const char *)m->id.data,
-			    (int)m->peer.size, (const char *)m->peer.data, describe_initial_member(r, m));
+	if (r->o.initial.takeover != NULL)
+		takeover_describe_wait(r, r->bootstrap->members, r->bootstrap->initial.count, &text);
+	else
+		describe_initial_wait(r, &text);
 	made = xstrdup(buf_text(&text));
 	buf_free(&text);
 	return made;

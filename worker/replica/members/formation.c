@@ -329,7 +329,7 @@ void on_adopt(struct replica *r, uint64_t from, const struct peer_adopt *m)
 	struct blob *founding;
 	struct raft_config c;
 
-	if (!is_unformed(r) || m->cluster == 0)
+	if (!is_unformed(r) || m->cluster == 0 || formation_is_held_by_etcd(r))
 		return;
 	founding = blob_new(m->founding);
 	if (raft_config_get(&c, 1, founding)) {
@@ -419,6 +419,13 @@ bool formation_is_alone(const struct replica *r)
 {
 	return r->raft == NULL && r->foreign == NULL && r->removed == NULL && !r->o.joins &&
 	       formation_list(r)->count <= 1;
+}
+
+bool formation_is_held_by_etcd(const struct replica *r)
+{
+	const struct takeover *t = r->o.initial.takeover;
+
+	return t != NULL && (!t->own.locked || t->is_source);
 }
 
 bool formation_is_under_way(const struct replica *r)

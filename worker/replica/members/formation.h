@@ -39,6 +39,8 @@ void formation_over(struct replica *r);
 
 /* Will the first write form a cluster with this node alone? */
 bool formation_is_alone(const struct replica *r);
+/* Must this node stay out of any cluster, because etcd may run here again, or because its data is to found one? */
+bool formation_is_held_by_etcd(const struct replica *r);
 bool formation_is_under_way(const struct replica *r);
 /* [cluster] members, as a list and as a text; borrowed. */
 const struct member_list *formation_list(const struct replica *r);

@@ -5,7 +5,8 @@
 #include "worker/api/etcd/rpc/grpc_request.h"
 #include "worker/api/etcd_version.h"
 
-/* Maintenance.Snapshot: a backup in the envelope of common/format/snapshot_file.h. The flight's credit keeps it to the client's pace. */
+/* Maintenance.Snapshot: a database of etcd, or a backup in the envelope of common/format/snapshot_file.h.
+ * The flight's credit keeps it to the client's pace. */
 
 /* As in etcd. Many clients refuse a message of more than 4 MiB. */
 #define BLOB_BYTES_MAX ((size_t)32 * 1024)
@@ -18,7 +19,8 @@ struct snapshot_call {
 	struct grpc_call grpc;
 	struct instant ask_at; /* while it waits for its turn; otherwise INSTANT_NEVER */
 	struct instant turn_deadline;
-	struct snapshot_writer *writer; /* NULL: the backup has not begun */
+	bool begun;
+	struct snapshot_writer *writer; /* NULL: the consensus worker makes the file */
 	uint64_t revision; /* of the backup */
 	struct buf file; /* the next bytes */
 };
@@ -49,8 +51,11 @@ static void put_backup_slice(struct call *c, struct bytes slice, bool last)
 	size_t size;
 
 	buf_clear(&s->file);
-	snapshot_writer_put(s->writer, slice, &s->file);
-	if (last)
+	if (s->writer == NULL)
+		buf_append(&s->file, slice);
+	else
+		snapshot_writer_put(s->writer, slice, &s->file);
+	if (last && s->writer != NULL)
 		snapshot_writer_end(s->writer, &s->file);
 	size = s->file.size - (last ? SNAPSHOT_DIGEST_BYTES : 0);
 	put_snapshot_blobs(c, bytes_of(s->file.data, size), SNAPSHOT_DIGEST_BYTES);
@@ -78,8 +83,7 @@ static bool may_wait_for_turn(const struct call *c)
 {
 	const struct snapshot_call *s = c->data;
 
-	return s->writer == NULL && !c->env->node.stopping &&
-	       !instant_passed(s->turn_deadline, c->env->now(c));
+	return !s->begun && !c->env->node.stopping && !instant_passed(s->turn_deadline, c->env->now(c));
 }
 
 static void answer_snapshot(struct call *c, const struct call_answer *given)
@@ -92,8 +96,8 @@ static void answer_snapshot(struct call *c, const struct call_answer *given)
 	} else if (given->from->error != ERR_OK) {
 		if (!grpc_expire(c))
 			fail_snapshot(c, given);
-	} else if (s->writer == NULL) {
-		s->writer = snapshot_writer_new();
+	} else if (!s->begun) {
+		s->begun = true;
 		s->revision = given->from->revision;
 	} else {
 		put_backup_slice(c, given->from->result, given->from->more == 0);
@@ -108,6 +112,7 @@ static void ask_for_backup(struct call *c)
 	s->ask_at = INSTANT_NEVER;
 	operation_clear(op);
 	op->kind = REQUEST_BACKUP;
+	op->as_bolt = s->writer == NULL;
 	/* A node without a majority may be all that is left of a cluster. */
 	op->level = LEVEL_STALE;
 	grpc_ask(c, NULL);
@@ -121,6 +126,7 @@ static void begin_snapshot(struct call *c, const struct request *q)
 	    NULL) {
 		struct snapshot_call *s = c->data;
 
+		s->writer = c->env->node.etcd_snapshots ? NULL : snapshot_writer_new();
 		s->turn_deadline = instant_add(c->env->now(c), span_ms(TURN_MS_MAX));
 		ask_for_backup(c);
 	}

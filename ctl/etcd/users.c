@@ -1,0 +1,82 @@
+#include "ctl/etcd/users.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "ctl/io/output.h"
+#include "ctl/io/progress.h"
+#include "worker/etcdfile/import_users.h"
+
+#define ADVICE "make principals in their place: holdfastctl access set --help"
+
+struct etcd_users {
+	struct file_work work;
+	struct importer im;
+	int fd;
+	uint64_t bytes;
+	struct progress_bar bar;
+};
+
+static void free_etcd_users(struct etcd_users *u)
+{
+	import_fini(&u->im);
+	buf_free(&u->work.why);
+	free(u);
+}
+
+static void on_listed_names(void *count, const void *message)
+{
+	*(size_t *)count += ((const Etcd__UsersResponse *)message)->n_users;
+}
+
+static void on_snapshot_blob(void *arg, const void *message)
+{
+	const Etcd__SnapshotResponse *response = message;
+	struct etcd_users *u = arg;
+
+	work_write(&u->work, u->fd, field_bytes(response->blob));
+	u->bytes += response->blob.len;
+	u->bar.total = u->bytes + response->remaining_bytes;
+	progress_bar_show(&u->bar, u->bytes, u->bytes);
+}
+
+struct etcd_users *etcd_users_fetch(struct etcd_client *client, const char *directory)
+{
+	struct etcd_users *u;
+	size_t count = 0;
+	struct bolt db;
+
+	if (etcd_client_ask_once(client, METHOD_USERS, on_listed_names, &count) == ERR_FORBIDDEN)
+		remark("the backup lacks etcd's users and roles, which only root may count; " ADVICE);
+	if (count == 0)
+		return NULL;
+	u = xcalloc(1, sizeof(*u));
+	u->im.work = &u->work;
+	u->fd = work_open_temporary(&u->work, directory);
+	etcd_client_ask_once(client, METHOD_SNAPSHOT, on_snapshot_blob, u);
+	if (bolt_open(&db, &u->work, u->fd))
+		import_users(&u->im, &db);
+	close(u->fd);
+	output_live("");
+	if (u->work.error == ERR_OK)
+		return u;
+	remark(
+	    "the backup lacks etcd's %zu users and all roles, for which its snapshot is needed: %s; " ADVICE,
+	    count, buf_text(&u->work.why));
+	free_etcd_users(u);
+	return NULL;
+}
+
+void etcd_users_add(struct etcd_users *u, struct builder *b)
+{
+	if (u == NULL)
+		return;
+	u->im.builder = b;
+	if (!import_write_users(&u->im, false))
+		quit(EXIT_FAILED, "%s", buf_text(&u->work.why));
+	if (principals_enforced(u->im.principals) != 0)
+		remark("the backup has etcd's users and roles, but access control is off in it; after the "
+		       "restore, run etcdctl auth enable");
+	free_etcd_users(u);
+}

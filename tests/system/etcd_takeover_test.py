@@ -1,0 +1,169 @@
+"""Holdfast starts on the directories of Debian's etcd. ETCD=PATH names another one."""
+
+import os
+import pathlib
+import shutil
+
+import pytest
+import requests
+from etcd3.etcdrpc import rpc_pb2 as pb
+
+from etcd_data import GUARD, client_of, contents, files_of_etcd, launch_etcd, members_of, serving, start_etcds, unlock
+from etcd_members import call, peer_url
+from etcd_requests import Requests
+from etcd_users import User, b64, enable_auth, span
+from launched import REAL_ETCD, initial_cluster, launch
+from nodes import PATIENCE, free_port, wait_until
+from swaps import swap
+
+
+def three_etcds(nodes):
+    members = start_etcds([nodes.node(name) for name in "abc"])
+    User(members[0]).must("kv/put", key=b64("first"))
+    return members
+
+
+def send_random_requests(client, count):
+    """Returns the revision of the last compaction."""
+    drawn = Requests(int(os.environ.get("ETCD_SEED", "1")))
+    for left in range(count, 0, -1):
+        request = drawn.any()
+        compacts = isinstance(request, pb.CompactionRequest)
+        if isinstance(request, pb.WatchCreateRequest) or (compacts and left < 0.8 * count):
+            continue
+        if not isinstance(answer := client.send(request), tuple):
+            drawn.revision = answer.header.revision
+            drawn.compacted = request.revision if compacts else drawn.compacted
+    return max(drawn.compacted, 1)
+
+
+def send_refused_requests(root):
+    app = User(root.node, "app")
+    root.must("lease/grant", ID=77, TTL=9000)
+    root.must("kv/put", key=b64("x"), lease=77)
+    refusals = [app("kv/put", key=b64("x")), app("kv/put", key=b64("w"), prev_kv=True), app("kv/put", key=b64("w"), lease=77),
+                app("kv/deleterange", **span("a/", "z")), app("lease/revoke", ID=77), app("auth/user/grant", user="app", role="root"),
+                app("kv/txn", compare=[span("x")], failure=[{"request_put": span("w")}]), app("auth/disable")]
+    assert set(refusals) == {"permission denied"}
+    app.must("kv/put", key=b64("w"))
+    root.must("maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)
+    assert "space exceeded" in root("kv/put", key=b64("full")) and "space exceeded" in root("lease/grant", TTL=9000)
+    root.must("maintenance/alarm", action="DEACTIVATE", alarm="NOSPACE", memberID=1)
+
+
+@pytest.mark.parametrize("source", ["database", "log"])
+def test_keys_past_leases_and_users_are_those_of_etcd(nodes, source):
+    (node,) = start_etcds([nodes.node()])
+    database = pathlib.Path(node.data, "member/snap/db")
+    node.stop()
+    empty = database.read_bytes()
+    since = send_random_requests(client_of(User(serving(node.launch()))), 1200)
+    send_refused_requests(root := enable_auth(node))
+    theirs = contents(root, since), members_of(root)
+    node.kill()
+    if source == "log":
+        database.write_bytes(empty)
+    before = files_of_etcd(node)
+    for _ in range(2):
+        root = User(serving(launch(node, "--holdfast-window-memory=1MiB")), "root")
+        assert (contents(root, since), members_of(root)) == theirs
+        assert User(node, "app")("kv/put", key=b64("x")) == "permission denied"
+        node.kill_all()
+    assert before.items() < files_of_etcd(node).items()
+    assert launch_etcd(node).wait_exit() != 0
+
+
+def test_the_first_node_waits_and_the_second_takes_over(nodes):
+    a, b, c = three_etcds(nodes)
+    members, probes = members_of(User(a)), f"http://127.0.0.1:{free_port()}"
+    a.stop()
+    before = files_of_etcd(a)
+    launch(a, f"--listen-metrics-urls={probes}").wait_log(f"can still be started here.*b at {b.peer} runs etcd")
+    a.wait_log("all workers are at work")
+    assert [requests.get(url + "/readyz", timeout=PATIENCE).status_code for url in (probes, a.url)] == [200, 503]
+    a.kill_all()
+    assert files_of_etcd(a) == before
+    serving(launch_etcd(a)).stop()
+    launch(a, f"--listen-metrics-urls={probes}")
+    term = int(User(serving(b)).must("kv/put", key=b64("without a"))["header"]["raft_term"])
+    theirs = contents(User(b), since=1)
+    b.kill()
+    launch(b)
+    assert contents(User(serving(a)), since=1) == theirs and members_of(User(a)) == members
+    assert int(User(a).must("kv/put", key=b64("without c"))["header"]["raft_term"]) > term
+    c.kill()
+    launch(c).wait_log("has taken over from etcd")
+    assert contents(User(c), since=1) == contents(User(b), since=1)
+    b.stop()
+    c.stop()
+    wait_until(lambda: requests.get(probes + "/readyz", timeout=PATIENCE).status_code == 503, "a probe with its meaning")
+
+
+def test_the_others_elect_nobody_before_they_have_the_state(nodes):
+    members = three_etcds(nodes)
+    for i in range(8):
+        User(members[0]).must("kv/put", key=b64(f"k{i}"), value=b64(bytes(1_000_000)))
+    for node in members:
+        node.kill()
+    for node in members:
+        launch(node, "--holdfast-raft-image-rate=1MiB")
+    source = wait_until(lambda: next((node for node in members if "is imported" in node.log()), None), "a source")
+    follower = wait_until(lambda: next((node for node in members if "the log is open term=1 " in node.log()), None), "a follower")
+    assert [m["id"] for m in requests.get(follower.url + "/v1/members", timeout=PATIENCE).json()["members"]] == [source.id]
+    source.kill_all()
+    launch(source)
+    assert len(contents(User(serving(follower)))["keys"]) == 9
+
+
+def test_the_members_come_from_the_log_and_its_snapshot(nodes):
+    (a,), b = start_etcds([nodes.node("a")], "--snapshot-count=3", "--strict-reconfig-check=false"), nodes.node("b")
+    added = User(a).must("cluster/member/add", peerURLs=[peer_url(b)], isLearner=True)["member"]["ID"]
+    launch_etcd(b, initial_cluster([a, b]), "--initial-cluster-state=existing").wait_log("ready to serve")
+    wait_until(lambda: "members" in call(a, "cluster/member/promote", ID=added), "the promotion")
+    User(a).must("cluster/member/add", peerURLs=[f"http://127.0.0.1:{free_port()}"], isLearner=True)
+    members = members_of(User(a))
+    for node in a, b:
+        node.kill()
+        launch(node)
+    assert members_of(User(serving(b))) == members
+
+
+def test_a_survivor_goes_on_alone_and_mixed_data_is_refused(nodes):
+    a, *_ = members = three_etcds(nodes)
+    theirs = contents(User(a))
+    for node in members:
+        node.kill()
+    assert contents(User(serving(launch(a, "--force-new-cluster")))) == theirs and len(members_of(User(a))[1]) == 1
+    a.stop()
+    pathlib.Path(a.data, GUARD).unlink()
+    assert launch(a).wait_exit() == 1 and "data of both etcd and Holdfast" in a.log()
+
+
+def test_what_cannot_be_taken_over_is_refused_untouched(nodes):
+    def refusal():
+        before = files_of_etcd(node)
+        assert launch(node).wait_exit() == 1 and files_of_etcd(node) == before
+        return node.log()
+
+    (node,) = start_etcds([nodes.node()])
+    User(node).must("kv/put", key=b64("needle"))
+    node.stop()
+    (log,), database = pathlib.Path(node.data).glob("member/wal/*.wal"), pathlib.Path(node.data, "member/snap/db")
+    for path, damage, cause in [(log, lambda b: b.replace(b"needle", b"noodle"), "wrong checksum"), (log, lambda b: b[:300], "cut off"),
+                                (database, lambda b: b[:9000], "cut off")]:
+        whole = path.read_bytes()
+        path.write_bytes(damage(whole))
+        assert cause in refusal()
+        path.write_bytes(whole)
+    serving(launch(node)).stop()
+    unlock(node)
+    User(serving(launch_etcd(node))).must("kv/put", key=b64("k" * 70_000))
+    node.kill()
+    assert "delete it in etcd" in refusal()
+    shutil.move(log, nodes.directory)
+    assert "without its log" in refusal()
+
+
+@pytest.mark.parametrize("count", [3, 5])
+def test_a_swap_under_clients_and_kills(nodes, count):
+    print(swap(nodes, count, 1, REAL_ETCD))

@@ -1,0 +1,220 @@
+#include "worker/etcdfile/directory.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "common/format/etcd_guard.h"
+#include "worker/etcdfile/replay.h"
+
+#define SNAP_FILE_BYTES_MAX ((off_t)256 << 20)
+#define LOCK_TRIES 50
+#define LOCK_PAUSE_US 100000
+
+enum entry_type { ENTRY_REQUEST, ENTRY_CONF_CHANGE };
+
+/* Returns -1 after a failure, or if an optional file does not exist. */
+static int open_member_file(
+    struct etcd_directory *d, const char *path, const char *folder, const char *name, bool optional)
+{
+	char *whole = xasprintf("%s/member/%s/%s", path, folder, name);
+	const int fd = open(whole, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+
+	if (fd != -1)
+		buf_append(&d->files, bytes_of(&fd, sizeof(fd)));
+	else if (errno != ENOENT || !optional)
+		work_fail(d->work, errno == ENOENT ? ERR_DAMAGED : ERR_IO, "cannot open %s: %s", whole,
+		    strerror(errno));
+	free(whole);
+	return fd;
+}
+
+/* An etcd that has just been killed may still be exiting. */
+static bool lock_database(struct etcd_directory *d, int fd)
+{
+	for (int i = 0; flock(fd, LOCK_EX | LOCK_NB) == -1; i++) {
+		if (errno != EWOULDBLOCK)
+			return work_fail_errno(d->work, "lock its database");
+		if (i == LOCK_TRIES)
+			return work_fail(d->work, ERR_IN_USE, "etcd is still running on it");
+		usleep(LOCK_PAUSE_US);
+	}
+	return true;
+}
+
+static int is_wal_of_etcd(const struct dirent *e)
+{
+	return etcd_guard_is_log(e->d_name);
+}
+
+static bool read_wal_files(struct etcd_directory *d, const char *path)
+{
+	char *folder = xasprintf("%s/" ETCD_WAL_DIR, path);
+	struct dirent **names = NULL;
+	const int count = scandir(folder, &names, is_wal_of_etcd, alphasort);
+
+	if (count <= 0)
+		work_fail(d->work, ERR_DAMAGED, "%s has no log that can be read", folder);
+	for (int i = 0; i < count; i++) {
+		const int fd = open_member_file(d, path, "wal", names[i]->d_name, false);
+
+		if (fd != -1)
+			etcd_wal_add_file(&d->wal, fd, names[i]->d_name, i == count - 1);
+		free(names[i]);
+	}
+	free(names);
+	free(folder);
+	return d->work->error == ERR_OK;
+}
+
+/* As in etcd, a snapshot counts only if the log notes it, and has committed it. Without any, the log begins with the founding. */
+static struct wal_position load_newest_snapshot(struct etcd_directory *d, const char *path)
+{
+	const struct wal_position *marks = (const struct wal_position *)d->wal.marks.data;
+	struct wal_position best = { 0, 0 };
+	struct buf content = { 0 };
+	int newest = -1, fd;
+	char name[64];
+
+	for (size_t i = d->wal.marks.size / sizeof(*marks); i-- > 0;) {
+		snprintf(
+		    name, sizeof(name), "%016" PRIx64 "-%016" PRIx64 ".snap", marks[i].term, marks[i].index);
+		if (marks[i].index > best.index && marks[i].index <= MIN(d->wal.commit, INT64_MAX) &&
+		    (fd = open_member_file(d, path, "snap", name, true)) != -1) {
+			best = marks[i];
+			newest = fd;
+		}
+	}
+	if (newest != -1 &&
+	    work_read(d->work, newest, 0,
+		(size_t)MIN(MAX(lseek(newest, 0, SEEK_END), 0), SNAP_FILE_BYTES_MAX), &content))
+		etcd_members_load(&d->members, buf_bytes(&content));
+	buf_free(&content);
+	return best;
+}
+
+static bool open_database_file(struct etcd_directory *d, int fd)
+{
+	return bolt_open(&d->db, d->work, fd) && import_consistent_index(&d->db, &d->consistent_index);
+}
+
+/* etcd may have ended between receiving a database and putting it in place. */
+static bool open_database(struct etcd_directory *d, const char *path, int fd, uint64_t snapshot)
+{
+	char name[64];
+
+	if (!open_database_file(d, fd))
+		return false;
+	snprintf(name, sizeof(name), "%016" PRIx64 ".snap.db", snapshot);
+	if (d->consistent_index < snapshot && (fd = open_member_file(d, path, "snap", name, true)) != -1 &&
+	    !open_database_file(d, fd))
+		return false;
+	return (d->consistent_index >= snapshot && d->consistent_index <= INT64_MAX) ||
+	       work_fail(d->work, ERR_DAMAGED,
+		   "its database is of entry %" PRIu64 ", which does not fit its snapshot of entry %" PRIu64,
+		   d->consistent_index, snapshot);
+}
+
+/* --- entries --- */
+
+static void note_voter_set(struct etcd_directory *d, bool is_committed)
+{
+	const size_t start = is_committed ? 0 : d->voter_sets.size;
+
+	d->voter_sets.size = start;
+	wire_put_u8(&d->voter_sets, 0);
+	for (size_t i = 0; i < d->members.count; i++)
+		if (!d->members.list[i].learner) {
+			wire_put_u64(&d->voter_sets, d->members.list[i].id);
+			d->voter_sets.data[start]++;
+		}
+	if (d->voter_sets.data[start] == 0)
+		d->voter_sets.size = start;
+}
+
+/* Returns the request of an entry that the database lacks; otherwise NULL. It notes what a member has published. */
+static Etcd__RaftRequest *unpack_missing_request(struct etcd_directory *d, const Etcd__WalEntry *entry)
+{
+	Etcd__MemberEntry *m;
+	bool is_v3;
+
+	if (entry == NULL || entry->type != ENTRY_REQUEST ||
+	    (m = message_unpack(d->work, &etcd__member_entry__descriptor, field_bytes(entry->data))) == NULL)
+		return NULL;
+	etcd_members_publish(&d->members, m);
+	is_v3 = m->method.len == 0;
+	message_free(m);
+	return is_v3 && entry->index > d->consistent_index
+		   ? message_unpack(d->work, &etcd__raft_request__descriptor, field_bytes(entry->data))
+		   : NULL;
+}
+
+static void survey_entry(struct etcd_directory *d, uint64_t index)
+{
+	Etcd__WalEntry *entry = etcd_wal_read(&d->wal, index);
+	Etcd__RaftRequest *q = unpack_missing_request(d, entry);
+
+	d->has_more |= q != NULL && replay_may_change(q);
+	if (entry != NULL && entry->type == ENTRY_CONF_CHANGE &&
+	    etcd_members_change(&d->members, field_bytes(entry->data)))
+		note_voter_set(d, index <= d->wal.commit);
+	else if (entry != NULL && entry->type != ENTRY_REQUEST)
+		work_fail(d->work, ERR_VERSION, "entry %" PRIu64 " of its log has the unknown type %" PRId32,
+		    index, entry->type);
+	message_free(q);
+	message_free(entry);
+}
+
+bool etcd_directory_open(
+    struct etcd_directory *d, struct file_work *w, const char *path, uint64_t learners_max)
+{
+	struct wal_position snapshot;
+	int fd;
+
+	*d = (struct etcd_directory){
+		.work = w, .wal.work = w, .members = { .work = w, .learners_max = learners_max }
+	};
+	if ((fd = open_member_file(d, path, "snap", "db", false)) == -1 || !lock_database(d, fd) ||
+	    !read_wal_files(d, path))
+		return false;
+	snapshot = load_newest_snapshot(d, path);
+	if (!etcd_wal_begin_after(&d->wal, snapshot) || !open_database(d, path, fd, snapshot.index))
+		return false;
+	note_voter_set(d, true);
+	for (uint64_t index = snapshot.index + 1; index <= d->wal.last.index && w->error == ERR_OK; index++)
+		survey_entry(d, index);
+	return w->error == ERR_OK;
+}
+
+bool etcd_directory_import(struct etcd_directory *d, struct importer *im)
+{
+	import_database(im, &d->db, !d->has_more);
+	for (uint64_t index = d->consistent_index + 1; index <= d->wal.last.index && d->work->error == ERR_OK;
+	     index++) {
+		Etcd__WalEntry *entry = etcd_wal_read(&d->wal, index);
+		Etcd__RaftRequest *q = unpack_missing_request(d, entry);
+
+		if (q != NULL)
+			replay_entry(im, index, q);
+		message_free(q);
+		message_free(entry);
+	}
+	return d->work->error == ERR_OK;
+}
+
+void etcd_directory_close(struct etcd_directory *d)
+{
+	for (size_t i = 0; i < d->files.size / sizeof(int); i++)
+		close(((const int *)d->files.data)[i]);
+	buf_free(&d->files);
+	buf_free(&d->voter_sets);
+	etcd_members_fini(&d->members);
+	etcd_wal_fini(&d->wal);
+}

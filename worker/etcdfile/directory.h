@@ -1,0 +1,28 @@
+#ifndef WORKER_ETCDFILE_DIRECTORY_H
+#define WORKER_ETCDFILE_DIRECTORY_H
+
+#include "worker/etcdfile/import.h"
+#include "worker/etcdfile/members.h"
+#include "worker/etcdfile/wal_reader.h"
+
+/* A data directory on which etcd has run, or that etcdutl has restored. Nothing in it is changed. Its whole log counts. */
+struct etcd_directory {
+	struct file_work *work;
+	struct etcd_wal wal;
+	struct etcd_members members; /* after the last entry */
+	/* The voters at the commit index, and after each change since: their number (u8) and their ids (u64). */
+	struct buf voter_sets;
+	struct bolt db;
+	uint64_t consistent_index;
+	bool has_more; /* the log may change what the database has */
+	struct buf files; /* their descriptors */
+};
+
+/* Takes the lock that etcd holds on its database, so etcd cannot run until the directory is closed. Close it also after a failure. */
+bool etcd_directory_open(
+    struct etcd_directory *d, struct file_work *w, const char *path, uint64_t learners_max);
+/* import_database(), and the rest of the log. */
+bool etcd_directory_import(struct etcd_directory *d, struct importer *im);
+void etcd_directory_close(struct etcd_directory *d);
+
+#endif

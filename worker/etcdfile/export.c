@@ -1,0 +1,269 @@
+#include "worker/etcdfile/export.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "worker/etcdfile/bolt_writer.h"
+#include "worker/etcdfile/schema.h"
+#include "worker/kv/access/principals.h"
+#include "worker/kv/image/image_frame.h"
+#include "worker/kv/lease/rows.h"
+#include "worker/kv/record.h"
+
+#define EXTRAS_ROW_BYTES ((size_t)256 * 1024)
+
+struct exporter {
+	struct file_work *work;
+	struct bolt_writer *bolt;
+	struct image_frame_head head;
+	struct kv_hash digest;
+	struct principals *principals;
+	uint64_t keys, extras_rows;
+	struct buf extras, scratch;
+};
+
+struct exporter *exporter_new(struct file_work *w, const char *directory)
+{
+	struct exporter *x = xmalloc(sizeof(*x));
+
+	*x = (struct exporter){
+		.work = w, .bolt = bolt_writer_new(w, directory, bucket_names), .principals = principals_new()
+	};
+	return x;
+}
+
+void exporter_free(struct exporter *x)
+{
+	if (x == NULL)
+		return;
+	bolt_writer_free(x->bolt);
+	principals_free(x->principals);
+	buf_free(&x->extras);
+	buf_free(&x->scratch);
+	free(x);
+}
+
+static void export_row(struct exporter *x, enum bucket bucket, struct bytes key, struct bytes value)
+{
+	bucket_digest_add(&x->digest, bucket, value);
+	bolt_writer_add(x->bolt, bucket, key, value);
+}
+
+#define BIG_ENDIAN_BYTES(number) bytes_of(&(uint64_t){ htobe64(number) }, sizeof(uint64_t))
+
+static struct bytes make_revision_key(uint8_t room[REVISION_KEY_BYTES], uint64_t revision, uint64_t position)
+{
+	memcpy(room, BIG_ENDIAN_BYTES(revision).data, 8);
+	room[8] = '_';
+	memcpy(room + 9, BIG_ENDIAN_BYTES(position).data, 8);
+	return bytes_of(room, REVISION_KEY_BYTES);
+}
+
+static void flush_extras(struct exporter *x, uint64_t row)
+{
+	export_row(x, BUCKET_HOLDFAST, BIG_ENDIAN_BYTES(row), buf_bytes(&x->extras));
+	buf_clear(&x->extras);
+}
+
+static void export_extra(struct exporter *x, const struct image_frame_record *m)
+{
+	if (x->extras.size >= EXTRAS_ROW_BYTES)
+		flush_extras(x, ++x->extras_rows);
+	image_frame_record_put(&x->extras, m);
+}
+
+/* --- keys and leases --- */
+
+static void export_key(struct exporter *x, struct image_frame_record m)
+{
+	Etcd__KeyValue kv = ETCD__KEY_VALUE__INIT;
+	uint8_t room[REVISION_KEY_BYTES];
+	struct record r;
+
+	if (!work_ok(x->work, record_get(m.record, &r)))
+		return;
+	kv.key = field_of(m.key);
+	kv.value = field_of(r.value);
+	kv.create_revision = (int64_t)r.create;
+	kv.mod_revision = (int64_t)r.modify;
+	kv.version = (int64_t)r.version;
+	kv.lease = (int64_t)r.lease;
+	export_row(
+	    x, BUCKET_KEY, make_revision_key(room, r.modify, x->keys++), message_pack(&kv.base, &x->scratch));
+	if (r.content_type.size == 0 && r.flags == 0 && r.lock_index == 0 && !r.expires)
+		return;
+	r.value.size = 0;
+	buf_clear(&x->scratch);
+	record_put(&x->scratch, &r);
+	m.record = buf_bytes(&x->scratch);
+	export_extra(x, &m);
+}
+
+/* etcd would delete the keys of a lease that they are to outlive. Without the lease it keeps them. */
+static void export_lease(struct exporter *x, uint64_t id, struct bytes record)
+{
+	Etcd__StoredLease stored = ETCD__STORED_LEASE__INIT;
+	struct lease_record lease;
+
+	if (!work_ok(x->work, lease_record_get(record, &lease)) || (lease.flags & LEASE_DETACHES) != 0)
+		return;
+	stored.id = (int64_t)id;
+	stored.ttl = (lease.flags & LEASE_ENDED) != 0 ? 1 : (int64_t)howmany(lease.ttl_ms, 1000);
+	export_row(x, BUCKET_LEASE, BIG_ENDIAN_BYTES(id), message_pack(&stored.base, &x->scratch));
+}
+
+/* --- users and roles --- */
+
+static int compare_permissions(const void *a, const void *b)
+{
+	const struct kv_grant *x = a, *y = b;
+	const int order = bytes_compare(x->prefix, y->prefix);
+
+	return order != 0 ? order : (x->prefix.data > y->prefix.data) - (x->prefix.data < y->prefix.data);
+}
+
+/* etcd searches the permissions by their keys. Messages that follow each other read as one. */
+static void export_role(struct exporter *x, struct bytes name, struct bytes grants)
+{
+	Etcd__StoredRole role = ETCD__STORED_ROLE__INIT;
+	Etcd__Permission one = ETCD__PERMISSION__INIT, *list = &one;
+	struct buf sorted = { 0 }, room = { 0 }, value = { 0 };
+	struct kv_grant g;
+
+	for (struct reader r = reader_of(grants); kv_grant_get(&r, &g);)
+		if (g.realm == REALM_KEYS)
+			buf_append(&sorted, bytes_of(&g, sizeof(g)));
+	if (sorted.size > 0)
+		qsort(sorted.data, sorted.size / sizeof(g), sizeof(g), compare_permissions);
+	role.name = field_of(name);
+	message_pack(&role.base, &value);
+	role = (Etcd__StoredRole){ .base = role.base, .n_permissions = 1, .permissions = &list };
+	for (size_t i = 0; i < sorted.size / sizeof(g); i++) {
+		g = kv_grant_with_end(((struct kv_grant *)sorted.data)[i], &room);
+		one = (Etcd__Permission){ one.base, g.rights - 1, field_of(g.prefix), field_of(g.end) };
+		buf_append(&value, message_pack(&role.base, &x->scratch));
+	}
+	export_row(x, BUCKET_ROLES, name, buf_bytes(&value));
+	buf_free(&sorted);
+	buf_free(&room);
+	buf_free(&value);
+}
+
+/* In etcd only roles have grants, and only the role root makes an admin. */
+static void gather_exported_roles(struct exporter *x, const struct kv_principal *p, struct buf *roles)
+{
+	struct buf own = { 0 };
+
+	if (p->admin) {
+		kv_roles_change(p->roles, bytes_text(KV_ROOT), true, roles);
+	} else if (p->grants.size > 0) {
+		buf_printf(&own, "holdfast:%.*s", (int)p->name.size, (const char *)p->name.data);
+		while (role_by_name(x->principals, buf_bytes(&own)) != NULL)
+			buf_append_text(&own, "+");
+		export_role(x, buf_bytes(&own), p->grants);
+		kv_roles_change(p->roles, buf_bytes(&own), true, roles);
+	} else {
+		buf_append(roles, p->roles);
+	}
+	buf_free(&own);
+}
+
+static void export_user(struct exporter *x, const struct kv_principal *p)
+{
+	Etcd__StoredUser user = ETCD__STORED_USER__INIT;
+	Etcd__UserOptions options = ETCD__USER_OPTIONS__INIT;
+	struct buf roles = { 0 };
+
+	gather_exported_roles(x, p, &roles);
+	user.roles = xcalloc(roles.size + 1, sizeof(*user.roles));
+	for (struct reader r = reader_of(buf_bytes(&roles)); r.left > 0 && !r.bad;)
+		user.roles[user.n_roles++] = field_of(wire_get_bytes(&r));
+	user.name = field_of(p->name);
+	user.password = field_of(p->password);
+	options.no_password = (p->traits & TRAIT_NO_PASSWORD) != 0;
+	user.options = &options;
+	export_row(x, BUCKET_USERS, p->name, message_pack(&user.base, &x->scratch));
+	free(user.roles);
+	buf_free(&roles);
+}
+
+/* The roles come first. A principal that has only a token stays out, or a certificate with its name would get its rights. */
+static void export_access(struct exporter *x, const struct image_frame_record *m)
+{
+	const bool is_role = bytes_begins(m->key, bytes_text(ACCESS_ROLE_PREFIX));
+	struct kv_principal p;
+
+	if (!kv_user_name_is_valid(m->key) &&
+	    (!work_ok(x->work, principals_set(x->principals, m->key, m->record)) || !is_role))
+		return;
+	if (!work_ok(x->work, principal_record_get(m->record, &p)))
+		return;
+	if (is_role)
+		export_role(x, p.name, p.grants);
+	else if ((p.traits & TRAIT_ETCD_USER) != 0 || p.password.size > 0 ||
+		 bytes_equal(p.certificate, p.name))
+		export_user(x, &p);
+}
+
+/* --- the image --- */
+
+static void export_record(struct exporter *x, const struct image_frame_record *m)
+{
+	if (m->table == TABLE_KEYS) {
+		export_key(x, *m);
+		return;
+	}
+	/* These follow from the keys. */
+	if (m->table == TABLE_LEASES && row_of_key(m->key).kind == ROW_ATTACHED)
+		return;
+	export_extra(x, m);
+	if (m->table == TABLE_ACCESS)
+		export_access(x, m);
+	else if (m->table == TABLE_LEASES && row_of_key(m->key).kind == ROW_LEASE)
+		export_lease(x, row_of_key(m->key).number, m->record);
+}
+
+static void finish_export(struct exporter *x)
+{
+	const uint8_t enabled = principals_enforced(x->principals) != 0;
+	uint8_t room[REVISION_KEY_BYTES];
+	const struct bytes revision = make_revision_key(
+	    room, x->head.format < IMAGE_FORMAT_REVISION ? x->head.index : x->head.revision, 0);
+
+	export_row(x, BUCKET_META, bytes_text(META_FINISHED), revision);
+	export_row(x, BUCKET_META, bytes_text(META_SCHEDULED), revision);
+	export_row(x, BUCKET_AUTH, bytes_text(AUTH_ENABLED), bytes_of(&enabled, 1));
+	export_row(
+	    x, BUCKET_AUTH, bytes_text(AUTH_REVISION), BIG_ENDIAN_BYTES(principals_revision(x->principals)));
+	flush_extras(x, ++x->extras_rows);
+	wire_put_u8(&x->extras, EXTRAS_FORMAT);
+	wire_put_u64(&x->extras, x->digest.high);
+	wire_put_u64(&x->extras, x->digest.low);
+	image_frame_head_put(&x->extras, &x->head);
+	flush_extras(x, 0);
+}
+
+void exporter_put(struct exporter *x, struct bytes frames)
+{
+	for (struct reader all = reader_of(frames); all.left > 0 && !all.bad;) {
+		const uint32_t size = wire_get_u32(&all);
+		struct reader r = reader_of(wire_get_raw(&all, sizeof(uint32_t) + size));
+		struct image_frame_record m;
+		uint8_t mark;
+
+		wire_get_u32(&r); /* the CRC */
+		mark = wire_get_u8(&r);
+		if (mark == IMAGE_HEAD)
+			image_frame_head_get(&r, &x->head);
+		while (mark == IMAGE_RECORD && r.left > 0 && image_frame_record_get(&r, &m))
+			export_record(x, &m);
+		if (mark == IMAGE_END)
+			finish_export(x);
+		assert(!r.bad);
+	}
+}
+
+bool exporter_read(struct exporter *x, size_t bytes, struct buf *out)
+{
+	return bolt_writer_read(x->bolt, bytes, out);
+}

@@ -1,0 +1,65 @@
+#ifndef WORKER_ETCDFILE_IMPORT_H
+#define WORKER_ETCDFILE_IMPORT_H
+
+#include "worker/etcdfile/bolt_reader.h"
+#include "worker/kv/builder.h"
+#include "worker/kv/history/window_format.h"
+
+/*
+ * Makes a state of etcd's database:
+ *
+ *	import_database(), perhaps replay_entry() for the rest of etcd's log, import_finish(), import_fini()
+ *
+ * Set the first four fields, and zero the rest.
+ */
+struct importer {
+	struct file_work *work;
+	struct builder *
+	    builder; /* NULL: it only checks that Holdfast can take all of it; there is no import_finish() then */
+	/* Gets the revisions since etcd's last compaction, in order. There may be gaps. May be NULL. */
+	void (*on_revision)(void *arg, const struct window_revision *revision);
+	void *arg;
+
+	struct kv_meta meta; /* of the state so far, without its hash */
+	enum extras {
+		EXTRAS_NONE,
+		EXTRAS_OUTDATED, /* Holdfast has written the file, but etcd has changed it since; only etcd's part counts */
+		EXTRAS_TAKEN,
+	} extras;
+	uint64_t cluster; /* with EXTRAS_TAKEN, the one that has written it */
+	uint64_t key_bytes; /* of the rows of keys, past ones included */
+	uint64_t
+	    orphans; /* keys whose lease etcd has lost; it would keep them for ever, and so they get none */
+
+	struct principals *principals; /* etcd's users and roles */
+	struct buf alarms; /* of struct raised_alarm */
+	uint64_t open_revision; /* that the builder is in */
+};
+
+struct raised_alarm {
+	uint64_t member, type;
+};
+
+#define IMPORT_OUTDATED_EXTRAS                                                                               \
+	"etcd has changed this data since Holdfast wrote it, so only what etcd knows is taken: no tokens, "  \
+	"quotas, locks or content types"
+
+/* Reads the index of the last entry of etcd's log that the database has. */
+bool import_consistent_index(const struct bolt *db, uint64_t *index);
+/* `is_final` says that no entry will change it. Only then may Holdfast's own bucket count. */
+bool import_database(struct importer *im, const struct bolt *db, bool is_final);
+bool import_finish(struct importer *im);
+void import_fini(struct importer *im);
+
+/* --- for the other files of this folder --- */
+
+/* Passes the open revision on, and begins this one; 0: none. */
+void import_begin_revision(struct importer *im, uint64_t revision);
+/* Fails, and names the key, unless Holdfast takes these sizes. */
+bool import_check_sizes(struct importer *im, struct bytes key, size_t value_bytes);
+bool import_lease(struct importer *im, int64_t id, int64_t ttl_s);
+/* Calls `visit` for the keys of a range, or of a lease within it, until that returns false. It may change the key. */
+bool import_each_key(struct importer *im, uint64_t lease, struct range range,
+    bool (*visit)(struct importer *im, const void *arg, struct bytes key), const void *arg);
+
+#endif

@@ -1,0 +1,9 @@
+#ifndef WORKER_ETCDFILE_IMPORT_EXTRAS_H
+#define WORKER_ETCDFILE_IMPORT_EXTRAS_H
+
+#include "worker/etcdfile/import.h"
+
+/* Adds Holdfast's own bucket (schema.h) to the imported keys, and checks the state hash. False without a failure: it is outdated. */
+bool import_extras(struct importer *im, const struct bolt *db);
+
+#endif

@@ -1,0 +1,29 @@
+#ifndef WORKER_ETCDFILE_WAL_READER_H
+#define WORKER_ETCDFILE_WAL_READER_H
+
+#include "worker/etcdfile/work.h"
+
+/* etcd's log, from the files in member/wal. It keeps only where the entries lie. Set `work`, and zero the rest. */
+struct etcd_wal {
+	struct file_work *work;
+	uint64_t member_id, cluster_id;
+	uint64_t term, commit;
+	struct wal_position {
+		uint64_t term, index;
+	} last;
+	uint64_t first; /* the index of the first entry; the others follow without a gap */
+	struct buf marks; /* a struct wal_position for each snapshot that it notes, in order */
+
+	struct buf places; /* of the entries */
+	uint32_t crc;
+};
+
+/* Reads the next file, and borrows its descriptor. Only the last one may end with an interrupted write. */
+bool etcd_wal_add_file(struct etcd_wal *w, int fd, const char *name, bool is_last);
+/* After the last file: lets the log begin behind this snapshot, and sets `last`. */
+bool etcd_wal_begin_after(struct etcd_wal *w, struct wal_position snapshot);
+/* Returns an entry after the snapshot, for message_free(); NULL after a failure. */
+Etcd__WalEntry *etcd_wal_read(const struct etcd_wal *w, uint64_t index);
+void etcd_wal_fini(struct etcd_wal *w);
+
+#endif
