@@ -29,5 +29,5 @@ def launch_cluster(nodes, count, *flags, **variables):
     for node in members:
         launch(node, initial_cluster(members), *flags, **variables)
     for node in members:
-        node.wait_workers()
+        node.wait_log("all workers are at work")
     return members

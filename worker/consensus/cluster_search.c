@@ -115,6 +115,8 @@ static void say_cluster(const struct cluster_search *s, const struct replica_vie
 		return;
 	if (replica_raft(s->replica) != NULL)
 		say_members(s, v->cluster);
+	else if (conf->etcd_take_over[0] != '\0')
+		log_info("belongs to no cluster yet, and takes over that of etcd");
 	else if (conf->etcd_peer_urls[0] != '\0')
 		log_info("belongs to no cluster yet; its initial cluster is %s", conf->etcd_initial_cluster);
 	else if (conf->cluster_join[0] != '\0')

@@ -91,8 +91,8 @@ static const char *find_gone_lie(const struct replica *r, const struct peer_gone
 /* May a node without a cluster send it? Unknown types of later versions pass. */
 static bool is_for_anybody(enum peer_type type)
 {
-	return type == PEER_FORM_ASK || type == PEER_ASK || type == PEER_TELL || type == PEER_PLEDGE ||
-	       type == PEER_JOIN || peer_type_name(type) == NULL;
+	return type == PEER_FORM_ASK || type == PEER_ASK || type == PEER_TELL || type == PEER_TAKEOVER ||
+	       type == PEER_PLEDGE || type == PEER_JOIN || peer_type_name(type) == NULL;
 }
 
 static const char *find_cluster_lie(const struct replica *r, uint64_t from, uint64_t cluster)

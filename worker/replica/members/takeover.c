@@ -117,6 +117,7 @@ void takeover_describe_wait(
 			"still be started here");
 	for (const struct raft_member *m = members; m < members + count; m++)
 		if (m->listing.member_id != r->o.initial.member_id)
-			buf_printf(text, "; %.*s at %.*s %s", (int)m->id.size, (const char *)m->id.data,
+			buf_printf(text, "; %s%.*s at %.*s %s", m->id.size > 0 ? "" : "a new member",
+			    (int)m->id.size, m->id.size > 0 ? (const char *)m->id.data : "",
 			    (int)m->peer.size, (const char *)m->peer.data, describe_etcd_place(r, m));
 }
