@@ -1,8 +1,7 @@
 #ifndef CTL_ADMIN_GRANT_WORDS_H
 #define CTL_ADMIN_GRANT_WORDS_H
 
-#include <jansson.h>
-
+#include "ctl/client/doc.h"
 #include "ctl/io/grid.h"
 
 /* Grants as people type them: "read,write:app/", "locks,write:app/", "key,read:flag" and "range,read:a..m". */

@@ -1,4 +1,4 @@
-"""Time and memory of the move from etcd (docs/move/FROM-ETCD.md)."""
+"""Time and memory of the move from etcd (docs/move/NEW-MACHINES.md)."""
 
 import os
 import signal

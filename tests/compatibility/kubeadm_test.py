@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from etcd_members import call
-from install import container_tools, kubernetes, tell
+from install import container_tools, etcd, kubernetes, tell
 from launched import flags_of
 from nodes import BUILD, ROOT
 from scenario import SCENARIO_SECONDS, scenario
@@ -35,10 +35,12 @@ def test_init_joins_a_killed_leader_upgrade_and_reset(image, tag):
     script, programs = scenario("kubeadm-trial.sh", "drop-in"), image / "usr/local/bin"
     variables = {"BIN": kubernetes(), "TOOLS": container_tools(scenario("get-tools.sh", "drop-in")), "TAG": tag,
                  "WITH": f"{programs}/holdfastd {programs}/holdfast-worker", "TMPDIR": str(image.parent)}
+    if tag.startswith("3.5"):
+        variables["FROM"] = etcd()
     done = subprocess.run([script, programs / "etcd"], env=os.environ | variables, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           text=True, timeout=SCENARIO_SECONDS, check=False)
     if done.returncode == 77:
         pytest.skip(done.stdout)
     for line in done.stdout.splitlines():
         tell(line)
-    assert re.search(r"(?m)^ok .* n3 joins again", done.stdout) and not re.search(r"(?m)^FAIL(?!.*snapshot)", done.stdout)
+    assert re.search(r"(?m)^ok .* the cluster is back", done.stdout) and done.returncode == 0

@@ -1,4 +1,4 @@
-"""A control plane of Kubernetes is moved from etcd to Holdfast and back, by the steps of docs/move/FROM-ETCD.md.
+"""A control plane of Kubernetes is moved from etcd to Holdfast and back, by the steps of docs/move/NEW-MACHINES.md.
 
 It leaves out TLS and the principals, which tests/system/from_etcd_page_test.py has.
 """

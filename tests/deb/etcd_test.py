@@ -32,13 +32,14 @@ def test_the_purge_of_the_replaced_package_costs_nothing(root):
     with Debian("etcd-replaced", root=root) as debian:
         debian.must("apt-get install etcd-server etcd-client")
         debian.must("for u in LISTEN ADVERTISE; do echo ETCD_${u}_CLIENT_URLS=http://127.0.0.1:3379; done >>/etc/default/etcd")
-        debian.must("systemctl stop etcd; mv /var/lib/etcd/default /var/lib/etcd/old")
+        debian.must(f"systemctl restart etcd; {etcdctl} put shape round")
         before = debian.must("id etcd; cat /etc/default/etcd")
         debian.install("HEAD", OURS)
         debian.must(f"{etcdctl} put color red; apt-get purge etcd-server")
         assert debian.run("dpkg -s etcd-server").returncode == 1
     with Debian("etcd-rebooted", root=root) as debian:
         assert debian.must(f"{etcdctl} get --print-value-only color") == "red\n" and debian.runs("HEAD", "etcd")
+        assert debian.must(f"{etcdctl} get --print-value-only shape") == "round\n"
         assert debian.must("id etcd; cat /etc/default/etcd") == before
 
 

@@ -50,6 +50,7 @@ KEPT_SEEDS = (
     ("a Range of several pages at a program that cannot tell the sizes of values", "--seed 378"),
     ("a removal while a late founder has joined, but has no vote yet", "--seed 540"),
     ("the same, long after the founding", "--seed 760"),
+    ("a small revision in pieces, while others have overdrawn the memory", "--seed 1798503774917 --seconds 53"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
 LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",

@@ -1,4 +1,4 @@
-"""The move from a real etcd: holdfastctl backup --from-etcd, and compare (docs/move/FROM-ETCD.md).
+"""The move from a real etcd: holdfastctl backup --from-etcd, and compare (docs/move/NEW-MACHINES.md).
 
 tests/unit/from_etcd_test.c has the races. ETCD=PROGRAM takes another etcd than Debian's.
 """

@@ -138,7 +138,7 @@ def check_other_calls(api, channel):
     assert channel.unary_unary("/grpc.health.v1.Health/Check")(b"", PATIENCE) == b"\x08\x01"
     for path, message, code, text in [
         ("/x.Y/Z", b"", "UNIMPLEMENTED", "unknown service x.Y"),
-        ("/etcdserverpb.Auth/UserAdd", b"", "UNIMPLEMENTED", "holdfastctl access"),
+        ("/etcdserverpb.Auth/UserAdd", b"", "INVALID_ARGUMENT", "user name is empty"),
         ("/grpc.health.v1.Health/Check", bytes(3 << 20), "RESOURCE_EXHAUSTED", "(3145728 vs. 2097152)"),
     ]:
         with pytest.raises(grpc.RpcError) as raised:

@@ -14,6 +14,7 @@ from etcd_peer import Client
 from etcd_users import User, b64, enable_auth, span
 from launched import launch, launch_cluster
 from nodes import PATIENCE, bearer, read_text, wait_until
+from offline import offline
 
 DENIED, INVALID = "permission denied", "invalid auth token"
 WRONG = "authentication failed, invalid user ID or password"
@@ -135,3 +136,12 @@ def test_holdfastctl_and_the_audit_log_show_them_and_no_password(nodes):
     lines = wait_until(lambda: "authenticate" in (text := read_text(audit)) and text, "the refused login")
     assert '{"do":"grant","role":"app","from":"r","to":"t","allow":"read"}' in lines and "-pw" not in lines + node.log()
     assert subprocess.run(["grep", "-rqD", "skip", "eve-pw\\|root-pw", node.data], check=False).returncode == 1
+
+
+def test_a_reset_of_access_leaves_the_admin_no_password(nodes):
+    node = nodes.node(access_bcrypt_cost=4).start()
+    enable_auth(node).add("admin")
+    node.stop()
+    assert offline(node, "--reset-access")[0] == 0
+    node.start().wait_log("ACCESS WAS RESET")
+    assert User(node)("auth/authenticate", name="admin", password="admin-pw") == WRONG

@@ -109,8 +109,8 @@ struct operation {
 	bool
 	    signs_in; /* the call has the token `password` from now on, and the answer names its principal, if that is known */
 	bool may_refuse; /* the route may refuse its client although the answer has no error */
-	bool
-	    as_node; /* it is asked in the node's name, so the route alone decides what its client may learn */
+	/* It is asked in the node's name, so the route alone decides what its client may learn. */
+	bool as_node;
 	struct bytes password; /* borrowed */
 	/* In a write, the hash of `plain` takes the place of OPERATION_HASH_PLACEHOLDER. A read is a STEP_GET_LOGIN: if `plain` fits the
 	 * principal, the `principal` of its answer is a token; if not, its error is ERR_UNAUTHENTICATED. */

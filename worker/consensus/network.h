@@ -10,8 +10,8 @@ struct network {
 	struct worker *worker;
 	struct transport *transport;
 	struct replica *replica; /* set by the owner, before the first event */
-	const struct raft_config
-	    *initial; /* likewise: the members while the node has no cluster; may be NULL */
+	/* Likewise: the members while the node has no cluster; may be NULL. */
+	const struct raft_config *initial;
 	uint64_t received, sent; /* the bytes that the metrics already contain */
 };
 

@@ -14,8 +14,8 @@
  */
 struct importer {
 	struct file_work *work;
-	struct builder *
-	    builder; /* NULL: it only checks that Holdfast can take all of it; there is no import_finish() then */
+	/* NULL: it only checks that Holdfast can take all of it; there is no import_finish() then. */
+	struct builder *builder;
 	/* Gets the revisions since etcd's last compaction, in order. There may be gaps. May be NULL. */
 	void (*on_revision)(void *arg, const struct window_revision *revision);
 	void *arg;
@@ -28,8 +28,8 @@ struct importer {
 	} extras;
 	uint64_t cluster; /* with EXTRAS_TAKEN, the one that has written it */
 	uint64_t key_bytes; /* of the rows of keys, past ones included */
-	uint64_t
-	    orphans; /* keys whose lease etcd has lost; it would keep them for ever, and so they get none */
+	/* Keys whose lease etcd has lost; it would keep them for ever, and so they get none. */
+	uint64_t orphans;
 
 	struct principals *principals; /* etcd's users and roles */
 	struct buf alarms; /* of struct raised_alarm */

@@ -17,12 +17,6 @@
 /* The longest time of a patient request, unless [limits] request is longer. */
 #define PATIENT_MS_MAX ((uint64_t)60000)
 
-const char *admission_dismissal(const struct flight *f)
-{
-	return f->kind == REQUEST_LOCK ? "this HTTP worker is stopping; ask for the lock again"
-				       : "this HTTP worker is stopping; ask again";
-}
-
 static uint32_t overtime_of(const struct operation *op, uint64_t regular_ms)
 {
 	uint64_t all_ms = op->time_ms != 0 ? MIN(op->time_ms, PATIENT_MS_MAX) : PATIENT_MS_MAX;
@@ -83,7 +77,7 @@ static enum err judge_flight(struct flight *f, const struct operation *op, struc
 		return ERR_UNAUDITED;
 	}
 	if (h->env.node.stopping && f->wait_ms > 0) {
-		snprintf(r->text, sizeof(r->text), "%s", admission_dismissal(f));
+		snprintf(r->text, sizeof(r->text), "%s", flight_dismissal(f));
 		return ERR_RESTARTED;
 	}
 	if (!f->used)

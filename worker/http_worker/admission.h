@@ -16,7 +16,5 @@ struct refusal {
 
 /* The function ask() of struct call_env. Returns 0 if it has added a refusal to the call. */
 uint64_t admission_ask(struct call *c, void *tag);
-/* Tells a waiter that this worker is stopping. Static memory. */
-const char *admission_dismissal(const struct flight *f);
 
 #endif

@@ -1,9 +1,7 @@
 #include "worker/http_worker/answers.h"
 
 #include "common/report/log.h"
-#include "worker/http_worker/admission.h"
 #include "worker/http_worker/costs.h"
-#include "worker/http_worker/credential.h"
 #include "worker/http_worker/credential.h"
 #include "worker/http_worker/dispatch.h"
 #include "worker/http_worker/named_cluster.h"
@@ -321,7 +319,6 @@ void answers_stop(struct http *h)
 		if (f->wait_ms == 0)
 			continue;
 		dispatch_withdraw(f);
-		fail_flight(
-		    h, f, ERR_RESTARTED, f->sent ? APPLIED_UNKNOWN : APPLIED_NO, admission_dismissal(f));
+		fail_flight(h, f, ERR_RESTARTED, f->sent ? APPLIED_UNKNOWN : APPLIED_NO, flight_dismissal(f));
 	}
 }

@@ -159,3 +159,9 @@ size_t flights_kept_by_client(const struct flights *t, const struct flight *f)
 {
 	return t->buckets[f->bucket].kept[total_of_kind(f->kind)];
 }
+
+const char *flight_dismissal(const struct flight *f)
+{
+	return f->kind == REQUEST_LOCK ? "this HTTP worker is stopping; ask for the lock again"
+				       : "this HTTP worker is stopping; ask again";
+}

@@ -33,8 +33,8 @@ struct flight {
 	bool delayed; /* its token is not valid, and it gets that answer at `until` */
 	bool may_refuse; /* as in struct operation */
 	bool as_node; /* likewise */
-	bool
-	    unproven; /* it has the token of a login that this worker could not verify; it is kept until its answer */
+	/* It has the token of a login that this worker could not verify; it is kept until its answer. */
+	bool unproven;
 	bool hashing; /* it waits for bcrypt, and is not sent meanwhile */
 	struct password_job *password; /* passwords.h; or NULL */
 	bool signs_in; /* its answer must name the caller */
@@ -89,5 +89,8 @@ void flight_drop_kept(struct flights *t, struct flight *f);
 size_t flights_kept(const struct flights *t, enum request_kind kind);
 /* The part of that total for the kind of this flight that its client has. */
 size_t flights_kept_by_client(const struct flights *t, const struct flight *f);
+
+/* Tells a waiter that this worker is stopping. Static memory. */
+const char *flight_dismissal(const struct flight *f);
 
 #endif

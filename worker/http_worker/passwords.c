@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* memmem */
 #include "worker/http_worker/passwords.h"
 
 #include <stdlib.h>
@@ -6,6 +5,7 @@
 #include <sys/param.h>
 #include <uthash.h>
 
+#include "common/crc.h"
 #include "common/fair_queue.h"
 #include "common/net/flow.h"
 #include "common/os/lane_thread.h"
@@ -26,7 +26,7 @@ _Static_assert(sizeof(OPERATION_HASH_PLACEHOLDER) - 1 == BCRYPT_HASH_BYTES &&
 
 struct attempt {
 	uint64_t flow;
-	uint64_t principal; /* 0 for all names that have no password */
+	uint64_t name; /* a hash; unknown names pause like known ones */
 };
 
 struct suspect {
@@ -43,7 +43,8 @@ struct password_job {
 	struct fair_queue *queue; /* that has the item */
 	struct flight *flight; /* NULL: it has ended */
 	struct attempt attempt;
-	uint64_t stamp;
+	bool is_login; /* otherwise it makes the hash of a new password */
+	uint64_t principal, stamp;
 	unsigned cost;
 	char plain[OPERATION_PASSWORD_BYTES + 1], hash[BCRYPT_HASH_BYTES + 1];
 	bool matches;
@@ -93,8 +94,7 @@ static bool must_pause(const struct passwords *p, const struct password_job *j)
 {
 	const struct suspect *s = find_suspect(p, &j->attempt);
 
-	return s != NULL && j->flight->kind == REQUEST_READ &&
-	       !instant_passed(s->pause_until, http_now(p->http));
+	return s != NULL && j->is_login && !instant_passed(s->pause_until, http_now(p->http));
 }
 
 /* --- the lane --- */
@@ -119,7 +119,8 @@ static void queue_password_job(struct password_job *j, struct fair_queue *queue)
 	if (j->queue != NULL)
 		fair_queue_remove(j->queue, &j->item);
 	j->queue = queue;
-	fair_queue_push(queue, j->attempt.flow, &j->item);
+	/* Anybody can ask for a new hash, which must not hold up the logins of its address. */
+	fair_queue_push(queue, j->attempt.flow ^ j->is_login, &j->item);
 }
 
 static void submit_password_job(struct passwords *p)
@@ -164,9 +165,11 @@ static void free_password_job(struct password_job *j)
 
 static void send_with_hash(struct flight *f, const char *hash)
 {
-	void *place = memmem(f->kept.data, f->kept.size, OPERATION_HASH_PLACEHOLDER, BCRYPT_HASH_BYTES);
+	uint8_t *place = f->kept.data + f->kept.size - BCRYPT_HASH_BYTES;
 
-	assert(place != NULL);
+	/* The client's own texts come before it. */
+	for (; memcmp(place, OPERATION_HASH_PLACEHOLDER, BCRYPT_HASH_BYTES) != 0; place--)
+		assert(place > f->kept.data);
 	memcpy(place, hash, BCRYPT_HASH_BYTES);
 	if (f->call->http->here)
 		dispatch_kept(f);
@@ -180,8 +183,8 @@ static void answer_login(struct http *h, const struct password_job *j)
 	struct buf result = { 0 };
 
 	if (j->matches) {
-		logins_issue(&h->logins,
-		    (struct login_claim){ j->attempt.principal, j->stamp, clock_wall_ms() }, token);
+		logins_issue(
+		    &h->logins, (struct login_claim){ j->principal, j->stamp, clock_wall_ms() }, token);
 		kv_result_put(&result, &(struct kv_result){ .revision = a.revision });
 	}
 	a.result = buf_bytes(&result);
@@ -197,14 +200,14 @@ static void on_password_job(void *arg, struct job *job)
 	struct passwords *p = arg;
 	struct flight *f = j->flight;
 
-	if (f == NULL || f->kind == REQUEST_READ)
+	if (j->is_login)
 		note_attempt(p, j);
 	p->running = NULL;
 	submit_password_job(p);
 	if (f != NULL) {
 		f->password = NULL;
 		f->hashing = false;
-		if (f->kind == REQUEST_READ)
+		if (j->is_login)
 			answer_login(p->http, j);
 		else
 			send_with_hash(f, j->hash);
@@ -229,7 +232,8 @@ void passwords_take(struct flight *f, struct operation *op)
 
 	*j = (struct password_job){ .item = { .owner = j, .cost = 1 },
 		.flight = f,
-		.attempt.flow = flow_of_address(&f->call->exchange->source.ip),
+		.attempt = { flow_of_address(&f->call->exchange->source.ip), crc32c(0, buf_bytes(&op->txn)) },
+		.is_login = f->kind == REQUEST_READ,
 		.cost = (unsigned)h->worker->conf->access_bcrypt_cost };
 	memcpy(j->plain, op->plain, sizeof(j->plain));
 	explicit_bzero(op->plain, sizeof(op->plain));
@@ -256,7 +260,7 @@ bool passwords_check_login(struct flight *f, const struct ipc_answer *a)
 		return false;
 	if (kv_password_hash_is_valid(login.password)) {
 		memcpy(j->hash, login.password.data, BCRYPT_HASH_BYTES);
-		j->attempt.principal = login.number;
+		j->principal = login.number;
 		j->stamp = step.stamp;
 	}
 	begin_hashing(f->call->http->passwords, f);

@@ -219,8 +219,8 @@ enum credential_kind {
 	 * the common name, and stands for etcd's user of that name. */
 	CREDENTIAL_CERTIFICATE = 2,
 	CREDENTIAL_NODE = 3, /* no data; never from a client */
-	CREDENTIAL_LOGIN =
-	    4, /* u64 number and u64 stamp of a principal whose password a member has checked */
+	/* U64 number and u64 stamp of a principal whose password a member has checked. */
+	CREDENTIAL_LOGIN = 4,
 };
 #define CREDENTIAL_OF_NODE bytes_of("\3", 1)
 #define CREDENTIAL_BYTES_MAX 4096

@@ -55,7 +55,9 @@ function edit(principal, done) {
   const roles = input({ value: principal.roles?.join(", ") ?? "" });
   const act = async () => {
     const json = { admin: admin.checked, certificate: certificate.value || undefined, grants: [...grants.children].map((row) => row.read()) };
-    if (roles.value.trim()) json.roles = roles.value.split(",").map((role) => role.trim());
+    // The name of a role may have a comma.
+    if (roles.value === principal.roles?.join(", ")) json.roles = principal.roles;
+    else if (roles.value.trim()) json.roles = roles.value.split(",").map((role) => role.trim());
     if (!principal.name) await requireUnused(name.value);
     const { token } = await call("PUT", pathOf(name.value), { json });
     done("Saved");

@@ -124,6 +124,9 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 		    old->is.generation + (said->more || next.password.size > 0 ||
 					     !bytes_equal(next.certificate, old->is.certificate));
 		next.digest = said->more ? next.digest : old->is.digest;
+	}
+	/* --reset-access leaves no other way to be that admin. */
+	if (old != NULL && r->caller.principal != PRINCIPAL_NODE) {
 		next.traits = next.password.size > 0 ? old->is.traits & TRAIT_ETCD_USER : old->is.traits;
 		next.password = next.password.size > 0 ? next.password : old->is.password;
 	}

@@ -1,6 +1,7 @@
 #include "worker/kv/access/principals.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "worker/kv/hash.h"
 #include "worker/kv/record.h"
@@ -14,47 +15,99 @@ struct role {
 	UT_hash_handle hh;
 };
 
+/* Principals with the same roles and grants share these. */
+struct merged_grants {
+	struct buf key; /* the roles as wire bytes, and then the own grants */
+	size_t holders;
+	uint64_t written; /* of the role that has changed last */
+	struct buf grants;
+	struct coverage reads[2], writes[2], either[2];
+	UT_hash_handle hh;
+};
+
 struct principals {
 	struct principal *by_name, *by_number, *by_digest, *by_certificate;
 	struct role *roles;
+	struct merged_grants *merged;
 	uint64_t enforced, revision;
 	size_t admins;
 };
 
-static const struct principal anonymous = { .is.name = {
-						(const uint8_t *)KV_ANONYMOUS, sizeof(KV_ANONYMOUS) - 1 } };
+static const struct coverage nothing[2];
+static const struct principal anonymous = { .is.name = { (const uint8_t *)KV_ANONYMOUS,
+						sizeof(KV_ANONYMOUS) - 1 },
+	.reads = nothing,
+	.writes = nothing,
+	.either = nothing };
 
 /* --- changes --- */
 
-static void gather_grants(const struct principals *all, struct principal *p)
+static void merge_grants(const struct principals *all, struct merged_grants *m)
 {
-	struct bytes grants;
+	struct reader key = reader_of(buf_bytes(&m->key)), roles = reader_of(wire_get_bytes(&key));
 
-	p->written = p->is.written;
-	buf_append(&p->grants, p->is.grants);
-	for (struct reader r = reader_of(p->is.roles); r.left > 0 && !r.bad;) {
-		const struct kv_principal *role = role_by_name(all, wire_get_bytes(&r));
+	m->written = 0;
+	buf_append(&m->grants, wire_get_raw(&key, key.left));
+	while (roles.left > 0 && !roles.bad) {
+		const struct kv_principal *role = role_by_name(all, wire_get_bytes(&roles));
 
 		if (role != NULL) {
-			buf_append(&p->grants, role->grants);
-			p->written = role->written > p->written ? role->written : p->written;
+			buf_append(&m->grants, role->grants);
+			m->written = MAX(m->written, role->written);
 		}
 	}
-	grants = buf_bytes(&p->grants);
-	p->reads[REALM_KEYS] = coverage_of(grants, REALM_KEYS, RIGHT_READ);
-	p->writes[REALM_KEYS] = coverage_of(grants, REALM_KEYS, RIGHT_WRITE);
-	/* Whoever asks for a lock learns who holds it. */
-	p->reads[REALM_LOCKS] = coverage_of(grants, REALM_LOCKS, RIGHT_READ | RIGHT_WRITE);
-	p->writes[REALM_LOCKS] = coverage_of(grants, REALM_LOCKS, RIGHT_WRITE);
+	for (enum kv_realm realm = REALM_KEYS; realm <= REALM_LOCKS; realm++) {
+		/* Whoever asks for a lock learns who holds it. */
+		const unsigned reading = realm == REALM_LOCKS ? RIGHT_READ | RIGHT_WRITE : RIGHT_READ;
+
+		m->reads[realm] = coverage_of(buf_bytes(&m->grants), realm, reading);
+		m->writes[realm] = coverage_of(buf_bytes(&m->grants), realm, RIGHT_WRITE);
+		m->either[realm] = coverage_of(buf_bytes(&m->grants), realm, RIGHT_READ | RIGHT_WRITE);
+	}
 }
 
-static void forget_grants(struct principal *p)
+static void clear_merged_grants(struct merged_grants *m)
 {
 	for (int realm = REALM_KEYS; realm <= REALM_LOCKS; realm++) {
-		coverage_free(&p->reads[realm]);
-		coverage_free(&p->writes[realm]);
+		coverage_free(&m->reads[realm]);
+		coverage_free(&m->writes[realm]);
+		coverage_free(&m->either[realm]);
 	}
-	buf_free(&p->grants);
+	buf_free(&m->grants);
+}
+
+static void hold_merged_grants(struct principals *all, struct principal *p)
+{
+	struct merged_grants *m;
+	struct buf key = { 0 };
+
+	wire_put_bytes(&key, p->is.roles);
+	buf_append(&key, p->is.grants);
+	HASH_FIND(hh, all->merged, key.data, (unsigned)key.size, m);
+	if (m == NULL) {
+		m = xcalloc(1, sizeof(*m));
+		m->key = key;
+		merge_grants(all, m);
+		HASH_ADD_KEYPTR(hh, all->merged, key.data, (unsigned)key.size, m);
+	} else {
+		buf_free(&key);
+	}
+	m->holders++;
+	p->merged = m;
+	p->reads = m->reads;
+	p->writes = m->writes;
+	p->either = m->either;
+	p->written = MAX(p->is.written, m->written);
+}
+
+static void release_merged_grants(struct principals *all, struct merged_grants *m)
+{
+	if (--m->holders > 0)
+		return;
+	HASH_DELETE(hh, all->merged, m);
+	clear_merged_grants(m);
+	buf_free(&m->key);
+	free(m);
 }
 
 /* Takes the record. */
@@ -73,7 +126,7 @@ static enum err add_principal(struct principals *all, struct blob *record)
 	p->record = record;
 	p->admin = is.admin || kv_roles_have(is.roles, bytes_text(KV_ROOT));
 	p->stamp = hash_bytes(is.password).low + is.generation;
-	gather_grants(all, p);
+	hold_merged_grants(all, p);
 	HASH_ADD_KEYPTR(by_name, all->by_name, is.name.data, (unsigned)is.name.size, p);
 	HASH_ADD(by_number, all->by_number, is.number, sizeof(is.number), p);
 	if (is.digest.size == KV_DIGEST_BYTES)
@@ -94,7 +147,7 @@ static void remove_principal(struct principals *all, struct principal *p)
 	if (p->is.certificate.size > 0)
 		HASH_DELETE(by_certificate, all->by_certificate, p);
 	all->admins -= p->admin;
-	forget_grants(p);
+	release_merged_grants(all, p->merged);
 	blob_unref(p->record);
 	free(p);
 }
@@ -141,11 +194,16 @@ static enum err set_stored_role(struct principals *all, struct bytes name, struc
 	if (old != NULL)
 		remove_stored_role(all, old);
 	e = record.size == 0 ? ERR_OK : add_stored_role(all, blob_new(record));
-	for (struct principal *p = all->by_name; p != NULL; p = p->by_name.next)
-		if (kv_roles_have(p->is.roles, name)) {
-			forget_grants(p);
-			gather_grants(all, p);
+	for (struct merged_grants *m = all->merged; m != NULL; m = m->hh.next) {
+		struct reader key = reader_of(buf_bytes(&m->key));
+
+		if (kv_roles_have(wire_get_bytes(&key), name)) {
+			clear_merged_grants(m);
+			merge_grants(all, m);
 		}
+	}
+	for (struct principal *p = all->by_name; p != NULL; p = p->by_name.next)
+		p->written = MAX(p->is.written, p->merged->written);
 	return e;
 }
 

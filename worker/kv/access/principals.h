@@ -22,8 +22,8 @@ struct principal {
 	/* The next five include what its roles give it. */
 	bool admin;
 	uint64_t written;
-	struct buf grants;
-	struct coverage reads[2], writes[2]; /* by enum kv_realm */
+	const struct coverage *reads, *writes, *either; /* each by enum kv_realm */
+	struct merged_grants *merged; /* has those three */
 	uint64_t stamp; /* of its password and generation; a login counts only while it is the same */
 	struct blob *record;
 	UT_hash_handle by_name, by_number, by_digest, by_certificate;

@@ -27,23 +27,34 @@ bool lease_require(struct run *r, uint64_t id, struct lease_record *out)
 	return out->owner == 0 || run_ok(r, permit_lease(&r->permit, out->owner));
 }
 
+/* Counts the rows of a lease in some ranges. It halves those, so that many ranges without rows cost little. */
+static uint64_t count_rows_within(struct run *r, struct row row, const struct range *ranges, size_t count)
+{
+	uint64_t between;
+
+	row.name = ranges[0].from;
+	between = rows_count(r, row);
+	if ((row.name = ranges[count - 1].to).size > 0)
+		between -= rows_count(r, row);
+	if (between == 0 || count == 1)
+		return between;
+	between = count_rows_within(r, row, ranges, count / 2);
+	return between + count_rows_within(r, row, ranges + count / 2, count - count / 2);
+}
+
 uint64_t lease_count_ungranted(struct run *r, uint64_t lease, enum row_kind kind, unsigned rights)
 {
-	struct coverage granted;
+	const struct principal *p = r->permit.limited;
+	const struct row row = { .kind = kind, .number = lease };
+	const struct coverage *granted;
 	uint64_t count;
 
-	if (r->permit.limited == NULL)
+	if (p == NULL || (count = rows_count(r, row)) == 0)
 		return 0;
-	granted = coverage_of(
-	    buf_bytes(&r->permit.limited->grants), kind == ROW_CLAIM ? REALM_LOCKS : REALM_KEYS, rights);
-	count = rows_count(r, (struct row){ .kind = kind, .number = lease });
-	for (size_t i = 0; i < granted.count; i++) {
-		count -= rows_count(r, (struct row){ kind, lease, granted.ranges[i].from });
-		if (granted.ranges[i].to.size > 0)
-			count += rows_count(r, (struct row){ kind, lease, granted.ranges[i].to });
-	}
-	coverage_free(&granted);
-	return count;
+	granted = rights == RIGHT_WRITE ? p->writes : rights == RIGHT_READ ? p->reads : p->either;
+	granted += kind == ROW_CLAIM ? REALM_LOCKS : REALM_KEYS;
+	return granted->count == 0 ? count
+				   : count - count_rows_within(r, row, granted->ranges, granted->count);
 }
 
 uint64_t lease_life_ms(const struct lease_record *lease)

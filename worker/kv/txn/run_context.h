@@ -40,6 +40,7 @@ struct run {
 	uint64_t compacts; /* the highest revision that a STEP_COMPACT has named; 0: there was none */
 	uint64_t holder; /* ERR_NOT_HOLDER: the token that holds the lock */
 	struct kv_quota_refusal over_quota; /* ERR_QUOTA: why */
+	uint64_t checked_lease; /* of the last put */
 	uint64_t ids_tried; /* for new leases */
 	size_t ended,
 	    ended_bytes; /* keys and claims that have gone with their leases, and the bytes of those keys */

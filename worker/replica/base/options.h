@@ -55,12 +55,12 @@ struct unsent {
 
 /* The cluster that a node gets in etcd's way, if it has none (worker/replica/members/bootstrap.h). */
 struct initial_cluster {
-	struct blob *
-	    members; /* a configuration of unstarted members, in the same order on all founders; NULL: there is none */
+	/* A configuration of unstarted members, in the same order on all founders; NULL: there is none. */
+	struct blob *members;
 	uint64_t member_id; /* of this node among them */
 	bool exists; /* the node joins it, and founds none */
-	struct takeover *
-	    takeover; /* the members are those of an etcd, whose data the node has; borrowed for good. Or NULL */
+	/* The members are those of an etcd, whose data the node has; borrowed for good. Or NULL. */
+	struct takeover *takeover;
 };
 
 /* Borrowed for replica_open(). */
@@ -107,8 +107,8 @@ struct replica_options {
 	uint64_t window_memory, window_disk;
 	struct login_key {
 		bool is_set;
-		uint8_t bytes
-		    [IPC_LOGIN_KEY_BYTES]; /* the time of its making, big endian, and then random bytes */
+		/* The time of its making, big endian, and then random bytes. */
+		uint8_t bytes[IPC_LOGIN_KEY_BYTES];
 	} login_key;
 	struct span access_grace; /* how old this node's knowledge of the principals may be; 0: the default */
 	uint64_t image_rate; /* bytes per second for an image to another node; 0: unlimited */

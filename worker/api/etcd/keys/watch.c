@@ -340,6 +340,18 @@ static bool receive_etcd_piece(struct call *c, struct etcd_watch *w, const struc
 	return true;
 }
 
+/* There is room for a page again soon, and clients resume only after Unavailable. */
+static enum grpc_code explain_lack_of_room(struct call *c)
+{
+	if (c->held <= (size_t)KV_PAGE_BYTES_MAX && call_room(c) == 0)
+		return etcd_fail_with(
+		    grpc_why(c), GRPC_UNAVAILABLE, "this node has no memory for events now; watch again");
+	return etcd_fail_with(grpc_why(c), GRPC_RESOURCE_EXHAUSTED,
+	    "the events of one revision need more than the %zu bytes that this node has for them; read the "
+	    "keys again",
+	    MIN(call_room(c), WATCH_HELD_BYTES_MAX));
+}
+
 static void answer_watch_stream(struct call *c, const struct call_answer *given)
 {
 	struct etcd_watch *w = given->tag;
@@ -356,11 +368,7 @@ static void answer_watch_stream(struct call *c, const struct call_answer *given)
 		grpc_finish(c, etcd_fail_for(grpc_why(c), &(struct answer){ .error = ERR_INTERNAL }));
 	else if (e == ERR_OK && w->events.partial.size > 0 &&
 		 c->held > MIN(call_room(c), WATCH_HELD_BYTES_MAX))
-		grpc_finish(
-		    c, etcd_fail_with(grpc_why(c), GRPC_RESOURCE_EXHAUSTED,
-			   "the events of one revision need more than the %zu bytes that this node has for "
-			   "them; read the keys again",
-			   MIN(call_room(c), WATCH_HELD_BYTES_MAX)));
+		grpc_finish(c, explain_lack_of_room(c));
 	grpc_stream_pump(c);
 }
 

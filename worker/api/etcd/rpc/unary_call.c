@@ -156,6 +156,7 @@ static void begin_unary(struct call *c, const struct request *q)
 	struct bytes message;
 	struct unary_run *u;
 	enum grpc_code code;
+	bool has_secret;
 
 	if (!grpc_begin(c, q, sizeof(*u)) || !grpc_read_request(c, q, method->type, &message))
 		return;
@@ -166,8 +167,9 @@ static void begin_unary(struct call *c, const struct request *q)
 			!u->method.op->signs_in;
 	if (u->can_repeat)
 		buf_append(&u->request, message);
+	has_secret = method == &etcd_authenticate || c->env->operation->has_plain;
 	continue_unary(c, code);
-	if (method == &etcd_authenticate && u->grpc.decoded.size > 0)
+	if (has_secret && u->grpc.decoded.size > 0)
 		explicit_bzero(u->grpc.decoded.data, u->grpc.decoded.size);
 	buf_free(&u->grpc.decoded);
 }
