@@ -92,6 +92,8 @@ int main(int argc, char **argv)
 	translate_log_flags(&s, &a);
 	log_info("this is Holdfast " PACKAGE_VERSION " in the place of etcd");
 	translate_flags(&s, &a);
+	/* As in etcd. After a takeover, all clients wait for the first image. */
+	arguments_add(&a, "--raft-image-rate=0");
 	for (size_t i = 0; i < s.own.count; i++)
 		arguments_add(&a, "%s", s.own.list[i]);
 	/* Before the directory is made: installers take one that is not empty for that of a member. */

@@ -56,7 +56,7 @@ static void guard_new_directory(struct disk *d, const char *path)
 		    "--skip-hash-check",
 		    path, wal_dir);
 	make_directories(wal_dir);
-	if ((e = etcd_guard_write(&(struct etcd_guard){ .done = true }, d)) != ERR_OK)
+	if ((e = etcd_guard_write(&(struct etcd_guard){ .done = true, .had_none = true }, d)) != ERR_OK)
 		fatalx(EXIT_FAILURE, "cannot write to %s: %s", wal_dir, err_text(e));
 	free(wal_dir);
 }
@@ -73,6 +73,10 @@ bool member_dir_claim(const char *path)
 		fatal(EXIT_FAILURE, "cannot open the data directory %s", path);
 	if ((e = etcd_guard_read(&guard, d)) != ERR_OK && e != ERR_NOT_FOUND)
 		fatalx(EXIT_FAILURE, "cannot read %s/" ETCD_GUARD_PATH ": %s", path, err_text(e));
+	if (guard.had_none && count_etcd_files(d, path, ETCD_WAL_DIR) > 0)
+		fatalx(EXIT_FAILURE,
+		    "files of etcd were copied over those of Holdfast in %s; restore into an empty directory",
+		    path);
 	if (e == ERR_NOT_FOUND && count_etcd_files(d, path, ETCD_WAL_DIR) == 0) {
 		guard_new_directory(d, path);
 		guard.done = true;

@@ -20,6 +20,7 @@ static void put_guard(struct buf *file, const struct etcd_guard *g)
 	buf_append_text(file, guard_record);
 	wire_put_u8(file, GUARD_FORMAT);
 	wire_put_u8(file, g->done);
+	wire_put_u8(file, g->had_none);
 	wire_put_u64(file, g->vote);
 	wire_put_bytes(file, buf_bytes(&g->founders));
 	wire_put_u32(file, crc32c(0, buf_bytes(file)));
@@ -33,6 +34,7 @@ enum err etcd_guard_read(struct etcd_guard *out, struct disk *d)
 
 	wire_get_raw(&r, sizeof(guard_length) + strlen(guard_record) + 1);
 	*out = (struct etcd_guard){ .done = wire_get_u8(&r) != 0 };
+	out->had_none = wire_get_u8(&r) != 0;
 	out->vote = wire_get_u64(&r);
 	buf_append(&out->founders, wire_get_bytes(&r));
 	put_guard(&expected, out);

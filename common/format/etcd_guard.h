@@ -14,6 +14,7 @@
 
 struct etcd_guard {
 	bool done; /* etcd's files no longer count, or there were none */
+	bool had_none;
 	uint64_t vote; /* the member that is to be the source; 0: none yet */
 	struct buf founders; /* if this node is the source, the first configuration of the cluster */
 };

@@ -45,10 +45,12 @@ struct etcd_users *etcd_users_fetch(struct etcd_client *client, const char *dire
 {
 	struct etcd_users *u;
 	size_t count = 0;
+	const enum err e = etcd_client_ask_once(client, METHOD_USERS, on_listed_names, &count);
 	struct bolt db;
 
-	if (etcd_client_ask_once(client, METHOD_USERS, on_listed_names, &count) == ERR_FORBIDDEN)
-		remark("the backup lacks etcd's users and roles, which only root may count; " ADVICE);
+	if (e != ERR_OK)
+		remark("the backup lacks etcd's users and roles, which %s; " ADVICE,
+		    e == ERR_FORBIDDEN ? "only root may count" : "it has not listed");
 	if (count == 0)
 		return NULL;
 	u = xcalloc(1, sizeof(*u));

@@ -142,7 +142,7 @@ def swap(nodes, count, seed, program):
         clients.wait_for_progress()
         story = replace_programs(members, random.Random(seed), program)
         for node in members:
-            serving(node)
+            serving(node).wait_log("established TCP")
         clients.wait_for_progress()
     roots = [User(node, "root") for node in members]
     final = contents(roots[0], since=1)

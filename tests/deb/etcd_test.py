@@ -3,6 +3,7 @@
 import contextlib
 import os
 import tempfile
+import time
 
 from packages import Debian, packages_of  # first: it sets the path
 
@@ -43,16 +44,45 @@ def test_the_purge_of_the_replaced_package_costs_nothing(root):
         assert debian.must("id etcd; cat /etc/default/etcd") == before
 
 
-def test_three_machines_form_a_cluster_by_their_defaults_and_serve_patroni():
-    script = scenario("patroni.sh")
+def three_machines(stack, *packages):
+    """Returns them, and the client and peer URL of each."""
     urls = {name: [f"http://127.0.0.1:{free_port()}" for _ in range(2)] for name in ("a", "b", "c")}
     members = ",".join(f"{name}={peer}" for name, (_, peer) in urls.items())
+    hosts = [stack.enter_context(Debian(f"etcd-{name}", online=True)) for name in urls]
+    for host, (name, (client, peer)) in zip(hosts, urls.items()):
+        variables = {"NAME": name, "LISTEN_CLIENT_URLS": client, "ADVERTISE_CLIENT_URLS": client, "LISTEN_PEER_URLS": peer,
+                     "INITIAL_ADVERTISE_PEER_URLS": peer, "INITIAL_CLUSTER": members}
+        if packages:
+            host.must(f"systemctl mask etcd; apt-get install {' '.join(packages)}; systemctl unmask etcd")
+        host.write("/etc/default/etcd", "".join(f'ETCD_{key}="{value}"\n' for key, value in variables.items()))
+    return hosts, urls
+
+
+def test_three_machines_swap_the_package_one_by_one():
+    """SWAP_PAUSE=600 waits that many seconds between two machines."""
     with contextlib.ExitStack() as stack:
-        hosts = [stack.enter_context(Debian(f"etcd-{name}", online=True)) for name in urls]
-        for host, (name, (client, peer)) in zip(hosts, urls.items()):
-            variables = {"NAME": name, "LISTEN_CLIENT_URLS": client, "ADVERTISE_CLIENT_URLS": client, "LISTEN_PEER_URLS": peer,
-                         "INITIAL_ADVERTISE_PEER_URLS": peer, "INITIAL_CLUSTER": members}
-            host.write("/etc/default/etcd", "".join(f'ETCD_{key}="{value}"\n' for key, value in variables.items()))
+        hosts, urls = three_machines(stack, "etcd-server", "etcd-client")
+        for host in hosts:
+            host.must("systemctl enable --now --no-block etcd")
+        etcdctl, pids = f"etcdctl --endpoints {urls['b'][0]}", []
+        wait_until(lambda: all(host.run("systemctl is-active etcd").returncode == 0 for host in hosts), "three etcds")
+        members = hosts[0].must(f"{etcdctl} member list")
+        for number, host in enumerate(hosts):
+            time.sleep(int(os.environ.get("SWAP_PAUSE", "0")) if number else 0)
+            host.install("HEAD", OURS)
+            status = "at work" if number else "waits until a majority"
+            wait_until(lambda h=host, s=status: s in h.must("systemctl show -p StatusText etcd"), status)
+            wait_until(lambda h=host, n=number: h.run(f"{etcdctl} put k{n} {n}").returncode == 0, "a write")
+            pids.append(host.pid("etcd"))
+        assert all(host.runs("HEAD", "etcd") for host in hosts) and [host.pid("etcd") for host in hosts] == pids
+        assert hosts[0].must(f"{etcdctl} get --prefix --print-value-only k; {etcdctl} member list") == "0\n1\n2\n" + members
+
+
+def test_three_machines_form_a_cluster_by_their_defaults_and_serve_patroni():
+    script = scenario("patroni.sh")
+    with contextlib.ExitStack() as stack:
+        hosts, urls = three_machines(stack)
+        for host in hosts:
             host.install("HEAD", OURS)
         wait_until(lambda: all(host.run("systemctl is-active etcd").returncode == 0 for host in hosts), "three ready nodes")
         nodes = Nodes(stack.enter_context(tempfile.TemporaryDirectory(prefix="hf-")))

@@ -105,7 +105,7 @@ def test_etcd_serves_our_snapshot_and_we_restore_it_whole(nodes):
     restore_as_etcd(path, members := [nodes.node(name) for name in "abc"])
     for node in members:
         launch(node)
-    wait_until(lambda: all("has taken over" in node.log() for node in members), "three nodes")
+    wait_until(lambda: all("has taken over from" in node.log() for node in members), "three nodes")
     assert all(contents(User(serving(node), "root")) == ours and typed(node) == "a/b" for node in members)
 
     restore_as_etcd(path, [back := nodes.node("back")])

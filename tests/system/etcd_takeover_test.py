@@ -8,7 +8,7 @@ import pytest
 import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
 
-from etcd_data import GUARD, client_of, contents, files_of_etcd, launch_etcd, members_of, serving, start_etcds, unlock
+from etcd_data import GUARD, client_of, contents, events_between, files_of_etcd, launch_etcd, members_of, serving, start_etcds, unlock
 from etcd_members import call, peer_url
 from etcd_requests import Requests
 from etcd_users import User, b64, enable_auth, span
@@ -89,6 +89,7 @@ def test_the_first_node_waits_and_the_second_takes_over(nodes):
     theirs = contents(User(b), since=1)
     b.kill()
     launch(b)
+    a.wait_log("has taken over from")
     assert contents(User(serving(a)), since=1) == theirs and members_of(User(a)) == members
     assert int(User(a).must("kv/put", key=b64("without c"))["header"]["raft_term"]) > term
     c.kill()
@@ -110,6 +111,7 @@ def test_the_others_elect_nobody_before_they_have_the_state(nodes):
     source = wait_until(lambda: next((node for node in members if "is imported" in node.log()), None), "a source")
     follower = wait_until(lambda: next((node for node in members if "the log is open term=1 " in node.log()), None), "a follower")
     assert [m["id"] for m in requests.get(follower.url + "/v1/members", timeout=PATIENCE).json()["members"]] == [source.id]
+    assert "does not know the members" in User(follower)("cluster/member/list")
     source.kill_all()
     launch(source)
     assert len(contents(User(serving(follower)))["keys"]) == 9
@@ -125,7 +127,32 @@ def test_the_members_come_from_the_log_and_its_snapshot(nodes):
     for node in a, b:
         node.kill()
         launch(node)
-    assert members_of(User(serving(b))) == members
+    b.wait_log("has taken over from")
+    assert members_of(User(b)) == members
+
+
+def test_a_watch_begins_at_the_last_compaction(nodes):
+    user = User(*start_etcds([nodes.node()]))
+    for key in "abab":
+        user.must("kv/put", key=b64(key))
+    user.must("kv/compaction", revision=4, physical=True)
+    theirs = events_between(client_of(user), 4, 5), contents(user, since=4)
+    user.node.stop()
+    serving(launch(user.node))
+    assert (events_between(client_of(user), 4, 5), contents(user, since=4)) == theirs
+    assert "compacted" in user("kv/range", key=b64("a"), revision=3)
+
+
+def test_a_leader_that_has_only_proposed_its_removal_is_elected(nodes):
+    members = start_etcds([nodes.node(name) for name in "ab"], "--strict-reconfig-check=false", "--election-timeout=2000")
+    status = User(members[0]).must("maintenance/status")
+    leader, follower = members if status["leader"] == status["header"]["member_id"] else members[::-1]
+    follower.kill()
+    assert "code" in call(leader, "cluster/member/remove", {"Grpc-Timeout": "1S"}, ID=status["leader"])
+    leader.kill()
+    for node in members:
+        launch(node)
+    assert len(members_of(User(serving(leader)))[1]) == 2
 
 
 def test_a_survivor_goes_on_alone_and_mixed_data_is_refused(nodes):
@@ -146,10 +173,12 @@ def test_what_cannot_be_taken_over_is_refused_untouched(nodes):
         return node.log()
 
     (node,) = start_etcds([nodes.node()])
-    User(node).must("kv/put", key=b64("needle"))
+    for _ in range(50):
+        User(node).must("kv/put", key=b64("needle"))
     node.stop()
     (log,), database = pathlib.Path(node.data).glob("member/wal/*.wal"), pathlib.Path(node.data, "member/snap/db")
     for path, damage, cause in [(log, lambda b: b.replace(b"needle", b"noodle"), "wrong checksum"), (log, lambda b: b[:300], "cut off"),
+                                (log, lambda b: b[:512] + bytes(1024) + b[1536:], "has a hole"),
                                 (database, lambda b: b[:9000], "cut off")]:
         whole = path.read_bytes()
         path.write_bytes(damage(whole))

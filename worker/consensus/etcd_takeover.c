@@ -104,32 +104,34 @@ static void stand_for_election(struct etcd_takeover *t, struct initial_cluster *
 
 /* --- the source --- */
 
-/* Until the others have its state, they know only the source as a member. Otherwise they could elect one of themselves, without
- * any keys. False: this node is not the source of the cluster that is asked for. */
-static bool plan_cluster_of_source(struct etcd_takeover *t)
+/* Is this node the source of the cluster that is asked for? Then it sets *own. */
+static bool is_elected_source(const struct etcd_takeover *t, struct raft_member *own)
 {
 	struct raft_members all = raft_members_of(buf_bytes(&t->guard.founders));
-	struct buf alone = { 0 };
-	struct raft_member m;
+	bool found = false;
 	size_t count = 0;
 
-	for (; raft_members_next(&all, &m); count++)
+	for (struct raft_member m; raft_members_next(&all, &m); count++)
 		if (m.incarnation == t->plan.next.incarnation) {
-			raft_config_begin(&alone, all.level);
-			raft_config_put(&alone, all.level, &m);
+			*own = m;
+			found = true;
 		}
-	blob_unref(t->plan.next.founding);
-	t->plan.next.founding = blob_new(buf_bytes(&alone));
-	t->plan.next.cluster = identity_new_cluster();
-	t->plan.work = NEW_CLUSTER_RESTORE;
+	return found && (count == 1 || !t->worker->conf->etcd_take_over_alone);
+}
+
+/* Until the others have its state, they know only the source as a member. Otherwise they could elect one of themselves, without
+ * any keys. */
+static void plan_cluster_of_source(struct new_cluster *plan, const struct raft_member *own)
+{
+	struct buf alone = { 0 };
+
+	raft_config_begin(&alone, own->level);
+	raft_config_put(&alone, own->level, own);
+	blob_unref(plan->next.founding);
+	plan->next.founding = blob_new(buf_bytes(&alone));
+	plan->next.cluster = identity_new_cluster();
+	plan->work = NEW_CLUSTER_RESTORE;
 	buf_free(&alone);
-	if (t->worker->conf->etcd_take_over_alone)
-		return count == 1 && blob_bytes(t->plan.next.founding).size > 0;
-	if (count > 0 && blob_bytes(t->plan.next.founding).size == 0)
-		fatalx(EX_CONFIG,
-		    "%s was emptied during the takeover; docs/move/FROM-ETCD.md tells how to begin again",
-		    t->worker->conf->node_data);
-	return count > 0;
 }
 
 static enum err fill_from_etcd(void *arg, struct table *table)
@@ -153,34 +155,45 @@ static void import_as_source(struct etcd_takeover *t, struct tables *tables)
 
 /* --- the start --- */
 
-/* Reads the identity into the plan. */
-static bool has_own_cluster(struct etcd_takeover *t)
-{
-	const char *own = t->worker->conf->node_data;
-	enum err e = identity_read(&t->plan.next, t->load.disk);
-	struct new_cluster note;
+enum takeover_stage { TAKEOVER_ELECTION, TAKEOVER_IMPORT, TAKEOVER_CLUSTER };
 
-	worker_must(e == ERR_NOT_FOUND ? ERR_OK : e, "read the identity in", own);
-	e = new_cluster_read(&note, t->load.disk);
+/* Compares the guard with the node's own files, and ends the process if they do not fit. For an import it makes the plan. */
+static enum takeover_stage resume_takeover(struct etcd_takeover *t)
+{
+	const struct conf *c = t->worker->conf;
+	struct new_cluster note;
+	struct raft_member own;
+	const bool was_interrupted = new_cluster_read(&note, t->load.disk) == ERR_OK;
+	const enum err e = identity_read(&t->plan.next, t->load.disk);
+	const bool is_formed = t->plan.next.phase != IDENTITY_UNFORMED && !was_interrupted;
+
 	new_cluster_free(&note);
-	if (t->plan.next.phase == IDENTITY_UNFORMED || (e == ERR_OK && t->guard.founders.size > 0))
-		return false;
-	if (!t->rule.own.locked)
+	worker_must(e == ERR_NOT_FOUND ? ERR_OK : e, "read the identity in", c->node_data);
+	if (is_elected_source(t, &own)) {
+		plan_cluster_of_source(&t->plan, &own);
+		return is_formed ? TAKEOVER_CLUSTER : TAKEOVER_IMPORT;
+	}
+	if (is_formed && !t->rule.own.locked)
 		fatalx(EX_CONFIG,
 		    "%s has data of both etcd and Holdfast. Remove %s to take etcd's over, or member/wal and "
 		    "member/snap to keep Holdfast's",
-		    t->path, own);
-	if (t->worker->conf->etcd_take_over_alone && !plan_cluster_of_source(t))
+		    t->path, c->node_data);
+	if (was_interrupted || (is_formed && c->etcd_take_over_alone))
 		fatalx(EX_CONFIG,
-		    "this node has not finished its takeover; to go on alone with etcd's data, remove %s "
-		    "first",
-		    own);
-	return true;
+		    "this node has not finished an earlier takeover; to begin again with etcd's data, remove "
+		    "%s",
+		    c->node_data);
+	if (t->guard.founders.size > 0 && !c->etcd_take_over_alone)
+		fatalx(EX_CONFIG,
+		    "%s was emptied during the takeover; docs/move/FROM-ETCD.md tells how to begin again",
+		    c->node_data);
+	return is_formed ? TAKEOVER_CLUSTER : TAKEOVER_ELECTION;
 }
 
 struct etcd_takeover *etcd_takeover_begin(
     struct worker *w, struct disk *disk, struct tables *tables, struct initial_cluster *initial)
 {
+	enum takeover_stage stage;
 	struct etcd_takeover *t;
 	enum err e;
 
@@ -197,11 +210,11 @@ struct etcd_takeover *etcd_takeover_begin(
 	worker_must(e == ERR_NOT_FOUND ? ERR_OK : e, "read " ETCD_GUARD_PATH " in", t->path);
 	t->rule.own.locked = e == ERR_OK;
 	*metric_board_taking_over(w->board) = !t->guard.done;
-	if (t->guard.done || has_own_cluster(t))
+	if (t->guard.done || (stage = resume_takeover(t)) == TAKEOVER_CLUSTER)
 		return t;
 	etcd_directory_open(&t->directory, &t->work, t->path, w->conf->etcd_max_learners);
 	require_etcd_files(t);
-	if (plan_cluster_of_source(t))
+	if (stage == TAKEOVER_IMPORT)
 		import_as_source(t, tables);
 	else
 		stand_for_election(t, initial);

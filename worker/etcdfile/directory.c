@@ -131,7 +131,7 @@ static void note_voter_set(struct etcd_directory *d, bool is_committed)
 	d->voter_sets.size = start;
 	wire_put_u8(&d->voter_sets, 0);
 	for (size_t i = 0; i < d->members.count; i++)
-		if (!d->members.list[i].learner) {
+		if (!d->members.list[i].learner && !d->members.list[i].leaves) {
 			wire_put_u64(&d->voter_sets, d->members.list[i].id);
 			d->voter_sets.data[start]++;
 		}
@@ -160,11 +160,14 @@ static void survey_entry(struct etcd_directory *d, uint64_t index)
 {
 	Etcd__WalEntry *entry = etcd_wal_read(&d->wal, index);
 	Etcd__RaftRequest *q = unpack_missing_request(d, entry);
+	const bool is_committed = index <= MAX(d->wal.commit, d->consistent_index);
 
+	/* A leader that has only proposed its own removal has the newest log, so nobody else may get its vote. */
+	d->members.staying = is_committed ? 0 : d->wal.member_id;
 	d->has_more |= q != NULL && replay_may_change(q);
 	if (entry != NULL && entry->type == ENTRY_CONF_CHANGE &&
 	    etcd_members_change(&d->members, field_bytes(entry->data)))
-		note_voter_set(d, index <= d->wal.commit);
+		note_voter_set(d, is_committed);
 	else if (entry != NULL && entry->type != ENTRY_REQUEST)
 		work_fail(d->work, ERR_VERSION, "entry %" PRIu64 " of its log has the unknown type %" PRId32,
 		    index, entry->type);
@@ -187,6 +190,11 @@ bool etcd_directory_open(
 	snapshot = load_newest_snapshot(d, path);
 	if (!etcd_wal_begin_after(&d->wal, snapshot) || !open_database(d, path, fd, snapshot.index))
 		return false;
+	/* A follower may apply entries before it has saved them, but then nothing follows. */
+	if (d->consistent_index > d->wal.last.index && etcd_wal_has_bytes_beyond_end(&d->wal))
+		return work_fail(w, ERR_DAMAGED,
+		    "its log has a hole after entry %" PRIu64 ", and its database is of entry %" PRIu64,
+		    d->wal.last.index, d->consistent_index);
 	note_voter_set(d, true);
 	for (uint64_t index = snapshot.index + 1; index <= d->wal.last.index && w->error == ERR_OK; index++)
 		survey_entry(d, index);

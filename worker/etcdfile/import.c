@@ -114,7 +114,7 @@ static void import_change(struct importer *im, uint64_t revision, bool deletes, 
 	if (im->work->error != ERR_OK || (deletes && r.key.size > KV_KEY_BYTES_MAX) ||
 	    !import_check_sizes(im, r.key, r.value.size) || im->builder == NULL)
 		return;
-	if (revision > MAX(im->meta.compacted, 1) && revision != im->open_revision)
+	if (revision >= im->past_from && revision != im->open_revision)
 		import_begin_revision(im, revision);
 	work_ok(im->work, deletes ? builder_delete(im->builder, r.key) : builder_put(im->builder, &r));
 }
@@ -215,6 +215,8 @@ bool import_database(struct importer *im, const struct bolt *db, bool is_final)
 	im->meta = (struct kv_meta){
 		.applied_term = 1, .revision = MAX(stored.compacted, 1), .compacted = stored.compacted
 	};
+	/* A watch may begin at the compaction. But Holdfast's files lack the deletions of that revision. */
+	im->past_from = MAX(stored.compacted + bolt_has_bucket(db, bucket_names[BUCKET_HOLDFAST]), 2);
 	if (!import_users(im, db) || !bolt_walk(db, bucket_names[BUCKET_ALARM], on_alarm_row, im) ||
 	    !bolt_walk(db, bucket_names[BUCKET_KEY], on_key_row, im) ||
 	    !bolt_walk(db, bucket_names[BUCKET_LEASE], on_lease_row, im))

@@ -33,6 +33,7 @@ struct importer {
 
 	struct principals *principals; /* etcd's users and roles */
 	struct buf alarms; /* of struct raised_alarm */
+	uint64_t past_from; /* the first revision for `on_revision` */
 	uint64_t open_revision; /* that the builder is in */
 };
 

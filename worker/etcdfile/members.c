@@ -169,6 +169,8 @@ static void apply_conf_change(struct etcd_members *all, const Etcd__ConfChange *
 		if ((c->type == ADD_VOTER || c->type == ADD_LEARNER) && !promotes &&
 		    !is_member_refused(all, &named))
 			add_etcd_member(all, &named);
+	} else if (c->type == REMOVE_MEMBER && old->id == all->staying) {
+		old->leaves = true;
 	} else if (c->type == REMOVE_MEMBER) {
 		wire_put_u64(&all->removed, old->id);
 		free_etcd_member(old);

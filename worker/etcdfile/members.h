@@ -13,9 +13,11 @@ struct etcd_members {
 	struct etcd_member {
 		uint64_t id;
 		bool learner;
+		bool leaves; /* it is `staying`, and was to be removed */
 		struct buf name, peer_urls, client_urls; /* with commas; only the second cannot be empty */
 	} list[ETCD_MEMBERS_MAX];
 	size_t count;
+	uint64_t staying; /* the id of a member that no change removes; the caller may set it */
 	struct buf removed; /* ids */
 };
 

@@ -12,7 +12,7 @@
 #define FRAME_HEAD_BYTES 8
 #define RECORD_BYTES_MAX ((uint64_t)128 << 20)
 #define SECTOR_BYTES 512
-/* etcd gives a new file this size, so a shorter one cannot end within a record. */
+/* etcd gives a new file this size, so a shorter one ends within a record only after a repair. */
 #define PREALLOCATED_BYTES 64000000
 #define READ_AHEAD_BYTES ((uint64_t)1 << 20)
 
@@ -169,8 +169,10 @@ static bool read_wal_frame(struct wal_file *f, uint64_t *at)
 	*at = f->record.offset + size + padding;
 	if (size > RECORD_BYTES_MAX || (size + padding) % FRAME_HEAD_BYTES != 0)
 		return refuse_wal_record(f, "has a damaged length");
+	if (*at > f->bytes && (!f->is_last || f->bytes < PREALLOCATED_BYTES))
+		return refuse_wal_record(f, "needs a start of etcd for its repair: it is cut off");
 	if (*at > f->bytes)
-		return (!f->is_last || f->bytes < PREALLOCATED_BYTES) && refuse_wal_record(f, "is cut off");
+		return false;
 	if ((data = peek_wal_file(f, f->record.offset, size + padding)) == NULL)
 		return false;
 	r = message_unpack(&trial, &etcd__wal_record__descriptor, bytes_of(data, size));
@@ -195,10 +197,28 @@ bool etcd_wal_add_file(struct etcd_wal *w, int fd, const char *name, bool is_las
 	f.bytes = (uint64_t)st.st_size;
 	while (read_wal_frame(&f, &at))
 		;
+	w->end_fd = fd;
+	w->end = at;
+	w->end_bytes = f.bytes;
 	buf_free(&f.ahead);
 	if (at == 0 || w->member_id == 0 || w->cluster_id == 0)
 		refuse_wal_record(&f, "lacks the ids of member and cluster");
 	return w->work->error == ERR_OK;
+}
+
+bool etcd_wal_has_bytes_beyond_end(const struct etcd_wal *w)
+{
+	struct buf rest = { 0 };
+	uint8_t any = 0;
+
+	for (uint64_t at = w->end; any == 0 && at < w->end_bytes; at += READ_AHEAD_BYTES) {
+		buf_clear(&rest);
+		work_read(w->work, w->end_fd, at, MIN(READ_AHEAD_BYTES, w->end_bytes - at), &rest);
+		for (size_t i = 0; i < rest.size; i++)
+			any |= rest.data[i];
+	}
+	buf_free(&rest);
+	return any != 0;
 }
 
 /* --- the log --- */

@@ -16,10 +16,14 @@ struct etcd_wal {
 
 	struct buf places; /* of the entries */
 	uint32_t crc;
+	int end_fd; /* the last file, the offset at which reading has stopped, and its size */
+	uint64_t end, end_bytes;
 };
 
 /* Reads the next file, and borrows its descriptor. Only the last one may end with an interrupted write. */
 bool etcd_wal_add_file(struct etcd_wal *w, int fd, const char *name, bool is_last);
+/* Does anything but zeros follow? That is an interrupted write, or zeros have replaced a part of the log. */
+bool etcd_wal_has_bytes_beyond_end(const struct etcd_wal *w);
 /* After the last file: lets the log begin behind this snapshot, and sets `last`. */
 bool etcd_wal_begin_after(struct etcd_wal *w, struct wal_position snapshot);
 /* Returns an entry after the snapshot, for message_free(); NULL after a failure. */

@@ -83,7 +83,7 @@ size_t bootstrap_peers(const struct replica *r, struct bytes *addresses)
 /* Asks all that have a cluster, because this node does not know the leader. False if there is none. */
 static bool ask_to_join(struct replica *r)
 {
-	const struct peer_join m = { r->o.initial.takeover != NULL ? 0
+	const struct peer_join m = { r->o.initial.takeover != NULL ? JOIN_ANY_MEMBERS
 								   : (uint8_t)r->bootstrap->initial.count };
 	const struct node *n;
 	bool asked = false;

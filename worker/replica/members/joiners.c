@@ -79,7 +79,7 @@ static void judge_joiner(struct replica *r, const struct node *joiner, size_t me
 	const struct raft_member *place = find_place(r, &all, joiner);
 	char *why;
 
-	if (joiner->founds == 0 && members != 0 && members != all.count)
+	if (joiner->founds == 0 && members != JOIN_ANY_MEMBERS && members != all.count)
 		refuse_joiner(r, joiner,
 		    xasprintf(
 			"--initial-cluster has %zu members, and the cluster %zu: member count is unequal",

@@ -160,6 +160,17 @@ void members_put_added(struct unary_call *c, const struct status_node *s, uint64
 	}
 }
 
+/* A node that is just being added knows only older members. kubeadm would conclude that it is no learner any more. */
+static bool lists_itself(const struct status_node *s)
+{
+	struct status_listing m;
+
+	for (struct reader r = reader_of(s->listings); r.left > 0 && status_listing_get(&r, &m);)
+		if (m.member_id == s->member_id)
+			return true;
+	return false;
+}
+
 static enum grpc_code render_etcd_member_list(struct unary_call *c, const struct answer *a)
 {
 	struct member_listing *listing = c->state;
@@ -172,7 +183,7 @@ static enum grpc_code render_etcd_member_list(struct unary_call *c, const struct
 		return GRPC_OK;
 	}
 	/* Clients replace their endpoints with the list, so it must be neither empty nor frozen. */
-	if (a->status.listings.size == 0 || a->status.role == ROLE_REMOVED)
+	if (!lists_itself(&a->status) || a->status.role == ROLE_REMOVED)
 		return etcd_fail_with(&c->op->why, GRPC_UNAVAILABLE,
 		    "this node is no member of a cluster, so it does not know the members; ask a member");
 	put_etcd_members(c, &a->status, listing->reached.url != NULL ? &listing->reached : NULL);
