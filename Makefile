@@ -242,7 +242,7 @@ UNIT_LINKS := $(shell awk ' \
 	/links:/ { on = 1; sub(/.*links:/, "") } \
 	on { for (i = 1; i <= NF; i++) if ($$i ~ /^[a-z].*(\.c|\/)$$|^-/) printf "|%s", $$i } \
 	/\*\// { on = 0 }' $(UNIT_TESTS:%=tests/unit/%.c) /dev/null)
-with_generated = $(1) $(if $(filter worker/api/etcd/rpc/proto.c ctl/etcd/%,$(1)),build/etcd.pb-c.c)
+with_generated = $(1) $(if $(filter worker/api/etcd/rpc/proto.c worker/etcdfile/% ctl/etcd/%,$(1)),build/etcd.pb-c.c)
 linked = $(call with_generated,$(sort $(filter %.c,$(1)) $(call below,$(filter %/,$(1)))))
 # $(call unit,build,name,sources,flags)
 define unit

@@ -51,7 +51,7 @@ def digest(node, keys):
 
 def round_trip(nodes, keys, size):
     etcd, figures = programs.etcd()[0], {}
-    etcdctl, etcdutl = (programs.unpacked("etcd-client", f"usr/bin/{p}", "version", programs.ETCD_RELEASE) for p in ("etcdctl", "etcdutl"))
+    etcdctl = programs.unpacked("etcd-client", "usr/bin/etcdctl", "version", programs.ETCD_RELEASE)
 
     @contextlib.contextmanager
     def timed(step, *members):
@@ -67,7 +67,7 @@ def round_trip(nodes, keys, size):
         subprocess.run([etcdctl, "--endpoints", node.http, "--user=root:root-pw", "snapshot", "save", path], check=True, capture_output=True)
 
     def restore(node):
-        subprocess.run([etcdutl, "snapshot", "restore", path, "--name", node.id, "--data-dir", node.data, initial_cluster([node]),
+        subprocess.run([etcd + "utl", "snapshot", "restore", path, "--name", node.id, "--data-dir", node.data, initial_cluster([node]),
                         "--initial-advertise-peer-urls", peer_url(node)], check=True, capture_output=True)
         return node
 

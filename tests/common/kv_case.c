@@ -57,7 +57,7 @@ void become_reader_of(const char *const *prefixes)
 	struct buf grants = { 0 }, value = { 0 };
 
 	for (; *prefixes != NULL; prefixes++)
-		kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ, T(*prefixes) });
+		kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ, .prefix = T(*prefixes) });
 	for (uint8_t admin = 0; admin < 2; admin++) {
 		credential[1] = admin;
 		buf_clear(&value);

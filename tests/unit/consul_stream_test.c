@@ -95,7 +95,8 @@ static void become(const char *name, const char *prefix)
 	struct buf grants = { 0 }, principal = { 0 };
 
 	if (prefix != NULL)
-		kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ, bytes_text(prefix) });
+		kv_grant_put(
+		    &grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ, .prefix = bytes_text(prefix) });
 	kv_principal_put(&principal, &(struct kv_principal){ .admin = prefix == NULL,
 					 .digest = bytes_of(credential + 1, KV_DIGEST_BYTES),
 					 .grants = buf_bytes(&grants) });

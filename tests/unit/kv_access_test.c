@@ -21,7 +21,7 @@ static uint8_t credential[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN }; /* the la
 
 static void allow(enum kv_realm realm, uint8_t rights, const char *prefix)
 {
-	kv_grant_put(&grants, &(struct kv_grant){ (uint8_t)realm, rights, T(prefix) });
+	kv_grant_put(&grants, &(struct kv_grant){ (uint8_t)realm, rights, .prefix = T(prefix) });
 }
 
 static enum err administer(struct kv_step s)

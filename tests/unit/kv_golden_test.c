@@ -112,10 +112,11 @@ static void level_4_looks_as_ever(void **state)
 	kv_command_put(&b, &(struct kv_command){ .flags = KV_GENERATION, .principal = 2, .generation = 3 });
 	expect_hex("0102000000000000000300000000000000"
 		   "0000000000000000000000000000000000000000000000000000000000000000");
-	principal_record_put(&b, &(struct kv_principal){ T("n"), 1, 2, 3, 1, T("d"), T("c"), T("g") });
+	principal_record_put(
+	    &b, &(struct kv_principal){ T("n"), 1, 2, 3, 1, T("d"), T("c"), .grants = T("g") });
 	expect_hex("01010000006e01000000000000000200000000000000030000000000000001"
 		   "010000006401000000630100000067");
-	kv_grant_put(&b, &(struct kv_grant){ REALM_LOCKS, RIGHT_WRITE, T("p") });
+	kv_grant_put(&b, &(struct kv_grant){ REALM_LOCKS, RIGHT_WRITE, .prefix = T("p") });
 	expect_hex("01020100000070");
 	kv_step_result_put(&b, &(struct kv_step_result){ .kind = STEP_RANGE, .partial = true });
 	expect_hex("0500000000000000000200000000");

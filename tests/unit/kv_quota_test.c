@@ -370,8 +370,9 @@ static void only_a_reader_of_the_whole_prefix_learns_its_use(void **state)
 	set_quota("t/a/", ANY, 1);
 	set_quota("w/", 0, ANY);
 	assert_true(kv_prefix_is_public(d.kv, T("t/")));
-	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ | RIGHT_WRITE, T("t/a/") });
-	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_WRITE, T("w/") });
+	kv_grant_put(
+	    &grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ | RIGHT_WRITE, .prefix = T("t/a/") });
+	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_WRITE, .prefix = T("w/") });
 	make_principal("root", true, NONE);
 	make_principal("app", false, buf_bytes(&grants));
 	buf_free(&grants);

@@ -268,8 +268,9 @@ static void become_limited(void)
 	uint8_t credential[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN };
 	struct buf grants = { 0 }, value = { 0 };
 
-	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ | RIGHT_WRITE, T("both/") });
-	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_WRITE, T("write/") });
+	kv_grant_put(
+	    &grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ | RIGHT_WRITE, .prefix = T("both/") });
+	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_WRITE, .prefix = T("write/") });
 	for (uint8_t admin = 2; admin-- > 0;) {
 		credential[1] = admin;
 		buf_clear(&value);
