@@ -443,6 +443,7 @@ static void open_metrics(struct supervisor *s)
 	s->env.board = metric_board_new(&s->env.board_fd, 0);
 	if (s->env.board == NULL)
 		fatal(EX_OSERR, "cannot make the memory for metrics");
+	*metric_board_taking_over(s->env.board) = s->conf->etcd_take_over[0] != '\0';
 	slot = metric_slot_take(s->env.board);
 	metric_slot_name(s->env.board, slot, PROCESS_SUPERVISOR, 0);
 	s->env.metrics = metric_slot(s->env.board, slot);

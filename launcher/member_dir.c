@@ -45,9 +45,13 @@ static size_t count_etcd_files(struct disk *d, const char *path, const char *bel
 
 static void guard_new_directory(struct disk *d, const char *path)
 {
-	char *wal_dir = xasprintf("%s/" ETCD_WAL_DIR, path);
+	char *wal_dir = xasprintf("%s/" ETCD_WAL_DIR, path), *identity = xasprintf("%s/identity", path);
 	enum err e;
 
+	if (access(identity, F_OK) == 0)
+		fatalx(EXIT_FAILURE,
+		    "%s is a directory of holdfastd; move all that it has into " MEMBER_DIR_NODE " below it",
+		    path);
 	if (count_etcd_files(d, path, "member/snap") > 0)
 		fatalx(EXIT_FAILURE,
 		    "%s has a database of etcd without its log; nothing was changed. If etcd had --wal-dir, "
@@ -58,6 +62,7 @@ static void guard_new_directory(struct disk *d, const char *path)
 	make_directories(wal_dir);
 	if ((e = etcd_guard_write(&(struct etcd_guard){ .done = true, .had_none = true }, d)) != ERR_OK)
 		fatalx(EXIT_FAILURE, "cannot write to %s: %s", wal_dir, err_text(e));
+	free(identity);
 	free(wal_dir);
 }
 

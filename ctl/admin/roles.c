@@ -53,7 +53,7 @@ int command_role_set(const struct call *call)
 	query_json(&q, json_pack("{so}", "grants", grant_words_parse(call->words + 1)));
 	answer = failover_ask(&q);
 	return doc_report(
-	    answer, "the role has %zu grants", json_array_size(json_object_get(answer, "grants")));
+	    answer, "the role is set; its grants: %zu", json_array_size(json_object_get(answer, "grants")));
 }
 
 int command_role_delete(const struct call *call)

@@ -96,6 +96,8 @@ static int verify_backup_file(struct backup_check *b, const char *path)
 	struct buf backup = { 0 };
 	enum err e;
 
+	if (ferror(f))
+		quit(EXIT_FAILED, "cannot read %s: %s", path, strerror(errno));
 	restart_backup_check(b, NULL);
 	if (format == FILE_FORMAT_ETCD_SNAPSHOT) {
 		etcd_snapshot_verify(f, bytes_of(piece, size), path);

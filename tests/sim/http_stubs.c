@@ -32,8 +32,10 @@ void passwords_take(struct flight *f, struct operation *op)
 	assert(!"no client of the simulator has a password");
 }
 
-bool passwords_check_login(struct flight *f, const struct ipc_answer *a)
+bool passwords_check_login(struct flight *f, const struct ipc_answer *a,
+    void (*conclude)(struct flight *f, const struct ipc_answer *a))
 {
+	(void)conclude;
 	return false;
 }
 

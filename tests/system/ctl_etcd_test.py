@@ -32,7 +32,7 @@ class Etcd:
         self.flags = {"name": name, "data-dir": f"{nodes.directory}/{name}", "initial-cluster": f"{name}={peer}"}
         self.flags |= {"listen-peer-urls": peer, "initial-advertise-peer-urls": peer, "advertise-client-urls": f"http://{self.http}"}
         self.flags |= {"listen-client-urls": f"http://{self.http}", "unsafe-no-fsync": "true", "enable-grpc-gateway": "false"}
-        self.flags |= {"max-request-bytes": 2 * VALUE_BYTES_MAX, "bcrypt-cost": 4, "heartbeat-interval": 10, "election-timeout": 50}
+        self.flags |= {"max-request-bytes": 9 << 20, "bcrypt-cost": 4, "heartbeat-interval": 10, "election-timeout": 50}
         if authority:
             own = authority.issue("127.0.0.1")
             self.flags |= {"cert-file": own, "key-file": own, "trusted-ca-file": authority.path, "client-cert-auth": "true"}
@@ -185,12 +185,12 @@ def test_what_cannot_be_moved_leaves_no_file(nodes):
         assert words in ctl(line, status=status).err
         assert not [name for name in os.listdir(nodes.directory) if name.startswith("out")]
 
-    for key, size, words in ((b"k" * 4097, 1, "has 4097 bytes"), (b"large", VALUE_BYTES_MAX + 1, '"large" has a value of 1572865 bytes')):
+    for key, size, words in ((b"k" * 4097, 1, "has 4097 bytes"), (b"large", (8 << 20) + 1, '"large" has a value of 8388609 bytes')):
         etcd("Put", key=key, value=bytes(size))
         refused(plain, 1, words)
         etcd("DeleteRange", key=key)
     etcd("LeaseGrant", ID=-7, TTL=100)
-    refused(plain, 1, "the lease -7")
+    assert ctl.json(f"backup negative --from-etcd {etcd.http}")["leases"] == 1
     etcd("LeaseRevoke", ID=-7)
     refused(f"backup out --from-etcd 127.0.0.1:{free_port()}", 5, "Connection refused")
     refused("backup out --from-etcd etcd.example", 2, "HOST:PORT")

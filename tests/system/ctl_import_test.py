@@ -161,7 +161,7 @@ def test_other_files_are_named(ctl):
     for content, name in FOREIGN.items():
         assert name in refusal(ctl, content)
         path.write_bytes(content)
-        assert name in ctl("backup --verify file", 1 if content == ETCD_SNAPSHOT else 10).err
+        assert name in ctl("backup --verify file", 10).err
     assert "-w json" in refusal(ctl, b"/config/a\nblue\n") and "a directory" in refusal(ctl, b"", ".")
     ctl("put a b")
     ctl("backup own")

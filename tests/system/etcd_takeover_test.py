@@ -80,7 +80,9 @@ def test_the_first_node_waits_and_the_second_takes_over(nodes):
     before = files_of_etcd(a)
     launch(a, f"--listen-metrics-urls={probes}").wait_log(f"can still be started here.*b at {b.peer} runs etcd")
     a.wait_log("all workers are at work")
-    assert [requests.get(url + "/readyz", timeout=PATIENCE).status_code for url in (probes, a.url)] == [200, 503]
+    assert requests.get(probes + "/readyz", timeout=PATIENCE).ok
+    with pytest.raises(requests.ConnectionError):
+        requests.get(a.url + "/readyz", timeout=PATIENCE)
     a.kill_all()
     assert files_of_etcd(a) == before
     serving(launch_etcd(a)).stop()
@@ -110,11 +112,25 @@ def test_the_others_elect_nobody_before_they_have_the_state(nodes):
         launch(node, "--holdfast-raft-image-rate=1MiB")
     source = wait_until(lambda: next((node for node in members if "is imported" in node.log()), None), "a source")
     follower = wait_until(lambda: next((node for node in members if "the log is open term=1 " in node.log()), None), "a follower")
-    assert [m["id"] for m in requests.get(follower.url + "/v1/members", timeout=PATIENCE).json()["members"]] == [source.id]
-    assert "does not know the members" in User(follower)("cluster/member/list")
     source.kill_all()
     launch(source)
-    assert len(contents(User(serving(follower)))["keys"]) == 9
+    assert len(contents(User(serving(follower)))["keys"]) == 9 and "formed the cluster" not in follower.log()
+
+
+def test_a_new_member_lists_no_members_before_it_is_among_them(nodes):
+    user, new = User(*start_etcds([nodes.node()])), nodes.node("new")
+    for i in range(30):
+        user.must("kv/put", key=b64(f"k{i}"), value=b64(bytes(1_000_000)))
+    user.node.stop()
+    serving(launch(user.node, "--holdfast-raft-image-rate=1MiB"))
+    user.must("cluster/member/add", peerURLs=[peer_url(new)], isLearner=True)
+    launch(new, initial_cluster([user.node, new]), "--initial-cluster-state=existing").wait_log("the log is open")
+    assert "does not know the members" in User(new)("cluster/member/list")
+
+
+def test_a_directory_of_holdfastd_is_no_empty_one(nodes):
+    (node := nodes.node().start()).stop()
+    assert launch(node).wait_exit() == 1 and "is a directory of holdfastd" in node.log()
 
 
 def test_the_members_come_from_the_log_and_its_snapshot(nodes):

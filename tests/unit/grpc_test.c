@@ -126,9 +126,11 @@ static void hasleader_refuses_at_once_but_lets_a_stream_outlast_an_election(void
 	expect_failure(stream, 14, "etcdserver: no leader");
 }
 
+#define TOKEN "hf_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+
 static struct fake_call *authenticate_as_u(void)
 {
-	return begin("/etcdserverpb.Auth/Authenticate", NULL, BYTES("\0\0\0\0\6\x0a\1u\x12\1p"));
+	return begin("/etcdserverpb.Auth/Authenticate", NULL, BYTES("\0\0\0\0\x48\x0a\1u\x12\x43" TOKEN));
 }
 
 static void a_password_must_be_the_token_of_the_named_user(void **state)
@@ -137,7 +139,7 @@ static void a_password_must_be_the_token_of_the_named_user(void **state)
 	struct fake_call *f = authenticate_as_u();
 
 	(void)state;
-	assert_true(f->operation.signs_in && bytes_equal(f->operation.password, BYTES("p")));
+	assert_true(f->operation.signs_in && bytes_equal(f->operation.password, BYTES(TOKEN)));
 	give_status(f, (struct status_node){ .access = 0 }, "");
 	expect_failure(f, 9, "etcdserver: authentication is not enabled");
 	give_status(f = authenticate_as_u(), (struct status_node){ .access = 1 }, "v");
@@ -148,7 +150,7 @@ static void a_password_must_be_the_token_of_the_named_user(void **state)
 	/* A node that lagged does not know the name at first. */
 	give_status(f = authenticate_as_u(), (struct status_node){ .access = 1 }, "");
 	give_status(f, (struct status_node){ .access = 1 }, "u");
-	assert_memory_equal(f->call.out.data + f->call.out.size - 3, "\x12\1p", 3);
+	assert_memory_equal(f->call.out.data + f->call.out.size - 69, "\x12\x43" TOKEN, 69);
 	fake_call_free(f);
 }
 

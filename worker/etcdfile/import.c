@@ -91,11 +91,9 @@ bool import_check_sizes(struct importer *im, struct bytes key, size_t value_byte
 		return work_fail(im->work, ERR_DAMAGED, "it has an empty key");
 	if (key.size <= KV_KEY_BYTES_MAX && value_bytes <= KV_LARGE_VALUE_BYTES_MAX)
 		return true;
-	return work_fail(im->work, ERR_TOO_LARGE,
-	    "the key %.*s has %zu bytes and a value of %zu, but Holdfast takes %d and %zu; delete it in "
-	    "etcd, and compact",
-	    (int)MIN(key.size, SHOWN_KEY_BYTES), (const char *)key.data, key.size, value_bytes,
-	    KV_KEY_BYTES_MAX, KV_LARGE_VALUE_BYTES_MAX);
+	return work_fail(im->work, ERR_TOO_LARGE, "the key %.*s %s; delete it in etcd, and compact",
+	    (int)MIN(key.size, SHOWN_KEY_BYTES), (const char *)key.data,
+	    key.size > KV_KEY_BYTES_MAX ? "is longer than 4 KiB" : "has a value of more than 8 MiB");
 }
 
 static void import_change(struct importer *im, uint64_t revision, bool deletes, const Etcd__KeyValue *kv)

@@ -356,7 +356,13 @@ static bool accept_one(struct listener *l)
 	struct sockaddr_storage far = { 0 };
 	socklen_t size = sizeof(far);
 	int fd = accept4(l->fd, (struct sockaddr *)&far, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	const struct server_core *core = &l->server->core;
 
+	if (fd != -1 && core->handlers->is_closed != NULL &&
+	    core->handlers->is_closed(core->arg, l->service)) {
+		close(fd);
+		return true;
+	}
 	if (fd != -1) {
 		take_client(l->server, fd, l->service, source_of(&far), (l->server->tls_mask & l->bit) != 0);
 		return true;

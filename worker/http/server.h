@@ -85,6 +85,8 @@ struct server_handlers {
 	 * request, and still waits for the answer; only then may the piece be empty. Not called once the exchange is over, while
 	 * it is held, or while the server is paused. The server sets no deadline for pieces, and no limit for their sum. */
 	void (*body)(void *arg, uint64_t tag, struct bytes piece, bool last);
+	/* Returns true if a new connection to this service is to be closed at once. May be NULL. */
+	bool (*is_closed)(void *arg, const struct service *service);
 };
 
 /* Borrows the handlers. */

@@ -124,6 +124,16 @@ static bool repeat_with_login(struct http *h, struct flight *f, const struct ipc
 	return true;
 }
 
+static void conclude_login(struct flight *f, const struct ipc_answer *a)
+{
+	struct http *h = f->call->http;
+
+	if (a->error != ERR_OK)
+		audit_answer(h->audit, f, a);
+	if (!delay_guess(h, f, a))
+		calls_answer(h, f, a);
+}
+
 static void take_answer(struct http *h, const struct ipc_answer *a)
 {
 	struct flight *f = flights_find(h->flights, a->id);
@@ -132,7 +142,7 @@ static void take_answer(struct http *h, const struct ipc_answer *a)
 	h->received += a->result.size;
 	if (f != NULL && (!pacing_take_answer(f, a) || repeat_with_login(h, f, a)))
 		return;
-	if (f != NULL && f->password != NULL && passwords_check_login(f, a))
+	if (f != NULL && f->password != NULL && passwords_check_login(f, a, conclude_login))
 		return;
 	audit_answer(h->audit, f, a);
 	if (f == NULL) {
@@ -155,16 +165,6 @@ static void take_answer(struct http *h, const struct ipc_answer *a)
 		calls_answer(h, f, a);
 	else
 		withhold_result(h, f);
-}
-
-void answers_conclude_login(struct flight *f, const struct ipc_answer *a)
-{
-	struct http *h = f->call->http;
-
-	if (a->error != ERR_OK)
-		audit_answer(h->audit, f, a);
-	if (!delay_guess(h, f, a))
-		calls_answer(h, f, a);
 }
 
 static void take_shared_answer(struct http *h, struct ipc_answer a)

@@ -17,7 +17,5 @@ void answers_stop(struct http *h);
 
 /* The handlers of the connection to the consensus worker. `arg` is the struct http. */
 extern const struct ipc_handlers answers_ipc_handlers;
-/* Answers a flight that passwords_check_login() has taken. */
-void answers_conclude_login(struct flight *f, const struct ipc_answer *a);
 
 #endif

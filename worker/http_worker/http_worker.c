@@ -103,6 +103,14 @@ static void end_http_turn(void *arg)
 		on_empty(h);
 }
 
+/* etcd's clients spread their calls over all nodes to which they can connect, and do not repeat a write. */
+static bool is_service_closed(void *arg, const struct service *service)
+{
+	const struct http *h = arg;
+
+	return service != &http_services[LISTENER_METRICS] && *metric_board_taking_over(h->worker->board);
+}
+
 static const struct server_handlers server_handlers = {
 	.body_max = request_body_max,
 	.passes = request_passes,
@@ -113,6 +121,7 @@ static const struct server_handlers server_handlers = {
 	.flows = request_flows,
 	.refuse = request_refuse,
 	.empty = on_empty,
+	.is_closed = is_service_closed,
 };
 
 static size_t wanted_connections(const struct conf *conf)

@@ -10,7 +10,6 @@
 #include "common/net/flow.h"
 #include "common/os/lane_thread.h"
 #include "common/os/scheduling.h"
-#include "worker/http_worker/answers.h"
 #include "worker/http_worker/dispatch.h"
 #include "worker/tls/bcrypt.h"
 
@@ -43,6 +42,7 @@ struct password_job {
 	struct fair_queue *queue; /* that has the item */
 	struct flight *flight; /* NULL: it has ended */
 	struct attempt attempt;
+	void (*conclude)(struct flight *f, const struct ipc_answer *a);
 	bool is_login; /* otherwise it makes the hash of a new password */
 	uint64_t principal, stamp;
 	unsigned cost;
@@ -189,7 +189,7 @@ static void answer_login(struct http *h, const struct password_job *j)
 	}
 	a.result = buf_bytes(&result);
 	a.principal = bytes_text(token);
-	answers_conclude_login(j->flight, &a);
+	j->conclude(j->flight, &a);
 	explicit_bzero(token, sizeof(token));
 	buf_free(&result);
 }
@@ -243,7 +243,8 @@ void passwords_take(struct flight *f, struct operation *op)
 		begin_hashing(h->passwords, f);
 }
 
-bool passwords_check_login(struct flight *f, const struct ipc_answer *a)
+bool passwords_check_login(struct flight *f, const struct ipc_answer *a,
+    void (*conclude)(struct flight *f, const struct ipc_answer *a))
 {
 	struct password_job *j = f->password;
 	struct reader r = reader_of(a->result);
@@ -263,6 +264,7 @@ bool passwords_check_login(struct flight *f, const struct ipc_answer *a)
 		j->principal = login.number;
 		j->stamp = step.stamp;
 	}
+	j->conclude = conclude;
 	begin_hashing(f->call->http->passwords, f);
 	return true;
 }

@@ -11,8 +11,9 @@
 
 /* Takes the password of a new flight, which has kept its operation. A write is sent when it has its hash. */
 void passwords_take(struct flight *f, struct operation *op);
-/* Returns true if this answer has a hash to compare. answers_conclude_login() then follows. */
-bool passwords_check_login(struct flight *f, const struct ipc_answer *a);
+/* Returns true if this answer has a hash to compare. `conclude` then gets the verdict. */
+bool passwords_check_login(struct flight *f, const struct ipc_answer *a,
+    void (*conclude)(struct flight *f, const struct ipc_answer *a));
 /* Call it when a flight with a password ends. */
 void passwords_drop(struct flight *f);
 /* Ends the pauses that are over. */
