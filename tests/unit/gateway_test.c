@@ -153,8 +153,9 @@ static void a_stream_is_cut_into_objects_wherever_its_pieces_end(void **state)
 	(void)state;
 	for (size_t i = 0; i < body.size; i++)
 		fake_call_ops(f)->input(&f->call, bytes_of(body.data + i, 1), i + 1 == body.size);
-	assert_true(f->count == 2 && f->call.in_lines && f->env.input == 0);
+	assert_int_equal(f->count, 2);
 	fake_call_answer(f, 0, &(struct ipc_answer){ .error = ERR_VERSION });
+	assert_true(f->call.in_lines && f->env.input == 0);
 	fake_call_answer(f, 1, &(struct ipc_answer){ .error = ERR_FORBIDDEN });
 	expect_end(f, 200,
 	    "\"raft_term\":\"3\"},\"ID\":\"-7\"}}\n{\"error\":{\"code\":7,\"grpc_code\":7,\"http_code\":403,"
