@@ -104,6 +104,7 @@ def replace_programs(members, dice, program):
     while len(swapped) < len(members):
         node = dice.choice(members)
         (node.kill_all if dice.random() < 0.8 else node.stop)()
+        wait_until(node.ports_are_free, "the ports")
         if dice.random() < (0.6 if node in swapped else 0.2) and not os.path.exists(f"{node.data}/{GUARD}"):
             story["back to etcd" if node in swapped else "etcd again"] += 1
             swapped.discard(node)
@@ -126,6 +127,7 @@ def compare_with_etcd(members, ours, program):
     for node in members:
         node.kill_all()
     for node in majority:
+        wait_until(node.ports_are_free, "the ports")
         unlock(node)
         launch_etcd(node, program=program)
     source.wait_log("ready to serve")

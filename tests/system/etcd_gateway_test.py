@@ -48,7 +48,9 @@ def replay(node, name, amend):
 
 
 def as_in_3_5(path, status, body):
-    """The recording from 3.5 has both differences."""
+    """The recording from 3.5 has the differences of Alarm and of the status 412. Status has the fields of 3.6."""
+    if path == "/v3/maintenance/status" and status == 200:
+        body = [body[0] | {"storageVersion": "3.6.0", "downgradeInfo": {}}]
     if path == "/v3/maintenance/alarm":
         body = [{"header": {"cluster_id": "", "member_id": "", "revision": "19", "raft_term": ""}}]
     return 400 if status == 412 else status, body
@@ -105,7 +107,7 @@ def check_etcd3gw(node):
     assert lease.refresh() == 600 and lease.keys() == [b"gw/b"] and lease.revoke() and client.get("gw/b") == []
     with client.lock("gw", 600) as lock:
         assert lock.is_acquired() and not client.lock("gw", 600).acquire()
-    assert client.members()[0]["clientURLs"] == [node.url] and client.status()["version"].startswith("3.5.")
+    assert client.members()[0]["clientURLs"] == [node.url] and client.status()["version"].startswith("3.6.")
 
 
 def check_many_requests_in_one_body(api):

@@ -166,8 +166,8 @@ def check_snapshot(nodes, node, etcd):
     assert len(by_gateway) == len(whole) and hashlib.sha256(by_gateway[:-32]).digest() == by_gateway[-32:]
     assert run(etcd, "snapshot", "save", path + ".etcd")[1] == 0
     restored = nodes.node("restored")
-    for status, said in (verify(path + ".etcd"), offline(restored, "--restore", path + ".etcd")):
-        assert status != 0 and "holdfastctl backup --from-etcd" in said
+    for status, said in (verify(path + ".etcd"), offline(nodes.node("moved"), "--restore", path + ".etcd")):
+        assert status == 0, said
     for damaged in (whole[:-1], whole[:-1] + bytes([whole[-1] ^ 1])):
         with open(path, "wb") as f:
             f.write(damaged)

@@ -70,7 +70,8 @@ def test_keys_past_leases_and_users_are_those_of_etcd(nodes, source):
         assert User(node, "app")("kv/put", key=b64("x")) == "permission denied"
         node.kill_all()
     assert before.items() < files_of_etcd(node).items()
-    assert launch_etcd(node).wait_exit() != 0
+    wait_until(node.ports_are_free, "the ports")
+    assert launch_etcd(node).wait_exit() != 0 and "address already" not in node.log()
 
 
 def test_the_first_node_waits_and_the_second_takes_over(nodes):
@@ -85,6 +86,7 @@ def test_the_first_node_waits_and_the_second_takes_over(nodes):
         requests.get(a.url + "/readyz", timeout=PATIENCE)
     a.kill_all()
     assert files_of_etcd(a) == before
+    wait_until(a.ports_are_free, "the ports")
     serving(launch_etcd(a)).stop()
     launch(a, f"--listen-metrics-urls={probes}")
     term = int(User(serving(b)).must("kv/put", key=b64("without a"))["header"]["raft_term"])

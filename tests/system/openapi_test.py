@@ -283,6 +283,13 @@ def check_access(api):
     assert api("listKeys", 200)["partial"] and api("listLocks", 200)["partial"]
     api.token = admin
     assert api("listPrincipals", 200, limit=1)["next"] and api("listPrincipals", 200, after="admin")["next"] is None
+    for status in 201, 200:
+        api("putRole", status, {"grants": [{"key": "k", "allow": ["read"]}, {"from": "a", "to": "c", "allow": ["write"]}]}, name="shop")
+    assert api("putPrincipal", 200, {"roles": ["shop"], "password": "secret"}, name="app")["has_password"]
+    assert api("listRoles", 200)["roles"] == [api("getRole", 200, name="shop")]
+    api("deleteRole", 200, name="shop")
+    for name in ("getRole", "deleteRole"):
+        api(name, 404, name="shop")
     api("getPrincipal", 200, name="app")
     api("deletePrincipal", 200, name="app")
     api("deletePrincipal", 409, name="admin")

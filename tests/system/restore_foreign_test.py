@@ -1,6 +1,6 @@
 """holdfastd --restore names a file that is no backup."""
 
-from ctl_import_test import FOREIGN
+from ctl_import_test import ETCD_SNAPSHOT, FOREIGN
 from offline import offline
 
 
@@ -8,4 +8,5 @@ def test_a_foreign_file_is_named(nodes):
     node = nodes.node()
     for content, name in (FOREIGN | {b'{"error":"no leader is known"}': "it is JSON"}).items():
         status, message = offline(node, "--restore", "-", text=content)
-        assert status == 65 and "is no backup of Holdfast" in message and name in message
+        assert status == 65 and name in message
+        assert ("cannot be restored" if content == ETCD_SNAPSHOT else "is no backup of Holdfast") in message

@@ -313,18 +313,18 @@ def test_the_configuration_is_checked_and_printed(nodes, fake):
 def test_a_limit_over_what_a_node_takes_is_lowered_with_a_warning(nodes, fake):
     path = os.path.join(nodes.directory, "some.conf")
     with open(path, "w") as f:
-        f.write("[limits]\nvalue = 8MiB\n")
+        f.write("[limits]\nvalue = 9MiB\n")
     ran = run(fake, "-c", path, "--limits-key=16KiB", "-t")
     assert (ran.returncode, ran.stdout) == (0, "the configuration is good\n")
     *warnings, last = ran.stderr.splitlines()
     assert last.endswith(f"info: read {path}")
     said = [line.split("warning: ")[1] for line in warnings]
     assert said == [
-        f"{path}:2: [limits] value: 8MiB is too large; 1536KiB is used instead",
+        f"{path}:2: [limits] value: 9MiB is too large; 8MiB is used instead",
         "--limits-key=16KiB: [limits] key: 16KiB is too large; 4KiB is used instead",
     ]
     printed = run(fake, "-c", path, "-T").stdout
-    assert "\nvalue = 1536KiB\n" in printed
+    assert "\nvalue = 8MiB\n" in printed
 
 
 def test_flags_win_over_the_file(nodes, fake):
