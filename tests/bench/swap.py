@@ -16,7 +16,7 @@ from nodes import BUILD, ROOT, Nodes, read_text, wait_until
 sys.path.append(os.path.join(ROOT, "tests/system"))
 
 from etcd_data import client_of, launch_etcd, start_etcds  # noqa: E402 (it needs the line above)
-from etcd_members import peer_url  # noqa: E402
+from etcd_members import call, peer_url  # noqa: E402
 from etcd_users import User, b64, enable_auth  # noqa: E402
 from launched import initial_cluster, launch  # noqa: E402
 
@@ -59,12 +59,13 @@ def round_trip(nodes, keys, size):
         began = time.monotonic()
         yield
         members[0].wait_log("ready to serve|has taken over from", SECONDS_MOST)
-        wait_until(lambda: "token" in dict.fromkeys(User(members[0])("auth/authenticate", name="app", password="app-pw")), step, SECONDS_MOST)
+        wait_until(lambda: "token" in call(members[0], "auth/authenticate", name="app", password="app-pw"), step, SECONDS_MOST)
         peaks = [sum(int(re.search(r"VmHWM:\s+(\d+)", read_text(f"/proc/{pid}/status"))[1]) for pid in n.pids()) for n in members]
         figures[step] = time.monotonic() - began, max(peaks) / 1024
 
     def save(node):
-        subprocess.run([etcdctl, "--endpoints", node.http, "--user=root:root-pw", "snapshot", "save", path], check=True, capture_output=True)
+        subprocess.run([etcdctl, "--endpoints", node.http, "--user=root:root-pw", "snapshot", "save", path],
+                       check=True, capture_output=True)
 
     def restore(node):
         subprocess.run([etcd + "utl", "snapshot", "restore", path, "--name", node.id, "--data-dir", node.data, initial_cluster([node]),
@@ -106,5 +107,8 @@ def run(a, results):
 
 
 def table(results):
-    return "\n\n".join(f"| {shape} | s | MiB |\n| --- | --- | --- |" + "".join(f"\n| {step} | {s:.1f} | {mib:.0f} |" for step, (s, mib) in
-                                                                            figures.items()) for shape, figures in results.items())
+    lines = []
+    for shape, figures in results.items():
+        lines += [f"| {shape} | s | MiB |", "| --- | --- | --- |"]
+        lines += [*(f"| {step} | {seconds:.1f} | {mib:.0f} |" for step, (seconds, mib) in figures.items()), ""]
+    return "\n".join(lines)

@@ -83,7 +83,8 @@ def make_cyclic(database):
 def test_a_damaged_snapshot_is_named_and_changes_nothing(nodes, etcd):
     whole, node = save(etcd.node).read_bytes(), nodes.node().start()
     node.stop()
-    for damaged, cause in [(whole[:100_000], "cut off"), (whole.replace(b"leased", b"lessed"), "SHA-256"), (make_cyclic(whole[:-32]), "page")]:
+    for damaged, cause in [(whole[:100_000], "cut off"), (whole.replace(b"leased", b"lessed"), "SHA-256"),
+                           (make_cyclic(whole[:-32]), "page")]:
         assert cause in Ctl(nodes)("backup --verify -", status=10, stdin=damaged).err
         status, said = offline(node, "--restore", "-", text=damaged)
         assert status == 65 and cause in said and "is as it was" in said

@@ -146,6 +146,7 @@ static struct conversion *find_conversion(const struct etcd_snapshots *all, uint
 	const uint64_t key[2] = { client, id };
 	struct conversion *c;
 
+	/* NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): all bytes of the key are set */
 	HASH_FIND(hh, all->open, key, sizeof(key), c);
 	return c;
 }

@@ -48,6 +48,7 @@ static inline uint64_t bolt_checksum(const struct bolt_meta *m)
 	uint64_t sum = UINT64_C(0xcbf29ce484222325);
 
 	for (size_t i = offsetof(struct bolt_meta, magic); i < offsetof(struct bolt_meta, checksum); i++)
+		/* NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): the struct has no padding */
 		sum = (sum ^ ((const uint8_t *)m)[i]) * UINT64_C(0x100000001b3);
 	return sum;
 }

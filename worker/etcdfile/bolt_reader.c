@@ -142,6 +142,7 @@ static bool walk_bolt_node(struct tree_walk *t, struct bytes node)
 	uint64_t end, used;
 	bool good = true;
 
+	assert(node.size >= sizeof(head));
 	memcpy(&head, node.data, sizeof(head));
 	used = end = sizeof(head) + head.count * sizeof(e);
 	if ((head.kind != BOLT_LEAF && head.kind != BOLT_BRANCH) || end > node.size ||

@@ -140,7 +140,8 @@ bool kv_password_hash_is_valid(struct bytes hash)
 	int cost;
 
 	if (hash.size != KV_PASSWORD_HASH_BYTES || memcmp(h, "$2", 2) != 0 ||
-	    memchr("aby", h[2], 3) == NULL || h[3] != '$' || h[5] < '0' || h[5] > '9' || h[6] != '$')
+	    (h[2] != 'a' && h[2] != 'b' && h[2] != 'y') || h[3] != '$' || h[5] < '0' || h[5] > '9' ||
+	    h[6] != '$')
 		return false;
 	for (size_t i = 7; i < hash.size; i++)
 		if (!is_letter_or_digit(h[i]) && h[i] != '.' && h[i] != '/')
