@@ -29,6 +29,7 @@ class Clients:
     def __init__(self, members):
         self.members, self.over, self.numbers = members, threading.Event(), itertools.count(1)
         self.answers, self.events, self.leases, self.refusals = [], [], set(), 0
+        self.errors = collections.Counter()
 
     def roam(self, user, step):
         """Repeats a step, and goes to another node after each failure."""
@@ -36,10 +37,14 @@ class Clients:
         while not self.over.wait(0.02):
             client = random.choice(clients)
             methods = client.methods | vars(stubs.AuthStub(client.channel))
-            with contextlib.suppress(grpc.RpcError):
-                token = methods["Authenticate"](pb.AuthenticateRequest(name=user, password=f"{user}-pw"), timeout=1).token
+            try:
+                # Python's channel connects only while a call waits for it.
+                login = pb.AuthenticateRequest(name=user, password=f"{user}-pw")
+                token = methods["Authenticate"](login, timeout=0.5, wait_for_ready=True).token
                 while not self.over.wait(0.003):
                     step(lambda name, request, m=methods, t=token: m[name](request, timeout=1, metadata=[("token", t)]))
+            except grpc.RpcError as e:
+                self.errors[e.details()[:60]] += 1
 
     def write_and_read(self, ask):
         number, key = next(self.numbers), b"a/%d" % random.randrange(8)
@@ -76,6 +81,7 @@ class Clients:
                 yield self
             finally:
                 self.over.set()
+                print(self.errors.copy())
                 for future in futures:
                     future.result()
 

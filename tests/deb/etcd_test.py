@@ -31,7 +31,7 @@ def test_the_purge_of_the_replaced_package_costs_nothing(root):
     packages_of("HEAD")
     etcdctl = "etcdctl --endpoints 127.0.0.1:3379"
     with Debian("etcd-replaced", root=root) as debian:
-        debian.must("apt-get install etcd-server etcd-client")
+        debian.must("echo 127.0.0.1 localhost >>/etc/hosts; apt-get install etcd-server etcd-client")
         debian.must("for u in LISTEN ADVERTISE; do echo ETCD_${u}_CLIENT_URLS=http://127.0.0.1:3379; done >>/etc/default/etcd")
         debian.must(f"systemctl restart etcd; {etcdctl} put shape round")
         before = debian.must("id etcd; cat /etc/default/etcd")

@@ -180,7 +180,7 @@ def test_streams_clients_and_limits(nodes):
     check_pages_of_other_sites(api)
     check_large_values(api)
     assert api("POST /v3/cluster/member/remove", {"ID": 2**64 - 1}, 404)["message"] == "etcdserver: member not found"
-    assert "holdfastctl access" in api("POST /v3/auth/user/add", {}, 501)["message"]
+    assert "user name is empty" in api("POST /v3/auth/user/add", {}, 400)["message"]
     assert scrape(api.node).value("holdfast_http_requests_total", method="POST", route="/v3/kv/range", code="403") == 1
     wait_until(lambda: scrape(api.node).value("holdfast_watches") == 0, "the end of the watches whose clients have gone")
     with begin(api.node.http, "/v3/watch", watch_request("k")) as response:
