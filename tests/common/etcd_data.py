@@ -79,4 +79,4 @@ def contents(user, since=None):
 
 def members_of(user):
     answer = user.must("cluster/member/list")
-    return answer["header"]["cluster_id"], sorted(answer["members"], key=lambda member: member["ID"])
+    return answer["header"]["cluster_id"], answer["members"]

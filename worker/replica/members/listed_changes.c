@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "worker/kv/feature.h"
 
@@ -11,6 +12,11 @@ _Static_assert(
 /* A learner that lacks at most this many committed entries catches up within the time of a request. */
 #define IN_SYNC_ENTRIES 10000
 
+static int compare_listed_ids(const void *a, const void *b)
+{
+	return (raft_member_id(a) > raft_member_id(b)) - (raft_member_id(a) < raft_member_id(b));
+}
+
 struct listed_members listed_members_of(const struct raft_config *c)
 {
 	struct listed_members all = { .count = 0 };
@@ -19,6 +25,9 @@ struct listed_members listed_members_of(const struct raft_config *c)
 		if (raft_config_find_listed(c, c->member_ids[i], &all.list[all.count]) &&
 		    all.list[all.count].incarnation == c->members[i])
 			all.count++;
+	/* A cluster that has etcd's ids has its order too. */
+	if (c->cluster_id != 0)
+		qsort(all.list, all.count, sizeof(all.list[0]), compare_listed_ids);
 	return all;
 }
 
