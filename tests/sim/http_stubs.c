@@ -27,7 +27,7 @@ bool credential_check_login(struct http *h, struct exchange *x)
 	return true;
 }
 
-void passwords_take(struct flight *f, struct operation *op)
+void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(struct flight *f))
 {
 	assert(!"no client of the simulator has a password");
 }

@@ -151,7 +151,7 @@ uint64_t admission_ask(struct call *c, void *tag)
 	if (is_kept(f))
 		flight_keep(h->flights, f, op->token, buf_bytes(&op->txn));
 	if (op->has_plain)
-		passwords_take(f, op);
+		passwords_take(f, op, dispatch_kept);
 	if (!f->hashing && !pacing_hold_back(f) && h->here)
 		dispatch_send(f, op->token, buf_bytes(&op->txn));
 	return f->id;

@@ -10,7 +10,6 @@
 #include "common/net/flow.h"
 #include "common/os/lane_thread.h"
 #include "common/os/scheduling.h"
-#include "worker/http_worker/dispatch.h"
 #include "worker/tls/bcrypt.h"
 
 #define FREE_FAILURES 3
@@ -42,6 +41,7 @@ struct password_job {
 	struct fair_queue *queue; /* that has the item */
 	struct flight *flight; /* NULL: it has ended */
 	struct attempt attempt;
+	void (*dispatch)(struct flight *f);
 	void (*conclude)(struct flight *f, const struct ipc_answer *a);
 	bool is_login; /* otherwise it makes the hash of a new password */
 	uint64_t principal, stamp;
@@ -163,16 +163,16 @@ static void free_password_job(struct password_job *j)
 	free(j);
 }
 
-static void send_with_hash(struct flight *f, const char *hash)
+static void send_with_hash(struct flight *f, const struct password_job *j)
 {
 	uint8_t *place = f->kept.data + f->kept.size - BCRYPT_HASH_BYTES;
 
 	/* The client's own texts come before it. */
 	for (; memcmp(place, OPERATION_HASH_PLACEHOLDER, BCRYPT_HASH_BYTES) != 0; place--)
 		assert(place > f->kept.data);
-	memcpy(place, hash, BCRYPT_HASH_BYTES);
+	memcpy(place, j->hash, BCRYPT_HASH_BYTES);
 	if (f->call->http->here)
-		dispatch_kept(f);
+		j->dispatch(f);
 }
 
 static void answer_login(struct http *h, const struct password_job *j)
@@ -210,7 +210,7 @@ static void on_password_job(void *arg, struct job *job)
 		if (j->is_login)
 			answer_login(p->http, j);
 		else
-			send_with_hash(f, j->hash);
+			send_with_hash(f, j);
 	}
 	free_password_job(j);
 }
@@ -225,13 +225,14 @@ static struct passwords *new_passwords(struct http *h)
 	return p;
 }
 
-void passwords_take(struct flight *f, struct operation *op)
+void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(struct flight *f))
 {
 	struct password_job *j = f->password = xmalloc(sizeof(*j));
 	struct http *h = f->call->http;
 
 	*j = (struct password_job){ .item = { .owner = j, .cost = 1 },
 		.flight = f,
+		.dispatch = dispatch,
 		.attempt = { flow_of_address(&f->call->exchange->source.ip), crc32c(0, buf_bytes(&op->txn)) },
 		.is_login = f->kind == REQUEST_READ,
 		.cost = (unsigned)h->worker->conf->access_bcrypt_cost };

@@ -9,8 +9,8 @@
  * other names do not wait for that.
  */
 
-/* Takes the password of a new flight, which has kept its operation. A write is sent when it has its hash. */
-void passwords_take(struct flight *f, struct operation *op);
+/* Takes the password of a new flight, which has kept its operation. A write goes to `dispatch` when it has its hash. */
+void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(struct flight *f));
 /* Returns true if this answer has a hash to compare. `conclude` then gets the verdict. */
 bool passwords_check_login(struct flight *f, const struct ipc_answer *a,
     void (*conclude)(struct flight *f, const struct ipc_answer *a));
