@@ -128,5 +128,5 @@ def test_three_installed_nodes_become_a_cluster_and_one_is_replaced():
         living, _, dead = hosts
         living.must(f"holdfastctl -e {living.http} wait-ready --cluster && holdfastctl -e {living.http} put color red")
         dead.configure(f"join = {living.http}")
-        dead.follow(*scripts_of("docs/operate/RUNBOOKS.md", "Replace a dead node"), "HEAD").check_returncode()
+        dead.follow(scripts_of("docs/operate/RUNBOOKS.md", "Replace a dead node")[0], "HEAD").check_returncode()
         assert dead.must(f"holdfastctl -e {dead.http} list --level stale") == "color\n"
