@@ -19,7 +19,7 @@ BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-c-compiler $(LIBRA
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper po-debconf
 TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
-	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema openapi-specification
+	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema openapi-specification age zstd
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
@@ -122,7 +122,7 @@ endef
 define fuzz
 $(1)/tests/fuzz/$(2): $(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))) $(1)/libtests.a $(1)/libworker.a $(1)/libcommon.a
 	$$(link) $$(FLAGS_$(1)) $(filter -%,$(3)) $$^ \
-		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(YAML_LIBS) $$(CRYPT_LIBS)
+		$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(JANSSON_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(YAML_LIBS) $$(CRYPT_LIBS) $$(ZSTD_LIBS) $$(EXPAT_LIBS)
 FUZZ_$(1) += $(1)/tests/fuzz/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))))
 endef
@@ -136,6 +136,7 @@ HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
 # Its HTTP workers, for the clients of etcd's API. tests/sim/http_stubs.c stands in for the rest.
 SIM_HTTP := $(patsubst %,worker/http_worker/%.c,admission answers calls credit dispatch flight grpc_meter guesses pacing places) \
 	$(patsubst %,worker/http/%.c,exchange memory_pool message shares source trace) $(call below,worker/api) build/etcd.pb-c.c
+SIM_SHIPPER := $(filter-out %/backup_worker.c,$(wildcard worker/backup/*.c worker/backup/chain/*.c)) worker/backup/target/target.c
 # The calls that it watches or changes.
 SIM_WRAPPED = wal_compact allowance_cost apply_entry collector_step image_scan_begin kv_limits kv_survey raft_propose \
 	raft_propose_from_reserve room_admit scrub_step timers_renew
@@ -150,12 +151,12 @@ $(call library,$(1),libtests.a,$(SOURCES_tests))
 $(call library,$(1),libworker.a,$(filter-out worker/main.c worker/library_threads.c,$(SOURCES_worker)))
 $(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(SYSTEMD_LIBS) $$(OPENSSL_LIBS))
 $(call program,$(1),etcd,$(wildcard launcher/*.c),$$(YAML_LIBS))
-$(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(NNG_LIBS) $$(CRYPT_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS))
+$(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(NNG_LIBS) $$(CRYPT_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(ZSTD_LIBS) $$(EXPAT_LIBS))
 # holdfastctl checks a backup with the code that restores it.
-$(call library,$(1),libkv.a,$(call below,worker/kv worker/etcdfile))
+$(call library,$(1),libkv.a,$(call below,$(addprefix worker/,kv etcdfile backup/chain backup/target store raft)) worker/replica/state/apply_entry.c)
 $(1)/holdfastctl: $(1)/libkv.a
-$(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ARCHIVE_LIBS) $$(ZLIB_LIBS) $$(XXHASH_LIBS) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) -lm)
-$(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART) $(SIM_HTTP) worker/store/value_dir.c,$$(XXHASH_LIBS) $$(JANSSON_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(OPENSSL_LIBS) -lm $(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
+$(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ARCHIVE_LIBS) $$(ZLIB_LIBS) $$(XXHASH_LIBS) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) $$(ZSTD_LIBS) $$(EXPAT_LIBS) -lm)
+$(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART) $(SIM_HTTP) $(SIM_SHIPPER) worker/store/value_dir.c,$$(ZSTD_LIBS) $$(XXHASH_LIBS) $$(JANSSON_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(OPENSSL_LIBS) -lm $(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
 $(call program,$(1),tests/raft-script,$(SOURCES_raft) $(filter worker/raft/%,$(HEART)),)
 $(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)
 $(call program,$(1),linear,$(SOURCES_linear),)
@@ -409,7 +410,7 @@ deb: ## the Debian packages, in build/deb
 IMAGE = localhost/holdfast/etcd:$(shell build/etcd --version | sed -n 's/^etcd Version: //p')-0
 .PHONY: image
 image: all ## the OCI archive build/holdfast-etcd.tar, with the program etcd; IMAGE=name:tag names the image, WITH='files' adds programs
-	@$(PACKAGES) umoci
+	@$(PACKAGES) umoci ca-certificates
 	@docker/etcd-image build/holdfast-etcd.tar $(IMAGE) build/etcd build/holdfastd build/holdfast-worker build/holdfastctl $(WITH)
 
 .PHONY: deb-check
@@ -420,7 +421,7 @@ deb-check: build/holdfast-load build/linear ## the packages of the last commit i
 
 OVERVIEWS = build/holdfast-cluster.7 build/holdfast-http.7
 build/holdfast-cluster.7: SUMMARY = runbooks, and how to operate a cluster of Holdfast
-build/holdfast-cluster.7: $(patsubst %,docs/operate/%.md,RUNBOOKS OPERATIONS CLUSTER MONITORING BACKUP STORAGE PROXIES UPGRADING)
+build/holdfast-cluster.7: $(patsubst %,docs/operate/%.md,RUNBOOKS OPERATIONS CLUSTER MONITORING BACKUP CONTINUOUS-BACKUP STORAGE PROXIES UPGRADING)
 build/holdfast-http.7: SUMMARY = the HTTP API of Holdfast
 build/holdfast-http.7: $(patsubst %,docs/use/%.md,HTTP KEYS HISTORY TRANSACTIONS WATCHES LOCKS) $(patsubst %,docs/operate/%.md,ACCESS ADMIN)
 $(OVERVIEWS): build/%.7: tools/print_man

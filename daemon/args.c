@@ -130,6 +130,28 @@ static uint64_t number_of(struct scan *s, uint64_t most)
 	return n;
 }
 
+/* Returns false if the flag is a command of its own. */
+static bool take_modifier(struct scan *s, enum args_what what)
+{
+	if (what == ARGS_RUN)
+		s->path = value_of(s);
+	else if (what == ARGS_YES)
+		s->offline.yes = true;
+	else if (what == ARGS_REVISION_FLOOR)
+		s->offline.revision_floor = number_of(s, UINT64_C(1) << 53);
+	else if (what == ARGS_REVISION_BASE)
+		s->offline.revision_base = number_of(s, UINT64_C(1) << 53);
+	else if (what == ARGS_UNTIL)
+		s->offline.until = value_of(s);
+	else if (what == ARGS_FOLLOW)
+		s->offline.follows = true;
+	else if (what == ARGS_FORCE)
+		s->offline.forces = true;
+	else
+		return false;
+	return true;
+}
+
 /* Returns false if the flag is not a command. */
 static bool take_command(struct scan *s)
 {
@@ -139,32 +161,34 @@ static bool take_command(struct scan *s)
 		return false;
 	if (c->value == NULL && s->value != NULL)
 		refuse(EX_USAGE, "%s takes no value", s->flag);
-	if (c->what == ARGS_RUN) {
-		s->path = value_of(s);
+	if (take_modifier(s, c->what))
 		return true;
-	}
-	if (c->what == ARGS_YES) {
-		s->offline.yes = true;
-		return true;
-	}
-	if (c->what == ARGS_REVISION_FLOOR) {
-		s->offline.revision_floor = number_of(s, UINT64_C(1) << 53);
-		return true;
-	}
-	if (c->what == ARGS_REVISION_BASE) {
-		s->offline.revision_base = number_of(s, UINT64_C(1) << 53);
-		return true;
-	}
 	if (c->what == ARGS_RELOAD)
 		s->offline.pid = (int)number_of(s, INT32_MAX);
 	if (c->what == ARGS_RESTORE)
 		s->offline.file = value_of(s);
 	if (c->what == ARGS_MAKE_SECRET)
 		s->offline.secret = value_of(s);
+	s->offline.promotes |= c->what == ARGS_PROMOTE;
 	s->recovers |= c->what == ARGS_RECOVER;
 	s->resets |= c->what == ARGS_RESET_ACCESS;
 	s->what = c->what;
 	return true;
+}
+
+static void check_target_commands(const struct scan *s)
+{
+	const struct args_offline *o = &s->offline;
+
+	if ((o->until != NULL || o->follows) && o->file == NULL)
+		refuse(EX_USAGE, "--until and --follow can only be used with --restore TARGET");
+	if (o->follows && (o->until != NULL || o->revision_floor != 0 || o->revision_base != 0))
+		refuse(
+		    EX_USAGE, "--follow can't be combined with --until, --revision-floor or --revision-base");
+	if (o->promotes && (o->file != NULL || s->recovers || s->resets || o->secret != NULL || o->pid != 0))
+		refuse(EX_USAGE, "--promote can't be combined with another command");
+	if (o->forces && !o->promotes)
+		refuse(EX_USAGE, "--force can only be used with --promote");
 }
 
 /* Commands that change data must be unambiguous. */
@@ -306,6 +330,21 @@ static enum err name_after_peer(struct conf *c, struct buf *why)
 	return e;
 }
 
+/* --restore TARGET --follow is another way to write [backup] follow. */
+static void take_followed_target(struct scan *s, struct conf *c)
+{
+	const char *url = s->offline.file;
+	char *here = url[0] == '/' || strstr(url, "://") != NULL ? NULL : getcwd(NULL, 0);
+	char *before = here != NULL ? xasprintf("%s/", here) : xstrdup("");
+
+	s->flag = "--restore";
+	set_from_flag(s, c, "backup", "follow", before, url);
+	if (s->what == ARGS_RESTORE)
+		s->what = ARGS_RUN;
+	free(before);
+	free(here);
+}
+
 static bool needs_conf(enum args_what what)
 {
 	return what != ARGS_RELOAD && what != ARGS_MAKE_SECRET && what != ARGS_HELP && what != ARGS_VERSION &&
@@ -327,6 +366,7 @@ static enum err read_all(struct scan *s, char **argv, struct conf *c, struct buf
 	scan(s, argv, from_flags);
 	conf_free(from_flags);
 	check_commands(s);
+	check_target_commands(s);
 	if (!needs_conf(s->what))
 		return ERR_OK;
 	take_variables(&below, c, ARGS_DEFAULT_PREFIX);
@@ -340,6 +380,8 @@ static enum err read_all(struct scan *s, char **argv, struct conf *c, struct buf
 		return e;
 	again.bound = above.bound || below.bound;
 	scan(&again, argv, c);
+	if (s->offline.follows)
+		take_followed_target(s, c);
 	if (again.bound && c->node_id[0] == '\0' && (e = name_after_peer(c, why)) != ERR_OK)
 		return e;
 	return conf_complete(c, why);

@@ -17,6 +17,10 @@ enum args_what {
 	ARGS_YES, /* used together with ARGS_RECOVER */
 	ARGS_REVISION_FLOOR, /* used together with ARGS_RESTORE or ARGS_RECOVER */
 	ARGS_REVISION_BASE, /* likewise */
+	ARGS_UNTIL, /* used together with ARGS_RESTORE */
+	ARGS_FOLLOW, /* likewise; both together are ARGS_RUN */
+	ARGS_PROMOTE,
+	ARGS_FORCE, /* used together with that */
 	ARGS_RESET_ACCESS,
 	ARGS_RELOAD,
 	ARGS_MAKE_SECRET,
@@ -28,6 +32,8 @@ enum args_what {
 /* Flags of the commands that run no node. Borrows from argv. */
 struct args_offline {
 	const char *file; /* the backup to restore; "-": standard input */
+	const char *until; /* NULL: the newest point */
+	bool follows, promotes, forces;
 	const char *secret; /* the file for --make-secret */
 	bool yes; /* --yes: don't ask */
 	uint64_t revision_floor, revision_base; /* 0: none */
@@ -37,7 +43,7 @@ struct args_offline {
 /* Reads the command line, the environment, and the file or directory that is named there or belongs to the
  * installation, and completes *conf, which the caller frees. A mistake ends the process with one line on stderr: 64
  * for an unknown flag or a wrong combination, 78 for a wrong value. *conf is NULL for ARGS_RELOAD, ARGS_MAKE_SECRET, ARGS_HELP,
- * ARGS_VERSION and ARGS_BUILD. Never returns ARGS_YES, ARGS_REVISION_FLOOR or ARGS_REVISION_BASE. */
+ * ARGS_VERSION and ARGS_BUILD. Never returns one that is used together with another. */
 enum args_what args_read(char **argv, struct conf **conf, struct args_offline *offline);
 /* Reads everything again. On a mistake appends a sentence to *why, and *conf is NULL. The caller frees *conf. */
 enum err args_reload(char **argv, struct conf **conf, struct buf *why);

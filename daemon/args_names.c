@@ -36,6 +36,13 @@ static const struct command commands[] = {
 	    "make a new cluster of this node alone, from the backup FILE, - for standard\n                   "
 	    "   "
 	    "input, and exit; DATA must be empty, or of a node that never had a cluster" },
+	{ "", "until", "POINT", ARGS_UNTIL,
+	    "FILE is the target of a continuous backup, a directory or s3://BUCKET/PREFIX:\n                 "
+	    "     "
+	    "stop at this revision or time, and not at the newest point" },
+	{ "", "follow", NULL, ARGS_FOLLOW, "likewise, but run as a standby of that target" },
+	{ "", "promote", NULL, ARGS_PROMOTE, "make a cluster of the standby that runs in DATA" },
+	{ "", "force", NULL, ARGS_FORCE, "even if the primary still ships, or the standby cannot catch up" },
 	{ "", "recover-alone", NULL, ARGS_RECOVER,
 	    "if the other members are lost for good: make a new cluster of this node\n                      "
 	    "alone from what is in DATA, and exit; asks first" },

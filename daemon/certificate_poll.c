@@ -1,23 +1,6 @@
 #include "daemon/certificate_poll.h"
 
-#include <assert.h>
-#include <string.h>
-
 #include "daemon/credentials.h"
-
-static struct conf *copy_conf(const struct conf *c)
-{
-	struct buf message = { 0 };
-	struct conf *copy;
-	enum err e;
-
-	conf_encode(c, NULL, &message);
-	e = conf_decode(buf_bytes(&message), &copy);
-	assert(e == ERR_OK);
-	explicit_bzero(message.data, message.size);
-	buf_free(&message);
-	return copy;
-}
 
 static void swap_file_contents(struct conf *a, struct conf *b)
 {
@@ -46,7 +29,7 @@ static void refuse_certificates(struct certificate_poll *p, struct buf *why)
 
 bool certificate_poll_run(struct certificate_poll *p, struct conf *running, struct reload *plan)
 {
-	struct conf *found = copy_conf(running);
+	struct conf *found = conf_copy(running);
 	struct buf message = { 0 };
 	bool readable = credentials_reread_pem(found, &message) == ERR_OK, loaded = false;
 

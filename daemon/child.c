@@ -6,6 +6,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/ipc/roles.h"
 #include "daemon/child.h"
 #include "daemon/spawn.h"
 
@@ -26,13 +27,19 @@ static void on_limit(void *arg)
 	child_kill(c);
 }
 
+void child_set_role(struct child *c, enum ipc_role role)
+{
+	c->role = role;
+	if (role == IPC_HTTP)
+		snprintf(c->name, sizeof(c->name), "http %u", c->number);
+	else
+		snprintf(c->name, sizeof(c->name), "%s", ipc_roles[role].name);
+}
+
 void child_init(struct child *c, struct child_env *env, enum ipc_role role, unsigned number)
 {
-	*c = (struct child){ .env = env, .role = role, .number = number };
-	if (role == IPC_HTTP)
-		snprintf(c->name, sizeof(c->name), "http %u", number);
-	else
-		snprintf(c->name, sizeof(c->name), "consensus");
+	*c = (struct child){ .env = env, .number = number };
+	child_set_role(c, role);
 	c->again = loop_timer_new(env->loop, on_again, c);
 	c->limit = loop_timer_new(env->loop, on_limit, c);
 }
@@ -95,10 +102,9 @@ static const struct ipc_handlers handlers = {
 	.gone = on_child_gone,
 };
 
-/* HTTP workers parse the input of strangers, so they never get the keys of the peer port. */
 static void encode_conf_for(const struct child *c, struct buf *to)
 {
-	conf_encode(c->env->conf, c->role == IPC_HTTP ? "http" : NULL, to);
+	conf_encode(c->env->conf, ipc_roles[c->role].files, to);
 }
 
 static struct bytes ticket_key_of(const struct child *c)
@@ -131,19 +137,20 @@ static void send_config(struct child *c)
 static pid_t spawn(struct child *c, int channel)
 {
 	char number[16];
-	const char *argv[] = { "holdfast-worker", c->role == IPC_HTTP ? "http" : "consensus",
+	const char *argv[] = { "holdfast-worker", ipc_roles[c->role].name,
 		c->role == IPC_HTTP ? number : NULL, NULL };
 	struct spawn s = { .argv = argv,
 		.channel = channel,
 		.metrics = c->env->board_fd,
 		.lock = -1,
+		.uses_target = c->role == IPC_BACKUP || c->role == IPC_STANDBY,
 		.user = &c->env->user };
 
 	snprintf(number, sizeof(number), "%u", c->number);
 	if (c->role == IPC_HTTP) {
 		s.sockets = c->env->sockets;
 		s.socket_count = c->env->socket_count;
-	} else {
+	} else if (c->role != IPC_BACKUP) {
 		s.lock = c->env->lock;
 		s.huge_pages = true;
 	}
@@ -176,7 +183,7 @@ void child_start(struct child *c)
 	c->generation = ++c->env->generation;
 	c->ipc = ipc_open_pair(c->env->loop, fds[0], IPC_SUPERVISOR, &handlers, c);
 	send_config(c);
-	if (c->role == IPC_CONSENSUS)
+	if (c->role == IPC_CONSENSUS || c->role == IPC_STANDBY)
 		child_set_http_workers(c);
 	log_info("%s worker started pid=%d generation=%" PRIu64, c->name, (int)c->pid, c->generation);
 }
@@ -287,12 +294,13 @@ void child_reap(struct child *c, int status)
 
 bool child_restart(struct child *c, bool was_ready)
 {
-	struct instant when = restart_after(&c->restart, c->started, was_ready, loop_now(c->env->loop));
+	/* The node serves without a backup worker, so that one is never given up. */
+	struct instant when = restart_after(
+	    &c->restart, c->started, was_ready || c->role == IPC_BACKUP, loop_now(c->env->loop));
 
 	loop_timer_set(c->again, when);
 	if (when.ns == INSTANT_NEVER.ns)
 		return false;
-	metric_add(
-	    &c->env->metrics->worker_restarts_total[c->role == IPC_HTTP ? METRIC_HTTP : METRIC_CONSENSUS], 1);
+	metric_add(&c->env->metrics->worker_restarts_total[ipc_roles[c->role].worker], 1);
 	return true;
 }

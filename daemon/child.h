@@ -74,6 +74,8 @@ struct child {
 };
 
 void child_init(struct child *c, struct child_env *env, enum ipc_role role, unsigned number);
+/* For its next start. */
+void child_set_role(struct child *c, enum ipc_role role);
 /* The process must have ended. */
 void child_fini(struct child *c);
 

@@ -15,6 +15,7 @@
 #include "common/net/pem.h"
 #include "common/random.h"
 #include "common/net/tls.h"
+#include "daemon/backup_check.h"
 
 #define DAY_S (24 * 60 * 60)
 #define WARNING_S (14 * DAY_S)
@@ -143,7 +144,7 @@ static enum err clean_credential(struct conf *c, const struct conf_option *o, st
 	if (f == &c->cluster_token_file) {
 		if (!read_node_token(buf_bytes(&raw), &f->content, &reason))
 			problem = "must hold one token and nothing else";
-	} else if (f == &c->peer_secret_file) {
+	} else if (f == &c->peer_secret_file || strcmp(o->section, "backup") == 0) {
 		if (!encoding_read_lines(buf_bytes(&raw), &f->content, &reason))
 			problem = "is not a text file";
 	} else if (!pem_read(buf_bytes(&raw), &f->content, &reason)) {
@@ -200,7 +201,9 @@ static enum err check_authorities(const struct conf *c, const struct conf *runni
 	return ERR_OK;
 }
 
-static enum err read_credentials(struct conf *c, bool only_pem, struct buf *why)
+enum credential_choice { CREDENTIALS_ALL, CREDENTIALS_POLLED, CREDENTIALS_OF_BACKUP };
+
+static enum err read_credentials(struct conf *c, enum credential_choice choice, struct buf *why)
 {
 	size_t left = CREDENTIALS_BYTES_MAX;
 	const struct conf_option *o;
@@ -209,9 +212,11 @@ static enum err read_credentials(struct conf *c, bool only_pem, struct buf *why)
 	for (size_t n = 0; (o = conf_option(n)) != NULL; n++) {
 		struct conf_file *f = conf_file_of(c, o);
 
-		if (f == NULL || f->path[0] == '\0')
+		if (f == NULL || f->path[0] == '\0' ||
+		    (choice == CREDENTIALS_OF_BACKUP && strcmp(o->section, "backup") != 0))
 			continue;
-		if (only_pem && (f == &c->cluster_token_file || f == &c->peer_secret_file)) {
+		if (choice == CREDENTIALS_POLLED &&
+		    (f == &c->cluster_token_file || f == &c->peer_secret_file)) {
 			left -= f->content.size < left ? f->content.size : left;
 			continue;
 		}
@@ -227,7 +232,12 @@ static enum err read_credentials(struct conf *c, bool only_pem, struct buf *why)
 
 enum err credentials_reread_pem(struct conf *c, struct buf *why)
 {
-	return read_credentials(c, true, why);
+	return read_credentials(c, CREDENTIALS_POLLED, why);
+}
+
+enum err credentials_read_for_target(struct conf *c, struct buf *why)
+{
+	return read_credentials(c, CREDENTIALS_OF_BACKUP, why);
 }
 
 enum err credentials_check(const struct conf *c, const struct conf *running, struct buf *why)
@@ -235,6 +245,7 @@ enum err credentials_check(const struct conf *c, const struct conf *running, str
 	enum err e;
 
 	if ((e = check_message_size(c, why)) != ERR_OK || (e = tls_check(c, why)) != ERR_OK ||
+	    (e = backup_check_options(c, why)) != ERR_OK ||
 	    (e = check_authorities(c, running, why)) != ERR_OK || running == NULL)
 		return e;
 	return check_replacements(c, running, why);
@@ -242,7 +253,7 @@ enum err credentials_check(const struct conf *c, const struct conf *running, str
 
 enum err credentials_read(struct conf *c, const struct conf *running, struct buf *why)
 {
-	enum err e = read_credentials(c, false, why);
+	enum err e = read_credentials(c, CREDENTIALS_ALL, why);
 
 	return e != ERR_OK ? e : credentials_check(c, running, why);
 }

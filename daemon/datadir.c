@@ -101,7 +101,7 @@ static bool make_directory(const char *path, const char *what, const struct user
 static bool is_own_data(const char *name, const struct conf *c)
 {
 	static const char *const own[] = { "lock", "run", "identity", "log", "state", "window", "ballast",
-		"repair", "unfinished" };
+		"repair", "unfinished", "standby" };
 	size_t size = strcspn(name, ".-");
 
 	(void)c;
@@ -130,7 +130,8 @@ static bool is_listener_file(const char *name, const char *listeners)
 static bool is_own_socket(const char *name, const struct conf *c)
 {
 	return is_listener_file(name, c->http_listen) || is_listener_file(name, c->consul_listen) ||
-	       is_listener_file(name, c->metrics_listen) || fnmatch("http-*.sock", name, 0) == 0;
+	       is_listener_file(name, c->metrics_listen) || fnmatch("http-*.sock", name, 0) == 0 ||
+	       strcmp(name, "backup.sock") == 0;
 }
 
 /* What people and their tools put into a directory that is meant for a node. */
@@ -327,8 +328,8 @@ bool rundir_make(const struct conf *c, const struct user *u)
 void rundir_clear(const struct conf *c, bool made, const struct user *u)
 {
 	user_become(u);
-	for (unsigned i = 0; i < WORKERS_HTTP_MAX; i++) {
-		char *path = conf_socket_path(c, i);
+	for (unsigned i = 0; i <= WORKERS_HTTP_MAX; i++) {
+		char *path = i < WORKERS_HTTP_MAX ? conf_socket_path(c, i) : conf_backup_socket_path(c);
 
 		unlink(path);
 		free(path);

@@ -15,6 +15,7 @@
 #include "daemon/offline.h"
 #include "daemon/reload_client.h"
 #include "daemon/preflight.h"
+#include "daemon/promote.h"
 #include "daemon/supervisor.h"
 
 /* The Makefile defines COMMIT: "+69b4a20" in a git checkout that is not at a version's tag, otherwise "". */
@@ -108,8 +109,14 @@ int main(int argc, char **argv)
 	case ARGS_YES:
 	case ARGS_REVISION_FLOOR:
 	case ARGS_REVISION_BASE:
+	case ARGS_UNTIL:
+	case ARGS_FOLLOW:
 	case ARGS_RESET_ACCESS:
 		offline_run(c, what, &offline);
+	case ARGS_PROMOTE:
+	case ARGS_FORCE:
+		status = promote_standby(c->node_data, offline.forces);
+		break;
 	case ARGS_RELOAD:
 		status = reload_client_run(offline.pid);
 		break;

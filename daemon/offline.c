@@ -9,7 +9,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/conf/target_url.h"
 #include "common/report/log.h"
+#include "daemon/credentials.h"
 #include "daemon/datadir.h"
 #include "daemon/offline.h"
 #include "daemon/spawn.h"
@@ -27,6 +29,15 @@ static void open_backup(const char *file)
 	if (dup2(fd, STDIN_FILENO) == -1)
 		fatal(EX_OSERR, "cannot pass the backup %s to the worker", file);
 	close(fd);
+}
+
+static void read_target_keys(struct conf *c)
+{
+	struct buf why = { 0 };
+	enum err e = credentials_read_for_target(c, &why);
+
+	if (e != ERR_OK)
+		fatalx(e == ERR_PERMISSION ? EX_NOPERM : EX_CONFIG, "%s", buf_text(&why));
 }
 
 static int write_conf(const struct conf *c)
@@ -55,10 +66,14 @@ static int take_lock(const char *data, const struct user *u)
 void offline_run(struct conf *c, enum args_what what, const struct args_offline *o)
 {
 	bool restores = what == ARGS_RESTORE;
-	const char *work = restores ? "restore" : what == ARGS_RECOVER ? "recover-alone" : "reset-access";
+	bool has_target = restores && (o->until != NULL || target_url_is_meant(o->file));
+	const char *work = has_target             ? "restore-target"
+			   : restores             ? "restore"
+			   : what == ARGS_RECOVER ? "recover-alone"
+						  : "reset-access";
 	char floor[24], base[24];
 	const char *argv[] = { "holdfast-worker", work, floor, base,
-		restores ? o->file : (o->yes ? "yes" : NULL), NULL };
+		restores ? o->file : (o->yes ? "yes" : NULL), o->until, NULL };
 	struct user user;
 	int lock;
 
@@ -68,7 +83,9 @@ void offline_run(struct conf *c, enum args_what what, const struct args_offline 
 	log_set_level(c->log_level);
 	spawn_program();
 	user = user_find(c->node_user);
-	if (restores)
+	if (has_target)
+		read_target_keys(c);
+	else if (restores)
 		open_backup(o->file);
 	else if (access(c->node_data, F_OK) == -1)
 		fatal(EX_NOINPUT, "cannot look at the data directory %s", c->node_data);

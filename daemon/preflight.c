@@ -89,6 +89,9 @@ static void check_output_places(const struct conf *c)
 	if (c->backup_directory[0] != '\0')
 		check_output_directory(
 		    c->backup_directory, "[backup] directory", "scheduled backups would fail");
+	if (c->backup_target[0] == '/')
+		check_output_directory(
+		    c->backup_target, "[backup] target", "the continuous backup would fail");
 	free(parent);
 }
 

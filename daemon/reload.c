@@ -56,6 +56,9 @@ enum err reload_plan(const struct conf *from, const struct conf *to, struct relo
 		case CONF_CONSENSUS:
 			plan->replace_consensus = true;
 			break;
+		case CONF_BACKUP:
+			plan->replace_backup = true;
+			break;
 		case CONF_WORKERS:
 			plan->replace_http = plan->replace_consensus = true;
 			break;

@@ -7,7 +7,7 @@
 struct reload {
 	unsigned changes; /* how many options differ */
 	/* These workers can't change their configuration while they run. */
-	bool replace_http, replace_consensus;
+	bool replace_http, replace_consensus, replace_backup;
 };
 
 /* Plans the change. *told is a list of the changed options for the log. ERR_BAD_REQUEST if one of them can't change

@@ -11,6 +11,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/conf/s3_profile.h"
 #include "common/report/log.h"
 #include "common/mem.h"
 #include "daemon/spawn.h"
@@ -124,6 +125,8 @@ static void set_environment(const struct spawn *s)
 	unsetenv("WATCHDOG_USEC");
 	unsetenv("WATCHDOG_PID");
 	unsetenv("LISTEN_FDNAMES");
+	if (!s->uses_target)
+		s3_profile_unset_variables();
 	if (s->huge_pages)
 		setenv("GLIBC_TUNABLES", HUGE_PAGE_TUNABLES, 0);
 	/* sd_listen_fds() in the worker checks the pid. */

@@ -16,6 +16,7 @@ struct spawn {
 	int metrics; /* the board of metrics; its number there is in HOLDFAST_METRICS; -1: none */
 	int lock; /* only inherited, not used; -1: none */
 	bool huge_pages; /* for its heap, unless the operator has set GLIBC_TUNABLES */
+	bool uses_target; /* it may see AWS's variables */
 	const struct user *user; /* the user for the worker */
 };
 

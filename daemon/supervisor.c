@@ -31,7 +31,7 @@
 /* How often the key of session tickets is replaced, and certificates that expire are logged. */
 #define TLS_UPKEEP span_ms(6 * 3600 * 1000)
 
-enum phase { OPENING, RUNNING, STOPPING_HTTP, STOPPING_CONSENSUS, KILLING };
+enum phase { OPENING, RUNNING, STOPPING_HTTP, STOPPING_BACKUP, STOPPING_CONSENSUS, KILLING };
 
 struct supervisor {
 	struct conf *conf;
@@ -116,6 +116,10 @@ static void on_ready(void *arg, struct child *c)
 static void proceed(struct supervisor *s)
 {
 	if (s->phase == STOPPING_HTTP && workers_alive(&s->workers, IPC_HTTP) == 0) {
+		s->phase = STOPPING_BACKUP;
+		workers_stop(&s->workers, IPC_BACKUP);
+	}
+	if (s->phase == STOPPING_BACKUP && workers_alive(&s->workers, IPC_BACKUP) == 0) {
 		s->phase = STOPPING_CONSENSUS;
 		workers_stop(&s->workers, IPC_CONSENSUS);
 	}
@@ -148,7 +152,12 @@ static void on_membership(void *arg, const struct ipc_membership *m)
 	if (m->state == MEMBERSHIP_REMOVED) {
 		begin_stop(s, EX_OK);
 	} else if (m->state == MEMBERSHIP_IMPORTS) {
-		workers_reload(&s->workers, false, true);
+		workers_reload(&s->workers, (struct reload){ .replace_consensus = true });
+	} else if (m->state == MEMBERSHIP_PROMOTED) {
+		workers_promote(&s->workers);
+		put_status(s, status);
+		if (s->waited)
+			notify_status(status);
 	} else {
 		/* Whoever replaces etcd node by node goes on only when this one has started. */
 		s->established |= m->state != MEMBERSHIP_PENDING;
@@ -198,7 +207,7 @@ static void on_tls_upkeep(void *arg)
 
 	keep_up_tls(s);
 	if (s->phase == RUNNING)
-		workers_reload(&s->workers, false, false);
+		workers_reload(&s->workers, (struct reload){ 0 });
 }
 
 static void schedule_certificate_poll(struct supervisor *s)
@@ -217,7 +226,7 @@ static void on_certificates_due(void *arg)
 		return;
 	if (certificate_poll_run(&s->certificates, s->conf, &plan)) {
 		keep_up_tls(s);
-		workers_reload(&s->workers, plan.replace_http, plan.replace_consensus);
+		workers_reload(&s->workers, plan);
 	}
 	schedule_certificate_poll(s);
 }
@@ -256,7 +265,7 @@ static void go_over(struct supervisor *s, struct conf *conf, const struct reload
 	log_exposure(conf);
 	keep_up_tls(s);
 	schedule_certificate_poll(s);
-	workers_reload(&s->workers, plan->replace_http, plan->replace_consensus);
+	workers_reload(&s->workers, *plan);
 	report_ready(s);
 }
 
@@ -349,11 +358,12 @@ static void on_death(struct supervisor *s, struct child *c, int status)
 	enum child_state before = c->state;
 
 	child_reap(c, status);
+	workers_note_death(&s->workers, c);
 	if (s->phase != RUNNING) {
 		proceed(s);
 		return;
 	}
-	if (is_permanent(status)) {
+	if (is_permanent(status) && c->role != IPC_BACKUP) {
 		log_errorx("%s worker cannot work here, stopping status=%d", c->name, WEXITSTATUS(status));
 		begin_stop(s, WEXITSTATUS(status));
 		return;

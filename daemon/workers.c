@@ -8,8 +8,9 @@
 void workers_init(struct workers *k, struct child_env *env)
 {
 	k->env = env;
-	child_init(&k->consensus, env, IPC_CONSENSUS, 0);
+	child_init(&k->consensus, env, env->conf->backup_follow[0] != '\0' ? IPC_STANDBY : IPC_CONSENSUS, 0);
 	k->consensus.wanted = true;
+	child_init(&k->backup, env, IPC_BACKUP, 0);
 	for (unsigned i = 0; i < WORKERS_HTTP_MAX; i++)
 		child_init(&k->http[i], env, IPC_HTTP, i);
 }
@@ -17,6 +18,7 @@ void workers_init(struct workers *k, struct child_env *env)
 void workers_fini(struct workers *k)
 {
 	child_fini(&k->consensus);
+	child_fini(&k->backup);
 	for (unsigned i = 0; i < WORKERS_HTTP_MAX; i++)
 		child_fini(&k->http[i]);
 }
@@ -25,6 +27,8 @@ void workers_each(struct workers *k, void (*visit)(void *arg, struct child *c), 
 {
 	if (k->consensus.pid != 0)
 		visit(arg, &k->consensus);
+	if (k->backup.pid != 0)
+		visit(arg, &k->backup);
 	for (unsigned i = 0; i < WORKERS_HTTP_MAX; i++)
 		if (k->http[i].pid != 0)
 			visit(arg, &k->http[i]);
@@ -36,6 +40,8 @@ size_t workers_alive(const struct workers *k, enum ipc_role role)
 
 	if (role == IPC_CONSENSUS)
 		return k->consensus.pid != 0;
+	if (role == IPC_BACKUP)
+		return k->backup.pid != 0;
 	for (unsigned i = 0; i < WORKERS_HTTP_MAX; i++)
 		alive += k->http[i].pid != 0;
 	return alive;
@@ -45,6 +51,8 @@ struct child *workers_find(struct workers *k, pid_t pid)
 {
 	if (k->consensus.pid == pid)
 		return &k->consensus;
+	if (k->backup.pid == pid)
+		return &k->backup;
 	for (unsigned i = 0; i < WORKERS_HTTP_MAX; i++)
 		if (k->http[i].pid == pid)
 			return &k->http[i];
@@ -197,8 +205,20 @@ static void retire_dispensable(struct workers *k)
 	}
 }
 
+static void balance_backup_worker(struct workers *k)
+{
+	const bool was_wanted = k->backup.wanted;
+
+	k->backup.wanted = k->env->conf->backup_target[0] != '\0' && k->consensus.role == IPC_CONSENSUS;
+	if (k->backup.wanted && !was_wanted && k->backup.pid == 0)
+		child_start(&k->backup);
+	else if (!k->backup.wanted && was_wanted)
+		stop_child(&k->backup, span_ms(0));
+}
+
 void workers_balance(struct workers *k)
 {
+	balance_backup_worker(k);
 	start_missing(k);
 	retire_dispensable(k);
 	set_http_workers(k);
@@ -218,22 +238,38 @@ static void reload_child(void *arg, struct child *c)
 		child_reload(c);
 }
 
-void workers_reload(struct workers *k, bool replace_http, bool replace_consensus)
+void workers_reload(struct workers *k, struct reload plan)
 {
+	/* First, so that it never tries the new credentials on the old target. */
+	if (plan.replace_backup && k->backup.pid != 0)
+		stop_child(&k->backup, span_ms(0));
 	workers_each(k, reload_child, NULL);
-	if (replace_http)
+	if (plan.replace_http)
 		k->env->version++;
 	/* The new worker is started when the old one has ended, because only one can use the data directory. */
-	if (replace_consensus && k->consensus.pid != 0)
+	if (plan.replace_consensus && k->consensus.pid != 0)
 		stop_child(&k->consensus, span_ms(0));
 	workers_balance(k);
+}
+
+void workers_promote(struct workers *k)
+{
+	k->is_promoted = true;
+	stop_child(&k->consensus, span_ms(0));
+}
+
+void workers_note_death(struct workers *k, struct child *c)
+{
+	if (c->role == IPC_STANDBY && k->is_promoted)
+		child_set_role(c, IPC_CONSENSUS);
 }
 
 /* --- stopping the node --- */
 
 void workers_dismiss(struct workers *k)
 {
-	k->consensus.wanted = false;
+	k->consensus.wanted = k->backup.wanted = false;
+	loop_timer_set(k->backup.again, INSTANT_NEVER);
 	loop_timer_set(k->consensus.again, INSTANT_NEVER);
 	for (unsigned i = 0; i < WORKERS_HTTP_MAX; i++) {
 		k->http[i].wanted = false;
@@ -243,7 +279,7 @@ void workers_dismiss(struct workers *k)
 
 static void stop_now(void *arg, struct child *c)
 {
-	if (c->role == *(enum ipc_role *)arg)
+	if ((c->role == IPC_STANDBY ? IPC_CONSENSUS : c->role) == *(enum ipc_role *)arg)
 		stop_child(c, span_ms(0));
 }
 

@@ -2,9 +2,11 @@
 #define DAEMON_WORKERS_H
 
 #include "daemon/child.h"
+#include "daemon/reload.h"
 
 /*
- * All workers of a node: the consensus worker and the configured number of HTTP workers.
+ * All workers of a node: the consensus worker, the configured number of HTTP workers, and with a target the backup worker.
+ * In a standby, a standby worker has the place of the consensus worker.
  *
  * Every running HTTP worker has its own number. When one is replaced, the new worker gets another number, so both can
  * run at the same time, and clients notice nothing: the new worker says hello, the listening sockets are distributed
@@ -14,7 +16,8 @@
 
 struct workers {
 	struct child_env *env;
-	struct child consensus;
+	struct child consensus, backup;
+	bool is_promoted; /* the standby worker's successor is a consensus worker */
 	struct child http[WORKERS_HTTP_MAX]; /* by number */
 };
 
@@ -27,9 +30,13 @@ void workers_start(struct workers *k);
 /* Starts missing HTTP workers, stops superfluous and outdated ones as far as possible now, and distributes the
  * sockets again. Call it whenever something has changed. */
 void workers_balance(struct workers *k);
-/* Sends env->conf to all workers. Replaces the HTTP workers or the consensus worker, if they can't change their
+/* Sends env->conf to all workers. Replaces those that can't change their
  * configuration while they run. */
-void workers_reload(struct workers *k, bool replace_http, bool replace_consensus);
+void workers_reload(struct workers *k, struct reload plan);
+/* Replaces the standby worker by a consensus worker. */
+void workers_promote(struct workers *k);
+/* Call it when a worker has been reaped, before it is started again. */
+void workers_note_death(struct workers *k, struct child *c);
 /* Are all configured workers ready, with the current configuration? */
 bool workers_are_ready(const struct workers *k);
 

@@ -32,6 +32,8 @@ static const char *effect_text(enum conf_effect e)
 		return "A change replaces the HTTP workers.";
 	case CONF_CONSENSUS:
 		return "A change replaces the consensus worker.";
+	case CONF_BACKUP:
+		return "A change replaces the backup worker.";
 	case CONF_WORKERS:
 		return "A change replaces all workers.";
 	case CONF_NEVER:
@@ -300,6 +302,20 @@ static void print_commands(void)
 	      "Stop the node first, and run this as the user that the node runs as, for instance with\n"
 	      ".BR runuser (1).\n"
 	      "If it is interrupted, repeat it; until then no node starts on the directory.\n"
+	      ".TP\n.BI \\-\\-restore \" target\"\n"
+	      "The same from the newest point of a continuous backup: a directory, or s3://BUCKET/PREFIX.\n"
+	      "\\-\\-identity and \\-\\-credentials name the files with the secret key and with the keys for "
+	      "S3.\n"
+	      ".TP\n.BI \\-\\-until \" point\"\n"
+	      "With a target: stop at this revision, or at a time like 10m, 14:30 or "
+	      "2026\\-03\\-01T14:30:00Z.\n"
+	      ".TP\n.B \\-\\-follow\n"
+	      "With a target: run as its standby, as with [backup] follow.\n"
+	      ".TP\n.B \\-\\-promote\n"
+	      "Make a cluster of the standby that runs in\n.IR data .\n"
+	      "The status is 75 while the primary still ships, or the standby cannot catch up.\n"
+	      ".TP\n.B \\-\\-force\n"
+	      "With \\-\\-promote: do it even then, with the state that the standby has.\n"
 	      ".TP\n.B \\-\\-recover\\-alone\n"
 	      "For a cluster that has lost a majority of its voters for good: make a new cluster of this "
 	      "node alone "

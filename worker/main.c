@@ -4,7 +4,8 @@
 
 int main(int argc, char **argv)
 {
-	static const struct worker_role *const roles[] = { &consensus_role, &http_role, NULL };
+	static const struct worker_role *const roles[] = { &consensus_role, &http_role, &backup_role,
+		&standby_role, NULL };
 
 	(void)argc;
 	if (offline_is_wanted())

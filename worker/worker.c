@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/ipc/roles.h"
 #include "common/os/lane_thread.h"
 #include "common/report/process.h"
 #include "common/os/scheduling.h"
@@ -93,13 +94,12 @@ static void take_metrics(struct worker *w, unsigned slot)
 		w->metrics = metric_slot(w->board, slot);
 	}
 	w->slot = slot;
-	metric_slot_name(
-	    w->board, slot, w->role->number == IPC_HTTP ? PROCESS_HTTP : PROCESS_CONSENSUS, w->number);
+	metric_slot_name(w->board, slot, ipc_roles[w->role->number].process, w->number);
 	w->log_tail = metric_board_tail(w->board);
 	log_copy_to(w->log_tail);
 	log_count_lost(w->metrics->log_lines_lost_total);
 	process_measure(w->metrics);
-	metric_set(&w->metrics->workers[w->role->number == IPC_HTTP ? METRIC_HTTP : METRIC_CONSENSUS], 1);
+	metric_set(&w->metrics->workers[ipc_roles[w->role->number].worker], 1);
 }
 
 static int take_channel(void)
@@ -203,7 +203,7 @@ static void on_config(void *arg, const struct ipc_config *m)
 	w->role = find_role(m->role);
 	name_process(w);
 	take_metrics(w, m->slot);
-	scheduling_pin(w->conf->node_cpus, w->role->number == IPC_HTTP ? 1u + w->number : 0);
+	scheduling_pin(w->conf->node_cpus, w->role->number == IPC_CONSENSUS ? 0 : 1u + w->number);
 	if (w->conf->node_sched_batch)
 		scheduling_batch();
 	w->role->start(w);

@@ -66,6 +66,8 @@ struct worker_role {
 
 extern const struct worker_role consensus_role; /* worker/consensus/consensus.c */
 extern const struct worker_role http_role; /* worker/http_worker/http_worker.c */
+extern const struct worker_role backup_role; /* worker/backup/backup_worker.c */
+extern const struct worker_role standby_role; /* worker/standby/standby.c */
 
 /* The role is at work: tells the supervisor (HELLO), which then sends ACCEPT. */
 void worker_ready(struct worker *w);

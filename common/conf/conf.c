@@ -262,7 +262,9 @@ void conf_encode(const struct conf *c, const char *files_of, struct buf *to)
 
 	for (size_t i = 0; i < ROW_COUNT; i++) {
 		const struct conf_file *file = conf_file_of(c, &rows[i].option);
-		bool wanted = files_of == NULL || strcmp(files_of, rows[i].option.section) == 0;
+		bool wanted = files_of == NULL ||
+			      (files_of[0] == '!' ? strcmp(files_of + 1, rows[i].option.section) != 0
+						  : strcmp(files_of, rows[i].option.section) == 0);
 
 		buf_clear(&text);
 		show_field(c, &rows[i], &text);
@@ -348,4 +350,23 @@ char *conf_data_path(const struct conf *c, const char *id)
 char *conf_socket_path(const struct conf *c, unsigned number)
 {
 	return xasprintf("%s/http-%u.sock", c->node_run, number);
+}
+
+char *conf_backup_socket_path(const struct conf *c)
+{
+	return xasprintf("%s/backup.sock", c->node_run);
+}
+
+struct conf *conf_copy(const struct conf *c)
+{
+	struct buf message = { 0 };
+	struct conf *copy;
+	enum err e;
+
+	conf_encode(c, NULL, &message);
+	e = conf_decode(buf_bytes(&message), &copy);
+	assert(e == ERR_OK);
+	explicit_bzero(message.data, message.size);
+	buf_free(&message);
+	return copy;
 }

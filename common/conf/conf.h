@@ -134,12 +134,15 @@ void conf_print(const struct conf *c, struct buf *to);
 bool conf_equal(const struct conf *a, const struct conf *b);
 
 /* For messages between processes of the same build. ERR_MALFORMED if the bytes don't come from conf_encode(). The
- * caller frees *out. The message has the content of the files of the section `files_of`; NULL: of all sections. */
+ * caller frees *out. The message has the content of the files of the section `files_of`; NULL: of all sections;
+ * "!name": of all others. */
 void conf_encode(const struct conf *c, const char *files_of, struct buf *to);
 enum err conf_decode(struct bytes from, struct conf **out);
+/* A copy of all that such a message has; the caller frees it. */
+struct conf *conf_copy(const struct conf *c);
 
 /* What a changed option requires when the supervisor reloads the configuration; explained in option.def. */
-enum conf_effect { CONF_LIVE, CONF_HTTP, CONF_CONSENSUS, CONF_WORKERS, CONF_NEVER };
+enum conf_effect { CONF_LIVE, CONF_HTTP, CONF_CONSENSUS, CONF_BACKUP, CONF_WORKERS, CONF_NEVER };
 
 /* A row of the table, for flags, help and manual. Static memory; NULL after the last row. */
 struct conf_option {
@@ -171,5 +174,7 @@ void conf_put_nearest(const char *section, const char *name, struct buf *to);
 char *conf_data_path(const struct conf *c, const char *id);
 /* The path of the socket between HTTP worker `number` and the consensus worker; the caller frees it. */
 char *conf_socket_path(const struct conf *c, unsigned number);
+/* The same for the backup worker. */
+char *conf_backup_socket_path(const struct conf *c);
 
 #endif

@@ -25,7 +25,7 @@
  *
  * Handlers are called in the loop and may send messages. They must not call ipc_close() on their own connection.
  */
-enum ipc_role { IPC_SUPERVISOR, IPC_CONSENSUS, IPC_HTTP };
+enum ipc_role { IPC_SUPERVISOR, IPC_CONSENSUS, IPC_HTTP, IPC_BACKUP, IPC_STANDBY };
 
 enum ipc_direction {
 	IPC_SUPERVISOR_TO_WORKER,
@@ -40,6 +40,8 @@ enum membership_state {
 	MEMBERSHIP_WAITS, /* for other members of etcd to be replaced, which may take days */
 	MEMBERSHIP_PENDING, /* for the source of a takeover */
 	MEMBERSHIP_IMPORTS, /* this node is the source, and needs a new consensus worker for that */
+	MEMBERSHIP_FOLLOWS, /* it is a standby */
+	MEMBERSHIP_PROMOTED, /* the standby's directory has a cluster, so a consensus worker must take its place */
 };
 
 enum request_kind {
@@ -68,6 +70,11 @@ enum read_level { LEVEL_LINEARIZABLE, LEVEL_LEADER, LEVEL_STALE };
 
 /* May a write that was answered with an error have taken effect? */
 enum applied { APPLIED_NO, APPLIED_UNKNOWN };
+
+/* The state after the last entry that a READ_LOG gets. */
+struct ipc_log_end {
+	uint64_t index, revision, wall_ms, tag, hash_high, hash_low;
+};
 
 #define WIRE_TABLE "common/ipc/ipc.def"
 #define WIRE_PREFIX ipc

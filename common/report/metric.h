@@ -52,7 +52,7 @@ enum metric_axis {
 enum metric_cells {
 	METRIC_CELLS_NONE = 1,
 	METRIC_CELLS_VERSION = 1,
-	METRIC_CELLS_WORKER = 2, /* enum metric_worker */
+	METRIC_CELLS_WORKER = 3, /* enum metric_worker */
 	METRIC_CELLS_ROLE = 6, /* enum node_role */
 	METRIC_CELLS_PROCESS = 1, /* each slot is a series */
 	METRIC_CELLS_QUOTA = 20, /* named by struct metric_quota_name */
@@ -72,8 +72,8 @@ enum metric_cells {
 #undef CERTIFICATE
 };
 
-enum metric_worker { METRIC_CONSENSUS, METRIC_HTTP };
-enum metric_process { PROCESS_SUPERVISOR, PROCESS_CONSENSUS, PROCESS_HTTP };
+enum metric_worker { METRIC_CONSENSUS, METRIC_HTTP, METRIC_BACKUP };
+enum metric_process { PROCESS_SUPERVISOR, PROCESS_CONSENSUS, PROCESS_BACKUP, PROCESS_HTTP };
 
 struct metric_counter {
 	_Atomic uint64_t value;

@@ -68,6 +68,7 @@ struct metric_words *metric_words_new(void)
 	metric_words_add(w, AXIS_NONE, (struct bytes){ 0 });
 	add_one(w, AXIS_WORKER, "worker", "consensus"); /* in the order of enum metric_worker */
 	add_one(w, AXIS_WORKER, "worker", "http");
+	add_one(w, AXIS_WORKER, "worker", "backup");
 	for (int role = ROLE_UNFORMED; role < METRIC_CELLS_ROLE; role++)
 		add_one(w, AXIS_ROLE, "role", node_role_name((enum node_role)role));
 #define CERTIFICATE(section, name, own) add_one(w, AXIS_CERTIFICATE, "option", #section "_" #name);
@@ -285,6 +286,9 @@ static void put_process_label(struct buf *to, uint32_t name)
 	switch (name - 1) {
 	case PROCESS_SUPERVISOR:
 		metric_put_label(to, "process", "supervisor");
+		return;
+	case PROCESS_BACKUP:
+		metric_put_label(to, "process", "backup");
 		return;
 	case PROCESS_CONSENSUS:
 		metric_put_label(to, "process", "consensus");

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/conf/target_url.h"
 #include "common/format/file_format.h"
 #include "common/format/snapshot_file.h"
 #include "ctl/command.h"
@@ -17,6 +18,7 @@
 #include "ctl/data/freshness.h"
 #include "ctl/io/input.h"
 #include "ctl/io/progress.h"
+#include "ctl/target/spans.h"
 #include "worker/kv/image/image.h"
 
 #define DOWNLOADS_LEAST 3
@@ -208,6 +210,12 @@ int command_backup(const struct call *call)
 	int status;
 
 	from_etcd_check_options();
+	option_exclude(OPT_LIST, OPT_FROM_ETCD);
+	if (option_given(OPT_LIST) || (option_given(OPT_VERIFY) && target_url_is_meant(path)))
+		return spans_report(path, option_given(OPT_VERIFY));
+	if (option_given(OPT_IDENTITY) || option_given(OPT_CREDENTIALS))
+		quit(EXIT_USAGE, "--identity and --credentials need --list or --verify, with a directory or "
+				 "s3://BUCKET/PREFIX");
 	if (option_given(OPT_FROM_ETCD))
 		return from_etcd_backup(path);
 	status =

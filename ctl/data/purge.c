@@ -5,6 +5,7 @@
 #include "ctl/client/census.h"
 #include "ctl/command.h"
 #include "ctl/client/failover.h"
+#include "ctl/doctor/series.h"
 #include "ctl/io/grid.h"
 #include "worker/kv/image/image.h"
 
@@ -182,6 +183,20 @@ static void explain_what_stays(long long compacted, long long present)
 		    compacted, present, present);
 }
 
+static void warn_of_backup_target(const struct census *c)
+{
+	struct trip *metrics[SITES_MOST];
+	bool has_target = false;
+
+	census_fetch(c, "/metrics", metrics);
+	for (size_t i = 0; i < c->count; i++)
+		has_target |= series_value(metrics[i], "holdfast_backup_continuous") > 0;
+	census_forget(c, metrics);
+	if (has_target)
+		remark("a purge does not reach [backup] target or a standby: the values stay there for at "
+		       "least [backup] retention");
+}
+
 int command_purge(const struct call *call)
 {
 	struct cluster_purge p = { .compacted = find_compacted() };
@@ -197,6 +212,7 @@ int command_purge(const struct call *call)
 	(option_wants_json() ? print_purges_as_json : print_purges)(&p);
 	output_flush(stdout);
 	explain_what_stays(p.compacted, doc_number(c.view, "revision"));
+	warn_of_backup_target(&c);
 	for (size_t i = 0; i < p.count; i++) {
 		if (!p.members[i].done && status != EXIT_DENIED)
 			status = p.members[i].denied ? EXIT_DENIED : EXIT_UNHEALTHY;

@@ -10,8 +10,9 @@
 #include "ctl/io/confirm.h"
 #include "ctl/client/failover.h"
 #include "ctl/io/input.h"
-#include "ctl/io/moment.h"
+#include "common/text/moment.h"
 #include "ctl/io/progress.h"
+#include "ctl/data/revert_compare.h"
 #include "ctl/data/revert_hints.h"
 #include "ctl/data/revert_preview.h"
 
@@ -27,6 +28,7 @@ static const char *const report_members[REVERT_ACTIONS] = {
 
 struct reverting {
 	struct revert_plan plan;
+	struct buf key; /* the plan's */
 	FILE *preview;
 	char *time; /* of the plan's revision; owned; NULL: not known */
 	long long keys, done; /* the keys to write, and those written so far */
@@ -37,7 +39,7 @@ struct reverting {
 
 /* --- The revision --- */
 
-static int64_t parse_target_time(const char *text)
+static int64_t parse_revert_time(const char *text)
 {
 	struct timespec now;
 	int64_t now_ms, ms;
@@ -54,7 +56,7 @@ static int64_t parse_target_time(const char *text)
 	return ms;
 }
 
-__attribute__((noreturn)) static void refuse_lost_target(const struct reverting *r, const json_t *refusal)
+__attribute__((noreturn)) static void refuse_lost_point(const struct reverting *r, const json_t *refusal)
 {
 	const long long floor = doc_number(refusal, "floor");
 
@@ -67,7 +69,7 @@ __attribute__((noreturn)) static void refuse_lost_target(const struct reverting 
 			      : "");
 }
 
-static void find_target(struct reverting *r, const char *text)
+static void find_revert_point(struct reverting *r, const char *text)
 {
 	struct query q = query_new("GET", "/v1/revision");
 	struct buf time = { 0 };
@@ -81,7 +83,7 @@ static void find_target(struct reverting *r, const char *text)
 		r->plan.to = (long long)number;
 		query_number(&q, "revision", r->plan.to);
 	} else {
-		timestamp_put(&time, (uint64_t)parse_target_time(text));
+		timestamp_put(&time, (uint64_t)parse_revert_time(text));
 		query_parameter(&q, "time", buf_bytes(&time));
 	}
 	v = failover_try(&q);
@@ -90,7 +92,7 @@ static void find_target(struct reverting *r, const char *text)
 	is_below_floor = v.status == EXIT_COMPACTED && !v.foreign;
 	/* The oldest version of a key may have been written below the floor, and then a get still finds it. */
 	if (is_below_floor && (time.size > 0 || r->plan.is_prefix))
-		refuse_lost_target(r, trip_json(v.trip));
+		refuse_lost_point(r, trip_json(v.trip));
 	/* A revision needs no time, so an earlier version will do. */
 	if (time.size > 0 || (v.status != EXIT_ABSENT && v.status != EXIT_FAILED && !is_below_floor))
 		verdict_require(&v);
@@ -121,11 +123,12 @@ static void show_change(void *arg, const struct revert_change *c)
 	}
 }
 
-static void sum_up_plan(const struct reverting *r)
+static void sum_up_plan(struct reverting *r)
 {
 	const struct revert_plan *p = &r->plan;
 	long long hidden = 0;
 
+	r->keys = p->keys[REVERT_RESTORE] + p->keys[REVERT_CHANGE] + p->keys[REVERT_DELETE];
 	for (int a = 0; a < REVERT_ACTIONS && !option_given(OPT_DRY_RUN); a++)
 		hidden += p->keys[a] > SHOWN_KEYS_MOST ? p->keys[a] - SHOWN_KEYS_MOST : 0;
 	if (hidden > 0)
@@ -263,26 +266,65 @@ static int report_revert(const struct reverting *r)
 	    r->done == 1 ? "" : "s", r->revision, r->plan.from);
 }
 
+/* --- The command --- */
+
+static void plan_from_window(struct reverting *r, char **words)
+{
+	if (words[1] != NULL)
+		quit(EXIT_USAGE, "usage: holdfastctl revert [OPTION...] KEY; only --from takes several");
+	if (option_given(OPT_IDENTITY) || option_given(OPT_CREDENTIALS))
+		quit(EXIT_USAGE, "--identity and --credentials need --from");
+	r->key = input_key(words[0]);
+	r->plan.key = buf_bytes(&r->key);
+	if (r->key.size == 0 && !option_given(OPT_ALL))
+		quit(EXIT_USAGE, "the empty prefix would revert every key; add --all if you mean that");
+	find_revert_point(r, option_text(OPT_TO));
+	revert_compare_with_window(&r->plan);
+	sum_up_plan(r);
+	revert_hints_give(&r->plan);
+}
+
+static void plan_from_target(struct reverting *r, char **words)
+{
+	struct key_patterns patterns = { 0 };
+	struct target_reading past;
+
+	for (; *words != NULL; words++) {
+		struct buf text = input_key(*words);
+
+		if (!key_patterns_add(&patterns, buf_bytes(&text), r->plan.is_prefix) &&
+		    !option_given(OPT_ALL))
+			quit(EXIT_USAGE, "\"%s\" would revert every key; add --all if you mean that", *words);
+		buf_free(&text);
+	}
+	past_state_load(&past, option_text(OPT_FROM), option_text(OPT_TO));
+	r->plan.to = (long long)past.playback.reached.revision;
+	r->time = xstrdup(chain_describe_time(past.playback.reached.time_ms).text);
+	if (revert_compare_with_target(&r->plan, &past, &patterns) == 0)
+		remark("no key matches, neither then nor now%s",
+		    r->plan.is_prefix ? "" : "; a prefix needs a * or --prefix");
+	sum_up_plan(r);
+	reading_close(&past);
+	key_patterns_free(&patterns);
+}
+
 int command_revert(const struct call *call)
 {
-	struct buf key = input_key(call->words[0]);
 	struct reverting r = { .preview = option_wants_json() ? stderr : stdout,
-		.plan = { buf_bytes(&key), option_given(OPT_PREFIX), option_given(OPT_DETACH) } };
+		.plan = { .is_prefix = option_given(OPT_PREFIX),
+		    .detaches = option_given(OPT_DETACH),
+		    .on_change = show_change,
+		    .arg = &r } };
 	int status = EXIT_OK;
 
 	if (!option_given(OPT_TO))
-		quit(EXIT_USAGE, "--to must name a revision or a time; holdfastctl history KEY shows both");
-	if (key.size == 0 && !option_given(OPT_ALL))
-		quit(EXIT_USAGE, "the empty prefix would revert every key; add --all if you mean that");
+		quit(EXIT_USAGE, "--to must name a revision or a time; holdfastctl %s shows both",
+		    option_given(OPT_FROM) ? "backup --list TARGET" : "history KEY");
 	if (option_given(OPT_DRY_RUN))
 		r.plan.shown_deletions = option_wants_json() ? 0 : LLONG_MAX;
 	else
 		r.plan.shown_deletions = SHOWN_KEYS_MOST;
-	find_target(&r, option_text(OPT_TO));
-	revert_plan_make(&r.plan, show_change, &r);
-	r.keys = r.plan.keys[REVERT_RESTORE] + r.plan.keys[REVERT_CHANGE] + r.plan.keys[REVERT_DELETE];
-	sum_up_plan(&r);
-	revert_hints_give(&r.plan);
+	(option_given(OPT_FROM) ? plan_from_target : plan_from_window)(&r, call->words);
 	if (r.keys > 0 && !option_given(OPT_DRY_RUN)) {
 		if (!confirm_demand("Revert %lld key%s?", r.keys, r.keys == 1 ? "" : "s"))
 			quit(EXIT_USAGE, "nothing is reverted: there is no terminal to ask on, so add --yes");
@@ -292,6 +334,6 @@ int command_revert(const struct call *call)
 		status = report_revert(&r);
 	revert_plan_free(&r.plan);
 	free(r.time);
-	buf_free(&key);
+	buf_free(&r.key);
 	return status;
 }

@@ -5,36 +5,11 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <unistd.h>
 
 #include "ctl/io/draft.h"
 #include "ctl/client/failover.h"
 #include "ctl/io/input.h"
-#include "ctl/client/pages.h"
-
-/* A node's default limits, less the frame of the body. */
-#define TRANSACTION_KEYS_MOST 1000
-#define TRANSACTION_BYTES_MOST ((3u << 20) - 1024)
-#define READ_KEYS_MOST (TRANSACTION_KEYS_MOST / 2)
-#define PROGRESS_KEYS 1000
-
-/* A key that was written since the plan's revision. */
-struct candidate {
-	json_t *name;
-	json_t *listed; /* its present record without the value, if that is enough; else NULL */
-	bool gets_old, gets_present; /* the records that must be read */
-};
-
-struct planning {
-	struct revert_plan *plan;
-	void (*on_change)(void *arg, const struct revert_change *c);
-	void *arg;
-	struct candidate candidates[READ_KEYS_MOST]; /* the keys whose records have not been read yet */
-	size_t candidate_count;
-	long long deletions; /* among all candidates so far */
-	size_t read_keys; /* how many candidates one request reads; adapts to the size of the answers */
-};
 
 /* --- Transactions --- */
 
@@ -138,8 +113,7 @@ static void free_queue(struct revert_queue *q)
 		fclose(q->earlier);
 }
 
-/* Returns a new object that has only the key of this one. */
-static json_t *copy_name(const json_t *record)
+json_t *revert_copy_name(const json_t *record)
 {
 	return json_pack(
 	    "{sO*sO*}", "key", json_object_get(record, "key"), "key64", json_object_get(record, "key64"));
@@ -148,7 +122,7 @@ static json_t *copy_name(const json_t *record)
 static json_t *make_restoring_put(const json_t *old)
 {
 	static const char *const kept[] = { "content_type", "flags", "lease" };
-	json_t *put = copy_name(old);
+	json_t *put = revert_copy_name(old);
 	struct buf value = { 0 };
 
 	/* With JSON's escapes, a large value could exceed the limit of a body. */
@@ -178,11 +152,12 @@ static bool is_shrinking(const struct revert_change *c)
 
 static void plan_change(struct revert_plan *p, const struct revert_change *c)
 {
-	json_t *compare = copy_name(c->name);
+	json_t *compare = revert_copy_name(c->name);
 
 	json_object_set_new(compare, "modify", json_pack("{sI}", "=", doc_number(c->present, "modify")));
 	add_guarded_step(p, is_shrinking(c) ? &p->shrinking : &p->others, compare,
-	    c->old != NULL ? make_restoring_put(c->old) : json_pack("{so}", "delete", copy_name(c->name)));
+	    c->old != NULL ? make_restoring_put(c->old)
+			   : json_pack("{so}", "delete", revert_copy_name(c->name)));
 }
 
 /* --- What becomes of one key --- */
@@ -190,6 +165,8 @@ static void plan_change(struct revert_plan *p, const struct revert_change *c)
 /* Returns why no key can be put on this lease, as a string. Otherwise it returns whether the lease's keys outlast it. */
 static const json_t *look_up_lease(struct revert_plan *p, const char *id)
 {
+	if (p->leases == NULL)
+		p->leases = json_object();
 	if (json_object_get(p->leases, id) == NULL) {
 		struct query q = query_new("GET", "/v1/leases/");
 		struct verdict v;
@@ -254,221 +231,38 @@ static bool is_newly_held(struct revert_plan *p, const json_t *old, const json_t
 	return *id != '\0' && strcmp(id, doc_text(old, "lease")) != 0 && !json_is_false(look_up_lease(p, id));
 }
 
-/* A record is NULL if the key is absent at its revision. */
-static void plan_key(struct planning *g, const json_t *name, json_t *old, const json_t *present)
+void revert_plan_key(struct revert_plan *p, const json_t *name, json_t *old, const json_t *present)
 {
 	struct revert_change c = { .name = name, .old = old, .present = present };
 	const char *lost;
 
 	if (are_records_alike(old, present))
 		return;
-	c.note = lost = drop_lost_lifetime(g->plan, old);
-	if (drop_released_hold(g->plan, old, present))
+	c.note = lost = drop_lost_lifetime(p, old);
+	if (drop_released_hold(p, old, present))
 		c.note = "without the lease that held it";
 	if (doc_drop_unprintable_type(old) && lost == NULL)
 		c.note = "without its content type, which is not printable ASCII";
 	/* An earlier run may have done all that can be done. */
 	if (are_records_alike(old, present))
 		return;
-	c.action = lost != NULL && !g->plan->detaches ? REVERT_SKIP
-		   : old == NULL                      ? REVERT_DELETE
-		   : present == NULL                  ? REVERT_RESTORE
-						      : REVERT_CHANGE;
-	if (is_newly_held(g->plan, old, present)) {
+	c.action = lost != NULL && !p->detaches ? REVERT_SKIP
+		   : old == NULL                ? REVERT_DELETE
+		   : present == NULL            ? REVERT_RESTORE
+						: REVERT_CHANGE;
+	if (is_newly_held(p, old, present)) {
 		c.action = REVERT_SKIP;
 		c.note = "a session or another principal's lease holds it now";
-		g->plan->held++;
+		p->held++;
 	}
-	g->plan->keys[c.action]++;
+	p->keys[c.action]++;
 	if (c.action != REVERT_SKIP)
-		plan_change(g->plan, &c);
-	g->on_change(g->arg, &c);
+		plan_change(p, &c);
+	p->on_change(p->arg, &c);
 }
 
-/* --- Reading --- */
-
-static void add_get_step(json_t *steps, const json_t *name, long long revision)
+void revert_plan_seal(struct revert_plan *p)
 {
-	json_t *get = copy_name(name);
-
-	json_object_set_new(get, "revision", json_integer(revision));
-	json_array_append_new(steps, json_pack("{so}", "get", get));
-}
-
-/* Up to two steps for each candidate from `first` on: its present record, and its old one. */
-static struct verdict fetch_candidates(const struct planning *g, size_t first, size_t count)
-{
-	struct query q = query_new("POST", "/v1/txn");
-	json_t *steps = json_array();
-
-	for (const struct candidate *s = g->candidates + first; s < g->candidates + first + count; s++) {
-		if (s->gets_present)
-			add_get_step(steps, s->name, g->plan->from);
-		if (s->gets_old)
-			add_get_step(steps, s->name, g->plan->to);
-	}
-	q.repeat = REPEAT_FREELY;
-	query_json(&q, json_pack("{so}", "then", steps));
-	return failover_try(&q);
-}
-
-static json_t *found_record(const json_t *answer, size_t step)
-{
-	json_t *result = doc_at(answer, "results", step);
-
-	if (!doc_has(result, "found"))
-		quit(EXIT_FAILED, "the answer lacks a result");
-	return doc_is(result, "found") ? result : NULL;
-}
-
-/* Frees the candidate, and moves *step past its results. */
-static void plan_candidate(struct planning *g, struct candidate *s, const json_t *answer, size_t *step)
-{
-	const json_t *present = s->gets_present ? found_record(answer, (*step)++) : s->listed;
-
-	plan_key(g, s->name, s->gets_old ? found_record(answer, (*step)++) : NULL, present);
-	json_decref(s->name);
-	json_decref(s->listed);
-}
-
-/* Nothing tells the size of a value before it is read. So a refused read is halved, and a small answer doubles the next. */
-static void plan_candidates(struct planning *g)
-{
-	for (size_t done = 0; done < g->candidate_count;) {
-		size_t count = MIN(g->read_keys, g->candidate_count - done), step = 0;
-		struct verdict v = fetch_candidates(g, done, count);
-
-		if (v.trip->status == 413 && count > 1) {
-			g->read_keys = count / 2;
-			verdict_free(&v);
-			continue;
-		}
-		if (v.status == EXIT_COMPACTED && !v.foreign)
-			quit(EXIT_COMPACTED,
-			    "the past is kept only from revision %lld on, and what the key held at revision "
-			    "%lld "
-			    "is no longer known; holdfastctl history KEY shows the versions that are",
-			    doc_number(trip_json(v.trip), "oldest"), g->plan->to);
-		verdict_require(&v);
-		if (v.trip->body.size < TRANSACTION_BYTES_MOST / 2)
-			g->read_keys = MIN(2 * g->read_keys, READ_KEYS_MOST);
-		for (size_t i = 0; i < count; i++)
-			plan_candidate(g, &g->candidates[done++], trip_json(v.trip), &step);
-		verdict_free(&v);
-	}
-	g->candidate_count = 0;
-}
-
-/* The arguments are the key's records in both listings. One may be NULL. */
-static void add_candidate(struct planning *g, const json_t *old, json_t *present)
-{
-	bool is_unshown_deletion = old == NULL && g->deletions++ >= g->plan->shown_deletions;
-
-	g->candidates[g->candidate_count++] =
-	    (struct candidate){ .name = copy_name(old != NULL ? old : present),
-		    .listed = is_unshown_deletion ? json_incref(present) : NULL,
-		    .gets_old = old != NULL,
-		    .gets_present = present != NULL && !is_unshown_deletion };
-	if (g->candidate_count == READ_KEYS_MOST)
-		plan_candidates(g);
-}
-
-/* Goes through the keys of the prefix at one revision. */
-struct key_cursor {
-	struct pages pages;
-	json_t *record; /* NULL: the end */
-	struct buf key;
-};
-
-static void advance_key_cursor(struct key_cursor *l)
-{
-	l->record = pages_next(&l->pages);
-	doc_bytes(l->record, "key", &l->key);
-}
-
-static struct key_cursor open_key_cursor(struct bytes prefix, long long revision, bool quiet)
-{
-	struct key_cursor l = { .pages = pages_new("/v1/kv", "keys") };
-
-	query_parameter(&l.pages.first, "prefix", prefix);
-	query_number(&l.pages.first, "keys", 1);
-	l.pages.revision = revision;
-	l.pages.quiet = quiet;
-	advance_key_cursor(&l);
-	return l;
-}
-
-static void close_key_cursor(struct key_cursor *l)
-{
-	pages_free(&l->pages);
-	buf_free(&l->key);
-}
-
-static void show_comparison(long long keys)
-{
-	char line[64];
-
-	snprintf(line, sizeof(line), "compared %lld keys", keys);
-	output_live(line);
-}
-
-static void compare_listings(struct planning *g)
-{
-	struct key_cursor old = open_key_cursor(g->plan->key, g->plan->to, true);
-	struct key_cursor present = open_key_cursor(g->plan->key, g->plan->from, false);
-
-	for (long long keys = 1; old.record != NULL || present.record != NULL; keys++) {
-		int order = old.record == NULL ? 1
-			    : present.record == NULL
-				? -1
-				: bytes_compare(buf_bytes(&old.key), buf_bytes(&present.key));
-
-		if (order != 0 || doc_number(old.record, "modify") != doc_number(present.record, "modify"))
-			add_candidate(g, order <= 0 ? old.record : NULL, order >= 0 ? present.record : NULL);
-		if (keys % PROGRESS_KEYS == 0)
-			show_comparison(keys);
-		if (order <= 0)
-			advance_key_cursor(&old);
-		if (order >= 0)
-			advance_key_cursor(&present);
-	}
-	close_key_cursor(&old);
-	close_key_cursor(&present);
-}
-
-/* An empty transaction is a linearizable read that needs no grant. */
-static long long read_present_revision(void)
-{
-	struct query q = query_new("POST", "/v1/txn");
-	json_t *answer;
-	long long revision;
-
-	q.repeat = REPEAT_FREELY;
-	query_json(&q, json_object());
-	answer = failover_ask(&q);
-	revision = doc_number(answer, "revision");
-	json_decref(answer);
-	return revision;
-}
-
-void revert_plan_make(
-    struct revert_plan *p, void (*on_change)(void *arg, const struct revert_change *c), void *arg)
-{
-	struct planning g = { .plan = p, .on_change = on_change, .arg = arg, .read_keys = READ_KEYS_MOST };
-
-	p->leases = json_object();
-	p->from = read_present_revision();
-	if (p->to > p->from)
-		quit(EXIT_FAILED, "there is no revision %lld yet; the latest is %lld", p->to, p->from);
-	if (p->to < p->from && p->is_prefix) {
-		compare_listings(&g);
-	} else if (p->to < p->from) {
-		g.candidates[g.candidate_count++] =
-		    (struct candidate){ .name = json_object(), .gets_old = true, .gets_present = true };
-		doc_set_bytes(g.candidates[0].name, "key", p->key);
-	}
-	plan_candidates(&g);
-	output_live("");
 	join_queues(p);
 	rewind_queue(&p->shrinking);
 	rewind_queue(&p->others);

@@ -11,6 +11,10 @@
  * The steps that free bytes or keys come first. So a quota that has room for the result has room for each transaction.
  */
 
+/* A node's default limits, less the frame of the body. */
+#define TRANSACTION_KEYS_MOST 1000
+#define TRANSACTION_BYTES_MOST ((3u << 20) - 1024)
+
 enum revert_action {
 	REVERT_RESTORE, /* the key is absent now */
 	REVERT_CHANGE,
@@ -35,7 +39,7 @@ struct revert_queue {
 	size_t last_bytes;
 };
 
-/* Set the first five fields, and zero the rest. */
+/* Set the first seven fields, and zero the rest. */
 struct revert_plan {
 	struct bytes key;
 	bool is_prefix;
@@ -43,6 +47,8 @@ struct revert_plan {
 	long long to; /* at least 1, which is the empty store */
 	long long
 	    shown_deletions; /* beyond this many, the values of keys that are only deleted are not read */
+	void (*on_change)(void *arg, const struct revert_change *c);
+	void *arg;
 
 	long long from; /* the present revision, as the plan has read it */
 	long long keys[REVERT_ACTIONS], transactions;
@@ -52,9 +58,12 @@ struct revert_plan {
 	struct revert_queue shrinking, others;
 };
 
-/* Reads both revisions, and calls `on_change` for each key that differs, in their order. */
-void revert_plan_make(
-    struct revert_plan *p, void (*on_change)(void *arg, const struct revert_change *c), void *arg);
+/* Returns a new object that has only the key of this one. */
+json_t *revert_copy_name(const json_t *record);
+/* Adds a key, and calls on_change() if it differs. A record is NULL if the key is absent at its revision. */
+void revert_plan_key(struct revert_plan *p, const json_t *name, json_t *old, const json_t *present);
+/* Call it after the last key. */
+void revert_plan_seal(struct revert_plan *p);
 /* Returns the body of the next transaction, which the caller owns. NULL: there are no more. */
 json_t *revert_plan_next(struct revert_plan *p);
 void revert_plan_free(struct revert_plan *p);

@@ -29,8 +29,8 @@ json_t *doctor_report(const struct exam *x)
 	diagnose_nodes(x, found);
 	diagnose_quotas(x, found);
 	diagnose_units(x, found);
-	return json_pack("{sbsoso}", "healthy", !finding_is_problem(json_array_get(found, 0)), "nodes", nodes,
-	    "findings", found);
+	return json_pack("{sbsososo*}", "healthy", !finding_is_problem(json_array_get(found, 0)), "nodes",
+	    nodes, "findings", found, "backup_age_seconds", json_real(exam_backup_age_s(x)));
 }
 
 static void add_port_cell(struct grid *g, const json_t *open)
@@ -111,6 +111,9 @@ int command_doctor(const struct call *call)
 		doc_print(stdout, report);
 	} else {
 		print_patients(report);
+		if (doc_has(report, "backup_age_seconds"))
+			printf("\nThe continuous backup was current %s.\n",
+			    quantity_age(exam_backup_age_s(x)).text);
 		print_findings(report);
 	}
 	json_decref(report);

@@ -4,7 +4,7 @@ groups:
   - name: holdfast
     rules:
       - alert: HoldfastNoLeader
-        expr: max by (job) (holdfast_role{role="leader"}) == 0
+        expr: max by (job) (holdfast_role{role="leader"} unless on (job, instance) holdfast_standby == 1) == 0
         for: 1m
         labels:
           severity: critical
@@ -31,7 +31,9 @@ groups:
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#a-node-is-down-or-behind
 
       - alert: HoldfastNodeBehind
-        expr: holdfast_applied_index < on (job) group_left max by (job) (holdfast_commit_index offset 1m)
+        expr: >-
+          holdfast_applied_index < on (job) group_left max by (job) (holdfast_commit_index offset 1m)
+          unless holdfast_standby == 1
         for: 5m
         labels:
           severity: warning
@@ -196,3 +198,29 @@ groups:
         annotations:
           summary: Scheduled backups fail on {{ $labels.instance }}.
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#backups-fail
+
+      - alert: HoldfastContinuousBackupOld
+        expr: max by (job) (holdfast_backup_point_age_seconds) > 120
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The newest writes of {{ $labels.job }} cannot be restored from its target.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-continuous-backup-lags
+
+      - alert: HoldfastContinuousBackupGap
+        expr: increase(holdfast_backup_gaps_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Some past revisions of {{ $labels.job }} have not reached its target.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-continuous-backup-lags
+
+      - alert: HoldfastStandbyLags
+        expr: holdfast_standby_lag_seconds > 120
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The standby {{ $labels.instance }} does not follow its target.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-continuous-backup-lags

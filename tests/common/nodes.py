@@ -173,7 +173,7 @@ class Node:
         def at_work():
             if self.process.poll() is not None:
                 raise AssertionError(f"{self.id} ended with status {self.process.returncode}:\n{self.log()}")
-            pids = self.workers()
+            pids = {name: pid for name, pid in self.workers().items() if name != "backup"}
             said = re.findall(r"is at work pid=(\d+)", self.log())
             return len(pids) == wanted and all(str(pid) in said for pid in pids.values())
 

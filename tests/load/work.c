@@ -110,6 +110,17 @@ static size_t value_size(const struct work *w, size_t word)
 	return w->options->value_size > word ? w->options->value_size : word;
 }
 
+static void fill_with_noise(uint8_t *value, size_t size)
+{
+	static struct random noise;
+
+	for (size_t at = 0; at + sizeof(uint64_t) <= size; at += sizeof(uint64_t)) {
+		const uint64_t letters = (random_next(&noise) & 0x0f0f0f0f0f0f0f0f) + 0x6161616161616161;
+
+		memcpy(value + at, &letters, sizeof(letters));
+	}
+}
+
 static void put_value(const struct work *w, const struct op *o, struct buf *out)
 {
 	size_t word = strlen(o->value);
@@ -119,6 +130,8 @@ static void put_value(const struct work *w, const struct op *o, struct buf *out)
 	buf_printf(out, "Content-Length: %zu\r\n\r\n", size);
 	at = buf_reserve(out, size);
 	memset(at, '.', size);
+	if (w->options->noise)
+		fill_with_noise(at, size);
 	memcpy(at, o->value, word);
 	out->size += size;
 }

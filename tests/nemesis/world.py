@@ -262,7 +262,8 @@ class World(nodes.Nodes):
         self.tls, self.keeps_past = tls, keeps_past
         self.protect = Protection(self, tls) if tls else lambda node: node
         names = {"peer_tls_names": "clone"} if tls == "certificates" else {}
-        self.cluster(count, self.protect, **names, limits_request="1s", state_scrub="1s", **small)
+        self.conf = write_private(os.path.join(DIRECTORY, "all.conf"), "")  # for options that a nemesis sets by a reload
+        self.cluster(count, self.protect, **names, config=self.conf, limits_request="1s", state_scrub="1s", **small)
         self.access = Access(leader_of(self.all)).switch(True) if access else None
         for node in self.all if access else []:
             node.options["cluster-token-file"] = write_private(node.data + ".token", self.access.admin)  # from its next start on

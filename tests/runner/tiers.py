@@ -17,6 +17,7 @@ TIERS = CHECK, LONG = "check", "long"
 BUILDS = {"build": "", "build/asan": " (sanitized)"}  # and what the names of their jobs end with
 QUICK_UNIVERSES, CHECK_UNIVERSES, SANITIZED_UNIVERSES = 10, 50, 10
 LONG_UNIVERSES = 1000  # from this number on, the simulator checks that each of its faults and cases has occurred
+SHIPPING_SEED = 9000  # this one and the next have a continuous backup
 MUTATIONS = 1000
 # Universes that showed something once. When plans are drawn in another way they are universes like any other.
 KEPT_SEEDS = (
@@ -126,6 +127,7 @@ def sim_jobs():
         Job("sim", "what is broken on purpose", ["build/tests/sim", "--self-test"], tell=True),
         sim_job("build", 1, half),
         sim_job("build", half + 1, half),
+        sim_job("build", SHIPPING_SEED, QUICK_UNIVERSES),
         Job("sim", "long leases in an idle cluster", ["build/tests/sim", "--long-times"], tell=True),
         *(Job("sim", name, ["build/tests/sim", *arguments.split()]) for name, arguments in KEPT_SEEDS),
         sim_job("build/asan", 1, SANITIZED_UNIVERSES, tier=LONG),

@@ -50,11 +50,14 @@ static struct instant lane_clock(void)
 }
 
 /* The nodes' clocks differ, some by less than the window tolerates and some by more. */
+uint64_t node_wall_ms(const struct universe *u, int number)
+{
+	return UINT64_C(1800000000000) + (uint64_t)(u->now.ns / 1000000 + (int64_t)number * 3000);
+}
+
 static uint64_t wall_clock(void)
 {
-	const struct universe *u = universe_running;
-
-	return UINT64_C(1800000000000) + (uint64_t)(u->now.ns / 1000000 + (int64_t)u->story.speaker * 3000);
+	return node_wall_ms(universe_running, universe_running->story.speaker);
 }
 
 static int64_t by_clock(const struct node *n, struct span s)
@@ -243,6 +246,10 @@ static void on_answer(void *arg, uint32_t client, const struct ipc_answer *answe
 		    n->number + 1, answer->id);
 	if (watchers_use(client)) {
 		watchers_on_answer(n->universe, n, answer);
+		return;
+	}
+	if (client == SHIPPER_CLIENT) {
+		shippers_on_answer(n, answer);
 		return;
 	}
 	if (client == FLOOD_CLIENT) {
@@ -457,6 +464,7 @@ bool node_start(struct node *n)
 	windows_on_start(n);
 	sim_http_on_start(n);
 	slow_reader_on_start(n);
+	shippers_on_start(n);
 	flood_on_start(n);
 	node_touch(n);
 	return n->replica != NULL;
@@ -480,6 +488,7 @@ void node_crash(struct node *n, bool power)
 	tenants_on_crash(u, n);
 	watchers_on_loss(u, n);
 	sim_http_on_crash(n, power);
+	shippers_on_crash(n);
 	n->life++; /* whatever is on its way to it does not arrive */
 	net_detach(u, n, power);
 	sim_disk_revive(n->disk, power);
@@ -692,6 +701,7 @@ void sim_nodes_fini(struct universe *u)
 		sim_disk_die(n->disk);
 		if (n->replica != NULL)
 			replica_close(n->replica);
+		shippers_on_crash(n);
 		ballast_end(n);
 		net_detach(u, n, false);
 		add_losses(n);

@@ -72,6 +72,7 @@ struct node {
 	struct sim_tables tables;
 	struct value_damage damage;
 	struct slow_reader slow_reader;
+	struct sim_shipper *shipper; /* of this life; or NULL */
 	struct flood flood;
 
 	unsigned life; /* of the process, from 1 */
@@ -151,6 +152,8 @@ bool node_is_slow(const struct node *n);
 void node_check_disk(struct node *n);
 /* Its own clock. */
 struct instant node_now(const struct node *n);
+/* The time of day on the node with this number. */
+uint64_t node_wall_ms(const struct universe *u, int number);
 /* The replica was called: its turn ends soon. Call it after every call but replica_open(). */
 void node_touch(struct node *n);
 /* Lets a node make its lanes (lanes.c). */

@@ -451,6 +451,8 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_archive(p);
 	draw_delete_limits(p);
 	draw_scarcity(p);
+	/* One seed in eight and those from 9000 to 9999, but none that was kept for an earlier bug. */
+	p->ships = (seed % 8 == 7 && seed > 200) || seed / 1000 == 9;
 	quicken(p);
 }
 

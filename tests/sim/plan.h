@@ -46,6 +46,7 @@ struct plan {
 	bool idle; /* there are only the nodes */
 	struct span timer_grain; /* their timers ring only at multiples of it; 0: at once */
 	bool restored; /* the first node begins with a backup */
+	bool ships; /* the nodes have a continuous backup */
 	bool installed; /* the members come in etcd's way (installer.h) */
 	unsigned old_level; /* the feature level that the programs know before an upgrade */
 	int nodes;

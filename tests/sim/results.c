@@ -191,13 +191,13 @@ enum err __wrap_apply_entry(
     struct kv *kv, const struct entry *e, struct kv_changes *changes, struct buf *result)
 {
 	struct universe *u = universe_running;
-	struct node *n = &u->nodes[u->story.speaker];
+	struct node *n = u->story.speaker != NOBODY ? &u->nodes[u->story.speaker] : NULL; /* else a restore */
 	size_t from = result->size;
 	bool is_removing = removals_pending(kv_removals(kv)) > 0;
 	bool is_first = e->pos.index == model_last(&u->model)->index + 1;
 	enum err error = __real_apply_entry(kv, e, changes, result);
 
-	if (error != ERR_OK)
+	if (error != ERR_OK || n == NULL)
 		return error;
 	u->deeds.cases[CASE_REMOVAL_OVERTAKEN] += is_removing;
 	if (is_first)

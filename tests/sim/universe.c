@@ -23,6 +23,12 @@ uint64_t random_secret(void)
 	return v;
 }
 
+void random_secret_bytes(void *to, size_t size)
+{
+	for (size_t i = 0; i < size; i++)
+		((uint8_t *)to)[i] = (uint8_t)random_secret();
+}
+
 void universe_add(struct universe *u, struct span delay, const struct event_kind *kind, int node, uint64_t a,
     uint64_t b, struct blob *data)
 {
@@ -205,6 +211,7 @@ static void live(struct universe *u)
 		universe_step(u);
 	nemesis_heal(u);
 	backups_heal(u);
+	shippers_heal(u);
 	u->healed = true;
 	run_until(u, churn_settled, "the members are not those that were wanted");
 	run_until(u, states_are_sound, "some node still has no state that is trusted");
@@ -221,6 +228,9 @@ static void live(struct universe *u)
 	run_until_watchers(u, etcd_watchers_are_current, etcd_watchers_slowest,
 	    "some stream of etcd's watches has no progress at the present");
 	run_until(u, slow_readers_are_current, "some reader has not reached the end of the log");
+	run_until(u, shippers_are_current, "the target lacks entries, or not one node ships");
+	shipping_laws_check_names(u);
+	shipping_laws_restore(u, true);
 	backups_end(u);
 	run_until(u, given, "some node has not given a backup");
 	while (purge_laws_note_running(u))
@@ -268,6 +278,7 @@ void universe_begin(struct universe *u, const struct plan *p, enum sabotage sabo
 	users_start(u);
 	squeeze_start(u);
 	etcd_clients_start(u);
+	shippers_start(u);
 	universe_add(u, SECOND, &watch_kind, NOBODY, 0, 0, NULL);
 }
 
@@ -356,6 +367,7 @@ void universe_free(struct universe *u)
 	users_fini(u);
 	lease_laws_fini(&u->leases);
 	backups_fini(u);
+	mem_files_free(&u->shippers.files);
 	history_fini(&u->history);
 	events_fini(&u->events);
 	universe_running = NULL;

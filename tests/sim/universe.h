@@ -11,6 +11,7 @@
 #include "tests/sim/node.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/results.h"
+#include "tests/sim/shippers.h"
 #include "tests/sim/squeeze.h"
 #include "tests/sim/story.h"
 #include "tests/sim/renewal_laws.h"
@@ -76,6 +77,7 @@ struct universe {
 	struct nemesis nemesis;
 	struct churn churn;
 	struct backups backups;
+	struct shippers shippers;
 	struct watchers watchers;
 	struct tenants tenants;
 	struct users users;

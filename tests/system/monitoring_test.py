@@ -49,6 +49,10 @@ HEALTHY = {
     "backup_interval_seconds": "0+0",
     "backup_failures_total": "0+0",
     "backups_total": "0+0",
+    "backup_point_age_seconds": "61+0",
+    "backup_gaps_total": "1+0",
+    "standby": "0+0",
+    "standby_lag_seconds": "0+0",
 }
 # (the alerts that fire after 40 minutes, what differs on the leader, what differs on one of the two followers)
 CASES = [
@@ -78,6 +82,10 @@ CASES = [
     ("", {"backup_interval_seconds": "300+0"}, {"backup_last_time_seconds": "0+60"}),
     ("BackupFails", {}, {"backup_failures_total": "0+1"}),
     ("", {}, {"backup_failures_total": "0+1", "backups_total": "0+1"}),
+    ("ContinuousBackupOld", {}, {"backup_point_age_seconds": "0+60"}),
+    ("ContinuousBackupGap", {}, {"backup_gaps_total": "0+1"}),
+    ("", {}, {"standby": "1+0", "applied_index": "0+0", "standby_lag_seconds": "61+0"}),
+    ("StandbyLags", {}, {"standby": "1+0", "standby_lag_seconds": "0+60"}),
 ]
 
 

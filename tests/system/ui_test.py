@@ -15,6 +15,7 @@ from browser import Browser
 from nodes import PATIENCE, wait_until
 from selenium.webdriver import Keys
 from ui_keys import BIG, NAMES, put
+from shipping import Target, ship
 from under_load import leader_of
 
 SOURCES = pathlib.Path(__file__).parents[2] / "worker/api/ui"
@@ -348,3 +349,15 @@ def test_the_views_fit_a_phone_in_both_themes(api, page):
     assert page.run(brightness) < 50
     page.click("◐")
     assert page.run(brightness) > 200
+
+
+def test_the_age_of_the_continuous_backup_is_shown(nodes, page):
+    target = Target(nodes)
+    node = nodes.node(**target.options).start()
+    ship(node, "a")
+    page.open(node, "cluster")
+    page.see("current", ".tiles")
+    shutil.rmtree(target.path)
+    put(Api(node), {b"b": b""})
+    page.see("s old", ".tiles")
+    page.shoot("backup")

@@ -1,7 +1,7 @@
 /*
  * Points in time as people type them.
  *
- * links: ctl/io/moment.c common/buf.c common/text/encoding.c common/text/escape.c common/mem.c common/text/quantity.c common/text/timestamp.c
+ * links: common/text/moment.c common/buf.c common/text/encoding.c common/text/escape.c common/mem.c common/text/quantity.c common/text/timestamp.c
  *	common/text/unicode.c common/wire.c
  */
 #include <setjmp.h>
@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 #include "common/text/timestamp.h"
-#include "ctl/io/moment.h"
+#include "common/text/moment.h"
 
 #define NOW_MS INT64_C(1772323800000) /* 2026-03-01T00:10:00Z, which is 01:10 in the zone of these tests */
 

@@ -10,6 +10,7 @@
 #include "common/report/log.h"
 #include "common/random.h"
 #include "worker/consensus/admin_reset.h"
+#include "worker/consensus/backup_link.h"
 #include "worker/consensus/backup_schedule.h"
 #include "worker/consensus/cluster_search.h"
 #include "worker/consensus/etcd_takeover.h"
@@ -46,6 +47,7 @@ struct consensus {
 	struct etcd_takeover *takeover; /* or NULL */
 	struct admin_reset *admin_reset; /* NULL: none was asked for */
 	struct backup_schedule *backups; /* NULL until the node serves */
+	struct backup_link *shipper; /* likewise */
 	struct loop_timer *begin, *deadline, *stop_limit;
 	struct instant armed; /* the time that `deadline` is set to */
 	struct http_workers *http_workers; /* NULL until the replica is open */
@@ -107,6 +109,7 @@ static void stop_consensus(struct worker *w, struct span idle)
 	cluster_search_end(&c->search);
 	admin_reset_stop(c->admin_reset);
 	backup_schedule_stop(c->backups);
+	backup_link_stop(c->shipper);
 	replica_suspend_watches(c->replica);
 	http_workers_pause(c->http_workers);
 	if (replica_transfer(c->replica, consensus_now(c)) == ERR_OK)
@@ -131,6 +134,8 @@ static void on_replica_answer(void *arg, uint32_t client, const struct ipc_answe
 		admin_reset_answer(c->admin_reset, answer);
 	else if (client == BACKUP_SCHEDULE_CLIENT)
 		backup_schedule_answer(c->backups, answer);
+	else if (client == BACKUP_LINK_CLIENT)
+		backup_link_answer(c->shipper, answer);
 	else
 		http_workers_answer(c->http_workers, client, answer);
 }
@@ -365,6 +370,7 @@ static void begin_serving(void *arg)
 	loop_at_turn_end(c->worker->loop, on_turn_end, c);
 	cluster_search_begin(&c->search, c->worker, c->replica, c->repair.join);
 	c->backups = backup_schedule_start(c->worker, c->replica);
+	c->shipper = backup_link_start(c->worker, c->replica);
 	worker_ready(c->worker);
 }
 
@@ -419,8 +425,10 @@ static void reload_consensus(struct worker *w, const struct conf *before)
 	/* Otherwise the network is opened later, with the new configuration. */
 	if (c->binding == NULL)
 		network_reload(&c->network, before);
-	if (!c->stopping)
+	if (!c->stopping) {
 		backup_schedule_reload(c->backups);
+		backup_link_reload(c->shipper);
+	}
 	if (c->replica != NULL)
 		replica_set_state_quota(c->replica, w->conf->state_quota);
 }

@@ -310,6 +310,8 @@ static enum err advance_revision(struct kv *kv, uint64_t time_ms, struct kv_chan
 		window_reset(kv->window, kv->meta.revision);
 	else if (changes_key)
 		e = window_record(kv->window, time_ms, kv->entry_wall_ms, changes, kv->table);
+	if (kv->entry_wall_ms != 0)
+		kv->meta.wall_ms = kv->entry_wall_ms;
 	kv->entry_wall_ms = 0;
 	/* If the window has not kept the deleted ranges, live watches still need their keys. */
 	if (e == ERR_OK && changes->deleted.rows > 0 && changes->revision == NULL && changes->is_fed)

@@ -7,6 +7,7 @@
 #include "common/net/addr.h"
 #include "common/report/log.h"
 #include "worker/offline/offline.h"
+#include "worker/offline/target_input.h"
 #include "worker/replica/replica.h"
 #include "worker/store/store.h"
 
@@ -37,7 +38,7 @@ static struct conf *take_inherited_conf(void)
 	return c;
 }
 
-static struct offline open_directory(const struct conf *c)
+struct offline offline_open(const struct conf *c)
 {
 	struct offline o = { .conf = c, .http = endpoint_url(c->http_advertise) };
 	struct store_options state = {
@@ -54,6 +55,26 @@ static struct offline open_directory(const struct conf *c)
 	return o;
 }
 
+/* The names of the files tell at once whether the point can be reached, before the directory is touched. */
+static int restore_target(struct offline *o, const char *url, const char *until)
+{
+	struct target_input in;
+	const char *problem;
+	int status;
+	enum err e;
+
+	target_input_open(&in, o->conf, url);
+	if (until != NULL &&
+	    (problem = restore_parse_goal(until, clock_wall_ms(), &in.playback.goal)) != NULL)
+		fatalx(EX_USAGE, "--until: \"%s\" %s", until, problem);
+	if ((e = restore_plan_make(&in.plan, &in.playback)) != ERR_OK)
+		fatalx(
+		    target_input_status(e), "nothing was restored from %s: %s", url, target_input_why(&in));
+	status = restore(o, url, &in);
+	target_input_close(&in);
+	return status;
+}
+
 void offline_run(char **argv)
 {
 	const char *what = argv[1] != NULL ? argv[1] : "", *floor = argv[1] != NULL ? argv[2] : NULL;
@@ -66,11 +87,13 @@ void offline_run(char **argv)
 	c = take_inherited_conf();
 	log_set_level(c->log_level);
 	log_set_json(c->etcd_json_log);
-	o = open_directory(c);
+	o = offline_open(c);
 	o.revision_floor = floor != NULL ? strtoull(floor, NULL, 10) : 0;
 	o.revision_base = base != NULL ? strtoull(base, NULL, 10) : 0;
 	if (strcmp(what, "restore") == 0 && word != NULL)
-		status = restore(&o, word);
+		status = restore(&o, word, NULL);
+	else if (strcmp(what, "restore-target") == 0 && word != NULL)
+		status = restore_target(&o, word, argv[5]);
 	else if (strcmp(what, "recover-alone") == 0)
 		status = recover_alone(&o, word != NULL);
 	else if (strcmp(what, "reset-access") == 0)

@@ -20,15 +20,22 @@ struct offline {
 	uint64_t revision_base; /* --revision-base; 0: none */
 };
 
+/* Borrows the configuration. A failure ends the process. */
+struct offline offline_open(const struct conf *c);
+/* empty_directory.c: the directory must be empty, or have only an unused node, or the remains of an interrupted restore, which starts
+ * over. Returns the status to end with (sysexits.h), and has logged any error. */
+int offline_check_empty(const struct offline *o, bool *has_node);
+
 /* Was this process started for such work? */
 bool offline_is_wanted(void);
 /* Does it; argv[1] says what, argv[2] is the revision floor, argv[3] the revision base, and argv[4] the backup's name or
- * "yes". */
+ * "yes". For a target, argv[5] may be the point. */
 void offline_run(char **argv) __attribute__((noreturn));
 
-/* restore.c: makes the first node of a new cluster from the backup on standard input; `name` is the backup's
- * name, for messages. Returns the status to end with (sysexits.h), and has logged any error. */
-int restore(struct offline *o, const char *name);
+/* restore.c: makes the first node of a new cluster from the backup on standard input, or from a target if that is not
+ * NULL. `name` is for messages. Returns as above. */
+struct target_input;
+int restore(struct offline *o, const char *name, struct target_input *target);
 /* recover.c: makes this node a cluster of its own, after all other members of the old one were lost. `yes`:
  * does not ask. Returns as above. */
 int recover_alone(struct offline *o, bool yes);

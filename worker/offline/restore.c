@@ -8,91 +8,13 @@
 #include <unistd.h>
 
 #include "common/report/log.h"
-#include "common/text/shell.h"
 #include "worker/offline/backup_input.h"
 #include "worker/offline/etcd_load.h"
 #include "worker/offline/offline.h"
+#include "worker/offline/target_input.h"
 #include "worker/worker.h"
 
 #define CLOCK_SLACK_S 60
-
-/* --- the directory --- */
-
-struct directory_survey {
-	struct buf names; /* of all that a new directory lacks */
-	bool beyond_start; /* one of them is more than the first start of a node leaves */
-};
-
-/* The supervisor makes lock and run before this program starts, and a separate filesystem has lost+found. */
-static void note_foreign_name(void *arg, const char *name)
-{
-	struct directory_survey *survey = arg;
-
-	if (strcmp(name, "lock") == 0 || strcmp(name, "run") == 0 || strcmp(name, "lost+found") == 0)
-		return;
-	buf_printf(&survey->names, "%s%s", survey->names.size > 0 ? ", " : "", name);
-	survey->beyond_start |= strcmp(name, "identity") != 0 && strcmp(name, "ballast") != 0 &&
-				strcmp(name, "window") != 0 && strcmp(name, "state") != 0 &&
-				strcmp(name, "state.0") != 0;
-}
-
-/* Has the node never had a cluster, nor keys? A package starts such a node when it is installed. */
-static bool is_unused_node(const struct offline *o)
-{
-	struct identity identity;
-	struct table *t;
-	uint64_t keys;
-	bool unused;
-
-	if (identity_read(&identity, o->disk) != ERR_OK)
-		return false;
-	unused = identity.phase == IDENTITY_UNFORMED;
-	identity_free(&identity);
-	if (!unused || tables_open(o->tables, &t) != ERR_OK)
-		return false;
-	unused = table_count(t, TABLE_KEYS, bytes_text(""), bytes_text(""), &keys) == ERR_OK && keys == 0;
-	tables_close(o->tables, t);
-	return unused;
-}
-
-/* The advice moves the content, because the directory itself may be a mount point. */
-static void refuse_used_directory(const char *path, const char *names)
-{
-	char *real = realpath(path, NULL), *word = shell_word(real != NULL ? real : path);
-
-	log_errorx("a backup is restored into an empty directory only; in %s there is %s; to set that aside, "
-		   "run as root: find %s -mindepth 1 -maxdepth 1 ! -name lost+found "
-		   "-exec mv -t \"$(mktemp -d %s.old.XXXXXX)\" {} +",
-	    path, names, word, word);
-	free(word);
-	free(real);
-}
-
-/* The directory must be empty, or have only an unused node, or the remains of an interrupted restore, which starts over. */
-static int check_directory(const struct offline *o, bool *has_node)
-{
-	const char *path = o->conf->node_data;
-	struct new_cluster before;
-	struct directory_survey survey = { 0 };
-	enum err e = new_cluster_read(&before, o->disk);
-	bool again = e == ERR_OK && before.work == NEW_CLUSTER_RESTORE;
-	int status = EX_OK;
-
-	new_cluster_free(&before);
-	if (again)
-		log_info("an earlier restore into %s was interrupted; this one starts over", path);
-	else if ((e = disk_list(o->disk, "", note_foreign_name, &survey)) != ERR_OK)
-		status = worker_status(e);
-	else if (survey.names.size > 0 && (survey.beyond_start || !is_unused_node(o))) {
-		refuse_used_directory(path, buf_text(&survey.names));
-		status = EX_CANTCREAT;
-	}
-	*has_node = survey.names.size > 0;
-	buf_free(&survey.names);
-	return status;
-}
-
-/* --- the state --- */
 
 /* Only a warning, because the clock of the file's server may be the wrong one. */
 static void warn_of_future_backup(const char *name)
@@ -109,6 +31,7 @@ static void warn_of_future_backup(const char *name)
 struct restoration {
 	struct offline *o;
 	struct backup_input in;
+	struct target_input *target; /* in place of that; or NULL */
 	struct etcd_load etcd;
 	bool keeps_revision;
 	struct new_cluster plan;
@@ -161,7 +84,9 @@ static enum err load_etcd_snapshot(struct restoration *r, struct table *t)
 static enum err fill(void *arg, struct table *t)
 {
 	struct restoration *r = arg;
-	enum err e = r->in.is_of_etcd ? load_etcd_snapshot(r, t) : backup_input_load(&r->in, t, &r->head);
+	enum err e = r->target != NULL  ? target_input_load(r->target, t, &r->head)
+		     : r->in.is_of_etcd ? load_etcd_snapshot(r, t)
+					: backup_input_load(&r->in, t, &r->head);
 
 	if (e == ERR_OK)
 		e = r->keeps_revision
@@ -173,13 +98,12 @@ static enum err fill(void *arg, struct table *t)
 	return e;
 }
 
-static enum err build(struct restoration *r, const char *name)
+static enum err build_from_file(struct restoration *r, const char *name)
 {
 	const struct offline *o = r->o;
-	enum err e = new_cluster_note(&r->plan, o->disk);
+	enum err e;
 
-	if (e != ERR_OK)
-		return e;
+	warn_of_future_backup(name);
 	r->etcd =
 	    (struct etcd_load){ .db = &r->in.db, .disk = o->disk, .window_memory = o->conf->window_memory };
 	if ((e = backup_input_open(&r->in, name, o->conf->node_data)) == ERR_OK && r->in.is_of_etcd &&
@@ -188,6 +112,26 @@ static enum err build(struct restoration *r, const char *name)
 	if (e == ERR_OK)
 		e = new_cluster_replace_state(o->tables, fill, r);
 	backup_input_close(&r->in);
+	return e;
+}
+
+static enum err build_from_target(struct restoration *r)
+{
+	enum err e;
+
+	do
+		e = new_cluster_replace_state(r->o->tables, fill, r);
+	while (e != ERR_OK && target_input_fall_back(r->target));
+	return e;
+}
+
+static enum err build(struct restoration *r, const char *name)
+{
+	const struct offline *o = r->o;
+	enum err e = new_cluster_note(&r->plan, o->disk);
+
+	if (e == ERR_OK)
+		e = r->target != NULL ? build_from_target(r) : build_from_file(r, name);
 	return e != ERR_OK ? e : new_cluster_finish(&r->plan, o->disk, o->conf->log_segment);
 }
 
@@ -200,6 +144,8 @@ static void report_restore(const struct restoration *r)
 		puts(" of etcd");
 	else
 		printf(" of the cluster %016" PRIx64 "\n", r->head.cluster);
+	if (r->target != NULL)
+		target_input_report(r->target);
 	printf("node %s is the new cluster %016" PRIx64 ", which goes on after revision=%" PRIu64 "\n",
 	    r->o->conf->node_id, r->plan.next.cluster,
 	    r->keeps_revision ? r->head.revision : r->plan.base.index);
@@ -220,14 +166,16 @@ static int conclude_failed_restore(const struct restoration *r, enum err e)
 		    cause, r->o->conf->node_data);
 	if (r->refusal != EX_OK)
 		return r->refusal;
+	if (r->target != NULL && r->target->has_failed)
+		return target_input_status(e);
 	return e == ERR_DAMAGED || e == ERR_VERSION || e == ERR_TOO_LARGE ? EX_DATAERR : worker_status(e);
 }
 
-int restore(struct offline *o, const char *name)
+int restore(struct offline *o, const char *name, struct target_input *target)
 {
 	const struct conf *c = o->conf;
-	struct restoration r = { .o = o };
-	int status = check_directory(o, &r.has_old_node);
+	struct restoration r = { .o = o, .target = target };
+	int status = offline_check_empty(o, &r.has_old_node);
 	uint64_t base;
 	enum err e;
 
@@ -235,7 +183,6 @@ int restore(struct offline *o, const char *name)
 	if (status != EX_OK || (status = base_choose(o, (struct old_cluster){ 0 }, &base)) != EX_OK)
 		return status;
 	log_info("restoring %s into %s", backup_input_name(name), c->node_data);
-	warn_of_future_backup(name);
 	r.plan = new_cluster_plan(NEW_CLUSTER_RESTORE, c->node_id, c->peer_advertise, o->http);
 	if ((e = build(&r, name)) == ERR_OK)
 		report_restore(&r);

@@ -36,6 +36,11 @@ void entries_free(struct entries *list)
 	*list = (struct entries){ 0 };
 }
 
+uint32_t entry_tag(uint64_t term, uint64_t time_ms)
+{
+	return (uint32_t)(term * 0x9e3779b1 + time_ms);
+}
+
 size_t entry_bytes(const struct entry *e)
 {
 	return ENTRY_OVERHEAD + e->data->size;

@@ -53,6 +53,8 @@ int raft_pos_compare(struct raft_pos a, struct raft_pos b);
 void entries_add(struct entries *list, const struct entry *e);
 /* Drops the references and the array. The list is empty afterwards and can be used again. */
 void entries_free(struct entries *list);
+/* Tells the entries of one index apart, also in two logs that Raft has never compared. Names of files have it, so it must not change. */
+uint32_t entry_tag(uint64_t term, uint64_t time_ms);
 /* The approximate size of an entry in a message or in the log. */
 size_t entry_bytes(const struct entry *e);
 

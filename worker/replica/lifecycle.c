@@ -49,6 +49,8 @@
 #include "worker/replica/snapshot/backup_rota.h"
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/snapshot/image_send.h"
+#include "worker/replica/snapshot/log_stream.h"
+#include "worker/replica/snapshot/shipping.h"
 #include "worker/replica/state/state.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/apply.h"
@@ -96,6 +98,11 @@ uint64_t replica_ballast_bytes(uint64_t segment_bytes)
 	return space_marks(segment_bytes).ballast;
 }
 
+uint64_t replica_free_mark_bytes(uint64_t segment_bytes)
+{
+	return space_marks(segment_bytes).full;
+}
+
 uint64_t replica_state_log_bytes(uint64_t segment_bytes)
 {
 	return space_checkpoint_bytes(segment_bytes);
@@ -125,6 +132,8 @@ static const struct part {
 	{ answer_streams_init, answer_streams_fini },
 	{ backup_init, backup_fini },
 	{ backup_rota_init, backup_rota_fini },
+	{ shipping_init, shipping_fini },
+	{ log_stream_init, log_stream_fini },
 	{ image_send_init, image_send_fini },
 	{ image_receive_init, image_receive_fini },
 	{ requests_init, requests_fini },

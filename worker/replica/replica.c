@@ -41,6 +41,8 @@
 #include "worker/replica/snapshot/backup_rota.h"
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/snapshot/image_send.h"
+#include "worker/replica/snapshot/log_stream.h"
+#include "worker/replica/snapshot/shipping.h"
 #include "worker/replica/state/state.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/apply.h"
@@ -67,6 +69,25 @@ struct instant replica_backup_turn(
 {
 	r->now = now;
 	return backup_rota_turn(r, own_due, every);
+}
+
+struct ipc_duty replica_shipper_reports(
+    struct replica *r, const struct ipc_shipper *report, struct instant now)
+{
+	r->now = now;
+	return shipping_take_report(r, report);
+}
+
+void replica_read_log(struct replica *r, uint32_t client, const struct ipc_read_log *q, struct instant now)
+{
+	r->now = now;
+	log_stream_ask(r, client, q);
+}
+
+void replica_show_shipping(struct replica *r, bool has_target, struct instant now)
+{
+	r->now = now;
+	shipping_show(r, has_target);
 }
 
 void replica_tick(struct replica *r, struct instant now)
@@ -135,6 +156,7 @@ static void take_read_index(struct replica *r, const struct raft_read_done *done
 	reaper_read_done(r, done);
 	gate_read_done(r, done);
 	backup_read_done(r, done);
+	log_stream_read_done(r, done);
 }
 
 /* The order is part of the algorithm (raft/raft.h). Messages don't wait for the disk, promises do. Fetches are submitted
@@ -208,6 +230,8 @@ void replica_flush(struct replica *r, struct instant now)
 	health_question(r);
 	if (backup_has_question(r))
 		backup_question(r, pending_number(r->pendings));
+	if (log_stream_has_question(r))
+		log_stream_question(r, pending_number(r->pendings));
 	/* Asked only once: a leader that learns here that it was removed must still send its last messages, among them
 	 * the one that makes another node lead. */
 	if (takes_part(r)) {
@@ -227,6 +251,8 @@ void replica_flush(struct replica *r, struct instant now)
 	reaper_survey(r);
 	image_receive_turn(r);
 	state_end_turn(r);
+	shipping_turn(r);
+	log_stream_turn(r);
 	readers_turn(r);
 	health_answer(r);
 	purges_turn(r);

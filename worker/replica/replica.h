@@ -15,6 +15,8 @@ struct replica;
 /* Derived from the size of a log segment: the size of the ballast, and that of the state's own log files. */
 uint64_t replica_ballast_bytes(uint64_t segment_bytes);
 uint64_t replica_state_log_bytes(uint64_t segment_bytes);
+/* With less free space than this, the node is full. */
+uint64_t replica_free_mark_bytes(uint64_t segment_bytes);
 /* The size of a value file. The collector must be able to empty one with the space that is kept free. */
 uint32_t replica_value_file_bytes(uint64_t segment_bytes);
 
@@ -96,6 +98,13 @@ void replica_set_state_quota(struct replica *r, uint64_t bytes);
  * `own_due` is `every` after its own last one. Call it several times in each period, because it also informs the others. */
 struct instant replica_backup_turn(
     struct replica *r, struct instant own_due, struct span every, struct instant now);
+
+/* For the shipper of the continuous backup; common/ipc/ipc.def describes the messages. */
+struct ipc_duty replica_shipper_reports(
+    struct replica *r, const struct ipc_shipper *report, struct instant now);
+void replica_read_log(struct replica *r, uint32_t client, const struct ipc_read_log *q, struct instant now);
+/* Sets the metrics of the newest point that can be restored. Call it each second while the node has a target, and once after that. */
+void replica_show_shipping(struct replica *r, bool has_target, struct instant now);
 
 /* Does what is due by time. Call it at replica_deadline() at the latest. */
 void replica_tick(struct replica *r, struct instant now);

@@ -8,13 +8,13 @@ const ANSWER_MS = 6000;
 const HISTORY_MS = 5 * 60_000;
 
 // `status` is the last one that came. `error` says why it is out of date.
-export const monitor = Object.assign(new EventTarget(), { status: null, error: null, points: [] });
+export const monitor = Object.assign(new EventTarget(), { status: null, error: null, reading: null, points: [] });
 
-let reading = null, runs = 0;
+let runs = 0;
 
 function addReading(text) {
-  const time = performance.now(), previous = reading;
-  reading = text && readMetrics(text, time);
+  const time = performance.now(), previous = monitor.reading;
+  const reading = (monitor.reading = text && readMetrics(text, time));
   monitor.points = monitor.points.filter((point) => point.time > time - HISTORY_MS);
   monitor.points.push(previous && reading ? pointBetween(previous, reading) : { time });
 }

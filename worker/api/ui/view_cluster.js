@@ -32,11 +32,22 @@ function judge(status) {
   return ["good", "Healthy", voters === 1 ? "This cluster has a single voter." : `${count} ${margin}`];
 }
 
+const BACKUP_AGE_MOST_S = 120;
+
+// Returns the tile and the notices of the continuous backup.
+function backupOf(reading) {
+  if (!reading?.backup_continuous) return [{}, []];
+  const seconds = reading.backup_point_age_seconds, age = span(1000 * seconds);
+  const text = seconds === 0 ? "current" : reading.backup_point_revision === 0 ? "unknown" : `${age} old`;
+  return [{ "Backup": text }, seconds > BACKUP_AGE_MOST_S ? [`The continuous backup lacks the writes of the last ${age}.`] : []];
+}
+
 export function clusterView(signal) {
   const health = h("div.stack"), tiles = h("dl.tiles"), charts = h("div.columns");
   onStatus(signal, (status) => {
-    const [tone, verdict, reason] = judge(status);
-    refresh(health, notice(tone, h("strong", verdict), " ", reason), status.warnings.map((text) => notice("warn", text)));
+    const [tone, verdict, reason] = judge(status), [backup, backupWarnings] = backupOf(monitor.reading);
+    refresh(health, notice(tone, h("strong", verdict), " ", reason),
+      [...status.warnings, ...backupWarnings].map((text) => notice("warn", text)));
     refresh(tiles, facts({
       "Leader": status.leader?.id ?? "none",
       "Term": status.term,
@@ -44,6 +55,7 @@ export function clusterView(signal) {
       "Apply lag": status.lag,
       "Log": size(status.log_bytes),
       "Free disk": size(status.free_bytes),
+      ...backup,
     }));
     refresh(charts, CHARTS.map((one) => chart(one, monitor.points)));
   });

@@ -110,6 +110,8 @@ struct replica {
 	struct answer_streams *answer_streams;
 	struct backup *backup;
 	struct backup_rota *backup_rota;
+	struct shipping *shipping;
+	struct log_stream *log_stream;
 	struct image_sender *image_sender;
 	struct image_receiver *image_receiver;
 	struct pendings *pendings;

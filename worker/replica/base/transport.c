@@ -57,6 +57,7 @@ enum traffic_class traffic_class(struct bytes frame)
 	case PEER_JOIN_DENIED:
 	case PEER_LOGIN_KEY:
 	case PEER_TAKEOVER:
+	case PEER_SHIPPED:
 	case PEER_PIECE:
 		break;
 	}

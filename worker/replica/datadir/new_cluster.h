@@ -30,7 +30,7 @@ struct new_cluster {
 	struct raft_pos base; /* where its log begins; {0, 0}: not known yet */
 	uint64_t time_ms; /* the log time at `base` */
 	/* NEW_CLUSTER_RECOVER: the suffix of the old files' names, and the members of the old cluster. Otherwise
-	 * NULL. */
+	 * NULL, but a standby has the history of its state in `aside`. */
 	char *aside;
 	struct blob *others;
 };

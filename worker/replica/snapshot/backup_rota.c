@@ -22,7 +22,7 @@ void backup_rota_fini(struct replica *r)
 	free(r->backup_rota);
 }
 
-static int64_t place_in_rota(const struct replica *r, uint64_t member)
+int64_t backup_rota_place(const struct replica *r, uint64_t member)
 {
 	const struct raft_config *c = raft_config(r->raft);
 	uint64_t leader = raft_view(r->raft).leader;
@@ -39,7 +39,7 @@ static void tell_those_behind(struct replica *r, int64_t place, struct instant o
 	const struct raft_config *c = raft_config(r->raft);
 
 	for (size_t i = 0; i < c->count; i++) {
-		if (place_in_rota(r, c->members[i]) <= place)
+		if (backup_rota_place(r, c->members[i]) <= place)
 			continue;
 		wire_put_u8(&r->frame, PEER_BACKED_UP);
 		peer_backed_up_put(&r->frame, &m);
@@ -63,7 +63,7 @@ struct instant backup_rota_turn(struct replica *r, struct instant own_due, struc
 		rota->term = raft_view(r->raft).term;
 		rota->since = r->now;
 	}
-	place = place_in_rota(r, r->identity.incarnation);
+	place = backup_rota_place(r, r->identity.incarnation);
 	if (!instant_passed(own_due, r->now)) {
 		tell_those_behind(r, place, own_due);
 		return own_due;

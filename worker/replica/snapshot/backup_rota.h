@@ -11,6 +11,8 @@
 void backup_rota_init(struct replica *r);
 void backup_rota_fini(struct replica *r);
 
+/* Returns how many members stand before this one. */
+int64_t backup_rota_place(const struct replica *r, uint64_t member);
 /* See replica_backup_turn(). */
 struct instant backup_rota_turn(struct replica *r, struct instant own_due, struct span every);
 void on_backed_up(struct replica *r, uint64_t from, const struct peer_backed_up *m);

@@ -1,5 +1,5 @@
 #define _GNU_SOURCE
-#include "ctl/io/moment.h"
+#include "common/text/moment.h"
 
 #include <ctype.h>
 #include <stdlib.h>

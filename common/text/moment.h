@@ -1,5 +1,5 @@
-#ifndef CTL_IO_MOMENT_H
-#define CTL_IO_MOMENT_H
+#ifndef COMMON_TEXT_MOMENT_H
+#define COMMON_TEXT_MOMENT_H
 
 #include "common/buf.h"
 

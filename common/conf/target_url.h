@@ -1,0 +1,16 @@
+#ifndef COMMON_CONF_TARGET_URL_H
+#define COMMON_CONF_TARGET_URL_H
+
+#include "common/mem.h"
+
+/* How people name the target of a continuous backup: the path of a directory, or s3://BUCKET/PREFIX. */
+
+bool target_url_is_s3(const char *url);
+/* Is it meant as a target, and not as a file? */
+bool target_url_is_meant(const char *url);
+/* Returns what is wrong with it, or NULL. Do not show a wrong one, because it may have a secret. */
+const char *target_url_problem(const char *url);
+/* The parts of a URL for S3. The prefix has no slash at either end. Borrows. */
+void target_url_split(const char *url, struct bytes *bucket, struct bytes *prefix);
+
+#endif

@@ -1,0 +1,105 @@
+"""Clusters with a continuous backup, and restores of it."""
+
+import itertools
+import pathlib
+import re
+import shutil
+import subprocess
+
+import requests
+
+from nodes import PATIENCE, bearer, wait_until
+from offline import offline
+from under_load import leader_of, metric_of, status
+
+numbers = itertools.count()
+
+
+class Target:
+    """A directory, or with `url` and the text of `credentials` a bucket."""
+
+    def __init__(self, nodes, url=None, credentials=None, encrypted=False):
+        self.nodes, self.path = nodes, pathlib.Path(nodes.directory, f"target{next(numbers)}")
+        self.path.mkdir()
+        self.url, self.keys = url or str(self.path), {}
+        self.options = {"backup_target": self.url, "backup_interval": "100ms"}
+        if credentials:
+            self.options["credentials"] = self.keys["credentials"] = private_file(self.path.with_suffix(".s3"), credentials)
+        if encrypted:
+            self.keys["identity"], self.options["backup_recipients"] = make_identity(self.path.with_suffix(".key"))
+
+    @property
+    def flags(self):
+        return " ".join(f"--{name} {path}" for name, path in self.keys.items())
+
+    def files(self, kind):
+        return sorted(self.path.glob(f"*/{kind}/**/*.zst*"))
+
+    def restore(self, *more, history="", status=0):
+        """(a node that has not been started, what the restore has said)"""
+        node = self.nodes.node(f"r{next(numbers)}", **self.keys)
+        code, said = offline(node, "--restore", f"{self.url}/{history}", *map(str, more))
+        assert code == status, said
+        return node, said
+
+    def point(self, *more, **how):
+        """The revision and the state hash to which a restore leads."""
+        node, said = self.restore(*more, **how)
+        shutil.rmtree(node.data)
+        return int(re.search(r"as of revision=(\d+)", said)[1]), re.search(r"hash=(\w+)", said)[1]
+
+    def standby(self, **options):
+        return self.nodes.node(f"s{next(numbers)}", **{"backup_follow": self.url, "backup_interval": "100ms"} | self.keys | options)
+
+
+def private_file(path, text):
+    path.touch(0o600)
+    path.write_text(text)
+    return path
+
+
+def make_identity(path):
+    """(its file, its recipient)"""
+    subprocess.run(["age-keygen", "-o", path], check=True, capture_output=True)
+    return path, re.search(r"age1\w+", path.read_text())[0]
+
+
+def put(node, key, value="v"):
+    answer = requests.put(f"{node.url}/v1/kv/{key}", data=value, headers=bearer(), timeout=PATIENCE)
+    answer.raise_for_status()
+    return answer.json()["revision"]
+
+
+def point_of(node):
+    now = status(node)
+    return now["revision"], now["hash"]
+
+
+def wait_shipped(*cluster):
+    """Returns the present point, once the target has it."""
+    leader = leader_of(cluster)
+    point = point_of(leader)
+    wait_until(lambda: metric_of(leader, "backup_point_revision") == point[0], f"revision {point[0]} on the target")
+    return point
+
+
+def ship(node, key, value="v"):
+    put(node, key, value)
+    return wait_shipped(node)
+
+
+def shipper_of(cluster):
+    def find():
+        shippers = [node for node in cluster if metric_of(node, "backup_shipping")]
+        return len(shippers) == 1 and shippers[0]
+
+    return wait_until(find, "exactly one shipper")
+
+
+def outrun_the_log(node):
+    """Writes until the log has lost all that it has now."""
+    last = status(node)["applied"]
+    wait_until(lambda: put(node, "ballast", b"x" * (1 << 20)) and status(node)["first"] > last + 2, "a compaction of the log", 4 * PATIENCE)
+
+
+SHORT_LOG = {"log_segment": "1MiB", "log_budget": "4MiB", "log_image_budget": "1MiB"}

@@ -1,0 +1,132 @@
+"""The continuous backup on MinIO and SeaweedFS, encrypted."""
+
+import os
+import random
+import re
+import shutil
+import signal
+import time
+
+import pytest
+
+from api_client import Api
+from clusters import Holdfast
+from control_plane import ControlPlane
+from ctl import Ctl
+from install import tell
+from nodes import PATIENCE, kill_those, wait_until
+from offline import offline
+from s3_servers import Minio, Seaweed
+from shipping import outrun_the_log, point_of, put, ship, shipper_of, wait_shipped
+from under_load import Load, leader_of, metric_of
+
+on_both = pytest.mark.parametrize("server", [Minio, Seaweed])
+
+
+def spans_of(nodes, target, command="--verify", **how):
+    return Ctl(nodes).json(f"backup {command} '{target.url}' {target.flags}", **how)["spans"]
+
+
+@on_both
+def test_parts_names_of_hosts_and_removal(nodes, server):
+    s3 = server(nodes)
+    target = s3.target(addressing_style="virtual")
+    node = nodes.node(**target.options, backup_retention="4s").start()
+    full = [put(node, n, os.urandom(1 << 20)) for n in range(20)][-1]
+    wait_until(lambda: ship(node, "a") and spans_of(nodes, target, "--list")[0]["from"]["revision"] > full, "the end of old chains")
+    last = wait_shipped(node)
+    assert metric_of(node, "backup_shipping_failures_total") == 0
+    assert node.stop() == 0 and len(spans_of(nodes, target)) == 1 and target.point() == last
+    assert "SignatureDoesNotMatch" in s3.target(aws_secret_access_key="wrong").restore(status=77)[1]
+
+
+@on_both
+def test_a_lost_site_comes_back_from_more_than_a_page_of_files_and_from_its_standby(nodes, server):
+    target = server(nodes).target()
+    cluster, standby = Holdfast(nodes, **target.options).members, target.standby(backup_interval=None).start()
+    load = Load(nodes, cluster, "--rate", "2000", "--keys", "5000", "--value-size", "1", "--drain", "100")
+    wait_until(lambda: sum(metric_of(node, "backup_shipped_files_total") for node in cluster) > 1050, "many files", 20 * PATIENCE)
+    assert sum(metric_of(node, "backup_shipping_failures_total") for node in cluster) == 0
+    promised = metric_of(cluster[0], "backup_point_revision")
+    kill_those([pid for node in cluster for pid in node.pids()])
+    load.process.terminate(), load.process.communicate()
+    for node in cluster:
+        shutil.rmtree(node.data)
+    assert offline(standby, "--promote")[0] == 0
+    restored, said = target.restore()
+    revision = int(re.search(r"as of revision=(\d+)", said)[1])
+    with open(load.history, encoding="ascii") as history:
+        writes = sorted((int(made), key, value) for key, value, made in re.findall(r" ok put (\S+) (\S+) (\d+)", history.read()))
+    # The target may also have the last writes, whose answers were lost.
+    answered = {made for made, _, _ in writes}
+    for node in restored.start(), standby:
+        found = {r["key"]: (r["modify"], r["value"]) for r in Api(node)("GET /v1/kv?limit=10000")["keys"]}
+        for key, record in {key: (made, value) for made, key, value in writes if made <= revision}.items():
+            assert found[key] == record or (found[key][0] > record[0] and found[key][0] not in answered)
+    assert revision >= promised and [span["to"]["revision"] for span in spans_of(nodes, target)] == [revision]
+    tell(f"{server.__name__}: {sum(made > revision for made in answered)} of {len(writes)} acknowledged writes were lost")
+
+
+@on_both
+def test_random_revisions_after_kills_and_an_outage_have_the_hashes_of_the_cluster(nodes, server):
+    s3 = server(nodes)
+    target, hashes = s3.target(), {}
+    cluster = Holdfast(nodes, **target.options | {"backup_interval": None}, log_segment="4MiB", log_budget="32MiB", log_image_budget="4MiB")
+    members = cluster.members
+    wait_shipped(*members)
+    load = Load(nodes, members, *"--rate 500 --keys 2000 --deletes 10 --tokens".split())
+
+    def sample(seconds):
+        for _ in range(10 * seconds):
+            hashes.setdefault(*point_of(leader_of(members)))
+            time.sleep(0.1)
+
+    def kill_in_turn():
+        for choose in shipper_of, leader_of:
+            (victim := choose(members)).kill_all()
+            sample(4), victim.start(), sample(2)
+
+    kill_in_turn()
+    before = metric_of(shipper_of(members), "backup_point_revision")
+    s3.process.send_signal(signal.SIGSTOP)
+    sample(3)
+    for node in members:
+        outrun_the_log(node)
+    s3.process.send_signal(signal.SIGCONT)
+    after = point_of(leader_of(members))[0]
+    wait_until(lambda: sample(1) or metric_of(members[0], "backup_point_revision") > after, "the end of the gap", 2 * PATIENCE)
+    kill_in_turn(), load.stop(), wait_shipped(*members)
+    first, second = spans_of(nodes, target, status=10)
+    gap = range(first["to"]["revision"] + 1, second["from"]["revision"])
+    assert gap.start > before and "there is a gap" in target.restore("--until", gap.start, status=65)[1]
+    tell(f"{server.__name__}: the outage had the revisions {before + 1:.0f} to {after}, and the gap has {gap.start} to {gap[-1]}")
+    for revision in random.sample([revision for revision in hashes if revision not in gap], 50):
+        assert target.point("--until", revision) == (revision, hashes[revision])
+
+
+def test_a_deleted_namespace_of_kubernetes_comes_back_behind_a_compaction(nodes):
+    target = Minio(nodes).target("prod")
+    cluster = Holdfast(nodes, **target.options)
+    plane, ctl = ControlPlane(nodes, cluster.endpoints()), Ctl(nodes, *cluster.members)
+    plane.start_controllers()
+
+    def objects(namespace):
+        kinds = "deployments,replicasets,pods,services,secrets,configmaps"
+        return plane.kubectl("-n", namespace, "get", kinds, "-o", "custom-columns=:kind,:metadata.name,:metadata.uid,:data")
+
+    for name in "shop", "blog":
+        plane.kubectl("create", "namespace", name)
+        for what in "deployment web --image=web --replicas=3", "service clusterip web --tcp=80", "secret generic s --from-literal=a=b":
+            plane.kubectl("-n", name, "create", *what.split())
+    wait_until(lambda: all(objects(name).count("Pod ") == 3 for name in ("shop", "blog")), "the pods")
+    shop, good = objects("shop"), point_of(cluster.leader())[0]
+    plane.kubectl("delete", "namespace", "shop")
+    plane.kubectl("-n", "blog", "create", "configmap", "later"), plane.kubectl("-n", "blog", "delete", "secret", "s")
+    blog = objects("blog")
+    ctl(f"compact {point_of(cluster.leader())[0]}")
+    ctl(f"revert --prefix /registry/ --to {good} --dry-run", status=8)
+    said = ctl(f"revert --from {target.url} {target.flags} --to {good} --yes '/registry/*/shop/*' /registry/namespaces/shop").out
+    plane.kubectl("-n", "shop", "scale", "deployment", "web", "--replicas=4")
+    wait_until(lambda: objects("shop").count("Pod ") >= 4, "the controllers at work in the namespace")
+    assert set(shop.splitlines()) < set(objects("shop").splitlines()) and objects("blog") == blog
+    tell(said.splitlines()[-1])

@@ -1,0 +1,128 @@
+"""[backup] follow, and holdfastd --promote."""
+
+import os
+import pathlib
+import shutil
+
+from api_client import Api
+from ctl import Ctl
+from nodes import wait_until
+from offline import RECORD, offline
+from shipping import SHORT_LOG, Target, outrun_the_log, put, ship, wait_shipped
+from under_load import Load, metric_of, status
+
+
+def wait_followed(standby, point):
+    wait_until(lambda: metric_of(standby, "standby_revision") == point[0], f"revision {point[0]} on the standby")
+
+
+def promote(standby, *more, status=0):
+    code, said = offline(standby, "--promote", *more)
+    assert code == status, said
+    return said
+
+
+def test_it_follows_refuses_clients_and_becomes_a_cluster_once_the_primary_is_quiet(nodes):
+    target, own = Target(nodes, encrypted=True), Target(nodes)
+    standby = target.standby(backup_target=own.url).start()
+    assert "it has no state: no cluster has shipped" in promote(standby, "--force", status=75)
+    primary = nodes.node(**target.options).start()
+    wait_followed(standby, ship(primary, "a"))
+    assert "is a standby at revision 2 of" in Api(standby)("PUT /v1/kv/b", "v", 503)["error"]
+    assert "behind its target" in Ctl(nodes, standby)("status -t 1s", status=5).err
+    load = Load(nodes, [primary], "--rate", "100", "--keys", "20", "--connections", "1")
+    load.wait_writes(50)
+    assert "the primary still ships" in promote(standby, status=75)
+    load.stop()
+    revision, keys = status(primary)["revision"], Api(primary)("GET /v1/kv")["keys"]
+    primary.stop()
+    assert f"promoted at revision {revision} of" in promote(standby)
+    assert Api(standby)("GET /v1/kv")["keys"] == keys and metric_of(standby, "standby") == 0
+    standby.wait_log("has announced its addresses")
+    assert ship(standby, "new") == own.point() and "no standby runs" in promote(standby, status=69)
+    assert standby.stop() == 0 and "new" in Api(standby.start()).keys()
+
+
+def test_it_keeps_its_state_over_a_crash_and_can_be_forced_without_its_target(nodes):
+    target = Target(nodes)
+    primary, standby = nodes.node(**target.options).start(), target.standby().start()
+    ship(primary, "a"), wait_followed(standby, ship(primary, "b"))
+    standby.kill_all(), primary.stop(), shutil.rmtree(target.path)
+    del standby.options["backup-follow"]
+    assert standby.launch().wait_exit() == 78 and "that of a standby" in standby.log()
+    plain = standby.command
+    standby.command = lambda: [*plain(), "--restore", target.url, "--follow"]
+    standby.start()
+    standby.command = plain
+    wait_until(lambda: metric_of(standby, "standby_lag_seconds") > 1)
+    assert "is at revision 3 of 20" in promote(standby, status=75)
+    promote(standby, "--force")
+    assert list(Api(standby).keys()) == ["a", "b"]
+
+
+def test_it_crosses_a_gap_and_gives_the_space_of_old_values_back(nodes):
+    target = Target(nodes)
+    primary, standby = nodes.node(**target.options, **SHORT_LOG).start(), target.standby(log_segment="1MiB").start()
+    wait_followed(standby, ship(primary, "a"))
+    away = target.path.rename(target.path.with_name("away"))
+    outrun_the_log(primary)
+    away.rename(target.path), primary.hang_up(), wait_shipped(primary)
+    for _ in range(40):
+        point = ship(primary, "large", b"x" * (1 << 19))
+    wait_followed(standby, point)
+    assert standby.log().count("has loaded the base") == 2 and sum(map(os.path.getsize, standby.value_files())) < 8 << 20
+    promote(standby, "--force")
+    assert Api(standby)("GET /v1/kv")["keys"] == Api(primary)("GET /v1/kv")["keys"]
+
+
+def test_it_stops_at_a_bad_file_and_does_not_take_an_ended_history_for_a_current_one(nodes):
+    target = Target(nodes)
+    primary = nodes.node(**target.options).start()
+    points = [ship(primary, n) for n in range(3)]
+    primary.stop()
+    victim = target.files("delta")[-1]
+    whole = victim.read_bytes()
+    victim.write_bytes(whole[:30])
+    standby = target.standby().start()
+    assert victim.name in promote(standby, status=75) and metric_of(standby, "standby_revision") == points[1][0]
+    victim.write_bytes(whole), wait_followed(standby, points[2])
+    successor = target.restore()[0]
+    successor.options |= primary.options
+    point = ship(successor.start(), "restored")
+    history = status(successor)["cluster"] + "-1"
+    assert f"the history {history} is newer" in promote(standby, status=75)
+    standby.stop()
+    standby.options["backup-follow"] += "/" + history
+    wait_followed(standby.start(), point)
+
+
+def test_a_crash_at_any_point_of_a_promotion_loses_nothing(nodes):
+    target = Target(nodes)
+    primary, standby = nodes.node(**target.options).start(), target.standby(log_segment="1MiB").start()
+    ship(primary, "a"), wait_followed(standby, ship(primary, "b"))
+    standby.stop(), primary.stop(), shutil.rmtree(target.path)
+    whole = shutil.copytree(standby.data, standby.data + ".whole", symlinks=True, ignore=shutil.ignore_patterns("*.sock"))
+    record = pathlib.Path(nodes.directory, "record")
+
+    def count_calls():
+        with record.open("rb") as f:
+            return int.from_bytes(f.read(16)[8:], "little")
+
+    def attempt(at):
+        """Returns how many calls had changed the disk before the promotion, and after it."""
+        shutil.rmtree(standby.data), shutil.copytree(whole, standby.data, symlinks=True), record.write_bytes(b"")
+        standby.start(LD_PRELOAD=RECORD, POWER_RECORD=record, POWER_DATA=standby.data, POWER_NODE="1", POWER_KILL=str(at))
+        calls = [count_calls()]
+        offline(standby, "--promote", "--force")
+        calls.append(count_calls())
+        standby.kill_all()
+        if "standby" in standby.start().workers():
+            promote(standby, "--force")
+        assert list(Api(standby).keys()) == ["a", "b"] and put(standby, "c") > 10**9
+        standby.kill_all()
+        return calls
+
+    first, last = attempt(1 << 40)
+    assert last - first > 10
+    for at in range(first + 1, last + 1):
+        attempt(at)

@@ -1,0 +1,185 @@
+/* The backup worker: a shipper with real lanes and a real target. No other worker of a node has the target's credentials. */
+#include <stdlib.h>
+#include <sysexits.h>
+
+#include "common/os/lane_thread.h"
+#include "worker/backup/shipper.h"
+#include "worker/backup/target/open.h"
+#include "worker/backup/target/s3.h"
+#include "worker/replica/replica.h"
+#include "worker/worker.h"
+
+#define CHAIN_WEIGHT ((uint64_t)128 << 20)
+#define DRAIN_MS 2000
+
+struct backup_worker {
+	struct lane_maker lanes;
+	struct worker *worker;
+	struct ipc *consensus;
+	struct shipper_env env;
+	struct shipper *shipper;
+	struct loop_timer *tick, *stop_limit;
+};
+
+/* --- what the shipper is given --- */
+
+static struct lane *make_backup_lane(
+    struct lane_maker *maker, const char *name, struct lane_work work, struct span brief)
+{
+	(void)brief;
+	return lane_thread_new(((struct backup_worker *)maker)->worker->loop, name, work);
+}
+
+static void send_backup_shipper(void *arg, const struct ipc_shipper *m)
+{
+	ipc_send_shipper(((struct backup_worker *)arg)->consensus, m);
+}
+
+static void send_backup_read_log(void *arg, const struct ipc_read_log *m)
+{
+	ipc_send_read_log(((struct backup_worker *)arg)->consensus, m);
+}
+
+static void send_backup_request(void *arg, const struct ipc_request *m)
+{
+	ipc_send_request(((struct backup_worker *)arg)->consensus, m);
+}
+
+static void send_backup_credit(void *arg, const struct ipc_credit *m)
+{
+	ipc_send_credit(((struct backup_worker *)arg)->consensus, m);
+}
+
+static void send_backup_cancel(void *arg, const struct ipc_cancel *m)
+{
+	ipc_send_cancel(((struct backup_worker *)arg)->consensus, m);
+}
+
+static struct instant read_backup_clock(void *arg)
+{
+	return loop_now(((struct backup_worker *)arg)->worker->loop);
+}
+
+static uint64_t read_backup_wall_clock(void *arg)
+{
+	(void)arg;
+	return clock_wall_ms();
+}
+
+/* The data may be on the same filesystem. Below twice the mark, the node would begin to give up files. */
+static struct target *open_own_target(const struct conf *c)
+{
+	struct buf why = { 0 };
+	struct target *t = target_open(c->backup_target, buf_bytes(&c->backup_credentials_file.content),
+	    2 * replica_free_mark_bytes(c->log_segment), &why);
+
+	if (t == NULL)
+		fatalx(EX_CONFIG, "[backup] target: %s", buf_text(&why));
+	buf_free(&why);
+	return t;
+}
+
+/* --- events --- */
+
+static void on_backup_tick(void *arg)
+{
+	struct backup_worker *b = arg;
+
+	loop_timer_set(b->tick, shipper_tick(b->shipper));
+}
+
+static void on_backup_duty(void *arg, const struct ipc_duty *m)
+{
+	shipper_on_duty(((struct backup_worker *)arg)->shipper, m);
+}
+
+static void on_backup_answer(void *arg, const struct ipc_answer *m)
+{
+	shipper_on_answer(((struct backup_worker *)arg)->shipper, m);
+}
+
+static void on_backup_source_here(void *arg, uint64_t generation)
+{
+	(void)generation;
+	on_backup_tick(arg);
+}
+
+static void on_backup_source_gone(void *arg)
+{
+	struct backup_worker *b = arg;
+
+	loop_timer_set(b->tick, INSTANT_NEVER);
+	shipper_stand_down(b->shipper);
+}
+
+/* It does not wait for the lanes, because the target may hang. */
+static void end_backup_worker(void *arg)
+{
+	worker_exit(((struct backup_worker *)arg)->worker, EX_OK);
+}
+
+static void end_backup_if_drained(void *arg)
+{
+	if (shipper_is_drained(((struct backup_worker *)arg)->shipper))
+		end_backup_worker(arg);
+}
+
+/* --- the role --- */
+
+static void start_backup_worker(struct worker *w)
+{
+	static const struct ipc_handlers handlers = { .duty = on_backup_duty,
+		.answer = on_backup_answer,
+		.here = on_backup_source_here,
+		.gone = on_backup_source_gone };
+	struct shipper_options o = { .interval = w->conf->backup_interval,
+		.retention = w->conf->backup_retention,
+		.chain_weight = CHAIN_WEIGHT };
+	struct backup_worker *b = xcalloc(1, sizeof(*b));
+	char *path = conf_backup_socket_path(w->conf);
+	struct buf why = { 0 };
+
+	if (!age_parse_recipients(w->conf->backup_recipients, &o.recipients, &why))
+		fatalx(EX_CONFIG, "[backup] recipients: %s", buf_text(&why));
+	w->role_state = b;
+	b->worker = w;
+	b->lanes.make = make_backup_lane;
+	b->env = (struct shipper_env){ open_own_target(w->conf), open_own_target(w->conf), &b->lanes,
+		w->metrics, send_backup_shipper, send_backup_read_log, send_backup_request,
+		send_backup_credit, send_backup_cancel, read_backup_clock, read_backup_wall_clock, b };
+	b->shipper = shipper_new(&o, &b->env);
+	b->tick = loop_timer_new(w->loop, on_backup_tick, b);
+	b->stop_limit = loop_timer_new(w->loop, end_backup_worker, b);
+	loop_at_turn_end(w->loop, end_backup_if_drained, b);
+	worker_must(ipc_dial(&b->consensus, w->loop, path, w->generation, &handlers, b), "dial", path);
+	free(path);
+	worker_ready(w);
+}
+
+static void reload_backup_worker(struct worker *w, const struct conf *before)
+{
+	const struct bytes credentials = buf_bytes(&w->conf->backup_credentials_file.content);
+	struct backup_worker *b = w->role_state;
+
+	(void)before;
+	s3_target_renew(b->env.delta_target, credentials);
+	s3_target_renew(b->env.base_target, credentials);
+	shipper_refresh(b->shipper);
+}
+
+static void stop_backup_worker(struct worker *w, struct span idle)
+{
+	struct backup_worker *b = w->role_state;
+
+	(void)idle;
+	shipper_drain(b->shipper);
+	loop_timer_set(b->stop_limit, instant_add(loop_now(w->loop), span_ms(DRAIN_MS)));
+}
+
+const struct worker_role backup_role = {
+	.name = "backup",
+	.number = IPC_BACKUP,
+	.start = start_backup_worker,
+	.reload = reload_backup_worker,
+	.stop = stop_backup_worker,
+};

@@ -1,0 +1,292 @@
+#include "worker/backup/chain/playback.h"
+
+#include <inttypes.h>
+
+#include "worker/backup/chain/delta.h"
+#include "worker/backup/chain/envelope.h"
+#include "worker/kv/hash.h"
+#include "worker/kv/image/image.h"
+#include "worker/kv/overlay.h"
+#include "worker/kv/removals.h"
+#include "worker/raft/config.h"
+#include "worker/replica/state/apply_entry.h"
+
+#define OVERLAY_BYTES ((size_t)8 << 20)
+#define COMMIT_BYTES ((uint64_t)32 << 20)
+
+/* One file that is being played. */
+struct playing {
+	struct playback *playback;
+	const struct chain_file *file;
+	struct buf rest; /* the beginning of a frame */
+	/* A base: */
+	struct image_load *load;
+	/* A delta: */
+	struct kv *kv;
+	struct kv_changes *changes;
+	struct buf result;
+	uint32_t crc;
+	uint64_t index; /* of the last entry that was read; 0: the head comes next */
+	uint64_t time_ms; /* of the last write that was applied */
+	struct kv_hash hash; /* of the head */
+};
+
+static enum err refuse_played_file(const struct playing *f, enum err e, const char *why)
+{
+	return target_fail(f->playback->inventory.target, e, "%s", why);
+}
+
+static enum err blame_played_state(const struct playback *p, enum err e)
+{
+	return e == ERR_OK ? e
+			   : target_fail(p->inventory.target, e, "cannot write the state: %s", err_text(e));
+}
+
+static enum err note_played_bytes(const struct playing *f, size_t size)
+{
+	struct playback *p = f->playback;
+
+	p->bytes += size;
+	return p->on_progress == NULL ? ERR_OK : p->on_progress(p, f->kv);
+}
+
+static enum err play_file(
+    struct playing *f, enum err (*put)(void *arg, struct bytes piece), enum err (*end)(struct playing *f))
+{
+	struct playback *p = f->playback;
+	struct target *t = p->inventory.target;
+	const struct chain_text name = chain_file_name(p->inventory.history, f->file);
+	enum err e = envelope_read(
+	    t, name.text, f->file->is_encrypted ? &p->identities : NULL, (struct sink){ put, f });
+
+	if (e == ERR_OK)
+		e = f->rest.size > 0 ? refuse_played_file(f, ERR_DAMAGED, "it ends within a frame") : end(f);
+	buf_free(&f->rest);
+	return e == ERR_OK ? e : target_fail(t, e, "%s: %s", name.text, buf_text(&t->why));
+}
+
+/* --- a base --- */
+
+static enum err explain_base_load(const struct playing *f, enum err e)
+{
+	const char *why = image_load_why(f->load);
+
+	return why[0] != '\0' ? refuse_played_file(f, e, why) : blame_played_state(f->playback, e);
+}
+
+static bool is_named_base(const struct playing *f, const struct image_head *h)
+{
+	const struct backup_point end = f->file->end;
+
+	return h->cluster == f->playback->inventory.history.cluster && h->index == end.index &&
+	       h->revision == end.revision && entry_tag(h->term, h->time_ms) == end.tag;
+}
+
+static enum err put_base_piece(void *arg, struct bytes piece)
+{
+	struct playing *f = arg;
+	struct image_head head;
+	size_t whole;
+	enum err e;
+
+	buf_append(&f->rest, piece);
+	whole = image_frames_whole(buf_bytes(&f->rest));
+	if ((e = image_load_frames(f->load, bytes_of(f->rest.data, whole))) != ERR_OK)
+		return explain_base_load(f, e);
+	if (image_load_head(f->load, &head) && !is_named_base(f, &head))
+		return target_fail(f->playback->inventory.target, ERR_DAMAGED,
+		    "it is foreign: it has revision %" PRIu64 " of the cluster %016" PRIx64, head.revision,
+		    head.cluster);
+	buf_consume(&f->rest, whole);
+	return note_played_bytes(f, whole);
+}
+
+static enum err end_played_base(struct playing *f)
+{
+	return explain_base_load(f, image_load_end(f->load));
+}
+
+enum err playback_base(struct playback *p, const struct chain_file *base, struct table *t)
+{
+	struct playing f = { .playback = p, .file = base, .load = image_load_begin(t, FEATURE_LEVEL_MOST) };
+	const enum err e = play_file(&f, put_base_piece, end_played_base);
+
+	image_load_free(f.load);
+	if (e == ERR_OK && t != NULL) {
+		p->reached = base->end;
+		p->is_at_goal = p->goal.revision == base->end.revision;
+		p->has_diverged = false;
+	}
+	return e;
+}
+
+enum err playback_open_state(struct playback *p, struct table *t, struct kv **out)
+{
+	const enum err e = kv_open(out, t);
+
+	if (e == ERR_OK)
+		overlay_set_memory(kv_overlay(*out), OVERLAY_BYTES, kv_meta(*out)->hash.low);
+	return blame_played_state(p, e);
+}
+
+/* --- deltas --- */
+
+/* Where the file passes the state's last entry, both must mean the same one. */
+static enum err check_delta_link(const struct playing *f, uint32_t tag)
+{
+	const struct kv_meta *m = kv_meta(f->kv);
+
+	if (f->index < m->applied_index ||
+	    (f->index == m->applied_index && tag == entry_tag(m->applied_term, m->time_ms)))
+		return ERR_OK;
+	return refuse_played_file(
+	    f, ERR_DAMAGED, "it is foreign: it continues another log, as from a copy of the cluster's disks");
+}
+
+static enum err take_delta_head(struct playing *f, struct bytes payload)
+{
+	const struct inventory *v = &f->playback->inventory;
+	const struct chain_text name = delta_inner_name(v->history, *f->file);
+	struct reader r = reader_of(payload);
+	struct delta_head h;
+	const bool is_whole = delta_head_get(&r, &h);
+
+	if (h.format > DELTA_FORMAT)
+		return refuse_played_file(f, ERR_VERSION, "a later version has made it: upgrade");
+	if (!is_whole || h.name.size >= sizeof(name.text))
+		return refuse_played_file(f, ERR_DAMAGED, "it is no delta");
+	if (!bytes_equal(h.name, bytes_text(name.text)))
+		return target_fail(v->target, ERR_DAMAGED, "it is foreign: it was written as %.*s",
+		    (int)h.name.size, (const char *)h.name.data);
+	f->hash = (struct kv_hash){ h.hash_high, h.hash_low };
+	f->index = f->file->end.index - f->file->entries;
+	return check_delta_link(f, h.previous_tag);
+}
+
+/* Only writes have one. */
+static uint64_t wall_time_of_entry(const struct entry *e)
+{
+	struct reader r = reader_of(blob_bytes(e->data));
+	struct kv_command c;
+
+	return e->type == ENTRY_WRITE && kv_command_get(&r, &c) ? c.wall_ms : 0;
+}
+
+static bool is_entry_known(const struct entry *e)
+{
+	if (e->type == ENTRY_CONFIG)
+		return raft_members_of(blob_bytes(e->data)).level <= FEATURE_LEVEL_MOST;
+	return e->type == ENTRY_WRITE || e->type == ENTRY_NOOP;
+}
+
+static enum err play_entry(struct playing *f, const struct entry *entry)
+{
+	struct playback *p = f->playback;
+	const uint64_t time_ms = wall_time_of_entry(entry);
+	enum err e;
+
+	if (entry->pos.index != ++f->index || f->index > f->file->end.index ||
+	    entry->pos.term > RAFT_COUNTER_MAX)
+		return refuse_played_file(f, ERR_DAMAGED, "its entries are not those that its name says");
+	if (f->index <= kv_meta(f->kv)->applied_index)
+		return check_delta_link(f, entry_tag(entry->pos.term, entry->time_ms));
+	p->is_at_goal |= p->goal.time_ms != 0 && time_ms > p->goal.time_ms;
+	if (p->is_at_goal)
+		return ERR_OK;
+	if (!is_entry_known(entry))
+		return refuse_played_file(f, ERR_VERSION,
+		    "the cluster goes on at a feature level that this version lacks: upgrade");
+	buf_clear(&f->result);
+	if ((e = apply_entry(f->kv, entry, f->changes, &f->result)) != ERR_OK ||
+	    (e = removals_step(kv_removals(f->kv), UINT64_MAX)) != ERR_OK) {
+		p->has_diverged = true;
+		return blame_played_state(p, e);
+	}
+	f->time_ms = time_ms != 0 ? time_ms : f->time_ms;
+	p->is_at_goal = p->goal.revision == kv_meta(f->kv)->revision;
+	return ERR_OK;
+}
+
+static enum err commit_played_state(struct playback *p, struct kv *kv)
+{
+	const enum err e = kv_commit(kv);
+
+	p->committed_bytes = p->bytes;
+	p->has_diverged |= e != ERR_OK;
+	return blame_played_state(p, e);
+}
+
+static enum err play_entries(struct playing *f, struct bytes payload)
+{
+	struct playback *p = f->playback;
+	struct reader r = reader_of(payload);
+	struct entries entries = wire_get_entries(&r);
+	enum err e = reader_done(&r) ? ERR_OK : refuse_played_file(f, ERR_DAMAGED, "a frame has no entries");
+
+	for (size_t i = 0; e == ERR_OK && i < entries.count; i++)
+		e = play_entry(f, &entries.data[i]);
+	entries_free(&entries);
+	if (e == ERR_OK && p->bytes - p->committed_bytes > COMMIT_BYTES)
+		e = commit_played_state(p, f->kv);
+	return e != ERR_OK ? e : note_played_bytes(f, payload.size);
+}
+
+static enum err put_delta_piece(void *arg, struct bytes piece)
+{
+	struct playing *f = arg;
+	struct bytes left, payload;
+	enum err e;
+
+	buf_append(&f->rest, piece);
+	left = buf_bytes(&f->rest);
+	while ((e = delta_take_frame(&left, &f->crc, &payload)) == ERR_OK)
+		if ((e = f->index == 0 ? take_delta_head(f, payload) : play_entries(f, payload)) != ERR_OK)
+			return e;
+	buf_consume(&f->rest, f->rest.size - left.size);
+	return e == ERR_NOT_FOUND ? ERR_OK : refuse_played_file(f, e, "it was changed: a checksum is wrong");
+}
+
+static enum err end_played_delta(struct playing *f)
+{
+	const struct kv_meta *m = kv_meta(f->kv);
+	struct playback *p = f->playback;
+
+	if (f->index != f->file->end.index)
+		return refuse_played_file(f, ERR_DAMAGED, "it was cut");
+	if (m->applied_index == f->index &&
+	    (!hash_equal(kv_state_hash(m), f->hash) || m->revision != f->file->end.revision)) {
+		p->has_diverged = true;
+		return refuse_played_file(
+		    f, ERR_DAMAGED, "its entries do not lead to the state hash that the cluster had");
+	}
+	p->reached = !p->is_at_goal ? f->file->end
+				    : (struct backup_point){ m->applied_index, m->revision, f->time_ms,
+					      entry_tag(m->applied_term, m->time_ms) };
+	return ERR_OK;
+}
+
+enum err playback_deltas(struct playback *p, const struct chain_files *deltas, struct kv *kv)
+{
+	struct target *t = p->inventory.target;
+	struct kv_changes *changes = kv_changes_new();
+	enum err e = ERR_OK;
+
+	kv_changes_set_fed(changes, false);
+	for (size_t i = 0; e == ERR_OK && i < deltas->count && !p->is_at_goal; i++) {
+		struct playing f = { .playback = p,
+			.file = &deltas->list[i],
+			.kv = kv,
+			.changes = changes,
+			.time_ms = p->reached.time_ms };
+
+		e = play_file(&f, put_delta_piece, end_played_delta);
+		buf_free(&f.result);
+	}
+	kv_changes_free(changes);
+	if (e != ERR_OK)
+		return target_fail(t, e, "%s; the last good point is %s", buf_text(&t->why),
+		    chain_describe_point(p->reached).text);
+	if (p->goal.time_ms != 0)
+		p->reached.time_ms = p->goal.time_ms;
+	return commit_played_state(p, kv);
+}

@@ -1,0 +1,25 @@
+#include "worker/backup/target/target.h"
+
+#include <stdio.h>
+
+enum err target_fail(struct target *t, enum err e, const char *format, ...)
+{
+	char text[3072];
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(text, sizeof(text), format, ap);
+	va_end(ap);
+	buf_clear(&t->why);
+	buf_append_text(&t->why, text);
+	return e;
+}
+
+void target_close(struct target *t)
+{
+	if (t == NULL)
+		return;
+	t->ops->abandon(t);
+	buf_free(&t->why);
+	t->ops->close(t);
+}

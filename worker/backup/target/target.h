@@ -1,0 +1,52 @@
+#ifndef WORKER_BACKUP_TARGET_TARGET_H
+#define WORKER_BACKUP_TARGET_TARGET_H
+
+#include "common/buf.h"
+#include "common/err.h"
+
+/*
+ * The place to which a cluster ships its backup: files that appear whole, and never change. A name is a path below the target's root.
+ * All calls block, and one thread at a time makes them. They log nothing, and explain an error in `why`. That is ERR_NOT_FOUND if a
+ * file is missing, ERR_PERMISSION, or else ERR_IO.
+ */
+struct target {
+	const struct target_ops *ops;
+	struct buf why;
+	_Atomic uint64_t progress; /* rises while calls get on; for any thread */
+};
+
+/* Takes a stream piece by piece. An error ends the stream, and is returned to whoever began it. */
+struct sink {
+	enum err (*put)(void *arg, struct bytes piece);
+	void *arg;
+};
+
+struct target_listing {
+	const char *folder; /* ends with a slash. "": list only the root's folders, without their slashes */
+	const char *after; /* only higher names; may be empty */
+	bool (*visit)(
+	    void *arg, const char *name, uint64_t size); /* false ends the list; must not call the target */
+	void *arg;
+};
+
+struct target_ops {
+	/* Visits the files at any depth, in the order of their names. A missing folder is empty. */
+	enum err (*list)(struct target *, const struct target_listing *l);
+	enum err (*read)(struct target *, const char *name, struct sink to);
+	/* One file at a time is written. It is visible and durable after finish(). Call abandon() after any error. */
+	enum err (*begin)(struct target *, const char *name);
+	enum err (*append)(struct target *, struct bytes piece);
+	enum err (*finish)(struct target *);
+	void (*abandon)(struct target *);
+	/* A missing file is no error. */
+	enum err (*remove)(struct target *, const char *name);
+	void (*close)(struct target *);
+};
+
+/* Replaces t->why, which may be among the arguments. Returns `e`. */
+enum err target_fail(struct target *t, enum err e, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Accepts NULL. */
+void target_close(struct target *t);
+
+#endif

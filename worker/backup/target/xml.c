@@ -1,0 +1,83 @@
+#include "worker/backup/target/xml.h"
+
+#include <ctype.h>
+#include <expat.h>
+#include <stdlib.h>
+
+struct xml_walker {
+	XML_Parser parser;
+	struct buf path, text;
+	void (*visit)(void *arg, const char *path, const char *text);
+	void *arg;
+};
+
+static void on_xml_start(void *arg, const char *name, const char **attributes)
+{
+	struct xml_walker *w = arg;
+
+	(void)attributes;
+	buf_printf(&w->path, "/%s", name);
+	buf_clear(&w->text);
+}
+
+static void on_xml_text(void *arg, const char *text, int size)
+{
+	buf_append(&((struct xml_walker *)arg)->text, bytes_of(text, (size_t)size));
+}
+
+static void on_xml_end(void *arg, const char *name)
+{
+	struct xml_walker *w = arg;
+
+	w->visit(w->arg, buf_text(&w->path), buf_text(&w->text));
+	w->path.size -= 1 + strlen(name);
+	buf_clear(&w->text);
+}
+
+static void on_xml_doctype(void *arg)
+{
+	XML_StopParser(((struct xml_walker *)arg)->parser, XML_FALSE);
+}
+
+bool xml_walk(struct bytes document, void (*visit)(void *arg, const char *path, const char *text), void *arg)
+{
+	struct xml_walker w = { .parser = XML_ParserCreate(NULL), .visit = visit, .arg = arg };
+	bool good;
+
+	/* S3 sends blanks while it works, perhaps before the declaration. */
+	while (document.size > 0 && isspace(document.data[0]))
+		document = bytes_of(document.data + 1, document.size - 1);
+	XML_SetUserData(w.parser, &w);
+	XML_SetElementHandler(w.parser, on_xml_start, on_xml_end);
+	XML_SetCharacterDataHandler(w.parser, on_xml_text);
+	XML_SetEndDoctypeDeclHandler(w.parser, on_xml_doctype);
+	good =
+	    XML_Parse(w.parser, (const char *)document.data, (int)document.size, XML_TRUE) == XML_STATUS_OK;
+	XML_ParserFree(w.parser);
+	buf_free(&w.path);
+	buf_free(&w.text);
+	return good;
+}
+
+struct xml_search {
+	const char *path;
+	char *text;
+};
+
+static void keep_xml_match(void *arg, const char *path, const char *text)
+{
+	struct xml_search *s = arg;
+
+	if (s->text == NULL && strcmp(path, s->path) == 0)
+		s->text = xstrdup(text);
+}
+
+char *xml_find(struct bytes document, const char *path)
+{
+	struct xml_search s = { path, NULL };
+
+	if (xml_walk(document, keep_xml_match, &s))
+		return s.text;
+	free(s.text);
+	return NULL;
+}

@@ -1,0 +1,12 @@
+#ifndef WORKER_BACKUP_TARGET_XML_H
+#define WORKER_BACKUP_TARGET_XML_H
+
+#include "common/buf.h"
+
+/* Calls `visit` at the end of each element, with a path such as "/Error/Code", and the text after its last child. Returns false
+ * if the document is not well-formed, or has a document type. */
+bool xml_walk(struct bytes document, void (*visit)(void *arg, const char *path, const char *text), void *arg);
+/* Returns the text of the first such element, which the caller frees. NULL: there is none, or xml_walk() fails. */
+char *xml_find(struct bytes document, const char *path);
+
+#endif

@@ -1,0 +1,101 @@
+#include "worker/backup/upkeep.h"
+
+#include <stdlib.h>
+
+#define FILE_WEIGHT ((uint64_t)64 * 1024) /* for its request */
+#define ENTRY_WEIGHT 128 /* however well it was compressed */
+#define PRUNED_FILES_MOST 200 /* in one call, during which no base can begin */
+
+uint64_t upkeep_weigh(const struct chain_file *delta)
+{
+	return delta->size + FILE_WEIGHT + ENTRY_WEIGHT * delta->entries;
+}
+
+static enum err find_newest_timeline(struct inventory *v)
+{
+	struct backup_history *list;
+	size_t count;
+	const enum err e = inventory_histories(v->target, &list, &count);
+
+	for (size_t i = 0; i < count; i++)
+		if (list[i].cluster == v->history.cluster && list[i].timeline > v->history.timeline)
+			v->history = list[i];
+	free(list);
+	return e;
+}
+
+static enum err survey_newest_chain(
+    const struct inventory *v, const struct chain_files *bases, uint32_t keys, struct target_survey *out)
+{
+	const struct backup_goal newest = { 0 };
+	size_t base = bases->count - 1;
+	struct chain chain = { 0 };
+	enum err e = inventory_chain(v, bases->list[base].end, newest, &chain);
+
+	out->base = bases->list[base];
+	out->point = chain.end;
+	out->has_other_keys = out->base.keys != keys;
+	for (size_t i = 0; i < chain.deltas.count; i++) {
+		out->weight += upkeep_weigh(&chain.deltas.list[i]);
+		out->has_other_keys |= chain.deltas.list[i].keys != keys;
+	}
+	/* To go on at a base that has overtaken the deltas would leave a gap before it. */
+	while (e == ERR_OK && chain.deltas.count == 0 && base > 0)
+		e = inventory_chain(v, bases->list[--base].end, newest, &chain);
+	out->shipped = chain.end;
+	if (chain.end.index > out->point.index)
+		out->point = chain.end;
+	free(chain.deltas.list);
+	return e;
+}
+
+enum err upkeep_survey(
+    struct target *t, struct backup_history least, uint32_t keys, struct target_survey *out)
+{
+	struct inventory v = { .target = t, .history = least };
+	struct chain_files bases = { 0 };
+	enum err e = find_newest_timeline(&v);
+
+	*out = (struct target_survey){ .history = v.history };
+	if (e == ERR_OK && (e = inventory_bases(&v, &bases)) == ERR_OK && bases.count > 0)
+		e = survey_newest_chain(&v, &bases, keys, out);
+	free(bases.list);
+	return e;
+}
+
+/* A wrong clock may have dated a base. One of the future must not keep all later ones, and one of 1970 must not end all earlier ones. */
+static size_t find_oldest_needed_base(const struct chain_files *bases, uint64_t now_ms, uint64_t retention_ms)
+{
+	size_t needed = 0;
+
+	for (size_t i = 0; i < bases->count; i++) {
+		if (bases->list[i].end.time_ms + retention_ms <= now_ms)
+			needed = i;
+		else if (bases->list[i].end.time_ms <= now_ms + retention_ms)
+			break;
+	}
+	return needed;
+}
+
+enum err upkeep_prune(const struct inventory *v, uint64_t now_ms, uint64_t retention_ms, bool *more)
+{
+	struct chain_files files = { 0 };
+	enum err e = inventory_bases(v, &files);
+	const size_t needed = find_oldest_needed_base(&files, now_ms, retention_ms);
+
+	/* Bases go first, so that none is ever left with a hole in its chain. */
+	if (needed > 0)
+		files.count = needed;
+	else if (e == ERR_OK && files.count > 0 && files.list[0].end.time_ms + retention_ms <= now_ms)
+		e = inventory_old_deltas(v, files.list[0].end.index, PRUNED_FILES_MOST, &files);
+	else
+		files.count = 0;
+	for (size_t i = 0; e == ERR_OK && i < files.count; i++) {
+		const struct chain_text name = chain_file_name(v->history, &files.list[i]);
+
+		e = v->target->ops->remove(v->target, name.text);
+	}
+	*more = e == ERR_OK && (needed > 0 || files.count == PRUNED_FILES_MOST);
+	free(files.list);
+	return e;
+}

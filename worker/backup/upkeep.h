@@ -1,0 +1,28 @@
+#ifndef WORKER_BACKUP_UPKEEP_H
+#define WORKER_BACKUP_UPKEEP_H
+
+#include "worker/backup/chain/inventory.h"
+
+/* What a shipper does on its target besides writing files. Both block, and their errors are the target's. */
+
+/* Where a cluster's files end. */
+struct target_survey {
+	struct backup_history history;
+	struct chain_file base; /* the newest; zeros: there is none */
+	struct backup_point point; /* the end of its chain */
+	struct backup_point
+	    shipped; /* where the deltas end. That is before `point` if they have not caught up with the base */
+	uint64_t weight; /* of the chain's deltas */
+	bool has_other_keys; /* a file of the chain is for other recipients than `keys` */
+};
+
+/* Looks at the cluster's newest timeline, which is at least that of `least`. */
+enum err upkeep_survey(
+    struct target *t, struct backup_history least, uint32_t keys, struct target_survey *out);
+/* What a delta costs a restore, in bytes of a base. */
+uint64_t upkeep_weigh(const struct chain_file *delta);
+
+/* Removes some of the files that no point within the retention needs, and tells whether there are more. The newest chain stays. */
+enum err upkeep_prune(const struct inventory *v, uint64_t now_ms, uint64_t retention_ms, bool *more);
+
+#endif

@@ -1,0 +1,108 @@
+#include "worker/offline/target_input.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sysexits.h>
+
+#include "worker/backup/target/open.h"
+
+#define PROGRESS_MS 2000
+
+static void warn_of_foreign_file(void *arg, const char *name)
+{
+	struct target_input *in = arg;
+
+	if (log_limit_allows(&in->foreign_lines, clock_now(), LOG_LIMIT_REFUSALS))
+		log_warnx("a foreign file on the target is ignored: %s", name);
+}
+
+void target_input_tell(struct target_input *in, const struct kv *kv)
+{
+	const struct playback *p = &in->playback;
+
+	if (span_to_ms(instant_between(in->told, clock_now())) < PROGRESS_MS)
+		return;
+	in->told = clock_now();
+	if (kv == NULL)
+		log_info("loading a base bytes=%" PRIu64, p->bytes);
+	else
+		log_info("applying entries revision=%" PRIu64 " of %s%" PRIu64, kv_meta(kv)->revision,
+		    p->goal.time_ms != 0 ? "at most " : "",
+		    p->goal.revision != 0 ? p->goal.revision : in->plan.chain.end.revision);
+}
+
+static enum err on_target_input_progress(struct playback *p, struct kv *kv)
+{
+	target_input_tell(p->arg, kv);
+	return ERR_OK;
+}
+
+void target_input_open(struct target_input *in, const struct conf *c, const char *url)
+{
+	const struct conf_file *identity = &c->backup_identity_file;
+	struct inventory v = { .on_foreign = warn_of_foreign_file, .arg = in };
+	char *root = restore_split_url(url, &v.history);
+	struct buf why = { 0 };
+
+	if ((v.target = target_open(root, buf_bytes(&c->backup_credentials_file.content), 0, &why)) == NULL)
+		fatalx(EX_CONFIG, "%s", buf_text(&why));
+	*in = (struct target_input){
+		.playback = { .inventory = v, .on_progress = on_target_input_progress, .arg = in },
+		.told = clock_now()
+	};
+	if (identity->path[0] != '\0' &&
+	    !age_parse_identities(buf_bytes(&identity->content), &in->playback.identities, &why))
+		fatalx(EX_CONFIG, "%s: %s", identity->path, buf_text(&why));
+	buf_free(&why);
+	free(root);
+}
+
+void target_input_close(struct target_input *in)
+{
+	target_close(in->playback.inventory.target);
+	restore_plan_free(&in->plan);
+}
+
+const char *target_input_why(const struct target_input *in)
+{
+	return buf_text(&in->playback.inventory.target->why);
+}
+
+int target_input_status(enum err e)
+{
+	if (e == ERR_DAMAGED || e == ERR_VERSION || e == ERR_NOT_FOUND)
+		return EX_DATAERR;
+	return e == ERR_PERMISSION ? EX_NOPERM : e == ERR_CONFLICT ? EX_USAGE : EX_UNAVAILABLE;
+}
+
+enum err target_input_load(struct target_input *in, struct table *t, struct image_head *head)
+{
+	const struct kv_meta *m = &in->meta;
+	const enum err e = restore_plan_run(&in->plan, &in->playback, t, &in->meta);
+
+	in->has_failed = e != ERR_OK;
+	*head = (struct image_head){ m->applied_term, m->applied_index, m->time_ms, m->tokens,
+		in->playback.inventory.history.cluster, m->hash, m->level, m->revision };
+	return e;
+}
+
+bool target_input_fall_back(struct target_input *in)
+{
+	bool goes_on;
+
+	if (!in->has_failed)
+		return false;
+	goes_on = restore_plan_fall_back(&in->plan, &in->playback);
+	(goes_on ? log_warnx : log_errorx)("%s", target_input_why(in));
+	in->has_failed = !goes_on;
+	return goes_on;
+}
+
+void target_input_report(const struct target_input *in)
+{
+	const struct kv_hash hash = kv_state_hash(&in->meta);
+
+	printf("that is the state at time=%s index=%" PRIu64 " hash=%016" PRIx64 "%016" PRIx64 "\n",
+	    chain_describe_time(in->playback.reached.time_ms).text, in->meta.applied_index, hash.high,
+	    hash.low);
+}

@@ -1,0 +1,21 @@
+#ifndef WORKER_REPLICA_SNAPSHOT_LOG_STREAM_H
+#define WORKER_REPLICA_SNAPSHOT_LOG_STREAM_H
+
+#include "worker/replica/base/context.h"
+
+/*
+ * Answers READ_LOG (common/ipc/ipc.def) with a reader of the log. A stream ends at the index that was applied when it began, because
+ * only there revision and state hash are known. Its client keeps the time, and cancels a request that takes too long.
+ */
+void log_stream_init(struct replica *r);
+void log_stream_fini(struct replica *r);
+
+void log_stream_ask(struct replica *r, uint32_t client, const struct ipc_read_log *q);
+/* As in backup.h. An entry beyond the applied index may be one that this node lacks, or one that the cluster never had. */
+bool log_stream_has_question(const struct replica *r);
+void log_stream_question(struct replica *r, uint64_t number);
+void log_stream_read_done(struct replica *r, const struct raft_read_done *done);
+/* Call it after raft has run, and before readers_turn(). */
+void log_stream_turn(struct replica *r);
+
+#endif

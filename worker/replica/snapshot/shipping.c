@@ -1,0 +1,168 @@
+#include "worker/replica/snapshot/shipping.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "worker/replica/base/nodes.h"
+#include "worker/replica/log/compaction.h"
+#include "worker/replica/snapshot/backup_rota.h"
+
+#define SILENCE_MS 1500 /* three reports */
+#define STEP_MS 1000 /* from one place in the rota to the next */
+#define SAMPLE_MS 2000 /* a shipper's state may lag by this, or by up to twice as much */
+#define HOLD_MS 30000 /* after the shipper was last healthy */
+#define AGE_MS_MAX ((uint64_t)1 << 41) /* 69 years, so that nanoseconds do not overflow */
+
+struct shipping {
+	bool has_report;
+	bool was_quarantined; /* since the last report */
+	struct instant covered_until; /* by any other node */
+	struct instant outranked_until; /* by one to which a healthy shipper gives way too */
+	uint64_t applied[2]; /* the last samples of this node's own index, the older one first */
+	struct instant sample_at;
+	uint64_t held_after;
+	struct instant held_until;
+	/* The newest point that can be restored: */
+	uint64_t index, revision;
+	struct instant
+	    point_at; /* when it was last the present; while `index` is 0, when the wait for one began */
+	bool has_target;
+};
+
+static uint64_t first_needed_by_shipper(const struct replica *r)
+{
+	const struct shipping *s = r->shipping;
+
+	return instant_passed(s->held_until, r->now) ? UINT64_MAX : s->held_after + 1;
+}
+
+void shipping_init(struct replica *r)
+{
+	static const struct log_holder holder = { first_needed_by_shipper, .yields = true };
+
+	r->shipping = xcalloc(1, sizeof(*r->shipping));
+	compaction_add_holder(r, &holder);
+}
+
+void shipping_fini(struct replica *r)
+{
+	free(r->shipping);
+}
+
+void shipping_turn(struct replica *r)
+{
+	r->shipping->was_quarantined |= r->quarantined != NULL;
+}
+
+static void note_shipped_point(struct replica *r, const struct peer_shipped *m)
+{
+	struct shipping *s = r->shipping;
+
+	if (m->index != 0 && m->index != s->index)
+		s->point_at.ns = r->now.ns - span_ms((int64_t)MIN(m->age_ms, AGE_MS_MAX)).ns;
+	s->index = m->index;
+	s->revision = m->revision;
+}
+
+void shipping_show(struct replica *r, bool has_target)
+{
+	struct shipping *s = r->shipping;
+
+	if (!has_target)
+		s->index = s->revision = 0;
+	/* The point of an idle cluster does not age. */
+	if (s->index >= r->meta.applied_index || (s->index == 0 && !(has_target && s->has_target)))
+		s->point_at = r->now;
+	s->has_target = has_target;
+	metric_set(r->metrics->backup_continuous, has_target);
+	metric_set(r->metrics->backup_point_revision, s->revision);
+	metric_set(r->metrics->backup_point_age_seconds, (uint64_t)instant_between(s->point_at, r->now).ns);
+}
+
+void on_shipped(struct replica *r, uint64_t from, const struct peer_shipped *m)
+{
+	struct shipping *s = r->shipping;
+
+	if (!takes_part(r) || !is_known_member(r, from) || m->applied < s->applied[0])
+		return;
+	s->covered_until = instant_add(r->now, span_ms(SILENCE_MS));
+	if (from < r->identity.incarnation)
+		s->outranked_until = s->covered_until;
+	note_shipped_point(r, m);
+}
+
+static void announce_shipping(struct replica *r, const struct peer_shipped *m)
+{
+	const struct raft_config *c = raft_config(r->raft);
+
+	for (size_t i = 0; i < c->count; i++) {
+		const struct node *n = node_find(r, c->members[i]);
+
+		if (c->members[i] == r->identity.incarnation || n == NULL ||
+		    n->level < FEATURE_LEVEL_SHIPPING)
+			continue;
+		wire_put_u8(&r->frame, PEER_SHIPPED);
+		peer_shipped_put(&r->frame, m);
+		send_frame(r, c->members[i]);
+	}
+}
+
+/* A shipper goes on without a leader: the last writes before a disaster are the ones that it must not keep back. */
+static bool is_turn_to_ship(const struct replica *r, const struct ipc_shipper *report)
+{
+	const struct shipping *s = r->shipping;
+
+	if (report->insists || raft_config(r->raft)->count == 1)
+		return true;
+	if (report->is_active)
+		return instant_passed(report->is_healthy ? s->outranked_until : s->covered_until, r->now);
+	return raft_view(r->raft).leader != 0 &&
+	       instant_passed(instant_add(s->covered_until,
+				  span_ms(STEP_MS * backup_rota_place(r, r->identity.incarnation))),
+		   r->now);
+}
+
+static void sample_applied_index(struct replica *r)
+{
+	struct shipping *s = r->shipping;
+
+	if (!instant_passed(s->sample_at, r->now))
+		return;
+	s->sample_at = instant_add(r->now, span_ms(SAMPLE_MS));
+	s->applied[0] = s->applied[1];
+	s->applied[1] = r->meta.applied_index;
+}
+
+struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper *report)
+{
+	const struct peer_shipped own = { r->meta.applied_index, report->index, report->revision,
+		report->age_ms };
+	struct ipc_duty duty = { .was_quarantined = r->shipping->was_quarantined,
+		.cluster = r->identity.cluster,
+		.applied = r->meta.applied_index,
+		.wall_ms = r->meta.wall_ms };
+	struct shipping *s = r->shipping;
+
+	s->was_quarantined = false;
+	/* Below that level, writes have no time of day. */
+	if (!takes_part(r) || r->quarantined != NULL || r->meta.level < FEATURE_LEVEL_BROWSING)
+		return duty;
+	/* A node that has just started listens first. */
+	if (!s->has_report)
+		s->covered_until = instant_add(r->now, span_ms(SILENCE_MS));
+	s->has_report = true;
+	sample_applied_index(r);
+	duty.ships = is_turn_to_ship(r, report);
+	duty.is_urgent = compaction_is_demanded(r) && !compaction_is_out(r);
+	duty.is_alone = raft_config(r->raft)->count == 1;
+	if (duty.ships && (report->is_healthy || report->index != 0))
+		note_shipped_point(r, &own);
+	if (duty.ships && report->is_healthy)
+		announce_shipping(r, &own);
+	if (!duty.ships || report->is_healthy) {
+		s->held_after = report->shipped;
+		s->held_until =
+		    instant_add(r->now, span_ms(duty.ships && report->shipped != 0 ? HOLD_MS : 0));
+	}
+	return duty;
+}

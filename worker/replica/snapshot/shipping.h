@@ -1,0 +1,21 @@
+#ifndef WORKER_REPLICA_SNAPSHOT_SHIPPING_H
+#define WORKER_REPLICA_SNAPSHOT_SHIPPING_H
+
+#include "worker/replica/base/context.h"
+
+/*
+ * Decides which node ships the continuous backup, and holds the log for it (docs/decisions/0080). A node with a healthy shipper tells
+ * the others. When those hear nothing, or its state lags, they step in, in the order of the rota (backup_rota.h). Two shippers do no
+ * harm, and one gives way when it hears of the other.
+ */
+void shipping_init(struct replica *r);
+void shipping_fini(struct replica *r);
+
+/* Call it once a turn. */
+void shipping_turn(struct replica *r);
+/* See replica.h. */
+struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper *report);
+void shipping_show(struct replica *r, bool has_target);
+void on_shipped(struct replica *r, uint64_t from, const struct peer_shipped *m);
+
+#endif

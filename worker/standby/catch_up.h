@@ -1,0 +1,22 @@
+#ifndef WORKER_STANDBY_CATCH_UP_H
+#define WORKER_STANDBY_CATCH_UP_H
+
+#include "worker/standby/standby_state.h"
+
+/* Brings a standby's state up to its target. It must not be moved. */
+struct catch_up {
+	struct target_input input;
+	struct standby_state state;
+	bool has_named_history; /* the URL has chosen one */
+	uint64_t diverged_at; /* only a base beyond this index can help */
+	uint64_t tidied_bytes;
+	struct instant bases_at; /* when to list the bases again, if no deltas come */
+};
+
+/* As standby_state_open(). */
+bool catch_up_open(struct catch_up *c, const struct conf *conf);
+/* Applies what the target has now. Across a gap or a bad file it loads a newer base. `is_thorough`: it looks for one in any case.
+ * Blocks; target_input_why() explains an error. */
+enum err catch_up_run(struct catch_up *c, bool is_thorough);
+
+#endif

@@ -1,0 +1,66 @@
+#define _GNU_SOURCE
+#include "worker/standby/promoter.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "common/ipc/promotion.h"
+#include "common/report/log.h"
+
+static void hang_up_on_promoter(struct promoter *p)
+{
+	loop_io_free(p->client_io);
+	close(p->client);
+	p->asks = false;
+	loop_io_read(p->listener_io, true);
+}
+
+static void on_promoter_readable(void *arg)
+{
+	struct promoter *p = arg;
+	uint8_t forces;
+
+	if (recv(p->client, &forces, 1, 0) != 1) {
+		hang_up_on_promoter(p);
+		return;
+	}
+	p->asks = true;
+	p->forces = forces == 1;
+	p->on_request(p->arg);
+}
+
+static void on_promoter_connects(void *arg)
+{
+	struct promoter *p = arg;
+
+	if ((p->client = accept4(p->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK)) == -1)
+		return;
+	loop_io_read(p->listener_io, false);
+	p->client_io = loop_io_new(p->loop, p->client, on_promoter_readable, NULL, p);
+}
+
+void promoter_listen(struct promoter *p, const char *data)
+{
+	if ((p->listener = promotion_open(data, true)) == -1)
+		fatal(EX_CANTCREAT, "cannot listen on %s/" PROMOTION_SOCKET, data);
+	p->listener_io = loop_io_new(p->loop, p->listener, on_promoter_connects, NULL, p);
+}
+
+void promoter_reply(struct promoter *p, int status, const char *format, ...)
+{
+	char reply[PROMOTION_REPLY_BYTES_MAX] = { (char)status };
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(reply + 1, sizeof(reply) - 1, format, ap);
+	va_end(ap);
+	log_info("%s%s", status == EX_OK ? "" : "a promotion was refused: ", reply + 1);
+	if (!p->asks)
+		return;
+	send(p->client, reply, 1 + strlen(reply + 1), MSG_NOSIGNAL);
+	hang_up_on_promoter(p);
+}
