@@ -201,7 +201,16 @@ static enum err check_authorities(const struct conf *c, const struct conf *runni
 	return ERR_OK;
 }
 
-enum credential_choice { CREDENTIALS_ALL, CREDENTIALS_POLLED, CREDENTIALS_OF_BACKUP };
+enum credential_choice { CREDENTIALS_ALL, CREDENTIALS_PEM, CREDENTIALS_OF_BACKUP };
+
+static bool is_chosen_credential(struct conf *c, const struct conf_option *o, enum credential_choice choice)
+{
+	const struct conf_file *f = conf_file_of(c, o);
+
+	if (choice == CREDENTIALS_ALL || f == &c->cluster_token_file || f == &c->peer_secret_file)
+		return choice == CREDENTIALS_ALL;
+	return choice == (strcmp(o->section, "backup") == 0 ? CREDENTIALS_OF_BACKUP : CREDENTIALS_PEM);
+}
 
 static enum err read_credentials(struct conf *c, enum credential_choice choice, struct buf *why)
 {
@@ -212,11 +221,9 @@ static enum err read_credentials(struct conf *c, enum credential_choice choice, 
 	for (size_t n = 0; (o = conf_option(n)) != NULL; n++) {
 		struct conf_file *f = conf_file_of(c, o);
 
-		if (f == NULL || f->path[0] == '\0' ||
-		    (choice == CREDENTIALS_OF_BACKUP && strcmp(o->section, "backup") != 0))
+		if (f == NULL || f->path[0] == '\0')
 			continue;
-		if (choice == CREDENTIALS_POLLED &&
-		    (f == &c->cluster_token_file || f == &c->peer_secret_file)) {
+		if (!is_chosen_credential(c, o, choice)) {
 			left -= f->content.size < left ? f->content.size : left;
 			continue;
 		}
@@ -232,7 +239,7 @@ static enum err read_credentials(struct conf *c, enum credential_choice choice, 
 
 enum err credentials_reread_pem(struct conf *c, struct buf *why)
 {
-	return read_credentials(c, CREDENTIALS_POLLED, why);
+	return read_credentials(c, CREDENTIALS_PEM, why);
 }
 
 enum err credentials_read_for_target(struct conf *c, struct buf *why)

@@ -17,9 +17,9 @@ enum err credentials_read(struct conf *c, const struct conf *running, struct buf
 /* The two halves of credentials_read(), with the same errors. The first reads only certificates, private keys and authorities,
  * and keeps the secret and the token that `c` has. */
 enum err credentials_reread_pem(struct conf *c, struct buf *why);
-/* Reads only the files of [backup], which that one reads too. A restore needs no others. */
-enum err credentials_read_for_target(struct conf *c, struct buf *why);
 enum err credentials_check(const struct conf *c, const struct conf *running, struct buf *why);
+/* Like the first half, for the files of [backup]. A restore needs no others. */
+enum err credentials_read_for_target(struct conf *c, struct buf *why);
 
 /* Sets the metrics of the certificates, and logs those that are not valid now or expire within 14 days. */
 void credentials_report(const struct conf *c, struct metrics *m);

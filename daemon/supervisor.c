@@ -54,7 +54,7 @@ struct supervisor {
 	struct loop_timer *check;
 	struct instant check_due;
 	struct loop_timer *tls_upkeep;
-	struct certificate_poll certificates;
+	struct certificate_poll certificates, backup_keys;
 	struct loop_timer *certificates_due;
 };
 
@@ -228,6 +228,8 @@ static void on_certificates_due(void *arg)
 		keep_up_tls(s);
 		workers_reload(&s->workers, plan);
 	}
+	if (certificate_poll_run(&s->backup_keys, s->conf, &plan))
+		workers_reload(&s->workers, plan);
 	schedule_certificate_poll(s);
 }
 
@@ -522,7 +524,11 @@ static int end_as_etcd(const struct supervisor *s)
 
 int supervise(struct conf *conf, char **argv)
 {
-	struct supervisor s = { .conf = conf, .argv = argv, .loop = loop_new(), .starting = true };
+	struct supervisor s = { .backup_keys.of_backup = true,
+		.conf = conf,
+		.argv = argv,
+		.loop = loop_new(),
+		.starting = true };
 	struct loop_signal *signals[] = {
 		loop_signal_new(s.loop, SIGTERM, on_stop_signal, &s),
 		loop_signal_new(s.loop, SIGINT, on_stop_signal, &s),
@@ -559,6 +565,7 @@ int supervise(struct conf *conf, char **argv)
 	loop_timer_free(s.tls_upkeep);
 	loop_timer_free(s.certificates_due);
 	certificate_poll_fini(&s.certificates);
+	certificate_poll_fini(&s.backup_keys);
 	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
 		loop_signal_free(signals[i]);
 	loop_free(s.loop);

@@ -76,9 +76,15 @@ static struct bytes choose_profile(const char *text)
 }
 
 /* Other names are for other programs. But with a mistyped endpoint, the requests would go to Amazon. */
+static bool may_mean_endpoint(struct bytes name, struct bytes value)
+{
+	return text_is(name, "endpoint") || bytes_begins(value, bytes_text("http://")) ||
+	       (bytes_begins(value, bytes_text("https://")) && !text_is(name, "sso_start_url"));
+}
+
 static const char *take_profile_setting(struct s3_profile *p, struct bytes line)
 {
-	struct bytes name;
+	struct bytes name, value;
 	size_t size = 0;
 
 	while (size < line.size && line.data[size] != '=' && line.data[size] != ':')
@@ -86,15 +92,17 @@ static const char *take_profile_setting(struct s3_profile *p, struct bytes line)
 	if (size == 0 || size == line.size)
 		return "is not NAME = VALUE";
 	name = skip_leading_word(bytes_of(line.data, size), "export ");
+	value = encoding_strip(bytes_of(line.data + size + 1, line.size - size - 1));
 	for (size_t i = 0; i < SETTINGS && name.size > 0; i++) {
 		const struct s3_setting *s = &s3_settings[i];
 
 		if (text_is(name, s->name) || text_is(name, s->variables[0]) ||
-		    text_is(name, s->variables[1]))
-			set_profile_field(
-			    field_of_profile(p, i), bytes_of(line.data + size + 1, line.size - size - 1));
+		    text_is(name, s->variables[1])) {
+			set_profile_field(field_of_profile(p, i), value);
+			return NULL;
+		}
 	}
-	return text_is(name, "endpoint") || text_is(name, "endpoint-url") ? "must say endpoint_url" : NULL;
+	return may_mean_endpoint(name, value) ? "has an address, so it must say endpoint_url" : NULL;
 }
 
 static bool read_profile_file(struct s3_profile *p, const char *text, struct buf *why)

@@ -13,4 +13,8 @@
 /* Returns a socket that listens without blocking, or one that is connected. -1 sets errno. */
 int promotion_open(const char *data, bool listens);
 
+/* Parts of a standby's answer to clients, by which doctor knows it. */
+#define STANDBY_TEXT "this node is a standby"
+#define STANDBY_FAILURE_TEXT "; its log says why it cannot follow"
+
 #endif

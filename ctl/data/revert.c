@@ -262,6 +262,10 @@ static int report_revert(const struct reverting *r)
 		json_object_set_new(report, report_members[a], json_integer(r->plan.keys[a]));
 	if (r->done == 0)
 		return doc_report(report, "nothing to revert to revision %lld", r->plan.to);
+	if (option_given(OPT_FROM))
+		return doc_report(report,
+		    "reverted %lld key%s, revision %lld; revision %lld has what was there before", r->done,
+		    r->done == 1 ? "" : "s", r->revision, r->plan.from);
 	return doc_report(report, "reverted %lld key%s, revision %lld; --to %lld undoes that", r->done,
 	    r->done == 1 ? "" : "s", r->revision, r->plan.from);
 }
@@ -298,11 +302,13 @@ static void plan_from_target(struct reverting *r, char **words)
 		buf_free(&text);
 	}
 	past_state_load(&past, option_text(OPT_FROM), option_text(OPT_TO));
+	if (playback_caveat(&past.playback) != NULL)
+		remark("%s", playback_caveat(&past.playback));
 	r->plan.to = (long long)past.playback.reached.revision;
 	r->time = xstrdup(chain_describe_time(past.playback.reached.time_ms).text);
 	if (revert_compare_with_target(&r->plan, &past, &patterns) == 0)
 		remark("no key matches, neither then nor now%s",
-		    r->plan.is_prefix ? "" : "; a prefix needs a * or --prefix");
+		    patterns.list[0].count > 1 ? "" : "; a prefix needs a * or --prefix");
 	sum_up_plan(r);
 	reading_close(&past);
 	key_patterns_free(&patterns);

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "common/ipc/promotion.h"
 #include "common/net/addr.h"
 #include "ctl/doctor/diagnose.h"
 
@@ -42,6 +43,9 @@ static enum finding explain_silence(const struct census *c, const struct patient
 		return FINDING_CERTIFICATE_EXPIRED;
 	if (t->fault == FAULT_CERTIFICATE || t->fault == FAULT_TLS)
 		return FINDING_TLS;
+	if (t->status == 503 && strstr(trip_problem(t), STANDBY_TEXT) != NULL)
+		return strstr(trip_problem(t), STANDBY_FAILURE_TEXT) != NULL ? FINDING_STANDBY_STUCK
+									     : FINDING_STANDBY;
 	if (t->status >= 500 || (t->sent && t->fault == FAULT_SILENCE))
 		return FINDING_HUNG;
 	if (s->member == NULL)

@@ -12,8 +12,6 @@
 #define DESCRIPTORS_SHARE_MOST 0.7
 #define CPU_PRESSURE_MOST 0.25
 #define LAG_ENTRIES_MOST 10000
-#define BACKUP_AGE_S_MOST 120
-#define UNSHIPPED_S_MOST 5
 #define WRITE_S_MOST 0.25
 #define SCRUB_S_MOST 86400 /* how long one may take */
 /* Shares of the election timeout. An election needs two syncs in a row: the candidate's and the voter's. */
@@ -174,20 +172,6 @@ static void diagnose_backups(const struct patient *p, json_t *found)
 		    found, FINDING_BACKUP_FAILS, p->site->name, "its last scheduled backup has failed");
 }
 
-/* Another node steps in within seconds. Until a first base has arrived, there is no point at all. */
-static void diagnose_continuous_backup(const struct exam *x, json_t *found)
-{
-	const double age = exam_backup_age_s(x);
-	bool ships = false;
-
-	for (size_t i = 0; i < x->census.count; i++)
-		ships |= series_value(x->patients[i].metrics, "holdfast_backup_shipping") > 0;
-	if (age > (ships ? BACKUP_AGE_S_MOST : UNSHIPPED_S_MOST))
-		findings_add(found, FINDING_BACKUP_OLD, NULL,
-		    "the continuous backup lacks the writes of the last %s or more%s",
-		    quantity_seconds(age).text, ships ? "" : ", and no node can ship them");
-}
-
 static void diagnose_certificates(const struct patient *p, json_t *found)
 {
 	for (struct series s = { 0 };
@@ -310,7 +294,6 @@ void diagnose_nodes(const struct exam *x, json_t *found)
 	}
 	diagnose_clocks(x, found);
 	diagnose_open_access(x, found);
-	diagnose_continuous_backup(x, found);
 	if (denied)
 		findings_add(found, FINDING_UNCHECKED, NULL,
 		    "the configurations were not checked, and the default election timeout was assumed");

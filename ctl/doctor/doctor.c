@@ -4,6 +4,7 @@
 
 #include "ctl/command.h"
 #include "ctl/doctor/diagnose.h"
+#include "ctl/doctor/diagnose_shipping.h"
 #include "ctl/io/grid.h"
 
 static json_t *describe_patient(const struct patient *p)
@@ -28,9 +29,10 @@ json_t *doctor_report(const struct exam *x)
 	diagnose_links(x, found);
 	diagnose_nodes(x, found);
 	diagnose_quotas(x, found);
+	diagnose_shipping(x, found);
 	diagnose_units(x, found);
 	return json_pack("{sbsososo*}", "healthy", !finding_is_problem(json_array_get(found, 0)), "nodes",
-	    nodes, "findings", found, "backup_age_seconds", json_real(exam_backup_age_s(x)));
+	    nodes, "findings", found, "backup_age_seconds", json_real(shipping_view_of(x).age_s));
 }
 
 static void add_port_cell(struct grid *g, const json_t *open)
@@ -100,6 +102,14 @@ static void print_findings(const json_t *report)
 		puts("\nNo problems found.");
 }
 
+static void print_shipping_view(struct shipping_view v)
+{
+	if (!v.has_point)
+		puts("\nThe continuous backup has no known point to restore.");
+	else if (!isnan(v.age_s))
+		printf("\nThe continuous backup was current %s.\n", quantity_age(v.age_s).text);
+}
+
 int command_doctor(const struct call *call)
 {
 	struct exam *x = exam_take(!option_given(OPT_READ_ONLY));
@@ -111,9 +121,7 @@ int command_doctor(const struct call *call)
 		doc_print(stdout, report);
 	} else {
 		print_patients(report);
-		if (doc_has(report, "backup_age_seconds"))
-			printf("\nThe continuous backup was current %s.\n",
-			    quantity_age(exam_backup_age_s(x)).text);
+		print_shipping_view(shipping_view_of(x));
 		print_findings(report);
 	}
 	json_decref(report);

@@ -218,13 +218,3 @@ double patient_scrub_age_s(const struct patient *p)
 
 	return ended > 0 ? fmax(0, trunc(now - ended)) : NAN;
 }
-
-double exam_backup_age_s(const struct exam *x)
-{
-	double age = NAN;
-
-	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
-		if (series_value(p->metrics, "holdfast_backup_continuous") > 0)
-			age = fmax(age, series_value(p->metrics, "holdfast_backup_point_age_seconds"));
-	return age;
-}

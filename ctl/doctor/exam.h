@@ -33,8 +33,6 @@ struct exam {
 struct exam *exam_take(bool writes);
 void exam_free(struct exam *x);
 
-/* The age of the newest point of the continuous backup, by the node that finds it oldest. NAN without a target. */
-double exam_backup_age_s(const struct exam *x);
 /* How long ago its last scrub ended, by its own clock. NAN if none has since its start. */
 double patient_scrub_age_s(const struct patient *p);
 /* The value of one of its options; NULL if it is not known. */

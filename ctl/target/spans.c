@@ -7,9 +7,11 @@
 #include "ctl/io/grid.h"
 #include "ctl/target/reading.h"
 
+#define BASE_LEAD_MS 120000 /* twice the longest interval */
+
 struct span_report {
 	struct target_reading reading;
-	bool verifies;
+	bool verifies, was_denied;
 	json_t *spans;
 	json_t *problems; /* their texts are the names, so that each stands once */
 	/* Of one history: */
@@ -42,6 +44,7 @@ static void note_foreign_target_file(void *arg, const char *name)
 /* After a change of recipients, an identity may fit only some of the files. */
 static bool passes_verification(struct span_report *r, enum err e)
 {
+	r->was_denied |= e == ERR_PERMISSION;
 	if (e == ERR_DAMAGED || e == ERR_NOT_FOUND || (e == ERR_PERMISSION && option_given(OPT_IDENTITY)))
 		note_span_problem(r, reading_why(&r->reading));
 	else
@@ -71,6 +74,13 @@ static json_t *json_of_point(struct backup_point p)
 	return json_pack("{sIss}", "revision", (json_int_t)p.revision, "time", time.text);
 }
 
+/* For a base that no chain reaches. The deltas may still catch up with a new one. */
+static bool lies_behind_gap(const struct chain_files *bases, size_t i)
+{
+	return i + 1 < bases->count ||
+	       (i < bases->count && bases->list[i].end.time_ms + BASE_LEAD_MS < clock_wall_ms());
+}
+
 /* Takes the span of this base, and returns the first base behind it. */
 static size_t report_span(struct span_report *r, size_t first)
 {
@@ -96,8 +106,8 @@ static size_t report_span(struct span_report *r, size_t first)
 	json_array_append_new(
 	    r->spans, json_pack("{sssososIsI}", "history", history.text, "from", json_of_point(base->end),
 			  "to", json_of_point(end), "files", (json_int_t)files, "bytes", (json_int_t)bytes));
-	/* The newest base may be ahead of the deltas for a moment. */
-	if (end.index == r->chain.end.index && (r->chain.stray.entries != 0 || next + 1 < r->bases.count))
+	if (end.index == r->chain.end.index &&
+	    (r->chain.stray.entries != 0 || lies_behind_gap(&r->bases, next)))
 		passes_verification(r,
 		    restore_explain_gap(&p->inventory, &r->chain, restore_next_base(&r->bases, end.index)));
 	return next;
@@ -155,7 +165,7 @@ int spans_report(const char *url, bool verifies)
 	struct inventory *v = &r.reading.playback.inventory;
 	struct backup_history *histories = NULL;
 	size_t count = 0;
-	bool is_good;
+	int status = EXIT_OK;
 
 	reading_open(&r.reading, url);
 	v->on_foreign = note_foreign_target_file;
@@ -167,15 +177,18 @@ int spans_report(const char *url, bool verifies)
 	for (size_t i = 0; i < count; i++)
 		report_history(&r, histories[i]);
 	if (v->history.timeline == 0)
-		note_span_problem(&r, "no cluster has shipped a backup to this target");
+		note_span_problem(&r, "no cluster has shipped a backup to this target; check its whole path");
 	output_live("");
 	(option_wants_json() ? print_spans_as_json : print_spans)(&r);
-	is_good = json_array_size(r.spans) > 0 && (!verifies || json_object_size(r.problems) == 0);
+	if (json_array_size(r.spans) == 0)
+		status = r.was_denied ? EXIT_DENIED : EXIT_DAMAGED;
+	else if (verifies && json_object_size(r.problems) > 0)
+		status = EXIT_DAMAGED;
 	reading_close(&r.reading);
 	json_decref(r.spans);
 	json_decref(r.problems);
 	free(r.bases.list);
 	free(r.chain.deltas.list);
 	free(histories);
-	return is_good ? EXIT_OK : EXIT_DAMAGED;
+	return status;
 }

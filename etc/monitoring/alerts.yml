@@ -216,6 +216,15 @@ groups:
           summary: Some past revisions of {{ $labels.job }} have not reached its target.
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-continuous-backup-lags
 
+      - alert: HoldfastContinuousBackupFails
+        expr: increase(holdfast_backup_shipping_failures_total[15m]) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The target keeps refusing some requests of {{ $labels.instance }}.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-continuous-backup-lags
+
       - alert: HoldfastStandbyLags
         expr: holdfast_standby_lag_seconds > 120
         for: 5m

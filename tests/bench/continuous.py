@@ -49,6 +49,7 @@ def bench_shipping(seconds, rounds):
     for _ in range(rounds):
         for kind, found in rates.items():
             with shipping_cluster(kind) as (cluster, _, server):
+                write(cluster, "--keys 100000 --duration 2")
                 found.append(write(cluster, f"--keys 100000 --duration {seconds}")["per_second"])
                 own, minio = sum(map(cpu_seconds, cluster.all)), cpu_seconds(server) if server else 0
                 print(f"{kind}: {found[-1]:.0f} puts/s; processor time of the nodes {own:.1f} s, of MinIO {minio:.1f} s", flush=True)

@@ -1,5 +1,6 @@
 """What holdfastd does with the data directory of a node that does not run: --restore and --recover-alone."""
 
+import glob
 import os
 import pty
 import re
@@ -71,3 +72,8 @@ class Steps:
 
     def is_unfinished(self):
         return os.path.exists(os.path.join(self.node.data, "unfinished"))
+
+
+def wrong_clock(faketime):
+    library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]
+    return {"LD_PRELOAD": library, "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME": faketime}

@@ -120,7 +120,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def answer(self):
         action = self.read_request()
         self.server.counts[action] += 1
-        self.server.awake.wait()
+        if action not in self.server.sleepless:
+            self.server.awake.wait()
         fault = self.server.faults[action].pop(0) if self.server.faults[action] else None
         status, body = fault if isinstance(fault, tuple) else self.refusal() or getattr(self, "on_" + action)()
         self.close_connection = fault in ("drop", "cut")
@@ -137,7 +138,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class S3(http.server.ThreadingHTTPServer):
-    """`faults` has the next answers for each action: (status, body), "drop" for none, or "cut" for half of it."""
+    """`faults` has the next answers for each action: (status, body), "drop" for none, or "cut" for half of it.
+    While `awake` is cleared, all actions hang but those in `sleepless`."""
 
     def __init__(self, tls=None):
         super().__init__(("127.0.0.1", 0), Handler)
@@ -145,7 +147,7 @@ class S3(http.server.ThreadingHTTPServer):
         self.objects, self.uploads, self.faults, self.counts = {}, {}, collections.defaultdict(list), collections.Counter()
         self.secret, self.token, self.page, self.has_ranges = SECRET, None, 3, True
         self.endpoint = f"{'https' if tls else 'http'}://localhost:{self.server_port}"
-        self.awake = threading.Event()
+        self.awake, self.sleepless = threading.Event(), set()
         self.awake.set()
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 

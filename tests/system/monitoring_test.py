@@ -51,6 +51,7 @@ HEALTHY = {
     "backups_total": "0+0",
     "backup_point_age_seconds": "61+0",
     "backup_gaps_total": "1+0",
+    "backup_shipping_failures_total": "1+0",
     "standby": "0+0",
     "standby_lag_seconds": "0+0",
 }
@@ -83,6 +84,7 @@ CASES = [
     ("BackupFails", {}, {"backup_failures_total": "0+1"}),
     ("", {}, {"backup_failures_total": "0+1", "backups_total": "0+1"}),
     ("ContinuousBackupOld", {}, {"backup_point_age_seconds": "0+60"}),
+    ("ContinuousBackupFails", {}, {"backup_shipping_failures_total": "0+1"}),
     ("ContinuousBackupGap", {}, {"backup_gaps_total": "0+1"}),
     ("", {}, {"standby": "1+0", "applied_index": "0+0", "standby_lag_seconds": "61+0"}),
     ("StandbyLags", {}, {"standby": "1+0", "standby_lag_seconds": "0+60"}),

@@ -1,6 +1,5 @@
 """Each restore or recovery goes on above all earlier ones, whatever it begins with, and large revisions stay exact."""
 
-import glob
 import os
 import re
 import struct
@@ -13,14 +12,9 @@ import requests
 import backup_file
 from lease_state_test import Client
 from nodes import BUILD, PATIENCE
-from offline import base_in, offline, short_base_now
+from offline import base_in, offline, short_base_now, wrong_clock
 from restore_test import backup_of, grow
 from under_load import leader_of, metric_of, status, wait_equal
-
-
-def wrong_clock(faketime):
-    library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]
-    return {"LD_PRELOAD": library, "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME": faketime}
 
 
 def restored(nodes, backup, *flags, **environment):

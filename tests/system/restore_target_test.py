@@ -39,11 +39,12 @@ def test_each_revision_and_each_moment_can_be_restored_also_within_a_file(nodes)
         put(node, key, os.urandom(300))
         history.append((point_of(node), now()))
     api.principal("reader", "read keys a")
-    last = point_of(node)
+    last, at_the_end = point_of(node), now()
     node.stop()
     assert len(target.files("delta")) <= 2 and target.point() == last
     for point, moment in history:
         assert target.point("--until", point[0]) == target.point("--until", moment) == point
+    assert ["no later write" in target.restore("--until", moment)[1] for moment in (history[-1][1], at_the_end)] == [False, True]
     for beyond in last[0] + 1, now():
         copy, said = target.restore("--until", beyond, status=65)
         assert f"its newest point is revision {last[0]} of" in said and os.listdir(copy.data) == ["lock"]
@@ -98,6 +99,7 @@ def test_age_reads_our_files_and_we_read_its(nodes):
         path.write_bytes(subprocess.check_output(["age", others[0], "-r", recipient, others[1]], input=plain))
     assert "name the secret key with --identity" in target.restore(status=77)[1]
     assert "encrypted to another key" in target.restore("--identity", old, status=77)[1]
+    Ctl(nodes)(f"backup --verify {target.url} --identity {old}", status=7)
     new.write_bytes((old.read_text() + new.read_text()).replace("\n", "\r\n").encode("utf-16"))
     assert target.point("--identity", new) == points[-1]
 

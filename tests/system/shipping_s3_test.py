@@ -5,11 +5,14 @@ import os
 import pathlib
 import ssl
 import subprocess
+import time
 
 import pytest
 
+from credentials import Authority
 from ctl import Ctl, ready
 from nodes import wait_until
+from offline import offline
 from s3_mock import BUCKET, KEY_ID, REGION, S3, SECRET, error
 from shipping import SHORT_LOG, Target, outrun_the_log, private_file, put, ship, shipper_of, wait_shipped
 from under_load import metric_of
@@ -44,7 +47,7 @@ def node_with_large_state(nodes, target):
 
 def test_each_request_outlives_passing_faults_and_a_download_goes_on_where_it_broke(nodes, s3):
     target = Target(nodes, URL, s3.credentials(), encrypted=True)
-    s3.faults |= {"list": [error(503, "SlowDown"), "cut"], "begin": [error(500, "InternalError")], "put": ["drop", (502, b"<html>")]}
+    s3.faults |= {"list": [error(503, "SlowDown"), "cut"], "begin": [error(500, "InternalError")], "put": ["drop", (502, b"<html>"), (200, b"<html/>")]}
     s3.faults |= {"part": [None, error(400, "RequestTimeout"), "drop"], "complete": [error(200, "InternalError"), (200, b"   ")]}
     node = node_with_large_state(nodes, target)
     wait_shipped(node)
@@ -88,6 +91,18 @@ def test_credentials_are_read_again_and_only_the_backup_worker_gets_them(nodes, 
     assert [name for name, pid in node.workers().items() if has_in_memory(pid, SECRET)] == ["backup"]
 
 
+def test_bad_credentials_and_bad_certificates_do_not_block_each_other(nodes, s3):
+    target, authority = Target(nodes, URL, s3.credentials()), Authority(nodes)
+    pem = pathlib.Path(authority.issue("127.0.0.1"))
+    tls = {"peer_tls_certificate": pem, "peer_tls_key": pem, "peer_tls_ca": authority.path}
+    node = nodes.node(**target.options, **tls, supervisor_certificate_poll="100ms").start()
+    pem.write_text("cut"), node.wait_log("certificates were not loaded")
+    s3.token = "new"
+    target.keys["credentials"].write_text(s3.credentials()), ship(node, "a")
+    target.keys["credentials"].unlink(), node.wait_log("backup were not loaded")
+    os.rename(authority.issue("127.0.0.1"), pem), node.wait_log("certificates were loaded")
+
+
 def test_variables_stand_in_for_the_file(nodes, s3):
     variables = {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_REGION": REGION, "AWS_ENDPOINT_URL_S3": s3.endpoint}
     node = nodes.node(backup_target=URL).start(**variables)
@@ -105,6 +120,31 @@ def test_a_node_with_wrong_credentials_leaves_the_shipping_to_another(nodes, s3)
 
     cluster = nodes.cluster(3, prepare)
     assert wait_shipped(*cluster) == good.point() and shipper_of(cluster).id == "n3"
+    for node in cluster[:2]:
+        node.wait_log("cannot use the target.*SignatureDoesNotMatch")
+
+
+def test_a_slow_node_finishes_its_base_although_another_steps_in(nodes, s3):
+    target = Target(nodes, URL, s3.credentials())
+    s3.sleepless.add("list"), s3.awake.clear()
+    _, *cluster = ready(nodes, 3, **target.options)
+    first = shipper_of(cluster)
+    wait_until(lambda: s3.counts["put"] > 0), put(first, "a")
+    wait_until(lambda: any(metric_of(node, "backup_shipping") for node in cluster if node is not first), "a second shipper")
+    time.sleep(1)
+    assert "no longer ships" not in first.log()
+    s3.awake.set()
+    assert wait_shipped(*cluster) == target.point() and shipper_of(cluster)
+
+
+def test_a_forced_promotion_does_not_wait_for_a_silent_target(nodes, s3):
+    target = Target(nodes, URL, s3.credentials())
+    node, standby = nodes.node(**target.options).start(), target.standby().start()
+    ship(node, "a"), wait_until(lambda: metric_of(standby, "standby_revision") == 2)
+    s3.sleepless |= {"list", "put"}
+    s3.awake.clear(), ship(node, "b")
+    code, said = offline(standby, "--promote", "--force")
+    assert code == 0 and "later writes may be lost" in said and "silent for 2 s" in said
 
 
 def test_a_hanging_target_holds_neither_writes_nor_the_log_nor_a_stop(nodes, s3):

@@ -11,8 +11,8 @@ import pytest
 from ctl import Ctl, ready
 from guarded import guarded
 from nodes import BUILD, wait_until
-from offline import offline
-from shipping import SHORT_LOG, Target, make_identity, outrun_the_log, put, ship, shipper_of, wait_shipped
+from offline import offline, wrong_clock
+from shipping import SHORT_LOG, Target, make_identity, outrun_the_log, private_file, put, ship, shipper_of, wait_shipped
 from under_load import leader_of, metric_of, status
 
 
@@ -152,6 +152,73 @@ def test_a_reload_begins_and_ends_shipping_and_new_recipients_get_a_new_base(nod
     conf.write_text(""), node.hang_up()
     wait_until(lambda: "backup" not in node.workers() and metric_of(node, "backup_continuous") == 0)
     assert node.workers()["consensus"] == consensus and metric_of(node, 'worker_restarts_total{worker="backup"}') == 0
+
+
+def test_a_target_that_was_emptied_gets_a_new_base(nodes):
+    target = Target(nodes)
+    node = nodes.node(**target.options).start()
+    ship(node, "a"), ship(node, "b"), time.sleep(0.5)
+    shutil.rmtree(next(target.path.iterdir()))
+    wait_until(lambda: ship(node, "c") and target.files("base"), "a new base")
+    assert wait_shipped(node) == target.point()
+
+
+def test_the_point_of_a_former_target_does_not_count(nodes):
+    target = Target(nodes)
+    conf = private_file(target.path.with_suffix(".conf"), f"[backup]\ntarget = {target.url}")
+    ctl, node = ready(nodes, config=conf)
+    ship(node, "a")
+    conf.write_text(conf.read_text() + "-typo"), node.hang_up(), node.wait_log("cannot use the target")
+    assert "has no known point" in ctl("doctor --read-only").out
+
+
+def test_a_node_without_recipients_ships_nothing_into_an_encrypted_history(nodes):
+    target = Target(nodes, encrypted=True)
+    ctl, *cluster = ready(nodes, 3, **target.options)
+    wait_shipped(*cluster)
+    careless = next(node for node in cluster if node is not shipper_of(cluster))
+    careless.stop(), careless.options.pop("backup-recipients")
+    careless.start().wait_log("its files are encrypted")
+    put(careless, "a")
+    assert "continuous_backup_differs" in [finding["code"] for finding in ctl.json("doctor --read-only")["findings"]]
+    for node in set(cluster) - {careless}:
+        node.signal(signal.SIGSTOP, "backup")
+    put(careless, "b"), wait_until(lambda: metric_of(careless, "backup_shipping_failures_total") > 2)
+    for node in cluster:
+        node.signal(signal.SIGCONT, "backup")
+    assert {path.suffix for path in target.files("*")} == {".age"}
+
+
+def test_the_last_survivor_ships_without_a_leader(nodes):
+    target = Target(nodes)
+    _, *cluster = ready(nodes, 3, **target.options | {"backup_interval": "1m"})
+    wait_shipped(*cluster)
+    put(cluster[0], "a"), wait_shipped(*cluster)
+    survivor = (set(cluster) - {shipper_of(cluster), leader_of(cluster)}).pop()
+    revision = put(survivor, "b")
+    wait_until(lambda: status(survivor)["revision"] == revision)
+    survivor.signal(signal.SIGSTOP, "backup")
+    for node in set(cluster) - {survivor}:
+        node.kill_all()
+    wait_until(lambda: not status(survivor)["leader"]), survivor.signal(signal.SIGCONT, "backup")
+    wait_until(lambda: metric_of(survivor, "backup_point_revision") == revision)
+    assert target.point()[0] == revision
+
+
+def test_a_shipper_with_a_fast_clock_neither_ends_old_chains_nor_makes_others_repeat_bases(nodes):
+    target = Target(nodes, encrypted=True)
+    _, *cluster = ready(nodes, 3)
+    first, fast = set(cluster) - {leader_of(cluster)}
+    put(first, "a")
+    for n, (node, clock) in enumerate([(first, {}), (first, {}), (fast, wrong_clock("+30d")), (first, {})], 1):
+        node.stop()
+        plain = node.options
+        node.options = plain | target.options | {"backup_recipients": make_identity(target.path.with_suffix(f".{n}"))[1]}
+        node.start(**clock), wait_until(lambda: metric_of(node, "backup_shipped_files_total") > 0), time.sleep(1.5)
+        assert len(target.files("base")) == n
+        node.stop()
+        node.options = plain
+        node.start()
 
 
 def test_shipping_goes_on_after_the_death_of_either_worker(nodes):

@@ -1,13 +1,18 @@
 """[backup] follow, and holdfastd --promote."""
 
+import concurrent.futures
 import os
 import pathlib
 import shutil
+import struct
+import subprocess
+import time
 
 from api_client import Api
+from backup_file import crc32c
 from ctl import Ctl
 from nodes import wait_until
-from offline import RECORD, offline
+from offline import RECORD, offline, wrong_clock
 from shipping import SHORT_LOG, Target, outrun_the_log, put, ship, wait_shipped
 from under_load import Load, metric_of, status
 
@@ -30,6 +35,7 @@ def test_it_follows_refuses_clients_and_becomes_a_cluster_once_the_primary_is_qu
     wait_followed(standby, ship(primary, "a"))
     assert "is a standby at revision 2 of" in Api(standby)("PUT /v1/kv/b", "v", 503)["error"]
     assert "behind its target" in Ctl(nodes, standby)("status -t 1s", status=5).err
+    assert [finding["code"] for finding in Ctl(nodes, standby).json("doctor")["findings"]] == ["standby"]
     load = Load(nodes, [primary], "--rate", "100", "--keys", "20", "--connections", "1")
     load.wait_writes(50)
     assert "the primary still ships" in promote(standby, status=75)
@@ -48,6 +54,11 @@ def test_it_keeps_its_state_over_a_crash_and_can_be_forced_without_its_target(no
     primary, standby = nodes.node(**target.options).start(), target.standby().start()
     ship(primary, "a"), wait_followed(standby, ship(primary, "b"))
     standby.kill_all(), primary.stop(), shutil.rmtree(target.path)
+    assert offline(standby, "--restore", "/dev/null")[0] == 73
+    standby.options["backup-follow"] += "/0123456789abcdef-1"
+    standby.start().wait_log("(?s)stays unused.*cannot follow")
+    assert "journalctl -u holdfast -g standby" in Ctl(nodes, standby)("doctor", status=9).out
+    standby.stop()
     del standby.options["backup-follow"]
     assert standby.launch().wait_exit() == 78 and "that of a standby" in standby.log()
     plain = standby.command
@@ -94,6 +105,50 @@ def test_it_stops_at_a_bad_file_and_does_not_take_an_ended_history_for_a_current
     standby.stop()
     standby.options["backup-follow"] += "/" + history
     wait_followed(standby.start(), point)
+
+
+def test_a_promotion_watches_the_target_from_its_own_start(nodes):
+    target = Target(nodes)
+    primary, standby = nodes.node(**target.options).start(), target.standby().start()
+    wait_followed(standby, ship(primary, "a")), time.sleep(5)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        refusal = pool.submit(promote, standby, status=75)
+        time.sleep(0.5), wait_until(lambda: put(primary, "b") and refusal.done())
+    assert "the primary still ships" in refusal.result()
+
+
+def test_a_forced_promotion_takes_new_deltas_and_a_base_behind_a_gap(nodes):
+    target = Target(nodes)
+    primary = nodes.node(**target.options, **SHORT_LOG).start()
+    point, standby = ship(primary, "a"), target.standby(backup_interval="1m").start()
+    wait_followed(standby, point), ship(primary, "b")
+    away = target.path.rename(target.path.with_name("away"))
+    outrun_the_log(primary)
+    away.rename(target.path), primary.hang_up()
+    assert f"promoted at revision {wait_shipped(primary)[0]} " in promote(standby, "--force")
+    later = wrong_clock("+1h")
+    assert "there is a gap" in Ctl(nodes)(f"backup --verify {target.url}", status=10, **later).err
+
+
+def spoil_state_hash(delta):
+    rest, frames, crc = subprocess.check_output(["zstd", "-dc", delta]), b"", 0
+    while rest:
+        size = int.from_bytes(rest[:4], "little")
+        payload, rest = rest[8:8 + size], rest[8 + size:]
+        payload = payload if frames else payload[:-8] + bytes(8)
+        crc = crc32c(crc, payload)
+        frames += struct.pack("<II", size, crc) + payload
+    delta.write_bytes(subprocess.check_output(["zstd"], input=frames))
+
+
+def test_after_a_wrong_state_hash_it_goes_back_to_the_last_good_point(nodes):
+    target = Target(nodes)
+    primary = nodes.node(**target.options).start()
+    points = [ship(primary, key) for key in "abcd"]
+    primary.stop(), spoil_state_hash(target.files("delta")[-2])
+    standby = target.standby().start()
+    wait_followed(standby, points[1])
+    assert "has a wrong state hash" in promote(standby, "--force") and list(Api(standby).keys()) == ["a", "b"]
 
 
 def test_a_crash_at_any_point_of_a_promotion_loses_nothing(nodes):

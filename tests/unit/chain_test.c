@@ -191,9 +191,9 @@ static void a_shipper_goes_on_where_the_deltas_end_also_behind_a_newer_base(void
 /* Returns the number of files that are left. */
 static size_t prune(struct chain_case *c, uint64_t now_ms, uint64_t retention_ms)
 {
-	for (bool more = true; more;)
+	for (struct pruning p = { .has_more = true }; p.has_more;)
 		assert_int_equal(
-		    upkeep_prune(&c->playback.inventory, CHAIN_CASE_TIME_MS + now_ms, retention_ms, &more),
+		    upkeep_prune(&c->playback.inventory, CHAIN_CASE_TIME_MS + now_ms, retention_ms, &p),
 		    ERR_OK);
 	return c->files.count;
 }

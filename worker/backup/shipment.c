@@ -91,10 +91,10 @@ void shipment_send_delta(struct shipment *s, struct backup_history h, struct bac
 	s->env->read_log(s->env->arg, &(struct ipc_read_log){ .id = s->id, .after = after.index });
 }
 
-void shipment_send_base(struct shipment *s, struct backup_history h, uint64_t last_write_ms)
+void shipment_send_base(struct shipment *s, struct backup_history h, uint64_t least_time_ms)
 {
 	begin_shipment(s, SHIPMENT_BASE, h);
-	s->file.end.time_ms = last_write_ms;
+	s->file.end.time_ms = least_time_ms;
 	s->env->request(s->env->arg, &(struct ipc_request){ .id = s->id,
 					 .kind = REQUEST_BACKUP,
 					 .level = LEVEL_LINEARIZABLE,
@@ -114,12 +114,12 @@ void shipment_survey(struct shipment *s, struct backup_history least)
 	submit_shipment_job(s, (struct upload_job){ .task = UPLOAD_SURVEY });
 }
 
-void shipment_prune(struct shipment *s, struct backup_history h, struct span retention)
+void shipment_prune(struct shipment *s, struct backup_history h, uint64_t now_ms, struct span retention)
 {
 	begin_shipment(s, SHIPMENT_PRUNE, h);
-	submit_shipment_job(s, (struct upload_job){ .task = UPLOAD_PRUNE,
-				   .now_ms = s->env->wall_clock(s->env->arg),
-				   .retention_ms = (uint64_t)span_to_ms(retention) });
+	submit_shipment_job(
+	    s, (struct upload_job){
+		   .task = UPLOAD_PRUNE, .now_ms = now_ms, .retention_ms = (uint64_t)span_to_ms(retention) });
 }
 
 /* --- answers --- */

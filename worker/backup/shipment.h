@@ -27,8 +27,7 @@ struct shipment {
 	const struct shipper_env *env;
 	void (*ended)(void *arg, const struct shipment_end *end);
 	void *arg;
-	uint64_t
-	    id; /* of its last request. It rises by 2, so that two shipments can tell their answers apart */
+	uint64_t id; /* of its last request; rises by 2, so that two shipments never share one */
 
 	enum shipment_kind kind;
 	struct backup_history history;
@@ -46,10 +45,10 @@ bool shipment_is_idle(const struct shipment *s);
 
 /* These need an idle shipment, and end with one call of ended(). A file's time is at least that of its last write. */
 void shipment_send_delta(struct shipment *s, struct backup_history h, struct backup_point after);
-void shipment_send_base(struct shipment *s, struct backup_history h, uint64_t last_write_ms);
+void shipment_send_base(struct shipment *s, struct backup_history h, uint64_t least_time_ms);
 void shipment_check(struct shipment *s, struct backup_point point);
 void shipment_survey(struct shipment *s, struct backup_history least);
-void shipment_prune(struct shipment *s, struct backup_history h, struct span retention);
+void shipment_prune(struct shipment *s, struct backup_history h, uint64_t now_ms, struct span retention);
 /* Ends the work without that call. */
 void shipment_cancel(struct shipment *s);
 

@@ -16,6 +16,8 @@
 #define GAP_PAUSE_MS 8000 /* for other nodes to ship entries that this one lacks */
 #define UPKEEP_MS_MAX ((int64_t)3600 * 1000)
 #define BASE_AGE_MS_MAX (24 * UPKEEP_MS_MAX)
+#define PRUNING_INTERVALS 30
+#define IDLE_AGING_MS UPKEEP_MS_MAX /* after the last write */
 #define FAILURE_LINES 4 /* in a minute */
 
 struct backoff {
@@ -30,14 +32,16 @@ struct shipper {
 	struct shipment bases; /* also pruning */
 	struct backoff delta_backoff, base_backoff;
 	struct ipc_duty duty; /* the last one */
-	bool is_active;
+	bool has_reported, is_active;
+	bool has_tried_target; /* since the start or a refresh */
 
 	struct target_survey found; /* until it is checked */
 	struct target_survey chain; /* the last one that was checked, with what was shipped since */
 	bool is_placed; /* `chain` counts */
 	uint32_t timeline; /* earlier ones have another log */
-	struct instant survey_at, delta_at;
+	struct instant survey_at, delta_at, prune_at;
 	bool wants_base, wants_pruning;
+	struct backup_point expected_base; /* the newest one when the pruning began */
 	uint64_t gap; /* this node's log does not go on after this index; 0: not known of any */
 	bool has_logged_gap;
 
@@ -79,11 +83,15 @@ static void send_shipper_report(struct shipper *s)
 	const struct backup_point point = s->is_placed ? s->chain.point : (struct backup_point){ 0 };
 	const bool is_healthy = s->is_placed && s->failed == SHIPMENT_NONE &&
 				span_to_ms(uploader_stall(&s->deltas.uploader, shipper_now(s))) < SLOW_MS;
+	/* On a slow target, nodes that took the turn from each other would never finish a file. */
+	const bool insists =
+	    s->owes_base || s->bases.kind == SHIPMENT_BASE || s->deltas.kind == SHIPMENT_DELTA;
 
 	metric_set(s->env.metrics->backup_shipping, is_healthy);
 	s->env.report(
-	    s->env.arg, &(struct ipc_shipper){ s->is_active, is_healthy, s->owes_base, s->chain.shipped.index,
-			    point.index, point.revision, age_of_point_ms(s, point) });
+	    s->env.arg, &(struct ipc_shipper){ !s->has_reported, s->is_active, is_healthy, insists,
+			    s->chain.shipped.index, point.index, point.revision, age_of_point_ms(s, point) });
+	s->has_reported = true;
 }
 
 /* --- failures --- */
@@ -99,7 +107,7 @@ static void log_shipping_failure(struct shipper *s, const struct shipment_end *e
 	static const char *const deeds[] = { [SHIPMENT_DELTA] = "ship entries",
 		[SHIPMENT_BASE] = "ship a base",
 		[SHIPMENT_CHECK] = "compare the target with the log",
-		[SHIPMENT_SURVEY] = "list the target",
+		[SHIPMENT_SURVEY] = "use the target",
 		[SHIPMENT_PRUNE] = "remove old files" };
 
 	metric_add(s->env.metrics->backup_shipping_failures_total, 1);
@@ -116,7 +124,7 @@ static bool is_chain_continued(const struct shipper *s)
 static void take_shipping_failure(struct shipper *s, const struct shipment_end *end)
 {
 	log_shipping_failure(s, end);
-	if (end->kind == SHIPMENT_PRUNE)
+	if (end->kind == SHIPMENT_PRUNE || !s->is_active)
 		return;
 	/* The file may have arrived after all, and another node may go on meanwhile. */
 	s->survey_at = shipper_now(s);
@@ -188,6 +196,8 @@ static void adopt_target_survey(struct shipper *s)
 
 static void take_target_survey(struct shipper *s, const struct target_survey *found)
 {
+	if (!s->is_active)
+		return;
 	s->found = *found;
 	if (found->point.index != 0)
 		shipment_check(&s->deltas, found->point);
@@ -220,6 +230,7 @@ static void take_shipped_delta(struct shipper *s, const struct chain_file *f)
 	c->shipped = f->end;
 	c->weight += upkeep_weigh(f);
 	s->wants_base |= is_chain_too_long(s);
+	s->wants_pruning |= instant_passed(s->prune_at, shipper_now(s));
 	s->delta_backoff.pause_ms = 0;
 	count_shipped_file(s, f);
 	note_shipping_success(s);
@@ -234,6 +245,18 @@ static void take_shipped_base(struct shipper *s, const struct chain_file *f)
 	s->base_backoff = (struct backoff){ 0, shipper_in(s, PAUSE_MS_FIRST) };
 	count_shipped_file(s, f);
 	note_shipping_success(s);
+}
+
+/* A target that was emptied or unmounted still takes deltas. */
+static void take_pruning(struct shipper *s, struct pruning found)
+{
+	s->wants_pruning = found.has_more;
+	if (found.newest_base >= s->expected_base.index)
+		return;
+	log_warnx(
+	    "the continuous backup has lost its base with %s", chain_describe_point(s->expected_base).text);
+	metric_add(s->env.metrics->backup_gaps_total, 1);
+	s->survey_at = shipper_now(s);
 }
 
 static void on_shipment_ended(void *arg, const struct shipment_end *end)
@@ -255,7 +278,7 @@ static void on_shipment_ended(void *arg, const struct shipment_end *end)
 	else if (end->kind == SHIPMENT_BASE)
 		take_shipped_base(s, &end->job->file);
 	else
-		s->wants_pruning = end->job->has_more;
+		take_pruning(s, end->job->pruning);
 	send_shipper_report(s);
 }
 
@@ -279,6 +302,12 @@ static bool is_survey_due(const struct shipper *s)
 	       s->bases.kind != SHIPMENT_BASE;
 }
 
+static void begin_target_survey(struct shipper *s)
+{
+	s->has_tried_target = true;
+	shipment_survey(&s->deltas, (struct backup_history){ s->duty.cluster, s->timeline });
+}
+
 static void advance_deltas(struct shipper *s)
 {
 	const struct backup_point shipped = s->chain.shipped;
@@ -286,7 +315,7 @@ static void advance_deltas(struct shipper *s)
 	if (!shipment_is_idle(&s->deltas) || !instant_passed(s->delta_backoff.until, shipper_now(s)))
 		return;
 	if (is_survey_due(s)) {
-		shipment_survey(&s->deltas, (struct backup_history){ s->duty.cluster, s->timeline });
+		begin_target_survey(s);
 	} else if (shipped.index != 0 && shipped.index < s->duty.applied &&
 		   (s->drains || s->duty.is_urgent || instant_passed(s->delta_at, shipper_now(s)))) {
 		s->delta_at = shipper_in(s, span_to_ms(s->o.interval) - shipper_tick_ms(s) / 2);
@@ -294,16 +323,35 @@ static void advance_deltas(struct shipper *s)
 	}
 }
 
+/* A second base of the same state must come last in a list, whatever the clocks say. */
+static void begin_next_base(struct shipper *s)
+{
+	const struct backup_point last = s->chain.base.end;
+
+	shipment_send_base(
+	    &s->bases, s->chain.history, last.index == s->duty.applied ? last.time_ms + 1 : s->duty.wall_ms);
+}
+
+/* The leader's clock must agree, or one wrong clock would end all old chains. */
+static void begin_pruning(struct shipper *s)
+{
+	const uint64_t now_ms = s->env.wall_clock(s->env.arg);
+
+	s->wants_pruning = false;
+	s->expected_base = s->chain.base.end;
+	s->prune_at = shipper_in(s, PRUNING_INTERVALS * span_to_ms(s->o.interval));
+	shipment_prune(
+	    &s->bases, s->chain.history, MIN(now_ms, s->duty.wall_ms + IDLE_AGING_MS), s->o.retention);
+}
+
 static void advance_bases(struct shipper *s)
 {
 	if (!shipment_is_idle(&s->bases) || is_survey_due(s))
 		return;
-	if ((s->wants_base || s->owes_base) && instant_passed(s->base_backoff.until, shipper_now(s))) {
-		shipment_send_base(&s->bases, s->chain.history, s->duty.wall_ms);
-	} else if (s->wants_pruning) {
-		s->wants_pruning = false;
-		shipment_prune(&s->bases, s->chain.history, s->o.retention);
-	}
+	if ((s->wants_base || s->owes_base) && instant_passed(s->base_backoff.until, shipper_now(s)))
+		begin_next_base(s);
+	else if (s->wants_pruning)
+		begin_pruning(s);
 }
 
 void shipper_stand_down(struct shipper *s)
@@ -322,13 +370,16 @@ void shipper_on_duty(struct shipper *s, const struct ipc_duty *m)
 	s->owes_base |= m->was_quarantined;
 	if (s->drains)
 		s->drain_to = MIN(s->drain_to, m->applied);
-	if (!m->ships) {
+	if (m->ships) {
+		s->is_active = true;
+		advance_deltas(s);
+		advance_bases(s);
+	} else if (s->is_active) {
 		shipper_stand_down(s);
-		return;
+	} else if (!s->has_tried_target && m->cluster != 0 && shipment_is_idle(&s->deltas)) {
+		/* A wrong setting must show before this node is needed. */
+		begin_target_survey(s);
 	}
-	s->is_active = true;
-	advance_deltas(s);
-	advance_bases(s);
 }
 
 struct instant shipper_tick(struct shipper *s)
@@ -342,6 +393,7 @@ struct instant shipper_tick(struct shipper *s)
 void shipper_refresh(struct shipper *s)
 {
 	s->delta_backoff = s->base_backoff = (struct backoff){ 0 };
+	s->has_tried_target = false;
 	s->failure_lines = (struct log_limit){ 0 };
 	s->survey_at = shipper_now(s);
 }

@@ -60,6 +60,9 @@ enum err upkeep_survey(
 	if (e == ERR_OK && (e = inventory_bases(&v, &bases)) == ERR_OK && bases.count > 0)
 		e = survey_newest_chain(&v, &bases, keys, out);
 	free(bases.list);
+	if (e == ERR_OK && out->base.is_encrypted && keys == 0)
+		return target_fail(
+		    t, ERR_CONFLICT, "its files are encrypted, but this node has no [backup] recipients");
 	return e;
 }
 
@@ -77,12 +80,13 @@ static size_t find_oldest_needed_base(const struct chain_files *bases, uint64_t 
 	return needed;
 }
 
-enum err upkeep_prune(const struct inventory *v, uint64_t now_ms, uint64_t retention_ms, bool *more)
+enum err upkeep_prune(const struct inventory *v, uint64_t now_ms, uint64_t retention_ms, struct pruning *out)
 {
 	struct chain_files files = { 0 };
 	enum err e = inventory_bases(v, &files);
 	const size_t needed = find_oldest_needed_base(&files, now_ms, retention_ms);
 
+	out->newest_base = files.count > 0 ? files.list[files.count - 1].end.index : 0;
 	/* Bases go first, so that none is ever left with a hole in its chain. */
 	if (needed > 0)
 		files.count = needed;
@@ -95,7 +99,7 @@ enum err upkeep_prune(const struct inventory *v, uint64_t now_ms, uint64_t reten
 
 		e = v->target->ops->remove(v->target, name.text);
 	}
-	*more = e == ERR_OK && (needed > 0 || files.count == PRUNED_FILES_MOST);
+	out->has_more = e == ERR_OK && (needed > 0 || files.count == PRUNED_FILES_MOST);
 	free(files.list);
 	return e;
 }

@@ -10,19 +10,24 @@ struct target_survey {
 	struct backup_history history;
 	struct chain_file base; /* the newest; zeros: there is none */
 	struct backup_point point; /* the end of its chain */
-	struct backup_point
-	    shipped; /* where the deltas end. That is before `point` if they have not caught up with the base */
+	struct backup_point shipped; /* the end of the deltas, which may be before that base */
 	uint64_t weight; /* of the chain's deltas */
 	bool has_other_keys; /* a file of the chain is for other recipients than `keys` */
 };
 
-/* Looks at the cluster's newest timeline, which is at least that of `least`. */
+/* Looks at the cluster's newest timeline, which is at least that of `least`. `keys` is 0 without recipients.
+ * ERR_CONFLICT: there are none, but the history is encrypted. */
 enum err upkeep_survey(
     struct target *t, struct backup_history least, uint32_t keys, struct target_survey *out);
 /* What a delta costs a restore, in bytes of a base. */
 uint64_t upkeep_weigh(const struct chain_file *delta);
 
-/* Removes some of the files that no point within the retention needs, and tells whether there are more. The newest chain stays. */
-enum err upkeep_prune(const struct inventory *v, uint64_t now_ms, uint64_t retention_ms, bool *more);
+struct pruning {
+	bool has_more;
+	uint64_t newest_base; /* its index; 0: there is none */
+};
+
+/* Removes some of the files that no point within the retention needs. The newest chain stays. */
+enum err upkeep_prune(const struct inventory *v, uint64_t now_ms, uint64_t retention_ms, struct pruning *out);
 
 #endif

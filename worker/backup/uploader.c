@@ -42,7 +42,7 @@ static enum err run_upload_job(struct uploader *u, struct upload_job *j)
 		return upkeep_survey(t, j->history, j->file.keys, &j->survey);
 	case UPLOAD_PRUNE:
 		return upkeep_prune(&(struct inventory){ .target = t, .history = j->history }, j->now_ms,
-		    j->retention_ms, &j->has_more);
+		    j->retention_ms, &j->pruning);
 	case UPLOAD_ABANDON:
 		t->ops->abandon(t);
 	}

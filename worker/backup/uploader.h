@@ -21,7 +21,7 @@ struct upload_job {
 	/* Results: */
 	char *failure; /* NULL: none */
 	struct target_survey survey;
-	bool has_more; /* PRUNE */
+	struct pruning pruning;
 };
 
 struct uploader {

@@ -64,7 +64,8 @@ int offline_check_empty(const struct offline *o, bool *has_node)
 	struct new_cluster before;
 	struct directory_survey survey = { 0 };
 	enum err e = new_cluster_read(&before, o->disk);
-	bool again = e == ERR_OK && before.work == NEW_CLUSTER_RESTORE;
+	/* A standby's state may be the last copy. */
+	bool again = e == ERR_OK && before.work == NEW_CLUSTER_RESTORE && before.aside == NULL;
 	int status = EX_OK;
 
 	new_cluster_free(&before);

@@ -155,6 +155,8 @@ static int conclude_failed_restore(const struct restoration *r, enum err e)
 {
 	const char *cause = e == ERR_VERSION ? "this version cannot read that file" : err_text(e);
 
+	if (r->target != NULL && r->target->has_failed)
+		cause = "the line above has the reason";
 	if (r->refusal != EX_OK)
 		cause = "there is no safe revision to go on with";
 	if (r->has_old_node && new_cluster_remove_note(r->o->disk) == ERR_OK)

@@ -102,6 +102,8 @@ void target_input_report(const struct target_input *in)
 {
 	const struct kv_hash hash = kv_state_hash(&in->meta);
 
+	if (playback_caveat(&in->playback) != NULL)
+		log_warnx("%s", playback_caveat(&in->playback));
 	printf("that is the state at time=%s index=%" PRIu64 " hash=%016" PRIx64 "%016" PRIx64 "\n",
 	    chain_describe_time(in->playback.reached.time_ms).text, in->meta.applied_index, hash.high,
 	    hash.low);

@@ -1,6 +1,7 @@
 #include "worker/standby/catch_up.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sysexits.h>
 
 #define TIDY_BYTES ((uint64_t)32 << 20)
@@ -29,22 +30,43 @@ bool catch_up_open(struct catch_up *c, const struct conf *conf)
 	return standby_state_open(&c->state, conf, p);
 }
 
+static bool is_suspect_delta(const struct catch_up *c, const struct chain_file *f)
+{
+	return f->end.index == c->suspect.index && f->end.time_ms == c->suspect.time_ms;
+}
+
+static void discard_diverged_state(struct catch_up *c, const struct chain_files *deltas)
+{
+	const struct chain_file *f = deltas->list;
+
+	while (f->end.index <= c->input.playback.reached.index && f + 1 < deltas->list + deltas->count)
+		f++;
+	log_warnx("the standby makes its state anew reason=\"%s\"", target_input_why(&c->input));
+	c->shuns_suspect = is_suspect_delta(c, f);
+	c->suspect = f->end;
+	standby_state_discard(&c->state);
+}
+
 static enum err apply_new_deltas(struct catch_up *c)
 {
 	struct playback *p = &c->input.playback;
 	struct chain *chain = &c->input.plan.chain;
 	enum err e = inventory_chain(&p->inventory, p->reached, p->goal, chain);
+	struct chain_files good = { .list = chain->deltas.list };
 
-	if (e == ERR_OK && chain->deltas.count > 0 &&
-	    (e = playback_deltas(p, &chain->deltas, c->state.kv)) == ERR_OK)
+	while (good.count < chain->deltas.count &&
+	       !(c->shuns_suspect && is_suspect_delta(c, &good.list[good.count])))
+		good.count++;
+	if (e == ERR_OK && good.count > 0 && (e = playback_deltas(p, &good, c->state.kv)) == ERR_OK)
 		standby_state_tidy(&c->state);
 	/* The next start goes on from the last commit. */
 	if (p->has_diverged && e != ERR_DAMAGED)
 		fatalx(EX_OSERR, "%s", target_input_why(&c->input));
-	if (p->has_diverged) {
-		c->diverged_at = p->reached.index;
-		standby_state_discard(&c->state);
-	}
+	if (p->has_diverged)
+		discard_diverged_state(c, &good);
+	if (e == ERR_OK && good.count < chain->deltas.count)
+		return target_fail(p->inventory.target, ERR_DAMAGED, "%s has a wrong state hash",
+		    chain_file_name(p->inventory.history, &good.list[good.count]).text);
 	return e == ERR_OK && chain->stray.entries != 0 ? restore_explain_gap(&p->inventory, chain, NULL) : e;
 }
 
@@ -71,6 +93,8 @@ static enum err look_for_newer_history(struct catch_up *c)
 {
 	const struct playback *p = &c->input.playback;
 	const struct backup_history own = p->inventory.history;
+	const struct chain_files *own_bases = &c->input.plan.bases;
+	const uint64_t own_ms = MAX(p->reached.time_ms, own_bases->list[own_bases->count - 1].end.time_ms);
 	struct inventory v = { .target = p->inventory.target };
 	struct chain_files bases = { 0 };
 	struct backup_history *list;
@@ -81,7 +105,7 @@ static enum err look_for_newer_history(struct catch_up *c)
 		v.history = list[i];
 		if ((list[i].cluster != own.cluster || list[i].timeline != own.timeline) &&
 		    (e = inventory_bases(&v, &bases)) == ERR_OK && bases.count > 0 &&
-		    bases.list[bases.count - 1].end.time_ms > p->reached.time_ms)
+		    bases.list[bases.count - 1].end.time_ms > own_ms)
 			e = target_fail(v.target, ERR_CONFLICT,
 			    "the history %s is newer than %s; append one of them to [backup] follow",
 			    chain_history_name(list[i]).text, chain_history_name(own).text);
@@ -104,10 +128,7 @@ static enum err consult_bases(struct catch_up *c, enum err so_far)
 	if (c->input.plan.bases.count == 0)
 		return target_fail(v->target, ERR_NOT_FOUND, "the target has no base in %s",
 		    chain_folder(v->history, true).text);
-	if (c->state.kv == NULL && so_far == ERR_OK)
-		so_far = target_fail(v->target, ERR_DAMAGED,
-		    "its state has differed from the cluster's, so it waits for a new base");
-	e = load_newer_base(c, c->state.kv != NULL ? p->reached.index : c->diverged_at, so_far);
+	e = load_newer_base(c, c->state.kv != NULL ? p->reached.index : 0, so_far);
 	return e != ERR_OK || c->has_named_history ? e : look_for_newer_history(c);
 }
 
@@ -124,7 +145,7 @@ enum err catch_up_run(struct catch_up *c, bool is_thorough)
 	if (e == ERR_OK && c->state.kv != NULL && is_quiet && !is_thorough &&
 	    !instant_passed(c->bases_at, clock_now()))
 		return ERR_OK;
-	if (e != ERR_OK || is_quiet)
+	if (e != ERR_OK || is_quiet || is_thorough)
 		e = consult_bases(c, e);
 	c->bases_at = instant_add(clock_now(), span_ms(e == ERR_OK ? BASES_MS : 0));
 	return e;

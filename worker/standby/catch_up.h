@@ -8,7 +8,8 @@ struct catch_up {
 	struct target_input input;
 	struct standby_state state;
 	bool has_named_history; /* the URL has chosen one */
-	uint64_t diverged_at; /* only a base beyond this index can help */
+	struct backup_point suspect; /* the end of the last delta after which the state hash was wrong */
+	bool shuns_suspect; /* that happened to a new state too, so the fault is the file's */
 	uint64_t tidied_bytes;
 	struct instant bases_at; /* when to list the bases again, if no deltas come */
 };

@@ -37,7 +37,8 @@ struct standby {
 
 	/* As of the last round: */
 	struct backup_point point; /* zeros: there is no state */
-	struct instant began, current_at, arrived_at;
+	struct instant began, current_at;
+	struct instant quiet_since; /* the last arrival, or the request for a promotion */
 	unsigned asked_rounds; /* that began after the request for a promotion */
 	unsigned failures; /* in a row */
 	struct log_limit failure_lines;
@@ -48,6 +49,11 @@ static struct instant standby_now(const struct standby *s)
 	return loop_now(s->worker->loop);
 }
 
+static struct target *target_of_standby(const struct standby *s)
+{
+	return s->catch_up.input.playback.inventory.target;
+}
+
 static void show_standby(void *arg)
 {
 	struct standby *s = arg;
@@ -56,12 +62,12 @@ static void show_standby(void *arg)
 
 	buf_clear(text);
 	if (s->point.index == 0)
-		buf_append_text(text, "this node is a standby, and has no state yet");
+		buf_append_text(text, STANDBY_TEXT ", and has no state yet");
 	else
-		buf_printf(text, "this node is a standby at %s, %.1f s behind its target",
+		buf_printf(text, STANDBY_TEXT " at %s, %.1f s behind its target",
 		    chain_describe_point(s->point).text, (double)lag.ns / 1e9);
 	if (s->failures > 0)
-		buf_append_text(text, "; its log says why it cannot follow");
+		buf_append_text(text, STANDBY_FAILURE_TEXT);
 	metric_set(s->worker->metrics->standby, 1);
 	metric_set(s->worker->metrics->standby_lag_seconds, (uint64_t)lag.ns);
 	metric_set(s->worker->metrics->standby_revision, s->point.revision);
@@ -103,6 +109,7 @@ static void begin_standby_round(void *arg)
 	buf_free(&why);
 	s->is_busy = true;
 	s->is_thorough = s->promoter.asks;
+	target_of_standby(s)->is_hurried = s->promoter.asks && s->promoter.forces;
 	s->asked_rounds++;
 	s->began = standby_now(s);
 	lane_submit(s->lane, &s->round);
@@ -123,7 +130,7 @@ static bool note_standby_point(struct standby *s)
 	s->point = kv != NULL ? s->catch_up.input.playback.reached : (struct backup_point){ 0 };
 	s->point.revision = kv != NULL ? kv_meta(kv)->revision : 0;
 	if (s->point.index != before)
-		s->arrived_at = standby_now(s);
+		s->quiet_since = standby_now(s);
 	return s->point.index != before;
 }
 
@@ -143,7 +150,7 @@ static void note_standby_result(struct standby *s)
 static void judge_promotion(struct standby *s, bool has_advanced)
 {
 	const int64_t wait_ms = span_to_ms(s->worker->conf->backup_interval) + QUIET_MS -
-				span_to_ms(instant_between(s->arrived_at, s->began));
+				span_to_ms(instant_between(s->quiet_since, s->began));
 	const char *why = target_input_why(&s->catch_up.input);
 
 	if (s->asked_rounds == 0 && s->result == ERR_OK)
@@ -175,10 +182,11 @@ static void conclude_promotion(struct standby *s)
 	disk_unlink(state->directory.disk, PROMOTION_SOCKET);
 	hand_over_to_consensus(s);
 	promoter_reply(&s->promoter, EX_OK,
-	    "promoted at %s: node %s is the new cluster %016" PRIx64
-	    ", which goes on after revision=%" PRIu64,
+	    "promoted at %s: node %s is the new cluster %016" PRIx64 ", which goes on after revision=%" PRIu64
+	    "%s%s",
 	    chain_describe_point(s->point).text, s->conf->node_id, state->plan.next.cluster,
-	    state->plan.base.index);
+	    state->plan.base.index, s->failures > 0 ? "; later writes may be lost: " : "",
+	    s->failures > 0 ? target_input_why(&s->catch_up.input) : "");
 }
 
 static void on_standby_round_done(void *arg, struct job *job)
@@ -214,6 +222,8 @@ static void on_promotion_request(void *arg)
 	struct standby *s = arg;
 
 	s->asked_rounds = 0;
+	s->quiet_since = standby_now(s);
+	target_of_standby(s)->is_hurried = s->promoter.forces;
 	hurry_standby_round(s);
 }
 
@@ -259,8 +269,7 @@ static void reload_standby(struct worker *w, const struct conf *before)
 	struct standby *s = w->role_state;
 
 	(void)before;
-	s3_target_renew(s->catch_up.input.playback.inventory.target,
-	    buf_bytes(&w->conf->backup_credentials_file.content));
+	s3_target_renew(target_of_standby(s), buf_bytes(&w->conf->backup_credentials_file.content));
 	hurry_standby_round(s);
 }
 

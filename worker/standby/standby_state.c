@@ -58,9 +58,12 @@ static bool resume_standby_state(struct standby_state *s, struct playback *p)
 	const struct backup_history named = p->inventory.history;
 	struct backup_history own;
 
-	if (s->plan.aside == NULL || !chain_parse_history(s->plan.aside, &own) ||
-	    (named.timeline != 0 && (named.timeline != own.timeline || named.cluster != own.cluster))) {
-		note_standby_history(s, NULL);
+	if (s->plan.aside == NULL || !chain_parse_history(s->plan.aside, &own))
+		return true;
+	if (named.timeline != 0 && (named.timeline != own.timeline || named.cluster != own.cluster)) {
+		log_warnx("the standby's state is of the history %s; it stays unused until a base of %s "
+			  "replaces it",
+		    s->plan.aside, chain_history_name(named).text);
 		return true;
 	}
 	must_keep_standby(s, playback_open_state(p, s->table, &s->kv));
@@ -107,6 +110,8 @@ enum err standby_state_load(struct standby_state *s, struct playback *p, const s
 		tables_drop(tables, t);
 		return e;
 	}
+	if (s->kv == NULL)
+		note_standby_history(s, NULL);
 	must_keep_standby(s, tables_adopt(tables, t));
 	kv_close(s->kv);
 	tables_drop(tables, s->table);

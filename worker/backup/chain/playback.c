@@ -290,3 +290,11 @@ enum err playback_deltas(struct playback *p, const struct chain_files *deltas, s
 		p->reached.time_ms = p->goal.time_ms;
 	return commit_played_state(p, kv);
 }
+
+const char *playback_caveat(const struct playback *p)
+{
+	if (p->goal.time_ms == 0 || p->is_at_goal)
+		return NULL;
+	return "no later write follows on the target; if the shipping node lagged or its clock was fast, the "
+	       "last writes before that time are missing";
+}

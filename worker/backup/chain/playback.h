@@ -23,8 +23,7 @@ struct playback {
 
 	struct backup_point reached; /* the end of the last good file, or the goal */
 	bool is_at_goal;
-	bool
-	    has_diverged; /* the state is not the cluster's. After any other error of a delta it is that at some entry */
+	bool has_diverged; /* else, even after an error, the state is one that the cluster had */
 	uint64_t bytes; /* of content, in all files so far */
 	uint64_t committed_bytes;
 };
@@ -35,5 +34,7 @@ enum err playback_base(struct playback *p, const struct chain_file *base, struct
 enum err playback_open_state(struct playback *p, struct table *t, struct kv **out);
 /* Applies deltas that follow the state, up to the goal, and commits. */
 enum err playback_deltas(struct playback *p, const struct chain_files *deltas, struct kv *kv);
+/* Afterwards: what people should know about the point that was reached; or NULL. */
+const char *playback_caveat(const struct playback *p);
 
 #endif

@@ -51,7 +51,8 @@ enum err restore_choose_history(struct inventory *v)
 	for (size_t i = 0; i < count; i++)
 		buf_printf(&names, " /%s", chain_history_name(list[i]).text);
 	if (e == ERR_OK && count == 0)
-		e = target_fail(v->target, ERR_NOT_FOUND, "no cluster has shipped a backup to this target");
+		e = target_fail(v->target, ERR_NOT_FOUND,
+		    "no cluster has shipped a backup to this target; check its whole path");
 	else if (e == ERR_OK && count > 1)
 		e = target_fail(v->target, ERR_CONFLICT,
 		    "the target has %zu histories, which holdfastctl backup --list shows; append one to its "

@@ -20,17 +20,15 @@
 #define PAUSE_MS_FIRST 100
 #define PAUSE_MS_MAX 8000
 
-/* By s3_request.persists. */
 static const struct s3_patience {
 	unsigned attempts;
 	int64_t silence_ms; /* ends an attempt */
 	int64_t total_ms; /* no attempt begins later */
-} s3_patiences[] = { { 5, 10000, 15000 }, { 10, 45000, 120000 } };
+} s3_hurried = { 3, 2000, 1000 }, s3_usual = { 5, 10000, 15000 }, s3_persistent = { 10, 45000, 120000 };
 
 struct s3_exchange {
 	struct s3_client *client;
 	const struct s3_request *request;
-	const struct s3_patience *patience;
 	uint64_t delivered; /* to the sink, in all attempts */
 	enum err sink_error;
 	/* Of one attempt: */
@@ -40,6 +38,13 @@ struct s3_exchange {
 	bool may_repeat;
 	char curl_text[CURL_ERROR_SIZE];
 };
+
+static const struct s3_patience *patience_of_s3(const struct s3_exchange *x)
+{
+	return x->client->target->is_hurried ? &s3_hurried
+	       : x->request->persists        ? &s3_persistent
+					     : &s3_usual;
+}
 
 void s3_client_init(struct s3_client *c, struct target *t, struct bytes bucket, struct s3_profile *profile)
 {
@@ -194,7 +199,7 @@ static int on_s3_progress(
 		x->moved_at = clock_now();
 		x->client->target->progress++;
 	}
-	return span_to_ms(instant_between(x->moved_at, clock_now())) > x->patience->silence_ms;
+	return span_to_ms(instant_between(x->moved_at, clock_now())) > patience_of_s3(x)->silence_ms;
 }
 
 static void blank_out_secret(char *text, const char *secret)
@@ -228,6 +233,13 @@ static enum err explain_s3_error(struct s3_exchange *x, long status, const char 
 	return e;
 }
 
+/* A gateway may answer everything with a page of its own. */
+static bool lacks_s3_receipt(const struct s3_exchange *x)
+{
+	return strcmp(x->request->method, "PUT") == 0 &&
+	       (x->client->etag.size == 0 || x->client->body.size > 0);
+}
+
 /* A request can fail after its status 200 was sent. */
 static enum err judge_s3_answer(struct s3_exchange *x)
 {
@@ -238,9 +250,9 @@ static enum err judge_s3_answer(struct s3_exchange *x)
 	char *code = result == NULL ? xml_find(buf_bytes(&c->body), "/Error/Code") : NULL;
 	enum err e = ERR_OK;
 
-	if (status / 100 != 2 || code != NULL || (wanted != NULL && result == NULL))
-		e = explain_s3_error(x, status, code != NULL ? code : "");
 	buf_append_text(&c->etag, header_of_s3(c, "ETag"));
+	if (status / 100 != 2 || code != NULL || (wanted != NULL && result == NULL) || lacks_s3_receipt(x))
+		e = explain_s3_error(x, status, code != NULL ? code : "");
 	free(result);
 	free(code);
 	return e;
@@ -295,8 +307,9 @@ static enum err explain_s3_transfer(struct s3_exchange *x, CURLcode code)
 	x->may_repeat = true;
 	if (code == CURLE_ABORTED_BY_CALLBACK)
 		return target_fail(
-		    t, ERR_IO, "S3 has been silent for %" PRId64 " s", x->patience->silence_ms / 1000);
-	return target_fail(t, ERR_IO, "cannot reach S3: %s", text);
+		    t, ERR_IO, "S3 has been silent for %" PRId64 " s", patience_of_s3(x)->silence_ms / 1000);
+	return target_fail(t, ERR_IO, "cannot reach S3: %s%s", text,
+	    code == CURLE_SSL_CONNECT_ERROR ? "; check the scheme and port of endpoint_url" : "");
 }
 
 static enum err attempt_s3_request(struct s3_exchange *x)
@@ -332,25 +345,33 @@ static enum err attempt_s3_request(struct s3_exchange *x)
 	return e;
 }
 
+static void pause_s3_client(const struct s3_client *c, unsigned failures)
+{
+	const uint64_t step_us = (PAUSE_MS_FIRST / 2 + random_secret() % PAUSE_MS_FIRST) * 1000;
+	unsigned steps = MIN(1U << (failures - 1), PAUSE_MS_MAX / PAUSE_MS_FIRST);
+
+	do
+		usleep((useconds_t)step_us);
+	while (--steps > 0 && !c->target->is_hurried);
+}
+
 enum err s3_send(struct s3_client *c, const struct s3_request *q)
 {
-	struct s3_exchange x = { .client = c, .request = q, .patience = &s3_patiences[q->persists] };
+	struct s3_exchange x = { .client = c, .request = q };
 	struct instant began = clock_now();
 
 	for (unsigned failures = 1;; failures++) {
 		const uint64_t delivered = x.delivered;
 		const enum err e = attempt_s3_request(&x);
-		uint64_t pause_us;
 
 		c->target->progress += e == ERR_OK;
 		if (x.delivered > delivered) {
 			began = clock_now();
 			failures = 1;
 		}
-		if (!x.may_repeat || failures == x.patience->attempts ||
-		    span_to_ms(instant_between(began, clock_now())) > x.patience->total_ms)
+		if (!x.may_repeat || failures >= patience_of_s3(&x)->attempts ||
+		    span_to_ms(instant_between(began, clock_now())) > patience_of_s3(&x)->total_ms)
 			return e;
-		pause_us = MIN((uint64_t)PAUSE_MS_FIRST << (failures - 1), PAUSE_MS_MAX) * 1000;
-		usleep((useconds_t)(pause_us / 2 + random_secret() % pause_us));
+		pause_s3_client(c, failures);
 	}
 }

@@ -13,6 +13,7 @@ struct target {
 	const struct target_ops *ops;
 	struct buf why;
 	_Atomic uint64_t progress; /* rises while calls get on; for any thread */
+	_Atomic bool is_hurried; /* any thread sets it: calls give up on a silent server in seconds */
 };
 
 /* Takes a stream piece by piece. An error ends the stream, and is returned to whoever began it. */

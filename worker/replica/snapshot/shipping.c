@@ -9,6 +9,7 @@
 
 #define SILENCE_MS 1500 /* three reports */
 #define STEP_MS 1000 /* from one place in the rota to the next */
+#define ELECTION_STEPS 2 /* the wait for a leader, on which the rota depends */
 #define SAMPLE_MS 2000 /* a shipper's state may lag by this, or by up to twice as much */
 #define HOLD_MS 30000 /* after the shipper was last healthy */
 #define AGE_MS_MAX ((uint64_t)1 << 41) /* 69 years, so that nanoseconds do not overflow */
@@ -24,8 +25,7 @@ struct shipping {
 	struct instant held_until;
 	/* The newest point that can be restored: */
 	uint64_t index, revision;
-	struct instant
-	    point_at; /* when it was last the present; while `index` is 0, when the wait for one began */
+	struct instant point_at; /* when it was last the present, or the wait for one began */
 	bool has_target;
 };
 
@@ -107,19 +107,18 @@ static void announce_shipping(struct replica *r, const struct peer_shipped *m)
 	}
 }
 
-/* A shipper goes on without a leader: the last writes before a disaster are the ones that it must not keep back. */
+/* It needs no leader: a survivor of a disaster may be the only one with the last writes. */
 static bool is_turn_to_ship(const struct replica *r, const struct ipc_shipper *report)
 {
 	const struct shipping *s = r->shipping;
+	int64_t steps = raft_view(r->raft).leader == 0 ? ELECTION_STEPS : 0;
 
 	if (report->insists || raft_config(r->raft)->count == 1)
 		return true;
 	if (report->is_active)
 		return instant_passed(report->is_healthy ? s->outranked_until : s->covered_until, r->now);
-	return raft_view(r->raft).leader != 0 &&
-	       instant_passed(instant_add(s->covered_until,
-				  span_ms(STEP_MS * backup_rota_place(r, r->identity.incarnation))),
-		   r->now);
+	steps += backup_rota_place(r, r->identity.incarnation);
+	return instant_passed(instant_add(s->covered_until, span_ms(STEP_MS * steps)), r->now);
 }
 
 static void sample_applied_index(struct replica *r)
@@ -144,6 +143,8 @@ struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper
 	struct shipping *s = r->shipping;
 
 	s->was_quarantined = false;
+	if (report->is_first)
+		s->index = s->revision = 0;
 	/* Below that level, writes have no time of day. */
 	if (!takes_part(r) || r->quarantined != NULL || r->meta.level < FEATURE_LEVEL_BROWSING)
 		return duty;
@@ -155,7 +156,8 @@ struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper
 	duty.ships = is_turn_to_ship(r, report);
 	duty.is_urgent = compaction_is_demanded(r) && !compaction_is_out(r);
 	duty.is_alone = raft_config(r->raft)->count == 1;
-	if (duty.ships && (report->is_healthy || report->index != 0))
+	if (duty.ships &&
+	    (report->is_healthy || (report->index != 0 && instant_passed(s->covered_until, r->now))))
 		note_shipped_point(r, &own);
 	if (duty.ships && report->is_healthy)
 		announce_shipping(r, &own);
