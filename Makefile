@@ -27,7 +27,7 @@ LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy 
 	golang-etcd-server-dev node-typescript
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
-	linux-perf libdevel-nytprof-perl time
+	linux-perf libdevel-nytprof-perl time age
 COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
 PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu72 libxml2 liblz4-1
 DEMO_PACKAGES = python3 curl

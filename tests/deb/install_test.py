@@ -7,6 +7,7 @@ import pytest
 from packages import FIRST_RELEASE, Debian, packages_of  # first: it sets the path
 
 import documents
+from nodes import wait_until
 
 KEY = "http://127.0.0.1:8080/v1/kv/color"
 CONF = "/etc/holdfast/conf.d/test.conf"
@@ -110,6 +111,33 @@ def test_the_first_node_grows_to_three_instances(debian):
     debian.must("sh -e", *documents.scripts_of("docs/operate/INSTALL.md", "Three nodes on one machine"))
     assert debian.must("systemctl stop holdfast@$(hostname) && holdfastctl get color") == "red"
     assert re.search(r"1\. problem: holdfast@.* is inactive", debian.run("holdfastctl doctor").stdout)
+
+
+def test_the_continuous_backup_works_under_the_unit_as_its_page_says(debian):
+    page, target = "docs/operate/CONTINUOUS-BACKUP.md", "/var/backups/holdfast"
+    lose_node = "systemctl stop holdfast && find /var/lib/holdfast -mindepth 1 -delete"
+
+    def follow(heading):
+        script = documents.scripts_of(page, heading)[0].replace(" --credentials s3", "").replace("14:30", "2")
+        return debian.must(f"cd /root; TARGET={target} sh -e", script.replace("s3://my-bucket/production", target))
+
+    debian.install("HEAD")
+    debian.must("apt-get install age && age-keygen -o /root/backup.key && holdfastctl put color red")
+    debian.write(CONF, f"[backup]\ntarget = {target}\nrecipients = {debian.must('age-keygen -y /root/backup.key')}")
+    debian.must("systemctl reload holdfast")
+    wait_until(lambda: "backup was current" in debian.run("holdfastctl doctor").stdout)
+    debian.must(f"holdfastctl put color blue && {lose_node}")
+    assert "as of revision=3 " in follow("A drill")
+
+    debian.write(CONF, f"[backup]\nfollow = {target}\nidentity_file = /etc/holdfast/backup.key\n")
+    debian.must("install -m 600 -o holdfast /root/backup.key /etc/holdfast && systemctl start holdfast")
+    wait_until(lambda: "a standby at revision 3 " in debian.must("systemctl status holdfast"))
+    debian.install("HEAD")
+    assert "promoted" in follow("A standby") and debian.must("holdfastctl get color") == "blue"
+
+    debian.must(f"rm {CONF} && {lose_node}")
+    follow("Restore")
+    assert debian.must(f"rm -r {target}/* && systemctl start holdfast && holdfastctl get color") == "red"
 
 
 def test_a_removal_keeps_the_data_for_the_next_installation(old):

@@ -103,7 +103,7 @@ def packages_of(revision):
     if not (folder := DEBS / f"{commit_of(revision)}-{git('rev-parse', '--short', 'HEAD:debian')}").exists():
         with making(folder) as new:
             build(revision, new)
-            download = f"{APT} update; {APT} install --download-only autopkgtest openssl dpkg-dev /debs/*.deb"
+            download = f"{APT} update; {APT} install --download-only age autopkgtest openssl dpkg-dev /debs/*.deb"
             download += f"; {APT} install --download-only etcd-server etcd-client"
             Machine(clean_root(), online=True, shared={new: "/debs"}).change(download)
     return folder
