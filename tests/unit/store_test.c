@@ -1,7 +1,7 @@
 /*
  * links: worker/store/ worker/kv/ common/os/disk.c common/os/disk_posix.c common/crc.c common/mem.c common/buf.c common/wire.c common/err.c
  *	common/clock.c common/report/log.c common/random.c tests/common/mem_table.c tests/common/kv_drive.c tests/common/kv_random.c
- *	tests/common/folder.c tests/common/store_case.c -lxxhash -ldb
+ *	tests/common/folder.c tests/common/store_case.c -lxxhash -ldb -Wl,--wrap=fdatasync
  */
 #define _GNU_SOURCE
 #include <db.h>
@@ -687,6 +687,46 @@ static void record_numbers_are_right_after_kill_9(void **state)
 	munmap(w, sizeof(*w));
 }
 
+static struct table *commits_when_pages_are_synced;
+
+int __real_fdatasync(int fd);
+int __wrap_fdatasync(int fd);
+
+int __wrap_fdatasync(int fd)
+{
+	struct table *t = commits_when_pages_are_synced;
+	char link[32], path[256] = { 0 };
+
+	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+	if (t != NULL && readlink(link, path, sizeof(path) - 1) > 0 && strstr(path, "/state.db") != NULL) {
+		commits_when_pages_are_synced = NULL;
+		assert_int_equal(table_commit(t), ERR_OK);
+	}
+	return __real_fdatasync(fd);
+}
+
+/* A full disk would else take no further delete. */
+static void a_checkpoint_frees_the_log_of_a_commit_during_the_one_before(void **state)
+{
+	struct table *t = store_enter();
+	char first[96], third[96], key[400];
+
+	(void)state;
+	snprintf(first, sizeof(first), "%s/state.0/log.0000000001", store_dir);
+	snprintf(third, sizeof(third), "%s/state.0/log.0000000003", store_dir);
+	for (unsigned i = 0; access(third, F_OK) == -1; i++) {
+		snprintf(key, sizeof(key), "%0399u", i);
+		put(t, key, key);
+	}
+	commits_when_pages_are_synced = t;
+	assert_int_equal(table_checkpoint(t), ERR_OK);
+	assert_null(commits_when_pages_are_synced);
+	assert_int_equal(access(first, F_OK), 0);
+	assert_int_equal(table_checkpoint(t), ERR_OK);
+	assert_int_equal(access(first, F_OK), -1);
+	store_leave(t);
+}
+
 /* Replacing a short record takes a single log record. Recovery overlooked the transaction if a checkpoint began at that
  * record, and no other change followed. */
 static void a_checkpoint_does_not_make_a_single_uncommitted_change_survive_kill_9(void **state)
@@ -905,6 +945,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, store_setup, store_teardown)
 		TEST(recovery_says_how_far_it_is),
+		TEST(a_checkpoint_frees_the_log_of_a_commit_during_the_one_before),
 		TEST(what_is_committed_is_there_after_a_restart),
 		TEST(the_environment_lies_behind_a_link),
 		TEST(a_new_page_takes_nothing_from_the_heap_to_the_disk),

@@ -422,7 +422,8 @@ static enum err btree_checkpoint(struct table *t)
 	s->checkpoint_file = log_file(s);
 	files_take_time(s->pages);
 	files_between_steps(flush_between, s);
-	error = s->env->txn_checkpoint(s->env, 0, 0, 0);
+	/* Berkeley DB would skip it if the last changes were made while the previous checkpoint ran. */
+	error = s->env->txn_checkpoint(s->env, 0, 0, DB_FORCE);
 	files_take_time(-1);
 	if (error != 0)
 		return handles_fail(s, "checkpoint", error);
