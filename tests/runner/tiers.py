@@ -57,7 +57,8 @@ KEPT_SEEDS = (
 LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",
            "slow_client", "members", "restore", "tls_http", "window")
 # System tests of the tier LONG.
-LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log", "consul_large")
+LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log", "consul_large",
+               "etcd_takeover", "etcd_extremes", "memory_budget", "standby", "room", "reserve", "agreement", "join", "rebuild")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
@@ -124,12 +125,13 @@ def sim_job(build, first, universes, *arguments, seconds=900, **more):
 def sim_jobs():
     half = CHECK_UNIVERSES // 2
     return [
-        Job("sim", "what is broken on purpose", ["build/tests/sim", "--self-test"], tell=True),
+        Job("sim", "what is broken on purpose", ["build/tests/sim", "--self-test"], tell=True, tier=LONG),
         sim_job("build", 1, half),
         sim_job("build", half + 1, half),
         sim_job("build", SHIPPING_SEED, QUICK_UNIVERSES),
-        Job("sim", "long leases in an idle cluster", ["build/tests/sim", "--long-times"], tell=True),
+        Job("sim", "long leases in an idle cluster", ["build/tests/sim", "--long-times"], tell=True, tier=LONG),
         *(Job("sim", name, ["build/tests/sim", *arguments.split()]) for name, arguments in KEPT_SEEDS),
+        sim_job("build/asan", SHIPPING_SEED, SANITIZED_UNIVERSES // 2, tier=LONG),
         sim_job("build/asan", 1, SANITIZED_UNIVERSES, tier=LONG),
         sim_job("build", 1, LONG_UNIVERSES, "--jobs", str(CORES), seconds=3000, alone=True, tell=True, tier=LONG),
     ]
@@ -155,7 +157,7 @@ def system_jobs():
 
 def sanitized_jobs():
     """Those system tests that go through most of the code in little time."""
-    names = ("sanitizer", "http_api", "http_attack", "metrics", "tls_http", "tls_peer")
+    names = ("sanitizer", "http_api", "http_attack", "metrics", "tls_http", "tls_peer", "restore_target")
     return [pytest_job("sanitized", "build/asan", name, f"tests/system/{name}_test.py", tier=LONG) for name in names]
 
 

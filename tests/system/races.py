@@ -5,6 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 import requests
 
 from nodes import BUILD, PATIENCE, ROOT, read_text
+from offline import offline
+from s3_mock import BUCKET, S3
+from shipping import Target, wait_shipped
 from under_load import leader_of, wait_equal
 from watcher import Watcher
 
@@ -44,3 +47,15 @@ def test_no_threads_race_during_writes_reads_a_watch_and_a_stop(nodes, monkeypat
         for node in cluster:
             assert node.stop() == 0, node.log()
             assert "worker ended" not in node.log()
+
+
+def test_no_threads_race_in_a_shipper_and_a_standby(nodes, monkeypatch):
+    monkeypatch.setenv("TSAN_OPTIONS", f"suppressions={ROOT}/tests/tsan.supp")
+    with S3() as s3:
+        target = Target(nodes, f"s3://{BUCKET}", s3.credentials(), encrypted=True)
+        node, standby = nodes.node(**target.options, **OPTIONS, backup_retention="2s").start(), target.standby(**OPTIONS).start()
+        for client in range(1, CLIENTS):
+            write_and_read(node, client), node.hang_up(), standby.hang_up()
+        revision = wait_shipped(node)[0]
+        assert node.stop() == 0 and f"promoted at revision {revision} " in offline(standby, "--promote")[1]
+        assert standby.stop() == 0
