@@ -314,7 +314,7 @@ check: $(SHIPPED) $(FUZZ_build) | packages-nspawn packages-browser packages-tidy
 	@set -f; tests/run --tier check --began $(BEGAN) $(ONLY)
 
 .PHONY: long
-long: $(SHIPPED) $(filter-out %/holdfastctl,$(PROGRAMS_build/asan)) $(UNIT_build/asan) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-test packages-lint ## what check leaves out: sanitizers, valgrind, linters, 1,000 universes, more nemeses, mutants of changed files; ONLY as for check
+long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-test packages-lint ## what check leaves out: sanitizers, valgrind, linters, 1,000 universes, more nemeses, mutants of changed files; ONLY as for check
 	@set -f; FILES= tests/run --tier long --began $(BEGAN) $(ONLY)
 
 .PHONY: quick
