@@ -37,7 +37,7 @@ const BACKUP_AGE_MOST_S = 120;
 // Returns the tile and the notices of the continuous backup.
 function backupOf(reading) {
   if (!reading?.backup_continuous) return [{}, []];
-  const seconds = reading.backup_point_age_seconds, age = span(1000 * seconds);
+  const seconds = reading.backup_point_age_seconds, age = span(1000 * Math.ceil(seconds));
   const text = seconds === 0 ? "current" : reading.backup_point_revision === 0 ? "unknown" : `${age} old`;
   return [{ "Backup": text }, seconds > BACKUP_AGE_MOST_S ? [`The continuous backup lacks the writes of the last ${age}.`] : []];
 }
