@@ -60,8 +60,10 @@ json_t *past_state_get(struct target_reading *r, struct bytes key)
 	struct record record = { 0 };
 	json_t *doc;
 
-	if (e == ERR_NOT_FOUND)
+	if (e == ERR_NOT_FOUND) {
+		buf_free(&row);
 		return NULL;
+	}
 	require_past_state(e != ERR_OK ? e : record_get(buf_bytes(&row), &record));
 	doc = json_pack("{so*so*so*}", "lease",
 	    record.lease != 0 ? json_sprintf("%" PRId64, (int64_t)record.lease) : NULL, "flags",
