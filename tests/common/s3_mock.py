@@ -68,7 +68,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 text += f"<CommonPrefixes><Prefix>{escape(name)}</Prefix></CommonPrefixes>"
         if page != names:
             text += f"<NextContinuationToken>+/{base64.b64encode(page[-1].encode()).decode()}</NextContinuationToken>"
-        return 200, f"<ListBucketResult xmlns='s3'><IsTruncated>{str(page != names).lower()}</IsTruncated>{text}</ListBucketResult>".encode()
+        text = f"<IsTruncated>{str(page != names).lower()}</IsTruncated>{text}"
+        return 200, f"<ListBucketResult xmlns='s3'>{text}</ListBucketResult>".encode()
 
     def on_get(self):
         if self.key not in self.server.objects:
@@ -153,7 +154,8 @@ class S3(http.server.ThreadingHTTPServer):
 
     def credentials(self, **more):
         values = {"aws_access_key_id": KEY_ID, "aws_secret_access_key": self.secret, "aws_session_token": self.token or ""}
-        return "[default]\n" + "".join(f"{k} = {v}\n" for k, v in (values | {"region": REGION, "endpoint_url": self.endpoint} | more).items())
+        values |= {"region": REGION, "endpoint_url": self.endpoint} | more
+        return "[default]\n" + "".join(f"{k} = {v}\n" for k, v in values.items())
 
     def __exit__(self, *_):
         self.awake.set()

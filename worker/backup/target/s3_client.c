@@ -95,7 +95,7 @@ static void put_s3_url(struct buf *to, const struct s3_client *c, const struct s
 		buf_printf(to, "%.*s%s.%s", scheme_size, endpoint, c->bucket, endpoint + scheme_size);
 	else
 		buf_append_text(to, endpoint);
-	to->size -= to->data[to->size - 1] == '/';
+	to->size -= endpoint[strlen(endpoint) - 1] == '/';
 	if (!has_bucket_in_host(c))
 		buf_printf(to, "/%s", c->bucket);
 	if (has_bucket_in_host(c) || q->key[0] != '\0')
