@@ -153,6 +153,7 @@ static void no_changed_or_missing_byte_of_a_delta_goes_unnoticed(void **state)
 	for (size_t i = 0; i < content.size; i++) {
 		chain_case_write(c, &f, bytes_of(content.data, i));
 		expect_refusal(c, NEWEST, ERR_DAMAGED, "the last good point is revision 1 ");
+		assert_false(c->playback.has_diverged);
 		content.data[i] ^= 1;
 		chain_case_write(c, &f, buf_bytes(&content));
 		expect_refusal(c, at_revision(2), ERR_DAMAGED, "the last good point is revision 1 ");
