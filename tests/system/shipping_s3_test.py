@@ -48,7 +48,7 @@ def node_with_large_state(nodes, target):
 def test_each_request_outlives_passing_faults_and_a_download_goes_on_where_it_broke(nodes, s3):
     target = Target(nodes, URL, s3.credentials(), encrypted=True)
     s3.faults |= {"list": [error(503, "SlowDown"), "cut"], "begin": [error(500, "InternalError")]}
-    s3.faults |= {"put": ["drop", (502, b"<html>"), (200, b"<html/>")]}
+    s3.faults |= {"put": [(502, b"<html>"), (200, b"<html/>"), "drop"]}
     s3.faults |= {"part": [None, error(400, "RequestTimeout"), "drop"], "complete": [error(200, "InternalError"), (200, b"   ")]}
     node = node_with_large_state(nodes, target)
     wait_shipped(node)
