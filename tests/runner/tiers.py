@@ -21,6 +21,7 @@ SHIPPING_SEED = 9000  # this one and the next have a continuous backup
 MUTATIONS = 1000
 # Universes that showed something once. When plans are drawn in another way they are universes like any other.
 KEPT_SEEDS = (
+    ("a gap on each side of the last base of a continuous backup", "--seed 495"),
     ("founded at a level that an older program then does not know", "--seed 4004 --seconds 10 --without PURGE"),
     ("a first start with too little space for the log", "--seed 1795279656854 --seconds 1 --only FULL"),
     ("to be founded with too little space for the log", "--seed 1795279656934 --seconds 1 --only FULL"),

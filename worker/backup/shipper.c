@@ -42,8 +42,8 @@ struct shipper {
 	struct instant survey_at, delta_at, prune_at;
 	bool wants_base, wants_pruning;
 	struct backup_point expected_base; /* the newest one when the pruning began */
-	uint64_t gap; /* this node's log does not go on after this index; 0: not known of any */
-	bool has_logged_gap;
+	uint64_t yielded_at; /* where the target ended when this node last left a gap to the others */
+	uint64_t logged_gap; /* the index before the last gap that it has reported */
 
 	enum shipment_kind failed; /* what must succeed before it counts as healthy again */
 	struct log_limit failure_lines;
@@ -146,22 +146,22 @@ static void note_shipping_success(struct shipper *s)
 static void take_log_gap(struct shipper *s)
 {
 	struct target_survey *c = &s->chain;
-	const bool is_news = s->gap != c->shipped.index;
+	/* There may be a gap on each side of the last base. One pause serves both. */
+	const uint64_t end = MAX(c->shipped.index, c->point.index);
 
-	s->gap = c->shipped.index;
-	s->has_logged_gap &= !is_news;
-	if (is_news && !s->duty.is_alone && s->bases.kind != SHIPMENT_BASE) {
+	if (end > s->yielded_at && !s->duty.is_alone && s->bases.kind != SHIPMENT_BASE) {
+		s->yielded_at = end;
 		s->is_placed = false;
 		s->delta_backoff.until = shipper_in(s, GAP_PAUSE_MS);
 		return;
 	}
-	if (!s->has_logged_gap) {
+	if (c->shipped.index > s->logged_gap) {
+		s->logged_gap = c->shipped.index;
 		log_warnx(
 		    "the continuous backup has a gap after %s: the log has moved on, so a new base follows",
 		    chain_describe_point(c->shipped).text);
 		metric_add(s->env.metrics->backup_gaps_total, 1);
 	}
-	s->has_logged_gap = true;
 	/* The base behind the gap may be there already. */
 	c->shipped = c->shipped.index < c->point.index ? c->point : (struct backup_point){ 0 };
 	s->wants_base |= c->shipped.index == 0;
@@ -211,6 +211,7 @@ static void begin_timeline(struct shipper *s)
 		  "its disks were set back or copied",
 	    chain_history_name(s->found.history).text);
 	s->timeline = s->found.history.timeline + 1;
+	s->yielded_at = s->logged_gap = 0;
 	s->is_placed = false;
 }
 
