@@ -53,7 +53,7 @@ def test_each_request_outlives_passing_faults_and_a_download_goes_on_where_it_br
     node = node_with_large_state(nodes, target)
     wait_shipped(node)
     last = ship(node, "a")
-    assert metric_of(node, "backup_shipping_failures_total") == 0 and s3.counts["complete"] == 3
+    assert metric_of(node, "backup_shipping_failures_total") == 0 and (s3.counts["begin"], s3.counts["complete"]) == (2, 3)
     for s3.has_ranges in True, False:
         s3.faults["get"] = ["cut", error(503, "SlowDown"), "cut"]
         assert target.point() == last and not any(s3.faults.values())

@@ -146,11 +146,10 @@ static void note_shipping_success(struct shipper *s)
 static void take_log_gap(struct shipper *s)
 {
 	struct target_survey *c = &s->chain;
-	/* There may be a gap on each side of the last base. One pause serves both. */
-	const uint64_t end = MAX(c->shipped.index, c->point.index);
 
-	if (end > s->yielded_at && !s->duty.is_alone && s->bases.kind != SHIPMENT_BASE) {
-		s->yielded_at = end;
+	if (c->shipped.index > s->yielded_at && !s->duty.is_alone && s->bases.kind != SHIPMENT_BASE) {
+		/* There may be a gap on each side of the last base. One pause serves both. */
+		s->yielded_at = MAX(c->shipped.index, c->point.index);
 		s->is_placed = false;
 		s->delta_backoff.until = shipper_in(s, GAP_PAUSE_MS);
 		return;
