@@ -80,7 +80,8 @@ def wait_shipped(*cluster):
     leader = leader_of(cluster)
     point = point_of(leader)
     wait_until(lambda: metric_of(leader, "backup_point_revision") == point[0], f"revision {point[0]} on the target")
-    return point
+    # The first entries of a new cluster change the hash within revision 1.
+    return point_of(leader) if point[0] == 1 else point
 
 
 def ship(node, key, value="v"):

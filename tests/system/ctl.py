@@ -86,7 +86,7 @@ def ready(nodes, count=1, **options):
     ctl = Ctl(nodes, *cluster)
     ctl("wait-ready --cluster")
     # A single node is ready before it has formed its cluster.
-    wait_until(lambda: any((s := status_of(n)) and s["role"] == "leader" for n in cluster), "a leader")
+    wait_until(lambda: any((s := status_of(n)) and s["role"] == "leader" and s["applied"] > 1 for n in cluster), "a leader")
     wait_connected(cluster)
     return ctl, *cluster
 
