@@ -41,7 +41,7 @@ static void discard_diverged_state(struct catch_up *c, const struct chain_files 
 
 	while (f->end.index <= c->input.playback.reached.index && f + 1 < deltas->list + deltas->count)
 		f++;
-	log_warnx("the standby makes its state anew reason=\"%s\"", target_input_why(&c->input));
+	log_warnx("the standby rebuilds its state reason=\"%s\"", target_input_why(&c->input));
 	c->shuns_suspect = is_suspect_delta(c, f);
 	c->suspect = f->end;
 	standby_state_discard(&c->state);
@@ -103,9 +103,8 @@ static enum err look_for_newer_history(struct catch_up *c)
 
 	for (size_t i = 0; e == ERR_OK && i < count; i++) {
 		v.history = list[i];
-		if ((list[i].cluster != own.cluster || list[i].timeline != own.timeline) &&
-		    (e = inventory_bases(&v, &bases)) == ERR_OK && bases.count > 0 &&
-		    bases.list[bases.count - 1].end.time_ms > own_ms)
+		if (!backup_history_equal(list[i], own) && (e = inventory_bases(&v, &bases)) == ERR_OK &&
+		    bases.count > 0 && bases.list[bases.count - 1].end.time_ms > own_ms)
 			e = target_fail(v.target, ERR_CONFLICT,
 			    "the history %s is newer than %s; append one of them to [backup] follow",
 			    chain_history_name(list[i]).text, chain_history_name(own).text);

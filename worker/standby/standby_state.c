@@ -60,7 +60,7 @@ static bool resume_standby_state(struct standby_state *s, struct playback *p)
 
 	if (s->plan.aside == NULL || !chain_parse_history(s->plan.aside, &own))
 		return true;
-	if (named.timeline != 0 && (named.timeline != own.timeline || named.cluster != own.cluster)) {
+	if (named.timeline != 0 && !backup_history_equal(named, own)) {
 		log_warnx("the standby's state is of the history %s; it stays unused until a base of %s "
 			  "replaces it",
 		    s->plan.aside, chain_history_name(named).text);

@@ -25,6 +25,11 @@ __attribute__((format(printf, 1, 2))) static struct chain_text format_chain_text
 	return t;
 }
 
+bool backup_history_equal(struct backup_history a, struct backup_history b)
+{
+	return a.cluster == b.cluster && a.timeline == b.timeline;
+}
+
 struct chain_text chain_history_name(struct backup_history h)
 {
 	return format_chain_text("%016" PRIx64 "-%" PRIu32, h.cluster, h.timeline);

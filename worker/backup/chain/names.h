@@ -38,6 +38,7 @@ struct chain_text {
 	char text[224];
 };
 
+bool backup_history_equal(struct backup_history a, struct backup_history b);
 struct chain_text chain_history_name(struct backup_history h);
 bool chain_parse_history(const char *name, struct backup_history *out);
 /* The folder of the bases or of the deltas, with its slash. */
