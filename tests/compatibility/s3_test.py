@@ -44,7 +44,7 @@ def test_parts_names_of_hosts_and_removal(nodes, server):
 def test_a_lost_site_comes_back_from_more_than_a_page_of_files_and_from_its_standby(nodes, server):
     target = server(nodes).target()
     cluster, standby = Holdfast(nodes, **target.options).members, target.standby(backup_interval=None).start()
-    load = Load(nodes, cluster, "--rate", "2000", "--keys", "1000", "--value-size", "1", "--drain", "100")
+    load = Load(nodes, cluster, "--rate", "2000", "--keys", "5000", "--value-size", "1", "--drain", "100")
     wait_until(lambda: sum(metric_of(node, "backup_shipped_files_total") for node in cluster) > 1050, "many files", 20 * PATIENCE)
     assert sum(metric_of(node, "backup_shipping_failures_total") for node in cluster) == 0
     promised = metric_of(cluster[0], "backup_point_revision")
@@ -60,7 +60,8 @@ def test_a_lost_site_comes_back_from_more_than_a_page_of_files_and_from_its_stan
     # The target may also have the last writes, whose answers were lost.
     answered = {made for made, _, _ in writes}
     for node in restored.start(), standby:
-        found = {r["key"]: (r["modify"], r["value"]) for r in Api(node)("GET /v1/kv?limit=1000")["keys"]}
+        pages = [Api(node)(f"GET /v1/kv?limit=1000&prefix={thousand}") for thousand in {key[:-3] for _, key, _ in writes}]
+        found = {r["key"]: (r["modify"], r["value"]) for page in pages for r in page["keys"]}
         for key, record in {key: (made, value) for made, key, value in writes if made <= revision}.items():
             assert found[key] == record or (found[key][0] > record[0] and found[key][0] not in answered)
     assert revision >= promised and [span["to"]["revision"] for span in spans_of(nodes, target)] == [revision]
