@@ -22,8 +22,11 @@ static struct world {
 	struct loop_timer *timer;
 	pthread_t own;
 	struct job jobs[JOBS];
-	bool ran_here[JOBS], disorder;
-	size_t submitted, ran, over;
+	/* A turn may run while the loop takes an earlier job back, so each side has its own notes. */
+	size_t ran;
+	bool ran_here[JOBS], turn_disorder;
+	size_t submitted, over;
+	bool loop_disorder;
 	atomic_bool blocks, blocked;
 	void (*meanwhile)(void);
 } w;
@@ -36,7 +39,7 @@ static void turn(void *arg, struct jobs *jobs)
 	for (w.blocked = true; w.blocks;)
 		usleep(20000);
 	STAILQ_FOREACH (job, jobs, link) {
-		w.disorder |= job != &w.jobs[w.ran];
+		w.turn_disorder |= job != &w.jobs[w.ran];
 		w.ran_here[w.ran++] = pthread_equal(pthread_self(), w.own);
 	}
 }
@@ -49,7 +52,7 @@ static void submit_next(void)
 static void done(void *arg, struct job *job)
 {
 	(void)arg;
-	w.disorder |= job != &w.jobs[w.over++];
+	w.loop_disorder |= job != &w.jobs[w.over++];
 	if (w.over == JOBS)
 		loop_stop(w.loop);
 	else if (w.over == w.submitted)
@@ -84,7 +87,8 @@ static void run(struct span brief, void (*meanwhile)(void))
 	lane_threads_fini(&w.threads);
 	loop_timer_free(w.timer);
 	loop_free(w.loop);
-	assert_false(w.disorder);
+	assert_false(w.turn_disorder);
+	assert_false(w.loop_disorder);
 }
 
 static void brief_turns_run_on_the_loops_thread(void **state)
@@ -130,7 +134,7 @@ static void free_and_stop(void)
 	w.blocks = false;
 	lane_free(w.lane);
 	w.lane = NULL;
-	w.disorder |= w.ran != 2;
+	w.loop_disorder |= w.ran != 2;
 	loop_stop(w.loop);
 }
 
