@@ -10,11 +10,10 @@
 
 #include "config.h"
 #include "common/report/process.h"
-#include "common/random.h"
 #include "daemon/args.h"
-#include "daemon/certificate_poll.h"
 #include "daemon/conf_report.h"
 #include "daemon/credentials.h"
+#include "daemon/key_upkeep.h"
 #include "daemon/workers.h"
 #include "daemon/notify.h"
 #include "daemon/opening.h"
@@ -28,8 +27,6 @@
 #define STOPPING "the node is stopping; its log says why"
 /* How much more time systemd is asked for, while a start or stop makes progress. */
 #define EXTENSION span_ms(30000)
-/* How often the key of session tickets is replaced, and certificates that expire are logged. */
-#define TLS_UPKEEP span_ms(6 * 3600 * 1000)
 
 enum phase { OPENING, RUNNING, STOPPING_HTTP, STOPPING_BACKUP, STOPPING_CONSENSUS, KILLING };
 
@@ -53,9 +50,7 @@ struct supervisor {
 	int stop_signal; /* 0: none has come */
 	struct loop_timer *check;
 	struct instant check_due;
-	struct loop_timer *tls_upkeep;
-	struct certificate_poll certificates, backup_keys;
-	struct loop_timer *certificates_due;
+	struct key_upkeep keys;
 };
 
 /* The status line of a running node for systemd. */
@@ -132,6 +127,7 @@ static void begin_stop(struct supervisor *s, int status)
 {
 	s->status = status;
 	s->phase = STOPPING_HTTP;
+	key_upkeep_stop(&s->keys);
 	notify_stopping(
 	    status == EX_OK ? "finishing the requests in progress" : "stopping; the log says why");
 	reload_socket_reply(s->reloads, RELOAD_FAILED, STOPPING);
@@ -190,56 +186,13 @@ static void on_stop_signal(void *arg, int number)
 	}
 }
 
-/* --- keys and certificates --- */
-
-/* Whoever gets a ticket key can decrypt the TLS 1.2 sessions of its time, so none is kept for long. The workers get the
- * new one with their next configuration. */
-static void keep_up_tls(struct supervisor *s)
-{
-	random_secret_bytes(&s->env.ticket_key, sizeof(s->env.ticket_key));
-	credentials_report(s->conf, s->env.metrics);
-	loop_timer_set(s->tls_upkeep, instant_add(loop_now(s->loop), TLS_UPKEEP));
-}
-
-static void on_tls_upkeep(void *arg)
-{
-	struct supervisor *s = arg;
-
-	keep_up_tls(s);
-	if (s->phase == RUNNING)
-		workers_reload(&s->workers, (struct reload){ 0 });
-}
-
-static void schedule_certificate_poll(struct supervisor *s)
-{
-	struct span every = s->conf->supervisor_certificate_poll;
-
-	loop_timer_set(s->certificates_due, every.ns == 0 ? INSTANT_NEVER : instant_add(clock_now(), every));
-}
-
-static void on_certificates_due(void *arg)
-{
-	struct supervisor *s = arg;
-	struct reload plan;
-
-	if (s->phase != RUNNING)
-		return;
-	if (certificate_poll_run(&s->certificates, s->conf, &plan)) {
-		keep_up_tls(s);
-		workers_reload(&s->workers, plan);
-	}
-	if (certificate_poll_run(&s->backup_keys, s->conf, &plan))
-		workers_reload(&s->workers, plan);
-	schedule_certificate_poll(s);
-}
+/* --- another configuration --- */
 
 static void log_exposure(const struct conf *c)
 {
 	if (conf_exposure(c) != NULL)
 		log_warnx("%s", conf_exposure(c));
 }
-
-/* --- another configuration --- */
 
 static void report_conf_to(void *arg, struct child *c)
 {
@@ -265,8 +218,7 @@ static void go_over(struct supervisor *s, struct conf *conf, const struct reload
 	if (s->phase == OPENING)
 		return; /* the workers aren't started yet, and will get it then */
 	log_exposure(conf);
-	keep_up_tls(s);
-	schedule_certificate_poll(s);
+	key_upkeep_start(&s->keys, s->conf);
 	workers_reload(&s->workers, *plan);
 	report_ready(s);
 }
@@ -488,8 +440,7 @@ static void on_opened(void *arg)
 		log_info("Consul's clients are served on %s", c->consul_listen);
 	log_where("other nodes connect to", c->peer_listen, c->peer_advertise);
 	log_exposure(c);
-	keep_up_tls(s);
-	schedule_certificate_poll(s);
+	key_upkeep_start(&s->keys, s->conf);
 	workers_start(&s->workers);
 }
 
@@ -524,11 +475,7 @@ static int end_as_etcd(const struct supervisor *s)
 
 int supervise(struct conf *conf, char **argv)
 {
-	struct supervisor s = { .backup_keys.of_backup = true,
-		.conf = conf,
-		.argv = argv,
-		.loop = loop_new(),
-		.starting = true };
+	struct supervisor s = { .conf = conf, .argv = argv, .loop = loop_new(), .starting = true };
 	struct loop_signal *signals[] = {
 		loop_signal_new(s.loop, SIGTERM, on_stop_signal, &s),
 		loop_signal_new(s.loop, SIGINT, on_stop_signal, &s),
@@ -550,9 +497,8 @@ int supervise(struct conf *conf, char **argv)
 		notify_keep_quiet(span_ms(20000));
 	s.watched = notify_watchdog(&s.watchdog);
 	s.check = loop_timer_new(s.loop, on_check, &s);
-	s.tls_upkeep = loop_timer_new(s.loop, on_tls_upkeep, &s);
-	s.certificates_due = loop_timer_new(s.loop, on_certificates_due, &s);
 	workers_init(&s.workers, &s.env);
+	key_upkeep_init(&s.keys, &s.workers);
 	open_metrics(&s);
 	publish_conf(&s, NULL, "");
 	open_node(&s);
@@ -562,10 +508,7 @@ int supervise(struct conf *conf, char **argv)
 	log_info("stopped status=%d", s.status);
 	close_node(&s);
 	loop_timer_free(s.check);
-	loop_timer_free(s.tls_upkeep);
-	loop_timer_free(s.certificates_due);
-	certificate_poll_fini(&s.certificates);
-	certificate_poll_fini(&s.backup_keys);
+	key_upkeep_fini(&s.keys);
 	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
 		loop_signal_free(signals[i]);
 	loop_free(s.loop);
