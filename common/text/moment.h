@@ -14,4 +14,7 @@
  */
 bool moment_parse(struct bytes text, int64_t now_ms, int64_t *out);
 
+/* For error messages. */
+#define MOMENT_EXAMPLES "10m, 14:30, \"yesterday 23:50\" or 2026-03-01T14:30:00Z"
+
 #endif

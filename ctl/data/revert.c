@@ -1,8 +1,8 @@
 /* The command revert: it shows a plan (revert_plan.h), asks, and carries the plan out. */
 #include <limits.h>
 #include <stdlib.h>
-#include <time.h>
 
+#include "common/clock.h"
 #include "common/text/encoding.h"
 #include "common/text/text.h"
 #include "common/text/timestamp.h"
@@ -41,16 +41,11 @@ struct reverting {
 
 static int64_t parse_revert_time(const char *text)
 {
-	struct timespec now;
-	int64_t now_ms, ms;
+	const int64_t now_ms = (int64_t)clock_wall_ms();
+	int64_t ms;
 
-	timespec_get(&now, TIME_UTC);
-	now_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 	if (!moment_parse(bytes_text(text), now_ms, &ms))
-		quit(EXIT_USAGE,
-		    "--to: \"%s\" is neither a revision nor a time like 10m, 14:30, \"yesterday 23:50\" or "
-		    "2026-03-01T14:30:00Z",
-		    text);
+		quit(EXIT_USAGE, "--to: \"%s\" is neither a revision nor a time like " MOMENT_EXAMPLES, text);
 	if (ms > now_ms + CLOCK_SKEW_MS)
 		quit(EXIT_USAGE, "--to: \"%s\" is in the future", text);
 	return ms;

@@ -15,8 +15,7 @@ const char *restore_parse_goal(const char *text, uint64_t now_ms, struct backup_
 	if (text_number(encoding_strip(bytes_text(text)), &out->revision))
 		return out->revision == 0 ? "is no revision" : NULL;
 	if (!moment_parse(bytes_text(text), (int64_t)now_ms, &ms))
-		return "is neither a revision nor a time like 10m, 14:30, \"yesterday 23:50\" or "
-		       "2026-03-01T14:30:00Z";
+		return "is neither a revision nor a time like " MOMENT_EXAMPLES;
 	*out = (struct backup_goal){ .time_ms = ms > 0 ? (uint64_t)ms : 1 };
 	return NULL;
 }
