@@ -42,11 +42,15 @@ class Target:
         assert code == status, said
         return node, said
 
-    def point(self, *more, **how):
-        """The revision and the state hash to which a restore leads."""
+    def indexed_point(self, *more, **how):
+        """(the log index, (the revision, the state hash)) to which a restore leads"""
         node, said = self.restore(*more, **how)
         shutil.rmtree(node.data)
-        return int(re.search(r"as of revision=(\d+)", said)[1]), re.search(r"hash=(\w+)", said)[1]
+        index, state_hash = re.search(r"index=(\d+) hash=(\w+)", said).groups()
+        return int(index), (int(re.search(r"as of revision=(\d+)", said)[1]), state_hash)
+
+    def point(self, *more, **how):
+        return self.indexed_point(*more, **how)[1]
 
     def standby(self, **options):
         return self.nodes.node(f"s{next(numbers)}", **{"backup_follow": self.url, "backup_interval": "100ms"} | self.keys | options)
@@ -70,9 +74,13 @@ def put(node, key, value="v"):
     return answer.json()["revision"]
 
 
-def point_of(node):
+def indexed_point_of(node):
     now = status(node)
-    return now["revision"], now["hash"]
+    return now["applied"], (now["revision"], now["hash"])
+
+
+def point_of(node):
+    return indexed_point_of(node)[1]
 
 
 def wait_shipped(*cluster):

@@ -17,7 +17,7 @@ from install import tell
 from nodes import PATIENCE, kill_those, wait_until
 from offline import offline
 from s3_servers import Minio, Seaweed
-from shipping import outrun_the_log, point_of, put, ship, shipper_of, wait_shipped
+from shipping import indexed_point_of, outrun_the_log, point_of, put, ship, shipper_of, wait_shipped
 from under_load import Load, leader_of, metric_of
 
 on_both = pytest.mark.parametrize("server", [Minio, Seaweed])
@@ -71,16 +71,15 @@ def test_a_lost_site_comes_back_from_more_than_a_page_of_files_and_from_its_stan
 @on_both
 def test_random_revisions_after_kills_and_an_outage_have_the_hashes_of_the_cluster(nodes, server):
     s3 = server(nodes)
-    target, hashes = s3.target(), {}
+    target, points = s3.target(), {}
     cluster = Holdfast(nodes, **target.options | {"backup_interval": None}, log_segment="4MiB", log_budget="32MiB", log_image_budget="4MiB")
     members = cluster.members
     wait_shipped(*members)
-    # No tokens: with one, the delete of an absent key changes the hash within a revision.
-    load = Load(nodes, members, *"--rate 500 --keys 2000 --deletes 10".split())
+    load = Load(nodes, members, *"--rate 500 --keys 2000 --deletes 10 --tokens".split())
 
     def sample(seconds):
         for _ in range(10 * seconds):
-            hashes.setdefault(*point_of(leader_of(members)))
+            points.setdefault(*indexed_point_of(leader_of(members)))
             time.sleep(0.1)
 
     def kill_in_turn():
@@ -102,8 +101,13 @@ def test_random_revisions_after_kills_and_an_outage_have_the_hashes_of_the_clust
     gap = range(first["to"]["revision"] + 1, second["from"]["revision"])
     assert gap.start > before and "there is a gap" in target.restore("--until", gap.start, status=65)[1]
     tell(f"{server.__name__}: the outage had the revisions {before + 1:.0f} to {after}, and the gap has {gap.start} to {gap[-1]}")
-    for revision in random.sample([revision for revision in hashes if revision not in gap], 50):
-        assert target.point("--until", revision) == (revision, hashes[revision])
+    revisions, compared = list({revision for revision, _ in points.values() if revision not in gap}), 0
+    random.shuffle(revisions)
+    while compared < 50:
+        index, point = target.indexed_point("--until", revision := revisions.pop())
+        # A delete of an absent key stores its token but makes no revision. So the sample may be of another entry of this revision.
+        assert point[0] == revision and point == points.get(index, point)
+        compared += index in points
 
 
 def test_a_deleted_namespace_of_kubernetes_comes_back_behind_a_compaction(nodes):

@@ -11,7 +11,7 @@ import pytest
 from api_client import Api
 from ctl import Ctl, ready
 from offline import offline
-from shipping import Target, make_identity, point_of, put, ship, wait_shipped
+from shipping import Target, indexed_point_of, make_identity, point_of, put, ship, wait_shipped
 
 
 def now():
@@ -52,6 +52,18 @@ def test_each_revision_and_each_moment_can_be_restored_also_within_a_file(nodes)
     assert "neither a revision nor a time" in target.restore("--until", "teatime", status=64)[1]
     copy = Api(target.restore("--until", 3)[0].start())
     assert list(copy.keys()) == ["a", "leased"] and copy(f"GET /v1/leases/{lease}") and put(copy.node, "new") > last[0]
+
+
+def test_a_revision_ends_with_its_write_although_later_entries_change_the_hash(nodes):
+    target = Target(nodes)
+    _, node = ready(nodes, **target.options)
+    wait_shipped(node)
+    revision, written = put(node, "a"), indexed_point_of(node)
+    Api(node)("DELETE /v1/kv/absent", Idempotency_Key="once")
+    later = indexed_point_of(node)
+    node.stop()
+    assert later[1][0] == revision and later[1] != written[1]
+    assert target.indexed_point("--until", revision) == written and target.indexed_point() == later
 
 
 def flip(data, at):
