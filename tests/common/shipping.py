@@ -105,10 +105,17 @@ def shipper_of(cluster):
     return wait_until(find, "exactly one shipper")
 
 
-def outrun_the_log(node):
-    """Writes until the log has lost all that it has now."""
+def outrun_the_log(node, follower=None):
+    """Writes until the log has lost all that it has now. The node `follower` keeps up with each write."""
     last = status(node)["applied"]
-    wait_until(lambda: put(node, "ballast", b"x" * (1 << 20)) and status(node)["first"] > last + 2, "a compaction of the log", 4 * PATIENCE)
+
+    def has_moved_on():
+        revision = put(node, "ballast", b"x" * (1 << 20))
+        wait_until(lambda: not follower or point_of(follower)[0] >= revision)
+        return status(node)["first"] > last + 2
+
+    wait_until(has_moved_on, "a compaction of the log", 4 * PATIENCE)
 
 
 SHORT_LOG = {"log_segment": "1MiB", "log_budget": "4MiB", "log_image_budget": "1MiB"}
+GAP_PAUSE = "leaves the continuous backup to the others"  # in the log

@@ -17,7 +17,7 @@ from install import tell
 from nodes import PATIENCE, kill_those, wait_until
 from offline import offline
 from s3_servers import Minio, Seaweed
-from shipping import indexed_point_of, outrun_the_log, point_of, put, ship, shipper_of, wait_shipped
+from shipping import GAP_PAUSE, indexed_point_of, outrun_the_log, point_of, put, ship, shipper_of, wait_shipped
 from under_load import Load, leader_of, metric_of
 
 on_both = pytest.mark.parametrize("server", [Minio, Seaweed])
@@ -96,6 +96,7 @@ def test_random_revisions_after_kills_and_an_outage_have_the_hashes_of_the_clust
     s3.process.send_signal(signal.SIGCONT)
     after = point_of(leader_of(members))[0]
     wait_until(lambda: sample(1) or metric_of(members[0], "backup_point_revision") > after, "the end of the gap", 2 * PATIENCE)
+    assert not [node.id for node in members if GAP_PAUSE in node.log()]
     kill_in_turn(), load.stop(), wait_shipped(*members)
     first, second = spans_of(nodes, target, status=10)
     gap = range(first["to"]["revision"] + 1, second["from"]["revision"])

@@ -12,7 +12,7 @@ from ctl import Ctl, ready
 from guarded import guarded
 from nodes import BUILD, wait_until
 from offline import offline, wrong_clock
-from shipping import SHORT_LOG, Target, make_identity, outrun_the_log, private_file, put, ship, shipper_of, wait_shipped
+from shipping import GAP_PAUSE, SHORT_LOG, Target, make_identity, outrun_the_log, private_file, put, ship, shipper_of, wait_shipped
 from under_load import leader_of, metric_of, status
 
 
@@ -82,6 +82,43 @@ def test_after_a_short_outage_there_is_no_gap_and_after_a_long_one_it_is_named(n
     said = target.restore("--until", 3, status=65)[1]
     assert "there is a gap" in said and "last good point is revision 2 " in said and f"next one is revision {after[0]} " in said
     assert [target.point("--until", 2), target.point()] == [before, last]
+
+
+def test_a_gap_ends_with_the_outage_if_no_member_has_its_entries(nodes):
+    target = Target(nodes)
+    _, *cluster = ready(nodes, 3, **target.options, **SHORT_LOG)
+    wait_shipped(*cluster)
+    away = target.path.rename(target.path.with_name("away"))
+    for node in cluster:
+        outrun_the_log(node)
+    # With each try, a node tells the others how far its log reaches back.
+    for node, tries in [(node, metric_of(node, "backup_shipping_failures_total")) for node in cluster]:
+        wait_until(lambda: metric_of(node, "backup_shipping_failures_total") > tries + 1, "two more tries")
+    away.rename(target.path)
+    assert wait_shipped(*cluster) == target.point()
+    logs = "".join(node.log() for node in cluster)
+    assert "has a gap after" in logs and GAP_PAUSE not in logs
+
+
+def test_a_member_with_a_longer_log_prevents_a_gap(nodes):
+    target = Target(nodes)
+    ctl, keeper, *others = ready(nodes, 3, **target.options, **SHORT_LOG, supervisor_silence="10m")
+    keeper.stop()
+    keeper.options["log-budget"] = "256MiB"
+    wait_shipped(keeper.start(), *others)
+    keeper.signal(signal.SIGSTOP, "backup")
+    away = target.path.rename(target.path.with_name("away"))
+    for node in others:
+        outrun_the_log(node, follower=keeper)
+    away.rename(target.path)
+    wait_until(lambda: any(GAP_PAUSE in node.log() for node in others), "a pause")
+    for node in others:
+        node.signal(signal.SIGSTOP, "backup")
+    keeper.signal(signal.SIGCONT, "backup")
+    last = wait_shipped(keeper, *others)
+    assert spans(ctl, target) == [(1, last[0])]
+    for node in others:
+        node.signal(signal.SIGCONT, "backup")
 
 
 def test_old_chains_end_but_never_the_last_one_nor_those_of_another_cluster(nodes):

@@ -146,8 +146,11 @@ static void note_shipping_success(struct shipper *s)
 static void take_log_gap(struct shipper *s)
 {
 	struct target_survey *c = &s->chain;
+	const bool may_be_kept = s->duty.others_first <= c->shipped.index + 1;
 
-	if (c->shipped.index > s->yielded_at && !s->duty.is_alone && s->bases.kind != SHIPMENT_BASE) {
+	if (may_be_kept && c->shipped.index > s->yielded_at && s->bases.kind != SHIPMENT_BASE) {
+		log_info("this node leaves the continuous backup to the others, whose logs may reach back "
+			 "further");
 		/* There may be a gap on each side of the last base. One pause serves both. */
 		s->yielded_at = MAX(c->shipped.index, c->point.index);
 		s->is_placed = false;

@@ -36,7 +36,7 @@
 #define FEATURE_LEVEL_LARGE_VALUES 11
 #define FEATURE_LEVEL_NEGATIVE_LEASES 11
 #define FEATURE_LEVEL_ROLES 12
-#define FEATURE_LEVEL_SHIPPING 12 /* programs that know it also know PEER_SHIPPED */
+#define FEATURE_LEVEL_SHIPPING 12 /* programs that know it also know PEER_SHIPPED and PEER_COMPACTED */
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

@@ -206,6 +206,7 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 		FRAME(LOGIN_KEY, login_key)
 		FRAME(TAKEOVER, takeover)
 		FRAME(SHIPPED, shipped)
+		FRAME(COMPACTED, compacted)
 #undef FRAME
 	case PEER_FORM_ASK:
 		on_form_ask(r, incarnation);

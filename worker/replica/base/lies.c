@@ -199,6 +199,7 @@ const char *lies_in_frame(const struct replica *r, uint64_t from, struct bytes f
 	case PEER_LOGIN_KEY:
 	case PEER_TAKEOVER:
 	case PEER_SHIPPED:
+	case PEER_COMPACTED:
 	case PEER_TRANSFER:
 		break;
 	}

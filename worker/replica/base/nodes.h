@@ -27,6 +27,7 @@ struct node {
 	 * that was delayed on the other connection. */
 	uint64_t sends_for;
 	struct instant heard; /* its last frame while there was no leader (members/outage.c) */
+	uint64_t log_first; /* as it last said; 0: unknown (snapshot/shipping.c) */
 	uint64_t boot; /* from its last hello */
 	/* How much of the log it has acknowledged to this leader, and in which term (members/rollback.c). */
 	struct raft_pos accepted;

@@ -58,6 +58,7 @@ enum traffic_class traffic_class(struct bytes frame)
 	case PEER_LOGIN_KEY:
 	case PEER_TAKEOVER:
 	case PEER_SHIPPED:
+	case PEER_COMPACTED:
 	case PEER_PIECE:
 		break;
 	}

@@ -91,8 +91,32 @@ void on_shipped(struct replica *r, uint64_t from, const struct peer_shipped *m)
 	note_shipped_point(r, m);
 }
 
-static void announce_shipping(struct replica *r, const struct peer_shipped *m)
+void on_compacted(struct replica *r, uint64_t from, const struct peer_compacted *m)
 {
+	struct node *n = node_find(r, from);
+
+	if (n != NULL)
+		n->log_first = m->first;
+}
+
+static uint64_t first_of_other_logs(const struct replica *r)
+{
+	const struct raft_config *c = raft_config(r->raft);
+	uint64_t first = UINT64_MAX;
+
+	for (size_t i = 0; i < c->count; i++) {
+		const struct node *n = node_find(r, c->members[i]);
+
+		if (c->members[i] != r->identity.incarnation)
+			first = MIN(first, n != NULL ? n->log_first : 0);
+	}
+	return first;
+}
+
+/* `shipped` is NULL unless this node is a healthy shipper. */
+static void tell_other_shippers(struct replica *r, const struct peer_shipped *shipped)
+{
+	const struct peer_compacted log = { raft_view(r->raft).first };
 	const struct raft_config *c = raft_config(r->raft);
 
 	for (size_t i = 0; i < c->count; i++) {
@@ -101,9 +125,16 @@ static void announce_shipping(struct replica *r, const struct peer_shipped *m)
 		if (c->members[i] == r->identity.incarnation || n == NULL ||
 		    n->level < FEATURE_LEVEL_SHIPPING)
 			continue;
-		wire_put_u8(&r->frame, PEER_SHIPPED);
-		peer_shipped_put(&r->frame, m);
-		send_frame(r, c->members[i]);
+		if (shipped != NULL) {
+			wire_put_u8(&r->frame, PEER_SHIPPED);
+			peer_shipped_put(&r->frame, shipped);
+			send_frame(r, c->members[i]);
+		}
+		if (log.first > r->shipping->index + 1) {
+			wire_put_u8(&r->frame, PEER_COMPACTED);
+			peer_compacted_put(&r->frame, &log);
+			send_frame(r, c->members[i]);
+		}
 	}
 }
 
@@ -155,12 +186,11 @@ struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper
 	sample_applied_index(r);
 	duty.ships = is_turn_to_ship(r, report);
 	duty.is_urgent = compaction_is_demanded(r) && !compaction_is_out(r);
-	duty.is_alone = raft_config(r->raft)->count == 1;
+	duty.others_first = first_of_other_logs(r);
 	if (duty.ships &&
 	    (report->is_healthy || (report->index != 0 && instant_passed(s->covered_until, r->now))))
 		note_shipped_point(r, &own);
-	if (duty.ships && report->is_healthy)
-		announce_shipping(r, &own);
+	tell_other_shippers(r, duty.ships && report->is_healthy ? &own : NULL);
 	if (!duty.ships || report->is_healthy) {
 		s->held_after = report->shipped;
 		s->held_until =

@@ -17,5 +17,6 @@ void shipping_turn(struct replica *r);
 struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper *report);
 void shipping_show(struct replica *r, bool has_target);
 void on_shipped(struct replica *r, uint64_t from, const struct peer_shipped *m);
+void on_compacted(struct replica *r, uint64_t from, const struct peer_compacted *m);
 
 #endif
