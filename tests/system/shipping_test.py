@@ -91,7 +91,7 @@ def test_a_gap_ends_with_the_outage_if_no_member_has_its_entries(nodes):
     away = target.path.rename(target.path.with_name("away"))
     for node in cluster:
         outrun_the_log(node)
-    # With each try, a node tells the others how far its log reaches back.
+    # Each try ends with a report, at which a node tells the others that its log has moved on.
     for node, tries in [(node, metric_of(node, "backup_shipping_failures_total")) for node in cluster]:
         wait_until(lambda: metric_of(node, "backup_shipping_failures_total") > tries + 1, "two more tries")
     away.rename(target.path)
@@ -117,6 +117,25 @@ def test_a_member_with_a_longer_log_prevents_a_gap(nodes):
     keeper.signal(signal.SIGCONT, "backup")
     last = wait_shipped(keeper, *others)
     assert spans(ctl, target) == [(1, last[0])]
+    for node in others:
+        node.signal(signal.SIGCONT, "backup")
+
+
+def test_a_shipper_that_was_held_up_looks_at_the_target_before_it_reports_a_gap(nodes):
+    target = Target(nodes)
+    _, *cluster = ready(nodes, 3, **target.options, **SHORT_LOG, supervisor_silence="10m")
+    wait_shipped(*cluster), put(cluster[0], "a"), wait_shipped(*cluster)
+    (late := shipper_of(cluster)).signal(signal.SIGSTOP, "backup")
+    others, away = [node for node in cluster if node is not late], target.path.rename(target.path.with_name("away"))
+    for node in cluster:
+        outrun_the_log(node)
+    away.rename(target.path)
+    wait_shipped(*cluster), put(late, "b"), wait_shipped(*cluster)
+    for node in others:
+        node.signal(signal.SIGSTOP, "backup")
+    time.sleep(2)  # or it would give way to them, and begin again
+    put(late, "c"), late.signal(signal.SIGCONT, "backup")
+    assert wait_shipped(*cluster) == target.point() and "has a gap" not in late.log()
     for node in others:
         node.signal(signal.SIGCONT, "backup")
 

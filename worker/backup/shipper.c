@@ -42,7 +42,7 @@ struct shipper {
 	struct instant survey_at, delta_at, prune_at;
 	bool wants_base, wants_pruning;
 	struct backup_point expected_base; /* the newest one when the pruning began */
-	uint64_t yielded_at; /* where the target ended when this node last left a gap to the others */
+	uint64_t doubted_at; /* where the target ended at the last doubt_log_gap() */
 	uint64_t logged_gap; /* the index before the last gap that it has reported */
 
 	enum shipment_kind failed; /* what must succeed before it counts as healthy again */
@@ -143,18 +143,25 @@ static void note_shipping_success(struct shipper *s)
 	s->failed = SHIPMENT_NONE;
 }
 
+/* Another node may have shipped the missing entries, or may still do so. */
+static void doubt_log_gap(struct shipper *s)
+{
+	/* There may be a gap on each side of the last base. One doubt serves both. */
+	s->doubted_at = MAX(s->chain.shipped.index, s->chain.point.index);
+	s->survey_at = s->delta_at = shipper_now(s);
+	if (s->duty.others_first > s->chain.shipped.index + 1)
+		return;
+	log_info("this node leaves the continuous backup to the others, whose logs may reach back further");
+	s->is_placed = false;
+	s->delta_backoff.until = shipper_in(s, GAP_PAUSE_MS);
+}
+
 static void take_log_gap(struct shipper *s)
 {
 	struct target_survey *c = &s->chain;
-	const bool may_be_kept = s->duty.others_first <= c->shipped.index + 1;
 
-	if (may_be_kept && c->shipped.index > s->yielded_at && s->bases.kind != SHIPMENT_BASE) {
-		log_info("this node leaves the continuous backup to the others, whose logs may reach back "
-			 "further");
-		/* There may be a gap on each side of the last base. One pause serves both. */
-		s->yielded_at = MAX(c->shipped.index, c->point.index);
-		s->is_placed = false;
-		s->delta_backoff.until = shipper_in(s, GAP_PAUSE_MS);
+	if (c->shipped.index > s->doubted_at && s->bases.kind != SHIPMENT_BASE) {
+		doubt_log_gap(s);
 		return;
 	}
 	if (c->shipped.index > s->logged_gap) {
@@ -213,7 +220,7 @@ static void begin_timeline(struct shipper *s)
 		  "its disks were set back or copied",
 	    chain_history_name(s->found.history).text);
 	s->timeline = s->found.history.timeline + 1;
-	s->yielded_at = s->logged_gap = 0;
+	s->doubted_at = s->logged_gap = 0;
 	s->is_placed = false;
 }
 

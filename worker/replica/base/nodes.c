@@ -159,6 +159,7 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 	n->founds = hello->founds;
 	n->visits = hello->visits;
 	n->has_login_key = false;
+	n->log_first = 0;
 	n->removed = hello->removed != 0;
 	if (dialed != NULL) {
 		set_node_text(&n->dialed, *dialed);
