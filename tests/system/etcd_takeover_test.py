@@ -4,6 +4,7 @@ import os
 import pathlib
 import shutil
 
+import grpc
 import pytest
 import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
@@ -102,6 +103,35 @@ def test_the_first_node_waits_and_the_second_takes_over(nodes):
     b.stop()
     c.stop()
     wait_until(lambda: requests.get(probes + "/readyz", timeout=PATIENCE).status_code == 503, "a probe with its meaning")
+
+
+def test_the_past_is_not_called_compacted_while_its_only_holder_restarts(nodes):
+    members = three_etcds(nodes)
+    theirs = events_between(client_of(User(members[0])), 2, 2)
+    for node in members:
+        node.kill()
+    for node in members:
+        launch(node)
+    for node in members:
+        node.wait_log("has taken over from etcd")
+    *others, source = sorted(members, key=lambda node: "has etcd's newest data" in node.log())
+    User(serving(source)).must("kv/put", key=b64("second"))
+    for node in members:
+        node.stop()
+    for node in others:
+        shutil.rmtree(f"{node.data}/member/holdfast/window", ignore_errors=True)
+        launch(node)
+
+    def watch(node):
+        try:
+            return events_between(client_of(User(serving(node))), 2, 2)
+        except grpc.RpcError as e:
+            assert e.code() == grpc.StatusCode.UNAVAILABLE
+            return None
+
+    assert [watch(node) for node in others] == [None, None]
+    launch(source)
+    assert [wait_until(lambda: watch(node), "the events") for node in others] == [theirs, theirs]
 
 
 def test_the_others_elect_nobody_before_they_have_the_state(nodes):

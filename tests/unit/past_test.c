@@ -170,6 +170,62 @@ static void another_member_answers_what_the_leader_lacks(void **state)
 	expect_result(ERR_OK, 0);
 }
 
+static void ask_awaited_events(uint64_t after)
+{
+	struct buf keys = { 0 }, watch = { 0 };
+
+	a->replica->o.awaits_past = true;
+	kv_keys_put(&keys, &(struct kv_keys){ .key = bytes_text("k") });
+	kv_watch_put(&watch, &(struct kv_watch){ .revision = after, .keys = buf_bytes(&keys) });
+	ask_step(LEVEL_STALE, &(struct kv_step){ .kind = STEP_EVENTS, .value = buf_bytes(&watch) }, 0);
+	buf_free(&keys);
+	buf_free(&watch);
+}
+
+static void only_the_leader_refuses(void)
+{
+	leader_tells(ERR_COMPACTED, 8);
+	tell_as(OTHER, (struct peer_tell){ .error = ERR_INTERNAL });
+}
+
+static void a_watch_awaits_all_members_for_two_minutes(void **state)
+{
+	(void)state;
+	ask_awaited_events(2);
+	only_the_leader_refuses();
+	assert_int_equal(alone_answered(a, 1)->error, ERR_BUSY);
+	ask_awaited_events(2);
+	leader_tells(ERR_COMPACTED, 8);
+	tell(OTHER, ERR_COMPACTED, 9);
+	expect_result(ERR_COMPACTED, 5);
+	a->replica->backfill_since.ns -= span_ms(120000).ns;
+	ask_awaited_events(2);
+	only_the_leader_refuses();
+	expect_result(ERR_COMPACTED, 5);
+}
+
+static void other_reads_and_watches_below_a_compaction_await_nobody(void **state)
+{
+	(void)state;
+	alone_replicate(
+	    a, LEADER, &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = 3 });
+	ask_awaited_events(2);
+	only_the_leader_refuses();
+	expect_result(ERR_COMPACTED, 5);
+	ask(LEVEL_STALE, 4, 0);
+	only_the_leader_refuses();
+	expect_result(ERR_COMPACTED, 5);
+}
+
+static void an_awaiting_watch_outlasts_an_election(void **state)
+{
+	(void)state;
+	while (alone_view(a).leader != 0)
+		alone_pass(a, 100);
+	ask_awaited_events(2);
+	assert_null(alone_answered(a, 1));
+}
+
 static void a_read_of_the_level_leader_does_not_end_at_the_leader(void **state)
 {
 	(void)state;
@@ -452,6 +508,10 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_leader_asks_its_followers, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_member_that_fails_is_passed_over_unless_it_is_only_busy, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_watch_awaits_all_members_for_two_minutes, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    other_reads_and_watches_below_a_compaction_await_nobody, setup, teardown),
+		cmocka_unit_test_setup_teardown(an_awaiting_watch_outlasts_an_election, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_silent_member_is_passed_over, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_repeated_read_goes_on_where_its_time_ran_out, setup, teardown),

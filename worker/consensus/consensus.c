@@ -271,6 +271,7 @@ static enum err try_replica(
 		/* A node under repair knows the members better: its list may have shrunk to itself. */
 		.initial = c->repair.join == NULL ? *initial : (struct initial_cluster){ 0 },
 		.learners_max = (unsigned)conf->etcd_max_learners,
+		.awaits_past = conf->etcd_process,
 		.repairs = conf->node_repair != REPAIR_NO,
 		.state_lost = c->repair.lost,
 		.election = conf->raft_election,

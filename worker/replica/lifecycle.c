@@ -199,7 +199,7 @@ enum err replica_open(
 	r->env = *env;
 	r->put_status = status_put;
 	r->describe_wait = status_describe_wait;
-	r->opened = r->now = now;
+	r->opened = r->backfill_since = r->now = now;
 	r->hello_due = r->peers_due = true;
 	copy_options(r, o);
 	for (size_t i = 0; i < PART_COUNT; i++)

@@ -70,6 +70,7 @@ struct replica {
 	/* On disk. */
 	struct wal *wal; /* the log; only for log/, persist.c and start.c, and used on the log lane */
 	struct table *table; /* the state in use */
+	struct instant backfill_since; /* when that was opened or replaced, or its backfill last advanced */
 	struct kv *kv; /* the state machine on that table; only for state/, and used on the state lane */
 	struct work_lane *state_lane; /* only for state/queue.c */
 	struct work_lane *log_lane, *maintenance_lane, *image_lane, *fetch_lane, *space_lane;

@@ -74,6 +74,7 @@ struct replica_options {
 	const char *peer_urls, *client_urls; /* as in struct raft_listing; NULL is empty */
 	struct initial_cluster initial; /* implies `joins` */
 	unsigned learners_max; /* for MEMBER_RESERVE */
+	bool awaits_past; /* see past_is_awaited() */
 	/* If damage is found at work and there are other voters, leave a note for the next start
 	 * (datadir/repair_note.h). */
 	bool repairs;

@@ -56,6 +56,7 @@ struct past_search {
 	bool is_refusal; /* it is ERR_COMPACTED, and has nothing else to tell */
 	uint64_t revision; /* the highest of all answers */
 	bool was_busy; /* a member could not look */
+	unsigned answers; /* of other members */
 	/* Who is asked: */
 	uint64_t leader; /* the one that has answered, or this node; 0: none yet */
 	uint64_t passed; /* the other members up to this incarnation are done */

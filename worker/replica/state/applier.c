@@ -240,6 +240,7 @@ static void finish_state_switch(struct replica *r, struct work *work)
 	maintenance_drop(r, r->table);
 	r->table = w->table;
 	w->table = NULL;
+	r->backfill_since = r->now;
 	w->done(r, w->principals);
 	w->principals = NULL;
 	maintenance_want_checkpoint(r);

@@ -131,8 +131,10 @@ static void on_backfill_step(struct replica *r, struct backfill_step *s)
 	b->busy = false;
 	if (has_excerpts)
 		log_fetching(r, true);
-	if (has_advanced)
+	if (has_advanced) {
 		b->retry_ms = RETRY_MS_LEAST;
+		r->backfill_since = r->now;
+	}
 	buf_free(&s->excerpts);
 	s->has_failed = false;
 	if (s->need == BACKFILL_SEGMENT)

@@ -7,6 +7,8 @@
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/past/past_resume.h"
 
+#define AWAITED_MS 120000
+
 /* --- results --- */
 
 uint64_t past_floor_met_by(const struct kv_result *result)
@@ -28,10 +30,9 @@ static bool is_miss(const struct kv_result *result)
 	return !reach_of_result(result, &step, &reach) || (step.kind != STEP_HISTORY && step.count == 0);
 }
 
-static bool is_watch_at_compaction(const struct pending *p)
+static bool get_pending_watch(const struct pending *p, struct kv_watch *watch)
 {
 	struct reader reader = reader_of(blob_bytes(p->data));
-	struct kv_watch watch;
 	struct kv_step step;
 	struct kv_txn txn;
 
@@ -40,7 +41,14 @@ static bool is_watch_at_compaction(const struct pending *p)
 	if (!kv_step_get(&reader, &step) || step.kind != STEP_EVENTS)
 		return false;
 	reader = reader_of(step.value);
-	return kv_watch_get(&reader, &watch) && (watch.flags & WATCH_AT_COMPACTION) != 0;
+	return kv_watch_get(&reader, watch);
+}
+
+static bool is_watch_at_compaction(const struct pending *p)
+{
+	struct kv_watch watch;
+
+	return get_pending_watch(p, &watch) && (watch.flags & WATCH_AT_COMPACTION) != 0;
 }
 
 /* No node answers below an explicit compaction, but another one may have the events of its own revision. */
@@ -83,24 +91,48 @@ uint64_t past_next_member(const struct replica *r, const struct pending *p)
 	return next;
 }
 
+bool past_is_awaited(const struct replica *r, const struct pending *p, unsigned answers)
+{
+	const struct raft_config *config = raft_config(r->raft);
+	struct raft_member m;
+	struct kv_watch watch;
+	unsigned others = 0;
+
+	if (!r->o.awaits_past || instant_passed(instant_add(r->backfill_since, span_ms(AWAITED_MS)), r->now))
+		return false;
+	if (!get_pending_watch(p, &watch) ||
+	    (watch.revision < r->meta.compacted && !is_watch_at_compaction(p)))
+		return false;
+	for (size_t i = 0; i < config->count; i++)
+		others += raft_config_find(config, config->members[i], &m) && !m.listing.unstarted &&
+			  m.incarnation != r->identity.incarnation && m.incarnation != p->remote;
+	return answers < others;
+}
+
 /* --- this node's own result --- */
+
+static bool has_anyone_to_ask(
+    const struct replica *r, const struct pending *p, const struct kv_result *result)
+{
+	const struct raft_view v = raft_view(r->raft);
+
+	if (past_is_awaited(r, p, 0))
+		return true;
+	/* A stale read does not wait for an election, and its last page does not depend on other nodes. */
+	if (p->level == LEVEL_STALE && (v.leader == 0 || !is_miss(result)))
+		return false;
+	return v.role != RAFT_LEADER || past_next_member(r, p) != 0;
+}
 
 static bool begin_past_search(struct replica *r, struct pending *p, const struct kv_result *result)
 {
 	uint64_t floor = past_floor_met_by(result);
-	struct raft_view v;
 
 	if (floor == 0)
 		return false;
 	if (p->past.floor == 0 && p->client != CLIENT_SELF && is_miss(result))
 		metric_add(r->metrics->window_misses_total, 1);
-	if (!past_may_others_have_more(r, p, floor))
-		return false;
-	v = raft_view(r->raft);
-	/* A stale read does not wait for an election, and its last page does not depend on other nodes. */
-	if (p->level == LEVEL_STALE && (v.leader == 0 || !is_miss(result)))
-		return false;
-	if (v.role == RAFT_LEADER && past_next_member(r, p) == 0)
+	if (!past_may_others_have_more(r, p, floor) || !has_anyone_to_ask(r, p, result))
 		return false;
 	if (!past_resume(r, p))
 		p->past = (struct past_search){ .is_on = true, .floor = floor };

@@ -26,6 +26,9 @@ uint64_t past_floor_met_by(const struct kv_result *result);
 bool past_may_others_have_more(const struct replica *r, const struct pending *p, uint64_t floor);
 /* Notes a result that has met a floor. Returns whether it is the best one so far. */
 bool past_note_short_result(struct past_search *s, uint64_t from, const struct kv_result *result);
+/* Is this the read of a watch, and is it too early to refuse it after so many answers? After a takeover only one node has etcd's past,
+ * and its restart must not make all watchers list again. So for a while a refusal needs the answers of all members. */
+bool past_is_awaited(const struct replica *r, const struct pending *p, unsigned answers);
 /* Returns the next member to ask after the leader; 0: nobody is left. */
 uint64_t past_next_member(const struct replica *r, const struct pending *p);
 

@@ -60,6 +60,9 @@ static void end_past_search(struct replica *r, struct pending *p, const struct r
 	if (s->was_busy) {
 		answer_error(r, p, ERR_BUSY, APPLIED_NO,
 		    "a member that may have this revision is busy; repeat it later");
+	} else if (past_is_awaited(r, p, s->answers)) {
+		answer_error(r, p, ERR_BUSY, APPLIED_NO,
+		    "a member that may have this revision does not answer; repeat it later");
 	} else if (s->is_refusal) {
 		refuse_past(r, p);
 	} else if (s->best != r->identity.incarnation) {
@@ -108,6 +111,7 @@ static bool note_member_result(struct replica *r, struct pending *p, const struc
 	struct past_search *s = &p->past;
 	bool is_best = past_note_short_result(s, p->passed_to, result);
 
+	s->answers++;
 	if (s->leader == 0)
 		s->leader = p->passed_to;
 	else
