@@ -374,7 +374,7 @@ browser: build/holdfastd build/holdfast-worker | packages-browser ## in Chromium
 	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/system/ui_test.py tests/system/in_chromium.py
 
 .PHONY: compatibility
-compatibility: all | packages-compatibility ## Kubernetes, Terraform and other clients of etcd and Consul on Holdfast; T=name for one; installs them from conda-forge and Debian 13 into build/programs, or PROGRAMS=folder
+compatibility: all build/holdfast-load | packages-compatibility ## Kubernetes, Terraform and other clients of etcd and Consul on Holdfast; T=name for one; installs them from conda-forge and Debian 13 into build/programs, or PROGRAMS=folder
 	@echo "Missing programs are installed into $(or $(PROGRAMS),build/programs): from conda-forge by micromamba, and from Debian 13."
 	@tests/run compatibility
 
