@@ -21,6 +21,15 @@ def spans(ctl, target, command="--verify", **how):
     return [(span["from"]["revision"], span["to"]["revision"]) for span in report["spans"]]
 
 
+def begin_outage(target, cluster):
+    """Moves the target away, and returns where to. Each node has failed on it by then, so none reads its log before it is back."""
+    away = target.path.rename(target.path.with_name("away"))
+    put(cluster[0], "a")
+    for node in cluster:
+        node.wait_log("the continuous backup cannot use the target.*No such file")
+    return away
+
+
 def test_a_follower_ships_and_another_node_goes_on_where_its_files_end(nodes):
     target = Target(nodes, encrypted=True)
     ctl, *cluster = ready(nodes, 3, **target.options)
@@ -63,9 +72,7 @@ def test_after_a_short_outage_there_is_no_gap_and_after_a_long_one_it_is_named(n
     target = Target(nodes)
     ctl, node = ready(nodes, **target.options, **SHORT_LOG)
     wait_shipped(node)
-    away = target.path.rename(target.path.with_name("away"))
-    put(node, "a")
-    node.wait_log("the continuous backup cannot .*No such file")
+    away = begin_outage(target, [node])
     wait_until(lambda: metric_of(node, "backup_point_age_seconds") > 5)
     assert "continuous_backup_old" in [finding["code"] for finding in ctl.json("doctor --read-only")["findings"]]
     away.rename(target.path)
@@ -88,7 +95,7 @@ def test_a_gap_ends_with_the_outage_if_no_member_has_its_entries(nodes):
     target = Target(nodes)
     _, *cluster = ready(nodes, 3, **target.options, **SHORT_LOG)
     wait_shipped(*cluster)
-    away = target.path.rename(target.path.with_name("away"))
+    away = begin_outage(target, cluster)
     for node in cluster:
         outrun_the_log(node)
     # Each try ends with a report, at which a node tells the others that its log has moved on.
@@ -107,7 +114,7 @@ def test_a_member_with_a_longer_log_prevents_a_gap(nodes):
     keeper.options["log-budget"] = "256MiB"
     wait_shipped(keeper.start(), *others)
     keeper.signal(signal.SIGSTOP, "backup")
-    away = target.path.rename(target.path.with_name("away"))
+    away = begin_outage(target, others)
     for node in others:
         outrun_the_log(node, follower=keeper)
     away.rename(target.path)
