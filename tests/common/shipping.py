@@ -85,7 +85,9 @@ def point_of(node):
 
 def wait_shipped(*cluster):
     """Returns the present point, once the target has it."""
-    leader = leader_of(cluster)
+    leader, applied = leader_of(cluster), max(now["applied"] for now in map(status, cluster) if now)
+    # A follower may apply a write, and answer it, before the leader does.
+    wait_until(lambda: status(leader)["applied"] >= applied)
     point = point_of(leader)
     wait_until(lambda: metric_of(leader, "backup_point_revision") == point[0], f"revision {point[0]} on the target")
     # The first entries of a new cluster change the hash within revision 1.
