@@ -95,14 +95,17 @@ static void let_happen(struct fake_call *f, struct bytes item, bool *ended)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct bytes input = bytes_of(data, size);
+	struct bytes input = bytes_of(data, size), method = fuzz_next(&input);
 	struct buf path = { 0 }, timeout = { 0 };
 	struct fake_call *f;
 	struct bytes body;
 	bool ended = false;
 
+	/* That would be a call of the gateway, which answers in JSON and has its own target. */
+	if (bytes_begins(method, bytes_text("v3/")))
+		return 0;
 	buf_append_text(&path, "/");
-	buf_append(&path, fuzz_next(&input));
+	buf_append(&path, method);
 	buf_append(&timeout, fuzz_next(&input));
 	f = fake_call_new(buf_text(&path));
 	body = match_has(&f->call.match, ROUTE_STREAM) ? bytes_text("") : fuzz_next(&input);
