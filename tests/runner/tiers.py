@@ -43,6 +43,7 @@ KEPT_SEEDS = (
     ("the only segment of an archive, made and lost in one step", "--seed 294"),
     ("a node that ends between the rename of a blanked value file and its sync", "--seed 152"),
     ("an image that is confirmed while the window has no descriptor", "--seed 123"),
+    ("a fetch of the past that begins in the turn of its image", "--seed 1798560268049"),
     ("a blank node that is being added is asked for the past", "--seed 21"),
     ("an empty window beside the value file of a backfill that a crash has cut off", "--seed 1099511628022"),
     ("a lease that ends in the little room of a full disk", "--seed 1798358181426"),

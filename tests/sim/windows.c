@@ -105,11 +105,12 @@ void windows_look(struct node *n)
 	if (extent.bytes > n->universe->plan.window_memory[n->number])
 		universe_fail(n->universe, "n%d has a window that exceeds its memory", n->number + 1);
 	windows_note_archive(n);
-	w->has_fetched |= n->replica->kv != w->outgoing && n->replica->kv->backfill != NULL;
 	if (floor < w->floor)
 		w->lowered = n->universe->now;
 	if (floor != w->floor || index != w->index)
 		check_floor(n, floor);
+	/* After the check: a fetch may have begun before the first look at an image's floor. */
+	w->has_fetched |= n->replica->kv != w->outgoing && n->replica->kv->backfill != NULL;
 	w->archived = extent.archive_bytes > 0 ? extent.recent_base : 0;
 	w->archive_bytes = extent.archive_bytes;
 	if (index != w->index)
